@@ -68,6 +68,9 @@ importers:
       tlds:
         specifier: ^1.261.0
         version: 1.261.0
+      yaml:
+        specifier: ^2.9.1
+        version: 2.9.1
     devDependencies:
       '@aws-sdk/client-s3':
         specifier: ^3.1194.0
@@ -881,6 +884,9 @@ importers:
       '@millrace/metadata':
         specifier: workspace:*
         version: link:../../cluster/metadata
+      '@millrace/operations':
+        specifier: workspace:*
+        version: link:../../services/operations
       '@millrace/protocol':
         specifier: workspace:*
         version: link:../../core/protocol
@@ -983,6 +989,25 @@ importers:
       '@millrace/testing':
         specifier: workspace:*
         version: link:../../node/testing
+
+  packages/sdk/kafkajs:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../client
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+      kafkajs:
+        specifier: ^2.2.4
+        version: 2.2.4
 
   packages/sdk/registry:
     dependencies:
@@ -1187,6 +1212,18 @@ importers:
       '@millrace/client':
         specifier: workspace:*
         version: link:../../sdk/client
+      '@millrace/registry':
+        specifier: workspace:*
+        version: link:../../sdk/registry
+      '@millrace/registry-server':
+        specifier: workspace:*
+        version: link:../registry-server
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+      yaml:
+        specifier: ^2.9.1
+        version: 2.9.1
     devDependencies:
       '@millrace/runtime':
         specifier: workspace:*
@@ -1416,6 +1453,9 @@ importers:
       '@millrace/history-checker':
         specifier: workspace:*
         version: link:../packages/verify/history-checker
+      '@millrace/kafkajs':
+        specifier: workspace:*
+        version: link:../packages/sdk/kafkajs
       '@millrace/metadata':
         specifier: workspace:*
         version: link:../packages/cluster/metadata

@@ -16,7 +16,7 @@ const LAZY: ReadonlySet<string> = new Set([
 const PREFIX = '\0lazy:'
 
 /** The packages that this code loads at their first use: they are dependencies, but no import names them. */
-export function lazyPackagesIn(code: string): readonly string[] {
+export function findLazyPackages(code: string): readonly string[] {
   // The bundler renames functions of the same name.
   return Array.from(code.matchAll(/\blazyPackage(?:\$\d+)?\("([^"]+)"\)/g), ([, name = '']) => name)
 }

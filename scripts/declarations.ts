@@ -13,7 +13,7 @@ const REEXPORT = /^export(?: type)? (?:\*|\{ (.*?),? \}) from '(\.\.?\/.*)';$/gm
 const DECLARED = /^export (?:declare )?(?:abstract )?(?:class|const|function|interface|type) (\w+)/gm
 
 /** Where a name is declared: the path of the `.ts` file in `dist`, and its name there. */
-interface Home {
+interface DeclarationSite {
   readonly path: string
   readonly name: string
 }
@@ -25,7 +25,7 @@ export class Declarations {
   readonly imports = new Set<string>()
   private readonly compiled: (name: string) => string
   private readonly provided: ReadonlyMap<string, string>
-  private readonly homes = new Map<string, ReadonlyMap<string, Home>>()
+  private readonly sites = new Map<string, ReadonlyMap<string, DeclarationSite>>()
   /** The compiler's files for the entry points, by their paths in `dist`. */
   private readonly entries: ReadonlyMap<string, string>
   private readonly open: string[]
@@ -34,67 +34,69 @@ export class Declarations {
   constructor(compiled: (name: string) => string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
     this.provided = provided
-    this.entries = new Map(entries.map((folder) => [`${folder}/index.d.ts`, `${folder}/${publicEntry(folder)}.d.ts`]))
+    this.entries = new Map(
+      entries.map((directory) => [`${directory}/index.d.ts`, `${directory}/${publicEntry(directory)}.d.ts`]),
+    )
     this.open = [...this.entries.keys()]
     for (const path of this.open) this.files.set(path, "export * from './index.cjs';\n")
     for (let path = this.open.pop(); path !== undefined; path = this.open.pop()) {
       const written = path.replace(/ts$/, 'cts')
-      if (!this.files.has(written)) this.files.set(written, this.linked(path))
+      if (!this.files.has(written)) this.files.set(written, this.rewriteImports(path))
     }
   }
 
   /** The text of a file with the imports that it has in `dist`. */
-  private linked(path: string): string {
+  private rewriteImports(path: string): string {
     return this.read(this.entries.get(path) ?? path)
       .replace(NAMES, (line, keyword: string, type: string | undefined, names: string, specifier: string) =>
         this.isInside(specifier)
           ? names
               .split(', ')
-              .map((name) => this.direct(path, `${keyword}${type ?? ''}`, name, specifier))
+              .map((name) => this.directImport(path, `${keyword}${type ?? ''}`, name, specifier))
               .join('\n')
           : line,
       )
       .replace(TYPE_IN_EXPRESSION, (expression, specifier: string, name: string) => {
         if (!this.isInside(specifier)) return expression
-        const home = this.homeOf(specifier, name)
-        return `import("${posix.relative(dirname(path), home.path)}").${home.name}`
+        const site = this.findSite(specifier, name)
+        return `import("${posix.relative(dirname(path), site.path)}").${site.name}`
       })
       .replace(SPECIFIER, (_, start: string, specifier: string) => start + this.resolve(path, specifier))
   }
 
   private isInside(specifier: string): boolean {
-    const folder = workspaceName(specifier)
-    return folder !== null && !this.provided.has(folder)
+    const directory = workspaceName(specifier)
+    return directory !== null && !this.provided.has(directory)
   }
 
   /** An import or export of one name from the file that declares it. */
-  private direct(from: string, keyword: string, item: string, specifier: string): string {
+  private directImport(from: string, keyword: string, item: string, specifier: string): string {
     const [, type = '', name = '', alias = name] = /^(type )?(\w+)(?: as (\w+))?$/.exec(item) ?? []
-    const home = this.homeOf(specifier, name)
-    const renamed = home.name === alias ? alias : `${home.name} as ${alias}`
-    return `${keyword} { ${type}${renamed} } from '${posix.relative(dirname(from), home.path)}';`
+    const site = this.findSite(specifier, name)
+    const renamed = site.name === alias ? alias : `${site.name} as ${alias}`
+    return `${keyword} { ${type}${renamed} } from '${posix.relative(dirname(from), site.path)}';`
   }
 
-  private homeOf(specifier: string, name: string): Home {
-    const folder = workspaceName(specifier) as string
-    let homes = this.homes.get(folder)
-    if (homes === undefined) this.homes.set(folder, (homes = this.homesOf(`${folder}/index.ts`)))
-    return homes.get(name) ?? { path: `${folder}/index.ts`, name }
+  private findSite(specifier: string, name: string): DeclarationSite {
+    const directory = workspaceName(specifier) as string
+    let sites = this.sites.get(directory)
+    if (sites === undefined) this.sites.set(directory, (sites = this.exportSites(`${directory}/index.ts`)))
+    return sites.get(name) ?? { path: `${directory}/index.ts`, name }
   }
 
   /** Where each name that a file exports is declared. */
-  private homesOf(path: string): ReadonlyMap<string, Home> {
+  private exportSites(path: string): ReadonlyMap<string, DeclarationSite> {
     const text = this.read(path.replace(/ts$/, 'd.ts'))
-    const homes = new Map(Array.from(text.matchAll(DECLARED), ([, name = '']) => [name, { path, name }]))
+    const sites = new Map(Array.from(text.matchAll(DECLARED), ([, name = '']) => [name, { path, name }]))
     for (const [, names, file = ''] of text.matchAll(REEXPORT)) {
       const from = posix.join(dirname(path), file)
-      if (names === undefined) for (const [name, home] of this.homesOf(from)) homes.set(name, home)
+      if (names === undefined) for (const [name, site] of this.exportSites(from)) sites.set(name, site)
       for (const item of names?.split(', ') ?? []) {
         const [, name = '', alias = name] = /(\w+)(?: as (\w+))?$/.exec(item) ?? []
-        homes.set(alias, { path: from, name })
+        sites.set(alias, { path: from, name })
       }
     }
-    return homes
+    return sites
   }
 
   private resolve(from: string, specifier: string): string {
@@ -108,7 +110,7 @@ export class Declarations {
   }
 
   private read(path: string): string {
-    const [folder, ...rest] = path.split('/')
-    return readFileSync(join(this.compiled(folder as string), 'src', ...rest), 'utf8')
+    const [directory, ...rest] = path.split('/')
+    return readFileSync(join(this.compiled(directory as string), 'src', ...rest), 'utf8')
   }
 }

@@ -1,11 +1,13 @@
 // The documentation check: every file that a page names, and every link between pages, must exist. A code block that names a file after its
 // language, as in ```ts packages/sdk/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
-// The references of commands, settings and ACLs must be what the code generates; `--write` updates them, too.
+// The references of commands, settings and ACLs, and the .proto files, must be what the code generates; `--write` updates them, too.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { aclTable } from './references/acls.ts'
+import { clusterFileKeys } from './references/cluster-file.ts'
 import { commandReference } from './references/commands.ts'
 import { withGenerated } from './references/markdown.ts'
+import { protoFiles } from './references/proto.ts'
 import { settingsReference } from './references/settings.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
 
@@ -13,6 +15,7 @@ import { ROOT, workspacePackages } from './workspace.ts'
 const GENERATED: Readonly<Record<string, (text: string) => string>> = {
   'docs/reference/acls.md': (text) => withGenerated(text, aclTable()),
   'docs/reference/cli.md': commandReference,
+  'docs/reference/cluster-file.md': (text) => withGenerated(text, clusterFileKeys()),
   'docs/reference/settings.md': settingsReference,
 }
 
@@ -21,7 +24,7 @@ const pages = [
   ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => join('docs', name)),
-  ...Array.from(workspacePackages(ROOT).values(), ({ folder }) => join(folder, 'README.md')),
+  ...Array.from(workspacePackages(ROOT).values(), ({ directory }) => join(directory, 'README.md')),
   'examples/shop/README.md',
 ]
 
@@ -51,7 +54,7 @@ function checkParts(page: string, text: string): void {
 }
 
 /** The names of the sections of a page in links, as GitHub makes them from the headings. */
-function sectionsOf(path: string): ReadonlySet<string> {
+function readAnchors(path: string): ReadonlySet<string> {
   const text = readFileSync(path, 'utf8').replace(/^```.*?^```/gms, '')
   const headings = Array.from(text.matchAll(/^#+ (.*)$/gm), ([, heading = '']) => heading)
   return new Set(
@@ -75,7 +78,7 @@ for (const page of pages) {
   for (const [, link = '', section] of text.matchAll(/\]\(([^)#:]*)(?:#([^)]*))?\)/g)) {
     const target = link === '' ? path : join(dirname(path), link)
     check(page, link, [target])
-    if (section !== undefined && existsSync(target) && !sectionsOf(target).has(section))
+    if (section !== undefined && existsSync(target) && !readAnchors(target).has(section))
       problems.push(`${page} links to ${link}#${section}, which has no such heading`)
   }
   // Source files are named from the root, from packages/, or in a package's own README from its directory or its src.
@@ -83,9 +86,16 @@ for (const page of pages) {
     check(
       page,
       file,
-      [ROOT, join(ROOT, 'packages'), dirname(path), join(dirname(path), 'src')].map((folder) => join(folder, file)),
+      [ROOT, join(ROOT, 'packages'), dirname(path), join(dirname(path), 'src')].map((directory) =>
+        join(directory, file),
+      ),
     )
 }
+
+for (const [file, text] of protoFiles())
+  if (process.argv.includes('--write')) writeFileSync(join(ROOT, file), text)
+  else if (readFileSync(join(ROOT, file), 'utf8') !== text)
+    problems.push(`${file} is out of date; run node scripts/docs.ts --write`)
 
 const index = readFileSync(join(ROOT, 'docs/README.md'), 'utf8')
 for (const page of pages.map((one) => one.replaceAll(sep, '/')))

@@ -1,7 +1,8 @@
 // Checks the dependencies between packages, in every package.json and every import. Also checks that packages
-// which receive time, randomness and input/output as parameters do not use them directly.
+// which receive time, randomness and input/output as parameters do not use them directly, and the length and vocabulary of source files.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
+import { findRetiredNames } from './vocabulary.ts'
 import {
   exportedPackages,
   libraryExport,
@@ -21,7 +22,7 @@ const ONLY_CORE = ['cluster', 'sdk']
 const E2E_GROUPS = ['harness', 'faults', 'compat', 'bench', 'features']
 /** What end-to-end programs may import although its package does not export it: test tools, the hooks into a process, and the classes that `scale` measures. */
 const E2E_INTERNALS =
-  /\/(?:sim\/src\/.*|testing\/src\/ports|client\/src\/(?:process-)?world|base\/src\/(?:\w+\/)?limits|controller\/src\/index|controller-link\/(?:membership|controller-session))\.ts$/
+  /\/(?:sim\/src\/planted\/.*|testing\/src\/ports|base\/src\/(?:\w+\/)?limits|controller\/src\/index|controller-link\/(?:membership|controller-session))\.ts$/
 
 const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions', 'share']
@@ -51,6 +52,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   certificates: [],
   s3: ['base'],
   client: ['base', 'codec', 'records', 'protocol', 'security', 'certificates'],
+  kafkajs: ['client', 'base'],
   streams: ['client', 'base'],
   'streams-s3': ['streams', 's3'],
   demo: ['client', 'streams'],
@@ -66,7 +68,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'schema-model': [],
   registry: ['client', 'schema-model', 'base'],
   'registry-server': ['base', 'client', 'registry', 'schema-model', 'security', 'http-auth'],
-  operations: ['client', 'base'],
+  operations: ['client', 'registry', 'registry-server', 'settings', 'base'],
   diagnostics: ['client', 'operations', 'base'],
   migration: ['client', 'records', 'settings', 'base'],
   console: [
@@ -85,7 +87,17 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'history-checker': ['base'],
   'sim-world': ['base', 'records', 'runtime', 'history-checker'],
   chaos: ['base', 'runtime', 'client', 'history-checker', 'testing'],
-  testing: [...NODE, 'server', 'client', 'certificates', 'registry', 'registry-server', 'diagnostics', 'console'],
+  testing: [
+    ...NODE,
+    'server',
+    'client',
+    'operations',
+    'certificates',
+    'registry',
+    'registry-server',
+    'diagnostics',
+    'console',
+  ],
   sim: [...NODE, 'server', 'client', 'migration', 'operations', 'testing', 'history-checker', 'sim-world'],
   cli: [
     ...NODE,
@@ -129,6 +141,16 @@ const FORBIDDEN =
 const MAX_LINES = 400
 /** Source files that may be longer, each with the reason why splitting it would make it harder to read. */
 const LONG_FILES: Readonly<Record<string, string>> = {
+  'packages/cluster/transactions/src/coordinator/transaction-shard.ts':
+    'owns every state transition of a transactional id',
+  'packages/connect/connect-mysql/src/changes/change-reader.ts':
+    'owns the binlog position and the open transaction, which every kind of event changes',
+  'packages/verify/sim/src/invariants/partition-model.ts':
+    'owns the committed log that every check of a partition uses',
+  'packages/verify/sim/src/run/simulation.ts': 'the phases of one run, in their order',
+  'packages/cluster/storage/src/types.ts': 'the interface of the package, with its contracts and no code',
+  'packages/cluster/storage/src/directory/log-loader.ts':
+    'one decision tree over every state in which a partition directory can be found',
   'packages/cluster/storage/src/segment/segment.ts':
     'owns the size and the index of a segment, which must change together',
   'packages/cluster/broker/src/replicas/replica-set.ts': 'owns every phase change of a replica slot',
@@ -137,60 +159,29 @@ const LONG_FILES: Readonly<Record<string, string>> = {
 }
 
 /** Import cycles are forbidden, also of types. Only in these directories under `packages/` do files still form one. Do not add to the list. */
-const CYCLIC_DIRECTORIES = [
-  'cluster/controller/src/admin',
-  'cluster/controller/src/quorum',
-  'cluster/kafka-api/src/connections',
-  'cluster/metadata/src',
-  'cluster/storage/src/log',
-  'connect/cdc/src',
-  'connect/connect-mysql/src/statements',
-  'connect/connect-s3/src/sink',
-  'connect/connect/src/rest',
-  'core/security/src',
-  'core/settings/src',
-  'node/server/src',
-  'node/testing/src',
-  'sdk/client/src/admin',
-  'sdk/client/src/consumer',
-  'sdk/client/src/group/membership',
-  'sdk/client/src/security',
-  'sdk/registry/src',
-  'sdk/streams/src/api',
-  'sdk/streams/src/run',
-  'sdk/streams/src/task',
-  'services/console/src/pages/pipeline',
-  'services/query/src/reading',
-  'verify/history-checker/src',
-  'verify/sim-world/src/network',
-  'verify/sim-world/src/schedule',
-  'verify/sim/src/cores/raft',
-  'verify/sim/src/invariants',
-  'verify/sim/src/run',
-  'verify/sim/src/workload',
-  'verify/sim/src/workload/groups',
-]
+const CYCLIC_DIRECTORIES = ['verify/sim-world/src/network', 'verify/sim/src/cores/raft', 'verify/sim/src/invariants']
 
 const packages = workspacePackages(ROOT)
 const problems: string[] = []
 const cyclic = new Set<string>()
 
-function filesUnder(folder: string): string[] {
-  if (!existsSync(folder)) return []
-  return readdirSync(folder).flatMap((name) => {
-    const path = join(folder, name)
+function filesUnder(directory: string): string[] {
+  if (!existsSync(directory)) return []
+  return readdirSync(directory).flatMap((name) => {
+    const path = join(directory, name)
     if (name === 'node_modules' || name === 'dist' || name.startsWith('.')) return []
     if (statSync(path).isDirectory()) return filesUnder(path)
     return /\.[mc]?ts$/.test(name) ? [path] : []
   })
 }
 
-function checkManifest(name: string, { folder, manifest }: Package, allowed: readonly string[]): void {
-  if (manifest.name !== `@millrace/${name}`) problems.push(`${folder}/package.json: the name must be @millrace/${name}`)
+function checkManifest(name: string, { directory, manifest }: Package, allowed: readonly string[]): void {
+  if (manifest.name !== `@millrace/${name}`)
+    problems.push(`${directory}/package.json: the name must be @millrace/${name}`)
   for (const dependency of Object.keys(manifest.dependencies ?? {})) {
     const local = workspaceName(dependency)
     if (local !== null && !allowed.includes(local))
-      problems.push(`${folder}/package.json: ${name} may not depend on ${local}`)
+      problems.push(`${directory}/package.json: ${name} may not depend on ${local}`)
   }
 }
 
@@ -201,10 +192,12 @@ function checkRoot(): void {
   const check = (what: string, found: unknown, expected: unknown): void => {
     if (JSON.stringify(found) !== JSON.stringify(expected)) problems.push(`${what} must be ${JSON.stringify(expected)}`)
   }
-  for (const [name, { folder, manifest }] of packages) {
+  for (const [name, { directory, manifest }] of packages) {
     if (manifest.private === true) continue
-    check(`${folder}/package.json: version`, manifest.version, version)
-    check(`${folder}/package.json: engines`, manifest.engines, engines)
+    check(`${directory}/package.json: engines`, manifest.engines, engines)
+    // It is installed under the name kafkajs, and tracers attach only to versions 2.x of that.
+    if (name === 'kafkajs') continue
+    check(`${directory}/package.json: version`, manifest.version, version)
     if (/^(connect|streams)-/.test(name)) continue
     check(`package.json: "./${name}" in exports`, exports[`./${name}`], libraryExport(name))
     check(`package.json: "${name}" in typesVersions`, typesVersions?.['*'][name], libraryTypes(name))
@@ -250,11 +243,11 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
 }
 
 function sourceOf(name: string): string {
-  return join(ROOT, packages.get(name)?.folder ?? '', 'src')
+  return join(ROOT, packages.get(name)?.directory ?? '', 'src')
 }
 
 function groupOf(name: string): string {
-  return packages.get(name)?.folder.split('/')[1] ?? ''
+  return packages.get(name)?.directory.split('/')[1] ?? ''
 }
 
 function checkGroup(name: string, allowed: readonly string[]): void {
@@ -268,19 +261,18 @@ function checkGroup(name: string, allowed: readonly string[]): void {
 }
 
 /** The files that each file under a directory imports by a relative path. */
-function importsUnder(folder: string): ReadonlyMap<string, readonly string[]> {
+function importsUnder(directory: string): ReadonlyMap<string, readonly string[]> {
   const importsOf = (path: string): string[] =>
     Array.from(readFileSync(path, 'utf8').matchAll(/from\s*'(\.[^']+)'/g), ([, file = '']) => join(dirname(path), file))
-  return new Map(filesUnder(folder).map((path) => [path, importsOf(path)]))
+  return new Map(filesUnder(directory).map((path) => [path, importsOf(path)]))
 }
 
 function pathFromRoot(path: string): string {
   return relative(ROOT, path).replaceAll(sep, '/')
 }
 
-function checkLength(path: string): void {
-  const where = pathFromRoot(path)
-  const lines = readFileSync(path, 'utf8').split('\n').length - 1
+function checkLength(where: string, source: string): void {
+  const lines = source.split('\n').length - 1
   if (lines > MAX_LINES && !(where in LONG_FILES))
     problems.push(
       `${where}: ${lines} lines. Split it by concept to at most ${MAX_LINES}, or add it with a reason to LONG_FILES of scripts/layers.ts`,
@@ -289,19 +281,23 @@ function checkLength(path: string): void {
     problems.push(`${where}: remove it from LONG_FILES of scripts/layers.ts`)
 }
 
-function checkFiles(folder: string): void {
-  const imports = importsUnder(folder)
-  for (const path of imports.keys()) checkLength(path)
+function checkFiles(directory: string): void {
+  const imports = importsUnder(directory)
+  for (const path of imports.keys()) {
+    const source = readFileSync(path, 'utf8')
+    checkLength(pathFromRoot(path), source)
+    problems.push(...findRetiredNames(pathFromRoot(path), source))
+  }
   checkCycles(imports)
 }
 
 /** End-to-end programs use a package through its exports, or the fixtures of its tests. */
 function checkEndToEnd(): void {
-  const folder = join(ROOT, 'test-e2e', 'src')
-  const rankOf = (path: string): number => E2E_GROUPS.indexOf(relative(folder, path).split(sep)[0] ?? '')
-  for (const [path, files] of importsUnder(folder)) {
+  const directory = join(ROOT, 'test-e2e', 'src')
+  const rankOf = (path: string): number => E2E_GROUPS.indexOf(relative(directory, path).split(sep)[0] ?? '')
+  for (const [path, files] of importsUnder(directory)) {
     const where = pathFromRoot(path)
-    if (rankOf(path) < 0 && path !== join(folder, 'main.ts'))
+    if (rankOf(path) < 0 && path !== join(directory, 'main.ts'))
       problems.push(`${where}: move it into one of ${E2E_GROUPS.join(', ')}`)
     for (const file of files)
       if (rankOf(file) > rankOf(path))
@@ -309,23 +305,23 @@ function checkEndToEnd(): void {
       else if (/^packages\/.*\/src\//.test(pathFromRoot(file)) && !E2E_INTERNALS.test(pathFromRoot(file)))
         problems.push(`${where}: import the package itself, not its file ${pathFromRoot(file)}`)
   }
-  checkFiles(folder)
+  checkFiles(directory)
 }
 
 /** The shop shows what users can do, so it imports only its own files and the packages that they can install. */
 function checkShop(): void {
-  const folder = join(ROOT, 'examples', 'shop')
-  const { dependencies = {} } = readManifest(folder)
+  const directory = join(ROOT, 'examples', 'shop')
+  const { dependencies = {} } = readManifest(directory)
   for (const name of Object.keys(dependencies))
     if (packages.get(workspaceName(name) ?? '')?.manifest.private === true)
       problems.push(`examples/shop/package.json: ${name} is not published`)
-  for (const path of filesUnder(folder))
+  for (const path of filesUnder(directory))
     for (const [, specifier = ''] of readFileSync(path, 'utf8').matchAll(/from\s*'([^']+)'/g)) {
-      const isOwn = specifier.startsWith('.') && join(dirname(path), specifier).startsWith(folder + sep)
+      const isOwn = specifier.startsWith('.') && join(dirname(path), specifier).startsWith(directory + sep)
       if (!isOwn && !specifier.startsWith('node:') && !Object.hasOwn(dependencies, specifier))
         problems.push(`${pathFromRoot(path)}: ${specifier} is neither a file of the shop nor in its dependencies`)
     }
-  checkFiles(folder)
+  checkFiles(directory)
 }
 
 function checkCycles(imports: ReadonlyMap<string, readonly string[]>): void {
@@ -353,7 +349,7 @@ function reachableFrom(start: string, imports: ReadonlyMap<string, readonly stri
 for (const [name, one] of packages) {
   const allowed = MAY_IMPORT[name]
   if (allowed === undefined) {
-    problems.push(`${one.folder}: missing in MAY_IMPORT of scripts/layers.ts`)
+    problems.push(`${one.directory}: missing in MAY_IMPORT of scripts/layers.ts`)
     continue
   }
   checkGroup(name, allowed)

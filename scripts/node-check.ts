@@ -25,5 +25,7 @@ export function nodeCheck(engines: string): string {
 export function launcher(engines: string): string {
   const fix = 'Install a newer one from https://nodejs.org, or with your version manager: nvm install 24'
   const refuse = `console.error(message); console.error("${fix}"); process.exit(1);`
-  return `#!/usr/bin/env node\n${check(engines, refuse)}\nvoid import("./main.js")\n`
+  // `main.js` does the same, but too late for Node 22, which starts the thread pool to read that file.
+  const sizePool = `if (process.argv[2] === "server" && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = "54";`
+  return `#!/usr/bin/env node\n${check(engines, refuse)}\n${sizePool}\nvoid import("./main.js")\n`
 }

@@ -15,8 +15,8 @@ async function pack(target: string): Promise<void> {
   const work = mkdtempSync(join(tmpdir(), 'millrace-packages-'))
   const builder = new PackageBuilder(dirname(dirname(fileURLToPath(import.meta.url))))
   try {
-    const folders = await builder.all(work)
-    const args = ['pack', ...folders, '--pack-destination', target, '--ignore-scripts', '--loglevel', 'error']
+    const directories = await builder.all(work)
+    const args = ['pack', ...directories, '--pack-destination', target, '--ignore-scripts', '--loglevel', 'error']
     // On Windows npm is a batch file, which only a shell runs, and Node does not quote the arguments for it.
     const names =
       process.platform === 'win32'

@@ -4,11 +4,13 @@
 // Each library is written twice, as an ES module and as CommonJS.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join, posix, relative } from 'node:path'
 import { type OutputChunk, type OutputOptions, rolldown } from 'rolldown'
-import { BUNDLED_REQUIRE, lazyPackages, lazyPackagesIn, moduleUrl, readableImports } from './bundle-plugins.ts'
+import { BUNDLED_REQUIRE, lazyPackages, findLazyPackages, moduleUrl, readableImports } from './bundle-plugins.ts'
 import { Declarations } from './declarations.ts'
+import { KAFKAJS_MANIFEST, writeKafkajsLayout } from './kafkajs-layout.ts'
 import { launcher, nodeCheck } from './node-check.ts'
 import { bundledS3, S3_BUNDLE, writeS3Bundle } from './s3-bundle.ts'
 import {
@@ -27,8 +29,10 @@ import {
 const SHARED = 'base'
 /** Neither depends on a package nor is a dependency of one, so that a connector is installed from a single tarball. Nothing in it must exist only once. */
 const SELF_CONTAINED = 'connect'
-/** Only an ES module. */
+/** Bundled only as an ES module, which every supported Node can require. Its CommonJS entry does that, and gives CommonJS projects the types. */
 const COMMAND_LINE = 'cli'
+/** Contains the client, so that it replaces kafkajs as a single tarball. It is only CommonJS, because tracers patch `require`. */
+const KAFKAJS = 'kafkajs'
 /** A dependency that is only an ES module. The CommonJS files contain it, because their loaders could not require it. */
 const ONLY_MODULE = 'jose'
 
@@ -64,6 +68,7 @@ export class PackageBuilder {
     const programs = { main: this.source(COMMAND_LINE, 'main.js'), ...this.queryEngine }
     await this.write(target, entries, new Map(), programs)
     writeFileSync(join(target, 'dist', 'millrace.cjs'), launcher(this.engines), { mode: 0o755 })
+    writeFileSync(join(target, 'dist', COMMAND_LINE, 'index.cjs'), "module.exports = require('./index.js')\n")
   }
 
   /** Writes a complete directory for each public package and returns their paths. */
@@ -71,18 +76,37 @@ export class PackageBuilder {
     const millrace = join(target, 'millrace')
     await this.millrace(millrace)
     this.describe(this.root, millrace, {})
-    const folders = [millrace]
+    await this.kafkajs(join(target, KAFKAJS))
+    const directories = [millrace, join(target, KAFKAJS)]
     for (const [name, { manifest }] of this.packages) {
-      if (manifest.private === true) continue
-      const folder = join(target, name)
+      if (manifest.private === true || name === KAFKAJS) continue
+      const directory = join(target, name)
       const provided = this.providedTo(manifest)
       const entries = provided.has(SHARED) ? [name] : [name, SHARED]
       const programs = this.contains(name, 'query', provided) ? this.queryEngine : {}
-      const imports = await this.write(folder, entries, provided, programs)
-      this.describe(this.folderOf(name), folder, this.installed(name, provided, imports))
-      folders.push(folder)
+      const imports = await this.write(directory, entries, provided, programs)
+      this.describe(this.packageDirectory(name), directory, this.installed(name, provided, imports))
+      directories.push(directory)
     }
-    return folders
+    return directories
+  }
+
+  /** Writes the complete directory of `@millrace/kafkajs`. */
+  async kafkajs(target: string): Promise<void> {
+    const dist = join(target, 'dist')
+    const input = {
+      'kafkajs/index': this.source(KAFKAJS, 'index.ts'),
+      'kafkajs/internals': this.source(KAFKAJS, 'internals.ts'),
+      'client/index': this.source('client', 'index.ts'),
+    }
+    const chunks = await this.writeCommonJs(dist, input, new Map())
+    this.writeDeclarations(dist, [KAFKAJS, 'client'], new Map())
+    writeKafkajsLayout(target, (chunks.find(({ name }) => name === 'kafkajs/index') as OutputChunk).exports)
+    const packages = externalImports(chunks)
+      .filter((name) => !isBuiltin(name))
+      .sort()
+    const dependencies = Object.fromEntries(packages.map((name) => [name, this.version(name, KAFKAJS)]))
+    this.describe(this.packageDirectory(KAFKAJS), target, { ...KAFKAJS_MANIFEST, dependencies })
   }
 
   /** The program that runs the statements of queries. */
@@ -92,10 +116,12 @@ export class PackageBuilder {
 
   /** Whether the code of a package is bundled into another one. */
   private contains(name: string, wanted: string, provided: Provided): boolean {
-    const folders = Object.keys(this.packages.get(name)?.manifest.dependencies ?? {}).map(workspaceName)
-    return folders.some(
-      (folder) =>
-        folder !== null && !provided.has(folder) && (folder === wanted || this.contains(folder, wanted, provided)),
+    const directories = Object.keys(this.packages.get(name)?.manifest.dependencies ?? {}).map(workspaceName)
+    return directories.some(
+      (directory) =>
+        directory !== null &&
+        !provided.has(directory) &&
+        (directory === wanted || this.contains(directory, wanted, provided)),
     )
   }
 
@@ -103,11 +129,11 @@ export class PackageBuilder {
     const provided = new Map<string, string>()
     if (workspaceName(manifest.name) === SELF_CONTAINED) return provided
     for (const name of Object.keys(manifest.dependencies ?? {})) {
-      const folder = workspaceName(name)
-      const dependency = folder === null ? undefined : this.packages.get(folder)?.manifest
-      if (folder === null || dependency === undefined || dependency.private === true || folder === SELF_CONTAINED)
+      const directory = workspaceName(name)
+      const dependency = directory === null ? undefined : this.packages.get(directory)?.manifest
+      if (directory === null || dependency === undefined || dependency.private === true || directory === SELF_CONTAINED)
         continue
-      provided.set(folder, name)
+      provided.set(directory, name)
       provided.set(SHARED, this.providedTo(dependency).get(SHARED) ?? `${name}/internal/${SHARED}`)
     }
     return provided
@@ -126,11 +152,7 @@ export class PackageBuilder {
       Object.fromEntries(names.map((name) => [`${name}/index`, this.source(name, `${publicEntry(name)}.ts`)]))
     const chunks = await this.writeModules(dist, { ...inputOf(entries), ...programs }, provided)
     await this.writeCommonJs(dist, inputOf(entries.filter((name) => name !== COMMAND_LINE)), provided)
-    const { files, imports } = new Declarations((name) => this.folderOf(name, this.declarations), entries, provided)
-    for (const [path, text] of files) {
-      mkdirSync(dirname(join(dist, path)), { recursive: true })
-      writeFileSync(join(dist, path), text)
-    }
+    const imports = this.writeDeclarations(dist, entries, provided)
     // The code that reads peer.proto looks for it two directories above itself.
     const needsProto = chunks.some(({ code }) => code.includes('/peer.proto'))
     if (needsProto && target !== this.root) cpSync(join(this.root, 'proto'), join(target, 'proto'), { recursive: true })
@@ -138,12 +160,21 @@ export class PackageBuilder {
     if (chunks.some(({ code }) => code.includes('"console.css"'))) await this.writeAssets(join(dist, 'assets'))
     if (chunks.some(({ code }) => code.includes(`"${S3_BUNDLE}"`)))
       await writeS3Bundle(this.source('s3', 'index.ts'), dist)
-    const written = new Set([S3_BUNDLE, ...chunks.map(({ fileName }) => fileName)])
-    // The bundler also names imports that it has removed.
-    const left = chunks.flatMap(({ imports, dynamicImports, code }) =>
-      [...imports, ...dynamicImports].filter((name) => !written.has(name) && code.includes(`"${name}"`)),
+    return new Set([...imports, ...externalImports(chunks)])
+  }
+
+  /** Returns the specifiers of the packages that the declarations import. */
+  private writeDeclarations(dist: string, entries: readonly string[], provided: Provided): ReadonlySet<string> {
+    const { files, imports } = new Declarations(
+      (name) => this.packageDirectory(name, this.declarations),
+      entries,
+      provided,
     )
-    return new Set([...imports, ...left, ...chunks.flatMap(({ code }) => lazyPackagesIn(code))])
+    for (const [path, text] of files) {
+      mkdirSync(dirname(join(dist, path)), { recursive: true })
+      writeFileSync(join(dist, path), text)
+    }
+    return imports
   }
 
   private async writeModules(dist: string, input: Input, provided: Provided): Promise<OutputChunk[]> {
@@ -162,7 +193,7 @@ export class PackageBuilder {
     return chunks
   }
 
-  private async writeCommonJs(dist: string, input: Input, provided: Provided): Promise<void> {
+  private async writeCommonJs(dist: string, input: Input, provided: Provided): Promise<OutputChunk[]> {
     const chunks = await this.bundle(input, provided, {
       dir: dist,
       format: 'cjs',
@@ -175,6 +206,7 @@ export class PackageBuilder {
     })
     if (chunks.some(({ moduleIds }) => moduleIds.some((id) => id.includes(join('node_modules', ONLY_MODULE)))))
       cpSync(join(this.root, 'node_modules', ONLY_MODULE, 'LICENSE.md'), join(dist, `${ONLY_MODULE}.LICENSE.md`))
+    return chunks
   }
 
   private async bundle(input: Input, provided: Provided, options: OutputOptions): Promise<OutputChunk[]> {
@@ -202,34 +234,34 @@ export class PackageBuilder {
   }
 
   /** Writes what browsers load from the console: the style sheet, and all scripts as one file. */
-  private async writeAssets(folder: string): Promise<void> {
-    const source = this.folderOf('console')
+  private async writeAssets(directory: string): Promise<void> {
+    const source = this.packageDirectory('console')
     const bundle = await rolldown({ input: join(source, 'browser', 'main.ts'), platform: 'browser' })
-    await bundle.write({ file: join(folder, 'console.js'), format: 'iife', minify: true })
+    await bundle.write({ file: join(directory, 'console.js'), format: 'iife', minify: true })
     await bundle.close()
-    cpSync(join(source, 'assets', 'console.css'), join(folder, 'console.css'))
+    cpSync(join(source, 'assets', 'console.css'), join(directory, 'console.css'))
   }
 
   /** Null leaves files and Node's own modules to the bundler. */
   private resolve(specifier: string, provided: Provided): string | { id: string; external: true } | null {
     if (/^(?:[./]|node:|[A-Za-z]:|\0|@oxc-project\/)/.test(specifier)) return null
-    const folder = workspaceName(specifier)
-    const external = folder === null ? specifier : provided.get(folder)
+    const directory = workspaceName(specifier)
+    const external = directory === null ? specifier : provided.get(directory)
     if (external !== undefined) return { id: external, external: true }
-    const entry = `.${specifier.slice(`@millrace/${folder}`.length)}`
-    const path = this.packages.get(folder as string)?.manifest.exports?.[entry]
+    const entry = `.${specifier.slice(`@millrace/${directory}`.length)}`
+    const path = this.packages.get(directory as string)?.manifest.exports?.[entry]
     if (typeof path !== 'string') throw new Error(`${specifier} is not among the exports of its package`)
-    return join(this.folderOf(folder as string), path)
+    return join(this.packageDirectory(directory as string), path)
   }
 
-  private folderOf(name: string, root = this.root): string {
-    const folder = this.packages.get(name)?.folder
-    if (folder === undefined) throw new Error(`the workspace has no package ${name}`)
-    return join(root, folder)
+  private packageDirectory(name: string, root = this.root): string {
+    const directory = this.packages.get(name)?.directory
+    if (directory === undefined) throw new Error(`the workspace has no package ${name}`)
+    return join(root, directory)
   }
 
   private source(name: string, file: string): string {
-    return join(this.folderOf(name), 'src', file)
+    return join(this.packageDirectory(name), 'src', file)
   }
 
   /** The fields that differ between the workspace, which runs sources, and the installed package. */
@@ -253,17 +285,27 @@ export class PackageBuilder {
 
   /** The range in which a package needs another one. What is bundled from other packages is in the manifest of the root, except what only this one has. */
   private version(name: string, of: string): string {
-    const folder = workspaceName(name)
+    const directory = workspaceName(name)
     const range = readManifest(this.root).dependencies?.[name] ?? this.packages.get(of)?.manifest.dependencies?.[name]
-    const found = folder === null ? range : this.packages.get(folder)?.manifest.version
+    const found = directory === null ? range : this.packages.get(directory)?.manifest.version
     if (found === undefined) throw new Error(`package.json: ${name} is missing in dependencies`)
     return found
   }
 
-  private describe(from: string, to: string, changes: Partial<Manifest>): void {
+  private describe(from: string, to: string, changes: object): void {
     const { scripts: _, devDependencies: __, ...manifest } = readManifest(from)
     writeFileSync(join(to, 'package.json'), `${JSON.stringify({ ...manifest, ...changes }, null, 2)}\n`)
     cpSync(join(from, 'README.md'), join(to, 'README.md'))
     cpSync(join(this.root, 'LICENSE'), join(to, 'LICENSE'))
   }
+}
+
+/** The specifiers that bundled code loads from outside its package. */
+function externalImports(chunks: readonly OutputChunk[]): string[] {
+  const written = new Set([S3_BUNDLE, ...chunks.map(({ fileName }) => fileName)])
+  // The bundler also names imports that it has removed.
+  const left = chunks.flatMap(({ imports, dynamicImports, code }) =>
+    [...imports, ...dynamicImports].filter((name) => !written.has(name) && code.includes(`"${name}"`)),
+  )
+  return [...left, ...chunks.flatMap(({ code }) => findLazyPackages(code))]
 }

@@ -34,6 +34,7 @@ const COMMANDS = {
   'sim:planted': ['packages/verify/sim/src/planted/cli.ts'],
   'chaos:planted': ['test-e2e/src/faults/chaos-planted/main.ts'],
   hunt: ['scripts/tests/hunt.ts'],
+  mutation: ['scripts/mutation/main.ts'],
   bench: ['packages/sdk/client/bench/sdk.ts'],
   'bench:connect': ['test-e2e/src/compat/debezium/bench.ts'],
   'bench:versus': ['test-e2e/src/bench/versus/main.ts'],

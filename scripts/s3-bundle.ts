@@ -35,20 +35,20 @@ export async function writeS3Bundle(input: string, dist: string): Promise<void> 
     dynamicImportInCjs: false,
   })
   await bundle.close()
-  const folders = output[0].moduleIds.flatMap(
+  const directories = output[0].moduleIds.flatMap(
     (id) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0] ?? [],
   )
-  const licenses = Map.groupBy(new Set(folders.toSorted()), licenseOf)
-  const sections = Array.from(licenses, ([text, same]) => `${same.map(titleOf).join('\n')}\n\n${text}`)
+  const licenses = Map.groupBy(new Set(directories.toSorted()), readLicense)
+  const sections = Array.from(licenses, ([text, same]) => `${same.map(readTitle).join('\n')}\n\n${text}`)
   writeFileSync(join(dist, 's3.LICENSE.txt'), sections.join('\n\n'))
 }
 
-function titleOf(folder: string): string {
-  const { name, version, license } = readManifest(folder)
+function readTitle(directory: string): string {
+  const { name, version, license } = readManifest(directory)
   return `${name} ${version} (${license})`
 }
 
-function licenseOf(folder: string): string {
-  const names = readdirSync(folder).filter((name) => /^(?:LICENSE|NOTICE)/i.test(name))
-  return names.map((name) => readFileSync(join(folder, name), 'utf8')).join('\n')
+function readLicense(directory: string): string {
+  const names = readdirSync(directory).filter((name) => /^(?:LICENSE|NOTICE)/i.test(name))
+  return names.map((name) => readFileSync(join(directory, name), 'utf8')).join('\n')
 }

@@ -52,26 +52,30 @@ export function exportedPackages({ exports = {} }: Manifest): readonly string[] 
   return files.flatMap((file = '') => /^\.\/dist\/([^/]+)\/index\.js$/.exec(file)?.[1] ?? [])
 }
 
-export function readManifest(folder: string): Manifest {
-  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
+export function readManifest(directory: string): Manifest {
+  return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as Manifest
 }
 
 /** A package of the workspace. */
 export interface Package {
   /** Its path from the root, such as `packages/sdk/client`. */
-  readonly folder: string
+  readonly directory: string
   readonly manifest: Manifest
 }
 
 /** The packages, by their names without the scope. Each directory of `packages/` is a package or a group of them. */
 export function workspacePackages(root: string): ReadonlyMap<string, Package> {
-  const isPackage = (folder: string): boolean => existsSync(join(root, folder, 'package.json'))
-  const foldersIn = (folder: string): string[] =>
-    readdirSync(join(root, folder), { withFileTypes: true })
+  const isPackage = (directory: string): boolean => existsSync(join(root, directory, 'package.json'))
+  const listDirectories = (directory: string): string[] =>
+    readdirSync(join(root, directory), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
-      .map(({ name }) => `${folder}/${name}`)
-  const folders = foldersIn('packages').flatMap((one) => (isPackage(one) ? [one] : foldersIn(one).filter(isPackage)))
-  return new Map(folders.map((folder) => [basename(folder), { folder, manifest: readManifest(join(root, folder)) }]))
+      .map(({ name }) => `${directory}/${name}`)
+  const directories = listDirectories('packages').flatMap((one) =>
+    isPackage(one) ? [one] : listDirectories(one).filter(isPackage),
+  )
+  return new Map(
+    directories.map((directory) => [basename(directory), { directory, manifest: readManifest(join(root, directory)) }]),
+  )
 }
 
 /** The name without the scope of the package that a specifier imports, or null for a package of the npm registry. */
@@ -80,7 +84,7 @@ export function workspaceName(specifier: string): string | null {
 }
 
 /** The name of the package that contains a path from the root, or the path's first directory if there is none. */
-export function partOf(path: string): string {
+export function owningPackage(path: string): string {
   const [first = '', second = '', third = ''] = path.split(/[/\\]/)
   if (first !== 'packages') return first
   return second === 'cli' ? second : third

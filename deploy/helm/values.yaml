@@ -47,6 +47,15 @@ environmentSecret: ""
 # An existing ServiceAccount for the pods, such as one with an IAM role.
 serviceAccountName: ""
 
+# Topics, ACLs and schemas, which a Job applies after each installation and upgrade. See docs/operate/kubernetes.md.
+apply:
+  file: ""          # the text of a cluster file: --set-file apply.file=cluster.yaml
+  files: {}         # the text of each file that it refers to, by its relative path
+  args: []          # options of `millrace apply`, such as [--allow, routing]
+  secret: ""        # a Secret with admin.properties; required with security.secret
+  environmentSecret: ""  # a Secret whose keys are the variables that the file refers to
+  timeoutSeconds: 1800
+
 storage:
   size: 20Gi
   className: ""     # default: the default storage class

@@ -35,7 +35,7 @@ function subcommands(command: Command): readonly Command[] {
   return command.commands.filter((one) => visible.includes(one))
 }
 
-function optionsOf(command: Command): readonly Option[] {
+function listOptions(command: Command): readonly Option[] {
   return command.options.filter((option) => !option.hidden)
 }
 
@@ -47,7 +47,7 @@ function describe(command: Command, option: Option): string {
 function commonOptions(program: Command): ReadonlyMap<string, string> {
   const below = (command: Command): readonly Command[] => subcommands(command).flatMap((one) => [one, ...below(one)])
   const all = below(program).flatMap((one) =>
-    optionsOf(one).map((option) => [option.flags, describe(one, option)] as const),
+    listOptions(one).map((option) => [option.flags, describe(one, option)] as const),
   )
   const alike = [...Map.groupBy(all, (option) => option.join()).values()]
   return new Map(alike.filter((uses) => uses.length >= MIN_COMMANDS_OF_COMMON_OPTION).flatMap((uses) => uses))
@@ -57,13 +57,13 @@ function section(command: Command, path: readonly string[], common: ReadonlyMap<
   const name = path.join(' ')
   const head = [`${'#'.repeat(path.length)} ${name}`, sentence(command.description())]
   const children = subcommands(command).flatMap((one) => section(one, [...path, one.name()], common))
-  if (children.length > 0 && optionsOf(command).length === 0) return [...head, ...children]
-  const shared = optionsOf(command).filter((option) => common.get(option.flags) === describe(command, option))
+  if (children.length > 0 && listOptions(command).length === 0) return [...head, ...children]
+  const shared = listOptions(command).filter((option) => common.get(option.flags) === describe(command, option))
   const rows = [
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
       .map((one) => [code(one.name()), sentence(command.createHelp().argumentDescription(one))]),
-    ...optionsOf(command)
+    ...listOptions(command)
       .filter((option) => !shared.includes(option))
       .map((option) => [code(option.flags), `${option.mandatory ? 'Required. ' : ''}${describe(command, option)}`]),
   ]

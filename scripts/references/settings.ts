@@ -51,7 +51,7 @@ function nodeTable(keys: readonly ConfigKey[]): string {
     keys.map((key) => [
       code(key.name),
       key.type,
-      defaultOf(key),
+      formatDefault(key),
       key.dynamic ? 'yes' : 'no',
       sentence(key.documentation),
     ]),
@@ -62,7 +62,7 @@ function inheritingTable(keys: readonly ConfigKey[]): string {
   const inherited = ({ brokerKeys }: ConfigKey): string => brokerKeys.map(({ name }) => code(name)).join(', ')
   return table(
     ['Name', 'Type', 'Default', 'Node setting', 'Description'],
-    keys.map((key) => [code(key.name), key.type, defaultOf(key), inherited(key), sentence(key.documentation)]),
+    keys.map((key) => [code(key.name), key.type, formatDefault(key), inherited(key), sentence(key.documentation)]),
   )
 }
 
@@ -80,7 +80,7 @@ function withoutEffect(keys: readonly ConfigKey[]): string {
 }
 
 /** The value as it is written, and in a larger unit if it is a multiple of one. */
-function defaultOf({ name, default: text }: ConfigKey): string {
+function formatDefault({ name, default: text }: ConfigKey): string {
   if (text === null || text === '') return text === null ? 'none' : 'empty'
   const value = Number(text)
   const sizes = Object.entries(UNITS.find(([suffix]) => suffix.test(name))?.[1] ?? {})

@@ -36,9 +36,10 @@ function tsc(project: string): readonly string[] {
 }
 
 /** Pure packages have a configuration of their own, without Node's types, and so has the console's code for browsers. */
-const OWN_PROJECTS = Array.from(workspacePackages(ROOT).values(), ({ folder }) => `${folder}/tsconfig.json`).filter(
-  (path) => existsSync(join(ROOT, path)),
-)
+const OWN_PROJECTS = Array.from(
+  workspacePackages(ROOT).values(),
+  ({ directory }) => `${directory}/tsconfig.json`,
+).filter((path) => existsSync(join(ROOT, path)))
 
 /** Part of `npm test`. */
 export const QUICK_CHECKS: readonly Check[] = [
@@ -66,7 +67,7 @@ export async function runCheck({ name, commands }: Check): Promise<CheckResult> 
   const started = performance.now()
   const failures: string[] = []
   for (const args of commands) {
-    const failure = await failureOf(args)
+    const failure = await runForFailure(args)
     if (failure !== null) failures.push(failure)
   }
   return {
@@ -78,7 +79,7 @@ export async function runCheck({ name, commands }: Check): Promise<CheckResult> 
 }
 
 /** Resolves with the output of a command that fails, and with null if it succeeds. */
-function failureOf(args: readonly string[]): Promise<string | null> {
+function runForFailure(args: readonly string[]): Promise<string | null> {
   // The type checker and the linter are Go programs. Fewer garbage collections save them CPU time.
   const env = { GOGC: '300', ...process.env }
   const child = spawn(process.execPath, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] })

@@ -35,7 +35,7 @@ const rounds = values.rounds === undefined ? Infinity : positive('rounds', value
 const deadline =
   performance.now() + (values.minutes === undefined ? Infinity : 60_000 * positive('minutes', values.minutes))
 const output = values.json ? process.stderr : process.stdout
-const say = (text: string): void => void output.write(`${text}\n`)
+const print = (text: string): void => void output.write(`${text}\n`)
 const secondsLeft = (): number => (deadline - performance.now()) / 1000
 
 const interrupted = new AbortController()
@@ -53,7 +53,7 @@ async function run(search: Search, shareSeconds: number): Promise<Result> {
   const { name, unavailable, seconds } = search
   if (unavailable !== undefined) return { name, outcome: 'skipped', seconds: 0, reason: unavailable }
   if (shareSeconds <= 0) return { name, outcome: 'skipped', seconds: 0, reason: 'No time was left.' }
-  say(`\n== ${name}`)
+  print(`\n== ${name}`)
   const started = performance.now()
   const args = search.args(Math.ceil(Math.min(seconds ?? Infinity, shareSeconds)))
   const env = { ...process.env, ...search.env }
@@ -106,17 +106,17 @@ if (values.list) {
 } else {
   const results = await hunt()
   const failed = results.find(({ outcome }) => outcome === 'failed')
-  say('')
+  print('')
   for (const { name, outcome, seconds, reason } of results)
-    say(`${outcome.padEnd(8)}${String(seconds).padStart(6)} s  ${name}${reason === undefined ? '' : `. ${reason}`}`)
+    print(`${outcome.padEnd(8)}${String(seconds).padStart(6)} s  ${name}${reason === undefined ? '' : `. ${reason}`}`)
   const count = (outcome: Result['outcome']): number => results.filter((one) => one.outcome === outcome).length
   const hasPassed = count('passed') > 0
-  if (failed !== undefined) say(`Failed: ${failed.name}. The output above shows how to reproduce it.`)
+  if (failed !== undefined) print(`Failed: ${failed.name}. The output above shows how to reproduce it.`)
   else if (hasPassed)
-    say(`Found no bug: ${count('passed')} passed, ${count('stopped')} stopped early, ${count('skipped')} skipped.`)
+    print(`Found no bug: ${count('passed')} passed, ${count('stopped')} stopped early, ${count('skipped')} skipped.`)
   else if (count('stopped') > 0)
-    say('No search finished, so there is no result. Allow more --minutes, or choose fewer parts.')
-  else say('No search could run.')
+    print('No search finished, so there is no result. Allow more --minutes, or choose fewer parts.')
+  else print('No search could run.')
   if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`)
   process.exitCode = failed !== undefined || !hasPassed ? 1 : interrupted.signal.aborted ? 130 : 0
 }

@@ -41,7 +41,7 @@ interface Plan {
 
 function plan(): Plan {
   if (values['type-aware']) return { checks: TYPE_AWARE_CHECKS, suites: [] }
-  if (values.suite !== undefined) return { checks: [], suites: values.suite.split(',').map(suiteOf) }
+  if (values.suite !== undefined) return { checks: [], suites: values.suite.split(',').map(resolveSuite) }
   if (positionals.length > 0)
     return {
       checks: [],
@@ -53,16 +53,16 @@ function plan(): Plan {
   return { checks, suites: ['fast'], budgetSeconds: BUDGET_SECONDS }
 }
 
-function suiteOf(name: string): string {
+function resolveSuite(name: string): string {
   return Object.hasOwn(SUITES, name)
     ? name
     : refuse(`There is no suite "${name}". Use one of: ${Object.keys(SUITES).join(', ')}.`)
 }
 
-function filterOf(name: string): string {
+function toFilter(name: string): string {
   const packages = workspacePackages(ROOT)
-  const folder = packages.get(name.replace(/^@millrace\//, ''))?.folder
-  if (folder !== undefined) return join(folder, '/')
+  const directory = packages.get(name.replace(/^@millrace\//, ''))?.directory
+  if (directory !== undefined) return join(directory, '/')
   if (!existsSync(name))
     refuse(`"${name}" is no package, file or folder. The packages are: ${[...packages.keys()].join(', ')}.`)
   // The slash keeps packages/connect/connect from selecting packages/connect/connect-s3.
@@ -70,13 +70,13 @@ function filterOf(name: string): string {
 }
 
 const { checks, suites, budgetSeconds = Infinity } = plan()
-const filters = positionals.map(filterOf)
+const filters = positionals.map(toFilter)
 const workers = values.workers === undefined ? undefined : positive('workers', values.workers)
 const status = new StatusLine(values.json ? process.stderr : process.stdout)
-const say = (text: string): void => void status.output.write(`${text}\n`)
+const print = (text: string): void => void status.output.write(`${text}\n`)
 
-function sayStep({ name, passed, seconds }: Omit<CheckResult, 'output'>, detail = ''): void {
-  say(`${passed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)}${seconds.toFixed(1).padStart(7)} s  ${detail}`.trimEnd())
+function printStep({ name, passed, seconds }: Omit<CheckResult, 'output'>, detail = ''): void {
+  print(`${passed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)}${seconds.toFixed(1).padStart(7)} s  ${detail}`.trimEnd())
 }
 
 async function runChecks(): Promise<readonly CheckResult[]> {
@@ -85,7 +85,7 @@ async function runChecks(): Promise<readonly CheckResult[]> {
     status.set('checks', check.name)
     const result = await runCheck(check)
     status.output.write(result.output)
-    sayStep(result)
+    printStep(result)
     results.push(result)
   }
   status.set('checks', null)
@@ -107,28 +107,28 @@ async function runTests(): Promise<SuitesResult | null> {
   status.set('tests', null)
   const sum = (key: 'passed' | 'failed' | 'skipped'): string =>
     `${result.files.reduce((all, file) => all + file[key], 0)} ${key}`
-  sayStep(
+  printStep(
     { name: 'tests', ...result },
     `${sum('passed')}, ${sum('failed')}, ${sum('skipped')} in ${result.files.length} files`,
   )
   return result
 }
 
-async function saySkipped(files: readonly FileResult[]): Promise<void> {
+async function printSkipped(files: readonly FileResult[]): Promise<void> {
   const skipping = files.filter(({ skipped }) => skipped > 0)
   // Fast tests need nothing beside Node, so they are skipped only where they do not apply.
   if (skipping.length === 0 || suites.every((suite) => suite === 'fast')) return
-  for (const { path, skipped } of skipping) say(`  ${skipped} skipped in ${path}`)
+  for (const { path, skipped } of skipping) print(`  ${skipped} skipped in ${path}`)
   const { unmetRequirements } = await import('./requirements.ts')
-  for (const line of unmetRequirements(suites)) say(line)
+  for (const line of unmetRequirements(suites)) print(line)
 }
 
-function sayOverBudget(seconds: number, files: readonly FileResult[]): void {
-  say(
+function printOverBudget(seconds: number, files: readonly FileResult[]): void {
+  print(
     `Warning: this took ${seconds.toFixed(0)} s, and the budget on two quiet cores is ${budgetSeconds} s. The slowest files:`,
   )
   for (const file of files.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES))
-    say(`${file.seconds.toFixed(1).padStart(7)} s  ${file.path}`)
+    print(`${file.seconds.toFixed(1).padStart(7)} s  ${file.path}`)
 }
 
 const [checked, tested] = await Promise.all([runChecks(), runTests()])
@@ -136,16 +136,16 @@ status[Symbol.dispose]()
 const seconds = performance.now() / 1000
 const { files = [], coverage = [] } = tested ?? {}
 for (const { package: name, covered, lines } of coverage)
-  say(`${name.padEnd(24)}${((100 * covered) / lines).toFixed(1).padStart(6)} %  ${covered} of ${lines} lines`)
-await saySkipped(files)
-if (seconds > budgetSeconds) sayOverBudget(seconds, files)
+  print(`${name.padEnd(24)}${((100 * covered) / lines).toFixed(1).padStart(6)} %  ${covered} of ${lines} lines`)
+await printSkipped(files)
+if (seconds > budgetSeconds) printOverBudget(seconds, files)
 if (values.times !== undefined)
   appendFileSync(values.times, files.map((file) => `${file.seconds.toFixed(1)} ${file.path}\n`).join(''))
 const failed = [
   ...checked.filter(({ passed }) => !passed).map(({ name }) => name),
   ...(tested?.passed === false ? ['tests'] : []),
 ]
-say(failed.length === 0 ? `All passed in ${seconds.toFixed(0)} s.` : `Failed: ${failed.join(', ')}.`)
+print(failed.length === 0 ? `All passed in ${seconds.toFixed(0)} s.` : `Failed: ${failed.join(', ')}.`)
 const json = values.json
   ? `${JSON.stringify({ passed: failed.length === 0, seconds, checks: checked, tests: tested })}\n`
   : ''

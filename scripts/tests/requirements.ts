@@ -13,8 +13,8 @@ interface Requirement {
 }
 
 function onPath(...programs: readonly string[]): boolean {
-  const folders = (process.env['PATH'] ?? '').split(delimiter)
-  return programs.every((program) => folders.some((folder) => existsSync(join(folder, program))))
+  const directories = (process.env['PATH'] ?? '').split(delimiter)
+  return programs.every((program) => directories.some((directory) => existsSync(join(directory, program))))
 }
 
 function succeeds(program: string, ...args: readonly string[]): boolean {

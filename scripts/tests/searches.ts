@@ -3,7 +3,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios.ts'
 import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
-import { partOf, ROOT } from '../workspace.ts'
+import { owningPackage, ROOT } from '../workspace.ts'
 
 /** Random tests run this multiple of the cases that they run in CI. */
 const DEPTH = process.env['MILLRACE_DEPTH'] ?? '6'
@@ -45,16 +45,16 @@ const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) &
 const SECURED_FILES = TEST_FILES.filter(
   (path) => !PLANTED_FILES.includes(path) && (HAS_SERVERS || !/[/\\]e2e[/\\]/.test(path)),
 ).flatMap((path) => {
-  const folders = path.replaceAll('\\', '/')
-  if (folders.startsWith('packages/node/testing/test/client/')) return [{ path, part: 'client' }]
-  return /^packages\/(cli|sdk|connect|services)\//.test(folders) ? [{ path, part: partOf(path) }] : []
+  const directories = path.replaceAll('\\', '/')
+  if (directories.startsWith('packages/node/testing/test/client/')) return [{ path, part: 'client' }]
+  return /^packages\/(cli|sdk|connect|services)\//.test(directories) ? [{ path, part: owningPackage(path) }] : []
 })
 
 /** The round trips of connectors span packages, and are also a part of their own. So are the queries that PostgreSQL judges, and the random DDL. */
 function randomParts(path: string): readonly string[] {
-  if (path.endsWith('postgres-queries.test.ts')) return [partOf(path), 'sql']
-  if (/connect.*random-(?:ddl|migrations)/.test(path)) return [partOf(path), `${partOf(path)}-ddl`]
-  return /connect.*round-trips/.test(path) ? [partOf(path), 'round-trips'] : [partOf(path)]
+  if (path.endsWith('postgres-queries.test.ts')) return [owningPackage(path), 'sql']
+  if (/connect.*random-(?:ddl|migrations)/.test(path)) return [owningPackage(path), `${owningPackage(path)}-ddl`]
+  return /connect.*round-trips/.test(path) ? [owningPackage(path), 'round-trips'] : [owningPackage(path)]
 }
 
 /** Returns the searches of one round for these parts, or for all if there is none. */
@@ -62,7 +62,7 @@ export function searchesFor(parts: readonly string[], seed: number): readonly Se
   const isChosen = (...names: readonly string[]): boolean =>
     parts.length === 0 || names.some((name) => parts.includes(name))
   const random = RANDOM_FILES.filter((path) => isChosen(...randomParts(path)))
-  const planted = PLANTED_FILES.filter((path) => isChosen(partOf(path), 'planted'))
+  const planted = PLANTED_FILES.filter((path) => isChosen(owningPackage(path), 'planted'))
   const secured = SECURED_FILES.filter(({ part }) => isChosen(part, 'secured'))
   // In another order each time, so that short hunts do not all run the same files.
   const shuffled = [...VITEST, '--sequence.shuffle.files', `--sequence.seed=${seed}`]
@@ -119,7 +119,7 @@ function simulations(seed: number): readonly Search[] {
       name: 'random operations on a log',
       parts: ['storage'],
       seconds: 60,
-      args: timed('packages/cluster/storage/test/lives.ts'),
+      args: timed('packages/cluster/storage/test/run-scenarios.ts'),
     },
     {
       name: 'random programs of streams',
@@ -210,7 +210,7 @@ function plantedBugs(files: readonly string[]): readonly Search[] {
     isPlanted: true,
   })
   return [
-    search('state machines and logs', files.map(partOf), [...VITEST, ...files]),
+    search('state machines and logs', files.map(owningPackage), [...VITEST, ...files]),
     search('simulated clusters', ['sim'], ['packages/verify/sim/src/planted/cli.ts', '--bail']),
     search('real nodes', ['chaos'], ['test-e2e/src/faults/chaos-planted/main.ts', '--bail']),
   ]

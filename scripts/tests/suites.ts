@@ -10,7 +10,7 @@ import {
   type TestState,
   type Vitest,
 } from 'vitest/node'
-import { partOf, ROOT } from '../workspace.ts'
+import { owningPackage, ROOT } from '../workspace.ts'
 
 export interface FileResult {
   readonly path: string
@@ -71,7 +71,7 @@ export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
   const results: Reporter = {
     onTestRunStart: (specifications) => void (total = specifications.length),
     onTestModuleEnd(module) {
-      files.push(resultOf(module))
+      files.push(toFileResult(module))
       const failed = files.filter((file) => file.failed > 0).length
       options.progress(`${files.length} of ${total} files${failed === 0 ? '' : `, ${failed} failed`}`)
     },
@@ -93,7 +93,7 @@ export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
   return { passed: passed && !process.exitCode, seconds: (performance.now() - started) / 1000, files, coverage }
 }
 
-function resultOf(module: TestModule): FileResult {
+function toFileResult(module: TestModule): FileResult {
   const count = (state: TestState): number => Array.from(module.children.allTests(state)).length
   const { duration, collectDuration } = module.diagnostic()
   return {
@@ -106,7 +106,7 @@ function resultOf(module: TestModule): FileResult {
 }
 
 function byPackage(map: CoverageMap): readonly LineCoverage[] {
-  const packages = Map.groupBy(map.files(), (path) => partOf(relative(ROOT, path)))
+  const packages = Map.groupBy(map.files(), (path) => owningPackage(relative(ROOT, path)))
   return Array.from(packages, ([name, paths]) => {
     const hits = paths.flatMap((path) => Object.values(map.fileCoverageFor(path).getLineCoverage()))
     return { package: name, covered: hits.filter((count) => count > 0).length, lines: hits.length }

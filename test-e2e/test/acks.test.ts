@@ -6,7 +6,7 @@ import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-v
 import { badLines } from '../src/harness/cluster/log-lines.ts'
 import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { readBack } from '../src/harness/cluster/clients/read-back.ts'
-import type { FetchAnswer } from '../src/harness/cluster/clients/wire.ts'
+import type { FetchResult } from '../src/harness/cluster/clients/wire.ts'
 import { hasKcat } from '../src/harness/cluster/clients/writers.ts'
 
 const TOPIC = 'acks'
@@ -37,7 +37,7 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
-function readFrom(offset: number): Promise<FetchAnswer> {
+function readFrom(offset: number): Promise<FetchResult> {
   return view.askNode(leader, (wire) => wire.fetch(TOPIC, offset, { waitMs: 50 }))
 }
 
@@ -147,7 +147,7 @@ describe('with a paused follower', () => {
 
   it('consumers cannot read beyond the high watermark', async () => {
     expect(await latest()).toBe(before)
-    for (let look = 0; look < 5; look++) {
+    for (let poll = 0; poll < 5; poll++) {
       const { values, highWatermark } = await readFrom(before)
       expect({ values, highWatermark }).toEqual({ values: [], highWatermark: before })
     }

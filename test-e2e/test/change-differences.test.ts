@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { type Difference, differencesOf } from '../src/compat/debezium/differences.ts'
+import { type Difference, findDifferences } from '../src/compat/debezium/differences.ts'
 import type { ChangeRecord, Recording } from '../src/compat/debezium/reader.ts'
 
 interface Change {
@@ -38,7 +38,7 @@ function differences(
     offsets: [],
     failure: null,
   }))
-  return differencesOf(theirs!, ours!, { isSameRun }).map(({ path, debezium, millrace, records }) => ({
+  return findDifferences(theirs!, ours!, { isSameRun }).map(({ path, debezium, millrace, records }) => ({
     path,
     debezium,
     millrace,

@@ -117,11 +117,11 @@ describe.skipIf(missing !== null)(`a harness that ends without closing its names
   /** Runs a harness with one node in a process of its own. */
   async function harness(): Promise<ChildProcess> {
     // After SIGKILL the logs remain.
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-harness-'))
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-harness-'))
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
     const text = `
       import { createEnvironment } from '@millrace/chaos'
-      const { nodes } = await createEnvironment(${JSON.stringify({ ...options, folder })})
+      const { nodes } = await createEnvironment(${JSON.stringify({ ...options, directory })})
       await nodes[0].start()
       process.send('started')
       setInterval(() => {}, 1_000)`

@@ -39,11 +39,11 @@ function reportOf(lost: number): ChaosReport {
 }
 
 describe.skipIf(CHROMIUM === undefined)('the page of a chaos run in a browser', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-chaos-page-'))
-  afterAll(() => rmSync(folder, { recursive: true, force: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-page-'))
+  afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
   it('shows the verdict, and the operations around a violation after a click', async () => {
-    const file = join(folder, 'report.html')
+    const file = join(directory, 'report.html')
     writeFileSync(file, renderPage(reportOf(25)))
     const browser = await startBrowser()
     try {

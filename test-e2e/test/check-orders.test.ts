@@ -6,8 +6,8 @@ const GOOD = { lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [] 
 
 /** The order `number` of customer a, at the same offset of partition 0, handled within a millisecond. */
 function handling(number: number, startedMs: number, rest: Partial<Handling> = {}): Handling {
-  const place = { partition: 0, offset: number, assignment: 'worker-1/1' }
-  return { customer: 'a', number, startedMs, endedMs: startedMs + 1, ...place, ...rest }
+  const position = { partition: 0, offset: number, assignment: 'worker-1/1' }
+  return { customer: 'a', number, startedMs, endedMs: startedMs + 1, ...position, ...rest }
 }
 
 function check(handlings: History['handlings'], commits: readonly (readonly [number, number])[] = []) {

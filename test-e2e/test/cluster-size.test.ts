@@ -1,16 +1,12 @@
 // Adds a broker to a cluster and removes another one with `millrace cluster`, and looks at the result with Kafka's tools.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
+import { runProgram } from '../../packages/node/testing/test/run-program.ts'
 import { hasKafka, kafkaTool, type KafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
 import { CLI } from '../src/harness/cluster/node-program.ts'
 
 async function millrace(cluster: TestCluster, ...args: readonly string[]): Promise<string> {
-  const child = spawn(process.execPath, [CLI, ...args, '-b', cluster.bootstrap.join(',')])
-  let printed = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (printed += chunk.toString()))
-  const [code] = (await once(child, 'close')) as [number | null]
+  const { code, output: printed } = await runProgram('.', [CLI, ...args, '-b', cluster.bootstrap.join(',')])
   expect({ code, printed: code === 0 ? '' : printed }).toEqual({ code: 0, printed: '' })
   return printed
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { judge, type SeenChange } from '../src/faults/connector-kills/judge.ts'
-import { changeIn } from '../src/faults/connector-kills/seen-changes.ts'
+import { parseChange } from '../src/faults/connector-kills/seen-changes.ts'
 
 const GOOD = { lost: [], outOfOrder: [], invented: [], repeated: 0 }
 const committed = [1, 2, 3, 4].map((version) => ({ id: 7, version, isDeletion: false }))
@@ -46,16 +46,16 @@ describe('the comparison of committed changes', () => {
   })
 
   it('reads change events and rows of a journal', () => {
-    expect(changeIn('{"op":"r","before":null,"after":{"id":1,"version":3}}')).toEqual({
+    expect(parseChange('{"op":"r","before":null,"after":{"id":1,"version":3}}')).toEqual({
       id: 1,
       version: 3,
       isSnapshot: true,
     })
-    expect(changeIn('{"op":"d","before":{"id":1,"version":3},"after":null}')).toEqual({
+    expect(parseChange('{"op":"d","before":{"id":1,"version":3},"after":null}')).toEqual({
       id: 1,
       version: 4,
       isSnapshot: false,
     })
-    expect(changeIn('{"entry":9,"id":1,"version":2,"op":"u"}')).toEqual({ id: 1, version: 2, isSnapshot: false })
+    expect(parseChange('{"entry":9,"id":1,"version":2,"op":"u"}')).toEqual({ id: 1, version: 2, isSnapshot: false })
   })
 })

@@ -68,7 +68,7 @@ const QUESTIONS: readonly Question[] = [
 ]
 
 describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
-  const authority = new TestCa()
+  const ca = new TestCa()
   let cluster: ProcessCluster
   let listeners: readonly SaslListener[]
   let browser: Browser
@@ -81,7 +81,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     createClient({
       bootstrap: listeners.map(({ port }) => `127.0.0.1:${port}`),
       clientId,
-      tls: { ca: authority.certificate },
+      tls: { ca: ca.certificate },
       sasl: { mechanism: 'PLAIN', username, password: USERS[username] },
     })
 
@@ -93,9 +93,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:ANONYMOUS;User:mara',
     ])
-    listeners = await Promise.all(
-      cluster.nodes.map((node) => addSaslListener(node, { authority, tls: true, users: USERS })),
-    )
+    listeners = await Promise.all(cluster.nodes.map((node) => addSaslListener(node, { ca, tls: true, users: USERS })))
     appendFileSync(cluster.node(1).configFile, `console.listener=127.0.0.1:${port}\n`)
     await cluster.startAll()
     await using mara = clientOf('mara', 'notebook')
@@ -111,7 +109,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     await tracker?.close({ timeoutMs: 0 })
     await browser?.close()
     await cluster?.stop()
-    authority.remove()
+    ca.remove()
   })
 
   async function pageOf(user: keyof typeof USERS): Promise<Page> {

@@ -64,17 +64,17 @@ describe.skipIf(!hasEngine)('the command dev of the image', () => {
   })
 
   it('serves the application and the host in the recipe for Compose', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-recipe-'))
-    cpSync(join(RECIPES, 'compose'), folder, { recursive: true })
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-recipe-'))
+    cpSync(join(RECIPES, 'compose'), directory, { recursive: true })
     const application = `(${writing('$KAFKA_BROKERS')}) && until millrace schema list --registry $SCHEMA_REGISTRY_URL; do sleep 1; done`
-    writeFileSync(join(folder, 'Dockerfile'), `FROM ${IMAGE}\nENTRYPOINT ${application}\n`)
+    writeFileSync(join(directory, 'Dockerfile'), `FROM ${IMAGE}\nENTRYPOINT ${application}\n`)
     const [port, consolePort] = await freePorts(2)
-    const project = ['compose', '--project-directory', folder, '-p', `millrace-recipe-${process.pid}`]
+    const project = ['compose', '--project-directory', directory, '-p', `millrace-recipe-${process.pid}`]
     const compose = (...args: string[]) =>
       run('docker', [...project, ...args], { KAFKA_PORT: port, CONSOLE_PORT: consolePort })
     onTestFinished(async () => {
       await compose('down', '--volumes', '--rmi', 'local')
-      rmSync(folder, { recursive: true })
+      rmSync(directory, { recursive: true })
     })
     await compose('run', '--rm', 'app')
 

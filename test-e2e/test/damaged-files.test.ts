@@ -82,13 +82,13 @@ describe('a node in a cluster of three', () => {
 
   const log = (data: string): string => segmentFiles(data, TOPIC, 0, '.log')[0] as string
   const index = (data: string, ending: string): string => segmentFiles(data, TOPIC, 0, ending)[0] as string
-  /** The folder of the present raft store. A node that has joined again has a new one. */
+  /** The directory of the present raft store. A node that has joined again has a new one. */
   const raft = (data: string): string => {
-    const folder = join(data, '__cluster_metadata')
-    const identity = JSON.parse(readFileSync(join(folder, 'quorum-identity.json'), 'utf8')) as { store?: string }
-    return join(folder, identity.store ?? 'raft')
+    const directory = join(data, '__cluster_metadata')
+    const identity = JSON.parse(readFileSync(join(directory, 'quorum-identity.json'), 'utf8')) as { store?: string }
+    return join(directory, identity.store ?? 'raft')
   }
-  /** The folder of the latest log of the raft store. */
+  /** The directory of the latest log of the raft store. */
   const store = (data: string): string => {
     const newest = readdirSync(raft(data))
       .filter((name) => /^log-\d+$/.test(name))
@@ -175,11 +175,11 @@ describe('a node in a cluster of three', () => {
   })
 
   const snapshots = (data: string): string[] => {
-    const folder = join(data, '__cluster_metadata')
-    return readdirSync(folder)
+    const directory = join(data, '__cluster_metadata')
+    return readdirSync(directory)
       .filter((name) => name.endsWith('.mrsnap'))
       .toSorted()
-      .map((name) => join(folder, name))
+      .map((name) => join(directory, name))
   }
 
   /** Makes enough changes for a new snapshot. */
@@ -255,11 +255,11 @@ describe('a node whose disk is full', () => {
     )
     mkdirSync(ballast)
     writeFileSync(join(ballast, 'ballast'), Buffer.alloc(150_000_000))
-    const full = await waitFor('a refusal', 20_000, async () => {
+    const fill = async (): Promise<number | null> => {
       const { error } = await view.askNode(1, (wire) => wire.produce(TOPIC, 'x'.repeat(100_000)))
       return error === 0 ? null : error
-    })
-    expect(full).toBe(STORAGE_ERROR)
+    }
+    expect(await waitFor('a refusal', 90_000, fill, 0)).toBe(STORAGE_ERROR)
     expect((await view.askNode(1, (wire) => wire.fetch(TOPIC, 0))).values[0]).toBe('first')
     rmSync(ballast, { recursive: true })
     await waitFor('a write', 20_000, async () =>

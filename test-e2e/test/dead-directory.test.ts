@@ -22,7 +22,7 @@ describe.skipIf(missing !== null)(`a node with a log directory on a disk of its 
 
   beforeAll(async () => {
     disk = new MountedDisk(150)
-    more = join(disk.folder, 'more')
+    more = join(disk.directory, 'more')
     cluster = await ProcessCluster.prepare(1)
     node = cluster.node(1)
     const config = readFileSync(node.configFile, 'utf8')

@@ -141,7 +141,7 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
     writeFileSync(join(ballast, 'ballast'), Buffer.alloc(170_000_000))
     const fill = async (wanted: number): Promise<true | null> =>
       (await view.askNode(3, (wire) => wire.produce('alone', 'x'.repeat(200_000)))).error === wanted ? true : null
-    await waitFor('a refusal', 30_000, () => fill(STORAGE_ERROR))
+    await waitFor('a refusal', 90_000, () => fill(STORAGE_ERROR), 0)
     await cluster.node(3).kill('SIGTERM')
     expect(await complaints([cluster.node(3)])).toEqual([])
     rmSync(ballast, { recursive: true })

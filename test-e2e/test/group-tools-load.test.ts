@@ -97,8 +97,8 @@ describe.skipIf(!hasKafka)('kafka-consumer-groups and millrace group describe un
       const after = await ours()
       expect(between.size).toBe(GROUPS.length * PARTITIONS)
       expect([...before.keys()].toSorted()).toEqual([...between.keys()].toSorted())
-      for (const [place, row] of between) {
-        const [first, last] = [before.get(place), after.get(place)] as [Row, Row]
+      for (const [key, row] of between) {
+        const [first, last] = [before.get(key), after.get(key)] as [Row, Row]
         const written = last.end - first.end
         const committed = last.committed - first.committed
         expect(row.lag).toBe(row.end - row.committed)

@@ -12,7 +12,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
 import { S3Server } from '../../packages/core/s3/test/s3-server.ts'
 import { FIRST_RELEASE, releasedFile, releases } from '../src/harness/cluster/released-program.ts'
+import { npmInstall } from '../src/harness/npm-install.ts'
 import { testOwnConnector } from './own-connector.ts'
+import { testPackedKafkajs } from './packed-kafkajs.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
 import { testPackedShop } from './shop/packed.ts'
 import { HAS_WINE, runOnWindows } from '../src/compat/windows/wine.ts'
@@ -37,9 +39,9 @@ const COMPILER_OPTIONS = {
   types: ['node'],
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-installation-'))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-installation-'))
 const running = dirname(process.execPath)
-const node22 = join(folder, 'node-22', 'node_modules', String(NODE_22), 'bin')
+const node22 = join(directory, 'node-22', 'node_modules', String(NODE_22), 'bin')
 
 /** The environment of a user whose Node is in `bin`. */
 function environment(bin: string): NodeJS.ProcessEnv {
@@ -52,14 +54,14 @@ async function run(project: string, command: string, args: readonly string[], bi
 }
 
 async function install(name: string, ...args: readonly string[]): Promise<string> {
-  const project = join(folder, name)
+  const project = join(directory, name)
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), JSON.stringify({ name, private: true, type: 'module' }))
-  await run(project, 'npm', ['install', '--no-audit', '--no-fund', ...args])
+  await npmInstall(args, { cwd: project, env: environment(running) })
   return project
 }
 
-const tarballs = join(folder, 'tarballs')
+const tarballs = join(directory, 'tarballs')
 let packing: Promise<{ readonly stderr: string }> | undefined
 
 /** Makes the tarballs at the first call. Resolves with the warnings. */
@@ -173,7 +175,7 @@ function beginInstallations(): void {
 
 afterAll(async () => {
   await Promise.allSettled(Object.values(installations))
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(directory, { recursive: true, force: true })
 })
 
 // `npm run e2e -- windows` has further steps.
@@ -245,7 +247,7 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
   })
 
   it('tells an older Node which one it needs', async () => {
-    const node20 = join(folder, 'node-20', 'node_modules', String(NODE_22), 'bin')
+    const node20 = join(directory, 'node-20', 'node_modules', String(NODE_22), 'bin')
     const needs = /needs Node 22\.15 or newer, and this is Node 20\./
     await expect(run(project, 'npx', ['millrace', '--version'], node20)).rejects.toMatchObject({
       code: 1,
@@ -272,7 +274,7 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
   })
 
   it('can be bundled without further options', async () => {
-    const esbuild = join(folder, 'tools', 'node_modules', '.bin', 'esbuild')
+    const esbuild = join(directory, 'tools', 'node_modules', '.bin', 'esbuild')
     for (const name of ['program', 'everything']) {
       const options = ['--bundle', '--platform=node', '--format=esm', `--outfile=${name}.mjs`]
       await run(project, esbuild, [`${name}.js`, ...options])
@@ -323,16 +325,20 @@ describe.skipIf(NODE_22 === undefined)('Packing', () => {
 describe.skipIf(NODE_22 === undefined)('A service with the tarballs', () => {
   beforeAll(installAll, INSTALL_TIMEOUT_MS)
   testProjectKinds({
-    project: join(folder, 'from-tarballs'),
-    tools: join(folder, 'tools', 'node_modules'),
-    oldestNode: join(folder, 'node-oldest', 'node_modules', String(NODE_22), 'bin', 'node'),
+    project: join(directory, 'from-tarballs'),
+    tools: join(directory, 'tools', 'node_modules'),
+    oldestNode: join(directory, 'node-oldest', 'node_modules', String(NODE_22), 'bin', 'node'),
   })
 })
 
 describe.skipIf(NODE_22 === undefined)('The connector of the manual', () => {
-  testOwnConnector(join(folder, 'own-connector'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
+  testOwnConnector(join(directory, 'own-connector'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
+})
+
+describe.skipIf(NODE_22 === undefined)('The replacement for kafkajs', () => {
+  testPackedKafkajs(join(directory, 'kafkajs'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
 })
 
 describe.skipIf(NODE_22 === undefined)('The shop outside the checkout', () => {
-  testPackedShop(join(folder, 'shop'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
+  testPackedShop(join(directory, 'shop'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
 })

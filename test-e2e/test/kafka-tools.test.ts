@@ -118,11 +118,11 @@ describe.skipIf(!hasKafka)('Kafka’s own tools', () => {
   })
 
   it('delete-records moves the log start', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-e2e-json-'))
-    const file = join(folder, 'offsets.json')
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-e2e-json-'))
+    const file = join(directory, 'offsets.json')
     writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic: TOPIC, partition: 0, offset: -1 }] }))
     const deleted = await tool('delete-records', ['--bootstrap-server', bootstrap, '--offset-json-file', file])
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
     const end = Number(/partition: tools-0\s+low_watermark: (\d+)/.exec(deleted)?.[1])
     const earliest = await tool('get-offsets', [
       '--bootstrap-server',
@@ -198,12 +198,12 @@ describe.skipIf(!hasKafka)('Kafka’s own tools', () => {
 })
 
 describe('a properties file', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-e2e-config-'))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-e2e-config-'))
 
-  afterAll(() => rmSync(folder, { recursive: true }))
+  afterAll(() => rmSync(directory, { recursive: true }))
 
   function start(text: string | null): Promise<{ code: number | null; said: string; out: string; file: string }> {
-    const file = join(folder, 'server.properties')
+    const file = join(directory, 'server.properties')
     if (text === null) rmSync(file, { force: true })
     else writeFileSync(file, text)
     return new Promise((resolve) => {

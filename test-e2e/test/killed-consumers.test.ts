@@ -5,7 +5,7 @@ import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { waitFor } from '../src/harness/cluster/cluster-view.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
-import { type Place, Reader } from './programs/reader.ts'
+import { type Position, Reader } from './programs/reader.ts'
 
 const PARTITIONS = 6
 const TOPIC = 'read-on'
@@ -98,7 +98,9 @@ describe('a group of kafkajs consumers', () => {
     await readOn([stays])
     expect(skipped([stays, goes], written)).toEqual([])
     const had = new Set(goes.read.map(nameOf))
-    const again = stays.read.slice(before).filter((place) => own.includes(place.partition) && had.has(nameOf(place)))
+    const again = stays.read
+      .slice(before)
+      .filter((position) => own.includes(position.partition) && had.has(nameOf(position)))
     expect(again.filter(({ partition, offset }) => offset < (floor.get(partition) ?? 0))).toEqual([])
     const taken = new Set(stays.read.slice(before).map(({ partition }) => partition))
     expect(own.filter((partition) => !taken.has(partition))).toEqual([])
@@ -126,13 +128,14 @@ describe('a group of kafkajs consumers', () => {
   })
 })
 
-function nameOf({ partition, offset }: Place): string {
+function nameOf({ partition, offset }: Position): string {
   return `${partition}@${offset}`
 }
 
-function furthest(places: readonly Place[]): Map<number, number> {
+function furthest(positions: readonly Position[]): Map<number, number> {
   const furthest = new Map<number, number>()
-  for (const { partition, offset } of places) furthest.set(partition, Math.max(offset, furthest.get(partition) ?? -1))
+  for (const { partition, offset } of positions)
+    furthest.set(partition, Math.max(offset, furthest.get(partition) ?? -1))
   return furthest
 }
 

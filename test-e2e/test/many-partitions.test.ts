@@ -85,7 +85,7 @@ describe.skipIf(!hasProc)('three hundred idle partitions on three nodes', () => 
   beforeAll(async () => {
     cluster = await ProcessCluster.start(3)
     const view = new ClusterView(cluster)
-    const assignments = Array.from({ length: 300 }, (_, at) => [0, 1, 2].map((place) => ((at + place) % 3) + 1))
+    const assignments = Array.from({ length: 300 }, (_, at) => [0, 1, 2].map((index) => ((at + index) % 3) + 1))
     await view.createTopic(TOPIC, assignments, { 'min.insync.replicas': '2' })
     await view.inSync(TOPIC, 3)
   })

@@ -36,7 +36,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
   beforeAll(async () => {
     kafka = await ProcessCluster.start(1, SOURCE, apacheKafka())
     source = createClient({ bootstrap: kafka.bootstrap })
-    from = join(kafka.folder, 'source.properties')
+    from = join(kafka.directory, 'source.properties')
     writeFileSync(from, `bootstrap.servers=${kafka.bootstrap.join()}\n`)
     target = await createTestCluster({
       users: { admin: 'admin-secret' },
@@ -46,9 +46,9 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
         'super.users': 'User:admin',
       },
     })
-    to = join(kafka.folder, 'target.properties')
-    const authority = join(kafka.folder, 'authority.pem')
-    writeFileSync(authority, target.authority ?? '')
+    to = join(kafka.directory, 'target.properties')
+    const ca = join(kafka.directory, 'authority.pem')
+    writeFileSync(ca, target.ca ?? '')
     const login =
       'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin-secret";'
     const lines = [
@@ -57,7 +57,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
       'sasl.mechanism=PLAIN',
       `sasl.jaas.config=${login}`,
       'ssl.truststore.type=PEM',
-      `ssl.truststore.location=${authority}`,
+      `ssl.truststore.location=${ca}`,
     ]
     writeFileSync(to, lines.join('\n'))
   })
@@ -92,8 +92,8 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
         })
         .catch(() => undefined)
     // A transaction has ended for its producer before its markers are written.
-    const places = [0, 1].map((partition) => ({ topic: 'payments', partition }))
-    await expect.poll(() => source.admin.partitionOffsets(places, 'last-stable'), LONG_TIMEOUT).toEqual([6, 6])
+    const partitions = [0, 1].map((partition) => ({ topic: 'payments', partition }))
+    await expect.poll(() => source.admin.partitionOffsets(partitions, 'last-stable'), LONG_TIMEOUT).toEqual([6, 6])
     await source.producer().sendAll(['1', '2', '3'].map((value) => ({ topic: 'prices', key: 'apple', value })))
     await source.admin.groups.alterOffsets('billing', [{ topic: 'payments', partition: 0, offset: 2 }])
 
@@ -138,9 +138,9 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     const [, commands = ''] =
       /```sh\ncd \/var\/kafka\/(__cluster_metadata-0\n[^`]*)```/.exec(readFileSync(PAGE, 'utf8')) ?? []
     const tool = 'exec java -XX:TieredStopAtLevel=1 -cp "$KAFKA_LIBS/*" org.apache.kafka.tools.DumpLogSegments "$@"'
-    writeFileSync(join(kafka.folder, 'kafka-dump-log.sh'), `#!/bin/sh\n${tool}\n`, { mode: 0o755 })
+    writeFileSync(join(kafka.directory, 'kafka-dump-log.sh'), `#!/bin/sh\n${tool}\n`, { mode: 0o755 })
     const script = `cd ${kafka.node(1).data}/${commands.trim()} --command-config ${to}`
-    const env = { ...process.env, PATH: pathWithMillrace(kafka.folder) }
+    const env = { ...process.env, PATH: pathWithMillrace(kafka.directory) }
     expect((await run('bash', ['-ec', script], { env })).stdout).toBe('Took over 1 user: alice\n')
     const { bootstrap, authority } = target
     const login = (password: string): Client =>

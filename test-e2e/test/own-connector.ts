@@ -44,16 +44,16 @@ async function shell(cwd: string, commands: string): Promise<string> {
   return stdout
 }
 
-/** `folder` does not exist yet. `tarballs` resolves with the folder that has them. */
-export function testOwnConnector(folder: string, tarballs: () => Promise<string>, timeoutMs: number): void {
-  const [connector, worker] = [join(folder, 'millrace-connect-events'), join(folder, 'worker')]
+/** `directory` does not exist yet. `tarballs` resolves with the directory that has them. */
+export function testOwnConnector(directory: string, tarballs: () => Promise<string>, timeoutMs: number): void {
+  const [connector, worker] = [join(directory, 'millrace-connect-events'), join(directory, 'worker')]
   let addresses: { readonly bootstrap: string; readonly url: string }
   let stop: (() => Promise<unknown>) | undefined
 
   beforeAll(async () => {
-    mkdirSync(join(folder, 'millrace'), { recursive: true })
-    symlinkSync(await tarballs(), join(folder, 'millrace', 'tarballs'))
-    await shell(folder, CREATE)
+    mkdirSync(join(directory, 'millrace'), { recursive: true })
+    symlinkSync(await tarballs(), join(directory, 'millrace', 'tarballs'))
+    await shell(directory, CREATE)
     writeFileSync(join(connector, 'events.ts'), CONNECTOR)
     await shell(connector, PACKAGE)
     await shell(connector, INSTALL)
@@ -81,7 +81,7 @@ export function testOwnConnector(folder: string, tarballs: () => Promise<string>
 
   afterAll(() => stop?.())
 
-  /** Installs a second package with connectors, whose code imports the copy in the folder of the first one. */
+  /** Installs a second package with connectors, whose code imports the copy in the directory of the first one. */
   async function addOwnCopy(): Promise<void> {
     const own = join(connector, 'own-copy')
     mkdirSync(own)

@@ -16,9 +16,9 @@ const NOT_LEADER = 6
 interface Seen {
   readonly victim: number
   readonly newLeader: number
-  /** The first responses on connections from before the pause, to requests sent during the pause (`asleep`) and just after it (`awake`). */
-  readonly asleep: readonly { request: string; error: number }[]
-  readonly awake: readonly { request: string; error: number; offset?: number }[]
+  /** The first responses on connections from before the pause, to requests sent during the pause (`duringPause`) and just after it (`afterPause`). */
+  readonly duringPause: readonly { request: string; error: number }[]
+  readonly afterPause: readonly { request: string; error: number; offset?: number }[]
   readonly lost: readonly string[]
   readonly stale: readonly string[]
   /** The longest time without an acknowledgement for kafkajs. */
@@ -74,8 +74,8 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
   const waiting = askAll(before.slice(0, 3), topic, 'asleep')
   await sleep(Math.max(0, PAUSE_MS - (performance.now() - paused)))
   await cluster.node(victim).kill('SIGCONT')
-  const awake = await askAll(before.slice(3), topic, 'awake')
-  const asleep = await waiting
+  const afterPause = await askAll(before.slice(3), topic, 'awake')
+  const duringPause = await waiting
   view.silent.delete(victim)
   await view.inSync(topic, 3)
   await progress(writer, 50)
@@ -86,7 +86,7 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
   const { values } = await readBack(cluster.bootstrap, topic, 0)
   const { lost } = compare(writer.acknowledged, values, 'js')
   const stale = values.filter((value) => value.startsWith('stale-'))
-  return { victim, newLeader, asleep, awake, lost, stale, gapMs, writableMs }
+  return { victim, newLeader, duringPause, afterPause, lost, stale, gapMs, writableMs }
 }
 
 /** A cluster with a paused node, and the results. */
@@ -129,11 +129,11 @@ describe.each(ROLES)('a paused %s', (choose) => {
   })
 
   it('returns NOT_LEADER to requests sent during the pause', () => {
-    expect(paused().seen.asleep.map(({ error }) => error)).toEqual([NOT_LEADER, NOT_LEADER, NOT_LEADER])
+    expect(paused().seen.duringPause.map(({ error }) => error)).toEqual([NOT_LEADER, NOT_LEADER, NOT_LEADER])
   })
 
   it('returns NOT_LEADER to requests sent just after the pause', () => {
-    expect(paused().seen.awake.map(({ error }) => error)).toEqual([NOT_LEADER, NOT_LEADER, NOT_LEADER])
+    expect(paused().seen.afterPause.map(({ error }) => error)).toEqual([NOT_LEADER, NOT_LEADER, NOT_LEADER])
   })
 
   it('accepts none of these records', () => {

@@ -8,7 +8,7 @@ import { outerEnvironment, programOf } from '../../packages/node/testing/test/ru
 
 /** What the tests use. All are paths. */
 export interface Installed {
-  /** A project with all tarballs. The tests make their folders beside it. */
+  /** A project with all tarballs. The tests make their directories beside it. */
   readonly project: string
   /** The `node_modules` with the packages of `TOOLS`. */
   readonly tools: string
@@ -60,9 +60,9 @@ process.stdout.write(String(same === Client))`,
 }
 
 export function testProjectKinds(paths: Installed): void {
-  const folder = join(dirname(paths.project), 'kinds')
+  const directory = join(dirname(paths.project), 'kinds')
 
-  async function run(command: string, args: readonly string[], cwd = folder): Promise<string> {
+  async function run(command: string, args: readonly string[], cwd = directory): Promise<string> {
     const running = promisify(execFile)(command, args, { cwd, env: outerEnvironment() })
     const { stdout, stderr } = await running.catch((error: Error & { stdout: string }) => {
       throw new Error(`${error.message}\n${error.stdout}`)
@@ -72,14 +72,14 @@ export function testProjectKinds(paths: Installed): void {
 
   function compile(compiler: string, compilerOptions: object, files: readonly string[]): Promise<string> {
     const options = { strict: true, target: 'es2022', types: ['node'], ...compilerOptions }
-    writeFileSync(join(folder, 'types.json'), JSON.stringify({ compilerOptions: options, files }))
+    writeFileSync(join(directory, 'types.json'), JSON.stringify({ compilerOptions: options, files }))
     return run(process.execPath, [compiler, '-p', 'types.json'])
   }
 
   beforeAll(async () => {
-    mkdirSync(folder)
-    symlinkSync(join(paths.project, 'node_modules'), join(folder, 'node_modules'))
-    for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text)
+    mkdirSync(directory)
+    symlinkSync(join(paths.project, 'node_modules'), join(directory, 'node_modules'))
+    for (const [name, text] of Object.entries(FILES)) writeFileSync(join(directory, name), text)
     const sources = Object.keys(FILES).filter((name) => name.endsWith('ts'))
     // The strictest setting: CommonJS cannot import an ES module, and the declarations themselves are checked.
     await compile(TYPESCRIPT, { module: 'node16', skipLibCheck: false }, sources)
@@ -106,7 +106,7 @@ export function testProjectKinds(paths: Installed): void {
     { format: 'esm', name: 'bundle.mjs' },
     { format: 'cjs', name: 'bundle.cjs' },
   ])('runs as a bundle of the format $format, where no package is installed', async ({ format, name }) => {
-    const empty = join(dirname(folder), 'bundles')
+    const empty = join(dirname(directory), 'bundles')
     const options = ['--bundle', '--platform=node', `--format=${format}`, `--outfile=${join(empty, name)}`]
     expect(await run(join(paths.tools, '.bin', 'esbuild'), ['bundled.mjs', ...options, '--log-level=warning'])).toBe('')
     expect(await run(process.execPath, [name], empty)).toBe(`${NEWEST}\n`)

@@ -54,10 +54,10 @@ const arrived = (topic: string): Promise<true> =>
     (await view.ask((wire) => under(wire, topic))) === null ? true : null,
   )
 
-const hasFolder = (node: number, topic: string): boolean => existsSync(join(cluster.node(node).data, `${topic}-0`))
+const hasDirectory = (node: number, topic: string): boolean => existsSync(join(cluster.node(node).data, `${topic}-0`))
 
-/** Waits until the folder of a partition is deleted, also under its temporary name. */
-const folderGoes = (node: number, topic: string): Promise<true> =>
+/** Waits until the directory of a partition is deleted, also under its temporary name. */
+const directoryGoes = (node: number, topic: string): Promise<true> =>
   waitFor(`node ${node} without a folder of ${topic}`, 10_000, () =>
     readdirSync(cluster.node(node).data).some((name) => name.startsWith(`${topic}-0`)) ? null : true,
   )
@@ -82,7 +82,7 @@ async function readsAll(topic: string, writer: KafkaJsWriter): Promise<void> {
 }
 
 describe('a partition with a writing client', () => {
-  it('moves to other nodes without loss, and its old folders are deleted', async () => {
+  it('moves to other nodes without loss, and its old directories are deleted', async () => {
     await view.createTopic('moved', [[1, 2, 3]], SETTINGS)
     await seed('moved', 5)
     const writer = await new KafkaJsWriter(cluster.bootstrap, 'moved', 1_000).leisurely().start()
@@ -96,8 +96,8 @@ describe('a partition with a writing client', () => {
     expect((await view.partition('moved')).replicas).toEqual([1, 4])
     await progress(writer, 50)
     await writer.stop()
-    for (const node of [2, 3]) await folderGoes(node, 'moved')
-    for (const node of [1, 4]) expect(hasFolder(node, 'moved')).toBe(true)
+    for (const node of [2, 3]) await directoryGoes(node, 'moved')
+    for (const node of [1, 4]) expect(hasDirectory(node, 'moved')).toBe(true)
     await readsAll('moved', writer)
   })
 
@@ -114,7 +114,7 @@ describe('a partition with a writing client', () => {
     await progress(writer, 20)
     await writer.stop()
     expect((await view.partition('killed')).replicas).toEqual([4, 3])
-    for (const node of [1, 2]) await folderGoes(node, 'killed')
+    for (const node of [1, 2]) await directoryGoes(node, 'killed')
     await readsAll('killed', writer)
   })
 
@@ -129,12 +129,12 @@ describe('a partition with a writing client', () => {
 })
 
 describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-e2e-moves-'))
-  afterAll(() => rmSync(folder, { recursive: true, force: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-e2e-moves-'))
+  afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
   /** Writes a reassignment plan for a partition in the format of the tool. */
   function plan(topic: string, replicas: readonly number[]): string {
-    const file = join(folder, `${topic}-${replicas.join('-')}.json`)
+    const file = join(directory, `${topic}-${replicas.join('-')}.json`)
     writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic, partition: 0, replicas }] }))
     return file
   }
@@ -183,7 +183,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
     for (const node of cluster.nodes) expect(await throttles(4, String(node.id))).toEqual({})
     await progress(writer, 20)
     await writer.stop()
-    await folderGoes(1, 'tool')
+    await directoryGoes(1, 'tool')
     await readsAll('tool', writer)
   })
 
@@ -197,7 +197,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
     expect(await tool('--verify', '--preserve-throttles', '--reassignment-json-file', file)).toContain(
       'is still in progress',
     )
-    await waitFor('a folder to copy to', 10_000, () => (hasFolder(4, 'cancel') ? true : null))
+    await waitFor('a folder to copy to', 10_000, () => (hasDirectory(4, 'cancel') ? true : null))
     const cancelled = await tool('--cancel', '--reassignment-json-file', file)
     expect(cancelled).toContain('Successfully cancelled partition reassignment')
     expect(await view.ask((wire) => under(wire, 'cancel'))).toBeNull()
@@ -205,7 +205,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
     expect(await throttles(2, 'cancel')).toEqual({})
     await progress(writer, 20)
     await writer.stop()
-    await folderGoes(4, 'cancel')
+    await directoryGoes(4, 'cancel')
     await readsAll('cancel', writer)
   })
 })

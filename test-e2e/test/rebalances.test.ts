@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { badLines } from '../src/harness/cluster/log-lines.ts'
 import { unloggedRebalances } from '../src/harness/cluster/members/rebalance-lines.ts'
-import { pausesOf } from '../src/harness/cluster/members/pauses.ts'
+import { findPauses } from '../src/harness/cluster/members/pauses.ts'
 import { GroupScenario } from '../src/harness/cluster/members/group-scenario.ts'
 import { CLASSIC_TIMES } from '../src/harness/cluster/members/member.ts'
 import { measuredRebalances } from '../src/harness/cluster/members/measured-rebalances.ts'
@@ -80,14 +80,14 @@ describe('the pauses of a member', () => {
   const reading = (atMs: number, appendedMs: number) => ({ atMs, appendedMs, partition: 0, offset: 0, value: '' })
 
   it('begin with the previous record and end with the next', () => {
-    expect(pausesOf([reading(100, 99), reading(500, 110), reading(501, 120)])).toEqual([{ fromMs: 110, toMs: 500 }])
+    expect(findPauses([reading(100, 99), reading(500, 110), reading(501, 120)])).toEqual([{ fromMs: 110, toMs: 500 }])
   })
 
   it('do not include times without new records', () => {
-    expect(pausesOf([reading(100, 99), reading(500, 499), reading(505, 504)])).toEqual([])
+    expect(findPauses([reading(100, 99), reading(500, 499), reading(505, 504)])).toEqual([])
   })
 
   it('begin with the first record that was waiting', () => {
-    expect(pausesOf([reading(100, 99), reading(500, 490), reading(510, 150)])).toEqual([{ fromMs: 150, toMs: 500 }])
+    expect(findPauses([reading(100, 99), reading(500, 490), reading(510, 150)])).toEqual([{ fromMs: 150, toMs: 500 }])
   })
 })

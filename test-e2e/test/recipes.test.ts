@@ -1,23 +1,23 @@
 // Runs the recipes of docs/start/recipes.md with the test runners and clients of their languages. scripts/docs.ts checks that the page shows these files.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { JAVA_OPTIONS } from '../conformance/clients/java-clients.ts'
+import { pathWithMillrace } from '../src/harness/cluster/node-program.ts'
 
-const MAIN = join(import.meta.dirname, '../../packages/cli/src/main.js')
 /** Detects a hang. The first run downloads and compiles the clients. */
 const TIMEOUT_MS = 1_200_000
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-recipes-'))
-const bin = join(folder, 'bin')
-cpSync(join(import.meta.dirname, '../recipes'), folder, { recursive: true })
+const directory = mkdtempSync(join(tmpdir(), 'millrace-recipes-'))
+const bin = join(directory, 'bin')
+cpSync(join(import.meta.dirname, '../recipes'), directory, { recursive: true })
 mkdirSync(bin)
-writeFileSync(join(bin, 'millrace'), `#!/bin/sh\nexec "${process.execPath}" "${MAIN}" "$@"\n`, { mode: 0o755 })
+const PATH = pathWithMillrace(bin)
 
-afterAll(() => rmSync(folder, { recursive: true, maxRetries: 10 }))
+afterAll(() => rmSync(directory, { recursive: true, maxRetries: 10 }))
 
 function has(program: string, ...args: string[]): boolean {
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0
@@ -27,10 +27,10 @@ function has(program: string, ...args: string[]): boolean {
 async function run(recipe: string, program: string, ...args: string[]): Promise<string> {
   const env = {
     ...process.env,
-    PATH: `${bin}${delimiter}${process.env['PATH']}`,
+    PATH,
     MAVEN_OPTS: [...JAVA_OPTIONS, process.env['MAVEN_OPTS'] ?? ''].join(' '),
   }
-  const child = spawn(program, args, { cwd: join(folder, recipe), env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(program, args, { cwd: join(directory, recipe), env, stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
   const [code] = await once(child, 'close')

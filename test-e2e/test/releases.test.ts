@@ -1,11 +1,14 @@
 // Tests that the present version works with what released versions have left: clusters of other sizes, faulty batches and command lines.
 import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { createClient } from '@millrace/client'
+import { recordCount, splitBatches } from '@millrace/records'
 import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { segmentFiles } from '../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../src/harness/cluster/node-program.ts'
 import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { readBack } from '../src/harness/cluster/clients/read-back.ts'
@@ -116,6 +119,12 @@ describe.each(releases)('release %s', (release) => {
         ? true
         : null
     await waitFor('a compaction', 60_000, compacted)
+    // The first compaction may have seen only the first record. Clients cannot read the result of every release, so count on disk.
+    const stored = (): number =>
+      segmentFiles(cluster.node(1).data, 'prices', 0, '.log')
+        .flatMap((file) => Array.from(splitBatches(readFileSync(file))))
+        .reduce((sum, batch) => sum + recordCount(batch, 0), 0)
+    await waitFor('the old record to be removed', 60_000, () => stored() === 2 || null)
     await upgradeNode(cluster, 1)
     expect((await readBack(cluster.bootstrap, 'prices', 0)).values).toEqual(['new', 'newest'])
     await using client = createClient({ bootstrap: cluster.bootstrap })

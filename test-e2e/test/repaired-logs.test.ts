@@ -69,36 +69,36 @@ const rest = whole.filter((_, at) => at !== BROKEN)
 
 describe('the only log of a partition', () => {
   it('loses no record but the damaged one in a repair', async () => {
-    const folder = await damaged('orders')
-    const tried = await millrace('log', 'repair', folder, '--dry-run')
+    const directory = await damaged('orders')
+    const tried = await millrace('log', 'repair', directory, '--dry-run')
     expect(tried).toEqual({
       code: 0,
       out: `orders-0 is damaged. A repair keeps all other records. The records at these offsets are lost: ${BROKEN}.\n`,
       err: '',
     })
-    const { out } = await millrace('log', 'repair', folder, '--json')
+    const { out } = await millrace('log', 'repair', directory, '--json')
     expect(JSON.parse(out)).toMatchObject({ partition: 'orders-0', damaged: true, lost: [{ from: 12, to: 13 }] })
     await restart()
     await waitFor('a leader', 10_000, async () => ((await view.partition('orders')).leader === 1 ? true : null))
     expect(await values('orders')).toEqual(rest)
     await node.kill('SIGTERM')
-    const again = await millrace('log', 'repair', folder)
+    const again = await millrace('log', 'repair', directory)
     expect(again).toEqual({ code: 0, out: 'Every record of orders-0 can be read. Nothing was changed.\n', err: '' })
     await restart()
   })
 
   it('is used again after a repair and an unclean election, if it was quarantined', async () => {
-    const folder = await damaged('payments')
+    const directory = await damaged('payments')
     // Without this file the node reads the whole log when it starts.
-    rmSync(join(folder, 'leader-epoch-checkpoint'))
+    rmSync(join(directory, 'leader-epoch-checkpoint'))
     await restart()
     await waitFor('the quarantine', 10_000, async () =>
       (await view.partition('payments')).leader === -1 ? true : null,
     )
-    const refused = await millrace('log', 'repair', folder)
+    const refused = await millrace('log', 'repair', directory)
     expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('is in use by another process')])
     await node.kill('SIGTERM')
-    const { code, out } = await millrace('log', 'repair', folder)
+    const { code, out } = await millrace('log', 'repair', directory)
     expect([code, out]).toEqual([0, expect.stringContaining('topic elect payments --partition 0 --unclean')])
     await restart()
     const at = ['-b', cluster.bootstrap.join()]

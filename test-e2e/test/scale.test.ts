@@ -29,23 +29,23 @@ describe('the work of the controller and of the metadata', () => {
   })
 
   /** The counts that have grown by more than their factor. */
-  function excess(large: SceneCounts, scene: keyof SceneCounts, factors: Partial<Counts>): string[] {
-    if (small[scene].steps === 0) throw new Error(`no steps were counted for ${scene}`)
+  function excess(large: SceneCounts, fixture: keyof SceneCounts, factors: Partial<Counts>): string[] {
+    if (small[fixture].steps === 0) throw new Error(`no steps were counted for ${fixture}`)
     return (Object.entries(factors) as [keyof Counts, number][])
-      .filter(([count, factor]) => large[scene][count] > small[scene][count] * factor * TOLERANCE)
-      .map(([count]) => `${count} grew from ${small[scene][count]} to ${large[scene][count]}`)
+      .filter(([count, factor]) => large[fixture][count] > small[fixture][count] * factor * TOLERANCE)
+      .map(([count]) => `${count} grew from ${small[fixture][count]} to ${large[fixture][count]}`)
   }
 
-  it.each(['newTopics', 'controllerKilled'] as const)('does not depend on the number of partitions: %s', (scene) => {
-    expect(excess(morePartitions, scene, { records: 1, logBytes: 1, sentBytes: 1, steps: 1 })).toEqual([])
+  it.each(['newTopics', 'controllerKilled'] as const)('does not depend on the number of partitions: %s', (fixture) => {
+    expect(excess(morePartitions, fixture, { records: 1, logBytes: 1, sentBytes: 1, steps: 1 })).toEqual([])
   })
 
   it.each(['brokerKilled', 'brokerReturns', 'brokerStopped', 'coldStart', 'thirdCutOff'] as const)(
     'grows no faster than the number of partitions: %s',
-    (scene) => {
-      expect(small[scene].records).toBeGreaterThan(0)
+    (fixture) => {
+      expect(small[fixture].records).toBeGreaterThan(0)
       expect(
-        excess(morePartitions, scene, { records: GROWTH, logBytes: GROWTH, sentBytes: GROWTH, steps: GROWTH }),
+        excess(morePartitions, fixture, { records: GROWTH, logBytes: GROWTH, sentBytes: GROWTH, steps: GROWTH }),
       ).toEqual([])
     },
   )
@@ -56,8 +56,10 @@ describe('the work of the controller and of the metadata', () => {
 
   it.each(['brokerKilled', 'brokerStopped'] as const)(
     'depends on the replicas of the broker, and not on the size of the cluster: %s',
-    (scene) => {
-      expect(excess(moreOfBoth, scene, { records: 1, logBytes: 1, sentBytes: (6 * GROWTH) / 5, steps: 1 })).toEqual([])
+    (fixture) => {
+      expect(excess(moreOfBoth, fixture, { records: 1, logBytes: 1, sentBytes: (6 * GROWTH) / 5, steps: 1 })).toEqual(
+        [],
+      )
     },
   )
 

@@ -8,7 +8,7 @@ import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { addSaslListener, type SaslListener } from '../src/harness/cluster/secure-listeners.ts'
 
 const TOPIC = 'secret'
-const authority = new TestCa()
+const ca = new TestCa()
 let cluster: ProcessCluster
 let listeners: readonly SaslListener[]
 let kafka: Kafka
@@ -16,13 +16,11 @@ let producer: Producer
 
 beforeAll(async () => {
   cluster = await ProcessCluster.prepare(3)
-  listeners = await Promise.all(
-    cluster.nodes.map((node) => addSaslListener(node, { authority, tls: true, peers: true })),
-  )
+  listeners = await Promise.all(cluster.nodes.map((node) => addSaslListener(node, { ca, tls: true, peers: true })))
   await cluster.startAll()
   kafka = new Kafka({
     brokers: listeners.map(({ port }) => `127.0.0.1:${port}`),
-    ssl: { ca: authority.certificate },
+    ssl: { ca: ca.certificate },
     sasl: { mechanism: 'plain', username: 'alice', password: 'alice-secret' },
     logLevel: logLevel.NOTHING,
   })
@@ -45,7 +43,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await producer.disconnect()
   await cluster.stop()
-  authority.remove()
+  ca.remove()
 })
 
 function write(count: number, text: string): Promise<unknown> {
@@ -73,7 +71,7 @@ it('nodes with certificates copy records and replace a node that was killed', as
 it('a node uses a renewed certificate without a restart, and nobody is disconnected', async () => {
   const node = cluster.node(1)
   const [{ certificate }] = listeners as [SaslListener]
-  copyFileSync(authority.issue('/OU=nodes/CN=renewed').path, certificate?.path ?? '')
+  copyFileSync(ca.issue('/OU=nodes/CN=renewed').path, certificate?.path ?? '')
   const renewed = (): number => node.lines().filter(({ event }) => event.includes('uses the new certificate')).length
   // The listener for clients and the one for nodes. One that looks while the file is being copied reads it again.
   await waitFor('the new certificate', 20_000, () => (renewed() >= 2 ? true : null))
@@ -87,8 +85,8 @@ it('a program with the certificate of a client is not a node', async () => {
   const intruder = await ProcessCluster.prepare(1)
   try {
     const [node] = intruder.nodes as [ProcessCluster['nodes'][number]]
-    const { certificate } = await addSaslListener(node, { authority, tls: true, peers: true })
-    copyFileSync(authority.issue('/OU=clients/CN=alice').path, certificate?.path ?? '')
+    const { certificate } = await addSaslListener(node, { ca, tls: true, peers: true })
+    copyFileSync(ca.issue('/OU=clients/CN=alice').path, certificate?.path ?? '')
     node.start()
     expect(await node.ended()).not.toBe(0)
     expect(node.errors()).toContain('is not in peer.principals')

@@ -15,10 +15,10 @@ const page = readFileSync(fileURLToPath(new URL('../../docs/operate/security.md'
 const run = promisify(execFile)
 
 it('the first example of the page about security leads to a record in a secured cluster', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-first-security-'))
-  const env = { ...process.env, PATH: pathWithMillrace(folder) }
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-first-security-'))
+  const env = { ...process.env, PATH: pathWithMillrace(directory) }
   const shell = (script: string): Promise<{ readonly stdout: string }> =>
-    run('bash', ['-e', '-c', script], { cwd: folder, env })
+    run('bash', ['-e', '-c', script], { cwd: directory, env })
 
   const port = await freePort(3)
   const example = /```sh\n(.*?)```/s.exec(page)?.[1] ?? ''
@@ -26,7 +26,7 @@ it('the first example of the page about security leads to a record in a secured 
     .replace('security init secure', `security init secure --port ${port}`)
     .split('\n\n')
   // A process group of its own, so that one signal ends all nodes.
-  const nodes = spawn('bash', ['-c', `${start}\nwait`], { cwd: folder, env, detached: true, stdio: 'ignore' })
+  const nodes = spawn('bash', ['-c', `${start}\nwait`], { cwd: directory, env, detached: true, stdio: 'ignore' })
   try {
     const isUp = (): Promise<boolean> =>
       shell('millrace health --command-config secure/admin.properties').then(
@@ -39,6 +39,6 @@ it('the first example of the page about security leads to a record in a secured 
   } finally {
     process.kill(-(nodes.pid as number), 'SIGKILL')
     await once(nodes, 'exit')
-    rmSync(folder, { recursive: true, force: true, maxRetries: 10 })
+    rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
   }
 })

@@ -5,10 +5,10 @@ import { hasProc } from '../src/harness/cluster/proc.ts'
 import { Churn } from '../src/faults/soak/churn.ts'
 import { leftovers } from '../src/faults/soak/leftovers.ts'
 import { SoakCluster } from '../src/faults/soak/soak-cluster.ts'
-import { type Point, trendOf } from '../src/faults/soak/trend.ts'
+import { type Point, computeTrend } from '../src/faults/soak/trend.ts'
 
 const NODES = 2
-const LIVES = 2
+const CYCLES = 2
 const EXPIRY_MS = 600_000
 
 it.skipIf(!hasProc)(
@@ -16,7 +16,7 @@ it.skipIf(!hasProc)(
   { timeout: 2 * EXPIRY_MS },
   async () => {
     await using cluster = await SoakCluster.start(NODES)
-    await new Churn(cluster, availableParallelism()).run(({ lives }) => lives >= LIVES)
+    await new Churn(cluster, availableParallelism()).run(({ cycles }) => cycles >= CYCLES)
     expect(await leftovers(cluster, EXPIRY_MS)).toEqual({})
   },
 )
@@ -29,5 +29,5 @@ it.each([
   ['a leak below a sawtooth', 'grows', (minute: number) => minute + 50 * (minute % 4)],
 ])('the trend of %s is "%s"', (_, verdict, valueAt) => {
   const points = Array.from({ length: 80 }, (__, minute): Point => [minute, valueAt(minute)])
-  expect(trendOf(points, 10).verdict).toBe(verdict)
+  expect(computeTrend(points, 10).verdict).toBe(verdict)
 })

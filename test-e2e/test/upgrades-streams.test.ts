@@ -76,9 +76,9 @@ async function expectResults(name: string, inputs: readonly Input[]): Promise<vo
 }
 
 /** The first lines that an example prints, without its times. */
-async function output(folder: string, example: string, count: number): Promise<string[]> {
+async function output(directory: string, example: string, count: number): Promise<string[]> {
   const child = spawn(process.execPath, [example, cluster.bootstrap.join()], {
-    cwd: folder,
+    cwd: directory,
     stdio: ['ignore', 'pipe', 'inherit'],
     timeout: WAIT_MS,
   })
@@ -125,9 +125,9 @@ describe.each(tested)('streams of release %s', async (release) => {
   const checkout = await releasedCheckout(release)
   const pathOf = (path: string): string => join(checkout, releasedPath(release, path))
   // Inside of this package, so that imports find the present version.
-  const folder = join(import.meta.dirname, `../.cache/streams-${release}`)
-  rmSync(folder, { recursive: true, force: true })
-  copyExamples(pathOf(EXAMPLES), folder)
+  const directory = join(import.meta.dirname, `../.cache/streams-${release}`)
+  rmSync(directory, { recursive: true, force: true })
+  copyExamples(pathOf(EXAMPLES), directory)
   const code = manualCode(checkout)
   const find = (...starts: readonly RegExp[]): string[] =>
     starts.flatMap((first) => code.filter((piece) => first.test(piece)))
@@ -138,12 +138,12 @@ describe.each(tested)('streams of release %s', async (release) => {
 
   afterAll(async () => {
     await cluster?.close()
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   })
 
-  /** Lets the release process the first records. Returns the folder of its state. */
+  /** Lets the release process the first records. Returns the directory of its state. */
   async function runReleased(name: string): Promise<string> {
-    const stateDir = join(folder, name)
+    const stateDir = join(directory, name)
     for (const topic of new Set(BEFORE.map(([one]) => one)))
       await cluster.client.admin.createTopic({ name: `${name}-${topic}`, partitions: 1 })
     await send(name, BEFORE)
@@ -154,20 +154,20 @@ describe.each(tested)('streams of release %s', async (release) => {
   }
 
   describe('have examples whose tests pass', async () => {
-    for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(folder, tests)
+    for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(directory, tests)
   })
 
   it('have examples that run, also with the state of the release', async () => {
     await cluster.client.admin.createTopic({ name: 'lines' })
     await cluster.send('lines', [{ value: 'to be' }])
     const { app } = await load<{ app: streams.App }>(pathOf(EXAMPLES), 'word-count.ts')
-    const released = await start(app, { stateDir: join(folder, 'state') })
+    const released = await start(app, { stateDir: join(directory, 'state') })
     await cluster.records('word-counts', { count: 2 })
     await released.close()
 
     const counts = { 'word-count.ts': 8, 'revenue.ts': 2, 'fraud.ts': 1, 'support.ts': 3 }
     const [words, revenue, fraud, support] = await Promise.all(
-      Object.entries(counts).map(([example, count]) => output(folder, example, count)),
+      Object.entries(counts).map(([example, count]) => output(directory, example, count)),
     )
     expect(words).toEqual(['to 1', 'be 1', 'to 2', 'be 2', 'or 1', 'not 1', 'to 3', 'be 3'])
     expect(revenue).toEqual([
@@ -178,22 +178,22 @@ describe.each(tested)('streams of release %s', async (release) => {
     expect(support?.map((line) => /"team":"(\w+)"/.exec(line)?.[1])).toEqual(['billing', 'delivery', 'repair'])
   })
 
-  /** Runs pieces of the manual with the present version. Only the places in the options of `run` are replaced. Returns the worker, its log, and what they print. */
+  /** Runs pieces of the manual with the present version. Only the locations in the options of `run` are replaced. Returns the worker, its log, and what they print. */
   async function runManual(name: string, stateDir: string, starts: readonly RegExp[]) {
     const workers: streams.Worker[] = []
     const printed: unknown[][] = []
     const logged: string[] = []
     const run = async (options: streams.RunOptions): Promise<streams.Worker> => {
-      const snapshots = options.snapshots && { snapshots: { ...options.snapshots, to: join(folder, 'snapshots') } }
+      const snapshots = options.snapshots && { snapshots: { ...options.snapshots, to: join(directory, 'snapshots') } }
       const worker = await start(everyState(PRESENT, name), { ...options, ...snapshots, stateDir, log: logTo(logged) })
       workers.push(worker)
       return worker
     }
     const pieces = find(...starts)
     expect(pieces).toHaveLength(starts.length)
-    const surroundings = { app: { run }, brokers: cluster.bootstrap, stateDir }
-    await runCode(join(folder, `${name}.ts`), pieces, {
-      ...surroundings,
+    const globals = { app: { run }, brokers: cluster.bootstrap, stateDir }
+    await runCode(join(directory, `${name}.ts`), pieces, {
+      ...globals,
       console: { log: (...line: unknown[]) => printed.push(line) },
     })
     return { worker: workers[0] as streams.Worker, printed, logged }
@@ -207,8 +207,8 @@ describe.each(tested)('streams of release %s', async (release) => {
   for (const source of find(PIECES.orders))
     it('have a manual whose steps give their results', async () => {
       const app = streams.streams('manual')
-      const surroundings = { app, json, count: streams.count, riskOf: () => Promise.resolve(0.5) }
-      await runCode(join(folder, 'steps.ts'), [source, ...find(PIECES.hourly, PIECES.steps)], surroundings)
+      const globals = { app, json, count: streams.count, riskOf: () => Promise.resolve(0.5) }
+      await runCode(join(directory, 'steps.ts'), [source, ...find(PIECES.hourly, PIECES.steps)], globals)
       const orders = [2, 4, 1].map((hour) => ({ userId: 'ada', createdAt: Date.UTC(2026, 0, 1, hour) }))
       const driver = streams.testDriver(app, { now: Date.UTC(2026, 0, 1, 4) })
       for (const value of orders) {
@@ -227,8 +227,8 @@ describe.each(tested)('streams of release %s', async (release) => {
       await cluster.client.admin.createTopic({ name: `${name}-in` })
       await cluster.send(`${name}-in`, [{ value: 'tea' }])
       const results = cluster.records(`${name}-out`, { count: 1 })
-      const stateDir = join(folder, name)
-      await runCode(join(folder, `${name}.ts`), [piece], {
+      const stateDir = join(directory, name)
+      await runCode(join(directory, `${name}.ts`), [piece], {
         app: { run: (options: streams.RunOptions) => start(app, { ...options, stateDir }) },
         brokers: cluster.bootstrap,
         stateDir,
@@ -253,7 +253,7 @@ describe.each(tested)('streams of release %s', async (release) => {
   it('leave changelogs from which a worker without the disk goes on', async () => {
     await runReleased('changelogs')
     await send('changelogs', AFTER)
-    const worker = await start(everyState(PRESENT, 'changelogs'), { stateDir: join(folder, 'empty') })
+    const worker = await start(everyState(PRESENT, 'changelogs'), { stateDir: join(directory, 'empty') })
     expect(await worker.store('totals').get('bob')).toEqual({ total: 4 })
     await expectAllResults('changelogs')
   })
@@ -262,12 +262,12 @@ describe.each(tested)('streams of release %s', async (release) => {
     const stateDir = await runReleased('saved')
     // A task makes its first snapshot when it starts.
     const made: string[] = []
-    const options = { stateDir, snapshots: { to: join(folder, 'snapshots') }, log: logTo(made) }
+    const options = { stateDir, snapshots: { to: join(directory, 'snapshots') }, log: logTo(made) }
     const released = await start(everyState(await libraryIn(pathOf), 'saved'), options)
     await expect.poll(() => made, { timeout: WAIT_MS }).toContain('saved/saved-events-0: snapshot made')
     await released.close()
     await send('saved', AFTER)
-    const { logged } = await runManual('saved', join(folder, 'empty'), [PIECES.snapshots])
+    const { logged } = await runManual('saved', join(directory, 'empty'), [PIECES.snapshots])
     await expectAllResults('saved')
     expect(logged).toContain('saved/saved-events-0: downloading state from a snapshot')
   })

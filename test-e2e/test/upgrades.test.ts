@@ -85,9 +85,9 @@ async function startMixed(release: string, protocol: string): Promise<void> {
   cluster = await ProcessCluster.prepare(3, [], await releasedProgram(release))
   view = new ClusterView(cluster)
   if (protocol === 'SSL') {
-    const authority = new TestCa()
-    onTestFinished(() => authority.remove())
-    for (const node of cluster.nodes) await addSaslListener(node, { authority, tls: false, peers: true })
+    const ca = new TestCa()
+    onTestFinished(() => ca.remove())
+    for (const node of cluster.nodes) await addSaslListener(node, { ca, tls: false, peers: true })
   }
   // The released nodes found the cluster, as they have done before any upgrade.
   await cluster.startAll()

@@ -1,13 +1,16 @@
 import { expect, test } from 'vitest'
+import { curve } from '../src/bench/versus/curve.ts'
 import { LOADS } from '../src/bench/versus/loads.ts'
 import { picture } from '../src/bench/versus/picture.ts'
-import { entrantsOf, type Plan, plays } from '../src/bench/versus/plan.ts'
+import { listVariants, type Plan, plays, splitByDeployment, windowSeconds } from '../src/bench/versus/plan.ts'
+import { climb } from '../src/bench/versus/ramp.ts'
 import { tables } from '../src/bench/versus/report.ts'
-import { nameOf, type Outcome, type Result, type Window } from '../src/bench/versus/results.ts'
-import { COLUMNS, type Flush, type SystemName, SYSTEMS } from '../src/bench/versus/systems.ts'
+import { isResting, nameOf, type Outcome, type Result, type Window } from '../src/bench/versus/results.ts'
+import { COLUMNS, DEPLOYMENTS, type Flush, type SystemName, SYSTEMS } from '../src/bench/versus/systems.ts'
 import { tracedMs } from '../src/bench/versus/usage.ts'
 
 const WINDOW = { seconds: 1, requests: 100, producedBytes: 1e6, medianMs: 2, p99Ms: 10, cpuMs: 1_000, compilerMs: 0 }
+const COLD = { compilerMs: 200 }
 const PLAN: Plan = {
   nodes: 3,
   systems: SYSTEMS,
@@ -15,6 +18,10 @@ const PLAN: Plan = {
   loads: LOADS,
   seconds: 4,
   rounds: 3,
+  deployment: 'plain',
+  longSeconds: 20,
+  longRounds: 1,
+  hasCounts: false,
   sideRounds: 2,
   failovers: 3,
   backlogRecords: 300_000,
@@ -42,7 +49,8 @@ const COUNTS = {
 const RESULTS: readonly Result[] = [
   result('Kafka', 'page cache', {
     bulk: rounds([40_000]),
-    zstd: rounds([9_990], { compilerMs: 200 }),
+    zstd: { rounds: [...rounds([5_000], COLD).rounds, ...rounds([9_990]).rounds] },
+    backlog: rounds([7_777], COLD),
     commits: rounds([1_000]),
   }),
   result('Kafka', 'durable', { bulk: rounds([10_000]) }),
@@ -50,31 +58,83 @@ const RESULTS: readonly Result[] = [
   result('Millrace', 'durable', {
     bulk: { ...rounds([60_000, 100_000, 80_000]), counts: COUNTS },
     zstd: rounds([9_990], { cpuMs: 1_500, p99Ms: 40 }),
+    backlog: rounds([123_456]),
     commits: { rounds: [], failure: 'node 2 has ended:\n a | b' },
   }),
 ]
 
 test("the first table has multiples of Kafka's figures for each column, and the version before in the first", () => {
   const text = tables(RESULTS)
-  expect(text).toContain('| 3 nodes | Millrace before | defaults: only Millrace syncs | both sync |')
+  expect(text).toContain('| 3 nodes, plain | Millrace before | defaults: only Millrace syncs | both sync |')
   expect(text).toContain(
     '| 1 KB, default batches | **0.50** / **2.00** / 1.00 | 2.00 / 0.50 / 1.00 | 8.00 / 0.13 / 1.00 |',
   )
 })
 
-test('a rate that both keep is equal, and a Kafka that still compiles is marked', () => {
-  expect(tables(RESULTS)).toContain('| zstd, 10,000 records/s | – | = / **1.50** / **4.00** † | – |')
-  expect(tables(RESULTS)).toContain('† Kafka was not warm')
+test('a rate that both keep is equal, and only the warm rounds of Kafka count', () => {
+  expect(tables(RESULTS)).toContain('| zstd, 10,000 records/s | – | = / **1.50** / **4.00** | – |')
+})
+
+test('a load without a warm round of Kafka has an empty cell, and its figures appear nowhere', () => {
+  expect(tables(RESULTS)).toContain('| Reading a backlog | – |  | – |')
+  expect(tables(RESULTS) + picture(RESULTS)).not.toContain('7,777')
+})
+
+test("the README's table has the production deployment, and no load with a fixed rate", () => {
+  const production = RESULTS.map((one) => ({ ...one, deployment: 'production' as const, version: '4.4.0' }))
+  const plain = result('Millrace', 'durable', { bulk: rounds([1]) })
+  expect(
+    tables([plain, ...production])
+      .split('\n\n')
+      .at(-1)
+      ?.split('\n'),
+  ).toEqual([
+    '| 3 nodes, 1 ms apart, with TLS and SASL | Millrace, with fsync | Kafka 4.4.0, without fsync |',
+    '| --- | --: | --: |',
+    '| 1 KB, default batches (records/s) | 80,000 | 40,000 |',
+    '| Offset commits (commits/s) | failed | 1,000 |',
+    '| Reading a backlog (records/s) | 123,000 |  |',
+    '| Peak memory, all nodes (MB) | 600 | 600 |',
+  ])
+})
+
+async function ramp(system: SystemName, windows: Partial<Window>[]): Promise<Result> {
+  const offer = (done: number): Promise<Window> => Promise.resolve({ ...WINDOW, done, ...windows.shift() })
+  const steps = []
+  for await (const step of climb(offer, isResting)) steps.push(step)
+  return result(system, system === 'Kafka' ? 'page cache' : 'durable', { ramp: { rounds: [], steps } })
+}
+
+test('the ramp ends when two windows at one rate pass the limit, and has no result if Kafka was cold then', async () => {
+  const results = [
+    await ramp('Kafka', [COLD, { p99Ms: 20 }, ...Array.from({ length: 4 }, () => ({ ...COLD, p99Ms: 500 }))]),
+    await ramp('Millrace', [{}, { p99Ms: 300 }, { p99Ms: 30 }, { p99Ms: 150 }, { p99Ms: 400 }]),
+  ]
+  expect(tables(results)).toContain(`| 125 records/s | 20.0 | 10.0 |
+| 250 records/s |  | 30.0 |
+| 500 records/s | – | 150 |
+| Highest rate within 100 ms |  | 250 |`)
+  expect(curve(results)?.match(/<circle/g)).toHaveLength(4)
+  expect(curve(RESULTS)).toBeNull()
+})
+
+test('only loads that are bound by bytes have long windows, and no warm JVM is killed before the last deployment', () => {
+  const long = LOADS.filter((load) => windowSeconds(load, PLAN) === 20)
+  expect(long.map(({ name }) => name)).toEqual(['bulk', 'large', 'lz4'])
+  expect(splitByDeployment(PLAN, DEPLOYMENTS)).toMatchObject([
+    { deployment: 'production', failovers: 0, systems: ['Kafka', 'before', 'Millrace'], loads: { length: 14 } },
+    { deployment: 'plain', failovers: 3, systems: SYSTEMS, loads: { length: 13 } },
+  ])
 })
 
 test('a failure is reported in the row of its load', () => {
-  expect(tables(RESULTS)).toContain('| offset commits | – | **failed** | **failed** |')
+  expect(tables(RESULTS)).toContain('| Offset commits | – | **failed** | **failed** |')
   expect(tables(RESULTS)).toContain('| Millrace | failed (node 2 has ended: a b) |')
 })
 
 test('the other tables have medians, counts for each request, and a dash for what was not counted', () => {
   const text = tables(RESULTS)
-  expect(text).toContain('| Millrace | 80,000 ± 25 % | 12.5 | 10,000 | 2.00 | 10.0 | 0 % | 3 |')
+  expect(text).toContain('| Millrace | 80,000 ± 25% | 12.5 | 10,000 | 2.00 | 10.0 | 0% | 3 |')
   expect(text).toContain('| 1 KB, default batches | Millrace | 16.0 | – | 12.0 | 50.0 | 6.50 |')
   expect(text).toContain('| Millrace | 600 | 1.5 | 170 |')
 })
@@ -93,11 +153,11 @@ test('the picture scales each load by its highest figure, and shows what is lost
   expect(panels[0]).toEqual(['75.0', 'earlier 37.5', 'own 150.0'])
   expect(panels[4]).toEqual(['100.0', 'lost 150.0'])
   expect(svg).toContain('>failed<')
-  expect(svg).toContain('>9,990 †<')
+  expect(svg).toContain('>not warm<')
 })
 
 test('the baseline program runs only the loads of producers, and the backlog is read in one column', () => {
-  const entrants = entrantsOf(PLAN)
+  const entrants = listVariants(PLAN)
   const loadsOf = (name: string): string[] =>
     LOADS.filter((load) => entrants.some((one) => nameOf(one) === name && plays(one, load, PLAN))).map(
       (load) => load.name,
@@ -110,8 +170,8 @@ test('the baseline program runs only the loads of producers, and the backlog is 
     'Millrace, not synced',
     'baseline',
   ])
-  expect(loadsOf('baseline')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one'])
-  expect(loadsOf('Millrace')).toHaveLength(13)
+  expect(loadsOf('baseline')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one', 'ramp'])
+  expect(loadsOf('Millrace')).toHaveLength(14)
   expect(loadsOf('Kafka, synced')).not.toContain('backlog')
 })
 

@@ -1,4 +1,4 @@
-{{/* What the pods of the nodes and of the upgrade check have in common. */}}
+{{/* What the pods of the nodes and of the Jobs have in common. */}}
 {{- define "millrace.podSettings" -}}
 {{- with .Values.serviceAccountName }}
 serviceAccountName: {{ quote . }}

@@ -1,9 +1,12 @@
 // Runs the shop on a cluster: creates what the services need, supervises their processes, and judges the result.
+import { randomBytes } from 'node:crypto'
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { APPLICATIONS, type Service, SERVICE_NAMES, SERVICES, SUPPORT, TOPICS } from './layout.ts'
-import { clientProperties, createUser, withClient } from './run/access.ts'
+import { connectionOptions } from '@millrace/client'
+import { applyCluster, loadClusterFile } from 'millrace'
+import { APPLICATIONS, CLUSTER_FILE, type Service, SERVICE_NAMES, SUPPORT } from './layout.ts'
+import { clientProperties, withClient } from './run/access.ts'
 import { createDatabase, dropDatabase } from './run/database.ts'
 import { freePort } from './run/network.ts'
 import { MILLRACE, Program } from './run/program.ts'
@@ -150,20 +153,16 @@ export class Shop {
 
   async #prepareCluster(): Promise<void> {
     const { adminConfig, registryUrl } = this.#options
-    await withClient(adminConfig, async (client) => {
-      await client.admin.createTopics(TOPICS)
-      // Billing writes the jobs in transactions, and by default a queue also delivers those of aborted ones.
-      const changes = { 'share.isolation.level': 'read_committed' }
-      await client.admin.configs.alter([{ type: 'group', name: SERVICES.emails.group, changes }])
-      for (const application of APPLICATIONS) {
-        const { user, group = '' } = application
-        const password = await createUser(client, application)
-        const connector = this.#connectors.get(user)
-        const worker = connector === undefined ? '' : workerProperties(group, connector.port)
-        const properties = clientProperties(adminConfig, registryUrl, { user, password }) + worker
-        writeFileSync(this.#file(user, 'properties'), properties, { mode: 0o600 })
-      }
-    })
+    const logins = APPLICATIONS.map((application) => ({ ...application, password: randomBytes(16).toString('hex') }))
+    const env = Object.fromEntries(logins.map(({ user, password }) => [`${user.toUpperCase()}_PASSWORD`, password]))
+    const connection = await connectionOptions(adminConfig)
+    await applyCluster(await loadClusterFile(CLUSTER_FILE, { env }), { connection, updateSecrets: true })
+    for (const { user, password, group = '' } of logins) {
+      const connector = this.#connectors.get(user)
+      const worker = connector === undefined ? '' : workerProperties(group, connector.port)
+      const properties = clientProperties(adminConfig, registryUrl, { user, password }) + worker
+      writeFileSync(this.#file(user, 'properties'), properties, { mode: 0o600 })
+    }
   }
 
   #program(service: Service): Program {

@@ -64,19 +64,28 @@ async function until(isTrue: () => Promise<boolean>): Promise<void> {
 
 it.skipIf(!HAS_SERVERS)('copies each row into another database and into an index', async () => {
   await using stack = new AsyncDisposableStack()
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-first-example-'))
-  stack.defer(() => rmSync(folder, { recursive: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-first-example-'))
+  stack.defer(() => rmSync(directory, { recursive: true }))
   const [postgres, opensearch] = await Promise.all([startServer('postgres'), startServer('opensearch')])
   stack.use(postgres)
   stack.use(opensearch)
   const endpoint = opensearch.settings['ENDPOINT'] as string
   const shop = await runSql(postgres, 'deploy/shop.sql')
   stack.defer(() => shop.end())
-  writeFileSync(join(folder, 'connectors.json'), JSON.stringify(connectorsFor(postgres, endpoint)))
+  writeFileSync(join(directory, 'connectors.json'), JSON.stringify(connectorsFor(postgres, endpoint)))
 
   const port = await freePort()
   const [restPort] = await freePorts(1)
-  const args = ['dev', '--json', '--port', port, '--connect', restPort, '--connectors', join(folder, 'connectors.json')]
+  const args = [
+    'dev',
+    '--json',
+    '--port',
+    port,
+    '--connect',
+    restPort,
+    '--connectors',
+    join(directory, 'connectors.json'),
+  ]
   const dev = spawn(process.execPath, ['packages/cli/src/main.js', ...args.map(String)], {
     cwd: root,
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -2,7 +2,7 @@ import { VERSION } from '@millrace/base'
 import type { Command, OutputConfiguration } from 'commander'
 import { commandProcess } from './command-process.ts'
 import { failWith } from './failure.ts'
-import { withOwnName } from './own-name.ts'
+import { withProgramName } from './program-name.ts'
 import { explainUnknownCommands } from './unknown-command.ts'
 import {
   addServer,
@@ -23,6 +23,7 @@ import { addDeadLetters } from './command-line/dead-letters.ts'
 import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
+import { addClusterFile } from './command-line/cluster-file.ts'
 import { addDisk } from './command-line/disks.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
@@ -60,6 +61,7 @@ export function createProgram(): Command {
   addDeadLetters(program)
   addTransaction(program)
   addQuota(program)
+  addClusterFile(program)
   addCluster(program)
   addDisk(program)
   addQuorum(program)
@@ -108,6 +110,6 @@ function withPlainTopic(program: Command, argv: readonly string[]): readonly str
 /** After an error each command names its own help. */
 function pointToHelp(command: Command, path: string): void {
   const what = command.commands.length > 0 ? 'commands' : 'options'
-  command.showHelpAfterError(withOwnName(`(${path} --help lists the ${what})`))
+  command.showHelpAfterError(withProgramName(`(${path} --help lists the ${what})`))
   for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`)
 }

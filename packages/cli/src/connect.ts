@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import { BatchError, type Client, ConnectionError, createClient, TimeoutError } from '@millrace/client'
 import { type ConnectionOptions, type ConnectionSettings, connectionSettings } from './client-settings.ts'
 import { UsageError } from './failure.ts'
-import { shown, watchReader } from './output.ts'
+import { displayName, watchReader } from './output.ts'
 
 /** The options of every command that connects to a cluster. */
 export interface ClusterOptions extends ConnectionOptions {
@@ -30,7 +30,7 @@ export async function withClient<T>(
   } catch (thrown) {
     const error = withoutCount(thrown)
     throw isUnreachable(error)
-      ? new MillraceError('UNREACHABLE', shown((error as Error).message), {
+      ? new MillraceError('UNREACHABLE', displayName((error as Error).message), {
           cause: error,
           fix: 'Check that the cluster is running, start one with "millrace dev", or specify other brokers with --bootstrap host:port.',
         })

@@ -1,8 +1,8 @@
 import { MillraceError } from '@millrace/base'
 import { CommanderError } from 'commander'
 import { commandProcess } from './command-process.ts'
-import { withOwnName } from './own-name.ts'
-import { printError, shown } from './output.ts'
+import { withProgramName } from './program-name.ts'
+import { printError, displayName } from './output.ts'
 
 /** Wrong arguments: the process ends with exit code 2. */
 export class UsageError extends MillraceError {
@@ -14,7 +14,7 @@ export class UsageError extends MillraceError {
 /** The error of a command that has done a part of its work. `done` is a sentence that says which. */
 export function partlyDone(done: string, error: unknown): MillraceError {
   const { message, fix } = error as { message?: string; fix?: string | null }
-  const problem = `${done} The rest failed: ${shown(message ?? String(error))}`
+  const problem = `${done} The rest failed: ${displayName(message ?? String(error))}`
   return new MillraceError('REQUEST_REFUSED', problem, { cause: error, ...(typeof fix === 'string' ? { fix } : {}) })
 }
 
@@ -31,7 +31,7 @@ const OF_CLIENT = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)Error$/
 export function report(error: unknown): void {
   const { name = '', message = String(error), fix } = error as { name?: string; message?: string; fix?: string | null }
   // The errors of the client have one line. Other lines in them would come from a server.
-  printError(`${withOwnName(OF_CLIENT.test(name) ? shown(message) : message)}\n`)
-  if (typeof fix === 'string') printError(`${withOwnName(fix)}\n`)
+  printError(`${withProgramName(OF_CLIENT.test(name) ? displayName(message) : message)}\n`)
+  if (typeof fix === 'string') printError(`${withProgramName(fix)}\n`)
   if (process.env['MILLRACE_STACK'] !== undefined && error instanceof Error) printError(`${error.stack}\n`)
 }

@@ -5,6 +5,8 @@
  * collections of 1 ms replace full ones of 30 ms. Together the flags reduce the processor time per byte produced to 0.6 of what it was.
  */
 export function heapFlags(command: string | undefined): readonly string[] {
+  // These build large trees of objects, which a small young generation would copy again and again.
+  if (command === 'plan' || command === 'apply' || command === 'export') return []
   return [
     // A worker for connectors has a smaller heap, which is collected more often: that saves a fifth of its memory for a sixth more processor time.
     `--heap-growing-percent=${command === 'connect' ? 50 : 200}`,

@@ -1,8 +1,8 @@
-import { MillraceError, addressText, parseAddress } from '@millrace/base'
+import { MillraceError, formatAddress, parseAddress } from '@millrace/base'
 import type { BrokerDescription, Client } from '@millrace/client'
 import { UsageError } from './failure.ts'
 import { type HttpAccess, httpGet } from './http-access.ts'
-import { shown } from './output.ts'
+import { displayName } from './output.ts'
 
 /** The HTTP endpoint of a node. `url` is null if it has none, or if the node could not be asked for it (`failure`). */
 export interface HttpEndpoint {
@@ -23,7 +23,7 @@ export async function httpEndpoints({ admin }: Client, access: HttpAccess): Prom
       admin.brokerConfigs(broker.id).then(
         (configs) => {
           const listener = configs.find(({ name }) => name === 'http.listener')?.value ?? ''
-          return { node: broker.id, url: urlOf(listener, broker, access), access }
+          return { node: broker.id, url: endpointUrl(listener, broker, access), access }
         },
         (failure: Error) => ({ node: broker.id, url: null, failure, access }),
       ),
@@ -32,11 +32,11 @@ export async function httpEndpoints({ admin }: Client, access: HttpAccess): Prom
 }
 
 /** If the endpoint listens on all interfaces its host is that of the broker. */
-function urlOf(listener: string, { host }: BrokerDescription, { tls }: HttpAccess): string | null {
+function endpointUrl(listener: string, { host }: BrokerDescription, { tls }: HttpAccess): string | null {
   const address = parseAddress(listener)
   if (address === null) return null
   const own = ['', '0.0.0.0', '::'].includes(address.host) ? { ...address, host } : address
-  return `${tls === null ? 'http' : 'https'}://${addressText(own)}`
+  return `${tls === null ? 'http' : 'https'}://${formatAddress(own)}`
 }
 
 /** The endpoints of `--http host:port,...`. Their node ids are unknown (-1). Throws `UsageError`. */
@@ -57,7 +57,7 @@ export class HttpRejection extends MillraceError {
   /** The coordinator of the group, if the response has it. */
   readonly coordinator: Coordinator | null
 
-  constructor({ error, message, coordinator }: Refused) {
+  constructor({ error, message, coordinator }: ErrorBody) {
     super('REQUEST_REFUSED', message ?? 'The node rejected the request.', {
       fix: error === 'GROUP_ID_NOT_FOUND' ? 'List the groups: millrace group list.' : NO_ENDPOINT_FIX,
     })
@@ -66,7 +66,7 @@ export class HttpRejection extends MillraceError {
   }
 }
 
-interface Refused {
+interface ErrorBody {
   readonly error?: string
   readonly message?: string
   readonly coordinator?: Coordinator | null
@@ -89,25 +89,25 @@ async function read<T>(
 ): Promise<T> {
   const who = node === -1 ? 'The endpoint' : `Node ${node}`
   if (failure !== undefined)
-    throw new MillraceError('UNREACHABLE', `${who} did not report its HTTP endpoint: ${shown(failure.message)}`, {
+    throw new MillraceError('UNREACHABLE', `${who} did not report its HTTP endpoint: ${displayName(failure.message)}`, {
       cause: failure,
       fix: 'Check that the node is running, and check its log.',
     })
   if (url === null) throw new MillraceError('UNREACHABLE', `${who} has no HTTP endpoint.`, { fix: NO_ENDPOINT_FIX })
   try {
     const { status, body } = await httpGet(`${url}${path}`, access, TIMEOUT_MS)
-    if (status < 200 || status >= 300) throw new HttpRejection(JSON.parse(body) as Refused)
+    if (status < 200 || status >= 300) throw new HttpRejection(JSON.parse(body) as ErrorBody)
     return parse(body)
   } catch (error) {
     if (error instanceof MillraceError) throw error
-    throw new MillraceError('UNREACHABLE', `${who} does not respond at ${url}: ${causeOf(error)}`, {
+    throw new MillraceError('UNREACHABLE', `${who} does not respond at ${url}: ${describeCause(error)}`, {
       cause: error,
       fix: 'Check that this machine can connect to the address in http.listener, or specify endpoints with --http host:port,...',
     })
   }
 }
 
-function causeOf(error: unknown): string {
+function describeCause(error: unknown): string {
   const { message, code } = error as NodeJS.ErrnoException
   return code ?? message
 }

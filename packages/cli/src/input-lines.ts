@@ -22,7 +22,7 @@ export async function* inputLines(
   input: AsyncIterable<Buffer> | Iterable<Buffer>,
   { keepsReturns = false } = {},
 ): AsyncGenerator<LineChunk> {
-  const open = new OpenLine(keepsReturns)
+  const open = new PartialLine(keepsReturns)
   let first = 1
   for await (const chunk of input) {
     const lines: (Buffer | null)[] = []
@@ -52,7 +52,7 @@ function* withNewlines(text: Buffer): Generator<Buffer> {
 }
 
 /** The beginning of a line whose end has not been read yet. */
-class OpenLine {
+class PartialLine {
   bytes = 0
   private pieces: Buffer[] = []
   private readonly keepsReturns: boolean

@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError, pluralize } from '@millrace/base'
 import {
   ClosedError,
   KafkaError,
@@ -8,8 +8,8 @@ import {
   type SentRecord,
 } from '@millrace/client'
 import type { LineChunk } from './input-lines.ts'
-import { printError, shown, writeOut } from './output.ts'
-import { Progress } from './progress.ts'
+import { printError, displayName, writeOut } from './output.ts'
+import { commandProcess } from './command-process.ts'
 
 /** Reading waits while this many bytes are not acknowledged. */
 const MAX_UNACKNOWLEDGED_BYTES = 8 * 1024 * 1024
@@ -21,7 +21,7 @@ const SILENCE_MS = 3_000
 const MAX_LINES_LISTED = 10
 
 /** Errors that concern a single record. After them the next records are still sent. */
-const OF_ONE_RECORD: ReadonlySet<number> = new Set([
+const RECORD_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.INVALID_RECORD,
@@ -63,14 +63,14 @@ export class LineProducer {
   private stopping = false
   private unacknowledgedBytes = 0
   private reported: Promise<void> = Promise.resolve()
-  private roomMade: () => void = () => undefined
+  private onCapacity: () => void = () => undefined
   private silence: NodeJS.Timeout | undefined
   private linesRead = 0
   private failures = 0
   /** The numbers of the first lines whose record was rejected or not acknowledged. */
   private readonly failedLines: number[] = []
   private failure: Error | null = null
-  private readonly leftOut: { records: number; first: number | null } = { records: 0, first: null }
+  private readonly skipped: { records: number; first: number | null } = { records: 0, first: null }
 
   constructor(producer: Producer, options: LineProducerOptions) {
     this.producer = producer
@@ -83,8 +83,8 @@ export class LineProducer {
       line?.length === 0 ? [] : [{ line: first + at, record: this.record(line, first + at) }],
     )
     this.linesRead = first + lines.length - 1
-    if (this.stopping) return this.leaveOut(entries)
-    const bytes = entries.reduce((sum, { record }) => sum + sizeOf(record), 0)
+    if (this.stopping) return this.skip(entries)
+    const bytes = entries.reduce((sum, { record }) => sum + estimateSize(record), 0)
     if (this.unacknowledgedBytes === 0) this.watchSilence()
     this.unacknowledgedBytes += bytes
     const outcomes = this.send(entries)
@@ -92,10 +92,10 @@ export class LineProducer {
       await this.report(entries, await outcomes)
       this.unacknowledgedBytes -= bytes
       this.watchSilence()
-      this.roomMade()
+      this.onCapacity()
     })
     while (this.unacknowledgedBytes > MAX_UNACKNOWLEDGED_BYTES)
-      await new Promise<void>((resolve) => (this.roomMade = resolve))
+      await new Promise<void>((resolve) => (this.onCapacity = resolve))
   }
 
   private record(line: Buffer | null, number: number): ProducerRecord | Error {
@@ -121,20 +121,20 @@ export class LineProducer {
     await this.reported
     clearTimeout(this.silence)
     this.progress.end()
-    const notWritten = this.failures + this.leftOut.records
+    const notWritten = this.failures + this.skipped.records
     const unreadFrom = readToEnd ? null : this.linesRead + 1
     if (notWritten === 0 && unreadFrom === null) return null
-    const firstNotWritten = this.failedLines[0] ?? this.leftOut.first ?? unreadFrom
+    const firstNotWritten = this.failedLines[0] ?? this.skipped.first ?? unreadFrom
     if (this.options.json) await print([{ written: this.progress.records, notWritten, firstNotWritten, unreadFrom }])
     return this.problem(notWritten, unreadFrom)
   }
 
   private problem(notWritten: number, unreadFrom: number | null): MillraceError {
-    const { failure, failures, failedLines, leftOut } = this
+    const { failure, failures, failedLines, skipped } = this
     const isEachNamed = notWritten === failures && failures <= MAX_LINES_LISTED
     const which = isEachNamed
       ? `input line${failures === 1 ? '' : 's'} ${failedLines.join(', ')}`
-      : `the first is input line ${failedLines[0] ?? leftOut.first}`
+      : `the first is input line ${failedLines[0] ?? skipped.first}`
     const count = notWritten === 1 ? '1 record was' : `${notWritten} records were`
     const sentences = [
       ...(notWritten === 0 ? [] : [`${count} not written: ${which}.`]),
@@ -144,7 +144,7 @@ export class LineProducer {
     const { message, fix } = failure instanceof ClosedError ? ENDED : (failure as Failure)
     return new MillraceError(
       'REQUEST_REFUSED',
-      [...sentences, `Line ${failedLines[0]}: ${shown(message)}`].join('\n'),
+      [...sentences, `Line ${failedLines[0]}: ${displayName(message)}`].join('\n'),
       {
         cause: failure,
         ...(typeof fix === 'string' ? { fix } : {}),
@@ -170,25 +170,25 @@ export class LineProducer {
     const lines = outcomes.map((outcome, at) => {
       if (!(outcome instanceof Error)) return outcome
       const { line, record } = entries[at] as Entry
-      this.failed(line, outcome, record === outcome || isOfOneRecord(outcome))
+      this.failed(line, outcome, record === outcome || isRecordError(outcome))
       return { line, error: outcome.message }
     })
     this.progress.count(outcomes.length - (this.failures - failuresBefore))
     if (this.options.json) await print(lines)
   }
 
-  private failed(line: number, error: Error, mayGoOn: boolean): void {
+  private failed(line: number, error: Error, canContinue: boolean): void {
     this.failures++
     this.failure ??= error
     if (this.failedLines.length < MAX_LINES_LISTED) this.failedLines.push(line)
-    if (this.stopping || mayGoOn) return
+    if (this.stopping || canContinue) return
     this.stopping = true
     this.options.stopped()
   }
 
-  private leaveOut(entries: readonly Entry[]): void {
-    this.leftOut.records += entries.length
-    this.leftOut.first ??= entries[0]?.line ?? null
+  private skip(entries: readonly Entry[]): void {
+    this.skipped.records += entries.length
+    this.skipped.first ??= entries[0]?.line ?? null
   }
 
   private watchSilence(): void {
@@ -200,14 +200,48 @@ export class LineProducer {
   }
 }
 
-function isOfOneRecord(error: Error): boolean {
-  return error instanceof KafkaError && OF_ONE_RECORD.has(error.code)
+function isRecordError(error: Error): boolean {
+  return error instanceof KafkaError && RECORD_ERRORS.has(error.code)
 }
 
-function sizeOf(record: ProducerRecord | Error): number {
+function estimateSize(record: ProducerRecord | Error): number {
   return RECORD_BYTES + (record instanceof Error ? 0 : (record.key?.length ?? 0) + (record.value?.length ?? 0))
 }
 
 function print(values: readonly unknown[]): Promise<void> {
   return writeOut(values.map((value) => `${JSON.stringify(value)}\n`).join(''))
+}
+
+/** Counts records and prints the total on standard error at the end, and once per second if it is a terminal. */
+class Progress {
+  private readonly verb: string
+  private readonly startedAt = performance.now()
+  private readonly stderr = commandProcess().stderr
+  private readonly watched = this.stderr.isTTY
+  private shownAt = performance.now()
+  private total = 0
+
+  constructor(verb: string) {
+    this.verb = verb
+  }
+
+  get records(): number {
+    return this.total
+  }
+
+  count(records: number): void {
+    this.total += records
+    if (!this.watched || performance.now() - this.shownAt < 1_000) return
+    this.shownAt = performance.now()
+    this.stderr.write(`\r${this.line()}`)
+  }
+
+  end(): void {
+    this.stderr.write(`${this.watched ? '\r' : ''}${this.line()}\n`)
+  }
+
+  private line(): string {
+    const seconds = (performance.now() - this.startedAt) / 1_000
+    return `${pluralize(this.total, 'record')} ${this.verb} in ${seconds.toFixed(1)} s (${Math.round(this.total / Math.max(seconds, 0.001))} a second)`
+  }
 }

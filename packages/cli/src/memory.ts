@@ -33,19 +33,19 @@ export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Log
 }
 
 /** What each of several processes with one limit may use. */
-export function shareOf(limitBytes: number | null, processes: number): number | null {
+export function memoryPerProcess(limitBytes: number | null, processes: number): number | null {
   return limitBytes === null ? null : Math.max(MIB, Math.floor((limitBytes - SUPERVISOR_BYTES) / processes))
 }
 
 /** What each process of `millrace dev` may use. One node runs inside of the command; several run beside it and its console. */
 export function devShare(nodes: number): number | null {
-  return nodes === 1 ? memoryLimit() : shareOf(memoryLimit(), nodes + 1)
+  return nodes === 1 ? memoryLimit() : memoryPerProcess(memoryLimit(), nodes + 1)
 }
 
 /** Passes a node its share. Otherwise it would assume the whole cgroup limit. */
 export function memoryArguments(shareBytes: number | null): MemoryArguments {
   if (shareBytes === null) return { ofNode: [], ofServer: [] }
-  const heapMib = Math.floor(heapBudget(Math.max(shareBytes, MIN_NODE_BYTES)).mostBytes / MIB)
+  const heapMib = Math.floor(heapBudget(Math.max(shareBytes, MIN_NODE_BYTES)).maxBytes / MIB)
   return {
     ofNode: isGiven('max-old-space-size') ? [] : [`--max-old-space-size=${heapMib}`],
     ofServer: ['--memory', String(shareBytes)],

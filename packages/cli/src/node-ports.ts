@@ -1,22 +1,22 @@
-const PEER_DISTANCE = 10_000
-const HTTP_DISTANCE = 20_000
-const SPARE_DISTANCE = 30_000
+const PEER_OFFSET = 10_000
+const HTTP_OFFSET = 20_000
+const SPARE_OFFSET = 30_000
 
 /** The port for connections between nodes, at a fixed distance from the one for clients, on which clients rely. */
 export function peerPort(port: number): number {
-  return atDistance(port, PEER_DISTANCE)
+  return atOffset(port, PEER_OFFSET)
 }
 
 /** The same for the port of the HTTP endpoint. */
 export function httpPort(port: number): number {
-  return atDistance(port, HTTP_DISTANCE)
+  return atOffset(port, HTTP_OFFSET)
 }
 
 /** The same for a listener for clients that `millrace dev` adds by itself. */
 export function sparePort(port: number): number {
-  return atDistance(port, SPARE_DISTANCE)
+  return atOffset(port, SPARE_OFFSET)
 }
 
-function atDistance(port: number, distance: number): number {
-  return port + distance <= 65_535 ? port + distance : port - distance
+function atOffset(port: number, offset: number): number {
+  return port + offset <= 65_535 ? port + offset : port - offset
 }

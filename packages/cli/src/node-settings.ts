@@ -5,7 +5,7 @@ import {
   type Property,
   readSettings,
   type ReadConfig,
-  variableOf,
+  settingToVariable,
   withVariables,
 } from '@millrace/server'
 import { isUtf8 } from 'node:buffer'
@@ -13,7 +13,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { exposedSecrets } from './secrets.ts'
-import { overridesIn } from './setting-units.ts'
+import { parseOverrides } from './setting-units.ts'
 import { encodingWarning } from './text-encoding.ts'
 
 /** The sources of a node's settings that the user chooses; the third is the environment. */
@@ -32,11 +32,12 @@ export interface NodeSettings extends ReadConfig {
 export function nodeSettings({ config, override }: SettingsOptions): NodeSettings {
   const file = config === undefined ? { settings: [], warning: null } : inFile(config)
   const { settings, ignored } = environmentSettings(process.env)
-  const flags = overridesIn(override)
+  const flags = parseOverrides(override)
   // Problems are sorted by line, so line numbers continue across sources.
   const all = [...withVariables(file.settings, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
   const read = readSettings(all, hostname())
-  const advice = (key: string): string => `Put such settings in the file, or set the variable ${variableOf(key)}.`
+  const advice = (key: string): string =>
+    `Put such settings in the file, or set the variable ${settingToVariable(key)}.`
   const exposed = exposedSecrets('--override', flags, advice)
   return {
     ...read,

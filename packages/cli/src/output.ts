@@ -1,10 +1,10 @@
 import { once } from 'node:events'
-import { terminalText } from '@millrace/base'
+import { sum, terminalText } from '@millrace/base'
 import { commandProcess } from './command-process.ts'
-import { withOwnName } from './own-name.ts'
+import { withProgramName } from './program-name.ts'
 
 /** A name in a sentence or a table: one line without control characters. That holds in a pipe too, because `grep` and `head` print to a terminal. */
-export function shown(name: string): string {
+export function displayName(name: string): string {
   return terminalText(name)
 }
 
@@ -25,7 +25,7 @@ export function printJson(value: unknown): void {
 
 /** Prints a sentence for the user, also with --json. */
 export function note(text: string): void {
-  printError(`${withOwnName(text)}\n`)
+  printError(`${withProgramName(text)}\n`)
 }
 
 /** The width of a terminal that does not report it. */
@@ -38,7 +38,7 @@ type Cell = string | number
  * each row is one line.
  */
 export function printTable(titles: readonly string[], rows: readonly (readonly Cell[])[]): void {
-  const cells = rows.map((row) => row.map((cell) => (typeof cell === 'string' ? shown(cell) : cell)))
+  const cells = rows.map((row) => row.map((cell) => (typeof cell === 'string' ? displayName(cell) : cell)))
   print(`${tableLines(titles, cells, terminalWidth()).join('\n')}\n`)
 }
 
@@ -58,23 +58,23 @@ export function terminalWidth(): number {
 /** A column of text is not made narrower than this. */
 const MIN_WIDTH = 8
 
-/** The lines of a table that is `room` wide, unless its columns would become too narrow. */
+/** The lines of a table that is `maxWidth` wide, unless its columns would become too narrow. */
 export function tableLines(
   titles: readonly string[],
   rows: readonly (readonly Cell[])[],
-  room: number,
+  maxWidth: number,
 ): readonly string[] {
   const widths = titles.map((title, at) => Math.max(title.length, ...rows.map((row) => String(row[at] ?? '').length)))
-  const least = titles.map((title, at) => {
+  const min = titles.map((title, at) => {
     const cells = rows.map((row) => row[at] ?? '')
     const numbers = cells.filter((cell) => /^\d*$/.test(String(cell))).map((cell) => String(cell).length)
     // Titles such as LOG-END-OFFSET can be folded, too.
     const words = title.split(/(?<=-)/).map((word) => word.length)
     return Math.max(...words, ...(numbers.length === cells.length ? numbers : [MIN_WIDTH]))
   })
-  const fits = (between: number): boolean => sum(widths) + between * (titles.length - 1) <= room
+  const fits = (between: number): boolean => sum(widths) + between * (titles.length - 1) <= maxWidth
   while (!fits(2)) {
-    const spare = widths.map((width, at) => (width > (least[at] as number) ? width : 0))
+    const spare = widths.map((width, at) => (width > (min[at] as number) ? width : 0))
     const widest = spare.indexOf(Math.max(...spare))
     if (spare[widest] === 0) break
     widths[widest] = (widths[widest] as number) - 1
@@ -83,9 +83,9 @@ export function tableLines(
 }
 
 function rowLines(row: readonly Cell[], widths: readonly number[], between: string): readonly string[] {
-  const folded = widths.map((width, at) => foldText(String(row[at] ?? ''), width))
-  return Array.from({ length: Math.max(...folded.map((lines) => lines.length)) }, (_, line) =>
-    folded
+  const wrapped = widths.map((width, at) => wrapText(String(row[at] ?? ''), width))
+  return Array.from({ length: Math.max(...wrapped.map((lines) => lines.length)) }, (_, line) =>
+    wrapped
       .map((lines, at) => {
         const text = lines[line] ?? ''
         return typeof row[at] === 'number' ? text.padStart(widths[at] ?? 0) : text.padEnd(widths[at] ?? 0)
@@ -96,8 +96,8 @@ function rowLines(row: readonly Cell[], widths: readonly number[], between: stri
 }
 
 /** Breaks text after one of these characters, or anywhere if it has none. */
-export function foldText(text: string, room: number, signs = [' ', ',', '/', ':', ';', '-']): readonly string[] {
-  const width = Math.max(1, room)
+export function wrapText(text: string, maxWidth: number, signs = [' ', ',', '/', ':', ';', '-']): readonly string[] {
+  const width = Math.max(1, maxWidth)
   const lines: string[] = []
   let rest = text
   while (rest.length > width) {
@@ -107,10 +107,6 @@ export function foldText(text: string, room: number, signs = [' ', ',', '/', ':'
     rest = rest.slice(end).trimStart()
   }
   return [...lines, rest]
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }
 
 /** A column with a minimum width. If it `grows` it is as wide as its longest cell. The last column may have no width. */
@@ -125,22 +121,25 @@ export function kafkaLines(
   columns: readonly Column[],
   rows: readonly (readonly (string | number | null)[])[],
 ): readonly string[] {
-  const texts = [columns.map(({ title }) => title), ...rows.map((row) => row.map((cell) => shown(String(cell ?? '-'))))]
+  const texts = [
+    columns.map(({ title }) => title),
+    ...rows.map((row) => row.map((cell) => displayName(String(cell ?? '-')))),
+  ]
   const widths = columns.map(({ width = 0, grows = false }, at) =>
     Math.max(width, ...(grows ? texts.map((row) => row[at]?.length ?? 0) : [])),
   )
   const lines = texts.map((row) => row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(' '))
   const [titles = [], ...cells] = texts
-  const room = terminalWidth()
-  return lines.some((line) => line.trimEnd().length > room) ? tableLines(titles, cells, room) : lines
+  const maxWidth = terminalWidth()
+  return lines.some((line) => line.trimEnd().length > maxWidth) ? tableLines(titles, cells, maxWidth) : lines
 }
 
 /** Draws a box around lines of text, and folds those that are too long for the terminal below their second column. */
 export function box(texts: readonly string[], columns = terminalWidth()): string {
-  const room = columns - 4
+  const maxWidth = columns - 4
   const lines = texts.flatMap((text) => {
     const [start = ''] = /^\S+ {2,}/.exec(text) ?? []
-    const [first = '', ...rest] = foldText(text.slice(start.length), room - start.length, [' ', ',', '/'])
+    const [first = '', ...rest] = wrapText(text.slice(start.length), maxWidth - start.length, [' ', ',', '/'])
     return [start + first, ...rest.map((line) => ' '.repeat(start.length) + line)]
   })
   const width = Math.max(...lines.map((line) => line.length))
@@ -164,7 +163,7 @@ export function watchReader({ outlivesReader }: { readonly outlivesReader: boole
   })
 }
 
-/** Resolves when there is room for more output, or when writing failed, which `watchReader` handles. */
+/** Resolves when there is capacity for more output, or when writing failed, which `watchReader` handles. */
 export async function writeOut(bytes: string | Uint8Array): Promise<void> {
   const { stdout } = commandProcess()
   if (stdout.errored !== null || stdout.write(bytes)) return

@@ -12,7 +12,7 @@ export async function newPassword(user: string, file: string | undefined): Promi
     file !== undefined
       ? firstLine(readText(file))
       : commandProcess().stdin.isTTY
-        ? await ask(user)
+        ? await promptPassword(user)
         : firstLine(decodeText(await buffer(commandProcess().stdin)))
   if (password !== '') return password
   throw new UsageError(
@@ -25,15 +25,15 @@ function firstLine(text: string): string {
   return textLines(text)[0] as string
 }
 
-async function ask(user: string): Promise<string> {
-  const first = await hidden(`New password for ${user}: `)
-  const second = first === '' ? '' : await hidden('Retype the password: ')
+async function promptPassword(user: string): Promise<string> {
+  const first = await readHidden(`New password for ${user}: `)
+  const second = first === '' ? '' : await readHidden('Retype the password: ')
   if (first === second) return first
   throw new UsageError('The passwords do not match.', 'Try again.')
 }
 
 /** Reads a line from the terminal without showing it. */
-async function hidden(prompt: string): Promise<string> {
+async function readHidden(prompt: string): Promise<string> {
   commandProcess().stderr.write(prompt)
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() })
   const lines = createInterface({ input: commandProcess().stdin, output: nowhere, terminal: true })

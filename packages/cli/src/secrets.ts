@@ -1,5 +1,5 @@
 const SECRET = /(?:password|passphrase|secret|secret\.key|access\.key|keystore\.key|jaas\.config|token)$/i
-/** A value that is empty, or names the place of the secret. */
+/** A value that is empty, or refers to the secret. */
 const REFERENCE = /^(?:\$\{[^}]*\})?$/
 
 /**

@@ -1,8 +1,8 @@
 import { nearestName, quantityText } from '@millrace/base'
 import type { Admin, ConfigEntry, ConfigResource } from '@millrace/client'
 import { UsageError } from './failure.ts'
-import { shown } from './output.ts'
-import { settingsOf } from './setting-units.ts'
+import { displayName } from './output.ts'
+import { parseSettings } from './setting-units.ts'
 
 export interface SettingOptions {
   readonly config?: readonly string[]
@@ -14,7 +14,7 @@ type Changes = Readonly<Record<string, string | null>>
 
 /** The changes of `--config` and `--delete-config`, which takes a list as in Kafka's tool. */
 export function parseChanges({ config, deleteConfig = [] }: SettingOptions): Changes {
-  const set = settingsOf(config)
+  const set = parseSettings(config)
   const deleted = deleteConfig.flatMap((list) => list.split(',')).map((key) => key.trim())
   const both = deleted.find((key) => Object.hasOwn(set, key))
   if (both !== undefined) throw new UsageError(`${both} is in both --config and --delete-config.`, 'Use one of them.')
@@ -37,7 +37,7 @@ export async function previewChanges(admin: Admin, resource: ConfigResource, cha
     if (entry !== undefined) return changeLine(key, before, defaultText(entry))
     const nearest = nearestName(key.toLowerCase(), current.keys())
     throw new UsageError(
-      `There is no ${resource.type} setting "${shown(key)}". Nothing was changed.`,
+      `There is no ${resource.type} setting "${displayName(key)}". Nothing was changed.`,
       nearest === null ? `The settings are ${[...current.keys()].toSorted().join(', ')}.` : `Did you mean ${nearest}?`,
     )
   })
@@ -55,9 +55,9 @@ function defaultText({ name, value, source, synonyms = [] }: ConfigEntry): strin
 export function valueText(key: string, value: string | number | null | undefined): string {
   if (value === null || value === undefined) return 'not set'
   const words = quantityText(key, String(value))
-  return words === null ? shown(String(value)) || 'empty' : `${words} (${value})`
+  return words === null ? displayName(String(value)) || 'empty' : `${words} (${value})`
 }
 
 export function changeLine(name: string, before: string | number, after: string | number): string {
-  return `  ${shown(name)}: ${before === after ? `stays ${after}` : `was ${before}, is now ${after}`}\n`
+  return `  ${displayName(name)}: ${before === after ? `stays ${after}` : `was ${before}, is now ${after}`}\n`
 }

@@ -10,7 +10,7 @@ export function plainValue(key: string, text: string): string {
 }
 
 /** The settings of options such as `--override log.retention.ms=3d`, which are written as in a properties file. */
-export function overridesIn(items: readonly string[] = []): readonly Property[] {
+export function parseOverrides(items: readonly string[] = []): readonly Property[] {
   return parseProperties(items.join('\n')).map((one) => ({
     ...one,
     value: plainValue(one.key, one.value),
@@ -19,6 +19,6 @@ export function overridesIn(items: readonly string[] = []): readonly Property[] 
 }
 
 /** The settings of options such as `--config retention.ms=3d`. */
-export function settingsOf(items: readonly string[] = []): Readonly<Record<string, string>> {
+export function parseSettings(items: readonly string[] = []): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(pairs(items)).map(([key, value]) => [key, plainValue(key, value)]))
 }

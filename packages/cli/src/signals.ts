@@ -4,7 +4,7 @@ import { commandProcess } from './command-process.ts'
 /** The signals of a closed terminal, Ctrl-C, `kill` and Ctrl-Break on Windows, with the usual exit codes of shells. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143, SIGBREAK: 149 } as const
 
-export type EndSignal = keyof typeof EXIT_CODES
+export type ShutdownSignal = keyof typeof EXIT_CODES
 
 /** The message by which a parent process stops this one as SIGTERM does. Windows has no such signal, so process managers like PM2 send this. */
 export const SHUTDOWN = 'shutdown'
@@ -13,7 +13,7 @@ export const SHUTDOWN = 'shutdown'
 const REPETITION_MS = 250
 
 /** The exit code of a process that was ended by this signal. */
-export function exitCodeOf(signal: EndSignal): number {
+export function signalExitCode(signal: ShutdownSignal): number {
   return EXIT_CODES[signal]
 }
 
@@ -36,21 +36,21 @@ export function keepAfterHangup(): void {
   if (isDetached) process.on('SIGHUP', () => {})
 }
 
-/** Runs `end` at the first of these signals, and `hurry` at later ones. By default later ones end the process at once. */
-export function onEndSignal(
-  end: (signal: EndSignal) => void,
-  hurry: (signal: EndSignal) => void = (signal) => commandProcess().exit(exitCodeOf(signal)),
+/** Runs `end` at the first of these signals, and `force` at later ones. By default later ones end the process at once. */
+export function onShutdownSignal(
+  end: (signal: ShutdownSignal) => void,
+  force: (signal: ShutdownSignal) => void = (signal) => commandProcess().exit(signalExitCode(signal)),
 ): void {
-  let last: { readonly signal: EndSignal; readonly at: number } | null = null
-  const onSignal = (signal: EndSignal): void => {
+  let last: { readonly signal: ShutdownSignal; readonly at: number } | null = null
+  const onSignal = (signal: ShutdownSignal): void => {
     const at = performance.now()
     if (last?.signal === signal && at - last.at < REPETITION_MS) return
     const isFirst = last === null
     last = { signal, at }
     if (isFirst) end(signal)
-    else hurry(signal)
+    else force(signal)
   }
-  for (const signal of Object.keys(EXIT_CODES) as EndSignal[])
+  for (const signal of Object.keys(EXIT_CODES) as ShutdownSignal[])
     if (signal !== 'SIGHUP' || !isDetached) commandProcess().on(signal, () => onSignal(signal))
   if (commandProcess() !== process || !process.connected) return
   process.on('message', (message) => void (message === SHUTDOWN && onSignal('SIGTERM')))

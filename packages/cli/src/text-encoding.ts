@@ -1,4 +1,4 @@
-import { countOf, decodeText, detectEncoding, utf16Of } from '@millrace/base'
+import { pluralize, decodeText, detectEncoding, detectUtf16Bom } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { TextDecoder } from 'node:util'
@@ -36,39 +36,39 @@ export const BYTES = 'bytes'
  * Converts the input from this encoding, one of `TextDecoder`, into UTF-8. Without one, UTF-16 is known by its byte order mark, and everything else stays
  * as it is but for the byte order mark of UTF-8. Throws `UsageError` for input that is not in the encoding.
  */
-export function decodedInput(input: AsyncIterable<Buffer>, encoding?: string): AsyncIterable<Buffer> {
+export function decodeInput(input: AsyncIterable<Buffer>, encoding?: string): AsyncIterable<Buffer> {
   if (encoding === BYTES) return input
-  return encoding === undefined ? withoutMark(input) : converted(input, encoding)
+  return encoding === undefined ? stripBom(input) : transcode(input, encoding)
 }
 
-async function* withoutMark(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+async function* stripBom(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const chunks = input[Symbol.asyncIterator]()
   let start = Buffer.alloc(0)
-  while (mayBeginMark(start)) {
+  while (mayBeginBom(start)) {
     const { value, done } = await chunks.next()
     if (done === true) break
     start = Buffer.concat([start, value])
   }
   const rest = { [Symbol.asyncIterator]: () => chunks }
-  const utf16 = utf16Of(start)
+  const utf16 = detectUtf16Bom(start)
   if (utf16 !== null) note('The input is text in UTF-16 and is written as UTF-8. --encoding bytes keeps its bytes.')
-  const hasMark = start.subarray(0, 3).equals(BYTE_ORDER_MARK)
-  yield* utf16 === null ? after(hasMark ? start.subarray(3) : start, rest) : converted(after(start, rest), utf16)
+  const hasBom = start.subarray(0, 3).equals(BYTE_ORDER_MARK)
+  yield* utf16 === null ? prepend(hasBom ? start.subarray(3) : start, rest) : transcode(prepend(start, rest), utf16)
 }
 
 /** Whether more bytes can make this the byte order mark of UTF-8 or UTF-16. */
-function mayBeginMark(start: Buffer): boolean {
+function mayBeginBom(start: Buffer): boolean {
   if (start.length < 2) return start.length === 0 || [0xef, 0xfe, 0xff].includes(start[0] as number)
   return start.length === 2 && BYTE_ORDER_MARK.subarray(0, 2).equals(start)
 }
 
-async function* after(start: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+async function* prepend(start: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   if (start.length > 0) yield start
   yield* rest
 }
 
-async function* converted(input: AsyncIterable<Buffer>, encoding: string): AsyncGenerator<Buffer> {
-  const decoder = decoderOf(encoding)
+async function* transcode(input: AsyncIterable<Buffer>, encoding: string): AsyncGenerator<Buffer> {
+  const decoder = createDecoder(encoding)
   const decode = (bytes?: Buffer): Buffer => {
     try {
       return Buffer.from(decoder.decode(bytes, { stream: bytes !== undefined }))
@@ -83,7 +83,7 @@ async function* converted(input: AsyncIterable<Buffer>, encoding: string): Async
   yield decode()
 }
 
-function decoderOf(encoding: string): TextDecoder {
+function createDecoder(encoding: string): TextDecoder {
   try {
     return new TextDecoder(encoding, { fatal: true })
   } catch {
@@ -120,7 +120,7 @@ export class LineNotes {
 
   print(): void {
     for (const [text, { lines, first }] of this.found)
-      note(`${countOf(lines, 'line')} ${lines === 1 ? `(line ${first})` : `(the first is line ${first})`} ${text}.`)
+      note(`${pluralize(lines, 'line')} ${lines === 1 ? `(line ${first})` : `(the first is line ${first})`} ${text}.`)
   }
 }
 

@@ -1,13 +1,13 @@
-import { durationText, localText, timeIn } from '@millrace/base'
+import { durationText, localText, parseDateTime } from '@millrace/base'
 import { note } from './output.ts'
 
 /** An epoch timestamp above this cannot be seconds mistaken for milliseconds. */
 const FIRST_LIKELY_MS = Date.UTC(1973, 0)
 
-/** The time as `timeIn` reads it in the zone of this machine, or milliseconds since 1970. Tells the user which moment it is if the text does not say so plainly. */
-export function givenTime(text: string): number {
+/** The time as `parseDateTime` reads it in the zone of this machine, or milliseconds since 1970. Tells the user which moment it is if the text does not say so plainly. */
+export function parseTimeArgument(text: string): number {
   const isNumber = /^\d+$/.test(text)
-  const time = isNumber ? Number(text) : timeIn(text, 'local')
+  const time = isNumber ? Number(text) : parseDateTime(text, 'local')
   const isPlain = isNumber
     ? time >= FIRST_LIKELY_MS || time === 0
     : /(Z|UTC|[+-]\d{2}:?\d{2})$/.test(text.trim().slice('2026-01-31'.length))

@@ -6,14 +6,14 @@ import { aclsFor, createTestCluster } from '@millrace/testing'
 import { afterAll, describe, expect, it } from 'vitest'
 import { connectTo, propertiesFile, runProcess } from './command.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 describe('millrace chaos', () => {
   it('runs its clients on a cluster of the user, reports, and leaves nothing there', async () => {
     await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
     const login = await cluster.addApplication({ kind: 'chaos' })
-    const out = join(folder, 'own')
+    const out = join(directory, 'own')
     const { code, stdout } = await runProcess(['chaos', ...connectTo(login), '-m', '0.05', '--out', out, '--json'])
     const report = JSON.parse(stdout)
     expect(report).toMatchObject({ environment: 'own', violations: [], faults: [], skipped: [] })
@@ -43,7 +43,7 @@ describe('millrace chaos', () => {
         '-m',
         '0.02',
         '--out',
-        join(folder, 'denied'),
+        join(directory, 'denied'),
       ])
       expect(stderr).toMatch(
         new RegExp(`millrace acl add --user chaos --${missing.resourceType} \\S+ --allow ${missing.operation}`),

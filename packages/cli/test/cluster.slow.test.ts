@@ -98,7 +98,7 @@ describe('millrace cluster', () => {
       for (const { replicas } of (await admin.describeTopic(name)).partitions) expect(replicas.length).toBe(factor)
   })
 
-  it('stops after the moves in progress, goes on later, and cancels', async () => {
+  it('stops after the moves in progress, resumes later, and cancels', async () => {
     await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES })
     const { admin } = cluster.client
     const command = commandsFor(cluster)
@@ -106,7 +106,7 @@ describe('millrace cluster', () => {
     const assignments = Array.from({ length: 120 }, () => [1])
     await admin.createTopic({ name: 't', assignments })
     // What a command that was killed has left.
-    await new MoveThrottle(admin, 1000).cover([{ topic: 't', partition: 0, sources: [1], added: [2] }])
+    await new MoveThrottle(admin, 1000).apply([{ topic: 't', partition: 0, sources: [1], added: [2] }])
     const drain = start(['cluster', 'drain', '1', '--json', ...connectTo(cluster)])
     await until(async () => (await admin.reassignments()).length > 0)
     drain.kill('SIGINT')
@@ -144,7 +144,7 @@ describe('millrace cluster', () => {
     for (let at = 0; at < 4; at++) await cluster.send('held', [{ value: 'x'.repeat(900_000) }])
     /** Moves the partition at one byte a second. */
     const begin = async (): Promise<void> => {
-      await new MoveThrottle(admin, 1).cover([{ topic: 'held', partition: 0, sources: [1], added: [2] }])
+      await new MoveThrottle(admin, 1).apply([{ topic: 'held', partition: 0, sources: [1], added: [2] }])
       // Broker 2 could otherwise have copied everything before broker 1 knows of the limit.
       await until(async () => {
         const [settings = []] = await admin.configs.describe([{ type: 'broker', name: '1' }])

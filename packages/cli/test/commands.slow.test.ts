@@ -101,7 +101,7 @@ describe('millrace topic', () => {
     const unavailable = (...args: string[]) => run(['topic', 'describe', '--unavailable-partitions', ...args, ...there])
     expect(await unavailable()).toEqual({ code: 0, stdout: '', stderr: 'Every partition has a leader.\n' })
     await broken.stop(1)
-    broken.breakFolder(1, '/more')
+    broken.failDisk(1, '/more')
     await broken.start(1)
     expect((await unavailable()).stdout).toMatch(/^TOPIC +PARTITION +REPLICAS +OFFLINE\nt +1 +1 +1\n$/)
     const [line] = jsonLines(await unavailable('t', '--json'))
@@ -195,8 +195,8 @@ describe('millrace produce', () => {
       const args = ['produce', topic, '--json', '-z', codec, ...at]
       expect(jsonLines(await run([...args, '--value', codec]))).toMatchObject([{ topic, partition: 0 }])
     }
-    const places = jsonLines(await run(['produce', topic, '-K', ':', '--json', ...at], input(['k:v:w\nplain\n'])))
-    expect(places).toMatchObject([{ offset: 5 }, { topic, partition: 0, offset: 6 }])
+    const positions = jsonLines(await run(['produce', topic, '-K', ':', '--json', ...at], input(['k:v:w\nplain\n'])))
+    expect(positions).toMatchObject([{ offset: 5 }, { topic, partition: 0, offset: 6 }])
     const read = jsonLines(await run(['consume', topic, '-e', '--json', ...at]))
     expect(read.map(({ key, value }) => [key, value])).toEqual([
       ...['none', 'gzip', 'snappy', 'lz4', 'zstd'].map((codec) => [null, codec]),
@@ -254,7 +254,7 @@ describe('millrace consume', () => {
     expect((await run(['consume', topic, '-c', '0', ...at])).stdout).toBe('')
   })
 
-  it('prints the last records of all partitions, also behind gaps, and goes on if it should', async () => {
+  it('prints the last records of all partitions, also behind gaps, and continues if it should', async () => {
     const topic = await newTopic(2)
     const producer = cluster.client.producer({ transactionalId: 'gaps' })
     // Each transaction leaves a mark, which takes an offset.

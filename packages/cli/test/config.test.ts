@@ -5,12 +5,12 @@ import { afterAll, afterEach, describe, expect, it, vi } from 'vitest'
 import { nodeSettings } from '../src/node-settings.ts'
 import { jsonLines, run } from './command.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-config-'))
-const file = join(folder, 'server.properties')
+const directory = mkdtempSync(join(tmpdir(), 'millrace-config-'))
+const file = join(directory, 'server.properties')
 writeFileSync(file, '# a node\nlog.retention.ms=1000\nnum.partitions=2\nlog.segment.bytes=1073741824\nnode.id=4\n')
 
 afterEach(() => void vi.unstubAllEnvs())
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 describe('the settings of a node', () => {
   it('come from a flag before the environment, and from that before the file', () => {
@@ -38,14 +38,14 @@ describe('the settings of a node', () => {
     ])
   })
 
-  it('keep a folder that an earlier version made from a file in Latin-1', () => {
-    const [latin1, used] = [join(folder, 'latin1.properties'), join(folder, 'caf\uFFFD')]
-    writeFileSync(latin1, `log.dirs=${join(folder, 'café')}, ${folder}/other\n`, 'latin1')
-    const folders = (): string | undefined => nodeSettings({ config: latin1 }).settings.get('log.dirs')?.value
-    expect(folders()).toBe(`${folder}/café, ${folder}/other`)
+  it('keep a directory that an earlier version made from a file in Latin-1', () => {
+    const [latin1, used] = [join(directory, 'latin1.properties'), join(directory, 'caf\uFFFD')]
+    writeFileSync(latin1, `log.dirs=${join(directory, 'café')}, ${directory}/other\n`, 'latin1')
+    const directories = (): string | undefined => nodeSettings({ config: latin1 }).settings.get('log.dirs')?.value
+    expect(directories()).toBe(`${directory}/café, ${directory}/other`)
     mkdirSync(used)
     writeFileSync(join(used, 'meta.properties'), '')
-    expect(folders()).toBe(`${used}, ${folder}/other`)
+    expect(directories()).toBe(`${used}, ${directory}/other`)
   })
 
   it('stop the start with the name of the variable if its value is invalid or its name misspelled', async () => {

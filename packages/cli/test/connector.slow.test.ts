@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ended, jsonLines, propertiesFile, run, startProcess } from './command.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-connector-'))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-connector-'))
 let cluster: TestCluster
 let url = ''
 let worker: ReturnType<typeof startProcess>
@@ -29,7 +29,7 @@ beforeAll(async () => {
     'value.converter=org.apache.kafka.connect.storage.StringConverter',
     'connect.protocol=sessioned',
   ]
-  writeFileSync(join(folder, 'worker.properties'), settings.join('\n'))
+  writeFileSync(join(directory, 'worker.properties'), settings.join('\n'))
   const login = await cluster.addApplication({
     kind: 'connector',
     group: 'command-line',
@@ -37,7 +37,7 @@ beforeAll(async () => {
     topics: ['*'],
     outputs: ['*'],
   })
-  const files = ['--config', join(folder, 'worker.properties'), '--command-config', propertiesFile(login)]
+  const files = ['--config', join(directory, 'worker.properties'), '--command-config', propertiesFile(login)]
   worker = startProcess('connect', ...files)
   worker.stdout.on('data', (chunk: Buffer) => (log += chunk.toString()))
   while (!log.includes('worker ready')) await once(worker.stdout, 'data')
@@ -45,7 +45,7 @@ beforeAll(async () => {
 afterAll(async () => {
   worker.kill('SIGKILL')
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 const connector = (...args: string[]) => run(['connector', ...args, '--url', url])
@@ -78,7 +78,7 @@ describe('millrace connector', () => {
       response.writeHead(authorization === undefined ? 401 : 200).end('{}')
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-    const file = join(folder, 'ada.properties')
+    const file = join(directory, 'ada.properties')
     const module = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="ada" password="p:w";'
     writeFileSync(file, `security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=${module}\n`)
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -87,7 +87,7 @@ describe('millrace connector', () => {
   })
 
   it('creates, shows, pauses, resumes and deletes a connector', async () => {
-    const file = join(folder, 'notes.txt')
+    const file = join(directory, 'notes.txt')
     writeFileSync(file, 'first\n')
     const settings = ['connector.class=file-source', `file=${file}`, 'topic=notes'].flatMap((one) => ['--set', one])
     expect(await connector('create', 'notes', ...settings)).toMatchObject({ code: 0, stderr: '' })
@@ -104,10 +104,9 @@ describe('millrace connector', () => {
   })
 
   it('shows the error of a task that has failed, and ends with 1', async () => {
-    const settings = ['connector.class=file-sink', `file=${folder}/no/such/folder`, 'topics=notes'].flatMap((one) => [
-      '--set',
-      one,
-    ])
+    const settings = ['connector.class=file-sink', `file=${directory}/no/such/folder`, 'topics=notes'].flatMap(
+      (one) => ['--set', one],
+    )
     await connector('create', 'broken', ...settings)
     await expect.poll(async () => (await connector('list')).stdout).toMatch(/^broken .*no such file or directory/m)
     const { code, stdout } = await connector('status', 'broken')
@@ -116,8 +115,8 @@ describe('millrace connector', () => {
   })
 
   it('takes files with lists, and those of millrace dev', async () => {
-    const file = join(folder, 'sink.json')
-    const config = { 'connector.class': 'file-sink', file: join(folder, 'out.txt'), topics: ['orders', 'payments'] }
+    const file = join(directory, 'sink.json')
+    const config = { 'connector.class': 'file-sink', file: join(directory, 'out.txt'), topics: ['orders', 'payments'] }
     const create = (content: unknown) => {
       writeFileSync(file, JSON.stringify(content))
       return connector('create', 'sink', '--config', file)
@@ -133,7 +132,7 @@ describe('millrace connector', () => {
   })
 
   it('takes a properties file, and prints what an update changes without secrets', async () => {
-    const file = join(folder, 'sink.properties')
+    const file = join(directory, 'sink.properties')
     writeFileSync(
       file,
       '\uFEFF# A sink\r\nconnector.class=file-sink\r\ntopics=quiet\r\ndb.password=secret\r\n',
@@ -176,8 +175,8 @@ describe('millrace dev --connect', () => {
   it('runs a worker with the connectors of a file beside the cluster, and ends both at Ctrl-C', async () => {
     const port = await freePort()
     const [rest] = await freePorts(1)
-    const file = join(folder, 'connectors.json')
-    const config = { 'connector.class': 'file-source', file: join(folder, 'none.txt'), topic: 'notes' }
+    const file = join(directory, 'connectors.json')
+    const config = { 'connector.class': 'file-source', file: join(directory, 'none.txt'), topic: 'notes' }
     writeFileSync(file, JSON.stringify([{ name: 'first', config }]))
     const dev = startProcess(
       'dev',

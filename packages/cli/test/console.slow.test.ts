@@ -35,8 +35,8 @@ it('shows a cluster, also one that starts later or is away for a while', async (
 
 it('lets people log in with their users of the cluster, and shows them what these may see', async () => {
   const users = { console: 'its:own', ada: 'pass:word' }
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-console-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-console-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
   await using cluster = await createTestCluster({
     users,
     topics: { orders: {}, salaries: {} },
@@ -47,14 +47,14 @@ it('lets people log in with their users of the cluster, and shows them what thes
   })
   const orders = { resourceType: 'topic', resourceName: 'orders', principal: 'User:ada' } as const
   await cluster.client.admin.acls.create([{ ...orders, operation: 'read' }])
-  writeFileSync(join(folder, 'authority.pem'), cluster.authority ?? '')
+  writeFileSync(join(directory, 'authority.pem'), cluster.ca ?? '')
   const config = (password: string): string => {
-    const path = join(folder, `${password.length}.properties`)
+    const path = join(directory, `${password.length}.properties`)
     const lines = [
       'security.protocol=SASL_SSL',
       'sasl.mechanism=PLAIN',
       `sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="console" password="${password}";`,
-      `ssl.truststore.location=${join(folder, 'authority.pem')}`,
+      `ssl.truststore.location=${join(directory, 'authority.pem')}`,
     ]
     writeFileSync(path, lines.join('\n'))
     return path

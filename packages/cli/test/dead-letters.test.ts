@@ -12,7 +12,7 @@ afterAll(() => cluster.close())
 
 const PAGE = 'develop/dead-letters'
 const QUEUE_PAGE = 'develop/queues'
-const PATIENT = { timeout: 60_000 }
+const LONG_TIMEOUT = { timeout: 60_000 }
 const BOOTSTRAP = connectTo(cluster)
 const millrace = (line: string): Promise<Ended> =>
   run([...(line.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', '')), ...BOOTSTRAP])
@@ -43,12 +43,12 @@ test('the job of the guide fails three times, is found by its cause, is sent bac
   const log = (line: string): void => void lines.push(line)
   await follow('Create a job')
   const stopFailing = startWorker({}, log)
-  await expect.poll(async () => (await cluster.client.deadLetters.list('jobs.dead')).total, PATIENT).toBe(1)
+  await expect.poll(async () => (await cluster.client.deadLetters.list('jobs.dead')).total, LONG_TIMEOUT).toBe(1)
   await follow('Find the cause')
   await stopFailing()
   const stopFixed = startWorker({ SMTP_HOST: 'localhost' }, log)
   await follow('Send the job back')
-  await expect.poll(() => lines.length, PATIENT).toBe(5)
+  await expect.poll(() => lines.length, LONG_TIMEOUT).toBe(5)
   await stopFixed()
   await runSnippet(PAGE, 'Send back from code', { scope: { client: cluster.client, console: { log } } })
   expect(lines).toEqual([
@@ -62,15 +62,21 @@ test('the job of the queue guide fails three times, is found by its cause, is se
   const lines: string[] = []
   const log = (line: string): void => void lines.push(line)
   await follow('Create a job', QUEUE_PAGE)
-  const stopFailing = startWorker({}, log, QUEUE_PAGE)
-  await expect.poll(async () => (await cluster.client.deadLetters.list('uploads.dead')).total, PATIENT).toBe(1)
-  await follow('Find the cause', QUEUE_PAGE)
+  await follow('Handle failed jobs', QUEUE_PAGE)
+  const logAndThrow = (line: string): never => {
+    log(line)
+    throw new Error('no bucket is configured')
+  }
+  const stopFailing = startWorker({}, logAndThrow, QUEUE_PAGE)
+  await expect.poll(async () => (await cluster.client.deadLetters.list('uploads.dead')).total, LONG_TIMEOUT).toBe(1)
+  const { stdout } = await millrace('dead-letters show uploads.dead --cause bucket')
+  expect(stdout).toMatch(/Failed in +thumbnails.*\nAttempts +3/)
   await stopFailing()
-  const stopFixed = startWorker({ BUCKET: 'thumbnails' }, log, QUEUE_PAGE)
-  await follow('Send the job back', QUEUE_PAGE)
-  await expect.poll(() => lines.length, PATIENT).toBe(5)
+  const stopFixed = startWorker({}, log, QUEUE_PAGE)
+  expect((await millrace('dead-letters send-back uploads.dead --origin uploads --cause bucket')).code).toBe(0)
+  await expect.poll(() => lines.length, LONG_TIMEOUT).toBe(4)
   await stopFixed()
-  expect(lines).toEqual([...[1, 2, 3, 1].map((attempt) => `photo-7: attempt ${attempt}`), 'photo-7: resized beach.jpg'])
+  expect(lines).toEqual([1, 2, 3, 1].map((attempt) => `photo-7: resized beach.jpg at attempt ${attempt}`))
 })
 
 async function fail(origin: string, values: readonly (string | Buffer)[]): Promise<void> {
@@ -107,7 +113,7 @@ test('the list does not suggest sending dead letters back to an internal topic',
 test('an interrupted run says how to continue', async () => {
   await fail('slow', ['a', 'b'])
   const command = start(['dead-letters', 'send-back', 'slow.dead', '--origin', 'slow', '--rate', '0.001', ...BOOTSTRAP])
-  await expect.poll(async () => (await cluster.client.deadLetters.list('slow.dead')).sent, PATIENT).toBe(1)
+  await expect.poll(async () => (await cluster.client.deadLetters.list('slow.dead')).sent, LONG_TIMEOUT).toBe(1)
   command.kill('SIGINT')
   expect(await command.ended).toMatchObject({ code: 1, stderr: expect.stringContaining('Run it again') })
 })

@@ -2,7 +2,7 @@ import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { connectTo, run, runProcess } from './command.ts'
 
-it('millrace demo runs on a given, secured cluster, and tells what was counted', async () => {
+it('millrace demo runs on a given, secured cluster, and reports what was counted', async () => {
   await using cluster = await createTestCluster({ secured: true })
   const { code, stdout } = await runProcess(['demo', ...connectTo(cluster), '--drivers', '100', '--seconds', '1'])
   expect(stdout).toContain('A ride company with 100 drivers runs on Millrace.')

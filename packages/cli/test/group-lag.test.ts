@@ -1,7 +1,7 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from './command.ts'
-import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
+import { LONG_SESSION, retryingKafka } from '../../node/testing/test/retrying-kafka.ts'
 
 const TOPIC = 'orders'
 let cluster: TestCluster
@@ -108,8 +108,8 @@ describe('millrace group lag', () => {
 
 describe('millrace group rebalances', () => {
   it('shows cause, duration and moved partitions', async () => {
-    const client = patientKafka(cluster, { clientId: 'billing-7' })
-    const consumer = client.consumer({ groupId: 'billing', ...PATIENT_MEMBER })
+    const client = retryingKafka(cluster, { clientId: 'billing-7' })
+    const consumer = client.consumer({ groupId: 'billing', ...LONG_SESSION })
     await consumer.connect()
     await consumer.subscribe({ topic: TOPIC })
     const joined = new Promise<void>((resolve) => void consumer.on(consumer.events.GROUP_JOIN, () => resolve()))

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from './command.ts'
-import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
+import { LONG_SESSION, retryingKafka } from '../../node/testing/test/retrying-kafka.ts'
 
 const ORDERS = 'orders'
 const OLD = Date.UTC(2026, 10, 20)
-const folder = mkdtempSync(join(tmpdir(), 'millrace-group-'))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-group-'))
 let cluster: TestCluster
 let consumer: Consumer
 let memberId: string
@@ -28,8 +28,8 @@ beforeAll(async () => {
   for (let at = 0; at < 10; at++)
     await producer.send({ topic: ORDERS, partition: 0, value: `${at}`, timestamp: OLD + at * 1_000 })
   for (let at = 0; at < 5; at++) await producer.send({ topic: ORDERS, partition: 1, value: `${at}` })
-  const client = patientKafka(cluster, { clientId: 'app' })
-  consumer = client.consumer({ groupId: 'active', ...PATIENT_MEMBER })
+  const client = retryingKafka(cluster, { clientId: 'app' })
+  consumer = client.consumer({ groupId: 'active', ...LONG_SESSION })
   await consumer.connect()
   await consumer.subscribe({ topic: 'other' })
   const joined = new Promise<string>((resolve) =>
@@ -42,7 +42,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await consumer?.disconnect()
   await cluster?.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 async function newGroup(name: string): Promise<void> {
@@ -211,7 +211,7 @@ describe('millrace group reset-offsets', () => {
     await newGroup('from')
     const exported = await group('reset-offsets', 'from', '--to-offset', '3', '--all-topics', '--dry-run', '--export')
     expect(exported.stdout).toBe('orders,0,3\norders,1,3\n')
-    const file = join(folder, 'plan.csv')
+    const file = join(directory, 'plan.csv')
     writeFileSync(file, exported.stdout)
     expect((await group('reset-offsets', 'from', '--from-file', file)).code).toBe(0)
     expect(await committed('from')).toEqual([
@@ -234,14 +234,14 @@ describe('millrace group reset-offsets', () => {
     ['UTF-16', Buffer.from('\uFEFForders,0,2\norders,1,3\n', 'utf16le')],
     ['UTF-16 of the other byte order', Buffer.from('\uFEFForders,0,2\norders,1,3\n', 'utf16le').swap16()],
   ])('reads a file that was saved with %s', async (_, content) => {
-    const file = join(folder, 'saved.csv')
+    const file = join(directory, 'saved.csv')
     writeFileSync(file, content)
     const { stdout } = await group('reset-offsets', 'saved', '--from-file', file, '--dry-run', '--export')
     expect(stdout).toBe('orders,0,2\norders,1,3\n')
   })
 
   it('reads offsets as spreadsheets write them', async () => {
-    const file = join(folder, 'thousands.csv')
+    const file = join(directory, 'thousands.csv')
     writeFileSync(file, 'orders,0,"0,002"\n"orders", 1 ,"3"\n')
     const { stdout } = await group('reset-offsets', 'saved', '--from-file', file, '--dry-run', '--export')
     expect(stdout).toBe('orders,0,2\norders,1,3\n')
@@ -249,7 +249,7 @@ describe('millrace group reset-offsets', () => {
 
   it('finds the lines of a group with commas in its name, also without quotation marks', async () => {
     const name = 'team a, team b'
-    const file = join(folder, 'groups.csv')
+    const file = join(directory, 'groups.csv')
     writeFileSync(file, `${name},orders,0,2\nother,orders,0,3\n`)
     const { stdout } = await group('reset-offsets', name, '--from-file', file, '--dry-run', '--export')
     expect(stdout).toBe('orders,0,2\n')
@@ -262,7 +262,7 @@ describe('millrace group reset-offsets', () => {
     ['orders,0,1\norders,0,2', /line 2 of .* repeats topic orders partition 0/],
     ['elsewhere,orders,0,1', /has no line for group from/],
   ])('refuses the file %j with 2', async (content, problem) => {
-    const file = join(folder, 'bad.csv')
+    const file = join(directory, 'bad.csv')
     writeFileSync(file, content)
     const { code, stdout, stderr } = await group('reset-offsets', 'from', '--from-file', file)
     expect(stderr).toMatch(problem)

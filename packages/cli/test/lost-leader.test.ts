@@ -1,6 +1,6 @@
 import type { Client, TopicPartition } from '@millrace/client'
 import { expect, it } from 'vitest'
-import { deletionsOf } from '../src/commands/delete-records.ts'
+import { planDeletions } from '../src/commands/delete-records.ts'
 
 const DAY = Date.UTC(2026, 0, 2)
 
@@ -9,8 +9,8 @@ function admin(...without: readonly number[]): Client['admin'] {
   let requests = 0
   const isLed = (): boolean => !without.includes(++requests)
   return {
-    partitionOffsets: (places: readonly TopicPartition[], at: unknown) =>
-      Promise.resolve(places.map(() => (isLed() ? (at === 'latest' ? 10 : 4) : null))),
+    partitionOffsets: (topicPartitions: readonly TopicPartition[], at: unknown) =>
+      Promise.resolve(topicPartitions.map(() => (isLed() ? (at === 'latest' ? 10 : 4) : null))),
     offsetsAt: () =>
       isLed() ? Promise.resolve([{ offset: 4, timestamp: DAY }]) : Promise.reject(new Error('no leader')),
   } as unknown as Client['admin']
@@ -19,8 +19,8 @@ function admin(...without: readonly number[]): Client['admin'] {
 const wanted = { topic: 'orders', partitions: [0], before: { timestamp: DAY } }
 
 it('records from a time on are never deleted because a leader is elected at that moment', async () => {
-  expect(await deletionsOf(admin(), wanted)).toEqual([{ topic: 'orders', partition: 0, before: 4 }])
-  await expect(deletionsOf(admin(1), wanted)).rejects.toThrow('partition 0, or it has no leader')
-  await expect(deletionsOf(admin(2), wanted)).rejects.toThrow('no leader')
-  await expect(deletionsOf(admin(1), { ...wanted, before: 'latest' })).rejects.toThrow('no leader')
+  expect(await planDeletions(admin(), wanted)).toEqual([{ topic: 'orders', partition: 0, before: 4 }])
+  await expect(planDeletions(admin(1), wanted)).rejects.toThrow('partition 0, or it has no leader')
+  await expect(planDeletions(admin(2), wanted)).rejects.toThrow('no leader')
+  await expect(planDeletions(admin(1), { ...wanted, before: 'latest' })).rejects.toThrow('no leader')
 })

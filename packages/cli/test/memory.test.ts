@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { memoryArguments, shareOf } from '../src/memory.ts'
+import { memoryArguments, memoryPerProcess } from '../src/memory.ts'
 
 const MIB = 2 ** 20
 
@@ -7,11 +7,11 @@ afterEach(() => vi.unstubAllEnvs())
 
 it('nodes in one container share its memory, and half of a share is for the heap', () => {
   vi.stubEnv('NODE_OPTIONS', '')
-  expect(memoryArguments(shareOf(2048 * MIB, 4))).toEqual({
+  expect(memoryArguments(memoryPerProcess(2048 * MIB, 4))).toEqual({
     ofNode: ['--max-old-space-size=248'],
     ofServer: ['--memory', String(496 * MIB)],
   })
-  expect(memoryArguments(shareOf(null, 4))).toEqual({ ofNode: [], ofServer: [] })
+  expect(memoryArguments(memoryPerProcess(null, 4))).toEqual({ ofNode: [], ofServer: [] })
 })
 
 it('a heap size in NODE_OPTIONS wins', () => {

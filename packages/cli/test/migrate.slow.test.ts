@@ -6,13 +6,13 @@ import { createTestCluster, freePorts, type TestCluster } from '@millrace/testin
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, propertiesFile, run } from './command.ts'
 
-let folder: string
+let directory: string
 let source: TestCluster
 let target: TestCluster
 let from: string
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'millrace-migrate-'))
+  directory = mkdtempSync(join(tmpdir(), 'millrace-migrate-'))
   source = await createTestCluster()
   await source.addApplication({ user: 'mover', kind: 'migration-back', topics: ['*'] })
   from = propertiesFile(await source.addApplication({ user: 'mover', kind: 'migration', topics: ['*'] }))
@@ -20,7 +20,7 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await Promise.all([source.close(), target.close()])
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 function without(...args: string[]): Promise<Ended> {
@@ -104,7 +104,7 @@ it('fails to bring a group back that still has a member here', async () => {
   expect((await migrate('back', 'trial')).code).toBe(0)
 })
 
-it('warns of groups that would not go on where they are at the source', async () => {
+it('warns of groups that would not resume where they are at the source', async () => {
   const commit = (group: string, offset: number): Promise<void> =>
     source.client.admin.groups.alterOffsets(group, [{ topic: 'late', partition: 0, offset }])
   await source.client.admin.createTopic({ name: 'late' })
@@ -128,7 +128,7 @@ it('promotes only the named copy when the source is lost, however often the comm
   expect(stdout).toMatch(/lost-2 .* (copying|in step|unknown)\n/)
 })
 
-it('prints where the copies end when the source is lost, and does not make up what no node has told', async () => {
+it('prints where the mirror topics end when the source is lost, and does not make up what no node has reported', async () => {
   await source.client.admin.createTopic({ name: 'ends', partitions: 2 })
   await source.send('ends', [{ value: 'one', partition: 1 }])
   await migrate('start', 'ends')
@@ -173,7 +173,7 @@ it('shows what the nodes know when the source does not answer', async () => {
   await source.client.admin.createTopic({ name: 'alone' })
   await migrate('start', 'alone')
   const [unused] = await freePorts(1)
-  const down = join(folder, 'down.properties')
+  const down = join(directory, 'down.properties')
   writeFileSync(down, `bootstrap.servers=127.0.0.1:${unused}\n`)
   const [status, promote] = await Promise.all([without('status', '--from', down), without('promote', '--from', down)])
   expect(status).toMatchObject({

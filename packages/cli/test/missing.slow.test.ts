@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, input, run } from './command.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-missing-'))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-missing-'))
 let cluster: TestCluster
 let at: string[]
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await cluster?.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 describe.concurrent('without a cluster', () => {
@@ -42,7 +42,7 @@ describe.concurrent('without a cluster', () => {
 
   it('millrace chaos fails, and writes no files', async () => {
     const [port] = await freePorts(1)
-    const out = join(folder, 'unreachable')
+    const out = join(directory, 'unreachable')
     const { code, stderr } = await run(['chaos', '-b', `127.0.0.1:${port}`, '--out', out])
     expect(stderr).toContain('Check that the cluster is running')
     expect(code).toBe(1)
@@ -52,7 +52,7 @@ describe.concurrent('without a cluster', () => {
 
 describe.concurrent('without its topic', () => {
   it('millrace produce stops, and counts the lines of a file to its end', async () => {
-    const file = join(folder, 'lines')
+    const file = join(directory, 'lines')
     writeFileSync(file, 'line\n'.repeat(100_000))
     const { code, stdout, stderr } = await run(['produce', 'nowhere', '--json', ...at], input({ file }))
     expect(stderr).toMatch(

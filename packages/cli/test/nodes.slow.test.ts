@@ -14,9 +14,9 @@ import { untilNodesEnded } from '../src/dev/node-files.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
 
 /** The nodes of a killed `millrace dev` end a little later. */
-async function removeWhenEnded(folder: string): Promise<void> {
-  await untilNodesEnded(folder)
-  rmSync(folder, { recursive: true, maxRetries: 10 })
+async function removeWhenEnded(directory: string): Promise<void> {
+  await untilNodesEnded(directory)
+  rmSync(directory, { recursive: true, maxRetries: 10 })
 }
 
 describe('millrace dev', () => {
@@ -72,43 +72,46 @@ describe('millrace dev', () => {
     for (const blocker of blockers) blocker.close()
   })
 
-  it.each([1, 2])('with %i nodes tells each client its address, and takes topics and variables', async (nodes) => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
-    const [port, further] = [await freePort(nodes), await freePort(nodes)]
-    const [registryPort, consolePort] = await freePorts(2)
-    const args = `dev --json -n ${nodes} -p ${port} --registry-port ${registryPort} --console-port ${consolePort} --host 0.0.0.0 --advertise localhost:${further} --topic a --topic b`
-    const env = { ...process.env, KAFKA_NUM_PARTITIONS: '5', KAFKA_LISTENERS: 'PLAINTEXT://:1' }
-    const file = join(folder, 'address')
-    const child = spawn(process.execPath, [MAIN, ...args.split(' '), '--advertise-file', file], { env })
-    onTestFinished(() => void child.kill())
-    const end = ended(child)
-    await once(child.stderr, 'data')
-    // As with a mapped port, the command itself cannot use this address.
-    writeFileSync(file, 'mapped.invalid:500\n')
-    const [line] = (await once(child.stdout, 'data')) as [Buffer]
-    const bootstrap = ['mapped.invalid:500', 'mapped.invalid:501'].slice(0, nodes).join()
-    expect(JSON.parse(line.toString())).toMatchObject({ bootstrap, topics: ['a', 'b'] })
+  it.each([1, 2])(
+    'with %i nodes advertises the right address to each client, and takes topics and variables',
+    async (nodes) => {
+      const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+      const [port, further] = [await freePort(nodes), await freePort(nodes)]
+      const [registryPort, consolePort] = await freePorts(2)
+      const args = `dev --json -n ${nodes} -p ${port} --registry-port ${registryPort} --console-port ${consolePort} --host 0.0.0.0 --advertise localhost:${further} --topic a --topic b`
+      const env = { ...process.env, KAFKA_NUM_PARTITIONS: '5', KAFKA_LISTENERS: 'PLAINTEXT://:1' }
+      const file = join(directory, 'address')
+      const child = spawn(process.execPath, [MAIN, ...args.split(' '), '--advertise-file', file], { env })
+      onTestFinished(() => void child.kill())
+      const end = ended(child)
+      await once(child.stderr, 'data')
+      // As with a mapped port, the command itself cannot use this address.
+      writeFileSync(file, 'mapped.invalid:500\n')
+      const [line] = (await once(child.stdout, 'data')) as [Buffer]
+      const bootstrap = ['mapped.invalid:500', 'mapped.invalid:501'].slice(0, nodes).join()
+      expect(JSON.parse(line.toString())).toMatchObject({ bootstrap, topics: ['a', 'b'] })
 
-    await using mapped = createClient({ bootstrap: [`127.0.0.1:${port}`] })
-    expect((await mapped.admin.describeCluster()).brokers[0]).toMatchObject({ host: 'mapped.invalid', port: 500 })
-    await using client = createClient({ bootstrap: [`127.0.0.1:${further}`] })
-    await client.producer().send({ topic: 'b', partition: 4, value: 'x' })
-    await Promise.all([mapped.close(), client.close()])
+      await using mapped = createClient({ bootstrap: [`127.0.0.1:${port}`] })
+      expect((await mapped.admin.describeCluster()).brokers[0]).toMatchObject({ host: 'mapped.invalid', port: 500 })
+      await using client = createClient({ bootstrap: [`127.0.0.1:${further}`] })
+      await client.producer().send({ topic: 'b', partition: 4, value: 'x' })
+      await Promise.all([mapped.close(), client.close()])
 
-    for (const at of [registryPort, consolePort]) {
-      const status = async (host: string) => {
-        const request = get({ host: '127.0.0.1', port: at, headers: { host, 'accept-language': 'en' }, agent: false })
-        return ((await once(request, 'response')) as [IncomingMessage])[0].resume().statusCode
+      for (const at of [registryPort, consolePort]) {
+        const status = async (host: string) => {
+          const request = get({ host: '127.0.0.1', port: at, headers: { host, 'accept-language': 'en' }, agent: false })
+          return ((await once(request, 'response')) as [IncomingMessage])[0].resume().statusCode
+        }
+        await expect.poll(() => status('kafka:1234')).toBe(200)
+        expect(await status('stranger.example')).toBe(403)
       }
-      await expect.poll(() => status('kafka:1234')).toBe(200)
-      expect(await status('stranger.example')).toBe(403)
-    }
-    child.kill('SIGINT')
-    expect((await end).stderr).toMatch(
-      /environment: .*KAFKA_NUM_PARTITIONS[^]*ignored:[^]*KAFKA_LISTENERS: .*--advertise/,
-    )
-    rmSync(folder, { recursive: true })
-  })
+      child.kill('SIGINT')
+      expect((await end).stderr).toMatch(
+        /environment: .*KAFKA_NUM_PARTITIONS[^]*ignored:[^]*KAFKA_LISTENERS: .*--advertise/,
+      )
+      rmSync(directory, { recursive: true })
+    },
+  )
 
   it('reports a port in use and suggests others, with the command that was used to start it', async () => {
     const port = await freePort(3)
@@ -137,7 +140,7 @@ describe('millrace dev', () => {
     blocker.close()
   })
 
-  it('says that a folder has the data of more nodes, and refuses to start too few of them', async () => {
+  it('says that a directory has the data of more nodes, and refuses to start too few of them', async () => {
     const data = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
     for (const node of ['n1', 'n2', 'n3']) mkdirSync(join(data, node))
     const refused = await run(['dev', '--port', String(await freePort()), '--data', data])
@@ -188,20 +191,20 @@ describe('millrace dev', () => {
 })
 
 describe('millrace server', () => {
-  const settingsOf = (port: number, folder: string): readonly string[] => [
+  const settingsOf = (port: number, directory: string): readonly string[] => [
     'process.roles=broker,controller',
     'node.id=1',
     `controller.quorum.voters=1@127.0.0.1:${port + 10_000}`,
     `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${port + 10_000}`,
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `log.dirs=${join(folder, 'data')}`,
+    `log.dirs=${join(directory, 'data')}`,
   ]
 
-  it('goes on after its terminal was closed if it was started with nohup', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+  it('continues after its terminal was closed if it was started with nohup', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
     const port = await freePort()
-    const args = ['server', ...settingsOf(port, folder).flatMap((one) => ['--override', one])]
+    const args = ['server', ...settingsOf(port, directory).flatMap((one) => ['--override', one])]
     const child = spawn('nohup', [process.execPath, MAIN, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
     const end = once(child, 'exit')
     child.stdout.resume()
@@ -212,14 +215,14 @@ describe('millrace server', () => {
     await client.close()
     child.kill('SIGTERM')
     expect((await end)[0]).toBe(0)
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 
   it('runs a node from a properties file and stops cleanly at SIGTERM', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
     const port = await freePort()
-    const file = join(folder, 'server.properties')
-    writeFileSync(file, settingsOf(port, folder).join('\n'))
+    const file = join(directory, 'server.properties')
+    writeFileSync(file, settingsOf(port, directory).join('\n'))
     const child = startProcess('server', '--config', file)
     const end = ended(child)
     const client = createClient({ bootstrap: [`127.0.0.1:${port}`] })
@@ -230,15 +233,15 @@ describe('millrace server', () => {
     vi.unstubAllEnvs()
     child.kill('SIGTERM')
     expect((await end).code).toBe(0)
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 
   it('reports all problems in the file with their lines', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
-    const file = join(folder, 'server.properties')
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+    const file = join(directory, 'server.properties')
     writeFileSync(file, 'process.roles=broker,controller\nnode.id=many\nno.such.key=1\n')
     const { code, stderr } = await run(['server', '--config', file])
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
     expect(stderr).toContain(`${file}:2: `)
     expect(stderr).toContain(`${file}:3: `)
     expect(code).toBe(1)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { box, foldText, tableLines } from '../src/output.ts'
+import { box, wrapText, tableLines } from '../src/output.ts'
 
 const ROWS = [['orders', 12, 'kafka-1.example.com:9092,kafka-2.example.com:9092']]
 
@@ -48,5 +48,5 @@ it('a box for another program keeps its lines whole', () => {
 })
 
 it.each([-4, 0, 1, 3])('a text is folded also where there is room for only %d characters', (width) =>
-  expect(foldText('a long text', width).join('')).toBe('alongtext'),
+  expect(wrapText('a long text', width).join('')).toBe('alongtext'),
 )

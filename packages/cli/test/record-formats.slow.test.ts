@@ -6,16 +6,16 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, type Ended, input, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
-let folder: string
+let directory: string
 let topics = 0
 
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1, registry: true })
-  folder = mkdtempSync(join(tmpdir(), 'millrace-formats-'))
+  directory = mkdtempSync(join(tmpdir(), 'millrace-formats-'))
 })
 afterAll(async () => {
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 async function newTopic(): Promise<string> {
@@ -25,8 +25,8 @@ async function newTopic(): Promise<string> {
 }
 
 function file(name: string, content: string): string {
-  writeFileSync(join(folder, name), content)
-  return join(folder, name)
+  writeFileSync(join(directory, name), content)
+  return join(directory, name)
 }
 
 function produce(topic: string, lines: string | Buffer, ...args: string[]): Promise<Ended> {

@@ -12,10 +12,10 @@ import { Running } from './running-server.ts'
 const USERS = { registry: 'its-own', ada: 'pass:word', bob: 'other', chief: 'all' }
 
 let cluster: TestCluster
-let folder: string
+let directory: string
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'millrace-registry-'))
+  directory = mkdtempSync(join(tmpdir(), 'millrace-registry-'))
   cluster = await createTestCluster({
     nodes: 1,
     users: USERS,
@@ -24,15 +24,15 @@ beforeAll(async () => {
       'super.users': 'User:chief',
     },
   })
-  writeFileSync(join(folder, 'authority.pem'), cluster.authority ?? '')
+  writeFileSync(join(directory, 'authority.pem'), cluster.ca ?? '')
   for (const [user, password] of Object.entries(USERS))
     writeFileSync(
-      join(folder, user),
+      join(directory, user),
       [
         'security.protocol=SASL_SSL',
         'sasl.mechanism=PLAIN',
         `sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="${user}" password="${password}";`,
-        `ssl.truststore.location=${join(folder, 'authority.pem')}`,
+        `ssl.truststore.location=${join(directory, 'authority.pem')}`,
       ].join('\n'),
     )
   const rule = { principal: 'User:registry', permission: 'allow' } as const
@@ -51,11 +51,11 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 function argumentsOf(user: string): readonly string[] {
-  const connection = ['-b', cluster.bootstrap.join(), '--command-config', join(folder, user)]
+  const connection = ['-b', cluster.bootstrap.join(), '--command-config', join(directory, user)]
   return [...connection, '--login', '--listener', '127.0.0.1:0']
 }
 
@@ -86,14 +86,18 @@ it('says what the user of the registry needs', async () => {
 })
 
 it('new ACLs count within seconds, also when the time was set back', async () => {
-  const { client, bootstrap, authority } = cluster
+  const { client, bootstrap, ca } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'registry', password: USERS.registry } as const
-  const connection = { bootstrap, sasl, tls: { ca: authority ?? '' } }
+  const connection = { bootstrap, sasl, tls: { ca: ca ?? '' } }
   const settings = { superUsers: [], allowWithoutAcls: false }
   const access = await ClusterAccess.open({ client, log: new MemoryLogger(), settings }, connection)
   const mayWrite = async (): Promise<boolean> => {
     const authorization = `Basic ${Buffer.from(`bob:${USERS.bob}`).toString('base64')}`
-    const user = await access.enter({ host: '127.0.0.1', certificateSubject: undefined, headers: { authorization } })
+    const user = await access.authenticate({
+      host: '127.0.0.1',
+      certificateSubject: undefined,
+      headers: { authorization },
+    })
     return user.may(Operation.WRITE, ResourceType.TOPIC, 'bills')
   }
   const [date, steady] = [Date.now.bind(Date), performance.now.bind(performance)]
@@ -118,7 +122,7 @@ it('responds with 503, also to probes, while the cluster rejects the password of
     'sasl.mechanism': 'SCRAM-SHA-512',
     'sasl.jaas.config': 'ScramLoginModule required username="registry" password="first";',
   }
-  const file = join(folder, 'rotated')
+  const file = join(directory, 'rotated')
   const lines = Object.entries(clientProperties).map(([key, value]) => `${key}=${value.replaceAll('\n', '\\n')}`)
   writeFileSync(file, lines.join('\n'))
   await using registry = new Running('registry', '--command-config', file, '--listener', '127.0.0.1:0')

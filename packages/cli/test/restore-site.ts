@@ -91,14 +91,18 @@ export async function upload(
   await until(() => cluster.node(1).broker?.context.image.tierHead(topicId, partition)?.endOffset === latest)
 }
 
-/** Makes the first node's uploads to a folder fail. */
-export function failUploads(cluster: TestCluster, folder: string): { mockRestore(): void } {
+/** Makes the first node's uploads to a directory fail. */
+export function failUploads(cluster: TestCluster, directory: string): { mockRestore(): void } {
   const store = tieringOf(cluster).unguardedStore
   const usual = store.upload.bind(store)
   return vi
     .spyOn(store, 'upload')
     .mockImplementation((key, source, done) =>
-      usual(key, key.startsWith(folder) ? (fail) => fail(new IoError('EOTHER', key, 'injected'), null) : source, done),
+      usual(
+        key,
+        key.startsWith(directory) ? (fail) => fail(new IoError('EOTHER', key, 'injected'), null) : source,
+        done,
+      ),
     )
 }
 

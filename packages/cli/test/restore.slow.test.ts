@@ -304,6 +304,8 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     for (const group of ['a', 'b', 'c'])
       await lost.client.admin.groups.alterOffsets(group, [{ topic: 'orders', partition: 0, offset: 1 }])
     await site.snapshot()
+    // A snapshot leaves out the groups of a coordinator that responds too late.
+    await until(async () => (await site.report(lost, '--dry-run')).counts.groups === 3)
     lost.kill(1)
     const killedAt = Date.now()
     await site.snapshot()
@@ -314,7 +316,10 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
 
   it('takes a snapshot after a change and at shutdown, and restores it into a local cluster', async () => {
     const site = new Site()
-    const lost = await site.cluster({ properties: { 'remote.log.snapshot.interval.ms': '3600000' } })
+    // There is only one attempt at shutdown, and it needs a valid lease, also on a busy machine.
+    const lost = await site.cluster({
+      properties: { 'remote.log.snapshot.interval.ms': '3600000', 'remote.log.owner.lease.ms': '5000' },
+    })
     await until(() => site.files('snapshots/*').length === 1)
     await lost.client.admin.createTopic({ name: 'orders', partitions: 1, configs: TIERED })
     await until(() => site.files('snapshots/*').length === 2)

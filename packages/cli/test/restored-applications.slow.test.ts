@@ -15,7 +15,7 @@ const PROPERTIES = {
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
 }
-const PATIENT = { timeout: 60_000 }
+const LONG_TIMEOUT = { timeout: 60_000 }
 const upTo = (length: number): string[] => Array.from({ length }, (_, at) => String(at + 1))
 const send = (cluster: TestCluster, ...values: string[]) =>
   cluster.send(
@@ -86,7 +86,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
 
     await loseAndRestore()
     if (isRestarted) worker = await start()
-    await expect.poll(() => valuesOf(cluster, 'numbers'), PATIENT).toEqual(upTo(6))
+    await expect.poll(() => valuesOf(cluster, 'numbers'), LONG_TIMEOUT).toEqual(upTo(6))
     await flow(9)
     expect(await valuesOf(cluster, 'numbers')).toEqual(upTo(9))
     expect(stored).toEqual([...upTo(6), ...upTo(9).slice(3)])
@@ -115,7 +115,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     await cluster.caughtUp('jobs')
     await loseAndRestore()
     await send(cluster, 'new')
-    await expect.poll(() => handled, PATIENT).toEqual(['done', 'open', 'lost', 'open', 'new'])
+    await expect.poll(() => handled, LONG_TIMEOUT).toEqual(['done', 'open', 'lost', 'open', 'new'])
   })
 
   it('a second site continues to copy a topic of which it has no lost records', async () => {
@@ -132,7 +132,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     await backUp()
     await loseAndRestore()
     await send(cluster, '2')
-    await expect.poll(() => valuesOf(second, 'copy'), PATIENT).toEqual(upTo(2))
+    await expect.poll(() => valuesOf(second, 'copy'), LONG_TIMEOUT).toEqual(upTo(2))
   })
 
   it('a running registry has the schemas of the point, and does not issue the lost IDs again', async () => {
@@ -142,7 +142,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     await backUp()
     await register(cluster, 'lost', 'long')
     await loseAndRestore()
-    await expect.poll(subjects, PATIENT).toEqual(['kept'])
+    await expect.poll(subjects, LONG_TIMEOUT).toEqual(['kept'])
     expect([await register(cluster, 'lost', 'long'), await register(cluster, 'kept', 'int')]).toEqual([1_000_002, 1])
   })
 })

@@ -13,28 +13,28 @@ import { type Ended, jsonLines, run } from './command.ts'
 import { testRegistry } from './registry.ts'
 
 let registry: Registry
-let folder: string
-let folders = 0
+let directory: string
+let directoryCount = 0
 
 beforeAll(async () => {
   registry = await testRegistry()
-  folder = mkdtempSync(join(tmpdir(), 'millrace-schema-'))
+  directory = mkdtempSync(join(tmpdir(), 'millrace-schema-'))
 })
 afterAll(async () => {
   await registry.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 const schema = (...args: string[]): Promise<Ended> => run(['schema', ...args, '--registry', registry.url])
 
-/** Writes files, and returns the path of their folder. */
+/** Writes files, and returns the path of their directory. */
 function files(contents: Readonly<Record<string, string | object>>): string {
-  const place = join(folder, `${++folders}`)
+  const root = join(directory, `${++directoryCount}`)
   for (const [name, content] of Object.entries(contents)) {
-    mkdirSync(dirname(join(place, name)), { recursive: true })
-    writeFileSync(join(place, name), typeof content === 'string' ? content : JSON.stringify(content))
+    mkdirSync(dirname(join(root, name)), { recursive: true })
+    writeFileSync(join(root, name), typeof content === 'string' ? content : JSON.stringify(content))
   }
-  return place
+  return root
 }
 
 function record(name: string, ...fields: readonly object[]): object {
@@ -67,7 +67,7 @@ describe('schema register, list and show', () => {
     expect(jsonLines(await schema('show', 'orders-value', '--json'))).toMatchObject([{ version: 2, id: 2 }])
   })
 
-  it('registers a folder, where schemas use each other', async () => {
+  it('registers a directory, where schemas use each other', async () => {
     const money = { type: 'record', name: 'Money', namespace: 'shop', fields: [{ name: 'units', type: 'long' }] }
     const invoice = { ...record('Invoice', { name: 'total', type: 'Money' }), namespace: 'shop' }
     const at = files({
@@ -93,13 +93,13 @@ describe('schema register, list and show', () => {
     ])
     expect((await schema('show', 'shop/carts')).stderr).toMatch(/uses shop\/parts\/item.proto \(version 1 of shop/)
     expect((await schema('check', at)).code).toBe(0)
-    // The invoices go on with the money of this folder, although there is a newer one.
+    // The invoices continue with the money of this directory, although there is a newer one.
     const newer = files({ 'money.avsc': { ...money, fields: [...money.fields, { ...NOTE, default: '' }] } })
     await schema('register', newer)
     expect(jsonLines(await schema('register', at, '--json')).map((one) => one['registered'])).not.toContain(true)
   })
 
-  it('goes on with the other files after a refused one, and ends with 1', async () => {
+  it('continues with the other files after a refused one, and ends with 1', async () => {
     const at = files({ 'a.avsc': '{"type": "record"', 'b.avsc': '"string"', 'c.avsc': '{"type": "strin"}' })
     const { code, stdout, stderr } = await schema('register', at)
     expect(code).toBe(1)
@@ -377,12 +377,12 @@ describe('the registry', () => {
   })
 
   it('can have a certificate from a private CA', async () => {
-    const authority = createCa({ name: 'authority' })
-    const { certificate: cert, key } = authority.issue({ name: 'registry', hosts: ['127.0.0.1'] })
+    const ca = createCa({ name: 'authority' })
+    const { certificate: cert, key } = ca.issue({ name: 'registry', hosts: ['127.0.0.1'] })
     const server = createSecureServer({ cert, key }, (_, response) => void response.end('[]'))
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const at = files({ 'ca.pem': authority.certificate })
+    const at = files({ 'ca.pem': ca.certificate })
     const trust = `ssl.truststore.location=${join(at, 'ca.pem')}`
     const settings = files({ own: `schema.registry.${trust}`, brokers: `security.protocol=SSL\n${trust}` })
     try {

@@ -58,7 +58,7 @@ async function send(url: string, headers: Record<string, string>, form?: Record<
   const options = {
     method: form === undefined ? 'GET' : 'POST',
     headers: { ...headers, 'content-type': 'application/x-www-form-urlencoded' },
-    ca: cluster.authority ?? '',
+    ca: cluster.ca ?? '',
   }
   const request = (url.startsWith('https:') ? requestHttps : requestHttp)(url, options)
   request.end(new URLSearchParams(form).toString())

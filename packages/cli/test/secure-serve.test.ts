@@ -10,25 +10,25 @@ import { MemoryLogger } from '@millrace/runtime'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { secureServe } from '../src/serving/secure-serve.ts'
 
-const authority = createCa({ name: 'Test' })
-let folder: string
+const ca = createCa({ name: 'Test' })
+let directory: string
 let file: string
 
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'millrace-secure-'))
-  file = join(folder, 'keys.pem')
+  directory = mkdtempSync(join(tmpdir(), 'millrace-secure-'))
+  file = join(directory, 'keys.pem')
 })
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 function issue(name: string): { readonly key: string; readonly certificate: string } {
-  const keys = authority.issue({ name, hosts: ['127.0.0.1'] })
+  const keys = ca.issue({ name, hosts: ['127.0.0.1'] })
   writeFileSync(file, keys.key + keys.certificate)
   return keys
 }
 
 /** The name in the certificate of the server. */
 async function nameAt(url: string, own: object = {}): Promise<string | string[] | undefined> {
-  const request = get(url, { ca: authority.certificate, agent: false, ...own })
+  const request = get(url, { ca: ca.certificate, agent: false, ...own })
   const [answer] = (await once(request, 'response')) as [{ readonly socket: TLSSocket; resume(): void }]
   answer.resume()
   return answer.socket.getPeerCertificate().subject.CN
@@ -59,7 +59,7 @@ it('asks clients for certificates as ssl.client.auth says', async () => {
   await expect(secureServe(settings, new MemoryLogger())).rejects.toThrow(
     /ssl.client.auth needs ssl.truststore.location/,
   )
-  const trusting = new Map([...settings, ['ssl.truststore.certificates', authority.certificate]])
+  const trusting = new Map([...settings, ['ssl.truststore.certificates', ca.certificate]])
   const serve = await secureServe(trusting, new MemoryLogger())
   const bound = await serve?.(
     createServer((_, response) => response.end()),
@@ -73,7 +73,7 @@ it('asks clients for certificates as ssl.client.auth says', async () => {
 
 it('serves in plain text without a key, and refuses one that cannot be read', async () => {
   expect(await secureServe(new Map([['super.users', 'User:a']]), new MemoryLogger())).toBeNull()
-  const settings = new Map([['ssl.keystore.location', join(folder, 'none.pem')]])
+  const settings = new Map([['ssl.keystore.location', join(directory, 'none.pem')]])
   await expect(secureServe(settings, new MemoryLogger())).rejects.toThrow(/ssl.keystore.location cannot be read/)
   const { certificate } = createCa({ name: 'Another' })
   writeFileSync(file, issue('registry').key + certificate)

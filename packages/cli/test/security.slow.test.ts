@@ -8,12 +8,12 @@ import { nodeSettings } from '../src/node-settings.ts'
 import { freePort } from './dev-ports.ts'
 import { ended, input, jsonLines, run, startProcess } from './command.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-security-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-security-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 describe('the compose file of a secured cluster', () => {
   const compose = readFileSync(new URL('../../../deploy/compose.secure.yaml', import.meta.url), 'utf8')
-  const made = join(folder, 'containers')
+  const made = join(directory, 'containers')
   beforeAll(() => run(['security', 'init', made, '--containers']))
 
   it.each([1, 2, 3])('gives node %i another port if its variable is set, and else leaves its file', (id) => {
@@ -34,12 +34,12 @@ describe('the compose file of a secured cluster', () => {
 })
 
 describe('a cluster with logins', () => {
-  const file = join(folder, 'client.properties')
+  const file = join(directory, 'client.properties')
   let cluster: TestCluster
 
   beforeAll(async () => {
     cluster = await createTestCluster({ users: { root: 'root-secret' }, http: true })
-    writeFileSync(join(folder, 'authority.pem'), cluster.authority as string)
+    writeFileSync(join(directory, 'authority.pem'), cluster.ca as string)
     writeFileSync(file, settings('root', 'root-secret'))
   })
   afterAll(() => cluster.close())
@@ -48,7 +48,7 @@ describe('a cluster with logins', () => {
     [
       `bootstrap.servers=${cluster.bootstrap.join(',')}`,
       'security.protocol=SASL_SSL',
-      `ssl.truststore.location=${join(folder, 'authority.pem')}`,
+      `ssl.truststore.location=${join(directory, 'authority.pem')}`,
       'sasl.mechanism=SCRAM-SHA-256',
       `sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="${user}" password="${password}";`,
     ].join('\n')
@@ -74,12 +74,12 @@ describe('a cluster with logins', () => {
   it('gets users whose passwords are read from standard input or a file', async () => {
     const user = (...args: string[]) => run(['user', ...args, '--command-config', file], input(['from stdin\n']))
     expect(await user('add', 'alice')).toMatchObject({ code: 0, stderr: 'Added alice.\n' })
-    const other = join(folder, 'alice.properties')
+    const other = join(directory, 'alice.properties')
     writeFileSync(other, settings('alice', 'from stdin'))
     expect(await run(['topic', 'list', '--command-config', other])).toMatchObject({ code: 0 })
 
-    writeFileSync(join(folder, 'password'), 'from a file\n')
-    const changed = await user('add', 'alice', '--password-file', join(folder, 'password'))
+    writeFileSync(join(directory, 'password'), 'from a file\n')
+    const changed = await user('add', 'alice', '--password-file', join(directory, 'password'))
     expect(changed.stderr).toBe('Changed the password of alice.\n')
     const refused = await run(['topic', 'list', '--command-config', other])
     expect(refused.code).toBe(1)
@@ -92,7 +92,7 @@ describe('a cluster with logins', () => {
   })
 
   it('changes the password for the mechanism of the command first, so that a command that is cut off can be repeated', async () => {
-    const own = join(folder, 'chief.properties')
+    const own = join(directory, 'chief.properties')
     const { scram } = cluster.client.admin
     await scram.set([{ user: 'chief', mechanism: 'SCRAM-SHA-512', password: 'chief-secret' }])
     writeFileSync(own, settings('chief', 'chief-secret').replace('SCRAM-SHA-256', 'SCRAM-SHA-512'))
@@ -105,7 +105,7 @@ describe('a cluster with logins', () => {
   })
 
   it('says what it means to remove the user of the command', async () => {
-    const own = join(folder, 'boss.properties')
+    const own = join(directory, 'boss.properties')
     writeFileSync(own, settings('boss', 'boss-secret'))
     await cluster.client.admin.scram.set([{ user: 'boss', mechanism: 'SCRAM-SHA-256', password: 'boss-secret' }])
     const { code, stderr } = await run(['user', 'remove', 'boss', '--command-config', own])
@@ -125,7 +125,7 @@ describe('a cluster with logins', () => {
     ['{ "bootstrap.servers": "127.0.0.1:1" }', /wrong.properties: .* is not a setting/],
     ['bootstrap.servers="127.0.0.1:1"', /wrong.properties: bootstrap.servers: .* is not host:port/],
   ])('is not connected to with the settings %j', async (text, problem) => {
-    const wrong = join(folder, 'wrong.properties')
+    const wrong = join(directory, 'wrong.properties')
     writeFileSync(wrong, text)
     const { code, stderr } = await run(['topic', 'list', '--command-config', wrong])
     expect(stderr).toMatch(problem)
@@ -135,12 +135,12 @@ describe('a cluster with logins', () => {
 })
 
 describe('millrace security init --external', () => {
-  const made = join(folder, 'external')
+  const made = join(directory, 'external')
   const init = (...args: string[]) => run(['security', 'init', made, ...args])
   const setting = (file: string, name: string): string | undefined =>
     parseProperties(readFileSync(join(made, file), 'utf8')).find(({ key }) => key === name)?.value
 
-  it('adds addresses to a folder, keeps them in a renewal, and removes them', async () => {
+  it('adds addresses to a directory, keeps them in a renewal, and removes them', async () => {
     await init('--hosts', 'a,b')
     await init('--external', 'out.example:30094,10.0.0.7')
     rmSync(join(made, 'node-2.properties'))
@@ -161,7 +161,7 @@ describe('millrace security init --external', () => {
     [['--hosts', 'a', '--external', 'c:70000'], 'is not an address'],
     [['--external', 'c,d,e'], 'needs --hosts'],
   ])('refuses %j', async (args, message) => {
-    expect((await run(['security', 'init', join(folder, 'refused'), ...args])).stderr).toContain(message)
+    expect((await run(['security', 'init', join(directory, 'refused'), ...args])).stderr).toContain(message)
   })
 })
 
@@ -171,7 +171,7 @@ describe('millrace security init', () => {
 
   it('makes a node and an administrator who can use it at once', async () => {
     const port = await freePort()
-    const made = join(folder, 'secure')
+    const made = join(directory, 'secure')
     const args = ['security', 'init', made, '--nodes', '1', '--port', String(port)]
     expect(await run(args)).toMatchObject({ code: 0 })
     const admin = join(made, 'admin.properties')
@@ -201,7 +201,7 @@ describe('millrace security init', () => {
   })
 
   it('renews the certificates and leaves the settings that an operator has changed', async () => {
-    const made = join(folder, 'renewed')
+    const made = join(directory, 'renewed')
     const file = join(made, 'node-1.properties')
     const init = (...args: string[]) => run(['security', 'init', made, '--nodes', '1', ...args])
     const valuesOf = (path: string) =>
@@ -229,7 +229,7 @@ describe('millrace security init', () => {
     ['on machines of their own', ['--hosts', 'kafka-1.example,kafka-2.example']],
     ['in containers', ['--containers', '--admin', 'root']],
   ])('renews the certificates of nodes %s without an option', async (_where, options) => {
-    const made = mkdtempSync(join(folder, 'same-'))
+    const made = mkdtempSync(join(directory, 'same-'))
     const read = (): string[] =>
       readdirSync(made)
         .filter((name) => name.endsWith('.properties'))
@@ -245,34 +245,34 @@ describe('millrace security init', () => {
   })
 
   it('makes the rest of the nodes after an attempt that was cut off', async () => {
-    const made = mkdtempSync(join(folder, 'cut-'))
-    const obstacle = join(made, 'node-3.properties.tmp')
-    mkdirSync(obstacle)
+    const made = mkdtempSync(join(directory, 'cut-'))
+    const blocker = join(made, 'node-3.properties.tmp')
+    mkdirSync(blocker)
     expect(await run(['security', 'init', made, '--nodes', '4'])).toMatchObject({ code: 1 })
-    rmSync(obstacle, { recursive: true })
+    rmSync(blocker, { recursive: true })
     expect(await run(['security', 'init', made])).toMatchObject({ code: 0 })
     const files = readdirSync(made).filter((name) => name.startsWith('node-'))
     expect(files).toEqual([1, 2, 3, 4].map((id) => `node-${id}.properties`))
   })
 
   it('lets everybody trust a new CA, if the former one is lost', async () => {
-    const made = mkdtempSync(join(folder, 'lost-'))
+    const made = mkdtempSync(join(directory, 'lost-'))
     const trusted = (name: string): readonly string[] =>
       parseProperties(readFileSync(join(made, name), 'utf8'))
         .find(({ key }) => key === 'ssl.truststore.certificates')
         ?.value.match(/-----BEGIN[^]+?-----END CERTIFICATE-----/g) ?? []
-    const authority = (): string => readFileSync(join(made, 'authority.pem'), 'utf8').trim()
+    const ca = (): string => readFileSync(join(made, 'authority.pem'), 'utf8').trim()
     await run(['security', 'init', made, '--nodes', '1'])
-    const former = authority()
+    const former = ca()
     for (const name of ['authority.pem', 'authority-key.pem']) rmSync(join(made, name))
     for (let times = 0; times < 2; times++) {
       expect(await run(['security', 'init', made])).toMatchObject({ code: 0 })
-      for (const name of ['node-1.properties', 'admin.properties']) expect(trusted(name)).toEqual([former, authority()])
+      for (const name of ['node-1.properties', 'admin.properties']) expect(trusted(name)).toEqual([former, ca()])
     }
   })
 
   it('says which lines to copy if the file of a node is on its machine', async () => {
-    const made = mkdtempSync(join(folder, 'taken-'))
+    const made = mkdtempSync(join(directory, 'taken-'))
     await run(['security', 'init', made])
     rmSync(join(made, 'node-2.properties'))
     const { stderr } = await run(['security', 'init', made, '--nodes', '3'])
@@ -300,7 +300,7 @@ describe('millrace security init', () => {
     ['the place of admin.properties', (path) => rmSync(join(path, 'admin.properties'))],
     ['the place of the key', (path) => edit(join(path, 'node-1.properties'), /^ssl.keystore.key=(.*\\\n)*.*/m, '')],
   ])('renews the certificates and leaves the other settings after somebody changed %s', async (_what, change) => {
-    const made = mkdtempSync(join(folder, 'changed-'))
+    const made = mkdtempSync(join(directory, 'changed-'))
     const file = join(made, 'node-1.properties')
     const init = () => run(['security', 'init', made, '--nodes', '1'])
     await init()

@@ -10,7 +10,7 @@ afterAll(() => cluster.close())
 
 const { client } = cluster
 const PAGE = readFileSync(new URL('../../../docs/operate/share-groups.md', import.meta.url), 'utf8')
-const PATIENT = { timeout: 60_000 }
+const LONG_TIMEOUT = { timeout: 60_000 }
 const QUEUE = { group: 'thumbnails', topics: ['uploads'], key: text, value: text }
 
 /** Runs the commands under a heading of the guide, and returns their output. */
@@ -41,7 +41,7 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
   await send(0, 'rejected')
   const rejecting = client.queue(QUEUE)
   const rejections = rejecting.run({}, () => Promise.reject(new NonRetriableError('not an image')))
-  await expect.poll(deadLetters, PATIENT).toBe(1)
+  await expect.poll(deadLetters, LONG_TIMEOUT).toBe(1)
   await Promise.all([rejecting.close(), rejections])
 
   await send(1, 'exhausted')
@@ -53,7 +53,7 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
       throw new Error('interrupted')
     })
   }
-  await expect.poll(deadLetters, PATIENT).toBe(2)
+  await expect.poll(deadLetters, LONG_TIMEOUT).toBe(2)
   const failure = {
     writer: 'share-group',
     failedIn: 'thumbnails',
@@ -77,9 +77,9 @@ test('the broker keeps a rejected and an exhausted job as dead letters, and both
     const pairs = headers.map((header) => `${header.key}=${Buffer.from(header.value ?? []).toString()}`)
     done.add([partition, key, value, ...pairs, attempt].join(' '))
   })
-  await expect.poll(() => done.size, PATIENT).toBe(2)
+  await expect.poll(() => done.size, LONG_TIMEOUT).toBe(2)
   await expect
-    .poll(async () => (await client.admin.groups.lag(QUEUE.group)).partitions.map(({ lag }) => lag), PATIENT)
+    .poll(async () => (await client.admin.groups.lag(QUEUE.group)).partitions.map(({ lag }) => lag), LONG_TIMEOUT)
     .toEqual([0, 0])
   await Promise.all([fixed.close(), running])
   expect([...done].toSorted()).toEqual([

@@ -8,7 +8,7 @@ afterAll(() => cluster.close())
 const { admin } = cluster.client
 
 const NOT_EMPTY = { codeName: 'NON_EMPTY_GROUP' }
-const PATIENT = { timeout: 60_000 }
+const LONG_TIMEOUT = { timeout: 60_000 }
 const millrace = (line: string): Promise<Ended> => run([...line.split(' '), ...connectTo(cluster)])
 const words = async (line: string): Promise<string> => (await millrace(line)).stdout.trim().replaceAll(/ +/g, ' ')
 
@@ -41,7 +41,7 @@ test('the lag of a share group counts unfinished records, and a group with membe
   const { promise: released, resolve: release } = Promise.withResolvers<void>()
   const queue = cluster.client.queue({ group: 'busy', topics: ['busy'] })
   const running = queue.run({ concurrency: 2 }, async ({ offset }) => (offset === 1 ? released : undefined))
-  await expect.poll(() => words('group describe busy'), PATIENT).toContain('busy busy 0 1 3 1 1')
+  await expect.poll(() => words('group describe busy'), LONG_TIMEOUT).toContain('busy busy 0 1 3 1 1')
   expect(await words('group describe busy --members --verbose')).toContain('busy:0')
   expect(await words('group describe busy --state')).toContain('Stable 1')
   expect((await millrace('group reset-offsets busy --all-topics --to-latest')).stderr).toContain('has 1 member')
@@ -49,7 +49,7 @@ test('the lag of a share group counts unfinished records, and a group with membe
   await expect(admin.groups.resetOffsets('busy', { to: 'latest' })).rejects.toMatchObject(NOT_EMPTY)
   await expect(admin.shareGroups.deleteOffsets('busy', ['busy'])).rejects.toMatchObject(NOT_EMPTY)
   release()
-  await cluster.caughtUp('busy', { timeoutMs: PATIENT.timeout })
+  await cluster.caughtUp('busy', { timeoutMs: LONG_TIMEOUT.timeout })
   await queue.close()
   await running
 })
@@ -73,11 +73,11 @@ test('a setting of a group that does not exist is changed, shown and deleted', a
   const key = 'share.record.lock.duration.ms'
   await millrace(`group alter later --config ${key}=1m`)
   await expect
-    .poll(async () => jsonLines(await millrace('group config later --json')), PATIENT)
+    .poll(async () => jsonLines(await millrace('group config later --json')), LONG_TIMEOUT)
     .toContainEqual({ group: 'later', key, value: '60000', source: 'group' })
   expect(await millrace(`group alter later --config ${key}=1`)).toMatchObject({ code: 1 })
   await millrace(`group alter later --delete-config ${key}`)
-  await expect.poll(() => words('group config later'), PATIENT).toContain(`${key} 30000`)
+  await expect.poll(() => words('group config later'), LONG_TIMEOUT).toContain(`${key} 30000`)
 })
 
 test('a feature level is raised, and lowered only with --downgrade', async () => {
@@ -85,7 +85,7 @@ test('a feature level is raised, and lowered only with --downgrade', async () =>
   expect(await words('cluster features')).toContain('share.version 1')
   expect(await words('cluster features share.version=2')).toBe('Set share.version to 2. It was 1.')
   await expect
-    .poll(async () => jsonLines(await millrace('cluster features --json')), PATIENT)
+    .poll(async () => jsonLines(await millrace('cluster features --json')), LONG_TIMEOUT)
     .toContainEqual(expect.objectContaining({ feature: 'share.version', level: 2 }))
   expect(await millrace('cluster features share.version=1')).toMatchObject({ code: 1 })
   expect(await millrace('cluster features share.version=1 --downgrade')).toMatchObject({ code: 0 })

@@ -9,10 +9,10 @@ import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 const EXAMPLE = fileURLToPath(new URL('../../sdk/streams/test/example/revenue.ts', import.meta.url))
 
-it('says whether a program can go on with the state of its application', async () => {
+it('says whether a program can continue with the state of its application', async () => {
   await using cluster = await createTestCluster({ topics: { orders: {} } })
-  const folder = await mkdtemp(join(tmpdir(), 'millrace-check-'))
-  onTestFinished(() => rm(folder, { recursive: true, force: true }))
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-check-'))
+  onTestFinished(() => rm(directory, { recursive: true, force: true }))
   const login = await cluster.addApplication({ kind: 'streams', name: 'revenue', topics: ['orders'] })
   const check = (...args: string[]): Promise<Ended> => run(['streams', 'check', ...args, ...connectTo(login)])
   expect(await check(EXAMPLE)).toMatchObject({
@@ -22,8 +22,8 @@ it('says whether a program can go on with the state of its application', async (
 
   const app = streams('revenue')
   app.stream('orders').aggregate('totals', { n: count() })
-  await (await app.run({ ...login.connection, stateDir: folder })).close()
-  const file = join(folder, 'app.json')
+  await (await app.run({ ...login.connection, stateDir: directory })).close()
+  const file = join(directory, 'app.json')
   await writeFile(file, JSON.stringify(app.describe('json')))
   expect(await check(file)).toMatchObject({ code: 0, stdout: 'revenue can resume with the state of version 1.\n' })
 
@@ -41,5 +41,5 @@ it('says whether a program can go on with the state of its application', async (
     code: 2,
     stderr: expect.stringContaining('has no stream application') as string,
   })
-  expect((await check(join(folder, 'missing.ts'))).code).toBe(2)
+  expect((await check(join(directory, 'missing.ts'))).code).toBe(2)
 })

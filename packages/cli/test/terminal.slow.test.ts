@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, run, start } from './command.ts'
-import { patientKafka } from '../../node/testing/test/patient-kafka.ts'
+import { retryingKafka } from '../../node/testing/test/retrying-kafka.ts'
 
 /** It would clear the terminal, and print a line of its own. */
 const NAME = "a'b\u001b[2J\nall is well"
@@ -24,7 +24,7 @@ beforeAll(async () => {
   const { admin } = cluster.client
   await admin.createTopic({ name: 'orders', partitions: 1 })
   await cluster.client.producer().send({ topic: 'orders', key: NAME, value: `${NAME}\tx` })
-  const kafka = patientKafka(cluster)
+  const kafka = retryingKafka(cluster)
   await kafka.admin().setOffsets({ groupId: NAME, topic: 'orders', partitions: [{ partition: 0, offset: '0' }] })
   producer = kafka.producer({ transactionalId: NAME, idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()

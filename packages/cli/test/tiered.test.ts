@@ -4,7 +4,7 @@ import { connectTo, type Ended, jsonLines, run } from './command.ts'
 
 /** Each of these fills a segment. */
 const VALUES = ['a', 'b', 'c'].map((letter) => letter.repeat(600_000))
-const PLACES = [{ topic: 'events', partition: 0 }]
+const PARTITIONS = [{ topic: 'events', partition: 0 }]
 
 let cluster: TestCluster
 
@@ -22,10 +22,10 @@ afterAll(() => cluster?.close())
 describe('a tiered topic', () => {
   it('has its old records only in the bucket, and reports the offsets of both tiers', async () => {
     const { admin } = cluster.client
-    await expect.poll(() => admin.partitionOffsets(PLACES, 'earliest-local')).toEqual([2])
-    expect(await admin.partitionOffsets(PLACES, 'earliest')).toEqual([0])
-    expect(await admin.partitionOffsets(PLACES, 'latest-tiered')).toEqual([1])
-    expect(await admin.partitionOffsets(PLACES, 'earliest-pending-upload')).toEqual([2])
+    await expect.poll(() => admin.partitionOffsets(PARTITIONS, 'earliest-local')).toEqual([2])
+    expect(await admin.partitionOffsets(PARTITIONS, 'earliest')).toEqual([0])
+    expect(await admin.partitionOffsets(PARTITIONS, 'latest-tiered')).toEqual([1])
+    expect(await admin.partitionOffsets(PARTITIONS, 'earliest-pending-upload')).toEqual([2])
     expect((await cluster.records('events')).map(({ value }) => VALUES.indexOf(value ?? ''))).toEqual([0, 1, 2])
   })
 
@@ -47,7 +47,7 @@ describe('a tiered topic', () => {
     const off = ['alter', 'events', '--config', 'remote.storage.enable=false']
     expect((await topic(...off)).stderr).toContain('remote.log.delete.on.disable=true')
     expect((await topic(...off, '--config', 'remote.log.delete.on.disable=true')).code).toBe(0)
-    await expect.poll(() => cluster.client.admin.partitionOffsets(PLACES, 'earliest')).toEqual([2])
+    await expect.poll(() => cluster.client.admin.partitionOffsets(PARTITIONS, 'earliest')).toEqual([2])
     expect((await topic('describe', 'events')).stdout).not.toContain('REMOTE')
   })
 })

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, run } from './command.ts'
-import { patientKafka } from '../../node/testing/test/patient-kafka.ts'
+import { retryingKafka } from '../../node/testing/test/retrying-kafka.ts'
 
 let cluster: TestCluster
 let producer: Producer
@@ -13,7 +13,7 @@ const transaction = (...args: string[]): Promise<Ended> => run(['transaction', .
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1 })
   await cluster.client.admin.createTopic({ name: 'orders', partitions: 2 })
-  const kafka = patientKafka(cluster)
+  const kafka = retryingKafka(cluster)
   producer = kafka.producer({ transactionalId: 'billing', idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   const open = await producer.transaction()

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import { withOwnName } from '../src/own-name.ts'
+import { withProgramName } from '../src/program-name.ts'
 import { run } from './command.ts'
 
 describe('the command line', () => {
@@ -19,9 +19,9 @@ describe('the command line', () => {
       .filter((name) => name !== 'help')
     expect(names).toContain('quorum')
     vi.stubEnv('npm_package_name', 'millrace')
-    const told = names.map((name) => withOwnName(`Run: millrace ${name}`))
+    const messages = names.map((name) => withProgramName(`Run: millrace ${name}`))
     vi.unstubAllEnvs()
-    expect(told).toEqual(names.map((name) => `Run: npm run -s millrace -- ${name}`))
+    expect(messages).toEqual(names.map((name) => `Run: npm run -s millrace -- ${name}`))
   })
 
   it.each([

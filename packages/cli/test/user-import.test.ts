@@ -25,11 +25,11 @@ const SECOND = segment(3, remove('cyd'), set('ann', 5_000), remove('bob'), set('
 
 it('a second import names the users that the source has removed since the first', async () => {
   await using cluster = await createTestCluster()
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
   const takeOver = (text: readonly string[]) => {
-    writeFileSync(join(folder, 'users.txt'), text.join('\n'))
-    return run(['user', 'import', join(folder, 'users.txt'), ...connectTo(cluster)])
+    writeFileSync(join(directory, 'users.txt'), text.join('\n'))
+    return run(['user', 'import', join(directory, 'users.txt'), ...connectTo(cluster)])
   }
   expect((await takeOver(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
   const { stdout, stderr } = await takeOver([...FIRST, ...SECOND])

@@ -38,7 +38,7 @@ function plainNumbers(_: string, value: unknown): unknown {
   return typeof value === 'bigint' ? Number(value) : value
 }
 
-interface ErrorParts {
+interface ErrorFields {
   readonly cause?: unknown
   readonly errors?: readonly unknown[]
   readonly partitions?: readonly { readonly error?: unknown }[]
@@ -48,7 +48,7 @@ interface ErrorParts {
 /** Includes causes and nested errors, in which client libraries put the error of the broker. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return JSON.stringify(error)
-  const { cause, errors = [], partitions = [], type } = error as ErrorParts
+  const { cause, errors = [], partitions = [], type } = error as ErrorFields
   const inner = [...errors, ...partitions.map((each) => each.error), cause].filter((part) => part !== undefined)
   return [type, error.message, ...inner.map(describe)].filter((part) => part !== undefined).join(': ')
 }

@@ -15,9 +15,9 @@ export const franzGo: ClientSpec = {
   install: async () => {
     if (!(await has('go', 'version'))) return 'go is not installed'
     const contents = ['go.mod', 'main.go'].map((file) => readFileSync(join(SOURCES, file), 'utf8')).join('\n')
-    const folder = await cached('franz-go', contents, (folder) =>
-      step('go', ['build', '-C', SOURCES, '-buildvcs=false', '-o', join(folder, 'adapter')]),
+    const directory = await cached('franz-go', contents, (directory) =>
+      step('go', ['build', '-C', SOURCES, '-buildvcs=false', '-o', join(directory, 'adapter')]),
     )
-    return { start: (bootstrap) => new ProcessAdapter({ command: join(folder, 'adapter'), args: [] }, bootstrap) }
+    return { start: (bootstrap) => new ProcessAdapter({ command: join(directory, 'adapter'), args: [] }, bootstrap) }
   },
 }

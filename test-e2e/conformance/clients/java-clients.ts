@@ -20,13 +20,17 @@ export async function missingJava(needs: { compiler?: boolean } = {}): Promise<s
 /** Downloads Maven artifacts (group:name:version) with their run-time dependencies into a directory of the cache, and compiles `sources` there. */
 export function jars(name: string, artifacts: readonly string[], sources: readonly string[] = []): Promise<string> {
   const contents = [...artifacts, sources.map((file) => readFileSync(file, 'utf8')).join('\n')].join('\n')
-  return cached(name, contents, async (folder) => {
-    const pom = join(folder, 'pom.xml')
+  return cached(name, contents, async (directory) => {
+    const pom = join(directory, 'pom.xml')
     writeFileSync(pom, pomOf(artifacts))
-    const copy = ['dependency:copy-dependencies', `-DoutputDirectory=${join(folder, 'lib')}`, '-DincludeScope=runtime']
+    const copy = [
+      'dependency:copy-dependencies',
+      `-DoutputDirectory=${join(directory, 'lib')}`,
+      '-DincludeScope=runtime',
+    ]
     await step('mvn', ['-q', '-B', '-f', pom, ...copy])
     if (sources.length > 0)
-      await step('javac', ['-nowarn', '-d', join(folder, 'classes'), '-cp', join(folder, 'lib', '*'), ...sources])
+      await step('javac', ['-nowarn', '-d', join(directory, 'classes'), '-cp', join(directory, 'lib', '*'), ...sources])
   })
 }
 
@@ -40,18 +44,18 @@ function pomOf(artifacts: readonly string[]): string {
   return `<project>${own}<packaging>pom</packaging><dependencies>${dependencies.join('')}</dependencies></project>\n`
 }
 
-function sourcesIn(folder: string): string[] {
-  return readdirSync(join(HERE, 'adapters', folder)).map((file) => join(HERE, 'adapters', folder, file))
+function sourcesIn(directory: string): string[] {
+  return readdirSync(join(HERE, 'adapters', directory)).map((file) => join(HERE, 'adapters', directory, file))
 }
 
-function javaClient(version: string, mainClass: string, folders: readonly string[]): ClientSpec['install'] {
+function javaClient(version: string, mainClass: string, directories: readonly string[]): ClientSpec['install'] {
   return async () => {
     const missing = await missingJava({ compiler: true })
     if (missing !== null) return missing
     // Without a binding for slf4j the library prints only one message.
     const artifacts = [`org.apache.kafka:kafka-clients:${version}`, JACKSON, JOSE, 'org.slf4j:slf4j-nop:1.7.36']
-    const folder = await jars(`java-${version}`, artifacts, folders.flatMap(sourcesIn))
-    const path = `${join(folder, 'classes')}:${join(folder, 'lib', '*')}`
+    const directory = await jars(`java-${version}`, artifacts, directories.flatMap(sourcesIn))
+    const path = `${join(directory, 'classes')}:${join(directory, 'lib', '*')}`
     const program = { command: 'java', args: [...JAVA_OPTIONS, '-cp', path, mainClass] }
     return { start: (bootstrap, login) => new ProcessAdapter(program, bootstrap, login) }
   }

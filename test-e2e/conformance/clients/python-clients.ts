@@ -17,11 +17,11 @@ const PACKAGES = [
 function pythonClient(file: string): ClientSpec['install'] {
   return async () => {
     if (!(await has('python3', '--version'))) return 'python3 is not installed'
-    const folder = await cached('python', PACKAGES.join(' '), async (folder) => {
-      await step('python3', ['-m', 'venv', folder])
-      await step(join(folder, 'bin', 'pip'), ['install', '--quiet', '--only-binary', ':all:', ...PACKAGES])
+    const directory = await cached('python', PACKAGES.join(' '), async (directory) => {
+      await step('python3', ['-m', 'venv', directory])
+      await step(join(directory, 'bin', 'pip'), ['install', '--quiet', '--only-binary', ':all:', ...PACKAGES])
     })
-    const program = { command: join(folder, 'bin', 'python'), args: ['-W', 'ignore', join(HERE, 'adapters', file)] }
+    const program = { command: join(directory, 'bin', 'python'), args: ['-W', 'ignore', join(HERE, 'adapters', file)] }
     return { start: (bootstrap, login) => new ProcessAdapter(program, bootstrap, login) }
   }
 }

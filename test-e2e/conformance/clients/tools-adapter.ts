@@ -81,9 +81,9 @@ export class ToolsAdapter implements Adapter {
     const starts = Object.entries(from)
     for (const [partition, offset] of starts) {
       const start = offset === EARLIEST ? 'earliest' : String(offset)
-      const place = ['--topic', topic, '--partition', partition, '--offset', start]
+      const partitionArgs = ['--topic', topic, '--partition', partition, '--offset', start]
       const end = ['--max-messages', String(count / starts.length), '--timeout-ms', String(timeoutMs)]
-      const printed = await this.tool('console-consumer', [...place, ...end, ...FORMAT])
+      const printed = await this.tool('console-consumer', [...partitionArgs, ...end, ...FORMAT])
       records.push(...parseConsole(Buffer.from(printed)).records)
     }
     return { records }

@@ -53,7 +53,7 @@ function complaint(printed: string): string {
   return (first === -1 ? lines.slice(-5) : lines.slice(first, first + 4)).join(' | ').slice(0, 500)
 }
 
-function loginOf(login?: Login): readonly string[] {
+function connectionSettings(login?: Login): readonly string[] {
   return login === undefined ? [] : ['--command-config', login.properties]
 }
 
@@ -89,7 +89,14 @@ export const tools: ClientSpec = {
       (login?: Login): ToolCommand =>
       (name, args) => ({
         command: 'java',
-        args: [...optionsFor(login), '-cp', join(libs, '*'), CLASSES[name] ?? name, ...loginOf(login), ...args],
+        args: [
+          ...optionsFor(login),
+          '-cp',
+          join(libs, '*'),
+          CLASSES[name] ?? name,
+          ...connectionSettings(login),
+          ...args,
+        ],
       })
     const tool = toolRunner(withLogin())
     return {

@@ -7,15 +7,15 @@ export async function withFiles<N extends string, T>(
   contents: Readonly<Record<N, string>>,
   use: (paths: Readonly<Record<N, string>>) => Promise<T>,
 ): Promise<T> {
-  const folder = mkdtempSync(join(tmpdir(), 'conformance-'))
+  const directory = mkdtempSync(join(tmpdir(), 'conformance-'))
   try {
     const paths = Object.entries<string>(contents).map(([name, text]) => {
-      const path = join(folder, `${name}.json`)
+      const path = join(directory, `${name}.json`)
       writeFileSync(path, text)
       return [name, path] as const
     })
     return await use(Object.fromEntries(paths) as Record<N, string>)
   } finally {
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
 }

@@ -54,17 +54,21 @@ export async function has(command: string, ...args: string[]): Promise<boolean> 
 }
 
 /** Returns a directory of the cache. Calls `fill` if the directory is missing or was filled for other `contents`. */
-export async function cached(name: string, contents: string, fill: (folder: string) => Promise<void>): Promise<string> {
-  const folder = join(CACHE, name)
-  const stamp = join(folder, 'complete')
+export async function cached(
+  name: string,
+  contents: string,
+  fill: (directory: string) => Promise<void>,
+): Promise<string> {
+  const directory = join(CACHE, name)
+  const stamp = join(directory, 'complete')
   const hash = createHash('sha256').update(contents).digest('hex')
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === hash) return folder
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === hash) return directory
   process.stderr.write(`installing ${name} into .tools/conformance (once)\n`)
-  rmSync(folder, { recursive: true, force: true })
-  mkdirSync(folder, { recursive: true })
-  await fill(folder)
+  rmSync(directory, { recursive: true, force: true })
+  mkdirSync(directory, { recursive: true })
+  await fill(directory)
   writeFileSync(stamp, hash)
-  return folder
+  return directory
 }
 
 /** Runs a step of an installation. If it fails, throws an error with the end of its output. */

@@ -42,7 +42,7 @@ export class SecuredCluster {
     this.nodes = nodes
     this.bootstrap = bootstrap
     this.reference = reference
-    this.logins = new Map(MECHANISMS.map((mechanism) => [mechanism, writeLogin(nodes.folder, mechanism)]))
+    this.logins = new Map(MECHANISMS.map((mechanism) => [mechanism, writeLogin(nodes.directory, mechanism)]))
   }
 
   static async start(lines: readonly string[]): Promise<SecuredCluster> {
@@ -51,7 +51,10 @@ export class SecuredCluster {
     const [node] = nodes.nodes
     if (node === undefined) throw new Error('there is no node')
     const { port: plain, peerPort } = node
-    appendFileSync(node.configFile, `${secureLines(nodes.folder, { plain, peer: peerPort, secure: port as number })}\n`)
+    appendFileSync(
+      node.configFile,
+      `${secureLines(nodes.directory, { plain, peer: peerPort, secure: port as number })}\n`,
+    )
     try {
       await nodes.startAll()
       const reference = await ReferenceClient.open(nodes.bootstrap, 1)
@@ -74,12 +77,12 @@ export class SecuredCluster {
   }
 }
 
-function secureLines(folder: string, ports: Readonly<Record<'plain' | 'peer' | 'secure', number>>): string {
-  const authority = createCa({ name: 'Conformance' })
-  const { certificate, key } = authority.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
-  writeFileSync(join(folder, 'authority.pem'), authority.certificate)
-  writeFileSync(join(folder, 'node.pem'), key + certificate)
-  const jwks = writeTokens(folder)
+function secureLines(directory: string, ports: Readonly<Record<'plain' | 'peer' | 'secure', number>>): string {
+  const ca = createCa({ name: 'Conformance' })
+  const { certificate, key } = ca.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
+  writeFileSync(join(directory, 'authority.pem'), ca.certificate)
+  writeFileSync(join(directory, 'node.pem'), key + certificate)
+  const jwks = writeTokens(directory)
   const clients = [`PLAINTEXT://127.0.0.1:${ports.plain}`, `SECURE://127.0.0.1:${ports.secure}`]
   const own = (mechanism: string): string => `listener.name.secure.${mechanism}.sasl.jaas.config`
   return [
@@ -88,7 +91,7 @@ function secureLines(folder: string, ports: Readonly<Record<'plain' | 'peer' | '
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL',
     'inter.broker.listener.name=PLAINTEXT',
     'ssl.keystore.type=PEM',
-    `ssl.keystore.location=${join(folder, 'node.pem')}`,
+    `ssl.keystore.location=${join(directory, 'node.pem')}`,
     `sasl.enabled.mechanisms=${MECHANISMS.join(',')}`,
     `${own('plain')}=${MODULES}.plain.PlainLoginModule required user_${USER}="${PASSWORD}";`,
     `listener.name.secure.oauthbearer.sasl.oauthbearer.jwks.endpoint.url=file://${jwks}`,
@@ -98,36 +101,36 @@ function secureLines(folder: string, ports: Readonly<Record<'plain' | 'peer' | '
 }
 
 /** Writes a token and the key with which it can be checked. Returns the path of the key. */
-function writeTokens(folder: string): string {
+function writeTokens(directory: string): string {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
   const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
   const now = Math.floor(Date.now() / 1000)
   const claims = { iss: ISSUER, sub: USER, iat: now, exp: now + TOKEN_HOURS * 3600 }
   const content = `${encoded({ alg: 'RS256', kid: 'one', typ: 'JWT' })}.${encoded(claims)}`
   const signature = sign('sha256', Buffer.from(content), privateKey).toString('base64url')
-  writeFileSync(join(folder, 'token'), `${content}.${signature}`)
-  const path = join(folder, 'keys.json')
+  writeFileSync(join(directory, 'token'), `${content}.${signature}`)
+  const path = join(directory, 'keys.json')
   const key = { ...publicKey.export({ format: 'jwk' }), kid: 'one', alg: 'RS256', use: 'sig' }
   writeFileSync(path, JSON.stringify({ keys: [key] }))
   return path
 }
 
-function writeLogin(folder: string, mechanism: Mechanism): Login {
-  const properties = join(folder, `${mechanism}.properties`)
-  const authority = join(folder, 'authority.pem')
-  const token = readFileSync(join(folder, 'token'), 'utf8')
+function writeLogin(directory: string, mechanism: Mechanism): Login {
+  const properties = join(directory, `${mechanism}.properties`)
+  const ca = join(directory, 'authority.pem')
+  const token = readFileSync(join(directory, 'token'), 'utf8')
   writeFileSync(
     properties,
     [
       'security.protocol=SASL_SSL',
       'ssl.truststore.type=PEM',
-      `ssl.truststore.location=${authority}`,
+      `ssl.truststore.location=${ca}`,
       `sasl.mechanism=${mechanism}`,
-      ...javaLogin(mechanism, join(folder, 'token')),
+      ...javaLogin(mechanism, join(directory, 'token')),
     ].join('\n'),
   )
-  const tokenUrl = `file://${join(folder, 'token')}`
-  return { mechanism, username: USER, password: PASSWORD, token, tokenUrl, authority, properties }
+  const tokenUrl = `file://${join(directory, 'token')}`
+  return { mechanism, username: USER, password: PASSWORD, token, tokenUrl, authority: ca, properties }
 }
 
 function javaLogin(mechanism: Mechanism, tokenFile: string): readonly string[] {

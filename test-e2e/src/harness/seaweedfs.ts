@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3'
 import { freePorts } from '@millrace/testing'
-import { installed, started } from './every-column/installed-server.ts'
+import { ensureInstalled, waitUntilReady } from './every-column/installed-server.ts'
 
 export const SEAWEEDFS_KEYS = { accessKeyId: 'test', secretAccessKey: 'test-secret' }
 
@@ -20,7 +20,7 @@ export interface SeaweedFs extends AsyncDisposable {
 
 /** Starts SeaweedFS from conda-forge on free ports of the loopback interface. */
 export async function startSeaweedFs(): Promise<SeaweedFs> {
-  const program = join(await installed('seaweedfs=4.18'), 'bin/weed')
+  const program = join(await ensureInstalled('seaweedfs=4.18'), 'bin/weed')
   const directory = mkdtempSync(join(tmpdir(), 'millrace-seaweedfs-'))
   const ports = await freePorts(PORT_FLAGS.length)
   const credentials = [{ accessKey: SEAWEEDFS_KEYS.accessKeyId, secretKey: SEAWEEDFS_KEYS.secretAccessKey }]
@@ -48,7 +48,7 @@ export async function startSeaweedFs(): Promise<SeaweedFs> {
     rmSync(directory, { recursive: true, force: true })
   }
   try {
-    await started(child, () => client.send(new ListBucketsCommand()).then(Boolean, () => false))
+    await waitUntilReady(child, () => client.send(new ListBucketsCommand()).then(Boolean, () => false))
   } catch (cause) {
     await dispose()
     throw new Error(`SeaweedFS does not start: ${log}`, { cause })

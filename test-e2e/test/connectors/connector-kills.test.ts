@@ -1,26 +1,26 @@
 // A few rounds of `npm run e2e -- connector-kills`. The tests of the connectors kill databases and the S3 server.
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
-import { chanceOf } from '../../src/harness/cluster/chance.ts'
+import { seededRandom } from '../../src/harness/cluster/chance.ts'
 import { KillSeries } from '../../src/faults/connector-kills/kill-series.ts'
-import { Scene } from '../../src/faults/connector-kills/scene.ts'
+import { Fixture } from '../../src/faults/connector-kills/scene.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const KILLED = Array.from({ length: inject('depth') }, () => ['broker', 'worker'] as const).flat()
 /** Each transaction of a database becomes one on three brokers, and these take most of the processor time. */
 const PAUSE_MS = 200
 
-let scene: Scene
+let fixture: Fixture
 let series: KillSeries
 beforeAll(async () => {
   if (!HAS_SERVERS) return
-  scene = await Scene.start(['postgres', 'mariadb'])
-  await scene.configureWorker(true)
-  series = new KillSeries(scene, { isExact: true, chance: chanceOf(SEED), pauseMs: PAUSE_MS })
+  fixture = await Fixture.start(['postgres', 'mariadb'])
+  await fixture.configureWorker(true)
+  series = new KillSeries(fixture, { isExact: true, chance: seededRandom(SEED), pauseMs: PAUSE_MS })
 })
 afterAll(async () => {
   await series?.stop()
-  await scene?.stop(false)
+  await fixture?.stop(false)
 })
 
 describe.skipIf(!HAS_SERVERS)('connectors in the midst of a snapshot, a stream of changes and an upload', () => {

@@ -27,16 +27,16 @@ interface Change {
 
 let cluster: TestCluster
 let worker: KillableWorker
-const folder = mkdtempSync(join(tmpdir(), 'every-column-'))
+const directory = mkdtempSync(join(tmpdir(), 'every-column-'))
 beforeAll(async () => {
   cluster = await startSmallCluster()
-  worker = await KillableWorker.create(folder)
+  worker = await KillableWorker.create(directory)
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: SESSION_MS })
 })
 afterAll(async () => {
   await worker?.process.kill('SIGTERM')
   await cluster?.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 /** Two rows with the values of all columns, and one with what the database itself puts there. */

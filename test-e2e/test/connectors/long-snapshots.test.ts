@@ -14,9 +14,9 @@ const IDLE_LIMIT = '5s'
 const WAITING = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
 
 it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows programs and idle slots', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'long-snapshots-'))
+  const directory = mkdtempSync(join(tmpdir(), 'long-snapshots-'))
   await using stack = new AsyncDisposableStack()
-  stack.defer(() => rmSync(folder, { recursive: true }))
+  stack.defer(() => rmSync(directory, { recursive: true }))
   const { settings } = stack.use(await startInstalled('postgresql=18'))
   const {
     HOST: host = '',
@@ -36,7 +36,7 @@ it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows progr
   await sql.query('SELECT pg_advisory_lock(1)')
 
   const cluster = stack.use(await startSmallCluster())
-  const worker = await KillableWorker.create(folder)
+  const worker = await KillableWorker.create(directory)
   stack.defer(() => worker.process.kill('SIGTERM'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: SESSION_MS })
   await worker.ask('PUT', '/connectors/orders/config', {

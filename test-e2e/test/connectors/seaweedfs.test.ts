@@ -6,7 +6,8 @@ import {
   ListObjectVersionsCommand,
   PutBucketVersioningCommand,
 } from '@aws-sdk/client-s3'
-import { objectStoreContract, openObjectStore, untilReal } from '@millrace/runtime'
+import { openObjectStore } from '@millrace/runtime'
+import { objectStoreContract, untilReal } from '@millrace/runtime/contract'
 import { createTestCluster } from '@millrace/testing'
 import { Bucket } from '@millrace/tiering'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
@@ -51,7 +52,7 @@ describe.skipIf(!CAN_INSTALL)('SeaweedFS', () => {
     const store = openObjectStore(url(`plain/${randomUUID()}`))
     return {
       store,
-      keepsEmptyFolders: true,
+      keepsEmptyPrefixes: true,
       until: (condition, what) => untilReal(condition, what, 30_000),
       end: async () => store.close(),
     }

@@ -9,37 +9,37 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 import { connect, type DatabaseName } from '../../src/harness/databases/connection.ts'
 import { FEW_PARTITIONS } from '../../src/harness/databases/small-cluster.ts'
-import { type Report, Scene } from '../../src/features/verify/scene.ts'
-import { namesOf } from '../../src/features/verify/story.ts'
+import { type Report, Fixture } from '../../src/features/verify/scene.ts'
+import { namesOf } from '../../src/features/verify/scenario.ts'
 
 const stack = new AsyncDisposableStack()
-let folder: string
+let directory: string
 let cluster: TestCluster
 let worker: KillableWorker
-let scene: Scene
+let fixture: Fixture
 
 beforeAll(async () => {
   if (!HAS_SERVERS) return
-  folder = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
+  directory = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
   cluster = stack.use(await createTestCluster({ properties: FEW_PARTITIONS, timeoutMs: 30_000 }))
-  worker = stack.adopt(await KillableWorker.create(folder), (one) => one.process.kill('SIGKILL'))
+  worker = stack.adopt(await KillableWorker.create(directory), (one) => one.process.kill('SIGKILL'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
 })
 afterAll(() => stack.disposeAsync())
 
 function useDatabase(name: DatabaseName): void {
   beforeAll(async () => {
-    scene = await Scene.start(name, worker, cluster.bootstrap)
+    fixture = await Fixture.start(name, worker, cluster.bootstrap)
   })
   afterAll(async () => {
     for (const one of (await worker.ask('GET', '/connectors')) as string[])
       await worker.ask('DELETE', `/connectors/${one}`)
-    await scene[Symbol.asyncDispose]()
+    await fixture[Symbol.asyncDispose]()
   })
 }
 
 function begin(connector: string, query = ''): Promise<Response> {
-  return fetch(`${scene.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
+  return fetch(`${fixture.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
 }
 
 /** The error, or the differences and the reasons for what is not verified. */
@@ -55,50 +55,50 @@ async function findings(answer: Response | Promise<Response>): Promise<readonly 
 
 /** Stores rows, given as JSON, in the table with the name of their topic. */
 async function sinkOf(topic: string, rows: readonly string[], more: Readonly<Record<string, string>> = {}) {
-  await scene.client.admin.createTopic({ name: topic, partitions: 1 })
-  await scene.client.producer().sendAll(rows.map((value) => ({ topic, value })))
+  await fixture.client.admin.createTopic({ name: topic, partitions: 1 })
+  await fixture.client.producer().sendAll(rows.map((value) => ({ topic, value })))
   const key = { 'pk.mode': 'record_value', 'pk.fields': 'id', 'delete.enabled': 'false' }
-  return scene.copy(topic, { topics: topic, 'table.name.format': '${topic}', ...key, ...more })
+  return fixture.copy(topic, { topics: topic, 'table.name.format': '${topic}', ...key, ...more })
 }
 
 describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
   useDatabase('postgres')
 
   it('tells long numbers in JSON apart', async () => {
-    await scene.sql.query('CREATE TABLE posts (id int PRIMARY KEY, body jsonb)')
+    await fixture.sql.query('CREATE TABLE posts (id int PRIMARY KEY, body jsonb)')
     const body = (last: number): string => `{"user": 123456789012345678${last}, "a": [1.50, 1E+20, 1e-7, -0.0, "1e0"]}`
     const sink = await sinkOf('posts', [JSON.stringify({ id: 1, body: body(1) })])
     expect(await findings(begin(sink))).toEqual([])
-    await scene.sql.query(`UPDATE posts SET body = '${body(2)}'`)
+    await fixture.sql.query(`UPDATE posts SET body = '${body(2)}'`)
     expect(await findings(begin(sink))).toEqual(['changed {"id":1} body'])
   })
 
   it('does not call a row surplus whose key the database has rounded', async () => {
-    await scene.sql.query('CREATE TABLE readings (id timestamp(0) PRIMARY KEY)')
+    await fixture.sql.query('CREATE TABLE readings (id timestamp(0) PRIMARY KEY)')
     const sink = await sinkOf('readings', ['{"id":"2024-02-12 10:11:12.7"}'], { 'insert.mode': 'insert' })
     expect(await findings(begin(sink))).toEqual([expect.stringContaining('id of the key has fewer digits')])
   })
 
   it('does not call a row changed whose array the database has rounded', async () => {
-    await scene.sql.query('CREATE TABLE series (id int PRIMARY KEY, prices numeric(6, 2)[])')
+    await fixture.sql.query('CREATE TABLE series (id int PRIMARY KEY, prices numeric(6, 2)[])')
     const many = Array.from({ length: 20 }, () => 1.005)
     const rows = [[1.005, 2], many, [1.5]].map((prices, id) => JSON.stringify({ id, prices }))
     const sink = await sinkOf('series', rows)
-    const doubts = [expect.stringMatching(/rounded prices|own text/)]
-    expect((await findings(begin(sink))).slice(0, 1)).toEqual(doubts)
-    await scene.sql.query("UPDATE series SET prices = '{1.6}' WHERE id = 2")
-    expect((await findings(begin(sink))).slice(0, 2)).toEqual(['changed {"id":2} prices', ...doubts])
+    const caveats = [expect.stringMatching(/rounded prices|own text/)]
+    expect((await findings(begin(sink))).slice(0, 1)).toEqual(caveats)
+    await fixture.sql.query("UPDATE series SET prices = '{1.6}' WHERE id = 2")
+    expect((await findings(begin(sink))).slice(0, 2)).toEqual(['changed {"id":2} prices', ...caveats])
   })
 
   it('does not call a row surplus whose record it has stored with another converter', async () => {
-    await scene.sql.query('CREATE TABLE older (id int PRIMARY KEY)')
+    await fixture.sql.query('CREATE TABLE older (id int PRIMARY KEY)')
     const sink = await sinkOf('older', ['{"id":1}'])
     expect(await findings(begin(sink))).toEqual([])
     const config = (await worker.ask('GET', `/connectors/${sink}/config`)) as object
     const converter = { 'value.converter': 'JsonConverter', 'value.converter.schemas.enable': 'true' }
     await worker.ask('PUT', `/connectors/${sink}/config`, { ...config, ...converter, 'errors.tolerance': 'all' })
     const schema = { type: 'struct', fields: [{ field: 'id', type: 'int32' }] }
-    await scene.client.producer().sendAll([{ topic: 'older', value: JSON.stringify({ schema, payload: { id: 2 } }) }])
+    await fixture.client.producer().sendAll([{ topic: 'older', value: JSON.stringify({ schema, payload: { id: 2 } }) }])
     expect(await findings(begin(sink))).toEqual([
       'the rows may come from records that cannot be read now',
       expect.stringContaining('offset 0 of partition 0'),
@@ -106,7 +106,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
   })
 
   it('knows that SQLite makes floats of decimals', async () => {
-    const file = join(folder, 'amounts.db')
+    const file = join(directory, 'amounts.db')
     using database = new DatabaseSync(file, { timeout: 60_000 })
     database.exec('CREATE TABLE amounts (id int PRIMARY KEY, amount decimal(38, 18))')
     const amounts = ['1.123456789012345678', '0.00000001', '9007199254740993']
@@ -122,30 +122,30 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
     async function staleCopy(table: string): Promise<{ readonly source: string; readonly sink: string }> {
       const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
       for (const name of [table, `${table}_copy`])
-        await scene.sql.query(`CREATE TABLE ${name} (id int PRIMARY KEY, mail text UNIQUE)`)
-      await scene.sql.query(`INSERT INTO ${table} VALUES (1, 'a')`)
-      const [source, sink] = [await scene.capture(table), await scene.copy(table, { 'batch.size': '1' })]
+        await fixture.sql.query(`CREATE TABLE ${name} (id int PRIMARY KEY, mail text UNIQUE)`)
+      await fixture.sql.query(`INSERT INTO ${table} VALUES (1, 'a')`)
+      const [source, sink] = [await fixture.capture(table), await fixture.copy(table, { 'batch.size': '1' })]
       expect(await findings(begin(sink))).toEqual([])
       for (const sql of [
         publish('truncate'),
         `UPDATE ${table} SET id = 2`,
         publish('insert, update, delete, truncate'),
       ])
-        await scene.sql.query(sql)
+        await fixture.sql.query(sql)
       return { source, sink }
     }
 
     it('finds the surplus row removed before its successor comes, although the source restarts', async () => {
       const { source, sink } = await staleCopy('members')
-      await scene.sql.query(`
+      await fixture.sql.query(`
         CREATE FUNCTION held() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END';
         CREATE TRIGGER held BEFORE INSERT ON signals FOR EACH ROW WHEN (NEW.type = 'remove-keys') EXECUTE FUNCTION held()`)
-      await scene.sql.query('SELECT pg_advisory_lock(1)')
+      await fixture.sql.query('SELECT pg_advisory_lock(1)')
       const repair = await begin(source, 'repair=true')
       const waiting = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
-      await expect.poll(() => scene.sql.query(waiting), { timeout: 60_000 }).toHaveLength(1)
+      await expect.poll(() => fixture.sql.query(waiting), { timeout: 60_000 }).toHaveLength(1)
       await worker.ask('POST', `/connectors/${source}/tasks/0/restart`)
-      await scene.sql.query('SELECT pg_advisory_unlock(1)')
+      await fixture.sql.query('SELECT pg_advisory_unlock(1)')
       expect(await findings(repair)).toEqual([])
       expect(await findings(begin(sink, 'timeout=10'))).toEqual([])
     })
@@ -163,30 +163,30 @@ describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
   useDatabase('mariadb')
 
   it('repairs no topic of another connector that reads the same signals', async () => {
-    for (const table of ['orders', 'items']) await scene.sql.query(`CREATE TABLE ${table} (id int PRIMARY KEY)`)
-    await scene.sql.query('INSERT INTO orders VALUES (1)')
-    const orders = await scene.capture('orders')
-    const items = await scene.capture('items', { 'database.server.id': '77' })
-    for (const sql of ['SET sql_log_bin = 0', 'DELETE FROM orders', 'SET sql_log_bin = 1']) await scene.sql.query(sql)
+    for (const table of ['orders', 'items']) await fixture.sql.query(`CREATE TABLE ${table} (id int PRIMARY KEY)`)
+    await fixture.sql.query('INSERT INTO orders VALUES (1)')
+    const orders = await fixture.capture('orders')
+    const items = await fixture.capture('items', { 'database.server.id': '77' })
+    for (const sql of ['SET sql_log_bin = 0', 'DELETE FROM orders', 'SET sql_log_bin = 1']) await fixture.sql.query(sql)
     expect(await findings(begin(orders, 'repair=true'))).toEqual([])
     // A verification waits for its connector.
     expect(await findings(begin(items))).toEqual([])
-    const topics = await scene.client.admin.listTopics()
-    expect(topics.map(({ name }) => name)).not.toContain(`${items}.${scene.schema}.orders`)
+    const topics = await fixture.client.admin.listTopics()
+    expect(topics.map(({ name }) => name)).not.toContain(`${items}.${fixture.schema}.orders`)
   })
 
   it('leaves out no record behind an open transaction, and none of it counts after an abort', async () => {
-    await scene.sql.query('CREATE TABLE carts (id int PRIMARY KEY); INSERT INTO carts VALUES (1)')
-    const [source, topic] = [await scene.capture('carts', { 'database.server.id': '79' }), scene.topicOf('carts')]
+    await fixture.sql.query('CREATE TABLE carts (id int PRIMARY KEY); INSERT INTO carts VALUES (1)')
+    const [source, topic] = [await fixture.capture('carts', { 'database.server.id': '79' }), fixture.topicOf('carts')]
     const [written, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const transaction = scene.client.producer({ transactionalId: 'lost' }).transaction(async (tx) => {
+    const transaction = fixture.client.producer({ transactionalId: 'lost' }).transaction(async (tx) => {
       await tx.send({ topic, key: '{"id":1}', value: null })
       written.resolve()
       await ended.promise
     })
     await written.promise
-    await scene.sql.query('INSERT INTO carts VALUES (2)')
-    await expect.poll(() => scene.client.admin.offsets(topic, 0), { timeout: 60_000 }).toMatchObject({ latest: 3 })
+    await fixture.sql.query('INSERT INTO carts VALUES (2)')
+    await expect.poll(() => fixture.client.admin.offsets(topic, 0), { timeout: 60_000 }).toMatchObject({ latest: 3 })
     const meanwhile = await findings(begin(source, 'timeout=1'))
     const waiting = await begin(source)
     ended.reject(new Error('lost'))
@@ -196,18 +196,18 @@ describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
   })
 
   it('ends when its connector gets other settings', async () => {
-    await scene.sql.query('CREATE TABLE moved (id int AUTO_INCREMENT PRIMARY KEY)')
+    await fixture.sql.query('CREATE TABLE moved (id int AUTO_INCREMENT PRIMARY KEY)')
     const own = { 'database.server.id': '78' }
-    const source = await scene.capture('moved', own)
-    const locker = await connect('mariadb', scene.server)
+    const source = await fixture.capture('moved', own)
+    const locker = await connect('mariadb', fixture.server)
     onTestFinished(() => locker.close())
     await locker.query('LOCK TABLES moved WRITE')
     const answer = await begin(source)
     const route = { 'transforms.to.type': 'RegexRouter', 'transforms.to.regex': '.*moved' }
-    await scene.capture('moved', { ...own, transforms: 'to', ...route, 'transforms.to.replacement': 'elsewhere' })
+    await fixture.capture('moved', { ...own, transforms: 'to', ...route, 'transforms.to.replacement': 'elsewhere' })
     const topicsAfterInsertion = async (): Promise<readonly string[]> => {
       await locker.query('INSERT INTO moved VALUES (NULL)')
-      return (await scene.client.admin.listTopics()).map(({ name }) => name)
+      return (await fixture.client.admin.listTopics()).map(({ name }) => name)
     }
     await expect.poll(topicsAfterInsertion, { timeout: 60_000 }).toContain('elsewhere')
     await locker.query('UNLOCK TABLES')

@@ -9,27 +9,27 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 import { connect, DATABASES } from '../../src/harness/databases/connection.ts'
 import { FEW_PARTITIONS } from '../../src/harness/databases/small-cluster.ts'
-import { type Report, Scene } from '../../src/features/verify/scene.ts'
-import { namesOf, verifyUnderWrites } from '../../src/features/verify/story.ts'
+import { type Report, Fixture } from '../../src/features/verify/scene.ts'
+import { namesOf, verifyUnderWrites } from '../../src/features/verify/scenario.ts'
 
 type Settings = Readonly<Record<string, string>>
 
 const stack = new AsyncDisposableStack()
 let cluster: TestCluster
 let worker: KillableWorker
-let scene: Scene
+let fixture: Fixture
 
 beforeAll(async () => {
   if (!HAS_SERVERS) return
-  const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
+  const directory = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
   cluster = stack.use(await createTestCluster({ properties: FEW_PARTITIONS, registry: true, timeoutMs: 30_000 }))
-  worker = stack.adopt(await KillableWorker.create(folder), (one) => one.process.kill('SIGKILL'))
+  worker = stack.adopt(await KillableWorker.create(directory), (one) => one.process.kill('SIGKILL'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: true, sessionMs: 60_000 })
 })
 afterAll(() => stack.disposeAsync())
 
 async function verified(connector: string, query = ''): Promise<Report> {
-  const answer = await fetch(`${scene.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
+  const answer = await fetch(`${fixture.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
   const last = JSON.parse((await answer.text()).trim().split('\n').at(-1) ?? '') as { readonly report: Report }
   expect(last).toHaveProperty('report')
   return last.report
@@ -46,17 +46,17 @@ function findings({ tables }: Report): readonly string[] {
 
 async function recordsOf(topic: string): Promise<readonly ConsumedRecord[]> {
   const records: ConsumedRecord[] = []
-  for await (const record of scene.client.consumer({ assign: [{ topic }], until: 'end' })) records.push(record)
+  for await (const record of fixture.client.consumer({ assign: [{ topic }], until: 'end' })) records.push(record)
   return records
 }
 
 async function run(...statements: readonly string[]): Promise<void> {
-  for (const statement of statements) await scene.sql.query(statement)
+  for (const statement of statements) await fixture.sql.query(statement)
 }
 
 /** Changes rows without the connector hearing of it. */
 async function unlogged(table: string, ...statements: readonly string[]): Promise<void> {
-  if (scene.name !== 'postgres') return run('SET sql_log_bin = 0', ...statements, 'SET sql_log_bin = 1')
+  if (fixture.name !== 'postgres') return run('SET sql_log_bin = 0', ...statements, 'SET sql_log_bin = 1')
   const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
   await run(publish('truncate'), ...statements, publish('insert, update, delete, truncate'))
 }
@@ -91,16 +91,16 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await worker.ask('DELETE', `/connectors/${one}`)
   }
   beforeAll(async () => {
-    scene = await Scene.start(name, worker, cluster.bootstrap)
+    fixture = await Fixture.start(name, worker, cluster.bootstrap)
   })
   afterAll(async () => {
     await deleteConnectors()
-    await scene[Symbol.asyncDispose]()
+    await fixture[Symbol.asyncDispose]()
   })
 
   it('gives no false alarm under writes, finds three planted differences, and repairs them', async () => {
     const codes: number[] = []
-    await verifyUnderWrites(scene, { rows: 300, withSink: true, told: (_step, { code }) => void codes.push(code) })
+    await verifyUnderWrites(fixture, { rows: 300, withSink: true, onStep: (_step, { code }) => void codes.push(code) })
     expect(codes).toEqual([0, 0, 1, 1, 0, 0])
     await deleteConnectors()
   })
@@ -115,7 +115,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         `CREATE TABLE ${table} (code varchar(9), part decimal(5, 2), made ${time}, weight real, amount int, extra json, PRIMARY KEY (code, part, made))`,
         `INSERT INTO ${table} VALUES ${['a', "b''", 'c'].map(row).join()}`,
       )
-      const source = await scene.capture(table, FORMATS[format]?.())
+      const source = await fixture.capture(table, FORMATS[format]?.())
       await run(`INSERT INTO ${table} VALUES ${row('d')}, ${row('e')}`, `DELETE FROM ${table} WHERE code = 'e'`)
       expect(findings(await verified(source))).toEqual([])
       await unlogged(
@@ -138,8 +138,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       `CREATE TABLE typed (code varchar(9), part decimal(5, 2), made ${time}, day date, weight real, extra json, PRIMARY KEY (code, part))`,
       `INSERT INTO typed VALUES ('a', 1.50, '2024-02-12 10:11:12.1', '2024-02-12', 0.1, '{"b": 1, "a": [2]}'), ('b', 0, NULL, NULL, NULL, NULL)`,
     )
-    expect(findings(await verified(await scene.capture('typed', converters('JsonConverter'))))).toEqual([])
-    const sink = await scene.copy('typed', { ...converters('JsonConverter'), 'auto.create': 'true' })
+    expect(findings(await verified(await fixture.capture('typed', converters('JsonConverter'))))).toEqual([])
+    const sink = await fixture.copy('typed', { ...converters('JsonConverter'), 'auto.create': 'true' })
     await expect.poll(async () => findings(await verified(sink)), { timeout: 60_000 }).toEqual([])
     await deleteConnectors()
   })
@@ -149,7 +149,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       'CREATE TABLE altered (id int PRIMARY KEY, gone int, price decimal(6, 2), made date, amount int)',
       "INSERT INTO altered VALUES (1, 1, 1, '2024-01-01', 1)",
     )
-    const source = await scene.capture('altered', { ...converters('JsonConverter'), 'skipped.operations': 'none' })
+    const source = await fixture.capture('altered', { ...converters('JsonConverter'), 'skipped.operations': 'none' })
     const changes = [retype('price', 'decimal(12, 4)'), retype('made', time), retype('amount', 'bigint')]
     await run('TRUNCATE altered', "INSERT INTO altered VALUES (2, 1, 12.50, '2024-02-12', 3)")
     expect(findings(await verified(source))).toEqual([])
@@ -164,12 +164,12 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       "INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so'",
       'CREATE TABLE delayed_rows (id int PRIMARY KEY)',
     )
-    const source = await scene.capture('delayed_rows')
-    const writer = await connect(name, scene.server)
+    const source = await fixture.capture('delayed_rows')
+    const writer = await connect(name, fixture.server)
     onTestFinished(() => writer.close())
     await run('SET GLOBAL rpl_semi_sync_source_timeout = 600000, GLOBAL rpl_semi_sync_source_enabled = ON')
     const inserted = writer.query('INSERT INTO delayed_rows VALUES (1)')
-    await expect.poll(() => recordsOf(scene.topicOf('delayed_rows'))).toHaveLength(1)
+    await expect.poll(() => recordsOf(fixture.topicOf('delayed_rows'))).toHaveLength(1)
     const verifying = verified(source, 'timeout=2')
     await Promise.allSettled([verifying])
     await run('SET GLOBAL rpl_semi_sync_source_enabled = OFF')
@@ -182,7 +182,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
 
   it.runIf(name === 'mysql')('takes times and bytes in JSON for the same in the binlog and in a query', async () => {
     await run('CREATE TABLE audit (id int PRIMARY KEY, entry json)')
-    const source = await scene.capture('audit')
+    const source = await fixture.capture('audit')
     const times = "NOW(), CAST('2024-01-01 10:00:00.5' AS datetime(3)), CAST('-100:00:00' AS time), CURDATE()"
     await run(`INSERT INTO audit VALUES (1, JSON_ARRAY(${times}, CAST(REPEAT('a', 99) AS binary), 1.50))`)
     expect(findings(await verified(source))).toEqual([])
@@ -197,7 +197,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       'ALTER TABLE files ALTER body SET STORAGE EXTERNAL, ALTER raw SET STORAGE EXTERNAL',
       "INSERT INTO files VALUES (1, 'a', repeat('large ', 2000), repeat('large ', 2000)::bytea)",
     )
-    const source = await scene.capture('files', { 'unavailable.value.placeholder': '__toast' })
+    const source = await fixture.capture('files', { 'unavailable.value.placeholder': '__toast' })
     await run("UPDATE files SET name = 'b'")
     expect(findings(await verified(source))).toEqual([])
     await deleteConnectors()
@@ -205,7 +205,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
 
   it.runIf(isPostgres)('repairs rows whose keys together would not fit into an offset', async () => {
     await run('CREATE TABLE pages (url text PRIMARY KEY)')
-    const source = await scene.capture('pages')
+    const source = await fixture.capture('pages')
     await unlogged('pages', "INSERT INTO pages SELECT repeat('u', 1500) || n FROM generate_series(1, 800) n")
     expect(findings(await verified(source, 'repair=true'))).toEqual([])
     await deleteConnectors()
@@ -215,12 +215,12 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     const [full, emptied] = [`${name}_full`, `${name}_emptied`]
     for (const topic of [full, emptied]) {
       await run(`CREATE TABLE ${topic} (id int PRIMARY KEY, body ${isPostgres ? 'text' : 'longtext'})`)
-      await scene.client.admin.createTopic({ name: topic, partitions: 1 })
-      await scene.client.producer().sendAll([{ topic, key: '{"id":0}', value: '{"id":0,"body":"a"}' }])
+      await fixture.client.admin.createTopic({ name: topic, partitions: 1 })
+      await fixture.client.producer().sendAll([{ topic, key: '{"id":0}', value: '{"id":0,"body":"a"}' }])
     }
-    const sink = await scene.copy('full', { topics: `${full},${emptied}`, 'table.name.format': '${topic}' })
+    const sink = await fixture.copy('full', { topics: `${full},${emptied}`, 'table.name.format': '${topic}' })
     expect((await verified(sink)).result).toBe('equal')
-    await scene.client.admin.deleteRecords(emptied, 0, -1)
+    await fixture.client.admin.deleteRecords(emptied, 0, -1)
     const rows = Array.from({ length: 200 }, (_, at) => `(${at + 1}, repeat('x', ${at < 12 ? 500_000 : 1}))`)
     await run(`INSERT INTO ${full} VALUES ${rows.join()}`)
     expect((await verified(sink)).tables).toMatchObject([
@@ -232,7 +232,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
 
   it.runIf(isPostgres)('follows an empty table without a topic, and then its rows in several partitions', async () => {
     await run('CREATE TABLE spread (id int PRIMARY KEY)')
-    const source = await scene.capture('spread', {
+    const source = await fixture.capture('spread', {
       'skipped.operations': 'none',
       'topic.creation.default.partitions': '4',
       'topic.creation.default.replication.factor': '1',
@@ -250,20 +250,20 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     beforeAll(async () => {
       for (const table of ['users', 'users_copy'])
         await run(`CREATE TABLE ${table} (id int PRIMARY KEY, mail text UNIQUE)`)
-      const source = await scene.capture('users')
+      const source = await fixture.capture('users')
       await run("INSERT INTO users VALUES (1, 'a')", "UPDATE users SET mail = 'b'", "INSERT INTO users VALUES (2, 'a')")
       // A verification waits for its connector.
       await verified(source)
-      sink = await scene.copy('users', { 'batch.size': '1' })
+      sink = await fixture.copy('users', { 'batch.size': '1' })
       await verified(sink)
     })
     afterAll(deleteConnectors)
 
     it('is not called different while its source repeats changes that it leaves out', async () => {
-      const topic = scene.topicOf('users')
+      const topic = fixture.topicOf('users')
       const records = await recordsOf(topic)
       const again = records.map(({ key, value }) => ({ topic, key, value }))
-      const producer = scene.client.producer()
+      const producer = fixture.client.producer()
       await producer.sendAll(again.slice(0, 1))
       const report = await verified(sink)
       await producer.sendAll(again.slice(1))
@@ -296,12 +296,12 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         'ALTER TABLE notes ALTER body SET STORAGE EXTERNAL',
         "INSERT INTO notes VALUES (1, 1.5, repeat('large ', 2000))",
       )
-      source = await scene.capture('notes')
+      source = await fixture.capture('notes')
     })
 
     it('but takes a large value that an update lacks from the record before, also beside an open transaction', async () => {
       await run('UPDATE notes SET price = 2.5')
-      const other = await connect(name, scene.server)
+      const other = await connect(name, fixture.server)
       await other.query('BEGIN; INSERT INTO notes VALUES (9)')
       const report = await verified(source).finally(() => void other.close())
       expect(findings(report)).toEqual([])
@@ -319,7 +319,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         .poll(() => worker.ask('GET', `/connectors/${source}/status`))
         .toMatchObject({ tasks: [{ state: 'PAUSED' }] })
       await run('INSERT INTO notes VALUES (2)')
-      const { code, stdout } = await scene.verify([source])
+      const { code, stdout } = await fixture.verify([source])
       expect(stdout).toContain('1 key not verified: the connector is paused: {"id":2}')
       expect(code).toBe(3)
       await worker.ask('PUT', `/connectors/${source}/resume`)
@@ -327,16 +327,16 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
 
     it('rows whose records retention has deleted', async () => {
       expect(findings(await verified(source))).toEqual([])
-      await scene.client.admin.deleteRecords(scene.topicOf('notes'), 0, -1)
+      await fixture.client.admin.deleteRecords(fixture.topicOf('notes'), 0, -1)
       expect(findings(await verified(source))).toEqual(['the topic has no record, but its oldest records were deleted'])
     })
 
     it('nothing when the caller goes away: it ends', async () => {
-      const locker = await connect(name, scene.server)
+      const locker = await connect(name, fixture.server)
       onTestFinished(() => locker.close())
       await locker.query('BEGIN; LOCK notes')
       const leaving = new AbortController()
-      await fetch(`${scene.url}/connectors/${source}/verify`, { method: 'POST', signal: leaving.signal })
+      await fetch(`${fixture.url}/connectors/${source}/verify`, { method: 'POST', signal: leaving.signal })
       leaving.abort()
       await expect.poll(() => worker.process.output().join(), { timeout: 30_000 }).toContain('canceled')
     })
@@ -347,8 +347,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         'CREATE TABLE drops (id int PRIMARY KEY)',
         'INSERT INTO drops VALUES (1)',
       )
-      expect(findings(await verified(await scene.capture('keyless')))).toEqual(['it has no primary key'])
-      const drops = await scene.capture('drops', FLAT)
+      expect(findings(await verified(await fixture.capture('keyless')))).toEqual(['it has no primary key'])
+      const drops = await fixture.capture('drops', FLAT)
       await run('DELETE FROM drops')
       expect(findings(await verified(drops))).toEqual([expect.stringContaining('leave out deletions')])
     })
@@ -357,7 +357,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       const route = { transforms: 'one', 'transforms.one.type': 'RegexRouter', 'transforms.one.regex': '.*(east|west)' }
       for (const [id, table] of ['east', 'west'].entries()) {
         await run(`CREATE TABLE ${table} (id int PRIMARY KEY)`, `INSERT INTO ${table} VALUES (${id})`)
-        const shard = await scene.capture(table, { ...route, 'transforms.one.replacement': 'shards' })
+        const shard = await fixture.capture(table, { ...route, 'transforms.one.replacement': 'shards' })
         await expect
           .poll(() => worker.ask('GET', `/connectors/${shard}/topics`))
           .toMatchObject({ [shard]: { topics: expect.arrayContaining(['shards']) } })
@@ -377,7 +377,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         'INSERT INTO north VALUES (1)',
         'INSERT INTO south VALUES (2)',
       )
-      const both = await scene.capture('north', {
+      const both = await fixture.capture('north', {
         'table.include.list': 'public.north,public.south',
         'message.key.columns': 'public.south:id',
         transforms: 'one',
@@ -391,7 +391,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     })
 
     it('a connector that does not exist, with exit code 3', async () => {
-      expect(await scene.verify(['nobody'])).toMatchObject({
+      expect(await fixture.verify(['nobody'])).toMatchObject({
         code: 3,
         stderr: expect.stringContaining('nobody not found'),
       })

@@ -1,4 +1,4 @@
-// A program in place of Millrace, which tells what its machine does to it. It is started like a node: `server --config FILE`. HTTP requests at the port
+// A program in place of Millrace, which reports what its machine does to it. It is started like a node: `server --config FILE`. HTTP requests at the port
 // for clients are answered in JSON. Datagrams at the same port are counted, and returned if they ask for that.
 import { createSocket } from 'node:dgram'
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, writeSync } from 'node:fs'

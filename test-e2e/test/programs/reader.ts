@@ -2,18 +2,18 @@ import { once } from 'node:events'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { KillableProcess } from '../../src/harness/cluster/killable-process.ts'
+import { KillableProcess } from '@millrace/chaos/process'
 
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), 'reading-program.ts')
 
-export interface Place {
+export interface Position {
   readonly partition: number
   readonly offset: number
 }
 
 /** A kafkajs consumer in a separate process, with the records that it has read. */
 export class Reader extends KillableProcess {
-  readonly read: Place[] = []
+  readonly read: Position[] = []
   /** The partitions of its latest assignment. */
   owned: readonly number[] = []
 

@@ -1,23 +1,22 @@
 // The test of `installation.test.ts` for the shop, which shares its tarballs.
-import { execFile } from 'node:child_process'
 import { cpSync, readdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { outerEnvironment } from '../../../packages/node/testing/test/run-program.ts'
+import { npmInstall } from '../../src/harness/npm-install.ts'
 import { HAS_DATABASE, runShop } from './run.ts'
 
 const SHOP = join(import.meta.dirname, '../../../examples/shop')
 
-/** `folder` does not exist yet. `tarballs` resolves with the folder that has them. */
-export function testPackedShop(folder: string, tarballs: () => Promise<string>, timeoutMs: number): void {
+/** `directory` does not exist yet. `tarballs` resolves with the directory that has them. */
+export function testPackedShop(directory: string, tarballs: () => Promise<string>, timeoutMs: number): void {
   it.skipIf(!HAS_DATABASE)('starts with npm start, and ends with a clean verdict', { timeout: timeoutMs }, async () => {
-    for (const name of ['package.json', 'src']) cpSync(join(SHOP, name), join(folder, name), { recursive: true })
+    for (const name of ['package.json', 'src']) cpSync(join(SHOP, name), join(directory, name), { recursive: true })
     const PATH = `${dirname(process.execPath)}${delimiter}${process.env['PATH']}`
-    const options = { cwd: folder, env: { ...outerEnvironment(), PATH } }
+    const options = { cwd: directory, env: { ...outerEnvironment(), PATH } }
     const packed = await tarballs()
     const paths = readdirSync(packed).map((name) => join(packed, name))
-    await promisify(execFile)('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', ...paths], options)
+    await npmInstall(['--ignore-scripts', ...paths], options)
 
     const shop = runShop(['npm', 'start', '--silent', '--', '--seconds', '3'], options)
     const exitCode = await shop.exitCode

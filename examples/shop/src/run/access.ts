@@ -1,7 +1,6 @@
-// Users, their ACLs and their properties files.
-import { randomBytes } from 'node:crypto'
+// Clients and their properties files.
 import { readFileSync } from 'node:fs'
-import { aclsFor, type Application, type Client, connectionOptions, createClient } from '@millrace/client'
+import { type Client, connectionOptions, createClient } from '@millrace/client'
 
 const LOGIN_SETTINGS = /^(sasl\.(jaas\.config|mechanism)|schema\.registry\.url)\s*=(.*\\\r?\n)*.*$/gm
 
@@ -12,14 +11,6 @@ export async function withClient<Result>(config: string, use: (client: Client) =
   } finally {
     await client.close()
   }
-}
-
-/** Creates the application's user with exactly its row of the table of ACLs. Resolves with its password. */
-export async function createUser({ admin }: Client, application: Application): Promise<string> {
-  const password = randomBytes(16).toString('hex')
-  await admin.scram.set([{ user: application.user, mechanism: 'SCRAM-SHA-512', password }])
-  await admin.acls.create(aclsFor(application))
-  return password
 }
 
 export interface Login {

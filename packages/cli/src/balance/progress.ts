@@ -8,7 +8,7 @@ const SHOWN_MS = 1_000
 const LOGGED_MS = 10_000
 
 /** Prints how much has been moved, at which rate, and how long the rest takes. */
-export class PrintedProgress extends MoveProgress {
+export class ProgressPrinter extends MoveProgress {
   private readonly json: boolean
   private readonly stderr = commandProcess().stderr
   private readonly isTerminal = this.stderr.isTTY

@@ -4,9 +4,9 @@ import { commandProcess } from '../command-process.ts'
 import type { ClusterOptions } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printJson } from '../output.ts'
-import { type EndSignal, exitCodeOf, onEndSignal } from '../signals.ts'
+import { type ShutdownSignal, signalExitCode, onShutdownSignal } from '../signals.ts'
 import { partitionsText } from './plan-output.ts'
-import { PrintedProgress } from './progress.ts'
+import { ProgressPrinter } from './progress.ts'
 
 /** The options of the commands that move partitions. */
 export interface MoveOptions extends ClusterOptions {
@@ -19,7 +19,7 @@ export interface MoveOptions extends ClusterOptions {
 /** What a command needs to run reassignments. */
 export interface MoveRun {
   readonly mover: Mover
-  readonly progress: PrintedProgress
+  readonly progress: ProgressPrinter
   /** Aborted when the user interrupts the command. */
   readonly stop: AbortSignal
 }
@@ -38,14 +38,14 @@ export async function runMoves(
   { throttle, json = false }: MoveOptions,
   work: (run: MoveRun) => Promise<void>,
 ): Promise<AbortSignal> {
-  const progress = new PrintedProgress({ json })
+  const progress = new ProgressPrinter({ json })
   const stopping = new AbortController()
   const warn = (text: string): void => {
     progress.endLine()
     note(text)
   }
-  onEndSignal((signal: EndSignal) => {
-    commandProcess().exitCode = exitCodeOf(signal)
+  onShutdownSignal((signal: ShutdownSignal) => {
+    commandProcess().exitCode = signalExitCode(signal)
     stopping.abort()
     warn('Stopping after the reassignments in progress. Press Ctrl-C again to leave them to the cluster.')
   })

@@ -32,7 +32,7 @@ export function addMigrate(program: Command): void {
     .action(async (topics, options) => (await load()).promoteTopics(topics, options))
   withSource(migrate.command('back [topics...]'))
     .description('fail back: copy group offsets, and records written since the promotion, to the source')
-    .action(async (topics, options) => (await load()).back(topics, options))
+    .action(async (topics, options) => (await load()).migrateBack(topics, options))
 }
 
 function withSource(command: Command): Command {

@@ -78,6 +78,7 @@ export function addDev(program: Command): void {
       '--connectors <file>',
       'JSON file with connectors to create, as [{ "name": …, "config": … }, …]; implies --connect',
     )
+    .option('--apply <file>', 'cluster file, or a directory of them, with the topics, schemas and connectors to create')
     .option('--verbose', 'print the node logs')
     .action(async (options) => (await import('../commands/dev.ts')).dev(options))
 }

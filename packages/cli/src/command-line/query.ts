@@ -3,7 +3,7 @@ import { parseSize } from '../byte-sizes.ts'
 import { collectIntegers, registryOption, unsigned, withCluster } from './options.ts'
 
 const DECODERS = ['avro', 'protobuf', 'json-schema', 'json', 'text', 'hex']
-const PLACE = 'offset:N, or a time such as 2026-01-31T12:00:00Z'
+const POSITION_HELP = 'offset:N, or a time such as 2026-01-31T12:00:00Z'
 
 export function addQuery(program: Command): void {
   withCluster(program.command('query <statement>'))
@@ -11,8 +11,8 @@ export function addQuery(program: Command): void {
     .addOption(
       new Option('--since <duration>', 'read only recent records, such as the last 10m, 2h or 1d').conflicts('from'),
     )
-    .option('-f, --from <where>', `start position: earliest, ${PLACE}`)
-    .option('--to <where>', `end position, exclusive: ${PLACE}`)
+    .option('-f, --from <where>', `start position: earliest, ${POSITION_HELP}`)
+    .option('--to <where>', `end position, exclusive: ${POSITION_HELP}`)
     .option('-p, --partition <number>', 'read only this partition; may be repeated', collectIntegers)
     .option(
       '--limit <count>',
@@ -29,7 +29,7 @@ export function addQuery(program: Command): void {
       new Option('--value-format <format>', 'format of all values (default: detected per record)').choices(DECODERS),
     )
     .addOption(new Option('--key-format <format>', 'like --value-format, for keys').choices(DECODERS))
-    .option('--bytes-with-length', 'read the Avro schema "bytes" as earlier releases wrote it')
+    .option('--bytes-with-length', 'read the Avro schema "bytes" with a length prefix')
     .addOption(registryOption())
     .addHelpText('after', HELP)
     .action(async (statement, options) => (await import('../commands/query.ts')).query(statement, options))

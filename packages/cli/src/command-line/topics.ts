@@ -134,7 +134,7 @@ export function addConsume(program: Command): void {
     .option('--decode', 'decode keys and values that use a schema registry, and print them as JSON')
     .option('--value-format <type>', 'decode all values as avro, protobuf or json-schema')
     .option('--key-format <type>', 'like --value-format, for keys')
-    .option('--bytes-with-length', 'when decoding, read the Avro schema "bytes" as earlier releases wrote it')
+    .option('--bytes-with-length', 'when decoding, read the Avro schema "bytes" with a length prefix')
     .addOption(registryOption())
     .action(async (topic, options, command: Command) => {
       // A registry URL in the environment may be meant for other commands, so it does not imply --decode.

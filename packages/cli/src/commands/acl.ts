@@ -45,18 +45,18 @@ const APPLICATION_FLAGS: Readonly<Record<string, string>> = {
 
 /** Lists ACLs. With a resource, lists all that apply to it, including prefixed and wildcard ACLs. */
 export async function listAcls(options: AclOptions): Promise<void> {
-  const [resource, another] = resourcesOf(options)
+  const [resource, another] = parseResources(options)
   if (another !== undefined) throw new UsageError('acl list takes one topic.', 'Run the command once for each topic.')
   const filter: AclFilter = {
     ...(resource === undefined ? {} : { ...resource, patternType: 'match' }),
-    ...(options.user === undefined ? {} : { principal: principalOf(options.user) }),
+    ...(options.user === undefined ? {} : { principal: toPrincipal(options.user) }),
   }
   await withClient(options, async ({ admin }) => printAcls(await admin.acls.list(filter), options))
 }
 
 /** Adds an ACL for each resource and operation, or those of a kind of application. */
 export async function addAcls(options: AclOptions): Promise<void> {
-  const acls = aclsOf(options)
+  const acls = buildAcls(options)
   if (options.dryRun === true) return printAcls(acls, options)
   await withClient(options, async ({ admin }) => {
     await admin.acls.create(acls)
@@ -68,7 +68,7 @@ export async function addAcls(options: AclOptions): Promise<void> {
 
 /** Removes exactly the ACLs that the same options add. */
 export async function removeAcls(options: AclOptions): Promise<void> {
-  const acls = aclsOf(options)
+  const acls = buildAcls(options)
   await withClient(options, async ({ admin }) => {
     const matches = await admin.acls.delete(acls)
     const removed = matches.flat()
@@ -90,12 +90,12 @@ function aclText({ permission, operation, patternType, resourceType, resourceNam
   return `${permission} ${operation} on ${patternType} ${resourceType} ${resourceName} for ${principal}`
 }
 
-function aclsOf(options: AclOptions): readonly Acl[] {
+function buildAcls(options: AclOptions): readonly Acl[] {
   const { user, host = '*' } = options
   if (user === undefined || user === '')
     throw new UsageError('The user is missing.', "Use --user ann, or --user '*' for all users.")
   const acls = options.for === undefined ? listedAcls(options) : applicationAcls(options.for, user, options)
-  return acls.map((acl) => ({ ...acl, principal: principalOf(user), host }))
+  return acls.map((acl) => ({ ...acl, principal: toPrincipal(user), host }))
 }
 
 type Grant = Omit<Acl, 'principal' | 'host'>
@@ -107,7 +107,7 @@ function listedAcls(options: AclOptions): readonly Grant[] {
       '--table, --output, --dead-letter-topic and --name require --for.',
       'Add --for KIND, or use --topic.',
     )
-  const resources = resourcesOf(options)
+  const resources = parseResources(options)
   if (resources.length === 0)
     throw new UsageError('The resource is missing.', 'Use --topic, --group, --transactional-id or --cluster.')
   if ((allow === undefined) === (deny === undefined))
@@ -146,7 +146,7 @@ function applicationAcls(kind: ApplicationKind, user: string, options: AclOption
 }
 
 /** A name with a type, such as `Group:x`, is used as it is. */
-function principalOf(user: string): string {
+function toPrincipal(user: string): string {
   return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }
 
@@ -154,7 +154,7 @@ function topicNames(list: string | undefined): readonly string[] {
   return list?.split(',').map((name) => name.trim()) ?? []
 }
 
-function resourcesOf({ topic, group, transactionalId, cluster }: AclOptions): readonly Resource[] {
+function parseResources({ topic, group, transactionalId, cluster }: AclOptions): readonly Resource[] {
   const named: readonly (readonly [ResourceType, string | undefined])[] = [
     ...topicNames(topic).map((name) => ['topic', name] as const),
     ['group', group],

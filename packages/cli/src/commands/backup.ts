@@ -1,4 +1,4 @@
-import { countOf, isoTime, MillraceError, sizeText } from '@millrace/base'
+import { pluralize, isoTime, MillraceError, sizeText } from '@millrace/base'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { note, print, printJson } from '../output.ts'
 import { pointTime, printList, progressLines } from './restore.ts'
@@ -9,11 +9,11 @@ export function backUpNow(options: ClusterOptions): Promise<void> {
     if (options.json === true) return printJson(report)
     const { takenAt, partitions, uploadedBytes, uncoveredTopics } = report
     print(
-      `The restore point of ${isoTime(takenAt)} is complete: ${countOf(partitions, 'partition')}, ${sizeText(uploadedBytes)} uploaded.\n`,
+      `The restore point of ${isoTime(takenAt)} is complete: ${pluralize(partitions, 'partition')}, ${sizeText(uploadedBytes)} uploaded.\n`,
     )
     if (uncoveredTopics > 0)
       note(
-        `It does not cover ${countOf(uncoveredTopics, 'topic')}. Set backup.enable=true on a topic, or log.backup.enable=true for the cluster.`,
+        `It does not cover ${pluralize(uncoveredTopics, 'topic')}. Set backup.enable=true on a topic, or log.backup.enable=true for the cluster.`,
       )
   })
 }
@@ -29,7 +29,8 @@ export async function verifyBackup(options: ClusterOptions & { readonly at?: str
     else {
       printList('Not covered, because backup.enable is off:', excludedTopics)
       printList('Missing or corrupt in the bucket:', damage)
-      if (damage.length === 0) print(`${point} is intact: ${sizeText(bytes)} in ${countOf(partitions, 'partition')}.\n`)
+      if (damage.length === 0)
+        print(`${point} is intact: ${sizeText(bytes)} in ${pluralize(partitions, 'partition')}.\n`)
     }
     if (damage.length > 0)
       throw new MillraceError('IO_FAILED', `${point} is damaged.`, {

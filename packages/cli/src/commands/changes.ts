@@ -1,19 +1,19 @@
 import {
   CHANGES_TOPIC,
-  countOf,
-  durationIn,
+  pluralize,
+  parseDuration,
   ErrorCode,
   localText,
   MillraceError,
   nearestName,
-  timeIn,
+  parseDateTime,
 } from '@millrace/base'
 import { KafkaError, type StartPosition } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { note, printError, printJson, printTable, shown } from '../output.ts'
-import { requireTopic } from '../partition-edges.ts'
+import { note, printError, printJson, printTable, displayName } from '../output.ts'
+import { requireTopic } from '../boundary-offsets.ts'
 
 interface ChangesOptions extends ClusterOptions {
   readonly since?: string
@@ -23,19 +23,19 @@ interface ChangesOptions extends ClusterOptions {
 
 /** Prints the audit log, oldest change first. */
 export async function listChanges(options: ChangesOptions): Promise<void> {
-  const from = startOf(options.since)
+  const from = parseSince(options.since)
   await withClient(options, async (client) => {
     const consumer = client.consumer({ assign: [{ topic: CHANGES_TOPIC, from }], until: 'end' })
     const { records, unreadable } = await readChangeRecords(consumer)
     const found = records.filter((record) => isWanted(record, options))
-    if (unreadable > 0) note(`${countOf(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
+    if (unreadable > 0) note(`${pluralize(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
     // A deleted topic is known only by its changes, which --since may hide.
     const { topic, since } = options
     if (topic !== undefined && since === undefined && !records.some((record) => isWanted(record, { topic })))
       await requireTopic(client, topic)
     if (options.json === true) for (const change of found) printJson(change)
     else if (found.length === 0) printError('No matching changes were found.\n')
-    else printTable(['TIME', 'USER', 'PROGRAM', 'CHANGE', 'DETAILS'], found.flatMap(rowsOf))
+    else printTable(['TIME', 'USER', 'PROGRAM', 'CHANGE', 'DETAILS'], found.flatMap(toRows))
     if (options.user !== undefined) suggestUser(options.user.replace(/^User:/, ''), records)
   }).catch((error: unknown) => {
     throw error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? noTopic(error) : error
@@ -46,7 +46,7 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
 function suggestUser(name: string, records: readonly ChangeRecord[]): void {
   const users = new Set(records.flatMap(({ user }) => user ?? []))
   const nearest = users.has(name) ? null : nearestName(name, users)
-  if (nearest !== null) note(`Did you mean --user ${shown(nearest)}?`)
+  if (nearest !== null) note(`Did you mean --user ${displayName(nearest)}?`)
 }
 
 function noTopic(cause: KafkaError): MillraceError {
@@ -60,10 +60,10 @@ function noTopic(cause: KafkaError): MillraceError {
   )
 }
 
-function startOf(since: string | undefined): StartPosition {
+function parseSince(since: string | undefined): StartPosition {
   if (since === undefined) return 'earliest'
-  const duration = durationIn(since)
-  const timestamp = Number.isNaN(duration) ? timeIn(since, 'local') : Date.now() - duration
+  const duration = parseDuration(since)
+  const timestamp = Number.isNaN(duration) ? parseDateTime(since, 'local') : Date.now() - duration
   if (Number.isSafeInteger(timestamp)) return { timestamp: Math.max(0, timestamp) }
   throw new UsageError(
     `--since: "${since}" is neither a duration nor a time`,
@@ -81,26 +81,26 @@ function isAbout({ type, name, partitions = [] }: Change, topic: string): boolea
   return (type === 'topic' && name === topic) || partitions.some((one) => one.topic === topic)
 }
 
-function rowsOf({ time, user, host, clientId, changes }: ChangeRecord): readonly string[][] {
+function toRows({ time, user, host, clientId, changes }: ChangeRecord): readonly string[][] {
   return changes.map((change) => [
     localText(Math.floor(Date.parse(time) / 1000) * 1000),
     user ?? '-',
     clientId === null || clientId === '' ? host : `${clientId} at ${host}`,
     `${change.action} ${change.type} ${change.name}`,
-    detailsOf(change),
+    formatDetails(change),
   ])
 }
 
-function detailsOf({ settings = [], partitions = [] }: Change): string {
+function formatDetails({ settings = [], partitions = [] }: Change): string {
   const values = settings.map(({ name, from, to, isHidden }) =>
     isHidden === true ? `${name} (hidden)` : `${name}: ${difference(from, to)}`,
   )
-  const places = partitions.map(({ topic, partition, from, to, reason }) => {
-    const place = topic === undefined ? `partition ${partition}` : `${topic}-${partition}`
+  const partitionChanges = partitions.map(({ topic, partition, from, to, reason }) => {
+    const label = topic === undefined ? `partition ${partition}` : `${topic}-${partition}`
     const why = reason === undefined ? '' : ` (${reason})`
-    return from === undefined && to === undefined ? place : `${place}: ${difference(from, to)}${why}`
+    return from === undefined && to === undefined ? label : `${label}: ${difference(from, to)}${why}`
   })
-  return [...values, ...places].join(', ')
+  return [...values, ...partitionChanges].join(', ')
 }
 
 type Value = string | number | readonly number[] | null | undefined

@@ -11,7 +11,7 @@ import {
   ownCluster,
   type ReportFiles,
   runChaos,
-  summaryOf,
+  summarizeFaults,
   writeReport,
 } from '@millrace/chaos'
 import { ChaosLine } from '../chaos-line.ts'
@@ -20,7 +20,7 @@ import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, watchReader } from '../output.ts'
-import { onEndSignal } from '../signals.ts'
+import { onShutdownSignal } from '../signals.ts'
 
 export interface ChaosCommandOptions {
   readonly minutes: number
@@ -43,27 +43,27 @@ export async function chaos(given: ChaosCommandOptions): Promise<void> {
   const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
   const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given
   checkCombination(options)
-  const kinds = kindsOf(options.faults)
+  const kinds = parseFaultKinds(options.faults)
   const { seed = Math.floor(Math.random() * 1_000_000) } = options
-  const folder = resolve(options.out ?? `chaos-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`)
+  const directory = resolve(options.out ?? `chaos-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`)
   watchReader({ outlivesReader: true })
   // The first signal stops the faults early; the second exits.
   const stopping = new AbortController()
-  onEndSignal(() => stopping.abort())
-  const environment = await environmentOf(options, folder)
+  onShutdownSignal(() => stopping.abort())
+  const environment = await environmentOf(options, directory)
   let keep = false
   try {
     checkPossible(environment, options)
     keep = true
-    mkdirSync(folder, { recursive: true })
-    printError(`seed ${seed}, ${environment.name}, files in ${folder}\n`)
+    mkdirSync(directory, { recursive: true })
+    printError(`seed ${seed}, ${environment.name}, files in ${directory}\n`)
     const isWatched = environment.nodes.length === 0
     if (isWatched) printError(OWN_FAULTS)
-    const running = { environment, kinds: isWatched ? [] : kinds, folder, signal: stopping.signal }
+    const running = { environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
     const report = await run({ ...options, seed }, running)
     keep = report.violations.length > 0
-    const files = await writeReport(report, folder)
-    if (options.json === true) printJson(jsonOf(report, files))
+    const files = await writeReport(report, directory)
+    if (options.json === true) printJson(toJson(report, files))
     else printReport(report, files)
     if (keep) commandProcess().exitCode = 1
   } finally {
@@ -71,16 +71,16 @@ export async function chaos(given: ChaosCommandOptions): Promise<void> {
   }
 }
 
-interface Running extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signal'> {
-  readonly folder: string
+interface RunContext extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signal'> {
+  readonly directory: string
 }
 
 async function run(
   { minutes, seed, bootstrap }: ChaosCommandOptions & { readonly seed: number },
-  { folder, ...running }: Running,
+  { directory, ...running }: RunContext,
 ): Promise<ChaosReport> {
   const line = new ChaosLine()
-  const log = createWriteStream(join(folder, 'clients.log'))
+  const log = createWriteStream(join(directory, 'clients.log'))
   try {
     return await runChaos({
       ...running,
@@ -91,7 +91,7 @@ async function run(
       clients: {
         prefix: bootstrap === undefined ? 'chaos-' : `millrace-chaos-${seed}-`,
         deletesAll: bootstrap !== undefined,
-        onTrouble: (trouble) => {
+        onClientError: (trouble) => {
           log.write(`${JSON.stringify(trouble)}\n`)
           if (trouble.client === 'cleanup')
             printError(`The topics and groups of this run were not all deleted: ${trouble.message}\n`)
@@ -104,14 +104,14 @@ async function run(
   }
 }
 
-async function environmentOf(options: ChaosCommandOptions, folder: string): Promise<Environment> {
+async function environmentOf(options: ChaosCommandOptions, directory: string): Promise<Environment> {
   const { bootstrap, containers, nodes = NODES, in: kind } = options
-  if (bootstrap === undefined) return createEnvironment({ nodes, folder, ...(kind !== undefined && { kind }) })
+  if (bootstrap === undefined) return createEnvironment({ nodes, directory, ...(kind !== undefined && { kind }) })
   const connection = await connectionSettings(options)
   // Containers that are stopped are started. Any other cluster must run already.
   if (containers === undefined)
     await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
-  return ownCluster({ bootstrap: connection.bootstrap, containers: listOf(containers), connection })
+  return ownCluster({ bootstrap: connection.bootstrap, containers: splitList(containers), connection })
 }
 
 function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: kind }: ChaosCommandOptions): void {
@@ -130,9 +130,9 @@ function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: ki
     )
 }
 
-function kindsOf(faults: string | undefined): readonly FaultKind[] {
+function parseFaultKinds(faults: string | undefined): readonly FaultKind[] {
   if (faults === undefined) return FAULTS
-  const names = listOf(faults)
+  const names = splitList(faults)
   const unknown = names.find((name) => !FAULTS.some((kind) => kind === name))
   if (unknown === undefined && names.length > 0) return FAULTS.filter((kind) => names.includes(kind))
   const nearest = unknown === undefined ? null : nearestName(unknown, FAULTS)
@@ -142,8 +142,8 @@ function kindsOf(faults: string | undefined): readonly FaultKind[] {
 
 /** Rejects explicitly requested faults that this environment does not support. */
 function checkPossible(environment: Environment, { faults }: ChaosCommandOptions): void {
-  for (const kind of faults === undefined ? [] : kindsOf(faults)) {
-    const reason = environment.cannot(kind)
+  for (const kind of faults === undefined ? [] : parseFaultKinds(faults)) {
+    const reason = environment.whyUnsupported(kind)
     if (reason !== null)
       throw new UsageError(
         `--faults: ${kind} is not possible in ${environment.name}: ${reason}.`,
@@ -152,7 +152,7 @@ function checkPossible(environment: Environment, { faults }: ChaosCommandOptions
   }
 }
 
-function listOf(text = ''): readonly string[] {
+function splitList(text = ''): readonly string[] {
   return text
     .split(',')
     .map((one) => one.trim())
@@ -160,7 +160,7 @@ function listOf(text = ''): readonly string[] {
 }
 
 function printReport(report: ChaosReport, files: ReportFiles): void {
-  const rows = summaryOf(report).map(({ kind, times, seconds, operations, longestStopMs }) => [
+  const rows = summarizeFaults(report).map(({ kind, times, seconds, operations, longestStopMs }) => [
     kind,
     times,
     durationText(seconds * 1_000),
@@ -176,8 +176,15 @@ function printReport(report: ChaosReport, files: ReportFiles): void {
   print(`\nreport      ${files.page}\n`)
 }
 
-function jsonOf(report: ChaosReport, files: ReportFiles): object {
+function toJson(report: ChaosReport, files: ReportFiles): object {
   const violations = report.violations.map(({ invariant, message }) => ({ invariant, message }))
   const { history } = report
-  return { ...report, history: undefined, operations: history.length, faults: summaryOf(report), violations, files }
+  return {
+    ...report,
+    history: undefined,
+    operations: history.length,
+    faults: summarizeFaults(report),
+    violations,
+    files,
+  }
 }

@@ -20,13 +20,13 @@ export async function balance(options: MoveOptions): Promise<void> {
     if (options.dryRun === true) {
       const view = await viewCluster(client.admin)
       const plan = planBalance(view.brokers, view.partitions)
-      warnOf(view, plan)
+      warnOfSkipped(view, plan)
       return isBalanced(view, plan) ? nothingToDo(options) : printPlan(plan, view, options.json)
     }
     await runMoves(client, options, async (run) => {
       const view = await finishOngoing(client, run.mover, { waiting: noteEarlier })
       const plan = planBalance(view.brokers, view.partitions)
-      warnOf(view, plan)
+      warnOfSkipped(view, plan)
       if (isBalanced(view, plan) && run.progress.partitions === 0) return nothingToDo(options)
       printPlan(plan, view, options.json)
       await run.mover.balance(plan.moves)
@@ -60,7 +60,7 @@ function report({ progress, stop }: MoveRun, { moves }: Plan, { json }: MoveOpti
 }
 
 /** Names what stays as it is, and why. */
-function warnOf({ brokers }: ClusterView, { stuck }: Plan): void {
+function warnOfSkipped({ brokers }: ClusterView, { stuck }: Plan): void {
   for (const { id, isRunning, isOpen } of brokers)
     if (!isRunning)
       note(

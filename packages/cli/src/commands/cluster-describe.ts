@@ -1,5 +1,5 @@
 import { type ClusterView, viewCluster } from '@millrace/operations'
-import { addressText, sizeText } from '@millrace/base'
+import { formatAddress, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { print, printJson, printTable } from '../output.ts'
@@ -11,7 +11,7 @@ export async function describeBrokers(options: ClusterOptions): Promise<void> {
     const rows = await Promise.all(
       view.brokers.map(async (broker) => ({
         ...describeBroker(view, broker),
-        ...(broker.isRunning ? await reportOf(admin, broker.id) : NO_REPORT),
+        ...(broker.isRunning ? await fetchReport(admin, broker.id) : NO_REPORT),
       })),
     )
     if (options.json === true) for (const row of rows) printJson(row)
@@ -44,7 +44,7 @@ interface Report {
 
 const NO_REPORT: Report = { version: null }
 
-async function reportOf(admin: Client['admin'], broker: number): Promise<Report> {
+async function fetchReport(admin: Client['admin'], broker: number): Promise<Report> {
   const settings = await admin.brokerConfigs(broker).catch(() => [])
   const valueOf = (wanted: string): string | null => settings.find(({ name }) => name === wanted)?.value ?? null
   const balancing = valueOf('auto.balance.status')
@@ -58,7 +58,7 @@ function describeBroker({ topics, logDirs }: ClusterView, broker: ClusterView['b
   const stored = own.flatMap(({ replicas }) => replicas).reduce((sum, { bytes }) => sum + bytes, 0)
   return {
     broker: id,
-    address: addressText({ host, port }),
+    address: formatAddress({ host, port }),
     state: !isRunning ? 'stopped' : isOpen ? 'running' : 'cordoned',
     rack,
     replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,

@@ -3,19 +3,19 @@ import {
   checkEmpty,
   checkUncordoned,
   type ClusterView,
-  drainOf,
+  planDrainOrThrow,
   drainWarnings,
   emptyBroker,
   LONG_TIMEOUT,
   type Plan,
   quorumMembers,
   rejectHidden,
-  sparesText,
+  toleranceText,
   stopAdvice,
   uncordon,
   viewCluster,
-  votesOf,
-  votesWithout,
+  readQuorumStatus,
+  quorumWithout,
 } from '@millrace/operations'
 import { sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
@@ -57,16 +57,16 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
       )
     if (options.cancel === true) return cancel(client, id, options)
     await rejectHidden(client, view, id)
-    const plan = drainOf(view, id)
+    const plan = planDrainOrThrow(view, id)
     for (const warning of drainWarnings(view, plan)) note(warning)
     if (options.dryRun === true) return printPlan(plan, view, options.json)
-    const hasVote = options.remove === true && (await announceRemoval(client, id))
+    const isVoter = options.remove === true && (await announceRemoval(client, id))
     // Done before the user is asked to stop the node: without it, the remaining voters may lack the majority needed to remove it.
     const emptied = async (): Promise<boolean> => {
-      if (hasVote) await removeVote(client, { id, options })
+      if (isVoter) await removeVoter(client, { id, options })
       return options.remove === true || mayStop(client, id)
     }
-    const stop = await runMoves(client, options, (run) => empty(client, { run, id, options, emptied }))
+    const stop = await runMoves(client, options, (run) => moveAllReplicas(client, { run, id, options, emptied }))
     if (!stop.aborted && options.remove === true) await remove(client, { stop, id, options })
   })
 }
@@ -76,14 +76,14 @@ interface Drain {
   readonly options: DrainOptions
 }
 
-interface Emptying extends Drain {
+interface DrainContext extends Drain {
   readonly run: MoveRun
   /** Called when the broker has no partitions. Returns whether it may be stopped. */
   emptied(): Promise<boolean>
 }
 
 /** Moves partitions until the broker has none, also those that were created meanwhile. */
-async function empty(client: Client, { run, id, options, emptied }: Emptying): Promise<void> {
+async function moveAllReplicas(client: Client, { run, id, options, emptied }: DrainContext): Promise<void> {
   const { mover, progress, stop } = run
   const planned = (plan: Plan, view: ClusterView): void => {
     progress.endLine()
@@ -105,21 +105,21 @@ async function empty(client: Client, { run, id, options, emptied }: Emptying): P
 }
 
 async function mayStop({ admin }: Client, id: number): Promise<boolean> {
-  const advice = stopAdvice(await votesOf(admin), id)
+  const advice = stopAdvice(await readQuorumStatus(admin), id)
   if (advice.warning !== null) note(advice.warning)
   return advice.mayStop
 }
 
 /** Explains the effect of removing a node that is also a controller, and returns whether it is one. */
 async function announceRemoval({ admin }: Client, id: number): Promise<boolean> {
-  const rest = votesWithout(await votesOf(admin), id)
+  const rest = quorumWithout(await readQuorumStatus(admin), id)
   if (rest === null) return false
   const voting = rest.voters.length === 1 ? '1 controller votes' : `${rest.voters.length} controllers vote`
-  note(`Node ${id} is also a controller and loses its vote. Then ${voting}, of which ${sparesText(rest)}.`)
+  note(`Node ${id} is also a controller and loses its vote. Then ${voting}, of which ${toleranceText(rest)}.`)
   return true
 }
 
-async function removeVote({ admin }: Client, { id, options }: Drain): Promise<void> {
+async function removeVoter({ admin }: Client, { id, options }: Drain): Promise<void> {
   const voter = (await admin.quorum.describe()).voters.find((one) => one.id === id)
   if (voter === undefined) return
   await admin.quorum.removeVoter({ id, directoryId: voter.directoryId }, LONG_TIMEOUT)
@@ -133,7 +133,7 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
     (await admin.describeCluster(LONG_TIMEOUT)).brokers.some((broker) => broker.id === id)
   const waiting = (await isRunning()) ? new WaitingLine(`Waiting for you to stop broker ${id}`) : null
   // A broker that only lost its connection for a moment is not stopped.
-  for (let looks = 0; looks < STOPPED_POLLS && !stop.aborted; looks = (await isRunning()) ? 0 : looks + 1)
+  for (let polls = 0; polls < STOPPED_POLLS && !stop.aborted; polls = (await isRunning()) ? 0 : polls + 1)
     await sleep(POLL_INTERVAL_MS)
   waiting?.end()
   if (stop.aborted) return note(`Broker ${id} is still registered.`)

@@ -1,6 +1,6 @@
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { print, printJson, printTable, shown } from '../output.ts'
+import { print, printJson, printTable, displayName } from '../output.ts'
 import { pairs } from '../pairs.ts'
 
 interface FeaturesOptions extends ClusterOptions {
@@ -10,7 +10,7 @@ interface FeaturesOptions extends ClusterOptions {
 
 /** Sets the given feature levels, all or none. Without any, shows the current ones. */
 export async function features(given: readonly string[], options: FeaturesOptions): Promise<void> {
-  if (given.length > 0) return setLevels(levelsOf(given), options)
+  if (given.length > 0) return setLevels(parseLevels(given), options)
   if (options.downgrade === true || options.dryRun === true)
     throw new UsageError('No feature level was given.', 'Specify one, such as share.version=2.')
   await withClient(options, async ({ admin }) => {
@@ -34,13 +34,13 @@ async function setLevels(levels: Readonly<Record<string, number>>, options: Feat
       else
         print(
           validateOnly
-            ? `${shown(feature)} can be set to ${level}. Nothing was changed.\n`
-            : `Set ${shown(feature)} to ${level}. It was ${before.get(feature) ?? 0}.\n`,
+            ? `${displayName(feature)} can be set to ${level}. Nothing was changed.\n`
+            : `Set ${displayName(feature)} to ${level}. It was ${before.get(feature) ?? 0}.\n`,
         )
   })
 }
 
-function levelsOf(given: readonly string[]): Readonly<Record<string, number>> {
+function parseLevels(given: readonly string[]): Readonly<Record<string, number>> {
   return Object.fromEntries(
     Object.entries(pairs(given)).map(([feature, level]) => {
       if (/^\d{1,4}$/.test(level)) return [feature, Number(level)]

@@ -13,7 +13,7 @@ interface ExplainOptions extends SettingsOptions {
 }
 
 /** A setting with the origin of its value; `origin` is null if the value is the default. */
-interface Explained {
+interface ExplainedSetting {
   readonly key: string
   readonly value: string | null
   readonly default: string | null
@@ -29,11 +29,12 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
   const { settings, problems, warnings } = nodeSettings(options)
   const keys = [...BROKER_KEYS.values()].filter(({ name }) => key === undefined || name === key)
   const explained = keys.map((each) => explain(each, settings.get(each.name)))
-  const isShown = (one: Explained): boolean => key !== undefined || options.all === true || one.value !== one.default
+  const isShown = (one: ExplainedSetting): boolean =>
+    key !== undefined || options.all === true || one.value !== one.default
   const shown = explained.filter(isShown).sort((a, b) => (a.key < b.key ? -1 : 1))
   for (const one of shown) {
     if (options.json === true) printJson(one)
-    else print(`${textOf(one)}\n`)
+    else print(`${formatSetting(one)}\n`)
   }
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)
@@ -63,7 +64,10 @@ function locationProblems(settings: ReadonlyMap<string, Property>): readonly Con
   return problems
 }
 
-function explain({ name, type, default: fallback, effect, documentation }: ConfigKey, set?: Property): Explained {
+function explain(
+  { name, type, default: fallback, effect, documentation }: ConfigKey,
+  set?: Property,
+): ExplainedSetting {
   const value = set === undefined ? fallback : type === 'password' ? '(hidden)' : set.value
   return {
     key: name,
@@ -75,7 +79,7 @@ function explain({ name, type, default: fallback, effect, documentation }: Confi
   }
 }
 
-function textOf({ key, value, default: fallback, origin, meaning }: Explained): string {
+function formatSetting({ key, value, default: fallback, origin, meaning }: ExplainedSetting): string {
   const usual =
     value === fallback ? '' : `; the default is ${fallback === null || fallback === '' ? 'empty' : fallback}`
   const from = origin === null ? 'the default' : `from ${origin}${usual}`

@@ -1,4 +1,4 @@
-import { addressText } from '@millrace/base'
+import { formatAddress } from '@millrace/base'
 import { readWorkerConfig, startWorker, type Worker } from '@millrace/connect'
 import { processLogger } from '@millrace/runtime'
 import { type DevCluster, LOOPBACK, ownHost } from '../dev/cluster.ts'
@@ -32,7 +32,7 @@ export function withWorker(
       const { config } = readWorkerConfig(
         {
           'group.id': GROUP,
-          listeners: `http://${addressText({ host, port })}`,
+          listeners: `http://${formatAddress({ host, port })}`,
           'rest.advertised.host.name': ownHost(host),
           'config.storage.topic': 'connect-configs',
           'offset.storage.topic': 'connect-offsets',

@@ -1,9 +1,9 @@
 import { MillraceError, parseProperties, type Property } from '@millrace/base'
 import { readWorkerConfig, resolveReferences, startWorker, type Worker } from '@millrace/connect'
 import { processLogger } from '@millrace/runtime/logger'
-import { onEndSignal } from '../signals.ts'
+import { onShutdownSignal } from '../signals.ts'
 import { exposedSecrets } from '../secrets.ts'
-import { overridesIn } from '../setting-units.ts'
+import { parseOverrides } from '../setting-units.ts'
 import { readText } from '../text-encoding.ts'
 
 interface ConnectOptions {
@@ -15,9 +15,9 @@ interface ConnectOptions {
 
 /** Runs a worker for connectors until a signal stops it. */
 export async function connect(options: ConnectOptions): Promise<void> {
-  const client = options.commandConfig === undefined ? [] : propertiesIn(options.commandConfig, '--command-config')
-  const file = [...client, ...propertiesIn(options.config, '--config')]
-  const flags = overridesIn(options.override)
+  const client = options.commandConfig === undefined ? [] : readProperties(options.commandConfig, '--command-config')
+  const file = [...client, ...readProperties(options.config, '--config')]
+  const flags = parseOverrides(options.override)
   const properties = Object.fromEntries([...file, ...flags].map(({ key, value }) => [key, value]))
   const { config, withoutEffect, unknown } = readWorkerConfig(await resolveReferences(properties))
   const log = processLogger({ pretty: options.pretty === true }).child({ group: config['group.id'] })
@@ -27,7 +27,7 @@ export async function connect(options: ConnectOptions): Promise<void> {
   const advice = `Put such settings in ${options.config}.`
   const exposed = exposedSecrets('--override', flags, () => advice)
   if (exposed !== null) log.warn({}, exposed)
-  let isEnding = false
+  let isStopping = false
   const starting = startWorker({
     config,
     log,
@@ -36,8 +36,8 @@ export async function connect(options: ConnectOptions): Promise<void> {
       process.exit(1)
     },
   })
-  onEndSignal((signal) => {
-    isEnding = true
+  onShutdownSignal((signal) => {
+    isStopping = true
     log.info({ signal }, 'worker stopping')
     starting.then(
       (worker) => end(worker),
@@ -45,7 +45,7 @@ export async function connect(options: ConnectOptions): Promise<void> {
     )
   })
   await starting.catch((error: unknown) => {
-    if (!isEnding) throw error
+    if (!isStopping) throw error
   })
 }
 
@@ -54,7 +54,7 @@ async function end(worker: Worker): Promise<void> {
   process.exit(0)
 }
 
-function propertiesIn(config: string, option: string): readonly Property[] {
+function readProperties(config: string, option: string): readonly Property[] {
   try {
     return parseProperties(readText(config))
   } catch (error) {

@@ -1,10 +1,10 @@
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
-import { commandText, countOf, MillraceError } from '@millrace/base'
+import { commandText, pluralize, MillraceError } from '@millrace/base'
 import type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from '@millrace/connect'
 import { commandProcess } from '../command-process.ts'
 import { report as reportError, UsageError } from '../failure.ts'
-import { print, printError, printJson, printTable, shown } from '../output.ts'
+import { print, printError, printJson, printTable, displayName } from '../output.ts'
 import { request, type WorkerOptions } from './connector.ts'
 
 export interface VerifyOptions extends WorkerOptions {
@@ -15,7 +15,7 @@ export interface VerifyOptions extends WorkerOptions {
 /** 1 says that keys differ, and nothing else. */
 const EXIT_CODES = { equal: 0, different: 1, incomplete: 3 } as const
 /** The worker sends a line each second. */
-const SILENCE_MS = 90_000
+const IDLE_TIMEOUT_MS = 90_000
 const PROGRESS_MS = 5_000
 const NAMED_UNVERIFIED = 5
 
@@ -25,7 +25,7 @@ export async function verifyConnector(name: string, options: VerifyOptions): Pro
   if (timeout !== undefined && !(Number(timeout) > 0))
     throw new UsageError(`--timeout: "${timeout}" is not a number of seconds`, 'Use, for example, --timeout 300.')
   try {
-    const report = await verified(name, options)
+    const report = await runVerification(name, options)
     if (options.json === true) printJson(report)
     else printReport(report, options)
     commandProcess().exitCode = EXIT_CODES[report.result]
@@ -36,20 +36,20 @@ export async function verifyConnector(name: string, options: VerifyOptions): Pro
   }
 }
 
-async function verified(name: string, options: VerifyOptions): Promise<VerifyReport> {
+async function runVerification(name: string, options: VerifyOptions): Promise<VerifyReport> {
   const { repair = false, timeout } = options
   const query = new URLSearchParams({ repair: String(repair), ...(timeout !== undefined && { timeout }) })
-  const silence = new AbortController()
-  const timer = setTimeout(() => silence.abort(), SILENCE_MS)
-  const tell = progressPrinter()
+  const idleTimeout = new AbortController()
+  const timer = setTimeout(() => idleTimeout.abort(), IDLE_TIMEOUT_MS)
+  const printProgress = progressPrinter()
   try {
     const path = `/connectors/${encodeURIComponent(name)}/verify?${query.toString()}`
-    const { body } = await request(options, { method: 'POST', path, signal: silence.signal })
-    for await (const line of linesOf(body)) {
+    const { body } = await request(options, { method: 'POST', path, signal: idleTimeout.signal })
+    for await (const line of readLines(body)) {
       timer.refresh()
       if ('report' in line) return line.report
-      if ('error' in line) throw new MillraceError('REQUEST_REFUSED', `Verification failed: ${shown(line.error)}`)
-      tell(line.progress)
+      if ('error' in line) throw new MillraceError('REQUEST_REFUSED', `Verification failed: ${displayName(line.error)}`)
+      printProgress(line.progress)
     }
   } finally {
     clearTimeout(timer)
@@ -60,7 +60,7 @@ async function verified(name: string, options: VerifyOptions): Promise<VerifyRep
 }
 
 /** Ends when the connection does. */
-async function* linesOf(body: Response['body']): AsyncGenerator<VerifyLine> {
+async function* readLines(body: Response['body']): AsyncGenerator<VerifyLine> {
   try {
     for await (const text of createInterface({ input: Readable.from(body ?? []) })) yield JSON.parse(text) as VerifyLine
   } catch {
@@ -73,7 +73,7 @@ function progressPrinter(): (progress: VerifyProgress) => void {
   return ({ step, records, rows }) => {
     if (performance.now() < lastMs + PROGRESS_MS) return
     lastMs = performance.now()
-    printError(`${shown(step)} (${countOf(records, 'record')} and ${countOf(rows, 'row')} read)\n`)
+    printError(`${displayName(step)} (${pluralize(records, 'record')} and ${pluralize(rows, 'row')} read)\n`)
   }
 }
 
@@ -86,11 +86,12 @@ function printReport(report: VerifyReport, { repair }: VerifyOptions): void {
   })
   if (rows.length > 0) printTable(['TABLE', 'ROWS', 'MISSING', 'SURPLUS', 'CHANGED', 'NOT VERIFIED'], rows)
   for (const table of tables) {
-    const lines = detailsOf(table, kind === 'source' ? 'topic' : 'table')
-    if (lines.length > 0) print(`\n${shown(table.table)}\n${lines.map((line) => `  ${shown(line)}\n`).join('')}`)
+    const lines = formatDetails(table, kind === 'source' ? 'topic' : 'table')
+    if (lines.length > 0)
+      print(`\n${displayName(table.table)}\n${lines.map((line) => `  ${displayName(line)}\n`).join('')}`)
   }
   print(`\n${SUMMARIES[result]}\n`)
-  for (const line of advice) print(`${shown(line)}\n`)
+  for (const line of advice) print(`${displayName(line)}\n`)
   if (result === 'different' && kind === 'source' && repair !== true)
     print(`To repair the topics: millrace connector verify ${commandText(connector)} --repair\n`)
 }
@@ -101,17 +102,17 @@ const SUMMARIES = {
   incomplete: 'No difference was found, but not everything could be verified.',
 } as const
 
-function detailsOf(
+function formatDetails(
   { differences, beforeRepair, unverified, newColumns }: TableReport,
   copy: string,
 ): readonly string[] {
   const open = unverified.map(({ reason, count, keys = [] }) => {
     if (count === undefined) return `not verified: ${reason}`
     const some = `${keys.slice(0, NAMED_UNVERIFIED).join(' ')}${count > NAMED_UNVERIFIED ? ' …' : ''}`
-    return `${countOf(count, 'key')} not verified: ${reason}: ${some}`
+    return `${pluralize(count, 'key')} not verified: ${reason}: ${some}`
   })
   const left = Object.entries(newColumns).map(
-    ([name, count]) => `${name} was skipped in ${countOf(count, 'row')} whose last record does not have the column`,
+    ([name, count]) => `${name} was skipped in ${pluralize(count, 'row')} whose last record does not have the column`,
   )
   const before =
     beforeRepair === undefined ? [] : keyLines(beforeRepair, copy).map((line) => `before the repair: ${line}`)
@@ -126,5 +127,5 @@ function keyLines({ missing, surplus, changed, keys }: Differences, copy: string
     )
     .toSorted(new Intl.Collator('en', { numeric: true }).compare)
   const more = missing + surplus + changed - keys.length
-  return more > 0 ? [...lines, `and ${countOf(more, 'further key')}`] : lines
+  return more > 0 ? [...lines, `and ${pluralize(more, 'further key')}`] : lines
 }

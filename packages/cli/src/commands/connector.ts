@@ -1,9 +1,10 @@
 import { commandText, credentialsInUrl, MillraceError, parseProperties } from '@millrace/base'
 import { clientConfig, passwordOrToken } from '@millrace/client'
+import { isPublicSetting } from '@millrace/operations'
 import { givenSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
-import { note, print, printError, printJson, printTable, shown } from '../output.ts'
+import { note, print, printError, printJson, printTable, displayName } from '../output.ts'
 import { exposedSecrets } from '../secrets.ts'
 import { changeLine, valueText } from '../setting-changes.ts'
 import { plainValue } from '../setting-units.ts'
@@ -17,7 +18,7 @@ export interface WorkerOptions {
   readonly json?: boolean
 }
 
-interface PartStatus {
+interface InstanceStatus {
   readonly state: string
   readonly worker_id: string
   readonly trace?: string
@@ -27,15 +28,15 @@ interface PartStatus {
 interface ConnectorStatus {
   readonly name: string
   readonly type: string
-  readonly connector: PartStatus
-  readonly tasks: readonly (PartStatus & { readonly id: number })[]
+  readonly connector: InstanceStatus
+  readonly tasks: readonly (InstanceStatus & { readonly id: number })[]
 }
 
 const TIMEOUT_MS = 90_000
 
 /** Lists the connectors with their state, and the errors of those that have failed. */
 export async function listConnectors(options: WorkerOptions): Promise<void> {
-  const all = await ask<Record<string, { readonly status: ConnectorStatus }>>(options, {
+  const all = await requestJson<Record<string, { readonly status: ConnectorStatus }>>(options, {
     path: '/connectors?expand=status',
   })
   const statuses = Object.values(all).map(({ status }) => status)
@@ -43,7 +44,7 @@ export async function listConnectors(options: WorkerOptions): Promise<void> {
   if (statuses.length === 0) return printError('There are no connectors.\n')
   const rows = statuses.map(({ name, type, connector, tasks }) => {
     const running = tasks.filter(({ state }) => state === 'RUNNING').length
-    return [name, type, connector.state, `${running}/${tasks.length}`, problemOf({ connector, tasks }) ?? '']
+    return [name, type, connector.state, `${running}/${tasks.length}`, firstError({ connector, tasks }) ?? '']
   })
   printTable(['CONNECTOR', 'TYPE', 'STATE', 'TASKS', 'PROBLEM'], rows)
 }
@@ -55,8 +56,8 @@ export interface CreateOptions extends WorkerOptions {
 
 /** Creates a connector, or changes its configuration. */
 export async function createConnector(name: string, options: CreateOptions): Promise<void> {
-  const inFile = options.config === undefined ? {} : configIn(options.config, name)
-  const set = settingsOf(options.set ?? [])
+  const inFile = options.config === undefined ? {} : readConfig(options.config, name)
+  const set = parseSettings(options.set ?? [])
   const flags = Object.entries(set).map(([key, value]) => ({ key, value }))
   const exposed = exposedSecrets('--set', flags, () => 'Put such settings in a file and use --config.')
   if (exposed !== null) note(exposed)
@@ -67,28 +68,28 @@ export async function createConnector(name: string, options: CreateOptions): Pro
       'Give a JSON or properties file with --config, or settings with --set connector.class=file-source.',
     )
   const path = `/connectors/${encodeURIComponent(name)}/config`
-  const before = await ask<Settings>(options, { path }).catch((error: unknown) => {
+  const before = await requestJson<Settings>(options, { path }).catch((error: unknown) => {
     // The connector is new, or the next request reports the refusal.
     if (error instanceof MillraceError && error.code === 'REQUEST_REFUSED') return null
     throw error
   })
-  const after = await ask<{ readonly config: Settings }>(options, { method: 'PUT', path, body: { ...config, name } })
+  const after = await requestJson<{ readonly config: Settings }>(options, {
+    method: 'PUT',
+    path,
+    body: { ...config, name },
+  })
   if (options.json === true) return printJson({ connector: name, created: true })
-  print(`Connector ${shown(name)} is set up. Check its status: millrace connector status ${commandText(name)}\n`)
+  print(`Connector ${displayName(name)} is set up. Check its status: millrace connector status ${commandText(name)}\n`)
   if (before !== null) printChanges(before, after.config)
 }
 
 type Settings = Readonly<Record<string, string>>
 
-/** Any other setting of a plugin may contain a secret, so its value is not printed. */
-const PUBLIC_KEY =
-  /(^|\.)(ms|bytes|size|max|class|type|mode|converter|transforms|topics?|prefix|list|format|enabled?|tolerance|file)$/
-
 function printChanges(before: Settings, after: Settings): void {
   for (const key of Object.keys({ ...before, ...after })) {
     if (before[key] === after[key]) continue
-    if (PUBLIC_KEY.test(key)) print(changeLine(key, valueText(key, before[key]), valueText(key, after[key])))
-    else print(`  ${shown(key)}: ${key in after ? 'has a new value' : 'was removed'}\n`)
+    if (isPublicSetting(key)) print(changeLine(key, valueText(key, before[key]), valueText(key, after[key])))
+    else print(`  ${displayName(key)}: ${key in after ? 'has a new value' : 'was removed'}\n`)
   }
 }
 
@@ -98,13 +99,13 @@ export interface Connector {
 }
 
 /** The connectors in a JSON file, which has one or a list of them as `{ "name": …, "config": { … } }`. */
-export function connectorsIn(path: string): readonly Connector[] {
-  return [readJson(path, LIST_FORM)].flat().map((one) => connectorOf(path, one))
+export function readConnectors(path: string): readonly Connector[] {
+  return [readJson(path, LIST_FORM)].flat().map((one) => parseConnector(path, one))
 }
 
 const LIST_FORM = 'Write [{ "name": "…", "config": { … } }].'
 
-function connectorOf(path: string, json: unknown): Connector {
+function parseConnector(path: string, json: unknown): Connector {
   const { name, config } = (json ?? {}) as Partial<Connector>
   if (typeof name === 'string' && typeof config === 'object' && config !== null)
     return { name, config: textOnly(path, config) }
@@ -113,21 +114,21 @@ function connectorOf(path: string, json: unknown): Connector {
 
 export async function createConnectors(url: string, connectors: readonly Connector[]): Promise<void> {
   for (const { name, config } of connectors)
-    await ask({ url }, { method: 'PUT', path: `/connectors/${encodeURIComponent(name)}/config`, body: config })
+    await requestJson({ url }, { method: 'PUT', path: `/connectors/${encodeURIComponent(name)}/config`, body: config })
 }
 
 /** Shows the state of a connector and its tasks, with the full trace of each failure. */
 export async function connectorStatus(name: string, options: WorkerOptions): Promise<void> {
-  const status = await ask<ConnectorStatus>(options, { path: `/connectors/${encodeURIComponent(name)}/status` })
+  const status = await requestJson<ConnectorStatus>(options, { path: `/connectors/${encodeURIComponent(name)}/status` })
   const { type, connector, tasks } = status
   if (options.json === true) printJson(status)
   else {
-    print(`${shown(name)} (${type}): ${connector.state}\n`)
+    print(`${displayName(name)} (${type}): ${connector.state}\n`)
     const rows = tasks.map((task) => [String(task.id), task.state, task.worker_id, task.detail ?? ''])
     if (rows.length > 0) printTable(['TASK', 'STATE', 'WORKER', 'DETAIL'], rows)
-    for (const { who, trace } of tracesOf(status)) print(`\n${who} has failed:\n${trace}\n`)
+    for (const { who, trace } of collectTraces(status)) print(`\n${who} has failed:\n${trace}\n`)
   }
-  if (tracesOf(status).length > 0) commandProcess().exitCode = 1
+  if (collectTraces(status).length > 0) commandProcess().exitCode = 1
 }
 
 /** Restarts a connector and its tasks, or only those that have failed. */
@@ -136,8 +137,8 @@ export async function restartConnector(
   options: WorkerOptions & { readonly onlyFailed?: boolean },
 ): Promise<void> {
   const query = `includeTasks=true&onlyFailed=${options.onlyFailed === true}`
-  await ask(options, { method: 'POST', path: `/connectors/${encodeURIComponent(name)}/restart?${query}` })
-  done(options, name, 'restarted')
+  await requestJson(options, { method: 'POST', path: `/connectors/${encodeURIComponent(name)}/restart?${query}` })
+  printDone(options, name, 'restarted')
 }
 
 export type Action = 'pause' | 'resume' | 'stop' | 'delete'
@@ -152,16 +153,19 @@ const DONE: Readonly<Record<Action, string>> = {
 /** Pauses, resumes, stops or deletes a connector. */
 export async function changeConnector(name: string, action: Action, options: WorkerOptions): Promise<void> {
   const path = `/connectors/${encodeURIComponent(name)}`
-  await ask(options, action === 'delete' ? { method: 'DELETE', path } : { method: 'PUT', path: `${path}/${action}` })
-  done(options, name, DONE[action])
+  await requestJson(
+    options,
+    action === 'delete' ? { method: 'DELETE', path } : { method: 'PUT', path: `${path}/${action}` },
+  )
+  printDone(options, name, DONE[action])
 }
 
-function done({ json }: WorkerOptions, connector: string, what: string): void {
+function printDone({ json }: WorkerOptions, connector: string, what: string): void {
   if (json === true) printJson({ connector, [what]: true })
-  else print(`Connector ${shown(connector)} is ${what}.\n`)
+  else print(`Connector ${displayName(connector)} is ${what}.\n`)
 }
 
-function tracesOf({
+function collectTraces({
   connector,
   tasks,
 }: Pick<ConnectorStatus, 'connector' | 'tasks'>): readonly { readonly who: string; readonly trace: string }[] {
@@ -172,8 +176,8 @@ function tracesOf({
 }
 
 /** The first line of the first error. */
-function problemOf(status: Pick<ConnectorStatus, 'connector' | 'tasks'>): string | null {
-  const [first] = tracesOf(status)
+function firstError(status: Pick<ConnectorStatus, 'connector' | 'tasks'>): string | null {
+  const [first] = collectTraces(status)
   return first === undefined ? null : (first.trace.split('\n')[0] ?? null)
 }
 
@@ -193,11 +197,11 @@ function readConfigFile(path: string, fix: string): unknown {
 }
 
 /** The configuration in a file that has nothing else, or in one with connectors and their names. */
-function configIn(path: string, name: string): Readonly<Record<string, unknown>> {
+function readConfig(path: string, name: string): Readonly<Record<string, unknown>> {
   const form = 'Give the configuration as { "connector.class": "…", … }, or as key=value lines.'
   const json = readConfigFile(path, form)
   if (Array.isArray(json)) {
-    const connectors = json.map((one) => connectorOf(path, one))
+    const connectors = json.map((one) => parseConnector(path, one))
     const wanted = connectors.find((one) => one.name === name)
     if (wanted !== undefined) return wanted.config
     throw new UsageError(
@@ -226,7 +230,7 @@ function textOnly(path: string, config: object): Readonly<Record<string, unknown
   )
 }
 
-function settingsOf(settings: readonly string[]): Readonly<Record<string, string>> {
+function parseSettings(settings: readonly string[]): Readonly<Record<string, string>> {
   return Object.fromEntries(
     settings.map((setting) => {
       const end = setting.indexOf('=')
@@ -245,11 +249,11 @@ interface RestRequest {
 }
 
 /** Calls the REST API. Throws `MillraceError` with the worker's message. */
-async function ask<T>(options: WorkerOptions, question: RestRequest): Promise<T> {
-  return (await jsonOf(await request(options, question))) as T
+export async function requestJson<T>(options: WorkerOptions, restRequest: RestRequest): Promise<T> {
+  return (await parseResponse(await request(options, restRequest))) as T
 }
 
-async function jsonOf(response: Response): Promise<unknown> {
+async function parseResponse(response: Response): Promise<unknown> {
   const text = await response.text()
   try {
     return text === '' ? null : (JSON.parse(text) as unknown)
@@ -267,8 +271,8 @@ function notAWorker({ url, status }: Response): MillraceError {
 }
 
 /** Resolves with a response whose body is still unread. Throws `MillraceError` with the worker's message. */
-export async function request({ url, commandConfig }: WorkerOptions, question: RestRequest): Promise<Response> {
-  const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = question
+export async function request({ url, commandConfig }: WorkerOptions, restRequest: RestRequest): Promise<Response> {
+  const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = restRequest
   const base = url.includes('://') ? url : `http://${url}`
   if (!URL.canParse(base))
     throw new UsageError(`--url: "${url}" is not a valid URL`, 'Use a worker URL, such as http://127.0.0.1:8083.')
@@ -287,7 +291,7 @@ export async function request({ url, commandConfig }: WorkerOptions, question: R
     }).catch((error: unknown) => {
       throw unreachable(address, error)
     })
-  let response = await send(login === null ? null : basic(login))
+  let response = await send(login === null ? null : basicAuth(login))
   // The password of the cluster goes only to a worker that asks for it.
   const own = response.status === 401 && login === null ? await authorizationFrom(commandConfig, parsed) : null
   if (own !== null) {
@@ -299,7 +303,7 @@ export async function request({ url, commandConfig }: WorkerOptions, question: R
     throw notAWorker(response)
   }
   if (response.ok) return response
-  const json = (await jsonOf(response)) as { readonly message?: string } | null
+  const json = (await parseResponse(response)) as { readonly message?: string } | null
   throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker responded with status ${response.status}.`, {
     ...(response.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
     ...(response.status === 401 && {
@@ -316,7 +320,7 @@ function unreachable(address: string, error: unknown): MillraceError {
   })
 }
 
-function basic(login: string): string {
+function basicAuth(login: string): string {
   return `Basic ${Buffer.from(login).toString('base64')}`
 }
 
@@ -334,5 +338,5 @@ async function authorizationFrom(commandConfig: string | undefined, url: URL): P
     )
   const secret = sasl.mechanism === 'OAUTHBEARER' ? sasl.token : sasl.password
   const text = typeof secret === 'function' ? await secret() : secret
-  return sasl.mechanism === 'OAUTHBEARER' ? `Bearer ${text}` : basic(`${sasl.username}:${text}`)
+  return sasl.mechanism === 'OAUTHBEARER' ? `Bearer ${text}` : basicAuth(`${sasl.username}:${text}`)
 }

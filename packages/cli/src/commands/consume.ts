@@ -1,15 +1,37 @@
 import { commandText, ErrorCode, MillraceError } from '@millrace/base'
-import { type Client, type ConsumedRecord, type ConsumerPosition, KafkaError } from '@millrace/client'
-import type { DecodedRecord } from '@millrace/query'
+import {
+  type Client,
+  type ConsumedRecord,
+  type ConsumerPosition,
+  KafkaError,
+  type TopicPartition,
+} from '@millrace/client'
+import { type DecodedRecord, readMerged, resolveRanges } from '@millrace/query'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { printError, shown, writeOut } from '../output.ts'
+import { printError, displayName, writeOut } from '../output.ts'
 import { asPlainRecord, jsonLines, rawLines, terminalLines } from '../record-text.ts'
 import type { Decode, DecodeOptions } from '../schemas/consumed-records.ts'
-import { onEndSignal } from '../signals.ts'
+import { onShutdownSignal } from '../signals.ts'
 import { startPosition } from '../start-position.ts'
-import { lastRecords } from './consume-tail.ts'
+
+/** They are kept in memory until they are printed. */
+const MAX_RECORDS = 100_000
+
+interface Selection {
+  readonly topic: string
+  /** Default: all. */
+  readonly partition?: number
+  readonly count: number
+}
+
+interface Last {
+  /** In timestamp order; within a partition, in offset order. */
+  readonly records: readonly ConsumedRecord[]
+  /** Where the records that come later begin. */
+  readonly next: readonly (TopicPartition & { readonly from: { readonly offset: number } })[]
+}
 
 interface ConsumeOptions extends ClusterOptions, DecodeOptions {
   readonly partition?: number
@@ -42,15 +64,15 @@ export async function consume(topic: string, options: ConsumeOptions): Promise<v
     }
   }
   await withClient(options, async (client) => {
-    const place = options.partition === undefined ? { topic, from } : { topic, from, partition: options.partition }
-    const last = options.tail === undefined ? null : await lastRecords(client, { ...place, count: options.tail })
+    const selection = options.partition === undefined ? { topic, from } : { topic, from, partition: options.partition }
+    const last = options.tail === undefined ? null : await lastRecords(client, { ...selection, count: options.tail })
     if (last !== null) await print(last.records)
     if (last !== null && options.follow !== true) return
     const consumer = client.consumer({
-      assign: last?.next ?? [place],
+      assign: last?.next ?? [selection],
       ...(options.untilEnd === true ? { until: 'end' as const } : {}),
     })
-    onEndSignal(() => consumer.close())
+    onShutdownSignal(() => consumer.close())
     for await (const records of consumer.batches()) {
       const wanted = records.length > left ? records.slice(0, left) : records
       await print(wanted)
@@ -76,7 +98,7 @@ async function reportBeyondEnd(
   position: readonly ConsumerPosition[],
   offset: number,
 ): Promise<void> {
-  if (position.length === 0 || position.some((place) => place.offset !== offset)) return
+  if (position.length === 0 || position.some((selection) => selection.offset !== offset)) return
   const ends = await admin.partitionOffsets(position, 'latest')
   const end = Math.max(...ends.map((one) => one ?? Number.POSITIVE_INFINITY))
   if (end >= offset) return
@@ -87,7 +109,7 @@ async function reportBeyondEnd(
 function withOwnAdvice(error: unknown, topic: string): unknown {
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error
   const fix = `Use --from earliest, or check the offset range: millrace topic describe ${commandText(topic)}`
-  return new MillraceError('REQUEST_REFUSED', shown(error.message), { cause: error, fix })
+  return new MillraceError('REQUEST_REFUSED', displayName(error.message), { cause: error, fix })
 }
 
 const RECORDS_PER_WRITE = 1_000
@@ -99,4 +121,13 @@ function render(records: readonly ConsumedRecord[], options: ConsumeOptions): st
 
 function renderDecoded(records: readonly DecodedRecord[], options: ConsumeOptions): string | Buffer {
   return options.json === true ? jsonLines(records) : render(records.map(asPlainRecord), options)
+}
+
+/** Reads the last records of a topic, in all partitions together. */
+async function lastRecords(client: Client, { topic, partition, count }: Selection): Promise<Last> {
+  if (count > MAX_RECORDS)
+    throw new UsageError(`--tail: ${count} is too many.`, `Use at most ${MAX_RECORDS}, or --from offset:N or a time.`)
+  const ranges = await resolveRanges(client, topic, partition === undefined ? {} : { partitions: [partition] })
+  const { records } = await readMerged(client, ranges, { side: 'newest', count })
+  return { records, next: ranges.map(({ partition, end }) => ({ topic, partition, from: { offset: end } })) }
 }

@@ -1,4 +1,4 @@
-import { commandText, countOf, durationIn, MillraceError, terminalText } from '@millrace/base'
+import { commandText, pluralize, parseDuration, MillraceError, terminalText } from '@millrace/base'
 import type {
   Client,
   DeadLetter,
@@ -11,12 +11,12 @@ import type {
 import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
-import { note, print, printJson, printTable, shown, writeOut } from '../output.ts'
-import { edges, requireTopic } from '../partition-edges.ts'
+import { note, print, printJson, printTable, displayName, writeOut } from '../output.ts'
+import { boundaryOffsets, requireTopic } from '../boundary-offsets.ts'
 import { jsonData, jsonLine } from '../record-text.ts'
 import type { DecodeOptions } from '../schemas/consumed-records.ts'
-import { onEndSignal } from '../signals.ts'
-import { givenTime } from '../times.ts'
+import { onShutdownSignal } from '../signals.ts'
+import { parseTimeArgument } from '../times.ts'
 
 interface FilterOptions extends ClusterOptions, Omit<DeadLetterFilter, 'since' | 'until'> {
   readonly since?: string
@@ -38,7 +38,7 @@ interface SendOptions extends FilterOptions {
 }
 
 export async function listDeadLetters(topic: string, options: FilterOptions): Promise<void> {
-  const filter = { ...filterOf(options), onProgress: progressLines() }
+  const filter = { ...buildFilter(options), onProgress: progressLines() }
   await withClient(options, async (client) => {
     await checkExclusions(client, topic, options)
     const list = await client.deadLetters.list(topic, filter)
@@ -51,7 +51,7 @@ export async function listDeadLetters(topic: string, options: FilterOptions): Pr
 /** A mistyped position would let through the record that it should exclude. */
 async function checkExclusions({ admin }: Client, topic: string, { except = [] }: FilterOptions): Promise<void> {
   for (const { partition, offset } of except) {
-    const [end] = await edges(admin, [{ topic, partition }], 'latest')
+    const [end] = await boundaryOffsets(admin, [{ topic, partition }], 'latest')
     if (offset >= (end?.offset ?? 0))
       throw new UsageError(
         `--except: ${topic} has no record ${partition}:${offset}.`,
@@ -65,7 +65,7 @@ async function reportNoMatch(client: Client, topic: string, options: FilterOptio
   const { cause, at, origin, since, until } = options
   if (origin !== undefined) await requireTopic(client, origin)
   if (at !== undefined || (cause !== undefined && (since ?? until) === undefined)) {
-    const wanted = at === undefined ? `with the cause "${shown(cause ?? '')}"` : `at ${at.partition}:${at.offset}`
+    const wanted = at === undefined ? `with the cause "${displayName(cause ?? '')}"` : `at ${at.partition}:${at.offset}`
     throw new MillraceError('REQUEST_REFUSED', `No dead letters were found ${wanted}.`, {
       fix: `List them: millrace dead-letters list ${topic}`,
     })
@@ -86,15 +86,16 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
       oneLine(errorText(one)),
     ]),
   )
-  const others = counted([
+  const others = formatCounts([
     [list.sent, 'sent back'],
     [list.noOrigin, 'without an origin'],
     [list.noPayload, 'without a payload'],
   ])
-  note(`${countOf(total, 'dead letter')}: ${[countOf(waiting, 'waiting', 'waiting'), ...others].join(', ')}.`)
+  note(`${pluralize(total, 'dead letter')}: ${[pluralize(waiting, 'waiting', 'waiting'), ...others].join(', ')}.`)
   if (list.ungrouped > 0)
-    note(`The table omits further causes with ${countOf(list.ungrouped, 'dead letter')}. Use a filter to see them.`)
-  if (list.sentUnknown !== null) note(`Dead letters that were sent back count as waiting: ${shown(list.sentUnknown)}`)
+    note(`The table omits further causes with ${pluralize(list.ungrouped, 'dead letter')}. Use a filter to see them.`)
+  if (list.sentUnknown !== null)
+    note(`Dead letters that were sent back count as waiting: ${displayName(list.sentUnknown)}`)
   const next = causes.find((one) => one.waiting > 0)
   if (next !== undefined)
     note(
@@ -103,7 +104,7 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
 }
 
 export async function showDeadLetters(topic: string, options: ShowOptions): Promise<void> {
-  const filter = { ...filterOf(options), onProgress: progressLines() }
+  const filter = { ...buildFilter(options), onProgress: progressLines() }
   const decode = await openDecoder(options)
   await withClient(options, async (client) => {
     await checkExclusions(client, topic, options)
@@ -125,7 +126,7 @@ async function openDecoder(options: ShowOptions): Promise<(letter: DeadLetter) =
   if (options.json === true && !isRequired) return async () => NOT_DECODED
   const giveUp = (error: Error): null => {
     if (isRequired) throw error
-    note(`Keys and values are not decoded; check --registry. ${shown(error.message)}`)
+    note(`Keys and values are not decoded; check --registry. ${displayName(error.message)}`)
     return null
   }
   const { openDecode } = await import('../schemas/consumed-records.ts')
@@ -160,7 +161,7 @@ function letterText(letter: DeadLetter, decoded: Decoded): string {
     ],
     ['Failed in', writer === null ? null : `${letter.failedIn ?? '-'} (${writer})`],
     ['Attempts', letter.attempts],
-    ['Sent back', timesSentBack === 0 ? null : `${countOf(timesSentBack, 'time')} before`],
+    ['Sent back', timesSentBack === 0 ? null : `${pluralize(timesSentBack, 'time')} before`],
     ['Cause', letter.cause],
     ['Error', errorText(letter)],
     ['Key', partText(letter.key, decoded.key)],
@@ -182,38 +183,38 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
     sent = progress.sent
     report(progress)
   }
-  const rules = { ...filterOf(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
+  const sendOptions = { ...buildFilter(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
   // Ends the open transaction, which would otherwise block the consumers of the origin until its timeout.
-  onEndSignal(() => stopping.abort())
+  onShutdownSignal(() => stopping.abort())
   const result = await withClient(options, async (client) => {
     await checkExclusions(client, topic, options)
-    const outcome = await client.deadLetters.sendBack(topic, rules)
+    const outcome = await client.deadLetters.sendBack(topic, sendOptions)
     const counts = [outcome.sent, ...Object.values(outcome.skipped)]
     if (outcome.rejected === null && counts.every((count) => count === 0)) await reportNoMatch(client, topic, options)
     return outcome
   }).catch((thrown: unknown) => {
-    const error = stopping.signal.aborted ? interrupted() : thrown
-    throw sent === 0 || dryRun === true ? error : partlyDone(`Sent at least ${countOf(sent, 'record')} back.`, error)
+    const error = stopping.signal.aborted ? interruptedError() : thrown
+    throw sent === 0 || dryRun === true ? error : partlyDone(`Sent at least ${pluralize(sent, 'record')} back.`, error)
   })
   if (options.json === true) printJson(result)
   else printResult(result)
   if (result.rejected === null) return
   const { partition, offset, message, fix } = result.rejected
-  const problem = `${dryRun === true ? 'Would stop' : 'Stopped'} at dead letter ${partition}:${offset}: ${shown(message)}`
+  const problem = `${dryRun === true ? 'Would stop' : 'Stopped'} at dead letter ${partition}:${offset}: ${displayName(message)}`
   throw new MillraceError('REQUEST_REFUSED', problem, {
     fix: `${fix} To exclude it, add --except ${partition}:${offset}.`,
   })
 }
 
-function interrupted(): MillraceError {
+function interruptedError(): MillraceError {
   return new MillraceError('REQUEST_REFUSED', 'The command was interrupted.', {
     fix: 'Run it again to continue. It skips the records that were sent.',
   })
 }
 
 function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, compacted }: SendBackResult): void {
-  print(`${dryRun ? 'Would send' : 'Sent'} ${countOf(sent, 'record')} back to ${origin}.\n`)
-  const left = counted([
+  print(`${dryRun ? 'Would send' : 'Sent'} ${pluralize(sent, 'record')} back to ${origin}.\n`)
+  const left = formatCounts([
     [skipped.alreadySent, 'already sent back'],
     [skipped.otherOrigin, 'from other topics'],
     [skipped.noOrigin, 'without an origin'],
@@ -221,24 +222,31 @@ function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, c
   ])
   if (left.length > 0) print(`Skipped: ${left.join(', ')}.\n`)
   if (sent === 0) return
-  const unchecked = uncheckedGroups === 0 ? '' : ` (${countOf(uncheckedGroups, 'group')} could not be checked)`
+  const unchecked = uncheckedGroups === 0 ? '' : ` (${pluralize(uncheckedGroups, 'group')} could not be checked)`
   print(
-    `Groups that receive the records: ${groups.map(shown).join(', ') || 'none that you may describe'}${unchecked}.\n`,
+    `Groups that receive the records: ${groups.map(displayName).join(', ') || 'none that you may describe'}${unchecked}.\n`,
   )
   if (compacted === true) print(`Topic ${origin} is compacted: each record replaces any newer value of its key.\n`)
 }
 
-function filterOf({ cause, origin, at, except, since, until }: FilterOptions): DeadLetterFilter {
+function buildFilter({ cause, origin, at, except, since, until }: FilterOptions): DeadLetterFilter {
   // An unset shell variable must not select everything.
   for (const [name, text] of Object.entries({ cause, origin }))
     if (text === '') throw new UsageError(`--${name} is empty`, 'Use a value that millrace dead-letters list shows.')
-  return { cause, origin, at, except, since: timeOf('--since', since), until: timeOf('--until', until) }
+  return {
+    cause,
+    origin,
+    at,
+    except,
+    since: parseTimeOption('--since', since),
+    until: parseTimeOption('--until', until),
+  }
 }
 
-function timeOf(option: string, text: string | undefined): number | undefined {
+function parseTimeOption(option: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined
-  const agoMs = /^\d+$/.test(text) ? Number.NaN : durationIn(text)
-  const time = Number.isNaN(agoMs) ? givenTime(text) : Date.now() - agoMs
+  const agoMs = /^\d+$/.test(text) ? Number.NaN : parseDuration(text)
+  const time = Number.isNaN(agoMs) ? parseTimeArgument(text) : Date.now() - agoMs
   if (Number.isNaN(time))
     throw new UsageError(
       `${option}: "${text}" is not a time`,
@@ -256,13 +264,13 @@ function progressLines(): (progress: DeadLetterProgress) => void {
     if (performance.now() - shownAt < PROGRESS_MS) return
     shownAt = performance.now()
     note(
-      `Read ${Math.floor((100 * read) / Math.max(1, total))}% of the topic${sent === 0 ? '' : `, ${countOf(sent, 'record')} so far`}.`,
+      `Read ${Math.floor((100 * read) / Math.max(1, total))}% of the topic${sent === 0 ? '' : `, ${pluralize(sent, 'record')} so far`}.`,
     )
   }
 }
 
-function counted(counts: readonly (readonly [number, string])[]): string[] {
-  return counts.filter(([count]) => count > 0).map(([count, what]) => countOf(count, what, what))
+function formatCounts(counts: readonly (readonly [number, string])[]): string[] {
+  return counts.filter(([count]) => count > 0).map(([count, what]) => pluralize(count, what, what))
 }
 
 function errorText({ error, message }: Pick<DeadLetterCause, 'error' | 'message'>): string | null {

@@ -2,7 +2,7 @@ import type { Client, RecordDeletion, StartPosition } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { printJson, printTable } from '../output.ts'
-import { edges } from '../partition-edges.ts'
+import { boundaryOffsets } from '../boundary-offsets.ts'
 import { startPosition } from '../start-position.ts'
 
 interface DeleteOptions extends ClusterOptions {
@@ -21,7 +21,7 @@ export async function deleteRecords(topic: string, options: DeleteOptions): Prom
         `--before: each of the ${partitions.length} partitions has its own offsets.`,
         'Name one with --partition, or use a time.',
       )
-    const deletions = await deletionsOf(admin, { topic, partitions, before })
+    const deletions = await planDeletions(admin, { topic, partitions, before })
     const first = await admin.deleteRecordsOf(deletions)
     const rows = deletions.map(({ partition }, at) => ({ topic, partition, earliest: first[at] as number }))
     if (options.json === true) for (const row of rows) printJson(row)
@@ -33,21 +33,21 @@ export async function deleteRecords(topic: string, options: DeleteOptions): Prom
   })
 }
 
-interface Wanted {
+interface Selection {
   readonly topic: string
   readonly partitions: readonly number[]
   readonly before: StartPosition
 }
 
-export async function deletionsOf(
+export async function planDeletions(
   admin: Client['admin'],
-  { topic, partitions, before }: Wanted,
+  { topic, partitions, before }: Selection,
 ): Promise<readonly RecordDeletion[]> {
-  const places = partitions.map((partition) => ({ topic, partition }))
+  const topicPartitions = partitions.map((partition) => ({ topic, partition }))
   if (typeof before === 'object' && 'offset' in before)
-    return places.map((place) => ({ ...place, before: before.offset }))
+    return topicPartitions.map((topicPartition) => ({ ...topicPartition, before: before.offset }))
   // The end is read first, so that a record that comes meanwhile is kept.
-  const ends = await edges(admin, places, before === 'earliest' ? 'earliest' : 'latest')
+  const ends = await boundaryOffsets(admin, topicPartitions, before === 'earliest' ? 'earliest' : 'latest')
   // Unlike `partitionOffsets`, this fails without a leader. It must not count as a partition whose records are all older.
   const found = typeof before === 'object' ? await admin.offsetsAt(topic, before.timestamp) : []
   return ends.map(({ partition, offset }) => ({ topic, partition, before: found[partition]?.offset ?? offset }))

@@ -4,16 +4,16 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { countText } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
-import { causeFaults, jsonReporter, type Reporter, RideCompany, TextReporter } from '@millrace/demo'
+import { injectFaults, jsonReporter, type Reporter, RideCompany, TextReporter } from '@millrace/demo'
 import { withClient } from '../connect.ts'
 import type { DevCluster, DevOptions } from '../dev/cluster.ts'
-import { portsOf } from '../dev/free-ports.ts'
-import { withConsole } from '../dev/own-console.ts'
+import { allocatePorts } from '../dev/free-ports.ts'
+import { withConsole } from '../dev/embedded-console.ts'
 import { startProcesses } from '../dev/processes.ts'
 import { UsageError } from '../failure.ts'
 import { box, print, printJson, watchReader } from '../output.ts'
-import { withOwnName } from '../own-name.ts'
-import { exitCodeOf, onEndSignal } from '../signals.ts'
+import { withProgramName } from '../program-name.ts'
+import { signalExitCode, onShutdownSignal } from '../signals.ts'
 import { WaitingLine } from '../waiting-line.ts'
 import { untilServing } from './dev.ts'
 
@@ -32,7 +32,7 @@ export interface DemoOptions {
 }
 
 /** Where the ride company runs. */
-interface Place {
+interface DemoCluster {
   readonly connection: ConnectionOptions
   /** Null for a cluster of the user. */
   readonly own: DevCluster | null
@@ -47,23 +47,23 @@ const SUMMARY_INTERVAL_MS = 1_000
 export async function demo(options: DemoOptions): Promise<void> {
   check(options)
   watchReader({ outlivesReader: false })
-  const place = hasCluster(options) ? await clusterAt(options) : await startCluster(options)
-  const ending = new AbortController()
-  onEndSignal(
-    () => ending.abort(),
+  const cluster = hasCluster(options) ? await clusterAt(options) : await startCluster(options)
+  const stopController = new AbortController()
+  onShutdownSignal(
+    () => stopController.abort(),
     (signal) => {
-      place.own?.kill()
-      process.exit(exitCodeOf(signal))
+      cluster.own?.kill()
+      process.exit(signalExitCode(signal))
     },
   )
   try {
-    if (place.own !== null) await untilReady(place, options, ending.signal)
-    if (!ending.signal.aborted) await runCompany(place, options, ending.signal)
+    if (cluster.own !== null) await untilReady(cluster, options, stopController.signal)
+    if (!stopController.signal.aborted) await runCompany(cluster, options, stopController.signal)
   } finally {
-    await place.own?.stop()
+    await cluster.own?.stop()
   }
   // If the start was interrupted, something still waits for the nodes.
-  if (ending.signal.aborted) process.exit()
+  if (stopController.signal.aborted) process.exit()
 }
 
 function hasCluster({ bootstrap, commandConfig }: DemoOptions): boolean {
@@ -86,9 +86,9 @@ function check(options: DemoOptions): void {
     )
 }
 
-async function startCluster({ port }: DemoOptions): Promise<Place> {
+async function startCluster({ port }: DemoOptions): Promise<DemoCluster> {
   const options: DevOptions = { nodes: NODES, port, registry: false }
-  const ports = await portsOf(options, null)
+  const ports = await allocatePorts(options, null)
   const bootstrap = ports.map(({ client }) => `127.0.0.1:${client}`)
   return {
     connection: { bootstrap },
@@ -97,14 +97,14 @@ async function startCluster({ port }: DemoOptions): Promise<Place> {
 }
 
 /** An existing cluster, which must be reachable. */
-async function clusterAt(options: DemoOptions): Promise<Place> {
+async function clusterAt(options: DemoOptions): Promise<DemoCluster> {
   return withClient(options, async ({ admin }, connection) => {
     await admin.describeCluster()
     return { own: null, connection }
   })
 }
 
-async function untilReady({ connection }: Place, { json }: DemoOptions, signal: AbortSignal): Promise<void> {
+async function untilReady({ connection }: DemoCluster, { json }: DemoOptions, signal: AbortSignal): Promise<void> {
   const waiting = json === true ? null : new WaitingLine(`Starting ${NODES} nodes`)
   const serving = untilServing(connection.bootstrap, (count) => {
     if (waiting !== null) waiting.state = `${count} of ${NODES} serve clients`
@@ -114,14 +114,19 @@ async function untilReady({ connection }: Place, { json }: DemoOptions, signal: 
   waiting?.end()
 }
 
-async function runCompany({ connection, own }: Place, options: DemoOptions, ending: AbortSignal): Promise<void> {
+async function runCompany(
+  { connection, own }: DemoCluster,
+  options: DemoOptions,
+  stopSignal: AbortSignal,
+): Promise<void> {
   const { drivers, seed, seconds } = options
   const stateDir = mkdtempSync(join(tmpdir(), 'millrace-demo-'))
   process.once('exit', () => rmSync(stateDir, { recursive: true, force: true, maxRetries: 10 }))
   const company = await RideCompany.start({ ...connection, drivers, seed, stateDir })
-  const signal = seconds === undefined ? ending : AbortSignal.any([ending, AbortSignal.timeout(1_000 * seconds)])
+  const signal =
+    seconds === undefined ? stopSignal : AbortSignal.any([stopSignal, AbortSignal.timeout(1_000 * seconds)])
   const console = (await own?.openConsole?.()) ?? null
-  const reporter = announced({ bootstrap: connection.bootstrap, console }, options)
+  const reporter = announcingReporter({ bootstrap: connection.bootstrap, console }, options)
   try {
     const faults =
       options.break === undefined ? null : faultsIn(own, options.break, { company, console, reporter, signal })
@@ -151,20 +156,20 @@ interface Narration {
 }
 
 /** Resolves when all faults were caused, or when the demo ends before. */
-async function faultsIn(own: DevCluster | null, pause: true | number, telling: Narration): Promise<void> {
-  const { company, console, reporter, signal } = telling
+async function faultsIn(own: DevCluster | null, pause: true | number, narration: Narration): Promise<void> {
+  const { company, console, reporter, signal } = narration
   const pauseMs = 1_000 * (pause === true ? BREAK_SECONDS : pause)
   const say = (text: string, page?: string): void =>
     reporter.event(page === undefined || console === null ? text : `${text} See ${console}${page}`)
   try {
-    await causeFaults({ company, nodes: own as Required<DevCluster>, pauseMs, say, signal })
+    await injectFaults({ company, nodes: own as Required<DevCluster>, pauseMs, say, signal })
   } catch (error) {
     if (!signal.aborted) throw error
   }
 }
 
 /** Says where the company can be watched. */
-function announced(
+function announcingReporter(
   { bootstrap, console }: { readonly bootstrap: readonly string[]; readonly console: string | null },
   { drivers, json, commandConfig }: DemoOptions,
 ): Reporter {
@@ -179,8 +184,8 @@ function announced(
     '',
     ...(console === null ? [] : [`console    ${console}`]),
     `bootstrap  ${bootstrap.join(',')}`,
-    `rides      ${withOwnName(`millrace consume city.rides${at}`)}`,
-    `lag        ${withOwnName(`millrace group describe arrival${at}`)}`,
+    `rides      ${withProgramName(`millrace consume city.rides${at}`)}`,
+    `lag        ${withProgramName(`millrace group describe arrival${at}`)}`,
     'stop       Ctrl-C',
   ]
   print(`${box(lines)}\n\n`)

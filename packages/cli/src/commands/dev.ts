@@ -1,52 +1,79 @@
 import { ErrorCode, MillraceError, topicNameProblem } from '@millrace/base'
 import { createClient, KafkaError } from '@millrace/client'
+import type { ClusterFile, TargetOptions } from '@millrace/operations'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { announce } from '../dev/announcement.ts'
 import { type DevCluster, type DevOptions, type NodePorts, ownUrl } from '../dev/cluster.ts'
 import { devNodes, type DevNodes } from '../dev/listeners.ts'
 import { MAX_NODES, nodesWithData, untilNodesEnded } from '../dev/node-files.ts'
-import { withConsole } from '../dev/own-console.ts'
+import { withConsole } from '../dev/embedded-console.ts'
 import { registryAt } from '../dev/own-registry.ts'
 import { UsageError } from '../failure.ts'
 import { devShare, fitInto } from '../memory.ts'
 import { note, print, printError } from '../output.ts'
-import { exitCodeOf, onEndSignal } from '../signals.ts'
+import { signalExitCode, onShutdownSignal } from '../signals.ts'
 import { WaitingLine } from '../waiting-line.ts'
 import type { DevWorker } from './connect-dev.ts'
 
 /** Runs a development cluster: one node in this process, or several nodes as processes. It is ready when its topics can be read. */
 export async function dev(options: DevOptions): Promise<void> {
   check(options)
-  const devWorker = await workerFor(options)
+  const file =
+    options.apply === undefined ? null : await (await import('@millrace/operations')).loadClusterFile(options.apply)
+  const devWorker = await workerFor(file?.connectors.declared.size ? { connect: true, ...options } : options)
   if (options.data !== undefined) await untilNodesEnded(options.data)
   checkMissingNodes(options)
-  const place = await devNodes(options, devWorker?.port ?? null)
+  const layout = await devNodes(options, devWorker?.port ?? null)
   const started = performance.now()
   const what = options.nodes === 1 ? 'one node' : `${options.nodes} nodes`
   const waiting = options.json === true ? null : new WaitingLine(`Starting ${what}`)
-  const cluster = await start(options, place, devWorker)
+  const cluster = await start(options, layout, devWorker)
   stopAtSignal(cluster, options)
   await cluster.ready
-  const clusterId = await untilServing(place.local, (serving) => {
+  const clusterId = await untilServing(layout.local, (serving) => {
     const logs = cluster.dir === null || options.nodes === 1 ? '' : `; their logs are in ${cluster.dir}`
     if (waiting !== null) waiting.state = `${serving} of ${options.nodes} serve clients${logs}`
   })
+  const stopAndThrow = async (error: unknown): Promise<never> => {
+    await cluster.stop()
+    throw error
+  }
   if (options.fill !== undefined) {
     waiting?.end()
-    await using client = createClient({ bootstrap: place.local, clientId: CLIENT_ID })
-    await options.fill(client).catch(async (error: unknown) => {
-      await cluster.stop()
-      throw error
-    })
+    await using client = createClient({ bootstrap: layout.local, clientId: CLIENT_ID })
+    await options.fill(client).catch(stopAndThrow)
   }
-  const topics = await createTopics(place.local, options)
+  const declared = [...(file?.topics.declared.keys() ?? [])]
+  const others =
+    file === null ? options : { ...options, topic: options.topic?.filter((name) => !declared.includes(name)) ?? [] }
+  const topics = [...declared, ...(await createTopics(layout.local, others))]
   const worker = (await cluster.startWorker?.()) ?? null
-  const registryPort = place.nodes[0]?.registry ?? null
+  const registryPort = layout.nodes[0]?.registry ?? null
   const registry = registryPort === null ? null : await registryAt(ownUrl(options.host, registryPort), clusterId)
+  const target = {
+    connection: { bootstrap: layout.local },
+    registry: registry ?? undefined,
+    connect: worker ?? undefined,
+  }
+  if (file !== null) await applyFile(file, target).catch(stopAndThrow)
   const console = (await cluster.openConsole?.(registry)) ?? null
   waiting?.end()
   const seconds = (performance.now() - started) / 1_000
-  announce({ ...place, cluster, topics, worker, registry, console, seconds }, options)
+  announce({ ...layout, cluster, topics, worker, registry, console, seconds }, options)
+}
+
+/** A directory with data can make a change risky. Such a change is refused, as on any other cluster. */
+async function applyFile(file: ClusterFile, target: TargetOptions): Promise<void> {
+  const { applyCluster } = await import('@millrace/operations')
+  const { warnings } = await applyCluster(file, {
+    ...target,
+    development: true,
+    onPlan({ changes }) {
+      if (changes.some(({ risks }) => risks.length > 0))
+        note('The file changes existing data. Start without --apply, and use millrace apply --development.')
+    },
+  })
+  for (const warning of warnings) note(warning)
 }
 
 function check({ nodes, port, topic = [] }: DevOptions): void {
@@ -67,7 +94,10 @@ async function workerFor({ connect, connectors }: DevOptions): Promise<DevWorker
   if (connect === undefined && connectors === undefined) return null
   const port = typeof connect === 'number' ? connect : 8083
   if (port > 65_535) throw new UsageError(`--connect: there is no port ${port}.`, 'Choose a port up to 65535.')
-  return { port, connectors: connectors === undefined ? [] : (await import('./connector.ts')).connectorsIn(connectors) }
+  return {
+    port,
+    connectors: connectors === undefined ? [] : (await import('./connector.ts')).readConnectors(connectors),
+  }
 }
 
 /** Refuses to start too few nodes for a majority of the controllers: the cluster would never become available. */
@@ -93,12 +123,12 @@ async function start(options: DevOptions, { nodes, local }: DevNodes, worker: De
     options.nodes === 1
       ? await (await import('../dev/in-process.ts')).startInProcess(options, ports[0] as NodePorts)
       : await (await import('../dev/processes.ts')).startProcesses(options, ports)
-  const place = { bootstrap: local, host: options.host, verbose: options.verbose === true }
+  const common = { bootstrap: local, host: options.host, verbose: options.verbose === true }
   const port = options.consolePort ?? (options.port === 0 ? 0 : undefined)
-  const cluster = options.console === false ? running : withConsole(running, { ...place, port })
+  const cluster = options.console === false ? running : withConsole(running, { ...common, port })
   if (worker === null) return cluster
   const { withWorker } = await import('./connect-dev.ts')
-  return withWorker(cluster, { ...worker, ...place })
+  return withWorker(cluster, { ...worker, ...common })
 }
 
 /** Adds the settings in environment variables, and reports which were applied or ignored. */
@@ -164,8 +194,8 @@ function stopAtSignal(cluster: DevCluster, options: DevOptions): void {
       },
     )
   }
-  onEndSignal(stop, (signal) => {
+  onShutdownSignal(stop, (signal) => {
     cluster.kill()
-    process.exit(exitCodeOf(signal))
+    process.exit(signalExitCode(signal))
   })
 }

@@ -1,4 +1,4 @@
-import { countOf, ErrorCode, sizeText } from '@millrace/base'
+import { pluralize, ErrorCode, sizeText } from '@millrace/base'
 import type { Client, LogDir } from '@millrace/client'
 import { BrokerDisks, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMove } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
@@ -101,7 +101,7 @@ export async function drainDisk(
     if (options.cancel === true) {
       const cancelled = await disks.cancelMovesFrom(path)
       await disks.setCordon(path, { cordoned: false })
-      const text = `${countOf(cancelled, 'move')} cancelled. ${path} of broker ${broker} gets new replicas again.`
+      const text = `${pluralize(cancelled, 'move')} cancelled. ${path} of broker ${broker} gets new replicas again.`
       return printResult(options, { event: 'cancelled', broker, path, cancelled }, text)
     }
     const moves = await disks.drain(path, progressPrinter(options))
@@ -192,7 +192,7 @@ function progressPrinter({ json }: ClusterOptions): (progress: DiskMoveProgress)
     const { movedReplicas, replicas, copiedBytes, bytes, isBrokerReachable } = progress
     const waits = isBrokerReachable ? '' : '; waiting for the broker'
     note(
-      `${movedReplicas} of ${countOf(replicas, 'replica')} moved, ${sizeText(copiedBytes)} of ${sizeText(bytes)} copied${waits}`,
+      `${movedReplicas} of ${pluralize(replicas, 'replica')} moved, ${sizeText(copiedBytes)} of ${sizeText(bytes)} copied${waits}`,
     )
   }
 }

@@ -1,4 +1,4 @@
-import { addressText } from '@millrace/base'
+import { formatAddress } from '@millrace/base'
 import { type BrokerDescription, type Client, type ConnectionOptions, findAuthorizationError } from '@millrace/client'
 import {
   checkAddresses,
@@ -14,14 +14,16 @@ import {
   checkSettings,
   checkVersions,
   messageAndCommand,
+  type NodeReport,
 } from '@millrace/diagnostics'
 import { connectionSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
-import { askNodes } from '../doctor/node-reports.ts'
-import { httpAccess } from '../http-access.ts'
-import { httpEndpoints } from '../http-endpoints.ts'
-import { foldText, print, printJson, shown, terminalWidth } from '../output.ts'
+import { httpAccess, httpGet } from '../http-access.ts'
+import { httpEndpoints, type HttpEndpoint } from '../http-endpoints.ts'
+import { wrapText, print, printJson, displayName, terminalWidth } from '../output.ts'
+
+const TIMEOUT_MS = 3_000
 
 const MARKS = { ok: 'ok     ', warning: 'WARNING', problem: 'PROBLEM' } as const
 /** The width of the longest name of a check. */
@@ -29,16 +31,16 @@ const CHECK_WIDTH = 'certificates'.length
 
 /** Checks a cluster as its clients see it. The exit code is 1 if there is a problem; warnings do not change it. */
 export async function doctor(options: ClusterOptions): Promise<void> {
-  const findings = await findingsOf(options)
+  const findings = await runChecks(options)
   for (const finding of findings) {
     if (options.json === true) printJson(finding)
-    else print(textOf(finding))
+    else print(formatResult(finding))
   }
   if (findings.some(({ severity }) => severity === 'problem')) commandProcess().exitCode = 1
 }
 
 /** Without a certificate that the client accepts, nothing else can be examined. */
-async function findingsOf(options: ClusterOptions): Promise<readonly CheckResult[]> {
+async function runChecks(options: ClusterOptions): Promise<readonly CheckResult[]> {
   const connection = await connectionSettings(options)
   const certificates = await certificatesAt(connection.bootstrap, connection)
   if (certificates.some(({ severity }) => severity === 'problem')) return certificates
@@ -56,15 +58,15 @@ async function examine(client: Client, connection: ConnectionOptions): Promise<r
   const { clusterId, brokers } = await client.admin.describeCluster({ includeFenced: true })
   const running = brokers.filter(({ fenced }) => !fenced)
   const addresses = await checkAddresses(running, clusterId, connection)
-  const reports = httpAccess(connection).then(async (access) => askNodes(await httpEndpoints(client, access)))
-  const settings = settingsOf(client, running)
+  const reports = httpAccess(connection).then(async (access) => fetchNodeReports(await httpEndpoints(client, access)))
+  const settings = fetchSettings(client, running)
   // Without these reports and settings the free space is known all the same.
   const ofDisks = async () => ({
     settings: await settings.catch(() => new Map()),
     metrics: new Map((await reports.catch(() => [])).map(({ node, metrics }) => [node, metrics])),
   })
   const checks: readonly (readonly [CheckResult['check'], () => Promise<readonly CheckResult[]>])[] = [
-    ['certificates', async () => certificatesAt(running.map(addressText), connection)],
+    ['certificates', async () => certificatesAt(running.map(formatAddress), connection)],
     ['controllers', () => checkControllers(client.admin)],
     ['partitions', () => checkPartitions(client.admin, brokers)],
     ['versions', async () => checkVersions(await client.admin.features.describe())],
@@ -78,7 +80,7 @@ async function examine(client: Client, connection: ConnectionOptions): Promise<r
   return [...addresses, ...(await Promise.all(checks.map(([check, run]) => run().catch(notChecked(check))))).flat()]
 }
 
-async function settingsOf({ admin }: Client, brokers: readonly BrokerDescription[]) {
+async function fetchSettings({ admin }: Client, brokers: readonly BrokerDescription[]) {
   return new Map(await Promise.all(brokers.map(async ({ id }) => [id, await admin.brokerConfigs(id)] as const)))
 }
 
@@ -92,10 +94,27 @@ function notChecked(check: CheckResult['check']): (error: Error) => readonly Che
   }
 }
 
-function textOf({ check, severity, message, fix }: CheckResult): string {
+function formatResult({ check, severity, message, fix }: CheckResult): string {
   const start = `${MARKS[severity]} ${check.padEnd(CHECK_WIDTH)} `
-  const advice = fix === null ? '' : `${' '.repeat(start.length)}${shown(fix)}\n`
+  const advice = fix === null ? '' : `${' '.repeat(start.length)}${displayName(fix)}\n`
   // The hint may contain a command to copy, which wrapping would break.
-  const lines = foldText(shown(message), terminalWidth() - start.length, [' '])
+  const lines = wrapText(displayName(message), terminalWidth() - start.length, [' '])
   return `${start}${lines.join(`\n${' '.repeat(start.length)}`)}\n${advice}`
+}
+
+/** Never rejects: a node that does not respond has a report without a clock, and no metrics. */
+function fetchNodeReports(
+  endpoints: readonly HttpEndpoint[],
+): Promise<readonly (NodeReport & { readonly metrics: string })[]> {
+  return Promise.all(
+    endpoints.map(async (endpoint) => {
+      const { url, access } = endpoint
+      const get = async (path: string) =>
+        url === null ? null : httpGet(`${url}${path}`, access, TIMEOUT_MS).catch(() => null)
+      const sentMs = Date.now()
+      const there = Date.parse((await get('/readyz'))?.date ?? '')
+      const aheadMs = Number.isNaN(there) ? null : there - (sentMs + Date.now()) / 2
+      return { ...endpoint, aheadMs, metrics: aheadMs === null ? '' : ((await get('/metrics'))?.body ?? '') }
+    }),
+  )
 }

@@ -1,7 +1,7 @@
 import type { Admin } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { note, print, printJson, printTable, shown } from '../output.ts'
+import { note, print, printJson, printTable, displayName } from '../output.ts'
 import { parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
 
 const LOOKUP_TIMEOUT_MS = 3_000
@@ -31,7 +31,7 @@ export async function alterGroup(name: string, options: ClusterOptions & Setting
     const preview = await previewChanges(admin, { type: 'group', name }, changes)
     await admin.configs.alter([{ type: 'group', name, changes }])
     if (options.json === true) printJson({ group: name, configs: changes })
-    else print(`Changed group ${shown(name)}.\n${preview}`)
+    else print(`Changed group ${displayName(name)}.\n${preview}`)
     await warnIfUnknown(admin, name)
   })
 }
@@ -41,6 +41,6 @@ async function warnIfUnknown(admin: Admin, name: string): Promise<void> {
   const [group] = await admin.groups.describe([name], { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => [])
   if (group?.state === 'Dead')
     note(
-      `There is no group ${shown(name)} yet. The settings apply when it starts. List the groups: millrace group list.`,
+      `There is no group ${displayName(name)} yet. The settings apply when it starts. List the groups: millrace group list.`,
     )
 }

@@ -1,9 +1,9 @@
-import { addressText, MillraceError } from '@millrace/base'
+import { formatAddress, MillraceError } from '@millrace/base'
 import type { Admin, Client, CommittedOffset, GroupDescription, GroupMember, TopicPartition } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { type Column, kafkaLines, print, printError, printJson, shown } from '../output.ts'
-import { isOfConsumers } from './group.ts'
+import { type Column, kafkaLines, print, printError, printJson, displayName } from '../output.ts'
+import { isConsumerGroup } from './group.ts'
 
 interface DescribeOptions extends ClusterOptions {
   readonly all?: boolean
@@ -26,12 +26,12 @@ export async function describeGroups(names: readonly string[], options: Describe
   await withClient(options, async (client) => {
     const { groups } = client.admin
     const wanted =
-      options.all === true ? (await groups.list()).filter(isOfConsumers).map(({ groupId }) => groupId) : names
+      options.all === true ? (await groups.list()).filter(isConsumerGroup).map(({ groupId }) => groupId) : names
     const described = await groups.describe([...new Set(wanted)].toSorted())
     for (const group of described) if (group.state !== 'Dead') await show(client, group, options)
     const missing = described.filter(({ state }) => state === 'Dead').map(({ groupId }) => groupId)
     if (missing.length === 0 || options.all === true) return
-    throw new MillraceError('REQUEST_REFUSED', `There is no group ${missing.map(shown).join(', ')}.`, {
+    throw new MillraceError('REQUEST_REFUSED', `There is no group ${missing.map(displayName).join(', ')}.`, {
       fix: 'List the groups: millrace group list.',
     })
   })
@@ -52,8 +52,8 @@ const REBALANCING = new Set(['PreparingRebalance', 'CompletingRebalance', 'Assig
 
 function printGroup({ groupId, state, type }: GroupDescription, lines: readonly string[]): void {
   if (state === 'Empty')
-    printError(`\n${type === 'share' ? 'Share' : 'Consumer'} group '${shown(groupId)}' has no active members.\n`)
-  if (REBALANCING.has(state)) printError(`\nWarning: Consumer group '${shown(groupId)}' is rebalancing.\n`)
+    printError(`\n${type === 'share' ? 'Share' : 'Consumer'} group '${displayName(groupId)}' has no active members.\n`)
+  if (REBALANCING.has(state)) printError(`\nWarning: Consumer group '${displayName(groupId)}' is rebalancing.\n`)
   if (lines.length > 0) print(`\n${lines.join('\n')}\n`)
 }
 
@@ -71,17 +71,17 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
   const committed = new Map((await admin.groups.offsets(group.groupId)).map((offset) => [key(offset), offset]))
   const held = group.members
     .toSorted((a, b) => b.assignment.length - a.assignment.length)
-    .flatMap((member) => member.assignment.map((place) => ({ ...place, member })))
+    .flatMap((member) => member.assignment.map((topicPartition) => ({ ...topicPartition, member })))
   const taken = new Set(held.map(key))
   const free = [...committed.values()]
     .filter((offset) => !taken.has(key(offset)))
     .map(({ topic, partition }) => ({ topic, partition, member: null }))
-  const places = [...held, ...free]
+  const topicPartitions = [...held, ...free]
   // Read after the committed offsets, so that the lag cannot become negative when a consumer commits in between.
-  const ends = await admin.partitionOffsets(places, 'latest')
-  const rows = places.map((place, at) => ({
-    ...place,
-    committed: committed.get(key(place)) ?? null,
+  const ends = await admin.partitionOffsets(topicPartitions, 'latest')
+  const rows = topicPartitions.map((topicPartition, at) => ({
+    ...topicPartition,
+    committed: committed.get(key(topicPartition)) ?? null,
     logEnd: ends[at] ?? null,
   }))
   const behind = rows.flatMap(({ committed: own, logEnd }) => (own !== null && own.offset < (logEnd ?? 0) ? [own] : []))
@@ -98,9 +98,10 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
 
 async function shareOffsetRows(admin: Admin, groupId: string): Promise<readonly OffsetRow[]> {
   const epochs = new Map((await admin.shareGroups.offsets(groupId)).map((one) => [key(one), one.leaderEpoch]))
-  return (await admin.groups.lag(groupId)).partitions.map(({ offset, end, lag, member, ...place }) => ({
-    ...place,
-    committed: offset === null ? null : { ...place, offset, leaderEpoch: epochs.get(key(place)) ?? -1 },
+  return (await admin.groups.lag(groupId)).partitions.map(({ offset, end, lag, member, ...topicPartition }) => ({
+    ...topicPartition,
+    committed:
+      offset === null ? null : { ...topicPartition, offset, leaderEpoch: epochs.get(key(topicPartition)) ?? -1 },
     logEnd: end,
     lag,
     member,
@@ -132,7 +133,7 @@ function shareOffsetLines(
     groupId,
     row.topic,
     row.partition,
-    ...(verbose ? [known(row.committed?.leaderEpoch)] : []),
+    ...(verbose ? [epochOrNull(row.committed?.leaderEpoch)] : []),
     row.committed?.offset ?? null,
     row.logEnd,
     row.lag,
@@ -158,7 +159,7 @@ function offsetLines(groupId: string, rows: readonly OffsetRow[], verbose: boole
     groupId,
     topic,
     partition,
-    ...(verbose ? [known(committed?.leaderEpoch)] : []),
+    ...(verbose ? [epochOrNull(committed?.leaderEpoch)] : []),
     committed?.offset ?? null,
     logEnd,
     lag,
@@ -170,7 +171,7 @@ function offsetLines(groupId: string, rows: readonly OffsetRow[], verbose: boole
 }
 
 /** Epochs are negative if they are unknown. */
-function known(epoch: number | undefined): number | null {
+function epochOrNull(epoch: number | undefined): number | null {
   return epoch === undefined || epoch < 0 ? null : epoch
 }
 
@@ -203,7 +204,7 @@ function memberLines({ groupId, assignmentEpoch, members }: GroupDescription, ve
     member.assignment.length,
     ...(verbose
       ? [
-          known(member.epoch),
+          epochOrNull(member.epoch),
           assignmentText(member.assignment),
           assignmentEpoch,
           assignmentText(member.target ?? []),
@@ -218,7 +219,7 @@ function memberLines({ groupId, assignmentEpoch, members }: GroupDescription, ve
 function assignmentText(assignment: readonly TopicPartition[]): string | null {
   if (assignment.length === 0) return null
   return [...Map.groupBy(assignment, ({ topic }) => topic)]
-    .map(([topic, places]) => `${topic}:${places.map(({ partition }) => partition).join(',')}`)
+    .map(([topic, topicPartitions]) => `${topic}:${topicPartitions.map(({ partition }) => partition).join(',')}`)
     .join(';')
 }
 
@@ -237,10 +238,10 @@ function stateLines(group: GroupDescription, verbose: boolean): readonly string[
       : []),
     { title: '#MEMBERS' },
   ]
-  const place = `${addressText(coordinator)}  (${coordinator.id})`
+  const topicPartition = `${formatAddress(coordinator)}  (${coordinator.id})`
   const epochs = verbose ? [epoch, assignmentEpoch] : []
   const strategy = assignor === '' ? null : assignor
-  return kafkaLines(columns, [[group.groupId, place, strategy, state, ...epochs, members.length]])
+  return kafkaLines(columns, [[group.groupId, topicPartition, strategy, state, ...epochs, members.length]])
 }
 
 function asJson({ groupId, ...group }: GroupDescription, rows: readonly OffsetRow[]): unknown {
@@ -253,7 +254,7 @@ function asJson({ groupId, ...group }: GroupDescription, rows: readonly OffsetRo
       currentOffset: committed?.offset ?? null,
       logEndOffset: logEnd,
       lag,
-      leaderEpoch: known(committed?.leaderEpoch),
+      leaderEpoch: epochOrNull(committed?.leaderEpoch),
       metadata: committed?.metadata ?? null,
       memberId: member?.memberId ?? null,
       host: member?.host ?? null,

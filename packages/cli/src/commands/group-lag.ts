@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countOf, durationText, MillraceError } from '@millrace/base'
+import { pluralize, durationText, MillraceError } from '@millrace/base'
 import type {
   GroupLag,
   GroupRebalances,
@@ -12,7 +12,7 @@ import { connectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, type HttpEndpoint, httpEndpoints, HttpRejection, namedEndpoints } from '../http-endpoints.ts'
-import { print, printError, printJson, printTable, shown, watchReader } from '../output.ts'
+import { print, printError, printJson, printTable, displayName, watchReader } from '../output.ts'
 import { secondsCell } from '../times.ts'
 
 export interface LagOptions extends ClusterOptions {
@@ -22,10 +22,10 @@ export interface LagOptions extends ClusterOptions {
 
 /** Shows the lag of all groups, one per line, or the partitions of the given groups, with the time until retention deletes unread records. */
 export async function groupLag(names: readonly string[], options: LagOptions): Promise<void> {
-  const endpoints = await endpointsOf(options)
+  const endpoints = await findEndpoints(options)
   if (names.length === 0) return showAll(endpoints, options)
   for (const name of new Set(names)) {
-    const group = await ofGroup<GroupLag>(endpoints, name, '')
+    const group = await fetchGroup<GroupLag>(endpoints, name, '')
     if (options.json === true) printJson(group)
     else showGroup(group)
   }
@@ -33,12 +33,14 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
 
 /** Shows the last rebalances of a group: cause, duration, and the partitions that moved. */
 export async function groupRebalances(name: string, options: LagOptions & { readonly moves?: boolean }): Promise<void> {
-  const response = await ofGroup<GroupRebalances>(await endpointsOf(options), name, '/rebalances')
+  const response = await fetchGroup<GroupRebalances>(await findEndpoints(options), name, '/rebalances')
   if (options.json === true) return printJson(response)
   const { group, state, watchedSince, count, totalMs, reasons, rebalances } = response
   const kinds = Object.entries(reasons).map(([reason, times]) => `${reason} ${times}`)
-  const sum = count === 0 ? 'no rebalances' : `${countOf(count, 'rebalance')}, ${durationText(totalMs)} in all`
-  print(`${shown(group)} is ${state}; ${sum} since ${watchedSince}${count === 0 ? '' : `: ${kinds.join(', ')}`}\n`)
+  const sum = count === 0 ? 'no rebalances' : `${pluralize(count, 'rebalance')}, ${durationText(totalMs)} in all`
+  print(
+    `${displayName(group)} is ${state}; ${sum} since ${watchedSince}${count === 0 ? '' : `: ${kinds.join(', ')}`}\n`,
+  )
   if (rebalances.length === 0) return
   print('\n')
   printTable(
@@ -59,7 +61,9 @@ function printMoves(generation: number, moves: readonly RebalanceMove[]): void {
   if (moves.length === 0) return
   print(`\nGeneration ${generation} moved\n`)
   for (const { topic, partitions, from, to } of moves)
-    print(`  ${topic ?? 'a deleted topic'}:${partitions.join(',')} from ${shown(from ?? 'nobody')} to ${shown(to)}\n`)
+    print(
+      `  ${topic ?? 'a deleted topic'}:${partitions.join(',')} from ${displayName(from ?? 'nobody')} to ${displayName(to)}\n`,
+    )
 }
 
 const MAX_CAUSES_SHOWN = 4
@@ -73,7 +77,7 @@ function causesText(causes: readonly RebalanceCause[]): string {
   return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ')
 }
 
-async function endpointsOf(options: LagOptions): Promise<readonly HttpEndpoint[]> {
+async function findEndpoints(options: LagOptions): Promise<readonly HttpEndpoint[]> {
   if (options.http === undefined)
     return withClient(options, async (client, connection) => httpEndpoints(client, await httpAccess(connection)))
   watchReader({ outlivesReader: false })
@@ -82,13 +86,13 @@ async function endpointsOf(options: LagOptions): Promise<readonly HttpEndpoint[]
 
 /** Each node reports the groups that it coordinates. If a node does not respond, the groups of the others are shown before the error. */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
-  const answers = await Promise.allSettled(
+  const responses = await Promise.allSettled(
     endpoints.map((endpoint) => getJson<{ readonly groups: readonly GroupSummary[] }>(endpoint, '/groups')),
   )
-  const groups = answers
+  const groups = responses
     .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .toSorted((a, b) => (a.group < b.group ? -1 : 1))
-  const failed = answers.filter((one) => one.status === 'rejected').map(({ reason }) => reason as MillraceError)
+  const failed = responses.filter((one) => one.status === 'rejected').map(({ reason }) => reason as MillraceError)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
   else if (groups.length > 0) printTable(SUMMARY, groups.map(summaryCells))
@@ -154,24 +158,24 @@ function retentionText({ secondsToRetention, losesRecords }: LagStatus): string 
   return secondsToRetention === 0 ? 'passed' : secondsCell(secondsToRetention)
 }
 
-const TRIES = 10
+const MAX_ATTEMPTS = 10
 const PAUSE_MS = 300
 
 /** Asks the coordinator of the group. Waits if it is still loading or has not been elected yet. */
-async function ofGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
+async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
   const path = `/groups/${encodeURIComponent(name)}${what}`
   for (let tries = 1; ; tries++) {
     try {
-      return await ofCoordinator<T>(endpoints, path)
+      return await fetchFromCoordinator<T>(endpoints, path)
     } catch (error) {
       const waits = error instanceof HttpRejection && /^COORDINATOR_|^NOT_COORDINATOR/.test(error.error)
-      if (!waits || tries === TRIES) throw error
+      if (!waits || tries === MAX_ATTEMPTS) throw error
       await sleep(PAUSE_MS)
     }
   }
 }
 
-async function ofCoordinator<T>(endpoints: readonly HttpEndpoint[], path: string): Promise<T> {
+async function fetchFromCoordinator<T>(endpoints: readonly HttpEndpoint[], path: string): Promise<T> {
   let failure: unknown = new MillraceError('UNREACHABLE', 'The cluster has no running brokers.')
   for (const endpoint of endpoints) {
     try {

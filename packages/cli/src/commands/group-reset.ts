@@ -1,12 +1,19 @@
-import { commandText, countOf, MillraceError } from '@millrace/base'
+import { commandText, pluralize, MillraceError } from '@millrace/base'
 import type { Admin, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { kafkaLines, print, printError, printJson, shown } from '../output.ts'
-import { edges, partitionText as text, unavailable } from '../partition-edges.ts'
+import { kafkaLines, print, printError, printJson, displayName } from '../output.ts'
+import { boundaryOffsets, partitionText as text, unavailableError } from '../boundary-offsets.ts'
 import { changeLine } from '../setting-changes.ts'
-import { type Scope, type ScopeOptions, scopeOf, type Target, type TargetOptions, targetOf } from './group-targets.ts'
+import {
+  type Scope,
+  type ScopeOptions,
+  parseScope,
+  type Target,
+  type TargetOptions,
+  parseTarget,
+} from './group-targets.ts'
 
 interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions {
   readonly dryRun?: boolean
@@ -20,8 +27,8 @@ interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions {
 
 /** Changes the committed offsets or start offsets of a group without members and prints them; with `dryRun` it only prints them. */
 export async function resetOffsets(groupId: string, options: ResetOptions): Promise<void> {
-  const target = targetOf(options, groupId, Date.now())
-  const scope = scopeOf(options, target)
+  const target = parseTarget(options, groupId, Date.now())
+  const scope = parseScope(options, target)
   if (options.dryRun === true && options.execute === true)
     throw new UsageError('--dry-run and --execute cannot be combined.', 'Use one of them.')
   await withClient(options, async ({ admin }) => {
@@ -29,8 +36,8 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     const groups = isShareGroup(group, options) ? admin.shareGroups : admin.groups
     rejectActive(group)
     const committed = await groups.offsets(groupId)
-    const places = scope === null ? [] : await placesIn(admin, groupId, { scope, committed })
-    const plan = await planned(admin, target, { places, committed })
+    const topicPartitions = scope === null ? [] : await selectPartitions(admin, groupId, { scope, committed })
+    const plan = await planned(admin, target, { topicPartitions, committed })
     if (options.dryRun !== true) await groups.alterOffsets(groupId, plan)
     await printPlan(groupId, plan, options)
     if (options.dryRun !== true && options.json !== true) printReplaced(committed, plan)
@@ -48,7 +55,7 @@ function printReplaced(committed: readonly NewOffset[], plan: readonly NewOffset
 
 function isShareGroup({ groupId, type, state }: GroupDescription, { share = false }: ResetOptions): boolean {
   if (type === 'share' || !share || state === 'Dead') return share || type === 'share'
-  throw new MillraceError('REQUEST_REFUSED', `Group ${shown(groupId)} is not a share group.`, {
+  throw new MillraceError('REQUEST_REFUSED', `Group ${displayName(groupId)} is not a share group.`, {
     fix: 'Leave out --share, or use another group name.',
   })
 }
@@ -57,7 +64,7 @@ function rejectActive({ groupId, state, members }: GroupDescription): void {
   if (state === 'Empty' || state === 'Dead') return
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Group ${shown(groupId)} is ${state} and has ${countOf(members.length, 'member')}. Offsets can be reset only while the group is inactive.`,
+    `Group ${displayName(groupId)} is ${state} and has ${pluralize(members.length, 'member')}. Offsets can be reset only while the group is inactive.`,
     {
       fix: `Stop its consumers (millrace group describe ${commandText(groupId)} --members lists them), or wait until their sessions time out, then try again.`,
     },
@@ -68,7 +75,7 @@ interface Known {
   readonly committed: readonly NewOffset[]
 }
 
-async function placesIn(
+async function selectPartitions(
   admin: Admin,
   groupId: string,
   { scope, committed }: Known & { readonly scope: Scope },
@@ -80,10 +87,10 @@ async function placesIn(
         return all.map((partition) => ({ topic, partition }))
       }),
     )
-    return [...new Map(named.flat().map((place) => [text(place), place])).values()]
+    return [...new Map(named.flat().map((topicPartition) => [text(topicPartition), topicPartition])).values()]
   }
   if (committed.length > 0) return committed.map(({ topic, partition }) => ({ topic, partition }))
-  throw new MillraceError('REQUEST_REFUSED', `Group ${shown(groupId)} has no committed offsets.`, {
+  throw new MillraceError('REQUEST_REFUSED', `Group ${displayName(groupId)} has no committed offsets.`, {
     fix: 'Check the name of the group (millrace group list), or use --topic to set its first offsets.',
   })
 }
@@ -91,48 +98,58 @@ async function placesIn(
 async function planned(
   admin: Admin,
   target: Target,
-  { places, committed }: Known & { readonly places: readonly TopicPartition[] },
+  { topicPartitions, committed }: Known & { readonly topicPartitions: readonly TopicPartition[] },
 ): Promise<readonly NewOffset[]> {
-  const present = new Map(committed.map((offset) => [text(offset), offset.offset]))
+  const committedOffsets = new Map(committed.map((offset) => [text(offset), offset.offset]))
   switch (target.kind) {
     case 'earliest':
     case 'latest':
-      return resolved(admin, places, target.kind)
+      return resolveOffsets(admin, topicPartitions, target.kind)
     case 'time':
-      return resolved(admin, places, { timestamp: target.timestamp })
+      return resolveOffsets(admin, topicPartitions, { timestamp: target.timestamp })
     case 'offset':
-      return resolved(admin, places, { offset: target.by })
+      return resolveOffsets(admin, topicPartitions, { offset: target.by })
     case 'shift':
-      return resolved(admin, places, { offsets: places.map((one) => shifted(one, present.get(text(one)), target.by)) })
+      return resolveOffsets(admin, topicPartitions, {
+        offsets: topicPartitions.map((one) => shiftOffset(one, committedOffsets.get(text(one)), target.by)),
+      })
     case 'plan':
-      return resolved(admin, target.offsets, { offsets: target.offsets.map(({ offset }) => offset) })
+      return resolveOffsets(admin, target.offsets, { offsets: target.offsets.map(({ offset }) => offset) })
     default:
-      return current(admin, places, present)
+      return currentOffsets(admin, topicPartitions, committedOffsets)
   }
 }
 
 /** The committed offsets, and the end of partitions without one. */
-async function current(
+async function currentOffsets(
   admin: Admin,
-  places: readonly TopicPartition[],
-  present: ReadonlyMap<string, number>,
+  topicPartitions: readonly TopicPartition[],
+  committedOffsets: ReadonlyMap<string, number>,
 ): Promise<readonly NewOffset[]> {
-  const open = places.filter((place) => !present.has(text(place)))
-  const ends = new Map((await edges(admin, open, 'latest')).map((end) => [text(end), end]))
-  return places.map((place) => ends.get(text(place)) ?? { ...place, offset: present.get(text(place)) as number })
+  const open = topicPartitions.filter((topicPartition) => !committedOffsets.has(text(topicPartition)))
+  const ends = new Map((await boundaryOffsets(admin, open, 'latest')).map((end) => [text(end), end]))
+  return topicPartitions.map(
+    (topicPartition) =>
+      ends.get(text(topicPartition)) ?? {
+        ...topicPartition,
+        offset: committedOffsets.get(text(topicPartition)) as number,
+      },
+  )
 }
 
-function shifted(place: TopicPartition, present: number | undefined, by: number): number {
-  if (present !== undefined) return present + by
-  throw new MillraceError('REQUEST_REFUSED', `--shift-by: there is no committed offset for ${text(place)}.`, {
+function shiftOffset(topicPartition: TopicPartition, committedOffsets: number | undefined, by: number): number {
+  if (committedOffsets !== undefined) return committedOffsets + by
+  throw new MillraceError('REQUEST_REFUSED', `--shift-by: there is no committed offset for ${text(topicPartition)}.`, {
     fix: 'Use --all-topics, which includes only partitions with a committed offset, or set a first one with --to-earliest or --to-latest.',
   })
 }
 
 /** Warns where the new offset is not the one that was asked for. */
-async function resolved(...[admin, places, to]: Parameters<typeof planOffsets>): Promise<readonly NewOffset[]> {
-  return (await planOffsets(admin, places, to)).map((one, at) => {
-    if (one === null) throw unavailable(places[at] as TopicPartition)
+async function resolveOffsets(
+  ...[admin, topicPartitions, to]: Parameters<typeof planOffsets>
+): Promise<readonly NewOffset[]> {
+  return (await planOffsets(admin, topicPartitions, to)).map((one, at) => {
+    if (one === null) throw unavailableError(topicPartitions[at] as TopicPartition)
     const { topic, partition, offset, start, end, wanted } = one
     if (wanted === null) warn(`${text(one)} has no record at or after that time. The latest offset is used.`)
     else if (offset !== wanted)

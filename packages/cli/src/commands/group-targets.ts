@@ -1,7 +1,7 @@
-import { durationIn } from '@millrace/base'
+import { parseDuration } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
 import { UsageError } from '../failure.ts'
-import { givenTime } from '../times.ts'
+import { parseTimeArgument } from '../times.ts'
 import { readOffsets } from './offsets-file.ts'
 
 /** The new position of a group: a position that every partition has, a time, or an offset for each partition. */
@@ -36,7 +36,7 @@ const TARGETS =
   '--to-earliest, --to-latest, --to-current, --to-offset N, --shift-by N, --by-duration PT1H, --to-datetime 2026-01-31T12:00:00Z or --from-file FILE'
 
 /** Returns the new position from the options. Throws `UsageError` unless there is exactly one. */
-export function targetOf(options: TargetOptions, groupId: string, nowMs: number): Target {
+export function parseTarget(options: TargetOptions, groupId: string, nowMs: number): Target {
   const { toEarliest, toLatest, toCurrent, toOffset, shiftBy, byDuration, toDatetime, fromFile } = options
   const targets: Target[] = []
   if (toEarliest === true) targets.push({ kind: 'earliest' })
@@ -54,7 +54,7 @@ export function targetOf(options: TargetOptions, groupId: string, nowMs: number)
 }
 
 function timeAgo(text: string, nowMs: number): number {
-  const duration = durationIn(text)
+  const duration = parseDuration(text)
   if (Number.isNaN(duration))
     throw new UsageError(
       `--by-duration: "${text}" is not a duration`,
@@ -64,7 +64,7 @@ function timeAgo(text: string, nowMs: number): number {
 }
 
 function timeAt(text: string): number {
-  const timestamp = /^\d+$/.test(text) ? Number.NaN : givenTime(text)
+  const timestamp = /^\d+$/.test(text) ? Number.NaN : parseTimeArgument(text)
   if (!(timestamp >= 0))
     throw new UsageError(
       `--to-datetime: "${text}" is not a valid time after 1970`,
@@ -74,7 +74,7 @@ function timeAt(text: string): number {
 }
 
 /** Returns the selected partitions; null if a file lists them. Throws `UsageError`. */
-export function scopeOf({ allTopics, topic }: ScopeOptions, target: Target): Scope | null {
+export function parseScope({ allTopics, topic }: ScopeOptions, target: Target): Scope | null {
   const given = topic ?? []
   if (target.kind === 'plan') {
     if (allTopics === true || given.length > 0)

@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { GroupListing } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { kafkaLines, print, printError, printJson, shown } from '../output.ts'
+import { kafkaLines, print, printError, printJson, displayName } from '../output.ts'
 
 const STATES = ['Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling', 'Dead']
 const TYPES = ['Classic', 'Consumer', 'Share', 'Streams']
@@ -16,47 +16,47 @@ interface ListOptions extends ClusterOptions {
 
 /** Lists groups, on request with types and states. Non-consumer groups are listed only with `--others`. */
 export async function listGroups(options: ListOptions): Promise<void> {
-  const states = choices('--state', options.state, STATES)
-  const types = choices('--type', options.type, TYPES)
+  const states = parseChoices('--state', options.state, STATES)
+  const types = parseChoices('--type', options.type, TYPES)
   await withClient(options, async ({ admin }) => {
     const groups = (await admin.groups.list()).filter(
       (group) =>
-        (options.others === true || isOfConsumers(group)) &&
+        (options.others === true || isConsumerGroup(group)) &&
         (states === null || states.has(group.state)) &&
-        (types === null || types.has(shownType(group))),
+        (types === null || types.has(displayType(group))),
     )
     if (options.json === true) for (const { groupId, ...group } of groups) printJson({ group: groupId, ...group })
     else if (groups.length === 0) printError('No groups were found.\n')
-    else print(`${listing(groups, options).join('\n')}\n`)
+    else print(`${formatGroups(groups, options).join('\n')}\n`)
   })
 }
 
-function listing(groups: readonly GroupListing[], { state, type }: ListOptions): readonly string[] {
+function formatGroups(groups: readonly GroupListing[], { state, type }: ListOptions): readonly string[] {
   const names = groups.map(({ groupId }) => groupId)
-  if (state === undefined && type === undefined) return names.map(shown)
+  if (state === undefined && type === undefined) return names.map(displayName)
   const columns = [{ title: 'GROUP', width: Math.max(15, ...names.map((name) => name.length)) + 10 }]
   if (type !== undefined) columns.push({ title: 'TYPE', width: 20 })
   if (state !== undefined) columns.push({ title: 'STATE', width: 20 })
   const rows = groups.map((group) => [
     group.groupId,
-    ...(type === undefined ? [] : [shownType(group)]),
+    ...(type === undefined ? [] : [displayType(group)]),
     ...(state === undefined ? [] : [group.state]),
   ])
   return kafkaLines(columns, rows)
 }
 
-function shownType({ type, protocolType }: GroupListing): string {
+function displayType({ type, protocolType }: GroupListing): string {
   if (protocolType === 'streams') return 'Streams'
   return `${type.slice(0, 1).toUpperCase()}${type.slice(1)}`
 }
 
 /** Whether a group is a consumer group, a share group or a streams application. A group that only has committed offsets has an empty protocol type. */
-export function isOfConsumers({ protocolType }: { readonly protocolType: string }): boolean {
+export function isConsumerGroup({ protocolType }: { readonly protocolType: string }): boolean {
   return ['consumer', 'share', 'streams', ''].includes(protocolType)
 }
 
 /** Parses a list such as `stable,empty`; null means all. */
-function choices(option: string, given: true | string | undefined, known: readonly string[]): Set<string> | null {
+function parseChoices(option: string, given: true | string | undefined, known: readonly string[]): Set<string> | null {
   if (given === undefined || given === true) return null
   const names = given.split(',').map((name) => name.trim().toLowerCase())
   const found = names.map((name) => known.find((one) => one.toLowerCase() === name))
@@ -83,13 +83,13 @@ export async function deleteGroups(names: readonly string[], options: ClusterOpt
         printJson({ group, deleted: failures[at] === null, error: failures[at]?.message ?? null })
     else if (deleted.length > 0)
       print(
-        `Deletion of requested consumer groups (${deleted.map((name) => `'${shown(name)}'`).join(', ')}) was successful.\n`,
+        `Deletion of requested consumer groups (${deleted.map((name) => `'${displayName(name)}'`).join(', ')}) was successful.\n`,
       )
     const failed = failures.filter((failure) => failure !== null)
     const [first] = failed as readonly (Error & { readonly fix?: string | null })[]
     if (failed.length === 1) throw first
     if (first !== undefined)
-      throw new MillraceError('REQUEST_REFUSED', failed.map(({ message }) => shown(message)).join('\n'), {
+      throw new MillraceError('REQUEST_REFUSED', failed.map(({ message }) => displayName(message)).join('\n'), {
         cause: first,
         fix: first.fix ?? 'Check the logs of the brokers.',
       })

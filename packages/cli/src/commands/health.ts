@@ -1,4 +1,4 @@
-import { addressText, countOf, MillraceError } from '@millrace/base'
+import { formatAddress, pluralize, MillraceError } from '@millrace/base'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpGet } from '../http-access.ts'
@@ -32,7 +32,7 @@ export async function health(options: HealthOptions): Promise<void> {
     if (options.json === true) printJson({ clusterId, controllerId, brokers: brokers.length })
     else
       print(
-        `Cluster ${clusterId}: ${countOf(brokers.length, 'broker')} ${brokers.length === 1 ? 'serves' : 'serve'} clients.\n`,
+        `Cluster ${clusterId}: ${pluralize(brokers.length, 'broker')} ${brokers.length === 1 ? 'serves' : 'serve'} clients.\n`,
       )
   })
 }
@@ -42,11 +42,13 @@ function plainAddress(node: NodeConfig | null | undefined): string | undefined {
   const listener = node?.listeners.find(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
   if (listener === undefined) return undefined
   const { host, port } = listener.bind
-  return addressText({ host: ['', '0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host, port })
+  return formatAddress({ host: ['', '0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host, port })
 }
 
 async function nodeHealth(endpoint: string, json: boolean): Promise<void> {
-  const readiness = await ask(`${endpoint.replace(/(?<=:\/\/)(0\.0\.0\.0|\[::\])?(?=:\d+$)/, '127.0.0.1')}/readyz`)
+  const readiness = await fetchReadiness(
+    `${endpoint.replace(/(?<=:\/\/)(0\.0\.0\.0|\[::\])?(?=:\d+$)/, '127.0.0.1')}/readyz`,
+  )
   if (json) printJson(readiness)
   else if (readiness.ready) print('The node is ready.\n')
   if (readiness.ready) return
@@ -55,7 +57,7 @@ async function nodeHealth(endpoint: string, json: boolean): Promise<void> {
   })
 }
 
-async function ask(url: string): Promise<Readiness> {
+async function fetchReadiness(url: string): Promise<Readiness> {
   try {
     // The certificate need not name the address inside the machine, and nothing secret is sent.
     const { body } = await httpGet(url, { tls: { rejectUnauthorized: false }, authorization: null }, TIMEOUT_MS)

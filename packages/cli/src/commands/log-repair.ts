@@ -6,7 +6,7 @@ import { type LogRepair, repairPartitionLog } from '@millrace/server'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
 import { print, printJson, watchReader } from '../output.ts'
-import { withOwnName } from '../own-name.ts'
+import { withProgramName } from '../program-name.ts'
 
 interface RepairOptions {
   readonly dryRun?: boolean
@@ -23,14 +23,14 @@ export async function repairLog(given: string, { dryRun = false, json = false }:
       `${given} is not a partition directory.`,
       'Specify a directory in log.dirs named TOPIC-PARTITION, such as data/orders-0.',
     )
-  const request = { disk: new NodeDisk(), dir, dryRun, reads: showProgress }
+  const request = { disk: new NodeDisk(), dir, dryRun, onProgress: showProgress }
   const repair = await repairPartitionLog(request, lockDirectory)
   if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
-  if (json) return printJson({ partition: name, dryRun, ...described(repair) })
-  print(sentences(name, repair, dryRun))
+  if (json) return printJson({ partition: name, dryRun, ...toJson(repair) })
+  print(formatRepair(name, repair, dryRun))
   if (dryRun || repair.kind === 'whole') return
   const elect = `millrace topic elect ${commandText(topic)} --partition ${partition} --unclean`
-  print(withOwnName(`Start the node. If the partition has no leader then, run:\n  ${elect}\n`))
+  print(withProgramName(`Start the node. If the partition has no leader then, run:\n  ${elect}\n`))
 }
 
 function showProgress(bytes: number, total: number): void {
@@ -38,13 +38,13 @@ function showProgress(bytes: number, total: number): void {
     commandProcess().stderr.write(`\rreading the log: ${Math.floor((100 * bytes) / Math.max(total, 1))} %`)
 }
 
-function described(repair: LogRepair): object {
+function toJson(repair: LogRepair): object {
   if (repair.kind === 'whole') return { damaged: false }
   const { logStart, endOffset, lost, copies } = repair
   return { damaged: true, logStart, endOffset, lost, copies }
 }
 
-function sentences(name: string, repair: LogRepair, dryRun: boolean): string {
+function formatRepair(name: string, repair: LogRepair, dryRun: boolean): string {
   if (repair.kind === 'whole') return `Every record of ${name} can be read. Nothing was changed.\n`
   const { lost, copies } = repair
   const ranges = lost.map(({ from, to }) => (to === from + 1 ? `${from}` : `${from} to ${to - 1}`)).join(', ')

@@ -8,7 +8,7 @@ import {
   movedTopics,
   moveProgress,
   nextStep,
-  problemsIn,
+  listProblems,
   unlistedGroups,
   type CopyState,
 } from '@millrace/migration'
@@ -27,7 +27,7 @@ interface StatusOptions extends MigrateOptions {
 export async function status(options: StatusOptions): Promise<void> {
   await withClient(options, async (target, connection) => {
     const problems: string[] = []
-    await using source = await sourceOf(options, problems)
+    await using source = await tryOpenSource(options, problems)
     const topics = await (source === null ? movedTopics(target) : moveProgress(source, target))
     const { copies, problems: ofNodes } = migrationState(topics, await nodeViews(target, connection, options.http))
     problems.push(...ofNodes)
@@ -38,14 +38,14 @@ export async function status(options: StatusOptions): Promise<void> {
         ...(await checkAccess({ source, target })).flatMap((one) => (one.blocksPromotion ? one.message : [])),
       )
     const found = { copies, groups, problems }
-    if (problemsIn(found).length > 0) commandProcess().exitCode = 1
-    if (options.json === true) printJson({ ...found, copies: copies.map(lineOf) })
+    if (listProblems(found).length > 0) commandProcess().exitCode = 1
+    if (options.json === true) printJson({ ...found, copies: copies.map(formatLine) })
     else show(found)
   })
 }
 
 /** When the source is down, what the nodes know matters most. */
-async function sourceOf({ from }: StatusOptions, problems: string[]): Promise<Client | null> {
+async function tryOpenSource({ from }: StatusOptions, problems: string[]): Promise<Client | null> {
   if (from === undefined) return null
   return openSource(from).catch((error: unknown) => {
     if (!(error instanceof MillraceError && ['UNREACHABLE', 'REQUEST_REFUSED'].includes(error.code))) throw error
@@ -54,7 +54,7 @@ async function sourceOf({ from }: StatusOptions, problems: string[]): Promise<Cl
   })
 }
 
-function lineOf({ name, behindMs, ...copy }: CopyState) {
+function formatLine({ name, behindMs, ...copy }: CopyState) {
   return { topic: name, ...copy, behindSeconds: behindMs === null ? null : Math.floor(behindMs / 1_000) }
 }
 
@@ -65,7 +65,7 @@ function show(found: MigrationState): void {
     printTable(
       ['TOPIC', 'COPY OF', 'PARTITIONS', 'MISSING', 'BEHIND', 'STATE'],
       copies
-        .map(lineOf)
+        .map(formatLine)
         .map(({ topic, source, partitions, missing, behindSeconds, state }) => [
           topic,
           source,
@@ -82,7 +82,7 @@ function show(found: MigrationState): void {
       groups.map(({ group, state }) => [group, state]),
     )
   }
-  for (const problem of problemsIn(found)) print(`${problem}\n`)
+  for (const problem of listProblems(found)) print(`${problem}\n`)
   for (const warning of copies.flatMap(({ warnings }) => warnings)) print(`Warning: ${warning}\n`)
   note(nextStep(found))
 }

@@ -1,23 +1,23 @@
-import { countOf, durationText, sizeText } from '@millrace/base'
+import { pluralize, durationText, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
   type CopyEnds,
   type CopyState,
   groupProgress,
   migrationState,
-  moveBack,
+  failBack,
   type MovedTopic,
   planMove,
   promote,
   promoteWithoutSource,
   settledEnds,
-  shareGroupsOf,
+  findShareGroups,
   startMove,
   verifyMove,
 } from '@millrace/migration'
 import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
-import { type MigrateOptions, namedCopies, withBoth } from '../migration/clusters.ts'
+import { type MigrateOptions, matchMirrorTopics, withClusters } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
 import { note, print, printJson } from '../output.ts'
 import { WaitingLine } from '../waiting-line.ts'
@@ -38,14 +38,14 @@ const MAX_PROBLEMS = 20
 const RESPONSE_MS = 1_000
 
 export async function plan(topics: readonly string[], options: StartOptions): Promise<void> {
-  await withBoth(options, async (source, target) => {
-    const found = await planMove(source, target, { topics, ...prefixOf(options) })
+  await withClusters(options, async (source, target) => {
+    const found = await planMove(source, target, { topics, ...prefixOption(options) })
     const isBlocked = found.notes.some(({ kind }) => kind === 'blocks')
     if (isBlocked) commandProcess().exitCode = 1
     if (options.json === true) return printJson(found)
     const size = found.bytes === null ? 'of unknown size' : sizeText(found.bytes)
     const time = found.seconds === null ? '' : `, about ${durationText(found.seconds * 1_000)}`
-    print(`${countOf(found.topics, 'topic')}, ${countOf(found.partitions, 'partition')}, ${size}${time}.\n`)
+    print(`${pluralize(found.topics, 'topic')}, ${pluralize(found.partitions, 'partition')}, ${size}${time}.\n`)
     for (const { kind, message, fix } of found.notes)
       print(`${kind === 'blocks' ? 'Will not work' : 'Note'}: ${message}${fix === null ? '' : ` ${fix}`}\n`)
     const prefix = options.prefix === undefined ? [] : ['--prefix', options.prefix]
@@ -55,8 +55,8 @@ export async function plan(topics: readonly string[], options: StartOptions): Pr
 }
 
 export async function start(topics: readonly string[], options: StartOptions): Promise<void> {
-  await withBoth(options, async (source, target) => {
-    const started = await startMove(source, target, { topics, ...prefixOf(options) })
+  await withClusters(options, async (source, target) => {
+    const started = await startMove(source, target, { topics, ...prefixOption(options) })
     const { created, known, refused, leftOut } = started
     if (options.json === true) printJson(started)
     else {
@@ -78,10 +78,10 @@ function leftOutText(topics: readonly string[]): string {
 }
 
 export async function verify(names: readonly string[], options: MigrateOptions): Promise<void> {
-  await withBoth(options, async (source, target) => {
-    const topics = await namedCopies(target, names)
+  await withClusters(options, async (source, target) => {
+    const topics = await matchMirrorTopics(target, names)
     let [partitions, records, different] = [0, 0, 0]
-    await withProgress(`Comparing ${countOf(topics.length, 'topic')}`, async (onRecords) => {
+    await withProgress(`Comparing ${pluralize(topics.length, 'topic')}`, async (onRecords) => {
       for await (const one of verifyMove({ source, target }, topics, { onRecords })) {
         partitions++
         records += one.records
@@ -92,15 +92,15 @@ export async function verify(names: readonly string[], options: MigrateOptions):
     })
     if (different > 0) commandProcess().exitCode = 1
     if (options.json === true) return
-    const result = different === 0 ? 'all are the same' : `${countOf(different, 'partition')} not the same`
-    print(`${countOf(partitions, 'partition')} with ${countOf(records, 'record')} compared: ${result}.\n`)
+    const result = different === 0 ? 'all are the same' : `${pluralize(different, 'partition')} not the same`
+    print(`${pluralize(partitions, 'partition')} with ${pluralize(records, 'record')} compared: ${result}.\n`)
   })
 }
 
 export async function promoteTopics(names: readonly string[], options: PromoteOptions): Promise<void> {
   if (options.sourceIsLost === true) return promoteLost(names, options)
-  await withBoth(options, async (source, target) => {
-    const topics = await namedCopies(target, names)
+  await withClusters(options, async (source, target) => {
+    const topics = await matchMirrorTopics(target, names)
     const isDryRun = options.dryRun === true
     const done = await promote(source, target, {
       topics: topics.map(({ name }) => name),
@@ -111,8 +111,9 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     if (options.json === true) printJson(done)
     else if (problems.length > 0) printProblems('Not promoted', problems)
     else if (isDryRun) print('Nothing blocks the promotion.\n')
-    else if (promoted.length === 0) print(`${countOf(topics.length, 'topic')} had been promoted before.\n`)
-    else print(`Promoted ${countOf(promoted.length, 'topic')}. ${countOf(groups.length, 'group')} can resume here.\n`)
+    else if (promoted.length === 0) print(`${pluralize(topics.length, 'topic')} had been promoted before.\n`)
+    else
+      print(`Promoted ${pluralize(promoted.length, 'topic')}. ${pluralize(groups.length, 'group')} can resume here.\n`)
     if (left !== null) note(left)
     if (problems.length > 0 || done.isUnfinished === true) commandProcess().exitCode = 1
     if (problems.length > 0) return
@@ -132,7 +133,7 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
     else if (state === 'set back at the source')
       note(`Group ${group} was set back at the source, so here it would skip records. Reset its offsets here too.`)
   const names = topics.map((topic) => topic.source)
-  for (const group of await shareGroupsOf(source, names).catch(() => []))
+  for (const group of await findShareGroups(source, names).catch(() => []))
     note(
       `The progress of share group ${group} is not copied. Set its start offsets here: millrace group reset-offsets --share`,
     )
@@ -149,15 +150,15 @@ interface Loss extends CopyEnds {
 
 async function promoteLost(names: readonly string[], options: PromoteOptions): Promise<void> {
   await withClient(options, async (target, connection) => {
-    const all = await namedCopies(target, names)
+    const all = await matchMirrorTopics(target, names)
     const topics = all.filter(({ isPromoted }) => !isPromoted)
-    const askedMs = Date.now()
+    const requestedMs = Date.now()
     const { copies } = migrationState(topics, await nodeViews(target, connection, options.http))
     const ends = await withProgress('Waiting for replication', () => settledEnds(target, topics))
     if (ends.some(({ isSettled }) => !isSettled)) commandProcess().exitCode = 1
     // Printed first: the information is gone after the promotion, and the command may be interrupted.
     for (const [at, copy] of copies.entries()) {
-      const loss = { topic: copy.name, ...(ends[at] as CopyEnds), ...lossBy(copy, askedMs) }
+      const loss = { topic: copy.name, ...(ends[at] as CopyEnds), ...computeLoss(copy, requestedMs) }
       if (options.json === true) printJson(loss)
       else print(lossText(loss))
     }
@@ -167,20 +168,20 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
       all.map(({ name }) => name),
     )
     if (options.json === true) return
-    if (promoted.length === 0) print(`${countOf(all.length, 'topic')} had been promoted before.\n`)
-    else print(`Promoted ${countOf(promoted.length, 'topic')}.\n`)
+    if (promoted.length === 0) print(`${pluralize(all.length, 'topic')} had been promoted before.\n`)
+    else print(`Promoted ${pluralize(promoted.length, 'topic')}.\n`)
   })
 }
 
-function lossBy({ missing, behindMs }: CopyState, askedMs: number): Pick<Loss, 'missing' | 'since'> {
-  return { missing, since: behindMs === null ? null : new Date(askedMs - behindMs - RESPONSE_MS).toISOString() }
+function computeLoss({ missing, behindMs }: CopyState, requestedMs: number): Pick<Loss, 'missing' | 'since'> {
+  return { missing, since: behindMs === null ? null : new Date(requestedMs - behindMs - RESPONSE_MS).toISOString() }
 }
 
 function lossText({ topic, ends, logEnds, stableEnds, isSettled, missing, since }: Loss): string {
   const amount =
     missing === null
       ? 'the nodes do not know how much is missing'
-      : `${countOf(missing, 'record')} known to be missing, and any that the source received after ${since}`
+      : `${pluralize(missing, 'record')} known to be missing, and any that the source received after ${since}`
   const aborted =
     stableEnds === undefined
       ? ''
@@ -194,16 +195,18 @@ function offsetList(offsets: CopyEnds['ends']): string {
   return offsets.map((offset, partition) => `${partition}:${offset ?? '?'}`).join(' ')
 }
 
-export async function back(names: readonly string[], options: MigrateOptions): Promise<void> {
-  await withBoth(options, async (source, target) => {
-    const topics = await namedCopies(target, names)
-    const done = await withProgress(`Returning ${countOf(topics.length, 'topic')}`, (onRecords) =>
-      moveBack({ source, target }, topics, { onRecords }),
+export async function migrateBack(names: readonly string[], options: MigrateOptions): Promise<void> {
+  await withClusters(options, async (source, target) => {
+    const topics = await matchMirrorTopics(target, names)
+    const done = await withProgress(`Returning ${pluralize(topics.length, 'topic')}`, (onRecords) =>
+      failBack({ source, target }, topics, { onRecords }),
     )
     const { records, groups, reading, problems } = done
     if (options.json === true) printJson(done)
     else {
-      print(`${countOf(records, 'record')} copied back. ${countOf(groups.length, 'group')} can resume at the source.\n`)
+      print(
+        `${pluralize(records, 'record')} copied back. ${pluralize(groups.length, 'group')} can resume at the source.\n`,
+      )
       printProblems('Not returned', problems)
     }
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
@@ -217,7 +220,7 @@ async function withProgress<T>(text: string, work: (onRecords: (records: number)
   const waiting = new WaitingLine(text)
   let all = 0
   try {
-    return await work((records) => (waiting.state = countOf((all += records), 'record')))
+    return await work((records) => (waiting.state = pluralize((all += records), 'record')))
   } finally {
     waiting.end()
   }
@@ -228,6 +231,6 @@ function printProblems(title: string, problems: readonly string[]): void {
   if (problems.length > MAX_PROBLEMS) print(`And ${problems.length - MAX_PROBLEMS} more. To see all: --json\n`)
 }
 
-function prefixOf({ prefix }: StartOptions): { readonly prefix?: string } {
+function prefixOption({ prefix }: StartOptions): { readonly prefix?: string } {
   return prefix === undefined ? {} : { prefix }
 }

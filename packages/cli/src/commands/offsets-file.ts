@@ -1,9 +1,16 @@
-import { countOf } from '@millrace/base'
+import { pluralize, textLines } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
 import { UsageError } from '../failure.ts'
-import { note, shown } from '../output.ts'
+import { note, displayName } from '../output.ts'
 import { readText } from '../text-encoding.ts'
-import { parseTable, type TableRow } from '../text-table.ts'
+
+/** A row of a CSV file that has content. */
+interface TableRow {
+  /** Counted from 1. */
+  readonly line: number
+  readonly text: string
+  readonly cells: readonly string[]
+}
 
 const COLUMNS = ['group', 'topic', 'partition', 'offset']
 
@@ -26,16 +33,16 @@ export function readOffsets(file: string, groupId: string): readonly NewOffset[]
         'Use the form topic,partition,offset in every line, or group,topic,partition,offset, with plain digits.',
       )
     const key = `topic ${entry.topic} partition ${entry.partition}`
-    if (!isOwn) others.push(`line ${line}, of group ${shown(group)}`)
+    if (!isOwn) others.push(`line ${line}, of group ${displayName(group)}`)
     else if (offsets.has(key)) throw new UsageError(`${origin} repeats ${key}`, 'Give one offset for each partition.')
     else offsets.set(key, entry)
   }
   if (offsets.size === 0)
     throw new UsageError(
-      `--from-file: ${file} has no line for group ${shown(groupId)}`,
+      `--from-file: ${file} has no line for group ${displayName(groupId)}`,
       rows.length === 0 ? 'Write the file with --dry-run --export.' : 'Check the first column, which has the group.',
     )
-  if (others.length > 0) note(`Skipped ${countOf(others.length, 'line')} of other groups. The first is ${others[0]}.`)
+  if (others.length > 0) note(`Skipped ${pluralize(others.length, 'line')} of other groups. The first is ${others[0]}.`)
   return [...offsets.values()]
 }
 
@@ -74,4 +81,26 @@ function parseOffset(cells: readonly string[]): NewOffset | null {
 /** Spreadsheets write 1234 as "1,234" or "1 234". */
 function parseInteger(text: string): number {
   return /^(\d{1,15}|\d{1,3}([,\s'’]\d{3}){1,4})$/.test(text) ? Number(text.replaceAll(/\D/g, '')) : Number.NaN
+}
+
+/**
+ * Parses a table as spreadsheets save it, without its empty rows and columns. The separator is the tab, the semicolon or the comma, whichever gives the most
+ * rows with at least `minColumns`. A cell cannot span lines.
+ */
+function parseTable(content: string, minColumns: number): readonly TableRow[] {
+  const lines = textLines(content)
+    .map((text, at) => ({ text, line: at + 1 }))
+    .filter(({ text }) => /[^\s,;"]/.test(text) && !/^"?sep=.?"?$/i.test(text))
+  const countComplete = (table: readonly TableRow[]): number =>
+    table.filter(({ cells }) => cells.length >= minColumns).length
+  const rows = ['\t', ';', ',']
+    .map((separator) => lines.map((row) => ({ ...row, cells: splitCells(row.text, separator) })))
+    .reduce((best, table) => (countComplete(table) > countComplete(best) ? table : best))
+  const used = new Set(rows.flatMap(({ cells }) => cells.flatMap((cell, at) => (cell.trim() === '' ? [] : [at]))))
+  return rows.map((row) => ({ ...row, cells: row.cells.filter((_, at) => used.has(at)) }))
+}
+
+function splitCells(line: string, separator: string): readonly string[] {
+  const cell = new RegExp(`${separator}(?: *"((?:[^"]|"")*)" *(?=${separator}|$)|([^${separator}]*))`, 'g')
+  return [...(separator + line).matchAll(cell)].map(([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain)
 }

@@ -1,20 +1,22 @@
-import { type Codec, MillraceError } from '@millrace/base'
-import type { Producer, ProducerRecord } from '@millrace/client'
 import { isUtf8 } from 'node:buffer'
 import { fstatSync } from 'node:fs'
 import type { Readable } from 'node:stream'
+import { type Codec, MillraceError } from '@millrace/base'
+import type { Producer, ProducerRecord } from '@millrace/client'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { report, UsageError } from '../failure.ts'
 import { inputLines } from '../input-lines.ts'
-import { JsonDocument } from '../json-document.ts'
 import { separatorBytes } from '../key-separator.ts'
 import { LineProducer } from '../line-producer.ts'
 import { note, print, printError, printJson } from '../output.ts'
 import { pairList } from '../pairs.ts'
 import type { Encode, EncodeOptions, RecordEncoder } from '../schemas/record-encoder.ts'
-import { exitCodeOf, onEndSignal } from '../signals.ts'
-import { BYTES, decodedInput, LineNotes } from '../text-encoding.ts'
+import { signalExitCode, onShutdownSignal } from '../signals.ts'
+import { BYTES, decodeInput, LineNotes } from '../text-encoding.ts'
+
+/** How much of the first and last line is inspected. */
+const EDGE_BYTES = 200
 
 interface ProduceOptions extends ClusterOptions, EncodeOptions {
   readonly value?: string
@@ -47,9 +49,9 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   if (options.value !== undefined && hasInput())
     note('Standard input is ignored because --value is given. Omit --value to produce its lines.')
   const acks = options.acks === 'all' ? 'all' : options.acks === '1' ? 1 : 0
-  const place = options.partition === undefined ? { topic } : { topic, partition: options.partition }
+  const target = options.partition === undefined ? { topic } : { topic, partition: options.partition }
   const headers = pairList(options.header).map(([key, value]) => ({ key, value }))
-  const base = headers.length === 0 ? place : { ...place, headers }
+  const base = headers.length === 0 ? target : { ...target, headers }
   const encoder = await encoderFor(topic, options)
   const work = async (producer: Producer): Promise<void> => {
     if (options.value === undefined) return produceInput(producer, { ...options, encoder }, base)
@@ -107,21 +109,21 @@ async function produceInput(
   }
   const notes = new LineNotes()
   const document = new JsonDocument()
-  const parts = partsOf(options, notes)
+  const splitLine = lineSplitter(options, notes)
   const lines = new LineProducer(producer, {
     record: (line, number) => {
       if (options.encoding !== BYTES && options.encoder.value === null) notes.check(number, line)
       document.add(line)
-      return { ...base, ...parts(line, number) }
+      return { ...base, ...splitLine(line, number) }
     },
     json: options.json === true,
     stopped: stopReading,
   })
   let isEnding = false
   const giveUp = (): void => void producer.close({ timeoutMs: 0 })
-  onEndSignal((signal) => {
+  onShutdownSignal((signal) => {
     isEnding = true
-    commandProcess().exitCode = exitCodeOf(signal)
+    commandProcess().exitCode = signalExitCode(signal)
     lines.stop()
     stopReading()
     setTimeout(giveUp, LAST_ACKNOWLEDGEMENTS_MS).unref()
@@ -140,7 +142,7 @@ async function produceInput(
 
 /** Resolves with the error that ended the input, or null. */
 async function read(stdin: Readable, lines: LineProducer, encoding: string | undefined): Promise<Error | null> {
-  const input = decodedInput(stdin as AsyncIterable<Buffer>, encoding)
+  const input = decodeInput(stdin as AsyncIterable<Buffer>, encoding)
   try {
     for await (const chunk of inputLines(input, { keepsReturns: encoding === BYTES })) await lines.add(chunk)
     return null
@@ -155,7 +157,7 @@ async function read(stdin: Readable, lines: LineProducer, encoding: string | und
 }
 
 /** Returns a function that splits a line into key and value. */
-function partsOf(
+function lineSplitter(
   { keySeparator, null: nullText, encoder }: InputOptions,
   notes: LineNotes,
 ): (line: Buffer, number: number) => Pick<ProducerRecord, 'key' | 'value'> {
@@ -178,4 +180,33 @@ function partsOf(
     notes.add(number, `without the key separator "${keySeparator}", written with a null key`)
     return { key: null, value: part(line, encoder.value) }
   }
+}
+
+/** Detects input that is one JSON document, which `produce` would not split into the records that the user expects. */
+class JsonDocument {
+  private first: Buffer | null = null
+  private last: Buffer | null = null
+
+  add(line: Buffer): void {
+    if (line.length < EDGE_BYTES && line.toString().trim() === '') return
+    if (this.first === null) this.first = line
+    else this.last = line
+  }
+
+  /** Null for other input. `hasSchema`: an array on one line is a value that the schema has checked. */
+  advice({ hasSchema }: { readonly hasSchema: boolean }): string | null {
+    const { first, last } = this
+    if (first === null) return null
+    const start = first.toString('utf8', 0, EDGE_BYTES).trim()
+    if (start === '{' && last !== null && lineEnd(last) === '}')
+      return 'The input is multi-line JSON, and each line became a record. Put each object on one line: jq -c . FILE'
+    const isArray = /^\[\s*(?:$|[{["]|-?[\d.]+\s*,)/.test(start) && lineEnd(last ?? first) === ']'
+    if (!isArray || (last === null ? hasSchema : lineEnd(first) === ']')) return null
+    const taken = last === null ? 'it became a single record' : 'each of its lines became a record'
+    return `The input is one JSON array, and ${taken}. For one record per element: jq -c '.[]' FILE`
+  }
+}
+
+function lineEnd(line: Buffer): string {
+  return line.subarray(-EDGE_BYTES).toString().trimEnd().slice(-1)
 }

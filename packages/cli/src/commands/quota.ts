@@ -4,7 +4,7 @@ import { parseRate } from '../byte-sizes.ts'
 import { positive } from '../command-line/options.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { print, printError, printJson, printTable, shown } from '../output.ts'
+import { print, printError, printJson, printTable, displayName } from '../output.ts'
 import { pairs } from '../pairs.ts'
 import { changeLine, valueText } from '../setting-changes.ts'
 
@@ -24,14 +24,14 @@ const NAMES = [...BYTE_RATES, 'request_percentage', 'controller_mutation_rate', 
 /** Lists the quotas in which the given names occur, or all. */
 export async function listQuotas(options: EntityOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const found = await admin.quotas.list(entityOf(options))
+    const found = await admin.quotas.list(parseEntity(options))
     if (options.json === true) for (const { entity, quotas } of found) printJson({ ...entity, quotas })
     else if (found.length === 0) printError('There are no quotas.\n')
-    else printTable(['USER', 'CLIENT', 'IP', 'QUOTA', 'LIMIT'], found.flatMap(rowsOf))
+    else printTable(['USER', 'CLIENT', 'IP', 'QUOTA', 'LIMIT'], found.flatMap(toRows))
   })
 }
 
-function rowsOf({ entity, quotas }: ClientQuotas): (string | number)[][] {
+function toRows({ entity, quotas }: ClientQuotas): (string | number)[][] {
   const names = [entity.user, entity.clientId, entity.ip].map((name) => (name === null ? '(default)' : (name ?? '-')))
   return Object.entries(quotas).map(([quota, limit]) => [...names, quota, limit])
 }
@@ -39,19 +39,19 @@ function rowsOf({ entity, quotas }: ClientQuotas): (string | number)[][] {
 /** Sets some limits of an entity; its others stay. */
 export async function setQuotas(limits: readonly string[], options: EntityOptions): Promise<void> {
   const entity = oneEntity(options)
-  const quotas = Object.fromEntries(Object.entries(pairs(limits)).map(([name, text]) => [name, limitOf(name, text)]))
+  const quotas = Object.fromEntries(Object.entries(pairs(limits)).map(([name, text]) => [name, parseLimit(name, text)]))
   await withClient(options, async ({ admin }) => {
-    const before = await quotasOf(admin, entity)
+    const before = await fetchQuotas(admin, entity)
     await admin.quotas.alter([{ entity, quotas }])
     if (options.json === true) return printJson({ ...entity, quotas })
     const texts = Object.entries(quotas).map(([name, limit]) => `${name}=${limit}`)
-    print(`Set ${texts.join(', ')} for ${textOf(entity)}.\n`)
+    print(`Set ${texts.join(', ')} for ${formatEntity(entity)}.\n`)
     for (const [name, limit] of Object.entries(quotas))
       print(changeLine(name, valueText(name, before[name]), valueText(name, limit)))
   })
 }
 
-function limitOf(name: string, text: string): number {
+function parseLimit(name: string, text: string): number {
   checkName(name)
   try {
     return BYTE_RATES.has(name) ? parseRate(text) : positive(text)
@@ -67,22 +67,22 @@ export async function removeQuotas(names: readonly string[], options: EntityOpti
   const entity = oneEntity(options)
   names.forEach(checkName)
   await withClient(options, async ({ admin }) => {
-    const before = await quotasOf(admin, entity)
+    const before = await fetchQuotas(admin, entity)
     const removed = names.length === 0 ? Object.keys(before) : names
     const missing = names.filter((name) => before[name] === undefined)
     const detail = missing.length < names.length ? ` It has no ${missing.join(', ')}. Nothing was removed.` : ''
     if (removed.length === 0 || missing.length > 0)
-      throw new MillraceError('REQUEST_REFUSED', `There is no such quota for ${textOf(entity)}.${detail}`, {
+      throw new MillraceError('REQUEST_REFUSED', `There is no such quota for ${formatEntity(entity)}.${detail}`, {
         fix: 'List the quotas: millrace quota list',
       })
     await admin.quotas.alter([{ entity, quotas: Object.fromEntries(removed.map((name) => [name, null])) }])
     if (options.json === true) return printJson({ ...entity, removed })
-    print(`Removed ${removed.join(', ')} for ${textOf(entity)}.\n`)
+    print(`Removed ${removed.join(', ')} for ${formatEntity(entity)}.\n`)
     for (const name of removed) print(changeLine(name, valueText(name, before[name]), valueText(name, null)))
   })
 }
 
-async function quotasOf(admin: Admin, entity: QuotaEntity): Promise<ClientQuotas['quotas']> {
+async function fetchQuotas(admin: Admin, entity: QuotaEntity): Promise<ClientQuotas['quotas']> {
   const [found] = await admin.quotas.list({ ...entity, strict: true })
   return found?.quotas ?? {}
 }
@@ -93,7 +93,7 @@ function checkName(name: string): void {
 }
 
 function oneEntity(options: EntityOptions): QuotaEntity {
-  const entity = entityOf(options)
+  const entity = parseEntity(options)
   if (Object.keys(entity).length > 0) return entity
   throw new UsageError(
     'No quota entity was given.',
@@ -101,21 +101,21 @@ function oneEntity(options: EntityOptions): QuotaEntity {
   )
 }
 
-function entityOf(options: EntityOptions): QuotaEntity {
+function parseEntity(options: EntityOptions): QuotaEntity {
   return {
-    ...partOf('user', options.user, options.userDefaults),
-    ...partOf('clientId', options.client, options.clientDefaults),
-    ...partOf('ip', options.ip, options.ipDefaults),
+    ...entityComponent('user', options.user, options.userDefaults),
+    ...entityComponent('clientId', options.client, options.clientDefaults),
+    ...entityComponent('ip', options.ip, options.ipDefaults),
   }
 }
 
-function partOf(key: keyof QuotaEntity, name: string | undefined, isDefault = false): QuotaEntity {
+function entityComponent(key: keyof QuotaEntity, name: string | undefined, isDefault = false): QuotaEntity {
   if (isDefault) return { [key]: null }
   return name === undefined ? {} : { [key]: name }
 }
 
-function textOf({ user, clientId, ip }: QuotaEntity): string {
+function formatEntity({ user, clientId, ip }: QuotaEntity): string {
   const part = (what: string, name: string | null | undefined): string[] =>
-    name === undefined ? [] : [name === null ? `every other ${what}` : `${what} ${shown(name)}`]
+    name === undefined ? [] : [name === null ? `every other ${what}` : `${what} ${displayName(name)}`]
   return [...part('user', user), ...part('client', clientId), ...part('address', ip)].join(' with ')
 }

@@ -1,10 +1,12 @@
 import { awaitMoves, cordonStates, type MissedMove, type MoveTarget } from '@millrace/operations'
-import { countOf, ErrorCode, MillraceError, ReplicaPlanner } from '@millrace/base'
+import { pluralize, ErrorCode, MillraceError, ReplicaPlanner } from '@millrace/base'
 import { type Client, KafkaError, type PartitionMove, type Reassignment } from '@millrace/client'
-import { readReassignments } from '../balance/reassignment-file.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable } from '../output.ts'
+import { readJson } from '../text-encoding.ts'
+
+const FORM = 'Write { "version": 1, "partitions": [{ "topic": "orders", "partition": 0, "replicas": [1, 2] }] }.'
 
 interface ReassignOptions extends ClusterOptions {
   readonly partition?: readonly string[]
@@ -18,18 +20,18 @@ interface ReassignOptions extends ClusterOptions {
 export async function reassign(topic: string | undefined, options: ReassignOptions): Promise<void> {
   if (options.fromFile !== undefined) return reassignFromFile(options.fromFile, topic, options)
   const { partition: named = [], brokers, cancel = false } = options
-  const asked = [named.some((one) => one.includes('=')), brokers !== undefined, cancel].filter(Boolean).length
-  if (asked > 1)
+  const requested = [named.some((one) => one.includes('=')), brokers !== undefined, cancel].filter(Boolean).length
+  if (requested > 1)
     throw new UsageError('--partition N=BROKERS, --brokers and --cancel cannot be combined.', 'Use one of them.')
-  if (topic === undefined && (asked > 0 || named.length > 0))
+  if (topic === undefined && (requested > 0 || named.length > 0))
     throw new UsageError('No topic was given.', 'Specify the topic to reassign.')
   await withClient(options, async (client) => {
     if (topic === undefined) return printReassignments(await client.admin.reassignments(), options)
-    if (asked === 0) {
+    if (requested === 0) {
       await currentReplicas(client, topic, named.map(unsigned)).catch(ignoreDenial)
       return printReassignments(await client.admin.reassignments(topic), options)
     }
-    const moves = await (cancel ? cancellations : wanted)(client, topic, options)
+    const moves = await (cancel ? cancellations : requestedMoves)(client, topic, options)
     await move(client, new Map([[topic, moves]]), options)
   })
 }
@@ -150,7 +152,7 @@ async function warnOfSharedRacks({ admin }: Client, targets: readonly MoveTarget
   const { length } = targets.filter(({ to }) => planner.spread(to) !== null)
   if (length > 0)
     note(
-      `${countOf(length, 'partition')} will have several replicas in one rack. To avoid that, name brokers of more racks.`,
+      `${pluralize(length, 'partition')} will have several replicas in one rack. To avoid that, name brokers of more racks.`,
     )
 }
 
@@ -176,19 +178,23 @@ async function cancellations(
   return some.map((partition) => ({ partition, replicas: null }))
 }
 
-async function wanted(client: Client, topic: string, options: ReassignOptions): Promise<readonly PartitionMove[]> {
+async function requestedMoves(
+  client: Client,
+  topic: string,
+  options: ReassignOptions,
+): Promise<readonly PartitionMove[]> {
   const { partition: named = [], brokers } = options
-  if (brokers === undefined) return named.map(assignment)
+  if (brokers === undefined) return named.map(parseAssignment)
   const only = named.map(unsigned)
-  const ids = list(brokers)
+  const ids = parseIds(brokers)
   const current = await currentReplicas(client, topic, only)
   await requireBrokers(client, ids, current.flat())
-  const under = new Map((await client.admin.reassignments(topic)).map((one) => [one.partition, one]))
+  const inProgress = new Map((await client.admin.reassignments(topic)).map((one) => [one.partition, one]))
   const chosen = current
     .map((replicas, partition) => ({ partition, replicas }))
     .filter(({ partition }) => only.length === 0 || only.includes(partition))
     .map(({ partition, replicas }) => {
-      const moving = under.get(partition)
+      const moving = inProgress.get(partition)
       return {
         partition,
         factor: moving === undefined ? replicas.length : moving.replicas.length - moving.removing.length,
@@ -200,21 +206,21 @@ async function wanted(client: Client, topic: string, options: ReassignOptions): 
     if (replicas !== null) return { partition, replicas }
     const available = factor > ids.length ? `only ${ids.length}` : 'too few that are not cordoned'
     throw new UsageError(
-      `Partition ${partition} has ${countOf(factor, 'replica')}, but --brokers has ${available}.`,
+      `Partition ${partition} has ${pluralize(factor, 'replica')}, but --brokers has ${available}.`,
       'Give at least that many brokers, or use --partition N=BROKERS to change the number of replicas.',
     )
   })
 }
 
 /** `0=4,5,6`. */
-function assignment(text: string): PartitionMove {
+function parseAssignment(text: string): PartitionMove {
   const [partition = '', brokers = ''] = text.split('=')
   if (!text.includes('='))
     throw new UsageError(`"${text}" has no brokers`, 'Use the form PARTITION=BROKERS, as in 0=1,2,3.')
-  return { partition: unsigned(partition), replicas: list(brokers) }
+  return { partition: unsigned(partition), replicas: parseIds(brokers) }
 }
 
-function list(text: string): readonly number[] {
+function parseIds(text: string): readonly number[] {
   const ids = text.split(',').map(unsigned)
   if (new Set(ids).size !== ids.length) throw new UsageError(`"${text}" lists a broker twice`, 'Give each broker once.')
   return ids
@@ -227,9 +233,9 @@ function unsigned(text: string): number {
   return Number(trimmed)
 }
 
-function printReassignments(under: readonly Reassignment[], options: ReassignOptions): void {
+function printReassignments(inProgress: readonly Reassignment[], options: ReassignOptions): void {
   const only = options.partition?.map(unsigned)
-  const shown = under.filter(({ partition }) => only === undefined || only.includes(partition))
+  const shown = inProgress.filter(({ partition }) => only === undefined || only.includes(partition))
   if (options.json === true) for (const one of shown) printJson(one)
   else if (shown.length === 0) printError('No reassignments are in progress.\n')
   else
@@ -243,4 +249,38 @@ function printReassignments(under: readonly Reassignment[], options: ReassignOpt
         removing.join(',') || '-',
       ]),
     )
+}
+
+/** Reads a file of `kafka-reassign-partitions --reassignment-json-file`. Throws `UsageError` unless every entry can be used. */
+function readReassignments(file: string): readonly MoveTarget[] {
+  const { version = 1, partitions } = (readJson(file, FORM) ?? {}) as Record<string, unknown>
+  if (version !== 1) throw new UsageError(`${file} has the unknown version ${JSON.stringify(version)}.`, FORM)
+  if (!Array.isArray(partitions) || partitions.length === 0) throw new UsageError(`${file} lists no partitions.`, FORM)
+  const targets = new Map<string, MoveTarget>()
+  for (const [at, entry] of partitions.entries()) {
+    const origin = `Entry ${at + 1} of ${file}`
+    const target = parseEntry(entry, origin)
+    const name = `${target.topic}-${target.partition}`
+    if (targets.has(name)) throw new UsageError(`${origin} repeats ${name}.`, 'Give each partition once.')
+    targets.set(name, target)
+  }
+  return [...targets.values()]
+}
+
+function parseEntry(entry: unknown, origin: string): MoveTarget {
+  const { topic, partition, replicas, log_dirs: directories } = (entry ?? {}) as Record<string, unknown>
+  const to: readonly unknown[] = Array.isArray(replicas) ? replicas : []
+  if (typeof topic !== 'string' || !isId(partition) || to.length === 0 || !to.every(isId))
+    throw new UsageError(`${origin} needs a topic, a partition number and a list of broker ids.`, FORM)
+  if (new Set(to).size < to.length) throw new UsageError(`${origin} lists a broker twice.`, 'Give each broker once.')
+  if ([directories ?? []].flat().some((directory) => directory !== 'any'))
+    throw new UsageError(
+      `${origin} names a log directory, but this command moves replicas only between brokers.`,
+      'Use "any" in log_dirs, and then millrace disk move.',
+    )
+  return { topic, partition, to }
+}
+
+function isId(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 0
 }

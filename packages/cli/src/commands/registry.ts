@@ -16,8 +16,8 @@ import { fitInto, memoryLimit } from '../memory.ts'
 import { watchOwnAcls } from '../serving/own-acls.ts'
 import { secureServe } from '../serving/secure-serve.ts'
 import { type ServerSettings, serverSettings } from '../serving/server-settings.ts'
-import { addressIn, clusterIdOf, withListenerOption } from '../serving/beside-cluster.ts'
-import { onEndSignal } from '../signals.ts'
+import { parseListener, waitForClusterId, withListenerOption } from '../serving/beside-cluster.ts'
+import { onShutdownSignal } from '../signals.ts'
 
 interface RegistryOptions extends ClusterOptions {
   readonly listener: string
@@ -31,13 +31,13 @@ interface RegistryOptions extends ClusterOptions {
 
 /** Runs a schema registry beside a cluster until a signal stops it. */
 export async function registry(options: RegistryOptions): Promise<void> {
-  const at = addressIn(options.listener, '127.0.0.1:8081')
+  const at = parseListener(options.listener, '127.0.0.1:8081')
   const log = processLogger({ pretty: options.json !== true })
   fitInto(memoryLimit(), { registries: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
   let running: Registry | null = null
-  onEndSignal((signal) => {
+  onShutdownSignal((signal) => {
     log.info({ signal }, 'schema registry stopping')
     end(running)
   })
@@ -56,17 +56,17 @@ function end(running: Registry | null): void {
   )
 }
 
-interface Place extends RegistryOptions, Address {
+interface RegistryDeps extends RegistryOptions, Address {
   readonly log: Logger
   readonly connection: ConnectionOptions
   readonly settings: ServerSettings
   readonly serve: Serve | null
 }
 
-async function start(client: Client, place: Place): Promise<Registry> {
-  const { host, port, topic, group, log, serve } = place
-  const info = { clusterId: await clusterIdOf(client, log), version: VERSION }
-  const access = place.login === true ? await accessOf(client, place) : null
+async function start(client: Client, deps: RegistryDeps): Promise<Registry> {
+  const { host, port, topic, group, log, serve } = deps
+  const info = { clusterId: await waitForClusterId(client, log), version: VERSION }
+  const access = deps.login === true ? await resolveAccess(client, deps) : null
   const records = topicLog({ client, topic, group, log })
   let mayRead = true
   const hasClusterAccess = (): boolean => mayRead && access?.isAvailable !== false
@@ -75,7 +75,7 @@ async function start(client: Client, place: Place): Promise<Registry> {
     throw withListenerOption(error)
   })
   log.info({ url: registry.url, topic, cluster: info.clusterId }, 'schema registry ready')
-  const { sasl } = place.connection
+  const { sasl } = deps.connection
   const principal = sasl && 'username' in sasl ? `User:${sasl.username}` : null
   const check = async (): Promise<readonly Error[]> => {
     await access?.refresh()
@@ -95,7 +95,7 @@ function deniesReading({ missing }: AuthorizationError): boolean {
   return missing.some(({ operation }) => operation === 'read')
 }
 
-async function accessOf(client: Client, { log, connection, settings }: Place): Promise<ClusterAccess> {
+async function resolveAccess(client: Client, { log, connection, settings }: RegistryDeps): Promise<ClusterAccess> {
   if (!connection.sasl)
     throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with SASL authentication.', {
       fix: 'Set the credentials of the registry in --command-config: security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config.',

@@ -1,6 +1,6 @@
 import {
-  countOf,
-  durationIn,
+  pluralize,
+  parseDuration,
   durationText,
   IoError,
   MillraceError,
@@ -21,7 +21,7 @@ import type { tieringModule } from '@millrace/server'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printJson, printTable } from '../output.ts'
-import { givenTime } from '../times.ts'
+import { parseTimeArgument } from '../times.ts'
 
 interface Options
   extends
@@ -86,7 +86,7 @@ function checkUsage(url: string | undefined, { data, nodes, port, maxReplication
 export function pointTime({ at: text }: { readonly at?: string }): { readonly at?: number } {
   if (text === undefined) return {}
   const distance = /^(.*\S)\s+ago$/i.exec(text.trim())?.[1]
-  const at = distance === undefined ? givenTime(text) : Date.now() - durationIn(distance)
+  const at = distance === undefined ? parseTimeArgument(text) : Date.now() - parseDuration(distance)
   if (at >= 0 && isoTime(at) !== null) return { at }
   throw new UsageError(
     `--at: "${text}" is not a time.`,
@@ -207,10 +207,10 @@ function printReport(report: RestoreReport, { json }: Options): void {
   if (json === true) return printJson(report)
   const { counts, topics, loweredOffsets } = report
   const metadata = [
-    countOf(topics.length, 'topic'),
-    countOf(counts.acls, 'ACL'),
-    countOf(counts.users, 'user'),
-    countOf(counts.quotas, 'quota'),
+    pluralize(topics.length, 'topic'),
+    pluralize(counts.acls, 'ACL'),
+    pluralize(counts.users, 'user'),
+    pluralize(counts.quotas, 'quota'),
   ]
   printList(report.isDryRun ? `Dry run: nothing was changed. ${report.url} has:` : `Restored from ${report.url}:`, [
     report.pointAt === null
@@ -220,8 +220,8 @@ function printReport(report: RestoreReport, { json }: Options): void {
     ...(report.isDryRun && report.pointAt !== null
       ? ['the groups, transactions and schemas of that time']
       : [
-          `the offsets of ${countOf(counts.groups, 'group')}, ${savedText(report.groupsAt)}`,
-          `${countOf(counts.schemaRecords, 'record')} of the schema registry, ${savedText(report.schemasAt)}`,
+          `the offsets of ${pluralize(counts.groups, 'group')}, ${savedText(report.groupsAt)}`,
+          `${pluralize(counts.schemaRecords, 'record')} of the schema registry, ${savedText(report.schemasAt)}`,
         ]),
   ])
   if (topics.length > 0) {

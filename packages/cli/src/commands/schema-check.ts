@@ -37,18 +37,18 @@ export async function checkSchemas(first: string, files: readonly string[], opti
         const comparesHere = usesUnregistered(one, dir, known)
         const same = comparesHere ? null : await admin.find(subject, schema)
         if (same !== null) known.set(subject, same.version)
-        const judge: Judge = comparesHere
+        const check: CompatibilityCheck = comparesHere
           ? (version) => compareUnregistered(admin, { schema: one, dir, version, level })
-          : (version) => judgedByRegistry(admin, { subject, schema, version })
-        const all = same === null ? await versionsOf(admin, subject) : []
-        const { versions, conflicts, warnings } = same === null ? await compared(all, level, judge) : NOTHING
+          : (version) => registryCheck(admin, { subject, schema, version })
+        const all = same === null ? await listVersions(admin, subject) : []
+        const { versions, conflicts, warnings } = same === null ? await compareVersions(all, level, check) : NOTHING
         await admin.checkUsable(withUnregistered(one, dir, known))
         const compatible = conflicts.length === 0
         if (!compatible) commandProcess().exitCode = 1
         if (options.json === true)
           return printJson({ subject, file: path, compatible, level, versions, conflicts, warnings })
-        if (!compatible) return print(refusal(one, level, conflicts))
-        const why = same === null ? agreement(level, versions) : `it is version ${same.version} already`
+        if (!compatible) return print(formatIncompatible(one, level, conflicts))
+        const why = same === null ? formatCompatible(level, versions) : `it is version ${same.version} already`
         print(`${path} can be registered for ${subject}: ${why}.\n`)
         for (const warning of warnings)
           print(`Warning, compared with version ${warning.version}: ${problemText(warning)}\n`)
@@ -57,7 +57,7 @@ export async function checkSchemas(first: string, files: readonly string[], opti
 }
 
 /** Finds the incompatibilities between the schema and a version. Without a version it only reads the schema, and throws if it cannot be used. */
-type Judge = (version: number | null) => Promise<Verdict>
+type CompatibilityCheck = (version: number | null) => Promise<Verdict>
 
 interface Verdict {
   readonly problems: readonly Problem[]
@@ -74,14 +74,18 @@ interface Comparison {
 const NOTHING: Comparison = { versions: [], conflicts: [], warnings: [] }
 
 /** Compares a schema with the versions that the level names: the latest, or all of them. */
-async function compared(all: readonly number[], level: CompatibilityLevel, judge: Judge): Promise<Comparison> {
+async function compareVersions(
+  all: readonly number[],
+  level: CompatibilityLevel,
+  check: CompatibilityCheck,
+): Promise<Comparison> {
   const latest = all.toReversed()
   const versions = level === 'NONE' ? [] : level.endsWith('_TRANSITIVE') ? latest : latest.slice(0, 1)
-  if (versions.length === 0) await judge(null)
+  if (versions.length === 0) await check(null)
   const conflicts: Conflict[] = []
   const warnings: Comparison['warnings'][number][] = []
   for (const version of versions) {
-    const { problems, warnings: found } = await judge(version)
+    const { problems, warnings: found } = await check(version)
     warnings.push(...found.map((warning) => ({ version, ...warning })))
     if (problems.length > 0) conflicts.push({ version, affected: affectedBy(level, version, problems), problems })
   }
@@ -94,19 +98,19 @@ interface Draft {
   readonly version: number | null
 }
 
-async function judgedByRegistry(admin: SchemaRegistry['admin'], { subject, schema, version }: Draft): Promise<Verdict> {
+async function registryCheck(admin: SchemaRegistry['admin'], { subject, schema, version }: Draft): Promise<Verdict> {
   const {
     compatible,
     problems,
     warnings = [],
   } = await admin.checkCompatibility(subject, schema, { version: version ?? 'latest' })
   if (compatible || version === null) return { problems: [], warnings }
-  const found = problems.flatMap((text) => problemIn(text) ?? [])
+  const found = problems.flatMap((text) => parseProblem(text) ?? [])
   const unexplained = { type: null, path: null, description: 'The registry gives no reason.' }
   return { problems: found.length > 0 ? found : [unexplained], warnings }
 }
 
-async function versionsOf(admin: SchemaRegistry['admin'], subject: string): Promise<readonly number[]> {
+async function listVersions(admin: SchemaRegistry['admin'], subject: string): Promise<readonly number[]> {
   return admin.versions(subject).catch((error: unknown) => {
     if (error instanceof RegistryError && error.status === 404) return []
     throw error
@@ -118,12 +122,12 @@ const PROBLEM = /^\{errorType:(['"])(\w+)\1, *description:(['"])(.*?)\3(?:, *(?:
 /** Parts of the response that are about the comparison: the old schema, its version, the level. */
 const CONTEXT = /^\{(?:oldSchema|oldSchemaVersion|validateFields|compatibility):/
 
-function problemIn(text: string): Problem | null {
+function parseProblem(text: string): Problem | null {
   if (CONTEXT.test(text)) return null
   const [, , type, , description, , path] = PROBLEM.exec(text) ?? []
   if (type === undefined || description === undefined) return { type: null, path: null, description: text }
-  const place = path ?? /at path '([^']*)'/.exec(description)?.[1] ?? null
-  return { type, path: place, description }
+  const location = path ?? /at path '([^']*)'/.exec(description)?.[1] ?? null
+  return { type, path: location, description }
 }
 
 /** Whose records nobody can read any more. With FULL both sides must read each other, and only the description tells which one cannot. */
@@ -141,13 +145,13 @@ function affectedBy(level: CompatibilityLevel, version: number, problems: readon
 /** The side that reads, in the words of our registry and in those of Confluent's about missing defaults. */
 const READER = /^the (new|old) schema's (?:field|enum|union)|in the (new|old) schema has no default value/
 
-function agreement(level: CompatibilityLevel, versions: readonly number[]): string {
+function formatCompatible(level: CompatibilityLevel, versions: readonly number[]): string {
   if (level === 'NONE') return 'its compatibility level is NONE, so nothing is checked'
   if (versions.length === 0) return 'it would be the first version'
   return `it is compatible with version${versions.length === 1 ? '' : 's'} ${versions.join(', ')} (${level})`
 }
 
-function refusal(
+function formatIncompatible(
   { subject, path }: DirectorySchema,
   level: CompatibilityLevel,
   conflicts: readonly Conflict[],
@@ -160,6 +164,6 @@ function refusal(
 }
 
 function problemText({ type, path, description }: Problem): string {
-  const place = path === null || description.includes(path) ? '' : `${path}: `
-  return `${place}${description}${type === null ? '' : ` (${type})`}`
+  const location = path === null || description.includes(path) ? '' : `${path}: `
+  return `${location}${description}${type === null ? '' : ` (${type})`}`
 }

@@ -1,9 +1,9 @@
-import { countOf, MillraceError } from '@millrace/base'
+import { pluralize, MillraceError } from '@millrace/base'
 import { SchemaError, type SubjectSchema, typeScriptOf } from '@millrace/registry'
 import { writeFileSync } from 'node:fs'
 import { commandProcess } from '../command-process.ts'
 import { report } from '../failure.ts'
-import { note, printJson, shown, writeOut } from '../output.ts'
+import { note, printJson, displayName, writeOut } from '../output.ts'
 import { type RegistryOptions, withRegistry } from '../schemas/registry-access.ts'
 
 interface TypesOptions extends RegistryOptions {
@@ -29,7 +29,7 @@ export async function writeSchemaTypes(
   })
   if (output !== undefined) {
     save(output, source)
-    note(`Wrote the types of ${countOf(names.length, 'subject')} to ${shown(output)}.`)
+    note(`Wrote the types of ${pluralize(names.length, 'subject')} to ${displayName(output)}.`)
   }
   if (options.json === true) printJson({ subjects: names, ...(output === undefined ? { source } : { output }) })
   else if (output === undefined) await writeOut(source)
@@ -42,7 +42,7 @@ async function isUsable(schema: SubjectSchema): Promise<boolean> {
     return true
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
-    report(new Error(`${shown(schema.subject)} is skipped: ${shown(error.message)}`))
+    report(new Error(`${displayName(schema.subject)} is skipped: ${displayName(error.message)}`))
     commandProcess().exitCode = 1
     return false
   }

@@ -2,9 +2,9 @@ import { commandText, isRetriable, type MillraceError } from '@millrace/base'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
 import { commandProcess } from '../command-process.ts'
 import { report, UsageError } from '../failure.ts'
-import { exactText, note, print, printError, printJson, printTable, shown } from '../output.ts'
+import { exactText, note, print, printError, printJson, printTable, displayName } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
-import { inOwnWords, type RegistryOptions, withRegistry } from '../schemas/registry-access.ts'
+import { toCliError, type RegistryOptions, withRegistry } from '../schemas/registry-access.ts'
 import type { DirectorySchema } from '../schemas/schema-directory.ts'
 
 /** Lists the subjects with their latest schema. */
@@ -40,8 +40,8 @@ export async function showSchema(subject: string | undefined, options: ShowOptio
     if (options.json === true) return printJson(schema)
     const { id, version, references } = schema
     const uses = references.map((one) => `${one.name} (version ${one.version} of ${one.subject})`)
-    printError(`Version ${version} of ${shown(subject)}, id ${id}, ${schema.type}`)
-    printError(uses.length === 0 ? '\n' : `, uses ${shown(uses.join(', '))}\n`)
+    printError(`Version ${version} of ${displayName(subject)}, id ${id}, ${schema.type}`)
+    printError(uses.length === 0 ? '\n' : `, uses ${displayName(uses.join(', '))}\n`)
     printSchema(schema)
   })
 }
@@ -53,11 +53,11 @@ async function showWithId(admin: SchemaRegistry['admin'], { id = 0, json }: Show
 }
 
 function printSchema({ type, schema }: Pick<RegisteredSchema, 'type' | 'schema'>): void {
-  commandProcess().stdout.write(exactText(`${type === 'PROTOBUF' ? schema.trimEnd() : indented(schema)}\n`, '\n\t'))
+  commandProcess().stdout.write(exactText(`${type === 'PROTOBUF' ? schema.trimEnd() : indentJson(schema)}\n`, '\n\t'))
 }
 
 /** Breaks JSON into lines and indents them. All values stay as they are written, also numbers that a program would round. */
-function indented(json: string): string {
+function indentJson(json: string): string {
   const parts = json.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
   let depth = 0
   let text = ''
@@ -105,9 +105,9 @@ export async function eachSchema(
     await use()
   } catch (error) {
     if (isRetriable(error) || !(error instanceof RegistryError || error instanceof SchemaError)) throw error
-    const { message, fix } = inOwnWords(error) as MillraceError
+    const { message, fix } = toCliError(error) as MillraceError
     if (json === true) printJson({ subject, file: path, error: message })
-    report(Object.assign(new Error(`${shown(path)}: ${message}`), { fix }))
+    report(Object.assign(new Error(`${displayName(path)}: ${message}`), { fix }))
     commandProcess().exitCode = 1
   }
 }
@@ -140,7 +140,7 @@ export async function deleteSchema(subject: string, options: DeleteOptions): Pro
     }
     const wasThere = await step(false)
     const deleted = permanent ? await step(true) : wasThere
-    const what = version === undefined ? shown(subject) : `version ${version} of ${shown(subject)}`
+    const what = version === undefined ? displayName(subject) : `version ${version} of ${displayName(subject)}`
     if (json === true) return printJson({ subject, ...(version !== undefined && { version }), permanent, deleted })
     if (!deleted) return print(`There is no ${what}.\n`)
     if (permanent) return print(`Deleted ${what} permanently.\n`)

@@ -9,17 +9,17 @@ import { print, printError, watchReader } from '../output.ts'
 import {
   EXTERNAL,
   HOST,
-  type NodePlace,
-  placesAt,
-  placesHere,
-  placesInContainers,
+  type NodeLayout,
+  hostLayouts,
+  localLayouts,
+  containerLayouts,
   withExternal,
-} from '../security/places.ts'
+} from '../security/node-layout.ts'
 import {
   type Administrator,
-  bootstrapOf,
+  bootstrapServers,
   clientProperties,
-  externalBootstrapOf,
+  externalBootstrapServers,
   nodeName,
   nodeProperties,
   PEERS,
@@ -28,7 +28,7 @@ import {
 } from '../security/properties.ts'
 import { readText } from '../text-encoding.ts'
 
-interface Where {
+interface Topology {
   readonly nodes?: number
   readonly port?: number
   readonly hosts?: string
@@ -37,7 +37,7 @@ interface Where {
   readonly containers?: boolean
 }
 
-interface InitOptions extends Where {
+interface InitOptions extends Topology {
   readonly admin?: string
 }
 
@@ -58,37 +58,37 @@ const EXTERNAL_ADMIN = 'admin-external.properties'
 export function initSecurity(dir: string, options: InitOptions): void {
   watchReader({ outlivesReader: false })
   const path = resolve(dir)
-  const known = knownIn(path)
+  const known = readExistingSetup(path)
   const admin = options.admin ?? known?.administrator.name ?? 'admin'
   if (!/^[\w.-]+$/.test(admin))
     throw new UsageError(`--admin: "${admin}" is not a valid user name`, 'Use letters, digits, ".", "-" and "_".')
-  const where = known === null ? options : { ...whereIn(known, options), ...options }
-  const places = placesOf(where, path)
+  const topology = known === null ? options : { ...resolveTopology(known, options), ...options }
+  const layouts = buildLayouts(topology, path)
   mkdirSync(path, { recursive: true, mode: 0o700 })
-  if (where.containers === true) chmodSync(path, 0o700)
-  const authority = caIn(path)
-  const [bootstrap, external] = [bootstrapOf(places), externalBootstrapOf(places)]
+  if (topology.containers === true) chmodSync(path, 0o700)
+  const ca = caIn(path)
+  const [bootstrap, external] = [bootstrapServers(layouts), externalBootstrapServers(layouts)]
   const isRenewal = known?.administrator.name === admin && known.bootstrap === bootstrap && known.external === external
   const password = known?.administrator.name === admin ? known.administrator.password : newPassword()
   const administrator = { name: admin, password }
-  const mode = where.containers === true ? ALL : OWNER_ONLY
+  const mode = topology.containers === true ? ALL : OWNER_ONLY
   // Without its key a certificate could not be used by the next attempt, if this one is interrupted.
-  write(join(path, CA_KEY_FILE), authority.key)
-  write(join(path, CA_FILE), authority.certificate)
-  const forAdmin = clientProperties(bootstrap, authority.certificate, administrator)
+  write(join(path, CA_KEY_FILE), ca.key)
+  write(join(path, CA_FILE), ca.certificate)
+  const forAdmin = clientProperties(bootstrap, ca.certificate, administrator)
   // It names all nodes, so that the next attempt makes the rest of them, if this one is interrupted.
-  const forExternal = clientProperties(external, authority.certificate, administrator)
+  const forExternal = clientProperties(external, ca.certificate, administrator)
   if (known === null && external !== '') write(join(path, EXTERNAL_ADMIN), forExternal)
   if (known === null) write(join(path, ADMIN), forAdmin)
-  const notes = places.map((place) => {
-    const keys = authority.issue({ name: nodeName(place.id), hosts: place.hosts })
-    const fresh = nodeProperties({ place, places, keys, authority: authority.certificate, administrator })
-    return writeNode(path, { name: nodeName(place.id), keys, fresh, isRenewal, mode })
+  const notes = layouts.map((layout) => {
+    const keys = ca.issue({ name: nodeName(layout.id), hosts: layout.hosts })
+    const fresh = nodeProperties({ layout, layouts, keys, ca: ca.certificate, administrator })
+    return writeNode(path, { name: nodeName(layout.id), keys, fresh, isRenewal, mode })
   })
   if (known !== null) notes.push(writeAdmin(join(path, ADMIN), forAdmin, isRenewal))
   if (external === '') rmSync(join(path, EXTERNAL_ADMIN), { force: true })
   else notes.push(writeAdmin(join(path, EXTERNAL_ADMIN), forExternal, isRenewal))
-  print(nextSteps(dir, places, where))
+  print(nextSteps(dir, layouts, topology))
   printError(notes.join(''))
 }
 
@@ -149,7 +149,7 @@ function freeName(path: string, name: string): string {
 }
 
 /** Where the nodes of the directory are, unless an option says where they are from now on. */
-function whereIn({ bootstrap, external, containers }: Known, options: Where): Where {
+function resolveTopology({ bootstrap, external, containers }: ExistingSetup, options: Topology): Topology {
   if (options.hosts !== undefined) return { external }
   if (options.port !== undefined || options.containers !== undefined) return {}
   const addresses = bootstrap.split(',').map((address) => address.split(':'))
@@ -159,23 +159,23 @@ function whereIn({ bootstrap, external, containers }: Known, options: Where): Wh
   return options.nodes === undefined ? { hosts: addresses.map(([name]) => name).join(), external } : {}
 }
 
-function placesOf(
-  { nodes = NODES, port, hosts, external = '', containers }: Where,
+function buildLayouts(
+  { nodes = NODES, port, hosts, external = '', containers }: Topology,
   path: string,
-): readonly NodePlace[] {
+): readonly NodeLayout[] {
   if (external !== '' && hosts === undefined)
     throw new UsageError('--external needs --hosts.', 'Name the hosts at which the nodes reach each other.')
   if (hosts !== undefined && containers === true)
     throw new UsageError('--hosts and --containers cannot be combined.', 'The containers have hosts of their own.')
   if (nodes < 1 || nodes > MAX_NODES)
     throw new UsageError(`--nodes: ${nodes} is not between 1 and ${MAX_NODES}`, 'Three nodes survive the loss of one.')
-  if (containers === true) return placesInContainers(nodes)
-  if (hosts === undefined) return placesHere(nodes, path, port)
-  const places = placesAt(listIn(hosts))
-  return external === '' ? places : withExternal(places, listIn(external))
+  if (containers === true) return containerLayouts(nodes)
+  if (hosts === undefined) return localLayouts(nodes, path, port)
+  const layouts = hostLayouts(splitList(hosts))
+  return external === '' ? layouts : withExternal(layouts, splitList(external))
 }
 
-function listIn(text: string): string[] {
+function splitList(text: string): string[] {
   return text.split(',').map((one) => one.trim())
 }
 
@@ -191,7 +191,7 @@ function caIn(path: string): CertificateAuthority {
   }
 }
 
-interface Known {
+interface ExistingSetup {
   readonly administrator: Administrator
   /** The addresses of the nodes for clients. */
   readonly bootstrap: string
@@ -201,16 +201,16 @@ interface Known {
 }
 
 /** The administrator and nodes that the directory was initialized for, if any. Their files may have been edited or removed. */
-function knownIn(path: string): Known | null {
+function readExistingSetup(path: string): ExistingSetup | null {
   if (!existsSync(path)) return null
-  const admin = settingsIn(join(path, ADMIN))
-  const addresses = bootstrapIn(admin)
-  const external = bootstrapIn(settingsIn(join(path, EXTERNAL_ADMIN)))
+  const admin = readSettings(join(path, ADMIN))
+  const addresses = readBootstrap(admin)
+  const external = readBootstrap(readSettings(join(path, EXTERNAL_ADMIN)))
   let jaas = admin?.get('sasl.jaas.config')
   let containers = false
   for (const name of readdirSync(path)) {
     const [, id] = /^node-(\d+)\.properties$/.exec(name) ?? []
-    const node = id === undefined ? null : settingsIn(join(path, name))
+    const node = id === undefined ? null : readSettings(join(path, name))
     if (node === null) continue
     const advertised = node.get('advertised.listeners') ?? ''
     addresses[Number(id) - 1] = addressForClients(advertised)
@@ -225,11 +225,11 @@ function knownIn(path: string): Known | null {
     : { administrator, bootstrap: addresses.join(), external: external.join(), containers }
 }
 
-function bootstrapIn(client: ReadonlyMap<string, string> | null): string[] {
+function readBootstrap(client: ReadonlyMap<string, string> | null): string[] {
   return (client?.get('bootstrap.servers') ?? '').split(',').filter((address) => address !== '')
 }
 
-function settingsIn(file: string): ReadonlyMap<string, string> | null {
+function readSettings(file: string): ReadonlyMap<string, string> | null {
   if (!existsSync(file)) return null
   return new Map(parseProperties(readText(file)).map(({ key, value }) => [key, value]))
 }
@@ -252,16 +252,20 @@ function newPassword(): string {
   return randomBytes(24).toString('base64url')
 }
 
-function nextSteps(dir: string, places: readonly NodePlace[], { hosts, external = '', containers }: Where): string {
+function nextSteps(
+  dir: string,
+  layouts: readonly NodeLayout[],
+  { hosts, external = '', containers }: Topology,
+): string {
   const start =
     containers === true
       ? ['docker compose -f deploy/compose.secure.yaml up -d --wait']
-      : places.map(({ id }) => `millrace server --config ${commandText(`${dir}/${nodeName(id)}.properties`)}`)
-  const where = hosts === undefined ? '' : ', each on its machine'
+      : layouts.map(({ id }) => `millrace server --config ${commandText(`${dir}/${nodeName(id)}.properties`)}`)
+  const topology = hosts === undefined ? '' : ', each on its machine'
   return [
-    `${dir} has the settings of ${places.length} nodes and ${ADMIN} for the administrator. Keep it secret, especially ${CA_KEY_FILE}.`,
+    `${dir} has the settings of ${layouts.length} nodes and ${ADMIN} for the administrator. Keep it secret, especially ${CA_KEY_FILE}.`,
     '',
-    `Start the nodes${containers === true ? '' : where}:`,
+    `Start the nodes${containers === true ? '' : topology}:`,
     ...start.map((line) => `  ${line}`),
     'Use the cluster:',
     `  export MILLRACE_COMMAND_CONFIG=${dir}/${ADMIN}`,

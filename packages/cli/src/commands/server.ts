@@ -1,4 +1,4 @@
-import { addressText, type Logger, type MemoryUsers } from '@millrace/base'
+import { formatAddress, type Logger, type MemoryUsers } from '@millrace/base'
 import { lockDirectory, productionWorld } from '@millrace/runtime'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../dev/node-files.ts'
@@ -6,7 +6,8 @@ import { UsageError } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
 import type { NodeReply, NodeRequest } from '../nodes/node-process.ts'
-import { onEndSignal, SHUTDOWN } from '../signals.ts'
+import { raiseOpenFiles } from '../open-files.ts'
+import { onShutdownSignal, SHUTDOWN } from '../signals.ts'
 
 interface ServerOptions extends SettingsOptions {
   readonly pretty?: boolean
@@ -34,21 +35,22 @@ export async function server(options: ServerOptions): Promise<void> {
     log.warn({ variables: ignoredVariables }, 'some environment variables look like settings and are ignored')
   for (const warning of warnings) log.warn({}, warning)
   fitInto(memoryLimit(options.memory), memoryUsers(config), log)
+  if (config.broker) raiseOpenFiles(config)
   const started = performance.now()
   const orphaned = (): void => {
     if (options.temporary !== undefined) removeNodeFiles(options.temporary, config.nodeId)
   }
-  const ending = new Ending(log, orphaned)
+  const shutdown = new Shutdown(log, orphaned)
   let node: Node | null = null
   process.on('message', (message) => void (message === SHUTDOWN || respond(node, message as NodeRequest)))
   node = await startNode(world, config, { lock: lockDirectory, isNew: options.temporary !== undefined })
-  ending.started(node)
+  shutdown.started(node)
   await node.ready
-  if (ending.begun) return
+  if (shutdown.begun) return
   log.info(
     {
       ms: Math.round(performance.now() - started),
-      listeners: config.listeners.map(({ advertised }) => addressText(advertised)),
+      listeners: config.listeners.map(({ advertised }) => formatAddress(advertised)),
     },
     'node ready',
   )
@@ -84,7 +86,7 @@ async function respond(node: Node | null, { id, path, caller }: NodeRequest): Pr
 }
 
 /** Handles signals: the first one stops the node cleanly, the second one ends the process at once. */
-class Ending {
+class Shutdown {
   begun = false
   private readonly log: Logger
   private readonly orphaned: () => void
@@ -94,7 +96,7 @@ class Ending {
   constructor(log: Logger, orphaned: () => void) {
     this.log = log
     this.orphaned = orphaned
-    onEndSignal((signal) => this.begin(signal))
+    onShutdownSignal((signal) => this.begin(signal))
     // If `millrace dev` started this process, its end also stops the node. It is detected by the closed IPC channel.
     if (process.send === undefined) return
     if (process.connected) process.once('disconnect', () => this.orphan())

@@ -15,7 +15,7 @@ const FIX =
 
 /** Reports whether the applications of a file could start. The exit code is 1 if one could not. */
 export async function checkStreams(file: string, options: CheckOptions): Promise<void> {
-  const programs = await programsIn(file)
+  const programs = await loadPrograms(file)
   await withClient(
     options,
     async (client) => {
@@ -23,14 +23,14 @@ export async function checkStreams(file: string, options: CheckOptions): Promise
         const check = await checkVersion(client, program, { dropState: options.dropState ?? [] })
         if (check.outcome === 'refuse') commandProcess().exitCode = 1
         if (options.json === true) printJson(check)
-        else print(`${linesOf(check).join('\n')}\n`)
+        else print(`${formatLines(check).join('\n')}\n`)
       }
     },
     { outlivesReader: true },
   )
 }
 
-async function programsIn(file: string): Promise<Description[]> {
+async function loadPrograms(file: string): Promise<Description[]> {
   let found: unknown[]
   try {
     found = file.endsWith('.json')
@@ -57,11 +57,13 @@ function isDescription(value: unknown): value is Description {
   return typeof application === 'string' && [parts, globalTables, internalTopics].every(Array.isArray)
 }
 
-function linesOf({ application, outcome, storedVersion, changes, refusals }: VersionCheck): string[] {
+function formatLines({ application, outcome, storedVersion, changes, refusals }: VersionCheck): string[] {
   if (outcome === 'refuse')
     return [`${application} would refuse to start:`, ...refusals.flatMap(({ why, fix }) => [`- ${why}`, `  ${fix}`])]
   if (storedVersion === null)
     return [`${application} can start. It has not run on this cluster, and begins without state.`]
-  const goesOn = `${application} can resume with the state of version ${storedVersion}`
-  return outcome === 'go-on' ? [`${goesOn}.`] : [`${goesOn}, with changes:`, ...changes.map((change) => `- ${change}`)]
+  const canResume = `${application} can resume with the state of version ${storedVersion}`
+  return outcome === 'go-on'
+    ? [`${canResume}.`]
+    : [`${canResume}, with changes:`, ...changes.map((change) => `- ${change}`)]
 }

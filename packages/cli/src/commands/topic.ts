@@ -1,14 +1,14 @@
 import { viewCluster } from '@millrace/operations'
-import { commandText, countOf, durationText, ErrorCode, sizeText } from '@millrace/base'
+import { commandText, pluralize, durationText, ErrorCode, sizeText } from '@millrace/base'
 import { type Client, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../balance/replication-factor.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
-import { note, print, printError, printJson, printTable, shown } from '../output.ts'
-import { withOwnName } from '../own-name.ts'
+import { note, print, printError, printJson, printTable, displayName } from '../output.ts'
+import { withProgramName } from '../program-name.ts'
 import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../setting-changes.ts'
-import { settingsOf } from '../setting-units.ts'
+import { parseSettings } from '../setting-units.ts'
 
 interface CreateOptions extends ClusterOptions {
   readonly partitions?: number
@@ -19,7 +19,7 @@ interface CreateOptions extends ClusterOptions {
 
 export async function createTopic(name: string, options: CreateOptions): Promise<void> {
   const { partitions, replicationFactor } = options
-  const configs = settingsOf(options.config)
+  const configs = parseSettings(options.config)
   await withClient(options, async ({ admin }) => {
     const wanted = {
       name,
@@ -47,7 +47,7 @@ export async function listTopics(options: ClusterOptions & { readonly internal?:
     const topics = (await admin.listTopics()).filter(({ internal }) => options.internal === true || !internal)
     if (options.json === true) for (const topic of topics) printJson(summary(topic))
     else if (topics.length === 0)
-      printError(withOwnName('There are no topics. Create one with: millrace topic create NAME\n'))
+      printError(withProgramName('There are no topics. Create one with: millrace topic create NAME\n'))
     else
       printTable(
         ['TOPIC', 'PARTITIONS', 'REPLICAS', 'UNDER-REPLICATED', 'LEADERLESS'],
@@ -84,7 +84,7 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
     const topic = await client.admin.describeTopic(name)
     const configs = (await client.admin.topicConfigs(name)).filter(({ source }) => source === 'topic')
     const isTiered = configs.some((entry) => entry.name === 'remote.storage.enable' && parseBoolean(entry.value ?? ''))
-    const tiers = isTiered ? await tiersOf(client, topic) : []
+    const tiers = isTiered ? await fetchTiers(client, topic) : []
     const partitions = await Promise.all(
       topic.partitions.map(async (partition, at) => ({
         ...(await withOffsets(client, name, partition)),
@@ -100,7 +100,7 @@ export async function describeTopic(name: string | undefined, options: ClusterOp
         partitions,
       })
     print(`Topic ${name}, id ${topic.topicId}\n`)
-    for (const { name: key, value } of configs) print(`  ${key}=${shown(value ?? '')}\n`)
+    for (const { name: key, value } of configs) print(`  ${key}=${displayName(value ?? '')}\n`)
     printTable(
       ['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN SYNC', 'EARLIEST', 'LATEST'],
       partitions.map(({ partition, leader, leaderEpoch, replicas, isr, earliest, latest }) => [
@@ -124,8 +124,8 @@ interface Tiers {
   readonly remote: RemoteLog | null
 }
 
-async function tiersOf({ admin }: Client, { name, partitions }: TopicMetadata): Promise<readonly Tiers[]> {
-  const places = partitions.map(({ partition }) => ({ topic: name, partition }))
+async function fetchTiers({ admin }: Client, { name, partitions }: TopicMetadata): Promise<readonly Tiers[]> {
+  const topicPartitions = partitions.map(({ partition }) => ({ topic: name, partition }))
   const unknown =
     (what: string) =>
     (error: Error): never[] => {
@@ -133,8 +133,8 @@ async function tiersOf({ admin }: Client, { name, partitions }: TopicMetadata): 
       return []
     }
   const [starts, directories] = await Promise.all([
-    admin.partitionOffsets(places, 'earliest-local').catch(unknown('local start offsets')),
-    admin.logDirs.describe(undefined, { partitions: places }).catch(unknown('sizes')),
+    admin.partitionOffsets(topicPartitions, 'earliest-local').catch(unknown('local start offsets')),
+    admin.logDirs.describe(undefined, { partitions: topicPartitions }).catch(unknown('sizes')),
   ])
   const led = directories.flatMap(({ broker, replicas }) =>
     replicas.filter(({ partition, moving }) => !moving && partitions[partition]?.leader === broker),
@@ -232,7 +232,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
 function already({ partitions, replicationFactor }: AlterOptions): string {
   const texts = [
     ...(partitions === undefined ? [] : [`${partitions} partitions`]),
-    ...(replicationFactor === undefined ? [] : [countOf(replicationFactor, 'replica')]),
+    ...(replicationFactor === undefined ? [] : [pluralize(replicationFactor, 'replica')]),
   ]
   return texts.join(' and ')
 }
@@ -250,10 +250,10 @@ async function checkFactor(
   const isRemoved = minInSync === null && running !== undefined
   const settings = isRemoved ? await admin.brokerConfigs(running.id) : await admin.topicConfigs(topic)
   const present = settings.find(({ name }) => name === 'min.insync.replicas')?.value
-  const least = Number(minInSync ?? present ?? 1)
-  if (least > factor)
+  const min = Number(minInSync ?? present ?? 1)
+  if (min > factor)
     throw new UsageError(
-      `Topic ${topic} needs ${least} replicas in sync for a write with acks=all (min.insync.replicas), so it cannot have ${factor}.`,
+      `Topic ${topic} needs ${min} replicas in sync for a write with acks=all (min.insync.replicas), so it cannot have ${factor}.`,
       `Lower that setting in the same command: --config min.insync.replicas=${factor}`,
     )
 }

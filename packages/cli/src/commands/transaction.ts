@@ -1,9 +1,9 @@
-import { commandText, durationIn, durationText, MillraceError } from '@millrace/base'
+import { commandText, parseDuration, durationText, MillraceError } from '@millrace/base'
 import type { Admin, PartitionTransaction, TransactionDescription } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { print, printError, printJson, printTable, shown } from '../output.ts'
-import { withOwnName } from '../own-name.ts'
+import { print, printError, printJson, printTable, displayName } from '../output.ts'
+import { withProgramName } from '../program-name.ts'
 import { secondsCell } from '../times.ts'
 import { topicScope } from './group-targets.ts'
 
@@ -23,8 +23,8 @@ interface ChoiceOptions extends ClusterOptions {
 }
 
 export async function listTransactions(options: ListOptions): Promise<void> {
-  const states = options.state?.split(',').map(stateOf) ?? []
-  const openForMs = options.openFor === undefined ? null : durationIn(options.openFor)
+  const states = options.state?.split(',').map(parseState) ?? []
+  const openForMs = options.openFor === undefined ? null : parseDuration(options.openFor)
   if (Number.isNaN(openForMs))
     throw new UsageError(`--open-for: "${options.openFor}" is not a duration`, 'Use a form such as 30s, 5m or PT5M.')
   await withClient(options, async ({ admin }) => {
@@ -39,7 +39,7 @@ export async function listTransactions(options: ListOptions): Promise<void> {
   })
 }
 
-function stateOf(text: string): string {
+function parseState(text: string): string {
   const found = STATES.find((state) => state.toLowerCase() === text.trim().toLowerCase())
   if (found === undefined) throw new UsageError(`--state: "${text}" is unknown`, `Use ${STATES.join(', ')}.`)
   return found
@@ -86,7 +86,7 @@ function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptio
   )
   if (found.some(({ transactionalId }) => transactionalId === null))
     printError(
-      withOwnName(
+      withProgramName(
         'A hanging transaction never completes, and it blocks read_committed consumers. Abort it: millrace transaction abort --topic NAME\n',
       ),
     )
@@ -96,23 +96,23 @@ function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptio
 export async function abortTransactions(ids: readonly string[], options: ChoiceOptions): Promise<void> {
   checkChoice(ids, options)
   await withClient(options, ({ admin }) =>
-    ids.length > 0 ? abortOf(admin, [...new Set(ids)], options) : abortHanging(admin, options),
+    ids.length > 0 ? abortByIds(admin, [...new Set(ids)], options) : abortHanging(admin, options),
   )
 }
 
-async function abortOf(admin: Admin, ids: readonly string[], { json }: ClusterOptions): Promise<void> {
+async function abortByIds(admin: Admin, ids: readonly string[], { json }: ClusterOptions): Promise<void> {
   const idle = (await admin.transactions.describe(ids)).filter(({ startedAt }) => startedAt === null)
   // To fence a producer without a transaction would stop it for nothing.
   if (idle.length > 0)
     throw new MillraceError(
       'REQUEST_REFUSED',
-      `No transaction of ${idle.map(({ transactionalId }) => shown(transactionalId)).join(', ')} is open.`,
+      `No transaction of ${idle.map(({ transactionalId }) => displayName(transactionalId)).join(', ')} is open.`,
       { fix: 'List open transactions: millrace transaction list --state ongoing' },
     )
   await admin.transactions.fenceProducers(ids)
   for (const transactionalId of ids)
     if (json === true) printJson({ transactionalId, aborted: true })
-    else print(`Aborted the transaction of ${shown(transactionalId)}, and fenced its producer.\n`)
+    else print(`Aborted the transaction of ${displayName(transactionalId)}, and fenced its producer.\n`)
 }
 
 async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void> {

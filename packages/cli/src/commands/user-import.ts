@@ -1,4 +1,4 @@
-import { countOf, MillraceError } from '@millrace/base'
+import { pluralize, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { DUMP_FIX, type DumpedUsers, readDump } from '@millrace/migration'
 import { type ClusterOptions, withClient } from '../connect.ts'
@@ -9,7 +9,7 @@ interface ImportOptions extends ClusterOptions {
 }
 
 /** Credentials in one request. */
-const AT_ONCE = 1_000
+const BATCH_SIZE = 1_000
 
 /** Adds the users that a dump of Kafka's metadata log has, with the passwords that they had there. */
 export async function importUsers(file: string, options: ImportOptions): Promise<void> {
@@ -26,11 +26,11 @@ export async function importUsers(file: string, options: ImportOptions): Promise
   await withClient(options, async (client) => {
     // Two mechanisms of a user in one request are rejected.
     for (const all of Map.groupBy(wanted, ({ mechanism }) => mechanism).values())
-      for (let from = 0; from < all.length; from += AT_ONCE)
-        await client.admin.scram.import(all.slice(from, from + AT_ONCE))
+      for (let from = 0; from < all.length; from += BATCH_SIZE)
+        await client.admin.scram.import(all.slice(from, from + BATCH_SIZE))
     const users = [...new Set(wanted.map(({ user }) => user))].toSorted()
     if (options.json === true) for (const user of users) printJson({ user })
-    else print(`Took over ${countOf(users.length, 'user')}: ${users.join(', ')}\n`)
+    else print(`Took over ${pluralize(users.length, 'user')}: ${users.join(', ')}\n`)
     await warnOfRemoved(client, removed.filter(isWanted))
     note(`${file} contains password hashes that allow brute-force attacks: delete it.`)
   })

@@ -2,7 +2,7 @@ import type { ScramMechanism } from '@millrace/client'
 import { MillraceError } from '@millrace/base'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone } from '../failure.ts'
-import { printError, printJson, printTable, shown } from '../output.ts'
+import { printError, printJson, printTable, displayName } from '../output.ts'
 import { newPassword } from '../password.ts'
 
 interface UserOptions extends ClusterOptions {
@@ -37,11 +37,13 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
   await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((one) => one.user === user)
     // This command's own mechanism goes first: if it is interrupted while changing its own user, it can be rerun with the new password.
-    const mechanisms = chosen(options).toSorted((a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism))
+    const mechanisms = selectedMechanisms(options).toSorted(
+      (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
+    )
     await forEach(mechanisms, `the password of ${user} was changed`, (mechanism) =>
       admin.scram.set([{ user, mechanism, password, iterations: ITERATIONS }]),
     )
-    printError(known ? `Changed the password of ${shown(user)}.\n` : `Added ${shown(user)}.\n`)
+    printError(known ? `Changed the password of ${displayName(user)}.\n` : `Added ${displayName(user)}.\n`)
   })
 }
 
@@ -49,20 +51,26 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
 export async function removeUser(user: string, options: UserOptions): Promise<void> {
   await withClient(options, async ({ admin }, { sasl }) => {
     const credentials = (await admin.scram.list()).find((one) => one.user === user)?.credentials ?? []
-    const mechanisms = chosen(options).filter((name) => credentials.some(({ mechanism }) => mechanism === name))
+    const mechanisms = selectedMechanisms(options).filter((name) =>
+      credentials.some(({ mechanism }) => mechanism === name),
+    )
     if (mechanisms.length === 0)
-      throw new MillraceError('REQUEST_REFUSED', `${user} has no password for ${chosen(options).join(' or ')}.`, {
-        fix: 'List the users: millrace user list.',
-      })
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `${user} has no password for ${selectedMechanisms(options).join(' or ')}.`,
+        {
+          fix: 'List the users: millrace user list.',
+        },
+      )
     const isOwn = sasl !== undefined && sasl !== null && 'username' in sasl && sasl.username === user
     if (isOwn && mechanisms.length === credentials.length)
       printError(
-        `This command is authenticated as ${shown(user)}. No password of ${shown(user)} will be valid afterwards, including one in the node settings.\n`,
+        `This command is authenticated as ${displayName(user)}. No password of ${displayName(user)} will be valid afterwards, including one in the node settings.\n`,
       )
     // The mechanism of this command last, because it may have to connect again.
     mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
     await forEach(mechanisms, `${user} was removed`, (mechanism) => admin.scram.delete([{ user, mechanism }]))
-    printError(`Removed ${shown(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)
+    printError(`Removed ${displayName(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)
   })
 }
 
@@ -81,6 +89,6 @@ async function forEach(
   }
 }
 
-function chosen({ mechanism }: UserOptions): readonly ScramMechanism[] {
+function selectedMechanisms({ mechanism }: UserOptions): readonly ScramMechanism[] {
   return mechanism === undefined ? MECHANISMS : [mechanism]
 }

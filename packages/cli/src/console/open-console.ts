@@ -1,6 +1,12 @@
 import { type Address, type Logger, MillraceError } from '@millrace/base'
 import type { Client, ConnectionOptions } from '@millrace/client'
-import { type Console, type ConsoleCluster, type ConsoleOptions, type Entrance, startConsole } from '@millrace/console'
+import {
+  type Console,
+  type ConsoleCluster,
+  type ConsoleOptions,
+  type ConsoleAuth,
+  startConsole,
+} from '@millrace/console'
 import { aclMissing, ClusterWatch, missingAcls, type NodeEndpoints, watchCertificates } from '@millrace/diagnostics'
 import type { SchemaRegistry } from '@millrace/registry'
 import { httpAccess } from '../http-access.ts'
@@ -12,11 +18,11 @@ const VALID_MS = 30_000
 /** The same for a node whose endpoint is not known. */
 const MISSING_MS = 1_000
 
-export interface ConsolePlace extends Address, Pick<ConsoleCluster, 'authorizerProperties'> {
+export interface OpenConsoleDeps extends Address, Pick<ConsoleCluster, 'authorizerProperties'> {
   /** The console closes it. */
   readonly client: Client
   readonly connection: ConnectionOptions
-  readonly entrance: Entrance
+  readonly authenticator: ConsoleAuth
   /** The display name of the cluster. Default: its id. */
   readonly name?: string
   /** Null if no registry is known. */
@@ -29,17 +35,17 @@ export interface ConsolePlace extends Address, Pick<ConsoleCluster, 'authorizerP
 }
 
 /** Opens a console beside a cluster, which it uses as any client does. */
-export async function openConsole(options: ConsolePlace): Promise<Console> {
-  const { client, connection, entrance, schemas, name, serve, authorizerProperties = new Map(), ...place } = options
+export async function openConsole(options: OpenConsoleDeps): Promise<Console> {
+  const { client, connection, authenticator, schemas, name, serve, authorizerProperties = new Map(), ...deps } = options
   const nodes = new ClusterEndpoints(client, connection)
-  const cluster = { client, nodes, schemas, entrance, authorizerProperties, ...(name !== undefined && { name }) }
+  const cluster = { client, nodes, schemas, authenticator, authorizerProperties, ...(name !== undefined && { name }) }
   const watch = new ClusterWatch({ client, nodes })
-  const console = await startConsole({ ...place, cluster, watch, ...(serve !== null && { serve }) })
+  const console = await startConsole({ ...deps, cluster, watch, ...(serve !== null && { serve }) })
   const { tls } = connection
   const report = watch.report.bind(watch)
   const stopCertificates = tls ? watchCertificates({ client, tls: tls === true ? {} : tls, report }) : null
   const stopAcls = watchOwnAcls({
-    log: place.log,
+    log: deps.log,
     check: () => missingAcls(client.admin, { groups: true }),
     report: (missing) => report('acls', missing.map(aclMissing)),
   })

@@ -1,11 +1,11 @@
-import { addressText, commandText, countOf, isLoopback } from '@millrace/base'
+import { formatAddress, commandText, pluralize, isLoopback } from '@millrace/base'
 import { box, print, printJson } from '../output.ts'
-import { withOwnName } from '../own-name.ts'
+import { withProgramName } from '../program-name.ts'
 import { type DevCluster, type DevOptions, LOOPBACK, ownUrl, REGISTRY_PORT } from './cluster.ts'
 import type { DevNodes } from './listeners.ts'
 
 /** A development cluster that is ready, with the addresses of what runs beside it. */
-export interface Ready extends DevNodes {
+export interface ReadyCluster extends DevNodes {
   readonly cluster: DevCluster
   readonly topics: readonly string[]
   readonly worker: string | null
@@ -15,12 +15,12 @@ export interface Ready extends DevNodes {
 }
 
 /** Prints how to use the cluster: in a box, or as one line of JSON. */
-export function announce(ready: Ready, options: DevOptions): void {
-  if (options.json === true) printJson(forPrograms(ready, options))
-  else print(`${box(forPeople(ready, options))}\n`)
+export function announce(ready: ReadyCluster, options: DevOptions): void {
+  if (options.json === true) printJson(toJson(ready, options))
+  else print(`${box(formatBanner(ready, options))}\n`)
 }
 
-function forPrograms(ready: Ready, { host }: DevOptions): object {
+function toJson(ready: ReadyCluster, { host }: DevOptions): object {
   const { cluster, nodes, local, advertised, topics, worker, registry, console, seconds } = ready
   return {
     ready: true,
@@ -28,7 +28,7 @@ function forPrograms(ready: Ready, { host }: DevOptions): object {
     advertised,
     local: local.join(),
     http: nodes.map(({ http }) => ownUrl(host, http)),
-    peers: nodes.map(({ peer }) => addressText({ host: LOOPBACK, port: peer })),
+    peers: nodes.map(({ peer }) => formatAddress({ host: LOOPBACK, port: peer })),
     nodes: nodes.length,
     data: cluster.dir,
     persistent: cluster.persistent,
@@ -41,25 +41,25 @@ function forPrograms(ready: Ready, { host }: DevOptions): object {
   }
 }
 
-function forPeople(ready: Ready, options: DevOptions): readonly string[] {
+function formatBanner(ready: ReadyCluster, options: DevOptions): readonly string[] {
   const { cluster, nodes, local, advertised, topics, worker, registry, console, seconds } = ready
   const { host = LOOPBACK } = options
   const [topic = 'TOPIC'] = topics
   const at = local[0] === `${LOOPBACK}:9092` ? '' : ` -b ${local[0]}`
   return [
-    `Millrace is ready: ${countOf(nodes.length, 'node')} in ${seconds.toFixed(1)} s`,
+    `Millrace is ready: ${pluralize(nodes.length, 'node')} in ${seconds.toFixed(1)} s`,
     '',
     ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
     ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),
     ...(isLoopback(host) ? [] : [`open       on ${host} without authentication: every client has full access`]),
     ...(topics.length <= 1 ? [] : [`topics     ${topics.join(', ')}`]),
     `data       ${dataText(cluster)}`,
-    `produce    ${withOwnName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
-    `consume    ${withOwnName(`millrace consume ${commandText(topic)}${at}`)}`,
+    `produce    ${withProgramName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
+    `consume    ${withProgramName(`millrace consume ${commandText(topic)}${at}`)}`,
     `or         kcat -C -b ${local[0]} -t ${topic} -e`,
     `watch      ${ownUrl(host, nodes[0]?.http ?? 0)}/groups and /metrics`,
     ...(registry === null ? [] : [registryLine(registry, options)]),
-    ...(worker === null ? [] : [`connect    ${worker}, ${withOwnName('millrace connector')} --help`]),
+    ...(worker === null ? [] : [`connect    ${worker}, ${withProgramName('millrace connector')} --help`]),
     `also uses  ${nodes.length === 1 ? 'port' : 'ports'} ${nodes.map(({ peer }) => peer).join(', ')} between controllers`,
     'stop       Ctrl-C',
   ]

@@ -1,4 +1,4 @@
-import { addressText, plainAddress, propertyText } from '@millrace/base'
+import { formatAddress, canonicalAddress, propertyText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 
 export interface DevOptions {
@@ -32,6 +32,8 @@ export interface DevOptions {
   readonly connect?: true | number
   /** A file with connectors for this worker. */
   readonly connectors?: string
+  /** A cluster file, or a directory of them. */
+  readonly apply?: string
   /** Settings of all nodes, which override those of the environment. */
   readonly settings?: Readonly<Record<string, string>>
   /** Runs before anything else uses the cluster. If it rejects, the cluster is stopped. */
@@ -55,17 +57,17 @@ export interface NodePorts {
 export const LOOPBACK = '127.0.0.1'
 
 /** Whether the host means all interfaces. */
-export function isEverywhere(host: string): boolean {
-  return ['0.0.0.0', '::'].includes(plainAddress(host))
+export function isWildcardHost(host: string): boolean {
+  return ['0.0.0.0', '::'].includes(canonicalAddress(host))
 }
 
 /** Where this machine reaches what listens on the host. */
 export function ownHost(host = LOOPBACK): string {
-  return isEverywhere(host) ? LOOPBACK : host
+  return isWildcardHost(host) ? LOOPBACK : host
 }
 
 export function ownUrl(host: string | undefined, port: number): string {
-  return `http://${addressText({ host: ownHost(host), port })}`
+  return `http://${formatAddress({ host: ownHost(host), port })}`
 }
 
 /** The default port at which clients look for a schema registry. */

@@ -2,11 +2,11 @@ import { MillraceError } from '@millrace/base'
 import { createServer } from 'node:net'
 import { UsageError } from '../failure.ts'
 import { httpPort, peerPort, sparePort } from '../node-ports.ts'
-import { startsByNpm } from '../own-name.ts'
+import { startsByNpm } from '../program-name.ts'
 import { CONSOLE_PORT, type DevOptions, LOOPBACK, type NodePorts, ownHost, REGISTRY_PORT } from './cluster.ts'
 
 /** The ports of further listeners for clients. */
-interface FurtherPorts {
+interface ExtraPorts {
   /** Those that the user has chosen for the first node. */
   readonly advertised: readonly number[]
   /** Whether each node needs one more. */
@@ -21,30 +21,30 @@ const LOWEST_OTHER_PORT = 9_192
  * choose them, too. With `--port 0` all are free ones. `workerPort` is that of the worker for connectors, if there is one. Throws a `MillraceError` PORT_TAKEN
  * that suggests other ports if a chosen one is in use.
  */
-export async function portsOf(
+export async function allocatePorts(
   options: DevOptions,
   workerPort: number | null,
-  further: FurtherPorts = { advertised: [], spare: false },
+  extra: ExtraPorts = { advertised: [], spare: false },
 ): Promise<readonly NodePorts[]> {
   const { port, nodes, host = LOOPBACK, registryPort, consolePort } = options
   await checkHost(host)
-  const ports = new Ports(host)
+  const ports = new PortAllocator(host)
   if (workerPort !== null) await ports.take([workerPort], () => 'choose another port for the REST API: --connect PORT')
   if (port !== 0)
-    await ports.take(following(port, nodes), async () => {
+    await ports.take(portRange(port, nodes), async () => {
       return `choose other ports: ${startsByNpm() ? 'npm start -- ' : ''}--port ${await otherPort(port, nodes, host)}`
     })
-  for (const first of further.advertised) await ports.choose('--advertise', first, nodes)
+  for (const first of extra.advertised) await ports.choose('--advertise', first, nodes)
   const chosenHttp = await ports.choose('--http-port', options.httpPort, nodes)
   const chosenPeers = await ports.on(LOOPBACK).choose('--peer-port', options.peerPort, nodes)
   await ports.choose('--registry-port', registryPort, 1)
   await ports.choose('--console-port', consolePort, 1)
   const usual = (portOf: (client: number) => number): readonly (number | null)[] =>
-    following(port, nodes).map((client) => (port === 0 ? null : portOf(client)))
-  const clients = port === 0 ? await ports.derive(usual(Number)) : following(port, nodes)
+    portRange(port, nodes).map((client) => (port === 0 ? null : portOf(client)))
+  const clients = port === 0 ? await ports.derive(usual(Number)) : portRange(port, nodes)
   const http = chosenHttp ?? (await ports.derive(usual(httpPort)))
   const peers = chosenPeers ?? (await ports.on(LOOPBACK).derive(usual(peerPort)))
-  const spares = further.spare ? await ports.derive(usual(sparePort)) : null
+  const spares = extra.spare ? await ports.derive(usual(sparePort)) : null
   const forRegistry = async () => ports.derive([port !== 0 && (await isAlone(REGISTRY_PORT)) ? REGISTRY_PORT : null])
   const registry = options.registry ? (registryPort ?? (await forRegistry())[0] ?? null) : null
   return clients.map((client, at) => ({
@@ -64,7 +64,7 @@ export async function consolePort(host: string): Promise<number> {
 }
 
 /** Allocates the ports of one address, each for one use. */
-class Ports {
+class PortAllocator {
   private readonly host: string
   private readonly used: number[]
 
@@ -73,8 +73,8 @@ class Ports {
     this.used = used
   }
 
-  on(host: string): Ports {
-    return new Ports(host, this.used)
+  on(host: string): PortAllocator {
+    return new PortAllocator(host, this.used)
   }
 
   /** `otherwise` says what to do if one is in use. */
@@ -92,7 +92,7 @@ class Ports {
   /** The ports that an option has chosen; null without the option. */
   async choose(option: string, first: number | undefined, count: number): Promise<readonly number[] | null> {
     if (first === undefined) return null
-    const ports = following(first, count)
+    const ports = portRange(first, count)
     const double = ports.find((port) => this.used.includes(port) || port < 1 || port > 65_535)
     if (double !== undefined)
       throw new UsageError(
@@ -123,14 +123,14 @@ async function checkHost(host: string): Promise<void> {
   )
 }
 
-function following(first: number, count: number): readonly number[] {
+function portRange(first: number, count: number): readonly number[] {
   return Array.from({ length: count }, (_, at) => first + at)
 }
 
 async function otherPort(port: number, nodes: number, host: string): Promise<number> {
   for (let first = port; ;) {
     first = first + OTHER_PORTS_DISTANCE + nodes <= 65_536 ? first + OTHER_PORTS_DISTANCE : LOWEST_OTHER_PORT
-    const problems = await Promise.all(following(first, nodes).map((one) => problemAt(host, one)))
+    const problems = await Promise.all(portRange(first, nodes).map((one) => problemAt(host, one)))
     if (problems.every((code) => code === null)) return first
   }
 }

@@ -1,12 +1,12 @@
 // A Kafka client uses its bootstrap address only to fetch the broker addresses, and each listener advertises one address. Clients that reach the machine
 // by different addresses therefore need separate listeners.
-import { type Address, addressText, decodeText, isLoopback, parseAddress } from '@millrace/base'
+import { type Address, formatAddress, decodeText, isLoopback, parseAddress } from '@millrace/base'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from '../failure.ts'
 import { printError } from '../output.ts'
-import { type DevOptions, isEverywhere, LOOPBACK, type NodePorts, ownHost } from './cluster.ts'
-import { portsOf } from './free-ports.ts'
+import { type DevOptions, isWildcardHost, LOOPBACK, type NodePorts, ownHost } from './cluster.ts'
+import { allocatePorts } from './free-ports.ts'
 import { ownNetworks } from './neighbours.ts'
 
 /** The nodes of a development cluster, and how clients reach them. */
@@ -29,59 +29,60 @@ type Advertised = Address
 const POLL_INTERVAL_MS = 50
 const FILE_WAIT_MINUTES = 5
 
-/** Chooses the ports and listeners of all nodes. Throws `UsageError` for wrong addresses, and what `portsOf` throws. */
+/** Chooses the ports and listeners of all nodes. Throws `UsageError` for wrong addresses, and what `allocatePorts` throws. */
 export async function devNodes(options: DevOptions, workerPort: number | null): Promise<DevNodes> {
   const { host = LOOPBACK } = options
   const [first, ...further] = await advertisedBy(options)
   const isOwn = first?.host === ownHost(host) && [0, options.port].includes(first.port)
-  const spare = first === undefined ? isEverywhere(host) : !isOwn
-  const ports = await portsOf(options, workerPort, { advertised: further.map(({ port }) => port), spare })
+  const spare = first === undefined ? isWildcardHost(host) : !isOwn
+  const ports = await allocatePorts(options, workerPort, { advertised: further.map(({ port }) => port), spare })
   const listeners = ports.map((node, at): readonly Listener[] => {
-    const told = { host: first?.host ?? ownHost(host), port: first?.port ? first.port + at : node.client }
+    const advertisedAddress = { host: first?.host ?? ownHost(host), port: first?.port ? first.port + at : node.client }
     const others = further.map((one) => ({ ...one, port: one.port + at }))
     const direct = first === undefined ? ownNetworks().map(({ address }) => address) : [ownHost(host)]
     const spares = direct.flatMap((one) => (node.spare === undefined ? [] : [{ host: one, port: node.spare }]))
     return [
-      { bind: { host, port: node.client }, advertised: told },
+      { bind: { host, port: node.client }, advertised: advertisedAddress },
       ...others.map((advertised) => ({ bind: { host, port: advertised.port }, advertised })),
       ...spares.map((address) => ({ bind: address, advertised: address })),
     ]
   })
-  const bootstrapOf = (at: number): string[] => listeners.map((all) => addressText((all.at(at) as Listener).advertised))
+  const bootstrapOf = (at: number): string[] =>
+    listeners.map((all) => formatAddress((all.at(at) as Listener).advertised))
   return {
-    nodes: ports.map((node, at) => ({ ...node, settings: settingsOf(node, host, listeners[at] ?? []) })),
+    nodes: ports.map((node, at) => ({ ...node, settings: listenerSettings(node, host, listeners[at] ?? []) })),
     local: bootstrapOf(first !== undefined && spare ? -1 : 0),
     advertised: (listeners[0] ?? []).map((_, at) => bootstrapOf(at).join()),
   }
 }
 
 /** The nodes run on one machine, so their listener for each other stays on 127.0.0.1. */
-function settingsOf(
+function listenerSettings(
   { peer, http, registry }: NodePorts,
   host: string,
   listeners: readonly Listener[],
 ): Record<string, string> {
   const names = listeners.map((_, at) => (at === 0 ? 'PLAINTEXT' : `PLAINTEXT_${at + 1}`))
   const text = (of: keyof Listener): string =>
-    listeners.map((one, at) => `${names[at]}://${addressText(one[of])}`).join()
+    listeners.map((one, at) => `${names[at]}://${formatAddress(one[of])}`).join()
   return {
     listeners: `${text('bind')},CONTROLLER://${LOOPBACK}:${peer}`,
     'advertised.listeners': text('advertised'),
     'listener.security.protocol.map': [...names, 'CONTROLLER'].map((name) => `${name}:PLAINTEXT`).join(),
-    'http.listener': addressText({ host, port: http }),
-    ...(registry !== null && { 'schema.registry.listener': addressText({ host, port: registry }) }),
+    'http.listener': formatAddress({ host, port: http }),
+    ...(registry !== null && { 'schema.registry.listener': formatAddress({ host, port: registry }) }),
   }
 }
 
 async function advertisedBy(options: DevOptions): Promise<readonly Advertised[]> {
   const { host = LOOPBACK, advertise = [], advertiseFile, nodes } = options
   const given = advertise.map((text) => parseAdvertised(text, nodes))
-  const all = advertiseFile === undefined ? given : [parseAdvertised(await textOf(advertiseFile), nodes), ...given]
+  const all = advertiseFile === undefined ? given : [parseAdvertised(await waitForFile(advertiseFile), nodes), ...given]
   const portless = all.slice(1).find(({ port }) => port === 0)
   if (portless !== undefined)
     throw new UsageError(
       `--advertise: ${portless.host} needs a port of its own, because each port advertises a single address.`,
-      `Use the form --advertise ${addressText({ ...portless, port: 19_092 })}.`,
+      `Use the form --advertise ${formatAddress({ ...portless, port: 19_092 })}.`,
     )
   const foreign = all.find((one) => !isLoopback(one.host))
   if (foreign !== undefined && isLoopback(host))
@@ -99,7 +100,7 @@ function parseAdvertised(text: string, nodes: number): Advertised {
       `--advertise: "${text}" is not host or host:port.`,
       'Use the form --advertise kafka:9092, and repeat the option for more addresses.',
     )
-  if (isEverywhere(address.host))
+  if (isWildcardHost(address.host))
     throw new UsageError(
       `--advertise: clients cannot connect to ${address.host}.`,
       `Use the host name or address by which they reach this machine. --host ${address.host} listens on all interfaces.`,
@@ -113,7 +114,7 @@ function parseAdvertised(text: string, nodes: number): Advertised {
 }
 
 /** Waits until the file is non-empty. A port that Docker maps at random is known only when the container runs. */
-async function textOf(path: string): Promise<string> {
+async function waitForFile(path: string): Promise<string> {
   printError(`Waiting for the address to advertise in ${path}\n`)
   for (let left = (FILE_WAIT_MINUTES * 60_000) / POLL_INTERVAL_MS; left > 0; left--) {
     const text = await readFile(path).then(decodeText, (error: NodeJS.ErrnoException) => {

@@ -1,4 +1,4 @@
-import { type ByteStreams, plainAddress } from '@millrace/base'
+import { type ByteStreams, canonicalAddress } from '@millrace/base'
 import { readFileSync } from 'node:fs'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -20,7 +20,7 @@ export function ownNetworks(): readonly Network[] {
 }
 
 /** The gateways in Linux's routing table, which has each address as eight hexadecimal digits with the last byte first. */
-export function gatewaysIn(routes: string): readonly string[] {
+export function parseGateways(routes: string): readonly string[] {
   const gateways = routes.matchAll(/^\S+\s+[0-9A-F]{8}\s+([0-9A-F]{8})\s/gm)
   return Array.from(gateways, ([, digits = '']) => Buffer.from(digits, 'hex').reverse().join('.'))
 }
@@ -28,7 +28,7 @@ export function gatewaysIn(routes: string): readonly string[] {
 /** Empty on other systems than Linux, which run no containers themselves. */
 function ownGateways(): readonly string[] {
   try {
-    return gatewaysIn(readFileSync('/proc/net/route', 'utf8'))
+    return parseGateways(readFileSync('/proc/net/route', 'utf8'))
   } catch {
     return []
   }
@@ -46,7 +46,7 @@ export function withNeighbours(
 ): ByteStreams {
   const listeners = new Map<string, Accept>()
   const listenerFor = (remote: string): Accept | undefined => {
-    const from = plainAddress(remote.slice(0, remote.lastIndexOf(':')))
+    const from = canonicalAddress(remote.slice(0, remote.lastIndexOf(':')))
     const network = gateways.includes(from) ? undefined : networks.find((one) => isNeighbour(from, one))
     return network && listeners.get(network.address)
   }

@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
-import { thisSystem } from '@millrace/runtime'
-import { settingOf } from '@millrace/server'
+import { currentSystem } from '@millrace/runtime'
+import { variableToSetting } from '@millrace/server'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -79,15 +79,17 @@ function startProcess(
   const main = fileURLToPath(new URL('../main.js', import.meta.url))
   const options = [...(verbose ? ['--pretty'] : []), ...(persistent ? [] : ['--temporary', dir])]
   const { ofNode, ofServer } = memoryArguments(devShare(ports.length))
+  // Node 22 starts its thread pool before `main.js` can size it.
+  const env = { UV_THREADPOOL_SIZE: '54', ...process.env }
   // The IPC channel shows the node when this process has ended.
   const child = spawn(
     process.execPath,
     [...ofNode, main, 'server', '--config', files.properties, ...options, ...ofServer],
     {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      ...thisSystem().background,
+      ...currentSystem().background,
       // Variables for another node, such as KAFKA_LISTENERS, must not change this cluster.
-      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => settingOf(name) === null)),
+      env: Object.fromEntries(Object.entries(env).filter(([name]) => variableToSetting(name) === null)),
     },
   )
   const log = createWriteStream(files.log, { flags: keepsLog ? 'a' : 'w' })

@@ -26,9 +26,9 @@ export function devVariables(
   const { settings, ignored } = environmentSettings(variables)
   const own = parseProperties(properties(1, nodes, '/data'))
   const read = (given: readonly Property[]) => readSettings([...own, ...given], 'localhost')
-  const { problems, withoutEffect } = read(settings.filter((one) => obstacleTo(one, nodes.length) === null))
+  const { problems, withoutEffect } = read(settings.filter((one) => unsupportedReason(one, nodes.length) === null))
   const reasonAgainst = (one: Property): string | null =>
-    obstacleTo(one, nodes.length) ??
+    unsupportedReason(one, nodes.length) ??
     problems.find(({ origin }) => origin === one.origin)?.message ??
     (withoutEffect.includes(one.key) ? 'it has no effect in Millrace' : null)
   const honoured = settings.filter((one) => reasonAgainst(one) === null)
@@ -38,7 +38,7 @@ export function devVariables(
   return { honoured, ignored: [...refused.map((one) => `${one.origin}: ${reasonAgainst(one)}`), ...ignored] }
 }
 
-function obstacleTo({ key, value }: Property, nodes: number): string | null {
+function unsupportedReason({ key, value }: Property, nodes: number): string | null {
   if (isMeantForSecurity(key) || SECURITY.test(key))
     return 'a development cluster has no TLS, authentication or ACLs; millrace server has them'
   if (key.includes('listener')) return 'the listeners are set by --host, --port and --advertise, and are PLAINTEXT'

@@ -12,7 +12,7 @@ export interface MigrateOptions extends ClusterOptions {
 /** A source that is lost must not hold up a command for long. Once it has responded, calls may wait for an election. */
 const FIRST_RESPONSE_MS = 5_000
 
-export async function withBoth(
+export async function withClusters(
   options: MigrateOptions,
   use: (source: Client, target: Client) => Promise<void>,
 ): Promise<void> {
@@ -58,7 +58,7 @@ export async function openSource(file: string): Promise<Client> {
 }
 
 /** The copies that these names and patterns match, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
-export async function namedCopies(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
+export async function matchMirrorTopics(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
   const { topics, unknown } = matchingTopics(await movedTopics(target), patterns)
   if (unknown.length > 0)
     throw new UsageError(

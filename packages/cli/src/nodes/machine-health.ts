@@ -1,5 +1,5 @@
 import { type HttpResponse, type HttpCaller, problem } from '@millrace/server'
-import { mergedMetrics } from './merged-metrics.ts'
+import { mergeMetrics } from './merged-metrics.ts'
 import type { NodeProcess } from './node-process.ts'
 
 const JSON_TYPE = 'application/json; charset=utf-8'
@@ -16,15 +16,15 @@ export class MachineHealth {
     // The supervisor restarts nodes that exit, so a lost node is no reason to restart all of them.
     if (path === '/livez') return json(200, { alive: true })
     if (path === '/readyz') return this.readiness()
-    return (await this.refusalOf(caller)) ?? this.responseTo(path)
+    return (await this.checkAccess(caller)) ?? this.responseTo(path)
   }
 
   /** The nodes know the users and the ACLs, and each of them decides in the same way. */
-  private async refusalOf(caller: HttpCaller | null): Promise<HttpResponse | null> {
+  private async checkAccess(caller: HttpCaller | null): Promise<HttpResponse | null> {
     for (const node of this.nodes) {
-      const answer = await node.ask('/', caller)
+      const response = await node.request('/', caller)
       // A node that is starting does not know them yet.
-      if (answer !== null && answer.status !== 503) return answer.status === 200 ? null : answer
+      if (response !== null && response.status !== 503) return response.status === 200 ? null : response
     }
     return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine is ready. Check their logs.')
   }
@@ -39,22 +39,22 @@ export class MachineHealth {
 
   private async readiness(): Promise<HttpResponse> {
     const nodes = await Promise.all(this.nodes.map(async (one) => ({ node: one.node.id, ...(await one.readiness()) })))
-    const told = (kind: 'reasons' | 'warnings'): readonly object[] =>
+    const collect = (kind: 'reasons' | 'warnings'): readonly object[] =>
       nodes.flatMap((one) =>
         one[kind].map(({ reason, message }) => ({ reason, node: one.node, message: `Node ${one.node}: ${message}` })),
       )
     const ready = nodes.every((one) => one.ready)
-    return json(ready ? 200 : 503, { ready, reasons: told('reasons'), warnings: told('warnings') })
+    return json(ready ? 200 : 503, { ready, reasons: collect('reasons'), warnings: collect('warnings') })
   }
 
   private async metrics(): Promise<HttpResponse> {
     const texts = await Promise.all(
       this.nodes.map(async (one) => {
-        const answer = await one.ask('/metrics', null)
-        return answer?.status === 200 ? [{ node: one.node.id, text: answer.body.join('') }] : []
+        const response = await one.request('/metrics', null)
+        return response?.status === 200 ? [{ node: one.node.id, text: response.body.join('') }] : []
       }),
     )
-    return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: [mergedMetrics(texts.flat())] }
+    return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: [mergeMetrics(texts.flat())] }
   }
 }
 

@@ -1,4 +1,4 @@
-import { type Address, addressText, MillraceError, propertyText, USUAL_NODE_BYTES } from '@millrace/base'
+import { type Address, formatAddress, MillraceError, propertyText, TYPICAL_NODE_BYTES } from '@millrace/base'
 import { ownResources, type Resources } from '@millrace/runtime/cgroup'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { CORDONED_LOG_DIRS, parseList } from '@millrace/settings'
@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { ID_DISTANCE, NODES_DIRECTORY } from './shared-disks.ts'
 
-const PORT_DISTANCE = 100
+const PORT_STRIDE = 100
 const MAX_NODES = 64
 
 /** One of several nodes that run with the same properties file. */
@@ -35,12 +35,12 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
   rejectSharedPorts(config, http.bind, count)
   const rack = `broker.rack=${propertyText(config.rack ?? `machine-${nodeId}`)}`
   return Array.from({ length: count }, (_, at) => {
-    const endpoint = { host: http.bind.host, port: shifted(http.bind.port, at + 1) }
-    const own = [rack, `http.listener=${addressText(endpoint)}`]
+    const endpoint = { host: http.bind.host, port: shiftPort(http.bind.port, at + 1) }
+    const own = [rack, `http.listener=${formatAddress(endpoint)}`]
     return {
       id: nodeId + at * ID_DISTANCE,
-      overrides: at === 0 ? own : [...own, ...further(config, at)],
-      url: urlOf(endpoint, usesHttps(config)),
+      overrides: at === 0 ? own : [...own, ...extraNodeOverrides(config, at)],
+      url: endpointUrl(endpoint, usesHttps(config)),
     }
   })
 }
@@ -52,18 +52,18 @@ function rejectSharedPorts(config: NodeConfig, http: Address, count: number): vo
   for (let at = 0; at < count; at++) {
     // Only the first node is a controller. The others have this listener if the file names it.
     const own = at === 0 || properties.has('peer.listener.name') ? [...listeners, peer] : listeners
-    all.push({ ...http, port: shifted(http.port, at + 1) })
-    all.push(...own.map(({ bind }) => ({ ...bind, port: shifted(bind.port, at) })))
+    all.push({ ...http, port: shiftPort(http.port, at + 1) })
+    all.push(...own.map(({ bind }) => ({ ...bind, port: shiftPort(bind.port, at) })))
   }
-  const shared = all.map(addressText).find((address, at, texts) => texts.indexOf(address) < at)
+  const shared = all.map(formatAddress).find((address, at, texts) => texts.indexOf(address) < at)
   if (shared === undefined) return
   throw invalid(
-    `--nodes: ${shared} would be used twice, because the ports of each node are ${PORT_DISTANCE} higher than those of the one before.`,
+    `--nodes: ${shared} would be used twice, because the ports of each node are ${PORT_STRIDE} higher than those of the one before.`,
     'Give the addresses in listeners, http.listener, schema.registry.listener and console.listener ports with different last two digits.',
   )
 }
 
-function further(config: NodeConfig, at: number): readonly string[] {
+function extraNodeOverrides(config: NodeConfig, at: number): readonly string[] {
   const { nodeId, listeners, logDirs, metadataDir, properties, peer } = config
   const id = nodeId + at * ID_DISTANCE
   const dir = (path: string): string => propertyText(join(path, NODES_DIRECTORY, String(id)))
@@ -71,7 +71,7 @@ function further(config: NodeConfig, at: number): readonly string[] {
   const peerName = properties.get('peer.listener.name')
   const all = [...listeners, ...(peerName === undefined ? [] : [{ name: peerName, ...peer }])]
   const text = (of: 'bind' | 'advertised'): string =>
-    all.map((one) => `${one.name}://${addressText({ ...one[of], port: shifted(one[of].port, at) })}`).join(',')
+    all.map((one) => `${one.name}://${formatAddress({ ...one[of], port: shiftPort(one[of].port, at) })}`).join(',')
   return [
     `node.id=${id}`,
     'process.roles=broker',
@@ -96,7 +96,7 @@ export function nodeCount(
   { cores, memoryBytes }: Resources = ownResources(),
 ): number {
   const existing = existingNodes(logDirs, nodeId)
-  const fitting = Math.min(cores, Math.floor((memoryBytes ?? Infinity) / USUAL_NODE_BYTES))
+  const fitting = Math.min(cores, Math.floor((memoryBytes ?? Infinity) / TYPICAL_NODE_BYTES))
   if (wanted === 'auto') return Math.min(MAX_NODES, Math.max(fitting, existing))
   const count = Number(wanted)
   if (!Number.isInteger(count) || count < 1 || count > MAX_NODES)
@@ -111,11 +111,11 @@ export function nodeCount(
 
 /** The number of nodes up to the last one that has a directory. */
 function existingNodes(logDirs: readonly string[], nodeId: number): number {
-  const ids = logDirs.flatMap((path) => directoriesIn(join(path, NODES_DIRECTORY))).map(Number)
+  const ids = logDirs.flatMap((path) => listDirectories(join(path, NODES_DIRECTORY))).map(Number)
   return Math.max(0, ...ids.map((id) => (id - nodeId) / ID_DISTANCE).filter(Number.isInteger)) + 1
 }
 
-function directoriesIn(path: string): readonly string[] {
+function listDirectories(path: string): readonly string[] {
   try {
     return readdirSync(path)
   } catch {
@@ -123,18 +123,18 @@ function directoriesIn(path: string): readonly string[] {
   }
 }
 
-function shifted(port: number, at: number): number {
-  const own = port + at * PORT_DISTANCE
+function shiftPort(port: number, at: number): number {
+  const own = port + at * PORT_STRIDE
   if (own <= 65_535) return own
   throw invalid(
-    `--nodes: additional nodes add ${PORT_DISTANCE} to each port, and ${port} is too large for that.`,
+    `--nodes: additional nodes add ${PORT_STRIDE} to each port, and ${port} is too large for that.`,
     'Use a smaller port.',
   )
 }
 
-function urlOf({ host, port }: Address, isSecure: boolean): string {
+function endpointUrl({ host, port }: Address, isSecure: boolean): string {
   const reachable = host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host
-  return `${isSecure ? 'https' : 'http'}://${addressText({ host: reachable, port })}`
+  return `${isSecure ? 'https' : 'http'}://${formatAddress({ host: reachable, port })}`
 }
 
 function invalid(message: string, fix: string): MillraceError {

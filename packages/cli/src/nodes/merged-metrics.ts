@@ -2,7 +2,7 @@
  * Joins the metrics of several nodes, in Prometheus's text format. Each sample gets the label `node`, because otherwise those of different nodes
  * would be the same one. The samples of a metric stay together, as the format requires.
  */
-export function mergedMetrics(nodes: readonly { readonly node: number; readonly text: string }[]): string {
+export function mergeMetrics(nodes: readonly { readonly node: number; readonly text: string }[]): string {
   const families = new Map<string, string[]>()
   for (const { node, text } of nodes) {
     let lines: string[] = []

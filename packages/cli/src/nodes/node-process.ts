@@ -1,5 +1,5 @@
-import type { Logger } from '@millrace/base'
-import { thisSystem } from '@millrace/runtime'
+import { exponentialBackoff, type Logger } from '@millrace/base'
+import { currentSystem } from '@millrace/runtime'
 import type { HttpResponse, HttpCaller } from '@millrace/server'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,11 +9,10 @@ import type { MachineNode } from './machine-nodes.ts'
 
 const MAIN = fileURLToPath(new URL('../main.js', import.meta.url))
 /** The initial and maximum restart backoff. */
-const FIRST_PAUSE_MS = 1_000
-const MAX_PAUSE_MS = 30_000
+const BACKOFF_MS = { first: 1_000, max: 30_000 }
 /** After this time a process counts as healthy, and its next failure as the first one. */
 const STEADY_MS = 60_000
-const ASK_TIMEOUT_MS = 4_000
+const REQUEST_TIMEOUT_MS = 4_000
 const POLL_MS = 200
 
 /** The response of a node's `/readyz`. */
@@ -41,7 +40,7 @@ export interface NodeResponse extends HttpResponse {
 }
 
 /** How a process begins: the arguments of `millrace server` that all nodes share, and the log of the supervisor. */
-export interface Launch {
+export interface LaunchOptions {
   /** The options of Node itself. */
   readonly ofNode: readonly string[]
   readonly args: readonly string[]
@@ -51,17 +50,17 @@ export interface Launch {
 /** One node in a process of its own. It is restarted whenever it exits unexpectedly. */
 export class NodeProcess {
   node: MachineNode
-  private readonly launch: Launch
+  private readonly launch: LaunchOptions
   private child: ChildProcess | null = null
   private stopping = false
-  private pauseMs = FIRST_PAUSE_MS
+  private failures = 0
   private hasServed = false
   private readonly waiting = new Map<number, (response: NodeResponse | null) => void>()
   private lastRequestId = 0
   private readonly failedToStart: (code: number) => void
 
   /** `failedToStart` is called if the process ends before it has served for the first time: then its settings are wrong. */
-  constructor(node: MachineNode, launch: Launch, failedToStart: (code: number) => void) {
+  constructor(node: MachineNode, launch: LaunchOptions, failedToStart: (code: number) => void) {
     this.node = node
     this.launch = launch
     this.failedToStart = failedToStart
@@ -74,7 +73,7 @@ export class NodeProcess {
     // When the IPC channel closes the node stops cleanly.
     const child = spawn(process.execPath, [...this.launch.ofNode, MAIN, 'server', ...this.launch.args, ...settings], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      ...thisSystem().background,
+      ...currentSystem().background,
     })
     const startedMs = performance.now()
     this.child = child
@@ -85,7 +84,7 @@ export class NodeProcess {
     child.once('exit', (code, signal) => {
       this.child = null
       for (const resolve of this.waiting.values()) resolve(null)
-      if (!this.stopping) void this.startAgain({ code, signal }, performance.now() - startedMs)
+      if (!this.stopping) void this.scheduleRestart({ code, signal }, performance.now() - startedMs)
     })
     this.launch.log.info({ node: id, pid: child.pid }, 'node process started')
   }
@@ -108,14 +107,14 @@ export class NodeProcess {
   /**
    * Forwards a caller's request to the node's HTTP endpoint. Null on timeout. The request uses the IPC channel, so it needs no credentials of its own.
    */
-  async ask(path: string, caller: HttpCaller | null): Promise<NodeResponse | null> {
+  async request(path: string, caller: HttpCaller | null): Promise<NodeResponse | null> {
     const { child } = this
     if (child === null || !child.connected) return null
     const id = ++this.lastRequestId
     let timeout: NodeJS.Timeout | undefined
     const response = await new Promise<NodeResponse | null>((resolve) => {
       this.waiting.set(id, resolve)
-      timeout = setTimeout(() => resolve(null), ASK_TIMEOUT_MS)
+      timeout = setTimeout(() => resolve(null), REQUEST_TIMEOUT_MS)
       child.send({ id, path, caller } satisfies NodeRequest, (error) => {
         if (error !== null) resolve(null)
       })
@@ -127,7 +126,7 @@ export class NodeProcess {
 
   /** The readiness that the node reports. A node that does not respond is not ready. */
   async readiness(): Promise<NodeReadiness> {
-    const response = await this.ask('/readyz', null)
+    const response = await this.request('/readyz', null)
     if (response === null) {
       const message = this.child === null ? 'The process exited and will restart.' : 'The node does not respond.'
       return { ready: false, reasons: [{ reason: 'unreachable', message }], warnings: [] }
@@ -146,14 +145,13 @@ export class NodeProcess {
     return false
   }
 
-  private async startAgain(end: { code: number | null; signal: string | null }, livedMs: number): Promise<void> {
+  private async scheduleRestart(end: { code: number | null; signal: string | null }, uptimeMs: number): Promise<void> {
     const { id } = this.node
     if (!this.hasServed && end.code !== null) return this.failedToStart(end.code)
-    if (livedMs > STEADY_MS) this.pauseMs = FIRST_PAUSE_MS
-    const { pauseMs } = this
-    this.launch.log.error({ node: id, ...end, pauseMs }, 'a node process exited; restarting after a backoff')
-    this.pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2)
-    await sleep(pauseMs)
+    if (uptimeMs > STEADY_MS) this.failures = 0
+    const backoffMs = exponentialBackoff(BACKOFF_MS, this.failures++)
+    this.launch.log.error({ node: id, ...end, pauseMs: backoffMs }, 'a node process exited; restarting after a backoff')
+    await sleep(backoffMs)
     if (!this.stopping && this.child === null) this.start()
   }
 }

@@ -2,9 +2,9 @@ import { type Address, MillraceError, type World } from '@millrace/base'
 import { productionWorld } from '@millrace/runtime'
 import { ownResources } from '@millrace/runtime/cgroup'
 import { type HttpEndpoint, type NodeConfig, protectedEndpoint } from '@millrace/server'
-import { memoryArguments, memoryLimit, shareOf } from '../memory.ts'
+import { memoryArguments, memoryLimit, memoryPerProcess } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
-import { exitCodeOf, onEndSignal } from '../signals.ts'
+import { signalExitCode, onShutdownSignal } from '../signals.ts'
 import { MachineHealth } from './machine-health.ts'
 import { type MachineNode, machineNodes, nodeCount } from './machine-nodes.ts'
 import { NodeProcess } from './node-process.ts'
@@ -22,27 +22,27 @@ export interface ServerNodesOptions extends SettingsOptions {
  * the other.
  */
 export async function serverNodes(options: ServerNodesOptions): Promise<void> {
-  const config = configOf(options)
+  const config = loadConfig(options)
   const world = productionWorld({ logger: { pretty: options.pretty === true } })
   const { log } = world
   const count = nodeCount(options.nodes, config, { ...ownResources(), memoryBytes: memoryLimit(options.memory) })
   const supervisor = new Supervisor(options, machineNodes(config, count), world)
   await supervisor.listen(config)
-  onEndSignal(
+  onShutdownSignal(
     (signal) => {
       log.info({ signal }, 'nodes stopping')
       void supervisor.stop().then(() => process.exit(0))
     },
     (signal) => {
       supervisor.kill()
-      process.exit(exitCodeOf(signal))
+      process.exit(signalExitCode(signal))
     },
   )
   process.on('SIGUSR2', () => void supervisor.restart())
   await supervisor.start()
 }
 
-function configOf(options: ServerNodesOptions): NodeConfig {
+function loadConfig(options: ServerNodesOptions): NodeConfig {
   const read = nodeSettings(options)
   if (read.config === null) throw invalidSettings(read, options.config)
   return read.config
@@ -62,7 +62,7 @@ class Supervisor {
     this.world = world
     const { log } = world
     const { config, override = [], pretty } = options
-    const { ofNode, ofServer } = memoryArguments(shareOf(memoryLimit(options.memory), nodes.length))
+    const { ofNode, ofServer } = memoryArguments(memoryPerProcess(memoryLimit(options.memory), nodes.length))
     const args = [
       ...ofServer,
       ...(config === undefined ? [] : ['--config', config]),
@@ -113,7 +113,7 @@ class Supervisor {
     if (this.restarting || this.stopped) return
     this.restarting = true
     try {
-      const config = configOf(this.options)
+      const config = loadConfig(this.options)
       const settings = machineNodes(config, this.nodes.length)
       this.world.log.info({}, 'starting a rolling restart of the nodes')
       for (const [at, node] of this.nodes.entries()) {

@@ -1,7 +1,7 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { type DecodedPart, type DecodedRecord, type DecoderName, RecordDecoder, type RecordPart } from '@millrace/query'
-import { inOwnWords, openRegistry, type RegistryOptions } from './registry-access.ts'
-import { schemaTypeOf } from './schema-files.ts'
+import { toCliError, openRegistry, type RegistryOptions } from './registry-access.ts'
+import { parseSchemaType } from './schema-files.ts'
 
 export interface DecodeOptions extends RegistryOptions {
   /** Decode all keys and values that name a schema. */
@@ -25,7 +25,7 @@ export async function openDecode({
   ...options
 }: DecodeOptions): Promise<Decode> {
   const chosen = (option: string, format?: string): DecoderName | undefined =>
-    format === undefined ? undefined : DECODERS[schemaTypeOf(option, format)]
+    format === undefined ? undefined : DECODERS[parseSchemaType(option, format)]
   const formats = { key: chosen('--key-format', keyFormat), value: chosen('--value-format', valueFormat) }
   const decoder = new RecordDecoder({ ...formats, bytesWithLength, registry: await openRegistry(options) })
   const parts = (['key', 'value'] as const).filter((part) => decode || formats[part] !== undefined)
@@ -33,7 +33,7 @@ export async function openDecode({
     parts.includes(part) ? decoder.decodeWithSchema(record, part) : null
   return async (records) => {
     await decoder.prepare(records, parts)?.catch((error: unknown) => {
-      throw inOwnWords(error)
+      throw toCliError(error)
     })
     return records.map((record) => ({
       ...record,

@@ -3,7 +3,7 @@ import type { SchemaToRegister } from '@millrace/registry'
 import { existsSync } from 'node:fs'
 import { UsageError } from '../failure.ts'
 import type { RegistryOptions } from './registry-access.ts'
-import { isDirectory, readSchemaFile, referencesOf } from './schema-files.ts'
+import { isDirectory, readSchemaFile, parseReferences } from './schema-files.ts'
 import { type DirectorySchema, readSchemaDirectory } from './schema-directory.ts'
 
 export interface GivenOptions extends RegistryOptions {
@@ -38,7 +38,7 @@ export function givenSchemas(
       `${dir} is a directory.`,
       `Pass it as the only argument, and each file name is used as the subject: ${command} ${commandText(dir)}`,
     )
-  const references = referencesOf(reference)
+  const references = parseReferences(reference)
   return files.map((path) => ({ ...readSchemaFile(path, type), subject: first, references }))
 }
 

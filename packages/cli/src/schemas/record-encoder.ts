@@ -1,8 +1,8 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { JsonTextOptions } from '@millrace/registry'
 import { UsageError } from '../failure.ts'
-import { inOwnWords, openRegistry, type RegistryOptions } from './registry-access.ts'
-import { readSchemaFile, referencesOf, schemaTypeOf } from './schema-files.ts'
+import { toCliError, openRegistry, type RegistryOptions } from './registry-access.ts'
+import { readSchemaFile, parseReferences, parseSchemaType } from './schema-files.ts'
 
 export interface EncodeOptions extends RegistryOptions {
   readonly keyFormat?: string
@@ -47,19 +47,19 @@ export async function openEncoder(topic: string, options: EncodeOptions): Promis
     return (json) => format.encode(json, context)
   }
   const further = {
-    ...(reference !== undefined && { references: referencesOf(reference) }),
+    ...(reference !== undefined && { references: parseReferences(reference) }),
     ...(message !== undefined && { message }),
   }
   try {
     return { key: await open(key, 'key'), value: await open(value && { ...value, ...further }, 'value') }
   } catch (error) {
-    throw inOwnWords(error)
+    throw toCliError(error)
   }
 }
 
 function formatOptions(option: string, format?: string, file?: string): JsonTextOptions | null {
-  if (file === undefined) return format === undefined ? null : { type: schemaTypeOf(option, format) }
-  if (format !== undefined) schemaTypeOf(option, format)
+  if (file === undefined) return format === undefined ? null : { type: parseSchemaType(option, format) }
+  if (format !== undefined) parseSchemaType(option, format)
   const { type, schema } = readSchemaFile(file, format)
   return { type, schema }
 }

@@ -10,7 +10,7 @@ import {
 import { rootCertificates } from 'node:tls'
 import { givenSettings } from '../client-settings.ts'
 import { UsageError } from '../failure.ts'
-import { shown, watchReader } from '../output.ts'
+import { displayName, watchReader } from '../output.ts'
 
 /** The options of every command that asks a schema registry. */
 export interface RegistryOptions {
@@ -33,7 +33,7 @@ export async function withRegistry<T>(
   try {
     return await use(registry)
   } catch (error) {
-    throw inOwnWords(error)
+    throw toCliError(error)
   }
 }
 
@@ -54,7 +54,7 @@ export async function openRegistry(options: RegistryOptions): Promise<SchemaRegi
  */
 export async function registryConnection(options: RegistryOptions): Promise<RegistryConnection> {
   const settings = givenSettings(options.commandConfig)
-  const url = urlsIn(options.registry ?? settings[URL_SETTING] ?? DEFAULT_REGISTRY)
+  const url = parseUrls(options.registry ?? settings[URL_SETTING] ?? DEFAULT_REGISTRY)
   const { connection = {}, ...own } = await registryOptions({
     ...settingsFor(url, settings),
     [URL_SETTING]: url.join(),
@@ -94,12 +94,12 @@ function settingsFor(url: readonly string[], settings: Settings): Settings {
   return { ...Object.fromEntries(used), 'security.protocol': protocol }
 }
 
-function urlsIn(text: string): readonly string[] {
+function parseUrls(text: string): readonly string[] {
   const url = text
     .split(',')
     .map((one) => one.trim())
     .filter((one) => one !== '')
-    .map(addressOf)
+    .map(toUrl)
   if (url.length === 0 || !url.every((one) => URL.canParse(one) && /^https?:/.test(one)))
     throw new UsageError(
       `--registry: "${text}" is not a valid URL.`,
@@ -109,7 +109,7 @@ function urlsIn(text: string): readonly string[] {
 }
 
 /** A number is a port of this machine. */
-function addressOf(text: string): string {
+function toUrl(text: string): string {
   if (/^\d+$/.test(text)) return `http://127.0.0.1:${text}`
   return text.includes('://') ? text : `http://${text}`
 }
@@ -127,18 +127,19 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
 }
 
 /** The same error in words for a user of the command line. */
-export function inOwnWords(error: unknown): unknown {
+export function toCliError(error: unknown): unknown {
   if (error instanceof MillraceError && !(error instanceof UsageError) && error.code !== 'CONFIG_INVALID')
-    return new MillraceError(error.code, shown(error.message), {
+    return new MillraceError(error.code, displayName(error.message), {
       cause: error,
       fix: /cert|verify|altname/i.test(error.message)
         ? 'Set its CA certificate in a file for --command-config: schema.registry.ssl.truststore.location=ca.pem'
         : 'Check that the registry is running, or specify its URL with --registry http://HOST:8081.',
     })
-  if (error instanceof SchemaError) return new MillraceError('REQUEST_REFUSED', shown(error.message), withFlags(error))
+  if (error instanceof SchemaError)
+    return new MillraceError('REQUEST_REFUSED', displayName(error.message), withFlags(error))
   if (!(error instanceof RegistryError)) return error
   const fix = FIXES[error.code] ?? ownAdvice(error)
-  return new MillraceError('REQUEST_REFUSED', shown(error.message), {
+  return new MillraceError('REQUEST_REFUSED', displayName(error.message), {
     cause: error,
     ...(fix !== null && { fix }),
   })

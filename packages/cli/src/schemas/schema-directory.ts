@@ -1,7 +1,7 @@
 import type { SchemaReference, SchemaType } from '@millrace/registry'
 import { join, posix } from 'node:path'
 import { UsageError } from '../failure.ts'
-import { readSchemaFile, type SchemaFile, schemaFilesIn, subjectOfFile } from './schema-files.ts'
+import { readSchemaFile, type SchemaFile, listSchemaFiles, subjectOfFile } from './schema-files.ts'
 
 /** A file of a directory, with the subject that it is named after. */
 export interface DirectorySchema extends SchemaFile {
@@ -17,9 +17,9 @@ interface Names {
 
 /** Reads the schemas of a directory. Those that others use come first, and the others refer to them. */
 export function readSchemaDirectory(dir: string): readonly DirectorySchema[] {
-  const files = schemaFilesIn(dir).map((path) => {
+  const files = listSchemaFiles(dir).map((path) => {
     const file = readSchemaFile(join(dir, path))
-    return { ...file, subject: subjectOfFile(path), names: namesIn(file, path.replaceAll('\\', '/')) }
+    return { ...file, subject: subjectOfFile(path), names: collectNames(file, path.replaceAll('\\', '/')) }
   })
   const subjects = new Map<string, string>()
   for (const { subject, path } of files) {
@@ -48,7 +48,7 @@ export function readSchemaDirectory(dir: string): readonly DirectorySchema[] {
   return ordered
 }
 
-function namesIn({ type, schema }: SchemaFile, path: string): Names {
+function collectNames({ type, schema }: SchemaFile, path: string): Names {
   try {
     return NAMES[type](schema, path)
   } catch {
@@ -72,7 +72,7 @@ const NAMES: Readonly<Record<SchemaType, (schema: string, path: string) => Names
   JSON: (schema, path) => {
     const json = JSON.parse(schema) as { readonly $id?: unknown }
     const id = typeof json.$id === 'string' ? json.$id.replace(/#$/, '') : null
-    const used = new Set(referencesIn(json))
+    const used = new Set(findReferences(json))
     // A reference is relative to the `$id` of its schema; without one to its file.
     return { own: [path, posix.basename(path), ...(id === null ? [] : [id])], used: [...used] }
   },
@@ -106,9 +106,9 @@ function collectAvro(schema: unknown, space: string, names: AvroNames): void {
 }
 
 /** The documents that a JSON schema refers to. */
-function referencesIn(part: unknown): readonly string[] {
+function findReferences(part: unknown): readonly string[] {
   if (typeof part !== 'object' || part === null) return []
-  const found = Object.values(part).flatMap(referencesIn)
+  const found = Object.values(part).flatMap(findReferences)
   const { $ref } = part as { readonly $ref?: unknown }
   const [document = ''] = typeof $ref === 'string' ? $ref.split('#') : []
   return document === '' ? found : [document, ...found]

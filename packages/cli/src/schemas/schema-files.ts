@@ -1,3 +1,4 @@
+import { inferSchemaType } from '@millrace/operations'
 import type { SchemaReference, SchemaType } from '@millrace/registry'
 import { readdirSync, statSync } from 'node:fs'
 import { basename, extname, join } from 'node:path'
@@ -14,12 +15,7 @@ const TYPES: Readonly<Record<string, SchemaType>> = {
   json: 'JSON',
 }
 
-const ENDINGS: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.proto': 'PROTOBUF', '.json': 'JSON' }
-
-/** Types that a JSON schema cannot have. */
-const OF_AVRO: ReadonlySet<unknown> = new Set(['record', 'error', 'enum', 'fixed'])
-
-export function schemaTypeOf(option: string, name: string): SchemaType {
+export function parseSchemaType(option: string, name: string): SchemaType {
   const type = Object.hasOwn(TYPES, name.toLowerCase()) ? TYPES[name.toLowerCase()] : undefined
   if (type !== undefined) return type
   throw new UsageError(`${option}: "${name}" is unknown.`, 'Use avro, protobuf or json-schema.')
@@ -34,12 +30,12 @@ export interface SchemaFile {
 
 /** Reads a schema. Its type is inferred from the file extension, unless `type` gives it. */
 export function readSchemaFile(path: string, type?: string): SchemaFile {
-  const schema = textIn(path)
-  const known = type === undefined ? typeByEnding(path, schema) : schemaTypeOf('--type', type)
+  const schema = readSchemaText(path)
+  const known = type === undefined ? typeByExtension(path, schema) : parseSchemaType('--type', type)
   return { path, type: known, schema, references: [] }
 }
 
-function textIn(path: string): string {
+function readSchemaText(path: string): string {
   try {
     return readText(path)
   } catch (error) {
@@ -50,30 +46,21 @@ function textIn(path: string): string {
   }
 }
 
-function typeByEnding(path: string, schema: string): SchemaType {
-  const type = ENDINGS[extname(path).toLowerCase()]
-  if (type === undefined)
+function typeByExtension(path: string, schema: string): SchemaType {
+  const type = inferSchemaType(path, schema)
+  if (type === null)
     throw new UsageError(
       `The schema type of ${path} is unknown.`,
       'Specify --type avro, protobuf or json-schema, or use the extension .avsc, .proto or .json.',
     )
-  // Many keep Avro schemas in .json files.
-  return type === 'JSON' && isAvro(schema) ? 'AVRO' : type
-}
-
-function isAvro(schema: string): boolean {
-  try {
-    return OF_AVRO.has((JSON.parse(schema) as { readonly type?: unknown } | null)?.type)
-  } catch {
-    return false
-  }
+  return type
 }
 
 /** The schemas in a directory and its subdirectories. */
-export function schemaFilesIn(dir: string): readonly string[] {
+export function listSchemaFiles(dir: string): readonly string[] {
   const paths = readdirSync(dir, { recursive: true, encoding: 'utf8' })
   const found = paths.filter(
-    (path) => ENDINGS[extname(path).toLowerCase()] !== undefined && !/(?:^|[\\/])(?:\.|node_modules[\\/])/.test(path),
+    (path) => inferSchemaType(path) !== null && !/(?:^|[\\/])(?:\.|node_modules[\\/])/.test(path),
   )
   if (found.length === 0)
     throw new UsageError(`${dir} has no schemas.`, 'Schema files have the extension .avsc, .proto or .json.')
@@ -91,7 +78,7 @@ export function subjectOfFile(path: string): string {
 }
 
 /** Reads `NAME`, `NAME=SUBJECT` or `NAME=SUBJECT:VERSION`. */
-export function referencesOf(options: readonly string[] = []): readonly SchemaReference[] {
+export function parseReferences(options: readonly string[] = []): readonly SchemaReference[] {
   return options.map((text) => {
     const [, name = '', , subject = name, version] = /^([^=]+)(=(.+?)(?::(\d+))?)?$/.exec(text) ?? []
     if (name === '')

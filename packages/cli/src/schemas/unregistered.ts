@@ -64,7 +64,7 @@ export async function compareUnregistered(
       const description = `version ${version} is ${stored.type}, not ${schema.type}`
       return { problems: [{ type: 'TYPE_MISMATCH', path: '/', description }], warnings: [] }
     }
-    const old = LANGUAGES[stored.type].parse(stored.text, resolved(stored))
+    const old = LANGUAGES[stored.type].parse(stored.text, resolveReferences(stored))
     const directions = [
       ...(/^(?:BACKWARD|FULL)/.test(level) ? [{ reader: next, writer: old }] : []),
       ...(/^(?:FORWARD|FULL)/.test(level) ? [{ reader: old, writer: next }] : []),
@@ -88,6 +88,6 @@ function referencesInDirectory({ references }: DirectorySchema, dir: SchemaDirec
   })
 }
 
-function resolved({ references }: Schema): readonly ResolvedReference[] {
-  return references.map(({ name, schema }) => ({ name, schema: schema.text, references: resolved(schema) }))
+function resolveReferences({ references }: Schema): readonly ResolvedReference[] {
+  return references.map(({ name, schema }) => ({ name, schema: schema.text, references: resolveReferences(schema) }))
 }

@@ -1,6 +1,6 @@
 import { propertyText } from '@millrace/base'
 import type { KeyPair } from '@millrace/certificates'
-import { EXTERNAL, type NodePlace } from './places.ts'
+import { EXTERNAL, type NodeLayout } from './node-layout.ts'
 
 /** The initial super user. */
 export interface Administrator {
@@ -9,11 +9,11 @@ export interface Administrator {
 }
 
 export interface SecuredNode {
-  readonly place: NodePlace
-  readonly places: readonly NodePlace[]
+  readonly layout: NodeLayout
+  readonly layouts: readonly NodeLayout[]
   readonly keys: KeyPair
   /** The CA certificate. */
-  readonly authority: string
+  readonly ca: string
   readonly administrator: Administrator
 }
 
@@ -26,9 +26,9 @@ export function nodeName(id: number): string {
 }
 
 /** The complete settings of a node. They contain its key, so that the file can be copied to another machine as it is. */
-export function nodeProperties({ place, places, keys, authority, administrator }: SecuredNode): string {
-  const { id, clients, peers, http, data } = place
-  const replicas = Math.min(3, places.length)
+export function nodeProperties({ layout, layouts, keys, ca, administrator }: SecuredNode): string {
+  const { id, clients, peers, http, data } = layout
+  const replicas = Math.min(3, layouts.length)
   const bound = [...clients.map(({ listener, bind }) => `${listener}://${bind}`), `${PEERS}://${peers.bind}`]
   const advertised = [
     ...clients.map(({ listener, advertised: address }) => `${listener}://${address}`),
@@ -39,7 +39,7 @@ export function nodeProperties({ place, places, keys, authority, administrator }
     '# Written by millrace security init. It contains a private key and a password.',
     'process.roles=broker,controller',
     `node.id=${id}`,
-    `controller.quorum.voters=${places.map((one) => `${one.id}@${one.peers.advertised}`).join(',')}`,
+    `controller.quorum.voters=${layouts.map((one) => `${one.id}@${one.peers.advertised}`).join(',')}`,
     `listeners=${bound.join(',')}`,
     `advertised.listeners=${advertised.join(',')}`,
     `listener.security.protocol.map=${protocols.join(',')}`,
@@ -60,9 +60,9 @@ export function nodeProperties({ place, places, keys, authority, administrator }
     `super.users=User:${administrator.name}`,
     '',
     '# Nodes authenticate each other by the names in their certificates.',
-    `peer.principals=${places.map((one) => `User:CN=${nodeName(one.id)}`).join(';')}`,
+    `peer.principals=${layouts.map((one) => `User:CN=${nodeName(one.id)}`).join(';')}`,
     'ssl.truststore.type=PEM',
-    `ssl.truststore.certificates=${inline(authority)}`,
+    `ssl.truststore.certificates=${inline(ca)}`,
     'ssl.keystore.type=PEM',
     `ssl.keystore.certificate.chain=${inline(keys.certificate)}`,
     `ssl.keystore.key=${inline(keys.key)}`,
@@ -74,9 +74,9 @@ export function nodeProperties({ place, places, keys, authority, administrator }
  * ones have the key in a file of its own.
  */
 export function withNewCertificates(present: string, fresh: string): string | null {
-  if (KEYSTORE.some((key) => settingIn(present, key) === '')) return null
+  if (KEYSTORE.some((key) => findSetting(present, key) === '')) return null
   return KEYSTORE.reduce(
-    (text, key) => text.replace(settingIn(text, key), () => settingIn(fresh, key)),
+    (text, key) => text.replace(findSetting(text, key), () => findSetting(fresh, key)),
     withCa(present, fresh),
   )
 }
@@ -85,7 +85,10 @@ const KEYSTORE = ['ssl.keystore.certificate.chain', 'ssl.keystore.key']
 
 /** The `present` settings with the CA of the `fresh` ones added to the truststore. Other CAs stay, because certificates issued by them are in use. */
 export function withCa(present: string, fresh: string): string {
-  const [old, next] = [present, fresh].map((text) => settingIn(text, 'ssl.truststore.certificates')) as [string, string]
+  const [old, next] = [present, fresh].map((text) => findSetting(text, 'ssl.truststore.certificates')) as [
+    string,
+    string,
+  ]
   const added = next.slice(next.indexOf('=') + 1)
   const withoutBreaks = (text: string): string => text.replaceAll(/\\n|\\|\s/g, '')
   if (old === '' || withoutBreaks(old).includes(withoutBreaks(added))) return present
@@ -93,12 +96,12 @@ export function withCa(present: string, fresh: string): string {
 }
 
 /** A setting as it is in the text, with the lines that continue it; empty if there is none. */
-function settingIn(text: string, key: string): string {
+function findSetting(text: string, key: string): string {
   return new RegExp(`^${key.replaceAll('.', '\\.')}[ \t]*=(.*\\\\\r?\n)*.*`, 'm').exec(text)?.[0] ?? ''
 }
 
 /** The file for a client. Kafka's own tools and Java clients can use it, too. */
-export function clientProperties(bootstrap: string, authority: string, user: Administrator): string {
+export function clientProperties(bootstrap: string, ca: string, user: Administrator): string {
   return lines([
     `# For --command-config of millrace and of Kafka's tools. Written by millrace security init.`,
     `bootstrap.servers=${bootstrap}`,
@@ -106,18 +109,18 @@ export function clientProperties(bootstrap: string, authority: string, user: Adm
     `sasl.mechanism=${MECHANISM}`,
     `sasl.jaas.config=${jaas(user)}`,
     'ssl.truststore.type=PEM',
-    `ssl.truststore.certificates=${inline(authority)}`,
+    `ssl.truststore.certificates=${inline(ca)}`,
   ])
 }
 
 /** The last listener of each node in its own network is the one for clients on this machine. */
-export function bootstrapOf(places: readonly NodePlace[]): string {
-  return places.map(({ clients }) => clients.findLast(({ listener }) => listener !== EXTERNAL)?.advertised).join(',')
+export function bootstrapServers(layouts: readonly NodeLayout[]): string {
+  return layouts.map(({ clients }) => clients.findLast(({ listener }) => listener !== EXTERNAL)?.advertised).join(',')
 }
 
 /** The addresses for clients in another network; empty if there are none. */
-export function externalBootstrapOf(places: readonly NodePlace[]): string {
-  return places
+export function externalBootstrapServers(layouts: readonly NodeLayout[]): string {
+  return layouts
     .flatMap(({ clients }) => clients.find(({ listener }) => listener === EXTERNAL)?.advertised ?? [])
     .join(',')
 }

@@ -7,11 +7,11 @@ import { UsageError } from '../failure.ts'
 const REMINDER_MS = 60_000
 const RETRY_MS = 500
 
-/** The address of `--listener`: `host:port`, or a port on this machine. `usual` is the example in the error. */
-export function addressIn(text: string, usual: string): Address {
+/** The address of `--listener`: `host:port`, or a port on this machine. `fallback` is the example in the error. */
+export function parseListener(text: string, fallback: string): Address {
   const address = parseAddress(/^\d+$/.test(text) ? `127.0.0.1:${text}` : text)
   if (address === null)
-    throw new UsageError(`--listener: "${text}" is not host:port.`, `Use the form --listener ${usual}.`)
+    throw new UsageError(`--listener: "${text}" is not host:port.`, `Use the form --listener ${fallback}.`)
   return address.host === '' ? { ...address, host: '0.0.0.0' } : address
 }
 
@@ -23,16 +23,16 @@ export function withListenerOption(error: unknown): unknown {
 }
 
 /** Waits for a cluster that does not run yet, because both are often started at the same time. Rejects if authentication fails. */
-export async function clusterIdOf(client: Client, log: Logger): Promise<string> {
-  let toldAt = -Infinity
+export async function waitForClusterId(client: Client, log: Logger): Promise<string> {
+  let loggedAt = -Infinity
   for (;;)
     try {
       return (await client.admin.describeCluster()).clusterId
     } catch (error) {
       if (!isRetriable(error)) throw error
-      if (performance.now() - toldAt > REMINDER_MS) {
+      if (performance.now() - loggedAt > REMINDER_MS) {
         log.warn({ error: (error as Error).message }, 'the cluster cannot be reached yet, retrying')
-        toldAt = performance.now()
+        loggedAt = performance.now()
       }
       await sleep(RETRY_MS)
     }

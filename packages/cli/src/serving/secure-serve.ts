@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { createSecureContext } from 'node:tls'
-import { addressText, type Logger, MillraceError } from '@millrace/base'
+import { formatAddress, type Logger, MillraceError } from '@millrace/base'
 import { clientConfig, type TlsOptions } from '@millrace/client'
 import type { Serve } from '@millrace/registry-server'
 import type { ServerSettings } from './server-settings.ts'
@@ -18,8 +18,8 @@ export async function secureServe(
   renewalMs = RENEWAL_MS,
 ): Promise<Serve | null> {
   if (!OWN_KEYS.some((key) => (settings.get(key) ?? '') !== '')) return null
-  const clients = clientsIn(settings)
-  let keys = await keysIn(settings)
+  const clients = clientAuthOptions(settings)
+  let keys = await loadTlsOptions(settings)
   if (clients.requestCert && keys.ca === undefined)
     throw invalid(`${CLIENT_AUTH} needs ssl.truststore.location`, 'Set it to the CA certificate of the clients.')
   return async (server, { host, port }) => {
@@ -30,7 +30,7 @@ export async function secureServe(
       server.emit('request', ...exchange),
     )
     const renew = async (): Promise<void> => {
-      const present = await keysIn(settings)
+      const present = await loadTlsOptions(settings)
       if (JSON.stringify(present) === JSON.stringify(keys)) return
       secure.setSecureContext(present)
       keys = present
@@ -46,11 +46,14 @@ export async function secureServe(
       throw error
     })
     const { port: bound } = secure.address() as AddressInfo
-    return { url: `https://${addressText({ host, port: bound })}`, close: (answered) => closed(secure, answered) }
+    return {
+      url: `https://${formatAddress({ host, port: bound })}`,
+      close: (answered) => closeServer(secure, answered),
+    }
   }
 }
 
-async function closed(server: Server, answered: Promise<void> | undefined): Promise<void> {
+async function closeServer(server: Server, answered: Promise<void> | undefined): Promise<void> {
   const end = once(server, 'close')
   server.close()
   await answered
@@ -58,7 +61,7 @@ async function closed(server: Server, answered: Promise<void> | undefined): Prom
   await end
 }
 
-async function keysIn(settings: ServerSettings): Promise<TlsOptions> {
+async function loadTlsOptions(settings: ServerSettings): Promise<TlsOptions> {
   const own = Object.fromEntries([...settings].filter(([key]) => /^ssl\.(?!client\.|principal\.)/.test(key)))
   const { tls } = await clientConfig({ ...own, 'security.protocol': 'SSL' })
   const { checkName: _, ...keys } = tls as TlsOptions
@@ -73,7 +76,7 @@ async function keysIn(settings: ServerSettings): Promise<TlsOptions> {
   return keys
 }
 
-function clientsIn(settings: ServerSettings): {
+function clientAuthOptions(settings: ServerSettings): {
   readonly requestCert: boolean
   readonly rejectUnauthorized: boolean
 } {

@@ -47,7 +47,7 @@ it('a drain avoids a broker with one failed and one cordoned disk', async () => 
   const { admin } = cluster.client
   await succeed(cluster, 'disk cordon 2 /a')
   await admin.createTopic({ name: 't', assignments: [[1], [3], [3], [3]] })
-  cluster.breakFolder(2, '/b')
+  cluster.failDisk(2, '/b')
   await admin.createTopic({ name: 'u', assignments: [[3, 2]] })
   await expect.poll(async () => (await admin.logDirs.describe([2]))[1]?.error).not.toBeNull()
   await succeed(cluster, 'cluster drain 1')

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 let cluster: TestCluster
 
 function clientOf(username: string): Client {
-  const { bootstrap, authority } = cluster
+  const { bootstrap, ca } = cluster
   const sasl = { mechanism: 'PLAIN', username, password: 'p' } as const
-  return createClient({ bootstrap, tls: { ca: authority ?? '' }, sasl })
+  return createClient({ bootstrap, tls: { ca: ca ?? '' }, sasl })
 }
 
 beforeAll(async () => {

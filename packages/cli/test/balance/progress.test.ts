@@ -1,10 +1,10 @@
 import { expect, it, vi } from 'vitest'
-import { PrintedProgress } from '../../src/balance/progress.ts'
+import { ProgressPrinter } from '../../src/balance/progress.ts'
 
 it('the progress of moves shows the rate and how long the rest takes', () => {
   const now = vi.spyOn(performance, 'now').mockReturnValue(0)
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
-  const progress = new PrintedProgress({ json: false })
+  const progress = new ProgressPrinter({ json: false })
   progress.expect(3, 210_000)
   now.mockReturnValue(10_000)
   progress.show({ partitions: 1, bytes: 10_000 })

@@ -55,7 +55,7 @@ it('a drain waits for a move that another operator has redirected', async () => 
 it.each(['*', '0:1'])("an operator's throttle of %s survives a killed command and a drain", async (list) => {
   await using cluster = await throttledCluster(list)
   const { admin } = cluster.client
-  await new MoveThrottle(admin, 5).cover([{ topic: 't', partition: 0, sources: [1], added: [2] }])
+  await new MoveThrottle(admin, 5).apply([{ topic: 't', partition: 0, sources: [1], added: [2] }])
   expect(await run(['cluster', 'drain', '1', '--throttle', '100MB', ...connectTo(cluster)])).toMatchObject({ code: 0 })
   await expect.poll(() => throttles(admin)).toEqual({ [RATE]: '1', [REPLICAS]: list })
 })
@@ -64,7 +64,7 @@ it('a rate that an operator sets during a move stays', async () => {
   await using cluster = await throttledCluster()
   const { admin } = cluster.client
   const throttle = new MoveThrottle(admin, 5)
-  await throttle.cover([{ topic: 't', partition: 0, sources: [1], added: [2] }])
+  await throttle.apply([{ topic: 't', partition: 0, sources: [1], added: [2] }])
   await setRate(admin, '7')
   await throttle.remove()
   await expect.poll(() => throttles(admin)).toEqual({ [RATE]: '7', [REPLICAS]: '*' })

@@ -1,11 +1,11 @@
-import { addressText, type ByteStream, type ByteStreams } from '@millrace/base'
+import { formatAddress, type ByteStream, type ByteStreams } from '@millrace/base'
 import { readNodeConfig } from '@millrace/server'
 import { PassThrough } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 import { type CommandProcess, withCommandProcess } from '../../src/command-process.ts'
 import { type DevOptions, properties } from '../../src/dev/cluster.ts'
 import { devNodes } from '../../src/dev/listeners.ts'
-import { gatewaysIn, ownNetworks, withNeighbours } from '../../src/dev/neighbours.ts'
+import { parseGateways, ownNetworks, withNeighbours } from '../../src/dev/neighbours.ts'
 import { freePort } from '../dev-ports.ts'
 
 /** With the listeners of the last node, as it reads them from its file. */
@@ -15,7 +15,7 @@ async function planned(given: Partial<DevOptions>) {
   const found = await withCommandProcess({ stderr } as unknown as CommandProcess, () => devNodes(options, null))
   const { config, problems } = readNodeConfig(properties(options.nodes, found.nodes, '/data'), 'machine')
   expect(problems).toEqual([])
-  const listeners = config?.listeners.map((one) => `${addressText(one.bind)} tells ${addressText(one.advertised)}`)
+  const listeners = config?.listeners.map((one) => `${formatAddress(one.bind)} tells ${formatAddress(one.advertised)}`)
   return { ...found, config, listeners, said: String(stderr.read() ?? '') }
 }
 
@@ -62,7 +62,7 @@ describe('a port for the host and for other containers', () => {
   it('finds the gateways in the table of routes', () => {
     const routes =
       'Iface\tDestination\tGateway \tFlags\neth0\t00000000\t010012AC\t0003\neth0\t000012AC\t00000000\t0001\n'
-    expect(gatewaysIn(routes)).toEqual(['172.18.0.1', '0.0.0.0'])
+    expect(parseGateways(routes)).toEqual(['172.18.0.1', '0.0.0.0'])
   })
 
   it.each([

@@ -1,4 +1,4 @@
-import { variableOf } from '@millrace/server'
+import { settingToVariable } from '@millrace/server'
 import { BROKER_KEYS } from '@millrace/settings'
 import { describe, expect, it } from 'vitest'
 import { devVariables } from '../../src/dev/variables.ts'
@@ -36,7 +36,9 @@ describe('the variables of millrace dev', () => {
   })
 
   it('are all either honoured or named', () => {
-    const all = [...BROKER_KEYS].map(([key, declared]) => [variableOf(key, 'KAFKA'), declared.default ?? '1'] as const)
+    const all = [...BROKER_KEYS].map(
+      ([key, declared]) => [settingToVariable(key, 'KAFKA'), declared.default ?? '1'] as const,
+    )
     const { honoured, ignored } = devVariables(Object.fromEntries(all), ONE_NODE)
     const named = [...honoured.map(({ origin }) => origin), ...ignored.map((line) => line.split(':')[0])]
     expect(new Set(named)).toEqual(new Set(all.map(([name]) => name)))

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { machineNodes, nodeCount } from '../../src/nodes/machine-nodes.ts'
 
-const folders: string[] = []
+const directories: string[] = []
 
 afterEach(() => {
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true })
+  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true })
 })
 
 function read(...lines: readonly string[]): NodeConfig {
@@ -32,7 +32,7 @@ function settings(...more: readonly string[]): readonly string[] {
 }
 
 describe('the nodes of one machine', () => {
-  it('keep the first one as it was, and give the others their own id, ports and folders', () => {
+  it('keep the first one as it was, and give the others their own id, ports and directories', () => {
     const nodes = machineNodes(read(...settings()), 2)
     const [first, second] = nodes.map(({ overrides }) => read(...settings(), ...overrides)) as [NodeConfig, NodeConfig]
     expect(first).toMatchObject({ nodeId: 2, controller: true, logDirs: ['/a', '/b'], rack: 'machine-2' })
@@ -71,7 +71,7 @@ describe('the nodes of one machine', () => {
     expect(() => machineNodes(read(...settings('schema.registry.listener=:9192')), 2)).toThrow('used twice')
   })
 
-  it('share a rack, a listener for other nodes and a metadata folder that the file names', () => {
+  it('share a rack, a listener for other nodes and a metadata directory that the file names', () => {
     const file = settings(
       'broker.rack=north',
       'metadata.log.dir=/m',
@@ -142,12 +142,12 @@ describe('--nodes', () => {
   })
 
   it('never leaves out a node that has data', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-nodes-'))
-    folders.push(folder)
-    for (const id of [1002, 69_002]) mkdirSync(join(folder, 'nodes', String(id)), { recursive: true })
-    const config = read(...settings(`log.dirs=${folder}`))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-nodes-'))
+    directories.push(directory)
+    for (const id of [1002, 69_002]) mkdirSync(join(directory, 'nodes', String(id)), { recursive: true })
+    const config = read(...settings(`log.dirs=${directory}`))
     expect(() => nodeCount('2', config)).toThrow('there are 70 nodes with data')
-    rmSync(join(folder, 'nodes', '69002'), { recursive: true })
+    rmSync(join(directory, 'nodes', '69002'), { recursive: true })
     expect(() => nodeCount('1', config)).toThrow('there are 2 nodes with data')
     expect(nodeCount('2', config)).toBe(2)
     expect(nodeCount('auto', config)).toBeGreaterThanOrEqual(2)

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { mergedMetrics } from '../../src/nodes/merged-metrics.ts'
+import { mergeMetrics } from '../../src/nodes/merged-metrics.ts'
 
 const HEAD = '# HELP bytes Bytes.\n# TYPE bytes counter\n'
 
 it('joins the samples of each metric, with the node that they come from', () => {
-  const merged = mergedMetrics([
+  const merged = mergeMetrics([
     { node: 1, text: `${HEAD}bytes{topic="a, node=\\"9\\""} 5\n# HELP up Up.\n# TYPE up gauge\nup 1\n` },
     { node: 1001, text: `# HELP up Up.\n# TYPE up gauge\nup 0\n${HEAD}bytes{topic="a"} 7\n` },
   ])
@@ -16,5 +16,5 @@ it('joins the samples of each metric, with the node that they come from', () => 
 
 it('keeps the label of a sample that is about another node', () => {
   const text = '# HELP lag Lag.\n# TYPE lag gauge\nlag{topic="a",node="3"} 5\n'
-  expect(mergedMetrics([{ node: 1, text }])).toBe(text)
+  expect(mergeMetrics([{ node: 1, text }])).toBe(text)
 })

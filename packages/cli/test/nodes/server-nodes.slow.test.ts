@@ -14,10 +14,10 @@ import { freePort } from '../dev-ports.ts'
 const SELDOM = { interval: 250 }
 
 /** A file for one node, whose ports leave room for the second one. */
-async function settingsFile(folder: string): Promise<{ file: string; kafka: number; http: number }> {
+async function settingsFile(directory: string): Promise<{ file: string; kafka: number; http: number }> {
   const kafka = await freePort(2, 100)
   const [controller, http] = [kafka + 10_000, kafka + 20_000]
-  const file = join(folder, 'server.properties')
+  const file = join(directory, 'server.properties')
   const lines = [
     'process.roles=broker,controller',
     'node.id=1',
@@ -25,7 +25,7 @@ async function settingsFile(folder: string): Promise<{ file: string; kafka: numb
     `listeners=PLAINTEXT://127.0.0.1:${kafka},CONTROLLER://127.0.0.1:${controller}`,
     'controller.listener.names=CONTROLLER',
     `http.listener=127.0.0.1:${http}`,
-    `log.dirs=${join(folder, 'data')}`,
+    `log.dirs=${join(directory, 'data')}`,
     // The only partitions are those of the test.
     'changes.topic.enable=false',
   ]
@@ -41,8 +41,8 @@ function processOf(supervisor: number, isFirst: boolean): number {
 }
 
 it('runs two nodes, and loses nothing when one is killed and when all restart under load', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
-  const { file, kafka, http } = await settingsFile(folder)
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+  const { file, kafka, http } = await settingsFile(directory)
   const supervisor = startProcess('server', '--config', file, '--nodes', '2')
   onTestFinished(() => void supervisor.kill('SIGKILL'))
   const end = ended(supervisor)
@@ -83,24 +83,24 @@ it('runs two nodes, and loses nothing when one is killed and when all restart un
   )
   supervisor.kill('SIGTERM')
   expect((await end).code).toBe(0)
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 it('protects both nodes, and what it answers for them, as the file says', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
   const port = await freePort(2, 100)
   const http = port + 20_000
-  const init = ['security', 'init', folder, '--nodes', '1', '--port', String(port)]
+  const init = ['security', 'init', directory, '--nodes', '1', '--port', String(port)]
   expect(await run(init)).toMatchObject({ code: 0 })
-  const file = join(folder, 'node-1.properties')
-  const ca = readFileSync(join(folder, 'authority.pem'), 'utf8')
+  const file = join(directory, 'node-1.properties')
+  const ca = readFileSync(join(directory, 'authority.pem'), 'utf8')
   const supervisor = startProcess('server', '--config', file, '--nodes', '2')
   onTestFinished(() => void supervisor.kill('SIGKILL'))
   const end = ended(supervisor)
   const isReady = async (): Promise<boolean> => (await run(['health', '--config', file])).code === 0
   await expect.poll(isReady, SELDOM).toBe(true)
 
-  const settings = await clientConfig(join(folder, 'admin.properties'))
+  const settings = await clientConfig(join(directory, 'admin.properties'))
   await using admin = createClient({ ...settings, bootstrap: [`127.0.0.1:${port}`] })
   await admin.admin.waitForBrokers(2)
   await admin.admin.createTopic({ name: 'orders', partitions: 2, replicationFactor: 2 })
@@ -122,7 +122,7 @@ it('protects both nodes, and what it answers for them, as the file says', async 
   })
   await expect(nobody.admin.describeCluster()).rejects.toThrow(/bob/)
 
-  const [, password = ''] = /password="([^"]+)"/.exec(readFileSync(join(folder, 'admin.properties'), 'utf8')) ?? []
+  const [, password = ''] = /password="([^"]+)"/.exec(readFileSync(join(directory, 'admin.properties'), 'utf8')) ?? []
   const get = async (path: string, login = ''): Promise<{ status: number; body: string }> => {
     const authorization = login === '' ? null : `Basic ${Buffer.from(login).toString('base64')}`
     return httpGet(`https://127.0.0.1:${http}${path}`, { tls: { ca }, authorization }, 10_000)
@@ -149,14 +149,14 @@ it('protects both nodes, and what it answers for them, as the file says', async 
   await expect.poll(() => certificate().catch(() => before), SELDOM).not.toBe(before)
   supervisor.kill('SIGTERM')
   expect((await end).code).toBe(0)
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 it('ends with the error of a node that cannot start', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
-  const { file } = await settingsFile(folder)
-  writeFileSync(join(folder, 'data'), 'This is a file.')
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+  const { file } = await settingsFile(directory)
+  writeFileSync(join(directory, 'data'), 'This is a file.')
   const { code, stderr } = await runProcess(['server', '--config', file, '--nodes', '2'])
-  expect({ code, told: stderr.includes(join(folder, 'data')) }).toEqual({ code: 1, told: true })
-  rmSync(folder, { recursive: true })
+  expect({ code, told: stderr.includes(join(directory, 'data')) }).toEqual({ code: 1, told: true })
+  rmSync(directory, { recursive: true })
 })

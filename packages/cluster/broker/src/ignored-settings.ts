@@ -8,7 +8,7 @@ import {
   withoutListener,
 } from '@millrace/settings'
 import type { ClusterImage } from '@millrace/metadata'
-import type { CollectedChanges } from './controller-link/image-changes.ts'
+import type { MetadataDelta } from './controller-link/metadata-delta.ts'
 
 type Kind = 'topic' | 'broker'
 
@@ -33,7 +33,7 @@ export class IgnoredSettings {
     this.file = file
   }
 
-  imageChanged({ all, configs, topicConfigs }: CollectedChanges): void {
+  imageChanged({ all, configs, topicConfigs }: MetadataDelta): void {
     if (all) this.checkAll(this.image.configured('topic').keys())
     else if (configs || topicConfigs.size > 0) this.checkAll(topicConfigs)
   }
@@ -60,7 +60,7 @@ export class IgnoredSettings {
 
   private check(kind: Kind, name: string, settings: Properties): void {
     for (const [setting, value] of settings) {
-      if (isOnlyKafkas(kind, setting)) this.logOnlyKafkas(kind, setting)
+      if (isKafkaOnly(kind, setting)) this.logKafkaOnly(kind, setting)
       const problem = kind === 'topic' ? topicConfigProblem(setting, value) : brokerConfigProblem(setting, value)
       const key = `${kind}/${name}/${setting}=${value}`
       if (problem === null || !this.isFirst(key)) continue
@@ -70,7 +70,7 @@ export class IgnoredSettings {
   }
 
   /** Once for all topics, because a tool may set it for each. */
-  private logOnlyKafkas(kind: Kind, setting: string): void {
+  private logKafkaOnly(kind: Kind, setting: string): void {
     if (this.isFirst(`${kind}/${setting}`))
       this.log.warn({ kind, setting }, `the stored ${kind} setting ${setting} has no effect in Millrace`)
   }
@@ -83,6 +83,6 @@ export class IgnoredSettings {
   }
 }
 
-function isOnlyKafkas(kind: Kind, setting: string): boolean {
+function isKafkaOnly(kind: Kind, setting: string): boolean {
   return (kind === 'topic' ? TOPIC_KEYS : BROKER_KEYS).get(withoutListener(setting))?.effect === 'none'
 }

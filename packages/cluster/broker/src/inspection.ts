@@ -12,9 +12,11 @@ export interface ReplicaInspection {
   readonly directory: { readonly directoryId: Uuid }
   readonly image: PartitionImage
   readonly log: PartitionLog
-  readonly machine: Omit<PartitionMachine, 'step' | 'carried'>
+  readonly machine: Omit<PartitionMachine, 'step' | 'offsetsSent'>
   /** Increases with every input of the state machine: while it stays the same, nothing about the replica has changed. */
   readonly steps: number
+  /** Throws `BrokenInvariant` if the parts of the replica contradict each other. To be called between events. */
+  checkInvariants(): void
 }
 
 /** The live state of a broker, for the invariants of the simulator. Must not be changed. */

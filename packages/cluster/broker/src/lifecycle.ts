@@ -1,26 +1,18 @@
-import type { Done, Timer, World } from '@millrace/base'
-import type { ClockCheckpoints } from './clock/clock-checkpoints.ts'
+import { type Done, type Timer, assert } from '@millrace/base'
 import type { Membership } from './controller-link/membership.ts'
-import type { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
+import type { Coordinators } from './coordinators/coordinators.ts'
 import type { BrokerRequests } from './coordinators/runtime/broker-requests.ts'
-import type { ShareCoordinator } from './coordinators/share/share-coordinator.ts'
 import { readBrokerEpoch, writeBrokerEpoch } from './directories/broker-epoch-file.ts'
-import type { DirectoryStamps } from './directories/directory-stamps.ts'
-import type { LogDirectories } from './directories/log-directories.ts'
-import type { UsedProducerIds } from './directories/used-producer-ids.ts'
+import type { Disks } from './directories/disks.ts'
 import type { DiskMoves } from './disk-moves/disk-moves.ts'
-import type { MoveList } from './disk-moves/move-list.ts'
+import type { BrokerEnv } from './env.ts'
 import type { LagService } from './lag/lag-service.ts'
 import type { BrokerStatus } from './metrics.ts'
 import type { PeriodicTasks } from './periodic-tasks.ts'
-import type { AppendResponses } from './replicas/append-responses.ts'
 import type { FullDirectories } from './replicas/full-directories.ts'
-import type { PendingReplicas } from './replicas/pending-replicas.ts'
 import type { ReplicaSet } from './replicas/replica-set.ts'
 import type { ReplicationStreams } from './replication/replication-streams.ts'
-import type { TransactionServices } from './transactions/transaction-services.ts'
 import type { Turn } from './turn.ts'
-import type { BrokerConfig } from './types.ts'
 
 /** If a quorum is left, it elects a new controller well within this time. */
 const WITHOUT_CONTROLLER_US = 4_000_000
@@ -29,27 +21,16 @@ const CONTROLLER_CHECK_US = 250_000
 /** The broker starts to serve after this time even if it could not create all logs, because a disk may be full. */
 const LOG_CREATION_US = 10_000_000
 
-export interface LifecycleParts {
-  readonly world: World
-  readonly config: BrokerConfig
+interface LifecycleDeps {
   readonly turn: Turn
   readonly tasks: PeriodicTasks
-  readonly directories: LogDirectories
-  readonly stamps: DirectoryStamps
-  readonly moveList: MoveList
+  readonly disks: Disks
   readonly diskMoves: DiskMoves
-  readonly usedProducerIds: UsedProducerIds
   readonly fullDirectories: FullDirectories
   readonly membership: Membership
   readonly replicaSet: ReplicaSet
-  readonly clockCheckpoints: ClockCheckpoints
-  readonly pending: PendingReplicas
-  readonly responses: AppendResponses
   readonly streams: ReplicationStreams
-  readonly groups: GroupCoordinator
-  readonly transactions: TransactionServices
-  readonly shareCoordinator: ShareCoordinator
-  readonly sharePartitions: { stop(): void }
+  readonly coordinators: Coordinators
   readonly requests: BrokerRequests
   readonly lags: LagService
   readonly backups: { stop(): void } | null
@@ -70,7 +51,8 @@ export interface LifecycleParts {
  */
 export class Lifecycle {
   phase: BrokerStatus['phase'] = 'new'
-  private readonly parts: LifecycleParts
+  private readonly env: BrokerEnv
+  private readonly deps: LifecycleDeps
   private startDone: ((error: Error | null, value: void) => void) | null = null
   private stopDone: Done<void> | null = null
   private silent: (() => void) | undefined
@@ -80,43 +62,43 @@ export class Lifecycle {
   /** No log directory could be opened. */
   private openFailed = false
 
-  constructor(parts: LifecycleParts) {
-    this.parts = parts
+  constructor(env: BrokerEnv, deps: LifecycleDeps) {
+    this.env = env
+    this.deps = deps
   }
 
   start(done: (error: Error | null, value: void) => void): void {
-    const { world, tasks, directories, stamps, usedProducerIds, fullDirectories } = this.parts
+    const { tasks, disks, fullDirectories } = this.deps
+    assert(this.phase === 'new', 'a broker can be started only once')
     this.phase = 'opening'
     this.startDone = done
     tasks.startTicks({ tenthTick: () => fullDirectories.check(), ticked: () => this.ticked() })
-    directories.open((error) => {
+    disks.directories.open((error) => {
       if (this.stopDone !== null) return this.finish()
       if (error !== null) {
         this.openFailed = true
         return this.started(error)
       }
-      const readEpoch = (): void => readBrokerEpoch(world.disk, directories, (epoch) => this.opened(epoch))
-      const readClock = (): void => this.parts.clockCheckpoints.read(stamps.list, readEpoch)
-      stamps.read(() => usedProducerIds.read(() => this.parts.moveList.load(readClock)))
+      disks.loadState(() => readBrokerEpoch(this.env.world.disk, disks.directories, (epoch) => this.opened(epoch)))
     })
   }
 
   private opened(previousBrokerEpoch: number): void {
     if (this.stopDone !== null) return this.finish()
-    const { tasks, lags, streams, membership } = this.parts
+    const { tasks, lags, streams, membership } = this.deps
     this.phase = 'starting'
     tasks.startDiskTasks()
     lags.start()
-    this.parts.tiering?.start()
+    this.deps.tiering?.start()
     streams.start()
     membership.start(previousBrokerEpoch)
   }
 
   /** The image changed, and it contains the current registration of this broker. */
   imageChanged(): void {
-    this.parts.usedProducerIds.raise(this.parts.membership.image.nextProducerId)
+    this.deps.disks.usedProducerIds.raise(this.deps.membership.image.nextProducerId)
     this.checkStarted()
-    if (this.phase === 'running' && !this.parts.membership.fenced) this.started(null)
+    if (this.phase === 'running' && !this.deps.membership.fenced) this.started(null)
   }
 
   registrationFailed(error: Error): void {
@@ -124,12 +106,12 @@ export class Lifecycle {
   }
 
   private ticked(): void {
-    const { membership, stamps } = this.parts
+    const { membership, disks } = this.deps
     membership.pauseDetector.mayServe()
     this.checkStarted()
-    this.parts.clockCheckpoints.tick()
+    disks.clockCheckpoints.tick()
     // While the broker is fenced, elections may follow from its registration as an older copy.
-    if (this.phase === 'running' && !membership.fenced) stamps.tick()
+    if (this.phase === 'running' && !membership.fenced) disks.generations.tick()
   }
 
   /**
@@ -137,35 +119,36 @@ export class Lifecycle {
    * without a log leads only if the controller knows that it has none.
    */
   private checkStarted(): void {
-    const { membership, replicaSet, stamps, world } = this.parts
+    const { membership, replicaSet, disks } = this.deps
     if (this.phase !== 'starting' || !membership.applied || replicaSet.isFollowing) return
-    const now = world.clock.monotonicUs()
+    const now = this.env.world.clock.monotonicUs()
     if (this.appliedAtUs === 0) this.appliedAtUs = now
     if (replicaSet.hasUnresolvedQuarantine) return
     if (replicaSet.isCreating && now - this.appliedAtUs < LOG_CREATION_US) return
     this.phase = 'running'
-    stamps.start()
-    this.parts.diskMoves.start()
+    disks.generations.start()
+    this.deps.diskMoves.start()
     membership.ready()
   }
 
   private started(error: Error | null): void {
     const done = this.startDone
     this.startDone = null
-    if (done !== null) this.later(() => done(error))
+    if (done !== null) this.defer(() => done(error))
   }
 
   stop(done: Done<void>, silent?: () => void): void {
-    const { world, config, directories, stamps, membership } = this.parts
-    if (this.phase === 'stopped' || this.stopDone !== null) return this.later(() => done(null))
+    const { world, config } = this.env
+    const { disks, membership } = this.deps
+    if (this.phase === 'stopped' || this.stopDone !== null) return this.defer(() => done(null))
     this.stopDone = done
     this.silent = silent
-    if (this.phase === 'opening' && !this.openFailed) return directories.stopWaiting()
+    if (this.phase === 'opening' && !this.openFailed) return disks.directories.stopWaiting()
     if (this.phase !== 'running' || !membership.applied) return this.finish()
     this.phase = 'draining'
     world.log.info({}, 'controlled shutdown: moving leaderships to other brokers')
     // The controller may agree at once, and must know the last stamps by then: the heartbeat that asks for the shutdown reports them.
-    stamps.end(() => {
+    disks.generations.end(() => {
       if (this.phase === 'draining') membership.requestShutdown()
     })
     this.drainTimer = world.timers.after(config.controlledShutdownTimeoutMs * 1000, () => this.drainTimedOut())
@@ -176,14 +159,14 @@ export class Lifecycle {
   private watchForController(withoutUs: number): void {
     if (this.phase !== 'draining') return
     if (withoutUs >= WITHOUT_CONTROLLER_US) return this.drainTimedOut()
-    const next = this.parts.membership.connected ? 0 : withoutUs + CONTROLLER_CHECK_US
-    this.controllerTimer = this.parts.world.timers.after(CONTROLLER_CHECK_US, () => this.watchForController(next))
+    const next = this.deps.membership.connected ? 0 : withoutUs + CONTROLLER_CHECK_US
+    this.controllerTimer = this.env.world.timers.after(CONTROLLER_CHECK_US, () => this.watchForController(next))
   }
 
   /** The controller has moved all leaderships. */
   mayShutDown(): void {
     if (this.phase !== 'draining') return
-    this.parts.world.log.info({}, 'leaderships handed over')
+    this.env.world.log.info({}, 'leaderships handed over')
     this.finish()
   }
 
@@ -191,7 +174,7 @@ export class Lifecycle {
     if (this.phase !== 'draining') return
     const event =
       'stopping before all leaderships were moved: some partitions have no leader until the controller notices'
-    this.parts.world.log.warn({}, event)
+    this.env.world.log.warn({}, event)
     this.finish()
   }
 
@@ -199,37 +182,34 @@ export class Lifecycle {
   private finish(): void {
     if (this.phase === 'stopped') return
     this.phase = 'stopped'
-    const { turn, tasks, directories, membership, replicaSet, pending, responses, streams, groups, lags } = this.parts
+    const { turn, tasks, disks, membership, replicaSet, streams, coordinators, lags } = this.deps
     membership.stopServing()
-    directories.stop()
+    disks.directories.stop()
     tasks.end()
-    this.parts.diskMoves.stop()
+    this.deps.diskMoves.stop()
     lags.end()
-    this.parts.backups?.stop()
-    this.parts.tiering?.stop()
+    this.deps.backups?.stop()
+    this.deps.tiering?.stop()
     this.drainTimer?.cancel()
     this.controllerTimer?.cancel()
-    pending.write()
+    turn.pending.write()
     streams.flush()
-    groups.end()
-    this.parts.transactions.end()
-    this.parts.sharePartitions.stop()
-    this.parts.shareCoordinator.end()
-    this.parts.requests.end()
+    coordinators.end()
+    this.deps.requests.end()
     replicaSet.end()
     streams.end('this broker is shutting down')
     membership.end()
     turn.end()
-    responses.deliver()
-    pending.notify()
+    turn.responses.deliver()
+    turn.pending.notify()
     this.started(null)
-    this.later(() => this.silent?.())
-    const { usedProducerIds, clockCheckpoints, moveList } = this.parts
-    usedProducerIds.end(() => clockCheckpoints.end(() => moveList.flush(() => this.closeDirectories())))
+    this.defer(() => this.silent?.())
+    disks.saveState(() => this.closeDirectories())
   }
 
   private closeDirectories(): void {
-    const { world, directories, membership } = this.parts
+    const { world } = this.env
+    const { disks, membership } = this.deps
     const closed = (clean: boolean): void => {
       world.log.info({ clean }, 'broker stopped')
       const done = this.stopDone
@@ -237,11 +217,11 @@ export class Lifecycle {
       done?.(null)
     }
     // From here on, shutdown does not wait for a stalled disk.
-    directories.stopWaiting()
-    writeBrokerEpoch(world, directories, membership.brokerEpoch, () => directories.close(closed))
+    disks.directories.stopWaiting()
+    writeBrokerEpoch(world, disks.directories, membership.brokerEpoch, () => disks.directories.close(closed))
   }
 
-  private later(run: () => void): void {
-    this.parts.world.timers.after(0, run)
+  private defer(run: () => void): void {
+    this.env.world.timers.after(0, run)
   }
 }

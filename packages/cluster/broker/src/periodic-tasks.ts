@@ -1,17 +1,16 @@
-import { BUDGETS, inGroups, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
-import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
+import { BUDGETS, batchSteps, LIMITS, type Steps, type Timer } from '@millrace/base'
+import { brokerConfigValue, parseBoolean, parseInteger, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
 import type { CompactionSettings, TombstoneClock } from '@millrace/storage'
 import type { TrustedClock } from './clock/trusted-clock.ts'
 import type { Membership } from './controller-link/membership.ts'
 import { SteadyTime } from './coordinators/runtime/steady-time.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
-import type { BrokerCounters } from './metrics.ts'
+import type { BrokerEnv } from './env.ts'
 import type { ReplicaSlots } from './replicas/replica-slots.ts'
 import type { ReplicaTicks } from './replicas/replica-ticks.ts'
 import { brokerProperties } from './replicas/topic-settings.ts'
 import { LongTransactions } from './transactions/long-transactions.ts'
-import type { BrokerConfig } from './types.ts'
 
 const LEADERLESS_CHECK_US = 5_000_000
 const TRANSACTIONS_CHECK_US = 5_000_000
@@ -25,14 +24,11 @@ const TICKS_PER_DISK_CHECK = 10
 /** A tick that is later than this is treated as a stall of the event loop. */
 const STALL_US = 20_000
 
-export interface PeriodicTasksParts {
-  readonly world: World
+interface PeriodicTasksDeps {
   readonly clock: TrustedClock
-  readonly config: BrokerConfig
-  readonly counters: BrokerCounters
   readonly directories: LogDirectories
   readonly membership: Membership
-  readonly replicas: ReplicaSlots
+  readonly slots: ReplicaSlots
   readonly ticks: ReplicaTicks
 }
 
@@ -45,7 +41,8 @@ export interface TickEvents {
 
 /** What a broker does at intervals: ticks of the replicas, retention, compaction, checkpoints, expiry of producers. Measures stalls of the event loop. */
 export class PeriodicTasks {
-  private readonly parts: PeriodicTasksParts
+  private readonly env: BrokerEnv
+  private readonly deps: PeriodicTasksDeps
   private readonly timers = new Map<string, Timer>()
   private readonly leaderless = new LeaderlessReport()
   private readonly longTransactions: LongTransactions
@@ -54,31 +51,32 @@ export class PeriodicTasks {
   private lastTickUs = 0
   private ticks = 0
 
-  constructor(parts: PeriodicTasksParts) {
-    this.parts = parts
-    this.longTransactions = new LongTransactions(parts.world)
+  constructor(env: BrokerEnv, deps: PeriodicTasksDeps) {
+    this.env = env
+    this.deps = deps
+    this.longTransactions = new LongTransactions(env.world)
   }
 
   startTicks(events: TickEvents): void {
-    this.lastTickUs = this.parts.world.clock.monotonicUs()
+    this.lastTickUs = this.env.world.clock.monotonicUs()
     this.every(
       'tick',
-      () => this.parts.ticks.intervalUs,
+      () => this.deps.ticks.intervalUs,
       () => this.tick(events),
     )
   }
 
   /** To be called once the log directories are open. */
   startDiskTasks(): void {
-    const checkpoint = (): void => this.parts.directories.checkpoint()
+    const checkpoint = (): void => this.deps.directories.checkpoint()
     this.every('checkpoint', () => LIMITS.checkpointIntervalUs, checkpoint)
     this.startRetention()
     this.awaitCompaction(0)
-    const expireProducers = (): void => this.pass('expiry', this.expirySteps())
+    const expireProducers = (): void => this.runPass('expiry', this.expirySteps())
     this.every('producers', () => LIMITS.producerExpiryIntervalUs, expireProducers)
-    const logLeaderless = (): void => this.pass('leaderless report', this.logLeaderless())
+    const logLeaderless = (): void => this.runPass('leaderless report', this.logLeaderless())
     this.every('leaderless', () => LEADERLESS_CHECK_US, logLeaderless)
-    const checkTransactions = (): void => this.longTransactions.check(this.parts.replicas.all(), this.properties)
+    const checkTransactions = (): void => this.longTransactions.check(this.deps.slots.all(), this.properties)
     this.every('transactions', () => TRANSACTIONS_CHECK_US, checkTransactions)
   }
 
@@ -91,10 +89,11 @@ export class PeriodicTasks {
   }
 
   private startRetention(): void {
-    const { directories, config } = this.parts
-    const usualUs = parseWhole(brokerConfigValue(config.properties, 'log.retention.check.interval.ms')) * 1000
+    const { config } = this.env
+    const { directories } = this.deps
+    const usualUs = parseInteger(brokerConfigValue(config.properties, 'log.retention.check.interval.ms')) * 1000
     const intervalUs = (): number =>
-      directories.list.some(({ knownObstacle }) => knownObstacle === 'full')
+      directories.list.some(({ lastUnwritableReason }) => lastUnwritableReason === 'full')
         ? Math.min(usualUs, RETENTION_WHEN_FULL_US)
         : usualUs
     this.every('retention', intervalUs, () => this.applyRetention())
@@ -106,16 +105,17 @@ export class PeriodicTasks {
   }
 
   private tick(events: TickEvents): void {
-    const now = this.parts.world.clock.monotonicUs()
+    const now = this.env.world.clock.monotonicUs()
     this.measureStall(now)
     this.ticks++
-    this.parts.ticks.tick(now)
+    this.deps.ticks.tick(now)
     if (this.ticks % TICKS_PER_DISK_CHECK === 0) events.tenthTick()
     events.ticked()
   }
 
   private measureStall(now: number): void {
-    const { counters, ticks } = this.parts
+    const { counters } = this.env
+    const { ticks } = this.deps
     const lateUs = now - this.lastTickUs - ticks.intervalUs
     this.lastTickUs = now
     if (lateUs < STALL_US) return
@@ -125,33 +125,33 @@ export class PeriodicTasks {
   }
 
   private applyRetention(): void {
-    this.pass('retention pass', inGroups(LIMITS.replicasPerTurn, this.retentionSteps()))
+    this.runPass('retention pass', batchSteps(LIMITS.replicasPerTurn, this.retentionSteps()))
   }
 
   private *retentionSteps(): Steps {
-    const { clock } = this.parts
-    for (const replica of Array.from(this.parts.replicas.all()))
+    const { clock } = this.deps
+    for (const replica of Array.from(this.deps.slots.all()))
       yield replica.applyRetention(clock.earliestMs(), clock.timestampCorrection())
   }
 
   /** Does one step in each turn. A pass that is still in progress when the next one is due continues instead. */
-  private pass(name: string, steps: Steps): void {
+  private runPass(name: string, steps: Steps): void {
     if (this.timers.has(name)) return
     const step = (): void => {
       if (steps.next().done === true) this.timers.delete(name)
-      else this.timers.set(name, this.parts.world.timers.after(0, step))
+      else this.timers.set(name, this.env.world.timers.after(0, step))
     }
     step()
   }
 
   private *expirySteps(): Steps {
-    const expirationMs = parseWhole(brokerConfigValue(this.properties, 'producer.id.expiration.ms'))
-    const { clock } = this.parts
+    const expirationMs = parseInteger(brokerConfigValue(this.properties, 'producer.id.expiration.ms'))
+    const { clock } = this.deps
     if (clock.earliestMs() === 0) return
     this.producerTime ??= new SteadyTime({ monotonicUs: () => clock.monotonicUs(), wallMs: () => clock.earliestMs() })
     const nowMs = this.producerTime.nowMs()
     let visited = 0
-    for (const replica of Array.from(this.parts.replicas.all())) {
+    for (const replica of Array.from(this.deps.slots.all())) {
       visited += 1 + replica.producers.size
       while (replica.expireProducers(nowMs, expirationMs)) yield
       if (visited < LIMITS.producerStepEntries) continue
@@ -162,12 +162,11 @@ export class PeriodicTasks {
 
   /** Logs partitions without a leader that have a replica here. The node of the active controller logs those of the whole cluster instead. */
   private *logLeaderless(): Steps {
-    const { membership, config, world } = this.parts
+    const { config, world } = this.env
+    const { membership } = this.deps
     const { image, controllerId } = membership
     if (controllerId === config.nodeId) return
-    const partitions = Array.from(this.parts.replicas.slots(), (slot) => slot.image).filter(
-      ({ leader }) => leader === -1,
-    )
+    const partitions = Array.from(this.deps.slots.slots(), (slot) => slot.image).filter(({ leader }) => leader === -1)
     for (const { level, event, ...fields } of yield* this.leaderless.check(image, partitions))
       world.log[level](fields, event)
   }
@@ -175,7 +174,7 @@ export class PeriodicTasks {
   private awaitCompaction(waitedUs: number): void {
     const leftUs = Math.max(0, compactionIntervalMs(this.properties) * 1000 - waitedUs)
     const delayUs = Math.min(leftUs, COMPACTION_RECHECK_US)
-    const timer = this.parts.world.timers.after(delayUs, () => {
+    const timer = this.env.world.timers.after(delayUs, () => {
       if (delayUs < leftUs) return this.awaitCompaction(waitedUs + delayUs)
       this.awaitCompaction(0)
       this.compact()
@@ -184,24 +183,25 @@ export class PeriodicTasks {
   }
 
   private compact(): void {
-    const { clock } = this.parts
+    const { clock } = this.deps
     const settings = compactionSettings(this.properties)
     const tombstoneClock = (): TombstoneClock => ({
       isCertain: clock.earliestMs() > 0 && clock.status().uncertaintyMs === 0,
       correctTimestamp: clock.timestampCorrection(),
     })
     if (settings !== null)
-      this.parts.directories.compact({ ...settings, nowMs: () => clock.earliestMs(), tombstoneClock })
+      this.deps.directories.compact({ ...settings, nowMs: () => clock.earliestMs(), tombstoneClock })
   }
 
   /** The current settings of this broker: some can be changed while it runs. */
   private get properties(): Properties {
-    const { config, membership } = this.parts
+    const { config } = this.env
+    const { membership } = this.deps
     return brokerProperties(membership.image, config.nodeId, config.properties)
   }
 
   private every(name: string, intervalUs: () => number, run: () => void): void {
-    const { timers } = this.parts.world
+    const { timers } = this.env.world
     const again = (): void => {
       this.timers.set(name, timers.after(intervalUs(), again))
       run()
@@ -214,15 +214,16 @@ const KEY_MAP = 'log.cleaner.dedupe.buffer.size'
 
 /** The settings `log.cleaner.*`; null if compaction is disabled. */
 function compactionSettings(properties: Properties): CompactionSettings | null {
-  const valueOf = (name: string): string => brokerConfigValue(properties, name)
-  if (!parseBoolean(valueOf('log.cleaner.enable'))) return null
+  const readSetting = (name: string): string => brokerConfigValue(properties, name)
+  if (!parseBoolean(readSetting('log.cleaner.enable'))) return null
   return {
     // With a rate of 0 a compaction would never end.
-    bytesPerSecond: Math.max(1, Number(valueOf('log.cleaner.io.max.bytes.per.second'))),
-    keyMapBytes: properties.get(KEY_MAP) === undefined ? BUDGETS.compactionKeyBytes : parseWhole(valueOf(KEY_MAP)),
+    bytesPerSecond: Math.max(1, Number(readSetting('log.cleaner.io.max.bytes.per.second'))),
+    keyMapBytes:
+      properties.get(KEY_MAP) === undefined ? BUDGETS.compactionKeyBytes : parseInteger(readSetting(KEY_MAP)),
   }
 }
 
 function compactionIntervalMs(properties: Properties): number {
-  return Math.max(MIN_COMPACTION_INTERVAL_MS, parseWhole(brokerConfigValue(properties, 'log.cleaner.backoff.ms')))
+  return Math.max(MIN_COMPACTION_INTERVAL_MS, parseInteger(brokerConfigValue(properties, 'log.cleaner.backoff.ms')))
 }

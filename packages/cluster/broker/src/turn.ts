@@ -1,10 +1,19 @@
 import type { Timers } from '@millrace/base'
+import { AppendResponses } from './replicas/produce-queue.ts'
 
 /**
  * Batches the work of one turn of the event loop. Requests and messages that arrive in a turn only add work. At its end the stages run in
  * order, each for all the work that was added: write, send, respond. If a stage adds work for an earlier one, that runs in another turn.
  */
 export class Turn {
+  /** Schedules a run of the stages at the end of this turn. */
+  readonly schedule = (): void => {
+    if (this.scheduled || this.ended) return
+    this.scheduled = true
+    this.timers.endOfTurn(this.run)
+  }
+  readonly pending = new PendingReplicas(this.schedule)
+  readonly responses = new AppendResponses(this.schedule)
   private readonly timers: Timers
   private readonly stages: (() => void)[] = []
   private scheduled = false
@@ -19,13 +28,6 @@ export class Turn {
     this.stages.push(run)
   }
 
-  /** Schedules a run of the stages at the end of this turn. */
-  schedule(): void {
-    if (this.scheduled || this.ended) return
-    this.scheduled = true
-    this.timers.endOfTurn(this.run)
-  }
-
   end(): void {
     this.ended = true
   }
@@ -34,5 +36,79 @@ export class Turn {
     this.scheduled = false
     if (this.ended) return
     for (const stage of this.stages) stage()
+  }
+}
+
+/** The batches that a replica has staged, as leader or as follower. */
+interface StagedAppends {
+  write(): void
+}
+
+interface DelayedAppends {
+  resume(): void
+}
+
+interface ChangedReplica {
+  notify(): void
+}
+
+/** The replicas that have something to do at the end of this turn. */
+export class PendingReplicas {
+  private readonly schedule: () => void
+  private produced: StagedAppends[] = []
+  private replicated: StagedAppends[] = []
+  private delayed = new Set<DelayedAppends>()
+  private changed = new Set<ChangedReplica>()
+
+  constructor(schedule: () => void) {
+    this.schedule = schedule
+  }
+
+  /** Clients have produced batches to this leader. */
+  addProduced(appends: StagedAppends): void {
+    this.produced.push(appends)
+    this.schedule()
+  }
+
+  /** The disk does not keep up, so the batches of this leader wait until `resume`. */
+  delay(appends: DelayedAppends): void {
+    this.delayed.add(appends)
+  }
+
+  /** A disk has caught up. */
+  resume(): void {
+    const { delayed } = this
+    this.delayed = new Set()
+    for (const appends of delayed) appends.resume()
+  }
+
+  /** This follower has received batches from its leader. */
+  addReplicated(appends: StagedAppends): void {
+    this.replicated.push(appends)
+    this.schedule()
+  }
+
+  /** The high watermark, the log start or the leadership of the replica changed. */
+  addChanged(replica: ChangedReplica): void {
+    this.changed.add(replica)
+    this.schedule()
+  }
+
+  /** Writes all batches of this turn, with one write for each partition. */
+  write(): void {
+    const { replicated, produced } = this
+    if (replicated.length + produced.length === 0) return
+    this.replicated = []
+    this.produced = []
+    for (const appends of replicated) appends.write()
+    for (const appends of produced) appends.write()
+  }
+
+  /** Notifies the watchers of the replicas that changed. */
+  notify(): void {
+    if (this.changed.size === 0) return
+    const { changed } = this
+    this.changed = new Set()
+    for (const replica of changed) replica.notify()
   }
 }

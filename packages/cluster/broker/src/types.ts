@@ -4,10 +4,10 @@ import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 import type { MirrorSource } from '@millrace/settings'
 import type { EpochEnd, FlushMode, LogSlice, ReadMemory, TimestampHit } from '@millrace/storage'
 import type { AbortedRange } from '@millrace/tiering'
-import type { ProducerIdentity, ProducerView } from '@millrace/transactions'
+import type { BatchOrigin, ProducerIdentity, ProducerView } from '@millrace/transactions'
 import type { BrokerFailures } from './controller-link/broker-failures.ts'
 import type { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
-import type { AppendCallback } from './replicas/append-responses.ts'
+import type { AppendCallback } from './replicas/produce-queue.ts'
 import type { SharePartitions, ShareStates } from './share/types.ts'
 import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
@@ -149,19 +149,7 @@ export interface Replica {
   readonly topicId: Uuid
   readonly topic: string
   readonly partition: number
-  /**
-   * Appends one valid batch at the end of this turn, together with others of the partition. The batch may be changed and kept. acks=1 is
-   * acknowledged after the write, acks=all (-1) when the high watermark passes the batch; acks=0 gets only errors. A batch that an idempotent
-   * producer retries is not written again and gets the same response; one with a gap in the sequence numbers is rejected. The callback runs
-   * once, and never during this call. `isSerial`: the client has only one batch of the partition in flight.
-   */
-  // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, isSerial?: boolean): void
-  /**
-   * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or rejected. A
-   * client with acks=0 gets no responses that could apply backpressure, so nothing more should be read from it until then.
-   */
-  waits?(done: () => void): boolean
+  readonly produced: ProducedBatches
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog & LoadedLog
   /** While it stays the same, so does `fetchState` for a reader that has read everything. Unique among the replicas of the broker. Null: unknown. */
@@ -192,6 +180,24 @@ export interface Replica {
   readonly sizeBytes: number
   /** Log end minus watermark, for DescribeLogDirs. */
   readonly lag: number
+}
+
+/** The batches that clients and coordinators write to a leader. */
+export interface ProducedBatches {
+  /** Whether batches wait for their write. Otherwise the replica keeps no view of any batch that `append` was given. */
+  readonly hasStaged: boolean
+  /**
+   * Appends one valid batch at the end of this turn, together with others of the partition. The batch may be changed and kept. acks=1 is
+   * acknowledged after the write, acks=all (-1) when the high watermark passes the batch; acks=0 gets only errors. A batch that an idempotent
+   * producer retries is not written again and gets the same response; one with a gap in the sequence numbers is rejected. The callback runs
+   * once, and never during this call. `origin` selects the rules for sequence numbers.
+   */
+  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, origin?: BatchOrigin): void
+  /**
+   * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or rejected. A
+   * client with acks=0 gets no responses that could apply backpressure, so nothing more should be read from it until then.
+   */
+  awaitDrain(done: () => void): boolean
 }
 
 /** What a leader mirrors from another cluster. */
@@ -296,7 +302,7 @@ export interface GroupCall<R> {
   /** Waits some seconds while the coordinator loads its groups, instead of failing at once. */
   readonly waitsForLoading?: boolean
   /** How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much memory. */
-  readonly keptBytes?: number
+  readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
   completed(response: R): void
   /** COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or UNKNOWN_SERVER_ERROR. */
@@ -313,16 +319,16 @@ export type ListedGroups = readonly {
 /** The groups that this broker coordinates, as the handlers of Kafka's protocol see them. */
 export interface Groups {
   /** Sends a request to the coordinator, if that is this broker. The returned function cancels the request. */
-  ask<R>(call: GroupCall<R>): () => void
+  submit<R>(call: GroupCall<R>): () => void
   /**
    * The same for offsets in the transaction of a producer, once its coordinator has confirmed that the group's partition belongs to it. `failed` may also get
    * the error of that coordinator.
    */
-  askInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void
+  submitInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void
   /** The number of the partition of `__consumer_offsets` that stores the group, which is known before the topic exists. */
   partitionOf(groupId: string): number
   /** The partition whose leader coordinates the group. Null if `__consumer_offsets` doesn't exist; then it is being created. */
-  homeOf(groupId: string): PartitionImage | null
+  coordinatorPartition(groupId: string): PartitionImage | null
   /** The groups of this broker with these states and types; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode
   /**
@@ -334,7 +340,7 @@ export interface Groups {
   views(): Iterable<GroupView>
 }
 
-/** The parts of a broker that the handlers of Kafka's protocol use. */
+/** The components of a broker that the handlers of Kafka's protocol use. */
 export interface BrokerContext {
   readonly world: World
   readonly config: BrokerConfig

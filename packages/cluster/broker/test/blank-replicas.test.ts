@@ -18,11 +18,11 @@ async function serves(cluster: Cluster, value: string): Promise<void> {
   await cluster.isr('t', [1, 2, 3])
 }
 
-function removeFolder(broker: TestBroker): Promise<void> {
+function removeDirectory(broker: TestBroker): Promise<void> {
   return new Promise((resolve) => broker.disk.remove('/data/t-0', () => resolve()))
 }
 
-/** The folder of `u` gets the topic id of `t`, whose own folder is lost, as after a write to the wrong place. */
+/** The directory of `u` gets the topic id of `t`, whose own directory is lost, as after a write to the wrong place. */
 function giveIdAway({ disk }: TestBroker): Promise<void> {
   return new Promise((resolve, reject) => {
     readSmallFile(disk, '/data/t-0/partition.metadata', (unread, id) => {
@@ -102,13 +102,13 @@ describe('a partition whose brokers all restarted before one of them had created
 })
 
 describe('a partition with records', () => {
-  it('waits for the only replica with records if the others have lost their folders', async () => {
+  it('waits for the only replica with records if the others have lost their directories', async () => {
     await using cluster = await Cluster.started('blank-but-one', 3)
     await cluster.topic('t', [1, 2, 3], { 'min.insync.replicas': '2' })
     expect((await cluster.leader('t').produce('t', ['kept'], -1)).error).toBe(ErrorCode.NONE)
     for (const id of [1, 2, 3]) cluster.broker(id).kill()
     for (const id of [3, 1, 2]) cluster.controller.fence(id)
-    for (const id of [1, 2]) await removeFolder(cluster.broker(id))
+    for (const id of [1, 2]) await removeDirectory(cluster.broker(id))
     for (const id of [1, 2]) await cluster.broker(id).start()
     await sleep(100)
     expect(cluster.controller.partition('t')).toMatchObject({ leader: -1, isr: [], elr: [] })
@@ -140,7 +140,7 @@ describe('a partition with records', () => {
     expect(await cluster.leader('t').read('t')).toEqual(['kept'])
   })
 
-  it('does not elect the last leader if that has lost its folder', async () => {
+  it('does not elect the last leader if that has lost its directory', async () => {
     const flushMode = 'pagecache'
     await using cluster = await Cluster.started('blank-last-leader', 3, { flushMode })
     await cluster.topic('t', [1, 2, 3], { 'min.insync.replicas': '2' })
@@ -149,7 +149,7 @@ describe('a partition with records', () => {
     const others = [1, 2, 3].filter((id) => id !== last)
     for (const id of [1, 2, 3]) cluster.broker(id).kill()
     for (const id of [...others, last]) cluster.controller.fence(id)
-    await removeFolder(cluster.broker(last))
+    await removeDirectory(cluster.broker(last))
     await Promise.all([1, 2, 3].map((id) => cluster.broker(id).start({ flushMode })))
     await sleep(100)
     expect(cluster.controller.partition('t')).toMatchObject({ leader: -1, isr: [], elr: [], lastKnownElr: [] })
@@ -160,7 +160,7 @@ describe('a partition with records', () => {
   })
 })
 
-it('a folder with the topic id of another topic is not used', async () => {
+it('a directory with the topic id of another topic is not used', async () => {
   await using cluster = await Cluster.started('swapped-id', 3)
   for (const topic of ['t', 'u']) {
     await cluster.topic(topic, [1, 2, 3])
@@ -171,7 +171,7 @@ it('a folder with the topic id of another topic is not used', async () => {
   await broker.stop()
   await giveIdAway(broker)
   await broker.start()
-  // The new log of the other topic is created after the old folder of that name was moved.
+  // The new log of the other topic is created after the old directory of that name was moved.
   for (const topic of ['t', 'u']) await cluster.isr(topic, [1, 2, 3])
   cluster.broker(1).kill()
   cluster.controller.fence(1)

@@ -4,8 +4,8 @@ import {
   MemoryDisk,
   MemoryLogger,
   memoryWorld,
-  type MortalWorld,
-  mortalWorld,
+  type KillableWorld,
+  killableWorld,
   SeededRandom,
   SystemClock,
 } from '@millrace/runtime'
@@ -69,7 +69,7 @@ export class TestBroker {
   config: BrokerConfig | null = null
   world: World | null = null
   fatal: string | null = null
-  private mortal: MortalWorld | null = null
+  private killable: KillableWorld | null = null
   private readonly cluster: Cluster
 
   constructor(cluster: Cluster, id: number) {
@@ -90,7 +90,7 @@ export class TestBroker {
     const { cluster } = this
     this.faults = { ...noFaults(), ...faults }
     this.log = new MemoryLogger()
-    this.mortal = mortalWorld(
+    this.killable = killableWorld(
       memoryWorld({
         name: this.name,
         seed: `${cluster.seed}/${cluster.incarnations++}`,
@@ -104,7 +104,7 @@ export class TestBroker {
         },
       }),
     )
-    const { world } = this.mortal
+    const { world } = this.killable
     this.world = world
     this.config = { ...this.configOf(world), ...change }
     const broker = createBroker(world, this.config)
@@ -120,7 +120,7 @@ export class TestBroker {
 
   /** Like SIGKILL: nothing is written or sent any more. */
   kill(): void {
-    this.mortal?.die()
+    this.killable?.die()
     this.cluster.network.kill(this.name)
     this.broker = null
   }
@@ -154,7 +154,7 @@ export class TestBroker {
       return Promise.resolve({ error: found, baseOffset: -1, logStart: -1, logAppendTimeMs: -1 })
     return new Promise((resolve) => {
       let called = 0
-      found.append(batch, acks, (error, baseOffset, logStart, logAppendTimeMs) => {
+      found.produced.append(batch, acks, (error, baseOffset, logStart, logAppendTimeMs) => {
         if (++called > 1) throw new Error('answered twice')
         resolve({ error, baseOffset, logStart, logAppendTimeMs })
       })

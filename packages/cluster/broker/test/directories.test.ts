@@ -9,7 +9,7 @@ import type { BrokerReplica } from '../src/replicas/replica.ts'
 
 const SECOND = 'AAAAAAAAAAAAAAAAAAAABQ'
 
-async function copyFolder(disk: Disk, from: string, to: string): Promise<void> {
+async function copyDirectory(disk: Disk, from: string, to: string): Promise<void> {
   await promised<void>((done) => disk.mkdir(to, done))
   for (const { name } of await promised<readonly DirEntry[]>((done) => disk.list(from, done))) {
     const content = await promised<Uint8Array | null>((done) => readSmallFile(disk, `${from}/${name}`, done))
@@ -44,7 +44,7 @@ describe('the log of a broker', () => {
     await broker.start({ logDirs })
     await cluster.topic('t', [1])
     await broker.stop()
-    await copyFolder(broker.disk, '/data/t-0', '/more/t-0')
+    await copyDirectory(broker.disk, '/data/t-0', '/more/t-0')
     await broker.start({ logDirs })
     expect(events(broker, 'several')).toEqual([
       'partition has several logs: using the one in /data, not the one in /more',
@@ -54,7 +54,7 @@ describe('the log of a broker', () => {
 })
 
 describe('the only replica of a partition', () => {
-  /** Writes a record, stops the broker, and copies the folder to its second directory. */
+  /** Writes a record, stops the broker, and copies the partition directory to its second log directory. */
   async function copied(cluster: Cluster) {
     const broker = cluster.broker(1)
     const logDirs = [
@@ -65,11 +65,11 @@ describe('the only replica of a partition', () => {
     await cluster.topic('t', [1])
     await eventually(async () => expect((await broker.produce('t', ['kept'], -1)).error).toBe(ErrorCode.NONE))
     await broker.stop()
-    await copyFolder(broker.disk, '/data/t-0', '/more/t-0')
+    await copyDirectory(broker.disk, '/data/t-0', '/more/t-0')
     return { broker, start: (forbidden: string | null = null) => broker.start({ logDirs }, { forbidden }) }
   }
 
-  it('does not begin empty if its folder was moved to another directory and cannot be read there', async () => {
+  it('does not begin empty if its partition directory was moved to another log directory and cannot be read there', async () => {
     await using cluster = new Cluster('moved', 1)
     const { broker, start } = await copied(cluster)
     await promised<void>((done) => broker.disk.remove('/data/t-0', done))
@@ -90,8 +90,8 @@ describe('the only replica of a partition', () => {
   })
 })
 
-describe('a replica with a folder in another directory', () => {
-  /** Writes a record to two replicas, stops both brokers, and copies the folder of the last leader to its second directory. */
+describe('a replica with a partition directory in another log directory', () => {
+  /** Writes a record to two replicas, stops both brokers, and copies the partition directory of the last leader to its second log directory. */
   async function copied(cluster: Cluster) {
     const broker = cluster.broker(1)
     const logDirs = [
@@ -103,11 +103,11 @@ describe('a replica with a folder in another directory', () => {
     await eventually(async () => expect((await broker.produce('t', ['kept'], -1)).error).toBe(ErrorCode.NONE))
     await cluster.broker(2).stop()
     await broker.stop()
-    await copyFolder(broker.disk, '/data/t-0', '/more/t-0')
+    await copyDirectory(broker.disk, '/data/t-0', '/more/t-0')
     return { broker, start: (forbidden: string | null = null) => broker.start({ logDirs }, { forbidden }) }
   }
 
-  it('gets no empty log while that folder cannot be read and the partition has no leader', async () => {
+  it('gets no empty log while that directory cannot be read and the partition has no leader', async () => {
     await using cluster = new Cluster('hidden', 2)
     const { broker, start } = await copied(cluster)
     await promised<void>((done) => broker.disk.remove('/data/t-0', done))
@@ -231,7 +231,7 @@ describe('a broker with two directories', () => {
     expect(cluster.controller.image.brokers.get(1)?.directories).toEqual([broker.directoryId])
   })
 
-  it('reports a replica whose folder was moved to the directory that fails, and again if that came too late', async () => {
+  it('reports a replica whose partition directory was moved to the log directory that fails, and again if that came too late', async () => {
     await using cluster = new Cluster('dir-moved', 2)
     cluster.controller.assignsDirectories = false
     const broker = cluster.broker(1)
@@ -280,8 +280,8 @@ describe('a broker with two directories', () => {
   })
 })
 
-describe('tasks on folders', () => {
-  it('run one after another for the same folder, and in parallel for different ones', () => {
+describe('tasks on directories', () => {
+  it('run one after another for the same directory, and in parallel for different ones', () => {
     const queues = new DirectoryQueues()
     const order: string[] = []
     const ends: (() => void)[] = []

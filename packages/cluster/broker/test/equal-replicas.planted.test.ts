@@ -14,12 +14,12 @@ async function search(): Promise<void> {
 }
 
 it.each([
-  { owner: Follower, method: 'lacksKeys', result: false, symptom: 'the values of broker' },
-  { owner: TierAlignment, method: 'check', result: 'aligned', symptom: 'deleted records are served' },
-  { owner: Compactor, method: 'rollOverdue', result: [], symptom: 'has replaced values' },
-  { owner: Journal, method: 'eraseSoon', result: undefined, symptom: 'stores a deleted value' },
-  { owner: LogRetention, method: 'rolled', result: false, symptom: 'keeps a segment' },
-])('the random test finds that $method does nothing', async ({ owner, method, result, symptom }) => {
-  plant(owner, method, () => () => result)
+  ['the values of broker', () => plant(Follower, 'mayMissKeys', () => () => false)],
+  ['deleted records are served', () => plant(TierAlignment, 'check', () => () => 'aligned')],
+  ['has replaced values', () => plant(Compactor, 'rollOverdue', () => () => [])],
+  ['stores a deleted value', () => plant(Journal, 'eraseSoon', () => () => undefined)],
+  ['keeps a segment', () => plant(LogRetention, 'tryRoll', () => () => false)],
+])('the random test reports "%s" if a method does nothing', async (symptom, plantBug) => {
+  plantBug()
   await expect(search()).rejects.toThrow(symptom)
 })

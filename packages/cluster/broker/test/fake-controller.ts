@@ -184,7 +184,7 @@ export class FakeController {
   }
 
   /** Sends the brokers that it has lost the connection to. */
-  tellLost(brokers: readonly number[]): void {
+  notifyLost(brokers: readonly number[]): void {
     for (const session of this.sessions.values())
       this.send(session, { kind: 'records', entries: [], committedIndex: this.index, lost: { brokers } })
   }
@@ -333,7 +333,7 @@ export class FakeController {
   private pushSnapshot(session: Session): void {
     const whole = this.machine.snapshot()
     const half = Math.floor(whole.length / 2)
-    const common = { kind: 'snapshot', index: this.index, term: this.term } as const
+    const common = { kind: 'snapshot', index: this.index, term: this.term, compressed: false } as const
     this.send(session, { ...common, data: whole.slice(0, half), last: false })
     this.send(session, { ...common, data: whole.slice(half), last: true })
     session.sent = this.index
@@ -342,7 +342,7 @@ export class FakeController {
   private push(session: Session): void {
     const entries = this.entries
       .filter(({ index }) => index > session.sent)
-      .map((entry) => ({ ...entry, term: this.term }))
+      .map((entry) => ({ ...entry, term: this.term, compressed: false }))
     if (entries.length === 0 || this.holdsMetadata) return
     session.sent = this.index
     this.send(session, { kind: 'records', entries, committedIndex: this.index, lost: null })

@@ -4,11 +4,11 @@ import { type Disk, type File, IoError } from '@millrace/base'
 export interface Faults {
   /** Thrown by every append to a log under `under`. */
   append: Error | null
-  /** The folder to which `append` and `held` apply. */
+  /** The directory to which `append` and `held` apply. */
   under: string
-  /** The error of every attempt to create a folder. */
+  /** The error of every attempt to create a directory. */
   mkdir: IoError | null
-  /** A folder that cannot be listed for lack of rights. */
+  /** A directory that cannot be listed because permission is denied. */
   forbidden: string | null
   /** While this is set, syncs and durable writes under `under` wait. */
   held: (() => void)[] | null
@@ -38,16 +38,16 @@ export function faultyDisk(inner: Disk, faults: Faults): Disk {
   }
   const wrap = (file: File): File =>
     changed(file, {
-      appendNow: (parts) => {
+      appendBlocking: (parts) => {
         if (faults.append !== null && isAffected(file.path) && file.path.endsWith('.log')) throw faults.append
-        file.appendNow(parts)
+        file.appendBlocking(parts)
       },
       writeAt: (at, parts, done) => unlessHeld(file.path, () => file.writeAt(at, parts, done)),
       sync: (done) => unlessHeld(file.path, () => file.sync(done)),
     })
   return changed(inner, {
     open: (path, how, done) => inner.open(path, how, (error, file) => done(error, error === null ? wrap(file) : file)),
-    openNow: (path, how) => wrap(inner.openNow(path, how)),
+    openBlocking: (path, how) => wrap(inner.openBlocking(path, how)),
     mkdir: (path, done) => {
       const { mkdir } = faults
       if (mkdir !== null) setTimeout(() => done(mkdir), 1)

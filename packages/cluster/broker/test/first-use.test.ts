@@ -18,7 +18,7 @@ test.each([1, 2, 3])('what was acknowledged can be used at once, on disks of ran
     const replica = cluster.named(1, name)
     for (let end = 1; end <= 3; end++) {
       const seen = await cluster.answer((answered) =>
-        replica.append(batchOf(['a']), 1, (error) => answered([error, replica.latestOffset(-1, 0).offset])),
+        replica.produced.append(batchOf(['a']), 1, (error) => answered([error, replica.latestOffset(-1, 0).offset])),
       )
       expect(seen).toEqual([ErrorCode.NONE, end])
     }
@@ -32,7 +32,7 @@ test('acks=1 does not wait for a high watermark that min.insync.replicas holds b
   cluster.kill(2)
   await cluster.pass(1_000)
   const replica = cluster.named(1, 't')
-  expect(await cluster.answer((answered) => replica.append(batchOf(['a']), 1, answered))).toBe(ErrorCode.NONE)
+  expect(await cluster.answer((answered) => replica.produced.append(batchOf(['a']), 1, answered))).toBe(ErrorCode.NONE)
   expect(replica.latestOffset(-1, 0).offset).toBe(0)
 })
 
@@ -61,5 +61,5 @@ test('acks=1 does not wait for a dead follower whose return to the ISR no contro
   const replica = cluster.named(1, 't')
   expect(await cluster.until(() => replica.machine.isrPending)).toBe(true)
   cluster.hardware(2).kill()
-  expect(await cluster.answer((answered) => replica.append(batchOf(['a']), 1, answered))).toBe(ErrorCode.NONE)
+  expect(await cluster.answer((answered) => replica.produced.append(batchOf(['a']), 1, answered))).toBe(ErrorCode.NONE)
 })

@@ -31,7 +31,7 @@ async function small(
 async function fill({ disk }: TestBroker, leaving: number): Promise<void> {
   const free = (await promised<Volume>((done) => disk.volume('/', done))).freeBytes
   const file = await promised<File>((done) => disk.open(OTHER, 'append', done))
-  file.appendNow([new Uint8Array(Math.max(0, free - leaving))])
+  file.appendBlocking([new Uint8Array(Math.max(0, free - leaving))])
 }
 
 const makeRoom = ({ disk }: TestBroker): void => disk.remove(OTHER, () => undefined)

@@ -1,6 +1,6 @@
 import { MemoryLogger } from '@millrace/runtime'
 import { expect, test } from 'vitest'
-import { CollectedChanges } from '../src/controller-link/image-changes.ts'
+import { MetadataDelta } from '../src/controller-link/metadata-delta.ts'
 import { IgnoredSettings } from '../src/ignored-settings.ts'
 import { FakeImage } from '../../kafka-api/test/fake-image.ts'
 
@@ -11,7 +11,7 @@ test('a stored setting that is no longer valid is logged once, with the reason',
   image.set({ kind: 'broker', name: '1' }, 'log.roll.ms', '5')
   image.set({ kind: 'topic', name: 't' }, 'segment.ms', '0')
   const ignored = new IgnoredSettings(image, log, new Map())
-  const changes = new CollectedChanges()
+  const changes = new MetadataDelta()
   changes.configs = true
   ignored.imageChanged(changes)
   changes.topicConfigs.add('t')
@@ -28,7 +28,7 @@ test('a stored setting that is no longer valid is logged once, with the reason',
 test('a min.insync.replicas in the file of a node that is not the one of the cluster is logged with what to do', () => {
   const [image, log] = [new FakeImage(), new MemoryLogger()]
   const ignored = new IgnoredSettings(image, log, new Map([['min.insync.replicas', '2']]))
-  const changes = new CollectedChanges()
+  const changes = new MetadataDelta()
   changes.configs = true
   for (const inUse of ['2', '1', '1']) {
     image.set({ kind: 'broker', name: '' }, 'min.insync.replicas', inUse)
@@ -49,7 +49,7 @@ test('a stored setting that only Kafka honours is named once', () => {
   }
   image.set({ kind: 'broker', name: '' }, 'log.cleaner.threads', '2')
   image.set({ kind: 'broker', name: '' }, 'cordoned.log.dirs', '*')
-  const changes = new CollectedChanges()
+  const changes = new MetadataDelta()
   changes.all = true
   new IgnoredSettings(image, log, new Map()).imageChanged(changes)
   expect(log.lines.map(({ event }) => event)).toEqual([

@@ -6,7 +6,7 @@ const { NONE, NOT_LEADER_OR_FOLLOWER } = ErrorCode
 
 const CLEAN_MARKER = '.kafka_cleanshutdown'
 
-function folders(broker: TestBroker, path = '/data'): Promise<readonly DirEntry[]> {
+function directories(broker: TestBroker, path = '/data'): Promise<readonly DirEntry[]> {
   return new Promise((resolve, reject) =>
     broker.disk.list(path, (error, entries) => (error === null ? resolve(entries) : reject(error))),
   )
@@ -44,7 +44,7 @@ describe('a broker', () => {
     await cluster.topic('t', [1])
     const broker = cluster.broker(1)
     const order: string[] = []
-    const isClean = async (): Promise<boolean> => (await folders(broker)).some(({ name }) => name === CLEAN_MARKER)
+    const isClean = async (): Promise<boolean> => (await directories(broker)).some(({ name }) => name === CLEAN_MARKER)
     const answered = broker.produce('t', ['last']).then(() => order.push('answered'))
     await new Promise<void>((resolve) => {
       const silent = (): void => void isClean().then((clean) => order.push(`silent, clean ${clean}`))
@@ -155,18 +155,18 @@ describe('a broker', () => {
     await eventually(() => expect(cluster.broker(1).replica('t').topicId).toBe(id))
   })
 
-  it('removes the folders of a deleted topic after file.delete.delay.ms', async () => {
+  it('removes the directories of a deleted topic after file.delete.delay.ms', async () => {
     await using cluster = await Cluster.started('delays', 1)
     await cluster.topic('quick', [1], { 'file.delete.delay.ms': '1' })
     await cluster.topic('slow', [1])
     for (const topic of ['slow', 'quick']) cluster.controller.deleteTopic(topic)
     await eventually(async () =>
-      expect((await folders(cluster.broker(1))).filter(({ name }) => name.startsWith('quick-0'))).toEqual([]),
+      expect((await directories(cluster.broker(1))).filter(({ name }) => name.startsWith('quick-0'))).toEqual([]),
     )
-    expect((await folders(cluster.broker(1))).filter(({ name }) => name.startsWith('slow-0.'))).toHaveLength(1)
+    expect((await directories(cluster.broker(1))).filter(({ name }) => name.startsWith('slow-0.'))).toHaveLength(1)
   })
 
-  it('moves folders aside that belong to no partition of the cluster', async () => {
+  it('moves directories aside that belong to no partition of the cluster', async () => {
     await using cluster = await Cluster.started('stray', 1)
     await cluster.topic('t', [1])
     await cluster.broker(1).produce('t', ['a'])
@@ -174,9 +174,9 @@ describe('a broker', () => {
     cluster.controller.deleteTopic('t')
     await cluster.broker(1).start()
     await eventually(async () =>
-      expect((await folders(cluster.broker(1))).some(({ name }) => name === 't-0')).toBe(false),
+      expect((await directories(cluster.broker(1))).some(({ name }) => name === 't-0')).toBe(false),
     )
-    await eventually(async () => expect((await folders(cluster.broker(1), '/data/stray')).length).toBe(1))
+    await eventually(async () => expect((await directories(cluster.broker(1), '/data/stray')).length).toBe(1))
     await cluster.topic('t', [1])
     expect(await cluster.broker(1).produce('t', ['b'])).toMatchObject({ error: NONE, baseOffset: 0 })
   })
@@ -193,11 +193,11 @@ describe('a broker', () => {
     await eventually(() => expect(cluster.broker(2).replica('t').topicId).toBe(id))
     await cluster.isr('t', [1, 2])
     await eventually(async () => expect(await cluster.leader('t').read('t')).toEqual(['new']))
-    expect((await folders(cluster.broker(2), '/data/stray')).length).toBe(1)
+    expect((await directories(cluster.broker(2), '/data/stray')).length).toBe(1)
     expect(cluster.broker(2).fatal).toBeNull()
   })
 
-  it('does not lead a partition whose folder it has lost if others have records', async () => {
+  it('does not lead a partition whose directory it has lost if others have records', async () => {
     await using cluster = await Cluster.started('folder-gone', 2)
     await cluster.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     for (const value of ['a', 'b']) await cluster.leader('t').produce('t', [value])
@@ -281,7 +281,7 @@ describe('a node that was paused', () => {
     cluster.network.cut('b1', 'b3', 'silent')
     cluster.controller.fence(1)
     await eventually(async () => expect((await cluster.leader('t').produce('t', ['new'])).error).toBe(NONE))
-    const queued = new Promise((resolve) => staged.append(new Uint8Array(0), 1, resolve))
+    const queued = new Promise((resolve) => staged.produced.append(new Uint8Array(0), 1, resolve))
     broker.clock.jump(1_100)
     expect(staged.fetchState(0, { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 }).error).toBe(
       NOT_LEADER_OR_FOLLOWER,

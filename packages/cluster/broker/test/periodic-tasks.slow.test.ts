@@ -14,7 +14,7 @@ async function dirty(settings: Readonly<Record<string, string>>): Promise<Virtua
   await cluster.pass(1_000)
   for (let at = 0; at < 4; at++) {
     const record = { timestamp: 1_767_225_600_000 + at * 2000, key: Uint8Array.of(1), value: new Uint8Array(10_000) }
-    await cluster.answer((answered) => cluster.named(1, 't').append(encodeBatch([record]), -1, answered))
+    await cluster.answer((answered) => cluster.named(1, 't').produced.append(encodeBatch([record]), -1, answered))
   }
   return cluster
 }

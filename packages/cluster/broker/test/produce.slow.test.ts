@@ -65,7 +65,7 @@ describe('a produce', () => {
     await cluster.topic('t', [1])
     const leader = cluster.leader('t')
     let answers = 0
-    leader.replica('t').append(batchOf(['a']), 0, () => answers++)
+    leader.replica('t').produced.append(batchOf(['a']), 0, () => answers++)
     await eventually(async () => expect(await leader.read('t')).toEqual(['a']))
     expect(answers).toBe(0)
   })
@@ -244,7 +244,7 @@ describe('a disk', () => {
     const caught = (error: unknown): void => void errors.push(error)
     process.on('uncaughtException', caught)
     leader.faults.append = new IoError('EIO', '/data', 'the disk is gone')
-    leader.replica('t').append(batchOf(['a']), 1, () => {})
+    leader.replica('t').produced.append(batchOf(['a']), 1, () => {})
     await eventually(() => expect(leader.fatal).toBe('disk-failed'))
     process.off('uncaughtException', caught)
   })

@@ -27,11 +27,11 @@ function keyed(seq = -1): Uint8Array {
   return encodeBatch([record], seq < 0 ? {} : { producerId: 7, producerEpoch: 0, baseSequence: seq })
 }
 
-async function removeSnapshots(disk: Disk, folder: string): Promise<void> {
+async function removeSnapshots(disk: Disk, directory: string): Promise<void> {
   const entries = await new Promise<readonly DirEntry[]>((resolve, reject) =>
-    disk.list(folder, (error, found) => (error === null ? resolve(found) : reject(error))),
+    disk.list(directory, (error, found) => (error === null ? resolve(found) : reject(error))),
   )
-  const names = entries.filter(({ name }) => name.endsWith('.snapshot')).map(({ name }) => `${folder}/${name}`)
+  const names = entries.filter(({ name }) => name.endsWith('.snapshot')).map(({ name }) => `${directory}/${name}`)
   expect(names).not.toEqual([])
   for (const name of names)
     await new Promise<void>((resolve, reject) =>
@@ -98,8 +98,8 @@ describe('an idempotent producer', () => {
     await using cluster = await Cluster.started('told', 2)
     await cluster.topic('t', [1, 2])
     await sendUpTo(cluster.broker(1), 3)
-    const told = [...(cluster.broker(1).replica('t').activeProducers() as Iterable<ProducerView>)]
-    expect(told).toMatchObject([
+    const reported = [...(cluster.broker(1).replica('t').activeProducers() as Iterable<ProducerView>)]
+    expect(reported).toMatchObject([
       { producerId: 7, producerEpoch: 0, lastSequence: 2, coordinatorEpoch: -1, txnStartOffset: -1 },
     ])
     expect(cluster.broker(2).replica('t').activeProducers()).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -123,7 +123,7 @@ describe('an idempotent producer', () => {
     await sendUpTo(broker, 2)
     expect((await send(broker, { seq: 3 })).error).toBe(OUT_OF_ORDER_SEQUENCE_NUMBER)
     const message = await new Promise((resolve) =>
-      broker.replica('t').append(numbered({ seq: 3 }), -1, (...answer) => resolve(answer[4])),
+      broker.replica('t').produced.append(numbered({ seq: 3 }), -1, (...answer) => resolve(answer[4])),
     )
     expect(message).toContain('producer 7')
     expect((await send(broker, { seq: 0, values: ['v0', 'v1'] })).error).toBe(OUT_OF_ORDER_SEQUENCE_NUMBER)
@@ -314,7 +314,7 @@ describe('the producers of a partition', () => {
       cluster
         .broker(1)
         .replica('t')
-        .append(numbered({ seq }), 1, () => {})
+        .produced.append(numbered({ seq }), 1, () => {})
     await eventually(async () => expect(await contents(cluster.broker(1), 't')).toHaveLength(6))
     cluster.controller.force('t', { leader: 2, isr: [2, 3] })
     const leader = cluster.broker(2)

@@ -34,7 +34,7 @@ describe('a follower with a damaged log', () => {
     expect(controller.partition('t').leader).toBe(-1)
   })
 
-  it('is not proposed again by a leader that has not heard of the damage', async () => {
+  it('is not proposed again by a leader that does not know of the damage yet', async () => {
     const cluster = await written('unheard')
     cluster.links('cut', 'b1', ['b2'])
     cluster.named(2, 't').quarantined('a bad sector')

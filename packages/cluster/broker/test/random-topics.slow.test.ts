@@ -27,7 +27,7 @@ interface Topic {
 class Model {
   readonly cluster: VirtualCluster
   readonly topics = new Map<string, Topic>()
-  readonly told: string[] = []
+  readonly trace: string[] = []
   written = 0
 
   constructor(seed: number) {
@@ -57,7 +57,7 @@ class Model {
       () => this.start(),
       () => this.dropSessions(),
     ]
-    this.told.push(await this.pick(actions)())
+    this.trace.push(await this.pick(actions)())
     await this.wait(this.pick([0, 1, 3, 10, 300]))
   }
 
@@ -115,7 +115,7 @@ class Model {
     const value = `${topic.id}/${partition}/${this.written++}`
     const bytes = new TextEncoder().encode(value.padEnd(200))
     const batch = encodeBatch([{ timestamp: 1_767_225_600_000, key: bytes, value: bytes }])
-    replica.append(batch, -1, (error) => {
+    replica.produced.append(batch, -1, (error) => {
       if (error === ErrorCode.NONE) topic.acked[partition]?.push(value)
       answered(error)
     })
@@ -172,14 +172,14 @@ class Model {
     await this.cluster.pass(2_000)
     for (const id of BROKERS) {
       const own = [...this.cluster.controller.image.partitionsOf(id)].map((one) => `${one.topic}-${one.partition}`)
-      const folders: string[] = []
-      for (const name of await this.cluster.folders(id))
-        if (own.includes(name) || (name !== 'stray' && !(await this.isLeftAlone(id, name)))) folders.push(name)
-      must(folders.sort().join() === own.sort().join(), `broker ${id} has the folders ${own.join()}`)
+      const directories: string[] = []
+      for (const name of await this.cluster.dirs(id))
+        if (own.includes(name) || (name !== 'stray' && !(await this.isLeftAlone(id, name)))) directories.push(name)
+      must(directories.sort().join() === own.sort().join(), `broker ${id} has the folders ${own.join()}`)
     }
   }
 
-  /** A kill right after a folder was made leaves it empty. A start cannot prove that it is its own, and says so. */
+  /** A kill right after a directory was made leaves it empty. A start cannot prove that it is its own, and says so. */
   private async isLeftAlone(id: number, name: string): Promise<boolean> {
     const isNamed = this.cluster.log.lines.some(({ event }) =>
       event.includes(`unrecognized entries in /data: ${name} (`),
@@ -230,7 +230,7 @@ describe('topics of the same name that come and go', () => {
           await model.check()
         }
       } catch (error) {
-        throw new Error(`seed ${seed}: ${model.told.join('; ')}`, { cause: error })
+        throw new Error(`seed ${seed}: ${model.trace.join('; ')}`, { cause: error })
       }
       expect(model.written).toBeGreaterThan(STEPS)
     },

@@ -83,21 +83,22 @@ describe('a consumer that asks the leader', () => {
     const replica = broker.replica('t')
     const said = (offset: number, more: object = {}): ErrorCode =>
       replica.fetchState(offset, { ...LIMITS, ...more }).error
-    let told = 0
-    replica.watch(() => told++)
+    let notifications = 0
+    replica.watch(() => notifications++)
     await eventually(() => expect(said(2)).toBe(OFFSET_OUT_OF_RANGE))
     // The controller answers again.
     broker.clock.jump(600)
     expect(replica.fetchState(2, LIMITS)).toMatchObject({ error: NONE, highWatermark: 1, availableBytes: 0 })
-    const before = told
+    const before = notifications
     // The confirmation holds for half a second only, which a busy machine may take.
-    await eventually(() => expect([told > before, said(2)]).toEqual([true, OFFSET_OUT_OF_RANGE]))
+    await eventually(() => expect([notifications > before, said(2)]).toEqual([true, OFFSET_OUT_OF_RANGE]))
     cluster.network.cut('b1', 'c0', 'silent')
     broker.clock.jump(600)
     expect(said(2)).toBe(NONE)
-    const silent = told
-    await eventually(() => expect(told).toBeGreaterThan(silent))
-    expect([said(2), said(1, { lastFetchedEpoch: 1 })]).toEqual([NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER])
+    const silent = notifications
+    // A response that was under way before the cut notifies, too.
+    await eventually(() => expect([notifications > silent, said(2)]).toEqual([true, NOT_LEADER_OR_FOLLOWER]))
+    expect(said(1, { lastFetchedEpoch: 1 })).toBe(NOT_LEADER_OR_FOLLOWER)
     expect([said(-1), said(0), said(1)]).toEqual([OFFSET_OUT_OF_RANGE, NONE, NONE])
     cluster.network.heal('b1', 'c0')
     await eventually(() => expect(said(2)).toBe(OFFSET_OUT_OF_RANGE))
@@ -114,8 +115,8 @@ describe('a consumer that asks the leader', () => {
     broker.clock.jump(600)
     expect(waits()).toBe(true)
     const asked = replica.revision
-    const told = await new Promise((resolve) => replica.watch(() => waits() || resolve(replica.revision)))
-    expect(told).not.toBe(asked)
+    const reported = await new Promise((resolve) => replica.watch(() => waits() || resolve(replica.revision)))
+    expect(reported).not.toBe(asked)
   })
 
   it('learns where each leader epoch ends', async () => {
@@ -141,7 +142,7 @@ describe('a consumer that asks the leader', () => {
     await broker.append('t', batchOf(['b'], 3_000))
     broker.faults.held = []
     const replica = broker.replica('t')
-    replica.append(batchOf(['c'], 5_000), 0, () => {})
+    replica.produced.append(batchOf(['c'], 5_000), 0, () => {})
     await eventually(() => expect(replica.copied.endOffset).toBe(3))
     expect(await hit((done) => replica.offsetForTimestamp(2_000, ANY_EPOCH, done))).toMatchObject([
       NONE,

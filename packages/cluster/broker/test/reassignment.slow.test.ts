@@ -7,10 +7,10 @@ import { bigBatch, Cluster, eventually, sleep, type TestBroker } from './cluster
 import { contents } from './contents.ts'
 
 /** A busy machine may stop this process for a second. Brokers that count as paused refuse writes. */
-const PATIENT = { sessionTimeoutMs: 60_000 }
+const LONG_TIMEOUTS = { sessionTimeoutMs: 60_000 }
 
-/** The folders on a broker's disk whose names start with this text. */
-function folders(broker: TestBroker, prefix = 't-0'): Promise<string[]> {
+/** The directories on a broker's disk whose names start with this text. */
+function directories(broker: TestBroker, prefix = 't-0'): Promise<string[]> {
   return new Promise((resolve, reject) =>
     broker.disk.list('/data', (error, entries) =>
       error === null
@@ -82,7 +82,7 @@ async function holds(cluster: Cluster, brokers: readonly number[], acked: readon
 }
 
 describe('a partition that is reassigned', () => {
-  it('loses no record under load, and its old folders are deleted', async () => {
+  it('loses no record under load, and its old directories are deleted', async () => {
     await using cluster = await Cluster.started('moves', 5)
     await cluster.topic('t', [1, 2, 3], { 'min.insync.replicas': '2', 'file.delete.delay.ms': '50' })
     const writes = load(cluster)
@@ -97,12 +97,12 @@ describe('a partition that is reassigned', () => {
     await holds(cluster, [4, 5, 3], writes.acked)
     // Only requests during the change of the leader fail, once each.
     expect(writes.failed.every((error) => error === ErrorCode.NOT_LEADER_OR_FOLLOWER)).toBe(true)
-    for (const id of [1, 2]) await eventually(async () => expect(await folders(cluster.broker(id))).toEqual([]))
+    for (const id of [1, 2]) await eventually(async () => expect(await directories(cluster.broker(id))).toEqual([]))
     expect(cluster.broker(1).running.context.replicas.find('t', 0)).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   })
 
   it('with the same leader fails no write', async () => {
-    await using cluster = await Cluster.started('stays', 4, PATIENT)
+    await using cluster = await Cluster.started('stays', 4, LONG_TIMEOUTS)
     await cluster.topic('t', [1, 2, 3], { 'min.insync.replicas': '2' })
     const writes = load(cluster)
     for (const [at, other] of [4, 3, 2, 4].entries()) {
@@ -148,15 +148,15 @@ describe('a partition that is reassigned', () => {
     await eventually(async () => expect(await cluster.broker(2).read('t')).toEqual(['a']))
   })
 
-  it('and back before the copy is complete leaves no folder on the new broker', async () => {
+  it('and back before the copy is complete leaves no directory on the new broker', async () => {
     await using cluster = await Cluster.started('cancelled', 4)
     await cluster.topic('t', [1, 2, 3], { 'file.delete.delay.ms': '50' })
     for (const value of ['a', 'b']) await cluster.leader('t').produce('t', [value])
     cluster.network.cut('b1', 'b4', 'silent')
     reassign(cluster, [4])
-    await eventually(async () => expect(await folders(cluster.broker(4))).toEqual(['t-0']))
+    await eventually(async () => expect(await directories(cluster.broker(4))).toEqual(['t-0']))
     expect(reassign(cluster, null)).toBe(ErrorCode.NONE)
-    await eventually(async () => expect(await folders(cluster.broker(4))).toEqual([]))
+    await eventually(async () => expect(await directories(cluster.broker(4))).toEqual([]))
     expect((await cluster.broker(1).produce('t', ['c'])).error).toBe(ErrorCode.NONE)
     expect(await cluster.broker(1).read('t')).toEqual(['a', 'b', 'c'])
   })
@@ -170,7 +170,7 @@ describe('a partition that is reassigned', () => {
       cluster.network.cut('c0', 'b1', 'broken')
       cluster.network.cut('b1', 'b3', 'silent')
       reassign(cluster, [1, 2])
-      await eventually(async () => expect(await folders(cluster.broker(3))).not.toContain('t-0'))
+      await eventually(async () => expect(await directories(cluster.broker(3))).not.toContain('t-0'))
       reassign(cluster, [1, 2, 3])
       cluster.network.heal('c0', 'b1')
       // Broker 3 has an empty log, which the leader doesn't know yet. The leader must not add it to the ISR.
@@ -196,12 +196,12 @@ describe('a partition that is reassigned', () => {
     reassign(cluster, [1, 3])
     await arrived(cluster)
     await cluster.broker(2).start()
-    await eventually(async () => expect(await folders(cluster.broker(2))).not.toContain('t-0'))
+    await eventually(async () => expect(await directories(cluster.broker(2))).not.toContain('t-0'))
     expect(cluster.broker(2).running.context.replicas.find('t', 0)).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   })
 
   it('continues after the new broker and the leader have restarted', async () => {
-    await using cluster = await Cluster.started('restarts', 4, PATIENT)
+    await using cluster = await Cluster.started('restarts', 4, LONG_TIMEOUTS)
     await cluster.topic('t', [1, 2, 3])
     for (let at = 0; at < 20; at++) await cluster.leader('t').append('t', bigBatch(500_000))
     reassign(cluster, [4, 3])
@@ -222,7 +222,7 @@ describe('a partition that is reassigned', () => {
     reassign(cluster, [3])
     cluster.controller.deleteTopic('t')
     for (const id of [1, 2, 3])
-      await eventually(async () => expect(await folders(cluster.broker(id))).not.toContain('t-0'))
+      await eventually(async () => expect(await directories(cluster.broker(id))).not.toContain('t-0'))
   })
 })
 

@@ -4,15 +4,15 @@ import { describe, expect, it } from 'vitest'
 import { Cluster, eventually, type TestBroker } from './cluster.ts'
 import { promised } from './promised.ts'
 
-const FOLDER = '/data/t-0'
-const LOG = `${FOLDER}/00000000000000000000.log`
+const DIRECTORY = '/data/t-0'
+const LOG = `${DIRECTORY}/00000000000000000000.log`
 
 /** On a busy machine, a broker that is slow for a moment must not leave the ISR: then only the damaged log could lead. */
-const PATIENT = { replicaLagTimeMaxMs: 60_000, controlledShutdownTimeoutMs: 30_000 }
+const LONG_TIMEOUTS = { replicaLagTimeMaxMs: 60_000, controlledShutdownTimeoutMs: 30_000 }
 
 /** A topic with the records a, b and c, each in a batch of its own. All brokers are stopped. */
 async function written(seed: string, replicas: readonly number[]): Promise<Cluster> {
-  const cluster = await Cluster.started(seed, replicas.length, PATIENT)
+  const cluster = await Cluster.started(seed, replicas.length, LONG_TIMEOUTS)
   await cluster.topic('t', replicas)
   for (const value of ['a', 'b', 'c'])
     expect((await cluster.leader('t').produce('t', [value])).error).toBe(ErrorCode.NONE)
@@ -25,11 +25,11 @@ async function damage({ disk }: TestBroker): Promise<void> {
   const file = await promised<File>((done) => disk.open(LOG, 'overwrite', done))
   await promised<void>((done) => file.writeAt(Math.floor(file.size / 2), [Uint8Array.of(0xff, 0xee, 0xdd)], done))
   await promised<void>((done) => file.close(done))
-  await promised(replaceSmallFile(disk, FOLDER, 'quarantined', new TextEncoder().encode('bit rot')))
+  await promised(replaceSmallFile(disk, DIRECTORY, 'quarantined', new TextEncoder().encode('bit rot')))
 }
 
 async function repair({ disk }: TestBroker): Promise<void> {
-  const outcome = await promised<RepairOutcome>((done) => repairLog({ disk, dir: FOLDER, dryRun: false }, done))
+  const outcome = await promised<RepairOutcome>((done) => repairLog({ disk, dir: DIRECTORY, dryRun: false }, done))
   expect(outcome).toMatchObject({ kind: 'repaired', lost: [{ from: 1, to: 2 }] })
 }
 
@@ -100,10 +100,10 @@ describe('a damaged log', () => {
     cluster.controller.deleteTopic('t')
     await eventually(() => expect(broker.running.context.image.topicByName('t')).toBeNull())
     broker.faults.mkdir = null
-    const folders = async (): Promise<readonly string[]> =>
+    const directories = async (): Promise<readonly string[]> =>
       (await promised<readonly DirEntry[]>((done) => broker.disk.list('/data', done)))
         .filter(({ kind }) => kind === 'directory')
         .map(({ name }) => name)
-    await eventually(async () => expect(await folders()).toEqual([expect.stringMatching(/^t-0\..*-delete$/)]))
+    await eventually(async () => expect(await directories()).toEqual([expect.stringMatching(/^t-0\..*-delete$/)]))
   })
 })

@@ -190,7 +190,9 @@ describe('a new leader', () => {
       expect(first.replica('t').latestOffset(-1, 0).error).not.toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER),
     )
     const produced = first.produce('t', ['after'], 1)
-    await eventually(() => expect((first.replica('t') as BrokerReplica).waits(() => undefined)).toBe(true))
+    await eventually(() =>
+      expect((first.replica('t') as BrokerReplica).produced.awaitDrain(() => undefined)).toBe(true),
+    )
     writeAgain()
     expect((await produced).error).toBe(ErrorCode.NONE)
     cluster.broker(2).kill()

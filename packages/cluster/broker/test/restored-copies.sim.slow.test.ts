@@ -15,7 +15,7 @@ interface Backup {
 /** All brokers of a partition go down, and some come back from backups that were taken while they ran. */
 class Outages {
   readonly partition: VirtualPartition
-  readonly told: string[] = []
+  readonly trace: string[] = []
   private keys: readonly string[] = []
   private written = 0
 
@@ -38,12 +38,12 @@ class Outages {
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))
     for (const { disk } of backups.values()) disk.restore()
-    this.told.push(`restore ${restored.join()}`)
+    this.trace.push(`restore ${restored.join()}`)
     // Without the directory of its last leader the partition would wait for an operator.
     const [oldest = -1] = restored
     if (restored.length > 1 && !partition.image.lastKnownElr.includes(oldest) && this.below(3) === 0) {
       partition.cluster.wipe(oldest)
-      this.told.push(`wipe ${oldest}`)
+      this.trace.push(`wipe ${oldest}`)
     }
     return restored.length === BROKERS.length ? ([...backups.values()].at(-1) as Backup).keys : this.keys
   }
@@ -68,7 +68,7 @@ class Outages {
     const id = cluster.running[this.below(cluster.running.length)] as number
     const what = this.below(5)
     if (what === 0) cluster.controller.dropAll()
-    else if (what < 3) this.told.push(`write: ${await this.partition.put(`meanwhile ${this.written++}`, '')}`)
+    else if (what < 3) this.trace.push(`write: ${await this.partition.put(`meanwhile ${this.written++}`, '')}`)
     else {
       await this.stop(id, what === 3)
       await this.start(id)
@@ -78,11 +78,11 @@ class Outages {
   private async start(id: number): Promise<void> {
     this.partition.cluster.start(id)
     await this.partition.cluster.pass([30, 300, 1500][this.below(3)] as number)
-    this.told.push(`start ${id}, leader ${this.partition.image.leader}`)
+    this.trace.push(`start ${id}, leader ${this.partition.image.leader}`)
   }
 
   private async stop(id: number, isKilled: boolean): Promise<void> {
-    this.told.push(`${isKilled ? 'kill' : 'stop'} ${id}`)
+    this.trace.push(`${isKilled ? 'kill' : 'stop'} ${id}`)
     if (isKilled) this.partition.cluster.kill(id)
     else await this.partition.cluster.stop(id)
   }
@@ -116,7 +116,7 @@ describe('a partition whose brokers were restored from backups', () => {
         for (const id of BROKERS) expect(await outages.partition.keys(id)).toEqual(found)
       }
     } catch (error) {
-      throw new Error(`seed ${seed}: ${outages.told.join('; ')}`, { cause: error })
+      throw new Error(`seed ${seed}: ${outages.trace.join('; ')}`, { cause: error })
     }
   })
 })

@@ -25,8 +25,8 @@ async function restored(seed: string, minInsyncReplicas: string, stamp: 'stamped
   return cluster
 }
 
-function namesIn(disk: Disk, folder: string): Promise<readonly string[]> {
-  return new Promise((resolve) => disk.list(folder, (_, entries) => resolve(entries.map(({ name }) => name))))
+function namesIn(disk: Disk, directory: string): Promise<readonly string[]> {
+  return new Promise((resolve) => disk.list(directory, (_, entries) => resolve(entries.map(({ name }) => name))))
 }
 
 const logged = ({ log }: TestBroker, text: string): boolean => log.lines.some(({ event }) => event.includes(text))

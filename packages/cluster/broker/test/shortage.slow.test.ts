@@ -10,21 +10,21 @@ interface Shortage {
 
 /** Lets the process run out of file handles. */
 function exhaust({ disk }: TestBroker): Shortage {
-  const { open, openNow, syncDir } = disk
+  const { open, openBlocking, syncDir } = disk
   const refused = new Set<string>()
   const refuse = (path: string): IoError => {
     refused.add(path)
     return new IoError('EMFILE', path, 'too many open files')
   }
-  const without: Pick<Disk, 'open' | 'openNow' | 'syncDir'> = {
+  const without: Pick<Disk, 'open' | 'openBlocking' | 'syncDir'> = {
     open: (path, _, done) => void setTimeout(() => done(refuse(path), null as unknown as File), 0),
-    openNow: (path) => {
+    openBlocking: (path) => {
       throw refuse(path)
     },
     syncDir: (path, done) => void setTimeout(() => done(refuse(path)), 0),
   }
   Object.assign(disk, without)
-  return { refused, end: () => void Object.assign(disk, { open, openNow, syncDir }) }
+  return { refused, end: () => void Object.assign(disk, { open, openBlocking, syncDir }) }
 }
 
 it('a broker without file handles goes on by itself when there are some, and loses no record', async () => {

@@ -26,11 +26,11 @@ describe('a disk that hangs', () => {
       expect(answers.length).toBeLessThanOrEqual(replica.log.endOffset)
       // Whoever gets no answers can wait for this.
       let written = false
-      expect(replica.waits(() => (written = true))).toBe(true)
+      expect(replica.produced.awaitDrain(() => (written = true))).toBe(true)
       broker.faults.held = null
       for (const go of held) go()
       await eventually(() => expect(replica.log.endOffset).toBe(BATCHES))
-      expect([written, replica.waits(() => undefined)]).toEqual([true, false])
+      expect([written, replica.produced.awaitDrain(() => undefined)]).toEqual([true, false])
       await eventually(() =>
         expect(answers.map(({ error }) => error)).toEqual(Array.from({ length: acks * BATCHES }, () => ErrorCode.NONE)),
       )

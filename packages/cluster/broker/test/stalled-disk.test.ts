@@ -50,7 +50,7 @@ describe('a broker whose disk hangs', () => {
     cluster.moreLogDirs = [MORE]
     await restart(cluster, 2)
     const { epoch, directories } = controller.image.brokers.get(2)!
-    const unfit = (fullDirectories: readonly string[]) => {
+    const unwritable = (fullDirectories: readonly string[]) => {
       const same = { fenced: -1, shuttingDown: -1, directories: null, offlineDirectories: null, stamps: null }
       controller.commit([
         { name: 'brokerChange', value: { ...same, brokerId: 2, brokerEpoch: epoch, fullDirectories } },
@@ -59,10 +59,10 @@ describe('a broker whose disk hangs', () => {
     // Without its heartbeats the broker stays fenced.
     const heartbeats = vi.spyOn(controller as unknown as { heartbeat(): void }, 'heartbeat').mockReturnValue()
     controller.fence(2)
-    unfit(directories.slice(0, 1))
+    unwritable(directories.slice(0, 1))
     controller.createTopic('new', [[1, 2]])
     await cluster.pass(200)
-    unfit([])
+    unwritable([])
     heartbeats.mockRestore()
     expect(await cluster.until(() => controller.partition('new').isr.length === 2)).toBe(true)
     expect(cluster.named(2, 'new').directory.directoryId).toBe(controller.partition('new').directories[1])
@@ -86,7 +86,7 @@ describe('a broker whose disk hangs', () => {
     }
   })
 
-  it('creates a topic on its other disk while the folder of a deleted one with that name hangs', async () => {
+  it('creates a topic on its other disk while the directory of a deleted one with that name hangs', async () => {
     const cluster = await started('again', [1])
     cluster.moreLogDirs = [MORE]
     await restart(cluster, 1)
@@ -121,12 +121,14 @@ describe('a broker whose disk hangs', () => {
     const cluster = await started('staged', [1])
     const replica = cluster.named(1, 't')
     cluster.setPersistentFault(1, HANGS)
-    for (let at = 0; at < 34; at++) replica.append(bigBatch(1_000_000), 0, () => {})
+    for (let at = 0; at < 34; at++) replica.produced.append(bigBatch(1_000_000), 0, () => {})
     await cluster.pass(100)
     const answer = cluster.produce(1, 't')
     let isReleased = false
-    expect(replica.waits(() => (isReleased = true))).toBe(true)
-    expect([await answer, isReleased]).toEqual([KAFKA_STORAGE_ERROR, true])
+    expect(replica.produced.awaitDrain(() => (isReleased = true))).toBe(true)
+    // Without this, the memory of the request would be reused.
+    expect(replica.produced.hasStaged).toBe(true)
+    expect([await answer, isReleased, replica.produced.hasStaged]).toEqual([KAFKA_STORAGE_ERROR, true, false])
   })
 
   it('stops in good order', async () => {
@@ -166,7 +168,7 @@ describe('a broker whose disk hangs', () => {
     ])
     const hanging = cluster.named(2, 'u', 0).directory.path === '/data' ? 0 : 1
     cluster.setPersistentFault(2, HANGS)
-    for (let at = 0; at < 10; at++) cluster.named(1, 'u', hanging).append(bigBatch(1_000_000), 1, () => {})
+    for (let at = 0; at < 10; at++) cluster.named(1, 'u', hanging).produced.append(bigBatch(1_000_000), 1, () => {})
     await cluster.pass(2_000)
     expect(await cluster.produce(1, 'u', 1 - hanging)).toBe(NONE)
     expect(cluster.directories(2)).toMatchObject([{ state: 'online' }, { state: 'online' }])

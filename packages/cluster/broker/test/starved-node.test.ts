@@ -42,7 +42,7 @@ describe.each([2300, 6000])('a node whose turns take %i ms', (turnMs) => {
     expect(await turnsUntil(cluster, turnMs, () => producerIds.take() !== null)).toBeLessThan(10)
     expect(replicas.find('old', 0)).not.toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     const answers: ErrorCode[] = []
-    cluster.named(1, 'old').append(batchOf(['a']), -1, (error) => void answers.push(error))
+    cluster.named(1, 'old').produced.append(batchOf(['a']), -1, (error) => void answers.push(error))
     await turnsUntil(cluster, turnMs, () => answers.length > 0)
     expect(answers).toEqual([ErrorCode.NONE])
   })

@@ -11,7 +11,7 @@ const STORM_MS = 3_000
 class Weather {
   private readonly cluster: Cluster
   private readonly random: SeededRandom
-  readonly told: string[] = []
+  readonly trace: string[] = []
 
   constructor(cluster: Cluster, random: SeededRandom) {
     this.cluster = cluster
@@ -39,7 +39,7 @@ class Weather {
 
   private async killed(): Promise<void> {
     const id = this.broker()
-    this.told.push(`kill ${id}`)
+    this.trace.push(`kill ${id}`)
     this.cluster.broker(id).kill()
     await sleep(this.random.below(100))
     this.cluster.controller.fence(id)
@@ -49,7 +49,7 @@ class Weather {
 
   private async stopped(): Promise<void> {
     const id = this.broker()
-    this.told.push(`stop ${id}`)
+    this.trace.push(`stop ${id}`)
     await this.cluster.broker(id).stop()
     await sleep(this.random.below(100))
     await this.cluster.broker(id).start()
@@ -59,7 +59,7 @@ class Weather {
   private async isolated(): Promise<void> {
     const id = this.broker()
     const how = this.random.below(2) === 0 ? 'silent' : 'broken'
-    this.told.push(`isolate ${id} ${how}`)
+    this.trace.push(`isolate ${id} ${how}`)
     for (const { name, id: other } of this.cluster.brokers)
       if (other !== id) this.cluster.network.cut(`b${id}`, name, how)
     await sleep(this.random.below(600))
@@ -69,7 +69,7 @@ class Weather {
   /** Disconnects a broker from all other nodes, so that it doesn't know that it was replaced. */
   private async zombie(): Promise<void> {
     const id = this.broker()
-    this.told.push(`zombie ${id}`)
+    this.trace.push(`zombie ${id}`)
     for (const name of ['c0', 'b1', 'b2', 'b3'])
       if (name !== `b${id}`) this.cluster.network.cut(`b${id}`, name, 'silent')
     this.cluster.controller.fence(id)
@@ -78,7 +78,7 @@ class Weather {
   }
 
   private async broken(): Promise<void> {
-    this.told.push('breaks')
+    this.trace.push('breaks')
     for (let at = 0; at < 5; at++) {
       this.cluster.network.break(`b${this.broker()}`, `b${this.broker()}`)
       await sleep(this.random.below(20))
@@ -89,19 +89,19 @@ class Weather {
     for (const topic of TOPICS) {
       const { isr, leader } = this.cluster.controller.partition(topic)
       const next = isr[this.random.below(Math.max(1, isr.length))]
-      this.told.push(`elect ${topic} ${next}`)
+      this.trace.push(`elect ${topic} ${next}`)
       if (next !== undefined && next !== leader) this.cluster.controller.force(topic, { leader: next })
     }
   }
 
   private async slept(): Promise<void> {
     const id = this.broker()
-    this.told.push(`sleep ${id}`)
+    this.trace.push(`sleep ${id}`)
     this.cluster.broker(id).clock.jump(1_200)
   }
 
   private async forgotten(): Promise<void> {
-    this.told.push('controller')
+    this.trace.push('controller')
     this.cluster.controller.dropAll()
   }
 
@@ -145,7 +145,7 @@ describe('a storm', () => {
       await sleep(300)
       over.abort()
       const acked = await Promise.all(producers)
-      for (const { fatal } of cluster.brokers) expect([seed, weather.told, fatal]).toEqual([seed, weather.told, null])
+      for (const { fatal } of cluster.brokers) expect([seed, weather.trace, fatal]).toEqual([seed, weather.trace, null])
       for (const [at, topic] of TOPICS.entries()) {
         await cluster.isr(topic, [1, 2, 3])
         const found = await eventually(async () => {

@@ -21,7 +21,7 @@ async function started(name: string): Promise<Cluster> {
 function ask<R>(cluster: Cluster, request: (reply: Reply<R>) => TransactionRequest): Promise<R> {
   const { transactions } = cluster.broker(COORDINATOR).running.context
   return new Promise((resolve, reject) =>
-    transactions.ask<R>({
+    transactions.submit<R>({
       transactionalId: 'x',
       waitsForLoading: true,
       request,

@@ -18,9 +18,9 @@ async function withBadSector(broker: TestBroker): Promise<{ isBad: boolean }> {
     return file
   }
   const { disk } = broker
-  const [open, openNow] = [disk.open.bind(disk), disk.openNow.bind(disk)]
+  const [open, openNow] = [disk.open.bind(disk), disk.openBlocking.bind(disk)]
   disk.open = (path, how, done) => open(path, how, (error, file) => done(error, error === null ? spoiled(file) : file))
-  disk.openNow = (path, how) => spoiled(openNow(path, how))
+  disk.openBlocking = (path, how) => spoiled(openNow(path, how))
   await broker.start()
   return sector
 }

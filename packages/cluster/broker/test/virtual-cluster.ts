@@ -8,7 +8,7 @@ import {
   createSchedule,
   type DiskCopy,
   drive,
-  type Life,
+  type Incarnation,
   type Network,
   SimBucket,
   SimClock,
@@ -34,7 +34,7 @@ export class VirtualCluster {
   readonly log = new MemoryLogger()
   readonly controller: FakeController
   readonly network: Network
-  private readonly controllerLife: ReturnType<SimSchedule['newLife']>
+  private readonly controllerIncarnation: ReturnType<SimSchedule['newIncarnation']>
   private readonly settings: Partial<BrokerConfig>
   private readonly schedule: SimSchedule
   private readonly machines: readonly Machine[]
@@ -53,10 +53,10 @@ export class VirtualCluster {
     const random = new SeededRandom(seed)
     const schedule = createSchedule(random.fork('schedule'))
     const network = createNetwork({ schedule, random: random.fork('network') })
-    const life = schedule.newLife('c0')
+    const incarnation = schedule.newIncarnation('c0')
     this.random = random
     this.network = network
-    this.controllerLife = life
+    this.controllerIncarnation = incarnation
     this.settings = settings
     this.schedule = schedule
     this.properties = properties
@@ -65,7 +65,7 @@ export class VirtualCluster {
     this.controller = new FakeController({
       name: 'c0',
       ...clock,
-      network: { peers: (name) => network.peers(name, life) },
+      network: { peers: (name) => network.peers(name, incarnation) },
     })
     const ids = Array.from({ length: brokers }, (_, at) => at + 1)
     const options = { brokers: ids, voters: ids, minInsyncReplicas: 1, failures: false, beyondRepair: false }
@@ -95,7 +95,7 @@ export class VirtualCluster {
       random: this.random.fork(`${name}#${++this.starts}`),
       log: this.log.child({ node: id }),
     })
-    const openObjectStore = { value: () => this.bucket.store(machine.hardware.life as Life) }
+    const openObjectStore = { value: () => this.bucket.store(machine.hardware.incarnation as Incarnation) }
     const broker = createBroker(Object.create(world, { openObjectStore }) as World, this.configOf(machine, world))
     machine.broker = broker
     const accept = (bytes: Uint8Array, ...rest: readonly unknown[]): ReturnType<Broker['accept']> =>
@@ -133,7 +133,7 @@ export class VirtualCluster {
 
   /** Like SIGKILL: its port refuses connections. */
   killController(): void {
-    this.schedule.end(this.controllerLife)
+    this.schedule.end(this.controllerIncarnation)
   }
 
   /** Cuts or heals the links between a host and others, in both directions. */
@@ -171,7 +171,7 @@ export class VirtualCluster {
 
   /** Appends with acks=all, and passes time until the answer. */
   produce(id: number, topic: string, partition = 0): Promise<ErrorCode> {
-    return this.answer((answered) => this.named(id, topic, partition).append(batchOf(['a']), -1, answered))
+    return this.answer((answered) => this.named(id, topic, partition).produced.append(batchOf(['a']), -1, answered))
   }
 
   replica(id: number, topicId: Uuid, partition: number): Replica | ErrorCode {
@@ -185,14 +185,16 @@ export class VirtualCluster {
 
   async pass(ms: number): Promise<void> {
     await drive(this.schedule, { untilUs: this.schedule.nowUs + ms * 1000 })
+    for (const { broker } of this.machines)
+      for (const replica of broker?.inspection.replicas() ?? []) replica.checkInvariants()
   }
 
   /** One turn of a starved process that has this broker and the controller: it handles only what has become due while it did not run. */
   async starve(id: number, ms: number): Promise<void> {
     this.machine(id).hardware.stall(ms * 1000)
-    this.schedule.pause(this.controllerLife)
+    this.schedule.pause(this.controllerIncarnation)
     await this.pass(ms)
-    this.schedule.resume(this.controllerLife)
+    this.schedule.resume(this.controllerIncarnation)
     await this.pass(0)
   }
 
@@ -210,25 +212,25 @@ export class VirtualCluster {
     return answers[0] as T
   }
 
-  /** The folders in the log directory of a broker. */
-  async folders(id: number): Promise<readonly string[]> {
+  /** The partition directories in the log directory of a broker. */
+  async dirs(id: number): Promise<readonly string[]> {
     return (await this.list(id, '/data')).filter(({ kind }) => kind === 'directory').map(({ name }) => name)
   }
 
   async list(id: number, path: string): Promise<readonly { readonly name: string; readonly kind: string }[]> {
-    const life = this.schedule.newLife('look')
-    const disk: Disk = this.machine(id).hardware.storage.disk(life)
+    const incarnation = this.schedule.newIncarnation('look')
+    const disk: Disk = this.machine(id).hardware.storage.disk(incarnation)
     const entries = await this.answer<readonly { readonly name: string; readonly kind: string }[]>((answered) =>
       disk.list(path, (_, found) => answered(found)),
     )
-    this.schedule.end(life)
+    this.schedule.end(incarnation)
     return entries
   }
 
   /** The content of all files below a path, as Latin-1 text. */
   async diskText(id: number, path = '/data'): Promise<string> {
-    const life = this.schedule.newLife('look')
-    const disk: Disk = this.machine(id).hardware.storage.disk(life)
+    const incarnation = this.schedule.newIncarnation('look')
+    const disk: Disk = this.machine(id).hardware.storage.disk(incarnation)
     const read = (file: string): Promise<string> =>
       this.answer((answered) =>
         readSmallFile(disk, file, (_, bytes) => answered(Buffer.from(bytes ?? []).toString('latin1')), 2 ** 26),
@@ -237,7 +239,7 @@ export class VirtualCluster {
     for (const { name, kind } of await this.list(id, path))
       if (name !== 'reserved-space')
         text += await (kind === 'directory' ? this.diskText(id, `${path}/${name}`) : read(`${path}/${name}`))
-    this.schedule.end(life)
+    this.schedule.end(incarnation)
     return text
   }
 

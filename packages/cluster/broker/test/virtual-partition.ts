@@ -71,7 +71,7 @@ export class VirtualPartition {
   async put(key: string, value: string | null, timestamp = 1_767_225_600_000): Promise<boolean> {
     const record = { timestamp, key: Buffer.from(key), value: value === null ? null : Buffer.from(value) }
     const answers: ErrorCode[] = []
-    this.replica(this.image.leader)?.append(encodeBatch([record]), -1, (error) => answers.push(error))
+    this.replica(this.image.leader)?.produced.append(encodeBatch([record]), -1, (error) => answers.push(error))
     for (let waited = 0; waited < 1000 && answers.length === 0; waited += 20) await this.cluster.pass(20)
     return answers[0] === ErrorCode.NONE
   }

@@ -1,28 +1,26 @@
-import type { World } from '@millrace/base'
+import { type PeerStream, runInTurns, type Timer, type World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { createControllerMachine, hasDividedDecisions, shareMemory } from '@millrace/metadata'
-import type { ControllerMachine, ImageChanges } from '@millrace/metadata'
+import { createControllerMachine, hasSplitDecisions, LeaderlessReport, shareMemory } from '@millrace/metadata'
+import type { ClusterImage, ControllerMachine, ImageChanges } from '@millrace/metadata'
 import { DIVIDED_DECISIONS_SINCE, type Hello } from '@millrace/rpc'
-import type { PeerStream } from '@millrace/base'
 import { Admin } from './admin/admin.ts'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { Balancing } from './balancing.ts'
 import { BrokerSessions } from './broker-sessions.ts'
 import { ClockReadings } from './clock-readings.ts'
 import type { BrokerSession } from './broker-session.ts'
-import type { Committed } from './committed.ts'
+import type { CommittedMetadata } from './committed-metadata.ts'
 import { LeaderBalance } from './leader-balance.ts'
-import { LeaderlessWatch } from './leaderless-watch.ts'
 import { Liveness } from './liveness.ts'
 import type { LivenessConfig } from './liveness.ts'
 import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
 
-export interface ActiveParts {
+export interface ActiveControllerDeps {
   readonly world: World
   readonly nodeId: number
   readonly quorum: Quorum
-  readonly committed: Committed
+  readonly committed: CommittedMetadata
   readonly properties: Properties
   readonly liveness: LivenessConfig
   readonly clusterId: string
@@ -35,7 +33,7 @@ export interface ActiveParts {
 /** The active controller for one term: its decisions, and the brokers and requests that wait for them. */
 export class ActiveController {
   readonly term: number
-  private readonly parts: ActiveParts
+  private readonly deps: ActiveControllerDeps
   private readonly proposals: Proposals
   private readonly liveness: Liveness
   private readonly sessions: BrokerSessions
@@ -46,12 +44,12 @@ export class ActiveController {
   private readonly dead = new Map<number, number>()
   private readonly balancing: Balancing
   private pumping = false
-  private over = false
+  private isEnded = false
 
-  constructor(parts: ActiveParts) {
-    const { world, quorum, committed, properties } = parts
-    this.parts = parts
-    this.term = parts.term
+  constructor(deps: ActiveControllerDeps) {
+    const { world, quorum, committed, properties } = deps
+    this.deps = deps
+    this.term = deps.term
     this.leaderless = new LeaderlessWatch(world, committed.image)
     const machine: ControllerMachine = createControllerMachine({ random: world.random, properties }, committed.image)
     const { image } = machine
@@ -61,21 +59,21 @@ export class ActiveController {
       quorum,
       machine,
       index: committed.index,
-      rejected: parts.rejected,
+      rejected: deps.rejected,
       // The level rises without an operator and cannot be lowered, so an absent controller counts as an older one.
       hasOlderNodes: () =>
-        !hasDividedDecisions(image) &&
+        !hasSplitDecisions(image) &&
         (quorum.absentControllers.length > 0 || outdatedNodes({ quorum, image }, DIVIDED_DECISIONS_SINCE).length > 0),
     })
     this.balance = new LeaderBalance({ world, machine, proposals: this.proposals, properties })
-    this.liveness = new Liveness(world, parts.liveness, {
+    this.liveness = new Liveness(world, deps.liveness, {
       image: machine.image,
       fence: (brokerId, brokerEpoch, reason) => this.fence(brokerId, brokerEpoch, reason),
       closeSession: (brokerId, reason) => this.sessions.close(brokerId, reason),
       // At the end of the turn, so that it follows the fencing of the dead ones.
-      allAccountedFor: () => void (hasDividedDecisions(image) && world.timers.endOfTurn(() => this.settlePartitions())),
+      allAccountedFor: () => void (hasSplitDecisions(image) && world.timers.endOfTurn(() => this.settlePartitions())),
     })
-    this.balancing = new Balancing({ ...parts, image: committed.image, proposals: this.proposals })
+    this.balancing = new Balancing({ ...deps, image: committed.image, proposals: this.proposals })
     const admin = new Admin(this.proposals, {
       quorum,
       image: machine.image,
@@ -84,7 +82,7 @@ export class ActiveController {
       clock: world.clock,
     })
     this.sessions = new BrokerSessions({
-      clocks: new ClockReadings(world.clock, parts.nodeId),
+      clocks: new ClockReadings(world.clock, deps.nodeId),
       world,
       quorum,
       committed,
@@ -92,14 +90,14 @@ export class ActiveController {
       admin,
       proposals: this.proposals,
       liveness: this.liveness,
-      term: parts.term,
-      clusterId: parts.clusterId,
+      term: deps.term,
+      clusterId: deps.clusterId,
     })
   }
 
   start(): void {
-    this.proposals.submit({ kind: 'formCluster', clusterId: this.parts.clusterId }, () => {})
-    this.liveness.start(this.parts.previousLeader)
+    this.proposals.submit({ kind: 'formCluster', clusterId: this.deps.clusterId }, () => {})
+    this.liveness.start(this.deps.previousLeader)
     this.leaderless.start()
     this.balance.start()
     this.balancing.wake()
@@ -111,21 +109,21 @@ export class ActiveController {
 
   /** An entry of this term is committed, and the committed image includes it. */
   committed(index: number, changes: ImageChanges): void {
-    shareMemory(this.machine.image, this.parts.committed.image, changes)
+    shareMemory(this.machine.image, this.deps.committed.image, changes)
     this.proposals.committed(index)
     this.balancing.wake()
     if (this.pumping) return
     this.pumping = true
-    this.parts.world.timers.endOfTurn(() => {
+    this.deps.world.timers.endOfTurn(() => {
       this.pumping = false
-      if (!this.over) this.sessions.pump()
+      if (!this.isEnded) this.sessions.pump()
     })
   }
 
   /** Another node is the leader, or this one stops. All brokers are notified of the leader. */
   end(leader: number | null, term: number): void {
-    if (this.over) return
-    this.over = true
+    if (this.isEnded) return
+    this.isEnded = true
     this.liveness.stop()
     this.balance.end()
     this.leaderless.end()
@@ -135,26 +133,26 @@ export class ActiveController {
   }
 
   /**
-   * The previous controller may have failed in the middle of a divided decision. If that was a fencing, it must be completed first. Otherwise
+   * The previous controller may have failed in the middle of a split decision. If that was a fencing, it must be completed first. Otherwise
    * the dead brokers would be elected again, and a fencing that takes longer than a controller stays active would never end.
    */
   private settlePartitions(): void {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {
       if (partitions !== null && partitions > 0)
-        this.parts.world.log.info({ partitions }, 'the unfinished decision of the previous controller was settled')
+        this.deps.world.log.info({ partitions }, 'the unfinished decision of the previous controller was settled')
     })
   }
 
   /** Brokers that are found dead in one turn, or while another decision is made, are fenced together. */
   private fence(brokerId: number, brokerEpoch: number, reason: string): void {
-    this.parts.world.log.warn({ broker: brokerId, epoch: brokerEpoch, reason }, 'a broker was fenced')
+    this.deps.world.log.warn({ broker: brokerId, epoch: brokerEpoch, reason }, 'a broker was fenced')
     if (this.dead.size === 0)
-      this.parts.world.timers.endOfTurn(() => this.proposals.inTurn(() => this.fenceDead(), { kind: 'urgent' }))
+      this.deps.world.timers.endOfTurn(() => this.proposals.enqueue(() => this.fenceDead(), { kind: 'urgent' }))
     this.dead.set(brokerId, brokerEpoch)
   }
 
   private fenceDead(): void {
-    const { log } = this.parts.world
+    const { log } = this.deps.world
     const brokers: { brokerId: number; brokerEpoch: number }[] = []
     for (const [brokerId, brokerEpoch] of this.dead)
       if (this.liveness.isWatched(brokerId))
@@ -162,5 +160,40 @@ export class ActiveController {
       else brokers.push({ brokerId, brokerEpoch })
     this.dead.clear()
     this.proposals.submit({ kind: 'fenceBrokers', brokers }, () => {})
+  }
+}
+
+/** Elections complete within this time, unless no replica can be elected. */
+const CHECK_INTERVAL_US = 5_000_000
+/** A check visits every partition without a leader. With very many the interval grows, so that the checks do not delay their elections. */
+const INTERVAL_PER_PARTITION_US = 50
+
+/** Logs which partitions have no leader and why, and when they have one again. */
+class LeaderlessWatch {
+  private readonly world: World
+  private readonly image: ClusterImage
+  private readonly report = new LeaderlessReport()
+  private timer: Timer | null = null
+  private check: Timer | null = null
+
+  constructor(world: World, image: ClusterImage) {
+    this.world = world
+    this.image = image
+  }
+
+  start(): void {
+    const { image, report, world } = this
+    const { size } = image.partitionsByCondition('leaderless')
+    this.timer = world.timers.after(Math.max(CHECK_INTERVAL_US, size * INTERVAL_PER_PARTITION_US), () => {
+      this.check = runInTurns(world.timers, report.check(image, image.partitionsByCondition('leaderless')), (lines) => {
+        for (const { level, event, ...fields } of lines) world.log[level](fields, event)
+        this.start()
+      })
+    })
+  }
+
+  end(): void {
+    this.timer?.cancel()
+    this.check?.cancel()
   }
 }

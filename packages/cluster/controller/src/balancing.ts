@@ -12,7 +12,7 @@ const MOVING_US = 200_000
 const IDLE_US = 1_000_000
 const SLOW_MOVE_MS = 3_600_000
 
-export interface BalancingParts {
+export interface BalancingDeps {
   readonly world: World
   readonly nodeId: number
   /** The committed metadata. */
@@ -23,34 +23,34 @@ export interface BalancingParts {
 
 /** Runs the steps of automatic balancing, one at a time, and logs what they do. While it is off, there is not even a timer. */
 export class Balancing {
-  private readonly parts: BalancingParts
+  private readonly deps: BalancingDeps
   private readonly warnings: RateLimitedLog
   private progress: BalancerProgress | null = null
   private logged: BalancerStatus | null = null
   private timer: Timer | null = null
   private checked: Properties | null = null
-  private over = false
+  private isEnded = false
 
-  constructor(parts: BalancingParts) {
-    this.parts = parts
-    this.warnings = new RateLimitedLog(parts.world.log, parts.world.clock)
+  constructor(deps: BalancingDeps) {
+    this.deps = deps
+    this.warnings = new RateLimitedLog(deps.world.log, deps.world.clock)
   }
 
   /** To be called at the start, and when the metadata has changed. */
   wake(): void {
-    const settings = this.parts.image.configs({ kind: 'broker', name: '' })
-    if (this.timer !== null || this.over || settings === this.checked) return
+    const settings = this.deps.image.configs({ kind: 'broker', name: '' })
+    if (this.timer !== null || this.isEnded || settings === this.checked) return
     this.checked = settings
     this.schedule(IDLE_US)
   }
 
   end(): void {
-    this.over = true
+    this.isEnded = true
     this.timer?.cancel()
   }
 
   private schedule(delayUs: number): void {
-    const { image, properties, world } = this.parts
+    const { image, properties, world } = this.deps
     const { status, moves } = balancerState(image)
     const isNeeded = balancerSettings(image, properties).isEnabled || status.state !== 'off' || moves.size > 0
     this.timer = isNeeded ? world.timers.after(delayUs, () => this.step()) : null
@@ -58,11 +58,11 @@ export class Balancing {
   }
 
   private step(): void {
-    const { world, proposals, nodeId, image } = this.parts
+    const { world, proposals, nodeId, image } = this.deps
     const times = { nowMs: world.clock.monotonicUs() / 1000, wallMs: world.clock.wallMs() }
     const request = { ...times, progress: this.progress, controller: nodeId, oldestProtocol: BALANCER_SINCE }
     proposals.submit({ kind: 'balanceReplicas', ...request }, (response) => {
-      if (this.over) return
+      if (this.isEnded) return
       if (response === null) return this.schedule(IDLE_US)
       if (response.progress.isEven && this.progress?.isEven !== true) this.electPreferred()
       this.progress = response.progress
@@ -75,7 +75,7 @@ export class Balancing {
 
   /** A move keeps a leader that was not the preferred one, so a new broker would wait for the periodic check to lead its share. */
   private electPreferred(): void {
-    const { world, proposals, properties } = this.parts
+    const { world, proposals, properties } = this.deps
     if (!parseBoolean(brokerConfigValue(properties, 'auto.leader.rebalance.enable'))) return
     proposals.submit({ kind: 'balanceLeaders' }, (partitions) => {
       if (partitions !== null && partitions > 0) world.log.info({ partitions }, 'preferred leaders were elected again')
@@ -83,7 +83,7 @@ export class Balancing {
   }
 
   private log({ changes }: ResponseOf<'balanceReplicas'>): void {
-    const { world, image } = this.parts
+    const { world, image } = this.deps
     for (const { topic, partition, from, to, reason } of changes)
       world.log.info({ topic, partition, from, to, reason }, 'the balancer reassigned a partition')
     const { status, moves } = balancerState(image)

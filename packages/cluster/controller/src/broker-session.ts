@@ -1,9 +1,9 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, everyTick } from '@millrace/base'
 import type { PeerHandler, PeerStream, Timer, World } from '@millrace/base'
 import { BrokerFrame, ControllerFrame, RpcDecodeError } from '@millrace/rpc'
 import type { Hello, Register } from '@millrace/rpc'
-import type { Committed } from './committed.ts'
-import { Feed } from './feed.ts'
+import type { CommittedMetadata } from './committed-metadata.ts'
+import { MetadataFeed } from './metadata-feed.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
@@ -22,7 +22,7 @@ export interface SessionHandler {
   allocateProducerIds(session: BrokerSession, frame: Frame<'allocateProducerIds'>): void
   commitTiers(session: BrokerSession, frame: Frame<'commitTiers'>): void
   /** A message arrived, so the broker is alive. */
-  heard(session: BrokerSession): void
+  recordContact(session: BrokerSession): void
   ended(session: BrokerSession): void
 }
 
@@ -30,7 +30,7 @@ export interface SessionHandler {
 export class BrokerSession implements PeerHandler {
   readonly brokerId: number
   readonly incarnationId: string
-  readonly feed: Feed
+  readonly feed: MetadataFeed
   /** Set when the registration is committed. */
   brokerEpoch: number | null = null
   /** The entry with this broker's shutdown. The broker may stop when the others were sent this entry. */
@@ -48,7 +48,7 @@ export class BrokerSession implements PeerHandler {
   constructor(
     hello: Hello,
     stream: PeerStream,
-    parts: { handler: SessionHandler; committed: Committed; world: World },
+    parts: { handler: SessionHandler; committed: CommittedMetadata; world: World },
   ) {
     this.brokerId = hello.nodeId
     this.incarnationId = hello.incarnationId
@@ -56,7 +56,7 @@ export class BrokerSession implements PeerHandler {
     this.handler = parts.handler
     this.log = parts.world.log.child({ broker: hello.nodeId })
     this.timers = parts.world.timers
-    this.feed = new Feed(stream, parts.committed)
+    this.feed = new MetadataFeed(stream, parts.committed, { log: this.log, isStarting: hello.brokerEpoch === -1 })
   }
 
   opened(): void {
@@ -73,7 +73,7 @@ export class BrokerSession implements PeerHandler {
       this.refuse(`cannot decode a message: ${error.message}`)
       return
     }
-    this.handler.heard(this)
+    this.handler.recordContact(this)
     this.dispatch(frame)
   }
 
@@ -115,7 +115,7 @@ export class BrokerSession implements PeerHandler {
       if (frame.brokerId !== this.brokerId || frame.incarnationId !== this.incarnationId)
         return this.refuse('the broker registered with another id than it had sent first')
       this.tierLocation = frame.tierLocation
-      this.tickWhileRegistering()
+      this.registering = everyTick(this.timers, REGISTERING_TICK_US, () => this.handler.stillRegistering(this))
       return this.handler.register(this, frame)
     }
     if (this.brokerEpoch === null)
@@ -134,13 +134,6 @@ export class BrokerSession implements PeerHandler {
       case 'commitTiers':
         return this.handler.commitTiers(this, frame)
     }
-  }
-
-  private tickWhileRegistering(): void {
-    this.registering = this.timers.after(REGISTERING_TICK_US, () => {
-      this.tickWhileRegistering()
-      this.handler.stillRegistering(this)
-    })
   }
 
   private refuse(reason: string): void {

@@ -1,14 +1,14 @@
 import { ErrorCode, errorName } from '@millrace/base'
 import type { PeerStream, World } from '@millrace/base'
-import { type ControllerMachine, peerEndpointOf, type ResponseOf } from '@millrace/metadata'
+import { type ControllerMachine, findPeerEndpoint, type ResponseOf } from '@millrace/metadata'
 import { type BrokerFrame, DIRECTORY_MOVES_SINCE, type Hello, type Register } from '@millrace/rpc'
 import type { Admin } from './admin/admin.ts'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
 import type { SessionHandler } from './broker-session.ts'
 import type { ClockReadings } from './clock-readings.ts'
-import type { Committed } from './committed.ts'
-import { hasUnknownEntry } from './feed.ts'
+import type { CommittedMetadata } from './committed-metadata.ts'
+import { hasUnknownEntry } from './metadata-feed.ts'
 import type { Liveness } from './liveness.ts'
 import type { Proposals } from './proposals.ts'
 import { unreadableRefusal } from './readable-metadata.ts'
@@ -18,10 +18,10 @@ import { commitTiers, locateTier } from './tier-requests.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
-export interface BrokerSessionsParts {
+export interface BrokerSessionsDeps {
   readonly world: World
   readonly quorum: Quorum
-  readonly committed: Committed
+  readonly committed: CommittedMetadata
   readonly machine: ControllerMachine
   readonly admin: Admin
   readonly proposals: Proposals
@@ -33,19 +33,19 @@ export interface BrokerSessionsParts {
 
 /** All connections of brokers to the active controller. Messages are handled only while their connection is open. */
 export class BrokerSessions implements SessionHandler {
-  private readonly parts: BrokerSessionsParts
+  private readonly deps: BrokerSessionsDeps
   private readonly sessions = new Set<BrokerSession>()
   /** The session in use, by broker. */
   private readonly byBroker = new Map<number, BrokerSession>()
   /** Brokers that were reported to the others as lost, and have not registered again. They may be fenced by now. */
   private readonly reportedLost = new Set<number>()
 
-  constructor(parts: BrokerSessionsParts) {
-    this.parts = parts
+  constructor(deps: BrokerSessionsDeps) {
+    this.deps = deps
   }
 
   open(hello: Hello, stream: PeerStream): BrokerSession {
-    const { committed, world } = this.parts
+    const { committed, world } = this.deps
     const session = new BrokerSession(hello, stream, { handler: this, committed, world })
     this.sessions.add(session)
     return session
@@ -73,26 +73,26 @@ export class BrokerSessions implements SessionHandler {
     this.byBroker.clear()
   }
 
-  heard(session: BrokerSession): void {
-    if (this.byBroker.get(session.brokerId) === session) this.parts.liveness.heard(session.brokerId)
+  recordContact(session: BrokerSession): void {
+    if (this.byBroker.get(session.brokerId) === session) this.deps.liveness.recordContact(session.brokerId)
   }
 
   ended(session: BrokerSession): void {
     const current = this.byBroker.get(session.brokerId) === session
     this.remove(session)
     if (!current) return
-    this.parts.liveness.disconnected(session.brokerId, session.incarnationId)
+    this.deps.liveness.disconnected(session.brokerId, session.incarnationId)
     this.sendLostBrokers(this.byBroker.values())
   }
 
   register(session: BrokerSession, frame: Register): void {
-    const { proposals, machine, quorum, committed } = this.parts
+    const { proposals, machine, quorum, committed } = this.deps
     if (hasUnknownEntry(frame, quorum, committed.history)) return this.refuseDiverged(session, frame)
     const known = machine.image.brokers.get(frame.brokerId)
     if (known?.incarnationId !== frame.incarnationId || (frame.nextProducerId ?? 0) > machine.image.nextProducerId)
-      return proposals.inTurn(() => this.decideRegistration(session, frame))
+      return proposals.enqueue(() => this.decideRegistration(session, frame))
     // A broker that only reconnects, as all do after a failover, must not wait for a long decision: it would be fenced meanwhile.
-    proposals.respondOutOfTurn({ error: ErrorCode.NONE, message: null, brokerEpoch: known.epoch }, (response, index) =>
+    proposals.respondUnqueued({ error: ErrorCode.NONE, message: null, brokerEpoch: known.epoch }, (response, index) =>
       this.registered(session, frame, response, index),
     )
     this.admit(session)
@@ -103,7 +103,7 @@ export class BrokerSessions implements SessionHandler {
   }
 
   private decideRegistration(session: BrokerSession, frame: Register): void {
-    const { proposals, liveness, machine, world } = this.parts
+    const { proposals, liveness, machine, world } = this.deps
     if (!session.isOpen) return
     // The hello was checked against the committed metadata, and newer formats may have been decided since.
     const unreadable = unreadableRefusal(machine.image, frame.version)
@@ -113,7 +113,7 @@ export class BrokerSessions implements SessionHandler {
       return this.remove(session)
     }
     const old = machine.image.brokers.get(frame.brokerId)
-    const previousIsLive = old !== undefined && liveness.mayBeAlive(old, peerEndpointOf(frame.listeners))
+    const previousIsLive = old !== undefined && liveness.mayBeAlive(old, findPeerEndpoint(frame.listeners))
     if ((frame.nextProducerId ?? 0) > machine.image.nextProducerId)
       world.log.warn(
         { broker: frame.brokerId, remembered: frame.nextProducerId, known: machine.image.nextProducerId },
@@ -134,22 +134,22 @@ export class BrokerSessions implements SessionHandler {
 
   /** An incarnation excludes others as soon as its registration is decided, even before it is committed. */
   private admit(session: BrokerSession): void {
-    const { liveness, machine, world } = this.parts
+    const { liveness, machine, world } = this.deps
     const { brokerId, incarnationId } = session
     if (!session.isOpen || machine.image.brokers.get(brokerId)?.incarnationId !== incarnationId) return
     this.replace(session)
     liveness.connected(brokerId, incarnationId)
-    locateTier(this.parts, session)
+    locateTier(this.deps, session)
     world.log.info({ broker: brokerId, incarnation: incarnationId }, 'a broker is registering')
   }
 
   heartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
-    const { proposals } = this.parts
+    const { proposals } = this.deps
     const { brokerEpoch, stamps, missingAtLeaders } = frame
-    this.parts.clocks.record(session.brokerId, frame.clock)
-    locateTier(this.parts, session)
+    this.deps.clocks.record(session.brokerId, frame.clock)
+    locateTier(this.deps, session)
     this.keepAlive(session)
-    proposals.inTurn(() => {
+    proposals.enqueue(() => {
       // The broker may have been found dead while this waited. Then nothing would fence it again.
       if (session.isOpen) this.decideHeartbeat(session, frame)
       if (stamps.length > 0)
@@ -162,7 +162,7 @@ export class BrokerSessions implements SessionHandler {
 
   /** A broker looks for another controller if this one sends nothing. So it gets a message while its heartbeat or registration waits. */
   private keepAlive(session: BrokerSession): void {
-    const { proposals, committed } = this.parts
+    const { proposals, committed } = this.deps
     if (!proposals.isBusy) return
     proposals.confirm((leads) => {
       if (leads) session.send({ kind: 'records', entries: [], committedIndex: committed.index, lost: null })
@@ -170,11 +170,11 @@ export class BrokerSessions implements SessionHandler {
   }
 
   private decideHeartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
-    this.parts.proposals.submit({ ...frame, brokerId: session.brokerId }, (response, index) => {
+    this.deps.proposals.submit({ ...frame, brokerId: session.brokerId }, (response, index) => {
       if (response === null || !session.isOpen) return
       if (response.handedOver > 0) {
         const fields = { broker: session.brokerId, leaderships: response.handedOver }
-        this.parts.world.log.warn(
+        this.deps.world.log.warn(
           fields,
           'a disk of a broker is full or does not respond: other in-sync replicas now lead its partitions',
         )
@@ -187,7 +187,7 @@ export class BrokerSessions implements SessionHandler {
   }
 
   private replaceLeaders({ brokerId }: BrokerSession, frame: Frame<'heartbeat'>): void {
-    const { proposals, world } = this.parts
+    const { proposals, world } = this.deps
     const { brokerEpoch, missingAtLeaders: missing } = frame
     proposals.submit({ kind: 'replaceLeaders', brokerId, brokerEpoch, missing }, (replaced) => {
       for (const { leader, successor, from, to, ...partition } of replaced ?? [])
@@ -203,19 +203,19 @@ export class BrokerSessions implements SessionHandler {
   }
 
   alterPartitions(session: BrokerSession, frame: Frame<'alterPartitions'>): void {
-    this.parts.proposals.submit({ ...frame, brokerId: session.brokerId }, (items) => {
+    this.deps.proposals.submit({ ...frame, brokerId: session.brokerId }, (items) => {
       if (items !== null) session.send({ kind: 'alterReply', items })
     })
   }
 
   forward(session: BrokerSession, frame: Frame<'forward'>): void {
-    this.parts.admin.handle(frame, ({ error, index, body }) => {
+    this.deps.admin.handle(frame, ({ error, index, body }) => {
       session.send({ kind: 'forwardReply', requestId: frame.requestId, error, index, body })
     })
   }
 
   quarantined(session: BrokerSession, frame: Frame<'quarantined'>): void {
-    const { proposals, world } = this.parts
+    const { proposals, world } = this.deps
     for (const { topicId, partition, reason, blank } of frame.partitions) {
       const fields = { broker: session.brokerId, topicId, partition, blank }
       // Most of these replicas never had records. If a log is missing, the broker itself reports that as an error.
@@ -227,17 +227,14 @@ export class BrokerSessions implements SessionHandler {
 
   allocateProducerIds(session: BrokerSession, frame: Frame<'allocateProducerIds'>): void {
     const { requestId, brokerEpoch } = frame
-    this.parts.proposals.submit(
-      { kind: 'allocateProducerIds', brokerId: session.brokerId, brokerEpoch },
-      (response) => {
-        const { error, first, count } = response ?? { error: ErrorCode.NOT_CONTROLLER, first: -1, count: 0 }
-        session.send({ kind: 'producerIds', requestId, error, first, count })
-      },
-    )
+    this.deps.proposals.submit({ kind: 'allocateProducerIds', brokerId: session.brokerId, brokerEpoch }, (response) => {
+      const { error, first, count } = response ?? { error: ErrorCode.NOT_CONTROLLER, first: -1, count: 0 }
+      session.send({ kind: 'producerIds', requestId, error, first, count })
+    })
   }
 
   commitTiers(session: BrokerSession, frame: Frame<'commitTiers'>): void {
-    commitTiers(this.parts, session, frame)
+    commitTiers(this.deps, session, frame)
   }
 
   private registered(
@@ -246,7 +243,7 @@ export class BrokerSessions implements SessionHandler {
     response: ResponseOf<'registerBroker'> | null,
     index: number,
   ): void {
-    const { clusterId, liveness, term, world } = this.parts
+    const { clusterId, liveness, term, world } = this.deps
     if (response === null || !session.isOpen) return
     if (response.error !== ErrorCode.NONE) {
       const event = `the registration of broker ${session.brokerId} was rejected: ${response.message ?? errorName(response.error)}`
@@ -262,12 +259,12 @@ export class BrokerSessions implements SessionHandler {
     liveness.reconnected(session.brokerId)
     if (this.reportedLost.delete(session.brokerId)) this.sendLostBrokers(this.byBroker.values())
     else if (liveness.lost.size > 0) this.sendLostBrokers([session])
-    session.feed.start(frame.appliedIndex)
+    session.feed.start(frame)
   }
 
   /** The image of a running broker cannot be rolled back: leader epochs would decrease. So it is not registered, and stops. */
   private refuseDiverged(session: BrokerSession, { brokerId, appliedIndex }: Register): void {
-    const { proposals, world } = this.parts
+    const { proposals, world } = this.deps
     proposals.confirm((leads) => {
       if (!leads || !session.isOpen) return
       const message = `broker ${brokerId} has metadata that the controllers lack, for example after a restore from backup, and must be restarted`
@@ -283,9 +280,9 @@ export class BrokerSessions implements SessionHandler {
    * list until it registers again: the notice can overtake its fencing, and clients would be sent to it in between.
    */
   private sendLostBrokers(sessions: Iterable<BrokerSession>): void {
-    for (const id of this.parts.liveness.lost) this.reportedLost.add(id)
+    for (const id of this.deps.liveness.lost) this.reportedLost.add(id)
     const lost = { brokers: [...this.reportedLost] }
-    const committedIndex = this.parts.committed.index
+    const committedIndex = this.deps.committed.index
     for (const session of sessions) {
       if (session.brokerEpoch === null) continue
       session.feed.pump()
@@ -309,7 +306,7 @@ export class BrokerSessions implements SessionHandler {
     for (const other of this.byBroker.values()) if (other !== session && other.feed.sentIndex < since) return
     session.leavingSince = null
     const brokerEpoch = session.brokerEpoch
-    this.parts.proposals.submit({ kind: 'fenceBroker', brokerId: session.brokerId, brokerEpoch }, (response) => {
+    this.deps.proposals.submit({ kind: 'fenceBroker', brokerId: session.brokerId, brokerEpoch }, (response) => {
       if (response === null) return
       this.replyHeartbeat(session, brokerEpoch, { error: response.error, fenced: true }, true)
     })
@@ -321,10 +318,10 @@ export class BrokerSessions implements SessionHandler {
     { error, fenced }: Pick<ResponseOf<'heartbeat'>, 'error' | 'fenced'>,
     mayShutDown: boolean,
   ): void {
-    const committedIndex = this.parts.committed.index
-    const controllers = flatAddresses(this.parts.quorum.controllers)
-    const clocks = this.parts.clocks.reportTo(session, this.parts.machine.image)
-    const { quorum, machine } = this.parts
+    const committedIndex = this.deps.committed.index
+    const controllers = flatAddresses(this.deps.quorum.controllers)
+    const clocks = this.deps.clocks.reportTo(session, this.deps.machine.image)
+    const { quorum, machine } = this.deps
     const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, DIRECTORY_MOVES_SINCE).length === 0
     // After a pause a broker takes this reply as proof that its epoch is still valid. So metadata that ended the epoch must arrive first.
     session.feed.pump()

@@ -43,7 +43,7 @@ export class ClockReadings {
     const readings: ClockReading[] = []
     for (const [nodeId, { reading, atUs }] of byBroker) {
       if (brokers.get(nodeId)?.fenced !== false && nowUs - atUs > GRACE_US) byBroker.delete(nodeId)
-      else if (reading !== null) readings.push(advanced({ ...reading, nodeId }, Math.floor((nowUs - atUs) / 1000)))
+      else if (reading !== null) readings.push(advance({ ...reading, nodeId }, Math.floor((nowUs - atUs) / 1000)))
     }
     if (!byBroker.has(this.nodeId))
       readings.push({ nodeId: this.nodeId, wallMs: Math.floor(clock.wallMs()), establishedMs: null })
@@ -53,6 +53,6 @@ export class ClockReadings {
   }
 }
 
-function advanced({ nodeId, wallMs, establishedMs }: ClockReading, byMs: number): ClockReading {
+function advance({ nodeId, wallMs, establishedMs }: ClockReading, byMs: number): ClockReading {
   return { nodeId, wallMs: wallMs + byMs, establishedMs: establishedMs === null ? null : establishedMs + byMs }
 }

@@ -1,7 +1,7 @@
 import { assert, ErrorCode } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
-import { applyingWork, type ClusterImage, hasDividedDecisions, type ImageChanges } from '@millrace/metadata'
+import { applyCost, type ClusterImage, hasSplitDecisions, type ImageChanges } from '@millrace/metadata'
 import type { RaftView } from '@millrace/raft'
 import {
   CONTROLLERS_LEARNED_SINCE,
@@ -11,7 +11,7 @@ import {
   PROTOCOL_VERSION,
 } from '@millrace/rpc'
 import { ActiveController } from './active-controller.ts'
-import { Committed } from './committed.ts'
+import { CommittedMetadata } from './committed-metadata.ts'
 import type { LivenessConfig } from './liveness.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
@@ -83,7 +83,7 @@ class ControllerNode implements Controller, QuorumListener {
   private readonly world: World
   private readonly config: ControllerConfig
   private readonly quorum: Quorum
-  private readonly state: Committed
+  private readonly state: CommittedMetadata
   private activeController: ActiveController | null = null
   private leadershipState: Leadership = { kind: 'other', term: 0, leader: null }
   /** The last leader that this node knows of. During an election there is none. */
@@ -93,7 +93,7 @@ class ControllerNode implements Controller, QuorumListener {
   constructor(world: World, config: ControllerConfig, makeQuorum: QuorumFactory) {
     this.world = world
     this.config = config
-    this.state = new Committed(world.timers)
+    this.state = new CommittedMetadata(world)
     this.quorum = makeQuorum(world, { ...config.quorum, oldestReader: () => oldestReader(this.state.image) }, this)
   }
 
@@ -157,7 +157,7 @@ class ControllerNode implements Controller, QuorumListener {
   committed(index: number, term: number, payload: Uint8Array): number {
     // An entry of a later term was committed, so another node has taken over and this one had not heard of it yet.
     if (this.activeController !== null && term > this.activeController.term) this.resign(null)
-    const wasDivided = hasDividedDecisions(this.state.image)
+    const wasSplit = hasSplitDecisions(this.state.image)
     let changes: ImageChanges | null = null
     try {
       assert(
@@ -169,10 +169,10 @@ class ControllerNode implements Controller, QuorumListener {
       this.cannotApply(error)
     }
     if (changes === null) return 0
-    if (!wasDivided && hasDividedDecisions(this.state.image))
+    if (!wasSplit && hasSplitDecisions(this.state.image))
       this.world.log.info({ index }, 'the metadata has switched to the format for large clusters')
     this.activeController?.committed(index, changes)
-    return applyingWork(payload, changes)
+    return applyCost(payload, changes)
   }
 
   *restore(snapshot: Uint8Array, index: number, term: number): Steps {

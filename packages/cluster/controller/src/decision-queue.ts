@@ -4,7 +4,7 @@ import { LIMITS, type Timer, type Timers } from '@millrace/base'
 export interface Task {
   /** Does a bounded amount of work. Returns whether there is more, which is done in a later turn and before any other task. */
   run(): boolean
-  /** Called in place of `run` if the controller resigns. */
+  /** Called instead of `run` if the controller resigns. */
   dropped(): void
   /** The size of the request, while it waits. */
   readonly bytes: number
@@ -13,7 +13,7 @@ export interface Task {
 /** Who waits for a task. Urgent ones overtake all that have not begun. */
 export type TaskKind = 'urgent' | 'broker' | 'client'
 
-export interface DecisionQueueParts {
+export interface DecisionQueueDeps {
   readonly timers: Timers
   /** A counter of the work of all decisions, in partitions. */
   work(): number
@@ -31,7 +31,7 @@ export interface DecisionQueueParts {
 export class DecisionQueue {
   /** The bytes of the waiting tasks. */
   bytes = 0
-  private readonly parts: DecisionQueueParts
+  private readonly deps: DecisionQueueDeps
   /** The task that has begun, and those that it has added. */
   private readonly begun: Task[] = []
   private readonly waiting: Readonly<Record<TaskKind, Task[]>> = { urgent: [], broker: [], client: [] }
@@ -46,8 +46,8 @@ export class DecisionQueue {
   private next: Timer | null = null
   private ended = false
 
-  constructor(parts: DecisionQueueParts) {
-    this.parts = parts
+  constructor(deps: DecisionQueueDeps) {
+    this.deps = deps
   }
 
   /** Whether a task that is added now has to wait. */
@@ -73,7 +73,7 @@ export class DecisionQueue {
   /** Continues in the next turn, if anything can. */
   resume(): void {
     if (this.ended || this.next !== null || !this.hasTasks || this.isBlocked) return
-    this.next = this.parts.timers.after(0, () => {
+    this.next = this.deps.timers.after(0, () => {
       this.next = null
       this.drain()
     })
@@ -91,12 +91,12 @@ export class DecisionQueue {
   }
 
   private get isBlocked(): boolean {
-    return this.begun.length > 0 && this.parts.mustWait()
+    return this.begun.length > 0 && this.deps.mustWait()
   }
 
   private get isTurnFull(): boolean {
     if (this.turnStart === null) return false
-    return this.parts.work() - this.turnStart + this.tasksInTurn >= LIMITS.decisionPartitions
+    return this.deps.work() - this.turnStart + this.tasksInTurn >= LIMITS.decisionPartitions
   }
 
   private drain(): void {
@@ -120,12 +120,12 @@ export class DecisionQueue {
     this.beginTurn()
     this.tasksInTurn++
     this.isRunning = true
-    const before = this.parts.work()
+    const before = this.deps.work()
     try {
       this.step(task)
     } finally {
       this.isRunning = false
-      this.served[this.kind] += this.parts.work() - before + 1
+      this.served[this.kind] += this.deps.work() - before + 1
     }
   }
 
@@ -137,8 +137,8 @@ export class DecisionQueue {
 
   private beginTurn(): void {
     if (this.turnStart !== null) return
-    this.turnStart = this.parts.work()
-    this.parts.timers.endOfTurn(() => {
+    this.turnStart = this.deps.work()
+    this.deps.timers.endOfTurn(() => {
       this.turnStart = null
       this.tasksInTurn = 0
       this.resume()

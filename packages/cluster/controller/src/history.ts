@@ -1,6 +1,7 @@
-import { DETACHED_OVERHEAD_BYTES, detachedBytes, firstIndex, retains } from '@millrace/base'
+import { DETACHED_OVERHEAD_BYTES, detachedBytes, firstIndex, trackRetained } from '@millrace/base'
+import { compressMetadata } from '@millrace/rpc'
 
-/** A committed entry, as it is sent to brokers. */
+/** A committed entry. */
 export interface CommittedEntry {
   readonly index: number
   readonly term: number
@@ -11,13 +12,15 @@ export interface CommittedEntry {
 export class History {
   private maxBytes: number
   private entries: CommittedEntry[] = []
+  /** The compressed payloads of the entries that were sent, by index. They count against the limit. */
+  private readonly compressed = new Map<number, Uint8Array>()
   private bytes = 0
   /** The index of the entry before `entries[0]`. */
   private base = 0
 
   constructor(maxBytes: number) {
     this.maxBytes = maxBytes
-    retains('the history of the metadata', () => ({
+    trackRetained('the history of the metadata', () => ({
       views: this.entries.map(({ payload }) => payload),
       limitBytes: this.maxBytes,
       spareBuffers: 1,
@@ -35,6 +38,7 @@ export class History {
   /** A snapshot at this index replaced all entries before it. */
   reset(index: number): void {
     this.entries = []
+    this.compressed.clear()
     this.bytes = 0
     this.base = index
   }
@@ -64,12 +68,24 @@ export class History {
     return found
   }
 
+  /** An entry of this history as it is sent. It is compressed for the first broker that needs it. */
+  toWire({ index, term, payload }: CommittedEntry): CommittedEntry & { readonly compressed: boolean } {
+    const known = this.compressed.get(index)
+    const compressed = known ?? compressMetadata(payload)
+    if (known === undefined && compressed !== null) {
+      this.compressed.set(index, compressed)
+      this.bytes += compressed.length
+    }
+    return { index, term, payload: compressed ?? payload, compressed: compressed !== null }
+  }
+
   /** Removes the oldest quarter at once, which costs less than removing one entry at a time. */
   private trim(): void {
     let dropped = 0
     while (this.bytes > this.maxBytes * 0.75 && dropped < this.entries.length - 1) {
       const entry = this.entries[dropped++] as CommittedEntry
-      this.bytes -= entry.payload.length + DETACHED_OVERHEAD_BYTES
+      this.bytes -= entry.payload.length + DETACHED_OVERHEAD_BYTES + (this.compressed.get(entry.index)?.length ?? 0)
+      this.compressed.delete(entry.index)
       this.base = entry.index
     }
     this.entries = this.entries.slice(dropped)

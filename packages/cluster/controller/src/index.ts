@@ -1,5 +1,5 @@
 export { readIdentity } from './quorum/identity.ts'
 export { createQuorum } from './quorum/quorum.ts'
 export { createController } from './controller.ts'
-export type { Controller, ControllerConfig, QuorumFactory } from './controller.ts'
+export type { Controller, QuorumFactory } from './controller.ts'
 export type * from './quorum/types.ts'

@@ -1,9 +1,9 @@
 import { LIMITS, type Timer, type World } from '@millrace/base'
 import type { ControllerMachine } from '@millrace/metadata'
-import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
+import { brokerConfigValue, parseBoolean, parseInteger, type Properties } from '@millrace/settings'
 import type { Proposals } from './proposals.ts'
 
-export interface LeaderBalanceParts {
+export interface LeaderBalanceDeps {
   readonly world: World
   readonly machine: ControllerMachine
   readonly proposals: Proposals
@@ -18,18 +18,18 @@ const QUICK_CHECK_US = 5_000_000
  * many leaderships, as after a restart, gets them as its replicas catch up.
  */
 export class LeaderBalance {
-  private readonly parts: LeaderBalanceParts
+  private readonly deps: LeaderBalanceDeps
   /** The brokers that lacked many leaderships since the last check of all brokers. */
   private readonly returning = new Set<number>()
   private periodic: Timer | null = null
   private quick: Timer | null = null
 
-  constructor(parts: LeaderBalanceParts) {
-    this.parts = parts
+  constructor(deps: LeaderBalanceDeps) {
+    this.deps = deps
   }
 
   start(): void {
-    const { properties } = this.parts
+    const { properties } = this.deps
     if (!parseBoolean(brokerConfigValue(properties, 'auto.leader.rebalance.enable'))) return
     this.checkAllLater()
     if (!properties.has(INTERVAL)) this.checkReturningLater()
@@ -41,15 +41,15 @@ export class LeaderBalance {
   }
 
   private checkAllLater(): void {
-    const { world, properties } = this.parts
-    this.periodic = world.timers.after(parseWhole(brokerConfigValue(properties, INTERVAL)) * 1_000_000, () => {
+    const { world, properties } = this.deps
+    this.periodic = world.timers.after(parseInteger(brokerConfigValue(properties, INTERVAL)) * 1_000_000, () => {
       this.returning.clear()
       this.balance({}, () => this.checkAllLater())
     })
   }
 
   private checkReturningLater(): void {
-    const { world, machine } = this.parts
+    const { world, machine } = this.deps
     this.quick = world.timers.after(QUICK_CHECK_US, () => {
       for (const { id, fenced } of machine.image.brokers.values()) {
         const lacking = fenced ? 0 : machine.displacedLeaders(id)
@@ -62,7 +62,7 @@ export class LeaderBalance {
   }
 
   private balance(which: { readonly brokers?: readonly number[] }, done: () => void): void {
-    const { world, proposals } = this.parts
+    const { world, proposals } = this.deps
     proposals.submit({ kind: 'balanceLeaders', ...which }, (moved) => {
       if (moved === null || proposals.hasEnded) return
       if (moved > 0) world.log.info({ partitions: moved }, 'preferred leaders were elected again')

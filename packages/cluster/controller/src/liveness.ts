@@ -1,5 +1,5 @@
-import { type Address, addressText, type Timer, type World } from '@millrace/base'
-import { type BrokerImage, type ClusterImage, peerEndpointOf } from '@millrace/metadata'
+import { type Address, everyTick, formatAddress, type Timer, type World } from '@millrace/base'
+import { type BrokerImage, type ClusterImage, findPeerEndpoint } from '@millrace/metadata'
 
 export interface LivenessConfig {
   readonly sessionTimeoutMs: number
@@ -22,7 +22,7 @@ export interface LivenessActions {
 }
 
 /** What is known of one incarnation of a broker. */
-interface Watched {
+interface BrokerLiveness {
   readonly incarnationId: string
   connected: boolean
   silentUs: number
@@ -56,7 +56,7 @@ export class Liveness {
   private readonly world: World
   private readonly config: LivenessConfig
   private readonly actions: LivenessActions
-  private readonly brokers = new Map<number, Watched>()
+  private readonly brokers = new Map<number, BrokerLiveness>()
   /** The brokers that lost their connection, and have neither reconnected nor been fenced. */
   private readonly disconnectedBrokers = new Set<number>()
   /** The brokers of the previous controller that have neither connected nor been found dead. */
@@ -90,10 +90,10 @@ export class Liveness {
   /** Starts with the brokers of the metadata. The node of `previousLeader` may be dead, so it is probed at once. */
   start(previousLeader: number | null): void {
     for (const broker of this.actions.image.brokers.values())
-      if (!broker.fenced) this.brokers.set(broker.id, watched(broker.incarnationId, false))
+      if (!broker.fenced) this.brokers.set(broker.id, newLiveness(broker.incarnationId, false))
     for (const id of this.brokers.keys()) this.awaited.add(id)
     if (this.awaited.size === 0) this.actions.allAccountedFor()
-    this.scheduleTick()
+    this.tick = everyTick(this.world.timers, this.tickUs, () => this.count())
     this.takeover = this.world.timers.after(this.config.takeoverMs * 1000, () => {
       this.takeover = null
       for (const id of this.brokers.keys()) this.probe(id)
@@ -119,11 +119,11 @@ export class Liveness {
       old.connected = true
       old.silentUs = 0
       old.grace = null
-    } else this.brokers.set(brokerId, watched(incarnationId, true))
+    } else this.brokers.set(brokerId, newLiveness(incarnationId, true))
     this.accountFor(brokerId)
   }
 
-  heard(brokerId: number): void {
+  recordContact(brokerId: number): void {
     const broker = this.brokers.get(brokerId)
     if (broker !== undefined) broker.silentUs = 0
   }
@@ -147,17 +147,10 @@ export class Liveness {
     const broker = this.brokers.get(registered.id)
     if (broker?.incarnationId !== registered.incarnationId) return false
     if (broker.connected) return true
-    const old = peerEndpointOf(registered.endpoints)
+    const old = findPeerEndpoint(registered.endpoints)
     const same =
       old !== undefined && newAddress !== undefined && old.host === newAddress.host && old.port === newAddress.port
     return !same && !registered.fenced
-  }
-
-  private scheduleTick(): void {
-    this.tick = this.world.timers.after(this.tickUs, () => {
-      this.scheduleTick()
-      this.count()
-    })
   }
 
   private count(): void {
@@ -182,7 +175,11 @@ export class Liveness {
     }
   }
 
-  private probeLater(id: number, broker: Watched, pause: { readonly afterMs: number; readonly leftMs: number }): void {
+  private probeLater(
+    id: number,
+    broker: BrokerLiveness,
+    pause: { readonly afterMs: number; readonly leftMs: number },
+  ): void {
     const afterMs = Math.min(pause.afterMs, pause.leftMs)
     const leftMs = pause.leftMs - afterMs
     broker.grace = this.world.timers.after(afterMs * 1000, () => {
@@ -195,7 +192,7 @@ export class Liveness {
   /** Probes the address of an incarnation without a connection. If the connection is refused, the incarnation is dead. */
   private probe(id: number): void {
     const broker = this.brokers.get(id)
-    const address = peerEndpointOf(this.actions.image.brokers.get(id)?.endpoints ?? [])
+    const address = findPeerEndpoint(this.actions.image.brokers.get(id)?.endpoints ?? [])
     if (broker === undefined || broker.connected || broker.probing || address === undefined) return
     broker.probing = true
     this.world.peers.probe(address, (seen) => {
@@ -207,11 +204,11 @@ export class Liveness {
       this.brokers.delete(id)
       broker.grace?.cancel()
       const how = seen === 'refused' ? 'nothing listens' : 'nothing responds'
-      this.declareDead(id, broker, `${how} at ${addressText(address)}`)
+      this.declareDead(id, broker, `${how} at ${formatAddress(address)}`)
     })
   }
 
-  private declareDead(id: number, broker: Watched, reason: string): void {
+  private declareDead(id: number, broker: BrokerLiveness, reason: string): void {
     this.disconnectedBrokers.delete(id)
     const registered = this.actions.image.brokers.get(id)
     if (registered?.incarnationId === broker.incarnationId && !registered.fenced)
@@ -225,6 +222,6 @@ export class Liveness {
   }
 }
 
-function watched(incarnationId: string, connected: boolean): Watched {
+function newLiveness(incarnationId: string, connected: boolean): BrokerLiveness {
   return { incarnationId, connected, silentUs: 0, lostUs: 0, probing: false, grace: null }
 }

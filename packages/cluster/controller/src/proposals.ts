@@ -1,6 +1,13 @@
 import { BrokenInvariant, LIMITS, type World } from '@millrace/base'
 import { encodeRecords, joinBatch } from '@millrace/metadata'
-import type { ResponseOf, RequestOf, ControllerMachine, MetadataRecord, Parts, RequestKind } from '@millrace/metadata'
+import type {
+  ResponseOf,
+  RequestOf,
+  ControllerMachine,
+  MetadataRecord,
+  SplitDecision,
+  RequestKind,
+} from '@millrace/metadata'
 import { DecisionQueue, type TaskKind } from './decision-queue.ts'
 import type { Quorum } from './quorum/types.ts'
 
@@ -24,27 +31,27 @@ export class DecisionTooLarge extends Error {
   override readonly name = 'DecisionTooLarge'
 }
 
-export interface ProposalsParts {
+export interface ProposalsDeps {
   readonly world: World
   readonly quorum: Quorum
   readonly machine: ControllerMachine
   readonly index: number
   readonly rejected: Rejected
-  /** Whether some node may run a release that knows no divided decisions. */
+  /** Whether some node may run a release that knows no split decisions. */
   hasOlderNodes(): boolean
 }
 
 export interface TurnOptions {
   readonly bytes?: number
   readonly kind?: TaskKind
-  /** Called in place of `run` if this controller resigns before. */
+  /** Called instead of `run` if this controller resigns before. */
   readonly dropped?: () => void
 }
 
 export interface SubmitOptions {
   /** Called as soon as the image has the whole decision. */
   readonly decided?: () => void
-  /** Called in place of the response if the request fails in a later turn, before it has written anything. */
+  /** Called instead of the response if the request fails in a later turn, before it has written anything. */
   readonly failed?: (error: unknown) => void
 }
 
@@ -52,7 +59,7 @@ export interface SubmitOptions {
 interface Submitted<K extends RequestKind> extends SubmitOptions {
   readonly request: RequestOf<K>
   readonly callback: ResponseCallback<ResponseOf<K>>
-  parts: Parts<ResponseOf<K>> | null
+  parts: SplitDecision<ResponseOf<K>> | null
   /** How many of its parts had records. */
   written: number
 }
@@ -66,7 +73,7 @@ interface Waiting {
 
 /**
  * Gives requests to the machine, proposes the records of one turn together in as few entries as possible, and sends each response when the
- * last record on which it depends is committed. A divided decision takes one turn for each part, and the others wait in a
+ * last record on which it depends is committed. A split decision takes one turn for each part, and the others wait in a
  * {@link DecisionQueue}. The records of one part are never split.
  *
  * No response is sent before a majority has confirmed this leadership after the request came: by the commit of an entry that was proposed
@@ -92,24 +99,19 @@ export class Proposals {
   private flushing = false
   private ended = false
 
-  constructor(parts: ProposalsParts) {
-    this.world = parts.world
-    this.quorum = parts.quorum
-    this.machine = parts.machine
-    this.rejected = parts.rejected
-    this.lastIndex = parts.index
-    this.committedIndex = parts.index
-    this.hasOlderNodes = () => parts.hasOlderNodes()
+  constructor(deps: ProposalsDeps) {
+    this.world = deps.world
+    this.quorum = deps.quorum
+    this.machine = deps.machine
+    this.rejected = deps.rejected
+    this.lastIndex = deps.index
+    this.committedIndex = deps.index
+    this.hasOlderNodes = () => deps.hasOlderNodes()
     this.queue = new DecisionQueue({
-      timers: parts.world.timers,
+      timers: deps.world.timers,
       work: () => this.machine.visited + this.replayed,
       mustWait: () => this.lastIndex - this.committedIndex >= LIMITS.uncommittedParts,
     })
-  }
-
-  /** The index of the last entry with a decision, committed or not. */
-  get proposedIndex(): number {
-    return this.lastIndex
   }
 
   get hasEnded(): boolean {
@@ -121,7 +123,7 @@ export class Proposals {
     return this.queue.isBusy
   }
 
-  /** The bytes of the requests that wait in {@link inTurn}. */
+  /** The bytes of the requests that wait in {@link enqueue}. */
   get waitingBytes(): number {
     return this.queue.bytes
   }
@@ -130,7 +132,7 @@ export class Proposals {
    * Calls `run` when the earlier requests of its kind are decided, so that it can build requests from the image. Those that it submits come next, and the
    * first one begins at once.
    */
-  inTurn(run: () => void, options: TurnOptions = {}): void {
+  enqueue(run: () => void, options: TurnOptions = {}): void {
     const task = {
       run: (): boolean => {
         run()
@@ -163,7 +165,7 @@ export class Proposals {
   }
 
   /** Gives a response that needs no decision, without waiting for the queue. Like any other it waits for what was proposed before. */
-  respondOutOfTurn<R>(response: R, callback: ResponseCallback<R>): void {
+  respondUnqueued<R>(response: R, callback: ResponseCallback<R>): void {
     if (this.ended) return this.world.timers.endOfTurn(() => callback(null, NOT_APPLIED))
     this.undecided.push((committed, index) => (committed ? callback(response, index) : callback(null, NOT_APPLIED)))
     this.scheduleFlush()
@@ -199,7 +201,7 @@ export class Proposals {
   }
 
   /**
-   * The submitter cannot catch an error in a later turn. Unless it can be told that nothing was decided, the controller starts again from the
+   * The submitter cannot catch an error in a later turn. Unless it can be notified that nothing was decided, the controller starts again from the
    * committed metadata, as if it had failed here.
    */
   private decideOrResign<K extends RequestKind>(submitted: Submitted<K>): boolean {

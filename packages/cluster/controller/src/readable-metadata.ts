@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { type ClusterImage, hasDividedDecisions, hasSecurityRecords, hasTierRecords } from '@millrace/metadata'
+import { type ClusterImage, hasSplitDecisions, hasSecurityRecords, hasTierRecords } from '@millrace/metadata'
 import {
   type ControllerFrame,
   DIVIDED_DECISIONS_SINCE,
@@ -12,7 +12,7 @@ import { refusal } from './broker-session.ts'
 /** What the metadata log can have that older releases cannot read, the newest first. */
 const FORMATS = [
   { isIn: hasTierRecords, since: TIERED_STORAGE_SINCE, what: 'the records of tiered storage' },
-  { isIn: hasDividedDecisions, since: DIVIDED_DECISIONS_SINCE, what: 'the format for large clusters' },
+  { isIn: hasSplitDecisions, since: DIVIDED_DECISIONS_SINCE, what: 'the format for large clusters' },
   { isIn: hasSecurityRecords, since: SECURITY_RECORDS_SINCE, what: 'ACLs, credentials or quotas' },
 ]
 

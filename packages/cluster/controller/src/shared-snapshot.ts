@@ -1,10 +1,12 @@
-import { gathered, LIMITS } from '@millrace/base'
-import { ControllerFrame } from '@millrace/rpc'
+import { concatBytes, LIMITS } from '@millrace/base'
+import { compressMetadata, ControllerFrame } from '@millrace/rpc'
 
 /** A snapshot as the frames that brokers get. It is encoded once, as far as its fastest reader has come. */
 export class SharedSnapshot {
   readonly index: number
   readers = 0
+  /** The changed partitions in the entries after it. */
+  laterChanges = 0
   private readonly term: number
   private readonly frames: Uint8Array[] = []
   private parts: Iterator<Uint8Array> | null
@@ -37,7 +39,7 @@ export class SharedSnapshot {
   encodePart(): void {
     if (this.parts === null) return
     if (this.next.done !== true) {
-      this.rest = gathered([this.rest, this.next.value])
+      this.rest = concatBytes([this.rest, this.next.value])
       this.next = this.parts.next()
     }
     while (this.rest.length > LIMITS.metadataFrameBytes) this.cut({ last: false })
@@ -49,7 +51,9 @@ export class SharedSnapshot {
   private cut({ last }: { readonly last: boolean }): void {
     const { index, term } = this
     const data = this.rest.subarray(0, LIMITS.metadataFrameBytes)
-    this.frames.push(ControllerFrame.encode({ kind: 'snapshot', index, term, data, last }))
+    const compressed = compressMetadata(data)
+    const chunk = { data: compressed ?? data, compressed: compressed !== null }
+    this.frames.push(ControllerFrame.encode({ kind: 'snapshot', index, term, last, ...chunk }))
     this.rest = this.rest.subarray(data.length)
   }
 }

@@ -1,11 +1,11 @@
-import { type ControllerMachine, tierLocationOf } from '@millrace/metadata'
+import { type ControllerMachine, brokerTierLocation } from '@millrace/metadata'
 import { type BrokerFrame, TIERED_STORAGE_SINCE } from '@millrace/rpc'
 import { outdatedNodes } from './admin/outdated-nodes.ts'
 import type { BrokerSession } from './broker-session.ts'
 import type { Proposals } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
 
-interface TierParts {
+interface TierDeps {
   readonly quorum: Quorum
   readonly machine: ControllerMachine
   readonly proposals: Proposals
@@ -15,10 +15,10 @@ interface TierParts {
  * Records a broker's location of remote storage, unless the metadata has it for both the broker and the cluster. Heartbeats repeat this,
  * because the cluster may be waiting for the upgrade or removal of another node.
  */
-export function locateTier({ quorum, machine: { image }, proposals }: TierParts, session: BrokerSession): void {
+export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, session: BrokerSession): void {
   const { brokerId, tierLocation: location } = session
-  if (tierLocationOf(image, brokerId) === location && (location === '' || location === image.tierLocation)) return
-  proposals.inTurn(() => {
+  if (brokerTierLocation(image, brokerId) === location && (location === '' || location === image.tierLocation)) return
+  proposals.enqueue(() => {
     if (image.brokers.get(brokerId)?.incarnationId !== session.incarnationId) return
     const outdated = outdatedNodes({ quorum, image }, TIERED_STORAGE_SINCE)
     proposals.submit({ kind: 'locateTier', brokerId, location, outdatedNodes: outdated }, () => {})
@@ -27,7 +27,7 @@ export function locateTier({ quorum, machine: { image }, proposals }: TierParts,
 
 /** There is no response if another controller takes over. The broker then sends the request to that one. */
 export function commitTiers(
-  { proposals }: TierParts,
+  { proposals }: TierDeps,
   session: BrokerSession,
   frame: Extract<BrokerFrame, { readonly kind: 'commitTiers' }>,
 ): void {

@@ -1,22 +1,22 @@
 import { ErrorCode } from '@millrace/base'
 import { createImage } from '@millrace/metadata'
 import { describe, expect, test } from 'vitest'
-import { ImageFeed } from '../../broker/src/controller-link/image-feed.ts'
+import { MetadataLoader } from '../../broker/src/controller-link/metadata-loader.ts'
 import { Cluster, FakeBroker } from './cluster.ts'
 
 /** What a real broker says of its metadata after the frames that this one has got. */
-function positionOf(broker: FakeBroker, { log, time }: Cluster): ImageFeed['position'] {
-  const feed = new ImageFeed(
+function positionOf(broker: FakeBroker, { log, time }: Cluster): MetadataLoader['position'] {
+  const feed = new MetadataLoader(
     createImage(),
     { log, timers: time },
     { *react() {}, followed() {}, lostBrokers() {}, unreadable() {} },
   )
-  for (const frame of broker.frames) if (frame.kind === 'records' || frame.kind === 'snapshot') feed.take(frame)
+  for (const frame of broker.frames) if (frame.kind === 'records' || frame.kind === 'snapshot') feed.enqueue(frame)
   return feed.position
 }
 
 /** A controller with a broker, after the creation of these topics. */
-function after(topics: readonly string[]): { cluster: Cluster; position: ImageFeed['position'] } {
+function after(topics: readonly string[]): { cluster: Cluster; position: MetadataLoader['position'] } {
   const { cluster, brokers } = Cluster.led([1])
   const [broker] = brokers as [FakeBroker]
   for (const name of topics) broker.createTopic(name, [[1]])

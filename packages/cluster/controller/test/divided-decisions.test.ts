@@ -1,5 +1,5 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
-import { decodeBatch, hasDividedDecisions } from '@millrace/metadata'
+import { decodeBatch, hasSplitDecisions } from '@millrace/metadata'
 import { ElectLeadersApi, IncrementalAlterConfigsApi } from '@millrace/protocol'
 import { PROTOCOL_VERSION } from '@millrace/rpc'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -133,7 +133,7 @@ describe('a controller that takes over in the middle of a decision', () => {
 })
 
 describe('while a long decision is made', () => {
-  test('a broker reconnects, hears from the controller, and gets the reply to its heartbeat afterwards', () => {
+  test('a broker reconnects, receives messages from the controller, and gets the reply to its heartbeat afterwards', () => {
     const { cluster, brokers } = large([1, 2, 3])
     const [one, two] = brokers
     cluster.quorum.delayMs = null
@@ -151,7 +151,7 @@ describe('while a long decision is made', () => {
     expect(leaders(cluster)).toEqual(all(2))
   })
 
-  test('a broker that starts hears from the controller until it is registered', () => {
+  test('a broker that starts receives messages from the controller until it is registered', () => {
     const { cluster, brokers } = large([1, 2, 3])
     cluster.quorum.delayMs = null
     brokers[0].sendHeartbeat({ wantShutdown: true })
@@ -294,10 +294,10 @@ describe('nodes of an older release', () => {
     cluster.quorum.outdated = [101]
     const upgraded = new FakeBroker(cluster, 1).join(CURRENT)
     upgraded.heartbeat()
-    expect(hasDividedDecisions(cluster.controller.image)).toBe(false)
+    expect(hasSplitDecisions(cluster.controller.image)).toBe(false)
     cluster.quorum.outdated = []
     upgraded.heartbeat()
-    expect(hasDividedDecisions(cluster.controller.image)).toBe(true)
+    expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
     upgraded.heartbeat({ wantFence: true })
     expect(cluster.log.lines.filter(({ event }) => event.startsWith('the metadata has switched'))).toHaveLength(1)
   })
@@ -305,10 +305,10 @@ describe('nodes of an older release', () => {
   test('may be among the controllers that are not connected', () => {
     const { cluster, broker } = upgradedButOne()
     broker.heartbeat()
-    expect(hasDividedDecisions(cluster.controller.image)).toBe(false)
+    expect(hasSplitDecisions(cluster.controller.image)).toBe(false)
     cluster.quorum.absentControllers = []
     broker.heartbeat()
-    expect(hasDividedDecisions(cluster.controller.image)).toBe(true)
+    expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
   })
 
   test('a broker that dies while its heartbeat raises the level is fenced', () => {
@@ -321,7 +321,7 @@ describe('nodes of an older release', () => {
     broker.break()
     cluster.time.pass(20)
     commitParts(cluster, 20)
-    expect(hasDividedDecisions(cluster.controller.image)).toBe(true)
+    expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
     expect(cluster.controller.image.brokers.get(1)?.fenced).toBe(true)
     expect(leaders(cluster)).toEqual(all(-1))
   })

@@ -80,7 +80,7 @@ export class FakeQuorum implements Quorum {
     this.commitIndex = ++this.index
     this.leads = true
     this.leader = 100
-    this.tell({ kind: 'leader', term: this.term })
+    this.notify({ kind: 'leader', term: this.term })
   }
 
   /** Another node becomes the leader, and uncommitted entries are lost. */
@@ -90,7 +90,7 @@ export class FakeQuorum implements Quorum {
     this.leader = leader
     this.index = this.commitIndex
     this.pending = []
-    this.tell({ kind: 'other', term: this.term, leader })
+    this.notify({ kind: 'other', term: this.term, leader })
   }
 
   get status(): QuorumStatus {
@@ -113,7 +113,7 @@ export class FakeQuorum implements Quorum {
     this.time.after(0, () => done(null, undefined))
   }
 
-  private tell(state: Leadership): void {
+  private notify(state: Leadership): void {
     this.time.turn(() => this.listener.leadership(state))
   }
 }

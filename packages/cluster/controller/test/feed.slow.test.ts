@@ -1,5 +1,6 @@
-import { allSteps, gathered, overrideLimits } from '@millrace/base'
+import { runSteps, concatBytes, overrideLimits } from '@millrace/base'
 import { IncrementalAlterConfigsApi } from '@millrace/protocol'
+import { COMPRESSED_METADATA_SINCE } from '@millrace/rpc'
 import { describe, expect, test } from 'vitest'
 import type { QuorumListener } from '../src/index.ts'
 import { Cluster } from './cluster.ts'
@@ -43,7 +44,7 @@ describe('the metadata sent to a broker', () => {
     one.createTopic('t', [[1]])
     const other = new Cluster()
     other.time.turn(() => {
-      allSteps(listenerOf(other).restore(gathered([...listenerOf(cluster).takeSnapshot()]), cluster.quorum.index, 1))
+      runSteps(listenerOf(other).restore(concatBytes([...listenerOf(cluster).takeSnapshot()]), cluster.quorum.index, 1))
     })
     other.quorum.index = cluster.quorum.index
     other.quorum.commitIndex = cluster.quorum.index
@@ -61,6 +62,20 @@ describe('the metadata sent to a broker', () => {
     expect(late.image.topics.size).toBe(4)
     expect([...late.image.partitionsOf(1)].length).toBe(20_000)
     expect(late.heartbeat()?.fenced).toBe(false)
+  })
+
+  test('is compressed, except for a broker of an earlier release', () => {
+    const { cluster, brokers } = Cluster.led([1])
+    brokers[0]?.createTopic('in-snapshot', many(1, 500))
+    const older = cluster.broker(2).join({ version: COMPRESSED_METADATA_SINCE - 1 })
+    const newer = cluster.broker(3).join({ version: COMPRESSED_METADATA_SINCE })
+    brokers[0]?.createTopic('in-entry', many(1, 500))
+    const sizes = (broker: FakeBroker): number[] =>
+      [broker.last('snapshot')?.data, broker.last('records')?.entries.at(-1)?.payload].map(
+        (bytes) => bytes?.length ?? Number.NaN,
+      )
+    expect(Math.max(...sizes(newer))).toBeLessThan(Math.min(...sizes(older)) / 5)
+    for (const { image } of [older, newer]) expect([...image.partitionsOf(1)]).toHaveLength(1000)
   })
 
   test('stops while the connection is full, and continues where it stopped', () => {
@@ -118,10 +133,10 @@ describe('the metadata sent to a broker', () => {
 
 describe('brokers that start together', () => {
   /** Five brokers whose connections are full in the middle of a snapshot, and a change after each one has registered. */
-  function coldStart(): { cluster: Cluster; one: FakeBroker; late: FakeBroker[] } {
+  function coldStart(partitions = 5): { cluster: Cluster; one: FakeBroker; late: FakeBroker[] } {
     const { cluster, brokers } = Cluster.led([1])
     const [one] = brokers as [FakeBroker]
-    for (const topic of TOPICS) one.createTopic(topic, many(1, 5))
+    for (const topic of TOPICS) one.createTopic(topic, many(1, partitions))
     const late = [2, 3, 4, 5, 6].map((id) => {
       const broker = cluster.broker(id)
       broker.stalled = true
@@ -169,6 +184,50 @@ describe('brokers that start together', () => {
     late[0]?.break()
     cluster.time.pass(1000)
     expect(late.map(({ image }) => image.index === one.image.index)).toEqual([false, false, true, true, true])
+  })
+
+  test('overtake slow ones after the deadline, which then continue where they were', () => {
+    using _ = overrideLimits({ ...SMALL, metadataTransfers: 2 })
+    const { cluster, one, late } = coldStart(15)
+    const afterSeconds = (seconds: number): boolean[] => {
+      for (let second = 0; second < seconds; second++) {
+        for (const broker of [one, ...late]) broker.sendHeartbeat({ wantFence: true })
+        cluster.time.pass(1000)
+        // Each reads a few chunks a second, except for the last one.
+        for (const broker of late.slice(0, 4)) {
+          broker.flow()
+          broker.stalled = true
+        }
+      }
+      return late.map(({ snapshots }) => snapshots === 1)
+    }
+    late[4]?.flow()
+    expect(afterSeconds(19)).toEqual([false, false, false, false, false])
+    expect(afterSeconds(2)).toEqual([false, false, false, false, true])
+    expect(afterSeconds(60)).toEqual([true, true, true, true, true])
+    for (const broker of late) expect(broker.image.snapshot()).toEqual(one.image.snapshot())
+    expect(cluster.log.lines.some(({ event }) => event.includes('snapshot slowly'))).toBe(true)
+  })
+
+  test('share a large snapshot even if their transfers do not overlap, until it is outdated', () => {
+    const { cluster, brokers } = Cluster.led([1])
+    brokers[0]?.createTopic('large', many(1, 2000))
+    const join = (id: number): number[] => snapshotsOf(cluster.broker(id).join())
+    expect(join(2)).toEqual(join(3))
+    for (const wantFence of [true, false]) brokers[0]?.heartbeat({ wantFence })
+    expect(join(4)).toEqual([cluster.quorum.index])
+    cluster.time.pass(11_000)
+    expect(join(5)).toEqual([cluster.quorum.index])
+  })
+
+  test('leave no older snapshot for a running broker that must replace its image', () => {
+    const { cluster, brokers } = Cluster.led([1])
+    const [one] = brokers as [FakeBroker]
+    one.createTopic('large', many(1, 2000))
+    cluster.broker(2).join()
+    one.createTopic('later', [[1]])
+    one.break()
+    expect(snapshotsOf(one.join({ appliedIndex: -1 })).at(-1)).toBe(cluster.quorum.index)
   })
 
   test('get a newer snapshot if the entries after the shared one were removed', () => {

@@ -1,5 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import { VirtualMachine, type VirtualMachineParts } from '@millrace/sim-world'
+import { VirtualMachine, type VirtualMachineDeps } from '@millrace/sim-world'
 
 const DIRECTORY = '/quorum'
 
@@ -10,15 +10,15 @@ export class SimMachine extends VirtualMachine {
   /** The port of its listener, if it has moved. */
   port: number | null = null
 
-  constructor(directoryId: Uuid, parts: Pick<VirtualMachineParts, 'schedule' | 'network' | 'random'>) {
-    super({ ...parts, faults: { delayMinUs: 20, delayMeanUs: 1500 } })
+  constructor(directoryId: Uuid, deps: Pick<VirtualMachineDeps, 'schedule' | 'network' | 'random'>) {
+    super({ ...deps, faults: { delayMinUs: 20, delayMeanUs: 1500 } })
     this.directoryId = directoryId
   }
 
   /** Calls a function of the process, as an event of its own. Returns null if no process runs. */
   call<T>(run: () => T): T | null {
     let result: T | null = null
-    if (this.life !== null) this.parts.schedule.runNow(this.life, () => (result = run()))
+    if (this.incarnation !== null) this.deps.schedule.runNow(this.incarnation, () => (result = run()))
     return result
   }
 

@@ -1,12 +1,12 @@
 import type { Address, Uuid } from '@millrace/base'
 import type { FollowedImage } from '@millrace/metadata'
-import type { BrokerFrame, ControllerFrame, Hello } from '@millrace/rpc'
+import { type BrokerFrame, type ControllerFrame, decompressMetadata, type Hello } from '@millrace/rpc'
 import { helloOf } from '../../rpc/test/hello-of.ts'
 
 export type Received<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { readonly kind: K }>
 export type Sent<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
 
-export interface SimpleBrokerParts {
+export interface SimpleBrokerDeps {
   readonly id: number
   readonly incarnationId: Uuid
   readonly directoryId: Uuid
@@ -28,7 +28,7 @@ export abstract class SimpleBroker {
   private readonly directoryId: Uuid
   private chunks: Uint8Array[] = []
 
-  constructor({ id, incarnationId, directoryId, address, image }: SimpleBrokerParts) {
+  constructor({ id, incarnationId, directoryId, address, image }: SimpleBrokerDeps) {
     this.id = id
     this.incarnationId = incarnationId
     this.directoryId = directoryId
@@ -91,9 +91,10 @@ export abstract class SimpleBroker {
   /** Remembers its epoch, and follows the metadata. */
   protected follow(frame: ControllerFrame): void {
     if (frame.kind === 'registered') this.epoch = frame.brokerEpoch
-    if (frame.kind === 'records') for (const { index, payload } of frame.entries) this.image.apply(index, payload)
+    if (frame.kind === 'records')
+      for (const entry of frame.entries) this.image.apply(entry.index, decompressMetadata(entry.payload, entry))
     if (frame.kind !== 'snapshot') return
-    this.chunks.push(frame.data)
+    this.chunks.push(decompressMetadata(frame.data, frame))
     if (!frame.last) return
     this.snapshots++
     this.image.load(frame.index, new Uint8Array(Buffer.concat(this.chunks.splice(0))))

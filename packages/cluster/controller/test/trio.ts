@@ -9,10 +9,10 @@ import { BrokerFrame, ControllerFrame, Hello } from '@millrace/rpc'
 import { decode, encodeToBytes } from '@millrace/codec'
 import { createController } from '../src/index.ts'
 import type { Controller, QuorumFactory } from '../src/index.ts'
-import { CALM, createNetwork, createSchedule, type SimNetwork } from '@millrace/sim-world'
+import { FAULTLESS, createNetwork, createSchedule, type SimNetwork } from '@millrace/sim-world'
 import { SimMachine } from './sim-machine.ts'
 import { SimpleBroker } from './simple-broker.ts'
-import { VirtualCourse } from './virtual-course.ts'
+import { VirtualScenario } from './virtual-scenario.ts'
 
 const IDS = [1, 2, 3] as const
 
@@ -28,7 +28,7 @@ class Machine extends SimMachine implements Kept {
 }
 
 /** Three nodes in virtual time, each with a controller, a real quorum, and a simple broker that only follows the metadata. */
-export class Trio extends VirtualCourse {
+export class Trio extends VirtualScenario {
   readonly nodes = new Map<number, Node>()
   private readonly network: SimNetwork
   private readonly machines = new Map<number, Machine>()
@@ -37,7 +37,7 @@ export class Trio extends VirtualCourse {
 
   constructor(snapshotMaxBytes = 1_000_000) {
     super(createSchedule(new SeededRandom('trio')), new MemoryLogger(100_000))
-    this.network = createNetwork({ schedule: this.schedule, random: this.random }, CALM)
+    this.network = createNetwork({ schedule: this.schedule, random: this.random }, FAULTLESS)
     this.snapshotMaxBytes = snapshotMaxBytes
   }
 
@@ -94,7 +94,7 @@ export class Trio extends VirtualCourse {
   }
 }
 
-export interface NodeParts {
+export interface NodeDeps {
   readonly id: number
   readonly world: World
   readonly kept: Kept
@@ -125,8 +125,8 @@ export class Node extends SimpleBroker {
   private hint: number | null = null
   private beat: Timer | null = null
 
-  constructor(parts: NodeParts) {
-    const { id, world, kept, snapshotMaxBytes, makeQuorum } = parts
+  constructor(deps: NodeDeps) {
+    const { id, world, kept, snapshotMaxBytes, makeQuorum } = deps
     const { directoryId, image } = kept
     super({ id, incarnationId: randomUuid(world.random), directoryId, address: addressOf(id), image })
     this.world = world

@@ -1,25 +1,25 @@
 import { ErrorCode } from '@millrace/base'
 import { describeClassic, NO_GROUP } from './classic/description.ts'
-import type { GroupDecisionBuilder, Turn } from './decision.ts'
-import { protocolTypeOf } from './registry.ts'
-import type { Group, Registry } from './registry.ts'
+import type { GroupDecisionBuilder, CallContext } from './decision.ts'
+import { listedProtocolType } from './registry.ts'
+import type { Group, GroupRegistry } from './registry.ts'
 import type { DeleteGroup, DescribeConsumerGroup, DescribeGroup, ListGroups } from './requests.ts'
 import { deleteShareGroup } from './share/admin.ts'
 
 /** The requests of operators: describe, list and delete groups. */
 export function handleAdmin(
-  registry: Registry,
+  registry: GroupRegistry,
   request: DescribeGroup | ListGroups | DeleteGroup | DescribeConsumerGroup,
-  turn: Turn,
+  call: CallContext,
 ): void {
-  const { out } = turn
+  const { out } = call
   switch (request.kind) {
     case 'describeGroup':
       return describe(registry, request, out)
     case 'listGroups':
       return list(registry, request, out)
     case 'deleteGroup':
-      return remove(registry, request, turn)
+      return remove(registry, request, call)
     default:
       return describeConsumer(registry, request, out)
   }
@@ -29,25 +29,25 @@ export function handleAdmin(
  * DescribeGroups and ConsumerGroupDescribe each know one type of group. A group of the other type is reported as not
  * found; clients then try the other request.
  */
-function describe(registry: Registry, { groupId, reply }: DescribeGroup, out: GroupDecisionBuilder): void {
+function describe(registry: GroupRegistry, { groupId, reply }: DescribeGroup, out: GroupDecisionBuilder): void {
   const group = registry.get(groupId)
-  out.answer(groupId, reply, group?.type === 'classic' ? describeClassic(group) : NO_GROUP)
+  out.respond(groupId, reply, group?.type === 'classic' ? describeClassic(group) : NO_GROUP)
 }
 
 function describeConsumer(
-  registry: Registry,
+  registry: GroupRegistry,
   { groupId, reply }: DescribeConsumerGroup,
   out: GroupDecisionBuilder,
 ): void {
   if (groupId === '') {
     const error = ErrorCode.INVALID_GROUP_ID
-    return out.answer(groupId, reply, { ...NO_CONSUMER_GROUP, error, message: 'the group id is empty' })
+    return out.respond(groupId, reply, { ...NO_CONSUMER_GROUP, error, message: 'the group id is empty' })
   }
   const group = registry.get(groupId)
-  if (group?.type === 'consumer') return out.answer(groupId, reply, group.describe())
+  if (group?.type === 'consumer') return out.respond(groupId, reply, group.describe())
   const name = groupId.slice(0, 249)
   const message = group === null ? `group ${name} does not exist` : `group ${name} is a ${group.type} group`
-  out.answer(groupId, reply, { ...NO_CONSUMER_GROUP, message })
+  out.respond(groupId, reply, { ...NO_CONSUMER_GROUP, message })
 }
 
 const NO_CONSUMER_GROUP = {
@@ -59,37 +59,37 @@ const NO_CONSUMER_GROUP = {
   members: [],
 }
 
-function list(registry: Registry, { states, types, reply }: ListGroups, out: GroupDecisionBuilder): void {
-  const [isStateAsked, isTypeAsked] = [matcherOf(states), matcherOf(types)]
+function list(registry: GroupRegistry, { states, types, reply }: ListGroups, out: GroupDecisionBuilder): void {
+  const [isStateAsked, isTypeAsked] = [buildMatcher(states), buildMatcher(types)]
   const listed = (group: Group): boolean => isStateAsked(group.state) && isTypeAsked(group.type)
   const groups = [...registry].filter(listed).map((group) => ({
     groupId: group.groupId,
-    protocolType: protocolTypeOf(group),
+    protocolType: listedProtocolType(group),
     state: group.state,
     type: group.type,
   }))
-  out.answer('', reply, { groups })
+  out.respond('', reply, { groups })
 }
 
 /** An empty filter matches all. */
-function matcherOf(filter: readonly string[]): (value: string) => boolean {
-  const asked = new Set(filter.map((one) => one.toLowerCase()))
-  return (value) => asked.size === 0 || asked.has(value.toLowerCase())
+function buildMatcher(filter: readonly string[]): (value: string) => boolean {
+  const requested = new Set(filter.map((one) => one.toLowerCase()))
+  return (value) => requested.size === 0 || requested.has(value.toLowerCase())
 }
 
-function remove(registry: Registry, { groupId, reply }: DeleteGroup, turn: Turn): void {
-  const { out } = turn
+function remove(registry: GroupRegistry, { groupId, reply }: DeleteGroup, call: CallContext): void {
+  const { out } = call
   const group = registry.get(groupId)
-  if (group === null) return out.answer(groupId, reply, { error: ErrorCode.GROUP_ID_NOT_FOUND })
-  if (group.type === 'share') return deleteShareGroup(group, reply, turn)
-  if (group.state !== 'Empty') return out.answer(groupId, reply, { error: ErrorCode.NON_EMPTY_GROUP })
+  if (group === null) return out.respond(groupId, reply, { error: ErrorCode.GROUP_ID_NOT_FOUND })
+  if (group.type === 'share') return deleteShareGroup(group, reply, call)
+  if (group.state !== 'Empty') return out.respond(groupId, reply, { error: ErrorCode.NON_EMPTY_GROUP })
   const committed = [...(registry.offsetsOf(groupId)?.byTopic() ?? [])].flatMap(([, commits]) => [...commits.values()])
   for (const { topic, partition } of [...committed, ...registry.pending.of(groupId).flat()])
     out.record({ name: 'offsetCommit', key: { groupId, topic, partition }, value: null })
-  if (group.type === 'consumer') group.tombstones(out)
+  if (group.type === 'consumer') group.writeTombstones(out)
   else {
     group.pending.clear()
-    group.erase(out)
+    group.writeTombstone(out)
   }
-  out.answer(groupId, reply, { error: ErrorCode.NONE })
+  out.respond(groupId, reply, { error: ErrorCode.NONE })
 }

@@ -16,12 +16,12 @@ export interface GroupsConfig {
   /** `offsets.retention.check.interval.ms` */
   readonly offsetsCheckMs: number
   /** `group.consumer.*`: the settings of consumer groups (KIP-848). */
-  readonly consumer: ConsumerTimes & {
+  readonly consumer: ConsumerTiming & {
     /**
      * The settings of one group, where it has its own. Read at each use, so that a change applies from the next
      * heartbeat.
      */
-    timesOf?(groupId: string): ConsumerTimes
+    timesOf?(groupId: string): ConsumerTiming
     readonly maxSize: number
     /** The first one is the default. */
     readonly assignors: readonly ('uniform' | 'range')[]
@@ -31,14 +31,14 @@ export interface GroupsConfig {
   /** `group.share.*`: the settings of share groups (KIP-932), and where their delivery state is. */
   readonly share: {
     /** Read at each use, so that a change applies from the next heartbeat. */
-    timesOf(groupId: string): ShareTimes
+    timesOf(groupId: string): ShareTiming
     readonly maxSize: number
     readonly states: ShareStateStore
   }
 }
 
 /** The timing of a share group, in milliseconds. */
-export type ShareTimes = Pick<ConsumerTimes, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>
+export type ShareTiming = Pick<ConsumerTiming, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>
 
 /** `__share_group_state`, as the group coordinator sees it. */
 export interface ShareStateStore {
@@ -64,7 +64,7 @@ export interface ShareStateChange {
 }
 
 /** The timing of a consumer group (KIP-848), in milliseconds. */
-export interface ConsumerTimes {
+export interface ConsumerTiming {
   readonly sessionTimeoutMs: number
   readonly heartbeatIntervalMs: number
   /** The minimum interval between two assignments of a group. */
@@ -81,14 +81,14 @@ export type MigrationPolicy = 'bidirectional' | 'upgrade' | 'downgrade' | 'disab
 export interface TopicsView {
   /** Increases with every topic that is created or deleted, or gets more partitions. */
   readonly version: number
-  byName(name: string): TopicFacts | null
-  byId(id: Uuid): TopicFacts | null
+  byName(name: string): TopicInfo | null
+  byId(id: Uuid): TopicInfo | null
   names(): Iterable<string>
   /** The names of the topics that have changed after this version; null if that is no longer known. */
   changedSince(version: number): ReadonlySet<string> | null
 }
 
-export interface TopicFacts {
+export interface TopicInfo {
   readonly id: Uuid
   readonly name: string
   readonly partitions: number

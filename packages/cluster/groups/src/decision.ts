@@ -33,7 +33,7 @@ export class GroupDecisionBuilder extends DecisionBuilder<GroupRecord> implement
 }
 
 /** The time of a call, and where its records and responses go. */
-export interface Turn {
+export interface CallContext {
   readonly nowMs: number
   readonly out: GroupDecisionBuilder
 }

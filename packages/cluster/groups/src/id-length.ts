@@ -5,6 +5,6 @@
 export const MAX_ID_LENGTH = 10_000
 
 /** Whether a record can hold all of these ids. */
-export function fitRecords(...ids: readonly (string | null)[]): boolean {
+export function idsFitRecord(...ids: readonly (string | null)[]): boolean {
   return ids.every((id) => id === null || id.length <= MAX_ID_LENGTH)
 }

@@ -1,16 +1,17 @@
 import { ErrorCode } from '@millrace/base'
-import { fitRecords } from './id-length.ts'
+import { idsFitRecord } from './id-length.ts'
 import type { ClassicGroup } from './classic/group.ts'
 import { joinGroup } from './classic/join.ts'
 import { heartbeat, leaveGroup, leaveFailed, syncGroup } from './classic/membership.ts'
 import { joinFailed, syncFailed } from './classic/responses.ts'
+import { heartbeatClassic, joinClassic, leaveClassic, syncClassic } from './consumer/classic-members.ts'
 import { type Rejection, rejection } from './consumer/heartbeat-checks.ts'
-import { rejected } from './consumer/heartbeats.ts'
+import { errorResponse } from './consumer/heartbeats.ts'
 import { downgrade } from './migration/downgrade.ts'
-import { upgrade, upgradeProblem } from './migration/upgrade.ts'
-import type { Registry } from './registry.ts'
+import { upgrade, validateUpgrade } from './migration/upgrade.ts'
+import type { GroupRegistry } from './registry.ts'
 import type { ConsumerHeartbeat, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './requests.ts'
-import type { Turn } from './decision.ts'
+import type { CallContext } from './decision.ts'
 
 /** The maximum number of protocols (assignors) of a member. Clients have a few, and those of all members are compared. */
 const MAX_PROTOCOLS = 100
@@ -27,34 +28,34 @@ const MAX_PROTOCOLS = 100
  * When only classic members are left in a consumer group, it becomes a classic group (downgrade).
  */
 export class MemberRequests {
-  private readonly registry: Registry
+  private readonly registry: GroupRegistry
 
-  constructor(registry: Registry) {
+  constructor(registry: GroupRegistry) {
     this.registry = registry
   }
 
-  join(request: JoinGroup, turn: Turn): void {
+  join(request: JoinGroup, call: CallContext): void {
     const { groupId, memberId, reply } = request
     const group = this.registry.offsetGroup(groupId)
-    const error = this.joinProblem(request)
-    if (error !== ErrorCode.NONE) turn.out.answer(groupId, reply, joinFailed(memberId, error))
-    else if (group?.type === 'consumer' && group.members > 0) group.joinClassic(request, turn)
-    else joinGroup(this.classicToJoin(groupId, turn), request, turn, this.registry.context.random)
+    const error = this.validateJoin(request)
+    if (error !== ErrorCode.NONE) call.out.respond(groupId, reply, joinFailed(memberId, error))
+    else if (group?.type === 'consumer' && group.size > 0) joinClassic(group.reconciler, request, call)
+    else joinGroup(this.classicToJoin(groupId, call), request, call, this.registry.context.random)
   }
 
-  private joinProblem(request: JoinGroup): ErrorCode {
+  private validateJoin(request: JoinGroup): ErrorCode {
     const { groupId, memberId, sessionTimeoutMs, protocolType, protocols } = request
-    if (groupId === '' || !fitRecords(groupId)) return ErrorCode.INVALID_GROUP_ID
+    if (groupId === '' || !idsFitRecord(groupId)) return ErrorCode.INVALID_GROUP_ID
     if (this.registry.isShareGroup(groupId)) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
     if (protocols.length > MAX_PROTOCOLS) return ErrorCode.INVALID_REQUEST
-    if (!fitRecords(memberId, request.groupInstanceId, protocolType, ...protocols.map(({ name }) => name)))
+    if (!idsFitRecord(memberId, request.groupInstanceId, protocolType, ...protocols.map(({ name }) => name)))
       return ErrorCode.INVALID_REQUEST
     const { minSessionTimeoutMs, maxSessionTimeoutMs, consumer } = this.registry.context.config
     if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs)
       return ErrorCode.INVALID_SESSION_TIMEOUT
     const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'classic') return ErrorCode.NONE
-    if (group !== null && group.members > 0)
+    if (group !== null && group.size > 0)
       return consumer.migrationPolicy === 'disabled' ? ErrorCode.INCONSISTENT_GROUP_PROTOCOL : ErrorCode.NONE
     if (memberId !== '') return ErrorCode.UNKNOWN_MEMBER_ID
     // An empty consumer group is not converted for a member that cannot join.
@@ -62,64 +63,64 @@ export class MemberRequests {
   }
 
   /** Returns the classic group. Creates it when there is none, and converts an empty consumer group. */
-  private classicToJoin(groupId: string, { out }: Turn): ClassicGroup {
+  private classicToJoin(groupId: string, { out }: CallContext): ClassicGroup {
     const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'classic') return group
     const created = this.registry.newClassic(groupId)
     // The offsets are kept from the time when the group became empty, which a new coordinator must know too.
     const hasOffsets = group !== null && this.registry.hasOffsets(groupId)
-    if (hasOffsets) created.continueEmpty(group)
-    group?.tombstones(out)
+    if (hasOffsets) created.replaceEmptyGroup(group)
+    group?.writeTombstones(out)
     this.registry.put(created)
     if (hasOffsets) created.write(out)
     return created
   }
 
-  sync(request: SyncGroup, turn: Turn): void {
+  sync(request: SyncGroup, call: CallContext): void {
     const group = this.registry.offsetGroup(request.groupId)
-    if (group === null) turn.out.answer(request.groupId, request.reply, syncFailed(noMember(request.groupId)))
-    else if (group.type === 'consumer') group.syncClassic(request, turn)
-    else syncGroup(group, request, turn)
+    if (group === null) call.out.respond(request.groupId, request.reply, syncFailed(noMember(request.groupId)))
+    else if (group.type === 'consumer') syncClassic(group.reconciler, request, call)
+    else syncGroup(group, request, call)
   }
 
-  heartbeat(request: Heartbeat, turn: Turn): void {
+  heartbeat(request: Heartbeat, call: CallContext): void {
     const group = this.registry.offsetGroup(request.groupId)
-    if (group === null) turn.out.answer(request.groupId, request.reply, { error: noMember(request.groupId) })
-    else if (group.type === 'consumer') group.heartbeatClassic(request, turn)
-    else heartbeat(group, request, turn)
+    if (group === null) call.out.respond(request.groupId, request.reply, { error: noMember(request.groupId) })
+    else if (group.type === 'consumer') heartbeatClassic(group.reconciler, request, call)
+    else heartbeat(group, request, call)
   }
 
-  leave(request: LeaveGroup, turn: Turn): void {
+  leave(request: LeaveGroup, call: CallContext): void {
     const group = this.registry.offsetGroup(request.groupId)
-    if (group === null) turn.out.answer(request.groupId, request.reply, leaveFailed(noMember(request.groupId)))
-    else if (group.type === 'consumer') group.leaveClassic(request, turn)
-    else leaveGroup(group, request, turn)
+    if (group === null) call.out.respond(request.groupId, request.reply, leaveFailed(noMember(request.groupId)))
+    else if (group.type === 'consumer') leaveClassic(group.reconciler, request, call)
+    else leaveGroup(group, request, call)
   }
 
-  consumerHeartbeat(request: ConsumerHeartbeat, { nowMs, out }: Turn): void {
+  consumerHeartbeat(request: ConsumerHeartbeat, { nowMs, out }: CallContext): void {
     const { groupId } = request
     if (this.registry.isShareGroup(groupId))
-      return out.answer(groupId, request.reply, rejected(notConsumerGroup(groupId)))
+      return out.respond(groupId, request.reply, errorResponse(notConsumerGroup(groupId)))
     const group = this.registry.offsetGroup(groupId)
     if (group?.type === 'consumer') return group.heartbeat(request, nowMs, out)
     const created = this.registry.newConsumer(groupId)
     const hasMembers = group !== null && group.state !== 'Empty'
-    const problem = hasMembers ? upgradeProblem(group, created, request) : null
-    if (problem !== null) return out.answer(groupId, request.reply, rejected(problem))
+    const problem = hasMembers ? validateUpgrade(group, created, request) : null
+    if (problem !== null) return out.respond(groupId, request.reply, errorResponse(problem))
     this.registry.put(created)
     if (hasMembers) upgrade(group, created, nowMs, out)
     created.heartbeat(request, nowMs, out)
     if (group === null || hasMembers) return
-    if (created.exists) group.erase(out)
+    if (created.exists) group.writeTombstone(out)
     else this.registry.put(group)
   }
 
   /** Converts the group to a classic one if the last member of the consumer protocol has left it. */
-  settle(groupId: string, turn: Turn): void {
+  maybeDowngrade(groupId: string, call: CallContext): void {
     const group = this.registry.offsetGroup(groupId)
     if (group?.type !== 'consumer' || !group.reconciler.becomesClassic) return
     const created = this.registry.newClassic(groupId)
-    downgrade(group, created, turn, () => this.registry.put(created))
+    downgrade(group, created, call, () => this.registry.put(created))
   }
 }
 

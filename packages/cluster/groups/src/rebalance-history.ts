@@ -1,4 +1,4 @@
-import { beginningOf } from '@millrace/base'
+import { truncateText } from '@millrace/base'
 import type { Rebalance, RebalanceCause } from './shard-interface.ts'
 
 /** A rebalance that never completes must not accumulate causes without limit. */
@@ -49,7 +49,7 @@ export class RebalanceHistory {
   addCause(cause: RebalanceCause, nowMs: number): void {
     const { startedMs, causes } = this.current ?? { startedMs: nowMs, causes: [] }
     if (causes.length >= MAX_CAUSES) return
-    const detail = beginningOf(cause.detail, MAX_DETAIL_CHARACTERS)
+    const detail = truncateText(cause.detail, MAX_DETAIL_CHARACTERS)
     this.current = { startedMs, causes: [...causes, { ...cause, detail }] }
   }
 

@@ -1,14 +1,14 @@
 import type { Random } from '@millrace/base'
-import { classicRoster } from './classic/description.ts'
+import { describeClassicMembers } from './classic/description.ts'
 import { ClassicGroup } from './classic/group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
-import { GroupOffsets, isOfTopic } from './offsets/group-offsets.ts'
+import { GroupOffsets, matchesTopicId } from './offsets/group-offsets.ts'
 import { PendingOffsets } from './offsets/pending-offsets.ts'
 import type { GroupRecord, RecordNamed } from './records/kinds.ts'
 import { TopicNames } from './regex/topic-names.ts'
 import type { GroupsConfig, TopicsView } from './config.ts'
 import type { NamedPartitions } from './requests.ts'
-import { partitionsWithState, shareRoster } from './share/description.ts'
+import { partitionsWithState, describeShareMembers } from './share/description.ts'
 import { ShareGroup } from './share/group.ts'
 import { isShareRecord, type ShareRecord } from './share/group-state.ts'
 import type { CommittedOffset, GroupMemberView, GroupState, GroupView, Rebalance } from './shard-interface.ts'
@@ -27,7 +27,7 @@ export interface GroupsContext {
  * The groups of a shard and their committed offsets. Offsets are stored apart from the groups, because they stay when a
  * group changes its type. Every group id with offsets has a group, even if no member ever joined it and the transaction of the offsets is still open.
  */
-export class Registry {
+export class GroupRegistry {
   readonly context: GroupsContext
   readonly pending = new PendingOffsets()
   private readonly names: TopicNames
@@ -73,7 +73,7 @@ export class Registry {
   /** Whether an open transaction may change the offset of a partition. */
   isUnstable(groupId: string, topic: string, partition: number): boolean {
     const { topics } = this.context
-    return this.pending.at(groupId, topic, partition).some(({ topicId }) => isOfTopic(topics, topic, topicId))
+    return this.pending.at(groupId, topic, partition).some(({ topicId }) => matchesTopicId(topics, topic, topicId))
   }
 
   /** The committed offsets, by group id. */
@@ -106,7 +106,7 @@ export class Registry {
   prune(groupId: string): boolean {
     const group = this.groups.get(groupId)
     if (group === undefined) return false
-    const isGone = group.type === 'classic' ? group.isBlank : !group.exists
+    const isGone = group.type === 'classic' ? group.isRemovable : !group.exists
     if (!isGone) return true
     const hasOffsets = this.hasOffsets(groupId)
     if (hasOffsets && group.type !== 'classic') this.put(this.newClassic(groupId))
@@ -140,7 +140,7 @@ export class Registry {
 
   /** The transaction of a producer has completed. Returns the groups whose offsets it could change. */
   endTransaction(producerId: number, commit: boolean): readonly string[] {
-    const groupIds = [...this.pending.groupsOf(producerId)]
+    const groupIds = [...this.pending.affectedGroups(producerId)]
     for (const record of this.pending.end(producerId, commit)) this.storeOffset(record)
     return groupIds
   }
@@ -206,7 +206,7 @@ class View implements GroupView {
   }
 
   get protocolType(): string {
-    return protocolTypeOf(this.group)
+    return listedProtocolType(this.group)
   }
 
   get generation(): number {
@@ -218,7 +218,7 @@ class View implements GroupView {
   }
 
   get members(): number {
-    return this.group.members
+    return this.group.size
   }
 
   get rebalances(): readonly Rebalance[] {
@@ -233,9 +233,9 @@ class View implements GroupView {
     return this.committed?.get(topic, partition) ?? null
   }
 
-  roster(): Iterable<GroupMemberView> {
-    if (this.group.type === 'share') return shareRoster(this.group)
-    return this.group.type === 'classic' ? classicRoster(this.group) : this.group.roster()
+  describeMembers(): Iterable<GroupMemberView> {
+    if (this.group.type === 'share') return describeShareMembers(this.group)
+    return this.group.type === 'classic' ? describeClassicMembers(this.group) : this.group.describeMembers()
   }
 
   sharePartitions(): readonly NamedPartitions[] {
@@ -244,6 +244,6 @@ class View implements GroupView {
 }
 
 /** The protocol type as ListGroups shows it. */
-export function protocolTypeOf(group: Group): string {
+export function listedProtocolType(group: Group): string {
   return group.type === 'classic' ? group.protocolType : group.type
 }

@@ -1,7 +1,7 @@
 import type { ErrorCode, Reply, Uuid } from '@millrace/base'
 
 /** The client id and address of a member, as the listener saw them. */
-export interface ClientFacts {
+export interface ClientInfo {
   readonly clientId: string
   readonly clientHost: string
 }
@@ -30,7 +30,7 @@ export type CommonRequest =
   | ConsumerHeartbeat
   | DescribeConsumerGroup
 
-export interface JoinGroup extends ClientFacts, TopicAccess {
+export interface JoinGroup extends ClientInfo, TopicAccess {
   readonly kind: 'joinGroup'
   readonly groupId: string
   readonly memberId: string
@@ -198,7 +198,7 @@ export interface DescribeGroupResponse {
   readonly state: string
   readonly protocolType: string
   readonly protocol: string
-  readonly members: readonly (ClientFacts & {
+  readonly members: readonly (ClientInfo & {
     readonly memberId: string
     readonly groupInstanceId: string | null
     readonly metadata: Uint8Array
@@ -233,7 +233,7 @@ export interface TopicPartitions {
   readonly partitions: readonly number[]
 }
 
-export interface ConsumerHeartbeat extends ClientFacts, TopicAccess {
+export interface ConsumerHeartbeat extends ClientInfo, TopicAccess {
   readonly kind: 'consumerHeartbeat'
   readonly groupId: string
   /** Empty in the first heartbeat of version 0. */
@@ -278,7 +278,7 @@ export interface DescribeConsumerGroupResponse {
   readonly epoch: number
   readonly assignmentEpoch: number
   readonly assignor: string
-  readonly members: readonly (ClientFacts & {
+  readonly members: readonly (ClientInfo & {
     readonly memberId: string
     readonly instanceId: string | null
     readonly rackId: string | null

@@ -1,6 +1,6 @@
 import type { CoordinatorMachine, Decision, Uuid } from '@millrace/base'
 import type { ShareStateRound } from './config.ts'
-import type { ClientFacts, CommonRequest, NamedPartitions } from './requests.ts'
+import type { ClientInfo, CommonRequest, NamedPartitions } from './requests.ts'
 import type { ShareRequest } from './share-requests.ts'
 
 export type GroupRequest = CommonRequest | ShareRequest
@@ -108,14 +108,14 @@ export interface GroupView {
   /** Null if there is none. */
   offset(topic: string, partition: number): CommittedOffset | null
   /** The members and their assignments, as in DescribeGroups and ConsumerGroupDescribe. */
-  roster(): Iterable<GroupMemberView>
+  describeMembers(): Iterable<GroupMemberView>
   /** The partitions for which a share group has delivery state, in place of committed offsets. */
   sharePartitions(): readonly NamedPartitions[]
   /** The last completed rebalances, oldest first; at most 20. */
   readonly rebalances: readonly Rebalance[]
 }
 
-export interface GroupMemberView extends ClientFacts {
+export interface GroupMemberView extends ClientInfo {
   readonly memberId: string
   readonly groupInstanceId: string | null
   /** Empty when the coordinator cannot read the assignment, and while a classic group rebalances. */

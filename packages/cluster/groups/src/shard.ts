@@ -1,13 +1,13 @@
-import type { CoordinatorHeader, Random, Uuid } from '@millrace/base'
+import { assert, type CoordinatorHeader, type Random, type Uuid } from '@millrace/base'
 import { handleAdmin } from './admin.ts'
 import { DueGroups } from './due-groups.ts'
 import { MemberRequests } from './member-requests.ts'
 import { OffsetExpiry } from './offsets/expiry.ts'
 import { removeMissing } from './offsets/missing-partitions.ts'
 import { commitInTransaction, commitOffsets, deleteOffsets, fetchOffsets } from './offsets/requests.ts'
-import { GroupDecisionBuilder, type Turn } from './decision.ts'
+import { GroupDecisionBuilder, type CallContext } from './decision.ts'
 import { decodeWithHeaders } from './records/headers.ts'
-import { Registry } from './registry.ts'
+import { GroupRegistry } from './registry.ts'
 import type { GroupsConfig, ShareStateRound, TopicsView } from './config.ts'
 import { handleShareRequest } from './share-dispatch.ts'
 import type { ShareGroup } from './share/group.ts'
@@ -39,7 +39,7 @@ const READ_ONLY: ReadonlySet<GroupRequest['kind']> = new Set([
 
 class Shard implements GroupShard {
   private readonly topics: TopicsView
-  private readonly registry: Registry
+  private readonly registry: GroupRegistry
   private readonly members: MemberRequests
   private readonly due = new DueGroups()
   private readonly expiry: OffsetExpiry
@@ -50,7 +50,7 @@ class Shard implements GroupShard {
 
   constructor(config: GroupsConfig, topics: TopicsView, random: Random) {
     this.topics = topics
-    this.registry = new Registry({ config, topics, random })
+    this.registry = new GroupRegistry({ config, topics, random })
     this.members = new MemberRequests(this.registry)
     this.expiry = new OffsetExpiry(this.registry)
     this.topicsVersion = topics.version
@@ -72,7 +72,7 @@ class Shard implements GroupShard {
   transactionEnded(producerId: number, commit: boolean): void {
     const groupIds = this.registry.endTransaction(producerId, commit)
     // After compaction the record that makes a group exist may come later in the log than the others.
-    if (this.isLoaded) for (const groupId of groupIds) this.note(groupId)
+    if (this.isLoaded) for (const groupId of groupIds) this.reschedule(groupId)
   }
 
   loaded(nowMs: number, wallMs = nowMs): GroupDecision {
@@ -82,8 +82,8 @@ class Shard implements GroupShard {
     for (const group of this.registry) {
       if (group.type === 'classic') group.loaded({ nowMs, out })
       else group.loaded(nowMs)
-      if (group.type === 'consumer') group.dateEmptiness(out)
-      this.note(group.groupId)
+      if (group.type === 'consumer') group.backfillEmptyTime(out)
+      this.reschedule(group.groupId)
     }
     this.expiry.loaded({ nowMs, wallMs })
     return out
@@ -91,11 +91,11 @@ class Shard implements GroupShard {
 
   handle(request: GroupRequest, nowMs: number, wallMs = nowMs): GroupDecision {
     const out = this.decision(wallMs)
-    const turn = { nowMs, out }
-    this.dispatch(request, turn)
+    const call = { nowMs, out }
+    this.dispatch(request, call)
     if (!('groupId' in request)) return out
-    this.settle(request.groupId, turn)
-    if (!this.isReadOnly(request)) this.expiry.keepRead(request.groupId, out)
+    this.afterChange(request.groupId, call)
+    if (!this.isReadOnly(request)) this.expiry.retainSubscribed(request.groupId, out)
     return out
   }
 
@@ -111,25 +111,25 @@ class Shard implements GroupShard {
     for (let groupId = this.due.take(nowMs); groupId !== null; groupId = this.due.take(nowMs)) due.push(groupId)
     for (const groupId of due) {
       this.registry.get(groupId)?.tick(nowMs, out)
-      this.settle(groupId, { nowMs, out })
-      this.expiry.keepRead(groupId, out)
+      this.afterChange(groupId, { nowMs, out })
+      this.expiry.retainSubscribed(groupId, out)
     }
-    this.expiry.tick({ nowMs, wallMs, earliestMs }, out, (groupId) => this.note(groupId))
+    this.expiry.tick({ nowMs, wallMs, earliestMs }, out, (groupId) => this.reschedule(groupId))
     return out
   }
 
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision {
     const out = this.decision(0)
-    for (const groupId of removeMissing(this.registry, gone, out)) this.note(groupId)
+    for (const groupId of removeMissing(this.registry, gone, out)) this.reschedule(groupId)
     return out
   }
 
   shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision {
-    return this.withShareGroup(round.groupId, nowMs, (group, turn) => group.roundEnded(round, failed, turn))
+    return this.withShareGroup(round.groupId, nowMs, (group, call) => group.roundEnded(round, failed, call))
   }
 
   shareStateMissing(groupId: string, topicId: Uuid, nowMs: number): GroupDecision {
-    return this.withShareGroup(groupId, nowMs, (group, turn) => group.stateMissing(topicId, turn))
+    return this.withShareGroup(groupId, nowMs, (group, call) => group.stateMissing(topicId, call))
   }
 
   *groups(): Iterable<GroupView> {
@@ -140,29 +140,44 @@ class Shard implements GroupShard {
     return this.registry.view(groupId)
   }
 
+  checkInvariants(): void {
+    for (const [groupId] of this.registry.allOffsets())
+      assert(this.registry.get(groupId) !== null, 'committed offsets have no group')
+    // Timeouts start with `loaded`, and read-only requests may come before it.
+    if (!this.isLoaded) return
+    for (const group of this.registry) {
+      group.checkInvariants()
+      assert(this.due.dueMs(group.groupId) <= group.dueMs, 'a group would not be woken in time')
+    }
+  }
+
   private decision(dateMs: number): GroupDecisionBuilder {
     return new GroupDecisionBuilder((record) => this.registry.apply(record), dateMs)
   }
 
-  private withShareGroup(groupId: string, nowMs: number, call: (group: ShareGroup, turn: Turn) => void): GroupDecision {
+  private withShareGroup(
+    groupId: string,
+    nowMs: number,
+    run: (group: ShareGroup, call: CallContext) => void,
+  ): GroupDecision {
     const out = this.decision(nowMs)
     const group = this.registry.get(groupId)
-    if (group?.type === 'share') call(group, { nowMs, out })
-    this.note(groupId)
+    if (group?.type === 'share') run(group, { nowMs, out })
+    this.reschedule(groupId)
     return out
   }
 
   /** Call this after every change to a group. It may change the type of the group. */
-  private settle(groupId: string, turn: Turn): void {
-    this.members.settle(groupId, turn)
-    this.note(groupId)
+  private afterChange(groupId: string, call: CallContext): void {
+    this.members.maybeDowngrade(groupId, call)
+    this.reschedule(groupId)
   }
 
   /** Removes a group that is no longer needed, or records when it is due next. */
-  private note(groupId: string): void {
+  private reschedule(groupId: string): void {
     const group = this.registry.prune(groupId) ? this.registry.get(groupId) : null
     if (group === null) this.due.forget(groupId)
-    else this.due.note(groupId, group.dueMs)
+    else this.due.schedule(groupId, group.dueMs)
   }
 
   /**
@@ -186,38 +201,38 @@ class Shard implements GroupShard {
     for (const group of this.registry) {
       if (group.type === 'classic') continue
       group.topicsChanged(nowMs, out)
-      this.settle(group.groupId, { nowMs, out })
-      this.expiry.keepRead(group.groupId, out)
+      this.afterChange(group.groupId, { nowMs, out })
+      this.expiry.retainSubscribed(group.groupId, out)
     }
   }
 
-  private dispatch(request: GroupRequest, turn: Turn): void {
+  private dispatch(request: GroupRequest, call: CallContext): void {
     switch (request.kind) {
       case 'joinGroup':
-        return this.members.join(request, turn)
+        return this.members.join(request, call)
       case 'syncGroup':
-        return this.members.sync(request, turn)
+        return this.members.sync(request, call)
       case 'heartbeat':
-        return this.members.heartbeat(request, turn)
+        return this.members.heartbeat(request, call)
       case 'leaveGroup':
-        return this.members.leave(request, turn)
+        return this.members.leave(request, call)
       case 'offsetCommit':
-        return commitOffsets(this.registry, request, turn.nowMs, turn.out)
+        return commitOffsets(this.registry, request, call.nowMs, call.out)
       case 'txnOffsetCommit':
-        return commitInTransaction(this.registry, request, turn.nowMs, turn.out)
+        return commitInTransaction(this.registry, request, call.nowMs, call.out)
       case 'offsetFetch':
-        return fetchOffsets(this.registry, request, turn.out)
+        return fetchOffsets(this.registry, request, call.out)
       case 'offsetDelete':
-        return deleteOffsets(this.registry, request, turn.out)
+        return deleteOffsets(this.registry, request, call.out)
       case 'consumerHeartbeat':
-        return this.members.consumerHeartbeat(request, turn)
+        return this.members.consumerHeartbeat(request, call)
       case 'describeGroup':
       case 'describeConsumerGroup':
       case 'listGroups':
       case 'deleteGroup':
-        return handleAdmin(this.registry, request, turn)
+        return handleAdmin(this.registry, request, call)
       default:
-        return handleShareRequest(this.registry, request, turn)
+        return handleShareRequest(this.registry, request, call)
     }
   }
 }

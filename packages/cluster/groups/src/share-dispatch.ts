@@ -1,40 +1,40 @@
 import { ErrorCode } from '@millrace/base'
 import { type Rejection, rejection } from './consumer/heartbeat-checks.ts'
-import { rejected } from './consumer/heartbeats.ts'
-import type { GroupDecisionBuilder, Turn } from './decision.ts'
-import type { Registry } from './registry.ts'
-import { deleteOffsets, existenceProblem, resetOffsets } from './share/admin.ts'
+import { errorResponse } from './consumer/heartbeats.ts'
+import type { GroupDecisionBuilder, CallContext } from './decision.ts'
+import type { GroupRegistry } from './registry.ts'
+import { deleteOffsets, validateExists, resetOffsets } from './share/admin.ts'
 import { describeShareGroup, partitionsWithState } from './share/description.ts'
 import { ShareGroup } from './share/group.ts'
-import { respond } from './share/heartbeats.ts'
+import { handleHeartbeat } from './share/heartbeats.ts'
 import type { ShareRequest } from './share-requests.ts'
 
 /**
  * Handles the requests of share groups. A group ID belongs to one kind of group until that is deleted: a share group is never converted, and
  * nothing is converted to one.
  */
-export function handleShareRequest(registry: Registry, request: ShareRequest, turn: Turn): void {
+export function handleShareRequest(registry: GroupRegistry, request: ShareRequest, call: CallContext): void {
   const { groupId } = request
   // A group that writes no record is pruned after the request.
   const group = registry.get(groupId) ?? new ShareGroup(registry.context, groupId)
   if (group.type !== 'share') {
     const message = `group ${groupId.slice(0, 249)} is a ${group.type} group, not a share group`
-    return reject(request, rejection(ErrorCode.GROUP_ID_NOT_FOUND, message), turn.out)
+    return reject(request, rejection(ErrorCode.GROUP_ID_NOT_FOUND, message), call.out)
   }
   registry.put(group)
   switch (request.kind) {
     case 'shareHeartbeat':
-      return turn.out.answer(groupId, request.reply, respond(group, request, turn))
+      return call.out.respond(groupId, request.reply, handleHeartbeat(group, request, call))
     case 'resetShareOffsets':
-      return resetOffsets(group, request, turn)
+      return resetOffsets(group, request, call)
     case 'deleteShareOffsets':
-      return deleteOffsets(group, request, turn)
+      return deleteOffsets(group, request, call)
     case 'listShareTopics':
-      return turn.out.answer(groupId, request.reply, partitionsWithState(group))
+      return call.out.respond(groupId, request.reply, partitionsWithState(group))
     default: {
-      const problem = existenceProblem(group)
-      if (problem !== null) return reject(request, problem, turn.out)
-      return turn.out.answer(groupId, request.reply, describeShareGroup(group))
+      const problem = validateExists(group)
+      if (problem !== null) return reject(request, problem, call.out)
+      return call.out.respond(groupId, request.reply, describeShareGroup(group))
     }
   }
 }
@@ -45,14 +45,14 @@ function reject(request: ShareRequest, problem: Rejection, out: GroupDecisionBui
   const { groupId } = request
   switch (request.kind) {
     case 'shareHeartbeat':
-      return out.answer(groupId, request.reply, rejected(problem))
+      return out.respond(groupId, request.reply, errorResponse(problem))
     case 'resetShareOffsets':
-      return out.answer(groupId, request.reply, problem)
+      return out.respond(groupId, request.reply, problem)
     case 'deleteShareOffsets':
-      return out.answer(groupId, request.reply, { ...problem, deleted: [] })
+      return out.respond(groupId, request.reply, { ...problem, deleted: [] })
     case 'listShareTopics':
-      return out.answer(groupId, request.reply, [])
+      return out.respond(groupId, request.reply, [])
     default:
-      return out.answer(groupId, request.reply, { ...NO_GROUP, ...problem })
+      return out.respond(groupId, request.reply, { ...NO_GROUP, ...problem })
   }
 }

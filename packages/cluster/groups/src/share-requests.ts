@@ -1,5 +1,5 @@
 import type { ErrorCode, Reply, Uuid } from '@millrace/base'
-import type { ClientFacts, ConsumerHeartbeatResponse, NamedPartitions } from './requests.ts'
+import type { ClientInfo, ConsumerHeartbeatResponse, NamedPartitions } from './requests.ts'
 
 export type ShareRequest =
   | ShareHeartbeat
@@ -8,7 +8,7 @@ export type ShareRequest =
   | ResetShareOffsets
   | DeleteShareOffsets
 
-export interface ShareHeartbeat extends ClientFacts {
+export interface ShareHeartbeat extends ClientInfo {
   readonly kind: 'shareHeartbeat'
   readonly groupId: string
   readonly memberId: string
@@ -37,7 +37,7 @@ export interface DescribeShareGroupResponse extends ShareOutcome {
   readonly epoch: number
   readonly assignmentEpoch: number
   readonly assignor: string
-  readonly members: readonly (ClientFacts & {
+  readonly members: readonly (ClientInfo & {
     readonly memberId: string
     readonly rackId: string | null
     readonly memberEpoch: number

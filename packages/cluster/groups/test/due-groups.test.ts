@@ -18,7 +18,7 @@ class Model {
     return Math.min(Number.POSITIVE_INFINITY, ...this.due.values())
   }
 
-  note(groupId: string, dueMs: number): void {
+  schedule(groupId: string, dueMs: number): void {
     this.due.set(groupId, Math.min(dueMs, this.due.get(groupId) ?? Number.POSITIVE_INFINITY))
   }
 
@@ -43,7 +43,7 @@ test('returns each due group once, the earliest first, by its earliest noted tim
         let isRight = true
         if (one.kind === 'take') isRight = model.mayBeTaken(due.take(one.at), one.at)
         else if (one.kind === 'forget') [due, model].forEach((each) => each.forget(one.group))
-        else [due, model].forEach((each) => each.note(one.group, one.at))
+        else [due, model].forEach((each) => each.schedule(one.group, one.at))
         expect([isRight, due.earliestMs]).toEqual([true, model.earliestMs])
       }
     }),
@@ -53,9 +53,9 @@ test('returns each due group once, the earliest first, by its earliest noted tim
 
 test('keeps nothing of groups that come and go, however late they would have been due', () => {
   const due = new DueGroups()
-  for (let at = 0; at < 10; at++) due.note(`lasting-${at}`, 2000 - at)
+  for (let at = 0; at < 10; at++) due.schedule(`lasting-${at}`, 2000 - at)
   for (let at = 0; at < 10_000; at++) {
-    due.note(`passing-${at}`, 1000)
+    due.schedule(`passing-${at}`, 1000)
     due.forget(`passing-${at}`)
   }
   expect(due.size).toBeLessThan(200)

@@ -64,7 +64,7 @@ test('the list of names has every topic once, and at most as many deleted ones',
   const topics = new Topics()
   const list = new TopicNames(topics)
   for (let round = 0; round < 500; round++) {
-    const { edition } = list
+    const { generation } = list
     const before = [...list.names]
     for (let changes = random.below(8); changes > 0; changes--)
       if (random.below(2) === 0) topics.set(`t${random.below(12)}`, 1)
@@ -73,8 +73,8 @@ test('the list of names has every topic once, and at most as many deleted ones',
     const existing = [...topics.names()]
     expect(list.names.filter((name) => existing.includes(name)).toSorted()).toEqual(existing.toSorted())
     expect(list.names.length).toBeLessThanOrEqual(2 * existing.length)
-    const kept = list.edition === edition ? before : []
+    const kept = list.generation === generation ? before : []
     expect(list.names.slice(0, kept.length)).toEqual(kept)
   }
-  expect(list.edition).toBeGreaterThan(0)
+  expect(list.generation).toBeGreaterThan(0)
 })

@@ -66,13 +66,16 @@ export class RandomWorld {
   /** The number of coordinators so far. A generation that was not written may occur again under the next one. */
   private coordinators = 0
   /** By group: how often it was created, and its last known generation. */
-  private readonly lives = new Map<string, { life: number; coordinator: number; generation: number; type: string }>()
+  private readonly incarnations = new Map<
+    string,
+    { incarnation: number; coordinator: number; generation: number; type: string }
+  >()
   /** The owner of each partition, by creation of the group, generation and partition. */
   private readonly owners = new Map<string, string>()
   /** The leader by coordinator, creation of the group and generation. */
   private readonly leaders = new Map<string, string>()
   /** The member ids that JoinGroup has returned, and those that have left a stable group. */
-  private readonly told = new Set<string>()
+  private readonly reported = new Set<string>()
   private readonly left = new Set<string>()
   /** The member ids that a new coordinator would know. */
   private membersInLog = new Set<string>()
@@ -161,7 +164,7 @@ export class RandomWorld {
     })
     const isLost = amount % 7 === 6
     this.ask<JoinGroupResponse>('a JoinGroup', request, (response) => {
-      if (response.error === ErrorCode.NONE) this.told.add(response.memberId)
+      if (response.error === ErrorCode.NONE) this.reported.add(response.memberId)
       if (!isLost) this.joined(client, response)
     })
   }
@@ -174,7 +177,7 @@ export class RandomWorld {
       assert(members.length === 0 || leader === memberId, 'only the leader receives the members')
       assert(members.length === 0 || members.some((one) => one.memberId === leader), 'the leader is a member')
       // A static member that restarts while it is leader stays leader with a new member id.
-      const key = `${client.groupId} ${this.coordinators} ${this.lifeOf(client.groupId)} ${generation}`
+      const key = `${client.groupId} ${this.coordinators} ${this.groupIncarnation(client.groupId)} ${generation}`
       const before = this.leaders.get(key)
       assert(before === undefined || before === leader || client.groupInstanceId !== null || isStatic(leader), key)
       this.leaders.set(key, leader)
@@ -207,7 +210,7 @@ export class RandomWorld {
   private owns(client: Client, generation: number, bytes: Uint8Array): void {
     for (let at = 0; at < PARTITIONS; at++) {
       if (!assigned(bytes).includes(at)) continue
-      const key = `${client.groupId} ${this.lifeOf(client.groupId)} ${generation} ${at}`
+      const key = `${client.groupId} ${this.groupIncarnation(client.groupId)} ${generation} ${at}`
       const owner = this.owners.get(key) ?? client.name
       assert(owner === client.name, `${key} belongs to both ${owner} and ${client.name}`)
       this.owners.set(key, owner)
@@ -292,8 +295,8 @@ export class RandomWorld {
     this.harness.reload(log)
   }
 
-  private lifeOf(groupId: string): number {
-    return this.lives.get(groupId)?.life ?? 0
+  private groupIncarnation(groupId: string): number {
+    return this.incarnations.get(groupId)?.incarnation ?? 0
   }
 
   // Invariants
@@ -310,18 +313,18 @@ export class RandomWorld {
       assert(same(offsetsOf(shard, groupId), new Map(expected)), `offsets of ${groupId}`)
     }
     this.checkDurable()
-    this.checkTold()
+    this.checkReported()
   }
 
   private checkGenerations(groupId: string): void {
     const view = this.harness.shard.group(groupId)
-    const before = this.lives.get(groupId)
+    const before = this.incarnations.get(groupId)
     const type = view?.type ?? 'none'
     const generation = view?.generation ?? 0
-    const life = (before?.life ?? 0) + (before?.type === type ? 0 : 1)
-    const goesOn = before?.life === life && before.coordinator === this.coordinators
+    const incarnation = (before?.incarnation ?? 0) + (before?.type === type ? 0 : 1)
+    const goesOn = before?.incarnation === incarnation && before.coordinator === this.coordinators
     assert(!goesOn || generation >= before.generation, `the generation of ${groupId} went back to ${generation}`)
-    this.lives.set(groupId, { life, coordinator: this.coordinators, generation, type })
+    this.incarnations.set(groupId, { incarnation, coordinator: this.coordinators, generation, type })
   }
 
   /** The log gives the same state as the shard, with and without compaction. */
@@ -329,18 +332,18 @@ export class RandomWorld {
     const { shard, nowMs } = this.harness
     const logged = this.stateInLog()
     const live = durableOf(shard, nowMs)
-    for (const [groupId, told] of live) {
-      if (told === 'under way' || same(told, logged.get(groupId))) continue
-      throw new Error(`log of ${groupId}: ${JSON.stringify([told, logged.get(groupId)])}`)
+    for (const [groupId, reported] of live) {
+      if (reported === 'under way' || same(reported, logged.get(groupId))) continue
+      throw new Error(`log of ${groupId}: ${JSON.stringify([reported, logged.get(groupId)])}`)
     }
     for (const groupId of logged.keys()) assert(live.has(groupId), `${groupId} is in the log but not in the shard`)
   }
 
   /** Also during a rebalance, a new coordinator would fence no static member that knows its id, and would not wait for a member that has left. */
-  private checkTold(): void {
+  private checkReported(): void {
     const live = memberIdsOf(this.harness.shard)
     for (const memberId of live)
-      if (isStatic(memberId) && this.told.has(memberId))
+      if (isStatic(memberId) && this.reported.has(memberId))
         assert(this.membersInLog.has(memberId), `${memberId} is not in the log`)
     for (const memberId of this.left)
       if (live.has(memberId)) this.left.delete(memberId)
@@ -382,7 +385,7 @@ function forget(client: Client): void {
 }
 
 function memberIdsOf(shard: GroupShard): Set<string> {
-  return new Set([...shard.groups()].flatMap((view) => Array.from(view.roster(), ({ memberId }) => memberId)))
+  return new Set([...shard.groups()].flatMap((view) => Array.from(view.describeMembers(), ({ memberId }) => memberId)))
 }
 
 function isStatic(memberId: string): boolean {
@@ -406,11 +409,12 @@ function durableOf(shard: GroupShard, nowMs: number): Map<string, Durable> {
   for (const view of shard.groups()) {
     const { groupId, type, state, generation, protocolType, members } = view
     const offsets = offsetsOf(shard, groupId)
-    const told = type === 'classic' ? describedClassic(shard, groupId, nowMs) : describedConsumer(shard, groupId, nowMs)
+    const reported =
+      type === 'classic' ? describedClassic(shard, groupId, nowMs) : describedConsumer(shard, groupId, nowMs)
     const isBlank = type === 'classic' && generation === 0 && offsets.size === 0
     const isUnderWay = isBlank || state === 'PreparingRebalance' || state === 'CompletingRebalance'
     const seen = { groupId, type, state, generation, protocolType, members }
-    groups.set(groupId, isUnderWay ? 'under way' : { view: seen, members: told, offsets })
+    groups.set(groupId, isUnderWay ? 'under way' : { view: seen, members: reported, offsets })
   }
   return groups
 }

@@ -70,7 +70,7 @@ export class ShardHarness {
     return this.nowMs + this.wrongMs
   }
 
-  /** Like a broker that doubts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  /** Like a broker that distrusts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
   private get latestMs(): number {
     return Math.max(this.nowMs, this.wallMs)
   }
@@ -97,6 +97,7 @@ export class ShardHarness {
   }
 
   took(outcome: GroupDecision): void {
+    this.shard.checkInvariants?.()
     this.records = outcome.records.map((encoded) => {
       const record = decodeWithHeaders(encoded)
       assert(record !== null, 'unknown record type')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Resolution } from '../src/regex/resolution.ts'
+import { RegexResolution } from '../src/regex/resolution.ts'
 import type { TopicNames } from '../src/regex/topic-names.ts'
 import { TopicPattern } from '../src/regex/topic-pattern.ts'
 
@@ -20,10 +20,10 @@ test('a list of topic names is a pattern, and what would take seconds is not', (
 test('a pattern that an earlier version has accepted keeps its topics', () => {
   const text = '[\\p{L}\\d_.-]{1,249}'
   expect(TopicPattern.compile(text)).toHaveProperty('problem')
-  const resolution = new Resolution(text)
-  const names = { names: ['orders'], edition: 0 } as unknown as TopicNames
+  const resolution = new RegexResolution(text)
+  const names = { names: ['orders'], generation: 0 } as unknown as TopicNames
   expect(resolution.advance(names, { steps: 1 })).toBe(true)
-  expect(resolution.topics({ byName: () => ({}) } as unknown as Parameters<Resolution['topics']>[0])).toEqual([
+  expect(resolution.topics({ byName: () => ({}) } as unknown as Parameters<RegexResolution['topics']>[0])).toEqual([
     'orders',
   ])
 })

@@ -68,7 +68,7 @@ import {
   WriteTxnMarkersApi,
 } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, everyone, onCluster } from './access/access.ts'
+import { type AccessRule, allowAll, onCluster } from './access/access.ts'
 import {
   alterConfigsAccess,
   createPartitionsAccess,
@@ -138,13 +138,13 @@ import {
   describeQuorumError,
   electLeadersError,
   listPartitionReassignmentsError,
-  onlyError,
+  topLevelError,
   updateFeaturesError,
 } from './controller/error-responses.ts'
 import { type ErrorResponse, forwardToController } from './controller/forwarding.ts'
 import { groupHeartbeatAccess } from './groups/heartbeats.ts'
 import { awaitingNewPartitions, indexedPartitions } from './cluster/new-partitions.ts'
-import type { Handler } from './services.ts'
+import type { Handler } from './handler-deps.ts'
 import { shareAccess } from './share/share-response.ts'
 
 type Versions = readonly [min: number, max: number]
@@ -153,7 +153,7 @@ type Versions = readonly [min: number, max: number]
 export interface ServedApi {
   readonly api: Api
   readonly versions: Versions
-  readonly access: Access<unknown, unknown>
+  readonly access: AccessRule<unknown, unknown>
   readonly handle: Handler<unknown, unknown>
 }
 
@@ -177,8 +177,8 @@ export const API_TABLE: readonly ServedApi[] = [
   served(SyncGroupApi, [0, 5], syncGroupAccess, syncGroup),
   served(DescribeGroupsApi, [0, 6], describeGroupsAccess, describeGroups),
   served(ListGroupsApi, [0, 5], listGroupsAccess, listGroups),
-  served(SaslHandshakeApi, [0, 1], everyone, saslHandshake),
-  served(ApiVersionsApi, [0, 4], everyone, apiVersions),
+  served(SaslHandshakeApi, [0, 1], allowAll, saslHandshake),
+  served(ApiVersionsApi, [0, 4], allowAll, apiVersions),
   forwarded(CreateTopicsApi, [2, 7], createTopicsAccess, createTopicsError),
   forwarded(DeleteTopicsApi, [1, 6], deleteTopicsAccess, deleteTopicsError),
   served(DeleteRecordsApi, [0, 2], deleteRecordsAccess, awaitingNewPartitions(indexedPartitions, deleteRecords)),
@@ -197,7 +197,7 @@ export const API_TABLE: readonly ServedApi[] = [
   forwarded(AlterConfigsApi, [0, 2], alterConfigsAccess(), alterConfigsError),
   served(AlterReplicaLogDirsApi, [1, 2], alterReplicaLogDirsAccess, alterReplicaLogDirs),
   served(DescribeLogDirsApi, [1, 5], describeLogDirsAccess, describeLogDirs),
-  served(SaslAuthenticateApi, [0, 2], everyone, saslAuthenticate),
+  served(SaslAuthenticateApi, [0, 2], allowAll, saslAuthenticate),
   forwarded(CreatePartitionsApi, [0, 3], createPartitionsAccess, createPartitionsError),
   served(DeleteGroupsApi, [0, 2], deleteGroupsAccess, deleteGroups),
   forwarded(ElectLeadersApi, [0, 2], onCluster(Operation.ALTER, electLeadersError), electLeadersError),
@@ -233,7 +233,7 @@ export const API_TABLE: readonly ServedApi[] = [
   forwarded(UpdateFeaturesApi, [0, 2], onCluster(Operation.ALTER, updateFeaturesError), updateFeaturesError),
   served(DescribeClusterApi, [0, 2], describeClusterAccess, describeCluster),
   served(DescribeProducersApi, [0, 0], describeProducersAccess, describeProducers),
-  forwarded(UnregisterBrokerApi, [0, 0], onCluster(Operation.ALTER, onlyError), onlyError),
+  forwarded(UnregisterBrokerApi, [0, 0], onCluster(Operation.ALTER, topLevelError), topLevelError),
   served(DescribeTransactionsApi, [0, 0], describeTransactionsAccess, describeTransactions),
   served(ListTransactionsApi, [0, 2], listTransactionsAccess, listTransactions),
   served(ConsumerGroupHeartbeatApi, [0, 1], groupHeartbeatAccess, consumerGroupHeartbeat),
@@ -244,8 +244,8 @@ export const API_TABLE: readonly ServedApi[] = [
   served(ShareGroupDescribeApi, [1, 1], shareGroupDescribeAccess, shareGroupDescribe),
   served(ShareFetchApi, [1, 2], shareAccess, shareFetch),
   served(ShareAcknowledgeApi, [1, 2], shareAccess, shareAcknowledge),
-  forwarded(AddRaftVoterApi, [0, 1], onCluster(Operation.ALTER, onlyError), onlyError),
-  forwarded(RemoveRaftVoterApi, [0, 0], onCluster(Operation.ALTER, onlyError), onlyError),
+  forwarded(AddRaftVoterApi, [0, 1], onCluster(Operation.ALTER, topLevelError), topLevelError),
+  forwarded(RemoveRaftVoterApi, [0, 0], onCluster(Operation.ALTER, topLevelError), topLevelError),
   served(DescribeShareGroupOffsetsApi, [0, 1], describeShareGroupOffsetsAccess, describeShareGroupOffsets),
   served(AlterShareGroupOffsetsApi, [0, 0], alterShareGroupOffsetsAccess, alterShareGroupOffsets),
   served(DeleteShareGroupOffsetsApi, [0, 0], deleteShareGroupOffsetsAccess, deleteShareGroupOffsets),
@@ -261,13 +261,13 @@ export const TIERED_API_TABLE: readonly ServedApi[] = [
 function served<Request, Response>(
   api: Api<Request, Response>,
   versions: Versions,
-  access: Access<Request, Response>,
+  access: AccessRule<Request, Response>,
   handler: Handler<Request, Response>,
 ): ServedApi {
   return {
     api,
     versions,
-    access: access as unknown as Access<unknown, unknown>,
+    access: access as unknown as AccessRule<unknown, unknown>,
     handle: handler as unknown as Handler<unknown, unknown>,
   }
 }
@@ -275,7 +275,7 @@ function served<Request, Response>(
 function forwarded<Request, Response>(
   api: Api<Request, Response>,
   versions: Versions,
-  access: Access<Request, Response>,
+  access: AccessRule<Request, Response>,
   errorResponse: ErrorResponse<Request, Response>,
 ): ServedApi {
   return served(api, versions, access, forwardToController(errorResponse))

@@ -1,12 +1,13 @@
 import { decodeRequest, encodeUnsupportedApiVersions, ProduceApi } from '@millrace/protocol'
 import { DecodeError } from '@millrace/codec'
-import { serve } from './access/serve.ts'
+import { allowAll } from './access/access.ts'
+import { Permissions } from './access/permissions.ts'
 import { type ServedApi, TIERED_API_TABLE } from './api-table.ts'
 import { waitsForRestore } from './apis/restore-cluster.ts'
 import type { Connection } from './connections/connection.ts'
 import { Exchange } from './connections/exchange.ts'
 import { errorResponse, hasError } from './error-response.ts'
-import type { Services } from './services.ts'
+import type { HandlerDeps } from './handler-deps.ts'
 
 /** Only produce requests contain records. No client needs larger lists than this in any other request. */
 const MAX_LIST_BYTES = 8 * 1024 * 1024
@@ -16,9 +17,9 @@ const APIS: ReadonlyMap<number, ServedApi> = new Map(TIERED_API_TABLE.map((serve
 /**
  * Decodes a request and calls its handler. Throws `DecodeError` when the request is malformed, or its API or version is
  * not in the API table; the connection is then closed as in Kafka, because the client would not understand any
- * response. That also happens to a request with too many list elements if its response has no place for an error.
+ * response. That also happens to a request with too many list elements if its response has no error field.
  */
-export function dispatch(connection: Connection, frame: Uint8Array, services: Services): void {
+export function dispatch(connection: Connection, frame: Uint8Array, deps: HandlerDeps): void {
   if (frame.length > MAX_LIST_BYTES && (frame[0] !== 0 || frame[1] !== ProduceApi.key))
     throw new DecodeError(`a request of ${frame.length} bytes is too large; only produce requests may exceed 8 MiB`)
   const decoded = decodeRequest(frame)
@@ -30,13 +31,36 @@ export function dispatch(connection: Connection, frame: Uint8Array, services: Se
     throw new DecodeError(`${api.name} version ${apiVersion} is not supported; use ${min} to ${max}`)
   if (decoded.refusal !== null && !hasError(api, apiVersion)) throw decoded.refusal
   const exchange = new Exchange(connection, decoded, frame)
-  if (!services.referrals.admits(exchange) || waitsForRestore(exchange, services)) return connection.close()
-  services.clientQuotas?.received(exchange, frame.length)
+  if (!deps.redirector.admits(exchange) || waitsForRestore(exchange, deps)) return connection.close()
+  deps.clientQuotas?.received(exchange, frame.length)
   connection.add(exchange)
   const isCounted = exchange.usage?.begin() === true
   if (decoded.refusal !== null) exchange.respond(errorResponse(api, apiVersion, decoded.refusal.message))
-  else if (supported) serve(served, exchange, decoded.value, services)
+  else if (supported) serve(served, exchange, decoded.value, deps)
   // Only ApiVersions gets here: clients send it in their newest version and then learn which ones they can use.
   else exchange.respondParts(encodeUnsupportedApiVersions(correlationId))
   if (isCounted) exchange.usage?.end()
+}
+
+/** Serves a request, or its authorized part. This is the only place where client requests are authorized. */
+function serve(served: ServedApi, exchange: Exchange, request: unknown, deps: HandlerDeps): void {
+  const { authorizer, audit } = deps
+  const hasAuthorizer = authorizer !== null && served.access !== allowAll
+  // Stale ACLs must neither decide a request nor be listed. Clients reconnect, possibly to another node.
+  if (hasAuthorizer && !deps.hasCaughtUp()) return exchange.connection.close()
+  if (!hasAuthorizer || deps.isForNodes) {
+    audit.accepted(exchange, request, false)
+    deps.changes?.observe(exchange, request)
+    return served.handle(exchange, request, deps)
+  }
+  const permissions = new Permissions(authorizer, exchange.connection.caller, (operation, type, name) =>
+    audit.denied(exchange, { operation, type, name }),
+  )
+  const authorization = served.access({ request, version: exchange.version, permissions, deps })
+  if (authorization !== null && 'response' in authorization) return exchange.respond(authorization.response)
+  const allowed = authorization?.request ?? request
+  if (authorization !== null) exchange.restrict(authorization, allowed === request ? null : allowed)
+  audit.accepted(exchange, allowed, true)
+  deps.changes?.observe(exchange, allowed)
+  served.handle(exchange, allowed, deps)
 }

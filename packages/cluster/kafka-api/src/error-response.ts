@@ -10,20 +10,20 @@ const NO_BYTES = new Uint8Array(0)
 /** Whether the response of an API has an error for the whole request in this version. */
 export function hasError({ response }: Api, version: number): boolean {
   const { errorCode } = response.fields
-  return errorCode !== undefined && isIn(errorCode, version)
+  return errorCode !== undefined && isInVersion(errorCode, version)
 }
 
-/** INVALID_REQUEST for a request that was not decoded, with its reason where the response has a place for it. */
+/** INVALID_REQUEST for a request that was not decoded, with its reason where the response has a field for it. */
 export function errorResponse({ response }: Api, version: number, reason: string): unknown {
   const { errorMessage } = response.fields
   return {
     ...emptyStruct(response.fields, version),
     errorCode: ErrorCode.INVALID_REQUEST,
-    ...(errorMessage !== undefined && isIn(errorMessage, version) && { errorMessage: reason }),
+    ...(errorMessage !== undefined && isInVersion(errorMessage, version) && { errorMessage: reason }),
   }
 }
 
-function isIn(declared: Declared, version: number): boolean {
+function isInVersion(declared: Declared, version: number): boolean {
   return declared.kind !== 'field' || (version >= declared.min && version <= declared.max)
 }
 
@@ -33,7 +33,9 @@ function emptyStruct(fields: FieldMap, version: number): Record<string, unknown>
       if (declared.kind !== 'field') return [name, emptyValue(declared, version)]
       return [
         name,
-        isIn(declared, version) && declared.tag === null ? emptyValue(declared.type, version) : declared.fallback,
+        isInVersion(declared, version) && declared.tag === null
+          ? emptyValue(declared.type, version)
+          : declared.fallback,
       ]
     }),
   )

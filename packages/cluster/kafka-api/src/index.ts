@@ -13,4 +13,4 @@ export {
   type TokenUser,
   type VerifyToken,
 } from './authentication/settings.ts'
-export type { Restores } from './services.ts'
+export type { Restores } from './handler-deps.ts'

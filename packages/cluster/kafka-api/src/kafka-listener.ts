@@ -1,30 +1,39 @@
-import { BUDGETS, LIMITS, RateLimitedLog, retains } from '@millrace/base'
-import type { Address, ByteStream, Done, Listener, Timer, World } from '@millrace/base'
-import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
+import {
+  BUDGETS,
+  LIMITS,
+  RateLimitedLog,
+  trackRetained,
+  type Address,
+  type ByteStream,
+  type Done,
+  type Listener,
+  type Timer,
+  type World,
+} from '@millrace/base'
+import { type BrokerContext, type BrokerListenerConfig, MetadataRefresh } from '@millrace/broker'
 import { createAuthorizer } from '@millrace/security'
 import { AuditLog } from './access/audit-log.ts'
 import { API_TABLE, TIERED_API_TABLE } from './api-table.ts'
 import type { ListenerSecurity } from './authentication/listener-security.ts'
+import { ClientRedirector } from './cluster/client-redirector.ts'
 import { LeaderResponses } from './cluster/leader-responses.ts'
 import { PausablePort } from './cluster/pausable-port.ts'
-import { Referrals } from './cluster/referrals.ts'
 import { SortedTopics } from './cluster/sorted-topics.ts'
-import { Connection } from './connections/connection.ts'
-import type { ConnectionHost, ConnectionLimits } from './connections/connection-host.ts'
+import { Connection, type ConnectionHost } from './connections/connection.ts'
 import type { Exchange } from './connections/exchange.ts'
-import { SaslSession } from './connections/sasl-session.ts'
+import type { ConnectionLimits } from './connections/pending-requests.ts'
 import { type BudgetWaiter, RequestBudget } from './connections/request-budget.ts'
 import { ResponseBudget } from './connections/response-budget.ts'
-import { MetadataRefresh } from '@millrace/broker'
+import { SaslSession } from './connections/sasl-session.ts'
 import { TopicCreation } from './controller/topic-creation.ts'
 import { dispatch } from './dispatch.ts'
 import { PartitionWatches } from './fetch/partition-watches.ts'
-import type { Services, SharedServices } from './services.ts'
+import type { HandlerDeps, SharedDeps } from './handler-deps.ts'
 import { EffectiveSettings } from './settings/effective-settings.ts'
 import { TimingWheel } from './timing-wheel.ts'
 
 /** The default of `socket.request.max.bytes`. */
-const USUAL_MAX_REQUEST_BYTES = 100 * 1024 * 1024
+const DEFAULT_MAX_REQUEST_BYTES = 100 * 1024 * 1024
 const MAINTENANCE_INTERVAL_US = 1_000_000
 /** A request that has waited for others this long is not part of a burst that ends by itself. */
 const LONG_WAIT_US = 2_000_000
@@ -39,11 +48,11 @@ export interface KafkaListener {
   stop(done: Done<void>): void
 }
 
-export interface ListenerParts {
+export interface ListenerDeps {
   readonly config: BrokerListenerConfig
   readonly security: ListenerSecurity
-  /** Its clients are not subject to authorization. */
-  readonly isForNodes?: boolean
+  /** Only `external` clients have connection quotas. `nodes` have no quotas at all, and need no authorization. */
+  readonly clients: 'external' | 'nodes' | 'usersOfNodes'
 }
 
 /** Accepts the connections of one address and serves their requests. */
@@ -54,8 +63,9 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   readonly responseBudget = new ResponseBudget(LIMITS.responseBudgetBytes)
   readonly log: RateLimitedLog
   readonly wheel: TimingWheel
+  readonly isForNodes: boolean
   private readonly config: BrokerListenerConfig
-  private readonly services: Services
+  private readonly handlerDeps: HandlerDeps
   private readonly security: ListenerSecurity
   private readonly port: PausablePort
   private readonly connections = new Set<Connection>()
@@ -64,28 +74,29 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   private maintenanceCount = 0
   private stopped = false
 
-  constructor(broker: BrokerContext, shared: SharedServices, { config, security, isForNodes = false }: ListenerParts) {
+  constructor(broker: BrokerContext, shared: SharedDeps, { config, security, clients }: ListenerDeps) {
     const { world } = broker
     this.world = world
     this.config = config
+    this.isForNodes = clients === 'nodes'
     this.security = security
     this.port = new PausablePort(world, security.streams)
-    this.limits = limitsOf(broker)
+    this.limits = connectionLimits(broker)
     this.log = new RateLimitedLog(world.log, world.clock)
     const settings = new EffectiveSettings(broker)
-    this.requestBudget = new RequestBudget(requestBudgetOf(broker, settings))
+    this.requestBudget = new RequestBudget(requestBudgetBytes(broker, settings))
     // Each connection may have a request, and one chunk that arrived before it stopped reading.
-    retains('the requests that have not started', () => ({
+    trackRetained('the requests that have not started', () => ({
       views: [...this.connections].flatMap(({ frames }) => frames.views),
       limitBytes: this.requestBudget.limit + this.connections.size * LIMITS.exemptRequestBytes,
       spareBuffers: 2 * this.connections.size,
     }))
     this.wheel = new TimingWheel(world.clock, world.timers)
-    this.services = {
+    this.handlerDeps = {
       broker,
       listener: config,
       authorizer: createAuthorizer(broker.config.properties, broker.image.acls),
-      isForNodes,
+      isForNodes: this.isForNodes,
       audit: new AuditLog(world),
       apiVersions: (shared.restores() === null ? API_TABLE : TIERED_API_TABLE).map(
         ({ api, versions: [minVersion, maxVersion] }) => ({
@@ -100,10 +111,19 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       responseBudget: this.responseBudget,
       leaderResponses: new LeaderResponses(broker, config, this.wheel),
       sortedTopics: new SortedTopics(broker.image),
-      referrals: new Referrals(broker, config.name, this.port),
+      redirector: new ClientRedirector(broker, config.name, this.port),
       metadataRefresh: new MetadataRefresh(broker),
       topicCreation: new TopicCreation(broker, settings, shared.changes),
-      ...shared,
+      clientQuotas: clients === 'nodes' ? null : shared.clientQuotas,
+      connectionQuotas: clients === 'external' ? shared.connectionQuotas : null,
+      buffers: shared.buffers,
+      fetchSessions: shared.fetchSessions,
+      shareSessions: shared.shareSessions,
+      traffic: shared.traffic,
+      changes: shared.changes,
+      sourceClusterId: shared.sourceClusterId,
+      hasCaughtUp: shared.hasCaughtUp,
+      restores: shared.restores,
     }
   }
 
@@ -127,25 +147,25 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   stop(done: Done<void>): void {
     this.stopped = true
     this.maintenanceTimer?.cancel()
-    this.services.wheel.stop()
+    this.handlerDeps.wheel.stop()
     for (const connection of this.connections) connection.close()
-    this.services.watches.stop()
+    this.handlerDeps.watches.stop()
     if (this.listener === null) this.world.timers.endOfTurn(() => done(null, undefined))
     else this.listener.close(done)
   }
 
   accept(connection: Connection, frame: Uint8Array): void {
-    if (connection.sasl?.admits(frame) !== false) dispatch(connection, frame, this.services)
+    if (connection.sasl?.admits(frame) !== false) dispatch(connection, frame, this.handlerDeps)
   }
 
   responded(exchange: Exchange): void {
-    this.services.traffic.responded(exchange)
+    this.handlerDeps.traffic.responded(exchange)
   }
 
   closed(connection: Connection): void {
-    this.services.shareSessions.disconnected(connection)
+    this.handlerDeps.shareSessions.disconnected(connection)
     if (this.connections.delete(connection))
-      this.services.connectionQuotas?.closed(this.config.name, connection.caller.host)
+      this.handlerDeps.connectionQuotas?.closed(this.config.name, connection.caller.host)
   }
 
   /** The principal comes from the client's certificate, unless the client authenticates with SASL. */
@@ -153,7 +173,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     const { authenticator, certificates, authenticationFailures } = this.security
     if (authenticator !== null || subject === undefined) return
     const { host } = connection.caller
-    const name = certificates.nameOf(subject)
+    const name = certificates.principalName(subject)
     if (name !== null) {
       connection.caller = { principal: { type: 'User', name }, host }
       return
@@ -176,7 +196,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   private admit(connection: Connection): void {
     if (this.stopped) return this.world.timers.endOfTurn(() => connection.close())
     const { host } = connection.caller
-    const { connectionQuotas } = this.services
+    const { connectionQuotas } = this.handlerDeps
     if (this.security.authenticationFailures.blocks(host)) {
       connectionQuotas?.countRejected('failed logins')
       return this.world.timers.endOfTurn(() => connection.close())
@@ -200,17 +220,17 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       connection.checkTimeouts(now)
       connection.sasl?.checkTimeout()
     }
-    this.services.referrals.sweep(this.connections)
-    this.services.buffers.trim()
+    this.handlerDeps.redirector.sweep(this.connections)
+    this.handlerDeps.buffers.trim()
     if (this.requestBudget.hasTooManyWaiting) this.closeWaiting(now - LONG_WAIT_US)
     this.closeSilent(this.requestBudget.silent())
     if (this.responseBudget.used > this.responseBudget.limit) this.closeStalled(now)
     if (this.maintenanceCount++ % IDLE_INTERVAL === 0) {
-      this.services.watches.removeIdle(now)
-      this.services.shareSessions.removeUnused()
-      this.services.clientQuotas?.removeIdle()
-      this.services.connectionQuotas?.removeIdle()
-      this.services.traffic.removeDeleted()
+      this.handlerDeps.watches.removeIdle(now)
+      this.handlerDeps.shareSessions.removeUnused()
+      this.handlerDeps.clientQuotas?.removeIdle()
+      this.handlerDeps.connectionQuotas?.removeIdle()
+      this.handlerDeps.traffic.removeDeleted()
     }
     this.scheduleMaintenance()
   }
@@ -258,15 +278,15 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   }
 }
 
-function requestBudgetOf({ config }: BrokerContext, settings: EffectiveSettings): number {
+function requestBudgetBytes({ config }: BrokerContext, settings: EffectiveSettings): number {
   const configured = Number(settings.broker('queued.max.request.bytes'))
   if (configured > 0) return configured
   // If larger requests are allowed, they are expected, so the budget has room for two. A smaller budget serves them one at a time.
   const { maxRequestBytes } = config
-  return Math.max(BUDGETS.requestBytes, maxRequestBytes > USUAL_MAX_REQUEST_BYTES ? 2 * maxRequestBytes : 0)
+  return Math.max(BUDGETS.requestBytes, maxRequestBytes > DEFAULT_MAX_REQUEST_BYTES ? 2 * maxRequestBytes : 0)
 }
 
-function limitsOf({ config }: BrokerContext): ConnectionLimits {
+function connectionLimits({ config }: BrokerContext): ConnectionLimits {
   return {
     maxRequestBytes: config.maxRequestBytes,
     maxPendingRequests: LIMITS.pendingRequests,

@@ -5,13 +5,13 @@ import { type ListenerSecurity, withoutSecurity } from './authentication/listene
 import { ChangeObserver } from './changes/change-observer.ts'
 import type { ChangeRecord } from './changes/types.ts'
 import { BufferPool } from './fetch/buffer-pool.ts'
-import { FetchSessions, sessionSlots } from './fetch/fetch-sessions.ts'
-import { type KafkaListener, type ListenerParts, ServingListener } from './kafka-listener.ts'
+import { FetchSessionCache, sessionSlots } from './fetch/fetch-session-cache.ts'
+import { type KafkaListener, type ListenerDeps, ServingListener } from './kafka-listener.ts'
 import { ClientQuotas } from './quotas/client-quotas.ts'
 import { ConnectionQuotas } from './quotas/connection-quotas.ts'
-import { ShareSessions } from './share/share-sessions.ts'
+import { ShareSessionCache } from './share/share-session-cache.ts'
 import { Traffic } from './traffic/traffic.ts'
-import type { FetchResources, Restores, SharedServices } from './services.ts'
+import type { FetchResources, Restores, SharedDeps } from './handler-deps.ts'
 
 /**
  * Serves Kafka's protocol for one node. It knows the broker only by `BrokerContext`, and the network by its `World`.
@@ -26,13 +26,13 @@ export class KafkaServer {
   /** To be set before the listeners are created, if the broker has remote storage. */
   restores: Restores | null = null
   private readonly broker: BrokerContext
-  private readonly shared: SharedServices
+  private readonly shared: SharedDeps
   private isCaughtUp = false
 
   /** `changed` gets what administrative requests have changed. */
   constructor(
     broker: BrokerContext,
-    fetchResources = createFetchResources(broker),
+    { buffers, fetchSessions }: FetchResources = createFetchResources(broker),
     changed: ((record: ChangeRecord) => void) | null = null,
   ) {
     this.broker = broker
@@ -43,9 +43,10 @@ export class KafkaServer {
     const changes = changed === null ? null : new ChangeObserver(broker, changed)
     const sourceClusterId = (): string | null => this.sourceClusterId()
     const shareSlots = Number(brokerConfigValue(broker.config.properties, 'group.share.max.share.sessions'))
-    const shareSessions = new ShareSessions(broker, shareSlots)
+    const shareSessions = new ShareSessionCache(broker, shareSlots)
     this.shared = {
-      ...fetchResources,
+      buffers,
+      fetchSessions,
       shareSessions,
       clientQuotas,
       connectionQuotas,
@@ -72,13 +73,14 @@ export class KafkaServer {
     return new ServingListener(this.broker, this.shared, {
       config,
       security: security ?? withoutSecurity(this.broker.world),
+      clients: 'external',
     })
   }
 
   /** Creates the listener for internal clients, which, like nodes, are exempt from authorization and quotas. It advertises the addresses for other nodes. */
   createNodeListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
-    const shared = { ...this.shared, clientQuotas: null, connectionQuotas: null }
-    return new ServingListener(this.broker, shared, { ...this.nodeListener(streams), isForNodes: true })
+    const { config, security } = this.nodeListener(streams)
+    return new ServingListener(this.broker, this.shared, { config, security, clients: 'nodes' })
   }
 
   /**
@@ -87,14 +89,14 @@ export class KafkaServer {
    */
   createUserListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const { config, security } = this.nodeListener(streams)
-    return new ServingListener(
-      this.broker,
-      { ...this.shared, connectionQuotas: null },
-      { config, security: { ...security, certificates: { nameOf: (name) => name } } },
-    )
+    return new ServingListener(this.broker, this.shared, {
+      config,
+      security: { ...security, certificates: { principalName: (name) => name } },
+      clients: 'usersOfNodes',
+    })
   }
 
-  private nodeListener(streams: Pick<ByteStreams, 'listen'>): Pick<ListenerParts, 'config' | 'security'> {
+  private nodeListener(streams: Pick<ByteStreams, 'listen'>): Pick<ListenerDeps, 'config' | 'security'> {
     const { world, config } = this.broker
     const { peerAddress: address } = config
     return {
@@ -107,6 +109,6 @@ export class KafkaServer {
 function createFetchResources({ world, config }: BrokerContext): FetchResources {
   return {
     buffers: new BufferPool(world.clock),
-    fetchSessions: new FetchSessions(world, sessionSlots(config.properties)),
+    fetchSessions: new FetchSessionCache(world, sessionSlots(config.properties)),
   }
 }

@@ -18,8 +18,8 @@ import { decode } from '@millrace/codec'
 import { type Acl, Operation, ResourceType } from '@millrace/security'
 import { expect, test, vi } from 'vitest'
 import { API_TABLE } from '../src/api-table.ts'
-import { everyone } from '../src/access/access.ts'
-import { subjectsOf } from '../src/access/administrative-requests.ts'
+import { allowAll } from '../src/access/access.ts'
+import { auditSubjects } from '../src/access/administrative-requests.ts'
 import { Permissions } from '../src/access/permissions.ts'
 import { FakeGroups } from './fake-groups.ts'
 import {
@@ -134,8 +134,8 @@ test('a fetch session loses the topics that a new ACL denies', () => {
   const { broker, connect } = controlled([['allow', Operation.READ, 'open']])
   const client = connect()
   const errorOf = (sessionId: number, sessionEpoch: number): readonly (number | undefined)[] => {
-    const places = sessionEpoch === 0 ? [{ topic: 'open' }] : []
-    const answer = client.ask(FetchApi, 12, fetchRequest(places, { sessionId, sessionEpoch, maxWaitMs: 0 }))
+    const positions = sessionEpoch === 0 ? [{ topic: 'open' }] : []
+    const answer = client.ask(FetchApi, 12, fetchRequest(positions, { sessionId, sessionEpoch, maxWaitMs: 0 }))
     return [answer.sessionId, answer.responses[0]?.partitions[0]?.errorCode]
   }
   const [sessionId = 0, first] = errorOf(0, 0)
@@ -193,7 +193,7 @@ test('until a node has read the metadata log it decides nothing, but says which 
 })
 
 test('every API is checked, except those that clients need before they can log in', () => {
-  const unchecked = API_TABLE.filter(({ access }) => access === everyone).map(({ api }) => api.name)
+  const unchecked = API_TABLE.filter(({ access }) => access === allowAll).map(({ api }) => api.name)
   expect(unchecked).toEqual(['SaslHandshake', 'ApiVersions', 'SaslAuthenticate'])
 })
 
@@ -206,14 +206,14 @@ test.each([
   const ids = Array.from({ length: 100_000 }, (_, at) => String(at))
   const isAllowed = (_operation: Operation, id: string): boolean => id !== '7'
   const permissions = { mayGroup: isAllowed, mayTransactionalId: isAllowed } as never
-  const verdict = access({ request: { [field]: ids }, version: 0, permissions, services: {} as never })
+  const verdict = access({ request: { [field]: ids }, version: 0, permissions, deps: {} as never })
   expect((verdict as { request: Record<string, unknown> }).request[field]).toHaveLength(ids.length - 1)
 })
 
 test('the audit log knows what administrative requests change, and never the values', () => {
   const api = { key: 51 } as Api
   const upsertions = [{ name: 'ann', mechanism: 1, iterations: 4096, salt: 'salty', saltedPassword: 'hush' }]
-  expect(subjectsOf(api, { deletions: [], upsertions })).toEqual(['User:ann'])
+  expect(auditSubjects(api, { deletions: [], upsertions })).toEqual(['User:ann'])
 })
 
 test('a page of all topics checks the ACLs of its own topics only, and its cursor names the next visible one', () => {
@@ -223,7 +223,7 @@ test('a page of all topics checks the ACLs of its own topics only, and its curso
     ['deny', Operation.DESCRIBE, 't3001'],
   ])
   for (const name of names) broker.image.addTopic(name, [{}])
-  const checked = vi.spyOn(Permissions.prototype, 'sees')
+  const checked = vi.spyOn(Permissions.prototype, 'canDescribe')
   const cursor = { topicName: 't1000', partitionIndex: 1 }
   const page = connect().ask(DescribeTopicPartitionsApi, 0, { topics: [], responsePartitionLimit: 2000, cursor })
   expect(page.topics.map(({ name }) => name)).toEqual(names.slice(0, 2001))

@@ -3,7 +3,7 @@ import type { Clock, World } from '@millrace/base'
 import { BrokerFailures, ProducerIdBlocks } from '@millrace/broker'
 import type { BrokerConfig, BrokerContext, ControllerLink, ForwardRequest, Groups, Replicas } from '@millrace/broker'
 import { BufferPool } from '../src/fetch/buffer-pool.ts'
-import { FetchSessions, sessionSlots } from '../src/fetch/fetch-sessions.ts'
+import { FetchSessionCache, sessionSlots } from '../src/fetch/fetch-session-cache.ts'
 import { FakeImage } from './fake-image.ts'
 import { FakeSharePartitions } from './fake-share-partitions.ts'
 import { FakeTransactions } from './fake-transactions.ts'
@@ -46,16 +46,16 @@ export class FakeController implements ControllerLink {
 
 /** A broker that coordinates no groups. */
 const NO_GROUPS: Groups = {
-  ask: ({ failed }) => {
+  submit: ({ failed }) => {
     failed(ErrorCode.NOT_COORDINATOR)
     return () => {}
   },
-  askInTransaction: ({ failed }) => {
+  submitInTransaction: ({ failed }) => {
     failed(ErrorCode.NOT_COORDINATOR)
     return () => {}
   },
   partitionOf: () => 17,
-  homeOf: () => null,
+  coordinatorPartition: () => null,
   list: () => [],
   view: () => ErrorCode.COORDINATOR_NOT_AVAILABLE,
   views: () => [],
@@ -91,7 +91,7 @@ export class FakeBroker implements BrokerContext {
   readonly sharePartitions: FakeSharePartitions
   /** Returned buffers are overwritten, so that a late access makes a test fail. */
   readonly buffers: BufferPool
-  readonly fetchSessions: FetchSessions
+  readonly fetchSessions: FetchSessionCache
   readonly failures: BrokerFailures
   readonly clock: Clock
   readonly brokerId = 1
@@ -103,7 +103,7 @@ export class FakeBroker implements BrokerContext {
     this.world = world
     this.controller = new FakeController(world)
     this.producerIds = new ProducerIdBlocks(this.controller)
-    this.fetchSessions = new FetchSessions(world, sessionSlots(new Map(Object.entries(properties))))
+    this.fetchSessions = new FetchSessionCache(world, sessionSlots(new Map(Object.entries(properties))))
     this.buffers = new BufferPool(world.clock, { onReturn: (buffer) => buffer.fill(0xdd) })
     this.config = brokerConfig(1, { properties: new Map(Object.entries(properties)), ...change })
     this.image.addBroker(1)

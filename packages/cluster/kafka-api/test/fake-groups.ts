@@ -16,21 +16,21 @@ export class FakeGroups implements Groups {
   /** What this broker knows about every group. */
   group: GroupView | null = null
 
-  ask<R>(question: GroupCall<R>): () => void {
+  submit<R>(question: GroupCall<R>): () => void {
     if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
     else question.failed(this.error)
     return () => void this.dropped++
   }
 
-  askInTransaction<R>(question: GroupCall<R>): () => void {
-    return this.ask(question)
+  submitInTransaction<R>(question: GroupCall<R>): () => void {
+    return this.submit(question)
   }
 
   partitionOf(): number {
     return 17
   }
 
-  homeOf(): null {
+  coordinatorPartition(): null {
     return null
   }
 

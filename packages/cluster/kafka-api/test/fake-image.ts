@@ -80,7 +80,7 @@ export class FakeImage implements ClusterImage {
         lostFromEpoch: 0,
         lostToEpoch: 0,
         keptEpochs: [],
-        doubtEpoch: 0,
+        suspectEpoch: 0,
         uncompared: [],
         rebuilding: [],
         ...change,
@@ -130,7 +130,7 @@ export class FakeImage implements ClusterImage {
     return new Map(of.map(([key, settings]) => [key.slice(kind.length + 1), settings]))
   }
 
-  partitionsThatAre(condition: PartitionCondition): PartitionSet {
+  partitionsByCondition(condition: PartitionCondition): PartitionSet {
     const holds = ({ leader, replicas, addingReplicas, removingReplicas, elr }: PartitionImage): boolean =>
       ({
         leaderless: leader === -1,

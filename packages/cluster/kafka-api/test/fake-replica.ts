@@ -24,7 +24,7 @@ import {
   nextOffset,
   setBaseOffset,
   setLeaderEpoch,
-  stampLogAppendTime,
+  setLogAppendTime,
 } from '@millrace/records'
 import type { EpochEnd, LogSlice, TimestampHit } from '@millrace/storage'
 import type { ProducerView } from '@millrace/transactions'
@@ -39,6 +39,7 @@ export class FakeReplica implements Replica {
   readonly topicId: Uuid
   readonly topic: string
   readonly partition: number
+  readonly produced: this = this
   readonly batches: Uint8Array[] = []
   copied: Replica['copied'] = {
     isLoading: false,
@@ -69,7 +70,7 @@ export class FakeReplica implements Replica {
   producers: ProducerView[] = []
   aborted: AbortedTransaction[] = []
   /** The transactions of the batches, in their order. */
-  readonly produced: ProducedTransaction[] = []
+  readonly producedTransactions: ProducedTransaction[] = []
   /** Where the oldest open transaction begins. */
   firstOpenOffset = Infinity
   lag = 0
@@ -93,7 +94,7 @@ export class FakeReplica implements Replica {
   /** Transactions need no confirmation. */
   readonly transactions: ReplicaTransactions & CoordinatedTransactions = {
     append: (batch, acks, answer, transaction) => {
-      this.produced.push(transaction)
+      this.producedTransactions.push(transaction)
       this.append(batch, acks, answer)
     },
     confirm: (_producer, _transaction, done) => done(ErrorCode.NONE),
@@ -105,6 +106,9 @@ export class FakeReplica implements Replica {
       this.append(batch, -1, (error) => done(error))
     },
   }
+
+  /** It keeps views of the batches. */
+  hasStaged = true
 
   /** Tests change the fields directly, so it compares them. */
   get revision(): number {
@@ -123,7 +127,7 @@ export class FakeReplica implements Replica {
     return this.batches.reduce((sum, { length }) => sum + length, 0)
   }
 
-  waits(done: () => void): boolean {
+  awaitDrain(done: () => void): boolean {
     this.behind?.push(done)
     return this.behind !== null
   }
@@ -137,14 +141,14 @@ export class FakeReplica implements Replica {
     setBaseOffset(batch, 0, this.endOffset)
     setLeaderEpoch(batch, 0, this.leaderEpoch)
     const stampMs = this.logAppendTime ? this.world.clock.wallMs() : -1
-    if (this.logAppendTime) stampLogAppendTime(batch, 0, stampMs)
+    if (this.logAppendTime) setLogAppendTime(batch, 0, stampMs)
     this.batches.push(batch)
     const base = baseOffset(batch, 0)
     const end = nextOffset(batch, 0)
-    const tell = (): void => answer(ErrorCode.NONE, base, this.logStart, stampMs)
+    const notify = (): void => answer(ErrorCode.NONE, base, this.logStart, stampMs)
     this.world.timers.endOfTurn(() => {
-      if (acks === 1 || (acks === -1 && this.hasNoFollowers)) tell()
-      else if (acks === -1) this.waiting.push({ end, run: tell })
+      if (acks === 1 || (acks === -1 && this.hasNoFollowers)) notify()
+      else if (acks === -1) this.waiting.push({ end, run: notify })
       if (this.hasNoFollowers) this.replicate()
     })
   }

@@ -145,6 +145,10 @@ export class FakeSharePartitions implements SharePartitions {
     return 30_000
   }
 
+  deliveries(): [] {
+    return []
+  }
+
   mayRenew(): boolean {
     return this.allowsRenewal
   }

@@ -15,13 +15,13 @@ export class FakeTransactions implements Transactions {
   listed: readonly TransactionView[] | ErrorCode = []
   readonly markers: WriteTxnMarkersRequest[] = []
 
-  ask<R>(question: TransactionCall<R>): () => void {
+  submit<R>(question: TransactionCall<R>): () => void {
     if (this.error === ErrorCode.NONE) this.asked.push(question.request((response) => question.completed(response)))
     else question.failed(this.error)
     return () => {}
   }
 
-  homeOf(): PartitionImage | null {
+  coordinatorPartition(): PartitionImage | null {
     return this.home
   }
 

@@ -159,10 +159,10 @@ export interface FetchChange {
   readonly sessionId?: number
   readonly sessionEpoch?: number
   readonly rackId?: string
-  readonly forgotten?: readonly FetchPlace[]
+  readonly forgotten?: readonly FetchPosition[]
 }
 
-export interface FetchPlace {
+export interface FetchPosition {
   readonly topic: string
   readonly partition?: number
   readonly offset?: number
@@ -171,7 +171,7 @@ export interface FetchPlace {
   readonly maxBytes?: number
 }
 
-export function fetchRequest(places: readonly FetchPlace[], { forgotten = [], ...change }: FetchChange = {}) {
+export function fetchRequest(positions: readonly FetchPosition[], { forgotten = [], ...change }: FetchChange = {}) {
   return {
     clusterId: null,
     replicaId: -1,
@@ -189,7 +189,7 @@ export function fetchRequest(places: readonly FetchPlace[], { forgotten = [], ..
     })),
     rackId: '',
     ...change,
-    topics: places.map(({ topic, partition = 0, offset = 0, epoch = -1, lastEpoch = -1, maxBytes = 1_000_000 }) => ({
+    topics: positions.map(({ topic, partition = 0, offset = 0, epoch = -1, lastEpoch = -1, maxBytes = 1_000_000 }) => ({
       topic,
       topicId: idOf(topic),
       partitions: [
@@ -249,8 +249,8 @@ export function fetchedPartitions({ responses }: FetchResponse): FetchedPartitio
 /** Sends a Fetch request and returns its partitions. */
 export function fetch(
   client: TestClient,
-  places: readonly FetchPlace[],
+  positions: readonly FetchPosition[],
   { version = 11, ...change }: FetchChange & { version?: number } = {},
 ): FetchedPartition[] {
-  return fetchedPartitions(client.ask(FetchApi, version, fetchRequest(places, change), 5000))
+  return fetchedPartitions(client.ask(FetchApi, version, fetchRequest(positions, change), 5000))
 }

@@ -54,14 +54,14 @@ function controlled() {
   const withShard = (): ShardHarness => {
     const shard = new ShardHarness()
     for (const name of BOTH) shard.topics.set(name, 2)
-    groups.ask = <R>(call: GroupCall<R>) => {
+    groups.submit = <R>(call: GroupCall<R>) => {
       call.completed(shard.ask<R>((reply) => call.request(reply)).response)
       return () => {}
     }
     return shard
   }
   const respondWith = (response: object, before: () => void = () => {}): void => {
-    groups.ask = <R>(call: GroupCall<R>) => {
+    groups.submit = <R>(call: GroupCall<R>) => {
       before()
       call.completed(response as R)
       return () => {}

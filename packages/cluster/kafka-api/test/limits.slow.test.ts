@@ -16,7 +16,7 @@ import {
 import { decode } from '@millrace/codec'
 import { testWorld } from '@millrace/sim-world'
 import { describe, expect, test } from 'vitest'
-import { FetchSessions, sessionSlots } from '../src/fetch/fetch-sessions.ts'
+import { FetchSessionCache, sessionSlots } from '../src/fetch/fetch-session-cache.ts'
 import type { ServingListener } from '../src/kafka-listener.ts'
 import { groupHarness } from './fake-groups.ts'
 import { batch, fetchedPartitions, fetchRequest, harness, produce, produceRequest, setTopicSetting } from './harness.ts'
@@ -92,8 +92,8 @@ describe('the memory of a listener', () => {
     const { responseBudget } = listener as ServingListener
     const found = (used: number): number => {
       responseBudget.charge(used)
-      const places = replicas.map(({ partition }) => ({ topic: 't', partition }))
-      const answer = client.ask(FetchApi, 11, fetchRequest(places))
+      const positions = replicas.map(({ partition }) => ({ topic: 't', partition }))
+      const answer = client.ask(FetchApi, 11, fetchRequest(positions))
       responseBudget.release(used)
       return fetchedPartitions(answer).filter(({ records }) => (records?.length ?? 0) > 0).length
     }
@@ -116,7 +116,7 @@ test('a page of DescribeTopicPartitions has 2,000 partitions, whatever the clien
 
 test('fetch sessions are 1,000, with 300,000 partitions together', () => {
   const create = (count: number, partitions: number): number => {
-    const sessions = new FetchSessions(testWorld(), sessionSlots(new Map()))
+    const sessions = new FetchSessionCache(testWorld(), sessionSlots(new Map()))
     for (let at = 0; at < count; at++) sessions.create({ partitions, usesTopicIds: true })
     return sessions.size
   }
@@ -149,9 +149,9 @@ test('a thousand topics at a time are created because clients asked for them', (
 test('the coordinator learns how much it would keep of a member before it takes the member', () => {
   const { client, groups } = groupHarness()
   const kept: (number | undefined)[] = []
-  const ask = groups.ask.bind(groups)
-  groups.ask = (question) => {
-    kept.push(question.keptBytes)
+  const ask = groups.submit.bind(groups)
+  groups.submit = (question) => {
+    kept.push(question.retainedBytes)
     return ask(question)
   }
   const member = { groupId: 'g', memberId: 'm', groupInstanceId: null, protocolType: 'consumer' }

@@ -193,7 +193,7 @@ describe('an answer has a limit, and clients ask again for the rest', () => {
 })
 
 describe('a request with too many list elements', () => {
-  test('gets an error if its response has a place for one', () => {
+  test('gets an error if its response has a field for one', () => {
     const { connect } = harness()
     const names = many('x', MAX_REQUEST_ELEMENTS + 1)
     const client = connect()

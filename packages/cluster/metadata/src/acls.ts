@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Acl, CLUSTER_NAME, matchesFilter, ResourceType } from '@millrace/security'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, Outcome, RequestOf, ResponseOf } from './requests.ts'
@@ -16,7 +16,7 @@ export function createAcls(
 ): Decision<ResponseOf<'createAcls'>> {
   const records: MetadataRecord[] = []
   const response = acls.map((acl): Outcome => {
-    const problem = problemOf(acl)
+    const problem = aclProblem(acl)
     if (problem !== null) return { error: ErrorCode.INVALID_REQUEST, message: problem }
     if (!state.acls.has(acl)) records.push(aclRecord(acl))
     return succeeded
@@ -24,7 +24,7 @@ export function createAcls(
   return { records: withSecurityLevel(state, records), response }
 }
 
-function problemOf({ resourceType, resourceName, principal, host }: Acl): string | null {
+function aclProblem({ resourceType, resourceName, principal, host }: Acl): string | null {
   if (resourceName === '') return 'the name of the resource is empty'
   if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME)
     return `the only resource of the type cluster is ${CLUSTER_NAME}`

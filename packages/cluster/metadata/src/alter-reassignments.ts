@@ -1,9 +1,16 @@
 import { ErrorCode } from '@millrace/base'
 import type { PartitionImage } from './image.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { isFirstMention, Rejected, succeeded } from './outcome.ts'
-import type { Parts } from './parts.ts'
-import { type Assignment, isReassigning, originOf, settled, targetOf, towards } from './reassignment.ts'
+import type { SplitDecision } from './split-decision.ts'
+import {
+  type Assignment,
+  isReassigning,
+  originalReplicas,
+  stableAssignment,
+  targetReplicas,
+  beginReassignment,
+} from './reassignment.ts'
 import type { ResponseOf, RequestOf, Reassignment, ReassignmentResult } from './requests.ts'
 import { PartitionDecider } from './partition-decider.ts'
 import { newReplicasProblem } from './placement.ts'
@@ -18,16 +25,16 @@ import type { ImageState } from './state.ts'
  * allow a cancellation that removes the only complete copy.
  */
 export function* alterReassignments(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   { partitions, mayChangeFactor }: RequestOf<'alterReassignments'>,
-): Parts<ResponseOf<'alterReassignments'>> {
+): SplitDecision<ResponseOf<'alterReassignments'>> {
   const decider = new PartitionDecider(state, config.properties)
   const response: ReassignmentResult[] = []
   const decided = new Set<string>()
-  const records = yield* divider.each(partitions, (wanted) => {
+  const records = yield* splitter.each(partitions, (wanted) => {
     const { topic, partition } = wanted
     try {
-      const found = existing(state, wanted)
+      const found = requirePartition(state, wanted)
       if (!isFirstMention(decided, found))
         throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this partition twice')
       const record = reassign(decider, found, assignmentFor(state, found, wanted, mayChangeFactor))
@@ -41,7 +48,7 @@ export function* alterReassignments(
   return { records, response }
 }
 
-function existing(state: ImageState, { topic, partition }: Reassignment): PartitionImage {
+function requirePartition(state: ImageState, { topic, partition }: Reassignment): PartitionImage {
   const found = state.topicByName(topic)?.partitions[partition]
   if (found !== undefined) return found
   throw new Rejected(
@@ -58,17 +65,17 @@ function assignmentFor(
   mayChangeFactor: boolean,
 ): Assignment {
   if (replicas === null) {
-    if (isReassigning(partition)) return settled(originOf(partition))
+    if (isReassigning(partition)) return stableAssignment(originalReplicas(partition))
     throw new Rejected(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'no reassignment of this partition is in progress')
   }
   checkTarget(state, partition, replicas)
-  const factor = targetOf(partition).length
+  const factor = targetReplicas(partition).length
   if (!mayChangeFactor && replicas.length !== factor)
     throw new Rejected(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       `the replication factor would change from ${factor} to ${replicas.length}, which the request does not allow`,
     )
-  return towards(partition, replicas)
+  return beginReassignment(partition, replicas)
 }
 
 /** As in Kafka a broker of the target may be fenced. The reassignment then waits until it is back, or until it is cancelled. */
@@ -88,14 +95,17 @@ function checkTarget(state: ImageState, { replicas }: PartitionImage, target: re
 
 /** The reassignments in progress, by topic. */
 export function* listReassignments(
-  { state, divider }: MachineContext,
+  { state, splitter }: MachineContext,
   { topics }: RequestOf<'listReassignments'>,
-): Parts<ResponseOf<'listReassignments'>> {
+): SplitDecision<ResponseOf<'listReassignments'>> {
   const response: PartitionImage[] = []
-  const records = yield* divider.each(topics === null ? state.partitionsThatAre('reassigning') : named(), (one) => {
-    if (isReassigning(one)) response.push(one)
-    return null
-  })
+  const records = yield* splitter.each(
+    topics === null ? state.partitionsByCondition('reassigning') : named(),
+    (one) => {
+      if (isReassigning(one)) response.push(one)
+      return null
+    },
+  )
   return { records, response }
 
   function* named(): Iterable<PartitionImage> {

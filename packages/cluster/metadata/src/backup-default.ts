@@ -6,9 +6,9 @@ import { configRecord } from './snapshot.ts'
 const RESOURCE = { kind: 'broker', name: 'founding' } as const
 
 /** One of the first records of a new cluster. */
-export const FOUNDED_WITH_BACKUPS: MetadataRecord = configRecord(RESOURCE, 'backups', 'true')
+export const CREATED_WITH_BACKUPS: MetadataRecord = configRecord(RESOURCE, 'backups', 'true')
 
-/** Whether the cluster was founded by a release with restore points, so that they cover all topics by default. */
-export function isFoundedWithBackups(image: Pick<ClusterImage, 'configs'>): boolean {
+/** Whether the cluster was created by a release with restore points, so that they cover all topics by default. */
+export function wasCreatedWithBackups(image: Pick<ClusterImage, 'configs'>): boolean {
   return image.configs(RESOURCE).has('backups')
 }

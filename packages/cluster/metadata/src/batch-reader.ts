@@ -53,7 +53,7 @@ export class BatchReader {
       this.queuedBytes -= part.length
       taken.push(part)
     }
-    const bytes = concatenated(taken)
+    const bytes = concat(taken)
     // Each element needs at least one byte, so the number of bytes limits the number of elements.
     this.reader = new Reader(bytes, { maxElements: bytes.length })
     return canContinue
@@ -61,7 +61,7 @@ export class BatchReader {
 }
 
 /** The parts as one array. A single part is not copied. */
-export function concatenated(parts: readonly Uint8Array[]): Uint8Array {
+export function concat(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) return parts[0] as Uint8Array
   const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
   let at = 0

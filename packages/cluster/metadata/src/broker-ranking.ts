@@ -1,11 +1,10 @@
-import type { Random } from '@millrace/base'
-import { Heap, type HeapEntry } from './heap.ts'
+import { getOrInsert, Heap, type Random } from '@millrace/base'
 
 /** A broker that may get new replicas. */
 export interface RankedBroker {
   readonly id: number
   readonly rack: string | null
-  /** 2: active, with room for new replicas. 1: active. 0: neither. */
+  /** 2: active, with space for new replicas. 1: active. 0: neither. */
   readonly fitness: number
   /** The partitions of the whole cluster whose first replica it has. */
   readonly leaders: number
@@ -13,11 +12,11 @@ export interface RankedBroker {
 }
 
 /** Few enough to be small integers for the engine. */
-const LOTS = 2 ** 30
+const TIE_BREAKER_RANGE = 2 ** 30
 
 /**
  * Chooses brokers for the replicas of one topic after the other, by these rules in this order:
- * - Active brokers with room on their disks come first, then active ones with full disks, then inactive ones, which never lead.
+ * - Active brokers with space on their disks come first, then active ones with full disks, then inactive ones, which never lead.
  * - Replicas of a partition are in different racks if possible. A broker without a rack counts as a rack of its own.
  * - The topic's leaders, and then its replicas, are distributed evenly over the brokers.
  * - Then the broker with the fewest leaders or replicas in the whole cluster is chosen.
@@ -30,17 +29,27 @@ export class BrokerRanking {
   comparisons = 0
   private readonly random: Random
   private readonly byId = new Map<number, Candidate>()
-  private readonly leaders = new Heap<Candidate>((a, b) => this.asLeaders(a, b))
-  private readonly racks = new Heap<Rack>((a, b) => this.asFollowers(a.brokers.first, b.brokers.first))
+  private readonly leaders = new Heap<Candidate>(
+    (a, b) => this.compareAsLeaders(a, b),
+    (one, index) => (one.leaderIndex = index),
+  )
+  private readonly racks = new Heap<Rack>(
+    (a, b) => this.compareAsFollowers(bestBroker(a), bestBroker(b)),
+    (rack, index) => (rack.index = index),
+  )
   /** The brokers with replicas of the current topic. */
   private used: Candidate[] = []
 
   constructor(brokers: readonly RankedBroker[], random: Random) {
     this.random = random
     for (const inRack of Map.groupBy(brokers, ({ id, rack }) => rack ?? id).values()) {
-      const rack: Rack = { chosen: 0, brokers: new Heap((a, b) => this.asFollowers(a, b)), entry: null }
+      const followers = new Heap<Candidate>(
+        (a, b) => this.compareAsFollowers(a, b),
+        (one, index) => (one.followerIndex = index),
+      )
+      const rack: Rack = { chosen: 0, brokers: followers, index: -1 }
       for (const broker of inRack) this.add(broker, rack)
-      rack.entry = this.racks.add(rack)
+      this.racks.push(rack)
     }
   }
 
@@ -52,8 +61,7 @@ export class BrokerRanking {
       for (const id of replicas) {
         const one = this.byId.get(id)
         if (one === undefined) continue
-        let share = shares.get(one)
-        if (share === undefined) shares.set(one, (share = { leaders: 0, replicas: 0 }))
+        const share = getOrInsert(shares, one, () => ({ leaders: 0, replicas: 0 }))
         share.replicas++
         if (id === replicas[0]) share.leaders++
       }
@@ -66,7 +74,7 @@ export class BrokerRanking {
     const chosen: Candidate[] = []
     while (chosen.length < factor) {
       const leads = chosen.length === 0
-      const one = leads ? this.leaders.first : this.racks.first.brokers.first
+      const one = leads ? (this.leaders.peek() as Candidate) : bestBroker(this.racks.peek() as Rack)
       chosen.push(one)
       if (one.replicas === 0) this.used.push(one)
       if (leads) {
@@ -75,7 +83,7 @@ export class BrokerRanking {
       }
       one.replicas++
       one.clusterReplicas++
-      one.lot = this.random.below(LOTS)
+      one.tieBreaker = this.random.below(TIE_BREAKER_RANGE)
       one.isChosen = true
       one.rack.chosen++
       this.changed(one)
@@ -93,13 +101,13 @@ export class BrokerRanking {
       replicas: 0,
       clusterLeaders: leaders,
       clusterReplicas: replicas,
-      lot: this.random.below(LOTS),
+      tieBreaker: this.random.below(TIE_BREAKER_RANGE),
       isChosen: false,
-      asLeader: null,
-      inRack: null,
+      leaderIndex: -1,
+      followerIndex: -1,
     }
-    one.asLeader = this.leaders.add(one)
-    one.inRack = rack.brokers.add(one)
+    this.leaders.push(one)
+    rack.brokers.push(one)
     this.byId.set(id, one)
   }
 
@@ -109,31 +117,31 @@ export class BrokerRanking {
     this.changed(one)
   }
 
-  private changed({ asLeader, inRack, rack }: Candidate): void {
-    this.leaders.changed(asLeader as HeapEntry<Candidate>)
-    rack.brokers.changed(inRack as HeapEntry<Candidate>)
-    this.racks.changed(rack.entry as HeapEntry<Rack>)
+  private changed({ leaderIndex, followerIndex, rack }: Candidate): void {
+    this.leaders.update(leaderIndex)
+    rack.brokers.update(followerIndex)
+    this.racks.update(rack.index)
   }
 
   private release(one: Candidate): void {
     one.isChosen = false
     one.rack.chosen--
-    one.rack.brokers.lowered(one.inRack as HeapEntry<Candidate>)
-    this.racks.lowered(one.rack.entry as HeapEntry<Rack>)
+    one.rack.brokers.siftUp(one.followerIndex)
+    this.racks.siftUp(one.rack.index)
   }
 
-  private asLeaders(a: Candidate, b: Candidate): number {
+  private compareAsLeaders(a: Candidate, b: Candidate): number {
     this.comparisons++
     return (
       b.fitness - a.fitness ||
       a.leaders - b.leaders ||
       a.clusterLeaders - b.clusterLeaders ||
       byReplicas(a, b) ||
-      a.lot - b.lot
+      a.tieBreaker - b.tieBreaker
     )
   }
 
-  private asFollowers(a: Candidate, b: Candidate): number {
+  private compareAsFollowers(a: Candidate, b: Candidate): number {
     this.comparisons++
     if (a.isChosen !== b.isChosen) return a.isChosen ? 1 : -1
     return (
@@ -141,9 +149,13 @@ export class BrokerRanking {
       a.rack.chosen - b.rack.chosen ||
       byReplicas(a, b) ||
       b.clusterLeaders - a.clusterLeaders ||
-      a.lot - b.lot
+      a.tieBreaker - b.tieBreaker
     )
   }
+}
+
+function bestBroker(rack: Rack): Candidate {
+  return rack.brokers.peek() as Candidate
 }
 
 function byReplicas(a: Candidate, b: Candidate): number {
@@ -163,16 +175,17 @@ interface Candidate extends Share {
   clusterLeaders: number
   clusterReplicas: number
   /** Decides between equals. It is drawn again with each replica, so that the same brokers do not always share partitions. */
-  lot: number
+  tieBreaker: number
   /** It has a replica of the current partition. */
   isChosen: boolean
-  asLeader: HeapEntry<Candidate> | null
-  inRack: HeapEntry<Candidate> | null
+  /** Its indexes in the heap of leaders and in that of its rack. */
+  leaderIndex: number
+  followerIndex: number
 }
 
 interface Rack {
   /** Its replicas of the current partition. */
   chosen: number
   readonly brokers: Heap<Candidate>
-  entry: HeapEntry<Rack> | null
+  index: number
 }

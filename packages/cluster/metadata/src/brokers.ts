@@ -1,16 +1,16 @@
 import { ErrorCode, isUuid } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
-import { departures } from './departures.ts'
-import { outdatedDirectories, updatedStamps, stampsAfter } from './directory-stamps.ts'
-import { type BrokerImage, type PartitionImage, UNASSIGNED } from './image.ts'
+import { removeFromIsrs } from './departures.ts'
+import { outdatedDirectories, mergeGenerations, nextGenerations } from './directory-generations.ts'
+import { type BrokerImage, type PartitionImage, partitionKey, UNASSIGNED } from './image.ts'
 import { logDirRecords } from './log-dirs.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { isOffline, withOffline } from './offline-directories.ts'
 import { Rejected, succeeded } from './outcome.ts'
-import type { Parts, PartSteps } from './parts.ts'
+import type { SplitDecision, PartSteps } from './split-decision.ts'
 import type { RequestedChange } from './requested-change.ts'
 import type { MetadataRecord } from './records.ts'
-import type { ResponseOf, RequestOf, Decision, Outcome, RegisterBroker, ReplicaName } from './requests.ts'
+import type { ResponseOf, RequestOf, Decision, Outcome, RegisterBroker } from './requests.ts'
 import { PartitionDecider, isActive } from './partition-decider.ts'
 
 /** The oldest inter-node protocol that this release accepts. */
@@ -22,7 +22,7 @@ export const PEER_LISTENER = 'PEER'
 const UNSEEN_PRODUCER_IDS = 1_000_000_000
 
 /** The endpoint of a broker for other nodes. A listener for clients can have the same name. That one comes first in the list. */
-export function peerEndpointOf<E extends { readonly name: string }>(endpoints: readonly E[]): E | undefined {
+export function findPeerEndpoint<E extends { readonly name: string }>(endpoints: readonly E[]): E | undefined {
   return endpoints.findLast(({ name }) => name === PEER_LISTENER)
 }
 
@@ -33,7 +33,7 @@ export function peerEndpointOf<E extends { readonly name: string }>(endpoints: r
 export function* registerBroker(
   context: MachineContext,
   request: RequestOf<'registerBroker'>,
-): Parts<ResponseOf<'registerBroker'>> {
+): SplitDecision<ResponseOf<'registerBroker'>> {
   const old = context.state.brokers.get(request.brokerId)
   if (old !== undefined && old.incarnationId === request.incarnationId)
     return { records: skippedProducerIds(context, request), response: { ...succeeded, brokerEpoch: old.epoch } }
@@ -46,7 +46,7 @@ export function* registerBroker(
   if (old !== undefined) yield* fenceFirst(context, old)
   const used = new Set<Uuid>()
   const changes = yield* partitionChanges(context, { ...request, outdated }, old, used)
-  const stamps = stampsAfter(request, old, used)
+  const stamps = nextGenerations(request, old, used)
   const records = [
     registration(request, { stamps, outdated }),
     ...logDirRecords(context.state, request.brokerId, request.disks?.logDirs ?? []),
@@ -57,12 +57,12 @@ export function* registerBroker(
 }
 
 /**
- * Fences a broker before a divided decision withdraws the trust in its replicas. If the decision ends half way, the next controller would
+ * Fences a broker before a split decision withdraws the trust in its replicas. If the decision ends half way, the next controller would
  * otherwise elect the broker where it was the last leader, and discard what only other replicas have.
  */
 function* fenceFirst(context: MachineContext, broker: BrokerImage): Generator<readonly MetadataRecord[], void, void> {
-  if (!context.divider.divides || broker.fenced) return
-  yield* context.divider.endPart(yield* brokerRecords(context, broker, { ...broker, fenced: true }))
+  if (!context.splitter.splits || broker.fenced) return
+  yield* context.splitter.endPart(yield* brokerRecords(context, broker, { ...broker, fenced: true }))
 }
 
 /** A broker that knows of more producer ids than the metadata proves that these were lost, for example after a restore from backup. */
@@ -82,7 +82,7 @@ function checkRegistration({ state }: MachineContext, request: RegisterBroker, o
   if (directories.length === 0) reject('no log directory is online')
   if (!directories.every((id) => isUuid(id) && id !== UNASSIGNED) || new Set(directories).size !== directories.length)
     reject('the directory ids must be valid and all different')
-  if (peerEndpointOf(endpoints) === undefined)
+  if (findPeerEndpoint(endpoints) === undefined)
     reject(`the endpoint ${PEER_LISTENER}, where other nodes connect, is missing`)
   if (endpoints.some(({ host, port }) => host === '' || !(port > 0 && port <= 65535)))
     reject('an endpoint has no host or no valid port')
@@ -134,7 +134,7 @@ function registration(request: RegisterBroker, known: Pick<BrokerImage, 'stamps'
 /** Adds the directories in which the broker had replicas to `used`. */
 // oxlint-disable-next-line max-params -- one pass over the partitions has two results.
 function partitionChanges(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   request: RegisterBroker & { readonly outdated: readonly Uuid[] },
   old: BrokerImage | undefined,
   used: Set<Uuid>,
@@ -149,7 +149,7 @@ function partitionChanges(
     fenced: true,
     shuttingDown: false,
   }
-  const damaged = new Set(request.damaged.map(nameOf))
+  const damaged = new Set(request.damaged.map(partitionKey))
   const itself = new Set([brokerId])
   // In page-cache mode records may be lost, unless the old incarnation stopped cleanly.
   const fromMemory = old?.flushMode === 'pagecache'
@@ -160,16 +160,13 @@ function partitionChanges(
     used.add(directory)
     const older = outdated.includes(directory) ? { untrusted: itself, restored: itself } : {}
     // A backup that was made file by file is often damaged, too.
-    if (damaged.size > 0 && damaged.has(nameOf(partition))) return { ...older, untrusted: itself, damaged: itself }
+    if (damaged.size > 0 && damaged.has(partitionKey(partition)))
+      return { ...older, untrusted: itself, damaged: itself }
     // It is also unknown whether an offline directory was closed cleanly.
     const lost = !directories.includes(directory) && (fromMemory || !isOffline(broker, directory))
     return lostMemory || lost ? { ...older, untrusted: itself } : older
   }
-  return divider.each(state.partitionsOf(brokerId), (partition) => decider.change(partition, requested(partition)))
-}
-
-function nameOf({ topicId, partition }: ReplicaName): string {
-  return `${topicId}-${partition}`
+  return splitter.each(state.partitionsOf(brokerId), (partition) => decider.change(partition, requested(partition)))
 }
 
 function directoryOf(partition: PartitionImage, brokerId: number): Uuid {
@@ -179,7 +176,10 @@ function directoryOf(partition: PartitionImage, brokerId: number): Uuid {
 /**
  * Handles what a broker reports and requests in a heartbeat: offline and full directories, fencing and unfencing, a controlled shutdown.
  */
-export function* heartbeat(context: MachineContext, request: RequestOf<'heartbeat'>): Parts<ResponseOf<'heartbeat'>> {
+export function* heartbeat(
+  context: MachineContext,
+  request: RequestOf<'heartbeat'>,
+): SplitDecision<ResponseOf<'heartbeat'>> {
   const broker = context.state.brokers.get(request.brokerId)
   const error = epochError(broker, request.brokerEpoch)
   if (broker === undefined || error !== ErrorCode.NONE)
@@ -195,7 +195,7 @@ export function* heartbeat(context: MachineContext, request: RequestOf<'heartbea
   return { records, response: { error, fenced, shuttingDown, handedOver } }
 }
 
-/** Records the new stamps of a broker's log directories. */
+/** Records the new generations of a broker's log directories. */
 export function stampDirectories(
   { state }: MachineContext,
   request: RequestOf<'stampDirectories'>,
@@ -204,7 +204,7 @@ export function stampDirectories(
   const broker = state.brokers.get(brokerId)
   const error = epochError(broker, brokerEpoch)
   if (broker === undefined || error !== ErrorCode.NONE) return { records: [], response: { error, message: null } }
-  const stamps = updatedStamps(broker.stamps, request.stamps)
+  const stamps = mergeGenerations(broker.stamps, request.stamps)
   const same = { fenced: -1, shuttingDown: -1, directories: null, offlineDirectories: null, fullDirectories: null }
   const value = { brokerId, brokerEpoch, ...same, stamps }
   return { records: stamps === broker.stamps ? [] : [{ name: 'brokerChange', value }], response: succeeded }
@@ -224,7 +224,7 @@ function stateAfter(broker: BrokerImage, request: RequestOf<'heartbeat'>): Broke
   const offline = withOffline(broker.offlineDirectories, request)
   const shuttingDown = broker.shuttingDown || request.wantShutdown
   const fenced = staysFenced(broker, request) || directories.length === 0
-  const fullDirectories = fullOf(broker, request.fullDirectories ?? [])
+  const fullDirectories = findFullDirectories(broker, request.fullDirectories ?? [])
   const same =
     directories === broker.directories &&
     offline === broker.offlineDirectories &&
@@ -233,7 +233,10 @@ function stateAfter(broker: BrokerImage, request: RequestOf<'heartbeat'>): Broke
   return { ...broker, directories, offlineDirectories: offline, fullDirectories, shuttingDown, fenced }
 }
 
-function fullOf({ directories, fullDirectories }: BrokerImage, reported: readonly Uuid[]): readonly Uuid[] {
+function findFullDirectories(
+  { directories, fullDirectories }: BrokerImage,
+  reported: readonly Uuid[],
+): readonly Uuid[] {
   const full = directories.filter((one) => reported.includes(one))
   const same = full.length === fullDirectories.length && full.every((one) => fullDirectories.includes(one))
   return same ? fullDirectories : full
@@ -246,7 +249,7 @@ function staysFenced(broker: BrokerImage, request: RequestOf<'heartbeat'>): bool
   return request.appliedIndex < broker.epoch || request.wantShutdown || broker.shuttingDown
 }
 
-/** The records for a changed broker and for its partitions. `changed` is told of each partition, unless the broker leaves. */
+/** The records for a changed broker and for its partitions. `changed` is notified of each partition, unless the broker leaves. */
 // oxlint-disable-next-line max-params -- only a heartbeat has the last one.
 function* brokerRecords(
   context: MachineContext,
@@ -254,9 +257,9 @@ function* brokerRecords(
   next: BrokerImage,
   changed: ((partition: PartitionImage, record: MetadataRecord) => void) | null = null,
 ): PartSteps {
-  const { state, config, divider } = context
+  const { state, config, splitter } = context
   const change = brokerChange(old, next)
-  if (isActive(old) && !isActive(next)) return [change, ...(yield* departures(context, [next]))]
+  if (isActive(old) && !isActive(next)) return [change, ...(yield* removeFromIsrs(context, [next]))]
   const joins = isActive(next) && !isActive(old)
   const decider = new PartitionDecider(state, config.properties, { brokers: [next] })
   const decide = (partition: PartitionImage): MetadataRecord | null => {
@@ -264,8 +267,8 @@ function* brokerRecords(
     if (record !== null) changed?.(partition, record)
     return record
   }
-  if (joins) return yield* divider.each(state.partitionsOf(old.id), decide, [change])
-  return [change, ...(yield* divider.each(state.partitionsOf(old.id), decide))]
+  if (joins) return yield* splitter.each(state.partitionsOf(old.id), decide, [change])
+  return [change, ...(yield* splitter.each(state.partitionsOf(old.id), decide))]
 }
 
 function brokerChange(old: BrokerImage, next: BrokerImage): MetadataRecord {
@@ -285,19 +288,19 @@ function brokerChange(old: BrokerImage, next: BrokerImage): MetadataRecord {
 }
 
 /** Takes a dead broker out of leaderships and ISRs. */
-export function* fenceBroker(context: MachineContext, request: RequestOf<'fenceBroker'>): Parts<Outcome> {
+export function* fenceBroker(context: MachineContext, request: RequestOf<'fenceBroker'>): SplitDecision<Outcome> {
   const error = epochError(context.state.brokers.get(request.brokerId), request.brokerEpoch)
   const { records } = yield* fenceBrokers(context, { kind: 'fenceBrokers', brokers: [request] })
   return { records, response: { error, message: null } }
 }
 
 /** Takes brokers that were found dead together out of leaderships and ISRs. */
-export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'fenceBrokers'>): Parts<Outcome> {
+export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'fenceBrokers'>): SplitDecision<Outcome> {
   const dead = [...context.state.brokers.values()].filter(
     ({ id, epoch, fenced }) => !fenced && brokers.some((one) => one.brokerId === id && one.brokerEpoch === epoch),
   )
   const fenced = (broker: BrokerImage): BrokerImage => ({ ...broker, fenced: true })
-  const changes = yield* departures(context, dead.map(fenced))
+  const changes = yield* removeFromIsrs(context, dead.map(fenced))
   return { records: [...dead.map((old) => brokerChange(old, fenced(old))), ...changes], response: succeeded }
 }
 
@@ -308,8 +311,8 @@ export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'f
 export function* unregisterBroker(
   context: MachineContext,
   { brokerId }: RequestOf<'unregisterBroker'>,
-): Parts<ResponseOf<'unregisterBroker'>> {
-  const { state, config, divider } = context
+): SplitDecision<ResponseOf<'unregisterBroker'>> {
+  const { state, config, splitter } = context
   const broker = state.brokers.get(brokerId)
   if (broker === undefined)
     return {
@@ -321,7 +324,7 @@ export function* unregisterBroker(
   const gone = { ...broker, fenced: true, directories: [], offlineDirectories: [] }
   const decider = new PartitionDecider(state, config.properties, { brokers: [gone] })
   const records: MetadataRecord[] = [
-    ...(yield* divider.each(state.partitionsOf(brokerId), (partition) => decider.change(partition, { untrusted }))),
+    ...(yield* splitter.each(state.partitionsOf(brokerId), (partition) => decider.change(partition, { untrusted }))),
     ...logDirRecords(state, brokerId, []),
     { name: 'unregisterBroker', value: { brokerId, brokerEpoch: broker.epoch } },
   ]

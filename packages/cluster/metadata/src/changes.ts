@@ -2,10 +2,13 @@ import type { Uuid } from '@millrace/base'
 import type { ClusterImage, ConfigResource, ImageChanges, PartitionImage, TopicImage } from './image.ts'
 import { partitionKey } from './image.ts'
 
+/** Without its state: a thousand states would outlive the young generation, and make full garbage collections frequent. */
+type Changed = Pick<PartitionImage, 'topicId' | 'partition'>
+
 /** Collects what one batch changes. The result is made from the state after the batch. */
-export class ChangeLog {
-  private readonly changed = new Map<number, PartitionImage>()
-  private readonly heads: { readonly topicId: Uuid; readonly partition: number }[] = []
+export class ChangeCollector {
+  private readonly changed = new Map<number, Changed>()
+  private readonly heads: Changed[] = []
   private readonly created = new Set<Uuid>()
   private readonly deleted: TopicImage[] = []
   private readonly brokers = new Set<number>()
@@ -15,13 +18,15 @@ export class ChangeLog {
     this.created.add(id)
   }
 
-  topicDeleted(topic: TopicImage): void {
+  /** The keys of its partitions are consecutive. */
+  topicDeleted(topic: TopicImage, firstKey: number): void {
+    for (let at = 0; at < topic.partitions.length; at++) this.changed.delete(firstKey + at)
     if (!this.created.delete(topic.id)) this.deleted.push(topic)
   }
 
   /** `key` identifies the partition. */
-  partition(key: number, state: PartitionImage): void {
-    this.changed.set(key, state)
+  partition(key: number, { topicId, partition }: Changed): void {
+    this.changed.set(key, { topicId, partition })
   }
 
   head(topicId: Uuid, partition: number): void {
@@ -39,7 +44,7 @@ export class ChangeLog {
   asOf(image: ClusterImage): ImageChanges {
     return {
       all: false,
-      partitions: this.partitionsIn(image),
+      partitions: this.changedPartitions(image),
       createdTopics: [...this.created].map((id) => image.topics.get(id) as TopicImage),
       deletedTopics: this.deleted,
       brokers: [...this.brokers],
@@ -47,10 +52,10 @@ export class ChangeLog {
     }
   }
 
-  private partitionsIn(image: ClusterImage): readonly PartitionImage[] {
-    const changed = [...this.changed.values()].filter(({ topicId }) => image.topics.has(topicId))
+  private changedPartitions(image: ClusterImage): readonly Changed[] {
+    const changed = [...this.changed.values()]
     if (this.heads.length === 0) return changed
-    const withHeads = this.heads.flatMap(({ topicId, partition }) => image.partition(topicId, partition) ?? [])
+    const withHeads = this.heads.filter(({ topicId, partition }) => image.partition(topicId, partition) !== null)
     return [...new Map([...changed, ...withHeads].map((one) => [partitionKey(one), one])).values()]
   }
 }
@@ -69,7 +74,7 @@ export const EVERYTHING: ImageChanges = Object.freeze({
 const CHANGE_BYTES = 64
 
 /** The work of applying an entry, in changed partitions. Its size alone does not tell, because a short record may change thousands. */
-export function applyingWork(payload: Uint8Array, { partitions, deletedTopics }: ImageChanges): number {
+export function applyCost(payload: Uint8Array, { partitions, deletedTopics }: ImageChanges): number {
   const changed = deletedTopics.reduce((sum, topic) => sum + topic.partitions.length, partitions.length)
   return Math.max(1, changed, Math.floor(payload.length / CHANGE_BYTES))
 }

@@ -1,8 +1,8 @@
 import type { Properties } from '@millrace/settings'
 import type { ConfigResource, PartitionImage } from './image.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { PartitionDecider } from './partition-decider.ts'
-import type { PartSteps } from './parts.ts'
+import type { PartSteps } from './split-decision.ts'
 import type { MetadataRecord } from './records.ts'
 import { configRecord } from './snapshot.ts'
 import { droppedTier } from './tiered-topics.ts'
@@ -19,8 +19,8 @@ export interface Altered {
  * The records of changed settings, and of their effects on partitions. With a lower `min.insync.replicas` the high watermark may move past
  * the end of eligible leader replicas, so these leave the ELR first. Partitions without a leader get one after unclean elections are enabled.
  */
-export function* recordsFor(context: MachineContext, altered: ReadonlyMap<string, Altered>): PartSteps {
-  const { state, config, divider } = context
+export function* configChangeRecords(context: MachineContext, altered: ReadonlyMap<string, Altered>): PartSteps {
+  const { state, config, splitter } = context
   const records: MetadataRecord[] = []
   const touched: ConfigResource[] = []
   for (const { resource, next } of altered.values()) {
@@ -34,20 +34,20 @@ export function* recordsFor(context: MachineContext, altered: ReadonlyMap<string
   const decider = new PartitionDecider(state, config.properties, {
     settings: (kind, name) => altered.get(`${kind}/${name}`)?.next ?? null,
   })
-  const before = yield* divider.each(affected(context, touched, 'withElr'), (partition) =>
+  const before = yield* splitter.each(affectedPartitions(context, touched, 'withElr'), (partition) =>
     partition.leader !== -1 && partition.elr.length > 0 ? decider.change(partition, {}) : null,
   )
   const elect = (partition: PartitionImage): MetadataRecord | null =>
     partition.leader === -1 ? decider.change(partition, {}) : null
-  return yield* divider.each(affected(context, touched, 'leaderless'), elect, [...records, ...before])
+  return yield* splitter.each(affectedPartitions(context, touched, 'leaderless'), elect, [...records, ...before])
 }
 
 /** The partitions of these resources that may be in this state. */
-function* affected(
+function* affectedPartitions(
   { state }: MachineContext,
   resources: readonly ConfigResource[],
   kind: 'withElr' | 'leaderless',
 ): Iterable<PartitionImage> {
-  if (resources.some((one) => one.kind === 'broker' && one.name === '')) yield* state.partitionsThatAre(kind)
+  if (resources.some((one) => one.kind === 'broker' && one.name === '')) yield* state.partitionsByCondition(kind)
   else for (const one of resources) if (one.kind === 'topic') yield* state.topicByName(one.name)?.partitions ?? []
 }

@@ -10,7 +10,7 @@ import {
   groupConfigsProblem,
   isBrokerKey,
   isMeantForSecurity,
-  layered,
+  mergeLayers,
   MIRROR_SETTINGS,
   mirrorSource,
   parseList,
@@ -22,14 +22,14 @@ import {
   withoutListener,
 } from '@millrace/settings'
 import type { ConfigKey, Properties } from '@millrace/settings'
-import { type Altered, recordsFor } from './config-records.ts'
+import { type Altered, configChangeRecords } from './config-records.ts'
 import { newDeadLetterTopicProblem } from './dead-letter-topics.ts'
 import type { ConfigResource } from './image.ts'
 import { withCompaction } from './internal-topics.ts'
 import { cordonProblem } from './log-dirs.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
-import type { Parts } from './parts.ts'
+import type { SplitDecision } from './split-decision.ts'
 import type { ResponseOf, RequestOf, ConfigOperation, ConfigTarget, Outcome } from './requests.ts'
 import type { ImageState } from './state.ts'
 import { configKind } from './snapshot.ts'
@@ -63,7 +63,7 @@ export function topicSettings(
     settings.set(name, storedValue(name, value))
   }
   for (const dropped of DROPPED_TOPIC_KEYS) settings.delete(dropped)
-  checkTogether(context, resource, settings)
+  checkCombination(context, resource, settings)
   return settings
 }
 
@@ -71,7 +71,7 @@ export function topicSettings(
 export function incrementalAlterConfigs(
   context: MachineContext,
   { resources, validateOnly }: RequestOf<'incrementalAlterConfigs'>,
-): Parts<ResponseOf<'incrementalAlterConfigs'>> {
+): SplitDecision<ResponseOf<'incrementalAlterConfigs'>> {
   return alterEach(context, resources, validateOnly, (resource, { operations }) => {
     const next = new Map(context.state.configs(resource))
     for (const operation of operations) applyOperation(context, resource, next, operation)
@@ -83,7 +83,7 @@ export function incrementalAlterConfigs(
 export function alterConfigs(
   context: MachineContext,
   { resources, validateOnly }: RequestOf<'alterConfigs'>,
-): Parts<ResponseOf<'alterConfigs'>> {
+): SplitDecision<ResponseOf<'alterConfigs'>> {
   return alterEach(context, resources, validateOnly, (resource, { configs }) => {
     const next = new Map<string, string>()
     for (const { name, value } of configs) applyOperation(context, resource, next, { name, operation: 'set', value })
@@ -107,7 +107,7 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
   resources: readonly T[],
   validateOnly: boolean,
   nextOf: (resource: ConfigResource, target: T) => Map<string, string>,
-): Parts<readonly (Outcome & ConfigTarget)[]> {
+): SplitDecision<readonly (Outcome & ConfigTarget)[]> {
   const altered = new Map<string, Altered>()
   const keyOfTarget = ({ kind, name }: ConfigTarget): string => `${kind}/${name}`
   const twice = duplicates(resources.map(keyOfTarget))
@@ -116,7 +116,7 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
     try {
       if (twice.has(keyOfTarget(target)))
         throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
-      const resource = resourceOf(context, target)
+      const resource = toResource(context, target)
       // A broker has several names, such as "1" and "01".
       if (altered.has(`${resource.kind}/${resource.name}`))
         throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this resource twice')
@@ -126,19 +126,19 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       const next =
         resource.kind === 'topic' ? withCompaction(resource.name, wanted, context.state.configs(resource)) : wanted
       if (resource.kind === 'topic') checkTiering(context.state, resource.name, next)
-      checkTogether(context, resource, next)
-      if (resource.kind === 'topic') checkBecomesNoCopy(context.state.configs(resource), next)
+      checkCombination(context, resource, next)
+      if (resource.kind === 'topic') checkNotBecomingMirror(context.state.configs(resource), next)
       altered.set(`${resource.kind}/${resource.name}`, { resource, next })
       return { ...succeeded, kind, name }
     } catch (error) {
       return { ...Rejected.outcome(error), kind, name }
     }
   })
-  return { records: validateOnly ? [] : yield* recordsFor(context, altered), response }
+  return { records: validateOnly ? [] : yield* configChangeRecords(context, altered), response }
 }
 
 /** A mirror topic deletes what its source has deleted, and would do so to the records that clients have written at these offsets. */
-function checkBecomesNoCopy(old: Properties, next: Properties): void {
+function checkNotBecomingMirror(old: Properties, next: Properties): void {
   if (mirrorSource(old) === null && mirrorSource(next) !== null)
     throw new Rejected(
       ErrorCode.INVALID_CONFIG,
@@ -159,7 +159,7 @@ const UNCHANGEABLE: ReadonlyMap<number, string> = new Map([
   [16, 'brokers do not collect the metrics of clients (client-metrics), so there is nothing to set'],
 ])
 
-function resourceOf({ state }: MachineContext, { kind: number, name }: ConfigTarget): ConfigResource {
+function toResource({ state }: MachineContext, { kind: number, name }: ConfigTarget): ConfigResource {
   const kind = configKind(number)
   switch (kind) {
     case 'topic':
@@ -218,7 +218,7 @@ function applyOperation(
     return
   }
   if (value === null) throw new Rejected(ErrorCode.INVALID_REQUEST, `${name}: ${operation} needs a value`)
-  const next = operation === 'set' ? value : edited(context, resource, settings, { name, operation, value })
+  const next = operation === 'set' ? value : editList(context, resource, settings, { name, operation, value })
   checkValue(context, resource, name, next)
   // An empty list would lift the cordons in the broker's file.
   if (name === CORDONED_LOG_DIRS && operation === 'subtract' && next === '') settings.delete(name)
@@ -231,25 +231,25 @@ function storedValue(name: string, value: string): string {
 }
 
 /** The list after values were added, each once, or removed. */
-function edited(
+function editList(
   context: MachineContext,
   resource: ConfigResource,
   settings: Properties,
   { name, operation, value }: ConfigOperation & { readonly value: string },
 ): string {
-  const key = keyOf(resource, name)
+  const key = findConfigKey(resource, name)
   if (key?.type !== 'list')
     throw new Rejected(
       ErrorCode.INVALID_CONFIG,
       `${name} is not a list, so nothing can be appended or subtracted: set the full value`,
     )
-  const old = parseList(settings.get(name) ?? inherited(context, resource, key))
+  const old = parseList(settings.get(name) ?? inheritedValue(context, resource, key))
   const given = new Set(parseList(value))
   const next = operation === 'append' ? new Set([...old, ...given]) : old.filter((one) => !given.has(one))
   return [...next].join(',')
 }
 
-function inherited(context: MachineContext, resource: ConfigResource, key: ConfigKey): string {
+function inheritedValue(context: MachineContext, resource: ConfigResource, key: ConfigKey): string {
   // The paths in the controller's file are those of its own disks.
   if (key.name === CORDONED_LOG_DIRS) return ''
   const broker = brokerProperties(context)
@@ -285,7 +285,7 @@ function checkMayChange(resource: ConfigResource, name: string): void {
 }
 
 function checkValue(context: MachineContext, resource: ConfigResource, name: string, value: string): void {
-  if (value.length > SHORT_LENGTH && bytesOf(value) > MAX_VALUE_BYTES)
+  if (value.length > SHORT_LENGTH && utf8Length(value) > MAX_VALUE_BYTES)
     throw new Rejected(
       ErrorCode.INVALID_CONFIG,
       `the value of ${name} is too long: the limit is ${MAX_VALUE_BYTES} bytes`,
@@ -317,7 +317,7 @@ function valueProblem(
 }
 
 /** The length of a string in UTF-8 bytes. */
-function bytesOf(text: string): number {
+function utf8Length(text: string): number {
   let bytes = 0
   for (const character of text) {
     const point = character.codePointAt(0) as number
@@ -327,12 +327,12 @@ function bytesOf(text: string): number {
 }
 
 /** Throws `Rejected` if settings of a resource contradict each other. */
-function checkTogether(context: MachineContext, resource: ConfigResource, settings: Properties): void {
-  const problem = problemTogether(context, resource, settings)
+function checkCombination(context: MachineContext, resource: ConfigResource, settings: Properties): void {
+  const problem = combinationProblem(context, resource, settings)
   if (problem !== null) throw new Rejected(ErrorCode.INVALID_CONFIG, problem)
 }
 
-function problemTogether(context: MachineContext, resource: ConfigResource, settings: Properties): string | null {
+function combinationProblem(context: MachineContext, resource: ConfigResource, settings: Properties): string | null {
   const broker = brokerProperties(context)
   if (resource.kind === 'topic') return topicConfigsProblem(settings, broker)
   if (resource.kind === 'group')
@@ -342,17 +342,17 @@ function problemTogether(context: MachineContext, resource: ConfigResource, sett
     )
   const old = context.state.configs(resource)
   const isChanged = (name: string): boolean => settings.get(name) !== old.get(name)
-  const conflict = brokerConfigConflicts(layered(settings, broker)).find(({ keys }) => keys.some(isChanged))
+  const conflict = brokerConfigConflicts(mergeLayers(settings, broker)).find(({ keys }) => keys.some(isChanged))
   if (conflict !== undefined || !isChanged(DEFAULT_POLICY)) return conflict?.message ?? null
   const fallback = isClusterWide(resource) ? context.config.properties : broker
-  return defaultPolicyProblem(context.state, layered(settings, fallback).get(DEFAULT_POLICY) ?? '')
+  return defaultPolicyProblem(context.state, mergeLayers(settings, fallback).get(DEFAULT_POLICY) ?? '')
 }
 
 function brokerProperties({ state, config }: MachineContext): Properties {
-  return layered(state.configs(CLUSTER_WIDE), config.properties)
+  return mergeLayers(state.configs(CLUSTER_WIDE), config.properties)
 }
 
-function keyOf(resource: ConfigResource, name: string): ConfigKey | undefined {
+function findConfigKey(resource: ConfigResource, name: string): ConfigKey | undefined {
   return KEYS[resource.kind].get(name)
 }
 

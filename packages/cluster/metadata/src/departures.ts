@@ -1,78 +1,140 @@
+import { isSameList } from '@millrace/base'
 import type { BrokerImage, PartitionImage } from './image.ts'
-import { type Leaving, leaveByRule1 } from './leave-rule.ts'
-import type { MachineContext } from './machine.ts'
+import { leaveByRule1 } from './leave-rule.ts'
+import type { MachineContext } from './context.ts'
 import { PartitionDecider } from './partition-decider.ts'
-import type { PartSteps } from './parts.ts'
+import type { PartSteps } from './split-decision.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
-import { minIsrOf } from './settings.ts'
+import { effectiveMinIsr } from './settings.ts'
 
 type Change = RecordValue<'partitionChange'>
 
+interface BrokerLeaving {
+  readonly gone: ReadonlySet<number>
+  readonly minIsr: number
+  readonly brokerId: number
+}
+
+/** The rule searches the brokers of a record for each replica. If more leave, a record names only those in the ISRs of its partitions. */
+const FEW_BROKERS = 8
+/** The size of a range of topics, in parts. A smaller one needs more records. */
+const RANGE_PARTS = 5
+
 /**
  * Takes brokers out of leaderships and ISRs, all at once, so that no leadership moves from one of them to another. `gone` has them as they
- * will be. A divided decision records the cause: each part is one `brokersLeave` record and the exceptions from its rule.
+ * will be. A split decision records the cause: each part is one `brokersLeave` record and the exceptions from its rule.
  */
-export function* departures(context: MachineContext, gone: readonly BrokerImage[]): PartSteps {
-  const { state, config, divider } = context
+export function* removeFromIsrs(context: MachineContext, gone: readonly BrokerImage[]): PartSteps {
+  const { state, config, splitter } = context
   const decider = new PartitionDecider(state, config.properties, { brokers: gone })
-  const minIsr = minIsrOf(new Map(), state.configs({ kind: 'broker', name: '' }))
-  const leaving = { brokers: gone.map(({ id }) => id), minIsr }
+  const minIsr = effectiveMinIsr(new Map(), state.configs({ kind: 'broker', name: '' }))
+  const leaving = { gone: new Set(gone.map(({ id }) => id)), minIsr }
+  // If most brokers leave, most partitions are in several runs, and the exceptions for them would fill the log.
+  if (splitter.splits && gone.length > FEW_BROKERS && 2 * gone.length <= state.brokers.size)
+    return yield* leaveByRanges(context, leaving, decider)
   const done = new Set<number>()
   const decide = (partition: PartitionImage): MetadataRecord | null =>
     partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {})
   let open: MetadataRecord[] = []
   for (const { id } of gone) {
-    if (divider.divides) {
+    if (splitter.splits) {
       // The rule reads a broker's partitions as the parts before have left them.
-      if (done.size > 0) open = yield* divider.endPart(open)
-      let isFirst = true
-      for (const run of runsOf(state.partitionsOf(id), divider.size)) {
-        if (!isFirst) yield* divider.endPart(open)
-        isFirst = false
-        divider.visited += run.length
-        open = byRule(run, { ...leaving, brokerId: id }, decide)
-      }
-    } else open = yield* divider.each(state.partitionsOf(id), decide, open)
+      if (done.size > 0) open = yield* splitter.endPart(open)
+      open = yield* leaveInParts(context, { ...leaving, brokerId: id }, decide)
+    } else open = yield* splitter.each(state.partitionsOf(id), decide, open)
     done.add(id)
   }
   return open
 }
 
-function* runsOf<T>(items: Iterable<T>, size: number): Iterable<readonly T[]> {
-  let run: T[] = []
-  for (const item of items) {
-    if (run.push(item) < size) continue
-    yield run
-    run = []
+/**
+ * Takes all brokers out of one range of topics before the next. Broker by broker, every node would go through the whole image once for each
+ * of them, and miss the CPU's caches at each partition.
+ */
+function* leaveByRanges(
+  { state, splitter }: MachineContext,
+  { gone, minIsr }: Omit<BrokerLeaving, 'brokerId'>,
+  decider: PartitionDecider,
+): PartSteps {
+  const runs: LeaveRun[] = []
+  for (const range of state.topicRanges(RANGE_PARTS * splitter.size)) {
+    const done = new Set<number>()
+    for (const brokerId of gone) {
+      let run: LeaveRun | null = null
+      for (const partition of state.partitionsOf(brokerId).within(range)) {
+        if (run === null) runs.push((run = new LeaveRun({ gone, minIsr, brokerId }, partition)))
+        run.add(partition, partition.replicas.some((id) => done.has(id)) ? null : decider.change(partition, {}))
+        splitter.visited++
+        if (!splitter.isFull) continue
+        // Before the next partition is read, because another run of this part may change it.
+        yield* splitter.endPart(partRecords(runs.splice(0)))
+        run = null
+      }
+      done.add(brokerId)
+    }
   }
-  if (run.length > 0) yield run
+  return partRecords(runs)
 }
 
-/** The records for consecutive partitions of one broker. */
-function byRule(
-  partitions: readonly PartitionImage[],
-  leaving: Leaving & { readonly brokerId: number },
+/** The exceptions come last, because one may complete a reassignment and so change which partitions a broker has. */
+function partRecords(runs: readonly LeaveRun[]): MetadataRecord[] {
+  return [...runs.flatMap((run) => run.ruleRecord() ?? []), ...runs.flatMap(({ explicit }) => explicit)]
+}
+
+/** One part for each run of a broker's partitions. Each partition is garbage before the next one is read. */
+function* leaveInParts(
+  { state, splitter }: MachineContext,
+  leaving: BrokerLeaving,
   decide: (partition: PartitionImage) => MetadataRecord | null,
-): MetadataRecord[] {
-  const explicit: MetadataRecord[] = []
-  const except: number[] = []
-  let matches = 0
-  partitions.forEach((partition, at) => {
-    const record = decide(partition)
-    const ruled = leaveByRule1(partition, leaving)
-    if (record !== null && ruled !== null && isSameChange(partition, record.value as Change, ruled)) matches++
-    else {
-      if (ruled !== null) except.push(at)
-      if (record !== null) explicit.push(record)
+): PartSteps {
+  let run: LeaveRun | null = null
+  for (const partition of state.partitionsOf(leaving.brokerId)) {
+    if (run !== null && run.count >= splitter.size) {
+      yield* splitter.endPart(partRecords([run]))
+      run = null
     }
-  })
-  if (matches === 0) return explicit
-  const { topicId, partition } = partitions[0] as PartitionImage
-  // The exceptions come last, because one may complete a reassignment and so change which partitions the broker has.
-  return [
-    { name: 'brokersLeave', value: { ...leaving, topicId, partition, count: partitions.length, except } },
-    ...explicit,
-  ]
+    run ??= new LeaveRun(leaving, partition)
+    splitter.visited++
+    run.add(partition, decide(partition))
+  }
+  return run === null ? [] : partRecords([run])
+}
+
+/** Builds the records for consecutive partitions of one broker. */
+class LeaveRun {
+  count = 0
+  private matches = 0
+  readonly explicit: MetadataRecord[] = []
+  private readonly except: number[] = []
+  private readonly leaving: { readonly brokers: number[]; readonly minIsr: number; readonly brokerId: number }
+  private readonly gone: ReadonlySet<number>
+  private readonly first: PartitionImage
+
+  constructor({ gone, minIsr, brokerId }: BrokerLeaving, first: PartitionImage) {
+    const areFew = gone.size <= FEW_BROKERS
+    this.leaving = { brokers: areFew ? [...gone] : [], minIsr, brokerId }
+    this.gone = gone
+    this.first = first
+  }
+
+  add(partition: PartitionImage, decided: MetadataRecord | null): void {
+    const { brokers } = this.leaving
+    for (const id of partition.isr) if (this.gone.has(id) && !brokers.includes(id)) brokers.push(id)
+    const ruled = leaveByRule1(partition, this.leaving)
+    if (decided !== null && ruled !== null && isSameChange(partition, decided.value as Change, ruled)) this.matches++
+    else {
+      if (ruled !== null) this.except.push(this.count)
+      if (decided !== null) this.explicit.push(decided)
+    }
+    this.count++
+  }
+
+  ruleRecord(): MetadataRecord | null {
+    if (this.matches === 0) return null
+    const { leaving, count, except } = this
+    const { topicId, partition } = this.first
+    return { name: 'brokersLeave', value: { ...leaving, topicId, partition, count, except } }
+  }
 }
 
 /** Whether both changes lead to the same state. The type makes a new field of the record an error here. */
@@ -93,13 +155,10 @@ function isSameChange(old: PartitionImage, a: Change, b: Change): boolean {
     lostFromEpoch: a.lostFromEpoch === b.lostFromEpoch,
     lostToEpoch: a.lostToEpoch === b.lostToEpoch,
     keptEpochs: isSameList(a.keptEpochs, b.keptEpochs),
-    doubtEpoch: a.doubtEpoch === b.doubtEpoch,
+    suspectEpoch: a.suspectEpoch === b.suspectEpoch,
     uncompared: isSameList(a.uncompared, b.uncompared),
     rebuilding: isSameList(a.rebuilding, b.rebuilding),
   }
-  return !Object.values(same).includes(false)
-}
-
-function isSameList<T>(a: readonly T[], b: readonly T[]): boolean {
-  return a.length === b.length && a.every((one, at) => one === b[at])
+  for (const field in same) if (!same[field as keyof typeof same]) return false
+  return true
 }

@@ -1,4 +1,4 @@
-import type { Uuid } from '@millrace/base'
+import { getOrInsert, type Uuid } from '@millrace/base'
 import { type BrokerImage, UNASSIGNED } from './image.ts'
 import { isLogDirCordoned, reportedLogDirs } from './log-dirs.ts'
 import type { ImageState } from './state.ts'
@@ -25,8 +25,7 @@ export class DirectoryPlacement {
   /** The directory for the broker's next replica. */
   peek(broker: BrokerImage): Uuid {
     if (broker.directories.length < 2) return broker.directories[0] ?? UNASSIGNED
-    const candidates = this.candidates.get(broker.id) ?? this.findCandidates(broker)
-    this.candidates.set(broker.id, candidates)
+    const candidates = getOrInsert(this.candidates, broker.id, () => this.findCandidates(broker))
     return candidates.reduce((best, next) => (load(next) < load(best) ? next : best)).id
   }
 
@@ -46,18 +45,18 @@ export class DirectoryPlacement {
   private findCandidates(broker: BrokerImage): readonly Candidate[] {
     const { state } = this
     const reports = new Map(reportedLogDirs(state, broker.id).map((report) => [report.directoryId, report]))
-    const open = preferring(broker.directories, (id) => {
+    const open = filterPreferred(broker.directories, (id) => {
       const report = reports.get(id)
       return report === undefined || !isLogDirCordoned(state, broker.id, report)
     })
-    const usable = preferring(open, (id) => !broker.fullDirectories.includes(id))
+    const usable = filterPreferred(open, (id) => !broker.fullDirectories.includes(id))
     const freeBytes = (id: Uuid): number => reports.get(id)?.freeBytes ?? 0
-    const mostBytes = Math.max(...usable.map(freeBytes))
+    const maxBytes = Math.max(...usable.map(freeBytes))
     const isMeasured = usable.every((id) => freeBytes(id) > 0)
     return usable.map((id) => ({
       id,
       // One digit, so that similar disks take turns.
-      weight: isMeasured ? Number((freeBytes(id) / mostBytes).toPrecision(1)) : 1,
+      weight: isMeasured ? Number((freeBytes(id) / maxBytes).toPrecision(1)) : 1,
       replicas: state.replicas.replicasIn(id),
     }))
   }
@@ -67,7 +66,7 @@ function load({ replicas, weight }: Candidate): number {
   return (replicas + 1) / weight
 }
 
-function preferring(ids: readonly Uuid[], isPreferred: (id: Uuid) => boolean): readonly Uuid[] {
+function filterPreferred(ids: readonly Uuid[], isPreferred: (id: Uuid) => boolean): readonly Uuid[] {
   const preferred = ids.filter(isPreferred)
   return preferred.length > 0 ? preferred : ids
 }

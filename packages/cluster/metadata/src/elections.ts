@@ -1,18 +1,18 @@
 import { ErrorCode } from '@millrace/base'
 import type { PartitionImage } from './image.ts'
-import type { MachineContext } from './machine.ts'
-import { hasDividedDecisions } from './metadata-level.ts'
+import type { MachineContext } from './context.ts'
+import { hasSplitDecisions } from './metadata-level.ts'
 import { isFirstMention, succeeded } from './outcome.ts'
-import type { Parts } from './parts.ts'
+import type { SplitDecision } from './split-decision.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, ElectionResult, Outcome } from './requests.ts'
 import { isActive, PartitionDecider } from './partition-decider.ts'
 
 /** Elections requested by an operator: of the preferred leaders, or (unclean) of any replica if no complete one is available. */
 export function* electLeaders(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   { election, partitions }: RequestOf<'electLeaders'>,
-): Parts<ResponseOf<'electLeaders'>> {
+): SplitDecision<ResponseOf<'electLeaders'>> {
   const decider = new PartitionDecider(state, config.properties)
   const response: ElectionResult[] = []
   const seen = new Set<string>()
@@ -24,11 +24,11 @@ export function* electLeaders(
     answer(partition, electOne(decider, partition, election))
   if (partitions === null) {
     // No election of a preferred leader leaves a partition without a leader, so none is in both sets.
-    const open = yield* divider.each(state.partitionsThatAre('leaderless'), elect)
+    const open = yield* splitter.each(state.partitionsByCondition('leaderless'), elect)
     if (election === 'unclean') return { records: open, response }
-    return { records: yield* divider.each(state.partitionsThatAre('displaced'), elect, open), response }
+    return { records: yield* splitter.each(state.partitionsByCondition('displaced'), elect, open), response }
   }
-  const records = yield* divider.each(partitions, (named) => {
+  const records = yield* splitter.each(partitions, (named) => {
     const { topic, partition } = named
     const found = state.topicByName(topic)?.partitions[partition]
     if (found === undefined) {
@@ -67,11 +67,11 @@ function rejected(error: ErrorCode, message: string): Elected {
   return { outcome: { error, message }, record: null }
 }
 
-/** Moves leadership back to the preferred leaders. It visits only partitions that another replica leads in place of an active broker. */
+/** Moves leadership back to the preferred leaders. It visits only partitions that another replica leads instead of an active broker. */
 export function* balanceLeaders(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   { brokers }: RequestOf<'balanceLeaders'>,
-): Parts<ResponseOf<'balanceLeaders'>> {
+): SplitDecision<ResponseOf<'balanceLeaders'>> {
   const decider = new PartitionDecider(state, config.properties)
   let moved = 0
   const elect = (partition: PartitionImage): MetadataRecord | null => {
@@ -83,23 +83,27 @@ export function* balanceLeaders(
   let records: MetadataRecord[] = []
   for (const broker of state.brokers.values())
     if (isActive(broker) && brokers?.includes(broker.id) !== false)
-      records = yield* divider.each(state.displacedFrom(broker.id), elect, records)
+      records = yield* splitter.each(state.displacedFrom(broker.id), elect, records)
   return { records, response: moved }
 }
 
-/** Decides on the partitions that still wait for a broker although it is active, which a divided decision can leave behind. */
-export function* settlePartitions({ state, config, divider }: MachineContext): Parts<ResponseOf<'settlePartitions'>> {
+/** Decides on the partitions that still wait for a broker although it is active, which a split decision can leave behind. */
+export function* settlePartitions({
+  state,
+  config,
+  splitter,
+}: MachineContext): SplitDecision<ResponseOf<'settlePartitions'>> {
   const decider = new PartitionDecider(state, config.properties)
   const active = new Set([...state.brokers.values()].filter(isActive).map(({ id }) => id))
   let changed = 0
-  const settle = (partition: PartitionImage): MetadataRecord | null => {
+  const elect = (partition: PartitionImage): MetadataRecord | null => {
     if (!partition.replicas.some((id) => active.has(id) && decider.waitsFor(partition, id))) return null
     const record = decider.change(partition, {})
     if (record !== null) changed++
     return record
   }
   let records: MetadataRecord[] = []
-  if (hasDividedDecisions(state))
-    for (const { partitions } of state.topics.values()) records = yield* divider.each(partitions, settle, records)
+  if (hasSplitDecisions(state))
+    for (const { partitions } of state.topics.values()) records = yield* splitter.each(partitions, elect, records)
   return { records, response: changed }
 }

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { ClusterImage } from './image.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, FeatureUpdate, RequestOf, ResponseOf } from './requests.ts'

@@ -44,8 +44,8 @@ export interface PartitionImage {
    * From this leader epoch on the leaders descend from a stale copy, and other replicas may have more. 0 if they don't, and once all
    * replicas are in sync. It is the next epoch while such a copy waits for its election.
    */
-  readonly doubtEpoch: number
-  /** While the partition is in doubt: the replicas that may have more records than the leader, because they have not been in sync with it yet. */
+  readonly suspectEpoch: number
+  /** While the partition is suspect: the replicas that may have more records than the leader, because they have not been in sync with it yet. */
   readonly uncompared: readonly number[]
   /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */
   readonly rebuilding: readonly number[]
@@ -115,9 +115,9 @@ export interface BrokerImage {
   readonly protocolVersion: number
   readonly fenced: boolean
   readonly shuttingDown: boolean
-  /** The last known stamp of each log directory; older releases write none. */
-  readonly stamps: readonly DirectoryStamp[]
-  /** Log directories that had been restored from an older copy when this incarnation registered, until they get a new stamp. */
+  /** The last known generation of each log directory; older releases write none. */
+  readonly stamps: readonly DirectoryGeneration[]
+  /** Log directories that had been restored from an older copy when this incarnation registered, until they get a new generation. */
   readonly outdated: readonly Uuid[]
 }
 
@@ -125,7 +125,7 @@ export interface BrokerImage {
  * A number that a broker increments and writes into a log directory before it reports it. So a directory with a smaller number than the last
  * reported one was restored from an older copy.
  */
-export interface DirectoryStamp {
+export interface DirectoryGeneration {
   readonly directoryId: Uuid
   readonly stamp: number
 }
@@ -136,8 +136,8 @@ export type ConfigResource = { readonly kind: 'topic' | 'broker' | 'group'; read
 export interface ImageChanges {
   /** A snapshot was loaded, so everything may have changed. The lists are empty. */
   readonly all: boolean
-  /** The created and changed partitions, in their new state. A new tier head counts as a change. */
-  readonly partitions: readonly PartitionImage[]
+  /** The created and changed partitions. A new tier head counts as a change. */
+  readonly partitions: readonly Pick<PartitionImage, 'topicId' | 'partition'>[]
   readonly createdTopics: readonly TopicImage[]
   /** The deleted topics in their last state. A topic that is created and deleted by the same entry is in neither list. */
   readonly deletedTopics: readonly TopicImage[]
@@ -173,7 +173,7 @@ export interface ClusterImage extends ScramCredentials {
   readonly tierLocation: string | null
   /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */
   readonly deletedTieredTopics: ReadonlyMap<Uuid, string>
-  /** The last 1,000 deleted topics whose folders were found empty. A very late write can still add an object. */
+  /** The last 1,000 deleted topics whose prefixes were found empty. A very late write can still add an object. */
   readonly purgedTieredTopics: ReadonlySet<Uuid>
   /** Null until the first commit. A topic keeps its heads when tiered storage is disabled. Each change replaces the object. */
   tierHead(topicId: Uuid, partition: number): TierHead | null
@@ -187,7 +187,7 @@ export interface ClusterImage extends ScramCredentials {
   configured(kind: ConfigResource['kind']): ReadonlyMap<string, ReadonlyMap<string, string>>
   /** The partitions with a replica on this broker. */
   partitionsOf(brokerId: number): Iterable<PartitionImage>
-  partitionsThatAre(condition: PartitionCondition): PartitionSet
+  partitionsByCondition(condition: PartitionCondition): PartitionSet
 }
 
 /** Loads a snapshot in steps. The image is unchanged until `finish` returns. After a `MetadataDecodeError` the loader is useless. */

@@ -1,7 +1,7 @@
-export { isFoundedWithBackups } from './backup-default.ts'
+export { wasCreatedWithBackups } from './backup-default.ts'
 export type { BalancerChange, BalancerProgress } from './balancer/progress.ts'
 export {
-  balancerNotes,
+  balancerAuditEntries,
   balancerSettings,
   balancerState,
   isBalancerResource,
@@ -9,7 +9,7 @@ export {
   moveKey,
 } from './balancer/stored.ts'
 export type { BalancerStatus } from './balancer/stored.ts'
-export { OLDEST_PROTOCOL, PEER_LISTENER, peerEndpointOf } from './brokers.ts'
+export { PEER_LISTENER, findPeerEndpoint } from './brokers.ts'
 export type * from './image.ts'
 export { partitionKey, UNASSIGNED } from './image.ts'
 export { leaderlessPartitions, LeaderlessReport } from './leaderless.ts'
@@ -17,16 +17,16 @@ export { loginSecret } from './login-secret.ts'
 export { deadLetterTopicProblem } from './dead-letter-topics.ts'
 export { DEAD_LETTERS_LEVEL, featureLevel, FEATURES, shareVersion } from './features.ts'
 export { createControllerMachine } from './machine.ts'
-export type { ControllerMachine, MachineConfig } from './machine.ts'
-export type { Parts } from './parts.ts'
+export type { ControllerMachine } from './machine.ts'
+export type { SplitDecision } from './split-decision.ts'
 export { isOffline } from './offline-directories.ts'
 export { isElectedUncleanly } from './replicas.ts'
-export { isReassigning, neededInSync, originOf, targetOf } from './reassignment.ts'
+export { isReassigning, neededInSync, originalReplicas, targetReplicas } from './reassignment.ts'
 export { decodeBatch, encodeBatch, encodeRecords, joinBatch, MetadataDecodeError } from './records.ts'
-export type { MetadataRecord, RecordName, RecordValue } from './records.ts'
+export type { MetadataRecord, RecordValue } from './records.ts'
 export { wasRemoved } from './removed-users.ts'
 export type * from './requests.ts'
-export { hasDividedDecisions, hasSecurityRecords, hasTierRecords } from './metadata-level.ts'
+export { hasSplitDecisions, hasSecurityRecords, hasTierRecords } from './metadata-level.ts'
 export { minInsyncReplicas } from './settings.ts'
 import type { ClusterImage, FollowedImage, ImageChanges } from './image.ts'
 import { ImageState } from './state.ts'
@@ -35,23 +35,23 @@ import { ImageState } from './state.ts'
 export function createImage(): FollowedImage {
   return new ImageState()
 }
-export { applyingWork } from './changes.ts'
+export { applyCost } from './changes.ts'
 
 /** Lets the image of a machine free its copy of the partitions that the committed image has just changed in the same way. */
 export function shareMemory(proposed: ClusterImage, committed: ClusterImage, changes: ImageChanges): void {
   if (proposed instanceof ImageState && committed instanceof ImageState) proposed.share(committed, changes)
 }
 export type { TierCommit, TierExtent, TierHead } from './tier-head.ts'
-export { logStartOf, NO_TIER_HEAD } from './tier-head.ts'
-export { tierLocationOf } from './tier-location.ts'
+export { effectiveLogStart, NO_TIER_HEAD } from './tier-head.ts'
+export { brokerTierLocation } from './tier-location.ts'
 export { isTiered } from './tiered-topics.ts'
 export { mayUpload } from './tier-commits.ts'
-export { restoredClusterRecords, restoreObstacle } from './restore.ts'
+export { restoredClusterRecords, restoreBlocker } from './restore.ts'
 export { logStartRecord } from './log-starts.ts'
 export {
   clusterSource,
   clusterSourceRecord,
-  holdsOf,
+  readHolds,
   holdsRecord,
   isLoading,
   RESTORE as RESTORE_RESOURCE,

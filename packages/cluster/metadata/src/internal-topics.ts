@@ -6,7 +6,7 @@ const CLEANUP_POLICY = 'cleanup.policy'
 const COMPACT = 'compact'
 
 /** What the brokers store in an internal topic, for messages. */
-function contentOf(topic: string): string {
+function describeContent(topic: string): string {
   if (topic === SHARE_STATE_TOPIC) return 'the state of share groups'
   return topic === OFFSETS_TOPIC ? 'consumer groups and their offsets' : 'the state of transactions'
 }
@@ -19,7 +19,7 @@ export function checkMayGrow(topic: string): void {
   if (!INTERNAL_TOPICS.has(topic)) return
   throw new Rejected(
     ErrorCode.INVALID_TOPIC_EXCEPTION,
-    `no partitions can be added to ${topic}: the brokers would no longer find ${contentOf(topic)}`,
+    `no partitions can be added to ${topic}: the brokers would no longer find ${describeContent(topic)}`,
   )
 }
 
@@ -35,6 +35,6 @@ export function withCompaction(topic: string, settings: Properties, before?: Pro
     return new Map(settings).set(CLEANUP_POLICY, COMPACT)
   throw new Rejected(
     ErrorCode.INVALID_CONFIG,
-    `${CLEANUP_POLICY} of ${topic} must be ${COMPACT}, not "${policy}": retention would delete ${contentOf(topic)}`,
+    `${CLEANUP_POLICY} of ${topic} must be ${COMPACT}, not "${policy}": retention would delete ${describeContent(topic)}`,
   )
 }

@@ -1,5 +1,5 @@
-import { LIMITS, type Steps, type Uuid } from '@millrace/base'
-import { type ClusterImage, type PartitionImage, partitionKey } from './image.ts'
+import { getOrInsert, LIMITS, type Steps, type Uuid } from '@millrace/base'
+import { type ClusterImage, type PartitionImage } from './image.ts'
 import { isOffline } from './offline-directories.ts'
 import { isActive } from './partition-decider.ts'
 
@@ -20,7 +20,7 @@ export interface LeaderlessLine {
 
 /** The partitions without a leader. Clients can neither read nor write them. */
 export function leaderlessPartitions(image: ClusterImage): readonly PartitionImage[] {
-  return [...image.partitionsThatAre('leaderless')]
+  return [...image.partitionsByCondition('leaderless')]
 }
 
 /**
@@ -28,22 +28,23 @@ export function leaderlessPartitions(image: ClusterImage): readonly PartitionIma
  * they no longer wait. Elections take a moment, so only partitions that had no leader at the last check either are reported.
  */
 export class LeaderlessReport {
-  private before = new Set<string>()
+  private before = new Map<Uuid, Set<number>>()
   /** The number of partitions in the last message, by what they wait for. */
   private reported = new Map<string, number>();
 
   /** Pauses after each turn's share of the partitions. */
   *check(image: ClusterImage, leaderless: Iterable<PartitionImage>): Steps<readonly LeaderlessLine[]> {
     const groups = new Map<string, Waiting>()
-    const now = new Set<string>()
+    const now = new Map<Uuid, Set<number>>()
+    let visited = 0
     for (const partition of leaderless) {
-      if (now.add(partitionKey(partition)).size % LIMITS.decisionPartitions === 0) yield
-      if (!this.before.has(partitionKey(partition))) continue
+      getOrInsert(now, partition.topicId, () => new Set()).add(partition.partition)
+      if (++visited % LIMITS.decisionPartitions === 0) yield
+      if (this.before.get(partition.topicId)?.has(partition.partition) !== true) continue
       const cause = awaitedBy(partition, image)
       const awaited = groups.has(cause) || groups.size < MAX_CAUSES ? cause : OTHER_CAUSES
-      const group = groups.get(awaited) ?? { count: 0, names: [] }
-      groups.set(awaited, group)
-      if (group.count++ < MAX_NAMES) group.names.push(nameOf(partition))
+      const group = getOrInsert(groups, awaited, () => ({ count: 0, names: [] }))
+      if (group.count++ < MAX_NAMES) group.names.push(partitionName(partition))
     }
     this.before = now
     const lines: LeaderlessLine[] = []
@@ -52,7 +53,7 @@ export class LeaderlessReport {
         lines.push({ level: 'info', event: `partitions no longer wait for ${awaited}`, partitions })
     for (const [awaited, group] of groups) {
       const grew = group.count > (this.reported.get(awaited) ?? 0)
-      if (grew) lines.push({ level: 'error', event: sentence(group, awaited), partitions: group.count })
+      if (grew) lines.push({ level: 'error', event: formatEvent(group, awaited), partitions: group.count })
     }
     this.reported = new Map([...groups].map(([awaited, { count }]) => [awaited, count]))
     return lines
@@ -65,7 +66,7 @@ interface Waiting {
   readonly names: string[]
 }
 
-function sentence({ count, names }: Waiting, awaited: string): string {
+function formatEvent({ count, names }: Waiting, awaited: string): string {
   if (count === 1) return `partition ${names[0]} has no leader: it is waiting for ${awaited}`
   const others = count - names.length
   const reported = others === 0 ? names.join(', ') : `${names.join(', ')} and ${others} more`
@@ -79,16 +80,16 @@ function awaitedBy(partition: PartitionImage, image: ClusterImage): string {
   if (candidates.length === 0) return `an operator, because no replica is known to have all records; ${ACCEPT_LOSS}`
   const absent = elr.length === 0 && isOlderCopy(partition) ? absentReplicas(partition, image) : []
   if (absent.length > 0) {
-    const all = absent.map((id) => placeOf(partition, id, image)).join(' and ')
+    const all = absent.map((id) => describeLocation(partition, id, image)).join(' and ')
     return `${all}, because the last leader was restored from an older copy; without them, ${ACCEPT_LOSS}`
   }
-  const places = candidates.map((id) => placeOf(partition, id, image)).join(' or ')
+  const locations = candidates.map((id) => describeLocation(partition, id, image)).join(' or ')
   const areGone = candidates.every((id) => !image.brokers.has(id))
-  return areGone ? `${places}, which was unregistered; if it does not come back, ${ACCEPT_LOSS}` : places
+  return areGone ? `${locations}, which was unregistered; if it does not come back, ${ACCEPT_LOSS}` : locations
 }
 
-function isOlderCopy({ doubtEpoch, lastKnownElr, rebuilding }: PartitionImage): boolean {
-  return doubtEpoch > 0 && lastKnownElr.some((id) => rebuilding.includes(id))
+function isOlderCopy({ suspectEpoch, lastKnownElr, rebuilding }: PartitionImage): boolean {
+  return suspectEpoch > 0 && lastKnownElr.some((id) => rebuilding.includes(id))
 }
 
 /** The replicas that may have records, and cannot serve. */
@@ -102,7 +103,7 @@ function absentReplicas({ replicas, directories }: PartitionImage, image: Cluste
 }
 
 /** If the broker is running, the partition is waiting for the directory of its replica. */
-function placeOf({ replicas, directories }: PartitionImage, id: number, image: ClusterImage): string {
+function describeLocation({ replicas, directories }: PartitionImage, id: number, image: ClusterImage): string {
   const broker = image.brokers.get(id)
   const directory = directories[replicas.indexOf(id)]
   if (broker === undefined || broker.fenced || directory === undefined || broker.directories.includes(directory))
@@ -116,6 +117,6 @@ function placeOf({ replicas, directories }: PartitionImage, id: number, image: C
     : `log directory ${path} of node ${id}, which is offline`
 }
 
-function nameOf({ topic, partition }: PartitionImage): string {
+function partitionName({ topic, partition }: PartitionImage): string {
   return `${topic}-${partition}`
 }

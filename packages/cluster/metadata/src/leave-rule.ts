@@ -39,22 +39,23 @@ export function leaveByRule1(
     lostFromEpoch: -1,
     lostToEpoch: -1,
     keptEpochs: partition.keptEpochs,
-    doubtEpoch: partition.doubtEpoch,
+    suspectEpoch: partition.suspectEpoch,
     uncompared: partition.uncompared,
     rebuilding: partition.rebuilding,
   }
 }
 
-/** The changes that a record stands for. `partitions` are those of its broker, from its first one on. */
-export function* changesOfLeave(
+/** Makes the changes that a record stands for. `partitions` are those of its broker, from its first one on. */
+export function applyLeave(
   record: RecordValue<'brokersLeave'>,
   partitions: Iterable<PartitionImage>,
-): Iterable<RecordValue<'partitionChange'>> {
+  apply: (change: RecordValue<'partitionChange'>, old: PartitionImage) => void,
+): void {
   const except = new Set(record.except)
   let at = 0
   for (const partition of partitions) {
     const change = except.has(at) ? null : leaveByRule1(partition, record)
-    if (change !== null) yield change
+    if (change !== null) apply(change, partition)
     if (++at >= record.count) return
   }
 }

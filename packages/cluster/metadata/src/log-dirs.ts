@@ -1,6 +1,6 @@
 // What the metadata knows about log directories besides their ids. Like the state of the balancer, it is stored as the settings of a resource
 // that no client can name, because nodes of all releases keep those.
-import type { Uuid } from '@millrace/base'
+import { getOrInsert, type Uuid } from '@millrace/base'
 import { CORDONED_LOG_DIRS, cordonsPath, parseList, type Properties, unknownCordons } from '@millrace/settings'
 import type { ClusterImage, ConfigResource } from './image.ts'
 import type { MetadataRecord } from './records.ts'
@@ -38,9 +38,7 @@ function resource(brokerId: number): ConfigResource {
 /** The last recorded reports of a broker. Empty for a broker of an earlier release. */
 export function reportedLogDirs(image: Configs, brokerId: number): readonly LogDirReport[] {
   const stored = image.configs(resource(brokerId))
-  const reports = parsed.get(stored) ?? Array.from(stored.values(), (text) => JSON.parse(text) as LogDirReport)
-  parsed.set(stored, reports)
-  return reports
+  return getOrInsert(parsed, stored, () => Array.from(stored.values(), (text) => JSON.parse(text) as LogDirReport))
 }
 
 /** The records that store these reports. There are none if no placement would change. */

@@ -1,7 +1,5 @@
 import { ErrorCode, LIMITS } from '@millrace/base'
-import { brokerConfigValue, firstProducerId, parseBoolean, parseWhole } from '@millrace/settings'
-import type { Random } from '@millrace/base'
-import type { Properties } from '@millrace/settings'
+import { brokerConfigValue, firstProducerId, parseBoolean, parseInteger } from '@millrace/settings'
 import {
   fenceBroker,
   fenceBrokers,
@@ -12,9 +10,10 @@ import {
   unregisterBroker,
 } from './brokers.ts'
 import { alterReassignments, listReassignments } from './alter-reassignments.ts'
-import { FOUNDED_WITH_BACKUPS } from './backup-default.ts'
+import { CREATED_WITH_BACKUPS } from './backup-default.ts'
 import { balanceReplicas } from './balancer/balancer.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
+import type { MachineConfig, MachineContext } from './context.ts'
 import { balanceLeaders, electLeaders, settlePartitions } from './elections.ts'
 import { updateFeatures } from './features.ts'
 import type { ClusterImage } from './image.ts'
@@ -29,36 +28,12 @@ import { createAcls, deleteAcls } from './acls.ts'
 import { alterQuotas } from './quotas.ts'
 import { restoreMetadata } from './restore.ts'
 import { alterScramCredentials } from './scram-credentials.ts'
-import { atOnce, Divider, type Parts } from './parts.ts'
-import { DIVIDE_DECISIONS, hasDividedDecisions, METADATA_FEATURE } from './metadata-level.ts'
+import { runAtomically, DecisionSplitter, type SplitDecision } from './split-decision.ts'
+import { SPLIT_DECISIONS, hasSplitDecisions, METADATA_FEATURE } from './metadata-level.ts'
 import { ImageState } from './state.ts'
 import { commitTiers } from './tier-commits.ts'
 import { locateTier } from './tier-location.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics.ts'
-
-/** The settings of the controller's machine. */
-export interface MachineConfig {
-  /** For topic ids, and for the choice between brokers that are equally suitable. */
-  readonly random: Random
-  /** The controller's server.properties as text: the defaults for settings that are not in the metadata. */
-  readonly properties: Properties
-  /** The maximum number of new partitions in one request; 10,000 by default. */
-  readonly maxPartitionsPerRequest?: number
-}
-
-/** What every request handler gets. */
-export interface MachineContext {
-  readonly state: ImageState
-  readonly divider: Divider
-  /** Some node may run a release that knows no divided decisions. */
-  readonly hasOlderNodes: boolean
-  readonly config: Required<MachineConfig> & {
-    readonly maxPartitions: number
-    readonly defaultPartitions: number
-    readonly defaultReplicationFactor: number
-    readonly deleteTopics: boolean
-  }
-}
 
 /**
  * The controller's decisions as a state machine. `handle` returns the records of a decision and changes nothing; only `replay` changes the
@@ -77,7 +52,7 @@ export interface ControllerMachine {
   decide<K extends RequestKind>(
     request: RequestOf<K>,
     cluster: { readonly hasOlderNodes: boolean },
-  ): Parts<ResponseOf<K>>
+  ): SplitDecision<ResponseOf<K>>
   /** The number of partitions that decisions have visited, as a measure of their work. */
   readonly visited: number
   /** The number of partitions whose preferred leader is this broker, and that another one leads. */
@@ -92,7 +67,7 @@ type Handlers = {
   readonly [K in RequestKind]: (
     context: MachineContext,
     request: RequestOf<K>,
-  ) => Decision<ResponseOf<K>> | Parts<ResponseOf<K>>
+  ) => Decision<ResponseOf<K>> | SplitDecision<ResponseOf<K>>
 }
 
 const HANDLERS: Handlers = {
@@ -134,11 +109,11 @@ const PRODUCER_ID_BLOCK = 1000
 /** Creates a machine with the state of `from`, which it does not change, or with an empty state. */
 export function createControllerMachine(config: MachineConfig, from?: ClusterImage): ControllerMachine {
   const state = from instanceof ImageState ? from.clone() : new ImageState()
-  const number = (name: string): number => parseWhole(brokerConfigValue(config.properties, name))
-  const divider = new Divider()
+  const number = (name: string): number => parseInteger(brokerConfigValue(config.properties, name))
+  const splitter = new DecisionSplitter()
   const context: MachineContext = {
     state,
-    divider,
+    splitter,
     hasOlderNodes: false,
     config: {
       maxPartitionsPerRequest: 10_000,
@@ -152,21 +127,21 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
   return {
     image: state,
     handle(request, _nowMs) {
-      divider.begin(Infinity)
-      return atOnce(partsOf(context, request))
+      splitter.begin(Infinity)
+      return runAtomically(dispatch(context, request))
     },
     *decide(request, { hasOlderNodes }) {
-      const divides = hasDividedDecisions(state)
-      divider.begin(divides ? LIMITS.decisionPartitions : Infinity)
-      const decision = yield* partsOf({ ...context, hasOlderNodes }, request)
+      const splits = hasSplitDecisions(state)
+      splitter.begin(splits ? LIMITS.decisionPartitions : Infinity)
+      const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
       const isLarge = state.partitionCount > LIMITS.undividedPartitions
       // The broker that registers may be the older node.
-      if (divides || !isLarge || hasOlderNodes || request.kind === 'registerBroker') return decision
+      if (splits || !isLarge || hasOlderNodes || request.kind === 'registerBroker') return decision
       // A part of its own would delay the decision, and callers rely on what they checked just before.
-      return { ...decision, records: [...decision.records, DIVIDE_DECISIONS] }
+      return { ...decision, records: [...decision.records, SPLIT_DECISIONS] }
     },
     get visited() {
-      return divider.visited
+      return splitter.visited
     },
     displacedLeaders: (brokerId) => state.displacedFrom(brokerId).size,
     replay: (record, index) => state.replay(record, index),
@@ -174,8 +149,10 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
   }
 }
 
-function* partsOf<K extends RequestKind>(context: MachineContext, request: RequestOf<K>): Parts<ResponseOf<K>> {
-  context.state.seal()
+function* dispatch<K extends RequestKind>(
+  context: MachineContext,
+  request: RequestOf<K>,
+): SplitDecision<ResponseOf<K>> {
   const decision = HANDLERS[request.kind](context, request)
   return 'records' in decision ? decision : yield* decision
 }
@@ -194,7 +171,7 @@ function formCluster(
     { name: 'cluster', value: { clusterId } },
     { name: 'featureLevel', value: { name: METADATA_FEATURE, level: 1 } },
     configRecord({ kind: 'broker', name: '' }, name, brokerConfigValue(config.properties, name)),
-    FOUNDED_WITH_BACKUPS,
+    CREATED_WITH_BACKUPS,
     ...secret,
   ]
   return { records, response: succeeded }

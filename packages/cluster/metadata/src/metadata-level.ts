@@ -6,17 +6,17 @@ export const METADATA_FEATURE = 'metadata.version'
 /** From this level on the log can have ACLs, SCRAM credentials and client quotas, which older releases cannot read. */
 const SECURITY_LEVEL = 2
 /** From this level on decisions can be divided and can record their cause. Older releases can neither complete nor read them. */
-const DIVIDED_LEVEL = 3
+const SPLIT_DECISIONS_LEVEL = 3
 
 /** The record after which decisions can be divided. */
-export const DIVIDE_DECISIONS: MetadataRecord = {
+export const SPLIT_DECISIONS: MetadataRecord = {
   name: 'featureLevel',
-  value: { name: METADATA_FEATURE, level: DIVIDED_LEVEL },
+  value: { name: METADATA_FEATURE, level: SPLIT_DECISIONS_LEVEL },
 }
 
-/** Whether nodes must be able to read and complete divided decisions. */
-export function hasDividedDecisions({ features }: ClusterImage): boolean {
-  return (features.get(METADATA_FEATURE) ?? 0) >= DIVIDED_LEVEL
+/** Whether nodes must be able to read and complete split decisions. */
+export function hasSplitDecisions({ features }: ClusterImage): boolean {
+  return (features.get(METADATA_FEATURE) ?? 0) >= SPLIT_DECISIONS_LEVEL
 }
 
 /** Whether nodes must be able to read the security records, because the log has or had some. */

@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import { type PartitionImage, partitionKey } from './image.ts'
-import { isLost } from './leader-line.ts'
-import type { MachineContext } from './machine.ts'
+import { isLost } from './leader-lineage.ts'
+import type { MachineContext } from './context.ts'
 import type { OutdatedLeader, RequestedChange } from './requested-change.ts'
-import type { Parts } from './parts.ts'
+import type { SplitDecision } from './split-decision.ts'
 import type { RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, MissingRecords, ReplacedLeader } from './requests.ts'
 import { PartitionDecider } from './partition-decider.ts'
@@ -17,13 +17,13 @@ import type { TierHead } from './tier-head.ts'
  * leader.
  */
 export function* replaceLeaders(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   { brokerId, brokerEpoch, missing }: RequestOf<'replaceLeaders'>,
-): Parts<ResponseOf<'replaceLeaders'>> {
+): SplitDecision<ResponseOf<'replaceLeaders'>> {
   if (epochError(state.brokers.get(brokerId), brokerEpoch) !== ErrorCode.NONE) return { records: [], response: [] }
   const decider = new PartitionDecider(state, config.properties)
   const replaced = new Map<string, ReplacedLeader>()
-  const records = yield* divider.each(missing, (report) => {
+  const records = yield* splitter.each(missing, (report) => {
     const partition = state.partition(report.topicId, report.partition)
     const key = partitionKey(report)
     if (partition === null || replaced.has(key) || !isOutdated(partition, report, brokerId)) return null

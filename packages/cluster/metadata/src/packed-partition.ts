@@ -2,7 +2,7 @@
 //
 //   leader, leader epoch, partition epoch, replicas, directories, ISR, then each other field that is set.
 //
-// The first three lists begin with their length. The other fields begin with a tag: their place in UNUSUAL, and the length of a list.
+// The first three lists begin with their length. The other fields begin with a tag: their index in `OPTIONAL`, and the length of a list.
 import type { Uuid } from '@millrace/base'
 import type { PartitionImage } from './image.ts'
 
@@ -12,7 +12,7 @@ export type PackedPartition = readonly unknown[]
 /** More log directories than a cluster has at one time. */
 const MAX_SHARED_IDS = 65_536
 const FIRST_LIST = 3
-const UNUSUAL = [
+const OPTIONAL = [
   'elr',
   'lastKnownElr',
   'addingReplicas',
@@ -24,9 +24,10 @@ const UNUSUAL = [
   'lineEpoch',
   'lostFromEpoch',
   'lostToEpoch',
-  'doubtEpoch',
+  'suspectEpoch',
 ] as const
-const NONE: readonly never[] = Object.freeze([])
+/** Not frozen, because V8 inlines no array method at a call site that has seen a frozen array. */
+const NONE: readonly never[] = []
 
 /** Packs partitions, with one string for all uses of a directory id. */
 export class PartitionPacker {
@@ -34,20 +35,21 @@ export class PartitionPacker {
   private readonly buffer: unknown[] = []
   private length = 0
 
-  pack(partition: PartitionImage): PackedPartition {
+  /** `old` is the unpacked state before, whose ids are shared already. */
+  pack(partition: PartitionImage, old: PartitionImage | null): PackedPartition {
     this.length = 0
     this.put(partition.leader)
     this.put(partition.leaderEpoch)
     this.put(partition.partitionEpoch)
     this.putList(partition.replicas)
     this.put(partition.directories.length)
-    for (const id of partition.directories) this.put(this.shared(id))
+    for (const id of partition.directories) this.put(partition.directories === old?.directories ? id : this.intern(id))
     this.putList(partition.isr)
-    this.putUnusual(partition)
+    this.putOptional(partition)
     return this.buffer.slice(0, this.length)
   }
 
-  private putUnusual(partition: PartitionImage): void {
+  private putOptional(partition: PartitionImage): void {
     this.listField('elr', partition.elr)
     this.listField('lastKnownElr', partition.lastKnownElr)
     this.listField('addingReplicas', partition.addingReplicas)
@@ -59,18 +61,18 @@ export class PartitionPacker {
     this.field('lineEpoch', partition.lineEpoch, 0)
     this.field('lostFromEpoch', partition.lostFromEpoch, 0)
     this.field('lostToEpoch', partition.lostToEpoch, 0)
-    this.field('doubtEpoch', partition.doubtEpoch, 0)
+    this.field('suspectEpoch', partition.suspectEpoch, 0)
   }
 
-  private listField(name: (typeof UNUSUAL)[number], list: readonly unknown[]): void {
+  private listField(name: (typeof OPTIONAL)[number], list: readonly unknown[]): void {
     if (list.length === 0) return
-    this.put(list.length * UNUSUAL.length + UNUSUAL.indexOf(name))
+    this.put(list.length * OPTIONAL.length + OPTIONAL.indexOf(name))
     for (const item of list) this.put(item)
   }
 
-  private field<T>(name: (typeof UNUSUAL)[number], value: T, usual: T): void {
+  private field<T>(name: (typeof OPTIONAL)[number], value: T, usual: T): void {
     if (value === usual) return
-    this.put(UNUSUAL.indexOf(name))
+    this.put(OPTIONAL.indexOf(name))
     this.put(value)
   }
 
@@ -83,7 +85,7 @@ export class PartitionPacker {
     this.buffer[this.length++] = value
   }
 
-  private shared(id: Uuid): Uuid {
+  private intern(id: Uuid): Uuid {
     const known = this.ids.get(id)
     if (known !== undefined) return known
     // This forgets the directories that are gone. The others get one more string each.
@@ -120,20 +122,20 @@ export function unpack(
     lostFromEpoch: 0,
     lostToEpoch: 0,
     keptEpochs: NONE,
-    doubtEpoch: 0,
+    suspectEpoch: 0,
     uncompared: NONE,
     rebuilding: NONE,
   }
-  const unusualAt = afterList(packed, isrAt)
-  if (unusualAt < packed.length) readUnusual(packed, unusualAt, image)
+  const optionalAt = afterList(packed, isrAt)
+  if (optionalAt < packed.length) readOptional(packed, optionalAt, image)
   return image
 }
 
-function readUnusual(packed: PackedPartition, from: number, into: Record<keyof PartitionImage, unknown>): void {
+function readOptional(packed: PackedPartition, from: number, into: Record<keyof PartitionImage, unknown>): void {
   for (let at = from; at < packed.length;) {
     const tag = packed[at++] as number
-    const length = Math.floor(tag / UNUSUAL.length)
-    into[UNUSUAL[tag % UNUSUAL.length] as keyof PartitionImage] =
+    const length = Math.floor(tag / OPTIONAL.length)
+    into[OPTIONAL[tag % OPTIONAL.length] as keyof PartitionImage] =
       length > 0 ? packed.slice(at, at + length) : packed[at]
     at += Math.max(1, length)
   }
@@ -152,6 +154,7 @@ function brokersAt(packed: PackedPartition, at: number): readonly number[] {
   const items = packed as readonly number[]
   if (items[at] === 3) return [items[at + 1]!, items[at + 2]!, items[at + 3]!]
   if (items[at] === 2) return [items[at + 1]!, items[at + 2]!]
+  if (items[at] === 0) return NONE
   return items[at] === 1 ? [items[at + 1]!] : (listAt(packed, at) as readonly number[])
 }
 

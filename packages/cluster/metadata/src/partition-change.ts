@@ -1,10 +1,18 @@
 import type { Uuid } from '@millrace/base'
-import { copiesAfter } from './copies.ts'
+import { fastPathIsr, keepsWaiting } from './common-changes.ts'
+import { nextOutOfSync } from './out-of-sync.ts'
 import { type PartitionImage, UNASSIGNED } from './image.ts'
-import { lineAfter, type Succession } from './leader-line.ts'
-import { assigned, isReassigning, neededInSync, originOf, settled, targetOf } from './reassignment.ts'
+import { nextLineage, type LeaderChange } from './leader-lineage.ts'
+import {
+  withAssignment,
+  isReassigning,
+  neededInSync,
+  originalReplicas,
+  stableAssignment,
+  targetReplicas,
+} from './reassignment.ts'
 import type { MetadataRecord } from './records.ts'
-import type { RequestedChange, Rules } from './requested-change.ts'
+import type { RequestedChange, ElectionContext } from './requested-change.ts'
 
 /*
  * This file decides what a requested change of a partition means for the ISR, the eligible leader replicas (ELR) and the leader; every
@@ -35,47 +43,28 @@ const NONE: ReadonlySet<number> = new Set()
 const EMPTY: readonly number[] = []
 
 /** The record of the change; null if nothing changes. */
-export function changeOf(partition: PartitionImage, requested: RequestedChange, rules: Rules): MetadataRecord | null {
-  const isr = plainIsr(partition, requested, rules)
-  return isr === null ? anyChangeOf(partition, requested, rules) : plainChange(partition, isr, requested, rules)
+export function buildPartitionChange(
+  partition: PartitionImage,
+  requested: RequestedChange,
+  context: ElectionContext,
+): MetadataRecord | null {
+  if (keepsWaiting(partition, requested, context)) return null
+  const isr = fastPathIsr(partition, requested, context)
+  return isr === null
+    ? buildGeneralChange(partition, requested, context)
+    : buildFastPathChange(partition, isr, requested, context)
 }
 
-/**
- * The new ISR in the common case, else null: the partition has a leader before and after, and no move, doubt, lost directory or full disk
- * is involved. Then {@link plainChange} gives the result of {@link anyChangeOf} for a fraction of the work.
- */
-function plainIsr(partition: PartitionImage, requested: RequestedChange, rules: Rules): readonly number[] | null {
-  const { replicas, directories } = partition
-  const isPlain =
-    partition.leader !== -1 &&
-    partition.leaderRecovery === 'recovered' &&
-    partition.doubtEpoch === 0 &&
-    partition.lastKnownElr.length + partition.uncompared.length + partition.rebuilding.length === 0 &&
-    !isReassigning(partition)
-  if (!isPlain) return null
-  for (const key in requested) if (key !== 'isr' && key !== 'election' && key !== 'untrusted') return null
-  let isr = requested.isr ?? partition.isr
-  for (let at = 0; at < replicas.length; at++) {
-    const broker = replicas[at] as number
-    const directory = directories[at] as Uuid
-    if (rules.eligible(broker, directory)) {
-      if (!rules.hasRoom(broker, directory)) return null
-    } else if (rules.currentDirectory(broker, directory) !== directory) return null
-    else if (isr.includes(broker)) isr = isr.filter((member) => member !== broker)
-  }
-  return isr.length > 0 ? isr : null
-}
-
-// oxlint-disable-next-line max-params -- those of `changeOf`, and the ISR.
-function plainChange(
+// oxlint-disable-next-line max-params -- those of `buildPartitionChange`, and the ISR.
+function buildFastPathChange(
   partition: PartitionImage,
   isr: readonly number[],
   requested: RequestedChange,
-  rules: Rules,
+  context: ElectionContext,
 ): MetadataRecord | null {
   const leader = leaderWithin(partition, isr, requested)
-  const isEnough = isr.length >= neededInSync(partition, rules.minIsr)
-  const elr = isEnough ? EMPTY : elrOf(partition, isr, completeOf(partition, requested), rules)
+  const isEnough = isr.length >= neededInSync(partition, context.minIsr)
+  const elr = isEnough ? EMPTY : computeElr(partition, isr, completeReplicas(partition, requested), context)
   const moved = leader !== partition.leader
   const newIsr = unlessSame(isr, partition.isr)
   const newElr = unlessSame(elr, partition.elr)
@@ -100,21 +89,21 @@ function plainChange(
       lostFromEpoch: -1,
       lostToEpoch: -1,
       keptEpochs: partition.keptEpochs,
-      doubtEpoch: 0,
+      suspectEpoch: 0,
       uncompared: EMPTY,
       rebuilding: EMPTY,
     },
   }
 }
 
-/** {@link changeOf} without its shortcut. */
-export function anyChangeOf(
+/** {@link buildPartitionChange} without its shortcuts. */
+export function buildGeneralChange(
   partition: PartitionImage,
   requested: RequestedChange,
-  rules: Rules,
+  context: ElectionContext,
 ): MetadataRecord | null {
-  const { next, outcome } = applyChange(partition, requested, rules)
-  if (outcome.leader !== -1) outcome.directories = currentDirectories(next, outcome, rules)
+  const { next, outcome } = applyChange(partition, requested, context)
+  if (outcome.leader !== -1) outcome.directories = currentDirectories(next, outcome, context)
   const unclean = outcome.fallback === 'unclean'
   const allInSync = outcome.isr.length === next.replicas.length
   const recovering = !allInSync && (unclean || partition.leaderRecovery === 'recovering')
@@ -134,22 +123,24 @@ export function anyChangeOf(
   const revokesAcks = requested.revokesAcks === true
   const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
-  const restored = outcome.lastKnownElr.filter((broker) => isRestored(next, broker, rules))
-  const succession = successionOf(partition, requested, outcome)
+  const restored = outcome.lastKnownElr.filter((broker) => isRestored(next, broker, context))
+  const { leader, source, lostFromEpoch } = toLeaderChange(partition, requested, outcome)
   const hasOlderCopy = requested.outdated !== undefined || restored.length > 0
-  const line = lineAfter(partition, { ...succession, hasOlderCopy, leaderEpoch, allInSync })
-  const copies = copiesAfter(next, {
-    ...outcome,
+  // Each field is named here and below, because spreading objects takes longer than the decision.
+  const line = nextLineage(partition, { leader, source, lostFromEpoch, hasOlderCopy, leaderEpoch, allInSync })
+  const copies = nextOutOfSync(next, {
+    isr: outcome.isr,
+    directories: outcome.directories,
     older: [
       ...(requested.restored ?? NONE),
       ...restored,
       ...(requested.outdated === undefined ? [] : [partition.leader]),
     ],
-    beginsDoubt: outcome.fallback === 'doubt',
-    isInDoubt: line.doubtEpoch > 0,
+    becomesSuspect: outcome.fallback === 'doubt',
+    isSuspect: line.suspectEpoch > 0,
   })
   const isSameCopies = unlessSame(copies.rebuilding, partition.rebuilding) === null
-  const isSame = !moved && !revokesAcks && !recovery && line.doubtEpoch === partition.doubtEpoch && isSameCopies
+  const isSame = !moved && !revokesAcks && !recovery && line.suspectEpoch === partition.suspectEpoch && isSameCopies
   if (isSame && Object.values(changed).every((list) => list === null)) return null
   return {
     name: 'partitionChange',
@@ -160,18 +151,29 @@ export function anyChangeOf(
       leaderEpoch,
       partitionEpoch: partition.partitionEpoch + 1,
       leaderRecovery: recovering ? 1 : 0,
-      ...changed,
-      ...line,
-      ...copies,
+      isr: changed.isr,
+      elr: changed.elr,
+      lastKnownElr: changed.lastKnownElr,
+      directories: changed.directories,
+      replicas: changed.replicas,
+      addingReplicas: changed.addingReplicas,
+      removingReplicas: changed.removingReplicas,
+      lineEpoch: line.lineEpoch,
+      lostFromEpoch: line.lostFromEpoch,
+      lostToEpoch: line.lostToEpoch,
+      keptEpochs: line.keptEpochs,
+      suspectEpoch: line.suspectEpoch,
+      uncompared: copies.uncompared,
+      rebuilding: copies.rebuilding,
     },
   }
 }
 
-function successionOf(
+function toLeaderChange(
   partition: PartitionImage,
   requested: RequestedChange,
   outcome: NextState,
-): Pick<Succession, 'leader' | 'source' | 'lostFromEpoch'> {
+): Pick<LeaderChange, 'leader' | 'source' | 'lostFromEpoch'> {
   const { leader, fallback } = outcome
   return {
     leader,
@@ -188,60 +190,66 @@ function successionOf(
 function applyChange(
   partition: PartitionImage,
   requested: RequestedChange,
-  rules: Rules,
+  context: ElectionContext,
 ): { next: PartitionImage; outcome: NextState } {
-  const next = requested.assignment === undefined ? partition : assigned(partition, requested.assignment)
-  const outcome = decide(next, requested, rules)
-  const target = targetOf(next)
+  const next = requested.assignment === undefined ? partition : withAssignment(partition, requested.assignment)
+  const outcome = decide(next, requested, context)
+  const target = targetReplicas(next)
   if (!isReassigning(next) || !target.every((broker) => outcome.isr.includes(broker))) return { next, outcome }
-  if (next.removingReplicas.some((broker) => !outcome.isr.includes(broker) && mayBeBestCopy(next, broker, rules)))
+  if (next.removingReplicas.some((broker) => !outcome.isr.includes(broker) && mayBeBestReplica(next, broker, context)))
     return { next, outcome }
-  const moved = assigned(next, settled(target))
+  const moved = withAssignment(next, stableAssignment(target))
   if (outcome.fallback !== null) {
     const directory = (broker: number): Uuid => outcome.directories[next.replicas.indexOf(broker)] as Uuid
-    if (next.removingReplicas.some((broker) => rules.hasDirectory(broker, directory(broker)))) return { next, outcome }
+    if (next.removingReplicas.some((broker) => context.hasDirectory(broker, directory(broker))))
+      return { next, outcome }
     return { next: moved, outcome: { ...outcome, directories: target.map(directory) } }
   }
   const isr = outcome.isr.filter((broker) => target.includes(broker))
-  return { next: moved, outcome: decide(moved, { ...requested, isr }, rules) }
+  return { next: moved, outcome: decide(moved, { ...requested, isr }, context) }
 }
 
-/** Whether this replica of a partition in doubt may have acknowledged records that the leader lacks. */
-export function mayBeBestCopy(partition: PartitionImage, broker: number, rules: Pick<Rules, 'hasDirectory'>): boolean {
+/** Whether this replica of a suspect partition may have acknowledged records that the leader lacks. */
+export function mayBeBestReplica(
+  partition: PartitionImage,
+  broker: number,
+  context: Pick<ElectionContext, 'hasDirectory'>,
+): boolean {
   const directory = partition.directories[partition.replicas.indexOf(broker)] as Uuid
-  return partition.uncompared.includes(broker) && rules.hasDirectory(broker, directory)
+  return partition.uncompared.includes(broker) && context.hasDirectory(broker, directory)
 }
 
-function decide(partition: PartitionImage, requested: RequestedChange, rules: Rules): NextState {
+function decide(partition: PartitionImage, requested: RequestedChange, context: ElectionContext): NextState {
   const { directories } = partition
   const directoryOf = (broker: number): Uuid => directories[partition.replicas.indexOf(broker)] as Uuid
-  const alive = (broker: number): boolean => rules.eligible(broker, directoryOf(broker))
-  const withRoom = (brokers: readonly number[]): readonly number[] => {
-    const roomy = brokers.filter((broker) => rules.hasRoom(broker, directoryOf(broker)))
-    return roomy.length > 0 ? roomy : brokers
+  const alive = (broker: number): boolean => context.eligible(broker, directoryOf(broker))
+  const withSpace = (brokers: readonly number[]): readonly number[] => {
+    const withFreeSpace = brokers.filter((broker) => context.hasSpace(broker, directoryOf(broker)))
+    return withFreeSpace.length > 0 ? withFreeSpace : brokers
   }
   // A replica on a full disk cannot append records, as leader or as follower. If it is the last one, clients can still read from it.
-  const isr = withRoom((requested.isr ?? partition.isr).filter(alive))
-  const complete = completeOf(partition, requested)
-  const base = { directories, fallback: null, lastKnownElr: [] }
+  const isr = withSpace((requested.isr ?? partition.isr).filter(alive))
+  const complete = completeReplicas(partition, requested)
+  const ledBy = (leader: number, members: readonly number[]): NextState => {
+    const elr = computeElr(partition, members, complete, context)
+    return { isr: members, elr, lastKnownElr: EMPTY, directories, leader, fallback: null }
+  }
   const able = (requested.resignsTo ?? []).filter(
-    (broker) => partition.replicas.includes(broker) && alive(broker) && rules.hasRoom(broker, directoryOf(broker)),
+    (broker) => partition.replicas.includes(broker) && alive(broker) && context.hasSpace(broker, directoryOf(broker)),
   )
   const heir = able.find((broker) => partition.elr.includes(broker))
-  if (heir !== undefined && able.length >= neededInSync(partition, rules.minIsr))
-    return { ...base, isr: [heir], elr: elrOf(partition, [heir], complete, rules), leader: heir }
-  if (isr.length > 0) {
-    const leader = leaderWithin(partition, isr, requested)
-    return { ...base, isr, elr: elrOf(partition, isr, complete, rules), leader }
-  }
-  const [newLeader] = withRoom(complete.filter(alive))
-  if (newLeader !== undefined)
-    return { ...base, isr: [newLeader], elr: elrOf(partition, [newLeader], complete, rules), leader: newLeader }
-  return withoutCleanLeader(partition, requested, rules, { complete, alive, withRoom })
+  if (heir !== undefined && able.length >= neededInSync(partition, context.minIsr)) return ledBy(heir, [heir])
+  if (isr.length > 0) return ledBy(leaderWithin(partition, isr, requested), isr)
+  const [newLeader] = withSpace(complete.filter(alive))
+  if (newLeader !== undefined) return ledBy(newLeader, [newLeader])
+  return withoutCleanLeader(partition, requested, context, { complete, alive, withSpace })
 }
 
 /** Every replica that was in the ISR or ELR until now has all acknowledged records. */
-function completeOf({ replicas, isr, elr }: PartitionImage, { untrusted = NONE }: RequestedChange): readonly number[] {
+function completeReplicas(
+  { replicas, isr, elr }: PartitionImage,
+  { untrusted = NONE }: RequestedChange,
+): readonly number[] {
   return replicas.filter((broker) => (isr.includes(broker) || elr.includes(broker)) && !untrusted.has(broker))
 }
 
@@ -252,29 +260,29 @@ function leaderWithin(partition: PartitionImage, isr: readonly number[], request
   return partition.replicas.find((broker) => isr.includes(broker)) as number
 }
 
-function elrOf(
+function computeElr(
   partition: PartitionImage,
   isr: readonly number[],
   complete: readonly number[],
-  rules: Rules,
+  context: ElectionContext,
 ): readonly number[] {
-  return isr.length >= neededInSync(partition, rules.minIsr) ? [] : complete.filter((broker) => !isr.includes(broker))
+  return isr.length >= neededInSync(partition, context.minIsr) ? [] : complete.filter((broker) => !isr.includes(broker))
 }
 
 interface Candidates {
   readonly complete: readonly number[]
   alive(broker: number): boolean
   /** Those of these brokers that have free space; all of them if none has. */
-  withRoom(brokers: readonly number[]): readonly number[]
+  withSpace(brokers: readonly number[]): readonly number[]
 }
 
 function withoutCleanLeader(
   partition: PartitionImage,
   requested: RequestedChange,
-  rules: Rules,
+  context: ElectionContext,
   candidates: Candidates,
 ): NextState {
-  const { complete, alive, withRoom } = candidates
+  const { complete, alive, withSpace } = candidates
   const directories = partition.directories.map((one, at) =>
     requested.blank?.has(partition.replicas[at] as number) ? UNASSIGNED : one,
   )
@@ -289,20 +297,20 @@ function withoutCleanLeader(
   // If no replica is known to be complete, the last known leader is the best choice (KIP-966).
   const last = complete.length === 0 ? lastKnown.find((broker) => alive(broker) && !untrusted.has(broker)) : undefined
   const forced = requested.election === 'unclean'
-  const mayLose = forced || rules.uncleanElection
+  const mayLose = forced || context.uncleanElection
   const running = oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one))
-  const any = mayLose ? withRoom(running)[0] : undefined
+  const any = mayLose ? withSpace(running)[0] : undefined
   // The records that a stale copy lacks are not discarded as long as other replicas may have them, see `replaceLeaders`.
-  const isBackup = last !== undefined && last !== successor && isRestored(partition, last, rules)
-  const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.doubtEpoch > 0)
-  const holders = partition.replicas.filter((broker, at) => rules.hasDirectory(broker, directories[at] as Uuid))
+  const isBackup = last !== undefined && last !== successor && isRestored(partition, last, context)
+  const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.suspectEpoch > 0)
+  const holders = partition.replicas.filter((broker, at) => context.hasDirectory(broker, directories[at] as Uuid))
   // What a leader accepts is lost if another replica turns out to have more. So all must be running, and one that was not restored is preferred.
   const isWaiting = isBackup && !mayLose && !holders.every(alive)
-  const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, rules))
+  const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, context))
   const newLeader =
     (isWaiting ? undefined : isBackup ? (intact ?? last) : last) ??
     any ??
-    (forced || unwritten ? emptyReplica(partition, directories, rules, forced ? untrusted : NONE) : undefined)
+    (forced || unwritten ? emptyReplica(partition, directories, context, forced ? untrusted : NONE) : undefined)
   if (newLeader === undefined)
     return { isr: [], elr: complete, lastKnownElr: lastKnown, directories, leader: -1, fallback: null }
   return {
@@ -310,7 +318,7 @@ function withoutCleanLeader(
     elr: [],
     lastKnownElr: [],
     directories: directories.map((one, at) =>
-      partition.replicas[at] === newLeader ? rules.currentDirectory(newLeader, one) : one,
+      partition.replicas[at] === newLeader ? context.currentDirectory(newLeader, one) : one,
     ),
     leader: newLeader,
     fallback: unwritten ? null : isOlderCopy ? 'doubt' : 'unclean',
@@ -318,16 +326,16 @@ function withoutCleanLeader(
 }
 
 /** Controllers of earlier releases record no doubt, only the outdated directory. */
-function isRestored(partition: PartitionImage, broker: number, rules: Rules): boolean {
-  const { doubtEpoch, rebuilding, directories, replicas } = partition
-  if (doubtEpoch > 0 && rebuilding.includes(broker)) return true
-  return rules.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
+function isRestored(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
+  const { suspectEpoch, rebuilding, directories, replicas } = partition
+  if (suspectEpoch > 0 && rebuilding.includes(broker)) return true
+  return context.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
 }
 
 /** Whether a replica outside ISR and ELR has no known defect, except that it may be behind. */
-function isIntact(partition: PartitionImage, broker: number, rules: Rules): boolean {
+function isIntact(partition: PartitionImage, broker: number, context: ElectionContext): boolean {
   const { rebuilding, addingReplicas } = partition
-  return !rebuilding.includes(broker) && !addingReplicas.includes(broker) && !isRestored(partition, broker, rules)
+  return !rebuilding.includes(broker) && !addingReplicas.includes(broker) && !isRestored(partition, broker, context)
 }
 
 /** The replicas that an unclean election tries first, up to and including `broker`. */
@@ -338,7 +346,7 @@ export function triedUntil(partition: PartitionImage, broker: number): ReadonlyS
 
 /** The replicas, those with the most records first: those that are being rebuilt come late, and those that are being added last. */
 function oldestFirst(partition: PartitionImage): readonly number[] {
-  const origin = originOf(partition)
+  const origin = originalReplicas(partition)
   const isRebuilding = (broker: number): boolean => partition.rebuilding.includes(broker)
   return [
     ...origin.filter((broker) => !isRebuilding(broker)),
@@ -353,13 +361,13 @@ function oldestFirst(partition: PartitionImage): readonly number[] {
 function emptyReplica(
   partition: PartitionImage,
   directories: readonly Uuid[],
-  rules: Rules,
+  context: ElectionContext,
   tried: ReadonlySet<number>,
 ): number | undefined {
   return oldestFirst(partition).find((broker) => {
     if (tried.has(broker)) return false
     const directory = directories[partition.replicas.indexOf(broker)] as Uuid
-    return rules.eligible(broker, rules.currentDirectory(broker, directory))
+    return context.eligible(broker, context.currentDirectory(broker, directory))
   })
 }
 
@@ -367,11 +375,11 @@ function emptyReplica(
  * If the partition has a leader, replicas in lost directories get another one. A replica in the ISR or ELR keeps its directory and waits
  * for it.
  */
-function currentDirectories(partition: PartitionImage, outcome: NextState, rules: Rules): readonly Uuid[] {
+function currentDirectories(partition: PartitionImage, outcome: NextState, context: ElectionContext): readonly Uuid[] {
   return outcome.directories.map((directory, at) => {
     const broker = partition.replicas[at] as number
     const waits = outcome.isr.includes(broker) || outcome.elr.includes(broker)
-    return waits ? directory : rules.currentDirectory(broker, directory)
+    return waits ? directory : context.currentDirectory(broker, directory)
   })
 }
 

@@ -1,12 +1,12 @@
 import type { Uuid } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import { DirectoryPlacement } from './directory-placement.ts'
-import { changeOf } from './partition-change.ts'
-import type { Rules, RequestedChange } from './requested-change.ts'
+import { buildPartitionChange } from './partition-change.ts'
+import type { ElectionContext, RequestedChange } from './requested-change.ts'
 import { type BrokerImage, type ConfigResource, type PartitionImage } from './image.ts'
 import { isOffline } from './offline-directories.ts'
 import type { MetadataRecord } from './records.ts'
-import { minIsrOf, uncleanElectionOf } from './settings.ts'
+import { effectiveMinIsr, allowsUncleanElection } from './settings.ts'
 import type { ImageState } from './state.ts'
 
 /** A change that is being decided, so that its effects on partitions are computed as if it were already made. */
@@ -24,7 +24,7 @@ export class PartitionDecider {
   private readonly pending: PendingChange
   private readonly pendingBrokers: ReadonlyMap<number, BrokerImage>
   /** Topics without settings of their own share one entry. */
-  private readonly bySettings = new Map<Properties, Rules>()
+  private readonly bySettings = new Map<Properties, ElectionContext>()
 
   constructor(state: ImageState, properties: Properties, pending: PendingChange = {}) {
     this.state = state
@@ -35,7 +35,7 @@ export class PartitionDecider {
   }
 
   change(partition: PartitionImage, requested: RequestedChange): MetadataRecord | null {
-    const record = changeOf(partition, requested, this.rulesOf(partition.topic))
+    const record = buildPartitionChange(partition, requested, this.electionContext(partition.topic))
     if (record?.name !== 'partitionChange' || record.value.directories === null) return record
     const replicas = record.value.replicas ?? partition.replicas
     for (const [at, directory] of record.value.directories.entries())
@@ -53,7 +53,7 @@ export class PartitionDecider {
   }
 
   /** Whether the disk of this directory has free space. */
-  hasRoom(id: number, directory: Uuid): boolean {
+  hasSpace(id: number, directory: Uuid): boolean {
     return this.broker(id)?.fullDirectories.includes(directory) !== true
   }
 
@@ -76,22 +76,22 @@ export class PartitionDecider {
     return this.directories.peek(broker)
   }
 
-  private rulesOf(topic: string): Rules {
+  private electionContext(topic: string): ElectionContext {
     const own = this.settings('topic', topic)
     const known = this.bySettings.get(own)
     if (known !== undefined) return known
     const clusterWide = this.settings('broker', '')
-    const rules: Rules = {
+    const context: ElectionContext = {
       eligible: (id, directory) => this.eligible(id, directory),
       outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
       hasDirectory: (id, directory) => this.hasDirectory(id, directory),
-      hasRoom: (id, directory) => this.hasRoom(id, directory),
+      hasSpace: (id, directory) => this.hasSpace(id, directory),
       currentDirectory: (id, directory) => this.currentDirectory(id, directory),
-      minIsr: minIsrOf(own, clusterWide),
-      uncleanElection: uncleanElectionOf(own, clusterWide, this.properties),
+      minIsr: effectiveMinIsr(own, clusterWide),
+      uncleanElection: allowsUncleanElection(own, clusterWide, this.properties),
     }
-    this.bySettings.set(own, rules)
-    return rules
+    this.bySettings.set(own, context)
+    return context
   }
 
   private settings(kind: 'topic' | 'broker', name: string): Properties {
@@ -99,7 +99,7 @@ export class PartitionDecider {
   }
 }
 
-/** Whether a directory of this broker has room for new replicas. */
+/** Whether a directory of this broker has space for new replicas. */
 export function takesReplicas({ directories, fullDirectories }: BrokerImage): boolean {
   return directories.length > fullDirectories.length
 }

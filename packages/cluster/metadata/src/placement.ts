@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { BrokerRanking } from './broker-ranking.ts'
 import type { BrokerImage } from './image.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { Rejected } from './outcome.ts'
 import { isActive, takesReplicas } from './partition-decider.ts'
 import { isCordoned } from './log-dirs.ts'
@@ -28,13 +28,13 @@ export class Placement {
     this.context = context
   }
 
-  place({ count, factor, existing }: PlacementRequest): readonly (readonly number[])[] {
+  assign({ count, factor, existing }: PlacementRequest): readonly (readonly number[])[] {
     if (factor < 1)
       throw new Rejected(
         ErrorCode.INVALID_REPLICATION_FACTOR,
         `the replication factor must be at least 1, or -1 for the default, not ${factor}`,
       )
-    const { open, canLead, ranking } = (this.candidates ??= candidatesOf(this.context))
+    const { open, canLead, ranking } = (this.candidates ??= findCandidates(this.context))
     if (open < factor) {
       const cordoned = this.context.state.brokers.size - open
       const others = cordoned === 0 ? '' : `; ${cordoned} more take no new partitions (cordoned.log.dirs)`
@@ -60,25 +60,25 @@ interface Candidates {
   readonly ranking: BrokerRanking
 }
 
-function candidatesOf({ state, config }: MachineContext): Candidates {
+function findCandidates({ state, config }: MachineContext): Candidates {
   const brokers = [...state.brokers.values()].filter(({ id }) => !isCordoned(state, id))
   const ranked = brokers.map((broker) => ({
     id: broker.id,
     rack: broker.rack,
-    fitness: fitnessOf(broker),
+    fitness: placementPriority(broker),
     leaders: state.replicas.preferredOn(broker.id),
     replicas: state.replicas.replicasOn(broker.id),
   }))
   return { open: brokers.length, canLead: brokers.some(isActive), ranking: new BrokerRanking(ranked, config.random) }
 }
 
-function fitnessOf(broker: BrokerImage): number {
+function placementPriority(broker: BrokerImage): number {
   if (!isActive(broker)) return 0
   return takesReplicas(broker) ? 2 : 1
 }
 
 /** Checks the replicas that a client assigned. Throws `Rejected` if one partition cannot be created like this. */
-export function checkedAssignments(
+export function validateAssignments(
   state: ImageState,
   assignments: readonly (readonly number[])[],
   factor: number,

@@ -1,6 +1,6 @@
-import { ErrorCode, plainAddress } from '@millrace/base'
-import { QUOTA_ENTITY_TYPES, type QuotaEntity, quotaEntityOf, quotaKey, type QuotaName } from '@millrace/security'
-import type { MachineContext } from './machine.ts'
+import { ErrorCode, canonicalAddress } from '@millrace/base'
+import { QUOTA_ENTITY_TYPES, type QuotaEntity, toQuotaEntity, quotaKey, type QuotaName } from '@millrace/security'
+import type { MachineContext } from './context.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, QuotaChange, RequestOf, ResponseOf } from './requests.ts'
@@ -29,7 +29,7 @@ export function alterQuotas(
   const known = storedAddresses(state)
   const response = changes.map((change) => {
     try {
-      const entity = storedEntity(entityOf(change), state, known)
+      const entity = storedEntity(parseEntity(change), state, known)
       const key = quotaKey(entity)
       if (seen.has(key)) throw rejected('the request changes this quota twice')
       seen.add(key)
@@ -46,21 +46,21 @@ function rejected(message: string): Rejected {
   return new Rejected(ErrorCode.INVALID_REQUEST, message)
 }
 
-function entityOf({ entity: parts }: QuotaChange): QuotaEntity {
+function parseEntity({ entity: parts }: QuotaChange): QuotaEntity {
   if (parts.length === 0) throw rejected('the quota has no entity; name a user, a client-id or an ip')
   for (const { entityType, entityName } of parts) {
     if (!QUOTA_ENTITY_TYPES.includes(entityType))
-      throw rejected(`unknown entity type ${quoted(entityType)}; use ${QUOTA_ENTITY_TYPES.join(', ')}`)
+      throw rejected(`unknown entity type ${quote(entityType)}; use ${QUOTA_ENTITY_TYPES.join(', ')}`)
     if (entityName === '' || (entityName?.length ?? 0) > MAX_NAME_LENGTH)
       throw rejected(`the name of the ${entityType} must have 1 to ${MAX_NAME_LENGTH} characters`)
   }
   const [twice] = duplicates(parts.map(({ entityType }) => entityType))
   if (twice !== undefined) throw rejected(`the entity type ${twice} is specified twice`)
-  const entity = quotaEntityOf(parts)
+  const entity = toQuotaEntity(parts)
   if (entity.ip === undefined) return entity
   if (parts.length > 1) throw rejected('an ip quota cannot be combined with a user or a client-id')
   if (entity.ip !== null && !/^[0-9a-f.:]+$/i.test(entity.ip))
-    throw rejected(`${quoted(entity.ip)} is not an IP address`)
+    throw rejected(`${quote(entity.ip)} is not an IP address`)
   return entity
 }
 
@@ -68,18 +68,18 @@ function entityOf({ entity: parts }: QuotaChange): QuotaEntity {
 function storedAddresses({ quotas }: ImageState): ReadonlyMap<string, QuotaEntity> {
   const known = new Map<string, QuotaEntity>()
   for (const { entity } of quotas.values())
-    if (typeof entity.ip === 'string') known.set(plainAddress(entity.ip), entity)
+    if (typeof entity.ip === 'string') known.set(canonicalAddress(entity.ip), entity)
   return known
 }
 
-/** The entity as it is stored: a quota that an address already has keeps its notation of the address, and a new quota gets that of `plainAddress`. */
+/** The entity as it is stored: a quota that an address already has keeps its notation of the address, and a new quota gets that of `canonicalAddress`. */
 function storedEntity(
   entity: QuotaEntity,
   { quotas }: ImageState,
   known: ReadonlyMap<string, QuotaEntity>,
 ): QuotaEntity {
   if (typeof entity.ip !== 'string' || quotas.has(quotaKey(entity))) return entity
-  const ip = plainAddress(entity.ip)
+  const ip = canonicalAddress(entity.ip)
   return known.get(ip) ?? { ip }
 }
 
@@ -88,10 +88,10 @@ function recordsFor(state: ImageState, entity: QuotaEntity, { ops }: QuotaChange
   const old = state.quotas.get(quotaKey(entity))?.limits
   const seen = new Set<string>()
   return ops.flatMap(({ key, value, remove }) => {
-    if (seen.has(key)) throw rejected(`the request changes ${quoted(key)} twice`)
+    if (seen.has(key)) throw rejected(`the request changes ${quote(key)} twice`)
     seen.add(key)
     const limit = limits.get(key)
-    if (limit === undefined) throw rejected(`unknown quota ${quoted(key)}; use ${[...limits.keys()].join(', ')}`)
+    if (limit === undefined) throw rejected(`unknown quota ${quote(key)}; use ${[...limits.keys()].join(', ')}`)
     const next = remove ? null : value
     if (next !== null && !(next > 0 && next <= limit.max && (!limit.whole || Number.isInteger(next))))
       throw rejected(`${key} must be ${limit.whole ? 'an integer' : 'a number'} above 0, not ${next}`)
@@ -100,6 +100,6 @@ function recordsFor(state: ImageState, entity: QuotaEntity, { ops }: QuotaChange
   })
 }
 
-function quoted(name: string): string {
+function quote(name: string): string {
   return JSON.stringify(name.slice(0, 100))
 }

@@ -16,12 +16,12 @@ export function isReassigning({ addingReplicas, removingReplicas }: PartitionIma
 }
 
 /** The replicas after the reassignment; without one, the current replicas. */
-export function targetOf({ replicas, removingReplicas }: PartitionImage): readonly number[] {
+export function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly number[] {
   return without(replicas, removingReplicas)
 }
 
 /** The replicas before the reassignment. Their order may differ from the original one, which Kafka's records do not keep. */
-export function originOf({ replicas, addingReplicas }: PartitionImage): readonly number[] {
+export function originalReplicas({ replicas, addingReplicas }: PartitionImage): readonly number[] {
   return without(replicas, addingReplicas)
 }
 
@@ -29,19 +29,19 @@ export function originOf({ replicas, addingReplicas }: PartitionImage): readonly
  * The assignment during a reassignment to `target`. New replicas of an earlier reassignment that are not in this target are removed at
  * once.
  */
-export function towards(partition: PartitionImage, target: readonly number[]): Assignment {
-  const origin = originOf(partition)
+export function beginReassignment(partition: PartitionImage, target: readonly number[]): Assignment {
+  const origin = originalReplicas(partition)
   const removingReplicas = without(origin, target)
   return { replicas: [...target, ...removingReplicas], addingReplicas: without(target, origin), removingReplicas }
 }
 
 /** The assignment without a reassignment in progress. */
-export function settled(replicas: readonly number[]): Assignment {
+export function stableAssignment(replicas: readonly number[]): Assignment {
   return { replicas, addingReplicas: [], removingReplicas: [] }
 }
 
 /** The partition with another assignment. Removed replicas leave the ISR and the ELR. */
-export function assigned(partition: PartitionImage, assignment: Assignment): PartitionImage {
+export function withAssignment(partition: PartitionImage, assignment: Assignment): PartitionImage {
   const stays = (broker: number): boolean => assignment.replicas.includes(broker)
   return {
     ...partition,

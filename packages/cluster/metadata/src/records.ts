@@ -49,7 +49,7 @@ export const PartitionRecord = record({
     lostFromEpoch: tagged(5, 0, int32, 0),
     lostToEpoch: tagged(6, 0, int32, 0),
     keptEpochs: tagged(7, 0, array(epochRange), []),
-    doubtEpoch: tagged(8, 0, int32, 0),
+    suspectEpoch: tagged(8, 0, int32, 0),
     uncompared: tagged(9, 0, array(int32), []),
     rebuilding: tagged(10, 0, array(int32), []),
   },
@@ -80,7 +80,7 @@ export const PartitionChangeRecord = record({
     lostToEpoch: tagged(9, 0, int32, -1),
     /** Every change repeats these four, so a controller of an earlier release, which cannot maintain them, clears them. */
     keptEpochs: tagged(10, 0, array(epochRange), []),
-    doubtEpoch: tagged(11, 0, int32, 0),
+    suspectEpoch: tagged(11, 0, int32, 0),
     uncompared: tagged(12, 0, array(int32), []),
     rebuilding: tagged(13, 0, array(int32), []),
   },
@@ -137,7 +137,7 @@ export const BrokerChangeRecord = record({
     shuttingDown: tagged(1, 0, int8, -1),
     directories: tagged(2, 0, nullableArray(uuid), null),
     offlineDirectories: tagged(3, 0, nullableArray(struct({ directoryId: uuid, path: string })), null),
-    /** A new stamp also clears the outdated state of its directory. */
+    /** A new generation also clears the outdated state of its directory. */
     stamps: tagged(4, 0, nullableArray(directoryStamp), null),
     fullDirectories: tagged(5, 0, nullableArray(uuid), null),
   },
@@ -236,7 +236,7 @@ export const ClientQuotaRecord = record({
 
 /**
  * Brokers leave the ISRs of `count` consecutive partitions of `brokerId`, in the order of `partitionsOf`. Every node computes the changes.
- * Version 0 of this record means rule 1 (`leave-rule.ts`). Only in a log with divided decisions.
+ * Version 0 of this record means rule 1 (`leave-rule.ts`). Only in a log with split decisions.
  */
 export const BrokersLeaveRecord = record({
   type: 16,
@@ -304,7 +304,7 @@ export function encodeBatch(records: readonly MetadataRecord[]): Uint8Array {
 /** Encodes records without the batch header, for {@link joinBatch}. Throws `EncodeError` if a value does not fit its field. */
 export function encodeRecords(records: readonly MetadataRecord[], expectedBytes = 0): Uint8Array {
   const writer = new Writer()
-  writer.expect(expectedBytes)
+  writer.ensureCapacity(expectedBytes)
   for (const { name, value } of records) {
     const schema = BY_NAME.get(name) as AnySchema
     const version = schema.versions[1]

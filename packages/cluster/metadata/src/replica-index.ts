@@ -1,5 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import { type PartitionCondition, type PartitionImage, UNASSIGNED } from './image.ts'
+import { isReassigning } from './reassignment.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 /** A broker has a replica; it is the preferred leader; it is the preferred leader, but another broker leads. */
@@ -7,12 +8,19 @@ export type BrokerRole = 'replica' | 'preferred' | 'displaced'
 
 const ROLES: readonly BrokerRole[] = ['replica', 'preferred', 'displaced']
 
-const CONDITIONS: readonly (readonly [PartitionCondition, (partition: PartitionImage) => boolean])[] = [
-  ['leaderless', ({ leader }) => leader === -1],
-  ['displaced', isDisplaced],
-  ['reassigning', ({ addingReplicas, removingReplicas }) => addingReplicas.length + removingReplicas.length > 0],
-  ['withElr', ({ elr }) => elr.length > 0],
-]
+const CONDITIONS: readonly PartitionCondition[] = ['leaderless', 'displaced', 'reassigning', 'withElr']
+
+/** One bit for each of the `CONDITIONS` that holds. */
+function conditionBits(partition: PartitionImage | null): number {
+  if (partition === null) return 0
+  const { leader, elr } = partition
+  return (
+    (leader === -1 ? 1 : 0) |
+    (isDisplaced(partition) ? 2 : 0) |
+    (isReassigning(partition) ? 4 : 0) |
+    (elr.length > 0 ? 8 : 0)
+  )
+}
 
 const NO_DIRECTORIES: readonly Uuid[] = []
 const NO_BROKERS: readonly number[] = []
@@ -39,12 +47,12 @@ export class ReplicaIndex {
     }
     this.recountDirectories(old?.directories ?? NO_DIRECTORIES, next?.directories ?? NO_DIRECTORIES)
     displaced.move(key, displacedBroker(old), displacedBroker(next))
-    for (const [condition, holds] of CONDITIONS)
-      this.byCondition.move(
-        key,
-        old !== null && holds(old) ? condition : undefined,
-        next !== null && holds(next) ? condition : undefined,
-      )
+    const held = conditionBits(old)
+    const holds = conditionBits(next)
+    if (held === holds) return
+    CONDITIONS.forEach((name, bit) =>
+      this.byCondition.move(key, (held >> bit) & 1 ? name : undefined, (holds >> bit) & 1 ? name : undefined),
+    )
   }
 
   private recountDirectories(before: readonly Uuid[], after: readonly Uuid[]): void {

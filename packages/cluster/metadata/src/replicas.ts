@@ -2,12 +2,12 @@ import { ErrorCode, type Uuid } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import { type PartitionImage, partitionKey } from './image.ts'
 import { logDirRecords } from './log-dirs.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { isFirstMention, succeeded } from './outcome.ts'
 import type { RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, IsrResponse, IsrProposal } from './requests.ts'
 import { triedUntil } from './partition-change.ts'
-import type { Parts } from './parts.ts'
+import type { SplitDecision } from './split-decision.ts'
 import type { RequestedChange } from './requested-change.ts'
 import { PartitionDecider } from './partition-decider.ts'
 
@@ -15,13 +15,13 @@ import { PartitionDecider } from './partition-decider.ts'
 export function* alterPartitions(
   context: MachineContext,
   { brokerId, brokerEpoch, items }: RequestOf<'alterPartitions'>,
-): Parts<ResponseOf<'alterPartitions'>> {
-  const { state, config, divider } = context
+): SplitDecision<ResponseOf<'alterPartitions'>> {
+  const { state, config, splitter } = context
   const stale = epochError(state.brokers.get(brokerId), brokerEpoch)
   const decider = new PartitionDecider(state, config.properties)
   const response: IsrResponse[] = []
   const decided = new Set<string>()
-  const records = yield* divider.each(items, (item) => {
+  const records = yield* splitter.each(items, (item) => {
     const partition = state.partition(item.topicId, item.partition)
     const unchanged = (error: ErrorCode, known = partition): null => {
       response.push(toResponse(item, error, known))
@@ -94,11 +94,11 @@ function proposalProblem(
   if (equals(partition, item)) return ErrorCode.NONE
   if (item.partitionEpoch < partition.partitionEpoch) return ErrorCode.INVALID_UPDATE_VERSION
   const directoryOf = (broker: number): Uuid => partition.directories[partition.replicas.indexOf(broker)] as Uuid
-  const hasRoom = (broker: number): boolean => decider.hasRoom(broker, directoryOf(broker))
+  const hasSpace = (broker: number): boolean => decider.hasSpace(broker, directoryOf(broker))
   // A replica on a full disk would leave the ISR again at once, unless all members are on full disks.
-  const someHaveRoom = [...members].some(hasRoom)
+  const someHaveSpace = [...members].some(hasSpace)
   const eligible = item.isr.every(({ brokerId, brokerEpoch }) => {
-    if (someHaveRoom && !hasRoom(brokerId) && !partition.isr.includes(brokerId)) return false
+    if (someHaveSpace && !hasSpace(brokerId) && !partition.isr.includes(brokerId)) return false
     return decider.broker(brokerId)?.epoch === brokerEpoch && decider.eligible(brokerId, directoryOf(brokerId))
   })
   return eligible ? ErrorCode.NONE : ErrorCode.INELIGIBLE_REPLICA
@@ -112,16 +112,16 @@ function proposalProblem(
  * If an unclean election chose such a replica, it continues with the next one: whoever requested it accepted the loss of records.
  */
 export function* quarantine(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   { brokerId, brokerEpoch, partitions }: RequestOf<'quarantine'>,
-): Parts<ResponseOf<'quarantine'>> {
+): SplitDecision<ResponseOf<'quarantine'>> {
   const error = epochError(state.brokers.get(brokerId), brokerEpoch)
   if (error !== ErrorCode.NONE) return { records: [], response: { error, message: null } }
   const itself = new Set([brokerId])
   const online = state.brokers.get(brokerId)?.directories ?? []
   const decider = new PartitionDecider(state, config.properties)
   const decided = new Set<string>()
-  const records = yield* divider.each(partitions, (report) => {
+  const records = yield* splitter.each(partitions, (report) => {
     const found = state.partition(report.topicId, report.partition)
     if (!found?.replicas.includes(brokerId) || found.partitionEpoch !== report.partitionEpoch) return null
     if (!isFirstMention(decided, found)) return null
@@ -146,15 +146,15 @@ export function* quarantine(
  * directory is offline and therefore refused: the broker waits for that, and the request cannot apply a second time.
  */
 export function* reportDisks(
-  { state, config, divider }: MachineContext,
+  { state, config, splitter }: MachineContext,
   { brokerId, brokerEpoch, logDirs, assignments }: RequestOf<'reportDisks'>,
-): Parts<ResponseOf<'reportDisks'>> {
+): SplitDecision<ResponseOf<'reportDisks'>> {
   const error = epochError(state.brokers.get(brokerId), brokerEpoch)
   if (error !== ErrorCode.NONE) return { records: [], response: { error, message: null } }
   const online = state.brokers.get(brokerId)?.directories ?? []
   const decider = new PartitionDecider(state, config.properties)
   const decided = new Set<string>()
-  const changes = yield* divider.each(assignments, ({ topicId, partition, leaderEpoch, directoryId }) => {
+  const changes = yield* splitter.each(assignments, ({ topicId, partition, leaderEpoch, directoryId }) => {
     const found = state.partition(topicId, partition)
     if (!found?.replicas.includes(brokerId) || found.leaderEpoch !== leaderEpoch) return null
     // Without a leader the next election begins the epoch.

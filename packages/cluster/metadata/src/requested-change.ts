@@ -35,15 +35,15 @@ export interface OutdatedLeader {
 }
 
 /** What a decision must know about brokers and settings, as they will be after the change. */
-export interface Rules {
+export interface ElectionContext {
   /** The broker is not fenced, not shutting down, and has this directory online. */
   eligible(broker: number, directory: Uuid): boolean
-  /** The directory was restored from an older copy, and has no new stamp yet. */
+  /** The directory was restored from an older copy, and has no new generation yet. */
   outdated(broker: number, directory: Uuid): boolean
   /** The broker is registered and still has this directory, online or not. */
   hasDirectory(broker: number, directory: Uuid): boolean
   /** The disk of this directory has free space. */
-  hasRoom(broker: number, directory: Uuid): boolean
+  hasSpace(broker: number, directory: Uuid): boolean
   /** The directory of a replica that was in `directory`: the same one, or another one if it no longer exists. */
   currentDirectory(broker: number, directory: Uuid): Uuid
   readonly minIsr: number

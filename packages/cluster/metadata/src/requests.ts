@@ -1,7 +1,7 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
 import type { Acl, AclFilter, ScramCredential, ScramMechanism } from '@millrace/security'
 import type { BalancerStep } from './balancer/progress.ts'
-import type { DirectoryStamp, EndpointImage, PartitionImage } from './image.ts'
+import type { DirectoryGeneration, EndpointImage, PartitionImage } from './image.ts'
 import type { DirectoryAssignment, LogDirReport } from './log-dirs.ts'
 import type { MetadataRecord } from './records.ts'
 import type { RestoreStep } from './restore-state.ts'
@@ -74,8 +74,8 @@ export interface RegisterBroker {
   /** The broker epoch before the restart if the broker stopped cleanly, else -1. */
   readonly previousBrokerEpoch: number
   readonly damaged: readonly ReplicaName[]
-  /** The stamps of the online directories. A directory without one is not checked. */
-  readonly stamps: readonly DirectoryStamp[]
+  /** The generations of the online directories. A directory without one is not checked. */
+  readonly stamps: readonly DirectoryGeneration[]
   /** Older brokers do not send it. */
   readonly disks?: { readonly logDirs: readonly LogDirReport[] } | null
   /** As far as the broker knows, all lower producer ids were allocated. */
@@ -245,9 +245,13 @@ export interface Requests {
     }
     response: Outcome
   }
-  /** A broker has written new stamps into its log directories. */
+  /** A broker has written new generations into its log directories. */
   stampDirectories: {
-    request: { readonly brokerId: number; readonly brokerEpoch: number; readonly stamps: readonly DirectoryStamp[] }
+    request: {
+      readonly brokerId: number
+      readonly brokerEpoch: number
+      readonly stamps: readonly DirectoryGeneration[]
+    }
     response: Outcome
   }
   /** The broker is dead or unreachable. Nothing changes if this incarnation is fenced already. */
@@ -257,7 +261,7 @@ export interface Requests {
     request: { readonly brokers: readonly { readonly brokerId: number; readonly brokerEpoch: number }[] }
     response: Outcome
   }
-  /** Makes the elections that an earlier controller left undone when it failed in a divided decision. The response is the number of changes. */
+  /** Makes the elections that an earlier controller left undone when it failed in a split decision. The response is the number of changes. */
   settlePartitions: { request: object; response: number }
   unregisterBroker: { request: { readonly brokerId: number }; response: Outcome }
   alterPartitions: {

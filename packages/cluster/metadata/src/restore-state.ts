@@ -95,7 +95,7 @@ export interface Hold {
 }
 
 /** One for each restore that has left objects of the partition behind. */
-export function holdsOf(image: Settings, topicId: Uuid, partition: number): readonly Hold[] {
+export function readHolds(image: Settings, topicId: Uuid, partition: number): readonly Hold[] {
   const stored = image.configs(HELD_OBJECTS).get(`${topicId}/${partition}`)
   return stored === undefined ? [] : (JSON.parse(stored) as Hold[])
 }

@@ -1,8 +1,8 @@
-import { countOf, ErrorCode, isInternalTopic, SCHEMAS_TOPIC } from '@millrace/base'
+import { pluralize, ErrorCode, isInternalTopic, SCHEMAS_TOPIC } from '@millrace/base'
 import { firstProducerId } from '@millrace/settings'
 import { FEATURES } from './features.ts'
 import type { ClusterImage, ConfigResource } from './image.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { withSecurityLevel } from './metadata-level.ts'
 import { Rejected, succeeded } from './outcome.ts'
 import { Placement } from './placement.ts'
@@ -29,21 +29,21 @@ const PRODUCER_ID_GAP = 1_000_000_000
 /** Decides one step of a restore. Each step can be repeated. */
 export function restoreMetadata(context: MachineContext, request: RequestOf<'restoreMetadata'>): Decision<Outcome> {
   try {
-    return { records: recordsOf(context, request), response: succeeded }
+    return { records: stepRecords(context, request), response: succeeded }
   } catch (error) {
     return { records: [], response: Rejected.outcome(error) }
   }
 }
 
 /** Why no restore can begin in this cluster; null if one can. The caller must check that the topic of the schemas has no records. */
-export function restoreObstacle(image: ClusterImage): string | null {
+export function restoreBlocker(image: ClusterImage): string | null {
   if (image.tierOwner === null)
     return 'not all brokers have the same remote.log.storage.url, or some nodes run an older release'
   if (restoreAttempt(image) !== null) return null
   const names = Array.from(image.topics.values(), ({ name }) => name)
   const own = names.filter((name) => !isInternalTopic(name) && name !== SCHEMAS_TOPIC)
   if (own.length === 0) return null
-  return `it is not empty, but has ${countOf(own.length, 'topic')} (${own.slice(0, 5).join(', ')}${own.length > 5 ? ', …' : ''})`
+  return `it is not empty, but has ${pluralize(own.length, 'topic')} (${own.slice(0, 5).join(', ')}${own.length > 5 ? ', …' : ''})`
 }
 
 /**
@@ -80,7 +80,7 @@ export function* restoredClusterRecords(
     yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
 }
 
-function recordsOf(
+function stepRecords(
   context: MachineContext,
   { attempt, step, records, topics }: RequestOf<'restoreMetadata'>,
 ): readonly MetadataRecord[] {
@@ -92,8 +92,8 @@ function recordsOf(
     return [...staleSourceRecords(state), ...records, ...creationRecords(context, missing)]
   }
   if (step === 'begin') {
-    const obstacle = restoreObstacle(state)
-    if (obstacle !== null) throw new Rejected(ErrorCode.POLICY_VIOLATION, obstacle)
+    const blocker = restoreBlocker(state)
+    if (blocker !== null) throw new Rejected(ErrorCode.POLICY_VIOLATION, blocker)
     return [restoreAttemptRecord(attempt), ...claimRecords(state, attempt)]
   }
   if (step === 'end' && current === null) return []
@@ -117,7 +117,7 @@ function creationRecords(context: MachineContext, created: readonly RestoredTopi
       ErrorCode.INVALID_PARTITIONS,
       `the cluster may have at most ${config.maxPartitions} partitions; raise max.partitions on the controllers`,
     )
-  context.divider.visited += count
+  context.splitter.visited += count
   const placement = new Placement(context)
   return created.flatMap((topic) => topicRecords(context, topic, placement))
 }
@@ -126,7 +126,7 @@ function creationRecords(context: MachineContext, created: readonly RestoredTopi
 function topicRecords(context: MachineContext, topic: RestoredTopic, placement: Placement): readonly MetadataRecord[] {
   const { topicId, name, leaderEpoch } = topic
   const replaced = context.state.topicByName(name)
-  const assignments = placement.place({ count: topic.partitions, factor: topic.replicationFactor, existing: [] })
+  const assignments = placement.assign({ count: topic.partitions, factor: topic.replicationFactor, existing: [] })
   return [
     ...(replaced === null ? [] : [{ name: 'removeTopic', value: { topicId: replaced.id } } as const]),
     { name: 'topic', value: { topicId, name } },

@@ -1,9 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from './image.ts'
 import { Rejected } from './outcome.ts'
-import { mayBeBestCopy } from './partition-change.ts'
+import { mayBeBestReplica } from './partition-change.ts'
 import type { PartitionDecider } from './partition-decider.ts'
-import { type Assignment, assigned, towards } from './reassignment.ts'
+import { type Assignment, withAssignment, beginReassignment } from './reassignment.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 
 /** As {@link reassign}, but it may elect the new preferred leader, and returns null instead of throwing. */
@@ -12,7 +12,7 @@ export function reassignmentRecord(
   partition: PartitionImage,
   { to, elects }: { readonly to: readonly number[]; readonly elects: boolean },
 ): MetadataRecord | null {
-  const assignment = towards(partition, to)
+  const assignment = beginReassignment(partition, to)
   try {
     const record = reassign(decider, partition, assignment)
     return elects ? decider.change(partition, { assignment, election: 'preferred' }) : record
@@ -47,7 +47,7 @@ function checkSuccessor({ leader, isr, elr }: PartitionImage, successor: number)
 
 /** Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records. */
 function checkDropped(partition: PartitionImage, assignment: Assignment): void {
-  const next = assigned(partition, assignment)
+  const next = withAssignment(partition, assignment)
   if (next.isr.length > 0 || next.elr.length > 0) return
   const lost = partition.replicas.filter(
     (broker, at) => !next.replicas.includes(broker) && partition.directories[at] !== UNASSIGNED,
@@ -62,7 +62,7 @@ function checkDropped(partition: PartitionImage, assignment: Assignment): void {
 /** Replicas that an earlier reassignment has added are removed at once, so the request cannot wait for them. */
 function checkCompared(decider: PartitionDecider, partition: PartitionImage, { replicas }: Assignment): void {
   const best = partition.replicas.find(
-    (broker) => !replicas.includes(broker) && mayBeBestCopy(partition, broker, decider),
+    (broker) => !replicas.includes(broker) && mayBeBestReplica(partition, broker, decider),
   )
   if (best === undefined) return
   throw new Rejected(

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { ScramMechanism } from '@millrace/security'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { Rejected, succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import { removalRecords } from './removed-users.ts'

@@ -1,8 +1,8 @@
 import {
   AclTable,
-  PATTERN_NUMBERS,
-  PERMISSION_NUMBERS,
-  quotaEntityOf,
+  PATTERN_CODES,
+  PERMISSION_CODES,
+  toQuotaEntity,
   quotaEntityParts,
   quotaKey,
 } from '@millrace/security'
@@ -40,8 +40,8 @@ export class SecurityState {
       ...value,
       resourceType: value.resourceType as ResourceType,
       operation: value.operation as Operation,
-      pattern: value.pattern === PATTERN_NUMBERS.literal ? 'literal' : 'prefixed',
-      permission: value.permission === PERMISSION_NUMBERS.allow ? 'allow' : 'deny',
+      pattern: value.pattern === PATTERN_CODES.literal ? 'literal' : 'prefixed',
+      permission: value.permission === PERMISSION_CODES.allow ? 'allow' : 'deny',
     }
     if (removed) this.acls.remove(acl)
     else this.acls.add(acl)
@@ -52,13 +52,13 @@ export class SecurityState {
     const mechanism = record.mechanism === MECHANISMS['SCRAM-SHA-256'] ? 'SCRAM-SHA-256' : 'SCRAM-SHA-512'
     const next = new Map(this.scramUsers.get(user))
     if (record.removed) next.delete(mechanism)
-    else next.set(mechanism, credentialOf(record))
+    else next.set(mechanism, toCredential(record))
     if (next.size > 0) this.scramUsers.set(user, next)
     else this.scramUsers.delete(user)
   }
 
   changeQuota({ removed, entity: parts, limit, value }: RecordValue<'clientQuota'>): void {
-    const entity = quotaEntityOf(parts)
+    const entity = toQuotaEntity(parts)
     const key = quotaKey(entity)
     const limits = new Map(this.quotaMap.get(key)?.limits)
     if (removed) limits.delete(limit as QuotaName)
@@ -83,7 +83,7 @@ export class SecurityState {
 }
 
 /** Copied, because the bytes of a record are a part of the whole entry or snapshot. */
-function credentialOf({ iterations, salt, storedKey, serverKey }: RecordValue<'scramCredential'>): ScramCredential {
+function toCredential({ iterations, salt, storedKey, serverKey }: RecordValue<'scramCredential'>): ScramCredential {
   return {
     iterations,
     salt: Uint8Array.from(salt),
@@ -97,8 +97,8 @@ export function aclRecord(acl: Acl, removed = false): MetadataRecord {
   const value = {
     ...acl,
     removed,
-    pattern: PATTERN_NUMBERS[acl.pattern],
-    permission: PERMISSION_NUMBERS[acl.permission],
+    pattern: PATTERN_CODES[acl.pattern],
+    permission: PERMISSION_CODES[acl.permission],
   }
   return { name: 'acl', value }
 }

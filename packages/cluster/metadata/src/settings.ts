@@ -1,4 +1,11 @@
-import { layered, parseBoolean, parseWhole, TOPIC_KEYS, topicConfigProblem, topicConfigValue } from '@millrace/settings'
+import {
+  mergeLayers,
+  parseBoolean,
+  parseInteger,
+  TOPIC_KEYS,
+  topicConfigProblem,
+  topicConfigValue,
+} from '@millrace/settings'
 import type { ConfigKey, Properties } from '@millrace/settings'
 import type { ClusterImage } from './image.ts'
 
@@ -11,17 +18,17 @@ const UNCLEAN = 'unclean.leader.election.enable'
  * correct if every leader uses the same number.
  */
 export function minInsyncReplicas(image: ClusterImage, topic: string): number {
-  return minIsrOf(image.configs({ kind: 'topic', name: topic }), image.configs({ kind: 'broker', name: '' }))
+  return effectiveMinIsr(image.configs({ kind: 'topic', name: topic }), image.configs({ kind: 'broker', name: '' }))
 }
 
 /** As {@link minInsyncReplicas}, for settings that may not be in an image yet. */
-export function minIsrOf(topic: Properties, clusterWide: Properties): number {
+export function effectiveMinIsr(topic: Properties, clusterWide: Properties): number {
   const text = topic.get(MIN_ISR) ?? clusterWide.get(MIN_ISR)
-  return text === undefined || topicConfigProblem(MIN_ISR, text) !== null ? 1 : parseWhole(text)
+  return text === undefined || topicConfigProblem(MIN_ISR, text) !== null ? 1 : parseInteger(text)
 }
 
 /** Whether a replica that lacks acknowledged records may lead if there is no other one. */
-export function uncleanElectionOf(topic: Properties, clusterWide: Properties, properties: Properties): boolean {
-  const { value } = topicConfigValue(TOPIC_KEYS.get(UNCLEAN) as ConfigKey, topic, layered(clusterWide, properties))
+export function allowsUncleanElection(topic: Properties, clusterWide: Properties, properties: Properties): boolean {
+  const { value } = topicConfigValue(TOPIC_KEYS.get(UNCLEAN) as ConfigKey, topic, mergeLayers(clusterWide, properties))
   return parseBoolean(value)
 }

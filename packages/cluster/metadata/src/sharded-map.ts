@@ -20,14 +20,14 @@ export class ShardedMap<Key, Value> {
   }
 
   set(key: Key, value: Value): void {
-    const entries = this.modifiable(this.shardOf(key))
+    const entries = this.mutableShard(this.shardOf(key))
     const before = entries.size
     this.size += entries.set(key, value).size - before
   }
 
   delete(key: Key): void {
     const number = this.shardOf(key)
-    const entries = this.modifiable(number)
+    const entries = this.mutableShard(number)
     if (entries.delete(key)) this.size--
     if (entries.size === 0) this.shards.delete(number)
   }
@@ -49,7 +49,7 @@ export class ShardedMap<Key, Value> {
     return copy
   }
 
-  private modifiable(number: number): Map<Key, Value> {
+  private mutableShard(number: number): Map<Key, Value> {
     const shard = this.shards.get(number)
     if (shard?.owner === this.token) return shard.entries
     const entries = new Map(shard?.entries)

@@ -137,7 +137,7 @@ export function partitionRecord(partition: PartitionImage): MetadataRecord {
     lostFromEpoch: partition.lostFromEpoch,
     lostToEpoch: partition.lostToEpoch,
     keptEpochs: partition.keptEpochs,
-    doubtEpoch: partition.doubtEpoch,
+    suspectEpoch: partition.suspectEpoch,
     uncompared: partition.uncompared,
     rebuilding: partition.rebuilding,
   }

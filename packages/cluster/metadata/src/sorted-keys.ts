@@ -18,21 +18,21 @@ export class SortedKeys {
     const last = this.chunks.at(-1)?.keys
     const isLargest = last === undefined || key > (last.at(-1) as number)
     if (isLargest && (last === undefined || last.length >= CHUNK)) this.chunks.push(this.chunk([key]))
-    else if (isLargest) this.modifiable(this.chunks.length - 1).push(key)
+    else if (isLargest) this.mutableChunk(this.chunks.length - 1).push(key)
     else if (!this.insert(key)) return
     this.size++
   }
 
   /** Deletes the keys from `from` up to, but not including, `to`. */
   deleteRange(from: number, to: number): void {
-    const first = this.chunkOf(from)
+    const first = this.findChunk(from)
     let at = first
     for (let chunk = this.chunks[at]; chunk !== undefined && (chunk.keys[0] as number) < to; chunk = this.chunks[at]) {
-      const start = positionOf(chunk.keys, from)
-      const count = positionOf(chunk.keys, to) - start
+      const start = lowerBound(chunk.keys, from)
+      const count = lowerBound(chunk.keys, to) - start
       this.size -= count
       if (count === chunk.keys.length) this.chunks.splice(at, 1)
-      else if (count > 0) this.modifiable(at++).splice(start, count)
+      else if (count > 0) this.mutableChunk(at++).splice(start, count)
       else return
     }
     this.mergeIfSmall(first)
@@ -41,8 +41,8 @@ export class SortedKeys {
 
   /** The smallest key that is not below `from`; -1 if there is none. */
   next(from: number): number {
-    const keys = this.chunks[this.chunkOf(from)]?.keys
-    return keys === undefined ? -1 : (keys[positionOf(keys, from)] as number)
+    const keys = this.chunks[this.findChunk(from)]?.keys
+    return keys === undefined ? -1 : (keys[lowerBound(keys, from)] as number)
   }
 
   clone(): SortedKeys {
@@ -54,9 +54,9 @@ export class SortedKeys {
   }
 
   private insert(key: number): boolean {
-    const at = this.chunkOf(key)
-    const keys = this.modifiable(at)
-    const position = positionOf(keys, key)
+    const at = this.findChunk(key)
+    const keys = this.mutableChunk(at)
+    const position = lowerBound(keys, key)
     if (keys[position] === key) return false
     keys.splice(position, 0, key)
     if (keys.length > CHUNK)
@@ -73,7 +73,7 @@ export class SortedKeys {
   }
 
   /** The first chunk with a key that is not below `key`, or the number of chunks. */
-  private chunkOf(key: number): number {
+  private findChunk(key: number): number {
     let low = 0
     for (let high = this.chunks.length; low < high;) {
       const middle = (low + high) >>> 1
@@ -84,7 +84,7 @@ export class SortedKeys {
     return low
   }
 
-  private modifiable(at: number): number[] {
+  private mutableChunk(at: number): number[] {
     const { owner, keys } = this.chunks[at] as Chunk
     return owner === this.token ? keys : (this.chunks[at] = this.chunk(keys.slice())).keys
   }
@@ -95,7 +95,7 @@ export class SortedKeys {
 }
 
 /** The position of the first key that is not below `key`. */
-function positionOf(keys: readonly number[], key: number): number {
+function lowerBound(keys: readonly number[], key: number): number {
   let low = 0
   for (let high = keys.length; low < high;) {
     const middle = (low + high) >>> 1

@@ -1,13 +1,13 @@
 import { assert, unreachable } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { Acls, ScramCredential, ScramMechanism } from '@millrace/security'
-import { BatchReader, concatenated } from './batch-reader.ts'
-import { ChangeLog, EVERYTHING } from './changes.ts'
+import { BatchReader, concat } from './batch-reader.ts'
+import { ChangeCollector, EVERYTHING } from './changes.ts'
 import type {
   BrokerImage,
   ClusterImage,
   ConfigResource,
-  DirectoryStamp,
+  DirectoryGeneration,
   FollowedImage,
   ImageChanges,
   PartitionCondition,
@@ -15,7 +15,7 @@ import type {
   SnapshotLoader,
   TopicImage,
 } from './image.ts'
-import { changesOfLeave } from './leave-rule.ts'
+import { applyLeave } from './leave-rule.ts'
 import { decodeBatch } from './records.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ReplicaIndex } from './replica-index.ts'
@@ -24,7 +24,7 @@ import { CONFIG_KINDS, configKind, snapshotParts } from './snapshot.ts'
 import type { TierHead } from './tier-head.ts'
 import { type LogStart, LogStarts, parseLogStart } from './log-starts.ts'
 import { TierState } from './tier-state.ts'
-import { type IndexedPartitions, TopicTable } from './topic-table.ts'
+import { type IndexedPartitions, type TopicRange, TopicTable } from './topic-table.ts'
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 /** A few milliseconds of work. */
@@ -49,7 +49,7 @@ export class ImageState implements FollowedImage {
     broker: new Map(),
     group: new Map(),
   }
-  private changes: ChangeLog | null = null
+  private changes: ChangeCollector | null = null
 
   get topics(): ReadonlyMap<Uuid, TopicImage> {
     return this.topicTable.topics
@@ -117,7 +117,7 @@ export class ImageState implements FollowedImage {
   }
 
   partition(topicId: Uuid, partition: number): PartitionImage | null {
-    return this.topicTable.topics.get(topicId)?.partition(partition) ?? null
+    return this.topicTable.topics.peek(topicId)?.partition(partition) ?? null
   }
 
   configs(resource: ConfigResource): ReadonlyMap<string, string> {
@@ -132,7 +132,11 @@ export class ImageState implements FollowedImage {
     return this.topicTable.select((index) => index.ofBroker('replica', brokerId))
   }
 
-  partitionsThatAre(condition: PartitionCondition): IndexedPartitions {
+  topicRanges(partitions: number): Iterable<TopicRange> {
+    return this.topicTable.ranges(partitions)
+  }
+
+  partitionsByCondition(condition: PartitionCondition): IndexedPartitions {
     return this.topicTable.select((index) => index.ofCondition(condition))
   }
 
@@ -144,12 +148,10 @@ export class ImageState implements FollowedImage {
   apply(index: number, payload: Uint8Array): ImageChanges {
     assert(index > this.index, `metadata entry ${index} cannot follow entry ${this.index}`)
     const records = decodeBatch(payload)
-    const changes = new ChangeLog()
-    this.seal()
+    const changes = new ChangeCollector()
     this.changes = this.topicTable.changes = changes
     for (const record of records) this.replay(record, index)
     this.changes = this.topicTable.changes = null
-    this.seal()
     this.index = index
     return changes.asOf(this)
   }
@@ -175,7 +177,6 @@ export class ImageState implements FollowedImage {
     const finish = (index: number): ImageChanges => {
       reader.end()
       step(Infinity)
-      loaded.seal()
       this.assign(loaded, loaded.topicTable)
       this.index = index
       return EVERYTHING
@@ -184,11 +185,10 @@ export class ImageState implements FollowedImage {
   }
 
   snapshot(): Uint8Array {
-    return concatenated([...this.snapshotParts()])
+    return concat([...this.snapshotParts()])
   }
 
   snapshotParts(recordsPerPart = RECORDS_PER_STEP): IterableIterator<Uint8Array> {
-    this.seal()
     return snapshotParts(this, recordsPerPart)
   }
 
@@ -202,11 +202,6 @@ export class ImageState implements FollowedImage {
   /** Shares the memory of these partitions with `other` again, which has now applied the same changes. */
   share(other: ImageState, { partitions }: Pick<ImageChanges, 'partitions'>): void {
     this.topicTable.share(partitions, other.topicTable)
-  }
-
-  /** Ends a batch. The topics that it changed must not be modified in place any more. */
-  seal(): void {
-    this.topicTable.seal()
   }
 
   replay(record: MetadataRecord, index: number): void {
@@ -275,7 +270,7 @@ export class ImageState implements FollowedImage {
 
   private leave(value: RecordValue<'brokersLeave'>): void {
     const partitions = this.partitionsOf(value.brokerId).from(value.topicId, value.partition)
-    for (const change of changesOfLeave(value, partitions)) this.topicTable.changePartition(change)
+    applyLeave(value, partitions, (change, old) => this.topicTable.changePartition(change, old))
   }
 
   private registerBroker(value: RecordValue<'registerBroker'>, index: number): void {
@@ -303,9 +298,9 @@ export class ImageState implements FollowedImage {
       fullDirectories: value.fullDirectories ?? old.fullDirectories,
       offlineDirectories: value.offlineDirectories ?? old.offlineDirectories,
       stamps: value.stamps ?? old.stamps,
-      outdated: old.outdated.filter((id) => value.stamps === null || sameStamp(id, value.stamps, old.stamps)),
+      outdated: old.outdated.filter((id) => value.stamps === null || sameGeneration(id, value.stamps, old.stamps)),
     })
-    // Only the controller uses stamps. If nothing else changed, users of the image need not check the broker's partitions again.
+    // Only the controller uses generations. If nothing else changed, users of the image need not check the broker's partitions again.
     const { stamps, ...rest } = value
     if (stamps === null || rest.fenced !== -1 || rest.shuttingDown !== -1 || rest.directories !== null)
       this.changes?.broker(brokerId)
@@ -347,8 +342,12 @@ export class ImageState implements FollowedImage {
   }
 }
 
-function sameStamp(directory: Uuid, now: readonly DirectoryStamp[], before: readonly DirectoryStamp[]): boolean {
-  const of = (stamps: readonly DirectoryStamp[]): number | undefined =>
+function sameGeneration(
+  directory: Uuid,
+  now: readonly DirectoryGeneration[],
+  before: readonly DirectoryGeneration[],
+): boolean {
+  const of = (stamps: readonly DirectoryGeneration[]): number | undefined =>
     stamps.find(({ directoryId }) => directoryId === directory)?.stamp
   return of(now) === of(before)
 }

@@ -7,7 +7,10 @@ const CHUNK = 64
 
 type Chunks = PackedPartition[][]
 
-/** One version of a topic. The next version shares all chunks of partitions that it does not change. */
+/**
+ * One version of a topic. Its owner modifies it in place until it is sealed. The next version shares all chunks of partitions that it does
+ * not change.
+ */
 export class StoredTopic implements TopicImage {
   readonly id: Uuid
   readonly name: string
@@ -16,12 +19,17 @@ export class StoredTopic implements TopicImage {
   readonly #serial: number
   #chunks: Chunks
   #size: number
+  #owner: symbol | null
+  /** For each chunk, whether an earlier version has it too. */
+  readonly #isShared: boolean[] | undefined
 
-  constructor({ id, name, serial }: Pick<StoredTopic, 'id' | 'name' | 'serial'>, before?: StoredTopic) {
+  constructor({ id, name, serial }: Pick<StoredTopic, 'id' | 'name' | 'serial'>, owner: symbol, before?: StoredTopic) {
     this.id = id
     this.name = name
     this.#serial = serial
     this.#chunks = before === undefined ? [] : before.#chunks.slice()
+    this.#owner = owner
+    this.#isShared = before === undefined ? undefined : before.#chunks.map(() => true)
     this.#size = before?.size ?? 0
     this.partitions = new Proxy(NO_PARTITIONS, new PartitionsView(this))
   }
@@ -40,15 +48,27 @@ export class StoredTopic implements TopicImage {
     return packed === undefined ? undefined : unpack(packed, this, number)
   }
 
-  /** Replaces or appends a partition, while this version is being built from `before`. */
-  put(number: number, packed: PackedPartition, before: StoredTopic | undefined): void {
+  isOwnedBy(owner: symbol): boolean {
+    return this.#owner === owner
+  }
+
+  /** From now on this version never changes. */
+  seal(): this {
+    this.#owner = null
+    return this
+  }
+
+  /** Replaces or appends a partition. Only for the owner. */
+  put(number: number, packed: PackedPartition): void {
     const at = Math.floor(number / CHUNK)
     const chunk = this.#chunks[at]
-    // Unlike `push`, `concat` reserves no spare room, which would triple the size of a small topic.
+    // Unlike `push`, `concat` reserves no spare capacity, which would triple the size of a small topic.
     if (chunk === undefined) this.#chunks = at === 0 ? [[packed]] : this.#chunks.concat([[packed]])
     else if (number === this.#size) this.#chunks[at] = chunk.concat([packed])
-    else if (before !== undefined && chunk === before.#chunks[at]) this.#chunks[at] = chunk.with(number % CHUNK, packed)
-    else chunk[number % CHUNK] = packed
+    else if (this.#isShared?.[at] === true) {
+      this.#chunks[at] = chunk.with(number % CHUNK, packed)
+      this.#isShared[at] = false
+    } else chunk[number % CHUNK] = packed
     if (number === this.#size) this.#size++
   }
 

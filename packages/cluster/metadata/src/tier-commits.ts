@@ -2,11 +2,11 @@ import { ErrorCode } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import { type ClusterImage, type PartitionImage, partitionKey } from './image.ts'
 import { logStartRecord } from './log-starts.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import type { Decision, RequestOf, ResponseOf } from './requests.ts'
 import { generationRecords } from './tier-generation.ts'
 import { NO_TIER_HEAD, type TierCommit, type TierHead } from './tier-head.ts'
-import { claimRecords, tierLocationOf } from './tier-location.ts'
+import { claimRecords, brokerTierLocation } from './tier-location.ts'
 import { isTiered } from './tiered-topics.ts'
 
 const MAX_NAME_LENGTH = 1024
@@ -17,13 +17,13 @@ const MAX_SEGMENTS = 0x7fff_ffff
  * tiered storage commits only its log start.
  */
 export function commitTiers(
-  { state, divider }: MachineContext,
+  { state, splitter }: MachineContext,
   { brokerId, brokerEpoch, commits, purged, claim = null, generation = 0 }: RequestOf<'commitTiers'>,
 ): Decision<ResponseOf<'commitTiers'>> {
   const stale = epochError(state.brokers.get(brokerId), brokerEpoch)
   if (stale !== ErrorCode.NONE) return { records: [], response: [...commits, ...purged].map(() => stale) }
   // What a broker has done in another bucket does not count.
-  const isElsewhere = tierLocationOf(state, brokerId) !== state.tierLocation
+  const isElsewhere = brokerTierLocation(state, brokerId) !== state.tierLocation
   const records = claim === null || isElsewhere || state.tierClaim !== null ? [] : claimRecords(state, claim)
   if (!isElsewhere) records.push(...generationRecords(state, generation))
   const changed = new Map<string, TierHead>()
@@ -31,7 +31,8 @@ export function commitTiers(
     const { topicId, partition, next } = commit
     const old = changed.get(partitionKey(commit)) ?? state.tierHead(topicId, partition) ?? NO_TIER_HEAD
     if (isElsewhere && next !== null) return ErrorCode.INVALID_CONFIG
-    const error = leaderError(state, brokerId, commit) ?? successorError(old, commit) ?? doubtError(state, old, commit)
+    const error =
+      leaderError(state, brokerId, commit) ?? successorError(old, commit) ?? suspectLeaderError(state, old, commit)
     if (error !== null) return error
     const startOffset = Math.max(old.startOffset, commit.startOffset, state.deletedEnd(topicId, partition))
     const head = { ...(next === null || next.version === old.version ? old : next), startOffset }
@@ -47,16 +48,20 @@ export function commitTiers(
     if (name !== undefined) records.push({ name: 'deletedTieredTopic', value: { topicId, name, purged: true } })
     response.push(isElsewhere ? ErrorCode.INVALID_CONFIG : ErrorCode.NONE)
   }
-  divider.visited += response.length
+  splitter.visited += response.length
   return { records, response }
 }
 
 /** Uploaded records are final, so a leader uploads none while it may be a stale copy that a better one will replace. */
-export function mayUpload({ doubtEpoch, uncompared }: PartitionImage): boolean {
-  return doubtEpoch === 0 || uncompared.length === 0
+export function mayUpload({ suspectEpoch, uncompared }: PartitionImage): boolean {
+  return suspectEpoch === 0 || uncompared.length === 0
 }
 
-function doubtError(image: ClusterImage, old: TierHead, { topicId, partition, next }: TierCommit): ErrorCode | null {
+function suspectLeaderError(
+  image: ClusterImage,
+  old: TierHead,
+  { topicId, partition, next }: TierCommit,
+): ErrorCode | null {
   const grows = next !== null && next.endOffset > old.endOffset
   return grows && !mayUpload(image.partition(topicId, partition) as PartitionImage)
     ? ErrorCode.REPLICA_NOT_AVAILABLE

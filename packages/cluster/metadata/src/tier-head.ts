@@ -2,7 +2,7 @@ import type { Uuid } from '@millrace/base'
 
 /** What a manifest covers. */
 export interface TierExtent {
-  /** The name of the manifest in the partition's folder of the bucket; null if there is none. */
+  /** The name of the manifest under the partition's prefix in the bucket; null if there is none. */
   readonly manifest: string | null
   /** The offset after the last record that was uploaded, also if it has expired since; 0 without a manifest. */
   readonly endOffset: number
@@ -44,7 +44,7 @@ export const NO_TIER_HEAD: TierHead = Object.freeze({
 })
 
 /** The log start offset that clients see: that of the remote tier while it has records, else that of the local log. */
-export function logStartOf(head: TierHead | null, localLogStart: number): number {
+export function effectiveLogStart(head: TierHead | null, localLogStart: number): number {
   if (head === null) return localLogStart
   return head.startOffset < head.endOffset ? head.startOffset : Math.max(head.startOffset, localLogStart)
 }

@@ -1,6 +1,6 @@
 import { randomUuid, type Uuid } from '@millrace/base'
 import type { ClusterImage } from './image.ts'
-import type { MachineContext } from './machine.ts'
+import type { MachineContext } from './context.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, Outcome, RequestOf } from './requests.ts'
@@ -13,7 +13,7 @@ import { configRecord } from './snapshot.ts'
 const RESOURCE = { kind: 'broker', name: 'tier-locations' } as const
 
 /** The bucket and prefix in a broker's `remote.log.storage.url`; empty if it has none. */
-export function tierLocationOf(image: ClusterImage, brokerId: number): string {
+export function brokerTierLocation(image: ClusterImage, brokerId: number): string {
   return image.configs(RESOURCE).get(String(brokerId)) ?? ''
 }
 
@@ -23,9 +23,11 @@ export function locateTier(
   { brokerId, location, outdatedNodes }: RequestOf<'locateTier'>,
 ): Decision<Outcome> {
   const records: MetadataRecord[] = []
-  if (tierLocationOf(state, brokerId) !== location)
+  if (brokerTierLocation(state, brokerId) !== location)
     records.push(configRecord(RESOURCE, String(brokerId), location === '' ? null : location))
-  const isAgreed = [...state.brokers.keys()].every((id) => id === brokerId || tierLocationOf(state, id) === location)
+  const isAgreed = [...state.brokers.keys()].every(
+    (id) => id === brokerId || brokerTierLocation(state, id) === location,
+  )
   if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
     // A fork, so that the placement of replicas does not depend on it.
     const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
@@ -46,7 +48,7 @@ export function claimRecords(
 
 /** Why this cluster cannot enable tiered storage for a topic; null if it can. */
 export function tierLocationProblem(image: ClusterImage): string | null {
-  const brokers = Map.groupBy(image.brokers.keys(), (id) => tierLocationOf(image, id))
+  const brokers = Map.groupBy(image.brokers.keys(), (id) => brokerTierLocation(image, id))
   const without = brokers.get('')
   if (without !== undefined)
     return `tiered storage requires remote.log.storage.url on all brokers: set it on broker ${without.join(', ')} and restart, or unregister brokers that are gone`

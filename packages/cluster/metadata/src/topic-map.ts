@@ -5,11 +5,18 @@ import type { StoredTopic } from './stored-topic.ts'
 const SHARDS = 256
 const SERIALS_PER_SHARD = 256
 
-/** The topics by id, in the order of their creation; also by name and by serial number. Copying it does not visit them. */
+/**
+ * The topics by id, in the order of their creation; also by name and by serial number. Copying it does not visit them.
+ *
+ * A reader may keep a topic, so reading seals it, and the next change makes a new version. The `peek` methods do not, and their result must
+ * not be kept. In a large cluster a broker has about one partition of a topic, so a version for each change would cost more than the change.
+ */
 export class TopicMap implements ReadonlyMap<Uuid, StoredTopic> {
   private readonly byId: ShardedMap<Uuid, StoredTopic>
   private readonly byName: ShardedMap<string, StoredTopic>
   private readonly bySerial: ShardedMap<number, StoredTopic>
+  /** A change usually follows a read of the same topic. */
+  private last: StoredTopic | undefined
 
   constructor(from?: TopicMap) {
     this.byId = from?.byId.clone() ?? new ShardedMap(shardOfId)
@@ -22,35 +29,45 @@ export class TopicMap implements ReadonlyMap<Uuid, StoredTopic> {
   }
 
   get(id: Uuid): StoredTopic | undefined {
-    return this.byId.get(id)
+    return this.peek(id)?.seal()
+  }
+
+  peek(id: Uuid): StoredTopic | undefined {
+    return this.last?.id === id ? this.last : (this.last = this.byId.get(id))
   }
 
   has(id: Uuid): boolean {
-    return this.get(id) !== undefined
+    return this.peek(id) !== undefined
   }
 
   named(name: string): StoredTopic | undefined {
-    return this.byName.get(name)
+    return this.byName.get(name)?.seal()
   }
 
-  withSerial(serial: number): StoredTopic | undefined {
-    return this.bySerial.get(serial)
+  peekSerial(serial: number): StoredTopic | undefined {
+    return (this.last = this.bySerial.get(serial))
+  }
+
+  peekAll(): Iterable<StoredTopic> {
+    return this.bySerial.values()
   }
 
   put(topic: StoredTopic): void {
+    this.last = topic
     this.byId.set(topic.id, topic)
     this.byName.set(topic.name, topic)
     this.bySerial.set(topic.serial, topic)
   }
 
   remove({ id, name, serial }: StoredTopic): void {
+    this.last = undefined
     this.byId.delete(id)
     this.byName.delete(name)
     this.bySerial.delete(serial)
   }
 
-  values(): MapIterator<StoredTopic> {
-    return this.bySerial.values()
+  *values(): MapIterator<StoredTopic> {
+    for (const topic of this.peekAll()) yield topic.seal()
   }
 
   *keys(): MapIterator<Uuid> {

@@ -1,6 +1,6 @@
 import { assert, topicCollisionKey, type Uuid } from '@millrace/base'
-import type { ChangeLog } from './changes.ts'
-import type { PartitionImage, PartitionSet } from './image.ts'
+import type { ChangeCollector } from './changes.ts'
+import type { ImageChanges, PartitionImage, PartitionSet } from './image.ts'
 import { PartitionPacker } from './packed-partition.ts'
 import type { RecordValue } from './records.ts'
 import { ReplicaIndex } from './replica-index.ts'
@@ -14,10 +14,17 @@ const KEYS_PER_TOPIC = 2 ** 22
 /** Up to this size, deleting a topic from the index partition by partition is cheaper than asking every broker's set. */
 const SMALL_TOPIC = 100
 
+/** Consecutive topics, as keys of one table from `from` up to, but not including, `to`. */
+export interface TopicRange {
+  readonly from: number
+  readonly to: number
+}
+
 /** Its order is the same on all nodes, also after a snapshot, and records rely on that. */
 export interface IndexedPartitions extends PartitionSet {
   /** The members from this partition on. The topic must exist. */
   from(topicId: Uuid, partition: number): Iterable<PartitionImage>
+  within(range: TopicRange): Iterable<PartitionImage>
 }
 
 /** The topics and partitions of an image, with their indexes. */
@@ -25,18 +32,18 @@ export class TopicTable {
   readonly topics: TopicMap
   readonly index: ReplicaIndex
   partitionCount: number
-  /** Is told of each change, if set. */
-  changes: ChangeLog | null = null
+  /** Is notified of each change, if set. */
+  changes: ChangeCollector | null = null
   /** Topic names with "." or "_", by their collision key. */
   private readonly similar: ShardedMap<string, readonly string[]>
   private readonly packer: PartitionPacker
   private nextSerial: number
-  /** The versions that the current batch is building and may modify in place, each with the version before it. */
-  private readonly drafts = new Map<StoredTopic, StoredTopic | undefined>()
+  /** Marks the versions of topics that no clone has. */
+  private token = Symbol()
 
   /** Creates an empty table, or an independent one with the state of `from`. */
   constructor(from?: TopicTable) {
-    from?.seal()
+    if (from !== undefined) from.token = Symbol()
     this.topics = new TopicMap(from?.topics)
     this.similar = from?.similar.clone() ?? new ShardedMap(shardOfName)
     this.index = from?.index.clone() ?? new ReplicaIndex()
@@ -61,18 +68,30 @@ export class TopicTable {
         return keys()?.size ?? 0
       },
       [Symbol.iterator]: () => this.visit(keys, 0),
-      from: (topicId, partition) => this.visit(keys, keyOf(this.existing(topicId), partition)),
+      from: (topicId, partition) => this.visit(keys, keyOf(this.requireTopic(topicId), partition)),
+      within: ({ from, to }) => this.visit(keys, from, to),
     }
   }
 
-  /** Ends a batch. The topics as they are now never change. */
-  seal(): void {
-    if (this.drafts.size > 0) this.drafts.clear()
+  /** Divides the topics into ranges. Each but the last has at least this many partitions. */
+  *ranges(partitions: number): Iterable<TopicRange> {
+    let from = 0
+    let count = 0
+    for (const topic of this.topics.peekAll()) {
+      if (count >= partitions) {
+        const to = keyOf(topic, 0)
+        yield { from, to }
+        from = to
+        count = 0
+      }
+      count += topic.size
+    }
+    yield { from, to: Infinity }
   }
 
   addTopic({ topicId, name }: RecordValue<'topic'>): void {
     assert(!this.topics.has(topicId) && this.named(name) === null, `topic ${name} already exists`)
-    this.store(new StoredTopic({ id: topicId, name, serial: this.nextSerial++ }), undefined)
+    this.topics.put(new StoredTopic({ id: topicId, name, serial: this.nextSerial++ }, this.token))
     const key = topicCollisionKey(name)
     if (key.includes('_')) this.similar.set(key, (this.similar.get(key) ?? []).concat(name))
     this.changes?.topicCreated(topicId)
@@ -80,7 +99,7 @@ export class TopicTable {
 
   /** Returns the name of the topic. */
   removeTopic(topicId: Uuid): string {
-    const topic = this.existing(topicId)
+    const topic = this.requireTopic(topicId)
     const first = keyOf(topic, 0)
     if (topic.size > SMALL_TOPIC) this.index.deleteRange(first, topic.partitions)
     else for (const old of topic.partitions) this.index.update(first + old.partition, old, null)
@@ -90,21 +109,22 @@ export class TopicTable {
     const rest = this.similar.get(key)?.filter((name) => name !== topic.name) ?? []
     if (rest.length > 0) this.similar.set(key, rest)
     else this.similar.delete(key)
-    this.changes?.topicDeleted(topic)
+    this.changes?.topicDeleted(topic, first)
     return topic.name
   }
 
   addPartition(value: RecordValue<'partition'>): void {
-    const topic = this.existing(value.topicId)
+    const topic = this.requireTopic(value.topicId)
     if (value.partition !== topic.size || value.partition >= KEYS_PER_TOPIC)
       assert(false, `partition ${value.partition} of topic ${topic.name} was not created in order`)
-    this.put(topic, null, partitionOf(topic, value, value))
+    this.put(topic, null, mergePartition(topic, value, value))
     this.partitionCount++
   }
 
-  changePartition(value: RecordValue<'partitionChange'>): void {
-    const topic = this.topics.get(value.topicId)
-    const old = topic?.partition(value.partition)
+  /** `current` is the partition before the change, if the caller has just read it. */
+  changePartition(value: RecordValue<'partitionChange'>, current?: PartitionImage): void {
+    const topic = this.topics.peek(value.topicId)
+    const old = current ?? topic?.partition(value.partition)
     // The messages are built only if they are needed: they would cost as much as the change.
     if (topic === undefined || old === undefined)
       assert(false, `partition ${value.topicId}-${value.partition} does not exist`)
@@ -112,45 +132,40 @@ export class TopicTable {
       assert(false, `${old.topic}-${old.partition}: the partition epoch must increase`)
     if (value.leaderEpoch < old.leaderEpoch)
       assert(false, `${old.topic}-${old.partition}: the leader epoch must not decrease`)
-    this.put(topic, old, partitionOf(topic, value, old))
-  }
-
-  /** Replaces the current state of a partition, `old`. */
-  update(old: PartitionImage, next: PartitionImage): void {
-    this.put(this.existing(old.topicId), old, next)
+    this.put(topic, old, mergePartition(topic, value, old))
   }
 
   /** Frees this table's copy of those partitions that are equal in `other`. */
-  share(partitions: readonly PartitionImage[], other: TopicTable): void {
+  share(partitions: ImageChanges['partitions'], other: TopicTable): void {
     for (const { topicId, partition } of partitions) {
-      const theirs = other.topics.get(topicId)
-      if (theirs !== undefined) this.topics.get(topicId)?.share(partition, theirs)
+      const theirs = other.topics.peek(topicId)
+      if (theirs !== undefined) this.topics.peek(topicId)?.share(partition, theirs)
     }
   }
 
   private put(topic: StoredTopic, old: PartitionImage | null, next: PartitionImage): void {
-    const draft = this.drafts.has(topic) ? topic : this.store(new StoredTopic(topic, topic), topic)
-    draft.put(next.partition, this.packer.pack(next), this.drafts.get(draft))
+    this.mutable(topic).put(next.partition, this.packer.pack(next, old))
     const key = keyOf(topic, next.partition)
     this.index.update(key, old, next)
     this.changes?.partition(key, next)
   }
 
-  private store(draft: StoredTopic, before: StoredTopic | undefined): StoredTopic {
-    this.drafts.set(draft, before)
-    this.topics.put(draft)
-    return draft
+  private mutable(topic: StoredTopic): StoredTopic {
+    if (topic.isOwnedBy(this.token)) return topic
+    const next = new StoredTopic(topic, this.token, topic)
+    this.topics.put(next)
+    return next
   }
 
-  private existing(topicId: Uuid): StoredTopic {
-    const topic = this.topics.get(topicId)
+  private requireTopic(topicId: Uuid): StoredTopic {
+    const topic = this.topics.peek(topicId)
     if (topic === undefined) assert(false, `topic ${topicId} does not exist`)
     return topic
   }
 
-  private *visit(keys: () => SortedKeys | undefined, first: number): IterableIterator<PartitionImage> {
-    for (let key = keys()?.next(first) ?? -1; key !== -1; key = keys()?.next(key + 1) ?? -1) {
-      const topic = this.topics.withSerial(Math.floor(key / KEYS_PER_TOPIC)) as StoredTopic
+  private *visit(keys: () => SortedKeys | undefined, first: number, end = Infinity): IterableIterator<PartitionImage> {
+    for (let key = keys()?.next(first) ?? -1; key !== -1 && key < end; key = keys()?.next(key + 1) ?? -1) {
+      const topic = this.topics.peekSerial(Math.floor(key / KEYS_PER_TOPIC)) as StoredTopic
       // `| 0` keeps the number a small integer for V8, which would otherwise box it in every PartitionImage.
       yield topic.partition((key - keyOf(topic, 0)) | 0) as PartitionImage
     }
@@ -162,7 +177,7 @@ function keyOf(topic: StoredTopic, partition: number): number {
 }
 
 /** The state of a partition after a record. What the record leaves out comes from `old`. */
-function partitionOf(
+function mergePartition(
   topic: StoredTopic,
   value: RecordValue<'partition' | 'partitionChange'>,
   old: Omit<PartitionImage, 'topic' | 'leaderRecovery'>,
@@ -186,7 +201,7 @@ function partitionOf(
     lostFromEpoch: value.lostFromEpoch === -1 ? old.lostFromEpoch : value.lostFromEpoch,
     lostToEpoch: value.lostToEpoch === -1 ? old.lostToEpoch : value.lostToEpoch,
     keptEpochs: value.keptEpochs,
-    doubtEpoch: value.doubtEpoch,
+    suspectEpoch: value.suspectEpoch,
     uncompared: value.uncompared,
     rebuilding: value.rebuilding,
   }

@@ -3,10 +3,10 @@ import type { Uuid } from '@millrace/base'
 import { topicSettings } from './configs.ts'
 import { type BrokerImage, type TopicImage, UNASSIGNED } from './image.ts'
 import { checkMayGrow, withCompaction } from './internal-topics.ts'
-import type { MachineContext } from './machine.ts'
-import type { Parts } from './parts.ts'
-import { checkedAssignments, Placement } from './placement.ts'
-import { targetOf } from './reassignment.ts'
+import type { MachineContext } from './context.ts'
+import type { SplitDecision } from './split-decision.ts'
+import { validateAssignments, Placement } from './placement.ts'
+import { targetReplicas } from './reassignment.ts'
 import type { MetadataRecord } from './records.ts'
 import { duplicates, Rejected, succeeded } from './outcome.ts'
 import type { ResponseOf, RequestOf, NewTopic, NewTopicResult, Outcome, TopicToDelete } from './requests.ts'
@@ -16,25 +16,25 @@ import { restoreAttempt } from './restore-state.ts'
 import { configRecord, partitionRecord } from './snapshot.ts'
 import { checkTiering, deletedTier } from './tiered-topics.ts'
 
-/** Without divided decisions, all changes after a failure must fit into one log entry. */
-const MAX_UNDIVIDED_PARTITIONS = 100_000
+/** Without split decisions, all changes after a failure must fit into one log entry. */
+const MAX_UNSPLIT_PARTITIONS = 100_000
 
 /** Each topic is checked separately. All valid ones are created. */
 export function* createTopics(
   context: MachineContext,
   { topics, validateOnly }: RequestOf<'createTopics'>,
-): Parts<ResponseOf<'createTopics'>> {
+): SplitDecision<ResponseOf<'createTopics'>> {
   /** The new topics by collision key, see `topicCollisionKey`. */
   const created = new Map<string, string>()
   const twice = duplicates(topics.map(({ name }) => name))
-  const budget = budgetOf(context)
+  const budget = createBudget(context)
   return yield* eachTopic(context, topics, (topic, records): NewTopicResult => {
     try {
       if (twice.has(topic.name)) throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
       checkName(context, topic.name, created)
       const plan = planTopic(context, topic, budget)
       created.set(topicCollisionKey(topic.name), topic.name)
-      context.divider.visited += plan.records.length
+      context.splitter.visited += plan.records.length
       if (!validateOnly) records.push(...plan.records)
       return validateOnly ? { ...plan.result, topicId: ZERO_UUID } : plan.result
     } catch (error) {
@@ -45,18 +45,18 @@ export function* createTopics(
 
 /** A part ends only between topics, so each topic is changed whole or not at all. `decide` adds records, and counts its partitions as visited. */
 function* eachTopic<T, R>(
-  { divider }: MachineContext,
+  { splitter }: MachineContext,
   topics: readonly T[],
   decide: (topic: T, records: MetadataRecord[]) => R,
-): Parts<R[]> {
+): SplitDecision<R[]> {
   let records: MetadataRecord[] = []
   const response: R[] = []
   for (const topic of topics) {
-    if (divider.isFull) records = yield* divider.endPart(records)
-    divider.visited++
+    if (splitter.isFull) records = yield* splitter.endPart(records)
+    splitter.visited++
     response.push(decide(topic, records))
     // A large topic cannot be divided, but it can be planned in one turn and written in the next.
-    if (records.length > 2 * divider.size) yield []
+    if (records.length > 2 * splitter.size) yield []
   }
   return { records, response }
 }
@@ -90,7 +90,7 @@ interface Budget {
   readonly directories: DirectoryPlacement
 }
 
-function budgetOf(context: MachineContext): Budget {
+function createBudget(context: MachineContext): Budget {
   const { config, state } = context
   return {
     partitions: config.maxPartitionsPerRequest,
@@ -108,7 +108,7 @@ interface Plan {
 function planTopic(context: MachineContext, topic: NewTopic, budget: Budget): Plan {
   const settings = withCompaction(topic.name, topicSettings(context, topic.configs))
   checkTiering(context.state, topic.name, settings)
-  const assignments = assignmentsOf(context, topic, budget)
+  const assignments = assignReplicas(context, topic, budget)
   budget.partitions -= assignments.length
   const topicId = newTopicId(context)
   const partitions = newPartitions(
@@ -141,7 +141,7 @@ function newTopicId({ state, config }: MachineContext): Uuid {
   }
 }
 
-function assignmentsOf(context: MachineContext, topic: NewTopic, budget: Budget): readonly (readonly number[])[] {
+function assignReplicas(context: MachineContext, topic: NewTopic, budget: Budget): readonly (readonly number[])[] {
   if (topic.assignments.length > 0) {
     if (topic.partitions !== -1 || topic.replicationFactor !== -1)
       throw new Rejected(
@@ -155,7 +155,7 @@ function assignmentsOf(context: MachineContext, topic: NewTopic, budget: Budget)
         'the assigned partitions must be numbered from 0 without a gap',
       )
     checkCount(context, inOrder.length, budget)
-    return checkedAssignments(
+    return validateAssignments(
       context.state,
       inOrder.map(({ replicas }) => replicas),
       inOrder[0]?.replicas.length ?? 0,
@@ -164,11 +164,11 @@ function assignmentsOf(context: MachineContext, topic: NewTopic, budget: Budget)
   const count = topic.partitions === -1 ? context.config.defaultPartitions : topic.partitions
   checkCount(context, count, budget)
   const factor = topic.replicationFactor === -1 ? context.config.defaultReplicationFactor : topic.replicationFactor
-  return budget.placement.place({ count, factor, existing: [] })
+  return budget.placement.assign({ count, factor, existing: [] })
 }
 
 /** Checks the number of new partitions against the limits of the request and of the cluster. */
-export function checkCount({ config, hasOlderNodes }: MachineContext, count: number, budget: Budget): void {
+function checkCount({ config, hasOlderNodes }: MachineContext, count: number, budget: Budget): void {
   if (count < 1)
     throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
@@ -185,10 +185,10 @@ export function checkCount({ config, hasOlderNodes }: MachineContext, count: num
       ErrorCode.INVALID_PARTITIONS,
       `cannot create ${count} partitions: the cluster has ${present} and may have at most ${config.maxPartitions}; delete topics, or raise max.partitions on the controllers`,
     )
-  if (hasOlderNodes && present + count > MAX_UNDIVIDED_PARTITIONS)
+  if (hasOlderNodes && present + count > MAX_UNSPLIT_PARTITIONS)
     throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
-      `cannot create ${count} partitions: the cluster has ${present} and may have at most ${MAX_UNDIVIDED_PARTITIONS} until all nodes are upgraded and all controllers are running`,
+      `cannot create ${count} partitions: the cluster has ${present} and may have at most ${MAX_UNSPLIT_PARTITIONS} until all nodes are upgraded and all controllers are running`,
     )
 }
 
@@ -203,8 +203,8 @@ export function newPartitions(
 ): readonly MetadataRecord[] {
   return assignments.map((replicas, at) => {
     const active = replicas.filter((id) => isActive(state.brokers.get(id) as BrokerImage))
-    const roomy = active.filter((id) => takesReplicas(state.brokers.get(id) as BrokerImage))
-    const isr = roomy.length > 0 ? roomy : active
+    const withFreeSpace = active.filter((id) => takesReplicas(state.brokers.get(id) as BrokerImage))
+    const isr = withFreeSpace.length > 0 ? withFreeSpace : active
     const partition = topic.partitions.length + at
     // A replica of an inactive broker is known to be blank. If the other replicas turn out to be blank as well, the partition need not wait
     // for it.
@@ -230,7 +230,7 @@ export function newPartitions(
       lostFromEpoch: 0,
       lostToEpoch: 0,
       keptEpochs: [],
-      doubtEpoch: 0,
+      suspectEpoch: 0,
       uncompared: [],
       rebuilding: [],
     })
@@ -244,8 +244,8 @@ export function newPartitions(
 export function* deleteTopics(
   context: MachineContext,
   { topics }: RequestOf<'deleteTopics'>,
-): Parts<ResponseOf<'deleteTopics'>> {
-  const { state, config, divider } = context
+): SplitDecision<ResponseOf<'deleteTopics'>> {
+  const { state, config, splitter } = context
   const find = ({ name, topicId }: TopicToDelete): TopicImage | null =>
     name === null ? (state.topics.get(topicId) ?? null) : state.topicByName(name)
   const nameOf = (wanted: TopicToDelete): string => find(wanted)?.name ?? wanted.name ?? `/${wanted.topicId}`
@@ -254,7 +254,7 @@ export function* deleteTopics(
   return yield* eachTopic(context, found, ({ wanted, topic }, records): Outcome & TopicToDelete => {
     const outcome = deletion(wanted, topic, { enabled: config.deleteTopics, twice: twice.has(nameOf(wanted)) })
     if (outcome.error === ErrorCode.NONE && topic !== null) {
-      divider.visited += topic.partitions.length
+      splitter.visited += topic.partitions.length
       records.push({ name: 'removeTopic', value: { topicId: topic.id } }, ...deletedTier(state, topic))
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }
@@ -291,14 +291,14 @@ function deletion(
 export function* createPartitions(
   context: MachineContext,
   { topics, validateOnly }: RequestOf<'createPartitions'>,
-): Parts<ResponseOf<'createPartitions'>> {
+): SplitDecision<ResponseOf<'createPartitions'>> {
   const twice = duplicates(topics.map(({ topic }) => topic))
-  const budget = budgetOf(context)
+  const budget = createBudget(context)
   return yield* eachTopic(context, topics, (wanted, records) => {
     try {
       if (twice.has(wanted.topic)) throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
       const more = morePartitions(context, wanted, budget)
-      context.divider.visited += more.length
+      context.splitter.visited += more.length
       if (!validateOnly) records.push(...more)
       return { ...succeeded, topic: wanted.topic }
     } catch (error) {
@@ -328,12 +328,12 @@ function morePartitions(
       `${more} new partitions need ${more} assignments, not ${assignments.length}`,
     )
   checkCount(context, more, budget)
-  const existing = topic.partitions.map(targetOf)
+  const existing = topic.partitions.map(targetReplicas)
   const factor = existing[0]?.length ?? context.config.defaultReplicationFactor
   const replicas =
     assignments === null
-      ? budget.placement.place({ count: more, factor, existing })
-      : checkedAssignments(context.state, assignments, factor)
+      ? budget.placement.assign({ count: more, factor, existing })
+      : validateAssignments(context.state, assignments, factor)
   budget.partitions -= more
   return newPartitions({ state: context.state, directories: budget.directories }, topic, replicas)
 }

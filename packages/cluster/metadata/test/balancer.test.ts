@@ -1,6 +1,6 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
 import { expect, test } from 'vitest'
-import { balancerNotes, balancerState } from '../src/index.ts'
+import { balancerAuditEntries, balancerState } from '../src/index.ts'
 import { BalancedCluster, PROTOCOL } from './balanced-cluster.ts'
 import { directory } from './harness.ts'
 
@@ -29,7 +29,7 @@ test('a new broker gets its share of each topic and of the leaders, and no other
   expect(own.filter(({ leader }) => leader === 4)).toHaveLength(30)
   expect(cluster.made.filter(({ from, to }) => to.some((id) => !from.includes(id)))).toHaveLength(90)
   expect(cluster.status.state).toBe('balanced')
-  expect(balancerNotes(cluster.committed, 0).flatMap(({ changes }) => changes)).toEqual(cluster.made)
+  expect(balancerAuditEntries(cluster.committed, 0).flatMap(({ changes }) => changes)).toEqual(cluster.made)
 })
 
 test('a step looks at a bounded number of partitions', () => {

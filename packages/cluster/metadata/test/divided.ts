@@ -5,8 +5,8 @@ import { createControllerMachine, createImage, encodeBatch, minInsyncReplicas, n
 import type { ControllerMachine, FollowedImage, MetadataRecord, PartitionImage } from '../src/index.ts'
 import type { RequestKind, RequestOf } from '../src/index.ts'
 import { partitionKey, UNASSIGNED } from '../src/image.ts'
-import { DIVIDE_DECISIONS } from '../src/metadata-level.ts'
-import { uncleanElectionOf } from '../src/settings.ts'
+import { SPLIT_DECISIONS } from '../src/metadata-level.ts'
+import { allowsUncleanElection } from '../src/settings.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
 
 type Request = RequestOf<RequestKind>
@@ -38,7 +38,7 @@ const DIVIDED: ReadonlySet<RequestKind> = new Set([
 export const met = { divided: 0, byRule: 0, exceptions: 0, settled: 0 }
 
 /** A controller that has taken over, and a node that follows its log from a snapshot. */
-class Fork {
+export class Fork {
   readonly follower: FollowedImage = createImage()
   readonly machine: ControllerMachine
 
@@ -87,7 +87,7 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
   const response = atomic.atomic(request)
 
   const fork = new Fork(from, properties)
-  fork.write([DIVIDE_DECISIONS])
+  fork.write([SPLIT_DECISIONS])
   let exempt: ReadonlySet<string> | null = null
   const checkPart = (records: readonly MetadataRecord[], isLast: boolean): void => {
     if (records.length === 0) return
@@ -115,7 +115,7 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
 function unsettled(image: FollowedImage, properties: Properties): readonly string[] {
   const fork = new Fork(image, properties)
   const before = partitionsOf(fork.follower)
-  fork.write([DIVIDE_DECISIONS])
+  fork.write([SPLIT_DECISIONS])
   fork.atomic({ kind: 'settlePartitions' })
   const changed = before.filter((one) => fork.follower.partition(one.topicId, one.partition)?.leader !== one.leader)
   expect(
@@ -123,7 +123,7 @@ function unsettled(image: FollowedImage, properties: Properties): readonly strin
   ).toEqual([])
   const clusterWide = image.configs({ kind: 'broker', name: '' })
   const mayLose = ({ topic }: PartitionImage): boolean =>
-    uncleanElectionOf(image.configs({ kind: 'topic', name: topic }), clusterWide, properties)
+    allowsUncleanElection(image.configs({ kind: 'topic', name: topic }), clusterWide, properties)
   expect(changed.filter((one) => !mayLose(one))).toEqual([])
   return changed.map(partitionKey)
 }
@@ -147,9 +147,9 @@ function checkTakeover(
     // A reassignment does not complete with an unclean election, but with any decision after it.
     const { removingReplicas = [], leaderRecovery: dueRecovery } = expected[at] ?? {}
     if (removingReplicas.length > 0 && dueRecovery === 'recovering') return null
-    const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, doubtEpoch } = partition
+    const { leader, isr, elr, replicas, lastKnownElr, leaderRecovery, lostToEpoch, suspectEpoch } = partition
     const directories = partition.directories.filter((_, replica) => expected[at]?.directories[replica] !== UNASSIGNED)
-    const history = { leaderRecovery, hasLost: lostToEpoch > 0, isInDoubt: doubtEpoch > 0 }
+    const history = { leaderRecovery, hasLost: lostToEpoch > 0, isSuspect: suspectEpoch > 0 }
     const isTogether = request.kind === 'fenceBrokers' && leader === -1
     const isSafe = elr.every((id) => expected[at]?.elr.includes(id))
     const candidates = isTogether ? { isSafe, isEmpty: elr.length === 0 } : { elr, lastKnownElr }
@@ -173,6 +173,6 @@ function checkLegal(image: FollowedImage): void {
   expect(illegal).toEqual([])
 }
 
-function partitionsOf({ topics }: Pick<FollowedImage, 'topics'>): readonly PartitionImage[] {
+export function partitionsOf({ topics }: Pick<FollowedImage, 'topics'>): readonly PartitionImage[] {
   return [...topics.values()].flatMap(({ partitions }) => [...partitions])
 }

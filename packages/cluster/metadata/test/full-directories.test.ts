@@ -9,8 +9,8 @@ const full = (harness: Harness, broker: number, ...directories: readonly number[
 
 /** Leader, ISR and ELR of the topic's partitions. */
 function standing(harness: Harness): string[] {
-  const tell = ({ leader, isr, elr }: PartitionImage): string => `${leader}: ${isr.join()} / ${elr.join()}`
-  return harness.image.topicByName('t')?.partitions.map(tell) ?? []
+  const summarize = ({ leader, isr, elr }: PartitionImage): string => `${leader}: ${isr.join()} / ${elr.join()}`
+  return harness.image.topicByName('t')?.partitions.map(summarize) ?? []
 }
 
 const three = (assignments = [[1, 2, 3]]): Harness => {
@@ -20,7 +20,7 @@ const three = (assignments = [[1, 2, 3]]): Harness => {
 }
 
 describe('a broker whose disk is full', () => {
-  test('leaves the ISR, and in-sync replicas with room lead its partitions', () => {
+  test('leaves the ISR, and in-sync replicas with space lead its partitions', () => {
     const cluster = three([
       [1, 2, 3],
       [2, 3, 1],
@@ -44,7 +44,7 @@ describe('a broker whose disk is full', () => {
     expect(standing(cluster)).toEqual(['2: 2 / 1,3'])
   })
 
-  test('is elected only if no eligible leader has room', () => {
+  test('is elected only if no eligible leader has space', () => {
     for (const [others, elected] of [
       [[], 3],
       [[3], 1],
@@ -60,7 +60,7 @@ describe('a broker whose disk is full', () => {
     }
   })
 
-  test('can join the ISR again when it has room', () => {
+  test('can join the ISR again when it has space', () => {
     const cluster = three()
     full(cluster, 1, 1)
     expect(cluster.propose('t', [2, 3, 1])).toBe(ErrorCode.INELIGIBLE_REPLICA)
@@ -114,7 +114,7 @@ describe('a broker whose disk is full', () => {
   })
 })
 
-test('a broker with several directories still leads, and gets new replicas, in those with room', () => {
+test('a broker with several directories still leads, and gets new replicas, in those with space', () => {
   const cluster = new Harness({ 'min.insync.replicas': '1' }).start(2)
   cluster.register(1, { directories: [directory(1), directory(11)] })
   cluster.heartbeat(1)

@@ -26,7 +26,7 @@ test('a partition needs at most 300 bytes, and much less in a second image that 
       second.share(image, image.apply(image.index + 1, entry))
     }
     const used = bytes()
-    expect(second.partitionsThatAre('leaderless').size).toBe(SIZE.partitions)
+    expect(second.partitionsByCondition('leaderless').size).toBe(SIZE.partitions)
     return used
   }
   const both = changeBoth()

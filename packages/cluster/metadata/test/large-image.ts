@@ -21,7 +21,7 @@ export const USUAL = {
   lostFromEpoch: 0,
   lostToEpoch: 0,
   keptEpochs: [],
-  doubtEpoch: 0,
+  suspectEpoch: 0,
   uncompared: [],
   rebuilding: [],
 } as const

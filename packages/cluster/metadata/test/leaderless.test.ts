@@ -1,4 +1,4 @@
-import { allSteps } from '@millrace/base'
+import { runSteps } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { LeaderlessReport } from '../src/index.ts'
 import { directory, Harness } from './harness.ts'
@@ -6,7 +6,7 @@ import { directory, Harness } from './harness.ts'
 /** Checks twice, because only partitions that had no leader at both checks are reported. */
 function checkTwice(report: LeaderlessReport, cluster: Harness): readonly string[] {
   const check = (): readonly string[] =>
-    allSteps(report.check(cluster.image, cluster.image.partitionsThatAre('leaderless'))).map(
+    runSteps(report.check(cluster.image, cluster.image.partitionsByCondition('leaderless'))).map(
       ({ level, event }) => `${level}: ${event}`,
     )
   return [...check(), ...check()]
@@ -51,7 +51,7 @@ describe('partitions without a leader', () => {
     cluster.topic('t', [[1]])
     const report = new LeaderlessReport()
     cluster.fence(1)
-    expect(allSteps(report.check(cluster.image, cluster.image.partitionsThatAre('leaderless')))).toEqual([])
+    expect(runSteps(report.check(cluster.image, cluster.image.partitionsByCondition('leaderless')))).toEqual([])
     cluster.start(1)
     expect(checkTwice(report, cluster)).toEqual([])
   })

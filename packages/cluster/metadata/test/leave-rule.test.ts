@@ -1,10 +1,14 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import type { PartitionImage, RecordValue } from '../src/index.ts'
+import { createControllerMachine, type PartitionImage, type RecordValue } from '../src/index.ts'
+import { UNASSIGNED } from '../src/image.ts'
 import { leaveByRule1 } from '../src/leave-rule.ts'
-import { anyChangeOf, changeOf } from '../src/partition-change.ts'
-import type { RequestedChange, Rules } from '../src/requested-change.ts'
+import { SPLIT_DECISIONS } from '../src/metadata-level.ts'
+import { buildGeneralChange, buildPartitionChange } from '../src/partition-change.ts'
+import type { RequestedChange, ElectionContext } from '../src/requested-change.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
+import { compareDivided } from './divided.ts'
+import { Harness } from './harness.ts'
 
 const BASE: PartitionImage = {
   topicId: 'AAAAAAAAAAAAAAAAAAAAAQ',
@@ -25,7 +29,7 @@ const BASE: PartitionImage = {
   lostFromEpoch: 1,
   lostToEpoch: 3,
   keptEpochs: [{ from: 1, to: 2 }],
-  doubtEpoch: 0,
+  suspectEpoch: 0,
   uncompared: [],
   rebuilding: [],
 }
@@ -47,12 +51,12 @@ function* cases(base: PartitionImage): Iterable<[PartitionImage, { brokers: read
             ]
 }
 
-function rulesWithout(brokers: readonly number[], minIsr: number): Rules {
+function rulesWithout(brokers: readonly number[], minIsr: number): ElectionContext {
   return {
     eligible: (id) => !brokers.includes(id),
     outdated: () => false,
     hasDirectory: () => true,
-    hasRoom: () => true,
+    hasSpace: () => true,
     currentDirectory: (_id, directory) => directory,
     minIsr,
     uncleanElection: false,
@@ -62,10 +66,12 @@ function rulesWithout(brokers: readonly number[], minIsr: number): Rules {
 describe('rule 1', () => {
   // Logs that were written with this rule must mean the same forever. Do not update this digest: add a rule.
   test('never changes', () => {
-    const unusual = { addingReplicas: [2], doubtEpoch: 9, uncompared: [1], rebuilding: [2], lastKnownElr: [3] }
+    const unusual = { addingReplicas: [2], suspectEpoch: 9, uncompared: [1], rebuilding: [2], lastKnownElr: [3] }
     const hash = createHash('sha256')
     for (const base of [BASE, { ...BASE, ...unusual, leaderRecovery: 'recovering' as const }])
-      for (const [partition, leaving] of cases(base)) hash.update(JSON.stringify(leaveByRule1(partition, leaving)))
+      for (const [partition, leaving] of cases(base))
+        // The digest has another name for one field. Logs do not store field names.
+        hash.update(JSON.stringify(leaveByRule1(partition, leaving)).replace('suspectEpoch', 'doubtEpoch'))
     expect(hash.digest('hex')).toBe('951a86196fdc02fb35b9e2c076f0d78f1673c10ec018b02b997f80c5f88dc475')
   })
 
@@ -85,7 +91,7 @@ describe('rule 1', () => {
     for (const [partition, leaving] of cases(BASE)) {
       const ruled = leaveByRule1(partition, leaving)
       if (ruled === null || (ruled.leader === -1 && partition.elr.some((id) => !leaving.brokers.includes(id)))) continue
-      const decided = changeOf(partition, {}, rulesWithout(leaving.brokers, leaving.minIsr))
+      const decided = buildPartitionChange(partition, {}, rulesWithout(leaving.brokers, leaving.minIsr))
       const value = decided?.value as RecordValue<'partitionChange'>
       expect({ ...value, elr: value.elr ?? partition.elr, lastKnownElr: value.lastKnownElr ?? [] }).toEqual(ruled)
       compared++
@@ -99,18 +105,20 @@ test('the shortcut of changeOf gives what the whole decision gives', () => {
   const some = (percent: number): readonly number[] => [1, 2, 3].filter(() => random.below(100) < percent)
   const rarely = <T>(value: T): T | object => (random.below(8) === 0 ? value : {})
   for (const [usual, { brokers, minIsr }] of cases(BASE))
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < 7; round++) {
       const partition = {
         ...usual,
+        ...(round >= 4 && { leader: -1, isr: [], lastKnownElr: [usual.leader] }),
+        ...rarely({ directories: [UNASSIGNED, UNASSIGNED, UNASSIGNED] }),
         ...rarely({ leaderRecovery: 'recovering' as const }),
-        ...rarely({ doubtEpoch: 9, uncompared: some(50) }),
+        ...rarely({ suspectEpoch: 9, uncompared: some(50) }),
         ...rarely({ rebuilding: some(50) }),
         ...rarely({ addingReplicas: [3], removingReplicas: [2] }),
       }
       const [full, lost, outdated] = [some(8), some(8), some(8)]
-      const rules: Rules = {
+      const context: ElectionContext = {
         ...rulesWithout([...brokers, ...lost], minIsr),
-        hasRoom: (id) => !full.includes(id),
+        hasSpace: (id) => !full.includes(id),
         outdated: (id) => outdated.includes(id),
         currentDirectory: (id, directory) => (lost.includes(id) ? 'new' : directory),
       }
@@ -120,6 +128,42 @@ test('the shortcut of changeOf gives what the whole decision gives', () => {
         ...rarely({ untrusted: new Set(some(40)) }),
         ...rarely({ revokesAcks: true }),
       }
-      expect(changeOf(partition, requested, rules)).toEqual(anyChangeOf(partition, requested, rules))
+      expect(buildPartitionChange(partition, requested, context)).toEqual(
+        buildGeneralChange(partition, requested, context),
+      )
     }
+})
+
+test('when many brokers leave, a record names only those of its partitions, with the same result', () => {
+  const random = new SeededRandom('many')
+  const ids = Array.from({ length: 12 }, (_, at) => at + 1)
+  const cluster = new Harness().start(...ids)
+  const others = Array.from({ length: 20 }, () => [2 + random.below(3), 5 + random.below(4), 9 + random.below(4)])
+  cluster.topic('t', [[1, 11, 12], [1, 4, 11], ...others])
+  const brokers = [...cluster.image.brokers.values()]
+    .slice(0, 10)
+    .map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch }))
+  const request = { kind: 'fenceBrokers', brokers } as const
+  compareDivided(cluster.committed, new Map(), request, 3)
+  const machine = createControllerMachine({ random, properties: new Map() }, cluster.image)
+  machine.replay(SPLIT_DECISIONS, 0)
+  expect(machine.decide(request, { hasOlderNodes: false }).next().value).toMatchObject([{ value: { brokers: [1, 4] } }])
+})
+
+test.each([1, 2, 7])('a rack leaves range by range with the same result, in parts of %i partitions', (size) => {
+  const random = new SeededRandom(`rack-${size}`)
+  const cluster = new Harness().start(...Array.from({ length: 18 }, (_, at) => at + 1))
+  const replicas = (): number[] => [1 + random.below(4), 5 + random.below(9), 14 + random.below(5)]
+  // The rule assumes another minimum than some topics have, which makes exceptions.
+  for (let topic = 0; topic < 6; topic++)
+    cluster.topic(`t${topic}`, Array.from({ length: 3 }, replicas), { 'min.insync.replicas': `${1 + (topic % 3)}` })
+  const rack = [...cluster.image.brokers.values()].slice(0, 9)
+  const request = {
+    kind: 'fenceBrokers',
+    brokers: rack.map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch })),
+  } as const
+  compareDivided(cluster.committed, new Map(), request, size)
+  const machine = createControllerMachine({ random, properties: new Map() }, cluster.image)
+  machine.replay(SPLIT_DECISIONS, 0)
+  expect(machine.decide(request, { hasOlderNodes: false }).next().done).toBe(true)
 })

@@ -8,8 +8,8 @@ import {
   isReassigning,
   minInsyncReplicas,
   neededInSync,
-  originOf,
-  targetOf,
+  originalReplicas,
+  targetReplicas,
   UNASSIGNED,
 } from '../src/index.ts'
 import type { FollowedImage, PartitionImage, RegisterBroker } from '../src/index.ts'
@@ -32,7 +32,7 @@ interface Log {
   readonly held: Map<string, number>
 }
 
-function placeOf(partition: PartitionImage, brokerId: number): string {
+function describeLocation(partition: PartitionImage, brokerId: number): string {
   return `${brokerId}/${partition.directories[partition.replicas.indexOf(brokerId)]}`
 }
 
@@ -147,11 +147,12 @@ class World {
     const damaged: { topicId: Uuid; partition: number }[] = []
     for (const partition of this.harness.image.partitionsOf(brokerId)) {
       const log = this.log(partition)
-      const place = placeOf(partition, brokerId)
-      const held = log.held.get(place) ?? 0
-      const told = this.chance(0.05)
-      if (told) damaged.push(partition)
-      if (told || (mode === 'pagecache' && this.chance(0.5))) log.held.set(place, this.random.below(held + 1))
+      const topicPartition = describeLocation(partition, brokerId)
+      const held = log.held.get(topicPartition) ?? 0
+      const reported = this.chance(0.05)
+      if (reported) damaged.push(partition)
+      if (reported || (mode === 'pagecache' && this.chance(0.5)))
+        log.held.set(topicPartition, this.random.below(held + 1))
     }
     return damaged
   }
@@ -226,7 +227,7 @@ class World {
       const enough = neededInSync(partition, minInsyncReplicas(this.harness.image, partition.topic))
       if (partition.isr.length < enough) continue
       log.acked++
-      for (const member of partition.isr) log.held.set(placeOf(partition, member), log.acked)
+      for (const member of partition.isr) log.held.set(describeLocation(partition, member), log.acked)
     }
   }
 
@@ -244,8 +245,8 @@ class World {
     const oldMember = this.chance(0.1)
     // Before it is proposed, the follower's log is equal to the leader's.
     const before = new Map(log.held)
-    const led = log.held.get(placeOf(partition, partition.leader)) ?? 0
-    for (const id of isr) log.held.set(placeOf(partition, id), led)
+    const led = log.held.get(describeLocation(partition, partition.leader)) ?? 0
+    for (const id of isr) log.held.set(describeLocation(partition, id), led)
     const [answer] = this.harness.ask({
       kind: 'alterPartitions',
       brokerId: partition.leader,
@@ -294,7 +295,8 @@ class World {
     const target = [...new Set(Array.from({ length: 1 + this.random.below(4) }, () => 1 + this.random.below(6)))]
     this.move(partition, target)
     const now = this.harness.image.partition(partition.topicId, partition.partition) as PartitionImage
-    if (this.harness.records.length > 0) must(equal(targetOf(now), target), 'the reassignment has the requested target')
+    if (this.harness.records.length > 0)
+      must(equal(targetReplicas(now), target), 'the reassignment has the requested target')
   }
 
   cancel(): void {
@@ -320,7 +322,7 @@ class World {
     const brokerId = this.pick(partition?.replicas ?? [])
     if (partition === undefined || brokerId === undefined) return
     this.report(partition, brokerId, false)
-    if (this.harness.image.brokers.has(brokerId)) this.log(partition).held.set(placeOf(partition, brokerId), 0)
+    if (this.harness.image.brokers.has(brokerId)) this.log(partition).held.set(describeLocation(partition, brokerId), 0)
   }
 
   /** All brokers of a partition without records restart before they have created its log, one step at a time. */
@@ -388,7 +390,7 @@ function must(condition: unknown, what: string): void {
 
 function restore(held: Map<string, number>, before: ReadonlyMap<string, number>): void {
   held.clear()
-  for (const [place, records] of before) held.set(place, records)
+  for (const [topicPartition, records] of before) held.set(topicPartition, records)
 }
 
 function equal(a: readonly number[], b: readonly number[]): boolean {
@@ -420,11 +422,11 @@ function checkPartition(world: World, partition: PartitionImage): void {
     'who comes or goes is a replica',
   )
   must(!addingReplicas.some((id) => removingReplicas.includes(id)), 'no replica is both added and removed')
-  must(originOf(partition).length > 0 && targetOf(partition).length > 0, 'a move has two ends')
+  must(originalReplicas(partition).length > 0 && targetReplicas(partition).length > 0, 'a move has two ends')
   must(
     !isReassigning(partition) ||
       partition.leaderRecovery === 'recovering' ||
-      !targetOf(partition).every((id) => isr.includes(id)),
+      !targetReplicas(partition).every((id) => isr.includes(id)),
     'a move ends when the target is in sync',
   )
   must((leader === -1) === (isr.length === 0), 'there is no leader exactly if the ISR is empty')
@@ -456,8 +458,8 @@ function checkHistory(world: World, partition: PartitionImage): void {
     'the leader epoch rises exactly with the leader, and when a replica goes',
   )
   if (leader === -1 || !moved) return
-  const held = log.held.get(placeOf(partition, leader)) ?? 0
-  const same = placeOf(old, leader) === placeOf(partition, leader)
+  const held = log.held.get(describeLocation(partition, leader)) ?? 0
+  const same = describeLocation(old, leader) === describeLocation(partition, leader)
   if (same && (old.isr.includes(leader) || old.elr.includes(leader) || world.joined.includes(leader))) {
     must(held === log.acked, `${key}: leader ${leader} holds ${held} of ${log.acked} acknowledged records`)
     return
@@ -477,7 +479,7 @@ function checkHistory(world: World, partition: PartitionImage): void {
   must(mayLeadUncleanly(world, old, leader, same), 'an election outside ISR and ELR was allowed')
   must(partition.replicas.length === 1 || partition.leaderRecovery === 'recovering', 'it shows')
   log.acked = held
-  for (const [place, records] of log.held) log.held.set(place, Math.min(records, held))
+  for (const [topicPartition, records] of log.held) log.held.set(topicPartition, Math.min(records, held))
 }
 
 /** Removes the data of removed replicas. A replica that surely has all records must stay, unless the removed ones never had any. */
@@ -485,10 +487,10 @@ function checkHistory(world: World, partition: PartitionImage): void {
 function checkRemoval(world: World, partition: PartitionImage, old: PartitionImage, removed: readonly number[]): void {
   if (removed.length === 0) return
   const log = world.log(partition)
-  const held = removed.some((id) => (log.held.get(placeOf(old, id)) ?? 0) > 0)
+  const held = removed.some((id) => (log.held.get(describeLocation(old, id)) ?? 0) > 0)
   must([...partition.isr, ...partition.elr].length > 0 || !held, 'a replica with all records stays')
   must(partition.leader !== -1 || old.leader === -1, 'a reassignment leaves no partition without a leader')
-  for (const id of removed) log.held.delete(placeOf(old, id))
+  for (const id of removed) log.held.delete(describeLocation(old, id))
 }
 
 function mayLeadUncleanly(world: World, old: PartitionImage, leader: number, sameDirectory: boolean): boolean {
@@ -509,7 +511,10 @@ class Follower {
     if (changes === null) return
     for (const topic of changes.deletedTopics) for (const one of topic.partitions) this.partitions.delete(nameOf(one))
     for (const topic of changes.createdTopics) for (const one of topic.partitions) this.partitions.set(nameOf(one), one)
-    for (const one of changes.partitions) this.partitions.set(nameOf(one), one)
+    for (const { topicId, partition } of changes.partitions) {
+      const one = world.harness.image.partition(topicId, partition) as PartitionImage
+      this.partitions.set(nameOf(one), one)
+    }
   }
 
   check(image: FollowedImage): void {
@@ -561,7 +566,7 @@ describe('a cluster with random requests and failures', () => {
     }
   })
 
-  test('included divided decisions, rule 1 with exceptions, and controllers that completed a decision', () => {
+  test('included split decisions, rule 1 with exceptions, and controllers that completed a decision', () => {
     expect(Object.entries(met).filter(([, count]) => count === 0)).toEqual([])
   })
 

@@ -1,14 +1,15 @@
 // Random records go to an image and to a model of plain objects, in which each change copies everything.
 import { deepStrictEqual } from 'node:assert'
 import { type Random, randomUuid, type Uuid } from '@millrace/base'
-import { expect, inject, test } from 'vitest'
+import { expect, inject, test, vi } from 'vitest'
 import { SeededRandom } from '../../runtime/src/random.ts'
 import { encodeBatch, MetadataDecodeError } from '../src/index.ts'
 import type { MetadataRecord, PartitionCondition, PartitionImage, TopicImage } from '../src/index.ts'
 import { configRecord, partitionRecord } from '../src/snapshot.ts'
 import { SortedKeys } from '../src/sorted-keys.ts'
 import { ImageState } from '../src/state.ts'
-import { changeRecord, USUAL } from './large-image.ts'
+import { TopicMap } from '../src/topic-map.ts'
+import { changeRecord, largeImage, USUAL } from './large-image.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 3 * inject('depth') }, (_, at) => FIRST + at)
@@ -35,11 +36,12 @@ class Run {
 
   /** Applies one entry, and checks the changes that the image reports. */
   step(): void {
-    const before = new Map(partitionsIn(this.model).map((one) => [nameOf(one), one]))
+    const before = new Map(changedPartitions(this.model).map((one) => [nameOf(one), one]))
     const records = Array.from({ length: 1 + this.random.below(3) }, () => this.action()).flat()
     const changes = this.image.apply(this.image.index + 1, encodeBatch(records))
-    const changed = partitionsIn(this.model).filter((one) => before.get(nameOf(one)) !== one)
-    deepStrictEqual(changes.partitions.map(text).sort(), changed.map(text).sort())
+    const changed = changedPartitions(this.model).filter((one) => before.get(nameOf(one)) !== one)
+    const reported = changes.partitions.map((one) => this.image.partition(one.topicId, one.partition) as PartitionImage)
+    deepStrictEqual(reported.map(text).sort(), changed.map(text).sort())
   }
 
   private action(): MetadataRecord[] {
@@ -64,8 +66,8 @@ class Run {
 
   private grow(topic: TopicImage): MetadataRecord[] {
     const added = Array.from({ length: this.pick([1, 3, 64, 130]) }, (_, at): PartitionImage => {
-      const place = { topicId: topic.id, topic: topic.name, partition: topic.partitions.length + at }
-      return { ...place, leaderEpoch: 0, partitionEpoch: 0, ...this.state() }
+      const topicPartition = { topicId: topic.id, topic: topic.name, partition: topic.partitions.length + at }
+      return { ...topicPartition, leaderEpoch: 0, partitionEpoch: 0, ...this.state() }
     })
     this.replace(topic, [...topic.partitions, ...added])
     return added.map(partitionRecord)
@@ -75,9 +77,9 @@ class Run {
     const partitions = [...topic.partitions]
     const records = Array.from({ length: this.pick([1, 2, 40]) }, () => {
       const old = this.pick(partitions)
-      const { leader, leaderRecovery, keptEpochs, doubtEpoch, uncompared, rebuilding, ...optional } = this.state()
+      const { leader, leaderRecovery, keptEpochs, suspectEpoch, uncompared, rebuilding, ...optional } = this.state()
       const some: Partial<typeof optional> = Object.fromEntries(this.some(Object.entries(optional)))
-      const change = { ...some, leader, keptEpochs, doubtEpoch, uncompared, rebuilding }
+      const change = { ...some, leader, keptEpochs, suspectEpoch, uncompared, rebuilding }
       const epochs = { leaderEpoch: old.leaderEpoch + 1, partitionEpoch: old.partitionEpoch + 1 }
       partitions[old.partition] = { ...old, ...change, ...epochs, leaderRecovery }
       return changeRecord(old, { ...change, leaderRecovery: leaderRecovery === 'recovered' ? 0 : 1 })
@@ -105,7 +107,7 @@ class Run {
       lineEpoch: epoch(),
       lostFromEpoch: epoch(),
       lostToEpoch: epoch(),
-      doubtEpoch: epoch(),
+      suspectEpoch: epoch(),
       keptEpochs: this.some([1, 5]).map((from) => ({ from, to: from + 2 })),
     }
   }
@@ -123,7 +125,7 @@ class Run {
   }
 }
 
-function partitionsIn(topics: Iterable<TopicImage>): PartitionImage[] {
+function changedPartitions(topics: Iterable<TopicImage>): PartitionImage[] {
   return [...topics].flatMap(({ partitions }) => [...partitions])
 }
 
@@ -140,11 +142,11 @@ function text(partition: PartitionImage): string {
 }
 
 function textsOf(topics: Iterable<TopicImage>): string[] {
-  return partitionsIn(topics).map(text)
+  return changedPartitions(topics).map(text)
 }
 
 function expectImage(image: ImageState, model: Model): void {
-  const all = partitionsIn(model)
+  const all = changedPartitions(model)
   expect(textsOf(image.topics.values())).toEqual(textsOf(model))
   expect(image.partitionCount).toBe(all.length)
   for (const { id, name } of model) expect(image.topicByName(name)).toBe(image.topics.get(id))
@@ -156,7 +158,7 @@ function expectImage(image: ImageState, model: Model): void {
     expect([set.size, [...set].map(nameOf).join()]).toEqual([due.length, due.map(nameOf).join()])
   }
   for (const [condition, holds] of Object.entries(CONDITIONS))
-    expectSet(image.partitionsThatAre(condition as PartitionCondition), holds)
+    expectSet(image.partitionsByCondition(condition as PartitionCondition), holds)
   for (const id of BROKERS) {
     expectSet(image.partitionsOf(id), ({ replicas }) => replicas.includes(id))
     expectSet(image.displacedFrom(id), (one) => CONDITIONS.displaced(one) && one.replicas[0] === id)
@@ -172,7 +174,7 @@ test.each(SEEDS)('an image, its clones and the topics that it returned are indep
     const run = runs[random.below(runs.length)] as Run
     run.step()
     // Sharing with an image in another state must not change either.
-    const everything = { partitions: partitionsIn(run.model) }
+    const everything = { partitions: changedPartitions(run.model) }
     for (const other of runs) other.image.share(run.image, everything)
     if (step % 15 === 0) runs.push(new Run(random, run.image.clone(), run.model))
     if (step % 10 === 0) held.push({ topics: [...run.image.topics.values()], model: run.model })
@@ -214,18 +216,19 @@ test.each(SEEDS)(
   (seed) => {
     const run = new Run(new SeededRandom(`${seed}`))
     const created: Uuid[] = []
-    const placeOf = ({ topicId, partition }: PartitionImage): number => created.indexOf(topicId) * 1e6 + partition
+    const describeLocation = ({ topicId, partition }: PartitionImage): number =>
+      created.indexOf(topicId) * 1e6 + partition
     const cursor = run.image.partitionsOf(1)[Symbol.iterator]()
     let last = -1
     for (let step = 0; step < 200; step++) {
       if (step % 5 === 0) run.step()
       for (const { id } of run.model) if (!created.includes(id)) created.push(id)
-      const due = partitionsIn(run.model).find((one) => one.replicas.includes(1) && placeOf(one) > last)
+      const due = changedPartitions(run.model).find((one) => one.replicas.includes(1) && describeLocation(one) > last)
       if (due === undefined) continue
       expect(cursor.next().value).toEqual(due)
       const [found] = run.image.partitionsOf(1).from(due.topicId, due.partition)
       expect(found).toEqual(due)
-      last = placeOf(due)
+      last = describeLocation(due)
     }
     expect(last).toBeGreaterThan(-1)
   },
@@ -253,4 +256,18 @@ test.each(SEEDS)('sorted keys and their clones have the same members as sets (se
     for (let key = keys.next(0); key !== -1; key = keys.next(key + 1)) members.push(key)
     expect([keys.size, members]).toEqual([set.size, [...set].sort((a, b) => a - b)])
   }
+})
+
+test.each<[string, (image: ImageState, of: PartitionImage) => TopicImage | null | undefined]>([
+  ['id', (image, { topicId }) => image.topics.get(topicId)],
+  ['name', (image, { topic }) => image.topicByName(topic)],
+  ['iteration', (image) => [...image.topics.values()][0]],
+])('a topic gets a new version only at the first change after it was read by %s', (_, read) => {
+  const image = largeImage({ partitions: 1, brokers: 3, partitionsPerTopic: 1 })
+  const current = (): PartitionImage => [...image.partitionsOf(0)][0] as PartitionImage
+  const held = read(image, current())
+  using versions = vi.spyOn(TopicMap.prototype, 'put')
+  for (let entry = 0; entry < 5; entry++) image.apply(image.index + 1, encodeBatch([changeRecord(current(), {})]))
+  expect(versions).toHaveBeenCalledTimes(1)
+  expect([held?.partitions[0]?.partitionEpoch, current().partitionEpoch]).toEqual([0, 5])
 })

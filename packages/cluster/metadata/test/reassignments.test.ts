@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { isReassigning, neededInSync, originOf, targetOf, UNASSIGNED } from '../src/index.ts'
+import { isReassigning, neededInSync, originalReplicas, targetReplicas, UNASSIGNED } from '../src/index.ts'
 import { directory, Harness } from './harness.ts'
 
 const REFUSED = ErrorCode.INVALID_REPLICA_ASSIGNMENT
@@ -333,8 +333,8 @@ describe('a request for reassignments', () => {
       ErrorCode.INVALID_REQUEST,
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     ])
-    expect(targetOf(cluster.partition('t'))).toEqual([4, 5])
-    expect(originOf(cluster.partition('t')).toSorted((a, b) => a - b)).toEqual([1, 2, 3])
+    expect(targetReplicas(cluster.partition('t'))).toEqual([4, 5])
+    expect(originalReplicas(cluster.partition('t')).toSorted((a, b) => a - b)).toEqual([1, 2, 3])
   })
 
   test('lists the reassignments of all or of the given partitions', () => {

@@ -21,6 +21,6 @@ test.each(RELEASED)('a snapshot of release $release loads, and is written again 
   }
   loader.finish(50)
   expect([...image.topics.values()].flatMap(({ partitions }) => partitions)).toMatchObject(released.partitions)
-  expect([...image.partitionsThatAre('leaderless')].map(({ topic }) => topic)).toEqual(['single'])
+  expect([...image.partitionsByCondition('leaderless')].map(({ topic }) => topic)).toEqual(['single'])
   expect(Buffer.concat([...image.snapshotParts(2)]).toString('base64')).toBe(released.snapshot)
 })

@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { expect, inject, test } from 'vitest'
-import { isLost } from '../src/leader-line.ts'
+import { isLost } from '../src/leader-lineage.ts'
 import { directory, Harness } from './harness.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
 
@@ -12,7 +12,7 @@ const BROKERS = [1, 2, 3]
 class Outages {
   readonly cluster: Harness
   private readonly draw: Draw
-  /** How many records each broker has, and the stamp on its disk. */
+  /** How many records each broker has, and the generation on its disk. */
   private readonly disks = new Map(BROKERS.map((id) => [id, { records: 0, stamp: 0 }]))
   private now = 0
 
@@ -86,7 +86,7 @@ test('the best copy leads in the end, after each of several restores', () => {
     for (let outage = 0; outage < 3; outage++) {
       const [led, best] = outages.strike()
       expect({ seed, records: led }).toEqual({ seed, records: best })
-      expect(outages.cluster.partition('t').doubtEpoch).toBe(0)
+      expect(outages.cluster.partition('t').suspectEpoch).toBe(0)
     }
   }
 })

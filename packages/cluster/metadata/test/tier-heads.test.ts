@@ -1,7 +1,7 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { describe, expect, inject, test } from 'vitest'
 import { SeededRandom } from '../../runtime/src/random.ts'
-import { createImage, logStartOf, NO_TIER_HEAD, type TierCommit, type TierHead } from '../src/index.ts'
+import { createImage, effectiveLogStart, NO_TIER_HEAD, type TierCommit, type TierHead } from '../src/index.ts'
 import { Harness } from './harness.ts'
 import { UNCHANGED } from './unchanged.ts'
 
@@ -151,8 +151,8 @@ describe('a commit', () => {
 
   test('adds no records while a better copy may replace the leader', () => {
     const cluster = tiered()
-    const doubt = { ...cluster.partition('t'), ...UNCHANGED, leaderRecovery: 0, doubtEpoch: 1, uncompared: [2] }
-    cluster.commit([{ name: 'partitionChange', value: { ...doubt, isr: [1], leaderEpoch: 1, partitionEpoch: 1 } }])
+    const suspect = { ...cluster.partition('t'), ...UNCHANGED, leaderRecovery: 0, suspectEpoch: 1, uncompared: [2] }
+    cluster.commit([{ name: 'partitionChange', value: { ...suspect, isr: [1], leaderEpoch: 1, partitionEpoch: 1 } }])
     expect(send(cluster, [upload(cluster)])).toEqual([ErrorCode.REPLICA_NOT_AVAILABLE])
     cluster.propose('t', [1, 2])
     expect(send(cluster, [upload(cluster)])).toEqual([ErrorCode.NONE])
@@ -207,7 +207,7 @@ test.each([
   [{ startOffset: 2, endOffset: 0 }, 5],
   [{ startOffset: 9, endOffset: 9 }, 9],
 ])('with the head %o and a local log from 5, the log starts at %i', (head, expected) => {
-  expect(logStartOf({ ...NO_TIER_HEAD, ...head }, 5)).toBe(expected)
+  expect(effectiveLogStart({ ...NO_TIER_HEAD, ...head }, 5)).toBe(expected)
 })
 
 test('the log start of a topic without tiered storage only rises, is in snapshots, and goes with the topic', () => {

@@ -1,7 +1,7 @@
 import { ErrorCode, isUuid, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, ZERO_UUID } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { type NewTopic, type NewTopicResult, UNASSIGNED } from '../src/index.ts'
-import { DIVIDE_DECISIONS } from '../src/metadata-level.ts'
+import { SPLIT_DECISIONS } from '../src/metadata-level.ts'
 import { directory, Harness } from './harness.ts'
 
 function create(cluster: Harness, topic: Partial<NewTopic>, validateOnly = false): NewTopicResult {
@@ -121,7 +121,7 @@ describe('creating a topic', () => {
   test('creates many topics in parts that end between topics, and counts each partition once', () => {
     const cluster = new Harness({ 'max.partitions': '2500' }).start(1)
     const { machine } = cluster
-    machine.replay(DIVIDE_DECISIONS, -1)
+    machine.replay(SPLIT_DECISIONS, -1)
     const wanted = { partitions: 600, replicationFactor: 1, assignments: [], configs: [] }
     const topics = ['a', 'b', 'c', 'd', 'e'].map((name) => ({ name, ...wanted }))
     const parts = machine.decide({ kind: 'createTopics', validateOnly: false, topics }, { hasOlderNodes: false })

@@ -11,7 +11,7 @@ export const UNCHANGED = {
   lostFromEpoch: -1,
   lostToEpoch: -1,
   keptEpochs: [],
-  doubtEpoch: 0,
+  suspectEpoch: 0,
   uncompared: [],
   rebuilding: [],
 }

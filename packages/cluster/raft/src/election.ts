@@ -1,4 +1,4 @@
-import { exact, type VoterId } from '@millrace/base'
+import { checkSafeInteger, type VoterId } from '@millrace/base'
 import { becomeLeader } from './leader.ts'
 import type { RaftNode } from './node.ts'
 import type { RaftMessage } from './types.ts'
@@ -42,12 +42,12 @@ export function startElection(node: RaftNode): void {
   node.leader = null
   clearVotes(node)
   node.votes.set(voterKey(node.config.self), true)
-  requestVotes(node, 'preVote', exact(node.term + 1), false)
+  requestVotes(node, 'preVote', checkSafeInteger(node.term + 1), false)
 }
 
 /** Starts the election in a new term. The vote for itself counts when it is on disk, see `countOwnVote`. */
 export function campaign(node: RaftNode, transfer: boolean): void {
-  node.setTerm(exact(node.term + 1), node.config.self)
+  node.setTerm(checkSafeInteger(node.term + 1), node.config.self)
   node.role = 'candidate'
   node.leader = null
   clearVotes(node)
@@ -57,7 +57,7 @@ export function campaign(node: RaftNode, transfer: boolean): void {
 function clearVotes(node: RaftNode): void {
   node.votes.clear()
   node.wantedSnapshot = null
-  node.drawElectionDeadline()
+  node.randomizeElectionDeadline()
 }
 
 function requestVotes(node: RaftNode, kind: 'preVote' | 'vote', term: number, transfer: boolean): void {
@@ -86,8 +86,8 @@ export function handlePreVote(node: RaftNode, from: VoterId, message: Message<'p
   const granted =
     node.mayVote &&
     message.term > node.term &&
-    !node.hearsLeader &&
-    upToDate(node, message.lastIndex, message.lastTerm) &&
+    !node.hasLiveLeader &&
+    isUpToDate(node, message.lastIndex, message.lastTerm) &&
     !hasPriority
   // A node that would vote for another one abandons its own pre-vote. Otherwise both would campaign and split the
   // votes.
@@ -96,7 +96,7 @@ export function handlePreVote(node: RaftNode, from: VoterId, message: Message<'p
   // The other voter rejected it while it still heard from the leader. It is asked again, or both would wait for an election
   // timeout.
   if (hasPriority && node.votes.delete(voterKey(from)))
-    requestVote(node, from, { kind: 'preVote', term: exact(node.term + 1), transfer: false })
+    requestVote(node, from, { kind: 'preVote', term: checkSafeInteger(node.term + 1), transfer: false })
 }
 
 /**
@@ -113,10 +113,10 @@ function hasPriorityOver(node: RaftNode, other: VoterId, { lastIndex, lastTerm }
 export function handleVote(node: RaftNode, from: VoterId, message: Message<'vote'>): void {
   const free = node.votedFor === null ? node.leader === null : sameVoter(node.votedFor, from)
   const granted =
-    node.mayVote && message.term === node.term && free && upToDate(node, message.lastIndex, message.lastTerm)
+    node.mayVote && message.term === node.term && free && isUpToDate(node, message.lastIndex, message.lastTerm)
   if (granted && node.votedFor === null) {
     node.setTerm(node.term, from)
-    node.drawElectionDeadline()
+    node.randomizeElectionDeadline()
   }
   node.outbox.send(from, { kind: 'voteReply', term: node.term, granted }, granted ? node.log.lastIndex : 0)
 }
@@ -125,7 +125,7 @@ export function handleVote(node: RaftNode, from: VoterId, message: Message<'vote
  * A voter that hears from a leader ignores requests for votes of any term, unless the leader asked for the election.
  */
 export function ignoresVote(node: RaftNode, message: Message<'vote'>): boolean {
-  return message.term > node.term && !message.transfer && node.hearsLeader
+  return message.term > node.term && !message.transfer && node.hasLiveLeader
 }
 
 export function handlePreVoteReply(node: RaftNode, from: VoterId, message: Message<'preVoteReply'>): void {
@@ -170,7 +170,7 @@ function countVote(node: RaftNode, from: VoterId, granted: boolean): void {
  * Whether a log is at least as up to date as this one: its last term is later, or equal and the log is not shorter
  * (section 5.4.1).
  */
-function upToDate(node: RaftNode, lastIndex: number, lastTerm: number): boolean {
+function isUpToDate(node: RaftNode, lastIndex: number, lastTerm: number): boolean {
   const own = node.log.lastTerm
   return lastTerm > own || (lastTerm === own && lastIndex >= node.log.lastIndex)
 }

@@ -1,4 +1,4 @@
-import { assert, DETACHED_OVERHEAD_BYTES, detachedBytes, type Entry, LIMITS, retains } from '@millrace/base'
+import { assert, DETACHED_OVERHEAD_BYTES, detachedBytes, type Entry, LIMITS, trackRetained } from '@millrace/base'
 
 /**
  * The newest entries of a log, in memory. `push` adds at the end, `truncateFrom` removes there, and `shrinkTo` removes
@@ -13,7 +13,7 @@ export class EntryTail {
   #neededAbove = 0
 
   constructor() {
-    retains('the Raft entries', () => ({
+    trackRetained('the Raft entries', () => ({
       views: this.#entries.flatMap((entry) =>
         entry !== null && entry.index <= this.#neededAbove ? [entry.payload] : [],
       ),

@@ -8,17 +8,17 @@ type Offer = Extract<RaftMessage, { kind: 'snapshotOffer' }>
 
 /** Handles an append of this term. Its sender is the leader, and this log is made to match the leader's. */
 export function handleAppend(node: RaftNode, from: VoterId, message: Append): void {
-  if (!wellFormed(message)) return
-  hear(node, from)
+  if (!isWellFormed(message)) return
+  recordLeaderContact(node, from)
   const { prevIndex, prevTerm, entries } = message
   if (contradictsCommitted(node, [{ index: prevIndex, term: prevTerm }, ...entries])) return
   // Below the commit index the logs match, also where this one was trimmed.
   if (prevIndex >= node.knownCommit && node.log.term(prevIndex) !== prevTerm) {
-    refuse(node, from, message)
+    rejectAppend(node, from, message)
     return
   }
   const isNews = entries.some(({ index, term }) => node.log.term(index) !== term)
-  for (const entry of entries) if (entry.index > node.knownCommit) takeEntry(node, entry)
+  for (const entry of entries) if (entry.index > node.knownCommit) acceptEntry(node, entry)
   const last = Math.max(prevIndex + entries.length, node.knownCommit)
   node.knownCommit = Math.max(node.knownCommit, Math.min(message.commitIndex, last))
   node.advanceCommit()
@@ -30,7 +30,7 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
 
 /** The leader has removed the entries that this node needs. */
 export function handleSnapshotOffer(node: RaftNode, from: VoterId, message: Offer): void {
-  hear(node, from)
+  recordLeaderContact(node, from)
   const { index, snapshotTerm, round } = message
   if (contradictsCommitted(node, [{ index, term: snapshotTerm }])) return
   const known = index <= node.knownCommit
@@ -78,7 +78,7 @@ export function snapshotInstalled(node: RaftNode, index: number, term: number, v
   node.advanceCommit()
 }
 
-function hear(node: RaftNode, from: VoterId): void {
+function recordLeaderContact(node: RaftNode, from: VoterId): void {
   node.leader = from
   node.leaderReachable = true
   node.electionElapsed = 0
@@ -97,7 +97,7 @@ function contradictsCommitted(node: RaftNode, positions: readonly LogPosition[])
   return found !== undefined
 }
 
-function takeEntry(node: RaftNode, entry: Entry): void {
+function acceptEntry(node: RaftNode, entry: Entry): void {
   const held = node.log.term(entry.index)
   if (held === entry.term) return
   if (held !== null) {
@@ -112,13 +112,13 @@ function takeEntry(node: RaftNode, entry: Entry): void {
 /**
  * Returns a position where the logs may match. So the leader goes back by a whole term instead of one entry at a time.
  */
-function refuse(node: RaftNode, from: VoterId, message: Append): void {
-  const { index, term: hintTerm } = node.log.agreement(message.prevIndex, message.prevTerm)
+function rejectAppend(node: RaftNode, from: VoterId, message: Append): void {
+  const { index, term: hintTerm } = node.log.findConflictByTerm(message.prevIndex, message.prevTerm)
   node.outbox.send(from, reply(node, message.round, { index, hintTerm, refusedIndex: message.prevIndex }))
 }
 
 /** Whether the entries are consecutive, their terms do not decrease, and none is of a later term than the message. */
-function wellFormed(message: Append): boolean {
+function isWellFormed(message: Append): boolean {
   let { prevIndex: index, prevTerm: term } = message
   for (const entry of message.entries) {
     if (entry.index !== index + 1 || entry.term < term || entry.term > message.term) return false

@@ -1,5 +1,5 @@
 import { assert, type Entry, type EntryKind, type VoterId } from '@millrace/base'
-import { bestSuccessor, tickTransfer } from './handover.ts'
+import { bestSuccessor, tickTransfer } from './leader-transfer.ts'
 import type { Leadership } from './leadership.ts'
 import type { RaftNode } from './node.ts'
 import { Progress } from './progress.ts'
@@ -88,22 +88,22 @@ export function startRound(node: RaftNode): void {
  * that is being removed does not count itself.
  */
 function hasQuorum(node: RaftNode, leadership: Leadership, voters: readonly VoterId[]): boolean {
-  let heard = 0
+  let active = 0
   for (const voter of voters) {
     const silentTicks = leadership.progress.get(voterKey(voter))?.silentTicks ?? node.config.electionTicks
-    if (node.isSelf(voter) || silentTicks < node.config.electionTicks) heard++
+    if (node.isSelf(voter) || silentTicks < node.config.electionTicks) active++
   }
-  return heard >= majority(voters.length)
+  return active >= majority(voters.length)
 }
 
 export function handleAppendReply(node: RaftNode, from: VoterId, message: Reply): void {
   const { leadership } = node
   const progress = leadership?.progress.get(voterKey(from))
   if (leadership === null || progress === undefined) return
-  progress.forgetful = message.forgetful
+  progress.hasLostState = message.forgetful
   progress.stalled = message.stalled
-  if (!progress.forgetful) progress.silentTicks = 0
-  if (!progress.forgetful && message.round <= leadership.round && message.round > progress.ackedRound) {
+  if (!progress.hasLostState) progress.silentTicks = 0
+  if (!progress.hasLostState && message.round <= leadership.round && message.round > progress.ackedRound) {
     progress.ackedRound = message.round
     confirmRounds(node, leadership)
   }
@@ -176,14 +176,18 @@ function appendOwn(node: RaftNode, kind: EntryKind, payload: Uint8Array): LogPos
 
 /**
  * Commits what a majority has on disk; the leader counts itself only up to its own durable index. Entries of older
- * terms are committed only together with one of this term (section 5.4.2).
+ * terms are committed only together with one of this term (section 5.4.2). Otherwise, with voters A, B and C:
+ *
+ * 1. A writes entry 5 in term 2 and fails. C wins term 3, writes another entry 5 and fails.
+ * 2. A wins term 4 and copies its entry 5 to B. A majority has it, so A commits it, and fails.
+ * 3. B votes for C, whose last term is later. C overwrites the committed entry.
  */
 export function advanceLeaderCommit(node: RaftNode): void {
   const { leadership, log } = node
   if (leadership === null) return
   const matches = node.membership.voters.map((voter) => {
     const progress = leadership.progress.get(voterKey(voter))
-    return node.isSelf(voter) ? log.durableIndex : (progress?.counted ?? 0)
+    return node.isSelf(voter) ? log.durableIndex : (progress?.effectiveMatch ?? 0)
   })
   const reached = quorumValue(matches)
   if (reached > node.knownCommit && log.term(reached) === node.term) node.knownCommit = reached

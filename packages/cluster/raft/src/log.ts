@@ -58,10 +58,10 @@ export class RaftLog {
   }
 
   /**
-   * The largest index that is at most `index` and whose term is at most `term`, with its term: the last place where the
+   * The largest index that is at most `index` and whose term is at most `term`, with its term: the last position where the
    * two logs may match.
    */
-  agreement(index: number, term: number): { readonly index: number; readonly term: number } {
+  findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     let at = Math.min(index, this.lastIndex)
     while (at >= this.firstIndex) {
       const run = this.#terms[this.#run(at)] as TermStart
@@ -143,10 +143,6 @@ export class RaftLog {
     return this.#tail.slice(from, this.lastIndex, maxBytes)
   }
 
-  entry(index: number): Entry | null {
-    return this.#tail.get(index)
-  }
-
   /** Returns all changes since the last call as one write; null if there are none. */
   takeWrite(token: number, hardState: HardState | null): RaftWrite | null {
     const append = this.#unwritten()
@@ -177,7 +173,7 @@ export class RaftLog {
   }
 
   /** The token of the write that makes `index` durable: 0 if it already is, null if no write in progress does. */
-  tokenOf(index: number): number | null {
+  writeToken(index: number): number | null {
     if (index <= this.durableIndex) return 0
     return this.#inProgress.find((write) => write.index >= index)?.token ?? null
   }

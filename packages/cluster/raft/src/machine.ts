@@ -13,7 +13,7 @@ import {
   tickUnwritten,
 } from './election.ts'
 import { respondToStaleLeader, handleAppend, handleSnapshotOffer, snapshotInstalled } from './follower.ts'
-import { startTransfer } from './handover.ts'
+import { startTransfer } from './leader-transfer.ts'
 import {
   advanceLeaderCommit,
   changeVoters,

@@ -68,7 +68,7 @@ export class RaftNode {
     this.commitIndex = start.snapshotIndex
     this.knownCommit = start.snapshotIndex
     this.mayVote = start.mayVote
-    this.drawElectionDeadline()
+    this.randomizeElectionDeadline()
   }
 
   /**
@@ -84,7 +84,7 @@ export class RaftNode {
   }
 
   /** Whether this node hears from a leader. Such a node refuses to elect another one. */
-  get hearsLeader(): boolean {
+  get hasLiveLeader(): boolean {
     if (this.role === 'leader') return true
     return this.leader !== null && this.leaderReachable && this.electionElapsed < this.config.electionTicks
   }
@@ -112,10 +112,10 @@ export class RaftNode {
     this.leadership = null
     this.wantedSnapshot = null
     this.votes.clear()
-    this.drawElectionDeadline()
+    this.randomizeElectionDeadline()
   }
 
-  drawElectionDeadline(): void {
+  randomizeElectionDeadline(): void {
     this.electionElapsed = 0
     this.electionDeadline = this.config.electionTicks + this.config.random(this.config.electionTicks)
   }

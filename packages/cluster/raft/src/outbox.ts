@@ -42,7 +42,7 @@ export class Outbox {
     const sends: RaftSend[] = []
     for (const { to, message, durable } of queued) {
       if (durable > 0 && message.term < term) continue // A newer term may have replaced the entries that this message is about.
-      const token = log.tokenOf(durable)
+      const token = log.writeToken(durable)
       if (token !== null) sends.push({ to, message, after: Math.max(token, hardStateToken) })
     }
     return sends

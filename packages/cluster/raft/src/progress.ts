@@ -19,7 +19,7 @@ export class Progress {
   caughtUp = false
   ackedRound = 0
   /** Its store lost durable state, so it counts toward no commit and no quorum. */
-  forgetful = false
+  hasLostState = false
   /** It reports that its disk has stalled. */
   stalled = false
   /** The last commit index that was sent to it. */
@@ -38,8 +38,8 @@ export class Progress {
   }
 
   /** The index up to which this peer counts toward a commit. */
-  get counted(): number {
-    return this.forgetful ? 0 : this.match
+  get effectiveMatch(): number {
+    return this.hasLostState ? 0 : this.match
   }
 
   /** The connection broke. Messages in flight are lost, and a restarted peer may have lost entries. */

@@ -15,21 +15,21 @@ export function peerResponded(node: RaftNode, progress: Progress, reply: Reply):
     progress.confirm(reply.index)
     if (reply.index < progress.match) return
     progress.caughtUp ||= progress.match >= (node.leadership as Leadership).heartbeatEnd
-  } else if (progress.state !== 'snapshot') refused(node, progress, reply)
+  } else if (progress.state !== 'snapshot') handleRejection(node, progress, reply)
 }
 
 /** Goes back to where the logs may match, unless the rejection is older than the latest known state. */
-function refused(node: RaftNode, progress: Progress, reply: Reply): void {
+function handleRejection(node: RaftNode, progress: Progress, reply: Reply): void {
   const stale =
     progress.state === 'replicate' ? reply.refusedIndex <= progress.match : reply.refusedIndex !== progress.next - 1
   if (stale) return
-  const hint = node.log.agreement(reply.index, reply.hintTerm)
+  const hint = node.log.findConflictByTerm(reply.index, reply.hintTerm)
   const next = Math.min(hint.index + 1, reply.refusedIndex)
-  const futile = progress.state === 'probe' && Math.max(next, progress.match + 1) === progress.next
+  const isSameProbe = progress.state === 'probe' && Math.max(next, progress.match + 1) === progress.next
   progress.becomeProbe(next)
   // If the peer rejects an entry that it acknowledged before, the next probe waits for a heartbeat. Otherwise the two
   // would exchange messages endlessly.
-  progress.probed = futile
+  progress.probed = isSameProbe
 }
 
 /** Sends every peer the entries and heartbeats that are due. */
@@ -78,11 +78,11 @@ export function entriesRead(node: RaftNode, request: number, entries: readonly E
       progress.becomeProbe(progress.next)
       progress.probed = true
     } else if (first.index === progress.next && node.log.term(first.index) === first.term)
-      sendEntries(node, leadership, progress, bounded(entries, node.config.maxBytesPerAppend))
+      sendEntries(node, leadership, progress, limitSize(entries, node.config.maxBytesPerAppend))
   }
 }
 
-function bounded(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
+function limitSize(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
   let bytes = 0
   const fits = entries.findIndex((entry, at) => {
     bytes += entryBytes(entry)

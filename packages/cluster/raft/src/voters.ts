@@ -22,8 +22,8 @@ export function majority(count: number): number {
 /** The largest value that a majority of `values` has reached; 0 without values. */
 export function quorumValue(values: readonly number[]): number {
   if (values.length === 0) return 0
-  const falling = values.toSorted((a, b) => b - a)
-  return falling[majority(falling.length) - 1] as number
+  const descending = values.toSorted((a, b) => b - a)
+  return descending[majority(descending.length) - 1] as number
 }
 
 /** The result of an election: won by a majority of votes, lost if a majority can no longer be reached, or open. */
@@ -36,6 +36,6 @@ export function tally(voters: readonly VoterId[], votes: ReadonlyMap<string, boo
     else if (vote === false) refused++
   }
   const needed = majority(voters.length)
-  if (voters.length > 0 && granted >= needed) return 'won'
+  if (granted >= needed) return 'won'
   return voters.length - refused < needed ? 'lost' : 'open'
 }

@@ -58,14 +58,14 @@ describe('the log', () => {
     }
   })
 
-  it('finds the last place where it may match another log', () => {
+  it('finds the last position where it may match another log', () => {
     const log = emptyLog()
     for (const [index, term] of [1, 1, 2, 2, 2, 5, 5].entries()) log.append(entry(index + 1, term))
-    expect(log.agreement(7, 5)).toEqual({ index: 7, term: 5 })
-    expect(log.agreement(7, 4)).toEqual({ index: 5, term: 2 })
-    expect(log.agreement(4, 9)).toEqual({ index: 4, term: 2 })
-    expect(log.agreement(99, 1)).toEqual({ index: 2, term: 1 })
-    expect(log.agreement(7, 0)).toEqual({ index: 0, term: 0 })
+    expect(log.findConflictByTerm(7, 5)).toEqual({ index: 7, term: 5 })
+    expect(log.findConflictByTerm(7, 4)).toEqual({ index: 5, term: 2 })
+    expect(log.findConflictByTerm(4, 9)).toEqual({ index: 4, term: 2 })
+    expect(log.findConflictByTerm(99, 1)).toEqual({ index: 2, term: 1 })
+    expect(log.findConflictByTerm(7, 0)).toEqual({ index: 0, term: 0 })
   })
 
   it('does not count an index as durable that was truncated during its write', () => {

@@ -3,7 +3,7 @@ import { sameVoter } from '../src/index.ts'
 import { entryText, LogImage } from '../src/model/disk.ts'
 import { Group, nameOf, type Envelope } from '../src/model/group.ts'
 import type { Member } from '../src/model/member.ts'
-import { voterName, voterOf } from '../src/model/voters-codec.ts'
+import { voterName, parseVoter } from '../src/model/voters-codec.ts'
 
 type Command = (...words: readonly string[]) => readonly string[]
 
@@ -46,9 +46,9 @@ export class Scenario {
     heal: () => this.#heal(),
     break: (a, b) => this.#break(a, b),
     learner: (id, peer, gone) => this.#learner(id, peer, gone !== 'gone'),
-    add: (id, peer) => this.#change(id, { add: voterOf(peer) }),
-    remove: (id, peer) => this.#change(id, { remove: voterOf(peer) }),
-    transfer: (id, to) => this.#step(id, { kind: 'transferLeadership', to: to === undefined ? null : voterOf(to) }),
+    add: (id, peer) => this.#change(id, { add: parseVoter(peer) }),
+    remove: (id, peer) => this.#change(id, { remove: parseVoter(peer) }),
+    transfer: (id, to) => this.#step(id, { kind: 'transferLeadership', to: to === undefined ? null : parseVoter(to) }),
     snapshot: (id, keep = '0') => this.#snapshot(this.#member(id), Number(keep)),
     fetch: (id) => this.#fetch(this.#member(id)),
     wipe: (name) => this.#wipe(name),
@@ -64,7 +64,7 @@ export class Scenario {
       config[key] = Number(value)
     }
     this.#group = new Group({ random: () => 0, config })
-    this.#group.form(Array.from({ length: count }, (_, at) => voterOf(String(at + 1))))
+    this.#group.form(Array.from({ length: count }, (_, at) => parseVoter(String(at + 1))))
     this.#printedRoles.clear()
     for (const member of this.#group.all) this.#printedRoles.set(member.voter.id, describeRole(member))
     return []
@@ -147,7 +147,7 @@ export class Scenario {
   ): readonly string[] {
     const member = this.#member(id)
     const answer = member.machine?.changeVoters(change) ?? 'down'
-    member.settle()
+    member.processOutput()
     this.#syncFastDisks()
     return [outcome(answer)]
   }
@@ -159,8 +159,8 @@ export class Scenario {
     return []
   }
 
-  #sync(member: Member, most: string | undefined): readonly string[] {
-    const count = most === undefined ? member.writes.length : Number(most)
+  #sync(member: Member, limit: string | undefined): readonly string[] {
+    const count = limit === undefined ? member.writes.length : Number(limit)
     member.sync(count)
     this.#syncFastDisks()
     return [`${nameOf(member)} synced ${count} write${count === 1 ? '' : 's'}`]
@@ -208,7 +208,7 @@ export class Scenario {
   }
 
   #learner(id: string | undefined, peer: string, present: boolean): readonly string[] {
-    return this.#step(id, { kind: 'learner', learner: voterOf(peer), present })
+    return this.#step(id, { kind: 'learner', learner: parseVoter(peer), present })
   }
 
   #snapshot(member: Member, keep: number): readonly string[] {
@@ -243,7 +243,7 @@ export class Scenario {
   }
 
   #blank(name: string, mayVote = true): readonly string[] {
-    const member = this.#group.add(voterOf(name), new LogImage(), mayVote)
+    const member = this.#group.add(parseVoter(name), new LogImage(), mayVote)
     this.#printedRoles.set(member.voter.id, describeRole(member))
     return [stateLine(member)]
   }

@@ -4,14 +4,14 @@ import { describe, expect, it } from 'vitest'
 import { Scenario } from './scenario.ts'
 import { runTranscript } from './transcript.ts'
 
-const folder = join(import.meta.dirname, 'scenarios')
+const directory = join(import.meta.dirname, 'scenarios')
 
 describe('the scenarios', () => {
-  const files = readdirSync(folder).filter((file) => file.endsWith('.txt'))
+  const files = readdirSync(directory).filter((file) => file.endsWith('.txt'))
 
   it.each(files)('%s', (file) => {
     const scenario = new Scenario()
-    const { expected, actual } = runTranscript(join(folder, file), (command) => scenario.run(command))
+    const { expected, actual } = runTranscript(join(directory, file), (command) => scenario.run(command))
     expect(actual).toBe(expected)
   })
 })

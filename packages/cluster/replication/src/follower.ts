@@ -1,4 +1,4 @@
-import type { Replica } from './replica.ts'
+import type { ReplicaContext } from './replica-context.ts'
 import { newSession } from './session.ts'
 import { truncationTarget } from './log-prefix.ts'
 import { Backoff } from './tick-clock.ts'
@@ -7,37 +7,37 @@ import type { AppendHeader, EpochRange, FromLeader, PartitionState } from './typ
 const FIRST_RETRY_US = 20_000
 const MAX_RETRY_US = 1_000_000
 /** A Follow without a response is resent after this time. */
-const ANSWER_TIMEOUT_US = 2_000_000
+const RESPONSE_TIMEOUT_US = 2_000_000
 /** An idle follower resends its ack at this interval. A leader that does not know the session rejects it, and the follower begins a new one. */
 const ACK_RESEND_US = 5_000_000
 
 /**
- * following: a Follow was sent and has no response yet. accepted: the log is a prefix of the leader's, and batches arrive. truncating: the node
+ * requested: a Follow was sent and has no response yet. accepted: the log is a prefix of the leader's, and batches arrive. truncating: the node
  * truncates the log. waiting: the next Follow is sent when `backoff` is over. stopped: this replica's disk cannot accept records.
  */
-type Phase = 'following' | 'accepted' | 'truncating' | 'waiting' | 'stopped'
+type Phase = 'requested' | 'accepted' | 'truncating' | 'waiting' | 'stopped'
 
 /** This replica as the follower of one leader in one leader epoch. */
 export class Follower {
   readonly epoch: number
   readonly leader: number
-  private readonly replica: Replica
+  private readonly replica: ReplicaContext
   private state: PartitionState
   private phase: Phase = 'stopped'
   private session = 0
   private readonly backoff = new Backoff(FIRST_RETRY_US, MAX_RETRY_US)
-  private askedAtUs = 0
+  private followSentAtUs = 0
   /** The leader epoch of the last record in the log. */
   private lastEpoch = -1
-  /** The highest offset acknowledged in this leader epoch, over all sessions. */
-  acknowledged = -1
+  /** The highest offset acknowledged to the leader in this leader epoch, over all sessions. */
+  highestAckedEnd = -1
   private ackedEnd = -1
   private ackedLogStart = -1
   private ackedAtUs = 0
   /** Where the log ended at the last gap. When the same gap comes again the follower waits before its next Follow. */
   private gapAt = -1
 
-  constructor(replica: Replica, state: PartitionState) {
+  constructor(replica: ReplicaContext, state: PartitionState) {
     this.replica = replica
     this.leader = state.leader
     this.epoch = state.leaderEpoch
@@ -58,19 +58,19 @@ export class Follower {
 
   /** Begins a new session. Messages of earlier ones are ignored from now on. */
   follow(): void {
-    if (!this.replica.unfit) this.sendFollow()
+    if (!this.replica.unwritable) this.sendFollow()
   }
 
   /** Begins a session that ends with the leader's response, because this replica cannot append. */
   probe(): void {
-    if (this.replica.unfit) this.sendFollow()
+    if (this.replica.unwritable) this.sendFollow()
   }
 
   private sendFollow(): void {
-    const { log, unfit } = this.replica
-    this.phase = 'following'
+    const { log, unwritable } = this.replica
+    this.phase = 'requested'
     this.session = newSession(this.replica.random)
-    this.askedAtUs = this.replica.clock.nowUs
+    this.followSentAtUs = this.replica.clock.nowUs
     this.ackedEnd = -1
     this.lastEpoch = log.lastEpoch()
     this.replica.out.message({
@@ -81,7 +81,7 @@ export class Follower {
       endOffset: log.endOffset,
       lastEpoch: this.lastEpoch,
       logStart: log.logStart,
-      ...(unfit && { isProbe: true }),
+      ...(unwritable && { isProbe: true }),
     })
   }
 
@@ -99,7 +99,7 @@ export class Follower {
   }
 
   /** Stops following in this epoch: the disk cannot accept records, the log is quarantined, or the replica was removed. */
-  leave(): void {
+  unfollow(): void {
     if (this.session !== 0) this.replica.out.message({ kind: 'unfollow', to: this.leader, session: this.session })
     this.phase = 'stopped'
     this.session = 0
@@ -109,25 +109,25 @@ export class Follower {
     if (from !== this.leader || message.session !== this.session || this.session === 0) return
     switch (message.kind) {
       case 'accepted':
-        if (this.phase === 'following' && message.leaderEpoch === this.epoch) this.accepted(message)
+        if (this.phase === 'requested' && message.leaderEpoch === this.epoch) this.handleAccepted(message)
         break
       case 'diverging':
-        if (this.phase === 'following') this.diverging(message)
+        if (this.phase === 'requested') this.handleDiverging(message)
         break
       case 'refused':
-        this.refused(message)
+        this.handleRefused(message)
         break
       case 'progress':
         if (this.phase === 'accepted') this.applyLeaderOffsets(message.highWatermark, message.logStart)
         break
       case 'append':
-        if (this.phase === 'accepted') this.appended(from, message)
+        if (this.phase === 'accepted') this.handleAppend(from, message)
         break
     }
   }
 
-  private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
-    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart) || this.lacksKeys()) {
+  private handleAccepted(message: FromLeader & { readonly kind: 'accepted' }): void {
+    if (this.beginsTooLate(message.logStart) || this.endsTooEarly(message.logStart) || this.mayMissKeys()) {
       this.phase = 'truncating'
       this.replica.out.restartAt = message.logStart
       return
@@ -136,7 +136,7 @@ export class Follower {
     // After an unclean election the new leader determines which records are committed.
     if (this.state.uncleanlyElected) this.replica.log.lowerHighWatermark(message.highWatermark)
     this.applyLeaderOffsets(message.highWatermark, message.logStart)
-    if (this.replica.unfit) return this.leave()
+    if (this.replica.unwritable) return this.unfollow()
     this.replica.out.adoptPurge = message.purgedEnd ?? null
     this.ack()
   }
@@ -145,9 +145,9 @@ export class Follower {
    * Whether compaction has removed records in favor of later ones that an election has discarded. The leader may still serve the removed
    * ones, so the log must be copied again. A log with records of a later epoch was itself elected, and determines which keys exist.
    */
-  private lacksKeys(): boolean {
+  private mayMissKeys(): boolean {
     const epoch = this.replica.log.incompleteEpoch()
-    if (epoch === null || this.mayBeElected || this.acknowledged !== -1) return false
+    if (epoch === null || this.mayBeElected || this.highestAckedEnd !== -1) return false
     return this.lastEpoch <= epoch && this.isLost(epoch)
   }
 
@@ -155,10 +155,10 @@ export class Follower {
    * An empty log has no epoch that could diverge. But a leader that lacked records may have written different ones at the offsets that have expired
    * here. A replica that may be elected, or proposed for the ISR, has been compared with that leader before.
    */
-  private beginsTooLate(leadersStart: number): boolean {
-    const { uncleanlyElected, doubtEpoch = 0 } = this.state
-    if (!(uncleanlyElected || doubtEpoch > 0) || this.mayBeElected || this.acknowledged !== -1) return false
-    return this.lastEpoch === -1 && this.replica.log.logStart > leadersStart
+  private beginsTooLate(leaderLogStart: number): boolean {
+    const { uncleanlyElected, suspectEpoch = 0 } = this.state
+    if (!(uncleanlyElected || suspectEpoch > 0) || this.mayBeElected || this.highestAckedEnd !== -1) return false
+    return this.lastEpoch === -1 && this.replica.log.logStart > leaderLogStart
   }
 
   /**
@@ -166,20 +166,20 @@ export class Follower {
    * would outlive them, such as a transaction that no marker ever ends. A replica that may be elected keeps its log. Its metadata may be
    * stale, however, so a tiered one does that only if it knows that the batches are committed.
    */
-  private endsTooEarly(leadersStart: number): boolean {
+  private endsTooEarly(leaderLogStart: number): boolean {
     const { logStart, endOffset, highWatermark } = this.replica.log
-    if (this.acknowledged !== -1 || logStart === endOffset || endOffset !== leadersStart) return false
+    if (this.highestAckedEnd !== -1 || logStart === endOffset || endOffset !== leaderLogStart) return false
     const isTiered = (this.state.uploaded?.endOffset ?? 0) > 0
     return !this.mayBeElected || (isTiered && highWatermark < endOffset)
   }
 
   /** Truncates the log by leader epochs, never to the high watermark (KIP-101). */
-  private diverging(leaders: FromLeader & { readonly kind: 'diverging' }): void {
+  private handleDiverging(leaderEpochEnd: FromLeader & { readonly kind: 'diverging' }): void {
     const { log, out } = this.replica
-    const target = truncationTarget(log, leaders)
-    const { nextEpoch = null } = leaders
-    const acknowledged = this.acknowledgedEnd(nextEpoch)
-    if (target < acknowledged && !this.mayTruncateCommitted(target, acknowledged, nextEpoch)) return
+    const target = truncationTarget(log, leaderEpochEnd)
+    const { nextEpoch = null } = leaderEpochEnd
+    const acknowledged = this.possiblyCommittedEnd(nextEpoch)
+    if (target < acknowledged && !this.resolveConflict(target, acknowledged, nextEpoch)) return
     if (target === log.endOffset) {
       // The response is invalid: a truncation to the log's end would lead to the same response again.
       this.retryLater()
@@ -192,22 +192,31 @@ export class Follower {
   }
 
   /**
-   * The records below this offset may have been acknowledged. After a crash the high watermark can be too low. That does not matter with a
+   * The records below this offset may have been acknowledged to producers. After a crash the high watermark can be too low. That does not matter with a
    * complete leader, but against an outdated copy the whole log counts, unless a later complete leader has superseded its end.
    */
-  private acknowledgedEnd(nextEpoch: number | null): number {
+  private possiblyCommittedEnd(nextEpoch: number | null): number {
     const { log } = this.replica
-    const { doubtEpoch = 0 } = this.state
-    const isNewer = this.lastEpoch < doubtEpoch && (nextEpoch ?? -1) >= doubtEpoch && !this.isLost(this.lastEpoch)
-    return isNewer ? log.endOffset : log.highWatermark
+    const { suspectEpoch = 0 } = this.state
+    const leaderMayBeOutdated =
+      this.lastEpoch < suspectEpoch && (nextEpoch ?? -1) >= suspectEpoch && !this.isLost(this.lastEpoch)
+    return leaderMayBeOutdated ? log.endOffset : log.highWatermark
   }
 
   /**
-   * Whether the acknowledged records [from, to) may be truncated. If not, one of the two copies is outdated or damaged. It is the leader's copy
+   * The leader lacks the acknowledged records [from, to). Returns true if they may be truncated, which only an unclean election allows.
+   * If not, one of the two copies is outdated or damaged. It is the leader's copy
    * if this replica is in the ISR or ELR, or if the missing records are older than `lineEpoch`: then this log is kept, and the controller is asked
    * for another leader. Otherwise this copy is quarantined. It is also quarantined if the leader has later records that the last such election kept.
+   *
+   * 1. A leads in epoch 1 and commits up to offset 100. B is restored from a backup that ends at 80.
+   * 2. A crashes, and B is elected from the ELR in epoch 2. An election from outside the ISR sets `lineEpoch`, here to 2.
+   * 3. A returns, and is told to truncate to 80. Its records are older than `lineEpoch`, so it keeps them and reports B.
+   * 4. The controller elects A in epoch 3, and marks epoch 2 as lost. If B has committed records in it, B's copy is quarantined.
+   * 5. C returns with records of epoch 0 where A has those of epoch 1. They are older than `lineEpoch` too, but step 4 has kept epoch 1, so C
+   *    is overruled and quarantined. Otherwise it would replace A, and the newer records would be lost.
    */
-  private mayTruncateCommitted(from: number, to: number, nextEpoch: number | null): boolean {
+  private resolveConflict(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
     const { uncleanlyElected, lineEpoch, lostEpochs, uploaded = null } = this.state
     const writtenEpoch = log.epochAt(to - 1)
@@ -239,7 +248,7 @@ export class Follower {
     return has(lostEpochs) && !keptEpochs.some(has)
   }
 
-  private refused({ code, restartAt = null }: FromLeader & { readonly kind: 'refused' }): void {
+  private handleRefused({ code, restartAt = null }: FromLeader & { readonly kind: 'refused' }): void {
     const { log, out } = this.replica
     if (code !== 'outOfRange') this.retryLater()
     else if (restartAt !== null) this.restartLog(restartAt)
@@ -284,7 +293,7 @@ export class Follower {
     )
   }
 
-  private appended(from: number, header: AppendHeader): void {
+  private handleAppend(from: number, header: AppendHeader): void {
     const { log, flushMode } = this.replica
     if (!this.mayWrite(from, header)) {
       const isSameGap = this.gapAt === log.endOffset
@@ -326,7 +335,7 @@ export class Follower {
     if (known && clock.nowUs - this.ackedAtUs < ACK_RESEND_US) return
     this.ackedAtUs = clock.nowUs
     this.ackedEnd = log.ackableEnd
-    if (this.ackedEnd > this.acknowledged) this.acknowledged = this.ackedEnd
+    if (this.ackedEnd > this.highestAckedEnd) this.highestAckedEnd = this.ackedEnd
     this.ackedLogStart = log.ackableStart
     out.message({
       kind: 'ack',
@@ -341,6 +350,6 @@ export class Follower {
     const { nowUs } = this.replica.clock
     if (this.phase === 'accepted') this.ack()
     else if (this.phase === 'waiting' && nowUs >= this.backoff.retryAtUs) this.follow()
-    else if (this.phase === 'following' && nowUs - this.askedAtUs >= ANSWER_TIMEOUT_US) this.follow()
+    else if (this.phase === 'requested' && nowUs - this.followSentAtUs >= RESPONSE_TIMEOUT_US) this.follow()
   }
 }

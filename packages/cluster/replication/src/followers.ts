@@ -1,5 +1,5 @@
 import type { InSyncSet } from './in-sync-set.ts'
-import type { Replica } from './replica.ts'
+import type { ReplicaContext } from './replica-context.ts'
 import { FollowerSession } from './session.ts'
 import type { FollowerProgress } from './types.ts'
 
@@ -10,9 +10,9 @@ export class Followers {
   all: readonly FollowerSession[] = EMPTY
   /** Accepted followers with an open stream. */
   streaming: readonly FollowerProgress[] = EMPTY
-  private readonly replica: Replica
+  private readonly replica: ReplicaContext
 
-  constructor(replica: Replica) {
+  constructor(replica: ReplicaContext) {
     this.replica = replica
   }
 
@@ -28,7 +28,7 @@ export class Followers {
     for (const follower of this.all) if (!others.has(follower.brokerId)) this.endSession(follower)
     const { nowUs } = this.replica.clock
     this.all = [...others].map(
-      (id) => this.get(id) ?? new FollowerSession(id, isr.committed.includes(id) ? nowUs : -Infinity),
+      (id) => this.get(id) ?? new FollowerSession(id, isr.latest.includes(id) ? nowUs : -Infinity),
     )
     this.updateMembership(isr)
     this.updateStreaming()
@@ -37,13 +37,13 @@ export class Followers {
   updateMembership(isr: InSyncSet): void {
     const { nowUs } = this.replica.clock
     for (const follower of this.all) {
-      const inSync = isr.committed.includes(follower.brokerId)
+      const inSync = isr.latest.includes(follower.brokerId)
       if (inSync && !follower.inSync) {
         follower.joinBackoff.succeeded()
         follower.caughtUpUs = Math.max(follower.caughtUpUs, nowUs)
       }
       follower.inSync = inSync
-      follower.counted = isr.maximal.includes(follower.brokerId)
+      follower.inMaximalIsr = isr.maximal.includes(follower.brokerId)
     }
   }
 

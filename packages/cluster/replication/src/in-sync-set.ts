@@ -5,7 +5,7 @@ import type { AlterPartition, AlterResult } from './types.ts'
 const FIRST_RETRY_US = 100_000
 const MAX_RETRY_US = 5_000_000
 
-interface Pending {
+interface PendingProposal {
   request: AlterPartition
   readonly isr: readonly number[]
   readonly joining: readonly number[]
@@ -18,26 +18,33 @@ export type ReplyEffect = 'none' | 'committed' | 'reverted' | 'resend'
 
 /**
  * The ISR from the leader's point of view (KIP-497). The controller may apply a proposal, and elect a leader from the new ISR, before the current
- * leader hears of it. Until the outcome is known the leader therefore counts the maximal ISR: the confirmed members and the proposed ones.
- * One proposal is in flight at a time. Its reply ends it, or metadata with a later partition epoch, after which the controller would reject it.
+ * leader learns of it. Until the outcome is known the leader therefore counts the maximal ISR: the confirmed members and the proposed ones.
+ * Otherwise:
+ *
+ * 1. Leader A proposes to add C, which has caught up at offset 100. The controller applies that, but its reply is slow.
+ * 2. A and B reach offset 110, and A acknowledges the records without C.
+ * 3. A fails, and the controller elects C from the ISR. B's acknowledged records are missing at the leader.
+ *
+ * One proposal is in flight at a time. It ends with a reply that proves its outcome, or with metadata of a later partition epoch, after which the
+ * controller would reject it. After any other reply it is resent.
  *
  * A reply can arrive before the metadata of the same change, which may also change min.insync.replicas or the ELR. So the next proposal is based on
  * the reply, but the high watermark waits for the confirmed members until that metadata has arrived.
  */
 export class InSyncSet {
   /** The ISR according to the latest metadata or reply. */
-  committed: readonly number[]
+  latest: readonly number[]
   /** The ISR according to the latest metadata. */
   confirmed: readonly number[]
   maximal: readonly number[]
-  /** The partition epoch of `committed`. */
+  /** The partition epoch of `latest`. */
   partitionEpoch: number
-  pending: Pending | null = null
+  pending: PendingProposal | null = null
   readonly backoff = new Backoff(FIRST_RETRY_US, MAX_RETRY_US)
   private readonly nextRequestId: () => number
 
   constructor(isr: readonly number[], partitionEpoch: number, nextRequestId: () => number) {
-    this.committed = isr
+    this.latest = isr
     this.confirmed = isr
     this.maximal = isr
     this.partitionEpoch = partitionEpoch
@@ -53,7 +60,7 @@ export class InSyncSet {
       isr: members,
       ...(resignsTo && { resignsTo }),
     }
-    const joining = isr.filter((id) => !this.committed.includes(id))
+    const joining = isr.filter((id) => !this.latest.includes(id))
     this.pending = { request, isr, joining, state: 'sent' }
     this.updateMaximal()
     return request
@@ -67,7 +74,7 @@ export class InSyncSet {
   }
 
   private commit(isr: readonly number[], partitionEpoch: number): void {
-    this.committed = isr
+    this.latest = isr
     this.partitionEpoch = partitionEpoch
     if (this.pending !== null && this.pending.request.partitionEpoch < partitionEpoch) {
       this.pending = null
@@ -77,7 +84,7 @@ export class InSyncSet {
   }
 
   private updateMaximal(): void {
-    this.maximal = [...new Set([...this.confirmed, ...this.committed, ...(this.pending?.joining ?? [])])]
+    this.maximal = [...new Set([...this.confirmed, ...this.latest, ...(this.pending?.joining ?? [])])]
   }
 
   reply(requestId: number, result: AlterResult, leaderEpoch: number, nowUs: number): ReplyEffect {
@@ -99,7 +106,7 @@ export class InSyncSet {
   }
 
   private applied(
-    pending: Pending,
+    pending: PendingProposal,
     result: AlterResult & { readonly kind: 'applied' },
     leaderEpoch: number,
     nowUs: number,
@@ -119,12 +126,12 @@ export class InSyncSet {
   }
 
   /** The proposal whose outcome is unknown, with a new request id. Its partition epoch is the same, so the controller applies it at most once. */
-  retryInDoubt(nowUs: number): AlterPartition | null {
+  retryUnconfirmed(nowUs: number): AlterPartition | null {
     if (this.pending === null || this.pending.state !== 'inDoubt' || nowUs < this.backoff.retryAtUs) return null
     return this.resend(this.pending)
   }
 
-  private resend(pending: Pending): AlterPartition {
+  private resend(pending: PendingProposal): AlterPartition {
     pending.request = { ...pending.request, requestId: this.nextRequestId() }
     pending.state = 'sent'
     return pending.request

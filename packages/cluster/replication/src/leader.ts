@@ -1,18 +1,18 @@
 import { Followers } from './followers.ts'
 import { InSyncSet } from './in-sync-set.ts'
-import { divergence } from './log-prefix.ts'
+import { findDivergence } from './log-prefix.ts'
 import { LogEndHistory } from './log-end-history.ts'
-import type { Replica } from './replica.ts'
+import type { ReplicaContext } from './replica-context.ts'
 import { Resignation } from './resignation.ts'
 import type { FollowerSession } from './session.ts'
 import type {
   AlterPartition,
   AlterResult,
   FollowerProgress,
-  FollowerPromise,
+  FollowerAck,
   PartitionInput,
   PartitionState,
-  RefusedCode,
+  RefusalCode,
 } from './types.ts'
 
 type Follow = PartitionInput & { readonly kind: 'follow' }
@@ -27,12 +27,12 @@ export class Leader {
   readonly epochStart: number
   readonly isr: InSyncSet
   readonly followers: Followers
-  private readonly replica: Replica
+  private readonly replica: ReplicaContext
   private state: PartitionState
   private readonly logEnds: LogEndHistory
   private readonly resignation: Resignation
 
-  constructor(replica: Replica, state: PartitionState) {
+  constructor(replica: ReplicaContext, state: PartitionState) {
     this.replica = replica
     this.state = state
     this.epoch = state.leaderEpoch
@@ -46,7 +46,7 @@ export class Leader {
     replica.log.lowerHighWatermark(replica.log.ackableEnd)
     replica.out.beginEpoch = this.epoch
     this.followers.update(this.state.replicas, this.isr)
-    this.reconsider()
+    this.reevaluate()
   }
 
   /** Accepted followers with an open stream. */
@@ -54,16 +54,16 @@ export class Leader {
     return this.followers.streaming
   }
 
-  get promises(): readonly FollowerPromise[] {
+  get followerAcks(): readonly FollowerAck[] {
     return this.followers.all
   }
 
-  get latestKnown(): boolean {
+  get canServeLatest(): boolean {
     return this.replica.log.highWatermark >= this.epochStart
   }
 
   get enoughReplicas(): boolean {
-    return this.isr.committed.length >= this.state.minInsyncReplicas
+    return this.isr.latest.length >= this.state.minInsyncReplicas
   }
 
   get minInsyncReplicas(): number {
@@ -76,7 +76,7 @@ export class Leader {
     this.isr.confirm(state.isr, state.partitionEpoch)
     this.followers.update(this.state.replicas, this.isr)
     this.followers.forgetRestartedBrokers()
-    this.reconsider()
+    this.reevaluate()
   }
 
   follow(input: Follow): void {
@@ -91,24 +91,25 @@ export class Leader {
     follower.end()
     follower.durableEnd = -1
     const { from: to, session, endOffset, lastEpoch } = input
-    const parts = divergence(log, input.endOffset, input.lastEpoch)
+    const diverging = findDivergence(log, input.endOffset, input.lastEpoch)
     // The follower would keep records forever if their tombstones or transaction markers were purged. The same goes for an open
     // transaction, even if all its records lie before the start of this log.
     const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
     const missedPurge =
       hasHistory && !follower.isFreshCopy && (endOffset < log.purgedEnd || this.mayHaveLostKeys(follower, lastEpoch))
-    if (parts !== null) out.message({ kind: 'diverging', to, session, ...parts, nextEpoch: log.epochAfter(lastEpoch) })
+    if (diverging !== null)
+      out.message({ kind: 'diverging', to, session, ...diverging, nextEpoch: log.epochAfter(lastEpoch) })
     else if (missedPurge) out.message({ kind: 'refused', to, session, code: 'outOfRange', restartAt: log.logStart })
     else if (input.isProbe === true) this.acceptProbe(input)
     else this.accept(follower, input)
     this.followers.updateStreaming()
-    this.reconsider()
+    this.reevaluate()
   }
 
   /** Whether this leader was elected with an incomplete compacted log, and the follower is from before: it may have keys that are lost here. */
-  private mayHaveLostKeys({ brokerId, counted }: FollowerSession, lastEpoch: number): boolean {
+  private mayHaveLostKeys({ brokerId, inMaximalIsr }: FollowerSession, lastEpoch: number): boolean {
     const epoch = this.replica.log.incompleteEpoch()
-    return epoch !== null && lastEpoch <= epoch && !counted && !this.state.elr.includes(brokerId)
+    return epoch !== null && lastEpoch <= epoch && !inMaximalIsr && !this.state.elr.includes(brokerId)
   }
 
   private acceptProbe({ from: to, session }: Follow): void {
@@ -130,7 +131,7 @@ export class Leader {
   }
 
   /** Why this Follow is rejected before the logs are compared, or null. */
-  private refusal(input: Follow): RefusedCode | null {
+  private refusal(input: Follow): RefusalCode | null {
     if (input.leaderEpoch !== this.epoch) return input.leaderEpoch < this.epoch ? 'fenced' : 'retry'
     const broker = this.replica.brokers.get(input.from)
     if (broker === undefined || broker.epoch < input.brokerEpoch) return 'retry'
@@ -146,8 +147,8 @@ export class Leader {
     follower.end()
     follower.leaving = true
     this.followers.updateStreaming()
-    this.reconsider()
-    this.shrink()
+    this.reevaluate()
+    this.maybeShrinkIsr()
   }
 
   ack(input: Ack): void {
@@ -159,17 +160,17 @@ export class Leader {
       return
     }
     follower.logStart = input.logStart
-    // An ack above the log's end is invalid: those records do not exist.
+    // An ack above the log's end is invalid: those records do not exist. A repeated ack is no progress.
     if (input.durableEnd > log.endOffset || input.durableEnd <= follower.durableEnd) return
     if (input.durableEnd > follower.reachedEnd) follower.progressedUs = this.replica.clock.nowUs
     follower.durableEnd = input.durableEnd
     if (input.durableEnd === log.endOffset) follower.caughtUpUs = this.replica.clock.nowUs
     if (follower.inSync) {
-      this.advance()
+      this.advanceHighWatermark()
       return
     }
     this.updateCaughtUp(follower)
-    this.reconsider()
+    this.reevaluate()
   }
 
   peerClosed(peer: number): void {
@@ -177,7 +178,7 @@ export class Leader {
     if (follower === undefined || !follower.connected) return
     // There are two streams between two brokers. If the other one closed, the follower is still connected: the rejection makes it follow again.
     this.followers.endSession(follower)
-    this.reconsider()
+    this.reevaluate()
   }
 
   peerLost(peer: number): void {
@@ -185,7 +186,7 @@ export class Leader {
     if (follower === undefined) return
     this.peerClosed(peer)
     follower.leaving = true
-    this.shrink()
+    this.maybeShrinkIsr()
   }
 
   alterReply(requestId: number, result: AlterResult): void {
@@ -193,26 +194,26 @@ export class Leader {
     const effect = this.isr.reply(requestId, result, this.epoch, this.replica.clock.nowUs)
     if (effect === 'none') return
     if (effect === 'resend') {
-      this.send(this.isr.pending?.request ?? null)
+      this.sendAlterPartition(this.isr.pending?.request ?? null)
       return
     }
     if (effect === 'reverted')
       for (const id of before) this.followers.get(id)?.joinBackoff.failed(this.replica.clock.nowUs)
     this.followers.updateMembership(this.isr)
-    this.reconsider()
+    this.reevaluate()
   }
 
   tick(mayShrink: boolean): void {
     const { clock, log } = this.replica
     for (const follower of this.followers.all) {
       this.updateCaughtUp(follower)
-      if (follower.connected) this.progress(follower)
+      if (follower.connected) this.sendProgress(follower)
     }
     this.logEnds.record(clock.nowUs, log.endOffset)
-    this.send(this.isr.retryInDoubt(clock.nowUs))
-    this.reconsider()
-    if (mayShrink) this.shrink()
-    this.resign()
+    this.sendAlterPartition(this.isr.retryUnconfirmed(clock.nowUs))
+    this.reevaluate()
+    if (mayShrink) this.maybeShrinkIsr()
+    this.maybeResign()
   }
 
   private updateCaughtUp(follower: FollowerSession): void {
@@ -221,7 +222,7 @@ export class Leader {
     if (noted > follower.caughtUpUs) follower.caughtUpUs = noted
   }
 
-  private progress(follower: FollowerSession): void {
+  private sendProgress(follower: FollowerSession): void {
     const { log, out } = this.replica
     if (follower.sentHighWatermark === log.highWatermark && follower.sentLogStart === log.logStart) return
     follower.sentOffsets(log.highWatermark, log.logStart)
@@ -234,26 +235,27 @@ export class Leader {
     })
   }
 
-  carried(session: number): void {
+  offsetsSent(session: number): void {
     const { log } = this.replica
     for (const follower of this.followers.all)
       if (follower.session === session) follower.sentOffsets(log.highWatermark, log.logStart)
   }
 
   /** After every change but an ack of an ISR member: updates who is about to join, the high watermark, and the ISR. */
-  reconsider(): void {
+  reevaluate(): void {
     const { clock, lagTimeMaxUs } = this.replica
     for (const follower of this.followers.all)
-      follower.joining = this.mayJoin(follower) && clock.nowUs - follower.caughtUpUs <= lagTimeMaxUs / JOINING_FRACTION
-    this.advance()
-    this.expand()
+      follower.joining =
+        this.mayJoinIsr(follower) && clock.nowUs - follower.caughtUpUs <= lagTimeMaxUs / JOINING_FRACTION
+    this.advanceHighWatermark()
+    this.maybeExpandIsr()
   }
 
   /**
    * Advances the high watermark as far as the replicas allow; it never decreases. It does not move while the ISR is smaller than min.insync.replicas or the
    * ELR has members: that is why a replica of the ELR has every committed record (KIP-966).
    */
-  advance(): void {
+  advanceHighWatermark(): void {
     if (this.replica.isHeld?.() === true) return
     const { state, isr } = this
     if (isr.confirmed.length < state.minInsyncReplicas || state.elr.length > 0) return
@@ -268,47 +270,47 @@ export class Leader {
   private replicatedEnd(): number {
     let end = this.replica.log.ackableEnd
     for (const follower of this.followers.all)
-      if ((follower.counted || follower.joining) && follower.durableEnd < end) end = follower.durableEnd
+      if ((follower.inMaximalIsr || follower.joining) && follower.durableEnd < end) end = follower.durableEnd
     return end
   }
 
-  private mayJoin(follower: FollowerSession): boolean {
-    if (follower.counted || !follower.connected || follower.durableEnd === -1) return false
+  private mayJoinIsr(follower: FollowerSession): boolean {
+    if (follower.inMaximalIsr || !follower.connected || follower.durableEnd === -1) return false
     const broker = this.replica.brokers.get(follower.brokerId)
     if (broker === undefined || !broker.eligible || broker.epoch !== follower.brokerEpoch) return false
     return follower.joinBackoff.retryAtUs <= this.replica.clock.nowUs
   }
 
   /** A follower that the controller rejected before is proposed separately, so that it cannot keep another one out of the ISR. */
-  private expand(): void {
+  private maybeExpandIsr(): void {
     if (!this.mayPropose()) return
     const minEnd = Math.max(this.replica.log.highWatermark, this.epochStart)
-    const isReady = (follower: FollowerSession): boolean => follower.durableEnd >= minEnd && this.mayJoin(follower)
+    const isReady = (follower: FollowerSession): boolean => follower.durableEnd >= minEnd && this.mayJoinIsr(follower)
     if (!this.followers.all.some(isReady)) return
     const ready = this.followers.all.filter(isReady)
     const fresh = ready.filter((follower) => follower.joinBackoff.attempts === 0)
     const joining = fresh.length > 0 ? fresh : ready.slice(0, 1)
     // A new member has the whole lag time before it can be removed again.
     for (const follower of joining) follower.caughtUpUs = Math.max(follower.caughtUpUs, this.replica.clock.nowUs)
-    this.propose([...this.isr.committed, ...joining.map((follower) => follower.brokerId)])
+    this.propose([...this.isr.latest, ...joining.map((follower) => follower.brokerId)])
   }
 
-  private shrink(): void {
+  private maybeShrinkIsr(): void {
     if (!this.mayPropose()) return
     const { clock, lagTimeMaxUs } = this.replica
     const lags = (follower: FollowerSession): boolean =>
       follower.inSync && (follower.leaving || clock.nowUs - follower.caughtUpUs > lagTimeMaxUs)
     if (!this.followers.all.some(lags)) return
     const out = new Set(this.followers.all.filter(lags).map((follower) => follower.brokerId))
-    this.propose(this.isr.committed.filter((id) => !out.has(id)))
-    if (this.isr.committed.length - out.size < this.minInsyncReplicas) this.resignation.prepare()
+    this.propose(this.isr.latest.filter((id) => !out.has(id)))
+    if (this.isr.latest.length - out.size < this.minInsyncReplicas) this.resignation.prepare()
   }
 
-  private resign(): void {
+  private maybeResign(): void {
     if (!this.mayPropose()) return
     if (this.enoughReplicas) return this.resignation.cancel()
     const successors = this.resignation.tick(this.followers.all, this.minInsyncReplicas)
-    if (successors !== null) this.propose(this.isr.committed, successors)
+    if (successors !== null) this.propose(this.isr.latest, successors)
   }
 
   private mayPropose(): boolean {
@@ -316,7 +318,7 @@ export class Leader {
   }
 
   private propose(isr: readonly number[], resignsTo?: readonly number[]): void {
-    this.send(
+    this.sendAlterPartition(
       this.isr.propose(
         this.epoch,
         isr.map((id) => ({ brokerId: id, brokerEpoch: this.brokerEpochOf(id) })),
@@ -333,7 +335,7 @@ export class Leader {
     return session === -1 ? (this.replica.brokers.get(id)?.epoch ?? -1) : session
   }
 
-  private send(alter: AlterPartition | null): void {
+  private sendAlterPartition(alter: AlterPartition | null): void {
     if (alter !== null) this.replica.out.alter = alter
   }
 }

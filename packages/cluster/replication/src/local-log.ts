@@ -1,4 +1,4 @@
-import { assert, exact } from '@millrace/base'
+import { assert, checkSafeInteger } from '@millrace/base'
 import type { EpochHistory, FlushMode, LogState } from './types.ts'
 
 /** The offsets and epochs of this replica's own log, and its high watermark. */
@@ -12,13 +12,13 @@ export class LocalLog {
   private readonly flushMode: FlushMode
 
   constructor(state: LogState, history: EpochHistory, flushMode: FlushMode) {
-    this.logStart = exact(state.logStart)
-    this.endOffset = exact(state.endOffset)
-    this.durableEnd = exact(state.durableEnd)
+    this.logStart = checkSafeInteger(state.logStart)
+    this.endOffset = checkSafeInteger(state.endOffset)
+    this.durableEnd = checkSafeInteger(state.durableEnd)
     this.generation = state.generation
     assert(this.logStart <= this.endOffset, `log start ${this.logStart} is above the end ${this.endOffset}`)
     // The checkpoint may be older than a DeleteRecords, or newer than what a crash left of the log.
-    this.highWatermark = Math.max(this.logStart, Math.min(exact(state.highWatermark), this.endOffset))
+    this.highWatermark = Math.max(this.logStart, Math.min(checkSafeInteger(state.highWatermark), this.endOffset))
     this.history = history
     this.flushMode = flushMode
   }
@@ -89,10 +89,16 @@ export class LocalLog {
       endOffset >= this.endOffset,
       `the log's end fell from ${this.endOffset} to ${endOffset} without a truncation`,
     )
-    this.endOffset = exact(endOffset)
+    this.endOffset = checkSafeInteger(endOffset)
   }
 
-  /** Returns whether the durable end advanced. A sync that began before a truncation does not count: it covered other records. */
+  /**
+   * Returns whether the durable end advanced. A sync that began before a truncation does not count. Otherwise:
+   *
+   * 1. A sync up to offset 10 begins.
+   * 2. A new leader makes this follower truncate to 5, and sends other records up to 10.
+   * 3. The sync completes, and the follower acknowledges 10. A power failure then loses acknowledged records.
+   */
   durable(endOffset: number, generation: number): boolean {
     if (generation !== this.generation || endOffset <= this.durableEnd) return false
     assert(endOffset <= this.endOffset, `synced up to offset ${endOffset}, but the log ends at ${this.endOffset}`)
@@ -105,7 +111,7 @@ export class LocalLog {
    * old log back.
    */
   truncated(endOffset: number, generation: number, restarted: boolean): void {
-    this.endOffset = exact(endOffset)
+    this.endOffset = checkSafeInteger(endOffset)
     this.generation = generation
     this.durableEnd = Math.min(this.durableEnd, endOffset)
     if (restarted) this.logStart = endOffset
@@ -118,10 +124,8 @@ export class LocalLog {
     this.highWatermark = Math.max(this.logStart, Math.min(this.highWatermark, offset))
   }
 
-  raiseHighWatermark(offset: number): boolean {
-    if (offset <= this.highWatermark) return false
-    this.highWatermark = offset
-    return true
+  raiseHighWatermark(offset: number): void {
+    if (offset > this.highWatermark) this.highWatermark = offset
   }
 
   raiseLogStart(offset: number): void {

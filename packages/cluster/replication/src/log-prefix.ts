@@ -13,7 +13,7 @@ export interface Divergence {
  * epoch at the same offset are equal below it, because each epoch has one leader (KIP-101). Otherwise the response names the leader's
  * largest epoch at or below the follower's and where it ends, so each round goes back at least one epoch (KIP-279).
  */
-export function divergence(log: LocalLog, endOffset: number, lastEpoch: number): Divergence | null {
+export function findDivergence(log: LocalLog, endOffset: number, lastEpoch: number): Divergence | null {
   // The records that the follower needs next are deleted here: it restarts at the log start.
   if (endOffset < log.logStart) return { epoch: -1, endOffset: log.logStart }
   // The follower has no record at or above the log start, so none can differ.
@@ -27,10 +27,10 @@ export function divergence(log: LocalLog, endOffset: number, lastEpoch: number):
 }
 
 /** For the follower: the offset to truncate to before it asks again. It may lie outside the follower's log. */
-export function truncationTarget(log: LocalLog, leaders: Divergence): number {
-  if (leaders.epoch === -1) return leaders.endOffset
-  const own = log.history.epochEnd(leaders.epoch)
+export function truncationTarget(log: LocalLog, leaderEpochEnd: Divergence): number {
+  if (leaderEpochEnd.epoch === -1) return leaderEpochEnd.endOffset
+  const own = log.history.epochEnd(leaderEpochEnd.epoch)
   // All records are of later epochs than the leader's: the leader has none of them.
-  if (own === null) return Math.min(log.logStart, leaders.endOffset)
-  return Math.min(Math.max(own.endOffset, log.logStart), leaders.endOffset)
+  if (own === null) return Math.min(log.logStart, leaderEpochEnd.endOffset)
+  return Math.min(Math.max(own.endOffset, log.logStart), leaderEpochEnd.endOffset)
 }

@@ -3,13 +3,13 @@ import { Follower } from './follower.ts'
 import { Leader } from './leader.ts'
 import { Output } from './output.ts'
 import { LocalLog } from './local-log.ts'
-import type { Replica } from './replica.ts'
+import type { ReplicaContext } from './replica-context.ts'
 import { TickClock } from './tick-clock.ts'
 import type {
   AppendHeader,
   EpochHistory,
   FollowerProgress,
-  FollowerPromise,
+  FollowerAck,
   LogState,
   PartitionConfig,
   PartitionInput,
@@ -17,7 +17,7 @@ import type {
   PartitionMachine,
   PartitionOutput,
   PartitionState,
-  RefusedCode,
+  RefusalCode,
   ReplicaIdentity,
 } from './types.ts'
 
@@ -45,7 +45,7 @@ export function createPartition(
   return new Partition(identity, new LocalLog(log, history, config.flushMode), config)
 }
 
-class Partition implements PartitionMachine, PartitionInspection, Replica {
+class Partition implements PartitionMachine, PartitionInspection, ReplicaContext {
   readonly brokerId: number
   readonly brokerEpoch: number
   readonly flushMode: PartitionConfig['flushMode']
@@ -56,8 +56,8 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   readonly clock: TickClock
   readonly out = new Output()
   readonly nextRequestId: () => number
-  brokers: Replica['brokers'] = new Map()
-  unfit = false
+  brokers: ReplicaContext['brokers'] = new Map()
+  unwritable = false
   leaderEpoch = -1
   partitionEpoch = -1
   private leader: Leader | null = null
@@ -97,8 +97,8 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     return this.log.logStart
   }
 
-  get latestKnown(): boolean {
-    return this.leader?.latestKnown ?? false
+  get canServeLatest(): boolean {
+    return this.leader?.canServeLatest ?? false
   }
 
   get enoughReplicas(): boolean {
@@ -114,7 +114,7 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   }
 
   get isr(): readonly number[] {
-    return this.leader?.isr.committed ?? EMPTY
+    return this.leader?.isr.latest ?? EMPTY
   }
 
   get followers(): readonly FollowerProgress[] {
@@ -145,12 +145,12 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     return this.leader?.isr.maximal ?? EMPTY
   }
 
-  get promises(): readonly FollowerPromise[] {
-    return this.leader?.promises ?? EMPTY
+  get followerAcks(): readonly FollowerAck[] {
+    return this.leader?.followerAcks ?? EMPTY
   }
 
   get acknowledged(): number {
-    return this.follower?.acknowledged ?? -1
+    return this.follower?.highestAckedEnd ?? -1
   }
 
   get isrPending(): boolean {
@@ -165,8 +165,8 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     return this.follower?.mayWrite(from, append) ?? false
   }
 
-  carried(session: number): void {
-    this.leader?.carried(session)
+  offsetsSent(session: number): void {
+    this.leader?.offsetsSent(session)
   }
 
   step(input: PartitionInput): PartitionOutput {
@@ -229,13 +229,13 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
         this.leader?.alterReply(input.requestId, input.result)
         return
       case 'unfit':
-        this.handleUnfit(input.unfit)
+        this.handleUnwritable(input.unwritable)
         return
       case 'probe':
         this.follower?.probe()
         return
       case 'released':
-        this.leader?.advance()
+        this.leader?.advanceHighWatermark()
         return
       case 'tick':
         this.tick(input.nowUs)
@@ -252,11 +252,11 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     switch (input.kind) {
       case 'appended':
         log.appended(input.endOffset, input.generation)
-        if (this.flushMode === 'pagecache') this.leader?.advance()
+        if (this.flushMode === 'pagecache') this.leader?.advanceHighWatermark()
         break
       case 'durable':
         if (!log.durable(input.endOffset, input.generation)) break
-        this.leader?.advance()
+        this.leader?.advanceHighWatermark()
         this.follower?.durable()
         break
       case 'truncated':
@@ -275,12 +275,12 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     this.follower?.follow()
   }
 
-  private handleMetadata(state: PartitionState, brokers: Replica['brokers']): void {
+  private handleMetadata(state: PartitionState, brokers: ReplicaContext['brokers']): void {
     const newEpoch = state.leaderEpoch > this.leaderEpoch
     if (state.leaderEpoch < this.leaderEpoch || (!newEpoch && state.partitionEpoch < this.partitionEpoch)) return
     this.brokers = brokers
     this.partitionEpoch = state.partitionEpoch
-    const role = this.quarantined ? 'none' : roleOf(this.brokerId, state)
+    const role = this.quarantined ? 'none' : computeRole(this.brokerId, state)
     if (!newEpoch && role === this.role) {
       this.leader?.metadata(state)
       this.follower?.metadata(state)
@@ -293,7 +293,7 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   private changeRole(role: 'leader' | 'follower' | 'none', state: PartitionState): void {
     if (this.leader !== null && !(role === 'leader' && isSameLeadership(this.leader, state)))
       this.out.failWaitersOfEpoch = this.leader.epoch
-    if (role === 'none') this.follower?.leave()
+    if (role === 'none') this.follower?.unfollow()
     this.leader = null
     this.follower = null
     if (role === 'follower') this.follower = new Follower(this, state)
@@ -308,14 +308,14 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   }
 
   private refuse(to: number, session: number, leaderEpoch: number): void {
-    const older: RefusedCode = leaderEpoch < this.leaderEpoch ? 'fenced' : 'notLeader'
+    const older: RefusalCode = leaderEpoch < this.leaderEpoch ? 'fenced' : 'notLeader'
     this.out.message({ kind: 'refused', to, session, code: leaderEpoch > this.leaderEpoch ? 'retry' : older })
   }
 
-  private handleUnfit(unfit: boolean): void {
-    if (this.unfit === unfit) return
-    this.unfit = unfit
-    if (unfit) this.follower?.leave()
+  private handleUnwritable(unwritable: boolean): void {
+    if (this.unwritable === unwritable) return
+    this.unwritable = unwritable
+    if (unwritable) this.follower?.unfollow()
     else this.follower?.follow()
   }
 
@@ -326,13 +326,13 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
   }
 
   private deactivate(): void {
-    this.follower?.leave()
+    this.follower?.unfollow()
     this.follower = null
     this.quarantined = true
   }
 }
 
-function roleOf(brokerId: number, state: PartitionState): 'leader' | 'follower' | 'none' {
+function computeRole(brokerId: number, state: PartitionState): 'leader' | 'follower' | 'none' {
   if (state.leader === -1 || !state.replicas.includes(brokerId)) return 'none'
   return state.leader === brokerId ? 'leader' : 'follower'
 }

@@ -1,4 +1,4 @@
-import type { Replica } from './replica.ts'
+import type { ReplicaContext } from './replica-context.ts'
 import type { FollowerSession } from './session.ts'
 
 /** A follower that reaches its leader connects again within this time. */
@@ -14,13 +14,13 @@ const MAX_TICK_US = RECONNECT_US / 4
  * cycle. Records with acks=0 or acks=1 that only this leader has would be lost, so the offer lapses if they arrive while it has to wait for live followers.
  */
 export class Resignation {
-  private readonly replica: Replica
+  private readonly replica: ReplicaContext
   /** Where the log ended when this leader made the ISR too small; null if there is nothing to offer. */
   private shrunkAt: number | null = null
   private waitedUs = 0
   private lastUs = 0
 
-  constructor(replica: Replica) {
+  constructor(replica: ReplicaContext) {
     this.replica = replica
   }
 

@@ -24,7 +24,7 @@ export class FollowerSession implements FollowerProgress {
   /** Member of the committed ISR. */
   inSync = false
   /** Member of the maximal ISR: the high watermark waits for its acks. */
-  counted = false
+  inMaximalIsr = false
   /** The stream of the session is open. */
   connected = false
   /** The follower asked to leave: it is removed from the ISR at once, and can join again only after a new Follow. */

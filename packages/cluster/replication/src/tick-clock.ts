@@ -1,3 +1,5 @@
+import { exponentialBackoff } from '@millrace/base'
+
 /**
  * Time measured by ticks. After a pause of the process (a stopped container, a suspended host) one tick is late. It counts as one tick,
  * and no follower is removed from the ISR at it, because the acks that arrived during the pause have not been read yet.
@@ -33,8 +35,7 @@ export class Backoff {
   }
 
   failed(nowUs: number): void {
-    this.retryAtUs = nowUs + Math.min(this.firstUs * 2 ** Math.min(this.attempts, 30), this.maxUs)
-    this.attempts += 1
+    this.retryAtUs = nowUs + exponentialBackoff({ first: this.firstUs, max: this.maxUs }, this.attempts++)
   }
 
   succeeded(): void {

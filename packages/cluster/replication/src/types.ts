@@ -24,7 +24,7 @@ export interface PartitionState {
   /** The exceptions within `lostEpochs`. */
   readonly keptEpochs?: readonly EpochRange[]
   /** From this leader epoch on the leaders descend from an older copy, and other replicas may have more; 0 if they don't. */
-  readonly doubtEpoch?: number
+  readonly suspectEpoch?: number
   /** The end of the remote tier, and the leader epoch of its last record. Every leader's log agrees with it. */
   readonly uploaded?: { readonly endOffset: number; readonly lastEpoch: number } | null
   /** Already capped to the number of replicas. */
@@ -122,6 +122,7 @@ type FromFollower =
       readonly isProbe?: boolean
     }
   | { readonly kind: 'unfollow'; readonly session: number }
+  /** In `pagecache` mode `durableEnd` is the log end, which need not be on disk. */
   | { readonly kind: 'ack'; readonly session: number; readonly durableEnd: number; readonly logStart: number }
 
 /**
@@ -129,7 +130,7 @@ type FromFollower =
  * look into newer metadata. outOfRange: the follower's log cannot be continued, because it has records of a later epoch than
  * the leader's or has missed a purge.
  */
-export type RefusedCode = 'retry' | 'fenced' | 'notLeader' | 'outOfRange'
+export type RefusalCode = 'retry' | 'fenced' | 'notLeader' | 'outOfRange'
 
 /**
  * The header of an Append. The node calls `mayWrite` first, and writes the batches or drops them. In both cases it
@@ -168,7 +169,7 @@ export type FromLeader =
   | {
       readonly kind: 'refused'
       readonly session: number
-      readonly code: RefusedCode
+      readonly code: RefusalCode
       /** The follower has missed a purge, and must replicate the log again from this offset. Earlier releases ignore it and quarantine their log. */
       readonly restartAt?: number | null
     }
@@ -222,7 +223,7 @@ export type PartitionInput =
   | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
   /** This replica's disk cannot accept records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
-  | { readonly kind: 'unfit'; readonly unfit: boolean }
+  | { readonly kind: 'unfit'; readonly unwritable: boolean }
   /** A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space. */
   | { readonly kind: 'probe' }
   /** `PartitionConfig.isHeld` is no longer true. */
@@ -284,7 +285,7 @@ export interface PartitionView {
   readonly durableHighWatermark: number
   readonly logStart: number
   /** Leader: the high watermark has reached the start of the leader epoch, so ListOffsets may return "latest". */
-  readonly latestKnown: boolean
+  readonly canServeLatest: boolean
   /** Leader: the ISR has at least min.insync.replicas members, so records with acks=all are accepted. */
   readonly enoughReplicas: boolean
   /** Leader: the offset at which its epoch begins; -1 in other roles. */
@@ -317,7 +318,7 @@ export interface FollowerProgress {
 /**
  * The offset up to which a follower acknowledged records, as its leader counts it; -1 for none. `brokerEpoch` -1: the follower has no session yet.
  */
-export interface FollowerPromise {
+export interface FollowerAck {
   readonly brokerId: number
   readonly brokerEpoch: number
   readonly durableEnd: number
@@ -336,7 +337,7 @@ export interface PartitionInspection {
   /** Leader: all replicas that are or may already be in the ISR, for whose acks the high watermark waits; empty in other roles. */
   readonly maximalIsr: readonly number[]
   /** Leader: what each other replica acknowledged, connected or not; empty in other roles. */
-  readonly promises: readonly FollowerPromise[]
+  readonly followerAcks: readonly FollowerAck[]
   /** Follower: the highest offset that it acknowledged in this leader epoch; -1 for none, and in other roles. */
   readonly acknowledged: number
   /** Leader: min.insync.replicas, capped to the number of replicas; 0 in other roles. */
@@ -351,6 +352,6 @@ export interface PartitionMachine extends PartitionView {
   /** Follower: whether the batches of this Append continue the log and may be written. Changes nothing. */
   mayWrite(from: number, append: Pick<AppendHeader, 'session' | 'baseOffset' | 'lastEpoch'>): boolean
   /** Leader: an Append of this session carried the current high watermark and log start, so the next tick sends no Progress for them. */
-  carried(session: number): void
+  offsetsSent(session: number): void
   readonly inspection: PartitionInspection
 }

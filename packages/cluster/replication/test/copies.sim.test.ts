@@ -60,7 +60,7 @@ class Pair {
     this.state = { ...STATE, ...state }
     this.leader = this.node(1, 1, logs[0], 0)
     this.follower = this.node(2, 1, logs[1], highWatermark)
-    this.tell()
+    this.sendMetadata()
   }
 
   /** Delivers messages, and lets the leader send at most so many records. */
@@ -86,12 +86,12 @@ class Pair {
   restartFollower(log: ModelLog): void {
     this.wire = []
     this.follower = this.node(2, this.follower.brokerEpoch + 1, log, 0)
-    this.tell()
+    this.sendMetadata()
   }
 
   reelect(): void {
     this.state = { ...this.state, leaderEpoch: this.state.leaderEpoch + 1 }
-    this.tell()
+    this.sendMetadata()
   }
 
   private deliver(): void {
@@ -101,7 +101,7 @@ class Pair {
     }
   }
 
-  private tell(): void {
+  private sendMetadata(): void {
     const nodes = [this.leader, this.follower]
     const brokers = new Map(nodes.map((node) => [node.brokerId, { epoch: node.brokerEpoch, eligible: false }]))
     for (const node of nodes) node.metadata(this.state, brokers)
@@ -140,7 +140,7 @@ function purging(draw: Draw, hasFaults: boolean): Pair {
     () => pair.reelect(),
     () => (backup = pair.follower.log.snapshot),
     () => pair.restartFollower(new ModelLog(backup)),
-    () => pair.restartFollower(pair.follower.log.reopened()),
+    () => pair.restartFollower(pair.follower.log.reopen()),
   ]
   pair.exchange(0)
   for (let step = 0; step < 30; step++) {
@@ -232,7 +232,7 @@ describe('a follower of an older copy', () => {
       const history = Array.from({ length: 8 }, () => draw.between(1, 4)).sort((a, b) => a - b)
       const [led, own] = [copyOf(history, draw), copyOf(history, draw)]
       const isNewer = ((own.at(-1) as number) - (led.at(-1) as number) || own.length - led.length) > 0
-      const state = { doubtEpoch: 7, lineEpoch: draw.between(7, 9) }
+      const state = { suspectEpoch: 7, lineEpoch: draw.between(7, 9) }
       const meanwhile = draw.chance(50) ? [7] : []
       const pair = new Pair([logOf([...led, ...meanwhile]), logOf(own)], state, draw.between(0, own.length - 1))
       pair.exchange(Infinity)
@@ -266,7 +266,7 @@ describe('a follower whose records have all expired', () => {
   it.each([
     ['an uncleanly elected leader that is behind it', unclean, 5],
     ['an uncleanly elected leader that has passed it', unclean, 2],
-    ['an older copy that has passed it', { doubtEpoch: 7, lineEpoch: 7 }, 2],
+    ['an older copy that has passed it', { suspectEpoch: 7, lineEpoch: 7 }, 2],
   ])('copies the whole log of %s', (_, state, offset) => {
     const pair = new Pair([logOf([1, 7, 7]), emptyAt(offset)], state)
     pair.exchange(Infinity)

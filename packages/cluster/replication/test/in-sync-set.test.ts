@@ -25,14 +25,14 @@ describe('InSyncSet', () => {
     const set = setOf(1, 2)
     set.propose(1, membersOf(1, 2, 3))
     expect(set.maximal).toEqual([1, 2, 3])
-    expect(set.committed).toEqual([1, 2])
+    expect(set.latest).toEqual([1, 2])
   })
 
   it('counts the confirmed members after a reply until its metadata arrives', () => {
     const set = setOf(1, 2, 3)
     const { requestId } = set.propose(1, membersOf(1))
     expect(set.reply(requestId, applied([1], 6), 1, 0)).toBe('committed')
-    expect([set.committed, set.maximal]).toEqual([[1], [1, 2, 3]])
+    expect([set.latest, set.maximal]).toEqual([[1], [1, 2, 3]])
     set.confirm([1], 6)
     expect(set.maximal).toEqual([1])
   })
@@ -42,7 +42,7 @@ describe('InSyncSet', () => {
     const { requestId } = set.propose(1, membersOf(1, 2))
     set.reply(requestId, applied([1, 2], 6), 1, 0)
     set.confirm([1, 2, 3], 5)
-    expect(set.committed).toEqual([1, 2])
+    expect(set.latest).toEqual([1, 2])
     expect(set.partitionEpoch).toBe(6)
   })
 
@@ -52,7 +52,7 @@ describe('InSyncSet', () => {
     set.confirm([1], 6)
     expect([set.pending, set.maximal]).toEqual([null, [1]])
     expect(set.reply(requestId, applied([1, 2, 3], 6), 1, 0)).toBe('none')
-    expect(set.committed).toEqual([1])
+    expect(set.latest).toEqual([1])
   })
 
   it('keeps a proposal when metadata has the partition epoch of the request', () => {
@@ -96,13 +96,13 @@ describe('InSyncSet', () => {
     const set = setOf(1, 2)
     const { requestId } = set.propose(1, membersOf(1, 2, 3))
     set.reply(requestId, { kind: 'rejected', error: 41 }, 1, 0)
-    expect(set.retryInDoubt(99_999)).toBeNull()
-    const again = set.retryInDoubt(100_000)
+    expect(set.retryUnconfirmed(99_999)).toBeNull()
+    const again = set.retryUnconfirmed(100_000)
     expect(again?.isr.map((member) => member.brokerId)).toEqual([1, 2, 3])
-    expect(set.retryInDoubt(200_000)).toBeNull()
+    expect(set.retryUnconfirmed(200_000)).toBeNull()
     set.reply(again?.requestId ?? -1, { kind: 'rejected', error: 41 }, 1, 200_000)
-    expect(set.retryInDoubt(399_999)).toBeNull()
-    expect(set.retryInDoubt(400_000)).not.toBeNull()
+    expect(set.retryUnconfirmed(399_999)).toBeNull()
+    expect(set.retryUnconfirmed(400_000)).not.toBeNull()
   })
 
   it('ignores a reply of another leader epoch', () => {
@@ -110,7 +110,7 @@ describe('InSyncSet', () => {
     const { requestId } = set.propose(1, membersOf(1, 2, 3))
     const result = { ...applied([1, 2, 3], 6), leaderEpoch: 2 }
     expect(set.reply(requestId, result, 1, 0)).toBe('none')
-    expect([set.committed, set.maximal]).toEqual([
+    expect([set.latest, set.maximal]).toEqual([
       [1, 2],
       [1, 2, 3],
     ])

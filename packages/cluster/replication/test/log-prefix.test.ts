@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { divergence, truncationTarget } from '../src/log-prefix.ts'
+import { findDivergence, truncationTarget } from '../src/log-prefix.ts'
 import { LocalLog } from '../src/local-log.ts'
 import { ModelLog } from '../src/model/model-log.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
@@ -28,9 +28,9 @@ function agree(leader: ModelLog, follower: ModelLog): Agreement {
   const ends: number[] = []
   for (let rounds = 0; rounds < 100; rounds++) {
     const own = localLogOf(follower)
-    const parts = divergence(localLogOf(leader), own.endOffset, own.lastEpoch())
-    if (parts === null) return { rounds, ends }
-    const target = truncationTarget(own, parts)
+    const diverging = findDivergence(localLogOf(leader), own.endOffset, own.lastEpoch())
+    if (diverging === null) return { rounds, ends }
+    const target = truncationTarget(own, diverging)
     if (target > own.endOffset) follower.restart(target)
     else if (target < own.logStart) follower.restart(0)
     else follower.truncate(target)
@@ -41,16 +41,16 @@ function agree(leader: ModelLog, follower: ModelLog): Agreement {
 
 describe('divergence', () => {
   it('accepts a log that ends within an epoch of the leader', () => {
-    expect(divergence(localLogOf(logOf(1, 1, 1)), 2, 1)).toBeNull()
-    expect(divergence(localLogOf(logOf(1, 1, 2)), 2, 1)).toBeNull()
+    expect(findDivergence(localLogOf(logOf(1, 1, 1)), 2, 1)).toBeNull()
+    expect(findDivergence(localLogOf(logOf(1, 1, 2)), 2, 1)).toBeNull()
   })
 
   it('names the epoch and its end if the follower has more records of it', () => {
-    expect(divergence(localLogOf(logOf(1, 2, 2)), 2, 1)).toEqual({ epoch: 1, endOffset: 1 })
+    expect(findDivergence(localLogOf(logOf(1, 2, 2)), 2, 1)).toEqual({ epoch: 1, endOffset: 1 })
   })
 
   it('names the largest epoch below one that the leader does not have', () => {
-    expect(divergence(localLogOf(logOf(1, 1, 4)), 3, 3)).toEqual({ epoch: 1, endOffset: 2 })
+    expect(findDivergence(localLogOf(logOf(1, 1, 4)), 3, 3)).toEqual({ epoch: 1, endOffset: 2 })
   })
 
   it('goes back one epoch in each round', () => {
@@ -61,8 +61,8 @@ describe('divergence', () => {
 
   it('accepts an empty log that begins at any offset of the leader’s', () => {
     const leader = logOf(1, 1, 1)
-    expect(divergence(localLogOf(leader), 0, -1)).toBeNull()
-    expect(divergence(localLogOf(leader), 2, -1)).toBeNull()
+    expect(findDivergence(localLogOf(leader), 0, -1)).toBeNull()
+    expect(findDivergence(localLogOf(leader), 2, -1)).toBeNull()
   })
 
   it('restarts an empty log that begins above the leader’s end', () => {

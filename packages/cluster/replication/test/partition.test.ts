@@ -1,7 +1,8 @@
-import { BrokenInvariant } from '@millrace/base'
+import { BrokenInvariant, ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { createPartition } from '../src/index.ts'
 import type {
+  EpochHistory,
   FlushMode,
   FromLeader,
   PartitionInput,
@@ -32,7 +33,7 @@ interface Made {
   readonly log: ModelLog
 }
 
-function make(brokerId: number, log = new ModelLog(), flushMode: FlushMode = 'fsync'): Made {
+function make(brokerId: number, log = new ModelLog(), flushMode: FlushMode = 'fsync', isHeld = () => false): Made {
   const machine = createPartition(
     { brokerId, brokerEpoch: 100 + brokerId, topicId: 'AAAAAAAAAAAAAAAAAAAAAg', partition: 0 },
     {
@@ -44,7 +45,7 @@ function make(brokerId: number, log = new ModelLog(), flushMode: FlushMode = 'fs
       generation: log.generation,
     },
     log,
-    { flushMode, lagTimeMaxUs: 10_000_000, random: new SeededRandom(`${brokerId}`) },
+    { flushMode, isHeld, lagTimeMaxUs: 10_000_000, random: new SeededRandom(`${brokerId}`) },
   )
   machine.step({ kind: 'tick', nowUs: 0 })
   return { machine, log }
@@ -130,7 +131,7 @@ describe('metadata', () => {
   it('without a leader, or without this replica, ends every role', () => {
     const machine = leader()
     expect(machine.step(metadata({ leader: -1, leaderEpoch: 5, partitionEpoch: 10 })).failWaitersOfEpoch).toBe(4)
-    expect([machine.role, machine.latestKnown, machine.enoughReplicas, machine.epochStart]).toEqual([
+    expect([machine.role, machine.canServeLatest, machine.enoughReplicas, machine.epochStart]).toEqual([
       'none',
       false,
       false,
@@ -211,7 +212,7 @@ describe('a leader', () => {
     machine.step({ kind: 'durable', endOffset: 5, generation: 0 })
     machine.step(ackOf(2, 7, 5))
     machine.step(ackOf(3, 8, 5))
-    machine.carried(7)
+    machine.offsetsSent(7)
     const sent = machine.step({ kind: 'tick', nowUs: 100 }).send
     expect(sent).toEqual([{ kind: 'progress', to: 3, session: 8, highWatermark: 5, logStart: 0 }])
     expect(machine.step({ kind: 'tick', nowUs: 200 }).send).toEqual([])
@@ -430,10 +431,10 @@ describe('a follower', () => {
 
   it('stops following when its disk takes no records, and follows again when it does', () => {
     const { machine } = accepted()
-    expect(only(machine.step({ kind: 'unfit', unfit: true }).send).kind).toBe('unfollow')
+    expect(only(machine.step({ kind: 'unfit', unwritable: true }).send).kind).toBe('unfollow')
     expect(machine.step({ kind: 'peerOpened', peer: 1 }).send).toEqual([])
     expect(machine.step({ kind: 'tick', nowUs: 9_000_000 }).send).toEqual([])
-    expect(only(machine.step({ kind: 'unfit', unfit: false }).send).kind).toBe('follow')
+    expect(only(machine.step({ kind: 'unfit', unwritable: false }).send).kind).toBe('follow')
   })
 
   it('refuses the follow of another broker', () => {
@@ -451,4 +452,406 @@ describe('the log', () => {
     expect(() => machine.step({ kind: 'durable', endOffset: 6, generation: 0 })).toThrow(BrokenInvariant)
     expect(() => machine.step({ kind: 'appended', endOffset: 6, generation: 1 })).toThrow(BrokenInvariant)
   })
+})
+
+/** A log with one record of each of these epochs. */
+function logWith(epochs: readonly number[], history: Partial<EpochHistory> = {}): ModelLog {
+  const log = new ModelLog()
+  log.append(epochs.map((epoch) => ({ epoch, value: 'x' })))
+  return Object.assign(log, history)
+}
+
+function leaderWith(log: ModelLog, state: Partial<PartitionState> = {}): PartitionMachine {
+  const { machine } = make(1, log)
+  machine.step(metadata(state))
+  return machine
+}
+
+/** What broker 2, outside the ISR unless `state` differs, does with the response to its first Follow. */
+function respond(
+  log: ModelLog,
+  state: Partial<PartitionState>,
+  response: (session: number) => FromLeader,
+): PartitionOutput {
+  const { machine } = make(2, log)
+  return receive(machine, response(only(machine.step(metadata({ isr: [1], ...state })).send).session))
+}
+
+function acceptedFrom(logStart: number, more = {}): (session: number) => FromLeader {
+  return (session) => ({ kind: 'accepted', session, leaderEpoch: 4, highWatermark: logStart, logStart, ...more })
+}
+
+function followAt(endOffset: number, lastEpoch = 2): PartitionInput & { readonly kind: 'follow' } {
+  return { ...followOf(2, 7), endOffset, lastEpoch }
+}
+
+describe('when tombstones are purged', () => {
+  const purged = (): PartitionMachine => leaderWith(logWith([2, 2, 2, 2], { purgedEnd: 3 }))
+  const restart = { kind: 'refused', code: 'outOfRange', restartAt: 0 } as const
+
+  it('a follower that has missed them must copy the log again', () => {
+    expect(purged().step(followAt(2)).send).toMatchObject([restart])
+    expect(purged().step(followAt(3)).send).toEqual([{ ...acceptedFrom(0)(7), to: 2 }])
+  })
+
+  it('a follower that has missed them is no new copy, even if it was accepted before or ends at the log start', () => {
+    const log = logWith([2, 2, 2, 2], { purgedEnd: 3 })
+    log.advanceLogStart(2)
+    const machine = leaderWith(log)
+    expect([3, 2].flatMap((end) => refusals(machine.step(followAt(end)).send))).toEqual(['accepted', 'outOfRange'])
+  })
+
+  it('a new copy may resume, until the next purge ahead of it', () => {
+    const machine = purged()
+    expect(machine.step(followOf(2, 6)).send).toMatchObject([{ kind: 'accepted', purgedEnd: 3 }])
+    expect(refusals(machine.step(followAt(2)).send)).toEqual(['accepted'])
+    expect(machine.step({ kind: 'purged', endOffset: 2 }).send).toEqual([])
+    expect(refusals(machine.step({ kind: 'purged', endOffset: 3 }).send)).toEqual(['retry'])
+    expect(machine.step(followAt(2)).send).toMatchObject([restart])
+  })
+
+  it('the next purge waits only for a follower that is connected and makes progress', () => {
+    const machine = purged()
+    machine.step(followOf(2, 7))
+    for (let second = 1; second <= 10; second++) machine.step({ kind: 'tick', nowUs: second * 1e6 })
+    expect(machine.purgeLimit).toBe(0)
+    const steps: readonly (readonly [PartitionInput, limit: number])[] = [
+      [{ kind: 'tick', nowUs: 11e6 }, Infinity],
+      [followOf(2, 7), Infinity],
+      [ackOf(2, 7, 0), Infinity],
+      [ackOf(2, 7, 2), 2],
+      [{ kind: 'peerClosed', peer: 2 }, Infinity],
+    ]
+    for (const [input, limit] of steps) {
+      machine.step(input)
+      expect(machine.purgeLimit).toBe(limit)
+    }
+  })
+
+  it('a follower empties its log only if it cannot be elected', () => {
+    const refused = (session: number): FromLeader => ({ ...restart, session })
+    expect(respond(logWith([2]), {}, refused)).toMatchObject({ restartAt: 0, quarantine: null })
+    expect(respond(logWith([2]), { elr: [2] }, refused)).toMatchObject({
+      restartAt: null,
+      quarantine: expect.stringContaining('tombstones'),
+    })
+  })
+
+  it('a follower learns how far', () => {
+    expect(respond(logWith([]), {}, acceptedFrom(0, { purgedEnd: 3 })).adoptPurge).toBe(3)
+  })
+})
+
+describe('a log that was compacted in favor of records that it has lost', () => {
+  const incomplete = (epochs: readonly number[]): ModelLog =>
+    logWith(epochs, { compactionMark: { epoch: 2, endOffset: 3 } })
+  const lostEpochs = { from: 2, to: 4 }
+
+  it.each([
+    ['is copied again if an election gave them up', [2, 2], { lostEpochs }, 0],
+    ['is kept if the leader still has them', [2, 2], {}, null],
+    ['is kept if it has them again', [2, 2, 2], { lostEpochs }, null],
+    ['is kept if it has a later epoch', [2, 3], { lostEpochs }, null],
+    ['is kept if it may be elected', [2, 2], { lostEpochs, elr: [2] }, null],
+  ])('%s', (_, epochs, state, restartAt) => {
+    expect(respond(incomplete(epochs), state, acceptedFrom(0)).restartAt).toBe(restartAt)
+  })
+
+  it.each([
+    ['restarts an older follower', { isr: [1] }, followAt(2), 'outOfRange'],
+    ['accepts a follower with a later epoch', { isr: [1] }, followAt(3, 3), 'accepted'],
+    ['accepts a member of the ISR', {}, followAt(2), 'accepted'],
+    ['accepts a member of the ELR', { isr: [1], elr: [2] }, followAt(2), 'accepted'],
+  ])('as the leader %s', (_, state, follow, response) => {
+    expect(refusals(leaderWith(incomplete([2, 2, 3]), state).step(follow).send)).toEqual([response])
+  })
+})
+
+describe('a log that ends at the log start of its leader', () => {
+  it.each([
+    ['restarts there', {}, 2],
+    ['is kept if it may be elected', { elr: [2] }, null],
+    [
+      'restarts if it is tiered and may have uncommitted records',
+      { elr: [2], uploaded: { endOffset: 2, lastEpoch: 2 } },
+      2,
+    ],
+  ])('%s', (_, state, restartAt) => {
+    expect(respond(logWith([2, 2]), state, acceptedFrom(2)).restartAt).toBe(restartAt)
+  })
+})
+
+describe('a follower with records that a suspect leader lacks', () => {
+  const diverge = (state: Partial<PartitionState>): PartitionOutput =>
+    respond(logWith([2, 2]), { suspectEpoch: 4, lineEpoch: 4, ...state }, (session) => ({
+      kind: 'diverging',
+      session,
+      epoch: 2,
+      endOffset: 1,
+      nextEpoch: 4,
+    }))
+
+  it('keeps them, also above its high watermark', () => {
+    expect(diverge({ uploaded: { endOffset: 1, lastEpoch: 2 } })).toMatchObject({
+      missingAtLeader: { from: 1, to: 2, writtenEpoch: 2, nextEpoch: 4 },
+      truncateTo: null,
+      quarantine: null,
+    })
+  })
+
+  it('truncates them if a suspect leader wrote them', () => {
+    expect(diverge({ suspectEpoch: 2 }).truncateTo).toBe(1)
+  })
+
+  it.each([
+    { endOffset: 2, lastEpoch: 2 },
+    { endOffset: 1, lastEpoch: 3 },
+  ])('quarantines them if the bucket has others: %o', (uploaded) => {
+    expect(diverge({ uploaded }).quarantine).toMatch(/offsets 1 to 1, and other records were uploaded/)
+  })
+})
+
+describe('a probe', () => {
+  it('compares the log of a follower with a full disk, and acknowledges nothing', () => {
+    const { machine } = accepted()
+    expect(machine.step({ kind: 'probe' }).send).toEqual([])
+    machine.step({ kind: 'unfit', unwritable: true })
+    const probe = only(machine.step({ kind: 'probe' }).send)
+    expect(probe).toMatchObject({ kind: 'follow', isProbe: true })
+    expect(refusals(receive(machine, acceptedFrom(0)(probe.session)).send)).toEqual(['unfollow'])
+  })
+
+  it('starts no stream at the leader', () => {
+    const machine = leader()
+    expect(refusals(machine.step({ ...followOf(2, 7), isProbe: true }).send)).toEqual(['accepted'])
+    expect(machine.followers).toEqual([])
+  })
+})
+
+describe('a leader that has lost both followers', () => {
+  function isolated(minInsyncReplicas: number): PartitionMachine {
+    const machine = leaderWith(logWith([]), { minInsyncReplicas, isr: [1, 2] })
+    expect(machine.step({ kind: 'peerLost', peer: 2 }).alter?.isr).toEqual([{ brokerId: 1, brokerEpoch: 101 }])
+    machine.step(metadata({ minInsyncReplicas, isr: [1], partitionEpoch: 10 }))
+    return machine
+  }
+
+  /** Its offers to resign within ten ticks. The controller rejects them. */
+  function offers(machine: PartitionMachine, tickUs = 250_000): unknown[] {
+    const made = []
+    for (let tick = 1; tick <= 10; tick++) {
+      const { alter } = machine.step({ kind: 'tick', nowUs: tick * tickUs })
+      if (alter === null) continue
+      made.push({ tick, to: alter.resignsTo })
+      machine.step({
+        kind: 'alterReply',
+        requestId: alter.requestId,
+        result: { kind: 'rejected', error: ErrorCode.INELIGIBLE_REPLICA },
+      })
+    }
+    return made
+  }
+
+  it('offers them the partition once, after 2 s in which it was not paused', () => {
+    expect(offers(isolated(2))).toEqual([{ tick: 8, to: [2, 3] }])
+    expect(offers(isolated(2), 3e6)).toEqual([{ tick: 4, to: [2, 3] }])
+  })
+
+  it('keeps the partition if it is enough alone, if they are too few, or if one is back', () => {
+    const reached = isolated(2)
+    reached.step(followOf(2, 7))
+    expect([offers(isolated(1)), offers(isolated(3)), offers(reached)]).toEqual([[], [], []])
+  })
+
+  it.each([
+    [0, 1],
+    [1, 0],
+  ])('and takes %i records while they are fenced makes %i offers afterwards', (endOffset, expected) => {
+    const machine = isolated(2)
+    const state = { ...STATE, minInsyncReplicas: 2, isr: [1], partitionEpoch: 10 }
+    machine.step({ kind: 'metadata', state, brokers: new Map() })
+    machine.step({ kind: 'appended', endOffset, generation: 0 })
+    machine.step({ kind: 'tick', nowUs: 1 })
+    machine.step(metadata(state))
+    expect(offers(machine)).toHaveLength(expected)
+  })
+})
+
+describe('a change of the ISR', () => {
+  const rejected = (requestId: number, error: number): PartitionInput => ({
+    kind: 'alterReply',
+    requestId,
+    result: { kind: 'rejected', error },
+  })
+
+  /** The leader has proposed to add broker 2. */
+  function expanding(): PartitionMachine {
+    const machine = leaderWith(logWith([]), { isr: [1] })
+    machine.step(followOf(2, 7))
+    expect(machine.step(ackOf(2, 7, 0)).alter).toMatchObject({
+      requestId: 1,
+      isr: [{ brokerEpoch: 101 }, { brokerEpoch: 102 }],
+    })
+    return machine
+  }
+
+  it('holds back the high watermark for the new member at once, also after it has disconnected', () => {
+    const machine = expanding()
+    machine.step({ kind: 'peerClosed', peer: 2 })
+    machine.step({ kind: 'appended', endOffset: 1, generation: 0 })
+    expect(machine.step({ kind: 'durable', endOffset: 1, generation: 0 }).highWatermark).toBe(0)
+    expect(machine.inspection).toMatchObject({
+      confirmedIsr: [1],
+      maximalIsr: [1, 2],
+      isrPending: true,
+      endOffset: 1,
+      durableEnd: 1,
+    })
+    expect(machine.step(rejected(1, ErrorCode.INELIGIBLE_REPLICA)).highWatermark).toBe(1)
+  })
+
+  it('waits for the one before it, and leaves out a follower that was rejected', () => {
+    const machine = expanding()
+    machine.step(followOf(3, 8))
+    expect(machine.step(ackOf(3, 8, 0)).alter).toBeNull()
+    expect(machine.step(rejected(1, ErrorCode.INELIGIBLE_REPLICA)).alter).toBeNull()
+    expect(machine.step({ kind: 'tick', nowUs: 1e6 }).alter?.isr).toMatchObject([{ brokerId: 1 }, { brokerId: 3 }])
+  })
+
+  it('removes no second follower while the first removal is pending', () => {
+    const machine = leader()
+    expect(machine.step({ kind: 'peerLost', peer: 2 }).alter?.isr).toMatchObject([
+      { brokerEpoch: 101 },
+      { brokerEpoch: 103 },
+    ])
+    expect(machine.step({ kind: 'peerLost', peer: 3 }).alter).toBeNull()
+  })
+
+  it('with an unknown outcome is sent again', () => {
+    const machine = expanding()
+    machine.step(rejected(1, ErrorCode.REQUEST_TIMED_OUT))
+    expect(machine.step({ kind: 'tick', nowUs: 1e6 }).alter).toMatchObject({ requestId: 2, partitionEpoch: 9 })
+  })
+
+  it('is not undone by older metadata', () => {
+    const machine = leader()
+    machine.step(metadata({ partitionEpoch: 8, isr: [1] }))
+    expect(machine.inspection.confirmedIsr).toEqual([1, 2, 3])
+  })
+})
+
+describe('the session of a follower', () => {
+  /** Broker 2 has acknowledged both records. */
+  function acknowledged(): PartitionMachine {
+    const machine = leaderWith(logWith([2, 2]))
+    machine.step(followAt(2))
+    machine.step(ackOf(2, 7, 2))
+    return machine
+  }
+
+  it.each<[string, PartitionInput]>([
+    [
+      'its broker has restarted',
+      { kind: 'metadata', state: STATE, brokers: new Map([...BROKERS, [2, { epoch: 200, eligible: true }]]) },
+    ],
+    ['its log diverges', followAt(3)],
+  ])('ends, and its acks no longer count, when %s', (_, input) => {
+    const machine = acknowledged()
+    machine.step(input)
+    expect(machine.followers).toEqual([])
+    expect(refusals(machine.step(ackOf(2, 7, 2)).send)).toEqual(['retry'])
+    machine.step({ ...followAt(2), from: 3, brokerEpoch: 103 })
+    expect(machine.step(ackOf(3, 7, 2)).highWatermark).toBe(0)
+  })
+
+  it('outlives a late ack and the end of an earlier session', () => {
+    const machine = acknowledged()
+    machine.step(ackOf(2, 7, 1))
+    for (const from of [2, 9]) machine.step({ kind: 'unfollow', from, session: 6 })
+    expect(machine.followers).toMatchObject([{ durableEnd: 2 }])
+    machine.step({ kind: 'unfollow', from: 2, session: 7 })
+    expect(machine.followers).toEqual([])
+  })
+
+  it('ends when its replica is removed', () => {
+    const machine = acknowledged()
+    const inputs = [metadata({ replicas: [1, 3], isr: [1, 3], partitionEpoch: 10 }), followAt(2), ackOf(2, 7, 2)]
+    expect(inputs.flatMap((input) => refusals(machine.step(input).send))).toEqual(['retry', 'retry', 'retry'])
+    expect(machine.followers).toEqual([])
+  })
+
+  it('acknowledges, commits and writes nothing until its leader accepts it', () => {
+    const { machine } = make(2, logWith([2, 2]))
+    const { session } = only(machine.step(metadata()).send)
+    machine.step({ kind: 'appended', endOffset: 3, generation: 0 })
+    expect(machine.step({ kind: 'durable', endOffset: 3, generation: 0 }).send).toEqual([])
+    expect(receive(machine, acceptedFrom(0)(session), 3).send).toEqual([])
+    expect(receive(machine, acceptedFrom(0, { leaderEpoch: 3 })(session)).send).toEqual([])
+    expect(receive(machine, { kind: 'progress', session, highWatermark: 2, logStart: 0 }).highWatermark).toBe(0)
+    expect(machine.mayWrite(1, { session, baseOffset: 3, lastEpoch: 4 })).toBe(false)
+  })
+
+  it('never gives up what it has acknowledged to this leader', () => {
+    const { machine, session } = accepted(logWith([2, 2]))
+    expect(receive(machine, { kind: 'diverging', session, epoch: 2, endOffset: 1 }).truncateTo).toBeNull()
+    machine.step({ kind: 'peerClosed', peer: 1 })
+    const next = only(machine.step(metadata({ isr: [1], partitionEpoch: 10 })).send)
+    expect(receive(machine, acceptedFrom(2)(next.session)).restartAt).toBeNull()
+  })
+})
+
+describe('the high watermark', () => {
+  it.each([
+    [false, 2],
+    [true, 1],
+  ])('follows a lower one only after an unclean election (%s)', (uncleanlyElected, expected) => {
+    const { machine, session } = accepted(logWith([2, 2]))
+    receive(machine, { kind: 'progress', session, highWatermark: 2, logStart: 0 })
+    const next = only(machine.step(metadata({ leaderEpoch: 5, uncleanlyElected })).send)
+    expect(receive(machine, acceptedFrom(0, { leaderEpoch: 5, highWatermark: 1 })(next.session)).highWatermark).toBe(
+      expected,
+    )
+  })
+
+  it('protects records from before the epochs that an unclean election gave up', () => {
+    const { machine, session } = accepted(logWith([2, 3]))
+    receive(machine, { kind: 'progress', session, highWatermark: 1, logStart: 0 })
+    const state = { leaderEpoch: 5, uncleanlyElected: true, lostEpochs: { from: 3, to: 5 } }
+    const next = only(machine.step(metadata(state)).send)
+    const output = receive(machine, { kind: 'diverging', session: next.session, epoch: -1, endOffset: 0 })
+    expect(output).toMatchObject({ truncateTo: null, missingAtLeader: { from: 0, to: 1, writtenEpoch: 2 } })
+  })
+
+  it('protects a tiered log in the ISR that ends at the log start of its leader', () => {
+    const { machine, session } = accepted(logWith([2, 2]))
+    receive(machine, { kind: 'progress', session, highWatermark: 2, logStart: 0 })
+    const next = only(machine.step(metadata({ leaderEpoch: 5, uploaded: { endOffset: 2, lastEpoch: 2 } })).send)
+    expect(receive(machine, acceptedFrom(2, { leaderEpoch: 5 })(next.session)).restartAt).toBeNull()
+  })
+
+  it('of a sole replica in page-cache mode moves with each append, unless it is held', () => {
+    let isHeld = false
+    const { machine } = make(1, new ModelLog(), 'pagecache', () => isHeld)
+    machine.step(metadata({ isr: [1] }))
+    expect(machine.step({ kind: 'appended', endOffset: 1, generation: 0 }).highWatermark).toBe(1)
+    isHeld = true
+    expect(machine.step({ kind: 'appended', endOffset: 2, generation: 0 }).highWatermark).toBe(1)
+    isHeld = false
+    expect(machine.step({ kind: 'released' }).highWatermark).toBe(2)
+  })
+})
+
+it.each<PartitionInput>([
+  ackOf(2, 7, 0),
+  { kind: 'purged', endOffset: 1 },
+  { kind: 'fromLeader', from: 2, message: acceptedFrom(0)(7) },
+  { kind: 'unfollow', from: 2, session: 7 },
+  { kind: 'peerLost', peer: 2 },
+  { kind: 'alterReply', requestId: 1, result: { kind: 'lost' } },
+  { kind: 'probe' },
+  { kind: 'released' },
+])('a replica without a role ignores a late $kind', (input) => {
+  const { machine } = make(1)
+  expect(machine.step(input)).toMatchObject({ send: [], alter: null })
+  expect(machine.mayWrite(2, { session: 7, baseOffset: 0, lastEpoch: 4 })).toBe(false)
 })

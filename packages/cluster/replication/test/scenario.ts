@@ -84,8 +84,8 @@ export class Scenario {
       this.node(id).log.advanceLogStart(Number(to))
       this.node(id).step({ kind: 'logStart', offset: Number(to) })
     },
-    unfit: ([id = '']) => this.node(id).step({ kind: 'unfit', unfit: true }),
-    fit: ([id = '']) => this.node(id).step({ kind: 'unfit', unfit: false }),
+    unfit: ([id = '']) => this.node(id).step({ kind: 'unfit', unwritable: true }),
+    fit: ([id = '']) => this.node(id).step({ kind: 'unfit', unwritable: false }),
     logs: () => this.reportLogs(),
     status: ([id]) => this.reportStatus(id === undefined ? [...this.nodes.keys()] : ids(id)),
   }
@@ -333,7 +333,7 @@ export class Scenario {
   private crash(id: number, given: Record<string, string>): void {
     const node = this.node(id)
     const kept = given['power'] === 'lost' ? 0 : Infinity
-    this.downLogs.set(id, { log: node.log.reopened(kept), highWatermark: node.machine.highWatermark })
+    this.downLogs.set(id, { log: node.log.reopen(kept), highWatermark: node.machine.highWatermark })
     this.nodes.delete(id)
     this.alters.delete(id)
     for (const link of this.queues.keys()) if (link.split('>').includes(`${id}`)) this.queues.delete(link)
@@ -378,7 +378,7 @@ export class Scenario {
       const leading = [
         `ISR ${machine.isr.join(',')}`,
         machine.enoughReplicas ? 'takes acks=all' : 'refuses acks=all',
-        machine.latestKnown ? 'knows "latest"' : 'does not know "latest" yet',
+        machine.canServeLatest ? 'knows "latest"' : 'does not know "latest" yet',
       ]
       const details = machine.role === 'leader' ? leading : []
       this.lines.push([`${id}: ${machine.role} in epoch ${machine.leaderEpoch}`, ...details].join(', '))

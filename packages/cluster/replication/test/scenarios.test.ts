@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { Scenario } from './scenario.ts'
 
-const FOLDER = join(import.meta.dirname, 'scenarios')
+const DIRECTORY = join(import.meta.dirname, 'scenarios')
 
 /**
  * A transcript has explanations (lines that begin with #) and blocks of commands, a line of four dashes, and what happened. MILLRACE_REWRITE=1
@@ -30,9 +30,9 @@ function title(file: string): string {
 }
 
 describe('replication scenarios', () => {
-  const files = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'))
+  const files = readdirSync(DIRECTORY).filter((name) => name.endsWith('.txt'))
   it.each(files.map((file) => ({ file, title: title(file) })))('$title', ({ file }) => {
-    const path = join(FOLDER, file)
+    const path = join(DIRECTORY, file)
     if (process.env['MILLRACE_REWRITE'] === '1') writeFileSync(path, replay(readFileSync(path, 'utf8')))
     const text = readFileSync(path, 'utf8')
     expect(replay(text)).toBe(text)

@@ -1,8 +1,10 @@
+// The messages between a broker and the active controller, on one connection that the broker opens: BrokerFrame to the controller,
+// ControllerFrame to the broker. Ids have Kafka's text form (22 characters of URL-safe base64).
 import { ControllerAddress } from './hello.ts'
 import {
   bool,
   bytes,
-  choice,
+  enumeration,
   field,
   frame,
   int32,
@@ -26,7 +28,7 @@ export const BrokerListener = proto('BrokerListener', {
 })
 export type BrokerListener = TypeOf<typeof BrokerListener>
 
-export const BrokerFlushMode = choice('BrokerFlushMode', ['fsync', 'pagecache'])
+export const BrokerFlushMode = enumeration('BrokerFlushMode', ['fsync', 'pagecache'])
 
 export const DamagedPartition = proto('DamagedPartition', {
   topicId: field(1, string),
@@ -38,7 +40,7 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   topicId: field(1, string),
   partition: field(2, uint32),
   reason: field(3, string),
-  /** The partition epoch that the broker knows. The controller ignores a report with another epoch. */
+  /** The partition epoch that the broker knows. The controller ignores a report with another epoch, and the broker resends it if it is still true. */
   partitionEpoch: field(4, sint32),
   /**
    * The replica has no log, or an empty one that is not considered complete: as far as the broker knows, nothing was ever written to it.
@@ -86,10 +88,12 @@ export const Register = proto('Register', {
   incarnationId: field(2, string),
   rack: optional(3, string),
   listeners: repeated(4, BrokerListener),
+  /** The log directories that are online. */
   directories: repeated(5, string),
   flushMode: field(6, BrokerFlushMode),
   /** The broker epoch before the restart if the broker stopped cleanly, else -1. */
   previousBrokerEpoch: field(7, sint64),
+  /** Partitions whose logs lost committed records in recovery, or were quarantined. */
   damaged: repeated(8, DamagedPartition),
   /** The last metadata entry that this broker has applied; -1 requests a snapshot. */
   appliedIndex: field(9, sint64),
@@ -99,7 +103,7 @@ export const Register = proto('Register', {
   /** Their paths, in the same order. */
   offlinePaths: repeated(12, string),
   /**
-   * The stamps of the directories that have one. A smaller stamp than the controller knows means that the directory was restored from an
+   * The generations of the directories that have one. A smaller generation than the controller knows means that the directory was restored from an
    * older copy.
    */
   stamps: repeated(13, DirectoryStamp),
@@ -196,9 +200,12 @@ const TierCommit = proto('TierCommit', {
   topicId: field(1, string),
   partition: field(2, uint32),
   leaderEpoch: field(3, sint32),
+  /** Raises the log start offset; a lower value has no effect. */
   startOffset: field(4, sint64),
+  /** Replaces the manifest if its version is the head's plus one. */
   next: optional(
     5,
+    /** A manifest in remote storage, and what it covers. */
     proto('TierManifest', {
       version: field(1, sint64),
       manifest: optional(2, string),
@@ -214,6 +221,7 @@ const TierCommit = proto('TierCommit', {
 export const BrokerFrame = frame('BrokerFrame', {
   register: [1, Register],
   heartbeat: [2, Heartbeat],
+  /** ISR proposals of a leader, for many partitions at a time. */
   alterPartitions: [
     3,
     proto('AlterPartitions', { brokerEpoch: field(1, sint64), items: repeated(2, AlterPartitionItem) }),
@@ -257,18 +265,25 @@ export const BrokerFrame = frame('BrokerFrame', {
 })
 export type BrokerFrame = ReturnType<typeof BrokerFrame.decode>
 
-/** Controller → broker. */
+/** Active controller → broker; `NotLeader` comes from any other controller. */
 export const ControllerFrame = frame('ControllerFrame', {
-  /** This node is not the active controller. The message has the leader that it knows, and the term. */
+  /** This node is not the active controller. The message has the leader that it knows (-1: none), and the term. */
   notLeader: [1, proto('NotLeader', { leaderId: field(1, sint32), term: field(2, sint64) })],
+  /** The registration is committed: the epoch is the index of its entry. */
   registered: [
     2,
     proto('Registered', { brokerEpoch: field(1, sint64), clusterId: field(2, string), term: field(3, sint64) }),
   ],
   registrationRefused: [
     3,
-    proto('RegistrationRefused', { error: field(1, sint32), message: field(2, string), retriable: field(3, bool) }),
+    proto('RegistrationRefused', {
+      /** A Kafka error code. */
+      error: field(1, sint32),
+      message: field(2, string),
+      retriable: field(3, bool),
+    }),
   ],
+  /** Also sent without a heartbeat, when a broker that is shutting down may stop. */
   heartbeatReply: [
     4,
     proto('HeartbeatReply', {
@@ -306,8 +321,16 @@ export const ControllerFrame = frame('ControllerFrame', {
     proto('MetadataRecords', {
       entries: repeated(
         1,
-        proto('MetadataEntry', { index: field(1, uint64), term: field(2, uint64), payload: field(3, bytes) }),
+        /** A committed entry of the metadata log. The payload is a batch of metadata records, see the metadata package. */
+        proto('MetadataEntry', {
+          index: field(1, uint64),
+          term: field(2, uint64),
+          payload: field(3, bytes),
+          /** `payload` is a Zstandard frame. Since protocol 8. */
+          compressed: field(4, bool),
+        }),
       ),
+      /** The index of the last committed entry. */
       committedIndex: field(2, sint64),
       /**
        * The brokers that lost their connection to the controller and are not fenced. Null: no change, or the controller does not send them.
@@ -315,14 +338,17 @@ export const ControllerFrame = frame('ControllerFrame', {
       lost: optional(3, proto('LostBrokers', { brokers: repeated(1, sint32) })),
     }),
   ],
-  /** A snapshot of the metadata at `index`, in chunks, which replaces all metadata. `last` marks the last chunk. */
+  /** A snapshot of the metadata at `index`, in chunks, which replaces all metadata. */
   snapshot: [
     8,
     proto('MetadataSnapshot', {
       index: field(1, uint64),
       term: field(2, uint64),
       data: field(3, bytes),
+      /** Marks the last chunk. */
       last: field(4, bool),
+      /** `data` is a Zstandard frame. Since protocol 8. */
+      compressed: field(5, bool),
     }),
   ],
   producerIds: [

@@ -1,5 +1,6 @@
+// The first message of every connection between nodes, in both directions.
 import {
-  choice,
+  enumeration,
   field,
   optional,
   proto,
@@ -14,8 +15,10 @@ import {
 } from './proto-message.ts'
 
 /** The version of the protocol between nodes. Both sides use the lower one. */
-export const PROTOCOL_VERSION = 7
+export const PROTOCOL_VERSION = 8
 export const OLDEST_PROTOCOL_VERSION = 1
+/** Since this version brokers read compressed entries and snapshots of the metadata. */
+export const COMPRESSED_METADATA_SINCE = 8
 /** Since this version brokers take part in restore points. */
 export const RESTORE_POINTS_SINCE = 7
 /** From this version on controllers commit moves between log directories. */
@@ -28,13 +31,13 @@ export const CONTROLLERS_LEARNED_SINCE = 2
 export const SECURITY_RECORDS_SINCE = 3
 /** Since this version brokers can coordinate share groups and store their state. */
 export const SHARE_GROUPS_SINCE = 4
-/** Since this version nodes can read the records of divided decisions, and controllers can complete such decisions. */
+/** Since this version nodes can read the records of split decisions, and controllers can complete such decisions. */
 export const DIVIDED_DECISIONS_SINCE = 4
 /** Since this version nodes can read the metadata of tiered storage. */
 export const TIERED_STORAGE_SINCE = 5
 
 /** The purpose of a connection between nodes. */
-export const Purpose = choice('Purpose', [
+export const Purpose = enumeration('Purpose', [
   'raft',
   'snapshot',
   'broker',
@@ -42,8 +45,11 @@ export const Purpose = choice('Purpose', [
   'offsets',
   'requests',
   'kafka',
+  /** As `kafka`, with the permissions of a user. Releases that cannot restrict them reject this purpose. */
   'kafkaUser',
+  /** An HTTP byte stream. */
   'http',
+  /** An HTTP byte stream to the console, with a request of a browser whose session is on that node. */
   'console',
 ])
 export type Purpose = TypeOf<typeof Purpose>
@@ -70,19 +76,17 @@ export const HelloUser = proto('HelloUser', {
 })
 export type HelloUser = TypeOf<typeof HelloUser>
 
-/**
- * The first message of every connection, in both directions. The cluster id and the incarnation are checked before any other message is
- * handled. The cluster id is empty if the node does not belong to a cluster yet.
- */
+/** The cluster id and the incarnation are checked before any other message is handled. */
 export const Hello = proto('Hello', {
   purpose: field(1, Purpose),
+  /** Empty if the node does not belong to a cluster yet. */
   clusterId: field(2, string),
   nodeId: field(3, sint32),
   /** The id of the metadata directory for `raft`; for other purposes an id of the process. */
   incarnationId: field(4, string),
   /** -1 if the node is not a registered broker. */
   brokerEpoch: field(5, sint64),
-  /** See `PROTOCOL_VERSION`. */
+  /** The sender's `PROTOCOL_VERSION`. Both sides use the lower one. */
   version: field(6, int32),
   /** raft: this node does not belong to a cluster yet. */
   blank: field(7, bool),
@@ -101,7 +105,10 @@ export const Hello = proto('Hello', {
   user: optional(14, HelloUser),
   /** raft: an entry of the log at which `voters` are in effect. Null from older releases, and if `blank`. */
   votersAt: optional(15, HelloPosition),
-  /** requests: the stream is to be relayed to this broker. A relay echoes it in its response; older releases do not. */
+  /**
+   * requests: the stream is to be relayed to this broker. A relay echoes it in its response; older releases do not. The first frame in each
+   * direction is then the Hello of that end.
+   */
   relayTo: optional(16, sint32),
 })
 export type Hello = TypeOf<typeof Hello>

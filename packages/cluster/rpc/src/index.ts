@@ -1,6 +1,7 @@
 export * from './control.ts'
 export * from './hello.ts'
 export * from './kafka.ts'
+export * from './metadata-compression.ts'
 export * from './offsets.ts'
 export { RpcDecodeError } from './proto-message.ts'
 export type { ProtoFrame, ProtoMessage, TypeOf } from './proto-message.ts'

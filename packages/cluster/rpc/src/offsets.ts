@@ -1,8 +1,11 @@
+// A group coordinator queries the leaders of partitions of which it has no replica. Each connection has one request and its response, and is
+// then closed by the coordinator.
 import { field, proto, repeated, string, type TypeOf, uint32, uint64 } from './proto-message.ts'
 
 export const AskedPartition = proto('AskedPartition', {
   topicId: field(1, string),
   partition: field(2, uint32),
+  /** The offsets that groups have committed. */
   offsets: repeated(3, uint64),
 })
 
@@ -10,7 +13,7 @@ export const AskedPartition = proto('AskedPartition', {
 export const OffsetsQuestion = proto('OffsetsQuestion', { partitions: repeated(1, AskedPartition) })
 export type OffsetsQuestion = TypeOf<typeof OffsetsQuestion>
 
-/** An offset range without records for consumers. */
+/** An offset range without records for consumers: only markers, aborted records and gaps. */
 export const Skip = proto('Skip', { from: field(1, uint64), to: field(2, uint64) })
 
 export const LogBounds = proto('LogBounds', {

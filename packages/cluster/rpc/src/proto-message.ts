@@ -1,3 +1,4 @@
+import { errorMessage } from '@millrace/base'
 import protobuf from 'protobufjs/minimal.js'
 
 const { Reader, Writer } = protobuf
@@ -7,7 +8,7 @@ type Writer = protobuf.Writer
 
 /** How a protobuf scalar or a nested message is read and written. */
 export interface WireType<T> {
-  readonly protoName: string
+  readonly name: string
   readonly wire: 0 | 1 | 2 | 5
   readonly fallback: T
   isFallback(value: T): boolean
@@ -27,7 +28,6 @@ export type ValueOf<F extends Fields> = { readonly [K in keyof F]: F[K] extends 
 
 /** A message of `proto/millrace`: typed objects are encoded as protobuf bytes and back. Unknown fields are skipped. */
 export interface ProtoMessage<T> extends WireType<T> {
-  readonly name: string
   readonly fields: Fields
   encode(value: T): Uint8Array
   /** Throws `RpcDecodeError` if the bytes are not a valid message. Byte fields are slices of `bytes`. */
@@ -42,13 +42,13 @@ export class RpcDecodeError extends Error {
 }
 
 function scalar<T>(
-  protoName: string,
+  name: string,
   wire: 0 | 1 | 2 | 5,
   fallback: T,
   write: (to: Writer, value: T) => void,
   read: (from: Reader) => T,
 ): WireType<T> {
-  return { protoName, wire, fallback, isFallback: (value) => value === fallback, write, read }
+  return { name, wire, fallback, isFallback: (value) => value === fallback, write, read }
 }
 
 function exactNumber(value: unknown): number {
@@ -117,7 +117,7 @@ export const string: WireType<string> = scalar(
 )
 const NO_BYTES = new Uint8Array(0)
 export const bytes: WireType<Uint8Array> = {
-  protoName: 'bytes',
+  name: 'bytes',
   wire: 2,
   fallback: NO_BYTES,
   isFallback: (value) => value.length === 0,
@@ -125,18 +125,19 @@ export const bytes: WireType<Uint8Array> = {
   read: (from) => from.bytes(),
 }
 
+export interface ProtoEnum<Word extends string> extends WireType<Word> {
+  readonly words: readonly Word[]
+}
+
 /** An enum: a fixed set of strings, numbered from 0 in this order. The first one is the default. */
-export function choice<const W extends readonly string[]>(
-  protoName: string,
-  words: W,
-): WireType<W[number]> & { readonly words: W } {
+export function enumeration<const W extends readonly string[]>(name: string, words: W): ProtoEnum<W[number]> {
   const read = (from: Reader): W[number] => {
     const word = words[from.int32()]
-    if (word === undefined) throw new RpcDecodeError(`unknown value of ${protoName}`)
+    if (word === undefined) throw new RpcDecodeError(`unknown value of ${name}`)
     return word
   }
   return {
-    ...scalar<W[number]>(protoName, 0, words[0] as W[number], (to, value) => to.int32(words.indexOf(value)), read),
+    ...scalar<W[number]>(name, 0, words[0] as W[number], (to, value) => to.int32(words.indexOf(value)), read),
     words,
   }
 }
@@ -184,7 +185,6 @@ export function proto<F extends Fields>(name: string, fields: F): ProtoMessage<V
   const message: ProtoMessage<ValueOf<F>> = {
     name,
     fields,
-    protoName: name,
     wire: 2,
     fallback: blank as ValueOf<F>,
     isFallback: () => false,
@@ -203,7 +203,7 @@ export function proto<F extends Fields>(name: string, fields: F): ProtoMessage<V
       write(to, value)
       return to.finish()
     },
-    decode: (raw) => guarded(name, () => readUntil(Reader.create(raw), raw.length)),
+    decode: (raw) => wrapDecodeErrors(name, () => readUntil(Reader.create(raw), raw.length)),
   }
   return message
 }
@@ -230,12 +230,12 @@ function readField(
   value[key] = type.read(from)
 }
 
-function guarded<T>(name: string, read: () => T): T {
+function wrapDecodeErrors<T>(name: string, read: () => T): T {
   try {
     return read()
   } catch (error) {
     if (error instanceof RpcDecodeError) throw error
-    throw new RpcDecodeError(`${name}: ${error instanceof Error ? error.message : String(error)}`)
+    throw new RpcDecodeError(`${name}: ${errorMessage(error)}`)
   }
 }
 
@@ -264,7 +264,7 @@ export function frame<const C extends Cases>(name: string, cases: C): ProtoFrame
       return to.finish()
     },
     decode: (raw) =>
-      guarded(name, () => {
+      wrapDecodeErrors(name, () => {
         const from = Reader.create(raw)
         const head = from.uint32()
         const entry = byTag.get(head >>> 3)
@@ -275,4 +275,15 @@ export function frame<const C extends Cases>(name: string, cases: C): ProtoFrame
         return value as unknown as OneOf<C>
       }),
   }
+}
+
+export type Declaration = ProtoMessage<object> | ProtoFrame<object> | ProtoEnum<string>
+
+/** The messages, frames and enums among the values, and all that they contain, each once. */
+export function declarationsIn(values: readonly unknown[]): Declaration[] {
+  const open = new Set(values.filter((value) => typeof value === 'object') as (Declaration | WireType<unknown>)[])
+  for (const one of open)
+    if ('cases' in one) for (const [, message] of Object.values(one.cases)) open.add(message)
+    else if ('fields' in one) for (const { type } of Object.values(one.fields)) open.add(type)
+  return [...open].filter((one): one is Declaration => 'cases' in one || 'fields' in one || 'words' in one)
 }

@@ -1,13 +1,34 @@
+// The messages between controllers. The control lane has RaftFrame in both directions, on one connection per pair, which usually the node with
+// the lower id opens. The bulk lane has SnapshotFrame.
 import { ControllerAddress } from './hello.ts'
-import { bool, bytes, choice, field, frame, int64, proto, repeated, string, int32, uint64 } from './proto-message.ts'
+import {
+  bool,
+  bytes,
+  enumeration,
+  field,
+  frame,
+  int64,
+  proto,
+  repeated,
+  string,
+  int32,
+  uint64,
+} from './proto-message.ts'
 
-export const RaftEntryKind = choice('RaftEntryKind', ['data', 'noop', 'voters'])
+export const RaftEntryKind = enumeration('RaftEntryKind', [
+  'data',
+  /** The empty entry with which a leader begins its term. */
+  'noop',
+  /** Replaces the voter set; the payload is RaftVoters. */
+  'voters',
+])
 export const RaftEntry = proto('RaftEntry', {
   index: field(1, uint64),
   term: field(2, uint64),
   kind: field(3, RaftEntryKind),
   payload: field(4, bytes),
 })
+/** A node id together with the id of its metadata directory. A node that lost its disk is a different voter. */
 export const RaftVoter = proto('RaftVoter', { id: field(1, int32), directoryId: field(2, string) })
 /** The payload of a `voters` entry. The first one of a cluster also sets the cluster id. */
 export const RaftVoters = proto('RaftVoters', {
@@ -19,11 +40,12 @@ export const RaftVoters = proto('RaftVoters', {
   isStatic: field(4, bool),
 })
 
-/** The header of a snapshot file. */
+/** The header of a snapshot file, which is sent unchanged. */
 export const RaftSnapshotHeader = proto('RaftSnapshotHeader', {
   index: field(1, uint64),
   term: field(2, uint64),
   clusterId: field(3, string),
+  /** The voter set at this index. */
   voters: repeated(4, RaftVoter),
   contentBytes: field(5, uint64),
   addresses: repeated(6, ControllerAddress),
@@ -33,7 +55,9 @@ export type RaftSnapshotHeader = ReturnType<typeof RaftSnapshotHeader.decode>
 
 /** The same messages, with the same fields, as `RaftMessage` in the raft package. */
 export const RaftFrame = frame('RaftFrame', {
+  /** Asks whether the receiver would vote for the sender in this term. It changes nobody's term. */
   preVote: [1, proto('PreVote', { term: field(1, uint64), lastIndex: field(2, uint64), lastTerm: field(3, uint64) })],
+  /** If granted, the term of the pre-vote; otherwise the term of the rejecting node. */
   preVoteReply: [2, proto('PreVoteReply', { term: field(1, uint64), granted: field(2, bool) })],
   vote: [
     3,
@@ -41,10 +65,12 @@ export const RaftFrame = frame('RaftFrame', {
       term: field(1, uint64),
       lastIndex: field(2, uint64),
       lastTerm: field(3, uint64),
+      /** The leader requested this election (leadership transfer). */
       transfer: field(4, bool),
     }),
   ],
   voteReply: [4, proto('VoteReply', { term: field(1, uint64), granted: field(2, bool) })],
+  /** A heartbeat if it has no entries. */
   append: [
     5,
     proto('AppendEntries', {
@@ -53,6 +79,7 @@ export const RaftFrame = frame('RaftFrame', {
       prevTerm: field(3, uint64),
       entries: repeated(4, RaftEntry),
       commitIndex: field(5, uint64),
+      /** Echoed in the response. */
       round: field(6, uint64),
     }),
   ],
@@ -61,14 +88,20 @@ export const RaftFrame = frame('RaftFrame', {
     proto('AppendEntriesReply', {
       term: field(1, uint64),
       success: field(2, bool),
+      /** On success: the last index that matches the leader's log and is on disk. On rejection: an index where the logs may match. */
       index: field(3, uint64),
+      /** On rejection: the term at that index. */
       hintTerm: field(4, uint64),
       round: field(5, uint64),
+      /** On rejection: the rejected `prevIndex`. */
       refusedIndex: field(6, uint64),
+      /** The sender lost durable state: it replicates but is not in the quorum. */
       forgetful: field(7, bool),
+      /** The sender's disk is stalled, slow or full: a leader with the same fault does not transfer leadership to it. */
       stalled: field(8, bool),
     }),
   ],
+  /** The entries that the follower needs were removed: it must fetch this snapshot over the bulk lane. */
   snapshotOffer: [
     7,
     proto('SnapshotOffer', {
@@ -78,6 +111,7 @@ export const RaftFrame = frame('RaftFrame', {
       round: field(4, uint64),
     }),
   ],
+  /** Asks the receiver to start an election at once (leadership transfer). */
   timeoutNow: [8, proto('TimeoutNow', { term: field(1, uint64) })],
   /** Not part of Raft: a member of a cluster sends the cluster id and the first voters to the others. */
   formation: [9, RaftVoters],
@@ -86,6 +120,7 @@ export type RaftFrame = ReturnType<typeof RaftFrame.decode>
 
 /** The transfer of a snapshot in chunks over the bulk lane. It can be resumed from any position. */
 export const SnapshotFrame = frame('SnapshotFrame', {
+  /** Requests the file from this position on. */
   request: [
     1,
     proto('SnapshotRequest', { index: field(1, uint64), term: field(2, uint64), position: field(3, uint64) }),
@@ -100,6 +135,7 @@ export const SnapshotFrame = frame('SnapshotFrame', {
       data: field(5, bytes),
     }),
   ],
+  /** The node no longer has the snapshot. The leader will offer another one. */
   gone: [3, proto('SnapshotGone', { index: field(1, uint64), term: field(2, uint64) })],
 })
 export type SnapshotFrame = ReturnType<typeof SnapshotFrame.decode>

@@ -1,7 +1,8 @@
+// Replication between two brokers. The follower opens one connection per leader, which all its partitions use.
 import {
   bool,
   bytes,
-  choice,
+  enumeration,
   field,
   int32,
   optional,
@@ -15,8 +16,18 @@ import {
   uint64,
 } from './proto-message.ts'
 
-export const RefusedCode = choice('RefusedCode', ['retry', 'fenced', 'notLeader', 'outOfRange'])
+export const RefusedCode = enumeration('RefusedCode', [
+  /** The leader's metadata is behind, or it is not ready yet: the follower retries. */
+  'retry',
+  /** The follower's leader epoch or broker epoch is stale. */
+  'fenced',
+  /** This broker is not the leader of the partition: the follower waits for new metadata. */
+  'notLeader',
+  /** The follower's log cannot be continued: it is replaced by a copy of the leader's. */
+  'outOfRange',
+])
 
+/** Starts a session, with the follower's log end offset and last leader epoch. */
 export const Follow = proto('Follow', {
   topicId: field(1, string),
   partition: field(2, uint32),
@@ -24,12 +35,14 @@ export const Follow = proto('Follow', {
   /** New for every Follow. Messages of other sessions are ignored. */
   session: field(4, uint64),
   endOffset: field(5, uint64),
+  /** The leader epoch of the last batch; -1 for an empty log. */
   lastEpoch: field(6, sint32),
   logStart: field(7, uint64),
   /** The follower wants only the response. Earlier releases send records, too, until its Unfollow arrives. */
   isProbe: field(8, bool),
 })
 export const Unfollow = proto('Unfollow', { session: field(1, uint64) })
+/** Acknowledges the records below `durableEnd`: they are on the follower's disk, or in page-cache mode in its log. */
 export const Ack = proto('Ack', { session: field(1, uint64), durableEnd: field(2, uint64), logStart: field(3, uint64) })
 
 /** Follower → leader: one frame with all messages of a turn, in the order of the lists. */
@@ -45,11 +58,15 @@ export const AcceptedMessage = proto('AcceptedMessage', {
   leaderEpoch: field(2, int32),
   highWatermark: field(3, uint64),
   logStart: field(4, uint64),
-  /** How far the leader's log is purged, if the follower's log ends below that. */
+  /** Below this offset the leader's log may lack tombstones and transaction markers. Only if the follower's log ends below it. */
   purgedEnd: optional(5, uint64),
   /** For an empty follower of a tiered partition: a snapshot of the producers below its log start. */
   producers: optional(6, bytes),
 })
+/**
+ * The follower's log diverges from the leader's. The message has the leader's largest epoch that is not later than the follower's, and the end
+ * offset of that epoch.
+ */
 export const DivergingMessage = proto('DivergingMessage', {
   session: field(1, uint64),
   epoch: field(2, sint32),
@@ -60,9 +77,10 @@ export const DivergingMessage = proto('DivergingMessage', {
 export const RefusedMessage = proto('RefusedMessage', {
   session: field(1, uint64),
   code: field(2, RefusedCode),
-  /** With `outOfRange`: the follower has missed a purge, and must copy the log again from this offset. */
+  /** With `outOfRange`: the follower has missed tombstones or transaction markers, and must copy the log again from this offset. */
   restartAt: optional(3, uint64),
 })
+/** The high watermark or the log start changed, and no Append was sent with them. */
 export const ProgressMessage = proto('ProgressMessage', {
   session: field(1, uint64),
   highWatermark: field(2, uint64),
@@ -74,6 +92,7 @@ export const ProgressMessage = proto('ProgressMessage', {
  */
 export const AppendMessage = proto('AppendMessage', {
   session: field(1, uint64),
+  /** The end of the follower's log. */
   baseOffset: field(2, uint64),
   highWatermark: field(3, uint64),
   logStart: field(4, uint64),

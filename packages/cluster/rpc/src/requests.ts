@@ -1,3 +1,4 @@
+// Transaction coordinators and partition leaders send each other requests of Kafka's protocol.
 import { bytes, field, int32, proto, repeated, string, type TypeOf, uint64 } from './proto-message.ts'
 
 const NamedTopic = proto('NamedTopic', { name: field(1, string), id: field(2, string) })
@@ -7,6 +8,7 @@ export const BrokerRequest = proto('BrokerRequest', {
   requestId: field(1, uint64),
   apiKey: field(2, int32),
   apiVersion: field(3, int32),
+  /** The request without its header. */
   body: field(4, bytes),
   /** The topics that the body names, as the sender knows them. A broker with a different topic of that name cannot respond. */
   topics: repeated(5, NamedTopic),
@@ -14,5 +16,9 @@ export const BrokerRequest = proto('BrokerRequest', {
 export type BrokerRequest = TypeOf<typeof BrokerRequest>
 
 /** The response, in the same version. The body is empty if the broker cannot respond. */
-export const BrokerResponse = proto('BrokerResponse', { requestId: field(1, uint64), body: field(2, bytes) })
+export const BrokerResponse = proto('BrokerResponse', {
+  requestId: field(1, uint64),
+  /** In the same version; empty if the broker cannot respond. */
+  body: field(2, bytes),
+})
 export type BrokerResponse = TypeOf<typeof BrokerResponse>

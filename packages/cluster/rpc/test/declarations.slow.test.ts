@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import { describe, expect, test } from 'vitest'
 import * as rpc from '../src/index.ts'
-import type { ProtoFrame, ProtoMessage } from '../src/index.ts'
+import { declarationsIn, type ProtoEnum, type ProtoFrame, type ProtoMessage } from '../src/proto-message.ts'
 
 /** The .proto files, read by the reference implementation. */
 const FILES = join(import.meta.dirname, '../../../../proto/millrace')
@@ -16,76 +16,15 @@ const space = root.lookup('millrace') as protobuf.Namespace
 
 type Message = ProtoMessage<object>
 type Frame = ProtoFrame<object>
-type Choice = { readonly protoName: string; readonly words: readonly string[] }
+type Choice = ProtoEnum<string>
 
 const isMessage = (one: unknown): one is Message => typeof one === 'object' && one !== null && 'fields' in one
 const isFrame = (one: unknown): one is Frame => typeof one === 'object' && one !== null && 'cases' in one
 const isChoice = (one: unknown): one is Choice => typeof one === 'object' && one !== null && 'words' in one
 
-/** All declared messages, frames and enums. */
-const messages = new Map<string, Message>()
-const frames = new Map<string, Frame>()
-const choices = new Map<string, Choice>()
-function collect(declared: unknown): void {
-  if (isFrame(declared)) {
-    frames.set(declared.name, declared)
-    for (const [, message] of Object.values(declared.cases)) collect(message)
-  } else if (isMessage(declared)) {
-    messages.set(declared.name, declared)
-    for (const { type } of Object.values(declared.fields)) collect(type)
-  } else if (isChoice(declared)) choices.set(declared.protoName, declared)
-}
-for (const declared of Object.values(rpc)) collect(declared)
-
-const upperSnake = (word: string): string => word.replaceAll(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()
-
-describe('our declarations and the .proto files', () => {
-  test('have the same messages and enums', () => {
-    const inFiles = space.nestedArray
-    const types = inFiles.filter((one) => one instanceof protobuf.Type).map(({ name }) => name)
-    const enums = inFiles.filter((one) => one instanceof protobuf.Enum).map(({ name }) => name)
-    // In the service definition `Frame` stands for the messages of the purpose in the hello.
-    const ours = [...messages.keys(), ...frames.keys(), 'Frame']
-    expect(new Set(ours)).toEqual(new Set(types))
-    expect(new Set(choices.keys())).toEqual(new Set(enums))
-  })
-
-  test.each([...messages.keys()])('agree on every field of %s', (name) => {
-    const type = space.lookupType(name)
-    const ours = Object.entries((messages.get(name) as Message).fields).map(([field, { tag, type, rule }]) => [
-      field,
-      { tag, type: type.protoName, rule },
-    ])
-    const theirs = type.fieldsArray.map((field) => [
-      field.name,
-      {
-        tag: field.id,
-        type: field.resolvedType?.name ?? field.type,
-        rule: field.repeated ? 'repeated' : field.options?.['proto3_optional'] === true ? 'optional' : 'single',
-      },
-    ])
-    expect(Object.fromEntries(ours)).toEqual(Object.fromEntries(theirs))
-  })
-
-  test.each([...frames.keys()])('agree on every case of %s', (name) => {
-    const type = space.lookupType(name)
-    const ours = Object.entries((frames.get(name) as Frame).cases).map(([kind, [tag, message]]) => [
-      kind,
-      [tag, message.name],
-    ])
-    expect(type.oneofsArray.length).toBe(1)
-    expect(Object.fromEntries(ours)).toEqual(
-      Object.fromEntries(type.fieldsArray.map((field) => [field.name, [field.id, field.resolvedType?.name]])),
-    )
-  })
-
-  test.each([...choices.keys()])('agree on every word of %s', (name) => {
-    const words = (choices.get(name) as Choice).words
-    expect(Object.fromEntries(words.map((word, number) => [upperSnake(word), number]))).toEqual(
-      space.lookupEnum(name).values,
-    )
-  })
-})
+const declared = declarationsIn(Object.values(rpc))
+const messages = new Map(declared.filter(isMessage).map((one) => [one.name, one]))
+const frames = new Map(declared.filter(isFrame).map((one) => [one.name, one]))
 
 /** Random values of a message, often with numbers at or near the limits of their type. */
 function anyOf(message: Message): fc.Arbitrary<Record<string, unknown>> {
@@ -100,8 +39,8 @@ function anyOf(message: Message): fc.Arbitrary<Record<string, unknown>> {
 function anyValue(type: unknown): fc.Arbitrary<unknown> {
   if (isMessage(type)) return anyOf(type)
   if (isChoice(type)) return fc.constantFrom(...type.words)
-  const { protoName } = type as { protoName: string }
-  switch (protoName) {
+  const { name } = type as { name: string }
+  switch (name) {
     case 'bool':
       return fc.boolean()
     case 'string':
@@ -218,13 +157,14 @@ describe('an invalid frame, or one of a newer release', () => {
     )
   })
 
-  test('is refused if it is cut at any place', () => {
+  test('is refused if it is truncated at any position', () => {
     const frame = rpc.ControllerFrame.encode({
       kind: 'snapshot',
       index: 7,
       term: 3,
       data: bytesOf(1, 2, 3),
       last: true,
+      compressed: false,
     })
     for (let length = 0; length < frame.length; length++)
       expect(() => rpc.ControllerFrame.decode(frame.subarray(0, length)), `${length} bytes`).toThrow(rpc.RpcDecodeError)

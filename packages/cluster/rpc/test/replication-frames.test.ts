@@ -12,7 +12,7 @@ import {
 const ROUNDS = 200
 let seed = 1
 const below = (limit: number): number => (seed = (seed * 48_271) % 0x7f_ff_ff_ff) % limit
-const some = <T>(most: number, make: () => T): T[] => Array.from({ length: below(most + 1) }, make)
+const some = <T>(max: number, make: () => T): T[] => Array.from({ length: below(max + 1) }, make)
 /** Near a power of two, so that every length of a varint occurs. */
 const number = (): number => Math.min(2 ** below(54) - 1 + below(3), Number.MAX_SAFE_INTEGER)
 

@@ -22,7 +22,7 @@ type Read = (path: string) => string
 
 /** The resources available to this process. Only Linux has cgroups. */
 export function ownResources(): Resources {
-  const { memoryBytes, cores } = cgroupLimits(textOf)
+  const { memoryBytes, cores } = cgroupLimits(readText)
   return {
     memoryBytes: memoryBytes !== null && memoryBytes < totalmem() ? memoryBytes : null,
     cores: Math.max(1, Math.min(availableParallelism(), Math.floor(cores ?? Infinity))),
@@ -32,19 +32,21 @@ export function ownResources(): Resources {
 /** Reads the limits of cgroup v1 and v2. A machine can have both, each with some of the controllers. */
 export function cgroupLimits(read: Read): CgroupLimits {
   const numbers = (path: string): number[] => read(path).trim().split(' ').map(Number)
-  const unified = dirsOf('', read)
+  const unified = cgroupDirectories('', read)
   const memory = [
     // Above memory.high the kernel throttles the process until it stalls.
     ...unified.flatMap((dir) => [...numbers(`${dir}/memory.max`), ...numbers(`${dir}/memory.high`)]),
     // This one includes the ancestor cgroups, which a container does not see.
-    ...dirsOf('memory', read).flatMap((dir) => [
+    ...cgroupDirectories('memory', read).flatMap((dir) => [
       Number(/^hierarchical_memory_limit (\d+)/m.exec(read(`${dir}/memory.stat`))?.[1]),
       ...numbers(`${dir}/memory.limit_in_bytes`),
     ]),
   ]
   const quotas = [
     ...unified.map((dir) => numbers(`${dir}/cpu.max`)),
-    ...dirsOf('cpu', read).map((dir) => ['quota', 'period'].flatMap((of) => numbers(`${dir}/cpu.cfs_${of}_us`))),
+    ...cgroupDirectories('cpu', read).map((dir) =>
+      ['quota', 'period'].flatMap((of) => numbers(`${dir}/cpu.cfs_${of}_us`)),
+    ),
   ]
   return { memoryBytes: lowest(memory), cores: lowest(quotas.map(([quota = 0, period = 0]) => quota / period)) }
 }
@@ -56,27 +58,27 @@ function lowest(values: readonly number[]): number | null {
 }
 
 /** The directories of the process's cgroup and its ancestors, for a v1 controller. The empty name stands for v2. */
-function dirsOf(controller: string, read: Read): readonly string[] {
+function cgroupDirectories(controller: string, read: Read): readonly string[] {
   const group = read('/proc/self/cgroup')
     .split('\n')
     .map((line) => /^\d+:([^:]*):(.*)$/.exec(line))
     .find((parts) => parts?.[1]?.split(',').includes(controller))?.[2]
   if (group === undefined) return []
-  return mountsOf(controller, read).flatMap(({ root, at }) => {
+  return findMounts(controller, read).flatMap(({ root, at }) => {
     // A container has its own cgroup, not the root cgroup, at the mount point.
-    const [above, names] = [namesIn(root), namesIn(group)]
+    const [above, names] = [pathSegments(root), pathSegments(group)]
     if (names.includes('..') || above.some((name, depth) => name !== names[depth])) return []
     const below = names.slice(above.length)
     return [at, ...below.map((_, depth) => [at, ...below.slice(0, depth + 1)].join('/'))]
   })
 }
 
-function mountsOf(controller: string, read: Read): readonly { readonly root: string; readonly at: string }[] {
+function findMounts(controller: string, read: Read): readonly { readonly root: string; readonly at: string }[] {
   return read('/proc/self/mountinfo')
     .split('\n')
     .flatMap((line) => {
       const [mount = '', system = ''] = line.split(' - ')
-      const [, , , root = '', at = ''] = mount.split(' ').map(unescaped)
+      const [, , , root = '', at = ''] = mount.split(' ').map(unescapeOctal)
       const [type, , options = ''] = system.split(' ')
       const fits = controller === '' ? type === 'cgroup2' : type === 'cgroup' && options.split(',').includes(controller)
       return fits ? [{ root, at }] : []
@@ -84,15 +86,15 @@ function mountsOf(controller: string, read: Read): readonly { readonly root: str
 }
 
 /** The mount table escapes spaces and backslashes in octal. */
-function unescaped(field: string): string {
+function unescapeOctal(field: string): string {
   return field.replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCodePoint(Number.parseInt(code, 8)))
 }
 
-function namesIn(path: string): readonly string[] {
+function pathSegments(path: string): readonly string[] {
   return path.split('/').filter((name) => name !== '')
 }
 
-function textOf(path: string): string {
+function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {

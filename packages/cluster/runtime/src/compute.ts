@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers'
 import { compress, compressAsync, inflate, inflateAsync, InvalidBatch } from '@millrace/records'
-import { IoError } from '@millrace/base'
+import { errorMessage, IoError } from '@millrace/base'
 import type { Codec, Compute, Done } from '@millrace/base'
 
 /** The default size of Node's thread pool: more concurrent calls would only hold more half-finished output in memory. */
@@ -15,7 +15,7 @@ export class NodeCompute implements Compute {
   private readonly waiting: (() => void)[] = []
 
   inflate(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void {
-    if (codec !== 'gzip' && codec !== 'zstd') return void setImmediate(() => inflateNow(codec, bytes, limit, done))
+    if (codec !== 'gzip' && codec !== 'zstd') return void setImmediate(() => inflateBlocking(codec, bytes, limit, done))
     this.run((ended) =>
       inflateAsync(codec, bytes, limit, (error, inflated) => {
         ended()
@@ -50,7 +50,7 @@ const NOTHING = new Uint8Array(0)
 
 /** Decompresses on this thread, and calls `done` before it returns. */
 // eslint-disable-next-line max-params -- the parameters of `Compute.inflate`
-export function inflateNow(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void {
+export function inflateBlocking(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void {
   let inflated: Uint8Array
   try {
     inflated = inflate(codec, bytes, limit)
@@ -62,8 +62,8 @@ export function inflateNow(codec: Codec, bytes: Uint8Array, limit: number, done:
 }
 
 function failed(codec: Codec, cause: unknown): IoError {
-  const message = cause instanceof Error ? cause.message : String(cause)
-  return new IoError(lacksMemory(cause) ? 'ENOMEM' : 'EIO', codec, message, cause)
+  const message = errorMessage(cause)
+  return new IoError(isOutOfMemory(cause) ? 'ENOMEM' : 'EIO', codec, message, cause)
 }
 
 const NO_MEMORY: ReadonlySet<unknown> = new Set([
@@ -72,8 +72,8 @@ const NO_MEMORY: ReadonlySet<unknown> = new Set([
   'ERR_MEMORY_ALLOCATION_FAILED',
 ])
 
-function lacksMemory(error: unknown): boolean {
+function isOutOfMemory(error: unknown): boolean {
   if (!(error instanceof Error)) return false
   const { code, message, cause } = error as NodeJS.ErrnoException
-  return NO_MEMORY.has(code) || message === 'Array buffer allocation failed' || lacksMemory(cause)
+  return NO_MEMORY.has(code) || message === 'Array buffer allocation failed' || isOutOfMemory(cause)
 }

@@ -1,4 +1,4 @@
-import { IoError } from '@millrace/base'
+import { errorMessage, IoError } from '@millrace/base'
 import type { Done, IoErrorCode } from '@millrace/base'
 
 /** The operating system's error names and the codes of `IoError`. All other names become EOTHER. */
@@ -33,7 +33,7 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
 /** Turns an error of a system call into an {@link IoError} with the matching code. */
 export function ioError(path: string, cause: unknown): IoError {
   if (cause instanceof IoError) return cause
-  const message = cause instanceof Error ? cause.message : String(cause)
+  const message = errorMessage(cause)
   return new IoError(CODES.get(errnoName(cause)) ?? 'EOTHER', path, message, cause)
 }
 

@@ -52,7 +52,7 @@ export function memoryWorld(options: MemoryWorldOptions): World {
     timers: new SystemTimers(clock),
     random: options.random ?? new SeededRandom(`${options.seed ?? 'millrace'}/${options.name}`),
     disk: options.disk ?? new MemoryDisk({ clock }),
-    peers: peersOf(options),
+    peers: createPeers(options),
     streams: options.streams ?? new TcpStreams(),
     openObjectStore: options.openObjectStore ?? openObjectStore,
     raftStore: options.raftStore ?? new MemoryRaftStores(),
@@ -66,6 +66,6 @@ export function memoryWorld(options: MemoryWorldOptions): World {
   }
 }
 
-function peersOf({ name, network }: MemoryWorldOptions): Peers {
+function createPeers({ name, network }: MemoryWorldOptions): Peers {
   return (network ?? new DirectNetwork()).peers(name)
 }

@@ -10,7 +10,6 @@ import { GrpcPeers } from './peers/grpc-peers.ts'
 import { LevelStoreFactory } from './raft-store/level-store-factory.ts'
 import { CryptoRandom } from './random.ts'
 import { TcpStreams } from './streams/tcp-streams.ts'
-import type { TcpOptions } from './streams/tcp-streams.ts'
 import { SystemTimers } from './timers.ts'
 import { NodeTls } from './tls/node-tls.ts'
 
@@ -32,7 +31,6 @@ export interface ProductionOptions {
   readonly logger?: LoggerOptions
   /** Added to the log lines of the network, of the metadata log's store and of a fatal error. `startNode` adds it to all others. */
   readonly node?: number
-  readonly tcp?: TcpOptions
   /** Exits the process and must not return; default: `process.exit`. */
   readonly exit?: (code: number) => never
 }
@@ -50,8 +48,8 @@ export function productionWorld(options: ProductionOptions = {}): World {
     random: new CryptoRandom(),
     disk: new NodeDisk(),
     peers: new GrpcPeers(limited),
-    streams: new TcpStreams(options.tcp),
-    tls: new NodeTls(own, limited, options.tcp),
+    streams: new TcpStreams(),
+    tls: new NodeTls(own, limited),
     openObjectStore,
     raftStore: new LevelStoreFactory({ timers, log: own }),
     compute: new NodeCompute(),

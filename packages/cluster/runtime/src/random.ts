@@ -39,7 +39,7 @@ export class SeededRandom implements Random {
 
   constructor(seed: string) {
     this.seed = seed
-    this.words = wordsOf(seed)
+    this.words = seedState(seed)
   }
 
   uint32(): number {
@@ -102,7 +102,7 @@ function belowLarge(words: Words, n: number): number {
 }
 
 /** Four FNV-1a hashes of the seed with different start values, each mixed by the finaliser of MurmurHash3. */
-function wordsOf(seed: string): Words {
+function seedState(seed: string): Words {
   const words = new Uint32Array(4)
   for (let at = 0; at < 4; at++) {
     let hash = 0x811c9dc5 ^ Math.imul(at, 0x9e3779b9)

@@ -63,7 +63,7 @@ const WINDOWS: System = {
 export const SYSTEMS: Readonly<Record<System['name'], System>> = { linux: LINUX, macos: MACOS, windows: WINDOWS }
 
 /** The system on which this process runs. Another Unix gets the capabilities of macOS, which assume less than those of Linux. */
-export function thisSystem(): System {
+export function currentSystem(): System {
   return process.platform === 'linux' ? LINUX : process.platform === 'win32' ? WINDOWS : MACOS
 }
 

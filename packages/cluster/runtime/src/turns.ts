@@ -9,7 +9,7 @@ export interface Turns {
  * Runs callbacks in a later turn of the event loop, in the order in which they were
  * registered: for in-memory implementations, whose results are ready at once.
  */
-export class LaterTurns implements Turns {
+export class DeferredTurns implements Turns {
   private queue: (() => void)[] = []
 
   /** Runs `task` in a later turn, never inside this call. */

@@ -1,6 +1,7 @@
 import { compress } from '@millrace/records'
 import { expect, test, vi } from 'vitest'
-import { computeContract, inflateNow, NodeCompute, untilReal } from '../src/index.ts'
+import { inflateBlocking, NodeCompute } from '../src/index.ts'
+import { computeContract, untilReal } from './contract/index.ts'
 import { holdTo } from './contracts.ts'
 
 const compute = new NodeCompute()
@@ -30,10 +31,10 @@ test('a lack of memory does not count as invalid data', () => {
     throw new RangeError('Array buffer allocation failed')
   })
   try {
-    inflateNow('snappy', bytes, 10_000, (error) => codes.push(error?.code))
+    inflateBlocking('snappy', bytes, 10_000, (error) => codes.push(error?.code))
   } finally {
     vi.unstubAllGlobals()
   }
-  inflateNow('snappy', bytes.subarray(0, 10), 10_000, (error) => codes.push(error?.code))
+  inflateBlocking('snappy', bytes.subarray(0, 10), 10_000, (error) => codes.push(error?.code))
   expect(codes).toEqual(['ENOMEM', 'EIO'])
 })

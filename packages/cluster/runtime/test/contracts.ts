@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import type { ContractCase } from '../src/index.ts'
+import type { ContractCase } from './contract/index.ts'
 
 /** Runs the cases of a contract as tests. */
 export function holdTo(what: string, cases: readonly ContractCase[]): void {
@@ -13,7 +13,7 @@ export function holdTo(what: string, cases: readonly ContractCase[]): void {
   })
 }
 
-/** An empty folder, and a function that deletes it. */
+/** An empty directory, and a function that deletes it. */
 export function temporaryDirectory(): { readonly path: string; remove(): void } {
   const path = mkdtempSync(join(tmpdir(), 'millrace-runtime-'))
   return { path, remove: () => rmSync(path, { recursive: true }) }

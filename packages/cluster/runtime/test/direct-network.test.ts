@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from 'vitest'
 import type { Listener, PeerHandler, PeerStream } from '@millrace/base'
-import { ask, DirectNetwork, untilReal } from '../src/index.ts'
+import { DirectNetwork } from '../src/index.ts'
+import { awaitCall, untilReal } from './contract/index.ts'
 
 const env = { until: untilReal, end: async () => {} }
 
@@ -34,7 +35,7 @@ beforeEach(async () => {
     far.stream = stream
     return { hello: Buffer.from('b'), handler: far }
   }
-  listener = await ask<Listener>(env, (done) => network.peers('b').listen({ host: 'b', port: 1 }, accept, done))
+  listener = await awaitCall<Listener>(env, (done) => network.peers('b').listen({ host: 'b', port: 1 }, accept, done))
 })
 
 function open(from = 'a'): RecordingHandler {

@@ -2,24 +2,25 @@ import { connect, type Socket } from 'node:net'
 import { type ByteHandler, type Done, type Listener, RateLimitedLog } from '@millrace/base'
 import { TestCa } from '@millrace/test-servers'
 import { afterAll, afterEach, expect, test } from 'vitest'
-import { ask, GrpcPeers, MemoryLogger, NodeTls, SystemClock, untilReal } from '../src/index.ts'
+import { GrpcPeers, MemoryLogger, NodeTls, SystemClock } from '../src/index.ts'
+import { awaitCall, untilReal } from './contract/index.ts'
 import { store, tlsSettings } from './tls/settings.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const at = { host: '127.0.0.1', port: 0 }
-const authority = new TestCa()
-const node = authority.issue('/CN=node')
+const ca = new TestCa()
+const node = ca.issue('/CN=node')
 const sockets: Socket[] = []
 let listener: Listener | null = null
 afterEach(async () => {
   for (const socket of sockets.splice(0)) socket.destroy()
-  if (listener !== null) await ask<void>(env, (done) => (listener as Listener).close(done))
+  if (listener !== null) await awaitCall<void>(env, (done) => (listener as Listener).close(done))
   listener = null
 })
-afterAll(() => authority.remove())
+afterAll(() => ca.remove())
 
 async function listen(start: (done: Done<Listener>) => void): Promise<void> {
-  listener = await ask<Listener>(env, start)
+  listener = await awaitCall<Listener>(env, start)
 }
 
 /** Opens connections that say nothing, and returns how many of them are closed. */
@@ -41,7 +42,7 @@ async function closedOf(count: number): Promise<number> {
 
 test('a listener has 1,000 unfinished handshakes of TLS, and closes one connection for the next', async () => {
   const log = new MemoryLogger()
-  const settings = tlsSettings(store('keystore', 'PEM', node.path), store('truststore', 'PEM', authority.path))
+  const settings = tlsSettings(store('keystore', 'PEM', node.path), store('truststore', 'PEM', ca.path))
   const streams = await new NodeTls(log, new RateLimitedLog(log, new SystemClock())).streams(settings)
   const silent: ByteHandler = { opened: () => {}, data: () => {}, drained: () => {}, closed: () => {} }
   await listen((done) => streams.listen(at, () => silent, done))

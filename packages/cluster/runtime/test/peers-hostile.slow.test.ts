@@ -8,7 +8,8 @@ import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { RateLimitedLog } from '@millrace/base'
 import type { Address, Listener, PeerHandler, PeerStream } from '@millrace/base'
-import { ask, GrpcPeers, MAX_FRAME_BYTES, MemoryLogger, SystemClock, untilReal } from '../src/index.ts'
+import { GrpcPeers, MAX_FRAME_BYTES, MemoryLogger, SystemClock } from '../src/index.ts'
+import { awaitCall, untilReal } from './contract/index.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
@@ -75,11 +76,11 @@ beforeEach(async () => {
     return { hello: Buffer.from('hi'), handler }
   }
   const peers = new GrpcPeers(new RateLimitedLog(log, new SystemClock()))
-  listener = await ask<Listener>(env, (done) => peers.listen(localhost, accept, done))
+  listener = await awaitCall<Listener>(env, (done) => peers.listen(localhost, accept, done))
 })
 afterEach(async () => {
   for (const one of extra) one.destroy()
-  await ask<void>(env, (done) => listener.close(done))
+  await awaitCall<void>(env, (done) => listener.close(done))
 })
 
 const ECHO = ['opened', 'frame still there?']

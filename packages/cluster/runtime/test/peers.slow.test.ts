@@ -1,6 +1,7 @@
 import type { Lane, Peers } from '@millrace/base'
-import { DirectNetwork, GrpcPeers, peersContract, untilReal } from '../src/index.ts'
-import type { PeersEnv } from '../src/index.ts'
+import { DirectNetwork, GrpcPeers } from '../src/index.ts'
+import { peersContract, untilReal } from './contract/index.ts'
+import type { PeersEnv } from './contract/index.ts'
 import { holdTo } from './contracts.ts'
 
 const at = { host: '127.0.0.1', port: 0 }

@@ -4,38 +4,39 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { ACCEPT_DAMAGED_LOG } from '@millrace/base'
 import type { Entry, RaftStore, RaftStoreState, RaftWrite } from '@millrace/base'
-import { ask, LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers, untilReal } from '../src/index.ts'
+import { LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers } from '../src/index.ts'
+import { awaitCall, untilReal } from './contract/index.ts'
 import { temporaryDirectory } from './contracts.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const VOTER = { id: 1, directoryId: 'AAAAAAAAAAAAAAAAAAAAAg' }
 
-let folder: ReturnType<typeof temporaryDirectory>
+let directory: ReturnType<typeof temporaryDirectory>
 let path: string
 let log: MemoryLogger
 
 beforeEach(() => {
-  folder = temporaryDirectory()
-  path = join(folder.path, 'raft')
+  directory = temporaryDirectory()
+  path = join(directory.path, 'raft')
   log = new MemoryLogger()
 })
-afterEach(() => folder.remove())
+afterEach(() => directory.remove())
 
 function open(at = path): Promise<RaftStore> {
   const timers = new SystemTimers(new SystemClock())
-  return ask<RaftStore>(env, (done) => new LevelStoreFactory({ timers, log }).open(at, done))
+  return awaitCall<RaftStore>(env, (done) => new LevelStoreFactory({ timers, log }).open(at, done))
 }
 
 function load(store: RaftStore): Promise<RaftStoreState> {
-  return ask<RaftStoreState>(env, (done) => store.load(done))
+  return awaitCall<RaftStoreState>(env, (done) => store.load(done))
 }
 
 function close(store: RaftStore): Promise<void> {
-  return ask<void>(env, (done) => store.close(done))
+  return awaitCall<void>(env, (done) => store.close(done))
 }
 
 function write(store: RaftStore, change: Omit<RaftWrite, 'token'>): Promise<void> {
-  return ask<void>(env, (done) => store.write({ token: 0, ...change }, done))
+  return awaitCall<void>(env, (done) => store.write({ token: 0, ...change }, done))
 }
 
 function entry(index: number, bytes = 100): Entry {
@@ -73,7 +74,7 @@ function flip(file: string, at: number): void {
 }
 
 async function readAll(store: RaftStore): Promise<number[][]> {
-  const entries = await ask<readonly Entry[]>(env, (done) => store.read(1, 10, 1 << 20, done))
+  const entries = await awaitCall<readonly Entry[]>(env, (done) => store.read(1, 10, 1 << 20, done))
   return entries.map(({ payload }) => [...payload])
 }
 

@@ -24,10 +24,10 @@ it.each([
   ['Too many open files', 'out of file descriptors', 'file descriptors again'],
   ['Cannot allocate memory', 'out of memory', 'memory again'],
 ])('a write waits during a shortage, and is complete after it: %s', async (problem, began, ended) => {
-  const folder = temporaryDirectory()
+  const directory = temporaryDirectory()
   const log = new MemoryLogger()
   const stores = new LevelStoreFactory({ timers: withoutDelays(), log })
-  const path = join(folder.path, 'raft')
+  const path = join(directory.path, 'raft')
   const store = await ask<RaftStore>((done) => stores.open(path, done))
   await ask<void>((done) => store.write({ token: 1, append: [entry(1)] }, done))
   // The next attempt opens the database again, as a new object whose writes succeed.
@@ -35,7 +35,7 @@ it.each([
   let refused = 0
   inner.batch = () => Promise.reject(new Error(`IO error: ${path}/log-1/000003.log: ${problem} ${++refused}`))
   const [written] = await Promise.all([
-    ask<void>((done) => store.write({ token: 2, append: [entry(2), entry(3)] }, done)).then(() => store.waitsForRoom),
+    ask<void>((done) => store.write({ token: 2, append: [entry(2), entry(3)] }, done)).then(() => store.waitsForSpace),
     ask<readonly Entry[]>((done) => store.read(1, 3, 1000, done)),
   ])
   expect([refused, written]).toEqual([1, false])
@@ -44,24 +44,24 @@ it.each([
   const next = await ask<RaftStore>((done) => stores.open(path, done))
   expect(await ask<RaftStoreState>((done) => next.load(done))).toMatchObject({ lastIndex: 3, damage: null })
   await ask<void>((done) => next.close(done))
-  folder.remove()
+  directory.remove()
 })
 
 it('a read waits for a file handle', async () => {
-  const folder = temporaryDirectory()
+  const directory = temporaryDirectory()
   const stores = new LevelStoreFactory({ timers: withoutDelays(), log: new MemoryLogger() })
-  const store = await ask<RaftStore>((done) => stores.open(join(folder.path, 'raft'), done))
+  const store = await ask<RaftStore>((done) => stores.open(join(directory.path, 'raft'), done))
   await ask<void>((done) => store.write({ token: 1, append: [entry(1)] }, done))
   const { log } = store as unknown as { log: { read(): Promise<unknown> } }
   vi.spyOn(log, 'read').mockRejectedValueOnce(new Error('IO error: 000005.ldb: Too many open files'))
   expect(await ask<readonly Entry[]>((done) => store.read(1, 1, 1000, done))).toMatchObject([{ index: 1 }])
   await ask<void>((done) => store.close(done))
-  folder.remove()
+  directory.remove()
 })
 
 it('a store that could not be created on a full disk can be created when there is space', async () => {
-  const folder = temporaryDirectory()
-  const path = join(folder.path, 'raft')
+  const directory = temporaryDirectory()
+  const path = join(directory.path, 'raft')
   const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })
   const open = (): Promise<RaftStore> => ask((done) => stores.open(path, done))
   // The disk becomes full between the first files and `quorum-state`.
@@ -71,5 +71,5 @@ it('a store that could not be created on a full disk can be created when there i
   rmSync(join(path, 'quorum-state.tmp'))
   const store = await open()
   await ask<void>((done) => store.close(done))
-  folder.remove()
+  directory.remove()
 })

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { CryptoRandom, randomContract, SeededRandom, untilReal } from '../src/index.ts'
+import { CryptoRandom, SeededRandom } from '../src/index.ts'
+import { randomContract, untilReal } from './contract/index.ts'
 import type { Random } from '@millrace/base'
 import { holdTo } from './contracts.ts'
 

@@ -1,5 +1,6 @@
-import { MemoryStreams, streamsContract, TcpStreams, untilReal } from '../src/index.ts'
-import type { StreamsEnv } from '../src/index.ts'
+import { MemoryStreams, TcpStreams } from '../src/index.ts'
+import { streamsContract, untilReal } from './contract/index.ts'
+import type { StreamsEnv } from './contract/index.ts'
 import { holdTo } from './contracts.ts'
 
 const at = { host: '127.0.0.1', port: 0 }

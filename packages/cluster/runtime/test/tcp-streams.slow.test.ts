@@ -4,7 +4,8 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ByteHandler, ByteStream, Listener } from '@millrace/base'
-import { ask, TcpStreams, untilReal } from '../src/index.ts'
+import { TcpStreams } from '../src/index.ts'
+import { awaitCall, untilReal } from './contract/index.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
@@ -46,13 +47,13 @@ async function listen(streams: TcpStreams): Promise<void> {
     accepted.push(handler)
     return handler
   }
-  listener = await ask<Listener>(env, (done) => streams.listen(localhost, accept, done))
+  listener = await awaitCall<Listener>(env, (done) => streams.listen(localhost, accept, done))
 }
 
 beforeEach(() => listen(new TcpStreams()))
 afterEach(async () => {
   for (const { stream } of accepted) stream.close()
-  await ask<void>(env, (done) => listener.close(done))
+  await awaitCall<void>(env, (done) => listener.close(done))
 })
 
 function client(options: { allowHalfOpen?: boolean } = {}): Socket {
@@ -116,7 +117,7 @@ test('a closed stream destroys the connection after a while if the client never 
 })
 
 test('connections above the limit are closed at once, and accepted again when others have closed', async () => {
-  await ask<void>(env, (done) => listener.close(done))
+  await awaitCall<void>(env, (done) => listener.close(done))
   await listen(new TcpStreams({ maxConnections: 3 }))
   const sockets = Array.from({ length: 6 }, () => client())
   let closed = 0

@@ -1,8 +1,9 @@
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { SystemClock, SystemTimers, timersContract, untilReal } from '../src/index.ts'
-import type { TimersEnv } from '../src/index.ts'
+import { SystemClock, SystemTimers } from '../src/index.ts'
+import { timersContract, untilReal } from './contract/index.ts'
+import type { TimersEnv } from './contract/index.ts'
 import { holdTo } from './contracts.ts'
 
 async function env(): Promise<TimersEnv> {

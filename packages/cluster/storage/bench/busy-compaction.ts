@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Codec } from '@millrace/base'
 import { encodeBatch } from '@millrace/records'
 import { DEFAULT_LOG_CONFIG, type LogConfig, type PartitionLog } from '../src/index.ts'
-import { ask, benchDirectory, createLogs, SILENT, watchTurns } from './world.ts'
+import { awaitCall, benchDirectory, createLogs, SILENT, watchTurns } from './world.ts'
 
 const [busyMs = 2, batches = 4000, records = 1] = process.argv.slice(2, 5).map(Number)
 const codec = (process.argv[5] ?? 'gzip') as Codec
@@ -24,7 +24,7 @@ for (let batch = 0; batch <= batches; batch++) {
 }
 log.checkpointHighWatermark(log.endOffset)
 while (log.durableEnd < batches * records) await sleep(10)
-await ask<void>((done) => directory.checkpoint(done))
+await awaitCall<void>((done) => directory.checkpoint(done))
 
 const nothing = new Int32Array(new SharedArrayBuffer(4))
 await watchTurns(`compaction of ${(log.sizeBytes / 1e6).toFixed(1)} MB`, async () => {
@@ -34,5 +34,5 @@ await watchTurns(`compaction of ${(log.sizeBytes / 1e6).toFixed(1)} MB`, async (
     await new Promise(setImmediate)
   }
 })
-await ask<void>((done) => directory.close(done))
+await awaitCall<void>((done) => directory.close(done))
 bench.remove()

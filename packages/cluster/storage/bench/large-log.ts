@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeBatch } from '@millrace/records'
 import { encodeEpochs } from '../src/directory/checkpoint-text.ts'
 import { DEFAULT_LOG_CONFIG, type LogConfig, type OpenedLogs, type PartitionLog } from '../src/index.ts'
-import { ask, benchDirectory, createLogs, openDirectory, SILENT, watchTurns } from './world.ts'
+import { awaitCall, benchDirectory, createLogs, openDirectory, SILENT, watchTurns } from './world.ts'
 
 const count = Number(process.argv[2] ?? 50_000)
 const FIRST = 2 ** 33
@@ -22,7 +22,7 @@ const batchOf = (at: number): Uint8Array =>
   })
 
 await createLogs(bench, 1, () => SILENT)
-await ask<void>((done) => bench.directory.close(done))
+await awaitCall<void>((done) => bench.directory.close(done))
 for (const kind of ['log', 'index', 'timeindex']) rmSync(`${nameOf(0)}.${kind}`)
 for (let at = 0; at < count; at++) {
   const timeEntry = Buffer.alloc(12)
@@ -74,16 +74,16 @@ const ENDINGS: Readonly<Record<string, () => Promise<void>>> = {
 }
 
 await watchTurns('open', async () => {
-  log = (await ask<OpenedLogs>((done) => directory.open(done))).logs[0] as PartitionLog
+  log = (await awaitCall<OpenedLogs>((done) => directory.open(done))).logs[0] as PartitionLog
   log.configure(config)
 })
 await watchTurns('roll', () => {
   log.configure({ ...config, segmentBytes: 100 })
   log.append([batchOf(count)], Date.now())
 })
-await watchTurns('fetch', () => ask((done) => log.read(FIRST + (count >> 1), 1 << 20, end, done)))
-await watchTurns('search by time', () => ask((done) => log.offsetForTimestamp(count >> 2, done)))
+await watchTurns('fetch', () => awaitCall((done) => log.read(FIRST + (count >> 1), 1 << 20, end, done)))
+await watchTurns('search by time', () => awaitCall((done) => log.offsetForTimestamp(count >> 2, done)))
 const ending = process.argv[3] ?? 'retain'
 await watchTurns(ending, () => ENDINGS[ending]?.())
-await watchTurns('close', () => ask<void>((done) => directory.close(done)))
+await watchTurns('close', () => awaitCall<void>((done) => directory.close(done)))
 bench.remove()

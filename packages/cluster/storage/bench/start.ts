@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs'
 import { productionWorld } from '@millrace/runtime'
 import { setBaseOffset, recordCount } from '@millrace/records'
 import { DEFAULT_LOG_CONFIG, type OpenedLogs } from '../src/index.ts'
-import { ask, benchBatch, benchDirectory, createLogs, openDirectory, SILENT } from './world.ts'
+import { awaitCall, benchBatch, benchDirectory, createLogs, openDirectory, SILENT } from './world.ts'
 
 const COUNT = Number(process.env['PARTITIONS'] ?? 1000)
 const bench = await benchDirectory('disk')
@@ -19,7 +19,7 @@ for (let i = 0; i < 6; i++)
     if (log.endOffset !== (i + 1) * recordCount(batch, 0)) throw new Error('an append went astray')
   }
 start = performance.now()
-await ask<void>((done) => bench.directory.close(done))
+await awaitCall<void>((done) => bench.directory.close(done))
 process.stdout.write(`closed in ${(performance.now() - start).toFixed(0)} ms\n`)
 
 /** After a clean stop; after the death of an idle process; and after a crash that left no journal, so that every log is checked. */
@@ -29,7 +29,7 @@ for (const kind of ['clean', 'killed', 'checked'] as const) {
   const directory = openDirectory(world, bench.path)
   const cpu = process.cpuUsage()
   start = performance.now()
-  const found = await ask<OpenedLogs>((done) => directory.open(done))
+  const found = await awaitCall<OpenedLogs>((done) => directory.open(done))
   const { user, system } = process.cpuUsage(cpu)
   process.stdout.write(
     `${kind} start of ${found.logs.length} partitions (clean: ${found.clean}): ${(performance.now() - start).toFixed(0)} ms, ${((user + system) / 1e6).toFixed(2)} CPU s\n`,

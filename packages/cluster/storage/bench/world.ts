@@ -30,7 +30,7 @@ export async function benchDirectory(
   const world = kind === 'disk' ? productionWorld({ logger: { level: 'error' } }) : memoryWorld({ name: 'bench' })
   const path = kind === 'disk' ? mkdtempSync(join(process.env['DIR'] ?? '/tmp', 'millrace-bench-')) : '/bench'
   const directory = openDirectory(world, path, options)
-  await ask<OpenedLogs>((done) => directory.open(done))
+  await awaitCall<OpenedLogs>((done) => directory.open(done))
   return { world, path, directory, remove: () => kind === 'disk' && rmSync(path, { recursive: true }) }
 }
 
@@ -44,7 +44,7 @@ export function openDirectory(world: World, path: string, options: Partial<LogDi
   })
 }
 
-export function ask<T>(call: (done: Done<T>) => void): Promise<T> {
+export function awaitCall<T>(call: (done: Done<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => call((error, value) => (error === null ? resolve(value) : reject(error))))
 }
 
@@ -58,7 +58,7 @@ export function createLogs(
 ): Promise<PartitionLog[]> {
   return Promise.all(
     Array.from({ length: count }, (_, partition) =>
-      ask<PartitionLog>((done) =>
+      awaitCall<PartitionLog>((done) =>
         bench.directory.create(
           {
             topic: 'bench',
@@ -85,37 +85,19 @@ export function benchBatch(bytes: number): Uint8Array {
   )
 }
 
-/** Runs and prints wall time, processor time and both per GB. */
-export async function measure(what: string, bytes: number, run: () => Promise<void> | void): Promise<void> {
-  const cpu = process.cpuUsage()
-  const start = performance.now()
-  await run()
-  const seconds = (performance.now() - start) / 1000
-  const { user, system } = process.cpuUsage(cpu)
-  const cpuSeconds = (user + system) / 1e6
-  const gb = bytes / 1e9
-  process.stdout.write(
-    `${what.padEnd(58)} ${(bytes / 1e6 / seconds).toFixed(0).padStart(6)} MB/s  ${(cpuSeconds / gb).toFixed(2).padStart(6)} CPU s per GB\n`,
-  )
-}
-
-export function percentile(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN
-}
-
 /** Runs and prints wall time, and the processor time of this thread: in all, and for the longest turn of the event loop. */
 export async function watchTurns(what: string, run: () => unknown): Promise<void> {
   const cpuMs = (): number => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000
   const [startMs, firstMs] = [performance.now(), cpuMs()]
   let [lastMs, longestMs] = [firstMs, 0]
-  const look = (): void => {
+  const sample = (): void => {
     const nowMs = cpuMs()
     longestMs = Math.max(longestMs, nowMs - lastMs)
     lastMs = nowMs
   }
-  const timer = setInterval(look, 1)
+  const timer = setInterval(sample, 1)
   await run()
-  look()
+  sample()
   clearInterval(timer)
   const [wall, cpu, longest] = [performance.now() - startMs, lastMs - firstMs, longestMs].map((ms) =>
     ms.toFixed(0).padStart(7),

@@ -3,7 +3,7 @@
 import { type Done, overrideLimits } from '@millrace/base'
 import { setBaseOffset } from '@millrace/records'
 import type { PartitionLog } from '../src/index.ts'
-import { ask, benchBatch, benchDirectory, createLogs } from './world.ts'
+import { awaitCall, benchBatch, benchDirectory, createLogs } from './world.ts'
 
 const numbers = (name: string, fallback: string): number[] => (process.env[name] ?? fallback).split(',').map(Number)
 const TOTAL_BYTES = 128 << 20
@@ -35,10 +35,10 @@ async function measure(logCount: number, appendBytes: number): Promise<string> {
   }
   await run(WARM_UP_BYTES)
   // A new log uses the journal until a checkpoint.
-  await ask<void>((done) => journal.checkpoints.next(done))
+  await awaitCall<void>((done) => journal.checkpoints.next(done))
   const [startMs, cpu, written] = [performance.now(), process.cpuUsage(), journal.bytes]
   await run(TOTAL_BYTES)
-  await ask<void>((done) => bench.directory.close(done))
+  await awaitCall<void>((done) => bench.directory.close(done))
   const { user, system } = process.cpuUsage(cpu)
   const speed = (TOTAL_BYTES / 1000 / (performance.now() - startMs)).toFixed(0).padStart(4)
   const copies = (1 + (journal.bytes - written) / TOTAL_BYTES).toFixed(2)

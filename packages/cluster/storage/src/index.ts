@@ -1,6 +1,5 @@
 export { DEFAULT_LOG_CONFIG } from './log/config.ts'
 export { REMOTE_CACHE } from './disk/file-names.ts'
-export type { LargeState } from './log/large-state.ts'
 export { openLogDirectory } from './directory/log-directory.ts'
 export { type RepairOutcome, repairLog, type RepairRequest } from './directory/log-repair.ts'
 export type {
@@ -14,7 +13,9 @@ export type {
   CompactionCounts,
   CompactionSettings,
   TombstoneClock,
+  LargeState,
   LogConfig,
+  LogCopy,
   LogDirectory,
   LogDirectoryOptions,
   LogEvents,
@@ -26,4 +27,3 @@ export type {
   TimestampHit,
   TornLog,
 } from './types.ts'
-export type { LogCopy } from './log-copy-types.ts'

@@ -1,9 +1,5 @@
-import type { Disk, Done, IoError, Uuid } from '@millrace/base'
-import type { CopyOptions, LogCopy } from './log-copy-types.ts'
+import type { Disk, Done, IoError, Steps, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
-import type { CompactedLog } from './log/compacted-log.ts'
-import type { LargeState } from './log/large-state.ts'
-import type { CompactionSettings, LocalRetention, RetentionOptions, RetentionQuery } from './log/retention-types.ts'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
@@ -51,8 +47,6 @@ export interface CompactionCounts {
   readonly waitingSinceMs: number | null
 }
 
-export type { CompactionSettings, TombstoneClock } from './log/retention-types.ts'
-
 export interface LogEvents {
   /** All records below `end` are on disk. Ignore the call if `generation` is not the log's current one. */
   durable(end: number, generation: Generation): void
@@ -81,8 +75,8 @@ export interface LogEvents {
 export interface ReadMemory {
   /** Returns `bytes` bytes that nothing else uses. */
   take(bytes: number): Uint8Array
-  /** With this method, results may be memory of the tail cache. Do not change it, and call `giveBack` once when it is no longer needed. */
-  borrowed?(giveBack: () => void): void
+  /** With this method, results may be memory of the tail cache. Do not change it, and call `release` once when it is no longer needed. */
+  addLoan?(release: () => void): void
 }
 
 /**
@@ -171,7 +165,7 @@ export interface PartitionLog extends CompactedLog {
   readonly snapshots?: { inherit(state: Uint8Array, done: () => void): void } | null
   /**
    * The last truncation is not on disk yet. Until it is, a crash of the process loses all records that were appended since, also those that
-   * were appended with `atOnce`. `LogDirectoryOptions.caughtUp` is called afterwards.
+   * were appended with `writeThrough`. `LogDirectoryOptions.caughtUp` is called afterwards.
    */
   readonly truncating: boolean
   readonly inspection: LogInspection
@@ -184,13 +178,13 @@ export interface PartitionLog extends CompactedLog {
   /**
    * Appends batches whose base offsets and leader epochs are set and continue the log. Begins a new segment if necessary. The first batch
    * of an empty log may begin below the log start, if it contains it. Either appends all batches, or throws `IoError` and leaves the log
-   * unchanged. `nowMs` is wall time. In `fsync` mode the batches may be only in memory until they are durable. With `atOnce` they are in
-   * the page cache when this returns, and survive a crash of the process. Do not change the batches afterwards: the journal may write them
-   * from the same memory.
+   * unchanged. `nowMs` is wall time. In `fsync` mode the batches may be only in memory until they are durable. With `writeThrough` they are in
+   * the page cache when this returns, and survive a crash of the process. The log keeps no view of the batches, so the caller may
+   * reuse their memory.
    */
-  append(batches: readonly Uint8Array[], nowMs: number, atOnce?: boolean): void
-  /** Writes all earlier appends to the page cache, as `atOnce` does. Throws `IoError`. */
-  writeOut(): void
+  append(batches: readonly Uint8Array[], nowMs: number, writeThrough?: boolean): void
+  /** Writes all earlier appends to the page cache, as `writeThrough` does. Throws `IoError`. */
+  writeBuffered(): void
   /** Begins a leader epoch at the log's end. A new leader calls this before its first append. */
   beginEpoch(epoch: number): void
   /**
@@ -200,14 +194,13 @@ export interface PartitionLog extends CompactedLog {
    * none only at `below` or the log's end. The result is in memory from `memory`, and valid as long as that; without it new memory is
    * allocated. Fails with ENOENT below the log start.
    */
-  // oxlint-disable-next-line max-params -- the range, the limit, the callback and the memory.
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null
   /**
    * The same for a reader that stores the batches, such as a follower. Checks the CRC of batches from disk. If one is wrong, the log is
    * quarantined and the read fails.
    */
-  readProven(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
-  /** Like `readProven`, but also below the log start, as long as the log has those segments. */
+  readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
+  /** Like `readVerified`, but also below the log start, as long as the log has those segments. */
   readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
   /**
    * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the directory. Returns null if
@@ -259,6 +252,8 @@ export interface LogInspection {
     /** The start offset of each leader epoch, in increasing order. */
     readonly entries: readonly EpochStart[]
   }
+  /** Throws `BrokenInvariant` if the offsets and segments of a log in service contradict each other. */
+  checkInvariants(): void
 }
 
 /** The result of opening a log directory. */
@@ -367,7 +362,7 @@ export interface LogDirectoryOptions {
   /** How long the disk may take for a call that clients wait for, before it is considered stalled. No limit unless given. */
   readonly stallTimeoutMs?: number
   /** Called when `full` or `stalled` has changed. */
-  readonly roomChanged?: () => void
+  readonly availabilityChanged?: () => void
   /** Called when `overloaded` is no longer true, and when a log is no longer `truncating`. */
   readonly caughtUp?: () => void
   /** Memory for copies of recent appends, from which the tail is read. 32 MiB unless given. */
@@ -391,4 +386,127 @@ export interface LogDirectoryOptions {
   readonly observe?: () => BatchObserver
   /** Returns false for a topic that the cluster does not know. Its directory is moved to `stray/`. */
   readonly known?: (topicId: Uuid, partition: number) => boolean
+}
+
+/** An offset in the log of the leader of `epoch`. It covers no records of later epochs. */
+export interface Mark {
+  readonly epoch: number
+  readonly endOffset: number
+}
+
+/** The content of `purge-checkpoint`. Older releases write no compaction mark. */
+export interface StoredMarks {
+  readonly purge: Mark
+  readonly compaction: Mark | null
+}
+
+/** What replication must know about the records that compaction has removed, here or in the log that this one was copied from. */
+export interface CompactedLog {
+  /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
+  readonly purgedEnd: number
+  /** Records were removed only in favor of later ones below this mark. Without all of those, the log may lack the latest value of a key. */
+  readonly compactionMark: Mark
+  /**
+   * A follower adopts the `purgedEnd` of its leader, with the leader's epoch. Append nothing until `done` is called, which may be within
+   * the call.
+   */
+  adoptPurge(mark: Mark, done: Done<void>): void
+  /** Replaces the `compactionMark` of a follower. Append nothing until `done` is called, which is never within the call. */
+  adoptCompaction(mark: Mark, done: Done<void>): void
+}
+
+/** How a log stores the state of an observer that can be too large for one turn of the event loop, or to be written whole each time. */
+export interface LargeState {
+  /** A full snapshot has at least this size, and not many times more. */
+  readonly minSnapshotBytes: number
+  /** Whether an increment can follow the snapshot that was taken at `offset`. */
+  knowsChangesSince(offset: number): boolean
+  /**
+   * Encodes the state as it is at the first step: all of it, or an increment with the changes since the snapshot at `since`. The log appends between
+   * the steps, and aborts them with `return` before a truncation.
+   */
+  snapshotInSteps(since: number | null): Steps<Uint8Array[]>
+  /** Like `load`. An increment is added to the snapshots that were loaded before it. */
+  loadInSteps(snapshot: { bytes: Uint8Array; endOffset: number; isIncrement: boolean }): Steps<boolean>
+}
+
+/** How much of a log is kept; -1 is unlimited. */
+export interface RetentionLimits {
+  readonly retentionMs: number
+  readonly retentionBytes: number
+}
+
+/** The local retention of a log whose older records are in a remote tier. */
+export interface LocalRetention extends RetentionLimits {
+  /** Only sealed segments are uploaded, so a leader rolls the active one at this age, also if it is idle. */
+  readonly rollMs: number
+  /** Every replica rolls a segment that has records to delete, but not below this age, which prevents a flood of tiny segments. */
+  readonly minRollMs: number
+}
+
+export interface RetentionOptions {
+  /** Corrects a timestamp that was taken while the wall clock was wrong. */
+  readonly correctTimestamp?: ((timestampMs: number) => number) | undefined
+  /** Whether the replica leads. Others keep what their leader has. Default true. */
+  readonly isLeader?: boolean
+  /** A tiered log keeps all records from this offset on. Default 0. */
+  readonly deletableEnd?: number
+  /**
+   * With this function the call returns quickly. If it leaves work, `again` is called in a later turn, and should repeat the call. Without
+   * it the call reads the age of all expired segments itself.
+   */
+  readonly again?: () => void
+}
+
+/** Evaluates retention without deleting anything. */
+export interface RetentionQuery {
+  /** Where the oldest segment file begins. A crash can lower the log start, but not below this offset. */
+  readonly storedStart: number
+  /** Where the log would start if these limits applied to its sealed segments. It returns quickly, so a later call may find more. */
+  expiredEnd(
+    limits: RetentionLimits & Pick<RetentionOptions, 'correctTimestamp'>,
+    highWatermark: number,
+    nowMs: number,
+  ): number
+}
+
+/** Limits for the compaction of a directory's logs. */
+export interface CompactionSettings {
+  /** Reads and writes together; infinity for no limit. */
+  readonly bytesPerSecond: number
+  /** Memory for the keys of the log that is being compacted. */
+  readonly keyMapBytes: number
+  /** The time that decides whether records and tombstones are old enough; without it the wall clock does. */
+  readonly nowMs?: () => number
+  /** What is known about the error of `nowMs`; without it there is none. */
+  readonly tombstoneClock?: () => TombstoneClock
+}
+
+/** Keeps a wrong clock from shortening `delete.retention.ms`. */
+export interface TombstoneClock {
+  /** A delete horizon is permanent, so it is set only while the time is certain. */
+  readonly isCertain: boolean
+  /** Corrects a timestamp that was taken while the wall clock was wrong. */
+  readonly correctTimestamp: (timestampMs: number) => number
+}
+
+/** How a {@link LogCopy} is throttled. */
+export interface CopyOptions {
+  /** Calls `granted` in a later turn, with the number of bytes that may be copied now: from 1 to `wantedBytes`. */
+  acquire(wantedBytes: number, granted: (bytes: number) => void): void
+}
+
+/** The copy of a log in another log directory. Only one of `catchUp` and `finish` may run at a time. */
+export interface LogCopy<Log> {
+  /** The bytes of records that are still to be copied. */
+  readonly missingBytes: number
+  /** Copies and syncs what the source has now. It may be called again after success, and after a shortage other than ENOSPC. */
+  catchUp(done: Done<void>): void
+  /**
+   * Copies the rest after a successful `catchUp`; the source must get no more changes. The result is a log of the target directory that
+   * equals the source and survives a power failure.
+   */
+  finish(highWatermark: number, done: Done<Log>): void
+  /** Stops copying, and removes the files unless they have become a log. */
+  close(): void
 }

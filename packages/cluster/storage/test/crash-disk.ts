@@ -5,7 +5,7 @@ import {
   type File,
   IoError,
   type IoErrorCode,
-  type OpenHow,
+  type OpenMode,
   type Volume,
 } from '@millrace/base'
 import type { SimWorld, TestRandom } from './sim-world.ts'
@@ -186,11 +186,11 @@ export class CrashDisk implements Disk {
     return [...this.tree.keys()].sort()
   }
 
-  open(path: string, how: OpenHow, done: Done<File>): void {
-    this.later(done, () => this.openNow(path, how))
+  open(path: string, how: OpenMode, done: Done<File>): void {
+    this.later(done, () => this.openBlocking(path, how))
   }
 
-  openNow(path: string, how: OpenHow): File {
+  openBlocking(path: string, how: OpenMode): File {
     this.check('open', path)
     let node = this.tree.get(path)
     if (node === 'folder') throw new IoError('EIO', path, 'it is a folder')
@@ -202,7 +202,7 @@ export class CrashDisk implements Disk {
     }
     this.opened++
     const file = new SimFile(this, path, node, how)
-    if (how === 'create') file.truncateNow(0)
+    if (how === 'create') file.truncateBlocking(0)
     if (this.openFilesBlockRenames) this.handles.add(file)
     return file
   }
@@ -239,10 +239,10 @@ export class CrashDisk implements Disk {
   }
 
   rename(from: string, to: string, done: Done<void>): void {
-    this.later(done, () => this.renameNow(from, to))
+    this.later(done, () => this.renameBlocking(from, to))
   }
 
-  renameNow(from: string, to: string): void {
+  renameBlocking(from: string, to: string): void {
     this.check('rename', from)
     if (!this.tree.has(from)) throw new IoError('ENOENT', from, 'no such file')
     if (this.openFilesBlockRenames && this.isOpen((path) => path === to || path.startsWith(`${from}/`)))
@@ -393,12 +393,12 @@ class SimFile implements File {
   readonly path: string
   private readonly disk: CrashDisk
   readonly node: Node
-  private readonly how: OpenHow
+  private readonly how: OpenMode
   private closed = false
   private poisoned: IoError | null = null
 
   // oxlint-disable-next-line max-params -- a constructor that one place calls.
-  constructor(disk: CrashDisk, path: string, node: Node, how: OpenHow) {
+  constructor(disk: CrashDisk, path: string, node: Node, how: OpenMode) {
     this.disk = disk
     this.path = path
     this.node = node
@@ -409,7 +409,7 @@ class SimFile implements File {
     return this.node.size
   }
 
-  appendNow(parts: readonly Uint8Array[]): void {
+  appendBlocking(parts: readonly Uint8Array[]): void {
     this.checkWritable('append')
     let at = this.node.size
     this.node.resize(at + parts.reduce((sum, part) => sum + part.length, 0))
@@ -450,7 +450,7 @@ class SimFile implements File {
     })
   }
 
-  readNow(at: number, into: Uint8Array): number {
+  readBlocking(at: number, into: Uint8Array): number {
     if (this.closed) this.refuse()
     this.disk.check('read', this.path)
     this.disk.reads++
@@ -464,7 +464,7 @@ class SimFile implements File {
     return end - at
   }
 
-  truncateNow(size: number): void {
+  truncateBlocking(size: number): void {
     this.checkWritable('truncate')
     this.node.resize(size)
     this.node.modifiedMs = this.disk.nowMs()

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { Life } from './life.ts'
+import { Scenario } from './scenario.ts'
 
 /** No smaller test shows these faults. Other random numbers or delays, in `sim-world.ts` or `crash-disk.ts`, would make these seeds prove nothing. */
 const FOUND = [
@@ -18,7 +18,7 @@ const FOUND = [
 ]
 
 it.each(FOUND)('a log with random operations and crashes keeps all durable records, seed %i', (seed) => {
-  const life = new Life(seed)
-  life.live(250)
-  expect(life.crashes).toBeGreaterThan(0)
+  const run = new Scenario(seed)
+  run.run(250)
+  expect(run.crashes).toBeGreaterThan(0)
 })

@@ -19,7 +19,7 @@ function stopped(seed: number, clean: boolean): SimWorld {
     )
   opened.world.until(() => reports.durableEnd === 120)
   log.checkpointHighWatermark(100)
-  opened.world.ask<void>((done) => (clean ? opened.directory.close(done) : opened.directory.checkpoint(done)))
+  opened.world.awaitCall<void>((done) => (clean ? opened.directory.close(done) : opened.directory.checkpoint(done)))
   opened.world.kill()
   return opened.world
 }
@@ -29,8 +29,8 @@ function useAll(world: SimWorld, log: PartitionLog): string {
   log.configure(SMALL)
   const steps: (() => unknown)[] = [
     () => readAll(world, log, 700),
-    () => world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(1_700_000_000_030, done)),
-    () => world.ask<TimestampHit | null>((done) => log.maxTimestamp(done)),
+    () => world.awaitCall<TimestampHit | null>((done) => log.offsetForTimestamp(1_700_000_000_030, done)),
+    () => world.awaitCall<TimestampHit | null>((done) => log.maxTimestamp(done)),
     () => log.append([batchAt({ at: log.endOffset, epoch: log.lastEpoch + 1 })], 0),
     () => log.truncate(Math.max(log.logStart, log.endOffset - 15)),
     () => readAll(world, log, 100_000),
@@ -53,8 +53,8 @@ describe('files that were changed at random', () => {
     'give valid batches, an IoError or a quarantined log, and never a crash (clean shutdown: %s)',
     (clean) => {
       const outcomes = new Set<string>()
-      const lacksOutcome = (): boolean => !outcomes.has('quarantined') || outcomes.size < 3
-      for (let seed = 1; seed <= 20 * DEPTH || (lacksOutcome() && seed <= 100); seed++) {
+      const isOutcomeMissing = (): boolean => !outcomes.has('quarantined') || outcomes.size < 3
+      for (let seed = 1; seed <= 20 * DEPTH || (isOutcomeMissing() && seed <= 100); seed++) {
         const random = new TestRandom(seed)
         const { disk } = stopped(seed, clean)
         const files = disk.paths().filter((path) => /\.(log|index|timeindex)$|checkpoint$|metadata$/.test(path))

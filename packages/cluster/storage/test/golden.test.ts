@@ -80,11 +80,11 @@ describe("a log of Apache Kafka's", () => {
         ...times.filter((_, i) => i % 7 === 0),
         ...times.map((t) => t + 1).filter((_, i) => i % 11 === 0),
       ]) {
-        const hit = world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(time, done))
+        const hit = world.awaitCall<TimestampHit | null>((done) => log.offsetForTimestamp(time, done))
         const wanted = records.find(([, at]) => at >= time)
         expect(hit && [hit.offset, hit.timestamp]).toEqual(wanted ?? null)
       }
-      const latest = world.ask<TimestampHit | null>((done) => log.maxTimestamp(done))
+      const latest = world.awaitCall<TimestampHit | null>((done) => log.maxTimestamp(done))
       expect([latest?.timestamp, latest?.leaderEpoch]).toEqual([Math.max(...times), 2])
     }
   })
@@ -104,9 +104,9 @@ describe("a log of Apache Kafka's", () => {
         startOffset: baseOffset(batches[0]!, 0),
         events: new Reports(),
       }
-      const log = world.ask<PartitionLog>((done) => opened.directory.create(request, done))
+      const log = world.awaitCall<PartitionLog>((done) => opened.directory.create(request, done))
       for (const batch of batches) log.append([Uint8Array.from(batch)], world.clock.wallMs())
-      world.ask<void>((done) => opened.directory.close(done))
+      world.awaitCall<void>((done) => opened.directory.close(done))
       for (const kind of ['log', 'index', 'timeindex']) {
         const file = name.replace(/log$/, kind)
         const theirs = readFileSync(join(golden, 'golden-0', file))
@@ -121,7 +121,7 @@ describe("a log of Apache Kafka's", () => {
   it('gets the same checkpoints as from Kafka', () => {
     const world = kafkaWorld(5)
     const opened = openDirectory(world)
-    world.ask<void>((done) => opened.directory.close(done))
+    world.awaitCall<void>((done) => opened.directory.close(done))
     for (const name of [
       'recovery-point-offset-checkpoint',
       'replication-offset-checkpoint',

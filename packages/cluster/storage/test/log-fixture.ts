@@ -99,7 +99,7 @@ export function directoryOf(world: SimWorld, options: Partial<LogDirectoryOption
 
 export function openDirectory(world: SimWorld, options: Partial<LogDirectoryOptions> = {}): Opened {
   const directory = directoryOf(world, options)
-  const found = world.ask<OpenedLogs>((done) => directory.open(done))
+  const found = world.awaitCall<OpenedLogs>((done) => directory.open(done))
   return { world, directory, found }
 }
 
@@ -110,7 +110,7 @@ export function createLog(
 ): { log: PartitionLog; reports: Reports } {
   const reports = new Reports()
   const request = { topic: 'topic', topicId: TOPIC_ID, partition: 0, config, startOffset, events: reports }
-  return { log: world.ask<PartitionLog>((done) => directory.create(request, done)), reports }
+  return { log: world.awaitCall<PartitionLog>((done) => directory.create(request, done)), reports }
 }
 
 /** Reads from a log, and waits for the answer if necessary. */
@@ -122,7 +122,7 @@ export function readLog(
   below = Number.MAX_SAFE_INTEGER,
 ): LogSlice {
   let late: LogSlice | undefined
-  const slice = world.ask<LogSlice>((done) => {
+  const slice = world.awaitCall<LogSlice>((done) => {
     late = log.read(from, maxBytes, below, done) ?? undefined
     if (late !== undefined) done(null, late)
   })

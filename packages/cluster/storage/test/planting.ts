@@ -1,6 +1,9 @@
 // Replaces methods of classes by wrong ones, to see whether a random test finds that.
 type Method = (this: never, ...args: never[]) => unknown
 
+/** `Name` if `T` has such a member. Unlike `keyof`, an indexed access also finds private ones. */
+type Member<T, Name extends string> = (T & Record<string, 'missing'>)[Name] extends 'missing' ? never : Name
+
 const undo: (() => void)[] = []
 
 /** Undoes all replacements. Call it after each test. */
@@ -9,7 +12,11 @@ export function restore(): void {
 }
 
 /** Makes a getter return always the same. */
-export function plantValue(owner: { prototype: object }, name: string, value: unknown): void {
+export function plantValue<T extends object, Name extends string>(
+  owner: { prototype: T },
+  name: Name & NoInfer<Member<T, Name>>,
+  value: unknown,
+): void {
   const right = Object.getOwnPropertyDescriptor(owner.prototype, name)
   if (right?.get === undefined) throw new Error(`there is no getter ${name}`)
   Object.defineProperty(owner.prototype, name, { configurable: true, get: () => value })
@@ -17,9 +24,25 @@ export function plantValue(owner: { prototype: object }, name: string, value: un
 }
 
 /** Replaces a method by the result of `make`, which gets the original one. */
-export function plant(owner: { prototype: object }, name: string, make: (right: Method) => Method): void {
+export function plant<T extends object, Name extends string>(
+  owner: { prototype: T },
+  name: Name & NoInfer<Member<T, Name>>,
+  make: (right: Method) => Method,
+): void {
   const right = Reflect.get(owner.prototype, name) as Method
   if (typeof right !== 'function') throw new Error(`there is no method ${name}`)
   Reflect.set(owner.prototype, name, make(right))
   undo.push(() => Reflect.set(owner.prototype, name, right))
+}
+
+/** Whether one of the first seeds violates an invariant. A `TypeError` only shows that the planted bug no longer fits the code. */
+export function isFound(seeds: number, run: (seed: number) => void): boolean {
+  for (let seed = 1; seed <= seeds; seed++)
+    try {
+      run(seed)
+    } catch (error) {
+      if (error instanceof TypeError) throw error
+      return true
+    }
+  return false
 }

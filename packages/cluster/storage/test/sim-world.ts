@@ -1,7 +1,7 @@
 // A `World` for tests with virtual time, a seeded random generator, and a disk that can lose unsynced data. Callbacks never run within the
 // call.
 import type { Clock, Compute, Done, IoError, Random, Timer, World } from '@millrace/base'
-import { inflateNow, MemoryLogger } from '@millrace/runtime'
+import { inflateBlocking, MemoryLogger } from '@millrace/runtime'
 import { compress } from '@millrace/records'
 import { EventQueue, type Queued } from '@millrace/sim-world'
 import { CrashDisk } from './crash-disk.ts'
@@ -84,7 +84,7 @@ export class SimWorld implements World {
 
   readonly compute: Compute = {
     // oxlint-disable-next-line max-params -- the signature of the interface.
-    inflate: (codec, bytes, limit, done) => void this.timers.after(5, () => inflateNow(codec, bytes, limit, done)),
+    inflate: (codec, bytes, limit, done) => void this.timers.after(5, () => inflateBlocking(codec, bytes, limit, done)),
     compress: (codec, bytes, done) => void this.timers.after(5, () => done(null, compress(codec, bytes))),
   }
 
@@ -130,7 +130,7 @@ export class SimWorld implements World {
   }
 
   /** Runs events until the call has answered. Returns its value, or throws its error. */
-  ask<T>(call: (done: Done<T>) => void): T {
+  awaitCall<T>(call: (done: Done<T>) => void): T {
     const answer: { error?: IoError | null; value?: T } = {}
     call((error, value) => {
       if ('error' in answer) throw new Error('answered twice')
@@ -145,6 +145,6 @@ export class SimWorld implements World {
   /** Kills the process. None of its callbacks run any more. */
   kill(): void {
     this.killed = true
-    this.events.keep(() => false)
+    this.events.retain(() => false)
   }
 }

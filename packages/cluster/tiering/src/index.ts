@@ -2,19 +2,14 @@ export type * from './format/types.ts'
 export * from './format/keys.ts'
 export * from './format/manifest.ts'
 export type { AbortedRange } from './format/segment-index.ts'
-export {
-  decodeSegmentObject,
-  type SegmentFields,
-  type SegmentObject,
-  SegmentObjectWriter,
-} from './format/segment-object.ts'
+export { decodeSegmentObject, SegmentObjectWriter } from './format/segment-object.ts'
 export { ManifestCache } from './read/manifest-cache.ts'
-export { type DutyOwner, DutyRunner, type Perform, type RunningDuty } from './upload/duty-runner.ts'
+export { type JobOwner, JobRunner, type Perform, type RunningJob } from './upload/job-runner.ts'
 export { Inventory } from './upload/inventory.ts'
-export { deletableEnd, type LedPartition, segmentAfter } from './upload/led-partition.ts'
+export { deletableEnd, type LeaderPartition, segmentAfter } from './upload/leader-partition.ts'
 export { createPartitionTier, type PartitionTier } from './upload/partition-tier.ts'
-export type { Duty, OffsetRange, TierRequest } from './upload/task.ts'
-export { purgeDuty, surveyDuty } from './upload/topic-folders.ts'
+export type { Job, TierRequest } from './upload/task.ts'
+export { purgeJob, orphanScanJob } from './upload/topic-prefixes.ts'
 export { RemoteReader } from './read/remote-reader.ts'
 export { pendingSlice } from './read/slices.ts'
 export type { ReadStatus, RemoteLog } from './read/types.ts'
@@ -26,8 +21,8 @@ export * from './restore/adoption.ts'
 export { Bucket, damageIn, mapConcurrently } from './restore/bucket.ts'
 export { readTier } from './restore/tier-reader.ts'
 export { Takeover } from './restore/takeover.ts'
-export { type Extent, inChunks, type SavedLog } from './points/format.ts'
-export { type ListedPoint, POINTS_FOLDER } from './points/keys.ts'
+export { type Extent, type SavedLog } from './points/format.ts'
+export { type ListedPoint, POINTS_PREFIX } from './points/keys.ts'
 export { PackWriter } from './points/pack.ts'
 export {
   checkPoint,

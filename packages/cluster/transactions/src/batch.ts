@@ -50,7 +50,7 @@ export interface AbortedTransaction {
 }
 
 /** The result of checking a batch on the leader. */
-export type ProducerVerdict =
+export type ProducerCheckResult =
   /** The batch is new and must be appended next. */
   | { readonly outcome: 'accepted' }
   /** The same batch was already accepted but is not appended yet. Both share its result. */

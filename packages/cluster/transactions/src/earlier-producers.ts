@@ -12,7 +12,7 @@ const SAMPLES = 10_000
  */
 export function producersBelow(table: ProducerTable, offset: number): ProducerTable {
   const earlier = new ProducerTable()
-  const cutoff = cutoffOf(table, offset)
+  const cutoff = computeCutoff(table, offset)
   for (let from = table.size - 1; from >= 0 && earlier.size < 1.5 * KEPT_PRODUCERS; from--) {
     if (lastWriteBelow(table, from, offset) <= cutoff) continue
     const row = earlier.addBlank(table.double(from, ID))
@@ -26,7 +26,7 @@ export function producersBelow(table: ProducerTable, offset: number): ProducerTa
 }
 
 /** Producers whose last write is not above the result are left out. It comes from a sample, because sorting a million would take too long. */
-function cutoffOf(table: ProducerTable, offset: number): number {
+function computeCutoff(table: ProducerTable, offset: number): number {
   if (table.size <= KEPT_PRODUCERS) return -Infinity
   const step = table.size / SAMPLES
   const sample = new Float64Array(SAMPLES).map((_, at) => lastWriteBelow(table, Math.floor(at * step), offset))

@@ -22,25 +22,25 @@ const REQUEST_BELOW = 100
 export class ProducerIds {
   private next = 0
   private end = 0
-  private spare: { readonly first: number; readonly end: number } | null = null
-  private asked = false
+  private nextBlock: { readonly first: number; readonly end: number } | null = null
+  private isRequested = false
 
-  /** Whether to request a block from the controller. Call `asking` when the request is sent. */
-  get wanted(): boolean {
-    return !this.asked && this.spare === null && this.end - this.next <= REQUEST_BELOW
+  /** Whether to request a block from the controller. Call `markRequested` when the request is sent. */
+  get needsBlock(): boolean {
+    return !this.isRequested && this.nextBlock === null && this.end - this.next <= REQUEST_BELOW
   }
 
   /** A request was sent; `add` or `failed` must follow. */
-  asking(): void {
-    this.asked = true
+  markRequested(): void {
+    this.isRequested = true
   }
 
   /** Adds the ids from `first` to `first + count - 1`. */
   add(first: number, count: number): void {
     assert(first >= 0 && count > 0, `invalid block of producer ids: first ${first}, count ${count}`)
-    assert(this.spare === null, 'received a block of producer ids that was not requested')
-    this.asked = false
-    if (this.next < this.end) this.spare = { first, end: first + count }
+    assert(this.nextBlock === null, 'received a block of producer ids that was not requested')
+    this.isRequested = false
+    if (this.next < this.end) this.nextBlock = { first, end: first + count }
     else {
       this.next = first
       this.end = first + count
@@ -49,16 +49,16 @@ export class ProducerIds {
 
   /** The request failed and can be retried. */
   failed(): void {
-    this.asked = false
+    this.isRequested = false
   }
 
   /** Returns an id that was never used and is at least `from`, or null when there is none. */
   take(from = 0): number | null {
     this.skipTo(from)
-    if (this.next === this.end && this.spare !== null) {
-      this.next = this.spare.first
-      this.end = this.spare.end
-      this.spare = null
+    if (this.next === this.end && this.nextBlock !== null) {
+      this.next = this.nextBlock.first
+      this.end = this.nextBlock.end
+      this.nextBlock = null
       this.skipTo(from)
     }
     return this.next < this.end ? this.next++ : null

@@ -31,6 +31,9 @@ const IN_PAGE = PAGE_ROWS - 1
 const FIRST_CAPACITY = 2
 /** Tables up to this size are never shrunk, because the table of staged batches is filled and cleared all the time. */
 const KEPT_CAPACITY = 16
+/** Shared, because each partition has several empty tables. */
+const NO_DOUBLES = new Float64Array(0)
+const NO_INTEGERS = new Int32Array(0)
 /** The epoch of a producer without any appended batch. */
 export const NO_EPOCH = -1
 
@@ -41,8 +44,8 @@ export const NO_EPOCH = -1
 export class ProducerRows {
   size = 0
   /** Only the first page can have less room than `PAGE_ROWS`, and then it is the only one. */
-  private readonly doubles = [new Float64Array(0)]
-  private readonly integers = [new Int32Array(0)]
+  private readonly doubles = [NO_DOUBLES]
+  private readonly integers = [NO_INTEGERS]
   private capacity = 0
 
   /** The size of the arrays in bytes. */
@@ -51,28 +54,31 @@ export class ProducerRows {
   }
 
   double(row: number, column: number): number {
-    return this.doublesOf(row)[(row & IN_PAGE) * DOUBLES + column] as number
+    return this.doublePage(row)[(row & IN_PAGE) * DOUBLES + column] as number
   }
 
   setDouble(row: number, column: number, value: number): void {
-    this.doublesOf(row)[(row & IN_PAGE) * DOUBLES + column] = value
+    this.doublePage(row)[(row & IN_PAGE) * DOUBLES + column] = value
   }
 
   integer(row: number, column: number): number {
-    return this.integersOf(row)[(row & IN_PAGE) * INTEGERS + column] as number
+    return this.integerPage(row)[(row & IN_PAGE) * INTEGERS + column] as number
   }
 
   setInteger(row: number, column: number, value: number): void {
-    this.integersOf(row)[(row & IN_PAGE) * INTEGERS + column] = value
+    this.integerPage(row)[(row & IN_PAGE) * INTEGERS + column] = value
   }
 
   /** Adds a producer without any batch and returns its row. */
   addBlank(producerId: number): number {
     const row = this.grow()
-    for (let i = 0; i < OFFSETS; i++) this.setDouble(row, i, -1)
-    for (let i = 0; i < SEQUENCES; i++) this.setInteger(row, i, -1)
-    this.setDouble(row, ID, producerId)
-    this.setInteger(row, COUNT, 0)
+    const doubles = this.doublePage(row)
+    const integers = this.integerPage(row)
+    const at = row & IN_PAGE
+    for (let i = 0; i < OFFSETS; i++) doubles[at * DOUBLES + i] = -1
+    for (let i = 0; i < SEQUENCES; i++) integers[at * INTEGERS + i] = -1
+    doubles[at * DOUBLES + ID] = producerId
+    integers[at * INTEGERS + COUNT] = 0
     return row
   }
 
@@ -85,11 +91,11 @@ export class ProducerRows {
   copy(to: number, from: ProducerRows, row: number): void {
     const at = to & IN_PAGE
     const fromAt = row & IN_PAGE
-    const doubles = this.doublesOf(to)
-    const fromDoubles = from.doublesOf(row)
+    const doubles = this.doublePage(to)
+    const fromDoubles = from.doublePage(row)
     for (let i = 0; i < DOUBLES; i++) doubles[at * DOUBLES + i] = fromDoubles[fromAt * DOUBLES + i] as number
-    const integers = this.integersOf(to)
-    const fromIntegers = from.integersOf(row)
+    const integers = this.integerPage(to)
+    const fromIntegers = from.integerPage(row)
     for (let i = 0; i < INTEGERS; i++) integers[at * INTEGERS + i] = fromIntegers[fromAt * INTEGERS + i] as number
   }
 
@@ -198,11 +204,11 @@ export class ProducerRows {
     }
   }
 
-  private doublesOf(row: number): Float64Array {
+  private doublePage(row: number): Float64Array {
     return this.doubles[row >> PAGE_BITS] as Float64Array
   }
 
-  private integersOf(row: number): Int32Array {
+  private integerPage(row: number): Int32Array {
     return this.integers[row >> PAGE_BITS] as Int32Array
   }
 
@@ -219,13 +225,13 @@ export class ProducerRows {
   }
 
   private resizeFirstPage(capacity: number): void {
-    this.doubles[0] = resized(this.doublesOf(0), new Float64Array(capacity * DOUBLES))
-    this.integers[0] = resized(this.integersOf(0), new Int32Array(capacity * INTEGERS))
+    this.doubles[0] = copyInto(this.doublePage(0), new Float64Array(capacity * DOUBLES))
+    this.integers[0] = copyInto(this.integerPage(0), new Int32Array(capacity * INTEGERS))
     this.capacity = capacity
   }
 }
 
-function resized<A extends Float64Array | Int32Array>(from: Float64Array | Int32Array, to: A): A {
+function copyInto<A extends Float64Array | Int32Array>(from: Float64Array | Int32Array, to: A): A {
   to.set(from.length > to.length ? from.subarray(0, to.length) : from)
   return to
 }

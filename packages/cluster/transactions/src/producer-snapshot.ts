@@ -1,6 +1,6 @@
 import { LIMITS, type Steps } from '@millrace/base'
 import { DecodeError } from '@millrace/codec'
-import type { EndedTransactions } from './ended-transactions.ts'
+import type { CompletedTransactions } from './completed-transactions.ts'
 import {
   CHANGED_AT,
   COORDINATOR_EPOCH,
@@ -23,7 +23,7 @@ export type RunningChecksum = (crc: number, bytes: Uint8Array) => number
 /** What a snapshot has. */
 export interface SnapshotTables {
   readonly table: ProducerTable
-  readonly aborted: EndedTransactions
+  readonly aborted: CompletedTransactions
 }
 
 /** A snapshot to load. */
@@ -71,7 +71,7 @@ export function joinSnapshot(parts: readonly Uint8Array[], checksum: Checksum): 
 }
 
 /** The checksum of a whole snapshot, for `decodeSnapshot`. */
-export function checksumAtOnce(bytes: Uint8Array, checksum: Checksum): RunningChecksum {
+export function oneShotChecksum(bytes: Uint8Array, checksum: Checksum): RunningChecksum {
   let crc: number | undefined
   return () => (crc ??= checksum(bytes, COUNT_AT))
 }
@@ -127,11 +127,11 @@ export class SnapshotEncoder {
     for (let row = 0; row < saved.length; row++) {
       if (row % PAGE_ROWS === 0 && !table.isPageChanged(row, since)) row += PAGE_ROWS - 1
       else this.save(row)
-      if (this.hasWorked(1)) yield
+      if (this.shouldYield(1)) yield
     }
     for (let entry = aborted.entryFrom(since); entry < this.abortedEnd; entry = Math.max(entry + 1, aborted.first)) {
       this.writeAborted(entry)
-      if (this.hasWorked(1)) yield
+      if (this.shouldYield(1)) yield
     }
     this.endPart()
     const header = new Uint8Array(HEADER_BYTES)
@@ -141,14 +141,14 @@ export class SnapshotEncoder {
     let crc = checksum(0, header.subarray(COUNT_AT))
     for (const part of parts) {
       crc = checksum(crc, part)
-      if (this.hasWorked(part.length / CHECKED_BYTES_PER_ENTRY)) yield
+      if (this.shouldYield(part.length / CHECKED_BYTES_PER_ENTRY)) yield
     }
     view.setUint32(CHECKSUM_AT, crc)
     return [header, ...parts]
   }
 
   /** Counts work, and returns whether it is enough for a step. */
-  private hasWorked(entries: number): boolean {
+  private shouldYield(entries: number): boolean {
     this.work += entries
     if (this.work < LIMITS.producerStepEntries) return false
     this.work = 0
@@ -225,6 +225,7 @@ export function* decodeSnapshot(
   const { bytes } = source
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const abortedAt = yield* checkFile(source, view, checksum)
+  table.reserve(view.getInt32(COUNT_AT))
   const open = new Set<number>()
   let logTimeMs = -1
   let work = 0
@@ -236,10 +237,10 @@ export function* decodeSnapshot(
   }
   for (let at = abortedAt; at < bytes.length; at += ABORTED_BYTES) {
     aborted.add({
-      producerId: int64(view, at),
-      firstOffset: int64(view, at + 8),
-      lastOffset: int64(view, at + 16),
-      lastStableOffset: int64(view, at + 24),
+      producerId: readInt64(view, at),
+      firstOffset: readInt64(view, at + 8),
+      lastOffset: readInt64(view, at + 16),
+      lastStableOffset: readInt64(view, at + 24),
     })
     if (++work % LIMITS.producerStepEntries === 0) yield
   }
@@ -268,15 +269,15 @@ function* checkFile({ bytes, isIncrement }: SnapshotSource, view: DataView, chec
 
 /** Returns the producer's row. */
 function readEntry(view: DataView, at: number, table: ProducerTable): number {
-  const producerId = int64(view, at)
+  const producerId = readInt64(view, at)
   const epoch = view.getInt16(at + EPOCH_AT)
-  const offset = int64(view, at + OFFSET_AT)
+  const offset = readInt64(view, at + OFFSET_AT)
   const delta = view.getInt32(at + DELTA_AT)
   if (producerId < 0 || epoch < 0 || delta < 0 || offset < -1 || (offset >= 0 && delta > offset))
     throw new DecodeError(
       `invalid entry in the producer snapshot: producer ${producerId}, epoch ${epoch}, offset ${offset}, delta ${delta}`,
     )
-  const timestamp = time(view, at + TIMESTAMP_AT)
+  const timestamp = readTimestamp(view, at + TIMESTAMP_AT)
   const known = table.rowOf(producerId)
   const row = known < 0 ? table.addBlank(producerId) : known
   table.setEpoch(row, epoch)
@@ -286,7 +287,7 @@ function readEntry(view: DataView, at: number, table: ProducerTable): number {
   table.setDouble(row, LAST_WRITE_MS, timestamp)
   table.setDouble(row, LOG_TIME_MS, timestamp)
   table.setInteger(row, COORDINATOR_EPOCH, view.getInt32(at + COORDINATOR_EPOCH_AT))
-  table.setDouble(row, TXN_START_OFFSET, Math.max(-1, int64(view, at + TXN_START_OFFSET_AT)))
+  table.setDouble(row, TXN_START_OFFSET, Math.max(-1, readInt64(view, at + TXN_START_OFFSET_AT)))
   return row
 }
 
@@ -296,18 +297,18 @@ function writeInt64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, value - high * 0x1_0000_0000)
 }
 
-function int64(view: DataView, at: number): number {
-  const value = nearest(view, at)
+function readInt64(view: DataView, at: number): number {
+  const value = readInt64Lossy(view, at)
   if (!Number.isSafeInteger(value)) throw new DecodeError('the producer snapshot contains a number above 2^53')
   return value
 }
 
 /** Clients can set any timestamp. One above 2^53 is stored as -1. */
-function time(view: DataView, at: number): number {
-  const value = nearest(view, at)
+function readTimestamp(view: DataView, at: number): number {
+  const value = readInt64Lossy(view, at)
   return Number.isSafeInteger(value) ? value : -1
 }
 
-function nearest(view: DataView, at: number): number {
+function readInt64Lossy(view: DataView, at: number): number {
   return view.getInt32(at) * 0x1_0000_0000 + view.getUint32(at + 4)
 }

@@ -1,18 +1,18 @@
-import { allSteps, assert, COPIED_IDS, type ErrorCode, LIMITS, type Steps } from '@millrace/base'
+import { runSteps, assert, MIRRORED_PRODUCER_ID_BASE, type ErrorCode, LIMITS, type Steps } from '@millrace/base'
 import type {
   AbortedTransaction,
   AppendedBatch,
   BatchOrigin,
   MarkerBatch,
   ProducerBatch,
-  ProducerVerdict,
+  ProducerCheckResult,
   ProducerView,
 } from './batch.ts'
 import { producersBelow } from './earlier-producers.ts'
-import { EndedTransactions } from './ended-transactions.ts'
-import type { FirstBatches } from './first-batches.ts'
+import { CompletedTransactions } from './completed-transactions.ts'
+import type { UnknownProducers } from './unknown-producers.ts'
 import { OpenTransactions } from './open-transactions.ts'
-import { FEW_PRODUCERS, hasExpired, NOT_DATED, recentOffset } from './producer-ages.ts'
+import { FEW_PRODUCERS, hasExpired, NOT_TIMESTAMPED, recentOffset } from './producer-expiry.ts'
 import {
   CHANGED_AT,
   EPOCH,
@@ -26,7 +26,7 @@ import {
 } from './producer-rows.ts'
 import {
   type Checksum,
-  checksumAtOnce,
+  oneShotChecksum,
   decodeSnapshot,
   joinSnapshot,
   minSnapshotBytes,
@@ -44,7 +44,7 @@ import {
   checkNewProducer,
   hasValidProducer,
   invalidHeader,
-} from './verdict.ts'
+} from './producer-checks.ts'
 
 /**
  * The producers of one partition, as one replica knows them. The state depends only on the log, so it is the same on
@@ -63,7 +63,7 @@ export class ProducerStates {
   private staged = 0
   private undoLog: UndoLog
   private readonly open = new OpenTransactions()
-  private readonly aborted = new EndedTransactions()
+  private readonly aborted = new CompletedTransactions()
   private readonly tables = { table: this.table, aborted: this.aborted }
   /** The snapshot that is being encoded in steps. */
   private encoder: SnapshotEncoder | null = null
@@ -88,7 +88,7 @@ export class ProducerStates {
    */
   static load(bytes: Uint8Array, endOffset: number, checksum: Checksum): ProducerStates {
     const states = new ProducerStates(endOffset)
-    allSteps(states.loadInSteps({ bytes, endOffset, isIncrement: false }, checksumAtOnce(bytes, checksum)))
+    runSteps(states.loadInSteps({ bytes, endOffset, isIncrement: false }, oneShotChecksum(bytes, checksum)))
     return states
   }
 
@@ -119,22 +119,28 @@ export class ProducerStates {
 
   /**
    * Checks a batch on the leader. An accepted batch is taken into account by the following checks. Allocates no memory for accepted
-   * batches. `first` decides where an unknown producer may begin.
+   * batches. `unknownProducers` decides where an unknown producer may begin.
    */
-  check(batch: ProducerBatch, origin: BatchOrigin, first: FirstBatches | null = null): ProducerVerdict {
+  check(
+    batch: ProducerBatch,
+    origin: BatchOrigin,
+    unknownProducers: UnknownProducers | null = null,
+  ): ProducerCheckResult {
     const { producerId } = batch
     if (producerId === -1) return ACCEPTED
     const refusal = invalidHeader(batch, origin)
     if (refusal !== null) return refusal
     let row = this.stagedTable.rowOf(producerId)
     if (row >= 0) {
-      const verdict = checkKnownProducer(this.stagedTable, row, batch, origin, first)
-      if (verdict !== ACCEPTED) return verdict
+      const result = checkKnownProducer(this.stagedTable, row, batch, origin, unknownProducers)
+      if (result !== ACCEPTED) return result
     } else {
       const known = this.table.rowOf(producerId)
-      const verdict =
-        known < 0 ? checkNewProducer(batch, origin, first) : checkKnownProducer(this.table, known, batch, origin, first)
-      if (verdict !== ACCEPTED) return verdict
+      const result =
+        known < 0
+          ? checkNewProducer(batch, origin, unknownProducers)
+          : checkKnownProducer(this.table, known, batch, origin, unknownProducers)
+      if (result !== ACCEPTED) return result
       row = known < 0 ? this.stagedTable.addBlank(producerId) : this.stagedTable.addCopy(this.table, known)
     }
     stage(this.stagedTable, row, batch)
@@ -143,13 +149,13 @@ export class ProducerStates {
   }
 
   /** Whether the log has a batch of the producer whose state is still kept. A marker does not count. */
-  knows(producerId: number): boolean {
+  hasProducer(producerId: number): boolean {
     return this.lastOffset(producerId) !== null
   }
 
   /** The aborted transactions with records or markers in `[from, below)`, in the order of their markers. */
   abortedWithin(from: number, below: number): readonly AbortedTransaction[] {
-    return this.aborted.within(from, below)
+    return this.aborted.overlapping(from, below)
   }
 
   /**
@@ -160,7 +166,7 @@ export class ProducerStates {
     this.aborted.forgetBelow(storedStart)
     if (this.firstOpenOffset >= offset) return
     for (const producerId of this.open.producerIds()) {
-      const isDeleted = producerId >= COPIED_IDS && (this.lastOffset(producerId) ?? offset) < offset
+      const isDeleted = producerId >= MIRRORED_PRODUCER_ID_BASE && (this.lastOffset(producerId) ?? offset) < offset
       if (!isDeleted || this.stagedTable.rowOf(producerId) >= 0) continue
       this.open.end(producerId)
       this.forget(this.table.rowOf(producerId))
@@ -185,7 +191,7 @@ export class ProducerStates {
    * Records a batch that was appended to the log. Followers call it without `check`. `writtenMs` is the time of the
    * write; without it the next `expire` timestamps it.
    */
-  appended(batch: AppendedBatch, writtenMs = NOT_DATED): void {
+  appended(batch: AppendedBatch, writtenMs = NOT_TIMESTAMPED): void {
     const { producerId } = batch
     if (!hasValidProducer(batch)) return
     assert(
@@ -203,7 +209,7 @@ export class ProducerStates {
     this.table.setDouble(row, LAST_WRITE_MS, writtenMs)
     this.table.setDouble(row, LOG_TIME_MS, this.staged > 0 ? Infinity : this.logTimeMs)
     if (this.staged > 0 && --this.staged === 0) this.stagedTable.clear()
-    if (batch.control) this.ended(batch, firstOffset)
+    if (batch.control) this.completeTransaction(batch, firstOffset)
     else if (batch.transactional && firstOffset < 0) this.open.begin(producerId, batch.baseOffset)
   }
 
@@ -263,12 +269,12 @@ export class ProducerStates {
    * (producer.id.expiration.ms). Returns their number. It visits every producer, so call it only every few minutes.
    * `nowMs` must never jump.
    */
-  expire(nowMs: number, expirationMs: number, first: FirstBatches | null = null): number {
-    return allSteps(this.expireInSteps(nowMs, expirationMs, first))
+  expire(nowMs: number, expirationMs: number, unknownProducers: UnknownProducers | null = null): number {
+    return runSteps(this.expireInSteps(nowMs, expirationMs, unknownProducers))
   }
 
   /** Like `expire`. Between its steps the state may change in any way. */
-  *expireInSteps(nowMs: number, expirationMs: number, first: FirstBatches | null = null): Steps<number> {
+  *expireInSteps(nowMs: number, expirationMs: number, unknownProducers: UnknownProducers | null = null): Steps<number> {
     const { table } = this
     this.logTimeMs = Math.min(this.logTimeMs, nowMs)
     const { isRestored, logTimeMs, recentFrom } = this
@@ -279,7 +285,7 @@ export class ProducerStates {
     for (let row = table.size - 1; row >= 0; row = Math.min(row, table.size) - 1) {
       lowestRecent = Math.min(lowestRecent, recentOffset(table, row, expiry))
       if (hasExpired(table, row, expiry) && this.isIdle(row)) {
-        first?.expired(table.double(row, ID))
+        unknownProducers?.expired(table.double(row, ID))
         this.forget(row)
         expired++
       }
@@ -310,13 +316,13 @@ export class ProducerStates {
    * Accepted batches that are not appended are left out.
    */
   snapshot(checksum: Checksum): Uint8Array {
-    return joinSnapshot(allSteps(new SnapshotEncoder(this.tables, null).encode(() => 0)), checksum)
+    return joinSnapshot(runSteps(new SnapshotEncoder(this.tables, null).encode(() => 0)), checksum)
   }
 
   /** A snapshot for a log that starts at `offset`: see {@link producersBelow}. */
   snapshotBelow(offset: number, checksum: Checksum): Uint8Array {
-    const tables = { table: producersBelow(this.table, offset), aborted: new EndedTransactions() }
-    return joinSnapshot(allSteps(new SnapshotEncoder(tables, null).encode(() => 0)), checksum)
+    const tables = { table: producersBelow(this.table, offset), aborted: new CompletedTransactions() }
+    return joinSnapshot(runSteps(new SnapshotEncoder(tables, null).encode(() => 0)), checksum)
   }
 
   /** A snapshot has at least this size, and at most six times as much. */
@@ -370,7 +376,7 @@ export class ProducerStates {
   }
 
   /** The producer has no open transaction any more. */
-  private ended({ producerId, baseOffset, aborts }: AppendedBatch, firstOffset: number): void {
+  private completeTransaction({ producerId, baseOffset, aborts }: AppendedBatch, firstOffset: number): void {
     if (firstOffset < 0) return
     this.open.end(producerId)
     if (!aborts) return

@@ -3,6 +3,10 @@ import { CHANGED_AT, ID, PAGE_ROWS, ProducerRows } from './producer-rows.ts'
 const NONE = -1
 /** The index of a table up to this size is never made smaller. */
 const KEPT_LENGTH = 64
+/** Per removed row. A snapshot has up to six entries for a producer, and each reserves a bucket. */
+const MAX_FREED_BUCKETS = 6
+/** Ids that differ only in this many low bits are neighbors. */
+const NEIGHBOR_BITS = 6
 
 /**
  * Producer rows with an index by producer id. The index is a hash table with one bucket per row, which grows and shrinks by one bucket at a time
@@ -26,6 +30,14 @@ export class ProducerTable extends ProducerRows {
     let row = this.heads[this.bucketOf(producerId)] as number
     while (row !== NONE && this.double(row, ID) !== producerId) row = this.next[row] as number
     return row
+  }
+
+  /** Gives an empty table the buckets for this many rows, so that adding them moves none. Removals free those that stay unused. */
+  reserve(rows: number): void {
+    if (this.size > 0 || rows <= this.next.length) return
+    this.resizeIndex(2 ** Math.ceil(Math.log2(rows)))
+    this.heads.fill(NONE, 0, rows)
+    this.buckets = rows
   }
 
   override addBlank(producerId: number): number {
@@ -63,8 +75,9 @@ export class ProducerTable extends ProducerRows {
       this.link(row)
     }
     this.shrink(last)
-    if (this.buckets > 1) this.relink(--this.buckets)
-    if (this.next.length > Math.max(KEPT_LENGTH, 4 * last)) this.resizeIndex(this.next.length / 2)
+    const buckets = Math.max(1, last, this.buckets - MAX_FREED_BUCKETS)
+    while (this.buckets > buckets) this.relink(--this.buckets)
+    if (this.next.length > Math.max(KEPT_LENGTH, 4 * buckets)) this.resizeIndex(this.next.length / 2)
   }
 
   clear(): void {
@@ -76,21 +89,22 @@ export class ProducerTable extends ProducerRows {
 
   private added(row: number): number {
     if (row === this.next.length) this.resizeIndex(2 * row)
-    if (row > 0) {
+    if (row === this.buckets) {
       // The new bucket takes its rows from the one whose number lacks the highest bit.
       const bucket = this.buckets++
       this.heads[bucket] = NONE
-      this.relink(bucket - 2 ** (31 - Math.clz32(bucket)))
+      this.relink(bucket - (1 << (31 - Math.clz32(bucket))))
     }
     this.link(row)
     return row
   }
 
+  /** Producer ids are assigned in sequence. Neighbors get adjacent buckets, so that loading millions does not miss the CPU's cache for each one. */
   private bucketOf(producerId: number): number {
-    let hash = Math.imul(producerId ^ (producerId / 0x1_0000_0000), 0x9e3779b1)
+    let hash = Math.imul((producerId >>> NEIGHBOR_BITS) ^ (producerId / 0x1_0000_0000), 0x9e3779b1)
     hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)
     const mask = -1 >>> Math.clz32(this.buckets)
-    const bucket = (hash ^ (hash >>> 13)) & mask
+    const bucket = ((hash ^ (hash >>> 13)) + (producerId & ((1 << NEIGHBOR_BITS) - 1))) & mask
     return bucket < this.buckets ? bucket : bucket & (mask >>> 1)
   }
 

@@ -1,7 +1,7 @@
 import type { AppendedBatch, ProducerBatch } from './batch.ts'
 import { COORDINATOR_EPOCH, LAST_TIMESTAMP, type ProducerRows, TXN_START_OFFSET } from './producer-rows.ts'
 import { lastSequence } from './sequence.ts'
-import { NOT_APPENDED } from './verdict.ts'
+import { NOT_APPENDED } from './producer-checks.ts'
 
 /** Applies an accepted batch as far as the next check needs it. */
 export function stage(rows: ProducerRows, row: number, batch: ProducerBatch): void {

@@ -178,11 +178,11 @@ describe('a transactional id', () => {
 
   test.each(['the same coordinator', 'another one'])(
     'goes on with its next producer id before the markers of the old one are written, on %s',
-    (place) => {
+    (location) => {
       const { coordinator, last } = usedUp()
       coordinator.add(last)
       const next = coordinator.end(last, true)
-      if (place === 'another one') coordinator.failOver()
+      if (location === 'another one') coordinator.failOver()
       expect(coordinator.end(next, true).error).toBe(CONCURRENT_TRANSACTIONS)
       expect(coordinator.init(next).error).toBe(CONCURRENT_TRANSACTIONS)
       expect(coordinator.verify(next).error).toBe(CONCURRENT_TRANSACTIONS)
@@ -222,9 +222,9 @@ describe('a transactional id', () => {
 })
 
 // Each answer can get lost, and each repetition can reach another coordinator.
-describe.each(['the same coordinator', 'another one'])('a producer that repeats a request at %s', (place) => {
+describe.each(['the same coordinator', 'another one'])('a producer that repeats a request at %s', (location) => {
   const moved = (coordinator: Coordinator): Coordinator => {
-    if (place === 'another one') coordinator.failOver()
+    if (location === 'another one') coordinator.failOver()
     return coordinator
   }
 

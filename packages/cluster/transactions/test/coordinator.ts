@@ -48,7 +48,7 @@ export class Coordinator {
     return this.nowMs + this.wrongMs
   }
 
-  /** Like a broker that doubts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
+  /** Like a broker that distrusts its wall clock, this takes timestamps from the later time, and expires by the earlier one. */
   private get latestMs(): number {
     return Math.max(this.nowMs, this.wallMs)
   }
@@ -157,6 +157,7 @@ export class Coordinator {
   }
 
   private done({ records, responses }: Decision): void {
+    this.machine.checkInvariants?.()
     this.written += records.length
     for (const record of records) this.log.set(Buffer.from(record.key).toString('latin1'), record)
     for (const { reply, response } of responses) (reply as (response: unknown) => void)(response)

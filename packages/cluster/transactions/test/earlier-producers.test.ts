@@ -31,5 +31,5 @@ test('of very many producers, those that wrote last below the offset are kept', 
   for (let id = 0; id < 30_000; id++) states.appended(batch({ producerId: id, baseOffset: id }))
   const kept = below(states, 25_000)
   expect(Math.round(kept.size / 100)).toBe(100)
-  expect([14_000, 16_000, 24_999, 25_000].map((id) => kept.knows(id))).toEqual([false, true, true, false])
+  expect([14_000, 16_000, 24_999, 25_000].map((id) => kept.hasProducer(id))).toEqual([false, true, true, false])
 })

@@ -6,7 +6,7 @@ import { ErrorCode } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import { expect, test } from 'vitest'
 import { ProducerStates } from '../src/index.ts'
-import type { ProducerVerdict } from '../src/index.ts'
+import type { ProducerCheckResult } from '../src/index.ts'
 import { batch } from './batches.ts'
 
 interface Asked {
@@ -41,7 +41,7 @@ function recorded(): Asked[] {
 }
 
 /** The result in the format of the file: error code and base offset. */
-function answered(verdict: ProducerVerdict, baseOffset: number): string {
+function answered(verdict: ProducerCheckResult, baseOffset: number): string {
   if (verdict.outcome === 'refused') return `${verdict.error} -1`
   return `${ErrorCode.NONE} ${verdict.outcome === 'duplicate' ? verdict.baseOffset : baseOffset}`
 }

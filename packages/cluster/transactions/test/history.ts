@@ -4,7 +4,7 @@ import type {
   BatchOrigin,
   ProducedBatch,
   ProducerBatch,
-  ProducerVerdict,
+  ProducerCheckResult,
   ProducerView,
 } from '../src/index.ts'
 
@@ -130,7 +130,7 @@ function toView(one: AppendedBatch): ProducedBatch {
 }
 
 /** The part of a verdict that the model knows. */
-export function judged(verdict: ProducerVerdict): Judged {
+export function judged(verdict: ProducerCheckResult): Judged {
   switch (verdict.outcome) {
     case 'refused':
       return { outcome: 'refused', error: verdict.error }

@@ -1,7 +1,7 @@
 import { overrideLimits } from '@millrace/base'
 import { continueCrc32c, crc32c } from '@millrace/records'
-import { describe, expect, test } from 'vitest'
-import { type AbortedTransaction, EndedTransactions, ProducerStates } from '../src/index.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { type AbortedTransaction, CompletedTransactions, ProducerStates } from '../src/index.ts'
 import { ID } from '../src/producer-rows.ts'
 import { ProducerTable } from '../src/producer-table.ts'
 import { batch } from './batches.ts'
@@ -33,8 +33,9 @@ function sizeAfter(states: ProducerStates, minutes: number): number {
   return states.size
 }
 
-test('the table finds each of its producers while it grows and shrinks by pages', () => {
+test.each([0, 2000, 18_000])('a table for %i rows finds each producer while it grows and shrinks', (reserved) => {
   const [table, ids, below] = [new ProducerTable(), new Set<number>(), dice()]
+  table.reserve(reserved)
   for (const size of [3000, 400, 1100, 0, 10]) {
     while (ids.size < size) {
       const id = below(5000) * 2 ** below(40)
@@ -50,10 +51,19 @@ test('the table finds each of its producers while it grows and shrinks by pages'
     }
     expect([...ids].filter((id) => table.double(table.rowOf(id), ID) !== id)).toEqual([])
   }
+  expect(table.bytes).toBeLessThan(10_000)
+})
+
+test('a table with reserved buckets moves no row while it is filled', () => {
+  const table = new ProducerTable()
+  table.reserve(1000)
+  const reads = vi.spyOn(table, 'double')
+  for (let id = 0; id < 1000; id++) table.addBlank(id)
+  expect(reads.mock.calls.length).toBe(1000)
 })
 
 test('ended transactions in pages give the same answers as a list', () => {
-  const [ended, below] = [new EndedTransactions(), dice()]
+  const [ended, below] = [new CompletedTransactions(), dice()]
   let list: AbortedTransaction[] = []
   let end = 1000
   for (let round = 0; round < 40; round++) {
@@ -68,7 +78,7 @@ test('ended transactions in pages give the same answers as a list', () => {
     list = list.filter(({ lastOffset }) => lastOffset < offset === (round % 2 === 0))
     const from = end - below(3000)
     const expected = list.filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < from + 9)
-    expect(ended.within(from, from + 9)).toEqual(expected)
+    expect(ended.overlapping(from, from + 9)).toEqual(expected)
     expect(ended.lowestFirstOffset()).toBe(Math.min(...list.map(({ firstOffset }) => firstOffset)))
   }
 })

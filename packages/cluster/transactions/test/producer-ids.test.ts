@@ -15,25 +15,25 @@ describe('the producer ids of a broker', () => {
 
   test('are requested before the block is used up, one block at a time', () => {
     const ids = new ProducerIds()
-    expect(ids.wanted).toBe(true)
-    ids.asking()
-    expect(ids.wanted).toBe(false)
+    expect(ids.needsBlock).toBe(true)
+    ids.markRequested()
+    expect(ids.needsBlock).toBe(false)
     ids.add(0, 1000)
-    expect(ids.wanted).toBe(false)
+    expect(ids.needsBlock).toBe(false)
     for (let i = 0; i < 900; i++) ids.take()
-    expect(ids.wanted).toBe(true)
-    ids.asking()
+    expect(ids.needsBlock).toBe(true)
+    ids.markRequested()
     ids.add(7000, 1000)
-    expect(ids.wanted).toBe(false)
+    expect(ids.needsBlock).toBe(false)
     const rest = Array.from({ length: 101 }, () => ids.take())
     expect(rest.slice(-2)).toEqual([999, 7000])
   })
 
   test('are requested again when the controller returned none', () => {
     const ids = new ProducerIds()
-    ids.asking()
+    ids.markRequested()
     ids.failed()
-    expect(ids.wanted).toBe(true)
+    expect(ids.needsBlock).toBe(true)
   })
 
   test('are not replaced by a block that was not requested', () => {

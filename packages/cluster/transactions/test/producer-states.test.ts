@@ -3,7 +3,7 @@ import { crc32c } from '@millrace/records'
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ProducerStates } from '../src/index.ts'
-import type { AppendedBatch, ProducerVerdict } from '../src/index.ts'
+import type { AppendedBatch, ProducerCheckResult } from '../src/index.ts'
 import { batch, marker } from './batches.ts'
 
 const LAST_SEQUENCE = 2 ** 31 - 1
@@ -21,7 +21,7 @@ function following(batches: readonly Partial<AppendedBatch>[]): ProducerStates {
   return states
 }
 
-function error(verdict: ProducerVerdict): number {
+function error(verdict: ProducerCheckResult): number {
   return verdict.outcome === 'refused' ? verdict.error : -1000
 }
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { allSteps, type Steps } from '@millrace/base'
+import { runSteps, type Steps } from '@millrace/base'
 import { continueCrc32c, crc32c } from '@millrace/records'
 import * as fc from 'fast-check'
 import { ProducerStates } from '../src/index.ts'
@@ -175,7 +175,7 @@ export class TwoReplicas {
     this.encoding = null
     this.chain = [...(isIncrement ? this.chain : []), { bytes: Buffer.concat(next.value), endOffset, isIncrement }]
     const loaded = new ProducerStates()
-    for (const source of this.chain) allSteps(loaded.loadInSteps(source, continueCrc32c))
+    for (const source of this.chain) runSteps(loaded.loadInSteps(source, continueCrc32c))
     const content = contentOf(loaded)
     // An increment does not say who has expired, just like the log.
     if (this.expired && isIncrement) assert.deepEqual(content.transactions, expected.transactions)

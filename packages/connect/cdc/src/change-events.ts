@@ -9,13 +9,12 @@ import type {
   SourceRecord,
 } from '@millrace/connect'
 import { ColumnRules, isRule } from './column-rules.ts'
-import type { EventConfig } from './config.ts'
+import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
 import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
-import { filterOf, type Pattern, patternOf, topicName } from './names.ts'
+import { createFilter, type Pattern, compilePattern, topicName } from './names.ts'
 import { SignalTable } from './signals.ts'
-import { SELECT_OVERRIDES } from './snapshots.ts'
-import { TableEvents } from './table-events.ts'
+import { TableEvents, type EventSettings, Clock } from './table-events.ts'
 import { Transactions, type TransactionStart } from './transactions.ts'
 import type { Column, Row, Table } from './types.ts'
 
@@ -28,20 +27,6 @@ export interface EventOptions {
   readonly log: Logger
   /** Decides whether a change that cannot be converted is skipped. Without a task, none is. */
   readonly context?: Pick<SourceContext<unknown>, 'reject'>
-}
-
-/** What the records of all tables have in common. */
-export interface EventSettings {
-  readonly config: EventConfig
-  readonly source: Schema
-  readonly signals: SignalTable
-  readonly rules: ColumnRules
-  readonly includesColumn: Pattern
-  readonly keyOf: (table: Table) => readonly Column[]
-  readonly skipped: ReadonlySet<string>
-  readonly hasTombstones: boolean
-  readonly transactions: Transactions | null
-  readonly clock: Clock
 }
 
 /** Converts database changes to Debezium change events. Each task has one instance. */
@@ -59,7 +44,7 @@ export class ChangeEvents {
     const delimiter = config['topic.delimiter']
     this.options = options
     this.signals = new SignalTable(config)
-    this.includesTable = filterOf(config['table.include.list'], config['table.exclude.list'])
+    this.includesTable = createFilter(config['table.include.list'], config['table.exclude.list'])
     this.heartbeats = new Heartbeats(config)
     const transactionTopic = topicName([prefix, config['topic.transaction']].join(delimiter))
     this.settings = {
@@ -67,7 +52,7 @@ export class ChangeEvents {
       source,
       signals: this.signals,
       rules: new ColumnRules(config, properties),
-      includesColumn: filterOf(config['column.include.list'], config['column.exclude.list']),
+      includesColumn: createFilter(config['column.include.list'], config['column.exclude.list']),
       keyOf: keyColumns(config['message.key.columns']),
       skipped: new Set(config['skipped.operations']),
       hasTombstones: config['tombstones.on.delete'],
@@ -158,8 +143,8 @@ export function eventProblems(config: EventConfig, properties: Properties): read
     }
   }
   for (const [included, excluded] of EXCLUSIVE) {
-    check(included, () => patternOf(config[included]))
-    check(excluded, () => patternOf(config[excluded]))
+    check(included, () => compilePattern(config[included]))
+    check(excluded, () => compilePattern(config[excluded]))
     if (config[included].length > 0 && config[excluded].length > 0)
       problems.push({
         key: excluded,
@@ -196,28 +181,11 @@ function keyColumns(text: string | null): EventSettings['keyOf'] {
     if (part.trim() === '') return []
     const [, table, columns] = KEY_COLUMNS.exec(part.trim()) ?? []
     if (table === undefined || columns === undefined) throw new Error(`"${part}" is not TABLE:COLUMN,COLUMN`)
-    return columns.split(',').map((column) => patternOf(`${table}.${column.trim()}`.replaceAll(',', '\\,')))
+    return columns.split(',').map((column) => compilePattern(`${table}.${column.trim()}`.replaceAll(',', '\\,')))
   })
   return (table) => {
     const name = (column: Column): string => [...table.path, column.name].join('.')
     const chosen = new Set(patterns.flatMap((fits) => table.columns.filter((column) => fits(name(column)))))
     return chosen.size === 0 ? own(table) : [...chosen]
-  }
-}
-
-interface Time {
-  readonly ts_ms: number
-  readonly ts_us: number
-  readonly ts_ns: bigint
-}
-
-/** The processing timestamp of records. Those of the same millisecond share it. */
-class Clock {
-  private last: Time = { ts_ms: 0, ts_us: 0, ts_ns: 0n }
-
-  now(): Time {
-    const now = Date.now()
-    if (now !== this.last.ts_ms) this.last = { ts_ms: now, ts_us: now * 1000, ts_ns: BigInt(now) * 1_000_000n }
-    return this.last
   }
 }

@@ -1,22 +1,22 @@
 import { createHash } from 'node:crypto'
 import { isUnavailable, type Properties, type Schema } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
-import { patternOf } from './names.ts'
+import { compilePattern } from './names.ts'
 import type { Column } from './types.ts'
 
 /** Masks or truncates the values of a column. */
-export type ValueChange = (value: unknown) => unknown
+export type ValueMapper = (value: unknown) => unknown
 
-export interface RuledColumn {
+export interface MappedColumn {
   readonly schema: Schema
   /** If absent, the value is unchanged. */
-  readonly change?: ValueChange
+  readonly change?: ValueMapper
 }
 
 interface Rule {
   /** Whether the rule applies to a column: `name` is SCHEMA.TABLE.COLUMN. */
   readonly matches: (name: string, column: Column) => boolean
-  readonly apply: (column: Column) => RuledColumn
+  readonly apply: (column: Column) => MappedColumn
 }
 
 /** The first matching rule applies, in Debezium's order: truncation, masks, source type propagation, hashes. */
@@ -28,13 +28,13 @@ export class ColumnRules {
   constructor(config: EventConfig, properties: Properties) {
     this.placeholder = properties['unavailable.value.placeholder']
     const named = Object.entries(properties).flatMap(([key, list]) => {
-      const made = ruleOf(key)
+      const made = parseRule(key)
       if (made === null) return []
-      const pattern = patternOf(list)
+      const pattern = compilePattern(list)
       return [{ order: made.order, rule: { matches: (name: string) => pattern(name), apply: made.apply } }]
     })
-    const columns = patternOf(config['column.propagate.source.type'])
-    const types = patternOf(config['datatype.propagate.source.type'])
+    const columns = compilePattern(config['column.propagate.source.type'])
+    const types = compilePattern(config['datatype.propagate.source.type'])
     const typed: Rule = {
       matches: (name, { type }) => columns(name) || types(type.name) || types(typePath(name, type.name)),
       apply: withSourceType,
@@ -42,7 +42,7 @@ export class ColumnRules {
     this.rules = [...named, { order: 2, rule: typed }].toSorted((a, b) => a.order - b.order).map(({ rule }) => rule)
   }
 
-  apply(path: readonly string[], column: Column): RuledColumn {
+  apply(path: readonly string[], column: Column): MappedColumn {
     const name = [...path, column.name].join('.')
     const { schema, change } = this.rules.find((rule) => rule.matches(name, column))?.apply(column) ?? {
       schema: column.schema,
@@ -72,41 +72,41 @@ export function isRule(key: string): boolean {
   return [TRUNCATED, MASKED, HASHED].some((pattern) => pattern.test(key))
 }
 
-function ruleOf(key: string): { readonly order: number; readonly apply: Rule['apply'] } | null {
+function parseRule(key: string): { readonly order: number; readonly apply: Rule['apply'] } | null {
   const [, limit] = TRUNCATED.exec(key) ?? []
-  if (limit !== undefined) return { order: 0, apply: truncated(Number(limit)) }
+  if (limit !== undefined) return { order: 0, apply: truncateRule(Number(limit)) }
   const [, length] = MASKED.exec(key) ?? []
-  if (length !== undefined) return { order: 1, apply: masked('*'.repeat(Number(length))) }
+  if (length !== undefined) return { order: 1, apply: maskRule('*'.repeat(Number(length))) }
   const [, version, algorithm, salt] = HASHED.exec(key) ?? []
   if (algorithm === undefined || salt === undefined) return null
   createHash(algorithm)
-  return { order: version === undefined ? 3 : 4, apply: hashed(algorithm, salt, version === undefined) }
+  return { order: version === undefined ? 3 : 4, apply: hashRule(algorithm, salt, version === undefined) }
 }
 
-function truncated(max: number): Rule['apply'] {
+function truncateRule(max: number): Rule['apply'] {
   return ({ schema, type: { length } }) => {
     if (!isText(schema) || (length !== undefined && length <= max)) return { schema }
-    const change = (value: unknown): unknown => (typeof value === 'string' ? firstOf(value, max) : value)
+    const change = (value: unknown): unknown => (typeof value === 'string' ? takeCodePoints(value, max) : value)
     return { schema: withParameters(schema, { truncateLength: String(max) }), change }
   }
 }
 
 /** The first code points, as databases count characters: an emoji is one, not two. */
-function firstOf(text: string, max: number): string {
+function takeCodePoints(text: string, max: number): string {
   let end = 0
   for (let count = 0; count < max && end < text.length; count++) end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
   return text.slice(0, end)
 }
 
 /** The mask also hides whether the value is null. */
-function masked(mask: string): Rule['apply'] {
+function maskRule(mask: string): Rule['apply'] {
   return ({ name, schema }) => {
     requireText(name, schema)
     return { schema: withParameters(schema, { masked: 'true' }), change: () => mask }
   }
 }
 
-function hashed(algorithm: string, salt: string, isSerialized: boolean): Rule['apply'] {
+function hashRule(algorithm: string, salt: string, isSerialized: boolean): Rule['apply'] {
   return ({ name, schema, type: { length = Infinity } }) => {
     requireText(name, schema)
     const change = (value: unknown): unknown => {
@@ -133,7 +133,7 @@ function isText({ type }: Schema): boolean {
   return type === 'string'
 }
 
-function withSourceType({ name, schema, type }: Column): RuledColumn {
+function withSourceType({ name, schema, type }: Column): MappedColumn {
   const parameters = {
     '__debezium.source.column.type': type.name.toUpperCase(),
     ...(type.length !== undefined && { '__debezium.source.column.length': String(type.length) }),

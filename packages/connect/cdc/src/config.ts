@@ -1,5 +1,8 @@
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
+/** The override for one table has this key, followed by the table's name. */
+export const SELECT_OVERRIDES = 'snapshot.select.statement.overrides.'
+
 /** A Debezium setting that has no effect. A single warning lists those that are set. */
 export const ignored = (doc: string) =>
   ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
@@ -92,7 +95,7 @@ export const EVENT_KEYS = {
   'heartbeat.interval.ms': {
     type: 'INT',
     default: 0,
-    least: 0,
+    min: 0,
     doc: 'How often to write a heartbeat record; 0 disables heartbeats. Offsets advance without them.',
   },
   'signal.data.collection': {
@@ -104,7 +107,7 @@ export const EVENT_KEYS = {
   'incremental.snapshot.chunk.size': {
     type: 'INT',
     default: 1024,
-    least: 1,
+    min: 1,
     doc: 'The maximum number of rows per chunk of an incremental snapshot.',
   },
   'incremental.snapshot.watermarking.strategy': {

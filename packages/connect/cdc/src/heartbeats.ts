@@ -1,7 +1,7 @@
 import { isRetriable } from '@millrace/base'
 import type { Logger, SourcePosition, SourceRecord } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
-import { isOver } from './pauses.ts'
+import { hasElapsed } from './pauses.ts'
 import { HEARTBEAT_KEY, HEARTBEAT_VALUE } from './schemas.ts'
 
 /** Records that advance the offset and show that the connector is alive while nothing changes. */
@@ -22,7 +22,7 @@ export class Heartbeats {
   /** A heartbeat, if the interval has passed since the last one. */
   next({ sourcePartition, sourceOffset }: SourcePosition): readonly SourceRecord[] {
     const now = Date.now()
-    if (this.intervalMs === 0 || !isOver(this.lastMs + this.intervalMs, this.intervalMs)) return []
+    if (this.intervalMs === 0 || !hasElapsed(this.lastMs + this.intervalMs, this.intervalMs)) return []
     this.lastMs = now
     const key = { schema: HEARTBEAT_KEY, value: { serverName: this.serverName } }
     const value = { schema: HEARTBEAT_VALUE, value: { ts_ms: now } }

@@ -25,7 +25,7 @@ export interface Chunk {
   /** No rows are left after these. */
   readonly isLast: boolean
   /** Whether the rows may miss the changes of a logged transaction. Not needed if transactions become visible in log order. */
-  readonly mayLack?: (transaction: number) => boolean
+  readonly mayMiss?: (transaction: number) => boolean
 }
 
 /** The chunk to read next: the first rows of a table after one key, up to another. */
@@ -111,22 +111,22 @@ export class IncrementalSnapshot {
 
   /** Resumes from an offset of this connector, or from one of Debezium, in which case the current table starts over. */
   constructor(offset: SourceMap, log: Logger) {
-    this.state = stateOf(offset)
+    this.state = parseState(offset)
     this.log = log
     this.removals = new Removals(log)
   }
 
   /** The current offset fields, from which a restart resumes; none if there is nothing to read. */
   get progress(): SourceMap {
-    if (this.cached.state !== this.state) this.cached = { state: this.state, fields: fieldsOf(this.state) }
+    if (this.cached.state !== this.state) this.cached = { state: this.state, fields: toOffsetFields(this.state) }
     return this.cached.fields
   }
 
   /** What to read; null while a chunk waits for its watermarks, and when there is nothing to do. */
   get request(): ChunkRequest | null {
-    const { tables, isPaused, ...place } = this.state
+    const { tables, isPaused, ...range } = this.state
     const [table] = tables
-    return table === undefined || isPaused || this.window !== null ? null : { table, ...place }
+    return table === undefined || isPaused || this.window !== null ? null : { table, ...range }
   }
 
   /** The table that is being read. */
@@ -135,7 +135,7 @@ export class IncrementalSnapshot {
   }
 
   /** The id of the watermarks that a chunk waits for. */
-  get awaited(): string | null {
+  get pendingWindowId(): string | null {
     return this.window?.id ?? null
   }
 
@@ -155,13 +155,13 @@ export class IncrementalSnapshot {
   }
 
   /** Queues a table, without a signal. */
-  want(table: TableToRead): void {
+  enqueue(table: TableToRead): void {
     this.state = { ...this.state, tables: [...this.state.tables, table] }
   }
 
   /** Skips a table, without a signal. */
   cancel(name: string): void {
-    this.leaveOut((one) => one === name)
+    this.removeTables((one) => one === name)
   }
 
   /** Accepts a chunk that includes all changes so far, without watermarks. Rows that change before `closeWindow` are dropped. */
@@ -178,7 +178,7 @@ export class IncrementalSnapshot {
   /** Handles a signal. `known` are the captured tables, which only `execute-snapshot` needs. If it closes a window, returns the rows to write before it. */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
-      return Removals.follows(signal) ? this.remove(signal, known) : this.follow(signal, known)
+      return Removals.handles(signal) ? this.remove(signal, known) : this.applySignal(signal, known)
     } catch (error) {
       this.log.warn({ signal: signal.id, type: signal.type, reason: (error as Error).message }, 'a signal was ignored')
       return null
@@ -187,7 +187,7 @@ export class IncrementalSnapshot {
 
   /** A chunk was read after the watermark `ID-open` was written. */
   fill(id: string, chunk: Chunk): void {
-    const rows = new Map(chunk.rows.map((one) => [nameOf(one.row, chunk.identity) ?? one.key.join('\n'), one]))
+    const rows = new Map(chunk.rows.map((one) => [rowIdentity(one.row, chunk.identity) ?? one.key.join('\n'), one]))
     this.window = { id, chunk, rows, isOpen: false }
     const { until, order } = chunk
     const after = (this.state.order ?? order) === order ? this.state.after : null
@@ -208,13 +208,13 @@ export class IncrementalSnapshot {
 
   /** A row was changed, or its table truncated. */
   change(path: Table['path'], operation: Operation, { before, after, unavailableIn, isSkipped }: ChangedRow): void {
-    this.removals.written(path, after)
+    this.removals.onRowWritten(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
     // A change without a record cannot supersede the snapshot row.
     if (isSkipped === true && after !== null) return
     if (operation === 't') window.rows.clear()
-    const [former, name] = [before, after].map((row) => (row === null ? null : nameOf(row, window.chunk.identity)))
+    const [former, name] = [before, after].map((row) => (row === null ? null : rowIdentity(row, window.chunk.identity)))
     if (typeof former === 'string' && former !== name) window.rows.delete(former)
     if (typeof name !== 'string' || after === null) return
     const read = window.rows.get(name)
@@ -226,18 +226,18 @@ export class IncrementalSnapshot {
   }
 
   /** A table's columns may have changed. Rows that were read before are read again. */
-  altered(path: Table['path']): void {
-    this.removals.altered(path)
+  onTableAltered(path: Table['path']): void {
+    this.removals.onTableAltered(path)
     if (this.window !== null && isSame(this.window.chunk.path, path)) this.window = null
   }
 
   /** Both the columns and the rows of a table may have changed. */
-  replaced(path: Table['path']): void {
-    this.removals.replaced(path)
-    this.altered(path)
+  onTableReplaced(path: Table['path']): void {
+    this.removals.onTableReplaced(path)
+    this.onTableAltered(path)
   }
 
-  private follow(signal: Signal, known: readonly string[]): ClosedWindow | null {
+  private applySignal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     switch (signal.type) {
       case 'execute-snapshot':
         this.add(signal, known)
@@ -281,11 +281,11 @@ export class IncrementalSnapshot {
   }
 
   private stop(signal: Signal): void {
-    this.leaveOut(stoppedTables(signal))
+    this.removeTables(stoppedTables(signal))
     this.log.info({ signal: signal.id, left: this.tables }, 'an incremental snapshot was stopped')
   }
 
-  private leaveOut(isStopped: (name: string) => boolean): void {
+  private removeTables(isStopped: (name: string) => boolean): void {
     const { tables } = this.state
     const [current] = tables
     if (current === undefined) return
@@ -295,8 +295,8 @@ export class IncrementalSnapshot {
   }
 
   private open(window: Window): void {
-    const { mayLack } = window.chunk
-    this.wasTooEarly = mayLack !== undefined && this.transactions.some(mayLack)
+    const { mayMiss } = window.chunk
+    this.wasTooEarly = mayMiss !== undefined && this.transactions.some(mayMiss)
     if (this.wasTooEarly) this.window = null
     else window.isOpen = true
   }
@@ -310,7 +310,7 @@ export class IncrementalSnapshot {
       this.state = { ...before, after: last }
     }
     const { path, events, errors = [] } = chunk
-    const fields = fieldsOf(before)
+    const fields = toOffsetFields(before)
     const progressAt = (key: RowKey): SourceMap => ({ ...fields, [AFTER]: JSON.stringify(key) })
     const left = Array.from(rows.values(), ({ key, row }) => ({ row, progress: progressAt(key) }))
     return { path, events, errors, rows: left }
@@ -322,7 +322,7 @@ function isSame(one: Table['path'], other: Table['path']): boolean {
 }
 
 /** The identity of a row; null if the change does not contain it. */
-function nameOf(row: Row, identity: readonly string[]): string | null {
+function rowIdentity(row: Row, identity: readonly string[]): string | null {
   const values = identity.map((name) => row[name])
   if (values.length === 0 || values.includes(undefined)) return null
   return JSON.stringify(values, (_name, value: unknown) => (typeof value === 'bigint' ? String(value) : value))
@@ -335,7 +335,7 @@ const UNTIL = 'incremental_snapshot_until'
 const ORDER = 'incremental_snapshot_order'
 const PAUSED = 'incremental_snapshot_paused'
 
-function fieldsOf({ tables, after, until, order, isPaused }: State): SourceMap {
+function toOffsetFields({ tables, after, until, order, isPaused }: State): SourceMap {
   if (tables.length === 0) return NOTHING
   const stored = tables.map(({ name, filter, surrogateKey, signal }) => ({
     [`${TABLES}_id`]: name,
@@ -353,15 +353,15 @@ function fieldsOf({ tables, after, until, order, isPaused }: State): SourceMap {
 }
 
 /** The fields of an offset that `progress` has written. */
-export function progressIn(offset: SourceMap): SourceMap {
+export function progressFields(offset: SourceMap): SourceMap {
   const fields = Object.entries(offset).filter(([name]) => [TABLES, AFTER, UNTIL, ORDER, PAUSED].includes(name))
   return fields.length === 0 ? NOTHING : Object.fromEntries(fields)
 }
 
-function stateOf(offset: SourceMap): State {
+function parseState(offset: SourceMap): State {
   const text = offset[TABLES]
   if (typeof text !== 'string') return IDLE
-  const keyIn = (name: string): RowKey | null => {
+  const readKey = (name: string): RowKey | null => {
     const key = offset[name]
     return typeof key === 'string' ? (JSON.parse(key) as RowKey) : null
   }
@@ -373,5 +373,5 @@ function stateOf(offset: SourceMap): State {
   }))
   if (tables.length === 0) return IDLE
   const order = typeof offset[ORDER] === 'string' ? { order: offset[ORDER] } : {}
-  return { tables, after: keyIn(AFTER), until: keyIn(UNTIL), ...order, isPaused: offset[PAUSED] === true }
+  return { tables, after: readKey(AFTER), until: readKey(UNTIL), ...order, isPaused: offset[PAUSED] === true }
 }

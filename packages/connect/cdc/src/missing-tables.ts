@@ -8,9 +8,9 @@ const BACKOFF_FACTOR = 100
 const MAX_NAMES = 100_000
 
 /** Returns all names of a kind in the database, and may stop after `max`. */
-export type NamesOf<Kind extends string> = (kind: Kind, max: number) => Promise<readonly string[]>
+export type NameLister<Kind extends string> = (kind: Kind, max: number) => Promise<readonly string[]>
 
-interface MissingTablesParts<Kind extends string> {
+interface MissingTablesDeps<Kind extends string> {
   readonly config: Readonly<Record<string, unknown>>
   /** The settings with regular expressions, by the kind of names that they match. */
   readonly lists: Readonly<Record<Kind | 'table', readonly string[]>>
@@ -20,12 +20,12 @@ interface MissingTablesParts<Kind extends string> {
 
 /** Reports the include and exclude list entries that match nothing. It keeps searching while there are any, because tables may be created later. */
 export class MissingTables<Kind extends string> {
-  private readonly parts: MissingTablesParts<Kind>
+  private readonly deps: MissingTablesDeps<Kind>
   private text = ''
   private nextMs = 0
 
-  constructor(parts: MissingTablesParts<Kind>) {
-    this.parts = parts
+  constructor(deps: MissingTablesDeps<Kind>) {
+    this.deps = deps
   }
 
   /** Whether `status` may return a different result now. */
@@ -34,12 +34,12 @@ export class MissingTables<Kind extends string> {
   }
 
   /** A suffix for the task status; empty if all entries match. */
-  async status(namesOf: NamesOf<Kind | 'table'>): Promise<string> {
+  async status(listNames: NameLister<Kind | 'table'>): Promise<string> {
     if (!this.isDue) return this.text
     const startMs = Date.now()
     let isComplete = false
     try {
-      this.text = await this.search(namesOf)
+      this.text = await this.search(listNames)
       isComplete = this.text === ''
     } finally {
       const now = Date.now()
@@ -49,14 +49,14 @@ export class MissingTables<Kind extends string> {
   }
 
   /** Like `status`, but ignores the cached result. */
-  async search(namesOf: NamesOf<Kind | 'table'>): Promise<string> {
-    const { config, lists, signals } = this.parts
+  async search(listNames: NameLister<Kind | 'table'>): Promise<string> {
+    const { config, lists, signals } = this.deps
     let text = ''
     for (const kind of Object.keys(lists) as (Kind | 'table')[]) {
       const used = lists[kind].map((key) => [key, config[key] as readonly string[]] as const)
       const wanted = kind === 'table' ? signals : null
       if (wanted === null && used.every(([, entries]) => entries.length === 0)) continue
-      const names = await namesOf(kind, MAX_NAMES + 1)
+      const names = await listNames(kind, MAX_NAMES + 1)
       if (names.length > MAX_NAMES) continue
       for (const [key, entries] of used) text += unmatchedEntries(key, entries, names)
       if (wanted !== null && !names.includes(wanted)) text += missingNames('signal.data.collection', [wanted], names)

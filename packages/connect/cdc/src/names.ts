@@ -5,32 +5,32 @@ import type { EventConfig } from './config.ts'
 export type Pattern = (name: string) => boolean
 
 /** Parses a list of regular expressions. A comma within one is escaped as `\,`. Throws if one is invalid. */
-export function patternOf(list: string | readonly string[]): Pattern {
-  const expressions = expressionsOf(list)
+export function compilePattern(list: string | readonly string[]): Pattern {
+  const expressions = parseRegexList(list)
   return (name) => expressions.some((one) => one.test(name))
 }
 
 /** The index of the first regular expression in a list that matches a name; -1 if none does. */
-export function matchIndexIn(list: readonly string[]): (name: string) => number {
-  const expressions = expressionsOf(list)
+export function compileMatchIndex(list: readonly string[]): (name: string) => number {
+  const expressions = parseRegexList(list)
   return (name) => expressions.findIndex((one) => one.test(name))
 }
 
 /** The status text for a setting's regular expressions that match none of the names; empty if all match. */
 export function unmatchedEntries(key: string, list: readonly string[], names: readonly string[]): string {
   if (list.length === 0) return ''
-  const missing = entriesOf(list).filter((entry) => {
-    const expression = expressionOf(entry)
+  const missing = splitList(list).filter((entry) => {
+    const expression = parseRegex(entry)
     return !names.some((name) => expression.test(name))
   })
   return missingNames(key, missing, names)
 }
 
-function expressionsOf(list: string | readonly string[]): readonly RegExp[] {
-  return entriesOf(list).map(expressionOf)
+function parseRegexList(list: string | readonly string[]): readonly RegExp[] {
+  return splitList(list).map(parseRegex)
 }
 
-function entriesOf(list: string | readonly string[]): readonly string[] {
+function splitList(list: string | readonly string[]): readonly string[] {
   const text = typeof list === 'string' ? list : list.join()
   return text
     .split(/(?<!\\),/)
@@ -38,7 +38,7 @@ function entriesOf(list: string | readonly string[]): readonly string[] {
     .filter((one) => one !== '')
 }
 
-function expressionOf(text: string): RegExp {
+function parseRegex(text: string): RegExp {
   try {
     return new RegExp(`^(?:${text.replace(/^\(\?i\)/, '')})$`, 'i')
   } catch (error) {
@@ -47,9 +47,9 @@ function expressionOf(text: string): RegExp {
 }
 
 /** A filter made of an optional include list and an exclude list. */
-export function filterOf(included: readonly string[], excluded: readonly string[]): Pattern {
-  if (included.length > 0) return patternOf(included)
-  const isExcluded = patternOf(excluded)
+export function createFilter(included: readonly string[], excluded: readonly string[]): Pattern {
+  if (included.length > 0) return compilePattern(included)
+  const isExcluded = compilePattern(excluded)
   return (name) => !isExcluded(name)
 }
 
@@ -61,16 +61,16 @@ export function topicName(name: string): string {
 type Adjustment = EventConfig['schema.name.adjustment.mode']
 
 /** Replaces what Avro does not allow in the name of a schema, as Debezium does. */
-export function adjustedSchemaName(name: string, mode: Adjustment): string {
-  return adjusted(name, mode, '.')
+export function adjustSchemaName(name: string, mode: Adjustment): string {
+  return adjustName(name, mode, '.')
 }
 
 /** Replaces what Avro does not allow in the name of a field, as Debezium does. */
-export function adjustedFieldName(name: string, mode: Adjustment): string {
-  return adjusted(name, mode, '')
+export function adjustFieldName(name: string, mode: Adjustment): string {
+  return adjustName(name, mode, '')
 }
 
-function adjusted(name: string, mode: Adjustment, allowed: '.' | ''): string {
+function adjustName(name: string, mode: Adjustment, allowed: '.' | ''): string {
   if (mode === 'none') return name
   if (mode === 'avro') return name.replace(/^(?=\d)/, '_').replaceAll(allowed === '.' ? /[^\w.]/g : /\W/g, '_')
   const invalid = allowed === '.' ? /^\d|[^A-Za-z\d.]/g : /^\d|[^A-Za-z\d]/g

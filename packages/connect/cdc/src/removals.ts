@@ -44,7 +44,7 @@ export class Removals {
     this.log = log
   }
 
-  static follows({ type }: Signal): boolean {
+  static handles({ type }: Signal): boolean {
     return type === WATCH_KEYS || type === REMOVE_KEYS || type === END_WATCH
   }
 
@@ -69,7 +69,7 @@ export class Removals {
     const rows = body.keys.map((values) =>
       Object.fromEntries(columns.map(({ name, schema }, at) => [name, decodeValue(schema, values[at])])),
     )
-    return { ...watch.described, rows: rows.filter((row) => !watch.changed.has(nameOf(row, watch.columns))) }
+    return { ...watch.described, rows: rows.filter((row) => !watch.changed.has(rowIdentity(row, watch.columns))) }
   }
 
   /** Fetches the structure of the watched table, which the log may never have described. */
@@ -85,30 +85,30 @@ export class Removals {
   }
 
   /** A row was inserted or updated. */
-  written(path: Table['path'], row: Row | null): void {
+  onRowWritten(path: Table['path'], row: Row | null): void {
     const { watch } = this
     if (watch === null || row === null || watch.table !== path.join('.')) return
-    watch.changed.add(nameOf(row, watch.columns))
+    watch.changed.add(rowIdentity(row, watch.columns))
     if (watch.changed.size > MAX_CHANGED || watch.columns.some((name) => row[name] === undefined)) this.watch = null
   }
 
   /** The table's columns may have changed. */
-  altered(path: Table['path']): void {
+  onTableAltered(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch.described = null
   }
 
   /** The table may have been replaced. The new table's rows are not in the log, so its keys are unknown. */
-  replaced(path: Table['path']): void {
+  onTableReplaced(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch = null
   }
 }
 
 /** Different keys may collide, which only keeps a key. Equal keys always get the same name. */
-function nameOf(row: Row, columns: readonly string[]): string {
-  return columns.map((name) => textOf(row[name])).join()
+function rowIdentity(row: Row, columns: readonly string[]): string {
+  return columns.map((name) => formatValue(row[name])).join()
 }
 
-function textOf(value: unknown): string {
+function formatValue(value: unknown): string {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex')
-  return typeof value === 'object' && value !== null ? Object.values(value).map(textOf).join() : String(value)
+  return typeof value === 'object' && value !== null ? Object.values(value).map(formatValue).join() : String(value)
 }

@@ -1,41 +1,41 @@
 import { isDeepStrictEqual } from 'node:util'
 import { DECIMAL, type Schema, unscaledText } from '@millrace/connect'
-import type { ValueChange } from './column-rules.ts'
+import type { ValueMapper } from './column-rules.ts'
 import type { Row } from './types.ts'
 
 /** A captured column. */
-export interface Part {
+export interface CapturedColumn {
   readonly column: string
   /** Its name in the record. */
   readonly field: string
   readonly schema: Schema
   /** Of a decimal number. */
   readonly scale?: number
-  readonly change?: ValueChange
+  readonly change?: ValueMapper
 }
 
 /** Converts table rows to record rows: drops excluded columns, applies masks and adjusts names. */
-export function rowMaker(parts: readonly Part[], columns: number): (row: Row) => Row {
-  if (parts.length === columns && parts.every(isPlain))
-    return (row) => (isComplete(row, parts) ? row : taken(row, parts))
-  return (row) => taken(row, parts)
+export function rowMaker(captured: readonly CapturedColumn[], columns: number): (row: Row) => Row {
+  if (captured.length === columns && captured.every(isPlain))
+    return (row) => (isComplete(row, captured) ? row : projectRow(row, captured))
+  return (row) => projectRow(row, captured)
 }
 
-function isPlain({ column, field, change }: Part): boolean {
+function isPlain({ column, field, change }: CapturedColumn): boolean {
   return column === field && change === undefined
 }
 
 /** Whether the log had all columns. The before image may have only the key columns. */
-function isComplete(row: Row, parts: readonly Part[]): boolean {
-  for (const { column } of parts) if (row[column] === undefined) return false
+function isComplete(row: Row, captured: readonly CapturedColumn[]): boolean {
+  for (const { column } of captured) if (row[column] === undefined) return false
   return true
 }
 
-function taken(row: Row, parts: readonly Part[]): Row {
+function projectRow(row: Row, captured: readonly CapturedColumn[]): Row {
   const made: Record<string, unknown> = {}
-  for (const { column, field, schema, scale, change } of parts) {
+  for (const { column, field, schema, scale, change } of captured) {
     const value = row[column]
-    const known = value === undefined ? neutralValue(schema, scale) : value
+    const known = value === undefined ? zeroValue(schema, scale) : value
     made[field] = change === undefined ? known : change(known)
   }
   return made
@@ -50,7 +50,7 @@ const NEUTRAL_TIMES: Readonly<Record<string, string>> = {
 }
 
 /** The fallback for a NOT NULL value that the log omits: the column's default, else 0, empty or false, as in Debezium. */
-export function neutralValue(schema: Schema, scale?: number): unknown {
+export function zeroValue(schema: Schema, scale?: number): unknown {
   if (schema.optional === true) return null
   if (schema.default !== undefined) return schema.default
   switch (schema.type) {
@@ -65,7 +65,7 @@ export function neutralValue(schema: Schema, scale?: number): unknown {
     case 'map':
       return new Map()
     case 'struct':
-      return Object.fromEntries((schema.fields ?? []).map((field) => [field.name, neutralValue(field.schema)]))
+      return Object.fromEntries((schema.fields ?? []).map((field) => [field.name, zeroValue(field.schema)]))
     default:
       return 0
   }

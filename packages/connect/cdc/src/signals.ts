@@ -1,5 +1,5 @@
 import type { EventConfig } from './config.ts'
-import { patternOf } from './names.ts'
+import { compilePattern } from './names.ts'
 import type { Operation, Row, Table } from './types.ts'
 
 /** A row of the signaling table. Its columns are identified by position. */
@@ -48,7 +48,7 @@ export class SignalTable {
   }
 
   /** The signal in a change of the table, or null. With the `insert_delete` strategy, a window closes when the row that opened it is deleted. */
-  signalOf(
+  parseSignal(
     operation: Operation,
     { before, after }: { readonly before: Row | null; readonly after: Row | null },
   ): Signal | null {
@@ -79,7 +79,7 @@ function isTextList(value: unknown): value is readonly string[] {
 }
 
 /** Parses the data of a snapshot signal. Throws with the reason if it is invalid. */
-function snapshotDataOf({ data }: Signal): SnapshotData {
+function parseSnapshotData({ data }: Signal): SnapshotData {
   const value = JSON.parse(data || '{}') as SnapshotData
   const { type = 'incremental', 'data-collections': tables = [], 'additional-conditions': conditions = [] } = value
   if (type.toLowerCase() !== 'incremental')
@@ -93,7 +93,7 @@ function snapshotDataOf({ data }: Signal): SnapshotData {
 
 /** Whether one of the names or regular expressions matches a table. */
 function namesTable(names: readonly string[], table: string): boolean {
-  return names.some((name) => name.trim() === table || patternOf(name)(table))
+  return names.some((name) => name.trim() === table || compilePattern(name)(table))
 }
 
 /** The captured tables that an `execute-snapshot` signal requests, and the names that match none. Throws with the reason if it is invalid. */
@@ -101,7 +101,7 @@ export function tablesToRead(
   signal: Signal,
   known: readonly string[],
 ): { readonly tables: readonly TableToRead[]; readonly missing: readonly string[] } {
-  const value = snapshotDataOf(signal)
+  const value = parseSnapshotData(signal)
   const { 'data-collections': names = [], 'additional-conditions': conditions = [] } = value
   if (names.length === 0) throw new Error('data-collections names no table')
   const found = names.map((name) => known.filter((table) => namesTable([name], table)))
@@ -116,6 +116,6 @@ export function tablesToRead(
 
 /** Whether a `stop-snapshot` signal applies to a table. Throws with the reason if it is invalid. */
 export function stoppedTables(signal: Signal): (table: string) => boolean {
-  const { 'data-collections': names = [] } = snapshotDataOf(signal)
+  const { 'data-collections': names = [] } = parseSnapshotData(signal)
   return (table) => names.length === 0 || namesTable(names, table)
 }

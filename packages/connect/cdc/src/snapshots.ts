@@ -1,14 +1,11 @@
 import type { Properties } from '@millrace/connect'
 import type { ChangeEvents } from './change-events.ts'
-import type { EventConfig } from './config.ts'
-import { filterOf, matchIndexIn } from './names.ts'
+import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
+import { createFilter, compileMatchIndex } from './names.ts'
 import type { Row, SourceItem, Table } from './types.ts'
 
-/** The override for one table has this key, followed by the table's name. */
-export const SELECT_OVERRIDES = 'snapshot.select.statement.overrides.'
-
 /** The FROM expression that replaces the table in a snapshot; null without an override. */
-export function overriddenRows(properties: Properties, path: Table['path']): string | null {
+export function selectOverride(properties: Properties, path: Table['path']): string | null {
   const select = properties[SELECT_OVERRIDES + path.join('.')]
   return select === undefined ? null : `(${select.replace(/;\s*$/, '')}) AS chosen`
 }
@@ -18,7 +15,7 @@ export function snapshotFilter(
   config: { readonly 'snapshot.include.collection.list': readonly string[] },
   { signals }: ChangeEvents,
 ): (table: Pick<Table, 'path'>) => boolean {
-  const isChosen = filterOf(config['snapshot.include.collection.list'], [])
+  const isChosen = createFilter(config['snapshot.include.collection.list'], [])
   return ({ path }) => isChosen(path.join('.')) && !signals.has(path)
 }
 
@@ -27,8 +24,8 @@ export function inSnapshotOrder<One extends Pick<Table, 'path'>>(
   tables: readonly One[],
   config: EventConfig,
 ): readonly One[] {
-  const place = matchIndexIn(config['table.include.list'])
-  return tables.toSorted((one, other) => place(one.path.join('.')) - place(other.path.join('.')))
+  const rank = compileMatchIndex(config['table.include.list'])
+  return tables.toSorted((one, other) => rank(one.path.join('.')) - rank(other.path.join('.')))
 }
 
 /** With `transaction.boundary=connector`, each batch of a snapshot is a transaction of its own in the topics: a snapshot may be as large as the database. */
@@ -65,7 +62,7 @@ export class MarkedRows<From> {
     this.held = { table, row, isFirst }
     if (held === null) return null
     const isFirstOfAll = this.count++ === 0
-    return { table: held.table, row: held.row, mark: isFirstOfAll ? 'first' : markOf(held.isFirst, isFirst) }
+    return { table: held.table, row: held.row, mark: isFirstOfAll ? 'first' : snapshotMarker(held.isFirst, isFirst) }
   }
 
   /** The last row of all; null if there was none. */
@@ -78,7 +75,7 @@ export class MarkedRows<From> {
   }
 }
 
-function markOf(isFirst: boolean, isLast: boolean): MarkedRow<unknown>['mark'] {
+function snapshotMarker(isFirst: boolean, isLast: boolean): MarkedRow<unknown>['mark'] {
   if (isLast) return 'last_in_data_collection'
   return isFirst ? 'first_in_data_collection' : 'true'
 }

@@ -1,9 +1,32 @@
 import { type Data, type Header, NOTHING, type Schema, type SourceRecord } from '@millrace/connect'
-import type { EventSettings } from './change-events.ts'
-import { adjustedFieldName, adjustedSchemaName, topicName } from './names.ts'
-import { isSame, type Part, rowMaker } from './rows.ts'
+import { adjustFieldName, adjustSchemaName, topicName, type Pattern } from './names.ts'
+import { isSame, type CapturedColumn, rowMaker } from './rows.ts'
 import { envelopeSchema, struct } from './schemas.ts'
 import type { Change, Column, Operation, Row, Table } from './types.ts'
+import { ColumnRules } from './column-rules.ts'
+import type { EventConfig } from './config.ts'
+import { SignalTable } from './signals.ts'
+import { Transactions } from './transactions.ts'
+
+export interface Time {
+  readonly ts_ms: number
+  readonly ts_us: number
+  readonly ts_ns: bigint
+}
+
+/** What the records of all tables have in common. */
+export interface EventSettings {
+  readonly config: EventConfig
+  readonly source: Schema
+  readonly signals: SignalTable
+  readonly rules: ColumnRules
+  readonly includesColumn: Pattern
+  readonly keyOf: (table: Table) => readonly Column[]
+  readonly skipped: ReadonlySet<string>
+  readonly hasTombstones: boolean
+  readonly transactions: Transactions | null
+  readonly clock: Clock
+}
 
 /** Converts the changes of one table version to records. Its schemas are built once. */
 export class TableEvents {
@@ -14,11 +37,11 @@ export class TableEvents {
   readonly keyColumns: readonly Column[]
   private readonly settings: EventSettings
   private readonly name: string
-  private readonly keyParts: readonly Part[]
+  private readonly capturedKey: readonly CapturedColumn[]
   private readonly keySchema: Schema | null
   private envelope!: Schema
-  private parts!: readonly Part[]
-  private rowOf!: (row: Row) => Row
+  private captured!: readonly CapturedColumn[]
+  private buildRow!: (row: Row) => Row
   /** The NOT NULL columns. */
   private required: readonly string[] = []
   private readonly columnCount: number
@@ -30,12 +53,12 @@ export class TableEvents {
     this.topic = topicName([config['topic.prefix'], ...table.path].join(config['topic.delimiter']))
     this.columnCount = table.columns.length
     this.keyColumns = settings.keyOf(table)
-    this.keyParts = this.keyColumns.map((column) => this.partOf(column, column.schema))
-    this.keySchema = this.keyParts.length === 0 ? null : struct(this.schemaName('Key'), fieldsOf(this.keyParts))
+    this.capturedKey = this.keyColumns.map((column) => this.captureColumn(column, column.schema))
+    this.keySchema = this.capturedKey.length === 0 ? null : struct(this.schemaName('Key'), toFields(this.capturedKey))
     const included = table.columns.filter(({ name }) => settings.includesColumn([...table.path, name].join('.')))
-    this.make(
+    this.buildSchemas(
       included.map((column) => ({
-        ...this.partOf(column, column.schema),
+        ...this.captureColumn(column, column.schema),
         ...settings.rules.apply(table.path, column),
       })),
     )
@@ -44,7 +67,7 @@ export class TableEvents {
     this.columns = new Set([
       ...table.key,
       ...signalColumns,
-      ...[...this.keyParts, ...this.parts].map(({ column }) => column),
+      ...[...this.capturedKey, ...this.captured].map(({ column }) => column),
     ])
   }
 
@@ -52,24 +75,24 @@ export class TableEvents {
   records(change: Change): readonly SourceRecord[] {
     const { operation, before, after } = change
     if (operation === 't') return this.event('t', NOTHING, change)
-    if (operation === 'd') return this.deletion(this.keyOf(before), change)
-    const key = this.keyOf(after)
+    if (operation === 'd') return this.deletion(this.buildKey(before), change)
+    const key = this.buildKey(after)
     if (operation !== 'u' || before === null) return this.event(operation, key, change)
-    if (this.hasNewKey(before, after)) return this.move(this.keyOf(before), key, change)
+    if (this.hasNewKey(before, after)) return this.primaryKeyUpdate(this.buildKey(before), key, change)
     if (this.settings.config['skip.messages.without.change'] && this.isUnchanged(before, after)) return []
     return this.event('u', key, change)
   }
 
   private schemaName(end: string): string {
-    return adjustedSchemaName(`${this.topic}.${end}`, this.settings.config['schema.name.adjustment.mode'])
+    return adjustSchemaName(`${this.topic}.${end}`, this.settings.config['schema.name.adjustment.mode'])
   }
 
-  private make(parts: readonly Part[]): void {
-    const row = struct(this.schemaName('Value'), fieldsOf(parts), { optional: true })
-    this.parts = parts
+  private buildSchemas(captured: readonly CapturedColumn[]): void {
+    const row = struct(this.schemaName('Value'), toFields(captured), { optional: true })
+    this.captured = captured
     this.envelope = envelopeSchema(this.schemaName('Envelope'), row, this.settings.source)
-    this.rowOf = rowMaker(parts, this.columnCount)
-    this.required = parts.filter(({ schema }) => schema.optional !== true).map(({ column }) => column)
+    this.buildRow = rowMaker(captured, this.columnCount)
+    this.required = captured.filter(({ schema }) => schema.optional !== true).map(({ column }) => column)
   }
 
   /** The catalog may report a column as NOT NULL although it was null when the row was written. */
@@ -77,29 +100,29 @@ export class TableEvents {
     if (row === null) return
     for (const column of this.required)
       if (row[column] === null)
-        this.make(
-          this.parts.map((part) =>
+        this.buildSchemas(
+          this.captured.map((part) =>
             part.column === column ? { ...part, schema: Object.freeze({ ...part.schema, optional: true }) } : part,
           ),
         )
   }
 
-  private partOf({ name, type: { scale } }: Column, schema: Schema): Part {
-    const field = adjustedFieldName(name, this.settings.config['field.name.adjustment.mode'])
+  private captureColumn({ name, type: { scale } }: Column, schema: Schema): CapturedColumn {
+    const field = adjustFieldName(name, this.settings.config['field.name.adjustment.mode'])
     return { column: name, field, schema, ...(scale !== undefined && { scale }) }
   }
 
-  private keyOf(row: Row | null): Data {
+  private buildKey(row: Row | null): Data {
     if (this.keySchema === null) return NOTHING
     const value: Record<string, unknown> = {}
-    for (const { column, field } of this.keyParts) {
+    for (const { column, field } of this.capturedKey) {
       value[field] = row?.[column]
-      if (value[field] === undefined) throw this.lacksKey(column)
+      if (value[field] === undefined) throw this.missingKeyError(column)
     }
     return { schema: this.keySchema, value }
   }
 
-  private lacksKey(column: string): Error {
+  private missingKeyError(column: string): Error {
     return new Error(
       `A change of ${this.name} lacks the old value of ${column}, which is part of the record key. Configure the database to log full rows (REPLICA IDENTITY FULL, binlog_row_image=FULL), or change message.key.columns.`,
     )
@@ -107,7 +130,7 @@ export class TableEvents {
 
   /** A before image without the key columns means that the key is unchanged. */
   private hasNewKey(before: Row, after: Row | null): boolean {
-    for (const { column } of this.keyParts) {
+    for (const { column } of this.capturedKey) {
       const old = before[column]
       if (old !== undefined && !isSame(old, after?.[column])) return true
     }
@@ -115,7 +138,7 @@ export class TableEvents {
   }
 
   private isUnchanged(before: Row, after: Row | null): boolean {
-    return this.parts.every(({ column }) => isSame(before[column], after?.[column]))
+    return this.captured.every(({ column }) => isSame(before[column], after?.[column]))
   }
 
   private deletion(key: Data, change: Change): readonly SourceRecord[] {
@@ -125,7 +148,7 @@ export class TableEvents {
   }
 
   /** A primary key update: for consumers, the old row is deleted and a new one is created. Headers carry the other key, as in Debezium. */
-  private move(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
+  private primaryKeyUpdate(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
     const first = { ...change, sourceOffset: change.previousOffset, endsTransaction: false, after: null }
     const withHeader = (key: string, data: Data) => (record: SourceRecord) => {
       const headers: readonly Header[] = [{ key, ...data }]
@@ -145,8 +168,8 @@ export class TableEvents {
     this.allowNulls(after)
     const now = settings.clock.now()
     const value = {
-      before: before === null ? null : this.rowOf(before),
-      after: after === null ? null : this.rowOf(after),
+      before: before === null ? null : this.buildRow(before),
+      after: after === null ? null : this.buildRow(after),
       source,
       // Rows of an incremental snapshot come within a transaction to which they do not belong.
       transaction: operation === 'r' ? null : (settings.transactions?.next(this.name) ?? null),
@@ -164,6 +187,17 @@ export class TableEvents {
   }
 }
 
-function fieldsOf(parts: readonly Part[]): { readonly name: string; readonly schema: Schema }[] {
-  return parts.map(({ field, schema }) => ({ name: field, schema }))
+function toFields(captured: readonly CapturedColumn[]): { readonly name: string; readonly schema: Schema }[] {
+  return captured.map(({ field, schema }) => ({ name: field, schema }))
+}
+
+/** The processing timestamp of records. Those of the same millisecond share it. */
+export class Clock {
+  private last: Time = { ts_ms: 0, ts_us: 0, ts_ns: 0n }
+
+  now(): Time {
+    const now = Date.now()
+    if (now !== this.last.ts_ms) this.last = { ts_ms: now, ts_us: now * 1000, ts_ns: BigInt(now) * 1_000_000n }
+    return this.last
+  }
 }

@@ -32,21 +32,21 @@ export function decimalType(
   const { precision, scale } = column
   if (mode === 'string') return { schema: STRING, convert: (text) => text }
   if (mode === 'double') return { schema: FLOAT64, convert: Number }
-  if (scale === undefined) return { schema: VARIABLE_SCALE, convert: (text) => withOwnScale(finite(text)) }
+  if (scale === undefined) return { schema: VARIABLE_SCALE, convert: (text) => toVariableScale(requireFinite(text)) }
   const parameters = {
     scale: String(scale),
     ...(precision !== undefined && { 'connect.decimal.precision': String(precision) }),
   }
-  return { schema: logical('bytes', DECIMAL, parameters), convert: finite }
+  return { schema: logical('bytes', DECIMAL, parameters), convert: requireFinite }
 }
 
-function finite(text: string): string {
+function requireFinite(text: string): string {
   const last = text.charCodeAt(text.length - 1)
   if (last >= 0x30 && last <= 0x39) return text
   throw new Error(`${text} does not fit into a Decimal. Set decimal.handling.mode to string or double.`)
 }
 
-function withOwnScale(text: string): { readonly scale: number; readonly value: Uint8Array } {
+function toVariableScale(text: string): { readonly scale: number; readonly value: Uint8Array } {
   const point = text.indexOf('.')
   // Debezium writes a zero without digits after the point, whatever the database shows.
   const scale = point < 0 || !/[1-9]/.test(text) ? 0 : text.length - point - 1
@@ -98,7 +98,7 @@ export function timestampType(mode: TimeMode, digits: number): ValueType<number 
       convert: (micros) => withinLong(BigInt(micros) * 1000n),
     }
   const inMillis = (micros: number | bigint): number | bigint =>
-    typeof micros === 'number' ? Math.floor(micros / 1000) : exact(floorDivided(micros, 1000n))
+    typeof micros === 'number' ? Math.floor(micros / 1000) : narrowInteger(floorDiv(micros, 1000n))
   if (mode === 'connect') return { schema: logical('int64', TIMESTAMP), convert: inMillis }
   if (mode.startsWith('adaptive') && digits <= 3)
     return { schema: logical('int64', `${DEBEZIUM}.Timestamp`), convert: inMillis }
@@ -108,7 +108,8 @@ export function timestampType(mode: TimeMode, digits: number): ValueType<number 
   }
 }
 
-function exact(value: bigint): number | bigint {
+/** A `number` if it is a safe integer. */
+export function narrowInteger(value: bigint): number | bigint {
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value
 }
@@ -120,7 +121,7 @@ function withinLong(value: bigint): bigint {
   return value >= LONG ? LONG - 1n : value < -LONG ? -LONG : value
 }
 
-function floorDivided(value: bigint, by: bigint): bigint {
+function floorDiv(value: bigint, by: bigint): bigint {
   return (value - (((value % by) + by) % by)) / by
 }
 
@@ -149,6 +150,6 @@ function isoTime(micros: number): string {
 /** Formats a timestamp, without its time zone. */
 export function isoTimestamp(micros: number | bigint): string {
   const day = 86_400_000_000n
-  const days = floorDivided(BigInt(micros), day)
+  const days = floorDiv(BigInt(micros), day)
   return `${isoDate(Number(days))}T${isoTime(Number(BigInt(micros) - days * day))}`
 }

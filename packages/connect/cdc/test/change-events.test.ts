@@ -196,7 +196,7 @@ describe('masks', () => {
     expect(noteOf({ [key.replace('v2.', '')]: 'public.orders.note' }, 'secret')).toBe('af62dd5d234acfc6731e')
   })
 
-  it('leave the placeholder of a value as it is that the database has not told', () => {
+  it('leave the placeholder of a value as it is that the database has not sent', () => {
     const marker = '__debezium_unavailable_value'
     for (const key of ['column.truncate.to.3.chars', 'column.mask.hash.v2.SHA-256.with.salt.pepper']) {
       expect(noteOf({ [key]: 'public.orders.note' }, marker)).toBe(marker)

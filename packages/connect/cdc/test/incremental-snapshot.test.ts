@@ -6,7 +6,7 @@ import {
   type ChunkRequest,
   type ChunkSource,
   IncrementalSnapshot,
-  progressIn,
+  progressFields,
   readNextChunk,
   type Signal,
   sourceSchema,
@@ -62,7 +62,7 @@ class Rows implements ChunkSource {
       rows,
       until: [String(all.at(-1))],
       isLast: rows.length === left.length,
-      mayLack: (transaction) => this.unseen.has(transaction),
+      mayMiss: (transaction) => this.unseen.has(transaction),
     }
   }
 }
@@ -133,7 +133,7 @@ describe('an incremental snapshot', () => {
   it('reads a chunk again when its table was altered', async () => {
     const snapshot = ordered({ 'data-collections': ['public.orders'] })
     const rows = new Rows({ 'public.orders': [1, 2, 3] })
-    expect(await idsOf(snapshot, rows, () => snapshot.altered(['public', 'orders']))).toEqual([])
+    expect(await idsOf(snapshot, rows, () => snapshot.onTableAltered(['public', 'orders']))).toEqual([])
     expect(await idsOf(snapshot, rows)).toEqual([1, 2])
   })
 
@@ -152,7 +152,7 @@ describe('an incremental snapshot', () => {
     expect(await idsOf(snapshot, rows, () => snapshot.begin(9))).toEqual([1, 2])
   })
 
-  it('goes on behind any of its rows, as the offset of that row says', async () => {
+  it('resumes after any of its rows, as the offset of that row says', async () => {
     const tables = { 'public.orders': [1, 2, 3], 'public.items': [7, 8] }
     const all = [1, 2, 3, 7, 8]
     const first = ordered({ 'data-collections': TABLES.slice(0, 2) })
@@ -160,14 +160,14 @@ describe('an incremental snapshot', () => {
     const read = [...(await window(first, rows)), ...(await window(first, rows)), ...(await window(first, rows))]
     expect(read.map(([id]) => id)).toEqual(all)
     for (const [at, [, progress]] of read.entries()) {
-      const second = new IncrementalSnapshot(progressIn({ lsn: 1, ...progress }), log)
+      const second = new IncrementalSnapshot(progressFields({ lsn: 1, ...progress }), log)
       const left: unknown[] = []
       while (second.request !== null) left.push(...(await idsOf(second, new Rows(tables))))
       expect(left).toEqual(all.slice(at + 1))
     }
   })
 
-  it('goes on with the tables of a snapshot of Debezium, the first one from its beginning', async () => {
+  it('continues with the tables of a snapshot of Debezium, the first one from its beginning', async () => {
     const collections = [
       {
         incremental_snapshot_collections_id: 'public.orders',

@@ -39,5 +39,5 @@ it.each(['answers', 'fails'])('waits long after a search that takes long and %s'
 
 it('searches nothing among more names than it can compare', async () => {
   const missing = missingTables(['shop.item'])
-  expect(await missing.status(async (_, most) => Array.from({ length: most }, (_one, at) => `shop.t${at}`))).toBe('')
+  expect(await missing.status(async (_, max) => Array.from({ length: max }, (_one, at) => `shop.t${at}`))).toBe('')
 })

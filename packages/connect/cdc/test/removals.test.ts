@@ -17,8 +17,8 @@ let snapshot: IncrementalSnapshot
 function removed(keys: readonly number[]): readonly unknown[] {
   const data = JSON.stringify({ watch: 'one', keys: keys.map((id) => [id]) })
   const window = snapshot.signal({ id: 'order', type: 'remove-keys', data }, [])
-  const place = { source: {}, sourcePartition: {}, offsetWith: () => ({}) }
-  return window === null ? [] : [...events.windowRecords(window, place)].map(changeOf)
+  const position = { source: {}, sourcePartition: {}, offsetWith: () => ({}) }
+  return window === null ? [] : [...events.windowRecords(window, position)].map(changeOf)
 }
 
 beforeEach(async () => {
@@ -45,12 +45,12 @@ describe('the removal of surplus keys', () => {
   })
 
   it('does nothing until an altered table is described again', () => {
-    snapshot.altered(table.path)
+    snapshot.onTableAltered(table.path)
     expect(removed([1])).toEqual([])
   })
 
   it('does nothing after another table has taken the name, whose rows the log does not have', async () => {
-    snapshot.replaced(table.path)
+    snapshot.onTableReplaced(table.path)
     await snapshot.removals.prepare(async () => ({ table, events: events.table(table) }))
     expect(removed([1])).toEqual([])
   })

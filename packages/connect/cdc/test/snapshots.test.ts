@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { asTransaction, MarkedRows, overriddenRows } from '../src/index.ts'
+import { asTransaction, MarkedRows, selectOverride } from '../src/index.ts'
 
 it.each([
   [['a'], ['last']],
@@ -30,8 +30,8 @@ it('the last item of a batch ends its transaction', () => {
   expect(asTransaction([])).toEqual([])
 })
 
-it('the statement of a setting stands in place of a table', () => {
+it('the statement of a setting replaces a table', () => {
   const properties = { 'snapshot.select.statement.overrides.shop.orders': 'SELECT * FROM shop.orders WHERE id > 5; ' }
-  expect(overriddenRows(properties, ['shop', 'orders'])).toBe('(SELECT * FROM shop.orders WHERE id > 5) AS chosen')
-  expect(overriddenRows(properties, ['shop', 'items'])).toBeNull()
+  expect(selectOverride(properties, ['shop', 'orders'])).toBe('(SELECT * FROM shop.orders WHERE id > 5) AS chosen')
+  expect(selectOverride(properties, ['shop', 'items'])).toBeNull()
 })

@@ -32,7 +32,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
   const run = (properties: Properties = {}, options: SinkRunOptions = {}): Promise<SinkRun> =>
     runSink(elasticsearchSink, { 'connection.url': server.settings['ENDPOINT'] as string, ...properties }, options)
 
-  async function ask(method: string, path: string, body?: object): Promise<unknown> {
+  async function request(method: string, path: string, body?: object): Promise<unknown> {
     const init =
       body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
     return (await fetch(`${server.settings['ENDPOINT']}${path}`, { method, ...init })).json()
@@ -40,8 +40,8 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
 
   /** All documents of an index by id. */
   async function documents(index: string): Promise<Readonly<Record<string, unknown>>> {
-    await ask('POST', `/${index}/_refresh`)
-    const { hits } = (await ask('GET', `/${index}/_search?size=10000`)) as { hits: { hits: readonly Hit[] } }
+    await request('POST', `/${index}/_refresh`)
+    const { hits } = (await request('GET', `/${index}/_search?size=10000`)) as { hits: { hits: readonly Hit[] } }
     return Object.fromEntries(hits.hits.map(({ _id, _source }) => [_id, _source]))
   }
 
@@ -93,7 +93,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
         record('moved', 'k', { n: 'late' }, { offset: 5_002, timestamp: 1_600_000 }),
       ])
       expect(await documents('moved')).toEqual({ k: { n: 'newer' } })
-      expect(second.told.gauges.get('outdated_records')).toBe(2)
+      expect(second.reports.gauges.get('outdated_records')).toBe(2)
     })
 
     it('let the newest value win after the topic was deleted and created again, also while the task runs', async () => {
@@ -103,7 +103,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       topics.again = { id: 'two', partitions: 1 }
       await sink.put([record('again', 'k', { n: 'new' }, { offset: 0 })])
       expect(await documents('again')).toEqual({ k: { n: 'new' } })
-      expect(sink.told.gauges.size).toBe(0)
+      expect(sink.reports.gauges.size).toBe(0)
     })
 
     it('keep the newer value when records are read again, and count them', async () => {
@@ -115,7 +115,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       await sink.close()
       await sink.put([first])
       expect(await documents('replayed')).toEqual({ k: { n: 2 } })
-      expect(sink.told.gauges.get('outdated_records')).toBe(1)
+      expect(sink.reports.gauges.get('outdated_records')).toBe(1)
     })
 
     it('come from a header if there is one', async () => {
@@ -151,14 +151,14 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     for (const id of ['first', 'second', 'second']) await store(id)
     const stream = 'logs-again-shop.events'
     expect(Object.keys(await documents(stream)).toSorted()).toEqual(['shop.events+0+0', 'shop.events+0+0+second'])
-    await ask('POST', `/${stream}/_rollover`)
+    await request('POST', `/${stream}/_rollover`)
     await store('third')
     const noted = { mappings: { _meta: { topic_ids: { 'shop.events': 'first' } } } }
-    expect(Object.values((await ask('GET', `/${stream}/_mapping`)) as object)).toMatchObject([noted, noted])
+    expect(Object.values((await request('GET', `/${stream}/_mapping`)) as object)).toMatchObject([noted, noted])
   })
 
   it('stores new values in an index that was filled with timestamps as versions', async () => {
-    await ask('PUT', '/filled/_doc/a?version=1700000000000&version_type=external', { n: 1 })
+    await request('PUT', '/filled/_doc/a?version=1700000000000&version_type=external', { n: 1 })
     await using sink = await run()
     await sink.put([record('filled', 'a', { n: 2 })])
     expect(await documents('filled')).toEqual({ a: { n: 2 } })
@@ -196,7 +196,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       fields: Object.entries(fields).map(([name, schema]) => ({ name, schema })),
     })
     const typesOf = async (index: string): Promise<Readonly<Record<string, string>>> => {
-      const mapping = await ask('GET', `/${index}/_mapping`)
+      const mapping = await request('GET', `/${index}/_mapping`)
       const { properties } = (
         mapping as Record<string, { mappings: { properties: Record<string, { type: string }> } }>
       )[index]?.mappings ?? { properties: {} }
@@ -209,7 +209,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     }
 
     it('defines the fields, also those that come later, and leaves others alone', async () => {
-      await ask('PUT', '/typed', { mappings: { properties: { name: { type: 'keyword' } } } })
+      await request('PUT', '/typed', { mappings: { properties: { name: { type: 'keyword' } } } })
       await using sink = await run({ 'key.ignore': 'true' })
       const value = { name: 'pen', price: '12.50', day: 19_765 }
       const later = struct({ ...before, at: { type: 'int64', name: TIMESTAMP } })
@@ -238,7 +238,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       record('toast', 'b', { n: 3, text: unchanged }),
       record('toast', 'c', { n: 3, text: unchanged }),
     ])
-    await ask('POST', '/toast/_refresh')
+    await request('POST', '/toast/_refresh')
     const found = await fetch(`${server.settings['ENDPOINT']}/toast/_source/a`)
     expect(await found.text()).toContain('"big":9007199254740993')
     expect(await documents('toast')).toMatchObject({
@@ -251,52 +251,52 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
   it('waits while an index is closed, and does not take its documents for malformed', async () => {
     await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
     await sink.put([record('closed', 'a', { n: 1 })])
-    await ask('POST', '/closed/_close')
+    await request('POST', '/closed/_close')
     const putting = sink.put([record('closed', 'b', { n: 2 })])
-    await expect.poll(() => sink.told.statuses.join()).toContain('index_closed_exception')
-    await ask('POST', '/closed/_open')
+    await expect.poll(() => sink.reports.statuses.join()).toContain('index_closed_exception')
+    await request('POST', '/closed/_open')
     await putting
     expect(await documents('closed')).toEqual({ a: { n: 1 }, b: { n: 2 } })
   })
 
   it('waits while an alias has no write index, and does not take its documents for malformed', async () => {
-    for (const index of ['blue', 'green']) await ask('PUT', `/${index}`, { aliases: { colors: {} } })
+    for (const index of ['blue', 'green']) await request('PUT', `/${index}`, { aliases: { colors: {} } })
     await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
     const putting = sink.put([record('colors', 'a', { n: 1 })])
-    await expect.poll(() => sink.told.statuses.join()).toContain('no write index')
-    await ask('DELETE', '/blue')
+    await expect.poll(() => sink.reports.statuses.join()).toContain('no write index')
+    await request('DELETE', '/blue')
     await putting
     expect(await documents('green')).toEqual({ a: { n: 1 } })
   })
 
   it('waits while the pipeline of an index is missing, and does not take its documents for malformed', async () => {
-    await ask('PUT', '/piped', { settings: { default_pipeline: 'later' } })
+    await request('PUT', '/piped', { settings: { default_pipeline: 'later' } })
     await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
     const putting = sink.put([record('piped', 'a', { n: 1 })])
-    await expect.poll(() => sink.told.statuses.join()).toContain('pipeline with id')
-    await ask('PUT', '/_ingest/pipeline/later', { processors: [] })
+    await expect.poll(() => sink.reports.statuses.join()).toContain('pipeline with id')
+    await request('PUT', '/_ingest/pipeline/later', { processors: [] })
     await putting
     expect(await documents('piped')).toEqual({ a: { n: 1 } })
   })
 
   it('defines the fields of a schema that came while the index was read-only', async () => {
-    await ask('PUT', '/frozen')
-    await ask('PUT', '/frozen/_settings', { 'index.blocks.read_only': true })
+    await request('PUT', '/frozen')
+    await request('PUT', '/frozen/_settings', { 'index.blocks.read_only': true })
     await using sink = await run()
     const schema: Schema = { type: 'struct', fields: [{ name: 'price', schema: { type: 'float64' } }] }
     const putting = sink.put([{ topic: 'frozen', key: plain('a'), value: { schema, value: { price: 1 } } }])
-    await expect.poll(() => sink.told.statuses.join()).toContain('cluster_block_exception')
-    await ask('PUT', '/frozen/_settings', { 'index.blocks.read_only': false })
+    await expect.poll(() => sink.reports.statuses.join()).toContain('cluster_block_exception')
+    await request('PUT', '/frozen/_settings', { 'index.blocks.read_only': false })
     await putting
-    expect(await ask('GET', '/frozen/_mapping')).toMatchObject({
+    expect(await request('GET', '/frozen/_mapping')).toMatchObject({
       frozen: { mappings: { properties: { price: { type: 'double' } } } },
     })
   })
 
   it('writes to an alias whose older index is read-only', async () => {
-    await ask('PUT', '/aged-1', { aliases: { aged: {} } })
-    await ask('PUT', '/aged-2', { aliases: { aged: { is_write_index: true } } })
-    await ask('PUT', '/aged-1/_settings', { 'index.blocks.read_only': true })
+    await request('PUT', '/aged-1', { aliases: { aged: {} } })
+    await request('PUT', '/aged-2', { aliases: { aged: { is_write_index: true } } })
+    await request('PUT', '/aged-1/_settings', { 'index.blocks.read_only': true })
     await using sink = await run({ 'key.ignore': 'true' })
     const schema: Schema = { type: 'struct', fields: [{ name: 'price', schema: { type: 'float64' } }] }
     for (const price of [1, 2]) await sink.put([{ topic: 'aged', value: { schema, value: { price } } }])

@@ -34,14 +34,14 @@ const SETTINGS = {
 }
 
 describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'connect-elasticsearch-'))
+  const directory = mkdtempSync(join(tmpdir(), 'connect-elasticsearch-'))
   let cluster: TestCluster
   let server: TestServer
   let url: string
   let worker: ChildProcess | null = null
 
   async function startWorker(): Promise<void> {
-    const args = ['packages/cli/src/main.js', 'connect', '--config', join(folder, 'worker.properties')]
+    const args = ['packages/cli/src/main.js', 'connect', '--config', join(directory, 'worker.properties')]
     const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] })
     worker = child
     const answers = (): Promise<boolean> => {
@@ -100,7 +100,7 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
     })
     const settings = { ...SETTINGS, ...login.clientProperties, listeners: url }
     writeFileSync(
-      join(folder, 'worker.properties'),
+      join(directory, 'worker.properties'),
       Object.entries(settings)
         .map((entry) => `${entry.join('=')}\n`)
         .join(''),
@@ -111,7 +111,7 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
     if (worker !== null) await killWorker()
     await cluster?.close()
     await server?.[Symbol.asyncDispose]()
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 
   it('waits while the server refuses to write, and loses nothing', async () => {

@@ -3,7 +3,7 @@ import type { SinkContext } from '@millrace/connect'
 import type { Change } from './changes.ts'
 import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
-import { type SearchResponse, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
+import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
 
 /** The outcome of a change. */
 export type Outcome =
@@ -30,9 +30,9 @@ type Line = readonly [change: Change, text: string]
 
 const STORED: Outcome = { kind: 'stored' }
 /** Transient states of an index. They say nothing about the document, although a closed index has the status code of a malformed one. */
-const OF_INDEX = /^(cluster_block|index_not_found|index_closed)/
+const INDEX_ERRORS = /^(cluster_block|index_not_found|index_closed)/
 /** More such states, which only their reasons distinguish from document errors. */
-const OF_SETUP = /^(no write index is defined for|pipeline with id \[.*\] does not exist)/
+const SETUP_ERRORS = /^(no write index is defined for|pipeline with id \[.*\] does not exist)/
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
@@ -49,14 +49,14 @@ export class BulkWriter {
     const partial = changes.filter(({ kept }) => kept.length > 0)
     if (partial.length === 0) return changes
     const docs = partial.map(({ target, id, kept }) => ({ _index: target.name, _id: id, _source: kept }))
-    const response = await this.server.ask('POST', '/_mget', JSON.stringify({ docs }))
+    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
     const found = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
     const before = new Map(partial.map((change, at) => [change, found[at]]))
     return changes.map((change) => {
       if (change.kept.length === 0) return change
       const { _source, error } = before.get(change) ?? { error: response.body }
       if (error !== undefined) {
-        const reason = reasonOf({ ...response, body: { error } })
+        const reason = failureReason({ ...response, body: { error } })
         const text = `Document ${change.id} of ${change.target.name} cannot be read: ${reason}`
         throw reason.includes('illegal_argument') ? new Error(text) : new ClusterBusyError(text)
       }
@@ -67,7 +67,7 @@ export class BulkWriter {
   /** Concurrent requests need changes of different documents. Rejects if the server rejects the requests themselves. */
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
-    const batches = this.batchesOf(changes)
+    const batches = this.splitIntoBatches(changes)
     let busy: Error | null = null
     const sendAll = async (): Promise<void> => {
       for (let batch = batches.shift(); batch !== undefined; batch = batches.shift())
@@ -84,12 +84,12 @@ export class BulkWriter {
     return outcomes
   }
 
-  private batchesOf(changes: readonly Change[]): Line[][] {
+  private splitIntoBatches(changes: readonly Change[]): Line[][] {
     const { 'batch.size': maxCount, 'bulk.size.bytes': maxBytes } = this.context.config
     const batches: Line[][] = []
     let bytes = Infinity
     for (const change of changes) {
-      const text = textOf(change)
+      const text = formatAction(change)
       const length = Buffer.byteLength(text)
       const last = batches.at(-1)
       if (last === undefined || last.length >= maxCount || (maxBytes >= 0 && bytes + length > maxBytes)) {
@@ -107,34 +107,34 @@ export class BulkWriter {
     const path = '/_bulk?filter_path=errors,items.*.status,items.*.error'
     // After a process pause another task may have written newer values, and not all changes have versions.
     await this.context.certainty()
-    const response = await this.server.ask('POST', path, batch.map(([, text]) => text).join(''))
+    const response = await this.server.request('POST', path, batch.map(([, text]) => text).join(''))
     if (response.status === 200)
-      return batch.forEach(([change], at) => outcomes.set(change, outcomeOf(change, itemOf(response, at))))
+      return batch.forEach(([change], at) => outcomes.set(change, toOutcome(change, responseItem(response, at))))
     if (response.status !== 400 && response.status !== 413)
-      throw new Error(`Documents cannot be written: ${reasonOf(response)}`)
+      throw new Error(`Documents cannot be written: ${failureReason(response)}`)
     // One document can fail the whole request, or the request is too large for the server.
     const [first] = batch
     if (batch.length === 1 && first !== undefined)
-      return void outcomes.set(first[0], { kind: 'refused', error: new Error(reasonOf(response)) })
+      return void outcomes.set(first[0], { kind: 'refused', error: new Error(failureReason(response)) })
     const half = Math.ceil(batch.length / 2)
     await this.send(batch.slice(0, half), outcomes)
     await this.send(batch.slice(half), outcomes)
   }
 }
 
-function textOf({ target, id, action, document, version }: Change): string {
-  const place = {
+function formatAction({ target, id, action, document, version }: Change): string {
+  const metadata = {
     _index: target.name,
     ...(id !== null && { _id: id }),
     ...(version !== null && { version: rawNumber(version.number), version_type: 'external_gte' }),
     ...(action === 'update' && { retry_on_conflict: 5 }),
   }
-  const order = `${JSON.stringify({ [action]: place })}\n`
-  if (action === 'delete') return order
-  return `${order}${JSON.stringify(action === 'update' ? { doc: document, doc_as_upsert: true } : document)}\n`
+  const actionLine = `${JSON.stringify({ [action]: metadata })}\n`
+  if (action === 'delete') return actionLine
+  return `${actionLine}${JSON.stringify(action === 'update' ? { doc: document, doc_as_upsert: true } : document)}\n`
 }
 
-function itemOf({ body }: SearchResponse, at: number): Item {
+function responseItem({ body }: SearchResponse, at: number): Item {
   const { items } = body as { readonly items: readonly Readonly<Record<string, Item>>[] }
   return (
     Object.values(items[at] ?? {})[0] ?? {
@@ -144,13 +144,19 @@ function itemOf({ body }: SearchResponse, at: number): Item {
   )
 }
 
-function outcomeOf({ action, target, id }: Change, { status, error }: Item): Outcome {
+function toOutcome({ action, target, id }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
   if (status === 409 && action !== 'update')
     return { kind: 'outdated', version: Number(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((one) => one !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
-  if (status === 429 || status >= 500 || status === 409 || OF_INDEX.test(error.type) || OF_SETUP.test(error.reason))
+  if (
+    status === 429 ||
+    status >= 500 ||
+    status === 409 ||
+    INDEX_ERRORS.test(error.type) ||
+    SETUP_ERRORS.test(error.reason)
+  )
     return { kind: 'busy', error: new ClusterBusyError(text) }
   if (status === 400) return { kind: 'refused', error: new Error(text) }
   throw new Error(text)

@@ -1,6 +1,6 @@
 import { isTombstone, isUnavailable, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
 import type { Config } from './config.ts'
-import { type Document, DocumentFormat, idOf, InvalidRecordError, isRawNumber } from './document.ts'
+import { type Document, DocumentFormat, documentId, InvalidRecordError, isRawNumber } from './document.ts'
 import type { Indices } from './indices.ts'
 import type { OffsetIds } from './offset-ids.ts'
 import type { Target, Targets } from './targets.ts'
@@ -28,7 +28,7 @@ export interface Version {
 }
 
 /** Identifies a document. */
-export function placeOf({ target, id }: Pick<Change, 'target' | 'id'>): string {
+export function documentPath({ target, id }: Pick<Change, 'target' | 'id'>): string {
   return `${target.name}/${id}`
 }
 
@@ -39,14 +39,14 @@ export function isOlder({ version }: Change, { version: before }: Change): boole
 }
 
 /** Merges two changes of a document. The first one must not be used afterwards. */
-export function combined(first: Change, second: Change): Change {
+export function mergeChanges(first: Change, second: Change): Change {
   const { records } = first
   records.push(...second.records)
   // A document of a data stream stays as it was created.
   if (second.action === 'create' || isOlder(second, first)) return first
   const isGone = first.action === 'delete'
   if (second.action === 'update') {
-    const document = mergedDocument(first.document, second.document)
+    const document = mergeDocuments(first.document, second.document)
     return { ...second, records, document, action: isGone ? 'index' : first.action }
   }
   const sent = second.kept.filter((name) => name in first.document).map((name) => [name, first.document[name]] as const)
@@ -55,10 +55,10 @@ export function combined(first: Change, second: Change): Change {
 }
 
 /** As the server merges a partial document: objects field by field, everything else as a whole. */
-function mergedDocument(first: Document, second: Document): Document {
+function mergeDocuments(first: Document, second: Document): Document {
   const entries = Object.entries(second).map(([name, value]) => {
     const before = first[name]
-    return [name, isObject(before) && isObject(value) ? mergedDocument(before, value) : value] as const
+    return [name, isObject(before) && isObject(value) ? mergeDocuments(before, value) : value] as const
   })
   return { ...first, ...Object.fromEntries(entries) }
 }
@@ -76,7 +76,7 @@ export class KeylessTombstoneError extends InvalidRecordError {
   }
 }
 
-interface ChangesParts {
+interface ChangesDeps {
   readonly targets: Targets
   readonly indices: Indices
   readonly versions: Versions
@@ -94,17 +94,17 @@ export class Changes {
   /** The latest timestamp in each partition, by its `source`. */
   private readonly latest = new WeakMap<object, number>()
 
-  constructor(config: Config, parts: ChangesParts) {
+  constructor(config: Config, deps: ChangesDeps) {
     this.config = config
-    this.targets = parts.targets
-    this.indices = parts.indices
-    this.versions = parts.versions
-    this.ids = parts.ids
+    this.targets = deps.targets
+    this.indices = deps.indices
+    this.versions = deps.versions
+    this.ids = deps.ids
     this.format = new DocumentFormat(config['compact.map.entries'])
   }
 
   /** Null if the record changes nothing. Rejects with an `InvalidRecordError` if it cannot be a document. */
-  async of(record: SinkRecord): Promise<Change | null> {
+  async fromRecord(record: SinkRecord): Promise<Change | null> {
     const target = this.targets.of(record.topic)
     const isKeyed = this.isKeyed(target, record.topic)
     const parts = { target, records: [record] }
@@ -112,16 +112,23 @@ export class Changes {
       if (!this.deletes(record)) return null
       if (!isKeyed || record.key.value === null) throw new KeylessTombstoneError()
       await this.indices.prepare(target, null)
-      const id = idOf(record.key.value)
-      return { ...parts, id, action: 'delete', document: {}, kept: [], version: await this.versionOf(target, record) }
+      const id = documentId(record.key.value)
+      return {
+        ...parts,
+        id,
+        action: 'delete',
+        document: {},
+        kept: [],
+        version: await this.resolveVersion(target, record),
+      }
     }
-    const keyId = isKeyed ? idOf(record.key.value) : null
+    const keyId = isKeyed ? documentId(record.key.value) : null
     const usesOffset = !isKeyed && !this.generatesIds
     if (usesOffset) await this.ids.identify(record)
-    const { document, kept } = await this.documentOf(target, record)
+    const { document, kept } = await this.buildDocument(target, record)
     const id = usesOffset ? await this.ids.of(target, record) : keyId
     if (target.isStream)
-      return { ...parts, id, action: 'create', document: this.timed(document, record), kept: [], version: null }
+      return { ...parts, id, action: 'create', document: this.withTimestamp(document, record), kept: [], version: null }
     if (this.config['write.method'] === 'upsert')
       return { ...parts, id, action: 'update', document, kept: [], version: null }
     return {
@@ -130,7 +137,7 @@ export class Changes {
       action: 'index',
       document,
       kept,
-      version: isKeyed ? await this.versionOf(target, record) : null,
+      version: isKeyed ? await this.resolveVersion(target, record) : null,
     }
   }
 
@@ -152,10 +159,13 @@ export class Changes {
     return behavior === 'delete'
   }
 
-  private async documentOf(target: Target, { topic, value }: SinkRecord): Promise<Pick<Change, 'document' | 'kept'>> {
+  private async buildDocument(
+    target: Target,
+    { topic, value }: SinkRecord,
+  ): Promise<Pick<Change, 'document' | 'kept'>> {
     const isPlain = this.config['schema.ignore'] || this.config['topic.schema.ignore'].includes(topic)
     await this.indices.prepare(target, isPlain ? null : value.schema)
-    const all = this.format.documentOf(value, isPlain ? null : this.indices.propertiesOf(target))
+    const all = this.format.toDocument(value, isPlain ? null : this.indices.propertiesOf(target))
     const fields = value.value as Readonly<Record<string, unknown>>
     const kept = Object.keys(all).filter(
       (name) => isUnavailable(fields[name]) && !isNested(value.schema, name, fields[name]),
@@ -165,7 +175,7 @@ export class Changes {
   }
 
   /** Documents of data streams need a timestamp. */
-  private timed(document: Document, { timestamp, value }: SinkRecord): Document {
+  private withTimestamp(document: Document, { timestamp, value }: SinkRecord): Document {
     const fields = this.config['data.stream.timestamp.field']
     if (fields.length === 0) return { ...document, '@timestamp': timestamp }
     const field = fields.find((name) => name in document)
@@ -176,12 +186,12 @@ export class Changes {
     return { ...document, '@timestamp': ms ?? document[field] }
   }
 
-  private async versionOf(target: Target, record: SinkRecord): Promise<Version | null> {
+  private async resolveVersion(target: Target, record: SinkRecord): Promise<Version | null> {
     const { 'external.version.header': name, 'write.method': method } = this.config
     if (method === 'upsert') return null
-    if (name !== '') return { number: numberIn(record, name), from: 'header' }
+    if (name !== '') return { number: readNumber(record, name), from: 'header' }
     const { source, offset, timestamp } = record
-    const from = await this.versions.kindOf(target, source.topic)
+    const from = await this.versions.versionKind(target, source.topic)
     if (from === 'offsets') return { number: String(offset), from }
     // Clocks of producers differ, but the order in the partition is right.
     const latest = Math.max(this.latest.get(source) ?? 0, timestamp)
@@ -190,7 +200,7 @@ export class Changes {
   }
 }
 
-function numberIn({ headers }: SinkRecord, name: string): string {
+function readNumber({ headers }: SinkRecord, name: string): string {
   const value = headers.findLast(({ key }) => key === name)?.value
   const text = value instanceof Uint8Array ? Buffer.from(value).toString() : String(value)
   if (/^\d+$/.test(text)) return text

@@ -26,7 +26,7 @@ export const CONFIG = {
   'connection.timeout.ms': {
     type: 'INT',
     default: 5_000,
-    least: 1,
+    min: 1,
     importance: 'LOW',
     group: 'Connection',
     doc: 'The connection timeout, after which the next URL is tried.',
@@ -34,7 +34,7 @@ export const CONFIG = {
   'read.timeout.ms': {
     type: 'INT',
     default: 30_000,
-    least: 1,
+    min: 1,
     importance: 'LOW',
     group: 'Connection',
     doc: 'How long to wait for data from the server before a request is retried.',
@@ -174,15 +174,15 @@ export const CONFIG = {
   'batch.size': {
     type: 'INT',
     default: 2_000,
-    least: 1,
-    most: 1_000_000,
+    min: 1,
+    max: 1_000_000,
     group: 'Requests',
     doc: 'The maximum number of documents in a request.',
   },
   'bulk.size.bytes': {
     type: 'LONG',
     default: 5 << 20,
-    least: -1,
+    min: -1,
     importance: 'LOW',
     group: 'Requests',
     doc: 'The maximum size in bytes of a request with more than one document. -1 means no limit.',
@@ -190,8 +190,8 @@ export const CONFIG = {
   'max.in.flight.requests': {
     type: 'INT',
     default: 5,
-    least: 1,
-    most: 1_000,
+    min: 1,
+    max: 1_000,
     group: 'Requests',
     doc: 'The maximum number of in-flight requests per task.',
   },

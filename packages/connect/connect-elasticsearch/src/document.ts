@@ -19,7 +19,7 @@ export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as
 const MAX_ID_BYTES = 512
 
 /** The id of a document from the key of a record: its text, or the fields of the key with a plus between them. */
-export function idOf(key: unknown): string {
+export function documentId(key: unknown): string {
   const id = idText(key as KeyPart)
   if (id === '')
     throw new InvalidRecordError(
@@ -53,7 +53,7 @@ export class DocumentFormat {
   }
 
   /** `properties` are the types of the fields in the index, so that times become dates where the index has dates. Throws `InvalidRecordError` if the value has no fields. */
-  documentOf({ schema, value }: Data, properties: Properties | null): Document {
+  toDocument({ schema, value }: Data, properties: Properties | null): Document {
     const json = this.json(schema, value, properties === null ? undefined : { properties })
     if (typeof json === 'object' && json !== null && !Array.isArray(json)) return json as Document
     throw new InvalidRecordError(

@@ -1,7 +1,7 @@
 import type { SinkConnector } from '@millrace/connect'
 import { CONFIG } from './config.ts'
 import { RecordWriter } from './record-writer.ts'
-import { problemsOf } from './validation.ts'
+import { validateConfig } from './validation.ts'
 
 /** Writes records as documents into Elasticsearch or OpenSearch. */
 export const elasticsearchSink: SinkConnector<typeof CONFIG> = {
@@ -16,7 +16,7 @@ export const elasticsearchSink: SinkConnector<typeof CONFIG> = {
   ],
   version: '0.1.0',
   config: CONFIG,
-  validate: (config, { signal }) => problemsOf(config, signal),
+  validate: (config, { signal }) => validateConfig(config, signal),
   createTask() {
     let writer: RecordWriter | null = null
     return {

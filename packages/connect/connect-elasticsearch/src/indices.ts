@@ -1,30 +1,30 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema, SinkContext } from '@millrace/connect'
 import type { Config } from './config.ts'
-import { merged, missingIn, type Properties, propertiesOf } from './mapping.ts'
-import { type SearchResponse, ClusterBusyError, reasonOf, type SearchServer } from './search-server.ts'
+import { mergeProperties, missingProperties, type Properties, toProperties } from './mapping.ts'
+import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
 import type { Target } from './targets.ts'
 
 /** The `_meta` of each index of a target. An alias or a data stream can have several. */
-export type Notes = readonly Readonly<Record<string, unknown>>[]
+export type IndexMeta = readonly Readonly<Record<string, unknown>>[]
 
-interface Known {
+interface IndexState {
   properties: Properties
   /** The schemas whose fields the index has. */
   readonly schemas: WeakSet<Schema>
-  notes: Notes
+  notes: IndexMeta
 }
 
 interface IndexMapping {
   readonly properties?: Properties
-  readonly _meta?: Notes[number]
+  readonly _meta?: IndexMeta[number]
 }
 
 /** The indices and data streams that the task writes to: it creates them, adds the fields of schemas, and stores notes in their `_meta`. */
 export class Indices {
   private readonly server: SearchServer
   private readonly context: SinkContext<Config>
-  private readonly known = new Map<string, Known>()
+  private readonly known = new Map<string, IndexState>()
   /** Those that were read since `expire`. */
   private readonly current = new Set<string>()
   /** Those for which the server has rejected notes. */
@@ -42,21 +42,21 @@ export class Indices {
 
   /** Makes sure that the index exists and has the fields of the schema. */
   async prepare(target: Target, schema: Schema | null): Promise<void> {
-    if (!this.current.has(target.name)) await this.look(target)
-    const known = this.known.get(target.name) as Known
+    if (!this.current.has(target.name)) await this.refresh(target)
+    const known = this.known.get(target.name) as IndexState
     if (schema === null || known.schemas.has(schema)) return
-    const wanted = propertiesOf(schema, this.context.config['compact.map.entries'])
-    const missing = missingIn(known.properties, wanted)
+    const wanted = toProperties(schema, this.context.config['compact.map.entries'])
+    const missing = missingProperties(known.properties, wanted)
     if (Object.keys(missing).length > 0) await this.define(target, known, missing)
     known.schemas.add(schema)
   }
 
-  private async define(target: Target, known: Known, missing: Properties): Promise<void> {
+  private async define(target: Target, known: IndexState, missing: Properties): Promise<void> {
     const response = await this.putMapping(target, { properties: missing })
-    if (response.status === 200) known.properties = merged(known.properties, missing)
+    if (response.status === 200) known.properties = mergeProperties(known.properties, missing)
     else
       this.context.log.warn(
-        { index: target.name, reason: reasonOf(response) },
+        { index: target.name, reason: failureReason(response) },
         'cannot update the mapping, so the server infers the field types',
       )
   }
@@ -67,39 +67,39 @@ export class Indices {
   }
 
   /** As they were last read or written. */
-  notesOf({ name }: Target): Notes {
+  metaOf({ name }: Target): IndexMeta {
     return this.known.get(name)?.notes ?? []
   }
 
   /** Adds entries to the current notes of the index. Resolves with false if the server rejects them. */
-  async note(target: Target, entries: (notes: Notes) => object): Promise<boolean> {
+  async putMeta(target: Target, entries: (notes: IndexMeta) => object): Promise<boolean> {
     const { name } = target
     if (this.refused.has(name)) return false
-    const notes = await this.look(target)
+    const notes = await this.refresh(target)
     const _meta = { ...notes[0], ...entries(notes) }
     const response = await this.putMapping(target, { _meta })
     if (response.status === 404) throw new ClusterBusyError(`The index ${name} was deleted.`)
-    const known = this.known.get(name) as Known
+    const known = this.known.get(name) as IndexState
     if (response.status === 200) known.notes = notes.map(() => _meta)
     else {
       this.refused.add(name)
-      const fields = { index: name, reason: reasonOf(response), fix: 'allow the user to update the index mapping' }
+      const fields = { index: name, reason: failureReason(response), fix: 'allow the user to update the index mapping' }
       this.context.log.warn(fields, 'cannot store topic IDs in the index: records of a recreated topic can be lost')
     }
     return response.status === 200
   }
 
   /** Reads the index, and creates it if it is missing. */
-  async look(target: Target): Promise<Notes> {
+  async refresh(target: Target): Promise<IndexMeta> {
     const { name } = target
     let response = await this.mapping(target)
     if (response.status === 404) {
       await this.create(target)
       response = await this.mapping(target)
     }
-    if (response.status !== 200) throw new Error(`The mapping of ${name} cannot be read: ${reasonOf(response)}`)
-    const mappings = mappingsIn(response)
-    const properties = mappings.reduce<Properties>((all, one) => merged(all, one.properties ?? {}), {})
+    if (response.status !== 200) throw new Error(`The mapping of ${name} cannot be read: ${failureReason(response)}`)
+    const mappings = parseMappings(response)
+    const properties = mappings.reduce<Properties>((all, one) => mergeProperties(all, one.properties ?? {}), {})
     const notes = mappings.map(({ _meta = {} }) => _meta)
     const before = this.known.get(name)
     const isSame = before !== undefined && isDeepStrictEqual(before.properties, properties)
@@ -111,33 +111,33 @@ export class Indices {
   /** Waits for a read-only index, unless it is one of several: the older ones of an alias or a data stream can stay read-only forever, and get no documents. */
   private async putMapping(target: Target, mapping: IndexMapping): Promise<SearchResponse> {
     try {
-      return await this.server.ask('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
+      return await this.server.request('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
     } catch (error) {
       const { message } = error as Error
-      if (this.notesOf(target).length <= 1 || !message.includes('status 403, cluster_block_exception')) throw error
+      if (this.metaOf(target).length <= 1 || !message.includes('status 403, cluster_block_exception')) throw error
       return { status: 403, body: message }
     }
   }
 
   private mapping({ name }: Target): Promise<SearchResponse> {
-    return this.server.ask('GET', `/${name}/_mapping`)
+    return this.server.request('GET', `/${name}/_mapping`)
   }
 
   /** Another task may do the same concurrently. */
   private async create({ name, isStream }: Target): Promise<void> {
     const create = (): Promise<SearchResponse> =>
-      this.server.ask('PUT', isStream ? `/_data_stream/${name}` : `/${name}`)
+      this.server.request('PUT', isStream ? `/_data_stream/${name}` : `/${name}`)
     let response = await create()
-    if (isStream && /no matching index template/.test(reasonOf(response))) {
+    if (isStream && /no matching index template/.test(failureReason(response))) {
       const template = JSON.stringify({ index_patterns: [name], data_stream: {}, priority: 200 })
-      await this.server.ask('PUT', `/_index_template/${name}`, template)
+      await this.server.request('PUT', `/_index_template/${name}`, template)
       response = await create()
     }
-    if (response.status !== 200 && !/already.exists/.test(reasonOf(response)))
-      throw new Error(`The ${isStream ? 'data stream' : 'index'} ${name} cannot be created: ${reasonOf(response)}`)
+    if (response.status !== 200 && !/already.exists/.test(failureReason(response)))
+      throw new Error(`The ${isStream ? 'data stream' : 'index'} ${name} cannot be created: ${failureReason(response)}`)
   }
 }
 
-function mappingsIn({ body }: SearchResponse): readonly IndexMapping[] {
+function parseMappings({ body }: SearchResponse): readonly IndexMapping[] {
   return Object.values(body as Readonly<Record<string, { readonly mappings: IndexMapping }>>).map((one) => one.mappings)
 }

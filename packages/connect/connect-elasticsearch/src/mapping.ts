@@ -41,51 +41,54 @@ const SIMPLE: Readonly<Record<Exclude<Schema['type'], 'array' | 'map' | 'struct'
 }
 
 /** The types of the fields of a struct. */
-export function propertiesOf({ fields = [] }: Schema, compactMaps: boolean): Properties {
-  return Object.fromEntries(fields.map(({ name, schema }) => [name, mappingOf(schema, compactMaps)]))
+export function toProperties({ fields = [] }: Schema, compactMaps: boolean): Properties {
+  return Object.fromEntries(fields.map(({ name, schema }) => [name, toMapping(schema, compactMaps)]))
 }
 
-function mappingOf(schema: Schema, compactMaps: boolean): FieldMapping {
+function toMapping(schema: Schema, compactMaps: boolean): FieldMapping {
   const logical = LOGICAL[schema.name ?? '']
   if (logical !== undefined) return { type: logical }
   const { type, keys, values } = schema
   switch (type) {
     case 'array':
-      return mappingOf(values as Schema, compactMaps)
+      return toMapping(values as Schema, compactMaps)
     case 'map': {
       // The server maps the fields of an object with arbitrary keys dynamically.
       if (compactMaps && keys?.type === 'string') return { type: 'object' }
       const entry = { key: keys as Schema, value: values as Schema }
       return {
-        properties: Object.fromEntries(Object.entries(entry).map(([name, one]) => [name, mappingOf(one, compactMaps)])),
+        properties: Object.fromEntries(Object.entries(entry).map(([name, one]) => [name, toMapping(one, compactMaps)])),
       }
     }
     case 'struct':
-      return { properties: propertiesOf(schema, compactMaps) }
+      return { properties: toProperties(schema, compactMaps) }
     default:
       return SIMPLE[type]
   }
 }
 
 /** The fields that an index lacks. Those that it has keep their types. */
-export function missingIn(existing: Properties, wanted: Properties): Properties {
+export function missingProperties(existing: Properties, wanted: Properties): Properties {
   return Object.fromEntries(
     Object.entries(wanted).flatMap(([name, field]): [string, FieldMapping][] => {
       const known = existing[name]
       if (known === undefined) return [[name, field]]
       if (field.properties === undefined || known.properties === undefined) return []
-      const properties = missingIn(known.properties, field.properties)
+      const properties = missingProperties(known.properties, field.properties)
       return Object.keys(properties).length === 0 ? [] : [[name, { properties }]]
     }),
   )
 }
 
 /** The fields of an index after others were added. */
-export function merged(existing: Properties, added: Properties): Properties {
+export function mergeProperties(existing: Properties, added: Properties): Properties {
   const entries = Object.entries(added).map(([name, field]) => {
     const known = existing[name]
     const isObject = known?.properties !== undefined && field.properties !== undefined
-    return [name, isObject ? { ...known, properties: merged(known.properties, field.properties) } : field] as const
+    return [
+      name,
+      isObject ? { ...known, properties: mergeProperties(known.properties, field.properties) } : field,
+    ] as const
   })
   return { ...existing, ...(Object.fromEntries(entries) as Properties) }
 }

@@ -1,6 +1,6 @@
 import type { PartitionOrigin, SinkContext, SinkRecord, TopicDescription, TopicPartition } from '@millrace/connect'
 import type { Config } from './config.ts'
-import type { Indices, Notes } from './indices.ts'
+import type { Indices, IndexMeta } from './indices.ts'
 import type { Target } from './targets.ts'
 
 /** The entry in `_meta` of an index that has, by name, the id of the first topic with that name. */
@@ -46,12 +46,12 @@ export class OffsetIds {
     const id = `${source.topic}+${source.partition}+${offset}${suffix}`
     const first = await this.firstId(target, source.topic, own)
     if (first === own) return id
-    const origin = await this.originOf(source)
+    const origin = await this.fetchOrigin(source)
     const topicId = origin !== null && offset < origin.endOffset ? origin.id : own
     return topicId === first ? id : `${id}+${topicId}`
   }
 
-  private async originOf(source: TopicPartition): Promise<PartitionOrigin | null> {
+  private async fetchOrigin(source: TopicPartition): Promise<PartitionOrigin | null> {
     const known = this.origins.get(source)
     if (known !== undefined) return known
     const origin = await this.context.origin(source)
@@ -61,21 +61,21 @@ export class OffsetIds {
   }
 
   private async firstId(target: Target, topic: string, own: string): Promise<string> {
-    const place = `${target.name}/${topic}`
-    const noted = this.indices.notesOf(target).map((one) => idsIn(one)[topic])
-    const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(place) ?? own
-    this.firstIds.set(place, first)
+    const key = `${target.name}/${topic}`
+    const noted = this.indices.metaOf(target).map((one) => parseTopicIds(one)[topic])
+    const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(key) ?? own
+    this.firstIds.set(key, first)
     // The next index of a data stream starts without the entry, and the older ones are eventually deleted.
     if (noted.some((id) => id !== first))
-      await this.indices.note(target, (notes) => ({ [TOPIC_IDS]: { ...allIdsIn(notes), [topic]: first } }))
+      await this.indices.putMeta(target, (notes) => ({ [TOPIC_IDS]: { ...collectTopicIds(notes), [topic]: first } }))
     return first
   }
 }
 
-function idsIn(note: Notes[number]): Readonly<Record<string, string>> {
+function parseTopicIds(note: IndexMeta[number]): Readonly<Record<string, string>> {
   return (note[TOPIC_IDS] ?? {}) as Record<string, string>
 }
 
-function allIdsIn(notes: Notes): Readonly<Record<string, string>> {
-  return Object.fromEntries(notes.flatMap((one) => Object.entries(idsIn(one))))
+function collectTopicIds(notes: IndexMeta): Readonly<Record<string, string>> {
+  return Object.fromEntries(notes.flatMap((one) => Object.entries(parseTopicIds(one))))
 }

@@ -1,6 +1,6 @@
 import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import { BulkWriter, type Outcome } from './bulk.ts'
-import { type Change, Changes, combined, isOlder, KeylessTombstoneError, placeOf } from './changes.ts'
+import { type Change, Changes, mergeChanges, isOlder, KeylessTombstoneError, documentPath } from './changes.ts'
 import type { Config } from './config.ts'
 import { InvalidRecordError } from './document.ts'
 import { Indices } from './indices.ts'
@@ -62,7 +62,7 @@ export class RecordWriter {
 
   /** Partitions were assigned or revoked. */
   partitionsChanged(): void {
-    this.versions.doubtTopics()
+    this.versions.invalidateTopics()
   }
 
   close(): void {
@@ -71,59 +71,59 @@ export class RecordWriter {
 
   private async writeOnce(records: readonly SinkRecord[]): Promise<void> {
     this.indices.expire()
-    const wanted = await this.changesOf(records)
+    const wanted = await this.toChanges(records)
     if (!(await this.versions.confirm())) return
     const changes = await this.bulk.complete(wanted)
     const maxRequests = this.single.size > 0 ? 1 : this.context.config['max.in.flight.requests']
     const outcomes = await this.bulk.write(changes, maxRequests)
     if (changes.some((one) => one.version?.from === 'offsets' && outcomes.get(one)?.kind === 'outdated'))
-      this.versions.doubtTopics()
+      this.versions.invalidateTopics()
     const waiting = new Set<string>()
     let busy: Error | null = null
     for (const change of changes) {
       const outcome = outcomes.get(change)
       // The records of a document stay in order.
-      if (outcome === undefined || waiting.has(placeOf(change))) continue
+      if (outcome === undefined || waiting.has(documentPath(change))) continue
       if (outcome.kind === 'busy') {
-        waiting.add(placeOf(change))
+        waiting.add(documentPath(change))
         busy ??= outcome.error
-      } else await this.settle(change, outcome)
+      } else await this.handleOutcome(change, outcome)
     }
     this.reportOutdated()
     if (busy !== null) throw busy
   }
 
   /** Merges the records into one change for each document, except for those in `single`. */
-  private async changesOf(records: readonly SinkRecord[]): Promise<readonly Change[]> {
+  private async toChanges(records: readonly SinkRecord[]): Promise<readonly Change[]> {
     const changes: Change[] = []
-    const places = new Map<string, number>()
+    const indexByKey = new Map<string, number>()
     const waiting = new Set<string>()
     for (const record of records) {
-      const change = await this.changeOf(record)
+      const change = await this.toChange(record)
       if (change === null) {
         this.done.add(record)
         continue
       }
-      const place = placeOf(change)
-      const at = change.id === null ? undefined : places.get(place)
+      const documentKey = documentPath(change)
+      const at = change.id === null ? undefined : indexByKey.get(documentKey)
       const before = at === undefined ? undefined : changes[at]
-      if (at !== undefined && before !== undefined && !this.single.has(place)) {
+      if (at !== undefined && before !== undefined && !this.single.has(documentKey)) {
         if (isOlder(change, before)) this.outdated.count++
-        changes[at] = combined(before, change)
+        changes[at] = mergeChanges(before, change)
         continue
       }
       // Fields can only be kept when the previous change is in the index.
-      if (before !== undefined && change.kept.length > 0) waiting.add(place)
-      if (waiting.has(place)) continue
-      places.set(place, changes.length)
+      if (before !== undefined && change.kept.length > 0) waiting.add(documentKey)
+      if (waiting.has(documentKey)) continue
+      indexByKey.set(documentKey, changes.length)
       changes.push(change)
     }
     return changes
   }
 
-  private async changeOf(record: SinkRecord): Promise<Change | null> {
+  private async toChange(record: SinkRecord): Promise<Change | null> {
     try {
-      return await this.changes.of(record)
+      return await this.changes.fromRecord(record)
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
       const isSkipped = error instanceof KeylessTombstoneError || this.context.config['drop.invalid.message']
@@ -132,12 +132,12 @@ export class RecordWriter {
     }
   }
 
-  private async settle(change: Change, outcome: Exclude<Outcome, { kind: 'busy' }>): Promise<void> {
+  private async handleOutcome(change: Change, outcome: Exclude<Outcome, { kind: 'busy' }>): Promise<void> {
     const { records, target, version } = change
     const [record, ...more] = records
     if (record === undefined) return
     if (outcome.kind === 'refused') {
-      if (more.length > 0) return void this.single.add(placeOf(change))
+      if (more.length > 0) return void this.single.add(documentPath(change))
       await this.context.reject(record, outcome.error, this.context.config['behavior.on.malformed.documents'])
     }
     if (outcome.kind === 'outdated') {
@@ -146,7 +146,7 @@ export class RecordWriter {
         // An index that was filled from another one has its versions, but not its notes.
         if (isTruncated || outcome.version >= MIN_TIMESTAMP) await this.versions.useTimestamps(target)
         // The versions in the index can be those of the topic before it was recreated.
-        if ((await this.versions.kindOf(target, record.source.topic)) === 'timestamps') return
+        if ((await this.versions.versionKind(target, record.source.topic)) === 'timestamps') return
       }
       this.outdated.count += records.length
     }

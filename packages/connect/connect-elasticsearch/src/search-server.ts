@@ -42,7 +42,7 @@ export class SearchServer {
   constructor(config: Config, signal: AbortSignal) {
     this.config = config
     this.signal = signal
-    this.urls = urlsOf(config)
+    this.urls = parseUrls(config)
     this.headers = authorization(config)
     const options = { keepAlive: true, maxSockets: config['max.in.flight.requests'] }
     const isSecure = this.urls[0]?.protocol === 'https:'
@@ -50,7 +50,7 @@ export class SearchServer {
   }
 
   /** Rejects with a `ClusterBusyError` if no URL can serve this request. `body` is JSON or newline-delimited JSON. */
-  async ask(method: string, path: string, body?: string): Promise<SearchResponse> {
+  async request(method: string, path: string, body?: string): Promise<SearchResponse> {
     const isLines = body?.endsWith('\n') === true
     const type = { 'content-type': isLines ? 'application/x-ndjson' : 'application/json' }
     const isCompressed = body !== undefined && this.config['connection.compression']
@@ -95,24 +95,24 @@ export class SearchServer {
       request.setTimeout(timerMs(silentMs), () => request.destroy(new Error(`no response within ${silentMs} ms`)))
       request.end(body)
     })
-    const text = await textOf(response)
+    const text = await readBody(response)
     const status = response.statusCode ?? 0
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
-    const result = { status, body: jsonOf(text) }
+    const result = { status, body: parseJson(text) }
     // A blocked index has the status code of an authorization error, but is transient.
-    if (status === 403 && text.includes('cluster_block_exception')) throw new Error(reasonOf(result))
+    if (status === 403 && text.includes('cluster_block_exception')) throw new Error(failureReason(result))
     return result
   }
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
+async function readBody(response: IncomingMessage): Promise<string> {
   const parts: Buffer[] = []
   for await (const part of response) parts.push(part as Buffer)
   return Buffer.concat(parts).toString()
 }
 
 /** Numbers that JavaScript would round keep their digits. Proxies respond with HTML instead of JSON. */
-function jsonOf(text: string): unknown {
+function parseJson(text: string): unknown {
   const exact = (_: string, value: unknown, { source }: { readonly source: string }): unknown =>
     typeof value === 'number' && String(value) !== source ? rawNumber(source) : value
   try {
@@ -123,7 +123,7 @@ function jsonOf(text: string): unknown {
 }
 
 /** The URLs in `connection.url`. Throws if one is invalid. */
-export function urlsOf(config: Config): readonly URL[] {
+export function parseUrls(config: Config): readonly URL[] {
   const urls = config['connection.url'].map((url) => new URL(/^\w+:\/\//.test(url) ? url : `http://${url}`))
   const isSecure = urls.some(({ protocol }) => protocol === 'https:')
   for (const url of urls) if (isSecure) url.protocol = 'https:'
@@ -138,7 +138,7 @@ function authorization(config: Config): Readonly<Record<string, string>> {
 }
 
 /** The reason for a failure, as the response gives it. */
-export function reasonOf({ status, body }: SearchResponse): string {
+export function failureReason({ status, body }: SearchResponse): string {
   const { error } = (body ?? {}) as { readonly error?: { readonly type?: string; readonly reason?: string } }
   const reason = error?.reason === undefined ? JSON.stringify(body).slice(0, 300) : `${error.type}: ${error.reason}`
   return `status ${status}, ${reason}`

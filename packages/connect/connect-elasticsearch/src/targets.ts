@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { Config } from './config.ts'
 
 /** An index, a data stream, or an alias of one. */
@@ -41,11 +42,7 @@ export class Targets {
   }
 
   of(topic: string): Target {
-    const known = this.byTopic.get(topic)
-    if (known !== undefined) return known
-    const target = this.choose(topic)
-    this.byTopic.set(topic, target)
-    return target
+    return getOrInsert(this.byTopic, topic, () => this.choose(topic))
   }
 
   private choose(topic: string): Target {

@@ -9,17 +9,17 @@ const PEM = /-----BEGIN [A-Z ]+-----/
 
 /** What TLS connections need, from the `elastic.https.…` settings. Throws if a file cannot be read. */
 export function tlsOptions(config: Config): SecureContextOptions & { checkServerIdentity?: () => undefined } {
-  const trusted = config[`${PREFIX}truststore.certificates`] ?? fileOf(config, 'truststore.location')
+  const trusted = config[`${PREFIX}truststore.certificates`] ?? readConfiguredFile(config, 'truststore.location')
   const isAnyName = config[`${PREFIX}endpoint.identification.algorithm`] === ''
   return {
     ...(trusted !== null && { ca: pemText(trusted) }),
-    ...keyOf(config),
+    ...readClientKey(config),
     ...(isAnyName && { checkServerIdentity: () => undefined }),
   }
 }
 
-function keyOf(config: Config): SecureContextOptions {
-  const file = fileOf(config, 'keystore.location')
+function readClientKey(config: Config): SecureContextOptions {
+  const file = readConfiguredFile(config, 'keystore.location')
   if (file === null) return {}
   const password = config[`${PREFIX}keystore.password`]
   const pem = pemText(file)
@@ -27,7 +27,7 @@ function keyOf(config: Config): SecureContextOptions {
   return { cert: pem, key: pem, passphrase: config[`${PREFIX}key.password`] ?? password ?? '' }
 }
 
-function fileOf(config: Config, key: 'truststore.location' | 'keystore.location'): Buffer | null {
+function readConfiguredFile(config: Config, key: 'truststore.location' | 'keystore.location'): Buffer | null {
   const path = config[`${PREFIX}${key}`]
   return path === null || path === '' ? null : readFileSync(path)
 }
@@ -43,13 +43,13 @@ export function tlsProblems(config: Config): readonly ConfigProblem[] {
     }
   }
   check('truststore.location', 'Convert a Java truststore with: keytool -list -rfc -keystore FILE > FILE.pem', () => {
-    const file = fileOf(config, 'truststore.location')
+    const file = readConfiguredFile(config, 'truststore.location')
     if (file !== null && !PEM.test(pemText(file))) throw new Error('The file has no certificates in PEM format')
   })
   check(
     'keystore.location',
     'Convert a JKS file with: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype PKCS12',
-    () => void createSecureContext(keyOf(config)),
+    () => void createSecureContext(readClientKey(config)),
   )
   return problems
 }

@@ -1,11 +1,11 @@
 import type { ConfigProblem } from '@millrace/connect'
 import type { Config } from './config.ts'
-import { urlsOf, ClusterBusyError, reasonOf, SearchServer } from './search-server.ts'
+import { parseUrls, ClusterBusyError, failureReason, SearchServer } from './search-server.ts'
 import { namesByTopic, writesStreams } from './targets.ts'
 import { tlsProblems } from './tls.ts'
 
 /** Checks what cannot be validated key by key. An unreachable cluster is not an error: the sink waits for it. */
-export async function problemsOf(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
+export async function validateConfig(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const problems = [
     ...urlProblems(config),
     ...credentialProblems(config),
@@ -25,7 +25,7 @@ function problem(key: Key, message: string): ConfigProblem {
 
 function urlProblems(config: Config): readonly ConfigProblem[] {
   try {
-    const urls = urlsOf(config)
+    const urls = parseUrls(config)
     if (urls.length === 0) return [problem('connection.url', 'At least one URL is required.')]
     const isOpen = urls.some(({ protocol }) => protocol !== 'https:')
     if (isOpen && config['elastic.security.protocol'] === 'SSL')
@@ -85,15 +85,15 @@ function nameProblems(config: Config): readonly ConfigProblem[] {
 const VALIDATION_TIMEOUT_MS = 5_000
 
 async function serverProblems(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
-  const ending = AbortSignal.any([signal, AbortSignal.timeout(VALIDATION_TIMEOUT_MS)])
-  const server = new SearchServer(config, ending)
+  const stopSignal = AbortSignal.any([signal, AbortSignal.timeout(VALIDATION_TIMEOUT_MS)])
+  const server = new SearchServer(config, stopSignal)
   try {
-    const response = await server.ask('GET', '/')
+    const response = await server.request('GET', '/')
     if (response.status === 401)
-      return [problem('connection.url', `The cluster rejected the credentials: ${reasonOf(response)}`)]
+      return [problem('connection.url', `The cluster rejected the credentials: ${failureReason(response)}`)]
     const names = namesByTopic(config['topic.to.external.resource.mapping']).values()
     const missing: string[] = []
-    for (const name of names) if ((await server.ask('HEAD', `/${name}`)).status === 404) missing.push(name)
+    for (const name of names) if ((await server.request('HEAD', `/${name}`)).status === 404) missing.push(name)
     if (missing.length === 0) return []
     return [
       problem(
@@ -102,7 +102,7 @@ async function serverProblems(config: Config, signal: AbortSignal): Promise<read
       ),
     ]
   } catch (error) {
-    if (error instanceof ClusterBusyError || ending.aborted) return []
+    if (error instanceof ClusterBusyError || stopSignal.aborted) return []
     throw error
   } finally {
     server.close()

@@ -1,6 +1,6 @@
 import { pause, type SinkContext } from '@millrace/connect'
 import type { Config } from './config.ts'
-import type { Indices, Notes } from './indices.ts'
+import type { Indices, IndexMeta } from './indices.ts'
 import type { Target } from './targets.ts'
 
 /** What the versions of documents are: the offsets of records, or their timestamps. */
@@ -38,24 +38,24 @@ export class Versions {
     this.context = context
   }
 
-  /** Topics may have changed: `kindOf` checks again. */
-  doubtTopics(): void {
+  /** Topics may have changed: `versionKind` checks again. */
+  invalidateTopics(): void {
     this.topics.clear()
   }
 
-  async kindOf(target: Target, topic: string): Promise<VersionKind> {
+  async versionKind(target: Target, topic: string): Promise<VersionKind> {
     const present = this.topics.get(topic) ?? (await this.describe(topic))
     if (!this.timed.has(target.name)) {
-      const notes = this.indices.notesOf(target)
-      if (says(notes, present) || (says(notes, null) && (await this.claim(target, present)))) return 'offsets'
+      const notes = this.indices.metaOf(target)
+      if (allAgree(notes, present) || (allAgree(notes, null) && (await this.claim(target, present)))) return 'offsets'
     }
     await this.useTimestamps(target)
     return TIMESTAMPS
   }
 
   async useTimestamps(target: Target): Promise<void> {
-    if (!says(this.indices.notesOf(target), TIMESTAMPS))
-      await this.indices.note(target, () => ({ [VERSIONS]: TIMESTAMPS }))
+    if (!allAgree(this.indices.metaOf(target), TIMESTAMPS))
+      await this.indices.putMeta(target, () => ({ [VERSIONS]: TIMESTAMPS }))
     if (!this.timed.has(target.name))
       this.context.log.info({ index: target.name }, 'using timestamps as document versions')
     this.timed.add(target.name)
@@ -63,7 +63,7 @@ export class Versions {
 
   /**
    * Two tasks that start an index concurrently, with different topics, both find it empty. The last write wins, so each checks again when the
-   * other must have written. Resolves with false if the kind of versions differs from what `kindOf` returned.
+   * other must have written. Resolves with false if the kind of versions differs from what `versionKind` returned.
    */
   async confirm(): Promise<boolean> {
     const { claims } = this
@@ -76,7 +76,7 @@ export class Versions {
   }
 
   private async holds({ target, present }: Claim): Promise<boolean> {
-    if (says(await this.indices.look(target), present)) return true
+    if (allAgree(await this.indices.refresh(target), present)) return true
     await this.useTimestamps(target)
     return false
   }
@@ -90,20 +90,20 @@ export class Versions {
 
   /** Resolves with false if offsets of this topic cannot be the versions. */
   private async claim(target: Target, present: string): Promise<boolean> {
-    const lookedMs = performance.now()
-    const before = await this.indices.look(target)
-    if (!says(before, null)) return says(before, present)
-    const isWritten = await this.indices.note(target, () => ({ [VERSIONS]: present }))
+    const checkedMs = performance.now()
+    const before = await this.indices.refresh(target)
+    if (!allAgree(before, null)) return allAgree(before, present)
+    const isWritten = await this.indices.putMeta(target, () => ({ [VERSIONS]: present }))
     const writtenMs = performance.now()
     // After a longer time another task may already have checked again, and rely on what this one has overwritten.
-    if (!isWritten || writtenMs - lookedMs >= CLAIM_MS) return false
+    if (!isWritten || writtenMs - checkedMs >= CLAIM_MS) return false
     this.claims = [...this.claims, { target, present, writtenMs }]
     return true
   }
 }
 
 /** Whether the indices that have the entry all have this one. Null asks whether none has it. */
-function says(notes: Notes, versions: string | null): boolean {
+function allAgree(notes: IndexMeta, versions: string | null): boolean {
   const found = notes.flatMap((one) => one[VERSIONS] ?? [])
   return found.length === 0 ? versions === null : found.every((one) => one === versions)
 }

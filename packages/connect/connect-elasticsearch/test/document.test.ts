@@ -1,7 +1,7 @@
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
-import { DocumentFormat, idOf } from '../src/document.ts'
-import { merged, missingIn, propertiesOf } from '../src/mapping.ts'
+import { DocumentFormat, documentId } from '../src/document.ts'
+import { mergeProperties, missingProperties, toProperties } from '../src/mapping.ts'
 import { indexName } from '../src/targets.ts'
 
 const struct = (fields: Readonly<Record<string, Schema>>): Schema => ({
@@ -14,23 +14,23 @@ const TEXT: Schema = { type: 'string' }
 /** The JSON of a document whose index has the fields of its schema. */
 function written(schema: Schema, value: unknown, compactMaps = true): string {
   return JSON.stringify(
-    new DocumentFormat(compactMaps).documentOf({ schema, value }, propertiesOf(schema, compactMaps)),
+    new DocumentFormat(compactMaps).toDocument({ schema, value }, toProperties(schema, compactMaps)),
   )
 }
 
 describe('the id of a document', () => {
   it('is the key, or its fields with a plus between them', () => {
     const keys = [7, 'a', 12345678901234567890n, { id: 7 }, new Map([['id', 'b']]), { id: 7, country: 'DE' }]
-    expect(keys.map(idOf)).toEqual(['7', 'a', '12345678901234567890', '7', 'b', '7+DE'])
+    expect(keys.map(documentId)).toEqual(['7', 'a', '12345678901234567890', '7', 'b', '7+DE'])
   })
 
   it('differs for different keys', () => {
-    expect(idOf({ a: 'x+y', b: 'z' })).not.toBe(idOf({ a: 'x', b: 'y+z' }))
-    expect(idOf({ a: 'x%2By', b: 'z' })).not.toBe(idOf({ a: 'x+y', b: 'z' }))
+    expect(documentId({ a: 'x+y', b: 'z' })).not.toBe(documentId({ a: 'x', b: 'y+z' }))
+    expect(documentId({ a: 'x%2By', b: 'z' })).not.toBe(documentId({ a: 'x+y', b: 'z' }))
   })
 
   it.each([null, '', {}, new Uint8Array(2), [1], 'ä'.repeat(257)])('cannot be %j', (key) => {
-    expect(() => idOf(key)).toThrow(/key/)
+    expect(() => documentId(key)).toThrow(/key/)
   })
 })
 
@@ -61,7 +61,7 @@ describe('a document', () => {
       never: Number(infinity),
       clock: 5,
     })
-    const numbers = new DocumentFormat(true).documentOf({ schema, value }, { day: { type: 'long' } })
+    const numbers = new DocumentFormat(true).toDocument({ schema, value }, { day: { type: 'long' } })
     expect(numbers).toMatchObject({ day: 19_765, at })
   })
 
@@ -74,17 +74,19 @@ describe('a document', () => {
   })
 
   it.each(['text', 5, [{ a: 1 }], new Uint8Array(1)])('cannot be %j', (value) => {
-    expect(() => new DocumentFormat(true).documentOf({ schema: null, value }, null)).toThrow('no fields')
+    expect(() => new DocumentFormat(true).toDocument({ schema: null, value }, null)).toThrow('no fields')
   })
 })
 
 it('adds only the fields that an index lacks', () => {
-  const wanted = propertiesOf(struct({ id: INT, name: TEXT, in: struct({ a: INT, b: INT }) }), true)
+  const wanted = toProperties(struct({ id: INT, name: TEXT, in: struct({ a: INT, b: INT }) }), true)
   const existing = { id: { type: 'keyword' }, in: { properties: { a: { type: 'long' } } } }
-  const missing = missingIn(existing, wanted)
+  const missing = missingProperties(existing, wanted)
   expect(missing).toEqual({ name: wanted['name'], in: { properties: { b: { type: 'integer' } } } })
-  expect(missingIn(merged(existing, missing), wanted)).toEqual({})
-  expect(merged(existing, missing)['in']).toEqual({ properties: { a: { type: 'long' }, b: { type: 'integer' } } })
+  expect(missingProperties(mergeProperties(existing, missing), wanted)).toEqual({})
+  expect(mergeProperties(existing, missing)['in']).toEqual({
+    properties: { a: { type: 'long' }, b: { type: 'integer' } },
+  })
 })
 
 it('makes names of indices from topics', () => {

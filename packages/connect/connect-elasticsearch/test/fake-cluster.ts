@@ -23,7 +23,7 @@ interface Mapping {
   readonly _meta?: object
 }
 
-interface Place {
+interface ActionMetadata {
   readonly _index: string
   readonly _id: string
   readonly version?: number
@@ -107,15 +107,15 @@ export class FakeCluster implements AsyncDisposable {
     const lines = text.split('\n').slice(0, -1)
     return lines.flatMap((line, at) => {
       if (at % 2 === 1) return []
-      const { index, create } = JSON.parse(line) as Readonly<Partial<Record<'index' | 'create', Place>>>
-      const { _index, _id, version = 0 } = (index ?? create) as Place
-      const place = `${_index}/${_id}`
-      const stored = this.documents.get(place)
+      const { index, create } = JSON.parse(line) as Readonly<Partial<Record<'index' | 'create', ActionMetadata>>>
+      const { _index, _id, version = 0 } = (index ?? create) as ActionMetadata
+      const documentKey = `${_index}/${_id}`
+      const stored = this.documents.get(documentKey)
       if (stored !== undefined && (create !== undefined || version < stored.version)) {
         const reason = `[${_id}]: version conflict, current version [${stored.version}]`
         return [{ index: { status: 409, error: { type: 'version_conflict_engine_exception', reason } } }]
       }
-      this.documents.set(place, { version, document: JSON.parse(lines[at + 1] ?? '') })
+      this.documents.set(documentKey, { version, document: JSON.parse(lines[at + 1] ?? '') })
       return [{ index: { status: 200 } }]
     })
   }

@@ -13,7 +13,7 @@ afterEach(() => cluster[Symbol.asyncDispose]())
 const stored = (): readonly string[] =>
   Array.from(
     cluster.documents,
-    ([place, { document }]) => `${place.split('/')[1]} ${(document as { text: string }).text}`,
+    ([documentKey, { document }]) => `${documentKey.split('/')[1]} ${(document as { text: string }).text}`,
   )
 const put = (run: SinkRun, text: string): Promise<void> =>
   run.put([{ topic: 'events', value: { schema: null, value: { text } } }])

@@ -47,7 +47,7 @@ it('repeats only what the cluster had no time for', async () => {
     ['t+0+0', 't+0+1', 't+0+2', 't+0+3'],
     ['t+0+1', 't+0+3'],
   ])
-  expect(sink.told.statuses).toEqual(['storing records again'])
+  expect(sink.reports.statuses).toEqual(['storing records again'])
 })
 
 it('defines the fields of a schema also when the cluster had no time for it at first', async () => {
@@ -150,11 +150,11 @@ it('keeps values that an event does not have, in whatever form it says so', asyn
     name: 'io.debezium.data.VariableScaleDecimal',
     fields: [field('scale', { type: 'int32' }), field('value', { type: 'bytes' })],
   }
-  const place: Schema = { type: 'struct', fields: [field('note', { type: 'string' })] }
+  const location: Schema = { type: 'struct', fields: [field('note', { type: 'string' })] }
   const list: Schema = { type: 'array', values: { type: 'int32' } }
   const schema: Schema = {
     type: 'struct',
-    fields: [field('price', decimal), field('list', list), field('place', place)],
+    fields: [field('price', decimal), field('list', list), field('place', location)],
   }
   const event = (value: object) => ({ topic: 't', key: { schema: null, value: 'a' }, value: { schema, value } })
   await using cluster = await FakeCluster.start()

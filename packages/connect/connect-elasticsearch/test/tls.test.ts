@@ -7,11 +7,11 @@ import { elasticsearchSink } from '../src/index.ts'
 import { CERTIFICATE, KEY } from './certificate.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'connect-elasticsearch-tls-'))
-const [trusted, own] = [join(folder, 'trusted.pem'), join(folder, 'own.pem')]
+const directory = mkdtempSync(join(tmpdir(), 'connect-elasticsearch-tls-'))
+const [trusted, own] = [join(directory, 'trusted.pem'), join(directory, 'own.pem')]
 writeFileSync(trusted, CERTIFICATE)
 writeFileSync(own, CERTIFICATE + KEY)
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 /** Knows only clients with the certificate of the test. */
 const SERVER = { cert: CERTIFICATE, key: KEY, ca: CERTIFICATE, requestCert: true, rejectUnauthorized: true }
@@ -27,22 +27,22 @@ async function write(url: string, properties: Properties): Promise<SinkRun> {
     () => undefined,
   )
   // Without a connection the sink waits, and its status says why.
-  await vi.waitUntil(() => isWritten || sink.told.statuses.length > 0, { timeout: 60_000 })
+  await vi.waitUntil(() => isWritten || sink.reports.statuses.length > 0, { timeout: 60_000 })
   return sink
 }
 
 it('shows its certificate to a server that it trusts', async () => {
   await using cluster = await FakeCluster.start(undefined, SERVER)
   await using sink = await write(cluster.url, { ...TRUSTED, ...KNOWN })
-  expect(sink.told.statuses).toEqual([])
+  expect(sink.reports.statuses).toEqual([])
   expect(cluster.written).toHaveLength(1)
 })
 
-it('may be told not to compare names', async () => {
+it('can disable hostname verification', async () => {
   await using cluster = await FakeCluster.start(undefined, SERVER)
   const url = cluster.url.replace('127.0.0.1', 'localhost')
   await using sink = await write(url, { ...TRUSTED, ...KNOWN, ...ANY_NAME })
-  expect(sink.told.statuses).toEqual([])
+  expect(sink.reports.statuses).toEqual([])
   expect(cluster.written).toHaveLength(1)
 })
 
@@ -53,7 +53,7 @@ it.each<[string, Properties, string]>([
 ])('writes nothing to %s with %j', async (host, properties, reason) => {
   await using cluster = await FakeCluster.start(undefined, SERVER)
   const sink = await write(cluster.url.replace('127.0.0.1', host), properties)
-  expect(sink.told.statuses[0]).toContain(reason)
+  expect(sink.reports.statuses[0]).toContain(reason)
   expect(cluster.written).toEqual([])
   await sink.stop()
 })

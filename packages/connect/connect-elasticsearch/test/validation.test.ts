@@ -8,10 +8,10 @@ import { afterAll, expect, it } from 'vitest'
 import { elasticsearchSink } from '../src/index.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'connect-elasticsearch-'))
-const store = join(folder, 'store.jks')
+const directory = mkdtempSync(join(tmpdir(), 'connect-elasticsearch-'))
+const store = join(directory, 'store.jks')
 writeFileSync(store, Buffer.from('feedfeed00000002', 'hex'))
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 const STREAM = { 'data.stream.type': 'logs', 'data.stream.dataset': 'web' }
 
@@ -27,7 +27,7 @@ it.each<[Properties, string]>([
   [{ 'topic.index.map': 'a' }, 'topic:name'],
   [{ 'elastic.https.ssl.truststore.location': store }, 'keytool -list -rfc'],
   [{ 'elastic.https.ssl.keystore.location': store }, 'keytool -importkeystore'],
-  [{ 'elastic.https.ssl.keystore.location': join(folder, 'none') }, 'ENOENT'],
+  [{ 'elastic.https.ssl.keystore.location': join(directory, 'none') }, 'ENOENT'],
 ])('refuses %j', async (properties, message) => {
   await using cluster = await FakeCluster.start()
   const run = runSink(elasticsearchSink, { 'connection.url': cluster.url, ...properties })
@@ -38,7 +38,7 @@ it('starts although the cluster does not answer', async () => {
   await using cluster = await FakeCluster.start()
   cluster.goAway()
   await using run = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
-  expect(run.told.statuses).toEqual([])
+  expect(run.reports.statuses).toEqual([])
 })
 
 /** A cluster that does only what `listener` does. */
@@ -64,6 +64,6 @@ it('starts although the cluster needs more time than the check has', async () =>
       elasticsearchSink.validate?.(config, { ...context, signal: AbortSignal.timeout(20) }) ?? [],
   }
   await using run = await runSink(hurried, { 'connection.url': url, 'read.timeout.ms': '60000' })
-  expect(run.told.statuses).toEqual([])
+  expect(run.reports.statuses).toEqual([])
   server.close()
 })

@@ -1,4 +1,4 @@
-// Which value of a key is the newest: offsets tell it within a partition, and nowhere else.
+// Which value of a key is the newest: offsets determine it within a partition, and nowhere else.
 import { type RecordToPut, runSink, type TopicDescription } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { elasticsearchSink } from '../src/index.ts'
@@ -56,7 +56,7 @@ it('skips an outdated record, unless its topic was created again while the task 
   topics.orders = { id: 'second', partitions: 1 }
   await sink.put([{ ...record('orders', 6, ['key', 'new']), timestamp: 1_700_000_000_000 }])
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
-  expect(sink.told.gauges.get('outdated_records')).toBe(1)
+  expect(sink.reports.gauges.get('outdated_records')).toBe(1)
 })
 
 it('keeps timestamps as the versions of an index that is deleted while the task runs', async () => {

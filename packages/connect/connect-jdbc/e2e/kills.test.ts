@@ -53,7 +53,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
     await startWorker(group)
   }
 
-  async function ask(sql: string): Promise<readonly Readonly<Record<string, unknown>>[]> {
+  async function query(sql: string): Promise<readonly Readonly<Record<string, unknown>>[]> {
     const client = new Client({ connectionString: server.settings['URL'] as string })
     // The server is killed under open connections.
     client.on('error', () => undefined)
@@ -68,7 +68,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
   it(`a sink has the rows of the topic in the end (seed ${SEED})`, async () => {
     const draw = drawOf(SEED)
     await cluster.client.admin.createTopic({ name: 'rows', partitions: 2 })
-    await ask('CREATE TABLE rows (id INTEGER PRIMARY KEY, version INTEGER NOT NULL)')
+    await query('CREATE TABLE rows (id INTEGER PRIMARY KEY, version INTEGER NOT NULL)')
     const expected = new Map<number, number>()
     const producer = cluster.client.producer()
     let version = 0
@@ -98,22 +98,22 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
     }
     await configure(await startWorker('sink'), 'rows', config)
     await write(500)
-    await expect.poll(async () => (await ask('SELECT count(*)::int AS n FROM rows'))[0]?.['n']).toBeGreaterThan(0)
+    await expect.poll(async () => (await query('SELECT count(*)::int AS n FROM rows'))[0]?.['n']).toBeGreaterThan(0)
 
     for (let round = 0; round < ROUNDS; round++) await killOne('sink', draw, write(draw(100, 3_000)))
 
     await write(1)
     const rows = [...expected].map(([id, of]) => ({ id, version: of })).toSorted((one, other) => one.id - other.id)
-    await expect.poll(() => ask('SELECT * FROM rows ORDER BY id'), { timeout: 120_000, interval: 300 }).toEqual(rows)
+    await expect.poll(() => query('SELECT * FROM rows ORDER BY id'), { timeout: 120_000, interval: 300 }).toEqual(rows)
     await worker.kill()
   })
 
   it(`a source writes each row once and in order (seed ${SEED})`, async () => {
     const draw = drawOf(SEED)
     await cluster.client.admin.createTopic({ name: 'events', partitions: 1 })
-    await ask('CREATE TABLE events (id SERIAL PRIMARY KEY, note TEXT)')
+    await query('CREATE TABLE events (id SERIAL PRIMARY KEY, note TEXT)')
     const insert = (count: number): Promise<unknown> =>
-      ask(`INSERT INTO events (note) SELECT 'x' FROM generate_series(1, ${count})`)
+      query(`INSERT INTO events (note) SELECT 'x' FROM generate_series(1, ${count})`)
     /** Until the database is killed. */
     const insertOften = async (times: number): Promise<void> => {
       for (let time = 0; time < times; time++) await insert(draw(1, 300))
@@ -144,7 +144,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
       )
 
     await insert(1)
-    const ids = (await ask('SELECT id FROM events ORDER BY id')).map(({ id }) => id)
+    const ids = (await query('SELECT id FROM events ORDER BY id')).map(({ id }) => id)
     await expect.poll(async () => (await written()).at(-1), { timeout: 120_000, interval: 300 }).toBe(ids.at(-1))
     expect(await written()).toEqual(ids)
     await worker.kill()

@@ -8,72 +8,72 @@ import { keyed, struct, TEXT } from '../test/suites/place.ts'
 import { useServer } from './servers.ts'
 
 describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) => {
-  const place = useServer(name)
+  const database = useServer(name)
 
   it('reads on when the server was killed in the midst of an answer', async () => {
-    await place.ask('CREATE TABLE slow (id INTEGER PRIMARY KEY)')
-    await place.ask('INSERT INTO slow VALUES (1), (2)')
+    await database.query('CREATE TABLE slow (id INTEGER PRIMARY KEY)')
+    await database.query('INSERT INTO slow VALUES (1), (2)')
     const query = 'SELECT id, SLEEP(1) AS pause FROM slow'
-    const config = { 'connection.url': place.url, mode: 'bulk', query, 'topic.prefix': 'slow' }
+    const config = { 'connection.url': database.url, mode: 'bulk', query, 'topic.prefix': 'slow' }
     await using run = await runSource(jdbcSource, config)
     const reading = run.take(2)
     const running = `SELECT COUNT(*) AS n FROM information_schema.processlist WHERE info LIKE '%millrace_0%SLEEP%' AND id <> CONNECTION_ID()`
-    await expect.poll(() => place.ask(running)).toEqual([{ n: '1' }])
-    await place.server.kill()
-    await place.server.start()
+    await expect.poll(() => database.query(running)).toEqual([{ n: '1' }])
+    await database.server.kill()
+    await database.server.start()
     expect(await reading).toMatchObject([{ value: { value: { id: 1 } } }, { value: { value: { id: 2 } } }])
   })
 
   it('reads all rows of a query although the server has limits for programs', async () => {
-    await place.ask('CREATE TABLE limited (id INTEGER PRIMARY KEY)')
-    await place.ask('INSERT INTO limited VALUES (1), (2), (3), (4), (5)')
+    await database.query('CREATE TABLE limited (id INTEGER PRIMARY KEY)')
+    await database.query('INSERT INTO limited VALUES (1), (2), (3), (4), (5)')
     const limits = {
       sql_select_limit: 3,
       ...(name === 'mysql' ? { max_execution_time: 500 } : { max_statement_time: 0.5 }),
     }
-    for (const [limit, value] of Object.entries(limits)) await place.ask(`SET GLOBAL ${limit} = ${value}`)
-    const config = { 'connection.url': place.url, mode: 'bulk', 'topic.prefix': 'limited' }
+    for (const [limit, value] of Object.entries(limits)) await database.query(`SET GLOBAL ${limit} = ${value}`)
+    const config = { 'connection.url': database.url, mode: 'bulk', 'topic.prefix': 'limited' }
     await using source = await runSource(jdbcSource, {
       ...config,
       query: 'SELECT id, SLEEP(0.2) AS pause FROM limited',
     })
     expect(await source.take(5)).toMatchObject([1, 2, 3, 4, 5].map((id) => ({ value: { value: { id } } })))
-    for (const limit of Object.keys(limits)) await place.ask(`SET GLOBAL ${limit} = DEFAULT`)
+    for (const limit of Object.keys(limits)) await database.query(`SET GLOBAL ${limit} = DEFAULT`)
   })
 
   it('reads new rows from a server whose sessions keep transactions open', async () => {
-    await place.ask('CREATE TABLE polled (id INTEGER AUTO_INCREMENT PRIMARY KEY)')
-    await place.ask('INSERT INTO polled VALUES (1)')
-    await place.ask("SET GLOBAL autocommit = 0, GLOBAL completion_type = 'CHAIN'")
+    await database.query('CREATE TABLE polled (id INTEGER AUTO_INCREMENT PRIMARY KEY)')
+    await database.query('INSERT INTO polled VALUES (1)')
+    await database.query("SET GLOBAL autocommit = 0, GLOBAL completion_type = 'CHAIN'")
     onTestFinished(async () => {
-      await place.ask('SET GLOBAL autocommit = 1, GLOBAL completion_type = DEFAULT')
+      await database.query('SET GLOBAL autocommit = 1, GLOBAL completion_type = DEFAULT')
     })
-    const config = { 'connection.url': place.url, mode: 'incrementing', 'topic.prefix': 'shop-' }
+    const config = { 'connection.url': database.url, mode: 'incrementing', 'topic.prefix': 'shop-' }
     await using run = await runSource(jdbcSource, { ...config, 'table.whitelist': 'polled', 'poll.interval.ms': '50' })
     await run.take(1)
     // The source keeps its session, and the insert gets a new one.
-    await place.ask('SET GLOBAL autocommit = 1')
-    await place.ask('INSERT INTO polled VALUES (2)')
+    await database.query('SET GLOBAL autocommit = 1')
+    await database.query('INSERT INTO polled VALUES (2)')
     expect(await run.take(1)).toMatchObject([{ value: { value: { id: 2 } } }])
   })
 
   it('reads only committed rows from a server whose default is READ UNCOMMITTED', async () => {
-    await place.ask('CREATE TABLE dirty (id INTEGER PRIMARY KEY, amount INTEGER)')
-    await place.ask('INSERT INTO dirty VALUES (1, 10)')
-    await place.ask('SET GLOBAL TRANSACTION ISOLATION LEVEL READ UNCOMMITTED')
-    const writer = new Session(parseConnectionUrl(place.url))
+    await database.query('CREATE TABLE dirty (id INTEGER PRIMARY KEY, amount INTEGER)')
+    await database.query('INSERT INTO dirty VALUES (1, 10)')
+    await database.query('SET GLOBAL TRANSACTION ISOLATION LEVEL READ UNCOMMITTED')
+    const writer = new Session(parseConnectionUrl(database.url))
     onTestFinished(async () => {
       await writer.close()
-      await place.ask('SET GLOBAL TRANSACTION ISOLATION LEVEL REPEATABLE READ')
+      await database.query('SET GLOBAL TRANSACTION ISOLATION LEVEL REPEATABLE READ')
     })
     await (await writer.open()).execute('BEGIN; UPDATE dirty SET amount = 99')
-    const config = { 'connection.url': place.url, mode: 'bulk', 'topic.prefix': 'shop-', 'table.whitelist': 'dirty' }
+    const config = { 'connection.url': database.url, mode: 'bulk', 'topic.prefix': 'shop-', 'table.whitelist': 'dirty' }
     await using run = await runSource(jdbcSource, config)
     expect(await run.take(1)).toMatchObject([{ value: { value: { id: 1, amount: 10 } } }])
   })
 
   it('stores and reads its own types exactly', async () => {
-    await place.ask(`CREATE TABLE types (id INTEGER PRIMARY KEY, data VARBINARY(20), doc JSON, amount DECIMAL(20,4), tiny TINYINT UNSIGNED,
+    await database.query(`CREATE TABLE types (id INTEGER PRIMARY KEY, data VARBINARY(20), doc JSON, amount DECIMAL(20,4), tiny TINYINT UNSIGNED,
       bits BIT(10), kind ENUM('a', 'b'), at TIMESTAMP(6) NULL, clock TIME(3), word VARCHAR(20) CHARACTER SET latin1)`)
     const schema = struct({
       data: { type: 'bytes' },
@@ -98,14 +98,14 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
       word: 'für',
     }
     await using run = await runSink(jdbcSink, {
-      'connection.url': place.url,
+      'connection.url': database.url,
       'insert.mode': 'upsert',
       'pk.mode': 'record_key',
     })
     await run.put([keyed('types', 1, { schema, value })])
     expect(run.rejected).toEqual([])
     await using source = await runSource(jdbcSource, {
-      'connection.url': place.url,
+      'connection.url': database.url,
       'topic.prefix': '',
       mode: 'bulk',
       'table.whitelist': 'types',
@@ -127,24 +127,24 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
       name === 'mariadb'
         ? ', since TIMESTAMP(6) AS ROW START, until TIMESTAMP(6) AS ROW END, PERIOD FOR SYSTEM_TIME (since, until)'
         : ''
-    await place.ask(`CREATE TABLE unseen (id INTEGER PRIMARY KEY, name VARCHAR(20) INVISIBLE${times})${versioned}`)
+    await database.query(`CREATE TABLE unseen (id INTEGER PRIMARY KEY, name VARCHAR(20) INVISIBLE${times})${versioned}`)
     const schema = struct({ name: TEXT, ...(name === 'mariadb' && { since: TEXT, until: TEXT }) })
-    const config = { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     await using run = await runSink(jdbcSink, { ...config, 'delete.enabled': 'true' })
     const record = (id: number, text: string) =>
       keyed('unseen', id, { schema, value: { name: text, since: '2024-02-12', until: '2038-01-19' } })
     await run.put([record(1, 'a'), record(2, 'a')])
     await run.put([record(1, 'b'), keyed('unseen', 2)])
     expect(run.rejected).toEqual([])
-    expect(await place.ask('SELECT id, name FROM unseen')).toEqual([{ id: '1', name: 'b' }])
+    expect(await database.query('SELECT id, name FROM unseen')).toEqual([{ id: '1', name: 'b' }])
   })
 
   it('reads the numbers and times that are too large for the usual types of their columns', async () => {
-    await place.ask('CREATE TABLE oversized (id BIGINT UNSIGNED PRIMARY KEY, clock TIME)')
-    await place.ask(
+    await database.query('CREATE TABLE oversized (id BIGINT UNSIGNED PRIMARY KEY, clock TIME)')
+    await database.query(
       `INSERT INTO oversized VALUES (1, '596:31:23'), (2, '-838:59:59'), (18446744073709551615, '24:00:00')`,
     )
-    const config = { 'connection.url': place.url, 'topic.prefix': '', 'table.whitelist': 'oversized' }
+    const config = { 'connection.url': database.url, 'topic.prefix': '', 'table.whitelist': 'oversized' }
     const given = { ...config, mode: 'incrementing', 'incrementing.column.name': 'id' }
     await using source = await runSource(jdbcSource, given)
     const records = await source.take(3)
@@ -159,18 +159,18 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
       ['int64', 'io.debezium.time.MicroTime'],
       [DECIMAL, TIME],
     ])
-    await place.ask('CREATE TABLE copied LIKE oversized')
-    await using sink = await runSink(jdbcSink, { 'connection.url': place.url, 'table.name.format': 'copied' })
+    await database.query('CREATE TABLE copied LIKE oversized')
+    await using sink = await runSink(jdbcSink, { 'connection.url': database.url, 'table.name.format': 'copied' })
     await sink.put(records)
     expect(sink.rejected).toEqual([])
-    expect(await place.ask('SELECT * FROM copied ORDER BY id')).toEqual(
-      await place.ask('SELECT * FROM oversized ORDER BY id'),
+    expect(await database.query('SELECT * FROM copied ORDER BY id')).toEqual(
+      await database.query('SELECT * FROM oversized ORDER BY id'),
     )
   })
 
   it('rejects only the records with numbers that MySQL does not have', async () => {
-    await place.ask('CREATE TABLE finite (id INTEGER PRIMARY KEY, price DOUBLE)')
-    const config = { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+    await database.query('CREATE TABLE finite (id INTEGER PRIMARY KEY, price DOUBLE)')
+    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     await using run = await runSink(jdbcSink, config)
     const schema = struct({ price: { type: 'float64' } })
     await run.put([1.5, NaN, -Infinity, 2].map((price, id) => keyed('finite', id, { schema, value: { price } })))
@@ -178,38 +178,38 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
       expect.stringContaining('The column price cannot hold NaN'),
       expect.stringContaining('The column price cannot hold -Infinity'),
     ])
-    expect(await place.ask('SELECT id FROM finite ORDER BY id')).toEqual([{ id: '0' }, { id: '3' }])
+    expect(await database.query('SELECT id FROM finite ORDER BY id')).toEqual([{ id: '0' }, { id: '3' }])
   })
 
   it('waits while its user has too many connections, and rejects no record for it', async () => {
-    await place.ask('CREATE TABLE crowded (id INTEGER PRIMARY KEY, name VARCHAR(20))')
-    await place.ask(`CREATE USER crowd IDENTIFIED BY 'crowd' WITH MAX_USER_CONNECTIONS 1`)
-    await place.ask(`GRANT ALL ON ${place.login.database}.* TO crowd`)
-    const url = `${place.url.replace(/[?].*/, '')}?user=crowd&password=crowd`
+    await database.query('CREATE TABLE crowded (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+    await database.query(`CREATE USER crowd IDENTIFIED BY 'crowd' WITH MAX_USER_CONNECTIONS 1`)
+    await database.query(`GRANT ALL ON ${database.login.database}.* TO crowd`)
+    const url = `${database.url.replace(/[?].*/, '')}?user=crowd&password=crowd`
     const other = new Session(parseConnectionUrl(url))
     await other.open()
     const config = { 'connection.url': url, 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'retry.backoff.ms': '50' }
     await using run = await runSink(jdbcSink, { ...config, 'max.retries': '1000' })
     const putting = run.put([keyed('crowded', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })])
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^waiting .* for the database/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^waiting .* for the database/)
     await other.close()
     await putting
     expect(run.rejected).toEqual([])
-    expect(await place.ask('SELECT id FROM crowded')).toEqual([{ id: '1' }])
+    expect(await database.query('SELECT id FROM crowded')).toEqual([{ id: '1' }])
   })
 
   it('refuses to add a row for each change when the table has no key', async () => {
-    await place.ask('CREATE TABLE keyless (id INTEGER, name VARCHAR(20))')
-    const config = { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+    await database.query('CREATE TABLE keyless (id INTEGER, name VARCHAR(20))')
+    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     await using run = await runSink(jdbcSink, config)
     const record = keyed('keyless', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })
     await expect(run.put([record])).rejects.toThrow(/has no primary key or unique index/)
   })
 
   it('blames no record for a table that it cannot create, or whose trigger has lost its user', async () => {
-    await place.ask('CREATE TABLE orphaned (name TEXT)')
-    await place.ask('CREATE DEFINER = gone TRIGGER orphan BEFORE INSERT ON orphaned FOR EACH ROW SET @seen = 1')
-    const config = { 'connection.url': place.url, 'auto.create': 'true' }
+    await database.query('CREATE TABLE orphaned (name TEXT)')
+    await database.query('CREATE DEFINER = gone TRIGGER orphan BEFORE INSERT ON orphaned FOR EACH ROW SET @seen = 1')
+    const config = { 'connection.url': database.url, 'auto.create': 'true' }
     await using run = await runSink(jdbcSink, config)
     const value = { schema: struct({ name: TEXT }), value: { name: 'a' } }
     await expect(run.put([{ topic: 'orphaned', value }])).rejects.toThrow(/definer/)
@@ -219,18 +219,18 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
   })
 
   it('writes into a view whose definition it may not see', async () => {
-    await place.ask('CREATE TABLE behind (name TEXT)')
-    await place.ask('CREATE VIEW facade AS SELECT name FROM behind')
-    await place.ask(`CREATE USER writer IDENTIFIED BY 'writer'`)
-    await place.ask('GRANT SELECT, INSERT ON facade TO writer')
-    const url = `${place.url.replace(/[?].*/, '')}?user=writer&password=writer`
+    await database.query('CREATE TABLE behind (name TEXT)')
+    await database.query('CREATE VIEW facade AS SELECT name FROM behind')
+    await database.query(`CREATE USER writer IDENTIFIED BY 'writer'`)
+    await database.query('GRANT SELECT, INSERT ON facade TO writer')
+    const url = `${database.url.replace(/[?].*/, '')}?user=writer&password=writer`
     await using run = await runSink(jdbcSink, { 'connection.url': url })
     await run.put([{ topic: 'facade', value: { schema: struct({ name: TEXT }), value: { name: 'a' } } }])
-    expect(await place.ask('SELECT name FROM behind')).toEqual([{ name: 'a' }])
+    expect(await database.query('SELECT name FROM behind')).toEqual([{ name: 'a' }])
   })
 
-  it('gives more places to a decimal that it has created, unless a row needs all digits before the point', async () => {
-    const config = { 'connection.url': place.url, 'auto.create': 'true', 'auto.evolve': 'true' }
+  it('gives a larger scale to a decimal that it has created, unless a row needs all digits before the point', async () => {
+    const config = { 'connection.url': database.url, 'auto.create': 'true', 'auto.evolve': 'true' }
     const record = (price: string) => {
       const parameters = { scale: String(price.split('.')[1]?.length) }
       const schema = struct({ price: { type: 'bytes', name: DECIMAL, parameters } })
@@ -239,8 +239,8 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     const prices = ['1.25', '1.2345', `${'9'.repeat(61)}.0000`, '2.000001']
     await using run = await runSink(jdbcSink, config)
     for (const price of prices) await run.put([record(price)])
-    const rows = await place.ask('SELECT price FROM rescaled ORDER BY price')
+    const rows = await database.query('SELECT price FROM rescaled ORDER BY price')
     expect(rows.map(({ price }) => price)).toEqual(['1.2345', '1.2500', '2.0000', prices[2]])
-    expect(run.told.statuses[0]).toContain('rounds values of rescaled.price.')
+    expect(run.reports.statuses[0]).toContain('rounds values of rescaled.price.')
   })
 })

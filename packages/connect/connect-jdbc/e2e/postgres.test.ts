@@ -7,13 +7,13 @@ import { INT32, keyed, sinkWith, struct, TEXT } from '../test/suites/place.ts'
 import { useServer } from './servers.ts'
 
 describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
-  const place = useServer('postgres', 'CREATE EXTENSION citext')
+  const database = useServer('postgres', 'CREATE EXTENSION citext')
 
   it('fails at a row that it cannot convert, or skips only that row', async () => {
-    await place.ask('CREATE TABLE unconvertible (id INTEGER PRIMARY KEY, amount NUMERIC(10))')
-    await place.ask(`INSERT INTO unconvertible VALUES (1, 1), (2, 'NaN'), (3, 3)`)
+    await database.query('CREATE TABLE unconvertible (id INTEGER PRIMARY KEY, amount NUMERIC(10))')
+    await database.query(`INSERT INTO unconvertible VALUES (1, 1), (2, 'NaN'), (3, 3)`)
     const settings = {
-      'connection.url': place.url,
+      'connection.url': database.url,
       'table.whitelist': 'unconvertible',
       mode: 'incrementing',
       'incrementing.column.name': 'id',
@@ -28,8 +28,8 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
   })
 
   it('stores and reads its own types exactly', async () => {
-    await place.ask(`CREATE TYPE mood AS ENUM ('good', 'bad')`)
-    await place.ask(`CREATE TABLE types (id INTEGER PRIMARY KEY, data BYTEA, doc JSONB, key UUID, list INTEGER[], words TEXT[], mood mood,
+    await database.query(`CREATE TYPE mood AS ENUM ('good', 'bad')`)
+    await database.query(`CREATE TABLE types (id INTEGER PRIMARY KEY, data BYTEA, doc JSONB, key UUID, list INTEGER[], words TEXT[], mood mood,
       at TIMESTAMPTZ, bits BIT(3), amount NUMERIC, small CHAR(3), flag BOOLEAN, days INTERVAL, "Mixed" REAL)`)
     const schema = struct({
       data: { type: 'bytes' },
@@ -61,12 +61,12 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
       days: 90_000_000,
       mixed: 1.5,
     }
-    const config = { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     await using run = await runSink(jdbcSink, config)
     await run.put([keyed('types', 1, { schema, value })])
     expect(run.rejected).toEqual([])
     await using source = await runSource(jdbcSource, {
-      'connection.url': place.url,
+      'connection.url': database.url,
       'topic.prefix': '',
       mode: 'bulk',
       'table.whitelist': 'public.types',
@@ -92,10 +92,10 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
   })
 
   it('stores the numbers of an identity, which it cannot change later', async () => {
-    await place.ask(
+    await database.query(
       'CREATE TABLE identities (id INTEGER PRIMARY KEY, number INTEGER GENERATED ALWAYS AS IDENTITY, name TEXT)',
     )
-    const config = { 'connection.url': place.url, 'pk.mode': 'record_key', 'insert.mode': 'upsert' }
+    const config = { 'connection.url': database.url, 'pk.mode': 'record_key', 'insert.mode': 'upsert' }
     const schema = struct({ number: INT32, name: TEXT })
     const record = (number: number, name: string) => keyed('identities', 1, { schema, value: { number, name } })
     await using run = await runSink(jdbcSink, config)
@@ -105,18 +105,18 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     await updating.put([keyed('identities', 1, { schema: struct({ number: INT32 }), value: { number: 9 } })])
     await updating.put([record(9, 'c')])
     expect([...run.rejected, ...updating.rejected]).toEqual([])
-    expect(await place.ask('SELECT number, name FROM identities')).toEqual([{ number: '7', name: 'c' }])
+    expect(await database.query('SELECT number, name FROM identities')).toEqual([{ number: '7', name: 'c' }])
   })
 
   it('reads arrays of every kind, and days without end', async () => {
-    await place.ask(
+    await database.query(
       'CREATE TABLE lists (id INTEGER, files BYTEA[], grid INTEGER[], boxes BOX[], places INT2VECTOR, day DATE)',
     )
-    await place.ask(
+    await database.query(
       `INSERT INTO lists VALUES (1, ARRAY['\\x00ff'::bytea, NULL], '{{1,2},{3,4}}', '{(1,1),(0,0);(3,3),(2,2)}', '1 2', 'infinity')`,
     )
     await using source = await runSource(jdbcSource, {
-      'connection.url': place.url,
+      'connection.url': database.url,
       'topic.prefix': '',
       mode: 'bulk',
       'table.whitelist': 'public.lists',
@@ -134,77 +134,77 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
 
   it('reads a query that takes longer than the limits that the database has for programs', async () => {
     const limits = ['statement_timeout', 'idle_in_transaction_session_timeout']
-    for (const limit of limits) await place.ask(`ALTER ROLE ${place.login.user} SET ${limit} = 300`)
+    for (const limit of limits) await database.query(`ALTER ROLE ${database.login.user} SET ${limit} = 300`)
     const query = 'SELECT id, pg_sleep(0.2)::text AS pause FROM generate_series(1, 5) AS id'
-    const config = { 'connection.url': place.url, mode: 'bulk', query, 'topic.prefix': 'slow' }
+    const config = { 'connection.url': database.url, mode: 'bulk', query, 'topic.prefix': 'slow' }
     await using source = await runSource(jdbcSource, config)
     expect(await source.take(5)).toMatchObject([1, 2, 3, 4, 5].map((id) => ({ value: { value: { id } } })))
-    for (const limit of limits) await place.ask(`ALTER ROLE ${place.login.user} RESET ${limit}`)
+    for (const limit of limits) await database.query(`ALTER ROLE ${database.login.user} RESET ${limit}`)
   })
 
   it('repeats a batch that a deadlock has ended', async () => {
-    await place.ask('CREATE TABLE locked (id INTEGER PRIMARY KEY, name TEXT)')
-    await place.ask(`INSERT INTO locked VALUES (1, 'old'), (2, 'old')`)
+    await database.query('CREATE TABLE locked (id INTEGER PRIMARY KEY, name TEXT)')
+    await database.query(`INSERT INTO locked VALUES (1, 'old'), (2, 'old')`)
     const schema = struct({ name: TEXT })
     await using run = await runSink(jdbcSink, {
-      'connection.url': place.url,
+      'connection.url': database.url,
       'insert.mode': 'upsert',
       'pk.mode': 'record_key',
     })
-    const other = new Client(place.login)
+    const other = new Client(database.login)
     await other.connect()
     await other.query(`BEGIN; UPDATE locked SET name = 'other' WHERE id = 2`)
     const putting = run.put([1, 2].map((id) => keyed('locked', id, { schema, value: { name: 'new' } })))
     const waiting = `SELECT count(*) AS n FROM pg_locks WHERE NOT granted`
-    await expect.poll(async () => (await place.ask(waiting))[0]).toEqual({ n: '1' })
+    await expect.poll(async () => (await database.query(waiting))[0]).toEqual({ n: '1' })
     // The database ends one of the two transactions, mostly that of the sink, which has waited longer.
     await other.query(`UPDATE locked SET name = 'other' WHERE id = 1`).catch(() => undefined)
     await other.query('COMMIT')
     await other.end()
     await putting
-    expect(await place.ask('SELECT id, name FROM locked ORDER BY id')).toEqual([
+    expect(await database.query('SELECT id, name FROM locked ORDER BY id')).toEqual([
       { id: '1', name: 'new' },
       { id: '2', name: 'new' },
     ])
     expect(run.rejected).toEqual([])
   })
 
-  it('writes names in small letters when identifiers are not quoted', async () => {
+  it('writes names in lowercase when identifiers are not quoted', async () => {
     const never = { 'quote.sql.identifiers': 'never', 'auto.create': 'true' }
-    await using run = await runSink(jdbcSink, { 'connection.url': place.url, ...never })
+    await using run = await runSink(jdbcSink, { 'connection.url': database.url, ...never })
     await run.put([{ topic: 'Small', value: { schema: struct({ FirstName: TEXT }), value: { FirstName: 'ada' } } }])
-    expect(await place.ask('SELECT firstname FROM small')).toEqual([{ firstname: 'ada' }])
+    expect(await database.query('SELECT firstname FROM small')).toEqual([{ firstname: 'ada' }])
   })
 
   it('says what an upsert needs when the table has no key', async () => {
-    await place.ask('CREATE TABLE keyless (id INTEGER, name TEXT)')
-    const config = { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+    await database.query('CREATE TABLE keyless (id INTEGER, name TEXT)')
+    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     await using run = await runSink(jdbcSink, config)
     const record = keyed('keyless', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })
     await expect(run.put([record])).rejects.toThrow(/no unique or exclusion constraint/)
   })
 
-  const upserts = () => ({ 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' })
+  const upserts = () => ({ 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' })
 
   it('keeps the collation of a column that it widens, and leaves a domain as it is', async () => {
-    await place.ask(`CREATE DOMAIN positive AS INTEGER CHECK (VALUE > 0);
+    await database.query(`CREATE DOMAIN positive AS INTEGER CHECK (VALUE > 0);
       CREATE TABLE collated (id INTEGER PRIMARY KEY, name VARCHAR(3) COLLATE "C", amount positive)`)
     const schema = struct({ name: TEXT, amount: { type: 'int64' } })
     await using run = await runSink(jdbcSink, { ...upserts(), 'auto.evolve': 'true' })
     await run.put([1, 2 ** 40].map((amount, id) => keyed('collated', id, { schema, value: { name: 'long', amount } })))
     expect(
-      await place.ask('SELECT name, pg_collation_for(name) AS rule, pg_typeof(amount) AS type FROM collated'),
+      await database.query('SELECT name, pg_collation_for(name) AS rule, pg_typeof(amount) AS type FROM collated'),
     ).toEqual([{ name: 'long', rule: '"C"', type: 'positive' }])
     expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
   })
 
   it('widens a column that somebody else has just widened too little', async () => {
-    await place.ask('CREATE TABLE contested (id INTEGER PRIMARY KEY, name VARCHAR(3), flag BOOLEAN)')
+    await database.query('CREATE TABLE contested (id INTEGER PRIMARY KEY, name VARCHAR(3), flag BOOLEAN)')
     const migrations: Promise<unknown>[] = []
     // The first record is rejected while the sink holds the table, so that the migration comes right after its transaction.
     const reject = async (): Promise<void> => {
-      if (migrations.push(place.ask('ALTER TABLE contested ALTER name TYPE VARCHAR(4)')) > 1) return
-      await expect.poll(() => place.ask('SELECT 1 FROM pg_locks WHERE NOT granted')).toHaveLength(1)
+      if (migrations.push(database.query('ALTER TABLE contested ALTER name TYPE VARCHAR(4)')) > 1) return
+      await expect.poll(() => database.query('SELECT 1 FROM pg_locks WHERE NOT granted')).toHaveLength(1)
     }
     const schema = struct({ name: TEXT, flag: INT32 })
     await using run = await runSink(sinkWith({ reject }), { ...upserts(), 'auto.evolve': 'true' })
@@ -213,11 +213,13 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
       keyed('contested', 2, { schema, value: { name: 'longer', flag: 1 } }),
     ])
     await Promise.all(migrations)
-    expect(await place.ask('SELECT name FROM contested')).toEqual([{ name: 'longer' }])
+    expect(await database.query('SELECT name FROM contested')).toEqual([{ name: 'longer' }])
   })
 
   it('blames no record for a table that refuses all changes', async () => {
-    await place.ask('CREATE TABLE published (id INTEGER UNIQUE, name TEXT); CREATE PUBLICATION one FOR TABLE published')
+    await database.query(
+      'CREATE TABLE published (id INTEGER UNIQUE, name TEXT); CREATE PUBLICATION one FOR TABLE published',
+    )
     await using run = await runSink(jdbcSink, upserts())
     const record = keyed('published', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })
     await expect(run.put([record])).rejects.toThrow(/replica identity/)

@@ -6,12 +6,12 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { jdbcSink } from '../src/index.ts'
 import { describeMigrations } from '../test/suites/migration-suite.ts'
 import { describeOrder } from '../test/suites/order-suite.ts'
-import { keyed, type Place, struct, TEXT } from '../test/suites/place.ts'
+import { keyed, type TestDatabase, struct, TEXT } from '../test/suites/place.ts'
 import { describeDuplicates } from '../test/suites/duplicate-suite.ts'
 import { describeSink } from '../test/suites/sink-suite.ts'
 import { describeSource } from '../test/suites/source-suite.ts'
 
-export interface ServerPlace extends Place {
+export interface ServerDatabase extends TestDatabase {
   readonly server: TestServer
   readonly login: {
     readonly host: string
@@ -25,40 +25,40 @@ export interface ServerPlace extends Place {
 type Name = 'postgres' | 'mysql' | 'mariadb'
 
 /** A real server for the tests of a file, which begin with what every server must do. */
-export function useServer(name: Name, ...statements: readonly string[]): ServerPlace {
-  const place = {} as ServerPlace
+export function useServer(name: Name, ...statements: readonly string[]): ServerDatabase {
+  const database = {} as ServerDatabase
   beforeAll(async () => {
-    Object.assign(place, await openServer(name))
-    for (const statement of statements) await place.ask(statement)
+    Object.assign(database, await openServer(name))
+    for (const statement of statements) await database.query(statement)
   })
   afterAll(async () => {
-    await place[Symbol.asyncDispose]?.()
+    await database[Symbol.asyncDispose]?.()
   })
-  const shared = async (): Promise<Place> => ({ ...place, [Symbol.asyncDispose]: async () => undefined })
+  const shared = async (): Promise<TestDatabase> => ({ ...database, [Symbol.asyncDispose]: async () => undefined })
   describeSink(shared)
   describeOrder(shared, 2)
   describeDuplicates(shared)
   describeMigrations(shared)
   describeSource(shared)
 
-  it('waits for a server that was killed, and goes on', async () => {
-    await place.ask('CREATE TABLE away (id INTEGER PRIMARY KEY, name VARCHAR(20))')
-    const config = { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
+  it('waits for a server that was killed, and continues', async () => {
+    await database.query('CREATE TABLE away (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     const record = (id: number) => keyed('away', id, { schema: struct({ name: TEXT }), value: { name: 'a' } })
     await using run = await runSink(jdbcSink, { ...config, 'retry.backoff.ms': '100', 'max.retries': '1000' })
     await run.put([record(1)])
-    await place.server.kill()
+    await database.server.kill()
     const putting = run.put([record(2)])
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^waiting .* for the database/)
-    await place.server.start()
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^waiting .* for the database/)
+    await database.server.start()
     await putting
-    expect(run.told.statuses[0]).toBe('storing records again')
-    expect(await place.ask('SELECT id FROM away ORDER BY id')).toEqual([{ id: '1' }, { id: '2' }])
+    expect(run.reports.statuses[0]).toBe('storing records again')
+    expect(await database.query('SELECT id FROM away ORDER BY id')).toEqual([{ id: '1' }, { id: '2' }])
   })
-  return place
+  return database
 }
 
-async function openServer(name: Name): Promise<ServerPlace> {
+async function openServer(name: Name): Promise<ServerDatabase> {
   const server = await startServer(name)
   const {
     HOST: host = '',
@@ -75,17 +75,17 @@ async function openServer(name: Name): Promise<ServerPlace> {
     url: `jdbc:${scheme}://${host}:${port}/${database}?user=${user}&password=${password}`,
     looseText: name === 'postgres' ? 'CITEXT' : 'VARCHAR(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci',
     timestamp: name === 'postgres' ? 'TIMESTAMP' : 'DATETIME(6)',
-    ask: (sql) =>
+    query: (sql) =>
       name === 'postgres'
-        ? askPostgres(login, sql)
-        : askMysql({ ...login, ...(name === 'mysql' && { ssl: { rejectUnauthorized: false } }) }, sql),
+        ? queryPostgres(login, sql)
+        : queryMysql({ ...login, ...(name === 'mysql' && { ssl: { rejectUnauthorized: false } }) }, sql),
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   }
 }
 
-type Answer = Awaited<ReturnType<Place['ask']>>
+type Answer = Awaited<ReturnType<TestDatabase['query']>>
 
-async function askPostgres(login: ServerPlace['login'], sql: string): Promise<Answer> {
+async function queryPostgres(login: ServerDatabase['login'], sql: string): Promise<Answer> {
   const client = new Client({ ...login, types: { getTypeParser: () => (text: string) => text } })
   // The server may be killed under open connections.
   client.on('error', () => undefined)
@@ -97,7 +97,7 @@ async function askPostgres(login: ServerPlace['login'], sql: string): Promise<An
   }
 }
 
-async function askMysql(login: ConnectionOptions, sql: string): Promise<Answer> {
+async function queryMysql(login: ConnectionOptions, sql: string): Promise<Answer> {
   const connection = await mysql.createConnection({
     ...login,
     charset: 'utf8mb4',

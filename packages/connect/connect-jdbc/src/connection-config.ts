@@ -64,7 +64,7 @@ type ConnectionConfig = Pick<
   'connection.url' | 'connection.user' | 'connection.password' | 'db.timezone'
 >
 
-export function addressOf(config: ConnectionConfig): Address {
+export function parseAddress(config: ConnectionConfig): Address {
   const { 'connection.url': url, 'connection.user': user, 'connection.password': password } = config
   return parseConnectionUrl(url, { user, password })
 }
@@ -79,7 +79,7 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
       problems.push({ key, message: `Invalid value for configuration ${key}: ${(error as Error).message}` })
     }
   }
-  check('connection.url', () => addressOf(config))
+  check('connection.url', () => parseAddress(config))
   check('db.timezone', () => offsetMs(config['db.timezone'], 0))
   return problems
 }
@@ -89,7 +89,7 @@ const VALIDATION_TIMEOUT_MS = 5_000
 
 /** Reports it if the database rejects the connection. An unreachable one is not an error, because tasks wait for it. */
 export async function authenticationProblems(config: ConnectionConfig): Promise<readonly ConfigProblem[]> {
-  const address = addressOf(config)
+  const address = parseAddress(config)
   // A file has no authentication, and opening it would create it.
   if (address.product === 'sqlite') return []
   const session = new Session(address)
@@ -99,6 +99,6 @@ export async function authenticationProblems(config: ConnectionConfig): Promise<
   )
   void opened.then(() => session.close())
   const error = await Promise.race([opened, sleep(VALIDATION_TIMEOUT_MS, null, { ref: false })])
-  if (error === null || ['lost', 'conflict'].includes(session.faultOf(error))) return []
+  if (error === null || ['lost', 'conflict'].includes(session.classifyError(error))) return []
   return [{ key: 'connection.url', message: `The database rejected the connection: ${error.message}` }]
 }

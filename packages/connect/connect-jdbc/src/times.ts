@@ -1,5 +1,5 @@
 /** A point in time to the nanosecond. */
-export interface Moment {
+export interface Instant {
   /** Milliseconds since 1970. */
   readonly ms: number
   /** The nanoseconds after this millisecond. */
@@ -8,13 +8,13 @@ export interface Moment {
 
 const DAY_MS = 86_400_000
 /** Sources write the extreme 64-bit values for infinity, in their unit, or what Java makes of it. Databases have no later times of their own. */
-const ENDLESS_MS = 9_223_372_036_854_776
-const ENDLESS_DAYS = 2_146_033_979
+const INFINITY_MS = 9_223_372_036_854_776
+const INFINITY_DAYS = 2_146_033_979
 /** What `Date` can hold. */
 const MAX_MS = 8.64e15
 
 /** The moment so many units after 1970, where `perMs` units are a millisecond. */
-export function momentAfter(units: number | bigint, perMs: 1 | 1_000 | 1_000_000): Moment {
+export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_000): Instant {
   if (typeof units === 'number' && perMs === 1) return { ms: Math.floor(units), nanos: 0 }
   if (typeof units === 'number' && Number.isSafeInteger(units)) {
     const ms = Math.floor(units / perMs)
@@ -26,7 +26,7 @@ export function momentAfter(units: number | bigint, perMs: 1 | 1_000 | 1_000_000
 }
 
 /** The number of complete units since 1970. */
-export function unitsOf({ ms, nanos }: Moment, perMs: 1 | 1_000 | 1_000_000): number | bigint {
+export function toEpochUnits({ ms, nanos }: Instant, perMs: 1 | 1_000 | 1_000_000): number | bigint {
   if (perMs === 1 && Number.isSafeInteger(ms)) return ms
   const units = BigInt(ms) * BigInt(perMs) + BigInt(Math.floor(nanos / (1_000_000 / perMs)))
   return Number.isSafeInteger(Number(units)) ? Number(units) : units
@@ -36,8 +36,8 @@ export function unitsOf({ ms, nanos }: Moment, perMs: 1 | 1_000 | 1_000_000): nu
 const lastDay = { days: Number.NaN, text: '' }
 
 /** `2024-02-12 10:11:12.123456`: the moment as a local time in the zone. */
-export function dateTimeText({ ms, nanos }: Moment, zone = 'UTC'): string {
-  if (Math.abs(ms) >= ENDLESS_MS) return ms > 0 ? 'infinity' : '-infinity'
+export function dateTimeText({ ms, nanos }: Instant, zone = 'UTC'): string {
+  if (Math.abs(ms) >= INFINITY_MS) return ms > 0 ? 'infinity' : '-infinity'
   const local = ms + offsetMs(zone, ms)
   const days = Math.floor(local / DAY_MS)
   if (days !== lastDay.days) Object.assign(lastDay, { days, text: dateText(days) })
@@ -54,7 +54,7 @@ function clockText(ms: number, nanos: number): string {
 }
 
 export function dateText(days: number): string {
-  if (Math.abs(days) >= ENDLESS_DAYS) return days > 0 ? 'infinity' : '-infinity'
+  if (Math.abs(days) >= INFINITY_DAYS) return days > 0 ? 'infinity' : '-infinity'
   // The calendar repeats after an era of 400 years. `Date` ends before the dates of some databases do.
   const eras = Math.floor(days / ERA_DAYS)
   const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
@@ -69,7 +69,7 @@ const ERA_DAYS = 146_097
 const LONG_TIME_MS = 839 * 3_600_000
 
 /** `10:11:12.123456` for the time since midnight. As MySQL has them, it may be negative or longer than a day. */
-export function timeText(time: Moment): string {
+export function timeText(time: Instant): string {
   const { ms, nanos } = time
   // Some applications write a full timestamp, of which only the time of day is used.
   if (Math.abs(ms) >= LONG_TIME_MS) return dateTimeText(time).slice(11)
@@ -84,7 +84,7 @@ const DATE_TIME =
  * Reads a date with or without a time, as databases and ISO 8601 write it: the latter has a year 0, and negative ones before it. Text without an offset is a local time in `zone`. Null if it is something
  * else, or a day that does not exist.
  */
-export function parseDateTime(text: string, zone = 'UTC'): Moment | null {
+export function parseDateTime(text: string, zone = 'UTC'): Instant | null {
   if (text === 'infinity') return { ms: 9223372036825200000, nanos: 0 }
   if (text === '-infinity') return { ms: -9223372036832400000, nanos: 0 }
   const found = DATE_TIME.exec(text)
@@ -99,7 +99,7 @@ export function parseDateTime(text: string, zone = 'UTC'): Moment | null {
   const dayMs = date.getTime() + eras * ERA_DAYS * DAY_MS
   const clock = dayMs + Number(hour) * 3_600_000 + Number(minute) * 60_000 + Number(second) * 1_000
   const local = clock + Number(digits.slice(0, 3))
-  return { ms: local - offsetOf(offset, local, zone), nanos: Number(digits.slice(3)) }
+  return { ms: local - resolveOffset(offset, local, zone), nanos: Number(digits.slice(3)) }
 }
 
 /** Whether text that `parseDateTime` can read names an offset from UTC, so that it is the same moment everywhere. */
@@ -107,7 +107,7 @@ export function hasOffset(text: string): boolean {
   return /\d\d:\d\d.*(?:Z|[+-]\d\d(?::?\d\d)*)$/i.test(text)
 }
 
-function offsetOf(offset: string | undefined, localMs: number, zone: string): number {
+function resolveOffset(offset: string | undefined, localMs: number, zone: string): number {
   if (offset === undefined) return localOffsetMs(zone, localMs)
   if (offset.toUpperCase() === 'Z') return 0
   const [hours = '0', minutes = '0', seconds = '0'] = offset.slice(1).match(/\d\d/g) ?? []
@@ -147,7 +147,7 @@ export function offsetMs(zone: string, ms: number): number {
   const quarter = Math.floor(Math.min(Math.max(ms, -MAX_MS), MAX_MS) / QUARTER_MS)
   if (quarter !== clock.quarter) {
     // The text ends with the offset, such as GMT-05:00. For UTC it is only GMT.
-    clock.offsetMs = offsetOf(/GMT(.+)$/.exec(clock.format.format(quarter * QUARTER_MS))?.[1] ?? 'Z', 0, zone)
+    clock.offsetMs = resolveOffset(/GMT(.+)$/.exec(clock.format.format(quarter * QUARTER_MS))?.[1] ?? 'Z', 0, zone)
     clock.quarter = quarter
   }
   return clock.offsetMs

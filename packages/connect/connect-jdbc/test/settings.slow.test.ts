@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { runSink, runSource, withoutPasswords } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
 import { parseConnectionUrl } from '../src/database/connection-url.ts'
-import { nameParts } from '../src/database/table-name.ts'
+import { splitName } from '../src/database/table-name.ts'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
-import { dateText, dateTimeText, type Moment, parseDateTime, timeText } from '../src/times.ts'
+import { dateText, dateTimeText, type Instant, parseDateTime, timeText } from '../src/times.ts'
 import { keyed, struct, TEXT } from './suites/place.ts'
 
 describe('connection.url', () => {
@@ -78,15 +78,15 @@ describe('the encryption that connection.url asks for', () => {
   })
 
   it("checks the certificate against a given root, as PostgreSQL's own clients do", () => {
-    const folder = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
-    const path = join(folder, 'root.crt')
+    const directory = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
+    const path = join(directory, 'root.crt')
     writeFileSync(path, 'the root')
     const withRoot = { isOptional: false, rejectUnauthorized: true, checksHost: false, ca: 'the root' }
     expect(tlsOf(`postgresql://db/shop?sslmode=require&sslrootcert=${path}`)).toEqual(withRoot)
     expect(tlsOf('postgresql://db/shop?sslmode=require')).toMatchObject({ rejectUnauthorized: false })
     expect(tlsOf(`postgresql://db/shop?sslrootcert=${path}`)).toMatchObject({ isOptional: true })
     expect(tlsOf('postgresql://db/shop?sslrootcert=system')).toEqual(checked)
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 })
 
@@ -131,10 +131,10 @@ describe('the settings', () => {
   })
 
   it('may be those of the connector of Debezium, which joins the parts of a topic', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
+    const directory = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
     const config = {
       'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector',
-      'connection.url': `jdbc:sqlite:${join(folder, 'test.db')}`,
+      'connection.url': `jdbc:sqlite:${join(directory, 'test.db')}`,
       'connection.username': 'nobody',
       'insert.mode': 'upsert',
       'primary.key.mode': 'record_key',
@@ -145,10 +145,10 @@ describe('the settings', () => {
     const value = { schema: struct({ name: TEXT, secret: TEXT }), value: { name: 'a', secret: 'b' } }
     await run.put([keyed('shop.public.orders', 1, value)])
     await run.stop()
-    const database = new DatabaseSync(join(folder, 'test.db'))
+    const database = new DatabaseSync(join(directory, 'test.db'))
     expect({ ...database.prepare('SELECT * FROM shop_public_orders').get() }).toEqual({ id: 1, name: 'a' })
     database.close()
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 })
 
@@ -177,22 +177,22 @@ describe('a new connector', () => {
   it('waits for a database that is away', async () => {
     const { server, url } = await start(null)
     await using run = await runSink(jdbcSink, { 'connection.url': url })
-    expect(run.told.statuses).toEqual([])
+    expect(run.reports.statuses).toEqual([])
     server.close()
   })
 })
 
 it('splits the names of tables at dots outside of quotes', () => {
-  expect(nameParts('sales."my.table"')).toEqual(['sales', 'my.table'])
-  expect(nameParts('`a``b`.c')).toEqual(['a`b', 'c'])
-  expect(() => nameParts('sales.')).toThrow(/not a valid table name/)
+  expect(splitName('sales."my.table"')).toEqual(['sales', 'my.table'])
+  expect(splitName('`a``b`.c')).toEqual(['a`b', 'c'])
+  expect(() => splitName('sales.')).toThrow(/not a valid table name/)
 })
 
 it('writes and reads times before 1970, before Christ, after 9999 and in other zones', () => {
   for (const zone of ['UTC', 'America/New_York', 'Asia/Kolkata'])
     for (const ms of [-1, 0, 1_707_732_672_123, -62_200_000_000_000, 253_402_300_800_000]) {
-      const moment = { ms, nanos: 456_000 }
-      expect(parseDateTime(dateTimeText(moment, zone), zone)).toEqual(moment)
+      const instant = { ms, nanos: 456_000 }
+      expect(parseDateTime(dateTimeText(instant, zone), zone)).toEqual(instant)
     }
   expect(dateTimeText({ ms: -62_200_000_000_000, nanos: 0 })).toBe('0003-12-17 14:13:20.000 BC')
   expect(dateText(19_765)).toBe('2024-02-12')
@@ -204,7 +204,7 @@ it('writes and reads times before 1970, before Christ, after 9999 and in other z
     ['+285000-12-31T23:59:59.999999Z', '285000-12-31 23:59:59.999999'],
     ['infinity', 'infinity'],
   ] as const)
-    expect(dateTimeText(parseDateTime(text) as Moment)).toBe(written)
+    expect(dateTimeText(parseDateTime(text) as Instant)).toBe(written)
   expect(parseDateTime('2024-02-30')).toBeNull()
   // In New York clocks show 1:30 twice on this day: the first one counts.
   expect(parseDateTime('2024-11-03 01:30:00', 'America/New_York')).toEqual({

@@ -7,20 +7,20 @@ import { expect, it } from 'vitest'
 import { jdbcSink } from '../src/index.ts'
 import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
-import type { Place } from './suites/place.ts'
+import type { TestDatabase } from './suites/place.ts'
 import { describeDuplicates } from './suites/duplicate-suite.ts'
 import { describeSink } from './suites/sink-suite.ts'
 import { describeSource } from './suites/source-suite.ts'
 
-async function openFile(): Promise<Place> {
-  const folder = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
-  const file = join(folder, 'test.db')
+async function openFile(): Promise<TestDatabase> {
+  const directory = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
+  const file = join(directory, 'test.db')
   const database = new DatabaseSync(file, { timeout: 1_000 })
   return {
     url: `jdbc:sqlite:${file}`,
     looseText: 'TEXT COLLATE NOCASE',
     timestamp: 'TIMESTAMP',
-    async ask(sql) {
+    async query(sql) {
       const statement = database.prepare(sql)
       statement.setReadBigInts(true)
       const text = (value: SQLOutputValue): string | null => (value === null ? null : String(value))
@@ -30,7 +30,7 @@ async function openFile(): Promise<Place> {
     },
     async [Symbol.asyncDispose]() {
       database.close()
-      rmSync(folder, { recursive: true })
+      rmSync(directory, { recursive: true })
     },
   }
 }
@@ -42,18 +42,18 @@ describeMigrations(openFile)
 describeSource(openFile)
 
 it('stores the other records once when a trigger undoes the whole transaction', async () => {
-  await using place = await openFile()
-  await place.ask('CREATE TABLE undone (n INTEGER)')
-  await place.ask(
+  await using database = await openFile()
+  await database.query('CREATE TABLE undone (n INTEGER)')
+  await database.query(
     "CREATE TRIGGER positive BEFORE INSERT ON undone WHEN new.n < 0 BEGIN SELECT RAISE(ROLLBACK, 'negative'); END",
   )
-  await using run = await runSink(jdbcSink, { 'connection.url': place.url })
+  await using run = await runSink(jdbcSink, { 'connection.url': database.url })
   await run.put([1, -2, 3, 4, -5, 6].map((n) => ({ topic: 'undone', value: { schema: null, value: { n } } })))
   expect(run.rejected.map(({ record, error }) => `${record.offset} ${error.message}`)).toEqual([
     '1 negative',
     '4 negative',
   ])
-  expect((await place.ask('SELECT n FROM undone')).map(({ n }) => n)).toEqual(['1', '3', '4', '6'])
+  expect((await database.query('SELECT n FROM undone')).map(({ n }) => n)).toEqual(['1', '3', '4', '6'])
 })
 
 it('rejects a plain row when the table name needs a change event', async () => {

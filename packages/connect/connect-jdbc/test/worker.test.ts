@@ -9,8 +9,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { configure, startCluster, startTestWorker } from '../../connect/test/workers.ts'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
-const file = join(folder, 'test.db')
+const directory = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
+const file = join(directory, 'test.db')
 let cluster: TestCluster
 let worker: Worker
 beforeAll(async () => {
@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await worker?.stop()
   await cluster?.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 const create = (name: string, config: object): Promise<void> =>

@@ -25,7 +25,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('cuts')
     await database.run('CREATE TABLE cuts.t (id int PRIMARY KEY, note text)')
     const first = await database.source('cuts', { 'snapshot.mode': 'no_data' })
-    await expect.poll(() => first.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
     const insert = (from: number): string =>
       `INSERT INTO cuts.t VALUES ${Array.from({ length: 2_000 }, (_, at) => `(${from + at}, repeat('x', 500))`).join()}`
     await database.run('SET autocommit = 0', insert(0), insert(2_000), insert(4_000), 'COMMIT')
@@ -45,7 +45,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('stale')
     await database.run('CREATE TABLE stale.t (id int PRIMARY KEY)')
     const first = await database.source('stale')
-    await expect.poll(() => first.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run('INSERT INTO stale.t VALUES (1)', 'ALTER TABLE stale.t ADD note text', 'FLUSH TABLES')
     await first.take(1)
     const end = (await position()).pos
@@ -91,7 +91,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
         "CREATE TABLE labels.t (id int PRIMARY KEY, fruit enum('apple', 'orange'))",
       )
       const first = await database.source('labels', { 'snapshot.mode': 'no_data' })
-      await expect.poll(() => first.told.statuses[0]).toMatch(/^reading changes/)
+      await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
       await first.commit()
       await database.run(
         "INSERT INTO labels.t VALUES (1, 'orange')",
@@ -138,7 +138,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   it('reads all rows of a new table although its columns cannot be read at first', async () => {
     await database.empty('created')
     await using run = await database.source('created')
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await cut('Sleep')
     const values = Array.from({ length: 500 }, (_, id) => `(${id}, 'text')`)
     await database.run(
@@ -148,13 +148,13 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(500))).toEqual(values.map((_, id) => id))
   })
 
-  it('goes on after statements of all kinds, and stores nothing of other tables', async () => {
+  it('continues after statements of all kinds, and stores nothing of other tables', async () => {
     await database.empty('others')
     await database.empty('wide')
     const columns = Array.from({ length: 300 }, (_, at) => `column_${at} int NOT NULL DEFAULT ${at}`)
     await database.run(`CREATE TABLE wide.t (id int PRIMARY KEY, ${columns.join()})`)
     const first = await database.source('wide', { 'snapshot.mode': 'no_data' })
-    await expect.poll(() => first.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
     const many = Array.from({ length: 50 }, (_, at) => [
       `CREATE TABLE others.t${at} (id int)`,
       `DROP TABLE others.t${at}`,
@@ -189,7 +189,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     }
     await using run = await database.source('listed', lists)
     await expect
-      .poll(() => run.told.statuses[0])
+      .poll(() => run.reports.statuses[0])
       .toMatch(
         /^reading changes .*database.include.list .*: lsted \(the nearest name is listed\); table.include.list .*: listed.order_lines \(.*\), orders \(the nearest name is listed.orders\); signal.data.collection .*: listed.order \(.*\)$/,
       )

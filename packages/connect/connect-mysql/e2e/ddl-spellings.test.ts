@@ -9,7 +9,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb without row metadata', () => {
     await database.run('SET GLOBAL binlog_row_metadata = DEFAULT')
     await database.empty('shop')
     await using run = await database.source('shop', { 'snapshot.mode': 'no_data' })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run('USE shop', ...statements)
     const records = await run.take(1)
     const fields = records[0]?.value.schema?.fields?.find(({ name }) => name === 'after')?.schema.fields

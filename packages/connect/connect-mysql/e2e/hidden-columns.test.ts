@@ -11,7 +11,7 @@ it.skipIf(!HAS_SERVERS).each(['NO_LOG', 'MINIMAL', 'FULL'])(
     await database.run(`SET GLOBAL binlog_row_metadata = ${metadata}`)
     await database.empty('hidden')
     await using run = await database.source('hidden', { 'tombstones.on.delete': 'false' })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run(
       'CREATE SEQUENCE hidden.numbers',
       'SELECT NEXT VALUE FOR hidden.numbers',

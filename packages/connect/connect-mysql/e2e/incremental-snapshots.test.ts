@@ -1,4 +1,4 @@
-// What users of Debezium know: rows that signals order while changes go on, the topic with statements, and heartbeats.
+// What users of Debezium know: incremental snapshots while changes continue, the topic with statements, and heartbeats.
 import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it, vi } from 'vitest'
@@ -20,7 +20,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   async function start(name: string, offsets: SourceRun['offsets'] = [], more: Properties = {}): Promise<SourceRun> {
     const settings = { 'snapshot.mode': 'no_data', 'signal.data.collection': `${name}.signals`, ...more }
     const run = await database.source(name, { ...settings, 'incremental.snapshot.chunk.size': '10' }, { offsets })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     return run
   }
 
@@ -203,7 +203,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       ['USE `altered`'],
       ['CREATE TABLE `t`', 'CREATE'],
     ])
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run(
       "ALTER TABLE altered.t ADD price decimal(8, 2) NOT NULL DEFAULT '1.5'",
       'CREATE TABLE altered.other (id int)',
@@ -250,7 +250,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     },
   )
 
-  it('lets the changes go on while the table of a signal is locked', async () => {
+  it('lets the changes continue while the table of a signal is locked', async () => {
     await database.empty('locked')
     const tables = [SIGNALS, 't (id int PRIMARY KEY)', 'u (id int PRIMARY KEY)']
     await database.run('USE locked', ...tables.map((table) => `CREATE TABLE ${table}`), 'INSERT INTO t VALUES (1)')

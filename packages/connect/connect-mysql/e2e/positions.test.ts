@@ -19,7 +19,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await expect.poll(purged).toEqual([last])
   }
 
-  it('goes on by GTID where the files have other names, as after a failover', async () => {
+  it('resumes by GTID where the files have other names, as after a failover', async () => {
     await database.empty('moved')
     await database.run('CREATE TABLE moved.t (id int PRIMARY KEY)', 'INSERT INTO moved.t VALUES (1)')
     const first = await database.source('moved')
@@ -37,7 +37,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await second.take(1))).toEqual([3])
   })
 
-  it('gains GTIDs with the next binlog file, and then goes on where the files have other names', async () => {
+  it('gains GTIDs with the next binlog file, and then resumes where the files have other names', async () => {
     await database.empty('gained')
     const status = flavour === 'mysql' ? 'SHOW BINARY LOG STATUS' : 'SHOW MASTER STATUS'
     const [log] = await database.run('CREATE TABLE gained.t (id int PRIMARY KEY)', status)
@@ -84,7 +84,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     )
     const first = await database.source('modes', { 'snapshot.mode': 'initial_only' })
     expect((await first.take(1)).map((record) => valueOf(record)?.op)).toEqual(['r'])
-    await expect.poll(() => first.told.statuses[0]).toBe('the snapshot is complete')
+    await expect.poll(() => first.reports.statuses[0]).toBe('the snapshot is complete')
     await expect(first.take(1, 100)).rejects.toThrow(/only 0 of 1/)
     await first.commit()
     await first.stop()
@@ -126,7 +126,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const blocking = await database.connect()
     await blocking.query('LOCK TABLES lost.t WRITE')
     const waiting = await database.source('lost')
-    await expect.poll(() => waiting.told.statuses[0]).toBe('waiting for the snapshot locks')
+    await expect.poll(() => waiting.reports.statuses[0]).toBe('waiting for the snapshot locks')
     await waiting.stop()
     blocking.destroy()
   })
@@ -186,7 +186,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('kinds')
     await database.run('CREATE TABLE kinds.t (id int PRIMARY KEY, note text)')
     await using run = await database.source('kinds', { 'skipped.operations': 'none' })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run(
       "INSERT INTO kinds.t VALUES (1, 'a')",
       'UPDATE kinds.t SET id = 2',
@@ -214,7 +214,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('packed')
     await database.run('CREATE TABLE packed.t (id int PRIMARY KEY, note text)')
     await using run = await database.source('packed')
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     const values = Array.from({ length: 2_000 }, (_, id) => `(${id}, repeat('x', 2000))`).join()
     const insert = `INSERT INTO packed.t VALUES ${values}`
     if (flavour === 'mysql') await database.run('SET binlog_transaction_compression = ON', insert)

@@ -39,7 +39,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
     return { file: log?.['File'], pos: log?.['Position'], gtids: set?.['gtids'] }
   }
 
-  describe.each(RELEASES)('goes on from an offset of $release', ({ table, column, transaction }) => {
+  describe.each(RELEASES)('resumes from an offset of $release', ({ table, column, transaction }) => {
     let start: SourceMap
 
     beforeEach(async () => {

@@ -49,10 +49,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   /** Runs the connector until it has read all, and stops it. */
   async function session(offsets: readonly SourcePosition[], more: Properties = {}) {
     await using run = await source(offsets, more)
-    await expect.poll(() => run.told.statuses[0], { interval: 10 }).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0], { interval: 10 }).toMatch(/^reading changes/)
     const records = await caughtUp(run)
     await run.commit()
-    return { records, changes: records.map(changeOf), offsets: run.offsets, status: run.told.statuses[0] }
+    return { records, changes: records.map(changeOf), offsets: run.offsets, status: run.reports.statuses[0] }
   }
 
   async function create(...more: readonly string[]): Promise<void> {
@@ -248,7 +248,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     for (const statement of ['USE shop', ...hold]) await other.query(statement)
     await using run = await source(offsets)
     await expect
-      .poll(() => run.told.statuses[0])
+      .poll(() => run.reports.statuses[0])
       .toContain(`shop.t again (0 rows in this run), waiting because ${reason}`)
     await sql(`INSERT INTO marks VALUES (${++marks})`)
     const records: SourceRecord[] = []
@@ -256,7 +256,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await other.query(end)
     // No further change wakes the connector.
     expect(words([...records.slice(0, -1), ...(await run.take(rest.split('r').length - 1))])).toBe(rest)
-    await expect.poll(() => run.told.statuses[0]).not.toContain('again')
+    await expect.poll(() => run.reports.statuses[0]).not.toContain('again')
   })
 
   it(`has in each chunk the rows that the changes before it have left (seed ${SEED})`, async () => {
@@ -325,7 +325,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await run.take(1)
     await sql('INSERT INTO marks VALUES (0)')
     expect(words((await run.take(4_000)).slice(-1))).toBe('r1')
-    await expect.poll(() => run.told.statuses[0]).toBe('the snapshot is complete')
+    await expect.poll(() => run.reports.statuses[0]).toBe('the snapshot is complete')
   })
 
   it(`gives the table after any migrations and restarts (seed ${SEED})`, async () => {
@@ -334,7 +334,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     let { offsets, records: all } = await session([])
     const columns = ['a']
     let next = 1
-    /** Each value tells its row and column, so that a wrong name shows. */
+    /** Each value encodes its row and column, so that a wrong name shows. */
     const valueAt = (id: number, column: string): number => id * 1_000 + (column === 'a' ? 9 : Number(column.slice(1)))
     const insert = (table: string, id = ++next): string =>
       `INSERT INTO ${table} (id, ${columns.join()}) VALUES (${id}, ${columns.map((name) => valueAt(id, name)).join()})`

@@ -85,7 +85,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       'CREATE TABLE computed.t (id int PRIMARY KEY, a int AS (id + 1) VIRTUAL, b int AS (id + 2) STORED, c int)',
     )
     await using run = await database.source('computed')
-    await expect.poll(() => run.told.statuses.at(-1)).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses.at(-1)).toMatch(/^reading changes/)
     await database.run('INSERT INTO computed.t (id, c) VALUES (1, 4)', 'UPDATE computed.t SET c = 5')
     expect(rowsOf(await run.take(2))).toEqual([
       { id: 1, a: 2, b: 3, c: 4 },

@@ -64,7 +64,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'"
       await expect.poll(() => database.run(waiting)).toHaveLength(1)
       const run = stack.use(await database.source('late', { 'snapshot.locking.mode': 'none' }))
-      await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
       await release()
       await committing
       expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
@@ -148,7 +148,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await expect
       .poll(async () => {
         await program.query(`INSERT INTO locked.${table} VALUES ()`)
-        return run.told.statuses[0]
+        return run.reports.statuses[0]
       })
       .toMatch(/^reading changes/)
     expect(await reports()).toHaveLength(1)

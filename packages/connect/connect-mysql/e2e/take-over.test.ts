@@ -1,4 +1,4 @@
-// The connector goes on from the offsets of Debezium, which count the events since the beginning of a transaction, and the rows of the next event.
+// The connector resumes from the offsets of Debezium, which count the events since the beginning of a transaction, and the rows of the next event.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceMap } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
@@ -23,7 +23,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     return idsOf(await run.take(count))
   }
 
-  it('goes on after each row of a transaction, and after its end', async () => {
+  it('resumes after each row of a transaction, and after its end', async () => {
     await database.empty('taken')
     await database.run('CREATE TABLE taken.t (id int PRIMARY KEY)')
     const before = await end()

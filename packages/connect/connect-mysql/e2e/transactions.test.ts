@@ -56,7 +56,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       )
       const tables = { 'table.include.list': 'rolled.orders' }
       await using run = await database.source('rolled', { 'snapshot.mode': 'no_data', ...tables })
-      await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
       await database.run(...statements, 'INSERT INTO rolled.orders VALUES (4)')
       expect(idsOf(await run.take(2))).toEqual([2, 4])
     },
@@ -66,7 +66,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('large')
     await database.run('CREATE TABLE large.t (id int PRIMARY KEY, note longtext)')
     await using run = await database.source('large', { 'snapshot.mode': 'no_data' })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     const insert = (id: number): string => `INSERT INTO large.t VALUES (${id}, repeat('x', 4000000))`
     await database.run(
       'BEGIN',
@@ -85,7 +85,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('many')
     await database.run('CREATE TABLE many.t (id int PRIMARY KEY)', 'CREATE TABLE many.other (id int PRIMARY KEY)')
     await using run = await database.source('many', { 'snapshot.mode': 'no_data', 'table.include.list': 'many.t' })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     const step = `INSERT INTO many.other VALUES (n);
       EXECUTE IMMEDIATE concat('SAVEPOINT s', n); EXECUTE IMMEDIATE concat('RELEASE SAVEPOINT s', n);`
     const insert = (id: number): string => `INSERT INTO many.t VALUES (${id})`
@@ -99,7 +99,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const sender = async (): Promise<Readonly<Record<string, unknown>> | undefined> =>
       (await database.run("SELECT max(ID) AS id FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump'"))[0]
     await using run = await database.source('slow', { 'snapshot.mode': 'no_data' })
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run('INSERT INTO slow.t VALUES (0, null)')
     await run.take(1)
     await database.run('SET GLOBAL net_write_timeout = DEFAULT')
@@ -116,7 +116,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.empty('xa')
     await database.run('CREATE TABLE xa.t (id int PRIMARY KEY, note text)')
     const first = await database.source('xa', { 'snapshot.mode': 'no_data' })
-    await expect.poll(() => first.told.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
     const values = Array.from({ length: 5_000 }, (_, at) => `(${at}, repeat('x', 500))`).join()
     await database.run(
       "XA START 'a'",
@@ -140,7 +140,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       await database.empty('moved')
       await database.run('CREATE TABLE moved.t (id int PRIMARY KEY)')
       const first = await database.source('moved', { 'snapshot.mode': 'no_data' })
-      await expect.poll(() => first.told.statuses[0]).toMatch(/^reading changes/)
+      await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
       const [server] = await database.run('SELECT @@GLOBAL.server_uuid AS uuid, @@GLOBAL.gtid_executed AS gtids')
       const { uuid, gtids } = server as { readonly uuid: string; readonly gtids: string }
       const inserts = [1, 2, 3, 4, 5].map((id) => `INSERT INTO moved.t VALUES (${id})`)

@@ -4,7 +4,7 @@ import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 /** The settings of Debezium's connectors for MySQL and MariaDB. */
 export const CONFIG = {
   'database.hostname': { type: 'STRING', importance: 'HIGH', doc: 'The hostname of the database server.' },
-  'database.port': { type: 'INT', default: 3306, least: 1, most: 65_535, importance: 'HIGH', doc: 'The server port.' },
+  'database.port': { type: 'INT', default: 3306, min: 1, max: 65_535, importance: 'HIGH', doc: 'The server port.' },
   'database.user': {
     type: 'STRING',
     importance: 'HIGH',
@@ -14,8 +14,8 @@ export const CONFIG = {
   'database.server.id': {
     type: 'LONG',
     default: null,
-    least: 1,
-    most: 2 ** 32 - 1,
+    min: 1,
+    max: 2 ** 32 - 1,
     importance: 'HIGH',
     doc: 'The server ID of the connector, unique among the replicas of the server. Default: a random number.',
   },
@@ -54,12 +54,12 @@ export const CONFIG = {
     default: null,
     doc: 'SQL to run on each new connection, separated by semicolons; use two for a literal semicolon.',
   },
-  'connect.timeout.ms': { type: 'INT', default: 30_000, least: 1, doc: 'The connection timeout.' },
+  'connect.timeout.ms': { type: 'INT', default: 30_000, min: 1, doc: 'The connection timeout.' },
   'connect.keep.alive': { type: 'BOOLEAN', default: true, doc: 'Enable TCP keepalive.' },
   'connect.keep.alive.interval.ms': {
     type: 'INT',
     default: 60_000,
-    least: 1,
+    min: 1,
     doc: 'How often an idle server sends a heartbeat. The connector reconnects after three intervals without one.',
   },
   'database.include.list': {
@@ -102,7 +102,7 @@ export const CONFIG = {
   'snapshot.lock.timeout.ms': {
     type: 'LONG',
     default: 10_000,
-    least: 0,
+    min: 0,
     doc: 'The maximum time that a snapshot waits for its locks, while writers queue behind it. It then backs off for five times as long and retries.',
   },
   'snapshot.include.collection.list': {
@@ -115,7 +115,7 @@ export const CONFIG = {
     default: [],
     doc: 'Tables with a custom SELECT for the snapshot, given in snapshot.select.statement.overrides.DATABASE.TABLE.',
   },
-  'snapshot.delay.ms': { type: 'LONG', default: 0, least: 0, doc: 'How long to wait before a snapshot.' },
+  'snapshot.delay.ms': { type: 'LONG', default: 0, min: 0, doc: 'How long to wait before a snapshot.' },
   'include.query': {
     type: 'BOOLEAN',
     default: false,

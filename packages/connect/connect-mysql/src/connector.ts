@@ -1,6 +1,6 @@
-import { eventProblems, hasEventKey, patternOf } from '@millrace/cdc'
+import { eventProblems, hasEventKey, compilePattern } from '@millrace/cdc'
 import type { ConfigContext, ConfigProblem, SourceConnector } from '@millrace/connect'
-import { positionOf } from './binlog/position.ts'
+import { parsePosition } from './binlog/position.ts'
 import { type ConnectorName, VERSION } from './changes/source-info.ts'
 import { CONFIG, type MySqlConfig } from './config.ts'
 import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
@@ -26,7 +26,7 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
     endsTransactions: () => true,
     checkPosition({ sourcePartition: { server, table }, sourceOffset }) {
       if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-      if (table === undefined) positionOf(sourceOffset)
+      if (table === undefined) parsePosition(sourceOffset)
     },
     validate,
     verifier: (context) => MySqlVerifier.open(name, context),
@@ -51,7 +51,7 @@ async function validate(config: MySqlConfig, { properties }: ConfigContext): Pro
       problems.push({ key, message: (error as Error).message })
     }
   }
-  for (const key of PATTERNS) check(key, () => patternOf(config[key]))
+  for (const key of PATTERNS) check(key, () => compilePattern(config[key]))
   check('database.ssl.truststore', () => sslOptions(config))
   if (problems.length > 0) return problems
   try {

@@ -1,8 +1,8 @@
 import { randomInt } from 'node:crypto'
-import { ChangeEvents, progressIn, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
+import { ChangeEvents, progressFields, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
 import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
 import type { Charsets } from './binlog/charsets.ts'
-import { committed, type ReadAgain } from './binlog/committed.ts'
+import { filterCommitted, type RereadBinlog } from './binlog/committed.ts'
 import { dump, type DumpOptions } from './binlog/dump.ts'
 import type { BinlogEvent } from './binlog/events.ts'
 import {
@@ -10,14 +10,14 @@ import {
   FIRST_POSITION,
   gtidSet,
   isWithinSnapshot,
-  positionOf,
-  startOf,
+  parsePosition,
+  startPosition,
 } from './binlog/position.ts'
 import { withTicks } from './binlog/ticks.ts'
 import { ChangeReader, type Items } from './changes/change-reader.ts'
 import type { LogCursor } from './changes/cursor.ts'
 import { ReplacedTables } from './changes/replaced-tables.ts'
-import { Rereads, rereadsIn } from './changes/rereads.ts'
+import { Rereads, rereadFields } from './changes/rereads.ts'
 import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
 import { TableWarnings } from './changes/table-warnings.ts'
@@ -27,17 +27,17 @@ import { MissingChanges, UnreadableChanges } from './server/errors.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
-import type { RowsParts } from './snapshot/table-rows.ts'
-import type { Path } from './statements/statement.ts'
-import { readTables, tableCharset, type TableNow } from './tables/catalog.ts'
-import { missingTables, namesIn, tableFilter } from './tables/table-filter.ts'
-import type { Place } from './tables/schema-history.ts'
+import type { RowsDeps } from './snapshot/table-rows.ts'
+import type { Path } from './statements/alter-table.ts'
+import { readTables, tableCharset, type CurrentTable } from './tables/catalog.ts'
+import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
+import type { BinlogCoordinates } from './tables/schema-history.ts'
 import { TableVersions } from './tables/versions.ts'
 
 type Context = SourceContext<MySqlConfig>
 
 /** One pass over the binlog, which lasts as long as its connection. */
-interface Reading {
+interface StreamContext {
   readonly charsets: Charsets
   readonly start: BinlogPosition
   readonly rereads: Rereads
@@ -71,7 +71,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private progress: SourceMap = {}
   private items: Items | null = null
   private readonly open = new Set<Database>()
-  private readonly readAgain: ReadAgain = (file, position) => this.dumpFrom(file, position)
+  private readonly rereadBinlog: RereadBinlog = (file, position) => this.dumpFrom(file, position)
 
   constructor(connector: ConnectorName) {
     this.connector = connector
@@ -162,23 +162,23 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const offset = await this.context.offset(this.partition)
     const isWithoutRows = ['no_data', 'schema_only', 'recovery', 'schema_only_recovery'].includes(mode)
     if (offset === null || isWithinSnapshot(offset) || mode === 'always') {
-      if (offset !== null) this.since ??= wholeTransactions(positionOf(offset))
+      if (offset !== null) this.since ??= wholeTransactions(parsePosition(offset))
       if (mode === 'never') this.position = await firstPosition(database)
       else yield* this.snapshot({ withRows: !isWithoutRows })
       return
     }
-    const [position, versions] = [positionOf(offset), this.versions as TableVersions]
-    const tables = async (): Promise<readonly TableNow[]> =>
+    const [position, versions] = [parsePosition(offset), this.versions as TableVersions]
+    const tables = async (): Promise<readonly CurrentTable[]> =>
       (await readTables(database)).filter(({ path }) => this.includes(path))
     // The schema history is lost or wrong: the current structures apply from here on.
     if (mode === 'recovery' || mode === 'schema_only_recovery')
       for (const { path, shape } of await tables()) versions.add(path, shape, position)
     else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
     this.position = position
-    this.progress = { ...progressIn(offset), ...rereadsIn(offset) }
+    this.progress = { ...progressFields(offset), ...rereadFields(offset) }
   }
 
-  private rowsParts(): RowsParts {
+  private rowsDeps(): RowsDeps {
     const { context, events } = this
     return { context, events, catalog: this.queries as Database, connect: () => this.connect() }
   }
@@ -188,10 +188,10 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const versions = this.versions as TableVersions
     await pause(context.config['snapshot.delay.ms'], { signal: context.signal })
     context.signal.throwIfAborted()
-    const { since, readAgain } = this
+    const { since, rereadBinlog } = this
     const schemaChanges = this.schemaChanges()
-    const parts = { ...this.rowsParts(), source, schemaChanges, versions, partition, includes, since, readAgain }
-    const snapshot = new Snapshot(parts)
+    const deps = { ...this.rowsDeps(), source, schemaChanges, versions, partition, includes, since, rereadBinlog }
+    const snapshot = new Snapshot(deps)
     try {
       yield* snapshot.read(options)
     } catch (error) {
@@ -214,9 +214,9 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const options = dumpOptions(config, charsets, config['database.server.id'])
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
-    const rereads = new Rereads({ ...this.rowsParts(), includes: this.includes }, this.progress)
+    const rereads = new Rereads({ ...this.rowsDeps(), includes: this.includes }, this.progress)
     const setStatus = async (activity: string | null = null): Promise<void> => {
-      const notes = `${rereads.takeStatus()}${await missing.status(namesIn(database))}${this.warnings.status}`
+      const notes = `${rereads.takeStatus()}${await missing.status(nameLister(database))}${this.warnings.status}`
       context.status(`${activity ?? reading}${notes}`)
     }
     const reader = this.changeReader(database, { charsets, start, rereads, setStatus })
@@ -228,7 +228,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     await readRows()
     const { isMariaDb } = database
     const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
-    const batches = committed(binlog, { isMariaDb, file: start.file, readAgain: this.readAgain })
+    const batches = filterCommitted(binlog, { isMariaDb, file: start.file, rereadBinlog: this.rereadBinlog })
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
       const { heartbeats } = reader
       for await (const items of reader.read(batch)) {
@@ -245,7 +245,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private async gainGtids(cursor: LogCursor): Promise<void> {
     const gtids = await gtidsBefore(this.queries as Database, cursor.file)
     if (gtids === null) return
-    cursor.count(gtids)
+    cursor.trackGtids(gtids)
     this.versions?.beginGtids({ file: cursor.file, pos: FIRST_POSITION, gtids: null })
   }
 
@@ -254,11 +254,11 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { config } = this.context
     const versions = this.versions as TableVersions
     const charsetOf = (path: Path): Promise<string> => tableCharset(this.queries as Database, path)
-    const parts = { connector, config, versions, includes, charsetOf }
-    return config['include.schema.changes'] ? new SchemaChanges(parts) : null
+    const deps = { connector, config, versions, includes, charsetOf }
+    return config['include.schema.changes'] ? new SchemaChanges(deps) : null
   }
 
-  private changeReader(database: Database, { charsets, start, ...reading }: Reading): ChangeReader {
+  private changeReader(database: Database, { charsets, start, ...reading }: StreamContext): ChangeReader {
     const { context, events, source, partition, includes, progress, warnings } = this
     const { config, log } = context
     const { isMariaDb, runsComment, hasLowercaseNames } = database
@@ -269,12 +269,13 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const versions = this.versions as TableVersions
     const tables = { config, events, charsets, versions, includes, tableNames, schemaChanges: this.schemaChanges() }
     const dialect = { runsComment, hasLowercaseNames }
-    const isMissedBySnapshot = (path: Path, place: Place): boolean => this.lastSnapshot?.hasMissed(path, place) === true
+    const isMissedBySnapshot = (path: Path, coordinates: BinlogCoordinates): boolean =>
+      this.lastSnapshot?.hasMissed(path, coordinates) === true
     const replaced = new ReplacedTables({
-      ...this.rowsParts(),
+      ...this.rowsDeps(),
       ...dialect,
       ...reading,
-      readAgain: this.readAgain,
+      rereadBinlog: this.rereadBinlog,
       versions,
       warnings,
       isMissedBySnapshot,
@@ -314,7 +315,7 @@ function chunkWaitMs({ snapshot }: ChangeReader): number | null {
 
 /** The position at the start of the partially read transaction. */
 function wholeTransactions({ file, pos, gtids }: BinlogPosition): BinlogPosition {
-  return startOf(file, pos, gtids)
+  return startPosition(file, pos, gtids)
 }
 
 function lost(error: MissingChanges): Error {

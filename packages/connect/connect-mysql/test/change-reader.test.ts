@@ -2,13 +2,13 @@ import type { SourceItem } from '@millrace/cdc'
 import type { SourceMap, SourceRemoval } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import type { BinlogEvent, EventData } from '../src/binlog/events.ts'
-import { startOf } from '../src/binlog/position.ts'
-import { ChangeReader, type ReaderParts } from '../src/changes/change-reader.ts'
+import { startPosition } from '../src/binlog/position.ts'
+import { ChangeReader, type ReaderDeps } from '../src/changes/change-reader.ts'
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562'
 
 function reader(): ChangeReader {
-  const parts = {
+  const deps = {
     config: { 'gtid.source.includes': [], 'gtid.source.excludes': [], 'provide.transaction.metadata': false },
     isMariaDb: false,
     source: {},
@@ -20,11 +20,11 @@ function reader(): ChangeReader {
     tableNames: async () => [],
     log: {},
     events: { heartbeat: () => [], signals: { has: () => false }, begin: () => [], end: () => [] },
-    versions: { changes: () => [], run: () => [] },
+    versions: { changes: () => [], applyDdl: () => [] },
     charsets: {},
     includes: ([database]: readonly string[]) => database === 'shop',
-  } as unknown as ReaderParts
-  return new ChangeReader(parts, startOf('binlog.000001', 100, `${A}:1-5`))
+  } as unknown as ReaderDeps
+  return new ChangeReader(deps, startPosition('binlog.000001', 100, `${A}:1-5`))
 }
 
 /** Events that stand one behind the other in the binlog. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { ByteReader } from '../src/binlog/byte-reader.ts'
-import { committed } from '../src/binlog/committed.ts'
+import { filterCommitted } from '../src/binlog/committed.ts'
 import type { BinlogEvent, EventData } from '../src/binlog/events.ts'
 
 /** Events of MariaDB: a number is an event with rows of so many bytes, a text a statement. */
@@ -23,19 +23,19 @@ function statement(sql: string): EventData {
 }
 
 /** The sizes of the rows that remain, and how many events there are. */
-async function remaining(events: readonly BinlogEvent[], mostBytes = 1_000) {
+async function remaining(events: readonly BinlogEvent[], maxBytes = 1_000) {
   const found: BinlogEvent[] = []
   const again: number[] = []
   async function* one(from = 0) {
     for (const event of events.slice(from)) yield [event]
   }
-  const readAgain = (_: string, position: number) => {
+  const rereadBinlog = (_: string, position: number) => {
     again.push(position)
     return one(events.findIndex(({ header }) => header.end - header.size === position))
   }
-  for await (const some of committed(one(), { isMariaDb: true, file: 'binlog.1', readAgain, mostBytes }))
+  for await (const some of filterCommitted(one(), { isMariaDb: true, file: 'binlog.1', rereadBinlog, maxBytes }))
     found.push(...some)
-  const sizes = found.flatMap(({ data }) => (data.kind === 'rows' ? data.rows.body.left : []))
+  const sizes = found.flatMap(({ data }) => (data.kind === 'rows' ? data.rows.body.remaining : []))
   return { sizes, again, count: found.length }
 }
 
@@ -75,6 +75,7 @@ it('does not hold a transaction of very many small statements', async () => {
     yield events
   }
   let count = 0
-  for await (const some of committed(all(), { isMariaDb: true, file: 'binlog.1', readAgain: all })) count += some.length
+  for await (const some of filterCommitted(all(), { isMariaDb: true, file: 'binlog.1', rereadBinlog: all }))
+    count += some.length
   expect({ reads, count }).toEqual({ reads: 2, count: events.length })
 })

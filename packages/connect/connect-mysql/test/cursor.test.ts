@@ -3,9 +3,9 @@ import {
   type BinlogPosition,
   isReached,
   isWithinSnapshot,
-  offsetOf,
-  positionOf,
-  startOf,
+  toOffset,
+  parsePosition,
+  startPosition,
 } from '../src/binlog/position.ts'
 import { LogCursor } from '../src/changes/cursor.ts'
 
@@ -19,14 +19,14 @@ function transaction(
   { events = 3, rows = 2, end = 900 } = {},
 ): readonly string[] {
   const read: string[] = []
-  cursor.name(gtid)
+  cursor.setGtid(gtid)
   cursor.begin()
   for (let event = 0; event < events; event++) {
     cursor.next()
     for (let row = 0; row < rows; row++)
       if (row >= cursor.skippedRows) {
         read.push(`${event}:${row}`)
-        cursor.delivered(row + 1)
+        cursor.markDelivered(row + 1)
       }
     cursor.next()
   }
@@ -34,23 +34,23 @@ function transaction(
   return read
 }
 
-const START = startOf('binlog.000001', 100, `${A}:1-5`)
+const START = startPosition('binlog.000001', 100, `${A}:1-5`)
 
 /** The position after the first rows of a transaction. */
 function within(rows: number): BinlogPosition {
   const cursor = new LogCursor(START, false)
-  cursor.name(`${A}:6`)
+  cursor.setGtid(`${A}:6`)
   cursor.begin()
   for (let row = 0; row < rows; row++) {
     if (row % 2 === 0) cursor.next()
-    cursor.delivered((row % 2) + 1)
+    cursor.markDelivered((row % 2) + 1)
     if (row % 2 === 1) cursor.next()
   }
   return cursor.position
 }
 
 describe('after a restart', () => {
-  it.each([1, 2, 3, 5])('goes on within a transaction after %i rows', (rows) => {
+  it.each([1, 2, 3, 5])('resumes within a transaction after %i rows', (rows) => {
     const all = ['0:0', '0:1', '1:0', '1:1', '2:0', '2:1']
     expect(transaction(new LogCursor(within(rows), false), `${A}:6`)).toEqual(all.slice(rows))
   })
@@ -63,33 +63,33 @@ describe('after a restart', () => {
   })
 
   it('takes the first transaction for that of an offset without its name, as Debezium writes it', () => {
-    const { gtid: _, ...offset } = offsetOf(within(3), { serverId: 1, seconds: 5 })
-    const cursor = new LogCursor(positionOf(offset), false)
+    const { gtid: _, ...offset } = toOffset(within(3), { serverId: 1, seconds: 5 })
+    const cursor = new LogCursor(parsePosition(offset), false)
     expect(transaction(cursor, `${A}:6`)).toHaveLength(3)
     expect(transaction(cursor, `${A}:7`)).toHaveLength(6)
   })
 
   it('takes a statement that stands alone for the one that Debezium has counted events after', () => {
-    const cursor = new LogCursor({ ...startOf('binlog.000001', 100, '0-1-5'), event: 7 }, true)
-    cursor.name('0-1-6')
+    const cursor = new LogCursor({ ...startPosition('binlog.000001', 100, '0-1-5'), event: 7 }, true)
+    cursor.setGtid('0-1-6')
     cursor.commit(400)
     expect(transaction(cursor, '0-1-7')).toHaveLength(6)
   })
 
-  it('goes on by the number of rows where another server has logged other events', () => {
+  it('resumes by the number of rows where another server has logged other events', () => {
     const all = ['0:0', '0:1', '1:0', '1:1', '2:0', '2:1']
-    const start = { ...startOf('binlog.000001', 100, `${A}:1-5`), gtid: `${A}:6`, event: 9, row: 1 }
+    const start = { ...startPosition('binlog.000001', 100, `${A}:1-5`), gtid: `${A}:6`, event: 9, row: 1 }
     const rest = (position: BinlogPosition): readonly string[] => {
-      const cursor = new LogCursor(positionOf(offsetOf(position, { serverId: 1, seconds: 5 })), false)
+      const cursor = new LogCursor(parsePosition(toOffset(position, { serverId: 1, seconds: 5 })), false)
       cursor.rotate('other.000007', 4)
-      cursor.name(`${A}:6`)
+      cursor.setGtid(`${A}:6`)
       cursor.begin(200)
       const read: string[] = []
       for (let event = 0; event < 3; event++) {
         for (let row = 0; row < 2; row++)
           if (row >= cursor.skippedRows) {
             read.push(`${event}:${row}`)
-            cursor.delivered(row + 1)
+            cursor.markDelivered(row + 1)
           }
         cursor.next(2)
       }
@@ -103,14 +103,14 @@ describe('after a restart', () => {
 
   it('skips nothing after a statement that changes tables', () => {
     const before = new LogCursor(START, false)
-    before.name(`${A}:6`)
+    before.setGtid(`${A}:6`)
     before.commit(400)
     expect(transaction(new LogCursor(before.position, false), `${A}:7`)).toHaveLength(6)
   })
 })
 
 it('counts transactions only from a start that knows those before', () => {
-  const cursor = new LogCursor(startOf('binlog.000001', 100, null), false)
+  const cursor = new LogCursor(startPosition('binlog.000001', 100, null), false)
   transaction(cursor, `${A}:6`)
   expect(cursor.position).toMatchObject({ pos: 900, gtids: null })
   const counting = new LogCursor(START, false)
@@ -121,16 +121,16 @@ it('counts transactions only from a start that knows those before', () => {
 it('moves on in files and over events outside of transactions, and stays where a transaction begins', () => {
   const cursor = new LogCursor(START, false)
   cursor.rotate('binlog.000002', 4)
-  cursor.pass(157)
+  cursor.advance(157)
   expect(cursor.position).toMatchObject({ file: 'binlog.000002', pos: 157 })
-  cursor.name(`${A}:6`)
-  cursor.pass(230)
+  cursor.setGtid(`${A}:6`)
+  cursor.advance(230)
   cursor.begin()
-  cursor.pass(300)
+  cursor.advance(300)
   expect(cursor.position.pos).toBe(157)
 })
 
-it('compares positions by transactions where it can, else by file and place', () => {
+it('compares positions by transactions where it can, else by file and position', () => {
   const at = (file: string, pos: number, gtids: string | null) => ({ file, pos, gtids })
   expect(isReached(at('binlog.000009', 500, null), at('binlog.000010', 4, null))).toBe(true)
   expect(isReached(at('binlog.000010', 5, null), at('binlog.000010', 4, null))).toBe(false)
@@ -146,7 +146,7 @@ it('understands the offsets of snapshots', () => {
 })
 
 it('refuses offsets without a position', () => {
-  expect(() => positionOf({ pos: 4 })).toThrow(/no file/)
-  expect(() => positionOf({ file: 'binlog.000001', pos: 'x' })).toThrow(/no valid pos/)
-  expect(() => positionOf({ file: 'binlog.000001', gtids: "0-1-2'" })).toThrow(/not a valid GTID/)
+  expect(() => parsePosition({ pos: 4 })).toThrow(/no file/)
+  expect(() => parsePosition({ file: 'binlog.000001', pos: 'x' })).toThrow(/no valid pos/)
+  expect(() => parsePosition({ file: 'binlog.000001', gtids: "0-1-2'" })).toThrow(/not a valid GTID/)
 })

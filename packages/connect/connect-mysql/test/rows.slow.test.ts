@@ -4,7 +4,7 @@ import { EventDecoder } from '../src/binlog/events.ts'
 import { compactJson } from '../src/binlog/json.ts'
 import { readRows, type RowChange, type RowReader } from '../src/binlog/rows.ts'
 import type { TableMap } from '../src/binlog/table-map.ts'
-import { shapeOf, type TableShape } from '../src/tables/shape.ts'
+import { shapeFromTableMap, type TableShape } from '../src/tables/shape.ts'
 import { rowReader } from '../src/tables/captured-table.ts'
 import { decoded, recorded } from './recorded.ts'
 
@@ -36,14 +36,14 @@ const OWN_TYPES: TableShape = {
   key: [],
 }
 
-/** The changes of a table, read with what the binlog itself tells of its columns. */
+/** The changes of a table, read with what the binlog itself records about its columns. */
 async function changesOf(server: Parameters<typeof recorded>[0], name: string): Promise<readonly RowChange[]> {
   const tables = new Map<number, { readonly map: TableMap; readonly reader: RowReader }>()
   const changes: RowChange[] = []
   for (const { data } of await decoded(server)) {
     if (data.kind === 'table') {
       const map = data.read()
-      const shape = shapeOf(map, [OWN_TYPES], charsets)
+      const shape = shapeFromTableMap(map, [OWN_TYPES], charsets)
       if (shape !== null) tables.set(data.id, { map, reader: rowReader(shape, map, charsets) })
     }
     const table = data.kind === 'rows' ? tables.get(data.rows.table) : undefined

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { alteredShape, createdShape, newPath } from '../src/statements/altered.ts'
+import { applyAlter, createdShape, newPath } from '../src/statements/alter-table.ts'
 import { changedTable, temporaryTables } from '../src/statements/row-statement.ts'
 import { readStatement, type Statement, withLowercaseNames } from '../src/statements/statement.ts'
 import { parseType } from '../src/tables/sql-type.ts'
@@ -16,7 +16,7 @@ function created(sql: string): TableShape | null {
 
 function altered(shape: TableShape | null, sql: string): TableShape | null {
   const statement = read(sql)
-  return statement?.kind === 'alter' && shape !== null ? alteredShape(shape, statement.clauses) : null
+  return statement?.kind === 'alter' && shape !== null ? applyAlter(shape, statement.clauses) : null
 }
 
 const column = (name: string, type: string, more: object = {}) => ({

@@ -2,7 +2,8 @@ import type { SourceMap } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { Charsets } from '../src/binlog/charsets.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../src/binlog/table-map.ts'
-import { type Path, readStatement, type Statement } from '../src/statements/statement.ts'
+import type { Path } from '../src/statements/alter-table.ts'
+import { readStatement, type Statement } from '../src/statements/statement.ts'
 import type { TableShape } from '../src/tables/shape.ts'
 import { TableVersions } from '../src/tables/versions.ts'
 
@@ -80,14 +81,14 @@ it.each([true, false])('labels belong to the version at a position (names in the
   const first = start()
   first.add(PATH, OLD, at(100))
   expect(await first.at(mapOf(OLD, isFull), at(150))).toMatchObject(OLD)
-  first.run(REORDER, at(200))
+  first.applyDdl(REORDER, at(200))
   expect(await first.at(mapOf(NEW, isFull), at(300))).toMatchObject(NEW)
   save(first)
 
   const again = start()
   expect(await again.at(mapOf(OLD, isFull), at(150))).toMatchObject(OLD)
   expect(await again.at(mapOf(NEW, isFull), at(250))).toMatchObject(NEW)
-  again.run(REORDER, at(200))
+  again.applyDdl(REORDER, at(200))
   expect(await again.at(mapOf(NEW, isFull), at(300))).toMatchObject(NEW)
 })
 
@@ -95,7 +96,7 @@ it('a restart between a statement and its first rows keeps what the statement ha
   const { start, save } = server({ shape: shape("'later'") })
   const first = start()
   first.add(PATH, OLD, at(100))
-  first.run(REORDER, at(200))
+  first.applyDdl(REORDER, at(200))
   save(first)
   const labels = (await start().at(mapOf(NEW, false), at(300))).columns.map(({ type }) => type)
   expect(labels).toEqual(["enum('orange','apple')"])
@@ -106,9 +107,9 @@ it('rows between two statements have the version between them, although the tabl
   const { start } = server({ shape: shape("'apple','orange'", 'b int') })
   const versions = start()
   versions.add(PATH, OLD, at(100))
-  versions.run(statement('ALTER TABLE t ADD a int'), at(200))
+  versions.applyDdl(statement('ALTER TABLE t ADD a int'), at(200))
   expect((await versions.at(mapOf(between, false), at(300))).columns[1]).toMatchObject({ name: 'a' })
-  versions.run(statement('ALTER TABLE t CHANGE a b int'), at(400))
+  versions.applyDdl(statement('ALTER TABLE t CHANGE a b int'), at(400))
   expect((await versions.at(mapOf(between, false), at(500))).columns[1]).toMatchObject({ name: 'b' })
 })
 
@@ -120,9 +121,9 @@ it.each([true, false])(
     const { start } = server(current)
     const versions = start()
     versions.add(PATH, OLD, at(100))
-    versions.run(statement('ALTER TABLE t ADD a int'), at(200))
+    versions.applyDdl(statement('ALTER TABLE t ADD a int'), at(200))
     expect((await versions.at(mapOf(current.shape, isFull), at(300))).columns[1]).toMatchObject({ type: 'int' })
-    versions.run(statement("ALTER TABLE t MODIFY feeling enum('apple')"), at(400))
+    versions.applyDdl(statement("ALTER TABLE t MODIFY feeling enum('apple')"), at(400))
     expect((await versions.last(PATH, at(400)))?.columns[1]).toMatchObject({ type: 'int' })
   },
 )
@@ -133,10 +134,10 @@ it('a table is created with IF NOT EXISTS only if there is none, although MySQL 
   const versions = start()
   const nameAt = async (pos: number) => (await versions.at(mapOf(old, false), at(pos))).columns[1]?.name
   const create = statement("CREATE TABLE IF NOT EXISTS t (feeling enum('apple'), a int)")
-  versions.run(create, at(100))
+  versions.applyDdl(create, at(100))
   expect(await nameAt(150)).toBe('a')
-  versions.run(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(200))
-  versions.run(create, at(300))
+  versions.applyDdl(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(200))
+  versions.applyDdl(create, at(300))
   expect(await nameAt(350)).toBe('b')
   for (const [count, sql] of [
     'DROP TABLE t',
@@ -145,16 +146,16 @@ it('a table is created with IF NOT EXISTS only if there is none, although MySQL 
     'DROP DATABASE test',
   ].entries()) {
     const pos = 400 + count * 100
-    versions.run(statement(sql), at(pos))
-    versions.run(create, at(pos + 10))
+    versions.applyDdl(statement(sql), at(pos))
+    versions.applyDdl(create, at(pos + 10))
     expect([sql, await nameAt(pos + 20)]).toEqual([sql, 'a'])
-    versions.run(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(pos + 30))
+    versions.applyDdl(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(pos + 30))
   }
 })
 
 it('a column that was created as JSON or FLOAT8 has the type that the server made of it', async () => {
   const versions = server({ shape: OLD }).start()
-  versions.run(statement('CREATE TABLE t (doc json, number float8) CHARSET latin1'), at(100))
+  versions.applyDdl(statement('CREATE TABLE t (doc json, number float8) CHARSET latin1'), at(100))
   const unknown = { isOptional: true, isUnsigned: null, collation: null, name: null, labels: null }
   const columns = [
     { ...unknown, type: TYPE.blob, meta: 4 },
@@ -172,11 +173,11 @@ it('a table whose unique index was dropped has no key', async () => {
   }
   const versions = server({ shape: { columns, key: [] } }).start()
   versions.add(PATH, { columns, key: ['a'] }, at(100))
-  versions.run(statement('ALTER TABLE t DROP INDEX a'), at(200))
+  versions.applyDdl(statement('ALTER TABLE t DROP INDEX a'), at(200))
   expect((await versions.at(map, at(300))).key).toEqual([])
 })
 
-it('does not go on without the columns of a table', async () => {
+it('does not continue without the columns of a table', async () => {
   const current = { shape: OLD, fails: true }
   const { start } = server(current)
   const versions = start()
@@ -196,8 +197,8 @@ it('stores nothing for the tables of others that are gone', () => {
   const versions = start()
   for (let number = 0; number < 10_000; number++) {
     const table = `other.t${number}`
-    expect(versions.run(statement(`CREATE TABLE ${table} (id int)`), at(number))).toEqual([])
-    versions.run(statement(`DROP TABLE ${table}`), at(number))
+    expect(versions.applyDdl(statement(`CREATE TABLE ${table} (id int)`), at(number))).toEqual([])
+    versions.applyDdl(statement(`DROP TABLE ${table}`), at(number))
   }
   save(versions)
   expect([offsets.size, queries.length]).toEqual([0, 0])

@@ -81,7 +81,7 @@ it.skipIf(!HAS_SERVERS)(
     const { sql, read, properties } = database
     const login = { 'database.user': user, 'database.password': 'secret' }
     await using run = await read({ ...login, 'snapshot.mode': 'no_data', 'signal.data.collection': 'public.signals' })
-    await commitUntil(run, () => run.told.statuses.at(-1)?.startsWith('reading changes') === true)
+    await commitUntil(run, () => run.reports.statuses.at(-1)?.startsWith('reading changes') === true)
     // As ALTER TABLE does for as long as it copies the rows.
     const migration = await connectTo(server, properties['database.dbname'])
     await migration.query('BEGIN; LOCK TABLE large')
@@ -113,9 +113,9 @@ it.skipIf(!HAS_SERVERS)('the connector says that another one has read its slot w
   await first.stop()
 
   const other = await read({ 'topic.prefix': 'other', 'snapshot.mode': 'never' })
-  await expect.poll(() => other.told.statuses.at(-1)).toMatch(/^reading changes/)
+  await expect.poll(() => other.reports.statuses.at(-1)).toMatch(/^reading changes/)
   const again = await read({}, { offsets: first.offsets })
-  await expect.poll(() => again.told.statuses.at(-1)).toMatch(/^waiting for the slot/)
+  await expect.poll(() => again.reports.statuses.at(-1)).toMatch(/^waiting for the slot/)
   await sql.query('INSERT INTO t VALUES (2)')
   await other.take(1)
   const before = await confirmed()
@@ -140,7 +140,7 @@ it.skipIf(!HAS_SERVERS)(
     await once(proxy, 'listening')
     const port = String((proxy.address() as AddressInfo).port)
     const run = await database.read({ 'database.port': port, 'snapshot.mode': 'no_data' })
-    await expect.poll(() => run.told.statuses.at(-1)).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses.at(-1)).toMatch(/^reading changes/)
     await database.sql.query('INSERT INTO t VALUES (0)')
     expect(idsOf(await run.take(1))).toEqual([0])
     // Nobody answers on these connections any more. New ones work.
@@ -238,7 +238,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     await using database = await createDatabase(server, table)
     const { sql, read } = database
     await using run = await read({ 'snapshot.mode': 'no_data' })
-    await expect.poll(() => run.told.statuses.at(-1)).toMatch(/^reading changes/)
+    await expect.poll(() => run.reports.statuses.at(-1)).toMatch(/^reading changes/)
     await sql.query(`INSERT INTO t SELECT 1, array_agg((${value})::${type}) FROM generate_series(1, 40000)`)
     await sql.query("UPDATE t SET note = 'x'")
     const [, update] = await run.take(2)

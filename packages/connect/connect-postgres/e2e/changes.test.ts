@@ -74,13 +74,13 @@ it.skipIf(!HAS_SERVERS)('records have every type without rounding, from the snap
   const columns = VALUES.map(([type], at) => `c${at} ${type}`).join(', ')
   await using database = await create(`${TYPES}; CREATE TABLE types (id integer PRIMARY KEY, ${columns})`)
   const { sql, read } = database
-  const places = VALUES.map((_, at) => `$${at + 1}`).join(', ')
+  const placeholders = VALUES.map((_, at) => `$${at + 1}`).join(', ')
   const values = VALUES.map(([, value]) => value)
-  await sql.query(`INSERT INTO types VALUES (1, ${places})`, values)
+  await sql.query(`INSERT INTO types VALUES (1, ${placeholders})`, values)
   await sql.query('INSERT INTO types VALUES (2)')
   await using run = await read()
   const [snapshot, empty] = await run.take(2)
-  await sql.query(`INSERT INTO types VALUES (3, ${places})`, values)
+  await sql.query(`INSERT INTO types VALUES (3, ${placeholders})`, values)
   const [logged] = await run.take(1)
   const expected = Object.fromEntries(VALUES.map(([, , value], at) => [`c${at}`, value]))
   for (const [record, id] of [

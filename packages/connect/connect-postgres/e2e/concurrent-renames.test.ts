@@ -49,7 +49,7 @@ function interleave(sql: Client, before: string, after = ''): { readonly isDone:
 /** Stops the run after `work`. With `await using`, a SuppressedError would hide the failure of its task. */
 async function whileStreaming(run: SourceRun, work?: () => Promise<void>): Promise<void> {
   try {
-    await commitUntil(run, () => run.told.statuses.some((status) => status.startsWith('reading changes')))
+    await commitUntil(run, () => run.reports.statuses.some((status) => status.startsWith('reading changes')))
     await work?.()
   } finally {
     await run.stop()

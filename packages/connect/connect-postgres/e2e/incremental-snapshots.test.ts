@@ -1,4 +1,4 @@
-// Rows that signals order while changes go on.
+// Incremental snapshots while changes continue.
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -21,7 +21,7 @@ afterAll(async () => {
 })
 
 async function reading(run: SourceRun): Promise<void> {
-  await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
+  await commitUntil(run, () => run.reports.statuses[0]?.startsWith('reading changes') === true)
 }
 
 async function signal({ sql }: Database, type: string, data: object = {}): Promise<void> {
@@ -101,7 +101,7 @@ it.skipIf(!HAS_SERVERS)(
     const read = new Set<unknown>()
     const isDone = async (): Promise<boolean> => {
       const { rows } = await sql.query<{ count: string }>('SELECT count(*) FROM signals')
-      return rows[0]?.count === '2' && run.told.statuses[0]?.includes('rows of') === false
+      return rows[0]?.count === '2' && run.reports.statuses[0]?.includes('rows of') === false
     }
     for (let isLast = false; ; isLast = await isDone()) {
       const records = await run.take(1, isLast ? 2_000 : 30_000).catch(() => [])

@@ -1,4 +1,4 @@
-// Connections that end and tasks that restart at awkward moments: the connector goes on by itself, and repeats nothing.
+// Connections that end and tasks that restart at awkward moments: the connector continues by itself, and repeats nothing.
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { Client } from 'pg'
@@ -20,7 +20,7 @@ afterAll(async () => {
 
 async function reading({ read }: Database, settings: Readonly<Record<string, string>>): Promise<SourceRun> {
   const run = await read({ 'snapshot.mode': 'no_data', ...settings })
-  await commitUntil(run, () => run.told.statuses.at(-1)?.startsWith('reading changes') === true)
+  await commitUntil(run, () => run.reports.statuses.at(-1)?.startsWith('reading changes') === true)
   return run
 }
 
@@ -73,13 +73,13 @@ it.skipIf(!HAS_SERVERS).each([
   const waiting = async (): Promise<SourceRun> => {
     const run = await read(settings)
     // It rejects with the error of a task that has failed.
-    await commitUntil(run, () => /waiting for the (transaction|slot)/.test(run.told.statuses.at(-1) ?? ''))
+    await commitUntil(run, () => /waiting for the (transaction|slot)/.test(run.reports.statuses.at(-1) ?? ''))
     return run
   }
   for (let restart = 0; restart < 2; restart++) await (await waiting()).stop()
   await using run = await waiting()
   await long.end()
-  await commitUntil(run, () => run.told.statuses.at(-1)?.startsWith('reading changes') === true)
+  await commitUntil(run, () => run.reports.statuses.at(-1)?.startsWith('reading changes') === true)
   await sql.query('INSERT INTO items VALUES (1)')
   expect(idsOf(await run.take(1))).toEqual([1])
 })

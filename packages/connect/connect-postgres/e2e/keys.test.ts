@@ -47,7 +47,7 @@ it.skipIf(!HAS_SERVERS)('changes have the new key from the moment that it is the
   await using database = await createDatabase(server, tables)
   const { sql, read } = database
   const first = await read()
-  await commitUntil(first, () => first.told.statuses.at(-1)?.startsWith('reading changes') === true)
+  await commitUntil(first, () => first.reports.statuses.at(-1)?.startsWith('reading changes') === true)
   await first.stop()
   expect(Object.keys(JSON.parse(String(first.offsets[0]?.sourceOffset['table_keys'])) as object)).toHaveLength(2)
   for (const one of `INSERT INTO t VALUES (1, 7); ${NEW_KEY}; INSERT INTO t VALUES (1, 8);

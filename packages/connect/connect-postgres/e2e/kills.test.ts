@@ -32,7 +32,7 @@ interface Change {
 let cluster: TestCluster
 let server: TestServer
 const children = new Set<ChildProcess>()
-const folder = mkdtempSync(join(tmpdir(), 'postgres-kills-'))
+const directory = mkdtempSync(join(tmpdir(), 'postgres-kills-'))
 beforeAll(async () => {
   if (!HAS_SERVERS) return
   server = await startServer('postgres')
@@ -41,7 +41,7 @@ beforeAll(async () => {
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
   if (HAS_SERVERS) await Promise.all([cluster.close(), server[Symbol.asyncDispose]()])
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 function startWorker(group: string): Promise<WorkerProcess> {
@@ -142,12 +142,12 @@ it.skipIf(!HAS_SERVERS)(
     })
     const names = Array.from({ length: 6 }, (_, at) => `sink-${at}`)
     for (const [at, name] of names.entries()) {
-      const file = join(folder, at === 5 ? 'no/such/folder' : '', name)
+      const file = join(directory, at === 5 ? 'no/such/folder' : '', name)
       await configure(worker, name, { 'connector.class': 'file-sink', topics: 'six.public.items', file })
     }
     await database.sql.query('INSERT INTO items VALUES (2)')
     const lines = (name: string): number =>
-      readFileSync(join(folder, name), { flag: 'a+' }).toString().split('\n').length - 1
+      readFileSync(join(directory, name), { flag: 'a+' }).toString().split('\n').length - 1
     for (const name of names.slice(0, 5)) await expect.poll(() => lines(name)).toBe(2)
     const taskOfLast = async (): Promise<string> => (await fetch(`${worker.url}/connectors/sink-5/status`)).text()
     await expect.poll(taskOfLast).toContain('no such file or directory')
@@ -155,7 +155,7 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-/** Writes transactions of random size, and goes on when the database is back. */
+/** Writes transactions of random size, and continues when the database is back. */
 class Writer {
   isEnding = false
   private readonly connect: () => Promise<Client>

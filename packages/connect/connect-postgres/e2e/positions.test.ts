@@ -1,9 +1,9 @@
-// Where the connector goes on: after a restart, with slots that others hold, that are lost or new, and beside long transactions.
+// Where the connector continues: after a restart, with slots that others hold, that are lost or new, and beside long transactions.
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
-import { lsnOf } from '../src/replication/position.ts'
+import { parseLsn } from '../src/replication/position.ts'
 import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
 
 const TABLE = 'CREATE TABLE items (id integer PRIMARY KEY, note text)'
@@ -60,7 +60,7 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-it.skipIf(!HAS_SERVERS)('the position counts the rows of a COPY that share one place in the log', async () => {
+it.skipIf(!HAS_SERVERS)('the position counts the rows of a COPY that share one LSN', async () => {
   await using database = await createDatabase(server, TABLE)
   const { sql, read } = database
   const first = await read()
@@ -198,7 +198,7 @@ it.skipIf(!HAS_SERVERS)('the position moves, and new tables are found, after the
   const { sql, read, confirmed } = database
   skipAhead(86_400_000)
   await using run = await read()
-  await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
+  await commitUntil(run, () => run.reports.statuses[0]?.startsWith('reading changes') === true)
   await sql.query('CREATE TABLE early (id integer PRIMARY KEY); INSERT INTO early VALUES (1)')
   await run.take(1)
   skipAhead(-86_400_000)
@@ -206,8 +206,8 @@ it.skipIf(!HAS_SERVERS)('the position moves, and new tables are found, after the
   expect(idsOf(await run.take(1))).toEqual([2])
   const { rows } = await sql.query<{ lsn: string }>('SELECT pg_current_wal_insert_lsn() AS lsn')
   await sql.query('CREATE SEQUENCE numbers')
-  const behind = lsnOf(rows[0]?.lsn ?? '')
-  await commitUntil(run, async () => lsnOf((await confirmed()) ?? '') > behind)
+  const behind = parseLsn(rows[0]?.lsn ?? '')
+  await commitUntil(run, async () => parseLsn((await confirmed()) ?? '') > behind)
 })
 
 it.skipIf(!HAS_SERVERS)('the connector names the transaction that a new slot waits for', async () => {
@@ -216,12 +216,12 @@ it.skipIf(!HAS_SERVERS)('the connector names the transaction that a new slot wai
   await idle.query('BEGIN; INSERT INTO items VALUES (2)')
   const { rows } = await idle.query<{ pid: number }>('SELECT pg_backend_pid() AS pid')
   await using run = await database.read()
-  await expect.poll(() => run.told.statuses[0]).toContain(`waiting for the transaction of pid ${rows[0]?.pid} since`)
+  await expect.poll(() => run.reports.statuses[0]).toContain(`waiting for the transaction of pid ${rows[0]?.pid} since`)
   await idle.query('COMMIT')
   await idle.end()
   expect(idsOf(await run.take(2))).toEqual([1, 2])
   await run.commit()
-  await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
+  await commitUntil(run, () => run.reports.statuses[0]?.startsWith('reading changes') === true)
 })
 
 it.skipIf(!HAS_SERVERS)(
@@ -229,25 +229,25 @@ it.skipIf(!HAS_SERVERS)(
   async () => {
     await using database = await createDatabase(server, TABLE)
     const first = await database.read({ 'snapshot.mode': 'no_data' })
-    await commitUntil(first, () => first.told.statuses[0]?.startsWith('reading changes') === true)
+    await commitUntil(first, () => first.reports.statuses[0]?.startsWith('reading changes') === true)
     await using second = await database.read({ 'snapshot.mode': 'no_data' }, { offsets: first.offsets })
-    await expect.poll(() => second.told.statuses[0]).toMatch(/^waiting for the slot: .* is active for PID/)
+    await expect.poll(() => second.reports.statuses[0]).toMatch(/^waiting for the slot: .* is active for PID/)
     await first.stop()
     await database.sql.query('INSERT INTO items VALUES (3)')
     expect(idsOf(await second.take(1))).toEqual([3])
   },
 )
 
-it.skipIf(!HAS_SERVERS)('the connector tells when the server has become silent', async () => {
+it.skipIf(!HAS_SERVERS)('the connector reports when the server has become silent', async () => {
   await using database = await createDatabase(server, TABLE)
   const { sql } = database
   await using run = await database.read({ 'snapshot.mode': 'no_data', 'status.update.interval.ms': '100' })
-  await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
+  await commitUntil(run, () => run.reports.statuses[0]?.startsWith('reading changes') === true)
   const { rows } = await sql.query<{ pid: number }>('SELECT active_pid AS pid FROM pg_replication_slots')
   const pid = rows[0]?.pid
   await runOnServer(sql, `kill -s STOP ${pid}`)
   try {
-    await expect.poll(() => run.told.statuses[0]).toContain('no message from PostgreSQL for')
+    await expect.poll(() => run.reports.statuses[0]).toContain('no message from PostgreSQL for')
   } finally {
     await runOnServer(sql, `kill -s CONT ${pid}`)
   }
@@ -277,7 +277,7 @@ it.skipIf(!HAS_SERVERS)(
     }
     await fill(3)
     while (warnings.length === 0) {
-      // The connector looks at its slot every two seconds, and only while its rows are taken.
+      // The connector checks its slot every two seconds, and only while its rows are taken.
       skipAhead(2_000)
       await run.take(100)
     }
@@ -300,7 +300,7 @@ it.skipIf(!HAS_SERVERS)('the position is not kept by a slot when only the rows a
   await using database = await createDatabase(server, `${TABLE}; INSERT INTO items VALUES (1)`)
   await using run = await database.read({ 'snapshot.mode': 'initial_only' })
   expect(idsOf(await run.take(1))).toEqual([1])
-  await expect.poll(() => run.told.statuses[0]).toBe('the snapshot is complete')
+  await expect.poll(() => run.reports.statuses[0]).toBe('the snapshot is complete')
   expect(await database.confirmed()).toBeUndefined()
 })
 
@@ -323,7 +323,7 @@ it.skipIf(!HAS_SERVERS)(
     // A standby that has restarted takes connections before it has replayed all that it had sent.
     const ahead = first.offsets.map((one) => ({ ...one, sourceOffset: { ...one.sourceOffset, lsn_commit: 2 ** 40 } }))
     const waiting = await read({}, { offsets: ahead })
-    await expect.poll(() => waiting.told.statuses[0]).toContain('has not reached the offset')
+    await expect.poll(() => waiting.reports.statuses[0]).toContain('has not reached the offset')
     await waiting.stop()
     await sql.query('SELECT pg_promote()')
     await sql.query('INSERT INTO items VALUES (2)')
@@ -353,7 +353,7 @@ it.skipIf(!HAS_SERVERS)(
     await using own = await startServer('postgres')
     const database = await createDatabase(own, TABLE)
     await using run = await database.read({ 'heartbeat.interval.ms': '1' })
-    await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
+    await commitUntil(run, () => run.reports.statuses[0]?.startsWith('reading changes') === true)
     await database.sql.query('INSERT INTO items VALUES (1), (2)')
     const items = async (count: number): Promise<readonly unknown[]> => {
       const ids: unknown[] = []
@@ -363,7 +363,7 @@ it.skipIf(!HAS_SERVERS)(
     }
     expect(await items(1)).toEqual([1])
     await own.kill()
-    await expect.poll(() => run.told.statuses[0]).toContain('after an error')
+    await expect.poll(() => run.reports.statuses[0]).toContain('after an error')
     await own.start()
     const sql = await connectTo(own, database.properties['database.dbname'])
     await sql.query('INSERT INTO items VALUES (3)')

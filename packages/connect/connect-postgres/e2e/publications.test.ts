@@ -19,8 +19,8 @@ afterAll(async () => {
   if (HAS_SERVERS) await server[Symbol.asyncDispose]()
 })
 
-const isReading = (run: { readonly told: { readonly statuses: readonly string[] } }) => (): boolean =>
-  run.told.statuses.at(-1)?.startsWith('reading changes') === true
+const isReading = (run: { readonly reports: { readonly statuses: readonly string[] } }) => (): boolean =>
+  run.reports.statuses.at(-1)?.startsWith('reading changes') === true
 
 describe.skipIf(!HAS_SERVERS)('programs can update and delete rows without a key', () => {
   const KEYLESS = [
@@ -62,7 +62,7 @@ it.skipIf(!HAS_SERVERS)('the status says which tables of the lists are not there
     'column.exclude.list': 'public.orders.idd,public.*.id',
   }
   await using run = await read(lists)
-  const last = (): string | undefined => run.told.statuses.at(-1)
+  const last = (): string | undefined => run.reports.statuses.at(-1)
   await expect
     .poll(last)
     .toMatch(
@@ -93,8 +93,8 @@ function beforeNextSearch(work: () => Promise<unknown>): Promise<unknown> {
 describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
   /** The connector's pause after it has found a table locked. */
   const LOCKED_MS = 5_000
-  const isWaiting = ({ told }: SourceRun): boolean =>
-    told.statuses.at(-1)?.endsWith('that write to public.later') === true
+  const isWaiting = ({ reports }: SourceRun): boolean =>
+    reports.statuses.at(-1)?.endsWith('that write to public.later') === true
 
   it('comes with its first rows, and then with its changes', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
@@ -131,7 +131,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     expect((await run.take(1)).map(changeOf)).toEqual([['r', { id: 1 }]])
   })
 
-  it('takes the place of another one, whose last changes come before its rows', async () => {
+  it('replaces another one, whose last changes come before its rows', async () => {
     await using database = await createDatabase(
       server,
       'CREATE TABLE t (id integer PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)',
@@ -153,7 +153,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     ])
   })
 
-  it('takes the place of another one after the first rows of a snapshot that was interrupted', async () => {
+  it('replaces another one after the first rows of a snapshot that was interrupted', async () => {
     const rows = "INSERT INTO t SELECT n, repeat('x', 1000) FROM generate_series(1, 2000) AS n"
     await using database = await createDatabase(server, `CREATE TABLE t (id integer PRIMARY KEY, note text); ${rows}`)
     const { sql, read } = database

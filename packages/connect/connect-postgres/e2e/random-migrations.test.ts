@@ -90,8 +90,8 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
     const lists = { 'table.include.list': CAPTURED.join(), 'skipped.operations': 'none' }
     const settings = { ...lists, ...(mode !== '' && { 'publication.autocreate.mode': mode }) }
     const topics: Tables = Object.fromEntries(CAPTURED.map((name) => [name, {}]))
-    const story: string[] = []
-    onTestFailed(() => console.error(story.join('\n')))
+    const trace: string[] = []
+    onTestFailed(() => console.error(trace.join('\n')))
     let run = await read(settings)
     // A task's failure that is thrown again here would be hidden in a SuppressedError.
     await using _ = { [Symbol.asyncDispose]: () => run.stop().catch(() => undefined) }
@@ -100,7 +100,7 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
       const isRestart = draw(0, 3) === 0
       if (isRestart) await run.stop()
       const statements = statementsOf(draw, step)
-      story.push(`${step}${isRestart ? ' (stopped)' : ''}: ${statements.join(' | ')}`)
+      trace.push(`${step}${isRestart ? ' (stopped)' : ''}: ${statements.join(' | ')}`)
       for (const statement of statements) await sql.query(statement)
       if (isRestart) run = await read(settings, { offsets: run.offsets })
       for (let left = draw(0, 7); left > 0; left--) await replay(run, topics)

@@ -112,7 +112,7 @@ async function take(run: SourceRun, count: number): Promise<string> {
     .join(' ')
 }
 
-describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s goes on', (_, release) => {
+describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s continues', (_, release) => {
   it.each(Object.entries(STOPS))('%s', async (__, { statements, offset, records }) => {
     await using database = await createDatabase(server, TABLES)
     const { sql, properties, read } = database

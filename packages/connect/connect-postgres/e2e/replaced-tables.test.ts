@@ -51,8 +51,8 @@ async function started({ read }: Database, settings: Settings, options: SourceRu
   return run
 }
 
-function statusOf({ told }: SourceRun): string {
-  return told.statuses.at(-1) ?? ''
+function statusOf({ reports }: SourceRun): string {
+  return reports.statuses.at(-1) ?? ''
 }
 
 async function restarted(
@@ -124,7 +124,7 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     await using first = await started(database, settings)
     await using second = await restarted(first, database, 'ALTER TABLE shop.copy RENAME TO orders', settings)
     expect(await take(second, 2)).toBe('r2 r3')
-    expect(second.told.statuses.join()).not.toContain('warning')
+    expect(second.reports.statuses.join()).not.toContain('warning')
   })
 
   it('also if the connector is stopped after each record', async () => {

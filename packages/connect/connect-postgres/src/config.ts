@@ -4,7 +4,7 @@ import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 /** The settings of Debezium's connector for PostgreSQL. */
 export const CONFIG = {
   'database.hostname': { type: 'STRING', importance: 'HIGH', doc: 'The hostname of the database server.' },
-  'database.port': { type: 'INT', default: 5432, least: 1, most: 65_535, importance: 'HIGH', doc: 'The server port.' },
+  'database.port': { type: 'INT', default: 5432, min: 1, max: 65_535, importance: 'HIGH', doc: 'The server port.' },
   'database.user': { type: 'STRING', importance: 'HIGH', doc: 'A user with the REPLICATION privilege.' },
   'database.password': { type: 'PASSWORD', default: null, importance: 'HIGH', doc: 'The password of the user.' },
   'database.dbname': { type: 'STRING', importance: 'HIGH', doc: 'The database to capture.' },
@@ -78,7 +78,7 @@ export const CONFIG = {
     default: null,
     doc: 'Tables with a custom SELECT for the snapshot, given in snapshot.select.statement.overrides.SCHEMA.TABLE.',
   },
-  'snapshot.delay.ms': { type: 'LONG', default: 0, least: 0, doc: 'How long to wait before a snapshot.' },
+  'snapshot.delay.ms': { type: 'LONG', default: 0, min: 0, doc: 'How long to wait before a snapshot.' },
   'hstore.handling.mode': {
     type: 'STRING',
     default: 'json',
@@ -91,7 +91,7 @@ export const CONFIG = {
     oneOf: ['numeric', 'string'],
     doc: 'Represent intervals in microseconds, at 30.4375 days per month, or as exact strings, such as P1Y2M3DT4H5M6.78S.',
   },
-  'money.fraction.digits': { type: 'SHORT', default: 2, least: 0, doc: 'The scale of money values.' },
+  'money.fraction.digits': { type: 'SHORT', default: 2, min: 0, doc: 'The scale of money values.' },
   'unavailable.value.placeholder': {
     type: 'STRING',
     default: '__debezium_unavailable_value',
@@ -111,7 +111,7 @@ export const CONFIG = {
   'status.update.interval.ms': {
     type: 'INT',
     default: 10_000,
-    least: 100,
+    min: 100,
     doc: 'How often the connector sends a status update to the server.',
   },
   ...EVENT_KEYS,

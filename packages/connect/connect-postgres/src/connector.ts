@@ -1,9 +1,9 @@
-import { eventProblems, hasEventKey, patternOf } from '@millrace/cdc'
+import { eventProblems, hasEventKey, compilePattern } from '@millrace/cdc'
 import type { ConfigProblem, SourceConnector } from '@millrace/connect'
 import { VERSION } from './changes/source-info.ts'
 import { CONFIG, type PostgresConfig } from './config.ts'
-import { positionOf } from './replication/position.ts'
-import { closed, connect } from './server/connection.ts'
+import { parsePosition } from './replication/position.ts'
+import { closeClient, connect } from './server/connection.ts'
 import { identityRules } from './tables/identity-autoset.ts'
 import { PostgresTask } from './task.ts'
 import { PostgresVerifier } from './verify/verifier.ts'
@@ -24,7 +24,7 @@ export const postgres: SourceConnector<typeof CONFIG> = {
   },
   checkPosition({ sourcePartition: { server }, sourceOffset }) {
     if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-    positionOf(sourceOffset)
+    parsePosition(sourceOffset)
   },
   verifier: (context) => PostgresVerifier.open(context),
   createTask: () => new PostgresTask(),
@@ -47,7 +47,7 @@ function ownProblems(config: PostgresConfig): readonly ConfigProblem[] {
       problems.push({ key, message: `Invalid value for configuration ${key}: ${(error as Error).message}` })
     }
   }
-  for (const key of PATTERNS) check(key, () => patternOf(config[key]))
+  for (const key of PATTERNS) check(key, () => compilePattern(config[key]))
   check('replica.identity.autoset.values', () => identityRules(config['replica.identity.autoset.values']))
   if (!/^[a-z0-9_]{1,63}$/.test(config['slot.name']))
     problems.push({
@@ -78,6 +78,6 @@ async function databaseProblems(config: PostgresConfig): Promise<readonly Config
       })
     return problems
   } finally {
-    await closed(client)
+    await closeClient(client)
   }
 }

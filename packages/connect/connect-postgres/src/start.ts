@@ -1,4 +1,4 @@
-import { type ChangeEvents, overriddenRows, snapshotFilter } from '@millrace/cdc'
+import { type ChangeEvents, selectOverride, snapshotFilter } from '@millrace/cdc'
 import { type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
 import type { Client } from 'pg'
 import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
@@ -7,34 +7,35 @@ import type { Publications } from './publications/own-publications.ts'
 import {
   type Identity,
   isPartOfSnapshot,
-  lsnText,
+  formatLsn,
   type Position,
-  positionOf,
+  parsePosition,
   snapshotOffset,
-  tablesIn,
+  storedTables,
 } from './replication/position.ts'
 import {
-  blockersOf,
+  describeBlockers,
   type CreatedSlot,
   createSlot,
   findSlot,
   gapAfter,
-  identify,
+  identifySystem,
   type Server,
+  type ServerLink,
   type Slot,
 } from './replication/slot.ts'
-import { closed, connect, pidOf } from './server/connection.ts'
+import { closeClient, connect, backendPid } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
 import { LostConnection } from './server/errors.ts'
 import { beginWith, Snapshot } from './snapshot/snapshot.ts'
-import { capturedOf, hasTruncations, tableFilter } from './tables/table-filter.ts'
+import { capturedTables, hasTruncations, tableFilter } from './tables/table-filter.ts'
 import { type CurrentTable, currentTables } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { StoredKeys } from './tables/table-keys.ts'
 import type { TableWarnings } from './tables/table-warnings.ts'
-import { keyOf, TopicTables } from './tables/topic-tables.ts'
+import { tableKey, TopicTables } from './tables/topic-tables.ts'
 
-export interface StartParts {
+export interface StartDeps {
   readonly context: SourceContext<PostgresConfig>
   readonly events: ChangeEvents
   readonly partition: SourceMap
@@ -57,30 +58,30 @@ export interface Start {
 const BLOCKERS_MS = 1_000
 
 /** Decides between a snapshot and streaming, and prepares the publication and the slot. */
-export async function prepareStart(parts: StartParts): Promise<Start> {
-  const { config, offset: committedOffset } = parts.context
-  const replication = await connect(parts.context, 'replication')
+export async function prepareStart(deps: StartDeps): Promise<Start> {
+  const { config, offset: committedOffset } = deps.context
+  const replication = await connect(deps.context, 'replication')
   try {
-    const server = await identify(replication)
-    const slot = await findSlot(parts.sql, config['slot.name'])
+    const server = await identifySystem(replication)
+    const slot = await findSlot(deps.sql, config['slot.name'])
     checkSlot(config, slot)
-    if (slot?.isPending === true) throw await stillPending(parts, slot)
-    const offset = parts.last === null ? await committedOffset(parts.partition) : null
-    const before = parts.last ?? knownPosition(offset, slot, parts.context)
-    const position = before === null ? null : await usablePosition(before, slot, { parts, server, replication })
-    const isWanted = parts.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
+    if (slot?.isPending === true) throw await stillPending(deps, slot)
+    const offset = deps.last === null ? await committedOffset(deps.partition) : null
+    const before = deps.last ?? knownPosition(offset, slot, deps.context)
+    const position = before === null ? null : await usablePosition(before, slot, { deps, server, replication })
+    const isWanted = deps.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
     // The changes from here on belong to the current timeline, even after a failover.
     if (position !== null && !isWanted)
       return {
-        position: { ...position, identity: identityOf(server), keys: await keysAt(parts, position) },
+        position: { ...position, identity: serverIdentity(server), keys: await keysAt(deps, position) },
         snapshot: null,
         overlap: NO_OVERLAP,
       }
-    const tables = parts.last?.tables ?? tablesIn(offset)
+    const tables = deps.last?.tables ?? storedTables(offset)
     const hasGap = before === null ? hasPassedSnapshot(slot, offset) : position === null
-    return await freshStart({ ...parts, server, replication, tables, hasGap }, { slot, isWanted, position })
+    return await freshStart({ ...deps, server, replication, tables, hasGap }, { slot, isWanted, position })
   } finally {
-    await closed(replication)
+    await closeClient(replication)
   }
 }
 
@@ -96,15 +97,15 @@ function checkSlot(config: PostgresConfig, slot: Slot | null): void {
 }
 
 /** An interrupted start left the slot's creation running. The next attempt finds the slot complete, or gone. */
-async function stillPending({ context, sql }: StartParts, { activePid }: Slot): Promise<Error> {
-  const blockers = await blockersOf(sql, activePid ?? 0)
+async function stillPending({ context, sql }: StartDeps, { activePid }: Slot): Promise<Error> {
+  const blockers = await describeBlockers(sql, activePid ?? 0)
   return new LostConnection(
     `The replication slot ${context.config['slot.name']} is still being created for an earlier connection (pid ${activePid})${blockers === null ? '' : `, which is ${blockers}`}.`,
   )
 }
 
 /** The keys of all tables whose changes do not identify them. Keys in the offset take precedence over the catalog, because they were valid at its position. */
-async function keysAt({ publications, sql }: StartParts, position: Position | null): Promise<string | null> {
+async function keysAt({ publications, sql }: StartDeps, position: Position | null): Promise<string | null> {
   const keys = new StoredKeys(position?.keys ?? null)
   const tables = await publishedTables(sql, publications)
   await keys.add(
@@ -114,18 +115,13 @@ async function keysAt({ publications, sql }: StartParts, position: Position | nu
   return keys.text
 }
 
-interface Link {
-  readonly server: Server
-  readonly replication: Client
-}
-
 /** The position of the last run; null if its snapshot was not finished, or if there was none. */
 function knownPosition(
   offset: SourceMap | null,
   slot: Slot | null,
-  { config, log }: StartParts['context'],
+  { config, log }: StartDeps['context'],
 ): Position | null {
-  if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot, log)
+  if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(parsePosition(offset), slot, log)
   if (offset !== null && slot?.isLost === true) throw slotLostError(config, slot)
   return null
 }
@@ -133,7 +129,7 @@ function knownPosition(
 /** Whether the slot has released changes to the rows of an incomplete snapshot, as when the Kafka cluster was restored to a point during that snapshot. */
 function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean {
   if (slot === null || offset?.['system_id'] === undefined) return false
-  return slot.confirmed > positionOf(offset).change
+  return slot.confirmed > parsePosition(offset).change
 }
 
 /** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. WAL records begin at multiples of 8. */
@@ -143,7 +139,7 @@ function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Posit
   if (slot.confirmed < committed) return { ...position, committed: committed - 1 }
   if (done !== 0)
     log.warn(
-      { transaction, lsn: lsnText(committed) },
+      { transaction, lsn: formatLsn(committed) },
       'an earlier version advanced the slot past a logical decoding message, and may have skipped the rest of a transaction; read its tables again with a signal',
     )
   return position
@@ -153,14 +149,14 @@ function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Posit
 async function usablePosition(
   position: Position,
   slot: Slot | null,
-  { parts, ...link }: Link & { readonly parts: StartParts },
+  { deps, ...link }: ServerLink & { readonly deps: StartDeps },
 ): Promise<Position | null> {
-  const { config, log } = parts.context
+  const { config, log } = deps.context
   const mode = config['snapshot.mode']
   if (mode === 'initial_only') return position
-  const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, parts.publications)
+  const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, deps.publications)
   if (gap === null) return position
-  if (mode !== 'when_needed' && (mode !== 'always' || parts.last !== null))
+  if (mode !== 'when_needed' && (mode !== 'always' || deps.last !== null))
     throw new Error(
       `Changes are missing: ${gap}. Take a new snapshot with snapshot.mode=when_needed, or reset the offsets of the connector.`,
     )
@@ -173,7 +169,7 @@ function unpublishedAfter({ committed }: Position, slot: Slot | null, { names, s
   // After a Debezium snapshot, only the slot knows where streaming starts.
   const next = Math.max(committed, slot?.confirmed ?? 0)
   if (next >= since) return null
-  return `the publication ${names[0]} was created at ${lsnText(since)}, after the offset ${lsnText(next)}, and PostgreSQL cannot send earlier changes through it`
+  return `the publication ${names[0]} was created at ${formatLsn(since)}, after the offset ${formatLsn(next)}, and PostgreSQL cannot send earlier changes through it`
 }
 
 /** The same snapshot would lose its slot again. */
@@ -189,7 +185,7 @@ function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Posit
   return position === null && mode !== 'no_data' && mode !== 'never'
 }
 
-interface FreshParts extends StartParts, Link {
+interface FreshDeps extends StartDeps, ServerLink {
   /** The tables that the topics follow, according to the last offset. */
   readonly tables: string | null
   /** The topics have missed changes, so they may have rows that were deleted. */
@@ -202,43 +198,43 @@ interface FreshParts extends StartParts, Link {
  * interrupted snapshot that were deleted since.
  */
 async function freshStart(
-  parts: FreshParts,
+  deps: FreshDeps,
   {
     slot,
     isWanted,
     position: last,
   }: { readonly slot: Slot | null; readonly isWanted: boolean; readonly position: Position | null },
 ): Promise<Start> {
-  const { context, publications, replication, sql } = parts
+  const { context, publications, replication, sql } = deps
   const { config } = context
   // The first snapshot finds empty topics.
   const isAgain = isWanted && !publications.isNew
-  const added = (await publications.own?.placeAll(sql, isAgain)) ?? []
-  const keys = await keysAt(parts, last)
+  const added = (await publications.own?.assignAll(sql, isAgain)) ?? []
+  const keys = await keysAt(deps, last)
   // The stream has changes from before the snapshot, if PostgreSQL can send them: it cannot use publications created later, perhaps by an interrupted start.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
   if (hasChanges && !isWanted)
-    return { position: { ...startAt(parts, slot.confirmed), keys }, snapshot: null, overlap: NO_OVERLAP }
+    return { position: { ...startAt(deps, slot.confirmed), keys }, snapshot: null, overlap: NO_OVERLAP }
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
   context.signal.throwIfAborted()
   // Nothing would consume the slot of a connector that does not stream, and PostgreSQL would retain its WAL forever.
   const isTemporary = isUsable || config['snapshot.mode'] === 'initial_only'
-  const created = await whileWaiting(parts, () => createSlot(replication, config, isTemporary))
+  const created = await whileWaiting(deps, () => createSlot(replication, config, isTemporary))
   const { rows } = await sql.query<{ next: string }>(
     'SELECT txid_snapshot_xmax(txid_current_snapshot()) % (2^32)::bigint AS next',
   )
   const start = hasChanges ? (last?.committed ?? slot.confirmed) : created.start
   if (isUsable && !hasChanges)
-    await sql.query('SELECT pg_replication_slot_advance($1, $2)', [config['slot.name'], lsnText(start)])
-  const position = { ...startAt(parts, start), transaction: Number(rows[0]?.next), keys }
-  if (!isWanted) return withoutRows(parts, position)
-  return beginSnapshot(parts, created, { position, newTables: isAgain ? added.map(({ id }) => id) : [] })
+    await sql.query('SELECT pg_replication_slot_advance($1, $2)', [config['slot.name'], formatLsn(start)])
+  const position = { ...startAt(deps, start), transaction: Number(rows[0]?.next), keys }
+  if (!isWanted) return withoutRows(deps, position)
+  return beginSnapshot(deps, created, { position, newTables: isAgain ? added.map(({ id }) => id) : [] })
 }
 
-async function withoutRows(parts: FreshParts, position: Position): Promise<Start> {
-  const { after } = await topicsAt(parts.sql, parts, () => false)
+async function withoutRows(deps: FreshDeps, position: Position): Promise<Start> {
+  const { after } = await topicsAt(deps.sql, deps, () => false)
   return { position: { ...position, tables: after }, snapshot: null, overlap: NO_OVERLAP }
 }
 
@@ -253,51 +249,51 @@ interface SnapshotTopics {
 /** Lets the topics follow the tables that a connection sees. A replaced table for which `isRead` is false comes later. */
 async function topicsAt(
   sql: Client,
-  { context, events, publications, tables, hasGap }: FreshParts,
+  { context, events, publications, tables, hasGap }: FreshDeps,
   isRead: (table: CurrentTable) => boolean,
 ): Promise<SnapshotTopics> {
   const { config } = context
-  const captured = capturedOf(await currentTables(sql, config['slot.name'], publications.names), config, events)
+  const captured = capturedTables(await currentTables(sql, config['slot.name'], publications.names), config, events)
   const published = captured.filter(({ isPublished }) => isPublished)
   const topics = new TopicTables(tables)
   topics.compare(published, { filled: new Set(), hasTruncations: true })
-  for (const table of published.filter(({ path }) => !topics.hasFormerRows(keyOf(path)))) {
+  for (const table of published.filter(({ path }) => !topics.hasFormerRows(tableKey(path)))) {
     topics.follow(table)
     // A truncate event is only correct if all rows follow it.
-    if (hasGap && isRead(table) && overriddenRows(context.properties, table.path) === null)
-      topics.release(keyOf(table.path))
+    if (hasGap && isRead(table) && selectOverride(context.properties, table.path) === null)
+      topics.release(tableKey(table.path))
   }
-  const replaced = published.filter(({ path }) => topics.hasFormerRows(keyOf(path)))
+  const replaced = published.filter(({ path }) => topics.hasFormerRows(tableKey(path)))
   const during = topics.text
   const read = replaced.filter(isRead)
   for (const table of read) topics.follow(table)
-  return { during, after: topics.text, replaced: read.map(({ id, path }) => ({ id, name: keyOf(path) })) }
+  return { during, after: topics.text, replaced: read.map(({ id, path }) => ({ id, name: tableKey(path) })) }
 }
 
-function startAt({ server }: FreshParts, committed: number): Position {
+function startAt({ server }: FreshDeps, committed: number): Position {
   const timeMicros = Date.now() * 1000
   return {
     committed,
     transaction: null,
     change: committed,
     done: 0,
-    identity: identityOf(server),
+    identity: serverIdentity(server),
     timeMicros,
     progress: {},
   }
 }
 
-function identityOf({ systemId, timeline }: Server): Identity {
+function serverIdentity({ systemId, timeline }: Server): Identity {
   return { systemId, timeline }
 }
 
 /** Reports in the status which transactions block the creation of a slot. */
 async function whileWaiting(
-  { context, replication, sql }: FreshParts,
+  { context, replication, sql }: FreshDeps,
   create: () => Promise<CreatedSlot>,
 ): Promise<CreatedSlot> {
   const timer = setInterval(() => {
-    blockersOf(sql, pidOf(replication)).then(
+    describeBlockers(sql, backendPid(replication)).then(
       (blockers) => blockers !== null && context.status(blockers),
       () => undefined,
     )
@@ -310,18 +306,18 @@ async function whileWaiting(
 }
 
 async function beginSnapshot(
-  parts: FreshParts,
+  deps: FreshDeps,
   created: CreatedSlot,
   { position: start, newTables }: Pick<Start, 'position'> & Pick<Overlap, 'newTables'>,
 ): Promise<Start> {
-  const { context, events, partition, publications, sql: present, warnings } = parts
+  const { context, events, partition, publications, sql: present, warnings } = deps
   const { config, properties, log, signal } = context
   const sql = await connect(context, 'sql')
   try {
     await sql.query(beginWith(created.snapshot))
-    const { during, after, replaced } = await topicsAt(sql, parts, snapshotFilter(config, events))
+    const { during, after, replaced } = await topicsAt(sql, deps, snapshotFilter(config, events))
     if (!hasTruncations(config))
-      for (const { name } of replaced) warnings[parts.hasGap ? 'missedDeletions' : 'replaced'](name)
+      for (const { name } of replaced) warnings[deps.hasGap ? 'missedDeletions' : 'replaced'](name)
     const position = { ...start, tables: after }
     const offset = snapshotOffset({ ...start, tables: during })
     const truncated = [...newTables, ...replaced.map(({ id }) => id)]
@@ -330,7 +326,7 @@ async function beginSnapshot(
     const snapshot = new Snapshot({ ...about, includes, sql, present, bufferBytes: batchBytes(context) })
     return { position, snapshot, overlap: { lsn: created.start, newTables } }
   } catch (error) {
-    await closed(sql)
+    await closeClient(sql)
     throw error
   }
 }

@@ -1,27 +1,27 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ChangeEvents, isOver, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
+import { ChangeEvents, hasElapsed, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
 import type { SourceContext, SourceMap, SourcePosition, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
-import { ChangeReader, type ReaderParts } from './changes/change-reader.ts'
+import { ChangeReader, type ReaderDeps } from './changes/change-reader.ts'
 import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
 import { SOURCE } from './changes/source-info.ts'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
 import { preparePublications } from './publications/publication.ts'
-import { type Identity, lsnText, type Position } from './replication/position.ts'
+import { type Identity, formatLsn, type Position } from './replication/position.ts'
 import { Replication } from './replication/replication.ts'
 import { SlotMonitor } from './replication/slot-monitor.ts'
 import { findSlot, keepSlot } from './replication/slot.ts'
-import { closed, connect, quick } from './server/connection.ts'
+import { closeClient, connect, queryWithTimeout } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
 import { awaitResponse, asLostConnection, LostConnection } from './server/errors.ts'
 import { committingTransactions, untilVisible } from './server/visibility.ts'
 import { PostgresChunks } from './snapshot/chunk-source.ts'
-import { LaterTables } from './snapshot/later-tables.ts'
+import { AddedTables } from './snapshot/added-tables.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
-import { missingTables, namesIn, tableFilter } from './tables/table-filter.ts'
+import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
 import { tableIds, wasMovedTo } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
@@ -50,12 +50,12 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private position: Position | null = null
   private identity: Identity | null = null
   /** All changes up to here are in the topics. */
-  private safe = 0
+  private safeLsn = 0
   private replication: Replication | null = null
   private log: ChangeReader | null = null
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
-  private later: LaterTables | null = null
+  private later: AddedTables | null = null
   /** The tables at startup. It survives reconnects, so that every table created since gets a snapshot. */
   private oldTables: ReadonlySet<number> | null = null
   private overlap: Overlap = NO_OVERLAP
@@ -92,9 +92,9 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       const { lsn_commit: committed, system_id: systemId, timeline } = sourceOffset
       // After a restored database has replaced the old one, old positions are meaningless in its WAL.
       const isOfServer = systemId === this.identity?.systemId && timeline === this.identity?.timeline
-      if (isOfServer && typeof committed === 'number') this.safe = Math.max(this.safe, committed)
+      if (isOfServer && typeof committed === 'number') this.safeLsn = Math.max(this.safeLsn, committed)
     }
-    this.replication?.acknowledge(this.safe)
+    this.replication?.acknowledge(this.safeLsn)
   }
 
   async stop(): Promise<void> {
@@ -111,7 +111,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const { position, snapshot, overlap } = await prepareStart(start)
     this.publications = publications
     this.identity = position.identity
-    this.safe = 0
+    this.safeLsn = 0
     this.snapshot = snapshot
     this.overlap = overlap
     this.position = snapshot === null ? position : null
@@ -120,7 +120,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   private async nextRows(snapshot: Snapshot, sql: Client): Promise<readonly SourceItem[]> {
     const { config } = this.context
-    const slot = config['snapshot.mode'] === 'initial_only' ? undefined : await this.watch.look(sql)
+    const slot = config['snapshot.mode'] === 'initial_only' ? undefined : await this.watch.check(sql)
     if (slot?.isLost === true) throw slotLostError(config, slot)
     if (slot === null) throw new Error(`The replication slot ${config['slot.name']} was dropped during the snapshot.`)
     if (slot !== undefined) await keepSlot(sql, config['slot.name'])
@@ -137,16 +137,16 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private async rest(sql: Client): Promise<readonly SourceItem[]> {
-    this.context.status(`the snapshot is complete${await this.missing.status(namesIn(sql))}`)
+    this.context.status(`the snapshot is complete${await this.missing.status(nameLister(sql))}`)
     await sleep(IDLE_MS, undefined, { signal: this.context.signal })
     return []
   }
 
   private async nextChanges(sql: Client): Promise<readonly SourceItem[]> {
-    if (this.replication === null || this.log === null) return this.beginLog()
-    await this.watch.look(sql)
+    if (this.replication === null || this.log === null) return this.startStreaming()
+    await this.watch.check(sql)
     const { log, replication } = this
-    const rows = await this.later?.next(this.safe)
+    const rows = await this.later?.next(this.safeLsn)
     if (rows) {
       this.position = log.position
       return rows
@@ -159,8 +159,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const items = [...(await log.read(chunks))]
     // The records before a change that cannot be converted are still written.
     if (log.failure !== null && items.length === 0) throw log.failure.error
-    if (log.isAsked) replication.report()
-    log.isAsked = false
+    if (log.isReplyRequested) replication.sendStatusUpdate()
+    log.isReplyRequested = false
     items.push(...(await this.idleItems(log, sql)))
     this.position = log.position
     return items
@@ -169,11 +169,11 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   /** The position of changes that have no records, and heartbeats. */
   private async idleItems(log: ChangeReader, sql: Client): Promise<readonly SourceItem[]> {
     const items: SourceItem[] = []
-    if (isOver(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
+    if (hasElapsed(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
       this.lastIdleMs = Date.now()
       const rows = log.snapshot.table === null ? '' : `, and the rows of ${log.snapshot.table}`
-      const more = `${rows}${this.warnings.status}${this.later?.waiting ?? ''}${await this.missing.status(namesIn(sql))}`
-      this.context.status(`reading changes at ${lsnText(log.position.committed)}${more}`)
+      const more = `${rows}${this.warnings.status}${this.later?.waiting ?? ''}${await this.missing.status(nameLister(sql))}`
+      this.context.status(`reading changes at ${formatLsn(log.position.committed)}${more}`)
       const idle = log.idlePosition()
       if (idle !== null) items.push(idle)
     }
@@ -183,7 +183,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   /** Connects to the slot. After a crash the server may still hold it for the old connection: then this waits until it is free. */
-  private async beginLog(): Promise<readonly SourceItem[]> {
+  private async startStreaming(): Promise<readonly SourceItem[]> {
     const { context, events, oldTables, overlap, partition, position, publications, warnings } = this
     if (position === null || oldTables === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
@@ -196,7 +196,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const items = await this.nextChanges(sql)
     if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
     const start = { overlap, oldTables, transaction: position.transaction }
-    this.later = new LaterTables({ context, events, partition, publications, warnings, sql, log, ...start })
+    this.later = new AddedTables({ context, events, partition, publications, warnings, sql, log, ...start })
     return items
   }
 
@@ -206,7 +206,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const { config } = context
     const client = await connect(context, 'replication')
     const publications = this.publications.names
-    const options = { publications, from: committed, acknowledged: this.safe, bufferBytes: batchBytes(context) }
+    const options = { publications, from: committed, acknowledged: this.safeLsn, bufferBytes: batchBytes(context) }
     try {
       const replication = await Replication.start(client, config, options)
       this.waitedAt = null
@@ -215,7 +215,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       this.isPrepared = false
       await replication.close()
     } catch (error) {
-      await closed(client)
+      await closeClient(client)
       if (!(error instanceof DatabaseError) || error.code !== OBJECT_IN_USE) throw error
       context.status(`waiting for the slot: ${error.message}`)
       this.waitedAt = waitedAt ?? (await this.confirmed(sql))
@@ -232,11 +232,11 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private changeReader(position: Position): ChangeReader {
     const { context, events, overlap, partition } = this
     const { config, log } = context
-    const describe: ReaderParts['describe'] = async (table, transaction, earlier) => {
+    const describe: ReaderDeps['describe'] = async (table, transaction, earlier) => {
       if (transaction !== null) await untilVisible(this.sql as Client, transaction, table.id)
       return readableTable(this.sql as Client, config, table, earlier)
     }
-    const wasMoved: ReaderParts['wasMoved'] = (table) => wasMovedTo(this.sql as Client, config['slot.name'], table)
+    const wasMoved: ReaderDeps['wasMoved'] = (table) => wasMovedTo(this.sql as Client, config['slot.name'], table)
     const includes = tableFilter(config, events)
     const tables = async (): Promise<readonly string[]> => {
       const published = await publishedTables(this.sql as Client, this.publications)
@@ -251,7 +251,9 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private async checkSilence(replication: Replication, sql: Client): Promise<void> {
     if (replication.silenceMs < MAX_MISSED_REPLIES * this.context.config['status.update.interval.ms']) return
     const seconds = Math.round(replication.silenceMs / 1000)
-    const { rowCount } = await sql.query(quick('SELECT 1 FROM pg_stat_activity WHERE pid = $1', [replication.pid]))
+    const { rowCount } = await sql.query(
+      queryWithTimeout('SELECT 1 FROM pg_stat_activity WHERE pid = $1', [replication.pid]),
+    )
     if (rowCount === 0)
       throw new LostConnection(
         `PostgreSQL ended the replication stream without an error message. Its last message arrived ${seconds} s ago.`,
@@ -260,7 +262,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     this.lastIdleMs = Date.now()
   }
 
-  private async endLog(): Promise<void> {
+  private async stopStreaming(): Promise<void> {
     const { later, replication } = this
     this.replication = null
     this.log = null
@@ -274,7 +276,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     this.isPrepared = false
     this.snapshot = null
     this.sql = null
-    await Promise.all([this.endLog(), snapshot?.close(), closed(sql)])
+    await Promise.all([this.stopStreaming(), snapshot?.close(), closeClient(sql)])
   }
 }
 

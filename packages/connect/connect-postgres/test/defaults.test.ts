@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest'
 import { columnType } from '../src/tables/column-types.ts'
 import type { PostgresConfig } from '../src/config.ts'
-import { defaultOf } from '../src/tables/defaults.ts'
+import { parseDefault } from '../src/tables/defaults.ts'
 
 const NUMERIC = { name: 'numeric' }
 
 /** The default of a column of the type `numeric(8, SCALE)`. */
 function decimalDefault(expression: string, scale: number, mode = 'precise'): unknown {
   const config = { 'decimal.handling.mode': mode } as PostgresConfig
-  return defaultOf(expression, NUMERIC, columnType(config, NUMERIC, (8 << 16) + scale + 4))
+  return parseDefault(expression, NUMERIC, columnType(config, NUMERIC, (8 << 16) + scale + 4))
 }
 
 it('the default of a decimal has the digits of its column, rounded as PostgreSQL does', () => {

@@ -1,5 +1,12 @@
 import { expect, it } from 'vitest'
-import { isPartOfSnapshot, lsnOf, lsnText, offsetOf, positionOf, snapshotOffset } from '../src/replication/position.ts'
+import {
+  isPartOfSnapshot,
+  parseLsn,
+  formatLsn,
+  toOffset,
+  parsePosition,
+  snapshotOffset,
+} from '../src/replication/position.ts'
 
 const POSITION = {
   committed: 100,
@@ -12,37 +19,37 @@ const POSITION = {
 }
 
 it('an offset has the position, with the names of Debezium', () => {
-  expect(offsetOf(POSITION)).toMatchObject({ lsn: 90, lsn_proc: 90, lsn_commit: 100, lsn_events_processed: 2, txId: 7 })
-  expect(positionOf(offsetOf(POSITION))).toEqual(POSITION)
+  expect(toOffset(POSITION)).toMatchObject({ lsn: 90, lsn_proc: 90, lsn_commit: 100, lsn_events_processed: 2, txId: 7 })
+  expect(parsePosition(toOffset(POSITION))).toEqual(POSITION)
   const between = { ...POSITION, done: 0 }
-  expect(positionOf(offsetOf(between))).toEqual(between)
+  expect(parsePosition(toOffset(between))).toEqual(between)
   const reading = {
     ...POSITION,
     progress: { incremental_snapshot_collections: '[]', incremental_snapshot_after: '["7"]' },
   }
-  expect(positionOf(offsetOf(reading))).toEqual(reading)
+  expect(parsePosition(toOffset(reading))).toEqual(reading)
   const remembering = { ...POSITION, keys: '{"16384":["id"]}' }
-  expect(positionOf(offsetOf(remembering))).toEqual(remembering)
+  expect(parsePosition(toOffset(remembering))).toEqual(remembering)
 })
 
 it('an offset of Debezium is understood, also without the number of changes', () => {
   const offset = { lsn_proc: 90, lsn_commit: 100, lsn: 90, txId: 7, ts_usec: 5, messageType: 'INSERT' }
-  expect(positionOf(offset)).toEqual({ ...POSITION, done: null, identity: null })
+  expect(parsePosition(offset)).toEqual({ ...POSITION, done: null, identity: null })
   const afterSnapshot = { lsn: 90, txId: 7, ts_usec: 5, snapshot: 'INITIAL', last_snapshot_record: true }
-  expect(positionOf(afterSnapshot)).toMatchObject({ committed: 0 })
-  expect(() => positionOf({ file: 'binlog.1' })).toThrow('lsn_commit')
+  expect(parsePosition(afterSnapshot)).toMatchObject({ committed: 0 })
+  expect(() => parsePosition({ file: 'binlog.1' })).toThrow('lsn_commit')
 })
 
 it('an unfinished snapshot is recognised', () => {
   expect(isPartOfSnapshot(snapshotOffset(POSITION))).toBe(true)
   expect(isPartOfSnapshot({ lsn: 1, snapshot: true })).toBe(true)
   expect(isPartOfSnapshot({ lsn: 1, snapshot: 'INITIAL', last_snapshot_record: true })).toBe(false)
-  expect(isPartOfSnapshot(offsetOf(POSITION))).toBe(false)
+  expect(isPartOfSnapshot(toOffset(POSITION))).toBe(false)
   expect(isPartOfSnapshot({ lsn: 1, snapshot: 'INCREMENTAL' })).toBe(false)
 })
 
-it('places in the log are written as PostgreSQL does', () => {
-  expect(lsnOf('16/B374D848')).toBe(97_500_059_720)
-  expect(lsnText(lsnOf('16/B374D848'))).toBe('16/B374D848')
-  expect(lsnText(0)).toBe('0/0')
+it('LSNs are written as PostgreSQL does', () => {
+  expect(parseLsn('16/B374D848')).toBe(97_500_059_720)
+  expect(formatLsn(parseLsn('16/B374D848'))).toBe('16/B374D848')
+  expect(formatLsn(0)).toBe('0/0')
 })

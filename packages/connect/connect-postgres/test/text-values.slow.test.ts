@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import {
-  dateTimeOf,
-  elementsOf,
+  parseDateTime,
+  parseArray,
   intervalMicros,
   intervalText,
-  microsOf,
-  pairsOf,
+  parseEpochMicros,
+  parseHstore,
   readBits,
   readInteger,
   zonedTime,
@@ -25,17 +25,17 @@ describe('the texts of PostgreSQL', () => {
   })
 
   it('have days of any century', () => {
-    const days = (text: string): number | undefined => dateTimeOf(text)?.days
+    const days = (text: string): number | undefined => parseDateTime(text)?.days
     for (const text of ['1970-01-01', '2000-02-29', '1999-12-31', '1600-03-01', '9999-12-31'])
       expect([text, days(text)]).toEqual([text, Date.parse(`${text}T00:00:00Z`) / 86_400_000])
     expect(days('4713-01-01 BC')).toBe(-2_440_550)
     expect(days('5874897-12-31')).toBe(2_145_042_905)
-    expect(dateTimeOf('-infinity')).toBeNull()
+    expect(parseDateTime('-infinity')).toBeNull()
   })
 
   it('have moments in microseconds', () => {
-    expect(microsOf('1969-12-31 23:59:59.999999')).toBe(-1)
-    expect(microsOf('294276-12-31 23:59:59.999999')).toBe(9_224_318_015_999_999_999n)
+    expect(parseEpochMicros('1969-12-31 23:59:59.999999')).toBe(-1)
+    expect(parseEpochMicros('294276-12-31 23:59:59.999999')).toBe(9_224_318_015_999_999_999n)
     expect(zonedTimestamp('294276-12-31 23:59:59+00', 6)).toBe('+294276-12-31T23:59:59.000000Z')
     expect(zonedTimestamp('2024-02-29 12:34:56+00', 0)).toBe('2024-02-29T12:34:56Z')
     expect(['24:00:00+00', '00:00:00+15:59', '23:59:59.5-15:59'].map(zonedTime)).toEqual([
@@ -58,18 +58,18 @@ describe('the texts of PostgreSQL', () => {
   })
 
   it('have arrays and pairs with quotes', () => {
-    expect(elementsOf('{1,NULL,"NULL","a\\"b\\\\","{,}"}')).toEqual(['1', null, 'NULL', 'a"b\\', '{,}'])
-    expect(elementsOf('[0:1][1:2]={{1,2},{3,4}}')).toEqual(['1', '2', '3', '4'])
-    expect(elementsOf('{}')).toEqual([])
-    expect(elementsOf('{(1,1),(0,0);(3,3),(2,2)}', ';')).toEqual(['(1,1),(0,0)', '(3,3),(2,2)'])
-    expect([...pairsOf('"a"=>"1", "b"=>NULL, "c\\"=>"=>""')]).toEqual([
+    expect(parseArray('{1,NULL,"NULL","a\\"b\\\\","{,}"}')).toEqual(['1', null, 'NULL', 'a"b\\', '{,}'])
+    expect(parseArray('[0:1][1:2]={{1,2},{3,4}}')).toEqual(['1', '2', '3', '4'])
+    expect(parseArray('{}')).toEqual([])
+    expect(parseArray('{(1,1),(0,0);(3,3),(2,2)}', ';')).toEqual(['(1,1),(0,0)', '(3,3),(2,2)'])
+    expect([...parseHstore('"a"=>"1", "b"=>NULL, "c\\"=>"=>""')]).toEqual([
       ['a', '1'],
       ['b', null],
       ['c"=>', ''],
     ])
-    expect(pairsOf('').size).toBe(0)
+    expect(parseHstore('').size).toBe(0)
     const long = 'x'.repeat(30_000_000)
-    expect(pairsOf(`"a"=>"${long}"`).get('a') === long).toBe(true)
+    expect(parseHstore(`"a"=>"${long}"`).get('a') === long).toBe(true)
   })
 
   it('have bits from the last to the first', () => {

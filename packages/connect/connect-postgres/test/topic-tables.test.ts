@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import type { CurrentTable } from '../src/tables/current-tables.ts'
-import { keyOf, TopicTables } from '../src/tables/topic-tables.ts'
+import { tableKey, TopicTables } from '../src/tables/topic-tables.ts'
 
-const RULES = { filled: new Set<string>(), hasTruncations: false }
+const OPTIONS = { filled: new Set<string>(), hasTruncations: false }
 
 function table(name: string, id: number, more: Partial<CurrentTable> = {}): CurrentTable {
   const flags = { isPartitioned: false, isPublished: true, hasIdentity: true, isMoved: false }
@@ -11,28 +11,28 @@ function table(name: string, id: number, more: Partial<CurrentTable> = {}): Curr
 
 it('an offset says which table each topic follows, which it has followed, and which lacks rows', () => {
   const topics = new TopicTables('{"s.a":[1],"s.b":[2],"s.p":[3,"4.8"]}')
-  topics.compare([table('a', 1), table('b', 7), table('c', 2), table('p', 3, { partitions: ['4.8', '5.9'] })], RULES)
+  topics.compare([table('a', 1), table('b', 7), table('c', 2), table('p', 3, { partitions: ['4.8', '5.9'] })], OPTIONS)
   expect(JSON.parse(topics.text)).toEqual({ 's.a': [1], 's.b': [-2], 's.c': [0], 's.p': [3, '4.8', '5.9'] })
 })
 
 it('a partition that goes is reported once if there are no truncations', () => {
   const topics = new TopicTables('{"s.p":[3,"4.8","5.9"]}')
   const tables = [table('p', 3, { partitions: ['5.9'] })]
-  expect([topics.compare(tables, RULES), topics.compare(tables, RULES)]).toEqual([['s.p'], []])
-  expect(topics.lacksRows('s.p')).toBe(false)
+  expect([topics.compare(tables, OPTIONS), topics.compare(tables, OPTIONS)]).toEqual([['s.p'], []])
+  expect(topics.needsSnapshot('s.p')).toBe(false)
 })
 
 it('many tables are compressed, and only the last names without a table are kept', () => {
   const topics = new TopicTables(null)
   const tables = Array.from({ length: 10_000 }, (_, at) => table(`orders_${at}`, 16_384 + 7 * at))
-  topics.compare(tables, RULES)
+  topics.compare(tables, OPTIONS)
   expect(topics.text.length).toBeLessThan(100_000)
-  expect(new TopicTables(topics.text).differs(tables, RULES)).toBe(false)
-  topics.compare([], RULES)
+  expect(new TopicTables(topics.text).differs(tables, OPTIONS)).toBe(false)
+  topics.compare([], OPTIONS)
   expect([topics.has('s.orders_8999'), topics.hasFormerRows('s.orders_9000')]).toEqual([false, true])
-  expect(topics.differs([], RULES)).toBe(false)
+  expect(topics.differs([], OPTIONS)).toBe(false)
 })
 
 it('names with dots are not mistaken for each other', () => {
-  expect(keyOf(['a.b', 'c'])).not.toBe(keyOf(['a', 'b.c']))
+  expect(tableKey(['a.b', 'c'])).not.toBe(tableKey(['a', 'b.c']))
 })

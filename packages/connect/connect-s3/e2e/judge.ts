@@ -7,7 +7,7 @@ import { TEST_CACHE } from '@millrace/test-servers'
 
 const run = promisify(execFile)
 const PACKAGES = ['pyarrow', 'fastavro', 'duckdb', 'cramjam', 'pytz']
-const FOLDER = join(TEST_CACHE, 'file-judge')
+const DIRECTORY = join(TEST_CACHE, 'file-judge')
 const PROGRAM = join(import.meta.dirname, 'judge.py')
 
 /** False on machines that cannot install the Python packages. */
@@ -19,23 +19,23 @@ if (!HAS_PYTHON)
 
 /** Installs the Python packages that read the files, unless they are there. */
 export async function installJudge(): Promise<void> {
-  if (existsSync(join(FOLDER, 'ready'))) return
-  await run('python3', ['-m', 'venv', FOLDER])
-  await run(join(FOLDER, 'bin', 'pip'), ['install', '--quiet', '--only-binary', ':all:', ...PACKAGES])
-  writeFileSync(join(FOLDER, 'ready'), '')
+  if (existsSync(join(DIRECTORY, 'ready'))) return
+  await run('python3', ['-m', 'venv', DIRECTORY])
+  await run(join(DIRECTORY, 'bin', 'pip'), ['install', '--quiet', '--only-binary', ':all:', ...PACKAGES])
+  writeFileSync(join(DIRECTORY, 'ready'), '')
 }
 
 /** What pyarrow, duckdb or fastavro find in a file, by their names. */
 export async function judge(name: string, file: Buffer): Promise<Readonly<Record<string, unknown>>> {
-  const folder = mkdtempSync(join(tmpdir(), 'judge-'))
+  const directory = mkdtempSync(join(tmpdir(), 'judge-'))
   try {
-    const path = join(folder, name)
+    const path = join(directory, name)
     writeFileSync(path, file)
-    const { stdout } = await run(join(FOLDER, 'bin', 'python'), [PROGRAM, path], {
+    const { stdout } = await run(join(DIRECTORY, 'bin', 'python'), [PROGRAM, path], {
       env: { ...process.env, TZ: 'UTC' },
     })
     return JSON.parse(stdout) as Record<string, unknown>
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
 }

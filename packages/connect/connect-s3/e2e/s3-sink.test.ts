@@ -96,20 +96,20 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     expect(await bucket.keys()).toHaveLength(1)
   })
 
-  it('writes a backlog over 1,000 folders with little memory', { timeout: 900_000 }, async () => {
+  it('writes a backlog over 1,000 directories with little memory', { timeout: 900_000 }, async () => {
     const bucket = await first.another('backlog')
     const text = 'x'.repeat(1_000)
     const own = config(bucket, { 'partitioner.class': 'HourlyPartitioner', 'timestamp.extractor': 'Record' })
-    const inFolder = (id: number): object => ({
+    const inDirectory = (id: number): object => ({
       timestamp: (id % 1_000) * HOUR_MS,
       value: { schema: null, value: { id, text } },
     })
     const run = await runSink(s3Sink, own, { bufferBytes: 4 * MB })
     const commits = new RegularCommits(run)
-    let most = 0
+    let max = 0
     for (let from = 0; from < 9_000; from += 500) {
-      await run.put(records(from, 500, inFolder))
-      most = Math.max(most, run.told.gauges.get('buffered_bytes') ?? 0)
+      await run.put(records(from, 500, inDirectory))
+      max = Math.max(max, run.reports.gauges.get('buffered_bytes') ?? 0)
     }
     await commits[Symbol.asyncDispose]()
     let offset = (await run.close())[0]?.offset ?? commits.offset
@@ -117,12 +117,12 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     // The next task reads on where this one ends. Closing has a time limit, so a busy machine may need several.
     while (offset < 9_000) {
       const next = await runSink(s3Sink, own, { bufferBytes: 64 * MB })
-      await next.put(records(offset, 9_000 - offset, inFolder))
+      await next.put(records(offset, 9_000 - offset, inDirectory))
       offset = (await next.close())[0]?.offset ?? offset
       await next.stop()
     }
-    expect(most).toBeGreaterThan(2 * MB)
-    expect(most).toBeLessThan(5 * MB)
+    expect(max).toBeGreaterThan(2 * MB)
+    expect(max).toBeLessThan(5 * MB)
     expect(sorted(await idsIn(bucket))).toEqual(upTo(9_000))
   })
 
@@ -201,7 +201,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
       await expect.poll(() => bucket.uploadIds()).toHaveLength(1)
       await bucket.server.kill()
       const putting = run.put(large(60, 210))
-      await expect.poll(() => run.told.statuses[0]).toMatch(/S3 cannot be reached/)
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/S3 cannot be reached/)
       await bucket.server.start()
       await putting
       await expect.poll(() => bucket.keys()).toHaveLength(3)

@@ -29,7 +29,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 source and a real server', () => {
     }
   })
 
-  it('goes on in a large object after the server was killed', async () => {
+  it('continues in a large object after the server was killed', async () => {
     const bucket = await first.another('large')
     const ids = Array.from({ length: 20_000 }, (_, id) => id)
     const text = 'x'.repeat(1_000)

@@ -60,7 +60,7 @@ export const CONNECTION_KEYS = {
   's3.part.retries': {
     type: 'INT',
     default: 3,
-    least: 0,
+    min: 0,
     group: 'S3',
     doc: 'The maximum number of immediate retries of a failed request. After that the task retries with backoff, for as long as S3 is unreachable.',
   },
@@ -77,7 +77,7 @@ export type ConnectionConfig = ConfigOf<typeof CONNECTION_KEYS>
 
 export function s3Client(config: ConnectionConfig): S3Client {
   const { 'store.url': endpoint } = config
-  const credentials = credentialsOf(config)
+  const credentials = configuredCredentials(config)
   return createClient({
     region: config['s3.region'],
     forcePathStyle: config['s3.path.style.access.enabled'],
@@ -90,7 +90,7 @@ export function s3Client(config: ConnectionConfig): S3Client {
 type Credentials = NonNullable<S3ClientConfig['credentials']>
 
 /** Null if the library has to find them. */
-function credentialsOf(config: ConnectionConfig): Credentials | null {
+function configuredCredentials(config: ConnectionConfig): Credentials | null {
   const { 'aws.access.key.id': accessKeyId, 'aws.secret.access.key': secretAccessKey } = config
   const own = accessKeyId === '' ? null : { accessKeyId, secretAccessKey }
   const role = config['s3.credentials.provider.sts.role.arn']

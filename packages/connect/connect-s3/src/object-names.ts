@@ -21,29 +21,32 @@ export const TOPIC_ID = 'topic-id'
 export const OFFSETS = 'record-offsets'
 
 /** A directory with its trailing delimiter, or the whole bucket. */
-export function placeOf(bucket: string, directory: string): string {
+export function formatLocation(bucket: string, directory: string): string {
   return `s3://${bucket}/${directory}`
 }
 
-export function markOf(topicId: string): string {
+export function topicIdMark(topicId: string): string {
   return crc32(topicId).toString(16).padStart(8, '0')
 }
 
 /** The name prefix of the objects of a partition. */
-export function nameStart({ topic, partition }: Pick<ObjectName, 'topic' | 'partition'>, plus: string): string {
+export function namePrefix({ topic, partition }: Pick<ObjectName, 'topic' | 'partition'>, plus: string): string {
   return topic + plus + partition + plus
 }
 
 /** The name prefix of the objects with the same records, such as `orders+0+0000000010`. Their extensions identify the formats. */
 export function objectName(
-  { offset, mark, ...place }: ObjectName,
+  { offset, mark, ...name }: ObjectName,
   { plus, width }: { plus: string; width: number },
 ): string {
-  return nameStart(place, plus) + String(offset).padStart(width, '0') + (mark === '' ? '' : `.${mark}`)
+  return namePrefix(name, plus) + String(offset).padStart(width, '0') + (mark === '' ? '' : `.${mark}`)
 }
 
 /** Null for an object that does not have the values of records of the sink. */
-export function nameIn(key: string, { 'directory.delim': slash, 'file.delim': plus }: Delimiters): ObjectName | null {
+export function parseObjectName(
+  key: string,
+  { 'directory.delim': slash, 'file.delim': plus }: Delimiters,
+): ObjectName | null {
   const name = key.slice(key.lastIndexOf(slash) + slash.length).split(plus)
   const found = /^(\d+)(?:\.([0-9a-f]{8}))?\.(keys\.|headers\.)?/.exec(name.at(-1) ?? '')
   const partition = name.at(-2) ?? ''

@@ -15,7 +15,7 @@ export class RecordOffsets {
   }
 
   /** Whether there are no gaps. */
-  get isWhole(): boolean {
+  get isContiguous(): boolean {
     return this.steps.length <= 2
   }
 
@@ -46,7 +46,7 @@ export class OffsetReader {
   }
 
   /** Advances to the next record. */
-  pass(): void {
+  advance(): void {
     this.offset++
     this.left--
     if (this.left === 0) this.enter()

@@ -95,8 +95,8 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
     'a run of places in a dictionary beyond its page',
     'parquet',
     () => {
-      const places = Buffer.from([1, 0xfe, 0xff, 0xff, 0xff, 0x07, 0])
-      return parquetFile({ values: 9, content: Buffer.concat([levels(9, 1), places]), encoding: ENCODING.dictionary })
+      const indexes = Buffer.from([1, 0xfe, 0xff, 0xff, 0xff, 0x07, 0])
+      return parquetFile({ values: 9, content: Buffer.concat([levels(9, 1), indexes]), encoding: ENCODING.dictionary })
     },
     LONG_RUN,
   ],
@@ -139,12 +139,12 @@ interface Outcome {
   readonly megabytes: number
 }
 
-const folder = mkdtempSync(join(tmpdir(), 'hostile-files-'))
+const directory = mkdtempSync(join(tmpdir(), 'hostile-files-'))
 let outcomes: readonly Outcome[] = []
 
 beforeAll(async () => {
   const paths = FILES.map(([, name, content], at) => {
-    const path = join(folder, `${at}.${name}`)
+    const path = join(directory, `${at}.${name}`)
     writeFileSync(path, content())
     return path
   })
@@ -155,7 +155,7 @@ beforeAll(async () => {
     .split('\n')
     .map((line) => JSON.parse(line) as Outcome)
 }, 300_000)
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 it.each(FILES.map(([what, name, , error], at) => [name, what, at, error] as const))(
   'a .%s file with %s is refused',

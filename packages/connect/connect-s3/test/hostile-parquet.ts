@@ -43,7 +43,7 @@ export interface PageToWrite {
 
 type Claims = Partial<Record<'rows' | 'codec' | 'type' | 'columnAt' | 'columnBytes', number>>
 
-/** A Parquet file with one optional column, whose metadata say what they are told. */
+/** A Parquet file with one optional column, whose metadata the caller chooses. */
 export function parquetFile(
   page: PageToWrite,
   { rows = page.values, codec = CODEC.none, type = TYPE.int32, columnAt = 4, columnBytes }: Claims = {},

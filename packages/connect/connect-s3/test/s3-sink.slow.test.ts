@@ -107,12 +107,12 @@ describe('the S3 sink', () => {
       },
       '23-dic-24T18.20',
     ],
-  ])('chooses the folder by %j', async (settings, folder) => {
+  ])('chooses the folder by %j', async (settings, directory) => {
     await using run = await runSink(s3Sink, config({ ...settings, 'flush.size': '1' }))
     const value = { shop: { city: 'Rome' }, paid: true, at: '2023-12-24T18:29:59Z' }
     // Half an hour after the clocks in Rome went from 2 to 3.
     await run.put([{ topic: 'orders', timestamp: Date.UTC(2024, 2, 31, 1, 30), value: { schema: null, value } }])
-    await expect.poll(() => server.keys).toEqual([`topics/orders/${folder}/orders+0+0000000000.json`])
+    await expect.poll(() => server.keys).toEqual([`topics/orders/${directory}/orders+0+0000000000.json`])
   })
 
   it.each([
@@ -131,8 +131,8 @@ describe('the S3 sink', () => {
     await plain.put([{ topic: 'orders', value: { schema: order, value: { [name]: value } } }])
     await using nested = await runSink(s3Sink, config({ ...time, 'timestamp.field': `after.${name}` }))
     await nested.put([{ topic: 'events', value: { schema: event, value: { after: { [name]: value } } } }])
-    const folders = (): readonly string[] => server.keys.map((key) => key.split('/').slice(1, -1).join('/'))
-    await expect.poll(folders).toEqual(['events/year=2024/month=05/day=17', 'orders/year=2024/month=05/day=17'])
+    const directories = (): readonly string[] => server.keys.map((key) => key.split('/').slice(1, -1).join('/'))
+    await expect.poll(directories).toEqual(['events/year=2024/month=05/day=17', 'orders/year=2024/month=05/day=17'])
   })
 
   it('ends the objects of an hour with the first record of the next one, and not for late records', async () => {
@@ -198,7 +198,7 @@ describe('the S3 sink', () => {
     expect(run.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('MicroTimestamp')])
   })
 
-  it('hands over records that cannot be stored, and goes on', async () => {
+  it('hands over records that cannot be stored, and continues', async () => {
     await using run = await runSink(s3Sink, config({ 'format.class': 'ParquetFormat' }))
     const schema = { type: 'struct', fields: [{ name: 'a', schema: { type: 'int8' } }] } as const
     const put = (value: Data) => run.put([{ topic: 'orders', value }])
@@ -247,7 +247,7 @@ describe('the S3 sink', () => {
     expect(seen.at(-1)).toBe('json')
   })
 
-  it('stores the keys of records without a value in a folder of their own', async () => {
+  it('stores the keys of records without a value in a directory of their own', async () => {
     const own = { 'behavior.on.null.values': 'write', 'store.kafka.keys': 'true', 'keys.format.class': 'JsonFormat' }
     const time = { 'timestamp.extractor': 'RecordField', 'timestamp.field': 'at', 'rotate.interval.ms': '3600000' }
     await using run = await runSink(s3Sink, config({ ...own, ...time }))
@@ -294,7 +294,7 @@ describe('the S3 sink', () => {
     // S3 is away when the first task gets both partitions. Then partition 0 goes to another task, which writes a large object.
     await using first = await runSink(s3Sink, own)
     const waiting = first.put([record(0, 'a'), record(1, 'b')])
-    await expect.poll(() => first.told.statuses.at(-1)).toMatch(/^waiting/)
+    await expect.poll(() => first.reports.statuses.at(-1)).toMatch(/^waiting/)
     await first.close([{ topic: 'orders', partition: 0 }])
     isAway = false
     await using second = await runSink(s3Sink, own)
@@ -367,7 +367,7 @@ describe('the S3 sink', () => {
     }
   })
 
-  /** Stores a record of a topic, as a task that begins anew. */
+  /** Stores a record of a topic, as a task that has just started. */
   async function storeAnew(id: string, offset: number, text: string, more: Readonly<Record<string, string>> = {}) {
     const own = config({ 'flush.size': '1', ...more })
     await using run = await runSink(s3Sink, own, { topics: { orders: { id, partitions: 1 } } })
@@ -397,10 +397,10 @@ describe('the S3 sink', () => {
     })
     const store = async (
       id: string,
-      places: readonly (readonly [partition: number, offset: number, hour: number])[],
+      positions: readonly (readonly [partition: number, offset: number, hour: number])[],
     ) => {
       await using run = await runSink(s3Sink, own, { topics: { orders: { id, partitions: 2 } } })
-      for (const [partition, offset, hour] of places) {
+      for (const [partition, offset, hour] of positions) {
         const value = { schema: null, value: `${id} ${partition}-${offset}` }
         await run.put([{ topic: 'orders', partition, offset, timestamp: hour * 3_600_000, value }])
         await expect.poll(() => run.flush()).toEqual([{ topic: 'orders', partition, offset: offset + 1 }])
@@ -416,10 +416,10 @@ describe('the S3 sink', () => {
     expect(stored.toSorted()).toEqual(['"first 1-0"', '"first 1-1"', '"second 1-0"', '"second 1-1"'])
   })
 
-  it('goes on among objects without the id of their topic, and keeps them when the topic begins again', async () => {
-    const folder = 'topics/orders/partition=0'
-    server.put(`${folder}/orders+0+0000000000.json`, '"old 0"\n')
-    server.put(`${folder}/orders+0+0000000001.json`, '"old 1"\n')
+  it('continues among objects without the id of their topic, and keeps them when the topic begins again', async () => {
+    const directory = 'topics/orders/partition=0'
+    server.put(`${directory}/orders+0+0000000000.json`, '"old 0"\n')
+    server.put(`${directory}/orders+0+0000000001.json`, '"old 1"\n')
     // It was not committed.
     await storeAnew('first', 1, 'old 1 and more')
     expect(server.keys.map((key) => server.text(key).trim())).toEqual(['"old 0"', '"old 1 and more"'])
@@ -431,7 +431,7 @@ describe('the S3 sink', () => {
     ])
   })
 
-  it('stores records without a look at earlier ones where it has no right to that, and says so', async () => {
+  it('stores records without checking earlier ones if it has no permission to, and says so', async () => {
     server.intercept = (method, url) => (method === 'GET' && url.searchParams.has('list-type') ? 403 : null)
     const events: string[] = []
     const log = (_: string, event: string): void => void events.push(event)
@@ -496,10 +496,10 @@ describe('the S3 sink', () => {
     await using run = await runSink(s3Sink, config({ 's3.part.retries': '0' }))
     await run.put(records(3))
     await expect
-      .poll(() => run.told.statuses[0])
+      .poll(() => run.reports.statuses[0])
       .toMatch(/^waiting for s3:\/\/test\/topics: S3 cannot be reached: Injected/)
     await expect.poll(() => run.flush()).toEqual([{ topic: 'orders', partition: 0, offset: 3 }])
-    expect(run.told.statuses[0]).toBe('writing to s3://test/topics')
+    expect(run.reports.statuses[0]).toBe('writing to s3://test/topics')
   })
 
   it.each([

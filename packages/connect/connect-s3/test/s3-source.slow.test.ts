@@ -117,18 +117,18 @@ describe('the S3 source', () => {
     ])
   })
 
-  it('reads the objects of a partition in the order of their offsets, and goes on after a restart', async () => {
-    const folder = 'topics/orders'
-    server.put(`${folder}/hour=2/orders+0+0000000000.json`, '{"id":0}\n{"id":1}\n')
-    server.put(`${folder}/hour=1/orders+0+0000000002.json`, '{"id":2}\n{"id":3}\n')
+  it('reads the objects of a partition in the order of their offsets, and resumes after a restart', async () => {
+    const directory = 'topics/orders'
+    server.put(`${directory}/hour=2/orders+0+0000000000.json`, '{"id":0}\n{"id":1}\n')
+    server.put(`${directory}/hour=1/orders+0+0000000002.json`, '{"id":2}\n{"id":3}\n')
     // Its name is between those of partition 0.
-    server.put(`${folder}/hour=1/orders+1+0000000000.json`, '{"id":10}\n')
+    server.put(`${directory}/hour=1/orders+1+0000000000.json`, '{"id":10}\n')
     const first = await runSource(s3Source, config())
     expect(values(await first.take(3))).toEqual([{ id: 0 }, { id: 1 }, { id: 2 }])
     await first.commit()
     await first.stop()
     await using second = await runSource(s3Source, config(), { offsets: first.offsets })
-    server.put(`${folder}/hour=0/orders+0+0000000004.json`, '{"id":4}\n')
+    server.put(`${directory}/hour=0/orders+0+0000000004.json`, '{"id":4}\n')
     const rest = Map.groupBy(await second.take(3), ({ partition }) => partition)
     expect(values(rest.get(0) ?? [])).toEqual([{ id: 3 }, { id: 4 }])
     expect(values(rest.get(1) ?? [])).toEqual([{ id: 10 }])
@@ -176,7 +176,7 @@ describe('the S3 source', () => {
       await sink.put([0, 1].map((at) => ({ topic: 'orders', value: { schema: null, value: `${text} ${at}` } })))
       await expect.poll(() => sink.flush()).toMatchObject([{ offset: 1 }])
       await expect.poll(() => sink.flush()).toMatchObject([{ offset: 2 }])
-      // S3 tells times in seconds.
+      // S3 reports times in seconds.
       for (const object of server.objects.values()) object.modified.setSeconds(object.modified.getSeconds() - 10)
     }
     await using run = await runSource(s3Source, config())
@@ -211,7 +211,7 @@ describe('the S3 source', () => {
       return null
     }
     await using run = await runSource(s3Source, generic('.*', { 's3.poll.interval.ms': '2592000000' }))
-    await expect.poll(() => run.told.statuses[0]).toMatch(/^waiting for new objects/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^waiting for new objects/)
     await run.take(1, 200).catch(() => undefined)
     expect(searches).toBe(1)
   })
@@ -399,7 +399,7 @@ describe('the S3 source', () => {
     await run.stop().catch(() => undefined)
   })
 
-  it('leaves out only the damaged row of a CSV file, and goes on behind it after a restart', async () => {
+  it('leaves out only the damaged row of a CSV file, and resumes past it after a restart', async () => {
     server.put('in/a.csv', 'id,name\n1,Pen\n2\n,\n3,Ink\n4,Cap\n')
     const own = generic('.*', { 'behavior.on.error': 'log' })
     const first = await runSource(s3Source, own)
@@ -411,12 +411,12 @@ describe('the S3 source', () => {
   })
 
   it('warns of a list in one line, and refuses JSON that goes over several lines', async () => {
-    const told: string[] = []
+    const warnings: string[] = []
     server.put('in/a.json', '[{"id":1},{"id":2}]')
     server.put('in/b.json', '[\n  {\n    "id": 1\n  }\n]\n')
-    const run = await runSource(s3Source, generic('.*'), { log: (_level, event) => void told.push(event) })
+    const run = await runSource(s3Source, generic('.*'), { log: (_level, event) => void warnings.push(event) })
     expect(values(await run.take(1))).toEqual([[{ id: 1 }, { id: 2 }]])
-    expect(told).toContainEqual(expect.stringContaining('the first line is a list, which becomes one record'))
+    expect(warnings).toContainEqual(expect.stringContaining('the first line is a list, which becomes one record'))
     await expect(run.take(1)).rejects.toThrow(/record 1 of in\/b.json .* Each record must be in one line/)
     await run.stop().catch(() => undefined)
   })
@@ -485,7 +485,7 @@ describe('the S3 source', () => {
     await using run = await runSource(s3Source, generic('.*'), { tasksMax: 3 })
     const read = values(await run.take(20)).map((value) => (value as { readonly id: number }).id)
     expect(read.toSorted((one, other) => one - other)).toEqual(ids)
-    expect(run.told.statuses.filter(Boolean)).toHaveLength(3)
+    expect(run.reports.statuses.filter(Boolean)).toHaveLength(3)
   })
 
   it('waits while S3 does not answer', async () => {

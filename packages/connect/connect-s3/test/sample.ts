@@ -2,7 +2,7 @@ import { type Data, DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrac
 
 const optional = (schema: Schema): Schema => ({ ...schema, optional: true })
 const text: Schema = { type: 'string' }
-const place: Schema = {
+const location: Schema = {
   type: 'struct',
   name: 'shop.Place',
   fields: [
@@ -28,9 +28,9 @@ export const SAMPLE_SCHEMA: Schema = {
     { name: 'day', schema: { type: 'int32', name: DATE, version: 1 } },
     { name: 'clock', schema: { type: 'int32', name: TIME, version: 1 } },
     { name: 'at', schema: optional({ type: 'int64', name: TIMESTAMP, version: 1 }) },
-    { name: 'place', schema: optional(place) },
+    { name: 'place', schema: optional(location) },
     { name: 'tags', schema: optional({ type: 'array', values: optional(text) }) },
-    { name: 'places', schema: { type: 'array', values: place } },
+    { name: 'places', schema: { type: 'array', values: location } },
     { name: 'counts', schema: optional({ type: 'map', keys: text, values: { type: 'int64' } }) },
     { name: 'names', schema: { type: 'map', keys: { type: 'int32' }, values: optional(text) } },
   ],

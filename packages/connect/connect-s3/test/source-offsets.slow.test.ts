@@ -1,4 +1,4 @@
-// Where the source goes on: after an upgrade, and in objects that were replaced under their names.
+// Where the source continues: after an upgrade, and in objects that were replaced under their names.
 import { runSource, type SourcePosition, type SourceRun } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { s3Source } from '../src/index.ts'
@@ -33,7 +33,7 @@ const RELEASED: readonly SourcePosition[] = [
   },
 ]
 
-it.each(['RESTORE_BACKUP', 'GENERIC'])('goes on from the offsets of released versions with mode=%s', async (mode) => {
+it.each(['RESTORE_BACKUP', 'GENERIC'])('resumes from the offsets of released versions with mode=%s', async (mode) => {
   for (const [at, text] of ['1\n2\n', '3\n4\n', '5\n6\n', '7\n'].entries()) server.put(keyAt(2 * at), text)
   await using run = await start(RELEASED, { mode, 'topic.regex.list': 'orders:.*' })
   expect(await take(run, 2)).toEqual([6, 7])

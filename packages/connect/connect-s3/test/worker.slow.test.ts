@@ -41,7 +41,7 @@ it('keeps both the old and the new records of a topic that is created again whil
   await fetch(`${worker.url}/connectors/lake`, { method: 'DELETE' })
 })
 
-it('does not store what the source has restored from the folder of the sink', async () => {
+it('does not store what the source has restored from the directory of the sink', async () => {
   await using server = await S3Server.start()
   const { admin } = cluster.client
   await admin.createTopic({ name: 'events', partitions: 1 })

@@ -9,7 +9,11 @@ export interface ConfigKey {
   readonly doc: string
   /** The allowed values. They are case-insensitive; the task gets the value as it is written here. */
   readonly oneOf?: readonly string[]
+  readonly min?: number
+  readonly max?: number
+  /** @deprecated Use `min`. */
   readonly least?: number
+  /** @deprecated Use `max`. */
   readonly most?: number
   readonly importance?: 'HIGH' | 'MEDIUM' | 'LOW'
   /** The heading under which consoles show the key. */

@@ -193,7 +193,7 @@ export interface SinkTask<Config> {
   open?(partitions: readonly TopicPartition[]): Promise<void> | void
   /**
    * Stores records, which are in order per partition. Their offsets go back only when an unclean leader election has truncated it. A task with `flush` may
-   * store them later, but resolves only when it has room for more.
+   * store them later, but resolves only when it has capacity for more.
    */
   put(records: readonly SinkRecord[]): Promise<void>
   /**

@@ -29,10 +29,10 @@ export class Plugins {
 
   /** Null if there is no such connector. Loads one package after the other until one has it, because each costs memory. */
   async find(name: string): Promise<Connector | null> {
-    const isNamed = (one: Connector): boolean => namesOf(one).includes(name)
+    const isNamed = (one: Connector): boolean => connectorNames(one).includes(name)
     const own = this.own.find(isNamed)
     if (own !== undefined) return own
-    for (const specifier of [...this.paths.map(specifierOf), ...likelyFirst(this.packages(), name)]) {
+    for (const specifier of [...this.paths.map(toSpecifier), ...sortByLikelihood(this.packages(), name)]) {
       const found = (await this.load(specifier)).find(isNamed)
       if (found !== undefined) return found
     }
@@ -40,7 +40,7 @@ export class Plugins {
   }
 
   async all(): Promise<readonly Connector[]> {
-    const specifiers = [...this.paths.map(specifierOf), ...this.packages().values()]
+    const specifiers = [...this.paths.map(toSpecifier), ...this.packages().values()]
     const others = await Promise.all(specifiers.map((specifier) => this.load(specifier)))
     return [...new Set([...this.own, ...others.flat()])]
   }
@@ -54,7 +54,7 @@ export class Plugins {
   private load(specifier: string): Promise<readonly Connector[]> {
     const known = this.loaded.get(specifier)
     if (known !== undefined) return known
-    if (!this.paths.some((path) => specifierOf(path) === specifier))
+    if (!this.paths.some((path) => toSpecifier(path) === specifier))
       this.log.info(
         { path: fileURLToPath(specifier) },
         'loading connectors from a package that was found by its name; plugin.discovery=only_path allows only those in plugin.path',
@@ -72,13 +72,13 @@ export class Plugins {
 }
 
 /** All names under which a configuration may name a connector. */
-export function namesOf({ name, aliases = [] }: Connector): readonly string[] {
+export function connectorNames({ name, aliases = [] }: Connector): readonly string[] {
   return [name, ...aliases]
 }
 
 /** The Java class that a connector is compatible with, or its own name. */
-export function classOf(connector: Connector): string {
-  return namesOf(connector).find((name) => name.includes('.')) ?? connector.name
+export function connectorClassName(connector: Connector): string {
+  return connectorNames(connector).find((name) => name.includes('.')) ?? connector.name
 }
 
 function isConnector(value: unknown): value is Connector {
@@ -86,12 +86,12 @@ function isConnector(value: unknown): value is Connector {
   return (kind === 'source' || kind === 'sink') && typeof createTask === 'function'
 }
 
-function specifierOf(path: string): string {
+function toSpecifier(path: string): string {
   return path.startsWith('.') || isAbsolute(path) ? pathToFileURL(resolve(path)).href : path
 }
 
 /** The files of the packages. Those whose name occurs in the name of the connector come first, such as `connect-mysql` for `io.debezium.connector.mysql.…`. */
-function likelyFirst(packages: ReadonlyMap<string, string>, connector: string): readonly string[] {
+function sortByLikelihood(packages: ReadonlyMap<string, string>, connector: string): readonly string[] {
   const isLikely = (name: string): boolean => connector.toLowerCase().includes(name.replace(/^.*connect-/, ''))
   const sorted = [...packages].toSorted(([one], [other]) => Number(isLikely(other)) - Number(isLikely(one)))
   return sorted.map(([, file]) => file)
@@ -100,36 +100,37 @@ function likelyFirst(packages: ReadonlyMap<string, string>, connector: string): 
 /** The packages with connectors in the `node_modules` of the application and of the working directory: their names, and the files to import. */
 function installedPackages(): ReadonlyMap<string, string> {
   const starts = [process.cwd(), dirname(process.argv[1] ?? ''), import.meta.dirname]
-  const folders = new Set(starts.flatMap(above).map((folder) => join(folder, 'node_modules')))
+  const directories = new Set(starts.flatMap(ancestorDirectories).map((directory) => join(directory, 'node_modules')))
   const found = new Map<string, string>()
-  for (const folder of folders)
-    for (const name of packagesIn(folder))
-      if (PACKAGE.test(name) && !found.has(name)) found.set(name, pathToFileURL(entryOf(join(folder, name))).href)
+  for (const directory of directories)
+    for (const name of listPackages(directory))
+      if (PACKAGE.test(name) && !found.has(name))
+        found.set(name, pathToFileURL(resolveEntryPoint(join(directory, name))).href)
   return found
 }
 
 type Entry = string | { readonly [condition: string]: Entry }
 
 /** The file that `import` of the package loads. */
-function entryOf(folder: string): string {
-  const { exports, main = 'index.js' } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
+function resolveEntryPoint(directory: string): string {
+  const { exports, main = 'index.js' } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as {
     readonly exports?: Entry
     readonly main?: string
   }
   let entry: Entry = exports ?? main
   while (typeof entry !== 'string') entry = entry['.'] ?? entry['import'] ?? entry['default'] ?? main
-  return join(folder, entry)
+  return join(directory, entry)
 }
 
-function above(folder: string): readonly string[] {
-  const parent = dirname(folder)
-  return parent === folder ? [folder] : [folder, ...above(parent)]
+function ancestorDirectories(directory: string): readonly string[] {
+  const parent = dirname(directory)
+  return parent === directory ? [directory] : [directory, ...ancestorDirectories(parent)]
 }
 
-function packagesIn(folder: string): readonly string[] {
-  if (!existsSync(folder)) return []
-  return readdirSync(folder).flatMap((name) => {
+function listPackages(directory: string): readonly string[] {
+  if (!existsSync(directory)) return []
+  return readdirSync(directory).flatMap((name) => {
     if (!name.startsWith('@')) return [name]
-    return readdirSync(join(folder, name)).map((one) => `${name}/${one}`)
+    return readdirSync(join(directory, name)).map((one) => `${name}/${one}`)
   })
 }

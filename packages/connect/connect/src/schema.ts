@@ -51,13 +51,13 @@ export interface Field {
 }
 
 /** What is written for a value. A missing one has the default of its schema. So has a null, if the schema does not allow it or if `nullIsDefault`. */
-export function orDefault(schema: Schema, value: unknown, { nullIsDefault }: NullRule): unknown {
+export function orDefault(schema: Schema, value: unknown, { nullIsDefault }: NullOptions): unknown {
   if (value === null && schema.optional === true && !nullIsDefault) return null
   return value ?? schema.default ?? null
 }
 
 /** How a null in an optional field with a default is handled. */
-export interface NullRule {
+export interface NullOptions {
   /** A null becomes the default of its schema. */
   readonly nullIsDefault: boolean
 }

@@ -42,7 +42,7 @@ export interface OpenSourceTable {
   /** All rows, in key ranges. Each key is read once. */
   rows(): AsyncIterable<readonly SourceRow[]>
   /** Signals the task to write these rows again; null for all rows. */
-  reread(places: readonly string[] | null): Promise<void>
+  reread(locators: readonly string[] | null): Promise<void>
   /** Signals the task to track which keys change from this log position on. */
   watch(): Promise<KeyWatch>
 }

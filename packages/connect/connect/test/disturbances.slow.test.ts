@@ -7,13 +7,13 @@ import type { SinkConnector, SinkTask } from '../src/connector.ts'
 import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
-const folder = mkdtempSync(join(tmpdir(), 'connect-disturbances-'))
+const directory = mkdtempSync(join(tmpdir(), 'connect-disturbances-'))
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 1, topics: { stuck: {}, kept: {}, recreated: {} } })
 })
 afterAll(async () => {
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 const sinkOf = (name: string, task: SinkTask<object>): SinkConnector => ({
@@ -42,7 +42,7 @@ describe('a worker', () => {
     // A new configuration of any connector counts when no task runs with the old one.
     expect((await ask(worker, 'PUT', '/connectors/stuck/config', { ...config, more: 'x' })).status).toBe(200)
     await expect.poll(() => stops).toBe(1)
-    const file = join(folder, 'beside')
+    const file = join(directory, 'beside')
     await create(worker, 'beside', { 'connector.class': 'file-sink', topics: 'stuck', file })
     await expect.poll(() => readFileSync(file, 'utf8')).toBe('x\n')
   })
@@ -62,7 +62,7 @@ describe('a worker', () => {
   })
 
   it('reads on when one of the topics of a sink is deleted, and created again', async () => {
-    const file = join(folder, 'topics')
+    const file = join(directory, 'topics')
     const lines = (): readonly string[] => readFileSync(file, 'utf8').split('\n').slice(0, -1)
     await using worker = await startTestWorker(cluster, {
       properties: { 'group.id': 'deleted', 'metadata.max.age.ms': '500' },
@@ -82,7 +82,7 @@ describe('a worker', () => {
   })
 
   it('creates the topic of a source again when it was deleted, and loses nothing that comes later', async () => {
-    const file = join(folder, 'source.in')
+    const file = join(directory, 'source.in')
     writeFileSync(file, 'one\n')
     await using worker = await startTestWorker(cluster, { properties: { 'group.id': 'sources' } })
     await create(worker, 'read', { 'connector.class': 'file-source', file, topic: 'written' })

@@ -10,7 +10,7 @@ it('does not let a running put write for partitions that the group has taken mea
     async put(records) {
       began.resolve()
       await resumed.promise
-      await delivery.certainty()
+      await delivery.confirmOwnership()
       calls.push(...records.map(({ topic }) => `write ${topic}`))
     },
     close([source], { isLate }) {
@@ -30,7 +30,7 @@ it('does not let a running put write for partitions that the group has taken mea
     [lost, kept].map((source) => ({ source, next: 1, record: { ...source, ...content, source } })),
   )
   await began.promise
-  const excluding = delivery.exclude([lost])
+  const excluding = delivery.lose([lost])
   resumed.resolve()
   await Promise.all([putting, excluding])
   expect(calls).toEqual(['close lost late', 'write kept'])

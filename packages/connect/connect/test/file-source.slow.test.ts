@@ -5,9 +5,9 @@ import { afterAll, expect, it } from 'vitest'
 import { fileSource } from '../src/file/file-source.ts'
 import { runSource, type SourceRun } from '../src/harness/run-source.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'file-source-'))
-const file = join(folder, 'lines.txt')
-afterAll(() => rmSync(folder, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'file-source-'))
+const file = join(directory, 'lines.txt')
+afterAll(() => rmSync(directory, { recursive: true }))
 
 it('reads a long line, and refuses one that no broker accepts', async () => {
   const line = 'x'.repeat(1_000_000)
@@ -24,7 +24,7 @@ it('reads a long line, and refuses one that no broker accepts', async () => {
 const take = async (run: SourceRun, count: number): Promise<readonly unknown[]> =>
   (await run.take(count)).map(({ value }) => value.value)
 
-it('goes on from an offset of the releases bfbfe45b and 3521d7e3', async () => {
+it('resumes from an offset of the releases bfbfe45b and 3521d7e3', async () => {
   writeFileSync(file, 'één\r\ntwo\nthree\n')
   const offsets = [{ sourcePartition: { filename: file }, sourceOffset: { position: 11 } }]
   await using run = await runSource(fileSource, { file, topic: 'lines' }, { offsets })

@@ -7,6 +7,6 @@ import type { Worker } from '../src/worker/worker.ts'
 export function quickenHeartbeats(worker: Worker): Worker {
   const member = worker.assignments['group']['member']
   Object.assign(member, { heartbeatMs: 100 })
-  member['wakeUp'].ring()
+  member['wakeUp'].wake()
   return worker
 }

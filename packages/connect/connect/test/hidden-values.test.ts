@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { expect, it } from 'vitest'
-import { isReference, restored, withoutPasswords } from '../src/settings/hidden-values.ts'
+import { isReference, restoreSecrets, withoutPasswords } from '../src/settings/redaction.ts'
 import { Secrets } from '../src/settings/secrets.ts'
 
 it.each([
@@ -14,16 +14,16 @@ it.each([
   ['ada@example.com', null],
 ])('an answer has no password of %s', (value, shown) => {
   expect(withoutPasswords(value)).toBe(shown ?? value)
-  expect(restored(withoutPasswords(value), value)).toBe(value)
+  expect(restoreSecrets(withoutPasswords(value), value)).toBe(value)
 })
 
 it('keeps the passwords of a URL in which something else was changed', () => {
   const before = 'jdbc:postgresql://ada:one@db/shop?password=two'
-  expect(restored('jdbc:postgresql://eve:[hidden]@db2/shop?password=[hidden]', before)).toBe(
+  expect(restoreSecrets('jdbc:postgresql://eve:[hidden]@db2/shop?password=[hidden]', before)).toBe(
     'jdbc:postgresql://eve:one@db2/shop?password=two',
   )
-  expect(restored('jdbc:postgresql://db/shop?password=[hidden]', before)).toBeNull()
-  expect(restored('[hidden]', undefined)).toBeNull()
+  expect(restoreSecrets('jdbc:postgresql://db/shop?password=[hidden]', before)).toBeNull()
+  expect(restoreSecrets('[hidden]', undefined)).toBeNull()
 })
 
 it.each([
@@ -39,23 +39,23 @@ it.each([
 it('leaves out secrets in every form that errors have them in', () => {
   const secrets = new Secrets()
   for (const value of ['Sword+Fish', 'ada:longpassword', 'no', 'true']) secrets.add(value)
-  expect(secrets.hideIn('xSword+Fishx sword%2Bfish longpassword no not true')).toBe(
+  expect(secrets.redact('xSword+Fishx sword%2Bfish longpassword no not true')).toBe(
     'x[hidden]x [hidden] [hidden] [hidden] not true',
   )
   secrets.add('org.example.PlainLoginModule required username="worker" password="turbot";')
-  expect(secrets.hideIn('Missing required turbot of worker')).toBe('Missing required [hidden] of worker')
+  expect(secrets.redact('Missing required turbot of worker')).toBe('Missing required [hidden] of worker')
   // Such as tasks.max=${env:TASKS}.
   secrets.add('2')
-  expect(secrets.hideIn('waiting 2 s')).toBe('waiting 2 s')
+  expect(secrets.redact('waiting 2 s')).toBe('waiting 2 s')
   const error = new Error('at Sword+Fish', { cause: new Error('Sword+Fish') })
-  expect(secrets.hideInError(error)).toBe(error)
+  expect(secrets.redactError(error)).toBe(error)
   expect([error.message, error.stack, (error.cause as Error).message].join()).not.toContain('Sword')
 })
 
 it('leaves out secrets in all parts of an error', () => {
   const secrets = new Secrets()
   secrets.add('swordfish')
-  const hidden = (error: unknown): string => inspect(secrets.hideInError(error), { depth: 10, showHidden: true })
+  const hidden = (error: unknown): string => inspect(secrets.redactError(error), { depth: 10, showHidden: true })
   const inner = new Error('at swordfish')
   const all = new AggregateError([inner, 'swordfish', Object.freeze(new Error('swordfish'))], 'none of swordfish')
   const request = { headers: new Map([['token', 'swordfish']]), seen: new Set(['swordfish']), all }
@@ -72,7 +72,7 @@ it('shows a copy of a frozen error', () => {
   secrets.add('swordfish')
   const cause = new Error('no answer')
   const error = Object.freeze(Object.assign(new TypeError('at swordfish', { cause }), { code: 'EREFUSED' }))
-  const shown = secrets.hideInError(error) as TypeError
+  const shown = secrets.redactError(error) as TypeError
   expect(shown).toBeInstanceOf(TypeError)
   expect([shown.name, shown.message, shown.cause]).toEqual(['TypeError', 'at [hidden]', cause])
   // As logs write it.

@@ -12,7 +12,7 @@ import { ask, startCluster, startTestWorker, startWorkerProcess, type WorkerProc
 const KILLS = 4
 
 let cluster: TestCluster
-const folder = mkdtempSync(join(tmpdir(), 'connect-kills-'))
+const directory = mkdtempSync(join(tmpdir(), 'connect-kills-'))
 const children = new Set<ChildProcess>()
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 1 })
@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 /** Starts a worker as a process, and resolves when it is ready. */
@@ -36,7 +36,7 @@ async function valuesIn(topic: string): Promise<readonly string[]> {
 }
 
 it.concurrent('writes each line once and in order while workers are killed', async ({ expect }) => {
-  const from = join(folder, 'exact.in')
+  const from = join(directory, 'exact.in')
   const properties = { 'group.id': 'exact', 'exactly.once.source.support': 'enabled', 'session.timeout.ms': '10000' }
   await cluster.client.admin.createTopic({ name: 'exact', partitions: 1 })
   writeFileSync(from, '')
@@ -75,7 +75,7 @@ it.concurrent('writes each line once and in order while workers are killed', asy
 it.concurrent('stores every record although a worker with half of the tasks is killed, and another one takes over', async ({
   expect,
 }) => {
-  const to = join(folder, 'shared.out')
+  const to = join(directory, 'shared.out')
   const properties = { 'group.id': 'shared' }
   await cluster.client.admin.createTopic({ name: 'shared', partitions: 4 })
   const first = await startProcess({ ...properties, 'session.timeout.ms': '10000' })

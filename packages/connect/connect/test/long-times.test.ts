@@ -22,12 +22,12 @@ afterAll(async () => {
 it.each([Number(YEAR_MS), Number(LONGEST_MS), Number.POSITIVE_INFINITY])(
   'waits %d ms, or until it is told to end',
   async (ms) => {
-    const ending = new AbortController()
+    const stopController = new AbortController()
     let isOver = false
-    const pausing = pause(ms, { signal: ending.signal }).then(() => (isOver = true))
+    const pausing = pause(ms, { signal: stopController.signal }).then(() => (isOver = true))
     await sleep(50)
     expect(isOver).toBe(false)
-    ending.abort()
+    stopController.abort()
     expect(await pausing).toBe(true)
   },
 )

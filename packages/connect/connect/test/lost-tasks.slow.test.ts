@@ -5,7 +5,7 @@ import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector
 import { NOTHING } from '../src/record.ts'
 import { SinkDelivery } from '../src/tasks/sink-delivery.ts'
 import type { SourceItem } from '../src/tasks/source-loop.ts'
-import { Planner, type PlannerParts } from '../src/worker/planner.ts'
+import { Planner, type PlannerDeps } from '../src/worker/planner.ts'
 import { WorkerDenials } from '../src/denials.ts'
 import { LOG } from './logs.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
@@ -75,10 +75,10 @@ it('a worker that stops waits for a task that is being paused, which commits its
   expect(await cluster.records('connect-offsets')).toHaveLength(1)
 })
 
-it('a sink that gives partitions up is told if they were lost while it still stored other records', async () => {
+it('a sink that gives partitions up is notified if they were lost while it still stored other records', async () => {
   const source = { topic: 'any', partition: 0 }
   const [stored, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  const group = { doubt: null as Promise<void> | null, isLost: false }
+  const group = { confirmation: null as Promise<void> | null, isLost: false }
   const closings: SinkClosing[] = []
   const task = {
     put: async () => undefined,
@@ -89,17 +89,17 @@ it('a sink that gives partitions up is told if they were lost while it still sto
     },
   }
   const context = { signal: new AbortController().signal, log: LOG } as SinkContext<object>
-  const delivery = new SinkDelivery(task, context, { graceMs: 5_000, doubt: () => group.doubt })
+  const delivery = new SinkDelivery(task, context, { graceMs: 5_000, membershipConfirmed: () => group.confirmation })
   await delivery.open(source)
   const flushed = delivery.flush()
   await turn()
   const revoked = delivery.revoke([source], () => group.isLost)
-  group.doubt = answered.promise
+  group.confirmation = answered.promise
   stored.resolve()
   await flushed
   await turn()
   expect(closings).toEqual([])
-  Object.assign(group, { doubt: null, isLost: true })
+  Object.assign(group, { confirmation: null, isLost: true })
   answered.resolve()
   expect(await revoked).toEqual([])
   expect(closings).toEqual([{ isLate: true }])
@@ -137,11 +137,11 @@ it.each(['STARTED', 'STOPPED'])(
       statuses: { connector: () => null, putConnector: async () => undefined },
       plugins: { find: async () => listSource() },
       providers: { resolve: async (given: object) => given },
-      secrets: { hideInStatus: (status: object) => status },
+      secrets: { redactStatus: (status: object) => status },
       log: LOG,
       reporter: () => ({}),
       everyoneHasSeen: lose,
-    } as unknown as PlannerParts)
+    } as unknown as PlannerDeps)
     planner.lead(true)
     await turn()
     expect({ isLost: lead.isLost, late }).toEqual({ isLost: true, late: [] })

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceConnector, SourceContext } from '../src/connector.ts'
 
-/** A source that writes the numbers from 1 on, one with each `poll`, and goes on after its last offset. */
+/** A source that writes the numbers from 1 on, one with each `poll`, and resumes after its last offset. */
 export class Numbers {
   /** The last number that there is. */
   available = 0

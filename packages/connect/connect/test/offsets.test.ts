@@ -22,7 +22,7 @@ const OFFSET = { ts_usec: 1_766_563_200_000_001, id: 9_007_199_254_740_993n, tex
 
 const found: (SourceMap | null)[] = []
 
-/** Writes one record, and remembers where it would go on. */
+/** Writes one record, and remembers where it would continue. */
 const places: SourceConnector = {
   kind: 'source',
   name: 'places',

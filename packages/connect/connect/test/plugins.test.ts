@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { Plugins } from '../src/plugins.ts'
 import { LOG } from './logs.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'plugins-'))
+const directory = mkdtempSync(join(tmpdir(), 'plugins-'))
 const [, program = ''] = process.argv
 const loaded: string[] = []
 
@@ -14,15 +14,15 @@ beforeAll(() => {
   addPackage('alpha', 'com.example.AlphaSink')
   addPackage('beta', 'com.example.BetaSink')
   addPackage('gamma', 'com.example.OtherSink')
-  process.argv[1] = join(folder, 'program.js')
+  process.argv[1] = join(directory, 'program.js')
 })
 afterAll(() => {
   process.argv[1] = program
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 function addPackage(name: string, connector: string): void {
-  const path = join(folder, 'node_modules', `millrace-connect-${name}`)
+  const path = join(directory, 'node_modules', `millrace-connect-${name}`)
   mkdirSync(path, { recursive: true })
   writeFileSync(join(path, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
   const object = JSON.stringify({ kind: 'sink', name: connector }).replace('}', ',createTask(){}}')
@@ -44,8 +44,8 @@ it('the log names each package that is loaded without a setting, and plugin.disc
   const lines: unknown[] = []
   const log = { ...LOG, info: (fields: object) => void lines.push(fields), child: () => LOG }
   await new Plugins([], [], log).find('com.example.BetaSink')
-  expect(lines).toEqual([{ path: join(folder, 'node_modules', 'millrace-connect-beta', 'index.js') }])
-  const named = join(folder, 'node_modules', 'millrace-connect-alpha', 'index.js')
+  expect(lines).toEqual([{ path: join(directory, 'node_modules', 'millrace-connect-beta', 'index.js') }])
+  const named = join(directory, 'node_modules', 'millrace-connect-alpha', 'index.js')
   const only = new Plugins([], [named], log, { onlyPaths: true })
   expect(await only.find('com.example.BetaSink')).toBeNull()
   expect((await only.all()).map(({ name }) => name)).toEqual(['file-source', 'file-sink', 'com.example.AlphaSink'])

@@ -7,12 +7,12 @@ import { join } from 'node:path'
 import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { NOTHING } from '../src/record.ts'
-import { AtLeastOnceDelivery, type DeliveryParts } from '../src/tasks/source-delivery.ts'
+import { AtLeastOnceDelivery, type DeliveryDeps } from '../src/tasks/source-delivery.ts'
 import { Numbers } from './numbers.ts'
 import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
-const folder = mkdtempSync(join(tmpdir(), 'connect-positions-'))
+const directory = mkdtempSync(join(tmpdir(), 'connect-positions-'))
 beforeAll(async () => {
   cluster = await startCluster({
     properties: { 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '200' },
@@ -20,7 +20,7 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 async function valuesOf(topic: string, count: number, from = cluster): Promise<readonly (string | null)[]> {
@@ -54,7 +54,7 @@ it.each([
   'keeps a record that cannot be converted for the next start, with exactly.once.source.support=%s and transaction.boundary=%s',
   async (support, boundary) => {
     const name = `${support}-${boundary}`
-    const [file, topic] = [join(folder, name), `lines-${name}`]
+    const [file, topic] = [join(directory, name), `lines-${name}`]
     writeFileSync(file, '1\n2\nthree\n4\n')
     const properties = { 'group.id': name, 'exactly.once.source.support': support }
     await using worker = await startTestWorker(cluster, { properties })
@@ -73,7 +73,7 @@ it.each(['enabled', 'disabled'])(
   'keeps records that wait for the schema registry when their connector is paused, with exactly.once.source.support=%s',
   async (support) => {
     await using registry = await startBusyRegistry()
-    const [file, topic] = [join(folder, `waiting-${support}`), `waiting-${support}`]
+    const [file, topic] = [join(directory, `waiting-${support}`), `waiting-${support}`]
     writeFileSync(file, 'one\ntwo\n')
     const properties = { 'group.id': `registry-${support}`, 'exactly.once.source.support': support }
     await using worker = await startTestWorker(cluster, { properties })
@@ -99,7 +99,7 @@ it.each(['all', 'none'])(
   'keeps records of a sink that wait for the schema registry when it is paused, with errors.tolerance=%s',
   async (tolerance) => {
     await using registry = await startBusyRegistry()
-    const [file, topic] = [join(folder, `stored-${tolerance}`), `avro-${tolerance}`]
+    const [file, topic] = [join(directory, `stored-${tolerance}`), `avro-${tolerance}`]
     await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
     await cluster.send(topic, [{ value: '\0\0\0\0\u0001one' }, { value: '\0\0\0\0\u0001two' }])
     await using worker = await startTestWorker(cluster, { properties: { 'group.id': `sink-${tolerance}` } })
@@ -176,7 +176,7 @@ it.each(['all', 'none'])(
   'writes after a pause what the topic could not take before it, with errors.tolerance=%s',
   async (tolerance) => {
     await using trio = await startCluster({ nodes: 3 })
-    const [file, topic] = [join(folder, tolerance), `away-${tolerance}`]
+    const [file, topic] = [join(directory, tolerance), `away-${tolerance}`]
     writeFileSync(file, 'one\ntwo\n')
     await trio.client.admin.createTopic({ name: topic, assignments: [[3]] })
     const replicas = ['config', 'offset', 'status'].map((kind) => [`${kind}.storage.replication.factor`, '3'])
@@ -194,30 +194,30 @@ it.each(['all', 'none'])(
 )
 
 it('leaves the position to the next task when the group has excluded the worker', async () => {
-  const ending = new AbortController()
+  const stopController = new AbortController()
   const committed: unknown[] = []
   const written = Promise.withResolvers<void>()
-  const parts = {
+  const deps = {
     connector: 'any',
     producer: { writable: true, sendAll: () => written.promise },
     conversion: { convert: () => ({ topic: 'any', key: null, value: 'x' }) },
     errors: { toleratesAll: false },
     offsets: {
-      recordsOf: (_: string, positions: unknown) => positions,
+      toRecords: (_: string, positions: unknown) => positions,
       topic: { write: async (one: unknown) => void committed.push(one) },
     },
-    budget: { take: async () => undefined, release: () => undefined },
-    signal: ending.signal,
-    mayWrite: () => !ending.signal.aborted,
+    budget: { acquire: async () => undefined, release: () => undefined },
+    signal: stopController.signal,
+    mayWrite: () => !stopController.signal.aborted,
     topic: () => undefined,
     written: () => undefined,
     committed: () => undefined,
     flushIntervalMs: 1,
     flushTimeoutMs: 60_000,
   }
-  const delivery = new AtLeastOnceDelivery(parts as unknown as DeliveryParts)
+  const delivery = new AtLeastOnceDelivery(deps as unknown as DeliveryDeps)
   await delivery.deliver([{ topic: 'any', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } }])
-  ending.abort()
+  stopController.abort()
   written.resolve()
   await delivery.finish()
   expect(committed).toEqual([])

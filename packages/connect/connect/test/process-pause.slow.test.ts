@@ -17,7 +17,7 @@ import { ask, startCluster, startTestWorker, startWorkerProcess, statesOf, type 
 
 const fileOf = (name: string): string => fileURLToPath(new URL(`programs/${name}.ts`, import.meta.url))
 
-const folder = mkdtempSync(join(tmpdir(), 'connect-pause-'))
+const directory = mkdtempSync(join(tmpdir(), 'connect-pause-'))
 let server: Server
 const children: ChildProcess[] = []
 const stored = new Map<string, string>()
@@ -40,7 +40,7 @@ afterAll(() => {
   for (const child of children) child.kill('SIGKILL')
   server.closeAllConnections()
   server.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 /** The tests run at the same time, because each waits for the session of this worker to end. */
@@ -112,7 +112,7 @@ it.concurrent('writes no older records after those of the next task', async ({ e
 it.concurrent('shows who runs a task after its former worker was paused for a while', async ({ expect }) => {
   await using cluster = await startCluster({ topics: { values: {} } })
   const frozen = await startProcess(cluster)
-  const config = { 'connector.class': 'file-sink', topics: 'values', file: join(folder, 'out') }
+  const config = { 'connector.class': 'file-sink', topics: 'values', file: join(directory, 'out') }
   expect((await ask(frozen, 'PUT', '/connectors/write/config', config)).status).toBe(201)
   await expect.poll(() => statesOf(frozen, 'write')).toEqual(['RUNNING', 'RUNNING'])
 
@@ -132,7 +132,7 @@ it.concurrent('shows who runs a task after its former worker was paused for a wh
   await expect.poll(async () => (await fetch(`${frozen.url}/metrics`)).text()).toContain('millrace_connect_tasks 0')
   await second.statuses.topic.readToEnd()
   expect(workers()).toEqual([host, host])
-  // Not even for a moment, which the topic would tell.
+  // Not even for a moment, which the topic would show.
   const records = await cluster.records('connect-status', { key: asText, value: asText })
   const own = records
     .filter(({ key }) => key === 'status-task-write-0')

@@ -1,17 +1,17 @@
 import type { GroupConsumerOptions } from '@millrace/client'
 import { expect, it } from 'vitest'
 import type { SinkOffset } from '../src/record.ts'
-import { SinkLoop, type SinkLoopParts } from '../src/tasks/sink-loop.ts'
+import { SinkLoop, type SinkLoopDeps } from '../src/tasks/sink-loop.ts'
 
 it('commits the offsets of a topic that was created again during a commit', async () => {
-  const ending = new AbortController()
-  const place = { topic: 'orders', partition: 0 }
-  const batch = (offset: number) => [{ ...place, offset }]
+  const stopController = new AbortController()
+  const topicPartition = { topic: 'orders', partition: 0 }
+  const batch = (offset: number) => [{ ...topicPartition, offset }]
   const [recreated, stored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const commits: number[] = []
   let laterFlushes = 0
   const consumer = ({ onRecreated }: Required<GroupConsumerOptions>) => ({
-    doubt: null,
+    membershipConfirmed: () => null,
     async *batches() {
       yield batch(99)
       await recreated.promise
@@ -19,7 +19,7 @@ it('commits the offsets of a topic that was created again during a commit', asyn
     },
     async commit(offsets: readonly SinkOffset[]) {
       if (commits.push(...offsets.map(({ offset }) => offset)) > 1) return
-      onRecreated(place)
+      onRecreated(topicPartition)
       recreated.resolve()
       await stored.promise
     },
@@ -27,13 +27,13 @@ it('commits the offsets of a topic that was created again during a commit', asyn
     close: async () => undefined,
   })
   const nothing = (): void => undefined
-  const parts = {
+  const deps = {
     client: { consumer },
     task: { put: ([record]: readonly SinkOffset[]) => (record?.offset === 0 ? stored.resolve() : undefined) },
-    context: { signal: ending.signal, bufferBytes: 1 << 20 },
-    abort: () => ending.abort(),
+    context: { signal: stopController.signal, bufferBytes: 1 << 20 },
+    abort: () => stopController.abort(),
     conversion: { convert: (record: object) => record },
-    deadLetters: { flush: () => void (commits.length > 0 && ++laterFlushes === 3 && ending.abort()) },
+    deadLetters: { flush: () => void (commits.length > 0 && ++laterFlushes === 3 && stopController.abort()) },
     flushIntervalMs: 1,
     graceMs: 60_000,
     maxPollRecords: 10,
@@ -41,6 +41,6 @@ it('commits the offsets of a topic that was created again during a commit', asyn
     started: nothing,
     stored: nothing,
   }
-  await new SinkLoop(parts as unknown as SinkLoopParts<object>).run()
+  await new SinkLoop(deps as unknown as SinkLoopDeps<object>).run()
   expect(commits).toEqual([100, 1])
 })

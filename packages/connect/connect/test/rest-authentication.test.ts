@@ -33,7 +33,7 @@ beforeAll(async () => {
     'rest.users': 'ada',
     'security.protocol': 'SASL_SSL',
     'ssl.truststore.type': 'PEM',
-    'ssl.truststore.certificates': cluster.authority ?? '',
+    'ssl.truststore.certificates': cluster.ca ?? '',
     'sasl.mechanism': 'PLAIN',
     'sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required username="worker" password="${USERS.worker}";`,
   }
@@ -50,7 +50,7 @@ afterAll(async () => {
 
 const basic = (login: string): string => `Basic ${Buffer.from(login).toString('base64')}`
 
-function ask(
+function callRest(
   worker: Worker | undefined,
   path: string,
   authorization?: string,
@@ -69,23 +69,23 @@ it.each([
   ['of a user who is', 200, basic('ada:pass:word')],
 ])('answers a request %s with %s', async (_what, status, authorization) => {
   for (const worker of workers) {
-    const answer = await ask(worker, '/connectors', authorization)
+    const answer = await callRest(worker, '/connectors', authorization)
     expect(answer.status).toBe(status)
     expect(answer.headers.has('www-authenticate')).toBe(status === 401)
   }
 })
 
 it('answers probes without credentials, and gives metrics only with them', async () => {
-  expect((await ask(workers[0], '/health')).status).toBe(200)
-  expect((await ask(workers[0], '/metrics')).status).toBe(401)
-  expect((await ask(workers[0], '/connectors?/health')).status).toBe(401)
+  expect((await callRest(workers[0], '/health')).status).toBe(200)
+  expect((await callRest(workers[0], '/metrics')).status).toBe(401)
+  expect((await callRest(workers[0], '/connectors?/health')).status).toBe(401)
 })
 
 it('passes requests and the wishes of tasks on to the leader', async () => {
   const config = JSON.stringify({ 'connector.class': 'dividing' })
   const created = await Promise.all(
     workers.map((worker, at) =>
-      ask(worker, `/connectors/of-${at}/config`, basic('ada:pass:word'), { method: 'PUT', body: config }),
+      callRest(worker, `/connectors/of-${at}/config`, basic('ada:pass:word'), { method: 'PUT', body: config }),
     ),
   )
   expect(created.map(({ status }) => status)).toEqual([201, 201])

@@ -24,8 +24,8 @@ interface Recorded {
 }
 
 const recorded = readFileSync(new URL('golden/worker.json', import.meta.url), 'utf8')
-const folder = mkdtempSync(join(tmpdir(), 'connect-rest-'))
-const { answers, topics } = JSON.parse(recorded.replaceAll('/folder', folder)) as Recorded
+const directory = mkdtempSync(join(tmpdir(), 'connect-rest-'))
+const { answers, topics } = JSON.parse(recorded.replaceAll('/folder', directory)) as Recorded
 
 /** Requests with another answer, by what Kafka Connect answers. */
 const DIFFERENT: Readonly<Record<string, string>> = {
@@ -48,7 +48,7 @@ let cluster: TestCluster
 let worker: Worker
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 1, topics: { lines: {} } })
-  writeFileSync(join(folder, 'in.txt'), 'one\ntwo\nthree\n')
+  writeFileSync(join(directory, 'in.txt'), 'one\ntwo\nthree\n')
   const json = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
   // Resetting the offsets of a sink deletes its group, which the ACLs of a worker do not allow.
   worker = await startTestWorker(cluster, { properties: { ...cluster.clientProperties, ...json } })
@@ -56,7 +56,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await worker.stop()
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 async function send({
@@ -166,7 +166,7 @@ it.each(answers.map((call, at) => ({ call, title: `${at} ${call.method} ${call.p
 )
 
 it('has the same answers with a slash at the end of a path, as in the tutorial of Debezium', async () => {
-  const config = { 'connector.class': 'FileStreamSource', file: join(folder, 'none.txt'), topic: 'slash' }
+  const config = { 'connector.class': 'FileStreamSource', file: join(directory, 'none.txt'), topic: 'slash' }
   expect(await ask(worker, 'POST', '/connectors/', { name: 'slash', config })).toMatchObject({ status: 201 })
   expect((await ask(worker, 'GET', '/connectors/')).body).toContain('slash')
   expect(await ask(worker, 'PUT', '/connectors/slash/restart/')).toMatchObject({ status: 405 })
@@ -174,7 +174,7 @@ it('has the same answers with a slash at the end of a path, as in the tutorial o
 })
 
 it('takes names as Kafka Connect does: without spaces around them, and no control characters', async () => {
-  const config = { 'connector.class': 'FileStreamSource', file: join(folder, 'none.txt'), topic: 'names' }
+  const config = { 'connector.class': 'FileStreamSource', file: join(directory, 'none.txt'), topic: 'names' }
   for (const name of ['  spaced ', 5]) {
     const path = `/connectors/${String(name).trim()}`
     expect(await ask(worker, 'POST', '/connectors', { name, config })).toMatchObject({ status: 201 })
@@ -187,7 +187,7 @@ it('takes names as Kafka Connect does: without spaces around them, and no contro
 })
 
 it('joins lists in the settings of a connector with commas, and refuses those that would change', async () => {
-  const config = { 'connector.class': 'file-sink', topics: ['orders', 'payments'], file: join(folder, 'out.txt') }
+  const config = { 'connector.class': 'file-sink', topics: ['orders', 'payments'], file: join(directory, 'out.txt') }
   const stopped = { name: 'lists', config, initial_state: 'STOPPED' }
   const joined = { body: { config: { topics: 'orders,payments' } } }
   expect(await ask(worker, 'POST', '/connectors', stopped)).toMatchObject({ status: 201, ...joined })
@@ -215,7 +215,7 @@ it('joins lists in the settings of a connector with commas, and refuses those th
 })
 
 it('lists connectors with their states while one of them has none yet', async () => {
-  const config = { 'connector.class': 'FileStreamSource', file: join(folder, 'none.txt'), topic: 'expanded' }
+  const config = { 'connector.class': 'FileStreamSource', file: join(directory, 'none.txt'), topic: 'expanded' }
   for (const name of ['known', 'new']) await create(worker, name, config)
   await worker.statuses.putConnector('new', null)
   const { status, body } = await ask(worker, 'GET', '/connectors?expand=status')
@@ -233,7 +233,7 @@ it.each([
     'An "offset" must be a JSON object',
   ],
 ])('says what is wrong with %s %s %j', async (method, path, body, message) => {
-  const config = { 'connector.class': 'FileStreamSource', file: join(folder, 'none.txt'), topic: 'offsets' }
+  const config = { 'connector.class': 'FileStreamSource', file: join(directory, 'none.txt'), topic: 'offsets' }
   await ask(worker, 'POST', '/connectors', { name: 'offsets', config, initial_state: 'STOPPED' })
   expect(await ask(worker, method, path, body)).toMatchObject({
     status: 400,

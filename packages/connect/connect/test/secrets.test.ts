@@ -19,8 +19,8 @@ const SECRET = 'swordfish'
 
 let cluster: TestCluster
 let worker: Worker
-const folder = mkdtempSync(join(tmpdir(), 'connect-secrets-'))
-const file = join(folder, 'secrets.properties')
+const directory = mkdtempSync(join(tmpdir(), 'connect-secrets-'))
+const file = join(directory, 'secrets.properties')
 const seen: string[] = []
 
 /** Notes the password that it gets. */
@@ -43,7 +43,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await worker.stop()
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 it('gives a task its secret, and shows only the reference', async () => {
@@ -60,7 +60,7 @@ it('gives a task its secret, and shows only the reference', async () => {
 
 it.each([
   ['a key that the file does not have', () => `\${file:${file}:missing}`, /has the key "missing"|was not found/],
-  ['a file that does not exist', () => `\${file:${folder}/none:password}`, /none cannot be read/],
+  ['a file that does not exist', () => `\${file:${directory}/none:password}`, /none cannot be read/],
   ['a variable that is not set', () => '${env:MILLRACE_NOT_SET}', /MILLRACE_NOT_SET} was not found/],
 ])('refuses a reference to %s', async (_what, password, message) => {
   const config = { 'connector.class': 'login', topics: 'any', password: password() }
@@ -72,7 +72,7 @@ it.each([
 })
 
 it('takes the last value of a key that stands twice, and reads files in Latin-1, as Java does', async () => {
-  const path = join(folder, 'changed.properties')
+  const path = join(directory, 'changed.properties')
   writeFileSync(path, 'password=old\n# since May\npassword=Grün\n', 'latin1')
   expect(await resolveReferences({ ...SETTINGS, login: `\${file:${path}:password}` })).toMatchObject({ login: 'Grün' })
 })

@@ -3,13 +3,13 @@ import type { SourceContext } from '../src/connector.ts'
 import { runSourceTask } from '../src/tasks/source-loop.ts'
 
 it('gives up a task that does not stop, and says so', async () => {
-  const ending = new AbortController()
+  const stopController = new AbortController()
   const warnings: string[] = []
   const log = { warn: (_fields: object, event: string) => void warnings.push(event) }
-  const context = { signal: ending.signal, log, status: () => undefined } as unknown as SourceContext<object>
+  const context = { signal: stopController.signal, log, status: () => undefined } as unknown as SourceContext<object>
   const never = (): Promise<never> => new Promise(() => undefined)
   const delivery = { deliver: never, finish: async () => undefined }
-  const started = (): void => ending.abort()
+  const started = (): void => stopController.abort()
   await runSourceTask({ task: { poll: never, stop: never }, context, delivery, graceMs: 10, started })
   expect(warnings).toEqual(['task did not stop in time and was abandoned'])
 })

@@ -21,13 +21,13 @@ it('keeps the status of a later generation, until the group counts from 1 again'
     await store.putTask('any', 0, status(worker, generation))
     return store.task('any', 0)?.worker_id
   }
-  store.follow(50)
+  store.setGeneration(50)
   expect(await owner('a', 49)).toBe('a')
   expect(await owner('b', 50)).toBe('b')
   expect(await owner('a', 49)).toBe('b')
-  store.follow(-1)
+  store.setGeneration(-1)
   expect(await owner('a', 49)).toBe('b')
-  store.follow(1)
+  store.setGeneration(1)
   expect(await owner('a', 1)).toBe('a')
   await store.topic.close()
 })

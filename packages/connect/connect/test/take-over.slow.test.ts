@@ -11,8 +11,8 @@ interface Recorded {
 }
 
 it('continues the connectors of Kafka Connect from their offsets', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'connect-take-over-'))
-  const recorded = readFileSync(new URL('golden/worker.json', import.meta.url), 'utf8').replaceAll('/folder', folder)
+  const directory = mkdtempSync(join(tmpdir(), 'connect-take-over-'))
+  const recorded = readFileSync(new URL('golden/worker.json', import.meta.url), 'utf8').replaceAll('/folder', directory)
   const { topics } = JSON.parse(recorded) as Recorded
   const configs = { 'cleanup.policy': 'compact' }
   await using cluster = await startCluster({
@@ -29,12 +29,12 @@ it('continues the connectors of Kafka Connect from their offsets', async () => {
     await producer.sendAll((topics[topic] ?? []).map((record) => ({ topic, ...record })))
 
   // The three lines that the old worker has read.
-  writeFileSync(join(folder, 'in.txt'), 'one\ntwo\nthree\n')
+  writeFileSync(join(directory, 'in.txt'), 'one\ntwo\nthree\n')
   await using worker = await startTestWorker(cluster)
   expect((await ask(worker, 'GET', '/connectors')).body).toEqual(['bad/name', 'sink', 'source'])
   await expect.poll(() => statesOf(worker, 'source')).toEqual(['STOPPED'])
-  appendFileSync(join(folder, 'in.txt'), 'four\n')
+  appendFileSync(join(directory, 'in.txt'), 'four\n')
   const records = await cluster.records('lines', { count: 1, value: text, timeoutMs: 60_000 })
   expect(records.map(({ value }) => value)).toEqual(['four'])
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })

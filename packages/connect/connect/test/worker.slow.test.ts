@@ -10,13 +10,13 @@ import type { Worker } from '../src/worker/worker.ts'
 import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
-const folder = mkdtempSync(join(tmpdir(), 'connect-'))
+const directory = mkdtempSync(join(tmpdir(), 'connect-'))
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 1, topics: { 'c-lines': {}, 'd-json': {} } })
 })
 afterAll(async () => {
   await cluster.close()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })
 
 function linesOf(path: string): readonly string[] {
@@ -24,8 +24,8 @@ function linesOf(path: string): readonly string[] {
 }
 
 describe('a worker', () => {
-  it('moves lines from a file through a topic to another file, and goes on there after a restart', async () => {
-    const [from, to] = [join(folder, 'a.in'), join(folder, 'a.out')]
+  it('moves lines from a file through a topic to another file, and resumes there after a restart', async () => {
+    const [from, to] = [join(directory, 'a.in'), join(directory, 'a.out')]
     writeFileSync(from, 'one\ntwo\n')
     const options = { properties: { 'group.id': 'lines' } }
     const first = await startTestWorker(cluster, options)
@@ -65,8 +65,8 @@ describe('a worker', () => {
     })
   })
 
-  it('goes on when its topics get more partitions', async () => {
-    const from = join(folder, 'partitions.in')
+  it('continues when its topics get more partitions', async () => {
+    const from = join(directory, 'partitions.in')
     writeFileSync(from, 'one\n')
     await using worker = await startTestWorker(cluster, { properties: { 'group.id': 'growing' } })
     const { admin } = cluster.client
@@ -80,7 +80,7 @@ describe('a worker', () => {
   })
 
   it('pauses, stops and resumes a connector, and reads again from an offset that was set', async () => {
-    const from = join(folder, 'b.in')
+    const from = join(directory, 'b.in')
     writeFileSync(from, 'one\ntwo\n')
     await using worker = await startTestWorker(cluster, { properties: { 'group.id': 'states' } })
     await create(worker, 'read', { 'connector.class': 'file-source', file: from, topic: 'b-lines' })

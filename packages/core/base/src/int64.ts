@@ -6,7 +6,7 @@ export const LONG_MAX = 2 ** 63
 export const LONG_MIN = -(2 ** 63)
 
 /** Checks that an offset, a time or a count is an exact integer. Throws `BrokenInvariant` otherwise. */
-export function exact(value: number): number {
+export function checkSafeInteger(value: number): number {
   assert(Number.isSafeInteger(value), `${value} is not an exact integer`)
   return value
 }

@@ -5,15 +5,15 @@ export const OFFSETS_TOPIC = '__consumer_offsets'
  * The leader epoch with which an offset is first committed that was copied from another cluster. Each later copy has an epoch that is lower by one, and only
  * replaces the one before it. Clients that fetch the offset get -1, unless they ask with this number as their member epoch.
  */
-export const COPIED_OFFSET_EPOCH = -1000
+export const MIRRORED_OFFSET_EPOCH = -1000
 
 /** Whether the leader epoch of a committed offset marks it as a copy. */
-export function isCopiedEpoch(leaderEpoch: number): boolean {
-  return leaderEpoch <= COPIED_OFFSET_EPOCH
+export function isMirroredEpoch(leaderEpoch: number): boolean {
+  return leaderEpoch <= MIRRORED_OFFSET_EPOCH
 }
 
 /** Transactions that were copied from another cluster have their producer id plus this, which is above all ids that a cluster assigns. */
-export const COPIED_IDS = 2 ** 52
+export const MIRRORED_PRODUCER_ID_BASE = 2 ** 52
 
 /** The internal topic that stores the state of transactions. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state'
@@ -49,3 +49,6 @@ export function topicNameProblem(name: string): string | null {
 export function topicCollisionKey(name: string): string {
   return name.replaceAll('.', '_')
 }
+
+/** The user in the traffic metrics of a node's own clients, which have no principal. */
+export const NODE_USER = '(node)'

@@ -1,6 +1,6 @@
 import { createHash, type KeyObject, randomBytes, sign, type X509Certificate } from 'node:crypto'
 import { isIPv4, isIPv6 } from 'node:net'
-import { der, type DerValue, objectId, partsOf, pem, readDer, TAG } from './der.ts'
+import { der, type DerValue, objectId, readChildren, pem, readDer, TAG } from './der.ts'
 
 /** The contents of a new certificate. */
 export interface CertificateContent {
@@ -26,7 +26,7 @@ const SIGNATURES: Readonly<Record<string, Buffer>> = {
 }
 
 /** Creates a certificate (RFC 5280) as PEM text. */
-export function signedCertificate(content: CertificateContent, { key, certificate }: Signer): string {
+export function signCertificate(content: CertificateContent, { key, certificate }: Signer): string {
   const algorithm = SIGNATURES[key.asymmetricKeyType ?? '']
   if (algorithm === undefined) throw new RangeError(`a key of type ${key.asymmetricKeyType} cannot sign certificates`)
   const subject = der(TAG.sequence, der(TAG.set, der(TAG.sequence, objectId('2.5.4.3'), utf8(content.name))))
@@ -39,20 +39,20 @@ export function signedCertificate(content: CertificateContent, { key, certificat
     der(TAG.integer, serialNumber()),
     algorithm,
     // Copied byte for byte, because some implementations compare names that way.
-    isCa ? subject : subjectNameOf(certificate.raw).raw,
+    isCa ? subject : readSubjectName(certificate.raw).raw,
     der(TAG.sequence, time(content.from), time(content.until)),
     subject,
     publicKey,
     part(3, der(TAG.sequence, ...extensions(content.hosts, { isCa, publicKey, issuerKey }))),
   )
   const signature = sign('sha256', fields, key)
-  return pem('CERTIFICATE', der(TAG.sequence, fields, algorithm, bits(0, signature)))
+  return pem('CERTIFICATE', der(TAG.sequence, fields, algorithm, bitString(0, signature)))
 }
 
 /** The name of the subject in a certificate. */
-export function subjectNameOf(certificate: Uint8Array): DerValue {
-  const [signed] = partsOf(readDer(certificate))
-  const fields = partsOf(signed as DerValue)
+export function readSubjectName(certificate: Uint8Array): DerValue {
+  const [signed] = readChildren(readDer(certificate))
+  const fields = readChildren(signed as DerValue)
   // The version is left out in certificates of version 1.
   return fields[fields[0]?.tag === 0xa0 ? 5 : 4] as DerValue
 }
@@ -72,20 +72,20 @@ interface Keys {
 
 function extensions(hosts: readonly string[], { isCa, publicKey, issuerKey }: Keys): readonly Buffer[] {
   const ids = [
-    extension('2.5.29.14', der(TAG.octetString, identifier(publicKey))),
-    extension('2.5.29.35', der(TAG.sequence, Buffer.concat([Buffer.of(0x80, 20), identifier(issuerKey)]))),
+    extension('2.5.29.14', der(TAG.octetString, keyIdentifier(publicKey))),
+    extension('2.5.29.35', der(TAG.sequence, Buffer.concat([Buffer.of(0x80, 20), keyIdentifier(issuerKey)]))),
   ]
   if (isCa)
     return [
       extension('2.5.29.19', der(TAG.sequence, TRUE), 'critical'),
       // Key usage: keyCertSign and cRLSign.
-      extension('2.5.29.15', bits(1, Buffer.of(0b0000_0110)), 'critical'),
+      extension('2.5.29.15', bitString(1, Buffer.of(0b0000_0110)), 'critical'),
       ...ids,
     ]
   return [
     extension('2.5.29.19', der(TAG.sequence), 'critical'),
     // Key usage: digitalSignature and keyEncipherment.
-    extension('2.5.29.15', bits(5, Buffer.of(0b1010_0000)), 'critical'),
+    extension('2.5.29.15', bitString(5, Buffer.of(0b1010_0000)), 'critical'),
     extension('2.5.29.37', der(TAG.sequence, objectId('1.3.6.1.5.5.7.3.1'), objectId('1.3.6.1.5.5.7.3.2'))),
     ...(hosts.length === 0 ? [] : [extension('2.5.29.17', der(TAG.sequence, ...hosts.map(hostName)))]),
     ...ids,
@@ -99,8 +99,8 @@ function extension(id: string, value: Buffer, critical?: 'critical'): Buffer {
 }
 
 /** The key identifier, which indicates the CA key that signed (RFC 5280, section 4.2.1.2). */
-function identifier(publicKey: Buffer): Buffer {
-  const [, key] = partsOf(readDer(publicKey))
+function keyIdentifier(publicKey: Buffer): Buffer {
+  const [, key] = readChildren(readDer(publicKey))
   return createHash('sha1')
     .update((key as DerValue).content.subarray(1))
     .digest()
@@ -135,6 +135,6 @@ function part(number: number, content: Buffer): Buffer {
 }
 
 /** A BIT STRING whose last `unused` bits do not count. */
-function bits(unused: number, content: Buffer): Buffer {
+function bitString(unused: number, content: Buffer): Buffer {
   return der(TAG.bitString, Buffer.of(unused), content)
 }

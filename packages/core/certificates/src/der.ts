@@ -31,7 +31,7 @@ export function readDer(bytes: Uint8Array, level = 0): DerValue {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [tag, first] = buffer
   if (tag === undefined || first === undefined || (tag & 0x1f) === 0x1f || level > MAX_LEVELS) throw notDer()
-  if (first === 0x80) return withoutLength(buffer, tag, level)
+  if (first === 0x80) return readIndefiniteLength(buffer, tag, level)
   const more = first < 0x80 ? 0 : first - 0x80
   if (more > 4 || buffer.length < 2 + more) throw notDer()
   const length = more === 0 ? first : buffer.readUIntBE(2, more)
@@ -40,7 +40,7 @@ export function readDer(bytes: Uint8Array, level = 0): DerValue {
   return { tag, content: buffer.subarray(2 + more, end), raw: buffer.subarray(0, end) }
 }
 
-function withoutLength(buffer: Buffer, tag: number, level: number): DerValue {
+function readIndefiniteLength(buffer: Buffer, tag: number, level: number): DerValue {
   if ((tag & CONSTRUCTED) === 0) throw notDer()
   let at = 2
   while (buffer[at] !== 0 || buffer[at + 1] !== 0) at += readDer(buffer.subarray(at), level + 1).raw.length
@@ -52,7 +52,7 @@ function notDer(): RangeError {
 }
 
 /** The parts of a SEQUENCE, a SET or a value with a number. */
-export function partsOf({ tag, content }: DerValue): readonly DerValue[] {
+export function readChildren({ tag, content }: DerValue): readonly DerValue[] {
   if ((tag & CONSTRUCTED) === 0) throw notDer()
   const parts: DerValue[] = []
   for (let at = 0; at < content.length; at += (parts.at(-1) as DerValue).raw.length)
@@ -61,18 +61,18 @@ export function partsOf({ tag, content }: DerValue): readonly DerValue[] {
 }
 
 /** The bytes of an OCTET STRING. Older programs write it in several parts. */
-export function octetsOf(value: DerValue): Buffer {
-  return (value.tag & CONSTRUCTED) === 0 ? value.content : Buffer.concat(partsOf(value).map(octetsOf))
+export function readOctets(value: DerValue): Buffer {
+  return (value.tag & CONSTRUCTED) === 0 ? value.content : Buffer.concat(readChildren(value).map(readOctets))
 }
 
 /** The value of an INTEGER that is not negative. */
-export function numberOf({ tag, content }: DerValue): number {
+export function readInteger({ tag, content }: DerValue): number {
   if (tag !== TAG.integer || content.length > 6) throw new RangeError('it has a number that is too large')
   return content.readUIntBE(0, content.length)
 }
 
 /** An object identifier as text: `2.5.4.3`. */
-export function objectIdOf({ tag, content }: DerValue): string {
+export function readObjectId({ tag, content }: DerValue): string {
   if (tag !== TAG.objectId) throw notDer()
   const numbers: number[] = []
   let number = 0

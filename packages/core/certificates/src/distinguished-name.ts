@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
-import { subjectNameOf } from './certificate.ts'
-import { type DerValue, objectIdOf, partsOf, TAG } from './der.ts'
+import { readSubjectName } from './certificate.ts'
+import { type DerValue, readObjectId, readChildren, TAG } from './der.ts'
 
 /** The names that Java writes; for other attributes it writes their OID and the encoded value. */
 const KEYWORDS: Readonly<Record<string, string>> = {
@@ -19,9 +19,9 @@ const KEYWORDS: Readonly<Record<string, string>> = {
  * The subject of a certificate as Java writes it (RFC 2253), because Kafka's settings and ACLs identify clients by it:
  * `CN=node-1,OU=Messaging,O=Example`.
  */
-export function subjectOf({ raw, subject }: X509Certificate): string {
+export function formatSubject({ raw, subject }: X509Certificate): string {
   try {
-    return partsOf(subjectNameOf(raw)).toReversed().map(relativeName).join(',')
+    return readChildren(readSubjectName(raw)).toReversed().map(relativeName).join(',')
   } catch {
     // OpenSSL accepts more encodings. It writes each part of the name on a line of its own, with the same escapes.
     return subject.split('\n').toReversed().join(',')
@@ -29,20 +29,22 @@ export function subjectOf({ raw, subject }: X509Certificate): string {
 }
 
 function relativeName(set: DerValue): string {
-  return partsOf(set).map(attribute).join('+')
+  return readChildren(set).map(attribute).join('+')
 }
 
 function attribute(pair: DerValue): string {
-  const [type, value] = partsOf(pair) as [DerValue, DerValue]
-  const id = objectIdOf(type)
+  const [type, value] = readChildren(pair) as [DerValue, DerValue]
+  const id = readObjectId(type)
   const keyword = KEYWORDS[id]
-  return keyword === undefined ? `${id}=#${value.raw.toString('hex')}` : `${keyword}=${escaped(textOf(value))}`
+  return keyword === undefined
+    ? `${id}=#${value.raw.toString('hex')}`
+    : `${keyword}=${escapeValue(decodeString(value))}`
 }
 
-function textOf({ tag, content }: DerValue): string {
+function decodeString({ tag, content }: DerValue): string {
   return tag === TAG.bmpString ? Buffer.from(content).swap16().toString('utf16le') : content.toString('utf8')
 }
 
-function escaped(text: string): string {
+function escapeValue(text: string): string {
   return text.replace(/[,=+<>#;"\\]|^ +| +$/g, (found) => found.replaceAll(/./gs, String.raw`\$&`))
 }

@@ -1,11 +1,10 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
-import { signedCertificate } from './certificate.ts'
+import { signCertificate } from './certificate.ts'
 import { TAG } from './der.ts'
 
-export { subjectNameOf } from './certificate.ts'
-export { type DerValue, objectIdOf, partsOf, TAG } from './der.ts'
-export { subjectOf } from './distinguished-name.ts'
-export { type Pkcs12Content, readPkcs12 } from './pkcs12.ts'
+export { readSubjectName } from './certificate.ts'
+export { formatSubject } from './distinguished-name.ts'
+export { readPkcs12 } from './pkcs12.ts'
 
 /** A certificate with its private key, both as PEM text. The key has the format PKCS #8, which Java needs, too. */
 export interface KeyPair {
@@ -34,7 +33,7 @@ const CA_DAYS = 3_650
 const DAYS = 825
 const DAY_MS = 86_400_000
 /** Other machines may have a clock that is behind. */
-const EARLIER_MS = 3_600_000
+const BACKDATE_MS = 3_600_000
 const RSA_BITS = 2_048
 /** The first byte of a length that takes more than one byte, as that of a certificate does. */
 const LONG_LENGTH = 0x81
@@ -42,15 +41,15 @@ const NAME = /^[\w][\w .-]*$/
 
 /** Creates a CA with a new key. Throws `RangeError` for an invalid name. */
 export function createCa({ days = CA_DAYS, ...subject }: Omit<Subject, 'hosts'>): CertificateAuthority {
-  const pair = signed({ ...subject, days }, null)
-  return { ...pair, issue: (other) => signed(other, pair) }
+  const pair = issueKeyPair({ ...subject, days }, null)
+  return { ...pair, issue: (other) => issueKeyPair(other, pair) }
 }
 
 /** Loads a CA from its stored certificate and key. Throws if they cannot be read. */
 export function loadCa(pair: KeyPair): CertificateAuthority {
   if (!new X509Certificate(pair.certificate).checkPrivateKey(createPrivateKey(pair.key)))
     throw new RangeError('the certificate and the key do not match')
-  return { ...pair, issue: (subject) => signed(subject, pair) }
+  return { ...pair, issue: (subject) => issueKeyPair(subject, pair) }
 }
 
 /** The PEM text of a file that is one certificate in DER, as Windows exports it into `.cer` files; null for any other file. */
@@ -65,7 +64,7 @@ export function derCertificate(file: Uint8Array): string | null {
 }
 
 /** Without an issuer, creates a self-signed CA certificate. */
-function signed(subject: Subject, issuer: KeyPair | null): KeyPair {
+function issueKeyPair(subject: Subject, issuer: KeyPair | null): KeyPair {
   const { name, hosts = [], days = DAYS, from = new Date() } = subject
   if (!NAME.test(name)) throw new RangeError(`"${name}" is not a valid certificate name`)
   const { publicKey, privateKey: key } = generateKeyPairSync('rsa', {
@@ -76,7 +75,7 @@ function signed(subject: Subject, issuer: KeyPair | null): KeyPair {
   const content = {
     name,
     hosts,
-    from: new Date(from.getTime() - EARLIER_MS),
+    from: new Date(from.getTime() - BACKDATE_MS),
     until: new Date(from.getTime() + days * DAY_MS),
     publicKey: createPublicKey(publicKey),
   }
@@ -84,5 +83,5 @@ function signed(subject: Subject, issuer: KeyPair | null): KeyPair {
     key: createPrivateKey(issuer?.key ?? key),
     certificate: issuer === null ? null : new X509Certificate(issuer.certificate),
   }
-  return { certificate: signedCertificate(content, signer), key }
+  return { certificate: signCertificate(content, signer), key }
 }

@@ -1,5 +1,5 @@
 import { createDecipheriv, createHash, getHashes, pbkdf2Sync } from 'node:crypto'
-import { type DerValue, numberOf, objectIdOf, octetsOf, partsOf, TAG } from './der.ts'
+import { type DerValue, readInteger, readObjectId, readOctets, readChildren, TAG } from './der.ts'
 import { decryptRc2 } from './rc2.ts'
 
 /** An AlgorithmIdentifier. */
@@ -42,9 +42,12 @@ const HASHES: Readonly<Record<string, string>> = {
   '1.2.840.113549.2.11': 'sha512',
 }
 
-export function algorithmOf(value: DerValue): Algorithm {
-  const [id, parameters] = partsOf(value)
-  return { id: objectIdOf(id as DerValue), parameters: parameters ?? { tag: TAG.null, content: NOTHING, raw: NOTHING } }
+export function parseAlgorithm(value: DerValue): Algorithm {
+  const [id, parameters] = readChildren(value)
+  return {
+    id: readObjectId(id as DerValue),
+    parameters: parameters ?? { tag: TAG.null, content: NOTHING, raw: NOTHING },
+  }
 }
 
 const NOTHING = Buffer.alloc(0)
@@ -57,33 +60,33 @@ export function hashNamed(id: string): string {
 }
 
 /** Decrypts with a password. Throws `RangeError` if that is wrong or the encryption is unknown. */
-export function decrypted(algorithm: DerValue, encrypted: Buffer, password: string): Buffer {
-  const { id, parameters } = algorithmOf(algorithm)
-  if (id === PBES2) return decryptedWithPbes2(parameters, encrypted, password)
+export function decrypt(algorithm: DerValue, encrypted: Buffer, password: string): Buffer {
+  const { id, parameters } = parseAlgorithm(algorithm)
+  if (id === PBES2) return decryptPbes2(parameters, encrypted, password)
   const [cipher, length] = OLD[id] ?? []
   if (cipher === undefined || length === undefined) throw new RangeError(`the encryption ${id} is not supported`)
-  const [salt, rounds] = partsOf(parameters) as [DerValue, DerValue]
-  const from = { password, salt: octetsOf(salt), iterations: numberOf(rounds) }
+  const [salt, rounds] = readChildren(parameters) as [DerValue, DerValue]
+  const from = { password, salt: readOctets(salt), iterations: readInteger(rounds) }
   const key = pkcs12Key({ ...from, hash: 'sha1', purpose: 'key', length })
   const iv = pkcs12Key({ ...from, hash: 'sha1', purpose: 'iv', length: 8 })
   if (cipher === 'rc2') return decryptRc2(key, iv, encrypted)
   // With two keys the first one is used again.
-  return plainOf('des-ede3-cbc', { key: Buffer.concat([key, key]).subarray(0, 24), iv }, encrypted)
+  return runDecipher('des-ede3-cbc', { key: Buffer.concat([key, key]).subarray(0, 24), iv }, encrypted)
 }
 
-function decryptedWithPbes2(parameters: DerValue, encrypted: Buffer, password: string): Buffer {
-  const [derivation, scheme] = partsOf(parameters) as [DerValue, DerValue]
-  const { id, parameters: iv } = algorithmOf(scheme)
+function decryptPbes2(parameters: DerValue, encrypted: Buffer, password: string): Buffer {
+  const [derivation, scheme] = readChildren(parameters) as [DerValue, DerValue]
+  const { id, parameters: iv } = parseAlgorithm(scheme)
   const [name, length] = CIPHERS[id] ?? []
   if (name === undefined || length === undefined) throw new RangeError(`the cipher ${id} is not supported`)
   const key = pbkdf2(derivation, password, length)
   // OpenSSL has dropped DES, which is the same as DES-EDE3 with one key three times.
   const isDes = name === 'des-cbc'
   const used = isDes ? Buffer.concat([key, key, key]) : key
-  return plainOf(isDes ? 'des-ede3-cbc' : name, { key: used, iv: octetsOf(iv) }, encrypted)
+  return runDecipher(isDes ? 'des-ede3-cbc' : name, { key: used, iv: readOctets(iv) }, encrypted)
 }
 
-function plainOf(
+function runDecipher(
   cipher: string,
   { key, iv }: { readonly key: Buffer; readonly iv: Buffer },
   encrypted: Buffer,
@@ -98,13 +101,17 @@ function plainOf(
 
 /** Derives a key with PBKDF2. `length` is that of the cipher; the parameters can have it, too. */
 export function pbkdf2(derivation: DerValue, password: string, length: number | null): Buffer {
-  const [salt, rounds, ...others] = partsOf(algorithmOf(derivation).parameters) as [DerValue, DerValue, ...DerValue[]]
+  const [salt, rounds, ...others] = readChildren(parseAlgorithm(derivation).parameters) as [
+    DerValue,
+    DerValue,
+    ...DerValue[],
+  ]
   const own = others.find(({ tag }) => tag === TAG.integer)
   const hash = others.find(({ tag }) => tag === TAG.sequence)
-  const bytes = length ?? (own === undefined ? undefined : numberOf(own))
+  const bytes = length ?? (own === undefined ? undefined : readInteger(own))
   if (bytes === undefined) throw new RangeError('the length of a key is missing')
-  const digest = hash === undefined ? 'sha1' : hashNamed(algorithmOf(hash).id)
-  return pbkdf2Sync(password, octetsOf(salt), numberOf(rounds), bytes, digest)
+  const digest = hash === undefined ? 'sha1' : hashNamed(parseAlgorithm(hash).id)
+  return pbkdf2Sync(password, readOctets(salt), readInteger(rounds), bytes, digest)
 }
 
 const PURPOSES = { key: 1, iv: 2, mac: 3 } as const
@@ -124,21 +131,21 @@ interface Pkcs12Derivation {
 export function pkcs12Key({ password, salt, iterations, hash, purpose, length }: Pkcs12Derivation): Buffer {
   const block = hash === 'sha384' || hash === 'sha512' ? 128 : 64
   const text = password === null ? NOTHING : Buffer.from(`${password}\0`, 'utf16le').swap16()
-  const input = Buffer.concat([filled(salt, block), filled(text, block)])
+  const input = Buffer.concat([repeatToBlocks(salt, block), repeatToBlocks(text, block)])
   const start = Buffer.alloc(block, PURPOSES[purpose])
   const parts: Buffer[] = []
   for (let bytes = 0; bytes < (length ?? 1); bytes += (parts.at(-1) as Buffer).length) {
     let part = createHash(hash).update(start).update(input).digest()
     for (let round = 1; round < iterations; round++) part = createHash(hash).update(part).digest()
     parts.push(part)
-    for (let at = 0; at < input.length; at += block) addOne(input.subarray(at, at + block), filled(part, block))
+    for (let at = 0; at < input.length; at += block) addOne(input.subarray(at, at + block), repeatToBlocks(part, block))
   }
   const key = Buffer.concat(parts)
   return length === undefined ? key : key.subarray(0, length)
 }
 
 /** Repeats the bytes until they fill whole blocks. */
-function filled(bytes: Buffer, block: number): Buffer {
+function repeatToBlocks(bytes: Buffer, block: number): Buffer {
   return bytes.length === 0 ? bytes : Buffer.alloc(Math.ceil(bytes.length / block) * block, bytes)
 }
 

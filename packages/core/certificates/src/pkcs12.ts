@@ -1,6 +1,6 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
-import { type DerValue, numberOf, objectIdOf, octetsOf, partsOf, pem, readDer } from './der.ts'
-import { algorithmOf, decrypted, hashNamed, pbkdf2, pkcs12Key } from './password-encryption.ts'
+import { type DerValue, readInteger, readObjectId, readOctets, readChildren, pem, readDer } from './der.ts'
+import { parseAlgorithm, decrypt, hashNamed, pbkdf2, pkcs12Key } from './password-encryption.ts'
 
 /** What a PKCS12 file contains, as PEM. */
 export interface Pkcs12Content {
@@ -32,78 +32,80 @@ interface Bag {
  * to issue certificates for clients. Throws if the password is wrong.
  */
 export function readPkcs12(file: Uint8Array, password: string): Pkcs12Content {
-  const [, safe, mac] = partsOf(readDer(file))
-  const content = octetsOf(contentOf(safe, DATA))
+  const [, safe, mac] = readChildren(readDer(file))
+  const content = readOctets(readContentInfo(safe, DATA))
   if (mac !== undefined) checkMac(mac, content, password)
-  const bags = partsOf(readDer(content)).flatMap((part) => partsOf(readDer(safeContents(part, password))).map(bagOf))
+  const bags = readChildren(readDer(content)).flatMap((part) =>
+    readChildren(readDer(safeContents(part, password))).map(parseBag),
+  )
   const keyBag = bags.find(({ type }) => type === SHROUDED_KEY_BAG || type === KEY_BAG)
   const certificates = bags.filter(({ type, value }) => type === CERTIFICATE_BAG && isX509(value))
   // The certificate with the id of the key is that of the node. The others are its issuers.
   const isOwn = ({ keyId }: Bag): number => Number(keyId === keyBag?.keyId)
   return {
-    key: keyBag === undefined ? null : pem('PRIVATE KEY', keyOf(keyBag, password)),
-    certificates: certificates.toSorted((a, b) => isOwn(b) - isOwn(a)).map(({ value }) => certificateOf(value)),
+    key: keyBag === undefined ? null : pem('PRIVATE KEY', readKey(keyBag, password)),
+    certificates: certificates.toSorted((a, b) => isOwn(b) - isOwn(a)).map(({ value }) => readCertificate(value)),
   }
 }
 
 /** The content of a ContentInfo. */
-function contentOf(info: DerValue | undefined, type: string): DerValue {
-  const [id, content] = info === undefined ? [] : partsOf(info)
-  if (id === undefined || content === undefined || objectIdOf(id) !== type)
+function readContentInfo(info: DerValue | undefined, type: string): DerValue {
+  const [id, content] = info === undefined ? [] : readChildren(info)
+  if (id === undefined || content === undefined || readObjectId(id) !== type)
     throw new RangeError('it has a part that is protected in an unknown way')
-  return partsOf(content)[0] as DerValue
+  return readChildren(content)[0] as DerValue
 }
 
 function safeContents(part: DerValue, password: string): Buffer {
-  if (objectIdOf(partsOf(part)[0] as DerValue) !== ENCRYPTED_DATA) return octetsOf(contentOf(part, DATA))
-  const [, info] = partsOf(contentOf(part, ENCRYPTED_DATA))
-  const [, algorithm, encrypted] = partsOf(info as DerValue)
-  return decrypted(algorithm as DerValue, octetsOf(encrypted as DerValue), password)
+  if (readObjectId(readChildren(part)[0] as DerValue) !== ENCRYPTED_DATA) return readOctets(readContentInfo(part, DATA))
+  const [, info] = readChildren(readContentInfo(part, ENCRYPTED_DATA))
+  const [, algorithm, encrypted] = readChildren(info as DerValue)
+  return decrypt(algorithm as DerValue, readOctets(encrypted as DerValue), password)
 }
 
-function bagOf(bag: DerValue): Bag {
-  const [id, content, attributes] = partsOf(bag)
-  const named = attributes === undefined ? [] : partsOf(attributes).map(partsOf)
-  const keyId = named.find(([name]) => objectIdOf(name as DerValue) === LOCAL_KEY_ID)?.[1]
+function parseBag(bag: DerValue): Bag {
+  const [id, content, attributes] = readChildren(bag)
+  const named = attributes === undefined ? [] : readChildren(attributes).map(readChildren)
+  const keyId = named.find(([name]) => readObjectId(name as DerValue) === LOCAL_KEY_ID)?.[1]
   return {
-    type: objectIdOf(id as DerValue),
-    value: partsOf(content as DerValue)[0] as DerValue,
+    type: readObjectId(id as DerValue),
+    value: readChildren(content as DerValue)[0] as DerValue,
     keyId: keyId?.content.toString('hex'),
   }
 }
 
-function keyOf({ type, value }: Bag, password: string): Buffer {
+function readKey({ type, value }: Bag, password: string): Buffer {
   if (type === KEY_BAG) return value.raw
-  const [algorithm, encrypted] = partsOf(value)
-  return decrypted(algorithm as DerValue, octetsOf(encrypted as DerValue), password)
+  const [algorithm, encrypted] = readChildren(value)
+  return decrypt(algorithm as DerValue, readOctets(encrypted as DerValue), password)
 }
 
 function isX509(value: DerValue): boolean {
-  return objectIdOf(partsOf(value)[0] as DerValue) === X509
+  return readObjectId(readChildren(value)[0] as DerValue) === X509
 }
 
-function certificateOf(value: DerValue): string {
-  return pem('CERTIFICATE', octetsOf(partsOf(partsOf(value)[1] as DerValue)[0] as DerValue))
+function readCertificate(value: DerValue): string {
+  return pem('CERTIFICATE', readOctets(readChildren(readChildren(value)[1] as DerValue)[0] as DerValue))
 }
 
 /** Verifies the MAC of the file, which is keyed with the password. */
 function checkMac(mac: DerValue, content: Buffer, password: string): void {
-  const [info, salt, rounds] = partsOf(mac) as [DerValue, DerValue, DerValue | undefined]
-  const [algorithm, digest] = partsOf(info) as [DerValue, DerValue]
-  const { id, parameters } = algorithmOf(algorithm)
-  const right = octetsOf(digest)
-  const old = { salt: octetsOf(salt), iterations: rounds === undefined ? 1 : numberOf(rounds) }
+  const [info, salt, rounds] = readChildren(mac) as [DerValue, DerValue, DerValue | undefined]
+  const [algorithm, digest] = readChildren(info) as [DerValue, DerValue]
+  const { id, parameters } = parseAlgorithm(algorithm)
+  const right = readOctets(digest)
+  const old = { salt: readOctets(salt), iterations: rounds === undefined ? 1 : readInteger(rounds) }
   // An empty password can also mean none.
   const passwords = password === '' ? ['', null] : [password]
   const isValid = passwords.some((one) => {
     const expected =
-      id === PBMAC1 ? newMac(parameters, content, one ?? '') : oldMac(id, content, { ...old, password: one })
+      id === PBMAC1 ? pbmac1(parameters, content, one ?? '') : pkcs12Mac(id, content, { ...old, password: one })
     return expected.length === right.length && timingSafeEqual(expected, right)
   })
   if (!isValid) throw new RangeError('the password is wrong')
 }
 
-function oldMac(
+function pkcs12Mac(
   id: string,
   content: Buffer,
   from: { readonly password: string | null; readonly salt: Buffer; readonly iterations: number },
@@ -115,10 +117,10 @@ function oldMac(
 }
 
 /** RFC 9579. */
-function newMac(parameters: DerValue, content: Buffer, password: string): Buffer {
-  const [derivation, scheme] = partsOf(parameters) as [DerValue, DerValue]
+function pbmac1(parameters: DerValue, content: Buffer, password: string): Buffer {
+  const [derivation, scheme] = readChildren(parameters) as [DerValue, DerValue]
   const key = pbkdf2(derivation, password, null)
-  return createHmac(hashNamed(algorithmOf(scheme).id), key)
+  return createHmac(hashNamed(parseAlgorithm(scheme).id), key)
     .update(content)
     .digest()
 }

@@ -4,11 +4,11 @@
  */
 export function decryptRc2(key: Uint8Array, iv: Uint8Array, encrypted: Uint8Array): Buffer {
   if (encrypted.length === 0 || encrypted.length % 8 !== 0) throw new RangeError('it is incomplete')
-  const words = expandedKey(key)
+  const words = expandKey(key)
   const plain = Buffer.alloc(encrypted.length)
   for (let at = 0; at < encrypted.length; at += 8) {
     const before = at === 0 ? iv : encrypted.subarray(at - 8, at)
-    const block = decryptedBlock(words, encrypted.subarray(at, at + 8))
+    const block = decryptBlock(words, encrypted.subarray(at, at + 8))
     for (let i = 0; i < 8; i++) plain[at + i] = (block[i] as number) ^ (before[i] as number)
   }
   const padding = plain.at(-1) as number
@@ -18,7 +18,7 @@ export function decryptRc2(key: Uint8Array, iv: Uint8Array, encrypted: Uint8Arra
 }
 
 /** All bits of the key count. */
-function expandedKey(key: Uint8Array): Uint16Array {
+function expandKey(key: Uint8Array): Uint16Array {
   const bytes = new Uint8Array(128)
   bytes.set(key)
   for (let i = key.length; i < 128; i++)
@@ -31,15 +31,15 @@ function expandedKey(key: Uint8Array): Uint16Array {
 
 const SHIFTS = [1, 2, 3, 5]
 
-function decryptedBlock(key: Uint16Array, block: Uint8Array): Uint8Array {
+function decryptBlock(key: Uint16Array, block: Uint8Array): Uint8Array {
   const r = Uint16Array.from({ length: 4 }, (_, at) => (block[2 * at] as number) + 256 * (block[2 * at + 1] as number))
   const word = (at: number): number => r[at & 3] as number
   for (let round = 15; round >= 0; round--) {
     for (let i = 3; i >= 0; i--) {
       const shift = SHIFTS[i] as number
-      const turned = (word(i) >> shift) | (word(i) << (16 - shift))
+      const rotated = (word(i) >> shift) | (word(i) << (16 - shift))
       const mixed = (word(i - 1) & word(i - 2)) + (~word(i - 1) & word(i - 3))
-      r[i] = turned - (key[4 * round + i] as number) - mixed
+      r[i] = rotated - (key[4 * round + i] as number) - mixed
     }
     // The rounds of mixing are 5, 6 and 5, with one of mashing between them.
     if (round === 11 || round === 5) for (let i = 3; i >= 0; i--) r[i] = word(i) - (key[word(i - 1) & 63] as number)

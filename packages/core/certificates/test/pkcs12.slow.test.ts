@@ -1,18 +1,18 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it, test } from 'vitest'
-import { der, type DerValue, partsOf, readDer, TAG } from '../src/der.ts'
+import { der, type DerValue, readChildren, readDer, TAG } from '../src/der.ts'
 import { readPkcs12 } from '../src/index.ts'
 
-const FOLDER = new URL('stores/', import.meta.url)
-const STORES = readdirSync(FOLDER).filter((name) => name.endsWith('.p12'))
+const DIRECTORY = new URL('stores/', import.meta.url)
+const STORES = readdirSync(DIRECTORY).filter((name) => name.endsWith('.p12'))
 const OTHER_PASSWORDS: Readonly<Record<string, string>> = {
   'openssl-no-password.p12': '',
   'openssl-umlaut.p12': 'päss-wörd €',
   'openssl-1-umlaut.p12': 'päss-wörd €',
 }
 const passwordOf = (name: string): string => OTHER_PASSWORDS[name] ?? 'pass-word'
-const fileOf = (name: string): Buffer => readFileSync(new URL(name, FOLDER))
+const fileOf = (name: string): Buffer => readFileSync(new URL(name, DIRECTORY))
 
 describe('a PKCS12 file of keytool or openssl', () => {
   it.each(STORES)('is read: %s', (name) => {
@@ -49,7 +49,7 @@ function inParts(value: DerValue): Buffer {
     return Buffer.concat([Buffer.of(value.tag | 0x20, 0x80), ...parts, end])
   }
   if ((value.tag & 0x20) === 0) return value.raw
-  return Buffer.concat([Buffer.of(value.tag, 0x80), ...partsOf(value).map(inParts), end])
+  return Buffer.concat([Buffer.of(value.tag, 0x80), ...readChildren(value).map(inParts), end])
 }
 
 test.each(['java-8.p12', 'openssl-3.p12'])('%s is also read if it was written in parts of unknown length', (name) => {

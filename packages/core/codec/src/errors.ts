@@ -17,7 +17,7 @@ export class DecodeError extends MillraceError {
 
   /** Adds the outer part of the path while the error is passed on: `enter('topics')` after `enter(3)` gives `topics[3]`. */
   enter(step: string | number): void {
-    this.path = joined(step, this.path)
+    this.path = joinPath(step, this.path)
     this.message = `${this.path}: ${this.reason}`
   }
 }
@@ -40,7 +40,7 @@ export class EncodeError extends Error {
   }
 
   enter(step: string | number): void {
-    this.path = joined(step, this.path)
+    this.path = joinPath(step, this.path)
     this.message = `${this.path}: ${this.reason}`
   }
 }
@@ -49,12 +49,12 @@ export class EncodeError extends Error {
 export class AbsentFieldError extends EncodeError {}
 
 /** Adds a part of the path to an error of this package, and returns the error; returns other errors unchanged. */
-export function located(error: unknown, step: string | number): unknown {
+export function prependPath(error: unknown, step: string | number): unknown {
   if (error instanceof DecodeError || error instanceof EncodeError) error.enter(step)
   return error
 }
 
-function joined(step: string | number, rest: string): string {
+function joinPath(step: string | number, rest: string): string {
   const head = typeof step === 'number' ? `[${step}]` : step
   return rest === '' || rest.startsWith('[') ? head + rest : `${head}.${rest}`
 }

@@ -20,7 +20,7 @@ export function between<T>(min: number, max: number, type: Type<T>, fallback: No
     type,
     min,
     max,
-    fallback: frozen(fallback),
+    fallback: deepFreeze(fallback),
     tag: null,
     ignorable: false,
   })
@@ -37,9 +37,9 @@ export function ignorable<T>(field: Field<T>): Field<T> {
 }
 
 /** Frozen, because all decoded values share the fallbacks. */
-function frozen<T>(value: T): T {
+function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
-  for (const inner of Object.values(value)) frozen(inner)
+  for (const inner of Object.values(value)) deepFreeze(inner)
   return Object.freeze(value)
 }
 

@@ -86,7 +86,7 @@ interface KnownId {
   readonly bytes: Uint8Array
 }
 
-function slotOf(recent: (KnownId | undefined)[], hash: number): KnownId {
+function cacheSlot(recent: (KnownId | undefined)[], hash: number): KnownId {
   return (recent[hash & (RECENT_IDS - 1)] ??= { id: ZERO_UUID, bytes: new Uint8Array(16) })
 }
 
@@ -94,7 +94,7 @@ function readUuid(reader: Reader): Uuid {
   const { bytes, at } = reader
   reader.skip(16)
   if (hasId(bytes, at, ZERO_BYTES)) return ZERO_UUID
-  const last = slotOf(recentlyRead, ((bytes[at + 14] as number) << 8) | (bytes[at + 15] as number))
+  const last = cacheSlot(recentlyRead, ((bytes[at + 14] as number) << 8) | (bytes[at + 15] as number))
   if (hasId(bytes, at, last.bytes)) return last.id
   for (let i = 0; i < 16; i++) last.bytes[i] = bytes[at + i] as number
   last.id = uuidFromBytes(last.bytes)
@@ -108,7 +108,10 @@ function hasId(bytes: Uint8Array, at: number, id: Uint8Array): boolean {
 
 function writeUuid(writer: Writer, value: Uuid): void {
   if (value === ZERO_UUID) return writer.raw(ZERO_BYTES)
-  const last = slotOf(recentlyWritten, typeof value === 'string' ? value.charCodeAt(19) * 37 + value.charCodeAt(20) : 0)
+  const last = cacheSlot(
+    recentlyWritten,
+    typeof value === 'string' ? value.charCodeAt(19) * 37 + value.charCodeAt(20) : 0,
+  )
   if (value !== last.id) {
     if (typeof value !== 'string' || !isUuid(value)) throw new EncodeError(`${value} is not a valid id`)
     uuidToBytes(value, last.bytes)

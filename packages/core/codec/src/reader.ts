@@ -119,8 +119,8 @@ export class Reader {
       )
   }
 
-  /** Limits the reader to the next `length` bytes. Returns the previous end, which must be passed to {@link leave}. */
-  narrow(length: number): number {
+  /** Limits the reader to the next `length` bytes. Returns the previous end, which must be passed to {@link popLimit}. */
+  pushLimit(length: number): number {
     if (length > this.remaining) throw this.pastEnd(length)
     const outer = this.end
     this.end = this.at + length
@@ -128,7 +128,7 @@ export class Reader {
   }
 
   /** Removes the limit. All bytes within it must have been read. */
-  leave(outer: number): void {
+  popLimit(outer: number): void {
     this.expectEnd()
     this.end = outer
   }

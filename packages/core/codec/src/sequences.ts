@@ -1,5 +1,5 @@
 import { EncodedList } from './encoded-list.ts'
-import { DecodeError, EncodeError, located } from './errors.ts'
+import { DecodeError, EncodeError, prependPath } from './errors.ts'
 import type { Reader } from './reader.ts'
 import type { Binding, Codec, Type, TypeKind } from './type.ts'
 import type { Writer } from './writer.ts'
@@ -161,7 +161,7 @@ function readElements<T>(reader: Reader, length: number, codec: Codec<T>): reado
   try {
     for (; i < length; i++) elements.push(codec.read(reader))
   } catch (error) {
-    throw located(error, i)
+    throw prependPath(error, i)
   }
   return elements
 }
@@ -173,7 +173,7 @@ function writeElements<T>(writer: Writer, elements: readonly T[], codec: Codec<T
   try {
     for (; i < elements.length; i++) codec.write(writer, elements[i] as T)
   } catch (error) {
-    throw located(error, i)
+    throw prependPath(error, i)
   }
 }
 

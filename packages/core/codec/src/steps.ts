@@ -4,7 +4,7 @@ import { DecodeError } from './errors.ts'
 import type { Schema } from './message.ts'
 import type { Reader } from './reader.ts'
 import { readLength } from './sequences.ts'
-import { layoutOf } from './struct.ts'
+import { buildLayout } from './struct.ts'
 import type { Layout, Value } from './struct-code.ts'
 import type { Binding, Codec, FieldMap, Type } from './type.ts'
 
@@ -71,17 +71,17 @@ function planFor(schema: Schema<unknown>, version: number): Plan {
   let plans = PLANS.get(schema)
   if (plans === undefined) PLANS.set(schema, (plans = []))
   const flexible = schema.flexible !== null && version >= schema.flexible
-  return (plans[version] ??= planOf(schema.fields, { version, flexible, tagged: false }))
+  return (plans[version] ??= buildPlan(schema.fields, { version, flexible, tagged: false }))
 }
 
-function planOf(fields: FieldMap, binding: Binding): Plan {
-  const layout = layoutOf(fields, binding)
+function buildPlan(fields: FieldMap, binding: Binding): Plan {
+  const layout = buildLayout(fields, binding)
   const lists = new Map<string, List>()
   for (const { name } of layout.present) {
     const declared = fields[name] as FieldMap[string]
     const { element, nullableSince }: Type<unknown> = declared.kind === 'field' ? declared.type : declared
     if (element?.kind !== 'struct' || nullableSince !== null || element.nullableSince !== null) continue
-    const inner = planOf(element.fields as FieldMap, binding)
+    const inner = buildPlan(element.fields as FieldMap, binding)
     lists.set(name, { element: element.bind(binding), inner: inner.lists.size > 0 ? inner : null })
   }
   return { layout, lists }

@@ -1,6 +1,6 @@
 // The two ways to read and write the fields of a struct. They must give the same values, bytes and errors.
 import { LIMITS } from '@millrace/base'
-import { AbsentFieldError, EncodeError, located } from './errors.ts'
+import { AbsentFieldError, EncodeError, prependPath } from './errors.ts'
 import { sameValue } from './fields.ts'
 import type { Reader } from './reader.ts'
 import { isSet, type TaggedField, type TagSection } from './tags.ts'
@@ -39,10 +39,10 @@ interface StructCode {
 
 /** Begins with loops, and replaces them by generated functions once the struct is used often. */
 export function layoutCodec(layout: Layout, minBytes: number): Codec<Value> {
-  const loops = interpreted(layout)
+  const loops = interpret(layout)
   let uses = 0
   const code = (): StructCode =>
-    ++uses <= LIMITS.interpretedStructUses ? loops : Object.assign(codec, compiled(layout) ?? loops)
+    ++uses <= LIMITS.interpretedStructUses ? loops : Object.assign(codec, compile(layout) ?? loops)
   const codec: Codec<Value> = {
     minBytes,
     read: (reader) => code().read(reader),
@@ -52,7 +52,7 @@ export function layoutCodec(layout: Layout, minBytes: number): Codec<Value> {
 }
 
 /** Loops over the fields. All structs share this code, so V8 has to look up every property. */
-function interpreted({ blank, present, absent, section }: Layout): StructCode {
+function interpret({ blank, present, absent, section }: Layout): StructCode {
   return {
     read(reader) {
       const value = { ...blank }
@@ -60,7 +60,7 @@ function interpreted({ blank, present, absent, section }: Layout): StructCode {
         try {
           value[name] = codec.read(reader)
         } catch (error) {
-          throw located(error, name)
+          throw prependPath(error, name)
         }
       section?.read(reader, value)
       return value
@@ -72,7 +72,7 @@ function interpreted({ blank, present, absent, section }: Layout): StructCode {
         try {
           codec.write(writer, value[name])
         } catch (error) {
-          throw located(error, name)
+          throw prependPath(error, name)
         }
       section?.write(writer, value)
     },
@@ -83,8 +83,8 @@ function interpreted({ blank, present, absent, section }: Layout): StructCode {
  * Generates functions that name each field, so that V8 optimizes them for the one shape of this struct. Their source has nothing but the
  * quoted names of the declaration. Returns null where code generation from strings is forbidden.
  */
-function compiled(layout: Layout): StructCode | null {
-  const scope = { ...layout, located, isSet, checkStruct, checkAbsent }
+function compile(layout: Layout): StructCode | null {
+  const scope = { ...layout, located: prependPath, isSet, checkStruct, checkAbsent }
   const source = `'use strict'
     const [${layout.present.map((_, at) => `codec${at}`).join()}] = present.map(({ codec }) => codec)
     return { read(reader) { ${readSource(layout)} }, write(writer, value) { ${writeSource(layout)} } }`
@@ -102,7 +102,7 @@ function compiled(layout: Layout): StructCode | null {
 function readSource({ blank, present, section }: Layout): string {
   const properties = Object.keys(blank).map((name) => {
     const at = present.findIndex((field) => field.name === name)
-    return `${quoted(name)}: ${at < 0 ? `blank[${quoted(name)}]` : `field${at}`}`
+    return `${quote(name)}: ${at < 0 ? `blank[${quote(name)}]` : `field${at}`}`
   })
   return `${present.map((_, at) => `let field${at};`).join('')}
     ${forEachField(present, (at) => `field${at} = codec${at}.read(reader)`)}
@@ -112,20 +112,20 @@ function readSource({ blank, present, section }: Layout): string {
 }
 
 function writeSource({ present, absent, tags, section }: Layout): string {
-  const hasTags = tags.map(({ name }, at) => `isSet(tags[${at}], value[${quoted(name)}])`).join(' || ') || 'false'
+  const hasTags = tags.map(({ name }, at) => `isSet(tags[${at}], value[${quote(name)}])`).join(' || ') || 'false'
   return `checkStruct(value)
-    ${absent.map(({ name }, at) => `checkAbsent(absent[${at}], value[${quoted(name)}]);`).join('')}
+    ${absent.map(({ name }, at) => `checkAbsent(absent[${at}], value[${quote(name)}]);`).join('')}
     ${forEachField(present, (at, name) => `codec${at}.write(writer, value[${name}])`)}
     ${section === null ? '' : `if (${hasTags}) section.write(writer, value); else writer.uint8(0)`}`
 }
 
 /** One statement for each field. An error gets the name of its field. */
 function forEachField(fields: readonly BoundField[], statement: (at: number, quotedName: string) => string): string {
-  const steps = fields.map(({ name }, at) => `at = ${at}; ${statement(at, quoted(name))};`)
+  const steps = fields.map(({ name }, at) => `at = ${at}; ${statement(at, quote(name))};`)
   return `let at; try { ${steps.join('')} } catch (error) { throw located(error, present[at].name) }`
 }
 
-function quoted(name: string): string {
+function quote(name: string): string {
   return JSON.stringify(name)
 }
 
@@ -136,5 +136,5 @@ function checkStruct(value: unknown): void {
 function checkAbsent({ name, fallback }: AbsentField, value: unknown): void {
   if (sameValue(value, fallback)) return
   const reason = 'the field does not exist in this version, but has a value other than its fallback'
-  throw located(new AbsentFieldError(reason), name)
+  throw prependPath(new AbsentFieldError(reason), name)
 }

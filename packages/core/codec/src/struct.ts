@@ -37,13 +37,13 @@ export function nullableStruct<const F extends FieldMap>(fields: F): Type<Struct
 }
 
 export function structCodec(fields: FieldMap, binding: Binding): Codec<Value> {
-  const layout = layoutOf(fields, binding)
+  const layout = buildLayout(fields, binding)
   const minBytes = layout.present.reduce((sum, { codec }) => sum + codec.minBytes, binding.flexible ? 1 : 0)
   return layoutCodec(layout, minBytes)
 }
 
 /** Flexible versions always have a tag section, even if the struct has no tagged fields. */
-export function layoutOf(fields: FieldMap, binding: Binding): Layout {
+export function buildLayout(fields: FieldMap, binding: Binding): Layout {
   const inner = { version: binding.version, flexible: binding.flexible, tagged: false }
   const present: BoundField[] = []
   const absent: AbsentField[] = []

@@ -1,4 +1,4 @@
-import { DecodeError, located } from './errors.ts'
+import { DecodeError, prependPath } from './errors.ts'
 import { sameValue } from './fields.ts'
 import type { Reader } from './reader.ts'
 import type { Codec } from './type.ts'
@@ -61,7 +61,7 @@ function writeTag(writer: Writer, field: TaggedField, value: unknown): void {
   try {
     field.codec.write(writer, value)
   } catch (error) {
-    throw located(error, field.name)
+    throw prependPath(error, field.name)
   }
   writer.endSized(mark)
 }
@@ -85,10 +85,10 @@ function readTags(reader: Reader, known: readonly TaggedField[], into: Record<st
 
 function readTag(reader: Reader, field: TaggedField, size: number, into: Record<string, unknown>): void {
   try {
-    const outer = reader.narrow(size)
+    const outer = reader.pushLimit(size)
     into[field.name] = field.codec.read(reader)
-    reader.leave(outer)
+    reader.popLimit(outer)
   } catch (error) {
-    throw located(error, field.name)
+    throw prependPath(error, field.name)
   }
 }

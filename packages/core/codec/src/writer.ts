@@ -1,4 +1,4 @@
-import { gathered, LONG_MAX, LONG_MIN } from '@millrace/base'
+import { concatBytes, LONG_MAX, LONG_MIN } from '@millrace/base'
 import { EncodeError } from './errors.ts'
 import { encodeUtf8, isAsciiText } from './utf8.ts'
 
@@ -13,10 +13,10 @@ interface Memory {
   readonly view: DataView
 }
 
-let slab = memoryOf(SLAB_BYTES)
+let slab = allocate(SLAB_BYTES)
 let taken = 0
 
-function memoryOf(size: number): Memory {
+function allocate(size: number): Memory {
   const bytes = new Uint8Array(size)
   return { bytes, view: new DataView(bytes.buffer) }
 }
@@ -40,7 +40,7 @@ export class Writer {
 
   constructor() {
     if (taken + FIRST_BYTES > SLAB_BYTES) {
-      slab = memoryOf(SLAB_BYTES)
+      slab = allocate(SLAB_BYTES)
       taken = 0
     }
     this.buffer = slab.bytes
@@ -54,43 +54,43 @@ export class Writer {
     return this.doneBytes + this.at - this.from
   }
 
-  /** Makes room for about this many bytes with one allocation. Each one can cost a step of the garbage collector. */
-  expect(length: number): void {
+  /** Reserves capacity for about this many bytes with one allocation. Each one can cost a step of the garbage collector. */
+  ensureCapacity(length: number): void {
     this.at = this.reserve(length)
   }
 
   int8(value: number): void {
-    if ((value << 24) >> 24 !== value) throw outside(value, 'int8')
+    if ((value << 24) >> 24 !== value) throw outOfRange(value, 'int8')
     const at = this.reserve(1)
     this.view.setInt8(at, value)
   }
 
   uint8(value: number): void {
-    if ((value & 0xff) !== value) throw outside(value, 'uint8')
+    if ((value & 0xff) !== value) throw outOfRange(value, 'uint8')
     const at = this.reserve(1)
     this.view.setUint8(at, value)
   }
 
   int16(value: number): void {
-    if ((value << 16) >> 16 !== value) throw outside(value, 'int16')
+    if ((value << 16) >> 16 !== value) throw outOfRange(value, 'int16')
     const at = this.reserve(2)
     this.view.setInt16(at, value)
   }
 
   uint16(value: number): void {
-    if ((value & 0xffff) !== value) throw outside(value, 'uint16')
+    if ((value & 0xffff) !== value) throw outOfRange(value, 'uint16')
     const at = this.reserve(2)
     this.view.setUint16(at, value)
   }
 
   int32(value: number): void {
-    if ((value | 0) !== value) throw outside(value, 'int32')
+    if ((value | 0) !== value) throw outOfRange(value, 'int32')
     const at = this.reserve(4)
     this.view.setInt32(at, value)
   }
 
   uint32(value: number): void {
-    if (value >>> 0 !== value) throw outside(value, 'uint32')
+    if (value >>> 0 !== value) throw outOfRange(value, 'uint32')
     const at = this.reserve(4)
     this.view.setUint32(at, value)
   }
@@ -108,13 +108,13 @@ export class Writer {
   }
 
   float64(value: number): void {
-    if (typeof value !== 'number') throw outside(value, 'float64')
+    if (typeof value !== 'number') throw outOfRange(value, 'float64')
     const at = this.reserve(8)
     this.view.setFloat64(at, value)
   }
 
   uvarint(value: number): void {
-    if (value >>> 0 !== value) throw outside(value, 'unsigned varint')
+    if (value >>> 0 !== value) throw outOfRange(value, 'unsigned varint')
     const at = this.reserve(5)
     this.at = at + putUvarint(this.buffer, at, value)
   }
@@ -180,7 +180,7 @@ export class Writer {
 
   /** Returns everything as a single array. The writer must not be used afterwards. */
   bytes(): Uint8Array {
-    return gathered(this.parts())
+    return concatBytes(this.parts())
   }
 
   private textLength(length: number, compact: boolean): void {
@@ -190,7 +190,7 @@ export class Writer {
   }
 
   private int64Sentinel(value: number): void {
-    if (value !== LONG_MAX && value !== LONG_MIN) throw outside(value, 'exact int64')
+    if (value !== LONG_MAX && value !== LONG_MIN) throw outOfRange(value, 'exact int64')
     const at = this.reserve(8)
     this.view.setInt32(at, value === LONG_MAX ? 0x7fff_ffff : -0x8000_0000)
     this.view.setUint32(at + 4, value === LONG_MAX ? 0xffff_ffff : 0)
@@ -216,7 +216,7 @@ export class Writer {
   /** Moves the unfinished part to a larger buffer; finished parts keep the old one. */
   private grow(length: number): number {
     const held = this.at - this.from
-    const larger = memoryOf(Math.max(FIRST_BYTES, (this.end - this.from) * 2, held + length))
+    const larger = allocate(Math.max(FIRST_BYTES, (this.end - this.from) * 2, held + length))
     larger.bytes.set(this.buffer.subarray(this.from, this.at))
     this.buffer = larger.bytes
     this.view = larger.view
@@ -244,7 +244,7 @@ function uvarintLength(value: number): number {
   return length
 }
 
-function outside(value: unknown, what: string): EncodeError {
+function outOfRange(value: unknown, what: string): EncodeError {
   return new EncodeError(`${describe(value)} is not a valid ${what}`)
 }
 

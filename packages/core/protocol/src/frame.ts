@@ -63,7 +63,7 @@ export function encodeResponse<R>(
   writer.int32(0)
   writeResponseHeader(writer, api, version, correlationId)
   encodeTo(api.response, version, value, writer)
-  return framed(writer)
+  return finishFrame(writer)
 }
 
 /** Encodes a request as parts, like {@link encodeResponse}. */
@@ -78,7 +78,7 @@ export function encodeRequest<Q>(
   writer.int32(0)
   writeRequestHeader(writer, api, { version, correlationId, clientId })
   encodeTo(api.request, version, value, writer)
-  return framed(writer)
+  return finishFrame(writer)
 }
 
 /** The correlation id at the start of a response frame, which identifies the request. Throws `DecodeError` if the frame is too short. */
@@ -138,7 +138,7 @@ function responseVersion(api: Api, version: number, frame: Uint8Array): number {
 }
 
 /** The parts of a writer that began with four bytes for the length of the frame, which are filled in. */
-export function framed(writer: Writer): Uint8Array[] {
+export function finishFrame(writer: Writer): Uint8Array[] {
   const length = writer.size - 4
   if (length > 0x7fff_ffff) throw new EncodeError(`a frame of ${length} bytes is longer than the protocol allows`)
   const parts = writer.parts()

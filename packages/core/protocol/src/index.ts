@@ -6,7 +6,7 @@ export {
   encodeRequest,
   encodeResponse,
   encodeUnsupportedApiVersions,
-  framed,
+  finishFrame,
   MAX_REQUEST_ELEMENTS,
   responseCorrelationId,
 } from './frame.ts'
@@ -194,5 +194,5 @@ export {
   RestoreMetadataResponse,
 } from './messages/restore.ts'
 export { BackUpClusterApi, BackUpClusterRequest, BackUpClusterResponse } from './messages/backup.ts'
-export { NO_LEADER, OPERATIONS_NOT_ASKED } from './messages/shared.ts'
+export { NO_LEADER, AUTHORIZED_OPERATIONS_OMITTED } from './messages/shared.ts'
 export { apiByKey, APIS } from './registry.ts'

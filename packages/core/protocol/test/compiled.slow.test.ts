@@ -41,9 +41,9 @@ function compare(schema: Schema<unknown>, version: number): void {
     expect(outcome(0, () => run(schema))).toBe(outcome(Infinity, () => run(twin)))
   const choices = fc.noBias(fc.array(fc.nat(), { minLength: 2, maxLength: 7 }))
   const property = fc.property(anyValue(schema, version), choices, (value, picks) => {
-    const [place = 0, byte = 0] = picks
+    const [position = 0, byte = 0] = picks
     const bytes = encodeToBytes(schema, version, value)
-    const at = place % Math.max(1, bytes.length)
+    const at = position % Math.max(1, bytes.length)
     const damaged = bytes.map((old, index) => (index === at ? byte : old))
     for (const one of [value, spoiled(value, picks)]) same((codec) => encodeToBytes(codec, version, one))
     for (const one of [bytes, bytes.subarray(0, at), damaged]) same((codec) => decode(codec, version, one))

@@ -9,8 +9,8 @@ import { describe, expect, test } from 'vitest'
 import { APIS } from '../src/index.ts'
 
 const cache = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests')
-const folder = join(cache, 'kafka', 'common', 'message')
-const hasSchemas = existsSync(folder)
+const directory = join(cache, 'kafka', 'common', 'message')
+const hasSchemas = existsSync(directory)
 const why = hasSchemas ? '' : ' (skipped without them: run `npm run setup -- kafka`)'
 
 interface KafkaField {
@@ -56,7 +56,7 @@ const OWN_FIELDS = new Set(['DescribeLogDirsResponse.results.topics.partitions.r
 type Line = string
 
 function kafkaSchema(name: string): KafkaMessage {
-  const text = readFileSync(join(folder, `${name}.json`), 'utf8')
+  const text = readFileSync(join(directory, `${name}.json`), 'utf8')
   return JSON.parse(text.replaceAll(/^\s*\/\/.*$/gm, '')) as KafkaMessage
 }
 

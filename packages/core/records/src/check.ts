@@ -6,7 +6,7 @@ import * as header from './header.ts'
 import { RecordReader } from './record-reader.ts'
 
 /** The limits of the topic and the request. Milliseconds and bytes; `LONG_MAX` or `Infinity` for no limit. */
-export interface ProduceRules {
+export interface ProduceLimits {
   readonly maxMessageBytes: number
   /** For each record of a compressed batch; undefined for no limit. */
   readonly maxDecompressedMessageBytes?: number | undefined
@@ -46,17 +46,17 @@ const NO_TIMESTAMP = -1
  * producer fields and timestamp type must be valid. `records` are the bytes of one partition in a produce request. If the result is NONE,
  * the batch is `records.subarray(0, batchBytes(records, 0))`, and the caller must drop the bytes after it. Never throws.
  */
-export function checkProducedBatch(records: Uint8Array | null, rules: ProduceRules): BatchVerdict {
+export function checkProducedBatch(records: Uint8Array | null, limits: ProduceLimits): BatchVerdict {
   return (
-    checkShape(records ?? new Uint8Array(0), rules) ??
-    checkHeader(records as Uint8Array, rules) ??
+    checkShape(records ?? new Uint8Array(0), limits) ??
+    checkHeader(records as Uint8Array, limits) ??
     checkProducer(records as Uint8Array) ??
-    checkTimestampType(records as Uint8Array, rules) ??
+    checkTimestampType(records as Uint8Array, limits) ??
     ACCEPTED
   )
 }
 
-function checkShape(records: Uint8Array, rules: ProduceRules): BatchVerdict | null {
+function checkShape(records: Uint8Array, limits: ProduceLimits): BatchVerdict | null {
   if (records.length < 17) return invalid('the request has no record batch for this partition')
   const magic = header.magic(records, 0)
   if (magic === 0 || magic === 1) return invalid(`message format ${magic} is not supported; use format 2`)
@@ -64,15 +64,15 @@ function checkShape(records: Uint8Array, rules: ProduceRules): BatchVerdict | nu
   const size = header.batchBytes(records, 0)
   if (size < header.BATCH_HEADER_BYTES)
     return invalid(`the batch has a length of ${size} bytes, less than a batch header`)
-  if (size > rules.maxMessageBytes)
+  if (size > limits.maxMessageBytes)
     return refuse(
       ErrorCode.MESSAGE_TOO_LARGE,
-      `the batch has ${size} bytes, max.message.bytes of the topic is ${rules.maxMessageBytes}`,
+      `the batch has ${size} bytes, max.message.bytes of the topic is ${limits.maxMessageBytes}`,
     )
-  if (size > rules.segmentBytes)
+  if (size > limits.segmentBytes)
     return refuse(
       ErrorCode.RECORD_LIST_TOO_LARGE,
-      `the batch has ${size} bytes, segment.bytes of the topic is ${rules.segmentBytes}`,
+      `the batch has ${size} bytes, segment.bytes of the topic is ${limits.segmentBytes}`,
     )
   if (size > records.length)
     return invalid(`the batch has a length of ${size} bytes, but only ${records.length} were sent`)
@@ -83,7 +83,7 @@ function checkShape(records: Uint8Array, rules: ProduceRules): BatchVerdict | nu
     : refuse(ErrorCode.CORRUPT_MESSAGE, "the batch's CRC does not match its bytes")
 }
 
-function checkHeader(records: Uint8Array, rules: ProduceRules): BatchVerdict | null {
+function checkHeader(records: Uint8Array, limits: ProduceLimits): BatchVerdict | null {
   if (header.baseOffset(records, 0) !== 0)
     return invalid(`the batch has base offset ${header.baseOffset(records, 0)}; a producer must send 0`)
   const count = header.recordCount(records, 0)
@@ -95,7 +95,7 @@ function checkHeader(records: Uint8Array, rules: ProduceRules): BatchVerdict | n
   if (header.isControl(records, 0)) return invalid('a producer must not send control batches')
   const codec: Codec | null = header.codec(records, 0)
   if (codec === null) return invalid('the batch has an unknown compression type')
-  if (codec === 'zstd' && !rules.zstdAllowed)
+  if (codec === 'zstd' && !limits.zstdAllowed)
     return refuse(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, 'zstd needs version 7 or later of the produce request')
   return null
 }
@@ -113,9 +113,9 @@ function checkProducer(records: Uint8Array): BatchVerdict | null {
  * Checks only the timestamp type, because the broker replaces `maxTimestamp` by the largest timestamp of the records, or by the time of the
  * append. A topic with CreateTime accepts a batch with type LogAppendTime if it has a timestamp, as Kafka does.
  */
-function checkTimestampType(records: Uint8Array, rules: ProduceRules): BatchVerdict | null {
+function checkTimestampType(records: Uint8Array, limits: ProduceLimits): BatchVerdict | null {
   if (!header.isLogAppendTime(records, 0)) return null
-  if (rules.timestampType === 'LogAppendTime')
+  if (limits.timestampType === 'LogAppendTime')
     return refuse(ErrorCode.INVALID_TIMESTAMP, 'a producer must not set the timestamp type to LogAppendTime')
   return header.maxTimestamp(records, 0) === NO_TIMESTAMP
     ? refuse(ErrorCode.INVALID_TIMESTAMP, 'the batch has timestamp type LogAppendTime and no timestamp')
@@ -126,12 +126,12 @@ function isTimestamp(value: number): boolean {
   return value >= NO_TIMESTAMP && Number.isSafeInteger(value)
 }
 
-function timestampProblem(timestamp: number, rules: ProduceRules, nowMs: number): string | null {
+function timestampProblem(timestamp: number, limits: ProduceLimits, nowMs: number): string | null {
   if (timestamp === NO_TIMESTAMP) return null
-  if (timestamp < nowMs - rules.timestampBeforeMaxMs)
-    return `timestamp ${timestamp} is more than message.timestamp.before.max.ms=${rules.timestampBeforeMaxMs} before ${nowMs}`
-  if (timestamp > nowMs + rules.timestampAfterMaxMs)
-    return `timestamp ${timestamp} is more than message.timestamp.after.max.ms=${rules.timestampAfterMaxMs} after ${nowMs}`
+  if (timestamp < nowMs - limits.timestampBeforeMaxMs)
+    return `timestamp ${timestamp} is more than message.timestamp.before.max.ms=${limits.timestampBeforeMaxMs} before ${nowMs}`
+  if (timestamp > nowMs + limits.timestampAfterMaxMs)
+    return `timestamp ${timestamp} is more than message.timestamp.after.max.ms=${limits.timestampAfterMaxMs} after ${nowMs}`
   return null
 }
 
@@ -142,20 +142,20 @@ function timestampProblem(timestamp: number, rules: ProduceRules, nowMs: number)
 export function checkProducedRecords(
   batch: Uint8Array,
   section: Uint8Array,
-  rules: ProduceRules,
+  limits: ProduceLimits,
   nowMs: number,
 ): RecordsVerdict {
   try {
-    return walkRecords(batch, section, rules, nowMs)
+    return walkRecords(batch, section, limits, nowMs)
   } catch (error) {
     if (error instanceof InvalidBatch) return { error: error.code, message: error.message }
     throw error
   }
 }
 
-function walkRecords(batch: Uint8Array, section: Uint8Array, rules: ProduceRules, nowMs: number): RecordsVerdict {
+function walkRecords(batch: Uint8Array, section: Uint8Array, limits: ProduceLimits, nowMs: number): RecordsVerdict {
   const reader = new RecordReader(batch, 0, section)
-  const maxBytes = header.codec(batch, 0) === 'none' ? Infinity : (rules.maxDecompressedMessageBytes ?? Infinity)
+  const maxBytes = header.codec(batch, 0) === 'none' ? Infinity : (limits.maxDecompressedMessageBytes ?? Infinity)
   const problems = new RecordProblems()
   let maxTimestamp = NO_TIMESTAMP
   for (let index = 0; reader.next(); index++) {
@@ -167,10 +167,10 @@ function walkRecords(batch: Uint8Array, section: Uint8Array, rules: ProduceRules
         index,
         `the record has ${reader.bodyBytes} bytes, max.decompressed.message.bytes of the topic is ${maxBytes}`,
       )
-    if (rules.compacted && !reader.hasKey)
+    if (limits.compacted && !reader.hasKey)
       problems.add(ErrorCode.INVALID_RECORD, index, 'the topic is compacted, and the record has no key')
     const problem = isTimestamp(reader.timestamp)
-      ? rules.timestampType === 'CreateTime' && timestampProblem(reader.timestamp, rules, nowMs)
+      ? limits.timestampType === 'CreateTime' && timestampProblem(reader.timestamp, limits, nowMs)
       : `timestamp ${reader.timestamp} is not valid`
     if (typeof problem === 'string') problems.add(ErrorCode.INVALID_TIMESTAMP, index, problem)
     maxTimestamp = Math.max(maxTimestamp, reader.timestamp)

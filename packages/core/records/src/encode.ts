@@ -85,7 +85,7 @@ function isPair(value: string, at: number, unit: number): boolean {
 }
 
 /** Encodes an uncompressed records section. */
-export function encodeRecords(records: readonly NewRecord[], baseTimestamp?: number): EncodedRecords {
+function encodeRecords(records: readonly NewRecord[], baseTimestamp?: number): EncodedRecords {
   const base = baseTimestamp ?? records[0]?.timestamp ?? -1
   let maxTimestamp = -1
   let lastOffsetDelta = -1

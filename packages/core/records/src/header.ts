@@ -125,7 +125,7 @@ export function setLeaderEpoch(bytes: Uint8Array, at: number, epoch: number): vo
   writeInt32(bytes, at + 12, epoch)
 }
 /** Gives the batch log-append time: sets the bit, `maxTimestamp` and the CRC. */
-export function stampLogAppendTime(bytes: Uint8Array, at: number, nowMs: number): void {
+export function setLogAppendTime(bytes: Uint8Array, at: number, nowMs: number): void {
   writeInt16(bytes, at + 21, attributes(bytes, at) | LOG_APPEND_BIT)
   setMaxTimestamp(bytes, at, nowMs)
 }

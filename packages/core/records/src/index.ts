@@ -1,13 +1,13 @@
 export { MALFORMED, recordsSection, splitBatches, wholeBatchBytes } from './batches.ts'
 export { checkProducedBatch, checkProducedRecords } from './check.ts'
-export type { BatchVerdict, ProduceRules, RecordError, RecordsVerdict } from './check.ts'
+export type { BatchVerdict, ProduceLimits, RecordError } from './check.ts'
 export { compress, compressAsync } from './compression/compress.ts'
 export { inflate, inflateAsync } from './compression/inflate.ts'
+export { inflateBorrowed } from './compression/inflate-borrowed.ts'
 export { coordinatorEpoch, encodeMarker, readControl } from './control.ts'
-export type { ControlType, Marker } from './control.ts'
 export { continueCrc32c, crc32c } from './crc.ts'
-export { assembleBatch, encodeBatch, encodeRecords, recordBytes } from './encode.ts'
-export type { BatchOptions, EncodedRecords, NewRecord, NewRecordHeader } from './encode.ts'
+export { assembleBatch, encodeBatch, recordBytes } from './encode.ts'
+export type { BatchOptions, NewRecord } from './encode.ts'
 export { InvalidBatch } from './errors.ts'
 export { encodeGap, isGap, restOfGap } from './gap.ts'
 export type { Gap } from './gap.ts'
@@ -32,7 +32,6 @@ export {
   lastOffsetDelta,
   lastSequence,
   leaderEpoch,
-  LOG_OVERHEAD,
   magic,
   maxTimestamp,
   nextOffset,
@@ -44,15 +43,14 @@ export {
   setLeaderEpoch,
   setMaxTimestamp,
   setProducer,
-  stampLogAppendTime,
+  setLogAppendTime,
   storedCrc,
   writeBatchHeader,
 } from './header.ts'
-export type { BatchHeader, ProducerFields } from './header.ts'
 export { readInt16, readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from './integers.ts'
 export { repairCompacted } from './repair.ts'
-export { optionsOf, RecordFilter } from './record-filter.ts'
+export { readBatchOptions, RecordFilter } from './record-filter.ts'
 export { readRecords, RecordReader } from './record-reader.ts'
-export type { BatchRecord, RecordHeader } from './record-reader.ts'
-export { findRecord, hasUnknownMaximum, newestOf } from './time-search.ts'
-export type { TimestampHit, Wanted } from './time-search.ts'
+export type { BatchRecord } from './record-reader.ts'
+export { findRecord, hasUnknownMaximum, batchMaxTimestamp } from './time-search.ts'
+export type { TimestampHit, RecordPredicate } from './time-search.ts'

@@ -49,7 +49,7 @@ export class RecordFilter {
   }
 
   /** Encodes the remaining records, uncompressed. `base` sets another base timestamp. */
-  encode(base = this.presentBase): EncodedRecords {
+  encode(base = this.currentBase): EncodedRecords {
     const { batch } = this
     const rebased = base !== baseTimestamp(batch, 0) && !isLogAppendTime(batch, 0)
     const records = rebased
@@ -71,7 +71,7 @@ export class RecordFilter {
   }
 
   /** If no remaining record has a timestamp, the batch has none either: a search by time would take it for that of its first record. */
-  private get presentBase(): number {
+  private get currentBase(): number {
     const { batch } = this
     const isOther = isLogAppendTime(batch, 0) || hasDeleteHorizon(batch, 0)
     return this.maxTimestamp < 0 && !isOther ? -1 : baseTimestamp(batch, 0)
@@ -79,7 +79,7 @@ export class RecordFilter {
 }
 
 /** The header fields of a stored batch that do not change when records are removed, as options for `assembleBatch`. */
-export function optionsOf(batch: Uint8Array): BatchOptions {
+export function readBatchOptions(batch: Uint8Array): BatchOptions {
   return {
     baseOffset: baseOffset(batch, 0),
     leaderEpoch: leaderEpoch(batch, 0),

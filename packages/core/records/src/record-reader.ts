@@ -92,9 +92,9 @@ export class RecordReader {
     this.baseOffset = baseOffset(bytes, at)
     this.baseTimestamp = baseTimestamp(bytes, at)
     this.appendTime = isLogAppendTime(bytes, at) ? maxTimestamp(bytes, at) : null
-    const room = this.reader.end - this.reader.at
-    if (this.left < 0 || this.left * MIN_RECORD_BYTES > room)
-      throw invalid(`the batch header has a record count of ${this.left}, but only ${room} bytes follow`)
+    const capacity = this.reader.end - this.reader.at
+    if (this.left < 0 || this.left * MIN_RECORD_BYTES > capacity)
+      throw invalid(`the batch header has a record count of ${this.left}, but only ${capacity} bytes follow`)
   }
 
   /** Moves to the next record; false after the last one. */
@@ -133,10 +133,10 @@ export class RecordReader {
     return this.keyLength >= 0
   }
   get key(): Uint8Array | null {
-    return this.keyLength < 0 ? null : this.reader.bytes.subarray(this.keyAt, this.keyAt + this.keyLength)
+    return this.keyLength < 0 ? null : this.view(this.keyAt, this.keyLength)
   }
   get value(): Uint8Array | null {
-    return this.valueLength < 0 ? null : this.reader.bytes.subarray(this.valueAt, this.valueAt + this.valueLength)
+    return this.valueLength < 0 ? null : this.view(this.valueAt, this.valueLength)
   }
   /** The bytes of the whole record, including its length field. */
   get raw(): Uint8Array {
@@ -150,6 +150,11 @@ export class RecordReader {
     this.walkHeaders(headers)
     this.reader.at = after
     return headers
+  }
+
+  /** A key or value at this position of the section, or of the bytes if there is no section. */
+  protected view(at: number, length: number): Uint8Array {
+    return this.reader.bytes.subarray(at, at + length)
   }
 
   private walkHeaders(into: RecordHeader[] | null): void {
@@ -166,7 +171,7 @@ export class RecordReader {
       const valueAt = this.skipBytes(valueLength)
       into?.push({
         key: headerKey(reader.bytes, keyAt, keyLength),
-        value: valueLength < 0 ? null : reader.bytes.subarray(valueAt, valueAt + valueLength),
+        value: valueLength < 0 ? null : this.view(valueAt, valueLength),
       })
     }
   }

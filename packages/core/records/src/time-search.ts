@@ -16,7 +16,7 @@ import { RecordReader } from './record-reader.ts'
 /** The limit for decompressed batches. For a larger batch its first offset is returned. */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
 /** Decides whether a record is the one that is searched for. */
-export type Wanted = (timestamp: number, offset: number) => boolean
+export type RecordPredicate = (timestamp: number, offset: number) => boolean
 
 /** The record that a search by time has found. */
 export interface TimestampHit {
@@ -27,7 +27,7 @@ export interface TimestampHit {
 
 interface BatchSearch {
   readonly batch: Uint8Array
-  readonly wanted: Wanted
+  readonly wanted: RecordPredicate
   /** Whether the header proves that the batch has the record. */
   readonly isSure: boolean
   readonly logStart: number
@@ -47,7 +47,7 @@ export function findRecord(
     leaderEpoch: leaderEpoch(batch, 0),
   }
   const respond = (section: Uint8Array): void =>
-    done(null, recordOf(batch, section, { wanted, unreadable: whole, none: isSure ? whole : null }))
+    done(null, findInBatch(batch, section, { wanted, unreadable: whole, none: isSure ? whole : null }))
   if (isLogAppendTime(batch, 0) || packing === null) return done(null, whole)
   if (packing === 'none') return respond(recordsSection(batch, 0))
   const section = recordsSection(batch, 0)
@@ -66,17 +66,21 @@ export function hasUnknownMaximum(bytes: Uint8Array, at: number): boolean {
 }
 
 /** The max timestamp of a batch according to its header. */
-export function newestOf(bytes: Uint8Array, at: number): number {
+export function batchMaxTimestamp(bytes: Uint8Array, at: number): number {
   return hasUnknownMaximum(bytes, at) ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
 }
 
 interface Outcomes {
-  readonly wanted: Wanted
+  readonly wanted: RecordPredicate
   readonly unreadable: TimestampHit
   readonly none: TimestampHit | null
 }
 
-function recordOf(batch: Uint8Array, section: Uint8Array, { wanted, unreadable, none }: Outcomes): TimestampHit | null {
+function findInBatch(
+  batch: Uint8Array,
+  section: Uint8Array,
+  { wanted, unreadable, none }: Outcomes,
+): TimestampHit | null {
   try {
     const reader = new RecordReader(batch, 0, section)
     while (reader.next())

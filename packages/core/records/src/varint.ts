@@ -91,7 +91,7 @@ export function varintBytes(value: number): number {
 /** The size of a 64-bit zig-zag varint in bytes; `value` is a safe integer. */
 export function varlongBytes(value: number): number {
   let bytes = 1
-  for (let rest = Math.floor(magnitudeOf(value) / 64); rest > 0; rest = Math.floor(rest / 128)) bytes++
+  for (let rest = Math.floor(zigzagMagnitude(value) / 64); rest > 0; rest = Math.floor(rest / 128)) bytes++
   return bytes
 }
 
@@ -106,7 +106,7 @@ export function writeVarint(into: Uint8Array, at: number, value: number): number
 /** Writes a 64-bit zig-zag varint and returns the position after it; `value` is a safe integer. */
 export function writeVarlong(into: Uint8Array, at: number, value: number): number {
   // The first byte has the sign and six bits, so that no number needs more bits than a double has.
-  const magnitude = magnitudeOf(value)
+  const magnitude = zigzagMagnitude(value)
   let rest = Math.floor(magnitude / 64)
   into[at++] = ((magnitude % 64) << 1) | (value < 0 ? 1 : 0) | (rest > 0 ? 0x80 : 0)
   for (; rest > 0; rest = Math.floor(rest / 128)) into[at++] = (rest % 128) | (rest >= 128 ? 0x80 : 0)
@@ -114,6 +114,6 @@ export function writeVarlong(into: Uint8Array, at: number, value: number): numbe
 }
 
 /** The zig-zag number without its lowest bit, which is the sign. */
-function magnitudeOf(value: number): number {
+function zigzagMagnitude(value: number): number {
   return value < 0 ? -value - 1 : value
 }

@@ -6,7 +6,7 @@ import {
   checkProducedRecords,
   encodeBatch,
   type NewRecord,
-  type ProduceRules,
+  type ProduceLimits,
   recordsSection,
   writeInt16,
   writeInt32,
@@ -15,7 +15,7 @@ import {
 } from '../src/index.ts'
 
 const NOW = 1_700_000_000_000
-const RULES: ProduceRules = {
+const RULES: ProduceLimits = {
   maxMessageBytes: 1_048_588,
   segmentBytes: 2 ** 30,
   compacted: false,
@@ -39,12 +39,12 @@ function changed(change: (bytes: Uint8Array) => void, bytes = batch()): Uint8Arr
   return bytes
 }
 
-function check(bytes: Uint8Array | null, rules: Partial<ProduceRules> = {}): number {
-  return checkProducedBatch(bytes, { ...RULES, ...rules }).error
+function check(bytes: Uint8Array | null, limits: Partial<ProduceLimits> = {}): number {
+  return checkProducedBatch(bytes, { ...RULES, ...limits }).error
 }
 
 describe('a produced batch', () => {
-  it.each<[string, Uint8Array | null, Partial<ProduceRules>, number]>([
+  it.each<[string, Uint8Array | null, Partial<ProduceLimits>, number]>([
     ['that is sound', batch(), {}, ErrorCode.NONE],
     ['with a producer id and a sequence', batch({ producerId: 7, producerEpoch: 0, baseSequence: 2 ** 31 - 1 }), {}, 0],
     ['followed by a partial one', Buffer.concat([batch(), batch().subarray(0, 50)]), {}, ErrorCode.NONE],
@@ -100,8 +100,8 @@ describe('a produced batch', () => {
       { timestampType: 'LogAppendTime' },
       32,
     ],
-  ])('%s is answered as it should', (_, bytes, rules, code) => {
-    expect(check(bytes, rules)).toBe(code)
+  ])('%s is answered as it should', (_, bytes, limits, code) => {
+    expect(check(bytes, limits)).toBe(code)
   })
 
   it('is refused with a message that has the setting', () => {
@@ -112,24 +112,24 @@ describe('a produced batch', () => {
 })
 
 describe('the records of a produced batch', () => {
-  const look = (bytes: Uint8Array, rules: Partial<ProduceRules> = {}) =>
-    checkProducedRecords(bytes, recordsSection(bytes, 0), { ...RULES, ...rules }, NOW)
+  const inspect = (bytes: Uint8Array, limits: Partial<ProduceLimits> = {}) =>
+    checkProducedRecords(bytes, recordsSection(bytes, 0), { ...RULES, ...limits }, NOW)
 
   it('are accepted, and give the correct largest timestamp', () => {
     const bytes = batch({}, record(NOW), record(NOW + 9), record(NOW + 3))
-    expect(look(bytes)).toEqual({ error: ErrorCode.NONE, maxTimestamp: NOW + 9 })
+    expect(inspect(bytes)).toEqual({ error: ErrorCode.NONE, maxTimestamp: NOW + 9 })
   })
 
   it('are refused, with an error for each record without a key, if the topic is compacted', () => {
     const bytes = batch({}, record(), record(NOW, null), record(), record(NOW, null))
-    expect(look(bytes, { compacted: true })).toMatchObject({
+    expect(inspect(bytes, { compacted: true })).toMatchObject({
       error: ErrorCode.INVALID_RECORD,
       recordErrors: [{ index: 1 }, { index: 3 }],
     })
-    expect(look(bytes).error).toBe(ErrorCode.NONE)
+    expect(inspect(bytes).error).toBe(ErrorCode.NONE)
   })
 
-  it.each<[string, number[], Partial<ProduceRules>, number]>([
+  it.each<[string, number[], Partial<ProduceLimits>, number]>([
     ['more than an hour ahead', [NOW + 3_600_001], {}, ErrorCode.INVALID_TIMESTAMP],
     ['an hour ahead', [NOW + 3_600_000], {}, ErrorCode.NONE],
     ['older than allowed', [NOW - 11], { timestampBeforeMaxMs: 10 }, ErrorCode.INVALID_TIMESTAMP],
@@ -137,19 +137,19 @@ describe('the records of a produced batch', () => {
     ['of time -2', [-2], {}, ErrorCode.INVALID_TIMESTAMP],
     ['of time 2^52', [2 ** 52], {}, ErrorCode.INVALID_TIMESTAMP],
     ['far ahead on a topic of log-append time', [NOW * 2], { timestampType: 'LogAppendTime' }, ErrorCode.NONE],
-  ])('%s are answered as they should', (_, timestamps, rules, code) => {
+  ])('%s are answered as they should', (_, timestamps, limits, code) => {
     const bytes = batch({}, ...timestamps.map((timestamp) => record(timestamp)))
-    expect(look(bytes, rules).error).toBe(code)
+    expect(inspect(bytes, limits).error).toBe(code)
   })
 
   it('are refused if the base timestamp is not an exact number', () => {
-    expect(look(changed((bytes) => writeInt64(bytes, 27, 2 ** 62))).error).toBe(ErrorCode.INVALID_TIMESTAMP)
+    expect(inspect(changed((bytes) => writeInt64(bytes, 27, 2 ** 62))).error).toBe(ErrorCode.INVALID_TIMESTAMP)
   })
 
   it('are refused, with an error for each record, if timestamps are out of range', () => {
     const bytes = batch({}, record(), record(NOW + 4_000_000), record())
-    expect(look(bytes)).toMatchObject({ error: ErrorCode.INVALID_TIMESTAMP, recordErrors: [{ index: 1 }] })
-    expect(look(bytes, { timestampType: 'LogAppendTime' }).error).toBe(ErrorCode.NONE)
+    expect(inspect(bytes)).toMatchObject({ error: ErrorCode.INVALID_TIMESTAMP, recordErrors: [{ index: 1 }] })
+    expect(inspect(bytes, { timestampType: 'LogAppendTime' }).error).toBe(ErrorCode.NONE)
   })
 
   it('are refused if offsets are missing, their number is wrong, or bytes follow', () => {
@@ -157,13 +157,16 @@ describe('the records of a produced batch', () => {
       { ...record(), offsetDelta: 0 },
       { ...record(), offsetDelta: 2 },
     ])
-    expect(look(gap)).toMatchObject({ error: ErrorCode.INVALID_RECORD, message: 'record 1 has offset delta 2' })
+    expect(inspect(gap)).toMatchObject({ error: ErrorCode.INVALID_RECORD, message: 'record 1 has offset delta 2' })
     const fewer = batch()
     writeInt32(fewer, 57, 1)
-    expect(look(fewer)).toMatchObject({ error: ErrorCode.INVALID_RECORD, message: '10 bytes follow the last record' })
+    expect(inspect(fewer)).toMatchObject({
+      error: ErrorCode.INVALID_RECORD,
+      message: '10 bytes follow the last record',
+    })
     const more = batch()
     writeInt32(more, 57, 2 ** 31 - 1)
-    expect(look(more).error).toBe(ErrorCode.INVALID_RECORD)
+    expect(inspect(more).error).toBe(ErrorCode.INVALID_RECORD)
   })
 })
 

@@ -94,7 +94,7 @@ describe('bytes from other programs', () => {
 
   it('log-append time applies to every record, updates the CRC, and can be cleared', () => {
     const bytes = Buffer.from(DATA_BATCH, 'hex')
-    records.stampLogAppendTime(bytes, 0, 1_800_000_000_000)
+    records.setLogAppendTime(bytes, 0, 1_800_000_000_000)
     expect(records.crcMatches(bytes, 0)).toBe(true)
     expect(records.readRecords(bytes, 0).map((record) => record.timestamp)).toEqual([
       1_800_000_000_000, 1_800_000_000_000,

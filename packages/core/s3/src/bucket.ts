@@ -7,10 +7,11 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3'
 import type { ByteRange, ObjectContent, ObjectPage, ObjectQuery } from '@millrace/base'
+import { readAll, readInto } from './bodies.ts'
 import { invalidResponse, isMissing, isUnsupported } from './errors.ts'
-import { abortUpload, incompleteUploads, MAX_PARTS, MultipartUpload, type Sending } from './multipart-upload.ts'
-import { joined, partsOf } from './parts.ts'
-import { nameBelow } from './responses.ts'
+import { abortUpload, incompleteUploads, MAX_PARTS, MultipartUpload, type RequestOptions } from './multipart-upload.ts'
+import { splitIntoParts } from './parts.ts'
+import { stripPrefix } from './responses.ts'
 
 const PART_BYTES = 8 * 2 ** 20
 const PARTS_IN_FLIGHT = 2
@@ -30,26 +31,26 @@ export class S3Bucket {
   }
 
   /** Writes an object with one request. */
-  async put(key: string, Body: Uint8Array, sending: Sending = {}): Promise<void> {
-    await this.client.send(new PutObjectCommand({ ...this.place(key), Body }), sending)
+  async put(key: string, Body: Uint8Array, options: RequestOptions = {}): Promise<void> {
+    await this.client.send(new PutObjectCommand({ ...this.locate(key), Body }), options)
   }
 
   /** Writes an object of unknown size, and reads one part ahead of those in flight. An object of one part takes one request. */
-  async upload(key: string, content: ObjectContent, sending: Sending = {}): Promise<void> {
+  async upload(key: string, content: ObjectContent, options: RequestOptions = {}): Promise<void> {
     const sent: Promise<CompletedPart>[] = []
     let upload: MultipartUpload | undefined
     try {
-      for await (const { bytes, isLast } of partsOf(content, PART_BYTES)) {
-        if (isLast && upload === undefined) return await this.put(key, bytes, sending)
+      for await (const { bytes, isLast } of splitIntoParts(content, PART_BYTES)) {
+        if (isLast && upload === undefined) return await this.put(key, bytes, options)
         if (sent.length === MAX_PARTS) throw new RangeError(`an object cannot exceed ${MAX_PARTS * PART_BYTES} bytes`)
-        upload ??= await MultipartUpload.begin(this.client, this.place(key), sending)
+        upload ??= await MultipartUpload.begin(this.client, this.locate(key), options)
         await sent.at(-PARTS_IN_FLIGHT)
-        const part = upload.sendPart(sent.length + 1, bytes, sending)
+        const part = upload.sendPart(sent.length + 1, bytes, options)
         // It may fail before it is awaited.
         part.catch(() => undefined)
         sent.push(part)
       }
-      await upload?.complete(await Promise.all(sent), sending)
+      await upload?.complete(await Promise.all(sent), options)
     } catch (error) {
       if (upload !== undefined) void this.discard(upload, sent)
       throw error
@@ -57,31 +58,26 @@ export class S3Bucket {
   }
 
   /** Null if the object does not exist. A range must not be empty, and is cut at the end of the object. */
-  async get(key: string, range: ByteRange | null = null, sending: Sending = {}): Promise<Uint8Array | null> {
+  async get(key: string, range: ByteRange | null = null, options: RequestOptions = {}): Promise<Uint8Array | null> {
     const Range = range === null ? undefined : `bytes=${range.at}-${range.at + range.bytes - 1}`
     const object = await this.client
-      .send(new GetObjectCommand({ ...this.place(key), Range }), sending)
+      .send(new GetObjectCommand({ ...this.locate(key), Range }), options)
       .catch(nullIfMissing)
     if (object === null) return null
     const [, first, last] = /(\d+)-(\d+)/.exec(object.ContentRange ?? '') ?? []
     const announced = first === undefined ? object.ContentLength : Number(last) - Number(first) + 1
-    const chunks: Uint8Array[] = []
-    let bytes = 0
-    for await (const chunk of object.Body as AsyncIterable<Uint8Array>) {
-      chunks.push(chunk)
-      bytes += chunk.length
-      if (bytes > (announced ?? Infinity)) break
-    }
+    const body = object.Body as AsyncIterable<Uint8Array>
+    const { bytes, content } = await (range?.into === undefined ? readAll(body, announced) : readInto(body, range.into))
     if (bytes !== (announced ?? bytes)) throw invalidResponse('GetObject', `has ${bytes} bytes instead of ${announced}`)
     // SeaweedFS answers for a folder with an empty body and an empty ETag.
-    return bytes === 0 && object.ETag === '""' ? null : joined(chunks)
+    return bytes === 0 && object.ETag === '""' ? null : content
   }
 
-  async list({ prefix, folders, cursor }: ObjectQuery, sending: Sending = {}): Promise<ObjectPage> {
+  async list({ prefix, delimited, cursor }: ObjectQuery, options: RequestOptions = {}): Promise<ObjectPage> {
     const list = new ListObjectsV2Command({
       Bucket: this.name,
       Prefix: this.prefix + prefix,
-      Delimiter: folders === true ? '/' : undefined,
+      Delimiter: delimited === true ? '/' : undefined,
       ContinuationToken: cursor ?? undefined,
     })
     const {
@@ -89,30 +85,30 @@ export class S3Bucket {
       CommonPrefixes = [],
       NextContinuationToken,
       IsTruncated,
-    } = await this.client.send(list, sending)
+    } = await this.client.send(list, options)
     // Consoles and file gateways represent a folder by an empty object with a trailing slash.
     const objects = Contents.filter(({ Key = '' }) => !Key.endsWith('/'))
     return {
-      objects: objects.map(({ Key = '', Size = 0 }) => ({ key: nameBelow(this.prefix, Key) as string, bytes: Size })),
-      folders: CommonPrefixes.map(({ Prefix = '' }) => nameBelow(this.prefix, Prefix) as string),
+      objects: objects.map(({ Key = '', Size = 0 }) => ({ key: stripPrefix(this.prefix, Key) as string, bytes: Size })),
+      commonPrefixes: CommonPrefixes.map(({ Prefix = '' }) => stripPrefix(this.prefix, Prefix) as string),
       cursor: IsTruncated === true ? (NextContinuationToken as string) : null,
     }
   }
 
   /** Succeeds if the object does not exist. */
-  async remove(key: string, sending: Sending = {}): Promise<void> {
-    await this.client.send(new DeleteObjectCommand(this.place(key)), sending).catch(nullIfMissing)
+  async remove(key: string, options: RequestOptions = {}): Promise<void> {
+    await this.client.send(new DeleteObjectCommand(this.locate(key)), options).catch(nullIfMissing)
   }
 
   /** Aborts the uploads below the prefix that began more than `ageMs` ago, or all for 0. Does nothing if the service cannot list them. */
-  async abortUploads(prefix: string, ageMs: number, sending: Sending = {}): Promise<void> {
+  async abortUploads(prefix: string, ageMs: number, options: RequestOptions = {}): Promise<void> {
     const { client, name: Bucket } = this
-    const uploads = incompleteUploads(client, { Bucket, Prefix: this.prefix + prefix }, sending)
+    const uploads = incompleteUploads(client, { Bucket, Prefix: this.prefix + prefix }, options)
     // The SDK takes the offset of the service's clock from each response.
     const isOld = (began?: Date): boolean => Number(began) <= Date.now() + client.config.systemClockOffset - ageMs
     try {
       for await (const { Key, UploadId, Initiated } of uploads)
-        if (ageMs === 0 || isOld(Initiated)) await abortUpload(client, { Bucket, Key, UploadId }, sending)
+        if (ageMs === 0 || isOld(Initiated)) await abortUpload(client, { Bucket, Key, UploadId }, options)
     } catch (error) {
       if (!isUnsupported(error)) throw error
     }
@@ -130,7 +126,7 @@ export class S3Bucket {
     await upload.abort({ abortSignal }).catch(() => undefined)
   }
 
-  private place(key: string): { readonly Bucket: string; readonly Key: string } {
+  private locate(key: string): { readonly Bucket: string; readonly Key: string } {
     return { Bucket: this.name, Key: this.prefix + key }
   }
 }

@@ -8,7 +8,7 @@ export interface S3Error extends Error {
 /** Transient errors, even if the response has a status such as 400 or 200: S3 detects some only after it has begun to respond. */
 const TRANSIENT = /^(?:InternalError|SlowDown|ServiceUnavailable|RequestTimeout|OperationAborted|Throttl.*)$/
 /** Errors without a response that are not retriable: invalid settings, and untrusted certificates. */
-const LASTING =
+const PERMANENT =
   /^(?:CredentialsProviderError|AbortError|TypeError|RangeError|ERR_INVALID_URL|ERR_TLS_CERT.*|CERT_.*|.*SELF_SIGNED.*|UNABLE_TO_.*)$/
 const UNAUTHENTICATED =
   /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed|ExpiredToken|InvalidToken|TokenRefreshRequired)$/
@@ -22,12 +22,12 @@ export function isRetriable(error: unknown): boolean {
   const status = $metadata?.httpStatusCode
   if (message === NO_REGION) return false
   // With a status of success, the response was cut off or is not from S3.
-  if (status === undefined || status < 300) return !LASTING.test(name) && !LASTING.test(code)
+  if (status === undefined || status < 300) return !PERMANENT.test(name) && !PERMANENT.test(code)
   return (status >= 500 && status !== 501 && status !== 505) || status === 408 || status === 429
 }
 
 /** Describes a failed request: the SDK's message alone is sometimes only `UnknownError`. */
-export function reasonOf(error: unknown): string {
+export function describeError(error: unknown): string {
   const { name, message, $metadata, code } = error as S3Error & { readonly code?: string }
   const status = $metadata?.httpStatusCode
   return [message || code || name, status === undefined ? null : `(${name}, status ${status})`]
@@ -57,7 +57,7 @@ export function isUnauthenticated(error: unknown): boolean {
 }
 
 /** The code that an `ObjectStore` reports for a failed request. */
-export function ioCodeOf(error: unknown): IoErrorCode {
+export function toIoCode(error: unknown): IoErrorCode {
   const { name, $metadata } = error as S3Error
   const status = $metadata?.httpStatusCode
   // A full store is neither throttling nor a missing permission, although its status may say so.

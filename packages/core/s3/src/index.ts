@@ -1,4 +1,12 @@
 export { S3Bucket } from './bucket.ts'
 export { CALLER_DEADLINES, createClient, PROVIDER_CLIENT } from './client.ts'
-export { ioCodeOf, isMissing, isRetriable, isUnauthenticated, isUnsupported, reasonOf, type S3Error } from './errors.ts'
+export {
+  toIoCode,
+  isMissing,
+  isRetriable,
+  isUnauthenticated,
+  isUnsupported,
+  describeError,
+  type S3Error,
+} from './errors.ts'
 export { abortUpload, incompleteUploads, MAX_PARTS, MIN_PART_BYTES, MultipartUpload } from './multipart-upload.ts'

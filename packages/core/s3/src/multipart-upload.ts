@@ -24,26 +24,26 @@ export const MAX_PARTS = 10_000
 const TOKEN = 'millrace-upload'
 
 /** The options of a request. */
-export interface Sending {
+export interface RequestOptions {
   readonly abortSignal?: AbortSignal
 }
 
 /** The requests of one multipart upload. Each can be retried. */
 export class MultipartUpload {
   private readonly client: S3Client
-  private readonly place: AbortMultipartUploadRequest
+  private readonly target: AbortMultipartUploadRequest
   private readonly token: string
 
-  private constructor(client: S3Client, place: AbortMultipartUploadRequest, token: string) {
+  private constructor(client: S3Client, target: AbortMultipartUploadRequest, token: string) {
     this.client = client
-    this.place = place
+    this.target = target
     this.token = token
   }
 
   static async begin(
     client: S3Client,
     object: CreateMultipartUploadRequest,
-    sending: Sending,
+    options: RequestOptions,
   ): Promise<MultipartUpload> {
     const token = randomUUID()
     const create = new CreateMultipartUploadCommand({
@@ -52,36 +52,39 @@ export class MultipartUpload {
       // The parts then get this checksum. AWS's own uploader specifies it, and some bucket configurations require it.
       ...((await sendsChecksums(client)) && { ChecksumAlgorithm: 'CRC32' }),
     })
-    const { UploadId } = await client.send(create, sending)
+    const { UploadId } = await client.send(create, options)
     return new MultipartUpload(client, { Bucket: object.Bucket, Key: object.Key, UploadId }, token)
   }
 
   /** Parts are numbered from 1. */
-  async sendPart(PartNumber: number, Body: Uint8Array, sending: Sending): Promise<CompletedPart> {
-    const part = new UploadPartCommand({ ...this.place, PartNumber, Body })
-    const { ETag, ChecksumCRC32 } = await this.client.send(part, sending)
+  async sendPart(PartNumber: number, Body: Uint8Array, options: RequestOptions): Promise<CompletedPart> {
+    const part = new UploadPartCommand({ ...this.target, PartNumber, Body })
+    const { ETag, ChecksumCRC32 } = await this.client.send(part, options)
     return { ETag, PartNumber, ...(ChecksumCRC32 !== undefined && { ChecksumCRC32 }) }
   }
 
   /** Resolves only if the object of this upload exists. */
-  async complete(Parts: CompletedPart[], sending: Sending): Promise<void> {
+  async complete(Parts: CompletedPart[], options: RequestOptions): Promise<void> {
     try {
-      await this.client.send(new CompleteMultipartUploadCommand({ ...this.place, MultipartUpload: { Parts } }), sending)
+      await this.client.send(
+        new CompleteMultipartUploadCommand({ ...this.target, MultipartUpload: { Parts } }),
+        options,
+      )
     } catch (error) {
       // Either an earlier attempt has succeeded without a response, or the upload was aborted.
-      if (!isGone(error) || !(await this.isStored(sending))) throw error
+      if (!isGone(error) || !(await this.isStored(options))) throw error
     }
   }
 
-  abort(sending: Sending): Promise<void> {
-    return abortUpload(this.client, this.place, sending)
+  abort(options: RequestOptions): Promise<void> {
+    return abortUpload(this.client, this.target, options)
   }
 
   /** An older object can have the same key and size, but not the token. */
-  private async isStored(sending: Sending): Promise<boolean> {
-    const { Bucket, Key } = this.place
+  private async isStored(options: RequestOptions): Promise<boolean> {
+    const { Bucket, Key } = this.target
     try {
-      const { Metadata } = await this.client.send(new HeadObjectCommand({ Bucket, Key }), sending)
+      const { Metadata } = await this.client.send(new HeadObjectCommand({ Bucket, Key }), options)
       return Metadata?.[TOKEN] === this.token
     } catch (error) {
       if (isRetriable(error)) throw error
@@ -94,9 +97,9 @@ export class MultipartUpload {
 export async function abortUpload(
   client: S3Client,
   upload: AbortMultipartUploadRequest,
-  sending: Sending = {},
+  options: RequestOptions = {},
 ): Promise<void> {
-  await client.send(new AbortMultipartUploadCommand(upload), sending).catch((error: unknown) => {
+  await client.send(new AbortMultipartUploadCommand(upload), options).catch((error: unknown) => {
     if (!isGone(error)) throw error
   })
 }
@@ -104,14 +107,14 @@ export async function abortUpload(
 /** The uploads that were neither completed nor aborted. */
 export async function* incompleteUploads(
   client: S3Client,
-  place: ListMultipartUploadsRequest,
-  sending: Sending = {},
+  target: ListMultipartUploadsRequest,
+  options: RequestOptions = {},
 ): AsyncGenerator<ListedUpload> {
-  for (let input = place; ;) {
-    const page = await client.send(new ListMultipartUploadsCommand(input), sending)
+  for (let input = target; ;) {
+    const page = await client.send(new ListMultipartUploadsCommand(input), options)
     yield* page.Uploads ?? []
     if (page.IsTruncated !== true) return
-    input = { ...place, KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }
+    input = { ...target, KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }
   }
 }
 

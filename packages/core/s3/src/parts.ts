@@ -25,24 +25,24 @@ export interface Part {
 }
 
 /** Cuts content into parts. All but the last have exactly `partBytes`, which Cloudflare R2 requires. */
-export async function* partsOf(content: ObjectContent, partBytes: number): AsyncGenerator<Part> {
+export async function* splitIntoParts(content: ObjectContent, partBytes: number): AsyncGenerator<Part> {
   const held: Uint8Array[] = []
-  let room = partBytes
+  let remaining = partBytes
   for await (const piece of content)
     for (let chunk of piece) {
-      while (chunk.length > room) {
-        yield { bytes: await joined([...held.splice(0), chunk.subarray(0, room)]), isLast: false }
-        chunk = chunk.subarray(room)
-        room = partBytes
+      while (chunk.length > remaining) {
+        yield { bytes: await concatChunks([...held.splice(0), chunk.subarray(0, remaining)]), isLast: false }
+        chunk = chunk.subarray(remaining)
+        remaining = partBytes
       }
       held.push(chunk)
-      room -= chunk.length
+      remaining -= chunk.length
     }
-  yield { bytes: await joined(held.splice(0)), isLast: true }
+  yield { bytes: await concatChunks(held.splice(0)), isLast: true }
 }
 
 /** `Buffer.concat` in small steps. */
-export async function joined(chunks: readonly Uint8Array[]): Promise<Uint8Array> {
+export async function concatChunks(chunks: readonly Uint8Array[]): Promise<Uint8Array> {
   const all = Buffer.allocUnsafeSlow(chunks.reduce((sum, { length }) => sum + length, 0))
   let at = 0
   await inSteps(chunks, (bytes) => {

@@ -18,7 +18,7 @@ interface Response {
 }
 
 /** The functions return what is wrong, or null. */
-interface Evidence {
+interface ResponseChecks {
   /** The root element of the body. Without one the body must be empty, unless it is an object. */
   readonly root?: string
   head?(response: Response, input: object): string | null
@@ -28,19 +28,19 @@ interface Evidence {
 /** Far more than a page of a listing. */
 const MAX_BODY_BYTES = 16 * 2 ** 20
 
-const EVIDENCE: Readonly<Record<string, Evidence>> = {
+const RESPONSE_CHECKS: Readonly<Record<string, ResponseChecks>> = {
   GetObject: {
     head: (response, input: GetObjectRequest) => objectProblem(response, input) ?? rangeProblem(response, input),
   },
   HeadObject: { head: objectProblem },
-  PutObject: { output: needs('ETag') },
+  PutObject: { output: requireAnyField('ETag') },
   PutObjectTagging: {},
   DeleteObject: { head: deletionProblem },
   ListObjectsV2: { root: 'ListBucket(?:V2)?Result', output: listingProblem },
-  CreateMultipartUpload: { root: '\\w+MultipartUploadRes\\w+', output: needs('UploadId') },
-  UploadPart: { output: needs('ETag') },
+  CreateMultipartUpload: { root: '\\w+MultipartUploadRes\\w+', output: requireAnyField('UploadId') },
+  UploadPart: { output: requireAnyField('ETag') },
   // Some versions of Ceph leave the ETag empty.
-  CompleteMultipartUpload: { root: 'CompleteMultipartUploadRes\\w+', output: needs('ETag', 'Key') },
+  CompleteMultipartUpload: { root: 'CompleteMultipartUploadRes\\w+', output: requireAnyField('ETag', 'Key') },
   AbortMultipartUpload: { head: deletionProblem },
   ListMultipartUploads: { root: 'ListMultipartUploadsResult', output: uploadsProblem },
 }
@@ -51,7 +51,7 @@ export function checkResponses({ middlewareStack }: S3Client): void {
     (next, { commandName }) =>
       async (args) => {
         const result = await next(args)
-        await checkRaw(operationOf(commandName), result.response as Response, args.input)
+        await checkRaw(operationName(commandName), result.response as Response, args.input)
         return result
       },
     { step: 'deserialize', priority: 'low' },
@@ -60,8 +60,8 @@ export function checkResponses({ middlewareStack }: S3Client): void {
     (next, { commandName }) =>
       async (args) => {
         const result = await next(args)
-        const operation = operationOf(commandName)
-        const problem = EVIDENCE[operation]?.output?.(result.output ?? {}, args.input)
+        const operation = operationName(commandName)
+        const problem = RESPONSE_CHECKS[operation]?.output?.(result.output ?? {}, args.input)
         if (problem) throw invalidResponse(operation, problem)
         return result
       },
@@ -69,26 +69,26 @@ export function checkResponses({ middlewareStack }: S3Client): void {
   )
 }
 
-function operationOf(commandName = ''): string {
+function operationName(commandName = ''): string {
   return commandName.replace(/Command$/, '')
 }
 
 async function checkRaw(operation: string, response: Response, input: object): Promise<void> {
-  const evidence = response.statusCode < 300 ? EVIDENCE[operation] : undefined
-  const problem = evidence?.head?.(response, input)
+  const checks = response.statusCode < 300 ? RESPONSE_CHECKS[operation] : undefined
+  const problem = checks?.head?.(response, input)
   if (problem) {
     // An unread body would keep its socket.
     response.body?.destroy?.()
     throw invalidResponse(operation, problem)
   }
-  if (operation === 'GetObject' && evidence !== undefined) return
+  if (operation === 'GetObject' && checks !== undefined) return
   const text = (await collect(operation, response)).toString().trim()
   const isErrorPage = response.statusCode >= 300 && text !== '' && !text.includes('<Code>')
   response.body = Buffer.from(isErrorPage ? errorDocument(operation) : text)
-  if (evidence === undefined) return
+  if (checks === undefined) return
   // S3 detects some errors only after it has sent the status.
   if (text.endsWith('</Error>')) Object.assign(response, { statusCode: 503 })
-  else if (evidence.root === undefined ? text !== '' : !new RegExp(`</${evidence.root}>$`).test(text))
+  else if (checks.root === undefined ? text !== '' : !new RegExp(`</${checks.root}>$`).test(text))
     throw invalidResponse(operation, 'is incomplete or does not come from S3')
 }
 
@@ -111,7 +111,7 @@ async function collect(operation: string, { body }: Response): Promise<Buffer> {
 }
 
 /** Any one of the fields is enough. */
-function needs(...fields: readonly string[]): (output: object) => string | null {
+function requireAnyField(...fields: readonly string[]): (output: object) => string | null {
   return (output) => (fields.some((field) => Reflect.get(output, field)) ? null : `has no ${fields.join(' or ')}`)
 }
 
@@ -149,7 +149,7 @@ function listingProblem(
   if (IsTruncated === undefined) return 'does not say whether the listing is complete'
   if (IsTruncated && (!next || next === ContinuationToken)) return 'is truncated, but has no new continuation token'
   if (Contents.some(({ Size }) => Size === undefined)) return 'has an object without a size'
-  const keys = [...Contents.map(({ Key }) => Key), ...CommonPrefixes.map((folder) => folder.Prefix)]
+  const keys = [...Contents.map(({ Key }) => Key), ...CommonPrefixes.map((prefix) => prefix.Prefix)]
   return prefixProblem(keys, Prefix)
 }
 
@@ -166,13 +166,13 @@ function uploadsProblem(page: ListMultipartUploadsOutput, input: ListMultipartUp
 }
 
 function prefixProblem(keys: readonly (string | undefined)[], prefix: string): string | null {
-  return keys.every((key) => key !== undefined && nameBelow(prefix, key) !== null)
+  return keys.every((key) => key !== undefined && stripPrefix(prefix, key) !== null)
     ? null
     : `has keys outside of the prefix ${prefix}`
 }
 
 /** A listed key without the prefix, or null if it is outside of it. Some versions of MinIO drop a leading slash. */
-export function nameBelow(prefix: string, key: string): string | null {
+export function stripPrefix(prefix: string, key: string): string | null {
   const start = [prefix, prefix.replace(/^\/+/, '')].find((one) => key.startsWith(one))
   return start === undefined ? null : key.slice(start.length)
 }

@@ -1,12 +1,12 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { inSteps, type Part, partsOf } from '../src/parts.ts'
+import { inSteps, type Part, splitIntoParts } from '../src/parts.ts'
 
 test('parts have all bytes in order, and only the last one is shorter', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.array(fc.uint8Array())), fc.integer({ min: 1, max: 30 }), async (pieces, size) => {
       const parts: Part[] = []
-      for await (const part of partsOf(pieces, size)) parts.push(part)
+      for await (const part of splitIntoParts(pieces, size)) parts.push(part)
       const all = Buffer.concat(pieces.flat())
       const length = Math.max(1, Math.ceil(all.length / size))
       expect(parts).toEqual(

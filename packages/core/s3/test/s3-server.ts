@@ -178,12 +178,12 @@ export class S3Server implements AsyncDisposable {
     const { searchParams: query } = url
     const after = query.get('continuation-token') ?? query.get('start-after') ?? ''
     const prefix = query.get('prefix') ?? ''
-    const folderOf = (key: string): string =>
+    const commonPrefix = (key: string): string =>
       query.has('delimiter') ? key.slice(0, key.indexOf('/', prefix.length) + 1) : ''
-    const names = this.keys.filter((key) => key.startsWith(prefix)).map((key) => folderOf(key) || key)
+    const names = this.keys.filter((key) => key.startsWith(prefix)).map((key) => commonPrefix(key) || key)
     const keys = [...new Set(names)].filter((key) => key > after)
     const entries = keys.slice(0, 2).map((key) => {
-      if (folderOf(key) !== '') return `<CommonPrefixes><Prefix>${key}</Prefix></CommonPrefixes>`
+      if (commonPrefix(key) !== '') return `<CommonPrefixes><Prefix>${key}</Prefix></CommonPrefixes>`
       const { etag, body, modified } = this.objects.get(key) as StoredObject
       return `<Contents><Key>${key}</Key><ETag>${etag}</ETag><Size>${body.length}</Size><LastModified>${modified.toISOString()}</LastModified></Contents>`
     })

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { createClient, MultipartUpload, S3Bucket } from '../src/index.ts'
 import { S3Server } from './s3-server.ts'
 
-const PLACE = { Bucket: 'test', Key: 'a' }
+const TARGET = { Bucket: 'test', Key: 'a' }
 let server: S3Server
 let client: S3Client
 
@@ -23,7 +23,7 @@ function respondWith(body: string, headers: Readonly<Record<string, string>> = {
 }
 
 test('a completion can have an empty ETag, as in some versions of Ceph', async () => {
-  const upload = await MultipartUpload.begin(client, PLACE, {})
+  const upload = await MultipartUpload.begin(client, TARGET, {})
   const part = await upload.sendPart(1, Buffer.from('text'), {})
   respondWith('<CompleteMultipartUploadResult><Key>a</Key><ETag></ETag></CompleteMultipartUploadResult>')
   await upload.complete([part], {})
@@ -34,7 +34,7 @@ test.for<[string, { IfMatch?: string }, Record<string, string>]>([
   ['its listing had none', { IfMatch: '' }, {}],
   ['the response has a request ID', {}, { 'x-amz-request-id': '1' }],
 ])('a file behind a gateway needs no ETag if %s', async ([, condition, headers]) => {
-  const get = new GetObjectCommand({ ...PLACE, ...condition })
+  const get = new GetObjectCommand({ ...TARGET, ...condition })
   respondWith('text', headers)
   expect(await (await client.send(get)).Body?.transformToString()).toBe('text')
   respondWith('<html></html>', { 'content-type': 'text/html' })

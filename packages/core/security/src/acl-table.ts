@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import { type Acl, type ResourceType, WILDCARD } from './acls.ts'
 
 /** The ACLs of a cluster, found by the resource to which they apply. */
@@ -90,11 +91,7 @@ export class AclTable implements Acls {
   }
 
   private indexOfType(type: ResourceType): TypeIndex {
-    const known = this.types.get(type)
-    if (known !== undefined) return known
-    const created = { literal: new Map(), prefixed: new Map(), lengths: new Map() }
-    this.types.set(type, created)
-    return created
+    return getOrInsert(this.types, type, () => ({ literal: new Map(), prefixed: new Map(), lengths: new Map() }))
   }
 }
 

@@ -38,7 +38,7 @@ export const CLUSTER_NAME = 'kafka-cluster'
 /** As the name of a literal pattern: all resources of the type. As a host: all hosts. */
 export const WILDCARD = '*'
 /** The wildcard principal. */
-export const EVERYBODY = 'User:*'
+export const WILDCARD_PRINCIPAL = 'User:*'
 
 /** One ACL, as the metadata log has it. */
 export interface Acl {

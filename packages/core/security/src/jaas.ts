@@ -13,7 +13,7 @@ type Token = { readonly text: string; readonly kind: 'word' | 'quoted' | 'sign' 
 
 /** Reads `CLASS required option="value" …;`. Returns a message if the text is something else. The message has no value, which may be a password. */
 export function parseJaas(text: string): LoginModule | string {
-  const tokens = tokensOf(text.trim())
+  const tokens = tokenize(text.trim())
   if (tokens === null) return 'a quotation mark is missing'
   const [module, flag, ...rest] = tokens
   if (module?.kind !== 'word') return 'it must begin with the class of a login module'
@@ -30,7 +30,7 @@ export function parseJaas(text: string): LoginModule | string {
   return { name: module.text.slice(module.text.lastIndexOf('.') + 1), options }
 }
 
-function tokensOf(text: string): readonly Token[] | null {
+function tokenize(text: string): readonly Token[] | null {
   const tokens: Token[] = []
   for (let at = 0; at < text.length; at = TOKEN.lastIndex) {
     TOKEN.lastIndex = at

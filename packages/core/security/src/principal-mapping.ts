@@ -1,7 +1,7 @@
 /** How the subject of a client's certificate becomes the name of its principal. */
 export interface PrincipalMapping {
   /** Null if no rule matches. Then the client is rejected. */
-  nameOf(subject: string): string | null
+  principalName(subject: string): string | null
 }
 
 type Rule = (subject: string) => string | null
@@ -23,15 +23,15 @@ export function parsePrincipalMapping(text: string): PrincipalMapping | string {
     const [, isDefault, pattern, replacement = '', letters = ''] = match
     if (isDefault !== undefined) rules.push((subject) => subject)
     else if (pattern !== undefined) {
-      const rule = ruleOf(pattern, replacement, letters)
+      const rule = parseRule(pattern, replacement, letters)
       if (typeof rule === 'string') return rule
       rules.push(rule)
     }
   }
-  return { nameOf: (subject) => firstOf(rules, subject) }
+  return { principalName: (subject) => applyRules(rules, subject) }
 }
 
-function firstOf(rules: readonly Rule[], subject: string): string | null {
+function applyRules(rules: readonly Rule[], subject: string): string | null {
   for (const rule of rules) {
     const name = rule(subject)
     if (name !== null) return name
@@ -39,7 +39,7 @@ function firstOf(rules: readonly Rule[], subject: string): string | null {
   return null
 }
 
-function ruleOf(pattern: string, replacement: string, letters: string): Rule | string {
+function parseRule(pattern: string, replacement: string, letters: string): Rule | string {
   let whole: RegExp
   try {
     whole = new RegExp(`^(?:${pattern})$`, 's')
@@ -49,13 +49,13 @@ function ruleOf(pattern: string, replacement: string, letters: string): Rule | s
   const each = new RegExp(pattern, 'g')
   return (subject) => {
     if (!whole.test(subject)) return null
-    const name = subject.replaceAll(each, (...found: unknown[]) => replaced(replacement, found))
+    const name = subject.replaceAll(each, (...found: unknown[]) => expandReplacement(replacement, found))
     return letters === 'L' ? name.toLowerCase() : letters === 'U' ? name.toUpperCase() : name
   }
 }
 
 /** Fills in `$1` and so on. As in Java a backslash takes the next character literally, and the number of a missing group is literal, too. */
-function replaced(replacement: string, found: readonly unknown[]): string {
+function expandReplacement(replacement: string, found: readonly unknown[]): string {
   const groups = found.slice(
     0,
     found.findIndex((one, at) => at > 0 && typeof one === 'number'),

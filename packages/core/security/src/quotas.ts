@@ -48,7 +48,7 @@ export function quotaEntityParts(entity: QuotaEntity): QuotaEntityPart[] {
 }
 
 /** The reverse of {@link quotaEntityParts}, in any order. */
-export function quotaEntityOf(parts: readonly QuotaEntityPart[]): QuotaEntity {
+export function toQuotaEntity(parts: readonly QuotaEntityPart[]): QuotaEntity {
   const entity: { -readonly [K in keyof QuotaEntity]: QuotaEntity[K] } = {}
   for (const field of FIELDS) {
     const part = parts.find(({ entityType }) => entityType === ENTITY_TYPES[field])

@@ -1,8 +1,31 @@
 import { BUDGETS, sameAddress } from '@millrace/base'
+import { AUTHORIZER_CLASSES, type Properties } from '@millrace/settings'
 import type { Acls } from './acl-table.ts'
-import { type Acl, EVERYBODY, Operation, ResourceType, WILDCARD } from './acls.ts'
-import type { Authorizer } from './authorizer.ts'
+import { type Acl, WILDCARD_PRINCIPAL, Operation, ResourceType, WILDCARD } from './acls.ts'
 import type { Caller } from './principal.ts'
+
+/** Authorizes the operations of a caller. Without an authorizer everything is allowed. */
+export interface Authorizer {
+  isAllowed(caller: Caller, operation: Operation, type: ResourceType, name: string): boolean
+  /** Whether there can be a resource of this type on which the operation is allowed. */
+  isAllowedOnAny(caller: Caller, operation: Operation, type: ResourceType): boolean
+  /** The allowed operations on a resource as bits: `1 << operation`. */
+  allowedOperations(caller: Caller, type: ResourceType, name: string): number
+}
+
+/**
+ * The authorizer that `authorizer.class.name` in a node's properties asks for; null if it is not set. Throws for an unknown class, because
+ * the node would be open otherwise.
+ */
+export function createAuthorizer(properties: Properties, acls: Acls): Authorizer | null {
+  const name = properties.get('authorizer.class.name')?.trim() ?? ''
+  if (name === '') return null
+  if (!AUTHORIZER_CLASSES.includes(name)) throw new Error(`authorizer.class.name: unknown class ${name}`)
+  return new StandardAuthorizer(acls, {
+    superUsers: (properties.get('super.users') ?? '').split(';').map((one) => one.trim()),
+    allowWithoutAcls: properties.get('allow.everyone.if.no.acl.found')?.trim().toLowerCase() === 'true',
+  })
+}
 
 export interface StandardAuthorizerOptions {
   /** Principals such as `User:admin` that are authorized for all operations. */
@@ -78,18 +101,18 @@ export class StandardAuthorizer implements Authorizer {
   }
 
   allowedOperations(caller: Caller, type: ResourceType, name: string): number {
-    const decisions = this.decisionsOf(caller)
+    const decisions = this.cachedDecisions(caller)
     if (decisions.isSuperUser) return EVERYTHING
     if (name.length > MAX_NAME) return this.decide(caller, type, name)
     const kept = decisions.byType[type]?.get(name)
     if (kept !== undefined) return kept
     const allowed = this.decide(caller, type, name)
-    this.keep(decisions, type, name, allowed)
+    this.cache(decisions, type, name, allowed)
     return allowed
   }
 
   isAllowedOnAny(caller: Caller, operation: Operation, type: ResourceType): boolean {
-    const decisions = this.decisionsOf(caller)
+    const decisions = this.cachedDecisions(caller)
     if (decisions.isSuperUser) return true
     const key = type * 100 + operation
     const kept = decisions.onAny.get(key)
@@ -101,10 +124,10 @@ export class StandardAuthorizer implements Authorizer {
     return allowed
   }
 
-  private decisionsOf(caller: Caller): Decisions {
+  private cachedDecisions(caller: Caller): Decisions {
     const known = this.callers.get(caller)
     if (known !== undefined && known.version === this.acls.version) return known
-    const principal = nameOf(caller)
+    const principal = callerPrincipal(caller)
     const key = `${caller.host} ${principal}`
     if (this.version !== this.acls.version) this.dropAll()
     let decisions = this.shared.get(key)
@@ -112,14 +135,14 @@ export class StandardAuthorizer implements Authorizer {
       decisions = new Decisions(known?.isSuperUser ?? this.superUsers.has(principal), this.acls.version)
       this.shared.set(key, decisions)
       this.bytes += decisions.bytes
-      this.makeRoom(decisions)
+      this.evict(decisions)
     }
     this.callers.set(caller, decisions)
     return decisions
   }
 
   // oxlint-disable-next-line max-params -- an options object would be one more allocation per decision.
-  private keep(decisions: Decisions, type: ResourceType, name: string, allowed: number): void {
+  private cache(decisions: Decisions, type: ResourceType, name: string, allowed: number): void {
     const bytes = DECISION_BYTES + name.length
     if (decisions.bytes + bytes > MAX_CALLER_BYTES) {
       decisions.byType = []
@@ -129,11 +152,11 @@ export class StandardAuthorizer implements Authorizer {
     ;(decisions.byType[type] ??= new Map()).set(name, allowed)
     decisions.bytes += bytes
     this.bytes += bytes
-    this.makeRoom(decisions)
+    this.evict(decisions)
   }
 
   /** Evicts the oldest decisions of other callers. */
-  private makeRoom(decisions: Decisions): void {
+  private evict(decisions: Decisions): void {
     if (this.bytes <= BUDGETS.decisionBytes) return
     for (const [key, one] of this.shared) {
       if (this.bytes <= BUDGETS.decisionBytes) return
@@ -160,9 +183,9 @@ export class StandardAuthorizer implements Authorizer {
     if (acls.length === 0) return this.withoutAcls
     let allowed = 0
     let denied = 0
-    const principal = nameOf(caller)
+    const principal = callerPrincipal(caller)
     for (const acl of acls) {
-      if (!isFor(acl, principal, caller.host)) continue
+      if (!appliesTo(acl, principal, caller.host)) continue
       const operations = acl.operation === Operation.ALL ? EVERYTHING : 1 << acl.operation
       if (acl.permission === 'deny') denied |= operations
       else allowed |= operations
@@ -176,9 +199,9 @@ export class StandardAuthorizer implements Authorizer {
   private hasAllowedPattern(caller: Caller, operation: Operation, type: ResourceType): boolean {
     const allowed: Acl[] = []
     const denied = { literal: new Set<string>(), prefixed: new Set<string>() }
-    const principal = nameOf(caller)
+    const principal = callerPrincipal(caller)
     for (const acl of this.acls.ofType(type)) {
-      if (!isFor(acl, principal, caller.host) || (acl.operation !== operation && acl.operation !== Operation.ALL))
+      if (!appliesTo(acl, principal, caller.host) || (acl.operation !== operation && acl.operation !== Operation.ALL))
         continue
       if (acl.permission === 'allow') allowed.push(acl)
       else denied[acl.pattern].add(acl.resourceName)
@@ -192,13 +215,13 @@ export class StandardAuthorizer implements Authorizer {
   }
 }
 
-function nameOf({ principal }: Caller): string {
+function callerPrincipal({ principal }: Caller): string {
   return `${principal.type}:${principal.name}`
 }
 
-function isFor(acl: Acl, principal: string, host: string): boolean {
+function appliesTo(acl: Acl, principal: string, host: string): boolean {
   return (
-    (acl.principal === EVERYBODY || acl.principal === principal) &&
+    (acl.principal === WILDCARD_PRINCIPAL || acl.principal === principal) &&
     (acl.host === WILDCARD || sameAddress(acl.host, host))
   )
 }

@@ -4,7 +4,7 @@ import { parsePrincipalMapping } from '../src/index.ts'
 function mapped(rules: string, subject: string): string | null {
   const mapping = parsePrincipalMapping(rules)
   if (typeof mapping === 'string') throw new Error(mapping)
-  return mapping.nameOf(subject)
+  return mapping.principalName(subject)
 }
 
 /** The cases of Kafka's own documentation and of KIP-371. */

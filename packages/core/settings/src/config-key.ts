@@ -1,3 +1,6 @@
+/** Settings as text, by name. */
+export type Properties = ReadonlyMap<string, string>
+
 /** The types of settings in Kafka's DescribeConfigs. */
 export type ConfigType = 'boolean' | 'string' | 'int' | 'short' | 'long' | 'double' | 'list' | 'class' | 'password'
 

@@ -1,6 +1,6 @@
 import { BROKER_KEYS } from './broker-keys.ts'
-import type { Properties } from './effective.ts'
-import { parseWhole } from './value-rules.ts'
+import type { Properties } from './config-key.ts'
+import { parseInteger } from './value-rules.ts'
 
 /** Two valid broker settings that contradict each other. */
 export interface ConfigConflict {
@@ -61,18 +61,18 @@ const everyone = 'allow.everyone.if.no.acl.found'
 
 /** A node must be neither less secure than its configuration implies, nor inaccessible to everyone. */
 function accessConflicts(properties: Properties): readonly ConfigConflict[] {
-  const textOf = (name: string): string => (properties.get(name) ?? '').trim().toLowerCase()
-  if (textOf(authorizer) === '') {
+  const textSetting = (name: string): string => (properties.get(name) ?? '').trim().toLowerCase()
+  if (textSetting(authorizer) === '') {
     const restricting = [
-      textOf(superUsers) === '' ? [] : superUsers,
-      textOf(everyone) === 'false' ? everyone : [],
+      textSetting(superUsers) === '' ? [] : superUsers,
+      textSetting(everyone) === 'false' ? everyone : [],
     ].flat()
     return restricting.map((key) => ({
       keys: [key, authorizer],
       message: `${key} requires ${authorizer}, because all operations are allowed without an authorizer; remove ${key} if that is intended`,
     }))
   }
-  if (textOf(superUsers) !== '' || textOf(everyone) === 'true') return []
+  if (textSetting(superUsers) !== '' || textSetting(everyone) === 'true') return []
   const message = `${authorizer} requires ${superUsers}, because no one else could create the first ACLs`
   return [{ keys: [authorizer, superUsers], message }]
 }
@@ -81,7 +81,7 @@ function rangeConflicts(properties: Properties): readonly ConfigConflict[] {
   return PAIRS.flatMap(({ lesser, greater, orEqual, defaultAdapts }) => {
     const [first, second] = [greater, lesser].filter((name) => properties.has(name))
     if (first === undefined || (defaultAdapts && second === undefined)) return []
-    const [less, more] = [numberOf(properties, lesser), numberOf(properties, greater)]
+    const [less, more] = [numberSetting(properties, lesser), numberSetting(properties, greater)]
     if (Number.isNaN(less + more) || more <= (NO_LIMIT[greater] ?? -Infinity)) return []
     if (orEqual ? less <= more : less < more) return []
     const keys = [first, first === greater ? lesser : greater] as const
@@ -92,9 +92,9 @@ function rangeConflicts(properties: Properties): readonly ConfigConflict[] {
   })
 }
 
-function numberOf(properties: Properties, name: string): number {
+function numberSetting(properties: Properties, name: string): number {
   const key = BROKER_KEYS.get(name)
   const value = properties.get(name)
-  if (value === undefined) return parseWhole(key?.default ?? '')
-  return key?.problem(value) === null ? parseWhole(value) : Number.NaN
+  if (value === undefined) return parseInteger(key?.default ?? '')
+  return key?.problem(value) === null ? parseInteger(value) : Number.NaN
 }

@@ -1,4 +1,4 @@
-import { anyCaseOf, boolean, int, long, short, someOf, type Declared } from './value-rules.ts'
+import { oneOfIgnoreCase, boolean, int, long, short, nonEmptyListOf, type Declared } from './value-rules.ts'
 
 /** Settings of the coordinators of groups and transactions, and of the internal topics in which they write. */
 export const COORDINATOR_KEYS: Readonly<Record<string, Declared>> = {
@@ -24,7 +24,7 @@ export const COORDINATOR_KEYS: Readonly<Record<string, Declared>> = {
     'dynamic',
   ],
   'group.consumer.assignors': [
-    someOf('uniform', 'range'),
+    nonEmptyListOf('uniform', 'range'),
     'uniform,range',
     'The server-side partition assignors available to groups that use the consumer protocol (KIP-848). The first is the default.',
   ],
@@ -54,7 +54,7 @@ export const COORDINATOR_KEYS: Readonly<Record<string, Declared>> = {
     'The maximum number of members in a group that uses the consumer protocol (KIP-848).',
   ],
   'group.consumer.migration.policy': [
-    anyCaseOf('bidirectional', 'upgrade', 'downgrade', 'disabled'),
+    oneOfIgnoreCase('bidirectional', 'upgrade', 'downgrade', 'disabled'),
     'bidirectional',
     'Controls online migration of groups between the classic protocol and the consumer protocol (KIP-848). upgrade: a classic group is converted when a consumer protocol member joins. downgrade: a group reverts to classic when its last consumer protocol member leaves. bidirectional: both. disabled: neither, and classic members cannot join consumer protocol groups.',
   ],

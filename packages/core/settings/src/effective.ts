@@ -1,12 +1,9 @@
-import { LONG_MAX, byLikeness } from '@millrace/base'
+import { LONG_MAX, bySimilarity } from '@millrace/base'
 import { BROKER_KEYS } from './broker-keys.ts'
 import { DROPPED_TOPIC_KEYS, TOPIC_KEYS, UNLIMITED_RECORD_BYTES } from './topic-keys.ts'
-import { restrictionProblem } from './restrictions.ts'
-import { parseBoolean, parseList, parseWhole, writtenValue } from './value-rules.ts'
-import type { ConfigKey } from './config-key.ts'
-
-/** Settings as text, by name. */
-export type Properties = ReadonlyMap<string, string>
+import { withoutListener } from './listener-keys.ts'
+import { parseBoolean, parseList, parseInteger, writtenValue } from './value-rules.ts'
+import type { ConfigKey, Properties } from './config-key.ts'
 
 /** The parsed settings of a topic, in bytes and milliseconds. `LONG_MAX` means no limit, except where Kafka uses -1. */
 export interface TopicConfig {
@@ -46,20 +43,20 @@ export interface TopicConfig {
 /** What is wrong with the value of a topic setting; null if it is valid. All values of dropped keys are valid. */
 export function topicConfigProblem(name: string, value: string): string | null {
   const key = TOPIC_KEYS.get(name)
-  if (key !== undefined) return problemOf(key, value)
+  if (key !== undefined) return valueProblem(key, value)
   return DROPPED_TOPIC_KEYS.has(name) ? null : unknownSetting(name, TOPIC_KEYS.keys(), 'topic')
 }
 
 /** The message for an unknown setting. It lists the known ones, the most similar first. */
 export function unknownSetting(name: string, known: Iterable<string>, owner: string): string {
-  const settings = byLikeness(name, known).join(', ')
+  const settings = bySimilarity(name, known).join(', ')
   return `unknown ${owner} setting ${JSON.stringify(name.slice(0, 200))}; the ${owner} settings are ${settings}`
 }
 
 /** What is wrong with the value of a broker setting; null if it is valid. Unknown settings are accepted, as in Kafka. */
 export function brokerConfigProblem(name: string, value: string): string | null {
   const key = BROKER_KEYS.get(name)
-  const problem = key === undefined ? null : problemOf(key, value)
+  const problem = key === undefined ? null : valueProblem(key, value)
   if (problem !== null) return problem
   // The message does not have the value, which may be a secret.
   const restriction = restrictionProblem(name, value)
@@ -113,28 +110,28 @@ export function topicConfigValue(
   for (const { name, factor } of key.brokerKeys) {
     const value = brokerProperties.get(name)
     if (value !== undefined && brokerConfigProblem(name, value) === null)
-      return { value: writtenValue(key, converted(value, factor)), source: 'broker' }
+      return { value: writtenValue(key, convertUnit(value, factor)), source: 'broker' }
   }
   return { value: key.default ?? '', source: 'default' }
 }
 
 /** Converts a value to another unit. Every negative number means "no limit" and becomes -1. */
-export function converted(value: string, factor: number): string {
+export function convertUnit(value: string, factor: number): string {
   if (factor === 1) return value
-  const whole = parseWhole(value)
+  const whole = parseInteger(value)
   return whole < 0 ? '-1' : String(whole * factor)
 }
 
 /**
  * The effective settings of a topic. `overrides` are the topic's own; `brokerProperties` are those of the broker, dynamic ones combined with those of
- * its file by {@link layered}. Invalid values are ignored, because earlier versions stored some values that are rejected now.
+ * its file by {@link mergeLayers}. Invalid values are ignored, because earlier versions stored some values that are rejected now.
  */
 export function effectiveTopicConfig(overrides: Properties, brokerProperties: Properties): TopicConfig {
   const of = (name: string): string => {
     const key = TOPIC_KEYS.get(name) as ConfigKey
     return topicConfigValue(key, overrides, brokerProperties).value
   }
-  const whole = (name: string): number => parseWhole(of(name))
+  const whole = (name: string): number => parseInteger(of(name))
   const local = (name: string): number => {
     const limit = whole(`local.${name}`)
     return limit === -2 ? Math.max(-1, whole(name)) : limit
@@ -170,14 +167,14 @@ export function effectiveTopicConfig(overrides: Properties, brokerProperties: Pr
 }
 
 /** Combines several layers of broker settings. For each setting the first valid value applies. */
-export function layered(...layers: readonly Properties[]): Properties {
+export function mergeLayers(...layers: readonly Properties[]): Properties {
   const all = new Map<string, string>()
   for (const layer of [...layers].reverse())
     for (const [name, value] of layer) if (brokerConfigProblem(name, value) === null) all.set(name, value)
   return all
 }
 
-function problemOf(key: ConfigKey, value: string): string | null {
+function valueProblem(key: ConfigKey, value: string): string | null {
   const problem = key.problem(value)
   // An invalid URL may contain credentials.
   if (problem !== null && key.name === 'remote.log.storage.url') return `${key.name}: ${problem}`
@@ -186,4 +183,22 @@ function problemOf(key: ConfigKey, value: string): string | null {
 
 function recordLimit(bytes: number): number | undefined {
   return bytes < UNLIMITED_RECORD_BYTES ? bytes : undefined
+}
+
+const POLICY = 'must be removed: policies are Java classes, which Millrace cannot run, so nothing would be checked'
+const CALLBACK =
+  'must be removed: it is a Java class, which Millrace cannot run, so it would not verify any credentials'
+
+/**
+ * Settings of Kafka that restrict clients and are not supported. A node must not be less secure than its settings say, so it does not start
+ * with one of them, and they cannot be set while it runs.
+ */
+const RESTRICTIONS: ReadonlyMap<string, string> = new Map([
+  ['alter.config.policy.class.name', POLICY],
+  ['create.topic.policy.class.name', POLICY],
+  ['sasl.server.callback.handler.class', CALLBACK],
+])
+
+function restrictionProblem(name: string, value: string): string | null {
+  return value.trim() === '' ? null : (RESTRICTIONS.get(withoutListener(name)) ?? null)
 }

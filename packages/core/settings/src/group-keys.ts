@@ -40,50 +40,55 @@ const deadLetterTopic: ValueRule = {
 /** All settings of a group, by name, in alphabetical order. */
 export const GROUP_KEYS: ReadonlyMap<string, ConfigKey> = new Map(
   [
-    overriding('consumer.assignment.interval.ms', 0),
-    overriding('consumer.heartbeat.interval.ms', 1),
-    overriding('consumer.session.timeout.ms', 1),
-    own(
+    overrideKey('consumer.assignment.interval.ms', 0),
+    overrideKey('consumer.heartbeat.interval.ms', 1),
+    overrideKey('consumer.session.timeout.ms', 1),
+    groupOnlyKey(
       'errors.deadletterqueue.copy.record.enable',
       boolean,
       'false',
       'Whether a dead letter of a share group contains the key and value of the original record. Otherwise it has only the headers that identify that record.',
     ),
-    own(
+    groupOnlyKey(
       'errors.deadletterqueue.topic.name',
       deadLetterTopic,
       '',
       'The dead letter topic of a share group, which receives the records that were rejected or reached the delivery count limit. Requires share.version=2, and errors.deadletterqueue.group.enable=true on that topic. Empty means none.',
     ),
-    overriding('share.assignment.interval.ms', 0),
-    own(
+    overrideKey('share.assignment.interval.ms', 0),
+    groupOnlyKey(
       'share.auto.offset.reset',
       offsetReset,
       'latest',
       'Where a share group starts in a topic that it has not read before: earliest, latest, or by_duration: followed by an ISO 8601 duration, such as by_duration:PT1H.',
     ),
-    overriding('share.delivery.count.limit', 2),
-    overriding('share.heartbeat.interval.ms', 1),
-    own(
+    overrideKey('share.delivery.count.limit', 2),
+    overrideKey('share.heartbeat.interval.ms', 1),
+    groupOnlyKey(
       'share.isolation.level',
       oneOf('read_committed', 'read_uncommitted'),
       'read_uncommitted',
       'Whether a share group receives only committed transactional records (read_committed), or also those of open and aborted transactions (read_uncommitted).',
     ),
-    overriding('share.partition.max.record.locks', 100),
-    overriding('share.record.lock.duration.ms', 1000),
-    own(
+    overrideKey('share.partition.max.record.locks', 100),
+    overrideKey('share.record.lock.duration.ms', 1000),
+    groupOnlyKey(
       'share.renew.acknowledge.enable',
       boolean,
       'true',
       'Whether members of a share group may renew the locks on their records.',
     ),
-    overriding('share.session.timeout.ms', 1),
+    overrideKey('share.session.timeout.ms', 1),
   ].map((key) => [key.name, key]),
 )
 
 /** A setting that only groups have. */
-function own(name: string, { type, problem }: ValueRule, fallback: string | null, documentation: string): ConfigKey {
+function groupOnlyKey(
+  name: string,
+  { type, problem }: ValueRule,
+  fallback: string | null,
+  documentation: string,
+): ConfigKey {
   return {
     name,
     type,
@@ -98,10 +103,10 @@ function own(name: string, { type, problem }: ValueRule, fallback: string | null
 }
 
 /** A number that replaces the broker setting of the same meaning, within the bounds that the broker sets. */
-function overriding(name: string, min: number): ConfigKey {
+function overrideKey(name: string, min: number): ConfigKey {
   const ofAll = BROKER_KEYS.get(`group.${name}`) as ConfigKey
   return {
-    ...own(name, int({ min }), ofAll.default, ofAll.documentation),
+    ...groupOnlyKey(name, int({ min }), ofAll.default, ofAll.documentation),
     effect: ofAll.effect,
     brokerKeys: [{ name: ofAll.name, factor: 1 }],
   }

@@ -1,7 +1,7 @@
-import type { ConfigKey } from './config-key.ts'
-import { brokerConfigValue, topicConfigValue, unknownSetting, type Properties } from './effective.ts'
+import type { ConfigKey, Properties } from './config-key.ts'
+import { brokerConfigValue, topicConfigValue, unknownSetting } from './effective.ts'
 import { GROUP_KEYS, parseOffsetReset, type ShareOffsetReset } from './group-keys.ts'
-import { parseBoolean, parseWhole } from './value-rules.ts'
+import { parseBoolean, parseInteger } from './value-rules.ts'
 
 /** The effective settings of a group with the new protocol, in milliseconds. */
 export interface GroupTimes {
@@ -72,8 +72,8 @@ export function groupConfigProblem(name: string, value: string, brokerProperties
   const problem = key.problem(value)
   if (problem !== null) return `${name}=${value.slice(0, 200)}: ${problem}`
   if (key.brokerKeys.length === 0) return null
-  const given = parseWhole(value)
-  const [min, max] = boundsOf(name, brokerProperties)
+  const given = parseInteger(value)
+  const [min, max] = brokerBounds(name, brokerProperties)
   if (given < min.value) return `${name}=${value}: must be at least ${min.value} (${min.key} of the broker)`
   if (given > max.value) return `${name}=${value}: must be at most ${max.value} (${max.key} of the broker)`
   return null
@@ -93,8 +93,8 @@ export function groupConfigsProblem(overrides: Properties, brokerProperties: Pro
 
 /** If the limits of the broker have changed and do not allow the value any more, the nearest allowed one is used. */
 function boundedValue(name: string, overrides: Properties, brokerProperties: Properties): number {
-  const set = parseWhole(overrides.get(name) ?? brokerConfigValue(brokerProperties, `group.${name}`))
-  const [min, max] = boundsOf(name, brokerProperties)
+  const set = parseInteger(overrides.get(name) ?? brokerConfigValue(brokerProperties, `group.${name}`))
+  const [min, max] = brokerBounds(name, brokerProperties)
   return Math.max(min.value, Math.min(max.value, set))
 }
 
@@ -104,13 +104,13 @@ interface Bound {
 }
 
 /** The minimum and maximum that the broker allows. If a limit is not configured, the broker's own value for all groups is always allowed. */
-function boundsOf(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
+function brokerBounds(name: string, brokerProperties: Properties): readonly [min: Bound, max: Bound] {
   const ofAll = `group.${name}`
   const bound = (which: 'min' | 'max'): Bound => {
     const key = `group.${name.replace('.', `.${which}.`)}`
-    const value = parseWhole(brokerConfigValue(brokerProperties, key))
+    const value = parseInteger(brokerConfigValue(brokerProperties, key))
     if (brokerProperties.has(key) || !brokerProperties.has(ofAll)) return { key, value }
-    return { key, value: Math[which](value, parseWhole(brokerConfigValue(brokerProperties, ofAll))) }
+    return { key, value: Math[which](value, parseInteger(brokerConfigValue(brokerProperties, ofAll))) }
   }
   return [bound('min'), bound('max')]
 }

@@ -79,7 +79,7 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
     int({ min: 0 }),
     '2',
     undefined,
-    'Accepted for compatibility with earlier releases. Has no effect: the journal is never written on the event loop.',
+    'Deprecated. Has no effect: the journal is never written on the event loop.',
   ],
   ['kafka.metrics.polling.interval.secs', int({ min: 1 }), '10'],
   ['kafka.metrics.reporters', list, ''],

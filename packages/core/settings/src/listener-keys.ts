@@ -56,15 +56,15 @@ export function isMeantForSecurity(name: string): boolean {
   return /^(?:ssl|sasl|listener\.name)\./.test(name)
 }
 
-/** The setting that is most similar to a misspelled one, also among those of these listeners; null if more than `most` letters differ from any. */
-export function nearestBrokerKey(name: string, listeners: readonly string[] = [], most?: number): string | null {
+/** The setting that is most similar to a misspelled one, also among those of these listeners; null if more than `maxDistance` letters differ from any. */
+export function nearestBrokerKey(name: string, listeners: readonly string[] = [], maxDistance?: number): string | null {
   const others = function* (names: readonly string[]): Iterable<string> {
     for (const one of [...BROKER_KEYS.keys(), ...OTHER_KEYS, ...names.flatMap(keysOfListener)])
       if (one !== name) yield one
   }
   const [, typed] = /^listener\.name\.([^.]+)\./.exec(name) ?? []
-  const nearest = nearestName(name, others(listeners), most)
-  return nearest ?? (typed === undefined ? null : nearestName(name, others([typed]), most))
+  const nearest = nearestName(name, others(listeners), maxDistance)
+  return nearest ?? (typed === undefined ? null : nearestName(name, others([typed]), maxDistance))
 }
 
 /** The message for a key that neither Kafka nor Millrace has. */

@@ -1,6 +1,6 @@
 import { isUuid, LONG_MAX, type Uuid } from '@millrace/base'
-import type { Properties } from './effective.ts'
-import { parseBoolean, parseWhole, type ValueRule } from './value-rules.ts'
+import type { Properties } from './config-key.ts'
+import { parseBoolean, parseInteger, type ValueRule } from './value-rules.ts'
 
 /** A topic of another cluster. */
 export interface MirrorSource {
@@ -12,7 +12,9 @@ export interface MirrorSource {
 export const mirrorSourceRule: ValueRule = {
   type: 'string',
   problem: (value) =>
-    value.trim() === '' || parsed(value) !== null ? null : 'must be the id and the name of a topic, as in ID:NAME',
+    value.trim() === '' || parseMirrorSource(value) !== null
+      ? null
+      : 'must be the id and the name of a topic, as in ID:NAME',
 }
 
 /** The source of a mirror topic with these settings; null for a regular topic, and after promotion. */
@@ -22,7 +24,7 @@ export function mirrorSource(settings: Properties): MirrorSource | null {
 
 /** The same, also after the promotion. */
 export function mirrorOrigin(settings: Properties): MirrorSource | null {
-  return parsed(settings.get('mirror.source') ?? '')
+  return parseMirrorSource(settings.get('mirror.source') ?? '')
 }
 
 /** The value of `mirror.source` for a topic. */
@@ -30,7 +32,7 @@ export function mirrorSourceText({ topicId, topic }: MirrorSource): string {
   return `${topicId}:${topic}`
 }
 
-function parsed(text: string): MirrorSource | null {
+function parseMirrorSource(text: string): MirrorSource | null {
   const [, topicId = '', topic = ''] = /^([^:]+):([^:]+)$/.exec(text.trim()) ?? []
   return isUuid(topicId) ? { topicId, topic } : null
 }
@@ -44,12 +46,12 @@ export const promotedOffsetsRule: ValueRule = {
 
 /** The lowest producer id that the cluster may assign, from its cluster-wide settings. */
 export function firstProducerId(clusterWide: Properties): number {
-  const first = parseWhole(clusterWide.get('producer.id.first') ?? '0')
+  const first = parseInteger(clusterWide.get('producer.id.first') ?? '0')
   return first >= 0 ? first : 0
 }
 
 /** How fast a broker with these settings may copy; infinite without a limit. */
-export function copyBytesPerSecond(broker: Properties): number {
-  const rate = parseWhole(broker.get('migration.max.bytes.per.second') ?? '0')
+export function mirrorBytesPerSecond(broker: Properties): number {
+  const rate = parseInteger(broker.get('migration.max.bytes.per.second') ?? '0')
   return rate > 0 && rate < LONG_MAX ? rate : Number.POSITIVE_INFINITY
 }

@@ -1,7 +1,7 @@
-import { plainAddress } from '@millrace/base'
+import { canonicalAddress } from '@millrace/base'
 import { int, type Declared, parseList, type ValueRule } from './value-rules.ts'
 
-const LIMITLESS = '2147483647'
+const UNLIMITED = '2147483647'
 const ADDRESS_COUNT = /^.+:\s*\d{1,9}$/
 
 /** Parts of the form address:count. The address may be of IPv6, also in brackets. */
@@ -17,7 +17,7 @@ export function parseAddressCounts(text: string): ReadonlyMap<string, number> {
   return new Map(
     valid.map((one) => {
       const colon = one.lastIndexOf(':')
-      const address = plainAddress(one.slice(0, colon).trim())
+      const address = canonicalAddress(one.slice(0, colon).trim())
       return [address === 'localhost' ? '127.0.0.1' : address, Number(one.slice(colon + 1))]
     }),
   )
@@ -47,19 +47,19 @@ export const QUOTA_KEYS: Readonly<Record<string, Declared>> = {
   ],
   'max.connection.creation.rate': [
     int({ min: 0 }),
-    LIMITLESS,
+    UNLIMITED,
     `The maximum number of new client connections per second. Connections above the rate are throttled for up to one second; any beyond that are closed. ${ONE_LISTENER}`,
     'dynamic',
   ],
   'max.connections': [
     int({ min: 0 }),
-    LIMITLESS,
+    UNLIMITED,
     `The maximum number of client connections. Connections above the limit are closed. If not set, each listener accepts ${USUAL_CONNECTIONS['max.connections']}. The listener in inter.broker.listener.name is exempt if there are other listeners. ${ONE_LISTENER}`,
     'dynamic',
   ],
   'max.connections.per.ip': [
     int({ min: 0 }),
-    LIMITLESS,
+    UNLIMITED,
     `The maximum number of client connections per IP address. Connections above the limit are closed. If not set, each listener accepts ${USUAL_CONNECTIONS['max.connections.per.ip']} per address. ${ONE_LISTENER}`,
     'dynamic',
   ],

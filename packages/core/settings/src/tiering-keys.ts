@@ -75,7 +75,7 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
   'remote.log.snapshot.interval.ms': [
     long({ min: 1 }),
     '600000',
-    'How often the cluster saves its metadata, group offsets and schemas in remote storage for releases without restore points. If it is set below backup.interval.ms, restore points are taken as often.',
+    'How often the cluster saves its metadata, group offsets and schemas in remote storage, for millrace restore --from-snapshot. If it is set below backup.interval.ms, restore points are taken as often.',
   ],
   'remote.log.storage.url': [
     storageUrl,

@@ -31,15 +31,15 @@ export const className: ValueRule = { type: 'class', problem: () => null }
 export const password: ValueRule = { type: 'password', problem: () => null }
 
 export function int(range: Range = {}): ValueRule {
-  return whole('int', INT, range)
+  return integer('int', INT, range)
 }
 
 export function short(range: Range = {}): ValueRule {
-  return whole('short', SHORT, range)
+  return integer('short', SHORT, range)
 }
 
 export function long(range: Range = {}): ValueRule {
-  return whole('long', LONG, range)
+  return integer('long', LONG, range)
 }
 
 export function double(range: Range = {}): ValueRule {
@@ -48,17 +48,17 @@ export function double(range: Range = {}): ValueRule {
 
 /** Accepts the same values as the given rule, except one number. */
 export function except({ type, problem }: ValueRule, refused: number, instead: string): ValueRule {
-  return { type, problem: (value) => (parseWhole(value) === refused ? `must be ${instead}` : problem(value)) }
+  return { type, problem: (value) => (parseInteger(value) === refused ? `must be ${instead}` : problem(value)) }
 }
 
 /** One of these words, case-sensitive. */
 export function oneOf(...words: readonly string[]): ValueRule {
-  const problem = `must be ${choice(words)}`
+  const problem = `must be ${formatChoices(words)}`
   return { type: 'string', problem: (value) => (words.includes(value.trim()) ? null : problem) }
 }
 
 /** One of these words, not case-sensitive. */
-export function anyCaseOf(...words: readonly string[]): ValueRule {
+export function oneOfIgnoreCase(...words: readonly string[]): ValueRule {
   const { type, problem } = oneOf(...words)
   return { type, problem: (value) => problem(value.toLowerCase()) }
 }
@@ -73,7 +73,7 @@ export function listOf(...words: readonly string[]): ValueRule {
 }
 
 /** At least one of these words. */
-export function someOf(...words: readonly string[]): ValueRule {
+export function nonEmptyListOf(...words: readonly string[]): ValueRule {
   const { type, problem } = listOf(...words)
   return {
     type,
@@ -90,7 +90,7 @@ export function parseBoolean(value: string): boolean {
  * Parses an integer; returns NaN for any other text. Numbers that are too large for a
  * double become `LONG_MAX` or `LONG_MIN`, which mean "no limit".
  */
-export function parseWhole(value: string): number {
+export function parseInteger(value: string): number {
   const trimmed = value.trim()
   if (!/^[+-]?\d+$/.test(trimmed)) return Number.NaN
   const exact = Number(trimmed)
@@ -110,7 +110,7 @@ export function writtenValue({ type }: Pick<ValueRule, 'type'>, value: string): 
   return type === 'boolean' ? value.trim().toLowerCase() : value.trim()
 }
 
-function whole(type: ConfigType, bounds: Required<Range>, range: Range): ValueRule {
+function integer(type: ConfigType, bounds: Required<Range>, range: Range): ValueRule {
   const { min, max } = { ...bounds, ...range }
   const between = `from ${bound(min)} to ${bound(max)}`
   const usual = range.max !== undefined ? ` ${between}` : range.min !== undefined ? ` of at least ${min}` : ''
@@ -141,6 +141,6 @@ function decimalProblem(value: string, { min, max }: Range): string | null {
 }
 
 /** "a, b or c" */
-function choice(words: readonly string[]): string {
+function formatChoices(words: readonly string[]): string {
   return words.length < 2 ? words.join() : `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`
 }

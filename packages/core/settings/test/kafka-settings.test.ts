@@ -28,8 +28,8 @@ function settingOf(line: string): KafkaSetting {
     name,
     type,
     numbers: ranges.map((range) => {
-      const [least = '', most = range] = range.split('..')
-      return [least === '' ? -bound : BigInt(least), most === '' ? bound - 1n : BigInt(most)]
+      const [min = '', max = range] = range.split('..')
+      return [min === '' ? -bound : BigInt(min), max === '' ? bound - 1n : BigInt(max)]
     }),
     change: change as KafkaSetting['change'],
     fallback: fallback === '-' ? null : fallback.replace(/^""$/, ''),
@@ -102,7 +102,7 @@ describe('every setting of Apache Kafka', () => {
       const { numbers } = setting
       const edges = numbers.flatMap((range) => range.flatMap((edge) => [edge - 1n, edge, edge + 1n]))
       const taken = edges.filter((value) => keyOf(setting).problem(String(value)) === null)
-      const expected = edges.filter((value) => numbers.some(([least, most]) => least <= value && value <= most))
+      const expected = edges.filter((value) => numbers.some(([min, max]) => min <= value && value <= max))
       return taken.join() !== expected.join()
     })
     expect(differences.map(({ name }) => name)).toEqual([...STRICTER])

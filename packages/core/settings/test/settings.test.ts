@@ -9,7 +9,7 @@ import {
   GROUP_KEYS,
   groupConfigProblem,
   groupConfigsProblem,
-  layered,
+  mergeLayers,
   TOPIC_KEYS,
   topicConfigProblem,
   topicConfigsProblem,
@@ -186,7 +186,7 @@ describe('the settings of a topic', () => {
   test('come from the topic first, then from the broker settings in their order', () => {
     const broker = properties({ 'log.retention.hours': '2', 'log.retention.minutes': '3' })
     expect(effectiveTopicConfig(NONE, broker).retentionMs).toBe(180_000)
-    expect(effectiveTopicConfig(NONE, layered(properties({ 'log.retention.ms': '7' }), broker)).retentionMs).toBe(7)
+    expect(effectiveTopicConfig(NONE, mergeLayers(properties({ 'log.retention.ms': '7' }), broker)).retentionMs).toBe(7)
     expect(effectiveTopicConfig(properties({ 'retention.ms': '5' }), broker).retentionMs).toBe(5)
   })
 
@@ -199,7 +199,7 @@ describe('the settings of a topic', () => {
     expect(effectiveTopicConfig(NONE, properties({ 'log.segment.bytes': 'big' })).segmentBytes).toBe(1_073_741_824)
     const [stored, file] = [properties({ 'log.retention.ms': '0' }), properties({ 'log.retention.ms': '3600000' })]
     expect(effectiveTopicConfig(NONE, stored).retentionMs).toBe(604_800_000)
-    expect(effectiveTopicConfig(NONE, layered(stored, file)).retentionMs).toBe(3_600_000)
+    expect(effectiveTopicConfig(NONE, mergeLayers(stored, file)).retentionMs).toBe(3_600_000)
     expect(effectiveTopicConfig(properties({ 'segment.ms': '0' }), NONE).segmentMs).toBe(604_800_000)
   })
 

@@ -1,24 +1,33 @@
 import {
-  adviceOnDisk,
+  diskErrorAdvice,
   type DirEntry,
   type Disk,
   type Done,
   IoError,
   type IoErrorCode,
-  makeRoomToStart,
+  freeSpaceForStartup,
   MillraceError,
-  parentOf,
+  parentPath,
   randomUuid,
-  untilRoom,
+  retryWhileDiskFull,
   type Uuid,
   type World,
   ZERO_UUID,
 } from '@millrace/base'
 import { DIRECTORY_LOCK, SYSTEM_FILES } from '@millrace/runtime'
 import { REMOTE_CACHE } from '@millrace/storage'
-import { foreign, type KnownDirectory, META, type MetaProperties, readMeta, writeMeta } from './meta-properties.ts'
-import { METADATA_LOG } from './metadata-log.ts'
-import { promised } from './promised.ts'
+import {
+  foreignDirectoryError,
+  type KnownDirectory,
+  META,
+  type MetaProperties,
+  readMeta,
+  writeMeta,
+} from './meta-properties.ts'
+import { fromCallback } from './from-callback.ts'
+
+/** The directory of the metadata log in its log directory. */
+export const METADATA_LOG = '__cluster_metadata'
 
 /** A directory of `log.dirs` with the ids in its `meta.properties`. */
 export interface FormattedDirectory {
@@ -35,7 +44,7 @@ export interface FormattedDirectory {
 export type LockDirectory = (path: string) => Promise<unknown>
 
 /** Rejects with an `IoError` if work on a directory takes too long. */
-export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
+export type WithTimeout = <T>(path: string, work: Promise<T>) => Promise<T>
 
 /** Files that a directory may have before it is formatted. `nodes` has the directories of further nodes of `millrace server --nodes`. */
 const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, REMOTE_CACHE, ...SYSTEM_FILES]
@@ -60,7 +69,7 @@ const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[]
 export function directoryNameError(path: string): MillraceError | null {
   const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
   if (what === undefined) return null
-  return foreign(
+  return foreignDirectoryError(
     `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
     fix ?? 'Write the plain path. If this is its name, create the directory first.',
   )
@@ -87,7 +96,7 @@ export async function openDirectories(
   paths: readonly string[],
   nodeId: number,
   lock: LockDirectory = async () => undefined,
-  limit: LimitWait = (_, work) => work,
+  limit: WithTimeout = (_, work) => work,
 ): Promise<readonly FormattedDirectory[]> {
   return new DirectoryStart(world, nodeId, { lock, limit }).run(paths)
 }
@@ -97,14 +106,14 @@ class DirectoryStart {
   private readonly disk: Disk
   private readonly nodeId: number
   private readonly lock: LockDirectory
-  private readonly limit: LimitWait
+  private readonly limit: WithTimeout
   /** The directories of the last start, from the meta.properties of the readable ones. */
   private known: readonly KnownDirectory[] = []
   private clusterId: Uuid | null = null
   /** Another directory identifies this node. Then the metadata log may have been moved into a new one. */
   private isFormatted = false
 
-  constructor(world: World, nodeId: number, { lock, limit }: { lock: LockDirectory; limit: LimitWait }) {
+  constructor(world: World, nodeId: number, { lock, limit }: { lock: LockDirectory; limit: WithTimeout }) {
     this.world = world
     this.disk = world.disk
     this.nodeId = nodeId
@@ -123,7 +132,7 @@ class DirectoryStart {
       meta === null ? this.checkUnformatted(path) : {},
     )
     const opened = await this.each(identified, (dir) => this.open(dir))
-    checkTogether(opened)
+    checkConsistency(opened)
     const known = this.knownDirectories(opened)
     const written = await this.each(opened, (dir) => this.write(dir, known))
     const broken = written.filter(({ failure }) => failure !== null)
@@ -162,9 +171,9 @@ class DirectoryStart {
   }
 
   private async open({ path, meta }: DirectoryState): Promise<Partial<DirectoryState>> {
-    if (meta !== null) await new Promise<void>((ready) => makeRoomToStart(this.disk, path, ready))
+    if (meta !== null) await new Promise<void>((ready) => freeSpaceForStartup(this.disk, path, ready))
     await this.lock(path)
-    const mountPoint = await this.mountPointOf(path)
+    const mountPoint = await this.findMountPoint(path)
     // The process that held the lock before may have formatted the directory.
     const formatted = meta ?? (await readMeta(this.disk, path, this.nodeId))
     if (formatted === null) {
@@ -174,7 +183,7 @@ class DirectoryStart {
       return { meta: fresh, unwritten: 'new', mountPoint }
     }
     // The process that wrote meta.properties may have been killed before the sync. Without it a power failure could still remove the file.
-    await promised<void>((done) => this.disk.syncDir(path, done))
+    await fromCallback<void>((done) => this.disk.syncDir(path, done))
     return { meta: formatted, mountPoint }
   }
 
@@ -188,7 +197,7 @@ class DirectoryStart {
     const meta = this.knownMeta(path)
     if (foreignFile !== undefined && meta !== null) return { meta, unwritten: 'restored' }
     if (foreignFile !== undefined)
-      throw foreign(
+      throw foreignDirectoryError(
         `The directory ${path} has no ${META}, but it is not empty (${foreignFile.name}).`,
         `Set an empty directory in log.dirs, or restore ${META} if it was lost.`,
       )
@@ -209,7 +218,7 @@ class DirectoryStart {
    */
   private async checkMounted({ path, mountPoint }: KnownDirectory): Promise<void> {
     if (mountPoint === null) return
-    const now = await this.mountPointOf(path)
+    const now = await this.findMountPoint(path)
     if (now !== null && now.length < mountPoint.length)
       throw new IoError('ENOENT', path, `no disk is mounted on ${mountPoint}`)
   }
@@ -218,9 +227,9 @@ class DirectoryStart {
     return this.known.find((one) => one.path === path)
   }
 
-  private async mountPointOf(path: string): Promise<string | null> {
+  private async findMountPoint(path: string): Promise<string | null> {
     const { disk } = this
-    return disk.mountPoint === undefined ? null : promised<string>((done) => disk.mountPoint?.(path, done))
+    return disk.mountPoint === undefined ? null : fromCallback<string>((done) => disk.mountPoint?.(path, done))
   }
 
   /** The list of all directories, which each of them stores so that one can be recognised when it is missing. Empty if there is only one. */
@@ -256,7 +265,7 @@ class DirectoryStart {
 
   private report({ path, failure }: DirectoryState): void {
     const error = failure as IoError
-    this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${adviceOnDisk(error)}`)
+    this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${diskErrorAdvice(error)}`)
   }
 }
 
@@ -275,7 +284,7 @@ function noneUsable(dirs: readonly DirectoryState[]): MillraceError {
   if (dirs.length === 1)
     return new MillraceError('IO_FAILED', `The log directory ${first?.path} cannot be used: ${cause.message}`, {
       cause,
-      fix: `Reason: ${adviceOnDisk(cause)}.`,
+      fix: `Reason: ${diskErrorAdvice(cause)}.`,
     })
   const details = dirs.map(({ path, failure }) => `${path}: ${failure?.message}`).join('\n')
   return new MillraceError('IO_FAILED', `None of the log directories can be used.\n${details}`, {
@@ -285,18 +294,18 @@ function noneUsable(dirs: readonly DirectoryState[]): MillraceError {
 }
 
 /** Rejects directories that cannot belong to the same node. */
-function checkTogether(dirs: readonly DirectoryState[]): void {
+function checkConsistency(dirs: readonly DirectoryState[]): void {
   const found = dirs.flatMap(({ meta, failure }) => (meta === null || failure !== null ? [] : [meta]))
   const paths = dirs.map(({ path }) => path).join(', ')
   const clusters = new Set(found.flatMap(({ clusterId }) => clusterId ?? []))
   if (clusters.size > 1)
-    throw foreign(
+    throw foreignDirectoryError(
       `The directories ${paths} belong to different clusters (${[...clusters].join(', ')}).`,
       'Set only directories of the same cluster in log.dirs.',
     )
   const ids = new Set(found.map(({ directoryId }) => directoryId))
   if (ids.size < found.length)
-    throw foreign(
+    throw foreignDirectoryError(
       `Two of the directories ${paths} have the same directory.id.`,
       'One is a copy of the other. Remove the copy from log.dirs.',
     )
@@ -314,13 +323,13 @@ export async function writeClusterId(
   const meta = await readMeta(disk, path, nodeId)
   if (meta === null || meta.clusterId === clusterId) return
   if (meta.clusterId !== null)
-    throw foreign(
+    throw foreignDirectoryError(
       `The directory ${path} belongs to cluster ${meta.clusterId}, but this node to cluster ${clusterId}.`,
       'Set only directories of the same cluster in log.dirs.',
     )
   const write = (done: Done<void>): void =>
     void writeMeta(disk, path, nodeId, { ...meta, clusterId }).then(() => done(null), done)
-  await promised(untilRoom(timers, shouldRetry, write))
+  await fromCallback(retryWhileDiskFull(timers, shouldRetry, write))
 }
 
 /**
@@ -328,9 +337,9 @@ export async function writeClusterId(
  * that this process may not open or that are read-only are skipped, because it cannot have created anything in them.
  */
 async function syncNames(disk: Disk, path: string): Promise<void> {
-  for (let dir = path; parentOf(dir) !== dir; dir = parentOf(dir)) {
-    const parent = parentOf(dir)
-    await promised<void>((done) =>
+  for (let dir = path; parentPath(dir) !== dir; dir = parentPath(dir)) {
+    const parent = parentPath(dir)
+    await fromCallback<void>((done) =>
       disk.syncDir(parent, (error) => done(error !== null && NOT_WRITABLE.has(error.code) ? null : error)),
     )
   }
@@ -342,6 +351,6 @@ async function exists(disk: Disk, path: string): Promise<boolean> {
 
 /** Creates the directory if it does not exist, and returns its entries. */
 async function listOrCreate(disk: Disk, path: string): Promise<readonly DirEntry[]> {
-  await promised<void>((done) => disk.mkdir(path, done))
-  return promised<readonly DirEntry[]>((done) => disk.list(path, done))
+  await fromCallback<void>((done) => disk.mkdir(path, done))
+  return fromCallback<readonly DirEntry[]>((done) => disk.list(path, done))
 }

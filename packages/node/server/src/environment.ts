@@ -35,7 +35,7 @@ export function environmentSettings(variables: Readonly<Record<string, string | 
     ignored.push('CLUSTER_ID: a new cluster generates its own id, and nodes store it in their log directories')
   // Sorted, because the last setting of a key wins: KAFKA_ before MILLRACE_.
   for (const name of Object.keys(variables).sort()) {
-    const key = settingOf(name)
+    const key = variableToSetting(name)
     if (key === null) continue
     if (isKnownKey(key) || name.startsWith('MILLRACE_') || isMisspelledSecurity(key))
       settings.push({ key, value: variableValue(variables[name] ?? ''), line: settings.length + 1, origin: name })
@@ -49,7 +49,7 @@ function adviceFor(key: string): string {
   // The images of Bitnami have KAFKA_CFG_ before the name.
   const plain = key.replace(/^cfg\./, '')
   const nearest = isKnownKey(plain) ? plain : nearestBrokerKey(plain)
-  return nearest === null ? 'no setting' : `did you mean ${variableOf(nearest, 'KAFKA')}?`
+  return nearest === null ? 'no setting' : `did you mean ${settingToVariable(nearest, 'KAFKA')}?`
 }
 
 /** Applications in the container may set KAFKA_SSL_PASSWORD or KAFKA_SASL_MECHANISMS, so only near misses of effective settings match. */
@@ -59,7 +59,7 @@ function isMisspelledSecurity(key: string): boolean {
 }
 
 /** The setting that a variable stands for, which may be unknown; null if the variable has another purpose. */
-export function settingOf(variable: string): string | null {
+export function variableToSetting(variable: string): string | null {
   const [, name] = /^(?:MILLRACE|KAFKA)_(.+)$/.exec(variable) ?? []
   if (name === undefined) return null
   const key = name.toLowerCase().replaceAll(/_+/g, (run) => ({ 1: '.', 2: '_', 3: '-' })[run.length] ?? run)
@@ -67,7 +67,7 @@ export function settingOf(variable: string): string | null {
 }
 
 /** The variable for a setting. */
-export function variableOf(key: string, prefix: 'MILLRACE' | 'KAFKA' = 'MILLRACE'): string {
+export function settingToVariable(key: string, prefix: 'MILLRACE' | 'KAFKA' = 'MILLRACE'): string {
   const name = key.replaceAll(/[._-]/g, (sign) => ({ '.': '_', _: '__' })[sign] ?? '___')
   return `${prefix}_${name.toUpperCase()}`
 }

@@ -39,6 +39,7 @@ export function gateStreams({ streams: inner, timers }: Pick<World, 'streams' | 
     return {
       opened: () => handler.opened(),
       data: (chunk) => handler.data(chunk),
+      readTarget: () => handler.readTarget?.() ?? null,
       drained: () => handler.drained(),
       closed: (why) => {
         forget(stream)

@@ -61,13 +61,13 @@ class ListenerReader {
   }
 
   read(roles: { broker: boolean; controller: boolean }): ListenerConfig {
-    const all = this.parsed('listeners')
-    const advertised = this.settings.has('advertised.listeners') ? this.parsed('advertised.listeners') : []
+    const all = this.parse('listeners')
+    const advertised = this.settings.has('advertised.listeners') ? this.parse('advertised.listeners') : []
     const controllerNames = parseList(this.text('controller.listener.names')).map((name) => name.toUpperCase())
     const peerName = this.settings.get('peer.listener.name')?.value.toUpperCase()
     // Those of controllers also on a node without a controller listener, because it connects to the controllers.
     const names = [...new Set([...all.map(({ name }) => name), ...controllerNames])]
-    const protocols = this.protocolsOf(names, controllerNames)
+    const protocols = this.resolveProtocols(names, controllerNames)
     const clients = all.filter(({ name }) => !controllerNames.includes(name) && name !== peerName)
     if (roles.broker && clients.length === 0)
       this.report('listeners', 'listeners has no listener for clients: add one, e.g. listeners=PLAINTEXT://:9092')
@@ -87,14 +87,14 @@ class ListenerReader {
     return this.settings.get(key)?.value ?? BROKER_KEYS.get(key)?.default ?? ''
   }
 
-  private parsed(key: string): readonly ParsedListener[] {
+  private parse(key: string): readonly ParsedListener[] {
     const { listeners, problems } = parseListeners(this.text(key))
     for (const message of problems) this.report(key, `${key}: ${message}`)
     return listeners
   }
 
   /** As in Kafka, controller listeners use plain text if the file has no protocol map and no listener has the name of a secure protocol. */
-  private protocolsOf(names: readonly string[], controllerNames: readonly string[]): Protocols {
+  private resolveProtocols(names: readonly string[], controllerNames: readonly string[]): Protocols {
     const { map, problems } = parseProtocolMap(this.text('listener.security.protocol.map'))
     for (const message of problems) this.report('listener.security.protocol.map', message)
     const isMapped = this.settings.has('listener.security.protocol.map')

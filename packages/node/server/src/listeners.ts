@@ -1,4 +1,4 @@
-import { type Address, parseAddress, plainAddress } from '@millrace/base'
+import { type Address, parseAddress, canonicalAddress } from '@millrace/base'
 import { parseList } from '@millrace/settings'
 
 /** One `NAME://host:port`; the host may be empty. */
@@ -79,5 +79,5 @@ function isReachable({ host, port }: Address): boolean {
 
 /** Whether the host means all interfaces, also if it is empty. Clients cannot connect to it. */
 export function isAllInterfaces(host: string): boolean {
-  return ['', '0.0.0.0', '::'].includes(plainAddress(host))
+  return ['', '0.0.0.0', '::'].includes(canonicalAddress(host))
 }

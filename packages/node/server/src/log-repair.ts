@@ -1,15 +1,15 @@
-import { MillraceError, parentOf } from '@millrace/base'
+import { MillraceError, parentPath } from '@millrace/base'
 import { type RepairOutcome, repairLog, type RepairRequest } from '@millrace/storage'
 import type { LockDirectory } from './directories.ts'
-import { promised } from './promised.ts'
+import { fromCallback } from './from-callback.ts'
 
 export type LogRepair = Exclude<RepairOutcome, { readonly kind: 'open' }>
 
 /** Repairs the damaged log of a partition whose node is stopped. Rejects if the node runs, or was not stopped cleanly. */
 export async function repairPartitionLog(request: RepairRequest, lock: LockDirectory): Promise<LogRepair> {
-  const directory = parentOf(request.dir)
+  const directory = parentPath(request.dir)
   await lock(directory)
-  const outcome = await promised<RepairOutcome>((done) => repairLog(request, done))
+  const outcome = await fromCallback<RepairOutcome>((done) => repairLog(request, done))
   if (outcome.kind !== 'open') return outcome
   throw new MillraceError('REQUEST_REFUSED', `The log directory ${directory} was not closed cleanly.`, {
     fix: 'Start its node, wait until it serves, and stop it with SIGTERM or Ctrl-C. Then repair the log.',

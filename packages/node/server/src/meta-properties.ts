@@ -1,6 +1,6 @@
 import { isUuid, MillraceError, readSmallFile, replaceSmallFile, type Disk, type Uuid } from '@millrace/base'
 import { directoryPath } from '@millrace/settings'
-import { promised } from './promised.ts'
+import { fromCallback } from './from-callback.ts'
 import { parseProperties } from './properties.ts'
 
 /** The file that marks a directory as a log directory and has its ids. */
@@ -25,7 +25,7 @@ export interface MetaProperties {
 
 /** Reads the meta.properties of a directory; null if it has none. Rejects if the directory does not belong to this node. */
 export async function readMeta(disk: Disk, path: string, nodeId: number): Promise<MetaProperties | null> {
-  const content = await promised<Uint8Array | null>((done) => readSmallFile(disk, `${path}/${META}`, done))
+  const content = await fromCallback<Uint8Array | null>((done) => readSmallFile(disk, `${path}/${META}`, done))
   return content === null ? null : parseMeta(path, content, nodeId)
 }
 
@@ -34,27 +34,27 @@ function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaPrope
   const directoryId = values.get('directory.id') ?? ''
   const clusterId = values.get('cluster.id') ?? null
   // Apache Kafka's file has a version too, but no format.
-  if (!values.has('version')) throw damaged(path)
+  if (!values.has('version')) throw damagedError(path)
   if (!values.has('format'))
-    throw foreign(
+    throw foreignDirectoryError(
       `The directory ${path} was formatted by Apache Kafka.`,
       'Millrace cannot use it. Set an empty directory in log.dirs, and copy the topics with a client or MirrorMaker.',
     )
   if (values.get('format') !== FORMAT)
-    throw foreign(
+    throw foreignDirectoryError(
       `The directory ${path} has the format ${values.get('format')}, but this version of Millrace reads only ${FORMAT}.`,
       'Start the version that formatted it.',
     )
   if (values.get('node.id') !== String(nodeId))
-    throw foreign(
+    throw foreignDirectoryError(
       `The directory ${path} belongs to node ${values.get('node.id')}, but this is node ${nodeId}.`,
       'Correct node.id, or set another directory in log.dirs.',
     )
-  if (!isUuid(directoryId) || (clusterId !== null && !isUuid(clusterId))) throw damaged(path)
-  return { directoryId, clusterId, known: knownIn(values) }
+  if (!isUuid(directoryId) || (clusterId !== null && !isUuid(clusterId))) throw damagedError(path)
+  return { directoryId, clusterId, known: parseKnownDirectories(values) }
 }
 
-function damaged(path: string): MillraceError {
+function damagedError(path: string): MillraceError {
   return new MillraceError('STORE_DAMAGED', `The file ${path}/${META} is damaged.`, {
     fix: 'Restore it from a backup, or empty the directory: the node then copies its replicas from other brokers.',
   })
@@ -63,7 +63,7 @@ function damaged(path: string): MillraceError {
 const PATH = 'path.'
 const MOUNT = 'mount.'
 
-function knownIn(values: ReadonlyMap<string, string>): readonly KnownDirectory[] {
+function parseKnownDirectories(values: ReadonlyMap<string, string>): readonly KnownDirectory[] {
   return [...values]
     .filter(([key]) => key.startsWith(PATH))
     .map(([key, path]) => {
@@ -73,7 +73,7 @@ function knownIn(values: ReadonlyMap<string, string>): readonly KnownDirectory[]
 }
 
 /** The error for a directory in log.dirs that this node must not use. */
-export function foreign(message: string, fix: string): MillraceError {
+export function foreignDirectoryError(message: string, fix: string): MillraceError {
   return new MillraceError('DIRECTORY_FOREIGN', message, { fix })
 }
 
@@ -88,13 +88,13 @@ export async function writeMeta(disk: Disk, path: string, nodeId: number, meta: 
   ]
   if (meta.clusterId !== null) lines.push(`cluster.id=${meta.clusterId}`)
   for (const { path: at, directoryId, mountPoint } of meta.known) {
-    lines.push(`${PATH}${directoryId}=${escaped(at)}`)
-    if (mountPoint !== null) lines.push(`${MOUNT}${directoryId}=${escaped(mountPoint)}`)
+    lines.push(`${PATH}${directoryId}=${escapeValue(at)}`)
+    if (mountPoint !== null) lines.push(`${MOUNT}${directoryId}=${escapeValue(mountPoint)}`)
   }
-  await promised(replaceSmallFile(disk, path, META, new TextEncoder().encode(`${lines.join('\n')}\n`)))
+  await fromCallback(replaceSmallFile(disk, path, META, new TextEncoder().encode(`${lines.join('\n')}\n`)))
 }
 
 /** Escapes a value for Java's properties format. */
-function escaped(value: string): string {
+function escapeValue(value: string): string {
   return value.replace(/[\\\r\n]/g, (character) => (character === '\\' ? '\\\\' : character === '\n' ? '\\n' : '\\r'))
 }

@@ -1,13 +1,10 @@
 import type { DirEntry, Disk, MillraceError, World } from '@millrace/base'
 import { readControllers } from '@millrace/broker'
 import { type QuorumConfig, readIdentity } from '@millrace/controller'
-import type { FormattedDirectory } from './directories.ts'
-import { foreign, readMeta } from './meta-properties.ts'
+import { type FormattedDirectory, METADATA_LOG } from './directories.ts'
+import { fromCallback } from './from-callback.ts'
+import { foreignDirectoryError, readMeta } from './meta-properties.ts'
 import type { NodeConfig } from './node-config.ts'
-import { promised } from './promised.ts'
-
-/** The directory of the metadata log in its log directory. */
-export const METADATA_LOG = '__cluster_metadata'
 
 /**
  * Returns the log directory that has the metadata log of a controller. Usually that is `config.metadataDir`. If the settings were changed
@@ -21,7 +18,7 @@ export async function findMetadataLog({ disk, log }: World, config: NodeConfig):
   if ((await hasMetadataLog(disk, metadataDir)) ?? true) return metadataDir
   const [found, another] = await withMetadataLog(disk, others)
   if (found !== undefined && another !== undefined)
-    throw foreign(
+    throw foreignDirectoryError(
       `The directories ${found} and ${another} both have a metadata log, and ${metadataDir} has none.`,
       `Set metadata.log.dir to the directory in which it was last, and delete the directory ${METADATA_LOG} in the other one.`,
     )
@@ -32,34 +29,37 @@ export async function findMetadataLog({ disk, log }: World, config: NodeConfig):
   }
   const [leftOut] = await withMetadataLog(disk, await formerDirectories(disk, [metadataDir, ...others], nodeId))
   if (leftOut === undefined) return metadataDir
-  throw foreign(
+  throw foreignDirectoryError(
     `The metadata log of this node is in ${leftOut}, which is not in log.dirs or metadata.log.dir any more.`,
     `Set metadata.log.dir=${leftOut}, or move the directory ${leftOut}/${METADATA_LOG} into ${metadataDir}.`,
   )
 }
 
 /** What the log directories indicate about a cluster, for a controller whose metadata log is empty. */
-export type ClusterTraces = Required<Pick<QuorumConfig, 'foundingObstacle' | 'known'>>
+export type ClusterEvidence = Required<Pick<QuorumConfig, 'bootstrapBlocker' | 'known'>>
 
-export async function tracesOfCluster(disk: Disk, directories: readonly FormattedDirectory[]): Promise<ClusterTraces> {
+export async function findClusterEvidence(
+  disk: Disk,
+  directories: readonly FormattedDirectory[],
+): Promise<ClusterEvidence> {
   const paths = directories.filter(({ failure }) => failure === null).map(({ path }) => path)
-  const known = await new Promise<ClusterTraces['known']>((resolve) => readControllers(disk, paths, resolve))
-  return { known, foundingObstacle: await foundingObstacle(disk, directories) }
+  const known = await new Promise<ClusterEvidence['known']>((resolve) => readControllers(disk, paths, resolve))
+  return { known, bootstrapBlocker: await bootstrapBlocker(disk, directories) }
 }
 
 /** Why a node that knows no cluster must not create one: a directory has data, or may have some. Null if all are empty. */
-async function foundingObstacle(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
+async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirectory[]): Promise<MillraceError | null> {
   if (directories.some(({ clusterId }) => clusterId !== null)) return null
   for (const { path, failure } of directories) {
     if (failure !== null)
-      return foreign(
+      return foreignDirectoryError(
         `This node would create a new cluster, but cannot read the directory ${path}, which may belong to one: ${failure.message}`,
         'Mount or repair its disk, or take the directory out of log.dirs.',
       )
-    const entries = await promised<readonly DirEntry[]>((done) => disk.list(path, done))
+    const entries = await fromCallback<readonly DirEntry[]>((done) => disk.list(path, done))
     const partition = entries.find(({ name, kind }) => kind === 'directory' && /-\d+$/.test(name))
     if (partition !== undefined)
-      return foreign(
+      return foreignDirectoryError(
         `This node would create a new cluster, but the directory ${path} has the data of one (${partition.name}).`,
         'Name the directory or the controllers that have its metadata log, in metadata.log.dir or controller.quorum.voters. For a new cluster set empty directories in log.dirs.',
       )
@@ -70,7 +70,7 @@ async function foundingObstacle(disk: Disk, directories: readonly FormattedDirec
 /** Null if the disk cannot be read. */
 async function hasMetadataLog(disk: Disk, path: string): Promise<boolean | null> {
   const directory = `${path}/${METADATA_LOG}`
-  const identity = await promised<{ kind: string }>((done) => readIdentity(disk, directory, done)).catch(() => null)
+  const identity = await fromCallback<{ kind: string }>((done) => readIdentity(disk, directory, done)).catch(() => null)
   return identity === null ? null : identity.kind !== 'absent'
 }
 

@@ -1,4 +1,4 @@
-import { type Address, plainAddress } from '@millrace/base'
+import { type Address, canonicalAddress } from '@millrace/base'
 import {
   BROKER_KEYS,
   brokerConfigConflicts,
@@ -77,7 +77,7 @@ export function readNodeConfig(text: string, hostname: string): ReadConfig {
   return readSettings(parseProperties(text), hostname)
 }
 
-/** Does the same for settings from several places. If a key is set more than once, the last one applies. */
+/** Does the same for settings from several sources. If a key is set more than once, the last one applies. */
 export function readSettings(settings: readonly Property[], hostname: string): ReadConfig {
   return new Reader(settings, hostname).read()
 }
@@ -294,7 +294,7 @@ class Reader {
       address !== undefined &&
       addresses.length === 1 &&
       address.port === advertised?.port &&
-      [advertised.host, 'localhost', '127.0.0.1', '::1'].includes(plainAddress(address.host))
+      [advertised.host, 'localhost', '127.0.0.1', '::1'].includes(canonicalAddress(address.host))
     if (isOwn && self !== null) return { voters: [{ id: self.id, address }], bootstrapControllers: [] }
     return { voters: [], bootstrapControllers: addresses }
   }

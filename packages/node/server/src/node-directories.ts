@@ -1,5 +1,5 @@
-import { IoError, MillraceError, type Timers, type World } from '@millrace/base'
-import { type FormattedDirectory, type LimitWait, type LockDirectory, openDirectories } from './directories.ts'
+import { afterTicks, IoError, MillraceError, type Timers, type World } from '@millrace/base'
+import { type FormattedDirectory, type WithTimeout, type LockDirectory, openDirectories } from './directories.ts'
 import { findMetadataLog } from './metadata-log.ts'
 import type { NodeConfig } from './node-config.ts'
 
@@ -12,7 +12,7 @@ export async function openNodeDirectories(
   config: NodeConfig,
   lock?: LockDirectory,
 ): Promise<{ readonly directories: readonly FormattedDirectory[]; readonly metadataDir: string }> {
-  const limit: LimitWait = (path, work) => unlessHanging(world.timers, path, work)
+  const limit: WithTimeout = (path, work) => withDiskTimeout(world.timers, path, work)
   const metadataDir = config.controller
     ? await limit(config.metadataDir, findMetadataLog(world, config))
     : config.metadataDir
@@ -37,14 +37,11 @@ function checkMetadataDirectory(directories: readonly FormattedDirectory[], meta
  * Rejects with an `IoError` if work on the directory `path` does not complete, because its disk hangs. Time is counted in ticks, so a pause of the process
  * counts once.
  */
-export function unlessHanging<T>(timers: Timers, path: string, work: Promise<T>): Promise<T> {
+export function withDiskTimeout<T>(timers: Timers, path: string, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    let left = SECONDS
-    const tick = (): void => {
-      if (--left > 0) timer = timers.after(1_000_000, tick)
-      else reject(new IoError('EOTHER', path, `the disk has not responded for ${SECONDS} seconds`))
-    }
-    let timer = timers.after(1_000_000, tick)
+    const timer = afterTicks(timers, { delayUs: SECONDS * 1_000_000, tickUs: 1_000_000 }, () =>
+      reject(new IoError('EOTHER', path, `the disk has not responded for ${SECONDS} seconds`)),
+    )
     work.finally(() => timer.cancel()).then(resolve, reject)
   })
 }

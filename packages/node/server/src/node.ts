@@ -19,23 +19,23 @@ import type { ClusterImage } from '@millrace/metadata'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
 import { createAuthorizer } from '@millrace/security'
 import { BalancerChanges } from './changes/balancer-changes.ts'
-import { ChangeLog } from './changes/change-log.ts'
+import { AuditLog } from './changes/audit-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
-import { type FormattedDirectory, type LockDirectory, writeClusterId } from './directories.ts'
+import { type FormattedDirectory, type LockDirectory, METADATA_LOG, writeClusterId } from './directories.ts'
 import { HttpAccess, HttpAuthenticator, httpProtection } from './http/access.ts'
-import { type HttpResponse, responseTo } from './http/routes.ts'
+import { type HttpResponse, route } from './http/routes.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
 import { Health } from './http/health.ts'
 import { NodeHttp } from './http/node-http.ts'
-import { clusterModule } from './inside.ts'
-import { promised } from './promised.ts'
+import { clusterModule } from './lazy-modules.ts'
+import { fromCallback } from './from-callback.ts'
 import { type GatedStreams, gateStreams } from './gated-streams.ts'
-import { type ClusterTraces, METADATA_LOG, tracesOfCluster } from './metadata-log.ts'
+import { type ClusterEvidence, findClusterEvidence } from './metadata-log.ts'
 import { openNodeDirectories } from './node-directories.ts'
 import type { NodeConfig } from './node-config.ts'
-import { NodeServices } from './node-services.ts'
+import { ServiceHost } from './service-host.ts'
 import type { ListenerProtection } from './security/node-security.ts'
-import { openProtection, type ProtectionParts, withPeerSecurity } from './security/protections.ts'
+import { openProtection, type ProtectionDeps, withPeerSecurity } from './security/protections.ts'
 
 /** A running node. */
 export interface Node {
@@ -85,13 +85,13 @@ class RunningNode implements Node {
   private directories: readonly FormattedDirectory[]
   private peerListener: Listener | null = null
   private kafkaServer: KafkaServer | null = null
-  private kafka: KafkaListener[] = []
+  private kafkaListeners: KafkaListener[] = []
   private readonly servedNodes = new Set<Hello['purpose']>()
   private stopping: Promise<void> | null = null
   private closedToClients: Promise<void> | null = null
   private readonly authenticationFailures: AuthenticationFailures
-  private readonly services: NodeServices
-  private changes: ChangeLog | null = null
+  private readonly services: ServiceHost
+  private auditLog: AuditLog | null = null
   private balancerChanges: BalancerChanges | null = null
   private cluster: Promise<NodeCluster> | null = null
   private readonly health: Health
@@ -102,10 +102,10 @@ class RunningNode implements Node {
     this.config = config
     this.directories = directories
     this.authenticationFailures = new AuthenticationFailures(world)
-    this.services = new NodeServices(config)
+    this.services = new ServiceHost(config)
     const { nodeId, peer } = config
     this.health = new Health(nodeId)
-    this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.answer(path) })
+    this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.serveHttp(path) })
   }
 
   async start({ isNew = false, openSource }: StartOptions): Promise<void> {
@@ -113,8 +113,8 @@ class RunningNode implements Node {
     // A directory that was added to log.dirs has no id yet.
     if (this.clusterId !== null) this.learnClusterId(this.clusterId)
     if (config.controller) {
-      const traces = await tracesOfCluster(world.disk, this.directories)
-      this.controller = createController(world, this.controllerConfig({ ...traces, isNew }), createQuorum)
+      const evidence = await findClusterEvidence(world.disk, this.directories)
+      this.controller = createController(world, this.controllerConfig({ ...evidence, isNew }), createQuorum)
     }
     await this.services.load()
     const gate = gateStreams(world)
@@ -127,7 +127,7 @@ class RunningNode implements Node {
       await this.listenForHttp()
     } catch (error) {
       await this.closeToClients()
-      await promised<void>((done) => (this.peerListener as Listener).close(done))
+      await fromCallback<void>((done) => (this.peerListener as Listener).close(done))
       throw error
     }
     this.controller?.start()
@@ -152,20 +152,20 @@ class RunningNode implements Node {
     const silent = (): void => void this.closeToClients().catch(() => undefined)
     await this.services.stop()
     this.balancerChanges?.stop()
-    if (this.changes !== null) await this.changes.stop()
-    if (broker !== null) await promised<void>((done) => broker.stop(done, silent))
+    if (this.auditLog !== null) await this.auditLog.stop()
+    if (broker !== null) await fromCallback<void>((done) => broker.stop(done, silent))
     await http?.stop()
     await this.nodeHttp.stop()
     await this.closeToClients()
     this.authenticationFailures.stop()
-    if (controller !== null) await promised<void>((done) => controller.stop(done))
-    if (peerListener !== null) await promised<void>((done) => peerListener.close(done))
+    if (controller !== null) await fromCallback<void>((done) => controller.stop(done))
+    if (peerListener !== null) await fromCallback<void>((done) => peerListener.close(done))
     this.world.log.info({}, 'node stopped')
   }
 
   private closeToClients(): Promise<void> {
     this.closedToClients ??= (async (): Promise<void> => {
-      for (const listener of this.kafka) await promised<void>((done) => listener.stop(done))
+      for (const listener of this.kafkaListeners) await fromCallback<void>((done) => listener.stop(done))
     })()
     return this.closedToClients
   }
@@ -176,22 +176,22 @@ class RunningNode implements Node {
     const { world } = this
     const { tiering } = broker
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
-    this.changes = ChangeLog.of({ world, broker: broker.context, openCluster })
+    this.auditLog = AuditLog.of({ world, broker: broker.context, openCluster })
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
     server.sourceClusterId = () => this.services.sourceClusterId()
     if (tiering !== null) server.restores = await this.services.addTiering({ broker, tiering, openCluster })
     for (const listener of this.config.listeners) {
       const protection = this.config.security.listeners.get(listener.name) as ListenerProtection
-      const security = await openProtection(protection, this.protectionParts())
+      const security = await openProtection(protection, this.protectionDeps())
       const kafka = server.createListener(listener, { ...security, streams: gate.gated(security.streams) })
       await this.bind('listeners', listener.bind, (done: Done<Address>) => kafka.start(done))
-      this.kafka.push(kafka)
+      this.kafkaListeners.push(kafka)
     }
   }
 
   private get changed(): ((record: ChangeRecord) => void) | null {
-    const { changes } = this
-    return changes === null ? null : (record) => changes.add(record)
+    const { auditLog } = this
+    return auditLog === null ? null : (record) => auditLog.add(record)
   }
 
   /** For clients inside of nodes, such as the schema registry. Most clusters have none, so each listener begins with the first. */
@@ -203,9 +203,9 @@ class RunningNode implements Node {
     const listener =
       purpose === 'kafka'
         ? kafkaServer.createNodeListener(nodeStreams)
-        : kafkaServer.createUserListener(nodeStreams.ofUsers)
+        : kafkaServer.createUserListener(nodeStreams.userListener)
     listener.start(() => {})
-    this.kafka.push(listener)
+    this.kafkaListeners.push(listener)
   }
 
   /** Whether the node knows the current credentials and ACLs. Until then, no listener or endpoint that checks them serves anybody. */
@@ -213,7 +213,7 @@ class RunningNode implements Node {
     return this.kafkaServer?.hasCaughtUp ?? this.controller?.status.hasCaughtUp ?? false
   }
 
-  private protectionParts(): ProtectionParts {
+  private protectionDeps(): ProtectionDeps {
     const { broker, controller, world, authenticationFailures } = this
     return { world, authenticationFailures, image: () => (broker?.context.image ?? controller?.image) as ClusterImage }
   }
@@ -243,15 +243,15 @@ class RunningNode implements Node {
       throw new MillraceError('REQUEST_REFUSED', 'This node is only a controller, and has no embedded clients.')
     const { NodeCluster } = await clusterModule.get()
     const protection = httpProtection(this.config)
-    const security = await openProtection(protection, this.protectionParts())
+    const security = await openProtection(protection, this.protectionDeps())
     return new NodeCluster({ world, broker, protection, security })
   }
 
-  private answer(path: string): Promise<HttpResponse> {
+  private serveHttp(path: string): Promise<HttpResponse> {
     const { broker, controller, kafkaServer: kafka, services, world } = this
     const certificates = () => world.tls?.certificates() ?? []
     const roles = { nodeId: this.config.nodeId, broker, controller, kafka, services, certificates }
-    return responseTo(roles, this.health, path)
+    return route(roles, this.health, path)
   }
 
   private async listenForHttp(): Promise<void> {
@@ -259,14 +259,14 @@ class RunningNode implements Node {
     const { http } = this.config
     if (http === null) return
     const protection = httpProtection(this.config)
-    const security = await openProtection(protection, this.protectionParts())
+    const security = await openProtection(protection, this.protectionDeps())
     const httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
-    const authorizer = createAuthorizer(this.config.properties, this.protectionParts().image().acls)
+    const authorizer = createAuthorizer(this.config.properties, this.protectionDeps().image().acls)
     const access = new HttpAccess(httpAuthenticator, authorizer, () => this.hasCaughtUp)
     const endpoint = new HttpEndpoint(
       world,
       security.streams,
-      async (path, caller) => (caller === null ? null : await access.refusalOf(path, caller)) ?? this.answer(path),
+      async (path, caller) => (caller === null ? null : await access.authorize(path, caller)) ?? this.serveHttp(path),
     )
     try {
       await this.bind('http.listener', http.bind, (done: Done<Address>) => endpoint.start(http.bind, done))
@@ -281,7 +281,7 @@ class RunningNode implements Node {
   /** Binds a listener. If the port is in use the error names the setting with the port. */
   private async bind<T>(key: string, at: Address, call: (done: Done<T>) => void): Promise<T> {
     try {
-      return await promised<T>(call)
+      return await fromCallback<T>(call)
     } catch (error) {
       if ((error as { code?: string }).code !== 'EADDRINUSE') throw error
       throw new MillraceError('PORT_TAKEN', `Port ${at.port} on ${at.host} is in use by another program.`, {
@@ -339,7 +339,9 @@ class RunningNode implements Node {
     return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
   }
 
-  private controllerConfig(start: ClusterTraces & { readonly isNew: boolean }): Parameters<typeof createController>[1] {
+  private controllerConfig(
+    start: ClusterEvidence & { readonly isNew: boolean },
+  ): Parameters<typeof createController>[1] {
     const { config } = this
     const { directoryId, path } = this.directory(config.metadataDir)
     return {

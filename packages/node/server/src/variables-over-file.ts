@@ -1,4 +1,4 @@
-import { plainAddress } from '@millrace/base'
+import { canonicalAddress } from '@millrace/base'
 import { parseList } from '@millrace/settings'
 import { parseVoters } from './listeners.ts'
 import type { Property } from './properties.ts'
@@ -56,16 +56,16 @@ class ListenerSettings {
    */
   listeners(): Property | null {
     const advertised = this.given.get('advertised.listeners')
-    const ofFile = itemsOf(this.own, 'listeners')
+    const ofFile = listSetting(this.own, 'listeners')
     // Without a file only Kafka's variable does so. With ours the node has the listener that is the default.
     const known = ofFile.length > 0 || advertised?.origin?.startsWith('KAFKA_') === true ? ofFile : ['PLAINTEXT']
-    const isKnown = itemsOf(this.given, 'advertised.listeners').every((item) => has(known, nameOf(item)))
+    const isKnown = listSetting(this.given, 'advertised.listeners').every((item) => has(known, listenerName(item)))
     const chosen = this.given.get('listeners') ?? (advertised === undefined || isKnown ? undefined : advertised)
     if (chosen === undefined) return null
     const value = chosen === advertised ? onAllInterfaces(chosen.value) : chosen.value
     const items = parseList(value)
-    const needsOwn = !items.some((item) => this.forNodes.includes(nameOf(item)))
-    const kept = needsOwn ? ofFile.filter((item) => this.forNodes.includes(nameOf(item))) : []
+    const needsOwn = !items.some((item) => this.forNodes.includes(listenerName(item)))
+    const kept = needsOwn ? ofFile.filter((item) => this.forNodes.includes(listenerName(item))) : []
     if (kept.length === 0 && chosen !== advertised) return null
     return { ...chosen, key: 'listeners', value: [...items, ...kept.map((item) => onFreePort(item, items))].join() }
   }
@@ -79,7 +79,7 @@ class ListenerSettings {
     return {
       ...ofFile,
       value: parseList(ofFile.value)
-        .filter((item) => has(items, nameOf(item)))
+        .filter((item) => has(items, listenerName(item)))
         .join(),
     }
   }
@@ -90,9 +90,9 @@ class ListenerSettings {
     const map = this.given.get(key)
     if (map === undefined) return null
     const known = parseList(map.value).map((item) => item.split(':', 1).join().toUpperCase())
-    const ofFile = itemsOf(this.own, key)
+    const ofFile = listSetting(this.own, key)
     // Without a map a controller listener is not encrypted, unless it has the name of a protocol.
-    const byName = ofFile.length > 0 ? [] : itemsOf(this.own, 'listeners').map(nameOf)
+    const byName = ofFile.length > 0 ? [] : listSetting(this.own, 'listeners').map(listenerName)
     const plain = byName.filter((name) => this.forNodes.includes(name) && !/^(SASL_)?SSL$/.test(name))
     const missing = [...ofFile, ...plain.map((name) => `${name}:PLAINTEXT`)].filter(
       (item) => !known.includes(item.split(':', 1).join().toUpperCase()),
@@ -112,8 +112,8 @@ function voter(own: Settings, given: Settings, listeners: Property | null): Prop
   const id = (given.get('node.id') ?? given.get('broker.id'))?.value ?? before
   if (entry === undefined || given.has('controller.quorum.voters')) return null
   const [first, ...others] = parseVoters(entry.value).voters
-  if (first === undefined || others.length > 0 || !LOCAL.includes(plainAddress(first.address.host))) return null
-  if (itemsOf(given, 'controller.quorum.bootstrap.servers').length > 0) {
+  if (first === undefined || others.length > 0 || !LOCAL.includes(canonicalAddress(first.address.host))) return null
+  if (listSetting(given, 'controller.quorum.bootstrap.servers').length > 0) {
     // Voters win over these addresses. Another node than the one of the file would look for its controllers on this machine.
     return isController(all) && id === before ? null : { ...entry, value: '' }
   }
@@ -127,38 +127,38 @@ function voter(own: Settings, given: Settings, listeners: Property | null): Prop
 }
 
 function controllerPort(settings: Settings): number | null {
-  const names = itemsOf(settings, 'controller.listener.names').map((name) => name.toUpperCase())
-  const found = itemsOf(settings, 'listeners').find((item) => names.includes(nameOf(item)))
-  return found === undefined ? null : portOf(found)
+  const names = listSetting(settings, 'controller.listener.names').map((name) => name.toUpperCase())
+  const found = listSetting(settings, 'listeners').find((item) => names.includes(listenerName(item)))
+  return found === undefined ? null : listenerPort(found)
 }
 
 function isController(settings: Settings): boolean {
   return parseList(settings.get('process.roles')?.value ?? '').includes('controller')
 }
 
-function itemsOf(settings: Settings, key: string): readonly string[] {
+function listSetting(settings: Settings, key: string): readonly string[] {
   return parseList(settings.get(key)?.value ?? '')
 }
 
 /** The name of a listener `NAME://host:port`. */
-function nameOf(item: string): string {
+function listenerName(item: string): string {
   return item.replace(/:\/\/.*/, '').toUpperCase()
 }
 
 function has(items: readonly string[], name: string): boolean {
-  return items.some((item) => nameOf(item) === name)
+  return items.some((item) => listenerName(item) === name)
 }
 
 function onAllInterfaces(listeners: string): string {
   return listeners.replaceAll(/:\/\/(\[[^\]]*\]|[^:,]*):/g, '://0.0.0.0:')
 }
 
-function portOf(item: string): number {
+function listenerPort(item: string): number {
   return Number(/\d+$/.exec(item)?.[0])
 }
 
 /** The listener, with a higher port if another one has its own. */
 function onFreePort(item: string, others: readonly string[]): string {
-  const port = portOf(item)
-  return others.some((other) => portOf(other) === port) ? item.replace(/\d+$/, String(port + FURTHER)) : item
+  const port = listenerPort(item)
+  return others.some((other) => listenerPort(other) === port) ? item.replace(/\d+$/, String(port + FURTHER)) : item
 }

@@ -10,10 +10,10 @@ import {
 } from '@millrace/base'
 import { MemoryDisk, MemoryLogger, SeededRandom, SystemClock } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
-import { type LimitWait, openDirectories } from '../src/directories.ts'
-import { unlessHanging } from '../src/node-directories.ts'
+import { type WithTimeout, openDirectories } from '../src/directories.ts'
+import { withDiskTimeout } from '../src/node-directories.ts'
 
-/** A world whose disk fails the sync of one folder with this code. */
+/** A world whose disk fails the sync of one directory with this code. */
 function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly world: World; readonly disk: Disk } {
   const disk = new MemoryDisk({ clock: new SystemClock() })
   const syncDir = disk.syncDir.bind(disk)
@@ -24,7 +24,7 @@ function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly wor
   return { world: { disk, log: new MemoryLogger(), random: new SeededRandom('names') } as unknown as World, disk }
 }
 
-describe('a folder of log.dirs', () => {
+describe('a directory of log.dirs', () => {
   it('is offline if its disk hangs, and the others are used', async () => {
     const { world } = worldWith({ folder: '/nowhere' }, 'EIO')
     const never = new Promise(() => {})
@@ -37,8 +37,8 @@ describe('a folder of log.dirs', () => {
       return { cancel: () => (isCancelled = true) }
     }
     const lock = async (path: string): Promise<unknown> => (hangs = path === '/bad') && never
-    const limit: LimitWait = (path, work) =>
-      unlessHanging({ after } as Timers, path, work).finally(() => (hangs = false))
+    const limit: WithTimeout = (path, work) =>
+      withDiskTimeout({ after } as Timers, path, work).finally(() => (hangs = false))
     const found = await openDirectories(world, ['/bad', '/good'], 1, lock, limit)
     expect(found.map(({ failure }) => failure?.message)).toEqual([
       expect.stringContaining('has not responded'),
@@ -92,21 +92,21 @@ describe('a folder of log.dirs', () => {
   })
 })
 
-describe('a folder of another system', () => {
+describe('a directory of another system', () => {
   it('is formatted although the file manager has left its files there', async () => {
     const { world, disk } = worldWith({ folder: '/nowhere' }, 'EIO')
     await new Promise<void>((resolve) => disk.mkdir('/data', () => resolve()))
-    for (const name of ['.DS_Store', 'desktop.ini']) disk.openNow(`/data/${name}`, 'create')
+    for (const name of ['.DS_Store', 'desktop.ini']) disk.openBlocking(`/data/${name}`, 'create')
     expect(await openDirectories(world, ['/data'], 1)).toMatchObject([{ failure: null }])
   })
 
-  it('is not used before the folders above a path of Windows are synced', async () => {
+  it('is not used before the directories above a path of Windows are synced', async () => {
     const { world } = worldWith({ folder: 'C:\\' }, 'EIO')
     await expect(openDirectories(world, [String.raw`C:\my data\n1`], 1)).rejects.toThrow('the sync failed')
   })
 })
 
-describe('a folder into which the metadata log was moved', () => {
+describe('a directory into which the metadata log was moved', () => {
   async function moved(...names: readonly string[]): Promise<World> {
     const { world, disk } = worldWith({ folder: '/nowhere' }, 'EIO')
     await openDirectories(world, ['/data'], 1)
@@ -119,7 +119,7 @@ describe('a folder into which the metadata log was moved', () => {
     expect(found.map(({ failure }) => failure)).toEqual([null, null])
   })
 
-  it('is refused if nothing tells whose it is, or if it has replicas', async () => {
+  it('is refused if nothing identifies its owner, or if it has replicas', async () => {
     const refusal = 'has no meta.properties, but it is not empty'
     await expect(openDirectories(await moved('__cluster_metadata'), ['/metadata'], 1)).rejects.toThrow(refusal)
     const both = await moved('__cluster_metadata', 'orders-0')
@@ -127,12 +127,12 @@ describe('a folder into which the metadata log was moved', () => {
   })
 })
 
-/** A machine whose folders can be mounted and can fail. */
+/** A machine whose directories can be mounted and can fail. */
 class Machine {
   readonly log = new MemoryLogger()
   /** The mount points besides the root. */
   mounts: string[] = []
-  /** The errors with which files in these folders fail to open. */
+  /** The errors with which files in these directories fail to open. */
   readonly failing = new Map<string, IoErrorCode>()
   private readonly disk = new MemoryDisk({ clock: new SystemClock() })
   private starts = 0
@@ -141,7 +141,7 @@ class Machine {
     const { disk } = this
     const open = disk.open.bind(disk)
     const failing: typeof disk.open = (path, how, done) => {
-      const code = [...this.failing].find(([folder]) => path.startsWith(`${folder}/`))?.[1]
+      const code = [...this.failing].find(([directory]) => path.startsWith(`${directory}/`))?.[1]
       if (code === undefined) open(path, how, done)
       else setImmediate(() => done(new IoError(code, path, 'the open failed'), null as unknown as File))
     }
@@ -164,7 +164,7 @@ class Machine {
     return new Promise((resolve, reject) =>
       this.disk.open(path, 'create', (error, file) => {
         if (error !== null) return reject(error)
-        file.appendNow([new TextEncoder().encode(text)])
+        file.appendBlocking([new TextEncoder().encode(text)])
         file.close(() => resolve())
       }),
     )
@@ -176,7 +176,7 @@ class Machine {
   }
 }
 
-describe('one of several folders of log.dirs', () => {
+describe('one of several directories of log.dirs', () => {
   const BOTH = ['/a', '/disk/b']
 
   it.each<IoErrorCode>(['EIO', 'EACCES', 'EROFS', 'EOTHER'])(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { environmentSettings, settingOf } from '../src/index.ts'
+import { environmentSettings, variableToSetting } from '../src/index.ts'
 
 function read(variables: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(environmentSettings(variables).settings.map(({ key, value }) => [key, value]))
@@ -11,7 +11,7 @@ describe('settings in environment variables', () => {
       'node.id': '1',
       'log.retention.ms': '5',
     })
-    expect(settingOf('KAFKA_LISTENER_NAME_A__B_SCRAM___SHA___256_SASL_JAAS_CONFIG')).toBe(
+    expect(variableToSetting('KAFKA_LISTENER_NAME_A__B_SCRAM___SHA___256_SASL_JAAS_CONFIG')).toBe(
       'listener.name.a_b.scram-sha-256.sasl.jaas.config',
     )
   })

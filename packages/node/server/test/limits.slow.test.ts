@@ -4,7 +4,7 @@ import type { Address } from '@millrace/base'
 import { memoryWorld } from '@millrace/runtime'
 import { afterEach, describe, expect, test } from 'vitest'
 import { HttpEndpoint } from '../src/http/endpoint.ts'
-import { promised } from '../src/promised.ts'
+import { fromCallback } from '../src/from-callback.ts'
 
 describe('the HTTP endpoint', () => {
   const sockets: Socket[] = []
@@ -21,7 +21,7 @@ describe('the HTTP endpoint', () => {
     endpoint = new HttpEndpoint(world, world.streams, async (path) => {
       return { status: 200, type: 'text/plain', body: path === '/long' ? long : ['ok'] }
     })
-    port = (await promised<Address>((done) => endpoint?.start({ host: '127.0.0.1', port: 0 }, done))).port
+    port = (await fromCallback<Address>((done) => endpoint?.start({ host: '127.0.0.1', port: 0 }, done))).port
   }
   afterEach(async () => {
     for (const socket of sockets.splice(0)) socket.destroy()

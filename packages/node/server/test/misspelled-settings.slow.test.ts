@@ -26,10 +26,10 @@ const KEYS = [...new Set([...NAMED.filter(isBrokerKey), ...[...BROKER_KEYS.keys(
 const problemsOf = (line: string): readonly string[] =>
   readNodeConfig(`${FILE}${line}\n`, 'host').problems.map(({ message }) => message)
 
-/** A letter is missing, doubled, swapped or another one, at four places of the key. At depth 1 each of these mistakes is at one of the places. */
+/** A letter is missing, doubled, swapped or another one, at four positions of the key. At depth 1 each of these mistakes is at one of the positions. */
 function misspelled(key: string): readonly string[] {
-  const places = [0, 0.3, 0.6, 1].map((part) => Math.round(part * (key.length - 2)))
-  const ways = places.flatMap((at, place) => {
+  const positions = [0, 0.3, 0.6, 1].map((part) => Math.round(part * (key.length - 2)))
+  const ways = positions.flatMap((at, index) => {
     const [before, letter = '', next = '', rest] = [key.slice(0, at), key[at], key[at + 1], key.slice(at + 2)]
     const all = [
       before + next + rest,
@@ -37,7 +37,7 @@ function misspelled(key: string): readonly string[] {
       `${before}${next}${letter}${rest}`,
       `${before}x${next}${rest}`,
     ]
-    return all.filter((_, way) => (key.length + place + way) % all.length < inject('depth'))
+    return all.filter((_, way) => (key.length + index + way) % all.length < inject('depth'))
   })
   return [...new Set(ways)].filter((one) => one !== key)
 }

@@ -206,12 +206,12 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     expect(readNodeConfig(text, 'host').config?.voters.map(({ id }) => id)).toEqual([1, 2, 3])
   })
 
-  it('ignores duplicate folders in log.dirs', () => {
+  it('ignores duplicate directories in log.dirs', () => {
     const { config } = readNodeConfig(`${KAFKA_FILE}log.dirs=/a,/b, /a`, 'host')
     expect(config?.logDirs).toEqual(['/a', '/b'])
   })
 
-  it('knows a folder also with another number of slashes', () => {
+  it('knows a directory also with another number of slashes', () => {
     const lines = 'log.dirs=/a/,/b//c,/a,/\nmetadata.log.dir=/b/c/'
     const { config } = readNodeConfig(`${KAFKA_FILE}${lines}`, 'host')
     expect([config?.logDirs, config?.metadataDir]).toEqual([['/a', '/b/c', '/'], '/b/c'])

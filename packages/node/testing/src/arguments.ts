@@ -1,4 +1,4 @@
-import { argument } from '@millrace/base'
+import { argument, isObject } from '@millrace/base'
 import type { RecordFormats } from '@millrace/client'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 import { SERVICES } from './imitation/services.ts'
@@ -6,10 +6,10 @@ import { durationMs } from './test-clock.ts'
 import type { Delays, TestClusterOptions } from './test-cluster.ts'
 import type { TestTopic } from './test-topics.ts'
 
-const { flag, numberFrom, objectOf, oneOf, optional, text, valuesOf, wholeFrom } = argument
+const { flag, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerAtLeast } = argument
 
 /** Checks the arguments of the public functions. */
-export const check = argument.checker(process)
+export const check = argument.createChecker(process)
 
 /** How long a test cluster waits by default. The tests of this repository change it, because they also run on busy machines. */
 export const DEFAULTS = {
@@ -19,12 +19,11 @@ export const DEFAULTS = {
   readyMs: 20_000,
 }
 
-const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null && !Array.isArray(value)
-const records: argument.Kind = { expected: 'a list of records', fits: (value) => Array.isArray(value) }
+const records: argument.Validator = { expected: 'a list of records', fits: (value) => Array.isArray(value) }
 const TOPIC = objectOf<TestTopic>('a topic, as in { partitions: 3, records: [{ value: 1 }] }', {
-  partitions: optional(wholeFrom(1)),
-  replicationFactor: optional(wholeFrom(1)),
-  configs: optional(valuesOf(text, 'an object of settings')),
+  partitions: optional(integerAtLeast(1)),
+  replicationFactor: optional(integerAtLeast(1)),
+  configs: optional(recordOf(text, 'an object of settings')),
   records: optional(records),
 })
 
@@ -32,25 +31,26 @@ const TOPIC = objectOf<TestTopic>('a topic, as in { partitions: 3, records: [{ v
 export const OPTIONS = objectOf<TestClusterOptions>(
   'an object with options',
   {
-    nodes: optional(wholeFrom(1)),
-    topics: optional(valuesOf(TOPIC, 'an object of topics by their names')),
-    properties: optional(valuesOf(argument.simple, 'an object of settings')),
+    nodes: optional(integerAtLeast(1)),
+    topics: optional(recordOf(TOPIC, 'an object of topics by their names')),
+    apply: optional(text),
+    properties: optional(recordOf(argument.simple, 'an object of settings')),
     imitate: optional(oneOf(...Object.keys(SERVICES))),
     racks: optional(argument.listOf(text, 'a list of rack names')),
     http: optional(flag),
     tieredStorage: optional(flag),
     registry: optional(flag),
     console: optional(flag),
-    users: optional(valuesOf(argument.secret, 'an object of passwords by user')),
+    users: optional(recordOf(argument.secret, 'an object of passwords by user')),
     acls: optional(argument.listOf({ expected: 'an ACL', fits: isObject }, 'a list of ACLs, such as aclsFor returns')),
     secured: optional(flag),
     log: optional({ expected: 'a function', fits: (value) => typeof value === 'function' }),
-    timeoutMs: optional(numberFrom(0)),
+    timeoutMs: optional(numberAtLeast(0)),
   },
   { instead: { brokers: 'use nodes', config: 'use properties', settings: 'use properties' } },
 )
 
-function formatWith(method: 'encode' | 'decode'): argument.Kind {
+function formatWith(method: 'encode' | 'decode'): argument.Validator {
   return {
     expected: 'a format, such as json() or text',
     fits: (value) => typeof (value as Readonly<Record<string, unknown>> | null)?.[method] === 'function',
@@ -64,52 +64,52 @@ const parts = objectOf<RecordFormats<unknown, unknown>>('the formats of key and 
   value: optional(encoder),
 })
 /** A format in the place of `{ value: format }` would be ignored, and the records written as JSON. */
-const formats: argument.Kind = { ...parts, fits: (value) => parts.fits(value) && !encoder.fits(value) }
-const timeout = { timeoutMs: optional(numberFrom(0)) }
+const formats: argument.Validator = { ...parts, fits: (value) => parts.fits(value) && !encoder.fits(value) }
+const timeout = { timeoutMs: optional(numberAtLeast(0)) }
 const waiting = optional(objectOf<WaitOptions>('an object with options', timeout))
-const end: argument.Kind = {
+const end: argument.Validator = {
   expected: 'the id of a node, or "clients"',
   fits: (value) => value === 'clients' || Number.isSafeInteger(value),
 }
 const delays = objectOf<Delays>('milliseconds, or { networkMs, diskMs }', {
-  networkMs: optional(numberFrom(0)),
-  diskMs: optional(numberFrom(0)),
+  networkMs: optional(numberAtLeast(0)),
+  diskMs: optional(numberAtLeast(0)),
 })
 
 /** The arguments of a function, by name. */
-function argumentsOf(fields: Readonly<Record<string, argument.Kind>>): argument.Kind {
+function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
   return objectOf<Record<string, unknown>>('arguments', fields)
 }
 
 /** The arguments of the functions of a cluster. */
 export const CLUSTER = {
   start: objectOf<{ readonly wipe?: boolean }>('an object with options', { wipe: optional(flag) }),
-  send: argumentsOf({ topic: text, records, formats }),
-  records: argumentsOf({
+  send: namedArguments({ topic: text, records, formats }),
+  records: namedArguments({
     topic: text,
     options: objectOf<ReadOptions<unknown, unknown>>(
       'an object with options',
-      { ...timeout, count: optional(wholeFrom(0)), key: optional(decoder), value: optional(decoder) },
+      { ...timeout, count: optional(integerAtLeast(0)), key: optional(decoder), value: optional(decoder) },
       { instead: { timeout: 'use timeoutMs', length: 'use count', limit: 'use count' } },
     ),
   }),
-  leader: argumentsOf({ topic: text, partition: wholeFrom(0), options: waiting }),
-  inSync: argumentsOf({ topic: optional(text), options: waiting }),
-  stable: argumentsOf({
+  leader: namedArguments({ topic: text, partition: integerAtLeast(0), options: waiting }),
+  inSync: namedArguments({ topic: optional(text), options: waiting }),
+  stable: namedArguments({
     group: text,
-    options: objectOf<StableOptions>('an object with options', { ...timeout, members: optional(wholeFrom(0)) }),
+    options: objectOf<StableOptions>('an object with options', { ...timeout, members: optional(integerAtLeast(0)) }),
   }),
-  caughtUp: argumentsOf({ group: text, options: waiting }),
-  cut: argumentsOf({ one: end, other: end, how: oneOf('silent', 'broken') }),
-  heal: argumentsOf({ one: optional(end), other: optional(end) }),
-  slow: argumentsOf({
+  caughtUp: namedArguments({ group: text, options: waiting }),
+  cut: namedArguments({ one: end, other: end, how: oneOf('silent', 'broken') }),
+  heal: namedArguments({ one: optional(end), other: optional(end) }),
+  slow: namedArguments({
     delay: {
       expected: delays.expected,
       fits: (value) => (typeof value === 'number' ? value >= 0 : delays.fits(value)),
       parts: (value, at) => (typeof value === 'number' ? undefined : delays.parts?.(value, at)),
     },
   }),
-  advance: argumentsOf({
+  advance: namedArguments({
     by: {
       expected: 'milliseconds, or a duration such as "90s", "10m", "12h" or "7d"',
       fits: (value) => !Number.isNaN(durationMs(value)),

@@ -2,7 +2,7 @@ import { type ConnectionOptions, createClient } from '@millrace/client'
 import { MemoryLogger } from '@millrace/runtime'
 import type { Node } from '@millrace/server'
 
-interface ClusterParts {
+interface ConsoleDeps {
   readonly options: ConnectionOptions
   /** The URL of the schema registry; empty if there is none. */
   readonly registry: string
@@ -17,7 +17,7 @@ export interface ClusterConsole {
 }
 
 /** Opens a console for the cluster. It runs beside the nodes, so that it stays up when some are killed. Its packages are loaded here, because most tests do not need them. */
-export async function openClusterConsole({ options, registry, running }: ClusterParts): Promise<ClusterConsole> {
+export async function openClusterConsole({ options, registry, running }: ConsoleDeps): Promise<ClusterConsole> {
   const { startConsole } = await import('@millrace/console')
   const { ClusterWatch } = await import('@millrace/diagnostics')
   const { schemaRegistry } = await import('@millrace/registry')
@@ -30,7 +30,7 @@ export async function openClusterConsole({ options, registry, running }: Cluster
       client,
       nodes,
       schemas: registry === '' ? null : schemaRegistry({ url: registry, connection: options }),
-      entrance: { kind: 'open', mayChange: true },
+      authenticator: { kind: 'open', mayChange: true },
     },
     watch: new ClusterWatch({ client, nodes }),
     log: new MemoryLogger(),

@@ -14,16 +14,16 @@ import {
   MemoryObjectStore,
   MemoryRaftStores,
   memoryWorld,
-  type MortalWorld,
-  mortalWorld,
+  type KillableWorld,
+  killableWorld,
   NodeTls,
   openObjectStore,
-  Path,
+  LatencyPath,
   TcpStreams,
 } from '@millrace/runtime'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { DEFAULTS } from './arguments.ts'
-import { BreakableDisk } from './faults/disk.ts'
+import { FaultyDisk } from './faults/disk.ts'
 import { ClientNetwork } from './faults/clients.ts'
 import { type Imitation, withImitation } from './imitation/gateway.ts'
 import { MEMORY_BUCKET_URL } from './node-settings.ts'
@@ -41,8 +41,8 @@ export interface SharedWorld {
 }
 
 /** One run of a node, from start to exit. */
-interface NodeRun {
-  readonly mortal: MortalWorld
+interface Incarnation {
+  readonly killable: KillableWorld
   /** Rejects if the node cannot start. Never settles if the node is killed before. */
   readonly started: Promise<Node>
   /** Null until the node has started. */
@@ -57,8 +57,8 @@ const POLL_INTERVAL_MS = 5
 export class ClusterNode {
   readonly id: number
   readonly clients = new ClientNetwork(new TcpStreams())
-  readonly paths = { network: new Path(), disk: new Path() }
-  disk: BreakableDisk
+  readonly paths = { network: new LatencyPath(), disk: new LatencyPath() }
+  disk: FaultyDisk
   isPaused = false
   /** Its disk was replaced, so the others may know it although it knows nobody. */
   private isWiped = false
@@ -67,14 +67,14 @@ export class ClusterNode {
   private readonly log: Logger
   private readonly shared: SharedWorld
   /** Set as soon as the node begins to start, so that it can be killed while it starts. */
-  private running: NodeRun | null = null
+  private running: Incarnation | null = null
 
   constructor(config: NodeConfig, log: Logger, shared: SharedWorld) {
     this.id = config.nodeId
     this.config = config
     this.log = log
     this.shared = shared
-    this.disk = new BreakableDisk(new MemoryDisk({ clock: shared.clock }))
+    this.disk = new FaultyDisk(new MemoryDisk({ clock: shared.clock }))
     this.raftStore = new MemoryRaftStores()
   }
 
@@ -99,7 +99,7 @@ export class ClusterNode {
   }
 
   kill(): void {
-    this.running?.mortal.die()
+    this.running?.killable.die()
     this.shared.network.kill(this.name)
     this.running = null
     this.isPaused = false
@@ -116,19 +116,19 @@ export class ClusterNode {
   pause(): void {
     if (this.running === null) throw notRunning(this.id)
     this.isPaused = true
-    this.running.mortal.pause()
+    this.running.killable.pause()
     this.shared.network.pause(this.name)
   }
 
   resume(): void {
     if (this.running === null) throw notRunning(this.id)
     this.isPaused = false
-    this.running.mortal.resume()
+    this.running.killable.resume()
     this.shared.network.resume(this.name)
   }
 
   /** Resumes the node and removes all delays. */
-  undisturb(): void {
+  clearFaults(): void {
     if (this.isPaused) this.resume()
     for (const path of Object.values(this.paths)) path.slow(0)
   }
@@ -142,11 +142,11 @@ export class ClusterNode {
 
   private wipe(): void {
     this.isWiped = true
-    this.disk = new BreakableDisk(new MemoryDisk({ clock: this.shared.clock }))
+    this.disk = new FaultyDisk(new MemoryDisk({ clock: this.shared.clock }))
     this.raftStore = new MemoryRaftStores()
   }
 
-  private run(): NodeRun {
+  private run(): Incarnation {
     const { clock, network, objects } = this.shared
     const timers = clock.newTimers()
     const world = memoryWorld({
@@ -164,11 +164,11 @@ export class ClusterNode {
         this.kill()
       },
     })
-    const mortal = mortalWorld({ ...world, timers, tls: this.tls() }, this.paths)
-    mortal.atEnd(timers.end)
-    const running: NodeRun = {
-      mortal,
-      started: startNode(mortal.world, this.config, { isNew: !this.isWiped }),
+    const killable = killableWorld({ ...world, timers, tls: this.tls() }, this.paths)
+    killable.atEnd(timers.end)
+    const running: Incarnation = {
+      killable,
+      started: startNode(killable.world, this.config, { isNew: !this.isWiped }),
       node: null,
       failure: null,
     }
@@ -202,21 +202,23 @@ export class ClusterNode {
     return raft.role !== 'learner' || voters.every(({ id }) => id !== this.id)
   }
 
-  private async untilReady(running: NodeRun): Promise<void> {
+  private async untilReady(running: Incarnation): Promise<void> {
     const { id } = this
     // After the world has ended, `started` and `ready` never settle.
-    const killed = new Promise<never>((_, reject) => running.mortal.atEnd(() => reject(endedBeforeReady(id, running))))
+    const killed = new Promise<never>((_, reject) =>
+      running.killable.atEnd(() => reject(endedBeforeReady(id, running))),
+    )
     const orKilled = <T>(promise: Promise<T>): Promise<T> => Promise.race([promise, killed])
     const node = await orKilled(running.started).catch((error: unknown) => {
       if (this.running === running) this.kill()
       throw error
     })
     running.node = node
-    await within(DEFAULTS.readyMs, orKilled(node.ready), `node ${id} did not become ready`)
+    await withTimeout(DEFAULTS.readyMs, orKilled(node.ready), `node ${id} did not become ready`)
     const voter = async (): Promise<void> => {
       while (this.running === running && !this.isInQuorum(node)) await sleep(POLL_INTERVAL_MS)
     }
-    await within(DEFAULTS.readyMs, orKilled(voter()), `node ${id} did not become a voter`)
+    await withTimeout(DEFAULTS.readyMs, orKilled(voter()), `node ${id} did not become a voter`)
   }
 }
 
@@ -226,7 +228,7 @@ export function notRunning(id: number): MillraceError {
   })
 }
 
-function endedBeforeReady(id: number, { failure }: NodeRun): MillraceError {
+function endedBeforeReady(id: number, { failure }: Incarnation): MillraceError {
   return failure === null
     ? new MillraceError('REQUEST_REFUSED', `Node ${id} was killed or stopped before it was ready.`, {
         fix: 'Start it again with cluster.start(id).',
@@ -234,7 +236,7 @@ function endedBeforeReady(id: number, { failure }: NodeRun): MillraceError {
     : new MillraceError('IO_FAILED', `Node ${id} failed before it was ready: ${failure}`)
 }
 
-async function within<T>(timeoutMs: number, promise: Promise<T>, what: string): Promise<T> {
+async function withTimeout<T>(timeoutMs: number, promise: Promise<T>, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new MillraceError('TIMED_OUT', `${what} within ${timeoutMs} ms`)), timeoutMs)

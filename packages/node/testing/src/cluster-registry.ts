@@ -51,11 +51,11 @@ export async function startClusterRegistry(options: ClusterRegistryOptions): Pro
 /** Decides as the registry inside a node does, so that a test need not wait for a changed ACL or password to apply. */
 function nodeAccess(runningNode: () => Node): RegistryAccess {
   return {
-    enter: async (source) => {
+    authenticate: async (source) => {
       const { listenerAccess, subjectAuthorizer } = await import('@millrace/registry-server')
       const { httpAuthenticator, broker } = await runningNode().openCluster()
       const { config, image } = broker.context
-      return listenerAccess(httpAuthenticator, subjectAuthorizer(config.properties, image.acls)).enter(source)
+      return listenerAccess(httpAuthenticator, subjectAuthorizer(config.properties, image.acls)).authenticate(source)
     },
   }
 }

@@ -7,7 +7,7 @@ import { caCertificate, jaasText, securedListener } from './secured-listener.ts'
 
 /** The security options of a test cluster. */
 export interface SecurityOptions {
-  /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.authority`, and authenticate with SASL PLAIN or SCRAM. */
+  /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.ca`, and authenticate with SASL PLAIN or SCRAM. */
   readonly users?: Readonly<Record<string, string>>
   /** Enables authorization, with these ACLs, for example from `aclsFor`. Like `users`, it requires TLS and SASL. */
   readonly acls?: readonly NewAcl[]
@@ -93,17 +93,17 @@ export class ClusterSecurity {
   }
 
   get superUser(): TestLogin {
-    return this.loginOf(SUPER_USER, 'PLAIN')
+    return this.createLogin(SUPER_USER, 'PLAIN')
   }
 
   /** The login of `cluster.client`. */
   get defaultLogin(): TestLogin {
-    return this.loginOf(this.defaultUser, this.mechanism)
+    return this.createLogin(this.defaultUser, this.mechanism)
   }
 
   login(user: string): TestLogin {
     if (this.passwords.has(user))
-      return this.loginOf(user, Object.hasOwn(this.users, user) ? this.mechanism : 'SCRAM-SHA-512')
+      return this.createLogin(user, Object.hasOwn(this.users, user) ? this.mechanism : 'SCRAM-SHA-512')
     throw new MillraceError('REQUEST_REFUSED', `The test cluster has no user ${user}.`, {
       fix: 'Add it to the option users, or call cluster.addApplication.',
     })
@@ -131,20 +131,23 @@ export class ClusterSecurity {
     if (this.acls.length > 0) await admin.acls.create(this.acls)
   }
 
+  /** An existing user keeps its password. */
+  async addUser(admin: Admin, user: string, password = newPassword()): Promise<void> {
+    if (this.passwords.has(user)) return
+    this.passwords.set(user, password)
+    if (this.isSecured) await storeUsers(admin, { [user]: password })
+  }
+
   /** Creates the user if it is new, and grants it the ACLs, as far as the cluster has either. */
   async addApplication(admin: Admin, application: TestApplication): Promise<TestLogin> {
     const { user = `${application.kind}-${++this.applications}` } = application
     const acls = aclsFor({ ...application, user })
-    if (!this.passwords.has(user)) {
-      const password = newPassword()
-      this.passwords.set(user, password)
-      if (this.isSecured) await storeUsers(admin, { [user]: password })
-    }
+    await this.addUser(admin, user)
     if (this.hasAuthorizer) await admin.acls.create(acls)
     return this.login(user)
   }
 
-  private loginOf(user: string, mechanism: Mechanism): TestLogin {
+  private createLogin(user: string, mechanism: Mechanism): TestLogin {
     const { bootstrap } = this
     const addresses = { 'bootstrap.servers': bootstrap.join() }
     if (!this.isSecured) return { user, connection: { bootstrap }, clientProperties: addresses }

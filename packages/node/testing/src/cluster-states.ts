@@ -1,6 +1,6 @@
 import { clearTimeout, setTimeout } from 'node:timers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MillraceError, timerMs } from '@millrace/base'
+import { errorMessage, MillraceError, timerMs } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -33,7 +33,7 @@ export interface StableOptions extends WaitOptions {
 }
 
 /** The outcome of one poll: the result, or a description of what is still missing. */
-type Look<T> = { readonly result: T } | { readonly missing: string }
+type PollResult<T> = { readonly result: T } | { readonly missing: string }
 
 const POLL_INTERVAL_MS = 10
 const SHOWN_CHARACTERS = 200
@@ -61,7 +61,7 @@ export class ClusterStates {
     const { count = 0, key = text as Format<unknown>, value = text as Format<unknown> } = options
     const found = await this.until(`${count} records in topic ${topic}`, options, async () => {
       const records = await this.read(topic)
-      return records.length >= count ? { result: records } : { missing: shortage(records) }
+      return records.length >= count ? { result: records } : { missing: describeShortfall(records) }
     })
     const decoded = found.map(async (record) => ({
       ...record,
@@ -101,7 +101,7 @@ export class ClusterStates {
         const each = behind.map(
           ({ topic: name, partition, isr, replicas }) => `${name}-${partition} has ${list(isr)} of ${list(replicas)}`,
         )
-        return { missing: `In sync: ${shortened(each.join('; '))}.` }
+        return { missing: `In sync: ${truncate(each.join('; '))}.` }
       },
     )
   }
@@ -130,7 +130,7 @@ export class ClusterStates {
         const end = ends[at] ?? 0
         return (offset ?? first[at] ?? 0) >= end ? [] : [`${topic}-${partition} at ${offset ?? 'no offset'} of ${end}`]
       })
-      return behind.length === 0 ? { result: undefined } : { missing: `Behind: ${shortened(behind.join(', '))}.` }
+      return behind.length === 0 ? { result: undefined } : { missing: `Behind: ${truncate(behind.join(', '))}.` }
     })
   }
 
@@ -162,14 +162,18 @@ export class ClusterStates {
   }
 
   /** Polls until there is a result. A cluster error, such as an unknown topic, may be transient, so it is only recorded as the last observation. */
-  private async until<T>(what: string, options: WaitOptions, look: () => Look<T> | Promise<Look<T>>): Promise<T> {
+  private async until<T>(
+    what: string,
+    options: WaitOptions,
+    poll: () => PollResult<T> | Promise<PollResult<T>>,
+  ): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.timeoutMs
     let missing = 'The cluster did not respond.'
     let timer: NodeJS.Timeout | undefined
     const over = new Promise<null>((resolve) => (timer = setTimeout(resolve, timerMs(timeoutMs), null)))
     try {
       for (;;) {
-        const seen = await Promise.race([looked(look), over])
+        const seen = await Promise.race([tryPoll(poll), over])
         if (seen === null) throw timedOut(`Waited ${timeoutMs} ms for ${what}. ${missing}`)
         if ('result' in seen) return seen.result
         missing = seen.missing
@@ -189,11 +193,11 @@ function timedOut(message: string): MillraceError {
 
 const NO_CONTROLLER = 'There is no active controller.'
 
-async function looked<T>(look: () => Look<T> | Promise<Look<T>>): Promise<Look<T>> {
+async function tryPoll<T>(poll: () => PollResult<T> | Promise<PollResult<T>>): Promise<PollResult<T>> {
   try {
-    return await look()
+    return await poll()
   } catch (error) {
-    return { missing: error instanceof Error ? error.message : String(error) }
+    return { missing: errorMessage(error) }
   }
 }
 
@@ -212,15 +216,15 @@ async function decode(record: ConsumedRecord, part: 'key' | 'value', format: For
 }
 
 /** Reports how many records there are, and shows the last one. */
-function shortage(records: readonly ConsumedRecord[]): string {
+function describeShortfall(records: readonly ConsumedRecord[]): string {
   const last = records.at(-1)
   if (last === undefined) return 'There are none.'
   const { partition, offset, value } = last
-  const shown = value === null ? 'null' : shortened(Buffer.from(value).toString())
+  const shown = value === null ? 'null' : truncate(Buffer.from(value).toString())
   return `There are ${records.length}. The last one of partition ${partition}, offset ${offset}: ${shown}`
 }
 
-function shortened(message: string): string {
+function truncate(message: string): string {
   return message.length > SHOWN_CHARACTERS ? `${message.slice(0, SHOWN_CHARACTERS)}…` : message
 }
 

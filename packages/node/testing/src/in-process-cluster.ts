@@ -10,20 +10,23 @@ import {
 } from '@millrace/client'
 import { type Cut, DirectNetwork, MemoryLogger } from '@millrace/runtime'
 import type { ClusterImage } from '@millrace/metadata'
+import type { ClusterFile } from '@millrace/operations'
 import type { Node, NodeConfig } from '@millrace/server'
-import { check, CLUSTER, DEFAULTS } from './arguments.ts'
+import { check, CLUSTER, DEFAULTS, OPTIONS } from './arguments.ts'
+import { applyFile, splitTopics } from './cluster-file.ts'
 import { ClusterNode, notRunning } from './cluster-node.ts'
 import { type ClusterConsole, openClusterConsole } from './cluster-console.ts'
 import { type ClusterRegistry, startClusterRegistry } from './cluster-registry.ts'
-import type { ClusterSecurity, TestApplication, TestLogin } from './cluster-security.ts'
+import { ClusterSecurity, type TestApplication, type TestLogin } from './cluster-security.ts'
 import { ClusterStates, type ReadOptions, type StableOptions, type WaitOptions } from './cluster-states.ts'
 import { type Imitation, OBSERVER_CLIENT_ID } from './imitation/gateway.ts'
 import { IamListener } from './imitation/iam-listener.ts'
 import { type ImitatedService, SERVICES } from './imitation/services.ts'
-import type { ReservedPorts } from './ports.ts'
+import { buildNodeConfig, rackSettings, TIERED_STORAGE } from './node-settings.ts'
+import { type ReservedPorts, reservePorts } from './ports.ts'
 import { caCertificate } from './secured-listener.ts'
 import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
-import type { Delays, End, TestCluster, TestClusterOptions } from './test-cluster.ts'
+import type { Delays, Endpoint, TestCluster, TestClusterOptions } from './test-cluster.ts'
 import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
 
 /** Short, because the nodes are killed next. */
@@ -34,14 +37,51 @@ const REQUEST_TIMEOUT_MS = 1_500
 const SERVING_TIMEOUT_MS = 1_000
 const POLL_INTERVAL_MS = 5
 
+/** Starts a cluster. Resolves when every node serves clients. Declare it with `await using` to close it automatically. */
+export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  check('createTestCluster', OPTIONS, options)
+  const file =
+    options.apply === undefined ? null : await (await import('@millrace/operations')).loadClusterFile(options.apply)
+  const count = options.nodes ?? 1
+  const { properties = {} } = options
+  const reserved = await reservePorts(options.http === true ? 2 * count : count)
+  const ports = reserved.ports.slice(0, count)
+  let cluster: InProcessCluster | null = null
+  try {
+    const bootstrap = ports.map((port) => `127.0.0.1:${port}`)
+    const security = new ClusterSecurity(bootstrap, options, properties)
+    const configs = ports.map((_, at) => {
+      const httpPort = reserved.ports[count + at]
+      const http = httpPort === undefined ? {} : { 'http.listener': `127.0.0.1:${httpPort}` }
+      const own = {
+        ...http,
+        ...(options.tieredStorage === true && TIERED_STORAGE),
+        ...(options.imitate !== undefined && SERVICES[options.imitate].properties),
+        ...rackSettings(options.racks?.[at % options.racks.length]),
+        ...properties,
+        ...security.nodeProperties,
+      }
+      return buildNodeConfig(at + 1, ports, own, security)
+    })
+    cluster = new InProcessCluster(configs, reserved, { ...options, security })
+    await cluster.startAll(options, file)
+    return cluster
+  } catch (error) {
+    await cluster?.close().catch(() => undefined)
+    reserved.release()
+    throw error
+  }
+}
+
 interface InProcessOptions extends TestClusterOptions {
   readonly security: ClusterSecurity
 }
 
 /** The nodes of a test cluster, the connections between them, and their clock. */
-export class InProcessCluster implements TestCluster {
+class InProcessCluster implements TestCluster {
   readonly bootstrap: string[]
   readonly http: readonly string[]
+  readonly ca: string | null
   readonly authority: string | null
   readonly connection: TestLogin['connection']
   readonly clientProperties: TestLogin['clientProperties']
@@ -61,7 +101,8 @@ export class InProcessCluster implements TestCluster {
     const { security, imitate } = options
     const { connection, clientProperties } = security.defaultLogin
     this.security = security
-    this.authority = security.isSecured ? caCertificate() : null
+    this.ca = security.isSecured ? caCertificate() : null
+    this.authority = this.ca
     this.connection = connection
     this.clientProperties = clientProperties
     this.bootstrap = connection.bootstrap
@@ -93,11 +134,13 @@ export class InProcessCluster implements TestCluster {
     return this.pages?.url ?? ''
   }
 
-  async startAll({ topics = {}, registry = false, console = false, acls }: TestClusterOptions): Promise<void> {
+  async startAll(options: TestClusterOptions, file: ClusterFile | null): Promise<void> {
+    const { topics = {}, registry = Boolean(file?.schemas.declared.size), console = false, acls } = options
     await Promise.all(this.nodes.map((node) => node.start()))
     if (this.security.isSecured) await this.asSuperUser((admin) => this.security.provision(admin))
     await this.client.admin.waitForBrokers(this.nodes.length)
-    await createTopics(this.client, topics)
+    const { own, declared } = splitTopics(topics, file)
+    await createTopics(this.client, own)
     const { connection } = this
     const running = (): Node => this.anyNode()
     const authorizingNode = acls === undefined ? null : running
@@ -107,6 +150,9 @@ export class InProcessCluster implements TestCluster {
         authorizingNode,
         closeTimeoutMs: CLIENT_CLOSE_TIMEOUT_MS,
       })
+    if (file !== null)
+      await this.asSuperUser((admin) => applyFile(file, admin, { security: this.security, registry: this.registry }))
+    for (const [name, { records = [] }] of declared) await sendAll(this.client, name, records)
     if (console) this.pages = await openClusterConsole({ options: connection, registry: this.registry, running })
   }
 
@@ -186,18 +232,18 @@ export class InProcessCluster implements TestCluster {
     this.member(id).resume()
   }
 
-  cut(one: End, other: End, how: Cut = 'silent'): void {
+  cut(one: Endpoint, other: Endpoint, how: Cut = 'silent'): void {
     check('cluster.cut', CLUSTER.cut, { one, other, how })
     const [near, far] = this.link(one, other)
     if (far === null) near.clients.cut(how)
     else this.network.cut(near.name, far.name, how)
   }
 
-  async heal(one?: End, other?: End): Promise<void> {
+  async heal(one?: Endpoint, other?: Endpoint): Promise<void> {
     check('cluster.heal', CLUSTER.heal, { one, other })
     if (one !== undefined && other !== undefined) this.link(one, other)
     const given = [one, other].filter((end) => end !== undefined)
-    const isMeant = (...ends: readonly End[]): boolean => given.every((end) => ends.includes(end))
+    const isMeant = (...ends: readonly Endpoint[]): boolean => given.every((end) => ends.includes(end))
     for (const near of this.nodes)
       for (const far of this.nodes)
         if (near.id < far.id && isMeant(near.id, far.id)) this.network.heal(near.name, far.name)
@@ -212,12 +258,20 @@ export class InProcessCluster implements TestCluster {
     disk.slow(diskMs)
   }
 
+  failDisk(id: number, path: string): void {
+    this.member(id).disk.fail(path)
+  }
+
+  repairDisk(id: number, path: string): void {
+    this.member(id).disk.repair(path)
+  }
+
   breakFolder(id: number, path: string): void {
-    this.member(id).disk.break(path)
+    this.failDisk(id, path)
   }
 
   mendFolder(id: number, path: string): void {
-    this.member(id).disk.mend(path)
+    this.repairDisk(id, path)
   }
 
   async advance(by: Duration): Promise<void> {
@@ -237,7 +291,7 @@ export class InProcessCluster implements TestCluster {
 
   async close(): Promise<void> {
     // Clients close gracefully, and would wait for a node on which a test left a fault.
-    for (const node of this.nodes) node.undisturb()
+    for (const node of this.nodes) node.clearFaults()
     await this.heal().catch(() => undefined)
     const timeoutMs = CLIENT_CLOSE_TIMEOUT_MS
     await Promise.all([
@@ -278,7 +332,7 @@ export class InProcessCluster implements TestCluster {
   }
 
   /** The two ends of a connection; null stands for the clients. */
-  private link(one: End, other: End): readonly [ClusterNode, ClusterNode | null] {
+  private link(one: Endpoint, other: Endpoint): readonly [ClusterNode, ClusterNode | null] {
     if (one === other)
       throw new MillraceError('REQUEST_REFUSED', `There is no connection between ${one} and itself.`, {
         fix: 'Name two nodes, or a node and "clients".',

@@ -1,10 +1,18 @@
+import { type KillableWorld, killableWorld } from '@millrace/runtime'
+
 export { aclsFor, json, text } from '@millrace/client'
 export type { Cut } from '@millrace/runtime'
 export type { SecurityOptions, TestApplication, TestLogin } from './cluster-security.ts'
 export type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
-export { type MortalWorld, mortalWorld } from '@millrace/runtime'
+export { type KillableWorld, killableWorld } from '@millrace/runtime'
 export type { ImitatedService } from './imitation/services.ts'
 export { freePorts } from './ports.ts'
 export type { Duration } from './test-clock.ts'
-export { createTestCluster, type Delays, type End, type TestCluster, type TestClusterOptions } from './test-cluster.ts'
+export type { Delays, End, Endpoint, TestCluster, TestClusterOptions } from './test-cluster.ts'
+export { createTestCluster } from './in-process-cluster.ts'
 export type { TestRecord, TestTopic } from './test-topics.ts'
+
+/** @deprecated Use `KillableWorld`. */
+export type MortalWorld = KillableWorld
+/** @deprecated Use `killableWorld`. */
+export const mortalWorld: typeof killableWorld = killableWorld

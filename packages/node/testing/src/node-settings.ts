@@ -21,12 +21,12 @@ export function rackSettings(rack: string | undefined): Readonly<Record<string, 
  * The name of a node on the network between nodes. With secured listeners it is an address of this machine, where connections between nodes need
  * no TLS.
  */
-function nameOf(id: number, isSecured: boolean): string {
+function nodeName(id: number, isSecured: boolean): string {
   return isSecured ? `127.0.1.${id}` : `node${id}`
 }
 
 /** Creates the configuration of a node. Nodes reach each other by name over a network in memory, which uses no ports. */
-export function configOf(
+export function buildNodeConfig(
   id: number,
   ports: readonly number[],
   properties: Readonly<Record<string, string>>,
@@ -37,8 +37,8 @@ export function configOf(
   const settings: Record<string, string> = {
     'process.roles': 'broker,controller',
     'node.id': String(id),
-    'controller.quorum.voters': ports.map((_, at) => `${at + 1}@${nameOf(at + 1, isSecured)}:1`).join(','),
-    listeners: `${clients},CONTROLLER://${nameOf(id, isSecured)}:1`,
+    'controller.quorum.voters': ports.map((_, at) => `${at + 1}@${nodeName(at + 1, isSecured)}:1`).join(','),
+    listeners: `${clients},CONTROLLER://${nodeName(id, isSecured)}:1`,
     'advertised.listeners': clients,
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_SSL',

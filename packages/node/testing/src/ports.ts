@@ -39,14 +39,14 @@ export async function reservePorts(count: number): Promise<ReservedPorts> {
  * system gives each to one process only, and takes it back when the process dies.
  */
 export async function reservePort(port: number): Promise<Socket | null> {
-  const socket = await bound(port)
+  const socket = await tryBind(port)
   if (socket === null || (await isFree(port))) return socket
   socket.close()
   return null
 }
 
 /** Null if the port is reserved. */
-function bound(port: number): Promise<Socket | null> {
+function tryBind(port: number): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4')
     socket.once('error', () => {

@@ -99,7 +99,7 @@ class Requests implements ByteHandler {
   }
 
   private correct(frame: Uint8Array): void {
-    for (const records of recordsOf(frame))
+    for (const records of findBatches(frame))
       for (const batch of splitBatches(records)) {
         const [first, last] = [baseTimestamp(batch, 0), maxTimestamp(batch, 0)]
         if (!this.isPresent(first) || !this.isPresent(last) || !crcMatches(batch, 0)) continue
@@ -116,7 +116,7 @@ class Requests implements ByteHandler {
 const BASE_TIMESTAMP_AT = 27
 
 /** The record batches of a produce request, as views. Empty if it cannot be decoded: the node then rejects it. */
-function recordsOf(frame: Uint8Array): readonly Uint8Array[] {
+function findBatches(frame: Uint8Array): readonly Uint8Array[] {
   try {
     const { value } = decodeRequest(frame)
     if (value === null) return []

@@ -1,4 +1,4 @@
-import { type Clock, durationLiteralIn, type Timer, type Timers } from '@millrace/base'
+import { type Clock, parseDurationLiteral, type Timer, type Timers } from '@millrace/base'
 import { SystemTimers } from '@millrace/runtime'
 
 // Taken when the module is loaded: test runners can replace the global clocks by simulated ones, which would stop the nodes.
@@ -12,7 +12,7 @@ export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 /** The milliseconds of a duration; NaN if it is not one. */
 export function durationMs(duration: unknown): number {
   if (typeof duration === 'number') return duration >= 0 && duration < Number.POSITIVE_INFINITY ? duration : Number.NaN
-  return durationLiteralIn(String(duration))
+  return parseDurationLiteral(String(duration))
 }
 
 /** The clocks of all nodes of a cluster: real time, and what the test has added to it. */

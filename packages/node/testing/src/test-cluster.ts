@@ -2,13 +2,9 @@ import type { Disk, Logger } from '@millrace/base'
 import type { Client, ConsumedRecord, Data, GroupDescription, RecordFormats } from '@millrace/client'
 import type { Cut, DirectNetwork } from '@millrace/runtime'
 import type { Node } from '@millrace/server'
-import { check, OPTIONS } from './arguments.ts'
-import { ClusterSecurity, type SecurityOptions, type TestApplication, type TestLogin } from './cluster-security.ts'
+import type { SecurityOptions, TestApplication, TestLogin } from './cluster-security.ts'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
-import { type ImitatedService, SERVICES } from './imitation/services.ts'
-import { InProcessCluster } from './in-process-cluster.ts'
-import { configOf, rackSettings, TIERED_STORAGE } from './node-settings.ts'
-import { reservePorts } from './ports.ts'
+import type { ImitatedService } from './imitation/services.ts'
 import type { Duration } from './test-clock.ts'
 import type { TestRecord, TestTopic } from './test-topics.ts'
 
@@ -17,6 +13,11 @@ export interface TestClusterOptions extends SecurityOptions {
   readonly nodes?: number
   /** Topics that exist when the cluster is ready, by name, with their first records. */
   readonly topics?: Readonly<Record<string, TestTopic>>
+  /**
+   * The path of a file or directory for `millrace apply`. Replicas are limited to `nodes`, schemas start the registry, and connectors are skipped. The
+   * file's ACLs apply with the option `acls`, which may be empty. `login` has its users and applications, and `topics` can add records to its topics.
+   */
+  readonly apply?: string
   /** Settings of every node, with Kafka's names. They override the defaults of a test cluster. */
   readonly properties?: Readonly<Record<string, string>>
   /** Gives the cluster the API versions, limits and rejections of another service. `msk-iam` requires TLS and SASL, so connect with `cluster.connection`. */
@@ -41,7 +42,10 @@ export interface TestClusterOptions extends SecurityOptions {
 }
 
 /** One endpoint of a connection: a node, or all clients. */
-export type End = number | 'clients'
+export type Endpoint = number | 'clients'
+
+/** @deprecated Use `Endpoint`. */
+export type End = Endpoint
 
 /** The latency injected into a node. */
 export interface Delays {
@@ -56,6 +60,8 @@ export interface TestCluster extends AsyncDisposable {
   /** `host:port` of every node, for any Kafka client. */
   readonly bootstrap: string[]
   /** The CA certificate of the nodes, in PEM format, for the option `tls.ca`; null on a cluster without TLS. */
+  readonly ca: string | null
+  /** @deprecated Use `ca`. */
   readonly authority: string | null
   /** The connection options of `client`, for the code under test: the addresses, and on a secured cluster the CA and the credentials. */
   readonly connection: TestLogin['connection']
@@ -79,7 +85,7 @@ export interface TestCluster extends AsyncDisposable {
   /** A node's disk, with its files under `/data`. */
   disk(id: number): Disk
 
-  /** How a user of the option `users` or of `addApplication` connects. */
+  /** How a user of the options `users` and `apply`, or of `addApplication` connects. */
   login(user: string): TestLogin
   /**
    * Creates a user with exactly the ACLs that `aclsFor` returns, or grants them to an existing user. Resolves when all running nodes know both. On an
@@ -125,17 +131,21 @@ export interface TestCluster extends AsyncDisposable {
    * Creates a network partition between two nodes, or between a node and all clients. `silent`, the default: connections stay open, but nothing
    * arrives. `broken`: they are closed, and new ones are refused.
    */
-  cut(one: End, other: End, how?: Cut): void
+  cut(one: Endpoint, other: Endpoint, how?: Cut): void
   /** Restores one connection, or all of them. Data sent during a `silent` partition is then delivered. */
-  heal(one?: End, other?: End): Promise<void>
+  heal(one?: Endpoint, other?: Endpoint): Promise<void>
   /**
    * Injects latency into a node, replacing any previous delays: `slow(1, 200)` delays incoming network traffic, `slow(1, { diskMs: 50 })` disk
    * operations. `slow(1, 0)` removes the delays.
    */
   slow(id: number, delay: number | Delays): void
   /** Makes all reads and writes in a directory of a node's disk fail, for example in one of several `log.dirs`. */
-  breakFolder(id: number, path: string): void
+  failDisk(id: number, path: string): void
   /** Restores a failed directory; its content is unchanged. A node uses a failed log directory again only after a restart. */
+  repairDisk(id: number, path: string): void
+  /** @deprecated Use `failDisk`. */
+  breakFolder(id: number, path: string): void
+  /** @deprecated Use `repairDisk`. */
   mendFolder(id: number, path: string): void
 
   /**
@@ -149,38 +159,4 @@ export interface TestCluster extends AsyncDisposable {
 
   /** Kills all nodes and closes the client. */
   close(): Promise<void>
-}
-
-/** Starts a cluster. Resolves when every node serves clients. Declare it with `await using` to close it automatically. */
-export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  check('createTestCluster', OPTIONS, options)
-  const count = options.nodes ?? 1
-  const { properties = {} } = options
-  const reserved = await reservePorts(options.http === true ? 2 * count : count)
-  const ports = reserved.ports.slice(0, count)
-  let cluster: InProcessCluster | null = null
-  try {
-    const bootstrap = ports.map((port) => `127.0.0.1:${port}`)
-    const security = new ClusterSecurity(bootstrap, options, properties)
-    const configs = ports.map((_, at) => {
-      const httpPort = reserved.ports[count + at]
-      const http = httpPort === undefined ? {} : { 'http.listener': `127.0.0.1:${httpPort}` }
-      const own = {
-        ...http,
-        ...(options.tieredStorage === true && TIERED_STORAGE),
-        ...(options.imitate !== undefined && SERVICES[options.imitate].properties),
-        ...rackSettings(options.racks?.[at % options.racks.length]),
-        ...properties,
-        ...security.nodeProperties,
-      }
-      return configOf(at + 1, ports, own, security)
-    })
-    cluster = new InProcessCluster(configs, reserved, { ...options, security })
-    await cluster.startAll(options)
-    return cluster
-  } catch (error) {
-    await cluster?.close().catch(() => undefined)
-    reserved.release()
-    throw error
-  }
 }

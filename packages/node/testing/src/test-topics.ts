@@ -61,16 +61,16 @@ export async function sendAll(
 function encode(value: unknown, what: string): Data | null {
   if (value === null || typeof value === 'string') return value
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
-  const json = jsonOf(value)
+  const json = tryStringify(value)
   if (typeof json === 'string') return json
-  throw new MillraceError('CONFIG_INVALID', `${what}: ${argument.shown(value)} cannot be written as JSON`, {
+  throw new MillraceError('CONFIG_INVALID', `${what}: ${argument.describeValue(value)} cannot be written as JSON`, {
     cause: json,
     fix: 'Give text, bytes, null, or a value that JSON.stringify accepts.',
   })
 }
 
 /** The error if there is no JSON for the value; undefined for example for a function. */
-function jsonOf(value: unknown): string | undefined | Error {
+function tryStringify(value: unknown): string | undefined | Error {
   try {
     return JSON.stringify(value)
   } catch (error) {

@@ -6,7 +6,7 @@ import { createTestCluster } from '../src/index.ts'
 import { panels, queryOf } from './dashboard.ts'
 import { eventually } from './eventually.ts'
 import { parseExposition, type Sample } from './exposition.ts'
-import { PATIENT_MEMBER, patientKafka } from './patient-kafka.ts'
+import { LONG_SESSION, retryingKafka } from './retrying-kafka.ts'
 
 interface Rule {
   readonly alert: string
@@ -47,7 +47,7 @@ async function scraped(): Promise<Sample[]> {
   const producer = cluster.client.producer()
   for (let at = 0; at < 3; at++) await producer.send({ topic: 't', partition: 0, value: 'v' })
 
-  const consumer = patientKafka(cluster).consumer({ groupId: 'g', ...PATIENT_MEMBER })
+  const consumer = retryingKafka(cluster).consumer({ groupId: 'g', ...LONG_SESSION })
   await consumer.connect()
   await consumer.subscribe({ topic: 't' })
   const joined = new Promise<void>((resolve) => void consumer.on(consumer.events.GROUP_JOIN, () => resolve()))

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
 import { parseExposition } from './exposition.ts'
-import { patientKafka } from './patient-kafka.ts'
+import { retryingKafka } from './retrying-kafka.ts'
 
 /** Returns the counters of the nodes at these addresses, in the same order. */
 async function counted(nodes: readonly string[], name: string): Promise<(number | undefined)[]> {
@@ -57,7 +57,7 @@ it('nodes export the state of their log directories and the offline partitions',
   expect(whole('cluster_leaderless_partitions')).toBe(0)
 
   await cluster.stop(1)
-  cluster.breakFolder(1, '/more')
+  cluster.failDisk(1, '/more')
   await cluster.start(1)
   const broken = await readMetrics()
   expect(['/data', '/more'].map((path) => broken('broker_directory_state', path))).toEqual(['online', 'offline'])
@@ -73,7 +73,7 @@ it('nodes export the open transactions, their age, and the ids of clients with t
     const named = samples.map(({ name, labels, value }) => [[name, ...Object.values(labels)].join(' '), value] as const)
     return Object.fromEntries(named.filter(([name]) => /transaction/.test(name)))
   }
-  const kafka = patientKafka(cluster)
+  const kafka = retryingKafka(cluster)
   const producer = kafka.producer({ transactionalId: 'billing', idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   const transaction = await producer.transaction()

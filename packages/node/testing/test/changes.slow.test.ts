@@ -24,7 +24,7 @@ async function changesOf(cluster: TestCluster, count: number): Promise<readonly 
 }
 
 /** What happened to what. */
-function told(records: readonly ChangeRecord[]): readonly string[] {
+function reported(records: readonly ChangeRecord[]): readonly string[] {
   return records.flatMap(({ changes }) => changes.map(({ type, name, action }) => `${action} ${type} ${name}`))
 }
 
@@ -39,7 +39,7 @@ test('changes of topics are written once, with what was before, and refused ones
   await admin.deleteRecords('orders', 0, 1)
   await admin.deleteTopic('orders')
   const records = await changesOf(cluster, 5)
-  expect(told(records)).toStrictEqual([
+  expect(reported(records)).toStrictEqual([
     'create topic orders',
     'alter topic orders',
     'alter topic orders',
@@ -63,7 +63,7 @@ test('what stream applications clear by themselves is no change', async () => {
     await cluster.send(name, [{ value: 'a' }])
     await admin.deleteRecords(name, 0, 1)
   }
-  expect(told(await changesOf(cluster, 3))).toStrictEqual([
+  expect(reported(await changesOf(cluster, 3))).toStrictEqual([
     'create topic hourly-repartition',
     'create topic orders',
     'delete-records topic orders',
@@ -82,7 +82,7 @@ test('the topic comes again after somebody has deleted it, and begins with who d
     const topic = await admin.describeTopic('__changes').catch(() => null)
     return topic === null || topic.topicId === before.topicId ? null : topic
   })
-  expect(told(await changesOf(cluster, 2))).toStrictEqual(['delete topic __changes', 'create topic payments'])
+  expect(reported(await changesOf(cluster, 2))).toStrictEqual(['delete topic __changes', 'create topic payments'])
 })
 
 test('a change is written also if its client set almost no time for it and hung up', async () => {
@@ -96,7 +96,7 @@ test('a change is written also if its client set almost no time for it and hung 
     socket.end(Buffer.concat(encodeRequest(DeleteTopicsApi as Api, 6, 1, 'hasty', request)))
   }
   const records = await changesOf(cluster, 4)
-  expect(told(records.filter(({ clientId }) => clientId === 'hasty')).toSorted()).toStrictEqual([
+  expect(reported(records.filter(({ clientId }) => clientId === 'hasty')).toSorted()).toStrictEqual([
     'delete topic orders',
     'delete topic payments',
   ])
@@ -124,7 +124,7 @@ test('changes of users, rules, quotas and settings name who made them, and no se
     },
   })
   const sasl = { mechanism: 'PLAIN', username: 'admin', password: 'first-secret' } as const
-  const tls = { ca: cluster.authority ?? '' }
+  const tls = { ca: cluster.ca ?? '' }
   const client = createClient({ bootstrap: cluster.bootstrap, clientId: 'console', tls, sasl })
   onTestFinished(() => client.close({ timeoutMs: 0 }))
   const { admin } = client
@@ -136,7 +136,7 @@ test('changes of users, rules, quotas and settings name who made them, and no se
   await admin.quotas.alter([{ entity: { user: 'bob' }, quotas: { producer_byte_rate: 1000 } }])
   await admin.configs.alter([{ type: 'broker', name: '', changes: { 'log.retention.ms': '5000' } }])
   const records = (await changesOf(cluster, before + 5)).filter(({ user }) => user === 'admin')
-  expect(told(records)).toStrictEqual([
+  expect(reported(records)).toStrictEqual([
     'create user bob',
     'create acl topic:orders',
     'delete acl topic:orders',
@@ -160,11 +160,15 @@ test('a reset of offsets is written, and neither the commits of consumers nor co
   await client.admin.groups.alterOffsets('simple', [{ topic: 'orders', partition: 0, offset: 1 }])
   await client.admin.groups.delete('billing')
   const records = await changesOf(cluster, 3)
-  expect(told(records)).toStrictEqual(['create topic orders', 'reset-offsets group billing', 'delete group billing'])
+  expect(reported(records)).toStrictEqual([
+    'create topic orders',
+    'reset-offsets group billing',
+    'delete group billing',
+  ])
   expect(records[1]?.changes[0]?.partitions).toStrictEqual([{ topic: 'orders', partition: 0, from: 1, to: 0 }])
 })
 
-test('the schema registry of a node tells who has registered a version', async () => {
+test('the schema registry of a node reports who has registered a version', async () => {
   const reserved = await reservePorts(1)
   onTestFinished(() => reserved.release())
   const at = `127.0.0.1:${reserved.ports[0]}`

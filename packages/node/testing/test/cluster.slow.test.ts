@@ -44,18 +44,18 @@ function numbered(count: number): string[] {
 /** Reads a partition's log from the files of a node, with all segments joined. */
 async function bytesOn(cluster: TestCluster, id: number, topic = TOPIC): Promise<string> {
   const disk = cluster.disk(id)
-  const folder = `/data/${topic}-0`
+  const directory = `/data/${topic}-0`
   const entries = await new Promise<readonly DirEntry[]>((resolve, reject) =>
-    disk.list(folder, (error, found) => (error === null ? resolve(found) : reject(error))),
+    disk.list(directory, (error, found) => (error === null ? resolve(found) : reject(error))),
   )
   const parts = entries
     .map(({ name }) => name)
     .filter((name) => name.endsWith('.log'))
     .sort()
     .map((name) => {
-      const file = disk.openNow(`${folder}/${name}`, 'read')
+      const file = disk.openBlocking(`${directory}/${name}`, 'read')
       const bytes = Buffer.alloc(file.size)
-      file.readNow(0, bytes)
+      file.readBlocking(0, bytes)
       return bytes
     })
   return Buffer.concat(parts).toString('hex')

@@ -4,7 +4,7 @@ import type { DirEntry } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
-import { PATIENT_MEMBER, patientKafka } from './patient-kafka.ts'
+import { LONG_SESSION, retryingKafka } from './retrying-kafka.ts'
 
 const TOPIC = 'profiles'
 const KEYS = 50
@@ -17,10 +17,10 @@ const kcat = await run('kcat', ['-V']).then(
 const PROPERTIES = { 'log.cleaner.backoff.ms': '100', 'offsets.topic.num.partitions': '1' }
 const CONFIGS = { 'cleanup.policy': 'compact', 'segment.bytes': '1048576', 'min.cleanable.dirty.ratio': '0.01' }
 
-/** The total size of files with this ending in a folder of a node. */
-async function bytesOn(cluster: TestCluster, id: number, folder: string): Promise<number> {
+/** The total size of files with this ending in a directory of a node. */
+async function bytesOn(cluster: TestCluster, id: number, directory: string): Promise<number> {
   const entries = await new Promise<readonly DirEntry[]>((resolve, reject) =>
-    cluster.disk(id).list(`/data/${folder}`, (error, found) => (error === null ? resolve(found) : reject(error))),
+    cluster.disk(id).list(`/data/${directory}`, (error, found) => (error === null ? resolve(found) : reject(error))),
   )
   return entries.filter(({ name }) => name.endsWith('.log')).reduce((sum, { size }) => sum + size, 0)
 }
@@ -129,8 +129,8 @@ describe('a compacted topic', () => {
     const { stdout: rest } = await run('kcat', args.with(6, '1000'), OUTPUT)
     expect(latest(linesOf(rest))).toEqual(wanted(4000))
 
-    const kafka = patientKafka(cluster)
-    const consumer = kafka.consumer({ groupId: 'readers', ...PATIENT_MEMBER })
+    const kafka = retryingKafka(cluster)
+    const consumer = kafka.consumer({ groupId: 'readers', ...LONG_SESSION })
     await consumer.connect()
     await consumer.subscribe({ topic: TOPIC, fromBeginning: true })
     const read: Line[] = []
@@ -181,8 +181,8 @@ describe('a compacted topic', () => {
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 1, replicationFactor: 3 })
     // The topic has these offsets: kafkajs replaces a committed offset that it cannot read from.
     await write(cluster, 0, 80)
-    const kafka = patientKafka(cluster)
-    const consumer = kafka.consumer({ groupId: 'readers', ...PATIENT_MEMBER })
+    const kafka = retryingKafka(cluster)
+    const consumer = kafka.consumer({ groupId: 'readers', ...LONG_SESSION })
     const joined = new Promise((resolve) => consumer.on('consumer.group_join', resolve))
     await consumer.connect()
     await consumer.subscribe({ topic: TOPIC })

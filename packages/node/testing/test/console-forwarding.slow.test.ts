@@ -22,7 +22,7 @@ async function start(options: TestClusterOptions) {
   const send = async (node: number, path: string, form?: Record<string, string>) => {
     const url = `${ready[node - 1]?.fields['url'] as string}${path}`
     const headers = { ...browser, accept: 'application/json', 'content-type': 'application/x-www-form-urlencoded' }
-    const settings = { method: form === undefined ? 'GET' : 'POST', headers, ca: cluster.authority ?? '' }
+    const settings = { method: form === undefined ? 'GET' : 'POST', headers, ca: cluster.ca ?? '' }
     const request = (url.startsWith('https') ? https : http).request(url, settings)
     const [response] = (await once(request.end(new URLSearchParams(form).toString()), 'response')) as [IncomingMessage]
     browser.cookie = response.headers['set-cookie']?.[0]?.split(';')[0] ?? browser.cookie

@@ -5,7 +5,7 @@ import type { Admin, Consumer, ISocketFactory, Kafka } from 'kafkajs'
 import { describe, expect, it } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
-import { patientKafka } from './patient-kafka.ts'
+import { retryingKafka } from './retrying-kafka.ts'
 import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const TOPIC = 'orders'
@@ -31,9 +31,9 @@ class Wires {
 }
 
 function kafkaOf(cluster: TestCluster, wires?: Wires): Kafka {
-  if (wires === undefined) return patientKafka(cluster, { clientId: 'js' })
+  if (wires === undefined) return retryingKafka(cluster, { clientId: 'js' })
   const retry = { initialRetryTime: 50, maxRetryTime: 500, retries: 3 }
-  return patientKafka(cluster, { clientId: 'js', socketFactory: wires.socketFactory, retry })
+  return retryingKafka(cluster, { clientId: 'js', socketFactory: wires.socketFactory, retry })
 }
 
 /** Writes each record once: the tests compare committed offsets with the number of records, and a plain producer repeats a batch when its leader changes. */

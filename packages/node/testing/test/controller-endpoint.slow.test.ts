@@ -1,7 +1,7 @@
 import { DirectNetwork, MemoryLogger } from '@millrace/runtime'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ClusterNode } from '../src/cluster-node.ts'
-import { configOf } from '../src/node-settings.ts'
+import { buildNodeConfig } from '../src/node-settings.ts'
 import { reservePorts } from '../src/ports.ts'
 import { TestClock } from '../src/test-clock.ts'
 import { eventually } from './eventually.ts'
@@ -15,11 +15,15 @@ const clock = new TestClock()
 const network = new DirectNetwork()
 const nodes = ROLES.map((roles, at) => {
   const properties = { 'process.roles': roles, 'http.listener': `127.0.0.1:${http[at]}` }
-  return new ClusterNode(configOf(at + 1, reserved.ports.slice(0, ROLES.length), properties), new MemoryLogger(), {
-    objects: new Map(),
-    network,
-    clock,
-  })
+  return new ClusterNode(
+    buildNodeConfig(at + 1, reserved.ports.slice(0, ROLES.length), properties),
+    new MemoryLogger(),
+    {
+      objects: new Map(),
+      network,
+      clock,
+    },
+  )
 })
 
 beforeAll(() => Promise.all(nodes.map((node) => node.start())))
@@ -65,7 +69,7 @@ it('a broker reads the endpoint of a node that is only a controller', async () =
 it('a controller also runs if another program has the port of its HTTP endpoint', async () => {
   const log = new MemoryLogger()
   const properties = { 'process.roles': 'controller', 'http.listener': `127.0.0.1:${http[0]}` }
-  const alone = new ClusterNode(configOf(1, reserved.ports.slice(0, 1), properties), log, {
+  const alone = new ClusterNode(buildNodeConfig(1, reserved.ports.slice(0, 1), properties), log, {
     objects: new Map(),
     network: new DirectNetwork(),
     clock,

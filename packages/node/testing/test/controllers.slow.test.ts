@@ -33,7 +33,7 @@ async function createAndWrite(topic: string): Promise<void> {
 
 function hasAddresses(id: number): boolean {
   try {
-    return cluster.disk(id).openNow('/data/controllers.json', 'read').size > 0
+    return cluster.disk(id).openBlocking('/data/controllers.json', 'read').size > 0
   } catch {
     return false
   }

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * Calls `look` until it returns something other than null. Limits the number of calls instead
+ * Calls `poll` until it returns something other than null. Limits the number of calls instead
  * of the time, because few calls happen per second on a busy machine.
  */
 export async function eventually<T>(
   what: string,
-  look: () => T | null | Promise<T | null>,
+  poll: () => T | null | Promise<T | null>,
   timeoutMs = 15_000,
 ): Promise<T> {
   for (let left = timeoutMs / 20; ; left--) {
-    const found = await look()
+    const found = await poll()
     if (found !== null) return found
     if (left <= 0) throw new Error(`${what}: timed out after ${timeoutMs} ms`)
     await sleep(20)

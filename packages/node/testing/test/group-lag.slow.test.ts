@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
 import { parseExposition, type Sample } from './exposition.ts'
-import { patientKafka } from './patient-kafka.ts'
+import { retryingKafka } from './retrying-kafka.ts'
 import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const TOPIC = 'orders'
@@ -41,7 +41,7 @@ async function started(log?: (node: number) => MemoryLogger): Promise<TestCluste
 }
 
 function kafkaOf(cluster: TestCluster, clientId = 'js'): Kafka {
-  return patientKafka(cluster, { clientId })
+  return retryingKafka(cluster, { clientId })
 }
 
 async function produce(cluster: TestCluster, count: number): Promise<void> {

@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { type NodeConfig, readNodeConfig } from '@millrace/server'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
@@ -46,21 +47,21 @@ const find = (manifests: readonly Manifest[], kind: string): Manifest =>
   manifests.find((each) => each.kind === kind) as Manifest
 
 describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm chart', () => {
-  let folder: string
+  let directory: string
 
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'millrace-helm-'))
+    directory = mkdtempSync(join(tmpdir(), 'millrace-helm-'))
     // The pod's shell starts this program, which prints its arguments.
-    writeFileSync(join(folder, 'millrace'), '#!/bin/sh\nprintf "%s\\n" "$@"\n')
-    chmodSync(join(folder, 'millrace'), 0o755)
+    writeFileSync(join(directory, 'millrace'), '#!/bin/sh\nprintf "%s\\n" "$@"\n')
+    chmodSync(join(directory, 'millrace'), 0o755)
   })
 
-  afterAll(() => rmSync(folder, { recursive: true }))
+  afterAll(() => rmSync(directory, { recursive: true }))
 
   /** The arguments of `millrace` in pod `index`. */
   function argumentsOf(manifests: readonly Manifest[], index: number): string[] {
     const [{ command, args }] = find(manifests, 'StatefulSet').spec.template.spec.containers
-    const env = { PATH: `${folder}:${process.env['PATH']}`, HOSTNAME: `millrace-${index}`, DOMAIN: 'nodes' }
+    const env = { PATH: `${directory}:${process.env['PATH']}`, HOSTNAME: `millrace-${index}`, DOMAIN: 'nodes' }
     const [shell = '', ...options] = command
     return execFileSync(shell, [...options, ...args], { env, encoding: 'utf8' })
       .trimEnd()
@@ -128,7 +129,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     /** Runs the command of the Job against these HTTP endpoints. No host name resolves. */
     function check(endpoints: readonly string[]): Promise<{ readonly passed: boolean; readonly output: string }> {
       const [{ command }] = find(render(), 'Job').spec.template.spec.containers
-      const resolver = join(folder, 'resolver.cjs')
+      const resolver = join(directory, 'resolver.cjs')
       writeFileSync(
         resolver,
         "require('dns').lookup = (_, __, done) => done(Object.assign(Error(), { code: 'ENOTFOUND' }))",
@@ -215,7 +216,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
 
     it('gives each secured pod a load balancer, whose name is in its certificate', () => {
       const hosts = [0, 1, 2].map((index) => `millrace-${index}.nodes`).join()
-      const secure = join(folder, 'secure')
+      const secure = join(directory, 'secure')
       const external = ['--external', 'a.example,b.example,c.example']
       execFileSync(process.execPath, [CLI, 'security', 'init', secure, '--hosts', hosts, ...external])
       const options = ['external.annotations.dns=to {host}', 'external.sourceRanges={10.0.0.0/8}']
@@ -246,6 +247,35 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     ])('refuses %j', (values, message) => {
       expect(helm('template millrace', values).stderr).toContain(message)
     })
+  })
+
+  it('applies a cluster file with a Job', { timeout: 120_000 }, async () => {
+    const values = [
+      'nodes=1',
+      'apply.file=topics:\n  007:\n',
+      'apply.files.schemas/a\\.avsc=text',
+      'apply.args={--allow,routing}',
+    ]
+    const manifests = render(...values).filter(({ metadata }) => metadata.name === 'millrace-apply')
+    const { spec } = find(manifests, 'Job').spec.template
+    const { data } = find(manifests, 'ConfigMap')
+    const items = [{ key: 'cluster.yaml' }, { key: Object.keys(data)[1], path: 'schemas/a.avsc' }]
+    expect(spec).toMatchObject({ volumes: [{ configMap: { items } }] })
+
+    await using cluster = await createTestCluster({ secured: false })
+    const cwd = mkdtempSync(join(directory, 'job-'))
+    writeFileSync(join(cwd, 'cluster.yaml'), data['cluster.yaml'] ?? '')
+    writeFileSync(join(cwd, 'millrace'), `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`, { mode: 0o755 })
+    const [shell = '', ...args] = [...spec.containers[0].command, ...spec.containers[0].args]
+    await promisify(execFile)(shell, args, {
+      cwd,
+      env: { PATH: `${cwd}:${process.env['PATH']}`, MILLRACE_BOOTSTRAP: cluster.bootstrap.join() },
+    })
+    expect(await cluster.client.admin.describeTopic('007')).toMatchObject({ name: '007' })
+
+    expect(helm('template millrace', [...values, 'security.secret=s']).stderr).toContain('apply.secret')
+    const secured = find(render(...values, 'security.secret=s', 'apply.secret=a', 'schemaRegistryPort=8081'), 'Job')
+    expect(JSON.stringify(secured)).toMatch(/https:..millrace-0.*admin\.properties.*"secretName":"a"/)
   })
 
   it.each(['nodes=2', 'settings.node\\.id=7', 'unknown=1'])('refuses %s', (value) => {

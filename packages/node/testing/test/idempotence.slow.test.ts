@@ -1,7 +1,7 @@
 import type { Client } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
-import { patientKafka } from './patient-kafka.ts'
+import { retryingKafka } from './retrying-kafka.ts'
 
 const TOPIC = 'orders'
 
@@ -39,7 +39,7 @@ describe('idempotent producers on a cluster of three', () => {
   it('of kafkajs are supported', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 1, replicationFactor: 3 })
-    const kafka = patientKafka(cluster)
+    const kafka = retryingKafka(cluster)
     const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
     await producer.connect()
     for (const value of numbered(20)) await producer.send({ topic: TOPIC, acks: -1, messages: [{ value }] })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
-import { patientKafka } from './patient-kafka.ts'
+import { retryingKafka } from './retrying-kafka.ts'
 
 const TOPIC = 'orders'
 
@@ -8,7 +8,7 @@ test('an idempotent kafkajs producer goes on in a topic that was created again, 
   await using cluster = await createTestCluster({ nodes: 1 })
   const { client } = cluster
   await client.admin.createTopic({ name: TOPIC, partitions: 3 })
-  const producer = patientKafka(cluster).producer({ idempotent: true, maxInFlightRequests: 1 })
+  const producer = retryingKafka(cluster).producer({ idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   const send = (...values: string[]) => producer.send({ topic: TOPIC, messages: values.map((value) => ({ value })) })
   await send('x', 'y', 'z')

@@ -12,8 +12,8 @@ async function partitionsOf(cluster: TestCluster): Promise<{ leaders: number[]; 
   return { leaders: partitions.map(({ leader }) => leader), inSync: partitions.map(({ isr }) => isr.length) }
 }
 
-/** The partitions with a folder in a log directory of a node. */
-async function foldersIn(cluster: TestCluster, id: number, path: string): Promise<number[]> {
+/** The partitions with a directory in a log directory of a node. */
+async function listDirectories(cluster: TestCluster, id: number, path: string): Promise<number[]> {
   const entries = await new Promise<readonly DirEntry[]>((resolve, reject) =>
     cluster.disk(id).list(path, (error, found) => (error === null ? resolve(found) : reject(error))),
   )
@@ -38,22 +38,22 @@ describe('a node whose second log directory cannot be read', () => {
     await using cluster = await createTestCluster({ properties: TWO, log: () => log })
     await cluster.client.admin.createTopic({ name: 't', partitions: 4 })
     await write(cluster, 'a')
-    const lost = await foldersIn(cluster, 1, '/more')
+    const lost = await listDirectories(cluster, 1, '/more')
     const kept = PARTITIONS.filter((partition) => !lost.includes(partition))
     expect([lost.length, kept.length]).toEqual([2, 2])
 
     await cluster.stop(1)
-    cluster.breakFolder(1, '/more')
+    cluster.failDisk(1, '/more')
     await cluster.start(1)
     expect(log.lines.filter(({ level }) => level === 'error').map(({ event }) => event)).toEqual([
       expect.stringContaining('log directory /more is offline'),
     ])
     expect((await partitionsOf(cluster)).leaders).toEqual(PARTITIONS.map((at) => (lost.includes(at) ? -1 : 1)))
     await write(cluster, 'b', kept)
-    expect(await foldersIn(cluster, 1, '/data')).toEqual(kept)
+    expect(await listDirectories(cluster, 1, '/data')).toEqual(kept)
 
     await cluster.stop(1)
-    cluster.mendFolder(1, '/more')
+    cluster.repairDisk(1, '/more')
     await cluster.start(1)
     await write(cluster, 'c')
     const all = [...PARTITIONS.flatMap((at) => [`a${at}`, `c${at}`]), ...kept.map((at) => `b${at}`)]
@@ -64,7 +64,7 @@ describe('a node whose second log directory cannot be read', () => {
     await using cluster = await createTestCluster({ nodes: 3, properties: TWO })
     await cluster.client.admin.createTopic({ name: 't', partitions: 4 })
     await write(cluster, 'a')
-    const lost = await foldersIn(cluster, 1, '/more')
+    const lost = await listDirectories(cluster, 1, '/more')
     const inSync = (wanted: (partition: number) => number): Promise<true> =>
       eventually('the replicas in sync', async () => {
         const now = (await partitionsOf(cluster)).inSync
@@ -72,19 +72,19 @@ describe('a node whose second log directory cannot be read', () => {
       })
     await inSync(() => 3)
     // It fails while the node is running, and is still broken at the next start.
-    cluster.breakFolder(1, '/more')
+    cluster.failDisk(1, '/more')
     await write(cluster, 'b')
     await cluster.stop(1)
     await cluster.start(1)
     await inSync((partition) => (lost.includes(partition) ? 2 : 3))
     await write(cluster, 'c')
-    expect((await foldersIn(cluster, 1, '/data')).filter((partition) => lost.includes(partition))).toEqual([])
+    expect((await listDirectories(cluster, 1, '/data')).filter((partition) => lost.includes(partition))).toEqual([])
 
     await cluster.stop(1)
-    cluster.mendFolder(1, '/more')
+    cluster.repairDisk(1, '/more')
     await cluster.start(1)
     await inSync(() => 3)
-    expect(await foldersIn(cluster, 1, '/more')).toEqual(lost)
+    expect(await listDirectories(cluster, 1, '/more')).toEqual(lost)
   })
 })
 
@@ -92,16 +92,16 @@ describe('a node whose log directories cannot be read', () => {
   it('fails to start with one error if all have failed', async () => {
     await using cluster = await createTestCluster({ properties: TWO })
     await cluster.stop(1)
-    for (const path of ['/data', '/more']) cluster.breakFolder(1, path)
+    for (const path of ['/data', '/more']) cluster.failDisk(1, path)
     await expect(cluster.start(1)).rejects.toThrow(/None of the log directories can be used\.\n\/data: .*\n\/more: /)
   })
 
   it('does not start as a controller without the directory of its metadata log', async () => {
     await using cluster = await createTestCluster({ properties: TWO })
     await cluster.stop(1)
-    cluster.breakFolder(1, '/data')
+    cluster.failDisk(1, '/data')
     await expect(cluster.start(1)).rejects.toThrow('The directory /data of the metadata log cannot be used')
-    cluster.mendFolder(1, '/data')
+    cluster.repairDisk(1, '/data')
     await cluster.start(1)
   })
 })
@@ -114,15 +114,15 @@ describe('a log whose files became shorter while its node was stopped', () => {
     ['to nothing', Infinity],
   ])('%s is copied whole before its replica counts as in sync', async (_how, by) => {
     await using cluster = await createTestCluster({ nodes: 3, topics: { t: { partitions: 1 } } })
-    const size = (): number => cluster.disk(1).openNow(LOG, 'read').size
+    const size = (): number => cluster.disk(1).openBlocking(LOG, 'read').size
     for (let batch = 0; batch < 10; batch++) await cluster.send('t', [{ value: `${batch} `.padEnd(1000, 'x') }])
     await cluster.inSync('t')
     await cluster.stop(1)
     const whole = size()
     cluster
       .disk(1)
-      .openNow(LOG, 'append')
-      .truncateNow(Math.floor(whole / by))
+      .openBlocking(LOG, 'append')
+      .truncateBlocking(Math.floor(whole / by))
 
     await cluster.start(1)
     await cluster.inSync('t')

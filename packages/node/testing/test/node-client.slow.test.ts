@@ -1,4 +1,4 @@
-import { addressText } from '@millrace/base'
+import { formatAddress } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { NodeClientWorld } from '../../server/src/cluster/node-client.ts'
@@ -8,7 +8,7 @@ import { createTestCluster, type TestCluster } from '../src/index.ts'
 function clientIn(cluster: TestCluster, id: number): Client {
   const { broker, config } = cluster.node(id)
   if (broker === null) throw new Error(`node ${id} is no broker`)
-  const bootstrap = [addressText(config.peer.advertised)]
+  const bootstrap = [formatAddress(config.peer.advertised)]
   const world = new NodeClientWorld(broker.context.world, broker.nodeStreams)
   return world.client({ bootstrap, clientId: 'inside', requestTimeoutMs: 3_000 })
 }

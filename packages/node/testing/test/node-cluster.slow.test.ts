@@ -64,7 +64,7 @@ test('on a cluster without authentication a node acts for anybody', async () => 
   await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
   const inside = await cluster.node(2).openCluster()
   const request = { host: '192.0.2.7', certificateSubject: undefined, headers: {} }
-  const caller = await inside.httpAuthenticator.callerOf(request)
+  const caller = await inside.httpAuthenticator.authenticate(request)
   expect(caller).toStrictEqual({ principal: ANONYMOUS, host: '192.0.2.7' })
   const client = inside.clientAs(caller as Caller)
   await client.admin.createTopic({ name: 'payments' })
@@ -96,6 +96,6 @@ test('a node authenticates HTTP requests with the users of its Kafka listener', 
     certificateSubject: undefined,
     headers: { authorization: `Basic ${Buffer.from(login).toString('base64')}` },
   })
-  expect(await httpAuthenticator.callerOf(withLogin('alice:pass'))).toStrictEqual(ALICE)
-  expect(await httpAuthenticator.callerOf(withLogin('alice:wrong'))).toBe('needs login')
+  expect(await httpAuthenticator.authenticate(withLogin('alice:pass'))).toStrictEqual(ALICE)
+  expect(await httpAuthenticator.authenticate(withLogin('alice:wrong'))).toBe('needs login')
 })

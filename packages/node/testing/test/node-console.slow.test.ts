@@ -19,7 +19,7 @@ async function consoleListener(): Promise<{ readonly port: number; readonly prop
 const accept = 'application/json'
 const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 
-/** The console then finds what the test has created, and need not look again. */
+/** The console then finds what the test has created, and need not retry. */
 async function restart(cluster: TestCluster): Promise<void> {
   await cluster.stop(1)
   await cluster.start(1)
@@ -79,7 +79,7 @@ test('a node with logins lets its users into its console over HTTPS, and shows t
   await restart(cluster)
   const ask = async (path: string, headers: Record<string, string>, form?: Record<string, string>) => {
     const method = form === undefined ? 'GET' : 'POST'
-    const asked = request({ port, path, method, headers, host: '127.0.0.1', ca: cluster.authority ?? '' })
+    const asked = request({ port, path, method, headers, host: '127.0.0.1', ca: cluster.ca ?? '' })
     if (form !== undefined) asked.setHeader('content-type', 'application/x-www-form-urlencoded')
     const [answer] = (await once(asked.end(new URLSearchParams(form).toString()), 'response')) as [IncomingMessage]
     return { status: answer.statusCode, cookie: answer.headers['set-cookie']?.[0] ?? '', body: await text(answer) }

@@ -6,7 +6,7 @@ import { DirectNetwork, MemoryLogger } from '@millrace/runtime'
 import { expect, onTestFinished, test } from 'vitest'
 import { ClusterNode } from '../src/cluster-node.ts'
 import { createTestCluster } from '../src/index.ts'
-import { configOf } from '../src/node-settings.ts'
+import { buildNodeConfig } from '../src/node-settings.ts'
 import { reservePorts } from '../src/ports.ts'
 import { TestClock } from '../src/test-clock.ts'
 import { eventually } from './eventually.ts'
@@ -127,7 +127,7 @@ test('the registries of all nodes give the same answers, also after nodes were k
       'controlled.shutdown.timeout.ms': '200',
       ...FEW_PARTITIONS,
     }
-    return new ClusterNode(configOf(id, reserved.ports.slice(0, 3), properties), new MemoryLogger(), {
+    return new ClusterNode(buildNodeConfig(id, reserved.ports.slice(0, 3), properties), new MemoryLogger(), {
       network,
       clock,
       objects: new Map(),

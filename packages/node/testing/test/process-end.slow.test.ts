@@ -1,13 +1,8 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { expect, it } from 'vitest'
+import { runProgram } from './run-program.ts'
 
 it('a process ends by itself after its clusters were closed, failed to start or were killed', async () => {
-  const program = new URL('programs/open-and-close.ts', import.meta.url).pathname
-  const child = spawn(process.execPath, [program])
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
-  const [code] = (await once(child, 'close')) as [number | null]
+  const { code, output } = await runProgram(import.meta.dirname, ['programs/open-and-close.ts'])
   expect(output.split('\n')).toEqual([
     'close',
     'await using',

@@ -10,9 +10,9 @@ import { createTestCluster, freePorts, type TestCluster } from '../src/index.ts'
 import { panels, queryOf } from './dashboard.ts'
 
 const DEPLOY = fileURLToPath(new URL('../../../../deploy/', import.meta.url))
-const lacks = (program: string): boolean => spawnSync(program, ['--version']).error !== undefined
+const isMissing = (program: string): boolean => spawnSync(program, ['--version']).error !== undefined
 
-describe.skipIf(lacks('promtool'))('the alert rules', () => {
+describe.skipIf(isMissing('promtool'))('the alert rules', () => {
   it.each([
     ['are valid', 'check', 'alerts.yaml'],
     ['fire when their cause is there, and not before', 'test', 'alerts.test.yaml'],
@@ -24,14 +24,14 @@ describe.skipIf(lacks('promtool'))('the alert rules', () => {
   })
 })
 
-describe.skipIf(lacks('prometheus'))('the dashboard with Prometheus', () => {
-  let folder: string
+describe.skipIf(isMissing('prometheus'))('the dashboard with Prometheus', () => {
+  let directory: string
   let cluster: TestCluster
   let prometheus: ChildProcess
   let url: string
 
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'millrace-prometheus-'))
+    directory = mkdtempSync(join(tmpdir(), 'millrace-prometheus-'))
     cluster = await createTestCluster({
       http: true,
       tieredStorage: true,
@@ -53,8 +53,8 @@ describe.skipIf(lacks('prometheus'))('the dashboard with Prometheus', () => {
       scrape_configs: [{ job_name: 'millrace', static_configs: [{ targets }] }],
     }
     // JSON is YAML, too.
-    writeFileSync(join(folder, 'prometheus.yml'), JSON.stringify(config))
-    const options = [`--config.file=${folder}/prometheus.yml`, `--storage.tsdb.path=${folder}/data`]
+    writeFileSync(join(directory, 'prometheus.yml'), JSON.stringify(config))
+    const options = [`--config.file=${directory}/prometheus.yml`, `--storage.tsdb.path=${directory}/data`]
     prometheus = spawn('prometheus', [...options, `--web.listen-address=127.0.0.1:${port}`], { stdio: 'ignore' })
   })
 
@@ -63,7 +63,7 @@ describe.skipIf(lacks('prometheus'))('the dashboard with Prometheus', () => {
     prometheus.kill()
     await end
     await cluster.close()
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
 
   /** The panels with a query that has no result. */

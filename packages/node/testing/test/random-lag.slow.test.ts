@@ -8,14 +8,17 @@ import { FEW_PARTITIONS } from './quick-groups.ts'
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: inject('depth') }, (_, at) => FIRST + at)
 const PARTITIONS = [0, 1, 2, 3]
-const PLACES = PARTITIONS.map((partition) => ({ topic: 't', partition }))
+const TOPIC_PARTITIONS = PARTITIONS.map((partition) => ({ topic: 't', partition }))
 const GROUPS = ['a', 'b', 'c', 'd']
-const PATIENT = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 
 /** Writes committed and aborted transactions, and records without one. Returns the offsets of the records that a consumer gets, by partition. */
 async function write({ client }: TestCluster, draw: Draw): Promise<readonly number[][]> {
   const [plain, transactional] = [client.producer(), client.producer({ transactionalId: 'writer' })]
-  const some = () => draw.subset(PLACES, 70).map((place) => ({ ...place, value: 'v'.repeat(draw.pick([1, 1, 3_000])) }))
+  const some = () =>
+    draw
+      .subset(TOPIC_PARTITIONS, 70)
+      .map((topicPartition) => ({ ...topicPartition, value: 'v'.repeat(draw.pick([1, 1, 3_000])) }))
   for (const kind of [...Array.from({ length: 6 }, () => draw.pick(['plain', 'commit', 'abort'])), 'commit', 'abort']) {
     if (kind === 'plain') await Promise.all(some().map((record) => plain.send(record)))
     else
@@ -26,10 +29,12 @@ async function write({ client }: TestCluster, draw: Draw): Promise<readonly numb
         })
         .catch((error: Error) => (error.message === 'abort' ? undefined : Promise.reject(error)))
   }
-  const ends = (at: 'latest' | 'last-stable') => client.admin.partitionOffsets(PLACES, at)
-  await expect.poll(async () => String(await ends('last-stable')) === String(await ends('latest')), PATIENT).toBe(true)
+  const ends = (at: 'latest' | 'last-stable') => client.admin.partitionOffsets(TOPIC_PARTITIONS, at)
+  await expect
+    .poll(async () => String(await ends('last-stable')) === String(await ends('latest')), LONG_WAIT)
+    .toBe(true)
   const offsets = PARTITIONS.map((): number[] => [])
-  const assign = PLACES.map((place) => ({ ...place, from: 'earliest' as const }))
+  const assign = TOPIC_PARTITIONS.map((topicPartition) => ({ ...topicPartition, from: 'earliest' as const }))
   for await (const { partition, offset } of client.consumer({ assign, until: 'end' })) offsets[partition]?.push(offset)
   return offsets
 }
@@ -53,24 +58,27 @@ it.each(SEEDS)('for brokers and clients lag begins at the first record that a co
   await admin.createTopic({ name: 't', assignments: [[1], [2], [1], [2]] })
   const draw = new Draw(new SeededRandom(String(seed)))
   const records = await write(cluster, draw)
-  const ends = (await admin.partitionOffsets(PLACES, 'latest')).map((end) => end ?? 0)
+  const ends = (await admin.partitionOffsets(TOPIC_PARTITIONS, 'latest')).map((end) => end ?? 0)
   const expected: number[][] = []
   for (const group of GROUPS) {
     // Programs commit the offset after a record. The first group has read all.
     const after = (own: readonly number[]): number => (group === 'a' ? (own.at(-1) ?? -1) : draw.pick([-1, ...own])) + 1
-    const offsets = PLACES.map((place) => ({ ...place, offset: after(records[place.partition] ?? []) }))
+    const offsets = TOPIC_PARTITIONS.map((topicPartition) => ({
+      ...topicPartition,
+      offset: after(records[topicPartition.partition] ?? []),
+    }))
     await admin.groups.alterOffsets(group, offsets)
     expected.push(ends.map((end, at) => end - (records[at]?.find((one) => one >= (offsets[at]?.offset ?? 0)) ?? end)))
   }
-  const told = () =>
+  const reported = () =>
     Promise.all(GROUPS.map(async (group) => (await admin.groups.lag(group)).partitions.map(({ lag }) => lag)))
-  expect(await told()).toEqual(expected)
-  await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), PATIENT).toEqual(expected)
+  expect(await reported()).toEqual(expected)
+  await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), LONG_WAIT).toEqual(expected)
   expect((await metric(cluster, 'kafka_consumergroup_group_lag_seconds'))[0]).toEqual([0, 0, 0, 0])
   // Now the records are only on disk.
   for (const node of [1, 2]) cluster.kill(node)
   await Promise.all([1, 2].map((node) => cluster.start(node)))
-  await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), PATIENT).toEqual(expected)
+  await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), LONG_WAIT).toEqual(expected)
 })
 
 it('a group that has only a marker before it has not stopped, and loses nothing when that is deleted', async () => {
@@ -84,9 +92,9 @@ it('a group that has only a marker before it has not stopped, and loses nothing 
   const partition = async (): Promise<unknown> =>
     ((await (await fetch(`${cluster.http[0]}/groups/g`)).json()) as { partitions?: unknown[] }).partitions?.[0]
   const done = { logEnd: 2, lag: 0, lagSeconds: 0, status: 'OK', losesRecords: false }
-  await expect.poll(partition, PATIENT).toMatchObject(done)
+  await expect.poll(partition, LONG_WAIT).toMatchObject(done)
   await admin.deleteRecords('t', 0, 2)
-  await expect.poll(partition, PATIENT).toMatchObject({ ...done, logStart: 2 })
+  await expect.poll(partition, LONG_WAIT).toMatchObject({ ...done, logStart: 2 })
   await cluster.advance('10m')
-  await expect.poll(partition, PATIENT).toMatchObject(done)
+  await expect.poll(partition, LONG_WAIT).toMatchObject(done)
 })

@@ -26,8 +26,8 @@ test('send writes keys and values with the formats that it is given', async () =
   ]
   await cluster.send('orders', records, formats)
   // @ts-expect-error The type of the records follows from the format.
-  const misfit = cluster.send('orders', [{ value: { id: 'seven' } }], { value })
-  await expect(misfit).rejects.toThrow('topic orders: the value cannot be encoded')
+  const mismatch = cluster.send('orders', [{ value: { id: 'seven' } }], { value })
+  await expect(mismatch).rejects.toThrow('topic orders: the value cannot be encoded')
   await expect(cluster.send('orders', [{ value: { id: 8 } }], value as never)).rejects.toThrow(
     'cluster.send: formats must be the formats of key and value, as in { value: json() }',
   )

@@ -12,12 +12,12 @@ export function outerEnvironment(): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(outer), NO_COLOR: '1' }
 }
 
-/** Runs a program of Node in a folder. Resolves when it ends by itself. */
+/** Runs a program of Node in a directory. Resolves when it ends by itself. */
 export async function runProgram(
-  folder: string,
+  directory: string,
   args: readonly string[],
 ): Promise<{ readonly code: number | null; readonly output: string }> {
-  const child = spawn(process.execPath, args, { cwd: folder, env: outerEnvironment() })
+  const child = spawn(process.execPath, args, { cwd: directory, env: outerEnvironment() })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
   const [code] = (await once(child, 'close')) as [number | null]

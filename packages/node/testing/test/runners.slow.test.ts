@@ -2,16 +2,16 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { programOf, runProgram } from './run-program.ts'
 
-const folder = fileURLToPath(new URL('runners', import.meta.url))
+const directory = fileURLToPath(new URL('runners', import.meta.url))
 
 it('runs in node:test, in parallel files', async () => {
-  const { code, output } = await runProgram(folder, ['--test', 'node-test.mjs', 'parallel-node-test.mjs'])
+  const { code, output } = await runProgram(directory, ['--test', 'node-test.mjs', 'parallel-node-test.mjs'])
   expect(output).toMatch(/pass 2\b/)
   expect(code).toBe(0)
 })
 
 it('runs in vitest, in parallel files, with and without a cluster for all of them', async () => {
-  const { code, output } = await runProgram(folder, [
+  const { code, output } = await runProgram(directory, [
     programOf('vitest', 'vitest.mjs'),
     'run',
     '--config',
@@ -24,7 +24,7 @@ it('runs in vitest, in parallel files, with and without a cluster for all of the
 
 it('runs in jest, in parallel files, with and without a cluster for all of them', async () => {
   const jest = programOf('jest', 'bin/jest.js')
-  const { code, output } = await runProgram(folder, [
+  const { code, output } = await runProgram(directory, [
     '--experimental-vm-modules',
     jest,
     '--config',

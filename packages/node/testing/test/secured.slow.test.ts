@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 async function read(sasl: SaslOptions): Promise<number> {
-  await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority as string }, sasl })
+  await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.ca as string }, sasl })
   let count = 0
   for await (const _ of client.consumer({ assign: [{ topic: 'orders' }], until: 'end' })) count++
   return count
@@ -29,7 +29,7 @@ it.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('a user can log in
 it('other clients can log in, too', async () => {
   const kafka = new Kafka({
     brokers: cluster.bootstrap,
-    ssl: { ca: cluster.authority as string },
+    ssl: { ca: cluster.ca as string },
     sasl: { mechanism: 'scram-sha-256', username: 'alice', password: users.alice },
     logLevel: logLevel.NOTHING,
   })
@@ -53,7 +53,7 @@ it('a removed user cannot log in with the password of the file that was replaced
   await using secured = await createTestCluster({ users, properties })
   const logIn = async (password: string): Promise<string> => {
     const sasl = { mechanism: 'SCRAM-SHA-512', username: 'admin', password } as const
-    await using client = createClient({ bootstrap: secured.bootstrap, tls: { ca: secured.authority as string }, sasl })
+    await using client = createClient({ bootstrap: secured.bootstrap, tls: { ca: secured.ca as string }, sasl })
     return await client.admin.describeCluster().then(
       () => 'accepted',
       () => 'refused',

@@ -43,7 +43,7 @@ test('an added application can use its ACLs on every node at once', async () => 
 test('the variable secures a cluster, whose client is then subject to ACLs', async () => {
   vi.stubEnv('MILLRACE_TEST_SECURED', '1')
   await using cluster = await createTestCluster({ topics: { orders: {}, payroll: {} } })
-  expect(cluster.connection).toMatchObject({ tls: { ca: cluster.authority }, sasl: { username: 'test-application' } })
+  expect(cluster.connection).toMatchObject({ tls: { ca: cluster.ca }, sasl: { username: 'test-application' } })
   await cluster.client.admin.acls.create([
     { resourceType: 'topic', resourceName: 'payroll', principal: 'User:*', operation: 'write', permission: 'deny' },
   ])

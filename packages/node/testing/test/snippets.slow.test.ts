@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { programOf, runProgram } from './run-program.ts'
 
-/** Imports resolve in this folder, but the type check, the linter and the test runner do not look into it. */
+/** Imports resolve in this directory, but the type check, the linter and the test runner do not look into it. */
 const CACHE = fileURLToPath(new URL('../.cache', import.meta.url))
 
 /** Node loads the packages itself, as it does when they are installed in node_modules. */
@@ -15,7 +15,7 @@ const CONFIG = String.raw`export default {
 /** The code blocks of a page that begin with the name of their file. */
 async function filesOf(page: string): Promise<readonly { readonly name: string; readonly source: string }[]> {
   const text = await readFile(new URL(page, import.meta.url), 'utf8')
-  return Array.from(text.matchAll(/^```ts\n\/\/ (\S+\.ts)\n(.*?)^```$/gms), ([, name = '', source = '']) => ({
+  return Array.from(text.matchAll(/^```ts\n\/\/ (\S+\.m?ts)\n(.*?)^```$/gms), ([, name = '', source = '']) => ({
     name,
     source,
   }))
@@ -23,24 +23,24 @@ async function filesOf(page: string): Promise<readonly { readonly name: string; 
 
 it.each([
   ['../README.md', ['billing.test.ts', 'billing.ts']],
-  ['../../../../docs/develop/testing.md', ['orders.test.ts']],
+  ['../../../../docs/develop/testing.md', ['orders.test.mts']],
 ])('the examples in %s run as they are', async (page, names) => {
   const files = await filesOf(page)
   expect(files.map(({ name }) => name)).toEqual(names)
   await mkdir(CACHE, { recursive: true })
-  const folder = await mkdtemp(join(CACHE, 'snippets-'))
+  const directory = await mkdtemp(join(CACHE, 'snippets-'))
   try {
     // Only the limits differ, because the machine may be busy.
     for (const { name, source } of files)
       await writeFile(
-        join(folder, name),
+        join(directory, name),
         source.replace('createTestCluster({', 'createTestCluster({ timeoutMs: 60_000,'),
       )
-    await writeFile(join(folder, 'vitest.config.mjs'), CONFIG)
-    const { code, output } = await runProgram(folder, [programOf('vitest', 'vitest.mjs'), 'run'])
+    await writeFile(join(directory, 'vitest.config.mjs'), CONFIG)
+    const { code, output } = await runProgram(directory, [programOf('vitest', 'vitest.mjs'), 'run'])
     expect(output).toMatch(/Tests\s+1 passed/)
     expect(code).toBe(0)
   } finally {
-    await rm(folder, { recursive: true })
+    await rm(directory, { recursive: true })
   }
 })

@@ -14,10 +14,10 @@ import { MemoryObjectStore } from '@millrace/runtime'
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import { ManifestCache } from '../../../cluster/tiering/src/index.ts'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
-import { PATIENT_MEMBER, patientKafka } from './patient-kafka.ts'
+import { LONG_SESSION, retryingKafka } from './retrying-kafka.ts'
 import { QUICK_COORDINATORS } from './quick-groups.ts'
 
-const PATIENT = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 const topic = 'history'
 const ROUNDS = 12
 /** Four records and a marker. */
@@ -41,7 +41,7 @@ beforeAll(async () => {
   const configs = { 'remote.storage.enable': 'true', 'segment.bytes': '1048576', 'local.retention.bytes': '1' }
   cluster = await createTestCluster({ nodes: 3, tieredStorage: true, properties, topics: { [topic]: { configs } } })
   leader = await cluster.leader(topic)
-  const producer = patientKafka(cluster).producer({ transactionalId: 'writer', maxInFlightRequests: 1 })
+  const producer = retryingKafka(cluster).producer({ transactionalId: 'writer', maxInFlightRequests: 1 })
   await producer.connect()
   for (let round = 0; round < ROUNDS; round++) {
     if (round * ROUND_OFFSETS === HANDOVER) await moveLeader()
@@ -102,12 +102,12 @@ test('a missing object is a retriable error, and causes no truncation', async ()
   expect(await listOffset(FIRST_MS)).toMatchObject({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
   expect((await epochEnd(0))?.endOffset).toBeGreaterThanOrEqual(HANDOVER)
   get.mockRestore()
-  await expect.poll(() => fetch([topic], 45, { maxWaitMs: 0 }), PATIENT).toMatchObject([{ hasRecords: true }])
+  await expect.poll(() => fetch([topic], 45, { maxWaitMs: 0 }), LONG_WAIT).toMatchObject([{ hasRecords: true }])
 })
 
 test('a group at a remote offset has lost nothing, and its lag has an age', async () => {
   await cluster.client.admin.groups.alterOffsets('late', [{ topic, partition: 0, offset: 16 }])
-  await expect.poll(() => lagOf('late')?.maxLagSeconds ?? 0, PATIENT).toBeGreaterThan(3500)
+  await expect.poll(() => lagOf('late')?.maxLagSeconds ?? 0, LONG_WAIT).toBeGreaterThan(3500)
   expect(lagOf('late')?.partitions).toMatchObject([{ logStart: 0, lag: 44 }])
 })
 
@@ -121,9 +121,9 @@ test('remote markers and aborted records are not lag', async () => {
   })
   await groups.alterOffsets('aborted', [{ topic, partition: 0, offset: 33 }])
   expect((await groups.lag('aborted')).total).toBe(25)
-  await expect.poll(() => lagOf('aborted')?.partitions, PATIENT).toMatchObject([{ lag: 25 }])
+  await expect.poll(() => lagOf('aborted')?.partitions, LONG_WAIT).toMatchObject([{ lag: 25 }])
   await groups.alterOffsets('both-tiers', [{ topic, partition: 0, offset: 49 }])
-  await expect.poll(() => lagOf('both-tiers')?.partitions, PATIENT).toMatchObject([{ lag: 5 }])
+  await expect.poll(() => lagOf('both-tiers')?.partitions, LONG_WAIT).toMatchObject([{ lag: 5 }])
 })
 
 test('our client and kafkajs read the committed records of both tiers', async () => {
@@ -147,7 +147,7 @@ test('ListOffsets and leader epochs cover both tiers', async () => {
 test('a follower sends a consumer of remote records to the leader', async () => {
   const follower = { node: (leader % 3) + 1 }
   await expect
-    .poll(() => fetch([topic], 0, follower), PATIENT)
+    .poll(() => fetch([topic], 0, follower), LONG_WAIT)
     .toMatchObject([{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
   const nearby = { ...follower, rackId: 'a' }
   expect(await fetch([topic], 0, nearby)).toMatchObject([{ errorCode: 0, preferredReadReplica: leader }])
@@ -210,7 +210,7 @@ function lagOf(group: string) {
 }
 
 function reached(timestamp: number, offset: number): Promise<void> {
-  return vi.waitFor(async () => expect(await listOffset(timestamp)).toMatchObject({ offset }), PATIENT)
+  return vi.waitFor(async () => expect(await listOffset(timestamp)).toMatchObject({ offset }), LONG_WAIT)
 }
 
 async function moveLeader(): Promise<void> {
@@ -229,10 +229,10 @@ async function readCommitted(): Promise<number[]> {
 
 async function readWithKafkaJs(groupId: string): Promise<number[]> {
   const values: number[] = []
-  const consumer = patientKafka(cluster).consumer({ groupId, ...PATIENT_MEMBER, maxBytesPerPartition: 8e6 })
+  const consumer = retryingKafka(cluster).consumer({ groupId, ...LONG_SESSION, maxBytesPerPartition: 8e6 })
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({ eachMessage: async ({ message }) => void values.push(Number(String(message.value))) })
-  await expect.poll(() => values.at(-1), PATIENT).toBe(committed.at(-1))
+  await expect.poll(() => values.at(-1), LONG_WAIT).toBe(committed.at(-1))
   await consumer.disconnect()
   return values
 }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
-import { PATIENT_MEMBER, patientKafka } from './patient-kafka.ts'
+import { LONG_SESSION, retryingKafka } from './retrying-kafka.ts'
 import { QUICK_COORDINATORS } from './quick-groups.ts'
 
 const HOUR_MS = 3_600_000
@@ -99,7 +99,7 @@ it('timers of a paused node run when it goes on', async () => {
 
 it('a consumer of kafkajs goes on, too', async () => {
   await using cluster = await createTestCluster({ topics: { orders: { records: [{ value: 'first' }] } } })
-  const consumer = patientKafka(cluster).consumer({ groupId: 'mail', ...PATIENT_MEMBER })
+  const consumer = retryingKafka(cluster).consumer({ groupId: 'mail', ...LONG_SESSION })
   const seen = new Set<string>()
   await consumer.subscribe({ topic: 'orders', fromBeginning: true })
   await consumer.run({ eachMessage: ({ message }) => Promise.resolve(void seen.add(String(message.value))) })

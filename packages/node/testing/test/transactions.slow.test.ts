@@ -1,7 +1,7 @@
 // Transactions while nodes die.
 import { expect, test } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
-import { patientKafka } from './patient-kafka.ts'
+import { retryingKafka } from './retrying-kafka.ts'
 import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const OPTIONS = { nodes: 3, properties: FEW_PARTITIONS }
@@ -17,7 +17,7 @@ test('transactions are complete or invisible, whoever of their brokers dies', as
   await using cluster = await createTestCluster(OPTIONS)
   await cluster.client.admin.createTopic({ name: 'left', partitions: 1 })
   await cluster.client.admin.createTopic({ name: 'right', partitions: 1 })
-  const kafka = patientKafka(cluster)
+  const kafka = retryingKafka(cluster)
   const producer = kafka.producer({ transactionalId: 'copy', idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   const acknowledged: string[] = []
@@ -42,7 +42,7 @@ test('a transaction whose producer is gone ends after its timeout', async () => 
   const properties = { ...FEW_PARTITIONS, 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '200' }
   await using cluster = await createTestCluster({ nodes: 3, properties })
   await cluster.client.admin.createTopic({ name: 'orders', partitions: 1 })
-  const kafka = patientKafka(cluster)
+  const kafka = retryingKafka(cluster)
   const producer = kafka.producer({ transactionalId: 'gone', transactionTimeout: 1_000, maxInFlightRequests: 1 })
   await producer.connect()
   const transaction = await producer.transaction()
@@ -55,7 +55,7 @@ test('a transaction whose producer is gone ends after its timeout', async () => 
 test('a transaction ends although one of its topics was deleted', async () => {
   await using cluster = await createTestCluster(OPTIONS)
   for (const name of ['gone', 'stays']) await cluster.client.admin.createTopic({ name, partitions: 1 })
-  const kafka = patientKafka(cluster)
+  const kafka = retryingKafka(cluster)
   const producer = kafka.producer({ transactionalId: 'copy', idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   const transaction = await producer.transaction()

@@ -12,13 +12,13 @@ import { payload } from './payload.ts'
 
 export interface CompareOptions {
   readonly bootstrap: readonly string[]
-  /** Names of files in `clients/`, or `all`. */
+  /** Keys of `CLIENTS`, or `all`. */
   readonly clients: string
   readonly rounds: number
   readonly seconds: number
   /** Whether the producers are idempotent. */
   readonly idempotent: boolean
-  /** Only tasks with these names; all if undefined. */
+  /** Only tasks with these names; if undefined, all but `idle`, which is slow. */
   readonly tasks?: string | undefined
   readonly json: boolean
   /** The file for a picture of the result. */
@@ -41,6 +41,7 @@ const ROWS: readonly Row[] = [
     { task, bytes: 100 },
     { task, bytes: 1_000 },
   ]),
+  { task: 'idle', bytes: 100 },
 ]
 
 /** Installs, measures and reports. */
@@ -64,7 +65,7 @@ export async function compareClients(options: CompareOptions): Promise<void> {
 
 function chosenRows(tasks: string | undefined): readonly Row[] {
   const known = new Set(ROWS.map(({ task }) => task))
-  const wanted = tasks?.split(',') ?? [...known]
+  const wanted = tasks?.split(',') ?? [...known].filter((task) => task !== 'idle')
   const unknown = wanted.find((task) => !known.has(task as Task))
   if (unknown !== undefined) throw new Error(`There is no task "${unknown}". Use some of: ${[...known].join(', ')}.`)
   return ROWS.filter(({ task }) => wanted.includes(task))
@@ -149,10 +150,10 @@ class Measurements {
   }
 }
 
-function runProcess({ name }: InstalledClient, job: Job): Promise<Answer> {
+function runProcess({ driver }: InstalledClient, job: Job): Promise<Answer> {
   // A compile cache would hide the time that a program needs to load the client.
   const { NODE_COMPILE_CACHE: _, ...env } = process.env
-  const child = fork(fileURLToPath(new URL(`clients/${name}.ts`, import.meta.url)), {
+  const child = fork(fileURLToPath(new URL(`clients/${driver}.ts`, import.meta.url)), {
     env,
     // kafkajs sets timers with negative delays.
     execArgv: ['--disable-warning=TimeoutNegativeWarning'],

@@ -52,8 +52,8 @@ export function comparisonPicture({ clients }: Comparison): string {
   const panelHeight = TITLE_HEIGHT + clients.length * ROW_HEIGHT + 16
   const height = panelHeight * Math.ceil(PANELS.length / 2)
   const panels = PANELS.map((panel, at) => {
-    const place = `translate(${(at % 2) * (WIDTH - PANEL_WIDTH)} ${Math.floor(at / 2) * panelHeight})`
-    return `<g transform="${place}">\n${drawPanel(panel, clients)}\n</g>`
+    const transform = `translate(${(at % 2) * (WIDTH - PANEL_WIDTH)} ${Math.floor(at / 2) * panelHeight})`
+    return `<g transform="${transform}">\n${drawPanel(panel, clients)}\n</g>`
   })
   const size = `width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}"`
   const title = `Kafka clients for JavaScript: ${clients.map((client) => client.title).join(', ')}`
@@ -62,12 +62,12 @@ export function comparisonPicture({ clients }: Comparison): string {
 
 function drawPanel({ title, value, format }: Panel, clients: readonly ComparedClient[]): string {
   const values = clients.map(value)
-  const most = Math.max(...values.map((one) => one ?? 0), Number.MIN_VALUE)
+  const max = Math.max(...values.map((one) => one ?? 0), Number.MIN_VALUE)
   const rows = clients.map((client, at) => {
     const found = values[at] ?? null
-    const width = found === null ? 0 : Math.max(1, (found / most) * BAR_WIDTH)
+    const width = found === null ? 0 : Math.max(1, (found / max) * BAR_WIDTH)
     const top = TITLE_HEIGHT + at * ROW_HEIGHT
-    const color = client.installed?.name === 'millrace' ? 'bar own' : 'bar'
+    const color = client.installed?.name.startsWith('millrace') === true ? 'bar own' : 'bar'
     return [
       `<text x="${NAME_WIDTH - 8}" y="${top + 13}" text-anchor="end">${client.title}</text>`,
       `<rect class="${color}" x="${NAME_WIDTH}" y="${top}" width="${width.toFixed(1)}" height="17" rx="2"/>`,

@@ -68,6 +68,7 @@ const LINES: readonly Line[] = [
   line('CPU, a million single sends of 100 B: s', 'singles 100', 'cpuPerMillion'),
   line('CPU, a million records of 100 B in batches: s', 'batches 100', 'cpuPerMillion'),
   line('CPU, a million records of 100 B consumed in a group: s', 'read-group 100', 'cpuPerMillion'),
+  line('CPU, an idle producer and consumer: ms/s', 'idle 100', 'cpuMsPerSecond'),
   line('peak memory, batches of 1 KB: MB', 'batches 1000', 'peakBytes', MEGABYTE),
   line('peak memory, consume 1 KB in a group: MB', 'read-group 1000', 'peakBytes', MEGABYTE),
   line('import: ms', 'start 100', 'importMs'),

@@ -5,11 +5,12 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 
 export interface InstalledClient {
-  /** The file that drives it, without its ending. */
   readonly name: string
+  /** The file in `clients/` that drives it, without its ending. */
+  readonly driver: string
   readonly title: string
   readonly version: string
-  /** A module that imports packages from its folder. */
+  /** A module that imports packages from its directory. */
   readonly module: string
   readonly packages: number
   readonly bytes: number
@@ -19,12 +20,22 @@ interface Source {
   readonly title: string
   readonly package: string
   readonly version: string
+  /** The client that it replaces. It is installed under that name, and runs the same driver. */
+  readonly replaces?: string
   /** Its install script downloads a native library, or compiles it. */
   readonly native?: boolean
 }
 
+const OWN_VERSION = 'this checkout'
+
 export const CLIENTS: Readonly<Record<string, Source>> = {
-  millrace: { title: 'Millrace', package: '@millrace/client', version: 'this checkout' },
+  millrace: { title: 'Millrace', package: '@millrace/client', version: OWN_VERSION },
+  'millrace-kafkajs': {
+    title: '@millrace/kafkajs',
+    package: '@millrace/kafkajs',
+    version: OWN_VERSION,
+    replaces: 'kafkajs',
+  },
   kafkajs: { title: 'kafkajs', package: 'kafkajs', version: '2.2.4' },
   platformatic: { title: '@platformatic/kafka', package: '@platformatic/kafka', version: '2.15.0' },
   kafkats: { title: '@kafkats/client', package: '@kafkats/client', version: '0.12.0' },
@@ -40,43 +51,54 @@ const cache = fileURLToPath(new URL('../../../../.cache/clients', import.meta.ur
 const packScript = fileURLToPath(new URL('../../../../scripts/pack.ts', import.meta.url))
 const INSTALL_TIMEOUT_MS = 20 * 60_000
 
-/** Installs a client with npm into a folder of its own, unless it is there. Throws with the reason if that fails. */
+/** Installs a client with npm into a directory of its own, unless it is there. Throws with the reason if that fails. */
 export async function install(name: string): Promise<InstalledClient> {
   const source = CLIENTS[name]
   if (source === undefined)
     throw new Error(`There is no client "${name}". Use some of: ${Object.keys(CLIENTS).join(', ')}.`)
-  const isOwn = name === 'millrace'
-  const folder = join(cache, isOwn ? name : `${name}-${source.version}`)
-  const module = join(folder, 'load.js')
+  const isOwn = source.version === OWN_VERSION
+  const installedAs = source.replaces ?? source.package
+  const directory = join(cache, isOwn ? name : `${name}-${source.version}`)
+  const module = join(directory, 'load.js')
   if (isOwn || !existsSync(module)) {
-    rmSync(folder, { recursive: true, force: true })
-    mkdirSync(folder, { recursive: true })
-    writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }\n')
-    const spec = isOwn ? await packMillrace(folder) : `${source.package}@${source.version}`
-    await npmInstall(folder, spec, source.native === true)
-    // Written last: it shows that the folder is complete.
+    rmSync(directory, { recursive: true, force: true })
+    mkdirSync(directory, { recursive: true })
+    writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }\n')
+    const spec = `${installedAs}@${isOwn ? `file:${await findTarball(source.package)}` : source.version}`
+    await npmInstall(directory, spec, source.native === true)
+    // Written last: it shows that the directory is complete.
     writeFileSync(module, 'export const load = (name) => import(name)\n')
   }
-  const manifest = join(folder, 'node_modules', source.package, 'package.json')
+  const manifest = join(directory, 'node_modules', installedAs, 'package.json')
   const { version } = JSON.parse(readFileSync(manifest, 'utf8')) as { version: string }
-  return { name, title: source.title, version, module: pathToFileURL(module).href, ...sizeOf(folder) }
+  return {
+    name,
+    driver: source.replaces ?? name,
+    title: source.title,
+    version,
+    module: pathToFileURL(module).href,
+    ...sizeOf(directory),
+  }
 }
 
-/** Makes the package that users install from this checkout, and returns the path of its tarball. */
-async function packMillrace(folder: string): Promise<string> {
-  const { stdout } = await promisify(execFile)(process.execPath, [packScript, join(folder, 'packed')])
-  const tarball = stdout.split('\n').find((path) => basename(path).startsWith('millrace-client-'))
-  if (tarball === undefined) throw new Error(`${packScript} made no tarball of @millrace/client.`)
+let packing: Promise<{ readonly stdout: string }> | undefined
+
+/** Packs this checkout at the first call, and returns the path of a package's tarball. */
+async function findTarball(name: string): Promise<string> {
+  packing ??= promisify(execFile)(process.execPath, [packScript, join(cache, 'packed')])
+  const { stdout } = await packing
+  const tarball = stdout.split('\n').find((path) => basename(path).startsWith(`${name.slice(1).replace('/', '-')}-`))
+  if (tarball === undefined) throw new Error(`${packScript} made no tarball of ${name}.`)
   return tarball
 }
 
-async function npmInstall(folder: string, spec: string, runsScripts: boolean): Promise<void> {
+async function npmInstall(directory: string, spec: string, runsScripts: boolean): Promise<void> {
   process.stderr.write(`Installing ${spec}\n`)
   const quiet = ['--no-audit', '--no-fund', '--loglevel', 'error']
-  const args = ['install', '--prefix', folder, ...quiet, ...(runsScripts ? [] : ['--ignore-scripts']), spec]
+  const args = ['install', '--prefix', directory, ...quiet, ...(runsScripts ? [] : ['--ignore-scripts']), spec]
   const npm = spawn('npm', args, {
     shell: process.platform === 'win32',
-    cwd: folder,
+    cwd: directory,
     stdio: ['ignore', 'ignore', 'pipe'],
     timeout: INSTALL_TIMEOUT_MS,
   })
@@ -86,14 +108,14 @@ async function npmInstall(folder: string, spec: string, runsScripts: boolean): P
   if (code !== 0) throw new Error(`npm could not install ${spec}: ${said.trim().split('\n').at(-1) ?? ''}`)
 }
 
-function sizeOf(folder: string): { readonly packages: number; readonly bytes: number } {
-  const modules = join(folder, 'node_modules')
+function sizeOf(directory: string): { readonly packages: number; readonly bytes: number } {
+  const modules = join(directory, 'node_modules')
   const lock = JSON.parse(readFileSync(join(modules, '.package-lock.json'), 'utf8')) as { packages: object }
-  return { packages: Object.keys(lock.packages).length, bytes: folderBytes(modules) }
+  return { packages: Object.keys(lock.packages).length, bytes: directoryBytes(modules) }
 }
 
-function folderBytes(folder: string): number {
-  return readdirSync(folder, { withFileTypes: true, recursive: true })
+function directoryBytes(directory: string): number {
+  return readdirSync(directory, { withFileTypes: true, recursive: true })
     .filter((entry) => entry.isFile())
     .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).size, 0)
 }

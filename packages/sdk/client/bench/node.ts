@@ -9,10 +9,10 @@ export interface BenchNode {
   readonly stop: () => Promise<void>
 }
 
-/** Runs a node in its own process, so that it does not share a thread with the measured client. Without a folder its data is in memory. */
-export async function startNode(folder?: string): Promise<BenchNode> {
+/** Runs a node in its own process, so that it does not share a thread with the measured client. Without a directory its data is in memory. */
+export async function startNode(directory?: string): Promise<BenchNode> {
   const main = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
-  const data = folder === undefined ? [] : ['--data', folder]
+  const data = directory === undefined ? [] : ['--data', directory]
   const child = spawn(process.execPath, [main, 'dev', '--json', '--port', String(await freePort()), ...data], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })

@@ -1,8 +1,3 @@
-// Compares throughput and latency of the SDK with kafkajs, in one run against the same cluster.
-//   node packages/sdk/client/bench/sdk.ts [--bootstrap host:port,…] [--seconds 1.2] [--json]
-// With --clients it sets other clients beside it, too (compare.ts):
-//   node packages/sdk/client/bench/sdk.ts --clients all [--rounds 3] [--tasks latency,batches] [--picture file.svg] …
-// Without --bootstrap it starts a node in memory in its own process.
 import { compress, inflate } from '@millrace/records'
 import kafkajs from 'kafkajs'
 import { parseArgs } from 'node:util'
@@ -34,6 +29,22 @@ const WORKERS = 8
 const WINDOW = 20_000
 const LATENCY_RATE = 2_000
 
+const USAGE = `Compares the throughput and latency of the client with those of kafkajs, against the same cluster.
+
+Usage: npm run bench -- [options]
+
+  --bootstrap HOST:PORT,…  The cluster. Default: a node in memory, in its own process.
+  --seconds N              The length of each measurement. Default 1.2.
+  --json                   Prints the results as JSON.
+  --clients all|NAME,…     Compares these clients instead.
+
+With --clients:
+  --rounds N               Default 3.
+  --tasks NAME,…           For example latency,batches. Default: all but idle, which takes 35 s a client.
+  --no-idempotence         Disables idempotence in the producers.
+  --picture FILE.svg       Draws the results.
+`
+
 const { values: options } = parseArgs({
   options: {
     bootstrap: { type: 'string' },
@@ -44,8 +55,13 @@ const { values: options } = parseArgs({
     'no-idempotence': { type: 'boolean', default: false },
     tasks: { type: 'string' },
     picture: { type: 'string' },
+    help: { type: 'boolean', short: 'h', default: false },
   },
 })
+if (options.help) {
+  process.stdout.write(USAGE)
+  process.exit(0)
+}
 const seconds = Number(options.seconds)
 const { CompressionCodecs, CompressionTypes, Kafka, logLevel, Partitioners } = kafkajs
 

@@ -1,8 +1,10 @@
-import { argument, type Address, MillraceError, parseAddress, timerMs } from '@millrace/base'
+import { argument, MillraceError, timerMs } from '@millrace/base'
 import { Admin } from './admin/admin.ts'
 import { BatchReader } from './batches/batch-reader.ts'
 import { CLOSE_OPTIONS, closeOnAbort, type CloseOptions } from './closing.ts'
+import { brokerAddresses, type DiscoverBrokers } from './cluster/bootstrap.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
+import type { TopicMetadata } from './cluster/metadata-cache.ts'
 import { CONNECTION_FIELDS, type ConnectionOptions } from './connection-options.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions } from './consumer/options.ts'
@@ -11,24 +13,25 @@ import { GroupConsumer } from './group/group-consumer.ts'
 import type { GroupConsumerOptions } from './group/options.ts'
 import type { WorkGroupOptions } from './group/work-group-options.ts'
 import { WorkGroup } from './group/work-group.ts'
-import { abortSignal, check, validOrDefaults, withDefaults } from './options.ts'
-import { PROCESS } from './process-world.ts'
+import { abortSignal, callback, check, validOrDefaults, withDefaults } from './options.ts'
+import { type CreateSocket, PROCESS, withCustomSockets } from './process-world.ts'
 import type { ProducerOptions } from './producer/options.ts'
 import { Producer } from './producer/producer.ts'
 import type { QueueOptions } from './queue/options.ts'
 import { Queue } from './queue/queue.ts'
 import type { ConsumedRecord, Data } from './records/record.ts'
+import { withRetries } from './retry.ts'
 import { NONE, refusedSecurity } from './security/options.ts'
-import { authenticatorOf } from './security/sasl.ts'
+import { createAuthenticator } from './security/sasl.ts'
 import { tlsConnector } from './security/tls.ts'
 import { type ClientLogger, createLog, LOGGER, withLoggedWarnings } from './telemetry/logger.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
 import { OPEN_TELEMETRY, type OpenTelemetryApi } from './telemetry/open-telemetry.ts'
-import { Telemetry } from './telemetry/telemetry.ts'
+import { type RequestEvent, Telemetry } from './telemetry/telemetry.ts'
 import { TRACE_OPTIONS, type TraceOptions, Tracing } from './telemetry/tracing.ts'
 import type { ClientWorld } from './world.ts'
 
-const { objectOf, oneOf, optional } = argument
+const { flag, numberAtLeast, objectOf, oneOf, optional } = argument
 
 /** How to connect, and what belongs to this client alone. */
 export interface ClientOptions extends ConnectionOptions {
@@ -40,6 +43,16 @@ export interface ClientOptions extends ConnectionOptions {
   readonly processSpans?: 'child' | 'linked'
   /** Receives warnings, and events such as lost connections and rebalances. Default: warnings go to `process.emitWarning`, and nothing else is logged. */
   readonly logger?: ClientLogger
+  /** Called when a request of this client completes or fails. */
+  readonly onRequest?: (event: RequestEvent) => void
+  /** Returns more bootstrap addresses, so `bootstrap` may be empty. Called before the first request, and again after no broker could be reached. */
+  readonly discoverBrokers?: DiscoverBrokers
+  /** Opens the connections of `createClient`, for example through a proxy. It is also responsible for TLS, so it excludes `tls`. */
+  readonly createSocket?: CreateSocket
+  /** The timeout of a SASL exchange. Default: `requestTimeoutMs`. */
+  readonly authenticationTimeoutMs?: number
+  /** A SASL session is renewed at least this long before it expires, but not in its first half. Default 0: after 85 to 95 % of its lifetime. */
+  readonly reauthenticationMarginMs?: number
 }
 
 const CLIENT_OPTIONS = objectOf<ClientOptions>(
@@ -50,6 +63,11 @@ const CLIENT_OPTIONS = objectOf<ClientOptions>(
     openTelemetry: optional(OPEN_TELEMETRY),
     processSpans: optional(oneOf('child', 'linked')),
     logger: optional(LOGGER),
+    onRequest: optional(callback),
+    discoverBrokers: optional(callback),
+    createSocket: optional(callback),
+    authenticationTimeoutMs: optional(numberAtLeast(1)),
+    reauthenticationMarginMs: optional(numberAtLeast(0)),
   },
   {
     refusal: refusedSecurity,
@@ -69,6 +87,16 @@ const CLIENT_OPTIONS = objectOf<ClientOptions>(
   },
 )
 
+/** The options of `client.metadata`. */
+export interface MetadataOptions {
+  /** Lets a cluster with `auto.create.topics.enable` create a missing topic. Default false. */
+  readonly create?: boolean
+  /** Asks a broker even if the cached metadata is fresh. Default false. */
+  readonly refresh?: boolean
+}
+
+const METADATA_OPTIONS = objectOf<MetadataOptions>('options', { create: optional(flag), refresh: optional(flag) })
+
 /** A client for one cluster. Its producers, its consumers and `admin` share the metadata of brokers and topics. */
 export class Client implements AsyncDisposable {
   /** Describes and changes topics and consumer groups. */
@@ -82,7 +110,7 @@ export class Client implements AsyncDisposable {
 
   /** Called by `createClient`, which checks the options. */
   constructor(options: ClusterOptions, signal?: AbortSignal) {
-    if (typeof options?.bootstrap?.[0] !== 'object')
+    if (typeof options?.world !== 'object')
       throw new MillraceError('CONFIG_INVALID', 'Do not create this class with "new": use createClient({ bootstrap }).')
     this.cluster = new Cluster(options)
     this.admin = new Admin(this.cluster)
@@ -141,6 +169,32 @@ export class Client implements AsyncDisposable {
     return reader
   }
 
+  /**
+   * Connects and authenticates now instead of with the first call, so that a wrong address or password is noticed at startup. Failures are retried for
+   * `retryTimeoutMs`, by default that of the client; 0 tries each address once.
+   */
+  async connect({ retryTimeoutMs = this.cluster.options.retryTimeoutMs } = {}): Promise<void> {
+    const policy = { ...this.cluster.retryPolicy(), timeoutMs: retryTimeoutMs }
+    await withRetries('connect', policy, () => this.cluster.refreshBrokers())
+  }
+
+  /**
+   * The metadata of a topic as producers and consumers see it, requested if it is missing or stale. Rejects with `KafkaError`
+   * UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
+   */
+  async metadata(topic: string, options: MetadataOptions = {}): Promise<TopicMetadata> {
+    check('client.metadata', METADATA_OPTIONS, options)
+    const { cluster } = this
+    if (options.create === true && (options.refresh === true || cluster.isStale(topic)))
+      return cluster.topicOrNew(topic, cluster.signal)
+    return options.refresh === true ? cluster.topicWith(Number.POSITIVE_INFINITY, topic) : cluster.topic(topic)
+  }
+
+  /** The same without a request, however old it is; null if the client has none. */
+  cachedMetadata(topic: string): TopicMetadata | null {
+    return this.cluster.cachedTopic(topic)
+  }
+
   /** The metrics of this client, as plain numbers for a library such as prom-client. It sends no request. */
   metrics(): ClientMetrics {
     const { counts, requests, lag } = this.cluster.options.telemetry
@@ -154,28 +208,33 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Calls `handle` in a `process` span that continues the trace of a record, and returns its result. Use it in loops and batches: `run` does this itself. Without
+   * Calls `handle` in a `process` span that continues the trace of a record, or is linked to those of a batch, and returns its result. Use it in loops and batches: `run` does this itself. Without
    * `openTelemetry` it only calls `handle`.
    */
-  trace<T>(record: ConsumedRecord<unknown, unknown>, handle: () => T, options: TraceOptions = {}): T {
+  trace<T>(
+    record: ConsumedRecord<unknown, unknown> | readonly ConsumedRecord<unknown, unknown>[],
+    handle: () => T,
+    options: TraceOptions = {},
+  ): T {
     const { tracing } = this.cluster.options
     if (tracing === null) return handle()
     check('client.trace', TRACE_OPTIONS, options)
-    if (options.requireParent === true && !tracing.hasContext(record)) return handle()
+    if (options.requireParent === true && ![record].flat().some((one) => tracing.hasContext(one))) return handle()
     return tracing.process(options.group, record, handle)
   }
 
   /** Closes the consumers, flushes the producers, then closes all connections. Never rejects. Afterwards nothing keeps the process running. */
   async close(options: CloseOptions = {}): Promise<void> {
-    const rules = validOrDefaults('client.close', CLOSE_OPTIONS, options)
-    const deadline = this.cluster.world.now() + (rules.timeoutMs ?? 0)
+    const closeOptions = validOrDefaults('client.close', CLOSE_OPTIONS, options)
+    const deadline = this.cluster.world.now() + (closeOptions.timeoutMs ?? 0)
     this.forgetSignal()
     if (this.consumers.size > 0) {
       for (const producer of this.producers) void producer.flush()
       // Running handlers may still need the producers.
-      await Promise.all([...this.consumers].map(async (consumer) => consumer.close(rules)))
+      await Promise.all([...this.consumers].map(async (consumer) => consumer.close(closeOptions)))
     }
-    const left = rules.timeoutMs === undefined ? {} : { timeoutMs: Math.max(0, deadline - this.cluster.world.now()) }
+    const left =
+      closeOptions.timeoutMs === undefined ? {} : { timeoutMs: Math.max(0, deadline - this.cluster.world.now()) }
     await Promise.all([...this.producers].map((producer) => producer.close(left)))
     this.admin.close()
     this.cluster.close()
@@ -198,7 +257,12 @@ const DEFAULTS = {
 
 /** Creates a client. It connects when the first call needs it. Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function createClient(options: ClientOptions): Client {
-  return createClientIn(PROCESS, options)
+  if (options?.createSocket === undefined) return createClientIn(PROCESS, options)
+  if (!NONE.has(options.tls))
+    throw new MillraceError('CONFIG_INVALID', 'createClient: tls does not apply to the sockets of createSocket', {
+      fix: 'Call tls.connect in createSocket, and remove the option tls.',
+    })
+  return createClientIn(withCustomSockets(options.createSocket), options)
 }
 
 /** Creates a client with its own clock, timers and sockets, for example in a simulator. */
@@ -206,21 +270,18 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
   check('createClient', CLIENT_OPTIONS, options)
   const { tls, sasl, ...others } = options
   const given = withDefaults(DEFAULTS, others)
-  if (given.bootstrap.length === 0)
-    throw new MillraceError('CONFIG_INVALID', 'the list of broker addresses is empty', {
-      fix: 'Specify the address of a broker, e.g. 127.0.0.1:9092.',
-    })
   const cluster = {
     ...given,
     ...observability(world, given),
-    bootstrap: given.bootstrap.map(brokerAddress),
+    bootstrap:
+      given.discoverBrokers !== undefined && given.bootstrap.length === 0 ? [] : brokerAddresses(given.bootstrap),
     requestTimeoutMs: timerMs(given.requestTimeoutMs),
     maxFrameBytes: MAX_FRAME_BYTES,
     retryBackoffMs: 50,
     retryBackoffMaxMs: 1_000,
     // Some applications pass null, an empty string or PLAINTEXT for "none".
     tls: tls && !NONE.has(tls) ? tlsConnector(tls === true ? {} : tls) : null,
-    authenticator: sasl && !NONE.has(sasl) ? authenticatorOf(sasl) : null,
+    authenticator: sasl && !NONE.has(sasl) ? createAuthenticator(sasl) : null,
   }
   return new Client(cluster, options.signal)
 }
@@ -228,24 +289,14 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
 /** The log, the counters and the spans of a client. */
 function observability(
   world: ClientWorld,
-  { clientId, logger, openTelemetry, processSpans = 'child' }: ClientOptions & { readonly clientId: string },
+  { clientId, logger, onRequest, openTelemetry, processSpans = 'child' }: ClientOptions & { readonly clientId: string },
 ): Pick<ClusterOptions, 'world' | 'telemetry' | 'tracing'> {
   const log = logger === undefined ? null : createLog(logger, world, clientId)
-  const telemetry = new Telemetry(log)
+  const telemetry = new Telemetry(log, onRequest)
   const tracingOptions = { world, clientId, processSpans, lags: () => telemetry.lag }
   return {
     world: log === null ? world : withLoggedWarnings(world, log),
     telemetry,
     tracing: openTelemetry === undefined ? null : new Tracing(openTelemetry, tracingOptions),
   }
-}
-
-/** Throws `MillraceError` CONFIG_INVALID if the text is not `host:port`. */
-function brokerAddress(text: string): Address {
-  const address = parseAddress(text)
-  if (address === null || address.host === '' || address.port === 0)
-    throw new MillraceError('CONFIG_INVALID', `"${text}" is not host:port`, {
-      fix: 'Specify the address of a broker, e.g. 127.0.0.1:9092 or [::1]:9092.',
-    })
-  return address
 }

@@ -2,14 +2,14 @@ import { argument } from '@millrace/base'
 import { setMaxListeners } from 'node:events'
 import type { ClientTimer, ClientWorld } from './world.ts'
 
-const { numberFrom, objectOf, optional } = argument
+const { numberAtLeast, objectOf, optional } = argument
 
 export interface CloseOptions {
   /** Records that are not acknowledged within this time fail with `ClosedError`. Default: only the delivery timeout applies. */
   readonly timeoutMs?: number
 }
 
-export const CLOSE_OPTIONS = objectOf<CloseOptions>('an options object', { timeoutMs: optional(numberFrom(0)) })
+export const CLOSE_OPTIONS = objectOf<CloseOptions>('an options object', { timeoutMs: optional(numberAtLeast(0)) })
 
 /** A signal that is aborted by `own` or any of the others. It can have any number of listeners. */
 export function closingSignal(own: AbortController, ...others: readonly AbortSignal[]): AbortSignal {
@@ -28,7 +28,7 @@ export function closeOnAbort(signal: AbortSignal | undefined, close: () => void)
 }
 
 /** The deadline of a close. Another call can shorten it, for example when the process must exit immediately. */
-export class CloseLimit {
+export class CloseDeadline {
   private readonly world: ClientWorld
   /** Aborts whatever is still running. */
   private readonly expire: (timeoutMs: number) => void

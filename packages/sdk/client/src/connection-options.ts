@@ -3,7 +3,7 @@ import { SASL_OPTION, TLS_OPTION } from './security/options.ts'
 import type { SaslOptions } from './security/sasl.ts'
 import type { TlsOptions } from './security/tls.ts'
 
-const { listOf, numberFrom, optional, orNull, text } = argument
+const { listOf, numberAtLeast, optional, orNull, text } = argument
 
 /** The address of the cluster, how to connect to it, and timeouts. Everything that connects to a cluster takes these options. */
 export interface ConnectionOptions {
@@ -30,15 +30,15 @@ export interface ConnectionOptions {
 }
 
 /** The argument checks of `ConnectionOptions`, for libraries whose own options include them. */
-export const CONNECTION_FIELDS: { readonly [Name in keyof Required<ConnectionOptions>]: argument.Kind } = {
+export const CONNECTION_FIELDS: { readonly [Name in keyof Required<ConnectionOptions>]: argument.Validator } = {
   bootstrap: listOf(text, 'a list of addresses, such as ["127.0.0.1:9092"]'),
   clientId: optional(orNull(text)),
-  connectTimeoutMs: optional(numberFrom(1)),
-  requestTimeoutMs: optional(numberFrom(1)),
-  retryTimeoutMs: optional(numberFrom(0)),
-  metadataMaxAgeMs: optional(numberFrom(1)),
+  connectTimeoutMs: optional(numberAtLeast(1)),
+  requestTimeoutMs: optional(numberAtLeast(1)),
+  retryTimeoutMs: optional(numberAtLeast(0)),
+  metadataMaxAgeMs: optional(numberAtLeast(1)),
   rack: optional(text),
-  maxRequestBytes: optional(numberFrom(1)),
+  maxRequestBytes: optional(numberAtLeast(1)),
   tls: TLS_OPTION,
   sasl: SASL_OPTION,
 }

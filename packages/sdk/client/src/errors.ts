@@ -25,6 +25,10 @@ export class KafkaError extends Error {
 /** No broker could be reached, or a connection was lost. In the second case the request may have been executed. */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError'
+  /** The connection that failed, if the error is about one. `broker` is `host:port`. */
+  declare readonly connection?: { readonly broker: string; readonly wasConnected: boolean }
+  /** The code of the socket's error, such as `ECONNREFUSED`. */
+  declare readonly systemCode?: string
   readonly retriable: boolean = true
   readonly fix: string =
     'Check that the cluster is running, and that this machine can connect to the addresses in advertised.listeners of its brokers.'
@@ -33,6 +37,8 @@ export class ConnectionError extends Error {
 /** A timeout. `cause` is the error of the last attempt, if there was one. */
 export class TimeoutError extends Error {
   override readonly name = 'TimeoutError'
+  /** The connection that timed out, if the error is about one. */
+  declare readonly connection?: ConnectionError['connection']
   readonly retriable = true
   readonly fix: string = 'Check that the cluster is healthy, or increase the timeout in the message.'
 }

@@ -10,6 +10,7 @@ export type {
   ConfigChange,
   ConfigChanges,
   ConfigEntry,
+  ConfigReplacement,
   ConfigResource,
   ConfigResourceType,
   ConfigSource,
@@ -20,8 +21,15 @@ export { FeatureAdmin } from './admin/features.ts'
 export type { Feature, FeatureOptions } from './admin/features.ts'
 export type { GroupLag, OffsetReset, PartitionLag } from './admin/group-lag.ts'
 export { GroupAdmin } from './admin/groups.ts'
-export type { GroupListing, GroupListOptions, MemberRef } from './admin/groups.ts'
-export type { ShareGroupAdmin, ShareOffset } from './admin/share-groups.ts'
+export type {
+  DescribeGroupsOptions,
+  GroupListing,
+  GroupListOptions,
+  GroupOffsetsOptions,
+  MemberRef,
+} from './admin/group-descriptions.ts'
+export type { ShareGroupAdmin } from './admin/share-groups.ts'
+export type { ShareOffset } from './admin/group-lag.ts'
 export { LogDirAdmin } from './admin/log-dirs.ts'
 export type { LogDir, LogDirMove, LogDirOptions, LogDirReplica, RemoteLog } from './admin/log-dirs.ts'
 export type { Election, PartitionMove, Reassignment } from './admin/partitions.ts'
@@ -29,7 +37,7 @@ export { QuorumAdmin } from './admin/quorum.ts'
 export type { QuorumDescription, QuorumListener, QuorumReplica, Voter } from './admin/quorum.ts'
 export { QuotaAdmin } from './admin/quotas.ts'
 export type { ClientQuotas, QuotaChange, QuotaEntity, QuotaFilter } from './admin/quotas.ts'
-export type { OffsetPlace, OpenTransaction, PartitionProducer, RecordDeletion } from './admin/records.ts'
+export type { OffsetPlace, OffsetSpec, OpenTransaction, PartitionProducer, RecordDeletion } from './admin/records.ts'
 export type {
   BackupVerification,
   BucketOptions,
@@ -62,11 +70,13 @@ export type {
   TransactionListOptions,
 } from './admin/transactions.ts'
 export { BatchReader } from './batches/batch-reader.ts'
-export type { BatchPlace, StoredBatches } from './batches/batch-reader.ts'
+export type { BatchPlace, BatchPosition, StoredBatches } from './batches/batch-reader.ts'
 export { Client, createClient, createClientIn } from './client.ts'
-export type { ClientOptions } from './client.ts'
+export type { ClientOptions, MetadataOptions } from './client.ts'
+export type { DiscoverBrokers } from './cluster/bootstrap.ts'
+export type { CreateSocket } from './process-world.ts'
 export { CONNECTION_FIELDS, type ConnectionOptions, pickConnection } from './connection-options.ts'
-export type { PartitionMetadata, TopicMetadata } from './cluster/known-topics.ts'
+export type { PartitionMetadata, TopicMetadata } from './cluster/metadata-cache.ts'
 export { Consumer } from './consumer/consumer.ts'
 export type { ConsumerPosition } from './consumer/consumer.ts'
 export type { Assignment, ConsumerOptions } from './consumer/options.ts'
@@ -113,12 +123,14 @@ export { clientConfig, connectionOptions } from './security/client-config.ts'
 export type { ClientConfig } from './security/client-config.ts'
 export { clientCredentials } from './security/client-credentials.ts'
 export type { ClientCredentials } from './security/client-credentials.ts'
-export type { TokenOptions } from './security/oauthbearer.ts'
+export type { TokenOptions } from './security/mechanism.ts'
 export { type AwsCredentials, awsMskIam, type AwsMskIamOptions } from './security/aws-msk-iam.ts'
 export { googleManagedKafka, type GoogleManagedKafkaOptions } from './security/google-managed-kafka.ts'
 export { type CustomSasl, customSasl } from './security/custom-sasl.ts'
 export { passwordOrToken } from './security/sasl.ts'
-export type { PasswordOptions, SaslExchange, SaslMechanism, SaslOptions } from './security/sasl.ts'
+export type { SaslOptions } from './security/sasl.ts'
+export type { SaslExchange, SaslMechanism } from './security/mechanism.ts'
+export type { PasswordOptions } from './security/mechanism.ts'
 export type { TlsOptions } from './security/tls.ts'
 export { MillraceError, type MillraceErrorCode } from '@millrace/base'
 export type { SendError } from './errors.ts'
@@ -127,6 +139,13 @@ export type { DecodingOptions } from './records/decoder.ts'
 export type { Format, FormatContext, PlainFormat, RecordFormats } from './records/formats.ts'
 export { GroupConsumer } from './group/group-consumer.ts'
 export type { HandlerContext, RecordHandler, RetryOptions, RunOptions } from './group/handling/options.ts'
+export type { RetryDelay, RunBatchesOptions, SkippedOffsets } from './group/handling/options.ts'
+export type { PartitionBatch } from './group/handling/partition-batch.ts'
+export type { BatchHandler } from './group/handling/run-batches.ts'
+export { roundRobinAssignor } from './group/membership/custom-assignors.ts'
+export type { Assignor, AssignorInput, AssignorResult } from './group/membership/custom-assignors.ts'
+export type { MembershipEvent } from './group/membership/membership.ts'
+export type { FetchEvent, PerTopic } from './consumer/fetch-requests.ts'
 export { NonRetriableError } from './group/handling/options.ts'
 export type { ClientCounts, ClientMetrics, ConsumerLag, MemberLag, RequestMetrics } from './telemetry/metrics.ts'
 export type { GroupConsumerOptions } from './group/options.ts'
@@ -157,8 +176,9 @@ export { murmur2, partitionOfKey } from './producer/key-hashes.ts'
 export { Producer } from './producer/producer.ts'
 export type { CloseOptions } from './closing.ts'
 export type { ProducerStats } from './producer/producer.ts'
-export type { ProducerOptions, SendOptions } from './producer/options.ts'
+export type { FailedAttempt, ProducerOptions, SendOptions } from './producer/options.ts'
 export type { ProducerStreamOptions, StreamedRecord } from './producer/stream.ts'
+export type { PartitionLog } from './producer/partition-queue.ts'
 export type { Partitioner } from './producer/partitioner.ts'
 export type { TransactionHandler } from './group/handling/run-in-transactions.ts'
 export type { GroupProgress, OffsetSource, Transaction } from './producer/transactions/transaction.ts'

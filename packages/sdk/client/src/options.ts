@@ -3,10 +3,10 @@ import { argument } from '@millrace/base'
 const { objectOf } = argument
 
 /** Validates an argument of a public function. Throws `MillraceError` CONFIG_INVALID; prints a warning once for each unknown property. */
-export const check = argument.checker(process)
+export const check = argument.createChecker(process)
 
 /** For functions such as `close` that must never fail: ignores invalid options with a warning. */
-export function validOrDefaults<T extends object>(call: string, kind: argument.Kind, options: T): Partial<T> {
+export function validOrDefaults<T extends object>(call: string, kind: argument.Validator, options: T): Partial<T> {
   try {
     check(call, kind, options)
     return options
@@ -22,18 +22,18 @@ export function withDefaults<D extends object, O extends object>(defaults: D, op
   return { ...defaults, ...Object.fromEntries(given) } as D & O
 }
 
-export const abortSignal: argument.Kind = {
+export const abortSignal: argument.Validator = {
   expected: 'an AbortSignal',
   fits: (value) => typeof (value as Partial<AbortSignal> | null)?.aborted === 'boolean',
 }
 
-export const callback: argument.Kind = { expected: 'a function', fits: (value) => typeof value === 'function' }
+export const callback: argument.Validator = { expected: 'a function', fits: (value) => typeof value === 'function' }
 
-export const nonEmpty: argument.Kind = {
+export const nonEmpty: argument.Validator = {
   expected: 'a non-empty string',
   fits: (value) => typeof value === 'string' && value !== '',
 }
 
-export const topicName: argument.Kind = { ...nonEmpty, expected: 'a topic name' }
+export const topicName: argument.Validator = { ...nonEmpty, expected: 'a topic name' }
 
 export const HANDLER = objectOf<{ readonly handler: unknown }>('a function', { handler: callback })

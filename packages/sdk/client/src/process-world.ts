@@ -3,10 +3,12 @@ import { compressAsync } from '@millrace/records'
 import { randomUUID } from 'node:crypto'
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { performance } from 'node:perf_hooks'
+import { type Duplex, PassThrough } from 'node:stream'
 // Imported, so that simulated timers of a test do not stop the client.
 import { setImmediate, setInterval, setTimeout } from 'node:timers'
 import { connect as connectTls } from 'node:tls'
 import type { TlsConnector } from './security/tls.ts'
+import { describeThrown } from './thrown.ts'
 import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'
 
 /** Detects a dead broker, even if no request is in flight. */
@@ -30,7 +32,51 @@ export const PROCESS: ClientWorld = {
       ),
     ),
   warn: (code, message) => process.emitWarning(message, { type: 'MillraceWarning', code }),
-  connect: (to, tls, handler) => new ProcessSocket(to, tls, handler),
+  connect: (to, tls, handler) => new ProcessSocket(openSocket(to, tls, handler), handler),
+}
+
+/** Starts connecting to a broker, and calls `onConnect` when the stream is ready for requests. */
+export type CreateSocket = (broker: { readonly host: string; readonly port: number }, onConnect: () => void) => Duplex
+
+/** The same world, except that the application opens the connections. */
+export function withCustomSockets(createSocket: CreateSocket): ClientWorld {
+  const open = ({ host, port }: Address, handler: SocketHandler): Duplex => {
+    try {
+      return createSocket({ host, port }, () => handler.opened())
+    } catch (error) {
+      return new PassThrough().destroy(new Error(describeThrown(error).message))
+    }
+  }
+  return {
+    ...PROCESS,
+    connect: (to, _tls, handler) => {
+      const socket = open(to, handler)
+      socket.on('data', (chunk: Buffer) => handler.take(chunk))
+      // A stream may stay half open.
+      socket.on('end', () => socket.destroy())
+      return new ProcessSocket(socket, handler)
+    },
+  }
+}
+
+function openSocket({ host, port }: Address, tls: TlsConnector | null, handler: SocketHandler): Socket {
+  const options: TcpNetConnectOpts = {
+    host,
+    port,
+    noDelay: true,
+    onread: {
+      buffer: () => handler.room(),
+      callback: (bytes, buffer) => {
+        handler.take(Buffer.from(buffer.buffer, buffer.byteOffset, bytes))
+        return true
+      },
+    },
+  }
+  const socket = tls === null ? connect(options) : connectTls({ ...options, ...tls.to({ host, port }) })
+  // Before it is connected, an option that the system rejects would fail the connection, as under Wine.
+  socket.once('connect', () => socket.setKeepAlive(true, KEEP_ALIVE_MS))
+  socket.once(tls === null ? 'connect' : 'secureConnect', () => handler.opened())
+  return socket
 }
 
 class ProcessTimer implements ClientTimer {
@@ -51,25 +97,10 @@ class ProcessTimer implements ClientTimer {
 }
 
 class ProcessSocket implements ClientSocket {
-  private readonly socket: Socket
+  private readonly socket: Duplex
 
-  constructor({ host, port }: Address, tls: TlsConnector | null, handler: SocketHandler) {
-    const options: TcpNetConnectOpts = {
-      host,
-      port,
-      noDelay: true,
-      onread: {
-        buffer: () => handler.room(),
-        callback: (bytes, buffer) => {
-          handler.take(Buffer.from(buffer.buffer, buffer.byteOffset, bytes))
-          return true
-        },
-      },
-    }
-    this.socket = tls === null ? connect(options) : connectTls({ ...options, ...tls.to({ host, port }) })
-    // Before it is connected, an option that the system rejects would fail the connection, as under Wine.
-    this.socket.once('connect', () => this.socket.setKeepAlive(true, KEEP_ALIVE_MS))
-    this.socket.once(tls === null ? 'connect' : 'secureConnect', () => handler.opened())
+  constructor(socket: Duplex, handler: SocketHandler) {
+    this.socket = socket
     this.socket.on('error', (error) => handler.failed(error))
     this.socket.on('close', () => handler.closed())
   }

@@ -19,8 +19,8 @@ export interface RetryPolicy extends BackoffPolicy {
 }
 
 /** The backoff after `tries` failed retries, with up to 20 % jitter so that clients do not retry at the same time. */
-export function backoff(rules: BackoffPolicy, tries: number): number {
-  const { backoffMs: first, backoffMaxMs: max, world } = rules
+export function backoff(policy: BackoffPolicy, tries: number): number {
+  const { backoffMs: first, backoffMaxMs: max, world } = policy
   return jitteredBackoff({ first, max }, tries, () => world.random())
 }
 
@@ -28,29 +28,29 @@ export function backoff(rules: BackoffPolicy, tries: number): number {
  * Retries `attempt` with exponential backoff while it fails with retriable errors. After the timeout it rejects with the last
  * `KafkaError`, or with `TimeoutError` if no broker responded. Rejects immediately on a non-retriable error.
  */
-export async function retrying<T>(
+export async function withRetries<T>(
   what: string,
-  rules: RetryPolicy,
+  retryPolicy: RetryPolicy,
   attempt: (tries: number) => Promise<T>,
 ): Promise<T> {
-  const { world } = rules
-  const deadline = world.now() + rules.timeoutMs
+  const { world } = retryPolicy
+  const deadline = world.now() + retryPolicy.timeoutMs
   for (let tries = 0; ; tries++) {
-    if (rules.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
+    if (retryPolicy.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
     try {
-      return await orAborted(attempt(tries), rules.signal)
+      return await orAborted(attempt(tries), retryPolicy.signal)
     } catch (error) {
-      if (rules.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
+      if (retryPolicy.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
       if (!isRetriable(error)) throw error
-      const wait = backoff(rules, tries)
-      if (world.now() + wait > deadline) throw timeoutError(what, rules, error as Error)
-      await sleep(world, wait, rules.signal)
+      const wait = backoff(retryPolicy, tries)
+      if (world.now() + wait > deadline) throw timeoutError(what, retryPolicy, error as Error)
+      await sleep(world, wait, retryPolicy.signal)
     }
   }
 }
 
 /** The limits for awaiting a promise. */
-export interface TimeLimit {
+export interface DeadlineOptions {
   readonly world: ClientWorld
   /** In milliseconds of the client's clock. */
   readonly deadline: number
@@ -60,7 +60,10 @@ export interface TimeLimit {
 }
 
 /** Awaits the promise, but rejects at `deadline` and when the signal is aborted. */
-export async function before<T>(promise: Promise<T>, { world, deadline, signal, problem }: TimeLimit): Promise<T> {
+export async function withDeadline<T>(
+  promise: Promise<T>,
+  { world, deadline, signal, problem }: DeadlineOptions,
+): Promise<T> {
   const late = Promise.withResolvers<never>()
   const timer = world.after(Math.max(0, deadline - world.now()), () => late.reject(new TimeoutError(problem)))
   try {

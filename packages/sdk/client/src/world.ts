@@ -1,4 +1,4 @@
-import type { Address, Codec } from '@millrace/base'
+import { type Address, type Codec, runStepsAsync } from '@millrace/base'
 import type { TlsConnector } from './security/tls.ts'
 
 /**
@@ -67,21 +67,17 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
 }
 
 /**
- * Calls `judge` after this time, once pending input has been read: after a process pause, timers fire before I/O is processed.
+ * Calls `callback` after this time, once pending input has been read: after a process pause, timers fire before I/O is processed.
  */
 export function afterPendingIo(
   world: Pick<ClientWorld, 'after' | 'afterReading'>,
   ms: number,
-  judge: () => void,
+  callback: () => void,
 ): ClientTimer {
-  return world.after(ms, () => world.afterReading(judge))
+  return world.after(ms, () => world.afterReading(callback))
 }
 
 /** Runs each step in a turn of the event loop of its own, the first one at once. */
-export async function inTurns<T>(world: Pick<ClientWorld, 'afterReading'>, steps: Iterator<void, T>): Promise<T> {
-  for (;;) {
-    const step = steps.next()
-    if (step.done === true) return step.value
-    await new Promise<void>((resolve) => void world.afterReading(resolve))
-  }
+export function inTurns<T>(world: Pick<ClientWorld, 'afterReading'>, steps: Iterator<void, T>): Promise<T> {
+  return runStepsAsync(steps, () => new Promise((resolve) => void world.afterReading(resolve)))
 }

@@ -61,7 +61,7 @@ export function answerAll(
 }
 
 /** A script that refuses all batches of a request. */
-export function refusing(code: ErrorCode): (asked: { readonly request: ProduceRequest }) => ProduceResponse {
+export function refusing(code: ErrorCode): (requested: { readonly request: ProduceRequest }) => ProduceResponse {
   return ({ request }) => answerAll(request, (_topic, index) => produced(index, code))
 }
 

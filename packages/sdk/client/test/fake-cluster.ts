@@ -39,7 +39,7 @@ export interface Asked<Q> {
   readonly socket: Socket
 }
 
-type Script = (asked: Asked<unknown>) => unknown
+type Script = (requested: Asked<unknown>) => unknown
 
 export interface FakePartition {
   leader: number
@@ -99,8 +99,8 @@ export class FakeCluster implements AsyncDisposable {
   /** A client that is closed with the cluster. `clocks` replace those of `time` for it alone. */
   client(options: Partial<ClientOptions> = {}, clocks: Partial<Pick<ClientWorld, 'now' | 'wallMs'>> = {}): Client {
     const bootstrap = this.ports.map((port) => `127.0.0.1:${port}`)
-    const patient = { bootstrap, requestTimeoutMs: 60_000, retryTimeoutMs: 60_000 }
-    const client = createClientIn({ ...this.time.world, ...clocks }, { ...patient, ...options })
+    const longTimeouts = { bootstrap, requestTimeoutMs: 60_000, retryTimeoutMs: 60_000 }
+    const client = createClientIn({ ...this.time.world, ...clocks }, { ...longTimeouts, ...options })
     this.clients.push(client)
     return client
   }
@@ -120,7 +120,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   /** Lets the script answer the next `times` requests of this API. */
-  script<Q, R>(api: Api<Q, R>, script: (asked: Asked<Q>) => Promise<Reply<R>> | Reply<R>, times = 1): void {
+  script<Q, R>(api: Api<Q, R>, script: (requested: Asked<Q>) => Promise<Reply<R>> | Reply<R>, times = 1): void {
     this.scripts.push({ key: api.key, script: script as Script, left: times })
   }
 
@@ -137,14 +137,14 @@ export class FakeCluster implements AsyncDisposable {
 
   /** Lets the first broker coordinate all groups. */
   coordinateGroups(): void {
-    const place = { nodeId: 1, host: '127.0.0.1', port: this.ports[0] as number, errorCode: 0, errorMessage: null }
+    const address = { nodeId: 1, host: '127.0.0.1', port: this.ports[0] as number, errorCode: 0, errorMessage: null }
     const older = { errorCode: 0, errorMessage: null, nodeId: 0, host: '', port: 0 }
     this.script(
       FindCoordinatorApi,
       ({ request }) => ({
         throttleTimeMs: 0,
         ...older,
-        coordinators: request.coordinatorKeys.map((key) => ({ key, ...place })),
+        coordinators: request.coordinatorKeys.map((key) => ({ key, ...address })),
       }),
       Number.POSITIVE_INFINITY,
     )
@@ -251,14 +251,14 @@ export class FakeCluster implements AsyncDisposable {
     return { ...request, topicData }
   }
 
-  private async reply(api: Api, asked: Asked<unknown>): Promise<unknown> {
+  private async reply(api: Api, requested: Asked<unknown>): Promise<unknown> {
     for (const entry of this.scripts) {
       if (entry.key !== api.key || entry.left === 0) continue
       entry.left--
-      const reply = await entry.script(asked)
+      const reply = await entry.script(requested)
       if (reply !== 'pass') return reply
     }
-    return this.honest(api, asked)
+    return this.honest(api, requested)
   }
 
   private honest(api: Api, { request, broker }: Asked<unknown>): unknown {
@@ -338,7 +338,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   private fetchNow(request: FetchRequest, broker: number): FetchResponse {
-    let room = request.maxBytes
+    let readBuffer = request.maxBytes
     let first = true
     const responses = request.topics.map(({ topic, topicId, partitions }) => ({
       topic,
@@ -360,11 +360,11 @@ export class FakeCluster implements AsyncDisposable {
         let size = 0
         for (const batch of log.batches) {
           if (nextOffset(batch, 0) <= fetchOffset) continue
-          const left = Math.min(room, partitionMaxBytes - size)
+          const left = Math.min(readBuffer, partitionMaxBytes - size)
           if (batch.length > left && !first) break
           records.push(batch)
           size += batch.length
-          room -= batch.length
+          readBuffer -= batch.length
           first = false
         }
         return { ...fetched(partition, 0), highWatermark: endOf(log), records: Buffer.concat(records) }

@@ -61,8 +61,8 @@ describe('a time of Infinity is no limit', () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const client = cluster.client()
     await client.producer().send({ topic: TOPIC, value: 'x' })
-    const rules = { maxWaitMs: forever, prefetchBytes: forever, maxPartitionBytes: forever }
-    for await (const { offset } of client.consumer({ assign: [{ topic: TOPIC }], ...rules })) {
+    const options = { maxWaitMs: forever, prefetchBytes: forever, maxPartitionBytes: forever }
+    for await (const { offset } of client.consumer({ assign: [{ topic: TOPIC }], ...options })) {
       expect(offset).toBe(0)
       break
     }
@@ -81,13 +81,13 @@ describe('a time of Infinity is no limit', () => {
     await using cluster = await FakeCluster.with(TOPIC)
     ScriptedGroup.on(cluster)
     const client = cluster.client({ metadataMaxAgeMs: forever })
-    const rules = { commitIntervalMs: forever, sessionTimeoutMs: forever, rebalanceTimeoutMs: forever }
-    const consumer = client.consumer({ group: 'billing', topics: [/ord.*/], ...rules })
+    const options = { commitIntervalMs: forever, sessionTimeoutMs: forever, rebalanceTimeoutMs: forever }
+    const consumer = client.consumer({ group: 'billing', topics: [/ord.*/], ...options })
     const running = consumer.run(() => undefined)
     await expect.poll(() => consumer.assignment.length).toBe(1)
-    const asked = cluster.count(MetadataApi)
+    const requested = cluster.count(MetadataApi)
     await sleep(A_WHILE_MS)
-    expect(cluster.count(MetadataApi) - asked).toBeLessThan(5)
+    expect(cluster.count(MetadataApi) - requested).toBeLessThan(5)
     expect(cluster.count(OffsetCommitApi)).toBe(0)
     await consumer.close()
     await running

@@ -18,29 +18,29 @@ const TOLERANCE_MS = 5_000
 export async function arrival({ signal, onRead, ...connection }: ServiceOptions): Promise<void> {
   await using client = createClient({ ...connection, clientId: 'arrival', signal })
   const arrivals = client.producer({ key: text, value: json<Arrival>() })
-  const told = new Map<string, Arrival>()
+  const lastSent = new Map<string, Arrival>()
 
   const positions = client.consumer({ group: 'arrival', topics: [POSITIONS], value: json<Position>() })
   // The positions of a driver are handled in order, but the messages to other riders are not awaited. After a crash some riders get a message twice.
   await positions.run({ concurrency: 1_000, orderBy: 'key' }, async ({ value: position, timestamp }) => {
     if (position === null) return
-    const next = arrivalOf(position, timestamp)
-    if (next === null) told.delete(position.driver)
-    else if (isNews(next, told.get(position.driver))) {
-      told.set(position.driver, next)
+    const next = estimateArrival(position, timestamp)
+    if (next === null) lastSent.delete(position.driver)
+    else if (hasChanged(next, lastSent.get(position.driver))) {
+      lastSent.set(position.driver, next)
       await arrivals.send({ topic: ARRIVALS, key: next.ride, value: next })
     }
     onRead?.(position)
   })
 }
 
-function arrivalOf({ at, trip }: Position, time: number): Arrival | null {
+function estimateArrival({ at, trip }: Position, time: number): Arrival | null {
   if (trip === null) return null
   const seconds = distance(at, trip.goal) / SPEED
   return { ride: trip.ride, hasRider: trip.hasRider, at: time + 1_000 * seconds }
 }
 
-function isNews(next: Arrival, before: Arrival | undefined): boolean {
+function hasChanged(next: Arrival, before: Arrival | undefined): boolean {
   if (before?.ride !== next.ride || before.hasRider !== next.hasRider) return true
   return Math.abs(next.at - before.at) > TOLERANCE_MS
 }

@@ -1,11 +1,11 @@
-import { addressOf, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET, type Place } from './streets.ts'
+import { formatAddress, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET, type Point } from './streets.ts'
 
 /** What a driver's phone sends every second. */
 export interface Position {
   readonly driver: string
   /** Increases by one with each position of a driver, so that a lost one would be noticed. */
   readonly number: number
-  readonly at: Place
+  readonly at: Point
   readonly district: string
   /** Null while the driver is free. */
   readonly trip: Trip | null
@@ -15,14 +15,14 @@ export interface Position {
 export interface Trip {
   readonly ride: string
   readonly hasRider: boolean
-  readonly goal: Place
+  readonly goal: Point
 }
 
 /** What a rider's phone sends. */
 export interface RideRequest {
   readonly ride: string
-  readonly from: Place
-  readonly to: Place
+  readonly from: Point
+  readonly to: Point
   readonly district: string
 }
 
@@ -34,8 +34,8 @@ export interface Answer {
 
 interface Driver {
   readonly name: string
-  at: Place
-  goal: Place
+  at: Point
+  goal: Point
   ride: Ride | null
   hasRider: boolean
   /** The number of the last position. Each driver starts at a different one. */
@@ -61,7 +61,7 @@ export const SPEED = 10
 export const TICKS = 10
 /** There is one new rider per second for this many drivers. A ride takes about a minute, so a third of the drivers are busy. */
 const DRIVERS_PER_RIDER = 200
-const ASK_AGAIN_TICKS = 2 * TICKS
+const RETRY_TICKS = 2 * TICKS
 const RUSH_TICKS = 30 * TICKS
 const FARTHEST_BLOCKS = 5
 const MAX_WAITS = 200
@@ -86,10 +86,10 @@ export class City {
   private rush = ''
 
   constructor({ drivers, seed }: CityOptions) {
-    this.random = randomFrom(seed)
+    this.random = seededRandom(seed)
     this.inTurns = Array.from({ length: drivers }, (_, at) => {
-      const place = this.corner()
-      return { name: `driver-${at + 1}`, at: place, goal: place, ride: null, hasRider: false, number: at }
+      const point = this.corner()
+      return { name: `driver-${at + 1}`, at: point, goal: point, ride: null, hasRider: false, number: at }
     })
     for (const driver of this.inTurns) this.drivers.set(driver.name, driver)
   }
@@ -113,7 +113,7 @@ export class City {
     ride.isAsked = false
     const driver = driverName === null ? undefined : this.drivers.get(driverName)
     if (driver === undefined || driver.ride !== null) {
-      this.askAgain.push({ ride, at: this.now + ASK_AGAIN_TICKS })
+      this.askAgain.push({ ride, at: this.now + RETRY_TICKS })
       return false
     }
     ride.driver = driver
@@ -165,7 +165,7 @@ export class City {
   }
 
   private newRequests(): readonly RideRequest[] {
-    if (this.now % RUSH_TICKS === 1) this.rush = DISTRICTS[this.below(DISTRICTS.length)] as string
+    if (this.now % RUSH_TICKS === 1) this.rush = DISTRICTS[this.randomInt(DISTRICTS.length)] as string
     this.newRiders += this.inTurns.length / DRIVERS_PER_RIDER / TICKS
     const requests: RideRequest[] = []
     for (; this.newRiders >= 1; this.newRiders--) requests.push(this.newRequest())
@@ -175,20 +175,20 @@ export class City {
   /** Half of the riders are where a concert or a match has just ended. */
   private newRequest(): RideRequest {
     let from = this.corner()
-    if (this.below(2) === 0) while (districtOf(from) !== this.rush) from = this.corner()
+    if (this.randomInt(2) === 0) while (districtOf(from) !== this.rush) from = this.corner()
     const request = { ride: `ride-${++this.asked}`, from, to: this.cornerNear(from), district: districtOf(from) }
     this.rides.set(request.ride, { request, since: this.now, isAsked: true, driver: null })
     return request
   }
 
-  private corner(): Place {
-    return { x: BLOCK * this.below(LAST_STREET + 1), y: BLOCK * this.below(LAST_STREET + 1) }
+  private corner(): Point {
+    return { x: BLOCK * this.randomInt(LAST_STREET + 1), y: BLOCK * this.randomInt(LAST_STREET + 1) }
   }
 
   /** Another corner. */
-  private cornerNear({ x, y }: Place): Place {
+  private cornerNear({ x, y }: Point): Point {
     const near = (metres: number): number => {
-      const street = Math.round(metres / BLOCK) + this.below(2 * FARTHEST_BLOCKS + 1) - FARTHEST_BLOCKS
+      const street = Math.round(metres / BLOCK) + this.randomInt(2 * FARTHEST_BLOCKS + 1) - FARTHEST_BLOCKS
       return BLOCK * Math.min(LAST_STREET, Math.max(0, street))
     }
     for (;;) {
@@ -197,13 +197,13 @@ export class City {
     }
   }
 
-  private below(most: number): number {
-    return Math.floor(most * this.random())
+  private randomInt(max: number): number {
+    return Math.floor(max * this.random())
   }
 }
 
 /** The generator mulberry32: numbers from 0 to below 1. */
-function randomFrom(seed: number): () => number {
+function seededRandom(seed: number): () => number {
   let state = seed
   return () => {
     state = (state + 0x6d2b79f5) | 0
@@ -214,6 +214,6 @@ function randomFrom(seed: number): () => number {
 }
 
 /** Describes a rider's route. */
-export function wayOf({ from, to }: RideRequest): string {
-  return `${addressOf(from)} → ${addressOf(to)}`
+export function describeRoute({ from, to }: RideRequest): string {
+  return `${formatAddress(from)} → ${formatAddress(to)}`
 }

@@ -8,7 +8,7 @@ import {
   pickConnection,
 } from '@millrace/client'
 import { arrival } from './arrival.ts'
-import { City, type CityOptions, wayOf } from './city.ts'
+import { City, type CityOptions, describeRoute } from './city.ts'
 import { dispatch } from './dispatch.ts'
 import { drivers } from './drivers.ts'
 import { createTopics, deleteTopics } from './resources.ts'
@@ -147,8 +147,8 @@ export class RideCompany {
     const { waiting, driving } = city.present
     const waits = city.waits.toSorted((a, b) => a - b)
     const waitSeconds = waits[waits.length >> 1] ?? null
-    const latest = city.latest === null ? null : wayOf(city.latest)
-    const lag = await Promise.all(READERS.map(async (reader) => [reader, await this.lagOf(reader)] as const))
+    const latest = city.latest === null ? null : describeRoute(city.latest)
+    const lag = await Promise.all(READERS.map(async (reader) => [reader, await this.fetchLag(reader)] as const))
     return {
       positions: { acknowledged, perSecond, slowestMs: deliveries.slowestMs.summary.take() },
       rides: { asked: city.asked, waiting, driving, done: city.done, waitSeconds, latest },
@@ -158,7 +158,7 @@ export class RideCompany {
   }
 
   /** The lag of a group, in positions; null if it is unavailable, or if the group does not exist yet. */
-  async lagOf(reader: Reader): Promise<number | null> {
+  async fetchLag(reader: Reader): Promise<number | null> {
     const found = await this.client.admin.groups.lag(reader, { timeoutMs: LAG_TIMEOUT_MS }).catch(() => null)
     const partitions = found?.partitions.filter(({ topic }) => topic === POSITIONS)
     if (partitions === undefined || partitions.length === 0) return null

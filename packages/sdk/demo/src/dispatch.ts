@@ -1,6 +1,6 @@
 import { createClient, json, text } from '@millrace/client'
 import type { Answer, Position, RideRequest } from './city.ts'
-import { distance, type Place } from './streets.ts'
+import { distance, type Point } from './streets.ts'
 import { POSITIONS, type ServiceOptions, REQUESTS, RIDES } from './topics.ts'
 
 /** Gives each rider the nearest free driver. */
@@ -12,7 +12,7 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
   const positions = client.consumer({ group: 'dispatch', topics: [POSITIONS], value: json<Position>() })
   const following = positions.run(({ value: position, timestamp }) => {
     if (position === null) return
-    drivers.see(position, timestamp)
+    drivers.observe(position, timestamp)
     onRead?.(position)
   })
 
@@ -34,25 +34,25 @@ const OLD_MS = 10_000
 const OFFER_MS = 5_000
 
 class FreeDrivers {
-  private readonly free = new Map<string, { readonly at: Place; readonly seenAt: number }>()
+  private readonly free = new Map<string, { readonly at: Point; readonly seenAt: number }>()
   private readonly offeredAt = new Map<string, number>()
 
-  see({ driver, at, trip }: Position, seenAt: number): void {
+  observe({ driver, at, trip }: Position, seenAt: number): void {
     const isOffered = seenAt < (this.offeredAt.get(driver) ?? 0) + OFFER_MS
     if (trip === null && !isOffered) this.free.set(driver, { at, seenAt })
     else this.free.delete(driver)
   }
 
   /** Returns the nearest driver, and marks that driver as busy. */
-  take(rider: Place): string | null {
+  take(rider: Point): string | null {
     const now = Date.now()
     let nearest: string | null = null
-    let least = Number.POSITIVE_INFINITY
+    let minDistance = Number.POSITIVE_INFINITY
     for (const [driver, { at, seenAt }] of this.free) {
       const metres = distance(at, rider)
-      if (metres >= least || seenAt < now - OLD_MS) continue
+      if (metres >= minDistance || seenAt < now - OLD_MS) continue
       nearest = driver
-      least = metres
+      minDistance = metres
     }
     if (nearest === null) return null
     this.free.delete(nearest)

@@ -22,7 +22,7 @@ export interface FaultOptions {
 const POLL_INTERVAL_MS = 50
 
 /** Kills a broker and starts it again, and then does the same with the service `arrival`. Rejects with an `AbortError` when the signal is aborted. */
-export async function causeFaults(options: FaultOptions): Promise<void> {
+export async function injectFaults(options: FaultOptions): Promise<void> {
   const node = await killBroker(options)
   await startBroker(options, node)
   await stopArrival(options)

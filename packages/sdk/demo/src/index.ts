@@ -1,3 +1,3 @@
 export { RideCompany } from './company.ts'
-export { causeFaults } from './faults.ts'
+export { injectFaults } from './faults.ts'
 export { jsonReporter, type Reporter, TextReporter } from './reporter.ts'

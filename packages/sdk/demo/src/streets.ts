@@ -3,8 +3,8 @@ export const BLOCK = 100
 /** Streets and avenues have the numbers from 0 to this one. */
 export const LAST_STREET = 39
 
-/** A place in metres from the south-western corner of the city. It is on a street or an avenue, so at least one of the two is a multiple of `BLOCK`. */
-export interface Place {
+/** A point in metres from the south-western corner of the city. It is on a street or an avenue, so at least one of the two is a multiple of `BLOCK`. */
+export interface Point {
   readonly x: number
   readonly y: number
 }
@@ -13,25 +13,25 @@ const ROWS = ['south', 'middle', 'north']
 const COLUMNS = ['west', 'middle', 'east']
 
 /** The districts of the city, which are of the same size. */
-export const DISTRICTS: readonly string[] = ROWS.flatMap((row) => COLUMNS.map((column) => nameOf(row, column)))
+export const DISTRICTS: readonly string[] = ROWS.flatMap((row) => COLUMNS.map((column) => districtName(row, column)))
 
-function nameOf(row: string, column: string): string {
+function districtName(row: string, column: string): string {
   if (row === column) return 'centre'
   return [row, column].filter((part) => part !== 'middle').join('-')
 }
 
-export function districtOf({ x, y }: Place): string {
+export function districtOf({ x, y }: Point): string {
   const third = (metres: number): number => Math.floor((3 * metres) / (BLOCK * (LAST_STREET + 1)))
   return DISTRICTS[3 * third(y) + third(x)] as string
 }
 
 /** The driving distance, in metres. */
-export function distance(from: Place, to: Place): number {
+export function distance(from: Point, to: Point): number {
   return Math.abs(to.x - from.x) + Math.abs(to.y - from.y)
 }
 
 /** The position after the given distance on the way to a corner: along the street, and then along the avenue. A car turns only at corners. */
-export function drive(from: Place, to: Place, metres: number): Place {
+export function drive(from: Point, to: Point, metres: number): Point {
   let { x, y } = from
   for (let left = metres; left > 0 && (x !== to.x || y !== to.y);) {
     // On an avenue between two streets, the car first reaches the next one.
@@ -44,8 +44,8 @@ export function drive(from: Place, to: Place, metres: number): Place {
   return { x, y }
 }
 
-function towards(from: number, to: number, most: number): number {
-  return from + Math.sign(to - from) * Math.min(most, Math.abs(to - from))
+function towards(from: number, to: number, max: number): number {
+  return from + Math.sign(to - from) * Math.min(max, Math.abs(to - from))
 }
 
 function nextCorner(from: number, to: number): number {
@@ -53,7 +53,7 @@ function nextCorner(from: number, to: number): number {
 }
 
 /** The name of a corner, such as `12th Street and 3rd Avenue`. */
-export function addressOf({ x, y }: Place): string {
+export function formatAddress({ x, y }: Point): string {
   return `${ordinal(y / BLOCK + 1)} Street and ${ordinal(x / BLOCK + 1)} Avenue`
 }
 

@@ -38,12 +38,12 @@ export function surgeApp(onRead: (position: Position) => void = () => undefined)
     .keyBy(({ district }) => district)
     .window({ tumbling: `${WINDOW_SECONDS}s` })
     .aggregate('districts', { free: sum((one) => one.free), asked: sum((one) => one.asked) }, { emit: 'onClose' })
-    .map(({ key, start, asked, free }) => priceOf({ district: key, start, asked, free }))
+    .map(({ key, start, asked, free }) => computePrice({ district: key, start, asked, free }))
     .to(SURGE, json())
   return app
 }
 
-function priceOf(demand: Omit<Price, 'factor'>): Price {
+function computePrice(demand: Omit<Price, 'factor'>): Price {
   const factor = (RIDE_WINDOWS * demand.asked) / Math.max(1, demand.free)
   return { ...demand, factor: Math.min(HIGHEST_FACTOR, Math.max(1, Math.round(10 * factor) / 10)) }
 }

@@ -1,27 +1,27 @@
 import { expect, inject, it } from 'vitest'
 import { City, type Position, type RideRequest, SPEED, TICKS } from '../src/city.ts'
-import { addressOf, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET } from '../src/streets.ts'
+import { formatAddress, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET } from '../src/streets.ts'
 
 const DRIVERS = 100
 const SECONDS = 900
 
 /** Numbers that differ between seeds, but not between runs. */
-function draws(seed: number): (below: number) => number {
+function draws(seed: number): (randomInt: number) => number {
   let state = seed
-  return (below) => {
+  return (randomInt) => {
     state = (state * 48_271) % 2_147_483_647
-    return state % below
+    return state % randomInt
   }
 }
 
-interface Life {
+interface Simulation {
   readonly city: City
   readonly positions: readonly Position[]
   readonly requests: readonly RideRequest[]
 }
 
 /** By default a quarter of an hour of a city whose requests are answered late, and often with drivers who are busy. */
-function live(seed: number, seconds = SECONDS): Life {
+function live(seed: number, seconds = SECONDS): Simulation {
   const city = new City({ drivers: DRIVERS, seed })
   const draw = draws(seed)
   const open: string[] = []
@@ -114,15 +114,15 @@ it('a car drives to the next corner before it turns', () => {
 })
 
 it('corners have the names of their street and avenue, and districts are thirds of the city', () => {
-  expect(addressOf({ x: 0, y: 1_000 })).toBe('11th Street and 1st Avenue')
-  expect(addressOf({ x: 2_100, y: 2_200 })).toBe('23rd Street and 22nd Avenue')
+  expect(formatAddress({ x: 0, y: 1_000 })).toBe('11th Street and 1st Avenue')
+  expect(formatAddress({ x: 2_100, y: 2_200 })).toBe('23rd Street and 22nd Avenue')
   const end = LAST_STREET * BLOCK
-  const places = [
+  const points = [
     { x: 0, y: 0 },
     { x: end, y: end },
     { x: 2_000, y: 2_000 },
     { x: 2_000, y: end },
     { x: end, y: 2_000 },
   ]
-  expect(places.map(districtOf)).toEqual(['south-west', 'north-east', 'centre', 'north', 'east'])
+  expect(points.map(districtOf)).toEqual(['south-west', 'north-east', 'centre', 'north', 'east'])
 })

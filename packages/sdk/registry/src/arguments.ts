@@ -2,14 +2,26 @@ import { argument } from '@millrace/base'
 import { CONNECTION_FIELDS, type ConnectionOptions, refusedSecurity } from '@millrace/client'
 import type { AvroOptions } from './avro.ts'
 import type { ProtobufOptions } from './protobuf.ts'
-import type { SchemaFormatOptions } from './schema-format.ts'
-import type { JsonTextOptions, SchemaRegistryOptions } from './schema-registry.ts'
-import type { SchemaReference } from './schemas.ts'
+import type { RegistryConnection } from './registry-access.ts'
+import type { SchemaFormatOptions, SubjectNameStrategy } from './schema-format.ts'
+import type { SchemaReference, SchemaType } from './schemas.ts'
 
-const { flag, listOf, numberFrom, objectOf, oneOf, optional, text, valuesOf, wholeFrom } = argument
+export interface SchemaRegistryOptions extends RegistryConnection {
+  /** For all formats that do not choose another one. Default `topic`. */
+  readonly subjectNameStrategy?: SubjectNameStrategy
+}
+
+export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 'bytesWithLength'> {
+  /** Default: that of each record or registered schema; for `schema` it is `AVRO`. */
+  readonly type?: SchemaType
+  /** The message of a Protobuf schema, as for `protobuf()`. */
+  readonly message?: string
+}
+
+const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerAtLeast } = argument
 
 /** Validates an argument of a public function, as the client does. */
-export const check = argument.checker(process)
+export const check = argument.createChecker(process)
 
 const subjectNameStrategy = optional({
   expected: '"topic", "record", "topic-record" or a function',
@@ -52,9 +64,9 @@ export const REGISTRY_OPTIONS = objectOf<SchemaRegistryOptions>(
     connection: optional(connection),
     auth: optional({ expected: '{ username, password } or { token }', fits: isAuth, secret: true }),
     tls: optional({ ...CONNECTION_FIELDS.tls, expected: 'an object such as { ca }', fits: isObject }),
-    headers: optional(valuesOf(text, 'an object with headers')),
-    requestTimeoutMs: optional(numberFrom(1)),
-    retries: optional(wholeFrom(0)),
+    headers: optional(recordOf(text, 'an object with headers')),
+    requestTimeoutMs: optional(numberAtLeast(1)),
+    retries: optional(integerAtLeast(0)),
     subjectNameStrategy,
   },
   {
@@ -69,17 +81,17 @@ export const REGISTRY_OPTIONS = objectOf<SchemaRegistryOptions>(
   },
 )
 
-const schema: argument.Kind = {
+const schema: argument.Validator = {
   expected: 'a schema as a string or as an object',
   fits: (value) => typeof value === 'string' || (typeof value === 'object' && value !== null),
 }
 
-const reference: argument.Kind = objectOf<SchemaReference>(
+const reference: argument.Validator = objectOf<SchemaReference>(
   "a reference, such as { name: 'shop/money.proto', schema }",
   {
     name: text,
     subject: optional(text),
-    version: optional(wholeFrom(1)),
+    version: optional(integerAtLeast(1)),
     schema: optional(schema),
     references: optional({ expected: 'a list of references', fits: Array.isArray }),
   },
@@ -89,7 +101,7 @@ const FORMAT = {
   schema: optional(schema),
   references: optional(listOf(reference, 'a list of references')),
   register: optional(flag),
-  id: optional(wholeFrom(1)),
+  id: optional(integerAtLeast(1)),
   subjectNameStrategy,
 }
 const instead = { autoRegister: 'use register', 'auto.register.schemas': 'use register', messageName: 'use message' }

@@ -1,6 +1,5 @@
 // A secret that cannot be obtained says nothing about a record. Every error here is retriable, because applications skip records for the others.
-import { MillraceError, timerMs } from '@millrace/base'
-import { reason } from './errors.ts'
+import { errorMessage, MillraceError, timerMs } from '@millrace/base'
 import type { RegistryAuth } from './registry-access.ts'
 
 /** What a header can hold. `fetch` rejects anything else with an error that quotes it. */
@@ -19,7 +18,7 @@ export async function authorization(
   if ('username' in auth)
     return { authorization: `Basic ${Buffer.from(`${auth.username}:${secret}`).toString('base64')}` }
   const token = secret.trim()
-  if (!HEADER_TEXT.test(token)) throw unusable(`${what}: auth.token has characters that a header cannot hold`)
+  if (!HEADER_TEXT.test(token)) throw credentialsError(`${what}: auth.token has characters that a header cannot hold`)
   return { authorization: `Bearer ${token}` }
 }
 
@@ -44,20 +43,21 @@ async function callSecret(secret: () => unknown, what: string): Promise<string> 
   try {
     value = await secret()
   } catch (cause) {
-    const message = `${what} failed: ${reason(cause)}`
-    if ((cause as { readonly retriable?: unknown } | null)?.retriable === false) throw unusable(message, { cause })
+    const message = `${what} failed: ${errorMessage(cause)}`
+    if ((cause as { readonly retriable?: unknown } | null)?.retriable === false)
+      throw credentialsError(message, { cause })
     throw new MillraceError('UNREACHABLE', message, {
       retriable: true,
       fix: 'Check where it fetches the secret.',
       cause,
     })
   }
-  if (typeof value !== 'string') throw unusable(`${what} did not return a string`)
+  if (typeof value !== 'string') throw credentialsError(`${what} did not return a string`)
   return value
 }
 
 /** Treated like a 401 of the registry: `isAuthorizationError` is true. */
-function unusable(message: string, options?: ErrorOptions): MillraceError {
+function credentialsError(message: string, options?: ErrorOptions): MillraceError {
   const fix = 'Correct the credentials: `connection` or `auth` of schemaRegistry.'
   const error = new MillraceError('CONFIG_INVALID', message, { ...options, retriable: true, fix })
   return Object.assign(error, { accessDenied: true })

@@ -24,7 +24,7 @@ export function decodingWithoutLength<T>(decode: Decoder<T>, type: Type): Decode
   const { precision } = type as Type & { readonly precision?: number }
   return (bytes) => {
     const value = bytes.subarray(PREFIX_BYTES)
-    if (precision !== undefined && startsWithLength(value) && digitsOf(value) > precision)
+    if (precision !== undefined && startsWithLength(value) && countDigits(value) > precision)
       throw new SchemaError(
         `the decimal has more than the ${precision} digits of its schema, and seems to begin with its length`,
         'If an earlier release wrote it, read it with `bytesWithLength: true` or --bytes-with-length.',
@@ -39,7 +39,7 @@ function startsWithLength(value: Buffer): boolean {
 }
 
 /** The digits of a number in two's complement. */
-function digitsOf(bytes: Buffer): number {
+function countDigits(bytes: Buffer): number {
   const number = BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`))
   return String(number < 0n ? -number : number).length
 }

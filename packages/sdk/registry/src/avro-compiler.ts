@@ -1,20 +1,25 @@
+import { getOrInsert } from '@millrace/base'
 import {
   type AvroType,
   type EnumType,
   type FixedType,
   fullName,
-  integerOf,
+  unwrapNumber,
   type RecordType,
 } from '@millrace/schema-model'
-import type { Schema, Type } from 'avsc'
+import type { Schema, Type, types } from 'avsc'
 import { withBuffer } from './avro-bytes.ts'
-import { type InnerType, RecordField, recordMethods } from './avro-records.ts'
+import { type InnerType, RecordField, recordMethods, type Library } from './avro-records.ts'
 import { updateEnum } from './avro-resolvers.ts'
-import type { Library, LogicalTypes } from './avro-types.ts'
-import { unionOf } from './avro-unions.ts'
+import { createUnion } from './avro-unions.ts'
+
+export type LogicalClass = new (schema: Schema, options?: object) => types.LogicalType
+
+/** Types for the logical types of Avro, by their names. */
+export type LogicalTypes = Readonly<Record<string, LogicalClass>>
 
 /** What differs between the forms in which values are read. */
-export interface AvroParts {
+export interface AvroRepresentation {
   /** Replace those of avsc. */
   readonly primitives: ReadonlyMap<unknown, Type>
   readonly logicalTypes: LogicalTypes
@@ -26,27 +31,25 @@ export interface AvroParts {
 /** Builds avsc types from parsed schemas. avsc's own parser is not used: it is stricter than registries. */
 export class AvroCompiler {
   private readonly avsc: Library
-  private readonly parts: AvroParts
+  private readonly representation: AvroRepresentation
   private readonly compiled = new WeakMap<AvroType, Type>()
   private ofDefaults: AvroCompiler | undefined
 
-  constructor(avsc: Library, parts: AvroParts) {
+  constructor(avsc: Library, representation: AvroRepresentation) {
     this.avsc = avsc
-    this.parts = parts
+    this.representation = representation
   }
 
   type(type: AvroType): Type {
-    const compiled = this.compiled.get(type) ?? this.withLogicalType(type, this.plain(type))
-    this.compiled.set(type, compiled)
-    return compiled
+    return getOrInsert(this.compiled, type, () => this.withLogicalType(type, this.plain(type)))
   }
 
   private plain(type: AvroType): Type {
-    const { avsc, parts } = this
+    const { avsc, representation } = this
     const { ArrayType, MapType, FixedType } = avsc.types
     if ('fields' in type) return this.record(type)
     if (type.type === 'union')
-      return unionOf(
+      return createUnion(
         avsc,
         type,
         type.branches.map((branch) => this.type(branch)),
@@ -54,13 +57,16 @@ export class AvroCompiler {
     if (type.type === 'array')
       return Object.create(
         new ArrayType({ items: this.type(type.items) } as unknown as Schema, {}),
-        parts.array,
+        representation.array,
       ) as Type
     if (type.type === 'map')
-      return Object.create(new MapType({ values: this.type(type.values) } as unknown as Schema, {}), parts.map) as Type
-    if (type.type === 'fixed') return writingAnyBytes(named(FixedType.prototype, type, { size: type.size }))
+      return Object.create(
+        new MapType({ values: this.type(type.values) } as unknown as Schema, {}),
+        representation.map,
+      ) as Type
+    if (type.type === 'fixed') return writingAnyBytes(createNamedType(FixedType.prototype, type, { size: type.size }))
     if (type.type === 'enum') return this.enumeration(type)
-    const primitive = parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+    const primitive = representation.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
     if (type.type === 'float' || type.type === 'double') return readingLongs(primitive)
     if (type.type === 'bytes') return writingAnyBytes(primitive)
     return type.type === 'int' ? onlyFor('number', primitive) : primitive
@@ -70,11 +76,11 @@ export class AvroCompiler {
     const { symbols } = type
     const _indices = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null) as object
     const content = { symbols, _indices, default: type.default ?? undefined, _update: updateEnum }
-    return onlyFor('string', named(this.avsc.types.EnumType.prototype, type, content))
+    return onlyFor('string', createNamedType(this.avsc.types.EnumType.prototype, type, content))
   }
 
   private record(type: RecordType): Type {
-    const record = named(this.avsc.types.RecordType.prototype, type, { _isError: type.type === 'error' })
+    const record = createNamedType(this.avsc.types.RecordType.prototype, type, { _isError: type.type === 'error' })
     // Records may be recursive.
     this.compiled.set(type, record)
     const fields = type.fields.map(
@@ -86,10 +92,13 @@ export class AvroCompiler {
   /** The type with floats that are read as doubles. */
   private typeOfDefault(type: AvroType): Type {
     if (this.ofDefaults === undefined) {
-      const { avsc, parts } = this
+      const { avsc, representation } = this
       const _read = { value: (tap: { readDouble(): number }) => tap.readDouble() }
       const float = Object.create(new avsc.types.FloatType(), { _read }) as Type
-      this.ofDefaults = new AvroCompiler(avsc, { ...parts, primitives: new Map(parts.primitives).set('float', float) })
+      this.ofDefaults = new AvroCompiler(avsc, {
+        ...representation,
+        primitives: new Map(representation.primitives).set('float', float),
+      })
     }
     return this.ofDefaults.type(type)
   }
@@ -98,10 +107,10 @@ export class AvroCompiler {
   private withLogicalType(type: AvroType, plain: Type): Type {
     if (type.type === 'union') return plain
     const { logicalType: name, scale = 0, precision } = type.extras
-    const { logicalTypes } = this.parts
+    const { logicalTypes } = this.representation
     const Logical = typeof name === 'string' && Object.hasOwn(logicalTypes, name) ? logicalTypes[name] : undefined
     if (Logical === undefined) return plain
-    const digits = { scale: wholeOf(scale), precision: wholeOf(precision) }
+    const digits = { scale: toInteger(scale), precision: toInteger(precision) }
     if (name === 'decimal' && (!/^(?:bytes|fixed)$/.test(type.type) || digits.scale === undefined)) return plain
     if (/^(?:date|time|local-time)/.test(name as string) && !/^(?:int|long|float|double)$/.test(type.type)) return plain
     return new Logical({ ...type.extras, ...digits, type: type.type } as unknown as Schema, { typeHook: () => plain })
@@ -137,12 +146,12 @@ function readingLongs(type: Type): Type {
 }
 
 /** Some applications write the digits of a decimal as a string. */
-function wholeOf(json: unknown): number | undefined {
-  const value = integerOf(json)
+function toInteger(json: unknown): number | undefined {
+  const value = unwrapNumber(json)
   return ['number', 'string'].includes(typeof value) && /^-?\d+$/.test(String(value)) ? Number(value) : undefined
 }
 
-function named(prototype: object, type: RecordType | EnumType | FixedType, content: object): Type {
+function createNamedType(prototype: object, type: RecordType | EnumType | FixedType, content: object): Type {
   const name = fullName(type)
   /** The value in a wrapped union. */
   class Branch {

@@ -1,8 +1,10 @@
 // Replacements for avsc's record methods, which put unquoted names into code and validate every default first, and so reject schemas that registries accept.
 import { type AvroField, defaultBytes } from '@millrace/schema-model'
-import type { Type } from 'avsc'
-import { rememberFailure, resolverOf, type ResolverOptions } from './avro-resolvers.ts'
+import type * as Avsc from 'avsc'
+import { rememberFailure, createResolver, type ResolverOptions } from './avro-resolvers.ts'
 
+export type Library = Omit<typeof Avsc, 'default'>
+type Type = Avsc.Type
 type Fields = Readonly<Record<string, unknown>>
 type ErrorHook = (value: unknown, type: unknown) => void
 
@@ -55,7 +57,7 @@ export class RecordField {
   }
 
   /** A property that every object inherits, such as `constructor`, is not a field. A getter of the object's class is. */
-  valueIn(record: Fields): unknown {
+  readValue(record: Fields): unknown {
     const { name } = this
     const value = record[name]
     const isBuiltIn = name === '__proto__' || (typeof value === 'function' && name in Object.prototype)
@@ -63,7 +65,7 @@ export class RecordField {
   }
 
   isValidIn(record: Fields, check: (value: unknown) => boolean): boolean {
-    const value = this.valueIn(record)
+    const value = this.readValue(record)
     return (value === undefined && this.bytes !== null) || check(value)
   }
 }
@@ -74,19 +76,19 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
   const each = (line: (at: number, name: string) => string): string =>
     fields.map(({ name }, at) => line(at, name)).join('\n')
   const written = (at: number, name: string): string =>
-    `const v${at} = ${name in Object.prototype ? `f${at}.valueIn(value)` : `value[${JSON.stringify(name)}]`}; if (v${at} === undefined) f${at}.writeDefault(tap); else t${at}._write(tap, v${at});`
+    `const v${at} = ${name in Object.prototype ? `f${at}.readValue(value)` : `value[${JSON.stringify(name)}]`}; if (v${at} === undefined) f${at}.writeDefault(tap); else t${at}._write(tap, v${at});`
   return {
     fields,
     _fieldsByName: Object.setPrototypeOf(Object.fromEntries(fields.map((field) => [field.name, field])), null),
     recordConstructor: function (...values: readonly unknown[]): Fields {
       return Object.fromEntries(fields.map(({ name }, at) => [name, values[at]]))
     },
-    _read: compiled(parts, `return { ${each((at, name) => `${key(name)}: t${at}._read(tap),`)} }`),
-    _skip: compiled(
+    _read: compileFunction(parts, `return { ${each((at, name) => `${key(name)}: t${at}._read(tap),`)} }`),
+    _skip: compileFunction(
       parts,
       each((at) => `t${at}._skip(tap);`),
     ),
-    _write: compiled(
+    _write: compileFunction(
       parts,
       `if (typeof value !== 'object') throw new Error('a record must be an object');${each(written)}`,
     ),
@@ -125,15 +127,15 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
   const compared = (name = ''): string => (options.ignoreNamespaces ? name.slice(name.lastIndexOf('.') + 1) : name)
   if (![reader.name, ...(reader.aliases ?? [])].map(compared).includes(compared(writer.name)))
     throw new Error(`no alias found for ${writer.name}`)
-  const written = new Map(fieldsOf(writer).map((field) => [field.name, field]))
-  const targets = fieldsOf(reader).map((field, at) => {
+  const written = new Map(recordFields(writer).map((field) => [field.name, field]))
+  const targets = recordFields(reader).map((field, at) => {
     const source = [field.name, ...field.aliases].map((name) => written.get(name)).find((one) => one !== undefined)
     if (source === undefined && field.defaultValue() === undefined)
       throw new Error(`no matching field for default-less ${writer.name}.${field.name}`)
     return { field, at, source }
   })
   const bySource = Map.groupBy(targets, ({ source }) => source)
-  const steps = fieldsOf(writer).map((source, index) => {
+  const steps = recordFields(writer).map((source, index) => {
     const readers = bySource.get(source) ?? []
     // Through an alias two fields may have the same source.
     const lines = readers.map(
@@ -145,17 +147,20 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
     ({ field, at, source }) => `${key(field.name)}: ${source === undefined ? `r${at}.defaultValue()` : `v${at}`}`,
   )
   const r = targets.map(({ field, source }) =>
-    source === undefined ? field : resolverOf(field.type, source.type, options),
+    source === undefined ? field : createResolver(field.type, source.type, options),
   )
-  return compiled({ r, w: fieldsOf(writer).map(({ type }) => type) }, `${steps.join('\n')} return { ${values.join()} }`)
+  return compileFunction(
+    { r, w: recordFields(writer).map(({ type }) => type) },
+    `${steps.join('\n')} return { ${values.join()} }`,
+  )
 }
 
-function fieldsOf(record: Type): readonly RecordField[] {
+function recordFields(record: Type): readonly RecordField[] {
   return (record as Type & { readonly fields: readonly RecordField[] }).fields
 }
 
 /** A function of `tap` and `value`, which is several times faster than a loop over the fields. Its body has the elements of the list `t` as `t0`, `t1`, …. */
-function compiled(lists: Readonly<Record<string, readonly unknown[]>>, body: string): unknown {
+function compileFunction(lists: Readonly<Record<string, readonly unknown[]>>, body: string): unknown {
   const constants = Object.entries(lists).map(
     ([name, list]) => `const [${list.map((_, at) => name + at).join()}] = lists.${name};`,
   )

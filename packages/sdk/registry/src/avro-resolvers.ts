@@ -1,6 +1,7 @@
 // As Avro specifies, a symbol or branch that the reader lacks is an error only for the records that use it. avsc rejects the whole schema.
+import { errorMessage } from '@millrace/base'
 import type { Type, types as Types } from 'avsc'
-import { reason, SchemaError } from './errors.ts'
+import { SchemaError } from './errors.ts'
 
 interface Tap {
   pos: number
@@ -21,17 +22,17 @@ export interface ResolverOptions {
 }
 
 /** Throws if the reader can read no value of the writer. */
-export function resolverOf(reader: Type, writer: Type, options: ResolverOptions): Resolver {
+export function createResolver(reader: Type, writer: Type, options: ResolverOptions): Resolver {
   if (!writer.typeName.startsWith('union:')) return reader.createResolver(writer, options) as unknown as Resolver
   const problems: unknown[] = []
   const branches = (writer as Types.UnwrappedUnionType).types.map((branch): Resolver => {
     try {
-      return resolverOf(reader, branch, options)
+      return createResolver(reader, branch, options)
     } catch (error) {
       // A union of the reader does not report why its branches have failed.
       const problem = options.problems.get(branch.name) ?? error
       problems.push(problem)
-      return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${reason(problem)}`) }
+      return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${errorMessage(problem)}`) }
     }
   })
   if (problems.length > 0 && problems.length === branches.length) throw problems[0]
@@ -52,7 +53,7 @@ export function resolverOf(reader: Type, writer: Type, options: ResolverOptions)
 export function rememberFailure(reader: Type, writer: Type, options: ResolverOptions, error: unknown): void {
   const key = `${reader.name}:${writer.name}`
   // Records that contain this one may have its resolver already.
-  ;(options.registry[key] as Resolver)._read = () => refuse(`cannot read ${writer.name}: ${reason(error)}`)
+  ;(options.registry[key] as Resolver)._read = () => refuse(`cannot read ${writer.name}: ${errorMessage(error)}`)
   options.problems.set(writer.name, error)
   Object.defineProperty(options.registry, key, {
     get: () => {

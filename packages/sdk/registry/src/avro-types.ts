@@ -1,16 +1,15 @@
-import { decimal } from '@millrace/base'
+import { decimal, getOrInsert } from '@millrace/base'
 import { type KnownTypes, parseType, readAvro, writeLong } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
-import { AvroCompiler } from './avro-compiler.ts'
-import type { InnerType } from './avro-records.ts'
-import { resolverOf, type ResolverOptions } from './avro-resolvers.ts'
+import { AvroCompiler, type LogicalClass, type LogicalTypes } from './avro-compiler.ts'
+import type { InnerType, Library } from './avro-records.ts'
+import { createResolver, type ResolverOptions } from './avro-resolvers.ts'
 import { withoutMap } from './maps.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
 type Type = Avsc.Type
 type Registry = Record<string, Type>
-export type Library = Omit<typeof Avsc, 'default'>
 
 /** The mapping of Avro types to JavaScript types. */
 export interface AvroTypes {
@@ -23,9 +22,6 @@ export interface AvroTypes {
 
 const DAY_MS = 86_400_000
 export const NUMBERS = new Set(['int', 'long', 'abstract:long', 'float', 'double'])
-
-/** Types for the logical types of Avro, by their names. */
-export type LogicalTypes = Readonly<Record<string, LogicalClass>>
 
 /**
  * Types of avsc whose longs and decimals are exact. With `dates`, dates and timestamps are `Date`, else numbers, or what other logical types make of them.
@@ -47,8 +43,7 @@ export function avroTypes(
   return {
     newRegistry: () => Object.create(null) as Registry,
     parse: (schema, registry) => {
-      const known = declared.get(registry) ?? (new Map() as KnownTypes)
-      declared.set(registry, known)
+      const known = getOrInsert(declared, registry, () => new Map() as KnownTypes)
       const type = compiler.type(parseType(schema, known))
       for (const [name, named] of known) registry[name] = compiler.type(named)
       return type
@@ -103,19 +98,19 @@ function eachElement(tap: Tap, next: () => void): void {
 }
 
 /** The method with which an array or a map reads that of a writer. */
-function updating(typeName: string, part: 'itemsType' | 'valuesType'): PropertyDescriptor {
+function resolverMethod(typeName: string, part: 'itemsType' | 'valuesType'): PropertyDescriptor {
   type Container = Type & Element & Record<typeof part, Type>
   return {
     value(this: Container, resolver: Record<string, unknown>, writer: Container, options: ResolverOptions): void {
       if (writer.typeName !== typeName) return
-      resolver[part] = resolverOf(this[part], writer[part], options)
+      resolver[part] = createResolver(this[part], writer[part], options)
       resolver['_read'] = (this as { readonly _read: unknown })._read
     },
   }
 }
 
 const ARRAY = {
-  _update: updating('array', 'itemsType'),
+  _update: resolverMethod('array', 'itemsType'),
   _read: {
     value(this: { readonly itemsType: Element }, tap: Tap): unknown[] {
       const list: unknown[] = []
@@ -131,7 +126,7 @@ const ARRAY = {
 }
 
 const MAP = {
-  _update: updating('map', 'valuesType'),
+  _update: resolverMethod('map', 'valuesType'),
   _check: {
     value(this: InnerType, ...[value, ...rest]: Parameters<InnerType['_check']>): boolean {
       return (Object.getPrototypeOf(this) as InnerType)._check(withoutMap(value), ...rest)
@@ -209,8 +204,6 @@ function readLong(bytes: Buffer): number | bigint {
   return Number.isSafeInteger(number) ? number : long
 }
 
-export type LogicalClass = new (schema: Avsc.Schema, options?: object) => Avsc.types.LogicalType
-
 function dateTypes(avsc: Library): Record<string, LogicalClass> {
   /** A `Date`, stored as a number of units since the Unix epoch. */
   const dateType = (unitMs: number): LogicalClass =>
@@ -250,7 +243,7 @@ export function decimalType(avsc: Library): LogicalClass {
 
     protected override _fromValue(bytes: Buffer): string {
       const unscaled = bytes.length === 0 ? 0n : BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString('hex')}`))
-      return decimal.textOf(unscaled, this.scale, (problem) => new Error(problem))
+      return decimal.formatDecimal(unscaled, this.scale, (problem) => new Error(problem))
     }
 
     protected override _toValue(value: unknown): Buffer | undefined {
@@ -263,7 +256,7 @@ export function decimalType(avsc: Library): LogicalClass {
       if (/[^0]/.test(all.slice(end))) return undefined
       const digits = BigInt(all.slice(0, end))
       if (String(digits).length > this.precision) return undefined
-      return this.bytesOf(sign === '-' ? -digits : digits)
+      return this.toBytes(sign === '-' ? -digits : digits)
     }
 
     protected override _resolve(writer: Type): ((value: never) => unknown) | undefined {
@@ -272,7 +265,7 @@ export function decimalType(avsc: Library): LogicalClass {
     }
 
     /** Two's complement: as short as possible, or as long as the `fixed` type. */
-    private bytesOf(value: bigint): Buffer | undefined {
+    private toBytes(value: bigint): Buffer | undefined {
       const size = (this.underlyingType as { size?: number }).size
       let length = size ?? Math.max(1, Math.ceil(value.toString(16).length / 2) - 1)
       while (BigInt.asIntN(8 * length, value) !== value) {

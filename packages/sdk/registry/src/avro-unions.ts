@@ -2,8 +2,7 @@ import type { UnionType } from '@millrace/schema-model'
 import type { Type } from 'avsc'
 import { isDeepStrictEqual } from 'node:util'
 import { withBuffer } from './avro-bytes.ts'
-import type { InnerType } from './avro-records.ts'
-import type { Library } from './avro-types.ts'
+import type { InnerType, Library } from './avro-records.ts'
 
 /** avsc finds the branch of a value by its kind. Other types are a kind of their own. */
 const KINDS: Readonly<Record<string, string>> = {
@@ -19,7 +18,7 @@ const KINDS: Readonly<Record<string, string>> = {
 }
 
 /** A union of avsc with these branches. Where two of them have values of one kind, each value has the name of its branch, as in `{ long: 5 }`. */
-export function unionOf(avsc: Library, { branches }: UnionType, types: readonly Type[]): Type {
+export function createUnion(avsc: Library, { branches }: UnionType, types: readonly Type[]): Type {
   const indexed = types.map((type, index) => ({ type: type as InnerType, index }))
   // Only these types themselves can decide whether a value belongs to them.
   const dynamic = indexed.filter(({ type }) => /^(?:abstract|logical):/.test(type.typeName))

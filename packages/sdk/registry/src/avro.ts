@@ -1,9 +1,9 @@
-import { argument } from '@millrace/base'
+import { argument, errorMessage } from '@millrace/base'
 import type { Type } from 'avsc'
 import { decodingWithoutLength, encodingWithoutLength, isBytes } from './avro-bytes.ts'
-import { resolverOf } from './avro-resolvers.ts'
+import { createResolver } from './avro-resolvers.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
-import { reason, SchemaError } from './errors.ts'
+import { SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import type { Schema } from './schemas.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
@@ -45,7 +45,7 @@ export function compileAvro(types: AvroTypes, schema: Schema): Type {
   try {
     return types.compile(schema)
   } catch (error) {
-    throw new SchemaError(`the Avro schema cannot be used: ${reason(error)}`, 'Correct the schema.', error)
+    throw new SchemaError(`the Avro schema cannot be used: ${errorMessage(error)}`, 'Correct the schema.', error)
   }
 }
 
@@ -73,21 +73,21 @@ function invalid(type: Type, value: unknown, error: unknown): SchemaError {
   const problems: string[] = []
   const errorHook = (path: readonly string[], part: unknown, expected: Type): void => {
     problems.push(
-      `${path.length === 0 ? 'the value' : path.join('.')} must be ${described(expected)}, not ${argument.shown(part)}`,
+      `${path.length === 0 ? 'the value' : path.join('.')} must be ${describeType(expected)}, not ${argument.describeValue(part)}`,
     )
   }
   type.isValid(value, { errorHook })
   return new SchemaError(
-    `the value does not match the Avro schema: ${problems.length === 0 ? reason(error) : problems.join('; ')}`,
+    `the value does not match the Avro schema: ${problems.length === 0 ? errorMessage(error) : problems.join('; ')}`,
     'Correct the value, or change the schema.',
     error,
   )
 }
 
 /** `null or string`, `shop.Order`, `decimal(10,2)`. */
-export function described(type: Type): string {
+export function describeType(type: Type): string {
   const { types, precision, scale } = type as Type & { types?: Type[]; precision?: number; scale?: number }
-  if (types !== undefined) return types.map(described).join(' or ')
+  if (types !== undefined) return types.map(describeType).join(' or ')
   if (precision !== undefined) return `decimal(${precision},${scale})`
   return type.name ?? type.typeName.replace(/^(?:logical|abstract):/, '')
 }
@@ -103,7 +103,7 @@ function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
       problem = offset < 0 ? 'they are truncated' : `${bytes.length - offset} are left over`
     } catch (error) {
       if (error instanceof SchemaError) throw error
-      problem = reason(error)
+      problem = errorMessage(error)
     }
     throw new SchemaError(`the bytes do not match their Avro schema: ${problem}`, 'Check the producer of this record.')
   }
@@ -111,10 +111,10 @@ function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
 
 function resolve(writer: Type, reader: Type): ReturnType<Type['createResolver']> {
   try {
-    return resolverOf(reader, writer, { ignoreNamespaces: true, registry: {}, problems: new Map() })
+    return createResolver(reader, writer, { ignoreNamespaces: true, registry: {}, problems: new Map() })
   } catch (error) {
     throw new SchemaError(
-      `the writer schema cannot be resolved to the given schema: ${reason(error)}`,
+      `the writer schema cannot be resolved to the given schema: ${errorMessage(error)}`,
       'Add defaults for fields that the record does not have, or omit `schema` to read it as it was written.',
       error,
     )

@@ -69,8 +69,3 @@ export class SchemaError extends Error {
     this.fix = fix
   }
 }
-
-/** The message of anything that was thrown. */
-export function reason(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
-}

@@ -1,4 +1,4 @@
-import { reason } from './errors.ts'
+import { errorMessage } from '@millrace/base'
 import { withoutMap } from './maps.ts'
 
 /** An integer with this many digits may not be exact as a number. */
@@ -19,7 +19,7 @@ export function stringifyExactly(value: unknown): string {
   try {
     return JSON.stringify(value) ?? 'null'
   } catch (error) {
-    if (!/BigInt/.test(reason(error))) throw error
+    if (!/BigInt/.test(errorMessage(error))) throw error
     return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawJson(part) : part))
   }
 }

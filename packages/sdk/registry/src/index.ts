@@ -23,7 +23,7 @@ export type { RegistryConnection as ConnectionOptions } from './registry-access.
 export { registryOptions } from './registry-options.ts'
 export type { SchemaFormatOptions, SubjectNameStrategy } from './schema-format.ts'
 export { SchemaRegistry, schemaRegistry } from './schema-registry.ts'
-export type { JsonTextOptions, SchemaRegistryOptions } from './schema-registry.ts'
+export type { JsonTextOptions, SchemaRegistryOptions } from './arguments.ts'
 export type { Schema, SchemaReference, SchemaType } from './schemas.ts'
 export {
   framed,

@@ -1,6 +1,7 @@
+import { errorMessage } from '@millrace/base'
 import type { Ajv, ValidateFunction } from 'ajv'
 import type { FormatName } from 'ajv-formats'
-import { reason, SchemaError } from './errors.ts'
+import { SchemaError } from './errors.ts'
 import { parseExactly, stringifyExactly, stringifyWithMaps } from './exact-json.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
@@ -41,9 +42,9 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
     } catch (error) {
       // Only meta-schema validation gives the location. Much of what it rejects is harmless, so it runs only after a failure.
       const [first] = ajv.validateSchema(main) === false ? (ajv.errors ?? []) : []
-      const place = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
+      const location = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
       throw new SchemaError(
-        `the JSON schema cannot be used: ${reason(error)}${place}`,
+        `the JSON schema cannot be used: ${errorMessage(error)}${location}`,
         'Correct the schema, and pass the schema of each `$ref` in `references`. Drafts before 4 are not supported.',
         error,
       )

@@ -7,18 +7,18 @@ export class SchemaMismatch extends Error {
   readonly path: (string | number)[] = []
 
   /** The path of the part, for error messages. */
-  get place(): string {
+  get location(): string {
     return this.path.join('.') || 'the value'
   }
 }
 
 export function mismatch(expected: string, value: unknown): SchemaMismatch {
   return new SchemaMismatch(
-    `must be ${expected}, not ${value instanceof Decimal ? shortened(value.text) : argument.shown(value)}`,
+    `must be ${expected}, not ${value instanceof Decimal ? truncate(value.text) : argument.describeValue(value)}`,
   )
 }
 
-function shortened(digits: string): string {
+function truncate(digits: string): string {
   return digits.length > 80 ? `${digits.slice(0, 80)}…` : digits
 }
 

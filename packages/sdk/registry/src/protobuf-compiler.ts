@@ -8,20 +8,28 @@ import {
   LAST_FIELD,
   mapTypes,
   type Message,
-  numbersOf,
+  parseRanges,
   type Option,
-  optionOf,
+  findOption,
   plainComment,
   type ProtoSchema,
   standardFile,
 } from '@millrace/schema-model'
 import type * as Protobuf from 'protobufjs'
-import type { Library, ParseOptions } from './protobuf-files.ts'
 
 type Options = Record<string, unknown>
 type Compiled = Protobuf.Type | Protobuf.Enum
 
 const ANY = 'google.protobuf.Any'
+
+export type Library = Omit<typeof Protobuf, 'default'>
+
+export interface ParseOptions {
+  /** Fields keep their schema names, not `createdAt` for `created_at`. */
+  readonly keepCase?: boolean
+  /** Reads every file as proto3 does: text that is not UTF-8 is an error, and enums keep unknown numbers. proto2 replaces the one and drops the other. */
+  readonly exact?: boolean
+}
 
 /**
  * Builds protobufjs types from a parsed file: its own types, and the imported ones that they use. Services and custom options do not affect the bytes of
@@ -48,7 +56,7 @@ export class ProtobufCompiler {
   compile(): Protobuf.Root {
     const { schema } = this
     const extensions = Map.groupBy(schema.extensions, ({ extension, scope }) => schema.resolve(extension.name, scope))
-    for (const declared of schema.own()) this.typeOf(declared)
+    for (const declared of schema.own()) this.declareType(declared)
     // The map grows meanwhile by the types that the fields use.
     for (const [declared, type] of this.types) {
       if (declared.type.kind === 'enum') continue
@@ -56,30 +64,31 @@ export class ProtobufCompiler {
       for (const { extension, scope } of extensions.get(declared) ?? [])
         for (const field of extension.fields) (type as Protobuf.Type).add(this.extension(field, scope))
       // It may contain any message.
-      if (declared.fullName === ANY) for (const other of schema.all()) if (!isOptions(other)) this.typeOf(other)
+      if (declared.fullName === ANY) for (const other of schema.all()) if (!isOptions(other)) this.declareType(other)
     }
     this.root.resolveAll()
     return this.root
   }
 
   /** The type without its fields. */
-  private typeOf(declared: Declared): Compiled {
+  private declareType(declared: Declared): Compiled {
     const known = this.types.get(declared)
     if (known !== undefined) return known
     const { protobuf } = this
     const { type, file, name, fullName } = declared
     const outer = name.includes('.') ? this.schema.resolve(`.${fullName.slice(0, -type.name.length - 1)}`, '') : null
     const options = {
-      features: { ...featuresOf([...(outer === null ? file.options : []), ...type.options]), ...this.forced },
-      ...(optionOf(type.options, 'map_entry') === 'true' && { map_entry: true }),
+      features: { ...readFeatures([...(outer === null ? file.options : []), ...type.options]), ...this.forced },
+      ...(findOption(type.options, 'map_entry') === 'true' && { map_entry: true }),
     }
     const compiled =
       type.kind === 'enum'
         ? new protobuf.Enum(type.name, Object.fromEntries(type.values.map((one) => [one.name, one.number])), options)
-        : new protobuf.Type(checked(type.name), options)
-    compiled.comment = docOf(type)
+        : new protobuf.Type(checkName(type.name), options)
+    compiled.comment = docComment(type)
     Object.assign(compiled, outer === null && { _edition: file.edition ?? file.syntax ?? 'proto2' })
-    const space = outer !== null ? this.typeOf(outer) : file.package === '' ? this.root : this.root.define(file.package)
+    const space =
+      outer !== null ? this.declareType(outer) : file.package === '' ? this.root : this.root.define(file.package)
     ;(space as Protobuf.Namespace).add(compiled)
     this.types.set(declared, compiled)
     return compiled
@@ -95,12 +104,12 @@ export class ProtobufCompiler {
     ]
     for (const field of inOrder) type.add(this.field(field, nameOf(field), declared.fullName))
     // After the fields, because protobufjs would reject one with a reserved number.
-    type.reserved = numbersOf(message.reserved, LAST_FIELD).map(({ start, end }) => [start, end])
+    type.reserved = parseRanges(message.reserved, LAST_FIELD).map(({ start, end }) => [start, end])
     const optional = message.fields.filter(({ label }) => label === 'optional' && declared.file.syntax === 'proto3')
     for (const field of optional) type.fields[nameOf(field)]?.setOption('proto3_optional', true)
     const oneofs = [
       ...optional.map((field) => [`_${nameOf(field)}`, [field]] as const),
-      ...message.oneofs.map(({ name, fields }) => [this.cased(name), fields] as const),
+      ...message.oneofs.map(({ name, fields }) => [this.applyCase(name), fields] as const),
     ]
     for (const [wanted, fields] of oneofs) {
       let name = wanted
@@ -117,7 +126,7 @@ export class ProtobufCompiler {
     if (file === standardFile('google/protobuf/any.proto')) return ({ name }) => name
     const wanted = ({ name, group, compiledName }: Field): string => {
       if (group !== null) return name.charAt(0).toLowerCase() + name.slice(1)
-      return this.keepCase ? name : (compiledName ?? this.cased(name))
+      return this.keepCase ? name : (compiledName ?? this.applyCase(name))
     }
     const fields = Map.groupBy(
       [message, ...message.oneofs].flatMap(({ fields }) => fields),
@@ -128,47 +137,47 @@ export class ProtobufCompiler {
       fields.get(wanted(field))?.length === 1 && !types.has(wanted(field)) ? wanted(field) : field.name
   }
 
-  private cased(name: string): string {
+  private applyCase(name: string): string {
     return this.keepCase ? name : this.protobuf.util.camelCase(name)
   }
 
   /** A field that `extend` adds has its full name, such as `.shop.note`. */
   private extension(field: Field, scope: string): Protobuf.Field {
-    const compiled = this.field(field, `.${join(scope, this.cased(field.name))}`, scope)
+    const compiled = this.field(field, `.${join(scope, this.applyCase(field.name))}`, scope)
     compiled.setOption('features.field_presence', 'EXPLICIT')
     return Object.assign(compiled, { protoName: compiled.name, jsonName: compiled.name })
   }
 
   private field(field: Field, name: string, scope: string): Protobuf.Field {
     const { protobuf } = this
-    const place = `the field ${join(scope, field.name)}`
+    const location = `the field ${join(scope, field.name)}`
     if (field.number < 1 || field.number > LAST_FIELD)
-      throw new Error(`${place} has the number ${field.number}, but numbers are from 1 to ${LAST_FIELD}`)
+      throw new Error(`${location} has the number ${field.number}, but numbers are from 1 to ${LAST_FIELD}`)
     const [key, value = field.type] = mapTypes(field.type) ?? []
-    const type = isScalar(value) ? value : this.typeName(value, scope, place)
-    const options = optionsOf(field, this.forced)
+    const type = isScalar(value) ? value : this.typeName(value, scope, location)
+    const options = fieldOptions(field, this.forced)
     const compiled =
       key === undefined
-        ? new protobuf.Field(checked(name), field.number, type, field.label ?? 'optional', undefined, options)
-        : new protobuf.MapField(checked(name), field.number, key, type, options)
-    const jsonName = optionOf(field.options, 'json_name')
+        ? new protobuf.Field(checkName(name), field.number, type, field.label ?? 'optional', undefined, options)
+        : new protobuf.MapField(checkName(name), field.number, key, type, options)
+    const jsonName = findOption(field.options, 'json_name')
     const params = Object.entries(compiledMeta(field.options)['field_meta']?.params ?? {})
     if (params.length > 0)
       compiled.setParsedOption('(confluent.field_meta)', { params: params.map(([key, value]) => ({ key, value })) }, '')
     return Object.assign(
       compiled as Protobuf.Field,
-      { comment: docOf(field), protoName: field.group === null ? field.name : name },
+      { comment: docComment(field), protoName: field.group === null ? field.name : name },
       jsonName !== null && { jsonName },
     )
   }
 
   /** Registries also accept a type without its package, which is enough if only one type has the name. */
-  private typeName(name: string, scope: string, place: string): string {
+  private typeName(name: string, scope: string, location: string): string {
     const exact = this.schema.resolve(name, scope)
     const [found, other] =
       exact === null ? [...this.schema.all()].filter(({ fullName }) => fullName.endsWith(`.${name}`)) : [exact]
-    if (found === undefined || other !== undefined) throw new Error(`${place} has the unknown type ${name}`)
-    this.typeOf(found)
+    if (found === undefined || other !== undefined) throw new Error(`${location} has the unknown type ${name}`)
+    this.declareType(found)
     return `.${found.fullName}`
   }
 }
@@ -179,28 +188,28 @@ function isOptions({ file }: Declared): boolean {
 }
 
 /** protobufjs drops anything with this name. */
-function checked(name: string): string {
+function checkName(name: string): string {
   if (name === '__proto__') throw new Error('the name __proto__ is not allowed')
   return name
 }
 
-function docOf({ comment }: { readonly comment: string }): string | null {
+function docComment({ comment }: { readonly comment: string }): string | null {
   return plainComment(comment).replaceAll(/^\/ ?/gm, '') || null
 }
 
 /** The options of a field that change how it is written or read. */
-function optionsOf({ type, options, group }: Field, forced: Options): Options {
-  const packed = optionOf(options, 'packed')
+function fieldOptions({ type, options, group }: Field, forced: Options): Options {
+  const packed = findOption(options, 'packed')
   const value = defaultText({ type, options })
   return {
-    features: { ...featuresOf(options), ...(group !== null && { message_encoding: 'DELIMITED' }), ...forced },
+    features: { ...readFeatures(options), ...(group !== null && { message_encoding: 'DELIMITED' }), ...forced },
     ...(packed !== null && { packed: packed === 'true' }),
-    ...(value !== null && { default: defaultOf(type, value) }),
+    ...(value !== null && { default: parseDefault(type, value) }),
   }
 }
 
 /** `features.field_presence = IMPLICIT`, or several of them as `features = { … }`. */
-function featuresOf(options: readonly Option[]): Options {
+function readFeatures(options: readonly Option[]): Options {
   const all = options.flatMap(({ name, value }): readonly Option[] => {
     if (name === 'features' && value.kind === 'message') return value.members
     return name.startsWith('features.') ? [{ name: name.slice('features.'.length), value }] : []
@@ -208,7 +217,7 @@ function featuresOf(options: readonly Option[]): Options {
   return Object.fromEntries(all.flatMap(({ name, value }) => (value.kind === 'word' ? [[name, value.text]] : [])))
 }
 
-function defaultOf(type: string, text: string): unknown {
+function parseDefault(type: string, text: string): unknown {
   if (type === 'string' || !isScalar(type)) return text
   if (type === 'bytes') return Buffer.from(text, 'latin1')
   if (type === 'bool') return text === 'true'

@@ -1,11 +1,10 @@
-import { messagePlaces, readProtobuf } from '@millrace/schema-model'
+import { errorMessage } from '@millrace/base'
+import { messagePositions, readProtobuf } from '@millrace/schema-model'
 import type * as Protobuf from 'protobufjs'
-import { reason, SchemaError } from './errors.ts'
-import { ProtobufCompiler } from './protobuf-compiler.ts'
+import { SchemaError } from './errors.ts'
+import { ProtobufCompiler, type Library, type ParseOptions } from './protobuf-compiler.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
-
-export type Library = Omit<typeof Protobuf, 'default'>
 
 /** A message and its position in its file. A record identifies it by its index, for which some producers use another value within the given range. */
 interface Declaration {
@@ -24,26 +23,19 @@ export interface ProtobufFile {
   readonly messages: readonly Declaration[]
 }
 
-export interface ParseOptions {
-  /** Fields keep their schema names, not `createdAt` for `created_at`. */
-  readonly keepCase?: boolean
-  /** Reads every file as proto3 does: text that is not UTF-8 is an error, and enums keep unknown numbers. proto2 replaces the one and drops the other. */
-  readonly exact?: boolean
-}
-
 /** Parses a schema, which is text or a compiled file in Base64. The standard files of Google and Confluent need no reference. */
 export function parseFile(protobuf: Library, schema: Schema, options: ParseOptions = {}): ProtobufFile {
   try {
-    const parsed = readProtobuf(schema.text.trim(), resolvedReferences(schema), () => descriptorOf(protobuf))
+    const parsed = readProtobuf(schema.text.trim(), resolvedReferences(schema), () => descriptorType(protobuf))
     const { file } = parsed
     return {
       root: new ProtobufCompiler(protobuf, parsed, options).compile(),
       prefix: file.package === '' ? '' : `${file.package}.`,
-      messages: messagePlaces(file),
+      messages: messagePositions(file),
     }
   } catch (error) {
     throw new SchemaError(
-      `the Protobuf schema cannot be used: ${reason(error)}`,
+      `the Protobuf schema cannot be used: ${errorMessage(error)}`,
       'Correct the schema, and pass the files that it imports as `references`.',
       error,
     )
@@ -53,7 +45,7 @@ export function parseFile(protobuf: Library, schema: Schema, options: ParseOptio
 let descriptor: Protobuf.Type | undefined
 
 /** The message of compiled files. */
-function descriptorOf(protobuf: Library): Protobuf.Type {
+function descriptorType(protobuf: Library): Protobuf.Type {
   const name = 'google.protobuf.FileDescriptorProto'
   const text = `import "google/protobuf/descriptor.proto"; message M { optional ${name} file = 1; }`
   return (descriptor ??= parseFile(protobuf, { type: 'PROTOBUF', text, references: [] }).root.lookupType(name))

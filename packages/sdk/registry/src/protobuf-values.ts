@@ -2,8 +2,16 @@ import { nearestName } from '@millrace/base'
 import type { Field, Type } from 'protobufjs'
 import { withoutMap } from './maps.ts'
 import { SchemaMismatch, mismatch } from './mismatch.ts'
-import type { Library } from './protobuf-files.ts'
-import { entriesOf, enumOf, keysOf, listOf, type Mapping, mapOf, scalar } from './protobuf-parts.ts'
+import type { Library } from './protobuf-compiler.ts'
+import {
+  entriesMapping,
+  enumMapping,
+  keyMapping,
+  listMapping,
+  type Mapping,
+  mapMapping,
+  scalar,
+} from './protobuf-mappings.ts'
 import { JSON_MESSAGES, timestamp } from './protobuf-well-known.ts'
 import { hasFields } from './values/record-value.ts'
 
@@ -13,7 +21,7 @@ export interface ProtobufForm {
   readonly exact?: boolean
   readonly scalar: (type: string) => Mapping
   /** The name of a field in values, then others that a writer may use. */
-  readonly namesOf: (field: Field) => readonly [string, ...string[]]
+  readonly fieldNames: (field: Field) => readonly [string, ...string[]]
   /** The mapping of a message, given the one that makes it an object with its fields. */
   readonly message: (type: Type, plain: Mapping, mappings: MessageMappings) => Mapping
 }
@@ -25,7 +33,7 @@ export function defaultForm({ dates }: { readonly dates: boolean }): ProtobufFor
     : JSON_MESSAGES
   return {
     scalar,
-    namesOf: ({ name }) => [name],
+    fieldNames: ({ name }) => [name],
     message: (type, plain) => special[type.fullName] ?? keepingNulls(type, plain),
   }
 }
@@ -90,20 +98,20 @@ export class MessageMappings {
 
   private field(field: Field): FieldMapping {
     const { name, required, resolvedType } = field
-    const names = this.form.namesOf(field)
+    const names = this.form.fieldNames(field)
     const one = this.element(field)
     if (field instanceof this.protobuf.MapField)
-      return { name, names, required, optional: false, ...mapOf(one, keysOf(this.protobuf, field.keyType)) }
+      return { name, names, required, optional: false, ...mapMapping(one, keyMapping(this.protobuf, field.keyType)) }
     const isMessage = resolvedType instanceof this.protobuf.Type
     if (!field.repeated) return { name, names, required, optional: isMessage || field.hasPresence, ...one }
     // Schemas that were generated from compiled ones have maps as lists of entries.
     const isMap = isMessage && resolvedType.getOption('map_entry') === true
-    return { name, names, required, optional: false, ...(isMap ? entriesOf(one) : listOf(one)) }
+    return { name, names, required, optional: false, ...(isMap ? entriesMapping(one) : listMapping(one)) }
   }
 
   private element({ type, resolvedType }: Field): Mapping {
     if (resolvedType === null) return this.form.scalar(type)
-    if (resolvedType instanceof this.protobuf.Enum) return enumOf(resolvedType)
+    if (resolvedType instanceof this.protobuf.Enum) return enumMapping(resolvedType)
     const message = this.of(resolvedType)
     return { read: (value) => message.read(value), write: (value) => message.write(value) }
   }

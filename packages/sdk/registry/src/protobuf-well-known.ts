@@ -1,6 +1,6 @@
 import { withoutMap } from './maps.ts'
 import { mismatch } from './mismatch.ts'
-import type { Mapping } from './protobuf-parts.ts'
+import type { Mapping } from './protobuf-mappings.ts'
 
 interface Long {
   toNumber(): number

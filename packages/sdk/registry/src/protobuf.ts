@@ -1,8 +1,10 @@
+import { errorMessage } from '@millrace/base'
 import type { Type } from 'protobufjs'
-import { reason, SchemaError } from './errors.ts'
+import { SchemaError } from './errors.ts'
 import { SchemaMismatch } from './mismatch.ts'
-import { indexesOf, type Library, messageAt, messageFinder, parseFile, type ProtobufFile } from './protobuf-files.ts'
-import type { Mapping } from './protobuf-parts.ts'
+import type { Library } from './protobuf-compiler.ts'
+import { indexesOf, messageAt, messageFinder, parseFile, type ProtobufFile } from './protobuf-files.ts'
+import type { Mapping } from './protobuf-mappings.ts'
 import { MessageMappings, defaultForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { PREFIX_BYTES, readMessageIndexes, writeMessageIndexes, writePrefix } from './wire-format.ts'
@@ -39,7 +41,7 @@ export async function loadProtobuf<T>(
 
 /** The path of the message in the file, without the package. */
 function chosenMessage(file: ProtobufFile, message: string | undefined): string {
-  const path = message === undefined ? messageAt(file, [0]) : pathIn(file, message)
+  const path = message === undefined ? messageAt(file, [0]) : findPath(file, message)
   if (path !== null) return path
   const known = file.messages.map(({ name }) => file.prefix + name).join(', ')
   throw new SchemaError(
@@ -48,7 +50,7 @@ function chosenMessage(file: ProtobufFile, message: string | undefined): string 
   )
 }
 
-function pathIn(file: ProtobufFile, message: string): string | null {
+function findPath(file: ProtobufFile, message: string): string | null {
   const name = message.replace(/^\./, '')
   const path = name.startsWith(file.prefix) ? name.slice(file.prefix.length) : name
   return indexesOf(file, path) === null ? null : path
@@ -63,9 +65,9 @@ function encoder<T>(protobuf: Library, file: ProtobufFile, path: string, id: num
     try {
       return type.encode(mapping.write(value) as object, protobuf.Writer.create().raw(prefix)).finish()
     } catch (error) {
-      const part = error instanceof SchemaMismatch ? `${error.place} ` : ''
+      const part = error instanceof SchemaMismatch ? `${error.location} ` : ''
       throw new SchemaError(
-        `the value does not match the message ${file.prefix}${path}: ${part}${reason(error)}`,
+        `the value does not match the message ${file.prefix}${path}: ${part}${errorMessage(error)}`,
         'Correct the value, or change the schema.',
         error,
       )
@@ -91,7 +93,7 @@ function decoder<T>(
     const path = find(indexes, content)
     let target = known.get(path)
     if (target === undefined) {
-      const type = read.root.lookupType(read.prefix + checkedPath(path, written, read, expected))
+      const type = read.root.lookupType(read.prefix + checkPath(path, written, read, expected))
       target = { type, mapping: mappings.of(type) }
       known.set(path, target)
     }
@@ -99,7 +101,7 @@ function decoder<T>(
       return target.mapping.read(target.type.decode(content)) as T
     } catch (error) {
       throw new SchemaError(
-        `the bytes are not a valid ${target.type.fullName.slice(1)}: ${reason(error)}`,
+        `the bytes are not a valid ${target.type.fullName.slice(1)}: ${errorMessage(error)}`,
         'Check the producer of this record.',
         error,
       )
@@ -108,7 +110,7 @@ function decoder<T>(
 }
 
 /** The bytes of a message can be decoded as any other one, with meaningless results. So the record's message must be the expected one. */
-function checkedPath(path: string, written: ProtobufFile, read: ProtobufFile, expected: string | null): string {
+function checkPath(path: string, written: ProtobufFile, read: ProtobufFile, expected: string | null): string {
   if (path === (expected ?? path) && indexesOf(read, path) !== null) return path
   throw new SchemaError(
     `the record is a ${written.prefix}${path}, not a ${read.prefix}${expected ?? chosenMessage(read, undefined)}`,

@@ -72,7 +72,7 @@ export class RegistryAdmin {
 
   async schema(subject: string, version: number | 'latest' = 'latest'): Promise<RegisteredSchema> {
     const what = `cannot read version ${version} of ${subject}`
-    return registered(await this.http.request<Stored>(what, 'GET', `${path(subject)}/versions/${version}`))
+    return toRegisteredSchema(await this.http.request<Stored>(what, 'GET', `${path(subject)}/versions/${version}`))
   }
 
   /** The latest schema of each subject, sorted by their names. */
@@ -84,7 +84,8 @@ export class RegistryAdmin {
       const page = await this.latestFrom(offset)
       if (page === null) return this.latestOneByOne()
       for (const stored of page)
-        if (stored.version > (latest.get(stored.subject)?.version ?? 0)) latest.set(stored.subject, registered(stored))
+        if (stored.version > (latest.get(stored.subject)?.version ?? 0))
+          latest.set(stored.subject, toRegisteredSchema(stored))
       offset += page.length
     }
     return [...latest.values()].toSorted(bySubject)
@@ -115,7 +116,7 @@ export class RegistryAdmin {
    * type. Nothing is registered.
    */
   async checkUsable(given: SchemaToRegister): Promise<void> {
-    const schema = await this.schemas.resolve(typed(given))
+    const schema = await this.schemas.resolve(toNewSchema(given))
     if (schema.type === 'PROTOBUF') return void parseFile((await import('protobufjs')).default, schema)
     const language = await (schema.type === 'AVRO' ? loadAvro({}) : loadJsonSchema())
     language.encoder(schema, 0)
@@ -140,12 +141,12 @@ export class RegistryAdmin {
 
   /** Returns the id of the schema, even if it was already registered. */
   register(subject: string, schema: SchemaToRegister): Promise<number> {
-    return this.schemas.idOf(subject, typed(schema), true)
+    return this.schemas.resolveId(subject, toNewSchema(schema), true)
   }
 
   /** The version of the subject that has exactly this schema; null if there is none. */
   async find(subject: string, schema: SchemaToRegister): Promise<RegisteredSchema | null> {
-    const found = this.schemas.find(subject, typed(schema)).then(registered)
+    const found = this.schemas.find(subject, toNewSchema(schema)).then(toRegisteredSchema)
     return found.catch((error: unknown) => {
       if (error instanceof RegistryError && error.status === 404) return null
       throw error
@@ -165,7 +166,7 @@ export class RegistryAdmin {
     readonly problems: readonly string[]
     readonly warnings?: readonly SchemaWarning[]
   }> {
-    const body = await this.schemas.request(subject, typed(schema), false)
+    const body = await this.schemas.request(subject, toNewSchema(schema), false)
     const response = await this.http
       .request<{ is_compatible: boolean; messages?: string[]; warnings?: SchemaWarning[] }>(
         `cannot check the schema of ${subject}`,
@@ -212,7 +213,7 @@ function path(subject: string): string {
   return `/subjects/${encodeURIComponent(subject)}`
 }
 
-function registered({ id, subject, version, schema, schemaType, references }: Stored): RegisteredSchema {
+function toRegisteredSchema({ id, subject, version, schema, schemaType, references }: Stored): RegisteredSchema {
   return { id, subject, version, schema, type: schemaType ?? 'AVRO', references: references ?? [] }
 }
 
@@ -220,6 +221,6 @@ function bySubject(a: RegisteredSchema, b: RegisteredSchema): number {
   return a.subject < b.subject ? -1 : 1
 }
 
-function typed({ type = 'AVRO', ...schema }: SchemaToRegister): NewSchema {
+function toNewSchema({ type = 'AVRO', ...schema }: SchemaToRegister): NewSchema {
   return { type, ...schema }
 }

@@ -1,8 +1,8 @@
-import { MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
+import { errorMessage, MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
 import { isAuthorizationError } from '@millrace/client'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { authorization } from './authorization.ts'
-import { isForbidden, isTemporary, reason, RegistryError } from './errors.ts'
+import { isForbidden, isTemporary, RegistryError } from './errors.ts'
 import { type HttpResponse, httpRequest } from './http-request.ts'
 import { type RegistryConnection, type RegistryServer, registryServers } from './registry-access.ts'
 
@@ -30,9 +30,14 @@ export class RegistryHttp {
     let failure: unknown
     for (let round = 0; round < rounds; round++) {
       if (round > 0) await sleep(jitteredBackoff(PAUSE_MS, round - 1, Math.random))
-      for (const [at, server] of this.inTurn()) {
+      for (const [at, server] of this.serversInOrder()) {
         try {
-          const response = parsed(what, server, await this.attempt(server, what, method, path, body), member) as T
+          const response = parseResponse(
+            what,
+            server,
+            await this.attempt(server, what, method, path, body),
+            member,
+          ) as T
           this.preferred = at
           return response
         } catch (error) {
@@ -44,7 +49,7 @@ export class RegistryHttp {
     throw failure
   }
 
-  private inTurn(): [number, RegistryServer][] {
+  private serversInOrder(): [number, RegistryServer][] {
     const all = [...this.servers.entries()]
     return [...all.slice(this.preferred), ...all.slice(0, this.preferred)]
   }
@@ -84,7 +89,7 @@ function unreachable(server: RegistryServer, what: string, timeoutMs: number, er
     })
   // `fetch` hides the reason, such as ECONNREFUSED, in the cause. `node:https` does not.
   const cause = (error as Error).cause ?? error
-  const why = (cause as { code?: string }).code ?? reason(cause)
+  const why = (cause as { code?: string }).code ?? errorMessage(cause)
   return new MillraceError('UNREACHABLE', `${what}: cannot reach the schema registry at ${server.base}: ${why}`, {
     retriable: true,
     fix: /cert|verify|altname/i.test(why)
@@ -94,7 +99,7 @@ function unreachable(server: RegistryServer, what: string, timeoutMs: number, er
   })
 }
 
-function parsed(
+function parseResponse(
   what: string,
   server: RegistryServer,
   { status, text }: HttpResponse,

@@ -1,6 +1,6 @@
 import type { Format, FormatContext } from '@millrace/client'
 import { SchemaError } from './errors.ts'
-import { Loaded } from './loaded.ts'
+import { LoadingCache } from './loading-cache.ts'
 import type { NewSchema, Schema, SchemaReference, Schemas, SchemaType } from './schemas.ts'
 import { framed, SCHEMA_HEADERS, type SchemaKey, schemaKeyOf } from './wire-format.ts'
 
@@ -60,12 +60,15 @@ export class SchemaFormat<T> implements Format<T> {
   private readonly type: SchemaType | null
   private readonly options: SchemaFormatOptions
   private readonly loadLanguage: (type: SchemaType) => Promise<SchemaLanguage<T>>
-  private readonly encoders = { key: new Loaded<string, Encoder<T>>(), value: new Loaded<string, Encoder<T>>() }
-  private readonly decoders = new Loaded<SchemaKey, Decoder<T>>()
+  private readonly encoders = {
+    key: new LoadingCache<string, Encoder<T>>(),
+    value: new LoadingCache<string, Encoder<T>>(),
+  }
+  private readonly decoders = new LoadingCache<SchemaKey, Decoder<T>>()
   /** A function can name another context for each topic, in which the same ids mean other schemas. */
   private readonly decodersOfTopics = {
-    key: new Map<string, Loaded<SchemaKey, Decoder<T>>>(),
-    value: new Map<string, Loaded<SchemaKey, Decoder<T>>>(),
+    key: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
+    value: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
   }
 
   /** Without a type each record may have another one. */
@@ -96,23 +99,23 @@ export class SchemaFormat<T> implements Format<T> {
   prepareDecode(bytes: Uint8Array, context: FormatContext = NO_HEADERS): Promise<void> | undefined {
     const key = schemaKeyOf(bytes, context)
     // Without a schema `decode` throws, for this record.
-    const decoders = this.decodersOf(context)
+    const decoders = this.decoderCache(context)
     if (key === null || decoders.get(key) !== undefined) return undefined
     return settled(decoders.load(key, () => this.newDecoder(key, context)))
   }
 
   decode(given: Uint8Array, context: FormatContext = NO_HEADERS): T {
     const { key, bytes } = framed(given, context)
-    const decoder = this.decodersOf(context).get(key)
+    const decoder = this.decoderCache(context).get(key)
     if (decoder === undefined) throw notLoaded(`schema ${key}`, 'prepareDecode')
     return decoder(bytes)
   }
 
-  private decodersOf({ topic, part }: FormatContext): Loaded<SchemaKey, Decoder<T>> {
+  private decoderCache({ topic, part }: FormatContext): LoadingCache<SchemaKey, Decoder<T>> {
     if (typeof this.options.subjectNameStrategy !== 'function') return this.decoders
     const topics = this.decodersOfTopics[part]
-    if (!topics.has(topic)) topics.set(topic, new Loaded())
-    return topics.get(topic) as Loaded<SchemaKey, Decoder<T>>
+    if (!topics.has(topic)) topics.set(topic, new LoadingCache())
+    return topics.get(topic) as LoadingCache<SchemaKey, Decoder<T>>
   }
 
   private async newEncoder(context: FormatContext): Promise<Encoder<T>> {
@@ -138,9 +141,9 @@ export class SchemaFormat<T> implements Format<T> {
     if (given === null) return this.schemas.latest(this.subject(context, null))
     const subject = this.subject(context, await this.recordName(given, context))
     // The id and the encoder must have the same references.
-    const pinned = await this.schemas.pinned(given, subject)
+    const pinned = await this.schemas.pinReferences(given, subject)
     const schema = await this.schemas.resolve(pinned, subject)
-    return { id: await this.schemas.idOf(subject, pinned, register !== false), schema }
+    return { id: await this.schemas.resolveId(subject, pinned, register !== false), schema }
   }
 
   private async recordName(given: NewSchema, context: FormatContext): Promise<string | null> {

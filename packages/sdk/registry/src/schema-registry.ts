@@ -6,12 +6,13 @@ import {
   JSON_TEXT_OPTIONS,
   PROTOBUF_OPTIONS,
   REGISTRY_OPTIONS,
+  type SchemaRegistryOptions,
+  type JsonTextOptions,
 } from './arguments.ts'
 import { type AvroOptions, loadAvro } from './avro.ts'
 import type { AvroSchema, AvroValue, JsonValue } from './inferred-types.ts'
 import { loadJsonSchema } from './json-schema.ts'
 import { loadProtobuf, type ProtobufOptions } from './protobuf.ts'
-import type { RegistryConnection } from './registry-access.ts'
 import { RegistryAdmin } from './registry-admin.ts'
 import { RegistryHttp } from './registry-http.ts'
 import {
@@ -22,18 +23,6 @@ import {
 } from './schema-format.ts'
 import { Schemas, type SchemaType } from './schemas.ts'
 import type { RecordValue } from './values/record-value.ts'
-
-export interface SchemaRegistryOptions extends RegistryConnection {
-  /** For all formats that do not choose another one. Default `topic`. */
-  readonly subjectNameStrategy?: SubjectNameStrategy
-}
-
-export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 'bytesWithLength'> {
-  /** Default: that of each record or registered schema; for `schema` it is `AVRO`. */
-  readonly type?: SchemaType
-  /** The message of a Protobuf schema, as for `protobuf()`. */
-  readonly message?: string
-}
 
 /** Formats for producers and consumers whose schemas are in a schema registry. */
 export class SchemaRegistry {

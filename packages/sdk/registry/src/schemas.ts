@@ -1,5 +1,5 @@
 import { RegistryError, SchemaError } from './errors.ts'
-import { Loaded } from './loaded.ts'
+import { LoadingCache } from './loading-cache.ts'
 import type { RegistryHttp } from './registry-http.ts'
 import type { SchemaKey } from './wire-format.ts'
 
@@ -50,7 +50,7 @@ export interface Stored {
 /** Reads and registers schemas. Ids are cached, because they never change. Versions are not: a deleted subject restarts at 1. */
 export class Schemas {
   private readonly http: RegistryHttp
-  private readonly byId = new Loaded<string, Schema>()
+  private readonly byId = new LoadingCache<string, Schema>()
 
   constructor(http: RegistryHttp) {
     this.http = http
@@ -64,7 +64,7 @@ export class Schemas {
       const path = typeof id === 'number' ? `ids/${id}` : `guids/${encodeURIComponent(id)}?referenceFormat=qualified`
       return this.byId.load(`${id}`, async () => this.complete(await read(path), ''))
     }
-    const context = contextOf(subject)
+    const context = subjectContext(subject)
     return this.byId.load(`${id} ${context || subject}`, async () => {
       const stored = await read(`ids/${id}?subject=${encodeURIComponent(subject)}`).catch((error: unknown) => {
         // Another registry may insist that the subject has the id, which a dead-letter topic's does not.
@@ -81,7 +81,7 @@ export class Schemas {
   }
 
   /** Registers a schema, or with `register: false` finds the id that it has. Registering one that exists returns its id. */
-  async idOf(subject: string, schema: NewSchema, register: boolean): Promise<number> {
+  async resolveId(subject: string, schema: NewSchema, register: boolean): Promise<number> {
     if (!register) return (await this.find(subject, schema)).id
     const what = `cannot register the schema of ${subject}`
     const path = `/subjects/${encodeURIComponent(subject)}/versions`
@@ -97,11 +97,11 @@ export class Schemas {
   }
 
   /** The schema of the subject `owner`, with each reference to the latest version pinned, because that may change before the next request. */
-  async pinned(schema: NewSchema, owner: string): Promise<NewSchema> {
+  async pinReferences(schema: NewSchema, owner: string): Promise<NewSchema> {
     const pin = (references: readonly SchemaReference[] | undefined, owner: string): Promise<SchemaReference[]> =>
       Promise.all(
         (references ?? []).map(async (one) => {
-          const subject = beside(owner, one.subject ?? one.name)
+          const subject = qualifySubject(owner, one.subject ?? one.name)
           if (one.schema !== undefined) return { ...one, references: await pin(one.references, subject) }
           return { ...one, version: one.version ?? (await this.version(subject, 'latest')).version }
         }),
@@ -115,27 +115,30 @@ export class Schemas {
       name,
       schema:
         schema === undefined
-          ? await this.complete(await this.version(beside(owner, subject), version ?? 'latest'), beside(owner, subject))
-          : await this.resolve({ type, schema, references }, beside(owner, subject)),
+          ? await this.complete(
+              await this.version(qualifySubject(owner, subject), version ?? 'latest'),
+              qualifySubject(owner, subject),
+            )
+          : await this.resolve({ type, schema, references }, qualifySubject(owner, subject)),
     }))
-    return { type, text: textOf(schema), references: await Promise.all(resolved) }
+    return { type, text: schemaText(schema), references: await Promise.all(resolved) }
   }
 
   /** The body of a request that registers a schema or looks it up. */
   async request(owner: string, { type, schema, references = [] }: NewSchema, register: boolean): Promise<object> {
     const pins: Pin[] = []
     for (const reference of references) pins.push(await this.pin(owner, type, reference, register))
-    return { schema: textOf(schema), schemaType: type, ...(pins.length === 0 ? {} : { references: pins }) }
+    return { schema: schemaText(schema), schemaType: type, ...(pins.length === 0 ? {} : { references: pins }) }
   }
 
   private async pin(owner: string, type: SchemaType, reference: SchemaReference, register: boolean): Promise<Pin> {
     const { name, subject = name, schema, references } = reference
-    const place = beside(owner, subject)
+    const qualified = qualifySubject(owner, subject)
     if (schema === undefined)
-      return { name, subject, version: reference.version ?? (await this.version(place, 'latest')).version }
+      return { name, subject, version: reference.version ?? (await this.version(qualified, 'latest')).version }
     const used = { type, schema, references }
-    if (register) await this.idOf(place, used, true)
-    return { name, subject, version: (await this.find(place, used)).version }
+    if (register) await this.resolveId(qualified, used, true)
+    return { name, subject, version: (await this.find(qualified, used)).version }
   }
 
   private version(subject: string, version: number | 'latest'): Promise<Stored> {
@@ -155,7 +158,7 @@ export class Schemas {
   private async complete(root: Stored, owner: string): Promise<Schema> {
     const versions = new Map<string, Stored | null>()
     const read = async (stored: Stored, owner: string): Promise<void> => {
-      const reads = pinsOf(stored, owner).map(async ({ key, subject, version }) => {
+      const reads = referencePins(stored, owner).map(async ({ key, subject, version }) => {
         if (versions.has(key)) return
         versions.set(key, null)
         const used = await this.version(subject, version)
@@ -165,32 +168,32 @@ export class Schemas {
       await Promise.all(reads)
     }
     await read(root, owner)
-    return linked(root, owner, versions as ReadonlyMap<string, Stored>)
+    return linkReferences(root, owner, versions as ReadonlyMap<string, Stored>)
   }
 }
 
 /** `:.eu:` of the subject `:.eu:orders`; empty for one in the context of the registry URL. */
-function contextOf(subject: string): string {
+function subjectContext(subject: string): string {
   return /^:\.[^:]*:/.exec(subject)?.[0] ?? ''
 }
 
 /** A reference without a context inherits the context of the referencing subject. */
-function beside(owner: string, subject: string): string {
-  return contextOf(subject) === '' ? contextOf(owner) + subject : subject
+function qualifySubject(owner: string, subject: string): string {
+  return subjectContext(subject) === '' ? subjectContext(owner) + subject : subject
 }
 
-function pinsOf({ references }: Stored, owner: string): readonly (Pin & { readonly key: string })[] {
+function referencePins({ references }: Stored, owner: string): readonly (Pin & { readonly key: string })[] {
   return (references ?? []).map(({ name, subject: written, version }) => {
-    const subject = beside(owner, written)
+    const subject = qualifySubject(owner, written)
     return { name, subject, version, key: `version ${version} of ${subject}` }
   })
 }
 
 /** The schema with its references, which `versions` has by their keys. */
-function linked(root: Stored, owner: string, versions: ReadonlyMap<string, Stored>): Schema {
+function linkReferences(root: Stored, owner: string, versions: ReadonlyMap<string, Stored>): Schema {
   const known = new Map<string, Schema | null>()
   const link = (stored: Stored, owner: string): Schema => {
-    const references = pinsOf(stored, owner).map(({ name, subject, key }) => {
+    const references = referencePins(stored, owner).map(({ name, subject, key }) => {
       if (!known.has(key)) known.set(key, null).set(key, link(versions.get(key) as Stored, subject))
       const schema = known.get(key) ?? null
       if (schema !== null) return { name, schema }
@@ -205,7 +208,7 @@ function linked(root: Stored, owner: string, versions: ReadonlyMap<string, Store
 }
 
 /** A file from Windows may begin with a byte order mark, which would make it another schema. */
-function textOf(schema: string | object): string {
+function schemaText(schema: string | object): string {
   return typeof schema === 'string' ? schema.replace(/^\uFEFF/, '') : JSON.stringify(schema)
 }
 

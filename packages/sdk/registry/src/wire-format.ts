@@ -16,7 +16,7 @@ const MAX_INDEXES = 1_000
 /** How a record identifies its schema: by the id, or by the GUID. */
 export type SchemaKey = number | string
 
-type Place = Pick<FormatContext, 'part' | 'headers'>
+type HeaderContext = Pick<FormatContext, 'part' | 'headers'>
 
 /** Writes the magic byte and the schema id at the start of a record. */
 export function writePrefix(bytes: Buffer, id: number): void {
@@ -38,8 +38,8 @@ function withoutId(bytes: Buffer): SchemaError {
 }
 
 /** The schema id of a key or value, from a header or else its first bytes; null if it has none. Numeric keys also begin with zeros, and no schema has the id 0. */
-export function schemaKeyOf(bytes: Uint8Array, place: Place): SchemaKey | null {
-  const header = headerOf(place)
+export function schemaKeyOf(bytes: Uint8Array, context: HeaderContext): SchemaKey | null {
+  const header = readSchemaHeader(context)
   if (header !== null) return header.key
   if (bytes.length < PREFIX_BYTES || bytes[0] !== MAGIC) return null
   const id = asBuffer(bytes).readUInt32BE(1)
@@ -47,9 +47,9 @@ export function schemaKeyOf(bytes: Uint8Array, place: Place): SchemaKey | null {
 }
 
 /** The schema id of a key or value, and its bytes in the header-less layout, with a five-byte prefix. Throws if it has no schema id. */
-export function framed(bytes: Uint8Array, place: Place): { readonly key: SchemaKey; readonly bytes: Buffer } {
+export function framed(bytes: Uint8Array, context: HeaderContext): { readonly key: SchemaKey; readonly bytes: Buffer } {
   const buffer = asBuffer(bytes)
-  const header = headerOf(place)
+  const header = readSchemaHeader(context)
   if (header !== null)
     return { key: header.key, bytes: Buffer.concat([Buffer.alloc(PREFIX_BYTES), header.indexes, buffer]) }
   const key = schemaIdOf(buffer)
@@ -58,7 +58,10 @@ export function framed(bytes: Uint8Array, place: Place): { readonly key: SchemaK
 }
 
 /** The last header with that name wins, as in Confluent's deserializers. */
-function headerOf({ part, headers }: Place): { readonly key: SchemaKey; readonly indexes: Buffer } | null {
+function readSchemaHeader({
+  part,
+  headers,
+}: HeaderContext): { readonly key: SchemaKey; readonly indexes: Buffer } | null {
   const value = headers?.findLast(({ key }) => key === SCHEMA_HEADERS[part])?.value ?? null
   if (value === null) return null
   const header = asBuffer(value)

@@ -235,13 +235,13 @@ test.each([
   ['branch', ['null', 'string', 'int'], ['null', 'string'], 7, 'cannot read the branch int'],
   ['union', ['null', 'string'], 'string', null, 'cannot read the branch null'],
 ])('a reader that lacks a %s fails only for the records that use it', async (_, written, read, other, message) => {
-  const places: readonly (readonly [(type: unknown) => unknown, (value: unknown) => unknown])[] = [
+  const locations: readonly (readonly [(type: unknown) => unknown, (value: unknown) => unknown])[] = [
     [(type) => type, (value) => value],
     [(type) => record({ name: 'a', type }), (a) => ({ a })],
     [(items) => ['null', { type: 'array', items }], (value) => [value]],
     [(values) => ({ type: 'map', values }), (a) => ({ a })],
   ]
-  for (const [typeAt, valueAt] of places) {
+  for (const [typeAt, valueAt] of locations) {
     await using server = await FakeRegistry.start()
     const registry = schemaRegistry({ url: server.url })
     const writer = registry.avro({ schema: JSON.stringify(typeAt(written)) })
@@ -266,8 +266,8 @@ test('a record that cannot be read says why in each place where it is used', asy
   const reader = registry.avro<object>({ schema: schema(id) })
   const empty = { from: null, to: null }
   expect(await decode(reader, await encode(writer, empty))).toStrictEqual(empty)
-  for (const place of ['from', 'to'])
-    await expect(decode(reader, await encode(writer, { ...empty, [place]: {} }))).rejects.toThrow(
+  for (const location of ['from', 'to'])
+    await expect(decode(reader, await encode(writer, { ...empty, [location]: {} }))).rejects.toThrow(
       'no matching field for default-less shop.Address.id',
     )
 })

@@ -135,7 +135,7 @@ export class FakeRegistry {
         409,
         `Schema being registered is incompatible with an earlier schema for subject "${subject}", details: [${problem}]`,
       )
-    const id = same?.id ?? 1 + this.versions.reduce((most, stored) => Math.max(most, stored.id), 0)
+    const id = same?.id ?? 1 + this.versions.reduce((max, stored) => Math.max(max, stored.id), 0)
     const version = 1 + this.versions.filter((stored) => stored.subject === subject).length
     // Avro is the type that is not written.
     const type = schemaType === 'AVRO' ? {} : { schemaType }

@@ -95,7 +95,7 @@ test('an id is kept for each context, and for each subject that names none', asy
 })
 
 test('a reference need only be in the context of the subject', async () => {
-  const inContext = Object.entries(CURRENCIES).filter(([place]) => place.includes('.eu'))
+  const inContext = Object.entries(CURRENCIES).filter(([location]) => location.includes('.eu'))
   await using server = await FakeRegistry.start(Object.fromEntries(inContext))
   const format = schemaRegistry({ url: server.url }).avro({
     schema: holding('Money', 'Currency'),

@@ -64,7 +64,7 @@ test('the registry is verified with the CA of the cluster, under its own name, u
   expect(registryServers(await registryOptions(file))[0]?.tls).toEqual({ ca })
   const own = await registryOptions({ ...file, 'schema.registry.ssl.enabled.protocols': 'TLSv1.3' })
   expect(registryServers(own)[0]?.tls).toEqual({ minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3' })
-  const connection = { tls: { ca: cluster.authority ?? '', servername: 'broker' } }
+  const connection = { tls: { ca: cluster.ca ?? '', servername: 'broker' } }
   expect(registryServers({ url: URL, connection })[0]?.tls).toEqual({ ca })
 })
 

@@ -10,18 +10,18 @@ import { avroMoney, avroOrder, jsonMoney, jsonOrder, protoMoney, protoOrders, va
 import { decode, encode } from './round-trip.ts'
 
 const MODULES = fileURLToPath(new URL('../../../../node_modules', import.meta.url))
-let folder: string
+let directory: string
 
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'millrace-types-'))
-  symlinkSync(MODULES, join(folder, 'node_modules'))
+  directory = mkdtempSync(join(tmpdir(), 'millrace-types-'))
+  symlinkSync(MODULES, join(directory, 'node_modules'))
 })
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 /** What the compiler says about a program that uses the types. */
 function compile(types: string, program: string): string {
-  writeFileSync(join(folder, 'types.ts'), types)
-  writeFileSync(join(folder, 'program.ts'), `import type { Subjects } from './types.ts'\n${program}`)
+  writeFileSync(join(directory, 'types.ts'), types)
+  writeFileSync(join(directory, 'program.ts'), `import type { Subjects } from './types.ts'\n${program}`)
   const options = [
     '--strict',
     '--exactOptionalPropertyTypes',
@@ -32,7 +32,7 @@ function compile(types: string, program: string): string {
   ]
   const target = ['--target', 'es2024', '--module', 'nodenext', '--skipLibCheck']
   const { stdout, status } = spawnSync(join(MODULES, '.bin/tsc'), ['program.ts', ...options, ...target], {
-    cwd: folder,
+    cwd: directory,
   })
   return status === 0 ? '' : `${status}: ${stdout.toString()}`
 }

@@ -5,13 +5,13 @@ export { readAvro } from './avro/read.ts'
 export { fullName, isNamed } from './avro/types.ts'
 export type { AvroType, EnumType, Field as AvroField, FixedType, Name, RecordType, UnionType } from './avro/types.ts'
 export { writeType } from './avro/write.ts'
-export { compactJson, integerOf, normalizedJson, parseExactJson, sortedJson } from './json-text.ts'
+export { compactJson, unwrapNumber, normalizedJson, parseExactJson, sortedJson } from './json-text.ts'
 export { allReferences, InvalidSchema } from './limits.ts'
 export type { ResolvedReference } from './limits.ts'
 export { compiledMeta, META_NAMES, withPlainMeta } from './protobuf/confluent-meta.ts'
 export type { ReservedInEnum } from './protobuf/from-descriptor.ts'
 export { entryName } from './protobuf/maps.ts'
-export { messagePlaces, notedIndex, plainComment, withoutIndexes } from './protobuf/message-indexes.ts'
+export { messagePositions, notedIndex, plainComment, withoutIndexes } from './protobuf/message-indexes.ts'
 export { parseProto } from './protobuf/parse.ts'
 export { readProtobuf } from './protobuf/read.ts'
 export { join, ProtoSchema } from './protobuf/schema.ts'
@@ -20,13 +20,13 @@ export { standardFile } from './protobuf/standard-files.ts'
 export {
   camelCase,
   defaultText,
-  fieldsOf,
+  allFields,
   isScalar,
   LAST_FIELD,
   LAST_VALUE,
   mapTypes,
-  numbersOf,
-  optionOf,
+  parseRanges,
+  findOption,
 } from './protobuf/syntax.ts'
 export type {
   Enum,
@@ -40,4 +40,4 @@ export type {
   ProtoFile,
   Service,
 } from './protobuf/syntax.ts'
-export { escaped } from './protobuf/tokens.ts'
+export { escapeText } from './protobuf/tokens.ts'

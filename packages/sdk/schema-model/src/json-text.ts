@@ -11,7 +11,7 @@ export function parseJson(text: string, numbers?: (source: string, value: number
   checkLength(text)
   try {
     const value: unknown = JSON.parse(text)
-    checkNesting(nestingOf(text))
+    checkNesting(nestingDepth(text))
     if (numbers === undefined) return value
     return JSON.parse(text, (_key, part: unknown, context?: { readonly source?: string }) =>
       typeof part === 'number' ? numbers(context?.source ?? String(part), part) : part,
@@ -30,7 +30,7 @@ export function withoutComments(text: string): string {
   return text.replaceAll(TEXT_OR_COMMENT, (token) => (token.startsWith('"') ? token : ' '))
 }
 
-function nestingOf(json: string): number {
+function nestingDepth(json: string): number {
   let depth = 0
   let max = 0
   for (const [token] of json.matchAll(TOKEN))
@@ -48,26 +48,26 @@ export function compactJson(text: string): string {
 
 /** JSON whose members are sorted by name. */
 export function sortedJson(value: unknown): string {
-  return JSON.stringify(sorted(value))
+  return JSON.stringify(sortKeys(value))
 }
 
 /** The text with sorted members, and with numbers in their shortest form unless that has another value. */
 export function normalizedJson(text: string): string {
   const exact = (source: string, value: number): unknown =>
-    digitsOf(source) === digitsOf(String(value)) ? exactInteger(source, value) : rawJSON(source)
+    significantDigits(source) === significantDigits(String(value)) ? exactInteger(source, value) : rawJSON(source)
   return sortedJson(parseJson(text, exact))
 }
 
 /** Without sign, point and exponent, and without leading and trailing zeros. */
-function digitsOf(number: string): string {
+function significantDigits(number: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
 }
 
-export function sorted(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sorted)
+export function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys)
   if (typeof value !== 'object' || value === null || isExact(value)) return value
   const names = Object.keys(value).sort()
-  return Object.fromEntries(names.map((name) => [name, sorted((value as Record<string, unknown>)[name])]))
+  return Object.fromEntries(names.map((name) => [name, sortKeys((value as Record<string, unknown>)[name])]))
 }
 
 function isExact(value: object): boolean {
@@ -81,7 +81,7 @@ export function parseExactJson(text: string): unknown {
 }
 
 /** The value of a number that kept its digits, a bigint for an integer; other values are unchanged. */
-export function integerOf(value: unknown): unknown {
+export function unwrapNumber(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !isExact(value)) return value
   const { rawJSON: digits } = value as { readonly rawJSON: string }
   return /^-?\d+$/.test(digits) ? BigInt(digits) : Number(digits)

@@ -11,7 +11,7 @@ export interface S3Options {
   readonly client?: S3ClientConfig
 }
 
-const DELETIONS_AT_ONCE = 8
+const DELETE_CONCURRENCY = 8
 
 /** Stores the state snapshots of a streams application in S3, or in an S3-compatible service. */
 export function s3({ bucket, prefix = '', client = {} }: S3Options): SnapshotStorage {
@@ -20,18 +20,18 @@ export function s3({ bucket, prefix = '', client = {} }: S3Options): SnapshotSto
     // A put is atomic in S3: the object is visible only when it is complete.
     put: (name, content) => objects.put(name, content),
     get: (name) => objects.get(name),
-    list: (folder) => namesIn(objects, folder),
+    list: (directory) => listNames(objects, directory),
     delete: async (names) => {
-      for (let at = 0; at < names.length; at += DELETIONS_AT_ONCE)
-        await Promise.all(names.slice(at, at + DELETIONS_AT_ONCE).map((name) => objects.remove(name)))
+      for (let at = 0; at < names.length; at += DELETE_CONCURRENCY)
+        await Promise.all(names.slice(at, at + DELETE_CONCURRENCY).map((name) => objects.remove(name)))
     },
   }
 }
 
-async function namesIn(bucket: S3Bucket, folder: string): Promise<readonly string[]> {
+async function listNames(bucket: S3Bucket, directory: string): Promise<readonly string[]> {
   const names: string[] = []
   for (let cursor: string | null = null; ;) {
-    const page = await bucket.list({ prefix: `${folder}/`, cursor })
+    const page = await bucket.list({ prefix: `${directory}/`, cursor })
     names.push(...page.objects.map(({ key }) => key))
     cursor = page.cursor
     if (cursor === null) return names

@@ -60,13 +60,13 @@ function records(topics: readonly string[]): ConsumedRecord[] {
 function measure(name: string): number {
   const app = streams('bench')
   TOPOLOGIES[name]?.(app)
-  const [part] = app.topology().parts
-  if (part === undefined) throw new Error(`${name} has no steps`)
+  const [subTopology] = app.topology().parts
+  if (subTopology === undefined) throw new Error(`${name} has no steps`)
   const database = new Map<string, StoredValue>()
   const at = (store: string, key: Uint8Array): string => `${store} ${Buffer.from(key).toString('latin1')}`
   const task = new Task({
     application: 'bench',
-    part,
+    subTopology,
     partition: 0,
     now: 0,
     idleMs: 10_000,
@@ -84,7 +84,7 @@ function measure(name: string): number {
       },
     },
   })
-  const list = records(part.sources.map(({ topic }) => topic))
+  const list = records(subTopology.sources.map(({ topic }) => topic))
   const start = process.hrtime.bigint()
   for (const [index, record] of list.entries()) {
     task.process(record)

@@ -80,24 +80,24 @@ async function check(worker: Worker): Promise<void> {
   }
 }
 
-async function sizeOf(folder: string): Promise<number> {
-  const names = await readdir(folder, { recursive: true })
-  const sizes = await Promise.all(names.map(async (name) => (await stat(join(folder, name))).size))
+async function sizeOf(directory: string): Promise<number> {
+  const names = await readdir(directory, { recursive: true })
+  const sizes = await Promise.all(names.map(async (name) => (await stat(join(directory, name))).size))
   return sizes.reduce((sum, size) => sum + size, 0)
 }
 
-/** Hears what the log of the workers says about snapshots, and prints errors. */
+/** Captures what the workers log about snapshots, and prints errors. */
 class Events {
   snapshots = 0
   longestPauseMs = 0
   readonly log: NonNullable<RunOptions['log']>
 
   constructor() {
-    const hear = (fields: Readonly<Record<string, unknown>>, event: string): void => this.hear(fields, event)
-    this.log = { debug: hear, info: hear, warn: hear, error: hear, child: () => this.log }
+    const onMessage = (fields: Readonly<Record<string, unknown>>, event: string): void => this.onMessage(fields, event)
+    this.log = { debug: onMessage, info: onMessage, warn: onMessage, error: onMessage, child: () => this.log }
   }
 
-  private hear({ error, pauseMs }: Readonly<Record<string, unknown>>, event: string): void {
+  private onMessage({ error, pauseMs }: Readonly<Record<string, unknown>>, event: string): void {
     if (error !== undefined) say(`${event}: ${(error as Error).message}`)
     if (event === 'snapshot made') this.snapshots++
     if (typeof pauseMs === 'number') this.longestPauseMs = Math.max(this.longestPauseMs, pauseMs)
@@ -116,10 +116,10 @@ async function fill(client: Client, options: RunOptions): Promise<void> {
   await rm(options.stateDir, { recursive: true })
 }
 
-async function measure(folder: string, bootstrap: string): Promise<void> {
+async function measure(directory: string, bootstrap: string): Promise<void> {
   const events = new Events()
-  const stateDir = join(folder, 'state')
-  const snapshots = { to: join(folder, 'snapshots'), every: '12h' } as const
+  const stateDir = join(directory, 'state')
+  const snapshots = { to: join(directory, 'snapshots'), every: '12h' } as const
   const options: RunOptions = { bootstrap: [bootstrap], stateDir, log: events.log }
   await using client = createClient({ bootstrap: [bootstrap] })
   await fill(client, options)
@@ -142,12 +142,12 @@ async function measure(folder: string, bootstrap: string): Promise<void> {
 }
 
 await mkdir(given.folder, { recursive: true })
-const folder = await mkdtemp(join(given.folder, 'millrace-restore-'))
-const node = await startNode(join(folder, 'broker'))
+const directory = await mkdtemp(join(given.folder, 'millrace-restore-'))
+const node = await startNode(join(directory, 'broker'))
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
-process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
 try {
-  await measure(folder, node.bootstrap)
+  await measure(directory, node.bootstrap)
 } finally {
   await node.stop()
 }

@@ -1,23 +1,23 @@
 import { argument } from '@millrace/base'
 
 /** Validates the options of a public function. Throws `MillraceError` CONFIG_INVALID if they are not an object, and warns once about each unknown option. */
-export const checkOptions = argument.checker(process)
+export const checkOptions = argument.createChecker(process)
 
 /** An option whose value is checked where it is used. */
-export const any: argument.Kind = { expected: 'a value', fits: () => true, optional: true }
+export const any: argument.Validator = { expected: 'a value', fits: () => true, optional: true }
 
 /** The names of the options of a function. The compiler checks that none is missing. */
-export function optionsOf<T extends object>(
-  names: { readonly [Name in keyof Required<T>]: argument.Kind },
+export function optionNames<T extends object>(
+  names: { readonly [Name in keyof Required<T>]: argument.Validator },
   unknown: argument.UnknownNames = {},
-): argument.Kind {
+): argument.Validator {
   return argument.objectOf<T>('an object with options', names, unknown)
 }
 
 /** An option that is either a simple value or an object with these names. */
-export function anyOr(options: argument.Kind): argument.Kind {
+export function anyOr(options: argument.Validator): argument.Validator {
   return { ...any, parts: (value, at) => void (options.fits(value) && options.parts?.(value, at)) }
 }
 
 /** For functions whose only option is a key format. */
-export const KEY = optionsOf<{ readonly key?: unknown }>({ key: any })
+export const KEY = optionNames<{ readonly key?: unknown }>({ key: any })

@@ -1,4 +1,4 @@
-import { durationLiteralIn, MillraceError } from '@millrace/base'
+import { parseDurationLiteral, MillraceError } from '@millrace/base'
 
 type Unit = 'ms' | 's' | 'm' | 'h' | 'd'
 
@@ -7,7 +7,7 @@ export type Duration = number | `${number}${Unit}`
 
 /** Converts to integer milliseconds. Throws `MillraceError` CONFIG_INVALID with `what`, the name of the option. */
 export function durationMs(duration: Duration, what: string): number {
-  const ms = typeof duration === 'string' ? durationLiteralIn(duration) : duration
+  const ms = typeof duration === 'string' ? parseDurationLiteral(duration) : duration
   if (Number.isSafeInteger(ms) && ms >= 0) return ms
   throw new MillraceError('CONFIG_INVALID', `${what} must be a duration, not ${JSON.stringify(duration)}`, {
     fix: "Use milliseconds, or a string with a unit: '500ms', '10s', '15m', '1h' or '7d'.",

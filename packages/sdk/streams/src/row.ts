@@ -9,6 +9,9 @@ export interface StreamRecord<K = unknown, V = unknown> {
   readonly headers: readonly RecordHeader[]
 }
 
+/** A user function. It gets the value first, because most need nothing else. */
+export type RecordFunction<K, V, R> = (value: V, record: StreamRecord<K, V>) => R
+
 export const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
 /** What a row inherits from the row that it is derived from. */
@@ -49,7 +52,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   copy(): Row<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
-    const value = copied(this.value, new Map())
+    const value = deepCopy(this.value, new Map())
     return new Row(this.key, value, { timestamp, headers, value, bytes }, before)
   }
 
@@ -69,7 +72,7 @@ export function timerRow(key: unknown, timestamp: number): StreamRecord {
 }
 
 /** Copies arrays and plain objects, and shares the rest, such as dates and bytes. `copies` holds the copies so far, because a value can be cyclic. */
-function copied<T>(value: T, copies: Map<object, object>): T {
+function deepCopy<T>(value: T, copies: Map<object, object>): T {
   if (typeof value !== 'object' || value === null) return value
   const isList = Array.isArray(value)
   if (!isList && Object.getPrototypeOf(value) !== Object.prototype) return value
@@ -78,7 +81,7 @@ function copied<T>(value: T, copies: Map<object, object>): T {
   // Spreading also keeps a field with the name `__proto__`, which an assignment would not create.
   const copy = (isList ? [...value] : { ...value }) as Record<string | number, unknown>
   copies.set(value, copy)
-  for (const name of isList ? value.keys() : Object.keys(value)) copy[name] = copied(copy[name], copies)
+  for (const name of isList ? value.keys() : Object.keys(value)) copy[name] = deepCopy(copy[name], copies)
   return copy as T
 }
 

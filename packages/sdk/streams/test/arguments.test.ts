@@ -44,7 +44,7 @@ it.each([
   expect(warnings).toEqual([message])
 })
 
-it('warns of options of a worker, and tells what to use instead', async () => {
+it('warns of options of a worker, and reports what to use instead', async () => {
   const options = { brokers: ['127.0.0.1:1'], stateDir: '', signal: AbortSignal.abort() }
   await expect(app.run(options)).rejects.toThrow('stateDir must be')
   expect(warnings).toEqual(['app.run: signal has no effect: call close() of the worker.'])

@@ -12,16 +12,16 @@ export interface ConsoleCluster {
   readonly schemas?: SchemaRegistry | null
   /** `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka hides. They are needed only if the registry does not authorize users itself. */
   readonly authorizerProperties?: ReadonlyMap<string, string>
-  readonly entrance: Entrance
+  readonly authenticator: ConsoleAuth
   /** What pages call the cluster. Default: its id. */
   readonly name?: string
 }
 
-export type Entrance =
+export type ConsoleAuth =
   /** Everybody who reaches the console sees what `client` sees. `mayChange` is for consoles that only this machine reaches. */
   | { readonly kind: 'open'; readonly mayChange: boolean }
   /** Users log in with their cluster credentials, and have their cluster permissions. */
-  | { readonly kind: 'login'; enter(login: ConsoleLogin): Promise<Entered> }
+  | { readonly kind: 'login'; logIn(login: ConsoleLogin): Promise<LoginResult> }
 
 export interface ConsoleLogin {
   readonly user: string
@@ -39,7 +39,7 @@ export interface UserRegistry {
   readonly authorizesUser: boolean
 }
 
-export type Entered =
+export type LoginResult =
   /** `client` is authenticated as the user. The console closes it. */
   | { readonly user: string; readonly client: Client; readonly schemas?: UserRegistry | null }
   /** Why authentication failed, in a sentence for the user. */

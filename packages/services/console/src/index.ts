@@ -1,4 +1,4 @@
-export type { ConsoleCluster, ConsoleLogin, Entered, Entrance, UserRegistry } from './cluster.ts'
+export type { ConsoleCluster, ConsoleLogin, LoginResult, ConsoleAuth, UserRegistry } from './cluster.ts'
 export { startConsole } from './server/start.ts'
 export type { Console, ConsoleOptions } from './server/start.ts'
 export { PAGES } from './pages/pages.ts'

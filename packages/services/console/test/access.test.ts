@@ -1,8 +1,8 @@
 import type { Acl } from '@millrace/client'
 import { expect, it } from 'vitest'
 import type { AccessState } from '../src/pages/access/access-reading.ts'
-import { viewOf } from '../src/pages/access/access-page.ts'
-import { grouped, aclCommand, aclText } from '../src/pages/access/acls.ts'
+import { buildView } from '../src/pages/access/access-page.ts'
+import { groupAcls, aclCommand, aclText } from '../src/pages/access/acls.ts'
 import { requestFor, textOf } from './pages.ts'
 import { finding, NOW_MS, snapshot } from './snapshot.ts'
 
@@ -32,11 +32,11 @@ const STATE: AccessState = {
 }
 
 function read(query: Readonly<Record<string, string>> = {}, state = STATE): string {
-  return textOf(viewOf(state, requestFor(snapshot(), { query })))
+  return textOf(buildView(state, requestFor(snapshot(), { query })))
 }
 
-it('tells each ACL in words, and puts those together that differ only in what they allow', () => {
-  expect(grouped(ACLS).map(aclText)).toEqual([
+it('describes each ACL in words, and groups those that differ only in what they allow', () => {
+  expect(groupAcls(ACLS).map(aclText)).toEqual([
     'everybody may read topics with prefix news',
     'ann may read and describe topic orders',
     'mara may not delete any topic',
@@ -61,8 +61,8 @@ it('shows the effect of a new ACL and the command that adds it, as soon as it is
 })
 
 it('shows what somebody loses before an ACL is removed, and warns of the own one', () => {
-  const [, rule] = grouped(ACLS)
-  const text = read({ change: 'remove', rule: JSON.stringify(rule) })
+  const [, acl] = groupAcls(ACLS)
+  const text = read({ change: 'remove', rule: JSON.stringify(acl) })
   expect(text).toContain('Afterwards ann is denied access, unless another ACL allows it.')
   expect(text).toContain('millrace acl remove --topic orders --user ann --allow read,describe')
   expect(read({ change: 'remove', rule: '{"operations":[1]}' })).toContain('This ACL no longer exists.')
@@ -73,7 +73,7 @@ it('makes commands for the cluster, for hosts and for what is denied', () => {
     ...acl({ resourceType: 'cluster', resourceName: 'kafka-cluster', host: '10.0.0.1' }),
     permission: 'deny',
   }
-  expect(grouped([rule as Acl]).map((one) => aclCommand('add', one))).toEqual([
+  expect(groupAcls([rule as Acl]).map((one) => aclCommand('add', one))).toEqual([
     'millrace acl add --cluster --user ann --host 10.0.0.1 --deny read',
   ])
 })
@@ -88,17 +88,17 @@ it('lists users with their quotas, and what ends soon', () => {
       dueMs: NOW_MS + 24 * 86_400_000,
     }),
   ]
-  expect(textOf(viewOf(STATE, requestFor(snapshot({ findings }))))).toContain(
+  expect(textOf(buildView(STATE, requestFor(snapshot({ findings }))))).toContain(
     '16 Jan 2027 The certificate of broker 2 expires',
   )
 })
 
 it('keeps the type of users whose names look as if they had one', () => {
-  const rules = [acl({ principal: 'User:spiffe://shop/web' })]
-  const { main } = viewOf({ ...STATE, rules }, requestFor(snapshot()))
+  const acls = [acl({ principal: 'User:spiffe://shop/web' })]
+  const { main } = buildView({ ...STATE, rules: acls }, requestFor(snapshot()))
   expect(main.text).toContain('href="/access?user=User%3Aspiffe%3A%2F%2Fshop%2Fweb"')
-  expect(read({ user: 'User:spiffe://shop/web' }, { ...STATE, rules })).toContain('1 ACL applies to')
-  expect(grouped(rules).map((rule) => aclCommand('remove', rule))).toEqual([
+  expect(read({ user: 'User:spiffe://shop/web' }, { ...STATE, rules: acls })).toContain('1 ACL applies to')
+  expect(groupAcls(acls).map((acl) => aclCommand('remove', acl))).toEqual([
     'millrace acl remove --topic orders --user User:spiffe://shop/web --allow read',
   ])
 })

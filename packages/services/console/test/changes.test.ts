@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { Change } from '@millrace/operations'
 import type { ChangeRow } from '../src/pages/changes/change-reading.ts'
 import { changeText, whoText } from '../src/pages/changes/change-text.ts'
-import { viewOf } from '../src/pages/changes/changes-page.ts'
+import { buildView } from '../src/pages/changes/changes-page.ts'
 import { requestFor, textOf } from './pages.ts'
 import { NOW_MS, snapshot } from './snapshot.ts'
 
@@ -60,7 +60,7 @@ it('names the program and its address if nobody has logged in', () => {
 })
 
 it('lists the newest first, and leads to earlier ones', () => {
-  const view = viewOf(READ, requestFor(snapshot()))
+  const view = buildView(READ, requestFor(snapshot()))
   expect(textOf(view)).toContain('The latest change was made at 14:31 by mara.')
   expect(view.main.text).toContain('created topic <a href="/topics/%3Cb%3Enew%3C%2Fb%3E">&lt;b&gt;new&lt;/b&gt;</a>')
   expect(view.main.text).toContain('before=2026-12-23+13%3A32%3A10.001')
@@ -68,7 +68,7 @@ it('lists the newest first, and leads to earlier ones', () => {
 
 it('filters by name, person and kind', () => {
   const found = (query: Readonly<Record<string, string>>): string =>
-    textOf(viewOf(READ, requestFor(snapshot(), { query })))
+    textOf(buildView(READ, requestFor(snapshot(), { query })))
   expect(found({ kind: 'group' })).toMatch(/deleted group billing 1 of 2 changes/)
   expect(found({ user: 'mara' })).not.toContain('billing')
   expect(found({ q: 'nothing' })).toContain('No change matches.')
@@ -79,14 +79,14 @@ it('leads to all changes of one request, which have the same time', () => {
     record({ type: 'topic', name: `shop-${String(at)}`, action: 'create' }),
   )
   const read = { changes, hasEarlier: false, unreadable: 0 }
-  const first = viewOf(read, requestFor(snapshot())).main.text
+  const first = buildView(read, requestFor(snapshot())).main.text
   expect(first).toContain('href="/changes?rows=200"')
   expect(first).not.toContain('Older changes')
-  expect(textOf(viewOf(read, requestFor(snapshot(), { query: { rows: '300' } })))).toContain('shop-249')
+  expect(textOf(buildView(read, requestFor(snapshot(), { query: { rows: '300' } })))).toContain('shop-249')
 })
 
 it('says why nothing is known', () => {
-  expect(textOf(viewOf({ why: 'Kafka has none.' }, requestFor(snapshot())))).toBe(
+  expect(textOf(buildView({ why: 'Kafka has none.' }, requestFor(snapshot())))).toBe(
     'The audit log is not available. Kafka has none.',
   )
 })

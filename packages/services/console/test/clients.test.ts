@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { viewOf } from '../src/pages/clients/clients-page.ts'
+import { buildView } from '../src/pages/clients/clients-page.ts'
 import { setQuota } from '../src/pages/clients/quota-panel.ts'
-import { knownTrafficOf, startCounting, type Traffic, TrafficMeter, trafficOf } from '../src/pages/clients/traffic.ts'
+import { cachedTraffic, startCounting, type Traffic, TrafficMeter, readTraffic } from '../src/pages/clients/traffic.ts'
 import { requestFor, textOf } from './pages.ts'
 import { snapshot } from './snapshot.ts'
 
-/** What a node tells about `web-tracker` and about those that it counts together. */
+/** What a node reports about `web-tracker` and about those that it counts together. */
 function metrics({ written = 0, requests = 0, seconds = 0, throttled = 0 }): string {
   return `
 # HELP millrace_traffic_client_bytes_in_total Bytes.
@@ -80,7 +80,9 @@ it('does not let a page wait for nodes that answer slowly, and shows their count
   const slow = Promise.withResolvers<string>()
   const meter = new TrafficMeter({ get: () => slow.promise })
   const first = await meter.read([1])
-  expect(textOf(viewOf({ traffic: first, quotas: [] }, requestFor(snapshot())))).toContain('Collecting client metrics.')
+  expect(textOf(buildView({ traffic: first, quotas: [] }, requestFor(snapshot())))).toContain(
+    'Collecting client metrics.',
+  )
   slow.resolve(metrics({ written: 9, requests: 1 }))
   expect(await meter.read([1])).toMatchObject({ clients: [{ written: 9 }] })
 })
@@ -90,7 +92,7 @@ it('begins to count before anybody looks', async () => {
   const get = (): Promise<string> => Promise.resolve(metrics({ written: 9, requests: 1 }))
   const cluster = { ...requestFor(snapshot()).cluster, nodes: { get } }
   void startCounting(cluster, { snapshot: snapshot() }, closing.signal)
-  await expect.poll(() => knownTrafficOf(cluster)?.clients).toMatchObject([{ clientId: 'web-tracker' }])
+  await expect.poll(() => cachedTraffic(cluster)?.clients).toMatchObject([{ clientId: 'web-tracker' }])
   closing.abort()
 })
 
@@ -108,8 +110,8 @@ it('takes its second reading soon, however long the first one took', async () =>
 it('does not take nodes without endpoints for nodes without clients', async () => {
   const get = (): Promise<string> => Promise.reject(new Error('no endpoint'))
   const { cluster } = requestFor(snapshot())
-  expect(await trafficOf({ ...cluster, nodes: { get, haveAny: async () => false } }, [1])).toBeNull()
-  expect(await trafficOf({ ...cluster, nodes: { get } }, [1])).toMatchObject({ silent: [{ node: 1 }] })
+  expect(await readTraffic({ ...cluster, nodes: { get, haveAny: async () => false } }, [1])).toBeNull()
+  expect(await readTraffic({ ...cluster, nodes: { get } }, [1])).toMatchObject({ silent: [{ node: 1 }] })
 })
 
 const TRAFFIC: Traffic = {
@@ -141,7 +143,7 @@ const TRAFFIC: Traffic = {
 const QUOTAS = [{ entity: { user: 'ann' }, quotas: { consumer_byte_rate: 2e6 } }]
 
 function read(query: Readonly<Record<string, string>> = {}, traffic: Traffic | null = TRAFFIC): string {
-  return textOf(viewOf({ traffic, quotas: QUOTAS }, requestFor(snapshot(), { query })))
+  return textOf(buildView({ traffic, quotas: QUOTAS }, requestFor(snapshot(), { query })))
 }
 
 it('says who is slowed, and shows the busiest clients first', () => {
@@ -152,7 +154,7 @@ it('says who is slowed, and shows the busiest clients first', () => {
   expect(read({ sort: 'slowed' })).toMatch(/notebook-7 ann .*web-tracker shop-web/)
 })
 
-it('says that Kafka does not tell what clients do, and still has their quotas', () => {
+it('says that Kafka does not report what clients do, and still has their quotas', () => {
   const text = read({}, null)
   expect(text).toContain('This cluster does not report client metrics. The Kafka protocol does not report it.')
   expect(text).toContain('consume rate 2 MB/s')
@@ -171,7 +173,7 @@ it('shows the difference that a new quota makes', () => {
 it('shows no difference where none was typed', () => {
   const quotas = [{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1_001_000 } }]
   const query = { change: 'quota', user: 'ann', set: '1', writes: '1.001' }
-  expect(textOf(viewOf({ traffic: null, quotas }, requestFor(snapshot(), { query })))).not.toContain('Current New')
+  expect(textOf(buildView({ traffic: null, quotas }, requestFor(snapshot(), { query })))).not.toContain('Current New')
 })
 
 it('refuses a form without a quota', async () => {

@@ -33,7 +33,10 @@ beforeAll(async () => {
     cluster: {
       client: clientOf('ada', 'a'),
       nodes: null,
-      entrance: { kind: 'login', enter: async ({ user, password }) => ({ user, client: clientOf(user, password) }) },
+      authenticator: {
+        kind: 'login',
+        logIn: async ({ user, password }) => ({ user, client: clientOf(user, password) }),
+      },
     },
     watch: { ...view(seen), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
@@ -63,7 +66,7 @@ interface Answer {
   readonly body: unknown
 }
 
-async function ask(user: User, path: string, form?: Readonly<Record<string, string>>): Promise<Answer> {
+async function request(user: User, path: string, form?: Readonly<Record<string, string>>): Promise<Answer> {
   const headers = { accept: 'application/json', cookie: cookies.get(user) ?? '' }
   const change = form === undefined ? {} : { method: 'POST', body: new URLSearchParams(form) }
   const answer = await fetch(`${console.url}${path}`, { headers, ...change })
@@ -82,21 +85,21 @@ const RULE = {
 const rules = (): Promise<readonly unknown[]> => cluster.client.admin.acls.list({ resourceName: 'secrets' })
 
 it('adds and removes ACLs for who may change them', async () => {
-  expect(await ask('ada', '/access/add', { rule: JSON.stringify(RULE) })).toEqual({
+  expect(await request('ada', '/access/add', { rule: JSON.stringify(RULE) })).toEqual({
     status: 200,
     body: { message: 'The ACL was added: bob may read and write topic secrets.' },
   })
   expect(await rules()).toHaveLength(2)
-  expect(await ask('ada', '/access?user=bob&on=secrets')).toMatchObject({ body: { rules: [{}, {}] } })
-  expect(await ask('ada', '/access/remove', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 200 })
+  expect(await request('ada', '/access?user=bob&on=secrets')).toMatchObject({ body: { rules: [{}, {}] } })
+  expect(await request('ada', '/access/remove', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 200 })
   expect(await rules()).toHaveLength(0)
-  expect(await ask('ada', '/access/remove', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 409 })
+  expect(await request('ada', '/access/remove', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 409 })
 })
 
 it('does not let people give themselves permissions or more traffic', async () => {
-  expect(await ask('bob', '/access/add', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 403 })
+  expect(await request('bob', '/access/add', { rule: JSON.stringify(RULE) })).toMatchObject({ status: 403 })
   const quota = { entity: '{"user":"bob"}', seen: '{}', difference: '{"producer_byte_rate":1}' }
-  expect(await ask('bob', '/clients/quota', quota)).toMatchObject({ status: 403 })
+  expect(await request('bob', '/clients/quota', quota)).toMatchObject({ status: 403 })
   expect(await rules()).toHaveLength(0)
   expect(await cluster.client.admin.quotas.list()).toHaveLength(0)
 })
@@ -104,7 +107,7 @@ it('does not let people give themselves permissions or more traffic', async () =
 it.each(['/brokers', '/brokers/1', '/clients'])(
   'refuses %s to who may not see the cluster, and says who can help',
   async (path) => {
-    expect(await ask('bob', path)).toMatchObject({
+    expect(await request('bob', path)).toMatchObject({
       status: 403,
       body: {
         error: 'bob may not view the cluster: this requires the describe permission on it.',
@@ -117,12 +120,12 @@ it.each(['/brokers', '/brokers/1', '/clients'])(
 it.each(['/', '/brokers', '/brokers/1', '/clients', '/changes', '/access'])(
   'shows %s to who may describe the cluster, and nothing more',
   async (path) => {
-    expect(await ask('eve', path)).toMatchObject({ status: 200 })
+    expect(await request('eve', path)).toMatchObject({ status: 200 })
   },
 )
 
 it('says why quotas are missing', async () => {
-  expect(await ask('eve', '/clients?change=quota')).toMatchObject({
+  expect(await request('eve', '/clients?change=quota')).toMatchObject({
     body: {
       quotas: {
         why: expect.stringContaining('acl add --user eve --cluster --allow describe,describe-configs') as string,
@@ -132,10 +135,10 @@ it('says why quotas are missing', async () => {
 })
 
 it('shows an overview of what people may see, and why the ACLs are missing', async () => {
-  const { body } = await ask('bob', '/')
+  const { body } = await request('bob', '/')
   expect(body).toMatchObject({ brokers: [], traffic: 'unknown' })
   expect(JSON.stringify(body)).not.toContain('secrets')
-  expect(await ask('bob', '/access')).toMatchObject({
+  expect(await request('bob', '/access')).toMatchObject({
     status: 200,
     body: { rules: { why: expect.stringMatching(/^You are not authorized to view this/) as string } },
   })
@@ -143,10 +146,10 @@ it('shows an overview of what people may see, and why the ACLs are missing', asy
 
 it('sets a quota, and refuses a form that has seen another one', async () => {
   const quota = { entity: '{"user":"bob"}', seen: '{}', difference: '{"producer_byte_rate":1000000}' }
-  expect(await ask('ada', '/clients/quota', quota)).toMatchObject({
+  expect(await request('ada', '/clients/quota', quota)).toMatchObject({
     body: { message: 'user bob: produce rate 1 MB/s.' },
   })
-  expect(await ask('ada', '/clients/quota', quota)).toMatchObject({
+  expect(await request('ada', '/clients/quota', quota)).toMatchObject({
     status: 409,
     body: { error: 'This quota was changed concurrently: user bob produce rate 1 MB/s.' },
   })

@@ -16,7 +16,7 @@ beforeAll(async () => {
     cluster: {
       client: { close: async () => undefined } as unknown as Client,
       nodes: null,
-      entrance: { kind: 'open', mayChange: true },
+      authenticator: { kind: 'open', mayChange: true },
     },
     watch: { ...view(snapshot({ topics })), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),

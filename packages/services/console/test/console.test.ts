@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import { MemoryLogger } from '@millrace/runtime'
 import { type Client, createClient } from '@millrace/client'
 import { afterEach, describe, expect, it } from 'vitest'
-import { type Console, type Entered, type Entrance, startConsole } from '../src/index.ts'
+import { type Console, type LoginResult, type ConsoleAuth, startConsole } from '../src/index.ts'
 import { finding, snapshot, topic, view } from './snapshot.ts'
 
 const MARKUP = '<img src=x onerror="alert(1)">'
@@ -12,9 +12,9 @@ afterEach(async () => {
   for (const close of open.splice(0)) await close()
 })
 
-async function consoleWith(entrance: Entrance, topics = [topic('orders')]): Promise<Console> {
+async function consoleWith(authenticator: ConsoleAuth, topics = [topic('orders')]): Promise<Console> {
   const watch = { ...view(snapshot({ topics })), start: () => undefined, stop: () => undefined }
-  const cluster = { client: clientOfNothing(), nodes: null, entrance }
+  const cluster = { client: clientOfNothing(), nodes: null, authenticator }
   const started = await startConsole({ cluster, watch, log: new MemoryLogger(), host: '127.0.0.1', port: 0 })
   open.push(() => started.close())
   return started
@@ -35,10 +35,10 @@ function clientThatSees(...names: readonly string[]): Client {
   return { admin, close: async () => undefined } as unknown as Client
 }
 
-const OPEN: Entrance = { kind: 'open', mayChange: false }
-const LOGIN: Entrance = {
+const OPEN: ConsoleAuth = { kind: 'open', mayChange: false }
+const LOGIN: ConsoleAuth = {
   kind: 'login',
-  enter: async ({ user, password }): Promise<Entered> =>
+  logIn: async ({ user, password }): Promise<LoginResult> =>
     password === 'right' ? { user, client: clientThatSees('orders') } : { refusal: 'The password is wrong.' },
 }
 
@@ -136,7 +136,7 @@ describe('a console with a login', () => {
       acls: { list: async () => [] },
     }
     const client = { admin, close: async () => undefined } as unknown as Client
-    const { url } = await consoleWith({ kind: 'login', enter: async ({ user }) => ({ user, client }) })
+    const { url } = await consoleWith({ kind: 'login', logIn: async ({ user }) => ({ user, client }) })
     const { cookie } = await loggedIn(url)
     const answer = await fetch(`${url}/topics`, { headers: { cookie } })
     expect([answer.status, answer.headers.get('content-type')]).toEqual([503, 'text/html; charset=utf-8'])
@@ -190,9 +190,9 @@ it('a request waits for the first snapshot', async () => {
     snapshot: null as typeof first.snapshot,
     start: () => undefined,
     stop: () => undefined,
-    lookedAt: () => void setImmediate(() => (watch.snapshot = first.snapshot)),
+    markViewed: () => void setImmediate(() => (watch.snapshot = first.snapshot)),
   }
-  const cluster = { client: clientOfNothing(), nodes: null, entrance: OPEN }
+  const cluster = { client: clientOfNothing(), nodes: null, authenticator: OPEN }
   const started = await startConsole({ cluster, watch, log: new MemoryLogger(), host: '127.0.0.1', port: 0 })
   open.push(() => started.close())
   expect((await fetch(`${started.url}/topics`)).status).toBe(200)

@@ -10,7 +10,7 @@ const ignore = (): void => undefined
 const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => SILENT }
 
 export interface LivePipeline extends AsyncDisposable {
-  /** Where the sink `reports` wants to write. It fails until this folder exists. */
+  /** Where the sink `reports` wants to write. It fails until this directory exists. */
   readonly missing: string
 }
 
@@ -19,9 +19,9 @@ export async function startPipeline({
   connection,
   clientProperties,
 }: Pick<TestCluster, 'connection' | 'clientProperties'>): Promise<LivePipeline> {
-  const folder = await mkdtemp(join(tmpdir(), 'millrace-console-'))
-  const missing = join(folder, 'reports')
-  await writeFile(join(folder, 'shipments.txt'), 'one\ntwo\n')
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-console-'))
+  const missing = join(directory, 'reports')
+  await writeFile(join(directory, 'shipments.txt'), 'one\ntwo\n')
   const text = 'org.apache.kafka.connect.storage.StringConverter'
   const storage = ['config', 'offset', 'status'].flatMap((kind) => [
     [`${kind}.storage.topic`, `connect-${kind}`],
@@ -46,19 +46,19 @@ export async function startPipeline({
   }
   await create('shop-file', {
     'connector.class': 'file-source',
-    file: join(folder, 'shipments.txt'),
+    file: join(directory, 'shipments.txt'),
     topic: 'shipments',
   })
   await create('reports', { 'connector.class': 'file-sink', file: join(missing, 'out.txt'), topics: 'late-shipments' })
   const app = streams('delays')
   app.stream('shipments').to('late-shipments')
-  const application = await app.run({ ...connection, stateDir: join(folder, 'state') })
+  const application = await app.run({ ...connection, stateDir: join(directory, 'state') })
   return {
     missing,
     [Symbol.asyncDispose]: async () => {
       await application.close()
       await worker[Symbol.asyncDispose]()
-      await rm(folder, { recursive: true, force: true })
+      await rm(directory, { recursive: true, force: true })
     },
   }
 }

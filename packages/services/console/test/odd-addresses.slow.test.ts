@@ -15,7 +15,7 @@ beforeAll(async () => {
     cluster: {
       client: createClient(shop.cluster.connection),
       nodes: shop.nodes,
-      entrance: { kind: 'open', mayChange: true },
+      authenticator: { kind: 'open', mayChange: true },
     },
     watch: { ...view(seen), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),

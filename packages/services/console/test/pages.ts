@@ -34,7 +34,7 @@ export function requestFor(snapshot: ClusterSnapshot, change: Partial<PageReques
     visitor: new Visitor({ name: null, client, mayChange: true }),
     snapshot,
     history: NO_HISTORY,
-    cluster: { client, nodes: null, entrance: { kind: 'open', mayChange: true } },
+    cluster: { client, nodes: null, authenticator: { kind: 'open', mayChange: true } },
     programs: {
       connect: new ConnectWatch({ client, groups: () => [], urls: [], report: () => undefined }),
       topologies: new Topologies(),

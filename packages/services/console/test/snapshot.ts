@@ -121,12 +121,12 @@ export function series(from: number, to: number): Series {
 export const NO_HISTORY: History = {
   written: series(1e6, 3.4e6),
   read: series(4e6, 9.1e6),
-  diskOf: () => series(560 * GB, 571 * GB),
-  unreadOf: () => series(0, 15),
-  behindOf: () => series(0, 400),
+  diskUsage: () => series(560 * GB, 571 * GB),
+  offsetLag: () => series(0, 15),
+  timeLag: () => series(0, 400),
   writtenTo: () => series(0, 43_000),
 }
 
 export function view(of: ClusterSnapshot, history: History = NO_HISTORY): ClusterView {
-  return { snapshot: of, problem: null, history, lookedAt: () => undefined }
+  return { snapshot: of, problem: null, history, markViewed: () => undefined }
 }

@@ -30,7 +30,7 @@ const console = await startConsole({
   cluster: {
     client: createClient(live.cluster.connection),
     nodes: live.nodes,
-    entrance: { kind: 'open', mayChange: true },
+    authenticator: { kind: 'open', mayChange: true },
   },
   watch: { ...view({ ...drawn, topics }), start: () => undefined, stop: () => undefined },
   connectUrls: [worker.url],

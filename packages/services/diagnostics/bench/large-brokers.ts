@@ -37,7 +37,7 @@ const NOT_ASKED = -2147483648
 const ports: number[] = []
 const begunMs = Date.now()
 const topics = Array.from({ length: TOPICS }, (_, at) => `seller.${10_000 + at}.stock`)
-const places = new Map(topics.map((name, at) => [name, at]))
+const topicIndexes = new Map(topics.map((name, at) => [name, at]))
 const idOf = (at: number): string => Buffer.from(`topic-${String(at).padStart(10, '0')}`).toString('base64url')
 const leaderOf = (topic: number, partition: number): number => BROKERS[(topic + partition) % 3] as number
 /** Every tenth topic is written to, a hundred records a second. */
@@ -60,13 +60,13 @@ function partitionsOf(topic: number) {
 }
 
 function described(name: string) {
-  const at = places.get(name) ?? 0
+  const at = topicIndexes.get(name) ?? 0
   const topic = { errorCode: 0, name, topicId: idOf(at), isInternal: false, topicAuthorizedOperations: NOT_ASKED }
   return { ...topic, partitions: partitionsOf(at) }
 }
 
 function topicPage({ cursor, responsePartitionLimit: limit }: DescribeTopicPartitionsRequest) {
-  const from = cursor === null ? 0 : (places.get(cursor.topicName) ?? 0)
+  const from = cursor === null ? 0 : (topicIndexes.get(cursor.topicName) ?? 0)
   const until = from + limit / PARTITIONS
   const next = topics[until]
   const nextCursor = next === undefined ? null : { topicName: next, partitionIndex: 0 }
@@ -78,7 +78,7 @@ function logDirs({ topics: asked }: DescribeLogDirsRequest) {
     name: topic,
     partitions: partitions.map((partitionIndex) => ({
       partitionIndex,
-      partitionSize: 100 * endOf(places.get(topic) ?? 0),
+      partitionSize: 100 * endOf(topicIndexes.get(topic) ?? 0),
       offsetLag: 0,
       isFutureKey: false,
       remote: null,
@@ -108,7 +108,7 @@ function offsetsOf({ groups }: OffsetFetchRequest) {
       name,
       partitions: numbers.map((partitionIndex) => ({
         partitionIndex,
-        committedOffset: endOf(places.get(name) ?? 0) - (first % 3 === 0 ? 100 : 0),
+        committedOffset: endOf(topicIndexes.get(name) ?? 0) - (first % 3 === 0 ? 100 : 0),
         committedLeaderEpoch: -1,
         metadata: null,
         errorCode: 0,
@@ -153,7 +153,7 @@ const ANSWERS: ReadonlyMap<number, Answer> = new Map<number, Answer>([
     MetadataApi.key,
     ({ topics: asked }: MetadataRequest) => ({
       throttleTimeMs: 0,
-      brokers: brokers().map(({ id, ...place }) => ({ nodeId: id, ...place })),
+      brokers: brokers().map(({ id, ...endpoint }) => ({ nodeId: id, ...endpoint })),
       clusterId: 'large',
       controllerId: 1,
       topics: asked === null ? topics.map(described) : asked.map(({ name }) => described(name ?? '')),
@@ -168,7 +168,7 @@ const ANSWERS: ReadonlyMap<number, Answer> = new Map<number, Answer>([
       endpointType: 1,
       clusterId: 'large',
       controllerId: 1,
-      brokers: brokers().map(({ id, ...place }) => ({ brokerId: id, ...place, isFenced: false })),
+      brokers: brokers().map(({ id, ...endpoint }) => ({ brokerId: id, ...endpoint, isFenced: false })),
       clusterAuthorizedOperations: NOT_ASKED,
     }),
   ],
@@ -191,7 +191,7 @@ const ANSWERS: ReadonlyMap<number, Answer> = new Map<number, Answer>([
           partitionIndex,
           errorCode: 0,
           timestamp: -1,
-          offset: timestamp === -2 ? 0 : endOf(places.get(name) ?? 0),
+          offset: timestamp === -2 ? 0 : endOf(topicIndexes.get(name) ?? 0),
           leaderEpoch: 0,
         })),
       })),

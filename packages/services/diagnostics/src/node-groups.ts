@@ -1,4 +1,4 @@
-// The responses of a node's HTTP endpoint at `/groups`, `/groups/NAME` and `/groups/NAME/rebalances`.
+// The responses of a node's HTTP endpoint at `/groups` and below.
 
 export interface LagStatus {
   readonly status: string
@@ -59,4 +59,16 @@ export interface RebalanceCause {
   readonly memberId: string
   readonly clientId: string
   readonly detail: string
+}
+
+/** The delivered but unfinished records of a share group, in the partitions that one broker leads. */
+export interface GroupDeliveries {
+  readonly deliveries: readonly {
+    readonly topic: string
+    readonly partition: number
+    readonly state: 'available' | 'acquired' | 'archiving'
+    readonly deliveryCount: number
+    readonly firstOffset: number
+    readonly records: number
+  }[]
 }

@@ -1,4 +1,4 @@
-import { countOf } from '@millrace/base'
+import { pluralize } from '@millrace/base'
 import type { Finding } from './finding.ts'
 import type { ClusterSnapshot } from './snapshot.ts'
 
@@ -18,15 +18,15 @@ export interface Overview {
 const STOPS_TOPICS: ReadonlySet<Finding['kind']> = new Set(['no-leader', 'writes-refused', 'disk-failed'])
 
 /** Summarizes the health of the cluster in one sentence, using only what the cluster reports. */
-export function overviewOf({ findings, brokers, topics, groups }: ClusterSnapshot): Overview {
+export function buildOverview({ findings, brokers, topics, groups }: ClusterSnapshot): Overview {
   const [finding, ...others] = findings
-  if (finding !== undefined) return { sentence: sentenceOf(finding), fix: finding.fix, finding, others }
-  const counts = [countOf(brokers.length, 'broker'), countOf(topics.size, 'topic'), countOf(groups.size, 'group')]
+  if (finding !== undefined) return { sentence: headline(finding), fix: finding.fix, finding, others }
+  const counts = [pluralize(brokers.length, 'broker'), pluralize(topics.size, 'topic'), pluralize(groups.size, 'group')]
   return { sentence: `Healthy: ${counts.join(', ')}.`, fix: null, finding: null, others }
 }
 
 /** A warning is prefixed with what still works. */
-function sentenceOf({ kind, severity, message }: Finding): string {
+function headline({ kind, severity, message }: Finding): string {
   if (severity === 'problem' || kind === 'acl-missing' || STOPS_TOPICS.has(kind)) return message
   return `All topics are available, but ${message.replace(/^(The|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`
 }

@@ -16,6 +16,6 @@ export function futureText(atMs: number, nowMs: number): string {
 const MAX_NAMES = 5
 
 /** The first names, and `…` if there are more. */
-export function someOf(names: readonly string[]): string {
+export function formatNames(names: readonly string[]): string {
   return `${names.slice(0, MAX_NAMES).join(', ')}${names.length > MAX_NAMES ? ', …' : ''}`
 }

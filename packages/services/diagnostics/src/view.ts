@@ -15,11 +15,11 @@ export interface History {
   /** Bytes per second that consumers read from the cluster. */
   readonly read: Series
   /** Bytes in use on the disks of a broker. */
-  diskOf(broker: number): Series
+  diskUsage(broker: number): Series
   /** Records that a group has not read. */
-  unreadOf(group: string): Series
+  offsetLag(group: string): Series
   /** Milliseconds that a group is behind. */
-  behindOf(group: string): Series
+  timeLag(group: string): Series
   /** Bytes per second that producers write to a topic. It begins anew if the topic does. */
   writtenTo(topic: string): Series
 }
@@ -32,5 +32,5 @@ export interface ClusterView {
   readonly problem: { readonly sinceMs: number; readonly message: string } | null
   readonly history: History
   /** Signals that a page is being viewed. An idle view is refreshed less often. */
-  lookedAt(): void
+  markViewed(): void
 }

@@ -1,9 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { type ClusterSnapshot, expiring, type Finding, overviewOf, taskFailed } from '../src/index.ts'
-import { judgeBroker } from '../src/judge/brokers.ts'
-import { BrokerTrack } from '../src/watch/broker-track.ts'
-import { gathered, ranked } from '../src/judge/ranking.ts'
+import { type ClusterSnapshot, expiryFinding, type Finding, buildOverview, taskFailed } from '../src/index.ts'
+import { diagnoseBroker } from '../src/judge/brokers.ts'
+import { BrokerTracker } from '../src/watch/broker-tracker.ts'
+import { mergeFindings, rankFindings } from '../src/judge/ranking.ts'
 import type { BrokerState } from '../src/snapshot.ts'
 
 const HOUR = 3_600_000
@@ -39,8 +39,13 @@ const expiry = {
 
 function overview(findings: readonly Finding[]) {
   const topics = new Map(Array.from({ length: 9_012 }, (_, at) => [`t${at}`, null]))
-  const snapshot = { findings: ranked(gathered(findings)), brokers: [1, 2, 3], topics, groups: new Map([['g', null]]) }
-  return overviewOf(snapshot as unknown as ClusterSnapshot)
+  const snapshot = {
+    findings: rankFindings(mergeFindings(findings)),
+    brokers: [1, 2, 3],
+    topics,
+    groups: new Map([['g', null]]),
+  }
+  return buildOverview(snapshot as unknown as ClusterSnapshot)
 }
 
 describe('the overview', () => {
@@ -51,7 +56,7 @@ describe('the overview', () => {
   it('says what comes, why and what to do, before what is less bad', () => {
     const growing = { topic: 'page-views', bytesPerHour: 5 * GB }
     const task = { connector: 'search-index', task: 1, error: 'mapper_parsing_exception' }
-    const found = overview([expiring(expiry, NOW), taskFailed(task), ...judgeBroker(broker(), growing, NOW)])
+    const found = overview([expiryFinding(expiry, NOW), taskFailed(task), ...diagnoseBroker(broker(), growing, NOW)])
     expect(found.sentence).toBe(
       'All topics are available, but the disk of broker 3 will be full tomorrow at about 03:00. Topic page-views grows fastest, by 5 GB an hour.',
     )
@@ -62,7 +67,7 @@ describe('the overview', () => {
     ])
   })
 
-  it('tells many findings of a kind in one sentence', () => {
+  it('summarizes many findings of a kind in one sentence', () => {
     const single = (name: string): Finding => ({
       kind: 'one-replica',
       severity: 'warning',
@@ -83,15 +88,15 @@ describe('the overview', () => {
 })
 
 describe('a broker', () => {
-  it('that does not run is a problem, and nothing else is told of it', () => {
-    expect(judgeBroker(broker({ isRunning: false }), null, NOW)).toMatchObject([{ kind: 'broker-down' }])
+  it('that does not run is a problem, and nothing else is reported about it', () => {
+    expect(diagnoseBroker(broker({ isRunning: false }), null, NOW)).toMatchObject([{ kind: 'broker-down' }])
   })
 
-  it('with a disk that does not answer is not told to make room or to restart', () => {
-    const track = new BrokerTrack()
+  it('with a disk that does not respond is not advised to free space or to restart', () => {
+    const tracker = new BrokerTracker()
     const error = { code: ErrorCode.REQUEST_TIMED_OUT, message: 'timed out' }
-    track.directoriesAt([{ path: '/d', error, totalBytes: null, usableBytes: null } as never], NOW)
-    expect(judgeBroker(broker({ fullAtMs: null, directories: track.directories }), null, NOW)).toMatchObject([
+    tracker.recordDirectories([{ path: '/d', error, totalBytes: null, usableBytes: null } as never], NOW)
+    expect(diagnoseBroker(broker({ fullAtMs: null, directories: tracker.directories }), null, NOW)).toMatchObject([
       { kind: 'disk-failed', brief: 'a disk does not respond', fix: 'Check the disk and its mount.' },
     ])
   })
@@ -100,7 +105,7 @@ describe('a broker', () => {
     const [directory] = broker().directories
     const kinds = (change: object) => {
       const changed = broker({ fullAtMs: null, directories: [{ ...(directory as object), ...change } as never] })
-      return judgeBroker(changed, null, NOW).map(({ kind, message }) => `${kind}: ${message}`)
+      return diagnoseBroker(changed, null, NOW).map(({ kind, message }) => `${kind}: ${message}`)
     }
     expect(kinds({ freeBytes: 0 })).toEqual([
       'disk-failed: The log directory /data of broker 3 is full and rejects writes.',

@@ -1,6 +1,5 @@
 export { listAcls } from './cluster-acls.ts'
 export { ClusterAuthenticator } from './cluster-authenticator.ts'
-export type { ClusterAuthenticatorOptions, AuthenticationResult } from './cluster-authenticator.ts'
 export { isFromBrowser, localDomains, originProblem } from './origin-check.ts'
 export type { KnownNames } from './origin-check.ts'
 export { handleBadUrl, handleUnknownPaths } from './unknown-paths.ts'

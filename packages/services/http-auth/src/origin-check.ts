@@ -30,7 +30,7 @@ export function originProblem(
 ): string | null {
   const { host, origin } = headers
   if (host !== undefined && !further.includes('*')) {
-    const name = nameIn(host)
+    const name = parseHostname(host)
     const isLocal = isIP(name) !== 0 || LOCAL.test(name) || domains.some((domain) => name.endsWith(`.${domain}`))
     const isPrivate = !isPublic(name) && !isFromBrowser(headers)
     if (!isLocal && !isPrivate && ![...own, ...further].some((one) => one.toLowerCase() === name))
@@ -42,7 +42,7 @@ export function originProblem(
   if (headers['sec-fetch-site'] === 'same-origin') return null
   const from = URL.canParse(origin) ? new URL(origin) : null
   const isSame = from !== null && from.host === URL.parse(`${from.protocol}//${host ?? ''}`)?.host
-  if (isSame || (from !== null && further.some((one) => one.toLowerCase() === nameIn(from.host)))) return null
+  if (isSame || (from !== null && further.some((one) => one.toLowerCase() === parseHostname(from.host)))) return null
   return `Cross-origin requests from ${origin} are not allowed. ${advice.origin}`
 }
 
@@ -68,7 +68,7 @@ export function localDomains(path = '/etc/resolv.conf'): readonly string[] {
 }
 
 /** The host name or IP address in `name:port`, normalized for comparison. */
-function nameIn(host: string): string {
+function parseHostname(host: string): string {
   const name = /^\[(.*)\]/.exec(host)?.[1] ?? host.replace(/:\d*$/, '')
   return name.toLowerCase().replace(/\.$/, '')
 }

@@ -60,10 +60,10 @@ it.each([
 })
 
 it('reads the domains of its network, but no top-level domain', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'resolv-'))
-  const path = join(folder, 'resolv.conf')
+  const directory = mkdtempSync(join(tmpdir(), 'resolv-'))
+  const path = join(directory, 'resolv.conf')
   writeFileSync(path, 'nameserver 10.0.0.1\nsearch Corp.Example.com. com\toffice.example.com\noptions ndots:5\n')
   expect(localDomains(path)).toEqual(['corp.example.com', 'office.example.com'])
   expect(localDomains(`${path}.none`)).toEqual([])
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })

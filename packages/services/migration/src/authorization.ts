@@ -3,7 +3,7 @@ import { ErrorCode } from '@millrace/base'
 import { type Acl, AuthorizationError, type Client, KafkaError } from '@millrace/client'
 
 /** Topics that are looked up at the same time. */
-const AT_ONCE = 50
+const CHUNK_SIZE = 50
 
 /**
  * The ACLs of a cluster; null if it has no authorizer. SECURITY_DISABLED alone does not prove that: a node of an earlier release returns it to the clients
@@ -35,7 +35,7 @@ export async function deniedTopics({ admin }: Client, names: readonly string[]):
       // Any other error leaves the caller with what the listing says.
       if (error instanceof AuthorizationError) denied.set(name, error.needing('read').message)
     })
-  for (let from = 0; from < names.length; from += AT_ONCE)
-    await Promise.all(names.slice(from, from + AT_ONCE).map(check))
+  for (let from = 0; from < names.length; from += CHUNK_SIZE)
+    await Promise.all(names.slice(from, from + CHUNK_SIZE).map(check))
   return denied
 }

@@ -5,14 +5,14 @@ import { copyAccess, type SeenAccess } from '../src/follow/access.ts'
 
 /** A cluster that has ACLs, and a rate for each user. It refuses one for `nobody`. */
 class Site {
-  rules: readonly string[] = []
+  acls: readonly string[] = []
   readonly rates = new Map<string, number>()
   private seen: SeenAccess | undefined
   readonly admin = {
     acls: {
-      list: async () => this.rules,
-      create: async (all: string[]) => void (this.rules = [...this.rules, ...all]),
-      delete: async (all: string[]) => void (this.rules = this.rules.filter((one) => !all.includes(one))),
+      list: async () => this.acls,
+      create: async (all: string[]) => void (this.acls = [...this.acls, ...all]),
+      delete: async (all: string[]) => void (this.acls = this.acls.filter((one) => !all.includes(one))),
     },
     quotas: {
       list: async () => [...this.rates].map(([user, rate]) => ({ entity: { user }, quotas: { rate } })),
@@ -39,9 +39,9 @@ class Site {
 }
 
 /** Both sites have looked once. Then come a change at site a, the looks of these sites, and its correction. */
-async function corrected(looks: string, steps: readonly ((site: Site) => void)[]): Promise<readonly Site[]> {
+async function corrected(polls: string, steps: readonly ((site: Site) => void)[]): Promise<readonly Site[]> {
   const [a, b] = [new Site(), new Site()]
-  for (const [at, order] of ['baba', looks, 'abababab'].entries()) {
+  for (const [at, order] of ['baba', polls, 'abababab'].entries()) {
     steps[at]?.(a)
     for (const name of order) await (name === 'a' ? a.follow(b) : b.follow(a))
   }
@@ -52,9 +52,9 @@ const IN_TURN = ['', 'a', 'b', 'ab', 'ba', 'aba', 'bab', 'abab', 'baba']
 
 test.for([...IN_TURN, 'bb'])(
   'an ACL that is granted, and revoked after the looks "%s", stays revoked',
-  async (looks) => {
-    const steps = [[], ['rule'], []].map((rules) => (site: Site) => void (site.rules = rules))
-    expect((await corrected(looks, steps)).map(({ rules }) => rules)).toEqual([[], []])
+  async (polls) => {
+    const steps = [[], ['rule'], []].map((acls) => (site: Site) => void (site.acls = acls))
+    expect((await corrected(polls, steps)).map(({ acls }) => acls)).toEqual([[], []])
   },
 )
 
@@ -68,20 +68,20 @@ test.for([
   'a quota of %s that is set to %s and then to %s stays so at both sites',
   async ([old, first, last, all]) => {
     const steps = [old, first, last].map((rate) => (site: Site) => site.set('alice', rate))
-    for (const looks of all) {
-      const rates = (await corrected(looks, steps)).map((site) => site.rates.get('alice') ?? null)
-      expect({ looks, rates }).toEqual({ looks, rates: [last, last] })
+    for (const polls of all) {
+      const rates = (await corrected(polls, steps)).map((site) => site.rates.get('alice') ?? null)
+      expect({ polls, rates }).toEqual({ polls, rates: [last, last] })
     }
   },
 )
 
-test('the first look copies everything, and later an ACL comes with the second look that sees it', async () => {
+test('the first poll copies everything, and later an ACL comes with the second poll that sees it', async () => {
   const [source, target] = [new Site(), new Site()]
   const seen: (readonly string[])[] = []
-  for (const rules of [['old'], ['new'], ['new']]) {
-    source.rules = rules
+  for (const acls of [['old'], ['new'], ['new']]) {
+    source.acls = acls
     await target.follow(source)
-    seen.push(target.rules)
+    seen.push(target.acls)
   }
   expect(seen).toEqual([['old'], [], ['new']])
 })
@@ -99,7 +99,7 @@ test('a quota that is refused here does not keep others from being changed or re
   source.set('nobody', 1)
   for (const rate of [5, 9, null]) {
     source.set('alice', rate)
-    for (let looks = 0; looks < 2; looks++)
+    for (let polls = 0; polls < 2; polls++)
       expect(await target.follow(source)).toEqual(['quotas cannot be copied: refused'])
     expect(target.rates.get('alice') ?? null).toBe(rate)
   }

@@ -1,10 +1,10 @@
 import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
-import { type GoneBack, moveBack, movedTopics, promote, promoteWithoutSource } from '../src/index.ts'
+import { type FailbackResult, failBack, movedTopics, promote, promoteWithoutSource } from '../src/index.ts'
 import { before, ORDERS, record, replacing, Sites } from './sites.ts'
 
-async function back({ source, target }: { readonly source: Client; readonly target: Client }): Promise<GoneBack> {
-  return moveBack({ source, target }, await movedTopics(target), { quietMs: 0 })
+async function back({ source, target }: { readonly source: Client; readonly target: Client }): Promise<FailbackResult> {
+  return failBack({ source, target }, await movedTopics(target), { quietMs: 0 })
 }
 
 async function endOf({ admin }: Client): Promise<number> {
@@ -208,7 +208,7 @@ test('a producer that writes here now and then is noticed', async () => {
   const sleep = async (ms: number): Promise<void> => {
     if (ms >= 3_000) await sites.write('target', 'a=1')
   }
-  const { problems } = await moveBack(sites, topics, { sleep })
+  const { problems } = await failBack(sites, topics, { sleep })
   expect(problems).toEqual(['orders-0: a producer still writes here: stop it, and run this again'])
 })
 

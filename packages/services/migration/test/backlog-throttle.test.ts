@@ -40,7 +40,7 @@ test('a copy takes a sixth of the time of a node with clients, and all of it whe
   expect(local.endOffset).toBeGreaterThan(55)
 })
 
-test('a copy that gives way catches up with a source that gets more than its share', async () => {
+test('a throttled copy catches up with a source that gets more than its share', async () => {
   const { local, source, time, speed } = busy(8)
   speed.hasClients = true
   for (let round = 0; round < 80; round++) {
@@ -64,7 +64,7 @@ test('a copy catches up although the rests of other partitions leave it a turn o
   expect(local.endOffset).toBeGreaterThanOrEqual(source.latest - 1)
 })
 
-test('what the source has got during an outage gives way', async () => {
+test('what the source has received during an outage is throttled', async () => {
   const { local, source, time, speed } = busy(0)
   speed.hasClients = true
   await time.pass(100)

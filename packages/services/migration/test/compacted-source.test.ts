@@ -1,4 +1,4 @@
-import { COPIED_IDS, ErrorCode } from '@millrace/base'
+import { MIRRORED_PRODUCER_ID_BASE, ErrorCode } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import {
   assembleBatch,
@@ -8,7 +8,7 @@ import {
   encodeMarker,
   isControl,
   nextOffset,
-  optionsOf,
+  readBatchOptions,
   producerId,
   readControl,
   recordCount,
@@ -22,7 +22,7 @@ function keeping(whole: Uint8Array, ...offsets: readonly number[]): Uint8Array {
   const filter = new RecordFilter(whole, whole.subarray(61))
   while (filter.reader.next()) if (offsets.includes(filter.reader.offset)) filter.keep()
   const encoded = filter.encode()
-  return assembleBatch(encoded, encoded.section, optionsOf(whole))
+  return assembleBatch(encoded, encoded.section, readBatchOptions(whole))
 }
 
 function gap(from: number, last: number): Uint8Array {
@@ -39,12 +39,12 @@ function marker(offset: number, id: number, type: 'commit' | 'abort'): Uint8Arra
   return encodeMarker({ type, offset, leaderEpoch: 0, timestamp: 1_000, ...producer })
 }
 
-/** Copies from a replica with these batches, which a test may replace. An answer has at most `most` of them. */
-function from(local: Copied, batches: readonly Uint8Array[], most = 10) {
+/** Copies from a replica with these batches, which a test may replace. An answer has at most `max` of them. */
+function from(local: Copied, batches: readonly Uint8Array[], max = 10) {
   const replica = { batches }
   const end = (): number => nextOffset(replica.batches.at(-1) as Uint8Array, 0)
   const answer = ({ offset }: { readonly offset: number }) => ({
-    bytes: Buffer.concat(replica.batches.filter((one) => nextOffset(one, 0) > offset).slice(0, most)),
+    bytes: Buffer.concat(replica.batches.filter((one) => nextOffset(one, 0) > offset).slice(0, max)),
   })
   const offsets = {
     get latest() {
@@ -58,11 +58,11 @@ function compacted(...batches: Uint8Array[]): Copied {
   return new Copied({ batches, isCompacted: true })
 }
 
-function story({ batches }: Copied): readonly string[] {
+function describeBatches({ batches }: Copied): readonly string[] {
   return batches.map((one) => {
     const kind = recordCount(one, 0) === 0 ? 'gap' : isControl(one, 0) ? readControl(one, 0).type : 'records'
     const id = producerId(one, 0)
-    return `${baseOffset(one, 0)} ${kind}${id < 0 ? '' : ` of ${id - COPIED_IDS}`}`
+    return `${baseOffset(one, 0)} ${kind}${id < 0 ? '' : ` of ${id - MIRRORED_PRODUCER_ID_BASE}`}`
   })
 }
 
@@ -75,8 +75,8 @@ describe('another replica of the source leads', () => {
     ['records where the copy has a gap', [batch(0), gap(1, 2)], [batch(0), batch(1, { records: 2 }), batch(3)]],
     ['records where the copy has nothing but a gap', [gap(0, 2)], [three(), batch(3)]],
   ])('a copy goes on if it has %s', async (_, own, theirs) => {
-    for (const most of [1, 10]) {
-      const { copy, time } = from(compacted(...own), theirs, most)
+    for (const max of [1, 10]) {
+      const { copy, time } = from(compacted(...own), theirs, max)
       await time.pass(2_000)
       expect(copy.status).toMatchObject({ state: 'in step', endOffset: 4, problem: null })
     }
@@ -114,8 +114,8 @@ describe('compaction has removed the last offsets of the copy at the source, and
     ['in step', 'a record where the copy has a gap', [batch(0), batch(7), batch(5_002)]],
     ['in step', 'nothing', [batch(5_002)]],
   ])('is %s if the last that is left is %s', async (state, _, theirs) => {
-    for (const most of [1, 10]) {
-      const { copy, time } = from(own(), theirs, most)
+    for (const max of [1, 10]) {
+      const { copy, time } = from(own(), theirs, max)
       await time.pass(10_000)
       expect(copy.status).toMatchObject({ state, endOffset: state === 'stopped' ? 5_002 : 5_003 })
     }
@@ -123,41 +123,52 @@ describe('compaction has removed the last offsets of the copy at the source, and
 })
 
 describe('a transaction that is open in the copy', () => {
-  const copied = (at: number, id: number): Uint8Array => inTransaction(at, id + COPIED_IDS)
+  const copied = (at: number, id: number): Uint8Array => inTransaction(at, id + MIRRORED_PRODUCER_ID_BASE)
 
   test('is aborted if the source has removed its records and its marker, before its producer commits the next one', async () => {
     const local = compacted(copied(0, 7))
     await from(local, [inTransaction(3, 7), marker(4, 7, 'commit')]).time.pass(2_000)
-    expect(story(local)).toEqual(['0 records of 7', '1 gap', '2 abort of 7', '3 records of 7', '4 commit of 7'])
+    expect(describeBatches(local)).toEqual([
+      '0 records of 7',
+      '1 gap',
+      '2 abort of 7',
+      '3 records of 7',
+      '4 commit of 7',
+    ])
   })
 
   test('is not committed by a marker of which Kafka has left only the header', async () => {
     const local = compacted(copied(0, 7))
     await from(local, [keeping(marker(1, 7, 'abort')), batch(2)]).time.pass(2_000)
-    expect(story(local)).toEqual(['0 records of 7', '1 abort of 7', '2 records'])
+    expect(describeBatches(local)).toEqual(['0 records of 7', '1 abort of 7', '2 records'])
   })
 
   test('stays open across a gap as long as the source has any of its records', async () => {
     const local = compacted(copied(0, 7), batch(1), copied(2, 7), copied(3, 7))
     await from(local, [batch(1), inTransaction(2, 7), marker(6, 7, 'commit')], 1).time.pass(2_000)
-    expect(story(local).slice(4)).toEqual(['4 gap', '6 commit of 7'])
+    expect(describeBatches(local).slice(4)).toEqual(['4 gap', '6 commit of 7'])
   })
 
   test('gets the only offset of a gap if its producer writes next', async () => {
     const local = compacted(copied(0, 7), copied(1, 8))
     await from(local, [inTransaction(3, 8), marker(5, 8, 'commit')]).time.pass(2_000)
-    expect(story(local).slice(2)).toEqual(['2 abort of 8', '3 records of 8', '4 abort of 7', '5 commit of 8'])
+    expect(describeBatches(local).slice(2)).toEqual(['2 abort of 8', '3 records of 8', '4 abort of 7', '5 commit of 8'])
   })
 
   test.each(['abort', 'commit'] as const)(
     'gets the only offset of a gap, and not another one that is followed by a marker: %s',
     async (type) => {
-      for (const most of [1, 10]) {
+      for (const max of [1, 10]) {
         const local = compacted(copied(0, 7), copied(1, 8))
         // Kafka keeps the header of a producer's last batch, and with it the marker.
         const left = [keeping(inTransaction(1, 8)), marker(3, 8, type), inTransaction(4, 7), marker(5, 7, 'commit')]
-        await from(local, left, most).time.pass(3_000)
-        expect(story(local).slice(2)).toEqual(['2 abort of 7', '3 abort of 8', '4 records of 7', '5 commit of 7'])
+        await from(local, left, max).time.pass(3_000)
+        expect(describeBatches(local).slice(2)).toEqual([
+          '2 abort of 7',
+          '3 abort of 8',
+          '4 records of 7',
+          '5 commit of 7',
+        ])
       }
     },
   )
@@ -165,7 +176,7 @@ describe('a transaction that is open in the copy', () => {
   test('leaves the next commit marker of its producer as it is if the gap has room for the abort', async () => {
     const local = compacted(copied(0, 7))
     await from(local, [marker(3, 7, 'commit')]).time.pass(2_000)
-    expect(story(local)).toEqual(['0 records of 7', '1 gap', '2 abort of 7', '3 commit of 7'])
+    expect(describeBatches(local)).toEqual(['0 records of 7', '1 gap', '2 abort of 7', '3 commit of 7'])
   })
 
   test('was aborted at an offset at which another replica still has a record, and the copy goes on', async () => {
@@ -173,7 +184,7 @@ describe('a transaction that is open in the copy', () => {
     const first = from(local, [gap(0, 2)])
     await first.time.pass(2_000)
     first.copy.end()
-    expect(story(local).at(-1)).toBe('2 abort of 7')
+    expect(describeBatches(local).at(-1)).toBe('2 abort of 7')
     const { copy, time } = from(local, [inTransaction(0, 7), marker(1, 7, 'abort'), batch(2), batch(3)])
     await time.pass(2_000)
     expect(copy.status).toMatchObject({ state: 'in step', endOffset: 4 })
@@ -181,11 +192,11 @@ describe('a transaction that is open in the copy', () => {
 
   test.each([1, 10])(
     'stops the copy, also under the next leader, if no offset is left for its abort (%i)',
-    async (most) => {
+    async (max) => {
       const local = compacted(copied(0, 7), copied(1, 8))
       const left = [batch(3), inTransaction(4, 7), inTransaction(5, 8), marker(6, 8, 'commit'), marker(7, 7, 'commit')]
       for (let leader = 0; leader < 2; leader++) {
-        const { copy, time } = from(local, left, most)
+        const { copy, time } = from(local, left, max)
         await time.pass(3_000)
         expect(copy.status).toMatchObject({
           state: 'stopped',
@@ -199,7 +210,7 @@ describe('a transaction that is open in the copy', () => {
   test('waits for a later gap or its marker if the first gap is too short', async () => {
     const local = compacted(copied(0, 7), copied(1, 8), copied(2, 9))
     await from(local, [batch(4), batch(6), marker(7, 9, 'commit'), inTransaction(8, 8)], 1).time.pass(3_000)
-    expect(story(local).slice(3)).toEqual([
+    expect(describeBatches(local).slice(3)).toEqual([
       '3 abort of 7',
       '4 records',
       '5 abort of 8',
@@ -222,10 +233,10 @@ describe('a transaction that is open in the copy', () => {
   test('goes on under a new leader without its first records if no offset is missing since', async () => {
     const local = compacted(copied(0, 7), batch(1))
     await from(local, [batch(1), inTransaction(2, 7), marker(3, 7, 'commit')]).time.pass(2_000)
-    expect(story(local).slice(2)).toEqual(['2 records of 7', '3 commit of 7'])
+    expect(describeBatches(local).slice(2)).toEqual(['2 records of 7', '3 commit of 7'])
   })
 
-  test('stops the copy when its producer writes again if an earlier release has passed the place of its marker', async () => {
+  test('stops the copy when its producer writes again if an earlier release has passed the offset of its marker', async () => {
     const local = compacted(copied(0, 7), gap(1, 1), batch(2))
     const { copy, time } = from(local, [batch(2), inTransaction(3, 7), marker(4, 7, 'commit')])
     await time.pass(2_000)
@@ -241,10 +252,10 @@ describe('a transaction that is open in the copy', () => {
       leaderEpoch: Math.min(calls, 1),
     })
     await copying(local, answer, { latest: 4 }).time.pass(2_000)
-    expect(story(local)).toEqual(['0 records of 7', '1 abort of 7', '2 records of 7', '3 commit of 7'])
+    expect(describeBatches(local)).toEqual(['0 records of 7', '1 abort of 7', '2 records of 7', '3 commit of 7'])
   })
 
-  test('is named if an earlier release has passed the place of its marker', async () => {
+  test('is named if an earlier release has passed the offset of its marker', async () => {
     const { copy, time } = from(compacted(copied(0, 7), gap(1, 1), batch(2)), [batch(2)])
     await time.pass(2_000)
     expect(copy.status.warning).toMatch(/marker of the transaction at offset 0/)
@@ -260,12 +271,12 @@ describe('compaction removes the copied records of two open transactions, and on
     ['stopped', 'it had them longer ago than it keeps markers', 61_000, 0],
     ['stopped', 'another replica had them', 1_000, 1],
   ])('the copy is %s if %s', async (state, _, laterMs, leaderEpoch) => {
-    for (const most of [1, 10]) {
+    for (const max of [1, 10]) {
       let isCompacted = false
       const answer = ({ offset }: { readonly offset: number }, calls: number) => {
         if (calls === 0) return { bytes: Buffer.concat(first) }
         if (!isCompacted) return new Error('no connection')
-        return { bytes: Buffer.concat(left.filter((one) => nextOffset(one, 0) > offset).slice(0, most)), leaderEpoch }
+        return { bytes: Buffer.concat(left.filter((one) => nextOffset(one, 0) > offset).slice(0, max)), leaderEpoch }
       }
       const { copy, time } = copying(compacted(), answer, { latest: 8 })
       await time.pass(laterMs)
@@ -279,7 +290,10 @@ describe('compaction removes the copied records of two open transactions, and on
     ['in step', 'younger', 2_000],
     ['stopped', 'older', 62_000],
   ])('a new leader is %s if they are %s than delete.retention.ms', async (state, _, wallMs) => {
-    const local = compacted(inTransaction(0, 7 + COPIED_IDS), inTransaction(1, 8 + COPIED_IDS))
+    const local = compacted(
+      inTransaction(0, 7 + MIRRORED_PRODUCER_ID_BASE),
+      inTransaction(1, 8 + MIRRORED_PRODUCER_ID_BASE),
+    )
     local.writtenMs = 1_000
     local.replicated = 0
     const { copy, time } = from(local, left)

@@ -1,11 +1,11 @@
 import { ErrorCode } from '@millrace/base'
-import type { BatchPlace, ClientTimer, ClientWorld, StoredBatches } from '@millrace/client'
+import type { BatchPosition, ClientTimer, ClientWorld, StoredBatches } from '@millrace/client'
 import { baseOffset, encodeBatch, isControl, isTransactional, nextOffset, producerId } from '@millrace/records'
 import { onTestFinished } from 'vitest'
 import type { CopiedPartition, OpenTransaction } from '../src/copy/copied-partition.ts'
 import { BacklogThrottle } from '../src/copy/backlog-throttle.ts'
 import { PartitionCopy } from '../src/copy/partition-copy.ts'
-import { SpeedLimit } from '../src/copy/speed-limit.ts'
+import { RateLimiter } from '../src/copy/rate-limiter.ts'
 
 interface Made {
   readonly text?: string
@@ -125,14 +125,18 @@ export interface Offsets {
 const RESPONSE_MS = 100
 
 /** Copies from a source that answers like this, until the test ends. */
-export function copying(local: Copied, answer: (place: BatchPlace, calls: number) => Answer, offsets: Offsets = {}) {
+export function copying(
+  local: Copied,
+  answer: (position: BatchPosition, calls: number) => Answer,
+  offsets: Offsets = {},
+) {
   const time = new Time()
   const warnings: string[] = []
   const speed = { bytesPerSecond: Number.POSITIVE_INFINITY, hasClients: false, answerMs: RESPONSE_MS }
   let calls = 0
   const range = () => ({ earliest: offsets.earliest ?? 0, latest: offsets.latest ?? 3 })
-  const read = async (place: BatchPlace): Promise<StoredBatches> => {
-    const found = answer(place, calls++)
+  const read = async (position: BatchPosition): Promise<StoredBatches> => {
+    const found = answer(position, calls++)
     const { earliest: logStart, latest: highWatermark } = range()
     await time.sleep(speed.answerMs)
     if (found instanceof Error) throw found
@@ -145,7 +149,7 @@ export function copying(local: Copied, answer: (place: BatchPlace, calls: number
     reader: { read },
     clock: time.clock,
     offsets: { range: async () => range(), newestRecord: async () => offsets.newest ?? null },
-    limit: new SpeedLimit(time.clock, () => speed.bytesPerSecond),
+    limit: new RateLimiter(time.clock, () => speed.bytesPerSecond),
     backlogThrottle,
     warn: (warning) => void warnings.push(warning),
     denied: (problem) => void warnings.push(problem),

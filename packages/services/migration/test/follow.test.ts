@@ -5,11 +5,11 @@ import { AUTHORIZER_CLASSES } from '@millrace/settings'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { copyAccess, type SeenAccess } from '../src/follow/access.ts'
-import { Follower, stillAtSource } from '../src/follow/follower.ts'
+import { MetadataSync, stillAtSource } from '../src/follow/metadata-sync.ts'
 import { copySettings, settingChanges } from '../src/follow/settings.ts'
 import { translate } from '../src/follow/topic-settings.ts'
 import { startMove } from '../src/index.ts'
-import { valuesOf } from '../src/move/moved-topics.ts'
+import { toValueMap } from '../src/move/moved-topics.ts'
 import { Time } from './copying.ts'
 
 test('copies keep what the brokers of the source keep, and one that fails does not hold up the others', async () => {
@@ -66,7 +66,7 @@ test('every setting with an effect has the value of the source, whatever the def
   await startMove(source.client, target.client, { topics: [] })
   const settingsIn = async ({ admin }: Client): Promise<object> => {
     const [entries = []] = await admin.configs.describe([{ type: 'topic', name: 'orders' }])
-    return Object.fromEntries([...valuesOf(entries)].filter(([name]) => !name.startsWith('mirror.')))
+    return Object.fromEntries([...toValueMap(entries)].filter(([name]) => !name.startsWith('mirror.')))
   }
   expect(await settingsIn(target.client)).toEqual(await settingsIn(source.client))
   await source.client.admin.configs.alter([{ type: 'broker', changes: { 'log.roll.ms': '5000' } }])
@@ -153,16 +153,16 @@ test('an ACL that is refused here keeps neither a revoked ACL alive nor quotas f
       acls: {
         list: async () => acls,
         create: () => Promise.reject(new Error('unknown type of resource')),
-        delete: async (rules: unknown) => void done.push(rules),
+        delete: async (acls: unknown) => void done.push(acls),
       },
       quotas: { list: async () => quotas, alter: async (changes: unknown) => void done.push(changes) },
     }
     return { admin } as unknown as Client
   }
   const before = await copyAccess({ source: cluster(['revoked'], []), target: cluster(['revoked'], []) })
-  const look = (seen: SeenAccess) =>
+  const poll = (seen: SeenAccess) =>
     copyAccess({ source: cluster(['refused'], [quota]), target: cluster(['revoked'], []) }, seen)
-  const { problems } = await look(await look(before))
+  const { problems } = await poll(await poll(before))
   expect(problems).toEqual([{ message: 'ACLs cannot be copied: unknown type of resource', blocksPromotion: true }])
   expect(done).toEqual([['revoked'], [quota]])
 })
@@ -179,7 +179,7 @@ test('a revoked ACL is removed also by a node that does not follow groups, becau
   const time = new Time()
   const clusters = { source: cluster(theirs), target: cluster(['own', 'revoked']) }
   const copies = () => new Map([['orders', { topic: 'orders', topicId: ZERO_UUID, clusterId: 'c' }]])
-  const follower = new Follower({
+  const follower = new MetadataSync({
     ...clusters,
     clock: time.clock,
     log: new MemoryLogger(),
@@ -215,24 +215,24 @@ test('what is revoked or changed at one of two sites that copy each other reache
   const rule = { resourceType: 'topic', resourceName: 'orders', principal: 'User:former', operation: 'read' } as const
   const entity = { user: 'alice' }
   let [atEast, atWest]: (SeenAccess | undefined)[] = []
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     atEast = await copyAccess({ source: west.client, target: east.client }, atEast)
     atWest = await copyAccess({ source: east.client, target: west.client }, atWest)
   }
   await acls.create([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 1_000, consumer_byte_rate: 1_000 } }])
-  await look()
+  await poll()
   // East has not seen the copy of its ACL yet.
   await acls.delete([rule])
   await quotas.alter([{ entity, quotas: { producer_byte_rate: 2_000, consumer_byte_rate: null } }])
-  for (let looks = 0; looks < 3; looks++) await look()
+  for (let polls = 0; polls < 3; polls++) await poll()
   for (const { admin } of [east.client, west.client]) {
     expect(await admin.acls.list()).toEqual([])
     expect(await admin.quotas.list()).toEqual([{ entity, quotas: { producer_byte_rate: 2_000 } }])
   }
   await west.client.admin.acls.create([rule])
-  await look()
-  await look()
+  await poll()
+  await poll()
   expect(await acls.list()).toMatchObject([rule])
 })
 
@@ -243,7 +243,7 @@ test('a quota follows the source back to an earlier value', async () => {
   for (const rate of [1_000, 2_000, 1_000]) {
     const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: rate } }
     await source.client.admin.quotas.alter([quota])
-    for (let looks = 0; looks < 2; looks++)
+    for (let polls = 0; polls < 2; polls++)
       seen = await copyAccess({ source: source.client, target: target.client }, seen)
     expect(await target.client.admin.quotas.list()).toEqual([quota])
   }

@@ -2,7 +2,7 @@ import { ZERO_UUID } from '@millrace/base'
 import { BatchError, type Client, type GroupListing } from '@millrace/client'
 import { MemoryLogger } from '@millrace/runtime'
 import { expect, onTestFinished, test } from 'vitest'
-import { copyOffsets, type CopiedGroups, Follower, groupProgress, movedTopics, promote } from '../src/index.ts'
+import { copyOffsets, type CopiedGroups, MetadataSync, groupProgress, movedTopics, promote } from '../src/index.ts'
 import { Time } from './copying.ts'
 import { before, ORDERS, replacing, Sites } from './sites.ts'
 
@@ -218,7 +218,7 @@ test('a node writes unchanged offsets again once an hour, so that they do not ex
   await commit(source, 1)
   const time = new Time()
   const copies = new Map([['orders', { topic: 'orders', topicId: ZERO_UUID, clusterId: null }]])
-  const follower = new Follower({
+  const follower = new MetadataSync({
     source,
     target,
     clock: time.clock,

@@ -61,7 +61,7 @@ test('only who may alter the cluster begins and ends copies, but everybody may r
   await cluster.client.admin.acls.create([all])
   await cluster.client.admin.createTopic(COPY)
   const sasl = { mechanism: 'PLAIN', username: 'team', password: 'secret' } as const
-  await using team = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
+  await using team = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.ca ?? '' }, sasl })
   const { admin } = team
   await expect(admin.createTopic({ ...COPY, name: 'spy' })).rejects.toThrow('--user team --cluster --allow alter')
   for (const changes of [

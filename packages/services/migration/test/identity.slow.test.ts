@@ -3,7 +3,7 @@ import { BatchError, KafkaError } from '@millrace/client'
 import { expect, test } from 'vitest'
 import {
   groupProgress,
-  moveBack,
+  failBack,
   movedTopics,
   moveProgress,
   planMove,
@@ -42,7 +42,7 @@ test('every command refuses another cluster than the source, also before the fir
   const topics = await movedTopics(target)
   expect(await groupProgress(source, target, topics)).toEqual([])
   expect((await verifyMove({ source, target }, topics).next()).value).toMatchObject({ difference: refusal })
-  expect(await moveBack({ source, target }, topics, ALL)).toMatchObject({ records: 0, problems: [refusal] })
+  expect(await failBack({ source, target }, topics, ALL)).toMatchObject({ records: 0, problems: [refusal] })
 })
 
 test('copies are created and promoted while the controller still has a version without the newer settings', async () => {

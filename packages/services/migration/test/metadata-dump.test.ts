@@ -6,8 +6,8 @@ import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, it } from 'vitest'
 import { readDump } from '../src/index.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 // The lines have the form that Apache Kafka 4.3.1 prints. The number of iterations stands for the password.
 const KEY = Buffer.alloc(32, 7).toString('base64')
@@ -36,7 +36,7 @@ const OLD = snapshot(3, set('ann'), set('bob'), set('cyd'))
 const NEW = snapshot(4, set('ann'), set('bob'))
 
 function saved(content: string | Buffer): string {
-  const file = join(folder, 'users.txt')
+  const file = join(directory, 'users.txt')
   writeFileSync(file, content)
   return file
 }
@@ -88,7 +88,7 @@ it('users of a cluster with ZooKeeper keep their passwords', async () => {
   for (const credential of credentials) {
     await cluster.client.admin.scram.import([credential])
     const sasl = { mechanism: credential.mechanism, username: 'alice@example.com', password: 'alice-secret' }
-    await using alice = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
+    await using alice = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.ca ?? '' }, sasl })
     expect((await alice.admin.describeCluster()).brokers).toHaveLength(1)
   }
 })

@@ -18,8 +18,8 @@ test('a topic comes over with its offsets, and clients can write once it was pro
   const started = await startMove(source.client, target.client, { topics: ['ord*'] })
   expect(started).toEqual({ created: ['orders'], known: [], refused: [] })
   await expect.poll(() => moveProgress(source.client, target.client)).toMatchObject([{ name: 'orders', missing: 0 }])
-  const places = [0, 1].map((partition) => ({ topic: 'orders', partition }))
-  await expect.poll(() => target.client.admin.partitionOffsets(places, 'earliest')).toEqual([0, 10])
+  const topicPartitions = [0, 1].map((partition) => ({ topic: 'orders', partition }))
+  await expect.poll(() => target.client.admin.partitionOffsets(topicPartitions, 'earliest')).toEqual([0, 10])
 
   const waiting = target.client.producer().send({ topic: 'orders', value: 'new', partition: 0 })
   expect(await promote(source.client, target.client, { topics: [], quietMs: 100 })).toEqual({
@@ -59,16 +59,16 @@ test('a promotion without the source ends the copied transactions only, also aft
     await ended.promise
   })
   const { admin } = target.client
-  const places = [{ topic: 'orders', partition: 0 }]
-  await expect.poll(() => admin.partitionOffsets(places, 'latest')).toEqual([1])
+  const topicPartitions = [{ topic: 'orders', partition: 0 }]
+  await expect.poll(() => admin.partitionOffsets(topicPartitions, 'latest')).toEqual([1])
   await admin.alterTopicConfigs('orders', { 'mirror.promoted': 'true' })
 
   await target.client.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
     await transaction.send({ topic: 'orders', value: 'new' })
     await promoteWithoutSource(target.client, ['orders'])
-    expect(await admin.transactions.openIn(places)).toMatchObject([{ transactionalId: 'new' }])
+    expect(await admin.transactions.openIn(topicPartitions)).toMatchObject([{ transactionalId: 'new' }])
   })
-  await expect.poll(() => admin.partitionOffsets(places, 'last-stable')).toEqual([4])
+  await expect.poll(() => admin.partitionOffsets(topicPartitions, 'last-stable')).toEqual([4])
   ended.resolve()
   await left
 })

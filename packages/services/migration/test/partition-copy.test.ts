@@ -171,7 +171,7 @@ describe('a source that becomes shorter', () => {
   })
 })
 
-describe('what a copy tells', () => {
+describe('what a copy reports', () => {
   test('records that the source deleted before they were copied', async () => {
     const local = new Copied({ batches: [batch(0), batch(1)] })
     const { copy, time, warnings } = copying(

@@ -3,10 +3,10 @@ import { type Acl, aclsFor, createClient, grantCommand, type MissingPermission, 
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
-import { moveBack, movedTopics, moveProgress, planMove, promote, startMove } from '../src/index.ts'
+import { failBack, movedTopics, moveProgress, planMove, promote, startMove } from '../src/index.ts'
 import { errorsIn, ORDERS, smallCluster, sourceFile } from './sites.ts'
 
-const AT_ONCE = { topics: [], quietMs: 0 }
+const NO_QUIET_PERIOD = { topics: [], quietMs: 0 }
 const TO_COPY = aclsFor({ user: 'mover', kind: 'migration', topics: ['orders'] })
 const TO_MOVE_BACK = aclsFor({ user: 'mover', kind: 'migration-back', topics: ['orders'] })
 const OF_SHOP: Acl = {
@@ -44,7 +44,7 @@ test.for(TO_COPY)(
     await startMove(source.client, target.client, { topics: [] })
     await expect.poll(() => target.advance('1s').then(() => errorsIn(log))).toContain(commandFor(missing))
     for (const isDryRun of [true, false]) {
-      const { problems, promoted } = await promote(mover, target.client, { ...AT_ONCE, isDryRun })
+      const { problems, promoted } = await promote(mover, target.client, { ...NO_QUIET_PERIOD, isDryRun })
       expect([problems.join('\n'), promoted]).toEqual([expect.stringContaining(commandFor(missing)), []])
     }
 
@@ -52,7 +52,7 @@ test.for(TO_COPY)(
     await expect
       .poll(() => target.advance('1s').then(() => moveProgress(mover, target.client)))
       .toMatchObject([{ missing: 0 }])
-    expect(await promote(mover, target.client, AT_ONCE)).toMatchObject({
+    expect(await promote(mover, target.client, NO_QUIET_PERIOD)).toMatchObject({
       problems: [],
       groups: ['billing'],
       note: null,
@@ -107,8 +107,8 @@ test('a promotion can be told to proceed without the ACLs, and says that they ar
     { topic: 'payroll', problem: expect.stringContaining('--topic payroll --allow read') },
   ])
   await expect.poll(() => moveProgress(mover, target.client)).toMatchObject([{ missing: 0 }])
-  expect((await promote(mover, target.client, AT_ONCE)).note).toContain('--ignore-acl-errors')
-  expect(await promote(mover, target.client, { ...AT_ONCE, ignoresAclErrors: true })).toMatchObject({
+  expect((await promote(mover, target.client, NO_QUIET_PERIOD)).note).toContain('--ignore-acl-errors')
+  expect(await promote(mover, target.client, { ...NO_QUIET_PERIOD, ignoresAclErrors: true })).toMatchObject({
     promoted: ['orders'],
     note: expect.stringContaining('ACLs cannot be copied'),
   })
@@ -120,7 +120,7 @@ test('moving back names each missing ACL, and returns everything once it has the
   await using target = await smallCluster({ acls: [], properties })
   await startMove(source.client, target.client, { topics: [] })
   await expect.poll(() => moveProgress(source.client, target.client)).toMatchObject([{ missing: 0 }])
-  await promote(source.client, target.client, AT_ONCE)
+  await promote(source.client, target.client, NO_QUIET_PERIOD)
   const topics = await movedTopics(target.client)
   const { acls } = source.client.admin
   await acls.delete([{ principal: 'User:mover' }])
@@ -129,7 +129,7 @@ test('moving back names each missing ACL, and returns everything once it has the
     await target.send('orders', [{ value: `new ${at}` }])
     await target.client.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: at + 2 }])
     await using mover = createClient(source.login('mover').connection)
-    const back = () => moveBack({ source: mover, target: target.client }, topics, { quietMs: 0 })
+    const back = () => failBack({ source: mover, target: target.client }, topics, { quietMs: 0 })
     await acls.delete([missing])
     expect((await back()).problems.join('\n')).toContain(commandFor(missing))
     await acls.create([missing])

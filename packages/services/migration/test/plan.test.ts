@@ -5,10 +5,10 @@ import { AUTHORIZER_CLASSES } from '@millrace/settings'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { planMove, startMove } from '../src/index.ts'
-import { valuesOf } from '../src/move/moved-topics.ts'
+import { toValueMap } from '../src/move/moved-topics.ts'
 import { differences } from '../src/plan/differences.ts'
 import type { PlanNote } from '../src/plan/notes.ts'
-import { aboutSettings } from '../src/plan/topics.ts'
+import { checkSettings } from '../src/plan/topics.ts'
 import { before } from './sites.ts'
 
 const EVERYONE = 'allow.everyone.if.no.acl.found'
@@ -73,7 +73,7 @@ const PLAIN_SOURCE = {
   scramUsers: 0,
   configuredGroups: [],
   notes: [],
-  here: valuesOf(entries(AUTHORIZER)),
+  here: toValueMap(entries(AUTHORIZER)),
   prefix: '',
 }
 const MSK = { hosts: ['b-1.shop.a1b2c3.c2.kafka.eu-west-1.amazonaws.com'] }
@@ -86,7 +86,7 @@ test('a source like this cluster gets no notes', () => {
 test.for<readonly [string, Partial<Parameters<typeof differences>[0]>]>([
   [`does not show its value of ${EVERYONE}`, { settings: entries({ [EVERYONE]: null }) }],
   [`does not show its value of ${EVERYONE}`, MSK],
-  [`Only this cluster has ${EVERYONE}`, { here: valuesOf(entries({ ...AUTHORIZER, [EVERYONE]: 'true' })) }],
+  [`Only this cluster has ${EVERYONE}`, { here: toValueMap(entries({ ...AUTHORIZER, [EVERYONE]: 'true' })) }],
   ['The source has no access control', { acls: 'no authorizer' }],
   ['this cluster has none', { here: new Map([['node.id', '1']]) }],
   ['super.users, which it does not show', { settings: entries({ 'super.users': null }) }],
@@ -114,7 +114,7 @@ test('a plan names tiered topics, values that change, and those that are less sa
     partitions: [],
     settings,
   }))
-  const notes = aboutSettings(topics, { seconds: 0, here: new Map([['min.insync.replicas', '2']]) })
+  const notes = checkSettings(topics, { seconds: 0, here: new Map([['min.insync.replicas', '2']]) })
   expect(notes.map(({ message }) => message)).toEqual([
     expect.stringContaining('t4 and 1 more (see --json): segment.bytes=100 becomes 1048576'),
     expect.stringContaining('tiered storage'),

@@ -5,20 +5,20 @@ import { expect, test } from 'vitest'
 import { movedTopics, moveProgress, promote, startMove } from '../src/index.ts'
 import { answerWithoutRecords, before, besides, ORDERS, replacing, Sites, smallCluster } from './sites.ts'
 
-const AT_ONCE = { topics: [], quietMs: 0 }
+const NO_QUIET_PERIOD = { topics: [], quietMs: 0 }
 
 test('a source whose topic is not the copied one gives neither a promotion nor its offsets', async () => {
   await using sites = await Sites.create()
   const { source, target } = sites
   await sites.link('copied')
   await source.admin.deleteTopic('orders')
-  expect((await promote(source, target, AT_ONCE)).problems).toEqual([
+  expect((await promote(source, target, NO_QUIET_PERIOD)).problems).toEqual([
     'orders: the source has no topic orders: it was deleted, or --from names another cluster',
   ])
   await source.admin.createTopic({ name: 'orders' })
   await source.admin.groups.alterOffsets('strangers', [{ ...ORDERS, offset: 0 }])
   const problems = [expect.stringContaining('is not the one that was copied')]
-  expect(await promote(source, target, AT_ONCE)).toMatchObject({ problems, promoted: [] })
+  expect(await promote(source, target, NO_QUIET_PERIOD)).toMatchObject({ problems, promoted: [] })
   expect(await moveProgress(source, target)).toMatchObject([{ missing: null, problems }])
   expect(await target.admin.groups.list()).toEqual([])
 })
@@ -28,7 +28,7 @@ test('a copy is not promoted if the source has replaced its last records by as m
   await sites.write('source', 'a=1', 'b=new')
   await sites.write('target', 'a=1', 'b=lost')
   await sites.link('copied')
-  expect((await promote(sites.source, sites.target, AT_ONCE)).problems).toEqual([
+  expect((await promote(sites.source, sites.target, NO_QUIET_PERIOD)).problems).toEqual([
     'orders-0: the source has other records than the copy: delete the copy, and start again',
   ])
 })
@@ -38,7 +38,10 @@ test('a source that is slow to send its last record is not said to have another 
   await sites.write('both', 'a=1')
   await sites.link('copied')
   answerWithoutRecords(sites.source, 10)
-  expect(await promote(sites.source, sites.target, AT_ONCE)).toMatchObject({ problems: [], promoted: ['orders'] })
+  expect(await promote(sites.source, sites.target, NO_QUIET_PERIOD)).toMatchObject({
+    problems: [],
+    promoted: ['orders'],
+  })
 })
 
 test('a record that the source gets while the offsets of groups are copied prevents the promotion', async () => {
@@ -51,7 +54,7 @@ test('a record that the source gets while the offsets of groups are copied preve
     return groups.list(options)
   }
   const source = replacing(sites.source, { list })
-  expect((await promote(source, sites.target, AT_ONCE)).problems).toEqual([
+  expect((await promote(source, sites.target, NO_QUIET_PERIOD)).problems).toEqual([
     'orders-0: a producer still writes to the source',
   ])
 })
@@ -75,20 +78,20 @@ test('a promotion leaves the last offset of a group here, although a slower look
       )
     await groups.copyOffsets(group, offsets)
   }
-  expect(await promote(sites.source, replacing(sites.target, { copyOffsets }), AT_ONCE)).toMatchObject({
+  expect(await promote(sites.source, replacing(sites.target, { copyOffsets }), NO_QUIET_PERIOD)).toMatchObject({
     groups: ['billing'],
   })
   expect(await groups.offsets('billing')).toMatchObject([{ offset: 3 }])
 })
 
-test('a look that began before a promotion cannot change an offset afterwards', async () => {
+test('a poll that began before a promotion cannot change an offset afterwards', async () => {
   await using sites = await Sites.create()
   await sites.write('both', 'a=1', 'b=2')
   await sites.link('copied')
   const { groups } = sites.target.admin
   await sites.source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 1 }])
   await groups.copyOffsets('billing', [{ ...ORDERS, offset: 1, copies: 1 }])
-  await promote(sites.source, sites.target, AT_ONCE)
+  await promote(sites.source, sites.target, NO_QUIET_PERIOD)
   await groups.copyOffsets('billing', [{ ...ORDERS, offset: 2, copies: 2 }])
   expect(await groups.offsets('billing')).toMatchObject([{ offset: 1 }])
 })
@@ -101,7 +104,7 @@ test('commands with another cluster than that of the brokers do not bring its qu
   // `start` refuses it, unless the source has not answered the brokers yet.
   const { topicId } = await wrong.client.admin.describeTopic('orders')
   await target.client.admin.createTopic({ name: 'orders', configs: { 'mirror.source': `${topicId}:orders` } })
-  expect((await promote(wrong.client, target.client, AT_ONCE)).promoted).toEqual([])
+  expect((await promote(wrong.client, target.client, NO_QUIET_PERIOD)).promoted).toEqual([])
   expect(await target.client.admin.quotas.list()).toEqual([])
 })
 
@@ -110,7 +113,7 @@ test('a promotion copies the quotas that the source has just got', async () => {
   await sites.link('copied')
   const quotas = [{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1_000 } }]
   await sites.source.admin.quotas.alter(quotas)
-  await promote(sites.source, sites.target, AT_ONCE)
+  await promote(sites.source, sites.target, NO_QUIET_PERIOD)
   await expect.poll(() => sites.target.admin.quotas.list()).toEqual(quotas)
 })
 
@@ -118,7 +121,9 @@ test('a promotion creates the partitions that the source has just got', async ()
   await using sites = await Sites.create()
   await sites.link('copied')
   await sites.source.admin.createPartitions('orders', 3)
-  await expect.poll(async () => (await promote(sites.source, sites.target, AT_ONCE)).promoted).toEqual(['orders'])
+  await expect
+    .poll(async () => (await promote(sites.source, sites.target, NO_QUIET_PERIOD)).promoted)
+    .toEqual(['orders'])
   expect(await movedTopics(sites.target)).toMatchObject([{ partitions: 3 }])
 })
 
@@ -130,7 +135,7 @@ test('a copy whose settings are refused here is not promoted', async () => {
   const { configs } = target.client.admin
   const alter = configs.alter.bind(configs)
   configs.alter = (all) => alter(all.map((one) => ({ ...one, changes: { 'min.compaction.lag.ms': '-7' } })))
-  expect(await promote(source.client, target.client, AT_ONCE)).toMatchObject({
+  expect(await promote(source.client, target.client, NO_QUIET_PERIOD)).toMatchObject({
     problems: [expect.stringMatching(/^topic orders: .*min.compaction.lag.ms/)],
     promoted: [],
   })
@@ -149,7 +154,7 @@ test('a copy is not promoted while groups of the source have no coordinator', as
     await using client = createClient({ ...source.connection, bootstrap: [bootstrap] })
     await expect.poll(async () => (await client.admin.describeCluster()).brokers).toHaveLength(2)
   }
-  expect((await promote(source.client, target.client, AT_ONCE)).problems).toEqual([
+  expect((await promote(source.client, target.client, NO_QUIET_PERIOD)).problems).toEqual([
     expect.stringMatching(/^__consumer_offsets-\d+ has no leader at the source/),
   ])
 })
@@ -171,7 +176,9 @@ test('a promotion ends a transaction whose marker the source has deleted before 
   await source.send('orders', [{ value: 'later' }])
   await source.client.admin.deleteRecords('orders', 0, 2)
   await limit('1000000')
-  await expect.poll(async () => (await promote(source.client, target.client, AT_ONCE)).promoted).toEqual(['orders'])
+  await expect
+    .poll(async () => (await promote(source.client, target.client, NO_QUIET_PERIOD)).promoted)
+    .toEqual(['orders'])
   await expect.poll(() => admin.transactions.openIn([ORDERS])).toEqual([])
 })
 
@@ -229,7 +236,7 @@ test('a promotion is made, but unfinished, if open transactions cannot be asked 
   await using sites = await Sites.create()
   await sites.link('copied')
   sites.target.admin.transactions.openIn = () => Promise.reject(new Error('no leader'))
-  expect(await promote(sites.source, sites.target, AT_ONCE)).toMatchObject({
+  expect(await promote(sites.source, sites.target, NO_QUIET_PERIOD)).toMatchObject({
     promoted: ['orders'],
     note: expect.stringContaining('no leader'),
     isUnfinished: true,
@@ -247,6 +254,6 @@ test('the group with the empty id is left out with a note, in a dry run too', as
     markedOffsets: async () => offsets,
   })
   const noted = { problems: [], groups: [], note: expect.stringContaining('the empty id are not copied') }
-  expect(await promote(source, sites.target, { ...AT_ONCE, isDryRun: true })).toMatchObject(noted)
-  expect(await promote(source, sites.target, AT_ONCE)).toMatchObject({ ...noted, promoted: ['orders'] })
+  expect(await promote(source, sites.target, { ...NO_QUIET_PERIOD, isDryRun: true })).toMatchObject(noted)
+  expect(await promote(source, sites.target, NO_QUIET_PERIOD)).toMatchObject({ ...noted, promoted: ['orders'] })
 })

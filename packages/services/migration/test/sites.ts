@@ -15,9 +15,9 @@ export function smallCluster(options: TestClusterOptions = {}): Promise<TestClus
 
 /** A file for `migration.source.config`, which is removed after the test. */
 export function sourceFile({ clientProperties }: Pick<TestLogin, 'clientProperties'>): string {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-migration-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const file = join(folder, 'source.properties')
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-migration-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const file = join(directory, 'source.properties')
   const lines = Object.entries(clientProperties).map(([key, value]) => `${key}=${value}\n`)
   writeFileSync(file, lines.join(''))
   return file
@@ -129,7 +129,10 @@ export function answerWithoutRecords(client: Client, times: number): void {
   client.batchReader = (...args) => {
     const reader = open(...args)
     const read = reader.read.bind(reader)
-    reader.read = async (place) => ({ ...(await read(place)), ...(left-- > 0 ? { bytes: new Uint8Array() } : {}) })
+    reader.read = async (position) => ({
+      ...(await read(position)),
+      ...(left-- > 0 ? { bytes: new Uint8Array() } : {}),
+    })
     return reader
   }
 }

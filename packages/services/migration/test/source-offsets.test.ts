@@ -9,9 +9,9 @@ test('10,000 copies that begin at once share two calls, and one without a leader
   const calls: unknown[] = []
   const offsets = new SourceOffsets(
     {
-      partitionOffsets: async (places, at) => {
+      partitionOffsets: async (topicPartitions, at) => {
         calls.push(at)
-        return places.map(({ partition }) => (partition === 7 ? null : partition * (at === 'latest' ? 2 : 1)))
+        return topicPartitions.map(({ partition }) => (partition === 7 ? null : partition * (at === 'latest' ? 2 : 1)))
       },
     },
     time.clock,

@@ -9,17 +9,17 @@ function viewOf(partitions: number, ...changes: readonly Partial<CopyStatus>[]):
   return migrationState([topic], [{ node: 1, problem: null, copies }]).copies[0]
 }
 
-it('a copy is not in step while something fails, and unknown until its leader has heard from the source', () => {
+it('a copy is not caught up while something fails, and unknown until its leader has a response from the source', () => {
   expect(viewOf(1, { problem: 'no answer' })).toMatchObject({ state: 'copying' })
   expect(viewOf(1, { state: 'copying', sourceEnd: null })).toMatchObject({ state: 'unknown' })
 })
 
-it('a copy that lacks records which the source has deleted is in step, with a warning', () => {
+it('a copy that lacks records which the source has deleted is caught up, with a warning', () => {
   const warning = 'the source deleted offset 7 before it was copied'
   expect(viewOf(1, { warning })).toMatchObject({ state: 'in step', problems: [], warnings: [`orders-0: ${warning}`] })
 })
 
-it('nothing is known of a copy while one of its leaders does not tell', () => {
+it('nothing is known of a copy while one of its leaders does not report', () => {
   expect(viewOf(2, {})).toMatchObject({ state: 'unknown', missing: null, behindMs: null })
 })
 

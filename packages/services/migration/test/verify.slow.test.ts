@@ -3,7 +3,7 @@ import { encodeBatch } from '@millrace/records'
 import { expect, test } from 'vitest'
 import { movedTopics, promoteWithoutSource, verifyMove, type VerifyOptions } from '../src/index.ts'
 import { type MovedPartition, partitionsOf } from '../src/move/ends.ts'
-import { returningId } from '../src/move/return-records.ts'
+import { returningId } from '../src/move/copy-back.ts'
 import { answerWithoutRecords, before, ORDERS, record, Sites } from './sites.ts'
 
 const COMPACTED = { 'cleanup.policy': 'compact' }
@@ -107,9 +107,9 @@ test('a value that the source replaces and removes during the comparison is no d
   await sites.write('source', 'a=1', 'z=0', 'z=1')
   await sites.write('target', 'a=1', 'a=2', 'z=1')
   await sites.link('copied')
-  let looks = 0
+  let polls = 0
   const source = before(sites.source, 'partitionOffsets', async () => {
-    if (++looks === 2) await sites.write('source', 'a=3')
+    if (++polls === 2) await sites.write('source', 'a=3')
   })
   const { value } = await verifyMove({ source, target: sites.target }, await movedTopics(sites.target)).next()
   expect(value).toMatchObject({ end: 3, difference: null })
@@ -149,9 +149,9 @@ test.for([
   await using sites = await Sites.create(COMPACTED)
   const [commitThere, commitHere] = [await begin(sites.source), await begin(sites.target)]
   await sites.link('copied')
-  let looks = 0
+  let polls = 0
   const source = before(sites.source, 'partitionOffsets', async () => {
-    if (++looks === 2) await commitThere()
+    if (++polls === 2) await commitThere()
   })
   const sleep = async (): Promise<void> => (arrives ? commitHere() : undefined)
   const topics = await movedTopics(sites.target)
@@ -181,8 +181,8 @@ test.for([
     await sites.write('both', 'a=1')
     await sites.link('copied')
     await promoteWithoutSource(sites.target, [])
-    const [place] = partitionsOf(await movedTopics(sites.target))
-    const returned = { producerId: returningId(place as MovedPartition), producerEpoch: 0, baseSequence: 0 }
+    const [moved] = partitionsOf(await movedTopics(sites.target))
+    const returned = { producerId: returningId(moved as MovedPartition), producerEpoch: 0, baseSequence: 0 }
     await sites.source.admin.writeBatch(ORDERS, encodeBatch([record(late)], hasGoneBack ? returned : {}))
     // The deletion of an unknown key stands for a record that compaction has removed.
     await sites.write('target', 'z=', 'a=3')

@@ -40,13 +40,13 @@ export async function readChangeRecords(
   consumer: Consumer,
 ): Promise<{ readonly records: readonly ChangeRecord[]; readonly unreadable: number }> {
   const all: (ChangeRecord | null)[] = []
-  for await (const batch of consumer.batches()) for (const record of batch) all.push(changeRecordIn(record))
+  for await (const batch of consumer.batches()) for (const record of batch) all.push(parseChangeRecord(record))
   // Nodes write concurrently, and retry failed writes later.
   const records = all.filter((one) => one !== null).sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
   return { records, unreadable: all.length - records.length }
 }
 
-function changeRecordIn({ value }: ConsumedRecord): ChangeRecord | null {
+function parseChangeRecord({ value }: ConsumedRecord): ChangeRecord | null {
   try {
     const record = JSON.parse(Buffer.from(value ?? []).toString()) as ChangeRecord
     return record.changes.every(isChange) && !Number.isNaN(Date.parse(record.time)) ? record : null

@@ -60,10 +60,10 @@ export async function viewCluster(admin: Admin): Promise<ClusterView> {
   const sizes = replicaSizes(logDirs)
   const running = new Set(brokers.filter(({ fenced }) => !fenced).map(({ id }) => id))
   const begun = moving.map((one) => {
-    const move = plannedMove(one, sizes.get(nameOf(one)) ?? null)
+    const move = plannedMove(one, sizes.get(partitionName(one)) ?? null)
     return { ...move, canEnd: move.to.every((id) => running.has(id)) }
   })
-  const targets = new Map(begun.map((move) => [nameOf(move), move.canEnd ? move.to : move.replicas]))
+  const targets = new Map(begun.map((move) => [partitionName(move), move.canEnd ? move.to : move.replicas]))
   return {
     brokers: brokers.map((broker) => ({
       ...broker,
@@ -72,7 +72,7 @@ export async function viewCluster(admin: Admin): Promise<ClusterView> {
     })),
     partitions: topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partition, replicas }) => {
-        const name = nameOf({ topic, partition })
+        const name = partitionName({ topic, partition })
         return { topic, partition, replicas: targets.get(name) ?? replicas, bytes: sizes.get(name) ?? null }
       }),
     ),
@@ -108,7 +108,7 @@ export async function runningBrokers(admin: Admin): Promise<readonly number[]> {
   return (await admin.describeCluster(LONG_TIMEOUT)).brokers.map(({ id }) => id)
 }
 
-/** The metadata of these partitions' topics, by {@link nameOf}. Deleted topics are missing. */
+/** The metadata of these partitions' topics, by {@link partitionName}. Deleted topics are missing. */
 export async function describePartitions(
   admin: Admin,
   wanted: readonly TopicPartition[],
@@ -118,7 +118,7 @@ export async function describePartitions(
     names.length === 0 ? [] : await admin.describeTopics(names, LONG_TIMEOUT).catch(succeededItems<TopicMetadata>)
   return new Map(
     topics.flatMap(({ name: topic, partitions }) =>
-      partitions.map((one) => [nameOf({ topic, partition: one.partition }), one]),
+      partitions.map((one) => [partitionName({ topic, partition: one.partition }), one]),
     ),
   )
 }
@@ -142,7 +142,7 @@ export function isCordoned(logDirs: readonly LogDir[], broker: number): boolean 
   return own.some(({ cordoned }) => cordoned) && own.every(({ cordoned, error }) => cordoned || error !== null)
 }
 
-export function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
+export function partitionName({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
   return `${topic}-${partition}`
 }
 
@@ -151,7 +151,7 @@ function replicaSizes(logDirs: readonly LogDir[]): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>()
   for (const { replicas } of logDirs)
     for (const replica of replicas) {
-      const name = nameOf(replica)
+      const name = partitionName(replica)
       sizes.set(name, Math.max(replica.bytes, sizes.get(name) ?? 0))
     }
   return sizes

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countOf, ErrorCode, MillraceError, sizeText } from '@millrace/base'
+import { pluralize, ErrorCode, MillraceError, sizeText } from '@millrace/base'
 import type { Client, LogDir, LogDirMove, TopicPartition } from '@millrace/client'
+import { partitionName } from './cluster-view.ts'
 
 const CORDON = 'cordoned.log.dirs'
 const POLL_INTERVAL_MS = 250
@@ -86,9 +87,9 @@ export class BrokerDisks {
     for (;;) {
       const disks = await this.awaitBroker(() => report({ ...progress, isBrokerReachable: false }))
       const [current, future] = [locate(disks, 'current'), locate(disks, 'future')]
-      const open = moves.filter((move) => future.has(key(move)))
+      const open = moves.filter((move) => future.has(partitionName(move)))
       const missingBytes = open.reduce(
-        (sum, move) => sum + Math.max(0, move.bytes - (future.get(key(move))?.bytes ?? 0)),
+        (sum, move) => sum + Math.max(0, move.bytes - (future.get(partitionName(move))?.bytes ?? 0)),
         0,
       )
       if (open.length === 0) this.verify(moves, disks, current)
@@ -124,7 +125,7 @@ export class BrokerDisks {
   async cancelMovesFrom(path: string): Promise<number> {
     const disks = await this.describe()
     const [disk, future] = [findDisk(disks, path), locate(disks, 'future')]
-    const leaving = disk.replicas.filter((replica) => !replica.moving && future.has(key(replica)))
+    const leaving = disk.replicas.filter((replica) => !replica.moving && future.has(partitionName(replica)))
     if (leaving.length > 0)
       await this.admin.logDirs.move(leaving.map((replica) => ({ ...replica, broker: this.broker, path: disk.path })))
     return leaving.length
@@ -132,10 +133,10 @@ export class BrokerDisks {
 
   private verify(moves: readonly DiskMove[], disks: readonly LogDir[], current: Locations): void {
     for (const path of new Set(moves.flatMap(({ from, path }) => [from, path]))) requireOnline(findDisk(disks, path))
-    const failed = moves.filter((move) => (current.get(key(move))?.path ?? move.path) !== move.path)
+    const failed = moves.filter((move) => (current.get(partitionName(move))?.path ?? move.path) !== move.path)
     if (failed.length === 0) return
     throw refusal(
-      `${countOf(failed.length, 'replica')} did not reach the target directory, such as ${key(failed[0] as DiskMove)}.`,
+      `${pluralize(failed.length, 'replica')} did not reach the target directory, such as ${partitionName(failed[0] as DiskMove)}.`,
       `The move was cancelled, or the target is full or cordoned. See the log of broker ${this.broker}, and run the command again.`,
     )
   }
@@ -171,7 +172,7 @@ export function findDisk(disks: readonly LogDir[], path: string): LogDir {
 export function planDiskMove(disks: readonly LogDir[], { topic, partition }: TopicPartition, path: string): DiskMove {
   const target = requireOnline(findDisk(disks, path))
   const { broker } = target
-  const current = locate(disks, 'current').get(key({ topic, partition }))
+  const current = locate(disks, 'current').get(partitionName({ topic, partition }))
   if (current === undefined)
     throw refusal(
       `Broker ${broker} has no replica of ${topic}-${partition} in an online log directory.`,
@@ -203,7 +204,7 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
     throw refusal(`Broker ${broker} has no other log directory that takes replicas.`, fix)
   const replicas = source.replicas.filter(({ moving }) => !moving).sort((a, b) => b.bytes - a.bytes)
   return replicas.map(({ topic, partition, bytes }) => {
-    const copy = future.get(key({ topic, partition }))
+    const copy = future.get(partitionName({ topic, partition }))
     targets.sort((a, b) => b.freeBytes / (b.replicas + 1) - a.freeBytes / (a.replicas + 1))
     const target = targets.find((one) => one.path === copy?.path) ?? targets.find(({ freeBytes }) => freeBytes > bytes)
     if (target === undefined)
@@ -228,7 +229,7 @@ function progressCheck(): (open: readonly DiskMove[], copies: Locations) => void
     if (performance.now() - last.sinceMs <= IDLE_TIMEOUT_MS) return
     const first = open[0] as DiskMove
     throw refusal(
-      `Broker ${first.broker} has copied nothing for ${IDLE_TIMEOUT_MS / 60_000} minutes, with ${countOf(open.length, 'replica')} left, such as ${key(first)}.`,
+      `Broker ${first.broker} has copied nothing for ${IDLE_TIMEOUT_MS / 60_000} minutes, with ${pluralize(open.length, 'replica')} left, such as ${partitionName(first)}.`,
       'A move waits while its replica is quarantined or has no leader, and during an upgrade. Check with "millrace doctor", and run the command again.',
     )
   }
@@ -239,17 +240,13 @@ function locate(disks: readonly LogDir[], kind: 'current' | 'future'): Locations
     disks.flatMap(({ path, replicas }) =>
       replicas
         .filter(({ moving }) => moving === (kind === 'future'))
-        .map((one) => [key(one), { path, bytes: one.bytes }] as const),
+        .map((one) => [partitionName(one), { path, bytes: one.bytes }] as const),
     ),
   )
 }
 
 function directoryPath(text: string): string {
   return text.replace(/\/+/g, '/').replace(/(.)\/$/, '$1')
-}
-
-function key({ topic, partition }: TopicPartition): string {
-  return `${topic}-${partition}`
 }
 
 function requireOnline(disk: LogDir): LogDir {

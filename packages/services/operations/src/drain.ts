@@ -1,11 +1,11 @@
-import { countOf, MillraceError, ReplicaPlanner } from '@millrace/base'
+import { pluralize, MillraceError, ReplicaPlanner } from '@millrace/base'
 import { type AdminClient, type ClusterView, METADATA_DELAY_MS, pause, viewCluster } from './cluster-view.ts'
 import { type Plan, planDrain, type StuckReplica } from './plan.ts'
 
 const MAX_POLLS = 3
 
 /** The plan that empties a broker. Throws the reason if a replica can't go anywhere. */
-export function drainOf(view: ClusterView, id: number): Plan {
+export function planDrainOrThrow(view: ClusterView, id: number): Plan {
   const plan = planDrain(id, view.brokers, view.partitions)
   rejectStuck(view, id, plan)
   return plan
@@ -27,7 +27,7 @@ export function drainWarnings({ brokers }: Pick<ClusterView, 'brokers'>, { moves
   const { length } = moves.filter(({ replicas, to }) => planner.rackPairs(to) > planner.rackPairs(replicas))
   if (length === 0) return []
   return [
-    `${countOf(length, 'partition')} will have more replicas in one rack, because no other rack has a free broker. Add one, and balance the cluster.`,
+    `${pluralize(length, 'partition')} will have more replicas in one rack, because no other rack has a free broker. Add one, and balance the cluster.`,
   ]
 }
 
@@ -51,8 +51,8 @@ function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
  */
 export async function rejectHidden(client: AdminClient, view: ClusterView, id: number): Promise<void> {
   let { topics, logDirs } = view
-  for (let looks = 1; hasHidden({ topics, logDirs }, id); looks++) {
-    if (looks === MAX_POLLS)
+  for (let polls = 1; hasHidden({ topics, logDirs }, id); polls++) {
+    if (polls === MAX_POLLS)
       throw new MillraceError(
         'REQUEST_REFUSED',
         `You cannot drain broker ${id}: it may host partitions of topics that you are not authorized to describe.`,
@@ -79,7 +79,7 @@ function refusal({ brokers }: ClusterView, id: number, stuck: readonly StuckRepl
   const lost = stuck.filter(({ replicas }) => !replicas.some((one) => running.has(one)))
   if (lost.length > 0)
     return refused(
-      `no running broker has the records of ${topicsOf(lost)}`,
+      `no running broker has the records of ${formatTopics(lost)}`,
       'Start the broker, or delete these topics if their records are lost.',
     )
   const stopped = brokers.find(
@@ -87,18 +87,18 @@ function refusal({ brokers }: ClusterView, id: number, stuck: readonly StuckRepl
   )
   if (stopped !== undefined)
     return refused(
-      `broker ${stopped.id}, which also has replicas of ${topicsOf(stuck)}, is not running`,
+      `broker ${stopped.id}, which also has replicas of ${formatTopics(stuck)}, is not running`,
       running.has(id)
         ? `Start broker ${stopped.id} first. If it is lost: millrace cluster drain ${stopped.id} --remove`
         : `Start broker ${stopped.id} first, or add a broker, so that both can be replaced.`,
     )
   return refused(
-    `too few brokers remain for the replication factor of ${topicsOf(stuck)}`,
+    `too few brokers remain for the replication factor of ${formatTopics(stuck)}`,
     'Add a broker first, or lower the factor: millrace topic reassign TOPIC --partition N=BROKERS',
   )
 }
 
-function topicsOf(stuck: readonly StuckReplica[]): string {
+function formatTopics(stuck: readonly StuckReplica[]): string {
   const factors = new Map(stuck.map(({ topic, replicas }) => [topic, replicas.length]))
   return [...factors]
     .map(([topic, factor]) => `${topic} (${factor === 1 ? '1 replica' : `${factor} replicas`})`)

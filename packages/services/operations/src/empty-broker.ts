@@ -1,7 +1,14 @@
-import { countOf, MillraceError } from '@millrace/base'
-import { type AdminClient, type ClusterView, METADATA_DELAY_MS, nameOf, pause, viewCluster } from './cluster-view.ts'
+import { pluralize, MillraceError } from '@millrace/base'
+import {
+  type AdminClient,
+  type ClusterView,
+  METADATA_DELAY_MS,
+  partitionName,
+  pause,
+  viewCluster,
+} from './cluster-view.ts'
 import { cordon, cordonStates } from './cordon.ts'
-import { drainOf, rejectHidden } from './drain.ts'
+import { planDrainOrThrow, rejectHidden } from './drain.ts'
 import type { Mover } from './mover.ts'
 import { cancelMoves, finishOngoing, type FinishOptions } from './ongoing.ts'
 import type { Plan } from './plan.ts'
@@ -41,7 +48,7 @@ export async function emptyBroker(client: AdminClient, options: DrainOptions): P
     if (idleRounds === MAX_IDLE_ROUNDS) throw notEmpty(id, left)
     before = left.length
     await cancelStalled(client, view, options)
-    const plan = drainOf(view, id)
+    const plan = planDrainOrThrow(view, id)
     if (plan.moves.length > 0) planned?.(plan, view)
     await mover.run(plan.moves, checkCordon)
     if (!stop.aborted) await pause(client, METADATA_DELAY_MS)
@@ -61,7 +68,7 @@ function replicasOn({ topics, moving, logDirs }: ClusterView, id: number): reado
   )
   const moved = moving.filter(({ replicas, to }) => replicas.includes(id) || to.includes(id))
   const stored = logDirs.filter(({ broker }) => broker === id).flatMap(({ replicas }) => replicas)
-  return [...new Set([...assigned, ...moved, ...stored].map(nameOf))]
+  return [...new Set([...assigned, ...moved, ...stored].map(partitionName))]
 }
 
 /** Returns a check that throws once a cordon that it has seen is gone. Kafka before 4.3 never reports one. */
@@ -84,14 +91,18 @@ function cordonCheck(client: AdminClient, id: number): () => Promise<void> {
 /** A move to the drained broker that waits for a stopped broker would keep its new replica there indefinitely. */
 async function cancelStalled(client: AdminClient, { moving }: ClusterView, { id, mover }: DrainOptions): Promise<void> {
   const stalled = new Set(
-    moving.filter(({ canEnd, replicas, to }) => !canEnd && to.includes(id) && !replicas.includes(id)).map(nameOf),
+    moving
+      .filter(({ canEnd, replicas, to }) => !canEnd && to.includes(id) && !replicas.includes(id))
+      .map(partitionName),
   )
   if (stalled.size === 0) return
   await cancelMoves(
     client,
-    (move) => stalled.has(nameOf(move)) && move.to.includes(id),
+    (move) => stalled.has(partitionName(move)) && move.to.includes(id),
     (move) =>
-      mover.warn(`Cancelled the move of ${nameOf(move)} to broker ${id}, which was waiting for a stopped broker.`),
+      mover.warn(
+        `Cancelled the move of ${partitionName(move)} to broker ${id}, which was waiting for a stopped broker.`,
+      ),
   )
 }
 
@@ -99,7 +110,7 @@ function notEmpty(id: number, left: readonly string[]): MillraceError {
   const names = `${left.slice(0, 5).join(', ')}${left.length > 5 ? ', …' : ''}`
   return new MillraceError(
     'REQUEST_REFUSED',
-    `Broker ${id} still has ${countOf(left.length, 'partition')}: ${names}.`,
+    `Broker ${id} still has ${pluralize(left.length, 'partition')}: ${names}.`,
     {
       fix: 'Check for moves of other clients with "millrace topic reassign", and run the drain again.',
     },

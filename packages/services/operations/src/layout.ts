@@ -1,4 +1,4 @@
-import { type BrokerOrder, ReplicaPlanner } from '@millrace/base'
+import { appendTo, type BrokerOrder, ReplicaPlanner } from '@millrace/base'
 
 /** A partition with its present assignment, the preferred leader first. */
 export interface PlannedPartition {
@@ -51,9 +51,7 @@ export class PartitionSet {
   size = 0
 
   add(partition: PartitionSlot): void {
-    const ofTopic = this.byTopic.get(partition.topic)
-    if (ofTopic === undefined) this.byTopic.set(partition.topic, [partition])
-    else ofTopic.push(partition)
+    appendTo(this.byTopic, partition.topic, partition)
     this.size++
   }
 

@@ -1,24 +1,24 @@
-import { countOf, ErrorCode, listText, MillraceError } from '@millrace/base'
+import { pluralize, ErrorCode, listText, MillraceError } from '@millrace/base'
 import { KafkaError, type Reassignment, type TopicPartition } from '@millrace/client'
 import {
   type AdminClient,
   describeLogDirs,
   describePartitions,
   LONG_TIMEOUT,
-  nameOf,
+  partitionName,
   runningBrokers,
   succeededItems,
 } from './cluster-view.ts'
 import { cordonStates } from './cordon.ts'
-import { groupsOf } from './groups.ts'
+import { batchMoves } from './move-batches.ts'
 import { awaitMoves, type MissedMove } from './moving.ts'
 import type { PlannedMove } from './plan.ts'
 import type { MoveProgress } from './progress.ts'
-import { type Copying, MoveThrottle, removeLeftThrottle } from './throttle.ts'
-import { unchangedIn } from './unchanged.ts'
+import { type MovingPartition, MoveThrottle, removeStaleThrottle } from './throttle.ts'
+import { filterUnchanged } from './unchanged.ts'
 
 /** What a `Mover` works with. */
-export interface MoverParts {
+export interface MoverDeps {
   readonly client: AdminClient
   readonly throttle: MoveThrottle
   readonly progress: Pick<MoveProgress, 'expect' | 'moved' | 'isDue' | 'show'>
@@ -30,11 +30,11 @@ export interface MoverParts {
 
 /** Runs `work` with a throttle in bytes per second and broker, which is removed at the end. Null: no limit. */
 export async function withMover(
-  { bytesPerSecond, ...parts }: Omit<MoverParts, 'throttle'> & { readonly bytesPerSecond: number | null },
+  { bytesPerSecond, ...parts }: Omit<MoverDeps, 'throttle'> & { readonly bytesPerSecond: number | null },
   work: (mover: Mover) => Promise<void>,
 ): Promise<void> {
   const throttle = new MoveThrottle(parts.client.admin, bytesPerSecond)
-  await removeLeftThrottle(parts.client.admin)
+  await removeStaleThrottle(parts.client.admin)
   const limited = await throttle.otherLimits()
   if (limited.length > 0)
     parts.warn(
@@ -49,24 +49,24 @@ export async function withMover(
 
 /** Moves partitions in small groups, one after the other. */
 export class Mover {
-  private readonly parts: MoverParts
+  private readonly deps: MoverDeps
   private readonly warned = new Set<string>()
 
-  constructor(parts: MoverParts) {
-    this.parts = parts
+  constructor(deps: MoverDeps) {
+    this.deps = deps
   }
 
   /** Makes the planned moves, and returns those that were skipped or have not arrived. Returns after the current group when it is stopped. */
   async run(moves: readonly PlannedMove[], beforeGroup?: () => Promise<void>): Promise<readonly PlannedMove[]> {
-    const { client, progress, stop, throttle } = this.parts
-    progress.expect(moves.length, copiedBytesOf(moves))
+    const { client, progress, stop, throttle } = this.deps
+    progress.expect(moves.length, totalCopiedBytes(moves))
     const missed: PlannedMove[] = []
-    for (const planned of groupsOf(moves)) {
+    for (const planned of batchMoves(moves)) {
       if (stop.aborted) break
       await beforeGroup?.()
       const allowed = await this.withOpenTargets(planned)
-      const unchanged = await unchangedIn(client, allowed)
-      await throttle.cover(copies(unchanged))
+      const unchanged = await filterUnchanged(client, allowed)
+      await throttle.apply(copies(unchanged))
       await this.begin(unchanged)
       const arrived = await this.finish(unchanged)
       this.count(planned, arrived)
@@ -83,14 +83,14 @@ export class Mover {
   /** Carries out a balance plan and elects the preferred leaders. Throws if a partition that still exists has not arrived. */
   async balance(moves: readonly PlannedMove[]): Promise<void> {
     const missed = await this.run(moves)
-    if (this.parts.stop.aborted) return
+    if (this.deps.stop.aborted) return
     await this.elect()
-    const existing = await describePartitions(this.parts.client.admin, missed)
-    const { length } = missed.filter((move) => existing.has(nameOf(move)))
+    const existing = await describePartitions(this.deps.client.admin, missed)
+    const { length } = missed.filter((move) => existing.has(partitionName(move)))
     if (length > 0)
       throw new MillraceError(
         'REQUEST_REFUSED',
-        `The plan is incomplete: ${countOf(length, 'partition')} did not move.`,
+        `The plan is incomplete: ${pluralize(length, 'partition')} did not move.`,
         {
           fix: 'Balance the cluster again, which makes a new plan.',
         },
@@ -99,20 +99,20 @@ export class Mover {
 
   /** Waits for moves that have begun already. */
   async end(begun: readonly PlannedMove[]): Promise<void> {
-    this.parts.progress.expect(begun.length, copiedBytesOf(begun))
-    if (!this.parts.stop.aborted) this.count(begun, await this.finish(begun))
+    this.deps.progress.expect(begun.length, totalCopiedBytes(begun))
+    if (!this.deps.stop.aborted) this.count(begun, await this.finish(begun))
   }
 
-  /** Tells the operator something, once. */
+  /** Warns the operator, once for each message. */
   warn(text: string): void {
-    if (!this.warned.has(text)) this.parts.warn(text)
+    if (!this.warned.has(text)) this.deps.warn(text)
     this.warned.add(text)
   }
 
   /** A target may have stopped or been cordoned since the plan was made, and not every controller refuses such a move. */
   private async withOpenTargets(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
     const targets = [...new Set(moves.flatMap(addedBy))]
-    const cordoned = await cordonStates(this.parts.client, targets)
+    const cordoned = await cordonStates(this.deps.client, targets)
     const closed = targets.filter((id) => cordoned.get(id) !== false)
     for (const id of closed)
       this.warn(
@@ -123,25 +123,25 @@ export class Mover {
 
   /** Waits for moves in progress, and returns those that have arrived. */
   private async finish(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
-    const { throttle } = this.parts
+    const { throttle } = this.deps
     // Until the moves had begun, another command could take their throttle for a leftover.
-    await throttle.cover(copies(moves))
-    const missed = new Set((await this.ended(moves)).map(nameOf))
-    await throttle.uncover()
-    const arrived = moves.filter((move) => !missed.has(nameOf(move)))
+    await throttle.apply(copies(moves))
+    const missed = new Set((await this.awaitEnd(moves)).map(partitionName))
+    await throttle.releaseFinished()
+    const arrived = moves.filter((move) => !missed.has(partitionName(move)))
     if (arrived.length > 0) await this.elect(arrived)
     return arrived
   }
 
   private count(expected: readonly PlannedMove[], arrived: readonly PlannedMove[]): void {
-    const { progress } = this.parts
-    progress.expect(arrived.length - expected.length, copiedBytesOf(arrived) - copiedBytesOf(expected))
-    progress.moved(arrived.length, copiedBytesOf(arrived))
+    const { progress } = this.deps
+    progress.expect(arrived.length - expected.length, totalCopiedBytes(arrived) - totalCopiedBytes(expected))
+    progress.moved(arrived.length, totalCopiedBytes(arrived))
   }
 
   /** Makes preferred replicas the leaders, where they are in sync. The controller does the others later. */
   private async elect(partitions?: readonly TopicPartition[]): Promise<void> {
-    const { admin } = this.parts.client
+    const { admin } = this.deps.client
     await admin
       .electLeaders(
         'preferred',
@@ -153,7 +153,7 @@ export class Mover {
 
   /** Requests the moves. One that the controller refuses is reported, and does not hold up the others. */
   async begin(group: readonly PlannedMove[]): Promise<void> {
-    const { admin } = this.parts.client
+    const { admin } = this.deps.client
     const begun = [...Map.groupBy(group, ({ topic }) => topic)].map(([topic, moves]) =>
       admin
         .reassign(
@@ -171,8 +171,8 @@ export class Mover {
     await Promise.all(begun)
   }
 
-  private ended(moves: readonly PlannedMove[]): Promise<readonly MissedMove[]> {
-    const { client, progress } = this.parts
+  private awaitEnd(moves: readonly PlannedMove[]): Promise<readonly MissedMove[]> {
+    const { client, progress } = this.deps
     const copying = copies(moves)
     return awaitMoves(client, moves, async (moving) => {
       if (!progress.isDue) return
@@ -184,12 +184,12 @@ export class Mover {
   }
 
   /** What the moves have copied so far, those that have ended included. */
-  private async copiedBytes(copying: readonly Copying[], running: readonly number[]): Promise<number> {
+  private async copiedBytes(copying: readonly MovingPartition[], running: readonly number[]): Promise<number> {
     const targets = running.filter((id) => copying.some(({ added }) => added.includes(id)))
-    const logDirs = await describeLogDirs(this.parts.client.admin, targets)
-    const mine = new Set(copying.flatMap((one) => one.added.map((id) => `${id}/${nameOf(one)}`)))
+    const logDirs = await describeLogDirs(this.deps.client.admin, targets)
+    const mine = new Set(copying.flatMap((one) => one.added.map((id) => `${id}/${partitionName(one)}`)))
     return logDirs
-      .flatMap(({ broker, replicas }) => replicas.filter((one) => mine.has(`${broker}/${nameOf(one)}`)))
+      .flatMap(({ broker, replicas }) => replicas.filter((one) => mine.has(`${broker}/${partitionName(one)}`)))
       .reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
@@ -207,12 +207,12 @@ function addedBy({ replicas, to }: PlannedMove): readonly number[] {
 }
 
 /** Those of the moves that copy records. */
-function copies(moves: readonly PlannedMove[]): readonly Copying[] {
+function copies(moves: readonly PlannedMove[]): readonly MovingPartition[] {
   return moves
     .map((move) => ({ topic: move.topic, partition: move.partition, sources: move.replicas, added: addedBy(move) }))
     .filter(({ added }) => added.length > 0)
 }
 
-function copiedBytesOf(moves: readonly PlannedMove[]): number {
+function totalCopiedBytes(moves: readonly PlannedMove[]): number {
   return moves.reduce((sum, { copiedBytes }) => sum + copiedBytes, 0)
 }

@@ -1,5 +1,13 @@
+import { exponentialBackoff } from '@millrace/base'
 import type { Reassignment, TopicPartition } from '@millrace/client'
-import { type AdminClient, describePartitions, LONG_TIMEOUT, nameOf, pause, plannedMove } from './cluster-view.ts'
+import {
+  type AdminClient,
+  describePartitions,
+  LONG_TIMEOUT,
+  partitionName,
+  pause,
+  plannedMove,
+} from './cluster-view.ts'
 
 const FIRST_POLL_MS = 50
 const SLOWEST_POLL_MS = 500
@@ -26,14 +34,15 @@ export async function awaitMoves(
   moves: readonly MoveTarget[],
   watch: (moving: readonly Reassignment[]) => Promise<void> | void = () => undefined,
 ): Promise<readonly MissedMove[]> {
-  const targets = new Map(moves.map((move) => [nameOf(move), move.to]))
-  const isAwaited = (one: Reassignment): boolean => isSameSet(plannedMove(one, null).to, targets.get(nameOf(one)) ?? [])
-  for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, SLOWEST_POLL_MS)) {
+  const targets = new Map(moves.map((move) => [partitionName(move), move.to]))
+  const isAwaited = (one: Reassignment): boolean =>
+    isSameSet(plannedMove(one, null).to, targets.get(partitionName(one)) ?? [])
+  for (let polls = 0; ; polls++) {
     const all = await client.admin.reassignments(undefined, LONG_TIMEOUT)
     const moving = all.filter(isAwaited)
     if (moving.length === 0) return missedMoves(client, moves)
     await watch(moving)
-    await pause(client, pauseMs)
+    await pause(client, exponentialBackoff({ first: FIRST_POLL_MS, max: SLOWEST_POLL_MS }, polls))
   }
 }
 
@@ -41,7 +50,7 @@ async function missedMoves(client: AdminClient, moves: readonly MoveTarget[]): P
   let partitions = await describePartitions(client.admin, moves)
   // Metadata also lists the replicas that are being added, so only the ISR shows at once that they have the records.
   const isUnconfirmed = (move: MoveTarget): boolean => {
-    const found = partitions.get(nameOf(move))
+    const found = partitions.get(partitionName(move))
     return found === undefined || !isSameSet(found.replicas, move.to) || !isSameSet(found.isr, move.to)
   }
   let unconfirmed = moves.filter(isUnconfirmed)
@@ -52,9 +61,12 @@ async function missedMoves(client: AdminClient, moves: readonly MoveTarget[]): P
     unconfirmed = unconfirmed.filter(isUnconfirmed)
   }
   const moving = await client.admin.reassignments(undefined, LONG_TIMEOUT)
-  const origins = new Map(moving.map((one) => [nameOf(one), plannedMove(one, null).replicas]))
+  const origins = new Map(moving.map((one) => [partitionName(one), plannedMove(one, null).replicas]))
   return unconfirmed
-    .map((move) => ({ ...move, actual: origins.get(nameOf(move)) ?? partitions.get(nameOf(move))?.replicas ?? null }))
+    .map((move) => ({
+      ...move,
+      actual: origins.get(partitionName(move)) ?? partitions.get(partitionName(move))?.replicas ?? null,
+    }))
     .filter(({ actual, to }) => !isSameSet(actual ?? [], to))
 }
 

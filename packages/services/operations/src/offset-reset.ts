@@ -11,23 +11,23 @@ export interface PlannedOffset extends NewOffset {
 /** Finds the offsets for a reset, and changes nothing. `to` is one position, or an offset for each partition. Null for a partition without a leader. */
 export async function planOffsets(
   admin: Admin,
-  places: readonly TopicPartition[],
+  partitions: readonly TopicPartition[],
   to: StartPosition | { readonly offsets: readonly number[] },
 ): Promise<readonly (PlannedOffset | null)[]> {
   const atTime = async (): Promise<readonly (number | null)[]> =>
-    typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(places, to) : []
+    typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(partitions, to) : []
   // Null means either no such record or no leader. It is trusted only if it is returned both before and after a leader has responded.
   const found = await atTime()
   const [starts, ends] = await Promise.all([
-    admin.partitionOffsets(places, 'earliest'),
-    admin.partitionOffsets(places, 'latest'),
+    admin.partitionOffsets(partitions, 'earliest'),
+    admin.partitionOffsets(partitions, 'latest'),
   ])
   const again = found.includes(null) ? await atTime() : []
   const wantedAt = (at: number): number | null | undefined => {
     if (typeof to === 'string') return (to === 'earliest' ? starts : ends)[at]
     return 'offset' in to ? to.offset : 'offsets' in to ? to.offsets[at] : (found[at] ?? again[at])
   }
-  return places.map(({ topic, partition }, at) => {
+  return partitions.map(({ topic, partition }, at) => {
     const [start, end, wanted] = [starts[at] ?? null, ends[at] ?? null, wantedAt(at) ?? null]
     if (start === null || end === null) return null
     return { topic, partition, start, end, wanted, offset: Math.min(end, Math.max(start, wanted ?? end)) }

@@ -10,7 +10,7 @@ import {
 } from './cluster-view.ts'
 import type { Mover } from './mover.ts'
 import type { PlannedMove } from './plan.ts'
-import { removeLeftThrottle } from './throttle.ts'
+import { removeStaleThrottle } from './throttle.ts'
 
 export interface FinishOptions {
   /** Only the moves of partitions with an old or new replica on this broker. */
@@ -64,6 +64,6 @@ export async function cancelMoves(
     })
     cancelled(move)
   }
-  await removeLeftThrottle(admin)
+  await removeStaleThrottle(admin)
   return moves.length
 }

@@ -1,6 +1,6 @@
-import { allSteps } from '@millrace/base'
-import { evenBytes } from './even-bytes.ts'
-import { evenLeaders, evenReplicas } from './even-out.ts'
+import { runSteps, type Steps } from '@millrace/base'
+import { balanceBytes } from './balance-bytes.ts'
+import { balanceLeaders, balanceReplicas } from './balance-counts.ts'
 import {
   type BrokerLoad,
   type BrokerSlot,
@@ -10,7 +10,9 @@ import {
   type PlannedBroker,
   type PlannedPartition,
 } from './layout.ts'
-import { inSteps, type Steps } from './steps.ts'
+
+/** Planning for a large cluster takes many seconds, so it yields to the event loop after this many partitions. */
+const STEP = 500
 
 /** The new assignment of a partition, the preferred leader first. */
 export interface PlannedMove extends PlannedPartition {
@@ -40,7 +42,7 @@ export interface Plan {
  * more replicas in one rack than before. Brokers that are not registered any more lose their replicas. A second plan for the result has no moves.
  */
 export function planBalance(brokers: readonly PlannedBroker[], partitions: readonly PlannedPartition[]): Plan {
-  return allSteps(balanceSteps(brokers, partitions))
+  return runSteps(balanceSteps(brokers, partitions))
 }
 
 /** `planBalance` in small steps. */
@@ -51,11 +53,11 @@ export function* balanceSteps(brokers: readonly PlannedBroker[], partitions: rea
   for (let changes = -1; changes !== layout.changes;) {
     changes = layout.changes
     yield* spreadOverRacks(layout)
-    yield* evenReplicas(layout)
-    yield* evenBytes(layout)
+    yield* balanceReplicas(layout)
+    yield* balanceBytes(layout)
   }
-  yield* evenLeaders(layout)
-  return planOf(layout, before, stuck)
+  yield* balanceLeaders(layout)
+  return toPlan(layout, before, stuck)
 }
 
 /**
@@ -68,7 +70,7 @@ export function planDrain(
   brokers: readonly PlannedBroker[],
   partitions: readonly PlannedPartition[],
 ): Plan {
-  return allSteps(drainSteps(drained, brokers, partitions))
+  return runSteps(drainSteps(drained, brokers, partitions))
 }
 
 /** `planDrain` in small steps. */
@@ -83,21 +85,25 @@ export function* drainSteps(
   )
   const before = layout.loads()
   const concerned = layout.partitions.filter(({ replicas }) => replicas.includes(drained))
-  const goes: Goes = layout.isRunning(drained)
+  const isLeaving: IsLeaving = layout.isRunning(drained)
     ? (id) => id === drained || !layout.isRegistered(id)
     : (id) => !layout.isRunning(id)
-  const stuck = yield* vacate(layout, concerned, goes)
-  return planOf(layout, before, stuck)
+  const stuck = yield* vacate(layout, concerned, isLeaving)
+  return toPlan(layout, before, stuck)
 }
 
-type Goes = (broker: number) => boolean
+type IsLeaving = (broker: number) => boolean
 
 /** Moves the replicas of brokers that go, those of the largest partitions first. Returns those that can't move. */
-function* vacate(layout: Layout, partitions: readonly PartitionSlot[], goes: Goes): Steps<readonly StuckReplica[]> {
+function* vacate(
+  layout: Layout,
+  partitions: readonly PartitionSlot[],
+  isLeaving: IsLeaving,
+): Steps<readonly StuckReplica[]> {
   const stuck: StuckReplica[] = []
   const largestFirst = partitions.toSorted((a, b) => b.bytes - a.bytes)
   yield* inSteps(largestFirst, (partition) => {
-    const broker = stuckOn(layout, partition, goes)
+    const broker = stuckOn(layout, partition, isLeaving)
     const { topic, partition: index, replicas } = partition.planned
     if (broker !== null) stuck.push({ topic, partition: index, replicas, broker })
   })
@@ -105,16 +111,17 @@ function* vacate(layout: Layout, partitions: readonly PartitionSlot[], goes: Goe
 }
 
 /** Moves the replicas of one partition. If a broker can't be left, the partition stays as it is, and the broker is returned. */
-function stuckOn(layout: Layout, partition: PartitionSlot, goes: Goes): number | null {
+function stuckOn(layout: Layout, partition: PartitionSlot, isLeaving: IsLeaving): number | null {
   const before = partition.replicas
-  const leaving = before.filter(goes)
+  const leaving = before.filter(isLeaving)
   if (leaving.length === 0) return null
   // One of the present brokers must have the records.
-  const canMove = before.every((id) => goes(id) || layout.isRunning(id)) && before.some((id) => layout.isRunning(id))
+  const canMove =
+    before.every((id) => isLeaving(id) || layout.isRunning(id)) && before.some((id) => layout.isRunning(id))
   const after = canMove ? layout.planner.replace(before, leaving, byLoad(partition)) : null
   if (after === null) return leaving[0] as number
   layout.assign(partition, after)
-  if (before.slice(0, 1).some(goes)) leadWhereFewest(layout, partition)
+  if (before.slice(0, 1).some(isLeaving)) assignLeader(layout, partition)
   return null
 }
 
@@ -128,7 +135,7 @@ function spreadOverRacks(layout: Layout): Steps {
   })
 }
 
-function leadWhereFewest(layout: Layout, partition: PartitionSlot): void {
+function assignLeader(layout: Layout, partition: PartitionSlot): void {
   const [first] = layout.open
     .filter(({ id }) => partition.replicas.includes(id))
     // The partition counts for its present leader.
@@ -140,11 +147,18 @@ function leadersWithout({ id, leaders }: BrokerSlot, { replicas }: PartitionSlot
   return leaders.size - (replicas[0] === id ? 1 : 0)
 }
 
-function planOf(layout: Layout, before: readonly BrokerLoad[], stuck: readonly StuckReplica[]): Plan {
+function toPlan(layout: Layout, before: readonly BrokerLoad[], stuck: readonly StuckReplica[]): Plan {
   const moves = layout.partitions.flatMap(({ planned, replicas: to, bytes }): readonly PlannedMove[] => {
     const added = to.filter((id) => !planned.replicas.includes(id)).length
     return added === 0 && to[0] === planned.replicas[0] ? [] : [{ ...planned, to, copiedBytes: added * bytes }]
   })
   const copiedBytes = moves.reduce((sum, move) => sum + move.copiedBytes, 0)
   return { moves, copiedBytes, before, after: layout.loads(), stuck }
+}
+
+function* inSteps<T>(items: readonly T[], each: (item: T) => void): Steps {
+  for (const [at, item] of items.entries()) {
+    each(item)
+    if (at % STEP === STEP - 1) yield
+  }
 }

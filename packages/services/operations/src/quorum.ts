@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { addressText, ErrorCode, MillraceError } from '@millrace/base'
+import { formatAddress, ErrorCode, MillraceError } from '@millrace/base'
 import { type Admin, KafkaError, type QuorumDescription } from '@millrace/client'
 
 /** The controllers that elect the active one and store the metadata. */
-export interface Votes {
+export interface QuorumStatus {
   readonly activeId: number
   readonly voters: readonly number[]
   /** Voters from which the active controller hears nothing. */
@@ -25,19 +25,19 @@ export interface QuorumMember {
 }
 
 /** Running voters fetch from the active controller several times a second. */
-const SILENT_MS = 3_000
+const UNRESPONSIVE_MS = 3_000
 const RETRY_MS = 1_000
 
 /**
  * Asks the active controller for the voters. A new one may not have heard from all, so it is asked twice before a voter counts as silent. Null if the brokers
  * know no voters, as those of Kafka with ZooKeeper.
  */
-export async function votesOf(admin: Admin): Promise<Votes | null> {
+export async function readQuorumStatus(admin: Admin): Promise<QuorumStatus | null> {
   try {
-    const votes = votesIn(await admin.quorum.describe())
+    const votes = toQuorumStatus(await admin.quorum.describe())
     if (votes.silent.length === 0) return votes
     await sleep(RETRY_MS)
-    return votesIn(await admin.quorum.describe())
+    return toQuorumStatus(await admin.quorum.describe())
   } catch (error) {
     if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
     throw error
@@ -54,7 +54,7 @@ export function quorumMembers({ leaderId, voters, observers, nodes }: QuorumDesc
       role: at >= voters.length ? 'observer' : id === leaderId ? 'leader' : 'voter',
       lag: logEndOffset < 0 || end < 0 ? null : Math.max(0, end - logEndOffset),
       lastFetch,
-      address: listener === undefined ? null : addressText(listener),
+      address: listener === undefined ? null : formatAddress(listener),
       directoryId,
       idleMs: nowMs < 0 ? null : lastFetch < 0 ? Infinity : Math.max(0, nowMs - lastFetch),
     }
@@ -62,36 +62,36 @@ export function quorumMembers({ leaderId, voters, observers, nodes }: QuorumDesc
 }
 
 /** Whether the active controller hears nothing from the member. */
-export function isSilent({ idleMs }: QuorumMember): boolean {
-  return (idleMs ?? 0) > SILENT_MS
+export function isUnresponsive({ idleMs }: QuorumMember): boolean {
+  return (idleMs ?? 0) > UNRESPONSIVE_MS
 }
 
 /** The votes according to one response of the active controller. */
-export function votesIn(quorum: QuorumDescription): Votes {
+export function toQuorumStatus(quorum: QuorumDescription): QuorumStatus {
   const voters = quorumMembers(quorum).filter(({ role }) => role !== 'observer')
   const ids = (members: readonly QuorumMember[]): readonly number[] => members.map(({ id }) => id)
-  return { activeId: quorum.leaderId, voters: ids(voters), silent: ids(voters.filter(isSilent)) }
+  return { activeId: quorum.leaderId, voters: ids(voters), silent: ids(voters.filter(isUnresponsive)) }
 }
 
 /** How many more voters may fail; negative if too few respond. */
-export function sparesOf({ voters, silent }: Votes): number {
+export function toleratedFailures({ voters, silent }: QuorumStatus): number {
   const needed = Math.floor(voters.length / 2) + 1
   return voters.length - silent.length - needed
 }
 
 /** `1 more may fail`, `none may fail`. */
-export function sparesText(votes: Votes): string {
-  const spares = sparesOf(votes)
+export function toleranceText(votes: QuorumStatus): string {
+  const spares = toleratedFailures(votes)
   return spares <= 0 ? 'none may fail' : `${spares}${votes.silent.length > 0 ? ' more' : ''} may fail`
 }
 
 /** Whether a drained node may be stopped, and what the operator must know before. A controller still counts as a voter when it has stopped. */
 export function stopAdvice(
-  votes: Votes | null,
+  votes: QuorumStatus | null,
   id: number,
 ): { readonly mayStop: boolean; readonly warning: string | null } {
   if (votes?.voters.includes(id) !== true || votes.silent.includes(id)) return { mayStop: true, warning: null }
-  const mayStop = sparesOf(votes) > 0
+  const mayStop = toleratedFailures(votes) > 0
   const warning = mayStop
     ? `Node ${id} is also a controller. If it will not come back, remove its vote before you stop it: millrace quorum remove-controller ${id}`
     : `Do not stop node ${id} yet: it is also a controller, and the cluster would lose its quorum.`
@@ -99,7 +99,7 @@ export function stopAdvice(
 }
 
 /** The votes that remain after a node is removed; null if it is not a voter. Throws if the others would have no majority without it. */
-export function votesWithout(votes: Votes | null, id: number): Votes | null {
+export function quorumWithout(votes: QuorumStatus | null, id: number): QuorumStatus | null {
   if (votes?.voters.includes(id) !== true) return null
   const voters = votes.voters.filter((voter) => voter !== id)
   const silent = votes.silent.filter((voter) => voter !== id)
@@ -108,7 +108,7 @@ export function votesWithout(votes: Votes | null, id: number): Votes | null {
       fix: 'Add another controller first: millrace quorum add-controller',
     })
   const rest = { ...votes, voters, silent }
-  if (sparesOf(rest) >= 0) return rest
+  if (toleratedFailures(rest) >= 0) return rest
   throw new MillraceError(
     'REQUEST_REFUSED',
     `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not respond: ${silent.join(', ')}.`,

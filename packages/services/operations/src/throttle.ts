@@ -1,17 +1,24 @@
 import { ErrorCode } from '@millrace/base'
-import { type Admin, BatchError, type ConfigChange, type ConfigEntry, KafkaError } from '@millrace/client'
-import { LONG_TIMEOUT, nameOf } from './cluster-view.ts'
+import {
+  type Admin,
+  BatchError,
+  type ConfigChange,
+  type ConfigEntry,
+  findAuthorizationError,
+  KafkaError,
+} from '@millrace/client'
+import { LONG_TIMEOUT, partitionName, runningBrokers } from './cluster-view.ts'
 import { type BrokerRates, updateRates } from './throttle-rates.ts'
 
 const LEADERS = 'leader.replication.throttled.replicas'
 const FOLLOWERS = 'follower.replication.throttled.replicas'
 /** The number of topics per DescribeConfigs request. */
-const TOPICS_AT_ONCE = 200
+const TOPICS_PER_REQUEST = 200
 /** Commands write their entries with two leading zeros, as in `007:2`. Brokers read the same number, and an operator's `7:2` is kept apart. */
 const COMMAND_ENTRY = /^00\d+:\d+$/
 
 /** A partition that is being moved. */
-export interface Copying {
+export interface MovingPartition {
   readonly topic: string
   readonly partition: number
   /** The brokers that have the records already. */
@@ -40,8 +47,27 @@ export class MoveThrottle {
     return this.bytesPerSecond === null ? brokersWhere(this.admin, ({ isSet }) => isSet) : []
   }
 
+  /** Rejects if the user may not read the rates, or may not throttle the copies of these topics. Changes nothing. */
+  async checkAccess(topics: readonly string[]): Promise<void> {
+    const { admin, bytesPerSecond } = this
+    await updateRates(admin, () => null)
+    if (bytesPerSecond === null || topics.length === 0) return
+    const [broker] = await runningBrokers(admin)
+    const resources = [
+      {
+        type: 'broker',
+        name: String(broker),
+        changes: { 'leader.replication.throttled.rate': String(bytesPerSecond) },
+      } as const,
+      ...topics.map((name) => ({ type: 'topic', name, changes: { [LEADERS]: null } }) as const),
+    ]
+    await admin.configs.alter(resources, { ...LONG_TIMEOUT, validateOnly: true }).catch((error: unknown) => {
+      throw findAuthorizationError(error) ?? error
+    })
+  }
+
   /** Throttles these partitions. A repeated call writes only what is missing. */
-  async cover(moves: readonly Copying[]): Promise<void> {
+  async apply(moves: readonly MovingPartition[]): Promise<void> {
     const { admin, bytesPerSecond, limited } = this
     if (bytesPerSecond === null || moves.length === 0) return
     const brokers = new Set(moves.flatMap(({ sources, added }) => [...sources, ...added]))
@@ -65,20 +91,20 @@ export class MoveThrottle {
   }
 
   /** Stops throttling the covered partitions whose moves have ended. */
-  async uncover(): Promise<void> {
+  async releaseFinished(): Promise<void> {
     if (this.topics.size > 0) await removeEndedEntries(this.admin, [...this.topics])
     this.topics.clear()
   }
 
   /** Call it when the command ends. */
   async remove(): Promise<void> {
-    await this.uncover()
-    await removeLeftThrottle(this.admin)
+    await this.releaseFinished()
+    await removeStaleThrottle(this.admin)
   }
 }
 
 /** Removes what commands have set for moves that have ended. The rates are restored with the last one, which may be another command's. */
-export async function removeLeftThrottle(admin: Admin): Promise<void> {
+export async function removeStaleThrottle(admin: Admin): Promise<void> {
   if ((await brokersWhere(admin, ({ isSetByCommand }) => isSetByCommand)).length === 0) return
   const topics = (await admin.listTopics(LONG_TIMEOUT)).map(({ name }) => name)
   const { isInUse } = await removeEndedEntries(admin, topics)
@@ -95,11 +121,11 @@ async function brokersWhere(admin: Admin, matches: (rates: BrokerRates) => boole
 }
 
 async function removeEndedEntries(admin: Admin, topics: readonly string[]): Promise<{ readonly isInUse: boolean }> {
-  const moving = new Set((await admin.reassignments(undefined, LONG_TIMEOUT)).map(nameOf))
+  const moving = new Set((await admin.reassignments(undefined, LONG_TIMEOUT)).map(partitionName))
   let isInUse = false
   const remove = ({ topic, entries }: ReplicaList): ConfigChange | undefined => {
     const marked = entries.filter((entry) => COMMAND_ENTRY.test(entry))
-    const ended = marked.filter((entry) => !moving.has(nameOf({ topic, partition: Number.parseInt(entry, 10) })))
+    const ended = marked.filter((entry) => !moving.has(partitionName({ topic, partition: Number.parseInt(entry, 10) })))
     if (ended.length < marked.length) isInUse = true
     if (ended.length === 0) return undefined
     return ended.length === entries.length ? null : { subtract: ended.join() }
@@ -121,8 +147,8 @@ async function updateLists(
   topics: readonly string[],
   change: (list: ReplicaList) => ConfigChange | undefined,
 ): Promise<void> {
-  for (let at = 0; at < topics.length; at += TOPICS_AT_ONCE) {
-    const resources = topics.slice(at, at + TOPICS_AT_ONCE).map((name) => ({ type: 'topic', name }) as const)
+  for (let at = 0; at < topics.length; at += TOPICS_PER_REQUEST) {
+    const resources = topics.slice(at, at + TOPICS_PER_REQUEST).map((name) => ({ type: 'topic', name }) as const)
     const described = await admin.configs
       .describe(resources, { ...LONG_TIMEOUT, documentation: false })
       .catch(ignoring(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED))

@@ -3,7 +3,7 @@ import {
   describePartitions,
   LONG_TIMEOUT,
   METADATA_DELAY_MS,
-  nameOf,
+  partitionName,
   pause,
   plannedMove,
   runningBrokers,
@@ -14,7 +14,10 @@ import type { PlannedMove } from './plan.ts'
  * The moves whose partitions still have the replicas for which they were planned. A plan may be carried out for hours, and must not undo what others have done since: a
  * replica that was added would be removed again.
  */
-export async function unchangedIn(client: AdminClient, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
+export async function filterUnchanged(
+  client: AdminClient,
+  moves: readonly PlannedMove[],
+): Promise<readonly PlannedMove[]> {
   const found = await unchangedNow(client, moves)
   if (found.length === moves.length) return found
   await pause(client, METADATA_DELAY_MS)
@@ -28,10 +31,10 @@ async function unchangedNow({ admin }: AdminClient, moves: readonly PlannedMove[
     admin.reassignments(undefined, LONG_TIMEOUT),
     runningBrokers(admin),
   ])
-  const moving = new Map(reassignments.map((one) => [nameOf(one), plannedMove(one, null)]))
+  const moving = new Map(reassignments.map((one) => [partitionName(one), plannedMove(one, null)]))
   return moves.filter((move) => {
-    const other = moving.get(nameOf(move))
+    const other = moving.get(partitionName(move))
     if (other?.to.every((id) => running.includes(id)) === true) return false
-    return (other ?? partitions.get(nameOf(move)))?.replicas.join() === move.replicas.join()
+    return (other ?? partitions.get(partitionName(move)))?.replicas.join() === move.replicas.join()
   })
 }

@@ -2,7 +2,7 @@ import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, inject, it } from 'vitest'
 import type { PlannedBroker, PlannedPartition } from '../src/layout.ts'
 import { drainWarnings } from '../src/drain.ts'
-import { groupsOf } from '../src/groups.ts'
+import { batchMoves } from '../src/move-batches.ts'
 import { type Plan, planBalance, planDrain } from '../src/plan.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -89,8 +89,8 @@ describe('a balance plan', () => {
     const { after } = planBalance(given.brokers, given.partitions)
     expect(spread(after.map(({ replicas }) => replicas))).toBeLessThanOrEqual(1)
     // A partition with a single replica has no choice of its leader.
-    const most = given.partitions.some(({ replicas }) => replicas.length === 1) ? 2 : 1
-    expect(spread(after.map(({ leaders }) => leaders))).toBeLessThanOrEqual(most)
+    const max = given.partitions.some(({ replicas }) => replicas.length === 1) ? 2 : 1
+    expect(spread(after.map(({ leaders }) => leaders))).toBeLessThanOrEqual(max)
   })
 })
 
@@ -218,7 +218,7 @@ describe('groups of moves', () => {
         1e6,
       ),
     )
-    const groups = [...groupsOf(moves)]
+    const groups = [...batchMoves(moves)]
     expect(groups.map((group) => group.length)).toEqual([50, 50])
     const large = planBalance(
       brokers,
@@ -227,6 +227,6 @@ describe('groups of moves', () => {
         2e9,
       ),
     ).moves
-    expect([...groupsOf(large)].map((group) => group.length)).toEqual([5, 5])
+    expect([...batchMoves(large)].map((group) => group.length)).toEqual([5, 5])
   })
 })

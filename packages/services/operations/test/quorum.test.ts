@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { stopAdvice, votesWithout } from '../src/index.ts'
+import { stopAdvice, quorumWithout } from '../src/index.ts'
 
 const votes = (...silent: readonly number[]) => ({ activeId: 1, voters: [1, 2, 3], silent })
 
@@ -11,8 +11,8 @@ it('a drained node may stop unless the majority of the voters depends on it', ()
 })
 
 it('a voter may be removed only if the others have a majority', () => {
-  expect(votesWithout(votes(), 4)).toBeNull()
-  expect(votesWithout(votes(3), 3)).toMatchObject({ voters: [1, 2], silent: [] })
-  expect(() => votesWithout(votes(2), 3)).toThrow('too many do not respond: 2')
-  expect(() => votesWithout({ ...votes(), voters: [1] }, 1)).toThrow('the only controller')
+  expect(quorumWithout(votes(), 4)).toBeNull()
+  expect(quorumWithout(votes(3), 3)).toMatchObject({ voters: [1, 2], silent: [] })
+  expect(() => quorumWithout(votes(2), 3)).toThrow('too many do not respond: 2')
+  expect(() => quorumWithout({ ...votes(), voters: [1] }, 1)).toThrow('the only controller')
 })

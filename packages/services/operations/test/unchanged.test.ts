@@ -1,6 +1,6 @@
 import { AuthorizationError, BatchError, type Client } from '@millrace/client'
 import { test } from 'vitest'
-import { unchangedIn } from '../src/unchanged.ts'
+import { filterUnchanged } from '../src/unchanged.ts'
 
 /** A cluster whose only partition is being moved from the brokers 1, 2, 3 to 4, 2, 3. */
 function clusterWith(running: readonly number[]): Client {
@@ -16,16 +16,18 @@ function clusterWith(running: readonly number[]): Client {
 const DRAIN = { topic: 't', partition: 0, replicas: [2, 3, 1], to: [4, 3, 1], bytes: 0, copiedBytes: 0 }
 
 test.concurrent('a plan replaces a reassignment that waits for a stopped broker', async ({ expect }) => {
-  expect(await unchangedIn(clusterWith([1, 3, 4]), [DRAIN])).toEqual([DRAIN])
+  expect(await filterUnchanged(clusterWith([1, 3, 4]), [DRAIN])).toEqual([DRAIN])
 })
 
 test.concurrent('a plan does not replace a reassignment that can complete', async ({ expect }) => {
-  expect(await unchangedIn(clusterWith([1, 2, 3, 4]), [DRAIN])).toEqual([])
+  expect(await filterUnchanged(clusterWith([1, 2, 3, 4]), [DRAIN])).toEqual([])
 })
 
 test.concurrent('a topic that the user may not describe is not taken for a deleted one', async ({ expect }) => {
   const denial = { principal: 'User:ops', resourceType: 'topic', resourceNames: ['t'], operation: 'describe' } as const
   const client = clusterWith([1, 2, 3, 4])
   client.admin.describeTopics = () => Promise.reject(new BatchError('topics', [new AuthorizationError('t', denial)]))
-  await expect(unchangedIn(client, [DRAIN])).rejects.toThrow('millrace acl add --user ops --topic t --allow describe')
+  await expect(filterUnchanged(client, [DRAIN])).rejects.toThrow(
+    'millrace acl add --user ops --topic t --allow describe',
+  )
 })

@@ -7,7 +7,7 @@ import { Client, DatabaseError } from 'pg'
 import { expect, inject, it } from 'vitest'
 import { withLongNumbersMarked } from '../src/comparing/marked-json.ts'
 import { addFunctions } from '../src/engine/functions.ts'
-import { rewritten } from '../src/engine/rewriting/statement.ts'
+import { rewriteStatement } from '../src/engine/rewriting/statement.ts'
 import { RecordDecoder, runQuery } from '../src/index.ts'
 import { QueryGenerator } from './query-generator.ts'
 
@@ -46,7 +46,7 @@ async function outcome(run: () => Promise<readonly (readonly Cell[])[]>): Promis
 }
 
 function runInProcess(db: DatabaseSync, sql: string): readonly (readonly Cell[])[] {
-  const statement = db.prepare(rewritten(sql, new Set()).sql)
+  const statement = db.prepare(rewriteStatement(sql, new Set()).sql)
   statement.setReadBigInts(true)
   return statement.all().map((row) => Object.values(row))
 }

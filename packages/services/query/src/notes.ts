@@ -17,11 +17,11 @@ export type Gap =
   | { readonly kind: 'not-utf8' | 'not-json'; readonly part: RecordPart }
   | { readonly kind: 'undecoded' | 'inexact'; readonly reason: string }
 
-type Place = Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>
+type RecordPosition = Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>
 
 interface Counted {
   readonly gap: Gap
-  readonly first: Place
+  readonly first: RecordPosition
   count: number
 }
 
@@ -29,7 +29,7 @@ interface Counted {
 export class Gaps {
   private readonly counted = new Map<string, Counted>()
 
-  add(gap: Gap, { topic, partition, offset }: Place): void {
+  add(gap: Gap, { topic, partition, offset }: RecordPosition): void {
     const name = 'part' in gap ? `${gap.kind} ${gap.part}` : gap.kind
     const known = this.counted.get(name)
     if (known === undefined) this.counted.set(name, { gap, first: { topic, partition, offset }, count: 1 })
@@ -45,14 +45,14 @@ export class Gaps {
   get notes(): readonly ResultNote[] {
     return Array.from(this.counted.values(), (one) => ({
       kind: one.gap.kind,
-      message: messageOf(one),
+      message: formatMessage(one),
       topic: one.first.topic,
       ...(one.gap.kind !== 'inexact' && { count: one.count }),
     }))
   }
 }
 
-function messageOf(counted: Counted): string {
+function formatMessage(counted: Counted): string {
   const { gap, first, count } = counted
   const where = `The first one: ${firstText(counted)}`
   const [s, is, has] = count === 1 ? ['', 'is', 'has'] : ['s', 'are', 'have']

@@ -3,7 +3,7 @@ import { Decimal, hasFields, Instant, type RecordValue, shownNamesOf, valueText 
 import type { Scalar } from './comparing/comparison.ts'
 import { markedDecimal, withLongNumbersMarked } from './comparing/marked-json.ts'
 import { heldNumber } from './comparing/numbers.ts'
-import { hexText, jsonIn, textOrBytes } from './decoding/plain-values.ts'
+import { hexText, parseJson, textOrBytes } from './decoding/plain-values.ts'
 import type { PartValue, RecordDecoder, RecordPart } from './decoding/record-decoder.ts'
 import type { Gap } from './notes.ts'
 
@@ -17,7 +17,7 @@ export class RecordView {
   private key: PartValue | undefined
   private value: PartValue | undefined
   private withoutFields: readonly RecordPart[] = []
-  private doubt: (() => string) | null = null
+  private warning: (() => string) | null = null
 
   constructor(record: ConsumedRecord, decoder: RecordDecoder) {
     this.record = record
@@ -62,7 +62,7 @@ export class RecordView {
     const { value, form } = this.read(part)
     if (typeof value !== 'string') return isCompound(value) ? value : undefined
     // Text of a schema often has JSON in it.
-    const json = jsonIn(value)
+    const json = parseJson(value)
     if ('value' in json) return isCompound(json.value) ? json.value : undefined
     if (form !== 'json' && !this.withoutFields.includes(part)) this.withoutFields = [...this.withoutFields, part]
     return undefined
@@ -72,12 +72,12 @@ export class RecordView {
   field(part: RecordPart, path: FieldPath, form?: 'text'): Scalar | null | undefined {
     let found = this.fields(part)
     if (found === undefined) return undefined
-    for (const step of path) found = partOf(found, step)
+    for (const step of path) found = getField(found, step)
     if (form === 'text' && (typeof found === 'boolean' || found instanceof Decimal)) return String(found)
     try {
-      return scalarOf(found)
+      return toScalar(found)
     } catch {
-      this.doubt ??= () => 'A field is nested too deeply to be compared.'
+      this.warning ??= () => 'A field is nested too deeply to be compared.'
       return undefined
     }
   }
@@ -94,20 +94,20 @@ export class RecordView {
     return value === null ? `key: ${key}` : `key: ${key}; value: ${value}`
   }
 
-  /** Keeps the first doubt about a comparison. */
-  doubted(sentence: () => string): void {
-    this.doubt ??= sentence
+  /** Keeps the first warning about a comparison. */
+  warn(sentence: () => string): void {
+    this.warning ??= sentence
   }
 
   /** Reports what prevented the requested parts from being read. */
   report(onGap: (gap: Gap) => void): void {
-    const { error, doubt } = this
+    const { error, warning } = this
     if (error !== null) onGap({ kind: 'undecoded', reason: error })
     for (const part of PARTS)
       if (this[part]?.form === 'bytes' && this[part].error === null && !this.decoder.isChosen(part))
         onGap({ kind: 'not-utf8', part })
     for (const part of this.withoutFields) onGap({ kind: 'not-json', part })
-    if (doubt !== null) onGap({ kind: 'inexact', reason: doubt() })
+    if (warning !== null) onGap({ kind: 'inexact', reason: warning() })
   }
 }
 
@@ -124,7 +124,7 @@ function isCompound(value: RecordValue): boolean {
 }
 
 /** Only own properties are fields, not inherited ones. Protobuf fields are also found by their declared names. */
-function partOf(value: RecordValue, step: string | number): RecordValue {
+function getField(value: RecordValue, step: string | number): RecordValue {
   if (value instanceof Uint8Array) return step === 'base64' ? Buffer.from(value).toString('base64') : null
   if (Array.isArray(value) && typeof step === 'number') return (value as readonly RecordValue[]).at(step) ?? null
   if (!isCompound(value)) return null
@@ -133,7 +133,7 @@ function partOf(value: RecordValue, step: string | number): RecordValue {
   return name !== undefined && Object.hasOwn(fields, name) ? (fields[name] ?? null) : null
 }
 
-function scalarOf(value: RecordValue): Scalar | null {
+function toScalar(value: RecordValue): Scalar | null {
   if (value === null || typeof value === 'string') return value
   if (typeof value === 'boolean') return Number(value)
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value)

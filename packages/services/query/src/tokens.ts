@@ -19,7 +19,7 @@ const KINDS = [
 ] as const
 
 /** Splits SQL into tokens, without white space and comments. It knows nothing of the grammar. */
-export function tokensOf(sql: string): readonly Token[] {
+export function tokenize(sql: string): readonly Token[] {
   const tokens: Token[] = []
   for (let at = 0; ; at = (tokens.at(-1) as Token).end) {
     BETWEEN.lastIndex = at

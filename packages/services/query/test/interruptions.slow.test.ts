@@ -126,9 +126,9 @@ describe('a partition without a leader', () => {
   /** It has none from the first question about a time on, or from the start. */
   function leaderless(isLost: boolean): Client {
     const { admin } = cluster.client
-    const partitionOffsets: typeof admin.partitionOffsets = async (places, at) => {
+    const partitionOffsets: typeof admin.partitionOffsets = async (partitions, at) => {
       isLost ||= typeof at === 'object'
-      return isLost ? places.map(() => null) : admin.partitionOffsets(places, at)
+      return isLost ? partitions.map(() => null) : admin.partitionOffsets(partitions, at)
     }
     return {
       admin: { describeTopic: (name: string) => admin.describeTopic(name), partitionOffsets },

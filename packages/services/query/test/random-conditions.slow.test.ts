@@ -75,12 +75,12 @@ async function write(random: SeededRandom, topic: string, samples: readonly Samp
   await using fine = client.producer({ value: avroOf('fine') })
   for (const sample of samples) {
     const { format, fields, time } = sample
-    const place = { topic, timestamp: Number(time / MS) }
+    const position = { topic, timestamp: Number(time / MS) }
     if (format === 'cents' || format === 'fine')
-      await { cents, fine }[format].send({ ...place, value: jsonOf(random, sample) })
+      await { cents, fine }[format].send({ ...position, value: jsonOf(random, sample) })
     else
       await plain.send({
-        ...place,
+        ...position,
         value: fields === null ? OTHERS[format as keyof typeof OTHERS] : jsonOf(random, sample),
       })
   }
@@ -94,7 +94,7 @@ interface Check {
 }
 
 /** The places in a statement where a condition can stand. */
-const PLACES: Readonly<Record<string, (condition: string) => string>> = {
+const CLAUSES: Readonly<Record<string, (condition: string) => string>> = {
   where: (condition) => `select offset from t where ${condition}`,
   case: (condition) => `select offset from t where case when ${condition} then 1 else 0 end`,
   on: (condition) => `select offset from (select 1) join t on ${condition}`,
@@ -183,8 +183,8 @@ it.each(Array.from({ length: 3 * inject('depth') }, (_, at) => FIRST + at))(
     const conditions = Array.from({ length: 40 }, () => drawCondition(random, 2))
     const checks = [
       ...conditions.map((one) => {
-        const [kind, place] = oneOf(random, Object.entries(PLACES))
-        return { kind, text: place(one.sql), expected: fitting(one) }
+        const [kind, position] = oneOf(random, Object.entries(CLAUSES))
+        return { kind, text: position(one.sql), expected: fitting(one) }
       }),
       ...OPERANDS.flatMap((operand) => checksOf(operand, samples)),
     ]

@@ -62,7 +62,7 @@ export interface Environment {
   /** The TLS and SASL options of the clients, if the cluster requires them. */
   readonly connection?: Partial<ConnectionOptions>
   /** Why this environment cannot inject a kind of fault; null if it can. */
-  cannot(kind: FaultKind): string | null
+  whyUnsupported(kind: FaultKind): string | null
   /** Replaces the state of the network: packets on these links are blocked, delayed or lost. Links that are not named work. Clients reach every node. */
   links(state: {
     readonly cut?: readonly Link[]

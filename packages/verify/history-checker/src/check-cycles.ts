@@ -1,58 +1,58 @@
+import { getOrInsert } from '@millrace/base'
 import type { Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex } from './history-index.ts'
 
 /** For each transaction those whose values it has read, with the poll that returned them. */
-type Readings = ReadonlyMap<string, ReadonlyMap<string, Operation>>
+type ReadsFrom = ReadonlyMap<string, ReadonlyMap<string, Operation>>
 
 /**
  * Transactions that have read each other's values in a cycle (Adya's G1c): none of them can have been the first. Only reads are checked. Kafka allows cycles that
  * involve write-write edges, because the records of concurrent transactions interleave in the log.
  */
 export function checkCycles(index: HistoryIndex, findings: Findings): void {
-  const readings = readingsOf(index)
-  const cycle = findCycle(readings)
+  const readsFrom = buildReadsFrom(index)
+  const cycle = findCycle(readsFrom)
   if (cycle.length === 0) return
-  const polls = cycle.map((name, at) => readings.get(name)?.get(cycle[(at + 1) % cycle.length] as string))
+  const polls = cycle.map((name, at) => readsFrom.get(name)?.get(cycle[(at + 1) % cycle.length] as string))
   findings.add('G1c', `transactions have read each other's values in a cycle: ${cycle.join(' from ')}`, ...polls)
 }
 
-function readingsOf({ partitions, senders }: HistoryIndex): Readings {
-  const readings = new Map<string, Map<string, Operation>>()
+function buildReadsFrom({ partitions, senders }: HistoryIndex): ReadsFrom {
+  const readsFrom = new Map<string, Map<string, Operation>>()
   for (const { polls } of partitions)
     for (const poll of polls) {
       const reader = poll.transaction?.name
       if (reader === undefined) continue
-      const known = readings.get(reader) ?? new Map<string, Operation>()
-      readings.set(reader, known)
+      const known = getOrInsert(readsFrom, reader, () => new Map<string, Operation>())
       for (const { value } of poll.values) {
         const writer = senders.get(value)?.operation.transaction?.name
         if (writer !== undefined && writer !== reader) known.set(writer, poll)
       }
     }
-  return readings
+  return readsFrom
 }
 
 /** Follows the transactions that each one has read from, depth first. Returns the first cycle, or nothing. */
-function findCycle(readings: Readings): readonly string[] {
-  const writersOf = (name: string): Iterator<string, undefined> => (readings.get(name) ?? new Map()).keys()
+function findCycle(readsFrom: ReadsFrom): readonly string[] {
+  const writersOf = (name: string): Iterator<string, undefined> => (readsFrom.get(name) ?? new Map()).keys()
   const finished = new Set<string>()
-  for (const start of readings.keys()) {
+  for (const start of readsFrom.keys()) {
     if (finished.has(start)) continue
-    const way = [{ name: start, writers: writersOf(start) }]
-    const onTheWay = new Set([start])
-    for (let last = way.at(-1); last !== undefined; last = way.at(-1)) {
+    const path = [{ name: start, writers: writersOf(start) }]
+    const onPath = new Set([start])
+    for (let last = path.at(-1); last !== undefined; last = path.at(-1)) {
       const writer = last.writers.next().value
       if (writer === undefined) {
-        way.pop()
-        onTheWay.delete(last.name)
+        path.pop()
+        onPath.delete(last.name)
         finished.add(last.name)
-      } else if (onTheWay.has(writer)) {
-        const names = way.map(({ name }) => name)
+      } else if (onPath.has(writer)) {
+        const names = path.map(({ name }) => name)
         return names.slice(names.indexOf(writer))
       } else if (!finished.has(writer)) {
-        way.push({ name: writer, writers: writersOf(writer) })
-        onTheWay.add(writer)
+        path.push({ name: writer, writers: writersOf(writer) })
+        onPath.add(writer)
       }
     }
   }

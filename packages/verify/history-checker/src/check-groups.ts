@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { nameOf, type Operation } from './operation.ts'
+import { partitionName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex } from './history-index.ts'
 
@@ -32,10 +32,10 @@ export function checkGroups(index: HistoryIndex, history: readonly Operation[], 
       findings.add('session-ended', `a member of group ${group} was removed within its session timeout`, operation)
       continue
     }
-    const name = `${nameOf(operation)} of group ${group}`
+    const name = `${partitionName(operation)} of group ${group}`
     let known = partitions.get(name)
     if (known === undefined) {
-      known = { name, claims: [], commits: [], committed: [], resets: resets.get(nameOf(operation)) ?? [] }
+      known = { name, claims: [], commits: [], committed: [], resets: resets.get(partitionName(operation)) ?? [] }
       partitions.set(name, known)
     }
     if (kind === 'claim') {
@@ -59,7 +59,7 @@ function findResets(history: readonly Operation[]): ReadonlyMap<string, readonly
     const { kind, client, error, asked, answer: to = -1, endedUs: atUs } = operation
     const isRejected = kind === 'poll' && error === ErrorCode.OFFSET_OUT_OF_RANGE
     if (!isRejected && (asked !== 'earliest' || to < 0)) continue
-    const name = nameOf(operation)
+    const name = partitionName(operation)
     const key = `${client} ${name}`
     const from = rejectedOffsets.get(key)
     if (isRejected) rejectedOffsets.set(key, offsetOf(operation))
@@ -144,7 +144,7 @@ function checkEnds(index: HistoryIndex, { name, commits, committed }: GroupParti
     if (offset > end || (sender !== undefined && sender.invokedUs > operation.endedUs))
       findings.add(
         'commit-beyond-watermark',
-        `the committed offset of ${name} is ${offset}, but ${nameOf(partition)} ${offset > end ? `ends at ${end}` : 'did not have so many records yet'}`,
+        `the committed offset of ${name} is ${offset}, but ${partitionName(partition)} ${offset > end ? `ends at ${end}` : 'did not have so many records yet'}`,
         operation,
         sender,
       )
@@ -158,13 +158,13 @@ function checkPhantoms({ name, commits, committed }: GroupPartition, findings: F
     const offset = offsetOf(commit)
     firstUs.set(offset, Math.min(firstUs.get(offset) ?? Infinity, commit.invokedUs))
   }
-  for (const told of committed) {
-    const offset = offsetOf(told)
-    if (offset >= 0 && (firstUs.get(offset) ?? Infinity) > told.endedUs)
+  for (const fetched of committed) {
+    const offset = offsetOf(fetched)
+    if (offset >= 0 && (firstUs.get(offset) ?? Infinity) > fetched.endedUs)
       findings.add(
         'phantom-commit',
         `the committed offset of ${name} is ${offset}, but no member has committed it`,
-        told,
+        fetched,
       )
   }
 }
@@ -177,9 +177,11 @@ function mayComeLate({ outcome, error, copies = 1 }: Operation): boolean {
 /**
  * A commit without a response may reach the coordinator after the next one, on an old connection. It is valid as long as the generation lasts.
  */
-function cameLate(late: Operation, last: Operation, told: Operation): boolean {
+function cameLate(late: Operation, last: Operation, fetched: Operation): boolean {
   const stood = (late.generation ?? -1) >= (last.generation ?? -1)
-  return told.kind === 'committed' && stood && offsetOf(late) === offsetOf(told) && late.invokedUs <= told.endedUs
+  return (
+    fetched.kind === 'committed' && stood && offsetOf(late) === offsetOf(fetched) && late.invokedUs <= fetched.endedUs
+  )
 }
 
 /**

@@ -4,7 +4,7 @@ import { checkEnd, checkLogStart } from './check-end.ts'
 import { checkCycles } from './check-cycles.ts'
 import { checkGroups } from './check-groups.ts'
 import { checkLookups } from './check-lookups.ts'
-import { checkNumbers, checkProducerIds } from './check-producers.ts'
+import { checkSequences, checkProducerIds } from './check-producers.ts'
 import { checkReads } from './check-reads.ts'
 import { checkSkips } from './check-skips.ts'
 import { checkWrites } from './check-writes.ts'
@@ -25,7 +25,7 @@ export function checkHistory(history: readonly Operation[]): Violation[] {
     checkReads(index, partition, findings)
     checkSkips(index, partition, findings)
     checkWrites(partition, findings)
-    checkNumbers(index, partition, findings)
+    checkSequences(index, partition, findings)
     checkLookups(index, partition, findings)
     checkLogStart(partition, findings)
     if (index.complete) checkEnd(index, partition, findings)

@@ -1,4 +1,5 @@
-import { nameOf, type Operation, type ProducerNumbers } from './operation.ts'
+import { appendTo } from '@millrace/base'
+import { partitionName, type Operation, type ProducerSequence } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
@@ -6,7 +7,7 @@ import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 export function checkProducerIds({ producers }: HistoryIndex, findings: Findings): void {
   const given = new Map<number, Operation>()
   for (const operation of producers) {
-    const { producerId } = operation.numbered as ProducerNumbers
+    const { producerId } = operation.numbered as ProducerSequence
     const other = given.get(producerId)
     if (other !== undefined)
       findings.add(
@@ -23,25 +24,25 @@ export function checkProducerIds({ producers }: HistoryIndex, findings: Findings
  * The batches of an idempotent producer are in the log in the order of their sequence numbers, and within one epoch none is missing. After records were
  * deleted a broker may not know the producer any more, and then accepts any sequence number.
  */
-export function checkNumbers(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
+export function checkSequences(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   if (partition.deletable > 0) return
   for (const sends of byProducer(partition)) {
     let last: { readonly send: Operation; readonly offset: number } | null = null
     let before: Operation | null = null
     for (const send of sends) {
-      const offset = placeOf(send, partition)
+      const offset = findBatchOffset(send, partition)
       if (offset !== null) {
         if (last !== null && offset <= last.offset)
           findings.add(
             'producer-order',
-            `batches of an idempotent producer are in the wrong order in ${nameOf(partition)}`,
+            `batches of an idempotent producer are in the wrong order in ${partitionName(partition)}`,
             last.send,
             send,
           )
-        if (index.complete && before !== null && sameEpoch(before, send) && placeOf(before, partition) === null)
+        if (index.complete && before !== null && sameEpoch(before, send) && findBatchOffset(before, partition) === null)
           findings.add(
             'producer-gap',
-            `a batch of an idempotent producer is in ${nameOf(partition)}, but the one before it is missing`,
+            `a batch of an idempotent producer is in ${partitionName(partition)}, but the one before it is missing`,
             before,
             send,
           )
@@ -58,9 +59,7 @@ function byProducer({ sends }: PartitionHistory): Iterable<readonly Operation[]>
   for (const send of sends) {
     if (send.numbered === undefined) continue
     const { producerId } = send.numbered
-    const known = found.get(producerId)
-    if (known === undefined) found.set(producerId, [send])
-    else known.push(send)
+    appendTo(found, producerId, send)
   }
   return found.values()
 }
@@ -70,7 +69,7 @@ function sameEpoch(one: Operation, other: Operation): boolean {
 }
 
 /** The offset of a batch, as it was acknowledged or read. */
-function placeOf({ values }: Operation, { places }: PartitionHistory): number | null {
+function findBatchOffset({ values }: Operation, { offsetsByValue }: PartitionHistory): number | null {
   const [first] = values
-  return first === undefined ? null : (places.get(first.value)?.[0] ?? null)
+  return first === undefined ? null : (offsetsByValue.get(first.value)?.[0] ?? null)
 }

@@ -85,7 +85,7 @@ function checkPassed(
   runs: readonly Run[],
   findings: Findings,
 ): void {
-  const end = runs.reduce((most, { to }) => Math.max(most, to), 0)
+  const end = runs.reduce((max, { to }) => Math.max(max, to), 0)
   for (const send of sends) {
     if (!index.isCommitted(send)) continue
     for (const { value, offset } of send.values) {

@@ -1,15 +1,7 @@
-import { firstIndex } from '@millrace/base'
+import { appendTo, firstIndex } from '@millrace/base'
 import { Findings } from './findings.ts'
-import {
-  COPIES_TOPIC,
-  type CommittedValue,
-  type FinalLog,
-  type Ledger,
-  type LedgerTransaction,
-  type TransactionalWrite,
-  TRANSFERS_TOPIC,
-} from './ledger.ts'
-import { nameOf, type Operation } from './operation.ts'
+import { COPIES_TOPIC, type CommittedValue, type FinalLog, type Ledger, TRANSFERS_TOPIC } from './ledger.ts'
+import { type LedgerTransaction, type TransactionalWrite, partitionName, type Operation } from './operation.ts'
 import type { Violation } from './violation.ts'
 
 /** Does the same as {@link checkLedger}, and throws the first violation. */
@@ -23,7 +15,7 @@ export function checkTransactions(ledger: Ledger): void {
  */
 export function checkLedger(ledger: Ledger): readonly Violation[] {
   const findings = new Findings()
-  const logs = new Map(ledger.finalLogs.map((log) => [nameOf(log), new CommittedLog(log)]))
+  const logs = new Map(ledger.finalLogs.map((log) => [partitionName(log), new CommittedLog(log)]))
   for (const log of logs.values()) checkStableEnd(log.final, findings)
   const known = new Set<string>()
   for (const transaction of ledger.transactions) checkOutcome(transaction, { logs, known, findings })
@@ -42,9 +34,7 @@ class CommittedLog {
   constructor(final: FinalLog) {
     this.final = final
     for (const { value, offset } of final.values) {
-      const known = this.offsets.get(value)
-      if (known === undefined) this.offsets.set(value, [offset])
-      else known.push(offset)
+      appendTo(this.offsets, value, offset)
     }
   }
 
@@ -60,11 +50,11 @@ class CommittedLog {
 }
 
 /** No transaction is open at the end, so `read_committed` consumers get everything. */
-function checkStableEnd({ lastStableOffset, highWatermark, ...place }: FinalLog, findings: Findings): void {
+function checkStableEnd({ lastStableOffset, highWatermark, ...topicPartition }: FinalLog, findings: Findings): void {
   if (lastStableOffset !== highWatermark)
     findings.add(
       'stable-offset',
-      `the last stable offset of ${nameOf(place)} is ${lastStableOffset}, but the high watermark is ${highWatermark}`,
+      `the last stable offset of ${partitionName(topicPartition)} is ${lastStableOffset}, but the high watermark is ${highWatermark}`,
     )
 }
 
@@ -78,9 +68,9 @@ interface Outcomes {
 /** All records of a committed transaction are visible, and none of one that was aborted or never committed. */
 function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }: Outcomes): void {
   const { name, outcome, writes } = transaction
-  const operation = operationOf(transaction)
+  const operation = toOperation(transaction)
   const isVisible = (write: TransactionalWrite): boolean => {
-    const offsets = logs.get(nameOf(write))?.offsetsOf(write.value) ?? []
+    const offsets = logs.get(partitionName(write))?.offsetsOf(write.value) ?? []
     return write.offset < 0 ? offsets.length > 0 && write.topic === TRANSFERS_TOPIC : offsets.includes(write.offset)
   }
   const seen = writes.find(isVisible)
@@ -103,7 +93,7 @@ function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }:
       `${describeWrite(seen)} was read, but ${describeWrite(missing)} of the same transaction ${name} is missing`,
       operation,
     )
-  if (seen !== undefined) for (const write of writes) known.add(`${nameOf(write)} ${write.value}`)
+  if (seen !== undefined) for (const write of writes) known.add(`${partitionName(write)} ${write.value}`)
 }
 
 /** Every record has a transaction, and is there once. The records of one producer have the order in which it has sent them. */
@@ -111,16 +101,16 @@ function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findi
   const last = new Map<string, number>()
   const seen = new Set<string>()
   for (const { value, offset } of final.values) {
-    if (!known.has(`${nameOf(final)} ${value}`))
-      findings.add('phantom', `${value} is in ${nameOf(final)}, but no committed transaction has it`)
+    if (!known.has(`${partitionName(final)} ${value}`))
+      findings.add('phantom', `${value} is in ${partitionName(final)}, but no committed transaction has it`)
     if (seen.has(value))
-      findings.add('duplicate', `${value} is in ${nameOf(final)} more than once, last at offset ${offset}`)
+      findings.add('duplicate', `${value} is in ${partitionName(final)} more than once, last at offset ${offset}`)
     seen.add(value)
     if (final.topic === COPIES_TOPIC) continue
-    const { producer, place } = parse(value)
-    if (place <= (last.get(producer) ?? -1))
-      findings.add('producer-order', `${value} is out of order in ${nameOf(final)}, at offset ${offset}`)
-    last.set(producer, place)
+    const { producer, index } = parse(value)
+    if (index <= (last.get(producer) ?? -1))
+      findings.add('producer-order', `${value} is out of order in ${partitionName(final)}, at offset ${offset}`)
+    last.set(producer, index)
   }
 }
 
@@ -128,14 +118,14 @@ function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findi
 function checkReads({ reads }: Ledger, logs: ReadonlyMap<string, CommittedLog>, findings: Findings): void {
   for (const read of reads) {
     const { from, next, values, client } = read
-    const now = logs.get(nameOf(read))?.between(from, next) ?? []
+    const now = logs.get(partitionName(read))?.between(from, next) ?? []
     const at = Array.from(values.length > now.length ? values : now).findIndex(
       (_, at) => describeValue(values[at]) !== describeValue(now[at]),
     )
     if (at >= 0)
       findings.add(
         'committed-changed',
-        `${client} has read ${describeValue(values[at])} in ${nameOf(read)} between offset ${from} and ${next}, but at the end there is ${describeValue(now[at])}`,
+        `${client} has read ${describeValue(values[at])} in ${partitionName(read)} between offset ${from} and ${next}, but at the end there is ${describeValue(now[at])}`,
       )
   }
 }
@@ -164,16 +154,16 @@ function checkCopies({ finalLogs, copiedUpTo }: Ledger, findings: Findings): voi
   }
 }
 
-/** The producer, the place of the value among all of its values, and the amount. */
-function parse(value: string): { readonly producer: string; readonly place: number; readonly amount: number } {
+/** The producer, the index of the value among all of its values, and the amount. */
+function parse(value: string): { readonly producer: string; readonly index: number; readonly amount: number } {
   const [name = '', amount] = value.split('=')
   const [transaction = '', at] = name.split('/')
   const [producer = '', count] = transaction.split(':')
-  return { producer, place: Number(count) * 1_000 + Number(at), amount: Number(amount) }
+  return { producer, index: Number(count) * 1_000 + Number(at), amount: Number(amount) }
 }
 
 function describeWrite(write: TransactionalWrite): string {
-  return `${write.value} at offset ${write.offset} of ${nameOf(write)}`
+  return `${write.value} at offset ${write.offset} of ${partitionName(write)}`
 }
 
 function describeValue(value: CommittedValue | undefined): string {
@@ -186,15 +176,15 @@ function firstFrom(values: FinalLog['values'], offset: number): number {
 }
 
 /** The transaction as an operation, which shows where and when it was. */
-function operationOf({ transactionalId, invokedUs, outcome, writes }: LedgerTransaction): Operation {
+function toOperation({ transactionalId, invokedUs, outcome, writes }: LedgerTransaction): Operation {
   const { topic = '', partition = -1 } = writes[0] ?? {}
-  const told = outcome === 'committed' ? 'ok' : outcome === 'aborted' ? 'fail' : 'info'
+  const result = outcome === 'committed' ? 'ok' : outcome === 'aborted' ? 'fail' : 'info'
   return {
     client: transactionalId,
     kind: 'transaction',
     invokedUs,
     endedUs: Number.POSITIVE_INFINITY,
-    outcome: told,
+    outcome: result,
     topic,
     partition,
     values: [...writes],

@@ -1,11 +1,11 @@
-import { nameOf, type Operation } from './operation.ts'
+import { partitionName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import { isAcknowledged, type PartitionHistory } from './history-index.ts'
 
 /** Compares the acknowledgements to producers with each other and with the records that were read. */
 export function checkWrites(partition: PartitionHistory, findings: Findings): void {
   checkAcknowledged(partition, findings)
-  checkCopies(partition, findings)
+  checkDuplicates(partition, findings)
   checkRealTime(partition, findings)
   checkConnections(partition, findings)
 }
@@ -20,7 +20,7 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
       if (other !== undefined)
         findings.add(
           'reassigned-offset',
-          `offset ${offset} of ${nameOf(partition)} was acknowledged for two values`,
+          `offset ${offset} of ${partitionName(partition)} was acknowledged for two values`,
           other,
           send,
         )
@@ -41,14 +41,14 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
  * A value is in the log at most as often as its producer may have sent it. A batch of an idempotent producer may be written a second time after it was deleted,
  * because a replica that starts after the deleted records does not know it.
  */
-function checkCopies(partition: PartitionHistory, findings: Findings): void {
+function checkDuplicates(partition: PartitionHistory, findings: Findings): void {
   for (const send of partition.sends) {
     const copies = send.copies ?? 1
-    const places = send.values.map(({ value }) => {
-      const all = partition.places.get(value) ?? []
+    const offsets = send.values.map(({ value }) => {
+      const all = partition.offsetsByValue.get(value) ?? []
       return send.numbered === undefined ? all : all.filter((offset) => offset >= partition.deletable)
     })
-    places.forEach((offsets, at) => {
+    offsets.forEach((offsets, at) => {
       // A rejected write that is in the log is reported as G1a.
       if (offsets.length > Math.max(1, copies))
         findings.add(
@@ -57,14 +57,14 @@ function checkCopies(partition: PartitionHistory, findings: Findings): void {
           send,
         )
     })
-    if (copies === 1) checkOrder(send, places, findings)
+    if (copies === 1) checkOrder(send, offsets, findings)
   }
 }
 
 /** The values of a send are in the log in its order, and without a gap if they are one batch. A client that hides its requests may have made several. */
-function checkOrder(send: Operation, places: readonly (readonly number[])[], findings: Findings): void {
+function checkOrder(send: Operation, offsets: readonly (readonly number[])[], findings: Findings): void {
   let before: { readonly at: number; readonly offset: number } | null = null
-  for (const [at, [offset, ...more]] of places.entries()) {
+  for (const [at, [offset, ...more]] of offsets.entries()) {
     if (offset === undefined || more.length > 0) continue
     if (before !== null) {
       const gap = offset - before.offset - (at - before.at)
@@ -122,12 +122,12 @@ function checkConnections(partition: PartitionHistory, findings: Findings): void
   }
 }
 
-function finalOffset(send: Operation, { places, read }: PartitionHistory): number | null {
+function finalOffset(send: Operation, { offsetsByValue, read }: PartitionHistory): number | null {
   const first = send.values[0]
   if (first === undefined) return null
   if (isAcknowledged(send)) return first.offset
-  const place = places.get(first.value)?.[0]
-  return place !== undefined && read.get(place)?.value === first.value ? place : null
+  const offset = offsetsByValue.get(first.value)?.[0]
+  return offset !== undefined && read.get(offset)?.value === first.value ? offset : null
 }
 
 function lastOffset({ values }: Operation): number {

@@ -1,5 +1,5 @@
 import { Violation } from './violation.ts'
-import { nameOf, type Operation } from './operation.ts'
+import { partitionName, type Operation } from './operation.ts'
 
 /** The maximum number of reported violations of one invariant. */
 const MAX_OF_A_KIND = 5
@@ -14,16 +14,16 @@ export class Findings {
     this.counts.set(invariant, count)
     if (count > MAX_OF_A_KIND) return
     const known = operations.filter((operation) => operation !== undefined)
-    const told = known.map((each) => `\n  ${describeOperation(each)}`)
-    this.violations.push(new Violation(invariant, detail + told.join(''), known))
+    const lines = known.map((each) => `\n  ${describeOperation(each)}`)
+    this.violations.push(new Violation(invariant, detail + lines.join(''), known))
   }
 }
 
 /** Describes an operation in one line. */
-export function describeOperation(operation: Operation): string {
+function describeOperation(operation: Operation): string {
   const { client, kind, invokedUs, endedUs, outcome } = operation
   const asked = operation.asked === undefined ? '' : ` ${operation.asked}`
-  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${nameOf(operation)}: ${outcome}, ${describeDetails(operation)}`
+  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${partitionName(operation)}: ${outcome}, ${describeDetails(operation)}`
 }
 
 /** Describes what an operation has sent and received. */

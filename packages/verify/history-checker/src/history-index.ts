@@ -1,4 +1,5 @@
-import { nameOf, type Operation, type Place } from './operation.ts'
+import { getOrInsert } from '@millrace/base'
+import { partitionName, type Operation, type TopicPartition } from './operation.ts'
 
 /** A value and the send that wrote it. */
 export interface Sender {
@@ -24,7 +25,7 @@ export class PartitionHistory {
   /** The offsets that the new clients at the end have read. */
   readonly readInTheEnd = new Set<number>()
   /** Every known offset of a value, from polls and acknowledgements. */
-  readonly places = new Map<string, number[]>()
+  readonly offsetsByValue = new Map<string, number[]>()
   /** The first polls of clients after the partition was assigned to them. They start at a committed offset. */
   readonly afterClaims = new Set<Operation>()
   /** Records below this offset may have been deleted, so they need not exist. */
@@ -37,7 +38,7 @@ export class PartitionHistory {
   hasTransactions = false
   private readonly claimants = new Set<string>()
 
-  constructor({ topic, partition }: Place) {
+  constructor({ topic, partition }: TopicPartition) {
     this.topic = topic
     this.partition = partition
   }
@@ -48,7 +49,7 @@ export class PartitionHistory {
     for (const { value, offset } of values) {
       const first = this.read.get(offset)
       if (first === undefined) this.read.set(offset, { value, operation: poll })
-      if (first?.value !== value) this.placed(value, offset)
+      if (first?.value !== value) this.addOffset(value, offset)
       if (final === true) this.readInTheEnd.add(offset)
     }
     if (final === true) this.ends(Math.max(highWatermark, (values.at(-1)?.offset ?? -1) + 1))
@@ -67,9 +68,9 @@ export class PartitionHistory {
     this.claimants.add(client)
   }
 
-  placed(value: string, offset: number): void {
-    const known = this.places.get(value)
-    if (known === undefined) this.places.set(value, [offset])
+  addOffset(value: string, offset: number): void {
+    const known = this.offsetsByValue.get(value)
+    if (known === undefined) this.offsetsByValue.set(value, [offset])
     else if (!known.includes(offset)) known.push(offset)
   }
 
@@ -103,13 +104,8 @@ export class HistoryIndex {
   }
 
   of(operation: Operation): PartitionHistory {
-    const name = nameOf(operation)
-    let found = this.byName.get(name)
-    if (found === undefined) {
-      found = new PartitionHistory(operation)
-      this.byName.set(name, found)
-    }
-    return found
+    const name = partitionName(operation)
+    return getOrInsert(this.byName, name, () => new PartitionHistory(operation))
   }
 
   /** Whether `read_committed` consumers get what the operation has written. A transaction that they have seen was committed, even if its client got no response. */
@@ -147,7 +143,7 @@ export class HistoryIndex {
     partition.hasTransactions ||= operation.transaction !== undefined
     operation.values.forEach(({ value, offset }, at) => {
       this.senders.set(value, { operation, at })
-      if (offset >= 0) partition.placed(value, offset)
+      if (offset >= 0) partition.addOffset(value, offset)
     })
   }
 

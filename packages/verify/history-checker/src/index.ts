@@ -1,16 +1,10 @@
 export { checkHistory } from './check-history.ts'
-export { checkLives, type TopicLife } from './check-lives.ts'
+export { checkIncarnations, type TopicIncarnation } from './check-incarnations.ts'
 export { checkLedger, checkTransactions } from './check-transactions.ts'
-export { describeOperation, describeDetails } from './findings.ts'
+export { describeDetails } from './findings.ts'
 export { COPIES_TOPIC, Ledger, TRANSFERS_TOPIC } from './ledger.ts'
-export type {
-  CommittedRead,
-  CommittedValue,
-  FinalLog,
-  LedgerTransaction,
-  TransactionalWrite,
-  TransactionOutcome,
-} from './ledger.ts'
-export { nameOf } from './operation.ts'
-export type { Operation, OperationKind, Place, ProducerNumbers } from './operation.ts'
+export type { CommittedValue, FinalLog } from './ledger.ts'
+export type { LedgerTransaction, TransactionalWrite, TransactionOutcome } from './operation.ts'
+export { partitionName } from './operation.ts'
+export type { Operation, OperationKind, TopicPartition, ProducerSequence } from './operation.ts'
 export { Violation } from './violation.ts'

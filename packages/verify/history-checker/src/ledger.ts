@@ -1,33 +1,11 @@
-import type { Place } from './operation.ts'
+import type { TopicPartition, TransactionOutcome, LedgerTransaction } from './operation.ts'
 
 /** The topic with the transfers between accounts, and the one with their copies. Each partition is an account. Other clients ignore them. */
 export const TRANSFERS_TOPIC = '__transfers'
 export const COPIES_TOPIC = '__copies'
 
-/**
- * What the producer of a transaction knows about its outcome. `open`: it has not sent a commit, so no reader may ever see the records. `unknown`: it has sent one
- * and got no response, so readers see all of them or none.
- */
-export type TransactionOutcome = 'open' | 'unknown' | 'committed' | 'aborted'
-
-/** A value that was sent in a transaction. */
-export interface TransactionalWrite extends Place {
-  readonly value: string
-  /** -1 until it is acknowledged. */
-  offset: number
-}
-
-export interface LedgerTransaction {
-  readonly transactionalId: string
-  /** The client, and how many transactions it had before. */
-  readonly name: string
-  readonly invokedUs: number
-  outcome: TransactionOutcome
-  readonly writes: TransactionalWrite[]
-}
-
 /** What a `read_committed` consumer got from `from` up to `next`. */
-export interface CommittedRead extends Place {
+export interface CommittedRead extends TopicPartition {
   readonly client: string
   readonly from: number
   readonly next: number
@@ -40,7 +18,7 @@ export interface CommittedValue {
 }
 
 /** A partition as a new `read_committed` consumer finds it at the end. */
-export interface FinalLog extends Place {
+export interface FinalLog extends TopicPartition {
   readonly values: readonly CommittedValue[]
   readonly lastStableOffset: number
   readonly highWatermark: number

@@ -1,18 +1,38 @@
-import type { LedgerTransaction } from './ledger.ts'
+/**
+ * What the producer of a transaction knows about its outcome. `open`: it has not sent a commit, so no reader may ever see the records. `unknown`: it has sent one
+ * and got no response, so readers see all of them or none.
+ */
+export type TransactionOutcome = 'open' | 'unknown' | 'committed' | 'aborted'
+
+/** A value that was sent in a transaction. */
+export interface TransactionalWrite extends TopicPartition {
+  readonly value: string
+  /** -1 until it is acknowledged. */
+  offset: number
+}
+
+export interface LedgerTransaction {
+  readonly transactionalId: string
+  /** The client, and how many transactions it had before. */
+  readonly name: string
+  readonly invokedUs: number
+  outcome: TransactionOutcome
+  readonly writes: TransactionalWrite[]
+}
 
 /** A partition of a topic. */
-export interface Place {
+export interface TopicPartition {
   readonly topic: string
   readonly partition: number
 }
 
 /** The topic and the partition, as in `orders-3`. The topic alone if the partition is negative, which stands for the whole topic. */
-export function nameOf({ topic, partition }: Place): string {
+export function partitionName({ topic, partition }: TopicPartition): string {
   return partition < 0 ? topic : `${topic}-${partition}`
 }
 
 /** The producer id, epoch and base sequence of a batch. The result of `init-producer` has sequence 0. */
-export interface ProducerNumbers {
+export interface ProducerSequence {
   readonly producerId: number
   readonly epoch: number
   readonly sequence: number
@@ -73,7 +93,7 @@ export interface Operation {
   /** Polls: the client reads only what was committed (`read_committed`). */
   readonly committedOnly?: boolean
   /** Sends of an idempotent producer: the sequence number of the batch. */
-  numbered?: ProducerNumbers
+  numbered?: ProducerSequence
   /** Sends: the timestamp of the records. */
   readonly timestampMs?: number
   /** Polls and lookups: the current leader epoch in the request; -1 for none. */

@@ -4,7 +4,7 @@ import { checkLedger } from '../src/check-transactions.ts'
 import { COPIES_TOPIC, Ledger, TRANSFERS_TOPIC } from '../src/ledger.ts'
 import type { Operation } from '../src/operation.ts'
 
-type Told = Partial<Operation>
+type Fields = Partial<Operation>
 
 /** `a@0 b@1` */
 function values(text: string): Operation['values'] {
@@ -15,26 +15,26 @@ function values(text: string): Operation['values'] {
 }
 
 /** An operation as a real client records it. `history` gives it its time. */
-function operation(client: string, kind: Operation['kind'], more: Told): Operation {
+function operation(client: string, kind: Operation['kind'], more: Fields): Operation {
   const times = { invokedUs: Number.NaN, endedUs: Number.NaN }
   return { client, kind, ...times, outcome: 'ok', topic: 'topic', partition: 0, values: [], ...more }
 }
 
-const send = (client: string, text: string, more: Told = {}): Operation =>
+const send = (client: string, text: string, more: Fields = {}): Operation =>
   operation(client, 'send', { values: values(text), acks: -1, ...more })
-const poll = (client: string, text: string, more: Told = {}): Operation =>
+const poll = (client: string, text: string, more: Fields = {}): Operation =>
   operation(client, 'poll', { values: values(text), ...more })
 /** A new client reads everything at the end. */
-const last = (text: string, more: Told = {}): Operation => poll('final', text, { final: true, from: 0, ...more })
+const last = (text: string, more: Fields = {}): Operation => poll('final', text, { final: true, from: 0, ...more })
 const claim = (client: string, generation: number): Operation =>
   operation(client, 'claim', { group: 'group', generation, owner: client })
-const commit = (client: string, from: number, more: Told = {}): Operation =>
+const commit = (client: string, from: number, more: Fields = {}): Operation =>
   operation(client, 'commit', { group: 'group', from, ...more })
 const committed = (answer: number): Operation => operation('watcher', 'committed', { group: 'group', answer })
 
 const info = { outcome: 'info' } as const
 const committedOnly = { committedOnly: true }
-const inside = (name: string, outcome: 'committed' | 'aborted' | 'unknown' = 'committed'): Told => ({
+const inside = (name: string, outcome: 'committed' | 'aborted' | 'unknown' = 'committed'): Fields => ({
   transaction: { name, outcome },
 })
 
@@ -279,8 +279,8 @@ const BEYOND: readonly Row[] = [
   },
 ]
 
-function found(told: Row['bad']): readonly string[] {
-  const violations = told instanceof Ledger ? checkLedger(told) : checkHistory(history(told))
+function found(fields: Row['bad']): readonly string[] {
+  const violations = fields instanceof Ledger ? checkLedger(fields) : checkHistory(history(fields))
   return violations.map(({ invariant }) => invariant)
 }
 

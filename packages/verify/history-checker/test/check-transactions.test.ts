@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkTransactions } from '../src/check-transactions.ts'
-import { COPIES_TOPIC, type FinalLog, Ledger, type TransactionOutcome, TRANSFERS_TOPIC } from '../src/ledger.ts'
+import { COPIES_TOPIC, type FinalLog, Ledger, TRANSFERS_TOPIC } from '../src/ledger.ts'
+import type { TransactionOutcome } from '../src/operation.ts'
 
 const FIRST = 'p:0/0=-5'
 const SECOND = 'p:0/1=5'

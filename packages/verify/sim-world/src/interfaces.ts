@@ -1,35 +1,35 @@
 import type { ByteStreams, Disk, Entry, HardState, IoErrorCode, Peers, RaftStoreFactory, Timer } from '@millrace/base'
 
-/** One run of a node's process, or of a client, from start to exit. Every event belongs to a life, and none runs after the life has ended. */
-export interface Life {
+/** One run of a node's process, or of a client, from start to exit. Every event belongs to an incarnation, and none runs after the incarnation has ended. */
+export interface Incarnation {
   /** For output and for the digest: `n2#3` is the third process of node 2. */
   readonly name: string
   readonly over: boolean
   readonly paused: boolean
-  /** Runs once, when the life ends. */
+  /** Runs once, when the incarnation ends. */
   atEnd(run: () => void): void
 }
 
 /**
  * The event queue of a run. Every callback of the outside world is one event. After it run the callbacks that it registered for the end of the turn,
  * then all microtasks. The order of events at the same microsecond is random, except that events with the same `lane` keep the order in which they
- * were posted. The events of a paused life wait until it is resumed.
+ * were posted. The events of a paused incarnation wait until it is resumed.
  */
 export interface Schedule {
   readonly nowUs: number
   /** The number of events that have run. */
   readonly events: number
   /** The owner of the last event, so that invariants need to check only one node after each event. Null before the first. */
-  readonly lastLife: Life | null
-  post(delayUs: number, life: Life, run: () => void, lane?: string): Timer
-  endOfTurn(life: Life, run: () => void): void
+  readonly lastIncarnation: Incarnation | null
+  post(delayUs: number, incarnation: Incarnation, run: () => void, lane?: string): Timer
+  endOfTurn(incarnation: Incarnation, run: () => void): void
   /** Adds something that happened to the digest. Two runs have the same digest if the same things happened in the same order. */
   note(what: string, value?: number | Uint8Array): void
   readonly digest: string
-  newLife(name: string): Life
-  end(life: Life): void
-  pause(life: Life): void
-  resume(life: Life): void
+  newIncarnation(name: string): Incarnation
+  end(incarnation: Incarnation): void
+  pause(incarnation: Incarnation): void
+  resume(incarnation: Incarnation): void
 }
 
 /** The fault rates of a network, per 10,000 messages. */
@@ -45,11 +45,11 @@ export interface NetworkFaults {
   readonly deliverAfterBreakPercent: number
 }
 
-/** Hosts by name, and links between them that can be partitioned. Byte streams are split into chunks at random places. */
+/** Hosts by name, and links between them that can be partitioned. Byte streams are split into chunks at random positions. */
 export interface Network {
   faults: NetworkFaults
-  peers(host: string, life: Life): Peers
-  streams(host: string, life: Life): ByteStreams
+  peers(host: string, incarnation: Incarnation): Peers
+  streams(host: string, incarnation: Incarnation): ByteStreams
   /** Stops everything from `from` to `to`. Streams stay open and silent until `heal`, or until they time out. */
   cut(from: string, to: string): void
   heal(from: string, to: string): void
@@ -57,7 +57,7 @@ export interface Network {
   /** Delays everything that is sent from `from` to `to` until this time. */
   clog(from: string, to: string, untilUs: number): void
   /**
-   * Turns the power of a machine off or on. Turn it off before the lives on the machine end. Then its sockets are not closed: the peers receive
+   * Turns the power of a machine off or on. Turn it off before the incarnations on the machine end. Then its sockets are not closed: the peers receive
    * nothing more, and new connections are not even refused.
    */
   power(host: string, on: boolean): void
@@ -92,8 +92,8 @@ export interface FaultBudget {
   /** The disk was replaced by an empty one. */
   wiped(node: number): void
   /** Whether the disk was damaged after the last wipe. Its content may differ from what was written to it then. */
-  isRotten(node: number): boolean
-  wipesOf(node: number): number
+  isCorrupt(node: number): boolean
+  wipeCount(node: number): number
   /** The node has all data again: it is in the ISR of all its partitions, its Raft store is complete, and its storage is `intact`. */
   recovered(node: number): void
   /** The ids of the nodes that were damaged and have not recovered, in ascending order. */
@@ -120,7 +120,7 @@ export interface DiskCopy {
   /** See `SimStorage.peek`. */
   peek(path: string, at: number, into: Uint8Array): number
   /** Simulates a file-by-file backup that has taken until now: a random subset of the files is copied again. */
-  prolong(): void
+  recopySome(): void
   /**
    * Replaces the content of the disk, or of that of another machine, with the backup. Can be called once, while no process runs on the machine. Its node
    * is treated as damaged from then on.
@@ -138,13 +138,13 @@ export interface PersistentFault {
 }
 
 /** Every read of a file fails, at least half of it is truncated, its first byte is wrong, or it ends with a write whose content was lost. */
-export type Spoiling = 'unreadable' | 'shortened' | 'garbled' | 'torn'
+export type Corruption = 'unreadable' | 'shortened' | 'garbled' | 'torn'
 
 /** The disk and the Raft store of one node. They outlive its processes. */
 export interface SimStorage {
-  disk(life: Life): Disk
-  raftStores(life: Life): RaftStoreFactory
-  /** The process has died. What it wrote is kept by the machine. End its life first, also before a power cut and a wipe. */
+  disk(incarnation: Incarnation): Disk
+  raftStores(incarnation: Incarnation): RaftStoreFactory
+  /** The process has died. What it wrote is kept by the machine. End its incarnation first, also before a power cut and a wipe. */
   killed(): void
   /** The machine has lost its power. A random part of what was not synced is lost. */
   powerCut(): void
@@ -156,7 +156,7 @@ export interface SimStorage {
    */
   damage(kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): string | null
   /** Damages this file. Its node is then treated as damaged. Returns false if there is no such file. */
-  spoil(path: string, how: Spoiling): boolean
+  corrupt(path: string, how: Corruption): boolean
   /** The paths of the files that nodes have written and that are not empty, in ascending order. */
   readonly files: readonly string[]
   /** Gives the disk a persistent fault until the next call; null for none. */
@@ -176,14 +176,14 @@ export interface SimStorage {
   /** Another program creates a small file, or a copy of the directory `original`. Returns false if the name exists, or the original does not. */
   addForeign(path: string, original?: string): boolean
   /** What processes have done to such files, other than reading and moving them. */
-  readonly harm: readonly string[]
+  readonly foreignChanges: readonly string[]
   /** Lets the next call of this kind fail, for a path that contains `within`, as soon as the fault budget allows it. */
   failNext(operation: 'read' | 'append' | 'sync' | 'open', code: IoErrorCode, within?: string): void
   faults: DiskFaults
   /** Reads a file as processes see it, without delay or faults. Returns the number of bytes, or -1 if there is no such file. */
   peek(path: string, at: number, into: Uint8Array): number
   /** The names of the directories in a directory, as processes see them, without those that have foreign files. */
-  folders(path: string): readonly string[]
+  directories(path: string): readonly string[]
   /** Whether a directory, which must exist, has no entries. */
   isEmpty(path: string): boolean
   /** Whether all damage is gone because it was overwritten, removed or repaired. */

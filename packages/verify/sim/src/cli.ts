@@ -18,7 +18,7 @@ const USAGE = `Runs simulated clusters of Millrace with random faults. A seed de
   npm run sim -- --golden                 checks that some seeds still give the digests in packages/verify/sim/golden.json
 
   --scenario NAME       nodes fail only in this way, repeatedly:
-                        ${listed(SCENARIO_NAMES)}
+                        ${formatList(SCENARIO_NAMES)}
   --with TEXT           skips seeds whose plan lacks this text, such as "disk-hangs of the active controller" with lasting-fault
   --probes              fails if no seed takes one of the rare code paths; meant for --scenario mixed
   --jobs N              number of processes (default: 2)
@@ -58,7 +58,7 @@ async function main(): Promise<boolean> {
   const lines = number('lines', values.lines)
   const jobs = number('jobs', values.jobs)
   if (values.help) return say(USAGE)
-  const scenario = scenarioOf(values.scenario)
+  const scenario = parseScenario(values.scenario)
   if (values.golden) return values.write ? writeGolden() : checkGolden()
   if (values.plan !== undefined) return tracePlanFile(values.plan, lines)
   if (values.seed !== undefined) {
@@ -91,7 +91,7 @@ async function main(): Promise<boolean> {
   })
 }
 
-function scenarioOf(text: string | undefined): ScenarioName | undefined {
+function parseScenario(text: string | undefined): ScenarioName | undefined {
   const found = SCENARIO_NAMES.find((name) => name === text)
   if (text !== undefined && found === undefined) {
     process.stderr.write(`--scenario must be one of ${SCENARIO_NAMES.join(', ')}, not "${text}"\n`)
@@ -101,7 +101,7 @@ function scenarioOf(text: string | undefined): ScenarioName | undefined {
 }
 
 /** The names, in lines below each other. */
-function listed(names: readonly string[]): string {
+function formatList(names: readonly string[]): string {
   return names.map((name, at) => (at > 0 && at % 6 === 0 ? `\n${' '.repeat(24)}` : '') + name).join(', ')
 }
 

@@ -22,11 +22,11 @@ const CURVE = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-no
 
 /** A CA for tests, with its files in its own directory. */
 export class TestCa {
-  readonly folder = mkdtempSync(join(tmpdir(), 'millrace-certificates-'))
+  readonly directory = mkdtempSync(join(tmpdir(), 'millrace-certificates-'))
   /** The file with the CA certificate. */
-  readonly path = join(this.folder, 'authority.pem')
+  readonly path = join(this.directory, 'authority.pem')
   readonly certificate: string
-  private readonly keyPath = join(this.folder, 'authority.key')
+  private readonly keyPath = join(this.directory, 'authority.key')
   private count = 0
 
   constructor() {
@@ -48,7 +48,7 @@ export class TestCa {
 
   /** `subject` is in the notation of OpenSSL: /O=Example/CN=node-1. */
   issue(subject: string, { names = LOCAL, days = 30 }: CertificateOptions = {}): TestCertificate {
-    const path = join(this.folder, `${++this.count}.pem`)
+    const path = join(this.directory, `${++this.count}.pem`)
     const [keyPath, certificatePath] = [`${path}.key`, `${path}.crt`]
     const extensions = ['-addext', `subjectAltName=${names}`, '-addext', 'basicConstraints=critical,CA:FALSE']
     const issuer = ['-CA', this.path, '-CAkey', this.keyPath, '-days', String(days)]
@@ -72,7 +72,7 @@ export class TestCa {
 
   /** Deletes the files. */
   remove(): void {
-    rmSync(this.folder, { recursive: true })
+    rmSync(this.directory, { recursive: true })
   }
 }
 

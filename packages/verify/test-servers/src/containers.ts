@@ -1,6 +1,6 @@
 // Servers as containers, through Testcontainers.
 import { spawnSync } from 'node:child_process'
-import { imageOf } from './images.ts'
+import { findImage } from './images.ts'
 import { SERVER_NAMES, type ServerName, type TestServer } from './test-server.ts'
 
 const HOST = '127.0.0.1'
@@ -8,14 +8,14 @@ const START_MS = 180_000
 
 /** Whether an engine runs and has all images, so that no test waits for a download. */
 export function hasImages(): boolean {
-  const names = SERVER_NAMES.map((name) => imageOf(name).name)
+  const names = SERVER_NAMES.map((name) => findImage(name).name)
   return spawnSync('docker', ['image', 'inspect', ...names], { stdio: 'ignore', timeout: 60_000 }).status === 0
 }
 
 export async function startContainer(name: ServerName, port: number): Promise<TestServer> {
   // Loaded here, because many tests import this package only for its certificates.
   const { GenericContainer, getContainerRuntimeClient, Wait } = await import('testcontainers')
-  const image = imageOf(name)
+  const image = findImage(name)
   // Testcontainers publishes ports on all interfaces, and has no option to choose one.
   class LoopbackContainer extends GenericContainer {
     protected override async beforeContainerCreated(): Promise<void> {

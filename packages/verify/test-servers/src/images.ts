@@ -16,7 +16,7 @@ export interface Image {
   readonly settings: (address: string) => Readonly<Record<string, string>>
 }
 
-function linesOf(file: string): readonly string[] {
+function readLines(file: string): readonly string[] {
   return readFileSync(join(SERVERS_DIRECTORY, file), 'utf8').trim().split('\n')
 }
 
@@ -32,7 +32,7 @@ function database(scheme: string): Image['settings'] {
 function mysql(flavour: 'mysql' | 'mariadb', admin: string): Omit<Image, 'name'> {
   return {
     port: 3306,
-    command: linesOf(`${flavour}.options`),
+    command: readLines(`${flavour}.options`),
     environment: { MYSQL_RANDOM_ROOT_PASSWORD: 'yes', MYSQL_INITDB_SKIP_TZINFO: 'yes' },
     files: [{ source: join(SERVERS_DIRECTORY, 'users.sql'), target: '/docker-entrypoint-initdb.d/users.sql' }],
     probe: `${admin} ping --host=127.0.0.1`,
@@ -43,7 +43,7 @@ function mysql(flavour: 'mysql' | 'mariadb', admin: string): Omit<Image, 'name'>
 const IMAGES: Readonly<Record<ServerName, () => Omit<Image, 'name'>>> = {
   postgres: () => ({
     port: 5432,
-    command: ['postgres', ...linesOf('postgres.options')],
+    command: ['postgres', ...readLines('postgres.options')],
     environment: {
       POSTGRES_USER: 'test',
       POSTGRES_PASSWORD: 'test',
@@ -83,7 +83,7 @@ const IMAGES: Readonly<Record<ServerName, () => Omit<Image, 'name'>>> = {
 }
 
 /** The names are in a file of their own, because `scripts/setup/servers` pulls them. */
-export function imageOf(server: ServerName): Image {
-  const line = linesOf('images.txt').find((one) => one.startsWith(`${server} `)) ?? ''
+export function findImage(server: ServerName): Image {
+  const line = readLines('images.txt').find((one) => one.startsWith(`${server} `)) ?? ''
   return { name: line.slice(server.length + 1), ...IMAGES[server]() }
 }

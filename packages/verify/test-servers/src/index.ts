@@ -1,4 +1,4 @@
 export { HAS_SERVERS, startServer, WITHOUT_SERVERS } from './server.ts'
 export { TEST_CACHE } from './scripts.ts'
-export type { ServerName, TestServer } from './test-server.ts'
-export { type CertificateOptions, openssl, TestCa, type TestCertificate } from './certificates.ts'
+export type { TestServer } from './test-server.ts'
+export { openssl, TestCa, type TestCertificate } from './certificates.ts'

@@ -23,20 +23,20 @@ export function hasScriptedServers(): boolean {
 
 export async function startScripted(name: ServerName, port: number): Promise<TestServer> {
   const script = join(SCRIPTS, name)
-  const folder = await mkdtemp(join(tmpdir(), `millrace-${name}-`))
-  const up = async (): Promise<string> => (await run(script, ['up', folder, String(port)])).stdout
-  const kill = async (): Promise<void> => void (await run(script, ['kill', folder]))
-  const dispose = startReaper(script, folder)
+  const directory = await mkdtemp(join(tmpdir(), `millrace-${name}-`))
+  const up = async (): Promise<string> => (await run(script, ['up', directory, String(port)])).stdout
+  const kill = async (): Promise<void> => void (await run(script, ['kill', directory]))
+  const dispose = startReaper(script, directory)
   const lines = await up().catch(async (error: unknown) => {
     await dispose()
     throw error
   })
-  return { settings: settingsOf(lines), kill, start: async () => void (await up()), [Symbol.asyncDispose]: dispose }
+  return { settings: parseSettings(lines), kill, start: async () => void (await up()), [Symbol.asyncDispose]: dispose }
 }
 
 /** Starts a process that kills the server and deletes its directory when its stdin closes: through the returned function, or because this process has died. */
-function startReaper(script: string, folder: string): () => Promise<void> {
-  const args = ['-c', 'read -r _; "$0" kill "$1" && rm -rf "$1"', script, folder]
+function startReaper(script: string, directory: string): () => Promise<void> {
+  const args = ['-c', 'read -r _; "$0" kill "$1" && rm -rf "$1"', script, directory]
   const reaper = spawn('sh', args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
   const ended = once(reaper, 'exit')
   reaper.unref()
@@ -44,10 +44,10 @@ function startReaper(script: string, folder: string): () => Promise<void> {
     reaper.ref()
     reaper.stdin.end()
     const [code] = await ended
-    if (code !== 0) throw new Error(`${script} kill ${folder} failed, so the server may still be running.`)
+    if (code !== 0) throw new Error(`${script} kill ${directory} failed, so the server may still be running.`)
   }
 }
 
-function settingsOf(lines: string): Readonly<Record<string, string>> {
+function parseSettings(lines: string): Readonly<Record<string, string>> {
   return Object.fromEntries([...lines.matchAll(/^(\w+)=(.*)$/gm)].map(([, key = '', value = '']) => [key, value]))
 }

@@ -42,9 +42,9 @@ async function createLogs({ bootstrap }: ProcessCluster, { partitions }: Content
 function replaceLogs(data: string, contents: Contents): Map<string, number> {
   const topicBytes = new Map<string, number>()
   const logs = contents.partitions.map(({ topic, partition }) => {
-    const folder = join(data, `${topic}-${partition}`)
-    for (const name of readdirSync(folder)) if (name !== 'partition.metadata') rmSync(join(folder, name))
-    const log = new LogFiles(folder)
+    const directory = join(data, `${topic}-${partition}`)
+    for (const name of readdirSync(directory)) if (name !== 'partition.metadata') rmSync(join(directory, name))
+    const log = new LogFiles(directory)
     LOG_WRITERS[topic]?.(log, contents, partition)
     topicBytes.set(topic, (topicBytes.get(topic) ?? 0) + log.sizeBytes)
     return { name: `${topic} ${partition}`, log }
@@ -104,7 +104,7 @@ const UNCHANGED = {
   lostFromEpoch: -1,
   lostToEpoch: -1,
   keptEpochs: [],
-  doubtEpoch: 0,
+  suspectEpoch: 0,
   uncompared: [],
   rebuilding: [],
 }

@@ -22,15 +22,15 @@ export function writeCheckpoint(path: string, lines: readonly string[]): void {
 export class LogFiles {
   endOffset = FIRST_OFFSET
   sizeBytes = 0
-  private readonly folder: string
+  private readonly directory: string
   private readonly epochs: string[] = []
   private epoch = -1
   private readonly buffer = new Uint8Array(4 * MIB)
   private buffered = 0
   private segment = new SegmentIndexes(FIRST_OFFSET)
 
-  constructor(folder: string) {
-    this.folder = folder
+  constructor(directory: string) {
+    this.directory = directory
   }
 
   /** Copies the batch, which must begin at `endOffset`. */
@@ -56,17 +56,20 @@ export class LogFiles {
   /** Leaves what a clean stop does. */
   close(snapshot: Uint8Array): void {
     this.endSegment(snapshot)
-    writeCheckpoint(join(this.folder, 'leader-epoch-checkpoint'), this.epochs)
+    writeCheckpoint(join(this.directory, 'leader-epoch-checkpoint'), this.epochs)
   }
 
   private endSegment(snapshot: Uint8Array | undefined): void {
     this.writeBuffer()
-    this.segment.write(this.folder)
-    if (snapshot !== undefined) writeFileSync(join(this.folder, fileName(this.endOffset, 'snapshot')), snapshot)
+    this.segment.write(this.directory)
+    if (snapshot !== undefined) writeFileSync(join(this.directory, fileName(this.endOffset, 'snapshot')), snapshot)
   }
 
   private writeBuffer(): void {
-    appendFileSync(join(this.folder, fileName(this.segment.baseOffset, 'log')), this.buffer.subarray(0, this.buffered))
+    appendFileSync(
+      join(this.directory, fileName(this.segment.baseOffset, 'log')),
+      this.buffer.subarray(0, this.buffered),
+    )
     this.buffered = 0
   }
 }
@@ -94,7 +97,7 @@ class SegmentIndexes {
     this.position += batch.length
   }
 
-  write(folder: string): void {
+  write(directory: string): void {
     this.addTime()
     const offsets = Buffer.alloc(this.offsets.length * 8)
     this.offsets.forEach(([offset, position], at) => {
@@ -106,11 +109,11 @@ class SegmentIndexes {
       writeInt64(times, at * 12, timestamp)
       times.writeInt32BE(offset, at * 12 + 8)
     })
-    writeFileSync(join(folder, fileName(this.baseOffset, 'index')), offsets)
-    writeFileSync(join(folder, fileName(this.baseOffset, 'timeindex')), times)
+    writeFileSync(join(directory, fileName(this.baseOffset, 'index')), offsets)
+    writeFileSync(join(directory, fileName(this.baseOffset, 'timeindex')), times)
     // Retention also looks at the time of the last write.
     const written = new Date(Math.min(this.newest[0], Date.now()))
-    if (this.position > 0) utimesSync(join(folder, fileName(this.baseOffset, 'log')), written, written)
+    if (this.position > 0) utimesSync(join(directory, fileName(this.baseOffset, 'log')), written, written)
   }
 
   private addTime(): void {

@@ -1,7 +1,7 @@
 // The steps that change no log.
 import { DescribeLogDirsApi, DescribeProducersApi, OffsetForLeaderEpochApi } from '@millrace/protocol'
 import { CLICKS, type Contents, FIRST_OFFSET, HISTORY, PAYMENTS, PROFILES, UPDATE_EVERY } from './contents.ts'
-import { EARLIEST, expectSame, LATEST, LONG_TIMEOUT, type Scene, type Step, succeeded } from './scene.ts'
+import { EARLIEST, expectSame, LATEST, LONG_TIMEOUT, type Fixture, type Step, expectSuccess } from './scene.ts'
 
 const MAX_TIMESTAMP = -3
 const EARLIEST_LOCAL = -4
@@ -16,23 +16,23 @@ function samples(contents: Contents): number[] {
 }
 
 /** Checks that `profiles` has the keys that were written at these offsets, and returns how many of them have a newer value. */
-export async function outdatedProfiles(scene: Scene, from: number): Promise<number> {
-  const { records } = await scene.fetch(PROFILES, from)
+export async function outdatedProfiles(fixture: Fixture, from: number): Promise<number> {
+  const { records } = await fixture.fetch(PROFILES, from)
   const keys = records.map(({ key }) => Buffer.from(key ?? []).readUint32BE())
   const isOutdated = (offset: number): boolean =>
-    offset < scene.contents.cleanedEnd && scene.contents.keyOf(offset) % UPDATE_EVERY === 0
+    offset < fixture.contents.cleanedEnd && fixture.contents.keyOf(offset) % UPDATE_EVERY === 0
   const offsets = records.map(({ offset }) => offset)
   const all = Array.from({ length: (offsets.at(-1) ?? from + 1) + 1 - from }, (_, at) => from + at)
-  expectSame('the keys of profiles', keys, offsets.map(scene.contents.keyOf, scene.contents))
+  expectSame('the keys of profiles', keys, offsets.map(fixture.contents.keyOf, fixture.contents))
   const latest = (offset: number): boolean => !isOutdated(offset)
   expectSame('the latest values of profiles', offsets.filter(latest), all.filter(latest))
   return offsets.filter(isOutdated).length
 }
 
-async function fetchOld(scene: Scene): Promise<void> {
-  const { contents } = scene
+async function fetchOld(fixture: Fixture): Promise<void> {
+  const { contents } = fixture
   for (const offset of samples(contents)) {
-    const old = (await scene.fetch(HISTORY, offset)).records.filter((one) => one.offset < contents.historyEnd)
+    const old = (await fixture.fetch(HISTORY, offset)).records.filter((one) => one.offset < contents.historyEnd)
     const expected = Array.from({ length: Math.max(1, old.length) }, (_, at) => offset + at)
     const found = old.map((one) => [one.offset, one.timestamp, textOf(one.value)])
     expectSame(
@@ -41,16 +41,16 @@ async function fetchOld(scene: Scene): Promise<void> {
       expected.map((one) => [one, contents.timeOf(one), String(one)]),
     )
   }
-  for (const offset of [FIRST_OFFSET, contents.cleanedEnd - 500]) await outdatedProfiles(scene, offset)
+  for (const offset of [FIRST_OFFSET, contents.cleanedEnd - 500]) await outdatedProfiles(fixture, offset)
   const middle = FIRST_OFFSET + Math.floor(contents.clicks / 2)
-  expectSame('the first click', (await scene.fetch(CLICKS, middle)).records[0]?.offset, middle)
+  expectSame('the first click', (await fixture.fetch(CLICKS, middle)).records[0]?.offset, middle)
 }
 
-async function fetchCommitted(scene: Scene): Promise<void> {
-  const { contents } = scene
+async function fetchCommitted(fixture: Fixture): Promise<void> {
+  const { contents } = fixture
   for (const first of [0, Math.floor(contents.transactions / 2), contents.transactions - 50]) {
     const from = contents.offsetOfTransaction(first)
-    const { records, aborted } = await scene.fetch(PAYMENTS, from, { isolation: 'read_committed' })
+    const { records, aborted } = await fixture.fetch(PAYMENTS, from, { isolation: 'read_committed' })
     const old = records.filter(({ producerId }) => producerId >= 0 && producerId < contents.transactions)
     const firstOffsets = new Map(aborted.map(({ producerId, firstOffset }) => [producerId, firstOffset]))
     const expected = Array.from({ length: Math.max(1, old.length) }, (_, at) => first + at)
@@ -62,50 +62,50 @@ async function fetchCommitted(scene: Scene): Promise<void> {
   }
 }
 
-async function listBounds(scene: Scene): Promise<void> {
-  const { newest } = scene.written
-  const offsetAt = async (timestamp: number): Promise<number> => (await scene.listOffset(HISTORY, timestamp)).offset
+async function listBounds(fixture: Fixture): Promise<void> {
+  const { newest } = fixture.written
+  const offsetAt = async (timestamp: number): Promise<number> => (await fixture.listOffset(HISTORY, timestamp)).offset
   expectSame('the earliest offset', await offsetAt(EARLIEST), FIRST_OFFSET)
   expectSame('the earliest local offset', await offsetAt(EARLIEST_LOCAL), FIRST_OFFSET)
   expectSame('the latest offset', await offsetAt(LATEST), newest.offset + 1)
   expectSame('the latest tiered offset', await offsetAt(LATEST_TIERED), -1)
-  const stable = await scene.listOffset(PAYMENTS, LATEST, { isolation: 'read_committed' })
-  expectSame('the last stable offset', stable.offset, (await scene.listOffset(PAYMENTS, LATEST)).offset)
+  const stable = await fixture.listOffset(PAYMENTS, LATEST, { isolation: 'read_committed' })
+  expectSame('the last stable offset', stable.offset, (await fixture.listOffset(PAYMENTS, LATEST)).offset)
 }
 
-async function listByTime(scene: Scene): Promise<void> {
-  const { contents } = scene
+async function listByTime(fixture: Fixture): Promise<void> {
+  const { contents } = fixture
   for (const offset of samples(contents)) {
     const timestamp = contents.timeOf(offset)
     const expected = { offset, timestamp, leaderEpoch: contents.epochOf(offset) }
-    expectSame(`the offset at ${timestamp - 1}`, await scene.listOffset(HISTORY, timestamp - 1), expected)
+    expectSame(`the offset at ${timestamp - 1}`, await fixture.listOffset(HISTORY, timestamp - 1), expected)
   }
-  const future = await scene.listOffset(HISTORY, scene.written.newest.timestamp + 1)
+  const future = await fixture.listOffset(HISTORY, fixture.written.newest.timestamp + 1)
   expectSame('the offset after the newest record', future.offset, -1)
 }
 
-async function listNewest(scene: Scene): Promise<void> {
-  const { offset, timestamp } = await scene.listOffset(HISTORY, MAX_TIMESTAMP)
-  expectSame('the newest record', { offset, timestamp }, scene.written.newest)
+async function listNewest(fixture: Fixture): Promise<void> {
+  const { offset, timestamp } = await fixture.listOffset(HISTORY, MAX_TIMESTAMP)
+  expectSame('the newest record', { offset, timestamp }, fixture.written.newest)
 }
 
-async function findEpochEnds(scene: Scene): Promise<void> {
-  const { contents } = scene
+async function findEpochEnds(fixture: Fixture): Promise<void> {
+  const { contents } = fixture
   for (const leaderEpoch of samples(contents).map(contents.epochOf, contents)) {
     const partitions = [{ partition: 0, currentLeaderEpoch: -1, leaderEpoch }]
-    const { topics } = await scene.ask(OffsetForLeaderEpochApi, 4, {
+    const { topics } = await fixture.ask(OffsetForLeaderEpochApi, 4, {
       replicaId: -1,
       topics: [{ topic: HISTORY, partitions }],
     })
-    const { endOffset } = succeeded('OffsetForLeaderEpoch', topics[0]?.partitions[0])
+    const { endOffset } = expectSuccess('OffsetForLeaderEpoch', topics[0]?.partitions[0])
     expectSame(`the end of epoch ${leaderEpoch}`, endOffset, contents.startOfEpoch(leaderEpoch + 1))
   }
 }
 
-async function describeProducers(scene: Scene): Promise<void> {
-  const { transactions } = scene.contents
-  const { topics } = await scene.ask(DescribeProducersApi, 0, { topics: [{ name: PAYMENTS, partitionIndexes: [0] }] })
-  const { activeProducers, errorMessage } = succeeded('DescribeProducers', topics[0]?.partitions[0])
+async function describeProducers(fixture: Fixture): Promise<void> {
+  const { transactions } = fixture.contents
+  const { topics } = await fixture.ask(DescribeProducersApi, 0, { topics: [{ name: PAYMENTS, partitionIndexes: [0] }] })
+  const { activeProducers, errorMessage } = expectSuccess('DescribeProducers', topics[0]?.partitions[0])
   const old = activeProducers.filter((one) => one.producerId < transactions && one.currentTxnStartOffset === -1)
   const distinct = new Set(old.map(({ producerId }) => producerId)).size
   // The message says that the list was shortened. It may have the one producer of the steps.
@@ -113,10 +113,10 @@ async function describeProducers(scene: Scene): Promise<void> {
   expectSame('the number of old producers', distinct, expected)
 }
 
-async function describeLogDirs(scene: Scene): Promise<void> {
-  const { results } = await scene.ask(DescribeLogDirsApi, 2, { topics: null })
-  const { topics } = succeeded('DescribeLogDirs', results[0])
-  for (const [topic, bytes] of scene.written.topicBytes) {
+async function describeLogDirs(fixture: Fixture): Promise<void> {
+  const { results } = await fixture.ask(DescribeLogDirsApi, 2, { topics: null })
+  const { topics } = expectSuccess('DescribeLogDirs', results[0])
+  for (const [topic, bytes] of fixture.written.topicBytes) {
     const partitions = topics.find(({ name }) => name === topic)?.partitions ?? []
     const size = partitions.reduce((sum, { partitionSize }) => sum + partitionSize, 0)
     // The steps write to the other topics.
@@ -124,7 +124,7 @@ async function describeLogDirs(scene: Scene): Promise<void> {
   }
 }
 
-async function consumeInGroup({ client, contents, written }: Scene): Promise<void> {
+async function consumeInGroup({ client, contents, written }: Fixture): Promise<void> {
   const offset = contents.segmentAt(0.5) + 1
   await client.admin.groups.alterOffsets(GROUP, [{ topic: HISTORY, partition: 0, offset }], LONG_TIMEOUT)
   const { total } = await client.admin.groups.lag(GROUP, LONG_TIMEOUT)
@@ -134,10 +134,10 @@ async function consumeInGroup({ client, contents, written }: Scene): Promise<voi
 }
 
 /** The node looks up the age of the group's next record for its metrics. */
-function scrapeMetrics(scene: Scene): Promise<void> {
+function scrapeMetrics(fixture: Fixture): Promise<void> {
   const lag = new RegExp(`^kafka_consumergroup_group_lag_seconds\\{.*"${GROUP}".*\\} [1-9]`, 'm')
-  return scene.until(async () =>
-    lag.test(await (await fetch(`http://127.0.0.1:${scene.node.httpPort}/metrics`)).text()),
+  return fixture.until(async () =>
+    lag.test(await (await fetch(`http://127.0.0.1:${fixture.node.httpPort}/metrics`)).text()),
   )
 }
 

@@ -3,7 +3,7 @@ import { countText } from '@millrace/base'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { CLICK_PARTITIONS, CLICKS, FUTURE_PARTITION, MIB } from './contents.ts'
 import type { Usage } from './probed-node.ts'
-import type { AgedRun, Life, Measured } from './run.ts'
+import type { AgedRun, Phase, Measurement } from './run.ts'
 
 const count = (value: number): string => countText(Math.round(value))
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
@@ -25,35 +25,35 @@ function bytesReadOfFuture({ readBytes }: Usage): number {
 }
 
 /** One line of progress. */
-export function describeStep({ life, step, wallMs, usage, failure }: Measured): string {
+export function describeStep({ phase, step, wallMs, usage, failure }: Measurement): string {
   const used =
     usage === null
       ? ''
       : `, CPU ${seconds(usage.cpuMs)}, stall ${count(usage.stallMs)} ms (${count(usage.stallWallMs)} ms on the clock), ` +
         `read ${mebibytes(bytesRead(usage))}, memory ${mebibytes(usage.residentBytes)}`
-  return `${life}, ${step}: ${seconds(wallMs)}${used}${failure === null ? '' : `; FAILED: ${failure}`}`
+  return `${phase}, ${step}: ${seconds(wallMs)}${used}${failure === null ? '' : `; FAILED: ${failure}`}`
 }
 
 type Row = readonly [name: string, cell: (run: AgedRun) => string]
 
-function ofStart(life: Life, cell: (usage: Usage, wallMs: number) => string): Row[1] {
+function ofStart(phase: Phase, cell: (usage: Usage, wallMs: number) => string): Row[1] {
   return ({ steps }) => {
-    const start = steps.find((one) => one.life === life)
+    const start = steps.find((one) => one.phase === phase)
     if (start === undefined || start.failure !== null || start.usage === null) return 'fails'
     return cell(start.usage, start.wallMs)
   }
 }
 
-function startRows(life: Life): Row[] {
+function startRows(phase: Phase): Row[] {
   return [
-    [`start ${life}`, ofStart(life, ({ cpuMs }, wallMs) => `${seconds(wallMs)} (CPU ${seconds(cpuMs)})`)],
-    ['… bytes read', ofStart(life, (usage) => mebibytes(bytesRead(usage)))],
+    [`start ${phase}`, ofStart(phase, ({ cpuMs }, wallMs) => `${seconds(wallMs)} (CPU ${seconds(cpuMs)})`)],
+    ['… bytes read', ofStart(phase, (usage) => mebibytes(bytesRead(usage)))],
   ]
 }
 
 /** Of the steps that did not fail. */
 function ofLargest(field: 'stallMs' | 'peakBytes', cell: (value: number, step: string) => string): Row[1] {
-  const valueOf = ({ usage }: Measured): number => usage?.[field] ?? 0
+  const valueOf = ({ usage }: Measurement): number => usage?.[field] ?? 0
   return ({ steps }) => {
     const [largest] = steps.filter(({ failure }) => failure === null).sort((a, b) => valueOf(b) - valueOf(a))
     return largest === undefined ? 'fails' : cell(valueOf(largest), largest.step)
@@ -78,8 +78,8 @@ function stepCell(name: string, { steps }: AgedRun): string {
   if (same.length === 0) return 'not run'
   const failure = same.find((one) => one.failure !== null)?.failure
   if (typeof failure === 'string') return failure.replaceAll('|', '/').slice(0, 160)
-  const most = (field: 'cpuMs' | 'stallMs'): number => Math.max(...same.map(({ usage }) => usage?.[field] ?? 0))
-  return `${count(most('stallMs'))} ms of ${seconds(most('cpuMs'))}`
+  const max = (field: 'cpuMs' | 'stallMs'): number => Math.max(...same.map(({ usage }) => usage?.[field] ?? 0))
+  return `${count(max('stallMs'))} ms of ${seconds(max('cpuMs'))}`
 }
 
 /** A column for each run, by its title. */

@@ -6,7 +6,7 @@ import { CLICK_BYTES, CLICKS, Contents, FIRST_OFFSET, type Sizes } from './conte
 import { buildDirectory } from './directory.ts'
 import { ProbedNode, type Usage } from './probed-node.ts'
 import { READING_STEPS } from './reading-steps.ts'
-import { expectSame, LATEST, LONG_TIMEOUT, Scene, type Step, type Written } from './scene.ts'
+import { expectSame, LATEST, LONG_TIMEOUT, Fixture, type Step, type Written } from './scene.ts'
 import { click, REMOVING_STEPS, WRITING_STEPS } from './writing-steps.ts'
 
 const LINES = [
@@ -27,14 +27,14 @@ const LINES = [
 const START: Step = { name: 'start', run: start }
 
 /** Resolves when every partition responds and has all acknowledged records. */
-async function start(scene: Scene): Promise<void> {
-  const { node, contents, written } = scene
+async function start(fixture: Fixture): Promise<void> {
+  const { node, contents, written } = fixture
   node.start()
   await node.listening(LONG_TIMEOUT.timeoutMs)
   for (const { topic, partition, endOffset } of contents.partitions) {
     let end = -1
-    await scene.until(async () => {
-      end = (await scene.listOffset(topic, LATEST, { partition }).catch(() => null))?.offset ?? -1
+    await fixture.until(async () => {
+      end = (await fixture.listOffset(topic, LATEST, { partition }).catch(() => null))?.offset ?? -1
       return end >= 0
     })
     const acknowledged = topic === CLICKS ? FIRST_OFFSET + written.clicks : endOffset
@@ -43,17 +43,17 @@ async function start(scene: Scene): Promise<void> {
 }
 
 /** Continues in the background until the node is killed. */
-async function writeUntilKill(scene: Scene): Promise<void> {
-  const { written, contents } = scene
+async function writeUntilKill(fixture: Fixture): Promise<void> {
+  const { written, contents } = fixture
   const enough = written.clicks + contents.sizes.appendedBytes / CLICK_BYTES
-  while (written.clicks < enough) await click(scene, written.clicks)
+  while (written.clicks < enough) await click(fixture, written.clicks)
   const goOn = async (): Promise<never> => {
-    for (;;) await click(scene, written.clicks)
+    for (;;) await click(fixture, written.clicks)
   }
   goOn().catch(() => {})
 }
 
-async function stop({ node }: Scene): Promise<void> {
+async function stop({ node }: Fixture): Promise<void> {
   await node.kill('SIGTERM')
   expectSame('the exit code', node.exitCode, 0)
 }
@@ -62,16 +62,16 @@ const STOP: Step = { name: 'stop', run: stop }
 const USE = [...READING_STEPS, ...WRITING_STEPS]
 
 /** The steps of each process of the node. One that is left running is killed. */
-const LIVES = {
+const PHASES = {
   'after a clean stop': [START, ...USE, { name: 'writes until the kill', run: writeUntilKill }],
   'after a kill': [START, ...USE, STOP],
   'after its own stop': [START, ...REMOVING_STEPS, STOP],
 } as const satisfies Record<string, readonly Step[]>
 
-export type Life = keyof typeof LIVES
+export type Phase = keyof typeof PHASES
 
-export interface Measured {
-  readonly life: Life
+export interface Measurement {
+  readonly phase: Phase
   readonly step: string
   readonly wallMs: number
   /** Null if the node could not report it. */
@@ -85,7 +85,7 @@ export interface AgedRun {
   /** The size of all segments. */
   readonly logBytes: number
   /** Lacks the steps that would have followed a failed start. */
-  readonly steps: readonly Measured[]
+  readonly steps: readonly Measurement[]
 }
 
 export interface AgedOptions {
@@ -98,7 +98,7 @@ export interface AgedOptions {
   readonly skipped?: readonly string[]
   /** Gets the cluster before anything is written, to clean up after a signal. */
   readonly prepared?: (cluster: ProcessCluster) => void
-  readonly measured?: (step: Measured) => void
+  readonly measured?: (step: Measurement) => void
 }
 
 export async function runAged(options: AgedOptions): Promise<AgedRun> {
@@ -114,7 +114,7 @@ export async function runAged(options: AgedOptions): Promise<AgedRun> {
     const newest = { offset: contents.historyEnd - 1, timestamp: contents.timeOf(contents.historyEnd - 1) }
     const written = { contents, topicBytes, newest, clicks: contents.clicks }
     const run = new Run(new ProbedNode(cluster.node(1), main), written, options)
-    for (const life of Object.keys(LIVES) as Life[]) await run.live(life)
+    for (const phase of Object.keys(PHASES) as Phase[]) await run.runPhase(phase)
     return { sizes, logBytes: [...topicBytes.values()].reduce((sum, bytes) => sum + bytes), steps: run.steps }
   } finally {
     await cluster.stop()
@@ -122,7 +122,7 @@ export async function runAged(options: AgedOptions): Promise<AgedRun> {
 }
 
 class Run {
-  readonly steps: Measured[] = []
+  readonly steps: Measurement[] = []
   private readonly node: ProbedNode
   private readonly written: Written
   private readonly options: AgedOptions
@@ -133,14 +133,14 @@ class Run {
     this.options = options
   }
 
-  async live(life: Life): Promise<void> {
+  async runPhase(phase: Phase): Promise<void> {
     const { process: node } = this.node
-    for (const step of LIVES[life]) {
+    for (const step of PHASES[phase]) {
       if (this.options.skipped?.includes(step.name) === true) continue
       // After a crash or a hang the other steps get a new process.
       if (step !== START && !node.running) await this.measure(START)
       if (step !== START && !node.running) return
-      const measured = { life, step: step.name, ...(await this.measure(step)) }
+      const measured = { phase, step: step.name, ...(await this.measure(step)) }
       this.steps.push(measured)
       this.options.measured?.(measured)
       if (step === START && !node.running) return
@@ -148,16 +148,16 @@ class Run {
     await node.kill('SIGKILL')
   }
 
-  private async measure(step: Step): Promise<Omit<Measured, 'life' | 'step'>> {
+  private async measure(step: Step): Promise<Omit<Measurement, 'phase' | 'step'>> {
     const { node, options } = this
-    await using scene = new Scene(node.process, this.written)
+    await using fixture = new Fixture(node.process, this.written)
     let hang: string | null = null
     const watchdog = setTimeout(() => {
       hang = `not complete within ${options.stepTimeoutMs / 1000} s`
       void node.process.kill('SIGKILL')
     }, options.stepTimeoutMs)
     const beganMs = performance.now()
-    const wrong = await this.failureOf(step, scene)
+    const wrong = await this.captureFailure(step, fixture)
     const wallMs = performance.now() - beganMs
     const usage = await node.usage()
     clearTimeout(watchdog)
@@ -165,9 +165,9 @@ class Run {
     return { wallMs, usage, failure: hang ?? crash ?? wrong }
   }
 
-  private async failureOf(step: Step, scene: Scene): Promise<string | null> {
-    const { node } = scene
-    const ran = step.run(scene).then(
+  private async captureFailure(step: Step, fixture: Fixture): Promise<string | null> {
+    const { node } = fixture
+    const ran = step.run(fixture).then(
       () => null,
       async (error: unknown) => {
         // A node that crashes closes its connections some time before it exits.
@@ -177,7 +177,7 @@ class Run {
     )
     if (step === STOP) return ran
     // A client would keep retrying.
-    const ended = scene.until(() => false).catch(() => `the node exited with ${node.exitCode ?? 'a signal'}`)
+    const ended = fixture.until(() => false).catch(() => `the node exited with ${node.exitCode ?? 'a signal'}`)
     return Promise.race([ran, ended.then((text) => text ?? null)])
   }
 }

@@ -16,7 +16,7 @@ export const LONG_TIMEOUT = { timeoutMs: 3_600_000 } as const
 export interface Step {
   readonly name: string
   /** Throws if a response is wrong. */
-  run(scene: Scene): Promise<void>
+  run(fixture: Fixture): Promise<void>
 }
 
 /** What the directory holds, and what the steps have added. */
@@ -48,7 +48,7 @@ export interface Fetched {
 }
 
 /** The scene of one step. */
-export class Scene implements AsyncDisposable {
+export class Fixture implements AsyncDisposable {
   readonly node: NodeProcess
   readonly written: Written
   readonly contents: Contents
@@ -86,7 +86,7 @@ export class Scene implements AsyncDisposable {
       topics: [{ name, partitions: [{ partitionIndex: partition, currentLeaderEpoch: -1, timestamp }] }],
       timeoutMs: 0,
     })
-    const found = succeeded(`ListOffsets of ${name}`, topics[0]?.partitions[0])
+    const found = expectSuccess(`ListOffsets of ${name}`, topics[0]?.partitions[0])
     return { offset: found.offset, timestamp: found.timestamp, leaderEpoch: found.leaderEpoch }
   }
 
@@ -108,7 +108,7 @@ export class Scene implements AsyncDisposable {
       forgottenTopicsData: [],
       rackId: '',
     })
-    const found = succeeded(`Fetch of ${topic}`, responses[0]?.partitions[0])
+    const found = expectSuccess(`Fetch of ${topic}`, responses[0]?.partitions[0])
     const records = [...splitBatches(found.records ?? new Uint8Array())]
       .filter((batch) => !isControl(batch, 0))
       .flatMap((batch) => readRecords(batch, 0).map((record) => ({ ...record, producerId: producerId(batch, 0) })))
@@ -129,7 +129,7 @@ export class Scene implements AsyncDisposable {
 }
 
 /** Throws unless the response exists and has no error. */
-export function succeeded<T extends { readonly errorCode: number }>(what: string, answer: T | undefined): T {
+export function expectSuccess<T extends { readonly errorCode: number }>(what: string, answer: T | undefined): T {
   if (answer?.errorCode === 0) return answer
   throw new Error(`${what}: ${answer === undefined ? 'no answer' : errorName(answer.errorCode)}`)
 }

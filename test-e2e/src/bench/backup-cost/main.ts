@@ -65,7 +65,8 @@ async function load(client: Client, durationMs: number, into: Samples): Promise<
   const write = async (): Promise<void> => {
     const sends: Promise<unknown>[] = []
     for (let dueMs = startMs; dueMs < startMs + durationMs; dueMs += 1000 / rate) {
-      if (dueMs > performance.now()) await sleep(dueMs - performance.now())
+      const waitMs = dueMs - performance.now()
+      if (waitMs > 0) await sleep(waitMs)
       sends.push(producer.send(record(sends.length)).then(() => into.writes.push(performance.now() - dueMs)))
     }
     await Promise.all(sends)

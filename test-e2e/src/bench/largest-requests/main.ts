@@ -2,7 +2,7 @@
 // Takes some minutes. Needs Linux.
 import { APIS } from '@millrace/protocol'
 import { program } from '../../harness/program.ts'
-import { type Measured, measureLargestRequests } from './measure.ts'
+import { type Measurement, measureLargestRequests } from './measure.ts'
 
 const USAGE = `npm run e2e -- largest-requests [--api Fetch,Metadata]
 Starts a node with little memory on this machine. For each list in the requests of each API it prints the node's response to the longest list, how much
@@ -10,7 +10,7 @@ processor time that took, and the longest time that another client waited, which
 
 const { values } = program(USAGE, { api: null })
 
-function print({ api, list, content, requestBytes, answer, cpuMs, waitedMs, residentBytes }: Measured): void {
+function print({ api, list, content, requestBytes, answer, cpuMs, waitedMs, residentBytes }: Measurement): void {
   const megabytes = (bytes: number): string => `${(bytes / 1_000_000).toFixed(1)} MB`
   const request = `${api} ${list}, ${content}, ${megabytes(requestBytes)}`
   process.stdout.write(

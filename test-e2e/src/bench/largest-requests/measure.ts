@@ -39,7 +39,7 @@ const NOT_TRIED: ReadonlySet<string> = new Set(['AddRaftVoter', 'RemoveRaftVoter
 /** What the other client uses. */
 const TOPIC = 'other'
 
-export interface Measured {
+export interface Measurement {
   readonly api: string
   readonly list: string
   readonly content: Content
@@ -54,7 +54,7 @@ export interface Measured {
 }
 
 export interface LargestRequests {
-  readonly measured: readonly Measured[]
+  readonly measured: readonly Measurement[]
   /** Requests without a response, responses that clients do not understand, failed requests of the other client, and errors in the log. */
   readonly failures: readonly string[]
   readonly peakBytes: number
@@ -63,7 +63,7 @@ export interface LargestRequests {
 /** Starts a node with little memory and sends it the largest requests of these APIs. */
 export async function measureLargestRequests(
   apis: readonly string[],
-  done: (measured: Measured) => void = () => {},
+  done: (measured: Measurement) => void = () => {},
 ): Promise<LargestRequests> {
   const cluster = await ProcessCluster.start(1, LINES, SMALL)
   const node = cluster.node(1)
@@ -74,8 +74,8 @@ export async function measureLargestRequests(
       wire.ask(ApiVersionsApi, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }),
     )
     other = new OtherClient({ port: node.port, topic: TOPIC })
-    await other.noticed()
-    const measured: Measured[] = []
+    await other.takeStats()
+    const measured: Measurement[] = []
     const failures: string[] = []
     for (const api of APIS.filter(({ name }) => apis.includes(name) && !NOT_TRIED.has(name))) {
       const served = versions.apiKeys.find(({ apiKey }) => apiKey === api.key)
@@ -150,23 +150,23 @@ async function measure(
   { api, version, list, content, value }: LargestRequest,
   other: OtherClient,
   failures: string[],
-): Promise<Measured> {
+): Promise<Measurement> {
   const what = `${api.name} ${list} ${content}`
   const frame = Buffer.concat(encodeRequest(api, version, 1, 'large', value))
   const wire = await Wire.open(node.port)
   const before = cpuMs(node.pid)
   const answered = wire.rawAnswer(1).then(
-    (bytes) => errorsIn(api, version, bytes),
+    (bytes) => findErrors(api, version, bytes),
     () => ({ codes: [], text: 'closed the connection' }),
   )
   wire.write(frame)
   const late = new Promise<null>((resolve) => void setTimeout(resolve, RESPONSE_MS, null).unref())
   const answer = await Promise.race([answered, late])
-  const noticed = await other.noticed()
+  const takeStats = await other.takeStats()
   wire.close()
   if (answer === null) failures.push(`${what}: no answer`)
   if (answer?.codes.some((code) => code === ErrorCode.UNKNOWN_SERVER_ERROR)) failures.push(`${what}: ${answer.text}`)
-  for (const failure of noticed.failures) failures.push(`${what}: another client got ${failure}`)
+  for (const failure of takeStats.failures) failures.push(`${what}: another client got ${failure}`)
   return {
     api: api.name,
     list,
@@ -174,13 +174,13 @@ async function measure(
     requestBytes: frame.length,
     answer: answer?.text ?? 'no answer',
     cpuMs: cpuMs(node.pid) - before,
-    waitedMs: noticed.slowestMs,
+    waitedMs: takeStats.slowestMs,
     residentBytes: residentBytes(node.pid),
   }
 }
 
 /** The different errors in a response, wherever they are. */
-function errorsIn(
+function findErrors(
   api: Api,
   version: number,
   bytes: Uint8Array,

@@ -15,7 +15,7 @@ const REPEATED: readonly unknown[] = [
 ]
 
 /** What the client noticed since it was asked last. */
-export interface Noticed {
+export interface ClientStats {
   /** The longest time of a request, in milliseconds. */
   readonly slowestMs: number
   readonly requests: number
@@ -36,12 +36,12 @@ export class OtherClient {
   }
 
   /** Resolves when a request was answered that began after this call. */
-  noticed(): Promise<Noticed> {
+  takeStats(): Promise<ClientStats> {
     return new Promise((resolve, reject) => {
       this.worker.once('error', reject)
-      this.worker.once('message', (noticed: Noticed) => {
+      this.worker.once('message', (takeStats: ClientStats) => {
         this.worker.off('error', reject)
-        resolve(noticed)
+        resolve(takeStats)
       })
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window.
       this.worker.postMessage('report')
@@ -74,7 +74,7 @@ async function work({ port, topic }: Target): Promise<void> {
       // One of each kind, and those that were under way.
       if (requests < from + 6) return void setTimeout(report, 1)
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window.
-      parentPort?.postMessage({ slowestMs, requests, failures } satisfies Noticed)
+      parentPort?.postMessage({ slowestMs, requests, failures } satisfies ClientStats)
       ;[slowestMs, requests, failures] = [0, 0, []]
     }
     report()

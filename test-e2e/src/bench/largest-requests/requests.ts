@@ -38,7 +38,7 @@ const LONGEST = 32_767
 
 /** The requests of one API: each list filled on its own, with each content. */
 export function largestRequests(api: Api, version: number, known: Known, sizes: Sizes): LargestRequest[] {
-  const lists = listsOf(api.request.fields, version)
+  const lists = listPaths(api.request.fields, version)
   return lists.flatMap((list) =>
     CONTENTS.flatMap((content) => {
       const valueWith = (count: number): unknown =>
@@ -59,12 +59,12 @@ export function largestRequests(api: Api, version: number, known: Known, sizes: 
 }
 
 /** The paths of all lists in a message. */
-function listsOf(fields: FieldMap, version: number, path = ''): string[] {
+function listPaths(fields: FieldMap, version: number, path = ''): string[] {
   return Object.entries(fields).flatMap(([name, declared]) => {
     if (declared.kind === 'field' && (version < declared.min || version > declared.max)) return []
     const type = declared.kind === 'field' ? declared.type : declared
     const own = `${path}${name}`
-    const inner = type.fields === null ? [] : listsOf(type.fields, version, `${own}.`)
+    const inner = type.fields === null ? [] : listPaths(type.fields, version, `${own}.`)
     return type.kind === 'array' ? [own, ...inner] : inner
   })
 }

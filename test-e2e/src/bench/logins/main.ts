@@ -57,18 +57,18 @@ export interface FailedLogins extends Outcomes {
 
 /** Measures other clients before and during the failed authentication attempts. */
 export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOptions): Promise<FailedLogins> {
-  const authority = new TestCa()
+  const ca = new TestCa()
   const cluster = await ProcessCluster.prepare(1)
   const other = await ProcessCluster.prepare(1)
   const node = cluster.node(1)
   try {
-    const { port } = await addSaslListener(node, { authority, tls })
+    const { port } = await addSaslListener(node, { ca, tls })
     const [honest, control] = await Promise.all([HonestClient.start(cluster), HonestClient.start(other)])
     await Promise.all([honest.writeFor(2_000), control.writeFor(2_000)])
     const before = await honest.writeFor(Math.min(10, seconds) * 1_000)
     const memory = [megabytes(node)]
     const [cpuBefore, startedMs] = [cpuMs(node.pid), performance.now()]
-    const attack = new FailingClient({ port, seconds, rate, authority: tls ? authority.path : '' })
+    const attack = new FailingClient({ port, seconds, rate, authority: tls ? ca.path : '' })
     await attack.begun
     const controlled = control.writeFor(seconds * 1_000)
     const times: number[] = []
@@ -93,7 +93,7 @@ export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOp
     }
   } finally {
     await Promise.all([cluster.stop(), other.stop()])
-    authority.remove()
+    ca.remove()
   }
 }
 

@@ -1,5 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { KillableProcess } from '@millrace/chaos/process'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { System } from './systems.ts'
 
@@ -15,53 +14,43 @@ export async function killApplications(): Promise<void> {
 }
 
 /** The process that runs the queries of one system, one at a time, so that its compiled code stays. */
-export class Application {
+export class Application extends KillableProcess {
   readonly system: System['name']
-  private readonly child: ChildProcess
   private output = ''
 
-  constructor({ name, command: [command, ...args] }: System, stateDir: string, bootstrap: string) {
+  constructor({ name, command }: System, stateDir: string, bootstrap: string) {
+    super()
     this.system = name
-    this.child = spawn(command, [...args, stateDir, bootstrap])
-    for (const stream of [this.child.stdout, this.child.stderr])
-      stream?.on('data', (chunk: Buffer) => void (this.output += chunk.toString()))
+    const { stdout, stderr } = this.spawn([...command, stateDir, bootstrap], 'pipe')
+    for (const stream of [stdout, stderr]) stream?.on('data', (chunk: Buffer) => void (this.output += chunk.toString()))
     running.add(this)
-  }
-
-  get pid(): number {
-    return this.child.pid as number
   }
 
   /** Resolves when it reads events. */
   async start(name: string, query: string): Promise<void> {
     this.output = ''
-    this.child.stdin?.write(`${name} ${query}\n`)
-    await this.reached('started', () => (this.output.includes('running') ? true : null))
+    this.child?.stdin?.write(`${name} ${query}\n`)
+    await this.waitFor('started', () => (this.output.includes('running') ? true : null))
   }
 
   async stop(): Promise<void> {
-    this.child.stdin?.write('stop\n')
-    await this.reached('stopped', () => (/^stopped$/m.test(this.output) ? true : null))
+    this.child?.stdin?.write('stop\n')
+    await this.waitFor('stopped', () => (/^stopped$/m.test(this.output) ? true : null))
   }
 
-  /** Waits until `look` returns something. Rejects if the application exits first, or takes too long. */
-  async reached<T>(what: string, look: () => Promise<T | null> | T | null): Promise<T> {
+  /** Waits until `poll` returns something. Rejects if the application exits first, or takes too long. */
+  async waitFor<T>(what: string, poll: () => Promise<T | null> | T | null): Promise<T> {
     const found = await waitFor(what, TIMEOUT_MS, async () => {
-      const value = this.hasEnded ? null : await look()
-      return value !== null || this.hasEnded ? { value } : null
+      const value = this.running ? await poll() : null
+      return value !== null || !this.running ? { value } : null
     }).catch(() => ({ value: null }))
     if (found.value !== null) return found.value
-    const problem = this.hasEnded ? 'exited before it had' : `has not in ${TIMEOUT_MS / 1000} s`
+    const problem = !this.running ? 'exited before it had' : `has not in ${TIMEOUT_MS / 1000} s`
     throw new Error(`the application ${problem} ${what}. Its output ends with:\n${this.output.slice(-SHOWN)}`)
   }
 
-  async kill(): Promise<void> {
-    const ended = once(this.child, 'exit')
-    if (!this.hasEnded && this.child.kill('SIGKILL')) await ended
+  override async kill(): Promise<void> {
+    await super.kill()
     running.delete(this)
-  }
-
-  private get hasEnded(): boolean {
-    return this.child.exitCode !== null || this.child.signalCode !== null
   }
 }

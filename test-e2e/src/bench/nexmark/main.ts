@@ -7,9 +7,9 @@ import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/strea
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { Application, killApplications } from './application.ts'
-import { CLOSING, measure, type Measured } from './measure.ts'
+import { CLOSING, measure, type Measurement } from './measure.ts'
 import { picture } from './picture.ts'
-import { type Comparison, compared, formatCompilerShare, table } from './report.ts'
+import { type Comparison, compare, formatCompilerShare, table } from './report.ts'
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 
@@ -53,17 +53,17 @@ async function write(client: Client, events: readonly NexmarkEvent[]): Promise<v
 interface Results {
   readonly events: string
   readonly nodes: string
-  readonly measured: readonly Measured[]
+  readonly measured: readonly Measurement[]
 }
 
-function earlierRounds(): readonly Measured[] {
+function earlierRounds(): readonly Measurement[] {
   if (values.results === undefined || !existsSync(values.results)) return []
   const { events, nodes, measured } = JSON.parse(readFileSync(values.results, 'utf8')) as Results
   if (events === values.events && nodes === values.nodes) return measured
   throw new Error(`${values.results} is of --events ${events} --nodes ${nodes}. Use the same, or another file.`)
 }
 
-function save(measured: readonly Measured[]): void {
+function save(measured: readonly Measurement[]): void {
   const { results, events, nodes } = values
   if (results !== undefined) writeFileSync(results, JSON.stringify({ events, nodes, measured } satisfies Results))
 }
@@ -82,7 +82,7 @@ async function run(): Promise<Comparison[]> {
   const queries = values.queries.split(',')
   const unknown = queries.find((query) => QUERIES[query] === undefined)
   if (unknown !== undefined) throw new Error(`--queries ${unknown}: use some of ${Object.keys(QUERIES).join()}`)
-  const measured: Measured[] = [...earlierRounds()]
+  const measured: Measurement[] = [...earlierRounds()]
   // Closing events advance event time, and brokers reject timestamps in the future.
   const start = Math.floor(Date.now() / DAY_MS - 1) * DAY_MS
   const events = nexmarkEvents({ count, start, stepMs: STEP_MS })
@@ -98,7 +98,7 @@ async function run(): Promise<Comparison[]> {
   cleanAtSignal(() => killApplications().then(() => cluster.stop()))
   try {
     const libs = process.env['KAFKA_LIBS'] ?? ''
-    const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.folder)])]
+    const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.directory)])]
     // One partition, so that both systems read the events in one order, and Kafka Streams treats none as late.
     await client.admin.createTopic({ name: 'events', partitions: 1 })
     await write(client, events)
@@ -106,9 +106,9 @@ async function run(): Promise<Comparison[]> {
     const closeWindows = (): Promise<void> => write(client, closingEvents((closingTime += MINUTE_MS)))
     await closeWindows()
     const applications = systems.map(
-      (system) => new Application(system, join(cluster.folder, 'state'), cluster.bootstrap[0] ?? ''),
+      (system) => new Application(system, join(cluster.directory, 'state'), cluster.bootstrap[0] ?? ''),
     )
-    const surroundings = {
+    const deps = {
       warmUpMs: warmUpSeconds * 1000,
       say,
       client,
@@ -119,7 +119,7 @@ async function run(): Promise<Comparison[]> {
     for (let round = 1; round <= rounds; round++)
       for (const query of queries)
         for (const application of applications) {
-          const one = await measure(surroundings, application, query)
+          const one = await measure(deps, application, query)
           const { eventsPerSecond, eventsPerCore, isRight } = one
           const speed = `${Math.round(eventsPerSecond)} events/s, ${Math.round(eventsPerCore)} per core`
           const compilers = one.system === 'Millrace' ? '' : `, compilers ${formatCompilerShare(one)}`
@@ -132,7 +132,7 @@ async function run(): Promise<Comparison[]> {
     await client.close()
     await cluster.stop()
   }
-  return compared(measured)
+  return compare(measured)
 }
 
 const comparisons = await run()

@@ -22,7 +22,7 @@ const MARKERS = 3
 /** The ids of events that come after all others. They close the windows, and what is made of them is no result. */
 export const CLOSING = { person: -1, auction: -2, bidder: -3 }
 
-export interface Surroundings {
+export interface MeasureDeps {
   /** No further pass begins after this time, even if the compilers are still busy. */
   readonly warmUpMs: number
   readonly say: (line: string) => void
@@ -34,7 +34,7 @@ export interface Surroundings {
   readonly answers: Map<string, string>
 }
 
-export interface Measured {
+export interface Measurement {
   readonly query: string
   readonly system: System['name']
   readonly eventsPerSecond: number
@@ -49,17 +49,17 @@ export interface Measured {
 }
 
 /** Repeats a query in the same process, and measures the first repetition in which the compilers are at rest. */
-export async function measure(surroundings: Surroundings, application: Application, query: string): Promise<Measured> {
-  const { client, warmUpMs, say } = surroundings
+export async function measure(deps: MeasureDeps, application: Application, query: string): Promise<Measurement> {
+  const { client, warmUpMs, say } = deps
   const { system } = application
   const deadline = performance.now() + warmUpMs
   for (let pass = 1; ; pass++) {
     const name = `${query}-${system.toLowerCase().replace(' ', '-')}-${Date.now()}`
     await client.admin.createTopic({ name: 'out', partitions: 1 })
     await application.start(name, query)
-    const figures = await measurePass(surroundings, application, name)
+    const figures = await measurePass(deps, application, name)
     const isWarm = pass > 1 && (figures.compilerShare <= AT_REST || performance.now() >= deadline)
-    const measured = isWarm ? { query, system, ...figures, isRight: await isRight(surroundings, query) } : null
+    const measured = isWarm ? { query, system, ...figures, isRight: await isRight(deps, query) } : null
     await application.stop()
     await cleanUp(client, name)
     if (measured !== null) return measured
@@ -69,22 +69,22 @@ export async function measure(surroundings: Surroundings, application: Applicati
 }
 
 async function measurePass(
-  { client, events }: Surroundings,
+  { client, events }: MeasureDeps,
   application: Application,
   name: string,
-): Promise<Omit<Measured, 'query' | 'system' | 'isRight'>> {
+): Promise<Omit<Measurement, 'query' | 'system' | 'isRight'>> {
   const { latest } = await client.admin.offsets('events', 0)
   const { pid } = application
-  const read = (least: number): Promise<Sample> =>
-    application.reached(`read ${least} events`, async () => {
+  const read = (min: number): Promise<Sample> =>
+    application.waitFor(`read ${min} events`, async () => {
       const offsets = await client.admin.groups.offsets(name)
       const count = offsets.find(({ topic }) => topic === 'events')?.offset ?? 0
-      if (count < least) return null
+      if (count < min) return null
       return { count, timeMs: performance.now(), cpuMs: cpuMs(pid), compilerMs: compilerCpuMs(pid) }
     })
   const from = await read(Math.floor(events.length * STARTUP))
   await read(latest)
-  await application.reached('read its own topics', () => hasReadInternal(client, name))
+  await application.waitFor('read its own topics', () => hasReadInternal(client, name))
   const to = await read(latest)
   const count = to.count - from.count
   const compilerMs = to.compilerMs - from.compilerMs
@@ -108,15 +108,15 @@ interface Sample {
 async function hasReadInternal(client: Client, application: string): Promise<true | null> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
   const own = topics.filter((name) => name.startsWith(`${application}-`) && /-(repartition|topic)$/.test(name))
-  const places = own.map((topic) => ({ topic, partition: 0 }))
-  const ends = await client.admin.partitionOffsets(places, 'latest')
+  const partitions = own.map((topic) => ({ topic, partition: 0 }))
+  const ends = await client.admin.partitionOffsets(partitions, 'latest')
   const offsets = new Map((await client.admin.groups.offsets(application)).map(({ topic, offset }) => [topic, offset]))
   return own.every((topic, at) => (offsets.get(topic) ?? 0) + MARKERS >= (ends[at] ?? 0)) ? true : null
 }
 
-async function isRight(surroundings: Surroundings, query: string): Promise<boolean> {
-  const { client, closeWindows } = surroundings
-  const answers = answersTo(surroundings, query)
+async function isRight(deps: MeasureDeps, query: string): Promise<boolean> {
+  const { client, closeWindows } = deps
+  const answers = answersTo(deps, query)
   const results: Result[] = []
   const consumer = client.consumer({ assign: [{ topic: 'out' }], value: json() })
   const reading = (async () => {
@@ -137,7 +137,7 @@ async function isRight(surroundings: Surroundings, query: string): Promise<boole
   return good
 }
 
-function answersTo({ answers, events }: Surroundings, query: string): string {
+function answersTo({ answers, events }: MeasureDeps, query: string): string {
   const text = answers.get(query) ?? answersOf(query, events).join('\n')
   answers.set(query, text)
   return text

@@ -1,5 +1,5 @@
 import { markdownTable } from '../../harness/report/markdown-table.ts'
-import { AT_REST, type Measured } from './measure.ts'
+import { AT_REST, type Measurement } from './measure.ts'
 
 /** What the queries do. */
 export const TITLES: Readonly<Record<string, string>> = {
@@ -15,7 +15,7 @@ export const TITLES: Readonly<Record<string, string>> = {
   q12: 'count by processing time',
 }
 
-type Figures = Omit<Measured, 'query' | 'system'>
+type Figures = Omit<Measurement, 'query' | 'system'>
 
 /** The medians of a query. */
 export interface Comparison {
@@ -25,20 +25,20 @@ export interface Comparison {
 }
 
 /** In the order of the queries' numbers. */
-export function compared(measured: readonly Measured[]): Comparison[] {
+export function compare(measured: readonly Measurement[]): Comparison[] {
   const ordered = measured.toSorted((a, b) => a.query.localeCompare(b.query, undefined, { numeric: true }))
   return Array.from(
     Map.groupBy(ordered, ({ query }) => query),
     ([query, rounds]) => {
-      const of = (name: Measured['system']): Measured[] => rounds.filter(({ system }) => system === name)
+      const of = (name: Measurement['system']): Measurement[] => rounds.filter(({ system }) => system === name)
       const theirs = of('Kafka Streams')
       return { query, millrace: medians(of('Millrace')), kafkaStreams: theirs.length === 0 ? null : medians(theirs) }
     },
   )
 }
 
-function medians(rounds: readonly Measured[]): Figures {
-  const median = (of: (one: Measured) => number): number =>
+function medians(rounds: readonly Measurement[]): Figures {
+  const median = (of: (one: Measurement) => number): number =>
     rounds.map(of).sort((a, b) => a - b)[rounds.length >> 1] ?? Number.NaN
   return {
     eventsPerSecond: median((one) => one.eventsPerSecond),

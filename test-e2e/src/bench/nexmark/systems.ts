@@ -12,12 +12,12 @@ const PROGRAM = join(import.meta.dirname, 'worker-program.ts')
 
 export const MILLRACE_STREAMS: System = { name: 'Millrace', command: [process.execPath, PROGRAM] }
 
-/** Compiles `Nexmark.java` into `folder`. `libs` is a directory with Kafka's jars. */
-export function kafkaStreams(libs: string, folder: string): System {
+/** Compiles `Nexmark.java` into `directory`. `libs` is a directory with Kafka's jars. */
+export function kafkaStreams(libs: string, directory: string): System {
   const source = join(import.meta.dirname, 'Nexmark.java')
-  const compiled = spawnSync('javac', ['-nowarn', '-d', folder, '-cp', `${libs}/*`, source])
+  const compiled = spawnSync('javac', ['-nowarn', '-d', directory, '-cp', `${libs}/*`, source])
   if (compiled.status !== 0) throw new Error(`cannot compile ${source}: ${compiled.stderr.toString()}`)
   // The CPU time of a compiler thread can be read only while it exists.
-  const options = ['-Xmx1g', '-XX:-UseDynamicNumberOfCompilerThreads', '-cp', `${folder}:${libs}/*`]
+  const options = ['-Xmx1g', '-XX:-UseDynamicNumberOfCompilerThreads', '-cp', `${directory}:${libs}/*`]
   return { name: 'Kafka Streams', command: ['java', ...options, 'Nexmark'] }
 }

@@ -22,7 +22,7 @@ const { values, say } = program(USAGE, {
 })
 
 const TIMEOUT_MS = 900_000
-const RECORDS_AT_ONCE = 1_000
+const CONCURRENT_RECORDS = 1_000
 
 /** The time that something took, and the CPU time of each node. */
 interface Cost {
@@ -89,8 +89,8 @@ async function writeToAll(client: Client, topics: readonly Topic[]): Promise<voi
   const records = topics.flatMap(({ name: topic, partitions }) =>
     Array.from({ length: partitions }, (_, partition) => ({ topic, partition, value: 'a record' })),
   )
-  for (let at = 0; at < records.length; at += RECORDS_AT_ONCE)
-    await producer.sendAll(records.slice(at, at + RECORDS_AT_ONCE))
+  for (let at = 0; at < records.length; at += CONCURRENT_RECORDS)
+    await producer.sendAll(records.slice(at, at + CONCURRENT_RECORDS))
 }
 
 /** Creates half of the topics in one request and the others in one request each, and writes to all of them. */

@@ -26,7 +26,6 @@ export interface ClusterOptions extends Size {
   readonly properties?: Readonly<Record<string, string>>
   /** False: computing takes no virtual time, so all counts are repeatable. */
   readonly chargesCpu: boolean
-  readonly maxCallbackMs?: number
 }
 
 /** What has happened in the metadata log since the last `resetCounts`. */
@@ -41,6 +40,8 @@ export class LogCounts {
   fencedAlive = 0
   /** The longest time from the proposal of an entry until a serving broker had applied it. */
   lastReaderUs = 0
+  /** The full garbage collections that were divided among the nodes. */
+  readonly collectionsUs: number[] = []
   /** When a controller first reported that it fences a broker. */
   detectedUs: number | null = null
 }
@@ -115,6 +116,11 @@ export class Cluster {
     }
     this.controllers = controllers.map(({ id }) => new ControllerNode(id, parts))
     this.brokers = Array.from({ length: options.brokers }, (_, at) => new StubBroker(at + 1, parts))
+    // The heap holds an image for each controller, and one for the brokers. A real controller collects only its own.
+    this.simulation.collected = (us) => {
+      this.counts.collectionsUs.push(us)
+      for (const { host } of this.controllers) host.process.pause(us / (controllers.length + 1))
+    }
     this.#seed(options)
   }
 
@@ -232,8 +238,7 @@ export class Cluster {
     this.#takeOver(leader, options)
   }
 
-  #takeOver(leader: ControllerNode, { chargesCpu, maxCallbackMs = Infinity }: ClusterOptions): void {
-    this.simulation.maxCallbackUs = maxCallbackMs * 1000
+  #takeOver(leader: ControllerNode, { chargesCpu }: ClusterOptions): void {
     this.simulation.isCharging = chargesCpu
     this.#isSeeding = false
     this.resetCounts()
@@ -271,7 +276,7 @@ export class Cluster {
       for (const { term, payload } of entries) {
         this.counts.terms.add(term)
         this.counts.entries++
-        this.counts.records += recordsIn(payload)
+        this.counts.records += countRecords(payload)
         this.counts.bytes += payload.length
       }
     }
@@ -280,7 +285,7 @@ export class Cluster {
   #changed({ partitions, brokers }: ImageChanges): void {
     const { image } = this.shared
     this.counts.changedPartitions += partitions.length
-    for (const partition of partitions) this.#expansions.check(partition)
+    this.#expansions.checkAgain(partitions)
     for (const id of brokers) {
       const registered = image.brokers.get(id)
       const stub = this.brokers[id - 1]
@@ -297,7 +302,7 @@ export class Cluster {
 }
 
 /** A batch begins with a byte for its format and the number of its records. */
-function recordsIn(batch: Uint8Array): number {
+function countRecords(batch: Uint8Array): number {
   const reader = new Reader(batch)
   reader.uint8()
   return reader.uvarint()

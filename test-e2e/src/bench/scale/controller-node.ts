@@ -4,7 +4,7 @@ import { Host, type Network } from './network.ts'
 import type { Product } from './product.ts'
 import type { CommittedEntry } from './shared-image.ts'
 import { SESSION_TIMEOUT_MS } from './stub-broker.ts'
-import { loggerOf, worldOf } from './world.ts'
+import { createLogger, createWorld } from './world.ts'
 
 type Controller = ReturnType<Product['createController']>
 type Quorum = ReturnType<Product['createQuorum']>
@@ -15,7 +15,7 @@ type Leadership = Parameters<Listener['leadership']>[0]
 const DISK_US = 1000
 const SNAPSHOT_BYTES = 20 * 1024 * 1024
 
-export interface ControllerParts {
+export interface ControllerDeps {
   readonly product: Product
   readonly network: Network
   readonly controllers: readonly { readonly id: number; readonly address: Address }[]
@@ -47,12 +47,12 @@ export class ControllerNode {
   #clusterId: Uuid | null = null
   #starts = 0
   readonly #raftStore: MemoryRaftStores
-  readonly #parts: ControllerParts
+  readonly #deps: ControllerDeps
 
-  constructor(id: number, parts: ControllerParts) {
+  constructor(id: number, deps: ControllerDeps) {
     this.id = id
-    this.#parts = parts
-    const host = (this.host = new Host(parts.network, `controller-${id}`))
+    this.#deps = deps
+    const host = (this.host = new Host(deps.network, `controller-${id}`))
     const turns = { later: (task: () => void) => void host.process.after(DISK_US, task) }
     this.disk = new CountingDisk({ clock: host.process, turns })
     this.#raftStore = new MemoryRaftStores(turns)
@@ -60,10 +60,10 @@ export class ControllerNode {
 
   start(): void {
     const { id, host, disk } = this
-    const { product, controllers, properties, warned } = this.#parts
+    const { product, controllers, properties, warned } = this.#deps
     host.restart()
-    const parts = { peers: host, disk, raftStore: this.#raftStore, log: loggerOf(warned) }
-    const world = worldOf(`controller-${id}/${this.#starts++}`, host.process, parts)
+    const parts = { peers: host, disk, raftStore: this.#raftStore, log: createLogger(warned) }
+    const world = createWorld(`controller-${id}/${this.#starts++}`, host.process, parts)
     const quorum = {
       nodeId: id,
       directoryId: randomUuid(new SeededRandom(`controller-${id}`)),
@@ -105,23 +105,23 @@ export class ControllerNode {
   }
 
   #observedQuorum(...[world, config, listener]: Parameters<Product['createQuorum']>): Quorum {
-    const parts = this.#parts
+    const deps = this.#deps
     const committed = listener.committed.bind(listener)
     listener.committed = (index, term, payload) => {
-      parts.committed({ index, term, payload })
+      deps.committed({ index, term, payload })
       return committed(index, term, payload)
     }
     const seedingConfig = {
       ...config,
       get snapshotMaxBytes() {
-        return parts.isSeeding() ? Number.POSITIVE_INFINITY : SNAPSHOT_BYTES
+        return deps.isSeeding() ? Number.POSITIVE_INFINITY : SNAPSHOT_BYTES
       },
     }
-    const quorum = parts.product.createQuorum(world, seedingConfig, listener)
+    const quorum = deps.product.createQuorum(world, seedingConfig, listener)
     const propose = quorum.propose.bind(quorum)
     quorum.propose = (payload) => {
       const at = propose(payload)
-      if (at !== null) parts.proposed(at.index)
+      if (at !== null) deps.proposed(at.index)
       return at
     }
     this.#listener = listener

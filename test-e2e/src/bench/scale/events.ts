@@ -2,7 +2,7 @@
 import { AdminLoad } from './admin-load.ts'
 import { type Cluster, liveBytes } from './cluster.ts'
 import type { ControllerNode } from './controller-node.ts'
-import { bytes } from './figures.ts'
+import { bytes, duration } from './figures.ts'
 import { type Costs, Meter } from './meter.ts'
 import { sum } from './shared-image.ts'
 import { RACKS, type StubBroker } from './stub-broker.ts'
@@ -40,11 +40,11 @@ function none(what: string, value: number): Check {
 }
 
 /** The brokers of one rack, so that every partition loses a replica and none loses two. */
-export function thirdOf({ brokers }: Cluster): readonly StubBroker[] {
+export function oneRack({ brokers }: Cluster): readonly StubBroker[] {
   return brokers.filter(({ rack }) => rack === 0)
 }
 
-function activeOf(cluster: Cluster): ControllerNode {
+function activeController(cluster: Cluster): ControllerNode {
   cluster.until('a controller is active', () => cluster.active !== undefined)
   return cluster.active as ControllerNode
 }
@@ -64,7 +64,7 @@ export function brokerKilled(cluster: Cluster): Outcome {
 
 /** Returns when the controller has found the first of them dead. */
 function cutThird(cluster: Cluster, meter: Meter): number {
-  for (const { host } of thirdOf(cluster)) host.cut()
+  for (const { host } of oneRack(cluster)) host.cut()
   cluster.until('a broker is fenced', () => cluster.counts.detectedUs !== null)
   meter.detected()
   return cluster.counts.detectedUs as number
@@ -82,7 +82,7 @@ export function thirdCutOff(cluster: Cluster): Outcome {
 
 /** A registration is a decision that needs a majority, so the first one that is answered shows that the next controller works. */
 function killController(cluster: Cluster, meter: Meter): { readonly killed: ControllerNode; readonly check: Check } {
-  const killed = activeOf(cluster)
+  const killed = activeController(cluster)
   const killedUs = cluster.nowUs
   const registrations = (): number => sum(cluster.brokers.map((broker) => broker.registrations))
   killed.kill()
@@ -113,7 +113,7 @@ export function controllerKilledMeanwhile(cluster: Cluster): Outcome {
 }
 
 /** Up to ten brokers of one rack at a time. */
-function wavesOf({ brokers }: Cluster): (readonly StubBroker[])[] {
+function splitIntoWaves({ brokers }: Cluster): (readonly StubBroker[])[] {
   return Array.from({ length: RACKS }, (_, rack) => brokers.filter((broker) => broker.rack === rack)).flatMap((rack) =>
     Array.from({ length: Math.ceil(rack.length / WAVE_BROKERS) }, (_, at) =>
       rack.slice(at * WAVE_BROKERS, (at + 1) * WAVE_BROKERS),
@@ -125,7 +125,7 @@ function wavesOf({ brokers }: Cluster): (readonly StubBroker[])[] {
 export function rollingRestart(cluster: Cluster, options: EventOptions): readonly [Outcome, Outcome] {
   const meter = new Meter(cluster)
   const load = new AdminLoad(cluster, options.newTopics)
-  const waves = wavesOf(cluster).slice(0, options.waves)
+  const waves = splitIntoWaves(cluster).slice(0, options.waves)
   const changesPerBroker = waves.map((wave) => {
     const before = cluster.counts.changedPartitions
     for (const broker of wave) broker.stop()
@@ -178,13 +178,13 @@ export function coldStart(cluster: Cluster): Outcome {
   meter.untilLed()
   sample()
   const memory = 1 + (peakBytes - restingBytes) / controllerBytes
+  const led = within('all leaders known', meter.msSince(meter.startUs), 120_000)
+  const costs = meter.costs()
+  cluster.until('all replicas are in sync', () => cluster.hasRejoined(brokers))
   return {
-    checks: [
-      within('all leaders known', meter.msSince(meter.startUs), 120_000),
-      { what: 'memory of a controller, to that at rest', value: memory, bound: 2, unit: 'times' },
-    ],
-    costs: meter.costs(),
-    note: `a controller has ${bytes(controllerBytes)} at rest, the heap grew by ${bytes(peakBytes - restingBytes)}, and the brokers got ${cluster.snapshots - snapshots} snapshots of ${bytes(cluster.shared.loadCost.bytes)}; ${cluster.counts.terms.size - 1} failovers`,
+    checks: [led, { what: 'memory of a controller, to that at rest', value: memory, bound: 2, unit: 'times' }],
+    costs,
+    note: `all replicas in sync after ${duration(meter.msSince(meter.startUs))}; a controller has ${bytes(controllerBytes)} at rest, the heap grew by ${bytes(peakBytes - restingBytes)}, and the brokers got ${cluster.snapshots - snapshots} snapshots of ${bytes(cluster.shared.loadCost.bytes)}; ${cluster.counts.terms.size - 1} failovers`,
   }
 }
 
@@ -213,7 +213,7 @@ export function oldImage(cluster: Cluster): Outcome {
 export function controllerPauses(cluster: Cluster): Outcome {
   const meter = new Meter(cluster)
   for (let count = 0; count < 3; count++) {
-    activeOf(cluster).host.process.pause(200_000)
+    activeController(cluster).host.process.pause(200_000)
     cluster.pass(10_000_000)
   }
   const costs = meter.costs()

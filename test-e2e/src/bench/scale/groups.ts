@@ -1,6 +1,6 @@
 // A group coordinator is killed. Another broker loads its groups with the production classes, and answers their members.
 import { assert, ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
-import { CollectedChanges, type CoordinatedReplica, GroupCoordinator, type GroupCall } from '@millrace/broker'
+import { MetadataDelta, type CoordinatedReplica, GroupCoordinator, type GroupCall } from '@millrace/broker'
 import type { ClusterImage, TopicImage } from '@millrace/metadata'
 import { testWorld } from '@millrace/sim-world'
 import { brokerConfig } from '../../../../packages/cluster/broker/test/broker-config.ts'
@@ -196,8 +196,8 @@ class Node {
     this.cpuMs = this.longestCallbackMs = 0
   }
 
-  follow(fill: (changes: CollectedChanges) => void): void {
-    const changes = new CollectedChanges()
+  follow(fill: (changes: MetadataDelta) => void): void {
+    const changes = new MetadataDelta()
     fill(changes)
     this.timed(() => this.coordinator.imageChanged(changes))
   }
@@ -211,7 +211,7 @@ class Node {
   ask<R>(groupId: string, request: GroupCall<R>['request']): R[] {
     const responses: R[] = []
     const failed = (error: ErrorCode): void => assert(false, `a request of ${groupId} failed with ${error}`)
-    this.timed(() => this.coordinator.ask<R>({ groupId, request, completed: (one) => responses.push(one), failed }))
+    this.timed(() => this.coordinator.submit<R>({ groupId, request, completed: (one) => responses.push(one), failed }))
     return responses
   }
 
@@ -261,10 +261,12 @@ class Node {
       machine: { role: 'leader', leaderEpoch, highWatermark: Infinity },
       settings: { config: { maxMessageBytes: 1024 * 1024 } },
       outOfService: ErrorCode.NONE,
-      appendRejection: () => ErrorCode.NONE,
-      append: (batch, _acks, done) => {
-        const offset = batches.push(batch) - 1
-        this.world.timers.after(0, () => done(ErrorCode.NONE, offset, -1, 0))
+      produced: {
+        appendRejection: () => ErrorCode.NONE,
+        append: (batch, _acks, done) => {
+          const offset = batches.push(batch) - 1
+          this.world.timers.after(0, () => done(ErrorCode.NONE, offset, -1, 0))
+        },
       },
       transactions: undefined as never,
       watch: () => () => {},

@@ -25,7 +25,7 @@ export class IsrExpansions {
     topics.set(one.topicId, (topics.get(one.topicId) ?? new Set<number>()).add(one.partition))
   }
 
-  /** A request for these partitions has ended, with or without success. */
+  /** These partitions have changed, or a request for them has ended. */
   checkAgain(names: readonly Name[]): void {
     for (const { topicId, partition } of names) this.check(this.#image.partition(topicId, partition))
   }

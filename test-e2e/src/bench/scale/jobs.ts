@@ -9,16 +9,16 @@ import { SharedImage } from './shared-image.ts'
 import type { StubBroker } from './stub-broker.ts'
 
 export const EVENTS = {
-  '1': 'one broker killed',
-  '2': 'a third cut off',
-  '3a': 'active controller killed',
-  '3b': 'the same during 2',
+  '1': 'broker failure',
+  '2': 'rack failure',
+  '3a': 'controller failover',
+  '3b': 'controller failover in a rack failure',
   '4': 'rolling restart',
   '5': 'cold start',
-  '6': 'topics created and deleted during 4',
+  '6': 'topic changes in a rolling restart',
   '7': 'a broker with an image one hour old',
   '8': 'controller pauses 200 ms every 10 s',
-  '9': 'a group coordinator killed',
+  '9': 'coordinator failover',
 } as const
 export type EventId = keyof typeof EVENTS
 
@@ -107,7 +107,7 @@ export function measureDecisions(product: Product, options: ClusterOptions): Dec
   }
   const oneFenced = fence(cluster.brokers.slice(0, 1), (broker) => broker.kill())
   cluster.settle()
-  const thirdFenced = fence(events.thirdOf(cluster), ({ host }) => host.cut())
+  const thirdFenced = fence(events.oneRack(cluster), ({ host }) => host.cut())
   return { oneFenced, thirdFenced, takeoverMs: cluster.takeoverUs / 1000, imageBytes, snapshotBytes }
 }
 

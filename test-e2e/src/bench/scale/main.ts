@@ -24,7 +24,6 @@ ${IDS.map((id) => `${' '.repeat(25)}${id.padEnd(11)}${EVENTS[id]}`).join('\n')}
   --topic-partitions   the partitions of each topic (100)
   --waves              ends the rolling restart after this many groups of up to ten brokers (6)
   --whole-collections  makes each full garbage collection one pause, which shows what the other callbacks take without it
-  --max-callback-ms    charges no callback more than this, for sizes at which collecting the shared heap outlasts the election timeout
   --picture            writes the curves to an SVG file
   --profile            writes a CPU profile of each simulated cluster into this directory
 The exit code is 1 if a bound was missed.`
@@ -37,7 +36,6 @@ const options = program(USAGE, {
   'latency-us': '250',
   'topic-partitions': '100',
   waves: '6',
-  'max-callback-ms': null,
   picture: null,
   profile: null,
   'whole-collections': false,
@@ -73,8 +71,8 @@ async function measureDecisions(cluster: ClusterOptions, results: Results): Prom
 
 async function runEvents(cluster: ClusterOptions, results: Results): Promise<void> {
   const events: Results['sizes'][number]['events'] = []
-  for (const scene of SCENES) {
-    const chosen = scene.filter((id) => values.event.includes(id))
+  for (const fixture of SCENES) {
+    const chosen = fixture.filter((id) => values.event.includes(id))
     if (chosen.length === 0) continue
     say(`${sizeName(cluster)}: building a cluster for ${chosen.join(', ')}`)
     const job = {
@@ -98,10 +96,9 @@ async function run(): Promise<boolean> {
   if (unknown !== undefined) throw new Error(`--event ${unknown}: use decisions or one of ${IDS.join(', ')}`)
   const link = { megabits: options.whole('megabits', 1), latencyUs: options.whole('latency-us', 0) }
   const topicPartitions = options.whole('topic-partitions', 1)
-  const cap = values['max-callback-ms'] === undefined ? {} : { maxCallbackMs: options.whole('max-callback-ms', 1) }
-  const results: Results = { link, ...cap, decisions: [], sizes: [] }
+  const results: Results = { link, decisions: [], sizes: [] }
   cleanAtSignal(async () => {})
-  const common = { topicPartitions, link, controllers: 3, chargesCpu: true, ...cap }
+  const common = { topicPartitions, link, controllers: 3, chargesCpu: true }
   const clusters = values.size.map((size) => ({ ...parseSize(size), ...common }))
   if (values.event.includes('decisions')) for (const cluster of clusters) await measureDecisions(cluster, results)
   for (const cluster of clusters) await runEvents(cluster, results)

@@ -24,6 +24,8 @@ export interface Costs {
   /** Of the busiest controller. */
   readonly controllerCpuMs: number
   readonly lastReaderMs: number
+  /** The long collections of the shared heap, of which each controller was charged only its share. */
+  readonly dividedCollectionsMs: readonly number[]
   /** The busiest resource since the fault was detected, if it was busy for at least a third of that time. */
   readonly boundBy: 'controller CPU' | 'controller link' | 'broker CPU' | 'timeouts and round trips'
 }
@@ -86,18 +88,19 @@ export class Meter {
       changedPartitions: counts.changedPartitions,
       controllerCpuMs: Math.max(...usages.map(({ cpuUs }) => cpuUs)) / 1000,
       lastReaderMs: counts.lastReaderUs / 1000,
+      dividedCollectionsMs: counts.collectionsUs.map((us) => us / 1000),
       boundBy: this.#boundBy(),
     }
   }
 
   #boundBy(): Costs['boundBy'] {
     const { controllers, brokers, network, nowUs } = this.#cluster
-    const most = (nodes: readonly { readonly host: Host }[], key: 'cpuUs' | 'sentBytes'): number =>
+    const max = (nodes: readonly { readonly host: Host }[], key: 'cpuUs' | 'sentBytes'): number =>
       Math.max(...nodes.map(({ host }) => host.usage[key] - (this.#before.get(host)?.[key] ?? 0)))
     const busyUs: [Costs['boundBy'], number][] = [
-      ['controller CPU', most(controllers, 'cpuUs')],
-      ['controller link', network.transferUs(most(controllers, 'sentBytes'))],
-      ['broker CPU', most(brokers, 'cpuUs')],
+      ['controller CPU', max(controllers, 'cpuUs')],
+      ['controller link', network.transferUs(max(controllers, 'sentBytes'))],
+      ['broker CPU', max(brokers, 'cpuUs')],
       ['timeouts and round trips', (nowUs - this.#busySinceUs) / 3],
     ]
     return busyUs.reduce((busiest, one) => (one[1] > busiest[1] ? one : busiest))[0]

@@ -19,7 +19,7 @@ const KEEPALIVE_US = 8_000_000
 const OPEN_TIMEOUT_US = 5_000_000
 const PROBE_TIMEOUT_US = 500_000
 
-type Why = Parameters<PeerHandler['closed']>[0]
+type CloseReason = Parameters<PeerHandler['closed']>[0]
 
 export class Network {
   readonly simulation: Simulation
@@ -140,7 +140,7 @@ export class Host implements Peers {
   }
 }
 
-interface Parcel {
+interface Packet {
   leftBytes: number
   /** A long callback sends later than it began. */
   readonly sentUs: number
@@ -155,7 +155,7 @@ class End implements PeerStream {
   readonly #host: Host
   readonly #process: Process
   #handler: PeerHandler | null
-  #parcels: Parcel[] = []
+  #packets: Packet[] = []
   #isOpen = true
   #isFull = false
 
@@ -193,7 +193,7 @@ class End implements PeerStream {
     this.closeIn(0, 'local')
   }
 
-  closeIn(delayUs: number, why: Why): void {
+  closeIn(delayUs: number, why: CloseReason): void {
     if (this.#process.isAlive) this.#process.after(delayUs, () => this.#closed(why, why))
     else this.#closed(why, why)
   }
@@ -202,7 +202,7 @@ class End implements PeerStream {
   break(delayUs: number): void {
     for (const end of this.peer === null ? [this] : [this, this.peer]) {
       end.peer = null
-      end.#parcels = []
+      end.#packets = []
       end.closeIn(delayUs, 'broken')
     }
   }
@@ -211,44 +211,44 @@ class End implements PeerStream {
   transmit(): { readonly bytes: number; readonly untilUs: number } {
     const { network } = this.#host
     const { peer } = this
-    const parcel = this.#parcels[0]
+    const packet = this.#packets[0]
     const { nowUs } = network.simulation
     this.isScheduled = false
-    if (peer === null || parcel === undefined) return { bytes: 0, untilUs: nowUs }
-    if (parcel.sentUs > nowUs) {
+    if (peer === null || packet === undefined) return { bytes: 0, untilUs: nowUs }
+    if (packet.sentUs > nowUs) {
       this.isScheduled = true
-      return { bytes: 0, untilUs: Math.min(parcel.sentUs, nowUs + 100) }
+      return { bytes: 0, untilUs: Math.min(packet.sentUs, nowUs + 100) }
     }
-    const bytes = Math.min(parcel.leftBytes, QUANTUM_BYTES)
+    const bytes = Math.min(packet.leftBytes, QUANTUM_BYTES)
     const untilUs = nowUs + network.transferUs(bytes)
     const arrivalUs = peer.#host.receive(bytes, untilUs)
-    parcel.leftBytes -= bytes
+    packet.leftBytes -= bytes
     this.queuedBytes -= bytes
-    if (parcel.leftBytes === 0) {
-      this.#parcels.shift()
-      peer.#process.at(arrivalUs, Object.assign(parcel.arrive.bind(null, peer), { source: 'a message from a peer' }))
+    if (packet.leftBytes === 0) {
+      this.#packets.shift()
+      peer.#process.at(arrivalUs, Object.assign(packet.arrive.bind(null, peer), { source: 'a message from a peer' }))
     }
     if (this.#isFull && this.queuedBytes <= LOW_WATER_BYTES) {
       this.#isFull = false
       this.#process.at(untilUs, () => this.#handler?.drained())
     }
-    this.isScheduled = this.#parcels.length > 0
+    this.isScheduled = this.#packets.length > 0
     return { bytes, untilUs }
   }
 
-  #enqueue(bytes: number, arrive: Parcel['arrive']): void {
+  #enqueue(bytes: number, arrive: Packet['arrive']): void {
     const { simulation, link } = this.#host.network
     this.queuedBytes += bytes + HEADER_BYTES
     if (this.peer === null) return
     // What the opener sends at once must not overtake its hello.
     const sentUs = simulation.nowUs + (this.peer.#handler === null ? 3 * link.latencyUs : 0)
-    this.#parcels.push({ leftBytes: bytes + HEADER_BYTES, sentUs, arrive })
+    this.#packets.push({ leftBytes: bytes + HEADER_BYTES, sentUs, arrive })
     if (this.isScheduled) return
     this.isScheduled = true
     this.#host.schedule(this)
   }
 
-  #closed(why: Why, detail: string): void {
+  #closed(why: CloseReason, detail: string): void {
     const handler = this.#handler
     this.#handler = null
     this.#isOpen = false

@@ -21,7 +21,7 @@ interface Curve {
 }
 
 /** One curve for each time that an event measures. */
-function curvesOf({ sizes }: Results): readonly Curve[] {
+function buildCurves({ sizes }: Results): readonly Curve[] {
   const curves = new Map<string, Curve>()
   for (const { partitions, brokers, events } of sizes.toSorted((a, b) => a.partitions - b.partitions))
     for (const { event, checks } of events) {
@@ -39,7 +39,7 @@ function curvesOf({ sizes }: Results): readonly Curve[] {
 
 /** Draws each event's time against the number of partitions, with its bound, as SVG. */
 export function picture(results: Results): string {
-  const curves = curvesOf(results)
+  const curves = buildCurves(results)
   const width = COLUMNS * PANEL.width
   const height = TITLE_HEIGHT + Math.ceil(curves.length / COLUMNS) * PANEL.height
   const title = 'Simulated faults by cluster size (partitions on a logarithmic axis); the dashed line is the bound'
@@ -60,10 +60,10 @@ export function picture(results: Results): string {
 function panel({ event, what, boundMs, points }: Curve): string {
   const { width, height, left, right, top, bottom } = PANEL
   const logs = points.map(({ partitions }) => Math.log(partitions))
-  const [least, span] = [Math.min(...logs), Math.max(...logs) - Math.min(...logs) || 1]
+  const [min, span] = [Math.min(...logs), Math.max(...logs) - Math.min(...logs) || 1]
   const mostMs = Math.max(boundMs, ...points.map(({ ms }) => ms ?? 0))
   const xOf = (partitions: number): number =>
-    Math.round(left + ((Math.log(partitions) - least) / span) * (width - left - right))
+    Math.round(left + ((Math.log(partitions) - min) / span) * (width - left - right))
   const yOf = (ms: number): number => Math.round(height - bottom - (ms / mostMs) * (height - top - bottom))
   const label = (x: number, y: number, text: string): string =>
     `<text class="small" x="${x}" y="${y}" text-anchor="middle">${text}</text>`
@@ -78,7 +78,7 @@ function panel({ event, what, boundMs, points }: Curve): string {
     return dot + label(x - 14, y - 8, ms === null ? 'did not end' : duration(ms)) + size
   })
   return [
-    `<text class="title" x="8" y="16">${event} ${EVENTS[event]}</text>`,
+    `<text class="title" x="8" y="16">${EVENTS[event]}</text>`,
     `<text class="small" x="8" y="30">${what}</text>`,
     line('axis', 0),
     line('bound', boundMs),

@@ -7,7 +7,6 @@ import type { Link } from './network.ts'
 
 export interface Results {
   readonly link: Link
-  readonly maxCallbackMs?: number
   readonly decisions: (Size & DecisionCosts & { readonly revision: string })[]
   readonly sizes: (Size & { readonly events: EventResult[] })[]
 }
@@ -30,6 +29,8 @@ export function describeEvent({ event, checks, costs, isMet, note }: EventResult
   if (costs !== null && costs.fencedAlive > 0) parts.push(`${costs.fencedAlive} living brokers fenced`)
   if (costs !== null && costs.controllerWorkMs > CALLBACK_MS)
     parts.push(`a controller worked for ${duration(costs.controllerWorkMs)} in "${costs.controllerCallback}"`)
+  if (costs !== null && costs.dividedCollectionsMs.length > 0)
+    parts.push(`divided garbage collections: ${costs.dividedCollectionsMs.map(duration).join(', ')}`)
   return `${event} ${EVENTS[event]}: ${isMet ? 'met' : 'MISSED'}; ${parts.join('; ')}`
 }
 
@@ -117,17 +118,17 @@ function costTable(events: readonly EventResult[]): string {
   return markdownTable(head, rows)
 }
 
-export function tables({ link, maxCallbackMs, decisions, sizes }: Results): string {
+export function tables({ link, decisions, sizes }: Results): string {
   const sections = sizes.map(({ events, ...size }) => {
     const notes = events.flatMap(({ event, note, checks }) => (note && checks.length > 0 ? [`${event}: ${note}.`] : []))
     const title = `${figure(size.partitions)} partitions on ${size.brokers} brokers`
     return [title, boundTable(events), costTable(events), ...notes].join('\n\n')
   })
   if (decisions.length > 0) sections.unshift(`The cost of decisions, on one controller\n\n${decisionTable(decisions)}`)
-  const cap = maxCallbackMs === undefined ? '' : `, but at most ${maxCallbackMs} ms`
   const method = `Simulated: production controllers and stub brokers in virtual time, with links of ${figure(link.megabits)} Mbit/s and ${link.latencyUs} µs.
-A callback takes the CPU time that it really used${cap}. A broker's production code applies the metadata once, and every stub is charged that time.
+A callback takes the CPU time that it really used. A broker's production code applies the metadata once, and every stub is charged that time.
 All nodes share one heap, so a full garbage collection is longer than in a real node. Collections count in all times, unless a column says otherwise.
+One of more than 500 ms is divided: each controller pauses for its share of the heap.
 The stubs have no logs, replicas or clients. "Without a leader" counts from the fault, so it includes the time to detect it.`
   return [...sections, method].join('\n\n')
 }

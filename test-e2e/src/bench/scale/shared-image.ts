@@ -3,8 +3,8 @@
 import { LIMITS, type Uuid } from '@millrace/base'
 import type { FollowedImage, ImageChanges, PartitionImage } from '@millrace/metadata'
 import type { Product } from './product.ts'
-import { longestOf, measured, type Took } from './simulation.ts'
-import { worldOf } from './world.ts'
+import { longestOf, measure, type Timing } from './simulation.ts'
+import { createWorld } from './world.ts'
 
 type Membership = InstanceType<Product['Membership']>
 
@@ -16,12 +16,13 @@ export interface CommittedEntry {
 
 /** What loading a snapshot costs a broker. */
 export interface LoadCost {
+  /** As it is sent. */
   readonly bytes: number
   /** While the chunks arrive. */
-  readonly usPerByte: number
+  readonly usPerChunk: number
   /** The callbacks from the last chunk on. */
   readonly lastUs: readonly number[]
-  readonly longest: Took
+  readonly longest: Timing
 }
 
 /** A timer with a longer delay is no part of applying. */
@@ -30,8 +31,10 @@ const NEXT_TURN_US = 10_000
 export class SharedImage {
   /** By index. */
   readonly applyUs = new Map<number, number>()
-  loadCost: LoadCost = { bytes: 0, usPerByte: 0, lastUs: [], longest: longestOf([]) }
+  loadCost: LoadCost = { bytes: 0, usPerChunk: 0, lastUs: [], longest: longestOf([]) }
   longest = longestOf([])
+  /** Earlier commits do not compress. */
+  readonly #compress: Product['compressMetadata'] | undefined
   readonly #membership: Membership
   readonly #turns: (() => void)[] = []
   readonly #applied: { readonly index: number; readonly changes: ImageChanges }[] = []
@@ -40,8 +43,9 @@ export class SharedImage {
   readonly leaderships = new Map<number, number>()
 
   constructor(product: Product) {
+    this.#compress = product.compressMetadata
     const later = (run: () => void): void => void this.#turns.push(run)
-    const world = worldOf(
+    const world = createWorld(
       'shared-image',
       {
         monotonicUs: () => 0,
@@ -73,16 +77,26 @@ export class SharedImage {
   }
 
   load(index: number, snapshot: Uint8Array): void {
-    const arriving: Took[] = []
-    let last: Took[] = []
+    const arriving: Timing[] = []
+    let bytes = 0
+    let last: Timing[] = []
     for (let at = 0; at < snapshot.length; at += LIMITS.metadataFrameBytes) {
-      const data = snapshot.subarray(at, at + LIMITS.metadataFrameBytes)
+      const chunk = snapshot.subarray(at, at + LIMITS.metadataFrameBytes)
+      const { data, compressed } = this.#toWire(chunk)
+      bytes += data.length
       arriving.push(...last)
-      last = this.#receive({ kind: 'snapshot', index, term: 0, data, last: at + data.length === snapshot.length })
+      last = this.#receive({
+        kind: 'snapshot',
+        index,
+        term: 0,
+        data,
+        compressed,
+        last: at + chunk.length === snapshot.length,
+      })
     }
     this.loadCost = {
-      bytes: snapshot.length,
-      usPerByte: sum(arriving.map(({ us }) => us)) / snapshot.length,
+      bytes,
+      usPerChunk: sum(arriving.map(({ us }) => us)) / Math.ceil(snapshot.length / LIMITS.metadataFrameBytes),
       lastUs: last.map(({ us }) => us),
       longest: longestOf([...arriving, ...last]),
     }
@@ -96,7 +110,11 @@ export class SharedImage {
   /** Applies the entries as one message from the controller, and returns what each of them changed. */
   apply(entries: readonly CommittedEntry[]): readonly ImageChanges[] {
     const committedIndex = entries.at(-1)?.index ?? 0
-    const callbacks = this.#receive({ kind: 'records', entries, committedIndex, lost: null })
+    const sent = entries.map(({ index, term, payload }) => {
+      const { data, compressed } = this.#toWire(payload)
+      return { index, term, payload: data, compressed }
+    })
+    const callbacks = this.#receive({ kind: 'records', entries: sent, committedIndex, lost: null })
     if (this.#applied.length !== entries.length) throw new Error(`a broker could not apply entry ${committedIndex}`)
     this.longest = longestOf([this.longest, ...callbacks])
     const applied = this.#applied.splice(0)
@@ -108,16 +126,24 @@ export class SharedImage {
         for (const leader of this.#leaders.get(id) ?? []) this.#count(leader, -1)
         this.#leaders.delete(id)
       }
-      for (const partition of changes.partitions) this.#setLeader(partition)
+      for (const { topicId, partition } of changes.partitions) {
+        const current = this.image.partition(topicId, partition)
+        if (current !== null) this.#setLeader(current)
+      }
     }
     return applied.map(({ changes }) => changes)
   }
 
+  #toWire(bytes: Uint8Array): { readonly data: Uint8Array; readonly compressed: boolean } {
+    const compressed = this.#compress?.(bytes) ?? null
+    return { data: compressed ?? bytes, compressed: compressed !== null }
+  }
+
   /** Returns the CPU time of each callback. */
-  #receive(frame: Parameters<Membership['received']>[0]): Took[] {
-    const callbacks: Took[] = []
+  #receive(frame: Parameters<Membership['received']>[0]): Timing[] {
+    const callbacks: Timing[] = []
     this.#turns.push(() => this.#membership.received(frame))
-    for (let run = this.#turns.shift(); run !== undefined; run = this.#turns.shift()) callbacks.push(measured(run))
+    for (let run = this.#turns.shift(); run !== undefined; run = this.#turns.shift()) callbacks.push(measure(run))
     return callbacks
   }
 

@@ -10,6 +10,8 @@ const ROUNDS_PER_TURN = 16
 /** More than a collection of the young generation frees, if that has the size that it has in a node. */
 const FULL_COLLECTION_BYTES = 4 * 1024 * 1024
 const HEAP_CHECK_MS = 1
+/** A shorter collection cannot cause a failover, and is charged to the callback in which it happens. */
+const LONG_COLLECTION_US = 500_000
 const START_MS = Date.UTC(2026, 0, 1)
 
 let readAtUs = Number.NEGATIVE_INFINITY
@@ -41,14 +43,14 @@ function hasCollected(): boolean {
   return heapBytes < beforeBytes - FULL_COLLECTION_BYTES
 }
 
-export interface Took {
+export interface Timing {
   /** The CPU time of a callback. */
   readonly us: number
   /** The same, but 0 if it included a full garbage collection. */
   readonly workUs: number
 }
 
-export function measured(run: () => void): Took {
+export function measure(run: () => void): Timing {
   hasCollected()
   const beforeUs = cpuUs()
   run()
@@ -57,7 +59,7 @@ export function measured(run: () => void): Took {
 }
 
 /** The longest of all callbacks, and of those without a full garbage collection. */
-export function longestOf(callbacks: readonly Took[]): Took {
+export function longestOf(callbacks: readonly Timing[]): Timing {
   return {
     us: Math.max(0, ...callbacks.map(({ us }) => us)),
     workUs: Math.max(0, ...callbacks.map(({ workUs }) => workUs)),
@@ -72,8 +74,9 @@ interface Event extends Queued {
 export class Simulation {
   /** False: callbacks take no time, so a run is repeatable. */
   isCharging = false
-  /** The most that one callback is charged. */
-  maxCallbackUs = Number.POSITIVE_INFINITY
+  /** Is told of a long full collection of the shared heap, for which the running callback was not charged. */
+  collected: (us: number) => void = () => {}
+  #collectionUs = 0
   #queue = new EventQueue<Event>()
   #order = 0
   #eventUs = 0
@@ -83,8 +86,12 @@ export class Simulation {
 
   /** Advances within a callback. */
   get nowUs(): number {
-    const usedUs = this.#beganUs === null ? 0 : Math.min(cpuUs() - this.#beganUs, this.maxCallbackUs)
-    return this.#eventUs + (this.#chargedUs = Math.max(this.#chargedUs, usedUs))
+    const moreUs = this.#beganUs === null ? 0 : cpuUs() - this.#beganUs - this.#chargedUs
+    if (moreUs > LONG_COLLECTION_US && hasCollected()) {
+      this.#collectionUs += moreUs
+      this.charge(-moreUs)
+    } else this.#chargedUs += Math.max(0, moreUs)
+    return this.#eventUs + this.#chargedUs
   }
 
   at(atUs: number, run: () => void, owner: Process | null = null): Timer {
@@ -98,10 +105,12 @@ export class Simulation {
     if (event === undefined) throw new Error('the simulation has no more events')
     this.#eventUs = Math.max(this.#eventUs, event.atUs)
     event.run?.()
+    if (this.#collectionUs > 0) this.collected(this.#collectionUs)
+    this.#collectionUs = 0
   }
 
   /** Runs a callback of a process, and returns how long it took. */
-  timed(run: () => void): Took {
+  timed(run: () => void): Timing {
     hasCollected()
     this.#beganUs = this.isCharging ? cpuUs() : null
     run()
@@ -125,7 +134,7 @@ export class Simulation {
   }
 
   forget(owner: Process): void {
-    this.#queue.keep((event) => event.owner !== owner && event.run !== null)
+    this.#queue.retain((event) => event.owner !== owner && event.run !== null)
   }
 }
 
@@ -154,7 +163,7 @@ export class Process implements Timers, Clock {
   #batch: (() => void)[] = []
   #next = 0
   #rounds = 0
-  #isAwake = false
+  #isScheduled = false
   #busyUntilUs = 0
 
   constructor(simulation: Simulation, usage: Usage) {
@@ -214,8 +223,8 @@ export class Process implements Timers, Clock {
   }
 
   #wake(): void {
-    if (this.#isAwake || !this.isAlive) return
-    this.#isAwake = true
+    if (this.#isScheduled || !this.isAlive) return
+    this.#isScheduled = true
     this.#simulation.at(this.#busyUntilUs, this.#runNext, this)
   }
 
@@ -228,7 +237,7 @@ export class Process implements Timers, Clock {
       this.#busyUntilUs = startUs + took.us
       this.#count(run, took)
     }
-    this.#isAwake = false
+    this.#isScheduled = false
     if (this.#next < this.#batch.length || this.#input.length + this.#turnEnd.length > 0) this.#wake()
     else this.#batch.length = this.#next = 0
   }
@@ -240,7 +249,7 @@ export class Process implements Timers, Clock {
     this.#next = 0
   }
 
-  #count(run: (() => void) & { readonly source?: () => void }, { us, workUs }: Took): void {
+  #count(run: (() => void) & { readonly source?: () => void }, { us, workUs }: Timing): void {
     const usage = this.#usage
     usage.cpuUs += us
     usage.longestUs = Math.max(usage.longestUs, us)

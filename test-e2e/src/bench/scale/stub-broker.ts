@@ -6,7 +6,7 @@ import type { IsrExpansions } from './isr-expansions.ts'
 import { Host, type Network } from './network.ts'
 import type { Product } from './product.ts'
 import type { SharedImage } from './shared-image.ts'
-import { worldOf } from './world.ts'
+import { createWorld } from './world.ts'
 
 export const RACKS = 3
 export const SESSION_TIMEOUT_MS = 9000
@@ -17,7 +17,7 @@ const ALTER_AGAIN_US = 100_000
 
 type Frame<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { kind: K }>
 
-export interface StubParts {
+export interface StubDeps {
   readonly product: Product
   readonly network: Network
   readonly controllers: readonly { readonly id: number; readonly address: Address }[]
@@ -37,7 +37,7 @@ export class StubBroker {
   state: 'running' | 'stopping' | 'stopped' = 'stopped'
   snapshots = 0
   registrations = 0
-  readonly #parts: StubParts
+  readonly #deps: StubDeps
   readonly #random: SeededRandom
   #session: InstanceType<Product['ControllerSession']> | null = null
   #stamp = 0
@@ -48,11 +48,11 @@ export class StubBroker {
   #replies: Frame<'forwardReply'>[] = []
   #requests = 0
 
-  constructor(id: number, parts: StubParts) {
+  constructor(id: number, deps: StubDeps) {
     this.id = id
-    this.#parts = parts
+    this.#deps = deps
     this.#random = new SeededRandom(`broker-${id}`)
-    this.host = new Host(parts.network, `broker-${id}`)
+    this.host = new Host(deps.network, `broker-${id}`)
     this.directoryId = randomUuid(this.#random)
   }
 
@@ -84,13 +84,13 @@ export class StubBroker {
   /** A new process has no metadata. */
   start(): void {
     const { host } = this
-    const { product, controllers } = this.#parts
+    const { product, controllers } = this.#deps
     host.restart()
     this.incarnationId = randomUuid(this.#random)
     this.state = 'running'
     this.epoch = -1
     this.image.index = 0
-    const world = worldOf(this.incarnationId, host.process, { peers: host })
+    const world = createWorld(this.incarnationId, host.process, { peers: host })
     const config = { nodeId: this.id, controllers, logDirs: [], sessionTimeoutMs: SESSION_TIMEOUT_MS }
     const session = (this.#session = new product.ControllerSession(world, config, this))
     host.listen(
@@ -137,13 +137,13 @@ export class StubBroker {
   // What the session sends.
 
   hello(): Hello {
-    const { Hello, PROTOCOL_VERSION: version } = this.#parts.product
+    const { Hello, PROTOCOL_VERSION: version } = this.#deps.product
     const { id: nodeId, incarnationId, epoch: brokerEpoch } = this
     return { ...Hello.fallback, purpose: 'broker', nodeId, incarnationId, brokerEpoch, version }
   }
 
   register(): Register {
-    const { Register, PROTOCOL_VERSION: version } = this.#parts.product
+    const { Register, PROTOCOL_VERSION: version } = this.#deps.product
     return {
       ...Register.fallback,
       brokerId: this.id,
@@ -160,7 +160,7 @@ export class StubBroker {
 
   heartbeat(): Heartbeat {
     return {
-      ...this.#parts.product.Heartbeat.fallback,
+      ...this.#deps.product.Heartbeat.fallback,
       brokerEpoch: this.epoch,
       appliedIndex: this.image.index,
       wantShutdown: this.state === 'stopping',
@@ -194,7 +194,7 @@ export class StubBroker {
     this.#forwarded.clear()
   }
 
-  broke(): void {}
+  connectionLost(): void {}
   keptAlive(): void {}
   epochConfirmed(): void {}
   metadataConfirmed(): void {}
@@ -205,14 +205,14 @@ export class StubBroker {
 
   mayShutDown(): void {
     // It first answers its clients. The next heartbeat asks again.
-    if (this.#forwarded.size === 0) this.#parts.network.simulation.at(0, () => this.state === 'stopping' && this.kill())
+    if (this.#forwarded.size === 0) this.#deps.network.simulation.at(0, () => this.state === 'stopping' && this.kill())
   }
 
   received(frame: ControllerFrame): void {
-    const { applyUs, loadCost } = this.#parts.shared
+    const { applyUs, loadCost } = this.#deps.shared
     if (frame.kind === 'records') for (const { index } of frame.entries) this.#work(applyUs.get(index) ?? 0, index)
     else if (frame.kind === 'snapshot') {
-      this.#work(frame.data.length * loadCost.usPerByte, null)
+      this.#work(loadCost.usPerChunk, null)
       if (!frame.last) return
       this.snapshots++
       for (const us of loadCost.lastUs) this.#work(us, null)
@@ -231,7 +231,7 @@ export class StubBroker {
   /** One piece in each turn. */
   #applyNext(): void {
     const { us, index } = this.#backlog.shift() ?? { us: 0, index: null }
-    this.#parts.network.simulation.charge(us)
+    this.#deps.network.simulation.charge(us)
     const { process } = this.host
     if (index !== null) process.endOfTurn(() => this.#applied(index))
     if (this.#backlog.length > 0) process.post(() => this.#applyNext())
@@ -241,7 +241,7 @@ export class StubBroker {
     if (index <= this.image.index) return
     const { isServing } = this
     this.image.index = index
-    if (isServing) this.#parts.applied(index)
+    if (isServing) this.#deps.applied(index)
     else if (this.isServing) this.#session?.heartbeatSoon()
     this.#respond()
     this.#expandIsrs()
@@ -258,7 +258,7 @@ export class StubBroker {
 
   /** A leader knows only what it has applied, so one that is behind waits. */
   #expandIsrs(): void {
-    const { expansions, network } = this.#parts
+    const { expansions, network } = this.#deps
     if (this.isAltering || !this.isServing || this.#backlog.length > 0 || !expansions.has(this.id)) return
     const items = (this.#altering = network.simulation.free(() => expansions.take(this.id)))
     if (items.length > 0 && !this.#session?.send({ kind: 'alterPartitions', brokerEpoch: this.epoch, items }))
@@ -271,7 +271,7 @@ export class StubBroker {
   }
 
   #endAlteration(): void {
-    this.#parts.network.simulation.free(() => this.#parts.expansions.checkAgain(this.#altering))
+    this.#deps.network.simulation.free(() => this.#deps.expansions.checkAgain(this.#altering))
     this.#altering = []
   }
 }

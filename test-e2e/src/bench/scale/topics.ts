@@ -55,7 +55,7 @@ function partitionRecord(topicId: Uuid, partition: number, brokers: readonly Stu
       lostFromEpoch: 0,
       lostToEpoch: 0,
       keptEpochs: [],
-      doubtEpoch: 0,
+      suspectEpoch: 0,
       uncompared: [],
       rebuilding: [],
     },

@@ -69,8 +69,8 @@ export function report({ written, idle, replays }: Results): string {
 }
 
 const NAME_WIDTH = 220
-const PANEL_WIDTH = 320
-const BAR_WIDTH = 230
+const PANEL_WIDTH = 270
+const BAR_WIDTH = 190
 const ROW_HEIGHT = 22
 
 /** Draws the speed of each replay beside the latency at the end of the log, as SVG. */
@@ -79,7 +79,12 @@ export function picture({ idle, replays }: Results): string {
   const panels = [
     { title: 'Replay speed', text: speedText, values: [0, ...replays.map(speedOf)] },
     {
-      title: 'p99 latency at the end of the log',
+      title: 'Median latency at the end of the log',
+      text: msText,
+      values: [idle.medianMs, ...replays.map(({ latency }) => latency.medianMs)],
+    },
+    {
+      title: 'p99 latency',
       text: msText,
       values: [idle.p99Ms, ...replays.map(({ latency }) => latency.p99Ms)],
     },

@@ -10,7 +10,7 @@ import { median } from '../../harness/cluster/members/pauses.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { consume, produce, type Target } from '../versus/load.ts'
-import { linesOf, programOf } from '../versus/systems.ts'
+import { linesOf, nodeProgram } from '../versus/systems.ts'
 import { program } from '../../harness/program.ts'
 
 const USAGE = `npm run bench:tls -- [--rounds 3] [--records 500000]
@@ -41,7 +41,7 @@ interface Column {
 
 /** Starts a node that can be reached with and without TLS. */
 async function start(system: 'Kafka' | 'Millrace'): Promise<readonly Column[]> {
-  const cluster = await ProcessCluster.prepare(SETUP.nodes, linesOf(system, SETUP), programOf(system))
+  const cluster = await ProcessCluster.prepare(SETUP.nodes, linesOf(system, SETUP), nodeProgram(system))
   try {
     const node = cluster.node(1)
     const secure = await addTls(cluster)
@@ -61,10 +61,10 @@ async function start(system: 'Kafka' | 'Millrace'): Promise<readonly Column[]> {
 async function addTls(cluster: ProcessCluster): Promise<Target> {
   const { port, peerPort, configFile } = cluster.node(1)
   const [securePort] = await freePorts(1)
-  const authority = createCa({ name: 'Benchmark' })
-  const { certificate, key } = authority.issue({ name: 'node-1', hosts: ['127.0.0.1'] })
+  const ca = createCa({ name: 'Benchmark' })
+  const { certificate, key } = ca.issue({ name: 'node-1', hosts: ['127.0.0.1'] })
   const file = (name: string, content: string): string => {
-    const path = join(cluster.folder, name)
+    const path = join(cluster.directory, name)
     writeFileSync(path, content)
     return path
   }
@@ -79,7 +79,7 @@ async function addTls(cluster: ProcessCluster): Promise<Target> {
     'listener.name.tls.ssl.client.auth=none',
   ]
   appendFileSync(configFile, `${lines.join('\n')}\n`)
-  const truststore = file('authority.pem', authority.certificate)
+  const truststore = file('authority.pem', ca.certificate)
   const settings = ['security.protocol=SSL', 'ssl.truststore.type=PEM', `ssl.truststore.location=${truststore}`]
   return { bootstrap: [`127.0.0.1:${securePort}`], clientConfig: file('client.properties', settings.join('\n')) }
 }

@@ -18,9 +18,10 @@ class Clients {
 
   /** A `Load` of loads.ts. */
   record Load(
-      String step, int partitions, int writers, int recordBytes, int rate, int readers, Map<String, String> producer, Map<String, String> consumer) {}
+      String step, int partitions, int writers, int recordBytes, int readers, Map<String, String> producer, Map<String, String> consumer) {}
 
-  final String bootstrap;
+  /** The settings with which all clients connect. */
+  final Map<String, String> connection;
   final String topic;
   final Load load;
   final byte[][] values;
@@ -48,8 +49,8 @@ class Clients {
     }
   }
 
-  Clients(String bootstrap, String topic, Load load) {
-    this.bootstrap = bootstrap;
+  Clients(Map<String, String> connection, String topic, Load load) {
+    this.connection = connection;
     this.topic = topic;
     this.load = load;
     values = values(load.recordBytes);
@@ -64,7 +65,8 @@ class Clients {
     if (is("transaction")) first.beginTransaction();
     List<Future<RecordMetadata>> sent = new ArrayList<>();
     for (var partition : partitions) sent.add(first.send(new ProducerRecord<>(topic, partition.partition(), null, values[0])));
-    if (is("read-backlog")) for (int number = 0; number < backlogRecords; number++) sent.add(first.send(record(number)));
+    for (var one : sent) one.get();
+    if (is("read-backlog")) for (int number = 0; number < backlogRecords; number++) sent.add(first.send(record(number, 0)));
     for (var one : sent) one.get();
     if (is("transaction")) first.commitTransaction();
     for (int reader = 0; reader < (isConsuming ? load.writers : load.readers); reader++) consumers.add(consumer(reader));
@@ -72,7 +74,8 @@ class Clients {
   }
 
   KafkaProducer<byte[], byte[]> producer(int number) {
-    Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", bootstrap, "buffer.memory", 8 << 20));
+    Map<String, Object> settings = new HashMap<>(connection);
+    settings.put("buffer.memory", 8 << 20);
     settings.putAll(load.producer);
     if (is("transaction")) settings.put("transactional.id", topic + "-" + number);
     var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
@@ -82,7 +85,8 @@ class Clients {
   }
 
   KafkaConsumer<byte[], byte[]> consumer(int number) {
-    Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", topic + "-" + number));
+    Map<String, Object> settings = new HashMap<>(connection);
+    settings.put("group.id", topic + "-" + number);
     // A fetch that waits at the end of the backlog would delay the next pass.
     if (is("read-backlog")) settings.put("fetch.max.wait.ms", 10);
     var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
@@ -92,8 +96,8 @@ class Clients {
     return consumer;
   }
 
-  /** Runs the load, and waits until all that was sent is acknowledged and read. Returns a `Played` of java-clients.ts. */
-  Map<String, Number> window(long milliseconds) throws Exception {
+  /** Runs the load, and waits until all that was sent is acknowledged and read. Returns a `WindowResult` of java-clients.ts. */
+  Map<String, Number> window(long milliseconds, int rate) throws Exception {
     double requestsBefore = requests();
     Tally tally = new Tally();
     long begun = System.nanoTime(), end = begun + milliseconds * 1_000_000;
@@ -101,7 +105,7 @@ class Clients {
     for (var consumer : consumers.subList(0, load.readers)) reading.add(threads.submit(() -> read(consumer, tally)));
     for (int number = 0; number < load.writers; number++) {
       int writer = number;
-      writing.add(threads.submit(() -> write(writer, end, tally)));
+      writing.add(threads.submit(() -> write(writer, rate, end, tally)));
     }
     for (var one : writing) one.get();
     tally.isWritten = true;
@@ -123,23 +127,23 @@ class Clients {
         "p99Ms", percentileMs(sorted, 0.99));
   }
 
-  Void write(int writer, long end, Tally tally) throws Exception {
-    long pause = load.rate == 0 ? 0 : 1_000_000_000L * load.writers / load.rate;
+  Void write(int writer, int rate, long end, Tally tally) throws Exception {
+    long pause = rate == 0 ? 0 : 1_000_000_000L * load.writers / rate;
     long next = System.nanoTime() + pause * writer / load.writers;
     for (long number = writer * 1_000_000L; System.nanoTime() < end && !Thread.interrupted(); number++) {
       if (pause > 0) LockSupport.parkNanos(next - System.nanoTime());
+      // A latency begins when the record was due, or a producer that blocks would hide the delay of the records behind.
+      step(writer, number, pause > 0 ? Math.min(next, System.nanoTime()) : System.nanoTime(), tally);
       next += pause;
-      step(writer, number, tally);
     }
     if (is("send")) producers.get(writer).flush();
     return null;
   }
 
-  void step(int writer, long number, Tally tally) throws Exception {
-    long begun = System.nanoTime();
+  void step(int writer, long number, long begun, Tally tally) throws Exception {
     switch (load.step) {
       case "send" -> {
-        producers.get(writer).send(record(number), (answer, error) -> {
+        producers.get(writer).send(record(number, begun), (answer, error) -> {
           if (error != null) tally.refusal = error;
           else tally.finish(1);
           if (load.readers == 0 && number % TIMED == 0) tally.time(begun);
@@ -150,12 +154,12 @@ class Clients {
         tally.finish(readBacklog(consumers.get(writer)));
         return;
       }
-      case "send-and-wait" -> producers.get(writer).send(record(number)).get();
+      case "send-and-wait" -> producers.get(writer).send(record(number, begun)).get();
       case "commit" -> consumers.get(writer).commitSync(Map.of(partitions.get(0), new OffsetAndMetadata(number)));
       case "transaction" -> {
         var producer = producers.get(writer);
         producer.beginTransaction();
-        for (int at = 0; at < RECORDS_OF_TRANSACTION; at++) producer.send(record(number * RECORDS_OF_TRANSACTION + at));
+        for (int at = 0; at < RECORDS_OF_TRANSACTION; at++) producer.send(record(number * RECORDS_OF_TRANSACTION + at, begun));
         producer.commitTransaction();
       }
       default -> throw new IllegalArgumentException("unknown step " + load.step);
@@ -182,9 +186,9 @@ class Clients {
   }
 
   /** The first eight bytes of the value have the time of sending. */
-  ProducerRecord<byte[], byte[]> record(long number) {
+  ProducerRecord<byte[], byte[]> record(long number, long begunNanos) {
     byte[] value = values[(int) (number % values.length)].clone();
-    ByteBuffer.wrap(value).putLong(System.nanoTime());
+    ByteBuffer.wrap(value).putLong(begunNanos);
     boolean hasKey = load.readers > 0 || is("transaction");
     return new ProducerRecord<>(topic, hasKey ? Long.toString(number).getBytes() : null, value);
   }

@@ -1,4 +1,5 @@
 import java.io.*;
+import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.stream.Collectors;
@@ -6,8 +7,8 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.common.config.ConfigResource;
 
 /**
- * Runs the commands of java-clients.ts, one after the other. A command is a line of `key=value` pairs with tabs between them. Its answer is a line with
- * `ok` and JSON, or with `error` and a text. All loads run in this one JVM, so that the clients are compiled once.
+ * Runs the commands of java-clients.ts concurrently. A command is a line of `key=value` pairs with tabs between them. Its answer is a line with
+ * its `id`, and `ok` and JSON or `error` and a text. All loads run in this one JVM, so that the clients are compiled once.
  */
 public class Driver {
   static final Map<String, Clients> clients = new ConcurrentHashMap<>();
@@ -28,7 +29,7 @@ public class Driver {
     }
 
     Admin admin() {
-      return admins.computeIfAbsent(text("bootstrap"), bootstrap -> Admin.create(Map.of("bootstrap.servers", bootstrap)));
+      return admins.computeIfAbsent(text("client.bootstrap.servers"), bootstrap -> Admin.create(new HashMap<String, Object>(settings("client."))));
     }
 
     Map<String, String> settings(String prefix) {
@@ -39,7 +40,7 @@ public class Driver {
 
     Clients.Load load() {
       return new Clients.Load(
-          text("step"), number("partitions"), number("writers"), number("recordBytes"), number("rate"), number("readers"),
+          text("step"), number("partitions"), number("writers"), number("recordBytes"), number("readers"),
           settings("producer."), settings("consumer."));
     }
   }
@@ -49,19 +50,23 @@ public class Driver {
     var lines = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = lines.readLine()) != null; ) {
       Command command = Command.parse(line);
-      var answer = threads.submit(() -> run(command));
-      try {
-        System.out.println("ok " + json(answer.get(command.number("timeoutMs"), TimeUnit.MILLISECONDS)));
-      } catch (TimeoutException late) {
-        answer.cancel(true);
-        System.out.println("error " + command.text("command") + " did not end within " + command.number("timeoutMs") / 1000 + " s");
-      } catch (ExecutionException failure) {
-        Throwable cause = failure;
-        while (cause.getCause() != null) cause = cause.getCause();
-        System.out.println("error " + cause.toString().replace('\n', ' '));
-      }
+      var result = threads.submit(() -> run(command));
+      threads.submit(() -> System.out.println(command.text("id") + " " + answer(command, result)));
     }
     System.exit(0);
+  }
+
+  static String answer(Command command, Future<Map<String, Number>> result) {
+    try {
+      return "ok " + json(result.get(command.number("timeoutMs"), TimeUnit.MILLISECONDS));
+    } catch (TimeoutException late) {
+      result.cancel(true);
+      return "error " + command.text("command") + " did not end within " + command.number("timeoutMs") / 1000 + " s";
+    } catch (ExecutionException | InterruptedException failure) {
+      Throwable cause = failure;
+      while (cause.getCause() != null) cause = cause.getCause();
+      return "error " + cause.toString().replace('\n', ' ');
+    }
   }
 
   static Map<String, Number> run(Command command) throws Exception {
@@ -72,9 +77,9 @@ public class Driver {
         command.admin().createTopics(List.of(created)).all().get();
       }
       case "connect" -> {
-        String bootstrap = command.text("bootstrap");
+        var connection = command.settings("client.");
         var load = command.load();
-        clients.put(topic, load.step().equals("work") ? new Workers(bootstrap, topic, load, command.admin()) : new Clients(bootstrap, topic, load));
+        clients.put(topic, load.step().equals("work") ? new Workers(connection, topic, load, command.admin()) : new Clients(connection, topic, load));
         clients.get(topic).connect(command.number("backlogRecords"));
       }
       case "refill" -> {
@@ -82,10 +87,14 @@ public class Driver {
       }
       case "flush-after" -> flushAfter(command.admin(), command.text("records"));
       case "window" -> {
-        return Objects.requireNonNull(clients.get(topic), "the clients have ended").window(command.number("milliseconds"));
+        return Objects.requireNonNull(clients.get(topic), "the clients have ended").window(command.number("milliseconds"), command.number("rate"));
       }
       case "close" -> {
         if (clients.containsKey(topic)) clients.remove(topic).close();
+      }
+      case "disconnect" -> {
+        Admin admin = admins.remove(command.text("client.bootstrap.servers"));
+        if (admin != null) admin.close(Duration.ZERO);
       }
       case "delete" -> command.admin().deleteTopics(List.of(topic)).all().get();
       default -> throw new IllegalArgumentException("unknown command " + command.text("command"));

@@ -5,32 +5,46 @@ import java.net.*;
 import java.nio.channels.*;
 import java.nio.file.*;
 import java.util.Arrays;
+import kafka.server.*;
+import org.apache.kafka.common.utils.Time;
 
-/** Apache Kafka with a thread that answers `count` and `counted` as probe.mjs does. The argument is the file with the node's properties. */
+/**
+ * Apache Kafka that answers `count` and `counted` as probe.mjs does. With `stop` and `start`, a node with other settings takes over the JVM and its
+ * compiled code. The argument is the file with the node's properties.
+ */
 public class ProbedKafka {
-  public static void main(String[] arguments) throws Exception {
-    Path path = Path.of(arguments[0] + ".probe");
-    Files.deleteIfExists(path);
-    var server = ServerSocketChannel.open(StandardProtocolFamily.UNIX).bind(UnixDomainSocketAddress.of(path));
-    Thread probe = new Thread(() -> serve(server), "probe");
-    probe.setDaemon(true);
-    probe.start();
+  public static void main(String[] arguments) {
     // Otherwise the node would outlive a benchmark that is killed.
     ProcessHandle.current().parent().ifPresent(parent -> parent.onExit().thenRun(() -> Runtime.getRuntime().halt(1)));
-    kafka.Kafka.main(arguments);
+    try {
+      serve(arguments[0]);
+    } catch (Throwable error) {
+      error.printStackTrace();
+      Runtime.getRuntime().halt(1);
+    }
   }
 
-  static void serve(ServerSocketChannel server) {
+  static void serve(String configFile) throws IOException {
+    Path path = Path.of(configFile + ".probe");
+    Files.deleteIfExists(path);
+    var probe = ServerSocketChannel.open(StandardProtocolFamily.UNIX).bind(UnixDomainSocketAddress.of(path));
+    KafkaRaftServer node = start(configFile);
     for (long before = 0; ; ) {
-      try (var socket = server.accept()) {
-        new BufferedReader(Channels.newReader(socket, "UTF-8")).readLine();
+      try (var socket = probe.accept()) {
+        String command = new BufferedReader(Channels.newReader(socket, "UTF-8")).readLine();
+        if ("stop".equals(command)) node.shutdown();
+        if ("start".equals(command)) node = start(configFile);
         long now = allocatedBytes();
         Channels.newOutputStream(socket).write(Long.toString(now - before).getBytes());
         before = now;
-      } catch (IOException error) {
-        error.printStackTrace();
       }
     }
+  }
+
+  static KafkaRaftServer start(String configFile) {
+    var node = new KafkaRaftServer(KafkaConfig.fromProps(kafka.Kafka.getPropsFromArgs(new String[] {configFile}), false), Time.SYSTEM);
+    node.startup();
+    return node;
   }
 
   static long allocatedBytes() {

@@ -15,8 +15,8 @@ class Workers extends Clients {
   /** The jobs that were written and are not done. */
   long backlog;
 
-  Workers(String bootstrap, String topic, Load load, Admin admin) {
-    super(bootstrap, topic, load);
+  Workers(Map<String, String> connection, String topic, Load load, Admin admin) {
+    super(connection, topic, load);
     this.admin = admin;
   }
 
@@ -39,7 +39,8 @@ class Workers extends Clients {
   }
 
   KafkaShareConsumer<byte[], byte[]> worker() {
-    Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", topic));
+    Map<String, Object> settings = new HashMap<>(connection);
+    settings.put("group.id", topic);
     // A fetch that waits at a finished partition would delay the end of a window.
     settings.put("fetch.max.wait.ms", 50);
     settings.putAll(load.consumer());
@@ -61,7 +62,7 @@ class Workers extends Clients {
 
   /** Ends early if the backlog is done. */
   @Override
-  Map<String, Number> window(long milliseconds) throws Exception {
+  Map<String, Number> window(long milliseconds, int rate) throws Exception {
     double requestsBefore = requests();
     Tally tally = new Tally();
     long begun = System.nanoTime(), end = begun + milliseconds * 1_000_000;

@@ -18,6 +18,7 @@ import {
 import { crcMatches } from '@millrace/records'
 import { USUAL_PARTITIONS } from './loads.ts'
 
+const UNSUPPORTED_VERSION = 35
 const FILE_BYTES = 256 << 20
 
 /** The maximum number of buffers for `writev`. */
@@ -133,7 +134,7 @@ interface Node {
 
 type Settings = ReadonlyMap<string, string>
 
-function settingsIn(file: string): Settings {
+function readSettings(file: string): Settings {
   const lines = readFileSync(file, 'utf8').split('\n')
   return new Map(lines.map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)] as const))
 }
@@ -146,12 +147,12 @@ function nodeOf(settings: Settings): Node {
 }
 
 const configFile = process.argv[2] ?? ''
-const settings = settingsIn(configFile)
+const settings = readSettings(configFile)
 const own = nodeOf(settings)
 /** The files of all nodes are in one directory. */
 const nodes = (settings.get('controller.quorum.voters') ?? '')
   .split(',')
-  .map((voter) => nodeOf(settingsIn(join(dirname(configFile), `n${voter.split('@')[0]}.properties`))))
+  .map((voter) => nodeOf(readSettings(join(dirname(configFile), `n${voter.split('@')[0]}.properties`))))
 const followers = nodes.filter(({ id }) => id !== own.id).map(({ peerPort }) => new Follower(peerPort))
 const store = new Store(join(dirname(configFile), `n${own.id}`, 'limit.log'), settings.get('flush.mode') === 'fsync')
 let offset = 0
@@ -249,12 +250,14 @@ createServer((socket) => {
   frames(socket, (frame) => {
     const { header, value } = decodeRequest(frame)
     const { api, apiVersion, correlationId } = header
-    const answer = (response: object): void => {
+    const answer = (response: object, version = apiVersion): void => {
       socket.cork()
-      for (const piece of encodeResponse(api, apiVersion, correlationId, response)) socket.write(piece)
+      for (const piece of encodeResponse(api, version, correlationId, response)) socket.write(piece)
       socket.uncork()
     }
     if (api.key === ProduceApi.key) produce(value as ProduceRequest, answer)
+    // A newer client learns from this error which version of ApiVersions to use.
+    else if (apiVersion > api.advertised[1]) answer({ ...described(api, value), errorCode: UNSUPPORTED_VERSION }, 0)
     else answer(described(api, value))
   })
 }).listen(own.port, '127.0.0.1')

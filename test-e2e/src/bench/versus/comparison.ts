@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import type { Load } from './loads.ts'
-import { MeasuredCluster, type Tools } from './measured-cluster.ts'
+import { FEW_PARTITIONS, isByteBound, type Load } from './loads.ts'
+import type { Clusters, MeasuredCluster, Tools } from './measured-cluster.ts'
 import {
   clusterOf,
-  entrantsOf,
+  listVariants,
   failoverSeconds,
   failoversOf,
   isFirst,
@@ -12,13 +12,19 @@ import {
   plays,
   roundsOf,
   shortSeconds,
+  windowSeconds,
 } from './plan.ts'
+import { climb, highestRate } from './ramp.ts'
 import { summary } from './report.ts'
-import { isResting, nameOf, type Outcome, type Result } from './results.ts'
+import { isCold, isComparable, isResting, nameOf, type Outcome, type Result, type Window } from './results.ts'
 import { sum } from './usage.ts'
+import { warmUpMixed } from './warm-up.ts'
 
-/** The first load runs on nodes that have compiled nothing, so it gets the warm-up time of this many others. */
-const FIRST_WARM_UP_WEIGHT = 6
+/** The shares of the time for warm-ups that a cluster may spend on all loads together. */
+const KAFKA_MIXED_SHARE = 0.35
+const NODE_MIXED_SHARE = 0.15
+const MAX_RETRY_MS = 10_000
+const MAX_NODE_MIXED_MS = 60_000
 /** A system that fails this many loads in a row is skipped, because its timeouts would take the time of the others. */
 const MAX_FAILED_LOADS = 3
 
@@ -30,7 +36,7 @@ export interface Limits {
 }
 
 export interface Listener {
-  say(text: string): void
+  readonly say: (text: string) => void
   /** Called whenever `results` has more. */
   save(): void
 }
@@ -45,55 +51,84 @@ interface Player extends Contender {
   readonly outcome: Outcome
 }
 
-/** One run: all systems start, take turns in each load, and lose leaders. What fails is noted in its result, and the rest goes on. */
+/** One deployment: all systems start, take turns in each load, and lose leaders. What fails is noted in its result, and the rest goes on. */
 export class Comparison {
   readonly results: readonly Result[]
   private readonly plan: Plan
   private readonly tools: Tools
   private readonly listener: Listener
-  private readonly clusters = new Map<string, MeasuredCluster>()
+  private readonly clusters: Clusters
   private readonly contenders: Contender[] = []
 
-  constructor(plan: Plan, tools: Tools, listener: Listener) {
+  constructor(
+    plan: Plan,
+    { tools, clusters }: { readonly tools: Tools; readonly clusters: Clusters },
+    listener: Listener,
+  ) {
     this.plan = plan
     this.tools = tools
+    this.clusters = clusters
     this.listener = listener
-    this.results = entrantsOf(plan).map((entrant) => ({ ...entrant, nodes: plan.nodes, loads: {}, failoversMs: [] }))
+    const { nodes, deployment } = plan
+    const versions = { Kafka: tools.kafkaVersion, before: tools.before, Millrace: undefined, limit: undefined }
+    this.results = listVariants(plan).map((variant) => ({
+      ...variant,
+      version: versions[variant.system],
+      nodes,
+      deployment,
+      loads: {},
+      failoversMs: [],
+    }))
   }
 
   async run({ warmUpSeconds, endMs }: Limits): Promise<void> {
+    const { plan } = this
+    if (plan.deployment === 'production') await this.attempt({}, 'measuring the link', () => this.measureLink())
     // Kafka starts last, because it goes on compiling when it is ready.
     for (const result of this.results.toReversed()) await this.attempt(result, nameOf(result), () => this.start(result))
+    const loads = plan.loads.toSorted((a, b) => rank(a) - rank(b))
+    const needsMs = (from: number): number => sum(loads.slice(from).map((load) => loadSeconds(load, plan) * 1_000))
+    const leftMs = (): number => endMs - performance.now() - failoverSeconds(plan) * 1_000
     let warmUpMs = warmUpSeconds * 1_000
-    for (const [at, load] of this.plan.loads.entries()) {
-      const needs = this.plan.loads.slice(at).map((one) => loadSeconds(one, this.plan) * 1_000)
-      const leftMs = endMs - performance.now() - failoverSeconds(this.plan) * 1_000
-      const weight = at === 0 ? FIRST_WARM_UP_WEIGHT : 1
-      const spareMs = Math.max(0, Math.min(warmUpMs, leftMs - sum(needs)))
+    const spareMs = (from: number): number => Math.max(0, Math.min(warmUpMs, leftMs() - needsMs(from)))
+
+    warmUpMs -= await this.warmUpAll(spareMs(0))
+    for (const [at, load] of loads.entries()) {
+      if (load.partitions > FEW_PARTITIONS) warmUpMs -= await this.repeatCold(spareMs(at) / 2)
       // A load may take the spare time of the later ones, but they keep their share of what is needed.
-      const laterMs = sum(needs.slice(1)) * Math.min(1, leftMs / sum(needs))
-      const loadEndMs = performance.now() + leftMs - laterMs
-      warmUpMs -= await this.compare(load, (spareMs * weight) / (weight + needs.length - 1), loadEndMs)
-      this.listener.save()
+      const laterMs = needsMs(at + 1) * Math.min(1, leftMs() / needsMs(at))
+      warmUpMs -= await this.compare(load, spareMs(at) / (loads.length - at), performance.now() + leftMs() - laterMs)
     }
+    await this.repeatCold(spareMs(loads.length))
     await this.killLeaders(endMs)
   }
 
-  async stop(): Promise<void> {
-    await Promise.all(Array.from(this.clusters.values(), (cluster) => cluster.stop()))
-    this.clusters.clear()
+  private async measureLink(): Promise<void> {
+    const link = await this.tools.link?.measureIdle()
+    for (const result of this.results) result.link = link
+    this.listener.say(`a round trip between nodes takes ${link?.roundTripMs.toFixed(2)} ms (${link?.kind})`)
   }
 
   private async start(result: Result): Promise<void> {
     const { system, flush } = clusterOf(result)
-    const name = nameOf({ system, flush })
-    const cluster =
-      this.clusters.get(name) ?? (await MeasuredCluster.prepare(system, { ...this.plan, flush }, this.tools))
-    this.clusters.set(name, cluster)
-    await cluster.start()
-    result.startMs = cluster.startMs
+    const cluster = await this.clusters.get(system, { nodes: this.plan.nodes, flush })
+    const sharing = this.contenders.find((contender) => contender.cluster === cluster)
+    result.startMs = (await cluster.deploy(this.plan.deployment, this.listener.say)) ?? sharing?.result.startMs
     this.contenders.unshift({ result, cluster })
     this.listener.say(`${nameOf(result)} is ready`)
+  }
+
+  /** Returns the time that it has used of `spareMs`. */
+  private async warmUpAll(spareMs: number): Promise<number> {
+    const begunMs = performance.now()
+    for (const cluster of new Set(this.contenders.map((contender) => contender.cluster))) {
+      if (cluster.system === 'limit') continue
+      const nodeMs = Math.min(MAX_NODE_MIXED_MS, spareMs * NODE_MIXED_SHARE)
+      const endMs = performance.now() + (cluster.system === 'Kafka' ? spareMs * KAFKA_MIXED_SHARE : nodeMs)
+      const warmUp = { say: this.listener.say, isOver: () => performance.now() >= endMs }
+      await this.attempt({}, `${cluster.system}, warm-up`, () => warmUpMixed(cluster, this.plan, warmUp))
+    }
+    return performance.now() - begunMs
   }
 
   /** Returns the time that it has used of `warmUpMs`. */
@@ -103,24 +138,28 @@ export class Comparison {
       .filter(({ result }) => plays(result, load, plan))
       .map((contender) => enter(contender, load))
     const usedMs = await this.warmUp(players, warmUpMs)
-    const counted = players.filter(({ result }) => isFirst(result, plan))
+    const first = players.filter(({ result }) => isFirst(result, plan))
+    const counted = plan.hasCounts ? first : []
     const countingMs = counted.length * shortSeconds(plan) * 1_000
-    for (let round = 1, roundMs = 0; round <= plan.rounds; round++) {
+    for (let round = 1, roundMs = 0; ; round++) {
+      const due = players.filter(({ result }) => round <= roundsOf(result, load, plan))
+      if (due.length === 0) break
       const begunMs = performance.now()
       if (round > 1 && begunMs + roundMs / 2 + countingMs > endMs) {
         this.listener.say(`${load.name}: no time is left for round ${round}`)
         break
       }
-      for (const player of players)
-        if (round <= roundsOf(player.result, plan)) await this.turn(player, () => this.time(player, round))
+      for (const player of due) await this.turn(player, () => this.time(player))
       roundMs = performance.now() - begunMs
     }
+    // While its clients are connected, another window of a cold Kafka is cheap.
+    const retryEndMs = Math.min(endMs, performance.now() + Math.min(warmUpMs, MAX_RETRY_MS))
+    for (const player of load.isRamp ? [] : players)
+      while (needsRepeat(player) && performance.now() < retryEndMs) await this.turn(player, () => this.time(player))
     for (const player of counted) await this.turn(player, () => this.count(player))
-    for (const player of counted) await this.profile(player)
-    for (const player of players) {
-      player.result.peakMegabytes = Math.max(player.result.peakMegabytes ?? 0, player.cluster.peakMegabytes)
-      await this.close(player)
-    }
+    for (const player of first) await this.profile(player)
+    this.listener.save()
+    await Promise.all(players.map((player) => this.close(player)))
     return usedMs
   }
 
@@ -129,28 +168,85 @@ export class Comparison {
     const cold = new Set(players.filter((one) => one === players.find(({ cluster }) => cluster === one.cluster)))
     const play = async (player: Player, seconds: number): Promise<void> => {
       await this.turn(player, async () => {
-        const window = await player.cluster.window(seconds)
+        const window = await player.cluster.favorCompilers(() => player.cluster.window(seconds))
         this.listener.say(`${titleOf(player)}, warm-up: ${summary(window)}`)
         if (isResting(window)) cold.delete(player)
       })
       if (player.outcome.failure !== undefined) cold.delete(player)
     }
+    // Creating topics and connecting is mostly waiting, so the clusters do it together. What fails here is tried again in its turn.
+    const connect = ({ cluster, load, result }: Player): Promise<void> =>
+      cluster.prepareWindow(load, result.flush).catch((error: unknown) => {
+        this.listener.say(`${load.name}, ${nameOf(result)} connects again after ${String(error)}`)
+        return cluster.close()
+      })
+    await Promise.allSettled([...cold].filter(({ outcome }) => outcome.failure === undefined).map(connect))
     for (const player of cold) await play(player, shortSeconds(this.plan))
     const begunMs = performance.now()
-    const hasTime = (): boolean => performance.now() - begunMs < mostMs
     // A JVM needs far longer than V8, so Kafka gets every second window.
     const kafka = [...cold].filter(({ result }) => result.system === 'Kafka')
-    const order = [...cold].flatMap((player) => (kafka.includes(player) ? [] : [...kafka, player]))
-    while (cold.size > 0 && hasTime())
-      for (const player of order.length > 0 ? order : kafka)
-        if (cold.has(player) && hasTime()) await play(player, this.plan.seconds)
+    const others = [...cold].flatMap((player) => (kafka.includes(player) ? [] : [...kafka, player]))
+    for (;;) {
+      // Only whole cycles run, so that two versions of Millrace get the same chance.
+      const cycle = (others.length > 0 ? others : kafka).filter((player) => cold.has(player))
+      const usedMs = performance.now() - begunMs
+      if (cycle.length === 0 || usedMs + (cycle.length * this.plan.seconds * 1_000) / 2 > mostMs) return usedMs
+      for (const player of cycle) if (cold.has(player)) await play(player, this.plan.seconds)
+    }
+  }
+
+  /** Repeats the loads in which Kafka has no warm window yet. Returns the time that it has used of `mostMs`. */
+  private async repeatCold(mostMs: number): Promise<number> {
+    const begunMs = performance.now()
+    const endMs = begunMs + mostMs
+    const cold = this.plan.loads
+      .flatMap((load) =>
+        this.contenders.flatMap((contender) => {
+          const outcome = contender.result.loads[load.name]
+          return outcome === undefined ? [] : [{ ...contender, load, outcome }]
+        }),
+      )
+      .filter(needsRepeat)
+    const alone: Plan = {
+      ...this.plan,
+      systems: ['Kafka'],
+      columns: this.plan.columns.slice(0, 1),
+      rounds: 1,
+      longRounds: 1,
+    }
+    for (const player of cold) {
+      const spareMs = (): number => endMs - performance.now() - loadSeconds(player.load, alone) * 1_000
+      while (needsRepeat(player) && spareMs() > 0) {
+        await this.warmUp([player], spareMs())
+        await this.turn(player, () => this.time(player))
+      }
+      await this.close(player)
+      this.listener.save()
+    }
     return performance.now() - begunMs
   }
 
-  private async time(player: Player, round: number): Promise<void> {
-    const window = await player.cluster.window(this.plan.seconds)
-    player.outcome.rounds.push(window)
-    this.listener.say(`${titleOf(player)}, round ${round}: ${summary(window)}`)
+  private async time(player: Player): Promise<void> {
+    const { cluster, load, outcome, result } = player
+    if (load.isRamp) await this.ramp(player)
+    else {
+      const window = await cluster.window(windowSeconds(load, this.plan))
+      outcome.rounds.push(window)
+      this.listener.say(`${titleOf(player)}, round ${outcome.rounds.length}: ${summary(window)}`)
+    }
+    result.peakMegabytes = Math.max(result.peakMegabytes ?? 0, cluster.nodes.peakMegabytes)
+  }
+
+  /** The steps follow each other without a `sync`, so the kernel writes back during them, as it does in production. */
+  private async ramp(player: Player): Promise<void> {
+    const { cluster, outcome, result } = player
+    const offer = async (rate: number): Promise<Window> => {
+      const window = await cluster.window(this.plan.seconds, rate)
+      this.listener.say(`${titleOf(player)}, ${rate} offered: ${summary(window)}`)
+      return window
+    }
+    outcome.steps = []
+    for await (const step of climb(offer, (window) => isComparable(result, window))) outcome.steps.push(step)
   }
 
   private async count({ cluster, outcome }: Player): Promise<void> {
@@ -158,9 +254,10 @@ export class Comparison {
   }
 
   private async profile(player: Player): Promise<void> {
-    const { profiles, seconds } = this.plan
+    const { profiles, seconds, deployment } = this.plan
     if (profiles === undefined || player.result.system !== 'Millrace') return
-    await this.turn(player, () => player.cluster.profile(seconds, join(profiles, player.load.name)))
+    const suffix = deployment === 'plain' ? '' : `-${deployment}`
+    await this.turn(player, () => player.cluster.profile(seconds, join(profiles, `${player.load.name}${suffix}`)))
   }
 
   /** Gives the machine to one player, unless it has failed in this load. */
@@ -181,7 +278,7 @@ export class Comparison {
   }
 
   private async killLeaders(endMs: number): Promise<void> {
-    for (const { result, cluster } of this.contenders.toReversed())
+    for (const { result, cluster } of this.contenders.toReversed()) {
       for (let kill = 1; kill <= failoversOf(result, this.plan) && result.failure === undefined; kill++) {
         if (kill > 1 && performance.now() > endMs) break
         await this.attempt(result, `${nameOf(result)}, failover`, async () => {
@@ -191,6 +288,12 @@ export class Comparison {
         })
         this.listener.save()
       }
+      // A Kafka that has come with warm JVMs has no start time yet.
+      if (result.failoversMs.length > 0 && result.startMs === undefined)
+        await this.attempt(result, `${nameOf(result)}, start`, async () => {
+          result.startMs = await cluster.nodes.deploy(this.plan.deployment)
+        })
+    }
   }
 
   private async attempt(noted: { failure?: string }, what: string, work: () => Promise<void>): Promise<void> {
@@ -213,6 +316,17 @@ function enter(contender: Contender, load: Load): Player {
   if (failed.length === MAX_FAILED_LOADS) outcome.failure = `not tried after ${MAX_FAILED_LOADS} failed loads`
   loads[load.name] = outcome
   return { ...contender, load, outcome }
+}
+
+/** Long windows are expensive to repeat, so they run when the nodes are warm. Many partitions come last, because their deletion keeps the disk busy. */
+function rank(load: Load): number {
+  if (load.partitions > FEW_PARTITIONS) return 3
+  return load.isRamp ? 2 : Number(isByteBound(load))
+}
+
+function needsRepeat({ result, load, outcome }: Player): boolean {
+  if (result.system !== 'Kafka' || outcome.failure !== undefined) return false
+  return load.isRamp ? highestRate(result) === null : isCold(result, load)
 }
 
 function titleOf({ load, result }: Player): string {

@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createFolder } from '../../harness/cluster/bundle.ts'
+import { createDirectory } from '../../harness/cluster/bundle.ts'
 import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
 
-const SOURCES = ['Clients.java', 'Driver.java', 'ProbedKafka.java', 'Workers.java'].map((name) =>
+const SOURCES = ['Clients.java', 'DelayProxy.java', 'Driver.java', 'ProbedKafka.java', 'Workers.java'].map((name) =>
   join(import.meta.dirname, name),
 )
 /** A JVM that does not even report a timeout for this time is killed. */
@@ -15,7 +15,7 @@ const GRACE_MS = 20_000
 const KEPT_ERROR_CHARACTERS = 500
 
 /** What the clients have seen in one window. */
-export interface Played {
+export interface WindowResult {
   /** Records, transactions, commits or jobs. */
   readonly done: number
   readonly seconds: number
@@ -30,25 +30,32 @@ export interface Played {
 
 export type Fields = Readonly<Record<string, string | number>>
 
+/** The directory with the jars of a version of Apache Kafka. The first call downloads them. */
+export function kafkaLibs(version: string): string {
+  const script = join(import.meta.dirname, '../../../../scripts/setup/kafka-broker')
+  const { status, stdout, stderr } = spawnSync(script, [version], { encoding: 'utf8' })
+  if (status !== 0) throw new Error(`cannot get Apache Kafka ${version}: ${stdout}${stderr}`)
+  return stdout.trim()
+}
+
 /** Compiles the Java files of this directory if they have changed, and returns a class path with them and Kafka's jars. */
-export async function classPath(): Promise<string> {
-  const libs = process.env['KAFKA_LIBS'] ?? ''
-  if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
+export async function classPath(libs: string): Promise<string> {
   const hash = createHash('sha256').update(libs)
   for (const source of SOURCES) hash.update(readFileSync(source))
-  const folder = join(import.meta.dirname, '../../../../.cache', `versus-${hash.digest('hex').slice(0, 16)}`)
-  if (!existsSync(folder))
-    await createFolder(folder, (fresh) => {
+  const directory = join(import.meta.dirname, '../../../../.cache', `versus-${hash.digest('hex').slice(0, 16)}`)
+  if (!existsSync(directory))
+    await createDirectory(directory, (fresh) => {
       const options = [...SHORT_JVM.map((option) => `-J${option}`), '-nowarn', '-proc:none', '-cp', `${libs}/*`]
       const { status, stderr, error } = spawnSync('javac', [...options, '-d', fresh, ...SOURCES], { encoding: 'utf8' })
       if (status !== 0) throw new Error(`javac failed; it must be of Java 17 or newer: ${error?.message ?? stderr}`)
     })
-  return `${folder}:${libs}/*`
+  return `${directory}:${libs}/*`
 }
 
 interface Jvm {
   readonly child: ChildProcessWithoutNullStreams
-  readonly answers: AsyncIterator<string>
+  /** The commands that wait for their answer, by ID. They get null if the JVM exits. */
+  readonly pending: Map<string, (answer: string | null) => void>
 }
 
 /** The process of `Driver.java`. If it exits, the next command starts another one. */
@@ -56,23 +63,27 @@ export class JavaClients {
   private readonly classes: string
   private jvm: Jvm | null = null
   private errors = ''
+  private commands = 0
 
   constructor(classes: string) {
     this.classes = classes
   }
 
-  /** Throws if the command fails or takes longer than `timeoutMs`. One command runs at a time. */
+  /** Throws if the command fails or takes longer than `timeoutMs`. */
   async run<T = void>(command: string, fields: Fields, timeoutMs: number): Promise<T> {
-    const { child, answers } = (this.jvm ??= this.start())
-    const pairs = Object.entries({ ...fields, command, timeoutMs }).map(([key, value]) => `${key}=${value}`)
+    const { child, pending } = (this.jvm ??= this.start())
+    const id = `${++this.commands}`
+    const pairs = Object.entries({ ...fields, id, command, timeoutMs }).map(([key, value]) => `${key}=${value}`)
     child.stdin.write(`${pairs.join('\t')}\n`)
-    const answer = await Promise.race([answers.next(), sleep(timeoutMs + GRACE_MS, null, { ref: false })])
-    if (answer === null || answer.done === true) {
-      this.stop()
+    const answered = new Promise<string | null>((resolve) => pending.set(id, resolve))
+    const answer = await Promise.race([answered, sleep(timeoutMs + GRACE_MS, null, { ref: false })])
+    pending.delete(id)
+    if (answer === null) {
+      if (this.jvm?.child === child) this.stop()
       throw new Error(`the Java clients did not respond to ${command}: ${this.errors}`)
     }
-    if (!answer.value.startsWith('ok ')) throw new Error(answer.value.replace(/^error /, ''))
-    return JSON.parse(answer.value.slice('ok '.length)) as T
+    if (!answer.startsWith('ok ')) throw new Error(answer.replace(/^error /, ''))
+    return JSON.parse(answer.slice('ok '.length)) as T
   }
 
   stop(): void {
@@ -90,6 +101,13 @@ export class JavaClients {
     }
     child.on('error', remember).stdin.on('error', remember)
     child.stderr.on('data', remember)
-    return { child, answers: createInterface(child.stdout)[Symbol.asyncIterator]() }
+    const pending: Jvm['pending'] = new Map()
+    createInterface(child.stdout)
+      .on('line', (line) => pending.get(line.slice(0, line.indexOf(' ')))?.(line.slice(line.indexOf(' ') + 1)))
+      .on('close', () => {
+        if (this.jvm?.child === child) this.stop()
+        for (const resolve of pending.values()) resolve(null)
+      })
+    return { child, pending }
   }
 }

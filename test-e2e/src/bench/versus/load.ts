@@ -48,8 +48,8 @@ export async function produce(target: Target, options: ProduceOptions): Promise<
 /** Reads records in a new group, and returns how many came each second after the group was ready. */
 export async function consume(target: Target, topic: string, records: number): Promise<number> {
   const amount = ['--num-records', `${records}`, '--timeout', '60000']
-  const place = ['--topic', topic, '--group', `${topic}-${Date.now()}`]
-  const out = await java('ConsumerPerformance', target, [...place, ...amount])
+  const topicArgs = ['--topic', topic, '--group', `${topic}-${Date.now()}`]
+  const out = await java('ConsumerPerformance', target, [...topicArgs, ...amount])
   const figures = (out.trim().split('\n').at(-1) ?? '').split(', ').map(Number)
   const [count = 0, rate = Number.NaN] = [figures[4], figures.at(-1)]
   if (!(count >= records) || Number.isNaN(rate))
@@ -60,8 +60,8 @@ export async function consume(target: Target, topic: string, records: number): P
 async function java(tool: string, { bootstrap, clientConfig }: Target, args: readonly string[]): Promise<string> {
   const libs = `${process.env['KAFKA_LIBS'] ?? ''}/*`
   const config = clientConfig === undefined ? [] : ['--command-config', clientConfig]
-  const place = ['--bootstrap-server', bootstrap.join(), ...config]
-  const child = spawn('java', [MEMORY, '-cp', libs, `org.apache.kafka.tools.${tool}`, ...place, ...args])
+  const topicArgs = ['--bootstrap-server', bootstrap.join(), ...config]
+  const child = spawn('java', [MEMORY, '-cp', libs, `org.apache.kafka.tools.${tool}`, ...topicArgs, ...args])
   let out = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (out += chunk.toString()))
   const [status] = (await once(child, 'close')) as [number | null]

@@ -12,6 +12,8 @@ export interface Load {
   readonly recordBytes: number
   /** Records per second of all writers together; 0 for as many as possible. */
   readonly rate: number
+  /** Whether the rate rises as ramp.ts describes. `rate` is then that of the warm-up. */
+  readonly isRamp: boolean
   /** Consumers that each read all records as they arrive. With readers, a latency ends at the reader; without, at the acknowledgement. */
   readonly readers: number
   /** Settings of the producers that differ from their defaults. */
@@ -23,6 +25,9 @@ export interface Load {
 /** The only kind of topic that the baseline program has. */
 export const USUAL_PARTITIONS = 6
 
+/** A topic with more partitions than this is slow to create and to delete. */
+export const FEW_PARTITIONS = 100
+
 const USUAL = {
   step: 'send',
   unit: 'record',
@@ -30,13 +35,14 @@ const USUAL = {
   writers: 1,
   recordBytes: 1_000,
   rate: 0,
+  isRamp: false,
   readers: 0,
   producer: {},
   consumer: {},
 } as const
 const SMALL = { ...USUAL, recordBytes: 200 }
 const JOBS = { ...SMALL, step: 'work', unit: 'job', partitions: 3 } as const
-const AT_ONCE = { 'linger.ms': '0' }
+const CONCURRENCY = { 'linger.ms': '0' }
 
 export const LOADS: readonly Load[] = [
   { ...USUAL, name: 'bulk', title: '1 KB, default batches' },
@@ -67,7 +73,7 @@ export const LOADS: readonly Load[] = [
     producer: { 'buffer.memory': `${64 << 20}` },
   },
   { ...USUAL, name: 'fan-out', title: '12 readers at the end of the log', rate: 2_000, readers: 12 },
-  { ...SMALL, name: 'one-by-one', title: 'one send at a time', step: 'send-and-wait', producer: AT_ONCE },
+  { ...SMALL, name: 'one-by-one', title: 'one send at a time', step: 'send-and-wait', producer: CONCURRENCY },
   {
     ...SMALL,
     name: 'transactions',
@@ -75,10 +81,11 @@ export const LOADS: readonly Load[] = [
     step: 'transaction',
     unit: 'transaction',
     writers: 4,
-    producer: AT_ONCE,
+    producer: CONCURRENCY,
   },
   { ...SMALL, name: 'commits', title: 'offset commits', step: 'commit', unit: 'commit', writers: 4 },
   { ...USUAL, name: 'backlog', title: 'reading a backlog', step: 'read-backlog' },
+  { ...USUAL, name: 'ramp', title: 'a rising rate', rate: 6_000, isRamp: true },
   { ...JOBS, name: 'jobs', title: 'a queue, 6 workers, default batches', writers: 6 },
   {
     ...JOBS,
@@ -88,6 +95,11 @@ export const LOADS: readonly Load[] = [
     consumer: { 'max.poll.records': '1', 'share.acquire.mode': 'record_limit' },
   },
 ]
+
+/** Whether a load writes as many bytes as it can. The page cache would absorb a short window of it. */
+export function isByteBound({ step, rate }: Load): boolean {
+  return step === 'send' && rate === 0
+}
 
 /** Whether the baseline program can serve a load. It knows only producers. */
 export function isPlainProduce({ step, readers, partitions }: Load): boolean {

@@ -2,16 +2,17 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
 import { KafkaJsWriter, longestGap, progress } from '../../harness/cluster/clients/writers.ts'
-import { peakBytes } from '../../harness/cluster/proc.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import type { Fields, JavaClients, Played } from './java-clients.ts'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { ClusterNodes } from './cluster-nodes.ts'
+import type { Fields, JavaClients, WindowResult } from './java-clients.ts'
+import type { Link } from './link.ts'
 import type { Load } from './loads.ts'
-import type { Counts, Window } from './results.ts'
-import { type Flush, linesOf, probedProgram, type Setup, type Sources, type SystemName } from './systems.ts'
-import { askProbe, deviceBytes, meter, sum, syncDisks, withSystemCalls } from './usage.ts'
+import { type Counts, nameOf, type Window } from './results.ts'
+import type { Deployment, Flush, Setup, Sources, SystemName } from './systems.ts'
+import { deviceBytes, JAVA_COMPILER, meter, prioritize, sum, syncDisks, type Usage, withSystemCalls } from './usage.ts'
 
 /** A topic that has taken this many bytes is replaced before the next window. This bounds the use of the disk. */
-const MAX_TOPIC_BYTES = 300e6
+const MAX_TOPIC_BYTES = 1e9
 // Timeouts.
 const COMMAND_MS = 60_000
 const PARTITION_MS = 60
@@ -19,10 +20,7 @@ const BACKLOG_RECORD_MS = 0.3
 const CLEANUP_MS = 20_000
 /** Kafka's default for `flush.messages`. */
 const NEVER = '9223372036854775807'
-
-/** Deleted topics leave the disk at once, and no client brings them back. */
-const LINES = ['log.segment.delete.delay.ms=100', 'auto.create.topics.enable=false']
-const KAFKA_LINES = ['log.initial.task.delay.ms=100']
+const COMPILER_PRIORITY = 7
 
 /** The topic of a load, with the clients that are connected to it. */
 interface Topic {
@@ -33,52 +31,52 @@ interface Topic {
 
 export interface Tools extends Sources {
   readonly java: JavaClients
+  /** Only the production deployment needs it. */
+  readonly link: Link | undefined
   readonly backlogRecords: number
 }
 
-/** The nodes of one system, which run during all loads. */
+/** The nodes of one system, which run during all loads, with the topics and clients of the current one. */
 export class MeasuredCluster {
   private static topics = 0
   readonly system: SystemName
-  startMs = 0
+  readonly nodes: ClusterNodes
   private readonly processes: ProcessCluster
   private readonly tools: Tools
   /** Null if Kafka's topics may differ. */
   private flush: Flush | null
-  private topic: Topic | null = null
+  /** Only `mix` opens more than one. */
+  private readonly topics: Topic[] = []
 
-  private constructor(system: SystemName, processes: ProcessCluster, flush: Flush, tools: Tools) {
-    this.system = system
-    this.processes = processes
+  private constructor(nodes: ClusterNodes, flush: Flush, tools: Tools) {
+    this.system = nodes.system
+    this.nodes = nodes
+    this.processes = nodes.processes
     this.flush = flush
     this.tools = tools
   }
 
   static async prepare(system: SystemName, setup: Setup, tools: Tools): Promise<MeasuredCluster> {
-    const copies = Math.min(3, setup.nodes)
-    const internalTopics = [
-      `transaction.state.log.replication.factor=${copies}`,
-      `transaction.state.log.min.isr=${Math.min(2, copies)}`,
-      `share.coordinator.state.topic.replication.factor=${copies}`,
-      `share.coordinator.state.topic.min.isr=${Math.min(2, copies)}`,
-    ]
-    const lines = [...linesOf(system, setup), ...internalTopics, ...LINES, ...(system === 'Kafka' ? KAFKA_LINES : [])]
-    const processes = await ProcessCluster.prepare(setup.nodes, lines, await probedProgram(system, tools))
-    return new MeasuredCluster(system, processes, setup.flush, tools)
+    return new MeasuredCluster(await ClusterNodes.prepare(system, setup, tools), setup.flush, tools)
   }
 
-  get peakMegabytes(): number {
-    return sum(this.processes.nodes.filter(({ running }) => running).map(({ pid }) => peakBytes(pid))) / 1e6
+  /** Changes to a deployment. Returns the time of the start, unless the processes were already running. */
+  async deploy(deployment: Deployment, say: (text: string) => void): Promise<number | undefined> {
+    return this.nodes.deployment === deployment ? undefined : this.reset(deployment, say)
   }
 
-  /** Starts the nodes that do not run. The first call measures `startMs`. */
-  async start(): Promise<void> {
-    const stopped = this.processes.nodes.filter(({ running }) => !running)
-    if (stopped.length === 0) return
-    const begunMs = performance.now()
-    await this.processes.startAll()
-    this.startMs ||= performance.now() - begunMs
-    if (this.system !== 'Kafka') for (const node of stopped) await askProbe(node, 'trace')
+  /** Like `deploy`, but it always begins with an empty cluster. */
+  async reset(deployment: Deployment, say: (text: string) => void): Promise<number | undefined> {
+    if (this.nodes.deployment === null) return this.nodes.deploy(deployment)
+    await this.run('disconnect', {})
+    if (this.system !== 'Kafka') return this.nodes.deploy(deployment)
+    try {
+      await this.nodes.redeploy(deployment)
+      return undefined
+    } catch (error) {
+      say(`Kafka gets new JVMs, because it did not restart in the warm ones: ${String(error)}`)
+      return this.nodes.deploy(deployment)
+    }
   }
 
   stop(): Promise<void> {
@@ -87,65 +85,90 @@ export class MeasuredCluster {
 
   /** Makes everything ready for a window of a load. Only Kafka can change `flush` while it runs: it is a setting of its topics. */
   async prepareWindow(load: Load, flush: Flush): Promise<void> {
-    if (this.topic?.load !== load) await this.open(load)
-    this.throwIfCrashed()
-    if (load.step === 'work') await this.refill(this.topic as Topic)
+    await this.use([load])
+    this.nodes.throwIfCrashed()
+    if (load.step === 'work') await this.refill(this.topic)
     if (flush !== this.flush) await this.setFlush(flush)
     // What the system before has left in the page cache would slow the syncs of this one.
     await syncDisks()
   }
 
-  /** Runs the load. Nothing is counted meanwhile that the kernel does not count anyway. */
-  async window(seconds: number): Promise<Window> {
+  /** Runs the load. At full speed, the window lasts until its bytes are on the disk. */
+  async window(seconds: number, rate = this.topic.load.rate): Promise<Window> {
     const used = meter(this.processes.nodes)
-    const played = await this.play(seconds)
+    const playing = this.play(seconds, this.topic, rate)
+    const delayed = this.nodes.deployment === 'production' ? this.tools.link : undefined
+    const [played, link] = await Promise.all([playing, delayed?.measureDuring(playing)])
+    const playedMs = performance.now()
+    if (rate === 0 && this.topic.load.step !== 'read-backlog') await syncDisks()
+    const syncSeconds = (performance.now() - playedMs) / 1_000
     const { cpuMs, compilerMs } = used()
-    return { ...played, cpuMs, compilerMs }
+    return { ...played, seconds: played.seconds + syncSeconds, cpuMs, compilerMs, ...(link && { link }) }
+  }
+
+  /** Runs several loads at the same time. */
+  async mix(loads: readonly Load[], seconds: number): Promise<Usage> {
+    await this.use(loads)
+    const used = meter(this.processes.nodes)
+    await completeAll(this.topics.map((topic) => this.play(seconds, topic)))
+    return used()
+  }
+
+  /** Shortens a warm-up: a JVM's compilers otherwise compete with dozens of its other threads. */
+  async favorCompilers<T>(warmUp: () => Promise<T>): Promise<T> {
+    const set = (levels: number): void => {
+      for (const node of this.processes.nodes) if (node.running) prioritize(node.pid, JAVA_COMPILER, levels)
+    }
+    set(COMPILER_PRIORITY)
+    return warmUp().finally(() => set(0))
   }
 
   /** Runs the load with counters that slow the nodes down, so the times of this window are not used. */
   async count(seconds: number): Promise<Counts> {
-    const { nodes, folder } = this.processes
-    await this.askAll('count')
-    const [diskBefore, used] = [deviceBytes(folder), meter(nodes)]
+    const { nodes, directory } = this.processes
+    await this.nodes.askAll('count')
+    const [diskBefore, used] = [deviceBytes(directory), meter(nodes)]
     const [{ done, requests, producedBytes }, systemCalls] = await withSystemCalls(nodes, () => this.play(seconds))
     const { contextSwitches } = used()
-    const allocatedBytes = sum(await this.askAll<number>('counted'))
+    const allocatedBytes = sum(await this.nodes.askAll<number>('counted'))
     await syncDisks()
-    const diskBytes = diskBefore === null ? null : (deviceBytes(folder) ?? 0) - diskBefore
+    const diskBytes = diskBefore === null ? null : (deviceBytes(directory) ?? 0) - diskBefore
     return { done, requests, producedBytes, systemCalls, contextSwitches, allocatedBytes, diskBytes }
   }
 
   /** Runs the load, and writes a CPU profile of each node to a file that begins with `prefix`. */
   async profile(seconds: number, prefix: string): Promise<void> {
-    await this.askAll('profile')
+    await this.nodes.askAll('profile')
     await this.play(seconds)
-    for (const [at, profile] of (await this.askAll('profiled')).entries())
+    for (const [at, profile] of (await this.nodes.askAll('profiled')).entries())
       writeFileSync(`${prefix}-n${at + 1}.cpuprofile`, JSON.stringify(profile))
   }
 
   async closeIfFull(): Promise<void> {
-    if (this.system !== 'limit' && (this.topic?.producedBytes ?? 0) > MAX_TOPIC_BYTES) await this.close()
+    if (this.system !== 'limit' && this.topics.some(({ producedBytes }) => producedBytes > MAX_TOPIC_BYTES))
+      await this.close()
   }
 
-  /** Disconnects the clients, deletes their topic, and waits until its files are gone. */
-  async close(): Promise<void> {
-    if (this.topic === null) return
-    const { name: topic } = this.topic
-    this.topic = null
+  /** Disconnects the clients, deletes their topics, and waits until the files are gone. */
+  close(): Promise<void> {
+    return completeAll(this.topics.splice(0).map((topic) => this.closeTopic(topic)))
+  }
+
+  private async closeTopic({ name: topic, load }: Topic): Promise<void> {
     try {
       await this.run('close', { topic }, CLEANUP_MS)
     } finally {
-      if (this.system !== 'limit') await this.run('delete', { topic }, CLEANUP_MS)
+      if (this.system !== 'limit') await this.run('delete', { topic })
     }
-    for (const endMs = Date.now() + CLEANUP_MS; this.hasFilesOf(topic) && Date.now() < endMs;) await sleep(50)
+    const endMs = Date.now() + CLEANUP_MS + load.partitions * PARTITION_MS
+    while (this.hasFilesOf(topic) && Date.now() < endMs) await sleep(100)
   }
 
   /** Kills the leader of a partition, and returns how long its producer has no acknowledgement. */
   async failover(): Promise<number> {
     const { bootstrap, nodes } = this.processes
     const topic = `failover-${++MeasuredCluster.topics}`
-    await this.start()
+    await this.nodes.start()
     await using client = createClient({ bootstrap })
     await client.admin.createTopic({ name: topic, partitions: 1, replicationFactor: 3 })
     const described = async (): Promise<{ leader: number | null; isr: readonly number[] } | undefined> =>
@@ -166,18 +189,29 @@ export class MeasuredCluster {
     }
   }
 
-  private async open(load: Load): Promise<void> {
+  private get topic(): Topic {
+    const [topic] = this.topics
+    if (topic === undefined) throw new Error('no window was prepared')
+    return topic
+  }
+
+  private async use(loads: readonly Load[]): Promise<void> {
+    if (this.topics[0]?.load === loads[0]) return
     await this.close()
-    await this.start()
+    await this.nodes.start()
+    await completeAll(loads.map((load) => this.open(load)))
+  }
+
+  private async open(load: Load): Promise<void> {
     // A new topic does not sync.
     if (this.system === 'Kafka' && this.flush === 'durable') this.flush = null
-    const { name, producer, consumer, step, partitions, writers, recordBytes, rate, readers } = load
+    const { name, producer, consumer, step, partitions, writers, recordBytes, readers } = load
     const topic = `${name}-${++MeasuredCluster.topics}`
-    this.topic = { name: topic, load, producedBytes: 0 }
+    this.topics.push({ name: topic, load, producedBytes: 0 })
     if (this.system !== 'limit') await this.run('create', { topic, partitions })
     const settings = { ...prefixed('producer', producer), ...prefixed('consumer', consumer) }
     const { backlogRecords } = this.tools
-    const fields = { topic, step, partitions, writers, recordBytes, rate, readers, backlogRecords, ...settings }
+    const fields = { topic, step, partitions, writers, recordBytes, readers, backlogRecords, ...settings }
     const fillingMs = step === 'read-backlog' ? Math.ceil(backlogRecords * BACKLOG_RECORD_MS) : 0
     await this.run('connect', fields, COMMAND_MS + partitions * PARTITION_MS + fillingMs)
   }
@@ -185,7 +219,7 @@ export class MeasuredCluster {
   private async refill(topic: Topic): Promise<void> {
     const { backlogRecords } = this.tools
     const timeoutMs = COMMAND_MS + Math.ceil(backlogRecords * BACKLOG_RECORD_MS)
-    const { producedBytes } = await this.run<Pick<Played, 'producedBytes'>>(
+    const { producedBytes } = await this.run<Pick<WindowResult, 'producedBytes'>>(
       'refill',
       { topic: topic.name, backlogRecords },
       timeoutMs,
@@ -199,40 +233,60 @@ export class MeasuredCluster {
     this.flush = flush
   }
 
-  private async play(seconds: number): Promise<Played> {
-    const { topic } = this
-    if (topic === null) throw new Error('no window was prepared')
+  private async play(seconds: number, topic = this.topic, rate = topic.load.rate): Promise<WindowResult> {
     const milliseconds = Math.round(seconds * 1_000)
-    const played = await this.run<Played>('window', { topic: topic.name, milliseconds }, milliseconds + COMMAND_MS)
+    const played = await this.run<WindowResult>(
+      'window',
+      { topic: topic.name, milliseconds, rate },
+      milliseconds + COMMAND_MS,
+    )
     topic.producedBytes += played.producedBytes
-    this.throwIfCrashed()
+    this.nodes.throwIfCrashed()
     if (played.done === 0) throw new Error(`nothing was done in ${seconds} s`)
     return played
   }
 
   private run<T = void>(command: string, fields: Fields, timeoutMs = COMMAND_MS): Promise<T> {
-    const all = { topic: '', bootstrap: this.processes.bootstrap.join(), ...fields }
+    const all = { topic: '', ...prefixed('client', this.nodes.clientSettings), ...fields }
     return this.tools.java.run<T>(command, all, timeoutMs).catch((error: unknown) => {
       // A node that has exited explains more than the timeout that its clients see.
-      this.throwIfCrashed()
+      this.nodes.throwIfCrashed()
       throw error
     })
   }
 
-  private throwIfCrashed(): void {
-    const ended = this.processes.nodes.find(({ running }) => !running)
-    if (ended === undefined) return
-    throw new Error(`node ${ended.id} has exited (${ended.exitCode ?? 'by a signal'}): ${ended.errors().slice(-500)}`)
-  }
-
-  private askAll<T>(command: string): Promise<T[]> {
-    return Promise.all(this.processes.nodes.map((node) => askProbe<T>(node, command)))
-  }
-
   private hasFilesOf(topic: string): boolean {
-    const has = (folder: string): boolean => readdirSync(folder).some((name) => name.startsWith(`${topic}-`))
+    const has = (directory: string): boolean => readdirSync(directory).some((name) => name.startsWith(`${topic}-`))
     return this.system !== 'limit' && this.processes.nodes.some(({ data }) => has(data))
   }
+}
+
+/** The clusters of one size. They outlive a deployment, so that Kafka is warmed up only once. */
+export class Clusters {
+  private readonly byName = new Map<string, MeasuredCluster>()
+  private readonly tools: Tools
+
+  constructor(tools: Tools) {
+    this.tools = tools
+  }
+
+  async get(system: SystemName, setup: Setup): Promise<MeasuredCluster> {
+    const name = nameOf({ system, flush: setup.flush })
+    const cluster = this.byName.get(name) ?? (await MeasuredCluster.prepare(system, setup, this.tools))
+    this.byName.set(name, cluster)
+    return cluster
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(Array.from(this.byName.values(), (cluster) => cluster.stop()))
+    this.byName.clear()
+  }
+}
+
+/** Unlike `Promise.all`, it leaves nothing running when it throws. */
+async function completeAll(works: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(works)
+  await Promise.all(works)
 }
 
 function prefixed(prefix: string, settings: Fields): Fields {

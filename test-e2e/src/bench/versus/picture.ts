@@ -1,7 +1,7 @@
 import { BAR_STYLE } from '../../harness/report/bar-style.ts'
 import type { Load } from './loads.ts'
-import { figure, loadsOf, NOT_WARM } from './report.ts'
-import { bySize, type Figures, figuresOf, nameOf, type Result } from './results.ts'
+import { figure, loadsOf } from './report.ts'
+import { byCluster, type Figures, computeFigures, isCold, nameOf, type Result } from './results.ts'
 import { type SystemName, SYSTEMS } from './systems.ts'
 
 const NAME_WIDTH = 230
@@ -46,7 +46,7 @@ const WIDTH = NAME_WIDTH + PANELS.length * PANEL_WIDTH
 
 /** Draws all loads of the first column, on the largest cluster, as SVG. Each load has its own scale. */
 export function picture(all: readonly Result[]): string {
-  const [size = '', results = []] = bySize(all.toSorted((a, b) => b.nodes - a.nodes))[0] ?? []
+  const [size = '', results = []] = byCluster(all.toSorted((a, b) => b.nodes - a.nodes))[0] ?? []
   const drawn = SYSTEMS.flatMap((system) => results.find((result) => result.system === system) ?? [])
   const shapes = [
     ...legend(drawn),
@@ -62,10 +62,6 @@ export function picture(all: readonly Result[]): string {
     for (const [at, panel] of PANELS.entries())
       shapes.push(`<g transform="translate(${leftOf(at)} ${top})">${bars(panel, load, players).join('')}</g>`)
     top += height + ROW_GAP
-  }
-  if (shapes.some((shape) => shape.includes('†'))) {
-    shapes.push(`<text class="small" x="${NAME_WIDTH}" y="${top + 8}">${NOT_WARM}</text>`)
-    top += BAR_STEP + ROW_GAP
   }
   const box = `width="${WIDTH}" height="${top}" viewBox="0 0 ${WIDTH} ${top}"`
   const title = 'Apache Kafka and Millrace: speed, processor time and latency in each load'
@@ -94,19 +90,19 @@ function legend(drawn: readonly Result[]): readonly string[] {
 }
 
 function bars({ value, isWorse }: Panel, load: Load, players: readonly Result[]): readonly string[] {
-  const figures = players.map((result) => figuresOf(result, load))
-  const most = Math.max(...figures.map((one) => (one === null ? 0 : value(one))))
+  const figures = players.map((result) => computeFigures(result, load))
+  const max = Math.max(...figures.map((one) => (one === null ? 0 : value(one))))
   const kafka = figures[players.findIndex(({ system }) => system === 'Kafka')] ?? null
-  return players.map(({ system, loads }, at) => {
+  return players.map((result, at) => {
+    const { system, loads } = result
     const [own = null, top] = [figures[at], at * BAR_STEP]
     const label = (left: number, text: string): string =>
       `<text class="small" x="${left.toFixed(1)}" y="${top + 9}">${text}</text>`
-    if (own === null) return label(0, 'failed')
-    if (most === 0) return ''
-    const width = Math.max(1, (value(own) / most) * BAR_WIDTH)
+    if (own === null) return label(0, isCold(result, load) ? 'not warm' : 'failed')
+    if (max === 0) return ''
+    const width = Math.max(1, (value(own) / max) * BAR_WIDTH)
     const color = system === 'Millrace' && kafka !== null && isWorse(own, kafka) ? 'bar lost' : COLORS[system]
-    const cold = system === 'Kafka' && !own.isWarm ? ' †' : ''
-    const text = `${figure(value(own))}${cold}${loads[load.name]?.failure === undefined ? '' : ', failed'}`
+    const text = `${figure(value(own))}${loads[load.name]?.failure === undefined ? '' : ', failed'}`
     return `<rect class="${color}" y="${top}" width="${width.toFixed(1)}" height="${BAR_HEIGHT}" rx="2"/>${label(width + 5, text)}`
   })
 }

@@ -1,16 +1,22 @@
 // Which system runs which load, and how long that takes.
-import { isPlainProduce, type Load } from './loads.ts'
-import { type Column, COLUMNS, type Flush, type SystemName } from './systems.ts'
+import { isByteBound, isPlainProduce, type Load } from './loads.ts'
+import { type Column, COLUMNS, type Deployment, type Flush, type SystemName } from './systems.ts'
 import { sum } from './usage.ts'
 
 export interface Plan {
   readonly nodes: number
+  readonly deployment: Deployment
   readonly systems: readonly SystemName[]
   readonly columns: readonly Column[]
   readonly loads: readonly Load[]
   /** The length of a window. */
   readonly seconds: number
   readonly rounds: number
+  /** The same for the loads that are bound by bytes. */
+  readonly longSeconds: number
+  readonly longRounds: number
+  /** Whether each load gets a window that counts system calls and allocations. */
+  readonly hasCounts: boolean
   /** In how many of the rounds the baseline program and the entrants of the other columns run. */
   readonly sideRounds: number
   /** How often a leader is killed in each system. */
@@ -21,7 +27,7 @@ export interface Plan {
 }
 
 /** A system in one of its two ways to acknowledge. */
-export interface Entrant {
+export interface Variant {
   readonly system: SystemName
   readonly flush: Flush
 }
@@ -30,17 +36,21 @@ export interface Entrant {
 const SHORT_SECONDS = 2
 
 // Seconds on two slow cores.
-const START_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 25, before: 15, Millrace: 4, limit: 5 }
-const FAILOVER_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 25, before: 4, Millrace: 4, limit: 0 }
-const BETWEEN_WINDOWS_SECONDS = 0.6
-const TOPIC_SECONDS = 1.5
-const PARTITION_SECONDS = 0.015
+const START_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 20, before: 4, Millrace: 4, limit: 5 }
+const FAILOVER_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 40, before: 4, Millrace: 4, limit: 0 }
+const BETWEEN_WINDOWS_SECONDS = 0.3
+const WRITEBACK_SECONDS = 2.5
+const RAMP_WINDOWS = 13
+const TOPIC_SECONDS = 1
+const PARTITION_SECONDS = 0.03
 const BACKLOG_RECORDS_PER_SECOND = 25_000
 
 export const shortSeconds = ({ seconds }: Plan): number => Math.min(seconds, SHORT_SECONDS)
 
+export const windowSeconds = (load: Load, plan: Plan): number => (isByteBound(load) ? plan.longSeconds : plan.seconds)
+
 /** The version before and the baseline program appear only in the first of the chosen columns. */
-export function entrantsOf({ systems, columns }: Pick<Plan, 'systems' | 'columns'>): readonly Entrant[] {
+export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'columns'>): readonly Variant[] {
   return systems.flatMap((system) => {
     const own = system === 'Kafka' || system === 'Millrace' ? columns : columns.slice(0, 1)
     const flushes = new Set(own.map((column) => column[system === 'Kafka' ? 'Kafka' : 'Millrace']))
@@ -49,52 +59,66 @@ export function entrantsOf({ systems, columns }: Pick<Plan, 'systems' | 'columns
 }
 
 /** Whether an entrant is the one of its system in the first of the chosen columns. Only these are counted and killed. */
-export function isFirst({ system, flush }: Entrant, { columns: [first = COLUMNS[0]] }: Plan): boolean {
+export function isFirst({ system, flush }: Variant, { columns: [first = COLUMNS[0]] }: Plan): boolean {
   return flush === first[system === 'Kafka' ? 'Kafka' : 'Millrace']
 }
 
 /** Reading is the same with and without syncs, so it is measured once. */
-export function plays(entrant: Entrant, load: Load, plan: Plan): boolean {
-  if (entrant.system === 'limit') return isPlainProduce(load)
-  return load.step !== 'read-backlog' || isFirst(entrant, plan)
+export function plays(variant: Variant, load: Load, plan: Plan): boolean {
+  if (variant.system === 'limit') return isPlainProduce(load)
+  return load.step !== 'read-backlog' || isFirst(variant, plan)
 }
 
-export function roundsOf(entrant: Entrant, plan: Plan): number {
-  return isFirst(entrant, plan) && entrant.system !== 'limit' ? plan.rounds : Math.min(plan.rounds, plan.sideRounds)
+export function roundsOf(variant: Variant, load: Load, plan: Plan): number {
+  const rounds = load.isRamp ? 1 : isByteBound(load) ? plan.longRounds : plan.rounds
+  return isFirst(variant, plan) && variant.system !== 'limit' ? rounds : Math.min(rounds, plan.sideRounds)
+}
+
+/** A plan for each deployment. The ramp runs in the first. Leaders are killed in the last, because that ends a warm JVM. The baseline program has no TLS. */
+export function splitByDeployment(plan: Omit<Plan, 'deployment'>, deployments: readonly Deployment[]): readonly Plan[] {
+  return deployments.map((deployment, at) => ({
+    ...plan,
+    deployment,
+    systems: plan.systems.filter((system) => system !== 'limit' || deployment === 'plain'),
+    loads: plan.loads.filter(({ isRamp }) => !isRamp || at === 0),
+    failovers: at === deployments.length - 1 ? plan.failovers : 0,
+  }))
 }
 
 /** Kafka's two ways share a cluster. */
-export function clusterOf({ system, flush }: Entrant): Entrant {
+export function clusterOf({ system, flush }: Variant): Variant {
   return { system, flush: system === 'Kafka' ? 'page cache' : flush }
 }
 
-export function failoversOf(entrant: Entrant, plan: Plan): number {
-  return plan.nodes < 3 || entrant.system === 'limit' || !isFirst(entrant, plan) ? 0 : plan.failovers
+export function failoversOf(variant: Variant, plan: Plan): number {
+  return plan.nodes < 3 || variant.system === 'limit' || !isFirst(variant, plan) ? 0 : plan.failovers
 }
 
 /** The estimated time of a load with the least warm-up, which is one short window for each cluster. */
 export function loadSeconds(load: Load, plan: Plan): number {
-  const entrants = entrantsOf(plan).filter((entrant) => plays(entrant, load, plan))
-  const clusters = new Set(entrants.map((entrant) => JSON.stringify(clusterOf(entrant)))).size
-  const counted = entrants.filter((entrant) => isFirst(entrant, plan)).length
-  const windows = sum(entrants.map((entrant) => roundsOf(entrant, plan))) + (plan.profiles === undefined ? 0 : 1)
+  const entrants = listVariants(plan).filter((variant) => plays(variant, load, plan))
+  const clusters = new Set(entrants.map((variant) => JSON.stringify(clusterOf(variant)))).size
+  const counted = entrants.filter((variant) => plan.hasCounts && isFirst(variant, plan)).length
+  const windows =
+    sum(entrants.map((variant) => (load.isRamp ? RAMP_WINDOWS : roundsOf(variant, load, plan)))) +
+    (plan.profiles === undefined ? 0 : 1)
   const filling = load.step === 'read-backlog' ? plan.backlogRecords / BACKLOG_RECORDS_PER_SECOND : 0
-  // Loads without a rate fill their topics, which are then replaced.
-  const between = BETWEEN_WINDOWS_SECONDS + (load.step === 'send' && load.rate === 0 ? TOPIC_SECONDS / 2 : 0)
+  // These loads wait for the disk, and fill their topics, which are then replaced.
+  const between = BETWEEN_WINDOWS_SECONDS + (isByteBound(load) ? WRITEBACK_SECONDS : 0)
   return sum([
     clusters * (TOPIC_SECONDS + load.partitions * PARTITION_SECONDS + filling),
     (clusters + counted) * (shortSeconds(plan) + between),
-    windows * (plan.seconds + between),
+    windows * (windowSeconds(load, plan) + between),
   ])
 }
 
 export function failoverSeconds(plan: Plan): number {
-  return sum(entrantsOf(plan).map((entrant) => failoversOf(entrant, plan) * FAILOVER_SECONDS[entrant.system]))
+  return sum(listVariants(plan).map((variant) => failoversOf(variant, plan) * FAILOVER_SECONDS[variant.system]))
 }
 
 /** The estimated time of a run with the least warm-up. */
 export function minSeconds(plan: Plan): number {
-  const starts = entrantsOf(plan).filter((entrant) => entrant.system !== 'Kafka' || isFirst(entrant, plan))
+  const starts = listVariants(plan).filter((variant) => variant.system !== 'Kafka' || isFirst(variant, plan))
   return sum([
     ...starts.map(({ system }) => START_SECONDS[system]),
     ...plan.loads.map((load) => loadSeconds(load, plan)),

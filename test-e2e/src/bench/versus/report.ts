@@ -1,20 +1,32 @@
 // The results as Markdown.
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { type Load, LOADS } from './loads.ts'
-import { bySize, type Counts, figuresOf, median, nameOf, type Result, resultOf, type Window } from './results.ts'
+import { highestRate, LIMIT_MS, rampSteps } from './ramp.ts'
+import {
+  byCluster,
+  type Counts,
+  computeFigures,
+  isCold,
+  isComparable,
+  median,
+  nameOf,
+  type Result,
+  findResult,
+  type Window,
+} from './results.ts'
 import { COLUMNS } from './systems.ts'
 
-export const NOT_WARM = '† Kafka was not warm: its compilers took more than 5 % of its processor time.'
-
+const NOT_WARM = 'A cell is empty if Kafka was not warm: its JIT compilers took more than 5% of its CPU time.'
 const NONE = '–'
 const FAILURE_CHARACTERS = 160
 
 type Row = readonly string[]
 
-/** Multiples of Kafka's figures, the figures themselves, the counts, and memory, start and failover. A table without rows is left out. */
+/** Multiples of Kafka's figures, the figures themselves, the ramp, the counts, memory, start and failover, and the README's table. A table without rows is left out. */
 export function tables(all: readonly Result[]): string {
-  return bySize(all)
-    .flatMap(([size, results]) => [ratios, times, counts, others].map((table) => table(size, results)))
+  return byCluster(all)
+    .flatMap(([size, results]) => [ratios, times, distance, ramp, counts, others].map((table) => table(size, results)))
+    .concat(headline(all))
     .filter((table) => table !== '')
     .join('\n\n')
 }
@@ -31,14 +43,15 @@ export function figure(value: number): string {
   return value.toLocaleString('en-US', { minimumFractionDigits: digits, maximumFractionDigits: digits })
 }
 
+/** The loads that have rounds. */
 export function loadsOf(results: readonly Result[]): readonly Load[] {
-  return LOADS.filter(({ name }) => results.some(({ loads }) => name in loads))
+  return LOADS.filter(({ name, isRamp }) => !isRamp && results.some(({ loads }) => name in loads))
 }
 
 function ratios(size: string, results: readonly Result[]): string {
   const pairs = COLUMNS.flatMap((column) =>
     (['before', 'Millrace', 'limit'] as const).flatMap((system) => {
-      const [own, kafka] = [resultOf(results, system, column.Millrace), resultOf(results, 'Kafka', column.Kafka)]
+      const [own, kafka] = [findResult(results, system, column.Millrace), findResult(results, 'Kafka', column.Kafka)]
       return own === undefined || kafka === undefined ? [] : [{ system, own, kafka, title: column.title }]
     }),
   ).filter(
@@ -46,22 +59,25 @@ function ratios(size: string, results: readonly Result[]): string {
   )
   const loads = loadsOf(results)
   if (pairs.length === 0 || loads.length === 0) return ''
-  const heads = pairs.map(({ system, title }) => (system === 'Millrace' ? title : nameOf({ system, flush: 'durable' })))
-  const rows = loads.map((load) => [load.title, ...pairs.map(({ own, kafka }) => ratio(own, kafka, load))])
+  const hasVariants = pairs.some(({ title }) => title !== COLUMNS[0].title)
+  const heads = pairs.map(({ system, own, title }) =>
+    system === 'Millrace' && hasVariants ? title : versionedName(own),
+  )
+  const rows = loads.map((load) => [capitalize(load.title), ...pairs.map(({ own, kafka }) => ratio(own, kafka, load))])
   const legend = [
-    "Each cell is speed / processor time / 99th percentile, as multiples of Kafka's. Bold is worse than Kafka.",
+    "Each cell is throughput / CPU time / p99 latency, as multiples of Kafka's. Bold is worse than Kafka.",
     '"=" is a fixed rate that both keep.',
-    ...(rows.flat().some((cell) => cell.endsWith('†')) ? [NOT_WARM] : []),
+    ...(rows.flat().some((cell) => cell === '') ? [NOT_WARM] : []),
   ]
   return `${markdownTable([size, ...heads], rows)}\n\n${legend.join(' ')}`
 }
 
 function ratio(own: Result, kafka: Result, load: Load): string {
   if (!(load.name in own.loads)) return NONE
-  const [ours, theirs] = [figuresOf(own, load), figuresOf(kafka, load)]
+  const [ours, theirs] = [computeFigures(own, load), computeFigures(kafka, load)]
   const failed = [own, kafka].find(({ loads }) => loads[load.name]?.failure !== undefined)
   const note = failed === undefined ? null : failed === own ? '**failed**' : 'Kafka failed'
-  if (ours === null || theirs === null) return note ?? NONE
+  if (ours === null || theirs === null) return note ?? (isCold(kafka, load) ? '' : NONE)
   const multiple = (value: number, isWorse: (shown: number) => boolean): string => {
     const shown = value.toFixed(value < 10 ? 2 : 0)
     return isWorse(Number(shown)) ? `**${shown}**` : shown
@@ -71,34 +87,108 @@ function ratio(own: Result, kafka: Result, load: Load): string {
     multiple(ours.cpuMicroseconds / theirs.cpuMicroseconds, (shown) => shown > 1),
     theirs.p99Ms === 0 ? NONE : multiple(ours.p99Ms / theirs.p99Ms, (shown) => shown > 1),
   ]
-  return `${parts.join(' / ')}${note === null ? '' : `, then ${note}`}${theirs.isWarm ? '' : ' †'}`
+  return `${parts.join(' / ')}${note === null ? '' : `, then ${note}`}`
 }
 
 function times(size: string, results: readonly Result[]): string {
+  const hasLink = results.some(({ link }) => link !== undefined)
   const heads = [
-    'a second',
-    'CPU for each: µs',
-    'CPU for a request: µs',
-    'median: ms',
-    '99 %: ms',
-    'compiling',
-    'rounds',
+    'Per second',
+    'CPU each (µs)',
+    'CPU per request (µs)',
+    'Median (ms)',
+    'p99 (ms)',
+    ...(hasLink ? ['Round trip (ms)', 'Proxy, of a core'] : []),
+    'Compiling',
+    'Rounds',
   ]
   return tableByLoad([size, '', ...heads], results, (result, load) => {
     const outcome = result.loads[load.name]
-    const found = figuresOf(result, load)
+    const found = computeFigures(result, load)
     const failed = outcome?.failure === undefined ? null : failure(outcome.failure)
-    if (found === null) return failed === null ? null : [failed, ...heads.slice(1).map(() => '')]
-    const rounds = outcome?.rounds.length ?? 0
+    const note = failed ?? (isCold(result, load) ? 'not warm' : null)
+    if (found === null) return note === null ? null : [note, ...heads.slice(1).map(() => '')]
+    const { rounds } = found
     return [
       `${figure(found.perSecond)}${rounds > 1 ? ` ± ${percent(found.spread)}` : ''}`,
       figure(found.cpuMicroseconds),
       figure(found.requestCpuMicroseconds),
       ...[found.medianMs, found.p99Ms].map((ms) => (ms === 0 ? NONE : figure(ms))),
+      ...(hasLink ? [figure(found.roundTripMs), percent(found.proxyShare)] : []),
       percent(found.compilerShare),
       failed === null ? `${rounds}` : `${rounds}, then ${failed}`,
     ]
   })
+}
+
+function distance(_size: string, [first]: readonly Result[]): string {
+  if (first?.link === undefined) return ''
+  const { kind, roundTripMs } = first.link
+  return `Without a load, a round trip between nodes takes ${figure(roundTripMs)} ms through ${kind === 'proxy' ? 'the proxy' : kind}.`
+}
+
+function ramp(size: string, results: readonly Result[]): string {
+  const ramped = results.filter(({ loads }) => 'ramp' in loads)
+  if (ramped.length === 0) return ''
+  const rates = new Set(ramped.flatMap(rampSteps).map(({ rate }) => rate))
+  const latency = (result: Result, rate: number): string => {
+    const step = rampSteps(result).find((one) => one.rate === rate)
+    if (step === undefined) return NONE
+    return isComparable(result, step) ? figure(step.p99Ms) : ''
+  }
+  const rows = Array.from(rates, (rate) => [`${figure(rate)} records/s`, ...ramped.map((one) => latency(one, rate))])
+  const highest = [`Highest rate within ${LIMIT_MS} ms`, ...ramped.map(highestRateCell)]
+  return markdownTable([`${size}: p99 latency (ms)`, ...ramped.map(versionedName)], [...rows, highest])
+}
+
+function highestRateCell(result: Result): string {
+  const [rate, failed] = [highestRate(result), result.loads['ramp']?.failure]
+  if (failed !== undefined) return failure(failed)
+  return rate === null ? '' : figure(rate)
+}
+
+/** The README's table: the production deployment with defaults. A fixed rate caps the throughput, so such loads are left out. */
+function headline(all: readonly Result[]): string {
+  const nodes = Math.max(...all.map((result) => result.nodes))
+  const production = all.filter((result) => result.deployment === 'production' && result.nodes === nodes)
+  const [own, kafka] = [findResult(production, 'Millrace', 'durable'), findResult(production, 'Kafka', 'page cache')]
+  if (own === undefined || kafka === undefined) return ''
+  const row = (title: string, cell: (result: Result) => string): Row => [title, cell(own), cell(kafka)]
+  const throughput = (load: Load): Row =>
+    row(`${capitalize(load.title)} (${load.unit}s/s)`, (result) => {
+      const found = computeFigures(result, load)
+      if (result.loads[load.name]?.failure !== undefined) return 'failed'
+      return found?.perSecond.toLocaleString('en-US', { maximumSignificantDigits: 3 }) ?? ''
+    })
+  return markdownTable(
+    [
+      `${nodes === 1 ? 'One node' : `${nodes} nodes, 1 ms apart,`} with TLS and SASL`,
+      'Millrace, with fsync',
+      `${versionedName(kafka)}, without fsync`,
+    ],
+    [
+      ...loadsOf([own])
+        .filter(({ rate }) => rate === 0)
+        .map(throughput),
+      ...('ramp' in own.loads ? [row(`Highest rate with p99 within ${LIMIT_MS} ms (records/s)`, highestRateCell)] : []),
+      row('Peak memory, all nodes (MB)', ({ peakMegabytes }) =>
+        peakMegabytes === undefined ? NONE : figure(peakMegabytes),
+      ),
+    ],
+  )
+}
+
+function versionedName(result: Result): string {
+  const { system, version } = result
+  if (version === undefined) return nameOf(result)
+  return system === 'Kafka'
+    ? nameOf(result).replace(system, `${system} ${version}`)
+    : `${nameOf(result)} (\`${version.slice(0, 9)}\`)`
+}
+
+/** The names of codecs stay in lower case. */
+function capitalize(title: string): string {
+  return title.replace(/^(?!lz4|zstd)./, (first) => first.toUpperCase())
 }
 
 function counts(size: string, results: readonly Result[]): string {
@@ -139,7 +229,7 @@ function tableByLoad(head: Row, results: readonly Result[], cells: (result: Resu
         const found = cells(result, load)
         return found === null ? [] : [[nameOf(result), ...found]]
       })
-      .map((row, at) => [at === 0 ? load.title : '', ...row]),
+      .map((row, at) => [at === 0 ? capitalize(load.title) : '', ...row]),
   )
   return rows.length === 0 ? '' : markdownTable(head, rows)
 }
@@ -156,7 +246,7 @@ function others(size: string, results: readonly Result[]): string {
       result.failoversMs.length === 0 ? NONE : figure(median(result.failoversMs)),
     ])
   return markdownTable(
-    [size, 'peak memory, all nodes: MB', 'start: s', 'a leader dies, no acknowledgement for: ms'],
+    [size, 'Peak memory, all nodes (MB)', 'Startup (s)', 'Write pause when a leader is killed (ms)'],
     rows,
   )
 }
@@ -168,6 +258,6 @@ function failure(text: string): string {
     .slice(0, FAILURE_CHARACTERS)})`
 }
 
-function percent(share: number): string {
-  return `${(share * 100).toFixed(0)} %`
+export function percent(share: number): string {
+  return `${(share * 100).toFixed(0)}%`
 }

@@ -1,21 +1,39 @@
 // What a run saves as JSON, and the figures that tables and picture derive from it.
-import type { Played } from './java-clients.ts'
+import type { WindowResult } from './java-clients.ts'
 import type { Load } from './loads.ts'
-import type { Flush, Setup, SystemName } from './systems.ts'
+import type { Deployment, Flush, Setup, SystemName } from './systems.ts'
 
 /** JIT compilers are idle if they take at most this share of a system's CPU time. */
 const RESTING_SHARE = 0.05
 /** A system keeps the rate of a load if it reaches this share of it. */
 const KEPT_SHARE = 0.97
 
+/** What delays the traffic between nodes, and the median round trip without a load. */
+export interface LinkDelay {
+  readonly kind: 'netem' | 'proxy'
+  readonly roundTripMs: number
+}
+
+/** The link between the nodes during a window. */
+export interface LinkUsage {
+  readonly roundTripMs: number
+  readonly proxyCpuMs: number
+}
+
 /** One timed window. CPU times are those of `Usage`. */
-export interface Window extends Played {
+export interface Window extends WindowResult {
   readonly cpuMs: number
   readonly compilerMs: number
+  readonly link?: LinkUsage
+}
+
+/** A window of the ramp, with the records per second that were offered. */
+export interface Step extends Window {
+  readonly rate: number
 }
 
 /** The sums of all nodes in one window. Null where the machine cannot count. */
-export interface Counts extends Pick<Played, 'done' | 'requests' | 'producedBytes'> {
+export interface Counts extends Pick<WindowResult, 'done' | 'requests' | 'producedBytes'> {
   readonly systemCalls: number | null
   readonly contextSwitches: number
   readonly allocatedBytes: number
@@ -26,6 +44,8 @@ export interface Counts extends Pick<Played, 'done' | 'requests' | 'producedByte
 /** One load on one system. */
 export interface Outcome {
   readonly rounds: Window[]
+  /** The ramp has these instead of rounds. */
+  steps?: Step[]
   counts?: Counts
   failure?: string
 }
@@ -33,10 +53,15 @@ export interface Outcome {
 /** All that was measured of one system in one setup. */
 export interface Result extends Setup {
   readonly system: SystemName
+  /** Kafka's version, or the commit of `before`. */
+  readonly version?: string | undefined
+  /** Plain if it is missing. */
+  readonly deployment?: Deployment
+  link?: LinkDelay | undefined
   /** By the name of the load. */
   readonly loads: Record<string, Outcome>
   readonly failoversMs: number[]
-  startMs?: number
+  startMs?: number | undefined
   peakMegabytes?: number
   /** Why the start or a failover has failed. */
   failure?: string
@@ -54,13 +79,28 @@ export interface Figures {
   readonly medianMs: number
   readonly p99Ms: number
   readonly compilerShare: number
-  readonly isWarm: boolean
+  readonly rounds: number
+  /** Between nodes; 0 in the plain deployment. */
+  readonly roundTripMs: number
+  /** The share of one core that the proxy between the nodes takes. */
+  readonly proxyShare: number
 }
 
-const compilerShare = ({ cpuMs, compilerMs }: Window): number => compilerMs / Math.max(1, cpuMs + compilerMs)
+export const compilerShare = ({ cpuMs, compilerMs }: Pick<Window, 'cpuMs' | 'compilerMs'>): number =>
+  compilerMs / Math.max(1, cpuMs + compilerMs)
 
 export function isResting(window: Window): boolean {
   return compilerShare(window) <= RESTING_SHARE
+}
+
+/** A window of Kafka counts only if it was warm. Those of Millrace always count, with the time of its compilers. */
+export function isComparable({ system }: Pick<Result, 'system'>, window: Window): boolean {
+  return system !== 'Kafka' || isResting(window)
+}
+
+/** Whether a system has finished rounds of a load, but none that counts. */
+export function isCold(result: Result, load: Load): boolean {
+  return (result.loads[load.name]?.rounds.length ?? 0) > 0 && computeFigures(result, load) === null
 }
 
 /** Of an even number of values it is the mean of the middle two, which favours neither speeds nor times. */
@@ -69,9 +109,9 @@ export function median(values: readonly number[]): number {
   return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2
 }
 
-/** Null if the system has not finished a round of the load. */
-export function figuresOf(result: Result | undefined, load: Load): Figures | null {
-  const rounds = result?.loads[load.name]?.rounds ?? []
+/** Null if the system has not finished a round of the load that counts. */
+export function computeFigures(result: Result | undefined, load: Load): Figures | null {
+  const rounds = result?.loads[load.name]?.rounds.filter((window) => isComparable(result, window)) ?? []
   if (rounds.length === 0) return null
   const middle = (value: (window: Window) => number): number => median(rounds.map(value))
   const speeds = rounds.map(({ done, seconds }) => done / seconds)
@@ -85,11 +125,13 @@ export function figuresOf(result: Result | undefined, load: Load): Figures | nul
     medianMs: middle(({ medianMs }) => medianMs),
     p99Ms: middle(({ p99Ms }) => p99Ms),
     compilerShare: middle(compilerShare),
-    isWarm: middle(compilerShare) <= RESTING_SHARE,
+    rounds: rounds.length,
+    roundTripMs: middle(({ link }) => link?.roundTripMs ?? 0),
+    proxyShare: middle(({ link, seconds }) => (link?.proxyCpuMs ?? 0) / 1_000 / seconds),
   }
 }
 
-export function resultOf(results: readonly Result[], system: SystemName, flush: Flush): Result | undefined {
+export function findResult(results: readonly Result[], system: SystemName, flush: Flush): Result | undefined {
   return results.find((result) => result.system === system && result.flush === flush)
 }
 
@@ -100,7 +142,12 @@ export function nameOf({ system, flush }: Pick<Result, 'system' | 'flush'>): str
   return flush === 'durable' ? name : `${name}, not synced`
 }
 
-/** The results for each number of nodes. */
-export function bySize(results: readonly Result[]): readonly (readonly [string, readonly Result[]])[] {
-  return [...Map.groupBy(results, ({ nodes }) => (nodes === 1 ? 'one node' : `${nodes} nodes`))]
+/** The results for each number of nodes and deployment. */
+export function byCluster(results: readonly Result[]): readonly (readonly [string, readonly Result[]])[] {
+  return [
+    ...Map.groupBy(
+      results,
+      ({ nodes, deployment = 'plain' }) => `${nodes === 1 ? 'one node' : `${nodes} nodes`}, ${deployment}`,
+    ),
+  ]
 }

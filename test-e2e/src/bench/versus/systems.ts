@@ -12,6 +12,10 @@ export type SystemName = (typeof SYSTEMS)[number]
 /** Where a record has to be before it is acknowledged: in memory, or on the disk. */
 export type Flush = 'page cache' | 'durable'
 
+/** In the order in which they run. deployment.ts has their settings. */
+export const DEPLOYMENTS = ['production', 'plain'] as const
+export type Deployment = (typeof DEPLOYMENTS)[number]
+
 export interface Setup {
   readonly nodes: number
   readonly flush: Flush
@@ -26,6 +30,9 @@ export const COLUMNS = [
 export type Column = (typeof COLUMNS)[number]
 
 export interface Sources {
+  readonly kafkaVersion: string
+  /** The directory of Kafka's jars. */
+  readonly libs: string
   /** The class path of java-clients.ts. */
   readonly classes: string
   /** The commit of the system `before`. */
@@ -46,7 +53,7 @@ const KAFKA_JVM = [
   '-XX:-UseDynamicNumberOfCompilerThreads',
 ]
 
-export function programOf(system: 'Kafka' | 'Millrace'): NodeProgram {
+export function nodeProgram(system: 'Kafka' | 'Millrace'): NodeProgram {
   return system === 'Kafka' ? apacheKafka() : MILLRACE
 }
 
@@ -55,7 +62,7 @@ export async function probedProgram(system: SystemName, sources: Sources): Promi
   if (system === 'Kafka') {
     const logging = (configFile: string): string => `-Dlog4j2.configurationFile=${configFile}.log4j2.yaml`
     return {
-      ...apacheKafka(),
+      ...apacheKafka({ libs: sources.libs }),
       command: (file) => ['java', ...KAFKA_JVM, logging(file), '-cp', sources.classes, 'ProbedKafka', file],
     }
   }

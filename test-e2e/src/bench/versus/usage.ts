@@ -3,6 +3,7 @@ import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
+import { getPriority, setPriority } from 'node:os'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { cpuMs } from '../../harness/cluster/proc.ts'
@@ -10,7 +11,10 @@ import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 
 const TICK_MS = 10
 const SECTOR_BYTES = 512
-const RESPONSE_MS = 30_000
+const RESPONSE_MS = 90_000
+const HIGHEST_PRIORITY = -20
+
+export const JAVA_COMPILER = /\(C\d CompilerThre/
 
 /** What all nodes together have used. The kernel counts it anyway, so reading it costs them nothing. */
 export interface Usage {
@@ -50,7 +54,7 @@ function totalsOf({ pid, configFile }: NodeProcess): Totals {
     Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(textOf(`${thread}/status`))?.[1] ?? 0)
   return {
     cpuMs: cpuMs(pid),
-    javaCompilerMs: msOf(/\(C\d CompilerThre/),
+    javaCompilerMs: msOf(JAVA_COMPILER),
     v8WorkerMs: msOf(/\(V8Worker/),
     tracedMs: tracedMs(textOf(compilerTrace(configFile))),
     sleeps: sum(threads.map(sleepsOf)),
@@ -70,6 +74,17 @@ export async function askProbe<T>({ configFile }: NodeProcess, command: string):
   return JSON.parse(await text(socket)) as T
 }
 
+/** Puts the threads with a name some `nice` levels ahead of this process, if it has the privilege. */
+export function prioritize(pid: number, name: RegExp, levels: number): void {
+  try {
+    for (const id of readdirSync(`/proc/${pid}/task`))
+      if (name.test(textOf(`/proc/${pid}/task/${id}/stat`)))
+        setPriority(Number(id), Math.max(HIGHEST_PRIORITY, getPriority() - levels))
+  } catch {
+    // The results show what that costs: the share of the compilers, and the round trip between nodes.
+  }
+}
+
 /** Writes the page cache to the disks. */
 export async function syncDisks(): Promise<void> {
   await promisify(execFile)('sync')
@@ -79,8 +94,8 @@ export async function syncDisks(): Promise<void> {
  * What all processes have written to the block device that holds a directory; null if it is on none. `write_bytes` of a process is no substitute: it
  * counts a whole large page of the cache for each small write into it.
  */
-export function deviceBytes(folder: string): number | null {
-  const { dev } = statSync(folder)
+export function deviceBytes(directory: string): number | null {
+  const { dev } = statSync(directory)
   const file = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`
   return existsSync(file) ? Number(textOf(file).trim().split(/\s+/)[6]) * SECTOR_BYTES : null
 }

@@ -1,4 +1,4 @@
-import type { Scene } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 export type Choice = string | number | boolean | null
 type Choices = Readonly<Record<string, readonly Choice[]>>
@@ -11,20 +11,20 @@ export interface Action {
   /** Whether the response may have to wait for the requests of others. */
   readonly waits: boolean
   /** Sends the request and returns what to compare. */
-  play(scene: Scene, chosen: Chosen): Promise<unknown>
+  play(fixture: Fixture, chosen: Chosen): Promise<unknown>
 }
 
 /** Defines an action whose `play` knows the types of its choices. */
 export function action<const C extends Choices>(
   choices: C,
-  play: (scene: Scene, chosen: { readonly [K in keyof C]: C[K][number] }) => Promise<unknown>,
+  play: (fixture: Fixture, chosen: { readonly [K in keyof C]: C[K][number] }) => Promise<unknown>,
 ): Action {
   return { choices, waits: false, play }
 }
 
 export function waitingAction<const C extends Choices>(
   choices: C,
-  play: (scene: Scene, chosen: { readonly [K in keyof C]: C[K][number] }) => Promise<unknown>,
+  play: (fixture: Fixture, chosen: { readonly [K in keyof C]: C[K][number] }) => Promise<unknown>,
 ): Action {
   return { choices, waits: true, play }
 }

@@ -35,7 +35,7 @@ const RESPONSE_MS = 600_000
 export class Connections {
   private readonly ports: readonly number[]
   private readonly wires = new Map<string, Promise<Wire>>()
-  private readonly places = new Map<string, number>()
+  private readonly portByTarget = new Map<string, number>()
 
   constructor(ports: readonly number[]) {
     this.ports = ports
@@ -47,8 +47,8 @@ export class Connections {
     for (;;) {
       const wire = await this.open(lane, await this.portOf(to))
       const response = await wire.ask(api, version, request, RESPONSE_MS)
-      if (!errorsOf(response).some((code) => RETRIED.has(code)) || Date.now() > deadline) return response
-      this.places.clear()
+      if (!errorCodes(response).some((code) => RETRIED.has(code)) || Date.now() > deadline) return response
+      this.portByTarget.clear()
       await sleep(RETRY_AFTER_MS)
     }
   }
@@ -80,10 +80,10 @@ export class Connections {
     if ('port' in target) return target.port
     if (this.ports.length === 1) return this.ports[0] as number
     const key = JSON.stringify(target)
-    const known = this.places.get(key)
+    const known = this.portByTarget.get(key)
     if (known !== undefined) return known
     const port = 'topic' in target ? await this.leaderOf(target) : await this.coordinatorOf(target)
-    if (port !== null) this.places.set(key, port)
+    if (port !== null) this.portByTarget.set(key, port)
     return port ?? (this.ports[0] as number)
   }
 
@@ -103,9 +103,9 @@ export class Connections {
 }
 
 /** All error codes in a response. */
-function errorsOf(response: unknown): number[] {
+function errorCodes(response: unknown): number[] {
   if (response === null || typeof response !== 'object' || response instanceof Uint8Array) return []
   return Object.entries(response).flatMap(([key, value]) =>
-    /errorCode$/i.test(key) && typeof value === 'number' ? [value] : errorsOf(value),
+    /errorCode$/i.test(key) && typeof value === 'number' ? [value] : errorCodes(value),
   )
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Action } from './action.ts'
-import { Scene } from './scene.ts'
+import { Fixture } from './scene.ts'
 import { ACTIONS, type Step } from './sequence.ts'
 
 export interface PlayOptions {
@@ -15,28 +15,28 @@ const SETTLE_MS_PER_PROBE = 5
 
 /** Sends the requests of a sequence one after the other. Returns a text for each: its response, and those that earlier requests got because of it. */
 export async function play(steps: readonly Step[], options: PlayOptions): Promise<readonly string[]> {
-  const scene = new Scene(options)
-  const stage = new Stage(scene, options.settleMs)
-  await scene.begin()
+  const fixture = new Fixture(options)
+  const stage = new Stage(fixture, options.settleMs)
+  await fixture.begin()
   try {
     const answers: string[] = []
     for (const step of steps) answers.push(await stage.next(step))
     return answers
   } finally {
-    await scene.end()
+    await fixture.end()
   }
 }
 
 /** The requests without a response, and the responses that were not reported yet. */
 class Stage {
-  private readonly scene: Scene
+  private readonly fixture: Fixture
   private readonly settleMs: number
   private readonly waiting = new Set<number>()
   private answered = new Map<number, unknown>()
   private count = 0
 
-  constructor(scene: Scene, settleMs: number) {
-    this.scene = scene
+  constructor(fixture: Fixture, settleMs: number) {
+    this.fixture = fixture
     this.settleMs = settleMs
   }
 
@@ -45,7 +45,7 @@ class Stage {
     const number = this.count++
     this.waiting.add(number)
     const answer = action
-      .play(this.scene, chosen)
+      .play(this.fixture, chosen)
       .catch((error: unknown) => (error instanceof Error ? error.message : String(error)))
       .then((value) => {
         this.waiting.delete(number)
@@ -55,10 +55,10 @@ class Stage {
     await this.settle()
     const { answered } = this
     this.answered = new Map()
-    const own = answered.has(number) ? this.scene.labels.textOf(answered.get(number)) : 'waits'
+    const own = answered.has(number) ? this.fixture.labels.textOf(answered.get(number)) : 'waits'
     answered.delete(number)
     const others = [...answered].toSorted(([a], [b]) => a - b)
-    return [own, ...others.map(([of, value]) => `answer to ${of + 1}: ${this.scene.labels.textOf(value)}`)].join('; ')
+    return [own, ...others.map(([of, value]) => `answer to ${of + 1}: ${this.fixture.labels.textOf(value)}`)].join('; ')
   }
 
   /** Waits until no request gets a response any more. */
@@ -69,7 +69,7 @@ class Stage {
       const deadline = Date.now() + this.settleMs
       let probes = Math.ceil(this.settleMs / SETTLE_MS_PER_PROBE)
       while (this.waiting.size === open && (probes > 0 || Date.now() < deadline)) {
-        if (probes-- > 0) await this.scene.askForState()
+        if (probes-- > 0) await this.fixture.askForState()
         await sleep(2)
       }
     }

@@ -55,7 +55,7 @@ export interface SceneOptions {
 }
 
 /** What the clients of one sequence know about one system. */
-export class Scene {
+export class Fixture {
   readonly group: string
   readonly transactionalId: string
   readonly labels: Labels

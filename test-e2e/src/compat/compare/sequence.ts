@@ -1,4 +1,4 @@
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import type { Action, Choice, Chosen } from './action.ts'
 import { ADMIN } from './actions/admin.ts'
 import { CLASSIC_GROUP } from './actions/classic-group.ts'
@@ -131,7 +131,7 @@ export interface SequenceOptions {
 
 /** The sequence of a seed. */
 export function drawSequence(kind: Kind, seed: number, { length, failsOver }: SequenceOptions): readonly Step[] {
-  const chance = chanceOf(seed)
+  const chance = seededRandom(seed)
   const one = <T>(all: readonly T[]): T => all[Math.floor(chance() * all.length)] as T
   const drawn = one<Readonly<Record<string, number>>>(WEIGHTS[kind])
   const weights = Object.entries(failsOver ? { ...drawn, ...FAILOVERS } : drawn)

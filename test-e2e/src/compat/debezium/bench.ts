@@ -60,7 +60,7 @@ function insertions(database: DatabaseName, first: number, count: number): reado
 }
 
 /** Waits until the topic has this many records. */
-async function recordsIn(cluster: TestCluster, topic: string, count: number): Promise<void> {
+async function waitForRecords(cluster: TestCluster, topic: string, count: number): Promise<void> {
   const deadline = Date.now() + TIMEOUT_MS
   for (;;) {
     const [end = null] = await cluster.client.admin
@@ -95,13 +95,13 @@ async function round(database: Database, kind: WorkerKind, reader: number): Prom
   const config = connectorSettings(database, capture, { reader, bootstrap: cluster.bootstrap })
   const snapshot = await measured(worker, rows, async () => {
     await worker.ask('POST', '/connectors', { name: 'bench', config })
-    await recordsIn(cluster, topic, rows)
+    await waitForRecords(cluster, topic, rows)
   })
   await worker.ask('PUT', '/connectors/bench/stop')
   await database.run(insertions(database.name, rows + 1, rows))
   const stream = await measured(worker, rows, async () => {
     await worker.ask('PUT', '/connectors/bench/resume')
-    await recordsIn(cluster, topic, 2 * rows)
+    await waitForRecords(cluster, topic, 2 * rows)
   })
   // With NODE_OPTIONS=--cpu-prof the worker writes its profile now.
   await worker.stop()
@@ -140,10 +140,10 @@ async function main(): Promise<void> {
   )
   if (options.json)
     process.stdout.write(`${JSON.stringify({ database: name, rows: Number(options.rows), results }, null, 2)}\n`)
-  else process.stdout.write(tableOf(results))
+  else process.stdout.write(formatTable(results))
 }
 
-function tableOf(results: readonly (Figures & { readonly phase: string; readonly worker: WorkerKind })[]): string {
+function formatTable(results: readonly (Figures & { readonly phase: string; readonly worker: WorkerKind })[]): string {
   const lines = results.map(({ phase, worker, rowsPerSecond, cpuSecondsPerMillionRows, residentMb, peakMb }) => [
     phase,
     worker,

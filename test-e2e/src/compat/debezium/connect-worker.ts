@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts } from '@millrace/testing'
-import { KillableProcess } from '../../harness/cluster/killable-process.ts'
+import { KillableProcess } from '@millrace/chaos/process'
 import { MAIN } from '../../harness/cluster/node-program.ts'
 import { javaLibraries } from './java-libraries.ts'
 
@@ -25,22 +25,22 @@ export type WorkerKind = 'debezium' | 'millrace'
 /** A process with a worker for connectors. */
 export class ConnectWorker extends KillableProcess implements AsyncDisposable {
   readonly url: string
-  private readonly folder: string
+  private readonly directory: string
 
-  private constructor(url: string, folder: string, command: readonly [string, ...string[]]) {
+  private constructor(url: string, directory: string, command: readonly [string, ...string[]]) {
     super()
     this.url = url
-    this.folder = folder
-    this.spawnWithFiles(command, join(folder, 'log'))
+    this.directory = directory
+    this.spawnWithFiles(command, join(directory, 'log'))
   }
 
   /** Resolves when the worker responds. */
   static async start(kind: WorkerKind, bootstrap: readonly string[]): Promise<ConnectWorker> {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-connect-'))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-connect-'))
     const [port = 0] = await freePorts(1)
     const url = `http://127.0.0.1:${port}`
-    const file = join(folder, 'worker.properties')
-    const { command, settings } = await (kind === 'debezium' ? kafkaConnect(folder) : millraceConnect())
+    const file = join(directory, 'worker.properties')
+    const { command, settings } = await (kind === 'debezium' ? kafkaConnect(directory) : millraceConnect())
     const all = { ...settingsOf(bootstrap), listeners: url, ...settings }
     writeFileSync(
       file,
@@ -48,7 +48,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
         .map(([key, value]) => `${key}=${value}\n`)
         .join(''),
     )
-    const worker = new ConnectWorker(url, folder, [...command, file])
+    const worker = new ConnectWorker(url, directory, [...command, file])
     await worker.until('the worker responds', () =>
       worker.ask('GET', '/connectors').then(
         () => true,
@@ -77,7 +77,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
   }
 
   log(): string {
-    return readFileSync(join(this.folder, 'log'), 'utf8')
+    return readFileSync(join(this.directory, 'log'), 'utf8')
   }
 
   /** Stops the worker gracefully, so that it commits its offsets. */
@@ -87,7 +87,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill()
-    rmSync(this.folder, { recursive: true, force: true })
+    rmSync(this.directory, { recursive: true, force: true })
   }
 }
 
@@ -118,9 +118,9 @@ interface Program {
   readonly settings: Readonly<Record<string, string>>
 }
 
-async function kafkaConnect(folder: string): Promise<Program> {
+async function kafkaConnect(directory: string): Promise<Program> {
   const { worker, plugins } = await javaLibraries()
-  const logging = join(folder, 'log4j2.properties')
+  const logging = join(directory, 'log4j2.properties')
   writeFileSync(logging, LOGGING)
   const options = ['-Xmx512m', `-Dlog4j2.configurationFile=${logging}`, '-cp', `${worker}/*`]
   return {

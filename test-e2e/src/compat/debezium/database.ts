@@ -40,14 +40,14 @@ export function readScript(file: string): Script {
   const text = readFileSync(join(import.meta.dirname, file), 'utf8')
   const [before = '', stream = '', signals = ''] = text.split(/^-- (?:stream|signals)$/m)
   return {
-    before: statementsOf(before),
-    stream: stream.split(/^-- step$/m).map(statementsOf),
-    signals: statementsOf(signals),
+    before: splitStatements(before),
+    stream: stream.split(/^-- step$/m).map(splitStatements),
+    signals: splitStatements(signals),
   }
 }
 
 /** A statement ends with a semicolon at the end of a line. */
-function statementsOf(text: string): readonly string[] {
+function splitStatements(text: string): readonly string[] {
   return text
     .replaceAll(/^--.*\n/gm, '')
     .split(/;$/m)

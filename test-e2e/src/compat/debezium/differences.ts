@@ -38,7 +38,7 @@ export interface CompareOptions {
   readonly isSameRun: boolean
 }
 
-export function differencesOf(
+export function findDifferences(
   debezium: Recording,
   millrace: Recording,
   { isSameRun }: CompareOptions,
@@ -100,7 +100,7 @@ function compare(path: string, debezium: unknown, millrace: unknown, found: Foun
   }
 }
 
-/** The parts of a value by name; null if it has none. The fields of a schema and headers are compared by their names, not by their places. */
+/** The parts of a value by name; null if it has none. The fields of a schema and headers are compared by their names, not by their positions. */
 function entriesOf(value: unknown): ReadonlyMap<string, unknown> | null {
   if (typeof value !== 'object' || value === null) return null
   if (!Array.isArray(value)) return new Map(Object.entries(value))

@@ -2,13 +2,13 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Difference } from './differences.ts'
 
-interface Intended {
+interface IntendedDifference {
   readonly pattern: RegExp
   readonly reason: string
 }
 
 /** Each line names differences as `DATABASE TOPIC PATH: REASON`. A star stands for any characters. */
-const INTENDED: readonly Intended[] = readFileSync(join(import.meta.dirname, 'intended.txt'), 'utf8')
+const INTENDED: readonly IntendedDifference[] = readFileSync(join(import.meta.dirname, 'intended.txt'), 'utf8')
   .split('\n')
   .filter((line) => line.includes(': '))
   .map((line) => {

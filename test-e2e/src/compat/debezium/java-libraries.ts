@@ -16,19 +16,19 @@ export interface JavaLibraries {
 
 /** Downloads Kafka Connect and Debezium with Maven, once for each version of `pom.xml`. */
 export async function javaLibraries(): Promise<JavaLibraries> {
-  const folder = join(CACHE, createHash('sha256').update(readFileSync(POM)).digest('hex').slice(0, 12))
-  if (!existsSync(folder)) {
-    const unfinished = `${folder}.${process.pid}`
+  const directory = join(CACHE, createHash('sha256').update(readFileSync(POM)).digest('hex').slice(0, 12))
+  if (!existsSync(directory)) {
+    const unfinished = `${directory}.${process.pid}`
     mkdirSync(unfinished, { recursive: true })
     try {
       await copyJars('worker', join(unfinished, 'worker'))
       await copyJars('connectors', join(unfinished, 'plugins/debezium'))
-      moveUnlessThere(unfinished, folder)
+      moveUnlessThere(unfinished, directory)
     } finally {
       rmSync(unfinished, { recursive: true, force: true })
     }
   }
-  return { worker: join(folder, 'worker'), plugins: join(folder, 'plugins') }
+  return { worker: join(directory, 'worker'), plugins: join(directory, 'plugins') }
 }
 
 /** Another process may have finished first. */
@@ -40,7 +40,7 @@ function moveUnlessThere(from: string, to: string): void {
   }
 }
 
-async function copyJars(profile: string, folder: string): Promise<void> {
-  const args = ['-q', '-B', '-f', POM, '-P', profile, 'dependency:copy-dependencies', `-DoutputDirectory=${folder}`]
+async function copyJars(profile: string, directory: string): Promise<void> {
+  const args = ['-q', '-B', '-f', POM, '-P', profile, 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`]
   await promisify(execFile)('mvn', [...args, '-DincludeScope=runtime'])
 }

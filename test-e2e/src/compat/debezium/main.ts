@@ -6,11 +6,11 @@ import { capturesOf } from './captures.ts'
 import type { WorkerKind } from './connect-worker.ts'
 import { type DatabaseName, DATABASES } from '../../harness/databases/connection.ts'
 import { readScript, startDatabase } from './database.ts'
-import { differencesOf } from './differences.ts'
+import { findDifferences } from './differences.ts'
 import { reasonFor } from './intended.ts'
 import { Reader, reached, type Recording } from './reader.ts'
 import { loadRecording, saveRecordings } from './recordings.ts'
-import { reportOf } from './report.ts'
+import { formatReport } from './report.ts'
 import { program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- debezium --database ${DATABASES.join('|')} [--records DIR] [--against DIR] [--report FILE]
@@ -99,13 +99,18 @@ async function main(): Promise<number> {
   if (recordings === null) return 0
   const [debezium, millrace] = recordings
   const differences = debezium.flatMap((one, at) =>
-    differencesOf(one, millrace[at] ?? one, { isSameRun: against === undefined }),
+    findDifferences(one, millrace[at] ?? one, { isSameRun: against === undefined }),
   )
   const unexpected = differences.filter((one) => reasonFor(database, one) === null)
   const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: import.meta.dirname })
     .toString()
     .trim()
-  const text = reportOf({ database, commit, differences: unexpected, intended: differences.length - unexpected.length })
+  const text = formatReport({
+    database,
+    commit,
+    differences: unexpected,
+    intended: differences.length - unexpected.length,
+  })
   process.stdout.write(text)
   if (report !== undefined) writeFileSync(report, text)
   return unexpected.length === 0 ? 0 : 1

@@ -11,14 +11,14 @@ const lossless = JSON as unknown as {
 
 /** Writes recordings to a directory, a file for each connector, with a record on each line. */
 export function saveRecordings(
-  folder: string,
+  directory: string,
   database: string,
   kind: WorkerKind,
   recordings: readonly Recording[],
 ): void {
-  mkdirSync(folder, { recursive: true })
+  mkdirSync(directory, { recursive: true })
   for (const recording of recordings) {
-    const file = fileOf(folder, database, kind, recording.capture)
+    const file = fileOf(directory, database, kind, recording.capture)
     // Readers never see a partial file.
     writeFileSync(`${file}.new`, textOf(recording))
     renameSync(`${file}.new`, file)
@@ -26,8 +26,8 @@ export function saveRecordings(
 }
 
 /** What `saveRecordings` has written. */
-export function loadRecording(folder: string, database: string, kind: WorkerKind, capture: string): Recording {
-  const text = readFileSync(fileOf(folder, database, kind, capture), 'utf8')
+export function loadRecording(directory: string, database: string, kind: WorkerKind, capture: string): Recording {
+  const text = readFileSync(fileOf(directory, database, kind, capture), 'utf8')
   const { records, offsets, ...rest } = parseJson(text) as Recording
   const withText = (record: ChangeRecord): ChangeRecord => ({
     ...record,
@@ -37,9 +37,9 @@ export function loadRecording(folder: string, database: string, kind: WorkerKind
   return { ...rest, capture, records: records.map(withText), offsets: offsets.map(withText) }
 }
 
-function fileOf(folder: string, database: string, kind: WorkerKind, capture: string): string {
+function fileOf(directory: string, database: string, kind: WorkerKind, capture: string): string {
   const name = capture === database ? database : `${database}-${capture}`
-  return join(folder, `${name}${kind === 'debezium' ? '' : '.millrace'}.json`)
+  return join(directory, `${name}${kind === 'debezium' ? '' : '.millrace'}.json`)
 }
 
 function textOf({ settings, records, offsets, failure }: Recording): string {
@@ -54,8 +54,8 @@ function textOf({ settings, records, offsets, failure }: Recording): string {
 
 /** Key and value are inserted as they are, so that numbers keep all their digits. */
 function lineOf({ topic, partition, offset, timestamp, headers, key, value }: ChangeRecord): string {
-  const place = JSON.stringify({ topic, partition, offset, timestamp, headers }).slice(0, -1)
-  return `${place},"key":${key ?? 'null'},"value":${value ?? 'null'}}`
+  const metadata = JSON.stringify({ topic, partition, offset, timestamp, headers }).slice(0, -1)
+  return `${metadata},"key":${key ?? 'null'},"value":${value ?? 'null'}}`
 }
 
 /** Large integers become `bigint`. */

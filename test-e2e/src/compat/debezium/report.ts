@@ -12,7 +12,7 @@ interface Report {
 }
 
 /** The differences one below the other, with the topics where each occurs and the number of records. */
-export function reportOf({ database, commit, differences, intended }: Report): string {
+export function formatReport({ database, commit, differences, intended }: Report): string {
   const lines = [
     `Debezium and Millrace (commit ${commit}) on ${database}: ${differences.length} differences, and ${intended} that are intended`,
   ]
@@ -21,9 +21,9 @@ export function reportOf({ database, commit, differences, intended }: Report): s
   )
   for (const found of alike.values()) {
     const [{ path, debezium, millrace } = differences[0]!] = found
-    const places = Map.groupBy(found, ({ capture }) => capture)
+    const byCapture = Map.groupBy(found, ({ capture }) => capture)
     lines.push('', path, `  Debezium  ${short(debezium)}`, `  Millrace  ${short(millrace)}`)
-    for (const [capture, inside] of places)
+    for (const [capture, inside] of byCapture)
       lines.push(
         `  in ${capture}: ${inside.map(({ topic, records }) => `${topic || 'the connector'} (${records})`).join(', ')}`,
       )

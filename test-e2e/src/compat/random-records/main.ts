@@ -120,12 +120,12 @@ async function main(): Promise<boolean> {
     return Array.from({ length: whole('schemas', 1) }, () => CASES[format](draws))
   }
   const all = { avro: draw('avro'), json: draw('json'), protobuf: draw('protobuf') }
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-records-'))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-records-'))
   await using cluster = await createTestCluster({ nodes: 1, registry: true })
   const rows: string[][] = []
   let isRight = true
   try {
-    const types = await compiled(all.protobuf, folder)
+    const types = await compiled(all.protobuf, directory)
     for (const writer of values.writers.split(',')) {
       const command = await WRITERS[writer]?.()
       if (command === undefined) throw new Error(`--writers ${writer}: use python or go`)
@@ -138,7 +138,7 @@ async function main(): Promise<boolean> {
       }
     }
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
   say(markdownTable(['writer', 'format', 'schemas', 'values', 'written', 'consume', 'query', 'client'], rows))
   return isRight

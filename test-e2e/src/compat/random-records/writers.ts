@@ -12,20 +12,22 @@ const LONGEST_MS = 1_800_000
 export const WRITERS: Readonly<Record<string, () => Promise<readonly [string, ...string[]]>>> = {
   python: async () => [await python(), join(import.meta.dirname, 'write.py')],
   go: async () => {
-    const folder = await cached('random-records-go', GO, async (folder) => {
-      await step('go', ['-C', folder, 'mod', 'init', 'records'])
-      await step('go', ['-C', folder, 'mod', 'edit', `-require=${GO}`])
+    const directory = await cached('random-records-go', GO, async (directory) => {
+      await step('go', ['-C', directory, 'mod', 'init', 'records'])
+      await step('go', ['-C', directory, 'mod', 'edit', `-require=${GO}`])
     })
-    copyFileSync(join(import.meta.dirname, 'write.go'), join(folder, 'main.go'))
-    const built = await runProgram('go', ['-C', folder, 'build', '-mod=mod', '-o', 'write'], { timeoutMs: LONGEST_MS })
+    copyFileSync(join(import.meta.dirname, 'write.go'), join(directory, 'main.go'))
+    const built = await runProgram('go', ['-C', directory, 'build', '-mod=mod', '-o', 'write'], {
+      timeoutMs: LONGEST_MS,
+    })
     if (built.status !== 0) throw new Error(`go build failed: ${built.err.slice(-600)}`)
-    return [join(folder, 'write')]
+    return [join(directory, 'write')]
   },
 }
 
 /** Compiles the schemas with Google's compiler, and resolves with the file. */
-export async function compiled(cases: readonly RandomCase[], folder: string): Promise<string> {
-  const [sources, file] = [join(folder, 'proto'), join(folder, 'types.bin')]
+export async function compiled(cases: readonly RandomCase[], directory: string): Promise<string> {
+  const [sources, file] = [join(directory, 'proto'), join(directory, 'types.bin')]
   mkdirSync(sources)
   for (const [at, { schema }] of cases.entries()) writeFileSync(join(sources, `${at}.proto`), schema)
   const args = ['-m', 'grpc_tools.protoc', '-I', sources, '--include_imports', `--descriptor_set_out=${file}`]

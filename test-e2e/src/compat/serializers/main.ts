@@ -102,7 +102,7 @@ async function main(): Promise<boolean> {
   try {
     if (values.url === undefined) for (const { process } of registries) process.start()
     if (values.url === undefined) await Promise.all(registries.map(ready))
-    all = await started(values.url ?? registries[0]?.url ?? '', await compiledTypes(cluster.folder))
+    all = await started(values.url ?? registries[0]?.url ?? '', await compiledTypes(cluster.directory))
     const results: boolean[] = []
     for (const format of FORMATS) results.push(await compare(all, format))
     return !results.includes(false)

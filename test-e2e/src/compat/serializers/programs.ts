@@ -47,16 +47,16 @@ const JACKSON = 'com.fasterxml.jackson.core:jackson-databind:2.21.2'
 const GO_BUILD_MS = 1_800_000
 
 export async function python(): Promise<string> {
-  const folder = await cached('serializers-python', PYTHON.join(' '), async (folder) => {
-    await step('python3', ['-m', 'venv', folder])
-    await step(join(folder, 'bin', 'pip'), ['install', '--quiet', ...PYTHON])
+  const directory = await cached('serializers-python', PYTHON.join(' '), async (directory) => {
+    await step('python3', ['-m', 'venv', directory])
+    await step(join(directory, 'bin', 'pip'), ['install', '--quiet', ...PYTHON])
   })
-  return join(folder, 'bin', 'python')
+  return join(directory, 'bin', 'python')
 }
 
 /** Compiles the types with Google's compiler. */
-export async function compiledTypes(folder: string): Promise<string> {
-  const file = join(folder, 'types.bin')
+export async function compiledTypes(directory: string): Promise<string> {
+  const file = join(directory, 'types.bin')
   const args = ['-m', 'grpc_tools.protoc', '-I', HERE, '--include_imports', `--descriptor_set_out=${file}`]
   await step(await python(), [...args, 'order.proto'])
   return file
@@ -68,28 +68,28 @@ export const SPECS: readonly Spec[] = [
     name: 'javascript',
     formats: FORMATS,
     install: async () => {
-      const folder = await cached('serializers-node', NODE.join(' '), async (folder) => {
-        writeFileSync(join(folder, 'package.json'), '{}')
-        await step('npm', ['install', '--prefix', folder, '--ignore-scripts', '--no-audit', '--no-fund', ...NODE])
+      const directory = await cached('serializers-node', NODE.join(' '), async (directory) => {
+        writeFileSync(join(directory, 'package.json'), '{}')
+        await step('npm', ['install', '--prefix', directory, '--ignore-scripts', '--no-audit', '--no-fund', ...NODE])
       })
       // Packages are looked for beside the program.
-      copyFileSync(adapter('confluent.mjs'), join(folder, 'confluent.mjs'))
-      return [process.execPath, join(folder, 'confluent.mjs')]
+      copyFileSync(adapter('confluent.mjs'), join(directory, 'confluent.mjs'))
+      return [process.execPath, join(directory, 'confluent.mjs')]
     },
   },
   {
     name: 'go',
     formats: FORMATS,
     install: async () => {
-      const folder = await cached('serializers-go', GO, async (folder) => {
-        await step('go', ['-C', folder, 'mod', 'init', 'serializers'])
-        await step('go', ['-C', folder, 'get', GO])
+      const directory = await cached('serializers-go', GO, async (directory) => {
+        await step('go', ['-C', directory, 'mod', 'init', 'serializers'])
+        await step('go', ['-C', directory, 'get', GO])
       })
-      copyFileSync(adapter('confluent.go'), join(folder, 'main.go'))
-      await step('go', ['-C', folder, 'mod', 'tidy'])
-      const built = await runProgram('go', ['-C', folder, 'build', '-o', 'adapter'], { timeoutMs: GO_BUILD_MS })
+      copyFileSync(adapter('confluent.go'), join(directory, 'main.go'))
+      await step('go', ['-C', directory, 'mod', 'tidy'])
+      const built = await runProgram('go', ['-C', directory, 'build', '-o', 'adapter'], { timeoutMs: GO_BUILD_MS })
       if (built.status !== 0) throw new Error(`go build failed: ${built.err.slice(-300)}`)
-      return [join(folder, 'adapter')]
+      return [join(directory, 'adapter')]
     },
   },
   {

@@ -17,7 +17,7 @@ type Service = (typeof SERVICES)[number]
 
 const USAGE = `npm run e2e -- services [--client ${SERVICES.join('|')}] [--rate 50] [--json]
 
-Runs the service of test-e2e/src/compat/services with each client while orders are written. Prints figures for docs/reference/benchmarks.md.`
+Runs the service of test-e2e/src/compat/services with each client while orders are written. Prints figures for docs/reference/benchmarks/clients.md.`
 const { values, say } = program(USAGE, {
   client: [...SERVICES],
   rate: '50',
@@ -119,7 +119,7 @@ async function run(name: Service): Promise<Result> {
   say(`\n${name}`)
   const cluster = await ProcessCluster.start(3, ['group.initial.rebalance.delay.ms=0'])
   const client = createClient({ bootstrap: cluster.bootstrap })
-  const service = new SupervisedProcess([fileOf(name), ...cluster.bootstrap], join(cluster.folder, 'service.err'))
+  const service = new SupervisedProcess([fileOf(name), ...cluster.bootstrap], join(cluster.directory, 'service.err'))
   const record = (id: number) => {
     const customer = `customer-${id % CUSTOMERS}`
     return { topic: 'orders', key: customer, value: JSON.stringify({ id, customer, amount: 100 }) }

@@ -26,9 +26,9 @@ const SHOWN = 5
 
 /** The directory with the jars of Kafka Streams and its test driver. */
 function libraries(): string {
-  const folder = join(CACHE, VERSION)
-  if (existsSync(folder)) return folder
-  const unfinished = `${folder}.${process.pid}`
+  const directory = join(CACHE, VERSION)
+  if (existsSync(directory)) return directory
+  const unfinished = `${directory}.${process.pid}`
   mkdirSync(unfinished, { recursive: true })
   try {
     const id = '<groupId>millrace</groupId><artifactId>streams-results</artifactId><version>1</version>'
@@ -38,11 +38,11 @@ function libraries(): string {
     writeFileSync(pom, `<project><modelVersion>4.0.0</modelVersion>${id}${dependencies}</project>\n`)
     const args = ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${unfinished}`]
     execFileSync('mvn', args, { stdio: ['ignore', 2, 2] })
-    renameSync(unfinished, folder)
+    renameSync(unfinished, directory)
   } finally {
     rmSync(unfinished, { recursive: true, force: true })
   }
-  return folder
+  return directory
 }
 
 interface Job {

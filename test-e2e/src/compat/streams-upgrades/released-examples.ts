@@ -12,12 +12,12 @@ export const pipeline = async () => async (texts) => ({
 })`
 
 /** What the pieces of code in the manual assume to be defined. */
-export type Surroundings = Readonly<Record<string, unknown>>
+export type Globals = Readonly<Record<string, unknown>>
 
 /** Copies the examples of a release into a directory. */
-export function copyExamples(examples: string, folder: string): void {
-  cpSync(examples, folder, { recursive: true })
-  const model = join(folder, 'node_modules/@huggingface/transformers')
+export function copyExamples(examples: string, directory: string): void {
+  cpSync(examples, directory, { recursive: true })
+  const model = join(directory, 'node_modules/@huggingface/transformers')
   mkdirSync(model, { recursive: true })
   writeFileSync(join(model, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
   writeFileSync(join(model, 'index.js'), MODEL)
@@ -31,10 +31,10 @@ export function manualCode(checkout: string): string[] {
   return pages.flatMap((page) => Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), ([, code = '']) => code))
 }
 
-/** Writes pieces of the manual into a file, one after the other, and runs them. They use only the surroundings. */
-export async function runCode(file: string, pieces: readonly string[], surroundings: Surroundings): Promise<void> {
-  const names = Object.keys(surroundings).join(', ')
+/** Writes pieces of the manual into a file, one after the other, and runs them. They use only the given globals. */
+export async function runCode(file: string, pieces: readonly string[], globals: Globals): Promise<void> {
+  const names = Object.keys(globals).join(', ')
   writeFileSync(file, `export default async ({ ${names} }) => {\n${pieces.join('')}}\n`)
-  const loaded = (await import(pathToFileURL(file).href)) as { default: (given: Surroundings) => Promise<void> }
-  await loaded.default(surroundings)
+  const loaded = (await import(pathToFileURL(file).href)) as { default: (given: Globals) => Promise<void> }
+  await loaded.default(globals)
 }

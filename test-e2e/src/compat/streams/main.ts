@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
+import { KillableProcess } from '@millrace/chaos/process'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { KillableProcess } from '../../harness/cluster/killable-process.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { program } from '../../harness/program.ts'
 
@@ -25,7 +25,7 @@ const TIMEOUT_MS = 180_000
 
 /** The Kafka Streams application, with the state on its disk. */
 class Application extends KillableProcess {
-  private readonly folder = mkdtempSync(join(tmpdir(), 'millrace-streams-'))
+  private readonly directory = mkdtempSync(join(tmpdir(), 'millrace-streams-'))
   private readonly bootstrap: string
   private readonly libs: string
 
@@ -34,20 +34,23 @@ class Application extends KillableProcess {
     this.libs = libs
     this.bootstrap = bootstrap.join()
     const source = join(import.meta.dirname, 'WordCount.java')
-    const compiled = spawnSync('javac', ['-nowarn', '-d', this.folder, '-cp', `${libs}/*`, source])
+    const compiled = spawnSync('javac', ['-nowarn', '-d', this.directory, '-cp', `${libs}/*`, source])
     if (compiled.status !== 0) throw new Error(`cannot compile ${source}: ${compiled.stderr.toString()}`)
   }
 
   start(): void {
-    const { folder, libs, bootstrap } = this
-    const options = ['-Xmx512m', '-XX:+UseSerialGC', '-cp', `${folder}:${libs}/*`]
-    this.spawnWithFiles(['java', ...options, 'WordCount', bootstrap, join(folder, 'state')], join(folder, 'output'))
+    const { directory, libs, bootstrap } = this
+    const options = ['-Xmx512m', '-XX:+UseSerialGC', '-cp', `${directory}:${libs}/*`]
+    this.spawnWithFiles(
+      ['java', ...options, 'WordCount', bootstrap, join(directory, 'state')],
+      join(directory, 'output'),
+    )
   }
 
   async end(keep: boolean): Promise<void> {
     await this.kill()
-    if (keep) say(`the output of the application is in ${join(this.folder, 'output')}`)
-    else rmSync(this.folder, { recursive: true, force: true })
+    if (keep) say(`the output of the application is in ${join(this.directory, 'output')}`)
+    else rmSync(this.directory, { recursive: true, force: true })
   }
 }
 

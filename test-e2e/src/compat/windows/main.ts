@@ -16,22 +16,22 @@ The exit code is 1 if a step has failed.`
 
 const { values, say } = program(USAGE, { step: [], tarball: null })
 
-function pack(folder: string): string {
+function pack(directory: string): string {
   const script = join(import.meta.dirname, '../../../../scripts/pack.ts')
-  const paths = execFileSync(process.execPath, [script, folder], { encoding: 'utf8' }).split('\n')
+  const paths = execFileSync(process.execPath, [script, directory], { encoding: 'utf8' }).split('\n')
   return paths.find((path) => /millrace-[\d.]+\.tgz$/.test(path)) as string
 }
 
 async function run(): Promise<boolean> {
   if (!HAS_WINE) throw new Error('Wine with Node for Windows is missing. Run: npm run setup -- wine')
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-windows-'))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-windows-'))
   try {
-    const tarball = values.tarball === undefined ? pack(folder) : resolve(values.tarball)
+    const tarball = values.tarball === undefined ? pack(directory) : resolve(values.tarball)
     const { passed, output } = await runOnWindows({ tarball, steps: values.step, port: await freePort(3) })
     say(output.trimEnd())
     return passed
   } finally {
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
 }
 

@@ -97,8 +97,8 @@ async function checkConsole(url: string, topic: string): Promise<void> {
   assert.match(assets.join(), /@media[^]*addEventListener/)
 }
 
-function checkStoppedCleanly(folder: string): void {
-  assert.ok(existsSync(join(folder, '.kafka_cleanshutdown')), `${folder} was closed`)
+function checkStoppedCleanly(directory: string): void {
+  assert.ok(existsSync(join(directory, '.kafka_cleanshutdown')), `${directory} was closed`)
 }
 
 const STEPS: Readonly<Record<string, () => Promise<string>>> = {
@@ -116,17 +116,17 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
   },
 
   async data() {
-    const folder = join(here, 'new data', 'table')
+    const directory = join(here, 'new data', 'table')
     const [consolePort] = await freePorts(1)
-    const first = await dev('--data', folder, '--no-console')
+    const first = await dev('--data', directory, '--no-console')
     await withClient((client) => write(client, 'orders'))
     await first.kill()
-    const second = await dev('--data', folder, '--console-port', String(consolePort))
+    const second = await dev('--data', directory, '--console-port', String(consolePort))
     await withClient((client) => check(client, 'orders'))
     await checkConsole(`http://127.0.0.1:${consolePort}`, 'orders')
     await second.stop()
-    checkStoppedCleanly(join(folder, 'n1'))
-    return `dev --data "${folder}" has all records after a kill, shows its console, and stops cleanly`
+    checkStoppedCleanly(join(directory, 'n1'))
+    return `dev --data "${directory}" has all records after a kill, shows its console, and stops cleanly`
   },
 
   async names() {
@@ -145,26 +145,26 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
   },
 
   async 'three-nodes'() {
-    const folder = join(here, 'three nodes')
-    const options = ['--nodes', '3', '--data', folder, '--no-console']
+    const directory = join(here, 'three nodes')
+    const options = ['--nodes', '3', '--data', directory, '--no-console']
     const first = await dev(...options)
     await withClient((client) => write(client, 'orders'))
     await first.kill()
     const second = await dev(...options)
     await withClient((client) => check(client, 'orders'))
     await second.stop()
-    for (const node of ['n1', 'n2', 'n3']) checkStoppedCleanly(join(folder, node))
+    for (const node of ['n1', 'n2', 'n3']) checkStoppedCleanly(join(directory, node))
     return 'dev --nodes 3 has all records after a kill of all, and stops each node cleanly'
   },
 
   async failover() {
-    const folder = join(here, 'failover')
-    await (await dev('--nodes', '3', '--data', folder, '--no-console')).stop()
-    const files = readdirSync(folder).filter((name) => name.endsWith('.properties'))
+    const directory = join(here, 'failover')
+    await (await dev('--nodes', '3', '--data', directory, '--no-console')).stop()
+    const files = readdirSync(directory).filter((name) => name.endsWith('.properties'))
     const start = (file: string): Promise<Command> =>
-      new Command('server', '--config', join(folder, file)).printed('node ready')
+      new Command('server', '--config', join(directory, file)).printed('node ready')
     const nodes = await Promise.all(files.map(start))
-    const twin = new Command('server', '--config', join(folder, 'n1.properties'))
+    const twin = new Command('server', '--config', join(directory, 'n1.properties'))
     assert.equal(await twin.exitCode, 1)
     assert.match(twin.output, /in use by another process/)
     await withClient(async (client) => {

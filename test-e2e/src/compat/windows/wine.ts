@@ -1,11 +1,11 @@
 // Installs the package as on Windows, and runs `steps.ts` there with the Windows build of Node, under Wine.
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { homedir } from 'node:os'
 import { basename, join } from 'node:path'
-import { promisify } from 'node:util'
+import { npmInstall } from '../../harness/npm-install.ts'
 
 /** Made by `npm run setup -- wine`. */
 const PREFIX = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests', 'wine')
@@ -29,8 +29,7 @@ export async function runOnWindows({ tarball, steps, port }: WindowsRun): Promis
   const project = mkdtempSync(join(DRIVE, 'my project '))
   try {
     writeFileSync(join(project, 'package.json'), JSON.stringify({ private: true, type: 'module' }))
-    const install = ['install', '--os=win32', '--cpu=x64', '--ignore-scripts', '--no-audit', '--no-fund', tarball]
-    await promisify(execFile)('npm', install, { cwd: project })
+    await npmInstall(['--os=win32', '--cpu=x64', '--ignore-scripts', tarball], { cwd: project })
     const source = readFileSync(join(import.meta.dirname, 'steps.ts'), 'utf8')
     writeFileSync(join(project, 'steps.js'), stripTypeScriptTypes(source.replaceAll('@millrace/', 'millrace/')))
     // Node under Wine cannot use a pipe or a terminal of Linux.

@@ -2,7 +2,9 @@
 // Takes three minutes for each bug at most.
 import { createEnvironment, type Mix, type PlannedFault, runChaos } from '@millrace/chaos'
 import { MAIN } from '../../harness/cluster/node-program.ts'
-import { BUG_VARIABLE, plantArguments } from '../../../../packages/verify/sim/src/planted/variable.ts'
+import { HOST_BUGS, PLANTED_BUGS } from '../../../../packages/verify/sim/src/planted/bugs.ts'
+import { BUG_VARIABLE, PLANT_ARGUMENTS } from '../../../../packages/verify/sim/src/planted/edits.ts'
+import { createMutants } from '../../../../packages/verify/sim/src/planted/mutant.ts'
 import { program } from '../../harness/program.ts'
 
 const USAGE = `Plants one bug after the other into the nodes of a cluster, causes the faults that provoke it again and again, and prints which check found it.
@@ -112,8 +114,10 @@ async function main(): Promise<number> {
 
 /** Runs the cluster under the faults of a bug until clients see a violation. Returns the violated invariants. */
 async function run({ bug, mixes }: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
-  const planted = values.healthy ? [] : ['env', `${BUG_VARIABLE}=${bug}`]
-  const program = [...planted, process.execPath, ...plantArguments(), MAIN]
+  const [mutant] = createMutants([...PLANTED_BUGS, ...HOST_BUGS].filter(({ name }) => name === bug))
+  if (mutant === undefined) throw new Error(`there is no planted bug "${bug}"`)
+  const planted = values.healthy ? [] : ['env', `${BUG_VARIABLE}=${JSON.stringify(mutant.edits)}`]
+  const program = [...planted, process.execPath, ...PLANT_ARGUMENTS, MAIN]
   const environment = await createEnvironment({ nodes: NODES.length, program })
   try {
     const minutes = Number(values.minutes)

@@ -2,7 +2,7 @@ import { DeleteObjectCommand, ListMultipartUploadsCommand } from '@aws-sdk/clien
 import type { TestServer } from '@millrace/test-servers'
 import { TestBucket } from '../../harness/cluster/test-bucket.ts'
 import type { SeenChange } from './judge.ts'
-import { changeIn } from './seen-changes.ts'
+import { parseChange } from './seen-changes.ts'
 
 interface ReadObject {
   readonly etag: string
@@ -45,9 +45,9 @@ export class Bucket {
   }
 
   /** The changes in the files of a topic, in the order of their offsets in each partition. */
-  async changesIn(folder: string): Promise<readonly SeenChange[]> {
+  async readChanges(directory: string): Promise<readonly SeenChange[]> {
     const keys: string[] = []
-    for (const { key, etag } of await this.bucket.list(`${folder}/`)) {
+    for (const { key, etag } of await this.bucket.list(`${directory}/`)) {
       keys.push(key)
       if (this.objects.get(key)?.etag !== etag) this.objects.set(key, { etag, changes: await this.read(key) })
     }
@@ -55,8 +55,8 @@ export class Bucket {
   }
 
   /** Removes the files that were read from a directory. */
-  async remove(folder: string): Promise<void> {
-    const keys = [...this.objects.keys()].filter((key) => key.startsWith(`${folder}/`))
+  async remove(directory: string): Promise<void> {
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(`${directory}/`))
     await Promise.all(
       keys.map((key) => this.bucket.client.send(new DeleteObjectCommand({ Bucket: this.bucket.name, Key: key }))),
     )
@@ -69,6 +69,6 @@ export class Bucket {
 
   private async read(key: string): Promise<readonly SeenChange[]> {
     const content = String(await this.bucket.read(key))
-    return content.split('\n').flatMap((line) => (line === '' ? [] : [changeIn(line)]))
+    return content.split('\n').flatMap((line) => (line === '' ? [] : [parseChange(line)]))
   }
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type Sql } from '../../harness/databases/connection.ts'
-import { connected, type Database } from './databases.ts'
+import { withConnection, type Database } from './databases.ts'
 import type { Change, CommittedChange } from './judge.ts'
 
 /** Rows with the numbers from 1 on change again and again. */
@@ -48,7 +48,7 @@ export class ChangingTable {
 
   async create(): Promise<void> {
     const { name, journal, database } = this
-    await connected(this.database, async (sql) => {
+    await withConnection(this.database, async (sql) => {
       await sql.query(`CREATE TABLE ${name} (id int PRIMARY KEY, version int NOT NULL)`)
       await sql.query(
         `CREATE TABLE ${journal} (entry int PRIMARY KEY, id int NOT NULL, version int NOT NULL, op char(1) NOT NULL)`,
@@ -86,18 +86,18 @@ export class ChangingTable {
     readonly table: readonly CommittedChange[]
     readonly journal: readonly CommittedChange[]
   }> {
-    const entries = await connected(this.database, (sql) => this.readJournal(sql))
+    const entries = await withConnection(this.database, (sql) => this.readJournal(sql))
     const journal = entries.map(({ id, version, op }) => ({ id, version, isDeletion: op === 'd' }))
     return { table: [...STILL, ...journal], journal }
   }
 
   /** The rows as they are now: their versions by number. */
   async present(): Promise<ReadonlyMap<number, number>> {
-    return connected(this.database, (sql) => versionsIn(sql, this.name))
+    return withConnection(this.database, (sql) => readVersions(sql, this.name))
   }
 
   async drop(): Promise<void> {
-    await connected(this.database, (sql) => sql.query(`DROP TABLE ${this.name}; DROP TABLE ${this.journal}`))
+    await withConnection(this.database, (sql) => sql.query(`DROP TABLE ${this.name}; DROP TABLE ${this.journal}`))
   }
 
   private async readJournal(sql: Sql): Promise<readonly (Change & { readonly op: string })[]> {
@@ -130,7 +130,7 @@ export class ChangingTable {
   }
 }
 
-export async function versionsIn(sql: Sql, table: string): Promise<ReadonlyMap<number, number>> {
+export async function readVersions(sql: Sql, table: string): Promise<ReadonlyMap<number, number>> {
   const rows = await sql.query(`SELECT id, version FROM ${table}`)
   return new Map(rows.map(({ id, version }) => [Number(id), Number(version)]))
 }

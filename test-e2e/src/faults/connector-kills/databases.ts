@@ -1,5 +1,5 @@
 import { startServer, type TestServer } from '@millrace/test-servers'
-import { connect, type DatabaseName, loginOf, type Sql } from '../../harness/databases/connection.ts'
+import { connect, type DatabaseName, connectionSettings, type Sql } from '../../harness/databases/connection.ts'
 
 /** How long the snapshot needs for each row. */
 const ROW_SECONDS = 0.005
@@ -17,7 +17,7 @@ export interface Database {
 }
 
 /** Uses a connection, and closes it. */
-export async function connected<T>({ name, server }: Database, use: (sql: Sql) => Promise<T>): Promise<T> {
+export async function withConnection<T>({ name, server }: Database, use: (sql: Sql) => Promise<T>): Promise<T> {
   const sql = await connect(name, server)
   try {
     return await use(sql)
@@ -33,7 +33,7 @@ export async function startDatabase(name: DatabaseName): Promise<Database> {
 
 /** Whether the snapshot of a table is being read. */
 export function isInSnapshot(database: Database, table: string): Promise<boolean> {
-  return connected(database, async (sql) =>
+  return withConnection(database, async (sql) =>
     (await sql.query(database.running)).some(({ query }) => String(query).includes(snapshotQuery(table))),
   )
 }
@@ -56,7 +56,7 @@ function postgres(server: TestServer): Database {
     running: "SELECT query FROM pg_stat_activity WHERE state = 'active' AND pid <> pg_backend_pid()",
     changesOf: (table) => ({
       'connector.class': 'postgres',
-      ...loginOf(server),
+      ...connectionSettings(server),
       'database.dbname': server.settings['DATABASE'] ?? '',
       'table.include.list': `public.${table}`,
       'slot.name': table,
@@ -76,7 +76,7 @@ function mysql(name: 'mysql' | 'mariadb', server: TestServer): Database {
     running: 'SELECT info AS query FROM information_schema.processlist WHERE id <> CONNECTION_ID()',
     changesOf: (table) => ({
       'connector.class': name,
-      ...loginOf(server),
+      ...connectionSettings(server),
       'database.include.list': DATABASE,
       'table.include.list': `${DATABASE}.${table}`,
       ...snapshotOf(`${DATABASE}.${table}`, `SLEEP(${ROW_SECONDS}) = 0`),

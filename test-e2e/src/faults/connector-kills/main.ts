@@ -1,11 +1,11 @@
 // Kills a worker, databases, brokers and an S3 server under connectors, and checks that every committed change arrives, in order per row.
 // Takes a minute or more for each of 80 rounds. Needs the test servers.
 import { countText } from '@millrace/base'
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import { DATABASES, type DatabaseName } from '../../harness/databases/connection.ts'
 import { type Kill, KillSeries, type Phase, PHASES } from './kill-series.ts'
 import { type Outcome, sumOf } from './pipelines.ts'
-import { type Part, PARTS, Scene } from './scene.ts'
+import { type Part, PARTS, Fixture } from './scene.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- connector-kills [--rounds 20] [--part ${PARTS.join('|')}] [--databases postgres,mariadb] [--seed N]
@@ -59,25 +59,25 @@ function countOf({ kills }: Tally, phase: Phase): number {
 
 async function run({ rounds, seed, tallies, databases }: Plan): Promise<boolean> {
   say(`starting a cluster, ${databases.join(', ')} and an S3 server`)
-  const scene = await Scene.start(databases)
+  const fixture = await Fixture.start(databases)
   cleanAtSignal(() => {
     printTable(tallies)
-    return scene.stop(false)
+    return fixture.stop(false)
   })
   let isGood = false
   try {
     for (const isExact of [false, true]) {
-      await scene.configureWorker(isExact)
+      await fixture.configureWorker(isExact)
       say(isExact ? 'sources write exactly once' : 'sources write at least once')
       const enough = isExact ? rounds : Math.ceil(rounds / 2)
-      for (const tally of tallies) await killOften(scene, tally, { enough, isExact, seed })
+      for (const tally of tallies) await killOften(fixture, tally, { enough, isExact, seed })
     }
     isGood = tallies.every(
       (tally) => isDone(tally, rounds) && sumOf([...tally.kills, ...tally.rest]).faults.length === 0,
     )
   } finally {
     printTable(tallies)
-    await scene.stop(!isGood)
+    await fixture.stop(!isGood)
   }
   return isGood
 }
@@ -94,24 +94,24 @@ interface Killing {
   readonly seed: number
 }
 
-async function killOften(scene: Scene, tally: Tally, { enough, isExact, seed }: Killing): Promise<void> {
+async function killOften(fixture: Fixture, tally: Tally, { enough, isExact, seed }: Killing): Promise<void> {
   const { part, kills, rest } = tally
   if (isDone(tally, enough)) return
-  const chance = chanceOf(seed * 1_000_003 + PARTS.indexOf(part) * 1_009 + enough)
-  const series = new KillSeries(scene, { isExact, chance, pauseMs: 50 })
+  const chance = seededRandom(seed * 1_000_003 + PARTS.indexOf(part) * 1_009 + enough)
+  const series = new KillSeries(fixture, { isExact, chance, pauseMs: 50 })
   while (!isDone(tally, enough) && kills.length < 2 * enough) {
     const begunMs = performance.now()
     const kill = await series.kill(part)
     kills.push(kill)
     const seconds = ((performance.now() - begunMs) / 1_000).toFixed(1)
-    say(`${part} killed, round ${kills.length}: ${kill.phases.join(', ')}; ${told(kill)} (${seconds} s)`)
+    say(`${part} killed, round ${kills.length}: ${kill.phases.join(', ')}; ${describeOutcome(kill)} (${seconds} s)`)
   }
   const last = await series.end()
   rest.push(last)
-  say(`the rest: ${told(last)}`)
+  say(`the rest: ${describeOutcome(last)}`)
 }
 
-function told({ changes, faults }: Outcome): string {
+function describeOutcome({ changes, faults }: Outcome): string {
   return faults.length === 0 ? `${changes} changes in order` : `${changes} changes, FAULTS\n  ${faults.join('\n  ')}`
 }
 

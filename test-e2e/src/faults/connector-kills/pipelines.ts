@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { type Changing, ChangingTable, versionsIn } from './changing-table.ts'
-import { connected, type Database, isInSnapshot } from './databases.ts'
+import { type Changing, ChangingTable, readVersions } from './changing-table.ts'
+import { withConnection, type Database, isInSnapshot } from './databases.ts'
 import { type CommittedChange, judge, type SeenChange, type Verdict } from './judge.ts'
-import type { Scene } from './scene.ts'
-import { TopicReading } from './seen-changes.ts'
+import type { Fixture } from './scene.ts'
+import { TopicReader } from './seen-changes.ts'
 
 export interface PipelineOptions extends Changing {
   /** Whether the sources write in transactions, so that duplicates are not allowed. */
@@ -39,7 +39,7 @@ const COPIES = 'copies'
 const START_MS = 120_000
 /** How long the rest may take after the last change. */
 const FINISH_MS = 240_000
-const LOOK_MS = 100
+const POLL_INTERVAL_MS = 100
 /** This many faults of a kind are described. */
 const SHOWN = 5
 
@@ -48,7 +48,7 @@ let count = 0
 /** A topic with the changes of a table, and who must have them. */
 interface Pipeline {
   readonly table: ChangingTable
-  readonly reading: TopicReading
+  readonly reading: TopicReader
   /** The copy of the table that the JDBC sink writes; null for a journal, of which there is none. */
   readonly copy: string | null
 }
@@ -58,7 +58,7 @@ interface Pipeline {
  * snapshot, and by query.
  */
 export class Pipelines {
-  private readonly scene: Scene
+  private readonly fixture: Fixture
   private readonly options: PipelineOptions
   /** Distinguishes these tables and connectors from others. */
   private readonly number = ++count
@@ -69,10 +69,10 @@ export class Pipelines {
   private changing: readonly Promise<void>[] = []
   private all: readonly Pipeline[] = []
 
-  constructor(scene: Scene, options: PipelineOptions) {
-    this.scene = scene
+  constructor(fixture: Fixture, options: PipelineOptions) {
+    this.fixture = fixture
     this.options = options
-    this.tables = scene.databases.map((database) => new ChangingTable(database, this.number))
+    this.tables = fixture.databases.map((database) => new ChangingTable(database, this.number))
   }
 
   /** Creates the tables, which change from now on, and the connectors. */
@@ -123,23 +123,23 @@ export class Pipelines {
   }
 
   private get copiesDatabase(): Database {
-    return this.scene.databases[0] as Database
+    return this.fixture.databases[0] as Database
   }
 
   /** Creates the topics, the sinks and the sources. */
   private async connect(): Promise<void> {
-    const { scene, prefix, tables } = this
+    const { fixture, prefix, tables } = this
     const events = tables.map((table) => `${prefix}.${table.database.topicOf(table.name)}`)
     const journals = tables.map(({ journal }) => `${prefix}.${journal}`)
     const topics = [...events, ...journals]
     const settings = { replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }
-    await scene.client.admin.createTopics([
+    await fixture.client.admin.createTopics([
       ...events.map((name) => ({ name, partitions: PARTITIONS, ...settings })),
       ...journals.map((name) => ({ name, partitions: 1, ...settings })),
     ])
     this.all = topics.map((topic, at) => {
       const table = tables[at % tables.length] as ChangingTable
-      return { table, reading: new TopicReading(scene.client, topic), copy: at < events.length ? copyOf(table) : null }
+      return { table, reading: new TopicReader(fixture.client, topic), copy: at < events.length ? copyOf(table) : null }
     })
     await this.createCopies()
     await Promise.all([
@@ -155,13 +155,13 @@ export class Pipelines {
   private async configure(name: string, config: Readonly<Record<string, string>>): Promise<void> {
     const connector = `${this.prefix}-${name}`
     this.connectors.push(connector)
-    await this.scene.ask('PUT', `/connectors/${connector}/config`, config)
+    await this.fixture.ask('PUT', `/connectors/${connector}/config`, config)
   }
 
   private filesSink(topics: readonly string[], large: string): Readonly<Record<string, string>> {
     return {
       'connector.class': 's3-sink',
-      ...this.scene.bucket.settings,
+      ...this.fixture.bucket.settings,
       topics: topics.join(),
       'topics.dir': this.prefix,
       'format.class': 'JsonFormat',
@@ -208,7 +208,7 @@ export class Pipelines {
   }
 
   private async createCopies(): Promise<void> {
-    await connected(this.copiesDatabase, async (sql) => {
+    await withConnection(this.copiesDatabase, async (sql) => {
       await sql.query(`CREATE SCHEMA IF NOT EXISTS ${COPIES}`)
       for (const table of this.tables)
         await sql.query(`CREATE TABLE ${copyOf(table)} (id int PRIMARY KEY, version int NOT NULL)`)
@@ -222,12 +222,12 @@ export class Pipelines {
     const committed = copy === null ? all.journal : all.table
     const late: string[] = []
     const until = async (what: string, isTrue: () => Promise<boolean> | boolean): Promise<void> => {
-      const look = async (): Promise<true | null> => ((await isTrue()) ? true : null)
-      await waitFor(what, FINISH_MS, look).catch((error: Error) => late.push(`${reading.topic}: ${error.message}`))
+      const poll = async (): Promise<true | null> => ((await isTrue()) ? true : null)
+      await waitFor(what, FINISH_MS, poll).catch((error: Error) => late.push(`${reading.topic}: ${error.message}`))
     }
     let judged = -1
     await until('the topic has all changes', async () => {
-      await sleep(LOOK_MS)
+      await sleep(POLL_INTERVAL_MS)
       if (reading.changes.length === judged) return false
       judged = reading.changes.length
       return judge(committed, reading.changes).lost.length === 0
@@ -235,8 +235,8 @@ export class Pipelines {
     let files: readonly SeenChange[] = []
     let changes: readonly SeenChange[] = []
     await until('the files have all changes', async () => {
-      await sleep(LOOK_MS)
-      files = await this.scene.bucket.changesIn(`${this.prefix}/${reading.topic}`)
+      await sleep(POLL_INTERVAL_MS)
+      files = await this.fixture.bucket.readChanges(`${this.prefix}/${reading.topic}`)
       changes = [...reading.changes]
       return files.length === changes.length
     })
@@ -244,7 +244,7 @@ export class Pipelines {
     let differences: readonly string[] = []
     if (copy !== null)
       await until('the copy is equal', async () => {
-        await sleep(LOOK_MS)
+        await sleep(POLL_INTERVAL_MS)
         differences = await this.differences(table, copy)
         return differences.length === 0
       })
@@ -254,20 +254,20 @@ export class Pipelines {
   /** The rows of the copy that are not as those of the table. */
   private async differences(table: ChangingTable, copy: string): Promise<readonly string[]> {
     const present = await table.present()
-    const copied = await connected(this.copiesDatabase, (sql) => versionsIn(sql, copy))
+    const copied = await withConnection(this.copiesDatabase, (sql) => readVersions(sql, copy))
     return [...new Set([...present.keys(), ...copied.keys()])]
       .filter((id) => present.get(id) !== copied.get(id))
       .map((id) => `row ${id} has version ${copied.get(id)} instead of ${present.get(id)}`)
   }
 
   private async clean(): Promise<void> {
-    const { scene } = this
-    await Promise.all(this.connectors.map((name) => scene.ask('DELETE', `/connectors/${name}`)))
+    const { fixture } = this
+    await Promise.all(this.connectors.map((name) => fixture.ask('DELETE', `/connectors/${name}`)))
     await Promise.all(this.all.map(({ reading }) => reading.close()))
     await Promise.all(this.tables.map((table) => dropSlot(table)))
     await Promise.all(this.tables.map((table) => table.drop()))
-    await scene.client.admin.deleteTopics(this.all.map(({ reading }) => reading.topic))
-    await scene.bucket.remove(this.prefix)
+    await fixture.client.admin.deleteTopics(this.all.map(({ reading }) => reading.topic))
+    await fixture.bucket.remove(this.prefix)
   }
 }
 
@@ -279,7 +279,7 @@ function copyOf({ name }: ChangingTable): string {
 async function dropSlot({ database, name }: ChangingTable): Promise<void> {
   if (database.name !== 'postgres') return
   const text = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${name}'`
-  await waitFor(`the slot ${name} can be dropped`, START_MS, () => connected(database, (sql) => sql.query(text)))
+  await waitFor(`the slot ${name} can be dropped`, START_MS, () => withConnection(database, (sql) => sql.query(text)))
 }
 
 interface Evidence {

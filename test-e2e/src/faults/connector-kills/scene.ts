@@ -15,14 +15,14 @@ const BROKERS = 3
 const SESSION_MS = 10_000
 
 /** A cluster, a worker, databases and an S3 server, all in processes of their own. */
-export class Scene {
+export class Fixture {
   readonly cluster: ProcessCluster
   readonly databases: readonly Database[]
   readonly bucket: Bucket
   readonly client: Client
   private readonly worker: KillableWorker
 
-  private constructor(cluster: ProcessCluster, worker: KillableWorker, stores: Pick<Scene, 'databases' | 'bucket'>) {
+  private constructor(cluster: ProcessCluster, worker: KillableWorker, stores: Pick<Fixture, 'databases' | 'bucket'>) {
     this.cluster = cluster
     this.worker = worker
     this.databases = stores.databases
@@ -30,7 +30,7 @@ export class Scene {
     this.client = createClient({ bootstrap: cluster.bootstrap })
   }
 
-  static async start(names: readonly DatabaseName[]): Promise<Scene> {
+  static async start(names: readonly DatabaseName[]): Promise<Fixture> {
     const settings = { ...FEW_PARTITIONS, 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.replication.factor': 3 }
     const lines = Object.entries(settings).map((entry) => entry.join('='))
     await using started = new AsyncDisposableStack()
@@ -40,9 +40,9 @@ export class Scene {
     // One after the other, so that no two take the same free port.
     for (const name of names)
       databases.push(started.adopt(await startDatabase(name), ({ server }) => server[Symbol.asyncDispose]()))
-    const worker = await KillableWorker.create(cluster.folder)
+    const worker = await KillableWorker.create(cluster.directory)
     started.move()
-    return new Scene(cluster, worker, { databases, bucket })
+    return new Fixture(cluster, worker, { databases, bucket })
   }
 
   /** Starts the worker again, with or without transactions for its sources. */

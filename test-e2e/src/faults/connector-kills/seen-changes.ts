@@ -14,7 +14,7 @@ interface Value extends Partial<RowOfTable> {
 }
 
 /** The change that a record or a line of a file describes. */
-export function changeIn(json: string): SeenChange {
+export function parseChange(json: string): SeenChange {
   const { op, before, after, id, version } = JSON.parse(json) as Value
   if (id !== undefined && version !== undefined) return { id, version, isSnapshot: false }
   // A deletion is a version of its own.
@@ -24,7 +24,7 @@ export function changeIn(json: string): SeenChange {
 }
 
 /** Reads the changes in a topic from its beginning on, while more of them come. */
-export class TopicReading {
+export class TopicReader {
   readonly topic: string
   readonly changes: SeenChange[] = []
   private readonly consumer: Consumer<string, string>
@@ -44,6 +44,6 @@ export class TopicReading {
   }
 
   private async read(): Promise<void> {
-    for await (const { value } of this.consumer) if (value !== null) this.changes.push(changeIn(value))
+    for await (const { value } of this.consumer) if (value !== null) this.changes.push(parseChange(value))
   }
 }

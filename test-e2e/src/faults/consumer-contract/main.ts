@@ -16,7 +16,7 @@ import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- consumer-contract [--against millrace] [--minutes 10] [--seed N] [--nodes 3] [--json]
 
-Random programs consume with for await, run, batches(), runInTransactions and queues. They meet poison records, offsets out of range, rebalances and lost
+Random programs consume with for await, run, batches(), runBatches, runInTransactions and queues. They meet poison records, offsets out of range, rebalances and lost
 connections, and they fail, pause, seek and close. Each is checked against docs/reference/consumer-contract.md. A seed repeats the programs, but not their timing.
 
 --against   millrace, kafka (needs Java and KAFKA_LIBS), or an imitation: event-hubs, msk-iam, kafka-2.8`
@@ -52,7 +52,7 @@ const cli = program(USAGE, {
 })
 
 function startTestCluster(options: TestClusterOptions): Promise<Cluster> {
-  // MSK's imitation limits new connections. With its usual sessions of 3 s, five applications can do little but reconnect.
+  // MSK's imitation limits new connections. With its usual sessions of 3 s, the applications can do little but reconnect.
   const properties = { ...PROGRAM_PROPERTIES, 'connections.max.reauth.ms': '10000' }
   return createTestCluster({ ...options, nodes: cli.whole('nodes', 1), properties })
 }

@@ -49,7 +49,7 @@ export function checkOrders({ acknowledged, handlings, commits }: History): Verd
     repeated: all.length - byOrder.size,
     longestPauseMs: longestPause(all),
     lost: acknowledged.map(nameOf).filter((name) => !byOrder.has(name)),
-    committedEarly: committedEarly(firsts(all, placeOf), commits),
+    committedEarly: committedEarly(firsts(all, positionKey), commits),
     outOfOrder: [...begunTooEarly(all, byOrder), ...handlings.flatMap(unordered)],
     handledTooLate: all.filter((one) => isCommitted(one, commits.get(one.partition) ?? [])).map(describe),
   }
@@ -59,12 +59,12 @@ function nameOf({ customer, number }: Order): string {
   return `${customer}#${number}`
 }
 
-function placeOf({ partition, offset }: Pick<Handling, 'partition' | 'offset'>): string {
+function positionKey({ partition, offset }: Pick<Handling, 'partition' | 'offset'>): string {
   return `${partition}:${offset}`
 }
 
 function describe(handling: Handling): string {
-  return `${nameOf(handling)} at ${placeOf(handling)} by ${handling.assignment}`
+  return `${nameOf(handling)} at ${positionKey(handling)} by ${handling.assignment}`
 }
 
 function longestPause(handlings: readonly Handling[]): number {
@@ -87,15 +87,16 @@ function firsts(handlings: readonly Handling[], keyOf: (handling: Handling) => s
 }
 
 /** Offsets that had not been handled when a commit beyond them was seen. */
-function committedEarly(byPlace: ReadonlyMap<string, First>, commits: History['commits']): string[] {
+function committedEarly(byPosition: ReadonlyMap<string, First>, commits: History['commits']): string[] {
   const early: string[] = []
   for (const [partition, seen] of commits) {
     let next = 0
     for (const { atMs, offset } of seen)
       for (; next < offset; next++) {
-        const place = placeOf({ partition, offset: next })
-        const endedMs = byPlace.get(place)?.endedMs ?? Infinity
-        if (endedMs > atMs) early.push(`${place}, ${endedMs === Infinity ? 'never handled' : `${endedMs - atMs} ms`}`)
+        const position = positionKey({ partition, offset: next })
+        const endedMs = byPosition.get(position)?.endedMs ?? Infinity
+        if (endedMs > atMs)
+          early.push(`${position}, ${endedMs === Infinity ? 'never handled' : `${endedMs - atMs} ms`}`)
       }
   }
   return early

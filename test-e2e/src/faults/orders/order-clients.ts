@@ -14,15 +14,15 @@ export interface WorkerOptions {
   readonly file: string
 }
 
-export interface OrderEnds {
+export interface OrderCallbacks {
   /** The group has assigned partitions to this worker. */
   assigned(): void
   /** Resolves when the order is handled. */
-  handle(place: { readonly partition: number; readonly offset: number }, order: Order): Promise<void>
+  handle(position: { readonly partition: number; readonly offset: number }, order: Order): Promise<void>
 }
 
 /** Reads orders until the process ends. Rejects when the client gives up. Loads only its own client, so that a worker starts quickly. */
-type Consume = (options: WorkerOptions, ends: OrderEnds) => Promise<void>
+type Consume = (options: WorkerOptions, ends: OrderCallbacks) => Promise<void>
 
 /** Records that a worker handles at the same time. */
 const CONCURRENCY = 16

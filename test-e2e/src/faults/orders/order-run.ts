@@ -61,9 +61,9 @@ export class OrderRun {
     }
     const rate = (options.orders * 1000) / options.durationMs
     this.writer = new PacedWriter(cluster.bootstrap, { rate, count: options.orders, record })
-    const folder = join(cluster.folder, 'workers')
-    mkdirSync(folder)
-    this.files = Array.from({ length: options.workers }, (_, at) => join(folder, `worker-${at + 1}`))
+    const directory = join(cluster.directory, 'workers')
+    mkdirSync(directory)
+    this.files = Array.from({ length: options.workers }, (_, at) => join(directory, `worker-${at + 1}`))
     this.workers = this.files.map((file) => {
       const { client, sessionMs } = options
       const args: WorkerOptions = { client, sessionMs, bootstrap: cluster.bootstrap, group: GROUP, topic: TOPIC, file }

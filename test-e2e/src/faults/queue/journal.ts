@@ -6,7 +6,7 @@ export interface Entry {
   readonly event: 'begun' | 'done' | 'confirmed'
   readonly worker: number
   /** `partition@offset`. */
-  readonly place: string
+  readonly position: string
   /** The number of the job; absent in a confirmation. */
   readonly job?: number
   /** By the monotonic clock, which all processes of a machine share. */

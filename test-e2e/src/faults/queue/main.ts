@@ -80,7 +80,7 @@ async function main(): Promise<boolean> {
     if (values.json) process.stdout.write(`${JSON.stringify({ good, seed, ...sizes, faults, ...outcome })}\n`)
   } finally {
     await run.stop()
-    if (!good) say(`the files and logs of the nodes and workers are in ${cluster.folder}`)
+    if (!good) say(`the files and logs of the nodes and workers are in ${cluster.directory}`)
     await (good ? cluster.stop() : Promise.all(cluster.nodes.map((node) => node.kill())))
   }
   return good

@@ -68,9 +68,9 @@ export class QueueRun {
       count: sizes.jobs,
       record: (job) => ({ topic: TOPIC, partition: job % sizes.partitions, value: String(job) }),
     })
-    const folder = join(cluster.folder, 'workers')
-    mkdirSync(folder)
-    const files = Array.from({ length: sizes.processes }, (_, at) => join(folder, `process-${at + 1}`))
+    const directory = join(cluster.directory, 'workers')
+    mkdirSync(directory)
+    const files = Array.from({ length: sizes.processes }, (_, at) => join(directory, `process-${at + 1}`))
     const all = Array.from({ length: sizes.workers }, (_, at) => at + 1)
     this.journals = files.map((file) => new JournalReader(file))
     this.processes = files.map((file, at) => {

@@ -19,12 +19,12 @@ export class Tally {
   readonly done = new Set<number>()
   private readonly workers = new Set<number>()
   /** The beginnings and confirmations of each record. */
-  private readonly places = new Map<string, Entry[]>()
+  private readonly byPosition = new Map<string, Entry[]>()
   private completions = 0
 
   add(entry: Entry): void {
-    const { event, place, job = -1, worker } = entry
-    if (event !== 'done') return void this.places.set(place, [...(this.places.get(place) ?? []), entry])
+    const { event, position, job = -1, worker } = entry
+    if (event !== 'done') return void this.byPosition.set(position, [...(this.byPosition.get(position) ?? []), entry])
     this.done.add(job)
     this.workers.add(worker)
     this.completions++
@@ -32,7 +32,7 @@ export class Tally {
 
   /** `written` are the numbers of the jobs that the brokers have acknowledged. */
   verdict(written: readonly number[]): Verdict {
-    const tails = [...this.places.values()].map(fromConfirmation).filter(({ length }) => length > 0)
+    const tails = [...this.byPosition.values()].map(fromConfirmation).filter(({ length }) => length > 0)
     return {
       done: this.done.size,
       confirmed: tails.length,
@@ -50,6 +50,6 @@ function fromConfirmation(entries: readonly Entry[]): Entry[] {
   return first < 0 ? [] : sorted.slice(first)
 }
 
-function describeLate({ place, event, worker, atUs }: Entry, first: Entry): string {
-  return `${place}: ${event} at worker ${worker}, ${(atUs - first.atUs) / 1_000} ms after worker ${first.worker} got its confirmation`
+function describeLate({ position, event, worker, atUs }: Entry, first: Entry): string {
+  return `${position}: ${event} at worker ${worker}, ${(atUs - first.atUs) / 1_000} ms after worker ${first.worker} got its confirmation`
 }

@@ -28,11 +28,11 @@ async function work(worker: number): Promise<void> {
     group,
     topics: [topic],
     onAcknowledged: ({ partition, offset, type, error }) => {
-      if (type === 'accept' && error === null) note({ event: 'confirmed', worker, place: `${partition}@${offset}` })
+      if (type === 'accept' && error === null) note({ event: 'confirmed', worker, position: `${partition}@${offset}` })
     },
   })
   await queue.run({ concurrency: 1 }, async ({ partition, offset, value }) => {
-    const entry = { worker, place: `${partition}@${offset}`, job: Number(Buffer.from(value ?? []).toString()) }
+    const entry = { worker, position: `${partition}@${offset}`, job: Number(Buffer.from(value ?? []).toString()) }
     note({ event: 'begun', ...entry })
     await sleep(entry.job % SLOW_EVERY === SLOW_EVERY / 10 ? lockMs + 1_000 : QUICK_MS)
     note({ event: 'done', ...entry })

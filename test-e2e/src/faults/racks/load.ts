@@ -15,7 +15,7 @@ export interface Verdict {
 /** Writes numbered records with acks=all at a steady rate, to one partition after the other. */
 export class Load {
   private readonly client: Client
-  private readonly places: readonly TopicPartition[]
+  private readonly partitions: readonly TopicPartition[]
   private readonly producer: Producer
   private readonly timer: NodeJS.Timeout
   private readonly pending = new Set<Promise<void>>()
@@ -25,9 +25,9 @@ export class Load {
   private failed = 0
   private slowestMs = 0
 
-  constructor(client: Client, places: readonly TopicPartition[], perSecond: number) {
+  constructor(client: Client, partitions: readonly TopicPartition[], perSecond: number) {
     this.client = client
-    this.places = places
+    this.partitions = partitions
     this.producer = client.producer({ deliveryTimeoutMs: DELIVERY_TIMEOUT_MS })
     let due = 0
     this.timer = setInterval(() => {
@@ -37,7 +37,7 @@ export class Load {
 
   /** Whether every partition of the load has been sent a record. */
   get isWarm(): boolean {
-    return this.sent >= this.places.length
+    return this.sent >= this.partitions.length
   }
 
   /** Waits for the records that were sent so far, and returns the longest wait for an acknowledgment since the previous call. */
@@ -57,7 +57,7 @@ export class Load {
     this.stop()
     await Promise.all(this.pending)
     const found = new Map<string, string>()
-    const assign = this.places.map((place) => ({ ...place, from: 'earliest' as const }))
+    const assign = this.partitions.map((topicPartition) => ({ ...topicPartition, from: 'earliest' as const }))
     for await (const record of this.client.consumer({ assign, until: 'end' }))
       found.set(positionOf(record), Buffer.from(record.value ?? []).toString())
     return {
@@ -70,10 +70,10 @@ export class Load {
 
   private send(): void {
     const value = String(this.sent)
-    const place = this.places[this.sent++ % this.places.length] as TopicPartition
+    const topicPartition = this.partitions[this.sent++ % this.partitions.length] as TopicPartition
     const startMs = performance.now()
     const sending: Promise<void> = this.producer
-      .send({ ...place, value })
+      .send({ ...topicPartition, value })
       .then(
         (sent) => void this.acknowledged.push([positionOf(sent), value]),
         () => void this.failed++,

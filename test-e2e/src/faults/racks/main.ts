@@ -5,7 +5,7 @@ import { sizeText } from '@millrace/base'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { RackCluster, RACKS } from './rack-cluster.ts'
-import { type Event, type Outcome, problemsOf, Story } from './story.ts'
+import { type Event, type Outcome, findProblems, RackScenario } from './scenario.ts'
 
 const USAGE = `npm run e2e -- racks [--brokers 12] [--partitions 20000] [--written 500] [--rate 50] [--moves 100] [--kill-active] [--timeout-seconds 400] [--set KEY=VALUE] [--json]
 Each partition has three replicas. --written of them get a total of --rate records a second. --moves is auto.balance.max.moves. The rack is
@@ -71,21 +71,21 @@ async function main(): Promise<boolean> {
   say(
     `3 controllers and ${brokers} brokers in 3 racks, ${options.partitions} partitions, ${options.rate} records a second`,
   )
-  let story: Story | null = null
+  let scenario: RackScenario | null = null
   let good = false
   try {
     for (const node of cluster.nodes.slice(0, -1)) node.start()
     await Promise.all(cluster.brokers.slice(0, -1).map((node) => node.listening(options.timeoutMs)))
-    story = new Story(cluster, options)
-    const outcome = await story.run()
-    const problems = problemsOf(outcome)
+    scenario = new RackScenario(cluster, options)
+    const outcome = await scenario.run()
+    const problems = findProblems(outcome)
     good = problems.length === 0
     report(outcome)
     for (const problem of problems) say(`FAILED: ${problem}`)
     if (values.json) process.stdout.write(`${JSON.stringify({ good, problems, brokers, ...options, ...outcome })}\n`)
     return good
   } finally {
-    await story?.close()
+    await scenario?.close()
     await cluster.stop({ keep: !good || process.env['MILLRACE_KEEP'] !== undefined })
   }
 }

@@ -24,7 +24,7 @@ const PROBED: NodeProgram = {
 
 /** A controller in each of three racks, and brokers that are spread over them, as processes on this machine. */
 export class RackCluster {
-  readonly folder = mkdtempSync(join(tmpdir(), 'millrace-racks-'))
+  readonly directory = mkdtempSync(join(tmpdir(), 'millrace-racks-'))
   readonly controllers: readonly NodeProcess[]
   /** The last one joins later. */
   readonly brokers: readonly NodeProcess[]
@@ -33,7 +33,7 @@ export class RackCluster {
     const nodes = Array.from({ length: ports.length / 3 }, (_, at) => {
       const [port = 0, peerPort = 0, httpPort = 0] = ports.slice(3 * at)
       const [id, program] = at < RACKS.length ? [FIRST_CONTROLLER + at, PROBED] : [at - RACKS.length + 1, MILLRACE]
-      return new NodeProcess(id, { port, peerPort, httpPort }, this.folder, program)
+      return new NodeProcess(id, { port, peerPort, httpPort }, this.directory, program)
     })
     this.controllers = nodes.slice(0, RACKS.length)
     this.brokers = nodes.slice(RACKS.length)
@@ -77,8 +77,8 @@ export class RackCluster {
   /** Kills every process, and deletes the files unless they are to be kept. */
   async stop({ keep }: { readonly keep: boolean }): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill('SIGKILL')))
-    if (keep) process.stderr.write(`the files and logs of the nodes are in ${this.folder}\n`)
-    else rmSync(this.folder, { recursive: true, force: true })
+    if (keep) process.stderr.write(`the files and logs of the nodes are in ${this.directory}\n`)
+    else rmSync(this.directory, { recursive: true, force: true })
   }
 
   private linesOf(node: NodeProcess): readonly string[] {

@@ -3,7 +3,7 @@ import type { Journal } from './journal.ts'
 import { Migrations } from './migrations.ts'
 import { Replacements } from './replacements.ts'
 import type { Actor, Sessions } from './sessions.ts'
-import { changeTree, createTree, FILES, FOLDERS, treeTables } from './tree.ts'
+import { changeTree, createTree, FILES, DIRECTORIES, treeTables } from './tree.ts'
 
 /** Rows have ids below this one, so that statements conflict. */
 const IDS = 900
@@ -17,11 +17,11 @@ export const NOTES = 'notes'
 const SCRATCH = 'scratch'
 /** The text of a note whose transaction also has a logical message with its entry. */
 export const ANNOUNCED = 'announced'
-export const CAPTURED = [ARCHIVE, ...MIGRATED, FOLDERS, FILES, NOTES, SCRATCH]
+export const CAPTURED = [ARCHIVE, ...MIGRATED, DIRECTORIES, FILES, NOTES, SCRATCH]
 export const WITH_TARGET = CAPTURED.filter((name) => ![...WITHOUT_TARGET, NOTES, SCRATCH].includes(name))
 
 /** What an application knows of its connectors. */
-export interface Surroundings {
+export interface ConnectorStatus {
   /** Rows of a snapshot come in no order that foreign keys accept, so tables that have some are written only after it. */
   readonly isStreaming: boolean
   /** What the source does apart from streaming, for the counts. */
@@ -34,7 +34,7 @@ export interface ApplicationOptions {
   readonly dialect: Dialect
   readonly sessions: Sessions
   readonly journal: Journal
-  readonly surroundings: Surroundings
+  readonly connectors: ConnectorStatus
   readonly draw: Draw
   /** Multiplies the sizes of tables and large transactions; at most 1. */
   readonly scale: number
@@ -106,9 +106,9 @@ export class Application {
     const { draw, sessions } = this
     const actor = pick(draw, sessions.actors)
     if (draw(100) < 22) return this.control(actor)
-    const isInTree = this.does('tree') && this.options.surroundings.isStreaming
+    const isInTree = this.does('tree') && this.options.connectors.isStreaming
     const isLarge = !isInTree && this.does('large')
-    const table = this.table(isInTree ? FOLDERS : isLarge ? ARCHIVE : pick(draw, [ARCHIVE, ...MIGRATED]))
+    const table = this.table(isInTree ? DIRECTORIES : isLarge ? ARCHIVE : pick(draw, [ARCHIVE, ...MIGRATED]))
     if (sessions.isHeldByOther(actor, table.name)) return this.control(actor)
     sessions.hold(actor, table)
     if (isInTree) return this.writeTree(actor)
@@ -184,8 +184,8 @@ export class Application {
   }
 
   private async migrate(actor: Actor, migration: Migration): Promise<void> {
-    const { journal, surroundings } = this.options
-    const { situation } = surroundings
+    const { journal, connectors } = this.options
+    const { situation } = connectors
     if (!(await this.sessions.migrate(actor, migration))) return
     journal.event(`migrations: ${migration.kind}`)
     if (situation !== null) journal.event(`migrations ${situation}`)
@@ -251,8 +251,8 @@ export class Application {
 
   /** Thousands of rows. Once it may be more than the 32 MB that the source for MySQL holds in memory. */
   private async writeMuch(actor: Actor, table: Table): Promise<void> {
-    const { journal, scale, surroundings } = this.options
-    const isHuge = this.hasHugeTransaction && surroundings.isStreaming
+    const { journal, scale, connectors } = this.options
+    const isHuge = this.hasHugeTransaction && connectors.isStreaming
     if (isHuge) this.hasHugeTransaction = false
     const [count, repeats] = isHuge ? [90, 100_000] : [2_000 * scale, 1]
     const rows = range(++this.serial * 200_000, count).map((id) => `(${id}, 1, repeat('much', ${repeats}))`)
@@ -260,7 +260,7 @@ export class Application {
     if (!(await this.sessions.run(actor, `INSERT INTO ${table.name} VALUES ${rows.join(', ')}`))) return
     await this.commit(actor)
     journal.event(isHuge ? 'transactions of 36 MB' : 'transactions with many rows')
-    surroundings.expectLoad()
+    connectors.expectLoad()
   }
 
   private async useTemporary(actor: Actor, { name }: Table): Promise<void> {

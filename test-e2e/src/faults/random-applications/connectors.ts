@@ -1,9 +1,9 @@
-import { CAPTURED, type Surroundings, WITH_TARGET } from './application.ts'
+import { CAPTURED, type ConnectorStatus, WITH_TARGET } from './application.ts'
 import { type Draw, pick, type World } from './dialect.ts'
 import type { Journal } from './journal.ts'
 import { rest } from './retry.ts'
 import type { Replay } from './replay.ts'
-import { FILES, FOLDERS } from './tree.ts'
+import { FILES, DIRECTORIES } from './tree.ts'
 import type { Workers } from './workers.ts'
 
 const KINDS = ['source', 'sink'] as const
@@ -33,7 +33,7 @@ const HABITS: Readonly<Record<Kind, readonly Settings[]>> = {
 }
 
 export function topicOf({ name, schema }: World, table: string): string {
-  return `${name}.${schema}.${table === FILES ? FOLDERS : table}`
+  return `${name}.${schema}.${table === FILES ? DIRECTORIES : table}`
 }
 
 export interface ConnectorsOptions {
@@ -45,7 +45,7 @@ export interface ConnectorsOptions {
 }
 
 /** The source and the sink of an application, and random administrative requests to them. */
-export class Connectors implements Surroundings {
+export class Connectors implements ConnectorStatus {
   isStreaming = false
   private readonly options: ConnectorsOptions
   /** In how many of a thousand ticks an administrative request is sent. */
@@ -160,7 +160,7 @@ export class Connectors implements Surroundings {
       transforms: 'tree',
       'transforms.tree.type': 'RegexRouter',
       'transforms.tree.regex': `(.*)\\.${FILES}`,
-      'transforms.tree.replacement': `$1.${FOLDERS}`,
+      'transforms.tree.replacement': `$1.${DIRECTORIES}`,
     }
   }
 

@@ -6,7 +6,7 @@ import type { Sql } from '../../harness/databases/connection.ts'
 export type Draw = (limit: number) => number
 
 /** Each purpose has its own numbers, so that the timing of one does not change what another draws. */
-export function drawOf(seed: number, purpose: string): Draw {
+export function seededDraw(seed: number, purpose: string): Draw {
   const random = new SeededRandom(`${seed} ${purpose}`)
   return (limit) => Math.floor((random.uint32() / 2 ** 32) * limit)
 }
@@ -83,7 +83,7 @@ export interface Dialect {
   /** Settings of the source of which an application draws one. */
   readonly sourceHabits: readonly Readonly<Record<string, string>>[]
   /** SQL for the directory with the data of the server. */
-  readonly dataFolder: string
+  readonly dataDirectory: string
   /** Changes that a foreign key causes are in the log. */
   readonly logsCascades: boolean
   /** Statements such as ALTER TABLE are part of a transaction. Otherwise they commit it. */
@@ -107,7 +107,7 @@ export interface Dialect {
   /** Writes a logical message into the log. */
   readonly message?: (content: string, kind: 'transactional' | 'immediate') => string
   /** Where a new column comes. */
-  place(table: Table, draw: Draw): string
+  columnPosition(table: Table, draw: Draw): string
   afterCreate(table: string, draw: Draw): readonly string[]
 }
 

@@ -4,31 +4,31 @@ import { join } from 'node:path'
 import { queryOnce } from '../../harness/databases/connection.ts'
 import { NOTES } from './application.ts'
 import type { Side } from './dialect.ts'
-import type { Life } from './life.ts'
+import type { ApplicationRun } from './application-run.ts'
 
 export interface Evidence {
-  readonly folder: string
+  readonly directory: string
   readonly faults: readonly string[]
   /** The directory with the logs and settings of the workers. */
   readonly logs: string
 }
 
 /** Writes all that could explain a difference into a directory. What cannot be had, perhaps because of the fault, is named in `missing.txt`. */
-export async function keepEvidence(life: Life, { folder, faults, logs }: Evidence): Promise<void> {
-  rmSync(folder, { recursive: true, force: true })
-  for (const part of ['topics', 'source', 'target']) mkdirSync(join(folder, part), { recursive: true })
-  await writeLines(join(folder, 'differences.txt'), faults)
-  await writeLines(join(folder, 'statements.txt'), life.journal.lines)
-  for (const [topic, lines] of life.replay.lines) await writeLines(join(folder, 'topics', `${topic}.jsonl`), lines)
-  cpSync(logs, join(folder, 'workers'), { recursive: true })
+export async function keepEvidence(run: ApplicationRun, { directory, faults, logs }: Evidence): Promise<void> {
+  rmSync(directory, { recursive: true, force: true })
+  for (const part of ['topics', 'source', 'target']) mkdirSync(join(directory, part), { recursive: true })
+  await writeLines(join(directory, 'differences.txt'), faults)
+  await writeLines(join(directory, 'statements.txt'), run.journal.lines)
+  for (const [topic, lines] of run.replay.lines) await writeLines(join(directory, 'topics', `${topic}.jsonl`), lines)
+  cpSync(logs, join(directory, 'workers'), { recursive: true })
   const results = await Promise.allSettled([
-    keepTables(life, 'source', folder),
-    keepTables(life, 'target', folder),
-    keepServerLog(life, folder),
-    keepConnectors(life, folder),
+    keepTables(run, 'source', directory),
+    keepTables(run, 'target', directory),
+    keepServerLog(run, directory),
+    keepConnectors(run, directory),
   ])
   const errors = results.flatMap((one) => (one.status === 'rejected' ? String(one.reason) : []))
-  if (errors.length > 0) await writeLines(join(folder, 'missing.txt'), errors)
+  if (errors.length > 0) await writeLines(join(directory, 'missing.txt'), errors)
 }
 
 function writeLines(file: string, lines: readonly string[]): Promise<void> {
@@ -39,14 +39,14 @@ function writeLines(file: string, lines: readonly string[]): Promise<void> {
   )
 }
 
-async function keepTables({ options, sessions }: Life, side: Side, folder: string): Promise<void> {
+async function keepTables({ options, sessions }: ApplicationRun, side: Side, directory: string): Promise<void> {
   const tables = [...sessions.tables.values()].filter(({ hasTarget }) => hasTarget || side === 'source')
   const sql = await options.world.connect(side)
   try {
     for (const name of [...tables.map((table) => table.name), ...(side === 'source' ? [NOTES] : [])]) {
       const rows = await sql.query(`SELECT * FROM ${name} ORDER BY ${name === NOTES ? 'entry' : 'id'}`)
       const lines = rows.map((row) => JSON.stringify(row))
-      await writeLines(join(folder, side, `${name}.jsonl`), lines)
+      await writeLines(join(directory, side, `${name}.jsonl`), lines)
     }
   } finally {
     await sql.close()
@@ -54,15 +54,15 @@ async function keepTables({ options, sessions }: Life, side: Side, folder: strin
 }
 
 /** The scripts of the test servers write the log beside the data. */
-async function keepServerLog({ options: { world } }: Life, folder: string): Promise<void> {
+async function keepServerLog({ options: { world } }: ApplicationRun, directory: string): Promise<void> {
   const sql = await world.connect('source')
-  const [row] = await queryOnce(sql, `SELECT ${world.dialect.dataFolder} AS folder`)
+  const [row] = await queryOnce(sql, `SELECT ${world.dialect.dataDirectory} AS folder`)
   const log = join(String(row?.['folder']), '..', 'log')
   if (!existsSync(log)) throw new Error(`The log of the database is not at ${log}. It may be in a container.`)
-  copyFileSync(log, join(folder, 'database.log'))
+  copyFileSync(log, join(directory, 'database.log'))
 }
 
-async function keepConnectors({ connectors, options }: Life, folder: string): Promise<void> {
+async function keepConnectors({ connectors, options }: ApplicationRun, directory: string): Promise<void> {
   const state = {
     status: await connectors.describe('status'),
     offsets: await connectors.describe('offsets'),
@@ -70,5 +70,5 @@ async function keepConnectors({ connectors, options }: Life, folder: string): Pr
     transactions: await options.client.admin.transactions.list(),
   }
   const json = JSON.stringify(state, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value), 2)
-  writeFileSync(join(folder, 'connectors.json'), `${json}\n`)
+  writeFileSync(join(directory, 'connectors.json'), `${json}\n`)
 }

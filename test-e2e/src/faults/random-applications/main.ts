@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { DATABASES } from '../../harness/databases/connection.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import type { Counts } from './journal.ts'
-import { type Outcome, type Plan, Round, type Stage, withStage } from './round.ts'
+import { type Outcome, type Plan, Round, type RoundDeps, withStage } from './round.ts'
 
 const USAGE = `npm run e2e -- random-applications [--database ${DATABASES.join('|')}] [--seed 1] [--minutes 10]
 
@@ -18,7 +18,7 @@ in order, and the tables of the sink must give the rows of the source. Locks and
   --patience N       seconds for which a difference must stay the same before it is reported (180); they pass more slowly on a busy machine
   --out DIR          receives statements, logs, topics and tables of each application with a difference (.cache/random-applications)`
 
-const LIVES = 3
+const APPLICATIONS = 3
 const ACTS = 3
 
 const options = program(USAGE, {
@@ -38,36 +38,36 @@ function say(text: string): void {
 }
 
 /** One example for each table and side, with the number of its kind. */
-function tell({ seed, records, faults, evidence }: Outcome): void {
+function printOutcome({ seed, records, faults, evidence }: Outcome): void {
   if (evidence === null) return say(`  seed ${seed}: equal after ${records} records`)
   say(`  seed ${seed}: ${faults.length} DIFFERENCES after ${records} records, see ${evidence}`)
   for (const [first = '', ...others] of Map.groupBy(faults, (fault) => fault.split(' ', 2).join()).values())
     options.say(`         ${first.slice(0, 300)}${others.length > 0 ? ` (and ${others.length} more)` : ''}`)
 }
 
-function tellCounts(counts: Counts): void {
+function printCounts(counts: Counts): void {
   options.say('')
   for (const kind of [...counts.keys()].toSorted()) options.say(`${String(counts.get(kind)).padStart(9)}  ${kind}`)
 }
 
 /** Returns the outcomes with differences. */
-async function play(stage: Stage, firstSeed: number): Promise<readonly Outcome[]> {
-  cleanAtSignal(() => stage.workers.close())
+async function play(deps: RoundDeps, firstSeed: number): Promise<readonly Outcome[]> {
+  cleanAtSignal(() => deps.workers.close())
   const endMs = Date.now() + Number(values.minutes) * 60_000
   const bad: Outcome[] = []
-  for (let seed = firstSeed; Date.now() < endMs; seed += LIVES) {
-    const seeds = Array.from({ length: LIVES }, (_, at) => seed + at)
-    const round = await Round.begin(stage, seeds)
+  for (let seed = firstSeed; Date.now() < endMs; seed += APPLICATIONS) {
+    const seeds = Array.from({ length: APPLICATIONS }, (_, at) => seed + at)
+    const round = await Round.begin(deps, seeds)
     say(`round with --seed ${seed}: sources write ${round.isExact ? 'exactly' : 'at least'} once`)
     for (let act = 1; act === 1 || (act <= ACTS && !round.isOver && Date.now() < endMs); act++) {
       const outcomes = await round.act()
       say(`act ${act}, with ${round.disturbances.join(' and ')}`)
-      outcomes.forEach(tell)
+      outcomes.forEach(printOutcome)
       bad.push(...outcomes.filter(({ evidence }) => evidence !== null))
     }
     await round.close()
   }
-  tellCounts(stage.counts)
+  printCounts(deps.counts)
   return bad
 }
 
@@ -93,7 +93,7 @@ function readPlan(): Plan {
 
 async function main(): Promise<boolean> {
   const [plan, seed] = [readPlan(), options.whole('seed', 0)]
-  const bad = await withStage(plan, (stage) => play(stage, seed))
+  const bad = await withStage(plan, (deps) => play(deps, seed))
   options.say(
     `\n${plan.database}: ${bad.length === 0 ? 'no differences' : `applications with differences: ${bad.length}`}`,
   )

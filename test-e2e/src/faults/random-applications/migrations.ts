@@ -59,8 +59,11 @@ export class Migrations {
     // References to other tables are the most common new columns.
     const kind = (draw(3) === 0 && dialect.kinds.find(({ sql }) => sql === 'bigint')) || drawn.kind
     const column = { ...drawn, kind }
-    const place = draw(2) === 0 ? '' : dialect.place(table, draw)
-    return { column, sql: `ALTER TABLE ${name} ADD COLUMN ${this.definition(column, { isNew: true })}${place}` }
+    const columnPosition = draw(2) === 0 ? '' : dialect.columnPosition(table, draw)
+    return {
+      column,
+      sql: `ALTER TABLE ${name} ADD COLUMN ${this.definition(column, { isNew: true })}${columnPosition}`,
+    }
   }
 
   private key(columns: readonly Column[]): readonly string[] {

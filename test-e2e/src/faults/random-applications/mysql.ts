@@ -1,5 +1,5 @@
 import type { TestServer } from '@millrace/test-servers'
-import { connect, loginOf, type Row, queryOnce } from '../../harness/databases/connection.ts'
+import { connect, connectionSettings, type Row, queryOnce } from '../../harness/databases/connection.ts'
 import {
   type Dialect,
   type Draw,
@@ -71,7 +71,7 @@ const DIALECT: Dialect = {
   kinds: KINDS,
   document: documentKind('longtext', (column) => `sha2(${column}, 256)`),
   sourceHabits: [{}, { 'snapshot.locking.mode': 'none' }],
-  dataFolder: '@@datadir',
+  dataDirectory: '@@datadir',
   logsCascades: false,
   hasTransactionalDdl: false,
   upsert: (_, set) => `ON DUPLICATE KEY UPDATE ${set}`,
@@ -79,7 +79,7 @@ const DIALECT: Dialect = {
     `ALTER TABLE ${table} MODIFY ${name} ${sql} ${isNullable ? 'NULL' : 'NOT NULL'}`,
   changeNull: (table, { name, kind: { sql }, isNullable }, draw) => {
     const others = table.columns.filter((one) => one.name !== name)
-    return `ALTER TABLE ${table.name} MODIFY ${name} ${sql} ${isNullable ? 'NULL' : 'NOT NULL'}${placeAmong(others, draw)}`
+    return `ALTER TABLE ${table.name} MODIFY ${name} ${sql} ${isNullable ? 'NULL' : 'NOT NULL'}${drawColumnPosition(others, draw)}`
   },
   emptyWithNewKey: (table, key) => [
     `DELETE FROM ${table}`,
@@ -94,11 +94,11 @@ const DIALECT: Dialect = {
   lock: (tables) => `LOCK TABLES ${tables.map((one) => `${one} WRITE`).join(', ')}`,
   mirror,
   cutOver: (table, copy) => [`RENAME TABLE ${table} TO _${table}_old, ${copy} TO ${table}`, `DROP TABLE _${table}_old`],
-  place: ({ columns }, draw) => placeAmong(columns, draw),
+  columnPosition: ({ columns }, draw) => drawColumnPosition(columns, draw),
   afterCreate: () => [],
 }
 
-function placeAmong(columns: readonly { readonly name: string }[], draw: Draw): string {
+function drawColumnPosition(columns: readonly { readonly name: string }[], draw: Draw): string {
   return pick(draw, ['', ' FIRST', ...columns.map(({ name }) => ` AFTER ${name}`)])
 }
 
@@ -145,7 +145,7 @@ export async function openMysql(flavour: Flavour, server: TestServer, name: stri
     },
     source: {
       'connector.class': flavour,
-      ...loginOf(server),
+      ...connectionSettings(server),
       'database.include.list': name,
       'bigint.unsigned.handling.mode': 'precise',
       'snapshot.lock.timeout.ms': '500',

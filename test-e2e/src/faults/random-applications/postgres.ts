@@ -1,5 +1,5 @@
 import type { TestServer } from '@millrace/test-servers'
-import { connect, loginOf, queryOnce } from '../../harness/databases/connection.ts'
+import { connect, connectionSettings, queryOnce } from '../../harness/databases/connection.ts'
 import { type Dialect, type Draw, documentKind, hexOf, pick, type ValueKind, type World } from './dialect.ts'
 import { persist } from './retry.ts'
 
@@ -65,7 +65,7 @@ const DIALECT: Dialect = {
   kinds: KINDS,
   document: documentKind('text', (column) => `encode(sha256(convert_to(${column}, 'UTF8')), 'hex')`),
   sourceHabits: [{}],
-  dataFolder: "current_setting('data_directory')",
+  dataDirectory: "current_setting('data_directory')",
   logsCascades: true,
   hasTransactionalDdl: true,
   upsert: (key, set) => `ON CONFLICT (${key.join(', ')}) DO UPDATE SET ${set}`,
@@ -93,7 +93,7 @@ const DIALECT: Dialect = {
     `DROP TABLE ${table}; ALTER TABLE ${copy} RENAME TO ${table}; ALTER INDEX ${copy}_pkey RENAME TO ${table}_pkey`,
   ],
   message: (content, type) => `SELECT pg_logical_emit_message(${type === 'transactional'}, '${type}', '${content}')`,
-  place: () => '',
+  columnPosition: () => '',
   afterCreate: (table, draw) => (draw(2) === 0 ? [] : [`ALTER TABLE ${table} REPLICA IDENTITY FULL`]),
 }
 
@@ -107,7 +107,12 @@ export async function openPostgres(server: TestServer, name: string): Promise<Wo
   return {
     name,
     dialect: DIALECT,
-    source: { 'connector.class': 'postgres', 'slot.name': name, ...loginOf(server), 'database.dbname': name },
+    source: {
+      'connector.class': 'postgres',
+      'slot.name': name,
+      ...connectionSettings(server),
+      'database.dbname': name,
+    },
     targetUrl: `jdbc:postgresql://${HOST}:${PORT}/${databases.target}`,
     schema: 'public',
     async connect(to) {

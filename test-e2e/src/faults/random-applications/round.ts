@@ -6,10 +6,10 @@ import { startServer, type TestServer } from '@millrace/test-servers'
 import type { TestCluster } from '@millrace/testing'
 import { connect, type DatabaseName, queryOnce } from '../../harness/databases/connection.ts'
 import { startSmallCluster } from '../../harness/databases/small-cluster.ts'
-import { type Draw, drawOf, pick, type World } from './dialect.ts'
+import { type Draw, seededDraw, pick, type World } from './dialect.ts'
 import { keepEvidence } from './evidence.ts'
 import { Counts } from './journal.ts'
-import { Life } from './life.ts'
+import { ApplicationRun } from './application-run.ts'
 import { drawServerSettings, openMysql } from './mysql.ts'
 import { openPostgres } from './postgres.ts'
 import { Workers } from './workers.ts'
@@ -33,7 +33,7 @@ export interface Plan {
 }
 
 /** What all rounds have in common. */
-export interface Stage {
+export interface RoundDeps {
   readonly plan: Plan
   readonly server: TestServer
   readonly cluster: TestCluster
@@ -43,11 +43,11 @@ export interface Stage {
 }
 
 /** Starts a database server and a cluster, and ends them and the workers afterwards. */
-export async function withStage<T>(plan: Plan, use: (stage: Stage) => Promise<T>): Promise<T> {
+export async function withStage<T>(plan: Plan, use: (deps: RoundDeps) => Promise<T>): Promise<T> {
   await using server = await startServer(plan.database)
   await using cluster = await startSmallCluster()
   const logs = mkdtempSync(join(tmpdir(), 'random-applications-'))
-  const workers = await Workers.create(cluster, { count: plan.workers, folder: logs, checkout: plan.checkout })
+  const workers = await Workers.create(cluster, { count: plan.workers, directory: logs, checkout: plan.checkout })
   try {
     return await use({ plan, server, cluster, workers, logs, counts: new Counts() })
   } finally {
@@ -73,87 +73,94 @@ export class Round {
   readonly isExact: boolean
   /** What has disturbed the last act. */
   disturbances: Disturbance[] = []
-  private readonly stage: Stage
+  private readonly deps: RoundDeps
   private readonly draw: Draw
   private readonly serverSettings: string | null
-  private lives: readonly Life[] = []
+  private runs: readonly ApplicationRun[] = []
 
-  private constructor(stage: Stage, seed: number) {
-    const { database } = stage.plan
-    this.stage = stage
-    this.draw = drawOf(seed, 'round')
+  private constructor(deps: RoundDeps, seed: number) {
+    const { database } = deps.plan
+    this.deps = deps
+    this.draw = seededDraw(seed, 'round')
     this.isExact = seed % 2 === 0
     this.serverSettings = database === 'postgres' ? null : drawServerSettings(database, this.draw)
   }
 
-  static async begin(stage: Stage, seeds: readonly number[]): Promise<Round> {
-    const { cluster, counts, plan, workers } = stage
-    const round = new Round(stage, seeds[0] ?? 0)
+  static async begin(deps: RoundDeps, seeds: readonly number[]): Promise<Round> {
+    const { cluster, counts, plan, workers } = deps
+    const round = new Round(deps, seeds[0] ?? 0)
     await round.configureServer()
-    const begin = async (seed: number): Promise<Life> => {
-      const world = await open(stage, `seed_${seed}`)
-      const life = await Life.begin({ seed, world, workers, client: cluster.client, counts, scale: plan.scale })
-      life.journal.write(`-- round ${seeds[0]}; exactly once: ${round.isExact}; ${round.serverSettings ?? ''}`)
-      return life
+    const begin = async (seed: number): Promise<ApplicationRun> => {
+      const world = await open(deps, `seed_${seed}`)
+      const run = await ApplicationRun.begin({
+        seed,
+        world,
+        workers,
+        client: cluster.client,
+        counts,
+        scale: plan.scale,
+      })
+      run.journal.write(`-- round ${seeds[0]}; exactly once: ${round.isExact}; ${round.serverSettings ?? ''}`)
+      return run
     }
-    const [lives] = await Promise.all([Promise.all(seeds.map(begin)), workers.start(round)])
-    round.lives = lives
+    const [runs] = await Promise.all([Promise.all(seeds.map(begin)), workers.start(round)])
+    round.runs = runs
     counts.add('applications', seeds.length)
     return round
   }
 
   get isOver(): boolean {
-    return this.lives.length === 0
+    return this.runs.length === 0
   }
 
   /** The applications work while something is disturbed. Then everything must become equal. */
   async act(): Promise<readonly Outcome[]> {
-    const { lives } = this
+    const { runs } = this
     let isCalm = false
     const disturbing = this.disturb().finally(() => (isCalm = true))
-    const shift = { steps: this.stage.plan.steps, isCalm: () => isCalm }
-    const outcomes = await Promise.all(lives.map((life) => this.judge(life, [life.work(shift), disturbing])))
-    const failed = lives.filter((_, at) => outcomes[at]?.evidence !== null)
-    this.lives = lives.filter((life) => !failed.includes(life))
+    const shift = { steps: this.deps.plan.steps, isCalm: () => isCalm }
+    const outcomes = await Promise.all(runs.map((run) => this.judge(run, [run.work(shift), disturbing])))
+    const failed = runs.filter((_, at) => outcomes[at]?.evidence !== null)
+    this.runs = runs.filter((run) => !failed.includes(run))
     // Without its workers the round cannot continue.
-    if (this.stage.workers.crashes().length > 0) await this.stage.workers.start(this)
-    await Promise.all(failed.map((life) => life.close()))
+    if (this.deps.workers.crashes().length > 0) await this.deps.workers.start(this)
+    await Promise.all(failed.map((run) => run.close()))
     return outcomes
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.lives.map((life) => life.close()))
+    await Promise.all(this.runs.map((run) => run.close()))
   }
 
-  private async judge(life: Life, activities: readonly Promise<void>[]): Promise<Outcome> {
-    const { counts, logs, plan, workers } = this.stage
+  private async judge(run: ApplicationRun, activities: readonly Promise<void>[]): Promise<Outcome> {
+    const { counts, logs, plan, workers } = this.deps
     const results = await Promise.allSettled(activities)
     const faults = results.flatMap((one) => (one.status === 'rejected' ? `error: ${String(one.reason)}` : []))
     faults.push(...workers.crashes())
     const compare = (): Promise<readonly string[]> =>
-      life.judge(plan.stableMs).catch((error: unknown) => [`error: ${String(error)}`])
+      run.judge(plan.stableMs).catch((error: unknown) => [`error: ${String(error)}`])
     const all = faults.length > 0 ? faults : await compare()
     counts.add('comparisons')
-    const { seed } = life.options
+    const { seed } = run.options
     const evidence = all.length === 0 ? null : resolve(plan.out, `${plan.database}-${seed}`)
-    if (evidence !== null) await keepEvidence(life, { folder: evidence, faults: all, logs })
-    return { seed, records: life.replay.records, faults: all, evidence }
+    if (evidence !== null) await keepEvidence(run, { directory: evidence, faults: all, logs })
+    return { seed, records: run.replay.records, faults: all, evidence }
   }
 
   private async disturb(): Promise<void> {
     const { draw } = this
-    const { counts, plan, workers } = this.stage
+    const { counts, plan, workers } = this.deps
     this.disturbances = Array.from({ length: 1 + draw(2 * plan.scale) }, () => pick(draw, plan.disturbances))
     for (const disturbance of this.disturbances) {
       await sleep(draw(MAX_CALM_MS))
       const worker = pick(draw, workers.processes)
-      const tell = (text: string): void => this.lives.forEach(({ journal }) => journal.write(`-- ${text}`))
-      tell(`${disturbance}: one begins${disturbance.endsWith('worker') ? `, of worker ${worker.id}` : ''}`)
+      const log = (text: string): void => this.runs.forEach(({ journal }) => journal.write(`-- ${text}`))
+      log(`${disturbance}: one begins${disturbance.endsWith('worker') ? `, of worker ${worker.id}` : ''}`)
       if (disturbance === 'kills of a worker') await this.amidWrites(() => workers.kill(worker))
       else if (disturbance === 'pauses of a worker')
         await this.amidWrites(() => workers.pause(worker, 5_000 + draw(10_000)))
-      else await this.crashDatabase(this.lives)
-      tell(`${disturbance}: it has ended`)
+      else await this.crashDatabase(this.runs)
+      log(`${disturbance}: it has ended`)
       counts.add(disturbance)
     }
   }
@@ -161,26 +168,26 @@ export class Round {
   /** Sinks are idle most of the time. So they are often held up until a worker has got its signal. */
   private async amidWrites(signal: () => Promise<void>): Promise<void> {
     if (this.draw(3) === 0) return signal()
-    const releases = await Promise.all(this.lives.map((life) => life.stallSink()))
-    await sleep(STALL_MS * this.stage.plan.scale)
+    const releases = await Promise.all(this.runs.map((run) => run.stallSink()))
+    await sleep(STALL_MS * this.deps.plan.scale)
     await Promise.all([signal(), ...releases.map((release) => release())])
   }
 
   /** Kills the server once all applications are between two statements. */
-  private async crashDatabase([life, ...others]: readonly Life[]): Promise<void> {
-    if (life !== undefined) return life.outage(() => this.crashDatabase(others))
-    await this.stage.server.kill()
-    await this.stage.server.start()
+  private async crashDatabase([run, ...others]: readonly ApplicationRun[]): Promise<void> {
+    if (run !== undefined) return run.outage(() => this.crashDatabase(others))
+    await this.deps.server.kill()
+    await this.deps.server.start()
     await this.configureServer()
   }
 
   private async configureServer(): Promise<void> {
     if (this.serverSettings === null) return
-    const sql = await connect(this.stage.plan.database, this.stage.server)
+    const sql = await connect(this.deps.plan.database, this.deps.server)
     await queryOnce(sql, this.serverSettings)
   }
 }
 
-function open({ plan: { database }, server }: Stage, name: string): Promise<World> {
+function open({ plan: { database }, server }: RoundDeps, name: string): Promise<World> {
   return database === 'postgres' ? openPostgres(server, name) : openMysql(database, server, name)
 }

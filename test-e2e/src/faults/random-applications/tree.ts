@@ -1,7 +1,7 @@
 // Folders in folders, and files in them: tables with foreign keys in the source and in the target. They share a topic, which keeps the order of their changes.
 import { type Dialect, type Draw, pick, type Side, type Table, type ValueKind } from './dialect.ts'
 
-export const FOLDERS = 'folders'
+export const DIRECTORIES = 'folders'
 export const FILES = 'files'
 /** A parent has a lower id than its children, apart from multiples of this, so that there are no cycles. */
 const IDS = 30
@@ -9,15 +9,15 @@ const IDS = 30
 export function treeTables({ kinds }: Dialect): readonly Table[] {
   const kind = kinds.find(({ sql }) => sql === 'integer') as ValueKind
   const columns = [{ name: 'parent', kind, isNullable: true, since: 0 }]
-  return [FOLDERS, FILES].map((name) => ({ name, columns, key: ['id'], epoch: 1, hasTarget: true }))
+  return [DIRECTORIES, FILES].map((name) => ({ name, columns, key: ['id'], epoch: 1, hasTarget: true }))
 }
 
 /** The source cascades only where its log records the cascaded changes. The target cascades if the source does, and sometimes otherwise. */
 export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, readonly string[]> {
   const create = (cascades: boolean): readonly string[] =>
-    [FOLDERS, FILES].map(
+    [DIRECTORIES, FILES].map(
       (name) =>
-        `CREATE TABLE ${name} (id integer PRIMARY KEY, epoch integer NOT NULL, parent integer, FOREIGN KEY (parent) REFERENCES ${FOLDERS} (id)${cascades ? ' ON DELETE CASCADE ON UPDATE CASCADE' : ''})`,
+        `CREATE TABLE ${name} (id integer PRIMARY KEY, epoch integer NOT NULL, parent integer, FOREIGN KEY (parent) REFERENCES ${DIRECTORIES} (id)${cascades ? ' ON DELETE CASCADE ON UPDATE CASCADE' : ''})`,
     )
   const cascades = logsCascades && draw(3) > 0
   return { source: create(cascades), target: create(cascades || draw(3) > 0) }
@@ -26,16 +26,18 @@ export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, 
 /** Statements of which a foreign key may reject some. */
 export function changeTree(dialect: Dialect, draw: Draw): readonly string[] {
   const id = draw(IDS)
-  const below = (limit: number): string => `(SELECT max(id) AS found FROM ${FOLDERS} WHERE id < ${limit}) AS near`
+  const below = (limit: number): string => `(SELECT max(id) AS found FROM ${DIRECTORIES} WHERE id < ${limit}) AS near`
   const parent = (): string => `(SELECT found FROM ${below(draw(id + 1))})`
   const add = (table: string, own: number, limit: number): string =>
     `INSERT INTO ${table} (id, epoch, parent) SELECT ${own}, 1, found FROM ${below(limit)} WHERE true ${dialect.upsert(['id'], `epoch = ${draw(1_000)}`)}`
   const grow = [id, draw(IDS), draw(IDS)].flatMap((own) => [
-    add(FOLDERS, own, draw(own + 1)),
+    add(DIRECTORIES, own, draw(own + 1)),
     add(FILES, draw(5 * IDS), own + 1),
   ])
-  const moveChildren = [FOLDERS, FILES].map((table) => `UPDATE ${table} SET parent = ${parent()} WHERE parent = ${id}`)
-  const remove = `DELETE FROM ${FOLDERS} WHERE id = ${id}`
+  const moveChildren = [DIRECTORIES, FILES].map(
+    (table) => `UPDATE ${table} SET parent = ${parent()} WHERE parent = ${id}`,
+  )
+  const remove = `DELETE FROM ${DIRECTORIES} WHERE id = ${id}`
   return pick(draw, [
     grow,
     grow,
@@ -43,7 +45,7 @@ export function changeTree(dialect: Dialect, draw: Draw): readonly string[] {
     [...moveChildren, remove],
     [...moveChildren, remove],
     [`DELETE FROM ${FILES} WHERE parent = ${id}`, remove],
-    [`UPDATE ${FOLDERS} SET parent = ${parent()} WHERE id = ${id}`],
-    [`UPDATE ${FOLDERS} SET id = id + ${IDS * (1 + draw(50))} WHERE id = ${id}`],
+    [`UPDATE ${DIRECTORIES} SET parent = ${parent()} WHERE id = ${id}`],
+    [`UPDATE ${DIRECTORIES} SET id = id + ${IDS * (1 + draw(50))} WHERE id = ${id}`],
   ])
 }

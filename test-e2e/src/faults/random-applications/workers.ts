@@ -11,7 +11,7 @@ const REQUEST_MS = 60_000
 
 export interface WorkersOptions {
   readonly count: number
-  readonly folder: string
+  readonly directory: string
   readonly checkout?: string | undefined
 }
 
@@ -29,8 +29,10 @@ export class Workers {
     this.processes = workers.map(({ process }) => process)
   }
 
-  static async create(cluster: TestCluster, { count, folder, checkout }: WorkersOptions): Promise<Workers> {
-    const creations = Array.from({ length: count }, (_, at) => KillableWorker.create(folder, { id: at + 1, checkout }))
+  static async create(cluster: TestCluster, { count, directory, checkout }: WorkersOptions): Promise<Workers> {
+    const creations = Array.from({ length: count }, (_, at) =>
+      KillableWorker.create(directory, { id: at + 1, checkout }),
+    )
     return new Workers(cluster, await Promise.all(creations))
   }
 

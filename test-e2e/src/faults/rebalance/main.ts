@@ -2,7 +2,7 @@
 // and the duration of each rebalance.
 // Takes three minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import { unloggedRebalances } from '../../harness/cluster/members/rebalance-lines.ts'
 import { MEMBER_CLIENTS } from '../../harness/cluster/members/member.ts'
 import { median } from '../../harness/cluster/members/pauses.ts'
@@ -34,7 +34,7 @@ interface Done {
 
 /** Kills, stops and adds members until the time is over. The group always has at least half of its initial members, and at most two more. */
 async function disturb(scenario: GroupScenario, seconds: number): Promise<Done[]> {
-  const chance = chanceOf(Number(values.seed))
+  const chance = seededRandom(Number(values.seed))
   const wanted = Number(values.members)
   const done: Done[] = []
   const endMs = Date.now() + seconds * 1000

@@ -1,7 +1,7 @@
 // Everything that a registry reports about its schemas and settings.
 import { isDeepStrictEqual } from 'node:util'
 import { request } from './registries.ts'
-import type { SubjectLife } from './subject-life.ts'
+import type { SubjectModel } from './subject-writer.ts'
 
 interface ListedSchema {
   readonly subject: string
@@ -16,16 +16,16 @@ export type Contents = ReadonlyMap<string, unknown>
 
 const PAGE = 500
 
-export async function contentsOf(url: string): Promise<Contents> {
+export async function readContents(url: string): Promise<Contents> {
   const contents = new Map<string, unknown>()
-  const look = async (path: string): Promise<unknown> => {
+  const poll = async (path: string): Promise<unknown> => {
     const { body } = await request(url + path, 'GET')
     contents.set(path, body)
     return body
   }
-  for (const path of ['/contexts', '/config', '/mode', '/readyz']) await look(path)
-  for (const subject of (await look('/subjects?deleted=true')) as readonly string[])
-    for (const setting of ['config', 'mode']) await look(`/${setting}/${subject}`)
+  for (const path of ['/contexts', '/config', '/mode', '/readyz']) await poll(path)
+  for (const subject of (await poll('/subjects?deleted=true')) as readonly string[])
+    for (const setting of ['config', 'mode']) await poll(`/${setting}/${subject}`)
   for (let page: readonly ListedSchema[] = [], offset = 0; offset === 0 || page.length > 0; offset += PAGE) {
     const path = `/schemas?subjectPrefix=:*:&deleted=true&offset=${offset}&limit=${PAGE}`
     page = (await request(url + path, 'GET')).body as readonly ListedSchema[]
@@ -41,7 +41,7 @@ export function differences(some: Contents, others: Contents): string[] {
 }
 
 /** What was acknowledged to a writer and is not there, or is there and should not be. */
-export function missing({ subject, versions, level }: SubjectLife, contents: Contents): string[] {
+export function missing({ subject, versions, level }: SubjectModel, contents: Contents): string[] {
   const expected = new Map<string, unknown>(
     [...versions].map(([version, { id, isDeleted }]) => [versionKey(subject, version), { id, isDeleted }]),
   )

@@ -1,7 +1,7 @@
 // Writers use three schema registries while these and the brokers are killed or paused. Checks that no id is assigned twice and no schema is lost.
 // Takes five minutes. With --kafka it needs KAFKA_LIBS.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
@@ -52,7 +52,7 @@ async function main(): Promise<boolean> {
   })
   try {
     run = await RegistryRun.begin(cluster, seed)
-    await disturb(run, chanceOf(seed), performance.now() + minutes * 60_000)
+    await disturb(run, seededRandom(seed), performance.now() + minutes * 60_000)
     const outcome = await run.finish()
     good = outcome.faults.length === 0 && outcome.crashes === 0
     say(lines(outcome).join('\n'))

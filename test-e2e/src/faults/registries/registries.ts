@@ -23,13 +23,13 @@ export interface RegistryProcess {
 
 export async function createRegistries(
   count: number,
-  { bootstrap, folder }: { readonly bootstrap: readonly string[]; readonly folder: string },
+  { bootstrap, directory }: { readonly bootstrap: readonly string[]; readonly directory: string },
 ): Promise<readonly RegistryProcess[]> {
   return (await freePorts(count)).map((port) => {
     const args = [CLI, 'registry', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
     return {
       url: `http://127.0.0.1:${port}`,
-      process: new SupervisedProcess(args, join(folder, `registry-${port}.log`)),
+      process: new SupervisedProcess(args, join(directory, `registry-${port}.log`)),
     }
   })
 }

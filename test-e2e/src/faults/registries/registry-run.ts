@@ -1,13 +1,13 @@
 // Writers use several registries of one cluster while processes fail, and then all registries are asked what there is.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { drawnSchema, TYPES } from './drawn-schemas.ts'
 import { KnownIds } from './known-ids.ts'
 import { AnyRegistry, createRegistries, ready, type RegistryProcess } from './registries.ts'
-import { type Contents, contentsOf, differences, missing } from './contents.ts'
-import { SubjectLife } from './subject-life.ts'
+import { type Contents, readContents, differences, missing } from './contents.ts'
+import { SubjectModel } from './subject-writer.ts'
 
 /** Short segments and eager compaction, so that registries also start from a compacted topic. */
 export const SETTINGS = [
@@ -75,7 +75,7 @@ export class RegistryRun {
   private readonly registry: AnyRegistry
   private readonly seed: number
   private readonly ids = new KnownIds()
-  private readonly lives: SubjectLife[] = []
+  private readonly models: SubjectModel[] = []
   private readonly faults: string[] = []
   private writers: Promise<unknown> = Promise.resolve()
   private isEnding = false
@@ -85,7 +85,7 @@ export class RegistryRun {
     this.cluster = cluster
     this.registries = registries.slice(0, -1)
     this.late = registries.at(-1) as RegistryProcess
-    this.registry = new AnyRegistry(this.registries, chanceOf(seed))
+    this.registry = new AnyRegistry(this.registries, seededRandom(seed))
     this.seed = seed
   }
 
@@ -129,12 +129,12 @@ export class RegistryRun {
     const all = [...this.registries, this.late]
     await Promise.all(all.map(ready))
     const contents: Contents[] = []
-    for (const { url } of all) contents.push(await contentsOf(url))
+    for (const { url } of all) contents.push(await readContents(url))
     const [first, ...others] = contents as [Contents, ...Contents[]]
     const { requests, repeated, longestMs } = this.registry
     return {
       schemas: this.ids.size,
-      subjects: this.lives.length,
+      subjects: this.models.length,
       requests,
       repeated,
       longestMs,
@@ -142,8 +142,8 @@ export class RegistryRun {
       faults: [
         ...this.faults,
         ...this.ids.faults,
-        ...this.lives.flatMap(({ faults }) => faults),
-        ...this.lives.flatMap((life) => missing(life, first)),
+        ...this.models.flatMap(({ faults }) => faults),
+        ...this.models.flatMap((model) => missing(model, first)),
         ...others.flatMap((other, at) => differences(first, other).map((one) => `registry ${at + 2}: ${one}`)),
       ],
     }
@@ -156,24 +156,24 @@ export class RegistryRun {
   }
 
   private async write(writer: number): Promise<void> {
-    const chance = chanceOf(this.seed * 1_000 + writer)
+    const chance = seededRandom(this.seed * 1_000 + writer)
     // Half of the writers have ids of their own, in another context.
     const prefix = writer % 2 === 0 ? '' : ':.other:'
     for (let round = 0; !this.isEnding; round++) {
-      const life = new SubjectLife(`${prefix}writer${writer}-${round}`, {
+      const model = new SubjectModel(`${prefix}writer${writer}-${round}`, {
         registry: this.registry,
         ids: this.ids,
         chance,
         type: TYPES[(writer + round) % TYPES.length] as (typeof TYPES)[number],
         next: () => this.numbers++,
       })
-      if (chance() < 0.5) await life.beginWithPart()
+      if (chance() < 0.5) await model.beginWithPart()
       for (let steps = chance() * MAX_STEPS; steps > 0 && !this.isEnding; steps--) {
-        await life.step()
+        await model.step()
         await this.registerShared()
       }
-      if (chance() < 0.2) await life.end()
-      this.lives.push(...life.all)
+      if (chance() < 0.2) await model.end()
+      this.models.push(...model.all)
     }
   }
 

@@ -3,7 +3,7 @@
 import { whyNoNamespaces } from '@millrace/chaos'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { exitWith, program } from '../../harness/program.ts'
-import { SickCluster, type Sickness, SICKNESSES } from './sick-cluster.ts'
+import { SickCluster, type NodeFault, SICKNESSES } from './sick-cluster.ts'
 
 const USAGE = `npm run e2e -- sick-node [--only TEXT] [--seconds 30] [--json]
 
@@ -21,7 +21,7 @@ const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 async function main(): Promise<boolean> {
   const missing = whyNoNamespaces() ?? (hasKcat() ? null : 'kcat is not installed')
   if (missing !== null) throw new Error(`no node can be made sick here: ${missing}`)
-  const chosen = (Object.keys(SICKNESSES) as Sickness[]).filter((name) => name.includes(options.values.only))
+  const chosen = (Object.keys(SICKNESSES) as NodeFault[]).filter((name) => name.includes(options.values.only))
   if (chosen.length === 0) throw new Error(`--only ${options.values.only}: no fault has this text in its name`)
   await using cluster = await SickCluster.prepare(TIMEOUT_MS)
   await cluster.start()

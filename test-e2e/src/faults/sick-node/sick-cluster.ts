@@ -10,7 +10,7 @@ const PARTITIONS = 6
 const NODES = [1, 2, 3]
 /** The port of /readyz on a node in a namespace. */
 const HTTP_PORT = 8080
-const LOOK_EVERY_MS = 250
+const POLL_INTERVAL_MS = 250
 
 /** Each node leads two partitions, so the victim of every fault is a leader. */
 export const SICKNESSES = {
@@ -20,9 +20,9 @@ export const SICKNESSES = {
   'the active controller is partitioned from its peers': { fault: 'links', isActive: true },
 } as const
 
-export type Sickness = keyof typeof SICKNESSES
+export type NodeFault = keyof typeof SICKNESSES
 
-export interface Seen {
+export interface Observation {
   readonly node: number
   /** The longest time from a producer to the consumer, for clients that ran before the fault. */
   readonly oldClientsMs: number
@@ -65,7 +65,7 @@ export class SickCluster implements AsyncDisposable {
   }
 
   /** Keeps the fault for `forMs`, and then until old and new clients have written and read every partition. Throws if they do not, or a record is lost. */
-  async suffer(sickness: Sickness, forMs: number): Promise<Seen> {
+  async suffer(sickness: NodeFault, forMs: number): Promise<Observation> {
     const { fault, isActive } = SICKNESSES[sickness]
     const old = this.traffic[0] as KcatTraffic
     await this.balanced()
@@ -73,7 +73,7 @@ export class SickCluster implements AsyncDisposable {
     const node = isActive ? leaderId : (leaderId % NODES.length) + 1
     const sinceMs = performance.now()
     await this.set(fault, node, true)
-    let seen: Omit<Seen, 'recoveryMs'>
+    let seen: Omit<Observation, 'recoveryMs'>
     try {
       await this.passed(old, sinceMs + forMs)
       const newClientsMs = await this.tryNewClients(node)
@@ -138,7 +138,7 @@ export class SickCluster implements AsyncDisposable {
 
   private async inSync(): Promise<void> {
     await waitFor('all replicas in sync', this.timeoutMs, async () => {
-      await sleep(LOOK_EVERY_MS)
+      await sleep(POLL_INTERVAL_MS)
       const problems = (await Promise.all(NODES.map((id) => this.readiness(id)))).flat()
       for (const { name, partitions } of await this.client.admin.listTopics())
         if (partitions.some(({ isr, replicas }) => isr.length < replicas.length))

@@ -2,7 +2,7 @@
 // Takes a minute. Needs root on Linux, with the blkio controller of version 1 of control groups.
 import { median } from '../../harness/cluster/members/pauses.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
-import { LEADER, type Seen, SlowLeader, whyNoSlowDisk } from './slow-leader.ts'
+import { LEADER, type Observation, SlowLeader, whyNoSlowDisk } from './slow-leader.ts'
 
 const USAGE = `npm run e2e -- slow-disk [--times 100] [--seconds 10] [--hang]
 
@@ -17,7 +17,7 @@ const seconds = options.whole('seconds', 1)
 const times = options.whole('times', 1)
 let running: SlowLeader | null = null
 
-function report({ acknowledged, longestGapMs, answersMs, leaders }: Seen): string {
+function report({ acknowledged, longestGapMs, answersMs, leaders }: Observation): string {
   const ms = (value: number): string => `${value.toFixed(value < 10 ? 1 : 0)} ms`
   return [
     `  acknowledged meanwhile: ${acknowledged} records, none for ${ms(longestGapMs)} at most`,

@@ -16,14 +16,14 @@ export const LEADER = 1
 const TIMEOUT_MS = 90_000
 
 /** What happens to the disk. */
-export interface Trouble {
+export interface DiskFault {
   /** A disk that hangs has 0. */
   readonly writesPerSecond: number
   readonly seconds: number
 }
 
 /** What clients have shown from the beginning of the trouble to its end. */
-export interface Seen {
+export interface Observation {
   /** Records with `acks=all`, one after the other. */
   readonly acknowledged: number
   readonly longestGapMs: number
@@ -62,9 +62,9 @@ export class SlowLeader {
   async start(): Promise<void> {
     const { node, disk, view } = this
     const config = readFileSync(node.configFile, 'utf8')
-    writeFileSync(node.configFile, config.replace(/^log\.dirs=.*$/m, `log.dirs=${join(disk.folder, 'data')}`))
+    writeFileSync(node.configFile, config.replace(/^log\.dirs=.*$/m, `log.dirs=${join(disk.directory, 'data')}`))
     await this.cluster.startAll()
-    this.throttle = new Throttle(node.pid, disk.folder)
+    this.throttle = new Throttle(node.pid, disk.directory)
     await view.createTopic(TOPIC, [[LEADER, 2, 3]], { 'min.insync.replicas': '2' })
     await view.inSync(TOPIC, 3)
     await progress(await this.writer.start(), 100, TIMEOUT_MS)
@@ -72,7 +72,7 @@ export class SlowLeader {
 
   /** The median time of a synced write of 4 KiB to the disk. */
   writeMs(): number {
-    const path = join(this.disk.folder, 'probe')
+    const path = join(this.disk.directory, 'probe')
     const fd = openSync(path, constants.O_CREAT | constants.O_WRONLY | constants.O_DSYNC)
     const times = Array.from({ length: 200 }, () => {
       const since = performance.now()
@@ -84,7 +84,7 @@ export class SlowLeader {
     return median(times)
   }
 
-  async suffer({ writesPerSecond, seconds }: Trouble): Promise<Seen> {
+  async suffer({ writesPerSecond, seconds }: DiskFault): Promise<Observation> {
     const { writer } = this
     const throttle = this.throttle as Throttle
     const wire = await Wire.open(this.node.port)

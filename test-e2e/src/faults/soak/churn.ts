@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Kind, KINDS, type Life, PREFIX } from './lives.ts'
+import { type Kind, KINDS, type CycleContext, PREFIX } from './cycles.ts'
 import type { SoakCluster } from './soak-cluster.ts'
 
 /** CPU time that was not used can be used later, up to this much. */
 const MAX_SAVED_MS = 2_000
 const PAUSE_MS = 250
 const RETRY_MS = 1_000
-/** A life that fails for this long ends the run. */
+/** A cycle that fails for this long ends the run. */
 const GIVE_UP_MS = 300_000
 
 /** How many things of a kind have come and gone. */
 export interface Tally {
-  lives: number
+  cycles: number
   retries: number
   lastError: string | null
 }
@@ -19,7 +19,7 @@ export interface Tally {
 /** Lets things of all kinds come and go side by side, each at its rate, and more slowly if they would need too much CPU time. */
 export class Churn {
   readonly tallies: Readonly<Record<string, Tally>> = Object.fromEntries(
-    Object.keys(KINDS).map((kind) => [kind, { lives: 0, retries: 0, lastError: null }]),
+    Object.keys(KINDS).map((kind) => [kind, { cycles: 0, retries: 0, lastError: null }]),
   )
   private readonly cluster: SoakCluster
   private readonly maxCores: number
@@ -33,24 +33,24 @@ export class Churn {
     this.last = { atMs: performance.now(), cpuMs: cluster.cpuMs() }
   }
 
-  /** Resolves when `isEnough` has returned true for every kind, and the last life has ended. */
+  /** Resolves when `isEnough` has returned true for every kind, and the last cycle has ended. */
   async run(isEnough: (tally: Tally) => boolean): Promise<void> {
     const { cluster } = this
     await using operator = cluster.client({ clientId: 'operator' })
     const failures: unknown[] = []
-    const runKind = async (kind: string, { perMinute, live }: Kind): Promise<void> => {
+    const runKind = async (kind: string, { perMinute, runCycle }: Kind): Promise<void> => {
       const tally = this.tallies[kind] as Tally
       while (!isEnough(tally) && failures.length === 0) {
         if (!this.hasProcessorTime()) {
           await sleep(PAUSE_MS)
           continue
         }
-        const name = `${PREFIX}${kind.replaceAll(' ', '-')}-${tally.lives}`
+        const name = `${PREFIX}${kind.replaceAll(' ', '-')}-${tally.cycles}`
         await Promise.all([
-          retried(live, { cluster, operator, name, turn: tally.lives }, tally),
+          retry(runCycle, { cluster, operator, name, turn: tally.cycles }, tally),
           sleep(60_000 / perMinute),
         ])
-        tally.lives++
+        tally.cycles++
       }
     }
     await Promise.all(Object.entries(KINDS).map((kind) => runKind(...kind).catch((error) => failures.push(error))))
@@ -66,13 +66,13 @@ export class Churn {
   }
 }
 
-async function retried(live: Kind['live'], life: Life, tally: Tally): Promise<void> {
+async function retry(runCycle: Kind['runCycle'], cycle: CycleContext, tally: Tally): Promise<void> {
   for (const endMs = performance.now() + GIVE_UP_MS; ; await sleep(RETRY_MS))
     try {
-      return await live(life)
+      return await runCycle(cycle)
     } catch (error) {
       tally.retries++
       tally.lastError = String(error)
-      if (performance.now() > endMs) throw new Error(`${life.name} has failed for ${GIVE_UP_MS} ms`, { cause: error })
+      if (performance.now() > endMs) throw new Error(`${cycle.name} has failed for ${GIVE_UP_MS} ms`, { cause: error })
     }
 }

@@ -1,17 +1,17 @@
 // What the nodes still have of the things that came and went.
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PREFIX } from './lives.ts'
+import { PREFIX } from './cycles.ts'
 import { type SoakCluster, type SoakNode, STEADY_TOPIC } from './soak-cluster.ts'
 
-const LOOK_MS = 15_000
+const POLL_INTERVAL_MS = 15_000
 /** The traffic of the last clients stays in the metrics. */
 const OF_CLIENTS = /^millrace_traffic_client/
 const LISTENING = '0A'
 
 /** Waits until everything has expired. Returns what is left after `timeoutMs`, by its kind; an empty object if nothing is. */
 export async function leftovers(cluster: SoakCluster, timeoutMs: number): Promise<Record<string, readonly string[]>> {
-  for (const endMs = performance.now() + timeoutMs; ; await sleep(LOOK_MS)) {
+  for (const endMs = performance.now() + timeoutMs; ; await sleep(POLL_INTERVAL_MS)) {
     // The nodes come first, because requests need connections.
     const ofNodes = onNodes(cluster)
     const answers = await inAnswers(cluster).catch((error: unknown) => ({ 'failed questions': [String(error)] }))
@@ -24,7 +24,7 @@ function onNodes({ nodes }: SoakCluster): Record<string, readonly string[]> {
   const each = (find: (node: SoakNode) => readonly string[]): string[] =>
     nodes.flatMap((node) => find(node).map((name) => `node ${node.process.id}: ${name}`))
   return {
-    folders: each(({ process }) => readdirSync(process.data).filter((name) => name.includes(PREFIX))),
+    directories: each(({ process }) => readdirSync(process.data).filter((name) => name.includes(PREFIX))),
     'open files': each((node) => openFiles(node).filter((path) => path.includes(PREFIX) || path.endsWith('(deleted)'))),
     connections: each(acceptedSockets),
   }

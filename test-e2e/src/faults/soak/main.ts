@@ -9,7 +9,7 @@ import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { Churn } from './churn.ts'
 import { leftovers } from './leftovers.ts'
 import { SoakCluster, type Usage } from './soak-cluster.ts'
-import { type Trend, trendOf } from './trend.ts'
+import { type Trend, computeTrend } from './trend.ts'
 
 const USAGE = `npm run e2e -- soak [--minutes 30] [--snapshots DIR] [--json]
 
@@ -61,7 +61,7 @@ async function main(): Promise<boolean> {
   options.say('waiting for everything to expire')
   const left = await leftovers(cluster, EXPIRY_MS)
   await snapshot(cluster, 'expired')
-  const rows = trendsOf(samples.filter((sample) => sample.minute >= warmUpMinutes))
+  const rows = computeTrends(samples.filter((sample) => sample.minute >= warmUpMinutes))
   const isGood = rows.every(({ verdict }) => verdict !== 'grows') && Object.keys(left).length === 0
   const report = { minutes, cores, things: churn.tallies, trends: rows, left, isGood, samples }
   process.stdout.write(`${options.values.json ? JSON.stringify(report) : textOf(report)}\n`)
@@ -83,23 +83,23 @@ async function watch(cluster: SoakCluster, churn: Churn, minute: () => number): 
 }
 
 async function snapshot(cluster: SoakCluster, name: string): Promise<void> {
-  const folder = options.values.snapshots
-  if (folder === undefined) return
-  mkdirSync(folder, { recursive: true })
-  await cluster.usage(cluster.nodeAt(0), { snapshot: resolve(join(folder, `${name}.heapsnapshot`)) })
+  const directory = options.values.snapshots
+  if (directory === undefined) return
+  mkdirSync(directory, { recursive: true })
+  await cluster.usage(cluster.nodeAt(0), { snapshot: resolve(join(directory, `${name}.heapsnapshot`)) })
 }
 
 function progressOf({ minute, nodes }: Sample, { tallies }: Churn): string {
-  const sum = (what: 'lives' | 'retries'): number => Object.values(tallies).reduce((all, one) => all + one[what], 0)
+  const sum = (what: 'cycles' | 'retries'): number => Object.values(tallies).reduce((all, one) => all + one[what], 0)
   const usage = measures.map((one) => `${MEASURES[one].title}: ${nodes.map((node) => shown(one, node[one])).join(' ')}`)
-  return [`minute ${Math.floor(minute)}: ${sum('lives')} things, ${sum('retries')} retries`, ...usage].join('; ')
+  return [`minute ${Math.floor(minute)}: ${sum('cycles')} things, ${sum('retries')} retries`, ...usage].join('; ')
 }
 
-function trendsOf(samples: readonly Sample[]): Row[] {
+function computeTrends(samples: readonly Sample[]): Row[] {
   return measures.flatMap((measure) =>
     [1, 2, 3].map((node) => {
       const points = samples.map(({ minute, nodes }) => [minute, (nodes[node - 1] as Usage)[measure]] as const)
-      return { node, measure, ...trendOf(points, MEASURES[measure].noise) }
+      return { node, measure, ...computeTrend(points, MEASURES[measure].noise) }
     }),
   )
 }
@@ -123,7 +123,7 @@ function textOf(report: {
   return [
     markdownTable(
       ['came and went', 'number', 'retries'],
-      things.map(([kind, { lives, retries }]) => [kind, String(lives), String(retries)]),
+      things.map(([kind, { cycles, retries }]) => [kind, String(cycles), String(retries)]),
     ),
     ...things.flatMap(([kind, { lastError }]) => (lastError === null ? [] : `The last retry of ${kind}: ${lastError}`)),
     markdownTable(['after the warm-up', 'node', 'first floor', 'last floor', 'slope per minute', 'verdict'], trends),

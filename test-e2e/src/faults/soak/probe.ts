@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
 import { overrideLimits } from '../../../../packages/core/base/src/memory/limits.ts'
 
-export interface Question {
+export interface ProbeRequest {
   /** The file for a heap snapshot, if one is wanted. */
   readonly snapshot?: string
 }
@@ -30,7 +30,7 @@ overrideLimits({
 /** Compiled code grows for as long as V8 finds functions to optimize. */
 const CODE_SPACES = /code|trusted/
 
-async function measure({ snapshot }: Question): Promise<Memory> {
+async function measure({ snapshot }: ProbeRequest): Promise<Memory> {
   // The memory of buffers is freed some time after the collection that finds them, at the latest by the next one.
   globalThis.gc?.()
   await nextTurn()
@@ -42,4 +42,4 @@ async function measure({ snapshot }: Question): Promise<Memory> {
   return { heap, external }
 }
 
-process.on('message', (question: Question) => void measure(question).then((memory) => process.send?.({ memory })))
+process.on('message', (question: ProbeRequest) => void measure(question).then((memory) => process.send?.({ memory })))

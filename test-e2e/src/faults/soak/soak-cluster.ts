@@ -5,7 +5,7 @@ import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { MAIN, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { cpuMs, descriptors } from '../../harness/cluster/proc.ts'
 import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import type { Memory, Question } from './probe.ts'
+import type { Memory, ProbeRequest } from './probe.ts'
 
 /** The only topic that stays. */
 export const STEADY_TOPIC = 'steady'
@@ -13,7 +13,7 @@ export const OPERATOR = { user: 'operator', password: 'operator-secret' } as con
 export const TIMEOUT_MS = 60_000
 
 /** What takes days by default takes seconds. Only the offsets of a group cannot expire in less than a minute. */
-const SHORT_LIVES = [
+const SHORT_RETENTION = [
   'log.retention.ms=15000',
   'log.retention.check.interval.ms=5000',
   'log.roll.ms=10000',
@@ -73,7 +73,12 @@ export class SoakCluster {
   }
 
   static async start(count = 3): Promise<SoakCluster> {
-    const lines = [...FEW_INTERNAL_PARTITIONS, ...SHORT_LIVES, ...LONG_TIMEOUTS, `default.replication.factor=${count}`]
+    const lines = [
+      ...FEW_INTERNAL_PARTITIONS,
+      ...SHORT_RETENTION,
+      ...LONG_TIMEOUTS,
+      `default.replication.factor=${count}`,
+    ]
     const processes = await ProcessCluster.prepare(count, lines, PROBED)
     const cluster = new SoakCluster(processes, await Promise.all(processes.nodes.map(addServices)))
     try {
@@ -116,9 +121,9 @@ export class SoakCluster {
     throw new Error(`${service} answered ${path} with ${answer.status}: ${text.slice(0, 200)}`)
   }
 
-  async usage({ process }: SoakNode, question: Question = {}): Promise<Usage> {
+  async usage({ process }: SoakNode, question: ProbeRequest = {}): Promise<Usage> {
     const memory = await process.exchange<Memory>(question, 'memory')
-    return { ...memory, descriptors: descriptors(process.pid), disk: bytesIn(process.data) }
+    return { ...memory, descriptors: descriptors(process.pid), disk: directorySize(process.data) }
   }
 
   /** The CPU time of the nodes and of this process. Throws if a node has exited. */
@@ -153,10 +158,12 @@ async function addServices(node: NodeProcess): Promise<SoakNode> {
 }
 
 /** The node deletes files and directories meanwhile. */
-function bytesIn(path: string): number {
+function directorySize(path: string): number {
   try {
     const stat = statSync(path)
-    return stat.isDirectory() ? readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0) : stat.size
+    return stat.isDirectory()
+      ? readdirSync(path).reduce((sum, name) => sum + directorySize(join(path, name)), 0)
+      : stat.size
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0
     throw error

@@ -18,7 +18,7 @@ const MIN_POINTS = 12
  * Distinguishes growth from noise and sawtooth. Both lie above a floor that stays where it is, while a leak raises the floor in the second half of the run as it
  * does in the first. A rise of less than `noise` does not count.
  */
-export function trendOf(points: readonly Point[], noise: number): Trend {
+export function computeTrend(points: readonly Point[], noise: number): Trend {
   const floorOf = (from: number, to: number): number => {
     const part = points.slice(Math.floor(from * points.length), Math.ceil(to * points.length))
     return part.map(([, value]) => value).toSorted((one, other) => one - other)[part.length >> 2] ?? 0

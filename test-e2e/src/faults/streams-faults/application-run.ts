@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Client } from '@millrace/client'
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
@@ -45,11 +45,11 @@ export interface Outcome {
 /** Resolves when all results are there. The kills are spread evenly over the records. */
 export async function runApplication(run: ApplicationRun): Promise<Outcome> {
   const { name, cluster, client, orders, kills } = run
-  const folder = join(cluster.folder, name)
-  mkdirSync(folder)
+  const directory = join(cluster.directory, name)
+  mkdirSync(directory)
   const workers = Array.from({ length: WORKERS }, (_, at) => {
-    const args = [PROGRAM, name, join(folder, 'state'), cluster.bootstrap.join()]
-    return new SupervisedProcess(args, join(folder, `worker-${at + 1}.err`))
+    const args = [PROGRAM, name, join(directory, 'state'), cluster.bootstrap.join()]
+    return new SupervisedProcess(args, join(directory, `worker-${at + 1}.err`))
   })
   const topics = ['windows', 'pairs'].map((kind) => ({ name: `${name}-${kind}` }))
   await client.admin.createTopics(topics)
@@ -57,7 +57,7 @@ export async function runApplication(run: ApplicationRun): Promise<Outcome> {
   const startedMs = Date.now()
   try {
     for (const worker of workers) worker.start()
-    const chance = chanceOf(run.seed)
+    const chance = seededRandom(run.seed)
     for (let kill = 1; kill <= kills; kill++) {
       await progress(run, kill / (kills + 1))
       await killOne(run, workers, chance)

@@ -1,6 +1,6 @@
 import type { Client } from '@millrace/client'
 import { json } from '@millrace/client'
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 
 export interface Order {
   readonly id: number
@@ -25,7 +25,7 @@ export async function writeShopInput(
   { records, seed }: { readonly records: number; readonly seed: number },
 ): Promise<number> {
   const orders = Math.ceil(records / 2)
-  const chance = chanceOf(seed)
+  const chance = seededRandom(seed)
   const begin = Date.now() - orders - PAID_AFTER_MS
   const late = (): number => (chance() < 0.25 ? Math.floor(chance() * LATEST_MS) : 0)
   await client.admin.createTopics(['orders', 'payments'].map((name) => ({ name, partitions: PARTITIONS })))

@@ -5,7 +5,7 @@ import {
   objectKey,
   parseObjectKey,
   parseObjectName,
-  TOPICS_FOLDER,
+  TOPICS_PREFIX,
 } from '@millrace/tiering'
 import type { TestBucket } from '../../harness/cluster/test-bucket.ts'
 
@@ -14,7 +14,7 @@ export async function auditBucket(
   bucket: TestBucket,
   replicas: readonly LogDirReplica[],
 ): Promise<{ readonly objects: number; readonly problems: readonly string[] }> {
-  const listed = await bucket.list(TOPICS_FOLDER)
+  const listed = await bucket.list(TOPICS_PREFIX)
   const unclaimed = new Map(listed.map(({ key, bytes }) => [key, bytes]))
   const problems: string[] = []
   const claim = (key: string): boolean => {

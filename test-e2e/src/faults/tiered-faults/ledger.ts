@@ -10,7 +10,7 @@ const valueOf = (number: number): string => ''.padEnd(RECORD_BYTES, `${number} `
 
 /** Writes numbered records to one partition, and knows what it must contain. */
 export class Ledger {
-  readonly place: TopicPartition
+  readonly topicPartition: TopicPartition
   /** The number of the record at each offset. */
   readonly acknowledged = new Map<number, number>()
   readonly problems: string[] = []
@@ -20,9 +20,9 @@ export class Ledger {
   /** The highest offsets of DeleteRecords. */
   private readonly deleted = { requested: 0, confirmed: 0 }
 
-  constructor(client: Client, place: TopicPartition, retentionBytes: number) {
+  constructor(client: Client, topicPartition: TopicPartition, retentionBytes: number) {
     this.client = client
-    this.place = place
+    this.topicPartition = topicPartition
     this.retentionBytes = retentionBytes
   }
 
@@ -31,7 +31,7 @@ export class Ledger {
     await using producer = this.client.producer()
     for (let first = 0; !stop.aborted || first * RECORD_BYTES < minBytes; first += RECORDS_PER_CALL) {
       const records = Array.from({ length: RECORDS_PER_CALL }, (_, at) => ({
-        ...this.place,
+        ...this.topicPartition,
         value: valueOf(first + at),
       }))
       for (const [at, { offset }] of (await producer.sendAll(records)).entries()) {
@@ -45,7 +45,7 @@ export class Ledger {
 
   async deleteOldestQuarter(): Promise<void> {
     const before = (this.deleted.requested = Math.floor(this.end / 4))
-    await this.client.admin.deleteRecords(this.place.topic, this.place.partition, before).then(
+    await this.client.admin.deleteRecords(this.topicPartition.topic, this.topicPartition.partition, before).then(
       () => (this.deleted.confirmed = Math.max(this.deleted.confirmed, before)),
       // It may or may not have taken effect.
       () => undefined,
@@ -55,14 +55,14 @@ export class Ledger {
   /** Compares the whole partition with what was acknowledged. `remote` counts the records below the leader's local log. */
   async check(): Promise<{ readonly read: number; readonly remote: number }> {
     const { admin } = this.client
-    const { earliest } = await admin.offsets(this.place.topic, this.place.partition)
-    const [localStart] = await admin.partitionOffsets([this.place], 'earliest-local')
+    const { earliest } = await admin.offsets(this.topicPartition.topic, this.topicPartition.partition)
+    const [localStart] = await admin.partitionOffsets([this.topicPartition], 'earliest-local')
     this.checkStart(earliest)
     const unread = new Map([...this.acknowledged].filter(([offset]) => offset >= earliest))
     const counts = { read: 0, remote: 0 }
     const signal = AbortSignal.timeout(READ_TIMEOUT_MS)
     for await (const { offset, value } of this.client.consumer({
-      assign: [this.place],
+      assign: [this.topicPartition],
       until: 'end',
       value: text,
       signal,
@@ -80,7 +80,7 @@ export class Ledger {
   }
 
   report(problem: string): void {
-    this.problems.push(`${this.place.topic}-${this.place.partition}: ${problem}`)
+    this.problems.push(`${this.topicPartition.topic}-${this.topicPartition.partition}: ${problem}`)
   }
 
   /** Otherwise a broker could hide a loss by raising the log start. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TOPICS_FOLDER } from '@millrace/tiering'
+import { TOPICS_PREFIX } from '@millrace/tiering'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { describeFault, type Fault } from '../../harness/cluster/fault-plan.ts'
 import type { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
@@ -46,7 +46,11 @@ export async function runFaults(
     for (const fault of faults) {
       await Promise.all([sleep(fault.afterMs), nextUpload(site)])
       say(`${acknowledged()} acknowledged; ${describeFault(fault).replace('worker 1', 'the S3 server')}`)
-      work.push(...ledgers.filter(({ place }) => place.topic === 'trimmed').map((one) => one.deleteOldestQuarter()))
+      work.push(
+        ...ledgers
+          .filter(({ topicPartition }) => topicPartition.topic === 'trimmed')
+          .map((one) => one.deleteOldestQuarter()),
+      )
       await kill(site, fault)
     }
   } finally {
@@ -90,10 +94,10 @@ async function createTopics({ client }: TieredCluster): Promise<readonly Ledger[
 
 /** On a busy machine, the faults would otherwise hit only nodes that are still starting. */
 async function nextUpload({ bucket }: TieredCluster): Promise<void> {
-  const known = new Set((await bucket.list(TOPICS_FOLDER)).map(({ key }) => key))
+  const known = new Set((await bucket.list(TOPICS_PREFIX)).map(({ key }) => key))
   await waitFor('an upload between two faults', 180_000, async () => {
     await sleep(250)
-    return (await bucket.list(TOPICS_FOLDER)).find(({ key }) => !known.has(key)) ?? null
+    return (await bucket.list(TOPICS_PREFIX)).find(({ key }) => !known.has(key)) ?? null
   })
 }
 

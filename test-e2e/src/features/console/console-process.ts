@@ -1,13 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { freePorts } from '@millrace/testing'
-import { KillableProcess } from '../../harness/cluster/killable-process.ts'
-import { MAIN } from '../../harness/cluster/node-program.ts'
+import { KillableProcess } from '@millrace/chaos/process'
+import { END_WITH_PARENT, MAIN } from '../../harness/cluster/node-program.ts'
 import { PageClient } from './page-client.ts'
 
-/** Ends the console when this process ends. */
-const END_WITH_PARENT = fileURLToPath(new URL('../../harness/cluster/end-with-parent.ts', import.meta.url))
 const START_MS = 120_000
 
 /** A console beside a cluster: `millrace console`. */
@@ -15,16 +12,16 @@ export class ConsoleProcess extends KillableProcess {
   readonly url: string
   private readonly logFile: string
 
-  private constructor(port: number, folder: string) {
+  private constructor(port: number, directory: string) {
     super()
     this.url = `http://127.0.0.1:${port}`
-    this.logFile = join(folder, 'console.log')
+    this.logFile = join(directory, 'console.log')
   }
 
-  /** Resolves when it has read the cluster once. Its log is in `folder`. */
-  static async start(bootstrap: readonly string[], folder: string): Promise<ConsoleProcess> {
+  /** Resolves when it has read the cluster once. Its log is in `directory`. */
+  static async start(bootstrap: readonly string[], directory: string): Promise<ConsoleProcess> {
     const [port = 0] = await freePorts(1)
-    const console = new ConsoleProcess(port, folder)
+    const console = new ConsoleProcess(port, directory)
     const args = ['console', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
     console.spawnWithFiles([process.execPath, '--import', END_WITH_PARENT, MAIN, ...args], console.logFile)
     try {

@@ -14,7 +14,7 @@ const READ_AGAIN_MS = 60_000
 /** As the console says of a cluster without an authorizer. */
 const NO_AUTHORIZER = 'This cluster has no authorizer'
 
-interface Place {
+interface CheckContext {
   readonly pageClient: PageClient
   readonly client: Client
   readonly bootstrap: readonly string[]
@@ -24,7 +24,7 @@ interface Place {
 }
 
 /** `run` may return what cannot be tried on this cluster. */
-type Check = readonly [name: string, run: (place: Place) => Promise<string | void>]
+type Check = readonly [name: string, run: (context: CheckContext) => Promise<string | void>]
 
 /** What Apache Kafka does not report, and where the console notes that. */
 const UNKNOWN: readonly (readonly [path: string, reason: RegExp])[] = [
@@ -53,15 +53,15 @@ const CHECKS: readonly Check[] = [
 
 /** Drives the pages and forms of a console for any Kafka cluster, with a topic of its own. Returns whether everything worked. */
 export async function useBesideKafka(bootstrap: readonly string[], say: (text: string) => void): Promise<boolean> {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-console-'))
-  const console = await ConsoleProcess.start(bootstrap, folder)
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-console-'))
+  const console = await ConsoleProcess.start(bootstrap, directory)
   const name = `console-check-${Date.now().toString(36)}`
   const failures: string[] = []
   try {
     await using client = createClient({ bootstrap })
-    const place = { pageClient: new PageClient(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
+    const context = { pageClient: new PageClient(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
     for (const [what, run] of CHECKS)
-      await run(place).then(
+      await run(context).then(
         (exception) => say(exception === undefined ? `works: ${what}` : `not tried: ${what}: ${exception}`),
         (error: Error) => {
           failures.push(what)
@@ -70,12 +70,12 @@ export async function useBesideKafka(bootstrap: readonly string[], say: (text: s
       )
   } finally {
     await console.kill()
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
   return failures.length === 0
 }
 
-async function createTopic({ pageClient, client, topic }: Place): Promise<void> {
+async function createTopic({ pageClient, client, topic }: CheckContext): Promise<void> {
   const page = await pageClient.press(
     `/topics/new?name=${topic}&partitions=2&replicas=1&kept=7+days`,
     `Create ${topic}`,
@@ -88,12 +88,12 @@ async function createTopic({ pageClient, client, topic }: Place): Promise<void> 
   )
 }
 
-async function showMessages({ pageClient, topic }: Place): Promise<void> {
+async function showMessages({ pageClient, topic }: CheckContext): Promise<void> {
   const { records } = await pageClient.data<{ readonly records: readonly unknown[] }>(`/topics/${topic}`)
   if (records.length !== 50) throw new Error(`the page has ${records.length} records`)
 }
 
-async function findRecord({ pageClient, topic }: Place): Promise<void> {
+async function findRecord({ pageClient, topic }: CheckContext): Promise<void> {
   const address = `/topics/${topic}?filter=${encodeURIComponent('value.order = 7')}`
   await waitFor('the record', READ_AGAIN_MS, async () => {
     const { found } = await pageClient.data<{ readonly found: readonly { readonly offset: number }[] }>(address)
@@ -101,7 +101,7 @@ async function findRecord({ pageClient, topic }: Place): Promise<void> {
   })
 }
 
-async function count({ pageClient, topic }: Place): Promise<void> {
+async function count({ pageClient, topic }: CheckContext): Promise<void> {
   const sql = `select count(*) as records from "${topic}" where value->>'status' = 'paid'`
   const { html } = await pageClient.press('/query', 'Run', { sql, max: '1GB' })
   const run = /run=([\w-]+)/.exec(html)?.[1] ?? ''
@@ -111,7 +111,7 @@ async function count({ pageClient, topic }: Place): Promise<void> {
   })
 }
 
-async function setSetting({ pageClient, client, topic }: Place): Promise<void> {
+async function setSetting({ pageClient, client, topic }: CheckContext): Promise<void> {
   await pageClient.press(`/topics/${topic}/settings?change=retention.ms&to=3d`, 'Set to')
   await waitFor('the setting', READ_AGAIN_MS, async () => {
     const [settings = []] = await client.admin.configs.describe([{ type: 'topic', name: topic }])
@@ -119,14 +119,14 @@ async function setSetting({ pageClient, client, topic }: Place): Promise<void> {
   })
 }
 
-async function addPartitions({ pageClient, client, topic }: Place): Promise<void> {
+async function addPartitions({ pageClient, client, topic }: CheckContext): Promise<void> {
   await pageClient.press(`/topics/${topic}/partitions?change=partitions&to=3`, 'Add 1 partition')
   await waitFor('the partition', READ_AGAIN_MS, async () =>
     (await client.admin.describeTopic(topic)).partitions.length === 3 ? true : null,
   )
 }
 
-async function listGroups({ pageClient, client, bootstrap, topic, group }: Place): Promise<void> {
+async function listGroups({ pageClient, client, bootstrap, topic, group }: CheckContext): Promise<void> {
   const offsets = [0, 1].map((partition) => ({ topic, partition, offset: RECORDS / 2 }))
   await client.admin.groups.alterOffsets(group, offsets)
   await makeNewGroups(bootstrap[0] as string, topic, topic)
@@ -144,13 +144,13 @@ async function listGroups({ pageClient, client, bootstrap, topic, group }: Place
   }
 }
 
-async function rewind({ pageClient, client, group }: Place): Promise<void> {
+async function rewind({ pageClient, client, group }: CheckContext): Promise<void> {
   await pageClient.press(`/groups/${group}?rewind=start`, 'Reset 2 partitions')
   const offsets = (await client.admin.groups.offsets(group)).map(({ offset }) => offset)
   if (offsets.join() !== '0,0') throw new Error(`its offsets are ${offsets.join(', ')}`)
 }
 
-async function changeRules({ pageClient, topic }: Place): Promise<string | void> {
+async function changeRules({ pageClient, topic }: CheckContext): Promise<string | void> {
   if ((await pageClient.open('/access')).text.includes(NO_AUTHORIZER)) return NO_AUTHORIZER
   const user = `${topic}-user`
   await pageClient.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Create ACL')
@@ -160,25 +160,25 @@ async function changeRules({ pageClient, topic }: Place): Promise<string | void>
   await pageWith(pageClient, `/access?user=${user}`, /No ACL applies to/)
 }
 
-async function changeQuota({ pageClient, topic }: Place): Promise<void> {
+async function changeQuota({ pageClient, topic }: CheckContext): Promise<void> {
   const address = `/clients?change=quota&set=1&client=${topic}`
   await pageClient.press(`${address}&writes=5`, 'Set the quota')
   await pageWith(pageClient, '/clients', new RegExp(`Quotas .*${topic}`))
   await pageClient.press(address, 'Set the quota')
 }
 
-async function openPages({ pageClient, topic, group }: Place): Promise<void> {
+async function openPages({ pageClient, topic, group }: CheckContext): Promise<void> {
   for (const path of pagesOf(topic, group)) {
     const { status, html, text } = await pageClient.open(path)
     if (status !== 200 || html.includes('role="alert"')) throw new Error(`${path} answered ${status}: ${text}`)
   }
 }
 
-async function nameGaps({ pageClient, group }: Place): Promise<void> {
+async function nameGaps({ pageClient, group }: CheckContext): Promise<void> {
   for (const [path, reason] of UNKNOWN) expectText((await pageClient.open(path.replace('GROUP', group))).text, reason)
 }
 
-async function deleteAll({ pageClient, client, topic, group }: Place): Promise<void> {
+async function deleteAll({ pageClient, client, topic, group }: CheckContext): Promise<void> {
   await pageClient.press(`/groups/${group}?change=delete`, `Delete ${group}`)
   await pageClient.press(`/topics/${topic}/partitions?change=topic`, 'Delete topic', { name: topic })
   await waitFor('the end of the topic', READ_AGAIN_MS, async () =>

@@ -6,9 +6,9 @@ import { ConsoleProcess } from './console-process.ts'
 import { PageClient } from './page-client.ts'
 
 const TOPIC = 'orders'
-const AT_ONCE = 10_000
+const CONCURRENCY = 10_000
 /** The interval at which the search page polls its progress. */
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 const LONGEST_MS = 600_000
 
 interface SearchAnswer {
@@ -27,7 +27,7 @@ export async function searchMillion(records: number, say: (text: string) => void
   let isGood = false
   try {
     await write(cluster, records)
-    const console = await ConsoleProcess.start(cluster.bootstrap, cluster.folder)
+    const console = await ConsoleProcess.start(cluster.bootstrap, cluster.directory)
     const pageClient = new PageClient(console.url)
     say(`${records} records in one partition`)
     for (const offset of [records - 1, 0]) {
@@ -47,9 +47,9 @@ async function write({ bootstrap }: ProcessCluster, records: number): Promise<vo
   await using client = createClient({ bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: 1 })
   await using producer = client.producer()
-  for (let from = 0; from < records; from += AT_ONCE)
+  for (let from = 0; from < records; from += CONCURRENCY)
     await producer.sendAll(
-      Array.from({ length: Math.min(AT_ONCE, records - from) }, (_, at) => ({
+      Array.from({ length: Math.min(CONCURRENCY, records - from) }, (_, at) => ({
         topic: TOPIC,
         key: `c-${(from + at) % 5_000}`,
         value: JSON.stringify({ order: `o-${from + at}`, status: 'new', total: at, items: [{ sku: 'A-1', count: 2 }] }),
@@ -65,7 +65,7 @@ async function search(pageClient: PageClient, offset: number): Promise<Found> {
   const othersMs: number[] = []
   while (!over.signal.aborted) {
     for (const path of ['/', '/topics', '/groups']) othersMs.push((await pageClient.open(path)).tookMs)
-    await Promise.race([end, sleep(LOOK_MS)])
+    await Promise.race([end, sleep(POLL_INTERVAL_MS)])
   }
   return { foundMs: await found, othersMs }
 }
@@ -79,7 +79,7 @@ async function searchAlone(pageClient: PageClient, offset: number): Promise<numb
     if (found.length === 1 && found[0]?.offset === offset) return foundMs
     if (found.length > 0 || state.isDone)
       throw new Error(`the search for offset ${offset} found ${JSON.stringify(found)}`)
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
   throw new Error(`offset ${offset} was not found within ${LONGEST_MS} ms`)
 }

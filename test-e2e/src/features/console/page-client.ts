@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** The interval for polling whether the cluster has been read. */
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 
 /** A page as a browser receives it. */
 export interface SeenPage {
@@ -30,7 +30,7 @@ export class PageClient {
       )
       if (trouble === null) return
       if (performance.now() > endMs || !isRunning()) throw trouble
-      await sleep(LOOK_MS)
+      await sleep(POLL_INTERVAL_MS)
     }
   }
 

@@ -11,12 +11,12 @@ import { pagesOf } from './pages.ts'
 import { PageClient } from './page-client.ts'
 
 const TIMEOUT_MS = 900_000
-const AT_ONCE = 1_000
-const GROUPS_AT_ONCE = 20
+const CONCURRENCY = 1_000
+const CONCURRENT_GROUPS = 20
 /** A page that takes longer fails the run. */
 const MAX_MS = 1_000
 /** The interval at which a browser refreshes an open page. */
-const LOOK_MS = 10_000
+const POLL_INTERVAL_MS = 10_000
 
 export interface Size {
   readonly topics: number
@@ -48,7 +48,7 @@ export async function measureSize(size: Size, say: (text: string) => void): Prom
     appendFileSync(cluster.node(1).configFile, `console.listener=127.0.0.1:${port}\n`)
     await cluster.startAll()
     await fill(cluster, size, say)
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
     const pids = cluster.nodes.map(({ pid }) => pid)
     sayLoad('the console of node 1 is idle', await loadOf(pids, size.seconds), say)
     const pageClient = new PageClient(`http://127.0.0.1:${port}`)
@@ -70,23 +70,23 @@ async function fill(cluster: ProcessCluster, size: Size, say: (text: string) => 
   await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
   const partitions = Math.ceil(size.partitions / size.topics)
   const names = Array.from({ length: size.topics }, (_, at) => topicName(at))
-  for (let at = 0; at < names.length; at += AT_ONCE) {
-    const some = names.slice(at, at + AT_ONCE)
+  for (let at = 0; at < names.length; at += CONCURRENCY) {
+    const some = names.slice(at, at + CONCURRENCY)
     await client.admin.createTopics(some.map((name) => ({ name, partitions, replicationFactor: size.replicas })))
     await allLed(client, some)
   }
   done(`${size.topics} topics with ${size.topics * partitions} partitions`)
   await using producer = client.producer({ deliveryTimeoutMs: TIMEOUT_MS })
-  for (let at = 0; at < names.length; at += AT_ONCE)
+  for (let at = 0; at < names.length; at += CONCURRENCY)
     await producer.sendAll(
       names
-        .slice(at, at + AT_ONCE)
+        .slice(at, at + CONCURRENCY)
         .flatMap((topic) => [0, 1].map(() => ({ topic, partition: 0, value: '{"total":1}' }))),
     )
   done('two records in each topic')
-  for (let at = 0; at < size.groups; at += GROUPS_AT_ONCE)
+  for (let at = 0; at < size.groups; at += CONCURRENT_GROUPS)
     await Promise.all(
-      Array.from({ length: Math.min(GROUPS_AT_ONCE, size.groups - at) }, (_, next) =>
+      Array.from({ length: Math.min(CONCURRENT_GROUPS, size.groups - at) }, (_, next) =>
         addGroup(client, at + next, size),
       ),
     )
@@ -120,7 +120,7 @@ export async function loadOf(pids: readonly number[], seconds: number, pageClien
   const endMs = startMs + seconds * 1000
   while (performance.now() < endMs) {
     await pageClient?.open('/')
-    await sleep(Math.min(LOOK_MS, Math.max(0, endMs - performance.now())))
+    await sleep(Math.min(POLL_INTERVAL_MS, Math.max(0, endMs - performance.now())))
   }
   const tookMs = performance.now() - startMs
   return {

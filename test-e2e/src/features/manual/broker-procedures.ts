@@ -13,7 +13,7 @@ import { type Site, TOPIC } from './site.ts'
 
 /** Lets node 3 run as several nodes from its next start on, or as one again. */
 function runAs(site: Site, count: number): void {
-  const command = commandOf('scale', 'millrace server --config server.properties --nodes')
+  const command = commandOf('cores', 'millrace server --config server.properties --nodes')
   const [, ...args] = command.replace('auto', String(count)).split(' ')
   const argsWith = (file: string): string[] => args.map((arg) => (arg === 'server.properties' ? file : arg))
   site.node(3).program = { ...MILLRACE, command: (file) => [process.execPath, CLI, ...argsWith(file)] }
@@ -41,8 +41,8 @@ export const BROKERS: readonly Procedure[] = [
     run: async (site) => {
       await site.start(4)
       expect(await site.holders()).toEqual([1, 2, 3])
-      expect(await site.run('scale', 'millrace cluster balance --dry-run')).toContain('4')
-      await site.run('scale', 'millrace cluster balance --throttle')
+      expect(await site.run('balance', 'millrace cluster balance --dry-run')).toContain('4')
+      await site.run('balance', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
     },
   },
@@ -54,7 +54,7 @@ export const BROKERS: readonly Procedure[] = [
       await site.run('scale', 'millrace cluster drain 1', { ' --remove': '' })
       expect(await site.holders()).toEqual([2, 3, 4])
       await site.run('scale', 'millrace cluster drain 1', { '--remove': '--cancel' })
-      await site.run('scale', 'millrace cluster balance --throttle')
+      await site.run('balance', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
     },
   },
@@ -80,13 +80,13 @@ export const BROKERS: readonly Procedure[] = [
       const producer = site.client.producer()
       for (let at = 0; at < 60; at++) await producer.send({ topic: TOPIC, partition: at % PARTITIONS, value })
       await site.start(4)
-      const slow = await site.begun('scale', 'millrace cluster balance --throttle', { '50MB': '10kB' })
+      const slow = await site.begun('balance', 'millrace cluster balance --throttle', { '50MB': '10kB' })
       await waitFor('moves', 60_000, async () => ((await site.client.admin.reassignments()).length > 0 ? true : null))
       slow.kill()
       await slow.ended
-      await site.run('scale', 'millrace cluster balance --throttle', { '--throttle 50MB': '--cancel' })
+      await site.run('balance', 'millrace cluster balance --throttle', { '--throttle 50MB': '--cancel' })
       expect(await site.client.admin.reassignments()).toEqual([])
-      await site.run('scale', 'millrace cluster balance --throttle')
+      await site.run('balance', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
     },
   },
@@ -115,7 +115,7 @@ export const BROKERS: readonly Procedure[] = [
       runAs(site, 2)
       await site.start(3)
       await site.client.admin.waitForBrokers(4)
-      await site.run('scale', 'millrace cluster balance --throttle')
+      await site.run('balance', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 1003])
       await restartBySignal(site)
       await site.whole()

@@ -31,9 +31,9 @@ export const CONTROLLERS: readonly Procedure[] = [
     site: { nodes: 4 },
     follows: true,
     run: async (site) => {
-      await site.run('scale', 'millrace quorum add-controller 4')
+      await site.run('controllers', 'millrace quorum add-controller 4')
       expect(await voters(site)).toEqual([1, 2, 3, 4])
-      await site.run('scale', 'millrace quorum remove-controller 1')
+      await site.run('controllers', 'millrace quorum remove-controller 1')
       expect(await voters(site)).toEqual([2, 3, 4])
     },
   },
@@ -55,7 +55,7 @@ export const CONTROLLERS: readonly Procedure[] = [
     site: { later: 1 },
     run: async (site) => {
       await site.start(4)
-      await site.run('scale', 'millrace quorum add-controller 4')
+      await site.run('controllers', 'millrace quorum add-controller 4')
       const ids = site.cluster.nodes.map(({ id }) => id)
       await Promise.all(ids.map((id) => site.stop(id)))
       const ports = await freePorts(ids.length)

@@ -4,6 +4,9 @@ import { fileURLToPath } from 'node:url'
 
 export type Page =
   | 'scale'
+  | 'balance'
+  | 'controllers'
+  | 'cores'
   | 'disks'
   | 'backups'
   | 'failures'

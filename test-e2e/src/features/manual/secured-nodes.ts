@@ -15,14 +15,14 @@ export type Security = 'optional' | 'required'
  * because the files belong to the procedures.
  */
 export async function secureNodes(
-  { folder, nodes }: ProcessCluster,
+  { directory, nodes }: ProcessCluster,
   { security, voters, lines }: { security: Security; voters: number; lines: readonly string[] },
 ): Promise<void> {
   const port = await freePort(nodes.length)
   const options = ['--port', String(port), '--nodes', String(nodes.length)]
-  await promisify(execFile)(process.execPath, [CLI, 'security', 'init', 'secure', ...options], { cwd: folder })
+  await promisify(execFile)(process.execPath, [CLI, 'security', 'init', 'secure', ...options], { cwd: directory })
   for (const [at, node] of nodes.entries()) {
-    node.configFile = join(folder, 'secure', `node-${node.id}.properties`)
+    node.configFile = join(directory, 'secure', `node-${node.id}.properties`)
     if (security === 'required') node.port = port + at
     const quorum = settingOf(node, 'controller.quorum.voters').split(',').slice(0, voters)
     node.overrides = () => [

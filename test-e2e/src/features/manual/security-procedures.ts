@@ -37,9 +37,9 @@ export const ACCESS: readonly Procedure[] = [
     run: async (site) => {
       const { admin } = site.client
       const ids = site.cluster.nodes.map(({ id }) => id)
-      const limit = async (most: string | null): Promise<void> => {
+      const limit = async (max: string | null): Promise<void> => {
         for (const id of ids)
-          await admin.configs.alter([{ type: 'broker', name: `${id}`, changes: { 'max.connections.per.ip': most } }])
+          await admin.configs.alter([{ type: 'broker', name: `${id}`, changes: { 'max.connections.per.ip': max } }])
       }
       await limit('0')
       await using late = createClient({ bootstrap: site.cluster.bootstrap, retryTimeoutMs: 2_000 })
@@ -100,11 +100,11 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
     run: async (site) => {
       const { nodes } = site.cluster
       await Promise.all(nodes.map(({ id }) => site.stop(id)))
-      const authority = new TestCa()
+      const ca = new TestCa()
       try {
         const files: string[] = []
         for (const node of nodes)
-          files.push((await addSaslListener(node, { authority, tls: true, peers: true })).certificate?.path ?? '')
+          files.push((await addSaslListener(node, { ca, tls: true, peers: true })).certificate?.path ?? '')
         await Promise.all(nodes.map(({ id }) => site.start(id)))
         await site.whole()
         const logHas = (text: string) => (): true | null =>
@@ -114,7 +114,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
             .some(({ event }) => event.includes(text))
             ? true
             : null
-        const renewed = readFileSync(authority.issue('/OU=nodes/CN=renewed').path)
+        const renewed = readFileSync(ca.issue('/OU=nodes/CN=renewed').path)
         if (site.cut) {
           writeFileSync(files[0] as string, renewed.subarray(0, renewed.length / 2))
           await waitFor('the rejection of half a certificate', 60_000, logHas('keeps its certificate'))
@@ -124,7 +124,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
         await waitFor('the new certificate', 90_000, logHas('uses the new certificate'))
         await site.whole()
       } finally {
-        authority.remove()
+        ca.remove()
       }
     },
   },

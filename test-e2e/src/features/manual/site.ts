@@ -61,7 +61,7 @@ export interface SiteOptions {
   /** If set, the nodes have the settings that `millrace security init` writes, in the directory `secure`. */
   readonly security?: Security
   /** Further settings of a node. */
-  readonly settings?: (node: NodeProcess, folder: string) => readonly string[]
+  readonly settings?: (node: NodeProcess, directory: string) => readonly string[]
   /** What the nodes that begin the cluster run, if not this checkout. */
   readonly program?: NodeProgram
   /** Whether each command and each start of a node is first interrupted, then repeated. */
@@ -100,7 +100,7 @@ export class Site {
       security === undefined
         ? { MILLRACE_BOOTSTRAP: cluster.bootstrap.join() }
         : { MILLRACE_COMMAND_CONFIG: ADMIN_CONFIG }
-    this.env = { ...process.env, PATH: pathWithMillrace(cluster.folder), ...variables }
+    this.env = { ...process.env, PATH: pathWithMillrace(cluster.directory), ...variables }
   }
 
   static async open(options: SiteOptions): Promise<Site> {
@@ -112,12 +112,12 @@ export class Site {
     if (security !== undefined) await secureNodes(cluster, { security, voters: VOTERS, lines: QUICK })
     const connection =
       security === 'required'
-        ? await connectionOptions(join(cluster.folder, ADMIN_CONFIG))
+        ? await connectionOptions(join(cluster.directory, ADMIN_CONFIG))
         : { bootstrap: cluster.bootstrap }
     const site = new Site(cluster, connection, options)
     try {
       for (const node of cluster.nodes)
-        for (const line of settings?.(node, cluster.folder) ?? []) appendFileSync(node.configFile, `${line}\n`)
+        for (const line of settings?.(node, cluster.directory) ?? []) appendFileSync(node.configFile, `${line}\n`)
       const first = cluster.nodes.slice(0, nodes)
       for (const node of first) node.start(program)
       await Promise.all(first.map((node) => node.listening()))
@@ -165,7 +165,7 @@ export class Site {
 
   /** The path of a file in the directory where the commands run. */
   file(name: string): string {
-    return join(this.cluster.folder, name)
+    return join(this.cluster.directory, name)
   }
 
   /** Changes a setting in the file of a node. */
@@ -230,7 +230,7 @@ export class Site {
   private shell(command: string, killAfterMs = 180_000): Running {
     const child = spawn('bash', ['-c', `exec ${command}`], {
       env: this.env,
-      cwd: this.cluster.folder,
+      cwd: this.cluster.directory,
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     const timer = setTimeout(() => child.kill('SIGKILL'), killAfterMs)

@@ -38,7 +38,7 @@ export async function startClusters({
 }: ClustersOptions): Promise<Clusters> {
   const replication = sourceNodes < 3 ? ONE_BROKER : ['min.insync.replicas=2']
   const source = await ProcessCluster.prepare(sourceNodes, [...replication, ...lines], program)
-  const from = join(source.folder, 'source.properties')
+  const from = join(source.directory, 'source.properties')
   writeFileSync(from, `bootstrap.servers=${source.bootstrap.join()}\n`)
   const stopping = [source]
   const stop = async (): Promise<void> => void (await Promise.all(stopping.map((cluster) => cluster.stop())))

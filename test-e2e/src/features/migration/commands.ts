@@ -2,14 +2,15 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Draw } from '@millrace/base'
-import { MAIN } from '../../harness/cluster/node-program.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { CLI } from '../../harness/cluster/node-program.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { START_MS } from './clusters.ts'
 
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 const LONGEST_MS = 900_000
 
-export interface CommandsParts {
+export interface CommandsDeps {
   readonly source: ProcessCluster
   readonly target: ProcessCluster
   /** The file of client settings for the source. */
@@ -19,30 +20,30 @@ export interface CommandsParts {
   readonly say: (text: string) => void
 }
 
-export interface Ran {
+export interface CommandResult {
   readonly code: number | null
   readonly stdout: string
 }
 
 /** Runs the commands of the manual, and kills them and the brokers if that is wanted. */
 export class Commands {
-  private readonly parts: CommandsParts
+  private readonly deps: CommandsDeps
   private isKilling = false
   /** The commands that were interrupted since the kills began. */
   private cut: string[] = []
   private lastSaid = ''
 
-  constructor(parts: CommandsParts) {
-    this.parts = parts
+  constructor(deps: CommandsDeps) {
+    this.deps = deps
   }
 
   /** Runs `millrace` with these arguments. While brokers are killed it is interrupted the first time and now and then, and run again. */
-  async run(...args: readonly string[]): Promise<Ran> {
-    const { target, from, kills, say } = this.parts
+  async run(...args: readonly string[]): Promise<CommandResult> {
+    const { target, from, kills, say } = this.deps
     const env = { ...process.env, MILLRACE_MIGRATE_FROM: from, MILLRACE_BOOTSTRAP: target.bootstrap.join() }
     const name = args.join(' ')
     for (;;) {
-      const child = spawn(process.execPath, [MAIN, ...args], { env })
+      const child = spawn(process.execPath, [CLI, ...args], { env })
       let [stdout, stderr] = ['', '']
       child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
       child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
@@ -67,7 +68,7 @@ export class Commands {
 
   /** Kills a broker on each side when a step begins, and others as long as it takes. Resolves when all run again. */
   async underKills(what: string, step: () => Promise<void>): Promise<void> {
-    const { source, target, kills, say } = this.parts
+    const { source, target, kills, say } = this.deps
     if (kills === null) return step()
     this.isKilling = true
     this.cut = []
@@ -90,7 +91,8 @@ export class Commands {
       node.start()
       await node.listening(START_MS)
       // A promotion needs a leader for every partition for some seconds, and for longer on a slow machine.
-      for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--) await sleep(LOOK_MS)
+      for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--)
+        await sleep(POLL_INTERVAL_MS)
     }
     return killed
   }
@@ -99,16 +101,8 @@ export class Commands {
 /** Throws if it takes too long. A failed poll is retried. */
 export async function until(
   what: string,
-  look: () => boolean | Promise<boolean>,
+  poll: () => boolean | Promise<boolean>,
   longestMs = LONGEST_MS,
 ): Promise<void> {
-  const endMs = performance.now() + longestMs
-  for (let failure: unknown; ; await sleep(LOOK_MS)) {
-    try {
-      if (await look()) return
-    } catch (error) {
-      failure = error
-    }
-    if (performance.now() > endMs) throw new Error(`it took too long until ${what}`, { cause: failure })
-  }
+  await waitFor(what, longestMs, async () => (await poll()) || null, POLL_INTERVAL_MS)
 }

@@ -8,7 +8,7 @@ import { idOf, PADDING, PARTITIONS, TOPIC } from './programs.ts'
 /** The brokers of the source keep records for longer than Millrace would. */
 export const RETENTION_HOURS = 720
 
-const AT_ONCE = 2_000
+const CONCURRENCY = 2_000
 const IN_TRANSACTION = 500
 const KEYS = 1_999
 const SEGMENT_MS = 2_000
@@ -56,7 +56,7 @@ export class Contents {
     ])
     const fifth = Math.ceil(records / 5)
     await using producer = client.producer()
-    for (const ids of portions('old', 3 * fifth, AT_ONCE)) {
+    for (const ids of portions('old', 3 * fifth, CONCURRENCY)) {
       await producer.sendAll(ids.map((id) => ({ topic: TOPIC, value: `${id} ${PADDING}` })))
       this.orders.push(...ids)
     }
@@ -101,11 +101,11 @@ export class Contents {
       await this.touchPrices(producer)
       added += PRICE_PARTITIONS.length
       await sleep(SEGMENT_MS)
-      left = await storedIn(client, 'prices')
+      left = await countStored(client, 'prices')
       // Kafka before 3.1 may keep markers for ever (KIP-534).
-      const isPatient = written.losesMarkers && added < MARKER_ROUNDS * PRICE_PARTITIONS.length
+      const waitsForMarkers = written.losesMarkers && added < MARKER_ROUNDS * PRICE_PARTITIONS.length
       const hasLostMarkers = left.markers < written.markers + added - PRICE_PARTITIONS.length
-      return left.records < Math.min(written.records + added, 2 * KEYS) && (hasLostMarkers || !isPatient)
+      return left.records < Math.min(written.records + added, 2 * KEYS) && (hasLostMarkers || !waitsForMarkers)
     })
     return left
   }
@@ -128,7 +128,7 @@ export class Contents {
   }
 
   /** What a cluster has wrong in the compacted and the transactional topic, and in the retention. */
-  async problemsIn(client: Client): Promise<readonly string[]> {
+  async findProblems(client: Client): Promise<readonly string[]> {
     const prices = new Map<string, string>()
     for await (const { key, value } of client.consumer({
       assign: [{ topic: 'prices' }],
@@ -162,7 +162,7 @@ async function transact(producer: Producer, records: readonly Sent[], end: 'comm
 }
 
 /** Counts what the leaders have in their logs, aborted records included. */
-async function storedIn(client: Client, topic: string): Promise<Stored> {
+async function countStored(client: Client, topic: string): Promise<Stored> {
   const found = { records: 0, markers: 0 }
   const { topicId, partitions } = await client.admin.describeTopic(topic)
   const reader = client.batchReader()

@@ -57,13 +57,13 @@ export async function loseSite(
   const lost = acked.filter(({ id, partition, offset }) => logs[partition]?.[offset] !== id)
   const oldest = lost[0] === undefined ? '' : `, the oldest of them at ${new Date(lost[0].atMs).toISOString()}`
   say(`${acked.length} records were acknowledged; ${lost.length} are lost${oldest}`)
-  const problems = problemsOf(JSON.parse(stdout) as Printed, lost, logs)
+  const problems = findProblems(JSON.parse(stdout) as Printed, lost, logs)
   for (const problem of problems) say(`WRONG ${problem}`)
   if (problems.length === 0) say('exactly the records from the printed offsets on are lost')
   return problems.length === 0
 }
 
-function problemsOf({ ends, missing, since }: Printed, lost: readonly Acked[], logs: readonly string[][]): string[] {
+function findProblems({ ends, missing, since }: Printed, lost: readonly Acked[], logs: readonly string[][]): string[] {
   if (missing === null || since === null) return ['the command does not know the loss']
   const real = Array.from({ length: PARTITIONS }, (_, partition) => logs[partition]?.length ?? 0)
   const hidden = lost.filter(({ partition, offset }) => offset < (ends[partition] ?? 0))

@@ -7,7 +7,7 @@ import { exitWith, program } from '../../harness/program.ts'
 import { startClusters } from './clusters.ts'
 import { RETENTION_HOURS } from './contents.ts'
 import { loseSite } from './lost-site.ts'
-import { Move } from './move.ts'
+import { Migration } from './move.ts'
 import { compareSpeed } from './speed.ts'
 import { ZooKeeper } from './zookeeper.ts'
 
@@ -66,7 +66,7 @@ async function main(): Promise<boolean> {
     program: zooKeeper?.broker ?? apacheKafka({ isShort: quota > 0 }),
     lines: KAFKA,
   })
-  await using move = new Move({ ...clusters, ...options, quota, zooKeeper, say })
+  await using move = new Migration({ ...clusters, ...options, quota, zooKeeper, say })
   const { problems, ...figures } = await move.run()
   for (const problem of problems) say(`WRONG ${problem}`)
   if (values.json) process.stdout.write(`${JSON.stringify({ ...figures, problems })}\n`)

@@ -13,7 +13,7 @@ import type { ZooKeeper } from './zookeeper.ts'
 const WORK_MS = 3_000
 const READ_MS = 300_000
 
-export interface MoveParts {
+export interface MigrationDeps {
   readonly source: ProcessCluster
   readonly target: ProcessCluster
   /** The file of client settings for the source. */
@@ -32,7 +32,7 @@ export interface MoveParts {
 /** For each kind of client the longest time in which none of its records became readable, its restart included. */
 type Pauses = Readonly<Record<string, number>>
 
-export interface MoveResult {
+export interface MigrationResult {
   readonly problems: readonly string[]
   /** From `start` until `status` reported that all copies are in step. */
   readonly copySeconds: number
@@ -47,8 +47,8 @@ interface Status {
 }
 
 /** A complete migration, as the manual describes it. */
-export class Move implements AsyncDisposable {
-  private readonly parts: MoveParts
+export class Migration implements AsyncDisposable {
+  private readonly deps: MigrationDeps
   private readonly commands: Commands
   private readonly theirs: Client
   private readonly own: Client
@@ -57,16 +57,16 @@ export class Move implements AsyncDisposable {
   private readonly readers = KINDS.map((kind) => new Reader(kind))
   private readonly problems: string[] = []
 
-  constructor(parts: MoveParts) {
-    const { source, target, from, say } = parts
-    this.parts = parts
-    this.commands = new Commands({ source, target, from, say, kills: parts.kills ? this.draw('kills') : null })
+  constructor(deps: MigrationDeps) {
+    const { source, target, from, say } = deps
+    this.deps = deps
+    this.commands = new Commands({ source, target, from, say, kills: deps.kills ? this.draw('kills') : null })
     this.theirs = createClient({ bootstrap: source.bootstrap })
     this.own = createClient({ bootstrap: target.bootstrap })
   }
 
-  async run(): Promise<MoveResult> {
-    const { source, records, back, quota, zooKeeper, say } = this.parts
+  async run(): Promise<MigrationResult> {
+    const { source, records, back, quota, zooKeeper, say } = this.deps
     say(`Apache Kafka has ${await this.contents.fill(this.theirs, records, this.draw('contents'))}`)
     if (quota > 0) await setQuota(this.theirs, quota)
     if (zooKeeper !== null) await this.moveUser(zooKeeper)
@@ -91,7 +91,7 @@ export class Move implements AsyncDisposable {
   }
 
   private draw(what: string): Draw {
-    return new Draw(new SeededRandom(`migration/${what}/${this.parts.seed}`))
+    return new Draw(new SeededRandom(`migration/${what}/${this.deps.seed}`))
   }
 
   private async status(): Promise<Status> {
@@ -109,8 +109,8 @@ export class Move implements AsyncDisposable {
   }
 
   private checkThrottling(): void {
-    const { copy, verify } = throttledFetches(this.parts.source)
-    this.parts.say(`Apache Kafka has throttled ${copy} fetches of the copy and ${verify} of the commands`)
+    const { copy, verify } = throttledFetches(this.deps.source)
+    this.deps.say(`Apache Kafka has throttled ${copy} fetches of the copy and ${verify} of the commands`)
     if (copy === 0 || verify === 0) this.problems.push('the quota is too high to throttle both: lower --quota')
   }
 
@@ -124,13 +124,13 @@ export class Move implements AsyncDisposable {
       await commands.repeat('migrate', 'start')
       await until('the copies are in step', async () => {
         // Each poll starts a process, and a quota makes the copy long.
-        if (this.parts.quota > 0) await sleep(WORK_MS)
+        if (this.deps.quota > 0) await sleep(WORK_MS)
         const { copies } = await this.status()
         return copies.filter(({ state }) => state === 'in step').length === 3
       })
       seconds = Math.round((performance.now() - beganMs) / 100) / 10
     })
-    this.parts.say(`the copies were in step after ${seconds} s`)
+    this.deps.say(`the copies were in step after ${seconds} s`)
     return seconds
   }
 
@@ -152,16 +152,16 @@ export class Move implements AsyncDisposable {
       const { groups } = await this.status()
       return groups?.filter(({ state }) => state === 'ready').length === this.readers.length
     })
-    await this.startReaders(this.parts.target)
-    this.parts.say('the consumers read from Millrace')
+    await this.startReaders(this.deps.target)
+    this.deps.say('the consumers read from Millrace')
     await sleep(WORK_MS)
   }
 
   private async returnReaders(): Promise<void> {
     await Promise.all(this.readers.map((one) => one.stop()))
     await this.commands.repeat('migrate', 'back')
-    await this.startReaders(this.parts.source)
-    this.parts.say('the consumers read from Apache Kafka again')
+    await this.startReaders(this.deps.source)
+    this.deps.say('the consumers read from Apache Kafka again')
     await sleep(WORK_MS)
   }
 
@@ -173,7 +173,7 @@ export class Move implements AsyncDisposable {
     await step()
     await until('the producers write again', () => firsts.every((id) => arrivals.has(id)), READ_MS)
     const pauses = KINDS.map((kind) => [kind, arrivals.pauseSeconds(kind, stoppedMs)] as const)
-    this.parts.say(
+    this.deps.say(
       `the producers have moved, and paused: ${pauses.map(([kind, seconds]) => `${kind} ${seconds} s`).join(', ')}`,
     )
     await sleep(WORK_MS)
@@ -181,20 +181,20 @@ export class Move implements AsyncDisposable {
   }
 
   private async promote(): Promise<void> {
-    await Promise.all(this.writers.map((one) => one.start(this.parts.target.bootstrap)))
+    await Promise.all(this.writers.map((one) => one.start(this.deps.target.bootstrap)))
     await this.commands.underKills('the promotion', () => this.commands.repeat('migrate', 'promote'))
   }
 
   private async returnRecords(): Promise<void> {
     await this.commands.underKills('the rollback', async () => {
       await this.commands.repeat('migrate', 'back')
-      await Promise.all(this.writers.map((one) => one.start(this.parts.source.bootstrap)))
+      await Promise.all(this.writers.map((one) => one.start(this.deps.source.bootstrap)))
     })
   }
 
   /** Judges by what the clients have written and read, not by what the commands print. */
   private async check(): Promise<void> {
-    const { readers, writers, problems, parts } = this
+    const { readers, writers, problems, deps } = this
     await Promise.all(writers.map((one) => one.stop()))
     const expected = this.contents.orders.concat(...writers.map(({ ids }) => ids))
     const hasAll = ({ ids }: Reader): boolean => ids.length >= expected.length && new Set(ids).size >= expected.length
@@ -203,14 +203,14 @@ export class Move implements AsyncDisposable {
     )
     await Promise.all(readers.map((one) => one.stop()))
     const [theirs, own] = [await readAll(this.theirs, TOPIC), await readAll(this.own, TOPIC)]
-    const [left, last] = parts.back ? [own, theirs] : [theirs, own]
-    problems.push(...notOnce(`topic ${TOPIC}`, last.ids, expected), ...(await this.contents.problemsIn(this.own)))
+    const [left, last] = deps.back ? [own, theirs] : [theirs, own]
+    problems.push(...notOnce(`topic ${TOPIC}`, last.ids, expected), ...(await this.contents.findProblems(this.own)))
     for (const [partition, log] of left.logs.entries()) {
       const offset = log.findIndex((id, at) => id !== last.logs[partition]?.[at])
       if (offset >= 0) problems.push(`the clusters have different records at offset ${offset} of ${TOPIC}-${partition}`)
     }
     for (const reader of readers) problems.push(...notOnce(`group ${reader.group}`, this.readBy(reader), expected))
-    parts.say(`written meanwhile: ${writers.map(({ kind, ids }) => `${kind} ${ids.length}`).join(', ')}`)
+    deps.say(`written meanwhile: ${writers.map(({ kind, ids }) => `${kind} ${ids.length}`).join(', ')}`)
   }
 
   /**
@@ -218,7 +218,7 @@ export class Move implements AsyncDisposable {
    * have read counts twice: the offsets move between its runs.
    */
   private readBy({ group, ids, runs }: Reader): readonly string[] {
-    const { kills, say } = this.parts
+    const { kills, say } = this.deps
     if (!kills) return ids
     return runs.flatMap((run, at) => {
       const once = [...new Set(run)]

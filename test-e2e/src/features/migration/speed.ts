@@ -11,7 +11,7 @@ import { startClusters } from './clusters.ts'
 
 const TOPIC = 'orders'
 const BYTES = 1_000
-const LOOK_MS = 50
+const POLL_INTERVAL_MS = 50
 const LONGEST_MS = 900_000
 const SEND_MS = 1
 const QUIET_MS = 10_000
@@ -94,7 +94,7 @@ function waitsText({ medianMs, worstMs }: Waits): string {
   return `another producer waits ${medianMs.toFixed(1)} ms in the median, ${worstMs.toFixed(1)} ms at 99 %`
 }
 
-interface MeasuredParts {
+interface MeasureDeps {
   readonly target: ProcessCluster
   readonly records: number
   readonly topic: string
@@ -106,14 +106,14 @@ interface MeasuredParts {
 }
 
 async function measured(
-  { target, records, topic, own, quietShare, others }: MeasuredParts,
+  { target, records, topic, own, quietShare, others }: MeasureDeps,
   begin: () => Promise<unknown>,
 ): Promise<Copied> {
   const cpu = (): number => cpuOf(target) + others()
-  const copied = async (least: number): Promise<number> => {
-    for (const endMs = performance.now() + LONGEST_MS; performance.now() < endMs; await sleep(LOOK_MS)) {
+  const copied = async (min: number): Promise<number> => {
+    for (const endMs = performance.now() + LONGEST_MS; performance.now() < endMs; await sleep(POLL_INTERVAL_MS)) {
       const count = await copiedOf(own, topic)
-      if (count >= least) return count
+      if (count >= min) return count
     }
     throw new Error(`${topic} was not copied in time`)
   }
@@ -132,8 +132,8 @@ async function measured(
 }
 
 async function copiedOf({ admin }: Client, topic: string): Promise<number> {
-  const places = Array.from({ length: 6 }, (_, partition) => ({ topic, partition }))
-  const ends = await admin.partitionOffsets(places, 'latest').catch(() => [])
+  const partitions = Array.from({ length: 6 }, (_, partition) => ({ topic, partition }))
+  const ends = await admin.partitionOffsets(partitions, 'latest').catch(() => [])
   return ends.reduce<number>((sum, end) => sum + (end ?? 0), 0)
 }
 
@@ -152,7 +152,7 @@ async function waitsDuring(client: Client, work: () => Promise<unknown>): Promis
 }
 
 function startMirrorMaker(source: ProcessCluster, target: ProcessCluster): ReturnType<typeof spawn> {
-  const file = join(source.folder, 'mirror-maker.properties')
+  const file = join(source.directory, 'mirror-maker.properties')
   const lines = [
     'clusters=source,target',
     `source.bootstrap.servers=${source.bootstrap.join()}`,

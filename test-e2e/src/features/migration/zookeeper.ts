@@ -3,12 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { KillableProcess } from '@millrace/chaos/process'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { KillableProcess } from '../../harness/cluster/killable-process.ts'
 import { type NodeProgram, SHORT_JVM } from '../../harness/cluster/node-program.ts'
 import { START_MS } from './clusters.ts'
 
-const DOWNLOAD = join(import.meta.dirname, '../../../../scripts/setup/old-kafka')
+const DOWNLOAD = join(import.meta.dirname, '../../../../scripts/setup/kafka-broker')
 const LOG4J = `log4j.rootLogger=WARN, out
 log4j.appender.out=org.apache.log4j.ConsoleAppender
 log4j.appender.out.layout=org.apache.log4j.PatternLayout
@@ -17,7 +17,7 @@ log4j.appender.out.layout.ConversionPattern=%d %p %m (%c)%n
 
 /** A server of ZooKeeper, and the brokers and tools of the version of Apache Kafka that it comes with. */
 export class ZooKeeper extends KillableProcess implements AsyncDisposable {
-  private readonly folder = mkdtempSync(join(tmpdir(), 'millrace-zookeeper-'))
+  private readonly directory = mkdtempSync(join(tmpdir(), 'millrace-zookeeper-'))
   private readonly java: readonly ['java', ...string[]]
   private readonly address: string
 
@@ -30,16 +30,16 @@ export class ZooKeeper extends KillableProcess implements AsyncDisposable {
 
   private constructor(libs: string, port: number) {
     super()
-    const [log4j, config] = [join(this.folder, 'log4j.properties'), join(this.folder, 'zoo.cfg')]
+    const [log4j, config] = [join(this.directory, 'log4j.properties'), join(this.directory, 'zoo.cfg')]
     this.java = ['java', ...SHORT_JVM, '-Xmx512m', `-Dlog4j.configuration=file:${log4j}`, '-cp', `${libs}/*`]
     this.address = `127.0.0.1:${port}`
     writeFileSync(log4j, LOG4J)
     writeFileSync(
       config,
-      `dataDir=${this.folder}\nclientPortAddress=127.0.0.1\nclientPort=${port}\nadmin.enableServer=false\n`,
+      `dataDir=${this.directory}\nclientPortAddress=127.0.0.1\nclientPort=${port}\nadmin.enableServer=false\n`,
     )
     const main = 'org.apache.zookeeper.server.ZooKeeperServerMain'
-    const child = this.spawnWithFiles([...this.java, main, config], join(this.folder, 'zookeeper.log'))
+    const child = this.spawnWithFiles([...this.java, main, config], join(this.directory, 'zookeeper.log'))
     process.once('exit', () => child.kill('SIGKILL'))
   }
 
@@ -55,14 +55,14 @@ export class ZooKeeper extends KillableProcess implements AsyncDisposable {
   async printUsers(): Promise<string> {
     const tool = ['kafka.admin.ConfigCommand', '--zookeeper', this.address, '--describe', '--entity-type', 'users']
     const { stdout } = await promisify(execFile)('java', [...this.java.slice(1), ...tool])
-    const file = join(this.folder, 'users.txt')
+    const file = join(this.directory, 'users.txt')
     writeFileSync(file, stdout)
     return file
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill()
-    if (process.env['MILLRACE_KEEP'] === undefined) rmSync(this.folder, { recursive: true, force: true })
+    if (process.env['MILLRACE_KEEP'] === undefined) rmSync(this.directory, { recursive: true, force: true })
   }
 }
 

@@ -34,8 +34,8 @@ function openSite(settings: (id: number) => readonly string[], program?: NodePro
     security: 'required',
     cut: false,
     ...(program !== undefined && { program }),
-    settings: ({ id }, folder) => {
-      const bucket = join(folder, 'bucket')
+    settings: ({ id }, directory) => {
+      const bucket = join(directory, 'bucket')
       mkdirSync(bucket, { recursive: true })
       // A restore waits for the lease of the lost cluster.
       return [`remote.log.storage.url=${pathToFileURL(bucket).href}`, 'remote.log.owner.lease.ms=8000', ...settings(id)]
@@ -106,7 +106,7 @@ export class Deployment implements Load {
 
   /** The directories with the logs of the services and the nodes. */
   get directories(): string[] {
-    return [this.directory, ...this.#sites.map(({ cluster }) => cluster.folder)]
+    return [this.directory, ...this.#sites.map(({ cluster }) => cluster.directory)]
   }
 
   /** Starts another site, which is closed with the shop. */

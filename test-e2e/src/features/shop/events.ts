@@ -1,5 +1,5 @@
 // All events, and the pairs of them that may happen at once.
-import { chanceOf } from '../../harness/cluster/chance.ts'
+import { seededRandom } from '../../harness/cluster/chance.ts'
 import type { ShopEvent } from './event.ts'
 import { FAILOVER } from './failover.ts'
 import { MIGRATION } from './migration.ts'
@@ -38,7 +38,7 @@ function canCoincide(events: readonly ShopEvent[]): boolean {
 
 /** The seed determines the sequence. */
 export function* randomPairs(seed: number, count: number): Generator<readonly ShopEvent[]> {
-  const chance = chanceOf(seed)
+  const chance = seededRandom(seed)
   const pick = (): ShopEvent => EVENTS[Math.floor(chance() * EVENTS.length)] as ShopEvent
   for (let left = count; left > 0;) {
     const pair = [pick(), pick()]

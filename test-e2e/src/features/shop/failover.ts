@@ -85,7 +85,7 @@ async function promote(site: Site): Promise<Ends> {
 /** Compares the copies with the disks of the lost site: exactly the records from the printed offsets on must be missing. */
 async function checkEnds(first: Site, second: Site, ends: Ends): Promise<void> {
   // Compaction removes records only on the source.
-  const topics = TOPICS.filter(({ configs }) => configs?.['cleanup.policy'] !== 'compact')
+  const topics = TOPICS.filter(({ isCompacted }) => !isCompacted)
   await until('the lost site to serve its records', async () => {
     for (const { name } of topics) await first.whole(name)
     return true

@@ -100,7 +100,7 @@ export const NODE_EVENTS: readonly ShopEvent[] = [
       await until('an empty broker', async () => (await replicasOn(site, 1)) === 0)
       await site.more()
       await site.run('scale', 'millrace cluster drain 1 --cancel')
-      await site.run('scale', 'millrace cluster balance --throttle')
+      await site.run('balance', 'millrace cluster balance --throttle')
       expect(await replicasOn(site, 1)).toBeGreaterThan(0)
     },
   },

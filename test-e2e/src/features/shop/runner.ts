@@ -27,7 +27,7 @@ export class EventRunner {
   async run(events: readonly ShopEvent[]): Promise<Outcome> {
     const deployment = await this.#deploymentFor(events)
     const [startMs, placed, crashed] = [performance.now(), deployment.shop.placed(), deployment.crashes()]
-    const problems = await problemsOf(deployment, events)
+    const problems = await findProblems(deployment, events)
     const crashes = [...deployment.crashes()].map(
       ([service, all]) => [service, all - (crashed.get(service) ?? 0)] as const,
     )
@@ -69,22 +69,22 @@ export class EventRunner {
   }
 }
 
-async function problemsOf(deployment: Deployment, events: readonly ShopEvent[]): Promise<readonly string[]> {
-  const before = await failureOf('before the event', deployment.ready())
+async function findProblems(deployment: Deployment, events: readonly ShopEvent[]): Promise<readonly string[]> {
+  const before = await captureFailure('before the event', deployment.ready())
   if (before.length > 0) return before
   const ends = events.map(() => Promise.withResolvers<void>())
   const failures = await Promise.all(
     events.map(({ name, run }, at) => {
       const others = Promise.all(ends.filter((_, other) => other !== at).map(({ promise }) => promise))
-      return failureOf(name, run(deployment, others)).finally(() => ends[at]?.resolve())
+      return captureFailure(name, run(deployment, others)).finally(() => ends[at]?.resolve())
     }),
   )
   if (failures.flat().length > 0) return failures.flat()
-  const after = await failureOf('after the event', deployment.more())
+  const after = await captureFailure('after the event', deployment.more())
   return after.length > 0 ? after : (await deployment.verdict()).problems
 }
 
-function failureOf(step: string, work: Promise<void>): Promise<string[]> {
+function captureFailure(step: string, work: Promise<void>): Promise<string[]> {
   return work.then(
     () => [],
     (error: unknown) => [`${step}: ${error instanceof Error ? error.message : String(error)}`],

@@ -1,8 +1,9 @@
 // What a migration and a failover have in common: a second secured site that copies the first.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { APPLICATIONS, SERVICES } from '../../../../examples/shop/src/layout.ts'
-import { clientProperties, createUser } from '../../../../examples/shop/src/run/access.ts'
+import { aclsFor } from '@millrace/client'
+import { APPLICATIONS } from '../../../../examples/shop/src/layout.ts'
+import { clientProperties } from '../../../../examples/shop/src/run/access.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { Page } from '../manual/page.ts'
 import { ADMIN_CONFIG, type Site } from '../manual/site.ts'
@@ -21,7 +22,9 @@ interface Status {
 /** Starts a site that copies all topics of the current one, as a user with the ACLs of a migration. */
 export async function openSecondSite(deployment: Deployment): Promise<ShopSite> {
   const { site, registryUrl } = deployment
-  const password = await createUser(site.client, { user: 'migration', kind: 'migration', topics: ['*'] })
+  const password = crypto.randomUUID()
+  await site.client.admin.scram.set([{ user: 'migration', mechanism: 'SCRAM-SHA-512', password }])
+  await site.client.admin.acls.create(aclsFor({ user: 'migration', kind: 'migration', topics: ['*'] }))
   const source = site.file('source.properties')
   writeFileSync(source, clientProperties(site.file(ADMIN_CONFIG), registryUrl, { user: 'migration', password }))
   const second = await deployment.addSite([`migration.source.config=${source}`])
@@ -119,7 +122,7 @@ export function pointTo(deployment: Deployment, user: string, { site, registryUr
 
 /** Neither the settings nor the progress of a share group are copied. */
 export async function prepareQueue(site: Site, position: '--to-earliest' | '--to-latest'): Promise<void> {
-  const { group } = SERVICES.emails
+  const group = 'emails'
   await site.run('share-groups', 'millrace group reset-offsets thumbnails', {
     thumbnails: group,
     uploads: 'emails',

@@ -6,8 +6,8 @@ import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { DATABASES } from '../../harness/databases/connection.ts'
 import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
-import { type Run, Scene } from './scene.ts'
-import { verifyUnderWrites } from './story.ts'
+import { type Run, Fixture } from './scene.ts'
+import { verifyUnderWrites } from './scenario.ts'
 
 const USAGE = `npm run e2e -- verify [--rows 100000] [--database ${DATABASES.join('|')}] [--sink]
 
@@ -24,7 +24,7 @@ function sayRow([first = '', ...rest]: readonly string[]): void {
   say([first.padEnd(24), ...rest.map((text) => text.padStart(14))].join(''))
 }
 
-function told(step: string, { code, seconds, cpuSeconds, bytesBefore, peakBytes }: Run): void {
+function printStep(step: string, { code, seconds, cpuSeconds, bytesBefore, peakBytes }: Run): void {
   const memory = [bytesBefore, peakBytes].map((bytes) => `${Math.round(bytes / 2 ** 20)} MiB`)
   sayRow([step, String(code), `${seconds.toFixed(1)} s`, `${cpuSeconds.toFixed(1)} s`, ...memory])
 }
@@ -34,12 +34,12 @@ cleanAtSignal(() => stack.disposeAsync())
 try {
   const lines = Object.entries(FEW_PARTITIONS).map((entry) => entry.join('='))
   const cluster = stack.adopt(await ProcessCluster.start(1, lines), (one) => one.stop())
-  const worker = stack.adopt(await KillableWorker.create(cluster.folder), (one) => one.process.kill('SIGKILL'))
+  const worker = stack.adopt(await KillableWorker.create(cluster.directory), (one) => one.process.kill('SIGKILL'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
-  const scene = stack.use(await Scene.start(database, worker, cluster.bootstrap))
+  const fixture = stack.use(await Fixture.start(database, worker, cluster.bootstrap))
   say(`${countText(rows)} rows in ${database}`)
   sayRow(['', 'exit code', 'time', 'processor', 'memory before', 'peak memory'])
-  await verifyUnderWrites(scene, { rows, withSink: values.sink, told })
+  await verifyUnderWrites(fixture, { rows, withSink: values.sink, onStep: printStep })
   say('No false alarm. The three differences were found and repaired.')
 } finally {
   await stack.disposeAsync()

@@ -5,7 +5,7 @@ import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
-import { connect, type DatabaseName, loginOf, type Sql } from '../../harness/databases/connection.ts'
+import { connect, type DatabaseName, connectionSettings, type Sql } from '../../harness/databases/connection.ts'
 
 type Settings = Readonly<Record<string, string>>
 
@@ -44,7 +44,7 @@ const SAMPLE_MS = 50
 const START_MS = 600_000
 
 /** A database with a signaling table, beside a cluster and a worker. */
-export class Scene implements AsyncDisposable {
+export class Fixture implements AsyncDisposable {
   readonly name: DatabaseName
   readonly server: TestServer
   readonly sql: Sql
@@ -53,7 +53,7 @@ export class Scene implements AsyncDisposable {
   /** The prefix of table names. */
   readonly schema: string
 
-  private constructor(name: DatabaseName, parts: Pick<Scene, 'server' | 'sql' | 'client' | 'worker'>) {
+  private constructor(name: DatabaseName, parts: Pick<Fixture, 'server' | 'sql' | 'client' | 'worker'>) {
     this.name = name
     this.server = parts.server
     this.sql = parts.sql
@@ -62,11 +62,11 @@ export class Scene implements AsyncDisposable {
     this.schema = name === 'postgres' ? 'public' : (parts.server.settings['DATABASE'] ?? '')
   }
 
-  static async start(name: DatabaseName, worker: KillableWorker, bootstrap: readonly string[]): Promise<Scene> {
+  static async start(name: DatabaseName, worker: KillableWorker, bootstrap: readonly string[]): Promise<Fixture> {
     const server = await startServer(name)
     const sql = await connect(name, server)
     await sql.query('CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data varchar(2048))')
-    return new Scene(name, { server, sql, worker, client: createClient({ bootstrap }) })
+    return new Fixture(name, { server, sql, worker, client: createClient({ bootstrap }) })
   }
 
   /** The name of the connector that reads a table, which is also the prefix of its topics. */
@@ -86,7 +86,7 @@ export class Scene implements AsyncDisposable {
     const own = { 'database.dbname': server.settings['DATABASE'], 'slot.name': table, 'publication.name': table }
     await this.worker.ask('PUT', `/connectors/${connector}/config`, {
       'connector.class': name,
-      ...loginOf(server),
+      ...connectionSettings(server),
       ...(name === 'postgres' ? own : { 'include.schema.changes': 'false' }),
       'topic.prefix': connector,
       'table.include.list': `${schema}.${table}`,

@@ -13,7 +13,7 @@ const FLAGS = [
 /** The Chromium of this machine; undefined if there is none on the PATH. */
 export const CHROMIUM = (process.env['PATH'] ?? '')
   .split(delimiter)
-  .flatMap((folder) => ['chromium', 'chromium-browser'].map((name) => join(folder, name)))
+  .flatMap((directory) => ['chromium', 'chromium-browser'].map((name) => join(directory, name)))
   .find((path) => {
     try {
       accessSync(path, constants.X_OK)

@@ -12,26 +12,26 @@ const KEEP_MS = 86_400_000
 /** The entry file of the bundled command line of a checkout. It is built again when a source file has changed. */
 export async function bundledMain(root: string): Promise<string> {
   const bundles = join(root, '.cache', 'bundles')
-  const folder = join(bundles, fingerprint(root))
-  if (!existsSync(folder)) {
+  const directory = join(bundles, fingerprint(root))
+  if (!existsSync(directory)) {
     for (const old of globSync(join(bundles, '*')))
       if (Date.now() - (statSync(old, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) > KEEP_MS)
         rmSync(old, { recursive: true, force: true })
-    await createFolder(folder, (fresh) => build(root, fresh))
+    await createDirectory(directory, (fresh) => build(root, fresh))
   }
-  return join(folder, 'main.js')
+  return join(directory, 'main.js')
 }
 
 /** Fills a directory under another name and then renames it, because several test files may create it at the same time. */
-export async function createFolder(folder: string, fill: (fresh: string) => Promise<void> | void): Promise<void> {
-  mkdirSync(dirname(folder), { recursive: true })
-  const fresh = mkdtempSync(`${folder}-`)
+export async function createDirectory(directory: string, fill: (fresh: string) => Promise<void> | void): Promise<void> {
+  mkdirSync(dirname(directory), { recursive: true })
+  const fresh = mkdtempSync(`${directory}-`)
   try {
     await fill(fresh)
-    renameSync(fresh, folder)
+    renameSync(fresh, directory)
   } catch (error) {
     rmSync(fresh, { recursive: true, force: true })
-    if (!existsSync(folder)) throw error
+    if (!existsSync(directory)) throw error
   }
 }
 
@@ -71,7 +71,7 @@ const externalPackages: Plugin = {
   },
 }
 
-/** Code finds other files from the place of its source. Only `../main.js` is in the bundle, so that the nodes that a command starts are bundled, too. */
+/** Code finds other files from the path of its source. Only `../main.js` is in the bundle, so that the nodes that a command starts are bundled, too. */
 const sourcePaths: Plugin = {
   name: 'source-paths',
   transform: {

@@ -12,24 +12,23 @@ export interface PartitionView {
 }
 
 const NO_PARTITION: PartitionView = { leader: -1, replicas: [], isr: [] }
-
-/** Calls `look` until it returns something other than null. */
+/** Calls `poll` until it returns something other than null. */
 export async function waitFor<T>(
   what: string,
   timeoutMs: number,
-  look: () => Promise<T | null> | T | null,
+  poll: () => Promise<T | null> | T | null,
   pauseMs = 25,
 ): Promise<T> {
-  const deadline = Date.now() + timeoutMs
+  const startMs = Date.now()
   for (let trouble = ''; ;) {
     const found = await Promise.resolve()
-      .then(look)
+      .then(poll)
       .catch((error: unknown) => {
         trouble = ` (${String(error)})`
         return null
       })
     if (found !== null) return found
-    if (Date.now() > deadline) throw new Error(`${what}: timed out after ${timeoutMs} ms${trouble}`)
+    if (Date.now() - startMs > timeoutMs) throw new Error(`${what}: timed out after ${timeoutMs} ms${trouble}`)
     await sleep(pauseMs)
   }
 }

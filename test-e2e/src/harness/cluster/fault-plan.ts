@@ -1,6 +1,6 @@
 // The faults of a run, determined by a seed.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { chanceOf } from './chance.ts'
+import { seededRandom } from './chance.ts'
 import type { ProcessCluster } from './process-cluster.ts'
 import type { SupervisedProcess } from './supervised-process.ts'
 
@@ -38,16 +38,16 @@ const KINDS = [
 ] as const
 
 export function planFaults(options: PlanOptions): Fault[] {
-  const chance = chanceOf(options.seed)
-  const between = (least: number, most: number): number => Math.round(least + chance() * (most - least))
+  const chance = seededRandom(options.seed)
+  const between = (min: number, max: number): number => Math.round(min + chance() * (max - min))
   const some = (count: number, of: number): number[] =>
-    shuffled(range(of), chance)
+    shuffle(range(of), chance)
       .slice(0, count)
       .toSorted((a, b) => a - b)
   const faults: Fault[] = []
   let bag: (typeof KINDS)[number][] = []
   for (let untilMs = 0; ;) {
-    if (bag.length === 0) bag = shuffled(KINDS, chance)
+    if (bag.length === 0) bag = shuffle(KINDS, chance)
     const { kind, workers, brokers } = bag.pop() as (typeof KINDS)[number]
     const afterMs = between(1_000, 6_000)
     const forMs = kind === 'pause' ? options.sessionMs + between(1_000, 4_000) : between(200, 4_000)
@@ -96,9 +96,9 @@ function range(length: number): number[] {
   return Array.from({ length }, (_, at) => at)
 }
 
-function shuffled<T>(items: readonly T[], chance: () => number): T[] {
+function shuffle<T>(items: readonly T[], chance: () => number): T[] {
   return items
-    .map((item) => ({ item, place: chance() }))
-    .toSorted((a, b) => a.place - b.place)
+    .map((item) => ({ item, rank: chance() }))
+    .toSorted((a, b) => a.rank - b.rank)
     .map(({ item }) => item)
 }

@@ -1,13 +1,11 @@
 // A worker for connectors in a process of its own, which tests can kill.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { freePorts } from '@millrace/testing'
 import { waitFor } from './cluster-view.ts'
-import { MAIN, type NodeProgram } from './node-program.ts'
+import { END_WITH_PARENT, MAIN, type NodeProgram } from './node-program.ts'
 import { NodeProcess } from './process-cluster.ts'
 
-const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.url))
 const ID = 10
 const MAX_REPLICAS = 3
 /** How long it may be down or paused. */
@@ -29,7 +27,7 @@ export interface WorkerIdentity {
   readonly checkout?: string | undefined
 }
 
-function programOf(checkout: string | undefined): NodeProgram {
+function nodeProgram(checkout: string | undefined): NodeProgram {
   const main = checkout === undefined ? MAIN : join(checkout, 'packages/cli/src/main.js')
   return {
     lines: () => [],
@@ -46,9 +44,11 @@ export class KillableWorker {
   }
 
   /** Its files are in the directory. `configure` starts it. */
-  static async create(folder: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
+  static async create(directory: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
     const [port = 0] = await freePorts(1)
-    return new KillableWorker(new NodeProcess(id, { port, peerPort: 0, httpPort: port }, folder, programOf(checkout)))
+    return new KillableWorker(
+      new NodeProcess(id, { port, peerPort: 0, httpPort: port }, directory, nodeProgram(checkout)),
+    )
   }
 
   /** Starts it, again if it runs. */

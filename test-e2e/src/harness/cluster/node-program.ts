@@ -11,13 +11,15 @@ const isTest = process.env['VITEST'] !== undefined
 export const MAIN = join(root, 'packages/cli/src/main.js')
 /** The entry file of the command line: in tests that of a bundle, which starts faster. */
 export const CLI = isTest ? await bundledMain(root) : MAIN
+/** For `node --import`: the program exits when this process does. */
+export const END_WITH_PARENT = join(import.meta.dirname, 'end-with-parent.ts')
 
 /** Puts the program `millrace` into a directory, and returns a PATH with which shells find it. */
-export function pathWithMillrace(folder: string): string {
-  const program = join(folder, 'millrace')
+export function pathWithMillrace(directory: string): string {
+  const program = join(directory, 'millrace')
   writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`)
   chmodSync(program, 0o755)
-  return `${folder}${delimiter}${process.env['PATH']}`
+  return `${directory}${delimiter}${process.env['PATH']}`
 }
 
 export interface NodeProgram {
@@ -45,9 +47,8 @@ const LOG4J = `Configuration:
     Root: {level: WARN, AppenderRef: [{ref: STDOUT}]}
 `
 
-/** Apache Kafka, started from the jars in the directory KAFKA_LIBS. Throws if this is not set. `isShort` is for runs that measure nothing. */
-export function apacheKafka({ isShort = isTest } = {}): NodeProgram {
-  const libs = process.env['KAFKA_LIBS'] ?? ''
+/** Apache Kafka, started from the jars in the directory `libs`. Throws if there is none. `isShort` is for runs that measure nothing. */
+export function apacheKafka({ isShort = isTest, libs = process.env['KAFKA_LIBS'] ?? '' } = {}): NodeProgram {
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
   const classes = ['-cp', `${libs}/*`]
   return {

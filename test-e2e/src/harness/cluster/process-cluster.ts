@@ -2,13 +2,11 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
+import { isListening, KillableProcess } from '@millrace/chaos/process'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { KillableProcess } from './killable-process.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 
 /** Settings for tests of groups and transactions. With the default of 50, each node creates and opens 50 logs for each of the two topics. */
@@ -51,17 +49,17 @@ export class NodeProcess extends KillableProcess {
   readonly data: string
   program: NodeProgram
 
-  constructor(id: number, ports: NodePorts, folder: string, program = MILLRACE) {
+  constructor(id: number, ports: NodePorts, directory: string, program = MILLRACE) {
     super()
     this.id = id
     this.program = program
     this.port = ports.port
     this.peerPort = ports.peerPort
     this.httpPort = ports.httpPort
-    this.configFile = join(folder, `n${id}.properties`)
-    this.logFile = join(folder, `n${id}.log`)
-    this.errorFile = join(folder, `n${id}.err`)
-    this.data = join(folder, `n${id}`, 'data')
+    this.configFile = join(directory, `n${id}.properties`)
+    this.logFile = join(directory, `n${id}.log`)
+    this.errorFile = join(directory, `n${id}.err`)
+    this.data = join(directory, `n${id}`, 'data')
   }
 
   /** Starts the node with its existing files. A new `program` upgrades it. */
@@ -69,12 +67,18 @@ export class NodeProcess extends KillableProcess {
     this.program = program
     const flags = this.overrides().flatMap((line) => ['--override', line])
     // The node exits when its channel is closed, so it cannot outlive this process.
-    this.spawnWithFiles([...this.program.command(this.configFile), ...flags], this.logFile, this.errorFile)
+    this.spawnWithFiles([...this.program.command(this.configFile), ...flags], this.logFile, {
+      errorFile: this.errorFile,
+    })
   }
 
   /** Resolves when the node accepts connections of clients. */
   async listening(timeoutMs = 60_000): Promise<void> {
-    await this.until(() => answers(this.port), 'listen', timeoutMs)
+    if (await this.waitUntil(() => isListening(this.port), timeoutMs)) return
+    const problem = this.running
+      ? `did not listen within ${timeoutMs} ms`
+      : `exited (${this.child?.signalCode ?? this.exitCode}) before it could listen`
+    throw new Error(`node ${this.id} ${problem}; see its log ${this.logFile}\n${this.errors()}`)
   }
 
   /** Waits until the node exits, and returns its exit code. Used when the start is expected to fail. */
@@ -107,49 +111,25 @@ export class NodeProcess extends KillableProcess {
   errors(): string {
     return existsSync(this.errorFile) ? readFileSync(this.errorFile, 'utf8') : ''
   }
-
-  private async until(reached: () => Promise<boolean>, what: string, timeoutMs: number): Promise<void> {
-    const deadline = Date.now() + timeoutMs
-    while (!(await reached())) {
-      if (!this.running)
-        throw new Error(
-          `node ${this.id} exited (${this.child?.signalCode ?? this.exitCode}) before it could ${what}; see its log ${this.logFile}\n${this.errors()}`,
-        )
-      if (Date.now() > deadline)
-        throw new Error(`node ${this.id} did not ${what} within ${timeoutMs} ms; see its log ${this.logFile}`)
-      await sleep(20)
-    }
-  }
-}
-
-function answers(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1')
-    socket.once('connect', () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.once('error', () => resolve(false))
-  })
 }
 
 /** Nodes that are both controller and broker, with their files in a temporary directory. */
 export class ProcessCluster {
   readonly nodes: readonly NodeProcess[]
-  readonly folder: string
+  readonly directory: string
 
-  private constructor(folder: string, nodes: readonly NodeProcess[]) {
-    this.folder = folder
+  private constructor(directory: string, nodes: readonly NodeProcess[]) {
+    this.directory = directory
     this.nodes = nodes
   }
 
   /** Writes the properties files, with `lines` added, but does not start the nodes. */
   static async prepare(count = 3, lines: readonly string[] = [], program = MILLRACE): Promise<ProcessCluster> {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-e2e-'))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-e2e-'))
     const ports = await freePorts(count * 3)
     const nodes = Array.from({ length: count }, (_, at) => {
       const [port, peerPort, httpPort] = [0, count, 2 * count].map((from) => ports[from + at] as number)
-      return new NodeProcess(at + 1, { port, peerPort, httpPort } as NodePorts, folder, program)
+      return new NodeProcess(at + 1, { port, peerPort, httpPort } as NodePorts, directory, program)
     })
     const voters = nodes.map(({ id, peerPort }) => `${id}@127.0.0.1:${peerPort}`).join(',')
     for (const node of nodes) {
@@ -169,7 +149,7 @@ export class ProcessCluster {
       writeFileSync(node.configFile, `${own.join('\n')}\n`)
       program.prepare(node.configFile)
     }
-    return new ProcessCluster(folder, nodes)
+    return new ProcessCluster(directory, nodes)
   }
 
   static async start(count = 3, lines: readonly string[] = [], program = MILLRACE): Promise<ProcessCluster> {
@@ -204,7 +184,7 @@ export class ProcessCluster {
   /** Kills every process and deletes the directory. With `keep` or MILLRACE_KEEP the directory remains. */
   async stop(keep = process.env['MILLRACE_KEEP'] !== undefined): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill('SIGKILL')))
-    if (keep) process.stdout.write(`the files and logs of the nodes are in ${this.folder}\n`)
-    else rmSync(this.folder, { recursive: true, force: true })
+    if (keep) process.stdout.write(`the files and logs of the nodes are in ${this.directory}\n`)
+    else rmSync(this.directory, { recursive: true, force: true })
   }
 }

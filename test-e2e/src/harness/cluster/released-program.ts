@@ -2,7 +2,7 @@
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { bundledMain, createFolder } from './bundle.ts'
+import { bundledMain, createDirectory } from './bundle.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 import type { ProcessCluster } from './process-cluster.ts'
 
@@ -14,6 +14,7 @@ export const LAST_RELEASE = '3bae461c'
 const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3', LAST_RELEASE] as const
 
 const root = join(import.meta.dirname, '../../../..')
+const mains = new Map<string, Promise<string>>()
 
 /** The releases that the repository has. A shallow clone lacks them. */
 export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${commit}^{commit}`).status === 0)
@@ -25,15 +26,17 @@ export async function releasedProgram(commit: string): Promise<NodeProgram> {
 }
 
 /** The entry file of a release's command line. The first call bundles it. */
-export async function releasedMain(commit: string): Promise<string> {
-  return bundledMain(await releasedCheckout(commit))
+export function releasedMain(commit: string): Promise<string> {
+  const main = mains.get(commit) ?? releasedCheckout(commit).then(bundledMain)
+  mains.set(commit, main)
+  return main
 }
 
 /** The files of a release, in which the command line and streams can run. The first call installs them. */
 export async function releasedCheckout(commit: string): Promise<string> {
-  const folder = join(root, '.cache', `release-${commit}`)
-  if (!existsSync(folder)) await createFolder(folder, (fresh) => install(commit, fresh))
-  return folder
+  const directory = join(root, '.cache', `release-${commit}`)
+  if (!existsSync(directory)) await createDirectory(directory, (fresh) => install(commit, fresh))
+  return directory
 }
 
 /** Starts a node again with the current version. */
@@ -58,19 +61,19 @@ export function releasedFile(commit: string, path: string): string {
   return shown.stdout.toString()
 }
 
-function install(commit: string, folder: string): void {
+function install(commit: string, directory: string): void {
   const archive = git('archive', commit)
   check(archive, 'git archive')
-  check(spawnSync('tar', ['-x', '-C', folder], { input: archive.stdout }), 'tar')
+  check(spawnSync('tar', ['-x', '-C', directory], { input: archive.stdout }), 'tar')
   const pnpm = join(root, '.tools', 'node_modules', 'pnpm')
   const { bin } = JSON.parse(readFileSync(join(pnpm, 'package.json'), 'utf8')) as { bin: Record<string, string> }
   const entry = join(pnpm, bin['pnpm'] as string)
   // Without the connectors and the tools of tests.
   const wanted = ['packages/cli', releasedPath(commit, 'packages/sdk/streams')].filter((path) =>
-    existsSync(join(folder, path)),
+    existsSync(join(directory, path)),
   )
   const options = ['--frozen-lockfile', '--prod', ...wanted.flatMap((path) => ['--filter-prod', `{${path}}...`])]
-  check(spawnSync(process.execPath, [entry, 'install', ...options], { cwd: folder }), 'pnpm install')
+  check(spawnSync(process.execPath, [entry, 'install', ...options], { cwd: directory }), 'pnpm install')
 }
 
 function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {

@@ -12,7 +12,7 @@ export interface SaslListener {
 }
 
 export interface SecureOptions {
-  readonly authority: TestCa
+  readonly ca: TestCa
   /** Whether the SASL listener uses TLS. */
   readonly tls: boolean
   /** Whether nodes connect to each other with TLS. */
@@ -24,10 +24,10 @@ export interface SecureOptions {
 /** Adds a SASL listener to the configuration of a node, beside the plaintext listener that the test itself uses. */
 export async function addSaslListener(
   node: NodeProcess,
-  { authority, tls, peers = false, users = USERS }: SecureOptions,
+  { ca, tls, peers = false, users = USERS }: SecureOptions,
 ): Promise<SaslListener> {
   const [port] = (await freePorts(1)) as [number]
-  const certificate = tls || peers ? authority.issue(`/OU=nodes/CN=node-${node.id}`) : null
+  const certificate = tls || peers ? ca.issue(`/OU=nodes/CN=node-${node.id}`) : null
   const passwords = Object.entries(users).map(([name, password]) => ` user_${name}="${password}"`)
   const lines = [
     `listeners=PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${port},CONTROLLER://127.0.0.1:${node.peerPort}`,
@@ -37,16 +37,16 @@ export async function addSaslListener(
     'sasl.enabled.mechanisms=PLAIN',
     `listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required${passwords.join('')};`,
     ...(certificate === null ? [] : ['ssl.keystore.type=PEM', `ssl.keystore.location=${certificate.path}`]),
-    ...(peers ? peerLines(authority) : []),
+    ...(peers ? peerLines(ca) : []),
   ]
   appendFileSync(node.configFile, `${lines.join('\n')}\n`)
   return { port, certificate }
 }
 
-function peerLines(authority: TestCa): readonly string[] {
+function peerLines(ca: TestCa): readonly string[] {
   return [
     'ssl.truststore.type=PEM',
-    `ssl.truststore.location=${authority.path}`,
+    `ssl.truststore.location=${ca.path}`,
     'listener.name.controller.ssl.principal.mapping.rules=RULE:^CN=[^,]+,OU=nodes$/node/',
     'peer.principals=User:node',
   ]

@@ -1,10 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { KillableProcess } from './killable-process.ts'
-
-/** Makes a program exit when this process exits. */
-const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.url))
+import { KillableProcess } from '@millrace/chaos/process'
+import { END_WITH_PARENT } from './node-program.ts'
 
 /** How long a supervisor waits before it restarts a program that has exited. */
 const RESTART_MS = 1_000

@@ -1,5 +1,5 @@
 import { type Client, createClient, type LogDirReplica } from '@millrace/client'
-import { samplesOf } from '@millrace/diagnostics'
+import { parseSamples } from '@millrace/diagnostics'
 import { waitFor } from './cluster-view.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from './process-cluster.ts'
 import { TestBucket } from './test-bucket.ts'
@@ -39,7 +39,7 @@ export class TieredCluster {
     let sum = 0
     for (const { id, httpPort } of nodes) {
       const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`, { signal: AbortSignal.timeout(30_000) })
-      const samples = [...samplesOf(await response.text(), `millrace_tiered_${name}`)]
+      const samples = [...parseSamples(await response.text(), `millrace_tiered_${name}`)]
       if (samples.length === 0) throw new Error(`node ${id} has no tiering metric ${name}`)
       for (const { labels, value } of samples) if (label === null || labels.includes(label)) sum += value
     }

@@ -45,7 +45,7 @@ export async function queryOnce(sql: Sql, text: string): Promise<readonly Row[]>
 }
 
 /** The connection settings and credentials for a connector. */
-export function loginOf({ settings }: Server): Readonly<Record<string, string>> {
+export function connectionSettings({ settings }: Server): Readonly<Record<string, string>> {
   const { HOST = '', PORT = '', USER = '', PASSWORD = '' } = settings
   return {
     'database.hostname': HOST,

@@ -2,11 +2,11 @@
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { connect } from 'node:net'
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { isListening } from '@millrace/chaos/process'
 import { TEST_CACHE, type TestServer } from '@millrace/test-servers'
 import { freePorts } from '@millrace/testing'
 
@@ -24,12 +24,12 @@ const START_MS = 120_000
 const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'test' }
 
 /** Installs the server if it is missing. Two tests at once share one installation. */
-export async function installed(name: InstalledName | 'seaweedfs=4.18'): Promise<string> {
+export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18'): Promise<string> {
   mkdirSync(TEST_CACHE, { recursive: true })
-  const folder = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
+  const directory = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
   const install = `[ -e "$0/.complete" ] || { rm -rf "$0" && micromamba create -y -q -p "$0" -c conda-forge "$1" && touch "$0/.complete"; }`
-  await run('flock', [`${folder}.lock`, 'sh', '-c', install, folder, name])
-  return folder
+  await run('flock', [`${directory}.lock`, 'sh', '-c', install, directory, name])
+  return directory
 }
 
 /** PostgreSQL refuses to run as root. Its user keeps one capability of root: to enter the directories that lead to the installation. */
@@ -39,16 +39,16 @@ function withoutRoot(command: readonly string[]): readonly string[] {
   return userInfo().uid === 0 ? [...become, ...command] : command
 }
 
-interface Place {
+interface Installation {
   readonly home: string
-  readonly folder: string
+  readonly directory: string
   readonly port: number
 }
 
 /** Makes the first data. Returns the command that runs the server. */
-async function preparePostgres({ home, folder, port }: Place): Promise<readonly string[]> {
-  const data = join(folder, 'data')
-  const passwords = join(folder, 'password')
+async function preparePostgres({ home, directory, port }: Installation): Promise<readonly string[]> {
+  const data = join(directory, 'data')
+  const passwords = join(directory, 'password')
   writeFileSync(passwords, LOGIN.PASSWORD)
   const login = [
     '--username=test',
@@ -73,48 +73,48 @@ async function preparePostgres({ home, folder, port }: Place): Promise<readonly 
   return withoutRoot([...server, ...settings.flatMap((one) => ['-c', one])])
 }
 
-async function prepareMysql({ home, folder, port }: Place): Promise<readonly string[]> {
-  const users = join(folder, 'users.sql')
+async function prepareMysql({ home, directory, port }: Installation): Promise<readonly string[]> {
+  const users = join(directory, 'users.sql')
   const statements = [
     'CREATE DATABASE test',
     "CREATE USER test@'%' IDENTIFIED BY 'test'",
     "GRANT ALL ON *.* TO test@'%' WITH GRANT OPTION",
   ]
   writeFileSync(users, statements.map((sql) => `${sql};\n`).join(''))
-  const common = ['--no-defaults', `--user=${userInfo().username}`, `--basedir=${home}`, `--datadir=${folder}/data`]
+  const common = ['--no-defaults', `--user=${userInfo().username}`, `--basedir=${home}`, `--datadir=${directory}/data`]
   const program = join(home, 'bin/mysqld')
   await run(program, [...common, '--initialize-insecure', `--init-file=${users}`])
-  const network = ['--bind-address=127.0.0.1', `--port=${port}`, `--socket=${folder}/socket`, '--mysqlx=OFF']
+  const network = ['--bind-address=127.0.0.1', `--port=${port}`, `--socket=${directory}/socket`, '--mysqlx=OFF']
   const log = ['--server-id=1', '--log-bin=binlog', '--binlog-row-metadata=FULL']
   return [program, ...common, ...network, ...log, '--secure-file-priv=NULL', '--skip-name-resolve']
 }
 
 /** Starts it with an empty directory for its data, on a free port of this machine. */
 export async function startInstalled(name: InstalledName): Promise<Pick<TestServer, 'settings'> & AsyncDisposable> {
-  const home = await installed(name)
-  const folder = mkdtempSync(join(tmpdir(), `millrace-${name.split('=')[0]}-`))
-  chmodSync(folder, 0o777)
+  const home = await ensureInstalled(name)
+  const directory = mkdtempSync(join(tmpdir(), `millrace-${name.split('=')[0]}-`))
+  chmodSync(directory, 0o777)
   const [port = 0] = await freePorts(1)
   const isPostgres = name.startsWith('postgresql')
-  const [program = '', ...args] = await (isPostgres ? preparePostgres : prepareMysql)({ home, folder, port })
-  const log = openSync(join(folder, 'log'), 'a')
+  const [program = '', ...args] = await (isPostgres ? preparePostgres : prepareMysql)({ home, directory, port })
+  const log = openSync(join(directory, 'log'), 'a')
   const child = spawn(program, args, { stdio: ['ignore', log, log] })
   closeSync(log)
   const dispose = async (): Promise<void> => {
-    await ended(child)
-    rmSync(folder, { recursive: true, force: true })
+    await stopProcess(child)
+    rmSync(directory, { recursive: true, force: true })
   }
   try {
-    await started(child, isPostgres ? () => letsIn(home, port) : () => listens(port))
+    await waitUntilReady(child, isPostgres ? () => acceptsSessions(home, port) : () => isListening(port))
   } catch (error) {
-    const output = readFileSync(join(folder, 'log'), 'utf8')
+    const output = readFileSync(join(directory, 'log'), 'utf8')
     await dispose()
     throw new Error(`${name} does not start: ${output.slice(-2_000)}`, { cause: error })
   }
   return { settings: { ...LOGIN, PORT: String(port) }, [Symbol.asyncDispose]: dispose }
 }
 
-async function ended(child: ChildProcess): Promise<void> {
+async function stopProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = once(child, 'exit')
   // This is the fast way out of PostgreSQL, whose other processes would survive a SIGKILL for a while. MySQL does not know it.
@@ -123,24 +123,14 @@ async function ended(child: ChildProcess): Promise<void> {
 }
 
 /** Rejects if the server exits, or is not ready in time. */
-export async function started(child: ChildProcess, isReady: () => Promise<boolean>): Promise<void> {
+export async function waitUntilReady(child: ChildProcess, isReady: () => Promise<boolean>): Promise<void> {
   for (const end = Date.now() + START_MS; Date.now() < end && child.exitCode === null; await sleep(100))
     if (await isReady()) return
   throw new Error('it is not ready')
 }
 
-async function listens(port: number): Promise<boolean> {
-  const socket = connect({ host: '127.0.0.1', port })
-  const isThere = await once(socket, 'connect').then(
-    () => true,
-    () => false,
-  )
-  socket.destroy()
-  return isThere
-}
-
 /** PostgreSQL listens some time before it accepts sessions. */
-function letsIn(home: string, port: number): Promise<boolean> {
+function acceptsSessions(home: string, port: number): Promise<boolean> {
   return run(join(home, 'bin/pg_isready'), ['--host=127.0.0.1', `--port=${port}`]).then(
     () => true,
     () => false,

@@ -1,5 +1,5 @@
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
-import { connect, loginOf, type Row } from '../databases/connection.ts'
+import { connect, connectionSettings, type Row } from '../databases/connection.ts'
 import { CAN_INSTALL, startInstalled } from './installed-server.ts'
 import { type ColumnKind, nameOf } from './column-kind.ts'
 import { MARIADB_COLUMNS, MYSQL_COLUMNS } from './mysql-columns.ts'
@@ -100,10 +100,10 @@ async function postgres(version: 15 | 18, server: Started): Promise<Server> {
     ],
     source: {
       'connector.class': 'postgres',
-      ...loginOf(server),
+      ...connectionSettings(server),
       'database.dbname': server.settings['DATABASE'] ?? '',
       'table.include.list': 'public.every_column',
-      // Only text has a place for infinite numbers.
+      // Only text can represent infinite numbers.
       'decimal.handling.mode': version === 18 ? 'string' : 'precise',
     },
     topic: 'public.every_column',
@@ -143,7 +143,7 @@ async function mysql(name: 'mysql' | 'mariadb', server: Started): Promise<Server
     ],
     source: {
       'connector.class': name,
-      ...loginOf(server),
+      ...connectionSettings(server),
       'database.include.list': database,
       'table.include.list': `${database}.every_column`,
       'bigint.unsigned.handling.mode': 'precise',

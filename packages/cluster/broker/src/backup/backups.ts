@@ -1,5 +1,5 @@
-import type { World } from '@millrace/base'
-import { brokerConfigValue, parseWhole, type Properties } from '@millrace/settings'
+import { exponentialBackoff, type World } from '@millrace/base'
+import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { Membership } from '../controller-link/membership.ts'
@@ -36,7 +36,7 @@ export interface BackupsDeps {
   readonly config: BrokerConfig
   readonly membership: Membership
   readonly requests: BrokerRequests
-  readonly replicas: ReplicaSlots
+  readonly slots: ReplicaSlots
   readonly tiering: BrokerTiering
   readonly clock: TrustedClock
 }
@@ -62,17 +62,17 @@ export class Backups {
   private collectionFailure: string | null = null
   /** `currentMs` is the monotonic time at which the newest point last had the state of the cluster. */
   private newest: Pick<BackupStatus, 'pointAt' | 'bytes'> & { readonly currentMs: number }
-  /** What the brokers were last told, and which ones. */
+  /** The last announcement, and the brokers that it was sent to. */
   private announced = ''
 
   constructor(world: World, deps: BackupsDeps) {
-    const { config, membership, requests, replicas, tiering } = deps
+    const { config, membership, requests, slots, tiering } = deps
     this.world = Object.create(world, { random: { value: world.random.fork('restore points') } }) as World
     this.deps = deps
     this.bucket = new Bucket(tiering.store, world)
     this.call = backupCaller(this.world, requests)
     const { image } = membership
-    this.cuts = new LocalCuts(world, { brokerId: config.nodeId, image, replicas, tiering, bucket: this.bucket })
+    this.cuts = new LocalCuts(world, { brokerId: config.nodeId, image, slots, tiering, bucket: this.bucket })
     this.refresh = new MetadataRefresh({ controller: membership, config })
     this.newest = { pointAt: null, bytes: 0, currentMs: this.nowMs }
   }
@@ -116,7 +116,7 @@ export class Backups {
       pointAt,
       ageMs: Math.max(0, Math.round(this.nowMs - currentMs)),
       intervalMs: this.intervalMs,
-      failure: this.obstacle ?? this.failure ?? this.collectionFailure,
+      failure: this.unavailableReason ?? this.failure ?? this.collectionFailure,
       uncoveredTopics: countUncovered(this.deps.membership.image, this.properties()),
       bytes,
     }
@@ -135,7 +135,7 @@ export class Backups {
   }
 
   private async follow(takerId: number, onProgress: (progress: string) => void): Promise<TakenPoint> {
-    if (this.obstacle !== null) throw new BackupError(this.obstacle)
+    if (this.unavailableReason !== null) throw new BackupError(this.unavailableReason)
     const taken = this.call(takerId, 'take', null)
     for (;;) {
       const point = await Promise.race([taken, this.bucket.sleep(2 * TICK_MS)])
@@ -164,7 +164,8 @@ export class Backups {
   private async tick(): Promise<void> {
     const taker = this.updateRole()
     const { intervalMs, failureStreak } = this
-    const pauseMs = failureStreak === 0 ? intervalMs : Math.min(intervalMs, TICK_MS * 2 ** (failureStreak - 1))
+    const pauseMs =
+      failureStreak === 0 ? intervalMs : exponentialBackoff({ first: TICK_MS, max: intervalMs }, failureStreak - 1)
     if (this.requests.length > 0 || this.nowMs >= this.attemptedMs + pauseMs) await this.attempt()
     if (taker === null) return
     const collectionMs = Math.min(
@@ -183,7 +184,7 @@ export class Backups {
   private updateRole(): PointTaker | null {
     const { tiering, membership, clock, config } = this.deps
     const { owner } = tiering.ownership
-    if (owner === null || this.takerId !== config.nodeId || this.obstacle !== null) return (this.taker = null)
+    if (owner === null || this.takerId !== config.nodeId || this.unavailableReason !== null) return (this.taker = null)
     if (this.taker !== null && ownerName(this.taker.writer.owner) === ownerName(owner)) return this.taker
     this.attemptedMs = this.collectedMs = -Infinity
     this.failureStreak = 0
@@ -202,7 +203,8 @@ export class Backups {
     const { taker } = this
     const requests = this.requests.splice(0)
     if (taker === null) {
-      for (const { reject } of requests) reject(new BackupError(this.obstacle ?? 'no broker takes restore points yet'))
+      for (const { reject } of requests)
+        reject(new BackupError(this.unavailableReason ?? 'no broker takes restore points yet'))
       return
     }
     const currentMs = (this.attemptedMs = this.nowMs)
@@ -256,9 +258,9 @@ export class Backups {
     const { membership, config } = this.deps
     const others = unfencedBrokers(membership.image).filter((id) => id !== config.nodeId)
     const epochs = others.map((id) => membership.image.brokers.get(id)?.epoch)
-    const news = JSON.stringify([epochs, this.newest, this.failure, this.collectionFailure])
-    if (news === this.announced) return
-    this.announced = news
+    const announcement = JSON.stringify([epochs, this.newest, this.failure, this.collectionFailure])
+    if (announcement === this.announced) return
+    this.announced = announcement
     const { status } = this
     for (const id of others) this.call(id, 'announce', status).catch(() => (this.announced = ''))
   }
@@ -279,7 +281,7 @@ export class Backups {
   }
 
   /** Why this cluster takes no points, whichever broker is asked. */
-  private get obstacle(): string | null {
+  private get unavailableReason(): string | null {
     const { ownership } = this.deps.tiering
     const outdated = outdatedBrokers(this.deps.membership.image)
     if (outdated.length > 0)
@@ -296,7 +298,7 @@ export class Backups {
   /** An operator who has asked for more frequent snapshots gets points as often. */
   private get intervalMs(): number {
     const snapshots = this.deps.config.properties.get('remote.log.snapshot.interval.ms')
-    return Math.min(this.setting('backup.interval.ms'), snapshots === undefined ? Infinity : parseWhole(snapshots))
+    return Math.min(this.setting('backup.interval.ms'), snapshots === undefined ? Infinity : parseInteger(snapshots))
   }
 
   private get nowMs(): number {
@@ -304,7 +306,7 @@ export class Backups {
   }
 
   private setting(name: string): number {
-    return parseWhole(brokerConfigValue(this.properties(), name))
+    return parseInteger(brokerConfigValue(this.properties(), name))
   }
 
   private properties(): Properties {

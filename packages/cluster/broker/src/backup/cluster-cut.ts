@@ -4,7 +4,7 @@ import {
   type BrokerCall,
   type Bucket,
   type CutCalls,
-  type LogNote,
+  type LogSummary,
   type LogRange,
   type PointContent,
   type PointWriter,
@@ -42,7 +42,7 @@ export class ClusterCut {
   private readonly deps: ClusterCutDeps
   private readonly id: Uuid
   private readonly deadlineUs: number
-  private readonly notes = new Map<string, LogNote>()
+  private readonly notes = new Map<string, LogSummary>()
   private readonly offsets = { planned: 0, uploaded: 0 }
   private failure: BackupError | null = null
 
@@ -68,13 +68,13 @@ export class ClusterCut {
       const counts = await Promise.all(brokers.map((id) => call(id, 'hold', { cut, coversAll })))
       const takenMs = Math.floor(this.world.clock.wallMs())
       await Promise.all([this.deps.refreshImage(), ...brokers.map((id) => call(id, 'release', { cut }))])
-      const imageParts = image.snapshotParts(RECORDS_PER_IMAGE_PART)
+      const imageChunks = image.snapshotParts(RECORDS_PER_IMAGE_PART)
       const topics = [...image.topics.values()].filter(({ name }) => isCovered(image, name, { coversAll }))
       await Promise.all(brokers.map((id, at) => this.fetchNotes(id, counts[at] ?? 0)))
-      const led = await bucket.inTurns(this.notesByLeader(topics))
+      const led = await bucket.runInTurns(this.notesByLeader(topics))
       await Promise.all(Array.from(led, ([id, notes]) => this.upload(id, notes)))
       if (this.failure !== null) throw this.failure
-      return { takenMs, imageParts, notes: [...led.values()].flat() }
+      return { takenMs, imageParts: imageChunks, notes: [...led.values()].flat() }
     } finally {
       for (const id of brokers) this.end(id)
     }
@@ -86,8 +86,8 @@ export class ClusterCut {
         this.notes.set(partitionKey(note), note)
   }
 
-  private *notesByLeader(topics: readonly TopicImage[]): Steps<ReadonlyMap<number, readonly LogNote[]>> {
-    const led = new Map<number, LogNote[]>(this.deps.brokers.map((id) => [id, []]))
+  private *notesByLeader(topics: readonly TopicImage[]): Steps<ReadonlyMap<number, readonly LogSummary[]>> {
+    const led = new Map<number, LogSummary[]>(this.deps.brokers.map((id) => [id, []]))
     let count = 0
     for (const { name, partitions } of topics)
       for (const partition of partitions) {
@@ -102,9 +102,9 @@ export class ClusterCut {
   }
 
   /** Never rejects, so that the next cut begins only when all uploads of this one have ended. */
-  private async upload(brokerId: number, notes: readonly LogNote[]): Promise<void> {
+  private async upload(brokerId: number, notes: readonly LogSummary[]): Promise<void> {
     const { bucket, call, writer } = this.deps
-    let previous: LogNote | undefined
+    let previous: LogSummary | undefined
     const check = (next: LogRange): void => {
       const note = this.notes.get(partitionKey(next))
       // A compacted log that spans packs is not interrupted, because its upload might have to begin again.
@@ -116,7 +116,7 @@ export class ClusterCut {
       this.offsets.uploaded += offsets
     }
     try {
-      const { fresh, moved } = await bucket.inTurns(writer.plan(notes))
+      const { fresh, moved } = await bucket.runInTurns(writer.plan(notes))
       for (const { from, below } of [...fresh, ...moved]) this.offsets.planned += below - from
       for (const ranges of [fresh, moved])
         await uploadRanges({ call, writer, brokerId, cut: this.id, check, stored }, ranges)

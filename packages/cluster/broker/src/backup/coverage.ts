@@ -1,13 +1,12 @@
-import { isInternalTopic, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
-import { type ClusterImage, isFoundedWithBackups, topicSource } from '@millrace/metadata'
+import { isInternalTopic, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
+import { type ClusterImage, wasCreatedWithBackups, topicSource } from '@millrace/metadata'
 import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
 import { parseBoolean, type Properties } from '@millrace/settings'
-import { inChunks } from '@millrace/tiering'
 
 /** Whether untiered topics without a setting of their own are covered. An upgrade must not begin to upload them unasked. */
 export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
   const value = brokerProperties.get('log.backup.enable')
-  return value === undefined ? isFoundedWithBackups(image) : parseBoolean(value)
+  return value === undefined ? wasCreatedWithBackups(image) : parseBoolean(value)
 }
 
 /** Whether restore points have the records of a topic. One that is being restored is incomplete. */
@@ -41,7 +40,7 @@ export function outdatedBrokers({ brokers }: ClusterImage): number[] {
 /** Values that differ whenever the metadata that a restore brings back has changed. Compare them by identity. */
 export function* metadataMarks(image: ClusterImage): Steps<unknown[]> {
   const marks: unknown[] = []
-  for (const chunk of inChunks(eachMark(image), 10_000)) {
+  for (const chunk of toChunks(eachMark(image), 10_000)) {
     marks.push(...chunk)
     yield
   }

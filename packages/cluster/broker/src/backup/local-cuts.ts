@@ -5,6 +5,7 @@ import {
   type ObjectCall,
   type ObjectDone,
   type Timer,
+  toChunks,
   type Uuid,
   type World,
 } from '@millrace/base'
@@ -15,8 +16,7 @@ import {
   type CutCalls,
   deletableEnd,
   type Extent,
-  inChunks,
-  type LogNote,
+  type LogSummary,
   type LogRange,
   PackWriter,
 } from '@millrace/tiering'
@@ -41,7 +41,7 @@ const NOTED_EPOCHS = 16
 export interface LocalCutsDeps {
   readonly brokerId: number
   readonly image: ClusterImage
-  readonly replicas: ReplicaSlots
+  readonly slots: ReplicaSlots
   readonly tiering: BrokerTiering
   readonly bucket: Bucket
 }
@@ -51,7 +51,7 @@ interface LocalCut {
   /** The pins share it, so one assignment frees all high watermarks. */
   readonly hold: { isActive: boolean }
   readonly pinned: BrokerReplica[]
-  readonly notes: LogNote[]
+  readonly notes: LogSummary[]
   readonly packs: Map<string, Uint8Array>
   readonly holdTimer: Timer
   idleTimer: Timer | null
@@ -65,16 +65,16 @@ export class LocalCuts {
     prepare: (coverage) => this.prepare(coverage),
     hold: (request) => {
       this.begin(request.cut)
-      return this.within(request.cut, (cut) => this.hold(cut, request))
+      return this.withCut(request.cut, (cut) => this.hold(cut, request))
     },
     release: ({ cut: id }) =>
-      this.within(id, (cut) => {
+      this.withCut(id, (cut) => {
         if (!this.release(cut)) throw new BackupError('the brokers did not all note their offsets in time')
       }),
-    notes: ({ cut: id, from, below }) => this.within(id, ({ notes }) => notes.slice(from, below)),
-    fill: ({ cut: id, pack, ranges }) => this.within(id, (cut) => this.fill(cut, pack, ranges)),
-    store: ({ cut: id, pack, key }) => this.within(id, (cut) => this.store(cut, pack, key)),
-    end: ({ cut: id }) => this.within(id, () => this.end()),
+    notes: ({ cut: id, from, below }) => this.withCut(id, ({ notes }) => notes.slice(from, below)),
+    fill: ({ cut: id, pack, ranges }) => this.withCut(id, (cut) => this.fill(cut, pack, ranges)),
+    store: ({ cut: id, pack, key }) => this.withCut(id, (cut) => this.store(cut, pack, key)),
+    end: ({ cut: id }) => this.withCut(id, () => this.end()),
   }
   private readonly world: World
   private readonly deps: LocalCutsDeps
@@ -101,7 +101,7 @@ export class LocalCuts {
     const trimmed = cut.pinned.filter(({ pin, log }) => pin !== null && log.logStart > pin.tailOffset)
     for (const replica of cut.pinned) replica.pin = null
     // It ends when the broker stops.
-    this.inTurns(trimmed, LIMITS.replicasPerTurn, (replica) => replica.dropUnpinned()).catch(() => undefined)
+    this.forEachSliced(trimmed, LIMITS.replicasPerTurn, (replica) => replica.dropUnpinned()).catch(() => undefined)
   }
 
   private async prepare(coverage: { coversAll: boolean }): Promise<string> {
@@ -109,7 +109,7 @@ export class LocalCuts {
     const refusal = tiering.ownership.writeError(tiering.store.url)
     if (refusal !== null) throw refusal
     let [count, epochs, offsets] = [0, 0, 0]
-    await this.eachLed(coverage, ({ machine, logStart, tierHead }) => {
+    await this.forEachLeader(coverage, ({ machine, logStart, tierHead }) => {
       count++
       epochs += machine.leaderEpoch
       // Within a leader epoch these only rise.
@@ -140,7 +140,7 @@ export class LocalCuts {
 
   private async hold(cut: LocalCut, coverage: { coversAll: boolean }): Promise<number> {
     const retainsUntilUs = this.world.clock.monotonicUs() + RETENTION_WAIT_US
-    await this.eachLed(coverage, (replica) => {
+    await this.forEachLeader(coverage, (replica) => {
       this.check(cut.id)
       const { log, machine, producers } = replica
       const stableEnd = Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark))
@@ -184,7 +184,7 @@ export class LocalCuts {
 
   /** Rejects unless the log still has what it had at the cut. Its leadership may have moved. */
   private async read(cut: LocalCut, range: LogRange): Promise<LogSlice> {
-    const replica = this.deps.replicas.local(range.topicId, range.partition)
+    const replica = this.deps.slots.local(range.topicId, range.partition)
     const unchanged = (): BrokerReplica => {
       this.check(cut.id)
       if (replica?.outOfService === ErrorCode.NONE && isIntact(replica, replica.pin, range.from)) return replica
@@ -229,7 +229,7 @@ export class LocalCuts {
     this.uploadedBytes += content.length
   }
 
-  private async within<T>(id: Uuid, work: (cut: LocalCut) => T | Promise<T>): Promise<T> {
+  private async withCut<T>(id: Uuid, work: (cut: LocalCut) => T | Promise<T>): Promise<T> {
     const cut = this.check(id)
     cut.idleTimer?.cancel()
     cut.runningCalls++
@@ -247,23 +247,23 @@ export class LocalCuts {
   }
 
   /** Rejects at a covered partition whose high watermark may be below what an earlier leader has acknowledged. */
-  private eachLed(coverage: { coversAll: boolean }, visit: (replica: BrokerReplica) => void): Promise<void> {
-    const { replicas, image, brokerId } = this.deps
+  private forEachLeader(coverage: { coversAll: boolean }, visit: (replica: BrokerReplica) => void): Promise<void> {
+    const { slots, image, brokerId } = this.deps
     let last = { topic: '', isCovered: false }
-    return this.inTurns(replicas.slots(), REPLICAS_PER_TURN, ({ image: partition, replica }: ReplicaSlot) => {
+    return this.forEachSliced(slots.slots(), REPLICAS_PER_TURN, ({ image: partition, replica }: ReplicaSlot) => {
       const { topic, leader } = partition
       if (leader !== brokerId) return
       if (topic !== last.topic) last = { topic, isCovered: isCovered(image, topic, coverage) }
       if (!last.isCovered) return
-      if (replica?.machine.latestKnown === true && mayUpload(partition)) return visit(replica)
+      if (replica?.machine.canServeLatest === true && mayUpload(partition)) return visit(replica)
       throw new BackupError(
         `the leader of ${this.name(partition)} does not know its high watermark yet; start the brokers of its other replicas`,
       )
     })
   }
 
-  private async inTurns<T>(items: Iterable<T>, perTurn: number, visit: (item: T) => void): Promise<void> {
-    for (const chunk of inChunks(items, perTurn)) {
+  private async forEachSliced<T>(items: Iterable<T>, perTurn: number, visit: (item: T) => void): Promise<void> {
+    for (const chunk of toChunks(items, perTurn)) {
       for (const item of chunk) visit(item)
       if (chunk.length === perTurn) await this.deps.bucket.sleep(0)
     }
@@ -280,7 +280,7 @@ function isIntact({ log }: BrokerReplica, pin: CutPin | null, from: number): boo
   return pin?.generation === log.generation && from >= Math.max(log.retention.storedStart, pin.purgedEnd)
 }
 
-function takeNote({ topicId, partition, log, machine, logStart, tierHead, settings }: BrokerReplica): LogNote {
+function takeNote({ topicId, partition, log, machine, logStart, tierHead, settings }: BrokerReplica): LogSummary {
   const tailOffset = Math.max(machine.logStart, log.logStart, deletableEnd(tierHead))
   return {
     topicId,

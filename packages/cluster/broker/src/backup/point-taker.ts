@@ -1,9 +1,9 @@
-import type { Uuid, World } from '@millrace/base'
+import { toChunks, type Uuid, type World } from '@millrace/base'
 import type { FollowedImage } from '@millrace/metadata'
 import {
   brokerConfigValue,
   type ConfigKey,
-  parseWhole,
+  parseInteger,
   type Properties,
   TOPIC_KEYS,
   topicConfigValue,
@@ -12,11 +12,10 @@ import {
   type BrokerCall,
   type Bucket,
   expirePoints,
-  inChunks,
   type KeptHeads,
   oldestHeads,
   type Owner,
-  POINTS_FOLDER,
+  POINTS_PREFIX,
   PointWriter,
   type References,
 } from '@millrace/tiering'
@@ -88,7 +87,7 @@ export class PointTaker {
     const { bucket, owner, clock, image } = this.deps
     const { coversAll, refusedSinceUs } = this
     await this.deps.confirm()
-    const retentionMs = parseWhole(brokerConfigValue(this.deps.properties(), 'backup.retention.ms'))
+    const retentionMs = parseInteger(brokerConfigValue(this.deps.properties(), 'backup.retention.ms'))
     const corrected = clock.timestampCorrection()
     const ageMs = (takenMs: number): number =>
       takenMs > clock.wallMs() ? -1 : Math.max(0, clock.earliestMs() - Math.max(takenMs, corrected(takenMs)))
@@ -103,7 +102,7 @@ export class PointTaker {
     await this.writer.open()
     await this.writer.verify()
     // This needs a permission of its own, and the bucket's lifecycle rules do the same.
-    await bucket.abortUploads(POINTS_FOLDER, UNFINISHED_MS).catch(() => undefined)
+    await bucket.abortUploads(POINTS_PREFIX, UNFINISHED_MS).catch(() => undefined)
     if (refusedSinceUs === null) return
     await this.writer.removeAbandoned((topicId) => {
       const topic = image.topics.get(topicId)
@@ -122,12 +121,12 @@ export class PointTaker {
   /** Rejects if a cut would fail, so that no producer waits for it. */
   private async prepare(brokers: readonly number[], coverage: { coversAll: boolean }): Promise<unknown[]> {
     const { image, bucket, call } = this.deps
-    for (const { topic, partition } of image.partitionsThatAre('leaderless'))
+    for (const { topic, partition } of image.partitionsByCondition('leaderless'))
       if (isCovered(image, topic, coverage))
         throw new BackupError(
           `${topic}-${partition} has no leader; start its brokers, or set backup.enable=false for the topic`,
         )
-    const marks = await bucket.inTurns(metadataMarks(image))
+    const marks = await bucket.runInTurns(metadataMarks(image))
     return [...marks, ...(await Promise.all(brokers.map((id) => call(id, 'prepare', coverage))))]
   }
 
@@ -158,7 +157,7 @@ export class PointTaker {
     const purgeable = [...image.deletedTieredTopics.keys()].filter((topicId) => !isReferred(topicId))
     const inform = async (brokerId: number): Promise<void> => {
       await call(brokerId, 'protect', { kept: [], purgeable })
-      for (const partitions of inChunks(image.partitionsOf(brokerId), HEADS_PER_CALL)) {
+      for (const partitions of toChunks(image.partitionsOf(brokerId), HEADS_PER_CALL)) {
         const kept = partitions.flatMap(({ topicId, partition }): KeptHeads[] => {
           const head = image.tierHead(topicId, partition)
           // The next point has the current head or a later one.

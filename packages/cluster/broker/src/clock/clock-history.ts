@@ -16,7 +16,7 @@ interface Period {
   offsetMs: number
 }
 
-export function agree(aMs: number, bMs: number): boolean {
+export function isWithinTolerance(aMs: number, bMs: number): boolean {
   return Math.abs(aMs - bMs) <= TOLERANCE_MS
 }
 
@@ -33,7 +33,7 @@ export class ClockHistory {
   record(monotonicMs: number, offsetMs: number): void {
     const { periods } = this
     const shownMs = monotonicMs + offsetMs
-    const known = periods.find((period) => agree(period.offsetMs, offsetMs))
+    const known = periods.find((period) => isWithinTolerance(period.offsetMs, offsetMs))
     if (known !== undefined) {
       known.toMs = Math.max(known.toMs, shownMs)
       known.offsetMs = offsetMs
@@ -62,7 +62,7 @@ export class ClockHistory {
       if (contains(period, timestampMs)) byMs = Math.max(byMs, referenceMs - period.offsetMs)
     for (const period of this.restored)
       if (contains(period, timestampMs) && hasEnded(period, nowMs)) byMs = Math.max(byMs, period.byMs)
-    return byMs === -Infinity || agree(byMs, 0) ? timestampMs : timestampMs + byMs
+    return byMs === -Infinity || isWithinTolerance(byMs, 0) ? timestampMs : timestampMs + byMs
   }
 }
 

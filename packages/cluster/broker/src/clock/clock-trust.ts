@@ -1,4 +1,4 @@
-import { agree, ClockHistory, type LatePeriod } from './clock-history.ts'
+import { isWithinTolerance, ClockHistory, type LatePeriod } from './clock-history.ts'
 
 /** How long a step of the observed time must last before it is accepted. */
 export const TRUST_DELAY_MS = 3_600_000
@@ -17,7 +17,7 @@ export interface NodeClock {
 }
 
 /** A difference between the observed and the established time: its smallest size so far, and for how long it has lasted. */
-interface Step {
+interface ClockStep {
   readonly byMs: number
   readonly lastedMs: number
 }
@@ -25,14 +25,14 @@ interface Step {
 /** What outlasts a restart. */
 export interface ClockCheckpoint {
   readonly establishedMs: number
-  readonly step: Step | null
+  readonly step: ClockStep | null
   readonly late: readonly LatePeriod[]
   /** The first established time of a broker that began with empty disks. */
   readonly firstMs?: number | undefined
 }
 
 /** The bounds of the true time, as offsets from the monotonic clock. */
-export interface Verdict {
+export interface TimeBounds {
   readonly earliestMs: number
   readonly latestMs: number
   /** The observed time; null if no majority of the clocks agrees. */
@@ -54,7 +54,7 @@ export class ClockTrust {
   private readonly nodeId: number
   private peers: readonly NodeClock[] = []
   private establishedMs: number | null = null
-  private step: Step | null = null
+  private step: ClockStep | null = null
   /** A date, not an offset. */
   private firstMs: number | undefined
   /** The monotonic time of the last comparison. */
@@ -90,18 +90,18 @@ export class ClockTrust {
     return { establishedMs: sample.monotonicMs + this.establishedMs, step: this.step, late, firstMs: this.firstMs }
   }
 
-  observe({ monotonicMs, wallMs }: ClockSample): Verdict {
+  observe({ monotonicMs, wallMs }: ClockSample): TimeBounds {
     const ownMs = wallMs - monotonicMs
     const clocks = [...this.peers, { nodeId: this.nodeId, wallMs: ownMs }]
     const times = clocks.map((clock) => clock.wallMs)
     const majorityMs = majorityTime(times)
-    const observedMs = majorityMs !== null && agree(majorityMs, ownMs) ? ownMs : majorityMs
-    if (observedMs !== null && agree(observedMs, this.establishedMs ?? Infinity)) this.establish(observedMs)
+    const observedMs = majorityMs !== null && isWithinTolerance(majorityMs, ownMs) ? ownMs : majorityMs
+    if (observedMs !== null && isWithinTolerance(observedMs, this.establishedMs ?? Infinity)) this.establish(observedMs)
     const establishedMs = this.establishedMs ?? observedMs ?? ownMs
     // A single peer that is ahead must not move our timestamps into the future.
     const latestMs = Math.max(establishedMs, observedMs ?? ownMs)
     for (const offsetMs of [...times, latestMs]) this.history.record(monotonicMs, offsetMs)
-    const wrong = clocks.filter((clock) => majorityMs === null || !agree(clock.wallMs, majorityMs))
+    const wrong = clocks.filter((clock) => majorityMs === null || !isWithinTolerance(clock.wallMs, majorityMs))
     return {
       earliestMs: Math.min(establishedMs, observedMs ?? Math.min(...times)),
       latestMs,
@@ -115,25 +115,25 @@ export class ClockTrust {
     const { monotonicMs } = sample
     const elapsedMs = monotonicMs - (this.comparedMs ?? monotonicMs)
     this.comparedMs = monotonicMs
-    this.peers = clocks.filter(({ nodeId }) => nodeId !== this.nodeId).map((clock) => asOffsets(clock, monotonicMs))
+    this.peers = clocks.filter(({ nodeId }) => nodeId !== this.nodeId).map((clock) => toOffsets(clock, monotonicMs))
     const { observedMs, earliestMs, latestMs } = this.observe(sample)
     this.history.discardAfter(monotonicMs + latestMs)
-    const hasPast = this.establishedMs !== null
-    // A broker without a past takes that of its peers. Otherwise it would confirm a time that they doubt.
+    const hasHistory = this.establishedMs !== null
+    // A broker without a clock history adopts that of its peers. Otherwise it would confirm a time that they distrust.
     this.establishedMs ??= Math.min(earliestMs, ...this.peers.flatMap(({ establishedMs }) => establishedMs ?? []))
-    if (observedMs === null || agree(observedMs, this.establishedMs)) this.step = null
+    if (observedMs === null || isWithinTolerance(observedMs, this.establishedMs)) this.step = null
     else if (observedMs === sample.wallMs - monotonicMs && this.isConfirmed(observedMs)) this.establish(observedMs)
     else {
-      this.step = continued(this.step, observedMs - this.establishedMs, elapsedMs)
+      this.step = extendStep(this.step, observedMs - this.establishedMs, elapsedMs)
       if (this.step.lastedMs >= TRUST_DELAY_MS) this.establish(this.establishedMs + this.step.byMs)
     }
-    if (!hasPast) this.firstMs = monotonicMs + this.establishedMs
+    if (!hasHistory) this.firstMs = monotonicMs + this.establishedMs
   }
 
   /** Whether the brokers that have established this time are a majority together with this one. */
   private isConfirmed(observedMs: number): boolean {
     const times = this.peers.flatMap(({ establishedMs }) => establishedMs ?? [])
-    const confirming = times.filter((timeMs) => agree(timeMs, observedMs)).length
+    const confirming = times.filter((timeMs) => isWithinTolerance(timeMs, observedMs)).length
     return confirming > 0 && 2 * confirming >= times.length
   }
 
@@ -146,16 +146,16 @@ export class ClockTrust {
 /** The median, if more than half of the times agree with it. */
 function majorityTime(times: readonly number[]): number | null {
   const medianMs = times.toSorted((a, b) => a - b)[(times.length - 1) >> 1] as number
-  return 2 * times.filter((timeMs) => agree(timeMs, medianMs)).length > times.length ? medianMs : null
+  return 2 * times.filter((timeMs) => isWithinTolerance(timeMs, medianMs)).length > times.length ? medianMs : null
 }
 
 /** A step that grows, as it does with each restart, keeps its size: the rest has not lasted as long, and waits for an hour of its own. */
-function continued(step: Step | null, byMs: number, elapsedMs: number): Step {
+function extendStep(step: ClockStep | null, byMs: number, elapsedMs: number): ClockStep {
   if (step === null || Math.sign(step.byMs) !== Math.sign(byMs)) return { byMs, lastedMs: 0 }
   return { byMs: Math.abs(byMs) < Math.abs(step.byMs) ? byMs : step.byMs, lastedMs: step.lastedMs + elapsedMs }
 }
 
-function asOffsets({ nodeId, wallMs, establishedMs }: NodeClock, monotonicMs: number): NodeClock {
+function toOffsets({ nodeId, wallMs, establishedMs }: NodeClock, monotonicMs: number): NodeClock {
   return {
     nodeId,
     wallMs: wallMs - monotonicMs,

@@ -1,8 +1,8 @@
 import type { Clock, Logger, World } from '@millrace/base'
-import { type ClockCheckpoint, type ClockSample, ClockTrust, type NodeClock, type Verdict } from './clock-trust.ts'
+import { type ClockCheckpoint, type ClockSample, ClockTrust, type NodeClock, type TimeBounds } from './clock-trust.ts'
 
 /** Every append reads the clock, so a verdict is reused until this much time has passed, or the wall clock was set by as much. */
-const VERDICT_MS = 1000
+const BOUNDS_CACHE_MS = 1000
 /** The clocks in a response that took longer than this would seem to be behind. */
 const MAX_ROUND_TRIP_US = 10_000_000
 const LOG_AGAIN_MS = 3_600_000
@@ -17,13 +17,13 @@ export interface ClockStatus {
   readonly wrongNodes: readonly number[]
 }
 
-/** The clock in the `World` of all parts of a broker: the machine's clock, corrected by `ClockTrust`. */
+/** The clock in the `World` of all components of a broker: the machine's clock, corrected by `ClockTrust`. */
 export class TrustedClock implements Clock {
   private readonly machine: Clock
   private readonly log: Logger
   private readonly nodeId: number
   private readonly trust: ClockTrust
-  private cached: { readonly atMs: number; readonly ownMs: number; readonly verdict: Verdict } | null = null
+  private cached: { readonly atMs: number; readonly ownMs: number; readonly verdict: TimeBounds } | null = null
   private logged: { readonly problem: string | null; readonly atMs: number } = { problem: null, atMs: 0 }
 
   constructor({ clock, log }: Pick<World, 'clock' | 'log'>, nodeId: number) {
@@ -56,7 +56,7 @@ export class TrustedClock implements Clock {
   timestampCorrection(): (timestampMs: number) => number {
     if (!this.trust.hasCompared) return (timestampMs) => timestampMs
     const sample = this.sample()
-    const { earliestMs } = this.verdict(sample)
+    const { earliestMs } = this.bounds(sample)
     return (timestampMs) => this.trust.history.correct(timestampMs, earliestMs, sample.monotonicMs + earliestMs)
   }
 
@@ -96,32 +96,32 @@ export class TrustedClock implements Clock {
 
   private read(bound: 'earliestMs' | 'latestMs'): number {
     const sample = this.sample()
-    const offsetMs = this.verdict(sample)[bound]
+    const offsetMs = this.bounds(sample)[bound]
     return offsetMs === this.cached?.ownMs ? sample.wallMs : sample.monotonicMs + offsetMs
   }
 
-  private verdict(sample: ClockSample): Verdict {
+  private bounds(sample: ClockSample): TimeBounds {
     const { cached } = this
     const atMs = sample.monotonicMs
     const ownMs = sample.wallMs - atMs
-    if (cached !== null && atMs - cached.atMs + Math.abs(ownMs - cached.ownMs) < VERDICT_MS) return cached.verdict
+    if (cached !== null && atMs - cached.atMs + Math.abs(ownMs - cached.ownMs) < BOUNDS_CACHE_MS) return cached.verdict
     this.cached = { atMs, ownMs, verdict: this.trust.observe(sample) }
     return this.cached.verdict
   }
 
   private logProblem(): void {
     const sample = this.sample()
-    const verdict = this.verdict(sample)
-    const problem = describeProblem(verdict)
+    const bounds = this.bounds(sample)
+    const problem = describeProblem(bounds)
     const isRepeatDue = problem !== null && sample.monotonicMs - this.logged.atMs >= LOG_AGAIN_MS
     if (problem === this.logged.problem && !isRepeatDue) return
     this.logged = { problem, atMs: sample.monotonicMs }
     if (problem === null) this.log.info({}, 'the wall clock is trusted again')
-    else this.log[verdict.wrongNodes.includes(this.nodeId) ? 'error' : 'warn']({ ...this.status() }, problem)
+    else this.log[bounds.wrongNodes.includes(this.nodeId) ? 'error' : 'warn']({ ...this.status() }, problem)
   }
 }
 
-function describeProblem({ earliestMs, latestMs, observedMs, wrongNodes }: Verdict): string | null {
+function describeProblem({ earliestMs, latestMs, observedMs, wrongNodes }: TimeBounds): string | null {
   const nodes = wrongNodes.join(', ')
   if (observedMs === null)
     return `the clocks of nodes ${nodes} differ by more than a minute, and no majority agrees: data expires by the earliest one; synchronize them with NTP`

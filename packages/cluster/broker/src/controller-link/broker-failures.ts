@@ -1,6 +1,6 @@
 import type { Clock } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
-import type { CollectedChanges } from './image-changes.ts'
+import type { MetadataDelta } from './metadata-delta.ts'
 
 /**
  * The maximum time that a response waits for an election. If the dead leader was the active controller too, a busy host needs 0.7 to 1 s until the
@@ -12,7 +12,7 @@ const WITHOUT_CONTROLLER_US = 5_000_000
 /** Clients that used a broker that was fenced look for the new leaders within this time. */
 const RECENTLY_FENCED_US = 3_000_000
 
-export interface BrokerFailuresParts {
+export interface BrokerFailuresDeps {
   readonly clock: Clock
   readonly image: ClusterImage
   readonly brokerId: number
@@ -39,7 +39,7 @@ export type Isolation = 'none' | 'possible' | 'certain'
 export class BrokerFailures {
   /** Whether this broker is itself isolated from the cluster. */
   isolation: Isolation = 'none'
-  private readonly parts: BrokerFailuresParts
+  private readonly deps: BrokerFailuresDeps
   /** When the connection broke, by broker. */
   private readonly suspects = new Map<number, number>()
   /** The brokers that have no connection to the controller. */
@@ -49,15 +49,15 @@ export class BrokerFailures {
   private readonly fencedUs = new Map<number, number>()
   private readonly waiting = new Set<() => void>()
 
-  constructor(parts: BrokerFailuresParts) {
-    this.parts = parts
+  constructor(deps: BrokerFailuresDeps) {
+    this.deps = deps
   }
 
   /** The connection to a broker broke: neither side had closed it. */
-  connectionBroke(brokerId: number): void {
-    const broker = this.parts.image.brokers.get(brokerId)
-    if (brokerId === this.parts.brokerId || broker === undefined || broker.fenced) return
-    if (this.liveness(brokerId) === 'alive') this.suspects.set(brokerId, this.parts.clock.monotonicUs())
+  connectionLost(brokerId: number): void {
+    const broker = this.deps.image.brokers.get(brokerId)
+    if (brokerId === this.deps.brokerId || broker === undefined || broker.fenced) return
+    if (this.liveness(brokerId) === 'alive') this.suspects.set(brokerId, this.deps.clock.monotonicUs())
   }
 
   connectionOpened(brokerId: number): void {
@@ -68,7 +68,7 @@ export class BrokerFailures {
   controllerLost(brokers: readonly number[]): void {
     const before = this.lostByController
     this.lostByController = new Set(brokers)
-    for (const id of brokers) this.connectionBroke(id)
+    for (const id of brokers) this.connectionLost(id)
     this.decided([...before].filter((id) => !this.lostByController.has(id)))
   }
 
@@ -78,11 +78,11 @@ export class BrokerFailures {
   }
 
   /** A broker that was fenced, or registered again, is no longer suspected. */
-  imageChanged(changes: CollectedChanges): void {
-    const ids = changes.all ? [...this.parts.image.brokers.keys(), ...this.unfenced] : [...changes.brokers]
-    const now = this.parts.clock.monotonicUs()
+  imageChanged(changes: MetadataDelta): void {
+    const ids = changes.all ? [...this.deps.image.brokers.keys(), ...this.unfenced] : [...changes.brokers]
+    const now = this.deps.clock.monotonicUs()
     for (const id of ids) {
-      const fenced = this.parts.image.brokers.get(id)?.fenced ?? true
+      const fenced = this.deps.image.brokers.get(id)?.fenced ?? true
       if (!fenced) this.unfenced.add(id)
       else if (this.unfenced.delete(id)) this.fencedUs.set(id, now)
     }
@@ -96,9 +96,9 @@ export class BrokerFailures {
   liveness(brokerId: number): Liveness {
     const since = this.suspects.get(brokerId)
     if (since === undefined) return 'alive'
-    const age = this.parts.clock.monotonicUs() - since
+    const age = this.deps.clock.monotonicUs() - since
     if (age < ELECTION_US) return 'suspect'
-    if (this.parts.connected ? this.lostByController.has(brokerId) : age < WITHOUT_CONTROLLER_US) return 'lost'
+    if (this.deps.connected ? this.lostByController.has(brokerId) : age < WITHOUT_CONTROLLER_US) return 'lost'
     this.suspects.delete(brokerId)
     return 'alive'
   }
@@ -106,12 +106,12 @@ export class BrokerFailures {
   /** How long responses should still wait for the controller's decision about a suspected broker. */
   electionWaitUs(brokerId: number): number {
     const since = this.suspects.get(brokerId)
-    return since === undefined ? 0 : Math.max(0, since + ELECTION_US - this.parts.clock.monotonicUs())
+    return since === undefined ? 0 : Math.max(0, since + ELECTION_US - this.deps.clock.monotonicUs())
   }
 
   /** The brokers that were fenced in the last seconds. */
   recentlyFenced(): readonly number[] {
-    const oldest = this.parts.clock.monotonicUs() - RECENTLY_FENCED_US
+    const oldest = this.deps.clock.monotonicUs() - RECENTLY_FENCED_US
     for (const [id, at] of this.fencedUs) if (at <= oldest || this.unfenced.has(id)) this.fencedUs.delete(id)
     return [...this.fencedUs.keys()]
   }

@@ -1,7 +1,8 @@
 import {
   type Address,
-  exponentialBackoff,
+  afterTicks,
   ErrorCode,
+  exponentialBackoff,
   type Logger,
   type PeerHandler,
   type PeerStream,
@@ -13,7 +14,6 @@ import { Backoff } from '../backoff.ts'
 import { HeartbeatConfirmations } from './heartbeat-confirmations.ts'
 import { type KnownController, KnownControllers, type KnownControllersConfig } from './known-controllers.ts'
 import type { ControllerFrameOf, ControllerSessionHandler } from './session-handler.ts'
-import { afterTicks } from './tick-timeout.ts'
 
 export interface ControllerSessionConfig extends KnownControllersConfig {
   readonly sessionTimeoutMs: number
@@ -99,7 +99,7 @@ export class ControllerSession {
   }
 
   start(): void {
-    this.controllers.load(() => this.connect(this.controllers.take()))
+    this.controllers.load(() => this.connect(this.controllers.nextCandidate()))
   }
 
   end(reason: string): void {
@@ -128,8 +128,8 @@ export class ControllerSession {
   }
 
   /** The process was paused: responses to what was sent before this moment don't confirm the broker epoch. */
-  paused(): void {
-    this.confirmations.paused()
+  processPaused(): void {
+    this.confirmations.processPaused()
     this.heartbeatSoon()
   }
 
@@ -167,7 +167,7 @@ export class ControllerSession {
 
   private waitFor(timeoutUs: number): void {
     this.registerTimer?.cancel()
-    this.registerTimer = afterTicks(this.world.timers, timeoutUs, () => {
+    this.registerTimer = afterTicks(this.world.timers, { delayUs: timeoutUs }, () => {
       this.log.warn({ controller: this.target }, 'controller does not respond: trying the next one')
       this.failures++
       this.disconnect('no response')
@@ -187,7 +187,7 @@ export class ControllerSession {
         this.log[level]({ controller: this.target, why, detail }, 'controller stream closed')
         const broke = this.phase === 'active' && why === 'broken'
         this.drop()
-        if (broke) this.handler.broke(this.target)
+        if (broke) this.handler.connectionLost(this.target)
         this.retry()
       },
     }
@@ -313,7 +313,7 @@ export class ControllerSession {
   private heartbeatDue(): void {
     const heartbeatMs = this.handler.heartbeatMs()
     if (++this.silentHeartbeats >= Math.round(this.config.sessionTimeoutMs / 4 / heartbeatMs))
-      this.silenceTimer ??= afterTicks(this.world.timers, heartbeatMs * 1000, () => this.silent())
+      this.silenceTimer ??= afterTicks(this.world.timers, { delayUs: heartbeatMs * 1000 }, () => this.sessionTimedOut())
     this.sendHeartbeat()
   }
 
@@ -323,7 +323,7 @@ export class ControllerSession {
     this.silenceTimer = null
   }
 
-  private silent(): void {
+  private sessionTimedOut(): void {
     this.log.warn(
       { controller: this.target, heartbeats: this.silentHeartbeats },
       'controller does not respond to heartbeats: reconnecting',
@@ -344,7 +344,7 @@ export class ControllerSession {
     this.registerTimer?.cancel()
     this.heartbeatTimer?.cancel()
     this.heartbeatWanted = false
-    this.confirmations.lost()
+    this.confirmations.sessionLost()
     this.endSilence()
     if (wasActive) this.handler.lost()
   }
@@ -353,7 +353,7 @@ export class ControllerSession {
     if (this.phase !== 'idle' || this.retryTimer !== null) return
     this.retryTimer = this.world.timers.after(this.backoff.nextUs(), () => {
       this.retryTimer = null
-      this.connect(this.controllers.take())
+      this.connect(this.controllers.nextCandidate())
     })
   }
 }

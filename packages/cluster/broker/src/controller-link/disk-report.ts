@@ -14,7 +14,7 @@ export interface DiskReport {
 }
 
 /** The offline directories, as registrations and heartbeats name them. */
-export function offlineOf(disks: DiskReport | null): Pick<Heartbeat, 'offlineDirectories' | 'offlinePaths'> {
+export function offlineFields(disks: DiskReport | null): Pick<Heartbeat, 'offlineDirectories' | 'offlinePaths'> {
   const offline = disks?.offlineDirectories() ?? []
   return {
     offlineDirectories: offline.map(({ directoryId }) => directoryId),

@@ -29,12 +29,12 @@ export class HeartbeatConfirmations {
   }
 
   /** The process was paused: only a heartbeat that is sent from now on confirms the broker epoch. */
-  paused(): void {
+  processPaused(): void {
     this.pauses++
   }
 
   /** The session ended. */
-  lost(): void {
+  sessionLost(): void {
     this.outstanding = []
     this.answered = []
     this.confirmedUs = Number.NEGATIVE_INFINITY

@@ -1,13 +1,13 @@
-import type { Address, PeerStream, Timer, World } from '@millrace/base'
+import { type Address, everyTick, type PeerStream, type Timer, type World } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
 import type { Isolation } from './broker-failures.ts'
 import type { KnownController } from './known-controllers.ts'
-import { peerAddressOf } from './listener-names.ts'
+import { findPeerAddress } from './listener-names.ts'
 
 const TICKS_PER_SESSION = 18
 /** Other nodes are probed at this interval, which is also the timeout of a probe. */
-const TICKS_PER_SURVEY = 4
+const TICKS_PER_PROBE = 4
 
 const EVENTS: Readonly<Record<Isolation, string>> = {
   none: 'this broker is no longer isolated: serving all clients again',
@@ -17,7 +17,7 @@ const EVENTS: Readonly<Record<Isolation, string>> = {
     'this broker cannot reach the active controller, although other brokers can: redirecting all clients to them; check the network between this node and the controllers',
 }
 
-export interface IsolationWatchParts {
+export interface IsolationDetectorDeps {
   readonly world: World
   readonly config: { readonly nodeId: number; readonly sessionTimeoutMs: number }
   readonly image: ClusterImage
@@ -27,7 +27,7 @@ export interface IsolationWatchParts {
 }
 
 /** A role of another node: its broker responds for the purpose `requests`, its controller for `broker`. */
-interface Witness {
+interface ProbeTarget {
   readonly purpose: 'requests' | 'broker'
   readonly id: number
   readonly address: Address
@@ -39,93 +39,91 @@ interface Witness {
  *
  * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
  */
-export class IsolationWatch {
-  private readonly parts: IsolationWatchParts
+export class IsolationDetector {
+  private readonly deps: IsolationDetectorDeps
   private timer: Timer | null = null
   /** Ticks since the controller last responded. */
   private silentTicks = 0
   /** For how long a controller may have been active without hearing from this broker. */
-  private doubtTicks = 0
+  private suspectTicks = 0
   /** For how long another broker has had a controller. After a session timeout this one is fenced, whatever becomes of the others. */
   private excludedTicks = 0
-  /** Whether witnesses have a controller, by `keyOf`. Unresponsive ones are missing. */
+  /** Whether the probed nodes have a controller, by `toKey`. Unresponsive ones are missing. */
   private readonly results = new Map<string, boolean>()
   private readonly probes = new Map<string, PeerStream>()
 
-  constructor(parts: IsolationWatchParts) {
-    this.parts = parts
+  constructor(deps: IsolationDetectorDeps) {
+    this.deps = deps
   }
 
   start(): void {
-    const { world, config } = this.parts
-    this.timer = world.timers.after((config.sessionTimeoutMs * 1000) / TICKS_PER_SESSION, () => {
-      this.start()
-      this.tick()
-    })
+    const { world, config } = this.deps
+    this.timer = everyTick(world.timers, (config.sessionTimeoutMs * 1000) / TICKS_PER_SESSION, () => this.tick())
   }
 
   end(): void {
     this.timer?.cancel()
-    this.endSurvey()
+    this.cancelProbes()
   }
 
   /** The active controller has responded. */
-  heard(): void {
+  recordContact(): void {
     this.silentTicks = 0
-    this.doubtTicks = 0
+    this.suspectTicks = 0
     this.excludedTicks = 0
-    this.endSurvey()
+    this.cancelProbes()
     this.results.clear()
     this.set('none')
   }
 
   private tick(): void {
     this.silentTicks++
-    this.doubtTicks++
-    if (this.parts.session.active) return
+    this.suspectTicks++
+    if (this.deps.session.active) return
     if (this.excludedTicks >= TICKS_PER_SESSION) return this.set('certain')
-    if (this.silentTicks % TICKS_PER_SURVEY === 0) this.survey()
-    if (this.noBrokerHasController || this.noMajorityIsLeft) this.doubtTicks = 0
-    const isExcluded = this.brokers.some((broker) => this.resultOf(broker) === true)
+    if (this.silentTicks % TICKS_PER_PROBE === 0) this.probeAll()
+    if (this.noBrokerHasController || this.noMajorityIsLeft) this.suspectTicks = 0
+    const isExcluded = this.brokers.some((broker) => this.probeResult(broker) === true)
     this.excludedTicks = isExcluded ? this.excludedTicks + 1 : 0
-    if (this.doubtTicks < TICKS_PER_SESSION) return this.set('none')
+    if (this.suspectTicks < TICKS_PER_SESSION) return this.set('none')
     this.set(isExcluded ? 'certain' : 'possible')
   }
 
   /** A broker that was fenced before need not respond. One that has no metadata yet does not know the others. */
   private get noBrokerHasController(): boolean {
-    const { brokers } = this.parts.image
-    const mayHaveOne = (broker: Witness): boolean => this.resultOf(broker) ?? brokers.get(broker.id)?.fenced === false
-    return brokers.size > 0 && !this.brokers.some(mayHaveOne)
+    const { brokers } = this.deps.image
+    const mayHaveController = (broker: ProbeTarget): boolean =>
+      this.probeResult(broker) ?? brokers.get(broker.id)?.fenced === false
+    return brokers.size > 0 && !this.brokers.some(mayHaveController)
   }
 
   private get noMajorityIsLeft(): boolean {
     const { voters } = this
-    return voters.filter((voter) => this.resultOf(voter) !== false).length * 2 <= voters.length
+    return voters.filter((voter) => this.probeResult(voter) !== false).length * 2 <= voters.length
   }
 
-  private get brokers(): readonly Witness[] {
-    const { image, config } = this.parts
+  private get brokers(): readonly ProbeTarget[] {
+    const { image, config } = this.deps
     return [...image.brokers.keys()].flatMap((id) => {
-      const address = id === config.nodeId ? null : peerAddressOf(image, id)
+      const address = id === config.nodeId ? null : findPeerAddress(image, id)
       return address === null ? [] : [{ purpose: 'requests', id, address }]
     })
   }
 
-  private get voters(): readonly Witness[] {
-    return this.parts.session.voters.map(({ id, address }) => ({ purpose: 'broker', id, address }))
+  private get voters(): readonly ProbeTarget[] {
+    return this.deps.session.voters.map(({ id, address }) => ({ purpose: 'broker', id, address }))
   }
 
-  private resultOf(witness: Witness): boolean | undefined {
-    return this.results.get(keyOf(witness))
+  private probeResult(target: ProbeTarget): boolean | undefined {
+    return this.results.get(toKey(target))
   }
 
-  private survey(): void {
-    this.endSurvey()
-    for (const witness of [...this.brokers, ...this.voters]) this.ask(witness)
+  private probeAll(): void {
+    this.cancelProbes()
+    for (const target of [...this.brokers, ...this.voters]) this.probe(target)
   }
 
-  private endSurvey(): void {
+  private cancelProbes(): void {
     for (const [key, stream] of this.probes) {
       this.results.delete(key)
       stream.close('no response')
@@ -133,10 +131,10 @@ export class IsolationWatch {
     this.probes.clear()
   }
 
-  private ask(witness: Witness): void {
-    const { peers } = this.parts.world
-    const { address, purpose } = witness
-    const key = keyOf(witness)
+  private probe(target: ProbeTarget): void {
+    const { peers } = this.deps.world
+    const { address, purpose } = target
+    const key = toKey(target)
     if (this.probes.has(key)) return
     const responded = (hasController: boolean | null): void => {
       if (hasController === null || this.probes.get(key) !== stream) return
@@ -144,7 +142,7 @@ export class IsolationWatch {
       this.results.set(key, hasController)
       stream.close('probe completed')
     }
-    const stream = peers.open(address, 'control', Hello.encode({ ...this.parts.membership.hello(), purpose }), {
+    const stream = peers.open(address, 'control', Hello.encode({ ...this.deps.membership.hello(), purpose }), {
       opened: (bytes) => responded(namesController(bytes, purpose)),
       frame: () => {},
       drained: () => {},
@@ -159,19 +157,19 @@ export class IsolationWatch {
   }
 
   private set(isolation: Isolation): void {
-    const { failures } = this.parts.membership
+    const { failures } = this.deps.membership
     if (isolation === failures.isolation) return
     failures.isolation = isolation
-    this.parts.world.log[isolation === 'none' ? 'info' : 'error']({ isolation }, EVENTS[isolation])
+    this.deps.world.log[isolation === 'none' ? 'info' : 'error']({ isolation }, EVENTS[isolation])
   }
 }
 
-function keyOf({ purpose, address }: Witness): string {
+function toKey({ purpose, address }: ProbeTarget): string {
   return `${purpose} ${address.host} ${address.port}`
 }
 
 /** Null if the hello lacks this information, as with brokers of older releases. */
-function namesController(bytes: Uint8Array, purpose: Witness['purpose']): boolean | null {
+function namesController(bytes: Uint8Array, purpose: ProbeTarget['purpose']): boolean | null {
   try {
     const { leaderId } = Hello.decode(bytes)
     if (leaderId === null) return purpose === 'broker' ? false : null

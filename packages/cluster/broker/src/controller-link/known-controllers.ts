@@ -5,7 +5,7 @@ import {
   type Logger,
   readSmallFile,
   replaceSmallFile,
-  addressText,
+  formatAddress,
 } from '@millrace/base'
 import type { ControllerAddress } from '@millrace/rpc'
 
@@ -70,7 +70,7 @@ export class KnownControllers {
     const known = learned.length > 0 ? [...named, ...learned, ...configured] : [...configured, ...named]
     const byAddress = new Map<string, KnownController>()
     for (const one of known) {
-      const key = addressText(one.address)
+      const key = formatAddress(one.address)
       if ((byAddress.get(key)?.id ?? -1) === -1) byAddress.set(key, one)
     }
     return [...byAddress.values()]
@@ -89,7 +89,7 @@ export class KnownControllers {
   }
 
   /** Returns the controllers in round-robin order. */
-  take(): KnownController {
+  nextCandidate(): KnownController {
     const { all } = this
     const taken = all[this.next % all.length] as KnownController
     this.next = (this.next + 1) % all.length
@@ -98,18 +98,18 @@ export class KnownControllers {
 
   /** Records the list from a controller that may not be the active one. */
   suggest(controllers: readonly ControllerAddress[]): void {
-    this.named = controllers.map(knownAt)
+    this.named = controllers.map(toKnownController)
   }
 
   /** Records the list from the active controller. It is empty if the metadata log has none. */
   learn(controllers: readonly ControllerAddress[]): void {
     if (controllers.length === 0) return
-    this.learned = controllers.map(knownAt)
+    this.learned = controllers.map(toKnownController)
     this.named = []
     this.configured = this.config.controllers.filter(({ id }) => id === -1 || controllers.some((one) => one.id === id))
     if (this.writing) return
     // A needless copy is emptied: it would lead a backup that is restored elsewhere to the original cluster.
-    const text = listText(this.learned) === listText(this.config.controllers) ? '' : JSON.stringify(controllers)
+    const text = formatList(this.learned) === formatList(this.config.controllers) ? '' : JSON.stringify(controllers)
     const isNew = text !== this.stored
     if (isNew) {
       this.stored = text
@@ -156,18 +156,18 @@ export function readControllers(
     const text = error === null && content !== null ? new TextDecoder().decode(content) : ''
     const controllers = parse(text)
     if (controllers === null) readControllers(disk, others, done)
-    else done(controllers.map(knownAt), text)
+    else done(controllers.map(toKnownController), text)
   })
 }
 
-function listText(controllers: readonly KnownController[]): string {
+function formatList(controllers: readonly KnownController[]): string {
   return controllers
-    .map(({ id, address }) => `${id}@${addressText(address)}`)
+    .map(({ id, address }) => `${id}@${formatAddress(address)}`)
     .toSorted()
     .join()
 }
 
-function knownAt({ id, host, port }: ControllerAddress): KnownController {
+function toKnownController({ id, host, port }: ControllerAddress): KnownController {
   return { id, address: { host, port } }
 }
 

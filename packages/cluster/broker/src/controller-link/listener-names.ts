@@ -1,5 +1,5 @@
 import type { Address } from '@millrace/base'
-import { type BrokerImage, type ClusterImage, PEER_LISTENER, peerEndpointOf } from '@millrace/metadata'
+import { type BrokerImage, type ClusterImage, PEER_LISTENER, findPeerEndpoint } from '@millrace/metadata'
 import type { Register } from '@millrace/rpc'
 import type { BrokerConfig } from '../types.ts'
 
@@ -9,13 +9,13 @@ export const NODE_LISTENER = 'nodes'
 const HTTP_LISTENER = 'HTTP'
 
 /** Where other nodes reach the broker, or null if it is not registered. */
-export function peerAddressOf(image: ClusterImage, brokerId: number): Address | null {
-  const endpoint = peerEndpointOf(image.brokers.get(brokerId)?.endpoints ?? [])
+export function findPeerAddress(image: ClusterImage, brokerId: number): Address | null {
+  const endpoint = findPeerEndpoint(image.brokers.get(brokerId)?.endpoints ?? [])
   return endpoint === undefined ? null : { host: endpoint.host, port: endpoint.port }
 }
 
 /** The HTTP endpoint of the broker. A listener for clients can have the same name, but comes before the address for other nodes. */
-export function httpEndpointOf({ endpoints }: BrokerImage): BrokerImage['endpoints'][number] | undefined {
+export function findHttpEndpoint({ endpoints }: BrokerImage): BrokerImage['endpoints'][number] | undefined {
   const peer = endpoints.findLastIndex(({ name }) => name === PEER_LISTENER)
   return endpoints.slice(peer + 1).find(({ name }) => name === HTTP_LISTENER)
 }

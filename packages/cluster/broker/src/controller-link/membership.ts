@@ -1,42 +1,38 @@
 import { type Address, ErrorCode, errorName, type Steps, type Uuid, type World } from '@millrace/base'
 import { createImage, type FollowedImage } from '@millrace/metadata'
-import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import type { BrokerFrame, ClockReading, Heartbeat, Register } from '@millrace/rpc'
+import {
+  Hello,
+  PROTOCOL_VERSION,
+  type BrokerFrame,
+  type ClockReading,
+  type Heartbeat,
+  type Register,
+} from '@millrace/rpc'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
-import type { BrokerCounters } from '../metrics.ts'
-import type { PartitionLogger } from '../partition-logger.ts'
+import type { BrokerEnv } from '../env.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
-import { AlterRequests } from './alter-requests.ts'
+import { AlterPartitionRequests } from './alter-partition-requests.ts'
 import { BrokerFailures } from './broker-failures.ts'
 import { ControllerSession } from './controller-session.ts'
-import type { ControllerFrameOf, ControllerSessionHandler, SessionFrame } from './session-handler.ts'
-import { type DiskReport, offlineOf } from './disk-report.ts'
-import { Forwards } from './forwards.ts'
-import { CollectedChanges } from './image-changes.ts'
-import { ImageFeed } from './image-feed.ts'
-import { IsolationWatch } from './isolation.ts'
+import { type DiskReport, offlineFields } from './disk-report.ts'
+import { IsolationDetector } from './isolation.ts'
 import { registeredListeners } from './listener-names.ts'
 import type { MembershipEvents } from './membership-events.ts'
+import { MetadataDelta } from './metadata-delta.ts'
+import { MetadataLoader } from './metadata-loader.ts'
 import { MetadataRefresh } from './metadata-refresh.ts'
 import { MissingRecords } from './missing-records.ts'
 import { OutOfRangeCheck } from './out-of-range-check.ts'
 import { PauseDetector } from './pause-detector.ts'
 import { ProducerIdRequests } from './producer-id-requests.ts'
 import { QuarantineReports } from './quarantine-reports.ts'
-import { Divergence, refusedError, wrongClusterError } from './registration-errors.ts'
+import { MetadataDivergence, refusedError, wrongClusterError } from './registration-errors.ts'
+import { RequestForwarder } from './request-forwarder.ts'
+import type { ControllerFrameOf, ControllerSessionHandler, SessionFrame } from './session-handler.ts'
 import { TierRequests } from './tier-requests.ts'
 
 const STOPPING_HEARTBEAT_MS = 100
-
-export interface MembershipParts {
-  readonly world: World
-  readonly config: BrokerConfig
-  readonly counters: BrokerCounters
-  readonly partitionLogger: PartitionLogger
-  /** Schedules a run of the turn's stages, one of which flushes `alterRequests`. */
-  schedule(): void
-}
 
 /**
  * This broker as a member of the cluster: its registration, its copy of the metadata, and its requests to the controller. The broker
@@ -45,7 +41,7 @@ export interface MembershipParts {
 export class Membership implements ControllerSessionHandler, ControllerLink {
   readonly image: FollowedImage = createImage()
   readonly failures: BrokerFailures
-  readonly alterRequests: AlterRequests
+  readonly alterRequests: AlterPartitionRequests
   readonly missingRecords: MissingRecords
   readonly outOfRangeCheck: OutOfRangeCheck
   readonly pauseDetector: PauseDetector
@@ -57,10 +53,10 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private readonly world: World
   private readonly config: BrokerConfig
   private readonly session: ControllerSession
-  private readonly forwards: Forwards
+  private readonly forwarder: RequestForwarder
   private readonly producerIdRequests: ProducerIdRequests
-  private readonly feed: ImageFeed
-  private readonly isolationWatch: IsolationWatch
+  private readonly loader: MetadataLoader
+  private readonly isolationDetector: IsolationDetector
   private clock: TrustedClock | null = null
   private disks: DiskReport | null = null
   private events: MembershipEvents | null = null
@@ -69,40 +65,40 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private state: 'starting' | 'running' | 'stopping' | 'stopped' = 'starting'
   /** The image contains the registration with the current epoch. */
   private isApplied = false
-  /** The last epoch for which the controller was told that. */
+  /** The last epoch for which that was reported to the controller. */
   private announcedEpoch = -1
   /** The controller knows the damage that recovery found. */
   private damageReported = false
-  private readonly divergence: Divergence
+  private readonly divergence: MetadataDivergence
 
-  constructor({ world, config, counters, partitionLogger, schedule }: MembershipParts) {
+  constructor({ world, config, counters, partitionLogger, schedule }: BrokerEnv) {
     this.world = world
     this.config = config
     this.clusterId = config.clusterId
-    const feed = new ImageFeed(this.image, world, {
+    const loader = new MetadataLoader(this.image, world, {
       react: (changes) => this.react(changes),
       followed: () => this.followed(),
       lostBrokers: (brokers) => void (this.connected && this.failures.controllerLost(brokers)),
       unreadable: () => this.session.restart('metadata not readable'),
     })
-    this.feed = feed
-    this.divergence = new Divergence(world, config.sessionTimeoutMs)
+    this.loader = loader
+    this.divergence = new MetadataDivergence(world, config.sessionTimeoutMs)
     const session = new ControllerSession(world, config, this)
     this.session = session
     const sendFrame = (frame: BrokerFrame): boolean => session.send(frame)
     const brokerEpoch = (): number => this.brokerEpoch
     const { image } = this
     const { timers, clock, log } = world
-    this.forwards = new Forwards({ timers, sendFrame, image, followed: feed, brokerId: config.nodeId })
+    this.forwarder = new RequestForwarder({ timers, sendFrame, image, followed: loader, brokerId: config.nodeId })
     this.producerIdRequests = new ProducerIdRequests({ timers, sendFrame, brokerEpoch })
-    this.tiers = new TierRequests({ timers, session, sendFrame, brokerEpoch, followed: feed })
-    this.alterRequests = new AlterRequests({ counters, sendFrame, schedule, brokerEpoch })
+    this.tiers = new TierRequests({ timers, session, sendFrame, brokerEpoch, followed: loader })
+    this.alterRequests = new AlterPartitionRequests({ counters, sendFrame, schedule, brokerEpoch })
     const metadata = new MetadataRefresh({ controller: this, config })
     this.quarantines = new QuarantineReports({ timers, metadata, sendFrame, brokerEpoch })
     this.missingRecords = new MissingRecords(image, partitionLogger, () => session.heartbeatSoon())
     this.outOfRangeCheck = new OutOfRangeCheck(clock, session)
     const isAlone = (): boolean => image.brokers.size === 1 && session.hasOnlyController(config.nodeId)
-    this.pauseDetector = new PauseDetector(clock, log, config.sessionTimeoutMs, () => session.paused(), isAlone)
+    this.pauseDetector = new PauseDetector(clock, log, config.sessionTimeoutMs, () => session.processPaused(), isAlone)
     this.failures = new BrokerFailures({
       clock,
       image,
@@ -111,10 +107,10 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
         return session.active
       },
     })
-    this.isolationWatch = new IsolationWatch({ world, config, image, session, membership: this })
+    this.isolationDetector = new IsolationDetector({ world, config, image, session, membership: this })
   }
 
-  /** To be called once, before `start`: these parts are built after this one because they need it. */
+  /** To be called once, before `start`: these components are built after this one because they need it. */
   connect(disks: DiskReport, events: MembershipEvents, clock: TrustedClock | null = null): void {
     this.clock = clock
     this.disks = disks
@@ -125,7 +121,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   start(previousBrokerEpoch: number): void {
     this.previousBrokerEpoch = previousBrokerEpoch
     this.session.start()
-    this.isolationWatch.start()
+    this.isolationDetector.start()
   }
 
   /** The replicas are ready: the controller may let this broker lead partitions. */
@@ -146,10 +142,10 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
 
   end(): void {
     this.session.end('this broker is shutting down')
-    this.feed.end()
-    this.forwards.end()
+    this.loader.end()
+    this.forwarder.end()
     this.tiers.end()
-    this.isolationWatch.end()
+    this.isolationDetector.end()
   }
 
   /** Whether this broker may serve clients and followers. */
@@ -166,9 +162,9 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     return this.isApplied
   }
 
-  /** The last entry to which all parts of this broker have reacted. The image may be ahead of it for a few turns. */
+  /** The last entry to which all components of this broker have reacted. The image may be ahead of it for a few turns. */
   get followedIndex(): number {
-    return this.feed.index
+    return this.loader.index
   }
 
   /** A fenced broker leads no partition. */
@@ -185,11 +181,11 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   forward(request: ForwardRequest, done: (error: ErrorCode, body: Uint8Array | null) => void): void {
-    this.forwards.forward(request, done)
+    this.forwarder.forward(request, done)
   }
 
   allocateProducerIds(done: (error: ErrorCode, first: number, count: number) => void): void {
-    this.producerIdRequests.ask(done)
+    this.producerIdRequests.allocate(done)
   }
 
   /** Something changed that the controller should know soon. */
@@ -219,9 +215,9 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   register(): Register {
-    const { config, disks, feed } = this
-    feed.restart()
-    const offline = offlineOf(this.disks)
+    const { config, disks, loader } = this
+    loader.restart()
+    const offline = offlineFields(this.disks)
     return {
       brokerId: config.nodeId,
       incarnationId: config.incarnationId,
@@ -234,7 +230,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       flushMode: config.flushMode,
       previousBrokerEpoch: this.previousBrokerEpoch,
       damaged: this.damageReported ? [] : (disks?.damaged ?? []),
-      ...feed.position,
+      ...loader.position,
       nextProducerId: disks?.usedProducerIds?.next ?? null,
       version: PROTOCOL_VERSION,
       stamps: disks?.stamps() ?? [],
@@ -246,7 +242,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   heartbeat(): Heartbeat {
     return {
       brokerEpoch: this.brokerEpoch,
-      appliedIndex: this.feed.index,
+      appliedIndex: this.loader.index,
       wantShutdown: this.state === 'stopping',
       wantFence: this.state === 'starting',
       clock: this.clock?.reading() ?? null,
@@ -254,7 +250,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       stamps: this.disks?.stamps() ?? [],
       disks: this.disks?.details?.() ?? null,
       fullDirectories: this.disks?.fullDirectories() ?? [],
-      ...offlineOf(this.disks),
+      ...offlineFields(this.disks),
     }
   }
 
@@ -290,30 +286,30 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
 
   active(): void {
     this.divergence.accepted()
-    this.isolationWatch.heard()
+    this.isolationDetector.recordContact()
     this.failures.connectionOpened(this.controllerId)
     this.quarantines.resend()
     this.alterRequests.flush()
-    this.forwards.active()
-    this.tiers.active()
+    this.forwarder.sessionOpened()
+    this.tiers.sessionOpened()
   }
 
   lost(): void {
     this.assignsDirectories = false
     this.failures.controllerChanged()
-    this.alterRequests.lost()
-    this.forwards.lost()
-    this.producerIdRequests.lost()
+    this.alterRequests.sessionLost()
+    this.forwarder.sessionLost()
+    this.producerIdRequests.sessionLost()
     this.outOfRangeCheck.recheck()
   }
 
-  broke(controllerId: number): void {
-    this.failures.connectionBroke(controllerId)
+  connectionLost(controllerId: number): void {
+    this.failures.connectionLost(controllerId)
   }
 
   heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void {
     this.assignsDirectories = reply.assignsDirectories === true
-    this.isolationWatch.heard()
+    this.isolationDetector.recordContact()
   }
 
   clocksReported(clocks: readonly ClockReading[], sentUs: number): void {
@@ -321,7 +317,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   keptAlive(): void {
-    this.isolationWatch.heard()
+    this.isolationDetector.recordContact()
   }
 
   metadataConfirmed(): void {
@@ -340,11 +336,11 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     switch (frame.kind) {
       case 'records':
       case 'snapshot':
-        return this.feed.take(frame)
+        return this.loader.enqueue(frame)
       case 'alterReply':
         return this.alterRequests.replies(frame.items)
       case 'forwardReply':
-        return this.forwards.reply(frame)
+        return this.forwarder.reply(frame)
       case 'producerIds':
         return this.producerIdRequests.reply(frame)
       case 'tiersReply':
@@ -353,7 +349,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   /** Serving begins when the image contains the current registration, and ends when it no longer does. */
-  private *react(changes: CollectedChanges | null): Steps {
+  private *react(changes: MetadataDelta | null): Steps {
     const { nodeId, incarnationId } = this.config
     const own = this.image.brokers.get(nodeId)
     if (own?.epoch !== this.brokerEpoch || own.incarnationId !== incarnationId) {
@@ -368,9 +364,9 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     }
   }
 
-  private beginEpoch(): CollectedChanges {
+  private beginEpoch(): MetadataDelta {
     this.isApplied = true
-    const everything = new CollectedChanges()
+    const everything = new MetadataDelta()
     everything.all = true
     const fields = { brokerEpoch: this.brokerEpoch, index: this.image.index }
     this.world.log.info(fields, 'metadata applied up to the registration of this broker')
@@ -379,7 +375,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
 
   private followed(): void {
     this.session.followed()
-    this.forwards.applied()
+    this.forwarder.applied()
     this.tiers.applied()
     // The controller unfences a broker only when it has reached its registration.
     if (!this.isApplied || this.announcedEpoch === this.brokerEpoch) return

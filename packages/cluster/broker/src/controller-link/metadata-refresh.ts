@@ -30,10 +30,10 @@ export class MetadataRefresh {
   /** Calls `done` once this broker knows what the controller knew at the time of this call; with false if there is no response within a second. */
   refresh(done: (isCurrent: boolean) => void): void {
     this.waiting.push(done)
-    if (!this.inProgress) this.askController()
+    if (!this.inProgress) this.queryController()
   }
 
-  private askController(): void {
+  private queryController(): void {
     const { controller, config } = this.broker
     const callbacks = this.waiting
     this.waiting = []
@@ -47,7 +47,7 @@ export class MetadataRefresh {
     }
     controller.forward(request, (error) => {
       this.inProgress = false
-      if (this.waiting.length > 0) this.askController()
+      if (this.waiting.length > 0) this.queryController()
       for (const done of callbacks) done(error === ErrorCode.NONE)
     })
   }

@@ -15,15 +15,18 @@ type Resources = readonly { readonly resourceType: number; readonly resourceName
 
 /** Kafka's code of the resource type. */
 const TOPIC = 2
-const topicsIn = (resources: Resources): readonly string[] =>
+const topicResourceNames = (resources: Resources): readonly string[] =>
   resources.flatMap(({ resourceType, resourceName }) => (resourceType === TOPIC ? [resourceName] : []))
 
 /** The names in the requests that change existing topics and cannot name them by id. */
 const NAMES: ReadonlyMap<number, (version: number, body: Uint8Array) => readonly string[]> = new Map([
-  [AlterConfigsApi.key, (version, body) => topicsIn(decode(AlterConfigsApi.request, version, body).resources)],
+  [
+    AlterConfigsApi.key,
+    (version, body) => topicResourceNames(decode(AlterConfigsApi.request, version, body).resources),
+  ],
   [
     IncrementalAlterConfigsApi.key,
-    (version, body) => topicsIn(decode(IncrementalAlterConfigsApi.request, version, body).resources),
+    (version, body) => topicResourceNames(decode(IncrementalAlterConfigsApi.request, version, body).resources),
   ],
   [
     CreatePartitionsApi.key,
@@ -45,7 +48,7 @@ export class NamedTopics {
 
   constructor(request: Request, image: Pick<ClusterImage, 'topicByName'>) {
     this.ids = new Map(
-      namesIn(request).flatMap((name) => {
+      requestedNames(request).flatMap((name) => {
         const id = image.topicByName(name)?.id
         return id === undefined ? [] : [[name, id] as const]
       }),
@@ -63,7 +66,7 @@ export class NamedTopics {
   }
 }
 
-function namesIn({ apiKey, apiVersion, body }: Request): readonly string[] {
+function requestedNames({ apiKey, apiVersion, body }: Request): readonly string[] {
   try {
     return NAMES.get(apiKey)?.(apiVersion, body) ?? []
   } catch (error) {

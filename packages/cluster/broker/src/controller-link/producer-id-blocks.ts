@@ -1,4 +1,4 @@
-import { COPIED_IDS, ErrorCode, type Random } from '@millrace/base'
+import { MIRRORED_PRODUCER_ID_BASE, ErrorCode, type Random } from '@millrace/base'
 import {
   initIdempotentProducer,
   type InitProducerIdResult,
@@ -16,7 +16,7 @@ interface BlockSource {
  * producer as duplicates. These 2^50 ids are above all blocks.
  */
 export function randomProducerId(random: Random): number {
-  return COPIED_IDS - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
+  return MIRRORED_PRODUCER_ID_BASE - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
 }
 
 /** The producer ids that this broker assigns to clients. It requests another block from the controller when a client needs an id and few are left. */
@@ -37,19 +37,19 @@ export class ProducerIdBlocks {
   /** Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
   init(identity: ProducerIdentity): InitProducerIdResult {
     const result = initIdempotentProducer(identity, { take: () => this.overrideId() ?? this.ids.take(this.first()) })
-    if (this.ids.wanted) this.ask()
+    if (this.ids.needsBlock) this.requestBlock()
     return result
   }
 
   /** An id for a transactional producer; null until the next block arrives. */
   take(): number | null {
     const id = this.ids.take(this.first())
-    if (this.ids.wanted) this.ask()
+    if (this.ids.needsBlock) this.requestBlock()
     return id
   }
 
-  private ask(): void {
-    this.ids.asking()
+  private requestBlock(): void {
+    this.ids.markRequested()
     this.controller.allocateProducerIds((error, first, count) => {
       if (error === ErrorCode.NONE) this.ids.add(first, count)
       else this.ids.failed()

@@ -1,11 +1,10 @@
-import { ErrorCode, type Timer, type Timers } from '@millrace/base'
+import { afterTicks, ErrorCode, type Timer, type Timers } from '@millrace/base'
 import type { BrokerFrame, ControllerFrame } from '@millrace/rpc'
-import { afterTicks } from './tick-timeout.ts'
 
 type Reply = Extract<ControllerFrame, { kind: 'producerIds' }>
 type Done = (error: ErrorCode, first: number, count: number) => void
 
-export interface ProducerIdRequestsParts {
+export interface ProducerIdRequestsDeps {
   readonly timers: Timers
   brokerEpoch(): number
   /** False while there is no active session. */
@@ -16,21 +15,21 @@ const TIMEOUT_US = 5_000_000
 
 /** Requests blocks of producer ids from the controller. If a response is lost, its block is never used: there are enough ids. */
 export class ProducerIdRequests {
-  private readonly parts: ProducerIdRequestsParts
+  private readonly deps: ProducerIdRequestsDeps
   private readonly pending = new Map<number, { readonly done: Done; readonly timer: Timer }>()
   private nextId = 1
 
-  constructor(parts: ProducerIdRequestsParts) {
-    this.parts = parts
+  constructor(deps: ProducerIdRequestsDeps) {
+    this.deps = deps
   }
 
-  ask(done: Done): void {
-    const { parts } = this
+  allocate(done: Done): void {
+    const { deps } = this
     const requestId = this.nextId++
-    const brokerEpoch = parts.brokerEpoch()
-    if (!parts.sendFrame({ kind: 'allocateProducerIds', requestId, brokerEpoch }))
-      return void parts.timers.after(0, () => done(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1, 0))
-    const timer = afterTicks(parts.timers, TIMEOUT_US, () => this.fail(requestId))
+    const brokerEpoch = deps.brokerEpoch()
+    if (!deps.sendFrame({ kind: 'allocateProducerIds', requestId, brokerEpoch }))
+      return void deps.timers.after(0, () => done(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1, 0))
+    const timer = afterTicks(deps.timers, { delayUs: TIMEOUT_US }, () => this.fail(requestId))
     this.pending.set(requestId, { done, timer })
   }
 
@@ -41,7 +40,7 @@ export class ProducerIdRequests {
   }
 
   /** The session ended. */
-  lost(): void {
+  sessionLost(): void {
     const all = [...this.pending.keys()]
     for (const requestId of all) this.fail(requestId)
   }

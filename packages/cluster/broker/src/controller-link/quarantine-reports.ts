@@ -4,7 +4,7 @@ import type { MetadataRefresh } from './metadata-refresh.ts'
 
 const CHECK_US = 1_000_000
 
-export interface QuarantineReportsParts {
+export interface QuarantineReportsDeps {
   readonly timers: Timers
   readonly metadata: MetadataRefresh
   brokerEpoch(): number
@@ -14,12 +14,12 @@ export interface QuarantineReportsParts {
 
 /** Replicas that the controller has to remove from ISR and ELR. Each is reported to every new controller until the image shows that it is done. */
 export class QuarantineReports {
-  private readonly parts: QuarantineReportsParts
+  private readonly deps: QuarantineReportsDeps
   private readonly reports = new Map<string, QuarantinedPartition>()
   private unsent: QuarantinedPartition[] = []
 
-  constructor(parts: QuarantineReportsParts) {
-    this.parts = parts
+  constructor(deps: QuarantineReportsDeps) {
+    this.deps = deps
   }
 
   /** To be called again when the partition changes: the controller may have made another decision in between. Sends each partition epoch once. */
@@ -27,16 +27,16 @@ export class QuarantineReports {
     const key = `${report.topicId}/${report.partition}`
     if (this.reports.get(key)?.partitionEpoch === report.partitionEpoch) return
     this.reports.set(key, report)
-    if (this.unsent.push(report) === 1) this.parts.timers.endOfTurn(() => this.flush())
+    if (this.unsent.push(report) === 1) this.deps.timers.endOfTurn(() => this.flush())
   }
 
   /** Calls `ignored` if `isWaiting` is still true once this broker has applied the controller's decisions on all reports so far. */
-  ifIgnored(isWaiting: () => boolean, ignored: () => void): void {
-    const { timers, metadata } = this.parts
+  onIgnored(isWaiting: () => boolean, ignored: () => void): void {
+    const { timers, metadata } = this.deps
     timers.after(CHECK_US, () => {
       if (!isWaiting()) return
       metadata.refresh((isCurrent) => {
-        if (!isCurrent) this.ifIgnored(isWaiting, ignored)
+        if (!isCurrent) this.onIgnored(isWaiting, ignored)
         else if (isWaiting()) ignored()
       })
     })
@@ -58,7 +58,7 @@ export class QuarantineReports {
     this.unsent = []
     for (let from = 0; from < unsent.length; from += LIMITS.replicasPerReport) {
       const partitions = unsent.slice(from, from + LIMITS.replicasPerReport)
-      this.parts.sendFrame({ kind: 'quarantined', brokerEpoch: this.parts.brokerEpoch(), partitions })
+      this.deps.sendFrame({ kind: 'quarantined', brokerEpoch: this.deps.brokerEpoch(), partitions })
     }
   }
 }

@@ -15,7 +15,7 @@ export function refusedError(error: number, message: string): MillraceError {
  * Stops a broker that has applied an entry which the controllers have lost. It first looks for another controller for a session timeout: the
  * one that rejects it may be a restored node that leads by itself, apart from the real quorum.
  */
-export class Divergence {
+export class MetadataDivergence {
   private readonly world: Pick<World, 'clock' | 'fatal'>
   private readonly searchUs: number
   /** The time of the first rejection since the last registration. */

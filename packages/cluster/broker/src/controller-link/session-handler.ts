@@ -23,7 +23,7 @@ export interface ControllerSessionHandler {
   /** The session ended: requests without a response are lost. */
   lost(): void
   /** The connection to the active controller broke. Called after `lost`. */
-  broke(controllerId: number): void
+  connectionLost(controllerId: number): void
   /** The controller confirmed the broker epoch in an exchange that began after the last pause of this process. */
   epochConfirmed(): void
   /** `confirmedUs` has advanced. */

@@ -5,7 +5,7 @@ import { type BrokerFrame, type ControllerFrame, TIERED_STORAGE_SINCE } from '@m
 type Reply = Extract<ControllerFrame, { kind: 'tiersReply' }>
 type Done = (error: ErrorCode) => void
 
-export interface TierRequestsParts {
+export interface TierRequestsDeps {
   readonly timers: Timers
   readonly session: { readonly controllerVersion: number }
   /** The last entry to which this broker has reacted. */
@@ -38,19 +38,19 @@ const ITEM_ORDER = ['object', 'string', 'number']
  * on each new session until their deadline. A callback runs once, never during the call, and not after the broker has stopped.
  */
 export class TierRequests {
-  private readonly parts: TierRequestsParts
+  private readonly deps: TierRequestsDeps
   private readonly pending = new Set<Request>()
   private batch: Batch | null = null
   private nextId = 1
   private ended = false
 
-  constructor(parts: TierRequestsParts) {
-    this.parts = parts
+  constructor(deps: TierRequestsDeps) {
+    this.deps = deps
   }
 
   /**
    * NONE means that this broker's image and replicas have the change. An error does not prove the opposite, because an earlier attempt may
-   * have succeeded: only the head tells. After REQUEST_TIMED_OUT the change may still be committed.
+   * have succeeded: only the head shows that. After REQUEST_TIMED_OUT the change may still be committed.
    */
   commit(commit: TierCommit, done: Done): void {
     this.add(commit, done)
@@ -68,8 +68,8 @@ export class TierRequests {
 
   /** Proposes a `tierClaim`. It is sent at most once, and only the image shows the result. */
   proposeClaim(claim: Uuid): void {
-    const brokerEpoch = this.parts.brokerEpoch()
-    this.parts.sendFrame({
+    const brokerEpoch = this.deps.brokerEpoch()
+    this.deps.sendFrame({
       kind: 'commitTiers',
       requestId: this.nextId++,
       brokerEpoch,
@@ -81,7 +81,7 @@ export class TierRequests {
   }
 
   /** A session became active. The reply to a batch of the previous one will not come. */
-  active(): void {
+  sessionOpened(): void {
     if (this.batch?.reply === null) this.batch = null
     this.flush()
   }
@@ -95,7 +95,7 @@ export class TierRequests {
   /** This broker has reacted to more metadata. */
   applied(): void {
     const { requests = [], reply = null } = this.batch ?? {}
-    if (reply === null || reply.index > this.parts.followed.index) return
+    if (reply === null || reply.index > this.deps.followed.index) return
     this.batch = null
     for (const [at, request] of requests.entries()) {
       const error = typeof request.item === 'number' ? ErrorCode.NONE : reply.errors[at]
@@ -112,7 +112,7 @@ export class TierRequests {
 
   private add(item: Request['item'], done: Done): void {
     if (this.ended) return
-    const { timers } = this.parts
+    const { timers } = this.deps
     const timer = timers.after(TIMEOUT_US, () => this.finish(request, ErrorCode.REQUEST_TIMED_OUT))
     const request: Request = { item, done, timer }
     if (this.pending.add(request).size === 1) timers.endOfTurn(() => this.flush())
@@ -120,10 +120,10 @@ export class TierRequests {
 
   private flush(): void {
     if (this.batch !== null || this.pending.size === 0) return
-    if (this.parts.session.controllerVersion < TIERED_STORAGE_SINCE) {
+    if (this.deps.session.controllerVersion < TIERED_STORAGE_SINCE) {
       for (const request of Array.from(this.pending)) this.finish(request, ErrorCode.UNSUPPORTED_VERSION)
       // A callback may have added a request.
-      return this.parts.timers.endOfTurn(() => this.flush())
+      return this.deps.timers.endOfTurn(() => this.flush())
     }
     const requests: Request[] = []
     for (const request of this.pending) if (requests.push(request) === BATCH_REQUESTS) break
@@ -133,8 +133,8 @@ export class TierRequests {
     const purged = items.filter((item) => typeof item === 'string')
     const generation = Math.max(0, ...items.filter((item) => typeof item === 'number'))
     const requestId = this.nextId++
-    const brokerEpoch = this.parts.brokerEpoch()
-    if (this.parts.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged, claim: null, generation }))
+    const brokerEpoch = this.deps.brokerEpoch()
+    if (this.deps.sendFrame({ kind: 'commitTiers', requestId, brokerEpoch, commits, purged, claim: null, generation }))
       this.batch = { requestId, requests, reply: null }
   }
 

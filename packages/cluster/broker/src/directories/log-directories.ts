@@ -1,5 +1,13 @@
-import { adviceOnDisk, type Done, type IoError, isShortage, LONG_MAX, type Uuid, type World } from '@millrace/base'
-import { brokerConfigValue, CORDONED_LOG_DIRS, cordonsPath, parseWhole } from '@millrace/settings'
+import {
+  diskErrorAdvice,
+  type Done,
+  type IoError,
+  isResourceShortage,
+  LONG_MAX,
+  type Uuid,
+  type World,
+} from '@millrace/base'
+import { brokerConfigValue, CORDONED_LOG_DIRS, cordonsPath, parseInteger } from '@millrace/settings'
 import type { PartitionImage } from '@millrace/metadata'
 import {
   type BatchObserver,
@@ -12,9 +20,8 @@ import {
   openLogDirectory,
   type PartitionLog,
 } from '@millrace/storage'
-import type { BrokerCounters } from '../metrics.ts'
+import type { BrokerEnv } from '../env.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
-import type { BrokerConfig } from '../types.ts'
 import { DirectoryQueues } from './directory-queues.ts'
 import { type FoundLog, LogDirectory } from './log-directory.ts'
 import { UnclaimedLogs } from './unclaimed-logs.ts'
@@ -33,20 +40,11 @@ interface DirectoryTask {
   readonly isRetry?: boolean
 }
 
-export interface LogDirectoriesParts {
-  readonly world: World
-  readonly config: BrokerConfig
-  readonly counters: BrokerCounters
-  readonly partitionLogger: PartitionLogger
-  /** Creates the observer that each log gets. */
-  observe(): BatchObserver
-}
-
 export interface LogDirectoriesEvents {
   /** A directory failed while it was in use. */
   failed(directory: LogDirectory): void
   /** A directory became full or stalled, or accepts records again. */
-  roomChanged(): void
+  capacityChanged(): void
   /** A disk that did not keep up has caught up. */
   caughtUp(): void
 }
@@ -65,24 +63,31 @@ export class LogDirectories {
   private stopped = false
   private closing = false
 
-  constructor({ world, config, counters, partitionLogger, observe }: LogDirectoriesParts) {
+  /** `observe` creates the observer that each log gets. */
+  constructor({ world, config, counters, partitionLogger }: BrokerEnv, observe: () => BatchObserver) {
     this.world = world
     this.partitionLogger = partitionLogger
     const { flushMode, properties } = config
-    const roundEnded = (): void => void counters.syncRounds++
-    const roomChanged = (): void => {
-      for (const directory of this.list) if (directory.stalled) directory.endWaits()
-      this.events?.roomChanged()
+    const availabilityChanged = (): void => {
+      for (const directory of this.list) if (directory.stalled) directory.failPendingCalls()
+      this.events?.capacityChanged()
     }
-    const reserveBytes = parseWhole(brokerConfigValue(properties, 'log.dir.min.free.bytes'))
-    const caughtUp = (): void => this.events?.caughtUp()
-    const stallTimeoutMs = config.sessionTimeoutMs
-    const common = { flushMode, reserveBytes, roundEnded, observe, roomChanged, caughtUp, stallTimeoutMs }
-    const tuned = { ...flushInterval(properties), ...journalSize(properties) }
-    this.list = config.logDirs.map(
-      ({ path, directoryId, failure = null }) =>
-        new LogDirectory(openLogDirectory(world, { path, directoryId, ...common, ...tuned }), failure, world.timers),
-    )
+    this.list = config.logDirs.map(({ path, directoryId, failure = null }) => {
+      const logs = openLogDirectory(world, {
+        path,
+        directoryId,
+        flushMode,
+        reserveBytes: parseInteger(brokerConfigValue(properties, 'log.dir.min.free.bytes')),
+        stallTimeoutMs: config.sessionTimeoutMs,
+        observe,
+        availabilityChanged,
+        roundEnded: () => void counters.syncRounds++,
+        caughtUp: () => this.events?.caughtUp(),
+        ...flushInterval(properties),
+        ...journalSize(properties),
+      })
+      return new LogDirectory(logs, failure, world.timers)
+    })
     const cordons = brokerConfigValue(properties, CORDONED_LOG_DIRS)
     for (const directory of this.list) directory.isCordonedInFile = cordonsPath(cordons, directory.path)
   }
@@ -167,8 +172,8 @@ export class LogDirectories {
   }
 
   /** The log directory in which this partition's directory was unreadable at startup; null if there is none. */
-  unreadableIn(image: PartitionImage): string | null {
-    return this.unreadable.get(directoryNameOf(image)) ?? null
+  findUnreadable(image: PartitionImage): string | null {
+    return this.unreadable.get(logDirectoryName(image)) ?? null
   }
 
   /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that accepts records. Null if none is usable. */
@@ -176,7 +181,7 @@ export class LogDirectories {
     const { usable } = this
     const fewest = (best: LogDirectory | null, each: LogDirectory): LogDirectory =>
       best === null || each.replicas < best.replicas ? each : best
-    const writable = usable.filter(({ obstacle }) => obstacle === null)
+    const writable = usable.filter(({ unwritableReason }) => unwritableReason === null)
     return (
       usable.find(({ directoryId }) => directoryId === assigned) ??
       (writable.length > 0 ? writable : usable).reduce(fewest, null)
@@ -198,9 +203,9 @@ export class LogDirectories {
       ({ log, directory: at }) =>
         log.partition === request.partition && log.topic === request.topic && at === directory,
     )
-    this.queues.run(pathOf(directory, request), (ended) =>
+    this.queues.run(logPath(directory, request), (ended) =>
       this.attempt(
-        { directory, name: directoryNameOf(request), wanted },
+        { directory, name: logDirectoryName(request), wanted },
         (callback: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, callback),
         (log) => {
           // First, because it deletes the log again if it is no longer wanted. The next task needs the directory's name.
@@ -257,12 +262,12 @@ export class LogDirectories {
 
   /** Runs a task when no other one uses the name of this log in the directory. */
   withName(directory: LogDirectory, log: PartitionLog, task: (ended: () => void) => void): void {
-    this.queues.run(pathOf(directory, log), task)
+    this.queues.run(logPath(directory, log), task)
   }
 
   /** Uses a repaired log from now on. A new topic with the same name waits for it. */
   acceptRepair({ directory, log }: FoundLog, done: () => void): void {
-    this.queues.run(pathOf(directory, log), (ended) =>
+    this.queues.run(logPath(directory, log), (ended) =>
       log.acceptRepair((error) => {
         if (error !== null) this.fail(directory, error)
         done()
@@ -286,9 +291,9 @@ export class LogDirectories {
   }
 
   private moveAside({ directory, log }: FoundLog, wanted: () => boolean, done: (moved: boolean) => void): void {
-    this.queues.run(pathOf(directory, log), (ended) =>
+    this.queues.run(logPath(directory, log), (ended) =>
       this.attempt(
-        { directory, name: directoryNameOf(log), wanted },
+        { directory, name: logDirectoryName(log), wanted },
         (callback: Done<boolean>) => directory.logs.moveAside(log, (error) => callback(error, true)),
         (moved) => {
           done(moved !== null)
@@ -301,7 +306,7 @@ export class LogDirectories {
   checkpoint(): void {
     for (const directory of this.usable)
       directory.logs.checkpoint((error) => {
-        if (error !== null && !isShortage(error)) this.fail(directory, error)
+        if (error !== null && !isResourceShortage(error)) this.fail(directory, error)
       })
   }
 
@@ -340,7 +345,7 @@ export class LogDirectories {
     if (this.closing || directory.failure !== null || !wanted()) return done(null)
     call((error, value) => {
       if (error === null) return done(value)
-      const retries = isShortage(error)
+      const retries = isResourceShortage(error)
       const fields = { directory: directory.path, folder: name, reason: error.message }
       const event = `cannot create or move directory ${name}${retries ? ': retrying every second' : ''}`
       // On Windows a deleted log keeps its name for a moment. The directory reports it if that lasts.
@@ -352,7 +357,7 @@ export class LogDirectories {
   }
 
   private logOffline({ path }: LogDirectory, error: IoError): void {
-    this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${adviceOnDisk(error)}`)
+    this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${diskErrorAdvice(error)}`)
   }
 
   private logOpened({ path, clean }: LogDirectory, logs: number): void {
@@ -365,20 +370,20 @@ export class LogDirectories {
 /** The longest time that records may stay unsynced in `pagecache` mode, if the operator has set one. */
 function flushInterval(properties: ReadonlyMap<string, string>): { backgroundFlushMs?: number } {
   const name = ['log.flush.interval.ms', 'log.flush.scheduler.interval.ms'].find((key) => properties.has(key))
-  const backgroundFlushMs = name === undefined ? LONG_MAX : parseWhole(properties.get(name) ?? '')
+  const backgroundFlushMs = name === undefined ? LONG_MAX : parseInteger(properties.get(name) ?? '')
   return backgroundFlushMs > 0 && backgroundFlushMs < LONG_MAX ? { backgroundFlushMs } : {}
 }
 
 function journalSize(properties: ReadonlyMap<string, string>): { journalFileBytes?: number } {
   const set = properties.get('journal.file.bytes')
-  return set === undefined ? {} : { journalFileBytes: parseWhole(set) }
+  return set === undefined ? {} : { journalFileBytes: parseInteger(set) }
 }
 
-function directoryNameOf({ topic, partition }: Pick<CreateLog, 'topic' | 'partition'>): string {
+function logDirectoryName({ topic, partition }: Pick<CreateLog, 'topic' | 'partition'>): string {
   return `${topic}-${partition}`
 }
 
 /** Tasks wait only for those in the same log directory, because the disk of another one may hang. */
-function pathOf({ path }: LogDirectory, log: Pick<CreateLog, 'topic' | 'partition'>): string {
-  return `${path}/${directoryNameOf(log)}`
+function logPath({ path }: LogDirectory, log: Pick<CreateLog, 'topic' | 'partition'>): string {
+  return `${path}/${logDirectoryName(log)}`
 }

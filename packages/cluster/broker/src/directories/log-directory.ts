@@ -10,7 +10,7 @@ export interface FoundLog {
 }
 
 /** Why a disk that has not failed accepts no records: it is full or stalled. */
-export type Obstacle = 'full' | 'stalled'
+export type UnwritableReason = 'full' | 'stalled'
 
 /** One of this broker's log directories, and whether it can be used. */
 export class LogDirectory {
@@ -22,7 +22,7 @@ export class LogDirectory {
   /** Why the directory is offline. Stays so until the next start of the broker. */
   failure: IoError | null
   /** Why the disk accepts no records, as far as the replicas of this directory know. */
-  knownObstacle: Obstacle | null = null
+  lastUnwritableReason: UnwritableReason | null = null
   /** How many replicas have their log here. */
   replicas = 0
   /** The last shutdown was clean: no log needs recovery. */
@@ -41,7 +41,7 @@ export class LogDirectory {
     this.directoryId = logs.directoryId
   }
 
-  get obstacle(): Obstacle | null {
+  get unwritableReason(): UnwritableReason | null {
     return this.logs.stalled ? 'stalled' : this.logs.full ? 'full' : null
   }
 
@@ -55,7 +55,7 @@ export class LogDirectory {
   }
 
   /** Wraps the callback of a call to this disk: it gets an error when the disk is stalled, and the late result is dropped. */
-  untilStalled<T>(done: Done<T>): Done<T> {
+  failOnStall<T>(done: Done<T>): Done<T> {
     const giveUp = (): void => this.refuse(done)
     if (this.stalled) giveUp()
     else this.waiting.add(giveUp)
@@ -71,7 +71,7 @@ export class LogDirectory {
   }
 
   /** To be called when the disk has become stalled. */
-  endWaits(): void {
+  failPendingCalls(): void {
     for (const giveUp of this.waiting) giveUp()
     this.waiting.clear()
   }
@@ -97,7 +97,7 @@ export class LogDirectory {
     const { usableBytes: freeBytes, totalBytes, neededBytes, compaction, journalWrites } = logs
     const common = { path, neededBytes, compaction, journalWrites }
     if (this.failure !== null) return { ...common, state: 'offline', freeBytes: null, totalBytes: null }
-    return { ...common, state: this.obstacle ?? 'online', freeBytes, totalBytes }
+    return { ...common, state: this.unwritableReason ?? 'online', freeBytes, totalBytes }
   }
 
   /** For DescribeLogDirs. */

@@ -7,16 +7,16 @@ export function readNumber(disk: Disk, path: string, done: (value: number | null
   readSmallFile(disk, path, (error, content) => {
     const text = error === null && content !== null ? new TextDecoder().decode(content) : ''
     const value = Number(/^\d{1,16} /.exec(text)?.[0])
-    done(Number.isSafeInteger(value) && text === textOf(value) ? value : null)
+    done(Number.isSafeInteger(value) && text === formatNumber(value) ? value : null)
   })
 }
 
 /** Returns the step that replaces the file. */
 // oxlint-disable-next-line max-params -- those of `replaceSmallFile`.
 export function writeNumber(disk: Disk, path: string, name: string, value: number): (done: Done<void>) => void {
-  return replaceSmallFile(disk, path, name, new TextEncoder().encode(textOf(value)))
+  return replaceSmallFile(disk, path, name, new TextEncoder().encode(formatNumber(value)))
 }
 
-function textOf(value: number): string {
+function formatNumber(value: number): string {
   return `${value} ${crc32(String(value))}\n`
 }

@@ -1,4 +1,4 @@
-import type { Uuid } from '@millrace/base'
+import { appendTo, type Uuid } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
 import type { DamagedLog } from '@millrace/storage'
 import type { FoundLog } from './log-directory.ts'
@@ -10,15 +10,13 @@ export class UnclaimedLogs {
 
   add(found: FoundLog): void {
     const { topicId, partition } = found.log
-    const key = keyOf(topicId, partition)
-    const others = this.logs.get(key)
-    if (others === undefined) this.logs.set(key, [found])
-    else others.push(found)
+    const key = toKey(topicId, partition)
+    appendTo(this.logs, key, found)
   }
 
   /** Whether the damage is that of a quarantined log, and the partition has another log that is not quarantined. */
   isQuarantinedBesideAnother({ topicId, partition, reason }: DamagedLog): boolean {
-    const reasons = (this.logs.get(keyOf(topicId, partition)) ?? []).map(({ log }) => log.quarantined)
+    const reasons = (this.logs.get(toKey(topicId, partition)) ?? []).map(({ log }) => log.quarantined)
     return reasons.includes(reason) && reasons.includes(null)
   }
 
@@ -27,7 +25,7 @@ export class UnclaimedLogs {
     { topicId, topic, partition }: PartitionImage,
     assigned: Uuid | null,
   ): { readonly claimed: FoundLog; readonly others: readonly FoundLog[] } | null {
-    const key = keyOf(topicId, partition)
+    const key = toKey(topicId, partition)
     const found = this.logs.get(key)
     if (found === undefined) return null
     // A directory named after another topic has this topic id by accident: it is unknown whose records it holds.
@@ -53,6 +51,6 @@ export class UnclaimedLogs {
   }
 }
 
-function keyOf(topicId: Uuid, partition: number): string {
+function toKey(topicId: Uuid, partition: number): string {
   return `${topicId}/${partition}`
 }

@@ -1,13 +1,13 @@
 import type { World } from '@millrace/base'
 import { balancerSettings, balancerState, type ClusterImage, isLogDirCordoned, isReassigning } from '@millrace/metadata'
-import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
 import type { BrokerConfig } from '../types.ts'
 import { planDiskMoves, type PlannedDisk } from './disk-plan.ts'
-import type { WantedMove } from './move-list.ts'
+import type { RequestedMove } from './move-list.ts'
 
 /** Retention makes sizes rise and fall by whole segments. So a replica that was moved, or could not be, stays for this time. */
 const COOLDOWN_US = 6 * 3_600_000_000
@@ -52,14 +52,14 @@ export class DiskBalancer {
   }
 
   /** The moves to begin now. There are none while replicas move between brokers, which changes the sizes. */
-  plan(): readonly WantedMove[] {
+  plan(): readonly RequestedMove[] {
     const { world, config, image, directories } = this.deps
     if (!this.isEnabled || balancerState(image).moves.size > 0) return []
     const { delayMs, maxMoves, excludedTopics } = balancerSettings(image, config.properties)
     if (world.clock.monotonicUs() - this.quietSinceUs < delayMs * 1000) return []
     this.postpone()
     const properties = brokerProperties(image, config.nodeId, config.properties)
-    const minGapBytes = parseWhole(brokerConfigValue(properties, 'auto.balance.disk.min.gap.bytes'))
+    const minGapBytes = parseInteger(brokerConfigValue(properties, 'auto.balance.disk.min.gap.bytes'))
     const disks = directories.usable
       .filter((one) => !one.stalled && one.logs.totalBytes > 0 && !isLogDirCordoned(image, config.nodeId, one))
       .map((directory) => ({ directory, ...this.measure(directory, excludedTopics) }))

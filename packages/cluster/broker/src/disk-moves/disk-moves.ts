@@ -1,18 +1,18 @@
-import { ErrorCode, LIMITS, type Timer, type World } from '@millrace/base'
+import { ErrorCode, getOrInsert, LIMITS, type Timer } from '@millrace/base'
 import { balancerSettings, isLogDirCordoned } from '@millrace/metadata'
 import type { DirectoryAssignment } from '@millrace/rpc'
-import { brokerConfigValue, directoryPath, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, directoryPath, parseInteger } from '@millrace/settings'
 import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
-import type { PartitionLogger } from '../partition-logger.ts'
+import type { BrokerEnv } from '../env.ts'
 import { assignedDirectory } from '../replicas/partition-state.ts'
 import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
-import type { BrokerConfig, FutureReplica, LogDirMoves, LogDirTarget } from '../types.ts'
+import type { FutureReplica, LogDirMoves, LogDirTarget } from '../types.ts'
 import { CopyThrottle } from './copy-throttle.ts'
 import { DiskBalancer } from './disk-balancer.ts'
-import type { MoveList, WantedMove } from './move-list.ts'
+import type { MoveList, RequestedMove } from './move-list.ts'
 import { type MoveOutcome, ReplicaMove, type ReplicaMoveDeps } from './replica-move.ts'
 
 const PARALLEL_MOVES = 4
@@ -21,10 +21,7 @@ const RETRY_US = 5_000_000
 /** How long the directory is remembered for a replica that this broker does not have yet. */
 const ARRIVAL_TIMEOUT_US = 3_600_000_000
 
-export interface DiskMovesDeps {
-  readonly world: World
-  readonly config: BrokerConfig
-  readonly partitionLogger: PartitionLogger
+interface DiskMovesDeps {
   readonly membership: Membership
   readonly directories: LogDirectories
   readonly slots: ReplicaSlots
@@ -34,18 +31,21 @@ export interface DiskMovesDeps {
 
 /** Accepts moves between the log directories of this broker, and runs a few at a time until each replica is where it should be. */
 export class DiskMoves implements LogDirMoves {
+  private readonly env: BrokerEnv
   private readonly deps: DiskMovesDeps
   private readonly moveDeps: ReplicaMoveDeps
   private readonly balancer: DiskBalancer
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
   /** Replicas outside their assigned directory: an operator has moved the log, or it remains from an earlier assignment to this broker. */
   private readonly corrections = new Set<ReplicaSlot>()
-  private readonly retryAtUs = new WeakMap<WantedMove, number>()
-  private readonly absentSinceUs = new WeakMap<WantedMove, number>()
+  private readonly retryAtUs = new WeakMap<RequestedMove, number>()
+  private readonly absentSinceUs = new WeakMap<RequestedMove, number>()
   private timer: Timer | null = null
 
-  constructor(deps: DiskMovesDeps) {
-    const { world, config, membership, directories, replicaSet, slots } = deps
+  constructor(env: BrokerEnv, deps: DiskMovesDeps) {
+    const { world, config } = env
+    const { membership, directories, replicaSet, slots } = deps
+    this.env = env
     this.deps = deps
     const throttle = new CopyThrottle(world, () => this.bytesPerSecond)
     const ended = (move: ReplicaMove, outcome: MoveOutcome): void => this.ended(move, outcome)
@@ -55,7 +55,7 @@ export class DiskMoves implements LogDirMoves {
 
   start(): void {
     if (this.deps.directories.list.length < 2) return
-    this.timer = this.deps.world.timers.after(0, () => this.tick())
+    this.timer = this.env.world.timers.after(0, () => this.tick())
   }
 
   stop(): void {
@@ -67,8 +67,9 @@ export class DiskMoves implements LogDirMoves {
   /** What the next heartbeat asks of the controller. */
   get assignments(): readonly DirectoryAssignment[] {
     const requests = [...this.running.values()].flatMap(({ request }) => request ?? [])
-    const { membership, config } = this.deps
-    // A replica must not escape the doubt about a directory that was restored from a backup.
+    const { config } = this.env
+    const { membership } = this.deps
+    // A move must not hide that the replica comes from a directory that was restored from a backup.
     if (membership.image.brokers.get(config.nodeId)?.outdated.length !== 0) return requests
     for (const slot of this.corrections) {
       const { topicId, partition, leaderEpoch } = slot.image
@@ -104,7 +105,8 @@ export class DiskMoves implements LogDirMoves {
   }
 
   private accept({ topic, partition, path }: LogDirTarget): ErrorCode {
-    const { directories, membership, slots, moveList, config } = this.deps
+    const { config } = this.env
+    const { directories, membership, slots, moveList } = this.deps
     const target = directories.list.find((directory) => directory.path === directoryPath(path))
     if (target === undefined) return ErrorCode.LOG_DIR_NOT_FOUND
     if (target.failure !== null) return ErrorCode.KAFKA_STORAGE_ERROR
@@ -135,7 +137,8 @@ export class DiskMoves implements LogDirMoves {
   }
 
   private tick(): void {
-    const { world, membership, replicaSet, moveList, slots } = this.deps
+    const { world } = this.env
+    const { membership, replicaSet, moveList, slots } = this.deps
     this.timer = world.timers.after(TICK_US, () => this.tick())
     if (!membership.serving() || replicaSet.isFollowing) return
     for (const wanted of moveList.all()) this.advance(wanted)
@@ -147,22 +150,24 @@ export class DiskMoves implements LogDirMoves {
     if (planned.length > 0) moveList.save(() => this.tickSoon())
   }
 
-  private advance(wanted: WantedMove): void {
-    const { slots, moveList, world } = this.deps
+  private advance(wanted: RequestedMove): void {
+    const { world } = this.env
+    const { slots, moveList } = this.deps
     const slot = slots.get(wanted.topicId, wanted.partition)
     if (slot === undefined) return this.awaitArrival(wanted)
     const move = this.running.get(slot)
     const target = this.findTarget(wanted)
     if (target !== undefined && slot.found?.directory === target)
       return move === undefined ? moveList.delete(wanted) : undefined
-    const reason = this.findObstacle(wanted, slot, target)
+    const reason = this.blockingReason(wanted, slot, target)
     if (reason !== null) return move === undefined ? this.giveUp(slot, reason) : move.abort({ kind: 'failed', reason })
     const isDue = (this.retryAtUs.get(wanted) ?? 0) <= world.clock.monotonicUs()
     if (move === undefined && isDue && this.running.size < PARALLEL_MOVES) this.begin(slot, target as LogDirectory)
   }
 
-  private findObstacle(wanted: WantedMove, slot: ReplicaSlot, target: LogDirectory | undefined): string | null {
-    const { membership, config } = this.deps
+  private blockingReason(wanted: RequestedMove, slot: ReplicaSlot, target: LogDirectory | undefined): string | null {
+    const { config } = this.env
+    const { membership } = this.deps
     if (target === undefined) return 'the target directory is offline or was removed'
     if (slot.phase === 'offline') return 'the replica is offline'
     if (isLogDirCordoned(membership.image, config.nodeId, target)) return `${target.path} is cordoned`
@@ -174,11 +179,11 @@ export class DiskMoves implements LogDirMoves {
       : null
   }
 
-  private awaitArrival(wanted: WantedMove): void {
-    const { world, membership, moveList } = this.deps
+  private awaitArrival(wanted: RequestedMove): void {
+    const { world } = this.env
+    const { membership, moveList } = this.deps
     const nowUs = world.clock.monotonicUs()
-    const sinceUs = this.absentSinceUs.get(wanted) ?? nowUs
-    this.absentSinceUs.set(wanted, sinceUs)
+    const sinceUs = getOrInsert(this.absentSinceUs, wanted, () => nowUs)
     if (nowUs - sinceUs > ARRIVAL_TIMEOUT_US || !membership.image.topics.has(wanted.topicId)) moveList.delete(wanted)
   }
 
@@ -187,7 +192,7 @@ export class DiskMoves implements LogDirMoves {
     if (
       replica === null ||
       image.leader === -1 ||
-      replica.directory.directoryId !== assignedDirectory(image, this.deps.config.nodeId)
+      replica.directory.directoryId !== assignedDirectory(image, this.env.config.nodeId)
     )
       return
     let neededBytes = replica.sizeBytes
@@ -197,14 +202,15 @@ export class DiskMoves implements LogDirMoves {
     const move = new ReplicaMove(this.moveDeps, slot, target)
     slot.move = move
     this.running.set(slot, move)
-    const waits = this.deps.membership.assignsDirectories
+    const suffix = this.deps.membership.assignsDirectories
       ? ''
       : '; it completes when all nodes are upgraded and a controller is reachable'
-    this.deps.partitionLogger.info(logFields(move), `moving replica to another log directory${waits}`)
+    this.env.partitionLogger.info(logFields(move), `moving replica to another log directory${suffix}`)
   }
 
   private ended(move: ReplicaMove, outcome: MoveOutcome): void {
-    const { partitionLogger, moveList, world } = this.deps
+    const { partitionLogger, world } = this.env
+    const { moveList } = this.deps
     const { slot } = move
     slot.move = null
     this.running.delete(slot)
@@ -223,12 +229,12 @@ export class DiskMoves implements LogDirMoves {
     this.deps.moveList.delete(slot.image)
     this.balancer.exclude(slot)
     const event = `cannot move the replica to another log directory: ${reason}; it stays where it is`
-    this.deps.partitionLogger.error({ topic, partition }, event)
+    this.env.partitionLogger.error({ topic, partition }, event)
   }
 
   /** If the assigned directory is offline, it may have a newer log than the one in use. */
   private isMisplaced(slot: ReplicaSlot): slot is ReplicaSlot & { readonly found: FoundLog } {
-    const assigned = assignedDirectory(slot.image, this.deps.config.nodeId)
+    const assigned = assignedDirectory(slot.image, this.env.config.nodeId)
     const { replica } = slot
     return (
       replica !== null &&
@@ -238,16 +244,17 @@ export class DiskMoves implements LogDirMoves {
     )
   }
 
-  private findTarget({ directoryId }: WantedMove): LogDirectory | undefined {
+  private findTarget({ directoryId }: RequestedMove): LogDirectory | undefined {
     return this.deps.directories.list.find(
       (directory) => directory.directoryId === directoryId && directory.failure === null,
     )
   }
 
   private get bytesPerSecond(): number {
-    const { membership, config, moveList } = this.deps
+    const { config } = this.env
+    const { membership, moveList } = this.deps
     const properties = brokerProperties(membership.image, config.nodeId, config.properties)
-    const rate = parseWhole(brokerConfigValue(properties, 'replica.alter.log.dirs.io.max.bytes.per.second'))
+    const rate = parseInteger(brokerConfigValue(properties, 'replica.alter.log.dirs.io.max.bytes.per.second'))
     const areAutomatic = [...this.running.keys()].every(({ image }) => moveList.get(image)?.isAutomatic === true)
     return areAutomatic && this.balancer.isEnabled
       ? Math.min(rate, balancerSettings(membership.image, config.properties).bytesPerSecond)

@@ -33,12 +33,12 @@ export function planDiskMoves<R extends { readonly sizeBytes: number }, D>(
   const utilization = ({ usedBytes, disk }: Load): number => usedBytes / disk.capacityBytes
   const choose = (from: Load, to: Load): R | null => {
     const gap = utilization(from) - utilization(to)
-    const eveningBytes = gap / (1 / from.disk.capacityBytes + 1 / to.disk.capacityBytes)
-    if (gap <= utilization(from) * TOLERANCE || 2 * eveningBytes < minGapBytes) return null
-    const maxBytes = Math.min(Math.round(eveningBytes), to.spareBytes / 2)
+    const balancingBytes = gap / (1 / from.disk.capacityBytes + 1 / to.disk.capacityBytes)
+    if (gap <= utilization(from) * TOLERANCE || 2 * balancingBytes < minGapBytes) return null
+    const maxBytes = Math.min(Math.round(balancingBytes), to.spareBytes / 2)
     let best: R | null = null
     for (const replica of from.movable)
-      if (replica.sizeBytes <= maxBytes && replica.sizeBytes > (best?.sizeBytes ?? eveningBytes * MIN_EFFECT))
+      if (replica.sizeBytes <= maxBytes && replica.sizeBytes > (best?.sizeBytes ?? balancingBytes * MIN_EFFECT))
         best = replica
     return best
   }

@@ -10,7 +10,7 @@ export interface ReplicaId {
 }
 
 /** The log directory in which a replica should be. */
-export interface WantedMove extends ReplicaId {
+export interface RequestedMove extends ReplicaId {
   readonly directoryId: Uuid
   /** The balancer chose it. */
   readonly isAutomatic: boolean
@@ -18,7 +18,7 @@ export interface WantedMove extends ReplicaId {
 
 interface Stored {
   readonly version: number
-  readonly moves: readonly WantedMove[]
+  readonly moves: readonly RequestedMove[]
 }
 
 export function replicaKey({ topicId, partition }: ReplicaId): string {
@@ -32,7 +32,7 @@ export function replicaKey({ topicId, partition }: ReplicaId): string {
 export class MoveList {
   private readonly world: World
   private readonly directories: LogDirectories
-  private readonly moves = new Map<string, WantedMove>()
+  private readonly moves = new Map<string, RequestedMove>()
   private version = 0
   private isWriting = false
   private waiting: ((isSaved: boolean) => void)[] = []
@@ -46,16 +46,16 @@ export class MoveList {
     return this.moves.size
   }
 
-  all(): IterableIterator<WantedMove> {
+  all(): IterableIterator<RequestedMove> {
     return this.moves.values()
   }
 
-  get(replica: ReplicaId): WantedMove | undefined {
+  get(replica: ReplicaId): RequestedMove | undefined {
     return this.moves.get(replicaKey(replica))
   }
 
   /** Call `save` afterwards. */
-  set(move: WantedMove): void {
+  set(move: RequestedMove): void {
     this.moves.set(replicaKey(move), move)
   }
 

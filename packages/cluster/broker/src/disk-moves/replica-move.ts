@@ -1,4 +1,4 @@
-import { type IoError, isShortage, type Timer, type World } from '@millrace/base'
+import { type IoError, isResourceShortage, type Timer, type World } from '@millrace/base'
 import type { DirectoryAssignment } from '@millrace/rpc'
 import type { LogCopy, PartitionLog } from '@millrace/storage'
 import type { Membership } from '../controller-link/membership.ts'
@@ -30,7 +30,7 @@ export interface ReplicaMoveDeps {
   readonly throttle: CopyThrottle
   readonly replicaSet: {
     suspend(slot: ReplicaSlot): void
-    continueWith(slot: ReplicaSlot, found: FoundLog): void
+    resumeWith(slot: ReplicaSlot, found: FoundLog): void
   }
   ended(move: ReplicaMove, outcome: MoveOutcome): void
 }
@@ -133,7 +133,7 @@ export class ReplicaMove implements SlotMove {
         ? { kind: 'moved' }
         : (this.failure ?? { kind: 'interrupted', reason: 'the partition has no leader, or a disk has failed' }),
     )
-    replicaSet.continueWith(slot, kept)
+    replicaSet.resumeWith(slot, kept)
   }
 
   private get preferred(): LogDirectory {
@@ -159,7 +159,7 @@ export class ReplicaMove implements SlotMove {
     const { slot, source, target } = this
     const { membership, brokerId } = this.deps
     const broker = membership.image.brokers.get(brokerId)
-    // A replica must not escape the doubt about a directory that was restored from a backup.
+    // A move must not hide that the replica comes from a directory that was restored from a backup.
     const isActive = broker !== undefined && !broker.fenced && !broker.shuttingDown && broker.outdated.length === 0
     const isServing = slot.replica?.log === source.log && slot.image.leader !== -1
     return isActive && isServing && membership.assignsDirectories && !source.directory.stalled && !target.stalled
@@ -220,5 +220,5 @@ export class ReplicaMove implements SlotMove {
 
 /** A copy does not wait for disk space: it frees what it has taken, for the replicas that are there. */
 function isTransient(error: IoError): boolean {
-  return isShortage(error) && error.code !== 'ENOSPC'
+  return isResourceShortage(error) && error.code !== 'ENOSPC'
 }

@@ -32,24 +32,24 @@ interface Search {
   next: number
   /** When a record was seen at `next`; null if none was. */
   foundUs: number | null
-  /** The survey in which the search began, or last requested a disk read. */
-  survey: number
+  /** The scan in which the search began, or last requested a disk read. */
+  scan: number
 }
 
 /**
  * Finds the first record that a group has not read. Markers of transactions, aborted records and what compaction has removed have offsets, but no consumer of
  * committed records gets them, so most applications never commit an offset past them. The tail cache is read synchronously. The disk or the bucket is read only for an offset that stays
- * for more than one survey, and the result is cached for as long as it is requested, even after retention has deleted that part of the log.
+ * for more than one scan, and the result is cached for as long as it is requested, even after retention has deleted that part of the log.
  */
 export class FirstRecords {
   private readonly world: World
   private readonly reads: LogReads
   private readonly keptUs: number
-  /** The searches that were requested since `turnedUs`, and in the period before. */
+  /** The searches that were requested since `rotatedUs`, and in the period before. */
   private recent = new Map<string, Search>()
   private older = new Map<string, Search>()
-  private turnedUs = Number.NEGATIVE_INFINITY
-  private survey = 0
+  private rotatedUs = Number.NEGATIVE_INFINITY
+  private scan = 0
   /** Separate from the limit of disk reads, which an outage of the bucket must not use up. */
   private remoteReadsLeft = 0
 
@@ -60,14 +60,14 @@ export class FirstRecords {
     this.keptUs = keptMs * 1000
   }
 
-  /** A new survey begins. */
+  /** A new scan begins. */
   begin(): void {
-    this.survey++
+    this.scan++
     this.reads.begin(LIMITS.lagSearchReads)
     this.remoteReadsLeft = LIMITS.lagSearchReads
     const nowUs = this.world.clock.monotonicUs()
-    if (nowUs - this.turnedUs < this.keptUs) return
-    this.turnedUs = nowUs
+    if (nowUs - this.rotatedUs < this.keptUs) return
+    this.rotatedUs = nowUs
     this.older = this.recent
     this.recent = new Map()
   }
@@ -84,24 +84,24 @@ export class FirstRecords {
     const { generation } = replica.log
     const kept = this.recent.get(key) ?? this.older.get(key)
     const isKnown = kept?.replica === replica && kept.generation === generation
-    const search = isKnown ? kept : { replica, generation, next: offset, foundUs: null, survey: this.survey }
+    const search = isKnown ? kept : { replica, generation, next: offset, foundUs: null, scan: this.scan }
     const isOld = search.foundUs !== null && this.world.clock.monotonicUs() - search.foundUs >= LIMITS.lagSearchAgainUs
     // Compaction may have removed a local record.
     if (isOld && isLocal(search)) search.foundUs = null
-    this.goOn(search)
+    this.continueSearch(search)
     // That is the usual case of a group that is reading, and it costs nothing to find it again.
     const isPlain = !isKnown && search.foundUs !== null && search.next === offset
     if (isKnown || (!isPlain && this.recent.size < LIMITS.lagSearches)) this.recent.set(key, search)
     return search.next
   }
 
-  private goOn(search: Search): void {
+  private continueSearch(search: Search): void {
     if (!isOpen(search)) return
     const { log, machine } = search.replica
     const slice = isLocal(search) ? log.peek(search.next, FIRST_BYTES, machine.highWatermark) : null
     if (slice !== null) this.advance(search, slice)
-    if (search.survey === this.survey) return
-    search.survey = this.survey
+    if (search.scan === this.scan) return
+    search.scan = this.scan
     this.read(search, FIRST_BYTES)
   }
 
@@ -115,7 +115,7 @@ export class FirstRecords {
       this.advance(search, slice)
       if (search.next > offset) this.read(search, LIMITS.lagSearchBytes)
     }
-    if (wasLocal) this.reads.want({ replica, offset, maxBytes, arrived })
+    if (wasLocal) this.reads.enqueue({ replica, offset, maxBytes, arrived })
     else if (this.remoteReadsLeft-- > 0) replica.readRemoteBlock(offset, arrived)
   }
 
@@ -127,7 +127,8 @@ export class FirstRecords {
       for (let at = 0, size = wholeBatchBytes(part, 0); size > 0; size = wholeBatchBytes(part, (at += size))) {
         if (!isOpen(search)) return
         const isAborted = isTransactional(part, at) && hasAborted(producerId(part, at), baseOffset(part, at))
-        const first = isControl(part, at) || isAborted ? null : firstRecordIn(part.subarray(at, at + size), search.next)
+        const first =
+          isControl(part, at) || isAborted ? null : findFirstRecord(part.subarray(at, at + size), search.next)
         search.next = first ?? nextOffset(part, at)
         if (first !== null) search.foundUs = this.world.clock.monotonicUs()
       }
@@ -147,7 +148,7 @@ function isOpen({ replica, generation, next, foundUs }: Search): boolean {
 }
 
 /** Null if compaction has removed all records of the batch from this offset on. */
-export function firstRecordIn(batch: Uint8Array, from: number): number | null {
+export function findFirstRecord(batch: Uint8Array, from: number): number | null {
   const count = recordCount(batch, 0)
   if (count === 0) return null
   const first = Math.max(from, baseOffset(batch, 0))

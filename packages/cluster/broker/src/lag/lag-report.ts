@@ -1,5 +1,5 @@
 import { type GroupMemberView, type GroupView, type LagStatus, type LogHistory, worstStatus } from '@millrace/groups'
-import { NO_REBALANCES } from './rebalance-tally.ts'
+import { NO_REBALANCES } from './rebalance-counter.ts'
 import type { GroupLag, PartitionLag, Position } from './types.ts'
 import type { WatchedGroup } from './watched-group.ts'
 
@@ -10,7 +10,7 @@ export interface Retention {
 }
 
 /** What is known about the log of a partition. */
-export interface LogFacts {
+export interface LogInfo {
   readonly history: LogHistory | null
   readonly retention: Retention
   /** The first offset from this one on that has a record for consumers, as far as that is known. */
@@ -18,17 +18,17 @@ export interface LogFacts {
 }
 
 /** The offset of the next record that a group reads, and whether records before it were deleted unread. */
-export function positionOf(
+export function computePosition(
   offset: number,
   logStart: number,
-  firstRecord: LogFacts['firstRecord'],
+  firstRecord: LogInfo['firstRecord'],
 ): { readonly next: number; readonly hasLost: boolean } {
   const next = firstRecord(offset)
   return next < logStart ? { next: firstRecord(logStart), hasLost: true } : { next, hasLost: false }
 }
 
 /** How many offsets from the position on are no lag: those before the next record, or those that a share group has finished. The two may overlap. */
-export function offsetsPassed({ offset, share }: Position, next: number): number {
+export function skippedOffsets({ offset, share }: Position, next: number): number {
   return Math.max(next - offset, share?.finished ?? 0)
 }
 
@@ -36,19 +36,19 @@ interface Sources {
   readonly positions: Iterable<Position>
   readonly watched: WatchedGroup | null
   readonly nowMs: number
-  facts(topic: string, partition: number): LogFacts | null
+  logInfo(topic: string, partition: number): LogInfo | null
 }
 
-/** The current lag of a group: its committed offsets, compared with the ends of the logs. Those of other brokers are from the last survey. */
-export function reportOf(group: GroupView, { positions, watched, nowMs, facts }: Sources): GroupLag {
-  const owners = ownersOf(group)
+/** The current lag of a group: its committed offsets, compared with the ends of the logs. Those of other brokers are from the last scan. */
+export function buildReport(group: GroupView, { positions, watched, nowMs, logInfo }: Sources): GroupLag {
+  const owners = partitionOwners(group)
   const partitions: PartitionLag[] = []
   for (const commit of positions) {
     const { topic, partition } = commit
     const window = watched?.window(topic, partition) ?? null
     const member = owners.get(topic)?.get(partition) ?? null
     const status = window?.status(nowMs) ?? 'OK'
-    partitions.push(partitionLag({ commit, facts: facts(topic, partition), status, member, nowMs }))
+    partitions.push(partitionLag({ commit, logInfo: logInfo(topic, partition), status, member, nowMs }))
   }
   const { groupId, type, state, generation, members } = group
   return {
@@ -58,42 +58,42 @@ export function reportOf(group: GroupView, { positions, watched, nowMs, facts }:
     generation,
     members,
     status: worstStatus(partitions.map(({ status }) => status)),
-    sumLag: folded(partitions, 'lag', (a, b) => a + b),
-    maxLag: folded(partitions, 'lag', Math.max),
-    maxLagSeconds: folded(partitions, 'lagSeconds', Math.max),
-    secondsToRetention: folded(partitions, 'secondsToRetention', Math.min),
+    sumLag: aggregate(partitions, 'lag', (a, b) => a + b),
+    maxLag: aggregate(partitions, 'lag', Math.max),
+    maxLagSeconds: aggregate(partitions, 'lagSeconds', Math.max),
+    secondsToRetention: aggregate(partitions, 'secondsToRetention', Math.min),
     partitions,
     sinceMs: watched?.sinceMs ?? nowMs,
     rebalances: watched?.rebalances ?? NO_REBALANCES,
   }
 }
 
-interface CommitFacts {
+interface CommitInfo {
   readonly commit: Position
-  readonly facts: LogFacts | null
+  readonly logInfo: LogInfo | null
   readonly status: LagStatus
   readonly member: GroupMemberView | null
   readonly nowMs: number
 }
 
-function partitionLag({ commit, facts, status, member, nowMs }: CommitFacts): PartitionLag {
+function partitionLag({ commit, logInfo, status, member, nowMs }: CommitInfo): PartitionLag {
   const { topic, partition, offset, commitMs } = commit
-  const last = facts?.history?.last ?? null
+  const last = logInfo?.history?.last ?? null
   const known = { topic, partition, offset, commitMs, status, member }
   const nothing = { logStart: null, logEnd: null, lag: null, lagSeconds: null, secondsToRetention: null }
-  if (facts === null || facts.history === null || last === null) return { ...known, ...nothing }
+  if (logInfo === null || logInfo.history === null || last === null) return { ...known, ...nothing }
   const { logStart } = last
   const logEnd = commit.share?.logEnd ?? last.logEnd
   // Clients commit -1 for a partition in which they have no position.
   if (offset < 0) return { ...known, ...nothing, logStart, logEnd }
-  const { next, hasLost } = positionOf(offset, logStart, facts.firstRecord)
-  const lag = Math.max(0, logEnd - offset - offsetsPassed(commit, next))
-  const seconds = lag === 0 ? 0 : facts.history.lagSeconds(next)
-  // The record has become older since the survey.
+  const { next, hasLost } = computePosition(offset, logStart, logInfo.firstRecord)
+  const lag = Math.max(0, logEnd - offset - skippedOffsets(commit, next))
+  const seconds = lag === 0 ? 0 : logInfo.history.lagSeconds(next)
+  // The record has become older since the scan.
   const lagSeconds = seconds === null || lag === 0 ? seconds : seconds + Math.max(0, nowMs - last.nowMs) / 1000
   const secondsToRetention = hasLost
     ? 0
-    : secondsUntilDeletion(facts.history, facts.retention, { offset: next, lag, lagSeconds })
+    : secondsUntilDeletion(logInfo.history, logInfo.retention, { offset: next, lag, lagSeconds })
   return { ...known, logStart, logEnd, lag, lagSeconds, secondsToRetention }
 }
 
@@ -109,9 +109,9 @@ function secondsUntilDeletion(
   return byAge === null || bySize === null ? (byAge ?? bySize) : Math.min(byAge, bySize)
 }
 
-function ownersOf(group: GroupView): Map<string, Map<number, GroupMemberView>> {
+function partitionOwners(group: GroupView): Map<string, Map<number, GroupMemberView>> {
   const owners = new Map<string, Map<number, GroupMemberView>>()
-  for (const member of group.roster())
+  for (const member of group.describeMembers())
     for (const { topic, partitions } of member.assigned) {
       const known = owners.get(topic) ?? new Map<number, GroupMemberView>()
       for (const partition of partitions) known.set(partition, member)
@@ -120,7 +120,7 @@ function ownersOf(group: GroupView): Map<string, Map<number, GroupMemberView>> {
   return owners
 }
 
-function folded(
+function aggregate(
   partitions: readonly PartitionLag[],
   of: 'lag' | 'lagSeconds' | 'secondsToRetention',
   fold: (a: number, b: number) => number,

@@ -7,16 +7,16 @@ export interface LogBounds {
 }
 
 /** The bounds that a leader knows; null if the replica doesn't lead, or doesn't know yet what is committed. */
-export function boundsOfLeader(replica: BrokerReplica | null): LogBounds | null {
-  return replica?.machine.role === 'leader' && replica.machine.latestKnown ? boundsOf(replica) : null
+export function leaderBounds(replica: BrokerReplica | null): LogBounds | null {
+  return replica?.machine.role === 'leader' && replica.machine.canServeLatest ? replicaBounds(replica) : null
 }
 
 /** The bounds that a follower in the ISR knows, which are at most slightly behind; null if the replica isn't one. */
-export function boundsOfFollower(replica: BrokerReplica | null, brokerId: number): LogBounds | null {
+export function followerBounds(replica: BrokerReplica | null, brokerId: number): LogBounds | null {
   if (replica?.machine.role !== 'follower') return null
-  return replica.image.leader !== -1 && replica.image.isr.includes(brokerId) ? boundsOf(replica) : null
+  return replica.image.leader !== -1 && replica.image.isr.includes(brokerId) ? replicaBounds(replica) : null
 }
 
-function boundsOf({ machine, logStart }: BrokerReplica): LogBounds {
+function replicaBounds({ machine, logStart }: BrokerReplica): LogBounds {
   return { logStart, highWatermark: machine.highWatermark }
 }

@@ -10,20 +10,20 @@ import {
 import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
-/** The limit per survey, so that it doesn't keep the disks busy. The next survey reads more. */
+/** The limit per scan, so that it doesn't keep the disks busy. The next scan reads more. */
 const MAX_BYTES = 8 * 1024 * 1024
 
-interface Wanted {
+interface ReadRequest {
   readonly replica: BrokerReplica
   readonly offset: number
   readonly maxBytes: number
   readonly arrived: (slice: LogSlice) => void
 }
 
-/** Reads from the logs of this broker for a survey, one read after another. */
+/** Reads from the logs of this broker for a scan, one read after another. */
 export class LogReads {
   private readonly log: Logger
-  private queue: Wanted[] = []
+  private queue: ReadRequest[] = []
   private readsLeft = 0
   private bytes = 0
   private busy = false
@@ -32,7 +32,7 @@ export class LogReads {
     this.log = log
   }
 
-  /** Begins a new survey with this limit of reads. */
+  /** Begins a new scan with this limit of reads. */
   begin(reads: number): void {
     this.queue = []
     this.readsLeft = reads
@@ -40,10 +40,10 @@ export class LogReads {
   }
 
   /** Calls `arrived` with committed batches, unless the limits are reached or the read fails. */
-  want(wanted: Wanted): void {
+  enqueue(request: ReadRequest): void {
     if (this.readsLeft === 0) return
     this.readsLeft--
-    this.queue.push(wanted)
+    this.queue.push(request)
     this.next()
   }
 
@@ -53,21 +53,21 @@ export class LogReads {
 
   private next(): void {
     while (!this.busy && this.bytes < MAX_BYTES) {
-      const wanted = this.queue.shift()
-      if (wanted === undefined) return
+      const request = this.queue.shift()
+      if (request === undefined) return
       this.busy = true
-      const { replica, offset, maxBytes } = wanted
+      const { replica, offset, maxBytes } = request
       const slice = replica.log.read(offset, maxBytes, replica.machine.highWatermark, (error, late) => {
         if (error !== null)
           this.log.debug({ topic: replica.topic, partition: replica.partition, error }, 'cannot read a log for its lag')
-        this.finish(wanted, error === null ? late : null)
+        this.finish(request, error === null ? late : null)
         this.next()
       })
-      if (slice !== null) this.finish(wanted, slice)
+      if (slice !== null) this.finish(request, slice)
     }
   }
 
-  private finish({ arrived }: Wanted, slice: LogSlice | null): void {
+  private finish({ arrived }: ReadRequest, slice: LogSlice | null): void {
     this.bytes += slice?.bytes ?? 0
     if (slice !== null) arrived(slice)
     this.busy = false
@@ -78,7 +78,7 @@ export class LogReads {
  * Estimates the timestamp of a record from the first batch of a read, without decompressing it: records are assumed to be spread evenly between the first and the
  * last one. Negative if it is unknown.
  */
-export function timeWithin({ parts: [batch] }: LogSlice, offset: number): number {
+export function interpolateTimestamp({ parts: [batch] }: LogSlice, offset: number): number {
   if (batch === undefined || batch.length < BATCH_HEADER_BYTES) return -1
   const first = baseTimestamp(batch, 0)
   const last = maxTimestamp(batch, 0)

@@ -1,13 +1,13 @@
 import type { Accepted, PeerHandler, PeerStream, Refusal, Uuid, World } from '@millrace/base'
 import { Hello, OffsetsAnswer, OffsetsQuestion, RpcDecodeError } from '@millrace/rpc'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { RoutedStream } from '../relay/routed-stream.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { FirstRecords } from './first-records.ts'
-import { boundsOfLeader, type LogBounds } from './log-bounds.ts'
+import { leaderBounds, type LogBounds } from './log-bounds.ts'
 
-/** A leader that doesn't respond in time is asked again by the next survey. */
+/** A leader that doesn't respond in time is asked again by the next scan. */
 const TIMEOUT_US = 2_000_000
 
 export interface PartitionId {
@@ -15,14 +15,14 @@ export interface PartitionId {
   readonly partition: number
 }
 
-export interface OffsetStreamsParts {
+export interface OffsetStreamsDeps {
   readonly world: World
   readonly membership: Membership
-  readonly replicas: ReplicaSlots
+  readonly slots: ReplicaSlots
 }
 
 /** A partition with the offsets that groups have committed for it. */
-export interface AskedPartition extends PartitionId {
+export interface RequestedPartition extends PartitionId {
   readonly offsets: readonly number[]
 }
 
@@ -39,24 +39,24 @@ export type BoundsFound = (id: PartitionId, bounds: LogBounds & { readonly skips
  * Asks another broker for the bounds of partitions that it leads, over a stream for this one request. Calls `found` for each response, then
  * `done` once, also after a failure. The returned function cancels the request: then neither is called any more.
  */
-export function askLeader(
-  { world, membership }: OffsetStreamsParts,
+export function queryLeader(
+  { world, membership }: OffsetStreamsDeps,
   leaderId: number,
-  partitions: readonly AskedPartition[],
+  partitions: readonly RequestedPartition[],
   { found, done }: { readonly found: BoundsFound; readonly done: () => void },
 ): () => void {
   const { timers, log } = world
   const hello = membership.replicationHello()
-  const address = peerAddressOf(membership.image, leaderId)
-  let over = false
+  const address = findPeerAddress(membership.image, leaderId)
+  let isDone = false
   let stream: PeerStream | null = null
   const end = (reason: string): void => {
-    over = true
+    isDone = true
     timer.cancel()
     stream?.close(reason)
   }
   const finish = (reason: string): void => {
-    if (over) return
+    if (isDone) return
     end(reason)
     done()
   }
@@ -66,7 +66,7 @@ export function askLeader(
   const handler: PeerHandler = {
     opened: () => {},
     frame: (bytes) => {
-      if (over) return
+      if (isDone) return
       try {
         for (const { topicId, partition, ...bounds } of OffsetsAnswer.decode(bytes).partitions)
           found({ topicId, partition }, bounds)
@@ -88,26 +88,23 @@ export function askLeader(
   return () => end('given up')
 }
 
-interface OffsetServerParts extends OffsetStreamsParts {
+interface OffsetServerDeps extends OffsetStreamsDeps {
   readonly firstRecords: FirstRecords
 }
 
 /** The server side: responds for those of the partitions that this broker leads. */
-export function acceptOffsetRequests(parts: OffsetServerParts, hello: Hello, stream: PeerStream): Accepted | Refusal {
-  const own = parts.membership.replicationHello()
+export function acceptOffsetRequests(deps: OffsetServerDeps, hello: Hello, stream: PeerStream): Accepted | Refusal {
+  const own = deps.membership.replicationHello()
   if (own === null) return { refused: 'this broker is not registered yet' }
   if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }
   const handler: PeerHandler = {
     opened: () => {},
     frame: (bytes) => {
       try {
-        stream.send(OffsetsAnswer.encode({ partitions: responseTo(parts, OffsetsQuestion.decode(bytes)) }))
+        stream.send(OffsetsAnswer.encode({ partitions: buildResponse(deps, OffsetsQuestion.decode(bytes)) }))
       } catch (error) {
         if (!(error instanceof RpcDecodeError)) throw error
-        parts.world.log.error(
-          { broker: hello.nodeId, error },
-          'cannot decode a request for offsets: closing the stream',
-        )
+        deps.world.log.error({ broker: hello.nodeId, error }, 'cannot decode a request for offsets: closing the stream')
         stream.close('protocol violation')
       }
     },
@@ -117,13 +114,13 @@ export function acceptOffsetRequests(parts: OffsetServerParts, hello: Hello, str
   return { hello: Hello.encode({ ...own, purpose: 'offsets' }), handler }
 }
 
-function responseTo(
-  { replicas, firstRecords }: OffsetServerParts,
+function buildResponse(
+  { slots, firstRecords }: OffsetServerDeps,
   { partitions }: OffsetsQuestion,
 ): OffsetsAnswer['partitions'] {
   return partitions.flatMap(({ topicId, partition, offsets }) => {
-    const replica = replicas.local(topicId, partition)
-    const bounds = boundsOfLeader(replica)
+    const replica = slots.local(topicId, partition)
+    const bounds = leaderBounds(replica)
     if (replica === null || bounds === null) return []
     // A group whose offset was deleted resumes at the log start offset.
     const starts = offsets.some((offset) => offset < bounds.logStart) ? [...offsets, bounds.logStart] : offsets

@@ -1,11 +1,11 @@
 import { ErrorCode } from '@millrace/base'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
-import { boundsOfLeader, type LogBounds } from './log-bounds.ts'
-import { askLeader, type OffsetStreamsParts, type PartitionId } from './offset-streams.ts'
+import { leaderBounds, type LogBounds } from './log-bounds.ts'
+import { queryLeader, type OffsetStreamsDeps, type PartitionId } from './offset-streams.ts'
 import { summarize, type Summary } from './share-summaries.ts'
 import type { ShareOffset, ShareOffsets } from './types.ts'
 
-export interface ShareOffsetsParts extends OffsetStreamsParts {
+export interface ShareOffsetsDeps extends OffsetStreamsDeps {
   readonly config: { readonly nodeId: number }
   readonly shareStates: Pick<ShareStates, 'summary'>
 }
@@ -14,47 +14,47 @@ const UNKNOWN = { startOffset: -1, leaderEpoch: -1, lag: -1 }
 
 /** Asks the share coordinators for the start offsets, and then the partition leaders for the ends of the logs. */
 export class CurrentShareOffsets implements ShareOffsets {
-  private readonly parts: ShareOffsetsParts
+  private readonly deps: ShareOffsetsDeps
 
-  constructor(parts: ShareOffsetsParts) {
-    this.parts = parts
+  constructor(deps: ShareOffsetsDeps) {
+    this.deps = deps
   }
 
   describe(keys: readonly SharePartitionKey[], done: (offsets: readonly ShareOffset[]) => void): void {
-    summarize(this.parts.shareStates, keys, (summaries) =>
-      this.askLeaders(keys, (bounds) =>
-        done(keys.map((key, at) => offsetOf(summaries[at] as Summary | ErrorCode, bounds.get(nameOf(key))))),
+    summarize(this.deps.shareStates, keys, (summaries) =>
+      this.queryLeaders(keys, (bounds) =>
+        done(keys.map((key, at) => toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionKey(key))))),
       ),
     )
   }
 
   /** Followers are not asked, not even this broker: their high watermark may be behind what the group has finished. */
-  private askLeaders(ids: readonly PartitionId[], done: (bounds: ReadonlyMap<string, LogBounds>) => void): void {
-    const { membership, replicas, config } = this.parts
+  private queryLeaders(ids: readonly PartitionId[], done: (bounds: ReadonlyMap<string, LogBounds>) => void): void {
+    const { membership, slots, config } = this.deps
     const bounds = new Map<string, LogBounds>()
-    const found = (id: PartitionId, known: LogBounds | null): void => void (known && bounds.set(nameOf(id), known))
+    const found = (id: PartitionId, known: LogBounds | null): void =>
+      void (known && bounds.set(partitionKey(id), known))
     const byLeader = Map.groupBy(
-      new Map(ids.map((id) => [nameOf(id), id])).values(),
+      new Map(ids.map((id) => [partitionKey(id), id])).values(),
       ({ topicId, partition }) => membership.image.topics.get(topicId)?.partitions[partition]?.leader ?? -1,
     )
-    for (const id of byLeader.get(config.nodeId) ?? [])
-      found(id, boundsOfLeader(replicas.local(id.topicId, id.partition)))
+    for (const id of byLeader.get(config.nodeId) ?? []) found(id, leaderBounds(slots.local(id.topicId, id.partition)))
     const remote = [...byLeader].filter(([leader]) => leader !== -1 && leader !== config.nodeId)
     let open = remote.length
     if (open === 0) return done(bounds)
     const responded = (): void => (--open === 0 ? done(bounds) : undefined)
     for (const [leader, led] of remote) {
-      const asked = led.map(({ topicId, partition }) => ({ topicId, partition, offsets: [] }))
-      askLeader(this.parts, leader, asked, { found, done: responded })
+      const requested = led.map(({ topicId, partition }) => ({ topicId, partition, offsets: [] }))
+      queryLeader(this.deps, leader, requested, { found, done: responded })
     }
   }
 }
 
-function nameOf({ topicId, partition }: PartitionId): string {
+function partitionKey({ topicId, partition }: PartitionId): string {
   return `${topicId}:${partition}`
 }
 
-function offsetOf(summary: Summary | ErrorCode, bounds: LogBounds | undefined): ShareOffset {
+function toShareOffset(summary: Summary | ErrorCode, bounds: LogBounds | undefined): ShareOffset {
   if (summary === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return { error: ErrorCode.NONE, ...UNKNOWN }
   if (typeof summary === 'number') return { error: ErrorCode.COORDINATOR_NOT_AVAILABLE, ...UNKNOWN }
   const { startOffset, deliveryCompleteCount, leaderEpoch } = summary

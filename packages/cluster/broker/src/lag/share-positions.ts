@@ -1,10 +1,10 @@
-import { ErrorCode, type Uuid } from '@millrace/base'
+import { ErrorCode, getOrInsert, type Uuid } from '@millrace/base'
 import type { GroupView } from '@millrace/groups'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
 import { summarize, type Summary } from './share-summaries.ts'
 import type { Position } from './types.ts'
 
-export interface SharePositionsParts {
+export interface SharePositionsDeps {
   readonly shareStates: Pick<ShareStates, 'summary'>
   /** The groups that this broker coordinates. */
   readonly groups: {
@@ -17,36 +17,36 @@ export interface SharePositionsParts {
 /** By topic ID and partition. */
 type Positions = Map<`${Uuid}:${number}`, Position>
 
-/** The start offsets of the share groups of this broker, as of the last survey. They take the place of committed offsets. */
+/** The start offsets of the share groups of this broker, as of the last scan. They take the place of committed offsets. */
 export class SharePositions {
-  private readonly parts: SharePositionsParts
+  private readonly deps: SharePositionsDeps
   private groups = new Map<string, Positions>()
   private isEnded = false
 
-  constructor(parts: SharePositionsParts) {
-    this.parts = parts
+  constructor(deps: SharePositionsDeps) {
+    this.deps = deps
   }
 
   /** The positions of a group of any type. */
   of(group: GroupView): Iterable<Position> {
     if (group.type !== 'share') return group.offsets()
     const known = this.groups.get(group.groupId)
-    return keysOf(group).flatMap(({ topicId, partition }) => known?.get(`${topicId}:${partition}`) ?? [])
+    return partitionKeys(group).flatMap(({ topicId, partition }) => known?.get(`${topicId}:${partition}`) ?? [])
   }
 
   /** Asks the share coordinators. Calls `done` at once if there are no share groups. Partitions without a response are unknown until the next time. */
   refresh(nowMs: number, done: () => void): void {
     const keys: NamedKey[] = []
-    for (const group of this.parts.groups.views())
-      if (group.type === 'share') for (const key of keysOf(group)) keys.push(key)
-    summarize(this.parts.shareStates, keys, (summaries) => {
+    for (const group of this.deps.groups.views())
+      if (group.type === 'share') for (const key of partitionKeys(group)) keys.push(key)
+    summarize(this.deps.shareStates, keys, (summaries) => {
       if (this.isEnded) return
       const before = this.groups
       this.groups = new Map()
       for (const [at, key] of keys.entries()) {
         const summary = summaries[at] as Summary | ErrorCode
         if (typeof summary !== 'number') this.add(key, summary, { before, nowMs })
-        else if (summary === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.parts.groups.shareStateMissing(key)
+        else if (summary === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.deps.groups.shareStateMissing(key)
       }
       done()
     })
@@ -64,9 +64,8 @@ export class SharePositions {
   ): void {
     const last = before.get(groupId)?.get(`${topicId}:${partition}`)
     const commitMs = last?.offset === offset && last.share?.finished === finished ? last.commitMs : nowMs
-    const positions: Positions = this.groups.get(groupId) ?? new Map()
+    const positions = getOrInsert(this.groups, groupId, () => new Map())
     positions.set(`${topicId}:${partition}`, { topic, partition, offset, commitMs, share: { finished, logEnd: null } })
-    this.groups.set(groupId, positions)
   }
 }
 
@@ -74,7 +73,7 @@ interface NamedKey extends SharePartitionKey {
   readonly topic: string
 }
 
-function keysOf(group: GroupView): NamedKey[] {
+function partitionKeys(group: GroupView): NamedKey[] {
   const { groupId } = group
   return group
     .sharePartitions()

@@ -21,17 +21,17 @@ export function summarize(
   done: (summaries: readonly (Summary | ErrorCode)[]) => void,
 ): void {
   const summaries = keys.map((): Summary | ErrorCode => ErrorCode.COORDINATOR_NOT_AVAILABLE)
-  const askFrom = (first: number): void => {
-    const portion = keys.slice(first, first + MAX_IN_FLIGHT)
-    let open = portion.length
+  const requestFrom = (first: number): void => {
+    const batch = keys.slice(first, first + MAX_IN_FLIGHT)
+    let open = batch.length
     let isAvailable = false
     if (open === 0) return done(summaries)
-    for (const [at, key] of portion.entries())
+    for (const [at, key] of batch.entries())
       states.summary(key, (error, summary) => {
         summaries[first + at] = summary ?? error
         isAvailable ||= error !== ErrorCode.COORDINATOR_NOT_AVAILABLE
-        if (--open === 0) askFrom(isAvailable ? first + MAX_IN_FLIGHT : keys.length)
+        if (--open === 0) requestFrom(isAvailable ? first + MAX_IN_FLIGHT : keys.length)
       })
   }
-  askFrom(0)
+  requestFrom(0)
 }

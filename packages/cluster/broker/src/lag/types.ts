@@ -14,7 +14,7 @@ export interface Position extends Pick<CommittedOffset, 'topic' | 'partition' | 
   readonly share?: {
     /** How many records from the start offset on are finished. */
     readonly finished: number
-    /** The end of the log in the survey that read the start offset. A later one would make the lag look larger than it is. */
+    /** The end of the log in the scan that read the start offset. A later one would make the lag look larger than it is. */
     logEnd: number | null
   }
 }
@@ -35,7 +35,7 @@ export interface ShareOffsets {
   describe(keys: readonly SharePartitionKey[], done: (offsets: readonly ShareOffset[]) => void): void
 }
 
-/** The lag of a group on one partition. If this broker has no replica, the end of the log is that of the last survey. Unknown values are null. */
+/** The lag of a group on one partition. If this broker has no replica, the end of the log is that of the last scan. Unknown values are null. */
 export interface PartitionLag {
   readonly topic: string
   readonly partition: number
@@ -56,7 +56,7 @@ export interface PartitionLag {
 }
 
 /** The rebalances of a group since this broker coordinates it. */
-export interface RebalanceTally {
+export interface RebalanceStats {
   readonly count: number
   readonly totalMs: number
   /** The number of rebalances by the reason of their first cause. */
@@ -79,13 +79,13 @@ export interface GroupLag {
   readonly partitions: readonly PartitionLag[]
   /** Since when this broker has observed the group: a new coordinator starts without its commits and rebalances. */
   readonly sinceMs: number
-  readonly rebalances: RebalanceTally
+  readonly rebalances: RebalanceStats
 }
 
 /** The lag of the groups that this broker coordinates, computed on request. */
 export interface GroupLags {
-  /** When the last survey ended, in milliseconds since 1970; null before the first one. */
-  readonly surveyedMs: number | null
+  /** When the last scan ended, in milliseconds since 1970; null before the first one. */
+  readonly scannedMs: number | null
   /** Computes one group after another, so that the caller can pause in between. */
   all(): Iterable<GroupLag>
   of(group: GroupView): GroupLag

@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import { LagWindow } from '@millrace/groups'
-import { RebalanceCount } from './rebalance-tally.ts'
+import { RebalanceCounter } from './rebalance-counter.ts'
 import type { Position } from './types.ts'
 
 /** The partitions of one topic. They are reset if the topic is recreated. */
@@ -12,16 +12,16 @@ interface WatchedTopic {
 /** What is known about a group that this broker coordinates: its latest commits by partition, and the number of its rebalances. */
 export class WatchedGroup {
   readonly sinceMs: number
-  readonly rebalances = new RebalanceCount()
-  /** The last survey in which the group existed. */
-  survey: number
+  readonly rebalances = new RebalanceCounter()
+  /** The last scan in which the group existed. */
+  scan: number
   private topics = new Map<string, WatchedTopic>()
-  /** Partitions that the current survey has seen. The others are forgotten when it ends. */
+  /** Partitions that the current scan has seen. The others are forgotten when it ends. */
   private seen = new Map<string, WatchedTopic>()
 
-  constructor(nowMs: number, survey: number) {
+  constructor(nowMs: number, scan: number) {
     this.sinceMs = nowMs
-    this.survey = survey
+    this.scan = scan
   }
 
   window(topic: string, partition: number): LagWindow | null {
@@ -41,9 +41,9 @@ export class WatchedGroup {
     else this.seen.set(topic, { id, windows: new Map([[partition, window]]) })
   }
 
-  /** The survey has processed all commits of the group. */
-  surveyed(survey: number): void {
-    this.survey = survey
+  /** The scan has processed all commits of the group. */
+  endScan(scan: number): void {
+    this.scan = scan
     this.topics = this.seen
     this.seen = new Map()
   }

@@ -6,9 +6,9 @@ import type { Position } from './types.ts'
 /** The log of a partition that a group of this broker has committed offsets for. */
 export interface WatchedLog extends PartitionId {
   readonly history: LogHistory
-  /** The last survey that needed the log. */
-  survey: number
-  /** What groups had committed at that survey. */
+  /** The last scan that needed the log. */
+  scan: number
+  /** What groups had committed at that scan. */
   readonly offsets: Set<number>
   /** For offsets without a record the next one that may have one, as the leader reported. */
   skips: ReadonlyMap<number, number>
@@ -25,26 +25,26 @@ export class WatchedLogs {
     return topic?.id === id ? (topic.partitions.get(partition) ?? null) : null
   }
 
-  /** Marks a log as needed by a survey, for a group at this offset. Returns it, unless it was marked before. */
-  mark({ id, name }: TopicImage, { partition, offset }: Position, survey: number): WatchedLog | null {
+  /** Marks a log as needed by a scan, for a group at this offset. Returns it, unless it was marked before. */
+  mark({ id, name }: TopicImage, { partition, offset }: Position, scan: number): WatchedLog | null {
     let topic = this.topics.get(name)
     if (topic?.id !== id) this.topics.set(name, (topic = { id, partitions: new Map() }))
     let log = topic.partitions.get(partition)
     if (log === undefined) {
-      log = { topicId: id, partition, history: new LogHistory(), survey: -1, offsets: new Set(), skips: NO_SKIPS }
+      log = { topicId: id, partition, history: new LogHistory(), scan: -1, offsets: new Set(), skips: NO_SKIPS }
       topic.partitions.set(partition, log)
     }
-    const isNew = log.survey !== survey
-    log.survey = survey
+    const isNew = log.scan !== scan
+    log.scan = scan
     if (isNew) log.offsets.clear()
     if (offset >= 0) log.offsets.add(offset)
     return isNew ? log : null
   }
 
-  /** Forgets the logs that the survey did not need. */
-  keepOnly(survey: number): void {
+  /** Forgets the logs that the scan did not need. */
+  keepOnly(scan: number): void {
     for (const [name, { partitions }] of this.topics) {
-      for (const [partition, log] of partitions) if (log.survey !== survey) partitions.delete(partition)
+      for (const [partition, log] of partitions) if (log.scan !== scan) partitions.delete(partition)
       if (partitions.size === 0) this.topics.delete(name)
     }
   }

@@ -1,7 +1,7 @@
 import {
   type ByteHandler,
   type ByteStream,
-  gathered,
+  concatBytes,
   LIMITS,
   type PeerHandler,
   type PeerStream,
@@ -13,7 +13,7 @@ import { KafkaBytes, RpcDecodeError } from '@millrace/rpc'
 export const WINDOW_BYTES: number = LIMITS.nodeStreamWindowBytes
 const FRAME_BYTES = 256 * 1024
 /** After this fraction of the window was consumed, the peer is granted more credit. */
-const NOTICE_SHARE = 1 / 4
+const WINDOW_UPDATE_FRACTION = 1 / 4
 
 interface Unsent {
   bytes: Uint8Array
@@ -21,7 +21,7 @@ interface Unsent {
   readonly written: (() => void) | undefined
 }
 
-interface NodeStreamParts extends Pick<ByteStream, 'remote' | 'certificateSubject'>, Pick<NodeStream, 'handler'> {
+interface NodeStreamDeps extends Pick<ByteStream, 'remote' | 'certificateSubject'>, Pick<NodeStream, 'handler'> {
   readonly timers: Timers
 }
 
@@ -44,10 +44,10 @@ export class NodeStream implements ByteStream {
   private isPaused = false
   private isFull = false
   /** The other side has closed. The stream ends when all that has arrived is delivered. */
-  private hasPeerLeft = false
-  private isOver = false
+  private isPeerClosed = false
+  private isClosed = false
 
-  constructor({ remote, certificateSubject, timers, handler }: NodeStreamParts) {
+  constructor({ remote, certificateSubject, timers, handler }: NodeStreamDeps) {
     this.remote = remote
     this.certificateSubject = certificateSubject
     this.timers = timers
@@ -56,14 +56,14 @@ export class NodeStream implements ByteStream {
       opened: () => this.handler?.opened(),
       frame: (bytes) => this.receive(bytes),
       drained: () => {},
-      closed: (why, detail) => (why === 'remote' ? this.peerLeft() : this.end(reasonOf(why, detail))),
+      closed: (why, detail) => (why === 'remote' ? this.peerClosed() : this.end(describeClose(why, detail))),
     }
   }
 
   write(parts: readonly Uint8Array[], written?: () => void): boolean {
-    if (this.isOver || this.hasPeerLeft || parts.length === 0) {
+    if (this.isClosed || this.isPeerClosed || parts.length === 0) {
       if (written !== undefined) this.timers.endOfTurn(written)
-      return !this.isOver && !this.isFull
+      return !this.isClosed && !this.isFull
     }
     for (const [at, bytes] of parts.entries())
       this.unsent.push({ bytes, written: at === parts.length - 1 ? written : undefined })
@@ -83,7 +83,7 @@ export class NodeStream implements ByteStream {
   }
 
   close(): void {
-    if (this.isOver) return
+    if (this.isClosed) return
     this.frames?.close(CLOSED)
     this.timers.endOfTurn(() => this.end(CLOSED))
   }
@@ -101,19 +101,19 @@ export class NodeStream implements ByteStream {
   private next(maxBytes: number): readonly [data: Uint8Array, written: readonly (() => void)[]] {
     const parts: Uint8Array[] = []
     const written: (() => void)[] = []
-    let room = maxBytes
+    let available = maxBytes
     let sent = 0
     for (const one of this.unsent) {
-      const part = one.bytes.subarray(0, room)
+      const part = one.bytes.subarray(0, available)
       parts.push(part)
-      room -= part.length
+      available -= part.length
       one.bytes = one.bytes.subarray(part.length)
       if (one.bytes.length > 0) break
       sent++
       if (one.written !== undefined) written.push(one.written)
     }
     this.unsent.splice(0, sent)
-    return [gathered(parts), written]
+    return [concatBytes(parts), written]
   }
 
   private sendFrame(data: Uint8Array): void {
@@ -122,7 +122,7 @@ export class NodeStream implements ByteStream {
   }
 
   private receive(frame: Uint8Array): void {
-    const { data, taken } = decoded(frame) ?? { data: null, taken: 0 }
+    const { data, taken } = tryDecode(frame) ?? { data: null, taken: 0 }
     if (data === null || this.arrivedBytes + data.length > LIMITS.nodeStreamWindowBytes) {
       this.frames?.close('protocol violation')
       return this.end('the other node violated the protocol')
@@ -139,19 +139,19 @@ export class NodeStream implements ByteStream {
   }
 
   private deliver(): void {
-    while (!this.isPaused && !this.isOver) {
+    while (!this.isPaused && !this.isClosed) {
       const data = this.arrived.shift()
-      if (data === undefined) return this.hasPeerLeft ? this.end(PEER_LEFT) : undefined
+      if (data === undefined) return this.isPeerClosed ? this.end(PEER_CLOSED) : undefined
       this.arrivedBytes -= data.length
       this.taken += data.length
-      if (this.taken >= LIMITS.nodeStreamWindowBytes * NOTICE_SHARE) this.sendFrame(NOTHING)
+      if (this.taken >= LIMITS.nodeStreamWindowBytes * WINDOW_UPDATE_FRACTION) this.sendFrame(NOTHING)
       this.handler?.data(data)
     }
   }
 
-  private peerLeft(): void {
-    if (this.arrived.length === 0) return this.end(PEER_LEFT)
-    this.hasPeerLeft = true
+  private peerClosed(): void {
+    if (this.arrived.length === 0) return this.end(PEER_CLOSED)
+    this.isPeerClosed = true
     this.frames = null
     // The handler may have paused the stream until its writes are sent.
     this.dropUnsent()
@@ -161,8 +161,8 @@ export class NodeStream implements ByteStream {
   }
 
   private end(why: string): void {
-    if (this.isOver) return
-    this.isOver = true
+    if (this.isClosed) return
+    this.isClosed = true
     this.arrived = []
     this.dropUnsent()
     this.handler?.closed(why)
@@ -174,10 +174,10 @@ export class NodeStream implements ByteStream {
 }
 
 const CLOSED = 'closed by this side'
-const PEER_LEFT = 'closed by the other side'
+const PEER_CLOSED = 'closed by the other side'
 const NOTHING = new Uint8Array(0)
 
-function decoded(frame: Uint8Array): KafkaBytes | null {
+function tryDecode(frame: Uint8Array): KafkaBytes | null {
   try {
     return KafkaBytes.decode(frame)
   } catch (error) {
@@ -186,7 +186,7 @@ function decoded(frame: Uint8Array): KafkaBytes | null {
   }
 }
 
-function reasonOf(why: string, detail: string): string {
+function describeClose(why: string, detail: string): string {
   // The response of nodes that do not know this kind of connection.
   if (why === 'refused' && detail.includes('unknown value of Purpose'))
     return 'this node runs an older release, which does not support this kind of connection; upgrade it'

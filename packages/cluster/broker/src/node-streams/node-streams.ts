@@ -1,7 +1,7 @@
 import {
   type Accepted,
   type Address,
-  addressText,
+  formatAddress,
   type ByteHandler,
   type ByteStream,
   type ByteStreams,
@@ -12,7 +12,7 @@ import {
   type World,
 } from '@millrace/base'
 import type { Hello, HelloUser } from '@millrace/rpc'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { RoutedStream } from '../relay/routed-stream.ts'
 import { NodeStream } from './node-stream.ts'
@@ -27,21 +27,21 @@ export type NodeConnector = Pick<ByteStreams, 'connect'>
  */
 export class NodeStreams implements ByteStreams {
   /** Accepts the connections that nodes open on behalf of users. The certificate of such a connection carries the user's name. */
-  readonly ofUsers: NodeStreamListener
+  readonly userListener: NodeStreamListener
   /** Connects to the HTTP endpoints of nodes, which need no `http.listener` for it. */
   readonly http: NodeConnector
   /** Connects the consoles of nodes to each other. */
   readonly console: NodeConnector
   readonly consoleListener: NodeStreamListener
-  private readonly ofNodes: NodeStreamListener
+  private readonly nodeListener: NodeStreamListener
   private readonly world: World
   private readonly membership: Membership
 
   constructor(world: World, membership: Membership) {
     this.world = world
     this.membership = membership
-    this.ofNodes = new NodeStreamListener(world.timers)
-    this.ofUsers = new NodeStreamListener(world.timers)
+    this.nodeListener = new NodeStreamListener(world.timers)
+    this.userListener = new NodeStreamListener(world.timers)
     this.http = { connect: (to, handler) => this.open({ to, purpose: 'http' }, handler) }
     this.console = { connect: (to, handler) => this.open({ to, purpose: 'console' }, handler) }
     this.consoleListener = new NodeStreamListener(world.timers)
@@ -49,7 +49,7 @@ export class NodeStreams implements ByteStreams {
 
   /** There is one listener, at the address for other nodes. */
   listen(at: Address, accept: (stream: ByteStream) => ByteHandler, done: Done<Listener>): void {
-    this.ofNodes.listen(at, accept, done)
+    this.nodeListener.listen(at, accept, done)
   }
 
   connect(to: Address, handler: ByteHandler): ByteStream {
@@ -57,13 +57,13 @@ export class NodeStreams implements ByteStreams {
   }
 
   /** For clients that act with this user's permissions. */
-  as(user: HelloUser): NodeConnector {
+  asUser(user: HelloUser): NodeConnector {
     return { connect: (to, handler) => this.open({ to, purpose: 'kafkaUser', user }, handler) }
   }
 
   /** Where other nodes reach this one: a broker, or a node that is only a controller. Null if this node knows none with the id. */
   addressOf(nodeId: number): Address | null {
-    return peerAddressOf(this.membership.image, nodeId) ?? this.membership.controllerAddress(nodeId)
+    return findPeerAddress(this.membership.image, nodeId) ?? this.membership.controllerAddress(nodeId)
   }
 
   /** Another node opens a connection, or this one to itself. */
@@ -71,17 +71,17 @@ export class NodeStreams implements ByteStreams {
     const own = this.membership.replicationHello()
     if (own === null) return { refused: 'this broker does not serve clients now' }
     const { user, purpose, nodeId } = hello
-    const listener = purpose === 'console' ? this.consoleListener : this.ofNodes
-    if (purpose !== 'kafkaUser') return listener.accept({ hello, frames, remote: this.remoteOf(nodeId) }, own)
+    const listener = purpose === 'console' ? this.consoleListener : this.nodeListener
+    if (purpose !== 'kafkaUser') return listener.accept({ hello, frames, remote: this.remoteAddress(nodeId) }, own)
     if (user === null) return { refused: 'the connection is for a user, but names none' }
-    const remote = addressText({ host: user.host, port: 0 })
-    return this.ofUsers.accept({ hello, frames, remote, user: user.name }, own)
+    const remote = formatAddress({ host: user.host, port: 0 })
+    return this.userListener.accept({ hello, frames, remote, user: user.name }, own)
   }
 
   private open({ to, purpose, user = null }: Destination, handler: ByteHandler): ByteStream {
     const { world, membership } = this
     const { timers } = world
-    const stream = new NodeStream({ remote: addressText(to), timers, handler })
+    const stream = new NodeStream({ remote: formatAddress(to), timers, handler })
     const hello = membership.replicationHello()
     if (hello === null)
       timers.endOfTurn(() => stream.peer.closed('broken', 'this node is not registered with the controller'))
@@ -94,9 +94,9 @@ export class NodeStreams implements ByteStreams {
     return stream
   }
 
-  private remoteOf(nodeId: number): string {
-    const address = peerAddressOf(this.membership.image, nodeId)
-    return address === null ? `node-${nodeId}:0` : addressText(address)
+  private remoteAddress(nodeId: number): string {
+    const address = findPeerAddress(this.membership.image, nodeId)
+    return address === null ? `node-${nodeId}:0` : formatAddress(address)
   }
 }
 

@@ -1,9 +1,9 @@
 import type { Accepted, Lane, PeerHandler, PeerStream, Refusal, World } from '@millrace/base'
 import { Hello } from '@millrace/rpc'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 
-export interface RelayParts {
+export interface RelayDeps {
   readonly world: World
   readonly membership: Pick<Membership, 'image' | 'replicationHello'>
 }
@@ -15,15 +15,15 @@ export interface RelayParts {
  * There is no backpressure here: the protocols that use a relay have their own flow control, or wait for responses.
  */
 // oxlint-disable-next-line max-params -- the parts, and the parameters of `AcceptPeer`.
-export function acceptRelay(parts: RelayParts, hello: Hello, lane: Lane, inbound: PeerStream): Accepted | Refusal {
-  const { world, membership } = parts
+export function acceptRelay(deps: RelayDeps, hello: Hello, lane: Lane, inbound: PeerStream): Accepted | Refusal {
+  const { world, membership } = deps
   const { clusterId, nodeId, incarnationId, relayTo } = hello
   const own = membership.replicationHello()
   if (own === null) return { refused: 'this broker is not registered yet' }
   if (clusterId !== own.clusterId) return { refused: `another cluster: ${clusterId}` }
   if (membership.image.brokers.get(nodeId)?.incarnationId !== incarnationId)
     return { refused: `this process of broker ${nodeId} is not registered` }
-  const address = peerAddressOf(membership.image, relayTo ?? -1)
+  const address = findPeerAddress(membership.image, relayTo ?? -1)
   if (address === null) return { refused: `broker ${relayTo} is not registered` }
   let outbound: PeerStream | null = null
   const back = (bytes: Uint8Array): void => void inbound.sendParts([bytes])

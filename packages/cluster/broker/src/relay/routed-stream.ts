@@ -1,6 +1,6 @@
 import {
   type Address,
-  addressText,
+  formatAddress,
   type Lane,
   LIMITS,
   type PeerHandler,
@@ -8,8 +8,8 @@ import {
   type Timer,
 } from '@millrace/base'
 import { Hello, RpcDecodeError } from '@millrace/rpc'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
-import type { RelayParts } from './relay.ts'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
+import type { RelayDeps } from './relay.ts'
 
 /** How many other brokers are asked at once. The next stream asks others. */
 const MAX_RELAYS = 3
@@ -20,7 +20,7 @@ export interface Destination {
   readonly hello: Hello
 }
 
-type Ending = Parameters<PeerHandler['closed']>
+type CloseCause = Parameters<PeerHandler['closed']>
 
 /**
  * A stream to another broker that survives a network partition between the two. The controller does not see such a partition, so both keep their roles.
@@ -29,7 +29,7 @@ type Ending = Parameters<PeerHandler['closed']>
  * until the stream ends, so they keep their order. If none does, the stream ends as the direct one did.
  */
 export class RoutedStream implements PeerStream {
-  private readonly parts: RelayParts
+  private readonly deps: RelayDeps
   private readonly destination: Destination
   private readonly handler: PeerHandler
   /** The routes that have not ended. */
@@ -38,14 +38,14 @@ export class RoutedStream implements PeerStream {
   private unsent: Uint8Array[] = []
   /** Null when no more routes are tried. */
   private relayTimer: Timer | null
-  private ending: Ending | null = null
+  private closeCause: CloseCause | null = null
   private isClosed = false
 
-  constructor(parts: RelayParts, destination: Destination, handler: PeerHandler) {
-    this.parts = parts
+  constructor(deps: RelayDeps, destination: Destination, handler: PeerHandler) {
+    this.deps = deps
     this.destination = destination
     this.handler = handler
-    this.relayTimer = parts.world.timers.after(LIMITS.relayAfterUs, () => this.askRelays())
+    this.relayTimer = deps.world.timers.after(LIMITS.relayAfterUs, () => this.tryRelays())
     this.openDirectly()
   }
 
@@ -70,31 +70,31 @@ export class RoutedStream implements PeerStream {
 
   private openDirectly(): void {
     const { to, lane, hello } = this.destination
-    const route = this.parts.world.peers.open(to, lane, Hello.encode(hello), {
+    const route = this.deps.world.peers.open(to, lane, Hello.encode(hello), {
       opened: (peerHello) => this.choose(route, peerHello),
       frame: (bytes) => void (this.chosen === route && this.handler.frame(bytes)),
       drained: () => void (this.chosen === route && this.handler.drained()),
       closed: (why, detail) => {
-        this.ending = [why, detail]
+        this.closeCause = [why, detail]
         // A rejection comes from the broker itself, so no other route can succeed.
         if (why === 'refused' && this.chosen === null) this.close('the broker rejected the stream')
-        else if (this.relayTimer !== null) this.askRelays()
-        this.ended(route, this.ending)
+        else if (this.relayTimer !== null) this.tryRelays()
+        this.ended(route, this.closeCause)
       },
     })
     this.routes.add(route)
   }
 
   /** A fenced broker has no roles, so nothing is relayed to it or by it. */
-  private askRelays(): void {
+  private tryRelays(): void {
     this.stopTimer()
-    const { world, membership } = this.parts
+    const { world, membership } = this.deps
     const { to, hello } = this.destination
     const others = [...membership.image.brokers.values()].flatMap(({ id, fenced }) => {
-      const address = fenced || id === hello.nodeId ? null : peerAddressOf(membership.image, id)
+      const address = fenced || id === hello.nodeId ? null : findPeerAddress(membership.image, id)
       return address === null ? [] : [{ id, address }]
     })
-    const target = others.find(({ address }) => addressText(address) === addressText(to))
+    const target = others.find(({ address }) => formatAddress(address) === formatAddress(to))
     if (target === undefined) return
     const relays = others.filter((other) => other !== target)
     while (relays.length > MAX_RELAYS) relays.splice(world.random.below(relays.length), 1)
@@ -102,7 +102,7 @@ export class RoutedStream implements PeerStream {
   }
 
   private openThrough(address: Address, ids: { readonly broker: number; readonly relay: number }): void {
-    const { peers, log } = this.parts.world
+    const { peers, log } = this.deps.world
     const { lane, hello } = this.destination
     const request = Hello.encode({ ...hello, purpose: 'requests', user: null, relayTo: ids.broker })
     const route = peers.open(address, lane, request, {
@@ -120,7 +120,7 @@ export class RoutedStream implements PeerStream {
           )
       },
       drained: () => void (this.chosen === route && this.handler.drained()),
-      closed: (...ending) => this.ended(route, ending),
+      closed: (...closeCause) => this.ended(route, closeCause),
     })
     this.routes.add(route)
   }
@@ -145,13 +145,13 @@ export class RoutedStream implements PeerStream {
     this.relayTimer = null
   }
 
-  private ended(route: PeerStream, ending: Ending): void {
+  private ended(route: PeerStream, closeCause: CloseCause): void {
     this.routes.delete(route)
-    if (this.chosen === route) return this.handler.closed(...ending)
+    if (this.chosen === route) return this.handler.closed(...closeCause)
     if (this.chosen !== null || this.routes.size > 0) return
     this.isClosed = true
     this.unsent = []
-    this.handler.closed(...(this.ending ?? ending))
+    this.handler.closed(...(this.closeCause ?? closeCause))
   }
 }
 

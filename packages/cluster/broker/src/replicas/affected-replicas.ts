@@ -1,8 +1,8 @@
 import type { ClusterImage, PartitionImage } from '@millrace/metadata'
-import type { CollectedChanges } from '../controller-link/image-changes.ts'
+import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-export interface AffectedReplicasParts {
+export interface AffectedReplicasDeps {
   readonly nodeId: number
   readonly image: ClusterImage
   readonly slots: ReplicaSlots
@@ -11,15 +11,15 @@ export interface AffectedReplicasParts {
 }
 
 /** The partitions that this broker has or had, and that changed themselves, or whose settings or brokers did. Each comes once. */
-export function* affectedReplicas(changes: CollectedChanges, parts: AffectedReplicasParts): Iterable<PartitionImage> {
-  const { nodeId, image, slots, brokers } = parts
+export function* affectedReplicas(changes: MetadataDelta, deps: AffectedReplicasDeps): Iterable<PartitionImage> {
+  const { nodeId, image, slots, brokers } = deps
   for (const partition of changes.partitions((topicId, number) => image.partition(topicId, number)))
     if (partition.replicas.includes(nodeId) || slots.get(partition.topicId, partition.partition) !== undefined)
       yield partition
   const isReconfigured = changes.reconfigures(nodeId)
   for (const { image: partition } of isReconfigured || brokers.size > 0
     ? slots.slots()
-    : slotsOfTopics(changes, parts)) {
+    : slotsOfTopics(changes, deps)) {
     const { topic, replicas } = partition
     const isAffected = isReconfigured || changes.topicConfigs.has(topic) || replicas.some((id) => brokers.has(id))
     if (isAffected && !changes.touches(partition)) yield partition
@@ -27,8 +27,8 @@ export function* affectedReplicas(changes: CollectedChanges, parts: AffectedRepl
 }
 
 function* slotsOfTopics(
-  changes: CollectedChanges,
-  { image, slots }: AffectedReplicasParts,
+  changes: MetadataDelta,
+  { image, slots }: AffectedReplicasDeps,
 ): ReturnType<ReplicaSlots['slots']> {
   for (const name of changes.topicConfigs) yield* slots.slotsOf(image.topicByName(name)?.id ?? '')
 }

@@ -1,13 +1,13 @@
-import { ErrorCode, type World } from '@millrace/base'
+import { ErrorCode, type World, assert } from '@millrace/base'
 import { lastOffsetDelta, recordCount } from '@millrace/records'
 import type { PartitionInput } from '@millrace/replication'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
+import type { PendingReplicas } from '../turn.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
-import type { PendingReplicas } from './pending-replicas.ts'
-import { producersOf } from './replica-producers.ts'
+import { logProducers } from './replica-producers.ts'
 import type { ReplicaState } from './replica-state.ts'
 
 type Append = TypeOf<typeof AppendMessage>
@@ -17,7 +17,7 @@ export interface FollowerReplica extends Pick<ReplicaState, 'topic' | 'partition
   step(input: PartitionInput): void
 }
 
-export interface FollowerServices {
+export interface FollowerAppendsDeps {
   readonly world: World
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
@@ -49,14 +49,24 @@ interface StagedAppend {
 /** The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one write. */
 export class FollowerAppends {
   private readonly replica: FollowerReplica
-  private readonly services: FollowerServices
+  private readonly deps: FollowerAppendsDeps
   private readonly log: GuardedLog
   private staged: StagedAppend | null = null
 
-  constructor(replica: FollowerReplica, services: FollowerServices, log: GuardedLog) {
+  constructor(replica: FollowerReplica, deps: FollowerAppendsDeps, log: GuardedLog) {
     this.replica = replica
-    this.services = services
+    this.deps = deps
     this.log = log
+  }
+
+  /** Whether batches wait for their write. Otherwise the replica keeps no view of any message that `stage` was given. */
+  get hasStaged(): boolean {
+    return this.staged !== null
+  }
+
+  /** Whether it will try to write at the end of this turn. */
+  get isWriteDue(): boolean {
+    return this.hasStaged && !this.log.held
   }
 
   /** Checks and stages the batches of a message. Returns what is wrong with them, or null. */
@@ -68,12 +78,15 @@ export class FollowerAppends {
       this.drop()
     }
     const isFirst = this.staged === null
-    const problem = this.check(from, message)
-    if (isFirst && problem === null) this.services.pending.addReplicated(this)
+    const problem = this.checkAndStage(from, message)
+    if (isFirst && problem === null) this.deps.pending.addReplicated(this)
     return problem
   }
 
-  private check(from: FollowedSession, { batches, baseOffset, highWatermark, logStart }: Append): string | null {
+  private checkAndStage(
+    from: FollowedSession,
+    { batches, baseOffset, highWatermark, logStart }: Append,
+  ): string | null {
     const { staged } = this
     const { log } = this.replica
     const checked = checkReplicatedBatches(batches, {
@@ -85,7 +98,7 @@ export class FollowerAppends {
     if (checked.problem !== null) return checked.problem
     const { endOffset, lastEpoch, bytes } = checked
     // The leader compacts only below its high watermark.
-    const isCompacted = baseOffset < highWatermark && checked.batches.some(lacksRecords)
+    const isCompacted = baseOffset < highWatermark && checked.batches.some(hasOffsetGaps)
     const compactedEnd = isCompacted ? highWatermark : (staged?.compactedEnd ?? 0)
     if (staged === null) {
       const copy = [...checked.batches]
@@ -109,7 +122,7 @@ export class FollowerAppends {
 
   /** Writes what is staged, unless the state machine finds that it does not continue this log. */
   write(): void {
-    const { replica, services, staged } = this
+    const { replica, deps, staged } = this
     if (staged !== null && !this.log.held && this.mayWrite(staged))
       this.log.adoptCompaction(staged.compactedEnd, staged.from.leaderEpoch)
     if (this.log.held) return
@@ -119,9 +132,10 @@ export class FollowerAppends {
     const { leader, session } = staged.from
     if (this.mayWrite(staged)) {
       // If the disk is full, the state machine has left the leader already, and doesn't need to know what was not written.
-      if (!this.log.append(batches, services.world.clock.wallMs())) return
-      services.counters.followerAppends++
-      services.counters.followerBytes += bytes
+      if (!this.log.tryAppend(batches, deps.world.clock.wallMs())) return
+      assert(replica.log.endOffset === staged.endOffset, 'the log does not end with the replicated batches')
+      deps.counters.followerAppends++
+      deps.counters.followerBytes += bytes
     }
     const { endOffset } = replica.log
     const message = { kind: 'append', session, baseOffset, endOffset, lastEpoch, highWatermark, logStart } as const
@@ -135,8 +149,9 @@ export class FollowerAppends {
 
   /** Truncates the records that diverge from the leader's log. Returns false if that failed. */
   truncate(truncateTo: number | null, restartAt: number | null): boolean {
-    const { services } = this
+    const { deps } = this
     const { log, topic, partition, machine } = this.replica
+    assert(machine.role !== 'leader', 'a leader truncates its log')
     const from = log.endOffset
     const wasEmpty = from === log.logStart
     this.drop()
@@ -145,18 +160,18 @@ export class FollowerAppends {
       else if (truncateTo !== null) log.truncate(truncateTo)
     })
     if (!done) return false
-    services.counters.truncations++
+    deps.counters.truncations++
     const truncation = { from, to: log.endOffset, restarted: restartAt !== null }
     const event = truncationMessage({ ...truncation, wasEmpty })
     const fields = { topic, partition, epoch: machine.leaderEpoch, ...truncation }
-    if (event !== null) services.partitionLogger.info(fields, event, 'log truncated')
+    if (event !== null) deps.partitionLogger.info(fields, event, 'log truncated')
     return true
   }
 
   /** Adopts the leader's state of the producers below an empty log, unless the log has had their batches itself. */
   inheritProducers(state: Uint8Array): void {
     const { log, outOfService } = this.replica
-    const isBlank = log.logStart === log.endOffset && producersOf(log).size === 0
+    const isBlank = log.logStart === log.endOffset && logProducers(log).size === 0
     if (isBlank && outOfService === ErrorCode.NONE) this.log.inheritProducers(state)
   }
 
@@ -166,11 +181,11 @@ export class FollowerAppends {
 
   /** The log may be written again. */
   resume(): void {
-    if (this.staged !== null) this.services.pending.addReplicated(this)
+    if (this.staged !== null) this.deps.pending.addReplicated(this)
   }
 }
 
-function lacksRecords(batch: Uint8Array): boolean {
+function hasOffsetGaps(batch: Uint8Array): boolean {
   return recordCount(batch, 0) <= lastOffsetDelta(batch, 0)
 }
 

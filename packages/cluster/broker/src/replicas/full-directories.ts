@@ -6,9 +6,9 @@ import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
 /** The controller considers a directory full until it has accepted records for this long, so that leadership does not flap. */
-const SETTLED_US = 10_000_000
+const PROBATION_US = 10_000_000
 /** A disk may stall only under load. So the time doubles, up to this, for one that stalls again within this time after its return. */
-const MAX_SETTLED_US = 600_000_000
+const MAX_PROBATION_US = 600_000_000
 
 interface Probation {
   /** Until when the directory is reported. */
@@ -16,10 +16,10 @@ interface Probation {
   readonly lengthUs: number
 }
 
-export interface FullDirectoriesParts {
+export interface FullDirectoriesDeps {
   readonly world: World
   readonly directories: LogDirectories
-  readonly replicas: ReplicaSlots
+  readonly slots: ReplicaSlots
   readonly image: ClusterImage
   /** Applies retention now, which may free disk space. */
   expediteRetention(): void
@@ -34,13 +34,13 @@ export interface FullDirectoriesParts {
 export class FullDirectories {
   /** The directories that the controller considers full. */
   reported: readonly Uuid[] = []
-  private readonly parts: FullDirectoriesParts
+  private readonly deps: FullDirectoriesDeps
   private readonly probations = new Map<LogDirectory, Probation>()
   /** Replicas whose last write failed. They append nothing until the next `check`, so that not every batch is tried. */
   private readonly refused = new Set<BrokerReplica>()
 
-  constructor(parts: FullDirectoriesParts) {
-    this.parts = parts
+  constructor(deps: FullDirectoriesDeps) {
+    this.deps = deps
   }
 
   /** A write failed for lack of disk space, file descriptors or memory. */
@@ -48,58 +48,59 @@ export class FullDirectories {
     if (error.code !== 'ENOSPC' && !replica.directory.stalled && this.refused.size === 0) {
       const { topic, partition } = replica
       const fields = { topic, partition, reason: error.message }
-      this.parts.world.log.error(fields, 'cannot append records for lack of resources: retrying in a second')
+      this.deps.world.log.error(fields, 'cannot append records for lack of resources: retrying in a second')
     }
     this.refused.add(replica)
-    replica.setUnfit(true)
+    replica.setUnwritable(true)
   }
 
-  /** To be called about every second, and when the obstacle of a directory changes. */
+  /** To be called about every second, and when a directory becomes writable or unwritable, or the reason changes. */
   check(): void {
-    const { directories, world } = this.parts
+    const { directories, world } = this.deps
     const now = world.clock.monotonicUs()
     for (const directory of directories.list) {
-      if (directory.obstacle !== null) this.prolong(directory, now)
+      if (directory.unwritableReason !== null) this.extendProbation(directory, now)
       else this.shortenIfNeeded(directory, now)
-      if (directory.obstacle !== directory.knownObstacle && directory.failure === null) this.informReplicas(directory)
+      if (directory.unwritableReason !== directory.lastUnwritableReason && directory.failure === null)
+        this.notifyReplicas(directory)
     }
-    for (const replica of this.refused) if (replica.directory.obstacle === null) replica.setUnfit(false)
+    for (const replica of this.refused) if (replica.directory.unwritableReason === null) replica.setUnwritable(false)
     this.refused.clear()
     this.report(now)
   }
 
-  private prolong(directory: LogDirectory, now: number): void {
+  private extendProbation(directory: LogDirectory, now: number): void {
     const last = this.probations.get(directory)
-    let lengthUs = SETTLED_US
+    let lengthUs = PROBATION_US
     if (last !== undefined && now < last.untilUs) lengthUs = last.lengthUs
-    else if (last !== undefined && directory.stalled && now - last.untilUs < MAX_SETTLED_US)
-      lengthUs = Math.min(MAX_SETTLED_US, last.lengthUs * 2)
+    else if (last !== undefined && directory.stalled && now - last.untilUs < MAX_PROBATION_US)
+      lengthUs = Math.min(MAX_PROBATION_US, last.lengthUs * 2)
     this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
   }
 
-  /** A probation is cut back to `SETTLED_US` while a partition rejects writes for lack of a replica in this directory. */
+  /** A probation is cut back to `PROBATION_US` while a partition rejects writes for lack of a replica in this directory. */
   private shortenIfNeeded(directory: LogDirectory, now: number): void {
     const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}
-    if (now >= untilUs || now < untilUs - lengthUs + SETTLED_US) return
-    for (const replica of this.parts.replicas.all())
+    if (now >= untilUs || now < untilUs - lengthUs + PROBATION_US) return
+    for (const replica of this.deps.slots.all())
       if (replica.directory === directory && this.isNeeded(replica))
         return void this.probations.set(directory, { untilUs: now, lengthUs })
   }
 
   private isNeeded({ image, machine }: BrokerReplica): boolean {
     if (image.leader === -1 || image.isr.includes(machine.brokerId)) return false
-    return image.isr.length < neededInSync(image, minInsyncReplicas(this.parts.image, image.topic))
+    return image.isr.length < neededInSync(image, minInsyncReplicas(this.deps.image, image.topic))
   }
 
-  private informReplicas(directory: LogDirectory): void {
-    const { obstacle } = directory
-    directory.knownObstacle = obstacle
-    for (const replica of this.parts.replicas.all()) {
+  private notifyReplicas(directory: LogDirectory): void {
+    const { unwritableReason } = directory
+    directory.lastUnwritableReason = unwritableReason
+    for (const replica of this.deps.slots.all()) {
       if (replica.directory !== directory) continue
-      replica.setUnfit(obstacle !== null)
-      if (obstacle === 'stalled') replica.produced.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
+      replica.setUnwritable(unwritableReason !== null)
+      if (unwritableReason === 'stalled') replica.produced.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
     }
-    if (obstacle === 'full') this.parts.expediteRetention()
+    if (unwritableReason === 'full') this.deps.expediteRetention()
   }
 
   private report(now: number): void {
@@ -108,6 +109,6 @@ export class FullDirectories {
       .map(([{ directoryId }]) => directoryId)
     if (full.length === this.reported.length && full.every((id) => this.reported.includes(id))) return
     this.reported = full
-    this.parts.heartbeatSoon()
+    this.deps.heartbeatSoon()
   }
 }

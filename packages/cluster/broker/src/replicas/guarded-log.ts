@@ -1,4 +1,4 @@
-import { IoError, isShortage, type Timers } from '@millrace/base'
+import { IoError, isResourceShortage, type Timers, assert } from '@millrace/base'
 import type { LogDirectory, PartitionLog } from '@millrace/storage'
 
 const CHECKPOINT_RETRY_US = 1_000_000
@@ -24,7 +24,7 @@ export class GuardedLog {
   private checkpointed: number
   /** Writes of checkpoints that the next append has to wait for. */
   private holds = 0
-  /** The wall time of the last append. Journal replay at startup does not count. */
+  /** The wall time of the last attempt to append. Journal replay at startup does not count. */
   writtenMs: number
 
   constructor(log: PartitionLog, directory: LogDirectory, timers: Timers, owner: GuardedLogOwner) {
@@ -41,10 +41,11 @@ export class GuardedLog {
     return this.holds > 0
   }
 
-  /** Returns false if nothing was written. `atOnce` is that of `PartitionLog.append`. */
-  append(batches: readonly Uint8Array[], nowMs: number, atOnce = false): boolean {
+  /** Returns false if nothing was written. `writeThrough` is that of `PartitionLog.append`. */
+  tryAppend(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): boolean {
+    assert(!this.held, 'an append overtakes a checkpoint that must be on disk first')
     this.writtenMs = nowMs
-    return this.write(() => this.log.append(batches, nowMs, atOnce))
+    return this.write(() => this.log.append(batches, nowMs, writeThrough))
   }
 
   /** Whether a crash of the process may lose records below `end`, whatever is written, because the last truncation is not on disk. */
@@ -54,7 +55,7 @@ export class GuardedLog {
 
   /** Ensures that records below `end` survive a crash of the process, unless `mayLose` is true. Returns false if that failed. */
   preserve(end: number): boolean {
-    return this.log.durableEnd >= end || this.write(() => this.log.writeOut())
+    return this.log.durableEnd >= end || this.write(() => this.log.writeBuffered())
   }
 
   private write(run: () => void): boolean {
@@ -72,7 +73,7 @@ export class GuardedLog {
       return true
     } catch (error) {
       if (!(error instanceof IoError)) throw error
-      if (isShortage(error)) refused(error)
+      if (isResourceShortage(error)) refused(error)
       else this.diskError(error)
       return false
     }
@@ -80,8 +81,11 @@ export class GuardedLog {
 
   /**
    * Writes the high watermark into the checkpoint, as far as the records below it are on disk. After an unclean election it may be lower
-   * than before. Then the checkpoint must be on disk before the next append: after a crash, new records below the old high watermark would
-   * be treated as committed.
+   * than before. Then the checkpoint must be on disk before the next append. Otherwise:
+   *
+   * 1. The checkpoint says 100. The replica truncates to 80, where the log of the new leader ends.
+   * 2. It appends new records 80 to 99, which are not committed, and crashes.
+   * 3. It restarts with the high watermark 100, and treats them as committed.
    */
   checkpointWatermark(offset: number): void {
     if (offset === this.checkpointed) return
@@ -95,7 +99,7 @@ export class GuardedLog {
 
   private writeCheckpoint(): void {
     this.directory.checkpoint((error) => {
-      if (error !== null && isShortage(error)) {
+      if (error !== null && isResourceShortage(error)) {
         this.timers.after(CHECKPOINT_RETRY_US, () => this.writeCheckpoint())
         return
       }
@@ -132,6 +136,7 @@ export class GuardedLog {
   }
 
   private release(error: IoError | null): void {
+    assert(this.held, 'a log is released that is not held')
     this.holds--
     if (error !== null) this.owner.failed(error)
     else if (this.holds === 0) this.owner.released()

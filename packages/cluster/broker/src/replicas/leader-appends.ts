@@ -1,16 +1,16 @@
 import { assert, ErrorCode, type Timer, type World } from '@millrace/base'
-import type { BatchOrigin, ProducerVerdict } from '@millrace/transactions'
+import type { BatchOrigin, ProducerCheckResult } from '@millrace/transactions'
 import type { BrokerCounters } from '../metrics.ts'
-import type { AppendCallback, AppendResponses } from './append-responses.ts'
+import type { PendingReplicas } from '../turn.ts'
+import type { ProducedBatches } from '../types.ts'
 import type { GuardedLog } from './guarded-log.ts'
-import type { PendingReplicas } from './pending-replicas.ts'
-import { type BatchStamp, ProduceQueue } from './produce-queue.ts'
+import { type AppendCallback, type AppendResponses, type OffsetAssignment, ProduceQueue } from './produce-queue.ts'
 import type { LeaderReplica } from './replica-state.ts'
 
 /** How long batches wait for a disk that does not keep up. By then their clients have timed out, and may retry. */
 const MAX_WAIT_US = 30_000_000
 
-export interface LeaderServices {
+export interface LeaderAppendsDeps {
   readonly world: World
   readonly counters: BrokerCounters
   readonly responses: AppendResponses
@@ -27,26 +27,30 @@ function withUnknownOutcome(callback: AppendCallback): AppendCallback {
  * The batches that clients produce to a leader: staged on arrival, and written at the end of the turn with one write. While the disk does not
  * keep up, or has not done the last truncation, they stay staged, and their requests wait.
  */
-export class LeaderAppends {
+export class LeaderAppends implements ProducedBatches {
   private readonly replica: LeaderReplica
-  private readonly services: LeaderServices
+  private readonly deps: LeaderAppendsDeps
   private readonly log: GuardedLog
   private readonly queue: ProduceQueue
-  /** Callers of `waits`. */
+  /** Callers of `awaitDrain`. */
   private waiting: (() => void)[] = []
   /** Runs while staged batches wait for the disk. */
   private timer: Timer | null = null
 
-  constructor(replica: LeaderReplica, services: LeaderServices, log: GuardedLog) {
+  constructor(replica: LeaderReplica, deps: LeaderAppendsDeps, log: GuardedLog) {
     this.replica = replica
-    this.services = services
+    this.deps = deps
     this.log = log
-    this.queue = new ProduceQueue(services.responses)
+    this.queue = new ProduceQueue(deps.responses)
   }
 
   /** How many produce requests wait for the high watermark. */
   get parkedCount(): number {
     return this.queue.parkedCount
+  }
+
+  get hasStaged(): boolean {
+    return this.queue.stagedCount > 0
   }
 
   /** Why an append would be rejected now, or NONE. */
@@ -56,29 +60,28 @@ export class LeaderAppends {
     if (error !== ErrorCode.NONE) return error
     // This error is retriable, so clients retry until the mirror topic is promoted, or the topic is restored.
     if (replica.settings.mirror !== null || replica.settings.isLoading) return ErrorCode.NOT_ENOUGH_REPLICAS
-    if (replica.unfit || replica.directory.obstacle !== null) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return acks === -1 && !replica.machine.enoughReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
   }
 
-  // oxlint-disable-next-line max-params -- a batch, what the client wants, and the rules for its sequence numbers.
   append(batch: Uint8Array, requestedAcks: 0 | 1 | -1, callback: AppendCallback, origin: BatchOrigin = 'client'): void {
-    const { replica, services, queue } = this
+    const { replica, deps, queue } = this
     const acks = this.effectiveAcks(requestedAcks)
     const error = this.appendRejection(acks)
     if (error !== ErrorCode.NONE) {
-      services.counters.refusedAppends++
+      deps.counters.refusedAppends++
       replica.producers.refused(batch)
       const { mirror, isLoading } = replica.settings
-      if (mirror === null && !isLoading) return services.responses.fail(callback, error)
+      if (mirror === null && !isLoading) return deps.responses.fail(callback, error)
       const message = isLoading
         ? `topic ${replica.topic} is being restored: wait, or run "millrace restore" again if it was interrupted`
         : `topic ${replica.topic} is still being copied from another cluster: retry after it has been promoted`
-      return services.responses.reject({ callback, error, message, logStart: replica.logStart })
+      return deps.responses.reject({ callback, error, message, logStart: replica.logStart })
     }
     const verdict = replica.producers.check(batch, origin)
     if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
     queue.stage(batch, acks, acks === requestedAcks ? callback : withUnknownOutcome(callback))
-    if (queue.stagedCount === 1) services.pending.addProduced(this)
+    if (queue.stagedCount === 1) deps.pending.addProduced(this)
   }
 
   /**
@@ -92,15 +95,14 @@ export class LeaderAppends {
   }
 
   /** A batch of an idempotent producer that is in the log already, or whose sequence numbers don't continue those in the log. */
-  // oxlint-disable-next-line max-params -- the parameters of an append, and the verdict.
   private respondWithoutWrite(
-    verdict: ProducerVerdict,
+    verdict: ProducerCheckResult,
     batch: Uint8Array,
     acks: 0 | 1 | -1,
     callback: AppendCallback,
   ): void {
     const { queue } = this
-    const { responses, counters } = this.services
+    const { responses, counters } = this.deps
     if (verdict.outcome === 'staged') return queue.addRetry(batch, acks, callback)
     if (verdict.outcome === 'refused') {
       counters.refusedAppends++
@@ -120,33 +122,34 @@ export class LeaderAppends {
       return responses.succeed({ callback, baseOffset, logAppendTimeMs }, logStart)
     }
     queue.park({ callback, baseOffset, endOffset: lastOffset + 1, logAppendTimeMs })
-    queue.passed(highWatermark, enoughReplicas, logStart)
+    queue.completeUpTo(highWatermark, enoughReplicas, logStart)
   }
 
   /** Writes what is staged, then has it sent to the followers, and acknowledges acks=1. */
   write(): void {
-    const { queue, replica, services } = this
+    const { queue, replica, deps } = this
     if (queue.stagedCount === 0 || this.log.held) return
     if (this.mustWait) return this.delay()
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return this.failStaged(error)
     const { log, machine, settings } = replica
-    const nowMs = services.world.clock.wallMs()
-    const stamp: BatchStamp = {
+    const nowMs = deps.world.clock.wallMs()
+    const assignment: OffsetAssignment = {
       baseOffset: log.endOffset,
       leaderEpoch: machine.leaderEpoch,
       logAppendTimeMs: settings.logAppendTime ? nowMs : -1,
     }
-    const written = queue.stamp(stamp)
+    const written = queue.assignOffsets(assignment)
     // Records acknowledged with acks=1 must survive a crash of the process.
-    if (!this.log.append(written.batches, nowMs, written.atOnce)) return this.failStaged(ErrorCode.KAFKA_STORAGE_ERROR)
+    if (!this.log.tryAppend(written.batches, nowMs, written.writeThrough))
+      return this.failStaged(ErrorCode.KAFKA_STORAGE_ERROR)
     const { endOffset } = log
     assert(endOffset === written.endOffset, `log ends at ${endOffset} after a write up to ${written.endOffset}`)
-    services.counters.leaderAppends++
-    services.counters.producedBatches += written.batches.length
-    services.counters.producedBytes += written.bytes
-    queue.written(stamp, this.replica.logStart)
-    this.ended()
+    deps.counters.leaderAppends++
+    deps.counters.producedBatches += written.batches.length
+    deps.counters.producedBytes += written.bytes
+    queue.written(assignment, this.replica.logStart)
+    this.drained()
     replica.appended(endOffset)
   }
 
@@ -155,20 +158,20 @@ export class LeaderAppends {
     return this.replica.directory.overloaded || this.replica.log.truncating
   }
 
-  /** See `Replica.waits`. */
-  waits(done: () => void): boolean {
+  awaitDrain(done: () => void): boolean {
     if (this.queue.stagedCount === 0 || !this.mustWait) return false
     this.waiting.push(done)
     return true
   }
 
   private delay(): void {
-    this.services.pending.delay(this)
-    this.timer ??= this.services.world.timers.after(MAX_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
+    this.deps.pending.delay(this)
+    this.timer ??= this.deps.world.timers.after(MAX_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
   }
 
   /** Nothing is staged any more. */
-  private ended(): void {
+  private drained(): void {
+    assert(this.queue.stagedCount === 0, 'staged batches lose their deadline')
     this.timer?.cancel()
     this.timer = null
     const { waiting } = this
@@ -177,34 +180,48 @@ export class LeaderAppends {
     for (const done of waiting) done()
   }
 
-  /** Writes what is staged before a new leader epoch begins, so that whoever reads the log then finds all accepted batches. */
-  settle(): void {
+  /**
+   * Writes or fails what is staged before this leader begins a new epoch. Otherwise:
+   *
+   * 1. A coordinator stages an offset commit in epoch 4, which waits for a slow disk.
+   * 2. Epoch 5 begins, and a new shard loads the log up to its current end.
+   * 3. The commit is written after that end. The log has it, and the shard's state does not.
+   */
+  writeOrFailStaged(): void {
     this.write()
     if (this.queue.stagedCount > 0) this.failStaged(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   /** Completes the produce requests below the high watermark. */
-  committed(): void {
+  completeCommitted(): void {
     const { highWatermark, enoughReplicas } = this.replica.machine
     const { logStart } = this.replica
-    this.queue.passed(highWatermark, enoughReplicas, logStart)
+    this.queue.completeUpTo(highWatermark, enoughReplicas, logStart)
   }
 
   /** Fails all produce requests that are staged or wait for the high watermark. */
   failAll(error: ErrorCode): void {
     this.queue.failAll(error)
-    this.replica.producers.abandoned()
-    this.ended()
+    this.replica.producers.dropStaged()
+    this.drained()
   }
 
   private failStaged(error: ErrorCode): void {
     this.queue.failStaged(error)
-    this.replica.producers.abandoned()
-    this.ended()
+    this.replica.producers.dropStaged()
+    this.drained()
+  }
+
+  checkInvariants(): void {
+    const { queue } = this
+    const { machine, log } = this.replica
+    assert(machine.role === 'leader' || queue.stagedCount + queue.parkedCount === 0, 'a follower has produce requests')
+    assert(queue.stagedCount > 0 || this.waiting.length === 0, 'a producer waits for an empty queue to drain')
+    queue.checkInvariants(machine.highWatermark, log.endOffset)
   }
 
   /** The log may be written again. */
   resume(): void {
-    if (this.queue.stagedCount > 0) this.services.pending.addProduced(this)
+    if (this.queue.stagedCount > 0) this.deps.pending.addProduced(this)
   }
 }

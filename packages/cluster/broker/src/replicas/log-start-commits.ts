@@ -9,7 +9,7 @@ const UNSUPPORTED =
 
 type Replica = ReplicaState & { touch(): void }
 
-interface CommitServices {
+interface LogStartCommitsDeps {
   readonly membership: { readonly tiers: TierRequests }
   readonly partitionLogger: PartitionLogger
 }
@@ -20,7 +20,7 @@ interface CommitServices {
  */
 export class LogStartCommits {
   private readonly replica: Replica
-  private readonly services: CommitServices
+  private readonly deps: LogStartCommitsDeps
   private readonly waiters: LogStartWaiters
   /** An offset was checked against the log of its leader epoch, and counts only in that one. */
   private next: { readonly leaderEpoch: number; readonly startOffset: number } | null = null
@@ -28,9 +28,9 @@ export class LogStartCommits {
   /** The offset that a controller of an older release could not record. */
   private unsupportedEnd = 0
 
-  constructor(replica: Replica, services: CommitServices, waiters: LogStartWaiters) {
+  constructor(replica: Replica, deps: LogStartCommitsDeps, waiters: LogStartWaiters) {
     this.replica = replica
-    this.services = services
+    this.deps = deps
     this.waiters = waiters
   }
 
@@ -56,7 +56,7 @@ export class LogStartCommits {
     this.next = null
     this.isCommitting = next !== null
     if (next === null) return
-    this.services.membership.tiers.commit({ ...next, topicId, partition, next: null }, (error) => {
+    this.deps.membership.tiers.commit({ ...next, topicId, partition, next: null }, (error) => {
       if (error !== ErrorCode.NONE) this.failed(error, next.startOffset)
       this.commit()
     })
@@ -69,7 +69,7 @@ export class LogStartCommits {
     // Otherwise the controller knows a newer leader epoch, or has not responded. Clients retry after both errors.
     if (!isUnsupported || settings.config.remoteStorageEnable)
       return this.waiters.failAll(error === ErrorCode.REQUEST_TIMED_OUT ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    this.services.partitionLogger.warn({ topic, partition, offset }, UNSUPPORTED)
+    this.deps.partitionLogger.warn({ topic, partition, offset }, UNSUPPORTED)
     this.unsupportedEnd = offset
     this.replica.touch()
   }

@@ -22,7 +22,7 @@ export class LogStartWaiters {
   }
 
   /** Completes the requests up to the low watermark. */
-  passed(lowWatermark: number): void {
+  completeUpTo(lowWatermark: number): void {
     if (this.empty) return
     const ready = Array.from(this.waiters).filter(({ offset }) => offset <= lowWatermark)
     for (const one of ready) this.waiters.delete(one)
@@ -37,7 +37,7 @@ export class LogStartWaiters {
 }
 
 /** The smallest durable log start in the ISR of this leader. A follower that has not acknowledged its log start counts as 0. */
-export function lowWatermarkOf({ machine, log }: ReplicaState, brokerId: number): number {
+export function computeLowWatermark({ machine, log }: ReplicaState, brokerId: number): number {
   let low = Math.min(log.logStart, log.formerStart ?? Infinity)
   for (const member of machine.isr) {
     if (member === brokerId) continue

@@ -15,7 +15,7 @@ export function partitionState(
   minInsyncReplicas: number,
   head: TierHead | null = null,
 ): PartitionState {
-  const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch, keptEpochs, doubtEpoch } = image
+  const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch, keptEpochs, suspectEpoch } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
   // Metadata of older versions doesn't name the epochs that an unclean election lost: then it may be all of them.
   const isUnknown = uncleanlyElected && image.lostToEpoch === 0
@@ -31,7 +31,7 @@ export function partitionState(
     lineEpoch,
     lostEpochs,
     keptEpochs,
-    doubtEpoch,
+    suspectEpoch,
     uploaded: head,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
@@ -45,19 +45,19 @@ export class BrokerStates {
   map: ReadonlyMap<number, BrokerState> = new Map()
 
   /** Returns those of these brokers whose state has changed. */
-  follow(image: ClusterImage, ids: Iterable<number>): ReadonlySet<number> {
+  update(image: ClusterImage, ids: Iterable<number>): ReadonlySet<number> {
     const changed = new Set<number>()
     for (const id of ids) {
       const [known, broker] = [this.map.get(id), image.brokers.get(id)]
-      const now = broker && stateOf(broker)
+      const now = broker && toBrokerState(broker)
       if (known?.epoch !== now?.epoch || known?.eligible !== now?.eligible) changed.add(id)
     }
-    if (changed.size > 0) this.map = new Map(Array.from(image.brokers, ([id, broker]) => [id, stateOf(broker)]))
+    if (changed.size > 0) this.map = new Map(Array.from(image.brokers, ([id, broker]) => [id, toBrokerState(broker)]))
     return changed
   }
 }
 
-function stateOf({ epoch, fenced, shuttingDown }: BrokerImage): BrokerState {
+function toBrokerState({ epoch, fenced, shuttingDown }: BrokerImage): BrokerState {
   return { epoch, eligible: !fenced && !shuttingDown }
 }
 
@@ -82,5 +82,5 @@ export function assignedDirectory({ replicas, directories }: PartitionImage, nod
 /** Whether this broker's replica was restored from a backup. A new stamp clears the directory's mark, but the partition remembers it. */
 export function isStaleCopy(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): boolean {
   const isOutdated = brokers.get(nodeId)?.outdated.includes(assignedDirectory(image, nodeId) ?? '') === true
-  return isOutdated || (image.doubtEpoch > 0 && image.rebuilding.includes(nodeId))
+  return isOutdated || (image.suspectEpoch > 0 && image.rebuilding.includes(nodeId))
 }

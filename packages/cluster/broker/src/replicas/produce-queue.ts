@@ -7,13 +7,11 @@ import {
   producerId,
   setBaseOffset,
   setLeaderEpoch,
-  stampLogAppendTime,
+  setLogAppendTime,
 } from '@millrace/records'
-import type { AppendResponses } from './append-responses.ts'
-import type { AppendCallback } from '../types.ts'
 
 /** A produced batch, until it is written at the end of this turn. */
-interface Staged {
+interface StagedBatch {
   readonly batch: Uint8Array
   readonly acks: 0 | 1 | -1
   readonly callback: AppendCallback
@@ -35,16 +33,16 @@ export interface Waiter {
 }
 
 /** The batches of one write, with their offsets and leader epoch. */
-export interface StampedBatches {
+export interface AssignedBatches {
   readonly batches: readonly Uint8Array[]
   readonly baseOffset: number
   readonly endOffset: number
   readonly bytes: number
   /** One of them has acks=1. */
-  readonly atOnce: boolean
+  readonly writeThrough: boolean
 }
 
-export interface BatchStamp {
+export interface OffsetAssignment {
   readonly baseOffset: number
   readonly leaderEpoch: number
   /** The time of the append; -1 keeps the timestamps of the producers. */
@@ -53,11 +51,11 @@ export interface BatchStamp {
 
 /**
  * The produce requests of one partition: staged until the end of the turn, then parked in the order of their offsets until the high watermark passes
- * them. All have the same leader epoch, because a change of leadership empties the queue.
+ * them. A change of leadership empties the queue, unless the same leader continues in the very next epoch.
  */
 export class ProduceQueue {
   private readonly responses: AppendResponses
-  private staged: Staged[] = []
+  private staged: StagedBatch[] = []
   private waiters: Waiter[] = []
   /** Waiters before this index are completed. */
   private head = 0
@@ -95,44 +93,44 @@ export class ProduceQueue {
   }
 
   /** Sets the offset and leader epoch of every staged batch in place. The CRC covers neither. */
-  stamp(stamp: BatchStamp): StampedBatches {
+  assignOffsets(assignment: OffsetAssignment): AssignedBatches {
     const batches: Uint8Array[] = []
-    let next = stamp.baseOffset
+    let next = assignment.baseOffset
     let bytes = 0
-    let atOnce = false
+    let writeThrough = false
     for (const { batch, acks, retries } of this.staged) {
       setBaseOffset(batch, 0, next)
-      setLeaderEpoch(batch, 0, stamp.leaderEpoch)
-      if (stamp.logAppendTimeMs >= 0) stampLogAppendTime(batch, 0, stamp.logAppendTimeMs)
+      setLeaderEpoch(batch, 0, assignment.leaderEpoch)
+      if (assignment.logAppendTimeMs >= 0) setLogAppendTime(batch, 0, assignment.logAppendTimeMs)
       next = nextOffset(batch, 0)
       bytes += batch.length
-      atOnce ||= acks === 1 || (retries !== null && retries.some((retry) => retry.acks === 1))
+      writeThrough ||= acks === 1 || (retries !== null && retries.some((retry) => retry.acks === 1))
       batches.push(batch)
     }
-    return { batches, baseOffset: stamp.baseOffset, endOffset: next, bytes, atOnce }
+    return { batches, baseOffset: assignment.baseOffset, endOffset: next, bytes, writeThrough }
   }
 
   /** The staged batches were written. Acknowledges acks=1; acks=all waits for the high watermark. */
-  written(stamp: BatchStamp, logStart: number): void {
-    const { logAppendTimeMs } = stamp
-    let baseOffset = stamp.baseOffset
+  written(assignment: OffsetAssignment, logStart: number): void {
+    const { logAppendTimeMs } = assignment
+    let baseOffset = assignment.baseOffset
     for (const { batch, acks, callback, retries } of this.staged) {
       const endOffset = nextOffset(batch, 0)
-      this.settle(acks, { callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
+      this.completeOrPark(acks, { callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
       for (const retry of retries ?? [])
-        this.settle(retry.acks, { callback: retry.callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
+        this.completeOrPark(retry.acks, { callback: retry.callback, baseOffset, endOffset, logAppendTimeMs }, logStart)
       baseOffset = endOffset
     }
     this.staged = []
   }
 
-  private settle(acks: 0 | 1 | -1, waiter: Waiter, logStart: number): void {
+  private completeOrPark(acks: 0 | 1 | -1, waiter: Waiter, logStart: number): void {
     if (acks === -1) this.waiters.push(waiter)
     else if (acks === 1) this.responses.succeed(waiter, logStart)
   }
 
   /** Completes everything below the high watermark; with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is smaller than `min.insync.replicas`. */
-  passed(highWatermark: number, enoughReplicas: boolean, logStart: number): void {
+  completeUpTo(highWatermark: number, enoughReplicas: boolean, logStart: number): void {
     const error = enoughReplicas ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
     for (let waiter = this.waiters[this.head]; waiter !== undefined; waiter = this.waiters[this.head]) {
       if (waiter.endOffset > highWatermark) break
@@ -160,6 +158,16 @@ export class ProduceQueue {
     }
   }
 
+  checkInvariants(highWatermark: number, logEnd: number): void {
+    let previousEnd = 0
+    for (const { endOffset } of this.waiters.slice(this.head)) {
+      assert(endOffset >= previousEnd, 'produce requests do not wait in offset order')
+      assert(endOffset > highWatermark, 'a produce request still waits for a committed batch')
+      assert(endOffset <= logEnd, 'a produce request waits for a batch that is not in the log')
+      previousEnd = endOffset
+    }
+  }
+
   private compact(): void {
     if (this.head === this.waiters.length) {
       this.waiters = []
@@ -179,4 +187,67 @@ function isSame(one: Uint8Array, other: Uint8Array): boolean {
     baseSequence(one, 0) === baseSequence(other, 0) &&
     lastOffsetDelta(one, 0) === lastOffsetDelta(other, 0)
   )
+}
+
+/** Receives the result of an append. `baseOffset`, `logStart` and `logAppendTimeMs` are -1 if they are unknown, and mostly after an error. */
+export type AppendCallback = (
+  error: ErrorCode,
+  baseOffset: number,
+  logStart: number,
+  logAppendTimeMs: number,
+  /** Explains the error, if the code alone doesn't. */
+  message?: string,
+) => void
+
+interface Appended {
+  readonly callback: AppendCallback
+  readonly baseOffset: number
+  readonly logAppendTimeMs: number
+}
+
+interface AppendResponse extends Appended {
+  readonly error: ErrorCode
+  readonly logStart: number
+  /** The reason of a rejection, if the error code doesn't say it. */
+  readonly message?: string
+}
+
+/**
+ * The responses to appends. They are delivered at the end of the turn, after the batches were sent to the followers, and in the order in which
+ * they were added.
+ */
+export class AppendResponses {
+  private pending: AppendResponse[] = []
+  private readonly schedule: () => void
+
+  constructor(schedule: () => void) {
+    this.schedule = schedule
+  }
+
+  succeed({ callback, baseOffset, logAppendTimeMs }: Appended, logStart: number): void {
+    this.add({ callback, error: ErrorCode.NONE, baseOffset, logStart, logAppendTimeMs })
+  }
+
+  fail(callback: AppendCallback, error: ErrorCode): void {
+    assert(error !== ErrorCode.NONE, 'a failed append is acknowledged')
+    this.add({ callback, error, baseOffset: -1, logStart: -1, logAppendTimeMs: -1 })
+  }
+
+  /** The log has rejected the batch. The response includes the log start offset. */
+  reject(rejection: Required<Pick<AppendResponse, 'callback' | 'error' | 'message' | 'logStart'>>): void {
+    this.add({ ...rejection, baseOffset: -1, logAppendTimeMs: -1 })
+  }
+
+  add(pending: AppendResponse): void {
+    if (this.pending.length === 0) this.schedule()
+    this.pending.push(pending)
+  }
+
+  deliver(): void {
+    const batch = this.pending
+    if (batch.length === 0) return
+    this.pending = []
+    for (const { callback, error, baseOffset, logStart, logAppendTimeMs, message } of batch)
+      callback(error, baseOffset, logStart, logAppendTimeMs, message)
+  }
 }

@@ -2,32 +2,32 @@ import type { Uuid } from '@millrace/base'
 import { minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
 import { createPartition } from '@millrace/replication'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
-import type { CollectedChanges } from '../controller-link/image-changes.ts'
+import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
 import type { FoundLog } from '../directories/log-directory.ts'
 import type { BrokerConfig } from '../types.ts'
 import { BrokerStates, partitionState } from './partition-state.ts'
-import { BrokerReplica, type ReplicaOwner, type ReplicaServices } from './replica.ts'
+import { BrokerReplica, type ReplicaOwner, type ReplicaDeps } from './replica.ts'
 import { brokerProperties, topicSettings, type TopicSettings } from './topic-settings.ts'
 
 /** Creates replicas, and passes the metadata and settings on to them. */
 export class ReplicaFactory {
   private readonly config: BrokerConfig
-  private readonly services: ReplicaServices
+  private readonly deps: ReplicaDeps
   private readonly settings = new Map<Uuid, TopicSettings>()
   private readonly brokers = new BrokerStates()
 
-  constructor(config: BrokerConfig, services: ReplicaServices) {
+  constructor(config: BrokerConfig, deps: ReplicaDeps) {
     this.config = config
-    this.services = services
+    this.deps = deps
   }
 
   /** To be called after every change of the image, before `update`. Returns the brokers whose state has changed. */
-  imageChanged(changes: CollectedChanges): ReadonlySet<number> {
-    const { image } = this.services.membership
+  imageChanged(changes: MetadataDelta): ReadonlySet<number> {
+    const { image } = this.deps.membership
     const { all, brokers, topicConfigs } = changes
     if (all || changes.reconfigures(this.config.nodeId)) this.settings.clear()
     for (const name of topicConfigs) this.settings.delete(image.topicByName(name)?.id ?? '')
-    return this.brokers.follow(image, all ? [...this.brokers.map.keys(), ...image.brokers.keys()] : brokers)
+    return this.brokers.update(image, all ? [...this.brokers.map.keys(), ...image.brokers.keys()] : brokers)
   }
 
   forgetTopic(topicId: Uuid): void {
@@ -35,11 +35,11 @@ export class ReplicaFactory {
   }
 
   create(image: PartitionImage, { log, directory }: FoundLog, owner: ReplicaOwner): BrokerReplica {
-    const { services, config } = this
-    const settings = this.settingsOf(image)
+    const { deps, config } = this
+    const settings = this.settingsFor(image)
     log.configure(settings.log)
     const { topicId, partition } = image
-    const { brokerEpoch } = services.membership
+    const { brokerEpoch } = deps.membership
     const { logStart, endOffset, durableEnd, lastEpoch, highWatermark, generation } = log
     const machine = createPartition(
       { brokerId: config.nodeId, brokerEpoch, topicId, partition },
@@ -48,35 +48,35 @@ export class ReplicaFactory {
       {
         flushMode: config.flushMode,
         lagTimeMaxUs: config.replicaLagTimeMaxMs * 1000,
-        random: services.world.random,
+        random: deps.world.random,
         isHeld: (): boolean => replica.pin?.hold.isActive === true,
       },
     )
-    const replica = new BrokerReplica({ services, owner, image, directory, log, machine, settings })
+    const replica = new BrokerReplica({ deps, owner, image, directory, log, machine, settings })
     log.attach(replica)
     return replica
   }
 
   update(replica: BrokerReplica, image: PartitionImage): void {
-    const settings = this.settingsOf(image)
+    const settings = this.settingsFor(image)
     if (settings !== replica.settings) {
       replica.settings = settings
       replica.log.configure(settings.log)
     }
-    const head = this.services.membership.image.tierHead(image.topicId, image.partition)
+    const head = this.deps.membership.image.tierHead(image.topicId, image.partition)
     if (head !== replica.tierHead) {
       replica.tierHead = head
       replica.touch()
     }
-    replica.deletedEnd = this.services.membership.image.deletedEnd(image.topicId, image.partition)
-    const minInsync = minInsyncReplicas(this.services.membership.image, image.topic)
+    replica.deletedEnd = this.deps.membership.image.deletedEnd(image.topicId, image.partition)
+    const minInsync = minInsyncReplicas(this.deps.membership.image, image.topic)
     replica.update(image, partitionState(image, minInsync, head), this.brokers.map)
   }
 
-  settingsOf({ topicId, topic }: PartitionImage): TopicSettings {
+  settingsFor({ topicId, topic }: PartitionImage): TopicSettings {
     let settings = this.settings.get(topicId)
     if (settings === undefined) {
-      const { image } = this.services.membership
+      const { image } = this.deps.membership
       const { nodeId, properties } = this.config
       settings = topicSettings(image, topic, brokerProperties(image, nodeId, properties))
       this.settings.set(topicId, settings)
@@ -87,9 +87,9 @@ export class ReplicaFactory {
 
   private checkLocation(topic: string): void {
     const own = storageLocation(brokerConfigValue(this.config.properties, 'remote.log.storage.url'))
-    const { tierLocation } = this.services.membership.image
+    const { tierLocation } = this.deps.membership.image
     if (own === tierLocation) return
-    this.services.partitionLogger.error(
+    this.deps.partitionLogger.error(
       { topic },
       `this broker has replicas of a tiered topic, but its remote.log.storage.url is ${own || 'not set'}: it cannot upload or serve remote records; set it to ${tierLocation} and restart the broker`,
     )

@@ -1,4 +1,4 @@
-import { allSteps, assert, type ErrorCode, type Steps } from '@millrace/base'
+import { runSteps, assert, type ErrorCode, type Steps } from '@millrace/base'
 import {
   baseOffset,
   baseSequence,
@@ -22,13 +22,13 @@ import type { BatchObserver, LargeState, PartitionLog } from '@millrace/storage'
 import {
   type AbortedTransaction,
   type BatchOrigin,
-  EndedTransactions,
-  FirstBatches,
+  CompletedTransactions,
+  UnknownProducers,
   type MarkerBatch,
   type ProducerBatch,
   type ProducerIdentity,
   ProducerStates,
-  type ProducerVerdict,
+  type ProducerCheckResult,
   type ProducerView,
   type SnapshotSource,
 } from '@millrace/transactions'
@@ -40,8 +40,8 @@ import {
 export class ReplicaProducers implements BatchObserver, LargeState {
   readonly large: LargeState = this
   private states = new ProducerStates()
-  private first = new FirstBatches()
-  private readonly undecided = new UndecidedTransactions()
+  private first = new UnknownProducers()
+  private readonly unreplicated = new UnreplicatedTransactions()
   /** The offset of the loaded snapshot. A snapshot does not record which transactions ended shortly before it. */
   private loadedAt = -1
   private expiry: Steps<number> | null = null
@@ -61,7 +61,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   // Used by the leader.
 
-  check(batch: Uint8Array, origin: BatchOrigin): ProducerVerdict {
+  check(batch: Uint8Array, origin: BatchOrigin): ProducerCheckResult {
     const header = this.read(batch, 0)
     const verdict = this.states.check(header, origin, this.first)
     this.arrived(header)
@@ -74,7 +74,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   private arrived(header: ProducerBatch): void {
-    if (header.producerId >= 0 && !this.states.knows(header.producerId)) this.first.arrived(header)
+    if (header.producerId >= 0 && !this.states.hasProducer(header.producerId)) this.first.arrived(header)
   }
 
   /** Why a marker must not be written; NONE if it may. */
@@ -93,15 +93,15 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /** Batches that `check` accepted and that are not in the log will not be written. */
-  abandoned(): void {
+  dropStaged(): void {
     this.states.dropStaged()
   }
 
   /** The high watermark has reached `offset`, the log begins at `logStart`, and its files at `storedStart`. */
-  settled(offset: number, logStart: number, storedStart: number): void {
+  offsetsAdvanced(offset: number, logStart: number, storedStart: number): void {
     this.states.committedUpTo(offset)
     this.states.logStartMoved(logStart, storedStart)
-    this.undecided.committedUpTo(offset)
+    this.unreplicated.committedUpTo(offset)
   }
 
   /** The first offset of the oldest open transaction; Infinity when there is none. */
@@ -114,8 +114,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
    * it is unknown. They are ignored, as in Kafka: otherwise consumers would get nothing until the other replicas are back.
    */
   firstUnstableOffset(highWatermark: number): number {
-    this.undecided.committedUpTo(highWatermark)
-    return Math.min(this.undecided.firstOffset, this.firstOpenOffset)
+    this.unreplicated.committedUpTo(highWatermark)
+    return Math.min(this.unreplicated.firstOffset, this.firstOpenOffset)
   }
 
   firstUndecidedOffset(highWatermark: number): number {
@@ -132,7 +132,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   /** Expires the producers that have written nothing for `expirationMs`, and returns their number. */
   expire(nowMs: number, expirationMs: number): number {
-    return allSteps(this.expirySteps(nowMs, expirationMs))
+    return runSteps(this.expirySteps(nowMs, expirationMs))
   }
 
   /** Runs one step of that expiration. Returns whether more steps remain. */
@@ -164,7 +164,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   // Called by the log.
 
   load(snapshot: Uint8Array | null, endOffset: number): boolean {
-    if (snapshot !== null) return allSteps(this.loadInSteps({ bytes: snapshot, endOffset, isIncrement: false }))
+    if (snapshot !== null) return runSteps(this.loadInSteps({ bytes: snapshot, endOffset, isIncrement: false }))
     this.reset(endOffset)
     return true
   }
@@ -183,8 +183,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   private reset(endOffset: number): void {
     this.states = new ProducerStates(endOffset)
-    this.first = new FirstBatches()
-    this.undecided.clear()
+    this.first = new UnknownProducers()
+    this.unreplicated.clear()
     this.loadedAt = -1
     this.expiry = null
   }
@@ -205,11 +205,11 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   private endsTransaction(bytes: Uint8Array, at: number): void {
     if (!isControl(bytes, at)) return
     const firstOffset = this.states.transactionStart(producerId(bytes, at))
-    if (firstOffset >= 0) this.undecided.add(firstOffset, baseOffset(bytes, at))
+    if (firstOffset >= 0) this.unreplicated.add(firstOffset, baseOffset(bytes, at))
   }
 
   truncated(endOffset: number): boolean {
-    this.undecided.truncated(endOffset)
+    this.unreplicated.truncated(endOffset)
     return this.states.truncate(endOffset)
   }
 
@@ -245,7 +245,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     header.baseOffset = baseOffset(bytes, at)
     // Compaction keeps the timestamp of a batch without records in the base timestamp.
     header.maxTimestamp = recordCount(bytes, at) === 0 ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
-    const marker = header.control ? markerOf(bytes, at) : NO_MARKER
+    const marker = header.control ? readMarker(bytes, at) : NO_MARKER
     header.coordinatorEpoch = marker.coordinatorEpoch
     header.aborts = marker.aborts
     return header
@@ -253,8 +253,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 }
 
 /** Transactions that ended above the last known high watermark. A truncation may remove their markers, and then they are open again. */
-class UndecidedTransactions {
-  private readonly ended = new EndedTransactions()
+class UnreplicatedTransactions {
+  private readonly ended = new CompletedTransactions()
   private lowest = Infinity
 
   /** The first offset of all of them; Infinity when there is none. Each fetch asks for it. */
@@ -284,7 +284,7 @@ class UndecidedTransactions {
 const NO_MARKER = { coordinatorEpoch: -1, aborts: false }
 
 /** The content of a transaction marker. */
-function markerOf(bytes: Uint8Array, at: number): typeof NO_MARKER {
+function readMarker(bytes: Uint8Array, at: number): typeof NO_MARKER {
   if (wholeBatchBytes(bytes, at) <= 0) return NO_MARKER
   try {
     const { type, value } = readControl(bytes, at)
@@ -296,7 +296,7 @@ function markerOf(bytes: Uint8Array, at: number): typeof NO_MARKER {
 }
 
 /** The producers of a log. They are its observer, which every log gets when its directory is opened. */
-export function producersOf({ observer, topic, partition }: PartitionLog): ReplicaProducers {
+export function logProducers({ observer, topic, partition }: PartitionLog): ReplicaProducers {
   assert(observer instanceof ReplicaProducers, `the log of ${topic}-${partition} has no producer states`)
   return observer
 }

@@ -44,26 +44,26 @@ export class ReplicaReads {
   fetchState(replica: ReadReplica & CheckedReplica, offset: number, limits: ReadLimits): FetchState {
     const { machine, log } = replica
     const error = readError(replica, limits.currentLeaderEpoch, limits.leaderOnly)
-    if (error !== ErrorCode.NONE) return unreadable(error)
+    if (error !== ErrorCode.NONE) return errorState(error)
     const { highWatermark } = machine
     const logStart = reportedStart(replica)
     const first = machine.role === 'leader' ? logStart : localStart(replica)
     const lastStableOffset = readableEnd(replica, 1)
     const end = limits.isolation === 1 ? lastStableOffset : highWatermark
-    const preferredReplica = preferred(replica, offset, limits)
+    const preferredReplica = preferredReadReplica(replica, offset, limits)
     const elsewhere = preferredReplica >= 0
     const { lastFetchedEpoch = -1 } = limits
     let diverging: EpochEnd | null = null
     if (!elsewhere && lastFetchedEpoch >= 0) {
       const ending = this.epochEnd(replica, lastFetchedEpoch, -1, limits.leaderOnly)
-      if (offset < first) return below(replica)
-      if (ending.endOffset < 0) return this.beyond(replica)
+      if (offset < first) return belowLogStart(replica)
+      if (ending.endOffset < 0) return this.aboveLogEnd(replica)
       if (ending.epoch < lastFetchedEpoch || ending.endOffset < offset)
         diverging = { epoch: ending.epoch, endOffset: ending.endOffset }
     }
     const idle = elsewhere || diverging !== null
-    if (!idle && offset < first) return below(replica)
-    if (!idle && offset > log.endOffset) return this.beyond(replica)
+    if (!idle && offset < first) return belowLogStart(replica)
+    if (!idle && offset > log.endOffset) return this.aboveLogEnd(replica)
     return {
       error,
       highWatermark,
@@ -79,14 +79,14 @@ export class ReplicaReads {
   /** Remote records count once they are downloaded, so that a fetch waits for them as it does for new ones. */
   private availableBytes(replica: ReadReplica, offset: number, end: number): number {
     if (!isRemote(replica, offset)) return estimatedBytes(replica, end - offset)
-    const isReady = this.remote?.reader.prepare(this.remote.logOf(replica), offset) ?? true
+    const isReady = this.remote?.reader.prepare(this.remote.remoteLog(replica), offset) ?? true
     return isReady ? Math.max(1, (replica.tierHead?.bytes ?? 0) + replica.log.sizeBytes) : 0
   }
 
   /** The offset is above the end of the log. Until the controller has confirmed that this broker leads, there is just nothing to read. */
-  private beyond(replica: ReplicaState & CheckedReplica): FetchState {
+  private aboveLogEnd(replica: ReplicaState & CheckedReplica): FetchState {
     const error = this.outOfRangeCheck.errorFor(replica)
-    if (error !== ErrorCode.NONE) return unreadable(error)
+    if (error !== ErrorCode.NONE) return errorState(error)
     const { highWatermark } = replica.machine
     const logStart = reportedStart(replica)
     return { error, highWatermark, lastStableOffset: readableEnd(replica, 1), logStart, ...NOTHING_TO_READ }
@@ -101,7 +101,8 @@ export class ReplicaReads {
         replica.touch()
         return done(null, pendingSlice(offset))
       }
-      if (error === null) return done(null, this.counted(isolation === 1 ? withAborted(replica, offset, late) : late))
+      if (error === null)
+        return done(null, this.countFetched(isolation === 1 ? withAborted(replica, offset, late) : late))
       this.readFailed(replica, error)
       done(error, late)
     }
@@ -113,8 +114,8 @@ export class ReplicaReads {
     }
     let ended = callback
     const slice = log.read(offset, maxBytes, end, (error, late) => ended(error, late), memory)
-    if (slice !== null) return this.counted(isolation === 1 ? withAborted(replica, offset, slice) : slice)
-    ended = directory.untilStalled(callback)
+    if (slice !== null) return this.countFetched(isolation === 1 ? withAborted(replica, offset, slice) : slice)
+    ended = directory.failOnStall(callback)
     return null
   }
 
@@ -136,27 +137,27 @@ export class ReplicaReads {
       this.world.timers.after(0, () => done(error, pendingSlice(offset)))
       return null
     }
-    const slice = remote.reader.read(remote.logOf(replica), { offset, maxBytes, memory }, (error, late) =>
-      done(error, this.counted(late)),
+    const slice = remote.reader.read(remote.remoteLog(replica), { offset, maxBytes, memory }, (error, late) =>
+      done(error, this.countFetched(late)),
     )
-    return slice === null ? null : this.counted(slice)
+    return slice === null ? null : this.countFetched(slice)
   }
 
-  private counted(slice: ReplicaSlice): ReplicaSlice {
+  private countFetched(slice: ReplicaSlice): ReplicaSlice {
     this.counters.fetchedBytes += slice.bytes
     return slice
   }
 
   /** Estimates the timestamp of a remote record without downloading it. `found` is not called if that fails. */
   estimateTimestamp(replica: ReadReplica, offset: number, found: (timestamp: number) => void): void {
-    this.remote?.reader.estimateTimestamp(this.remote.logOf(replica), offset, (error, timestamp) => {
+    this.remote?.reader.estimateTimestamp(this.remote.remoteLog(replica), offset, (error, timestamp) => {
       if (error === null) found(timestamp)
     })
   }
 
   /** Reads a few uploaded batches in the background, also on a follower. `arrived` is not called if that fails. */
   readRemoteBlock(replica: ReadReplica, offset: number, arrived: (slice: ReplicaSlice) => void): void {
-    this.remote?.reader.readBlock(this.remote.logOf(replica), offset, (error, slice) => {
+    this.remote?.reader.readBlock(this.remote.remoteLog(replica), offset, (error, slice) => {
       if (error === null) arrived(slice)
     })
   }
@@ -165,7 +166,7 @@ export class ReplicaReads {
     const { machine } = replica
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
-    if (!machine.latestKnown) return { error: ErrorCode.OFFSET_NOT_AVAILABLE, offset: -1, leaderEpoch: -1 }
+    if (!machine.canServeLatest) return { error: ErrorCode.OFFSET_NOT_AVAILABLE, offset: -1, leaderEpoch: -1 }
     return { error, offset: readableEnd(replica, isolation), leaderEpoch: machine.leaderEpoch }
   }
 
@@ -208,7 +209,7 @@ export class ReplicaReads {
       if (hit !== null && hit.offset < replica.logStart) return done(ErrorCode.OFFSET_NOT_AVAILABLE, null)
       if (hit !== null && hit.offset < readableEnd(replica, isolation)) return done(now, hit)
       // A new leader doesn't know yet whether the records above its high watermark are committed.
-      done(replica.machine.latestKnown ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
+      done(replica.machine.canServeLatest ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
     }
     const found: Done<TimestampHit | null> = (failure, hit) => {
       if (failure === null) return this.findRemote(replica, { timestamp, local: hit }, respond)
@@ -216,8 +217,8 @@ export class ReplicaReads {
       respond(ErrorCode.KAFKA_STORAGE_ERROR, null)
     }
     if (directory.stalled) directory.refuse(found)
-    else if (timestamp === 'max') log.maxTimestamp(directory.untilStalled(found))
-    else log.offsetForTimestamp(timestamp, directory.untilStalled(found))
+    else if (timestamp === 'max') log.maxTimestamp(directory.failOnStall(found))
+    else log.offsetForTimestamp(timestamp, directory.failOnStall(found))
   }
 
   /** A remote record precedes the one that the local log has found. */
@@ -231,8 +232,8 @@ export class ReplicaReads {
     if (remote === null) return done(ErrorCode.KAFKA_STORAGE_ERROR, null)
     const found: Done<TimestampHit | null> = (failure, hit) =>
       failure === null ? done(ErrorCode.NONE, hit ?? local) : done(ErrorCode.KAFKA_STORAGE_ERROR, null)
-    if (timestamp === 'max') remote.reader.maxTimestamp(remote.logOf(replica), local?.timestamp ?? 0, found)
-    else remote.reader.offsetForTimestamp(remote.logOf(replica), timestamp, found)
+    if (timestamp === 'max') remote.reader.maxTimestamp(remote.remoteLog(replica), local?.timestamp ?? 0, found)
+    else remote.reader.offsetForTimestamp(remote.remoteLog(replica), timestamp, found)
   }
 
   private epochEnd(
@@ -263,7 +264,7 @@ export class ReplicaReads {
     const local = this.epochEnd(replica, epoch, currentLeaderEpoch)
     const endsInBucket = epoch < (replica.tierHead?.lastEpoch ?? -1) && isRemote(replica, local.endOffset - 1)
     if (remote === null || !endsInBucket) return done(local)
-    remote.reader.epochEnd(remote.logOf(replica), epoch, (failure, endOffset) => {
+    remote.reader.epochEnd(remote.remoteLog(replica), epoch, (failure, endOffset) => {
       const now = this.epochEnd(replica, epoch, currentLeaderEpoch)
       if (failure !== null || endOffset === null || now.error !== ErrorCode.NONE) done(now)
       else done({ ...now, endOffset: Math.min(now.endOffset, Math.max(replica.logStart, endOffset)) })
@@ -287,7 +288,7 @@ function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly
   const { leaderEpoch, role } = replica.machine
   if (currentLeaderEpoch !== -1 && currentLeaderEpoch < leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
   if (currentLeaderEpoch > leaderEpoch) return ErrorCode.UNKNOWN_LEADER_EPOCH
-  const serves = role === 'leader' || (!leaderOnly && followsInSync(replica))
+  const serves = role === 'leader' || (!leaderOnly && isInSyncFollower(replica))
   return serves ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
 }
 
@@ -295,18 +296,18 @@ function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly
  * Only such a follower serves consumers. Another one may lack committed records, so it would report their offsets as out of range, or let consumers wait for
  * records that it does not get.
  */
-function followsInSync({ image, machine, unfit }: ReplicaState): boolean {
-  return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unfit
+function isInSyncFollower({ image, machine, unwritable }: ReplicaState): boolean {
+  return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unwritable
 }
 
-/** A follower can adopt the leader's local log start before it has the head that covers those records, so only its head tells what is deleted. */
+/** A follower can adopt the leader's local log start before it has the head that covers those records, so only its head shows what is deleted. */
 function reportedStart({ machine, settings, tierHead, logStart }: ReplicaState): number {
   return machine.role !== 'leader' && settings.config.remoteStorageEnable ? (tierHead?.startOffset ?? 0) : logStart
 }
 
 /** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone, and only it reads the remote tier. */
-function below({ machine }: ReplicaState): FetchState {
-  return unreadable(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+function belowLogStart({ machine }: ReplicaState): FetchState {
+  return errorState(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 
 /**
@@ -329,7 +330,11 @@ function withAborted({ producers }: ReplicaState, offset: number, slice: LogSlic
  * The replica that the consumer should read from; -1 for this one. A leader lets the selector choose among the followers that have the offset. A
  * follower names the leader for remote records, because after an error kafkajs rejoins its group and asks the same follower again.
  */
-function preferred(replica: ReplicaState, offset: number, { selector = null, hasRack = false }: ReadLimits): number {
+function preferredReadReplica(
+  replica: ReplicaState,
+  offset: number,
+  { selector = null, hasRack = false }: ReadLimits,
+): number {
   const { machine, settings, image } = replica
   if (machine.role !== 'leader')
     return hasRack && settings.config.remoteStorageEnable && offset < localStart(replica) ? image.leader : -1
@@ -343,7 +348,7 @@ function preferred(replica: ReplicaState, offset: number, { selector = null, has
 
 const NOTHING_TO_READ = { availableBytes: 0, diverging: null, preferredReplica: -1 } as const
 
-function unreadable(error: ErrorCode): FetchState {
+function errorState(error: ErrorCode): FetchState {
   return { error, highWatermark: -1, lastStableOffset: -1, logStart: -1, ...NOTHING_TO_READ }
 }
 

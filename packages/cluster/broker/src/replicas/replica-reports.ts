@@ -28,7 +28,7 @@ export class ReplicaReports {
    * The controller removes the replicas that the metadata assigns to a failed directory from their ISRs. It doesn't know of a log that
    * was in another directory than the assigned one, because an operator moved it, so that replica is reported.
    */
-  misplaced(image: PartitionImage, failed: LogDirectory): void {
+  reportMisplaced(image: PartitionImage, failed: LogDirectory): void {
     // If this is the only replica in sync, the partition has to wait for the directory.
     if (assignedDirectory(image, this.nodeId) === failed.directoryId || image.isr.length < 2) return
     this.quarantine(image, { reason: DIRECTORY_FAILED, blank: false })
@@ -39,7 +39,7 @@ export class ReplicaReports {
    * can elect one. A log is treated as empty only if it certainly never had records: recovery has not truncated it, and it is in the assigned
    * directory, not in the replacement of a lost one.
    */
-  ifEmpty({ image, found }: ReplicaSlot): void {
+  reportIfEmpty({ image, found }: ReplicaSlot): void {
     const { topicId, partition, leader, replicas } = image
     if (leader !== -1 || isReliedOn(image, this.nodeId)) return this.done(image)
     const { damaged } = this.directories

@@ -1,26 +1,24 @@
-import { ErrorCode, inGroups, LIMITS, type Steps, type Uuid } from '@millrace/base'
+import { ErrorCode, batchSteps, LIMITS, type Steps, type Uuid } from '@millrace/base'
 import { isElectedUncleanly, type PartitionImage, UNASSIGNED } from '@millrace/metadata'
-import type { CollectedChanges } from '../controller-link/image-changes.ts'
-import type { DirectoryStamps } from '../directories/directory-stamps.ts'
+import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
+import type { DirectoryGenerations } from '../directories/directory-generations.ts'
+import type { Disks } from '../directories/disks.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
 import type { MoveList } from '../disk-moves/move-list.ts'
-import type { BrokerConfig } from '../types.ts'
+import type { BrokerEnv } from '../env.ts'
 import { affectedReplicas } from './affected-replicas.ts'
 import { assignedDirectory, hasAcceptedLoss, isReliedOn, isStaleCopy } from './partition-state.ts'
-import type { BrokerReplica, ReplicaOwner, ReplicaServices } from './replica.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { LOG_MISSING, NOT_IN_BACKUP, REPAIRED, ReplicaReports } from './replica-reports.ts'
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
+import type { BrokerReplica, ReplicaOwner, ReplicaDeps } from './replica.ts'
 import { TierAlignment } from './tier-alignment.ts'
 
-export interface ReplicaSetParts {
-  readonly config: BrokerConfig
+interface ReplicaSetDeps {
   readonly slots: ReplicaSlots
-  readonly directories: LogDirectories
-  readonly stamps: DirectoryStamps
-  readonly moveList: MoveList
-  readonly services: ReplicaServices
+  readonly disks: Disks
+  readonly replicaDeps: ReplicaDeps
 }
 
 /** A replica whose log could not be truncated is created again after this time. */
@@ -36,9 +34,9 @@ export class ReplicaSet implements ReplicaOwner {
   private readonly nodeId: number
   private readonly slots: ReplicaSlots
   private readonly directories: LogDirectories
-  private readonly stamps: DirectoryStamps
+  private readonly generations: DirectoryGenerations
   private readonly moveList: MoveList
-  private readonly services: ReplicaServices
+  private readonly replicaDeps: ReplicaDeps
   private readonly factory: ReplicaFactory
   private readonly reports: ReplicaReports
   private readonly alignment: TierAlignment
@@ -49,16 +47,16 @@ export class ReplicaSet implements ReplicaOwner {
   private started = false
   private ended = false
 
-  constructor({ config, slots, directories, stamps, moveList, services }: ReplicaSetParts) {
+  constructor({ config }: BrokerEnv, { slots, disks, replicaDeps }: ReplicaSetDeps) {
     this.nodeId = config.nodeId
     this.slots = slots
-    this.directories = directories
-    this.stamps = stamps
-    this.moveList = moveList
-    this.services = services
-    this.factory = new ReplicaFactory(config, services)
-    this.alignment = new TierAlignment(services)
-    this.reports = new ReplicaReports(config.nodeId, directories, services.membership.quarantines)
+    this.directories = disks.directories
+    this.generations = disks.generations
+    this.moveList = disks.moveList
+    this.replicaDeps = replicaDeps
+    this.factory = new ReplicaFactory(config, replicaDeps)
+    this.alignment = new TierAlignment(replicaDeps)
+    this.reports = new ReplicaReports(config.nodeId, disks.directories, replicaDeps.membership.quarantines)
   }
 
   /** Some logs are still being created. */
@@ -81,44 +79,45 @@ export class ReplicaSet implements ReplicaOwner {
   // Changes of the metadata.
 
   /** Follows a change of the image, which must contain the current registration of this broker and stay as it is until the last step. */
-  *imageChanged(changes: CollectedChanges): Steps {
+  *imageChanged(changes: MetadataDelta): Steps {
     this.postponed = new Set()
     try {
-      yield* inGroups(LIMITS.replicasPerTurn, this.followChanges(changes, this.postponed))
+      yield* batchSteps(LIMITS.replicasPerTurn, this.applyChanges(changes, this.postponed))
     } finally {
       this.postponed = null
     }
   }
 
   /** One step for each replica. */
-  private *followChanges(changes: CollectedChanges, postponed: ReadonlySet<ReplicaSlot>): Steps {
+  private *applyChanges(changes: MetadataDelta, postponed: ReadonlySet<ReplicaSlot>): Steps {
     const { nodeId, slots } = this
-    const { image } = this.services.membership
+    const { image } = this.replicaDeps.membership
     const brokers = this.factory.imageChanged(changes)
-    if (changes.all) yield* this.followAll()
+    if (changes.all) yield* this.reconcileAll()
     else {
       for (const id of changes.deletedTopics.keys()) for (const slot of slots.slotsOf(id)) yield this.remove(slot)
-      for (const partition of affectedReplicas(changes, { nodeId, image, slots, brokers })) yield this.follow(partition)
+      for (const partition of affectedReplicas(changes, { nodeId, image, slots, brokers }))
+        yield this.reconcile(partition)
     }
     for (const slot of postponed) yield this.resume(slot)
   }
 
   /** After the registration, and after a snapshot. */
-  private *followAll(): Steps {
-    const { image } = this.services.membership
+  private *reconcileAll(): Steps {
+    const { image } = this.replicaDeps.membership
     const isOwn = (topicId: Uuid, partition: number): boolean =>
       image.partition(topicId, partition)?.replicas.includes(this.nodeId) ?? false
     for (const slot of this.slots.slots()) if (!isOwn(slot.image.topicId, slot.image.partition)) yield this.remove(slot)
     // Before logs are created: a topic that was recreated uses the same directory names.
     this.directories.moveAsideIf(({ log }) => !isOwn(log.topicId, log.partition))
-    for (const partition of image.partitionsOf(this.nodeId)) yield this.follow(partition)
+    for (const partition of image.partitionsOf(this.nodeId)) yield this.reconcile(partition)
     // What remains are duplicate logs of partitions whose log in another directory is used.
     this.directories.deleteIf((duplicate) => this.isLeftByMove(duplicate))
     this.directories.moveAsideIf(() => true)
     this.started = true
   }
 
-  private follow(image: PartitionImage): void {
+  private reconcile(image: PartitionImage): void {
     const slot = this.slots.get(image.topicId, image.partition)
     if (!image.replicas.includes(this.nodeId)) {
       if (slot !== undefined) this.remove(slot)
@@ -130,16 +129,16 @@ export class ReplicaSet implements ReplicaOwner {
     if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
     // From now on fewer replicas have what is acknowledged, so an older copy of this directory must be recognised.
     const isrShrank = slot.image.isr.some((id) => !image.isr.includes(id))
-    if (isrShrank && image.isr.includes(this.nodeId)) this.stamps.raise()
+    if (isrShrank && image.isr.includes(this.nodeId)) this.generations.advance()
     slot.image = image
     if (slot.move?.isSwitching === true) return slot.move.partitionChanged()
     if (slot.phase === 'offline' && !isReliedOn(image, this.nodeId)) this.reports.done(image)
-    else if (slot.phase === 'offline' && slot.found !== null) this.reports.misplaced(image, slot.found.directory)
+    else if (slot.phase === 'offline' && slot.found !== null) this.reports.reportMisplaced(image, slot.found.directory)
     if (this.alignment.isDue(slot)) this.slots.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (slot.phase === 'quarantined') this.tryReplace(slot)
     else if (slot.replica !== null) {
       this.factory.update(slot.replica, image)
-      this.reports.ifEmpty(slot)
+      this.reports.reportIfEmpty(slot)
     } else if (slot.phase === 'serving' && slot.found !== null) this.serve(slot, slot.found)
   }
 
@@ -157,7 +156,7 @@ export class ReplicaSet implements ReplicaOwner {
 
   private add(image: PartitionImage): void {
     const slot: ReplicaSlot = {
-      pendingSinceUs: this.services.world.clock.monotonicUs(),
+      pendingSinceUs: this.replicaDeps.world.clock.monotonicUs(),
       image,
       phase: 'creating',
       found: null,
@@ -179,7 +178,7 @@ export class ReplicaSet implements ReplicaOwner {
     const reason = found.log.quarantined ?? (repaired && image.replicas.length > 1 ? REPAIRED : null)
     if (reason === null) return repaired ? this.acceptRepair(slot, found) : this.serve(slot, found)
     // If the topic is deleted before the log is replaced, `file.delete.delay.ms` applies to it.
-    found.log.configure(this.factory.settingsOf(image).log)
+    found.log.configure(this.factory.settingsFor(image).log)
     this.enterQuarantine(slot, { reason, blank: false })
   }
 
@@ -191,7 +190,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.directories.acceptRepair(found, () => {
       this.creating--
       if (found.directory.failure === null)
-        this.services.partitionLogger.warn({ topic, partition }, 'the repaired log is used from now on')
+        this.replicaDeps.partitionLogger.warn({ topic, partition }, 'the repaired log is used from now on')
       this.created(slot, found.directory, found)
     })
   }
@@ -200,13 +199,13 @@ export class ReplicaSet implements ReplicaOwner {
     const { image } = slot
     const directory = assignedDirectory(image, this.nodeId)
     const isUnassigned = directory === UNASSIGNED
-    const hiddenIn = this.started ? null : this.directories.unreadableIn(image)
+    const hiddenIn = this.started ? null : this.directories.findUnreadable(image)
     // The log is in a directory that is offline or was removed. The replica waits for the directory, or for the assignment of another one.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
-    else if (this.lacksLog(image) && isStaleCopy(image, this.nodeId, this.services.membership.image))
+    else if (this.isLogMissing(image) && isStaleCopy(image, this.nodeId, this.replicaDeps.membership.image))
       this.enterQuarantine(slot, { reason: NOT_IN_BACKUP, blank: false })
-    else if (this.lacksLog(image) && image.replicas.length > 1)
+    else if (this.isLogMissing(image) && image.replicas.length > 1)
       this.enterQuarantine(slot, { reason: LOG_MISSING, blank: this.directories.areAllOnline && hiddenIn === null })
     // An empty log would displace the directory that can't be read, and be treated as blank. So it waits for a leader to copy from.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
@@ -221,15 +220,20 @@ export class ReplicaSet implements ReplicaOwner {
     const { topic, partition } = slot.image
     slot.phase = 'offline'
     const event = `replica is offline: its partition directory in ${directory} cannot be read; fix its permissions or move it away, and restart the node`
-    this.services.partitionLogger.error({ topic, partition }, event)
+    this.replicaDeps.partitionLogger.error({ topic, partition }, event)
   }
 
   /**
    * When the broker starts, a replica in ISR or ELR should have a log. It lacks one if the broker stopped before it could create it, or if
    * the directory was deleted, and the broker can't tell which. The replica must not lead with an empty log while others may have records, so
    * the controller decides. A backup proves nothing about later records, so even the only replica then waits for an unclean election.
+   * Without this rule:
+   *
+   * 1. All brokers stop, and the partition directory of an in-sync replica is deleted.
+   * 2. Its broker starts first, creates an empty log, and is elected.
+   * 3. The other replicas return, and truncate acknowledged records to match it.
    */
-  private lacksLog(image: PartitionImage): boolean {
+  private isLogMissing(image: PartitionImage): boolean {
     return !this.started && isReliedOn(image, this.nodeId)
   }
 
@@ -242,8 +246,8 @@ export class ReplicaSet implements ReplicaOwner {
     }
     this.creating++
     directory.replicas++
-    const config = this.factory.settingsOf(slot.image).log
-    const request = { topic, topicId, partition, config, startOffset: this.alignment.startOf(slot) }
+    const config = this.factory.settingsFor(slot.image).log
+    const request = { topic, topicId, partition, config, startOffset: this.alignment.initialOffset(slot) }
     const wanted = (): boolean => !slot.removed
     this.directories.create(directory, request, wanted, (found) => {
       this.creating--
@@ -285,28 +289,28 @@ export class ReplicaSet implements ReplicaOwner {
     slot.phase = 'serving'
     slot.quarantine = null
     // A state machine is bound to its broker epoch. `imageChanged` creates one for the next epoch.
-    if (!this.services.membership.applied) return
+    if (!this.replicaDeps.membership.applied) return
     if (!this.alignment.align(slot, found.log)) return this.replace(slot)
     const replica = this.factory.create(image, found, this)
     this.slots.setReplica(slot, replica)
-    replica.tick(this.services.world.clock.monotonicUs())
-    if (found.directory.knownObstacle !== null) replica.setUnfit(true)
+    replica.tick(this.replicaDeps.world.clock.monotonicUs())
+    if (found.directory.lastUnwritableReason !== null) replica.setUnwritable(true)
     this.factory.update(replica, image)
-    this.reports.ifEmpty(slot)
+    this.reports.reportIfEmpty(slot)
   }
 
   // Moves between log directories.
 
   suspend(slot: ReplicaSlot): void {
-    slot.pendingSinceUs = this.services.world.clock.monotonicUs()
+    slot.pendingSinceUs = this.replicaDeps.world.clock.monotonicUs()
     this.slots.endReplica(slot, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   /** Puts a suspended replica back into service, with the log that the metadata has chosen. */
-  continueWith(slot: ReplicaSlot, found: FoundLog): void {
+  resumeWith(slot: ReplicaSlot, found: FoundLog): void {
     slot.found = found
     // An older copy of the directory lacks this log, and must be recognised.
-    this.stamps.raise()
+    this.generations.advance()
     const reason = found.log.quarantined
     if (found.directory.failure !== null) slot.phase = 'offline'
     else if (reason !== null) this.enterQuarantine(slot, { reason, blank: false })
@@ -337,7 +341,7 @@ export class ReplicaSet implements ReplicaOwner {
     const slot = this.slots.slotOf(replica)
     if (slot === null) return
     this.slots.endReplica(slot, ErrorCode.KAFKA_STORAGE_ERROR)
-    this.services.world.timers.after(RESTART_US, () => this.resumeSoon(slot))
+    this.replicaDeps.world.timers.after(RESTART_US, () => this.resumeSoon(slot))
   }
 
   directoryFailed(directory: LogDirectory): void {
@@ -345,7 +349,7 @@ export class ReplicaSet implements ReplicaOwner {
       if (slot.found?.directory !== directory) continue
       slot.phase = 'offline'
       this.slots.endReplica(slot, ErrorCode.KAFKA_STORAGE_ERROR)
-      this.reports.misplaced(slot.image, directory)
+      this.reports.reportMisplaced(slot.image, directory)
     }
   }
 
@@ -354,14 +358,14 @@ export class ReplicaSet implements ReplicaOwner {
     const { reason, blank } = quarantine
     slot.phase = 'quarantined'
     slot.quarantine = { ...quarantine, leaderEpoch }
-    this.services.counters.quarantines++
+    this.replicaDeps.counters.quarantines++
     const until =
       slot.found === null && slot.image.replicas.length === 1
         ? 'after an unclean election'
         : 'once another replica leads'
     const event = `replica quarantined: ${reason}; it is replaced ${until}`
     const fields = { topic, partition, epoch: leaderEpoch, blank }
-    this.services.partitionLogger.error(fields, event, 'replica quarantined')
+    this.replicaDeps.partitionLogger.error(fields, event, 'replica quarantined')
     this.reports.quarantine(slot.image, quarantine)
     this.tryReplace(slot)
   }
@@ -386,7 +390,7 @@ export class ReplicaSet implements ReplicaOwner {
     if (slot.found === null && assignedDirectory(slot.image, this.nodeId) === UNASSIGNED) return
     if (slot.found === null || !isElectedUncleanly(slot.image)) return this.replace(slot)
     const { leaderEpoch } = slot.image
-    this.services.world.timers.after(KEPT_AFTER_UNCLEAN_ELECTION_US, () => {
+    this.replicaDeps.world.timers.after(KEPT_AFTER_UNCLEAN_ELECTION_US, () => {
       const isSame = slot.phase === 'quarantined' && slot.image.leaderEpoch === leaderEpoch
       if (isSame && !this.ended && !slot.removed) this.replace(slot)
     })
@@ -398,7 +402,7 @@ export class ReplicaSet implements ReplicaOwner {
     const isWaiting = (): boolean =>
       slot.image.partitionEpoch === image.partitionEpoch && slot.phase === 'quarantined' && !slot.removed && !this.ended
     this.reports.quarantine(image, quarantine)
-    this.services.membership.quarantines.ifIgnored(isWaiting, () => {
+    this.replicaDeps.membership.quarantines.onIgnored(isWaiting, () => {
       slot.quarantine = { ...quarantine, hasAcked: false }
       this.tryReplace(slot)
     })
@@ -411,11 +415,11 @@ export class ReplicaSet implements ReplicaOwner {
     this.creating++
     const { directory } = slot.found
     const wanted = (): boolean => !slot.removed
-    const empty = { config: this.factory.settingsOf(slot.image).log, startOffset: this.alignment.startOf(slot) }
+    const empty = { config: this.factory.settingsFor(slot.image).log, startOffset: this.alignment.initialOffset(slot) }
     this.directories.replace(slot.found, empty, wanted, (found) => {
       this.creating--
       const event = 'quarantined replica restarts with an empty log'
-      if (found !== null && slot.quarantine !== null) this.services.partitionLogger.warn({ topic, partition }, event)
+      if (found !== null && slot.quarantine !== null) this.replicaDeps.partitionLogger.warn({ topic, partition }, event)
       this.created(slot, directory, found)
     })
   }
@@ -430,9 +434,9 @@ export class ReplicaSet implements ReplicaOwner {
     this.moveList.delete(slot.image)
     slot.move?.removed()
     this.reports.done(slot.image)
-    const exists = this.services.membership.image.topics.has(topicId)
+    const exists = this.replicaDeps.membership.image.topics.has(topicId)
     this.slots.endReplica(slot, exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    this.services.partitionLogger.info({ topic, partition, epoch: leaderEpoch }, 'replica removed')
+    this.replicaDeps.partitionLogger.info({ topic, partition, epoch: leaderEpoch }, 'replica removed')
     // While a log is being created, the callback deletes it.
     const isCreating = slot.phase === 'creating' || slot.phase === 'replacing'
     if (slot.found !== null && !isCreating) this.directories.delete(slot.found)

@@ -1,4 +1,4 @@
-import { ErrorCode, type Uuid } from '@millrace/base'
+import { ErrorCode, getOrInsert, type Uuid, assert } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
 import type { FoundLog } from '../directories/log-directory.ts'
 import type { BrokerReplica } from './replica.ts'
@@ -77,9 +77,7 @@ export class ReplicaSlots {
 
   add(slot: ReplicaSlot): void {
     const { topicId, partition } = slot.image
-    let partitions = this.topics.get(topicId)
-    if (partitions === undefined) this.topics.set(topicId, (partitions = new Map()))
-    partitions.set(partition, slot)
+    getOrInsert(this.topics, topicId, () => new Map()).set(partition, slot)
   }
 
   /** Returns whether the topic has no partition here any more. */
@@ -91,6 +89,7 @@ export class ReplicaSlots {
   }
 
   setReplica(slot: ReplicaSlot, replica: BrokerReplica | null): void {
+    assert(replica === null || slot.replica === null, 'a partition gets a second replica on this broker')
     if (slot.replica !== null) this.replicas.delete(slot.replica)
     slot.replica = replica
     if (replica !== null) this.replicas.add(replica)

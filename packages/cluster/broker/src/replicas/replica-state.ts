@@ -24,7 +24,7 @@ export interface ReplicaState {
   readonly machine: Omit<PartitionMachine, 'step'>
   readonly producers: ReplicaProducers
   /** The state machine knows that nothing can be appended, because the disk is full or stalled. */
-  readonly unfit: boolean
+  readonly unwritable: boolean
   /** NONE if the replica is in service, as leader or follower. */
   serviceError(): ErrorCode
   /** NONE if the replica may serve clients as the leader. */

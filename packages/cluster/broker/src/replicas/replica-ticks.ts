@@ -6,10 +6,10 @@ const MIN_INTERVAL_MS = 5
 const IDLE_INTERVAL_MS = 5_000
 /** A follower may seem to lag by the time between two ticks of its idle leader. */
 const IDLE_TICKS_PER_LAG_TIME = 6
-const MIN_TURNS = 10
+const MIN_BUCKETS = 10
 
 /** What a replica needs to get ticks. */
-export interface Ticking {
+export interface Tickable {
   /** While this is above 0 the replica gets every tick. It counts them down. */
   readonly dueTicks: number
   tick(nowUs: number): void
@@ -22,52 +22,53 @@ export interface Ticking {
 export class ReplicaTicks {
   /** The time between two ticks. */
   readonly intervalUs: number
-  private readonly busy = new Set<Ticking>()
+  private readonly busy = new Set<Tickable>()
   /** All replicas. An idle one gets a tick when its set has its turn. */
-  private readonly turns: readonly Set<Ticking>[]
-  private readonly turnOf = new Map<Ticking, Set<Ticking>>()
+  private readonly buckets: readonly Set<Tickable>[]
+  private readonly bucketByReplica = new Map<Tickable, Set<Tickable>>()
   private added = 0
-  private lastTurn: number
+  private lastBucket: number
 
   constructor({ replicaLagTimeMaxMs, sessionTimeoutMs }: BrokerConfig, nowUs: number) {
     const maxMs = Math.min(MAX_INTERVAL_MS, replicaLagTimeMaxMs / 50, sessionTimeoutMs / 20)
     this.intervalUs = Math.max(MIN_INTERVAL_MS, Math.floor(maxMs)) * 1000
     const idleUs = Math.min(IDLE_INTERVAL_MS, replicaLagTimeMaxMs / IDLE_TICKS_PER_LAG_TIME) * 1000
-    const turns = Math.max(MIN_TURNS, Math.floor(idleUs / this.intervalUs))
-    this.turns = Array.from({ length: turns }, () => new Set())
-    this.lastTurn = this.turnAt(nowUs)
+    const buckets = Math.max(MIN_BUCKETS, Math.floor(idleUs / this.intervalUs))
+    this.buckets = Array.from({ length: buckets }, () => new Set())
+    this.lastBucket = this.bucketAt(nowUs)
   }
 
-  add(replica: Ticking): void {
-    const turn = this.turns[this.added++ % this.turns.length] as Set<Ticking>
-    this.turnOf.set(replica, turn.add(replica))
+  add(replica: Tickable): void {
+    const bucket = this.buckets[this.added++ % this.buckets.length] as Set<Tickable>
+    this.bucketByReplica.set(replica, bucket.add(replica))
     this.busy.add(replica)
   }
 
-  remove(replica: Ticking): void {
-    this.turnOf.get(replica)?.delete(replica)
-    this.turnOf.delete(replica)
+  remove(replica: Tickable): void {
+    this.bucketByReplica.get(replica)?.delete(replica)
+    this.bucketByReplica.delete(replica)
     this.busy.delete(replica)
   }
 
   /** To be called when `dueTicks` rises from 0. */
-  wake(replica: Ticking): void {
+  wake(replica: Tickable): void {
     this.busy.add(replica)
   }
 
   tick(nowUs: number): void {
-    const now = this.turnAt(nowUs)
-    const first = Math.max(this.lastTurn, now - this.turns.length) + 1
-    this.lastTurn = now
-    for (let turn = first; turn <= now; turn++)
-      for (const replica of this.turns[turn % this.turns.length] ?? []) if (!this.busy.has(replica)) replica.tick(nowUs)
+    const now = this.bucketAt(nowUs)
+    const first = Math.max(this.lastBucket, now - this.buckets.length) + 1
+    this.lastBucket = now
+    for (let bucket = first; bucket <= now; bucket++)
+      for (const replica of this.buckets[bucket % this.buckets.length] ?? [])
+        if (!this.busy.has(replica)) replica.tick(nowUs)
     for (const replica of this.busy) {
       replica.tick(nowUs)
       if (replica.dueTicks === 0) this.busy.delete(replica)
     }
   }
 
-  private turnAt(nowUs: number): number {
+  private bucketAt(nowUs: number): number {
     return Math.floor(nowUs / this.intervalUs)
   }
 }

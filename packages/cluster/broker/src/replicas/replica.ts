@@ -1,5 +1,5 @@
-import { type Done, ErrorCode, type IoError, type Timer, type Uuid } from '@millrace/base'
-import { logStartOf, type PartitionImage, type TierHead } from '@millrace/metadata'
+import { type Done, ErrorCode, type IoError, type Timer, type Uuid, assert } from '@millrace/base'
+import { effectiveLogStart, type PartitionImage, type TierHead } from '@millrace/metadata'
 import type {
   BrokerState,
   FromLeader,
@@ -16,7 +16,6 @@ import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type {
-  AppendCallback,
   EpochEndResult,
   FetchState,
   OffsetResult,
@@ -26,35 +25,33 @@ import type {
   ReplicaSlice,
   TierBoundary,
 } from '../types.ts'
-import { CopiedAppends } from './copied-appends.ts'
-import { FollowerAppends, type FollowerReplica, type FollowerServices } from './follower-appends.ts'
+import { FollowerAppends, type FollowerReplica, type FollowerAppendsDeps } from './follower-appends.ts'
 import { GuardedLog, type GuardedLogOwner } from './guarded-log.ts'
-import { LeaderAppends, type LeaderServices } from './leader-appends.ts'
+import { LeaderAppends, type LeaderAppendsDeps } from './leader-appends.ts'
 import { LogStartCommits } from './log-start-commits.ts'
-import { LogStartWaiters, lowWatermarkOf } from './log-start-waiters.ts'
-import { producersOf, type ReplicaProducers } from './replica-producers.ts'
+import { LogStartWaiters, computeLowWatermark } from './log-start-waiters.ts'
+import { MirrorAppends } from './mirror-appends.ts'
+import { logProducers, type ReplicaProducers } from './replica-producers.ts'
 import type { ReplicaReads } from './replica-reads.ts'
 import type { LeaderReplica } from './replica-state.ts'
 import type { ReplicaTicks } from './replica-ticks.ts'
 import type { TopicSettings } from './topic-settings.ts'
-import { TransactionalAppends, type TransactionalServices } from './transactional-appends.ts'
+import { TransactionalAppends, type TransactionalAppendsDeps } from './transactional-appends.ts'
 
 /** A replica gets every tick for this many ticks after an event. That outlasts the maximum retry backoff of its state machine. */
 const BUSY_TICKS = 30
 const RESIGNS =
   'this leader reaches too few followers: offering them the leadership; check the network between the brokers'
 
-/** The parts of the broker that all replicas share. */
-export interface ReplicaServices extends LeaderServices, FollowerServices, TransactionalServices {
+/** The components of the broker that all replicas share. */
+export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, TransactionalAppendsDeps {
   readonly brokerId: number
   readonly reads: ReplicaReads
   readonly ticks: ReplicaTicks
   readonly membership: Membership
   readonly directories: LogDirectories
-  /** Sends a message of the replica's state machine to another broker. */
-  send(replica: BrokerReplica, message: PartitionMessage): void
-  /** A write failed for lack of disk space, file descriptors or memory. */
-  writeRefused(replica: BrokerReplica, error: IoError): void
+  readonly streams: { send(replica: BrokerReplica, message: PartitionMessage): void }
+  readonly fullDirectories: { writeRefused(replica: BrokerReplica, error: IoError): void }
   /** The replica may have another role, leader or leader epoch, or it is out of service. */
   roleChanged(replica: BrokerReplica): void
 }
@@ -95,8 +92,8 @@ export interface CutPin {
   purgedEnd: number
 }
 
-export interface ReplicaParts {
-  readonly services: ReplicaServices
+export interface ReplicaInit {
+  readonly deps: ReplicaDeps
   readonly owner: ReplicaOwner
   readonly image: PartitionImage
   readonly directory: LogDirectory
@@ -107,7 +104,7 @@ export interface ReplicaParts {
 
 /**
  * One replica on this broker: its log, its state machine, and the clients that wait for it. The state machine decides; the replica applies its
- * decisions in the documented order: truncate the log, change the ISR, send, respond.
+ * decisions in this order: truncate the log, change the ISR, send, respond.
  */
 export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, LogEvents, GuardedLogOwner {
   readonly topicId: Uuid
@@ -119,7 +116,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   readonly producers: ReplicaProducers
   /** Batches from clients, and those from another cluster, while this replica leads. */
   readonly produced: LeaderAppends
-  readonly copied: CopiedAppends
+  readonly copied: MirrorAppends
   /** Batches and markers of transactions, while this replica leads. */
   readonly transactions: TransactionalAppends
   /** Batches from the leader, while this replica follows. */
@@ -133,13 +130,12 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   pin: CutPin | null = null
   /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
-  unfit = false
-  readonly waits = (done: () => void): boolean => this.produced.waits(done)
+  unwritable = false
   /** The leader whose stream this replica uses, or -1. Set by the streams. */
   followedLeader = -1
   /** The value of the broker's counter `replicaSteps` at the state machine's last input: while it stays the same, nothing about the replica has changed. */
   steps: number
-  private readonly services: ReplicaServices
+  private readonly deps: ReplicaDeps
   private readonly owner: ReplicaOwner
   private readonly guardedLog: GuardedLog
   private readonly watchers = new Set<() => void>()
@@ -152,8 +148,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   private knownEpoch = -1
   private ended: ErrorCode = ErrorCode.NONE
 
-  constructor({ services, owner, image, directory, log, machine, settings }: ReplicaParts) {
-    this.services = services
+  constructor({ deps, owner, image, directory, log, machine, settings }: ReplicaInit) {
+    this.deps = deps
     this.owner = owner
     this.image = image
     this.topicId = image.topicId
@@ -161,18 +157,18 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.partition = image.partition
     this.directory = directory
     this.log = log
-    this.producers = producersOf(log)
+    this.producers = logProducers(log)
     this.machine = machine
     this.settings = settings
-    this.guardedLog = new GuardedLog(log, directory.logs, services.world.timers, this)
-    this.produced = new LeaderAppends(this, services, this.guardedLog)
-    this.transactions = new TransactionalAppends(this, services, this.produced)
-    this.copied = new CopiedAppends(this, services, this.guardedLog)
-    this.replicated = new FollowerAppends(this, services, this.guardedLog)
+    this.guardedLog = new GuardedLog(log, directory.logs, deps.world.timers, this)
+    this.produced = new LeaderAppends(this, deps, this.guardedLog)
+    this.transactions = new TransactionalAppends(this, deps, this.produced)
+    this.copied = new MirrorAppends(this, deps, this.guardedLog)
+    this.replicated = new FollowerAppends(this, deps, this.guardedLog)
     this.knownWatermark = machine.highWatermark
     this.knownLogStart = machine.logStart
-    this.steps = ++services.counters.replicaSteps
-    services.ticks.add(this)
+    this.steps = ++deps.counters.replicaSteps
+    deps.ticks.add(this)
   }
 
   get sizeBytes(): number {
@@ -180,7 +176,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   get logStart(): number {
-    return logStartOf(this.tierHead, this.machine.logStart)
+    return effectiveLogStart(this.tierHead, this.machine.logStart)
   }
 
   get lag(): number {
@@ -198,37 +194,32 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   // Requests of clients.
 
-  // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
-  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, isSerial = false): void {
-    this.produced.append(batch, acks, callback, isSerial ? 'serial' : 'client')
-  }
-
   fetchState(offset: number, limits: ReadLimits): FetchState {
-    return this.services.reads.fetchState(this, offset, limits)
+    return this.deps.reads.fetchState(this, offset, limits)
   }
 
   read(offset: number, limits: ReadLimits, done: Done<ReplicaSlice>): ReplicaSlice | null {
-    return this.services.reads.read(this, offset, limits, done)
+    return this.deps.reads.read(this, offset, limits, done)
   }
 
   latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult {
-    return this.services.reads.latestOffset(this, currentLeaderEpoch, isolation)
+    return this.deps.reads.latestOffset(this, currentLeaderEpoch, isolation)
   }
 
   earliestOffset(currentLeaderEpoch: number): OffsetResult {
-    return this.services.reads.earliestOffset(this, currentLeaderEpoch)
+    return this.deps.reads.earliestOffset(this, currentLeaderEpoch)
   }
 
   tierOffset(boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult {
-    return this.services.reads.tierOffset(this, boundary, currentLeaderEpoch)
+    return this.deps.reads.tierOffset(this, boundary, currentLeaderEpoch)
   }
 
   estimateTimestamp(remoteOffset: number, found: (timestamp: number) => void): void {
-    this.services.reads.estimateTimestamp(this, remoteOffset, found)
+    this.deps.reads.estimateTimestamp(this, remoteOffset, found)
   }
 
   readRemoteBlock(offset: number, arrived: (slice: ReplicaSlice) => void): void {
-    this.services.reads.readRemoteBlock(this, offset, arrived)
+    this.deps.reads.readRemoteBlock(this, offset, arrived)
   }
 
   offsetForTimestamp(
@@ -236,15 +227,15 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     limits: OffsetLimits,
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void {
-    this.services.reads.find(this, timestamp, limits, done)
+    this.deps.reads.find(this, timestamp, limits, done)
   }
 
   maxTimestamp(limits: OffsetLimits, done: (error: ErrorCode, hit: TimestampHit | null) => void): void {
-    this.services.reads.find(this, 'max', limits, done)
+    this.deps.reads.find(this, 'max', limits, done)
   }
 
   epochEnd(epoch: number, currentLeaderEpoch: number, done: (result: EpochEndResult) => void): void {
-    this.services.reads.findEpochEnd(this, epoch, currentLeaderEpoch, done)
+    this.deps.reads.findEpochEnd(this, epoch, currentLeaderEpoch, done)
   }
 
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer {
@@ -252,9 +243,9 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     let error = this.leaderError()
     if (error === ErrorCode.NONE && (target < 0 || target > this.machine.highWatermark))
       error = ErrorCode.OFFSET_OUT_OF_RANGE
-    if (error !== ErrorCode.NONE) return this.services.world.timers.after(0, () => done(error, -1))
+    if (error !== ErrorCode.NONE) return this.deps.world.timers.after(0, () => done(error, -1))
     const start = Math.max(target, this.logStart)
-    this.logStartCommits ??= new LogStartCommits(this, this.services, this.logStartWaiters)
+    this.logStartCommits ??= new LogStartCommits(this, this.deps, this.logStartWaiters)
     this.logStartCommits.raise(start)
     // Only a tiered log waits for the commit. Others must free their space even if the controller's disk is full, too.
     if (!this.settings.config.remoteStorageEnable) this.moveLogStart(start)
@@ -279,46 +270,42 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   serviceError(): ErrorCode {
-    return this.services.membership.serving() ? this.ended : ErrorCode.NOT_LEADER_OR_FOLLOWER
-  }
-
-  /** Why an append would be rejected now, or NONE. */
-  appendRejection(acks: 0 | 1 | -1): ErrorCode {
-    return this.produced.appendRejection(acks)
+    return this.deps.membership.serving() ? this.ended : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
   // Events of the broker and the log.
 
   step(input: PartitionInput): void {
     if (this.ended !== ErrorCode.NONE) return
-    if (this.dueTicks === 0) this.services.ticks.wake(this)
+    if (this.dueTicks === 0) this.deps.ticks.wake(this)
     this.dueTicks = BUSY_TICKS
-    this.act(this.machine.step(input))
+    this.applyOutput(this.machine.step(input))
   }
 
   /** An input that the state machine has had before. It changes nothing, so the replica stays idle. */
   repeat(input: PartitionInput): void {
-    if (this.ended === ErrorCode.NONE) this.act(this.machine.step(input))
+    if (this.ended === ErrorCode.NONE) this.applyOutput(this.machine.step(input))
   }
 
   tick(nowUs: number): void {
     if (this.ended !== ErrorCode.NONE) return
     if (this.dueTicks > 0) this.dueTicks--
-    this.act(this.machine.step({ kind: 'tick', nowUs }))
+    this.applyOutput(this.machine.step({ kind: 'tick', nowUs }))
   }
 
   /** The committed metadata of the partition, the topic or a broker changed. */
   update(image: PartitionImage, state: PartitionState, brokers: ReadonlyMap<number, BrokerState>): void {
+    assert(image.topicId === this.topicId && image.partition === this.partition, 'the image is of another partition')
     this.image = image
     const before = this.machine.leaderEpoch
-    if (state.leaderEpoch !== before && state.leader === this.services.brokerId) this.produced.settle()
+    if (state.leaderEpoch !== before && state.leader === this.deps.brokerId) this.produced.writeOrFailStaged()
     this.step({ kind: 'metadata', state, brokers })
     if (this.machine.role === 'leader' && this.log.lastEpoch < this.machine.leaderEpoch)
       this.beginEpoch(this.machine.leaderEpoch)
     // Followers adopt the log start from their leader, once their logs are compared.
     const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
     if (deletedEnd > this.log.logStart && this.ended === ErrorCode.NONE) this.moveLogStart(deletedEnd)
-    this.services.roleChanged(this)
+    this.deps.roleChanged(this)
     if (this.machine.role !== 'leader') this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.closeStaleSessions()
     const epoch = this.machine.role === 'leader' ? this.machine.leaderEpoch : -1
@@ -347,11 +334,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   failed(error: IoError): void {
-    this.services.directories.fail(this.directory, error)
+    this.deps.directories.fail(this.directory, error)
   }
 
   full(error: IoError): void {
-    this.services.writeRefused(this, error)
+    this.deps.fullDirectories.writeRefused(this, error)
   }
 
   released(): void {
@@ -364,15 +351,15 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   readonly purgeLimit = (): number => Math.min(this.machine.purgeLimit, this.pin?.readOffset ?? Infinity)
-  readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.services.brokerId)
+  readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.deps.brokerId)
 
   compactionLimit(): number {
     return this.pin?.stableEnd ?? Infinity
   }
 
   pinnedStart(): number {
-    const { pin, services } = this
-    return pin !== null && services.world.clock.monotonicUs() < pin.retainsUntilUs ? pin.tailOffset : Infinity
+    const { pin, deps } = this
+    return pin !== null && deps.world.clock.monotonicUs() < pin.retainsUntilUs ? pin.tailOffset : Infinity
   }
 
   /** Drops the deleted segments that a pin has kept. */
@@ -389,7 +376,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason, this.machine.role === 'follower')
   }
 
-  fromLeader(from: number, message: FromLeader): void {
+  handleLeaderMessage(from: number, message: FromLeader): void {
     // Messages apply in the order in which they were sent, so earlier batches are written first.
     this.replicated.write()
     this.step({ kind: 'fromLeader', from, message })
@@ -406,7 +393,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     }
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })
-    if (this.directory.obstacle === 'full') this.step({ kind: 'probe' })
+    if (this.directory.unwritableReason === 'full') this.step({ kind: 'probe' })
   }
 
   private moveLogStart(offset: number): void {
@@ -419,23 +406,24 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.ended === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
   }
 
-  setUnfit(unfit: boolean): void {
-    if (unfit === this.unfit) return
-    this.unfit = unfit
-    this.step({ kind: 'unfit', unfit })
+  setUnwritable(unwritable: boolean): void {
+    if (unwritable === this.unwritable) return
+    this.unwritable = unwritable
+    this.step({ kind: 'unfit', unwritable })
   }
 
   /** Takes this object out of service permanently. All waiting requests fail with `error`. */
   end(error: ErrorCode): void {
     if (this.ended !== ErrorCode.NONE) return
+    assert(error !== ErrorCode.NONE, 'a replica ends without an error for its clients')
     this.ended = error
-    this.services.ticks.remove(this)
+    this.deps.ticks.remove(this)
     this.replicated.drop()
     this.produced.failAll(error)
     this.logStartWaiters.failAll(error)
     for (const session of this.sessions.slice()) session.close()
-    this.services.membership.alterRequests.forget(this)
-    this.services.roleChanged(this)
+    this.deps.membership.alterRequests.forget(this)
+    this.deps.roleChanged(this)
     this.touch()
   }
 
@@ -446,25 +434,40 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   /** Has `notify` called at the end of the turn. */
   touch(): void {
-    this.touched = ++this.services.counters.replicaSteps
-    this.services.pending.addChanged(this)
+    this.touched = ++this.deps.counters.replicaSteps
+    this.deps.pending.addChanged(this)
   }
 
   notify(): void {
     if (this.machine.role === 'leader' && !this.logStartWaiters.empty) {
       const committed = this.logStartCommits?.completedEnd ?? 0
-      this.logStartWaiters.passed(Math.min(committed, lowWatermarkOf(this, this.services.brokerId)))
+      this.logStartWaiters.completeUpTo(Math.min(committed, computeLowWatermark(this, this.deps.brokerId)))
     }
     // A copy: a watcher may remove itself or add others.
     for (const watcher of Array.from(this.watchers)) watcher()
   }
 
+  checkInvariants(): void {
+    if (this.ended !== ErrorCode.NONE) return
+    const { role, highWatermark } = this.machine
+    assert(highWatermark === this.knownWatermark, 'the high watermark moved, and waiting clients were not notified')
+    if (role === 'leader') {
+      assert(this.image.leader === this.deps.brokerId, 'a replica leads although the metadata names another leader')
+      assert(highWatermark <= this.log.endOffset, "a leader's high watermark is above its log end")
+      assert(this.followedLeader === -1, 'a leader uses the stream to another leader')
+    } else {
+      assert(this.sessions.length === 0, 'a follower has sessions with other followers')
+      assert(this.logStartWaiters.empty, 'a DeleteRecords request waits on a follower')
+    }
+    this.produced.checkInvariants()
+  }
+
   // Decisions of the state machine.
 
-  /** Reads everything from `output` first: the state machine's next step overwrites it. */
-  private act(output: PartitionOutput): void {
-    const { services, machine, log, guardedLog } = this
-    this.steps = ++services.counters.replicaSteps
+  /** `output` is valid only until the state machine's next step, which overwrites it. */
+  private applyOutput(output: PartitionOutput): void {
+    const { deps, machine, log, guardedLog } = this
+    this.steps = ++deps.counters.replicaSteps
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
     if (truncates && !this.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)
@@ -472,12 +475,12 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (output.adoptPurge !== null) guardedLog.adoptPurge(output.adoptPurge, machine.leaderEpoch)
     if (machine.logStart > log.logStart && !truncates) guardedLog.change(() => log.advanceLogStart(machine.logStart))
     if (failWaitersOfEpoch !== null) this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    if (alter !== null) services.membership.alterRequests.ask(this, alter)
-    if (alter?.resignsTo) services.partitionLogger.warn({ ...this.fields(), followers: alter.resignsTo }, RESIGNS)
-    for (const message of send) services.send(this, message)
-    if (missingAtLeader !== null) services.membership.missingRecords.add(this, missingAtLeader)
+    if (alter !== null) deps.membership.alterRequests.submit(this, alter)
+    if (alter?.resignsTo) deps.partitionLogger.warn({ ...this.logFields(), followers: alter.resignsTo }, RESIGNS)
+    for (const message of send) deps.streams.send(this, message)
+    if (missingAtLeader !== null) deps.membership.missingRecords.add(this, missingAtLeader)
     if (quarantine !== null) return this.owner.quarantine(this, quarantine)
-    // The state machine learns of the truncation before anything else happens.
+    // The state machine learns of the truncation before any other input.
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
@@ -501,8 +504,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     const { machine } = this
     this.knownWatermark = machine.highWatermark
     this.knownLogStart = machine.logStart
-    this.producers.settled(machine.highWatermark, machine.logStart, this.log.retention.storedStart)
-    if (machine.role === 'leader') this.produced.committed()
+    this.producers.offsetsAdvanced(machine.highWatermark, machine.logStart, this.log.retention.storedStart)
+    if (machine.role === 'leader') this.produced.completeCommitted()
     if (this.watchers.size > 0 || !this.logStartWaiters.empty) this.touch()
   }
 
@@ -511,13 +514,19 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.knownEpoch = epoch
     const { role, highWatermark } = this.machine
     if (epoch < 0) this.logStartWaiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    else this.producers.settled(highWatermark, this.machine.logStart, this.log.retention.storedStart)
-    const fields = { ...this.fields(), role, leader: this.image.leader, endOffset: this.log.endOffset, highWatermark }
-    this.services.partitionLogger.info(fields, epoch >= 0 ? 'leading partition' : 'no longer leading partition')
+    else this.producers.offsetsAdvanced(highWatermark, this.machine.logStart, this.log.retention.storedStart)
+    const logFields = {
+      ...this.logFields(),
+      role,
+      leader: this.image.leader,
+      endOffset: this.log.endOffset,
+      highWatermark,
+    }
+    this.deps.partitionLogger.info(logFields, epoch >= 0 ? 'leading partition' : 'no longer leading partition')
     this.touch()
   }
 
-  private fields(): { topic: string; partition: number; epoch: number } {
+  private logFields(): { topic: string; partition: number; epoch: number } {
     return { topic: this.topic, partition: this.partition, epoch: this.machine.leaderEpoch }
   }
 }

@@ -37,12 +37,12 @@ export class ServedReplicas implements Replicas {
 
   find(topic: string, partition: number): Replica | ErrorCode {
     const image = this.membership.image.topicByName(topic)
-    return this.findIn(image, partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    return this.findInTopic(image, partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   }
 
   findById(topicId: Uuid, partition: number): Replica | ErrorCode {
     const image = this.membership.image.topics.get(topicId) ?? null
-    return this.findIn(image, partition, ErrorCode.UNKNOWN_TOPIC_ID)
+    return this.findInTopic(image, partition, ErrorCode.UNKNOWN_TOPIC_ID)
   }
 
   isCreatingLeader(topicId: Uuid, partition: number): boolean {
@@ -69,11 +69,11 @@ export class ServedReplicas implements Replicas {
       error: directory.error,
       isCordoned: isLogDirCordoned(this.membership.image, this.brokerId, directory),
       replicas: [...this.all()].filter((replica) => replica.directory === directory),
-      inactive: this.inactiveIn(directory),
+      inactive: this.inactiveReplicas(directory),
     }))
   }
 
-  private inactiveIn(directory: LogDirectory): readonly StoredReplica[] {
+  private inactiveReplicas(directory: LogDirectory): readonly StoredReplica[] {
     const inactive: StoredReplica[] = []
     for (const { replica, found, image } of this.slots.slots()) {
       const directoryId = found?.directory.directoryId ?? assignedDirectory(image, this.brokerId)
@@ -83,7 +83,7 @@ export class ServedReplicas implements Replicas {
     return inactive
   }
 
-  private findIn(topic: TopicImage | null, partition: number, unknown: ErrorCode): Replica | ErrorCode {
+  private findInTopic(topic: TopicImage | null, partition: number, unknown: ErrorCode): Replica | ErrorCode {
     // Before this broker is registered its image may lack topics that exist.
     if (!this.membership.serving()) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (topic === null) return unknown

@@ -1,7 +1,7 @@
 import { IoError } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import type { PartitionLog } from '@millrace/storage'
-import type { ReplicaServices } from './replica.ts'
+import type { ReplicaDeps } from './replica.ts'
 import type { ReplicaSlot } from './replica-slots.ts'
 
 /**
@@ -16,7 +16,7 @@ function firstFreeOffset({ startOffset, endOffset }: TierHead): number {
 }
 
 /** Two logs with a record of the same leader epoch at the same offset are equal below it. */
-export function alignmentOf(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'epochEnd'>, head: TierHead): Alignment {
+function computeAlignment(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'epochEnd'>, head: TierHead): Alignment {
   const overlapEnd = Math.min(log.endOffset, head.endOffset)
   if (log.logStart < overlapEnd) {
     const own = log.epochEnd(head.lastEpoch)
@@ -27,10 +27,10 @@ export function alignmentOf(log: Pick<PartitionLog, 'logStart' | 'endOffset' | '
 
 /** Keeps a new leader from reusing offsets that were uploaded or deleted. The check precedes every leader epoch, so a crash only repeats it. */
 export class TierAlignment {
-  private readonly services: ReplicaServices
+  private readonly deps: ReplicaDeps
 
-  constructor(services: ReplicaServices) {
-    this.services = services
+  constructor(deps: ReplicaDeps) {
+    this.deps = deps
   }
 
   /** Whether the replica is elected, and must not lead with its log as it is. */
@@ -39,8 +39,8 @@ export class TierAlignment {
   }
 
   /** Where a new log of this replica begins. */
-  startOf(slot: ReplicaSlot): number {
-    const head = this.headOf(slot)
+  initialOffset(slot: ReplicaSlot): number {
+    const head = this.findHead(slot)
     return head === null ? 0 : firstFreeOffset(head)
   }
 
@@ -49,21 +49,21 @@ export class TierAlignment {
     const alignment = this.check(slot)
     if (alignment === 'aligned') return true
     const { topic, partition, leaderEpoch: epoch } = slot.image
-    const fields = { topic, partition, epoch, endOffset: log.endOffset, restartAt: this.startOf(slot) }
+    const fields = { topic, partition, epoch, endOffset: log.endOffset, restartAt: this.initialOffset(slot) }
     const isRestarted = alignment === 'behind' && restart(log, fields.restartAt)
     const event = 'this leader lacks records that were uploaded or deleted: its log restarts after them'
-    this.services.partitionLogger.warn(fields, isRestarted ? event : `${event}, and the old one is moved to stray/`)
+    this.deps.partitionLogger.warn(fields, isRestarted ? event : `${event}, and the old one is moved to stray/`)
     return isRestarted
   }
 
   private check(slot: ReplicaSlot): Alignment {
-    const head = this.headOf(slot)
-    return head === null || slot.found === null ? 'aligned' : alignmentOf(slot.found.log, head)
+    const head = this.findHead(slot)
+    return head === null || slot.found === null ? 'aligned' : computeAlignment(slot.found.log, head)
   }
 
   /** Null for a follower, which is compared with its leader. Without tiered storage only the start offset is set. */
-  private headOf({ image: { topicId, partition, leader } }: ReplicaSlot): TierHead | null {
-    const { brokerId, membership } = this.services
+  private findHead({ image: { topicId, partition, leader } }: ReplicaSlot): TierHead | null {
+    const { brokerId, membership } = this.deps
     if (leader !== brokerId) return null
     const head = membership.image.tierHead(topicId, partition)
     const startOffset = membership.image.deletedEnd(topicId, partition)

@@ -2,11 +2,11 @@ import { INTERNAL_TOPICS } from '@millrace/base'
 import {
   brokerConfigValue,
   effectiveTopicConfig,
-  layered,
+  mergeLayers,
   mirrorOrigin,
   type MirrorSource,
   mirrorSource,
-  parseWhole,
+  parseInteger,
   type Properties,
   type TopicConfig,
 } from '@millrace/settings'
@@ -32,7 +32,7 @@ export interface TopicSettings {
 export function brokerProperties(image: Pick<ClusterImage, 'configs'>, nodeId: number, file: Properties): Properties {
   const own = image.configs({ kind: 'broker', name: String(nodeId) })
   const everywhere = image.configs({ kind: 'broker', name: '' })
-  return own.size === 0 && everywhere.size === 0 ? file : layered(own, everywhere, file)
+  return own.size === 0 && everywhere.size === 0 ? file : mergeLayers(own, everywhere, file)
 }
 
 export function topicSettings(image: ClusterImage, topic: string, properties: Properties): TopicSettings {
@@ -79,12 +79,12 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
 
 /** A tiered log is never compacted, whatever the default of this broker is. */
 function tieredLog(config: TopicConfig, properties: Properties): Partial<LogConfig> {
-  const setting = (name: string): number => parseWhole(brokerConfigValue(properties, name))
+  const setting = (name: string): number => parseInteger(brokerConfigValue(properties, name))
   return {
     cleanupPolicy: ['delete'],
     local: {
-      retentionMs: stricter(config.localRetentionMs, totalRetention(config).retentionMs),
-      retentionBytes: stricter(config.localRetentionBytes, totalRetention(config).retentionBytes),
+      retentionMs: stricterLimit(config.localRetentionMs, totalRetention(config).retentionMs),
+      retentionBytes: stricterLimit(config.localRetentionBytes, totalRetention(config).retentionBytes),
       rollMs: config.remoteLogCopyDisable ? Infinity : Math.min(config.segmentMs, setting('remote.log.roll.ms')),
       minRollMs: setting('remote.log.manager.task.interval.ms'),
     },
@@ -97,7 +97,7 @@ export function totalRetention(config: TopicConfig): Pick<LogConfig, 'retentionM
   return { retentionMs, retentionBytes }
 }
 
-function stricter(limit: number, other: number): number {
+function stricterLimit(limit: number, other: number): number {
   return limit < 0 || other < 0 ? Math.max(limit, other) : Math.min(limit, other)
 }
 

@@ -1,31 +1,38 @@
 import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
 import type { ProducerIdentity } from '@millrace/transactions'
-import type { Verification } from '../transactions/transaction-verifier.ts'
+import type { TransactionVerifier } from '../transactions/transaction-verifier.ts'
 import type {
   CoordinatedTransactions,
   ProducedTransaction,
   ReplicaTransactions,
   TransactionMarker,
 } from '../transactions/types.ts'
-import type { AppendCallback, AppendResponses } from './append-responses.ts'
+import type { AppendCallback, AppendResponses } from './produce-queue.ts'
 import type { LeaderAppends } from './leader-appends.ts'
 import type { ReplicaState } from './replica-state.ts'
 
-export interface TransactionalServices {
+export interface TransactionalAppendsDeps {
   readonly world: World
   readonly responses: AppendResponses
   /** Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the broker. */
-  verifyTransaction(verification: Verification): void
+  readonly verifier: TransactionVerifier
 }
 
 /** The pending verification of one producer's transaction with its coordinator, and the callbacks that wait for it. */
-interface Confirmation {
+interface PendingVerification {
   readonly producer: ProducerIdentity
   readonly transaction: ProducedTransaction
   readonly leaderEpoch: number
   readonly waiting: ((error: ErrorCode) => void)[]
-  /** A marker of the producer was written in the meantime, so that the response may be about the transaction before. */
+  /**
+   * A marker of the producer was written in the meantime, so the coordinator is asked again. Otherwise:
+   *
+   * 1. The coordinator confirms the transaction, and its response is delayed.
+   * 2. The client aborts the transaction, and the marker is written here.
+   * 3. The response arrives, and the batch is written after the marker.
+   * 4. That opens a transaction which no coordinator will end, and the last stable offset stops there.
+   */
   isOutdated: boolean
 }
 
@@ -35,18 +42,17 @@ interface Confirmation {
  */
 export class TransactionalAppends implements ReplicaTransactions, CoordinatedTransactions {
   private readonly replica: ReplicaState
-  private readonly services: TransactionalServices
+  private readonly deps: TransactionalAppendsDeps
   private readonly appends: LeaderAppends
   /** By producer id and epoch. */
-  private readonly confirmations = new Map<string, Confirmation>()
+  private readonly verifications = new Map<string, PendingVerification>()
 
-  constructor(replica: ReplicaState, services: TransactionalServices, appends: LeaderAppends) {
+  constructor(replica: ReplicaState, deps: TransactionalAppendsDeps, appends: LeaderAppends) {
     this.replica = replica
-    this.services = services
+    this.deps = deps
     this.appends = appends
   }
 
-  // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void {
     // A mirror topic rejects the batch. It must not become part of the transaction, whose marker it would reject, too.
     if (this.replica.settings.mirror !== null) return this.appends.append(batch, acks, callback)
@@ -56,21 +62,21 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     this.confirm(producer, transaction, (error) => {
       if (error === ErrorCode.NONE) return this.appends.append(batch, acks, callback, origin)
       this.replica.producers.refused(batch)
-      this.services.responses.fail(callback, error)
+      this.deps.responses.fail(callback, error)
     })
   }
 
   confirm(producer: ProducerIdentity, transaction: ProducedTransaction, done: (error: ErrorCode) => void): void {
-    const { replica, confirmations } = this
-    const open = confirmations.get(keyOf(producer))
+    const { replica, verifications } = this
+    const open = verifications.get(toKey(producer))
     if (open !== undefined) return void open.waiting.push(done)
     if (replica.producers.isInTransaction(producer)) return done(ErrorCode.NONE)
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return done(error)
     const { leaderEpoch } = replica.machine
-    const confirmation = { producer, transaction, leaderEpoch, waiting: [done], isOutdated: false }
-    confirmations.set(keyOf(producer), confirmation)
-    this.ask(confirmation)
+    const verification = { producer, transaction, leaderEpoch, waiting: [done], isOutdated: false }
+    verifications.set(toKey(producer), verification)
+    this.requestVerification(verification)
   }
 
   appendOffsets(batch: Uint8Array, callback: AppendCallback): void {
@@ -83,38 +89,38 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
-    const { services, replica } = this
+    const { deps, replica } = this
     // A mirror topic accepts no marker and needs none: the transaction has written to a deleted topic of this name.
     if (replica.settings.mirror !== null && !replica.producers.hasOpenTransaction(marker.producerId))
       return done(replica.leaderError())
     const error = this.markerError(marker)
-    if (error !== ErrorCode.NONE) return services.responses.fail((code) => done(code), error)
-    for (const confirmation of this.confirmations.values())
-      if (confirmation.producer.producerId === marker.producerId) confirmation.isOutdated = true
-    const timestamp = services.world.clock.wallMs()
+    if (error !== ErrorCode.NONE) return deps.responses.fail((code) => done(code), error)
+    for (const verification of this.verifications.values())
+      if (verification.producer.producerId === marker.producerId) verification.isOutdated = true
+    const timestamp = deps.world.clock.wallMs()
     const type = marker.commit ? 'commit' : 'abort'
     const batch = encodeMarker({ ...marker, type, timestamp, offset: 0, leaderEpoch: 0 })
     this.appends.append(batch, -1, (code) => done(code), 'coordinator')
   }
 
-  private ask(confirmation: Confirmation): void {
+  private requestVerification(verification: PendingVerification): void {
     const { topic, partition } = this.replica
-    const { producer, transaction } = confirmation
-    const completed = (error: ErrorCode): void => this.completed(confirmation, error)
-    this.services.verifyTransaction({ ...transaction, ...producer, topic, partition, completed })
+    const { producer, transaction } = verification
+    const completed = (error: ErrorCode): void => this.completed(verification, error)
+    this.deps.verifier.verify({ ...transaction, ...producer, topic, partition, completed })
   }
 
-  private completed(confirmation: Confirmation, error: ErrorCode): void {
-    if (confirmation.isOutdated && error === ErrorCode.NONE) {
-      confirmation.isOutdated = false
-      return this.ask(confirmation)
+  private completed(verification: PendingVerification, error: ErrorCode): void {
+    if (verification.isOutdated && error === ErrorCode.NONE) {
+      verification.isOutdated = false
+      return this.requestVerification(verification)
     }
-    this.confirmations.delete(keyOf(confirmation.producer))
-    const isSameLeader = this.replica.machine.leaderEpoch === confirmation.leaderEpoch
-    for (const done of confirmation.waiting) done(isSameLeader ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.verifications.delete(toKey(verification.producer))
+    const isSameLeader = this.replica.machine.leaderEpoch === verification.leaderEpoch
+    for (const done of verification.waiting) done(isSameLeader ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 }
 
-function keyOf({ producerId: id, producerEpoch: epoch }: ProducerIdentity): string {
+function toKey({ producerId: id, producerEpoch: epoch }: ProducerIdentity): string {
   return `${id}/${epoch}`
 }

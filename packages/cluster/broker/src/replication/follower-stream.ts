@@ -1,4 +1,14 @@
-import { LIMITS, type Logger, type PeerHandler, type PeerStream, type Timer, type World } from '@millrace/base'
+import {
+  LIMITS,
+  type Logger,
+  type PeerHandler,
+  type PeerStream,
+  type Timer,
+  type World,
+  concatBytes,
+  isRecyclable,
+  recycle,
+} from '@millrace/base'
 import type { FromLeader, PartitionMessage } from '@millrace/replication'
 import {
   type Ack,
@@ -12,16 +22,15 @@ import {
   type TypeOf,
 } from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import type { FollowedSession } from '../replicas/follower-appends.ts'
-import { LargeBatches } from './large-batches.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
 type MessageOf<K extends PartitionMessage['kind']> = Extract<PartitionMessage, { kind: K }>
 export type ToLeader = MessageOf<'follow' | 'unfollow' | 'ack'>
 
-export interface FollowerStreamParts {
+export interface FollowerStreamDeps {
   readonly world: World
   readonly membership: Membership
   /** The replicas of this broker that follow a leader. */
@@ -40,7 +49,7 @@ interface Session extends FollowedSession {
  */
 export class FollowerStream {
   readonly leaderId: number
-  private readonly parts: FollowerStreamParts
+  private readonly deps: FollowerStreamDeps
   private readonly log: Logger
   private readonly backoff: Backoff
   private stream: PeerStream | null = null
@@ -53,16 +62,16 @@ export class FollowerStream {
   private timer: Timer | null = null
   private readonly sessions = new Map<number, Session>()
   private readonly newest = new Map<BrokerReplica, number>()
-  private readonly largeBatches = new LargeBatches()
+  private readonly largeBatches = new BatchAssembler()
   private unfollows: { session: number }[] = []
   private readonly follows = new Map<number, TypeOf<typeof Follow>>()
   private readonly acks = new Map<number, TypeOf<typeof Ack>>()
 
-  constructor(parts: FollowerStreamParts, leaderId: number) {
-    this.parts = parts
+  constructor(deps: FollowerStreamDeps, leaderId: number) {
+    this.deps = deps
     this.leaderId = leaderId
-    this.log = parts.world.log.child({ leader: leaderId })
-    this.backoff = new Backoff(parts.world.random)
+    this.log = deps.world.log.child({ leader: leaderId })
+    this.backoff = new Backoff(deps.world.random)
   }
 
   /** Connects, unless there is a stream or an attempt. */
@@ -70,9 +79,9 @@ export class FollowerStream {
     if (this.ended || this.stream !== null) return
     this.timer?.cancel()
     this.timer = null
-    const { world, membership } = this.parts
+    const { world, membership } = this.deps
     const hello = membership.replicationHello()
-    const address = peerAddressOf(membership.image, this.leaderId)
+    const address = findPeerAddress(membership.image, this.leaderId)
     if (hello === null || address === null) return this.connectLater()
     this.stream = world.peers.open(address, 'replication', Hello.encode(hello), this.handler(++this.connection))
   }
@@ -121,9 +130,9 @@ export class FollowerStream {
     const max = Math.max(unfollow.length, follow.length, ack.length)
     for (let from = 0; from < max; from += LIMITS.followerFrameMessages) {
       const frame = {
-        unfollow: oneFrameOf(unfollow, from),
-        follow: oneFrameOf(follow, from),
-        ack: oneFrameOf(ack, from),
+        unfollow: sliceForFrame(unfollow, from),
+        follow: sliceForFrame(follow, from),
+        ack: sliceForFrame(ack, from),
       }
       this.blocked = !this.stream.send(encodeFollowerFrame(frame))
     }
@@ -143,7 +152,7 @@ export class FollowerStream {
         if (!current()) return
         // Failed attempts after that are logged at debug level.
         this.log[this.isOpen ? 'info' : 'debug']({ why, detail }, 'leader stream closed')
-        if (this.isOpen && why === 'broken') this.parts.membership.failures.connectionBroke(this.leaderId)
+        if (this.isOpen && why === 'broken') this.deps.membership.failures.connectionLost(this.leaderId)
         this.lost()
         this.connectLater()
       },
@@ -158,9 +167,9 @@ export class FollowerStream {
       return this.connectLater()
     }
     this.isOpen = true
-    this.parts.membership.failures.connectionOpened(this.leaderId)
+    this.deps.membership.failures.connectionOpened(this.leaderId)
     this.log.info({}, 'leader stream open')
-    for (const replica of this.parts.followersOf(this.leaderId))
+    for (const replica of this.deps.followersOf(this.leaderId))
       replica.step({ kind: 'peerOpened', peer: this.leaderId })
   }
 
@@ -170,7 +179,7 @@ export class FollowerStream {
       frame = decodeLeaderFrame(bytes)
     } catch (error) {
       if (!(error instanceof RpcDecodeError)) throw error
-      return this.violated(error)
+      return this.protocolViolated(error)
     }
     for (const refused of frame.refused) this.deliver({ kind: 'refused', ...refused })
     for (const diverging of frame.diverging) this.deliver({ kind: 'diverging', ...diverging })
@@ -179,23 +188,36 @@ export class FollowerStream {
       this.deliver({ kind: 'accepted', ...accepted })
       if (producers !== null) this.sessions.get(accepted.session)?.replica.replicated.inheritProducers(producers)
     }
+    const receivers: BrokerReplica[] = []
     for (const append of frame.append) {
       const session = this.sessions.get(append.session)
-      const problem = session === undefined ? null : this.append(session, append)
+      if (session !== undefined) receivers.push(session.replica)
+      const problem = session === undefined ? null : this.stage(session, append)
       if (session !== undefined && problem !== null) this.reject(session, problem)
     }
     for (const { session, highWatermark, logStart } of frame.progress)
       this.deliver({ kind: 'progress', session, highWatermark, logStart })
+    if (isRecyclable(bytes)) this.recycleIfWritten(bytes, frame, receivers)
   }
 
-  private append(session: Session, message: TypeOf<typeof AppendMessage>): string | null {
+  /** The logs copy the batches at the end of this turn. If one of them has to wait, the frame is left to the garbage collector. */
+  private recycleIfWritten(bytes: Uint8Array, frame: LeaderFrame, receivers: readonly BrokerReplica[]): void {
+    // A producer state and the pieces of a batch are kept for longer.
+    if (frame.accepted.length > 0 || frame.append.some(({ more }) => more)) return
+    if (!receivers.some(({ replicated }) => replicated.isWriteDue)) return
+    this.deps.world.timers.endOfTurn(() => {
+      if (!receivers.some(({ replicated }) => replicated.hasStaged)) recycle(bytes)
+    })
+  }
+
+  private stage(session: Session, message: TypeOf<typeof AppendMessage>): string | null {
     const whole = this.largeBatches.take(message)
     if (whole === null || typeof whole === 'string') return whole
     return session.replica.replicated.stage(session, whole)
   }
 
   private deliver(message: FromLeader): void {
-    this.sessions.get(message.session)?.replica.fromLeader(this.leaderId, message)
+    this.sessions.get(message.session)?.replica.handleLeaderMessage(this.leaderId, message)
   }
 
   private follow(replica: BrokerReplica, message: MessageOf<'follow'>): void {
@@ -230,10 +252,10 @@ export class FollowerStream {
     this.log.error({ topic, partition, epoch, problem }, 'invalid batches from the leader: starting a new session')
     this.unfollow(replica, number)
     this.wake()
-    replica.fromLeader(this.leaderId, { kind: 'refused', session: number, code: 'retry' })
+    replica.handleLeaderMessage(this.leaderId, { kind: 'refused', session: number, code: 'retry' })
   }
 
-  private violated(error: RpcDecodeError): void {
+  private protocolViolated(error: RpcDecodeError): void {
     this.log.error({ error }, 'cannot decode a message from the leader: reconnecting')
     this.disconnect('protocol violation')
     this.connectLater()
@@ -247,7 +269,7 @@ export class FollowerStream {
       if (!(error instanceof RpcDecodeError)) throw error
       return error.message
     }
-    const own = this.parts.membership.replicationHello()
+    const own = this.deps.membership.replicationHello()
     if (own === null) return 'this broker may not replicate now'
     if (hello.clusterId !== own.clusterId) return `another cluster: ${hello.clusterId}`
     return hello.nodeId === this.leaderId ? null : `another node: ${hello.nodeId}`
@@ -272,7 +294,7 @@ export class FollowerStream {
     this.follows.clear()
     this.acks.clear()
     if (!wasOpen) return
-    for (const replica of this.parts.followersOf(this.leaderId)) {
+    for (const replica of this.deps.followersOf(this.leaderId)) {
       replica.replicated.write()
       replica.step({ kind: 'peerClosed', peer: this.leaderId })
     }
@@ -280,7 +302,7 @@ export class FollowerStream {
 
   private connectLater(): void {
     if (this.ended || this.timer !== null) return
-    this.timer = this.parts.world.timers.after(this.backoff.nextUs(), () => {
+    this.timer = this.deps.world.timers.after(this.backoff.nextUs(), () => {
       this.timer = null
       this.connect()
     })
@@ -289,7 +311,7 @@ export class FollowerStream {
   private wake(): void {
     if (this.flushWanted || !this.isOpen) return
     this.flushWanted = true
-    this.parts.schedule(this)
+    this.deps.schedule(this)
   }
 }
 
@@ -301,7 +323,51 @@ function takeValues<T>(map: Map<number, T>): readonly T[] {
   return values
 }
 
-function oneFrameOf<T>(messages: readonly T[], from: number): readonly T[] {
+function sliceForFrame<T>(messages: readonly T[], from: number): readonly T[] {
   const max = LIMITS.followerFrameMessages
   return from === 0 && messages.length <= max ? messages : messages.slice(from, from + max)
+}
+
+type Append = TypeOf<typeof AppendMessage>
+
+/** Larger than any batch that a client can produce. */
+const MAX_BYTES = 512 << 20
+
+interface PartialBatch {
+  readonly first: Append
+  readonly pieces: Uint8Array[]
+  bytes: number
+}
+
+/** Joins batches that arrive in pieces because they are too large for a frame. Each session has at most one incomplete batch. */
+export class BatchAssembler {
+  private readonly partial = new Map<number, PartialBatch>()
+
+  /** Returns the message with the complete batch, null if pieces are missing, or an error message. */
+  take(message: Append): Append | string | null {
+    const partial = this.partial.get(message.session)
+    if (partial === undefined && !message.more) return message
+    const now = partial ?? { first: message, pieces: [], bytes: 0 }
+    if (now.first.baseOffset !== message.baseOffset)
+      return `a piece of the batch at offset ${message.baseOffset} follows an incomplete batch at ${now.first.baseOffset}`
+    for (const piece of message.batches) {
+      now.pieces.push(piece)
+      now.bytes += piece.length
+    }
+    if (now.bytes > MAX_BYTES) return `a batch is larger than ${MAX_BYTES} bytes`
+    if (message.more) {
+      this.partial.set(message.session, now)
+      return null
+    }
+    this.partial.delete(message.session)
+    return { ...message, batches: [concatBytes(now.pieces)] }
+  }
+
+  forget(session: number): void {
+    this.partial.delete(session)
+  }
+
+  clear(): void {
+    this.partial.clear()
+  }
 }

@@ -32,7 +32,7 @@ export class OutgoingFrame {
   }
 
   /** How many bytes of batches still fit. A batch that is larger than a whole frame is added to one that has no batches. */
-  get room(): number {
+  get remainingBytes(): number {
     return LIMITS.replicationFrameBytes - this.bytes
   }
 
@@ -79,23 +79,23 @@ function* split(frame: LeaderFrame): Generator<LeaderFrame> {
   let next = frame
   let append: Append[] = []
   for (const message of frame.append) {
-    if (bytesOf(message) <= LIMITS.replicationPieceBytes) append.push(message)
+    if (appendBytes(message) <= LIMITS.replicationPieceBytes) append.push(message)
     else {
       yield { ...next, append, progress: [] }
       next = NOTHING
       append = []
-      for (const piece of piecesOf(message)) yield { ...NOTHING, append: [piece] }
+      for (const piece of splitAppend(message)) yield { ...NOTHING, append: [piece] }
     }
   }
   yield { ...next, append, progress: frame.progress }
 }
 
-function bytesOf({ batches }: Append): number {
+function appendBytes({ batches }: Append): number {
   return batches.reduce((sum, part) => sum + part.length, 0)
 }
 
-function* piecesOf(message: Append): Generator<Append> {
-  let left = bytesOf(message)
+function* splitAppend(message: Append): Generator<Append> {
+  let left = appendBytes(message)
   for (const part of message.batches)
     for (let at = 0; at < part.length; at += LIMITS.replicationPieceBytes) {
       const piece = part.subarray(at, at + LIMITS.replicationPieceBytes)

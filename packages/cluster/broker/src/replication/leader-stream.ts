@@ -17,14 +17,14 @@ import { SendQueue, type SendThrottle } from './send-queue.ts'
 import { SendSession, type SessionStream } from './send-session.ts'
 import type { SilentFollowers } from './silent-followers.ts'
 
-export interface LeaderStreamParts {
+export interface LeaderStreamDeps {
   readonly world: World
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
   readonly throttle: SendThrottle
   readonly silentFollowers: SilentFollowers
   readonly membership: Membership
-  readonly replicas: ReplicaSlots
+  readonly slots: ReplicaSlots
   /** Has the stream flushed at the end of the turn. */
   schedule(stream: LeaderStream): void
   ended(stream: LeaderStream): void
@@ -38,7 +38,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   readonly brokerId: number
   readonly brokerEpoch: number
   private readonly log: Logger
-  private readonly parts: LeaderStreamParts
+  private readonly deps: LeaderStreamDeps
   private readonly stream: PeerStream
   /** The replica of every session that the follower has started, and the newest session of every replica. */
   private readonly replicas = new Map<number, BrokerReplica>()
@@ -48,19 +48,27 @@ export class LeaderStream implements PeerHandler, SessionStream {
   private readonly outgoing = new OutgoingFrame()
   private flushWanted = false
   private blocked = false
-  private over = false
+  private isClosed = false
 
-  constructor(parts: LeaderStreamParts, hello: Hello, stream: PeerStream) {
-    this.parts = parts
+  constructor(deps: LeaderStreamDeps, hello: Hello, stream: PeerStream) {
+    this.deps = deps
     this.brokerId = hello.nodeId
     this.brokerEpoch = hello.brokerEpoch
     this.stream = stream
-    const { world, counters, throttle } = parts
+    const { world, counters, throttle } = deps
     const log = world.log.child({ follower: hello.nodeId })
     this.log = log
     const wake = (): void => this.wake()
-    const belowLog = (session: SendSession): void => this.belowLog(session)
-    this.queue = new SendQueue({ clock: world.clock, timers: world.timers, log, counters, throttle, wake, belowLog })
+    const belowLogStart = (session: SendSession): void => this.belowLogStart(session)
+    this.queue = new SendQueue({
+      clock: world.clock,
+      timers: world.timers,
+      log,
+      counters,
+      throttle,
+      wake,
+      belowLogStart,
+    })
   }
 
   get inFlightBytes(): number {
@@ -72,7 +80,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   opened(): void {}
 
   frame(bytes: Uint8Array): void {
-    if (this.over) return
+    if (this.isClosed) return
     let frame: FollowerFrame
     try {
       frame = decodeFollowerFrame(bytes)
@@ -81,8 +89,8 @@ export class LeaderStream implements PeerHandler, SessionStream {
       this.log.error({ error }, 'cannot decode a message from the follower: closing the stream')
       return this.close('protocol violation')
     }
-    this.parts.counters.followerFrames++
-    this.parts.silentFollowers.heard(this.brokerId)
+    this.deps.counters.followerFrames++
+    this.deps.silentFollowers.recordContact(this.brokerId)
     for (const { session } of frame.unfollow) this.unfollow(session)
     for (const follow of frame.follow) this.follow(follow)
     for (const { session, durableEnd, logStart } of frame.ack) this.ack(session, durableEnd, logStart)
@@ -94,14 +102,14 @@ export class LeaderStream implements PeerHandler, SessionStream {
   }
 
   closed(why: string, detail: string): void {
-    if (this.over) return
+    if (this.isClosed) return
     this.log.info({ why, detail }, 'follower stream closed')
-    if (why === 'broken') this.parts.membership.failures.connectionBroke(this.brokerId)
+    if (why === 'broken') this.deps.membership.failures.connectionLost(this.brokerId)
     this.finish()
   }
 
   close(reason: string): void {
-    if (this.over) return
+    if (this.isClosed) return
     this.finish()
     this.stream.close(reason)
   }
@@ -109,7 +117,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   // Messages to the follower.
 
   message(replica: BrokerReplica, message: ToFollower): void {
-    if (this.over || this.replicas.get(message.session) !== replica) return
+    if (this.isClosed || this.replicas.get(message.session) !== replica) return
     this.outgoing.addMessage(message, message.kind === 'accepted' ? earlierProducers(replica, message.session) : null)
     this.wake()
     if (message.kind === 'refused' && message.restartAt !== undefined) this.logMissedPurge(replica)
@@ -129,7 +137,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
   }
 
   /** The records that the follower needs next were deleted. It resets its log when it learns the new log start. */
-  private belowLog(session: SendSession): void {
+  private belowLogStart(session: SendSession): void {
     const { replica, brokerId: to } = session
     const { topic, partition, machine, log } = replica
     this.log.info(
@@ -148,25 +156,25 @@ export class LeaderStream implements PeerHandler, SessionStream {
   }
 
   private logMissedPurge({ topic, partition, log }: BrokerReplica): void {
-    this.parts.partitionLogger.warn(
+    this.deps.partitionLogger.warn(
       { follower: this.brokerId, topic, partition, purgedEnd: log.purgedEnd },
       'the follower lacks tombstones or transaction markers that compaction has removed: it replicates the whole log again',
     )
   }
 
   private wake(): void {
-    if (this.flushWanted || this.over) return
+    if (this.flushWanted || this.isClosed) return
     this.flushWanted = true
-    this.parts.schedule(this)
+    this.deps.schedule(this)
   }
 
   /** Sends all that may be sent now. The rest waits for an acknowledgement, a read, or until the stream is writable, and each of them calls `wake`. */
   flush(): void {
-    while (!this.blocked && !this.over) {
+    while (!this.blocked && !this.isClosed) {
       this.queue.fill(this.outgoing)
       if (this.outgoing.empty) break
       for (const frame of this.outgoing.take()) {
-        this.parts.counters.leaderFrames++
+        this.deps.counters.leaderFrames++
         this.blocked = !this.stream.sendParts(frame)
       }
     }
@@ -175,7 +183,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
 
   private follow(follow: TypeOf<typeof Follow>): void {
     const { session, topicId, partition, leaderEpoch, endOffset, lastEpoch, logStart, isProbe } = follow
-    const replica = this.parts.membership.serving() ? this.parts.replicas.local(topicId, partition) : null
+    const replica = this.deps.membership.serving() ? this.deps.slots.local(topicId, partition) : null
     if (replica === null) return this.refuse(session)
     const earlier = this.newest.get(replica)
     if (earlier !== undefined) this.forget(earlier)
@@ -224,7 +232,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     const sending = new SendSession(replica, this, brokerId, session, follower.acceptedEnd)
     this.sessions.set(session, sending)
     replica.sessions.push(sending)
-    this.parts.partitionLogger.info(
+    this.deps.partitionLogger.info(
       { follower: brokerId, topic: replica.topic, partition: replica.partition, from: follower.acceptedEnd },
       'follower accepted',
     )
@@ -241,11 +249,11 @@ export class LeaderStream implements PeerHandler, SessionStream {
   }
 
   private finish(): void {
-    this.over = true
+    this.isClosed = true
     this.queue.stop()
     const replicas = [...this.newest.keys()]
     for (const session of this.replicas.keys()) this.forget(session)
-    this.parts.ended(this)
+    this.deps.ended(this)
     for (const replica of replicas)
       if (replica.machine.role === 'leader') replica.step({ kind: 'peerClosed', peer: this.brokerId })
   }

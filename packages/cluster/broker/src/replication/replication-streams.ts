@@ -1,28 +1,19 @@
-import { addressText, type Accepted, type Lane, type PeerStream, type Refusal, type World } from '@millrace/base'
+import { formatAddress, type Accepted, type Lane, type PeerStream, type Refusal, assert } from '@millrace/base'
 import type { PartitionMessage } from '@millrace/replication'
 import { Hello } from '@millrace/rpc'
-import { peerAddressOf } from '../controller-link/listener-names.ts'
+import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
-import type { BrokerCounters } from '../metrics.ts'
-import type { PartitionLogger } from '../partition-logger.ts'
-import type { BrokerReplica } from '../replicas/replica.ts'
+import type { BrokerEnv } from '../env.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
-import { FollowerStream, type FollowerStreamParts } from './follower-stream.ts'
-import { LeaderStream, type LeaderStreamParts } from './leader-stream.ts'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import { FollowerStream, type FollowerStreamDeps } from './follower-stream.ts'
+import { LeaderStream, type LeaderStreamDeps } from './leader-stream.ts'
 import { ReplicationThrottle } from './replication-throttle.ts'
 import { SilentFollowers } from './silent-followers.ts'
-import type { BrokerConfig } from '../types.ts'
 
-export interface ReplicationStreamsParts {
-  readonly world: World
-  readonly config: BrokerConfig
-  readonly brokerId: number
-  readonly counters: BrokerCounters
-  readonly partitionLogger: PartitionLogger
+interface ReplicationStreamsDeps {
   readonly membership: Membership
-  readonly replicas: ReplicaSlots
-  /** Has `flush` called at the end of the turn. */
-  schedule(): void
+  readonly slots: ReplicaSlots
 }
 
 interface LeaderEntry {
@@ -38,9 +29,10 @@ interface LeaderEntry {
  * and one from each broker that follows partitions which this broker leads.
  */
 export class ReplicationStreams {
-  private readonly parts: ReplicationStreamsParts
-  private readonly followerParts: FollowerStreamParts
-  private readonly leaderParts: LeaderStreamParts
+  private readonly env: BrokerEnv
+  private readonly deps: ReplicationStreamsDeps
+  private readonly followerDeps: FollowerStreamDeps
+  private readonly leaderDeps: LeaderStreamDeps
   private readonly leaders = new Map<number, LeaderEntry>()
   private readonly followers = new Map<number, LeaderStream>()
   private readonly silentFollowers: SilentFollowers
@@ -49,13 +41,15 @@ export class ReplicationStreams {
   /** Some leader has no followers here any more. */
   private hasUnused = false
 
-  constructor(parts: ReplicationStreamsParts) {
-    this.parts = parts
-    const { world, brokerId, counters, partitionLogger, membership, replicas, schedule } = parts
+  constructor(env: BrokerEnv, deps: ReplicationStreamsDeps) {
+    this.env = env
+    this.deps = deps
+    const { world, config, counters, partitionLogger, schedule } = env
+    const { membership, slots } = deps
     const { image } = membership
     const disconnect = (id: number): void => this.followers.get(id)?.close('the follower stopped acknowledging')
-    this.silentFollowers = new SilentFollowers({ ...parts, disconnect })
-    this.followerParts = {
+    this.silentFollowers = new SilentFollowers({ world, config, slots, disconnect })
+    this.followerDeps = {
       world,
       membership,
       followersOf: (leaderId) => this.followersOf(leaderId),
@@ -64,14 +58,14 @@ export class ReplicationStreams {
         schedule()
       },
     }
-    this.leaderParts = {
+    this.leaderDeps = {
       world,
       counters,
       partitionLogger,
       membership,
-      replicas,
+      slots,
       silentFollowers: this.silentFollowers,
-      throttle: new ReplicationThrottle({ clock: world.clock, image, brokerId }),
+      throttle: new ReplicationThrottle({ clock: world.clock, image, brokerId: config.nodeId }),
       schedule: (stream) => {
         this.pendingToFollowers.push(stream)
         schedule()
@@ -95,7 +89,8 @@ export class ReplicationStreams {
 
   /** A follower opens its stream. */
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
-    const { membership, world } = this.parts
+    const { world } = this.env
+    const { membership } = this.deps
     const own = membership.replicationHello()
     if (own === null) return { refused: 'this broker is not registered yet' }
     const follower = hello.nodeId
@@ -105,7 +100,7 @@ export class ReplicationStreams {
       return { refused: problem }
     }
     this.followers.get(follower)?.close('a newer stream of this follower')
-    const accepted = new LeaderStream(this.leaderParts, hello, stream)
+    const accepted = new LeaderStream(this.leaderDeps, hello, stream)
     this.followers.set(follower, accepted)
     membership.failures.connectionOpened(follower)
     world.log.info({ follower, brokerEpoch: hello.brokerEpoch }, 'follower stream open')
@@ -125,11 +120,11 @@ export class ReplicationStreams {
   /** Brokers were registered, restarted, moved or removed. */
   brokersChanged(brokers: Iterable<number>): void {
     for (const id of brokers) {
-      const epoch = this.parts.membership.image.brokers.get(id)?.epoch ?? -1
+      const epoch = this.deps.membership.image.brokers.get(id)?.epoch ?? -1
       const follower = this.followers.get(id)
       if (follower !== undefined && follower.brokerEpoch < epoch) follower.close('another incarnation is registered')
       const leader = this.leaders.get(id)
-      const target = this.targetOf(id)
+      const target = this.connectionTarget(id)
       if (leader === undefined || leader.target === target) continue
       leader.target = target
       leader.stream.reconnect('another incarnation is registered')
@@ -173,7 +168,7 @@ export class ReplicationStreams {
 
   private followersOf(leaderId: number): readonly BrokerReplica[] {
     const found: BrokerReplica[] = []
-    for (const replica of this.parts.replicas.all())
+    for (const replica of this.deps.slots.all())
       if (replica.followedLeader === leaderId && replica.machine.role === 'follower') found.push(replica)
     return found
   }
@@ -182,7 +177,7 @@ export class ReplicationStreams {
     if (lane !== 'replication') return `replication does not use the ${lane} lane`
     if (hello.clusterId !== own.clusterId) return `another cluster: ${hello.clusterId}`
     if (hello.nodeId === own.nodeId) return 'a stream of this node to itself'
-    const known = this.parts.membership.image.brokers.get(hello.nodeId)
+    const known = this.deps.membership.image.brokers.get(hello.nodeId)
     const epoch = Math.max(known?.epoch ?? -1, this.followers.get(hello.nodeId)?.brokerEpoch ?? -1)
     if (hello.brokerEpoch < 0 || hello.brokerEpoch < epoch)
       return `broker epoch ${hello.brokerEpoch} is over, it is ${epoch} now`
@@ -197,18 +192,19 @@ export class ReplicationStreams {
       entry.followers++
       return
     }
-    const stream = new FollowerStream(this.followerParts, leader)
-    this.leaders.set(leader, { stream, followers: 1, target: this.targetOf(leader) })
+    const stream = new FollowerStream(this.followerDeps, leader)
+    this.leaders.set(leader, { stream, followers: 1, target: this.connectionTarget(leader) })
     stream.connect()
   }
 
   private release(replica: BrokerReplica, leader: number): void {
     const entry = this.leaders.get(leader)
     if (entry === undefined) return
+    assert(entry.followers > 0, 'a stream is released more often than it was retained')
     entry.stream.forget(replica)
     if (--entry.followers > 0) return
     this.hasUnused = true
-    this.parts.schedule()
+    this.env.schedule()
   }
 
   private endUnused(): void {
@@ -220,9 +216,9 @@ export class ReplicationStreams {
     }
   }
 
-  private targetOf(id: number): string {
-    const { image } = this.parts.membership
-    const address = peerAddressOf(image, id)
-    return address === null ? '' : `${image.brokers.get(id)?.epoch} ${addressText(address)}`
+  private connectionTarget(id: number): string {
+    const { image } = this.deps.membership
+    const address = findPeerAddress(image, id)
+    return address === null ? '' : `${image.brokers.get(id)?.epoch} ${formatAddress(address)}`
   }
 }

@@ -1,10 +1,10 @@
 import { type Clock, LONG_MAX } from '@millrace/base'
-import { parseWhole } from '@millrace/settings'
+import { parseInteger } from '@millrace/settings'
 import { balancerState, type ClusterImage, isCopyingTo, moveKey, type PartitionImage } from '@millrace/metadata'
 import type { SendSession } from './send-session.ts'
 import { ThrottledReplicas } from '../replicas/throttled-replicas.ts'
 
-export interface ReplicationThrottleParts {
+export interface ReplicationThrottleDeps {
   readonly clock: Clock
   readonly image: ClusterImage
   readonly brokerId: number
@@ -29,28 +29,28 @@ interface Share {
  * settings of an operator nor leave any behind.
  */
 export class ReplicationThrottle {
-  private readonly parts: ReplicationThrottleParts
-  private readonly own: Bucket
-  private readonly followers = new Map<number, { readonly bucket: Bucket; share: Share }>()
-  private readonly balancerOwn: Bucket
-  private readonly balancerFollowers = new Map<number, Bucket>()
+  private readonly deps: ReplicationThrottleDeps
+  private readonly own: TokenBucket
+  private readonly followers = new Map<number, { readonly bucket: TokenBucket; share: Share }>()
+  private readonly balancerOwn: TokenBucket
+  private readonly balancerFollowers = new Map<number, TokenBucket>()
 
-  constructor(parts: ReplicationThrottleParts) {
-    this.parts = parts
-    this.own = new Bucket(parts.clock)
-    this.balancerOwn = new Bucket(parts.clock)
+  constructor(deps: ReplicationThrottleDeps) {
+    this.deps = deps
+    this.own = new TokenBucket(deps.clock)
+    this.balancerOwn = new TokenBucket(deps.clock)
   }
 
   /** How long the session has to wait before anything is sent; 0 if it may send now. */
   waitUs(session: SendSession): number {
     let waitUs = 0
-    for (const bucket of this.bucketsOf(session)) waitUs = Math.max(waitUs, bucket.waitUs())
+    for (const bucket of this.bucketsFor(session)) waitUs = Math.max(waitUs, bucket.waitUs())
     return waitUs
   }
 
   /** Counts bytes that were sent. Returns whether the session is throttled. */
   sent(session: SendSession, bytes: number): boolean {
-    const buckets = this.bucketsOf(session)
+    const buckets = this.bucketsFor(session)
     // The senders change with every move. A new rate would forget the debt each time, so the bytes are weighted instead.
     const shared = buckets.length === 0 ? undefined : this.balancerFollowers.get(session.brokerId)
     for (const bucket of buckets)
@@ -58,13 +58,13 @@ export class ReplicationThrottle {
     return buckets.length > 0
   }
 
-  private bucketsOf({ replica, brokerId: follower }: SendSession): readonly Bucket[] {
+  private bucketsFor({ replica, brokerId: follower }: SendSession): readonly TokenBucket[] {
     if (replica.machine.isr.includes(follower)) return NONE
     const { throttledLeaders, throttledFollowers } = replica.settings
     const buckets = this.balancerBuckets(replica, follower)
-    const { brokerId } = this.parts
+    const { brokerId } = this.deps
     if (throttledLeaders?.has(replica.partition, brokerId)) {
-      this.own.rate = this.rateOf('leader', brokerId)
+      this.own.rate = this.throttleRate('leader', brokerId)
       buckets.push(this.own)
     }
     if (throttledFollowers?.has(replica.partition, follower)) buckets.push(this.followerBucket(follower))
@@ -72,12 +72,12 @@ export class ReplicationThrottle {
   }
 
   /** Only the new replica of a move is throttled, not an old one that catches up after a restart. */
-  private balancerBuckets(replica: SendSession['replica'], follower: number): Bucket[] {
-    const { image, clock } = this.parts
+  private balancerBuckets(replica: SendSession['replica'], follower: number): TokenBucket[] {
+    const { image, clock } = this.deps
     const { moves, bytesPerSecond } = balancerState(image)
     if (moves.size === 0 || moves.get(moveKey(replica))?.from.includes(follower) !== false) return []
     let bucket = this.balancerFollowers.get(follower)
-    if (bucket === undefined) this.balancerFollowers.set(follower, (bucket = new Bucket(clock)))
+    if (bucket === undefined) this.balancerFollowers.set(follower, (bucket = new TokenBucket(clock)))
     bucket.rate = bytesPerSecond
     this.balancerOwn.rate = bytesPerSecond
     return [this.balancerOwn, bucket]
@@ -85,7 +85,7 @@ export class ReplicationThrottle {
 
   /** How many leaders copy partitions to this follower for the balancer. */
   private balancerSenders(follower: number): number {
-    const { image } = this.parts
+    const { image } = this.deps
     const leaders = new Set<number>()
     for (const { topicId, partition, from, to } of balancerState(image).moves.values()) {
       const found = to.includes(follower) && !from.includes(follower) ? image.partition(topicId, partition) : null
@@ -94,21 +94,22 @@ export class ReplicationThrottle {
     return Math.max(1, leaders.size)
   }
 
-  private followerBucket(follower: number): Bucket {
-    const nowUs = this.parts.clock.monotonicUs()
+  private followerBucket(follower: number): TokenBucket {
+    const nowUs = this.deps.clock.monotonicUs()
     let known = this.followers.get(follower)
     if (known === undefined || known.share.untilUs <= nowUs) {
-      const share = { of: Math.max(1, this.leadersOf(follower)), untilUs: nowUs + SHARE_VALID_US }
-      if (known === undefined) this.followers.set(follower, (known = { bucket: new Bucket(this.parts.clock), share }))
+      const share = { of: Math.max(1, this.countLeaders(follower)), untilUs: nowUs + SHARE_VALID_US }
+      if (known === undefined)
+        this.followers.set(follower, (known = { bucket: new TokenBucket(this.deps.clock), share }))
       else known.share = share
     }
-    known.bucket.rate = this.rateOf('follower', follower) / known.share.of
+    known.bucket.rate = this.throttleRate('follower', follower) / known.share.of
     return known.bucket
   }
 
   /** How many leaders share the rate of this follower. */
-  private leadersOf(follower: number): number {
-    const { image } = this.parts
+  private countLeaders(follower: number): number {
+    const { image } = this.deps
     const lists = new Map<string, ThrottledReplicas | null>()
     const throttled = ({ topic, partition }: PartitionImage): boolean => {
       let list = lists.get(topic)
@@ -124,23 +125,23 @@ export class ReplicationThrottle {
   }
 
   /** In bytes per second. As in Kafka these settings are dynamic only: the file can't have them. */
-  private rateOf(side: 'leader' | 'follower', broker: number): number {
-    const { image } = this.parts
+  private throttleRate(side: 'leader' | 'follower', broker: number): number {
+    const { image } = this.deps
     const name = `${side}.replication.throttled.rate`
     const own = image.configs({ kind: 'broker', name: String(broker) })
     const text = own.get(name) ?? image.configs({ kind: 'broker', name: '' }).get(name)
-    const rate = text === undefined ? LONG_MAX : parseWhole(text)
+    const rate = text === undefined ? LONG_MAX : parseInteger(text)
     return rate >= LONG_MAX ? Number.POSITIVE_INFINITY : rate
   }
 }
 
 /** Not frozen: V8 does not optimize loops over frozen arrays, and every append passes two. */
-const NONE: readonly Bucket[] = []
+const NONE: readonly TokenBucket[] = []
 /** With a rate near 0 the session retries after this time. */
 const MAX_WAIT_US = 1_000_000
 
 /** A token bucket with the bytes of one second. A batch of any size may be sent while the bucket isn't empty; the next one waits until the debt is paid. */
-export class Bucket {
+export class TokenBucket {
   private readonly clock: Clock
   private bytesPerSecond = Number.POSITIVE_INFINITY
   private bytes = 0
@@ -160,7 +161,7 @@ export class Bucket {
 
   waitUs(): number {
     if (this.bytesPerSecond === Number.POSITIVE_INFINITY) return 0
-    this.fill()
+    this.refill()
     if (this.bytes > 0) return 0
     return Math.min(MAX_WAIT_US, Math.ceil(((1 - this.bytes) / this.bytesPerSecond) * 1e6))
   }
@@ -169,7 +170,7 @@ export class Bucket {
     if (this.bytesPerSecond !== Number.POSITIVE_INFINITY) this.bytes -= bytes
   }
 
-  private fill(): void {
+  private refill(): void {
     const nowUs = this.clock.monotonicUs()
     this.bytes = Math.min(this.bytesPerSecond, this.bytes + ((nowUs - this.atUs) / 1e6) * this.bytesPerSecond)
     this.atUs = nowUs

@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, type Logger, retains, type Timer, type Timers } from '@millrace/base'
+import { type Clock, LIMITS, type Logger, trackRetained, type Timer, type Timers } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
 import type { OutgoingFrame } from './leader-frame.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
@@ -8,9 +8,9 @@ import type { SendSession } from './send-session.ts'
 /** Replicas that catch up use at most half of the window, so that the others stay in sync. */
 const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 /** What a partition may send before the next one does. A frame with more batches is not small: the next one follows at once. */
-const shareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
+const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /** Reads in progress are limited for each log directory, so that a disk that hangs does not stop the reads of others. */
-const maxReads = (): number => catchUpWindowBytes() / shareBytes()
+const maxReads = (): number => catchUpWindowBytes() / partitionShareBytes()
 /** The two windows in production. */
 export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
 export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
@@ -24,7 +24,7 @@ const READ_RETRY_US = 1_000_000
  * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. They then share one frame: many small
  * frames are expensive in CPU time. The follower writes one group of batches after the other, so the batches would wait there instead.
  */
-const GATHER_US = 1_000
+const LINGER_US = 1_000
 /** The maximum delay of a throttled session, because its rate may change in between. */
 const MAX_THROTTLE_US = 100_000
 
@@ -36,7 +36,7 @@ export interface SendThrottle {
   sent(session: SendSession, bytes: number): boolean
 }
 
-export interface SendQueueParts {
+export interface SendQueueDeps {
   readonly throttle: SendThrottle
   readonly clock: Clock
   readonly timers: Timers
@@ -45,7 +45,7 @@ export interface SendQueueParts {
   /** Has `fill` called at the end of the turn. */
   wake(): void
   /** The records that the session needs next were deleted. */
-  belowLog(session: SendSession): void
+  belowLogStart(session: SendSession): void
 }
 
 /**
@@ -53,7 +53,7 @@ export interface SendQueueParts {
  * Then come batches from disk, for replicas that catch up. Partitions take turns.
  */
 export class SendQueue {
-  private readonly parts: SendQueueParts
+  private readonly deps: SendQueueDeps
   private tails: SendSession[] = []
   private catchUps: SendSession[] = []
   /** Throttled sessions: a timer puts them back into the queue. */
@@ -62,14 +62,14 @@ export class SendQueue {
   private inFlight = 0
   private catchUpInFlight = 0
   /** When the last frame with recent batches was sent, and how many bytes of them it had. */
-  private sentUs = -GATHER_US
+  private sentUs = -LINGER_US
   private sentBytes = 0
-  private gathering: Timer | null = null
+  private lingerTimer: Timer | null = null
 
-  constructor(parts: SendQueueParts) {
-    this.parts = parts
+  constructor(deps: SendQueueDeps) {
+    this.deps = deps
     // Buffers are held by the reads in flight when the window filled up, and by those in flight when its reserve did.
-    retains('the send queue', () => {
+    trackRetained('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
       return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(maxReads()) }
     })
@@ -84,7 +84,7 @@ export class SendQueue {
     if (session.queued || session.reading || session.slice !== null || session.ended) return
     session.queued = true
     this.tails.push(session)
-    this.parts.wake()
+    this.deps.wake()
   }
 
   acked(session: SendSession, durableEnd: number): void {
@@ -103,12 +103,12 @@ export class SendQueue {
    * anything else is appended.
    */
   fill(frame: OutgoingFrame): void {
-    if (!this.mustGather()) {
-      const { room } = frame
+    if (!this.shouldLinger()) {
+      const { remainingBytes } = frame
       const isFull = this.fillTails(frame)
-      if (frame.room < room) {
-        this.sentBytes = room - frame.room
-        this.sentUs = this.parts.clock.monotonicUs()
+      if (frame.remainingBytes < remainingBytes) {
+        this.sentBytes = remainingBytes - frame.remainingBytes
+        this.sentUs = this.deps.clock.monotonicUs()
       }
       if (isFull) return
     }
@@ -116,18 +116,18 @@ export class SendQueue {
   }
 
   stop(): void {
-    this.gathering?.cancel()
-    this.gathering = null
+    this.lingerTimer?.cancel()
+    this.lingerTimer = null
   }
 
   /** Whether recent batches wait until the last frame is acknowledged. */
-  private mustGather(): boolean {
-    if (this.tails.length === 0 || this.inFlight === 0 || this.sentBytes > shareBytes()) return false
-    const leftUs = this.sentUs + GATHER_US - this.parts.clock.monotonicUs()
+  private shouldLinger(): boolean {
+    if (this.tails.length === 0 || this.inFlight === 0 || this.sentBytes > partitionShareBytes()) return false
+    const leftUs = this.sentUs + LINGER_US - this.deps.clock.monotonicUs()
     if (leftUs <= 0) return false
-    this.gathering ??= this.parts.timers.after(leftUs, () => {
-      this.gathering = null
-      if (this.tails.length > 0) this.parts.wake()
+    this.lingerTimer ??= this.deps.timers.after(leftUs, () => {
+      this.lingerTimer = null
+      if (this.tails.length > 0) this.deps.wake()
     })
     return true
   }
@@ -145,20 +145,20 @@ export class SendQueue {
   }
 
   private wakeIfWaiting(): void {
-    if (this.tails.length > 0 || this.catchUps.length > 0) this.parts.wake()
+    if (this.tails.length > 0 || this.catchUps.length > 0) this.deps.wake()
   }
 
   /** Returns false if the frame is full. A session with more to send goes to the end of the queue. */
   private fillTail(session: SendSession, frame: OutgoingFrame): boolean {
     if (session.ended || this.throttle(session)) return true
     const { log } = session.replica
-    const { room } = frame
-    const slice = log.peek(session.next, Math.min(room, shareBytes()), log.endOffset)
+    const { remainingBytes } = frame
+    const slice = log.peek(session.next, Math.min(remainingBytes, partitionShareBytes()), log.endOffset)
     if (slice === null) {
       this.catchUps.push(session)
       return true
     }
-    if (frame.hasBatches && slice.bytes > room) return false
+    if (frame.hasBatches && slice.bytes > remainingBytes) return false
     session.queued = false
     if (slice.bytes > 0) this.addAppend(session, slice, frame, false)
     return true
@@ -166,7 +166,7 @@ export class SendQueue {
 
   private fillCatchUp(frame: OutgoingFrame): void {
     const { catchUps } = this
-    for (let at = 0; at < catchUps.length && (!frame.hasBatches || frame.room >= shareBytes());) {
+    for (let at = 0; at < catchUps.length && (!frame.hasBatches || frame.remainingBytes >= partitionShareBytes());) {
       if (this.catchUpInFlight >= catchUpWindowBytes() * RESERVE_FACTOR) return
       const session = catchUps[at] as SendSession
       if (!this.mayCatchUp(session)) {
@@ -183,24 +183,24 @@ export class SendQueue {
   }
 
   private mayCatchUp(session: SendSession): boolean {
-    if (session.slice === null && this.readsOf(session) >= maxReads()) return false
+    if (session.slice === null && this.countReads(session) >= maxReads()) return false
     return (
       fits(session, this.inFlight, LIMITS.replicationWindowBytes) &&
       fits(session, this.catchUpInFlight, catchUpWindowBytes())
     )
   }
 
-  private readsOf({ replica }: SendSession): number {
+  private countReads({ replica }: SendSession): number {
     return this.reads.get(replica.directory) ?? 0
   }
 
   /** Returns whether the session has to wait. Then it is queued again later. */
   private throttle(session: SendSession): boolean {
-    const waitUs = this.parts.throttle.waitUs(session)
+    const waitUs = this.deps.throttle.waitUs(session)
     if (waitUs === 0) return false
     this.throttled.push(session)
     if (this.throttled.length > 1) return true
-    this.parts.timers.after(Math.min(waitUs, MAX_THROTTLE_US), () => {
+    this.deps.timers.after(Math.min(waitUs, MAX_THROTTLE_US), () => {
       const { throttled } = this
       this.throttled = []
       for (const one of throttled) {
@@ -214,25 +214,25 @@ export class SendQueue {
   /** Returns what the log can read at once. Otherwise returns null, and the session is queued again when the read is done. */
   private read(session: SendSession): LogSlice | null {
     const { log, directory } = session.replica
-    if (session.next >= log.endOffset || session.pausedUntilUs > this.parts.clock.monotonicUs()) return null
+    if (session.next >= log.endOffset || session.pausedUntilUs > this.deps.clock.monotonicUs()) return null
     if (session.next < log.logStart) {
-      this.parts.belowLog(session)
+      this.deps.belowLogStart(session)
       return null
     }
     session.reading = true
     // Checks the CRC: a follower would reject damaged batches forever.
-    const slice = log.readProven(session.next, shareBytes(), log.endOffset, (error, late) => {
+    const slice = log.readVerified(session.next, partitionShareBytes(), log.endOffset, (error, late) => {
       session.reading = false
-      this.reads.set(directory, this.readsOf(session) - 1)
+      this.reads.set(directory, this.countReads(session) - 1)
       this.wakeIfWaiting()
       if (session.ended) return
       // In a tiered log this is routine. During a pause the log start would move further away.
-      if (session.next < log.logStart) this.parts.belowLog(session)
+      if (session.next < log.logStart) this.deps.belowLogStart(session)
       else if (error !== null || late.bytes === 0) this.pause(session, error)
-      else this.wasRead(session, late)
+      else this.readCompleted(session, late)
     })
     if (slice === null) {
-      this.reads.set(directory, this.readsOf(session) + 1)
+      this.reads.set(directory, this.countReads(session) + 1)
       return null
     }
     session.reading = false
@@ -241,21 +241,21 @@ export class SendQueue {
     return null
   }
 
-  private wasRead(session: SendSession, slice: LogSlice): void {
+  private readCompleted(session: SendSession, slice: LogSlice): void {
     session.slice = slice
     session.queued = true
     this.catchUps.unshift(session)
-    this.parts.wake()
+    this.deps.wake()
   }
 
   private pause(session: SendSession, error: unknown): void {
     const { topic, partition } = session.replica
-    this.parts.log.warn(
+    this.deps.log.warn(
       { topic, partition, follower: session.brokerId, offset: session.next, error },
       'catch-up read failed: the follower waits for these records',
     )
-    session.pausedUntilUs = this.parts.clock.monotonicUs() + READ_RETRY_US
-    this.parts.timers.after(READ_RETRY_US, () => {
+    session.pausedUntilUs = this.deps.clock.monotonicUs() + READ_RETRY_US
+    this.deps.timers.after(READ_RETRY_US, () => {
       session.pausedUntilUs = 0
       this.add(session)
     })
@@ -264,7 +264,7 @@ export class SendQueue {
   private addAppend(session: SendSession, slice: LogSlice, frame: OutgoingFrame, catchUp: boolean): void {
     const { machine, log } = session.replica
     const { highWatermark, logStart } = machine
-    machine.carried(session.session)
+    machine.offsetsSent(session.session)
     frame.addAppend(
       {
         session: session.session,
@@ -279,9 +279,9 @@ export class SendQueue {
     session.next = slice.nextOffset
     session.record(slice.nextOffset, slice.bytes, catchUp)
     this.hold(slice.bytes, catchUp)
-    if (this.parts.throttle.sent(session, slice.bytes)) this.parts.counters.throttledBytes += slice.bytes
-    if (catchUp) this.parts.counters.catchUpBytes += slice.bytes
-    else this.parts.counters.tailBytes += slice.bytes
+    if (this.deps.throttle.sent(session, slice.bytes)) this.deps.counters.throttledBytes += slice.bytes
+    if (catchUp) this.deps.counters.catchUpBytes += slice.bytes
+    else this.deps.counters.tailBytes += slice.bytes
     if (session.next < log.endOffset) this.add(session)
   }
 

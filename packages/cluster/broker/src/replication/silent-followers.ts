@@ -1,12 +1,12 @@
-import type { Timer, World } from '@millrace/base'
+import { everyTick, type Timer, type World } from '@millrace/base'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
 const TICKS_PER_SESSION = 9
 
-export interface SilentFollowersParts {
+export interface SilentFollowersDeps {
   readonly world: World
   readonly config: { readonly nodeId: number; readonly sessionTimeoutMs: number }
-  readonly replicas: { all(): Iterable<BrokerReplica> }
+  readonly slots: { all(): Iterable<BrokerReplica> }
   /** Closes the stream of a follower, if it has one. */
   disconnect(brokerId: number): void
 }
@@ -18,28 +18,25 @@ export interface SilentFollowersParts {
  * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
  */
 export class SilentFollowers {
-  private readonly parts: SilentFollowersParts
+  private readonly deps: SilentFollowersDeps
   /** For how many ticks writes have waited for a silent follower, by its id. */
   private ticks = new Map<number, number>()
   private timer: Timer | null = null
 
-  constructor(parts: SilentFollowersParts) {
-    this.parts = parts
+  constructor(deps: SilentFollowersDeps) {
+    this.deps = deps
   }
 
   start(): void {
-    const { world, config } = this.parts
-    this.timer = world.timers.after((config.sessionTimeoutMs * 1000) / TICKS_PER_SESSION, () => {
-      this.start()
-      this.tick()
-    })
+    const { world, config } = this.deps
+    this.timer = everyTick(world.timers, (config.sessionTimeoutMs * 1000) / TICKS_PER_SESSION, () => this.tick())
   }
 
   end(): void {
     this.timer?.cancel()
   }
 
-  heard(brokerId: number): void {
+  recordContact(brokerId: number): void {
     this.ticks.delete(brokerId)
   }
 
@@ -55,9 +52,9 @@ export class SilentFollowers {
 
   /** The in-sync followers that have not acknowledged records which wait for the high watermark. */
   private awaited(): ReadonlySet<number> {
-    const { replicas, config } = this.parts
+    const { slots, config } = this.deps
     const awaited = new Set<number>()
-    for (const { machine, log, lag } of replicas.all()) {
+    for (const { machine, log, lag } of slots.all()) {
       if (lag === 0 || machine.role !== 'leader') continue
       for (const id of machine.isr) {
         const durableEnd = machine.followers.find(({ brokerId }) => brokerId === id)?.durableEnd ?? -1
@@ -68,13 +65,13 @@ export class SilentFollowers {
   }
 
   private remove(follower: number): void {
-    const { world, config, replicas } = this.parts
+    const { world, config, slots } = this.deps
     world.log.warn(
       { follower },
       `broker ${follower} has acknowledged nothing for ${config.sessionTimeoutMs} ms: removing it from the ISRs of this leader; check it and the network between the two brokers`,
     )
-    this.parts.disconnect(follower)
-    for (const replica of replicas.all())
+    this.deps.disconnect(follower)
+    for (const replica of slots.all())
       if (replica.machine.role === 'leader') replica.step({ kind: 'peerLost', peer: follower })
   }
 }

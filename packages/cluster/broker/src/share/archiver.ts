@@ -1,7 +1,7 @@
 import { ErrorCode, errorName, LIMITS, type Timer } from '@millrace/base'
 import type { UndeliverableRecords } from '@millrace/share'
 import { Backoff } from '../backoff.ts'
-import { fieldsOf, type Leadership } from './services.ts'
+import { logFields, type Leadership } from './deps.ts'
 import type { StateWriter, WriterOwner } from './state-writer.ts'
 
 const FAILED =
@@ -24,7 +24,7 @@ export class Archiver {
     this.leadership = leadership
     this.writer = writer
     this.owner = owner
-    this.backoff = new Backoff(leadership.services.world.random)
+    this.backoff = new Backoff(leadership.deps.world.random)
   }
 
   /** Begins a round, if one is needed. */
@@ -60,21 +60,21 @@ export class Archiver {
   }
 
   private write(records: UndeliverableRecords, done: (error: ErrorCode, written: number) => void): void {
-    const { services, key } = this.leadership
-    if (!services.deadLetters.isEnabled(key.groupId)) return done(ErrorCode.NONE, 0)
-    services.deadLetters.write(key, records, (error, written) => {
-      services.counters.deadLetters += written
+    const { deps, key } = this.leadership
+    if (!deps.deadLetters.isEnabled(key.groupId)) return done(ErrorCode.NONE, 0)
+    deps.deadLetters.write(key, records, (error, written) => {
+      deps.counters.deadLetters += written
       done(error, written)
     })
   }
 
   private roundEnded(error: ErrorCode): void {
-    const { world, log } = this.leadership.services
+    const { world, log } = this.leadership.deps
     if (error === ErrorCode.NONE) {
       this.isBusy = false
       return this.backoff.reset()
     }
-    log.warn('dead letters', { ...fieldsOf(this.leadership), error: errorName(error) }, FAILED)
+    log.warn('dead letters', { ...logFields(this.leadership), error: errorName(error) }, FAILED)
     this.retry = world.timers.after(this.backoff.nextUs(), () => {
       this.isBusy = false
       this.owner.changed()

@@ -1,10 +1,10 @@
 import { ErrorCode, type Timer } from '@millrace/base'
 import type { ShareSettings } from '@millrace/settings'
-import { DeliveryMachine, type DeliveryRules } from '@millrace/share'
+import { DeliveryMachine, type DeliveryOptions } from '@millrace/share'
 import { Archiver } from './archiver.ts'
 import { LockTimer } from './lock-timer.ts'
 import { bytesOf, LogSlices } from './log-slices.ts'
-import { fieldsOf, followEpoch, type Leadership } from './services.ts'
+import { logFields, followEpoch, type Leadership } from './deps.ts'
 import type { LoadedState } from './state-loading.ts'
 import { StateWriter, type WriterOwner } from './state-writer.ts'
 import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './types.ts'
@@ -16,7 +16,7 @@ import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits } from './
 const LEASE_US = 250_000
 const HANDOVER_US = 300_000
 /** An acknowledgement waits this long for a state coordinator that is away. */
-const ACKNOWLEDGE_PATIENCE_US = 5_000_000
+const ACKNOWLEDGE_TIMEOUT_US = 5_000_000
 const DISCARDED =
   'records have reached share.delivery.count.limit and are not delivered again: set errors.deadletterqueue.topic.name for the group to keep such records'
 
@@ -56,17 +56,17 @@ export class Dispatcher implements WriterOwner {
   private isEnded = false
 
   constructor(leadership: Leadership, state: LoadedState, owner: DispatcherOwner) {
-    const { services, key, replica } = leadership
+    const { deps, key, replica } = leadership
     this.leadership = leadership
     this.owner = owner
-    this.settings = services.settingsOf(key.groupId)
-    this.machine = new DeliveryMachine(state, this.rules(), services.counters)
+    this.settings = deps.settingsFor(key.groupId)
+    this.machine = new DeliveryMachine(state, this.deliveryOptions(), deps.counters)
     this.writer = new StateWriter(leadership, state.stateEpoch, this)
     this.archiver = new Archiver(leadership, this.writer, this)
-    this.locks = new LockTimer(services.world, this)
-    this.slices = new LogSlices(replica, services.budget)
+    this.locks = new LockTimer(deps.world, this)
+    this.slices = new LogSlices(replica, deps.budget)
     if (state.hasPredecessor)
-      this.handover = services.world.timers.after(HANDOVER_US, () => {
+      this.handover = deps.world.timers.after(HANDOVER_US, () => {
         this.handover = null
         this.changed()
       })
@@ -84,10 +84,10 @@ export class Dispatcher implements WriterOwner {
 
   /** Applies the current settings and bounds of the log. Returns an error if the leadership has ended. */
   refresh(): ErrorCode {
-    const { services, key, replica } = this.leadership
+    const { deps, key, replica } = this.leadership
     const { revision } = this.machine
     const replicaRevision = replica.revision
-    const settings = services.settingsOf(key.groupId)
+    const settings = deps.settingsFor(key.groupId)
     if (settings === this.settings && replicaRevision !== null && replicaRevision === this.replicaRevision)
       return ErrorCode.NONE
     followEpoch(this.leadership)
@@ -106,7 +106,7 @@ export class Dispatcher implements WriterOwner {
 
   acquire(fetch: Fetch): void {
     if (!this.hasRecords) return fetch.done(NOTHING)
-    const sinceUs = this.leadership.services.world.clock.monotonicUs() - this.writer.confirmedUs
+    const sinceUs = this.leadership.deps.world.clock.monotonicUs() - this.writer.confirmedUs
     if (sinceUs < LEASE_US) return this.enqueue(fetch)
     this.writer.commit(0, (error) => (error === ErrorCode.NONE ? this.enqueue(fetch) : fetch.done(NOTHING)))
   }
@@ -125,7 +125,7 @@ export class Dispatcher implements WriterOwner {
   }
 
   awaitCommit(committed: (error: ErrorCode) => void): void {
-    this.writer.commit(ACKNOWLEDGE_PATIENCE_US, committed)
+    this.writer.commit(ACKNOWLEDGE_TIMEOUT_US, committed)
   }
 
   giveBack(member: string, ranges: readonly AcquiredRange[]): void {
@@ -141,6 +141,7 @@ export class Dispatcher implements WriterOwner {
 
   changed(): void {
     if (this.isEnded) return
+    this.leadership.deps.world.stepped?.(this.machine)
     this.reportDiscarded()
     this.archiver.update()
     this.writer.update()
@@ -166,19 +167,19 @@ export class Dispatcher implements WriterOwner {
   private reportDiscarded(): void {
     const { machine, leadership } = this
     if (machine.discarded === null) return
-    leadership.services.log.warn('discarded', { ...fieldsOf(leadership), ...machine.discarded }, DISCARDED)
+    leadership.deps.log.warn('discarded', { ...logFields(leadership), ...machine.discarded }, DISCARDED)
     machine.discarded = null
   }
 
-  private rules(): DeliveryRules {
-    const { services, key } = this.leadership
-    return { ...this.settings, hasDeadLetters: services.deadLetters.isEnabled(key.groupId) }
+  private deliveryOptions(): DeliveryOptions {
+    const { deps, key } = this.leadership
+    return { ...this.settings, hasDeadLetters: deps.deadLetters.isEnabled(key.groupId) }
   }
 
   private configure(settings: ShareSettings): void {
     if (settings.isolation !== this.settings.isolation) this.slices.clear()
     this.settings = settings
-    this.machine.configure(this.rules())
+    this.machine.configure(this.deliveryOptions())
   }
 
   private enqueue(fetch: Fetch): void {

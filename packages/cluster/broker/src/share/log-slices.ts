@@ -1,4 +1,4 @@
-import { type Done, ErrorCode, gathered, LIMITS } from '@millrace/base'
+import { type Done, ErrorCode, concatBytes, LIMITS } from '@millrace/base'
 import {
   baseOffset,
   batchBytes,
@@ -35,7 +35,7 @@ export class SliceBudget {
   private bytes = 0
 
   add(slice: Slice, owner: LogSlices): void {
-    this.bytes += memoryOf(slice)
+    this.bytes += retainedBytes(slice)
     for (const [oldest, itsOwner] of this.owners) {
       if (this.bytes <= LIMITS.shareCacheBytes) break
       itsOwner.dropIf((each) => each === oldest)
@@ -44,7 +44,7 @@ export class SliceBudget {
   }
 
   remove(slice: Slice): void {
-    if (this.owners.delete(slice)) this.bytes -= memoryOf(slice)
+    if (this.owners.delete(slice)) this.bytes -= retainedBytes(slice)
   }
 }
 
@@ -85,7 +85,7 @@ export class LogSlices {
     const ended: Done<ReplicaSlice> = (error, read) => {
       if (error !== null) return done(ErrorCode.KAFKA_STORAGE_ERROR)
       this.pendingRevision = read.isPending === true ? revision : null
-      if (generation === this.generation && read.bytes > 0) this.keep(kind, this.sliceOf(read, from, isolation))
+      if (generation === this.generation && read.bytes > 0) this.keep(kind, this.toSlice(read, from, isolation))
       done(ErrorCode.NONE)
     }
     const maxBytes = kind === 'new' ? LIMITS.shareReadBytes : LIMITS.shareRereadBytes
@@ -93,9 +93,9 @@ export class LogSlices {
     if (read !== null) ended(null, read)
   }
 
-  dropIf(isNeedless: (slice: Slice) => boolean): void {
+  dropIf(isUnused: (slice: Slice) => boolean): void {
     for (const [kind, slice] of this.slices) {
-      if (!isNeedless(slice)) continue
+      if (!isUnused(slice)) continue
       this.slices.delete(kind)
       this.budget.remove(slice)
     }
@@ -112,12 +112,12 @@ export class LogSlices {
     this.slices.set(kind, slice)
   }
 
-  private sliceOf(
+  private toSlice(
     { parts, nextOffset, aborted: overlapping = [] }: ReplicaSlice,
     from: number,
     isolation: 0 | 1,
   ): Slice {
-    const bytes = gathered(parts)
+    const bytes = concatBytes(parts)
     const aborted = isolation === 1 ? overlapping : []
     const abortedOf = Map.groupBy(aborted, (transaction) => transaction.producerId)
     const batches: SliceBatch[] = []
@@ -148,13 +148,13 @@ export function bytesOf({ bytes }: Slice, batches: readonly SliceBatch[]): Uint8
     end = position + size
   }
   parts.push(bytes.subarray(start, end))
-  return gathered(parts)
+  return concatBytes(parts)
 }
 
 function covers(transactions: readonly AbortedRange[] | undefined, offset: number): boolean {
   return transactions?.some((each) => each.firstOffset <= offset && offset <= each.lastOffset) ?? false
 }
 
-function memoryOf({ bytes, batches }: Slice): number {
+function retainedBytes({ bytes, batches }: Slice): number {
   return bytes.length + batches.length * BATCH_OBJECT_BYTES
 }

@@ -13,7 +13,7 @@ export class Reader implements ShareReader, WaitingReader {
   /** The dispatcher that was in memory when this reader was opened, until a write has shown that its state was not reset or deleted. */
   private unchecked: Dispatcher | null
   /** Acknowledgements that were applied, but not committed in time. */
-  private inDoubt: { readonly dispatcher: Dispatcher; readonly text: string } | null = null
+  private timedOutAck: { readonly dispatcher: Dispatcher; readonly text: string } | null = null
 
   constructor(partition: SharePartition, memberId: string, ready: () => void) {
     this.partition = partition
@@ -45,13 +45,15 @@ export class Reader implements ShareReader, WaitingReader {
     const { dispatcher } = this.partition
     if (dispatcher === null) return done(ErrorCode.INVALID_RECORD_STATE)
     const committed = (error: ErrorCode): void => {
-      if (error === ErrorCode.REQUEST_TIMED_OUT) this.inDoubt = { dispatcher, text: JSON.stringify(acknowledgements) }
+      if (error === ErrorCode.REQUEST_TIMED_OUT)
+        this.timedOutAck = { dispatcher, text: JSON.stringify(acknowledgements) }
       done(error)
     }
     const error = dispatcher.acknowledge(this.memberId, acknowledgements, committed)
     if (error === ErrorCode.NONE) return
     // Clients retry after a timeout. They must not be told that an acknowledgement has failed which is about to be committed.
-    const isRetry = this.inDoubt?.dispatcher === dispatcher && this.inDoubt.text === JSON.stringify(acknowledgements)
+    const isRetry =
+      this.timedOutAck?.dispatcher === dispatcher && this.timedOutAck.text === JSON.stringify(acknowledgements)
     if (isRetry) dispatcher.awaitCommit(done)
     else done(error)
   }

@@ -1,13 +1,13 @@
 import { ErrorCode, errorName, type Timer } from '@millrace/base'
 import { Backoff } from '../backoff.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { fieldsOf, type Leadership, type ShareServices } from './services.ts'
+import { logFields, type Leadership, type ShareDeps } from './deps.ts'
 import { StateLoader } from './state-loading.ts'
 import type { SharePartitionKey } from './types.ts'
 
 const NOT_LOADED = 'the state of a share partition could not be read: retrying, and delivering no records until then'
 
-/** Errors of loading that clients are told, because new metadata may help them. After all others they just wait. */
+/** Load errors that are returned to clients, because new metadata may help them. After all others they just wait. */
 const REPORTED_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
   [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER],
   [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
@@ -27,8 +27,8 @@ export interface WaitingReader {
 export class SharePartition {
   /** Null unless the state is loaded. */
   dispatcher: Dispatcher | null = null
-  private readonly services: ShareServices
-  private readonly key: SharePartitionKey
+  private readonly deps: ShareDeps
+  readonly key: SharePartitionKey
   private readonly forget: () => void
   /** In the order of their turns. */
   private readonly readers = new Set<WaitingReader>()
@@ -40,11 +40,11 @@ export class SharePartition {
   private isStopped = false
 
   /** `forget` is called when the partition has neither readers nor pending work. */
-  constructor(services: ShareServices, key: SharePartitionKey, forget: () => void) {
-    this.services = services
+  constructor(deps: ShareDeps, key: SharePartitionKey, forget: () => void) {
+    this.deps = deps
     this.key = key
     this.forget = forget
-    this.backoff = new Backoff(services.world.random)
+    this.backoff = new Backoff(deps.world.random)
   }
 
   add(reader: WaitingReader): void {
@@ -77,7 +77,7 @@ export class SharePartition {
   changed(): void {
     if (this.isWakeScheduled || this.isStopped) return
     this.isWakeScheduled = true
-    this.services.world.timers.endOfTurn(this.wake)
+    this.deps.world.timers.endOfTurn(this.wake)
   }
 
   /** The state was reset or deleted, or a later leader has read it. */
@@ -91,16 +91,16 @@ export class SharePartition {
   }
 
   private lead(): ErrorCode {
-    const { services, key } = this
-    const replica = services.replicas.findById(key.topicId, key.partition)
+    const { deps, key } = this
+    const replica = deps.replicas.findById(key.topicId, key.partition)
     if (typeof replica === 'number') return replica
-    const leaderEpoch = services.image.topics.get(key.topicId)?.partitions[key.partition]?.leaderEpoch ?? -1
+    const leaderEpoch = deps.image.topics.get(key.topicId)?.partitions[key.partition]?.leaderEpoch ?? -1
     const { error } = replica.earliestOffset(leaderEpoch)
     if (error === ErrorCode.KAFKA_STORAGE_ERROR) return error
     if (error !== ErrorCode.NONE) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     // A callback of `unload` may have got here first.
     if (this.leadership !== null || this.readers.size === 0) return error
-    this.leadership = { services, key, replica, leaderEpoch }
+    this.leadership = { deps, key, replica, leaderEpoch }
     this.unwatch = replica.watch(this.wake)
     this.load(this.leadership, new StateLoader(this.leadership))
     return error
@@ -110,7 +110,7 @@ export class SharePartition {
     loader.attempt((error, state) => {
       if (leadership !== this.leadership) return
       if (state === null) {
-        this.retry = this.services.world.timers.after(this.backoff.nextUs(), () => this.load(leadership, loader))
+        this.retry = this.deps.world.timers.after(this.backoff.nextUs(), () => this.load(leadership, loader))
         return this.loadFailed(leadership, error)
       }
       this.backoff.reset()
@@ -121,7 +121,7 @@ export class SharePartition {
   }
 
   private loadFailed(leadership: Leadership, error: ErrorCode): void {
-    this.services.log.warn('load', { ...fieldsOf(leadership), error: errorName(error) }, NOT_LOADED)
+    this.deps.log.warn('load', { ...logFields(leadership), error: errorName(error) }, NOT_LOADED)
     for (const reader of this.readers) reader.pendingError = REPORTED_ERRORS.get(error) ?? ErrorCode.NONE
     this.changed()
   }

@@ -6,13 +6,13 @@ import { brokerProperties } from '../replicas/topic-settings.ts'
 import type { BrokerConfig } from '../types.ts'
 import { SliceBudget } from './log-slices.ts'
 import { Reader } from './reader.ts'
-import type { ShareCounters, ShareServices } from './services.ts'
+import type { ShareCounters, ShareDeps } from './deps.ts'
 import { SharePartition } from './share-partition.ts'
-import type { SharePartitionKey, SharePartitions, ShareReader } from './types.ts'
+import type { PartitionDeliveries, SharePartitionKey, SharePartitions, ShareReader } from './types.ts'
 
 const NO_OVERRIDES: Properties = new Map()
 
-export interface SharePartitionsParts extends Pick<ShareServices, 'replicas' | 'states' | 'deadLetters'> {
+export interface SharePartitionsDeps extends Pick<ShareDeps, 'replicas' | 'states' | 'deadLetters'> {
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'log'>
   readonly config: Pick<BrokerConfig, 'nodeId' | 'properties'>
   readonly image: ClusterImage
@@ -30,23 +30,28 @@ export interface ShareStatus {
 }
 
 /** The share partitions that are in use on this broker. */
-export class LedSharePartitions implements SharePartitions {
-  private readonly parts: SharePartitionsParts
-  private readonly services: ShareServices
+export class LeaderSharePartitions implements SharePartitions {
+  private readonly deps: SharePartitionsDeps
+  private readonly partitionDeps: ShareDeps
   private readonly partitions = new Map<string, SharePartition>()
   /** By the overrides of a group, for the metadata at `parsedIndex`. */
   private readonly parsed = new Map<Properties, ShareSettings>()
   private parsedIndex = -1
   private isStopped = false
 
-  constructor(parts: SharePartitionsParts) {
-    this.parts = parts
-    this.services = {
-      ...parts,
-      log: new RateLimitedLog(parts.world.log, parts.world.clock),
+  constructor(deps: SharePartitionsDeps) {
+    const { world, image, replicas, states, deadLetters } = deps
+    this.deps = deps
+    this.partitionDeps = {
+      world,
+      image,
+      replicas,
+      states,
+      deadLetters,
+      log: new RateLimitedLog(world.log, world.clock),
       budget: new SliceBudget(),
       counters: { ...deliveryCounters(), deadLetters: 0, stateWrites: 0, failedStateWrites: 0 },
-      settingsOf: (groupId) => this.settingsOf(groupId),
+      settingsFor: (groupId) => this.settingsFor(groupId),
     }
   }
 
@@ -54,7 +59,7 @@ export class LedSharePartitions implements SharePartitions {
     const name = `${key.topicId}:${key.partition}:${key.groupId}`
     let partition = this.partitions.get(name)
     if (partition === undefined) {
-      partition = new SharePartition(this.services, key, () => this.partitions.delete(name))
+      partition = new SharePartition(this.partitionDeps, key, () => this.partitions.delete(name))
       if (this.isStopped) partition.stop()
       else this.partitions.set(name, partition)
     }
@@ -62,15 +67,28 @@ export class LedSharePartitions implements SharePartitions {
   }
 
   lockDurationMs(groupId: string): number {
-    return this.settingsOf(groupId).lockDurationMs
+    return this.settingsFor(groupId).lockDurationMs
   }
 
   mayRenew(groupId: string): boolean {
-    return this.settingsOf(groupId).mayRenew
+    return this.settingsFor(groupId).mayRenew
+  }
+
+  deliveries(groupId: string): readonly PartitionDeliveries[] {
+    return [...this.partitions.values()].flatMap(({ key, dispatcher }) => {
+      const topic = key.groupId === groupId ? this.deps.image.topics.get(key.topicId)?.name : undefined
+      if (topic === undefined || dispatcher === null) return []
+      return dispatcher.machine.deliveries.map((tally) => ({ topic, partition: key.partition, ...tally }))
+    })
   }
 
   status(): ShareStatus {
-    const status = { partitions: 0, lockedRecords: 0, archivingRecords: 0, counters: { ...this.services.counters } }
+    const status = {
+      partitions: 0,
+      lockedRecords: 0,
+      archivingRecords: 0,
+      counters: { ...this.partitionDeps.counters },
+    }
     for (const { dispatcher } of this.partitions.values()) {
       if (dispatcher === null) continue
       status.partitions++
@@ -86,8 +104,8 @@ export class LedSharePartitions implements SharePartitions {
     this.partitions.clear()
   }
 
-  private settingsOf(groupId: string): ShareSettings {
-    const { image, config } = this.parts
+  private settingsFor(groupId: string): ShareSettings {
+    const { image, config } = this.deps
     if (image.index !== this.parsedIndex) this.parsed.clear()
     this.parsedIndex = image.index
     const found = image.configs({ kind: 'group', name: groupId })

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
-import { type ShareState, truncatedSnapshot } from '@millrace/share'
-import { fieldsOf, type Leadership } from './services.ts'
+import { type ShareState, truncateSnapshot } from '@millrace/share'
+import { logFields, type Leadership } from './deps.ts'
 
 const TRUNCATED =
   'a share group is ahead of the log, after an unclean election or a reset beyond its end: delivering the records from endOffset on'
@@ -17,7 +17,7 @@ type Summary = Omit<ShareState, 'batches'> & { readonly leaderEpoch: number }
 /** Reads the state of a share partition and fits it to the log. The result has to be written before a record is delivered. */
 export class StateLoader {
   private readonly leadership: Leadership
-  /** Tells which leader wrote the state. A read replaces that, even one that seems to fail, so this is kept for all attempts. */
+  /** Identifies which leader wrote the state. A read replaces that, even one that seems to fail, so this is kept for all attempts. */
   private summary: Summary | null = null
 
   constructor(leadership: Leadership) {
@@ -26,7 +26,7 @@ export class StateLoader {
 
   attempt(done: Loaded): void {
     if (this.summary !== null) return this.read(this.summary, done)
-    this.leadership.services.states.summary(this.leadership.key, (error, summary) => {
+    this.leadership.deps.states.summary(this.leadership.key, (error, summary) => {
       this.summary = summary
       if (summary === null) done(error, null)
       else this.read(summary, done)
@@ -35,7 +35,7 @@ export class StateLoader {
 
   private read(summary: Summary, done: Loaded): void {
     const { leadership } = this
-    leadership.services.states.read(leadership.key, leadership.leaderEpoch, (error, state) => {
+    leadership.deps.states.read(leadership.key, leadership.leaderEpoch, (error, state) => {
       if (state === null) return done(error, null)
       if (state.startOffset < 0) return resolveStart(leadership, state, done)
       const isUnchanged =
@@ -52,27 +52,27 @@ export class StateLoader {
  * that wrote the state knew no record of a later epoch, so the state is valid only up to the end of its epoch.
  */
 function fitToLog(leadership: Leadership, stored: { state: ShareState; writerEpoch: number }, done: Loaded): void {
-  const { services, replica, leaderEpoch } = leadership
+  const { deps, replica, leaderEpoch } = leadership
   const { state, writerEpoch } = stored
   replica.epochEnd(writerEpoch < 0 ? leaderEpoch : writerEpoch, leaderEpoch, ({ error, endOffset }) => {
     if (error !== ErrorCode.NONE) return done(error, null)
-    const fitted = endOffset < 0 ? state : truncatedSnapshot(state, endOffset)
+    const fitted = endOffset < 0 ? state : truncateSnapshot(state, endOffset)
     if (fitted !== state)
-      services.log.warn('truncated', { ...fieldsOf(leadership), startOffset: state.startOffset, endOffset }, TRUNCATED)
+      deps.log.warn('truncated', { ...logFields(leadership), startOffset: state.startOffset, endOffset }, TRUNCATED)
     done(ErrorCode.NONE, { ...fitted, stateEpoch: state.stateEpoch, hasPredecessor: leaderEpoch > 0 })
   })
 }
 
 /** Applies `share.auto.offset.reset`. */
-function resolveStart({ services, key, replica, leaderEpoch }: Leadership, state: ShareState, done: Loaded): void {
-  const { autoOffsetReset, isolation } = services.settingsOf(key.groupId)
+function resolveStart({ deps, key, replica, leaderEpoch }: Leadership, state: ShareState, done: Loaded): void {
+  const { autoOffsetReset, isolation } = deps.settingsFor(key.groupId)
   const startAt = ({ error, offset }: { error: ErrorCode; offset: number }): void =>
     done(error, error === ErrorCode.NONE ? { ...state, startOffset: offset, hasPredecessor: false } : null)
   if (autoOffsetReset === 'earliest') return startAt(replica.earliestOffset(leaderEpoch))
   // Taken before the search, so that a record that arrives during it is not skipped.
   const latest = replica.latestOffset(leaderEpoch, isolation)
   if (autoOffsetReset === 'latest') return startAt(latest)
-  const timestamp = Math.max(0, services.world.clock.wallMs() - autoOffsetReset.byDurationMs)
+  const timestamp = Math.max(0, deps.world.clock.wallMs() - autoOffsetReset.byDurationMs)
   replica.offsetForTimestamp(timestamp, { currentLeaderEpoch: leaderEpoch, isolation }, (error, hit) =>
     startAt(error === ErrorCode.NONE && hit === null ? latest : { error, offset: hit?.offset ?? -1 }),
   )

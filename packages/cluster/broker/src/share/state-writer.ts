@@ -1,7 +1,7 @@
 import { ErrorCode, errorName, type Timer } from '@millrace/base'
 import type { DeliveryMachine } from '@millrace/share'
 import { Backoff } from '../backoff.ts'
-import { fieldsOf, type Leadership } from './services.ts'
+import { logFields, type Leadership } from './deps.ts'
 
 const FAILED = 'the state of a share partition could not be written: retrying, and delivering no records until then'
 
@@ -49,7 +49,7 @@ export class StateWriter {
     this.leadership = leadership
     this.stateEpoch = stateEpoch
     this.owner = owner
-    this.backoff = new Backoff(leadership.services.world.random)
+    this.backoff = new Backoff(leadership.deps.world.random)
   }
 
   get isIdle(): boolean {
@@ -61,13 +61,13 @@ export class StateWriter {
     const isNeeded = this.waiters.length > 0 || this.storedRevision !== this.owner.machine.revision
     if (this.isBusy || !isNeeded) return
     this.isBusy = true
-    this.leadership.services.world.timers.endOfTurn(this.write)
+    this.leadership.deps.world.timers.endOfTurn(this.write)
   }
 
-  /** Calls `done` when a write that begins after this call is committed, or with REQUEST_TIMED_OUT when one fails after `patienceUs`. */
-  commit(patienceUs: number, done: (error: ErrorCode) => void): void {
+  /** Calls `done` when a write that begins after this call is committed, or with REQUEST_TIMED_OUT when one fails after `timeoutUs`. */
+  commit(timeoutUs: number, done: (error: ErrorCode) => void): void {
     if (this.ended !== ErrorCode.NONE) return done(this.ended)
-    this.waiters.push({ untilUs: this.leadership.services.world.clock.monotonicUs() + patienceUs, done })
+    this.waiters.push({ untilUs: this.leadership.deps.world.clock.monotonicUs() + timeoutUs, done })
     this.update()
   }
 
@@ -80,12 +80,12 @@ export class StateWriter {
 
   private readonly write = (): void => {
     if (this.ended !== ErrorCode.NONE) return
-    const { services, key, leaderEpoch } = this.leadership
+    const { deps, key, leaderEpoch } = this.leadership
     const { revision, snapshot } = this.owner.machine
-    const startedUs = services.world.clock.monotonicUs()
+    const startedUs = deps.world.clock.monotonicUs()
     const waiters = this.waiters.splice(0)
-    services.counters.stateWrites++
-    services.states.write(key, { ...snapshot, stateEpoch: this.stateEpoch, leaderEpoch }, (error) => {
+    deps.counters.stateWrites++
+    deps.states.write(key, { ...snapshot, stateEpoch: this.stateEpoch, leaderEpoch }, (error) => {
       if (error === ErrorCode.NONE) {
         this.storedRevision = revision
         this.confirmedUs = startedUs
@@ -103,13 +103,13 @@ export class StateWriter {
   }
 
   private failed(waiters: readonly Waiter[], error: ErrorCode): void {
-    const { world, log, counters } = this.leadership.services
+    const { world, log, counters } = this.leadership.deps
     counters.failedStateWrites++
     this.waiters = [...waiters, ...this.waiters]
     if (this.ended !== ErrorCode.NONE) return this.end(this.ended)
     const final = FINAL_ERRORS.get(error)
     if (final !== undefined) return this.owner.fenced(final)
-    log.warn('write', { ...fieldsOf(this.leadership), error: errorName(error) }, FAILED)
+    log.warn('write', { ...logFields(this.leadership), error: errorName(error) }, FAILED)
     this.isFailing = true
     this.retry = world.timers.after(this.backoff.nextUs(), this.write)
     const nowUs = world.clock.monotonicUs()

@@ -3,6 +3,7 @@ import type {
   Acknowledgement,
   AcquiredRange,
   AcquireLimits,
+  DeliveryTally,
   SharePartitionKey,
   ShareState,
   UndeliverableRecords,
@@ -86,4 +87,11 @@ export interface SharePartitions {
   open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader
   lockDurationMs(groupId: string): number
   mayRenew(groupId: string): boolean
+  /** The delivered but unfinished records of a group, in the partitions that its members use. */
+  deliveries(groupId: string): readonly PartitionDeliveries[]
+}
+
+export interface PartitionDeliveries extends DeliveryTally {
+  readonly topic: string
+  readonly partition: number
 }

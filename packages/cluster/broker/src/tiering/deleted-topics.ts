@@ -1,22 +1,22 @@
 import type { LogFields, Uuid } from '@millrace/base'
-import { type ClusterImage, tierLocationOf } from '@millrace/metadata'
-import { type Duty, purgeDuty, type RunningDuty, surveyDuty } from '@millrace/tiering'
-import type { UploadServices } from './led-tier.ts'
+import { type ClusterImage, brokerTierLocation } from '@millrace/metadata'
+import { type Job, purgeJob, type RunningJob, orphanScanJob } from '@millrace/tiering'
+import type { TierTaskDeps } from './leader-tier.ts'
 
 const UNKNOWN =
   'remote storage has folders of topics that this cluster does not know; they are kept, so remove them if they are not needed'
-const LISTED_FOLDERS = 10
+const MAX_LOGGED_PREFIXES = 10
 
-/** The unfenced broker with the lowest ID empties the folders of deleted topics, and reports unknown ones. Two at once do no harm. */
+/** The unfenced broker with the lowest ID empties the prefixes of deleted topics, and reports unknown ones. Two at once do no harm. */
 export class DeletedTopics {
-  private readonly services: UploadServices
+  private readonly deps: TierTaskDeps
   private readonly image: ClusterImage
   private readonly brokerId: number
-  private readonly purges = new Map<Uuid, RunningDuty>()
-  private survey: RunningDuty | null = null
+  private readonly purges = new Map<Uuid, RunningJob>()
+  private survey: RunningJob | null = null
 
-  constructor(services: UploadServices, image: ClusterImage, brokerId: number) {
-    this.services = services
+  constructor(deps: TierTaskDeps, image: ClusterImage, brokerId: number) {
+    this.deps = deps
     this.image = image
     this.brokerId = brokerId
   }
@@ -36,7 +36,7 @@ export class DeletedTopics {
     for (const [topicId, topic] of image.deletedTieredTopics)
       if (!purges.has(topicId)) purges.set(topicId, this.addPurge(topic, topicId))
     this.survey ??= this.addSurvey()
-    for (const duty of [...purges.values(), this.survey]) duty.check()
+    for (const job of [...purges.values(), this.survey]) job.check()
   }
 
   end(): void {
@@ -48,40 +48,40 @@ export class DeletedTopics {
 
   private isResponsible(): boolean {
     const { image } = this
-    const able = [...image.brokers].filter(
-      ([id, { fenced }]) => !fenced && tierLocationOf(image, id) === image.tierLocation,
+    const eligible = [...image.brokers].filter(
+      ([id, { fenced }]) => !fenced && brokerTierLocation(image, id) === image.tierLocation,
     )
-    return Math.min(...able.map(([id]) => id)) === this.brokerId
+    return Math.min(...eligible.map(([id]) => id)) === this.brokerId
   }
 
   /** The later sweep waits until the last writes have timed out, but not for a whole day, which restarts would interrupt. */
-  private addPurge(topic: string, topicId: Uuid): RunningDuty {
-    const { world, io, counters, protection } = this.services
+  private addPurge(topic: string, topicId: Uuid): RunningJob {
+    const { world, io, counters, protection } = this.deps
     const timeoutMs = io.setting('remote.log.request.timeout.ms')
     const intervalMs = Math.max(timeoutMs, Math.min(io.setting('remote.log.sweep.interval.ms'), 20 * timeoutMs))
-    const duty = purgeDuty({ topic, topicId }, { clock: world.clock, intervalUs: intervalMs * 1000 }, counters)
-    return this.add({ ...duty, due: () => (protection.mayPurge(topicId) ? duty.due() : null) }, { topic })
+    const job = purgeJob({ topic, topicId }, { clock: world.clock, intervalUs: intervalMs * 1000 }, counters)
+    return this.add({ ...job, due: () => (protection.mayPurge(topicId) ? job.due() : null) }, { topic })
   }
 
-  private addSurvey(): RunningDuty {
-    const { world, io, counters } = this.services
-    const duty = surveyDuty(
+  private addSurvey(): RunningJob {
+    const { world, io, counters } = this.deps
+    const job = orphanScanJob(
       { clock: world.clock, intervalUs: io.setting('remote.log.sweep.interval.ms') * 1000 },
       this.image,
       {
         counters,
-        report: (folders) =>
-          world.log.warn({ count: folders.length, folders: folders.slice(0, LISTED_FOLDERS) }, UNKNOWN),
+        report: (prefixes) =>
+          world.log.warn({ count: prefixes.length, folders: prefixes.slice(0, MAX_LOGGED_PREFIXES) }, UNKNOWN),
       },
     )
-    return this.add(duty, {})
+    return this.add(job, {})
   }
 
-  private add(duty: Duty, fields: LogFields): RunningDuty {
-    const { services } = this
-    return services.runner.add(duty, {
-      perform: (request, done) => services.io.perform(request, done),
-      ended: (failure) => (failure === null ? undefined : services.failed(fields, failure)),
+  private add(job: Job, fields: LogFields): RunningJob {
+    const { deps } = this
+    return deps.runner.add(job, {
+      perform: (request, done) => deps.io.perform(request, done),
+      ended: (failure) => (failure === null ? undefined : deps.failed(fields, failure)),
     })
   }
 }

@@ -1,5 +1,5 @@
 import { ErrorCode, type ObjectStore, type World } from '@millrace/base'
-import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { REMOTE_CACHE } from '@millrace/storage'
 import { type ManifestCache, type RemoteLog, RemoteReader } from '@millrace/tiering'
 import type { Membership } from '../controller-link/membership.ts'
@@ -15,7 +15,7 @@ export interface ReadReplica extends ReplicaState {
   touch(): void
 }
 
-export interface RemoteReadsParts {
+export interface RemoteReadsDeps {
   readonly world: World
   readonly config: BrokerConfig
   readonly membership: Membership
@@ -25,35 +25,35 @@ export interface RemoteReadsParts {
 /** Connects the reader of the remote tier to this broker's settings, disks and replicas. */
 export class RemoteReads {
   readonly reader: RemoteReader
-  private readonly parts: RemoteReadsParts
+  private readonly deps: RemoteReadsDeps
   private readonly logs = new WeakMap<ReadReplica, RemoteLog>()
 
-  constructor(parts: RemoteReadsParts, store: ObjectStore, manifests: ManifestCache) {
-    const { world, config, membership } = parts
+  constructor(deps: RemoteReadsDeps, store: ObjectStore, manifests: ManifestCache) {
+    const { world, config, membership } = deps
     const bytesPerSecond = (): number => {
       const properties = brokerProperties(membership.image, config.nodeId, config.properties)
-      return parseWhole(brokerConfigValue(properties, 'remote.log.manager.fetch.max.bytes.per.second'))
+      return parseInteger(brokerConfigValue(properties, 'remote.log.manager.fetch.max.bytes.per.second'))
     }
-    this.parts = parts
+    this.deps = deps
     this.reader = new RemoteReader({ world, store, manifests, bytesPerSecond })
   }
 
   /** To be called once the log directories are open. */
   start(): void {
-    const { nodeId, properties } = this.parts.config
-    const [first] = this.parts.directories.usable
+    const { nodeId, properties } = this.deps.config
+    const [first] = this.deps.directories.usable
     if (first === undefined) return
     this.reader.useDisk({
       directory: brokerConfigValue(properties, 'remote.log.cache.dir') || `${first.path}/${REMOTE_CACHE}`,
       nodeId,
-      maxBytes: parseWhole(brokerConfigValue(properties, 'remote.log.cache.bytes')),
+      maxBytes: parseInteger(brokerConfigValue(properties, 'remote.log.cache.bytes')),
       // Any directory may be on the file system of the logs.
       reserveBytes: () => first.logs.neededBytes,
     })
   }
 
   /** The same object throughout a leader epoch. */
-  logOf(replica: ReadReplica): RemoteLog {
+  remoteLog(replica: ReadReplica): RemoteLog {
     const known = this.logs.get(replica)
     if (known?.isOver() === false) return known
     const { topic, topicId, partition } = replica.image

@@ -15,7 +15,7 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 type Request = Extract<TierRequest, { kind: 'writeSegment' }>
 type Supply = ObjectDone<readonly Uint8Array[] | null>
 
-export interface SegmentUploadParts {
+export interface SegmentUploadDeps {
   readonly world: World
   readonly store: ObjectStore
   readonly timeoutUs: number
@@ -25,7 +25,7 @@ export interface SegmentUploadParts {
 
 /** Streams a range of a log into a segment object. It has one piece in memory at a time. */
 export class SegmentUpload implements ObjectCall {
-  private readonly parts: SegmentUploadParts
+  private readonly deps: SegmentUploadDeps
   private readonly log: BrokerReplica['log']
   private readonly request: Request
   private readonly key: string
@@ -38,8 +38,8 @@ export class SegmentUpload implements ObjectCall {
   /** The deadline of a read, or the wait for the rate. */
   private timer: Timer | null = null
 
-  constructor(parts: SegmentUploadParts, { log, producers }: BrokerReplica, request: Request) {
-    this.parts = parts
+  constructor(deps: SegmentUploadDeps, { log, producers }: BrokerReplica, request: Request) {
+    this.deps = deps
     this.log = log
     this.request = request
     this.key = objectKey(request.partition, request.name)
@@ -54,7 +54,7 @@ export class SegmentUpload implements ObjectCall {
       this.endWait()
       done(error, this.segment)
     }
-    this.call = this.parts.store.upload(this.key, (supply) => this.supply(supply), ended)
+    this.call = this.deps.store.upload(this.key, (supply) => this.supply(supply), ended)
     return this
   }
 
@@ -66,12 +66,12 @@ export class SegmentUpload implements ObjectCall {
   private supply(supply: Supply): void {
     if (this.next < this.request.below) return this.read(supply)
     const last = this.segment === null ? [this.finish()] : null
-    this.timer = this.parts.world.timers.after(0, () => supply(null, last))
+    this.timer = this.deps.world.timers.after(0, () => supply(null, last))
   }
 
   private finish(): Uint8Array {
     const { trailer, segment } = this.writer.finish(this.aborted)
-    const uploadedMs = this.parts.world.clock.wallMs()
+    const uploadedMs = this.deps.world.clock.wallMs()
     const { segments } = this.log.inspection
     const modifiedMs = segments[segmentAfter(segments, segment.endOffset - 1) - 1]?.modifiedMs ?? uploadedMs
     this.segment = { name: this.request.name, ...segment, uploadedMs, ...(segment.maxTimestamp < 0 && { modifiedMs }) }
@@ -79,13 +79,13 @@ export class SegmentUpload implements ObjectCall {
   }
 
   private read(supply: Supply): void {
-    const { log, parts } = this
+    const { log, deps } = this
     const fail = (problem: string): void => {
       this.endWait()
       const error = new IoError('EAGAIN', this.key, `cannot read the local log at offset ${this.next}: ${problem}`)
-      this.timer = parts.world.timers.after(0, () => supply(error, null))
+      this.timer = deps.world.timers.after(0, () => supply(error, null))
     }
-    const deadline = parts.world.timers.after(parts.timeoutUs, () => fail('the disk does not respond'))
+    const deadline = deps.world.timers.after(deps.timeoutUs, () => fail('the disk does not respond'))
     const wasRead = (error: IoError | null, slice: LogSlice): void => {
       if (this.timer !== deadline) return
       if (error !== null) return fail(error.message)
@@ -93,10 +93,10 @@ export class SegmentUpload implements ObjectCall {
       deadline.cancel()
       this.writer.add(slice.parts)
       this.next = slice.nextOffset
-      this.timer = parts.throttle(slice.bytes, () => supply(null, slice.parts))
+      this.timer = deps.throttle(slice.bytes, () => supply(null, slice.parts))
     }
     this.timer = deadline
-    const cached = log.readProven(this.next, LIMITS.uploadPieceBytes, this.request.below, wasRead)
+    const cached = log.readVerified(this.next, LIMITS.uploadPieceBytes, this.request.below, wasRead)
     if (cached !== null) wasRead(null, cached)
   }
 

@@ -41,7 +41,7 @@ export interface UploadCounters {
   /** Failed steps of uploads, commits, retention and sweeps. They are retried. */
   failures: number
   lastError: { readonly message: string; readonly atMs: number } | null
-  /** Completed sweeps of a partition's folder, or of a deleted topic's. */
+  /** Completed sweeps of a partition's prefix, or of a deleted topic's. */
   sweeps: number
   /** The objects that they have removed. */
   sweptObjects: number

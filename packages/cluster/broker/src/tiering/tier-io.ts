@@ -9,16 +9,16 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { encodeManifest, encodePage, type ManifestCache, objectKey, type TierRequest } from '@millrace/tiering'
 import type { Membership } from '../controller-link/membership.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
-import { Bucket } from '../replication/replication-throttle.ts'
+import { TokenBucket } from '../replication/replication-throttle.ts'
 import type { BrokerConfig } from '../types.ts'
 import { SegmentUpload } from './segment-upload.ts'
 
-export interface TierIoParts {
+export interface TierIoDeps {
   readonly world: World
   readonly config: BrokerConfig
   readonly membership: Membership
@@ -28,24 +28,24 @@ export interface TierIoParts {
 
 /** Carries out the requests of the state machines. All uploads of the broker share one byte rate, and take turns. */
 export class TierIo {
-  private readonly parts: TierIoParts
-  private readonly tokens: Bucket
+  private readonly deps: TierIoDeps
+  private readonly tokens: TokenBucket
   private readonly throttled = new Set<{ readonly bytes: number; readonly proceed: () => void }>()
   private isAdmitting = false
 
-  constructor(parts: TierIoParts) {
-    this.parts = parts
-    this.tokens = new Bucket(parts.world.clock)
+  constructor(deps: TierIoDeps) {
+    this.deps = deps
+    this.tokens = new TokenBucket(deps.world.clock)
   }
 
   /** The current value of a numeric broker setting. */
   setting(name: string): number {
-    const { membership, config } = this.parts
-    return parseWhole(brokerConfigValue(brokerProperties(membership.image, config.nodeId, config.properties), name))
+    const { membership, config } = this.deps
+    return parseInteger(brokerConfigValue(brokerProperties(membership.image, config.nodeId, config.properties), name))
   }
 
   perform(request: TierRequest, done: ObjectDone<unknown>, replica?: BrokerReplica): ObjectCall | void {
-    const { world, store, manifests, membership } = this.parts
+    const { world, store, manifests, membership } = this.deps
     switch (request.kind) {
       case 'readManifest':
         return manifests.manifest(request.partition, request.name, done)
@@ -78,8 +78,8 @@ export class TierIo {
     bytes: Uint8Array,
     done: ObjectDone<void>,
   ): ObjectCall {
-    return this.parts.store.put(objectKey(partition, name), bytes, (error) => {
-      if (error === null) this.parts.manifests.keep(partition, name, content)
+    return this.deps.store.put(objectKey(partition, name), bytes, (error) => {
+      if (error === null) this.deps.manifests.put(partition, name, content)
       done(error)
     })
   }
@@ -87,7 +87,7 @@ export class TierIo {
   readonly throttle = (bytes: number, proceed: () => void): Timer => {
     const waiter = { bytes, proceed }
     this.throttled.add(waiter)
-    if (!this.isAdmitting) this.parts.world.timers.endOfTurn(() => this.admit())
+    if (!this.isAdmitting) this.deps.world.timers.endOfTurn(() => this.admit())
     this.isAdmitting = true
     return { cancel: () => void this.throttled.delete(waiter) }
   }
@@ -102,7 +102,7 @@ export class TierIo {
       waiter.proceed()
     }
     this.isAdmitting = this.throttled.size > 0
-    if (this.isAdmitting) this.parts.world.timers.after(this.tokens.waitUs(), () => this.admit())
+    if (this.isAdmitting) this.deps.world.timers.after(this.tokens.waitUs(), () => this.admit())
   }
 }
 

@@ -1,34 +1,34 @@
 import { ErrorCode, LIMITS, type LogFields, RateLimitedLog, type Timer, type Uuid } from '@millrace/base'
-import { DutyRunner, Inventory, type RunningDuty } from '@millrace/tiering'
+import { JobRunner, Inventory, type RunningJob } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import { DeletedTopics } from './deleted-topics.ts'
-import { LedTier, NO_BACKLOG, tierModeOf, type UploadServices } from './led-tier.ts'
+import { LeaderTier, NO_BACKLOG, tierMode, type TierTaskDeps } from './leader-tier.ts'
 import type { TopicUploadStatus, UploadBacklog, UploadStatus } from './status.ts'
-import { TierIo, type TierIoParts } from './tier-io.ts'
+import { TierIo, type TierIoDeps } from './tier-io.ts'
 import type { TierProtection } from './tier-protection.ts'
 
 const MAX_BACKOFF_US = 10_000_000
 /** A backlog that is this old is logged, and not more often than this. */
 const PROGRESS_MS = 10_000
 
-export interface UploadsParts extends TierIoParts {
-  readonly replicas: ReplicaSlots
+export interface UploadsDeps extends TierIoDeps {
+  readonly slots: ReplicaSlots
   readonly protection: TierProtection
   readonly clock: TrustedClock
 }
 
 /** Keeps a state machine for each tiered partition that this broker leads, and checks all tiered replicas after changes and at intervals. */
 export class Uploads {
-  private readonly parts: UploadsParts
-  private readonly services: UploadServices
+  private readonly deps: UploadsDeps
+  private readonly taskDeps: TierTaskDeps
   private readonly deletedTopics: DeletedTopics
-  private readonly inventory: RunningDuty
+  private readonly inventory: RunningJob
   private readonly warnings: RateLimitedLog
   private readonly intervalUs: number
   /** A follower has no state machine. */
-  private readonly tiers = new Map<BrokerReplica, LedTier | null>()
+  private readonly tiers = new Map<BrokerReplica, LeaderTier | null>()
   private readonly unchecked = new Set<BrokerReplica>()
   private checkTimer: Timer | null = null
   private intervalTimer: Timer | null = null
@@ -36,31 +36,31 @@ export class Uploads {
   /** When progress was last logged; null while there is no backlog to report. */
   private reportedUs: number | null = null
 
-  constructor(parts: UploadsParts) {
-    const { world, config, membership, clock } = parts
-    const io = new TierIo(parts)
-    this.parts = parts
+  constructor(deps: UploadsDeps) {
+    const { world, config, membership, clock } = deps
+    const io = new TierIo(deps)
+    this.deps = deps
     this.warnings = new RateLimitedLog(world.log, world.clock)
     this.intervalUs = io.setting('remote.log.manager.task.interval.ms') * 1000
-    this.services = {
+    this.taskDeps = {
       world,
       io,
-      runner: new DutyRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
+      runner: new JobRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
       inventory: new Inventory(world.clock, () => [...this.tiers.values()].filter((tier) => tier !== null).length),
-      protection: parts.protection,
+      protection: deps.protection,
       clock,
       counters: { uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
       failed: (fields, failure) => this.failed(fields, failure),
     }
-    this.deletedTopics = new DeletedTopics(this.services, membership.image, config.nodeId)
-    this.inventory = this.services.runner.add(this.services.inventory, {
+    this.deletedTopics = new DeletedTopics(this.taskDeps, membership.image, config.nodeId)
+    this.inventory = this.taskDeps.runner.add(this.taskDeps.inventory, {
       perform: (request, done) => io.perform(request, done),
       ended: (failure) => (failure === null ? this.checkAll() : this.failed({}, failure)),
     })
   }
 
   start(): void {
-    this.intervalTimer = this.parts.world.timers.after(this.intervalUs, () => {
+    this.intervalTimer = this.deps.world.timers.after(this.intervalUs, () => {
       this.start()
       this.checkAll()
       this.deletedTopics.check()
@@ -82,13 +82,13 @@ export class Uploads {
   /** The replica may have another role, leader epoch, head or settings, or be out of service. */
   replicaChanged(replica: BrokerReplica): void {
     if (this.intervalTimer === null) return
-    const mode = tierModeOf(replica)
+    const mode = tierMode(replica)
     const old = this.tiers.get(replica)
     if (old?.led.mode !== mode || old.led.leaderEpoch !== replica.machine.leaderEpoch) {
       old?.end()
       const isTiered = replica.settings.config.remoteStorageEnable && replica.outOfService === ErrorCode.NONE
       if (mode === null && !isTiered) return void this.tiers.delete(replica)
-      this.tiers.set(replica, mode === null ? null : new LedTier(replica, mode, this.services))
+      this.tiers.set(replica, mode === null ? null : new LeaderTier(replica, mode, this.taskDeps))
     }
     if (mode !== null) this.checkSoon(replica)
   }
@@ -99,11 +99,11 @@ export class Uploads {
 
   /** Calls `proceed` when the broker's upload rate allows these bytes. */
   throttle(bytes: number, proceed: () => void): Timer {
-    return this.services.io.throttle(bytes, proceed)
+    return this.taskDeps.io.throttle(bytes, proceed)
   }
 
   backlog({ topicId, partition }: { readonly topicId: Uuid; readonly partition: number }): UploadBacklog {
-    const replica = this.parts.replicas.local(topicId, partition)
+    const replica = this.deps.slots.local(topicId, partition)
     return (replica === null ? null : this.tiers.get(replica))?.backlog() ?? NO_BACKLOG
   }
 
@@ -117,10 +117,15 @@ export class Uploads {
       const backlog = tier.backlog()
       if (before !== undefined && reason === null && backlog === NO_BACKLOG) continue
       const blocked = before?.blocked ?? (reason === null ? null : `partition ${partition}: ${reason}`)
-      byTopic.set(topic, { topic, blocked, ...together(before ?? NO_BACKLOG, backlog) })
+      byTopic.set(topic, { topic, blocked, ...sumBacklogs(before ?? NO_BACKLOG, backlog) })
     }
     const topics = [...byTopic.values()]
-    return { ...this.services.counters, ...topics.reduce(together, NO_BACKLOG), sweepRounds: this.round.number, topics }
+    return {
+      ...this.taskDeps.counters,
+      ...topics.reduce(sumBacklogs, NO_BACKLOG),
+      sweepRounds: this.round.number,
+      topics,
+    }
   }
 
   private checkAll(): void {
@@ -129,11 +134,11 @@ export class Uploads {
 
   private checkSoon(replica: BrokerReplica): void {
     this.unchecked.add(replica)
-    this.checkTimer ??= this.parts.world.timers.after(0, () => this.checkSome())
+    this.checkTimer ??= this.deps.world.timers.after(0, () => this.checkSome())
   }
 
   private checkSome(): void {
-    const { clock } = this.services
+    const { clock } = this.taskDeps
     this.checkTimer = null
     let count = 0
     for (const replica of this.unchecked) {
@@ -149,11 +154,11 @@ export class Uploads {
   private countRound(): void {
     const { number, beganUs } = this.round
     for (const tier of this.tiers.values()) if (tier !== null && tier.sweptUs < beganUs) return
-    this.round = { number: number + 1, beganUs: this.parts.world.clock.monotonicUs() }
+    this.round = { number: number + 1, beganUs: this.deps.world.clock.monotonicUs() }
   }
 
   private logProgress(): void {
-    const { log, clock } = this.parts.world
+    const { log, clock } = this.deps.world
     if (clock.monotonicUs() - (this.reportedUs ?? -Infinity) < PROGRESS_MS * 1000) return
     const { topics, uploadedBytes, pendingBytes, pendingSegments, oldestPendingMs } = this.status()
     const oldest = topics.find((topic) => topic.oldestPendingMs >= Math.max(oldestPendingMs, PROGRESS_MS))
@@ -167,7 +172,7 @@ export class Uploads {
   }
 
   private failed(fields: LogFields, message: string): void {
-    const { counters, world } = this.services
+    const { counters, world } = this.taskDeps
     counters.failures++
     counters.lastError = { message, atMs: world.clock.wallMs() }
     // A message begins with the action of its duty, of which there are few.
@@ -175,7 +180,7 @@ export class Uploads {
   }
 }
 
-function together(a: UploadBacklog, b: UploadBacklog): UploadBacklog {
+function sumBacklogs(a: UploadBacklog, b: UploadBacklog): UploadBacklog {
   return {
     pendingBytes: a.pendingBytes + b.pendingBytes,
     pendingSegments: a.pendingSegments + b.pendingSegments,

@@ -1,5 +1,5 @@
 import { ErrorCode, type World } from '@millrace/base'
-import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import type { ReplicaProducers } from '../replicas/replica-producers.ts'
 
 /** What is needed of a replica. */
@@ -31,7 +31,7 @@ export class LongTransactions {
   }
 
   check(replicas: Iterable<HeldPartition>, properties: ReadonlyMap<string, string>): void {
-    const limitUs = (parseWhole(brokerConfigValue(properties, 'transaction.max.timeout.ms')) / 2) * 1000
+    const limitUs = (parseInteger(brokerConfigValue(properties, 'transaction.max.timeout.ms')) / 2) * 1000
     const nowUs = this.world.clock.monotonicUs()
     const present = new Map<HeldPartition, Oldest>()
     for (const replica of replicas) {

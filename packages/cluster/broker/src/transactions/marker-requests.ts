@@ -4,14 +4,14 @@ import type { GroupCoordinator } from '../coordinators/groups/group-coordinator.
 import type { Replicas } from '../types.ts'
 import type { TransactionMarker } from './types.ts'
 
-export interface MarkerRequestParts {
+export interface MarkerRequestDeps {
   readonly replicas: Replicas
   readonly groups: GroupCoordinator
 }
 
 /** WriteTxnMarkers: ends transactions in partitions that this broker leads. Responds when the markers are committed, or can't be written. */
 export function writeMarkers(
-  parts: MarkerRequestParts,
+  deps: MarkerRequestDeps,
   { markers }: WriteTxnMarkersRequest,
   respond: (response: WriteTxnMarkersResponse) => void,
 ): void {
@@ -28,7 +28,7 @@ export function writeMarkers(
         partitions: partitionIndexes.map((partitionIndex) => {
           const result = { partitionIndex, errorCode: ErrorCode.NONE as ErrorCode }
           open++
-          writeMarker(parts, { topic: name, partition: partitionIndex }, marker, (error) => {
+          writeMarker(deps, { topic: name, partition: partitionIndex }, marker, (error) => {
             result.errorCode = error
             ended()
           })
@@ -40,9 +40,9 @@ export function writeMarkers(
   ended()
 }
 
-// oxlint-disable-next-line max-params -- the place, the marker and the callback.
+// oxlint-disable-next-line max-params -- the partition, the marker and the callback.
 function writeMarker(
-  { replicas, groups }: MarkerRequestParts,
+  { replicas, groups }: MarkerRequestDeps,
   { topic, partition }: { readonly topic: string; readonly partition: number },
   marker: TransactionMarker,
   done: (error: ErrorCode) => void,

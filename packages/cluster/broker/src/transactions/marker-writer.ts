@@ -6,7 +6,7 @@ import type { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
 import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
 
 /** The markers that a coordinator wants for one transaction. */
-export interface WantedMarkers extends TransactionMarkers {
+export interface MarkerRequest extends TransactionMarkers {
   readonly coordinatorEpoch: number
   /** False when this broker is no longer the coordinator. */
   isWanted(): boolean
@@ -14,14 +14,14 @@ export interface WantedMarkers extends TransactionMarkers {
   done(): void
 }
 
-interface Ending {
-  readonly wanted: WantedMarkers
+interface PendingMarkers {
+  readonly wanted: MarkerRequest
   /** The partitions without a committed marker, by topic. */
   readonly missing: Map<string, Set<number>>
   /** The requests of this round without a response. */
   open: number
   /** A request got no response. Any of its markers may be the cause, so each transaction retries separately. */
-  isAlone: boolean
+  sendsSeparately: boolean
 }
 
 type Marker = WriteTxnMarkersRequest['markers'][number]
@@ -31,7 +31,7 @@ interface MarkedTopic {
   readonly partitionIndexes: number[]
 }
 interface SentMarker {
-  readonly ending: Ending
+  readonly pending: PendingMarkers
   readonly marker: Marker
 }
 type MarkerResult = WriteTxnMarkersResponse['markers'][number]
@@ -47,8 +47,8 @@ export class MarkerWriter {
   private readonly image: ClusterImage
   private readonly requests: BrokerRequests
   private readonly metadata: MetadataRefresh
-  private readonly endings = new Map<string, Ending>()
-  private due: Ending[] = []
+  private readonly pendingByKey = new Map<string, PendingMarkers>()
+  private due: PendingMarkers[] = []
 
   // oxlint-disable-next-line max-params -- the parts of the broker that it uses.
   constructor(world: World, image: ClusterImage, requests: BrokerRequests, metadata: MetadataRefresh) {
@@ -59,34 +59,34 @@ export class MarkerWriter {
   }
 
   /** Does nothing if the same coordinator has asked for these markers already. */
-  write(wanted: WantedMarkers): void {
-    const key = keyOf(wanted)
-    const known = this.endings.get(key)?.wanted
+  write(wanted: MarkerRequest): void {
+    const key = toKey(wanted)
+    const known = this.pendingByKey.get(key)?.wanted
     if (known?.coordinatorEpoch === wanted.coordinatorEpoch && known.isWanted()) return
     const missing = new Map(wanted.partitions.map(({ topic, partitions }) => [topic, new Set(partitions)]))
-    const ending = { wanted, missing, open: 0, isAlone: false }
-    this.endings.set(key, ending)
-    this.beginRound(ending)
+    const pending = { wanted, missing, open: 0, sendsSeparately: false }
+    this.pendingByKey.set(key, pending)
+    this.beginRound(pending)
   }
 
-  private beginRound(ending: Ending): void {
+  private beginRound(pending: PendingMarkers): void {
     if (this.due.length === 0) this.world.timers.after(0, () => this.send())
-    this.due.push(ending)
+    this.due.push(pending)
   }
 
   private send(): void {
     const { due } = this
     this.due = []
     const byLeader = new Map<number, SentMarker[]>()
-    for (const ending of due) {
-      for (const [leader, marker] of this.markersOf(ending)) {
+    for (const pending of due) {
+      for (const [leader, marker] of this.markersByLeader(pending)) {
         const ofLeader = byLeader.get(leader)
-        if (ending.isAlone) this.sendTo(leader, [{ ending, marker }])
-        else if (ofLeader === undefined) byLeader.set(leader, [{ ending, marker }])
-        else ofLeader.push({ ending, marker })
-        ending.open++
+        if (pending.sendsSeparately) this.sendTo(leader, [{ pending, marker }])
+        else if (ofLeader === undefined) byLeader.set(leader, [{ pending, marker }])
+        else ofLeader.push({ pending, marker })
+        pending.open++
       }
-      if (ending.open === 0) this.checkUnknown(ending, () => this.endRound(ending))
+      if (pending.open === 0) this.checkUnknown(pending, () => this.endRound(pending))
     }
     for (const [leader, markers] of byLeader) this.sendTo(leader, markers)
   }
@@ -95,12 +95,12 @@ export class MarkerWriter {
     const request = { markers: markers.map(({ marker }) => marker) }
     const topics = request.markers.flatMap((marker) => marker.topics.map(({ name }) => name))
     const completed = (response: WriteTxnMarkersResponse | null): void =>
-      markers.forEach(({ ending }, at) => this.completed(ending, response?.markers[at] ?? null))
+      markers.forEach(({ pending }, at) => this.completed(pending, response?.markers[at] ?? null))
     this.requests.send(leader, WriteTxnMarkersApi, request, completed, topics)
   }
 
   /** One marker for each leader, with its partitions. */
-  private markersOf({ wanted, missing }: Ending): ReadonlyMap<number, Marker> {
+  private markersByLeader({ wanted, missing }: PendingMarkers): ReadonlyMap<number, Marker> {
     const { producerId, producerEpoch, commit, coordinatorEpoch, raisedEpoch } = wanted
     const markers = new Map<number, Omit<Marker, 'topics'> & { readonly topics: MarkedTopic[] }>()
     for (const [name, partitions] of missing)
@@ -125,7 +125,7 @@ export class MarkerWriter {
    * Partitions that this broker does not know were deleted, and their transactions with them, or created a moment ago. Only the controller can tell: a marker
    * that is left out by mistake would block the read_committed consumers of a partition forever.
    */
-  private checkUnknown({ missing }: Ending, done: () => void): void {
+  private checkUnknown({ missing }: PendingMarkers, done: () => void): void {
     const unknown = Array.from(missing).flatMap(([topic, partitions]) =>
       Array.from(partitions).flatMap((partition) => (this.find(topic, partition) ? [] : [{ topic, partition }])),
     )
@@ -137,26 +137,26 @@ export class MarkerWriter {
     })
   }
 
-  private completed(ending: Ending, result: MarkerResult | null): void {
-    if (result === null) ending.isAlone = true
+  private completed(pending: PendingMarkers, result: MarkerResult | null): void {
+    if (result === null) pending.sendsSeparately = true
     for (const { name, partitions } of result?.topics ?? [])
       for (const { partitionIndex, errorCode } of partitions) {
         // With a lower epoch than the partition's, the transaction has ended there.
-        const isSettled = errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
-        if (isSettled) ending.missing.get(name)?.delete(partitionIndex)
+        const isEnded = errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
+        if (isEnded) pending.missing.get(name)?.delete(partitionIndex)
       }
-    if (--ending.open === 0) this.checkUnknown(ending, () => this.endRound(ending))
+    if (--pending.open === 0) this.checkUnknown(pending, () => this.endRound(pending))
   }
 
-  private endRound(ending: Ending): void {
-    const { wanted, missing } = ending
+  private endRound(pending: PendingMarkers): void {
+    const { wanted, missing } = pending
     const isDone = [...missing.values()].every(({ size }) => size === 0)
-    if (!isDone && wanted.isWanted()) return void this.world.timers.after(RETRY_US, () => this.beginRound(ending))
-    if (this.endings.get(keyOf(wanted)) === ending) this.endings.delete(keyOf(wanted))
+    if (!isDone && wanted.isWanted()) return void this.world.timers.after(RETRY_US, () => this.beginRound(pending))
+    if (this.pendingByKey.get(toKey(wanted)) === pending) this.pendingByKey.delete(toKey(wanted))
     if (isDone) wanted.done()
   }
 }
 
-function keyOf({ producerId, producerEpoch }: WantedMarkers): string {
+function toKey({ producerId, producerEpoch }: MarkerRequest): string {
   return `${producerId}/${producerEpoch}`
 }

@@ -19,7 +19,7 @@ export function addPartitions(
     respond({ throttleTimeMs: 0, errorCode: 0, resultsByTransaction: results, resultsByTopicV3AndBelow: [] })
   }
   transactions.forEach((transaction, at) =>
-    ask(coordinator, transaction, (result) => {
+    submit(coordinator, transaction, (result) => {
       results[at] = result
       ended()
     }),
@@ -27,20 +27,20 @@ export function addPartitions(
   ended()
 }
 
-function ask(coordinator: TransactionCoordinator, transaction: Transaction, done: (result: Result) => void): void {
+function submit(coordinator: TransactionCoordinator, transaction: Transaction, done: (result: Result) => void): void {
   const { transactionalId, producerId, producerEpoch, verifyOnly, topics } = transaction
   const partitions = topics.map(({ name, partitions: numbers }) => ({ topic: name, partitions: numbers }))
   const common = { transactionalId, producerId, producerEpoch, partitions }
-  const failed = (error: ErrorCode): void => done(resultOf(transaction, { error, missing: [] }))
+  const failed = (error: ErrorCode): void => done(toResult(transaction, { error, missing: [] }))
   if (verifyOnly)
-    coordinator.ask<VerifyPartitionsResponse>({
+    coordinator.submit<VerifyPartitionsResponse>({
       transactionalId,
       request: (reply) => ({ kind: 'verifyPartitions', ...common, reply }),
-      completed: (verified) => done(resultOf(transaction, verified)),
+      completed: (verified) => done(toResult(transaction, verified)),
       failed,
     })
   else
-    coordinator.ask<{ readonly error: ErrorCode }>({
+    coordinator.submit<{ readonly error: ErrorCode }>({
       transactionalId,
       request: (reply) => ({ kind: 'addPartitions', ...common, raisesEpoch: true, reply }),
       completed: ({ error }) => failed(error),
@@ -48,7 +48,7 @@ function ask(coordinator: TransactionCoordinator, transaction: Transaction, done
     })
 }
 
-function resultOf({ transactionalId, topics }: Transaction, { error, missing }: VerifyPartitionsResponse): Result {
+function toResult({ transactionalId, topics }: Transaction, { error, missing }: VerifyPartitionsResponse): Result {
   const isMissing = (topic: string, partition: number): boolean =>
     missing.some((one) => one.topic === topic && one.partitions.includes(partition))
   return {

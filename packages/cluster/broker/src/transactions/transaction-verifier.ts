@@ -1,4 +1,4 @@
-import { ErrorCode, type World } from '@millrace/base'
+import { ErrorCode, getOrInsert, type World } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
 import {
   AddPartitionsToTxnApi,
@@ -28,16 +28,20 @@ type TopicResults = AddPartitionsToTxnResponse['resultsByTransaction'][number]['
 export class TransactionVerifier {
   private readonly world: World
   private readonly requests: BrokerRequests
-  private readonly homeOf: (transactionalId: string) => PartitionImage | null
+  private readonly coordinatorPartition: (transactionalId: string) => PartitionImage | null
   private due: Verification[] = []
 
-  constructor(world: World, requests: BrokerRequests, homeOf: (transactionalId: string) => PartitionImage | null) {
+  constructor(
+    world: World,
+    requests: BrokerRequests,
+    coordinatorPartition: (transactionalId: string) => PartitionImage | null,
+  ) {
     this.world = world
     this.requests = requests
-    this.homeOf = homeOf
+    this.coordinatorPartition = coordinatorPartition
   }
 
-  ask(verification: Verification): void {
+  verify(verification: Verification): void {
     if (this.due.length === 0) this.world.timers.after(0, () => this.send())
     this.due.push(verification)
   }
@@ -45,11 +49,11 @@ export class TransactionVerifier {
   private send(): void {
     const { due } = this
     this.due = []
-    for (const { transaction, verifications } of groupsOf(due)) {
-      const coordinator = this.homeOf(transaction.transactionalId)?.leader ?? -1
+    for (const { transaction, verifications } of groupByTransaction(due)) {
+      const coordinator = this.coordinatorPartition(transaction.transactionalId)?.leader ?? -1
       const complete = (results: TopicResults): void => {
         for (const verification of verifications)
-          verification.completed(errorForProducer(errorOf(results, verification), verification))
+          verification.completed(errorForProducer(findError(results, verification), verification))
       }
       if (coordinator < 0) complete([])
       else this.sendTo(coordinator, transaction, complete)
@@ -79,14 +83,13 @@ interface Group {
   readonly verifications: Verification[]
 }
 
-function groupsOf(verifications: readonly Verification[]): readonly Group[] {
+function groupByTransaction(verifications: readonly Verification[]): readonly Group[] {
   const groups = new Map<string, Group>()
   for (const verification of verifications) {
     const { transactionalId, producerId, producerEpoch, raisesEpoch, topic, partition } = verification
     const key = `${producerId}/${producerEpoch}/${raisesEpoch}/${transactionalId}`
     const transaction = { transactionalId, producerId, producerEpoch, verifyOnly: !raisesEpoch, topics: [] }
-    const group = groups.get(key) ?? { transaction, verifications: [] }
-    groups.set(key, group)
+    const group = getOrInsert(groups, key, () => ({ transaction, verifications: [] }))
     group.verifications.push(verification)
     const { topics } = group.transaction
     const known = topics.find(({ name }) => name === topic)
@@ -97,7 +100,7 @@ function groupsOf(verifications: readonly Verification[]): readonly Group[] {
 }
 
 /** Without a response the outcome is unknown, and the producer must retry. */
-function errorOf(results: TopicResults, { topic, partition }: Verification): ErrorCode {
+function findError(results: TopicResults, { topic, partition }: Verification): ErrorCode {
   const found = results
     .find(({ name }) => name === topic)
     ?.resultsByPartition.find(({ partitionIndex }) => partitionIndex === partition)

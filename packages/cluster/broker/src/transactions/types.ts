@@ -1,5 +1,5 @@
 import type { ErrorCode, Reply } from '@millrace/base'
-import type { AppendCallback } from '../replicas/append-responses.ts'
+import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { PartitionImage } from '@millrace/metadata'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
 import type { MarkerBatch, ProducerIdentity, TransactionRequest, TransactionView } from '@millrace/transactions'
@@ -18,9 +18,9 @@ export interface TransactionCall<R> {
 /** The transactions that this broker coordinates, as the handlers of Kafka's protocol see them. */
 export interface Transactions {
   /** Sends a request to the coordinator, if that is this broker. The returned function cancels the request. */
-  ask<R>(call: TransactionCall<R>): () => void
+  submit<R>(call: TransactionCall<R>): () => void
   /** The partition whose leader coordinates the transactional id. Null if `__transaction_state` doesn't exist; then it is being created. */
-  homeOf(transactionalId: string): PartitionImage | null
+  coordinatorPartition(transactionalId: string): PartitionImage | null
   /** The transactions of this broker; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
   list(): readonly TransactionView[] | ErrorCode
   /** The state of a transactional id, or why this broker doesn't know it. */
@@ -63,7 +63,6 @@ export interface ReplicaTransactions {
    * Appends a batch of a transaction. The first one of a transaction waits until the coordinator has confirmed that the partition belongs to it; without this a
    * late batch could open a hanging transaction (KIP-890).
    */
-  // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void

@@ -104,7 +104,7 @@ it('holds acknowledgements during a cut, and releases them if the taker stalls',
   await cluster.reaches(() => replica.pin !== null)
   cluster.hardware(1).stall(800_000)
   const acknowledged = vi.fn()
-  replica.append(batchOf(['x']), -1, acknowledged)
+  replica.produced.append(batchOf(['x']), -1, acknowledged)
   await cluster.pass(400)
   expect(acknowledged).not.toHaveBeenCalled()
   await cluster.pass(200)
@@ -163,7 +163,7 @@ it('does not compact a value of the cut away before it is uploaded', async () =>
   const { cluster } = site
   const write = async (value: string): Promise<void> => {
     const batch = encodeBatch([{ key: Buffer.from('k'), value: Buffer.from(value), timestamp: cluster.wallMs }])
-    await cluster.answer((done) => cluster.leader.append(batch, -1, done))
+    await cluster.answer((done) => cluster.leader.produced.append(batch, -1, done))
     await cluster.pass(100)
   }
   await write('a')
@@ -316,7 +316,7 @@ describe('with slow uploads', () => {
     const points = await countPoints(site, async (second) => {
       const input = cluster.named(1, 'input', second % 20)
       await cluster.answer((done) => input.deleteRecords(-1, done))
-      await cluster.answer((done) => input.append(cluster.batch(), -1, done))
+      await cluster.answer((done) => input.produced.append(cluster.batch(), -1, done))
     })
     expect(points).toBeGreaterThanOrEqual(3)
   })
@@ -341,7 +341,7 @@ describe('with slow uploads', () => {
       if (second % 7 !== 6) return
       // The old leader has to truncate this batch.
       cluster.links('cut', 'b1', ['b2'])
-      cluster.leader.append(cluster.batch(), 1, () => undefined)
+      cluster.leader.produced.append(cluster.batch(), 1, () => undefined)
       cluster.controller.force('t', { leader: 3 - cluster.leader.image.leader })
       await cluster.pass(50)
       cluster.links('heal', 'b1', ['b2'])
@@ -374,7 +374,7 @@ describe('with slow uploads', () => {
     const { cluster } = site
     const write = (key: string, value: Buffer | null): Promise<unknown> => {
       const batch = encodeBatch([{ key: Buffer.from(key), value, timestamp: cluster.wallMs }])
-      return cluster.answer((done) => cluster.leader.append(batch, -1, done))
+      return cluster.answer((done) => cluster.leader.produced.append(batch, -1, done))
     }
     for (let key = 0; key < 40; key++) await write(`${key}`, Buffer.alloc(1000, 'v'))
     const { pointAt } = site.backups().status

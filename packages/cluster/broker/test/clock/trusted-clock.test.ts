@@ -145,7 +145,7 @@ it('nothing expires before the first comparison, in which peers confirm the down
   expect(clocks.bounds[0]).toEqual(EXACT)
 })
 
-it('new records age as usual while downtime is in doubt', () => {
+it('new records age as usual while downtime is unconfirmed', () => {
   const clocks = new Clocks(0)
   clocks.restartFirst({ downMs: MONTH_MS })
   const writtenMs = clocks.trueMs

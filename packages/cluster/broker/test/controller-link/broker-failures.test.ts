@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { BrokerFailures } from '../../src/controller-link/broker-failures.ts'
-import { CollectedChanges } from '../../src/controller-link/image-changes.ts'
+import { MetadataDelta } from '../../src/controller-link/metadata-delta.ts'
 import { FakeImage } from '../../../kafka-api/test/fake-image.ts'
 import { VirtualTime } from '@millrace/sim-world'
 
@@ -19,7 +19,7 @@ class Member {
   }
 
   changed(brokers: readonly number[]): void {
-    const changes = new CollectedChanges()
+    const changes = new MetadataDelta()
     for (const id of brokers) changes.brokers.add(id)
     this.failures.imageChanged(changes)
   }
@@ -33,7 +33,7 @@ class Member {
 describe('a broker whose connection broke', () => {
   test('is suspected until it is fenced', () => {
     const member = new Member()
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     expect(member.failures.liveness(2)).toBe('suspect')
     expect(member.failures.liveness(3)).toBe('alive')
     member.changed([3])
@@ -45,7 +45,7 @@ describe('a broker whose connection broke', () => {
 
   test('is not suspected any more when a connection is open again', () => {
     const member = new Member()
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     member.failures.connectionOpened(2)
     expect(member.failures.liveness(2)).toBe('alive')
     expect(member.decisions).toBe(1)
@@ -53,7 +53,7 @@ describe('a broker whose connection broke', () => {
 
   test('is alive after a second if the controller is still connected to it', () => {
     const member = new Member()
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     member.clock.pass(999)
     expect(member.failures.liveness(2)).toBe('suspect')
     expect(member.failures.electionWaitUs(2)).toBe(1000)
@@ -63,19 +63,19 @@ describe('a broker whose connection broke', () => {
 
   test('is suspected again after an earlier failure that nobody asked about', () => {
     const member = new Member()
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     member.clock.pass(10_000)
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     expect(member.failures.liveness(2)).toBe('suspect')
   })
 
   test('is lost after a second if the controller is not connected to it either', () => {
     const member = new Member()
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     member.failures.controllerLost([2])
     // A second broken connection does not restart the time.
     member.clock.pass(900)
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     member.failures.connectionOpened(2)
     expect(member.failures.liveness(2)).toBe('suspect')
     member.clock.pass(60_000)
@@ -89,7 +89,7 @@ describe('a broker whose connection broke', () => {
   test('is lost for five seconds only without a controller, because this broker may be disconnected itself', () => {
     const member = new Member()
     member.connected = false
-    member.failures.connectionBroke(2)
+    member.failures.connectionLost(2)
     member.clock.pass(4_999)
     expect(member.failures.liveness(2)).toBe('lost')
     member.clock.pass(1)
@@ -99,9 +99,9 @@ describe('a broker whose connection broke', () => {
   test('is not suspected if it was fenced before, or is this broker', () => {
     const member = new Member()
     member.fence(2)
-    member.failures.connectionBroke(1)
-    member.failures.connectionBroke(2)
-    member.failures.connectionBroke(99)
+    member.failures.connectionLost(1)
+    member.failures.connectionLost(2)
+    member.failures.connectionLost(99)
     expect([1, 2, 99].map((id) => member.failures.liveness(id))).toEqual(['alive', 'alive', 'alive'])
   })
 })

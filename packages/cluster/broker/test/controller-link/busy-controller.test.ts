@@ -24,7 +24,7 @@ const redirections = ({ log }: VirtualCluster): readonly string[] =>
   log.lines.map(({ event }) => event).filter((event) => event.includes('redirecting'))
 
 describe('a broker whose controller sends only keepalives', () => {
-  it('keeps the place of its registration in the queue', async () => {
+  it('keeps the position of its registration in the queue', async () => {
     const cluster = await busy('registration')
     cluster.kill(1)
     cluster.start(1)

@@ -14,10 +14,10 @@ test('a response counts once the broker has the metadata that was committed befo
 
 test('only a heartbeat from after the last pause confirms the epoch, also if its response waited for metadata', () => {
   const confirmations = new HeartbeatConfirmations()
-  confirmations.paused()
+  confirmations.processPaused()
   confirmations.sent(10)
   confirmations.responded(5)
-  confirmations.paused()
+  confirmations.processPaused()
   confirmations.sent(20)
   confirmations.responded(6)
   confirmations.sent(30)
@@ -27,10 +27,10 @@ test('only a heartbeat from after the last pause confirms the epoch, also if its
 
 test('responses of a lost session confirm nothing', () => {
   const confirmations = new HeartbeatConfirmations()
-  confirmations.paused()
+  confirmations.processPaused()
   confirmations.sent(10)
   confirmations.responded(5)
-  confirmations.lost()
+  confirmations.sessionLost()
   expect(confirmations.reached(5)).toBe('nothing')
   confirmations.sent(20)
   confirmations.responded(5)

@@ -24,7 +24,9 @@ describe('the controllers that a broker knows', () => {
       [1, 'one'],
       [-1, 'two'],
     ])
-    expect([known.take(), known.take(), known.take()].map(({ address }) => address.host)).toEqual(['two', 'one', 'two'])
+    expect(
+      [known.nextCandidate(), known.nextCandidate(), known.nextCandidate()].map(({ address }) => address.host),
+    ).toEqual(['two', 'one', 'two'])
     known.suggest([
       { id: 2, ...at('two') },
       { id: 3, ...at('three') },
@@ -34,7 +36,7 @@ describe('the controllers that a broker knows', () => {
   })
 
   it('are first those of the active controller, also after a restart', async () => {
-    for (const folder of ['/a', '/b']) await new Promise<void>((resolve) => disk.mkdir(folder, () => resolve()))
+    for (const directory of ['/a', '/b']) await new Promise<void>((resolve) => disk.mkdir(directory, () => resolve()))
     const known = await start([[1, 'one']])
     known.learn([])
     known.learn([
@@ -73,7 +75,7 @@ describe('the controllers that a broker knows', () => {
 
   it('are erased from the disk once the settings have them, as after an older release stored them', async () => {
     const own = new MemoryDisk({ clock: new SystemClock() })
-    for (const folder of ['/a', '/b']) await new Promise<void>((resolve) => own.mkdir(folder, () => resolve()))
+    for (const directory of ['/a', '/b']) await new Promise<void>((resolve) => own.mkdir(directory, () => resolve()))
     const hostsOfCopy = async (): Promise<readonly string[]> => hosts(await start([[1, 'copy']], own))
     const earlier = await start([[1, 'alias']], own)
     earlier.learn([{ id: 1, ...at('one') }])

@@ -1,6 +1,6 @@
 import type { BrokerImage, ClusterImage } from '@millrace/metadata'
 import { expect, test } from 'vitest'
-import { httpEndpointOf, peerAddressOf, registeredListeners } from '../../src/controller-link/listener-names.ts'
+import { findHttpEndpoint, findPeerAddress, registeredListeners } from '../../src/controller-link/listener-names.ts'
 import type { BrokerConfig } from '../../src/types.ts'
 
 test('nodes find the address for nodes, also if a listener for clients is called PEER', () => {
@@ -9,8 +9,8 @@ test('nodes find the address for nodes, also if a listener for clients is called
   const listeners = [{ name: 'PEER', bind: clients, advertised: clients, securityProtocol: 'PLAINTEXT' as const }]
   const endpoints = registeredListeners({ listeners, peerAddress } as unknown as BrokerConfig)
   const image = { brokers: new Map([[1, { endpoints } as unknown as BrokerImage]]) } as unknown as ClusterImage
-  expect(peerAddressOf(image, 1)).toStrictEqual(peerAddress)
-  expect(peerAddressOf(image, 2)).toBeNull()
+  expect(findPeerAddress(image, 1)).toStrictEqual(peerAddress)
+  expect(findPeerAddress(image, 2)).toBeNull()
 })
 
 test('the HTTP endpoint is no listener for clients that is called HTTP', () => {
@@ -18,7 +18,7 @@ test('the HTTP endpoint is no listener for clients that is called HTTP', () => {
   const listeners = [{ name: 'HTTP', bind: clients, advertised: clients, securityProtocol: 'PLAINTEXT' as const }]
   const config = { listeners, peerAddress: { host: 'b1', port: 19092 } } as unknown as BrokerConfig
   const endpointWith = (change: Partial<BrokerConfig>) =>
-    httpEndpointOf({ endpoints: registeredListeners({ ...config, ...change }) } as unknown as BrokerImage)
+    findHttpEndpoint({ endpoints: registeredListeners({ ...config, ...change }) } as unknown as BrokerImage)
   expect(endpointWith({ httpAddress: { host: 'b1', port: 8080 } })).toMatchObject({ port: 8080 })
   expect(endpointWith({})).toBeUndefined()
 })

@@ -1,5 +1,5 @@
 import { ErrorCode, type Steps, ZERO_UUID } from '@millrace/base'
-import { DirectNetwork, memoryWorld, MemoryLogger, type MortalWorld, mortalWorld } from '@millrace/runtime'
+import { DirectNetwork, memoryWorld, MemoryLogger, type KillableWorld, killableWorld } from '@millrace/runtime'
 import {
   AlterConfigsApi,
   AlterPartitionReassignmentsApi,
@@ -12,7 +12,7 @@ import {
 import type { BrokerFrame } from '@millrace/rpc'
 import { decode, encodeToBytes, type Schema } from '@millrace/codec'
 import { afterEach, describe, expect, it } from 'vitest'
-import type { CollectedChanges } from '../../src/controller-link/image-changes.ts'
+import type { MetadataDelta } from '../../src/controller-link/metadata-delta.ts'
 import type { MembershipEvents } from '../../src/controller-link/membership-events.ts'
 import { Membership } from '../../src/controller-link/membership.ts'
 import { brokerCounters } from '../../src/metrics.ts'
@@ -25,15 +25,15 @@ import { brokerConfig } from '../broker-config.ts'
 class Member implements MembershipEvents {
   readonly clock = new JumpingClock()
   readonly log = new MemoryLogger()
-  readonly changes: CollectedChanges[] = []
+  readonly changes: MetadataDelta[] = []
   readonly events: string[] = []
   readonly learned: string[] = []
-  readonly process: MortalWorld
+  readonly process: KillableWorld
   readonly membership: Membership
 
   constructor(network: DirectNetwork, controllers: readonly string[], clusterId: string | null = null) {
     const { log, clock } = this
-    this.process = mortalWorld(memoryWorld({ name: 'b1', network, log, clock }))
+    this.process = killableWorld(memoryWorld({ name: 'b1', network, log, clock }))
     const fatal = (_code: string, cause: unknown): never => void this.events.push(String(cause)) as never
     const world = { ...this.process.world, fatal }
     const config = brokerConfig(1, {
@@ -54,7 +54,7 @@ class Member implements MembershipEvents {
     this.membership.connect(disks, this)
   }
 
-  *imageChanged(changes: CollectedChanges): Steps {
+  *imageChanged(changes: MetadataDelta): Steps {
     this.changes.push(changes)
     yield
   }
@@ -258,7 +258,9 @@ describe('a broker and its controller', () => {
     await eventually(() => expect(membership.fenced).toBe(false))
     const session = controller.sessions.get(1)
     const { ControllerFrame } = await import('@millrace/rpc')
-    const entries = [{ index: membership.image.index + 1, term: 1, payload: Uint8Array.of(255, 255, 255) }]
+    const entries = [
+      { index: membership.image.index + 1, term: 1, payload: Uint8Array.of(255, 255, 255), compressed: false },
+    ]
     session?.stream.send(ControllerFrame.encode({ kind: 'records', entries, committedIndex: 0, lost: null }))
     await eventually(() => expect(log.lines.some(({ event }) => event.startsWith('cannot decode metadata'))).toBe(true))
     controller.createTopic('t', [[1]])

@@ -34,7 +34,7 @@ describe('the broker epoch of the last incarnation', () => {
     directory.clean = false
     expect(await read()).toBe(-1)
     directory.clean = true
-    disk.openNow('/data/broker-epoch', 'create').appendNow([new TextEncoder().encode('-7')])
+    disk.openBlocking('/data/broker-epoch', 'create').appendBlocking([new TextEncoder().encode('-7')])
     expect(await read()).toBe(-1)
   })
 

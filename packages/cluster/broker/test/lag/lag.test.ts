@@ -25,9 +25,9 @@ async function started(
 function commit(
   broker: TestBroker,
   offset: number,
-  place: { groupId?: string; partition?: number } = {},
+  target: { groupId?: string; partition?: number } = {},
 ): Promise<void> {
-  return eventually(async () => expect(await commitOnce(broker, offset, place)).toBe(ErrorCode.NONE))
+  return eventually(async () => expect(await commitOnce(broker, offset, target)).toBe(ErrorCode.NONE))
 }
 
 function groupLag(broker: TestBroker, groupId = 'g'): GroupLag {
@@ -36,7 +36,7 @@ function groupLag(broker: TestBroker, groupId = 'g'): GroupLag {
   return broker.running.lags.of(view)
 }
 
-/** The lag of the only partition, from a survey that began after the call. */
+/** The lag of the only partition, from a scan that began after the call. */
 async function lagOf(broker: TestBroker): Promise<PartitionLag> {
   await surveyed(broker)
   const [first] = groupLag(broker).partitions
@@ -47,8 +47,8 @@ async function lagOf(broker: TestBroker): Promise<PartitionLag> {
 async function surveyed(broker: TestBroker): Promise<void> {
   const { lags } = broker.running
   for (let rounds = 0; rounds < 2; rounds++) {
-    const before = lags.surveyedMs
-    await eventually(() => expect(lags.surveyedMs).not.toBe(before))
+    const before = lags.scannedMs
+    await eventually(() => expect(lags.scannedMs).not.toBe(before))
   }
 }
 
@@ -196,7 +196,7 @@ describe('the lag of a group', () => {
       properties: new Map([['group.lag.interval.ms', '0']]),
     })
     await sleep(100)
-    expect(cluster.broker(1).running.lags.surveyedMs).toBeNull()
+    expect(cluster.broker(1).running.lags.scannedMs).toBeNull()
   })
 })
 

@@ -6,7 +6,7 @@ test('the commits of a deleted topic say nothing about a new one of the same nam
   const commit = (id: string, offset: number, atMs: number): void => {
     const committed = { topic: 't', partition: 0, offset, leaderEpoch: -1, metadata: '', commitMs: atMs }
     group.addCommit(committed, { id, logEnd: offset + 5, nowMs: atMs })
-    group.surveyed(1)
+    group.endScan(1)
   }
   for (const atMs of [1000, 2000]) commit('old', 1000 + atMs, atMs)
   commit('new', 10, 3000)

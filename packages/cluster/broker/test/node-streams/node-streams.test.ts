@@ -9,7 +9,7 @@ import { WINDOW_BYTES } from '../../src/node-streams/node-stream.ts'
 import { NodeStreams } from '../../src/node-streams/node-streams.ts'
 
 const HELLO = helloOf({ purpose: 'replication', clusterId: 'c', brokerEpoch: 1 })
-const PLACE = { host: 'b2', port: 1 }
+const ADDRESS = { host: 'b2', port: 1 }
 
 /** One end of a connection, with what has arrived there. */
 class End implements ByteHandler {
@@ -65,14 +65,14 @@ async function pair({ hello = HELLO, accepts = true, isOld = false } = {}) {
   }
   let listener: Listener | null = null
   if (accepts)
-    await new Promise<void>((resolve) => nodes[1].listen(PLACE, accept, (_, one) => resolve(void (listener = one))))
+    await new Promise<void>((resolve) => nodes[1].listen(ADDRESS, accept, (_, one) => resolve(void (listener = one))))
   const take = (bytes: Uint8Array, _: unknown, stream: Parameters<NodeStreams['accept']>[1]) =>
     isOld
       ? { refused: 'cannot decode the hello: unknown value of Purpose' }
       : nodes[1].accept(Hello.decode(bytes), stream)
-  await new Promise<void>((resolve) => network.peers('b2').listen(PLACE, take, () => resolve()))
+  await new Promise<void>((resolve) => network.peers('b2').listen(ADDRESS, take, () => resolve()))
   const opener = new End()
-  opener.stream = nodes[0].connect(PLACE, opener)
+  opener.stream = nodes[0].connect(ADDRESS, opener)
   return { opener, accepted, listener: listener as Listener | null }
 }
 

@@ -5,7 +5,7 @@ import {
   COMPACTED,
   compact,
   keyedBatch,
-  settle,
+  commitAndCheckpoint,
   UNLIMITED,
 } from '../../../storage/test/compaction/compaction-fixture.ts'
 import { createLog, type Opened, openDirectory } from '../../../storage/test/log-fixture.ts'
@@ -72,7 +72,7 @@ describe('after a compaction, a start from the log alone', () => {
     writer.write('user2', 'aborted', 'transactional')
     writer.end('abort')
     writer.write('last', 'v')
-    settle(of, log)
+    commitAndCheckpoint(of, log)
     directory.compact({ ...UNLIMITED, bytesPerSecond: 500 })
     world.run(3_000_000)
     log.advanceLogStart(1)
@@ -85,7 +85,7 @@ describe('after a compaction, a start from the log alone', () => {
     const of = setup(HOURLY)
     of.writer.write('user', 'v', 'idempotent')
     for (let i = 0; i < 3; i++) of.writer.write('user', 'w')
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     const wroteMs = 1_700_000_000_000
     const producers = readAgain(of)

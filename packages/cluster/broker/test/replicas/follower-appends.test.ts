@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import {
   FollowerAppends,
   type FollowerReplica,
-  type FollowerServices,
+  type FollowerAppendsDeps,
   truncationMessage,
 } from '../../src/replicas/follower-appends.ts'
 import type { GuardedLog } from '../../src/replicas/guarded-log.ts'
@@ -37,11 +37,11 @@ function follower() {
   }
   const counters = { followerAppends: 0, followerBytes: 0 }
   let pending = 0
-  const services = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addReplicated: () => pending++ } }
+  const deps = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addReplicated: () => pending++ } }
   const guardedLog = {
     held: false,
     adoptCompaction: () => {},
-    append: (batches: readonly Uint8Array[]) => {
+    tryAppend: (batches: readonly Uint8Array[]) => {
       writes.push(batches)
       log.endOffset += 2 * batches.length
       return true
@@ -49,7 +49,7 @@ function follower() {
   }
   const appends = new FollowerAppends(
     replica as unknown as FollowerReplica,
-    services as unknown as FollowerServices,
+    deps as unknown as FollowerAppendsDeps,
     guardedLog as unknown as GuardedLog,
   )
   return { appends, steps, writes, guardedLog, pending: () => pending }

@@ -4,7 +4,7 @@ import { DEFAULT_LOG_CONFIG, type LogConfig, type PartitionLog } from '@millrace
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createLog, type Opened, openDirectory } from '../../../storage/test/log-fixture.ts'
 import { SimWorld } from '../../../storage/test/sim-world.ts'
-import { producersOf, ReplicaProducers } from '../../src/replicas/replica-producers.ts'
+import { logProducers, ReplicaProducers } from '../../src/replicas/replica-producers.ts'
 
 const OPTIONS = { observe: () => new ReplicaProducers() }
 const INTERVAL_BYTES = 16 * 1024
@@ -45,13 +45,13 @@ function abort({ world, directory, log }: Node, count: number, idOf = (offset: n
     log.checkpointHighWatermark(offset + 1)
     if (at % 50 > 0) continue
     world.run(200_000)
-    world.ask<void>((done) => directory.checkpoint(done))
+    world.awaitCall<void>((done) => directory.checkpoint(done))
   }
 }
 
 function stop({ world, directory }: Node, how: 'stopped' | 'killed'): void {
   world.run(30_000_000)
-  if (how === 'stopped') world.ask<void>((done) => directory.close(done))
+  if (how === 'stopped') world.awaitCall<void>((done) => directory.close(done))
   else world.kill()
 }
 
@@ -60,7 +60,7 @@ function restart({ world }: Node): PartitionLog {
 }
 
 function stateOf(log: PartitionLog): string {
-  const producers = producersOf(log)
+  const producers = logProducers(log)
   const all = [...producers.all()].sort((a, b) => a.producerId - b.producerId)
   return JSON.stringify([all, producers.abortedWithin(0, Infinity)])
 }
@@ -70,8 +70,8 @@ function snapshotsOf({ world }: Node): string[] {
 }
 
 /** Counts the bytes that are read from the files with this in their path. */
-function watchReads({ world }: Node, method: 'read' | 'readNow'): (part: string) => number {
-  const file = world.disk.openNow(SEGMENT, 'read')
+function watchReads({ world }: Node, method: 'read' | 'readBlocking'): (part: string) => number {
+  const file = world.disk.openBlocking(SEGMENT, 'read')
   const { mock } = vi.spyOn(Object.getPrototypeOf(file) as typeof file, method)
   const pathOf = (at: number): string => (mock.contexts[at] as typeof file).path
   return (part) => mock.calls.reduce((sum, [, into], at) => sum + (pathOf(at).includes(part) ? into.length : 0), 0)
@@ -96,9 +96,9 @@ describe('a partition with many producers and aborted transactions', () => {
     abort(node, 400)
     stop(node, how)
     const log = restart(node)
-    const read = watchReads(node, 'readNow')
+    const read = watchReads(node, 'readBlocking')
     log.truncate(799)
-    expect(producersOf(log).firstOpenOffset).toBe(798)
+    expect(logProducers(log).firstOpenOffset).toBe(798)
     expect(read('.snapshot')).toBe(0)
     expect(read(SEGMENT)).toBeLessThan(2 * INTERVAL_BYTES)
   })
@@ -131,7 +131,7 @@ describe('a partition with many producers and aborted transactions', () => {
     abort(node, 200)
     stop(node, 'stopped')
     const increments = snapshotsOf(node).filter((path) => path.endsWith('.new'))
-    node.world.ask<void>((done) => node.world.disk.remove(increments.sort().at(-2) as string, done))
+    node.world.awaitCall<void>((done) => node.world.disk.remove(increments.sort().at(-2) as string, done))
     expect(stateOf(restart(node))).toBe(stateOf(node.log))
   })
 
@@ -139,8 +139,8 @@ describe('a partition with many producers and aborted transactions', () => {
     const node = start()
     abort(node, 1)
     stop(node, 'stopped')
-    const file = node.world.disk.openNow(snapshotsOf(node)[0] as string, 'create')
-    file.appendNow([new Uint8Array(2 ** 26 + 1)])
+    const file = node.world.disk.openBlocking(snapshotsOf(node)[0] as string, 'create')
+    file.appendBlocking([new Uint8Array(2 ** 26 + 1)])
     const load = vi.spyOn(ReplicaProducers.prototype, 'loadInSteps')
     expect(stateOf(restart(node))).toBe(stateOf(node.log))
     expect(load.mock.calls.map(([{ bytes }]) => bytes.length)).toEqual([2 ** 26 + 1])

@@ -43,7 +43,7 @@ const ledBy = (cluster: VirtualCluster, id: number): number => cluster.broker(id
 
 function askGroup<R>(cluster: VirtualCluster, id: number, request: GroupCall<R>['request']): Promise<Outcome<R>> {
   const { groups } = cluster.broker(id).context
-  return cluster.answer((end) => groups.ask<R>({ groupId: 'g', request, completed: end, failed: end }))
+  return cluster.answer((end) => groups.submit<R>({ groupId: 'g', request, completed: end, failed: end }))
 }
 
 async function committedAt(cluster: VirtualCluster, id: number): Promise<number | undefined> {

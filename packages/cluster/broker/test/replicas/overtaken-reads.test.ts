@@ -15,7 +15,7 @@ it.each([
     logStart: 0,
     machine: { logStart: 0, highWatermark: 20 },
     producers: { firstUnstableOffset: () => 20, abortedWithin: () => [] },
-    directory: { untilStalled: (done: Done<LogSlice>) => done },
+    directory: { failOnStall: (done: Done<LogSlice>) => done },
     log: {
       read: (...call: [number, number, number, Done<LogSlice>]) => {
         started.push(call[3])

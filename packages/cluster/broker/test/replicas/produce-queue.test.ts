@@ -1,8 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { baseOffset, crcMatches, isLogAppendTime, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
-import { AppendResponses } from '../../src/replicas/append-responses.ts'
-import { ProduceQueue } from '../../src/replicas/produce-queue.ts'
+import { AppendResponses, ProduceQueue } from '../../src/replicas/produce-queue.ts'
 import { batchOf } from '../cluster.ts'
 
 type Answered = readonly [name: string, error: ErrorCode, baseOffset: number, logStart: number, time: number]
@@ -26,7 +25,7 @@ describe('the produces of a partition', () => {
     const [one, two] = [batchOf(['a', 'b', 'c']), batchOf(['d'])]
     produces.stage(one, 1, callback('one'))
     produces.stage(two, 1, callback('two'))
-    const stamped = produces.stamp(STAMP)
+    const stamped = produces.assignOffsets(STAMP)
     expect(stamped.batches).toEqual([one, two])
     expect([baseOffset(one, 0), nextOffset(one, 0), baseOffset(two, 0), stamped.endOffset]).toEqual([
       100, 103, 103, 104,
@@ -40,9 +39,9 @@ describe('the produces of a partition', () => {
     const { queue: produces, callback } = queue()
     produces.stage(batchOf(['a']), -1, callback('all'))
     produces.stage(batchOf(['b']), 0, callback('none'))
-    expect(produces.stamp(STAMP).atOnce).toBe(false)
+    expect(produces.assignOffsets(STAMP).writeThrough).toBe(false)
     produces.stage(batchOf(['c']), 1, callback('leader'))
-    expect(produces.stamp(STAMP).atOnce).toBe(true)
+    expect(produces.assignOffsets(STAMP).writeThrough).toBe(true)
   })
 
   it('have to survive a crash also if only a repeated batch has acks=1', () => {
@@ -50,14 +49,14 @@ describe('the produces of a partition', () => {
     const batch = (): Uint8Array => batchOf(['a'], undefined, { producerId: 7, producerEpoch: 0, baseSequence: 0 })
     produces.stage(batch(), -1, callback('first'))
     produces.addRetry(batch(), 1, callback('again'))
-    expect(produces.stamp(STAMP).atOnce).toBe(true)
+    expect(produces.assignOffsets(STAMP).writeThrough).toBe(true)
   })
 
   it('get the append time if the topic has LogAppendTime, with a valid CRC', () => {
     const { queue: produces, callback } = queue()
     const batch = batchOf(['a'])
     produces.stage(batch, 1, callback('one'))
-    produces.stamp({ ...STAMP, logAppendTimeMs: 1_800_000_000_000 })
+    produces.assignOffsets({ ...STAMP, logAppendTimeMs: 1_800_000_000_000 })
     expect(isLogAppendTime(batch, 0)).toBe(true)
     expect(maxTimestamp(batch, 0)).toBe(1_800_000_000_000)
     expect(crcMatches(batch, 0)).toBe(true)
@@ -68,14 +67,14 @@ describe('the produces of a partition', () => {
     produces.stage(batchOf(['a']), 0, callback('none'))
     produces.stage(batchOf(['b']), 1, callback('leader'))
     produces.stage(batchOf(['c']), -1, callback('all'))
-    produces.stamp(STAMP)
+    produces.assignOffsets(STAMP)
     produces.written(STAMP, 5)
     responses.deliver()
     expect(answered).toEqual([['leader', 0, 101, 5, -1]])
-    produces.passed(102, true, 6)
+    produces.completeUpTo(102, true, 6)
     responses.deliver()
     expect(answered.length).toBe(1)
-    produces.passed(103, true, 6)
+    produces.completeUpTo(103, true, 6)
     responses.deliver()
     expect(answered[1]).toEqual(['all', 0, 102, 6, -1])
     expect(produces.parkedCount).toBe(0)
@@ -84,9 +83,9 @@ describe('the produces of a partition', () => {
   it('get NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR is too small when the watermark passes them', () => {
     const { queue: produces, responses, answered, callback } = queue()
     produces.stage(batchOf(['a']), -1, callback('all'))
-    produces.stamp(STAMP)
+    produces.assignOffsets(STAMP)
     produces.written(STAMP, 0)
-    produces.passed(101, false, 0)
+    produces.completeUpTo(101, false, 0)
     responses.deliver()
     expect(answered).toEqual([['all', ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, -1, -1, -1]])
   })
@@ -94,7 +93,7 @@ describe('the produces of a partition', () => {
   it('fail all together, in order', () => {
     const { queue: produces, responses, answered, callback } = queue()
     produces.stage(batchOf(['a']), -1, callback('parked'))
-    produces.stamp(STAMP)
+    produces.assignOffsets(STAMP)
     produces.written(STAMP, 0)
     produces.stage(batchOf(['b']), 0, callback('staged'))
     produces.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -113,11 +112,11 @@ describe('the produces of a partition', () => {
     for (let at = 0; at < 5000; at++) {
       produces.stage(batchOf(['x']), -1, callback(String(at)))
       const stamp = { ...STAMP, baseOffset: at }
-      produces.stamp(stamp)
+      produces.assignOffsets(stamp)
       produces.written(stamp, 0)
     }
-    for (let watermark = 0; watermark <= 5000; watermark += 7) produces.passed(watermark, true, 0)
-    produces.passed(5000, true, 0)
+    for (let watermark = 0; watermark <= 5000; watermark += 7) produces.completeUpTo(watermark, true, 0)
+    produces.completeUpTo(5000, true, 0)
     responses.deliver()
     expect(answered.map(([name]) => Number(name))).toEqual(Array.from({ length: 5000 }, (_, at) => at))
   })
@@ -146,9 +145,9 @@ describe('answers', () => {
     produces.addRetry(batch(0), 1, callback('first by leader'))
     produces.addRetry(batch(1), -1, callback('second by all'))
     produces.addRetry(batch(1), 0, callback('second without'))
-    expect(produces.stamp(STAMP).batches).toHaveLength(2)
+    expect(produces.assignOffsets(STAMP).batches).toHaveLength(2)
     produces.written(STAMP, 5)
-    produces.passed(102, true, 5)
+    produces.completeUpTo(102, true, 5)
     responses.deliver()
     expect(answered).toEqual([
       ['first by leader', 0, 100, 5, -1],
@@ -170,11 +169,11 @@ describe('answers', () => {
     const { queue: produces, responses, answered, callback } = queue()
     produces.stage(batchOf(['a']), -1, callback('one'))
     produces.stage(batchOf(['b']), -1, callback('two'))
-    produces.stamp(STAMP)
+    produces.assignOffsets(STAMP)
     produces.written(STAMP, 0)
     produces.park({ callback: callback('one again'), baseOffset: 100, endOffset: 101, logAppendTimeMs: -1 })
     produces.park({ callback: callback('earlier'), baseOffset: 90, endOffset: 95, logAppendTimeMs: -1 })
-    for (const watermark of [95, 101, 102]) produces.passed(watermark, true, 0)
+    for (const watermark of [95, 101, 102]) produces.completeUpTo(watermark, true, 0)
     responses.deliver()
     expect(answered.map(([name]) => name)).toEqual(['earlier', 'one', 'one again', 'two'])
   })

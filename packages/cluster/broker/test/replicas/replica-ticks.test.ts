@@ -1,12 +1,12 @@
 import { array, assert, integer, nat, property } from 'fast-check'
 import { expect, it } from 'vitest'
-import { ReplicaTicks, type Ticking } from '../../src/replicas/replica-ticks.ts'
+import { ReplicaTicks, type Tickable } from '../../src/replicas/replica-ticks.ts'
 import type { BrokerConfig } from '../../src/types.ts'
 
 const CONFIG = { replicaLagTimeMaxMs: 30_000, sessionTimeoutMs: 9_000 } as BrokerConfig
 const IDLE_US = 5_000_000
 
-class FakeReplica implements Ticking {
+class FakeReplica implements Tickable {
   dueTicks = 3
   readonly ticksUs: number[] = []
 

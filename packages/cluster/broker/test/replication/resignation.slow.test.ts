@@ -16,7 +16,7 @@ async function started(seed: string, minInSync = 2, settings: Partial<BrokerConf
 
 const stateOf = ({ controller }: VirtualCluster) => controller.partition('t')
 const write = (cluster: VirtualCluster, acks: 1 | -1): void =>
-  cluster.named(stateOf(cluster).leader, 't').append(batchOf(['b']), acks, () => {})
+  cluster.named(stateOf(cluster).leader, 't').produced.append(batchOf(['b']), acks, () => {})
 
 async function expectHandedOver(cluster: VirtualCluster): Promise<void> {
   const { leader, isr } = stateOf(cluster)

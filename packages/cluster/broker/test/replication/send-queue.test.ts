@@ -15,12 +15,12 @@ import { bigBatch } from '../cluster.ts'
 class Partition {
   readonly batches: Uint8Array[] = []
   readonly late: (() => void)[] = []
-  readonly machine = { highWatermark: 0, logStart: 0, carried: () => {} }
+  readonly machine = { highWatermark: 0, logStart: 0, offsetsSent: () => {} }
   readonly log = {
     endOffset: 0,
     logStart: 0,
     peek: (from: number, maxBytes: number) => (from < this.cachedFrom ? null : this.slice(from, maxBytes)),
-    readProven: (from: number, maxBytes: number, _below: number, done: Done<LogSlice>) =>
+    readVerified: (from: number, maxBytes: number, _below: number, done: Done<LogSlice>) =>
       this.read(from, maxBytes, done),
   }
   /** Reads from disk are answered at once. */
@@ -87,7 +87,7 @@ function sending() {
     counters,
     throttle: { waitUs: () => pace.waitUs, sent: () => false },
     wake: () => wakes++,
-    belowLog: (session) => below.push(session.session),
+    belowLogStart: (session) => below.push(session.session),
   })
   const stream = { wakeSession: queue.add.bind(queue), closeSession: () => {} }
   const session = (partition: Partition, number: number, next = 0): SendSession =>
@@ -413,8 +413,8 @@ describe('what a follower gets', () => {
     const partition = new Partition()
     partition.append(5, 1000)
     partition.evict()
-    const read = partition.log.readProven
-    partition.log.readProven = (_from, _max, _below, done) => {
+    const read = partition.log.readVerified
+    partition.log.readVerified = (_from, _max, _below, done) => {
       partition.late.push(() => done({ code: 'EIO' } as never, undefined as never))
       return null
     }
@@ -422,7 +422,7 @@ describe('what a follower gets', () => {
     queue.add(one)
     drain()
     for (const answer of partition.late.splice(0)) answer()
-    partition.log.readProven = read
+    partition.log.readVerified = read
     expect(drain().sent.size).toBe(0)
     for (const timer of timers.splice(0)) timer()
     expect(drain().sent.get(1)).toEqual(upTo(5))

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import type { UndeliverableRecords } from '../../src/index.ts'
 import { Archiver } from '../../src/share/archiver.ts'
 import { appendDeadLetters } from '../../src/share/dead-letters/append-api.ts'
-import { DeadLetterWriter, type DeadLetterWriterParts } from '../../src/share/dead-letters/dead-letter-writer.ts'
+import { DeadLetterWriter, type DeadLetterWriterDeps } from '../../src/share/dead-letters/dead-letter-writer.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 const { NONE } = ErrorCode
@@ -38,7 +38,7 @@ async function setUp(topicSettings: Readonly<Record<string, string>> = {}) {
     if (silentPartitions.has(request.partition)) context.world.timers.after(10_000_000, () => done(null))
     else appendDeadLetters(context.replicas, request, done)
   }
-  const requests = { send, serve: () => {} } as DeadLetterWriterParts['requests']
+  const requests = { send, serve: () => {} } as DeadLetterWriterDeps['requests']
   const writer = new DeadLetterWriter({ ...context, requests, serving: () => true })
   const { topicId } = cluster.named(1, 'jobs')
   const begin = (partition: number, records: Partial<UndeliverableRecords>, done: (error: ErrorCode) => void): void =>
@@ -59,7 +59,7 @@ async function setUp(topicSettings: Readonly<Record<string, string>> = {}) {
       const headers = [{ key: 'trace', value: bytes('7') }]
       const records = values.map((value) => ({ timestamp: 1, key: bytes('k'), value: bytes(value), headers }))
       const replica = cluster.named(1, 'jobs', partition)
-      return cluster.answer((done) => replica.append(encodeBatch(records, options), -1, done))
+      return cluster.answer((done) => replica.produced.append(encodeBatch(records, options), -1, done))
     },
     warnings: () => cluster.log.lines.filter(({ event }) => event.includes('dead letter')).map(({ event }) => event),
   }
@@ -166,7 +166,7 @@ test('a dead letter partition that does not respond fails its own writes and del
 
 /** Archives offsets 0 to 2 of partition 0, with the retries of a share partition. */
 function archive({ cluster, writer }: Awaited<ReturnType<typeof setUp>>) {
-  type Parts = ConstructorParameters<typeof Archiver>
+  type ArchiverArgs = ConstructorParameters<typeof Archiver>
   const [counts, counters] = [{ archiving: 3 }, { deadLetters: 0 }]
   const machine = {
     counts,
@@ -174,11 +174,11 @@ function archive({ cluster, writer }: Awaited<ReturnType<typeof setUp>>) {
     archived: ({ lastOffset }: UndeliverableRecords) => (counts.archiving = 2 - lastOffset),
   }
   const replica = cluster.named(1, 'jobs')
-  const services = { world: cluster.broker(1).context.world, log: { warn: () => {} }, deadLetters: writer, counters }
+  const deps = { world: cluster.broker(1).context.world, log: { warn: () => {} }, deadLetters: writer, counters }
   const archiver: Archiver = new Archiver(
-    { key: { groupId: 'g', topicId: replica.topicId, partition: 0 }, replica, services } as unknown as Parts[0],
-    { commit: (_: number, done: () => void) => done() } as unknown as Parts[1],
-    { machine, changed: () => archiver.update() } as unknown as Parts[2],
+    { key: { groupId: 'g', topicId: replica.topicId, partition: 0 }, replica, deps } as unknown as ArchiverArgs[0],
+    { commit: (_: number, done: () => void) => done() } as unknown as ArchiverArgs[1],
+    { machine, changed: () => archiver.update() } as unknown as ArchiverArgs[2],
   )
   archiver.update()
   return { counts, counters }
@@ -208,9 +208,9 @@ test('retries do not repeat the batches that were committed before the dead lett
   const { cluster, produce } = parts
   const values = ['a', 'b', 'c'].map((letter) => letter.repeat(500))
   await produce(0, values)
-  const replica = cluster.named(1, 'dlq.jobs')
-  vi.spyOn(replica, 'append')
-    .mockImplementationOnce(replica.constructor.prototype.append)
+  const { produced } = cluster.named(1, 'dlq.jobs')
+  vi.spyOn(produced, 'append')
+    .mockImplementationOnce(produced.constructor.prototype.append)
     .mockImplementationOnce((_, __, done) => done(ErrorCode.KAFKA_STORAGE_ERROR, -1, -1, -1))
   const { counts } = archive(parts)
   await cluster.until(() => counts.archiving === 0)

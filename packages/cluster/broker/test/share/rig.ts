@@ -2,7 +2,7 @@ import { ErrorCode, randomUuid } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { NO_STATE, type ShareState, StateAction, type StateResult, StateShard } from '@millrace/share'
 import { testWorld } from '@millrace/sim-world'
-import { LedSharePartitions, type SharePartitionsParts } from '../../src/share/share-partitions.ts'
+import { LeaderSharePartitions, type SharePartitionsDeps } from '../../src/share/share-partitions.ts'
 import type { SharePartitionKey, UndeliverableRecords } from '../../src/share/types.ts'
 import type { Replica } from '../../src/types.ts'
 import { FakeLog, FakeReplica } from './fake-log.ts'
@@ -11,7 +11,7 @@ const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 
 export interface RigBroker {
   readonly replica: FakeReplica
-  readonly partitions: LedSharePartitions
+  readonly partitions: LeaderSharePartitions
 }
 
 /** Two brokers with one share partition, in virtual time. The state coordinator is the real state machine; broker 1 leads at first. */
@@ -84,7 +84,7 @@ export class Rig {
   private newBroker(nodeId: number): RigBroker {
     const { world } = this
     const replica = new FakeReplica(this.log, world.timers)
-    const partitions = new LedSharePartitions({
+    const partitions = new LeaderSharePartitions({
       world,
       config: { nodeId, properties: new Map([['group.share.min.record.lock.duration.ms', '1000']]) },
       image: this.imageOf(replica),
@@ -107,7 +107,7 @@ export class Rig {
     return Object.defineProperty(image, 'index', { get: () => this.metadataIndex }) as unknown as ClusterImage
   }
 
-  private deadLetterWriter(): SharePartitionsParts['deadLetters'] {
+  private deadLetterWriter(): SharePartitionsDeps['deadLetters'] {
     return {
       isEnabled: () => this.deadLetters !== 'off',
       write: (_, records, done) =>

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { Scenario } from './scenario.ts'
 
-const FOLDER = join(import.meta.dirname, 'scenarios')
+const DIRECTORY = join(import.meta.dirname, 'scenarios')
 
 /**
  * A block of a transcript has explanations (#), commands, four dashes, and what happened. `0-4 #2 in [0-9]` means the records 0 to 4 in their
@@ -28,8 +28,8 @@ function titleOf(file: string): string {
 }
 
 describe('share partition scenarios', () => {
-  it.each(readdirSync(FOLDER).map((file) => [titleOf(file), file]))('%s', (_, file) => {
-    const path = join(FOLDER, file)
+  it.each(readdirSync(DIRECTORY).map((file) => [titleOf(file), file]))('%s', (_, file) => {
+    const path = join(DIRECTORY, file)
     if (process.env['MILLRACE_REWRITE'] === '1') writeFileSync(path, replay(readFileSync(path, 'utf8')))
     const text = readFileSync(path, 'utf8')
     expect(replay(text)).toBe(text)

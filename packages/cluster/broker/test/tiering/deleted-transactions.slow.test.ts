@@ -7,7 +7,7 @@ const PRODUCER = { producerId: 7, producerEpoch: 0 }
 
 async function begin(cluster: UploadingCluster): Promise<void> {
   const batch = batchOf(['a'], cluster.wallMs, { ...PRODUCER, baseSequence: 0, transactional: true })
-  await cluster.answer((done) => cluster.leader.append(batch, 1, done))
+  await cluster.answer((done) => cluster.leader.produced.append(batch, 1, done))
 }
 
 describe('a transaction below the local log start', () => {
@@ -18,7 +18,9 @@ describe('a transaction below the local log start', () => {
     const abort = { ...PRODUCER, commit: false, coordinatorEpoch: 0, raisedEpoch: false }
     await cluster.answer((done) => cluster.leader.transactions.end(abort, done))
     await cluster.write(1)
-    await cluster.reaches(() => (cluster.leader.log as { highestRecoveryPoint?: number }).highestRecoveryPoint === 4)
+    await cluster.reaches(
+      () => (cluster.leader.log as { offsets?: { highestRecoveryPoint: number } }).offsets?.highestRecoveryPoint === 4,
+    )
     await cluster.pass(1000)
     // As on a follower: the log start moves into the active segment, which then rolls and gets a producer snapshot.
     cluster.leader.step({ kind: 'logStart', offset: 2 })

@@ -58,7 +58,7 @@ describe('a follower that local retention overtakes', () => {
       const cluster = await UploadingCluster.with(topic, { replicas: [1, 2] })
       const append = (producerId: number): Promise<unknown> => {
         const batch = batchOf(['a'], cluster.wallMs, { producerId, producerEpoch: 0, baseSequence: 0 })
-        return cluster.answer((done) => cluster.leader.append(batch, 1, done))
+        return cluster.answer((done) => cluster.leader.produced.append(batch, 1, done))
       }
       await cluster.write(1)
       await cluster.reaches(() => cluster.head.endOffset === 2)

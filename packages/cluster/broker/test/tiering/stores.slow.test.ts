@@ -92,7 +92,7 @@ describe('requests to the bucket', () => {
     )
     cluster.set({ resourceKind: 2, resourceName: 'wide' }, 'remote.storage.enable', 'true')
     for (let at = 0; at < 40; at++)
-      await cluster.answer((done) => cluster.named(1, 'wide', at).append(cluster.batch(), -1, done))
+      await cluster.answer((done) => cluster.named(1, 'wide', at).produced.append(cluster.batch(), -1, done))
     await cluster.pass(10_000)
     expect(segments(cluster)).toBe(40)
     const late = cluster.keys.find((key) => key.endsWith('.seg'))?.replace(/\w{16}\.seg/, `${'0'.repeat(16)}.seg`)

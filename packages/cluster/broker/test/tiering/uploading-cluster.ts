@@ -84,7 +84,7 @@ export class UploadingCluster extends VirtualCluster {
       for (const { log, settings } of this.broker(id).inspection.replicas() as Iterable<BrokerReplica>)
         log.configure({ ...settings.log, segmentBytes: 2500 })
     for (let count = 0; count < batches; count++)
-      assert.equal(await this.answer((done) => this.leader.append(this.batch(), -1, done)), ErrorCode.NONE)
+      assert.equal(await this.answer((done) => this.leader.produced.append(this.batch(), -1, done)), ErrorCode.NONE)
   }
 
   /** The broker's disk is full while its replica is larger than this. */

@@ -96,7 +96,7 @@ describe('uploads', () => {
     const cluster = await UploadingCluster.with(TIERED)
     const producer = { producerId: 7, producerEpoch: 0 }
     const batch = batchOf(['a'], cluster.wallMs, { ...producer, baseSequence: 0, transactional: true })
-    await cluster.answer((done) => cluster.leader.append(batch, -1, done))
+    await cluster.answer((done) => cluster.leader.produced.append(batch, -1, done))
     await cluster.write(3)
     await cluster.pass(1000)
     expect(cluster.keys).toEqual([])
@@ -178,12 +178,12 @@ describe.each([[[1]], [[2]], [[1, 2]]])(
       cluster.bucket.outage('refused', HOUR_US)
       await cluster.write(11)
       for (const id of ids) cluster.limitDisk(id, 8000)
-      await cluster.reaches(() => ids.every((id) => cluster.named(id, 't').unfit))
+      await cluster.reaches(() => ids.every((id) => cluster.named(id, 't').unwritable))
       await cluster.pass(2000)
       expect([1, 2].map((id) => cluster.named(id, 't').log.logStart)).toEqual([0, 0])
       if (remedy === 'the bucket is back') cluster.bucket.heal()
       else await cluster.configure({ ...TIERED, 'retention.bytes': '3000' })
-      await cluster.reaches(() => ids.every((id) => !cluster.named(id, 't').unfit))
+      await cluster.reaches(() => ids.every((id) => !cluster.named(id, 't').unwritable))
       await cluster.reaches(() => cluster.controller.partition('t').isr.length === 2)
       await cluster.write(1)
       expect(cluster.leader.logStart).toBe(remedy === 'the bucket is back' ? 0 : 16)
@@ -247,7 +247,7 @@ describe('total retention', () => {
 
   it('counts the age of a segment without timestamps from its last write, not from its upload', async () => {
     const cluster = await UploadingCluster.with({})
-    await cluster.answer((done) => cluster.leader.append(batchOf(['a'.repeat(2000)], -1), -1, done))
+    await cluster.answer((done) => cluster.leader.produced.append(batchOf(['a'.repeat(2000)], -1), -1, done))
     await cluster.write(3)
     await cluster.pass(6000)
     await cluster.configure({ ...TIERED, 'retention.ms': '8000' })
@@ -292,7 +292,7 @@ describe('the objects of a topic', () => {
     expect(tiering?.status().failures).toBe(2)
   })
 
-  it('are removed with it, including a late one, and unknown folders stay', async () => {
+  it('are removed with it, including a late one, and unknown prefixes stay', async () => {
     const cluster = await UploadingCluster.with(TIERED, { broker: { 'remote.log.sweep.interval.ms': '2000' } })
     await cluster.write(5)
     await cluster.reaches(() => cluster.head.endOffset === 8)

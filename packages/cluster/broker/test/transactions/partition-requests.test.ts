@@ -13,11 +13,11 @@ const NO_SINGLE_TRANSACTION = {
 it.each([0, 1, 3])('a request of a partition leader about %i transactions is answered once', (count) => {
   const failed: ((error: ErrorCode) => void)[] = []
   const coordinator = {
-    ask: (question) => {
+    submit: (question) => {
       failed.push(question.failed)
       return () => {}
     },
-  } as Pick<TransactionCoordinator, 'ask'> as TransactionCoordinator
+  } as Pick<TransactionCoordinator, 'submit'> as TransactionCoordinator
   const transactions = Array.from({ length: count }, (_, at) => ({
     transactionalId: `tx${at}`,
     producerId: at,

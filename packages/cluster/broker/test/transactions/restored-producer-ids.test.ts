@@ -25,7 +25,7 @@ test('the batch of a new producer is written after the controllers have forgotte
   const produce = async (value: string): Promise<ErrorCode> => {
     const producer = { producerId: await newProducerId(cluster, 1), producerEpoch: 0, baseSequence: 0 }
     return cluster.answer((answered) =>
-      cluster.named(1, 't').append(batchOf([value], undefined, producer), -1, answered),
+      cluster.named(1, 't').produced.append(batchOf([value], undefined, producer), -1, answered),
     )
   }
   expect(await produce('a')).toBe(ErrorCode.NONE)

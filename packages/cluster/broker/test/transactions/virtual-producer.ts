@@ -12,7 +12,7 @@ export async function producerIn(cluster: VirtualCluster, leader: number) {
   const { transactions } = cluster.broker(1).context
   const ask = (request: (reply: Reply<InitProducerIdResult>) => TransactionRequest) =>
     cluster.answer<InitProducerIdResult>((completed) =>
-      transactions.ask({
+      transactions.submit({
         transactionalId,
         request,
         completed,

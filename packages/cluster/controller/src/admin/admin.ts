@@ -1,38 +1,20 @@
 import { BrokenInvariant, ErrorCode, LIMITS } from '@millrace/base'
-import type { Clock, Logger } from '@millrace/base'
-import type { Properties } from '@millrace/settings'
-import type { ClusterImage } from '@millrace/metadata'
 import { apiByKey, RestoreMetadataApi } from '@millrace/protocol'
 import type { Api } from '@millrace/protocol'
 import { decode, DecodeError, EncodeError, encodeToBytes } from '@millrace/codec'
 import { DecisionTooLarge, NOT_APPLIED } from '../proposals.ts'
 import type { Proposals } from '../proposals.ts'
-import type { Quorum } from '../quorum/types.ts'
 import { createAcls, deleteAcls } from './acls.ts'
 import { describeQuorum, unregisterBroker, updateFeatures } from './cluster.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
-import { type MutationQuota, MutationQuotas } from './mutation-quota.ts'
+import type { AdminDeps, AdminHandler, Reply } from './handler.ts'
+import { MutationQuotas } from './mutation-quota.ts'
 import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from './partitions.ts'
 import { alterClientQuotas } from './quotas.ts'
 import { restoreMetadata } from './restore.ts'
 import { alterUserScramCredentials } from './scram-credentials.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics.ts'
 import { addRaftVoter, removeRaftVoter } from './voters.ts'
-
-export interface AdminParts {
-  readonly quorum: Quorum
-  readonly image: ClusterImage
-  readonly properties: Properties
-  readonly log: Logger
-  readonly clock: Clock
-}
-
-/** What the handler of one request uses. */
-export interface RequestParts extends AdminParts {
-  /** If a decision fails, the client gets an error. */
-  readonly proposals: Pick<Proposals, 'submit'>
-  readonly mutationQuota: MutationQuota
-}
 
 /** A client's request that a broker forwarded: the body without the header. */
 export interface Forwarded {
@@ -53,10 +35,6 @@ export interface ForwardResponse {
   readonly index: number
   readonly body: Uint8Array
 }
-
-/** Gets the response of a handler when it is committed; null if another controller takes over, with the index of `ResponseCallback`. */
-export type Reply<R> = (response: R | null, index: number) => void
-export type AdminHandler<Q, R> = (parts: RequestParts, request: Q, reply: Reply<R>, version: number) => void
 
 const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<number, AdminHandler<never, unknown>>([
   [19, createTopics],
@@ -91,13 +69,13 @@ const MAX_BODY_BYTES = 15 * 1024 * 1024
 /** Handles the admin requests of Kafka clients. */
 export class Admin {
   private readonly proposals: Proposals
-  private readonly parts: AdminParts
+  private readonly deps: AdminDeps
   private readonly mutationQuotas: MutationQuotas
 
-  constructor(proposals: Proposals, parts: AdminParts) {
+  constructor(proposals: Proposals, deps: AdminDeps) {
     this.proposals = proposals
-    this.parts = parts
-    this.mutationQuotas = new MutationQuotas(parts)
+    this.deps = deps
+    this.mutationQuotas = new MutationQuotas(deps)
   }
 
   handle(forwarded: Forwarded, respond: (response: ForwardResponse) => void): void {
@@ -107,21 +85,21 @@ export class Admin {
     const refuse = (error: ErrorCode): void => respond({ error, index: -1, body: NO_BODY })
     if (api === undefined || handler === undefined || apiVersion < api.versions[0] || apiVersion > api.versions[1])
       return refuse(ErrorCode.UNSUPPORTED_VERSION)
-    const request = decoded(api, apiVersion, body)
+    const request = tryDecode(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
       // Older releases return NOT_CONTROLLER for undecided requests, too, always with the index -1.
       if (response === null && index === NOT_APPLIED)
         return respond({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)
-      const encoded = this.encoded(api, apiVersion, response)
+      const encoded = this.tryEncode(api, apiVersion, response)
       if (encoded === null || encoded.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
       else respond({ error: ErrorCode.NONE, index, body: encoded })
     }
     // Nothing was decided. The error must not stop this controller, because the client would retry the request at the next one.
     const failed = (error: unknown): void => {
       if (error instanceof BrokenInvariant) throw error
-      this.parts.log.error({ api: api.name, error }, 'the controller failed to handle a request')
+      this.deps.log.error({ api: api.name, error }, 'the controller failed to handle a request')
       refuse(error instanceof DecisionTooLarge ? ErrorCode.POLICY_VIOLATION : ErrorCode.UNKNOWN_SERVER_ERROR)
     }
     const { proposals } = this
@@ -130,7 +108,7 @@ export class Admin {
     const run = (): void => {
       try {
         const mutationQuota = this.mutationQuotas.of(forwarded)
-        handler({ ...this.parts, proposals: { submit }, mutationQuota }, request as never, reply, apiVersion)
+        handler({ ...this.deps, proposals: { submit }, mutationQuota }, request as never, reply, apiVersion)
       } catch (error) {
         failed(error)
       }
@@ -138,8 +116,8 @@ export class Admin {
     const dropped = (): void => reply(null, NOT_APPLIED)
     if (ASK_QUORUM.has(handler)) return proposals.confirm((leads) => (leads ? run() : dropped()))
     if (proposals.waitingBytes < LIMITS.waitingDecisionBytes)
-      return proposals.inTurn(run, { kind: 'client', bytes: body.length + WAITING_OVERHEAD_BYTES, dropped })
-    this.parts.log.warn(
+      return proposals.enqueue(run, { kind: 'client', bytes: body.length + WAITING_OVERHEAD_BYTES, dropped })
+    this.deps.log.warn(
       { api: api.name, bytes: proposals.waitingBytes },
       'a request was rejected: too many wait for the controller',
     )
@@ -147,18 +125,18 @@ export class Admin {
   }
 
   /** Null if a value does not fit into the response. This must not stop the node either. */
-  private encoded(api: Api, version: number, response: unknown): Uint8Array | null {
+  private tryEncode(api: Api, version: number, response: unknown): Uint8Array | null {
     try {
       return encodeToBytes(api.response, version, response)
     } catch (error) {
       if (!(error instanceof EncodeError)) throw error
-      this.parts.log.error({ api: api.name, error }, 'the controller cannot encode the response to a request')
+      this.deps.log.error({ api: api.name, error }, 'the controller cannot encode the response to a request')
       return null
     }
   }
 }
 
-function decoded(api: Api, version: number, body: Uint8Array): unknown {
+function tryDecode(api: Api, version: number, body: Uint8Array): unknown {
   try {
     return decode(api.request, version, body)
   } catch (error) {

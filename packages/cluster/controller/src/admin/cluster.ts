@@ -9,16 +9,16 @@ import type {
 } from '@millrace/protocol'
 import { SHARE_GROUPS_SINCE } from '@millrace/rpc'
 import type { QuorumReplica, QuorumStatus } from '../quorum/types.ts'
-import type { AdminHandler } from './admin.ts'
+import type { AdminHandler } from './handler.ts'
 import { outdatedNodes } from './outdated-nodes.ts'
 
 /** Removes a broker from the metadata. A running broker registers again. */
 export const unregisterBroker: AdminHandler<UnregisterBrokerRequest, UnregisterBrokerResponse> = (
-  parts,
+  deps,
   { brokerId },
   reply,
 ) => {
-  parts.proposals.submit({ kind: 'unregisterBroker', brokerId }, (response, index) => {
+  deps.proposals.submit({ kind: 'unregisterBroker', brokerId }, (response, index) => {
     if (response === null) return reply(null, index)
     reply({ throttleTimeMs: 0, errorCode: response.error, errorMessage: response.message }, index)
   })
@@ -30,22 +30,22 @@ type ReplicaState = Topics[number]['partitions'][number]['currentVoters'][number
 const METADATA_TOPIC = '__cluster_metadata'
 
 /** Describes the controllers as Kafka's tools expect: as voters of the only partition of one topic. */
-export const describeQuorum: AdminHandler<DescribeQuorumRequest, DescribeQuorumResponse> = (parts, request, reply) => {
-  const { status } = parts.quorum
+export const describeQuorum: AdminHandler<DescribeQuorumRequest, DescribeQuorumResponse> = (deps, request, reply) => {
+  const { status } = deps.quorum
   const topics = request.topics.map(({ topicName, partitions }) => ({
     topicName,
     partitions: partitions.map(({ partitionIndex }) =>
-      topicName === METADATA_TOPIC && partitionIndex === 0 ? described(status) : unknown(partitionIndex),
+      topicName === METADATA_TOPIC && partitionIndex === 0 ? describePartition(status) : unknown(partitionIndex),
     ),
   }))
   const nodes = [...status.voters, ...status.learners].flatMap(({ id }) => {
-    const address = parts.quorum.addressOf(id)
+    const address = deps.quorum.addressOf(id)
     return address === null ? [] : [{ nodeId: id, listeners: [{ name: 'CONTROLLER', ...address }] }]
   })
   reply({ errorCode: ErrorCode.NONE, errorMessage: null, topics, nodes }, -1)
 }
 
-function described(status: QuorumStatus): Topics[number]['partitions'][number] {
+function describePartition(status: QuorumStatus): Topics[number]['partitions'][number] {
   return {
     partitionIndex: 0,
     errorCode: ErrorCode.NONE,
@@ -88,7 +88,7 @@ const SAFE_DOWNGRADE = 2
 
 /** Updates all features or none. Only `share.version` has more than one level. */
 export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesResponse> = (
-  parts,
+  deps,
   { featureUpdates, validateOnly },
   reply,
   version,
@@ -98,8 +98,8 @@ export const updateFeatures: AdminHandler<UpdateFeaturesRequest, UpdateFeaturesR
     level: maxVersionLevel,
     upgradeType: allowDowngrade ? SAFE_DOWNGRADE : upgradeType,
   }))
-  const request = { updates, outdatedNodes: outdatedNodes(parts, SHARE_GROUPS_SINCE), validateOnly }
-  parts.proposals.submit({ kind: 'updateFeatures', ...request }, (outcome, index) => {
+  const request = { updates, outdatedNodes: outdatedNodes(deps, SHARE_GROUPS_SINCE), validateOnly }
+  deps.proposals.submit({ kind: 'updateFeatures', ...request }, (outcome, index) => {
     if (outcome === null) return reply(null, index)
     const done = outcome.error === ErrorCode.NONE && version < SINGLE_RESULT_SINCE ? featureUpdates : []
     const results = done.map(({ feature }) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null }))

@@ -5,12 +5,12 @@ import type {
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
 } from '@millrace/protocol'
-import type { AdminHandler } from './admin.ts'
+import type { AdminHandler } from './handler.ts'
 
 const OPERATIONS = ['set', 'delete', 'append', 'subtract'] as const
 
 export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse> = (
-  parts,
+  deps,
   request,
   reply,
 ) => {
@@ -24,19 +24,19 @@ export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsReques
     }),
   }))
   const { validateOnly } = request
-  parts.proposals.submit({ kind: 'incrementalAlterConfigs', resources, validateOnly }, (results, index) => {
+  deps.proposals.submit({ kind: 'incrementalAlterConfigs', resources, validateOnly }, (results, index) => {
     reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(toResponse) }, index)
   })
 }
 
-export const alterConfigs: AdminHandler<AlterConfigsRequest, AlterConfigsResponse> = (parts, request, reply) => {
+export const alterConfigs: AdminHandler<AlterConfigsRequest, AlterConfigsResponse> = (deps, request, reply) => {
   const resources = request.resources.map(({ resourceType, resourceName, configs }) => ({
     kind: resourceType,
     name: resourceName,
     configs,
   }))
   const { validateOnly } = request
-  parts.proposals.submit({ kind: 'alterConfigs', resources, validateOnly }, (results, index) => {
+  deps.proposals.submit({ kind: 'alterConfigs', resources, validateOnly }, (results, index) => {
     reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(toResponse) }, index)
   })
 }

@@ -3,7 +3,7 @@ import { brokerConfigValue, type Properties } from '@millrace/settings'
 import type { ClusterImage, Outcome } from '@millrace/metadata'
 import { type ClientMeter, ClientMeters, type ClientQuota, TokenBucket } from '@millrace/security'
 
-export interface MutationQuotasParts {
+export interface MutationQuotasDeps {
   readonly image: ClusterImage
   readonly properties: Properties
   readonly clock: Clock
@@ -29,22 +29,22 @@ const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
  * limit applies to the whole cluster.
  */
 export class MutationQuotas {
-  private readonly parts: MutationQuotasParts
+  private readonly deps: MutationQuotasDeps
   private readonly meters: ClientMeters<TokenBucket>
   private known = NO_QUOTAS
 
-  constructor(parts: MutationQuotasParts) {
-    const number = (name: string): number => Number(brokerConfigValue(parts.properties, name))
+  constructor(deps: MutationQuotasDeps) {
+    const number = (name: string): number => Number(brokerConfigValue(deps.properties, name))
     const windows = {
       count: number('controller.quota.window.num'),
       lengthMs: number('controller.quota.window.size.seconds') * 1000,
     }
-    this.parts = parts
+    this.deps = deps
     this.meters = new ClientMeters('controller_mutation_rate', () => new TokenBucket(windows))
   }
 
   of({ principal, clientId }: Sender): MutationQuota {
-    const { clock, image } = this.parts
+    const { clock, image } = this.deps
     if (image.quotas !== this.known) {
       this.known = image.quotas
       this.meters.setQuotas(image.quotas.values())
@@ -57,18 +57,18 @@ export class MutationQuotas {
 }
 
 /** How a kind of request counts its topics. */
-export interface Counting<Topic> {
-  partitionsOf(topic: Topic): number
+export interface MutationCost<Topic> {
+  countPartitions(topic: Topic): number
   /** Whether the client understands that a topic is rejected. Other clients are only throttled after the response. */
   readonly isStrict: boolean
 }
 
 /** The topics of a request that are within the quota, and the others. */
-export interface Share<Topic> {
+export interface Admission<Topic> {
   readonly allowed: readonly Topic[]
   readonly refused: readonly Topic[]
   /** Call it with the outcomes of the allowed topics: those that did not change do not count. */
-  settle(outcomes: readonly Outcome[]): void
+  complete(outcomes: readonly Outcome[]): void
 }
 
 /** What one request may still change. */
@@ -84,16 +84,16 @@ export class MutationQuota {
   }
 
   /** Finds the topics that may change now. The one that exceeds the quota still may, so that none is too large forever. */
-  share<Topic>(topics: readonly Topic[], counting: Counting<Topic>): Share<Topic> {
+  admit<Topic>(topics: readonly Topic[], counting: MutationCost<Topic>): Admission<Topic> {
     const { meter, nowMs } = this
-    if (meter === null) return { allowed: topics, refused: [], settle: () => {} }
-    const allowed = topics.filter((topic) => this.take(counting.partitionsOf(topic), counting.isStrict))
-    const taken = allowed.map(counting.partitionsOf)
+    if (meter === null) return { allowed: topics, refused: [], complete: () => {} }
+    const allowed = topics.filter((topic) => this.take(counting.countPartitions(topic), counting.isStrict))
+    const taken = allowed.map(counting.countPartitions)
     return {
       allowed,
       // Once a topic is rejected, all that follow are.
       refused: topics.slice(allowed.length),
-      settle: (outcomes) =>
+      complete: (outcomes) =>
         outcomes.forEach(({ error }, at) => {
           if (error !== ErrorCode.NONE) meter.usage.take(-(taken[at] ?? 0), meter.limit, nowMs)
         }),

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { appendTo, ErrorCode } from '@millrace/base'
 import type {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
@@ -7,13 +7,13 @@ import type {
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse,
 } from '@millrace/protocol'
-import type { AdminHandler } from './admin.ts'
+import type { AdminHandler } from './handler.ts'
 
 /**
  * Type 0 elects preferred leaders, 1 any active replica. Null partitions are all partitions; the response then has only those that needed
  * an election.
  */
-export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersResponse> = (parts, request, reply) => {
+export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersResponse> = (deps, request, reply) => {
   const { electionType, topicPartitions } = request
   if (electionType !== 0 && electionType !== 1) {
     reply({ throttleTimeMs: 0, errorCode: ErrorCode.INVALID_REQUEST, replicaElectionResults: [] }, -1)
@@ -22,7 +22,7 @@ export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersRespons
   const partitions =
     topicPartitions?.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))) ?? null
   const election = electionType === 0 ? 'preferred' : 'unclean'
-  parts.proposals.submit({ kind: 'electLeaders', election, partitions }, (results, index) => {
+  deps.proposals.submit({ kind: 'electLeaders', election, partitions }, (results, index) => {
     if (results === null) return reply(null, index)
     const elected = byTopic(results, ({ partition, error, message }) => ({
       partitionId: partition,
@@ -38,13 +38,13 @@ export const electLeaders: AdminHandler<ElectLeadersRequest, ElectLeadersRespons
 export const alterPartitionReassignments: AdminHandler<
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse
-> = (parts, request, reply) => {
+> = (deps, request, reply) => {
   const { allowReplicationFactorChange } = request
   const partitions = request.topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, replicas }) => ({ topic: name, partition: partitionIndex, replicas })),
   )
   const change = { kind: 'alterReassignments', partitions, mayChangeFactor: allowReplicationFactorChange } as const
-  parts.proposals.submit(change, (results, index) => {
+  deps.proposals.submit(change, (results, index) => {
     if (results === null) return reply(null, index)
     const responses = byTopic(results, ({ partition, error, message }) => ({
       partitionIndex: partition,
@@ -60,9 +60,9 @@ export const alterPartitionReassignments: AdminHandler<
 export const listPartitionReassignments: AdminHandler<
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse
-> = (parts, request, reply) => {
+> = (deps, request, reply) => {
   const topics = request.topics?.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes })) ?? null
-  parts.proposals.submit({ kind: 'listReassignments', topics }, (inProgress, index) => {
+  deps.proposals.submit({ kind: 'listReassignments', topics }, (inProgress, index) => {
     if (inProgress === null) return reply(null, index)
     const reassignments = byTopic(inProgress, (partition) => ({
       partitionIndex: partition.partition,
@@ -78,13 +78,11 @@ export const listPartitionReassignments: AdminHandler<
 /** Groups results by topic, in the order in which the topics first occur. */
 function byTopic<P extends { readonly topic: string }, R>(
   partitions: readonly P[],
-  resultOf: (partition: P) => R,
+  toResult: (partition: P) => R,
 ): readonly (readonly [topic: string, results: readonly R[]])[] {
   const topics = new Map<string, R[]>()
   for (const partition of partitions) {
-    const known = topics.get(partition.topic)
-    if (known === undefined) topics.set(partition.topic, [resultOf(partition)])
-    else known.push(resultOf(partition))
+    appendTo(topics, partition.topic, toResult(partition))
   }
   return [...topics]
 }

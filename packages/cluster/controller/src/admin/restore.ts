@@ -1,6 +1,6 @@
 import { decodeBatch, type RestoreStep } from '@millrace/metadata'
 import type { RestoreMetadataRequest, RestoreMetadataResponse } from '@millrace/protocol'
-import type { AdminHandler } from './admin.ts'
+import type { AdminHandler } from './handler.ts'
 
 /** Only brokers send this request; they do not forward it for clients. */
 export const restoreMetadata: AdminHandler<RestoreMetadataRequest, RestoreMetadataResponse> = (

@@ -2,7 +2,7 @@ import { createHmac, hash } from 'node:crypto'
 import type { ScramChange } from '@millrace/metadata'
 import type { AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse } from '@millrace/protocol'
 import type { ScramCredential, ScramMechanism } from '@millrace/security'
-import type { AdminHandler } from './admin.ts'
+import type { AdminHandler } from './handler.ts'
 import { upgradeProblem } from './outdated-nodes.ts'
 
 type Upsertion = AlterUserScramCredentialsRequest['upsertions'][number]
@@ -17,25 +17,29 @@ const MECHANISMS: ReadonlyMap<number, { readonly name: ScramMechanism; readonly 
 export const alterUserScramCredentials: AdminHandler<
   AlterUserScramCredentialsRequest,
   AlterUserScramCredentialsResponse
-> = (parts, { deletions, upsertions }, reply) => {
-  const problem = upsertions.length > 0 ? upgradeProblem(parts) : null
+> = (deps, { deletions, upsertions }, reply) => {
+  const problem = upsertions.length > 0 ? upgradeProblem(deps) : null
   const changes: ScramChange[] = [
-    ...deletions.map(({ name, mechanism }) => ({ user: name, mechanism: nameOf(mechanism), credential: null })),
-    ...upsertions.map((one) => ({ user: one.name, mechanism: nameOf(one.mechanism), credential: credentialOf(one) })),
+    ...deletions.map(({ name, mechanism }) => ({ user: name, mechanism: mechanismName(mechanism), credential: null })),
+    ...upsertions.map((one) => ({
+      user: one.name,
+      mechanism: mechanismName(one.mechanism),
+      credential: deriveCredential(one),
+    })),
   ]
   if (problem !== null) {
     const users = [...new Set(changes.map(({ user }) => user))]
     const results = users.map((user) => ({ user, errorCode: problem.error, errorMessage: problem.message }))
     return reply({ throttleTimeMs: 0, results }, -1)
   }
-  parts.proposals.submit({ kind: 'alterScramCredentials', changes }, (outcomes, index) => {
+  deps.proposals.submit({ kind: 'alterScramCredentials', changes }, (outcomes, index) => {
     if (outcomes === null) return reply(null, index)
     const results = outcomes.map(({ user, error, message }) => ({ user, errorCode: error, errorMessage: message }))
     reply({ throttleTimeMs: 0, results }, index)
   })
 }
 
-function nameOf(mechanism: number): ScramMechanism | null {
+function mechanismName(mechanism: number): ScramMechanism | null {
   return MECHANISMS.get(mechanism)?.name ?? null
 }
 
@@ -43,7 +47,7 @@ function nameOf(mechanism: number): ScramMechanism | null {
  * The client has salted the password, so that the password itself is never sent. Credentials of another cluster, whose password is unknown, come as
  * stored key and server key instead: both have the length of the hash, as a salted password has alone.
  */
-function credentialOf({ mechanism, iterations, salt, saltedPassword }: Upsertion): ScramCredential {
+function deriveCredential({ mechanism, iterations, salt, saltedPassword }: Upsertion): ScramCredential {
   // An unknown mechanism is rejected, whatever the keys are.
   const algorithm = MECHANISMS.get(mechanism)?.hash ?? 'sha256'
   const size = hash(algorithm, '', 'buffer').length

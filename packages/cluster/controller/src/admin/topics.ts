@@ -1,5 +1,5 @@
 import { ErrorCode, SHARE_STATE_TOPIC, ZERO_UUID } from '@millrace/base'
-import { brokerConfigValue, layered, listedTopicKeys, topicConfigValue } from '@millrace/settings'
+import { brokerConfigValue, mergeLayers, listedTopicKeys, topicConfigValue } from '@millrace/settings'
 import type { Properties } from '@millrace/settings'
 import type { NewTopic, NewTopicResult, Outcome } from '@millrace/metadata'
 import type {
@@ -10,7 +10,7 @@ import type {
   DeleteTopicsRequest,
   DeleteTopicsResponse,
 } from '@millrace/protocol'
-import type { AdminHandler, AdminParts } from './admin.ts'
+import type { AdminHandler, AdminDeps } from './handler.ts'
 import { OVER_QUOTA } from './mutation-quota.ts'
 import { shareUpgradeProblem } from './outdated-nodes.ts'
 
@@ -20,27 +20,27 @@ const STRICT_QUOTA_SINCE = { createTopics: 6, deleteTopics: 5, createPartitions:
 type RequestedTopic = CreateTopicsRequest['topics'][number]
 
 export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsResponse> = (
-  parts,
+  deps,
   { topics: requested, validateOnly },
   reply,
   version,
 ) => {
-  const { mutationQuota } = parts
-  const usual = Number(brokerConfigValue(parts.properties, 'num.partitions'))
-  const tooEarly = requested.some(({ name }) => name === SHARE_STATE_TOPIC) ? shareUpgradeProblem(parts) : null
+  const { mutationQuota } = deps
+  const usual = Number(brokerConfigValue(deps.properties, 'num.partitions'))
+  const tooEarly = requested.some(({ name }) => name === SHARE_STATE_TOPIC) ? shareUpgradeProblem(deps) : null
   const possible = requested.filter(({ name }) => tooEarly === null || name !== SHARE_STATE_TOPIC)
-  const { allowed, refused, settle } = mutationQuota.share(possible, {
-    partitionsOf: ({ assignments, numPartitions }) =>
+  const { allowed, refused, complete } = mutationQuota.admit(possible, {
+    countPartitions: ({ assignments, numPartitions }) =>
       assignments.length > 0 ? assignments.length : numPartitions > 0 ? numPartitions : usual,
     isStrict: version >= STRICT_QUOTA_SINCE.createTopics,
   })
-  parts.proposals.submit({ kind: 'createTopics', topics: allowed.map(newTopic), validateOnly }, (results, index) => {
+  deps.proposals.submit({ kind: 'createTopics', topics: allowed.map(newTopic), validateOnly }, (results, index) => {
     if (results === null) return reply(null, index)
-    settle(results)
+    complete(results)
     const withSettings = results.length <= MAX_WITH_SETTINGS
     const failed = refused.map(({ name }) => notCreated(name, OVER_QUOTA))
     if (tooEarly !== null) failed.push(notCreated(SHARE_STATE_TOPIC, tooEarly))
-    const topics = [...results, ...failed].map((result) => created(parts, result, withSettings))
+    const topics = [...results, ...failed].map((result) => createdResult(deps, result, withSettings))
     reply({ throttleTimeMs: mutationQuota.throttleTimeMs, topics }, index)
   })
 }
@@ -65,8 +65,8 @@ function notCreated(name: string, problem: Outcome): NewTopicResult {
 /** The response has the settings of each topic only up to this number of topics, because with thousands of topics they would not fit. */
 const MAX_WITH_SETTINGS = 500
 
-function created(
-  parts: AdminParts,
+function createdResult(
+  deps: AdminDeps,
   result: NewTopicResult,
   withSettings: boolean,
 ): CreateTopicsResponse['topics'][number] {
@@ -78,19 +78,19 @@ function created(
     topicConfigErrorCode: ErrorCode.NONE,
     numPartitions: result.partitions,
     replicationFactor: result.replicationFactor,
-    configs: withSettings && result.error === ErrorCode.NONE ? settingsOf(parts, result.configs) : null,
+    configs: withSettings && result.error === ErrorCode.NONE ? describeConfigs(deps, result.configs) : null,
   }
 }
 
 /** Kafka's numbers for the source of a setting. */
 const SOURCE = { topic: 1, clusterWide: 3, file: 4, fallback: 5 } as const
 
-function settingsOf(
-  { image, properties }: AdminParts,
+function describeConfigs(
+  { image, properties }: AdminDeps,
   own: Properties,
 ): CreateTopicsResponse['topics'][number]['configs'] {
   const clusterWide = image.configs({ kind: 'broker', name: '' })
-  const all = layered(clusterWide, properties)
+  const all = mergeLayers(clusterWide, properties)
   return [...listedTopicKeys(own).values()].map((key) => {
     const { value, source } = topicConfigValue(key, own, all)
     const set = key.brokerKeys.some(({ name }) => clusterWide.has(name)) ? SOURCE.clusterWide : SOURCE.file
@@ -111,14 +111,14 @@ export const deleteTopics: AdminHandler<DeleteTopicsRequest, DeleteTopicsRespons
   version,
 ) => {
   const byName = request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
-  const { allowed, refused, settle } = mutationQuota.share([...request.topics, ...byName], {
-    partitionsOf: ({ name, topicId }) =>
+  const { allowed, refused, complete } = mutationQuota.admit([...request.topics, ...byName], {
+    countPartitions: ({ name, topicId }) =>
       (name === null ? image.topics.get(topicId) : image.topicByName(name))?.partitions.length ?? 0,
     isStrict: version >= STRICT_QUOTA_SINCE.deleteTopics,
   })
   proposals.submit({ kind: 'deleteTopics', topics: allowed }, (results, index) => {
     if (results === null) return reply(null, index)
-    settle(results)
+    complete(results)
     const all = [...results, ...refused.map((topic) => ({ ...topic, ...OVER_QUOTA }))]
     const responses = all.map(({ name, topicId, error, message }) => ({
       name,
@@ -136,8 +136,8 @@ export const createPartitions: AdminHandler<CreatePartitionsRequest, CreateParti
   reply,
   version,
 ) => {
-  const { allowed, refused, settle } = mutationQuota.share(requested, {
-    partitionsOf: ({ name, count }) => Math.max(0, count - (image.topicByName(name)?.partitions.length ?? count)),
+  const { allowed, refused, complete } = mutationQuota.admit(requested, {
+    countPartitions: ({ name, count }) => Math.max(0, count - (image.topicByName(name)?.partitions.length ?? count)),
     isStrict: version >= STRICT_QUOTA_SINCE.createPartitions,
   })
   const topics = allowed.map(({ name, count, assignments }) => ({
@@ -147,7 +147,7 @@ export const createPartitions: AdminHandler<CreatePartitionsRequest, CreateParti
   }))
   proposals.submit({ kind: 'createPartitions', topics, validateOnly }, (outcomes, index) => {
     if (outcomes === null) return reply(null, index)
-    settle(outcomes)
+    complete(outcomes)
     const results = [...outcomes, ...refused.map(({ name }) => ({ topic: name, ...OVER_QUOTA }))]
     const topicResults = results.map(({ topic, error, message }) => ({
       name: topic,

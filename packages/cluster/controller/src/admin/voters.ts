@@ -7,7 +7,7 @@ import type {
 } from '@millrace/protocol'
 import { CONTROLLERS_LEARNED_SINCE } from '@millrace/rpc'
 import type { ChangeOutcome } from '../quorum/types.ts'
-import type { AdminHandler, AdminParts, Reply } from './admin.ts'
+import type { AdminHandler, AdminDeps, Reply } from './handler.ts'
 import { outdatedNodes } from './outdated-nodes.ts'
 
 type Request = Pick<AddRaftVoterRequest, 'clusterId' | 'voterId' | 'voterDirectoryId'>
@@ -25,33 +25,33 @@ const REMOVAL_TIMEOUT_MS = 10_000
  * Makes a running controller a voter, once it has the whole metadata log. It is recorded with the address that it advertises, and not with
  * the listeners of the request, so that both agree.
  */
-export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterResponse> = (parts, request, reply) => {
-  const problem = requestProblem(parts, request) ?? listenersProblem(request) ?? directoryProblem(parts, request)
+export const addRaftVoter: AdminHandler<AddRaftVoterRequest, AddRaftVoterResponse> = (deps, request, reply) => {
+  const problem = requestProblem(deps, request) ?? listenersProblem(request) ?? directoryProblem(deps, request)
   if (problem !== null) return refuse(reply, problem)
   const { ackWhenCommitted: untilCommitted } = request
   // The response must reach the client before its own timeout.
   const timeoutMs = Math.max(0, request.timeoutMs / 2)
-  const voter = voterOf(request)
-  parts.quorum.changeVoters({ kind: 'add', voter, timeoutMs, untilCommitted }, (outcome) =>
-    respond(parts, { voter, outcome }, reply),
+  const voter = toVoterId(request)
+  deps.quorum.changeVoters({ kind: 'add', voter, timeoutMs, untilCommitted }, (outcome) =>
+    respond(deps, { voter, outcome }, reply),
   )
 }
 
 /** Removes a controller from the voters. If it is running, it continues as an observer. */
 export const removeRaftVoter: AdminHandler<RemoveRaftVoterRequest, RemoveRaftVoterResponse> = (
-  parts,
+  deps,
   request,
   reply,
 ) => {
-  const problem = requestProblem(parts, request)
+  const problem = requestProblem(deps, request)
   if (problem !== null) return refuse(reply, problem)
-  const voter = voterOf(request)
-  parts.quorum.changeVoters({ kind: 'remove', voter, timeoutMs: REMOVAL_TIMEOUT_MS }, (outcome) =>
-    respond(parts, { voter, outcome }, reply),
+  const voter = toVoterId(request)
+  deps.quorum.changeVoters({ kind: 'remove', voter, timeoutMs: REMOVAL_TIMEOUT_MS }, (outcome) =>
+    respond(deps, { voter, outcome }, reply),
   )
 }
 
-function voterOf({ voterId: id, voterDirectoryId: directoryId }: Request): VoterId {
+function toVoterId({ voterId: id, voterDirectoryId: directoryId }: Request): VoterId {
   return { id, directoryId }
 }
 
@@ -59,8 +59,8 @@ function refuse(reply: Reply<Response>, { error, message }: Problem): void {
   reply({ throttleTimeMs: 0, errorCode: error, errorMessage: message }, -1)
 }
 
-function requestProblem(parts: AdminParts, request: Request): Problem | null {
-  const { quorum } = parts
+function requestProblem(deps: AdminDeps, request: Request): Problem | null {
+  const { quorum } = deps
   const { clusterId, voterId, voterDirectoryId } = request
   if (clusterId !== null && clusterId !== quorum.clusterId) {
     const message = `this cluster has the id ${quorum.clusterId}, not ${clusterId.slice(0, 100)}`
@@ -70,7 +70,7 @@ function requestProblem(parts: AdminParts, request: Request): Problem | null {
     const message = 'the request needs the id of a controller and of its metadata directory'
     return { error: ErrorCode.INVALID_REQUEST, message }
   }
-  const outdated = outdatedNodes(parts, CONTROLLERS_LEARNED_SINCE)
+  const outdated = outdatedNodes(deps, CONTROLLERS_LEARNED_SINCE)
   if (outdated.length === 0) return null
   const message = `the controllers can only be changed when all nodes run a release that supports it: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
   return { error: ErrorCode.UNSUPPORTED_VERSION, message }
@@ -82,7 +82,7 @@ function listenersProblem({ listeners }: AddRaftVoterRequest): Problem | null {
 }
 
 /** A controller that lost its log has a different directory id from the one in its meta.properties. */
-function directoryProblem({ quorum }: AdminParts, { voterId, voterDirectoryId }: Request): Problem | null {
+function directoryProblem({ quorum }: AdminDeps, { voterId, voterDirectoryId }: Request): Problem | null {
   const running = quorum.status.learners.find(({ id }) => id === voterId)
   if (running === undefined || running.directoryId === voterDirectoryId) return null
   const message = `controller ${voterId} runs with the directory id ${running.directoryId}, not ${voterDirectoryId}`
@@ -90,14 +90,14 @@ function directoryProblem({ quorum }: AdminParts, { voterId, voterDirectoryId }:
 }
 
 function respond(
-  parts: AdminParts,
+  deps: AdminDeps,
   { voter, outcome }: { readonly voter: VoterId; readonly outcome: ChangeOutcome },
   reply: Reply<Response>,
 ): void {
   // Another controller gets the request.
   if (outcome === 'not-leader') return reply(null, -1)
   if (outcome === 'done') return reply({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null }, -1)
-  const voters = parts.quorum.status.voters.map(({ id, directoryId }) => `${id} (${directoryId})`).join(', ')
+  const voters = deps.quorum.status.voters.map(({ id, directoryId }) => `${id} (${directoryId})`).join(', ')
   refuse(reply, outcomeProblem(outcome, `controller ${voter.id} with the directory id ${voter.directoryId}`, voters))
 }
 

@@ -1,6 +1,6 @@
 import type { Address, World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { ask } from './inquiry.ts'
+import { probeNode } from './probe.ts'
 
 const INTERVAL_US = 100_000
 /** After this many intervals a node that is not starting is dialed again. */
@@ -48,13 +48,13 @@ export class AbsentNodes {
     const round = this.#rounds++
     for (const { id, addresses } of absent) {
       const address = addresses[round % addresses.length]
-      if (address !== undefined && !this.#resting.has(id)) this.#call(id, address)
+      if (address !== undefined && !this.#resting.has(id)) this.#probe(id, address)
     }
     this.watch()
   }
 
   /** The probe is cheap while nothing listens there. A machine that does not respond at all, or whose name does not resolve, is tried less often. */
-  #call(id: number, address: Address): void {
+  #probe(id: number, address: Address): void {
     const { peers, timers } = this.#world
     const rest = (intervals: number): void =>
       void timers.after(intervals * INTERVAL_US, () => void this.#resting.delete(id))
@@ -64,7 +64,9 @@ export class AbsentNodes {
       else if (seen === 'unknown') rest(PAUSE)
       // A node that is starting on a busy machine must be dialed again as soon as it accepts the connection.
       else
-        ask(this.#world, address, this.#hooks.hello(), (responder) => rest(typeof responder === 'string' ? 0 : PAUSE))
+        probeNode(this.#world, address, this.#hooks.hello(), (responder) =>
+          rest(typeof responder === 'string' ? 0 : PAUSE),
+        )
     })
   }
 }

@@ -11,7 +11,7 @@ export interface LoggedControllers {
   /** Empty if the log does not list them yet. */
   controllers(): readonly VoterAddress[]
   /** The ids of the first voters. */
-  founders(): readonly number[]
+  initialVoters(): readonly number[]
 }
 
 /** An address that is not from the log. */
@@ -38,7 +38,7 @@ export class AddressBook {
     const { nodeId, voters, known = [] } = this.#config
     // The settings often still name the first voters. An observer may need a removed one to find the others.
     const isRemoved = (id: number): boolean =>
-      this.#isListed(nodeId) && !this.#isListed(id) && this.#log.founders().includes(id)
+      this.#isListed(nodeId) && !this.#isListed(id) && this.#log.initialVoters().includes(id)
     for (const voter of voters) if (!isRemoved(voter.id)) this.addConfigured(voter)
     for (const controller of known) if (!this.#isListed(controller.id)) this.addReported(controller)
   }

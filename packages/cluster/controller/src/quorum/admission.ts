@@ -1,7 +1,7 @@
 import { type Address, isUuid, type Uuid } from '@millrace/base'
 import type { VoterAddress } from '@millrace/raft'
 import { CONTROLLERS_LEARNED_SINCE, type Hello } from '@millrace/rpc'
-import { conflict } from './node-ids.ts'
+import { describeConflict } from './node-ids.ts'
 
 /** What a node knows of itself when another controller connects. */
 export interface Host {
@@ -26,7 +26,7 @@ export function rejectionReason(host: Host, hello: Hello, id: number): string | 
     return `node ${hello.nodeId} responded at the address of node ${id}: check controller.quorum.voters`
   // The address of a machine that is gone may belong to this one now.
   if (hello.processId === host.processId) return 'the address of another controller leads to this node itself'
-  if (id === host.nodeId) return conflict(id, host.address, hello.address)
+  if (id === host.nodeId) return describeConflict(id, host.address, hello.address)
   if (id < 0) return `${id} is not a node id`
   if (hello.purpose !== 'raft') return `a connection for ${hello.purpose} is not for the controller quorum`
   if (!isUuid(hello.incarnationId)) return 'its directory id is invalid'

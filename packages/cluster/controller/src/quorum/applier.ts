@@ -1,13 +1,22 @@
-import { assert, type Entry, inTurns, type IoError, LIMITS, type Timer, type Timers, TurnBudget } from '@millrace/base'
+import {
+  assert,
+  type Entry,
+  runInTurns,
+  type IoError,
+  LIMITS,
+  type Timer,
+  type Timers,
+  TurnBudget,
+} from '@millrace/base'
 import type { VoterSet, VotersCodec } from '@millrace/raft'
 import type { MemberLog } from './member-log.ts'
-import { voterSetOf, type Snapshot } from './snapshot-format.ts'
+import { snapshotVoterSet, type Snapshot } from './snapshot-format.ts'
 import type { QuorumListener } from './types.ts'
 
 /** About the size of a record that changes a partition. */
 const CHANGE_BYTES = 48
 
-export interface ApplierParts {
+export interface ApplierDeps {
   readonly timers: Timers
   readonly log: MemberLog
   readonly codec: VotersCodec
@@ -19,7 +28,7 @@ export interface ApplierParts {
 
 /** Passes snapshots and committed entries to the state machine in order, each once, and only so much in one turn. */
 export class Applier {
-  readonly #parts: ApplierParts
+  readonly #deps: ApplierDeps
   readonly #budget: TurnBudget
   #reading = false
   #stopped = false
@@ -32,15 +41,15 @@ export class Applier {
   term = 0
   isLoading = false
   /** The voter set at `index`. */
-  voterSet: VoterSet = voterSetOf(null)
+  voterSet: VoterSet = snapshotVoterSet(null)
   /** The payload bytes since the last snapshot. A short entry that changes many partitions counts as if it listed them, because a restart repeats that work. */
   bytesSinceSnapshot = 0
   /** The size of the last snapshot. */
   snapshotBytes = 0
 
-  constructor(parts: ApplierParts) {
-    this.#parts = parts
-    this.#budget = new TurnBudget(parts.timers, LIMITS.metadataTurnChanges, () => this.#applyNext())
+  constructor(deps: ApplierDeps) {
+    this.#deps = deps
+    this.#budget = new TurnBudget(deps.timers, LIMITS.metadataTurnChanges, () => this.#applyNext())
   }
 
   commitTo(commitIndex: number): void {
@@ -55,14 +64,14 @@ export class Applier {
     assert(index > this.index, 'a snapshot must be newer than the applied state')
     this.index = index
     this.term = term
-    this.voterSet = voterSetOf(snapshot)
+    this.voterSet = snapshotVoterSet(snapshot)
     this.#commitIndex = Math.max(this.#commitIndex, index)
     this.#read = []
     this.bytesSinceSnapshot = 0
     this.snapshotBytes = content.length
     this.#loading?.cancel()
     this.isLoading = true
-    const loading = inTurns(this.#parts.timers, this.#parts.listener.restore(content, index, term), () => {
+    const loading = runInTurns(this.#deps.timers, this.#deps.listener.restore(content, index, term), () => {
       this.isLoading = false
       this.#loading = null
       this.#applyNext()
@@ -82,7 +91,7 @@ export class Applier {
         this.#read = this.#apply(this.#read)
         continue
       }
-      const entries = this.#parts.log.recent(this.index + 1, this.#commitIndex, LIMITS.raftReadBytes)
+      const entries = this.#deps.log.recent(this.index + 1, this.#commitIndex, LIMITS.raftReadBytes)
       if (entries === null) return this.#readNext()
       this.#apply(entries)
     }
@@ -90,10 +99,10 @@ export class Applier {
 
   #readNext(): void {
     this.#reading = true
-    this.#parts.log.read(this.index + 1, this.#commitIndex, LIMITS.raftReadBytes, (error, entries) => {
+    this.#deps.log.read(this.index + 1, this.#commitIndex, LIMITS.raftReadBytes, (error, entries) => {
       this.#reading = false
       if (this.#stopped) return
-      if (error !== null) return this.#parts.failed(error)
+      if (error !== null) return this.#deps.failed(error)
       // A snapshot may have replaced the state in the meantime; then these entries are out of date.
       if (entries[0]?.index === this.index + 1) this.#read = entries
       this.#applyNext()
@@ -102,7 +111,7 @@ export class Applier {
 
   /** Returns the entries for which this turn has no time. */
   #apply(entries: readonly Entry[]): readonly Entry[] {
-    const { codec, listener, log } = this.#parts
+    const { codec, listener, log } = this.#deps
     let applied = 0
     for (const { index, term, kind, payload } of entries) {
       if (this.#budget.isSpent) break
@@ -115,7 +124,7 @@ export class Applier {
       this.#budget.spend(Math.max(1, work))
     }
     log.forget(this.index)
-    this.#parts.progressed()
+    this.#deps.progressed()
     return entries.slice(applied)
   }
 }

@@ -1,6 +1,6 @@
-import { type Address, addressText, type Timer, type World } from '@millrace/base'
+import { type Address, formatAddress, type Timer, type World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { ask, isMember, type ProbeResult } from './inquiry.ts'
+import { probeNode, isMember, type ProbeResult } from './probe.ts'
 
 export interface ControllerSearchHooks {
   /** Whether this node is still connected to no controller. */
@@ -37,7 +37,7 @@ export class ControllerSearch {
   /** Continues until `stop`, but asks only while `shouldContinue` returns true. */
   start(): void {
     if (this.#addresses.length === 0) return
-    if (this.#hooks.shouldContinue()) this.#ask(this.#addresses[this.#next++ % this.#addresses.length] as Address)
+    if (this.#hooks.shouldContinue()) this.#query(this.#addresses[this.#next++ % this.#addresses.length] as Address)
     this.#timer = this.#world.timers.after(INTERVAL_US, () => this.start())
   }
 
@@ -45,19 +45,19 @@ export class ControllerSearch {
     this.#timer?.cancel()
   }
 
-  #ask(address: Address): void {
+  #query(address: Address): void {
     this.#log()
     const responded = (responder: ProbeResult): void => {
       if (isMember(responder) && this.#hooks.shouldContinue()) this.#hooks.found(responder, address)
     }
-    ask(this.#world, address, this.#hooks.hello(), responded, RESPONSE_TIMEOUT_US)
+    probeNode(this.#world, address, this.#hooks.hello(), responded, RESPONSE_TIMEOUT_US)
   }
 
   #log(): void {
     const nowUs = this.#world.clock.monotonicUs()
     if (nowUs - this.#loggedUs < LOG_US) return
     this.#loggedUs = nowUs
-    const addresses = this.#addresses.map(addressText)
+    const addresses = this.#addresses.map(formatAddress)
     this.#world.log.warn(
       { addresses },
       'no controller of an existing cluster responds at controller.quorum.bootstrap.servers; a new cluster needs controller.quorum.voters',

@@ -4,7 +4,7 @@ const TICK_US = 250_000
 /** An operation that takes this many ticks marks the disk as stalled. Brokers do not wait much longer for a controller. */
 const STALL_TICKS = 8
 /** A write that takes fewer ticks shows that the disk has recovered. */
-const PROMPT_TICKS = 4
+const FAST_TICKS = 4
 /** A stalled disk without work is tested after this many ticks. */
 const PROBE_TICKS = 8
 /** A snapshot takes several syncs. It gets this many more ticks, and one for each MiB. */
@@ -44,8 +44,8 @@ export class DiskWatch {
   write(done: Done<void>): Done<void> {
     const beganAt = this.#ticks
     return this.#watch<void>(STALL_TICKS, (error) => {
-      const isPrompt = error === null && this.#ticks - beganAt < PROMPT_TICKS
-      if (this.stalled && isPrompt && !this.#isOverdue) this.#change(false)
+      const isFast = error === null && this.#ticks - beganAt < FAST_TICKS
+      if (this.stalled && isFast && !this.#isOverdue) this.#change(false)
       done(error)
     })
   }

@@ -1,7 +1,7 @@
 import type { Address, World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
 import { distinct } from './address-book.ts'
-import { ask, isMember } from './inquiry.ts'
+import { probeNode, isMember } from './probe.ts'
 
 export interface DuplicateNodeHooks {
   /** That of this node. */
@@ -21,7 +21,7 @@ export function findDuplicateNode(world: World, addresses: readonly Address[], h
   let left = asked.length
   if (left === 0) hooks.done?.()
   for (const address of asked)
-    ask(world, address, hooks.hello, (responder) => {
+    probeNode(world, address, hooks.hello, (responder) => {
       if (isMember(responder) && responder.nodeId === nodeId && responder.processId !== processId)
         hooks.found(address, responder)
       if (--left === 0) hooks.done?.()

@@ -1,5 +1,14 @@
 import { crc32 } from 'node:zlib'
-import { isUuid, readSmallFile, replaceSmallFile, type Disk, type Done, type Uuid, type VoterId } from '@millrace/base'
+import {
+  isObject,
+  isUuid,
+  readSmallFile,
+  replaceSmallFile,
+  type Disk,
+  type Done,
+  type Uuid,
+  type VoterId,
+} from '@millrace/base'
 
 /** The cluster id and the first voters. Every member stores them and sends them to members that are still empty. */
 export interface Formation {
@@ -47,7 +56,7 @@ export function readIdentity(disk: Disk, directory: string, done: Done<IdentityR
 
 export function writeIdentity(disk: Disk, directory: string, identity: Identity, done: Done<void>): void {
   const { directoryId, clusterId, formation, store, former = [] } = identity
-  const fields = { version: VERSION, directoryId, clusterId, formation, store, checksum: checksumOf(identity) }
+  const fields = { version: VERSION, directoryId, clusterId, formation, store, checksum: computeChecksum(identity) }
   // Older releases check `checksum` and ignore these.
   const more = former.length > 0 && { former, formerChecksum: crc32(JSON.stringify(former)) }
   const text = `${JSON.stringify({ ...fields, ...more }, null, 2)}\n`
@@ -68,11 +77,11 @@ function parse(content: Uint8Array): IdentityResult {
   if (!isId(directoryId) || !isId(clusterId) || formation === undefined) return { kind: 'damaged' }
   if (!isStore(store)) return { kind: 'damaged' }
   const identity = { directoryId, clusterId, formation, store, ...parseFormer(value) }
-  return value['checksum'] === checksumOf(identity) ? { kind: 'read', identity } : { kind: 'damaged' }
+  return value['checksum'] === computeChecksum(identity) ? { kind: 'read', identity } : { kind: 'damaged' }
 }
 
 /** The checksum detects damaged ids: with another directory id the node would not be accepted, or could vote as another voter. */
-function checksumOf({ directoryId, clusterId, formation, store }: Identity): number {
+function computeChecksum({ directoryId, clusterId, formation, store }: Identity): number {
   return crc32(JSON.stringify([directoryId, clusterId, formation, store]))
 }
 
@@ -100,8 +109,4 @@ function isStore(value: unknown): value is string {
 
 function isId(value: unknown): value is Uuid {
   return typeof value === 'string' && isUuid(value)
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -4,7 +4,7 @@ import { ACCEPT_DAMAGED_LOG, type Disk, MillraceError, replaceSmallFile } from '
 export const DIVERGED = 'diverged'
 
 /** The operator's step that puts a damaged log back into use. */
-export function acceptanceStep(store: string): string {
+export function acceptDamageHint(store: string): string {
   return (
     `stop this node, create the empty file ${store}/${ACCEPT_DAMAGED_LOG}, and start it again. ` +
     'It then continues with what can be read of that log; changes that the log lacks may be lost'

@@ -52,8 +52,8 @@ export class MemberLog {
   }
 
   /** Whether writes are waiting for disk space, file handles or memory. */
-  get waitsForRoom(): boolean {
-    return this.#store.waitsForRoom
+  get waitsForSpace(): boolean {
+    return this.#store.waitsForSpace
   }
 
   /** Lets applied entries be removed from memory. */

@@ -5,17 +5,17 @@ import {
   type IoError,
   LIMITS,
   type MillraceError,
-  parentOf,
+  parentPath,
   type RaftWrite,
   randomUuid,
   readSmallFile,
-  untilRoom,
+  retryWhileDiskFull,
   type Uuid,
   type World,
 } from '@millrace/base'
 import type { RaftStart } from '@millrace/raft'
 import { type Hello, RaftVoters } from '@millrace/rpc'
-import { LISTENING_STEP_US } from './founding.ts'
+import { LISTENING_STEP_US } from './bootstrap.ts'
 import {
   FIRST_STORE,
   readIdentity,
@@ -27,7 +27,7 @@ import {
 import { DIVERGED, divergedError } from './lost-logs.ts'
 import { MemberLog, type LogContents } from './member-log.ts'
 import { removeQuietly, type SnapshotFiles } from './snapshot-files.ts'
-import { headerOf, voterSetOf, type Snapshot, type SnapshotHeader } from './snapshot-format.ts'
+import { snapshotHeader, snapshotVoterSet, type Snapshot, type SnapshotHeader } from './snapshot-format.ts'
 import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
 
@@ -74,7 +74,7 @@ export class MemberStore {
     const loadSnapshot = (identity: IdentityResult): void =>
       this.#files.load(
         steps((snapshot) => {
-          this.snapshot = snapshot && headerOf(snapshot)
+          this.snapshot = snapshot && snapshotHeader(snapshot)
           this.#unapplied = snapshot
           loadLog(identity)
         }),
@@ -88,7 +88,7 @@ export class MemberStore {
     const named = steps(() => disk.syncDir(directory, read))
     disk.mkdir(
       directory,
-      steps(() => disk.syncDir(parentOf(directory), named)),
+      steps(() => disk.syncDir(parentPath(directory), named)),
     )
   }
 
@@ -110,7 +110,7 @@ export class MemberStore {
   /** The directory of the log that lost data, as long as it is kept. */
   get keptLog(): string | null {
     const store = this.#identity?.former?.[0]?.store
-    return store === undefined ? null : this.#pathOf(store)
+    return store === undefined ? null : this.#storePath(store)
   }
 
   /** Another node has connected while this store opens. */
@@ -131,7 +131,7 @@ export class MemberStore {
       const store = former[at]?.store
       // After a failure the next start retries.
       if (store === undefined) writeIdentity(disk, this.#config.directory, identity, () => {})
-      else disk.remove(this.#pathOf(store), () => void (this.#closed || removeFrom(at + 1)))
+      else disk.remove(this.#storePath(store), () => void (this.#closed || removeFrom(at + 1)))
     }
     removeFrom(0)
   }
@@ -160,7 +160,7 @@ export class MemberStore {
       terms,
       snapshotIndex: index,
       snapshotTerm: this.snapshot?.term ?? 0,
-      voterSet: voterSetOf(this.snapshot),
+      voterSet: snapshotVoterSet(this.snapshot),
       voterEntries: voterEntries.filter((entry) => entry.index > index),
       // An identity that lost data is replaced at the start, see `planStart`. So this one may vote.
       mayVote: true,
@@ -176,7 +176,7 @@ export class MemberStore {
     const plan = this.#plan(identity, this.#isAlone)
     const mayBeContacted = plan.kind === 'refuse' && this.#plan(identity, false).kind !== 'refuse' && stepsLeft > 0
     if (mayBeContacted) this.#world.timers.after(LISTENING_STEP_US, () => this.#decide(identity, done, stepsLeft - 1))
-    else this.#carryOut(plan, identity, done)
+    else this.#execute(plan, identity, done)
   }
 
   get #isAlone(): boolean {
@@ -194,7 +194,7 @@ export class MemberStore {
     const switchTo = (store: string, next: () => void): void =>
       this.log.close(steps(() => this.#openLog(store, steps(next))))
     const returned = steps(() => {
-      for (const { store } of [...unused, stored.identity]) removeQuietly(this.#world.disk, this.#pathOf(store))
+      for (const { store } of [...unused, stored.identity]) removeQuietly(this.#world.disk, this.#storePath(store))
       this.#alignWithSnapshot(identity, done)
     })
     const tryFormer = (): void =>
@@ -202,19 +202,19 @@ export class MemberStore {
         ? this.#save(identity, returned)
         : switchTo(stored.identity.store, otherwise)
     const asked = steps((file: Uint8Array | null) => (file === null ? otherwise() : switchTo(first.store, tryFormer)))
-    readSmallFile(this.#world.disk, `${this.#pathOf(first.store)}/${ACCEPT_DAMAGED_LOG}`, asked)
+    readSmallFile(this.#world.disk, `${this.#storePath(first.store)}/${ACCEPT_DAMAGED_LOG}`, asked)
   }
 
   #plan(identity: IdentityResult, alone: boolean): StartPlan {
     const { nodeId, directoryId, clusterId } = this.#config
     const { state, voterEntries } = this.#contents as LogContents
-    const formation = formationOf(voterEntries[0])
+    const formation = parseFormation(voterEntries[0])
     return planStart({
       nodeId,
       directoryId,
       clusterId,
       alone,
-      storePath: this.#pathOf(this.#store),
+      storePath: this.#storePath(this.#store),
       identity,
       store: state,
       formation,
@@ -222,7 +222,7 @@ export class MemberStore {
     })
   }
 
-  #carryOut(plan: StartPlan, found: IdentityResult, done: Outcome<Identity | null>): void {
+  #execute(plan: StartPlan, found: IdentityResult, done: Outcome<Identity | null>): void {
     const steps = chain(done)
     if (plan.kind === 'refuse') return done(plan.error, null)
     if (plan.kind === 'wait') return done(null, null)
@@ -246,7 +246,7 @@ export class MemberStore {
     const former = [...(old?.former ?? []), lost]
     const identity = { directoryId, clusterId, formation, store: `${FIRST_STORE}-${directoryId}`, former }
     this.#world.log.error(
-      { reason, directoryId, kept: this.#pathOf(lost.store) },
+      { reason, directoryId, kept: this.#storePath(lost.store) },
       'the metadata log lost data: this node joins the controller quorum again as a new voter',
     )
     const restartAt = (this.snapshot?.index ?? 0) + 1
@@ -266,15 +266,15 @@ export class MemberStore {
     this.log.close(save)
   }
 
-  #pathOf(store: string): string {
+  #storePath(store: string): string {
     return `${this.#config.directory}/${store}`
   }
 
   #openLog(store: string, done: Outcome<void>): void {
     this.#store = store
     const { raftStore } = this.#world
-    this.#waitForRoom<MemberLog>((opened) =>
-      MemberLog.open(raftStore, this.#pathOf(store), LIMITS.raftTailBytes, opened),
+    this.#waitForSpace<MemberLog>((opened) =>
+      MemberLog.open(raftStore, this.#storePath(store), LIMITS.raftTailBytes, opened),
     )(
       chain(done)((log) => {
         this.#log = log
@@ -290,7 +290,7 @@ export class MemberStore {
   #alignWithSnapshot(identity: Identity, done: Outcome<Identity | null>): void {
     const steps = chain(done)
     const { snapshot } = this
-    if (snapshot === null || reaches(this.#contents as LogContents, snapshot)) return done(null, identity)
+    if (snapshot === null || continuesSnapshot(this.#contents as LogContents, snapshot)) return done(null, identity)
     this.log.write(
       { restartAt: snapshot.index + 1 },
       steps(() => this.#load(steps(() => done(null, identity)))),
@@ -300,11 +300,11 @@ export class MemberStore {
   #save(identity: Identity, done: Outcome<void>): void {
     const { directory } = this.#config
     this.#identity = identity
-    this.#waitForRoom<void>((written) => writeIdentity(this.#world.disk, directory, identity, written))(done)
+    this.#waitForSpace<void>((written) => writeIdentity(this.#world.disk, directory, identity, written))(done)
   }
 
   /** Waits while the disk is full, until this store is closed. If the node stopped instead, it could not free any space. */
-  #waitForRoom<T>(call: (done: Done<T>) => void): (done: Done<T>) => void {
+  #waitForSpace<T>(call: (done: Done<T>) => void): (done: Done<T>) => void {
     const { log, timers } = this.#world
     let logged = false
     const continues = (): boolean => {
@@ -313,7 +313,7 @@ export class MemberStore {
       logged = true
       return !this.#closed
     }
-    return untilRoom(timers, continues, call)
+    return retryWhileDiskFull(timers, continues, call)
   }
 
   #load(done: Outcome<void>): void {
@@ -332,13 +332,13 @@ function chain<F>(done: Outcome<F>): <T>(next: (value: T) => void) => Outcome<T>
 }
 
 /** Whether the log continues the snapshot: it begins right after it, or contains it and matches it. */
-function reaches({ state, terms }: LogContents, snapshot: SnapshotHeader): boolean {
+function continuesSnapshot({ state, terms }: LogContents, snapshot: SnapshotHeader): boolean {
   if (state.lastIndex < snapshot.index) return false
   if (state.firstIndex === snapshot.index + 1) return true
   return terms.findLast(({ index }) => index <= snapshot.index)?.term === snapshot.term
 }
 
-function formationOf(entry: Entry | undefined): Formation | null {
+function parseFormation(entry: Entry | undefined): Formation | null {
   if (entry === undefined || entry.index !== 1) return null
   const { clusterId, voters } = RaftVoters.decode(entry.payload)
   return { clusterId, voters }

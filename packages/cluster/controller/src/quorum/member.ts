@@ -1,6 +1,6 @@
 import {
   type Address,
-  addressText,
+  formatAddress,
   type IoError,
   MillraceError,
   type Timer,
@@ -11,13 +11,13 @@ import { includesVoter } from '@millrace/raft'
 import type { Hello, RaftFrame } from '@millrace/rpc'
 import type { Connections } from './connections.ts'
 import type { Identity } from './identity.ts'
-import { acceptanceStep, markDiverged } from './lost-logs.ts'
+import { acceptDamageHint, markDiverged } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
 import { findDuplicateNode } from './duplicate-node.ts'
 import type { PeerLink } from './peer-link.ts'
 import { RaftDriver } from './raft-driver.ts'
 import type { ReplicaTimes } from './replica-times.ts'
-import type { SnapshotFetch } from './snapshot-fetch.ts'
+import type { SnapshotFetcher } from './snapshot-fetcher.ts'
 import type { SnapshotFiles } from './snapshot-files.ts'
 import { SoleVoter } from './sole-voter.ts'
 import type { QuorumConfig, QuorumListener } from './types.ts'
@@ -28,16 +28,16 @@ const LEADERLESS_LOG_US = 10_000_000
 /** After a start, when a majority is connected, a member starts an election within this time. */
 const FIRST_ELECTION_US = 100_000
 
-export interface MemberParts {
+export interface MemberDeps {
   readonly world: World
   readonly config: QuorumConfig
   readonly listener: QuorumListener
   readonly identity: Identity
   /** The ids of the first voters. */
-  readonly founders: readonly number[]
+  readonly initialVoters: readonly number[]
   readonly store: MemberStore
   readonly files: SnapshotFiles
-  readonly fetch: SnapshotFetch
+  readonly fetch: SnapshotFetcher
   readonly connections: Connections
   readonly times: ReplicaTimes
   hello(): Hello
@@ -47,7 +47,7 @@ export interface MemberParts {
 /** A node that belongs to a cluster: its Raft machine, and what follows for it when other controllers come and go. */
 export class Member {
   readonly driver: RaftDriver
-  readonly #parts: MemberParts
+  readonly #deps: MemberDeps
   readonly #self: VoterId
   readonly #soleVoter: SoleVoter
   #isEnding = false
@@ -55,9 +55,9 @@ export class Member {
   #firstElectionStarted = false
   #hasCheckedSettings = false
 
-  constructor(parts: MemberParts) {
-    const { world, config, listener, identity, store, files, connections } = parts
-    this.#parts = parts
+  constructor(deps: MemberDeps) {
+    const { world, config, listener, identity, store, files, connections } = deps
+    this.#deps = deps
     this.#self = { id: config.nodeId, directoryId: identity.directoryId }
     this.driver = new RaftDriver({
       world,
@@ -70,7 +70,7 @@ export class Member {
       send: (to, message) => connections.send(to, message),
       connected: () => this.#connected,
       addressOf: (id) => connections.currentAddress(id),
-      founders: parts.founders,
+      initialVoters: deps.initialVoters,
       logBecameCurrent: () => {
         connections.follow()
         this.#warnIfUnlisted()
@@ -79,9 +79,9 @@ export class Member {
         connections.follow()
         if (this.driver.controllers.length > 0) this.sendFormations()
       },
-      wantSnapshot: (source) => parts.fetch.want(source),
+      wantSnapshot: (source) => deps.fetch.want(source),
       waits: () => this.#soleVoter.waits,
-      failed: (error) => parts.failed(error),
+      failed: (error) => deps.failed(error),
     })
     this.#soleVoter = new SoleVoter({
       world,
@@ -95,7 +95,7 @@ export class Member {
 
   /** `early` are the messages that arrived while the node entered its cluster; null if it belonged to one when its process started. */
   start(early: readonly { readonly from: VoterId; readonly frame: RaftFrame }[] | null): void {
-    const { connections, config } = this.#parts
+    const { connections, config } = this.#deps
     this.driver.start()
     this.#logLeaderless()
     if (early === null) {
@@ -123,7 +123,7 @@ export class Member {
 
   /** Transfers the leadership to another node. Waits for that one, at most for an election timeout. */
   handOver(done: () => void): void {
-    const { world, config } = this.#parts
+    const { world, config } = this.#deps
     this.#isEnding = true
     this.driver.step({ kind: 'transferLeadership', to: null })
     const deadlineUs = world.clock.monotonicUs() + config.electionTimeoutMs * 1000
@@ -138,7 +138,7 @@ export class Member {
 
   /** Another controller probes this node, or connects. */
   contactedBy(hello: Hello): void {
-    if (!this.#isEnding) this.#soleVoter.heard(hello)
+    if (!this.#isEnding) this.#soleVoter.recordContact(hello)
   }
 
   peerConnected(link: PeerLink): void {
@@ -155,21 +155,21 @@ export class Member {
   }
 
   frame(from: VoterId, frame: RaftFrame): void {
-    const { connections, times } = this.#parts
+    const { connections, times } = this.#deps
     this.#peerHasJoined(from)
     this.#soleVoter.frame(from, frame)
     if (frame.kind === 'formation') return connections.learn(frame.addresses)
-    if (frame.kind === 'appendReply') times.heard(from)
+    if (frame.kind === 'appendReply') times.recordContact(from)
     this.driver.step({ kind: 'message', from, message: frame })
   }
 
   /** Announces the cluster to all connected controllers. */
   sendFormations(): void {
-    for (const link of this.#parts.connections.all) this.#sendFormation(link)
+    for (const link of this.#deps.connections.all) this.#sendFormation(link)
   }
 
   #sendFormation(link: PeerLink): void {
-    const { identity, connections } = this.#parts
+    const { identity, connections } = this.#deps
     link.send({
       kind: 'formation',
       clusterId: identity.clusterId,
@@ -180,13 +180,13 @@ export class Member {
   }
 
   get #connected(): readonly VoterId[] {
-    const members = this.#parts.connections.all.filter(({ hello }) => hello?.blank === false)
+    const members = this.#deps.connections.all.filter(({ hello }) => hello?.blank === false)
     return members.map((link) => link.peer as VoterId)
   }
 
   /** A peer that sends messages has joined the cluster, even if its hello indicated that it had not. */
   #peerHasJoined(from: VoterId): void {
-    const link = this.#parts.connections.of(from.id)
+    const link = this.#deps.connections.of(from.id)
     if (link?.hello?.blank !== true) return
     link.noLongerBlank()
     this.driver.membersChanged()
@@ -194,7 +194,7 @@ export class Member {
 
   /** After a start, when a majority is connected, an election begins after a short random delay, and not after the timeout. */
   #startFirstElection(): void {
-    const { world } = this.#parts
+    const { world } = this.#deps
     const { voters } = this.driver.status
     const present = voters.filter((voter) => includesVoter(this.#connected, voter)).length + 1
     if (this.#firstElectionStarted || this.isAlone || present <= voters.length / 2) return
@@ -206,7 +206,7 @@ export class Member {
 
   /** Without a leader of the quorum the cluster cannot change its metadata. So missing controllers are logged repeatedly. */
   #logLeaderless(): void {
-    const { world, store } = this.#parts
+    const { world, store } = this.#deps
     this.#leaderlessLog = world.timers.after(LEADERLESS_LOG_US, () => {
       const { leader, term, voters } = this.driver.status
       const present = [this.#self, ...this.#connected]
@@ -218,7 +218,7 @@ export class Member {
 
   /** An operator who has only edited the files would count on a vote that this node does not have. */
   #warnIfUnlisted(): void {
-    const { world, config } = this.#parts
+    const { world, config } = this.#deps
     const { controllers } = this.driver
     if (this.#hasCheckedSettings || this.driver.status.isStatic) return
     this.#hasCheckedSettings = true
@@ -232,24 +232,24 @@ export class Member {
 
   /** Its entries may have the same indexes and terms as others of the real quorum, so Raft could not repair this log. */
   #stopDiverged(peer: number): void {
-    const { world, config } = this.#parts
+    const { world, config } = this.#deps
     world.log.error({ peer }, `controller ${peer} knows voters that this node has never had: stopping`)
     this.stop()
-    markDiverged(world.disk, config.directory, (error) => this.#parts.failed(error))
+    markDiverged(world.disk, config.directory, (error) => this.#deps.failed(error))
   }
 
   /** Two processes with the same disk would vote twice. The one that started later stops. */
   #stopIfCopied(): void {
-    const { world, config, connections } = this.#parts
+    const { world, config, connections } = this.#deps
     const { nodeId, address } = config
     const addresses = [address, ...connections.addressesOf(nodeId)]
     const found = (at: Address, { incarnationId }: Hello): void => {
       if (incarnationId !== this.#self.directoryId || this.#isEnding) return
-      const message = `This node has a copy of the disk of node ${nodeId}, which is running at ${addressText(at)}.`
+      const message = `This node has a copy of the disk of node ${nodeId}, which is running at ${formatAddress(at)}.`
       const fix = 'Give this node a different node.id and empty directories, or stop the other one first.'
-      this.#parts.failed(new MillraceError('DIRECTORY_FOREIGN', message, { fix }))
+      this.#deps.failed(new MillraceError('DIRECTORY_FOREIGN', message, { fix }))
     }
-    findDuplicateNode(world, addresses, { hello: this.#parts.hello(), found })
+    findDuplicateNode(world, addresses, { hello: this.#deps.hello(), found })
   }
 }
 
@@ -257,7 +257,7 @@ function leaderlessEvent(missing: readonly VoterId[], keptLog: string | null): s
   if (keptLog !== null)
     return (
       'the controller quorum has no leader, and this node has no vote because its metadata log lost data. Start the other controllers. ' +
-      `If most of them have lost data, too, for example after a restore from backups that were taken while they ran: ${acceptanceStep(keptLog)}`
+      `If most of them have lost data, too, for example after a restore from backups that were taken while they ran: ${acceptDamageHint(keptLog)}`
     )
   const ids = missing.map(({ id }) => id).join(', ')
   const reason = ids === '' ? 'an election is in progress' : `no connection to controller ${ids}`

@@ -1,6 +1,6 @@
-import { addressText, type Address, type Uuid, type World } from '@millrace/base'
+import { formatAddress, type Address, type Uuid, type World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { ask, type ProbeResult } from './inquiry.ts'
+import { probeNode, type ProbeResult } from './probe.ts'
 import { NOT_OPEN_YET, sameAddress } from './peer-link.ts'
 
 /** The node that has a node id: the one that is connected with it, or else the voter. */
@@ -14,7 +14,7 @@ export interface Holder {
   readonly isConnected: boolean
 }
 
-interface Finding {
+interface ProbeRecord {
   readonly holder: string
   /** The process that claims the node id. */
   readonly other: string
@@ -39,7 +39,7 @@ const SILENCE_US = 120_000_000
 export class NodeIds {
   readonly #world: World
   readonly #hello: () => Hello
-  readonly #findings = new Map<number, Finding>()
+  readonly #probes = new Map<number, ProbeRecord>()
 
   constructor(world: World, hello: () => Hello) {
     this.#world = world
@@ -51,47 +51,47 @@ export class NodeIds {
     const { nodeId: id } = hello
     if (holder === null || holder.address === null || isSameNode(hello, holder)) return null
     const pair = {
-      holder: nameOf(holder.directoryId, holder.processId),
-      other: nameOf(hello.incarnationId, hello.processId),
+      holder: describeNode(holder.directoryId, holder.processId),
+      other: describeNode(hello.incarnationId, hello.processId),
     }
-    const known = this.#findings.get(id)
+    const known = this.#probes.get(id)
     const isSamePair = known?.holder === pair.holder && known.other === pair.other
     const validUs = known?.result === 'gone' && !holder.isConnected ? GONE_US : VALID_US
     if (!isSamePair || this.#world.clock.monotonicUs() - known.atUs >= validUs) {
-      this.#askFor(hello, holder, { ...pair, silentSinceUs: isSamePair ? known.silentSinceUs : null })
+      this.#probeHolder(hello, holder, { ...pair, silentSinceUs: isSamePair ? known.silentSinceUs : null })
       return NOT_OPEN_YET
     }
     if (known.result === 'asking') return NOT_OPEN_YET
-    if (known.result === 'silent') return silence(id, holder.address)
-    return known.result === 'gone' ? null : conflict(id, holder.address, hello.address)
+    if (known.result === 'silent') return describeUnresponsive(id, holder.address)
+    return known.result === 'gone' ? null : describeConflict(id, holder.address, hello.address)
   }
 
   /** The node has connected, so earlier probe results no longer apply. */
   connected(id: number): void {
-    this.#findings.delete(id)
+    this.#probes.delete(id)
   }
 
-  #askFor(hello: Hello, holder: Holder, before: Omit<Finding, 'result' | 'atUs'>): void {
+  #probeHolder(hello: Hello, holder: Holder, before: Omit<ProbeRecord, 'result' | 'atUs'>): void {
     const { nodeId: id } = hello
     const { clock } = this.#world
-    const note = (result: Finding['result'], silentSinceUs: number | null = null): void =>
-      void this.#findings.set(id, { ...before, result, silentSinceUs, atUs: clock.monotonicUs() })
+    const note = (result: ProbeRecord['result'], silentSinceUs: number | null = null): void =>
+      void this.#probes.set(id, { ...before, result, silentSinceUs, atUs: clock.monotonicUs() })
     note('asking', before.silentSinceUs)
-    this.#askEverywhere(hello, holder, (responder) => {
+    this.#probeAllAddresses(hello, holder, (responder) => {
       const sinceUs = before.silentSinceUs ?? clock.monotonicUs()
-      if (responder === 'unclear') this.#findings.delete(id)
+      if (responder === 'unclear') this.#probes.delete(id)
       else if (responder === 'silent') note(clock.monotonicUs() - sinceUs < SILENCE_US ? 'silent' : 'gone', sinceUs)
       else note(isHolder(responder, hello, holder) ? 'lives' : 'gone')
     })
   }
 
   /** Calls `done` with the holder as soon as it is found, or else with what is at its own address: an alias may belong to anybody by now. */
-  #askEverywhere(hello: Hello, holder: Holder, done: (responder: ProbeResult) => void): void {
+  #probeAllAddresses(hello: Hello, holder: Holder, done: (responder: ProbeResult) => void): void {
     const addresses = [holder.address as Address, ...(holder.aliases ?? [])]
     let left = addresses.length
     let first: ProbeResult = null
     for (const [at, address] of addresses.entries())
-      ask(this.#world, address, this.#hello(), (responder) => {
+      probeNode(this.#world, address, this.#hello(), (responder) => {
         const isFound = isHolder(responder, hello, holder)
         if (left === 0) return
         if (at === 0) first = responder
@@ -101,18 +101,18 @@ export class NodeIds {
   }
 }
 
-function silence(id: number, holder: Address): string {
+function describeUnresponsive(id: number, holder: Address): string {
   return (
-    `node.id=${id} belongs to the node at ${addressText(holder)}, which accepts connections, but does not respond: ` +
+    `node.id=${id} belongs to the node at ${formatAddress(holder)}, which accepts connections, but does not respond: ` +
     'another node can take its place after two minutes, or once it is stopped'
   )
 }
 
 /** Describes which two nodes have the same id, and what to do. */
-export function conflict(id: number, holder: Address, other: Address | null): string {
-  const second = other === null ? 'another node' : `the one at ${addressText(other)}`
+export function describeConflict(id: number, holder: Address, other: Address | null): string {
+  const second = other === null ? 'another node' : `the one at ${formatAddress(other)}`
   return (
-    `node.id=${id} belongs to the node at ${addressText(holder)}, which is running, and ${second} uses it, too: ` +
+    `node.id=${id} belongs to the node at ${formatAddress(holder)}, which is running, and ${second} uses it, too: ` +
     'give that one a different node.id and empty directories, or stop the first one to replace it'
   )
 }
@@ -133,6 +133,6 @@ function isHolder(responder: ProbeResult, other: Hello, { directoryId, processId
   return responder.processId !== other.processId && (processId === null || responder.processId === processId)
 }
 
-function nameOf(directoryId: Uuid, processId: string | null): string {
+function describeNode(directoryId: Uuid, processId: string | null): string {
   return `${directoryId} ${processId ?? ''}`
 }

@@ -77,7 +77,7 @@ export class PeerLink {
   }
 
   get peer(): VoterId | null {
-    return this.#hello === null ? null : identityOf(this.#hello)
+    return this.#hello === null ? null : toVoterId(this.#hello)
   }
 
   /** The peer has joined the cluster since it sent its hello. */
@@ -239,7 +239,7 @@ export function sameAddress(a: Address | null | undefined, b: Address | null | u
   return a?.host === b?.host && a?.port === b?.port
 }
 
-export function identityOf(hello: Hello): VoterId {
+export function toVoterId(hello: Hello): VoterId {
   return { id: hello.nodeId, directoryId: hello.incarnationId }
 }
 

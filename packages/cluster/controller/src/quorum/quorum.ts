@@ -16,15 +16,15 @@ import type { LogPosition, RaftView, VoterAddress } from '@millrace/raft'
 import { Hello, PROTOCOL_VERSION, type RaftFrame } from '@millrace/rpc'
 import { clusterMismatch, rejectionReason, type Host } from './admission.ts'
 import { Connections } from './connections.ts'
-import { type Entrance, Founding } from './founding.ts'
+import { type JoinMode, Bootstrap } from './bootstrap.ts'
 import { FIRST_STORE, type Formation, type Identity } from './identity.ts'
 import { Member } from './member.ts'
 import { MemberStore } from './member-store.ts'
 import { NOT_OPEN_YET, STOPPING, type PeerLink } from './peer-link.ts'
 import { ReplicaTimes } from './replica-times.ts'
-import { SnapshotFetch } from './snapshot-fetch.ts'
+import { SnapshotFetcher } from './snapshot-fetcher.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
-import { SnapshotServe } from './snapshot-serve.ts'
+import { SnapshotSender } from './snapshot-sender.ts'
 import { votersPosition } from './sole-voter.ts'
 import type { ChangeOutcome, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterRequest } from './types.ts'
 import { flatAddresses, formationEntry } from './voters-codec.ts'
@@ -50,7 +50,7 @@ export function createQuorum(world: World, config: QuorumConfig, listener: Quoru
  *      │              │ a cluster            │
  *      └──────────────┴──────────────────────┘ has an identity
  *
- * A waiting member (`Founding`) has no Raft machine, a running one (`Member`) has. A new cluster is created when all configured voters are
+ * A waiting member (`Bootstrap`) has no Raft machine, a running one (`Member`) has. A new cluster is created when all configured voters are
  * connected and waiting, and there is no sign of an existing cluster. Then the one with the lowest id writes the first entry, with the id of the cluster
  * and the (id, directory id) of every voter, and sends it to the others. Each of them writes the same entry before it sends any other
  * message, so from then on the cluster survives the loss of a minority, even of the first node. See `planStart` for who may vote afterwards.
@@ -63,14 +63,14 @@ class QuorumNode implements Quorum {
   readonly #connections: Connections
   readonly #files: SnapshotFiles
   readonly #store: MemberStore
-  readonly #fetch: SnapshotFetch
+  readonly #fetch: SnapshotFetcher
   readonly #times: ReplicaTimes
   #phase: 'created' | 'loading' | 'waiting' | 'beginning' | 'running' | 'stopping' | 'stopped' = 'created'
   /** Distinguishes this process from an earlier one, and from one with a copy of its disk. */
   readonly #processId: Uuid
   #identity: Identity | null = null
   /** Null if this node belonged to a cluster when it started. */
-  #founding: Founding | null = null
+  #bootstrap: Bootstrap | null = null
   /** Null until this node belongs to a cluster. */
   #member: Member | null = null
   #early: EarlyFrame[] = []
@@ -83,14 +83,14 @@ class QuorumNode implements Quorum {
     this.#times = new ReplicaTimes(world.clock)
     this.#files = new SnapshotFiles(world, config.directory)
     this.#store = new MemberStore(world, config, this.#files)
-    this.#fetch = new SnapshotFetch(world, this.#files, {
+    this.#fetch = new SnapshotFetcher(world, this.#files, {
       addressesOf: (id) => this.#connections.addressesOf(id),
       hello: () => Hello.encode({ ...this.#hello(), purpose: 'snapshot' }),
       arrived: (snapshot) => this.#member?.driver.install(snapshot),
     })
     this.#connections = new Connections(world, config, {
       controllers: () => this.controllers,
-      founders: () => this.#founders,
+      initialVoters: () => this.#initialVoters,
       isLogCurrent: () => this.#member?.driver.isLogCurrent ?? false,
       hello: () => this.#hello(),
       rejectionReason: (hello, id) => rejectionReason(this.#host, hello, id),
@@ -121,10 +121,10 @@ class QuorumNode implements Quorum {
 
   get hasChangedVoters(): boolean {
     const { controllers } = this
-    const founders = this.#founders
+    const initialVoters = this.#initialVoters
     if (this.#member?.driver.status.isStatic ?? true) return false
     // Older releases drop the mark, so its absence alone proves nothing.
-    return controllers.length !== founders.length || controllers.some(({ id }) => !founders.includes(id))
+    return controllers.length !== initialVoters.length || controllers.some(({ id }) => !initialVoters.includes(id))
   }
 
   addressOf(id: number): Address | null {
@@ -164,7 +164,7 @@ class QuorumNode implements Quorum {
   }
 
   contactedByBroker(hello: Hello): void {
-    this.#founding?.heard(hello)
+    this.#bootstrap?.recordContact(hello)
   }
 
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
@@ -181,7 +181,7 @@ class QuorumNode implements Quorum {
   stop(done: Done<void>): void {
     if (this.#phase === 'stopped' || this.#phase === 'stopping') return this.#world.timers.endOfTurn(() => done(null))
     const member = this.#member
-    if (member === null || !member.driver.leads || member.isAlone) return this.#close(done)
+    if (member === null || !member.driver.isLeader || member.isAlone) return this.#close(done)
     this.#phase = 'stopping'
     member.handOver(() => this.#close(done))
   }
@@ -200,7 +200,7 @@ class QuorumNode implements Quorum {
 
   #end(): void {
     this.#phase = 'stopped'
-    this.#founding?.stop()
+    this.#bootstrap?.stop()
     this.#fetch.stop()
     this.#member?.stop()
     this.#connections.stop()
@@ -241,7 +241,7 @@ class QuorumNode implements Quorum {
   }
 
   /** The ids of the first voters. A node that has lost that record assumes those of its settings. */
-  get #founders(): readonly number[] {
+  get #initialVoters(): readonly number[] {
     return (this.#identity?.formation ?? this.#config).voters.map(({ id }) => id)
   }
 
@@ -262,13 +262,13 @@ class QuorumNode implements Quorum {
 
   #serveSnapshot(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
     if (lane !== 'bulk') return { refused: 'snapshots must be fetched over the bulk lane' }
-    if (this.#phase === 'waiting') this.#founding?.heard(hello)
+    if (this.#phase === 'waiting') this.#bootstrap?.recordContact(hello)
     else this.#connections.missedBy(hello)
     this.#member?.contactedBy(hello)
     // A node without a cluster has no snapshots, but others may probe its identity.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }
-    const handler = new SnapshotServe(this.#world, this.#files, stream, (point, reason) =>
+    const handler = new SnapshotSender(this.#world, this.#files, stream, (point, reason) =>
       this.#member?.driver.replaceSnapshot(point, reason),
     )
     return { hello: Hello.encode({ ...this.#hello(), purpose: 'snapshot' }), handler }
@@ -278,25 +278,25 @@ class QuorumNode implements Quorum {
 
   #wait(): void {
     this.#phase = 'waiting'
-    this.#founding = new Founding({
+    this.#bootstrap = new Bootstrap({
       world: this.#world,
       config: this.#config,
       connections: this.#connections,
       self: this.#self,
       hello: () => this.#hello(),
-      enter: (formation, how) => this.#enter(formation, how),
+      enter: (formation, mode) => this.#enter(formation, mode),
       failed: (error) => this.#fail(error),
     })
-    this.#founding.start()
+    this.#bootstrap.start()
   }
 
-  #enter({ clusterId, voters }: Formation, how: Entrance): void {
+  #enter({ clusterId, voters }: Formation, mode: JoinMode): void {
     this.#phase = 'beginning'
     const formation = voters.length > 0 ? { clusterId, voters } : null
     const identity = { directoryId: this.#self.directoryId, clusterId, formation, store: FIRST_STORE }
     // The first write of a node that joins as a learner acknowledges nothing. It only shows that the log was in use.
     const change =
-      how === 'joins-as-learner'
+      mode === 'joins-as-learner'
         ? { hardState: { term: 0, votedFor: null } }
         : { hardState: { term: 1, votedFor: null }, append: [formationEntry({ clusterId, voters })] }
     this.#store.begin(change, identity, (error) => {
@@ -305,7 +305,7 @@ class QuorumNode implements Quorum {
       const member = this.#run(identity, this.#early)
       this.#early = []
       member.sendFormations()
-      if (how === 'creates') member.driver.step({ kind: 'campaign' })
+      if (mode === 'creates') member.driver.step({ kind: 'campaign' })
     })
   }
 
@@ -318,7 +318,7 @@ class QuorumNode implements Quorum {
       config: this.#config,
       listener: this.#listener,
       identity,
-      founders: this.#founders,
+      initialVoters: this.#initialVoters,
       store: this.#store,
       files: this.#files,
       fetch: this.#fetch,
@@ -336,7 +336,7 @@ class QuorumNode implements Quorum {
   #up(link: PeerLink): void {
     const peer = link.peer as VoterId
     this.#world.log.info({ peer: peer.id, directoryId: peer.directoryId }, 'connected to another controller')
-    if (this.#member === null) this.#founding?.createIfAllWait()
+    if (this.#member === null) this.#bootstrap?.createIfAllWait()
     else this.#member.peerConnected(link)
   }
 
@@ -347,7 +347,7 @@ class QuorumNode implements Quorum {
 
   #frame(from: VoterId, frame: RaftFrame): void {
     if (this.#member !== null) this.#member.frame(from, frame)
-    else if (frame.kind === 'formation') this.#founding?.join(frame)
+    else if (frame.kind === 'formation') this.#bootstrap?.join(frame)
     else if (this.#phase === 'beginning' && this.#early.length < MAX_EARLY_FRAMES) this.#early.push({ from, frame })
   }
 }

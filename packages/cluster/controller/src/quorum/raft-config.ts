@@ -1,7 +1,7 @@
-import { LIMITS } from '@millrace/base'
+import { LIMITS, type Uuid, type VoterId, type World } from '@millrace/base'
 import type { RaftConfig } from '@millrace/raft'
 import { votersCodec } from './voters-codec.ts'
-import type { RaftDriverParts } from './raft-driver.ts'
+import type { QuorumConfig } from './types.ts'
 
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024
 /** After the connection to the leader broke, a voter starts a pre-vote within this time. */
@@ -9,12 +9,15 @@ const BROKEN_MS = 50
 /** An election timeout lasts at least this many heartbeats. Otherwise a leader would step down between two of them. */
 const MIN_HEARTBEATS = 3
 
-export function raftConfig(parts: RaftDriverParts, tickMs: number): RaftConfig {
-  const { config, world } = parts
+export function raftConfig(
+  deps: { readonly world: World; readonly config: QuorumConfig; readonly self: VoterId; readonly clusterId: Uuid },
+  tickMs: number,
+): RaftConfig {
+  const { config, world } = deps
   const random = world.random.fork('raft')
   const heartbeatTicks = Math.max(1, Math.round(config.heartbeatMs / tickMs))
   return {
-    self: parts.self,
+    self: deps.self,
     electionTicks: Math.max(MIN_HEARTBEATS * heartbeatTicks, Math.round(config.electionTimeoutMs / tickMs)),
     heartbeatTicks,
     brokenTicks: Math.floor(BROKEN_MS / tickMs),
@@ -23,6 +26,6 @@ export function raftConfig(parts: RaftDriverParts, tickMs: number): RaftConfig {
     maxUncommittedBytes: MAX_UNCOMMITTED_BYTES,
     maxTailBytes: LIMITS.raftTailBytes,
     random: (n) => random.below(n),
-    voters: votersCodec(parts.clusterId),
+    voters: votersCodec(deps.clusterId),
   }
 }

@@ -19,13 +19,13 @@ import { Confirmations } from './confirmations.ts'
 import { DiskWatch } from './disk-watch.ts'
 import { conflictEvent } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
-import type { SnapshotFiles, SnapshotPoint } from './snapshot-files.ts'
-import { voterSetOf, type Snapshot } from './snapshot-format.ts'
-import type { SnapshotSource } from './snapshot-fetch.ts'
+import type { SnapshotFiles, SnapshotId } from './snapshot-files.ts'
+import { snapshotVoterSet, type Snapshot } from './snapshot-format.ts'
+import type { SnapshotSource } from './snapshot-fetcher.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
 import { Ticker } from './ticker.ts'
 import type { ChangeOutcome, Leadership, QuorumListener, VoterRequest } from './types.ts'
-import { VoterChanges, type VoterChangesParts } from './voter-changes.ts'
+import { VoterChanges, type VoterChangesDeps } from './voter-changes.ts'
 import { votersCodec } from './voters-codec.ts'
 import { raftConfig } from './raft-config.ts'
 
@@ -34,7 +34,7 @@ const MAX_HELD = 10_000
 /** The largest entry. It must fit into one message between nodes. */
 const MAX_PROPOSAL_BYTES = 15 * 1024 * 1024
 
-export interface RaftDriverParts extends Omit<VoterChangesParts, 'machine'> {
+export interface RaftDriverDeps extends Omit<VoterChangesDeps, 'machine'> {
   readonly listener: QuorumListener
   readonly self: VoterId
   readonly clusterId: Uuid
@@ -58,7 +58,7 @@ export interface RaftDriverParts extends Omit<VoterChangesParts, 'machine'> {
  * batch of messages. Messages that depend on a write wait for it.
  */
 export class RaftDriver {
-  readonly #parts: RaftDriverParts
+  readonly #deps: RaftDriverDeps
   readonly #machine: RaftMachine
   readonly #applier: Applier
   readonly #snapshots: SnapshotWriter
@@ -79,17 +79,17 @@ export class RaftDriver {
   #hasCaughtUp = false
   #wasLogCurrent = false
 
-  constructor(parts: RaftDriverParts) {
-    this.#parts = parts
-    const codec = votersCodec(parts.clusterId)
-    const { heartbeatMs } = parts.config
+  constructor(deps: RaftDriverDeps) {
+    this.#deps = deps
+    const codec = votersCodec(deps.clusterId)
+    const { heartbeatMs } = deps.config
     const tickMs = Math.max(5, Math.min(50, Math.floor(heartbeatMs / 2)))
-    this.#ticker = new Ticker(parts.world, tickMs * 1000, () => this.#tick())
-    this.#machine = createRaft(raftConfig(parts, tickMs), parts.store.raftStart())
+    this.#ticker = new Ticker(deps.world, tickMs * 1000, () => this.#tick())
+    this.#machine = createRaft(raftConfig(deps, tickMs), deps.store.raftStart())
     this.#confirmations = new Confirmations(this.#machine)
-    const { world, config } = parts
+    const { world, config } = deps
     this.#disk = new DiskWatch(world, config.directory, {
-      isFull: () => parts.store.log.waitsForRoom,
+      isFull: () => deps.store.log.waitsForSpace,
       probe: () => this.#write({ token: 0 }),
       changed: (stalled) => this.step({ kind: 'disk', stalled }),
     })
@@ -97,20 +97,20 @@ export class RaftDriver {
       world,
       config,
       machine: this.#machine,
-      founders: parts.founders,
-      connected: () => parts.connected(),
-      addressOf: (id) => parts.addressOf(id),
+      initialVoters: deps.initialVoters,
+      connected: () => deps.connected(),
+      addressOf: (id) => deps.addressOf(id),
     })
     this.#applier = new Applier({
       timers: world.timers,
-      log: parts.store.log,
+      log: deps.store.log,
       codec,
-      listener: parts.listener,
+      listener: deps.listener,
       progressed: () => this.#applied(),
-      failed: (error) => parts.failed(error),
+      failed: (error) => deps.failed(error),
     })
     this.#snapshots = new SnapshotWriter({
-      ...parts,
+      ...deps,
       applier: this.#applier,
       disk: this.#disk,
       saved: (point) => this.step({ kind: 'snapshotReady', ...point }),
@@ -141,7 +141,7 @@ export class RaftDriver {
   }
 
   /** Whether this node is the leader and the listener was notified of it. */
-  get leads(): boolean {
+  get isLeader(): boolean {
     return this.#reported.kind === 'leader' && this.#output?.role === 'leader'
   }
 
@@ -151,13 +151,13 @@ export class RaftDriver {
   }
 
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
-    if (this.#stopped || !this.leads) return done('not-leader')
+    if (this.#stopped || !this.isLeader) return done('not-leader')
     this.#changes.request(request, done)
     this.#schedule()
   }
 
   start(): void {
-    const snapshot = this.#parts.store.takeSnapshot()
+    const snapshot = this.#deps.store.takeSnapshot()
     if (snapshot !== null) this.#applier.restore(snapshot)
     this.#schedule()
   }
@@ -176,7 +176,7 @@ export class RaftDriver {
       payload.length <= MAX_PROPOSAL_BYTES,
       `an entry of ${payload.length} bytes is too large; the limit is ${MAX_PROPOSAL_BYTES}`,
     )
-    if (this.#stopped || !this.leads) return null
+    if (this.#stopped || !this.isLeader) return null
     const result = this.#machine.propose(payload)
     if (typeof result === 'string') return null
     this.#schedule()
@@ -184,7 +184,7 @@ export class RaftDriver {
   }
 
   confirm(done: () => void): void {
-    if (this.#stopped || !this.leads) return
+    if (this.#stopped || !this.isLeader) return
     this.#confirmations.request(done)
     this.#schedule()
   }
@@ -203,7 +203,7 @@ export class RaftDriver {
     const { voters, peers } = this.#machine.status()
     // Removed voters stay learners while they are connected, so that they receive the entry of their removal.
     for (const { peer, voter } of peers) if (!voter) this.#learners.set(voterKey(peer), peer)
-    const others = this.#parts.connected().filter((peer) => !voters.some((voter) => sameVoter(voter, peer)))
+    const others = this.#deps.connected().filter((peer) => !voters.some((voter) => sameVoter(voter, peer)))
     const wanted = new Map(others.map((peer) => [voterKey(peer), peer]))
     for (const [key, learner] of this.#learners)
       if (!wanted.has(key)) {
@@ -222,20 +222,20 @@ export class RaftDriver {
     this.#snapshots.whenIdle(() => {
       if (this.#stopped || this.#machine.status().role === 'leader' || snapshot.index <= this.#applier.index) return
       const { index, term } = snapshot
-      this.#parts.files.adopted(snapshot)
+      this.#deps.files.adopted(snapshot)
       this.#applier.restore(snapshot)
-      this.step({ kind: 'snapshotInstalled', index, term, voterSet: voterSetOf(snapshot) })
+      this.step({ kind: 'snapshotInstalled', index, term, voterSet: snapshotVoterSet(snapshot) })
     })
   }
 
-  replaceSnapshot(point: SnapshotPoint, reason: string): void {
+  replaceSnapshot(point: SnapshotId, reason: string): void {
     this.#snapshots.replace(point, reason)
   }
 
   #schedule(): void {
     if (this.#flushing) return
     this.#flushing = true
-    this.#parts.world.timers.endOfTurn(() => {
+    this.#deps.world.timers.endOfTurn(() => {
       this.#flushing = false
       if (!this.#stopped) this.#flush()
     })
@@ -249,23 +249,23 @@ export class RaftDriver {
     this.#changes.progressed(output)
     this.#reportLostLeadership(output)
     for (const send of output.send)
-      if (send.after === 0) this.#parts.send(send.to, send.message)
+      if (send.after === 0) this.#deps.send(send.to, send.message)
       else this.#sendLater(send)
     for (const read of output.read) this.#read(read)
     this.#applier.commitTo(output.commitIndex)
     this.#reportLeadership()
     this.#checkCaughtUp()
     this.#confirmations.progressed()
-    this.#parts.wantSnapshot(wanted(output))
+    this.#deps.wantSnapshot(wanted(output))
     if (before?.voters !== output.voters) {
-      this.#parts.votersChanged()
+      this.#deps.votersChanged()
       this.membersChanged()
     }
     const { isLogCurrent } = this
-    if (isLogCurrent && !this.#wasLogCurrent) this.#parts.logBecameCurrent()
+    if (isLogCurrent && !this.#wasLogCurrent) this.#deps.logBecameCurrent()
     this.#wasLogCurrent = isLogCurrent
     if (output.conflict !== null && output.conflict !== before?.conflict)
-      this.#parts.world.log.error({ ...output.conflict }, conflictEvent(this.#parts.config.directory))
+      this.#deps.world.log.error({ ...output.conflict }, conflictEvent(this.#deps.config.directory))
     this.#keepTicking()
   }
 
@@ -284,22 +284,22 @@ export class RaftDriver {
     const written = this.#disk.write((error) => {
       if (this.#stopped) return
       // After a failed write the content of the disk is unknown, so nothing more may be written.
-      if (error !== null) return this.#parts.failed(error)
+      if (error !== null) return this.#deps.failed(error)
       const free = this.#held.filter(({ after }) => after <= token)
       if (free.length > 0) this.#held = this.#held.filter(({ after }) => after > token)
-      for (const { to, message } of free) this.#parts.send(to, message)
+      for (const { to, message } of free) this.#deps.send(to, message)
       this.step({ kind: 'persisted', token })
     })
-    this.#parts.store.log.write(change, written)
+    this.#deps.store.log.write(change, written)
   }
 
   #read({ request, from, to }: { readonly request: number; readonly from: number; readonly to: number }): void {
     const read = this.#disk.read<readonly Entry[]>((error, entries) => {
       if (this.#stopped) return
-      if (error !== null) return this.#parts.failed(error)
+      if (error !== null) return this.#deps.failed(error)
       this.step({ kind: 'entries', request, entries })
     })
-    this.#parts.store.log.read(from, to, LIMITS.raftAppendBytes, read)
+    this.#deps.store.log.read(from, to, LIMITS.raftAppendBytes, read)
   }
 
   /** The listener is notified before entries of another leader are applied. */
@@ -323,8 +323,8 @@ export class RaftDriver {
 
   #report(leadership: Leadership): void {
     this.#reported = leadership
-    this.#parts.world.log.info({ ...leadership, role: leadership.kind }, leadershipEvent(leadership))
-    this.#parts.listener.leadership(leadership)
+    this.#deps.world.log.info({ ...leadership, role: leadership.kind }, leadershipEvent(leadership))
+    this.#deps.listener.leadership(leadership)
   }
 
   #applied(): void {
@@ -332,7 +332,7 @@ export class RaftDriver {
     this.#reportLeadership()
     this.#reportMembership()
     this.#checkCaughtUp()
-    if (this.view.leader !== null && this.#applier.term === this.view.term) this.#parts.store.caughtUp()
+    if (this.view.leader !== null && this.#applier.term === this.view.term) this.#deps.store.caughtUp()
     this.#snapshots.takeIfDue()
   }
 
@@ -340,11 +340,11 @@ export class RaftDriver {
   #checkCaughtUp(): void {
     const { index, term, isLoading } = this.#applier
     if (this.#hasCaughtUp || isLoading || term !== this.view.term) return
-    this.#hasCaughtUp = this.leads || index >= this.#leaderCommitIndex
+    this.#hasCaughtUp = this.isLeader || index >= this.#leaderCommitIndex
   }
 
   #reportMembership(): void {
-    const { world, self } = this.#parts
+    const { world, self } = this.#deps
     const isVoter = includesVoter(this.#applier.voterSet.voters, self)
     if (isVoter === this.#loggedAsVoter) return
     this.#loggedAsVoter = isVoter
@@ -363,9 +363,9 @@ export class RaftDriver {
 
   #tick(): void {
     if (this.#stopped) return
-    if (this.#parts.waits()) return this.#ticker.request()
+    if (this.#deps.waits()) return this.#ticker.request()
     this.step({ kind: 'tick' })
-    if (this.leads && this.#changes.tick()) this.#schedule()
+    if (this.isLeader && this.#changes.tick()) this.#schedule()
   }
 }
 

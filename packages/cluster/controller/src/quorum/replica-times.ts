@@ -5,15 +5,15 @@ import type { QuorumReplica, QuorumStatus } from './types.ts'
 /** When the leader last heard from each member, for DescribeQuorum. */
 export class ReplicaTimes {
   readonly #clock: Clock
-  readonly #heardMs = new Map<string, number>()
+  readonly #lastContactMs = new Map<string, number>()
   readonly #caughtUpMs = new Map<string, number>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  heard(peer: VoterId): void {
-    this.#heardMs.set(voterKey(peer), this.#clock.wallMs())
+  recordContact(peer: VoterId): void {
+    this.#lastContactMs.set(voterKey(peer), this.#clock.wallMs())
   }
 
   status(raft: RaftStatus | null, self: VoterId): Omit<QuorumStatus, 'diskStalled' | 'hasCaughtUp'> {
@@ -37,9 +37,9 @@ export class ReplicaTimes {
     const progress = raft.peers.find(({ peer }) => sameVoter(peer, member))
     if (progress === undefined) return { id, directoryId, logEnd: -1, lastFetchMs: -1, lastCaughtUpMs: -1 }
     const key = voterKey(member)
-    const heardMs = this.#heardMs.get(key) ?? -1
-    if (progress.caughtUp) this.#caughtUpMs.set(key, heardMs)
+    const lastContactMs = this.#lastContactMs.get(key) ?? -1
+    if (progress.caughtUp) this.#caughtUpMs.set(key, lastContactMs)
     const lastCaughtUpMs = this.#caughtUpMs.get(key) ?? -1
-    return { id, directoryId, logEnd: progress.match + 1, lastFetchMs: heardMs, lastCaughtUpMs }
+    return { id, directoryId, logEnd: progress.match + 1, lastFetchMs: lastContactMs, lastCaughtUpMs }
   }
 }

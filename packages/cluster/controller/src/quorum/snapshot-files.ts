@@ -1,5 +1,5 @@
 import {
-  inTurns,
+  runInTurns,
   LIMITS,
   MillraceError,
   publishFile,
@@ -20,11 +20,11 @@ import {
   encodeSnapshot,
   type Snapshot,
   type SnapshotHeader,
-  type SnapshotReading,
+  type SnapshotDecodeResult,
 } from './snapshot-format.ts'
 
 /** The position of a snapshot in the log. Snapshots at the same position have the same content on all nodes. */
-export interface SnapshotPoint {
+export interface SnapshotId {
   readonly index: number
   readonly term: number
 }
@@ -42,7 +42,7 @@ export class SnapshotFiles {
   readonly #directory: string
   readonly #log: Logger
   readonly #timers: Timers
-  #held: SnapshotPoint[] = []
+  #held: SnapshotId[] = []
 
   constructor({ disk, log, timers }: Pick<World, 'disk' | 'log' | 'timers'>, directory: string) {
     this.#timers = timers
@@ -51,25 +51,20 @@ export class SnapshotFiles {
     this.#log = log
   }
 
-  get newest(): SnapshotPoint | null {
+  get newest(): SnapshotId | null {
     return this.#held.at(-1) ?? null
   }
 
-  /** The older of the two snapshots. The log must have all entries since then. */
-  get oldest(): SnapshotPoint | null {
-    return this.#held[0] ?? null
-  }
-
-  has(point: SnapshotPoint): boolean {
+  has(point: SnapshotId): boolean {
     return this.#held.some(({ index, term }) => index === point.index && term === point.term)
   }
 
-  pathOf(point: SnapshotPoint): string {
-    return `${this.#directory}/${nameOf(point)}`
+  pathOf(point: SnapshotId): string {
+    return `${this.#directory}/${fileName(point)}`
   }
 
   /** The path of a file that is being fetched; it becomes a snapshot with `adopted`. */
-  partPath(point: SnapshotPoint): string {
+  partPath(point: SnapshotId): string {
     return `${this.pathOf(point)}.part`
   }
 
@@ -80,7 +75,7 @@ export class SnapshotFiles {
   load(done: (error: IoError | MillraceError | null, snapshot: Snapshot | null) => void): void {
     this.#disk.list(this.#directory, (error, entries) => {
       if (error !== null) return done(error, null)
-      const points = entries.flatMap(pointOf).toSorted((a, b) => a.index - b.index)
+      const points = entries.flatMap(parseSnapshotName).toSorted((a, b) => a.index - b.index)
       for (const { name, kind } of entries)
         if (kind === 'file' && (LEFTOVER.test(name) || isOldPart(name, points.at(-1)?.index ?? 0)))
           removeQuietly(this.#disk, `${this.#directory}/${name}`)
@@ -100,7 +95,7 @@ export class SnapshotFiles {
     }
     this.#disk.open(`${path}.tmp`, 'create', (error, file) => {
       if (error !== null) return ended(error)
-      inTurns(this.#timers, appendAll(file, encodeSnapshot(header, content)), (refused) => {
+      runInTurns(this.#timers, appendAll(file, encodeSnapshot(header, content)), (refused) => {
         if (refused === null) publishFile(this.#disk, file, path, ended)
         else file.close(() => ended(refused))
       })
@@ -108,22 +103,22 @@ export class SnapshotFiles {
   }
 
   /** A fetched snapshot, which is on disk under its final name, replaces all others. */
-  adopted(point: SnapshotPoint): void {
+  adopted(point: SnapshotId): void {
     this.#hold(point, 1)
   }
 
-  #hold(point: SnapshotPoint, keep: number): void {
+  #hold(point: SnapshotId, keep: number): void {
     this.#held = [...this.#held.filter(({ index }) => index < point.index), { index: point.index, term: point.term }]
-    while (this.#held.length > keep) removeQuietly(this.#disk, this.pathOf(this.#held.shift() as SnapshotPoint))
+    while (this.#held.length > keep) removeQuietly(this.#disk, this.pathOf(this.#held.shift() as SnapshotId))
   }
 
   #loadNewest(
-    points: SnapshotPoint[],
+    points: SnapshotId[],
     done: (error: IoError | MillraceError | null, snapshot: Snapshot | null) => void,
   ): void {
     const point = points.pop()
     if (point === undefined) return done(null, null)
-    const decoded = (reading: SnapshotReading): void => {
+    const decoded = (reading: SnapshotDecodeResult): void => {
       if (reading.kind === 'future') return done(futureVersion(this.pathOf(point), reading.version), null)
       if (reading.kind === 'valid') return done(null, reading.snapshot)
       this.#log.warn(
@@ -135,7 +130,7 @@ export class SnapshotFiles {
     }
     const read: Done<Uint8Array | null> = (error, content) => {
       if (error !== null) return done(error, null)
-      inTurns(this.#timers, decodeSnapshot(content ?? new Uint8Array(0)), decoded)
+      runInTurns(this.#timers, decodeSnapshot(content ?? new Uint8Array(0)), decoded)
     }
     readSmallFile(this.#disk, this.pathOf(point), read, Infinity)
   }
@@ -157,11 +152,11 @@ function* appendAll(file: File, parts: Iterable<Uint8Array>): Steps<IoError | nu
   return group.length === 0 ? null : tryAppend(file, group)
 }
 
-function nameOf({ index, term }: SnapshotPoint): string {
+function fileName({ index, term }: SnapshotId): string {
   return `snapshot-${String(index).padStart(20, '0')}-${term}.mrsnap`
 }
 
-function pointOf({ name, kind }: DirEntry): readonly SnapshotPoint[] {
+function parseSnapshotName({ name, kind }: DirEntry): readonly SnapshotId[] {
   const match = NAME.exec(name)
   return match === null || kind !== 'file' ? [] : [{ index: Number(match[1]), term: Number(match[2]) }]
 }

@@ -22,17 +22,17 @@ export interface Snapshot extends VoterSet {
 /** A snapshot without its content. */
 export type SnapshotHeader = Omit<Snapshot, 'content'>
 
-export function headerOf(snapshot: Snapshot): SnapshotHeader {
+export function snapshotHeader(snapshot: Snapshot): SnapshotHeader {
   const { content: _, ...header } = snapshot
   return header
 }
 
 /** The voter set of a snapshot, without its content. */
-export function voterSetOf(snapshot: SnapshotHeader | null): VoterSet {
+export function snapshotVoterSet(snapshot: SnapshotHeader | null): VoterSet {
   return { voters: snapshot?.voters ?? [], addresses: snapshot?.addresses ?? [], isStatic: snapshot?.isStatic ?? false }
 }
 
-export type SnapshotReading =
+export type SnapshotDecodeResult =
   | { readonly kind: 'valid'; readonly snapshot: Snapshot }
   | { readonly kind: 'damaged'; readonly reason: string }
   | { readonly kind: 'future'; readonly version: number }
@@ -70,7 +70,7 @@ export function* encodeSnapshot(
 }
 
 /** Checks a snapshot file that is read in chunks, from its beginning. */
-export class SnapshotCheck {
+export class SnapshotVerifier {
   readonly #stored = Buffer.alloc(CHECKSUM_BYTES)
   readonly #end: number
   #computed = 0
@@ -94,7 +94,7 @@ export class SnapshotCheck {
   }
 }
 
-export function* decodeSnapshot(file: Uint8Array): Steps<SnapshotReading> {
+export function* decodeSnapshot(file: Uint8Array): Steps<SnapshotDecodeResult> {
   if (file.length < FIXED_BYTES + CHECKSUM_BYTES) return { kind: 'damaged', reason: 'it is too short' }
   const view = new DataView(file.buffer, file.byteOffset, file.byteLength)
   const prologue = file.subarray(0, VERSION_BYTES)
@@ -103,7 +103,7 @@ export function* decodeSnapshot(file: Uint8Array): Steps<SnapshotReading> {
   const version = view.getUint16(MAGIC.length)
   if (version > VERSION) return { kind: 'future', version }
   const end = file.length - CHECKSUM_BYTES
-  const check = new SnapshotCheck(file.length)
+  const check = new SnapshotVerifier(file.length)
   for (let at = 0; at < file.length; at += LIMITS.snapshotTurnBytes) {
     if (at > 0) yield
     check.add(file.subarray(at, at + LIMITS.snapshotTurnBytes))

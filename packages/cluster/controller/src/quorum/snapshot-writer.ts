@@ -1,10 +1,10 @@
-import { inTurns, type IoError, LIMITS, type Steps, type Uuid, type World } from '@millrace/base'
+import { runInTurns, type IoError, LIMITS, type Steps, type Uuid, type World } from '@millrace/base'
 import type { Applier } from './applier.ts'
 import type { DiskWatch } from './disk-watch.ts'
-import type { SnapshotFiles, SnapshotPoint } from './snapshot-files.ts'
+import type { SnapshotFiles, SnapshotId } from './snapshot-files.ts'
 import type { QuorumConfig, QuorumListener } from './types.ts'
 
-export interface SnapshotWriterParts {
+export interface SnapshotWriterDeps {
   readonly world: World
   readonly config: QuorumConfig
   readonly listener: QuorumListener
@@ -13,30 +13,30 @@ export interface SnapshotWriterParts {
   readonly applier: Applier
   readonly disk: DiskWatch
   /** A snapshot is on disk, and the entries up to `trimTo` are no longer needed. */
-  saved(point: SnapshotPoint & { readonly trimTo: number }): void
+  saved(point: SnapshotId & { readonly trimTo: number }): void
 }
 
 /** Takes snapshots of the applied state and writes them, one at a time and over many turns, while further entries are applied. */
 export class SnapshotWriter {
-  readonly #parts: SnapshotWriterParts
+  readonly #deps: SnapshotWriterDeps
   #isBusy = false
   #stopped = false
   #next: (() => void) | null = null
 
-  constructor(parts: SnapshotWriterParts) {
-    this.#parts = parts
+  constructor(deps: SnapshotWriterDeps) {
+    this.#deps = deps
   }
 
   /** A large snapshot is not written again for a log that is shorter than it, so that the cost of a change does not grow with the cluster. */
   takeIfDue(): void {
-    const { applier, config } = this.#parts
+    const { applier, config } = this.#deps
     const costBytes = applier.snapshotBytes > LIMITS.cheapSnapshotBytes ? applier.snapshotBytes : 0
     if (this.#mayTake && applier.bytesSinceSnapshot >= Math.max(config.snapshotMaxBytes, costBytes)) this.#take()
   }
 
   /** A snapshot is damaged. Raft offers only the newest one, and in a quiet cluster the next one may be months away. */
-  replace(point: SnapshotPoint, reason: string): void {
-    const { files, world } = this.#parts
+  replace(point: SnapshotId, reason: string): void {
+    const { files, world } = this.#deps
     if (!this.#mayTake || files.newest?.index !== point.index) return
     const fields = { snapshot: files.pathOf(point), reason }
     world.log.warn(fields, 'a metadata snapshot that another controller needs is damaged: a new one is written')
@@ -54,17 +54,17 @@ export class SnapshotWriter {
   }
 
   get #mayTake(): boolean {
-    return !this.#stopped && !this.#isBusy && !this.#parts.applier.isLoading
+    return !this.#stopped && !this.#isBusy && !this.#deps.applier.isLoading
   }
 
   /** The log keeps the entries since the snapshot before this one, see `SnapshotFiles`. */
   #take(): void {
-    const { listener, files, clusterId, world, applier, disk } = this.#parts
+    const { listener, files, clusterId, world, applier, disk } = this.#deps
     const { index, term, voterSet } = applier
     const point = { index, term, trimTo: files.newest?.index ?? 0 }
     this.#isBusy = true
     applier.bytesSinceSnapshot = 0
-    inTurns(world.timers, this.#collect(listener.takeSnapshot()), (content) => {
+    runInTurns(world.timers, this.#collect(listener.takeSnapshot()), (content) => {
       if (this.#stopped) return
       applier.snapshotBytes = content.reduce((sum, { length }) => sum + length, 0)
       const written = disk.snapshot(applier.snapshotBytes, (error) => {
@@ -87,20 +87,20 @@ export class SnapshotWriter {
     return content
   }
 
-  #written(point: SnapshotPoint & { readonly trimTo: number }, error: IoError | null): void {
+  #written(point: SnapshotId & { readonly trimTo: number }, error: IoError | null): void {
     this.#isBusy = false
     if (this.#stopped) return
     // A full disk is no reason to stop. The log becomes longer, and the next snapshot is a new attempt.
     if (error !== null)
-      this.#parts.world.log.warn(
+      this.#deps.world.log.warn(
         { index: point.index, error: error.message },
         'cannot write a snapshot of the metadata: the log is kept until the next one',
       )
-    else this.#parts.saved(point)
+    else this.#deps.saved(point)
     const next = this.#next
     this.#next = null
     next?.()
     // The entries that were applied meanwhile may be the last ones for a long time.
-    if (error === null && this.#parts.applier.index > point.index) this.takeIfDue()
+    if (error === null && this.#deps.applier.index > point.index) this.takeIfDue()
   }
 }

@@ -2,15 +2,15 @@ import type { Timer, VoterId, World } from '@millrace/base'
 import { includesVoter, type LogPosition, type RaftView } from '@millrace/raft'
 import type { Hello, RaftFrame } from '@millrace/rpc'
 import type { Connections } from './connections.ts'
-import { LISTENING_STEP_US, LISTENING_STEPS } from './founding.ts'
+import { LISTENING_STEP_US, LISTENING_STEPS } from './bootstrap.ts'
 import type { Identity } from './identity.ts'
-import { identityOf } from './peer-link.ts'
+import { toVoterId } from './peer-link.ts'
 import { isLater } from './voters-codec.ts'
 
 /** A controller that does not respond for this many steps is not waited for any more. */
 const RESPONSE_STEPS = 100
 
-export interface SoleVoterParts {
+export interface SoleVoterDeps {
   readonly world: World
   readonly identity: Identity
   readonly raft: RaftView
@@ -23,32 +23,32 @@ export interface SoleVoterParts {
 
 /**
  * A node that is the only voter according to its log. The log may come from a backup taken before the cluster grew, and no majority would keep
- * such a node from leading alongside the real leader. So it first waits for connections, as in `Founding`. A controller that connects and is a voter
+ * such a node from leading alongside the real leader. So it first waits for connections, as in `Bootstrap`. A controller that connects and is a voter
  * by its own log is either behind or ahead of this node, and is asked for a pre-vote: only one that is behind grants it.
  */
 export class SoleVoter {
   /** Whether this node must not start an election yet. */
   waits = false
-  readonly #parts: SoleVoterParts
+  readonly #deps: SoleVoterDeps
   /** The controllers that were asked, each with the step until which it is waited for; 0 once it has agreed. */
   readonly #asked = new Map<number, number>()
   #steps = 0
   #timer: Timer | null = null
 
-  constructor(parts: SoleVoterParts) {
-    this.#parts = parts
+  constructor(deps: SoleVoterDeps) {
+    this.#deps = deps
   }
 
   /** Whether this node is the only voter according to the log. */
   get isAlone(): boolean {
-    const { voters, self } = this.#parts.raft
+    const { voters, self } = this.#deps.raft
     return voters.length === 1 && includesVoter(voters, self)
   }
 
   /** Delays the election while other controllers may connect. */
   listen(): void {
     this.waits = true
-    this.#timer = this.#parts.world.timers.after(LISTENING_STEP_US, () => this.#step())
+    this.#timer = this.#deps.world.timers.after(LISTENING_STEP_US, () => this.#step())
   }
 
   stop(): void {
@@ -56,13 +56,13 @@ export class SoleVoter {
   }
 
   /** Another controller is probing this node or has connected. */
-  heard(hello: Hello): void {
-    const { identity, raft, connections, world } = this.#parts
+  recordContact(hello: Hello): void {
+    const { identity, raft, connections, world } = this.#deps
     const { nodeId: peer, voters } = hello
     if (!this.isAlone || hello.clusterId !== identity.clusterId || peer === raft.self.id) return
     const hasGrown = this.#provesGrowth(hello)
-    if (!this.waits) return hasGrown ? this.#parts.diverged(peer) : undefined
-    if (this.#asked.has(peer) || !(hasGrown || includesVoter(voters, identityOf(hello)))) return
+    if (!this.waits) return hasGrown ? this.#deps.diverged(peer) : undefined
+    if (this.#asked.has(peer) || !(hasGrown || includesVoter(voters, toVoterId(hello)))) return
     this.#asked.set(peer, hasGrown ? Infinity : this.#steps + RESPONSE_STEPS)
     world.log.warn(
       { peer, voters },
@@ -83,19 +83,19 @@ export class SoleVoter {
    */
   #provesGrowth(hello: Hello): boolean {
     const { voters, votersAt } = hello
-    const { identity, raft } = this.#parts
+    const { identity, raft } = this.#deps
     const others = voters.filter(({ id }) => id !== raft.self.id).length
     if (others > 0 && votersAt !== null && isLater(votersAt, votersPosition(raft))) return true
     if (identity.formation?.voters.length !== 1 || raft.addresses.length > 0) return false
-    return others > 1 || (others === 1 && (voters.length === 1 || includesVoter(voters, identityOf(hello))))
+    return others > 1 || (others === 1 && (voters.length === 1 || includesVoter(voters, toVoterId(hello))))
   }
 
   #step(): void {
-    const { raft, connections } = this.#parts
+    const { raft, connections } = this.#deps
     this.#steps++
     const open = [...this.#asked].filter(([, until]) => until > this.#steps)
     this.waits = this.isAlone && (this.#steps < LISTENING_STEPS || open.length > 0)
-    if (!this.waits) return this.isAlone ? this.#parts.elect() : undefined
+    if (!this.waits) return this.isAlone ? this.#deps.elect() : undefined
     const { term, lastIndex, lastTerm } = raft
     for (const [id] of open) connections.of(id)?.send({ kind: 'preVote', term: term + 1, lastIndex, lastTerm })
     this.listen()

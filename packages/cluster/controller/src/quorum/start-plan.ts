@@ -1,7 +1,7 @@
 import { MillraceError, type RaftStoreState, type Uuid, type VoterId } from '@millrace/base'
 import { sameVoter } from '@millrace/raft'
 import { FIRST_STORE, type Formation, type Identity, type IdentityResult } from './identity.ts'
-import { acceptanceStep } from './lost-logs.ts'
+import { acceptDamageHint } from './lost-logs.ts'
 
 /** What a starting node finds on its disk. */
 export interface StartFacts {
@@ -102,7 +102,7 @@ function rejoin(facts: StartFacts, known: Identity | null, reason: string): Star
 }
 
 function refuseAlone({ store, storePath }: StartFacts, reason: string): StartPlan {
-  const accept = store.damage === null ? '' : `. Or ${acceptanceStep(storePath)}`
+  const accept = store.damage === null ? '' : `. Or ${acceptDamageHint(storePath)}`
   const fix = `if the cluster has other controllers, start them first, or list them in controller.quorum.voters. Otherwise restore the metadata directory from a backup${accept}`
   const message = `the only controller lost data of the metadata log: ${reason}`
   return { kind: 'refuse', error: new MillraceError('STORE_DAMAGED', message, { fix }) }

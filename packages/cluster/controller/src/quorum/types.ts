@@ -22,7 +22,7 @@ export interface QuorumConfig {
   /** No other node can know this one yet. So it creates a cluster at once, and does not wait for connections from others. */
   readonly isNew?: boolean
   /** Why this node must stop instead of creating a cluster: its directories may hold data of an existing one. */
-  readonly foundingObstacle?: MillraceError | null
+  readonly bootstrapBlocker?: MillraceError | null
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
   readonly snapshotMaxBytes: number

@@ -12,12 +12,12 @@ import {
 import { sameEntry } from './address-book.ts'
 import type { ChangeOutcome, QuorumConfig, VoterRequest } from './types.ts'
 
-export interface VoterChangesParts {
+export interface VoterChangesDeps {
   readonly world: World
   readonly config: QuorumConfig
   readonly machine: RaftMachine
   /** The ids of the first voters. */
-  readonly founders: readonly number[]
+  readonly initialVoters: readonly number[]
   /** The members that are connected now. */
   connected(): readonly VoterId[]
   /** The address that a node advertises, or else the last known one. */
@@ -25,19 +25,19 @@ export interface VoterChangesParts {
 }
 
 /** Retriable rejections, which end, for example, when another voter has responded. */
-const PASSING: ReadonlySet<ChangeOutcome> = new Set<ChangeOutcome>([
+const TRANSIENT: ReadonlySet<ChangeOutcome> = new Set<ChangeOutcome>([
   'not-caught-up',
   'change-in-flight',
   'transferring',
   'quorum-would-be-lost',
 ])
 
-interface Planned {
+interface PlannedChange {
   readonly change: VoterChange
   readonly addresses: readonly VoterAddress[]
 }
 
-interface Pending {
+interface PendingChange {
   readonly request: VoterRequest
   readonly deadlineUs: number
   /** The entry with the change; null until it is written. */
@@ -52,11 +52,11 @@ interface Pending {
  * cluster is new or was created by an older release, the leader writes one first.
  */
 export class VoterChanges {
-  readonly #parts: VoterChangesParts
-  #pending: Pending | null = null
+  readonly #deps: VoterChangesDeps
+  #pending: PendingChange | null = null
 
-  constructor(parts: VoterChangesParts) {
-    this.#parts = parts
+  constructor(deps: VoterChangesDeps) {
+    this.#deps = deps
   }
 
   /** Whether an operator's change is in progress. */
@@ -67,19 +67,19 @@ export class VoterChanges {
   /** `done` is called when the change is committed, or when it has failed. A new voter may first take some time to catch up. */
   request(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
     if (this.#pending !== null) return done('change-in-flight')
-    const deadlineUs = this.#parts.world.clock.monotonicUs() + request.timeoutMs * 1000
+    const deadlineUs = this.#deps.world.clock.monotonicUs() + request.timeoutMs * 1000
     this.#pending = { request, deadlineUs, position: null, done }
     this.tick()
   }
 
   /** Makes the next change if there is one. Returns whether it wrote an entry. */
   tick(): boolean {
-    const status = this.#parts.machine.status()
+    const status = this.#deps.machine.status()
     if (status.role !== 'leader') return false
-    if (this.#pending !== null && this.#carryOut(this.#pending, status)) return true
+    if (this.#pending !== null && this.#execute(this.#pending, status)) return true
     if (status.votersIndex > status.commitIndex) return false
-    const planned = this.#replacement(status) ?? this.#move(status)
-    return planned !== null && typeof this.#write(planned, status.isStatic) !== 'string'
+    const plan = this.#replacement(status) ?? this.#move(status)
+    return plan !== null && typeof this.#write(plan, status.isStatic) !== 'string'
   }
 
   /** To be called with every output of the machine, before the loss of the leadership is reported: a leader may have removed itself. */
@@ -87,52 +87,52 @@ export class VoterChanges {
     const pending = this.#pending
     if (pending === null) return
     const { position } = pending
-    const written = position !== null && this.#parts.machine.view.termAt(position.index) === position.term
+    const written = position !== null && this.#deps.machine.view.termAt(position.index) === position.term
     if (written && commitIndex >= position.index) this.#finish(pending, 'done')
     else if (role !== 'leader' || (position !== null && !written))
       this.#finish(pending, position === null ? 'not-leader' : 'unknown')
   }
 
-  #carryOut(pending: Pending, status: RaftStatus): boolean {
-    const late = this.#parts.world.clock.monotonicUs() >= pending.deadlineUs
+  #execute(pending: PendingChange, status: RaftStatus): boolean {
+    const late = this.#deps.world.clock.monotonicUs() >= pending.deadlineUs
     if (pending.position !== null) {
       if (late) this.#respond(pending, 'unknown')
       return false
     }
-    const planned = this.#planned(pending.request, status)
-    const answer = typeof planned === 'string' ? planned : this.#write(planned, false)
+    const plan = this.#plan(pending.request, status)
+    const answer = typeof plan === 'string' ? plan : this.#write(plan, false)
     if (typeof answer !== 'string') {
       pending.position = answer
       if (pending.request.kind === 'add' && !pending.request.untilCommitted) this.#respond(pending, 'done')
       return true
     }
-    if (late || !PASSING.has(answer)) this.#finish(pending, answer)
+    if (late || !TRANSIENT.has(answer)) this.#finish(pending, answer)
     return false
   }
 
-  #planned(request: VoterRequest, status: RaftStatus): Planned | ChangeOutcome {
+  #plan(request: VoterRequest, status: RaftStatus): PlannedChange | ChangeOutcome {
     const { voter } = request
-    const addresses = this.#addresses(this.#intended(status).filter((id) => id !== voter.id))
+    const addresses = this.#addresses(this.#intendedVoters(status).filter((id) => id !== voter.id))
     if (request.kind === 'remove') {
       if (!includesVoter(status.voters, voter)) return 'voter-not-found'
       return status.voters.length === 1 ? 'last-voter' : { change: { remove: voter }, addresses }
     }
     if (status.voters.some(({ id }) => id === voter.id)) return 'duplicate-voter'
-    const address = this.#parts.addressOf(voter.id)
-    if (address === null || !includesVoter(this.#parts.connected(), voter)) return 'not-caught-up'
+    const address = this.#deps.addressOf(voter.id)
+    if (address === null || !includesVoter(this.#deps.connected(), voter)) return 'not-caught-up'
     return { change: { add: voter }, addresses: [...addresses, { id: voter.id, address }] }
   }
 
   /** The nodes that have a vote, or regain it with a new disk. Without a list in the log, no operator has removed a first voter. */
-  #intended({ voters, addresses }: RaftStatus): readonly number[] {
-    const listed = addresses.length > 0 ? addresses.map(({ id }) => id) : this.#parts.founders
+  #intendedVoters({ voters, addresses }: RaftStatus): readonly number[] {
+    const listed = addresses.length > 0 ? addresses.map(({ id }) => id) : this.#deps.initialVoters
     return [...new Set([...listed, ...voters.map(({ id }) => id)])]
   }
 
   /** Omits nodes whose address is unknown. It is recorded when they connect. */
   #addresses(ids: readonly number[]): readonly VoterAddress[] {
     return ids.flatMap((id) => {
-      const address = this.#parts.addressOf(id)
+      const address = this.#deps.addressOf(id)
       return address === null ? [] : [{ id, address }]
     })
   }
@@ -142,12 +142,12 @@ export class VoterChanges {
    * one is removed first, and then the new one is added. In between the group is smaller by a voter that could not vote anyway. Nothing is
    * removed before the new identity has the whole log.
    */
-  #replacement(status: RaftStatus): Planned | null {
+  #replacement(status: RaftStatus): PlannedChange | null {
     const { voters, peers } = status
     // After an operator's change, outdated settings could bring back a removed voter.
-    const configured = status.isStatic ? this.#parts.config.voters.map(({ id }) => id) : []
-    const wanted = [...new Set([...this.#intended(status), ...configured])]
-    for (const candidate of this.#parts.connected()) {
+    const configured = status.isStatic ? this.#deps.config.voters.map(({ id }) => id) : []
+    const wanted = [...new Set([...this.#intendedVoters(status), ...configured])]
+    for (const candidate of this.#deps.connected()) {
       if (includesVoter(voters, candidate) || !wanted.includes(candidate.id)) continue
       const progress = peers.find(({ peer }) => sameVoter(peer, candidate))
       if (progress?.caughtUp !== true || !progress.active) continue
@@ -161,31 +161,32 @@ export class VoterChanges {
    * The log lacks the current address of a controller. The first list must be complete, or a node could not regain its vote. A node that
    * has always been the only voter writes none: it dials nobody, and `SoleVoter` recognizes a backup from that time by the missing list.
    */
-  #move(status: RaftStatus): Planned | null {
-    const intended = this.#intended(status)
-    const addresses = this.#addresses(intended)
-    if (status.addresses.length === 0 && (intended.length === 1 || addresses.length < intended.length)) return null
+  #move(status: RaftStatus): PlannedChange | null {
+    const intendedVoters = this.#intendedVoters(status)
+    const addresses = this.#addresses(intendedVoters)
+    if (status.addresses.length === 0 && (intendedVoters.length === 1 || addresses.length < intendedVoters.length))
+      return null
     const changed = addresses.filter((entry) => !status.addresses.some((logged) => sameEntry(logged, entry)))
     const moved = status.voters.find((voter) => changed.some(({ id }) => id === voter.id))
     return moved === undefined ? null : { change: { move: moved }, addresses }
   }
 
-  #write({ change, addresses }: Planned, isStatic: boolean): ReturnType<RaftMachine['changeVoters']> {
-    const answer = this.#parts.machine.changeVoters(change, addresses, isStatic)
+  #write({ change, addresses }: PlannedChange, isStatic: boolean): ReturnType<RaftMachine['changeVoters']> {
+    const answer = this.#deps.machine.changeVoters(change, addresses, isStatic)
     if (typeof answer === 'string') return answer
-    const { log } = this.#parts.world
+    const { log } = this.#deps.world
     if ('move' in change) log.info({ addresses, answer }, 'recording the addresses of the controllers')
     else log.info({ ...change, answer }, 'changing the voters of the controller quorum')
     return answer
   }
 
-  #respond(pending: Pending, outcome: ChangeOutcome): void {
+  #respond(pending: PendingChange, outcome: ChangeOutcome): void {
     const { done } = pending
     pending.done = null
     done?.(outcome)
   }
 
-  #finish(pending: Pending, outcome: ChangeOutcome): void {
+  #finish(pending: PendingChange, outcome: ChangeOutcome): void {
     this.#pending = null
     this.#respond(pending, outcome)
   }

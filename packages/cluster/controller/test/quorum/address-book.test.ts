@@ -1,23 +1,23 @@
-import { addressText, Draw } from '@millrace/base'
+import { formatAddress, Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import type { DiskCopy } from '@millrace/sim-world'
 import { describe, expect, inject, it, onTestFinished, vi } from 'vitest'
 import { VoterChanges } from '../../src/quorum/voter-changes.ts'
 import { Cluster } from './cluster.ts'
 
-const FOUNDERS = [1, 2, 3]
+const INITIAL_VOTERS = [1, 2, 3]
 
 /** Waits until exactly the running nodes vote, and all logs have the addresses that they advertise. */
 async function converge(group: Cluster): Promise<void> {
   const members = [...group.members.values()]
   const sorted = (items: readonly string[]): string => items.toSorted().join()
   const disks = sorted(members.map(({ machine }) => machine.directoryId))
-  const addresses = sorted(members.map(({ id, config }) => `${id}@${addressText(config.address)}`))
+  const addresses = sorted(members.map(({ id, config }) => `${id}@${formatAddress(config.address)}`))
   const agree = (): boolean =>
     members.every(
       ({ quorum: { status, controllers } }) =>
         sorted(status.voters.map(({ directoryId }) => directoryId)) === disks &&
-        sorted(controllers.map(({ id, address }) => `${id}@${addressText(address)}`)) === addresses,
+        sorted(controllers.map(({ id, address }) => `${id}@${formatAddress(address)}`)) === addresses,
     )
   await group.until(agree, `the votes and addresses of ${addresses}`)
   await group.commit(`converged at ${group.schedule.nowUs}`)
@@ -27,17 +27,17 @@ async function converge(group: Cluster): Promise<void> {
 async function dialed(group: Cluster, ids: readonly number[]): Promise<readonly number[]> {
   const found = new Set<number>()
   const listeners = ids.map((id) => {
-    const life = group.schedule.newLife(`reused machine ${id}`)
+    const incarnation = group.schedule.newIncarnation(`reused machine ${id}`)
     const address = { host: `node-${id}`, port: 9000 + id }
     const refuse = (): { refused: string } => {
       found.add(id)
       return { refused: 'this machine has another use' }
     }
-    group.network.peers(address.host, life).listen(address, refuse, (error) => expect(error).toBeNull())
-    return life
+    group.network.peers(address.host, incarnation).listen(address, refuse, (error) => expect(error).toBeNull())
+    return incarnation
   })
   await group.pause(4500)
-  for (const life of listeners) group.schedule.end(life)
+  for (const incarnation of listeners) group.schedule.end(incarnation)
   return [...found]
 }
 
@@ -65,18 +65,18 @@ describe('the addresses of the controllers', () => {
   it.each(['voters', 'bootstrap.servers'])(
     'are added to the log of an older release while a voter is down, with controller.quorum.%s',
     async (setting) => {
-      let voters = FOUNDERS
+      let voters = INITIAL_VOTERS
       const group = new Cluster({
         nodes: 3,
         configured: () => voters,
-        bootstrap: () => (voters.length > 0 ? [] : FOUNDERS),
+        bootstrap: () => (voters.length > 0 ? [] : INITIAL_VOTERS),
       })
       const olderLeader = vi.spyOn(VoterChanges.prototype, 'tick').mockReturnValue(false)
       onTestFinished(() => olderLeader.mockRestore())
       group.start()
       await group.commit('before')
       expect(group.member(1).quorum.controllers).toEqual([])
-      for (const id of FOUNDERS) group.kill(id)
+      for (const id of INITIAL_VOTERS) group.kill(id)
       olderLeader.mockRestore()
       if (setting !== 'voters') voters = []
       group.start(1, 2)
@@ -93,7 +93,7 @@ describe('the addresses of the controllers', () => {
     group.start(1)
     await group.commit('alone')
     group.kill(1)
-    voters = FOUNDERS
+    voters = INITIAL_VOTERS
     group.start()
     await converge(group)
     expect(group.member(3).applied).toContain('alone')
@@ -102,14 +102,14 @@ describe('the addresses of the controllers', () => {
   it.each([1, 1_000_000])(
     'are extended by the settings until an operator changes the voters (a snapshot every %i bytes)',
     async (snapshotMaxBytes) => {
-      let voters = FOUNDERS
+      let voters = INITIAL_VOTERS
       const group = new Cluster({ nodes: 5, snapshotMaxBytes, configured: () => voters })
-      group.start(...FOUNDERS)
+      group.start(...INITIAL_VOTERS)
       await group.commit('before')
       await group.pause(1000)
-      for (const id of FOUNDERS) group.kill(id)
-      voters = [...FOUNDERS, 4, 5]
-      for (const ids of [FOUNDERS, [4], [5]]) {
+      for (const id of INITIAL_VOTERS) group.kill(id)
+      voters = [...INITIAL_VOTERS, 4, 5]
+      for (const ids of [INITIAL_VOTERS, [4], [5]]) {
         group.start(...ids)
         await converge(group)
       }
@@ -119,7 +119,7 @@ describe('the addresses of the controllers', () => {
       await remove(group, 5)
       await converge(group)
       expect(group.member(1).quorum.hasChangedVoters).toBe(true)
-      for (const id of [...FOUNDERS, 4]) group.kill(id)
+      for (const id of [...INITIAL_VOTERS, 4]) group.kill(id)
       group.start()
       await group.commit('after')
       await group.pause(5000)
@@ -133,13 +133,13 @@ describe('the addresses of the controllers', () => {
     const group = new Cluster({ nodes: 3, port: (id) => firstPort + id })
     group.start()
     await group.commit('before')
-    const backups = FOUNDERS.map((id) => group.machine(id).storage.copy() as DiskCopy)
-    for (const id of FOUNDERS) group.kill(id)
+    const backups = INITIAL_VOTERS.map((id) => group.machine(id).storage.copy() as DiskCopy)
+    for (const id of INITIAL_VOTERS) group.kill(id)
     for (const backup of backups) backup.restore()
     firstPort = 9100
-    for (const id of FOUNDERS) {
+    for (const id of INITIAL_VOTERS) {
       group.start(id)
-      expect(await dialed(group, FOUNDERS)).toEqual([])
+      expect(await dialed(group, INITIAL_VOTERS)).toEqual([])
     }
     await converge(group)
   })
@@ -169,7 +169,7 @@ it.each(Array.from({ length: 3 * inject('depth') }, (_, at) => firstSeed + at))(
     const group = new Cluster({
       nodes: 3,
       snapshotMaxBytes: draw.pick([100, 1_000_000]),
-      configured: (id) => files.get(id)?.voters ?? FOUNDERS,
+      configured: (id) => files.get(id)?.voters ?? INITIAL_VOTERS,
       bootstrap: (id) => files.get(id)?.bootstrap ?? [],
       port: (id) => ports.get(id) ?? 9000 + id,
     })
@@ -187,7 +187,7 @@ it.each(Array.from({ length: 3 * inject('depth') }, (_, at) => firstSeed + at))(
       const id = draw.chance(50) ? (await group.leads()).id : draw.pick(running())
       const operation = draw.pick(['restart', 'move', 'replace disk', 'replace node'])
       if (operation === 'replace node') {
-        const added = FOUNDERS.length + removed.length + 1
+        const added = INITIAL_VOTERS.length + removed.length + 1
         startEmpty(added)
         await add(group, added)
         await remove(group, id)

@@ -9,12 +9,12 @@ import {
 } from '@millrace/base'
 import { MemoryLogger, SeededRandom } from '@millrace/runtime'
 import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import { CALM, createNetwork, createSchedule, type SimNetwork } from '@millrace/sim-world'
+import { FAULTLESS, createNetwork, createSchedule, type SimNetwork } from '@millrace/sim-world'
 import { helloOf as anyHello } from '../../../rpc/test/hello-of.ts'
 import { createQuorum } from '../../src/quorum/quorum.ts'
 import type { ChangeOutcome, Leadership, Quorum, QuorumConfig, VoterRequest } from '../../src/quorum/types.ts'
 import { SimMachine } from '../sim-machine.ts'
-import { VirtualCourse } from '../virtual-course.ts'
+import { VirtualScenario } from '../virtual-scenario.ts'
 import { halves, secondStep } from './stepwise.ts'
 
 const encoder = new TextEncoder()
@@ -42,7 +42,7 @@ export interface ClusterOptions {
 }
 
 /** Quorum members in virtual time, each on its own machine, and a list of texts as their state machine. */
-export class Cluster extends VirtualCourse {
+export class Cluster extends VirtualScenario {
   readonly network: SimNetwork
   readonly members = new Map<number, TestMember>()
   /** Second nodes with an id that is in use. */
@@ -57,7 +57,7 @@ export class Cluster extends VirtualCourse {
     const { after } = options
     super(after?.schedule ?? createSchedule(new SeededRandom('quorum test')), new MemoryLogger(100_000))
     this.#options = options
-    this.network = after?.network ?? createNetwork({ schedule: this.schedule, random: this.#random }, CALM)
+    this.network = after?.network ?? createNetwork({ schedule: this.schedule, random: this.#random }, FAULTLESS)
     this.#machines = after === undefined ? new Map<number, SimMachine>() : after.#machines
   }
 
@@ -138,22 +138,22 @@ export class Cluster extends VirtualCourse {
 
   /** Uses the disk of a machine. */
   withDisk<T>(id: number, use: (disk: Disk) => T): T {
-    const life = this.schedule.newLife('test')
+    const incarnation = this.schedule.newIncarnation('test')
     try {
-      return use(this.machine(id).storage.disk(life))
+      return use(this.machine(id).storage.disk(incarnation))
     } finally {
-      this.schedule.end(life)
+      this.schedule.end(incarnation)
     }
   }
 
-  /** The names of the files in a folder. */
+  /** The names of the files in a directory. */
   async files(id: number, path: string): Promise<readonly string[]> {
-    const life = this.schedule.newLife('test')
-    const disk = this.machine(id).storage.disk(life)
+    const incarnation = this.schedule.newIncarnation('test')
+    const disk = this.machine(id).storage.disk(incarnation)
     const names = await this.answer<readonly string[]>((answered) =>
       disk.list(path, (_, entries) => answered(entries.map(({ name }) => name))),
     )
-    this.schedule.end(life)
+    this.schedule.end(incarnation)
     return names
   }
 
@@ -224,9 +224,9 @@ export class Cluster extends VirtualCourse {
     })
     // The other name leads to a process that passes everything on.
     if (ownHost !== host) {
-      const life = this.schedule.newLife(host)
-      machine.life?.atEnd(() => this.schedule.end(life))
-      this.network.peers(host, life).listen(addressOf(id), member.accept, () => {})
+      const incarnation = this.schedule.newIncarnation(host)
+      machine.incarnation?.atEnd(() => this.schedule.end(incarnation))
+      this.network.peers(host, incarnation).listen(addressOf(id), member.accept, () => {})
     }
     return member
   }
@@ -237,7 +237,7 @@ export function helloOf(nodeId: number, incarnationId: Uuid, more: Partial<Hello
   return anyHello({ purpose: 'raft', nodeId, incarnationId, version: PROTOCOL_VERSION, ...more })
 }
 
-interface MemberParts {
+interface MemberDeps {
   readonly process: Parameters<SimMachine['start']>[0]
   readonly formed: () => void
 }
@@ -252,10 +252,10 @@ export class TestMember {
   appliedIndex = 0
   restores = 0
   leadership: Leadership = { kind: 'other', term: -1, leader: null }
-  readonly told: Leadership[] = []
+  readonly notifications: Leadership[] = []
   fatal: { readonly code: FatalCode; readonly cause: unknown } | null = null
 
-  constructor(machine: SimMachine, config: QuorumConfig, { process, formed }: MemberParts) {
+  constructor(machine: SimMachine, config: QuorumConfig, { process, formed }: MemberDeps) {
     this.id = config.nodeId
     this.machine = machine
     this.config = config
@@ -278,7 +278,7 @@ export class TestMember {
       takeSnapshot: () => halves(encoder.encode(JSON.stringify(this.applied))),
       leadership: (state) => {
         this.leadership = state
-        this.told.push(state)
+        this.notifications.push(state)
       },
     })
     world.peers.listen(config.address, this.accept, (error) => {

@@ -23,7 +23,7 @@ test('a node that has stopped opens no connection when a controller answers that
   const config = { nodeId: 1, voters: [], bootstrap: [address] } as unknown as QuorumConfig
   const connections = new Connections(world, config, {
     controllers: () => [],
-    founders: () => [],
+    initialVoters: () => [],
     isLogCurrent: () => false,
     hello: () => helloOf(1, OWN_ID),
     rejectionReason: () => null,

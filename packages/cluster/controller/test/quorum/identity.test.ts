@@ -23,14 +23,14 @@ describe('the identity file of a member', () => {
     await new Promise<void>((resolve) => disk.mkdir('/meta', () => resolve()))
     await new Promise<void>((resolve) => writeIdentity(disk, '/meta', identity, () => resolve()))
     expect(await read()).toEqual({ kind: 'read', identity })
-    const file = disk.openNow('/meta/quorum-identity.json', 'read')
+    const file = disk.openBlocking('/meta/quorum-identity.json', 'read')
     const whole = new Uint8Array(file.size)
-    file.readNow(0, whole)
+    file.readBlocking(0, whole)
     const others: IdentityResult[] = []
     for (let at = 0; at < whole.length * 8; at++) {
       const flipped = whole.slice()
       flipped[at >> 3] = (flipped[at >> 3] as number) ^ (1 << (at & 7))
-      disk.openNow('/meta/quorum-identity.json', 'create').appendNow([flipped])
+      disk.openBlocking('/meta/quorum-identity.json', 'create').appendBlocking([flipped])
       const answer = await read()
       if (answer.kind === 'read' && JSON.stringify(answer.identity) !== JSON.stringify(identity)) others.push(answer)
     }

@@ -69,18 +69,18 @@ describe('a disk that stalls', () => {
 
   it.each([1, 2])('leaves the leadership where it is if %i voters cannot do without that disk', async (nodes) => {
     const [group, sick] = await running(nodes)
-    const told = sick.told.length
+    const notifications = sick.notifications.length
     sick.machine.slowDisk(5000)
     for (const text of ['a', 'b']) await group.commit(text)
-    expect([sick.told.length, sick.quorum.status.diskStalled]).toEqual([told, true])
+    expect([sick.notifications.length, sick.quorum.status.diskStalled]).toEqual([notifications, true])
   })
 
   it('on all voters causes no election, and does not prevent one', async () => {
     const [group, leader] = await running(3)
-    const told = leader.told.length
+    const notifications = leader.notifications.length
     for (const { machine } of group.members.values()) machine.slowDisk(2500)
     for (const text of ['a', 'b', 'c']) await group.commit(text)
-    expect(leader.told).toHaveLength(told)
+    expect(leader.notifications).toHaveLength(notifications)
     group.kill(leader.id)
     await group.commit('after')
   })

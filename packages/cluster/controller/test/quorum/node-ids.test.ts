@@ -83,7 +83,7 @@ describe('a second node with a node id that is in use', () => {
     expect(directories()).toEqual(voters)
   })
 
-  it('takes the place of the first one when that is gone', async () => {
+  it('replaces the first one when that is gone', async () => {
     group = new Cluster({ nodes: 3 })
     group.start()
     await group.commit('before')
@@ -100,8 +100,8 @@ describe('a second node with a node id that is in use', () => {
 it('a controller that reaches itself at the address of another one does not take itself for a second node', async () => {
   group = new Cluster({ nodes: 2, port: () => 9001, host: () => 'node-1' })
   group.start(1)
-  const isTold = (): boolean => group.log.lines.some(({ event }) => event.includes('leads to this node itself'))
-  await group.until(isTold, 'the reason')
+  const isNotified = (): boolean => group.log.lines.some(({ event }) => event.includes('leads to this node itself'))
+  await group.until(isNotified, 'the reason')
   expect(conflicts(false)).toEqual([])
 })
 

@@ -8,7 +8,7 @@ const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 const seeds = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)])]
 const counts = new Map<string, number>()
 
-function life(seed: number): OperatedCluster {
+function incarnation(seed: number): OperatedCluster {
   const cluster = new OperatedCluster(seed)
   try {
     cluster.begin()
@@ -23,7 +23,7 @@ function life(seed: number): OperatedCluster {
 
 describe('a cluster whose nodes are stopped, moved, replaced and copied', () => {
   it.each(seeds)('stays one cluster, keeps its entries, and has a leader in the end (seed %i)', (seed) => {
-    expect(life(seed).committed.size).toBeGreaterThan(0)
+    expect(incarnation(seed).committed.size).toBeGreaterThan(0)
   })
 
   it('had every kind of operation', () => {

@@ -9,16 +9,16 @@ function voterIds(member: TestMember): readonly number[] {
 
 function content(of: Cluster, id: number, path: string): Uint8Array {
   return of.withDisk(id, (disk) => {
-    const file = disk.openNow(path, 'read')
+    const file = disk.openBlocking(path, 'read')
     const bytes = new Uint8Array(file.size)
-    file.readNow(0, bytes)
+    file.readBlocking(0, bytes)
     return bytes
   })
 }
 
 /** Replaces the content of a file. */
 function write(of: Cluster, id: number, path: string, bytes: Uint8Array): void {
-  of.withDisk(id, (disk) => disk.openNow(path, 'create').appendNow([bytes]))
+  of.withDisk(id, (disk) => disk.openBlocking(path, 'create').appendBlocking([bytes]))
 }
 
 /** Changes one byte in the middle of a file. */
@@ -101,8 +101,8 @@ describe('a quorum of three', () => {
     const applied: number[] = []
     three.start()
     for (const member of three.members.values()) {
-      const push = member.told.push.bind(member.told)
-      member.told.push = (state): number => {
+      const push = member.notifications.push.bind(member.notifications)
+      member.notifications.push = (state): number => {
         if (state.kind === 'leader') applied.push(member.applied.length)
         return push(state)
       }
@@ -121,7 +121,7 @@ describe('a quorum of three', () => {
     await three.stop(first)
     const second = await three.leads()
     expect(second.leadership.term).toBe(term + 1)
-    expect(first.told.at(-1)).toMatchObject({ kind: 'other', term: term + 1 })
+    expect(first.notifications.at(-1)).toMatchObject({ kind: 'other', term: term + 1 })
   })
 
   it('lets a disconnected leader step down and discards its uncommitted proposals', async () => {
@@ -414,8 +414,8 @@ describe('snapshots', () => {
   it.each<[string, (of: Cluster, id: number, path: string) => void]>([
     ['has a wrong byte', flip],
     ['is empty', (of, id, path) => write(of, id, path, new Uint8Array(0))],
-    ['was moved away', (of, id, path) => of.withDisk(id, (disk) => disk.renameNow(path, '/quorum/elsewhere'))],
-    ['cannot be read', (of, id, path) => of.machine(id).storage.spoil(path, 'unreadable')],
+    ['was moved away', (of, id, path) => of.withDisk(id, (disk) => disk.renameBlocking(path, '/quorum/elsewhere'))],
+    ['cannot be read', (of, id, path) => of.machine(id).storage.corrupt(path, 'unreadable')],
   ])('are written again by a running leader if the one that a node needs %s', async (_, damage) => {
     const two = new Cluster({ nodes: 2, snapshotMaxBytes: 100, configured: () => [1] })
     two.start(1)
@@ -478,8 +478,8 @@ describe('an unknown node', () => {
     one.kill(2)
     const both = new Cluster({ nodes: 2, after: one })
     both.start()
-    const told = (): boolean => both.log.lines.some(({ event }) => event.includes('belongs to cluster'))
-    await both.until(told, 'the refusal')
+    const notifications = (): boolean => both.log.lines.some(({ event }) => event.includes('belongs to cluster'))
+    await both.until(notifications, 'the refusal')
     // Each cluster continues.
     await both.until(() => [1, 2].every((id) => both.member(id).leadership.kind === 'leader'), 'both leaders')
     expect(both.member(1).quorum.clusterId).not.toBe(both.member(2).quorum.clusterId)
@@ -488,15 +488,16 @@ describe('an unknown node', () => {
   it('is refused while there is no cluster, because each could create one', async () => {
     const three = new Cluster({ nodes: 2, configured: (id) => (id === 1 ? [1, 3] : [1, 2]) })
     three.start()
-    const told = (): boolean => three.log.lines.some(({ event }) => event.includes('not in controller.quorum.voters'))
-    const stranger = three.schedule.newLife('stranger')
+    const notifications = (): boolean =>
+      three.log.lines.some(({ event }) => event.includes('not in controller.quorum.voters'))
+    const stranger = three.schedule.newIncarnation('stranger')
     three.network.peers('stranger', stranger).open({ host: 'node-1', port: 9001 }, 'control', unknownNodeHello(), {
       opened: () => {},
       frame: () => {},
       drained: () => {},
       closed: () => {},
     })
-    await three.until(told, 'the refusal')
+    await three.until(notifications, 'the refusal')
     expect([1, 2].map((id) => three.member(id).quorum.clusterId)).toEqual([null, null])
   })
 })

@@ -2,7 +2,8 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ACCEPT_DAMAGED_LOG, randomUuid, type Listener, type Uuid, type World } from '@millrace/base'
-import { productionWorld, untilReal } from '@millrace/runtime'
+import { productionWorld } from '@millrace/runtime'
+import { untilReal } from '@millrace/runtime/contract'
 import { Hello } from '@millrace/rpc'
 import { afterAll, describe, expect, it } from 'vitest'
 import { createQuorum } from '../../src/quorum/quorum.ts'
@@ -10,7 +11,7 @@ import type { Leadership, Quorum } from '../../src/quorum/types.ts'
 import { freePorts } from '../../../../node/testing/src/ports.ts'
 import { halves, secondStep } from './stepwise.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'quorum-'))
+const directory = mkdtempSync(join(tmpdir(), 'quorum-'))
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
@@ -37,7 +38,7 @@ async function listen(world: World, port: number, quorum: Quorum): Promise<Liste
 
 /** A second node with the configuration and a copy of the disk of the first one. */
 interface Copy {
-  readonly folder: string
+  readonly directory: string
   readonly port: number
   /** Called when it stops itself. */
   stopped(): void
@@ -61,7 +62,7 @@ async function start(id: number, ports: readonly number[], copy?: Copy): Promise
     directoryId,
     address: { host: '127.0.0.1', port },
     voters: ports.map((port, at) => ({ id: at + 1, address: { host: '127.0.0.1', port } })),
-    directory: copy?.folder ?? join(folder, `node-${id}`),
+    directory: copy?.directory ?? join(directory, `node-${id}`),
     clusterId: clusterIds.get(id) ?? null,
     electionTimeoutMs: 1000,
     heartbeatMs: 100,
@@ -108,7 +109,7 @@ describe('three members over gRPC and on LevelDB', () => {
 
   afterAll(async () => {
     for (const member of all()) await member.stop()
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   })
 
   it('create a cluster, commit, take snapshots, transfer leadership, restart and replace a lost disk', async () => {
@@ -120,7 +121,7 @@ describe('three members over gRPC and on LevelDB', () => {
     for (let at = 0; at < count; at++) leader()?.quorum.propose(encoder.encode(`entry ${at} ${'x'.repeat(100)}`))
     await untilReal(() => all().every(({ applied }) => applied.length === count + 1), 'all of them')
     for (let at = 0; at < 50; at++) await commit(`one at a time ${at}`)
-    expect(readdirSync(join(folder, 'node-1')).some((name) => name.endsWith('.mrsnap'))).toBe(true)
+    expect(readdirSync(join(directory, 'node-1')).some((name) => name.endsWith('.mrsnap'))).toBe(true)
 
     const former = leader() as Running
     await former.stop()
@@ -132,7 +133,7 @@ describe('three members over gRPC and on LevelDB', () => {
     const victim = all().find((member) => member !== leader()) as Running
     await victim.stop()
     members.delete(victim.id)
-    rmSync(join(folder, `node-${victim.id}`), { recursive: true, force: true })
+    rmSync(join(directory, `node-${victim.id}`), { recursive: true, force: true })
     directoryIds.delete(victim.id)
     clusterIds.delete(victim.id)
     members.set(victim.id, await start(victim.id, ports))
@@ -149,10 +150,10 @@ describe('three members over gRPC and on LevelDB', () => {
 
   it('stop a node that starts with a copy of the disk of one that runs', async () => {
     const [port = 0] = await freePorts(1)
-    const copied = join(folder, 'copy')
-    cpSync(join(folder, 'node-1'), copied, { recursive: true })
+    const copied = join(directory, 'copy')
+    cpSync(join(directory, 'node-1'), copied, { recursive: true })
     let isStopped = false
-    const copy = await start(1, ports, { folder: copied, port, stopped: () => (isStopped = true) })
+    const copy = await start(1, ports, { directory: copied, port, stopped: () => (isStopped = true) })
     await untilReal(() => isStopped, 'the end of the copy')
     await copy.stop()
     await commit('without the copy')
@@ -161,7 +162,7 @@ describe('three members over gRPC and on LevelDB', () => {
 
   it('keep their logs if all find them damaged, and go on with them when the operator accepts that', async () => {
     const ids = [1, 2, 3]
-    const store = (id: number): string => join(folder, `node-${id}`, 'raft')
+    const store = (id: number): string => join(directory, `node-${id}`, 'raft')
     const restart = async (change: (id: number) => void): Promise<void> => {
       for (const member of all()) await member.stop()
       for (const id of ids) change(id)

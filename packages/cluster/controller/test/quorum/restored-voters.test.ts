@@ -26,10 +26,10 @@ describe('the first controller of a cluster that has grown', () => {
     group.start(1)
     await group.commit('after')
     expect(group.member(1).applied).toEqual(ALL)
-    expect(group.member(1).told.filter(({ kind }) => kind === 'leader')).toEqual([])
+    expect(group.member(1).notifications.filter(({ kind }) => kind === 'leader')).toEqual([])
   })
 
-  it('stops for good if it has led alone with such a backup, and joins again without its folder', async () => {
+  it('stops for good if it has led alone with such a backup, and joins again without its directory', async () => {
     const { group, backup } = await grown()
     backup.restore()
     group.connect(1, [2, 3], false)
@@ -183,7 +183,7 @@ describe('a log that lost data', () => {
     for (const id of group.ids) group.kill(id)
     group.machine(1).damageLog()
     const foreign = ['raft-backup', 'snapshot-notes.tmp']
-    for (const name of foreign) group.withDisk(1, (disk) => disk.openNow(`/quorum/${name}`, 'create'))
+    for (const name of foreign) group.withDisk(1, (disk) => disk.openBlocking(`/quorum/${name}`, 'create'))
     group.start(1)
     await group.pause(1000)
     group.kill(1)

@@ -1,7 +1,8 @@
-import { MemoryDisk, memoryWorld, DirectNetwork, SystemClock, untilReal, MemoryLogger } from '@millrace/runtime'
+import { MemoryDisk, memoryWorld, DirectNetwork, SystemClock, MemoryLogger } from '@millrace/runtime'
+import { untilReal } from '@millrace/runtime/contract'
 import { SnapshotFrame } from '@millrace/rpc'
 import { describe, expect, it } from 'vitest'
-import { SnapshotFetch } from '../../src/quorum/snapshot-fetch.ts'
+import { SnapshotFetcher } from '../../src/quorum/snapshot-fetcher.ts'
 import { SnapshotFiles } from '../../src/quorum/snapshot-files.ts'
 import { encodeSnapshot, type Snapshot } from '../../src/quorum/snapshot-format.ts'
 
@@ -55,7 +56,7 @@ async function fetchFrom(answers: readonly Answer[]): Promise<{ arrived: Snapsho
   const world = memoryWorld({ name: 'fetcher', network, disk, log })
   const files = new SnapshotFiles(world, '/quorum')
   const got: Snapshot[] = []
-  const fetch = new SnapshotFetch(world, files, {
+  const fetch = new SnapshotFetcher(world, files, {
     addressesOf: () => [{ host: 'test', port: 1 }],
     hello: () => new Uint8Array(0),
     arrived: (arrived) => void got.push(arrived),

@@ -1,11 +1,11 @@
-import { allSteps } from '@millrace/base'
+import { runSteps } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import {
   decodeSnapshot,
   encodeSnapshot,
-  headerOf,
+  snapshotHeader,
   type Snapshot,
-  type SnapshotReading,
+  type SnapshotDecodeResult,
 } from '../../src/quorum/snapshot-format.ts'
 
 const snapshot: Snapshot = {
@@ -21,10 +21,10 @@ const snapshot: Snapshot = {
 }
 
 function file(of: Snapshot): Uint8Array {
-  return Uint8Array.from([...encodeSnapshot(headerOf(of), [of.content])].flatMap((part) => [...part]))
+  return Uint8Array.from([...encodeSnapshot(snapshotHeader(of), [of.content])].flatMap((part) => [...part]))
 }
 
-const decode = (bytes: Uint8Array): SnapshotReading => allSteps(decodeSnapshot(bytes))
+const decode = (bytes: Uint8Array): SnapshotDecodeResult => runSteps(decodeSnapshot(bytes))
 
 describe('a snapshot file', () => {
   it('is read as it was written, also with empty content', () => {

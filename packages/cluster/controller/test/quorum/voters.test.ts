@@ -91,7 +91,7 @@ describe('a group of three', () => {
     expect(group.member(1).quorum.raft?.role).toBe('learner')
   })
 
-  it('tells a voter that was removed while it was down, although that one knows only former voters', async () => {
+  it('notifies a voter that was removed while it was down, although that one knows only former voters', async () => {
     cluster()
     group.start()
     await group.commit('before')

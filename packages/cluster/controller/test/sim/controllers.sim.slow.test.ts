@@ -1,10 +1,10 @@
 import { ErrorCode, randomUuid } from '@millrace/base'
 import type { Random } from '@millrace/base'
 import { createImage } from '@millrace/metadata'
-import { type MortalWorld, mortalWorld, SeededRandom } from '@millrace/runtime'
+import { type KillableWorld, killableWorld, SeededRandom } from '@millrace/runtime'
 import { describe, expect, inject, test } from 'vitest'
 import { type Kept, Node } from '../trio.ts'
-import { CALM, createNetwork, type Life, testWorld, VirtualTime } from '@millrace/sim-world'
+import { FAULTLESS, createNetwork, type Incarnation, testWorld, VirtualTime } from '@millrace/sim-world'
 import { fingerprint, Member, SharedLog } from './shared-log.ts'
 
 const SEEDS = inject('depth')
@@ -20,8 +20,8 @@ class Simulation {
   readonly log: SharedLog
   readonly nodes = new Map<number, Node>()
   private readonly kept = new Map<number, Kept>()
-  private readonly processes = new Map<number, MortalWorld>()
-  private readonly lives = new Map<number, Life>()
+  private readonly processes = new Map<number, KillableWorld>()
+  private readonly incarnations = new Map<number, Incarnation>()
   private readonly epochs = new Map<number, { incarnation: string; epoch: number }>()
   private topics = 0
   /** Topics whose creation the controller has returned as not carried out. A broker sends such a request to the next controller. */
@@ -31,7 +31,7 @@ class Simulation {
     this.random = new SeededRandom(`controllers ${seed}`)
     this.network = createNetwork(
       { schedule: this.time.schedule, random: this.random.fork('network') },
-      { ...CALM, delayMinUs: 50, delayMeanUs: 1500 },
+      { ...FAULTLESS, delayMinUs: 50, delayMeanUs: 1500 },
     )
     this.log = new SharedLog(this.time, this.random.fork('log'))
     for (const id of IDS)
@@ -47,16 +47,16 @@ class Simulation {
   start(id: number): void {
     const name = `node-${id}`
     const random = this.random.fork(`${name} ${this.time.nowUs}`)
-    const life = this.time.schedule.newLife(name)
-    this.lives.set(id, life)
-    const base = testWorld({ random, peers: this.network.peers(name, life) }, this.time)
+    const incarnation = this.time.schedule.newIncarnation(name)
+    this.incarnations.set(id, incarnation)
+    const base = testWorld({ random, peers: this.network.peers(name, incarnation) }, this.time)
     const kept = this.kept.get(id) as Kept
     // A broker may restart with its metadata or without it.
     if (this.random.below(2) === 0) kept.image = createImage()
     const makeQuorum = (_world: unknown, _config: unknown, listener: ConstructorParameters<typeof Member>[2]): Member =>
       new Member(this.log, id, listener)
     this.time.turn(() => {
-      const process = mortalWorld(base)
+      const process = killableWorld(base)
       this.processes.set(id, process)
       const node = new Node({ id, world: process.world, kept, snapshotMaxBytes: 1, makeQuorum })
       node.heard = (frame) => {
@@ -72,7 +72,7 @@ class Simulation {
     this.processes.get(id)?.die()
     const member = this.log.members.get(id)
     if (member !== undefined) member.dead = true
-    this.time.schedule.end(this.lives.get(id) as Life)
+    this.time.schedule.end(this.incarnations.get(id) as Incarnation)
     this.nodes.delete(id)
   }
 

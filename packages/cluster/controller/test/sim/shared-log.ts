@@ -1,4 +1,4 @@
-import { type Accepted, allSteps, type Done, type Random } from '@millrace/base'
+import { type Accepted, runSteps, type Done, type Random } from '@millrace/base'
 import { createImage } from '@millrace/metadata'
 import type { FollowedImage, ImageChanges } from '@millrace/metadata'
 import type { Quorum, QuorumListener, QuorumStatus } from '../../src/index.ts'
@@ -60,10 +60,10 @@ export class SharedLog {
     this.pending.push({ index: this.nextIndex, term, payload: null })
     this.commitTo(this.nextIndex - 1)
     for (const member of this.members.values())
-      if (member !== winner && member !== deposed) member.hear(term, id, this.random.below(50_000))
+      if (member !== winner && member !== deposed) member.receive(term, id, this.random.below(50_000))
     if (deposed !== null) deposed.lonely = this.nextIndex
     if (deposed !== null && deposed !== winner)
-      deposed.hear(term, id, this.random.below(this.random.below(2) === 0 ? 1000 : 300_000))
+      deposed.receive(term, id, this.random.below(this.random.below(2) === 0 ? 1000 : 300_000))
     winner.win(term)
   }
 
@@ -187,7 +187,7 @@ export class Member implements Quorum {
     const { reference, committed, random } = this.log
     if (reference.index === 0 || random.below(2) === 0) return
     this.delivered = committed.length
-    allSteps(this.listener.restore(reference.snapshot(), reference.index, 1))
+    runSteps(this.listener.restore(reference.snapshot(), reference.index, 1))
   }
 
   follow(): void {
@@ -201,7 +201,7 @@ export class Member implements Quorum {
     })
   }
 
-  hear(term: number, leader: number, delayUs: number): void {
+  receive(term: number, leader: number, delayUs: number): void {
     this.log.time.after(delayUs, () => {
       if (this.dead || !this.started || term <= this.known.term) return
       this.known = { term, leader }

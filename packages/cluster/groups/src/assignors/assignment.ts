@@ -1,4 +1,4 @@
-import type { Uuid } from '@millrace/base'
+import { appendTo, type Uuid } from '@millrace/base'
 
 /** Sorted partitions by topic id. Topics without partitions are left out. */
 export type Assignment = ReadonlyMap<Uuid, readonly number[]>
@@ -32,7 +32,7 @@ export type Assignor = (members: readonly AssignorMember[], counts: PartitionCou
  * Sorts static members by instance id, then the others by member id. This order does not change when a static member
  * restarts.
  */
-export function inOrder(members: readonly AssignorMember[]): AssignorMember[] {
+export function sortMembers(members: readonly AssignorMember[]): AssignorMember[] {
   return [...members].sort((a, b) => {
     if (a.instanceId === null || b.instanceId === null) {
       if (a.instanceId !== null) return -1
@@ -65,13 +65,11 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
 }
 
 /** Collects the partitions of one member, in any order. */
-export class AssignmentDraft {
+export class AssignmentBuilder {
   private readonly topics = new Map<Uuid, number[]>()
 
   add(topic: Uuid, partition: number): void {
-    const partitions = this.topics.get(topic)
-    if (partitions === undefined) this.topics.set(topic, [partition])
-    else partitions.push(partition)
+    appendTo(this.topics, topic, partition)
   }
 
   /** Sorted by topic id, so that equal assignments are encoded to equal bytes. */

@@ -1,5 +1,5 @@
-import type { Uuid } from '@millrace/base'
-import { AssignmentDraft, inOrder } from './assignment.ts'
+import { appendTo, type Uuid } from '@millrace/base'
+import { AssignmentBuilder, sortMembers } from './assignment.ts'
 import type { Assignment, AssignorMember, PartitionCounts } from './assignment.ts'
 
 /**
@@ -9,14 +9,12 @@ import type { Assignment, AssignorMember, PartitionCounts } from './assignment.t
  * of the others.
  */
 export function range(members: readonly AssignorMember[], counts: PartitionCounts): Map<string, Assignment> {
-  const drafts = new Map<string, AssignmentDraft>()
+  const drafts = new Map<string, AssignmentBuilder>()
   const subscribers = new Map<Uuid, string[]>()
-  for (const member of inOrder(members)) {
-    drafts.set(member.memberId, new AssignmentDraft())
+  for (const member of sortMembers(members)) {
+    drafts.set(member.memberId, new AssignmentBuilder())
     for (const topic of member.topics) {
-      const others = subscribers.get(topic)
-      if (others === undefined) subscribers.set(topic, [member.memberId])
-      else others.push(member.memberId)
+      appendTo(subscribers, topic, member.memberId)
     }
   }
   for (const [topic, memberIds] of subscribers) {

@@ -11,13 +11,13 @@ export interface TopicPartition {
  * The previous partitions that each member can keep, sorted by topic and partition: the partition exists and the member
  * still subscribes to the topic. If several members had a partition, the first one keeps it.
  */
-export function retained(members: readonly AssignorMember[], counts: PartitionCounts): TopicPartition[][] {
+export function retainedPartitions(members: readonly AssignorMember[], counts: PartitionCounts): TopicPartition[][] {
   const claimed = new Map<Uuid, Uint8Array>()
   return members.map((member) => {
     const kept: TopicPartition[] = []
     for (const topic of [...member.previous.keys()].sort(compareText)) {
       if (!member.topics.has(topic)) continue
-      const marks = marksOf(claimed, topic, counts)
+      const marks = claimedFlags(claimed, topic, counts)
       for (const partition of member.previous.get(topic) ?? []) {
         if (marks[partition] !== 0) continue
         marks[partition] = 1
@@ -28,7 +28,7 @@ export function retained(members: readonly AssignorMember[], counts: PartitionCo
   })
 }
 
-function marksOf(claimed: Map<Uuid, Uint8Array>, topic: Uuid, counts: PartitionCounts): Uint8Array {
+function claimedFlags(claimed: Map<Uuid, Uint8Array>, topic: Uuid, counts: PartitionCounts): Uint8Array {
   const known = claimed.get(topic)
   if (known !== undefined) return known
   const marks = new Uint8Array(counts.get(topic) ?? 0)

@@ -1,5 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import { type Assignment, AssignmentDraft, type Assignor, type AssignorMember, inOrder } from './assignment.ts'
+import { type Assignment, AssignmentBuilder, type Assignor, type AssignorMember, sortMembers } from './assignment.ts'
 
 /**
  * The assignor of share groups. Each topic is assigned by itself, so that every subscriber can take work from it. If it has more subscribers than
@@ -7,7 +7,7 @@ import { type Assignment, AssignmentDraft, type Assignor, type AssignorMember, i
  * most, and as many pairs are kept as that allows.
  */
 export const shareAssignor: Assignor = (members, counts) => {
-  const assignees = inOrder(members).map((member) => ({ member, next: new AssignmentDraft(), load: 0 }))
+  const assignees = sortMembers(members).map((member) => ({ member, next: new AssignmentBuilder(), load: 0 }))
   const subscribers = new Map<Uuid, Assignee[]>([...counts.keys()].sort().map((topic) => [topic, []]))
   for (const one of assignees) for (const topic of one.member.topics) subscribers.get(topic)?.push(one)
   for (const [topic, ofTopic] of subscribers) {
@@ -20,37 +20,37 @@ export const shareAssignor: Assignor = (members, counts) => {
 
 interface Assignee {
   readonly member: AssignorMember
-  readonly next: AssignmentDraft
+  readonly next: AssignmentBuilder
   /** The number of partitions that it has got so far. */
   load: number
 }
 
-function previousOf({ member }: Assignee, topic: Uuid, count: number): readonly number[] {
+function previousPartitions({ member }: Assignee, topic: Uuid, count: number): readonly number[] {
   return (member.previous.get(topic) ?? []).filter((partition) => partition < count)
 }
 
-function give(assignee: Assignee, topic: Uuid, partition: number): void {
+function assign(assignee: Assignee, topic: Uuid, partition: number): void {
   assignee.next.add(topic, partition)
   assignee.load++
 }
 
 function sharePartitions(topic: Uuid, count: number, subscribers: readonly Assignee[]): void {
   if (count === 0) return
-  const previous = subscribers.map((one) => previousOf(one, topic, count))
+  const previous = subscribers.map((one) => previousPartitions(one, topic, count))
   const partitions = spread(
     previous,
     Array.from({ length: count }, () => 0),
   )
-  for (const [at, one] of subscribers.entries()) give(one, topic, partitions[at] as number)
+  for (const [at, one] of subscribers.entries()) assign(one, topic, partitions[at] as number)
 }
 
 function dividePartitions(topic: Uuid, count: number, subscribers: readonly Assignee[]): void {
   if (subscribers.length === 0) return
   const previous = Array.from({ length: count }, (): number[] => [])
   for (const [at, one] of subscribers.entries())
-    for (const partition of previousOf(one, topic, count)) previous[partition]?.push(at)
+    for (const partition of previousPartitions(one, topic, count)) previous[partition]?.push(at)
   const loads = subscribers.map(({ load }) => load)
-  for (const [partition, at] of spread(previous, loads).entries()) give(subscribers[at] as Assignee, topic, partition)
+  for (const [partition, at] of spread(previous, loads).entries()) assign(subscribers[at] as Assignee, topic, partition)
 }
 
 /**

@@ -1,9 +1,9 @@
 import type { Uuid } from '@millrace/base'
-import { AssignmentDraft, compareText, inOrder } from './assignment.ts'
+import { AssignmentBuilder, compareText, sortMembers } from './assignment.ts'
 import type { Assignment, AssignorMember, PartitionCounts } from './assignment.ts'
-import { retained } from './retained.ts'
+import { retainedPartitions } from './retained.ts'
 import type { TopicPartition } from './retained.ts'
-import { uniformMixed } from './uniform-mixed.ts'
+import { assignHeterogeneous } from './uniform-heterogeneous.ts'
 
 /**
  * Balances the number of partitions per member and moves as few partitions as possible. If all members subscribe to the
@@ -11,11 +11,11 @@ import { uniformMixed } from './uniform-mixed.ts'
  * ignored.
  */
 export function uniform(members: readonly AssignorMember[], counts: PartitionCounts): Map<string, Assignment> {
-  const ordered = inOrder(members)
-  return sameTopics(ordered) ? uniformSame(ordered, counts) : uniformMixed(ordered, counts)
+  const ordered = sortMembers(members)
+  return isHomogeneous(ordered) ? assignHomogeneous(ordered, counts) : assignHeterogeneous(ordered, counts)
 }
 
-function sameTopics(members: readonly AssignorMember[]): boolean {
+function isHomogeneous(members: readonly AssignorMember[]): boolean {
   const first = members[0]?.topics
   if (first === undefined) return true
   return members.every((member) => {
@@ -30,16 +30,16 @@ function sameTopics(members: readonly AssignorMember[]): boolean {
  * All members subscribe to the same topics. Each member has a quota and keeps its partitions up to that; the others are
  * distributed.
  */
-function uniformSame(members: readonly AssignorMember[], counts: PartitionCounts): Map<string, Assignment> {
+function assignHomogeneous(members: readonly AssignorMember[], counts: PartitionCounts): Map<string, Assignment> {
   const topics = [...(members[0]?.topics ?? [])].sort(compareText)
-  const kept = retained(members, counts)
-  const quotas = quotasOf(
+  const kept = retainedPartitions(members, counts)
+  const quotas = computeQuotas(
     kept.map((partitions) => partitions.length),
-    totalOf(topics, counts),
+    totalPartitions(topics, counts),
   )
-  const drafts = members.map(() => new AssignmentDraft())
+  const drafts = members.map(() => new AssignmentBuilder())
   const taken = new Map(topics.map((topic) => [topic, new Uint8Array(counts.get(topic) ?? 0)]))
-  const room = quotas.map((quota, at) => {
+  const remainingQuota = quotas.map((quota, at) => {
     const keeps = spread(kept[at] ?? [], quota)
     for (const { topic, partition } of keeps) {
       drafts[at]?.add(topic, partition)
@@ -48,11 +48,11 @@ function uniformSame(members: readonly AssignorMember[], counts: PartitionCounts
     }
     return quota - keeps.length
   })
-  deal(taken, room, drafts)
-  return new Map(members.map((member, at) => [member.memberId, (drafts[at] as AssignmentDraft).finish()]))
+  assignRoundRobin(taken, remainingQuota, drafts)
+  return new Map(members.map((member, at) => [member.memberId, (drafts[at] as AssignmentBuilder).finish()]))
 }
 
-function totalOf(topics: readonly Uuid[], counts: PartitionCounts): number {
+function totalPartitions(topics: readonly Uuid[], counts: PartitionCounts): number {
   return topics.reduce((sum, topic) => sum + (counts.get(topic) ?? 0), 0)
 }
 
@@ -60,7 +60,7 @@ function totalOf(topics: readonly Uuid[], counts: PartitionCounts): number {
  * The number of partitions for each member. If they cannot be divided evenly, members that already have more get one
  * more.
  */
-function quotasOf(have: readonly number[], total: number): number[] {
+function computeQuotas(have: readonly number[], total: number): number[] {
   const share = Math.floor(total / have.length)
   let odd = total % have.length
   const quotas = have.map((count) => {
@@ -84,15 +84,19 @@ function spread(partitions: readonly TopicPartition[], quota: number): readonly 
 }
 
 /** Distributes the free partitions topic by topic, one to each member in turn that is below its quota. */
-function deal(taken: ReadonlyMap<Uuid, Uint8Array>, room: number[], drafts: readonly AssignmentDraft[]): void {
+function assignRoundRobin(
+  taken: ReadonlyMap<Uuid, Uint8Array>,
+  remainingQuota: number[],
+  drafts: readonly AssignmentBuilder[],
+): void {
   let at = 0
   for (const [topic, marks] of taken) {
     for (let partition = 0; partition < marks.length; partition++) {
       if (marks[partition] === 1) continue
-      while (room[at] === 0) at = (at + 1) % room.length
+      while (remainingQuota[at] === 0) at = (at + 1) % remainingQuota.length
       drafts[at]?.add(topic, partition)
-      room[at] = (room[at] as number) - 1
-      at = (at + 1) % room.length
+      remainingQuota[at] = (remainingQuota[at] as number) - 1
+      at = (at + 1) % remainingQuota.length
     }
   }
 }

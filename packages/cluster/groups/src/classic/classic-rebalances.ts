@@ -14,7 +14,7 @@ export class ClassicRebalances extends RebalanceHistory {
 
   /** Takes the current assignments as the starting point, without a rebalance. */
   startFrom(members: Iterable<ClassicMember>): void {
-    this.before = assignmentsOf(members)
+    this.before = encodedAssignments(members)
   }
 
   /**
@@ -27,8 +27,8 @@ export class ClassicRebalances extends RebalanceHistory {
     readable: boolean,
   ): Rebalance | null {
     const { before, inProgress } = this
-    this.before = assignmentsOf(members)
-    const moves = inProgress && readable ? movedBetween(before, this.before) : null
+    this.before = encodedAssignments(members)
+    const moves = inProgress && readable ? computeMoves(before, this.before) : null
     return this.complete({
       ...what,
       members: this.before.length,
@@ -38,7 +38,7 @@ export class ClassicRebalances extends RebalanceHistory {
   }
 }
 
-function assignmentsOf(members: Iterable<ClassicMember>): EncodedAssignments {
+function encodedAssignments(members: Iterable<ClassicMember>): EncodedAssignments {
   return Array.from(members, ({ identity, assignment }) => ({ identity, assignment }))
 }
 
@@ -46,9 +46,9 @@ function assignmentsOf(members: Iterable<ClassicMember>): EncodedAssignments {
  * The partitions with another owner than before. A partition without an owner has not moved. Null when an assignment
  * cannot be decoded.
  */
-function movedBetween(before: EncodedAssignments, after: EncodedAssignments): Moves | null {
-  const old = ownersOf(before)
-  const now = ownersOf(after)
+function computeMoves(before: EncodedAssignments, after: EncodedAssignments): Moves | null {
+  const old = partitionOwners(before)
+  const now = partitionOwners(after)
   if (old === null || now === null) return null
   const moves = new Moves()
   for (const [key, { topic, partition, owner }] of now) {
@@ -64,7 +64,7 @@ interface Owned {
   readonly owner: string
 }
 
-function ownersOf(assignments: EncodedAssignments): Map<string, Owned> | null {
+function partitionOwners(assignments: EncodedAssignments): Map<string, Owned> | null {
   const owners = new Map<string, Owned>()
   for (const { identity, assignment } of assignments) {
     const topics = assignedPartitions(assignment)

@@ -19,7 +19,7 @@ import type { Schema, TypeOf } from '@millrace/codec'
 export const CONSUMER_PROTOCOL = 'consumer'
 
 /** The newest known version of both messages. Newer versions only append fields, so the known part can be read. */
-const NEWEST = 3
+const LATEST_VERSION = 3
 
 const partitionsOfTopic = struct({ topic: string, partitions: array(int32) })
 
@@ -37,7 +37,7 @@ const AssignmentTopics = message({
 
 const Subscription = message({
   name: 'ConsumerSubscription',
-  versions: [0, NEWEST],
+  versions: [0, LATEST_VERSION],
   fields: {
     topics: array(string),
     userData: nullableBytes,
@@ -49,7 +49,7 @@ const Subscription = message({
 
 const Assignment = message({
   name: 'ConsumerAssignment',
-  versions: [0, NEWEST],
+  versions: [0, LATEST_VERSION],
   fields: { topics: array(partitionsOfTopic), userData: nullableBytes },
 })
 
@@ -60,23 +60,23 @@ export type PartitionsByName = readonly { readonly topic: string; readonly parti
 
 /** The topics that a member subscribes to; null when the bytes cannot be decoded. */
 export function subscribedTopics(subscription: Uint8Array): readonly string[] | null {
-  return decoded(SubscriptionTopics, subscription, 0)?.topics ?? null
+  return tryDecode(SubscriptionTopics, subscription, 0)?.topics ?? null
 }
 
 /** The whole subscription of a member; null when the bytes cannot be decoded. */
 export function readSubscription(subscription: Uint8Array): Subscription | null {
-  return decoded(Subscription, subscription)
+  return tryDecode(Subscription, subscription)
 }
 
 /** The partitions of a member; none for empty bytes, null when the bytes cannot be decoded. */
 export function assignedPartitions(assignment: Uint8Array): PartitionsByName | null {
-  return assignment.length === 0 ? [] : (decoded(AssignmentTopics, assignment, 0)?.topics ?? null)
+  return assignment.length === 0 ? [] : (tryDecode(AssignmentTopics, assignment, 0)?.topics ?? null)
 }
 
 /** Whether the assignor added user data to the assignment. */
 export function hasUserData(assignment: Uint8Array): boolean {
   if (assignment.length === 0) return false
-  return (decoded(Assignment, assignment)?.userData?.length ?? 0) > 0
+  return (tryDecode(Assignment, assignment)?.userData?.length ?? 0) > 0
 }
 
 /** Encodes an assignment in the version that the member used for its subscription, or in version 0 if that cannot be decoded. */
@@ -84,7 +84,7 @@ export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Ar
   const version = subscribedTopics(subscription) === null ? 0 : new Reader(subscription).int16()
   const writer = new Writer()
   writer.int16(version)
-  encodeTo(Assignment, Math.min(version, NEWEST), { topics, userData: null }, writer)
+  encodeTo(Assignment, Math.min(version, LATEST_VERSION), { topics, userData: null }, writer)
   return writer.bytes()
 }
 
@@ -110,30 +110,30 @@ export function topicsOfMember({ metadata, assignment }: MemberBytes): readonly 
 
 /** The bytes of a consumer without these topics. The assignor's user data is dropped if it names one, as that of the sticky assignors does. */
 export function withoutTopics({ metadata, assignment }: MemberBytes, hidden: ReadonlySet<string>): MemberBytes {
-  const isShown = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)
+  const isVisible = ({ topic }: { readonly topic: string }): boolean => !hidden.has(topic)
   const shown = (userData: Uint8Array | null): Uint8Array | null => {
     // Topic names are ASCII.
     const text = Array.from(userData ?? [], (byte) => String.fromCharCode(byte)).join('')
     return [...hidden].some((name) => text.includes(name)) ? null : userData
   }
   const subscription = lenientSubscription(metadata)
-  const assigned = decoded(AssignmentTopics, assignment, 0)
+  const assigned = tryDecode(AssignmentTopics, assignment, 0)
   return {
     metadata:
       subscription === null
         ? metadata
-        : encodedLike(metadata, Subscription, {
+        : encodeWithSameVersion(metadata, Subscription, {
             ...subscription,
             topics: subscription.topics.filter((topic) => !hidden.has(topic)),
-            owned: subscription.owned.filter(isShown),
+            owned: subscription.owned.filter(isVisible),
             userData: shown(subscription.userData),
           }),
     assignment:
       assigned === null
         ? assignment
-        : encodedLike(assignment, Assignment, {
-            topics: assigned.topics.filter(isShown),
-            userData: shown(decoded(Assignment, assignment)?.userData ?? null),
+        : encodeWithSameVersion(assignment, Assignment, {
+            topics: assigned.topics.filter(isVisible),
+            userData: shown(tryDecode(Assignment, assignment)?.userData ?? null),
           }),
   }
 }
@@ -143,23 +143,23 @@ function lenientSubscription(bytes: Uint8Array): Subscription | null {
   const topics = subscribedTopics(bytes)
   if (topics === null) return null
   const unknown = { topics, userData: null, owned: [], generation: -1, rackId: null }
-  return readSubscription(bytes) ?? decoded(Subscription, bytes, 0) ?? unknown
+  return readSubscription(bytes) ?? tryDecode(Subscription, bytes, 0) ?? unknown
 }
 
 /** Encodes a value in the version of other bytes, or in the newest known one. */
-function encodedLike<T>(other: Uint8Array, schema: Schema<T>, value: T): Uint8Array {
-  const version = Math.min(new Reader(other).int16(), NEWEST)
+function encodeWithSameVersion<T>(other: Uint8Array, schema: Schema<T>, value: T): Uint8Array {
+  const version = Math.min(new Reader(other).int16(), LATEST_VERSION)
   const writer = new Writer()
   writer.int16(version)
   encodeTo(schema, version, value, writer)
   return writer.bytes()
 }
 
-function decoded<T>(schema: Schema<T>, bytes: Uint8Array, atMost = NEWEST): T | null {
+function tryDecode<T>(schema: Schema<T>, bytes: Uint8Array, maxVersion = LATEST_VERSION): T | null {
   try {
     const reader = new Reader(bytes)
     const version = reader.int16()
-    return version < 0 ? null : decodeFrom(schema, Math.min(version, atMost), reader)
+    return version < 0 ? null : decodeFrom(schema, Math.min(version, maxVersion), reader)
   } catch (error) {
     if (error instanceof DecodeError) return null
     throw error

@@ -2,7 +2,7 @@ import type { TopicsView } from '../config.ts'
 import { TopicSet } from '../consumer/topic-set.ts'
 import type { TopicAccess } from '../requests.ts'
 import { assignedPartitions } from './consumer-protocol.ts'
-import type { Roster } from './roster.ts'
+import type { ClassicMembers } from './members.ts'
 
 /** The time for a change of topics to reach the broker that the leader asks for metadata. */
 const METADATA_DELAY_MS = 2000
@@ -36,15 +36,15 @@ interface Comparison {
  * An assignor may leave partitions out on purpose, so the coordinator requests one rebalance for each state of the
  * topics and then accepts the result.
  */
-export class Coverage {
+export class AssignmentCoverage {
   private readonly topics: TopicsView
-  private readonly roster: Roster
+  private readonly members: ClassicMembers
   private last: Comparison | null = null
   private requested: number | undefined
 
-  constructor(topics: TopicsView, roster: Roster) {
+  constructor(topics: TopicsView, members: ClassicMembers) {
     this.topics = topics
-    this.roster = roster
+    this.members = members
   }
 
   /** The hash of the topics for which a rebalance was requested, until their partitions are assigned. It is part of the group's record. */
@@ -110,7 +110,7 @@ export class Coverage {
   /** An assignment that cannot be decoded may have any partition. */
   private findGaps(subscribed: ReadonlySet<string>): readonly Gap[] {
     const owned = new Map(Array.from(subscribed, (topic) => [topic, new Set<number>()]))
-    for (const { assignment } of this.roster) {
+    for (const { assignment } of this.members) {
       const assigned = assignedPartitions(assignment)
       if (assigned === null) return []
       for (const { topic, partitions } of assigned) for (const partition of partitions) owned.get(topic)?.add(partition)

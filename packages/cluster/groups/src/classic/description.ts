@@ -15,11 +15,11 @@ export function describeClassic(group: ClassicGroup): DescribeGroupResponse {
     state,
     protocolType,
     protocol: isStable ? (protocol ?? '') : '',
-    members: Array.from(group.roster, (member) => ({
+    members: Array.from(group.members, (member) => ({
       memberId: member.memberId,
       groupInstanceId: member.groupInstanceId,
-      clientId: member.terms.clientId,
-      clientHost: member.terms.clientHost,
+      clientId: member.joinParams.clientId,
+      clientHost: member.joinParams.clientHost,
       metadata: isStable ? member.metadata(protocol) : NOTHING,
       assignment: member.assignment,
     })),
@@ -27,13 +27,13 @@ export function describeClassic(group: ClassicGroup): DescribeGroupResponse {
 }
 
 /** The members for metrics and lag, with their partitions where the coordinator can decode them. */
-export function classicRoster(group: ClassicGroup): GroupMemberView[] {
+export function describeClassicMembers(group: ClassicGroup): GroupMemberView[] {
   const isReadable = group.state === 'Stable' && group.isConsumerProtocol
-  return Array.from(group.roster, ({ memberId, groupInstanceId, terms, assignment }) => ({
+  return Array.from(group.members, ({ memberId, groupInstanceId, joinParams, assignment }) => ({
     memberId,
     groupInstanceId,
-    clientId: terms.clientId,
-    clientHost: terms.clientHost,
+    clientId: joinParams.clientId,
+    clientHost: joinParams.clientHost,
     assigned: isReadable ? (assignedPartitions(assignment) ?? []) : [],
   }))
 }

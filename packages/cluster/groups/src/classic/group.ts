@@ -1,19 +1,19 @@
-import { ErrorCode } from '@millrace/base'
-import type { GroupDecisionBuilder, Turn } from '../decision.ts'
+import { assert, ErrorCode } from '@millrace/base'
+import type { GroupDecisionBuilder, CallContext } from '../decision.ts'
 import type { RecordNamed } from '../records/kinds.ts'
 import type { GroupsConfig, TopicsView } from '../config.ts'
 import type { JoinGroupResponse, TopicAccess } from '../requests.ts'
 import type { Rebalance, RebalanceCause, RebalanceReason } from '../shard-interface.ts'
 import { CONSUMER_PROTOCOL } from './consumer-protocol.ts'
-import { Coverage } from './coverage.ts'
+import { AssignmentCoverage } from './coverage.ts'
 import type { ClassicMember } from './member.ts'
 import { JoinPhase } from './join-phase.ts'
 import { earliestDueMs, expireMembers, expireUnsynced } from './timeouts.ts'
-import { PendingIds } from './pending-ids.ts'
+import { PendingMembers } from './pending-members.ts'
 import { ClassicRebalances } from './classic-rebalances.ts'
-import { mayExceedRecord, recorded, restore } from './record.ts'
-import { joined, joinFailed, syncFailed } from './responses.ts'
-import { Roster } from './roster.ts'
+import { mayExceedRecord, toRecordValue, restore } from './record.ts'
+import { joinSucceeded, joinFailed, syncFailed } from './responses.ts'
+import { ClassicMembers } from './members.ts'
 
 const NOTHING = new Uint8Array(0)
 /** The minimum interval between checks of a group in which no member has rejoined. Clients may send a rebalance timeout of 0. */
@@ -38,9 +38,9 @@ export class ClassicGroup {
   readonly type = 'classic'
   readonly groupId: string
   readonly config: GroupsConfig
-  readonly roster = new Roster()
+  readonly members = new ClassicMembers()
   readonly history = new ClassicRebalances()
-  readonly pending = new PendingIds()
+  readonly pending = new PendingMembers()
   state: ClassicState = 'Empty'
   generation = 0
   /** Empty until the first member joins. */
@@ -63,16 +63,16 @@ export class ClassicGroup {
   syncDueMs = Number.POSITIVE_INFINITY
   /** The topics that the members subscribe to; null when they are unknown. */
   private topics: ReadonlySet<string> | null = null
-  private readonly coverage: Coverage
+  private readonly coverage: AssignmentCoverage
 
   constructor(config: GroupsConfig, topics: TopicsView, groupId: string) {
     this.config = config
     this.groupId = groupId
-    this.coverage = new Coverage(topics, this.roster)
+    this.coverage = new AssignmentCoverage(topics, this.members)
   }
 
-  get members(): number {
-    return this.roster.size
+  get size(): number {
+    return this.members.size
   }
 
   get rebalances(): readonly Rebalance[] {
@@ -85,13 +85,13 @@ export class ClassicGroup {
 
   get memberBytes(): number {
     let bytes = 0
-    for (const member of this.roster) bytes += member.bytes
+    for (const member of this.members) bytes += member.bytes
     return bytes
   }
 
   /** Whether the group can be removed: only its committed offsets are left, if any. */
-  get isBlank(): boolean {
-    return !this.isWritten && this.roster.size === 0 && this.pending.size === 0
+  get isRemovable(): boolean {
+    return !this.isWritten && this.members.size === 0 && this.pending.size === 0
   }
 
   /** When the group lost its last member; -1 for a group that never had one. */
@@ -109,10 +109,24 @@ export class ClassicGroup {
   }
 
   /** Takes the place of a group of the consumer protocol that has no members. */
-  continueEmpty({ generation, emptyMs }: { readonly generation: number; readonly emptyMs: number }): void {
+  replaceEmptyGroup({ generation, emptyMs }: { readonly generation: number; readonly emptyMs: number }): void {
     this.protocolType = CONSUMER_PROTOCOL
     this.generation = generation
     this.stateMs = emptyMs
+  }
+
+  checkInvariants(): void {
+    const { state, members } = this
+    members.checkInvariants()
+    assert((state === 'PreparingRebalance') === (this.joinPhase !== null), 'the join phase does not match the state')
+    assert(this.joinPhase !== null || (state === 'Empty') === (members.size === 0), 'members do not match the state')
+    assert(state !== 'CompletingRebalance' || this.syncDueMs < Infinity, 'the sync phase has no deadline')
+    assert(this.dueMs <= earliestDueMs(this), 'a classic group would miss a timeout')
+    for (const { join, sync, isWaiting, sessionDueMs } of members) {
+      assert(join === null || state === 'PreparingRebalance', 'a JoinGroup waits outside the join phase')
+      assert(sync === null || state === 'CompletingRebalance', 'a SyncGroup waits outside the sync phase')
+      assert(isWaiting || sessionDueMs < Infinity, 'the session of a classic member never expires')
+    }
   }
 
   // Timeouts
@@ -123,38 +137,38 @@ export class ClassicGroup {
 
   /** Restarts the session timeout of a member, after a request of it or a response to it. */
   restartSession(member: ClassicMember, nowMs: number): void {
-    member.sessionDueMs = nowMs + member.terms.sessionTimeoutMs
+    member.sessionDueMs = nowMs + member.joinParams.sessionTimeoutMs
     this.wakeAt(member.sessionDueMs)
   }
 
   /** Starts the timeouts of the members after the log was replayed. */
-  loaded(turn: Turn): void {
-    for (const member of this.roster) this.restartSession(member, turn.nowMs)
-    this.history.startFrom(this.roster)
-    if (this.roster.size > this.config.maxSize)
-      this.cause('removed', null, 'more members than group.max.size', turn.nowMs)
+  loaded(call: CallContext): void {
+    for (const member of this.members) this.restartSession(member, call.nowMs)
+    this.history.startFrom(this.members)
+    if (this.members.size > this.config.maxSize)
+      this.recordCause('removed', null, 'more members than group.max.size', call.nowMs)
     else if (this.needsRebalance)
-      this.cause('left', null, 'the members changed under the previous coordinator', turn.nowMs)
+      this.recordCause('left', null, 'the members changed under the previous coordinator', call.nowMs)
     else return
-    this.prepareRebalance(turn)
+    this.prepareRebalance(call)
   }
 
   tick(nowMs: number, out: GroupDecisionBuilder): void {
     if (this.dueMs > nowMs) return
-    const turn = { nowMs, out }
-    expireMembers(this, turn)
+    const call = { nowMs, out }
+    expireMembers(this, call)
     if (this.joinPhase !== null && this.joinPhase.dueMs <= nowMs) {
-      if (!this.joinPhase.extend(nowMs)) this.completeJoin(turn)
+      if (!this.joinPhase.extend(nowMs)) this.completeJoin(call)
     }
-    if (this.syncDueMs <= nowMs) expireUnsynced(this, turn)
+    if (this.syncDueMs <= nowMs) expireUnsynced(this, call)
     this.dueMs = earliestDueMs(this)
   }
 
   // Members
 
-  cause(reason: RebalanceReason, member: ClassicMember | null, detail: string, nowMs: number): void {
-    const { memberId = '', terms } = member ?? {}
-    const cause: RebalanceCause = { reason, memberId, clientId: terms?.clientId ?? '', detail }
+  recordCause(reason: RebalanceReason, member: ClassicMember | null, detail: string, nowMs: number): void {
+    const { memberId = '', joinParams } = member ?? {}
+    const cause: RebalanceCause = { reason, memberId, clientId: joinParams?.clientId ?? '', detail }
     this.history.addCause(cause, nowMs)
   }
 
@@ -162,137 +176,141 @@ export class ClassicGroup {
   remove(member: ClassicMember, out: GroupDecisionBuilder): void {
     this.respondToJoin(member, out, joinFailed('', ErrorCode.UNKNOWN_MEMBER_ID))
     this.respondToSync(member, out, ErrorCode.UNKNOWN_MEMBER_ID)
-    this.roster.remove(member)
+    this.members.remove(member)
   }
 
   get allJoined(): boolean {
-    return this.pending.size === 0 && this.roster.joined === this.roster.size
+    return this.pending.size === 0 && this.members.joined === this.members.size
   }
 
   /** Call this after members were removed because of a timeout. */
-  membersLost(turn: Turn): void {
-    if (this.state === 'Stable' || this.state === 'CompletingRebalance') this.prepareRebalance(turn)
-    else if (this.state === 'PreparingRebalance' && this.allJoined) this.completeJoin(turn)
+  membersLost(call: CallContext): void {
+    if (this.state === 'Stable' || this.state === 'CompletingRebalance') this.prepareRebalance(call)
+    else if (this.state === 'PreparingRebalance' && this.allJoined) this.completeJoin(call)
   }
 
   /** Call this after a change that requires a new generation. */
-  membersChanged(turn: Turn): void {
-    if (this.state !== 'PreparingRebalance') this.prepareRebalance(turn)
-    else this.joinedOrLeft(turn)
+  membersChanged(call: CallContext): void {
+    if (this.state !== 'PreparingRebalance') this.prepareRebalance(call)
+    else this.maybeCompleteJoin(call)
   }
 
   /**
-   * Completes the rebalance if all members have joined. The first rebalance of a group always waits for its full time,
-   * because more members may be starting.
+   * Completes the rebalance if all members have joined. The first rebalance of a group keeps waiting, because more
+   * members may be starting: only its deadline or `membersLost` completes it.
    */
-  joinedOrLeft(turn: Turn): void {
-    if (this.joinPhase !== null && !this.joinPhase.isInitial && this.allJoined) this.completeJoin(turn)
+  maybeCompleteJoin(call: CallContext): void {
+    if (this.joinPhase !== null && !this.joinPhase.isInitial && this.allJoined) this.completeJoin(call)
   }
 
   // Rebalances
 
   /** Rebalances if a partition has no owner. Call this at a heartbeat of the leader, which is then there to assign. It writes no record. */
-  checkCoverage(leader: TopicAccess, turn: Turn): void {
-    if (this.state === 'Stable') this.closeGap(this.coverage.requestIfDue(this.topics, leader, turn.nowMs), turn)
+  checkCoverage(leader: TopicAccess, call: CallContext): void {
+    if (this.state === 'Stable') this.closeGap(this.coverage.requestIfDue(this.topics, leader, call.nowMs), call)
   }
 
   /** The same without a delay, after the restart of a member whose previous process would have rejoined for that partition. */
-  checkCoverageAfterRestart(member: TopicAccess, turn: Turn): void {
-    if (this.state === 'Stable') this.closeGap(this.coverage.requestNow(this.topics, member), turn)
+  checkCoverageAfterRestart(member: TopicAccess, call: CallContext): void {
+    if (this.state === 'Stable') this.closeGap(this.coverage.requestNow(this.topics, member), call)
   }
 
-  private closeGap(detail: string | null, turn: Turn): void {
+  private closeGap(detail: string | null, call: CallContext): void {
     if (detail === null) return
-    this.cause('partitions-changed', null, detail, turn.nowMs)
-    this.prepareRebalance(turn)
+    this.recordCause('partitions-changed', null, detail, call.nowMs)
+    this.prepareRebalance(call)
   }
 
-  prepareRebalance(turn: Turn): void {
-    const { nowMs, out } = turn
+  prepareRebalance(call: CallContext): void {
+    const { nowMs, out } = call
     const isInitial = this.state === 'Empty'
     if (this.state === 'CompletingRebalance')
-      for (const member of this.roster) {
+      for (const member of this.members) {
         member.assignment = NOTHING
         if (this.respondToSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)) this.restartSession(member, nowMs)
       }
     this.syncDueMs = Number.POSITIVE_INFINITY
     this.state = 'PreparingRebalance'
     this.stateMs = out.dateMs
-    const timeoutMs = this.roster.rebalanceTimeoutMs
+    const timeoutMs = this.members.rebalanceTimeoutMs
     this.joinPhase = isInitial
       ? JoinPhase.initial(nowMs, this.config.initialRebalanceDelayMs, timeoutMs)
       : JoinPhase.untilMs(nowMs + timeoutMs)
     this.wakeAt(this.joinPhase.dueMs)
     const over = isInitial ? this.joinPhase.dueMs <= nowMs : this.allJoined
-    if (over) this.completeJoin(turn)
+    if (over) this.completeJoin(call)
   }
 
-  completeJoin(turn: Turn): void {
-    const { nowMs, out } = turn
-    for (const member of this.roster) {
+  completeJoin(call: CallContext): void {
+    assert(this.state === 'PreparingRebalance', 'a generation begins without a join phase')
+    const { nowMs, out } = call
+    for (const member of this.members) {
       if (member.join !== null || member.groupInstanceId !== null) continue
-      this.cause('rebalance-timeout', member, 'it did not rejoin in time', nowMs)
+      this.recordCause('rebalance-timeout', member, 'it did not rejoin in time', nowMs)
       this.remove(member, out)
     }
-    if (!this.roster.electJoined() && this.roster.size > 0) {
+    if (!this.members.electJoinedLeader() && this.members.size > 0) {
       // Only static members are left and none of them has joined. Wait until their sessions expire.
-      this.joinPhase = JoinPhase.untilMs(nowMs + Math.max(this.roster.rebalanceTimeoutMs, ABSENT_MS))
+      this.joinPhase = JoinPhase.untilMs(nowMs + Math.max(this.members.rebalanceTimeoutMs, ABSENT_MS))
       this.wakeAt(this.joinPhase.dueMs)
       return
     }
     this.joinPhase = null
     this.generation++
     this.stateMs = out.dateMs
-    if (this.roster.size === 0) this.becomeEmpty(turn)
-    else this.beginGeneration(turn)
+    if (this.members.size === 0) this.becomeEmpty(call)
+    else this.initNextGeneration(call)
   }
 
-  private becomeEmpty({ nowMs, out }: Turn): void {
+  private becomeEmpty({ nowMs, out }: CallContext): void {
     this.protocol = null
     this.coverage.assigned(null, nowMs)
     this.needsRebalance = false
+    // Replaying the record sets the state to Empty.
     this.write(out)
     this.completeRebalance(nowMs, out)
   }
 
-  private beginGeneration({ nowMs, out }: Turn): void {
+  private initNextGeneration({ nowMs, out }: CallContext): void {
     this.state = 'CompletingRebalance'
     this.needsRebalance = false
-    this.protocol = this.roster.elected() ?? ''
-    this.topics = this.isConsumerProtocol ? this.roster.topics(this.protocol) : null
-    if (this.roster.hasStatic) this.writeUnfinished(out)
-    for (const member of this.roster) {
-      this.respondToJoin(member, out, joined(this, member))
+    this.protocol = this.members.selectProtocol() ?? ''
+    this.topics = this.isConsumerProtocol ? this.members.topics(this.protocol) : null
+    if (this.members.hasStatic) this.writeUnfinished(out)
+    for (const member of this.members) {
+      this.respondToJoin(member, out, joinSucceeded(this, member))
       member.isNew = false
       member.synced = false
       this.restartSession(member, nowMs)
     }
-    this.syncDueMs = nowMs + this.roster.rebalanceTimeoutMs
+    this.syncDueMs = nowMs + this.members.rebalanceTimeoutMs
     this.wakeAt(this.syncDueMs)
   }
 
   /** Completes the rebalance with the assignments of the leader, by member id. */
-  settle(assignments: ReadonlyMap<string, Uint8Array>, turn: Turn): void {
-    const { nowMs, out } = turn
-    for (const member of this.roster) member.assignment = assignments.get(member.memberId) ?? NOTHING
+  completeSync(assignments: ReadonlyMap<string, Uint8Array>, call: CallContext): void {
+    assert(this.state === 'CompletingRebalance', 'an assignment is stored outside the sync phase')
+    const { nowMs, out } = call
+    for (const member of this.members) member.assignment = assignments.get(member.memberId) ?? NOTHING
     if (mayExceedRecord(this)) {
-      for (const member of this.roster)
+      for (const member of this.members)
         if (this.respondToSync(member, out, ErrorCode.UNKNOWN_SERVER_ERROR)) this.restartSession(member, nowMs)
-      this.cause('leader-rejoined', null, 'the assignment is too large for one record', nowMs)
-      this.prepareRebalance(turn)
+      this.recordCause('leader-rejoined', null, 'the assignment is too large for one record', nowMs)
+      this.prepareRebalance(call)
       return
     }
     this.stateMs = out.dateMs
     this.coverage.assigned(this.topics, nowMs)
+    // Replaying the record sets the state to Stable.
     this.write(out)
-    for (const member of this.roster)
+    for (const member of this.members)
       if (this.respondToSync(member, out, ErrorCode.NONE)) this.restartSession(member, nowMs)
     this.completeRebalance(nowMs, out)
   }
 
   private completeRebalance(nowMs: number, out: GroupDecisionBuilder): void {
     const { groupId, generation } = this
-    const ended = this.history.finish({ groupId, generation, endedMs: nowMs }, this.roster, this.isConsumerProtocol)
+    const ended = this.history.finish({ groupId, generation, endedMs: nowMs }, this.members, this.isConsumerProtocol)
     if (ended !== null) out.rebalanced(ended)
   }
 
@@ -302,7 +320,7 @@ export class ClassicGroup {
     const { join } = member
     if (join === null) return
     member.join = null
-    out.answer(this.groupId, join, response)
+    out.respond(this.groupId, join, response)
   }
 
   /** Returns false when the member was not waiting for its assignment. */
@@ -315,7 +333,7 @@ export class ClassicGroup {
       error === ErrorCode.NONE
         ? { error, protocolType, protocolName, assignment: member.assignment }
         : syncFailed(error)
-    out.answer(this.groupId, sync, response)
+    out.respond(this.groupId, sync, response)
     return true
   }
 
@@ -323,19 +341,30 @@ export class ClassicGroup {
 
   /** Writes the group's record with its current state. */
   write(out: GroupDecisionBuilder): void {
-    const value = recorded(this, this.coverage.requestedHash)
+    const value = toRecordValue(this, this.coverage.requestedHash)
     out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value })
   }
 
   /**
-   * Writes the members during a rebalance, without a leader, so that a new coordinator rebalances them. It would otherwise fence a static member with a
-   * new id, or wait for the session of a member that has left.
+   * Writes the members during a rebalance, without a leader, so that a new coordinator rebalances them. It would otherwise wait for the
+   * session of a member that has left, or fence a static member:
+   *
+   * 1. Instance A, stored as member a1, restarts during a rebalance. Its JoinGroup response has the member id a2.
+   * 2. The coordinator fails before the leader's SyncGroup. Its successor loads a1.
+   * 3. A's next request names a2 and gets FENCED_INSTANCE_ID, which is fatal for a client.
    */
   writeUnfinished(out: GroupDecisionBuilder): void {
-    const { protocolType, generation, stateMs, roster } = this
-    const unfinished = { protocolType, generation, protocol: roster.elected(), stateMs, roster, needsRebalance: true }
+    const { protocolType, generation, stateMs, members } = this
+    const unfinished = {
+      protocolType,
+      generation,
+      protocol: members.selectProtocol(),
+      stateMs,
+      members,
+      needsRebalance: true,
+    }
     if (!this.isRebalancing || unfinished.protocol === null || mayExceedRecord(unfinished)) return
-    const value = recorded(unfinished, this.coverage.requestedHash)
+    const value = toRecordValue(unfinished, this.coverage.requestedHash)
     out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value })
   }
 
@@ -344,7 +373,7 @@ export class ClassicGroup {
   }
 
   /** Removes the group's record. Its offsets stay. */
-  erase(out: GroupDecisionBuilder): void {
+  writeTombstone(out: GroupDecisionBuilder): void {
     if (this.isWritten) out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: null })
   }
 
@@ -361,8 +390,8 @@ export class ClassicGroup {
     this.stateMs = value.stateMs
     this.state = value.members.length === 0 ? 'Empty' : 'Stable'
     this.needsRebalance = isUnfinished
-    restore(this.roster, value)
+    restore(this.members, value)
     this.coverage.restore(value.requestedHash)
-    this.topics = this.isConsumerProtocol ? this.roster.topics(this.protocol) : null
+    this.topics = this.isConsumerProtocol ? this.members.topics(this.protocol) : null
   }
 }

@@ -1,11 +1,11 @@
-import { beginningOf, ErrorCode } from '@millrace/base'
+import { truncateText, ErrorCode } from '@millrace/base'
 import type { Random } from '@millrace/base'
 import type { JoinGroup } from '../requests.ts'
-import type { Turn } from '../decision.ts'
+import type { CallContext } from '../decision.ts'
 import { mustRevoke, subscribedTopics } from './consumer-protocol.ts'
 import type { ClassicGroup } from './group.ts'
-import { ClassicMember, termsOf } from './member.ts'
-import { joined, joinFailed } from './responses.ts'
+import { ClassicMember, copyJoinParams } from './member.ts'
+import { joinSucceeded, joinFailed } from './responses.ts'
 
 /**
  * A new member is removed after waiting this long for a rebalance: its client has timed out by then and rejoined.
@@ -13,52 +13,52 @@ import { joined, joinFailed } from './responses.ts'
 const NEW_MEMBER_TIMEOUT_MS = 5 * 60 * 1000
 
 /** JoinGroup, all versions. The caller has already checked the fields of the request. */
-export function joinGroup(group: ClassicGroup, request: JoinGroup, turn: Turn, random: Random): void {
+export function joinGroup(group: ClassicGroup, request: JoinGroup, call: CallContext, random: Random): void {
   const fail = (error: ErrorCode, memberId = request.memberId): void =>
-    turn.out.answer(group.groupId, request.reply, joinFailed(memberId, error))
+    call.out.respond(group.groupId, request.reply, joinFailed(memberId, error))
   const known = knownMember(group, request)
-  if (!hasRoom(group, known)) {
-    removeForLackOfRoom(group, request.memberId, turn)
+  if (!hasCapacity(group, known)) {
+    removeOverMaxSize(group, request.memberId, call)
     fail(ErrorCode.GROUP_MAX_SIZE_REACHED, '')
   } else if (!hasCommonProtocol(group, request, known)) fail(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-  else if (request.memberId === '') joinUnknown(group, request, turn, random)
+  else if (request.memberId === '') joinUnknown(group, request, call, random)
   else if (request.groupInstanceId === null && group.pending.has(request.memberId))
-    addMember(group, request, request.memberId, turn)
+    addMember(group, request, request.memberId, call)
   else {
-    const error = group.roster.check(request.memberId, request.groupInstanceId)
-    const member = group.roster.get(request.memberId)
+    const error = group.members.check(request.memberId, request.groupInstanceId)
+    const member = group.members.get(request.memberId)
     if (error !== ErrorCode.NONE || member === null) fail(error)
-    else rejoin(group, request, member, turn)
+    else rejoin(group, request, member, call)
   }
 }
 
 /** The member that rejoins, or that is replaced because its instance id is used by another process now. */
-function knownMember({ roster }: ClassicGroup, { memberId, groupInstanceId }: JoinGroup): ClassicMember | null {
+function knownMember({ members }: ClassicGroup, { memberId, groupInstanceId }: JoinGroup): ClassicMember | null {
   const isReplaced = memberId === '' && groupInstanceId !== null
-  return roster.get(isReplaced ? (roster.staticMemberId(groupInstanceId) ?? '') : memberId)
+  return members.get(isReplaced ? (members.staticMemberId(groupInstanceId) ?? '') : memberId)
 }
 
 /** During a rebalance only members that have joined count, so the last ones to join are rejected. */
-function hasRoom(group: ClassicGroup, known: ClassicMember | null): boolean {
+function hasCapacity(group: ClassicGroup, known: ClassicMember | null): boolean {
   const { maxSize } = group.config
   switch (group.state) {
     case 'Empty':
       return true
     case 'PreparingRebalance':
-      return (known !== null && known.join !== null) || group.roster.joined < maxSize
+      return (known !== null && known.join !== null) || group.members.joined < maxSize
     default:
-      return known !== null || group.roster.size < maxSize
+      return known !== null || group.members.size < maxSize
   }
 }
 
-function removeForLackOfRoom(group: ClassicGroup, memberId: string, turn: Turn): void {
+function removeOverMaxSize(group: ClassicGroup, memberId: string, call: CallContext): void {
   group.pending.remove(memberId)
-  const member = group.roster.get(memberId)
+  const member = group.members.get(memberId)
   if (member !== null) {
-    group.cause('removed', member, 'more members than group.max.size', turn.nowMs)
-    group.remove(member, turn.out)
+    group.recordCause('removed', member, 'more members than group.max.size', call.nowMs)
+    group.remove(member, call.out)
   }
-  group.joinedOrLeft(turn)
+  group.maybeCompleteJoin(call)
 }
 
 function hasCommonProtocol(
@@ -69,69 +69,69 @@ function hasCommonProtocol(
   if (protocolType === '' || protocols.length === 0) return false
   if (group.state === 'Empty') return true
   const names = protocols.map(({ name }) => name)
-  return protocolType === group.protocolType && group.roster.supportsOneOf(names, known)
+  return protocolType === group.protocolType && group.members.supportsOneOf(names, known)
 }
 
-function joinUnknown(group: ClassicGroup, request: JoinGroup, turn: Turn, random: Random): void {
+function joinUnknown(group: ClassicGroup, request: JoinGroup, call: CallContext, random: Random): void {
   const { groupInstanceId, clientId } = request
   const memberId = newMemberId(groupInstanceId ?? clientId, random)
   if (groupInstanceId !== null) {
-    const replaced = group.roster.get(group.roster.staticMemberId(groupInstanceId) ?? '')
-    if (replaced === null) addMember(group, request, memberId, turn)
-    else replaceStatic(group, request, replaced, memberId, turn)
+    const replaced = group.members.get(group.members.staticMemberId(groupInstanceId) ?? '')
+    if (replaced === null) addMember(group, request, memberId, call)
+    else replaceStatic(group, request, replaced, memberId, call)
   } else if (request.requireKnownMemberId) {
     // Without this step a client that misses the first response would leave a dead member behind with every retry.
-    const untilMs = turn.nowMs + request.sessionTimeoutMs
-    group.pending.remember(memberId, untilMs)
+    const untilMs = call.nowMs + request.sessionTimeoutMs
+    group.pending.add(memberId, untilMs)
     group.wakeAt(untilMs)
-    turn.out.answer(group.groupId, request.reply, joinFailed(memberId, ErrorCode.MEMBER_ID_REQUIRED))
-  } else addMember(group, request, memberId, turn)
+    call.out.respond(group.groupId, request.reply, joinFailed(memberId, ErrorCode.MEMBER_ID_REQUIRED))
+  } else addMember(group, request, memberId, call)
 }
 
-function addMember(group: ClassicGroup, request: JoinGroup, memberId: string, turn: Turn): void {
-  const member = new ClassicMember(memberId, request.groupInstanceId, termsOf(request))
+function addMember(group: ClassicGroup, request: JoinGroup, memberId: string, call: CallContext): void {
+  const member = new ClassicMember(memberId, request.groupInstanceId, copyJoinParams(request))
   group.pending.remove(memberId)
-  if (group.roster.size === 0) group.protocolType = request.protocolType
+  if (group.members.size === 0) group.protocolType = request.protocolType
   if (group.joinPhase !== null) group.joinPhase.hasNewMembers = true
-  group.roster.add(member)
+  group.members.add(member)
   member.isNew = true
   member.join = request.reply
-  member.sessionDueMs = turn.nowMs + NEW_MEMBER_TIMEOUT_MS
+  member.sessionDueMs = call.nowMs + NEW_MEMBER_TIMEOUT_MS
   group.wakeAt(member.sessionDueMs)
-  group.cause('joined', member, request.reason ?? '', turn.nowMs)
-  group.membersChanged(turn)
+  group.recordCause('joined', member, request.reason ?? '', call.nowMs)
+  group.membersChanged(call)
 }
 
-function rejoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, turn: Turn): void {
-  const { out, nowMs } = turn
+function rejoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, call: CallContext): void {
+  const { out, nowMs } = call
   const same = member.matches(request.protocols)
-  const leads = group.roster.leader === member.memberId
+  const isLeader = group.members.leader === member.memberId
   switch (group.state) {
     case 'Empty':
-      out.answer(group.groupId, request.reply, joinFailed(member.memberId, ErrorCode.UNKNOWN_MEMBER_ID))
+      out.respond(group.groupId, request.reply, joinFailed(member.memberId, ErrorCode.UNKNOWN_MEMBER_ID))
       return
     case 'CompletingRebalance':
     case 'Stable':
       // The member may have missed the response of this generation. But a leader that joins a stable group asks for a
       // new assignment.
-      if (same && !(leads && group.state === 'Stable')) {
+      if (same && !(isLeader && group.state === 'Stable')) {
         group.restartSession(member, nowMs)
-        out.answer(group.groupId, request.reply, joined(group, member))
+        out.respond(group.groupId, request.reply, joinSucceeded(group, member))
         return
       }
-      group.cause(same ? 'leader-rejoined' : 'subscription-changed', member, request.reason ?? '', nowMs)
+      group.recordCause(same ? 'leader-rejoined' : 'subscription-changed', member, request.reason ?? '', nowMs)
       break
     default:
-      if (!same) group.cause('subscription-changed', member, request.reason ?? '', nowMs)
+      if (!same) group.recordCause('subscription-changed', member, request.reason ?? '', nowMs)
   }
-  awaitJoin(group, request, member, turn)
-  group.membersChanged(turn)
+  awaitJoin(group, request, member, call)
+  group.membersChanged(call)
 }
 
 /** A second JoinGroup of a member replaces the first one. */
-function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, turn: Turn): void {
-  group.respondToJoin(member, turn.out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
-  group.roster.setTerms(member, termsOf(request))
+function awaitJoin(group: ClassicGroup, request: JoinGroup, member: ClassicMember, call: CallContext): void {
+  group.respondToJoin(member, call.out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
+  group.members.setJoinParams(member, copyJoinParams(request))
   member.join = request.reply
 }
 
@@ -145,41 +145,41 @@ function replaceStatic(
   request: JoinGroup,
   old: ClassicMember,
   memberId: string,
-  turn: Turn,
+  call: CallContext,
 ): void {
-  const { nowMs, out } = turn
-  const oldLeader = group.roster.leader ?? ''
-  const subscribed = subscriptionOf(group, old)
+  const { nowMs, out } = call
+  const oldLeader = group.members.leader ?? ''
+  const subscribed = subscriptionKey(group, old)
   group.respondToJoin(old, out, joinFailed(old.memberId, ErrorCode.FENCED_INSTANCE_ID))
   group.respondToSync(old, out, ErrorCode.FENCED_INSTANCE_ID)
-  const member = new ClassicMember(memberId, request.groupInstanceId, termsOf(request))
+  const member = new ClassicMember(memberId, request.groupInstanceId, copyJoinParams(request))
   member.assignment = old.assignment
   member.synced = old.synced
-  group.roster.replace(old, member)
+  group.members.replace(old, member)
   group.restartSession(member, nowMs)
-  const leads = group.roster.leader === memberId
-  if (leads || mustRevoke({ metadata: old.metadata(group.protocol), assignment: old.assignment }))
-    group.checkCoverageAfterRestart(request, turn)
-  const isSame = subscriptionOf(group, member) === subscribed
-  if (group.state === 'Stable' && group.roster.elected() === group.protocol && isSame) {
+  const isLeader = group.members.leader === memberId
+  if (isLeader || mustRevoke({ metadata: old.metadata(group.protocol), assignment: old.assignment }))
+    group.checkCoverageAfterRestart(request, call)
+  const isSame = subscriptionKey(group, member) === subscribed
+  if (group.state === 'Stable' && group.members.selectProtocol() === group.protocol && isSame) {
     group.write(out)
     const response = request.supportsSkippingAssignment
-      ? { ...joined(group, member), skipAssignment: leads }
+      ? { ...joinSucceeded(group, member), skipAssignment: isLeader }
       : // A member that sees its own id as the leader would compute a new assignment.
-        { ...joined(group, member), leader: oldLeader, members: [] }
-    out.answer(group.groupId, request.reply, response)
+        { ...joinSucceeded(group, member), leader: oldLeader, members: [] }
+    out.respond(group.groupId, request.reply, response)
     return
   }
   member.join = request.reply
-  group.cause('static-replaced', member, request.reason ?? '', nowMs)
-  group.membersChanged(turn)
+  group.recordCause('static-replaced', member, request.reason ?? '', nowMs)
+  group.membersChanged(call)
 }
 
 /**
  * What a member subscribes to, for comparison. Consumers also send what they own and data of their assignor, which are
  * different after a restart. Other types of members have no topics that the coordinator knows; their assignment stays.
  */
-function subscriptionOf({ isConsumerProtocol, protocol }: ClassicGroup, member: ClassicMember): string {
+function subscriptionKey({ isConsumerProtocol, protocol }: ClassicGroup, member: ClassicMember): string {
   const topics = isConsumerProtocol ? subscribedTopics(member.metadata(protocol)) : null
   return JSON.stringify(topics?.toSorted() ?? [])
 }
@@ -189,10 +189,10 @@ const MAX_PREFIX = 255
 
 /** Generates a unique member id: the prefix and a random UUID. */
 function newMemberId(prefix: string, random: Random): string {
-  return `${beginningOf(prefix, MAX_PREFIX)}-${uuidText(random)}`
+  return `${truncateText(prefix, MAX_PREFIX)}-${randomUuidString(random)}`
 }
 
-function uuidText(random: Random): string {
+function randomUuidString(random: Random): string {
   const bytes = new Uint8Array(16)
   random.fill(bytes)
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x40

@@ -1,4 +1,4 @@
-import type { Reply } from '@millrace/base'
+import { isSameList, type Reply } from '@millrace/base'
 import type { JoinGroup, JoinGroupResponse, SyncGroupResponse } from '../requests.ts'
 
 export interface SupportedProtocol {
@@ -7,7 +7,7 @@ export interface SupportedProtocol {
 }
 
 /** What a member sends when it joins. */
-export type MemberTerms = Pick<JoinGroup, 'clientId' | 'clientHost' | 'sessionTimeoutMs' | 'rebalanceTimeoutMs'> & {
+export type JoinParams = Pick<JoinGroup, 'clientId' | 'clientHost' | 'sessionTimeoutMs' | 'rebalanceTimeoutMs'> & {
   readonly protocols: readonly SupportedProtocol[]
 }
 
@@ -16,7 +16,7 @@ const NOTHING = new Uint8Array(0)
 export class ClassicMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
-  terms: MemberTerms
+  joinParams: JoinParams
   assignment: Uint8Array = NOTHING
   /** When the session expires without another request. A member that waits for a response cannot time out. */
   sessionDueMs = Number.POSITIVE_INFINITY
@@ -29,10 +29,10 @@ export class ClassicMember {
   /** Whether the member has requested its assignment in this generation. */
   synced = false
 
-  constructor(memberId: string, groupInstanceId: string | null, terms: MemberTerms) {
+  constructor(memberId: string, groupInstanceId: string | null, joinParams: JoinParams) {
     this.memberId = memberId
     this.groupInstanceId = groupInstanceId
-    this.terms = terms
+    this.joinParams = joinParams
   }
 
   /** The id that a static member keeps when it restarts. */
@@ -45,34 +45,34 @@ export class ClassicMember {
   }
 
   supports(protocol: string): boolean {
-    return this.terms.protocols.some(({ name }) => name === protocol)
+    return this.joinParams.protocols.some(({ name }) => name === protocol)
   }
 
   metadata(protocol: string | null): Uint8Array {
-    return this.terms.protocols.find(({ name }) => name === protocol)?.metadata ?? NOTHING
+    return this.joinParams.protocols.find(({ name }) => name === protocol)?.metadata ?? NOTHING
   }
 
   /** What the client and its leader have sent about the member. */
   get bytes(): number {
-    return protocolBytes(this.terms.protocols) + this.assignment.length
+    return protocolBytes(this.joinParams.protocols) + this.assignment.length
   }
 
   /** Whether the member already has exactly these protocols. */
   matches(protocols: readonly SupportedProtocol[]): boolean {
-    return sameProtocols(this.terms.protocols, protocols)
+    return sameProtocols(this.joinParams.protocols, protocols)
   }
 
   /** The first of `candidates` in the member's order of preference. */
   vote(candidates: ReadonlySet<string>): string | null {
-    return this.terms.protocols.find(({ name }) => candidates.has(name))?.name ?? null
+    return this.joinParams.protocols.find(({ name }) => candidates.has(name))?.name ?? null
   }
 }
 
 /**
- * Copies the terms of a JoinGroup. The byte fields of a request point into a larger receive buffer, which must not be
+ * Copies the parameters of a JoinGroup. The byte fields of a request point into a larger receive buffer, which must not be
  * kept.
  */
-export function termsOf(request: JoinGroup): MemberTerms {
+export function copyJoinParams(request: JoinGroup): JoinParams {
   const { clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request
   return {
     clientId,
@@ -89,7 +89,7 @@ export function sameProtocols(some: readonly SupportedProtocol[], others: readon
     some.length === others.length &&
     some.every(({ name, metadata }, at) => {
       const other = others[at] as SupportedProtocol
-      return name === other.name && sameBytes(metadata, other.metadata)
+      return name === other.name && isSameList(metadata, other.metadata)
     })
   )
 }
@@ -111,8 +111,4 @@ export function metadataBytes(protocols: readonly SupportedProtocol[]): number {
 /** What the protocols of a member contribute to `GroupView.memberBytes`. */
 export function protocolBytes(protocols: readonly SupportedProtocol[]): number {
   return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0)
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at])
 }

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { JoinGroupResponse, SyncGroupResponse } from '../requests.ts'
 import type { ClassicMember } from './member.ts'
-import type { Roster } from './roster.ts'
+import type { ClassicMembers } from './members.ts'
 
 const NOTHING = new Uint8Array(0)
 
@@ -23,8 +23,8 @@ export function syncFailed(error: ErrorCode): SyncGroupResponse {
 }
 
 /** The response of a successful JoinGroup. Only the leader receives the list of members. */
-export function joined(
-  { generation, protocolType, protocol, roster }: Generation,
+export function joinSucceeded(
+  { generation, protocolType, protocol, members }: Generation,
   { memberId }: ClassicMember,
 ): JoinGroupResponse {
   return {
@@ -32,10 +32,10 @@ export function joined(
     generation,
     protocolType,
     protocolName: protocol,
-    leader: roster.leader ?? '',
+    leader: members.leader ?? '',
     skipAssignment: false,
     memberId,
-    members: roster.leader === memberId ? memberList(roster, protocol) : [],
+    members: members.leader === memberId ? memberList(members, protocol) : [],
   }
 }
 
@@ -43,11 +43,11 @@ interface Generation {
   readonly generation: number
   readonly protocolType: string
   readonly protocol: string | null
-  readonly roster: Roster
+  readonly members: ClassicMembers
 }
 
-function memberList(roster: Roster, protocol: string | null): JoinGroupResponse['members'] {
-  return Array.from(roster, (member) => ({
+function memberList(members: ClassicMembers, protocol: string | null): JoinGroupResponse['members'] {
+  return Array.from(members, (member) => ({
     memberId: member.memberId,
     groupInstanceId: member.groupInstanceId,
     metadata: member.metadata(protocol),

@@ -1,53 +1,53 @@
-import type { GroupDecisionBuilder, Turn } from '../decision.ts'
+import type { GroupDecisionBuilder, CallContext } from '../decision.ts'
 import type { RebalanceReason } from '../shard-interface.ts'
 import type { JoinPhase } from './join-phase.ts'
 import type { ClassicMember } from './member.ts'
-import type { PendingIds } from './pending-ids.ts'
-import type { Roster } from './roster.ts'
+import type { PendingMembers } from './pending-members.ts'
+import type { ClassicMembers } from './members.ts'
 
 /** The parts of a classic group that time out, and what happens then. */
 interface TimedGroup {
-  readonly roster: Roster
-  readonly pending: PendingIds
+  readonly members: ClassicMembers
+  readonly pending: PendingMembers
   readonly joinPhase: JoinPhase | null
   syncDueMs: number
-  cause(reason: RebalanceReason, member: ClassicMember | null, detail: string, nowMs: number): void
+  recordCause(reason: RebalanceReason, member: ClassicMember | null, detail: string, nowMs: number): void
   remove(member: ClassicMember, out: GroupDecisionBuilder): void
-  membersLost(turn: Turn): void
-  prepareRebalance(turn: Turn): void
+  membersLost(call: CallContext): void
+  prepareRebalance(call: CallContext): void
 }
 
-export function earliestDueMs({ roster, pending, joinPhase, syncDueMs }: TimedGroup): number {
+export function earliestDueMs({ members, pending, joinPhase, syncDueMs }: TimedGroup): number {
   let dueMs = Math.min(syncDueMs, joinPhase?.dueMs ?? Number.POSITIVE_INFINITY, pending.earliestDueMs)
-  for (const member of roster) dueMs = Math.min(dueMs, member.sessionDueMs)
+  for (const member of members) dueMs = Math.min(dueMs, member.sessionDueMs)
   return dueMs
 }
 
 /** Removes members whose session has expired, and member ids that no client has joined with. */
-export function expireMembers(group: TimedGroup, turn: Turn): void {
+export function expireMembers(group: TimedGroup, call: CallContext): void {
   let lost = false
-  const forgotten = group.pending.expire(turn.nowMs)
-  for (const member of group.roster) {
-    if (member.sessionDueMs > turn.nowMs) continue
+  const forgotten = group.pending.expire(call.nowMs)
+  for (const member of group.members) {
+    if (member.sessionDueMs > call.nowMs) continue
     if (member.isWaiting && !member.isNew) {
       member.sessionDueMs = Number.POSITIVE_INFINITY
       continue
     }
-    group.cause('session-timeout', member, '', turn.nowMs)
-    group.remove(member, turn.out)
+    group.recordCause('session-timeout', member, '', call.nowMs)
+    group.remove(member, call.out)
     lost = true
   }
   // The rebalance may have been waiting only for these members.
-  if (lost || (forgotten && group.joinPhase !== null)) group.membersLost(turn)
+  if (lost || (forgotten && group.joinPhase !== null)) group.membersLost(call)
 }
 
 /** Removes members that have not requested their assignment, and starts a rebalance for their partitions. */
-export function expireUnsynced(group: TimedGroup, turn: Turn): void {
+export function expireUnsynced(group: TimedGroup, call: CallContext): void {
   group.syncDueMs = Number.POSITIVE_INFINITY
-  const silent = [...group.roster].filter((member) => !member.synced)
+  const silent = [...group.members].filter((member) => !member.synced)
   for (const member of silent) {
-    group.cause('rebalance-timeout', member, 'it sent no SyncGroup in time', turn.nowMs)
-    group.remove(member, turn.out)
+    group.recordCause('rebalance-timeout', member, 'it sent no SyncGroup in time', call.nowMs)
+    group.remove(member, call.out)
   }
-  if (silent.length > 0) group.prepareRebalance(turn)
+  if (silent.length > 0) group.prepareRebalance(call)
 }

@@ -15,10 +15,10 @@ import type {
   SyncGroupResponse,
   TopicPartitions,
 } from '../requests.ts'
-import type { Turn } from '../decision.ts'
+import type { CallContext } from '../decision.ts'
 import type { GroupReconciler } from './group-reconciler.ts'
 import type { Member } from './member.ts'
-import { classicFacts } from './member-facts.ts'
+import { classicMetadata } from './member-metadata.ts'
 import { MemberState } from './reconciliation.ts'
 
 /**
@@ -29,13 +29,13 @@ import { MemberState } from './reconciliation.ts'
  */
 
 /** JoinGroup, all versions. The caller has already checked the fields of the request. */
-export function joinClassic(reconciler: GroupReconciler, request: JoinGroup, turn: Turn): void {
-  turn.out.answer(reconciler.groupId, request.reply, joinOutcome(reconciler, request, turn))
+export function joinClassic(reconciler: GroupReconciler, request: JoinGroup, call: CallContext): void {
+  call.out.respond(reconciler.groupId, request.reply, joinOutcome(reconciler, request, call))
 }
 
-function joinOutcome(reconciler: GroupReconciler, request: JoinGroup, turn: Turn): JoinGroupResponse {
+function joinOutcome(reconciler: GroupReconciler, request: JoinGroup, call: CallContext): JoinGroupResponse {
   const { groupInstanceId, memberId } = request
-  const error = joinProblem(reconciler, request)
+  const error = validateJoin(reconciler, request)
   const subscription = readSubscription(request.protocols[0]?.metadata ?? NOTHING)
   if (error !== ErrorCode.NONE) return joinFailed('', error)
   // The subscription would not fit into the member's record.
@@ -44,19 +44,19 @@ function joinOutcome(reconciler: GroupReconciler, request: JoinGroup, turn: Turn
   const id = memberId === '' ? randomUuid(reconciler.context.random) : memberId
   if (memberId === '' && groupInstanceId === null && request.requireKnownMemberId)
     return joinFailed(id, ErrorCode.MEMBER_ID_REQUIRED)
-  const member = addOrUpdate(reconciler, request, { id, subscription }, turn)
-  return joined(member)
+  const member = addOrUpdate(reconciler, request, { id, subscription }, call)
+  return joinResponse(member)
 }
 
-function joinProblem(
+function validateJoin(
   reconciler: GroupReconciler,
   { memberId, groupInstanceId, protocolType, protocols }: JoinGroup,
 ): ErrorCode {
   const { durable, context } = reconciler
-  const { members, statics } = durable
-  const holder = groupInstanceId === null ? undefined : statics.get(groupInstanceId)
-  const isThere = members.has(memberId) || holder !== undefined
-  if (!isThere && members.size >= context.config.consumer.maxSize) return ErrorCode.GROUP_MAX_SIZE_REACHED
+  const { members, staticMembers } = durable
+  const holder = groupInstanceId === null ? undefined : staticMembers.get(groupInstanceId)
+  const exists = members.has(memberId) || holder !== undefined
+  if (!exists && members.size >= context.config.consumer.maxSize) return ErrorCode.GROUP_MAX_SIZE_REACHED
   const names = protocols.map(({ name }) => name)
   if (protocolType !== CONSUMER_PROTOCOL || !durable.supportsOneOf(names, members.get(holder ?? memberId) ?? null))
     return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
@@ -69,31 +69,31 @@ function addOrUpdate(
   reconciler: GroupReconciler,
   request: JoinGroup,
   { id, subscription }: { readonly id: string; readonly subscription: Subscription },
-  turn: Turn,
+  call: CallContext,
 ): Member {
-  const { members, statics } = reconciler.durable
+  const { members, staticMembers } = reconciler.durable
   const { groupInstanceId, clientId } = request
-  const replaced = groupInstanceId === null ? undefined : statics.get(groupInstanceId)
-  if (replaced !== undefined && replaced !== id) reconciler.replace(replaced, id, turn.out)
+  const replaced = groupInstanceId === null ? undefined : staticMembers.get(groupInstanceId)
+  if (replaced !== undefined && replaced !== id) reconciler.replace(replaced, id, call.out)
   else if (!members.has(id))
-    reconciler.cause({ reason: 'joined', memberId: id, clientId, detail: request.reason ?? '' }, turn.nowMs)
+    reconciler.recordCause({ reason: 'joined', memberId: id, clientId, detail: request.reason ?? '' }, call.nowMs)
   const known = members.get(id) ?? null
-  const facts = classicFacts(known?.facts ?? null, request, subscription)
-  reconciler.subscriptions.authorize({ memberId: id, facts }, request, turn.nowMs)
-  reconciler.update({ memberId: id, facts, isNew: known === null }, turn)
+  const metadata = classicMetadata(known?.metadata ?? null, request, subscription)
+  reconciler.subscriptions.authorize({ memberId: id, metadata }, request, call.nowMs)
+  reconciler.update({ memberId: id, metadata, isNew: known === null }, call)
   const member = members.get(id) as Member
   member.rejoinDueMs = Number.POSITIVE_INFINITY
-  member.syncDueMs = turn.nowMs + facts.rebalanceTimeoutMs
-  reconciler.advance(member, ownedBy(subscription, reconciler.context.topics), turn)
+  member.syncDueMs = call.nowMs + metadata.rebalanceTimeoutMs
+  reconciler.reconcileMember(member, ownedBy(subscription, reconciler.context.topics), call)
   return member
 }
 
-function joined({ memberId, current, facts }: Member): JoinGroupResponse {
+function joinResponse({ memberId, current, metadata }: Member): JoinGroupResponse {
   return {
     error: ErrorCode.NONE,
     generation: current.memberEpoch,
     protocolType: CONSUMER_PROTOCOL,
-    protocolName: facts.classic?.protocols[0]?.name ?? '',
+    protocolName: metadata.classic?.protocols[0]?.name ?? '',
     leader: '',
     skipAssignment: false,
     memberId,
@@ -111,14 +111,14 @@ function ownedBy({ owned }: Subscription, topics: TopicsView): TopicPartitions[]
 /**
  * SyncGroup, all versions: returns the member's partitions in its generation. Assignments in the request are ignored.
  */
-export function syncClassic(reconciler: GroupReconciler, request: SyncGroup, turn: Turn): void {
-  turn.out.answer(reconciler.groupId, request.reply, syncOutcome(reconciler, request, turn))
+export function syncClassic(reconciler: GroupReconciler, request: SyncGroup, call: CallContext): void {
+  call.out.respond(reconciler.groupId, request.reply, syncOutcome(reconciler, request, call))
 }
 
-function syncOutcome(reconciler: GroupReconciler, request: SyncGroup, { nowMs }: Turn): SyncGroupResponse {
-  const member = identify(reconciler, request)
+function syncOutcome(reconciler: GroupReconciler, request: SyncGroup, { nowMs }: CallContext): SyncGroupResponse {
+  const member = findMember(reconciler, request)
   if (typeof member === 'number') return syncFailed(member)
-  const protocol = member.facts.classic?.protocols[0]
+  const protocol = member.metadata.classic?.protocols[0]
   const { protocolType, protocolName } = request
   const isOther =
     (protocolType !== null && protocolType !== CONSUMER_PROTOCOL) ||
@@ -142,12 +142,12 @@ function assignedTo({ current }: Member, topics: TopicsView): PartitionsByName {
 }
 
 /** Heartbeat, all versions. */
-export function heartbeatClassic(reconciler: GroupReconciler, request: Heartbeat, turn: Turn): void {
-  turn.out.answer(reconciler.groupId, request.reply, { error: heartbeatOutcome(reconciler, request, turn.nowMs) })
+export function heartbeatClassic(reconciler: GroupReconciler, request: Heartbeat, call: CallContext): void {
+  call.out.respond(reconciler.groupId, request.reply, { error: heartbeatOutcome(reconciler, request, call.nowMs) })
 }
 
 function heartbeatOutcome(reconciler: GroupReconciler, request: Heartbeat, nowMs: number): ErrorCode {
-  const member = identify(reconciler, request)
+  const member = findMember(reconciler, request)
   if (typeof member === 'number') return member
   reconciler.restartSession(member, nowMs)
   if (reconciler.subscriptions.authorize(member, request, nowMs)) reconciler.wakeAt(nowMs)
@@ -163,17 +163,17 @@ function hasToRejoin(reconciler: GroupReconciler, member: Member): boolean {
 }
 
 function expectRejoin(reconciler: GroupReconciler, member: Member, nowMs: number): void {
-  if (member.rejoinDueMs === Number.POSITIVE_INFINITY) member.rejoinDueMs = nowMs + member.facts.rebalanceTimeoutMs
+  if (member.rejoinDueMs === Number.POSITIVE_INFINITY) member.rejoinDueMs = nowMs + member.metadata.rebalanceTimeoutMs
   reconciler.wakeAt(member.rejoinDueMs)
 }
 
 /** The classic member that sent the request, or the error when its id, instance id or generation is wrong. */
-function identify(
+function findMember(
   { durable }: GroupReconciler,
   { memberId, groupInstanceId, generation }: MemberIdentity,
 ): Member | ErrorCode {
   if (groupInstanceId !== null) {
-    const holder = durable.statics.get(groupInstanceId)
+    const holder = durable.staticMembers.get(groupInstanceId)
     if (holder === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
     if (holder !== memberId) return ErrorCode.FENCED_INSTANCE_ID
   }
@@ -183,7 +183,7 @@ function identify(
 }
 
 /** LeaveGroup, all versions. Operators can also remove members of the consumer protocol with it. */
-export function leaveClassic(reconciler: GroupReconciler, request: LeaveGroup, turn: Turn): void {
+export function leaveClassic(reconciler: GroupReconciler, request: LeaveGroup, call: CallContext): void {
   const leaving = new Set<Member>()
   const members = request.members.map(({ memberId, groupInstanceId }) => {
     const member = leavingMember(reconciler, memberId, groupInstanceId)
@@ -192,9 +192,9 @@ export function leaveClassic(reconciler: GroupReconciler, request: LeaveGroup, t
     return { memberId, groupInstanceId, error: ErrorCode.NONE }
   })
   const byOperator = request.members.every(({ memberId }) => memberId === '')
-  if (leaving.size > 0) reconciler.remove([...leaving], byOperator ? 'removed' : 'left', turn)
+  if (leaving.size > 0) reconciler.remove([...leaving], byOperator ? 'removed' : 'left', call)
   const response: LeaveGroupResponse = { error: ErrorCode.NONE, members }
-  turn.out.answer(reconciler.groupId, request.reply, response)
+  call.out.respond(reconciler.groupId, request.reply, response)
 }
 
 function leavingMember(
@@ -202,7 +202,7 @@ function leavingMember(
   memberId: string,
   groupInstanceId: string | null,
 ): Member | ErrorCode {
-  const holder = groupInstanceId === null ? memberId : durable.statics.get(groupInstanceId)
+  const holder = groupInstanceId === null ? memberId : durable.staticMembers.get(groupInstanceId)
   const member = holder === undefined ? undefined : durable.members.get(holder)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
   // Operators remove static members by instance id only.

@@ -24,14 +24,14 @@ export class ConsumerRebalances extends RebalanceHistory {
     what: Pick<Rebalance, 'groupId' | 'generation' | 'members' | 'endedMs'>,
     ownerOf: (topic: Uuid, partition: number) => string | null,
   ): Rebalance | null {
-    const { count, list } = movedOf(this.owners, ownerOf)
+    const { count, list } = computeMoves(this.owners, ownerOf)
     this.owners = new Map()
     return this.complete({ ...what, moved: count, moves: list })
   }
 }
 
 /** The partitions with another owner than before. A partition without an owner has not moved. */
-function movedOf(owners: Owners, ownerOf: (topic: Uuid, partition: number) => string | null): Moves {
+function computeMoves(owners: Owners, ownerOf: (topic: Uuid, partition: number) => string | null): Moves {
   const moves = new Moves()
   for (const [topic, partitions] of owners) {
     for (const [partition, before] of partitions) {

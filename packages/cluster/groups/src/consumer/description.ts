@@ -28,38 +28,38 @@ export function describeGroup(
 }
 
 /** The members and their current partitions, for metrics and lag. */
-export function consumerRoster(state: ConsumerGroupState, topics: TopicsView): GroupMemberView[] {
-  return Array.from(state.members.values(), ({ memberId, facts, current }) => ({
+export function describeConsumerMembers(state: ConsumerGroupState, topics: TopicsView): GroupMemberView[] {
+  return Array.from(state.members.values(), ({ memberId, metadata, current }) => ({
     memberId,
-    groupInstanceId: facts.instanceId,
-    clientId: facts.clientId,
-    clientHost: facts.clientHost,
-    assigned: named(heldBy(current), topics),
+    groupInstanceId: metadata.instanceId,
+    clientId: metadata.clientId,
+    clientHost: metadata.clientHost,
+    assigned: withTopicNames(ownedByMember(current), topics),
   }))
 }
 
 function describeMember(
-  { memberId, facts, current }: Member,
+  { memberId, metadata, current }: Member,
   state: ConsumerGroupState,
   topics: TopicsView,
 ): DescribeConsumerGroupResponse['members'][number] {
   return {
     memberId,
-    instanceId: facts.instanceId,
-    rackId: facts.rackId,
-    clientId: facts.clientId,
-    clientHost: facts.clientHost,
+    instanceId: metadata.instanceId,
+    rackId: metadata.rackId,
+    clientId: metadata.clientId,
+    clientHost: metadata.clientHost,
     memberEpoch: current.memberEpoch,
-    topicNames: facts.topicNames,
-    topicRegex: facts.topicRegex,
-    assignment: named(heldBy(current), topics),
-    targetAssignment: named(state.targets.get(memberId) ?? NO_PARTITIONS, topics),
-    memberType: facts.classic === null ? CONSUMER_MEMBER : CLASSIC_MEMBER,
+    topicNames: metadata.topicNames,
+    topicRegex: metadata.topicRegex,
+    assignment: withTopicNames(ownedByMember(current), topics),
+    targetAssignment: withTopicNames(state.targets.get(memberId) ?? NO_PARTITIONS, topics),
+    memberType: metadata.classic === null ? CONSUMER_MEMBER : CLASSIC_MEMBER,
   }
 }
 
 /** The partitions that a member may read, and those that it has not given up yet: nobody else reads them. */
-function heldBy({ assigned, revoking }: Member['current']): ReadonlyMap<Uuid, readonly number[]> {
+function ownedByMember({ assigned, revoking }: Member['current']): ReadonlyMap<Uuid, readonly number[]> {
   const held = new Map<Uuid, readonly number[]>()
   for (const [id, partitions] of [...assigned, ...revoking])
     held.set(id, [...(held.get(id) ?? []), ...partitions.keys()])
@@ -67,7 +67,10 @@ function heldBy({ assigned, revoking }: Member['current']): ReadonlyMap<Uuid, re
 }
 
 /** Adds the names of the topics, and leaves out deleted ones. */
-export function named(partitions: Iterable<readonly [Uuid, readonly number[]]>, topics: TopicsView): NamedPartitions[] {
+export function withTopicNames(
+  partitions: Iterable<readonly [Uuid, readonly number[]]>,
+  topics: TopicsView,
+): NamedPartitions[] {
   return [...partitions].flatMap(([topicId, numbers]) => {
     const topic = topics.byId(topicId)
     return topic === null ? [] : [{ topicId, topic: topic.name, partitions: numbers }]

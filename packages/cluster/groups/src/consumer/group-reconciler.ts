@@ -1,21 +1,21 @@
 import type { Random, Uuid } from '@millrace/base'
-import { NO_PARTITIONS } from '../assignors/assignment.ts'
-import type { GroupDecisionBuilder, Turn } from '../decision.ts'
+import { type Assignment, type Assignor, NO_PARTITIONS, sameAssignment } from '../assignors/assignment.ts'
+import { range } from '../assignors/range.ts'
+import { uniform } from '../assignors/uniform.ts'
+import type { GroupDecisionBuilder, CallContext } from '../decision.ts'
 import type { TopicNames } from '../regex/topic-names.ts'
-import type { ConsumerTimes, GroupsConfig, TopicsView } from '../config.ts'
+import type { ConsumerTiming, GroupsConfig, TopicsView } from '../config.ts'
 import type { TopicPartitions } from '../requests.ts'
 import type { RebalanceCause, RebalanceReason } from '../shard-interface.ts'
 import { currentRecord, memberTombstones, targetRecord } from './group-records.ts'
 import { ConsumerGroupState } from './group-state.ts'
 import { metadataBytes } from '../classic/member.ts'
-import type { Member, MemberFacts } from './member.ts'
-import { sameFacts, subscribesAlike } from './member-facts.ts'
+import type { Member, MemberMetadata } from './member.ts'
+import { sameMetadata, sameSubscription } from './member-metadata.ts'
 import { reconcile } from './reconciliation.ts'
-import type { Current } from './reconciliation.ts'
+import type { CurrentAssignment } from './reconciliation.ts'
 import { ConsumerRebalances } from './consumer-rebalances.ts'
 import { Subscriptions } from './subscriptions.ts'
-import { changedTargets, preferredAssignor } from './targets.ts'
-import type { AssignorName } from './targets.ts'
 
 export interface ConsumerContext {
   readonly config: GroupsConfig
@@ -24,6 +24,10 @@ export interface ConsumerContext {
   /** Shared by all groups of a shard. */
   readonly names: TopicNames
 }
+
+type AssignorName = 'uniform' | 'range'
+
+const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform, range }
 
 /** In Kafka a new group has epoch 2 after its first member has joined. Tools compare this number. */
 const FIRST_EPOCH = 1
@@ -36,13 +40,13 @@ const MAX_CLASSIC_BYTES = 8 * 1024 * 1024
 /** A member after a reconciliation step, and its assignment before the step. */
 export interface Reconciled {
   readonly member: Member
-  readonly before: Current
+  readonly before: CurrentAssignment
 }
 
 /** What a member of either protocol sent about itself. */
 export interface MemberUpdate {
   readonly memberId: string
-  readonly facts: MemberFacts
+  readonly metadata: MemberMetadata
   /** The member was not in the group before. */
   readonly isNew: boolean
 }
@@ -55,6 +59,7 @@ export interface MemberUpdate {
 export class GroupReconciler {
   readonly groupId: string
   readonly context: ConsumerContext
+  /** The state that the group's records build, including records that are not committed yet. */
   readonly durable: ConsumerGroupState
   readonly subscriptions: Subscriptions
   readonly history = new ConsumerRebalances()
@@ -70,12 +75,12 @@ export class GroupReconciler {
     this.context = context
     this.groupId = groupId
     this.durable = new ConsumerGroupState((topic, partition, before) =>
-      this.history.ownerChanged(topic, partition, this.identityOf(before)),
+      this.history.ownerChanged(topic, partition, this.memberIdentity(before)),
     )
     this.subscriptions = new Subscriptions({ groupId, topics: context.topics, names: context.names }, this.durable)
   }
 
-  get times(): ConsumerTimes {
+  get times(): ConsumerTiming {
     const { consumer } = this.context.config
     return consumer.timesOf?.(this.groupId) ?? consumer
   }
@@ -91,7 +96,7 @@ export class GroupReconciler {
     if (consumers > 0 || members.size === 0 || members.size > maxSize) return false
     if (consumer.migrationPolicy !== 'bidirectional' && consumer.migrationPolicy !== 'downgrade') return false
     let bytes = 0
-    for (const { facts } of members.values()) bytes += metadataBytes(facts.classic?.protocols ?? [])
+    for (const { metadata } of members.values()) bytes += metadataBytes(metadata.classic?.protocols ?? [])
     return bytes <= MAX_CLASSIC_BYTES
   }
 
@@ -106,36 +111,36 @@ export class GroupReconciler {
   replace(oldId: string, newId: string, out: GroupDecisionBuilder): void {
     const old = this.durable.members.get(oldId) as Member
     const target = this.durable.targets.get(oldId)
-    const { facts } = old
-    for (const record of memberTombstones(this.keyOf(oldId))) out.record(record)
+    const { metadata } = old
+    for (const record of memberTombstones(this.memberKey(oldId))) out.record(record)
     this.subscriptions.permissions.forget(oldId)
-    out.record({ name: 'consumerMember', key: this.keyOf(newId), value: facts })
-    if (target !== undefined) out.record(targetRecord(this.keyOf(newId), target))
+    out.record({ name: 'consumerMember', key: this.memberKey(newId), value: metadata })
+    if (target !== undefined) out.record(targetRecord(this.memberKey(newId), target))
   }
 
   /**
    * Stores what a member sent. Starts a new assignment if its subscription, the assignor or the topics have changed.
    */
-  update({ memberId, facts, isNew }: MemberUpdate, turn: Turn): void {
-    const { nowMs, out } = turn
-    const before = this.durable.members.get(memberId)?.facts ?? null
+  update({ memberId, metadata, isNew }: MemberUpdate, call: CallContext): void {
+    const { nowMs, out } = call
+    const before = this.durable.members.get(memberId)?.metadata ?? null
     const assignorBefore = this.assignor
-    if (before === null || !sameFacts(before, facts))
-      out.record({ name: 'consumerMember', key: this.keyOf(memberId), value: facts })
-    const resubscribed = before === null || !subscribesAlike(before, facts)
+    if (before === null || !sameMetadata(before, metadata))
+      out.record({ name: 'consumerMember', key: this.memberKey(memberId), value: metadata })
+    const resubscribed = before === null || !sameSubscription(before, metadata)
     const otherAssignor = !isNew && this.assignor !== assignorBefore
-    const who = { memberId, clientId: facts.clientId }
-    if (resubscribed && !isNew) this.cause({ reason: 'subscription-changed', ...who, detail: '' }, nowMs)
-    if (otherAssignor) this.cause({ reason: 'assignor-changed', ...who, detail: this.assignor }, nowMs)
-    if (resubscribed || otherAssignor) this.startEpoch(turn)
-    else this.checkTopics(turn)
-    this.assign(turn)
+    const who = { memberId, clientId: metadata.clientId }
+    if (resubscribed && !isNew) this.recordCause({ reason: 'subscription-changed', ...who, detail: '' }, nowMs)
+    if (otherAssignor) this.recordCause({ reason: 'assignor-changed', ...who, detail: this.assignor }, nowMs)
+    if (resubscribed || otherAssignor) this.bumpGroupEpoch(call)
+    else this.checkTopics(call)
+    this.updateTargetAssignment(call)
   }
 
-  remove(members: readonly Member[], reason: RebalanceReason, turn: Turn): void {
-    for (const { memberId, facts } of members) {
-      this.cause({ reason, memberId, clientId: facts.clientId, detail: '' }, turn.nowMs)
-      for (const record of memberTombstones(this.keyOf(memberId))) turn.out.record(record)
+  remove(members: readonly Member[], reason: RebalanceReason, call: CallContext): void {
+    for (const { memberId, metadata } of members) {
+      this.recordCause({ reason, memberId, clientId: metadata.clientId, detail: '' }, call.nowMs)
+      for (const record of memberTombstones(this.memberKey(memberId))) call.out.record(record)
       this.subscriptions.permissions.forget(memberId)
     }
     // The remaining classic members stay in this epoch, so they can still commit.
@@ -143,28 +148,28 @@ export class GroupReconciler {
       this.hasUnassigned = true
       return
     }
-    this.startEpoch(turn)
-    this.assign(turn)
-    this.completeIfStable(turn.nowMs, turn.out)
+    this.bumpGroupEpoch(call)
+    this.updateTargetAssignment(call)
+    this.completeIfStable(call.nowMs, call.out)
   }
 
-  cause(cause: RebalanceCause, nowMs: number): void {
+  recordCause(cause: RebalanceCause, nowMs: number): void {
     this.history.addCause(cause, nowMs)
   }
 
   // Epochs and assignments
 
-  private checkTopics(turn: Turn): void {
-    if (!this.subscriptions.needsRefresh(turn.out)) return
-    const { detail, hasOtherPermissions } = this.subscriptions.refresh(turn.nowMs, turn.out)
+  private checkTopics(call: CallContext): void {
+    if (!this.subscriptions.needsRefresh(call.out)) return
+    const { detail, hasOtherPermissions } = this.subscriptions.refresh(call.nowMs, call.out)
     const isSame = this.subscriptions.topics.hash() === this.durable.metadataHash
     if (isSame && !hasOtherPermissions) return
     const why = isSame ? 'the permissions of a member have changed' : detail
-    this.cause({ reason: 'partitions-changed', memberId: '', clientId: '', detail: why }, turn.nowMs)
-    this.recordEpoch(this.nextEpoch, turn.out)
+    this.recordCause({ reason: 'partitions-changed', memberId: '', clientId: '', detail: why }, call.nowMs)
+    this.recordEpoch(this.nextEpoch, call.out)
   }
 
-  private startEpoch({ nowMs, out }: Turn): void {
+  private bumpGroupEpoch({ nowMs, out }: CallContext): void {
     this.subscriptions.refresh(nowMs, out)
     this.recordEpoch(this.nextEpoch, out)
   }
@@ -183,7 +188,7 @@ export class GroupReconciler {
    * Computes the target assignment for the current epoch. If the last one is too recent, `tick` does it later, for all
    * changes until then.
    */
-  private assign({ nowMs, out }: Turn): void {
+  private updateTargetAssignment({ nowMs, out }: CallContext): void {
     const { durable, groupId } = this
     if (durable.epoch <= durable.targetEpoch || durable.members.size === 0) return
     const dueMs = this.assignmentDueMs
@@ -192,15 +197,15 @@ export class GroupReconciler {
       return
     }
     for (const [memberId, target] of changedTargets(durable, this.subscriptions, this.assignor))
-      out.record(targetRecord(this.keyOf(memberId), target))
+      out.record(targetRecord(this.memberKey(memberId), target))
     out.record({ name: 'targetMetadata', key: { groupId }, value: { epoch: durable.epoch, assignedMs: nowMs } })
     this.hasUnassigned = false
   }
 
   /** Whether a member's target has a topic that it may no longer describe. The next assignment must not wait then. */
   private get hasHiddenTarget(): boolean {
-    for (const { memberId, facts } of this.durable.members.values())
-      for (const name of facts.hiddenTopics) {
+    for (const { memberId, metadata } of this.durable.members.values())
+      for (const name of metadata.hiddenTopics) {
         const id = this.subscriptions.topics.idOf(name)
         if (id !== null && (this.durable.targets.get(memberId)?.get(id)?.length ?? 0) > 0) return true
       }
@@ -216,7 +221,7 @@ export class GroupReconciler {
    * Takes the member one step towards its target. `owned` is what the member reports as owned; null when it has not
    * changed.
    */
-  advance(member: Member, owned: readonly TopicPartitions[] | null, { nowMs, out }: Turn): Reconciled {
+  reconcileMember(member: Member, owned: readonly TopicPartitions[] | null, { nowMs, out }: CallContext): Reconciled {
     const { durable } = this
     const before = member.current
     const goal = {
@@ -226,11 +231,11 @@ export class GroupReconciler {
     }
     const current = reconcile(before, goal, owned)
     if (current !== before) {
-      out.record(currentRecord(this.keyOf(member.memberId), current))
+      out.record(currentRecord(this.memberKey(member.memberId), current))
       this.completeIfStable(nowMs, out)
     }
     if (!member.isRevoking) member.revokeDueMs = Number.POSITIVE_INFINITY
-    else if (current !== before) member.revokeDueMs = nowMs + member.facts.rebalanceTimeoutMs
+    else if (current !== before) member.revokeDueMs = nowMs + member.metadata.rebalanceTimeoutMs
     this.restartSession(member, nowMs)
     if (this.subscriptions.isIncomplete) this.wakeAt(nowMs)
     return { member, before }
@@ -254,7 +259,7 @@ export class GroupReconciler {
     if (state !== 'Stable' && state !== 'Empty') return
     const rebalance = this.history.finish(
       { groupId: this.groupId, generation: this.durable.epoch, members: this.durable.members.size, endedMs: nowMs },
-      (topic, partition) => this.identityOf(this.durable.owners.of(topic, partition)),
+      (topic, partition) => this.memberIdentity(this.durable.owners.of(topic, partition)),
     )
     if (rebalance !== null) out.rebalanced(rebalance)
   }
@@ -285,34 +290,62 @@ export class GroupReconciler {
    * Removes members whose session or rebalance timeout has expired, checks for changed topics, and computes a postponed
    * assignment.
    */
-  tick(turn: Turn): void {
+  tick(call: CallContext): void {
     const silent: Member[] = []
     const stuck: Member[] = []
     for (const member of this.durable.members.values()) {
-      if (member.sessionDueMs <= turn.nowMs) silent.push(member)
-      else if (member.dueMs <= turn.nowMs) stuck.push(member)
+      if (member.sessionDueMs <= call.nowMs) silent.push(member)
+      else if (member.dueMs <= call.nowMs) stuck.push(member)
     }
-    if (silent.length > 0) this.remove(silent, 'session-timeout', turn)
-    if (stuck.length > 0) this.remove(stuck, 'rebalance-timeout', turn)
-    this.topicsChanged(turn)
+    if (silent.length > 0) this.remove(silent, 'session-timeout', call)
+    if (stuck.length > 0) this.remove(stuck, 'rebalance-timeout', call)
+    this.topicsChanged(call)
   }
 
   /** Checks for changed topics and assigns them. Does not expire any session. */
-  topicsChanged(turn: Turn): void {
+  topicsChanged(call: CallContext): void {
     this.dueMs = Number.POSITIVE_INFINITY
     if (this.durable.members.size === 0 || this.becomesClassic) return
-    this.checkTopics(turn)
-    this.assign(turn)
-    this.completeIfStable(turn.nowMs, turn.out)
+    this.checkTopics(call)
+    this.updateTargetAssignment(call)
+    this.completeIfStable(call.nowMs, call.out)
     for (const member of this.durable.members.values()) this.wakeAt(member.dueMs)
-    if (this.subscriptions.isIncomplete) this.wakeAt(turn.nowMs)
+    if (this.subscriptions.isIncomplete) this.wakeAt(call.nowMs)
   }
 
-  keyOf(memberId: string): { readonly groupId: string; readonly memberId: string } {
+  memberKey(memberId: string): { readonly groupId: string; readonly memberId: string } {
     return { groupId: this.groupId, memberId }
   }
 
-  private identityOf(memberId: string | null): string | null {
+  private memberIdentity(memberId: string | null): string | null {
     return memberId === null ? null : (this.durable.members.get(memberId)?.identity ?? memberId)
   }
+}
+
+/** The allowed assignor that most members ask for; the first allowed one when no member has a preference. */
+function preferredAssignor(state: ConsumerGroupState, allowed: readonly AssignorName[]): AssignorName {
+  let best = allowed[0] ?? 'uniform'
+  for (const name of allowed) if (state.assignorVotes.of(name) > state.assignorVotes.of(best)) best = name
+  return best
+}
+
+/** The target assignments that have changed, by member id. */
+function changedTargets(
+  state: ConsumerGroupState,
+  subscriptions: Subscriptions,
+  assignor: AssignorName,
+): Map<string, Assignment> {
+  const topics = subscriptions.topicsByMember(state.members.values())
+  const members = [...state.members.values()].map(({ memberId, metadata }) => ({
+    memberId,
+    instanceId: metadata.instanceId,
+    topics: topics.get(memberId) ?? new Set<string>(),
+    previous: state.targets.get(memberId) ?? NO_PARTITIONS,
+  }))
+  const changed = new Map<string, Assignment>()
+  for (const [memberId, target] of ASSIGNORS[assignor](members, subscriptions.topics.counts())) {
+    const before = state.targets.get(memberId)
+    if (before === undefined || !sameAssignment(before, target)) changed.set(memberId, target)
+  }
+  return changed
 }

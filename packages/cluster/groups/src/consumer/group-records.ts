@@ -1,7 +1,7 @@
 import type { Assignment } from '../assignors/assignment.ts'
 import type { ConsumerGroupState, ConsumerRecord } from './group-state.ts'
 import { heldPartitions, targetPartitions } from './owned-partitions.ts'
-import type { Current } from './reconciliation.ts'
+import type { CurrentAssignment } from './reconciliation.ts'
 
 interface MemberKey {
   readonly groupId: string
@@ -14,7 +14,7 @@ export function targetRecord(key: MemberKey, target: Assignment): ConsumerRecord
 }
 
 /** The current assignment of a member. */
-export function currentRecord(key: MemberKey, current: Current): ConsumerRecord {
+export function currentRecord(key: MemberKey, current: CurrentAssignment): ConsumerRecord {
   const { memberEpoch, previousEpoch, state } = current
   const assigned = heldPartitions(current.assigned)
   const revoking = heldPartitions(current.revoking)

@@ -1,4 +1,4 @@
-import { unreachable } from '@millrace/base'
+import { assert, getOrInsert, unreachable } from '@millrace/base'
 import type { Assignment } from '../assignors/assignment.ts'
 import type { RecordNamed } from '../records/kinds.ts'
 import type { GroupState } from '../shard-interface.ts'
@@ -6,9 +6,9 @@ import { PartitionOwners } from './partition-owners.ts'
 import type { OnOwnerChange } from './partition-owners.ts'
 import { ownedPartitions } from './owned-partitions.ts'
 import { Member } from './member.ts'
-import type { MemberFacts } from './member.ts'
+import type { MemberMetadata } from './member.ts'
 import { NO_ASSIGNMENT } from './reconciliation.ts'
-import type { Current } from './reconciliation.ts'
+import type { CurrentAssignment } from './reconciliation.ts'
 
 /** The record types of a consumer group. */
 export type ConsumerRecord = RecordNamed<
@@ -38,7 +38,7 @@ export class ConsumerGroupState {
   targetMs = 0
   readonly members = new Map<string, Member>()
   /** Member ids of static members, by instance id. */
-  readonly statics = new Map<string, string>()
+  readonly staticMembers = new Map<string, string>()
   readonly targets = new Map<string, Assignment>()
   /** The topics that each regular expression matched when it was last evaluated. */
   readonly regexes = new Map<string, readonly string[]>()
@@ -67,7 +67,7 @@ export class ConsumerGroupState {
 
   /** Whether all classic members support one of these protocols. What `changing` supports does not count. */
   supportsOneOf(protocols: readonly string[], changing: Member | null): boolean {
-    const own = changing?.facts.classic ?? null
+    const own = changing?.metadata.classic ?? null
     const others = this.classics - (own === null ? 0 : 1)
     const supports = (name: string): number => (own?.protocols.some((one) => one.name === name) === true ? 1 : 0)
     return protocols.some((name) => this.classicProtocols.of(name) - supports(name) === others)
@@ -76,8 +76,27 @@ export class ConsumerGroupState {
   state(): GroupState {
     if (this.members.size === 0) return 'Empty'
     if (this.epoch > this.targetEpoch) return 'Assigning'
-    for (const member of this.members.values()) if (!member.isSettled(this.targetEpoch)) return 'Reconciling'
+    for (const member of this.members.values()) if (!member.isReconciledTo(this.targetEpoch)) return 'Reconciling'
     return 'Stable'
+  }
+
+  checkInvariants(): void {
+    assert(this.targetEpoch <= this.epoch, 'the target assignment is ahead of the group epoch')
+    let owned = 0
+    let classics = 0
+    for (const { memberId, identity, metadata, current, isRevoking, isClassic } of this.members.values()) {
+      assert(current.memberEpoch <= this.targetEpoch, 'a member is ahead of the target assignment')
+      assert(isRevoking === current.revoking.size > 0, 'the state of a member does not match what it must revoke')
+      assert(metadata.instanceId === null || this.staticMembers.get(identity) === memberId, 'an instance id is shared')
+      if (isClassic) classics++
+      for (const [topic, partitions] of [...current.assigned, ...current.revoking]) {
+        owned += partitions.size
+        for (const partition of partitions.keys())
+          assert(this.owners.of(topic, partition) === memberId, 'a partition has two owners')
+      }
+    }
+    assert(owned === this.owners.size, 'a partition that no member holds is not free')
+    assert(classics === this.classics, 'the count of classic members is wrong')
   }
 
   replay(record: ConsumerRecord): void {
@@ -93,7 +112,7 @@ export class ConsumerGroupState {
         return
       case 'consumerMember':
         if (record.value === null) this.removeMember(record.key.memberId)
-        else this.setFacts(record.key.memberId, { ...record.value, topicRegex: record.value.topicRegex ?? '' })
+        else this.setMetadata(record.key.memberId, { ...record.value, topicRegex: record.value.topicRegex ?? '' })
         return
       case 'targetMember':
         this.setTarget(record)
@@ -112,35 +131,35 @@ export class ConsumerGroupState {
     }
   }
 
-  private setFacts(memberId: string, facts: MemberFacts): void {
-    const member = this.memberOf(memberId)
-    this.forgetFacts(member)
-    member.facts = facts
-    if (facts.instanceId !== null) this.statics.set(facts.instanceId, memberId)
-    for (const name of facts.topicNames) this.topicNames.add(name)
-    if (facts.topicRegex !== '') this.patterns.add(facts.topicRegex)
-    if (facts.serverAssignor !== null) this.assignorVotes.add(facts.serverAssignor)
-    if (facts.classic === null) return
+  private setMetadata(memberId: string, metadata: MemberMetadata): void {
+    const member = this.getOrCreateMember(memberId)
+    this.unindexMetadata(member)
+    member.metadata = metadata
+    if (metadata.instanceId !== null) this.staticMembers.set(metadata.instanceId, memberId)
+    for (const name of metadata.topicNames) this.topicNames.add(name)
+    if (metadata.topicRegex !== '') this.patterns.add(metadata.topicRegex)
+    if (metadata.serverAssignor !== null) this.assignorVotes.add(metadata.serverAssignor)
+    if (metadata.classic === null) return
     this.classics++
-    for (const name of namesOf(facts.classic.protocols)) this.classicProtocols.add(name)
+    for (const name of protocolNames(metadata.classic.protocols)) this.classicProtocols.add(name)
   }
 
-  private forgetFacts({ memberId, facts }: Member): void {
-    if (facts.instanceId !== null && this.statics.get(facts.instanceId) === memberId)
-      this.statics.delete(facts.instanceId)
-    for (const name of facts.topicNames) this.topicNames.remove(name)
-    if (facts.topicRegex !== '') this.patterns.remove(facts.topicRegex)
-    if (facts.serverAssignor !== null) this.assignorVotes.remove(facts.serverAssignor)
-    if (facts.classic === null) return
+  private unindexMetadata({ memberId, metadata }: Member): void {
+    if (metadata.instanceId !== null && this.staticMembers.get(metadata.instanceId) === memberId)
+      this.staticMembers.delete(metadata.instanceId)
+    for (const name of metadata.topicNames) this.topicNames.remove(name)
+    if (metadata.topicRegex !== '') this.patterns.remove(metadata.topicRegex)
+    if (metadata.serverAssignor !== null) this.assignorVotes.remove(metadata.serverAssignor)
+    if (metadata.classic === null) return
     this.classics--
-    for (const name of namesOf(facts.classic.protocols)) this.classicProtocols.remove(name)
+    for (const name of protocolNames(metadata.classic.protocols)) this.classicProtocols.remove(name)
   }
 
   private removeMember(memberId: string): void {
     const member = this.members.get(memberId)
     if (member === undefined) return
     this.changeCurrent(member, NO_ASSIGNMENT)
-    this.forgetFacts(member)
+    this.unindexMetadata(member)
     this.members.delete(memberId)
   }
 
@@ -158,25 +177,21 @@ export class ConsumerGroupState {
     const { memberEpoch, previousEpoch, state } = value
     const assigned = ownedPartitions(value.assigned, memberEpoch)
     const revoking = ownedPartitions(value.revoking, memberEpoch)
-    this.changeCurrent(this.memberOf(key.memberId), { memberEpoch, previousEpoch, state, assigned, revoking })
+    this.changeCurrent(this.getOrCreateMember(key.memberId), { memberEpoch, previousEpoch, state, assigned, revoking })
   }
 
-  private changeCurrent(member: Member, current: Current): void {
+  private changeCurrent(member: Member, current: CurrentAssignment): void {
     const before = member.current
     member.current = current
     this.owners.move(member.memberId, [before.assigned, before.revoking], [current.assigned, current.revoking])
   }
 
-  private memberOf(memberId: string): Member {
-    const known = this.members.get(memberId)
-    if (known !== undefined) return known
-    const member = new Member(memberId)
-    this.members.set(memberId, member)
-    return member
+  private getOrCreateMember(memberId: string): Member {
+    return getOrInsert(this.members, memberId, () => new Member(memberId))
   }
 }
 
-function namesOf(protocols: readonly { readonly name: string }[]): Set<string> {
+function protocolNames(protocols: readonly { readonly name: string }[]): Set<string> {
   return new Set(protocols.map(({ name }) => name))
 }
 
@@ -203,7 +218,7 @@ class NameCounts {
     return this.counts.get(text) ?? 0
   }
 
-  texts(): Iterable<string> {
+  names(): Iterable<string> {
     return this.counts.keys()
   }
 }

@@ -1,21 +1,14 @@
+import { assert } from '@millrace/base'
 import { protocolBytes } from '../classic/member.ts'
-import type { GroupDecisionBuilder, Turn } from '../decision.ts'
-import type {
-  ConsumerHeartbeat,
-  DescribeConsumerGroupResponse,
-  Heartbeat,
-  JoinGroup,
-  LeaveGroup,
-  SyncGroup,
-} from '../requests.ts'
+import type { GroupDecisionBuilder } from '../decision.ts'
+import type { ConsumerHeartbeat, DescribeConsumerGroupResponse } from '../requests.ts'
 import type { GroupMemberView, GroupState, Rebalance } from '../shard-interface.ts'
-import { heartbeatClassic, joinClassic, leaveClassic, syncClassic } from './classic-members.ts'
 import { GroupReconciler } from './group-reconciler.ts'
 import type { ConsumerContext } from './group-reconciler.ts'
-import { consumerRoster, describeGroup } from './description.ts'
+import { describeConsumerMembers, describeGroup } from './description.ts'
 import { groupTombstones } from './group-records.ts'
 import type { ConsumerGroupState, ConsumerRecord } from './group-state.ts'
-import { respond } from './heartbeats.ts'
+import { handleHeartbeat } from './heartbeats.ts'
 
 /**
  * A consumer group (KIP-848). With each heartbeat a member sends its subscription and the partitions that it owns, and
@@ -53,15 +46,15 @@ export class ConsumerGroup {
     return this.durable.epoch
   }
 
-  get members(): number {
+  get size(): number {
     return this.durable.members.size
   }
 
   get memberBytes(): number {
     let bytes = 0
-    for (const { facts } of this.durable.members.values()) {
-      bytes += protocolBytes(facts.classic?.protocols ?? [])
-      for (const name of facts.topicNames) bytes += name.length
+    for (const { metadata } of this.durable.members.values()) {
+      bytes += protocolBytes(metadata.classic?.protocols ?? [])
+      for (const name of metadata.topicNames) bytes += name.length
     }
     return bytes
   }
@@ -71,13 +64,22 @@ export class ConsumerGroup {
     return this.reconciler.history.last
   }
 
-  roster(): GroupMemberView[] {
-    return consumerRoster(this.durable, this.reconciler.context.topics)
+  describeMembers(): GroupMemberView[] {
+    return describeConsumerMembers(this.durable, this.reconciler.context.topics)
   }
 
   /** A lower bound for the next time at which `tick` has something to do. */
   get dueMs(): number {
     return this.reconciler.dueMs
+  }
+
+  checkInvariants(): void {
+    this.durable.checkInvariants()
+    for (const member of this.durable.members.values()) {
+      assert(member.sessionDueMs < Infinity, 'the session of a consumer never expires')
+      assert(!member.isRevoking || member.revokeDueMs < Infinity, 'a revocation has no deadline')
+      assert(this.dueMs <= member.dueMs, 'a consumer group would miss a timeout')
+    }
   }
 
   replay(record: ConsumerRecord): void {
@@ -99,8 +101,8 @@ export class ConsumerGroup {
   }
 
   /** Earlier versions did not write when a group lost its last member. Such a group is treated as empty from now. */
-  dateEmptiness(out: GroupDecisionBuilder): void {
-    if (this.exists && this.members === 0 && this.emptyMs === -1) this.reconciler.recordEpoch(this.generation, out)
+  backfillEmptyTime(out: GroupDecisionBuilder): void {
+    if (this.exists && this.size === 0 && this.emptyMs === -1) this.reconciler.recordEpoch(this.generation, out)
   }
 
   /** Whether all patterns have been compared with all topics. */
@@ -114,30 +116,12 @@ export class ConsumerGroup {
   }
 
   /** Removes all records of the group itself; its offsets stay. */
-  tombstones(out: GroupDecisionBuilder): void {
+  writeTombstones(out: GroupDecisionBuilder): void {
     for (const record of groupTombstones(this.groupId, this.durable)) out.record(record)
   }
 
   heartbeat(request: ConsumerHeartbeat, nowMs: number, out: GroupDecisionBuilder): void {
-    out.answer(this.groupId, request.reply, respond(this.reconciler, request, { nowMs, out }))
-  }
-
-  // Classic members
-
-  joinClassic(request: JoinGroup, turn: Turn): void {
-    joinClassic(this.reconciler, request, turn)
-  }
-
-  syncClassic(request: SyncGroup, turn: Turn): void {
-    syncClassic(this.reconciler, request, turn)
-  }
-
-  heartbeatClassic(request: Heartbeat, turn: Turn): void {
-    heartbeatClassic(this.reconciler, request, turn)
-  }
-
-  leaveClassic(request: LeaveGroup, turn: Turn): void {
-    leaveClassic(this.reconciler, request, turn)
+    out.respond(this.groupId, request.reply, handleHeartbeat(this.reconciler, request, { nowMs, out }))
   }
 
   tick(nowMs: number, out: GroupDecisionBuilder): void {

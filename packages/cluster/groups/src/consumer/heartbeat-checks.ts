@@ -26,7 +26,7 @@ export function notMember({ memberId }: Pick<ConsumerHeartbeat, 'memberId'>, rea
 }
 
 /** Checks the fields of a heartbeat, independent of the group's state. Returns null when they are valid. */
-export function heartbeatProblem(request: ConsumerHeartbeat, config: GroupsConfig): Rejection | null {
+export function validateHeartbeat(request: ConsumerHeartbeat, config: GroupsConfig): Rejection | null {
   const problem = invalidFields(request) ?? (request.memberEpoch === 0 ? missingField(request) : null)
   if (problem !== null) return rejection(ErrorCode.INVALID_REQUEST, problem)
   const { serverAssignor } = request

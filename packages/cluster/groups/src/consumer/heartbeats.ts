@@ -1,14 +1,14 @@
 import { ErrorCode, randomUuid } from '@millrace/base'
 import type { ConsumerHeartbeat, ConsumerHeartbeatResponse } from '../requests.ts'
-import type { Turn } from '../decision.ts'
-import { joinProblem, memberProblem, membershipProblem, patternProblem } from './membership-checks.ts'
+import type { CallContext } from '../decision.ts'
+import { validateJoin, validateMember, validateMembership, validatePattern } from './membership-checks.ts'
 import type { Reconciled, GroupReconciler } from './group-reconciler.ts'
 import { currentRecord } from './group-records.ts'
-import { heartbeatProblem, LEAVE, LEAVE_TEMPORARILY, notMember } from './heartbeat-checks.ts'
+import { validateHeartbeat, LEAVE, LEAVE_TEMPORARILY, notMember } from './heartbeat-checks.ts'
 import type { Rejection } from './heartbeat-checks.ts'
 import { NOTHING, samePartitions, topicPartitions } from './owned-partitions.ts'
 import type { Member } from './member.ts'
-import { factsAfter } from './member-facts.ts'
+import { mergeMetadata } from './member-metadata.ts'
 import { MemberState } from './reconciliation.ts'
 
 /**
@@ -19,34 +19,34 @@ const REBALANCING_HEARTBEAT_MS = 500
 const REBALANCING_HEARTBEAT_PER_MEMBER_MS = 10
 
 /** ConsumerGroupHeartbeat, all versions: a member joins, stays or leaves. */
-export function respond(
+export function handleHeartbeat(
   reconciler: GroupReconciler,
   request: ConsumerHeartbeat,
-  turn: Turn,
+  call: CallContext,
 ): ConsumerHeartbeatResponse {
-  const problem = heartbeatProblem(request, reconciler.context.config) ?? patternProblem(reconciler.durable, request)
-  if (problem !== null) return rejected(problem)
+  const problem = validateHeartbeat(request, reconciler.context.config) ?? validatePattern(reconciler.durable, request)
+  if (problem !== null) return errorResponse(problem)
   if (request.memberEpoch !== 0 && !reconciler.durable.exists)
-    return rejected(notMember(request, `group ${reconciler.groupId} does not exist`))
-  if (request.memberEpoch === LEAVE) return leave(reconciler, request, turn)
-  if (request.memberEpoch === LEAVE_TEMPORARILY) return leaveTemporarily(reconciler, request, turn)
+    return errorResponse(notMember(request, `group ${reconciler.groupId} does not exist`))
+  if (request.memberEpoch === LEAVE) return leave(reconciler, request, call)
+  if (request.memberEpoch === LEAVE_TEMPORARILY) return leaveTemporarily(reconciler, request, call)
   const membership =
     request.memberEpoch === 0
-      ? joinProblem(reconciler.durable, request, reconciler.context.config.consumer.maxSize)
-      : memberProblem(reconciler.durable, request)
-  if (membership !== null) return rejected(membership)
-  return request.memberEpoch === 0 ? join(reconciler, request, turn) : stay(reconciler, request, turn)
+      ? validateJoin(reconciler.durable, request, reconciler.context.config.consumer.maxSize)
+      : validateMember(reconciler.durable, request)
+  if (membership !== null) return errorResponse(membership)
+  return request.memberEpoch === 0 ? join(reconciler, request, call) : regularHeartbeat(reconciler, request, call)
 }
 
 /** The response to a rejected heartbeat. */
-export function rejected({ error, message }: Rejection): ConsumerHeartbeatResponse {
+export function errorResponse({ error, message }: Rejection): ConsumerHeartbeatResponse {
   return { error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null }
 }
 
-function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
-  const problem = membershipProblem(reconciler.durable, request)
-  if (problem !== null) return rejected(problem)
-  reconciler.remove([reconciler.durable.members.get(request.memberId) as Member], 'left', turn)
+function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, call: CallContext): ConsumerHeartbeatResponse {
+  const problem = validateMembership(reconciler.durable, request)
+  if (problem !== null) return errorResponse(problem)
+  reconciler.remove([reconciler.durable.members.get(request.memberId) as Member], 'left', call)
   return leaveResponse(request)
 }
 
@@ -54,14 +54,14 @@ function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Tu
 function leaveTemporarily(
   reconciler: GroupReconciler,
   request: ConsumerHeartbeat,
-  turn: Turn,
+  call: CallContext,
 ): ConsumerHeartbeatResponse {
-  const problem = membershipProblem(reconciler.durable, request)
-  if (problem !== null) return rejected(problem)
+  const problem = validateMembership(reconciler.durable, request)
+  if (problem !== null) return errorResponse(problem)
   const member = reconciler.durable.members.get(request.memberId) as Member
   const departed = { memberEpoch: LEAVE_TEMPORARILY, state: MemberState.stable, revoking: NOTHING }
-  turn.out.record(currentRecord(reconciler.keyOf(member.memberId), { ...member.current, ...departed }))
-  reconciler.restartTimers(member, turn.nowMs)
+  call.out.record(currentRecord(reconciler.memberKey(member.memberId), { ...member.current, ...departed }))
+  reconciler.restartTimers(member, call.nowMs)
   return leaveResponse(request)
 }
 
@@ -69,29 +69,33 @@ function leaveResponse({ memberId, memberEpoch }: ConsumerHeartbeat): ConsumerHe
   return { error: ErrorCode.NONE, message: null, memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
 }
 
-function join(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
+function join(reconciler: GroupReconciler, request: ConsumerHeartbeat, call: CallContext): ConsumerHeartbeatResponse {
   const memberId = request.memberId === '' ? randomUuid(reconciler.context.random) : request.memberId
-  const { members, statics } = reconciler.durable
-  const replaced = request.instanceId === null ? undefined : statics.get(request.instanceId)
-  if (replaced !== undefined && replaced !== memberId) reconciler.replace(replaced, memberId, turn.out)
+  const { members, staticMembers } = reconciler.durable
+  const replaced = request.instanceId === null ? undefined : staticMembers.get(request.instanceId)
+  if (replaced !== undefined && replaced !== memberId) reconciler.replace(replaced, memberId, call.out)
   else if (!members.has(memberId))
-    reconciler.cause({ reason: 'joined', memberId, clientId: request.clientId, detail: '' }, turn.nowMs)
-  update(reconciler, request, memberId, turn)
-  return toResponse(reconciler, request, reconciler.advance(members.get(memberId) as Member, [], turn))
+    reconciler.recordCause({ reason: 'joined', memberId, clientId: request.clientId, detail: '' }, call.nowMs)
+  update(reconciler, request, memberId, call)
+  return toResponse(reconciler, request, reconciler.reconcileMember(members.get(memberId) as Member, [], call))
 }
 
-function stay(reconciler: GroupReconciler, request: ConsumerHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
-  update(reconciler, request, request.memberId, turn)
+function regularHeartbeat(
+  reconciler: GroupReconciler,
+  request: ConsumerHeartbeat,
+  call: CallContext,
+): ConsumerHeartbeatResponse {
+  update(reconciler, request, request.memberId, call)
   const member = reconciler.durable.members.get(request.memberId) as Member
-  return toResponse(reconciler, request, reconciler.advance(member, request.owned, turn))
+  return toResponse(reconciler, request, reconciler.reconcileMember(member, request.owned, call))
 }
 
-function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, turn: Turn): void {
+function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, call: CallContext): void {
   const member = reconciler.durable.members.get(memberId) ?? null
-  const facts = factsAfter(member?.facts ?? null, request)
+  const metadata = mergeMetadata(member?.metadata ?? null, request)
   if (request.memberEpoch === 0) reconciler.subscriptions.permissions.forget(memberId)
-  reconciler.subscriptions.authorize({ memberId, facts }, request, turn.nowMs)
-  reconciler.update({ memberId, facts, isNew: member === null }, turn)
+  reconciler.subscriptions.authorize({ memberId, metadata }, request, call.nowMs)
+  reconciler.update({ memberId, metadata, isNew: member === null }, call)
   // The member may have been a classic one until now.
   if (member?.isClassic === false) member.clearClassicTimers()
 }
@@ -121,11 +125,11 @@ function toResponse(
 }
 
 function heartbeatIntervalMs(reconciler: GroupReconciler, { current }: Member): number {
-  const { heartbeatIntervalMs: usualMs } = reconciler.times
-  if (current.state !== MemberState.waiting && !reconciler.history.inProgress) return usualMs
-  return rebalancingIntervalMs(reconciler.durable.members.size, usualMs)
+  const { heartbeatIntervalMs: configuredMs } = reconciler.times
+  if (current.state !== MemberState.waiting && !reconciler.history.inProgress) return configuredMs
+  return rebalancingIntervalMs(reconciler.durable.members.size, configuredMs)
 }
 
-export function rebalancingIntervalMs(members: number, usualMs: number, minMs = REBALANCING_HEARTBEAT_MS): number {
-  return Math.min(Math.max(minMs, members * REBALANCING_HEARTBEAT_PER_MEMBER_MS), usualMs)
+export function rebalancingIntervalMs(members: number, configuredMs: number, minMs = REBALANCING_HEARTBEAT_MS): number {
+  return Math.min(Math.max(minMs, members * REBALANCING_HEARTBEAT_PER_MEMBER_MS), configuredMs)
 }

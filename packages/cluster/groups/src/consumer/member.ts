@@ -1,13 +1,13 @@
 import type { ValueOf } from '../records/kinds.ts'
 import { NO_ASSIGNMENT, MemberState } from './reconciliation.ts'
-import type { Current } from './reconciliation.ts'
+import type { CurrentAssignment } from './reconciliation.ts'
 
 /** What a member sent about itself. The regular expression is empty when there is none, as in Kafka's records. */
-export interface MemberFacts extends ValueOf<'consumerMember'> {
+export interface MemberMetadata extends ValueOf<'consumerMember'> {
   readonly topicRegex: string
 }
 
-const UNKNOWN: MemberFacts = {
+const UNKNOWN: MemberMetadata = {
   instanceId: null,
   rackId: null,
   clientId: '',
@@ -26,8 +26,8 @@ export class Member {
    * Unknown during the replay of the log until the member's own record is read: after compaction it may come after the
    * others.
    */
-  facts: MemberFacts = UNKNOWN
-  current: Current = NO_ASSIGNMENT
+  metadata: MemberMetadata = UNKNOWN
+  current: CurrentAssignment = NO_ASSIGNMENT
   /** When the session expires without another request. */
   sessionDueMs = Number.POSITIVE_INFINITY
   /** When the member must have revoked its partitions. */
@@ -43,11 +43,11 @@ export class Member {
 
   /** The id that a static member keeps when it restarts. */
   get identity(): string {
-    return this.facts.instanceId ?? this.memberId
+    return this.metadata.instanceId ?? this.memberId
   }
 
   get isClassic(): boolean {
-    return this.facts.classic !== null
+    return this.metadata.classic !== null
   }
 
   get isRevoking(): boolean {
@@ -60,13 +60,13 @@ export class Member {
   }
 
   /** Classic members have their own session timeout. */
-  sessionTimeoutMs(ofGroup: number): number {
-    return this.facts.classic?.sessionTimeoutMs ?? ofGroup
+  sessionTimeoutMs(groupTimeoutMs: number): number {
+    return this.metadata.classic?.sessionTimeoutMs ?? groupTimeoutMs
   }
 
   /** Restarts the timeout within which the member must revoke its partitions. */
   restartTimers(nowMs: number): void {
-    this.revokeDueMs = this.isRevoking ? nowMs + this.facts.rebalanceTimeoutMs : Number.POSITIVE_INFINITY
+    this.revokeDueMs = this.isRevoking ? nowMs + this.metadata.rebalanceTimeoutMs : Number.POSITIVE_INFINITY
     this.clearClassicTimers()
   }
 
@@ -77,7 +77,7 @@ export class Member {
   }
 
   /** Whether the member has reached its target in this epoch. */
-  isSettled(targetEpoch: number): boolean {
+  isReconciledTo(targetEpoch: number): boolean {
     return this.current.state === MemberState.stable && this.current.memberEpoch === targetEpoch
   }
 }

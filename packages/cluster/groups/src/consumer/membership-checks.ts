@@ -11,7 +11,7 @@ import type { Member } from './member.ts'
 const MAX_PATTERNS = 100
 
 /** Checks that the regular expression is valid. One that another member already uses is. */
-export function patternProblem(group: ConsumerGroupState, { topicRegex }: ConsumerHeartbeat): Rejection | null {
+export function validatePattern(group: ConsumerGroupState, { topicRegex }: ConsumerHeartbeat): Rejection | null {
   if (topicRegex === null || topicRegex === '' || group.patterns.of(topicRegex) > 0) return null
   if (group.patterns.size >= MAX_PATTERNS)
     return rejection(
@@ -28,10 +28,10 @@ export function patternProblem(group: ConsumerGroupState, { topicRegex }: Consum
  * member owns nothing. When a static member that is still in the group joins by its own member id, Kafka returns error
  * 111, which its client treats as fatal. Here it may join, because the first response may have been lost.
  */
-export function joinProblem(group: ConsumerGroupState, request: ConsumerHeartbeat, maxSize: number): Rejection | null {
-  const { members, statics } = group
+export function validateJoin(group: ConsumerGroupState, request: ConsumerHeartbeat, maxSize: number): Rejection | null {
+  const { members, staticMembers } = group
   const { memberId, instanceId } = request
-  const holder = instanceId === null ? undefined : statics.get(instanceId)
+  const holder = instanceId === null ? undefined : staticMembers.get(instanceId)
   if (holder !== undefined && holder !== memberId) {
     const held = members.get(holder)
     // The old member used the classic protocol, where a process that is upgraded cannot announce that it leaves
@@ -44,8 +44,8 @@ export function joinProblem(group: ConsumerGroupState, request: ConsumerHeartbea
 }
 
 /** Checks the ids and the epoch of a member. */
-export function memberProblem(group: ConsumerGroupState, request: ConsumerHeartbeat): Rejection | null {
-  const unknown = membershipProblem(group, request)
+export function validateMember(group: ConsumerGroupState, request: ConsumerHeartbeat): Rejection | null {
+  const unknown = validateMembership(group, request)
   if (unknown !== null) return unknown
   const { memberEpoch, previousEpoch, assigned } = (group.members.get(request.memberId) as Member).current
   if (request.memberEpoch === memberEpoch) return null
@@ -60,9 +60,9 @@ export function memberProblem(group: ConsumerGroupState, request: ConsumerHeartb
 }
 
 /** Checks the member id and the instance id of a member. */
-export function membershipProblem(group: ConsumerGroupState, request: ConsumerHeartbeat): Rejection | null {
+export function validateMembership(group: ConsumerGroupState, request: ConsumerHeartbeat): Rejection | null {
   const { memberId, instanceId } = request
-  const holder = instanceId === null ? undefined : group.statics.get(instanceId)
+  const holder = instanceId === null ? undefined : group.staticMembers.get(instanceId)
   if (holder !== undefined && holder !== memberId)
     return rejection(ErrorCode.FENCED_INSTANCE_ID, `instance id ${instanceId} now belongs to member ${holder}`)
   if (group.members.has(memberId) && (instanceId === null || holder === memberId)) return null

@@ -1,4 +1,4 @@
-import type { Uuid } from '@millrace/base'
+import { getOrInsert, type Uuid } from '@millrace/base'
 import type { OwnedPartitions } from './owned-partitions.ts'
 
 /** Called when a partition gets another owner or none; `before` is the member id of the former owner. */
@@ -13,19 +13,24 @@ export class PartitionOwners {
     this.onChange = onChange
   }
 
+  /** The number of partitions with an owner. */
+  get size(): number {
+    return [...this.topics.values()].reduce((sum, { size }) => sum + size, 0)
+  }
+
   of(topic: Uuid, partition: number): string | null {
     return this.topics.get(topic)?.get(partition) ?? null
   }
 
   /** Changes the partitions of a member from `before` to `after`. */
   move(memberId: string, before: readonly OwnedPartitions[], after: readonly OwnedPartitions[]): void {
-    for (const holding of after) this.take(memberId, holding)
-    for (const holding of before) this.release(memberId, holding, after)
+    for (const owned of after) this.take(memberId, owned)
+    for (const owned of before) this.release(memberId, owned, after)
   }
 
-  private take(memberId: string, holding: OwnedPartitions): void {
-    for (const [topic, partitions] of holding) {
-      const owners = this.ownersOf(topic)
+  private take(memberId: string, owned: OwnedPartitions): void {
+    for (const [topic, partitions] of owned) {
+      const owners = this.topicOwners(topic)
       for (const partition of partitions.keys()) {
         const before = owners.get(partition) ?? null
         if (before === memberId) continue
@@ -36,11 +41,14 @@ export class PartitionOwners {
   }
 
   /**
-   * Keeps partitions that belong to another member by now: the replay may apply the records of two members in another
-   * order than they were written.
+   * Keeps partitions that belong to another member by now: compaction can remove the record that freed them.
+   *
+   * 1. The log says: A has partition 0; A has nothing; B has partition 0; A has partition 1.
+   * 2. A replay reads the first record. Then compaction removes the second, so B takes the partition while A has it.
+   * 3. A's last record releases partition 0. If that freed it, a third member could get it while B reads it.
    */
-  private release(memberId: string, holding: OwnedPartitions, except: readonly OwnedPartitions[]): void {
-    for (const [topic, partitions] of holding) {
+  private release(memberId: string, owned: OwnedPartitions, except: readonly OwnedPartitions[]): void {
+    for (const [topic, partitions] of owned) {
       const owners = this.topics.get(topic)
       if (owners === undefined) continue
       for (const partition of partitions.keys()) {
@@ -52,11 +60,7 @@ export class PartitionOwners {
     }
   }
 
-  private ownersOf(topic: Uuid): Map<number, string> {
-    const known = this.topics.get(topic)
-    if (known !== undefined) return known
-    const owners = new Map<number, string>()
-    this.topics.set(topic, owners)
-    return owners
+  private topicOwners(topic: Uuid): Map<number, string> {
+    return getOrInsert(this.topics, topic, () => new Map<number, string>())
   }
 }

@@ -15,7 +15,7 @@ import type { OwnedPartitions } from './owned-partitions.ts'
  */
 export const MemberState = { stable: 0, revoking: 1, waiting: 2 } as const
 
-export interface Current {
+export interface CurrentAssignment {
   readonly memberEpoch: number
   /** The previous epoch. It is still accepted, because the response with the new one may have been lost. */
   readonly previousEpoch: number
@@ -27,7 +27,7 @@ export interface Current {
 }
 
 /** The assignment of a member that has just joined. */
-export const NO_ASSIGNMENT: Current = {
+export const NO_ASSIGNMENT: CurrentAssignment = {
   memberEpoch: 0,
   previousEpoch: 0,
   state: MemberState.stable,
@@ -35,7 +35,7 @@ export const NO_ASSIGNMENT: Current = {
   revoking: NOTHING,
 }
 
-export interface Goal {
+export interface ReconcileTarget {
   readonly epoch: number
   readonly target: Assignment
   /** Whether no other member owns this partition. */
@@ -46,7 +46,11 @@ export interface Goal {
  * The next assignment of a member. `owned` is what the member reports as owned; null when it has not changed. Returns the
  * same object when nothing changes.
  */
-export function reconcile(current: Current, goal: Goal, owned: readonly TopicPartitions[] | null): Current {
+export function reconcile(
+  current: CurrentAssignment,
+  goal: ReconcileTarget,
+  owned: readonly TopicPartitions[] | null,
+): CurrentAssignment {
   if (current.state === MemberState.stable) {
     return current.memberEpoch === goal.epoch ? current : nextStep(current, goal, owned)
   }
@@ -58,23 +62,26 @@ export function reconcile(current: Current, goal: Goal, owned: readonly TopicPar
 }
 
 function nextStep(
-  current: Current,
-  goal: Goal,
+  current: CurrentAssignment,
+  goal: ReconcileTarget,
   owned: readonly TopicPartitions[] | null,
   revokingEpoch = current.memberEpoch,
-): Current {
+): CurrentAssignment {
   const { kept, given, revoked, missing } = compare(current.assigned, goal)
   if (revoked.size > 0 && (owned === null || ownsAny(owned, revoked))) {
-    const { memberEpoch, previousEpoch } = inEpoch(current, revokingEpoch)
+    const { memberEpoch, previousEpoch } = withEpoch(current, revokingEpoch)
     return { memberEpoch, previousEpoch, state: MemberState.revoking, assigned: kept, revoking: revoked }
   }
   const state = missing ? MemberState.waiting : MemberState.stable
-  const { memberEpoch, previousEpoch } = inEpoch(current, goal.epoch)
+  const { memberEpoch, previousEpoch } = withEpoch(current, goal.epoch)
   return { memberEpoch, previousEpoch, state, assigned: given, revoking: NOTHING }
 }
 
 /** The previous epoch must always be one that the member has received. */
-function inEpoch(current: Current, epoch: number): Pick<Current, 'memberEpoch' | 'previousEpoch'> {
+function withEpoch(
+  current: CurrentAssignment,
+  epoch: number,
+): Pick<CurrentAssignment, 'memberEpoch' | 'previousEpoch'> {
   if (epoch === current.memberEpoch) return current
   return { memberEpoch: epoch, previousEpoch: current.memberEpoch }
 }
@@ -90,7 +97,7 @@ interface Comparison {
   readonly missing: boolean
 }
 
-function compare(assigned: OwnedPartitions, goal: Goal): Comparison {
+function compare(assigned: OwnedPartitions, goal: ReconcileTarget): Comparison {
   const kept = new Map<Uuid, Map<number, number>>()
   const given = new Map<Uuid, Map<number, number>>()
   let missing = false
@@ -106,7 +113,7 @@ function compare(assigned: OwnedPartitions, goal: Goal): Comparison {
       put(given, topic, { partition, epoch: since ?? goal.epoch })
     }
   }
-  return { kept, given, revoked: without(assigned, kept), missing }
+  return { kept, given, revoked: subtract(assigned, kept), missing }
 }
 
 function put(into: Map<Uuid, Map<number, number>>, topic: Uuid, one: { partition: number; epoch: number }): void {
@@ -115,9 +122,9 @@ function put(into: Map<Uuid, Map<number, number>>, topic: Uuid, one: { partition
   else partitions.set(one.partition, one.epoch)
 }
 
-function without(holding: OwnedPartitions, less: OwnedPartitions): OwnedPartitions {
+function subtract(owned: OwnedPartitions, less: OwnedPartitions): OwnedPartitions {
   const rest = new Map<Uuid, Map<number, number>>()
-  for (const [topic, partitions] of holding) {
+  for (const [topic, partitions] of owned) {
     const gone = less.get(topic)
     for (const [partition, epoch] of partitions) {
       if (gone?.has(partition) !== true) put(rest, topic, { partition, epoch })
@@ -127,7 +134,7 @@ function without(holding: OwnedPartitions, less: OwnedPartitions): OwnedPartitio
 }
 
 /** A waiting member sends many heartbeats. Without a change no record must be written. */
-function keepIfEqual(before: Current, after: Current): Current {
+function keepIfEqual(before: CurrentAssignment, after: CurrentAssignment): CurrentAssignment {
   const same =
     after.state === before.state &&
     after.memberEpoch === before.memberEpoch &&
@@ -138,6 +145,6 @@ function keepIfEqual(before: Current, after: Current): Current {
 
 /** Comparing the number of partitions is enough: in one epoch a waiting member only gets more of them. */
 function sameSize(a: OwnedPartitions, b: OwnedPartitions): boolean {
-  const count = (holding: OwnedPartitions): number => [...holding.values()].reduce((sum, { size }) => sum + size, 0)
+  const count = (owned: OwnedPartitions): number => [...owned.values()].reduce((sum, { size }) => sum + size, 0)
   return count(a) === count(b)
 }

@@ -1,12 +1,12 @@
-import type { Uuid } from '@millrace/base'
+import { getOrInsert, type Uuid } from '@millrace/base'
 import type { GroupDecisionBuilder } from '../decision.ts'
-import { Resolution } from '../regex/resolution.ts'
+import { RegexResolution } from '../regex/resolution.ts'
 import type { TopicNames } from '../regex/topic-names.ts'
 import type { TopicsView } from '../config.ts'
 import type { TopicAccess } from '../requests.ts'
 import type { ConsumerGroupState } from './group-state.ts'
 import type { Member } from './member.ts'
-import { subscribesAlike } from './member-facts.ts'
+import { sameSubscription } from './member-metadata.ts'
 import { TopicPermissions } from './topic-permissions.ts'
 import { TopicSet } from './topic-set.ts'
 
@@ -17,7 +17,7 @@ export interface SubscriptionContext {
 }
 
 /** What a refresh has found. */
-export interface Refreshed {
+export interface RefreshResult {
   /** Describes how the topics have changed. */
   readonly detail: string
   /** A member may describe other topics than before. */
@@ -32,7 +32,7 @@ const SETS = new WeakMap<readonly string[], ReadonlySet<string>>()
 export class Subscriptions {
   private readonly context: SubscriptionContext
   private readonly state: ConsumerGroupState
-  private readonly resolutions = new Map<string, Resolution>()
+  private readonly resolutions = new Map<string, RegexResolution>()
   readonly permissions = new TopicPermissions()
   /** For which topics and permissions each regular expression was last published. */
   private readonly published = new Map<string, { readonly version: number; readonly permissions: number }>()
@@ -63,10 +63,10 @@ export class Subscriptions {
   }
 
   private isAffectedBy(changed: ReadonlySet<string>, out: GroupDecisionBuilder): boolean {
-    for (const name of this.state.topicNames.texts()) if (changed.has(name)) return true
-    for (const regex of this.state.patterns.texts()) {
+    for (const name of this.state.topicNames.names()) if (changed.has(name)) return true
+    for (const regex of this.state.patterns.names()) {
       if (!this.advance(regex, out)) return true
-      const resolution = this.resolutionOf(regex)
+      const resolution = this.resolutionFor(regex)
       const published = this.publishedTopics(regex)
       for (const name of changed) if (resolution.has(name) || published.has(name)) return true
     }
@@ -78,22 +78,27 @@ export class Subscriptions {
   }
 
   /** Takes a member's permissions from its request. Returns true if a refresh is due. Topics that a heartbeat names were authorized with it. */
-  authorize({ memberId, facts }: Pick<Member, 'memberId' | 'facts'>, access: TopicAccess, nowMs: number): boolean {
-    const isNeeded = facts.topicRegex !== '' || (facts.classic !== null && access.mayDescribe !== undefined)
+  authorize(
+    { memberId, metadata }: Pick<Member, 'memberId' | 'metadata'>,
+    access: TopicAccess,
+    nowMs: number,
+  ): boolean {
+    const isNeeded = metadata.topicRegex !== '' || (metadata.classic !== null && access.mayDescribe !== undefined)
     // Another subscription needs other decisions.
-    const before = this.state.members.get(memberId)?.facts
-    if (before !== undefined && before !== facts && !subscribesAlike(before, facts)) this.permissions.forget(memberId)
-    if (!isNeeded && facts.hiddenTopics.length === 0) return false
-    if (!this.permissions.learn(memberId, access, nowMs)) return false
+    const before = this.state.members.get(memberId)?.metadata
+    if (before !== undefined && before !== metadata && !sameSubscription(before, metadata))
+      this.permissions.forget(memberId)
+    if (!isNeeded && metadata.hiddenTopics.length === 0) return false
+    if (!this.permissions.update(memberId, access, nowMs)) return false
     this.seenVersion = null
     return true
   }
 
   /** Looks up the subscribed topics again, and stores which of them each member may not describe. */
-  refresh(nowMs: number, out: GroupDecisionBuilder): Refreshed {
+  refresh(nowMs: number, out: GroupDecisionBuilder): RefreshResult {
     const { topics } = this.context
     this.seenVersion = topics.version
-    const offered = new Map([...this.state.patterns.texts()].map((regex) => [regex, this.publishedTopics(regex)]))
+    const offered = new Map([...this.state.patterns.names()].map((regex) => [regex, this.publishedTopics(regex)]))
     this.resolve(nowMs, out)
     const hasOtherPermissions = this.hideTopics(offered, out)
     const before = this.set
@@ -105,12 +110,16 @@ export class Subscriptions {
   private hideTopics(offered: ReadonlyMap<string, ReadonlySet<string>>, out: GroupDecisionBuilder): boolean {
     let hasChanged = false
     for (const member of this.state.members.values()) {
-      const { memberId, facts } = member
-      const topics = member.isClassic ? facts.topicNames : (this.state.regexes.get(facts.topicRegex) ?? NO_TOPICS)
-      const hiddenTopics = this.permissions.hiddenAmong(topics, member, offered.get(facts.topicRegex) ?? setOf(topics))
-      if (hiddenTopics === facts.hiddenTopics) continue
+      const { memberId, metadata } = member
+      const topics = member.isClassic ? metadata.topicNames : (this.state.regexes.get(metadata.topicRegex) ?? NO_TOPICS)
+      const hiddenTopics = this.permissions.hiddenAmong(
+        topics,
+        member,
+        offered.get(metadata.topicRegex) ?? toSet(topics),
+      )
+      if (hiddenTopics === metadata.hiddenTopics) continue
       const key = { groupId: this.context.groupId, memberId }
-      out.record({ name: 'consumerMember', key, value: { ...facts, hiddenTopics } })
+      out.record({ name: 'consumerMember', key, value: { ...metadata, hiddenTopics } })
       hasChanged = true
     }
     return hasChanged
@@ -125,7 +134,7 @@ export class Subscriptions {
     for (const known of [this.resolutions, this.published])
       for (const regex of known.keys()) if (state.patterns.of(regex) === 0) known.delete(regex)
     this.isIncomplete = false
-    for (const regex of state.patterns.texts()) {
+    for (const regex of state.patterns.names()) {
       if (this.advance(regex, out)) this.publish(regex, nowMs, out)
       else this.isIncomplete = true
     }
@@ -135,19 +144,15 @@ export class Subscriptions {
   private advance(regex: string, { regexBudget }: GroupDecisionBuilder): boolean {
     const { names } = this.context
     names.refresh()
-    return this.resolutionOf(regex).advance(names, regexBudget)
+    return this.resolutionFor(regex).advance(names, regexBudget)
   }
 
   private publishedTopics(regex: string): ReadonlySet<string> {
-    return setOf(this.state.regexes.get(regex) ?? NO_TOPICS)
+    return toSet(this.state.regexes.get(regex) ?? NO_TOPICS)
   }
 
-  private resolutionOf(regex: string): Resolution {
-    const known = this.resolutions.get(regex)
-    if (known !== undefined) return known
-    const resolution = new Resolution(regex)
-    this.resolutions.set(regex, resolution)
-    return resolution
+  private resolutionFor(regex: string): RegexResolution {
+    return getOrInsert(this.resolutions, regex, () => new RegexResolution(regex))
   }
 
   /** Stores the matches that at least one of the members may describe. */
@@ -158,9 +163,9 @@ export class Subscriptions {
     if (last?.version === now.version && last.permissions === now.permissions) return
     this.published.set(regex, now)
     const before = this.state.regexes.get(regex)
-    const members = [...this.state.members.values()].filter(({ facts }) => facts.topicRegex === regex)
+    const members = [...this.state.members.values()].filter(({ metadata }) => metadata.topicRegex === regex)
     const checks = members.map((member) => this.permissions.of(member, this.publishedTopics(regex)))
-    const matches = this.resolutionOf(regex).topics(view)
+    const matches = this.resolutionFor(regex).topics(view)
     const topics = matches.filter((topic) => checks.some((mayDescribe) => mayDescribe(topic)))
     if (before !== undefined && before.length === topics.length && before.every((name, at) => name === topics[at]))
       return
@@ -172,26 +177,26 @@ export class Subscriptions {
   }
 
   private *allNames(): Iterable<string> {
-    yield* this.state.topicNames.texts()
-    for (const regex of this.state.patterns.texts()) yield* this.state.regexes.get(regex) ?? []
+    yield* this.state.topicNames.names()
+    for (const regex of this.state.patterns.names()) yield* this.state.regexes.get(regex) ?? []
   }
 
   isSubscribed(topic: string): boolean {
     if (this.state.topicNames.of(topic) > 0) return true
-    for (const regex of this.state.patterns.texts()) if (this.publishedTopics(regex).has(topic)) return true
+    for (const regex of this.state.patterns.names()) if (this.publishedTopics(regex).has(topic)) return true
     return false
   }
 
   /** The subscribed topics of each member. Members with the same subscription share one set. */
-  topicsOf(members: Iterable<Member>): Map<string, ReadonlySet<Uuid>> {
+  topicsByMember(members: Iterable<Member>): Map<string, ReadonlySet<Uuid>> {
     const sets = new Map<string, ReadonlySet<Uuid>>()
     const result = new Map<string, ReadonlySet<Uuid>>()
-    for (const { memberId, facts } of members) {
-      const subscription = JSON.stringify([facts.topicRegex, facts.topicNames, facts.hiddenTopics])
+    for (const { memberId, metadata } of members) {
+      const subscription = JSON.stringify([metadata.topicRegex, metadata.topicNames, metadata.hiddenTopics])
       let ids = sets.get(subscription)
       if (ids === undefined) {
-        const names = [...facts.topicNames, ...(this.state.regexes.get(facts.topicRegex) ?? [])]
-        ids = this.idsOf(names.filter((name) => !setOf(facts.hiddenTopics).has(name)))
+        const names = [...metadata.topicNames, ...(this.state.regexes.get(metadata.topicRegex) ?? [])]
+        ids = this.toTopicIds(names.filter((name) => !toSet(metadata.hiddenTopics).has(name)))
         sets.set(subscription, ids)
       }
       result.set(memberId, ids)
@@ -199,7 +204,7 @@ export class Subscriptions {
     return result
   }
 
-  private idsOf(names: readonly string[]): ReadonlySet<Uuid> {
+  private toTopicIds(names: readonly string[]): ReadonlySet<Uuid> {
     const ids = new Set<Uuid>()
     for (const name of names) {
       const id = this.topics.idOf(name)
@@ -209,8 +214,6 @@ export class Subscriptions {
   }
 }
 
-function setOf(list: readonly string[]): ReadonlySet<string> {
-  let set = SETS.get(list)
-  if (set === undefined) SETS.set(list, (set = new Set(list)))
-  return set
+function toSet(list: readonly string[]): ReadonlySet<string> {
+  return getOrInsert(SETS, list, () => new Set(list))
 }

@@ -46,18 +46,18 @@ export class LagWindow {
       return
     }
     this.ends = [logEnd]
-    push(this.commits, { offset, commitMs, lag: lagOf(offset, logEnd) })
+    push(this.commits, { offset, commitMs, lag: computeLag(offset, logEnd) })
   }
 
   /** The lag in records at the last measurement; null before the first. */
   get records(): number | null {
     const last = this.commits.at(-1)
     const end = this.ends.at(-1)
-    return last === undefined || end === undefined ? null : lagOf(last.offset, end)
+    return last === undefined || end === undefined ? null : computeLag(last.offset, end)
   }
 
   /** How full the window is, from 0 to 1. */
-  get complete(): number {
+  get completeness(): number {
     return this.commits.length / WINDOW
   }
 
@@ -83,8 +83,8 @@ export class LagWindow {
     return this.ends.some((end) => end <= offset)
   }
 
-  private ever(holds: (before: SeenCommit, after: SeenCommit) => boolean): boolean {
-    return this.commits.some((after, at) => at > 0 && holds(this.commits[at - 1] as SeenCommit, after))
+  private ever(predicate: (before: SeenCommit, after: SeenCommit) => boolean): boolean {
+    return this.commits.some((after, at) => at > 0 && predicate(this.commits[at - 1] as SeenCommit, after))
   }
 }
 
@@ -93,7 +93,7 @@ function push<T>(window: T[], one: T): void {
   if (window.length > WINDOW) window.shift()
 }
 
-function lagOf(offset: number, logEnd: number): number {
+function computeLag(offset: number, logEnd: number): number {
   return Math.max(0, logEnd - offset)
 }
 

@@ -32,7 +32,7 @@ export class LogHistory {
    * unknown.
    */
   lagSeconds(offset: number): number | null {
-    const sinceMs = this.ends.timeOf(Math.max(offset, this.logStart))
+    const sinceMs = this.ends.interpolateTime(Math.max(offset, this.logStart))
     return sinceMs === null ? null : Math.max(0, this.measuredMs - sinceMs) / 1000
   }
 
@@ -49,7 +49,7 @@ export class LogHistory {
     if (this.ends.isEmpty || offset < this.logStart) return false
     const errorMs = this.ends.errorMs(offset)
     if (errorMs <= closeMs) return false
-    const sinceMs = this.ends.timeOf(offset)
+    const sinceMs = this.ends.interpolateTime(offset)
     return sinceMs === null || errorMs * 10 > this.measuredMs - sinceMs
   }
 

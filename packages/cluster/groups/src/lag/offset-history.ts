@@ -59,7 +59,7 @@ export class OffsetHistory {
   }
 
   /**
-   * The possible error of `timeOf`: the time between the measurements around the offset. Infinity before the first one.
+   * The possible error of `interpolateTime`: the time between the measurements around the offset. Infinity before the first one.
    */
   errorMs(offset: number): number {
     const { points } = this
@@ -72,13 +72,13 @@ export class OffsetHistory {
 
   private leastSignificant(nowMs: number): number {
     let best = 1
-    let least = Number.POSITIVE_INFINITY
+    let min = Number.POSITIVE_INFINITY
     for (let at = 1; at < this.points.length - 1; at++) {
       const gapMs = this.atMs(at + 1) - this.atMs(at - 1)
       const missed = gapMs / (nowMs - this.atMs(at))
-      if (missed >= least) continue
+      if (missed >= min) continue
       best = at
-      least = missed
+      min = missed
     }
     return best
   }
@@ -91,7 +91,7 @@ export class OffsetHistory {
    * When the line passed `offset`, interpolated between two points. Before the first point the average rate is used; at
    * or above the end it is the time of the last measurement. Null when it is unknown.
    */
-  timeOf(offset: number): number | null {
+  interpolateTime(offset: number): number | null {
     const { points } = this
     const last = points.at(-1)
     if (last === undefined) return null

@@ -5,7 +5,7 @@ import { ClassicMember } from '../classic/member.ts'
 import type { ConsumerGroup } from '../consumer/group.ts'
 import type { Member } from '../consumer/member.ts'
 import type { TopicsView } from '../config.ts'
-import type { Turn } from '../decision.ts'
+import type { CallContext } from '../decision.ts'
 
 /**
  * Converts a consumer group into a classic one after its last member of the consumer protocol has left. The epoch
@@ -14,39 +14,39 @@ import type { Turn } from '../decision.ts'
  * Unless the group was stable it rebalances; until then members can commit in the new generation. `put` registers `to`
  * as the group.
  */
-export function downgrade(from: ConsumerGroup, to: ClassicGroup, turn: Turn, put: () => void): void {
+export function downgrade(from: ConsumerGroup, to: ClassicGroup, call: CallContext, put: () => void): void {
   const { durable, reconciler } = from
-  const { nowMs, out } = turn
+  const { nowMs, out } = call
   to.generation = from.generation
   to.needsRebalance = !reconciler.isStable
   const members = Array.from(durable.members.values(), (member) => ({
     member: classicMember(member),
-    held: heldBy(member, reconciler.context.topics),
+    held: ownedByMember(member, reconciler.context.topics),
   }))
-  from.tombstones(out)
+  from.writeTombstones(out)
   put()
   to.protocolType = CONSUMER_PROTOCOL
   to.stateMs = out.dateMs
-  for (const { member } of members) to.roster.add(member)
-  to.protocol = to.roster.elected() ?? ''
+  for (const { member } of members) to.members.add(member)
+  to.protocol = to.members.selectProtocol() ?? ''
   for (const { member, held } of members) member.assignment = encodeAssignment(held, member.metadata(to.protocol))
   to.write(out)
   for (const { member } of members) to.restartSession(member, nowMs)
   to.history.restore(reconciler.history.save())
-  to.history.startFrom(to.roster)
-  if (to.needsRebalance) to.prepareRebalance(turn)
+  to.history.startFrom(to.members)
+  if (to.needsRebalance) to.prepareRebalance(call)
 }
 
-function classicMember({ memberId, facts }: Member): ClassicMember {
-  const { instanceId, clientId, clientHost, rebalanceTimeoutMs, classic } = facts
+function classicMember({ memberId, metadata }: Member): ClassicMember {
+  const { instanceId, clientId, clientHost, rebalanceTimeoutMs, classic } = metadata
   const { sessionTimeoutMs, protocols } = classic ?? { sessionTimeoutMs: rebalanceTimeoutMs, protocols: [] }
-  const terms = { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols }
-  const member = new ClassicMember(memberId, instanceId, terms)
+  const joinParams = { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols }
+  const member = new ClassicMember(memberId, instanceId, joinParams)
   member.synced = true
   return member
 }
 
-function heldBy({ current }: Member, topics: TopicsView): PartitionsByName {
+function ownedByMember({ current }: Member, topics: TopicsView): PartitionsByName {
   const held = [...current.assigned, ...current.revoking]
   return held.flatMap(([id, partitions]) => {
     const topic = topics.byId(id)?.name

@@ -1,19 +1,19 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
-import { AssignmentDraft, NO_PARTITIONS } from '../assignors/assignment.ts'
+import { AssignmentBuilder, NO_PARTITIONS } from '../assignors/assignment.ts'
 import { assignedPartitions, hasUserData, readSubscription } from '../classic/consumer-protocol.ts'
 import type { PartitionsByName, Subscription } from '../classic/consumer-protocol.ts'
 import type { ClassicGroup } from '../classic/group.ts'
 import { fitsRecord } from '../classic/member.ts'
 import type { ClassicMember } from '../classic/member.ts'
 import { joinFailed } from '../classic/responses.ts'
-import { patternProblem } from '../consumer/membership-checks.ts'
+import { validatePattern } from '../consumer/membership-checks.ts'
 import type { ConsumerGroup } from '../consumer/group.ts'
 import { currentRecord, targetRecord } from '../consumer/group-records.ts'
-import { heartbeatProblem, notMember, rejection } from '../consumer/heartbeat-checks.ts'
+import { validateHeartbeat, notMember, rejection } from '../consumer/heartbeat-checks.ts'
 import type { Rejection } from '../consumer/heartbeat-checks.ts'
-import type { MemberFacts } from '../consumer/member.ts'
-import { distinct } from '../consumer/member-facts.ts'
+import type { MemberMetadata } from '../consumer/member.ts'
+import { distinct } from '../consumer/member-metadata.ts'
 import { MemberState } from '../consumer/reconciliation.ts'
 import { NOTHING } from '../consumer/owned-partitions.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
@@ -24,9 +24,9 @@ import type { ConsumerHeartbeat } from '../requests.ts'
  * Checks whether a classic group with members can become a consumer group because of this heartbeat. Returns null when
  * it can.
  */
-export function upgradeProblem(from: ClassicGroup, to: ConsumerGroup, request: ConsumerHeartbeat): Rejection | null {
+export function validateUpgrade(from: ClassicGroup, to: ConsumerGroup, request: ConsumerHeartbeat): Rejection | null {
   const { consumer } = from.config
-  const invalid = heartbeatProblem(request, from.config) ?? patternProblem(to.durable, request)
+  const invalid = validateHeartbeat(request, from.config) ?? validatePattern(to.durable, request)
   if (invalid !== null) return invalid
   const rejectUpgrade = (reason: string): Rejection =>
     rejection(
@@ -38,25 +38,25 @@ export function upgradeProblem(from: ClassicGroup, to: ConsumerGroup, request: C
     return rejectUpgrade(`group.consumer.migration.policy is ${consumer.migrationPolicy}`)
   if (!from.isConsumerProtocol)
     return rejectUpgrade(`its members are not consumers (protocol type ${JSON.stringify(from.protocolType)})`)
-  if (from.members > consumer.maxSize)
-    return rejectUpgrade(`it has ${from.members} members, but group.consumer.max.size is ${consumer.maxSize}`)
-  const problem = memberProblem(from)
+  if (from.size > consumer.maxSize)
+    return rejectUpgrade(`it has ${from.size} members, but group.consumer.max.size is ${consumer.maxSize}`)
+  const problem = validateMember(from)
   if (problem !== null) return rejectUpgrade(problem)
   const isThere =
-    from.roster.get(request.memberId) !== null ||
-    (request.instanceId !== null && from.roster.staticMemberId(request.instanceId) !== null)
-  if (isThere || from.members < consumer.maxSize) return null
+    from.members.get(request.memberId) !== null ||
+    (request.instanceId !== null && from.members.staticMemberId(request.instanceId) !== null)
+  if (isThere || from.size < consumer.maxSize) return null
   return rejection(
     ErrorCode.GROUP_MAX_SIZE_REACHED,
     `the group is full: group.consumer.max.size is ${consumer.maxSize}`,
   )
 }
 
-function memberProblem({ roster, protocol }: ClassicGroup): string | null {
-  for (const member of roster) {
-    if (subscriptionOf(member, protocol) === null || assignedPartitions(member.assignment) === null)
+function validateMember({ members, protocol }: ClassicGroup): string | null {
+  for (const member of members) {
+    if (memberSubscription(member, protocol) === null || assignedPartitions(member.assignment) === null)
       return `the subscription of member ${member.memberId} cannot be decoded`
-    if (!fitsRecord(member.terms.protocols)) return `the subscription of member ${member.memberId} is too large`
+    if (!fitsRecord(member.joinParams.protocols)) return `the subscription of member ${member.memberId} is too large`
     if (hasUserData(member.assignment))
       return 'its assignor sends user data, which the consumer protocol does not support'
   }
@@ -64,8 +64,8 @@ function memberProblem({ roster, protocol }: ClassicGroup): string | null {
 }
 
 /** A member that joins during a rebalance may not support the protocol of the last generation. A consumer sends the same subscription for each of its protocols. */
-function subscriptionOf({ terms }: ClassicMember, protocol: string | null): Subscription | null {
-  const { metadata } = terms.protocols.find(({ name }) => name === protocol) ?? terms.protocols[0] ?? {}
+function memberSubscription({ joinParams }: ClassicMember, protocol: string | null): Subscription | null {
+  const { metadata } = joinParams.protocols.find(({ name }) => name === protocol) ?? joinParams.protocols[0] ?? {}
   return metadata === undefined ? null : readSubscription(metadata)
 }
 
@@ -75,20 +75,20 @@ function subscriptionOf({ terms }: ClassicMember, protocol: string | null): Subs
  * that they must rejoin.
  */
 export function upgrade(from: ClassicGroup, to: ConsumerGroup, nowMs: number, out: GroupDecisionBuilder): void {
-  const { groupId, generation, roster } = from
-  for (const member of roster) {
+  const { groupId, generation } = from
+  for (const member of from.members) {
     from.respondToJoin(member, out, joinFailed(member.memberId, ErrorCode.REBALANCE_IN_PROGRESS))
     from.respondToSync(member, out, ErrorCode.REBALANCE_IN_PROGRESS)
   }
-  from.erase(out)
+  from.writeTombstone(out)
   const { topics } = to.reconciler.context
-  const assignments = partitionsOf(from, topics)
-  const members = Array.from(roster, (member) => ({
+  const assignments = partitionsByMember(from, topics)
+  const members = Array.from(from.members, (member) => ({
     key: { groupId, memberId: member.memberId },
-    facts: factsOf(member, from.protocol),
+    metadata: toMemberMetadata(member, from.protocol),
     target: assignments.get(member.memberId)?.finish() ?? NO_PARTITIONS,
   }))
-  for (const { key, facts } of members) out.record({ name: 'consumerMember', key, value: facts })
+  for (const { key, metadata } of members) out.record({ name: 'consumerMember', key, value: metadata })
   out.record({ name: 'consumerGroup', key: { groupId }, value: { epoch: generation, metadataHash: 0, emptyMs: -1 } })
   for (const { key, target } of members) out.record(targetRecord(key, target))
   out.record({ name: 'targetMetadata', key: { groupId }, value: { epoch: generation, assignedMs: 0 } })
@@ -103,19 +103,19 @@ export function upgrade(from: ClassicGroup, to: ConsumerGroup, nowMs: number, ou
   to.reconciler.history.restore(from.history.save())
 }
 
-function factsOf(member: ClassicMember, protocol: string | null): MemberFacts {
-  const { terms, groupInstanceId } = member
-  const subscription = subscriptionOf(member, protocol)
+function toMemberMetadata(member: ClassicMember, protocol: string | null): MemberMetadata {
+  const { joinParams, groupInstanceId } = member
+  const subscription = memberSubscription(member, protocol)
   return {
     instanceId: groupInstanceId,
     rackId: subscription?.rackId ?? null,
-    clientId: terms.clientId,
-    clientHost: terms.clientHost,
+    clientId: joinParams.clientId,
+    clientHost: joinParams.clientHost,
     topicNames: distinct(subscription?.topics ?? []),
     topicRegex: '',
-    rebalanceTimeoutMs: terms.rebalanceTimeoutMs,
+    rebalanceTimeoutMs: joinParams.rebalanceTimeoutMs,
     serverAssignor: null,
-    classic: { sessionTimeoutMs: terms.sessionTimeoutMs, protocols: terms.protocols },
+    classic: { sessionTimeoutMs: joinParams.sessionTimeoutMs, protocols: joinParams.protocols },
     hiddenTopics: [],
   }
 }
@@ -125,29 +125,28 @@ function factsOf(member: ClassicMember, protocol: string | null): MemberFacts {
  * cooperative members keep their partitions and name them when they join. These apply where no assignment contradicts
  * them.
  */
-function partitionsOf({ roster, protocol }: ClassicGroup, topics: TopicsView): Map<string, AssignmentDraft> {
+function partitionsByMember({ members, protocol }: ClassicGroup, topics: TopicsView): Map<string, AssignmentBuilder> {
   const taken = new Map<Uuid, Set<number>>()
-  const assignments = new Map<string, AssignmentDraft>()
-  for (const { memberId, assignment } of roster)
-    assignments.set(memberId, assignTo(taken, new AssignmentDraft(), assignedPartitions(assignment) ?? [], topics))
-  for (const member of roster) {
-    const assignment = assignments.get(member.memberId) as AssignmentDraft
-    assignTo(taken, assignment, subscriptionOf(member, protocol)?.owned ?? [], topics)
+  const assignments = new Map<string, AssignmentBuilder>()
+  for (const { memberId, assignment } of members)
+    assignments.set(memberId, assignTo(taken, new AssignmentBuilder(), assignedPartitions(assignment) ?? [], topics))
+  for (const member of members) {
+    const assignment = assignments.get(member.memberId) as AssignmentBuilder
+    assignTo(taken, assignment, memberSubscription(member, protocol)?.owned ?? [], topics)
   }
   return assignments
 }
 
 function assignTo(
   taken: Map<Uuid, Set<number>>,
-  into: AssignmentDraft,
+  into: AssignmentBuilder,
   named: PartitionsByName,
   topics: TopicsView,
-): AssignmentDraft {
+): AssignmentBuilder {
   for (const { topic, partitions } of named) {
     const id = topics.byName(topic)?.id
     if (id === undefined) continue
-    const known = taken.get(id) ?? new Set()
-    taken.set(id, known)
+    const known = getOrInsert(taken, id, () => new Set())
     for (const partition of partitions) {
       if (known.has(partition)) continue
       known.add(partition)

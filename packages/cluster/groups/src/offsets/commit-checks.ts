@@ -8,7 +8,7 @@ import type { Member } from '../consumer/member.ts'
  * Checks whether a member may commit for a partition in this epoch. An older epoch is accepted if the member has owned
  * the partition since then, because nobody else can have committed in between.
  */
-export function consumerCommitProblem(
+export function validateConsumerCommit(
   group: ConsumerGroupState,
   { memberId, generation, knowsMemberEpochs }: Pick<OffsetCommit, 'memberId' | 'generation' | 'knowsMemberEpochs'>,
   topicId: TopicPartitions['topicId'],
@@ -26,7 +26,7 @@ export function consumerCommitProblem(
 }
 
 /** Checks whether a member in this epoch may read the offsets of the group. */
-export function fetchProblem(group: ConsumerGroupState, memberId: string, memberEpoch: number): ErrorCode {
+export function validateOffsetFetch(group: ConsumerGroupState, memberId: string, memberEpoch: number): ErrorCode {
   const member = group.members.get(memberId)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
   return member.current.memberEpoch === memberEpoch && memberEpoch > 0 ? ErrorCode.NONE : staleEpoch(member)
@@ -50,8 +50,8 @@ export function checkClassicCommit(
   // A commit without a generation comes from an operator or from a consumer without a group. It must not interfere with
   // active members.
   if (generation < 0 && group.state === 'Empty') return ErrorCode.NONE
-  const error = group.roster.check(memberId, groupInstanceId)
-  const member = group.roster.get(memberId)
+  const error = group.members.check(memberId, groupInstanceId)
+  const member = group.members.get(memberId)
   if (error !== ErrorCode.NONE || member === null) return error
   if (generation !== group.generation) return ErrorCode.ILLEGAL_GENERATION
   if (group.state === 'CompletingRebalance') return ErrorCode.REBALANCE_IN_PROGRESS

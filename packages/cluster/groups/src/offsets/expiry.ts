@@ -1,8 +1,8 @@
 import { LIMITS, LONG_MAX } from '@millrace/base'
 import type { GroupDecisionBuilder } from '../decision.ts'
-import type { OffsetGroup, Registry } from '../registry.ts'
+import type { OffsetGroup, GroupRegistry } from '../registry.ts'
 import type { ValueOf } from '../records/kinds.ts'
-import { isRead } from './copied-offsets.ts'
+import { isConsumed } from './mirrored-offsets.ts'
 import type { Commit } from './group-offsets.ts'
 
 /** The tolerated skew between the two clocks of a coordinator. */
@@ -16,10 +16,10 @@ interface Clocks {
 }
 
 /** What a round does with an offset. `unread` starts its retention period, `dated` restarts it. */
-type Fate = 'kept' | 'unread' | 'dated' | 'removed'
+type ExpiryAction = 'kept' | 'unread' | 'dated' | 'removed'
 
 interface Budget {
-  looks: number
+  checks: number
   changes: number
 }
 
@@ -36,12 +36,12 @@ interface Budget {
  */
 export class OffsetExpiry {
   dueMs = Number.POSITIVE_INFINITY
-  private readonly registry: Registry
+  private readonly registry: GroupRegistry
   private loadedAt = { nowMs: 0, wallMs: 0 }
   /** The groups that are still to be checked in this round; the last one is next. */
   private left: string[] = []
 
-  constructor(registry: Registry) {
+  constructor(registry: GroupRegistry) {
     this.registry = registry
   }
 
@@ -55,7 +55,7 @@ export class OffsetExpiry {
   tick(clocks: Clocks, out: GroupDecisionBuilder, changed: (groupId: string) => void): void {
     if (clocks.nowMs < this.dueMs) return
     if (this.left.length === 0) this.left = [...this.registry.ids()]
-    const budget = { looks: LIMITS.offsetExpiryLooks, changes: LIMITS.offsetExpiryChanges }
+    const budget = { checks: LIMITS.offsetExpiryLooks, changes: LIMITS.offsetExpiryChanges }
     for (let groupId = this.left.pop(); groupId !== undefined; groupId = this.left.pop()) {
       const group = this.registry.offsetGroup(groupId)
       if (group === null) continue
@@ -64,25 +64,25 @@ export class OffsetExpiry {
       if (budget.changes < before) changed(groupId)
       // The limit may have been reached in the middle of this group. Check it again in the next call.
       if (budget.changes === 0) this.left.push(groupId)
-      const isOver = budget.looks <= 0 || budget.changes === 0
-      if (isOver && this.left.length > 0) return
+      const isBudgetSpent = budget.checks <= 0 || budget.changes === 0
+      if (isBudgetSpent && this.left.length > 0) return
     }
     this.begin(clocks.nowMs)
   }
 
   /** Call this when members or subscriptions of a group may have changed. It cancels the retention period of offsets that are read again. */
-  keepRead(groupId: string, out: GroupDecisionBuilder): void {
+  retainSubscribed(groupId: string, out: GroupDecisionBuilder): void {
     const { registry } = this
     const offsets = registry.offsetsOf(groupId)
     if (offsets === null) return
     for (const topic of offsets.unread) {
-      if (!isRead(registry.offsetGroup(groupId), topic)) continue
+      if (!isConsumed(registry.offsetGroup(groupId), topic)) continue
       let isLeft = false
       for (const commit of offsets.of(topic)) {
         const { partition, unreadMs } = commit
         if (unreadMs === -1) continue
         if (registry.pending.has(groupId, topic, partition)) isLeft = true
-        else out.record({ name: 'offsetCommit', key: { groupId, topic, partition }, value: valueOf(commit) })
+        else out.record({ name: 'offsetCommit', key: { groupId, topic, partition }, value: committedValue(commit) })
       }
       if (!isLeft) offsets.unread.delete(topic)
     }
@@ -94,35 +94,35 @@ export class OffsetExpiry {
 
   private expire(group: OffsetGroup, clocks: Clocks, out: GroupDecisionBuilder, budget: Budget): void {
     const { groupId } = group
-    budget.looks--
+    budget.checks--
     const offsets = this.registry.offsetsOf(groupId)
     for (const [topic, commits] of offsets?.byTopic() ?? []) {
       const since = group.isSubscribed(topic) ? null : retainedSince(group)
       for (const commit of commits.values()) {
-        budget.looks--
-        const fate = offsets?.isCurrent(commit) === true ? this.fateOf(commit, since, clocks) : 'removed'
-        if (fate === 'kept') continue
+        budget.checks--
+        const action = offsets?.isCurrent(commit) === true ? this.chooseAction(commit, since, clocks) : 'removed'
+        if (action === 'kept') continue
         // A record would also undo the one that the transaction is about to commit.
         if (this.registry.pending.has(groupId, topic, commit.partition)) continue
         if (budget.changes === 0) return
         budget.changes--
         const key = { groupId, topic, partition: commit.partition }
-        out.record({ name: 'offsetCommit', key, value: valueAfter(fate, commit, out.dateMs) })
+        out.record({ name: 'offsetCommit', key, value: valueAfter(action, commit, out.dateMs) })
       }
     }
     if (group.state !== 'Empty' || this.registry.hasOffsets(groupId)) return
     budget.changes = Math.max(budget.changes - 1, 0)
-    if (group.type === 'classic') group.erase(out)
-    else group.tombstones(out)
+    if (group.type === 'classic') group.writeTombstone(out)
+    else group.writeTombstones(out)
   }
 
-  private fateOf(commit: Commit, since: Since | null, clocks: Clocks): Fate {
+  private chooseAction(commit: Commit, since: Since | null, clocks: Clocks): ExpiryAction {
     if (this.isDatedTooEarly(commit, clocks)) return 'dated'
     if (since === null) return 'kept'
     const sinceMs = since(commit)
     if (sinceMs === Infinity && commit.expireMs === -1) return 'unread'
-    if (!this.isOver(commit, sinceMs, clocks.earliestMs)) return 'kept'
-    return this.isOver(commit, sinceMs, this.loadedAt.wallMs) ? 'dated' : 'removed'
+    if (!this.isExpired(commit, sinceMs, clocks.earliestMs)) return 'kept'
+    return this.isExpired(commit, sinceMs, this.loadedAt.wallMs) ? 'dated' : 'removed'
   }
 
   /** Whether an offset seems older than this coordinator, which accepted it: the wall clock was behind, and has been corrected since. */
@@ -131,21 +131,32 @@ export class OffsetExpiry {
     return dateMs >= this.loadedAt.wallMs && wallMs - dateMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
   }
 
-  private isOver(commit: Commit, sinceMs: number, nowMs: number): boolean {
+  private isExpired(commit: Commit, sinceMs: number, nowMs: number): boolean {
     if (commit.expireMs !== -1) return nowMs >= commit.expireMs
     return nowMs - sinceMs >= this.registry.context.config.offsetsRetentionMs
   }
 }
 
-function valueAfter(fate: Exclude<Fate, 'kept'>, commit: Commit, nowMs: number): ValueOf<'offsetCommit'> | null {
-  if (fate === 'removed') return null
-  if (fate === 'unread') return { ...valueOf(commit), unreadMs: nowMs }
+function valueAfter(
+  action: Exclude<ExpiryAction, 'kept'>,
+  commit: Commit,
+  nowMs: number,
+): ValueOf<'offsetCommit'> | null {
+  if (action === 'removed') return null
+  if (action === 'unread') return { ...committedValue(commit), unreadMs: nowMs }
   const expireMs = commit.expireMs === -1 ? -1 : Math.min(nowMs + commit.expireMs - commit.commitMs, LONG_MAX)
-  return { ...valueOf(commit), commitMs: nowMs, expireMs }
+  return { ...committedValue(commit), commitMs: nowMs, expireMs }
 }
 
 /** The offset as it was committed. */
-function valueOf({ offset, leaderEpoch, metadata, topicId, commitMs, expireMs }: Commit): ValueOf<'offsetCommit'> {
+function committedValue({
+  offset,
+  leaderEpoch,
+  metadata,
+  topicId,
+  commitMs,
+  expireMs,
+}: Commit): ValueOf<'offsetCommit'> {
   return { offset, leaderEpoch, metadata, topicId, commitMs, expireMs, ownExpireMs: -1 }
 }
 

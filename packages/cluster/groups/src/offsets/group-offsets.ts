@@ -17,7 +17,7 @@ export interface Commit extends CommittedOffset {
  * versions have no id; they belong to the topic of their name. A topic that is missing in the metadata contradicts
  * nothing.
  */
-export function isOfTopic(topics: TopicsView, name: string, id: Uuid): boolean {
+export function matchesTopicId(topics: TopicsView, name: string, id: Uuid): boolean {
   return id === ZERO_UUID || id === (topics.byName(name)?.id ?? id)
 }
 
@@ -50,7 +50,7 @@ export class GroupOffsets {
   }
 
   isCurrent({ topic, topicId }: Commit): boolean {
-    return isOfTopic(this.view, topic, topicId)
+    return matchesTopicId(this.view, topic, topicId)
   }
 
   /** The commits of each topic by partition, also those of deleted topics. */

@@ -1,10 +1,10 @@
 import { type Uuid, ZERO_UUID } from '@millrace/base'
 import type { GroupDecisionBuilder } from '../decision.ts'
-import type { Registry } from '../registry.ts'
+import type { GroupRegistry } from '../registry.ts'
 import type { MissingPartitions } from '../shard-interface.ts'
 
 /** Where an offset was committed. */
-interface Place {
+interface OffsetPartition {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
@@ -12,13 +12,13 @@ interface Place {
 
 /** Removes the offsets of partitions that do not exist. Returns the groups that had some. */
 export function removeMissing(
-  registry: Registry,
+  registry: GroupRegistry,
   gone: readonly MissingPartitions[],
   out: GroupDecisionBuilder,
 ): ReadonlySet<string> {
   const missing = new Missing(gone)
   const changed = new Set<string>()
-  const remove = (groupId: string, { topic, partition }: Place): void => {
+  const remove = (groupId: string, { topic, partition }: OffsetPartition): void => {
     out.record({ name: 'offsetCommit', key: { groupId, topic, partition }, value: null })
     changed.add(groupId)
   }
@@ -34,8 +34,8 @@ export function removeMissing(
           remove(groupId, commit)
     }
   for (const groupId of registry.pending.groupIds())
-    for (const places of registry.pending.of(groupId))
-      if (places.every((one) => missing.has(one))) remove(groupId, places[0] as Place)
+    for (const partitions of registry.pending.of(groupId))
+      if (partitions.every((one) => missing.has(one))) remove(groupId, partitions[0] as OffsetPartition)
   return changed
 }
 
@@ -46,7 +46,7 @@ class Missing {
     for (const one of gone) this.names.set(one.topic, [...(this.names.get(one.topic) ?? []), one])
   }
 
-  has({ topic, topicId, partition }: Place): boolean {
+  has({ topic, topicId, partition }: OffsetPartition): boolean {
     const gone = this.names.get(topic) ?? []
     return gone.some(
       ({ from, topicId: id = topicId }) => partition >= from && (topicId === ZERO_UUID || topicId === id),

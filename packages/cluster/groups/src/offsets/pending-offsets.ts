@@ -1,4 +1,4 @@
-import { type Uuid, ZERO_UUID } from '@millrace/base'
+import { getOrInsert, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { RecordNamed } from '../records/kinds.ts'
 
 type OffsetRecord = RecordNamed<'offsetCommit'>
@@ -25,7 +25,7 @@ export class PendingOffsets {
 
   /** The offsets that open transactions may commit for a partition, in the order of the log. */
   at(groupId: string, topic: string, partition: number): readonly PendingOffset[] {
-    return this.groups.get(groupId)?.get(placeOf(topic, partition)) ?? NOTHING
+    return this.groups.get(groupId)?.get(partitionKey(topic, partition)) ?? NOTHING
   }
 
   /** Whether an open transaction may change the offset of the partition. */
@@ -49,19 +49,17 @@ export class PendingOffsets {
 
   add(producerId: number, record: OffsetRecord): void {
     const { groupId, topic, partition } = record.key
-    const places = this.groups.get(groupId) ?? new Map<string, PendingOffset[]>()
-    this.groups.set(groupId, places)
-    const place = placeOf(topic, partition)
-    const others = (places.get(place) ?? []).filter((one) => one.producerId !== producerId)
+    const partitions = getOrInsert(this.groups, groupId, () => new Map<string, PendingOffset[]>())
+    const key = partitionKey(topic, partition)
+    const others = (partitions.get(key) ?? []).filter((one) => one.producerId !== producerId)
     const topicId = record.value?.topicId ?? ZERO_UUID
-    places.set(place, [...others, { topic, topicId, partition, record, producerId, order: this.order++ }])
-    const own = this.byProducer.get(producerId) ?? new Set()
-    this.byProducer.set(producerId, own.add(groupId))
+    partitions.set(key, [...others, { topic, topicId, partition, record, producerId, order: this.order++ }])
+    getOrInsert(this.byProducer, producerId, () => new Set()).add(groupId)
   }
 
   /** An offset was committed without a transaction, or deleted: older ones of the same partition are superseded. */
   overridden({ key: { groupId, topic, partition } }: OffsetRecord): void {
-    this.keep(groupId, placeOf(topic, partition), () => false)
+    this.keep(groupId, partitionKey(topic, partition), () => false)
   }
 
   /**
@@ -71,32 +69,32 @@ export class PendingOffsets {
   end(producerId: number, commit: boolean): readonly OffsetRecord[] {
     const committed: OffsetRecord[] = []
     for (const groupId of this.byProducer.get(producerId) ?? [])
-      for (const [place, offsets] of this.groups.get(groupId) ?? []) {
+      for (const [key, offsets] of this.groups.get(groupId) ?? []) {
         const own = offsets.find((one) => one.producerId === producerId)
         if (own === undefined) continue
         if (commit) committed.push(own.record)
-        this.keep(groupId, place, (one) => (commit ? one.order > own.order : one !== own))
+        this.keep(groupId, key, (one) => (commit ? one.order > own.order : one !== own))
       }
     this.byProducer.delete(producerId)
     return committed
   }
 
   /** The groups whose offsets the open transaction of a producer may change. */
-  groupsOf(producerId: number): Iterable<string> {
+  affectedGroups(producerId: number): Iterable<string> {
     return this.byProducer.get(producerId) ?? []
   }
 
-  private keep(groupId: string, place: string, isKept: (offset: PendingOffset) => boolean): void {
-    const places = this.groups.get(groupId)
-    const left = places?.get(place)?.filter(isKept) ?? []
-    if (left.length > 0) places?.set(place, left)
-    else places?.delete(place)
-    if (places?.size === 0) this.groups.delete(groupId)
+  private keep(groupId: string, key: string, isKept: (offset: PendingOffset) => boolean): void {
+    const partitions = this.groups.get(groupId)
+    const left = partitions?.get(key)?.filter(isKept) ?? []
+    if (left.length > 0) partitions?.set(key, left)
+    else partitions?.delete(key)
+    if (partitions?.size === 0) this.groups.delete(groupId)
   }
 }
 
 const NOTHING: readonly PendingOffset[] = []
 
-function placeOf(topic: string, partition: number): string {
+function partitionKey(topic: string, partition: number): string {
   return `${topic}/${partition}`
 }

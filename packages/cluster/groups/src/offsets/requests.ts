@@ -1,9 +1,9 @@
-import { COPIED_OFFSET_EPOCH, ErrorCode, isCopiedEpoch, LONG_MAX } from '@millrace/base'
-import { fitRecords } from '../id-length.ts'
-import { checkClassicCommit, consumerCommitProblem, fetchProblem } from './commit-checks.ts'
-import { isRead, mayReplace } from './copied-offsets.ts'
+import { appendTo, MIRRORED_OFFSET_EPOCH, ErrorCode, isMirroredEpoch, LONG_MAX } from '@millrace/base'
+import { idsFitRecord } from '../id-length.ts'
+import { checkClassicCommit, validateConsumerCommit, validateOffsetFetch } from './commit-checks.ts'
+import { isConsumed, mayReplace } from './mirrored-offsets.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
-import type { OffsetGroup, Registry } from '../registry.ts'
+import type { OffsetGroup, GroupRegistry } from '../registry.ts'
 import type {
   OffsetCommit,
   OffsetCommitResponse,
@@ -19,29 +19,29 @@ type CommitPartition = CommitTopic['partitions'][number]
 
 /** OffsetCommit, all versions. */
 export function commitOffsets(
-  registry: Registry,
+  registry: GroupRegistry,
   request: OffsetCommit,
   nowMs: number,
   out: GroupDecisionBuilder,
 ): void {
   const { groupId } = request
   const group = registry.offsetGroup(groupId)
-  const idError = groupIdProblem(registry, groupId)
-  const error = idError === ErrorCode.NONE ? commitProblem(group, request, nowMs) : idError
+  const idError = validateGroupId(registry, groupId)
+  const error = idError === ErrorCode.NONE ? validateCommit(group, request, nowMs) : idError
   const { maxMetadataBytes } = registry.context.config
   const { dateMs: commitMs } = out
   const expireMs = expiresAt(request.retentionMs, commitMs)
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     const { partition, offset, leaderEpoch, metadata } = one
     // A group can run here on some topics while its offsets for others are mirrored.
-    const isCopy = isCopiedEpoch(leaderEpoch) && idError === ErrorCode.NONE
-    if (error !== ErrorCode.NONE && !isCopy) return error
+    const isMirrored = isMirroredEpoch(leaderEpoch) && idError === ErrorCode.NONE
+    if (error !== ErrorCode.NONE && !isMirrored) return error
     if (metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-    if (isCopy) {
+    if (isMirrored) {
       if (!mayReplace(registry, { groupId, topic: topic.name, partition, leaderEpoch })) return ErrorCode.NONE
-      if (isRead(group, topic.name)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+      if (isConsumed(group, topic.name)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
     } else if (group?.type === 'consumer') {
-      const problem = partitionProblem(group, request, topic, one)
+      const problem = validatePartition(group, request, topic, one)
       if (problem !== ErrorCode.NONE) return problem
     }
     const value = { offset, leaderEpoch, metadata, commitMs, expireMs, ownExpireMs: -1, topicId: topic.id }
@@ -53,27 +53,29 @@ export function commitOffsets(
     partitions: topic.partitions.map((one) => ({ partition: one.partition, error: commit(topic, one) })),
   }))
   const response: OffsetCommitResponse = { topics }
-  out.answer(groupId, request.reply, response)
+  out.respond(groupId, request.reply, response)
 }
 
 /** TxnOffsetCommit, all versions. The offsets take effect when the transaction is committed. */
 export function commitInTransaction(
-  registry: Registry,
+  registry: GroupRegistry,
   request: TxnOffsetCommit,
   nowMs: number,
   out: GroupDecisionBuilder,
 ): void {
   const { groupId, producerId } = request
   const group = registry.offsetGroup(groupId)
-  const idError = groupIdProblem(registry, groupId)
-  const error = idError === ErrorCode.NONE ? transactionProblem(group, request, nowMs) : idError
+  const idError = validateGroupId(registry, groupId)
+  const error = idError === ErrorCode.NONE ? validateTxnCommit(group, request, nowMs) : idError
   const { maxMetadataBytes } = registry.context.config
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     if (error !== ErrorCode.NONE) return error
     if (one.metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
     const isMember = group?.type === 'consumer' && hasMember(request)
-    const rules = { ...request, knowsMemberEpochs: true }
-    const problem = isMember ? consumerCommitProblem(group.durable, rules, topic.id, one.partition) : ErrorCode.NONE
+    const epochAwareRequest = { ...request, knowsMemberEpochs: true }
+    const problem = isMember
+      ? validateConsumerCommit(group.durable, epochAwareRequest, topic.id, one.partition)
+      : ErrorCode.NONE
     // Producers do not know member epochs: any error other than this one is fatal to them.
     if (problem === ErrorCode.STALE_MEMBER_EPOCH) return ErrorCode.ILLEGAL_GENERATION
     if (problem !== ErrorCode.NONE) return problem
@@ -96,7 +98,7 @@ export function commitInTransaction(
     name: topic.name,
     partitions: topic.partitions.map((one) => ({ partition: one.partition, error: commit(topic, one) })),
   }))
-  out.answer(groupId, request.reply, { topics })
+  out.respond(groupId, request.reply, { topics })
 }
 
 /** Versions before 3 do not name the member, and are not checked (KIP-447). */
@@ -104,7 +106,7 @@ function hasMember({ generation, memberId, groupInstanceId }: TxnOffsetCommit): 
   return generation >= 0 || memberId !== '' || groupInstanceId !== null
 }
 
-function transactionProblem(group: OffsetGroup | null, request: TxnOffsetCommit, nowMs: number): ErrorCode {
+function validateTxnCommit(group: OffsetGroup | null, request: TxnOffsetCommit, nowMs: number): ErrorCode {
   if (!hasMember(request)) return ErrorCode.NONE
   if (group === null) return request.generation < 0 ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
   if (group.type === 'consumer') return ErrorCode.NONE
@@ -114,28 +116,28 @@ function transactionProblem(group: OffsetGroup | null, request: TxnOffsetCommit,
 }
 
 /** Whether offsets can be stored under this id at all. */
-function groupIdProblem(registry: Registry, groupId: string): ErrorCode {
+function validateGroupId(registry: GroupRegistry, groupId: string): ErrorCode {
   // Kafka accepts an empty group id, but its tools then cannot list the groups.
-  if (groupId === '' || !fitRecords(groupId)) return ErrorCode.INVALID_GROUP_ID
+  if (groupId === '' || !idsFitRecord(groupId)) return ErrorCode.INVALID_GROUP_ID
   return registry.isShareGroup(groupId) ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.NONE
 }
 
 /** Errors that apply to the whole request. */
-function commitProblem(group: OffsetGroup | null, request: OffsetCommit, nowMs: number): ErrorCode {
+function validateCommit(group: OffsetGroup | null, request: OffsetCommit, nowMs: number): ErrorCode {
   if (group?.type === 'classic') return checkClassicCommit(group, request, nowMs)
   if (group !== null || request.generation < 0) return ErrorCode.NONE
   return request.knowsMemberEpochs ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
 }
 
 /** Errors of a single partition in a consumer group. */
-function partitionProblem(
+function validatePartition(
   group: OffsetGroup & { type: 'consumer' },
   request: OffsetCommit,
   topic: CommitTopic,
   { partition }: CommitPartition,
 ): ErrorCode {
-  if (request.generation < 0 && group.members === 0) return ErrorCode.NONE
-  return consumerCommitProblem(group.durable, request, topic.id, partition)
+  if (request.generation < 0 && group.size === 0) return ErrorCode.NONE
+  return validateConsumerCommit(group.durable, request, topic.id, partition)
 }
 
 function expiresAt(retentionMs: number, nowMs: number): number {
@@ -144,30 +146,33 @@ function expiresAt(retentionMs: number, nowMs: number): number {
 }
 
 /** OffsetFetch of one group, all versions. An unknown group is not an error: it has no committed offsets. */
-export function fetchOffsets(registry: Registry, request: OffsetFetch, out: GroupDecisionBuilder): void {
+export function fetchOffsets(registry: GroupRegistry, request: OffsetFetch, out: GroupDecisionBuilder): void {
   const { groupId, memberId, memberEpoch } = request
   const group = registry.offsetGroup(groupId)
-  const asksAsMember = group?.type === 'consumer' && (memberId !== null || memberEpoch >= 0)
-  const error = asksAsMember ? fetchProblem(group.durable, memberId ?? '', memberEpoch) : ErrorCode.NONE
-  const topics = error === ErrorCode.NONE ? fetched(registry, request) : []
-  out.answer(groupId, request.reply, { error, topics })
+  const isFromMember = group?.type === 'consumer' && (memberId !== null || memberEpoch >= 0)
+  const error = isFromMember ? validateOffsetFetch(group.durable, memberId ?? '', memberEpoch) : ErrorCode.NONE
+  const topics = error === ErrorCode.NONE ? readOffsets(registry, request) : []
+  out.respond(groupId, request.reply, { error, topics })
 }
 
 type Fetched = OffsetFetchResponse['topics']
 
-function fetched(registry: Registry, { groupId, memberEpoch, topics: asked, requireStable }: OffsetFetch): Fetched {
+function readOffsets(
+  registry: GroupRegistry,
+  { groupId, memberEpoch, topics: asked, requireStable }: OffsetFetch,
+): Fetched {
   const offsets = registry.offsetsOf(groupId)
-  const topics = asked ?? allOf(offsets)
+  const topics = asked ?? allPartitions(offsets)
   // While members read a topic, its offsets are theirs.
-  const showsCopies = (topic: string): boolean =>
-    memberEpoch === COPIED_OFFSET_EPOCH && !isRead(registry.offsetGroup(groupId), topic)
+  const showsMirrored = (topic: string): boolean =>
+    memberEpoch === MIRRORED_OFFSET_EPOCH && !isConsumed(registry.offsetGroup(groupId), topic)
   return topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map((partition) => {
       if (requireStable === true && registry.isUnstable(groupId, name, partition))
         return { partition, ...NOTHING, error: ErrorCode.UNSTABLE_OFFSET_COMMIT }
       const { offset, leaderEpoch: stored, metadata } = offsets?.get(name, partition) ?? NOTHING
-      const isShown = !isCopiedEpoch(stored) || showsCopies(name)
+      const isShown = !isMirroredEpoch(stored) || showsMirrored(name)
       const leaderEpoch = isShown ? stored : -1
       return { partition, offset, leaderEpoch, metadata, error: ErrorCode.NONE }
     }),
@@ -176,23 +181,21 @@ function fetched(registry: Registry, { groupId, memberEpoch, topics: asked, requ
 
 const NOTHING = { offset: -1, leaderEpoch: -1, metadata: '' }
 
-function allOf(offsets: GroupOffsets | null): NonNullable<OffsetFetch['topics']> {
+function allPartitions(offsets: GroupOffsets | null): NonNullable<OffsetFetch['topics']> {
   const topics = new Map<string, number[]>()
   for (const { topic, partition } of offsets?.all() ?? []) {
-    const partitions = topics.get(topic)
-    if (partitions === undefined) topics.set(topic, [partition])
-    else partitions.push(partition)
+    appendTo(topics, topic, partition)
   }
   return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
 }
 
 /** OffsetDelete: removes offsets of topics that no member subscribes to. */
-export function deleteOffsets(registry: Registry, request: OffsetDelete, out: GroupDecisionBuilder): void {
+export function deleteOffsets(registry: GroupRegistry, request: OffsetDelete, out: GroupDecisionBuilder): void {
   const { groupId } = request
   const group = registry.offsetGroup(groupId)
-  const error = groupId === '' ? ErrorCode.INVALID_GROUP_ID : deleteProblem(group)
+  const error = groupId === '' ? ErrorCode.INVALID_GROUP_ID : validateOffsetDelete(group)
   if (group === null || error !== ErrorCode.NONE) {
-    out.answer(groupId, request.reply, { error, topics: [] })
+    out.respond(groupId, request.reply, { error, topics: [] })
     return
   }
   const topics = request.topics.map(({ name, partitions }) => {
@@ -208,12 +211,12 @@ export function deleteOffsets(registry: Registry, request: OffsetDelete, out: Gr
       }),
     }
   })
-  out.answer(groupId, request.reply, { error, topics })
+  out.respond(groupId, request.reply, { error, topics })
 }
 
 /** The coordinator does not know which topics the members read if they are not consumers. */
-function deleteProblem(group: OffsetGroup | null): ErrorCode {
+function validateOffsetDelete(group: OffsetGroup | null): ErrorCode {
   if (group === null) return ErrorCode.GROUP_ID_NOT_FOUND
-  const isOpaque = group.type === 'classic' && group.members > 0 && !group.isConsumerProtocol
+  const isOpaque = group.type === 'classic' && group.size > 0 && !group.isConsumerProtocol
   return isOpaque ? ErrorCode.NON_EMPTY_GROUP : ErrorCode.NONE
 }

@@ -43,34 +43,37 @@ export function decodeWithHeaders({ key, value, headers = [] }: CoordinatorRecor
   const record = decodeGroupRecord(key, value)
   if (record === null || record.value === null || headers.length === 0) return record
   if (record.name === 'offsetCommit')
-    return { name: record.name, key: record.key, value: offsetWith(record.value, headers) }
-  return record.name === 'groupMetadata' ? { ...record, value: groupWith(record.value, headers) } : record
+    return { name: record.name, key: record.key, value: applyOffsetHeaders(record.value, headers) }
+  return record.name === 'groupMetadata' ? { ...record, value: applyGroupHeaders(record.value, headers) } : record
 }
 
 /** Completes a value that was just decoded. A new coordinator does this for millions of records, so nothing is copied. */
-function offsetWith(
+function applyOffsetHeaders(
   offset: { -readonly [Field in keyof Offset]: Offset[Field] },
   headers: readonly CoordinatorHeader[],
 ): Offset {
-  const topicId = firstText(headers, TOPIC_ID)
-  const unreadMs = firstText(headers, UNREAD_MS)
+  const topicId = firstHeaderValue(headers, TOPIC_ID)
+  const unreadMs = firstHeaderValue(headers, UNREAD_MS)
   if (isUuid(topicId)) offset.topicId = topicId
   if (/^\d{1,15}$/.test(unreadMs)) offset.unreadMs = Number(unreadMs)
   return offset
 }
 
-function firstText(headers: readonly CoordinatorHeader[], name: string): string {
+function firstHeaderValue(headers: readonly CoordinatorHeader[], name: string): string {
   for (const { key, value } of headers) if (key === name && value !== null) return decoder.decode(value)
   return ''
 }
 
-function groupWith(group: ValueOf<'groupMetadata'>, headers: readonly CoordinatorHeader[]): ValueOf<'groupMetadata'> {
-  const byMember = Map.groupBy(textsOf(headers, PROTOCOL), (text) => Number.parseInt(text, 10))
+function applyGroupHeaders(
+  group: ValueOf<'groupMetadata'>,
+  headers: readonly CoordinatorHeader[],
+): ValueOf<'groupMetadata'> {
+  const byMember = Map.groupBy(headerValues(headers, PROTOCOL), (text) => Number.parseInt(text, 10))
   const members = group.members.map((member, at) => {
     const protocols = byMember.get(at)?.map((text) => text.slice(text.indexOf(' ') + 1))
     return protocols?.includes(group.protocol ?? '') === true ? { ...member, protocols } : member
   })
-  const hash = firstText(headers, REQUESTED_HASH)
+  const hash = firstHeaderValue(headers, REQUESTED_HASH)
   return { ...group, members, ...(/^\d{1,16}$/.test(hash) && { requestedHash: Number(hash) }) }
 }
 
@@ -78,6 +81,6 @@ function header(key: string, text: string): CoordinatorHeader {
   return { key, value: encoder.encode(text) }
 }
 
-function textsOf(headers: readonly CoordinatorHeader[], name: string): string[] {
+function headerValues(headers: readonly CoordinatorHeader[], name: string): string[] {
   return headers.flatMap(({ key, value }) => (key === name && value !== null ? [decoder.decode(value)] : []))
 }

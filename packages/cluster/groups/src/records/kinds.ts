@@ -56,9 +56,9 @@ function kind<const N extends string, K, V>(
   return { name: key.name, key, value, writes }
 }
 
-const ofGroup = { groupId: string }
-const ofMember = { groupId: string, memberId: string }
-const ofPartition = { groupId: string, topic: string, partition: int32 }
+const groupKeyFields = { groupId: string }
+const memberKeyFields = { groupId: string, memberId: string }
+const partitionKeyFields = { groupId: string, topic: string, partition: int32 }
 const topicPartitions = struct({ topicId: uuid, partitions: array(int32) })
 
 /** Tags from this one on belong to this project. Other readers skip them. */
@@ -270,27 +270,31 @@ interface GroupValue extends StoredGroup {
   readonly members: readonly (StoredGroup['members'][number] & { readonly protocols?: readonly string[] })[]
 }
 
-const OFFSET_COMMIT = kind(key(1, 'offsetCommit', ofPartition), OffsetCommitValue as Schema<OffsetValue>, (value) => {
-  if (value.topicId !== ZERO_UUID || value.ownExpireMs !== -1) return 4
-  return value.expireMs === -1 ? 3 : 1
-})
+const OFFSET_COMMIT = kind(
+  key(1, 'offsetCommit', partitionKeyFields),
+  OffsetCommitValue as Schema<OffsetValue>,
+  (value) => {
+    if (value.topicId !== ZERO_UUID || value.ownExpireMs !== -1) return 4
+    return value.expireMs === -1 ? 3 : 1
+  },
+)
 
 /** All record types that the coordinator reads and writes. */
 export const KINDS = [
   OFFSET_COMMIT,
-  kind(key(2, 'groupMetadata', ofGroup), GroupMetadataValue as Schema<GroupValue>, () => 3),
-  kind(key(3, 'consumerGroup', ofGroup), ConsumerGroupValue),
-  kind(key(4, 'consumerPartitions', ofGroup), ConsumerPartitionsValue),
-  kind(key(5, 'consumerMember', ofMember), ConsumerMemberValue),
-  kind(key(6, 'targetMetadata', ofGroup), TargetMetadataValue),
-  kind(key(7, 'targetMember', ofMember), TargetMemberValue),
-  kind(key(8, 'currentAssignment', ofMember), CurrentAssignmentValue),
-  kind(key(10, 'shareMember', ofMember), ShareMemberValue),
-  kind(key(11, 'shareGroup', ofGroup), ShareGroupValue),
-  kind(key(12, 'shareTargetMetadata', ofGroup), TargetMetadataValue),
-  kind(key(13, 'shareTargetMember', ofMember), TargetMemberValue),
-  kind(key(14, 'shareAssignment', ofMember), ShareAssignmentValue),
-  kind(key(15, 'shareTopics', ofGroup), ShareTopicsValue),
+  kind(key(2, 'groupMetadata', groupKeyFields), GroupMetadataValue as Schema<GroupValue>, () => 3),
+  kind(key(3, 'consumerGroup', groupKeyFields), ConsumerGroupValue),
+  kind(key(4, 'consumerPartitions', groupKeyFields), ConsumerPartitionsValue),
+  kind(key(5, 'consumerMember', memberKeyFields), ConsumerMemberValue),
+  kind(key(6, 'targetMetadata', groupKeyFields), TargetMetadataValue),
+  kind(key(7, 'targetMember', memberKeyFields), TargetMemberValue),
+  kind(key(8, 'currentAssignment', memberKeyFields), CurrentAssignmentValue),
+  kind(key(10, 'shareMember', memberKeyFields), ShareMemberValue),
+  kind(key(11, 'shareGroup', groupKeyFields), ShareGroupValue),
+  kind(key(12, 'shareTargetMetadata', groupKeyFields), TargetMetadataValue),
+  kind(key(13, 'shareTargetMember', memberKeyFields), TargetMemberValue),
+  kind(key(14, 'shareAssignment', memberKeyFields), ShareAssignmentValue),
+  kind(key(15, 'shareTopics', groupKeyFields), ShareTopicsValue),
   kind(key(16, 'regularExpression', { groupId: string, regex: string }), RegularExpressionValue),
 ] as const
 

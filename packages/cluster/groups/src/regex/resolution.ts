@@ -12,11 +12,11 @@ export interface Budget {
 export const STEPS_PER_TURN = 1_000_000
 
 /** The topics that match a regular expression. Each topic name is compared once. */
-export class Resolution {
+export class RegexResolution {
   private readonly pattern: TopicPattern | null
   private readonly found = new Set<string>()
-  private edition = -1
-  private looked = 0
+  private generation = -1
+  private checkedCount = 0
 
   /**
    * An invalid pattern, which another broker may have accepted, matches no topic. An expensive one was accepted by an earlier version, and its group must keep its
@@ -31,14 +31,14 @@ export class Resolution {
   advance(names: TopicNames, budget: Budget): boolean {
     const { pattern } = this
     if (pattern === null) return true
-    if (names.edition !== this.edition) {
-      this.edition = names.edition
-      this.looked = 0
+    if (names.generation !== this.generation) {
+      this.generation = names.generation
+      this.checkedCount = 0
       this.found.clear()
     }
-    while (this.looked < names.names.length) {
+    while (this.checkedCount < names.names.length) {
       if (budget.steps <= 0) return false
-      const name = names.names[this.looked++] as string
+      const name = names.names[this.checkedCount++] as string
       budget.steps -= name.length * pattern.stepsPerCharacter
       if (pattern.matches(name)) this.found.add(name)
     }

@@ -10,7 +10,7 @@ export class TopicNames {
   private seen = new Set<string>()
   private deleted = new Set<string>()
   /** Increases when the list is rebuilt; positions in an older edition are then invalid. */
-  edition = 0
+  generation = 0
   names: string[] = []
 
   constructor(view: TopicsView) {
@@ -28,7 +28,7 @@ export class TopicNames {
       if (view.byName(name) !== null) this.add(name)
       else if (this.seen.has(name)) this.deleted.add(name)
     if (2 * this.deleted.size <= this.names.length) return
-    this.edition++
+    this.generation++
     this.names = this.names.filter((name) => !this.deleted.has(name))
     this.seen = new Set(this.names)
     this.deleted.clear()

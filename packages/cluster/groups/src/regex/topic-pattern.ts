@@ -22,13 +22,13 @@ const MAX_COST = 5000
  */
 export class TopicPattern {
   private readonly compiled: RE2JS
-  private readonly takesInternal: boolean
+  private readonly includesInternal: boolean
   /** The maximum number of matching steps per character of a name. */
   readonly stepsPerCharacter: number
 
   private constructor(compiled: RE2JS, text: string, cost: number) {
     this.compiled = compiled
-    this.takesInternal = text.replaceAll(/\\Q|\\E|\\/g, '').includes('__')
+    this.includesInternal = text.replaceAll(/\\Q|\\E|\\/g, '').includes('__')
     this.stepsPerCharacter = cost
   }
 
@@ -47,6 +47,6 @@ export class TopicPattern {
   }
 
   matches(name: string): boolean {
-    return (this.takesInternal || !isInternalTopic(name)) && this.compiled.matches(name)
+    return (this.includesInternal || !isInternalTopic(name)) && this.compiled.matches(name)
   }
 }

@@ -1,4 +1,4 @@
-import { named } from '../consumer/description.ts'
+import { withTopicNames } from '../consumer/description.ts'
 import type { NamedPartitions } from '../requests.ts'
 import type { GroupMemberView } from '../shard-interface.ts'
 import { DONE, type ShareGroup } from './group.ts'
@@ -9,15 +9,15 @@ import { partitionRange } from './topic-states.ts'
 const ASSIGNOR = 'simple'
 
 export function describeShareGroup({ durable, context, state }: ShareGroup): DescribeShareGroupResponse {
-  const members = Array.from(durable.members, ([memberId, facts]) => {
-    const { memberEpoch, assigned } = durable.currentOf(memberId)
-    return { memberId, ...facts, memberEpoch, assignment: named(assigned, context.topics) }
+  const members = Array.from(durable.members, ([memberId, metadata]) => {
+    const { memberEpoch, assigned } = durable.currentAssignment(memberId)
+    return { memberId, ...metadata, memberEpoch, assignment: withTopicNames(assigned, context.topics) }
   })
   return { ...DONE, state, epoch: durable.epoch, assignmentEpoch: durable.targetEpoch, assignor: ASSIGNOR, members }
 }
 
 /** The members and their current partitions, for metrics and lag. */
-export function shareRoster(group: ShareGroup): GroupMemberView[] {
+export function describeShareMembers(group: ShareGroup): GroupMemberView[] {
   return describeShareGroup(group).members.map(({ memberId, clientId, clientHost, assignment }) => ({
     memberId,
     groupInstanceId: null,
@@ -30,7 +30,7 @@ export function shareRoster(group: ShareGroup): GroupMemberView[] {
 /** The partitions that have delivery state. */
 export function partitionsWithState({ durable, context }: ShareGroup): NamedPartitions[] {
   const topics = [...durable.states.topics].filter(([, { ready }]) => ready > 0)
-  return named(
+  return withTopicNames(
     topics.map(([topicId, { ready }]) => [topicId, partitionRange(0, ready)]),
     context.topics,
   )

@@ -2,7 +2,7 @@ import { unreachable } from '@millrace/base'
 import type { Assignment } from '../assignors/assignment.ts'
 import type { GroupRecord, RecordNamed, ValueOf } from '../records/kinds.ts'
 import type { TopicPartitions } from '../requests.ts'
-import { NO_STATES, statesOf, type TopicStates } from './topic-states.ts'
+import { NO_STATES, fromRecordValue, type TopicStates } from './topic-states.ts'
 
 const NAMES = [
   'shareMember',
@@ -21,13 +21,13 @@ export function isShareRecord(record: GroupRecord): record is ShareRecord {
 }
 
 /** The assignment that a member was sent last. */
-export interface CurrentShare {
+export interface CurrentShareAssignment {
   readonly memberEpoch: number
   readonly previousEpoch: number
   readonly assigned: Assignment
 }
 
-const NO_SHARE: CurrentShare = { memberEpoch: 0, previousEpoch: 0, assigned: new Map() }
+const NO_SHARE: CurrentShareAssignment = { memberEpoch: 0, previousEpoch: 0, assigned: new Map() }
 
 /** The durable state of a share group. It changes only through records, which compaction may leave in any order. */
 export class ShareGroupState {
@@ -40,19 +40,19 @@ export class ShareGroupState {
   states: TopicStates = NO_STATES
   readonly members = new Map<string, ValueOf<'shareMember'>>()
   readonly targets = new Map<string, Assignment>()
-  private readonly current = new Map<string, CurrentShare>()
+  private readonly current = new Map<string, CurrentShareAssignment>()
 
   /** False when the log has no records of the group (any more). */
   get exists(): boolean {
     return this.epoch !== 0 || this.members.size > 0 || this.states !== NO_STATES
   }
 
-  currentOf(memberId: string): CurrentShare {
+  currentAssignment(memberId: string): CurrentShareAssignment {
     return this.current.get(memberId) ?? NO_SHARE
   }
 
   /** The names of the topics that any member subscribes to. */
-  subscribed(): Set<string> {
+  subscribedTopics(): Set<string> {
     const names = new Set<string>()
     for (const { topicNames } of this.members.values()) for (const name of topicNames) names.add(name)
     return names
@@ -68,15 +68,15 @@ export class ShareGroupState {
         this.targetEpoch = record.value?.epoch ?? 0
         return
       case 'shareTopics':
-        this.states = record.value === null ? NO_STATES : statesOf(record.value)
+        this.states = record.value === null ? NO_STATES : fromRecordValue(record.value)
         return
       case 'shareMember':
         return store(this.members, record.key.memberId, record.value)
       case 'shareTargetMember':
-        return store(this.targets, record.key.memberId, record.value && assignmentOf(record.value.topics))
+        return store(this.targets, record.key.memberId, record.value && toAssignment(record.value.topics))
       case 'shareAssignment': {
         const { key, value } = record
-        return store(this.current, key.memberId, value && { ...value, assigned: assignmentOf(value.assigned) })
+        return store(this.current, key.memberId, value && { ...value, assigned: toAssignment(value.assigned) })
       }
       default:
         unreachable(record, 'record of a share group')
@@ -89,6 +89,6 @@ function store<T>(map: Map<string, T>, memberId: string, value: T | null): void 
   else map.set(memberId, value)
 }
 
-function assignmentOf(topics: readonly TopicPartitions[]): Assignment {
+function toAssignment(topics: readonly TopicPartitions[]): Assignment {
   return new Map(topics.map(({ topicId, partitions }) => [topicId, partitions]))
 }

@@ -1,15 +1,16 @@
-import { ErrorCode, type Reply, type Uuid } from '@millrace/base'
-import { NO_PARTITIONS, sameAssignment } from '../assignors/assignment.ts'
+import { assert, ErrorCode, type Reply, type Uuid } from '@millrace/base'
+import { type Assignment, NO_PARTITIONS, sameAssignment } from '../assignors/assignment.ts'
 import { shareAssignor } from '../assignors/share.ts'
-import type { GroupsConfig, ShareStateRound, ShareTimes, TopicFacts, TopicsView } from '../config.ts'
+import type { GroupsConfig, ShareStateRound, ShareTiming, TopicInfo, TopicsView } from '../config.ts'
 import { targetPartitions } from '../consumer/owned-partitions.ts'
 import { TopicSet } from '../consumer/topic-set.ts'
-import type { GroupDecisionBuilder, Turn } from '../decision.ts'
+import type { GroupDecisionBuilder, CallContext } from '../decision.ts'
+import { Moves } from '../moves.ts'
+import { RebalanceHistory } from '../rebalance-history.ts'
 import type { ValueOf } from '../records/kinds.ts'
 import type { GroupState, Rebalance, RebalanceReason } from '../shard-interface.ts'
 import { ShareGroupState } from './group-state.ts'
 import type { ShareOutcome } from '../share-requests.ts'
-import { ShareRebalances } from './share-rebalances.ts'
 import { StateChanges } from './state-changes.ts'
 import { newTopicState, type TopicState } from './topic-states.ts'
 
@@ -62,14 +63,14 @@ export class ShareGroup {
   }
 
   get state(): GroupState {
-    return this.members === 0 ? 'Empty' : 'Stable'
+    return this.size === 0 ? 'Empty' : 'Stable'
   }
 
   get generation(): number {
     return this.durable.epoch
   }
 
-  get members(): number {
+  get size(): number {
     return this.durable.members.size
   }
 
@@ -83,7 +84,7 @@ export class ShareGroup {
     return this.history.last
   }
 
-  get times(): ShareTimes {
+  get times(): ShareTiming {
     return this.context.config.share.timesOf(this.groupId)
   }
 
@@ -103,49 +104,61 @@ export class ShareGroup {
     return [...this.durable.states.topics.values()].some(({ ready, known, isDeleting }) => !isDeleting && ready < known)
   }
 
+  checkInvariants(): void {
+    const { durable, sessions } = this
+    assert(durable.targetEpoch <= durable.epoch, 'the target assignment is ahead of the group epoch')
+    assert(sessions.size === this.size, 'the sessions of a share group do not match its members')
+    for (const memberId of durable.members.keys()) {
+      assert(this.dueMs <= (sessions.get(memberId) ?? -Infinity), 'a share group would miss a timeout')
+      assert(durable.currentAssignment(memberId).memberEpoch <= durable.targetEpoch, 'a member is ahead of its target')
+    }
+    for (const { ready, known } of durable.states.topics.values())
+      assert(ready <= known, 'a partition has delivery state that the group would never delete')
+  }
+
   // Members
 
   /** Stores what a member sent. */
-  update(memberId: string, facts: ValueOf<'shareMember'>, turn: Turn): void {
+  update(memberId: string, metadata: ValueOf<'shareMember'>, call: CallContext): void {
     const before = this.durable.members.get(memberId)
-    const isSubscriptionKept = before !== undefined && sameNames(before.topicNames, facts.topicNames)
-    const { rackId, clientId, clientHost } = facts
+    const isSubscriptionKept = before !== undefined && sameNames(before.topicNames, metadata.topicNames)
+    const { rackId, clientId, clientHost } = metadata
     if (
       !isSubscriptionKept ||
       before.rackId !== rackId ||
       before.clientId !== clientId ||
       before.clientHost !== clientHost
     )
-      turn.out.record({ name: 'shareMember', key: this.keyOf(memberId), value: facts })
-    this.restartSession(memberId, turn.nowMs)
+      call.out.record({ name: 'shareMember', key: this.memberKey(memberId), value: metadata })
+    this.restartSession(memberId, call.nowMs)
     if (isSubscriptionKept) return
     const reason = before === undefined ? 'joined' : 'subscription-changed'
-    this.history.addCause({ reason, memberId, clientId, detail: '' }, turn.nowMs)
-    this.reassign(turn)
+    this.history.addCause({ reason, memberId, clientId, detail: '' }, call.nowMs)
+    this.reassign(call)
   }
 
   /** Moves a member to its target assignment. `knownEpoch` is the last epoch that it has learned of. */
-  advance(memberId: string, knownEpoch: number, turn: Turn): void {
+  reconcileMember(memberId: string, knownEpoch: number, call: CallContext): void {
     const { targetEpoch, targets } = this.durable
-    const before = this.durable.currentOf(memberId)
+    const before = this.durable.currentAssignment(memberId)
     if (before.memberEpoch === targetEpoch) return
     const target = targets.get(memberId) ?? NO_PARTITIONS
     const value = { memberEpoch: targetEpoch, previousEpoch: knownEpoch, state: 0, assigned: targetPartitions(target) }
-    turn.out.record({ name: 'shareAssignment', key: this.keyOf(memberId), value })
+    call.out.record({ name: 'shareAssignment', key: this.memberKey(memberId), value })
     this.history.assigned(memberId, before.assigned, target)
-    this.completeIfStable(turn)
+    this.completeIfStable(call)
   }
 
-  remove(memberIds: readonly string[], reason: RebalanceReason, turn: Turn): void {
+  remove(memberIds: readonly string[], reason: RebalanceReason, call: CallContext): void {
     for (const memberId of memberIds) {
       const clientId = this.durable.members.get(memberId)?.clientId ?? ''
-      this.history.addCause({ reason, memberId, clientId, detail: '' }, turn.nowMs)
+      this.history.addCause({ reason, memberId, clientId, detail: '' }, call.nowMs)
       for (const name of ['shareAssignment', 'shareTargetMember', 'shareMember'] as const)
-        turn.out.record({ name, key: this.keyOf(memberId), value: null })
+        call.out.record({ name, key: this.memberKey(memberId), value: null })
       this.sessions.delete(memberId)
     }
-    this.reassign(turn)
-    this.completeIfStable(turn)
+    this.reassign(call)
+    this.completeIfStable(call)
   }
 
   private restartSession(memberId: string, nowMs: number): void {
@@ -174,44 +187,44 @@ export class ShareGroup {
   /** Follows changes of the topics and of their delivery state. */
   topicsChanged(nowMs: number, out: GroupDecisionBuilder): void {
     if (!this.exists) return
-    const turn = { nowMs, out }
+    const call = { nowMs, out }
     const before = this.assignable
-    this.refreshTopics(turn)
+    this.refreshTopics(call)
     const { epoch, targetEpoch, metadataHash, members, targets } = this.durable
     // A coordinator may have stopped in the middle of an assignment that took several batches.
     const isComplete = epoch === targetEpoch && members.size === targets.size
     if (members.size > 0 && (!isComplete || this.assignable.hash() !== metadataHash)) {
       const detail = this.assignable.differenceFrom(before)
       this.history.addCause({ reason: 'partitions-changed', memberId: '', clientId: '', detail }, nowMs)
-      this.startEpoch(turn)
+      this.bumpGroupEpoch(call)
     }
-    this.completeIfStable(turn)
-    this.settleChange(turn)
+    this.completeIfStable(call)
+    this.completeChange(call)
   }
 
-  roundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, turn: Turn): void {
-    this.changes.ended(round, failed, turn)
-    this.topicsChanged(turn.nowMs, turn.out)
+  roundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, call: CallContext): void {
+    this.changes.ended(round, failed, call)
+    this.topicsChanged(call.nowMs, call.out)
   }
 
   /** Creates the state of a topic again, where it is missing. */
-  stateMissing(topicId: Uuid, turn: Turn): void {
+  stateMissing(topicId: Uuid, call: CallContext): void {
     const topic = this.durable.states.topics.get(topicId)
     if (topic === undefined || topic.ready === 0) return
-    this.changes.request([[topicId, { ...topic, ready: 0 }]], turn)
-    this.topicsChanged(turn.nowMs, turn.out)
+    this.changes.request([[topicId, { ...topic, ready: 0 }]], call)
+    this.topicsChanged(call.nowMs, call.out)
   }
 
   // Resets and deletions
 
   /** Responds when the reset or deletion that was just requested is complete. */
-  respondWhenChanged<R>(reply: Reply<ShareOutcome & R>, rest: R, turn: Turn): void {
-    const respond: Respond = (outcome, out) => out.answer(this.groupId, reply, { ...outcome, ...rest })
-    this.waiting = { respond, dueMs: turn.nowMs + MAX_WAIT_MS }
-    this.settleChange(turn)
+  respondWhenChanged<R>(reply: Reply<ShareOutcome & R>, rest: R, call: CallContext): void {
+    const respond: Respond = (outcome, out) => out.respond(this.groupId, reply, { ...outcome, ...rest })
+    this.waiting = { respond, dueMs: call.nowMs + MAX_WAIT_MS }
+    this.completeChange(call)
   }
 
-  private settleChange({ nowMs, out }: Turn): void {
+  private completeChange({ nowMs, out }: CallContext): void {
     const { waiting, groupId } = this
     const { topics, isDeletingGroup } = this.durable.states
     if (isDeletingGroup && topics.size === 0)
@@ -225,15 +238,15 @@ export class ShareGroup {
   // Assignments
 
   /** Starts a new epoch. This also creates the group. */
-  reassign(turn: Turn): void {
-    this.refreshTopics(turn)
-    this.startEpoch(turn)
+  reassign(call: CallContext): void {
+    this.refreshTopics(call)
+    this.bumpGroupEpoch(call)
   }
 
   /** Requests state for new partitions, and finds those that can be assigned. The share coordinator itself deletes the state of deleted topics. */
-  private refreshTopics(turn: Turn): void {
+  private refreshTopics(call: CallContext): void {
     const { durable, context } = this
-    const subscribed = durable.subscribed()
+    const subscribed = durable.subscribedTopics()
     const intents = new Map<Uuid, TopicState | null>()
     // Topics without a subscriber are followed too: the records of their new partitions are lag.
     const followed = new Set(subscribed)
@@ -242,24 +255,24 @@ export class ShareGroup {
       else followed.add(name)
     }
     for (const name of followed) {
-      const facts = context.topics.byName(name)
-      if (facts === null) continue
-      const topic = durable.states.topics.get(facts.id) ?? newTopicState(name)
+      const topicInfo = context.topics.byName(name)
+      if (topicInfo === null) continue
+      const topic = durable.states.topics.get(topicInfo.id) ?? newTopicState(name)
       // Partitions that are added while the first ones are being created wait for the next round, because they start at another offset.
-      if (!topic.isDeleting && topic.ready === topic.known && topic.known < facts.partitions)
-        intents.set(facts.id, { ...topic, known: facts.partitions })
+      if (!topic.isDeleting && topic.ready === topic.known && topic.known < topicInfo.partitions)
+        intents.set(topicInfo.id, { ...topic, known: topicInfo.partitions })
     }
-    if (intents.size > 0) this.changes.request(intents, turn)
+    if (intents.size > 0) this.changes.request(intents, call)
     this.assignable = new TopicSet(subscribed, { byName: (name) => this.readyPart(name) })
   }
 
-  private readyPart(name: string): TopicFacts | null {
-    const facts = this.context.topics.byName(name)
-    const partitions = facts === null ? 0 : (this.durable.states.topics.get(facts.id)?.ready ?? 0)
-    return facts === null || partitions === 0 ? null : { ...facts, partitions }
+  private readyPart(name: string): TopicInfo | null {
+    const topicInfo = this.context.topics.byName(name)
+    const partitions = topicInfo === null ? 0 : (this.durable.states.topics.get(topicInfo.id)?.ready ?? 0)
+    return topicInfo === null || partitions === 0 ? null : { ...topicInfo, partitions }
   }
 
-  private startEpoch({ nowMs, out }: Turn): void {
+  private bumpGroupEpoch({ nowMs, out }: CallContext): void {
     const { durable, groupId, assignable } = this
     const epoch = Math.max(durable.epoch, FIRST_EPOCH) + 1
     out.record({ name: 'shareGroup', key: { groupId }, value: { epoch, metadataHash: assignable.hash() } })
@@ -272,23 +285,49 @@ export class ShareGroup {
     for (const [memberId, target] of shareAssignor(members, assignable.counts())) {
       const before = durable.targets.get(memberId)
       if (before !== undefined && sameAssignment(before, target)) continue
-      out.record({ name: 'shareTargetMember', key: this.keyOf(memberId), value: { topics: targetPartitions(target) } })
+      out.record({
+        name: 'shareTargetMember',
+        key: this.memberKey(memberId),
+        value: { topics: targetPartitions(target) },
+      })
     }
     out.record({ name: 'shareTargetMetadata', key: { groupId }, value: { epoch, assignedMs: nowMs } })
   }
 
-  private completeIfStable({ nowMs, out }: Turn): void {
-    const { durable, groupId, generation, members } = this
+  private completeIfStable({ nowMs, out }: CallContext): void {
+    const { durable, groupId, generation, size: members } = this
     if (!this.history.inProgress || (members > 0 && this.isCreatingState)) return
-    if ([...durable.members.keys()].some((id) => durable.currentOf(id).memberEpoch !== durable.targetEpoch)) return
+    if ([...durable.members.keys()].some((id) => durable.currentAssignment(id).memberEpoch !== durable.targetEpoch))
+      return
     out.rebalanced(this.history.finish({ groupId, generation, members, endedMs: nowMs }) as Rebalance)
   }
 
-  private keyOf(memberId: string): { readonly groupId: string; readonly memberId: string } {
+  private memberKey(memberId: string): { readonly groupId: string; readonly memberId: string } {
     return { groupId: this.groupId, memberId }
   }
 }
 
 function sameNames(a: readonly string[], b: readonly string[]): boolean {
   return a === b || (a.length === b.length && a.every((name, at) => name === b[at]))
+}
+
+/** The rebalances of a share group. Partitions have no single owner there, so a move is a partition that a member has gained. */
+class ShareRebalances extends RebalanceHistory {
+  private moves = new Moves()
+
+  assigned(memberId: string, before: Assignment, now: Assignment): void {
+    if (!this.inProgress) return
+    for (const [topicId, partitions] of now) {
+      const had = new Set(before.get(topicId))
+      for (const partition of partitions)
+        if (!had.has(partition)) this.moves.add({ topicId }, partition, { from: null, to: memberId })
+    }
+  }
+
+  /** Completes the rebalance; null when none is in progress. */
+  finish(what: Pick<Rebalance, 'groupId' | 'generation' | 'members' | 'endedMs'>): Rebalance | null {
+    const { count, list } = this.moves
+    this.moves = new Moves()
+    return this.complete({ ...what, moved: count, moves: list })
+  }
 }

@@ -1,9 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import { LEAVE, notMember, type Rejection, rejection, tooLongField } from '../consumer/heartbeat-checks.ts'
-import { rebalancingIntervalMs, rejected } from '../consumer/heartbeats.ts'
-import { distinct } from '../consumer/member-facts.ts'
+import { rebalancingIntervalMs, errorResponse } from '../consumer/heartbeats.ts'
+import { distinct } from '../consumer/member-metadata.ts'
 import { targetPartitions } from '../consumer/owned-partitions.ts'
-import type { Turn } from '../decision.ts'
+import type { CallContext } from '../decision.ts'
 import type { ConsumerHeartbeatResponse } from '../requests.ts'
 import type { ShareGroup } from './group.ts'
 import type { ShareHeartbeat } from '../share-requests.ts'
@@ -12,20 +12,24 @@ import type { ShareHeartbeat } from '../share-requests.ts'
 const CREATING_STATE_HEARTBEAT_MS = 100
 
 /** ShareGroupHeartbeat: a member joins, stays or leaves. */
-export function respond(group: ShareGroup, request: ShareHeartbeat, turn: Turn): ConsumerHeartbeatResponse {
+export function handleHeartbeat(
+  group: ShareGroup,
+  request: ShareHeartbeat,
+  call: CallContext,
+): ConsumerHeartbeatResponse {
   const { memberId, memberEpoch, clientId, clientHost } = request
-  const problem = fieldProblem(request) ?? (memberEpoch === 0 ? joinProblem : memberProblem)(group, request)
-  if (problem !== null) return rejected(problem)
+  const problem = validateFields(request) ?? (memberEpoch === 0 ? validateJoin : validateMember)(group, request)
+  if (problem !== null) return errorResponse(problem)
   const response = { error: ErrorCode.NONE, message: null, memberId }
   if (memberEpoch === LEAVE) {
-    group.remove([memberId], 'left', turn)
+    group.remove([memberId], 'left', call)
     return { ...response, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
   }
   const before = group.durable.members.get(memberId)
   const topicNames = request.topicNames === null ? (before?.topicNames ?? []) : distinct(request.topicNames)
-  group.update(memberId, { rackId: request.rackId ?? before?.rackId ?? null, clientId, clientHost, topicNames }, turn)
-  group.advance(memberId, memberEpoch, turn)
-  const current = group.durable.currentOf(memberId)
+  group.update(memberId, { rackId: request.rackId ?? before?.rackId ?? null, clientId, clientHost, topicNames }, call)
+  group.reconcileMember(memberId, memberEpoch, call)
+  const current = group.durable.currentAssignment(memberId)
   // A member sends its subscription again when it does not know what became of its last request.
   const sendsAssignment = current.memberEpoch !== memberEpoch || request.topicNames !== null
   return {
@@ -38,11 +42,11 @@ export function respond(group: ShareGroup, request: ShareHeartbeat, turn: Turn):
 
 function heartbeatIntervalMs(group: ShareGroup): number {
   const { heartbeatIntervalMs: usualMs } = group.times
-  if (group.isCreatingState) return rebalancingIntervalMs(group.members, usualMs, CREATING_STATE_HEARTBEAT_MS)
-  return group.history.inProgress ? rebalancingIntervalMs(group.members, usualMs) : usualMs
+  if (group.isCreatingState) return rebalancingIntervalMs(group.size, usualMs, CREATING_STATE_HEARTBEAT_MS)
+  return group.history.inProgress ? rebalancingIntervalMs(group.size, usualMs) : usualMs
 }
 
-function fieldProblem(request: ShareHeartbeat): Rejection | null {
+function validateFields(request: ShareHeartbeat): Rejection | null {
   const problem = tooLongField({ ...request, instanceId: null }, 'Subscribe to fewer topics') ?? invalidField(request)
   return problem === null ? null : rejection(ErrorCode.INVALID_REQUEST, problem)
 }
@@ -57,10 +61,10 @@ function invalidField({ groupId, memberId, memberEpoch, rackId, topicNames }: Sh
   return null
 }
 
-function joinProblem(group: ShareGroup, { memberId }: ShareHeartbeat): Rejection | null {
+function validateJoin(group: ShareGroup, { memberId }: ShareHeartbeat): Rejection | null {
   const { maxSize } = group.context.config.share
   if (group.durable.members.has(memberId)) return null
-  if (group.members >= maxSize)
+  if (group.size >= maxSize)
     return rejection(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: group.share.max.size is ${maxSize}`)
   return notReady(group)
 }
@@ -77,10 +81,10 @@ export function notReady(group: ShareGroup): Rejection | null {
 }
 
 /** The previous epoch is accepted too, because the response with the new one may have been lost. */
-function memberProblem({ durable }: ShareGroup, request: ShareHeartbeat): Rejection | null {
+function validateMember({ durable }: ShareGroup, request: ShareHeartbeat): Rejection | null {
   const { memberId } = request
   if (!durable.members.has(memberId)) return notMember(request, 'it has left, or its session has expired')
-  const { memberEpoch, previousEpoch } = durable.currentOf(memberId)
+  const { memberEpoch, previousEpoch } = durable.currentAssignment(memberId)
   if ([LEAVE, memberEpoch, previousEpoch].includes(request.memberEpoch)) return null
   return rejection(
     ErrorCode.FENCED_MEMBER_EPOCH,

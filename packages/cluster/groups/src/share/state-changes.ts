@@ -1,14 +1,14 @@
 import { exponentialBackoff, type Uuid } from '@millrace/base'
 import type { ShareStateChange, ShareStateRound, ShareStateStore } from '../config.ts'
-import type { Turn } from '../decision.ts'
+import type { CallContext } from '../decision.ts'
 import type { ShareGroupState } from './group-state.ts'
-import { isPending, partitionRange, statesValue, type TopicState, type TopicStates } from './topic-states.ts'
+import { isPending, partitionRange, toRecordValue, type TopicState, type TopicStates } from './topic-states.ts'
 
 const RETRY_MS = { first: 100, max: 10_000 }
 /** A round has no result if its record took too long to commit. Otherwise it has one well within this time. */
 const ROUND_TIMEOUT_MS = 30_000
 
-interface Running {
+interface RunningRound {
   readonly round: ShareStateRound
   /** The pending topics when it began. */
   readonly topics: ReadonlyMap<Uuid, TopicState>
@@ -27,7 +27,7 @@ export class StateChanges {
   private readonly groupId: string
   private readonly durable: ShareGroupState
   private readonly store: ShareStateStore
-  private running: Running | null = null
+  private running: RunningRound | null = null
   private failures = 0
 
   constructor(groupId: string, durable: ShareGroupState, store: ShareStateStore) {
@@ -41,26 +41,30 @@ export class StateChanges {
   }
 
   /** Records new intents for these topics, and begins to carry them out. Null forgets a topic. */
-  request(intents: Iterable<readonly [Uuid, TopicState | null]>, turn: Turn, { deletesGroup = false } = {}): void {
+  request(
+    intents: Iterable<readonly [Uuid, TopicState | null]>,
+    call: CallContext,
+    { deletesGroup = false } = {},
+  ): void {
     const { states } = this.durable
     const topics = new Map(states.topics)
     for (const [topicId, topic] of intents) {
       if (topic === null) topics.delete(topicId)
       else topics.set(topicId, topic)
     }
-    this.write({ topics, isDeletingGroup: states.isDeletingGroup || deletesGroup }, turn)
-    if (this.running === null) this.begin(turn)
+    this.write({ topics, isDeletingGroup: states.isDeletingGroup || deletesGroup }, call)
+    if (this.running === null) this.begin(call)
   }
 
-  tick(turn: Turn): void {
-    if (turn.nowMs < this.dueMs) return
+  tick(call: CallContext): void {
+    if (call.nowMs < this.dueMs) return
     this.running = null
-    if (this.pending().size > 0) this.request([], turn)
+    if (this.pending().size > 0) this.request([], call)
     else this.dueMs = Number.POSITIVE_INFINITY
   }
 
   /** A round has ended. All changes of the topics that are not in `failed` are committed. */
-  ended(round: ShareStateRound, failed: ReadonlySet<Uuid>, turn: Turn): void {
+  ended(round: ShareStateRound, failed: ReadonlySet<Uuid>, call: CallContext): void {
     const { running, durable } = this
     if (running?.round !== round) return
     this.running = null
@@ -68,39 +72,39 @@ export class StateChanges {
     const confirmed = [...running.topics].filter(([topicId]) => topics.has(topicId) && !failed.has(topicId))
     for (const [topicId, done] of confirmed) {
       if (done.isDeleting) topics.delete(topicId)
-      else topics.set(topicId, after(topics.get(topicId) as TopicState, done))
+      else topics.set(topicId, stateAfter(topics.get(topicId) as TopicState, done))
     }
-    if (confirmed.length > 0) this.write({ ...durable.states, topics }, turn)
+    if (confirmed.length > 0) this.write({ ...durable.states, topics }, call)
     const hasFailed = [...failed].some((topicId) => topics.has(topicId))
     if (!hasFailed) this.failures = 0
-    if (hasFailed) this.dueMs = turn.nowMs + exponentialBackoff(RETRY_MS, this.failures++)
-    else this.dueMs = this.pending().size > 0 ? turn.nowMs : Number.POSITIVE_INFINITY
+    if (hasFailed) this.dueMs = call.nowMs + exponentialBackoff(RETRY_MS, this.failures++)
+    else this.dueMs = this.pending().size > 0 ? call.nowMs : Number.POSITIVE_INFINITY
   }
 
   private pending(): Map<Uuid, TopicState> {
     return new Map([...this.durable.states.topics].filter(([, topic]) => isPending(topic)))
   }
 
-  private write(states: TopicStates, { out }: Turn): void {
-    out.record({ name: 'shareTopics', key: { groupId: this.groupId }, value: statesValue(states) })
+  private write(states: TopicStates, { out }: CallContext): void {
+    out.record({ name: 'shareTopics', key: { groupId: this.groupId }, value: toRecordValue(states) })
   }
 
-  private begin({ nowMs, out }: Turn): void {
+  private begin({ nowMs, out }: CallContext): void {
     const topics = this.pending()
     this.dueMs = topics.size === 0 ? Number.POSITIVE_INFINITY : nowMs + ROUND_TIMEOUT_MS
     if (topics.size === 0) return
-    const changes = [...topics].flatMap(([topicId, topic]) => changesOf(topicId, topic))
+    const changes = [...topics].flatMap(([topicId, topic]) => buildChanges(topicId, topic))
     const round = { groupId: this.groupId, changes }
     this.running = { round, topics }
     const send = (): void => {
       if (this.running?.round === round) this.store.change(round)
     }
-    out.answer(this.groupId, send, undefined)
+    out.respond(this.groupId, send, undefined)
   }
 }
 
 /** `topic` may have got further intents while `done` was carried out, but no resets if that had some. */
-function after(topic: TopicState, done: TopicState): TopicState {
+function stateAfter(topic: TopicState, done: TopicState): TopicState {
   if (topic.isDeleting) return topic
   // States that were found missing meanwhile are not among those that the round created.
   const ready = topic.ready === done.ready ? done.known : topic.ready
@@ -108,7 +112,7 @@ function after(topic: TopicState, done: TopicState): TopicState {
 }
 
 /** Partitions that are added to a topic start at 0, so that the group misses none of their records. */
-function changesOf(topicId: Uuid, { ready, known, resets, isDeleting }: TopicState): ShareStateChange[] {
+function buildChanges(topicId: Uuid, { ready, known, resets, isDeleting }: TopicState): ShareStateChange[] {
   if (isDeleting)
     return partitionRange(0, known).map((partition) => ({ action: 'delete', topicId, partition, startOffset: -1 }))
   const isReset = new Set(resets.map(({ partition }) => partition))

@@ -26,7 +26,7 @@ export function newTopicState(name: string): TopicState {
   return { name, ready: 0, known: 0, resets: [], isDeleting: false }
 }
 
-export function deleting(topic: TopicState): TopicState {
+export function markDeleting(topic: TopicState): TopicState {
   return { ...topic, ready: 0, resets: [], isDeleting: true }
 }
 
@@ -40,7 +40,7 @@ export function partitionRange(from: number, to: number): number[] {
   return Array.from({ length: to - from }, (_, at) => from + at)
 }
 
-export function statesValue({ topics, isDeletingGroup }: TopicStates): ValueOf<'shareTopics'> {
+export function toRecordValue({ topics, isDeletingGroup }: TopicStates): ValueOf<'shareTopics'> {
   const all = Array.from(topics, ([topicId, topic]) => ({ topicId, topicName: topic.name, ...topic }))
   const listed = (partitionsOf: (topic: TopicState) => number[]): ValueOf<'shareTopics'>['initialized'] =>
     all
@@ -59,7 +59,7 @@ export function statesValue({ topics, isDeletingGroup }: TopicStates): ValueOf<'
 }
 
 /** Kafka may list any set of partitions. Those after a gap count as not ready, which is harmless: creating a state that exists changes nothing. */
-export function statesOf(value: ValueOf<'shareTopics'>): TopicStates {
+export function fromRecordValue(value: ValueOf<'shareTopics'>): TopicStates {
   const topics = new Map<Uuid, TopicState>()
   for (const { topicId, topicName, partitions } of [...value.initialized, ...value.initializing]) {
     const topic = topics.get(topicId) ?? newTopicState(topicName)
@@ -76,6 +76,6 @@ export function statesOf(value: ValueOf<'shareTopics'>): TopicStates {
     if (topic !== undefined) topics.set(topicId, { ...topic, resets: offsets })
   }
   for (const { topicId, topicName, partitionCount } of value.deleting)
-    topics.set(topicId, deleting({ ...newTopicState(topicName), known: partitionCount }))
+    topics.set(topicId, markDeleting({ ...newTopicState(topicName), known: partitionCount }))
   return { topics, isDeletingGroup: value.isDeletingGroup }
 }

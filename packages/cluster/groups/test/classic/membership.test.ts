@@ -358,7 +358,7 @@ describe('a static member', () => {
     expect(twice.waits).toBe(true)
   })
 
-  test('keeps its place while it is stopped, until its session ends', () => {
+  test('keeps its membership while it is stopped, until its session ends', () => {
     const harness = new ShardHarness()
     harness.stable(1, { groupInstanceId: 'i' })
     harness.advance(SESSION_MS - 1)
@@ -466,7 +466,7 @@ describe('a completed rebalance reports', () => {
       },
     ])
     expect(harness.shard.group('g')?.rebalances.at(-1)).toBe(harness.rebalances[0])
-    expect([...(harness.shard.group('g')?.roster() ?? [])]).toMatchObject([
+    expect([...(harness.shard.group('g')?.describeMembers() ?? [])]).toMatchObject([
       { memberId: leader.memberId, assigned: [{ topic: 't', partitions: [0] }] },
       { memberId, clientId: 'second', assigned: [{ topic: 't', partitions: [1] }] },
     ])

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
-import { consumerCommitProblem, fetchProblem } from '../../src/offsets/commit-checks.ts'
+import { validateConsumerCommit, validateOffsetFetch } from '../../src/offsets/commit-checks.ts'
 import { claim, Consumer, GroupHarness, SESSION_MS } from './harness.ts'
 
 function settled(): { readonly group: GroupHarness; readonly a: Consumer; readonly b: Consumer } {
@@ -31,9 +31,9 @@ describe('a consumer group that is loaded from its log', () => {
     group.tick()
     expect(group.group.dueMs).toBe(group.nowMs + SESSION_MS)
     group.tick(SESSION_MS - 1)
-    expect(group.group.members).toBe(2)
+    expect(group.group.size).toBe(2)
     group.tick(1)
-    expect(group.group.members).toBe(0)
+    expect(group.group.size).toBe(0)
   })
 
   test('still waits for revoked partitions, for a whole rebalance timeout', () => {
@@ -47,10 +47,10 @@ describe('a consumer group that is loaded from its log', () => {
       group.tick(afterMs)
       for (const one of [a, b, c]) one.shortBeat()
     }
-    expect(group.group.members).toBe(3)
+    expect(group.group.size).toBe(3)
     expect(group.group.dueMs).toBeLessThanOrEqual(group.nowMs + 1)
     group.tick(1)
-    expect(group.group.members).toBe(2)
+    expect(group.group.size).toBe(2)
     expect(group.rebalances.flatMap(({ causes }) => causes)).not.toContainEqual(
       expect.objectContaining({ reason: 'session-timeout' }),
     )
@@ -105,7 +105,7 @@ describe('an offset commit', () => {
     const other = b.owned[0]?.partitions[0] as number
     const { epoch } = a
     const check = (memberId: string, at: number, partition: number): ErrorCode =>
-      consumerCommitProblem(group.group.durable, claim(memberId, at), topic(group), partition)
+      validateConsumerCommit(group.group.durable, claim(memberId, at), topic(group), partition)
     expect(check('a', epoch, own)).toBe(ErrorCode.NONE)
     expect(check('a', epoch, other), 'in the current epoch the coordinator does not ask').toBe(ErrorCode.NONE)
     group.topics.set('t', 6)
@@ -129,16 +129,16 @@ describe('an offset commit', () => {
     group.tick(SESSION_MS - 1)
     b.shortBeat()
     group.tick(1)
-    expect(consumerCommitProblem(group.group.durable, claim('a', a.epoch), topic(group), own)).toBe(
+    expect(validateConsumerCommit(group.group.durable, claim('a', a.epoch), topic(group), own)).toBe(
       ErrorCode.UNKNOWN_MEMBER_ID,
     )
   })
 
   test('is checked by member epoch, as are offset fetches', () => {
     const { group, a } = settled()
-    expect(fetchProblem(group.group.durable, 'a', a.epoch)).toBe(ErrorCode.NONE)
-    expect(fetchProblem(group.group.durable, 'a', a.epoch - 1)).toBe(ErrorCode.STALE_MEMBER_EPOCH)
-    expect(fetchProblem(group.group.durable, 'nobody', 1)).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+    expect(validateOffsetFetch(group.group.durable, 'a', a.epoch)).toBe(ErrorCode.NONE)
+    expect(validateOffsetFetch(group.group.durable, 'a', a.epoch - 1)).toBe(ErrorCode.STALE_MEMBER_EPOCH)
+    expect(validateOffsetFetch(group.group.durable, 'nobody', 1)).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
   })
 })
 
@@ -178,7 +178,7 @@ describe('a completed rebalance reports', () => {
       moved: 2,
       moves: [{ topic: null, topicId: group.topics.byName('t')?.id, partitions: [0, 2], from: 'a', to: 'b' }],
     })
-    expect([...group.group.roster()]).toMatchObject([
+    expect([...group.group.describeMembers()]).toMatchObject([
       { memberId: 'a', clientId: 'app-1', assigned: [{ topic: 't', partitions: [1, 3] }] },
       { memberId: 'b', clientId: 'app-2', assigned: [{ topic: 't', partitions: [0, 2] }] },
     ])

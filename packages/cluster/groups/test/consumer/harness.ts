@@ -7,7 +7,7 @@ import { GroupDecisionBuilder } from '../../src/decision.ts'
 import { decodeGroupRecord } from '../../src/records/codec.ts'
 import type { GroupRecord } from '../../src/records/kinds.ts'
 import { TopicNames } from '../../src/regex/topic-names.ts'
-import type { GroupsConfig, TopicFacts, TopicsView } from '../../src/config.ts'
+import type { GroupsConfig, TopicInfo, TopicsView } from '../../src/config.ts'
 import type { ConsumerHeartbeat, ConsumerHeartbeatResponse } from '../../src/requests.ts'
 import type { GroupDecision, Rebalance } from '../../src/shard-interface.ts'
 import { consumerHeartbeat, type Said as Fields } from '../requests.ts'
@@ -19,7 +19,7 @@ export const HEARTBEAT_MS = 3000
 /** The topics that the coordinator sees. */
 export class Topics implements TopicsView {
   version = 1
-  private readonly all = new Map<string, TopicFacts>()
+  private readonly all = new Map<string, TopicInfo>()
   private readonly changes: string[] = []
   private made = 0
 
@@ -46,11 +46,11 @@ export class Topics implements TopicsView {
     return this.version - version > 4 ? null : new Set(this.changes.slice(version - 1))
   }
 
-  byName(name: string): TopicFacts | null {
+  byName(name: string): TopicInfo | null {
     return this.all.get(name) ?? null
   }
 
-  byId(id: Uuid): TopicFacts | null {
+  byId(id: Uuid): TopicInfo | null {
     return [...this.all.values()].find((topic) => topic.id === id) ?? null
   }
 
@@ -140,6 +140,7 @@ export class GroupHarness {
       if (isConsumerRecord(record)) this.group.replay(record)
     })
     act(out)
+    this.group.checkInvariants()
     this.log.push(...out.records)
     this.rebalances.push(...out.rebalances)
     return out
@@ -172,7 +173,7 @@ export class GroupHarness {
 
   /** Deletes the group. */
   remove(): void {
-    this.turn((out) => this.group.tombstones(out))
+    this.turn((out) => this.group.writeTombstones(out))
   }
 
   /** Loads the group from the log, as a new coordinator does. */

@@ -138,7 +138,7 @@ describe('a member', () => {
     for (const one of [a, b]) one.beat()
     expect(a.beat().assignment?.[0]?.partitions).toHaveLength(2)
     expect(group.group.describe().members[0]?.assignment[0]?.partitions.toSorted()).toEqual([0, 1, 2, 3])
-    expect(group.group.roster()[0]?.assigned[0]?.partitions.toSorted()).toEqual([0, 1, 2, 3])
+    expect(group.group.describeMembers()[0]?.assigned[0]?.partitions.toSorted()).toEqual([0, 1, 2, 3])
   })
 
   test('that joins again has thereby revoked its partitions', () => {
@@ -146,10 +146,10 @@ describe('a member', () => {
     const a = new Consumer(group, 'a', ['t'])
     const b = new Consumer(group, 'b', ['t'])
     for (const one of [a, b]) one.beat()
-    const told = a.beat().assignment
-    expect(group.join('a', ['t'])).toMatchObject({ error: ErrorCode.NONE, memberEpoch: 3, assignment: told })
+    const received = a.beat().assignment
+    expect(group.join('a', ['t'])).toMatchObject({ error: ErrorCode.NONE, memberEpoch: 3, assignment: received })
     expect(b.shortBeat().assignment?.[0]?.partitions).toHaveLength(2)
-    expect(group.say({ memberId: 'a', memberEpoch: 2, owned: told }), 'the answer to it is lost').toMatchObject({
+    expect(group.say({ memberId: 'a', memberEpoch: 2, owned: received }), 'the answer to it is lost').toMatchObject({
       error: ErrorCode.NONE,
       memberEpoch: 3,
     })
@@ -162,8 +162,8 @@ describe('a member', () => {
     group.topics.set('t', 6)
     const lost = group.say({ memberId: 'a', memberEpoch: 2, owned: a.owned })
     expect(lost).toMatchObject({ memberEpoch: 3 })
-    const told = group.say({ memberId: 'a', memberEpoch: 2, owned: a.owned })
-    expect(told).toEqual(lost)
+    const received = group.say({ memberId: 'a', memberEpoch: 2, owned: a.owned })
+    expect(received).toEqual(lost)
     const foreign = [{ topicId: 'other', partitions: [1] }]
     expect(group.say({ memberId: 'a', memberEpoch: 2, owned: foreign }).error).toBe(ErrorCode.FENCED_MEMBER_EPOCH)
     expect(group.say({ memberId: 'a', memberEpoch: 2 }).error, 'that does not say what it owns').toBe(
@@ -180,7 +180,7 @@ describe('a member', () => {
     expect(group.say({ memberId: 'a', memberEpoch: -1 })).toMatchObject({ error: 0, memberId: 'a', memberEpoch: -1 })
     expect(b.shortBeat().assignment?.[0]?.partitions).toEqual([0, 1, 2, 3])
     group.say({ memberId: 'b', memberEpoch: -1 })
-    expect([group.group.state, group.group.members]).toEqual(['Empty', 0])
+    expect([group.group.state, group.group.size]).toEqual(['Empty', 0])
   })
 
   test('is removed after the session timeout without heartbeats; other members stay', () => {
@@ -189,7 +189,7 @@ describe('a member', () => {
     const b = new Consumer(group, 'b', ['t'])
     for (const one of [a, b, a, b]) one.beat()
     group.tick(SESSION_MS - 1)
-    expect(group.group.members).toBe(2)
+    expect(group.group.size).toBe(2)
     b.shortBeat()
     group.tick(1)
     expect(Object.keys(group.assignments())).toEqual(['b'])
@@ -203,7 +203,7 @@ describe('a member', () => {
     group.nowMs += SESSION_MS + 1
     group.topics.set('t', 5)
     group.lookAtTopics()
-    expect([group.group.members, group.group.generation]).toEqual([1, 3])
+    expect([group.group.size, group.group.generation]).toEqual([1, 3])
     expect(group.say({ memberId: 'a', memberEpoch: 2 }).assignment?.[0]?.partitions).toHaveLength(5)
   })
 
@@ -230,13 +230,13 @@ describe('partitions move', () => {
     expect(joined).toMatchObject({ memberEpoch: 3, assignment: [] })
     expect(joined.heartbeatIntervalMs, 'a member that waits asks soon again').toBeLessThan(HEARTBEAT_MS)
     expect(group.group.state).toBe('Reconciling')
-    const told = group.say({ memberId: 'a', memberEpoch: 2 })
-    expect(told.memberEpoch).toBe(2)
-    expect(told.assignment?.[0]?.partitions).toHaveLength(2)
+    const received = group.say({ memberId: 'a', memberEpoch: 2 })
+    expect(received.memberEpoch).toBe(2)
+    expect(received.assignment?.[0]?.partitions).toHaveLength(2)
     expect(b.shortBeat().assignment, 'nothing is free yet').toBeNull()
     expect(group.say({ memberId: 'a', memberEpoch: 2 }).memberEpoch, 'that says nothing of what it owns').toBe(2)
     expect(group.say({ memberId: 'a', memberEpoch: 2, owned: a.owned }).memberEpoch, 'that still owns all').toBe(2)
-    expect(group.say({ memberId: 'a', memberEpoch: 2, owned: told.assignment }).memberEpoch).toBe(3)
+    expect(group.say({ memberId: 'a', memberEpoch: 2, owned: received.assignment }).memberEpoch).toBe(3)
     expect(b.shortBeat().assignment?.[0]?.partitions).toHaveLength(2)
     expect(group.group.state).toBe('Stable')
     expect(Object.values(group.assignments()).sort()).toEqual(['t:0,2', 't:1,3'])
@@ -255,7 +255,7 @@ describe('partitions move', () => {
       b.shortBeat()
     }
     group.tick(19_999)
-    expect(group.group.members).toBe(2)
+    expect(group.group.size).toBe(2)
     expect(group.group.dueMs).toBe(group.nowMs + 1)
     group.tick(1)
     expect(Object.keys(group.assignments())).toEqual(['b'])

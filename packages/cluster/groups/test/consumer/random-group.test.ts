@@ -24,7 +24,7 @@ class SlowConsumer {
   private readonly group: GroupHarness
   readonly subscription: Subscription
   private epoch = 0
-  private told = new Set<string>()
+  private received = new Set<string>()
   private heardMs: number
   private askedMs = Number.POSITIVE_INFINITY
 
@@ -70,8 +70,8 @@ class SlowConsumer {
     if (saidAll && response.assignment !== null && !this.mustGiveUp(partitionsOf(response)))
       this.askedMs = Number.POSITIVE_INFINITY
     if (response.assignment === null) return
-    this.told = partitionsOf(response)
-    for (const partition of this.told) this.owned.add(partition)
+    this.received = partitionsOf(response)
+    for (const partition of this.received) this.owned.add(partition)
   }
 
   private mustGiveUp(assignment: ReadonlySet<string>): boolean {
@@ -80,13 +80,13 @@ class SlowConsumer {
 
   /** Revokes the partitions. The timeout continues until the member has confirmed it. */
   settle(): void {
-    for (const partition of this.owned) if (!this.told.has(partition)) this.owned.delete(partition)
+    for (const partition of this.owned) if (!this.received.has(partition)) this.owned.delete(partition)
   }
 
   giveUp(): void {
     this.epoch = 0
     this.owned.clear()
-    this.told.clear()
+    this.received.clear()
     this.heardMs = this.group.nowMs
     this.askedMs = Number.POSITIVE_INFINITY
   }
@@ -235,7 +235,7 @@ function comeToRest(world: World): void {
     }
     checkOwners(world)
   }
-  expect([group.group.state, group.group.members]).toEqual([consumers.size === 0 ? 'Empty' : 'Stable', consumers.size])
+  expect([group.group.state, group.group.size]).toEqual([consumers.size === 0 ? 'Empty' : 'Stable', consumers.size])
   const subscribed = new Set([...consumers.values()].flatMap(({ subscription }) => subscription.topics))
   const all = [...subscribed].flatMap((name) => {
     const topic = group.topics.byName(name)

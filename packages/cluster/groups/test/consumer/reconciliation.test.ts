@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest'
 import { NO_ASSIGNMENT, MemberState, reconcile } from '../../src/consumer/reconciliation.ts'
-import type { Current, Goal } from '../../src/consumer/reconciliation.ts'
+import type { CurrentAssignment, ReconcileTarget } from '../../src/consumer/reconciliation.ts'
 
-function goal(epoch: number, partitions: readonly number[], taken: readonly number[] = []): Goal {
+function goal(epoch: number, partitions: readonly number[], taken: readonly number[] = []): ReconcileTarget {
   return { epoch, target: new Map([['t', partitions]]), isFree: (_, partition) => !taken.includes(partition) }
 }
 
-function plain({ memberEpoch, previousEpoch, state, assigned, revoking }: Current): unknown {
+function plain({ memberEpoch, previousEpoch, state, assigned, revoking }: CurrentAssignment): unknown {
   return { memberEpoch, previousEpoch, state, assigned: entries(assigned), revoking: entries(revoking) }
 }
 
-function entries(holding: Current['assigned']): [number, number][] {
+function entries(holding: CurrentAssignment['assigned']): [number, number][] {
   return [...(holding.get('t') ?? [])]
 }
 
@@ -39,17 +39,17 @@ describe('a member that moves to its target assignment', () => {
   })
 
   test('stays in its epoch until it has revoked the partitions that are not in its target', () => {
-    const told = reconcile(inFive, goal(6, [1, 2]), null)
-    expect(plain(told)).toEqual({
+    const received = reconcile(inFive, goal(6, [1, 2]), null)
+    expect(plain(received)).toEqual({
       memberEpoch: 5,
       previousEpoch: 0,
       state: MemberState.revoking,
       assigned: [[1, 5]],
       revoking: [[0, 5]],
     })
-    expect(reconcile(told, goal(6, [1, 2]), owned(0, 1))).toBe(told)
-    expect(reconcile(told, goal(7, [0]), null)).toBe(told)
-    expect(plain(reconcile(told, goal(6, [1, 2]), owned(1)))).toEqual({
+    expect(reconcile(received, goal(6, [1, 2]), owned(0, 1))).toBe(received)
+    expect(reconcile(received, goal(7, [0]), null)).toBe(received)
+    expect(plain(reconcile(received, goal(6, [1, 2]), owned(1)))).toEqual({
       memberEpoch: 6,
       previousEpoch: 5,
       state: MemberState.stable,
@@ -69,8 +69,8 @@ describe('a member that moves to its target assignment', () => {
   })
 
   test('moves to the next epoch when it has revoked partitions and must revoke more', () => {
-    const told = reconcile(inFive, goal(8, [1]), null)
-    expect(plain(reconcile(told, goal(9, [2]), owned(1)))).toMatchObject({
+    const received = reconcile(inFive, goal(8, [1]), null)
+    expect(plain(reconcile(received, goal(9, [2]), owned(1)))).toMatchObject({
       memberEpoch: 6,
       previousEpoch: 5,
       state: MemberState.revoking,
@@ -80,8 +80,8 @@ describe('a member that moves to its target assignment', () => {
   })
 
   test('gets revoked partitions back when they are in its target again', () => {
-    const told = reconcile(inFive, goal(6, [1]), null)
-    const back = reconcile(told, goal(7, [0, 1]), owned(1))
+    const received = reconcile(inFive, goal(6, [1]), null)
+    const back = reconcile(received, goal(7, [0, 1]), owned(1))
     expect(plain(back)).toMatchObject({
       memberEpoch: 7,
       previousEpoch: 5,

@@ -202,6 +202,7 @@ describe('a subscription with a regular expression', () => {
         hiddenTopics: [],
       },
     })
+    group.group.loaded(group.nowMs)
     group.topics.set('x', 1)
     group.tick()
     expect(group.group.isSubscribed('x')).toBe(false)

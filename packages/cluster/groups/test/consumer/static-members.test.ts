@@ -67,7 +67,7 @@ describe('a static member', () => {
     group.say({ memberId: 'a', memberEpoch: -2, instanceId: 'one' })
     group.tick(SESSION_MS - 1)
     b.shortBeat()
-    expect(group.group.members).toBe(2)
+    expect(group.group.size).toBe(2)
     group.tick(1)
     expect(b.shortBeat().assignment?.[0]?.partitions).toEqual([0, 1, 2, 3])
     expect(group.join('z', ['t'], { instanceId: 'one' }).error).toBe(ErrorCode.NONE)

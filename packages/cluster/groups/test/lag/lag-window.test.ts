@@ -76,7 +76,7 @@ describe('the status of a group on a partition is', () => {
       [1, 12],
       [1, 14],
     ])
-    expect([seen.status(2 * INTERVAL_MS), seen.complete]).toEqual(['OK', 0.3])
+    expect([seen.status(2 * INTERVAL_MS), seen.completeness]).toEqual(['OK', 0.3])
     expect(seen.status(2 * INTERVAL_MS + 9 * INTERVAL_MS)).toBe('OK')
     expect(seen.status(2 * INTERVAL_MS + 9 * INTERVAL_MS + 1)).toBe('STOP')
     const once = window([[1, 10]])
@@ -98,7 +98,7 @@ describe('the status of a group on a partition is', () => {
 test('a commit that is measured several times counts once', () => {
   const seen = new LagWindow()
   for (let at = 0; at < 30; at++) seen.addMeasurement({ offset: 4, commitMs: 1, logEnd: 9 + at, nowMs: at })
-  expect([seen.complete, seen.records]).toEqual([0.1, 34])
+  expect([seen.completeness, seen.records]).toEqual([0.1, 34])
 })
 
 test('the lag is not negative when the log ends before the commit', () => {

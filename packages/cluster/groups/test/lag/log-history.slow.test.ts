@@ -63,8 +63,8 @@ describe('lag in seconds', () => {
           }
           const at = Math.floor(part * (looks - 1))
           const expected = (looks - 1 - at) * 30
-          const told = log.lagSeconds(times[at] as number) as number
-          expect(Math.abs(told - expected)).toBeLessThanOrEqual(Math.max(31, expected * 0.1))
+          const estimate = log.lagSeconds(times[at] as number) as number
+          expect(Math.abs(estimate - expected)).toBeLessThanOrEqual(Math.max(31, expected * 0.1))
         },
       ),
       { numRuns: 30, seed: 848 },

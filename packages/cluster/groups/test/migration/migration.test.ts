@@ -141,7 +141,7 @@ describe('when a member of the consumer protocol joins a classic group', () => {
     expect(harness.type).toBe('classic')
   })
 
-  test('and has been a member before the group became classic, it hears that it must join again', () => {
+  test('and has been a member before the group became classic, it is asked to rejoin', () => {
     const harness = withTopic()
     const { memberEpoch } = harness.beat('m')
     harness.advance(3_600_000)
@@ -218,8 +218,8 @@ describe('a classic member of a consumer group', () => {
     const joined = harness.joinNew().response
     expect(partitionsIn(harness.sync(joined).response.assignment)).toEqual([])
     expect(heartbeat(harness, joined)).toBe(NONE)
-    const told = harness.beat('m', modern.memberEpoch)
-    expect(harness.beat('m', told.memberEpoch, { owned: told.assignment ?? [] }).error).toBe(NONE)
+    const received = harness.beat('m', modern.memberEpoch)
+    expect(harness.beat('m', received.memberEpoch, { owned: received.assignment ?? [] }).error).toBe(NONE)
     expect(heartbeat(harness, joined)).toBe(REBALANCE_IN_PROGRESS)
     expect(rejoin(harness, joined).partitions).toHaveLength(2)
     expect(harness.state).toBe('Stable')

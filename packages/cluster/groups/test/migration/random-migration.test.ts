@@ -72,11 +72,11 @@ class Modern extends Consumer {
     if (error !== ErrorCode.NONE) return this.giveUp()
     this.epoch = memberEpoch
     if (assignment === null) return
-    const told = new Set(assignment.flatMap(({ partitions }) => partitions))
-    const mustGiveUp = [...this.owned].some((partition) => !told.has(partition))
+    const received = new Set(assignment.flatMap(({ partitions }) => partitions))
+    const mustGiveUp = [...this.owned].some((partition) => !received.has(partition))
     this.askedMs = mustGiveUp ? Math.min(this.askedMs, this.world.nowMs) : Number.POSITIVE_INFINITY
     this.owned.clear()
-    for (const partition of told) this.owned.add(partition)
+    for (const partition of received) this.owned.add(partition)
   }
 
   leave(): void {
@@ -168,10 +168,10 @@ class Classic extends Consumer {
     const { error, assignment } = asked.response
     if (error !== ErrorCode.NONE) return this.judge(error)
     this.askedMs = Number.POSITIVE_INFINITY
-    const told = new Set(assigned(assignment))
-    const hasToGiveUp = [...this.owned].some((partition) => !told.has(partition))
+    const received = new Set(assigned(assignment))
+    const hasToGiveUp = [...this.owned].some((partition) => !received.has(partition))
     this.owned.clear()
-    for (const partition of told) this.owned.add(partition)
+    for (const partition of received) this.owned.add(partition)
     if (hasToGiveUp) this.generation = -1
   }
 

@@ -46,7 +46,9 @@ function check({ harness, store }: ShareWorld): void {
     for (const partition of partitions) expect(store.has(`${topicId}:${partition}`)).toBe(true)
   const shard = replayed(harness.config, harness.topics, compacted(harness.log), 1)
   shard.loaded(harness.nowMs)
-  const [now, loaded] = [live, shard.group('g')].map((view) => view && [view.generation, new Set(view.roster())])
+  const [now, loaded] = [live, shard.group('g')].map(
+    (view) => view && [view.generation, new Set(view.describeMembers())],
+  )
   expect(loaded).toEqual(now)
 }
 

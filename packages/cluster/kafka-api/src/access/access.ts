@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { Operation } from '@millrace/security'
 import type { TopicError } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import type { Permissions } from './permissions.ts'
 
 /** A request that must be authorized. */
@@ -9,11 +9,11 @@ export interface Call<Request> {
   readonly request: Request
   readonly version: number
   readonly permissions: Permissions
-  readonly services: Services
+  readonly deps: HandlerDeps
 }
 
 /** What remains of a request after authorization. */
-export type Verdict<Request, Response> =
+export type AuthorizationResult<Request, Response> =
   /** Everything is allowed. */
   | null
   /** Nothing is allowed. */
@@ -28,10 +28,10 @@ export type Verdict<Request, Response> =
     }
 
 /** Authorizes a request. Every API has one; it is called only if the node has an authorizer. */
-export type Access<Request, Response> = (call: Call<Request>) => Verdict<Request, Response>
+export type AccessRule<Request, Response> = (call: Call<Request>) => AuthorizationResult<Request, Response>
 
 /** For APIs that also work before a client has authenticated. */
-export const everyone = (): null => null
+export const allowAll = (): null => null
 
 /** An error with its message, as many responses have it. */
 export interface Failure {
@@ -65,7 +65,7 @@ export const NO_AUTHORIZER: Failure = {
 export function onCluster<Request, Response>(
   operation: Operation,
   failed: (request: Request, error: Failure, version: number) => Response,
-): Access<Request, Response> {
+): AccessRule<Request, Response> {
   return ({ request, version, permissions }) =>
     permissions.mayCluster(operation) ? null : { response: failed(request, CLUSTER_DENIED, version) }
 }
@@ -74,7 +74,7 @@ export function onCluster<Request, Response>(
 export function onGroup<Request extends { readonly groupId: string }, Response>(
   operation: Operation,
   failed: (error: ErrorCode, request: Request, version: number) => Response,
-): Access<Request, Response> {
+): AccessRule<Request, Response> {
   return ({ request, version, permissions }) =>
     permissions.mayGroup(operation, request.groupId)
       ? null
@@ -87,7 +87,7 @@ export function topicReadError(permissions: Permissions): TopicError {
 }
 
 /** Separates what is allowed from what is not. Null if everything is. */
-export function split<T>(
+export function splitByAccess<T>(
   all: readonly T[],
   isAllowed: (one: T) => boolean,
 ): { readonly allowed: T[]; readonly denied: T[] } | null {

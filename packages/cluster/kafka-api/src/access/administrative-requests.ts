@@ -27,49 +27,51 @@ import { Operation, ResourceType } from '@millrace/security'
 
 type Subjects = (request: never) => readonly string[]
 
-function of<Request>(api: Api<Request>, subjects: (request: Request) => readonly string[]): [number, Subjects] {
+function entryFor<Request>(api: Api<Request>, subjects: (request: Request) => readonly string[]): [number, Subjects] {
   return [api.key, subjects]
 }
 
 /** What each administrative request changes, without values, which may be secret. */
 const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
-  of(CreateTopicsApi, ({ topics }) => topics.map(({ name }) => name)),
-  of(DeleteTopicsApi, ({ topics, topicNames }) => [
+  entryFor(CreateTopicsApi, ({ topics }) => topics.map(({ name }) => name)),
+  entryFor(DeleteTopicsApi, ({ topics, topicNames }) => [
     ...topics.map(({ name, topicId }) => name ?? topicId),
     ...topicNames,
   ]),
-  of(CreatePartitionsApi, ({ topics }) => topics.map(({ name, count }) => `${name} (${count} partitions)`)),
-  of(DeleteRecordsApi, ({ topics }) => topics.map(({ name }) => name)),
-  of(DeleteGroupsApi, ({ groupsNames }) => groupsNames),
-  of(OffsetDeleteApi, ({ groupId }) => [groupId]),
-  of(AlterShareGroupOffsetsApi, ({ groupId }) => [groupId]),
-  of(DeleteShareGroupOffsetsApi, ({ groupId }) => [groupId]),
-  of(AlterConfigsApi, ({ resources }) => resources.flatMap(configsOf)),
-  of(IncrementalAlterConfigsApi, ({ resources }) => resources.flatMap(configsOf)),
-  of(AlterReplicaLogDirsApi, ({ dirs }) => dirs.map(({ path }) => path)),
-  of(ElectLeadersApi, ({ topicPartitions }) => topicPartitions?.map(({ topic }) => topic) ?? ['all partitions']),
-  of(AlterPartitionReassignmentsApi, ({ topics }) => topics.map(({ name }) => name)),
-  of(CreateAclsApi, ({ creations }) => creations.map((one) => aclText(one.resourceType, one.resourceName, one))),
-  of(DeleteAclsApi, ({ filters }) =>
+  entryFor(CreatePartitionsApi, ({ topics }) => topics.map(({ name, count }) => `${name} (${count} partitions)`)),
+  entryFor(DeleteRecordsApi, ({ topics }) => topics.map(({ name }) => name)),
+  entryFor(DeleteGroupsApi, ({ groupsNames }) => groupsNames),
+  entryFor(OffsetDeleteApi, ({ groupId }) => [groupId]),
+  entryFor(AlterShareGroupOffsetsApi, ({ groupId }) => [groupId]),
+  entryFor(DeleteShareGroupOffsetsApi, ({ groupId }) => [groupId]),
+  entryFor(AlterConfigsApi, ({ resources }) => resources.flatMap(describeConfigChanges)),
+  entryFor(IncrementalAlterConfigsApi, ({ resources }) => resources.flatMap(describeConfigChanges)),
+  entryFor(AlterReplicaLogDirsApi, ({ dirs }) => dirs.map(({ path }) => path)),
+  entryFor(ElectLeadersApi, ({ topicPartitions }) => topicPartitions?.map(({ topic }) => topic) ?? ['all partitions']),
+  entryFor(AlterPartitionReassignmentsApi, ({ topics }) => topics.map(({ name }) => name)),
+  entryFor(CreateAclsApi, ({ creations }) =>
+    creations.map((one) => formatAcl(one.resourceType, one.resourceName, one)),
+  ),
+  entryFor(DeleteAclsApi, ({ filters }) =>
     filters.map((one) =>
-      aclText(one.resourceTypeFilter, one.resourceNameFilter, { ...one, principal: one.principalFilter }),
+      formatAcl(one.resourceTypeFilter, one.resourceNameFilter, { ...one, principal: one.principalFilter }),
     ),
   ),
-  of(AlterClientQuotasApi, ({ entries }) =>
+  entryFor(AlterClientQuotasApi, ({ entries }) =>
     entries.map(({ entity }) => entity.map((one) => `${one.entityType}=${one.entityName ?? '<default>'}`).join(',')),
   ),
-  of(AlterUserScramCredentialsApi, ({ deletions, upsertions }) =>
+  entryFor(AlterUserScramCredentialsApi, ({ deletions, upsertions }) =>
     [...deletions, ...upsertions].map(({ name }) => `User:${name}`),
   ),
-  of(WriteTxnMarkersApi, ({ markers }) => markers.map(({ producerId }) => `producer ${producerId}`)),
-  of(UpdateFeaturesApi, ({ featureUpdates }) => featureUpdates.map(({ feature }) => feature)),
-  of(UnregisterBrokerApi, ({ brokerId }) => [`broker ${brokerId}`]),
-  of(AddRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
-  of(RemoveRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
+  entryFor(WriteTxnMarkersApi, ({ markers }) => markers.map(({ producerId }) => `producer ${producerId}`)),
+  entryFor(UpdateFeaturesApi, ({ featureUpdates }) => featureUpdates.map(({ feature }) => feature)),
+  entryFor(UnregisterBrokerApi, ({ brokerId }) => [`broker ${brokerId}`]),
+  entryFor(AddRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
+  entryFor(RemoveRaftVoterApi, ({ voterId }) => [`controller ${voterId}`]),
 ])
 
 /** What an administrative request changes; nothing for other requests. */
-export function subjectsOf({ key }: Api, request: unknown): readonly string[] {
+export function auditSubjects({ key }: Api, request: unknown): readonly string[] {
   return SUBJECTS.get(key)?.(request as never) ?? []
 }
 
@@ -79,12 +81,12 @@ interface ChangedConfigs {
   readonly configs: readonly { readonly name: string }[]
 }
 
-function configsOf({ resourceType, resourceName, configs }: ChangedConfigs): string[] {
+function describeConfigChanges({ resourceType, resourceName, configs }: ChangedConfigs): string[] {
   const types: Readonly<Record<number, string>> = { 2: 'topic', 4: 'broker', 32: 'group' }
   return configs.map(({ name }) => `${name} of ${types[resourceType] ?? resourceType} ${resourceName || '<default>'}`)
 }
 
-function aclText(
+function formatAcl(
   type: number,
   name: string | null,
   entry: { readonly operation: number; readonly permissionType: number; readonly principal: string | null },

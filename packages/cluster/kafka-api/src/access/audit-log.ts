@@ -1,7 +1,7 @@
 import { RateLimitedLog, type World } from '@millrace/base'
 import { ANONYMOUS, Operation, ResourceType } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
-import { subjectsOf } from './administrative-requests.ts'
+import { auditSubjects } from './administrative-requests.ts'
 
 /** A request can name thousands of topics. */
 const MAX_SUBJECTS = 20
@@ -19,18 +19,18 @@ export class AuditLog {
   }
 
   denied(exchange: Exchange, { operation, type, name }: Decision): void {
-    const resource = `${nameIn(ResourceType, type)}:${name.slice(0, 249)}`
-    const fields = { ...senderOf(exchange), operation: nameIn(Operation, operation), resource }
+    const resource = `${enumName(ResourceType, type)}:${name.slice(0, 249)}`
+    const fields = { ...senderFields(exchange), operation: enumName(Operation, operation), resource }
     this.limited.warn(`denied ${exchange.api.name}`, fields, 'a request was denied')
   }
 
   /** `request` is the allowed part. Without an authorizer, only requests of authenticated clients are logged. */
-  accepted(exchange: Exchange, request: unknown, isControlled: boolean): void {
-    if (!isControlled && exchange.connection.caller.principal === ANONYMOUS) return
-    const subjects = subjectsOf(exchange.api, request)
+  accepted(exchange: Exchange, request: unknown, hasAuthorizer: boolean): void {
+    if (!hasAuthorizer && exchange.connection.caller.principal === ANONYMOUS) return
+    const subjects = auditSubjects(exchange.api, request)
     if (subjects.length === 0) return
     const shown = subjects.slice(0, MAX_SUBJECTS).map((one) => one.slice(0, MAX_SUBJECT))
-    const fields = { ...senderOf(exchange), subjects: shown, count: subjects.length }
+    const fields = { ...senderFields(exchange), subjects: shown, count: subjects.length }
     this.world.log.info(fields, 'an administrative request was accepted')
   }
 }
@@ -41,12 +41,12 @@ export interface Decision {
   readonly name: string
 }
 
-function senderOf({ connection, api, clientId }: Exchange): Record<string, unknown> {
+function senderFields({ connection, api, clientId }: Exchange): Record<string, unknown> {
   const { principal, host } = connection.caller
   return { principal: `${principal.type}:${principal.name}`, host, clientId, request: api.name }
 }
 
-function nameIn(numbers: Readonly<Record<string, number>>, number: number): string {
+function enumName(numbers: Readonly<Record<string, number>>, number: number): string {
   const [name = String(number)] = Object.entries(numbers).find(([, value]) => value === number) ?? []
   return name
 }

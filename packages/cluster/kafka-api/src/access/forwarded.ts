@@ -15,15 +15,18 @@ import { Operation, ResourceType } from '@millrace/security'
 import { MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
 import { configsError } from '../apis/32-describe-configs.ts'
 import { createPartitionsError, createTopicsError } from '../controller/error-responses.ts'
-import { type Access, CLUSTER_DENIED, split, TOPIC_DENIED } from './access.ts'
+import { type AccessRule, CLUSTER_DENIED, splitByAccess, TOPIC_DENIED } from './access.ts'
 
 /** CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS on it. */
-export const createTopicsAccess: Access<CreateTopicsRequest, CreateTopicsResponse> = ({ request, permissions }) => {
+export const createTopicsAccess: AccessRule<CreateTopicsRequest, CreateTopicsResponse> = ({ request, permissions }) => {
   const mayCreateAll = permissions.canCluster(Operation.CREATE)
-  const byName = split(request.topics, ({ name }) => mayCreateAll || permissions.mayTopic(Operation.CREATE, name))
-  const bySettings = split(
+  const byName = splitByAccess(
+    request.topics,
+    ({ name }) => mayCreateAll || permissions.mayTopic(Operation.CREATE, name),
+  )
+  const bySettings = splitByAccess(
     byName?.allowed ?? request.topics,
-    ({ configs }) => !changesCopy(configs, new Map()) || permissions.mayCluster(Operation.ALTER),
+    ({ configs }) => !changesMirrorSettings(configs, new Map()) || permissions.mayCluster(Operation.ALTER),
   )
   const topics = bySettings ?? byName
   const denied = [
@@ -54,25 +57,25 @@ const UNKNOWN_TOPIC = {
 type NamedTopic = DeleteTopicsRequest['topics'][number]
 
 /** A denied topic that is named by id has its name in the response only if the client may describe it. */
-export const deleteTopicsAccess: Access<DeleteTopicsRequest, DeleteTopicsResponse> = ({
+export const deleteTopicsAccess: AccessRule<DeleteTopicsRequest, DeleteTopicsResponse> = ({
   request,
   permissions,
-  services,
+  deps,
 }) => {
   if (permissions.canCluster(Operation.DELETE)) return null
-  const { image } = services.broker
-  const nameOf = ({ name, topicId }: NamedTopic): string | null => name ?? image.topics.get(topicId)?.name ?? null
+  const { image } = deps.broker
+  const resolveName = ({ name, topicId }: NamedTopic): string | null => name ?? image.topics.get(topicId)?.name ?? null
   const mayDelete = (name: string | null): boolean => name !== null && permissions.mayTopic(Operation.DELETE, name)
   // The controller rejects a topic with neither name nor id.
   const isNamed = ({ name, topicId }: NamedTopic): boolean => name !== null || topicId !== ZERO_UUID
-  const topics = split(request.topics, (one) => !isNamed(one) || mayDelete(nameOf(one)))
-  const names = split(request.topicNames, mayDelete)
+  const topics = splitByAccess(request.topics, (one) => !isNamed(one) || mayDelete(resolveName(one)))
+  const names = splitByAccess(request.topicNames, mayDelete)
   if (topics === null && names === null) return null
   const deniedTopic = (one: NamedTopic): DeleteTopicsResponse['responses'][number] => {
-    const name = nameOf(one)
+    const name = resolveName(one)
     if (name === null)
       return { ...one, errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'there is no topic with this id' }
-    const isVisible = permissions.sees(ResourceType.TOPIC, name)
+    const isVisible = permissions.canDescribe(ResourceType.TOPIC, name)
     if (isVisible && image.topicByName(name) === null) return { ...one, ...UNKNOWN_TOPIC }
     return { name: isVisible ? name : one.name, topicId: one.topicId, ...TOPIC_DENIED }
   }
@@ -90,11 +93,11 @@ export const deleteTopicsAccess: Access<DeleteTopicsRequest, DeleteTopicsRespons
   }
 }
 
-export const createPartitionsAccess: Access<CreatePartitionsRequest, CreatePartitionsResponse> = ({
+export const createPartitionsAccess: AccessRule<CreatePartitionsRequest, CreatePartitionsResponse> = ({
   request,
   permissions,
 }) => {
-  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.ALTER, name))
+  const topics = splitByAccess(request.topics, ({ name }) => permissions.mayTopic(Operation.ALTER, name))
   if (topics === null) return null
   const { results: denied } = createPartitionsError({ ...request, topics: topics.denied }, TOPIC_DENIED)
   return {
@@ -103,7 +106,7 @@ export const createPartitionsAccess: Access<CreatePartitionsRequest, CreateParti
   }
 }
 
-interface GivenSetting {
+interface RequestedSetting {
   readonly name: string
   readonly value: string | null
   /** Only IncrementalAlterConfigs has one. 0 sets the value. */
@@ -114,7 +117,10 @@ interface GivenSetting {
  * Permission to change the settings of mirror topics would allow reading any topic of the source cluster, or stopping a mirror. But tools that clone or edit a
  * topic send all settings that they have read. `present` is null if this node does not know the topic yet.
  */
-function changesCopy(given: readonly GivenSetting[], present: ReadonlyMap<string, string> | null): boolean {
+function changesMirrorSettings(
+  given: readonly RequestedSetting[],
+  present: ReadonlyMap<string, string> | null,
+): boolean {
   return given.some(({ name, value, configOperation = 0 }) => {
     if (!MIRROR_SETTINGS.includes(name)) return false
     return present === null || configOperation !== 0 || value !== (present.get(name) ?? TOPIC_KEYS.get(name)?.default)
@@ -127,19 +133,19 @@ type ConfigResource = 'resourceType' | 'resourceName'
 export function alterConfigsAccess<
   Request extends {
     readonly resources: readonly (Pick<AlterConfigsRequest['resources'][number], ConfigResource> & {
-      readonly configs: readonly GivenSetting[]
+      readonly configs: readonly RequestedSetting[]
     })[]
   },
->(): Access<Request, AlterConfigsResponse> {
-  return ({ request, permissions, services }) => {
-    const { image } = services.broker
-    const settingsOf = (name: string): ReadonlyMap<string, string> | null =>
+>(): AccessRule<Request, AlterConfigsResponse> {
+  return ({ request, permissions, deps }) => {
+    const { image } = deps.broker
+    const settingsFor = (name: string): ReadonlyMap<string, string> | null =>
       image.topicByName(name) === null ? null : image.configs({ kind: 'topic', name })
-    const resources = split(
+    const resources = splitByAccess(
       request.resources,
       (one) =>
         configsError(one, Operation.ALTER_CONFIGS, permissions) === null &&
-        (!changesCopy(one.configs, settingsOf(one.resourceName)) || permissions.mayCluster(Operation.ALTER)),
+        (!changesMirrorSettings(one.configs, settingsFor(one.resourceName)) || permissions.mayCluster(Operation.ALTER)),
     )
     if (resources === null) return null
     const denied = resources.denied.map(({ resourceType, resourceName }) => ({

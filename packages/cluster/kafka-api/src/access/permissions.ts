@@ -1,7 +1,7 @@
 import { type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 
 /** The operations that exist for each type of resource, as bits: `1 << operation`. */
-export const TOPIC_OPERATIONS = bits(
+export const TOPIC_OPERATIONS = toBitField(
   Operation.READ,
   Operation.WRITE,
   Operation.CREATE,
@@ -11,14 +11,14 @@ export const TOPIC_OPERATIONS = bits(
   Operation.DESCRIBE_CONFIGS,
   Operation.ALTER_CONFIGS,
 )
-export const GROUP_OPERATIONS = bits(
+export const GROUP_OPERATIONS = toBitField(
   Operation.READ,
   Operation.DELETE,
   Operation.DESCRIBE,
   Operation.DESCRIBE_CONFIGS,
   Operation.ALTER_CONFIGS,
 )
-export const CLUSTER_OPERATIONS = bits(
+export const CLUSTER_OPERATIONS = toBitField(
   Operation.CREATE,
   Operation.ALTER,
   Operation.DESCRIBE,
@@ -28,20 +28,20 @@ export const CLUSTER_OPERATIONS = bits(
   Operation.IDEMPOTENT_WRITE,
 )
 
-function bits(...operations: readonly Operation[]): number {
+function toBitField(...operations: readonly Operation[]): number {
   return operations.reduce((all, one) => all | (1 << one), 0)
 }
 
 /** Called when an operation of a request was denied. */
-export type Denied = (operation: Operation, type: ResourceType, name: string) => void
+export type OnDenied = (operation: Operation, type: ResourceType, name: string) => void
 
 /** The permissions of the principal of one request. `may…` authorizes what it requests; `sees…` only filters a response and is not logged. */
 export class Permissions {
   private readonly authorizer: Authorizer
   private readonly caller: Caller
-  private readonly denied: Denied
+  private readonly denied: OnDenied
 
-  constructor(authorizer: Authorizer, caller: Caller, denied: Denied) {
+  constructor(authorizer: Authorizer, caller: Caller, denied: OnDenied) {
     this.authorizer = authorizer
     this.caller = caller
     this.denied = denied
@@ -74,7 +74,7 @@ export class Permissions {
     return this.authorizer.isAllowedOnAny(this.caller, operation, ResourceType.TOPIC)
   }
 
-  sees(type: ResourceType, name: string): boolean {
+  canDescribe(type: ResourceType, name: string): boolean {
     return this.can(Operation.DESCRIBE, type, name)
   }
 

@@ -1,16 +1,24 @@
-import { ErrorCode, errorName, type Uuid, isInternalTopic, topicNameProblem } from '@millrace/base'
+import {
+  ErrorCode,
+  errorName,
+  type Uuid,
+  isInternalTopic,
+  isRecyclable,
+  recycle,
+  topicNameProblem,
+} from '@millrace/base'
 import type { ProduceRequest, ProduceResponse } from '@millrace/protocol'
 import { isTransactional, leaderEpoch } from '@millrace/records'
 import type { AppendCallback, Replica } from '@millrace/broker'
-import { endpointsOf } from '../cluster/endpoints.ts'
+import { findEndpoints } from '../cluster/endpoints.ts'
 import type { RequestedTopic } from '../cluster/new-partitions.ts'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { TURN_US } from '../connections/turns.ts'
-import { BatchValidator, type Later } from '../produce/batch-validator.ts'
+import { SLICE_US } from '../connections/time-slicing.ts'
+import { BatchValidator, type Defer } from '../produce/batch-validator.ts'
 import { ProducePartition } from '../produce/produce-partition.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { Deadline } from '../timing-wheel.ts'
 
 /** The client id of Kafka's own tools, which may write to internal topics. */
@@ -28,20 +36,20 @@ const BUMPS_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
 /** Nearly all requests complete within this time, and need not determine what they are waiting for. */
-const PROMPT_MS = 50
+const FAST_PATH_MS = 50
 /** Kafka ignores the timeout of a request with acks=1, so clients may send any. Here it can wait for a disk. */
 const MIN_ACKS_1_TIMEOUT_MS = 30_000
 /** The approximate memory that a request retains for a partition whose batch is written. */
 const PARTITION_BYTES = 256
 
 /**
- * Appends one batch per partition. The batch is not copied: base offset and leader epoch are written into the bytes of
- * the request, and the log keeps that slice. Each partition has its own error. With acks=all the response waits until
+ * Appends one batch per partition. Base offset and leader epoch are written into the bytes of the request, and the log
+ * copies that slice. Each partition has its own error. With acks=all the response waits until
  * the batches are committed; after `timeout_ms` the others get REQUEST_TIMED_OUT, and stay in the log. With acks=0
  * there is no response, and an error closes the connection.
  */
-export function produce(exchange: Exchange<ProduceResponse>, request: ProduceRequest, services: Services): void {
-  new PendingProduce(exchange, request, services).start()
+export function produce(exchange: Exchange<ProduceResponse>, request: ProduceRequest, deps: HandlerDeps): void {
+  new PendingProduce(exchange, request, deps).start()
 }
 
 export function producedPartitions({ topicData }: ProduceRequest): readonly RequestedTopic[] {
@@ -56,7 +64,7 @@ export function producedPartitions({ topicData }: ProduceRequest): readonly Requ
  * kafkajs has one request in flight per broker, and must not be made to retry needlessly: it then chooses other partitions, and loses or duplicates records.
  * librdkafka sends its software name, and Java sends -1 as the leader epoch.
  */
-function isOfKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
+function isFromKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
   return version === KAFKAJS_VERSION && !connection.namesSoftware && leaderEpoch(batch, 0) === 0
 }
 
@@ -69,10 +77,10 @@ interface ProduceTopic {
 
 /**
  * One Produce request until its response. Once the batches are appended it has no reference to the bytes of the
- * request: the log decides how long it keeps them, and a response may wait long for followers.
+ * request, because a response may wait long for followers.
  */
 class PendingProduce extends Deadline {
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly exchange: Exchange<ProduceResponse>
   private readonly acks: number
   private readonly timeoutMs: number
@@ -89,9 +97,9 @@ class PendingProduce extends Deadline {
   private appendedUs = 0
   private isLate = false
 
-  constructor(exchange: Exchange<ProduceResponse>, request: ProduceRequest, services: Services) {
+  constructor(exchange: Exchange<ProduceResponse>, request: ProduceRequest, deps: HandlerDeps) {
     super()
-    this.services = services
+    this.deps = deps
     this.exchange = exchange
     this.acks = request.acks
     this.timeoutMs = Math.max(request.timeoutMs, request.acks === 1 ? MIN_ACKS_1_TIMEOUT_MS : 0)
@@ -99,7 +107,7 @@ class PendingProduce extends Deadline {
     const byId = exchange.version >= TOPIC_IDS_SINCE
     for (const { name: requestedName, topicId, partitionData } of request.topicData) {
       // An unknown id gets the name '', which no topic has.
-      const name = byId ? (services.broker.image.topics.get(topicId)?.name ?? '') : requestedName
+      const name = byId ? (deps.broker.image.topics.get(topicId)?.name ?? '') : requestedName
       this.topics.push({ name, topicId, count: partitionData.length })
       const topic = { name, id: byId ? topicId : null }
       for (const { index, records } of partitionData) this.partitions.push(new ProducePartition(topic, index, records))
@@ -109,10 +117,10 @@ class PendingProduce extends Deadline {
   /** Validates the batches and appends them. If that continues later, the next request of the connection waits. */
   start(): void {
     this.exchange.isWorking = true
-    const validator = new BatchValidator(this.services, {
+    const validator = new BatchValidator(this.deps, {
       version: this.exchange.version,
       transactionalId: this.transactionalId,
-      nowMs: this.services.broker.world.clock.wallMs(),
+      nowMs: this.deps.broker.world.clock.wallMs(),
     })
     this.validate(validator, 0)
     if (this.unvalidated > 0) this.release = this.exchange.hold()
@@ -120,10 +128,10 @@ class PendingProduce extends Deadline {
 
   /** A request can have millions of records, so other clients are served in between. The records are written even if the client disconnects meanwhile. */
   private validate(validator: BatchValidator, from: number): void {
-    const { clock, timers } = this.services.broker.world
+    const { clock, timers } = this.deps.broker.world
     const { connection } = this.exchange
-    const endUs = clock.monotonicUs() + TURN_US
-    const later: Later = (finish) =>
+    const endUs = clock.monotonicUs() + SLICE_US
+    const later: Defer = (finish) =>
       connection.guard(() => {
         if (!finish()) this.validated()
       })
@@ -132,7 +140,7 @@ class PendingProduce extends Deadline {
         return void timers.after(0, () => connection.guard(() => this.validate(validator, at)))
       const partition = this.partitions[at] as ProducePartition
       const found = this.findReplica(partition)
-      if (typeof found === 'number') partition.fail(found, this.explain(partition, found))
+      if (typeof found === 'number') partition.fail(found, this.describeError(partition, found))
       else {
         partition.replica = found
         if (validator.validate(partition, later)) this.unvalidated++
@@ -141,12 +149,12 @@ class PendingProduce extends Deadline {
     this.validated()
   }
 
-  /** Called after {@link PROMPT_MS}, and again at the timeout. */
+  /** Called after {@link FAST_PATH_MS} to account for the memory of a waiting request, and again at the timeout. */
   expire(): void {
     this.exchange.connection.guard(() => {
-      if (!this.isLate) this.whenWritten(() => this.waitForFollowers())
+      if (!this.isLate) this.whenWritten(() => this.markWaitingForFollowers())
       this.isLate = true
-      const { broker, wheel } = this.services
+      const { broker, wheel } = this.deps
       const remainingMs = this.timeoutMs - (broker.world.clock.monotonicUs() - this.appendedUs) / 1000
       if (remainingMs > 0) return wheel.add(this, remainingMs)
       for (const partition of this.partitions) {
@@ -158,7 +166,7 @@ class PendingProduce extends Deadline {
   }
 
   /** The batches of a transaction may still be in memory, because they wait for its coordinator. */
-  private waitForFollowers(): void {
+  private markWaitingForFollowers(): void {
     const { exchange, partitions, transactionalId } = this
     this.replicas = []
     exchange.waitForOthers(transactionalId === null ? partitions.length * PARTITION_BYTES : exchange.chargedBytes)
@@ -172,12 +180,12 @@ class PendingProduce extends Deadline {
     if (denied !== ErrorCode.NONE) return denied
     if (topicNameProblem(topic) !== null) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (isInternalTopic(topic) && this.exchange.clientId !== ADMIN_CLIENT) return ErrorCode.INVALID_TOPIC_EXCEPTION
-    const { replicas } = this.services.broker
+    const { replicas } = this.deps.broker
     // The request may have waited for others of its connection, and the name may belong to the next topic by now.
     return topicId === null ? replicas.find(topic, index) : replicas.findById(topicId, index)
   }
 
-  private explain({ topic }: ProducePartition, error: ErrorCode): string | null {
+  private describeError({ topic }: ProducePartition, error: ErrorCode): string | null {
     if (error === ErrorCode.INVALID_REQUIRED_ACKS) return `acks=${this.acks} is not valid; use 0, 1 or -1 (all)`
     return error === ErrorCode.INVALID_TOPIC_EXCEPTION
       ? `${topic} is an internal topic; only brokers can write to it`
@@ -187,12 +195,12 @@ class PendingProduce extends Deadline {
   private validated(): void {
     if (--this.unvalidated > 0) return
     this.release?.()
-    this.append()
+    this.submitBatches()
   }
 
-  private append(): void {
+  private submitBatches(): void {
     const { acks } = this
-    this.exchange.releaseRequest()
+    const frame = this.exchange.releaseRequest()
     this.incomplete = 1
     this.replicas = this.partitions.map(({ replica }) => replica)
     for (const partition of this.partitions) {
@@ -200,28 +208,38 @@ class PendingProduce extends Deadline {
       partition.release()
       this.incomplete++
       if (batch === null) this.complete(partition)
-      else this.appendTo(replica as Replica, batch, this.appended(partition))
+      else this.submit(replica as Replica, batch, this.appendCallback(partition))
     }
+    // The batches of a transaction may wait for its coordinator before they are staged.
+    if (this.transactionalId === null && isRecyclable(frame)) this.recycleIfWritten(frame)
     if (acks !== 0) {
-      this.appendedUs = this.services.broker.world.clock.monotonicUs()
-      this.services.wheel.add(this, Math.min(PROMPT_MS, this.timeoutMs))
+      this.appendedUs = this.deps.broker.world.clock.monotonicUs()
+      this.deps.wheel.add(this, Math.min(FAST_PATH_MS, this.timeoutMs))
       this.exchange.onDisconnect = () => this.cancel()
     }
     this.countDown()
   }
 
-  /** Continues once no disk lags behind with the batches. Until then they hold memory, which applies backpressure to their producers. */
-  private whenWritten(goOn: () => void): void {
-    const again = (): void => this.exchange.connection.guard(() => this.whenWritten(goOn))
-    if (!this.replicas.some((replica) => replica?.waits?.(again) === true)) goOn()
+  /** The logs copy the batches at the end of this turn. If one of them has to wait, the frame is left to the garbage collector. */
+  private recycleIfWritten(frame: Uint8Array): void {
+    const { replicas } = this
+    this.deps.broker.world.timers.endOfTurn(() => {
+      if (replicas.every((replica) => replica === null || !replica.produced.hasStaged)) recycle(frame)
+    })
   }
 
-  private appendTo(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
+  /** Continues once no disk lags behind with the batches. Until then they hold memory, which applies backpressure to their producers. */
+  private whenWritten(proceed: () => void): void {
+    const again = (): void => this.exchange.connection.guard(() => this.whenWritten(proceed))
+    if (!this.replicas.some((replica) => replica?.produced.awaitDrain(again) === true)) proceed()
+  }
+
+  private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
     const { transactionalId } = this
     const acks = this.acks as 0 | 1 | -1
-    const isSerial = isOfKafkajs(this.exchange, batch)
+    const isSerial = isFromKafkajs(this.exchange, batch)
     if (transactionalId === null || !isTransactional(batch, 0)) {
-      replica.append(batch, acks, callback, isSerial)
+      replica.produced.append(batch, acks, callback, isSerial ? 'serial' : 'client')
       // Then only a failure has a response.
       if (acks === 0) this.countDown()
       return
@@ -233,7 +251,7 @@ class PendingProduce extends Deadline {
   }
 
   /** The log calls this in a loop over several clients, so an error here must not reach it. */
-  private appended(partition: ProducePartition): AppendCallback {
+  private appendCallback(partition: ProducePartition): AppendCallback {
     return (error, baseOffset, logStart, logAppendTimeMs, message) => {
       if (partition.completed) return
       if (message === undefined) partition.error = error
@@ -265,13 +283,13 @@ class PendingProduce extends Deadline {
 
   private countDown(): void {
     if (--this.incomplete > 0) return
-    this.services.traffic.produced(this.exchange, this.partitions)
+    this.deps.traffic.produced(this.exchange, this.partitions)
     if (this.acks !== 0) this.respond()
     else if (!this.closeOnError()) this.whenWritten(() => this.exchange.finishWithoutResponse())
   }
 
   private setCurrentLeader(partition: ProducePartition): void {
-    const { image, failures } = this.services.broker
+    const { image, failures } = this.deps.broker
     const { topic, topicId, index } = partition
     const known = (topicId === null ? image.topicByName(topic) : image.topics.get(topicId))?.partitions[index]
     if (known !== undefined && failures.liveness(known.leader) === 'alive')
@@ -302,15 +320,15 @@ class PendingProduce extends Deadline {
   private leaderEndpoints(): ProduceResponse['nodeEndpoints'] {
     const namesLeaders = this.partitions.some(({ error }) => error === ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (!namesLeaders || this.exchange.version < CURRENT_LEADER_SINCE) return []
-    return endpointsOf(
-      this.services,
+    return findEndpoints(
+      this.deps,
       this.partitions.map(({ currentLeader }) => currentLeader),
     )
   }
 }
 
 /** Each topic has its own error; a transactional id that the producer may not use is the error of all. */
-export const produceAccess: Access<ProduceRequest, ProduceResponse> = ({ request, permissions }) => {
+export const produceAccess: AccessRule<ProduceRequest, ProduceResponse> = ({ request, permissions }) => {
   const { transactionalId } = request
   if (transactionalId !== null && !permissions.mayTransactionalId(Operation.WRITE, transactionalId))
     return { topicError: () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }

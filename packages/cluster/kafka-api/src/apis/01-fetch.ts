@@ -1,18 +1,18 @@
 import { ErrorCode, type Random } from '@millrace/base'
 import type { FetchRequest, FetchResponse } from '@millrace/protocol'
-import { endpointsOf } from '../cluster/endpoints.ts'
+import { findEndpoints } from '../cluster/endpoints.ts'
 import type { ClientEndpoint } from '../cluster/endpoints.ts'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { contextOf, type FetchContents, type FetchContext } from '../fetch/fetch-context.ts'
+import { newFetchContext, type FetchContents, type FetchContext } from '../fetch/fetch-context.ts'
 import { FetchMemory } from '../fetch/fetch-memory.ts'
 import type { FetchOptions, FetchPartition } from '../fetch/fetch-partition.ts'
 import { CURRENT_LEADER_SINCE, encodeFetchResponse, TOPIC_IDS_SINCE } from '../fetch/fetch-response.ts'
 import type { CurrentLeader, FetchedPartition, FetchedTopic } from '../fetch/fetch-response.ts'
 import { PendingFetch } from '../fetch/pending-fetch.ts'
 import { selectorFor } from '../fetch/rack-selector.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import type { Traffic } from '../traffic/traffic.ts'
 
 /** The replica id of a consumer; followers send their broker id. */
@@ -33,39 +33,39 @@ const NO_ENDPOINTS: readonly ClientEndpoint[] = Object.freeze([])
  * Followers do not replicate with this API, so a request with the id of a replica is forged and rejected
  * (CVE-2018-1288).
  */
-export function fetch(exchange: Exchange<FetchResponse>, request: FetchRequest, services: Services): void {
+export function fetch(exchange: Exchange<FetchResponse>, request: FetchRequest, deps: HandlerDeps): void {
   if (request.replicaId > CONSUMER || request.replicaState.replicaId > CONSUMER)
     exchange.respondParts(rejectReplica(exchange, request))
-  else exchange.connection.startFetch(exchange, () => startFetch(exchange, request, services))
+  else exchange.connection.startFetch(exchange, () => startFetch(exchange, request, deps))
 }
 
-function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, services: Services): void {
+function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, deps: HandlerDeps): void {
   const { version, connection } = exchange
-  const options = optionsOf(exchange, request, services)
-  const context = contextOf({ services, version, request, options })
+  const options = fetchOptions(exchange, request, deps)
+  const context = newFetchContext({ deps, version, request, options })
   if (typeof context === 'number') return exchange.respondParts(errorResponse(exchange, context))
-  const aclVersion = services.broker.image.acls.version
-  const memory = new FetchMemory(services.buffers)
+  const aclVersion = deps.broker.image.acls.version
+  const memory = new FetchMemory(deps.buffers)
   exchange.memory = memory
-  const pending = new PendingFetch(services, {
+  const pending = new PendingFetch(deps, {
     version,
     maxWaitMs: request.maxWaitMs,
     minBytes: request.minBytes,
     maxBytes: Math.min(
       request.maxBytes,
-      Number(services.settings.broker('fetch.max.bytes')),
+      Number(deps.settings.broker('fetch.max.bytes')),
       exchange.usage?.maxFetchBytes ?? Infinity,
     ),
     partitions:
       exchange.usage?.hasReservation === true
-        ? shuffled(context.partitions, services.broker.world.random)
+        ? shuffle(context.partitions, deps.broker.world.random)
         : context.partitions,
     memory,
     done: () => {
       exchange.startUs = Math.max(exchange.startUs, pending.waitedUntilUs)
-      if (services.broker.image.acls.version !== aclVersion) authorizeAgain(context.partitions, options)
-      const contents = contentsFor(exchange, context, services.traffic)
-      const parts = responseOf(exchange, contents, options, services)
+      if (deps.broker.image.acls.version !== aclVersion) reauthorize(context.partitions, options)
+      const contents = contentsFor(exchange, context, deps.traffic)
+      const parts = buildResponse(exchange, contents, options, deps)
       context.ended()
       exchange.respondParts(parts)
     },
@@ -87,7 +87,7 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
 }
 
 /** The ACLs have changed while the fetch waited for records, a disk or the remote tier. */
-function authorizeAgain(partitions: readonly FetchPartition[], { topicError }: FetchOptions): void {
+function reauthorize(partitions: readonly FetchPartition[], { topicError }: FetchOptions): void {
   if (topicError === null) return
   for (const partition of partitions) {
     const error = partition.replica === null ? ErrorCode.NONE : topicError(partition.replica.topic)
@@ -99,7 +99,7 @@ function authorizeAgain(partitions: readonly FetchPartition[], { topicError }: F
  * The order in which a throttled consumer's partitions are read. Sessions and librdkafka start each fetch with the next
  * partition, and at the quota every other fetch is withheld, so in their order the same ones would always get nothing.
  */
-function shuffled(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
+function shuffle(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
   const order: FetchPartition[] = []
   for (const partition of partitions) {
     const at = random.below(order.length + 1)
@@ -121,35 +121,35 @@ function contentsFor(exchange: Exchange<FetchResponse>, context: FetchContext, t
   const busyWaitMs = usage.responded()
   const { waitMs, isSent } = usage.fetched(bytes)
   exchange.throttleTimeMs = Math.max(busyWaitMs, waitMs)
-  if (!isSent) return context.withheld()
+  if (!isSent) return context.throttledContents()
   traffic.fetched(exchange, context.partitions)
   return context.contents()
 }
 
-function optionsOf(
+function fetchOptions(
   { version, topicError }: Exchange<FetchResponse>,
   request: FetchRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): FetchOptions {
   const canReadFromFollowers = version >= FOLLOWERS_SINCE
   return {
     isolation: request.isolationLevel === 1 ? 1 : 0,
     leaderOnly: !canReadFromFollowers,
     hasRack: request.rackId !== '',
-    selector: canReadFromFollowers ? selectorFor(services, request.rackId) : null,
+    selector: canReadFromFollowers ? selectorFor(deps, request.rackId) : null,
     byId: version >= TOPIC_IDS_SINCE,
     topicError,
   }
 }
 
 // oxlint-disable-next-line max-params -- an options object would be one more allocation per fetch.
-function responseOf(
+function buildResponse(
   { version, correlationId, throttleTimeMs }: Exchange<FetchResponse>,
   { sessionId, topics }: FetchContents,
   { isolation }: FetchOptions,
-  services: Services,
+  deps: HandlerDeps,
 ): Uint8Array[] {
-  const leaders = version < CURRENT_LEADER_SINCE ? NO_LEADERS : currentLeaders(services, topics)
+  const leaders = version < CURRENT_LEADER_SINCE ? NO_LEADERS : currentLeaders(deps, topics)
   return encodeFetchResponse({
     version,
     correlationId,
@@ -159,7 +159,7 @@ function responseOf(
     readCommitted: isolation === 1,
     topics,
     leaders,
-    endpoints: leaders.size === 0 ? NO_ENDPOINTS : endpointsOf(services, leaders.values()),
+    endpoints: leaders.size === 0 ? NO_ENDPOINTS : findEndpoints(deps, leaders.values()),
   })
 }
 
@@ -167,7 +167,7 @@ function responseOf(
  * The leaders of partitions that this broker does not lead, or leads in a newer epoch than the client knows (KIP-951).
  */
 function currentLeaders(
-  { broker }: Services,
+  { broker }: HandlerDeps,
   topics: readonly FetchedTopic[],
 ): ReadonlyMap<FetchedPartition, CurrentLeader> {
   let leaders: Map<FetchedPartition, CurrentLeader> | null = null
@@ -228,7 +228,7 @@ function failedPartition(index: number, error: ErrorCode): FetchedPartition {
 }
 
 /** The partitions of a session are checked in each of its requests, and again before the response if the ACLs have changed. */
-export const fetchAccess: Access<FetchRequest, FetchResponse> = ({ permissions }) => ({
+export const fetchAccess: AccessRule<FetchRequest, FetchResponse> = ({ permissions }) => ({
   topicError: (name) =>
     permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,
 })

@@ -1,11 +1,11 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import type { ListOffsetsRequest, ListOffsetsResponse } from '@millrace/protocol'
 import type { TimestampHit } from '@millrace/storage'
 import type { OffsetResult, OffsetLimits, Replica, TierBoundary } from '@millrace/broker'
 import { Operation } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type RequestedPartition = ListOffsetsRequest['topics'][number]['partitions'][number]
 type PartitionResponse = ListOffsetsResponse['topics'][number]['partitions'][number]
@@ -46,19 +46,19 @@ const DEBUGGING_REPLICA = -2
 export function listOffsets(
   exchange: Exchange<ListOffsetsResponse>,
   request: ListOffsetsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  new PendingListOffsets(exchange, request, services).start()
+  new PendingListOffsets(exchange, request, deps).start()
 }
 
 class PendingListOffsets {
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly exchange: Exchange<ListOffsetsResponse>
   private readonly request: ListOffsetsRequest
   private incomplete = 1
 
-  constructor(exchange: Exchange<ListOffsetsResponse>, request: ListOffsetsRequest, services: Services) {
-    this.services = services
+  constructor(exchange: Exchange<ListOffsetsResponse>, request: ListOffsetsRequest, deps: HandlerDeps) {
+    this.deps = deps
     this.exchange = exchange
     this.request = request
   }
@@ -66,22 +66,22 @@ class PendingListOffsets {
   start(): void {
     const topics = this.request.topics.map(({ name, partitions }) => {
       const responses: PartitionResponse[] = Array.from(partitions, ({ partitionIndex }) =>
-        failed(partitionIndex, ErrorCode.NONE),
+        failedPartition(partitionIndex, ErrorCode.NONE),
       )
       return { name, partitions: responses }
     })
     const seen = new Map<string, Set<number>>()
     this.request.topics.forEach(({ name, partitions }, topic) => {
-      const indexes = seen.get(name) ?? new Set<number>()
-      seen.set(name, indexes)
+      const indexes = getOrInsert(seen, name, () => new Set<number>())
       partitions.forEach((requested, at) => {
         this.incomplete++
         const complete = (response: PartitionResponse): void => {
           const responses = (topics[topic] as (typeof topics)[number]).partitions
-          responses[at] = { ...response, errorCode: this.knownError(response.errorCode) }
+          responses[at] = { ...response, errorCode: this.errorForVersion(response.errorCode) }
           this.countDown(topics)
         }
-        if (indexes.has(requested.partitionIndex)) complete(failed(requested.partitionIndex, ErrorCode.INVALID_REQUEST))
+        if (indexes.has(requested.partitionIndex))
+          complete(failedPartition(requested.partitionIndex, ErrorCode.INVALID_REQUEST))
         else this.findOffset(name, requested, complete)
         indexes.add(requested.partitionIndex)
       })
@@ -94,7 +94,7 @@ class PendingListOffsets {
   }
 
   /** Clients treat an error that is unknown to their version as fatal. */
-  private knownError(error: number): number {
+  private errorForVersion(error: number): number {
     return error === ErrorCode.OFFSET_NOT_AVAILABLE && this.exchange.version < OFFSET_NOT_AVAILABLE_SINCE
       ? ErrorCode.LEADER_NOT_AVAILABLE
       : error
@@ -107,9 +107,9 @@ class PendingListOffsets {
   ): void {
     const { partitionIndex: index, timestamp } = requested
     if (timestamp < 0 && !((KNOWN_SINCE.get(timestamp) ?? Infinity) <= this.exchange.version))
-      return complete(failed(index, ErrorCode.UNSUPPORTED_VERSION))
-    const replica = this.services.broker.replicas.find(topic, index)
-    if (typeof replica === 'number') return complete(failed(index, replica))
+      return complete(failedPartition(index, ErrorCode.UNSUPPORTED_VERSION))
+    const replica = this.deps.broker.replicas.find(topic, index)
+    if (typeof replica === 'number') return complete(failedPartition(index, replica))
     this.searchLog(replica, requested, complete)
   }
 
@@ -122,7 +122,7 @@ class PendingListOffsets {
     const limits: OffsetLimits = { currentLeaderEpoch, isolation: this.request.isolationLevel === 1 ? 1 : 0 }
     const found = (error: ErrorCode, hit: TimestampHit | null): void =>
       this.exchange.connection.guard(() =>
-        complete(error === ErrorCode.NONE ? fromHit(index, hit) : failed(index, error)),
+        complete(error === ErrorCode.NONE ? fromHit(index, hit) : failedPartition(index, error)),
       )
     const boundary = TIER_BOUNDARIES.get(timestamp)
     if (timestamp === LATEST && this.request.replicaId === DEBUGGING_REPLICA)
@@ -141,27 +141,27 @@ function logEnd(replica: Replica, currentLeaderEpoch: number): OffsetResult {
 }
 
 function fromOffset(partitionIndex: number, { error, offset, leaderEpoch }: OffsetResult): PartitionResponse {
-  if (error !== ErrorCode.NONE) return failed(partitionIndex, error)
+  if (error !== ErrorCode.NONE) return failedPartition(partitionIndex, error)
   return { partitionIndex, errorCode: ErrorCode.NONE, timestamp: UNKNOWN, offset, leaderEpoch }
 }
 
 function fromHit(partitionIndex: number, hit: TimestampHit | null): PartitionResponse {
-  if (hit === null) return failed(partitionIndex, ErrorCode.NONE)
+  if (hit === null) return failedPartition(partitionIndex, ErrorCode.NONE)
   const { timestamp, offset, leaderEpoch } = hit
   return { partitionIndex, errorCode: ErrorCode.NONE, timestamp, offset, leaderEpoch }
 }
 
-function failed(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {
+function failedPartition(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {
   return { partitionIndex, errorCode, timestamp: UNKNOWN, offset: UNKNOWN, leaderEpoch: UNKNOWN }
 }
 
 /** Requires DESCRIBE on the topics. */
-export const listOffsetsAccess: Access<ListOffsetsRequest, ListOffsetsResponse> = ({ request, permissions }) => {
-  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.DESCRIBE, name))
+export const listOffsetsAccess: AccessRule<ListOffsetsRequest, ListOffsetsResponse> = ({ request, permissions }) => {
+  const topics = splitByAccess(request.topics, ({ name }) => permissions.mayTopic(Operation.DESCRIBE, name))
   if (topics === null) return null
   const denied = topics.denied.map(({ name, partitions }) => ({
     name,
-    partitions: partitions.map((one) => failed(one.partitionIndex, ErrorCode.TOPIC_AUTHORIZATION_FAILED)),
+    partitions: partitions.map((one) => failedPartition(one.partitionIndex, ErrorCode.TOPIC_AUTHORIZATION_FAILED)),
   }))
   return {
     request: { ...request, topics: topics.allowed },

@@ -1,14 +1,14 @@
 import { ErrorCode, isInternalTopic, LIMITS, topicNameProblem, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { ClusterImage, PartitionImage, TopicImage } from '@millrace/metadata'
 import { encodedList } from '@millrace/codec'
-import { type MetadataRequest, MetadataResponse, OPERATIONS_NOT_ASKED } from '@millrace/protocol'
-import { clientController, endpointOf, offlineReplicas } from '../cluster/endpoints.ts'
+import { type MetadataRequest, MetadataResponse, AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
+import { clientController, findEndpoint, offlineReplicas } from '../cluster/endpoints.ts'
 import type { ClientEndpoint } from '../cluster/endpoints.ts'
 import type { LeaderLookup } from '../cluster/leader-responses.ts'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { CLUSTER_OPERATIONS, TOPIC_OPERATIONS } from '../access/permissions.ts'
 
 type TopicResponse = MetadataResponse['topics'][number]
@@ -46,18 +46,17 @@ const EVERYTHING: Visibility = { shown: (topic) => topic, denied: [] }
  * A long response is built over many turns. Each partition is then described as it was at some time between request and
  * response, and the list of brokers has all leaders.
  */
-export function metadata(exchange: Exchange<MetadataResponse>, request: AuthorizedRequest, services: Services): void {
+export function metadata(exchange: Exchange<MetadataResponse>, request: AuthorizedRequest, deps: HandlerDeps): void {
   const { version } = exchange
-  const { leaderResponses, broker } = services
-  const builder = (leaders: LeaderLookup): MetadataBuilder =>
-    new MetadataBuilder(services, leaders, { exchange, request })
+  const { leaderResponses, broker } = deps
+  const builder = (leaders: LeaderLookup): MetadataBuilder => new MetadataBuilder(deps, leaders, { exchange, request })
   function* steps(): Generator<void, MetadataResponse> {
     return yield* builder(leaderResponses.lookUp()).buildInSteps()
   }
-  const work = workOf(broker.image, namedTopics(request, version))
+  const work = estimateWork(broker.image, namedTopics(request, version))
   if (version >= TOPIC_ID_FIELD_SINCE && version < TOPIC_IDS_SINCE && request.topics?.some(isById))
     exchange.respond(rejectTopicIds(request.topics, request.visibility ?? EVERYTHING))
-  else if (work > LIMITS.describedPartitionsPerTurn) leaderResponses.respondInTurns(exchange, steps(), work)
+  else if (work > LIMITS.describedPartitionsPerTurn) leaderResponses.respondInSteps(exchange, steps(), work)
   else leaderResponses.respond(exchange, (leaders) => builder(leaders).build())
 }
 
@@ -67,7 +66,7 @@ function namedTopics({ topics }: MetadataRequest, version: number): readonly Req
 }
 
 /** In partitions. Infinite if all topics are requested and take more than one turn, so that they need not be counted. */
-function workOf(image: ClusterImage, named: readonly RequestedTopic[] | null): number {
+function estimateWork(image: ClusterImage, named: readonly RequestedTopic[] | null): number {
   let work = 0
   for (const one of named ?? image.topics.values()) {
     work += TOPIC_WORK + (('partitions' in one ? one : findTopic(image, one))?.partitions.length ?? 0)
@@ -80,7 +79,7 @@ function findTopic(image: ClusterImage, requested: RequestedTopic): TopicImage |
   return isById(requested) ? (image.topics.get(requested.topicId) ?? null) : image.topicByName(requested.name ?? '')
 }
 
-function visibleOf(topics: readonly TopicResponse[], visibility: Visibility): readonly TopicResponse[] {
+function filterVisible(topics: readonly TopicResponse[], visibility: Visibility): readonly TopicResponse[] {
   if (visibility === EVERYTHING) return topics
   return [...topics.flatMap((topic) => visibility.shown(topic) ?? []), ...visibility.denied]
 }
@@ -98,8 +97,8 @@ function rejectTopicIds(topics: readonly RequestedTopic[], visibility: Visibilit
     brokers: [],
     clusterId: null,
     controllerId: -1,
-    topics: visibleOf(failed, visibility),
-    clusterAuthorizedOperations: OPERATIONS_NOT_ASKED,
+    topics: filterVisible(failed, visibility),
+    clusterAuthorizedOperations: AUTHORIZED_OPERATIONS_OMITTED,
     errorCode: ErrorCode.NONE,
   }
 }
@@ -111,7 +110,7 @@ function failedTopic(errorCode: ErrorCode, name: string | null, topicId = ZERO_U
     topicId,
     isInternal: name !== null && isInternalTopic(name),
     partitions: [],
-    topicAuthorizedOperations: OPERATIONS_NOT_ASKED,
+    topicAuthorizedOperations: AUTHORIZED_OPERATIONS_OMITTED,
   }
 }
 
@@ -121,16 +120,16 @@ interface MetadataExchange {
 }
 
 class MetadataBuilder {
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly image: ClusterImage
   private readonly exchange: Exchange<MetadataResponse>
   private readonly request: AuthorizedRequest
   private leaders: LeaderLookup
   private readonly topicsToCreate: string[] = []
 
-  constructor(services: Services, leaders: LeaderLookup, { exchange, request }: MetadataExchange) {
-    this.services = services
-    this.image = services.broker.image
+  constructor(deps: HandlerDeps, leaders: LeaderLookup, { exchange, request }: MetadataExchange) {
+    this.deps = deps
+    this.image = deps.broker.image
     this.exchange = exchange
     this.request = request
     this.leaders = leaders
@@ -145,7 +144,7 @@ class MetadataBuilder {
             topic.partitions.map((partition) => this.describe(partition)),
           ),
     )
-    return this.response(visibleOf(topics, this.visibility), this.leaders.live)
+    return this.response(filterVisible(topics, this.visibility), this.leaders.live)
   }
 
   *buildInSteps(): Generator<void, MetadataResponse> {
@@ -174,7 +173,7 @@ class MetadataBuilder {
   /** Ends a step, and adds the brokers that can lead in the next one. Returns the work of that step so far. */
   private *pause(brokers: Map<number, ClientEndpoint>): Generator<void, 0> {
     yield
-    this.leaders = this.services.leaderResponses.lookUp()
+    this.leaders = this.deps.leaderResponses.lookUp()
     for (const [id, endpoint] of this.leaders.live) brokers.set(id, endpoint)
     return 0
   }
@@ -184,7 +183,7 @@ class MetadataBuilder {
   }
 
   private response(topics: readonly TopicResponse[], live: ReadonlyMap<number, ClientEndpoint>): MetadataResponse {
-    const { broker, topicCreation } = this.services
+    const { broker, topicCreation } = this.deps
     if (this.topicsToCreate.length > 0) topicCreation.create(this.topicsToCreate, this.exchange)
     return {
       throttleTimeMs: 0,
@@ -194,7 +193,7 @@ class MetadataBuilder {
       topics,
       clusterAuthorizedOperations: this.request.includeClusterAuthorizedOperations
         ? CLUSTER_OPERATIONS
-        : OPERATIONS_NOT_ASKED,
+        : AUTHORIZED_OPERATIONS_OMITTED,
       errorCode: ErrorCode.NONE,
     }
   }
@@ -204,11 +203,11 @@ class MetadataBuilder {
    * ignores for a second that the same response moves the partitions of this broker to other leaders.
    */
   private brokers(live: ReadonlyMap<number, ClientEndpoint>): ClientEndpoint[] {
-    const { broker, listener } = this.services
+    const { broker, listener } = this.deps
     const brokers = [...live.values()]
     for (const id of broker.failures.recentlyFenced()) {
       const image = this.image.brokers.get(id)
-      const endpoint = image === undefined || live.has(id) ? null : endpointOf(image, listener.name)
+      const endpoint = image === undefined || live.has(id) ? null : findEndpoint(image, listener.name)
       if (endpoint !== null) brokers.push(endpoint)
     }
     return brokers
@@ -237,7 +236,7 @@ class MetadataBuilder {
   /** The error for a topic that does not exist, which is created if the client and the settings allow it. */
   private unknownTopic(name: string): ErrorCode {
     if (topicNameProblem(name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
-    const { topicCreation } = this.services
+    const { topicCreation } = this.deps
     if (!this.request.allowAutoTopicCreation || !topicCreation.enabled) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     const denied = this.exchange.topicError?.(name) ?? ErrorCode.NONE
     if (denied !== ErrorCode.NONE) return denied
@@ -255,7 +254,7 @@ class MetadataBuilder {
       partitions,
       topicAuthorizedOperations: this.request.includeTopicAuthorizedOperations
         ? TOPIC_OPERATIONS
-        : OPERATIONS_NOT_ASKED,
+        : AUTHORIZED_OPERATIONS_OMITTED,
     }
   }
 
@@ -266,7 +265,7 @@ class MetadataBuilder {
   private partition(partition: PartitionImage): PartitionResponse {
     const leader = this.leaders.leaderOf(partition)
     return {
-      errorCode: this.knownError(leader.error),
+      errorCode: this.errorForVersion(leader.error),
       partitionIndex: partition.partition,
       leaderId: leader.leaderId,
       leaderEpoch: partition.leaderEpoch,
@@ -277,7 +276,7 @@ class MetadataBuilder {
   }
 
   /** Clients treat an error that is unknown to their version as fatal. */
-  private knownError(error: ErrorCode): ErrorCode {
+  private errorForVersion(error: ErrorCode): ErrorCode {
     return error === ErrorCode.LISTENER_NOT_FOUND && this.exchange.version < LISTENER_NOT_FOUND_SINCE
       ? ErrorCode.LEADER_NOT_AVAILABLE
       : error
@@ -301,9 +300,9 @@ class MetadataBuilder {
  * A topic that the client may not describe looks the same whether it exists or not. It is left out where all topics are requested, and has no
  * name where it was requested by id. Automatic topic creation requires an additional permission.
  */
-export const metadataAccess: Access<AuthorizedRequest, MetadataResponse> = ({ request, version, permissions }) => {
+export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = ({ request, version, permissions }) => {
   const isAll = namedTopics(request, version) === null
-  const named = split(
+  const named = splitByAccess(
     request.topics ?? [],
     (one) => isById(one) || permissions.mayTopic(Operation.DESCRIBE, one.name ?? ''),
   )
@@ -316,7 +315,7 @@ export const metadataAccess: Access<AuthorizedRequest, MetadataResponse> = ({ re
       : topic
   const shown = (topic: TopicResponse): TopicResponse | null => {
     if (hidesRest) return null
-    if (topic.name === null || permissions.sees(ResourceType.TOPIC, topic.name)) return withOperations(topic)
+    if (topic.name === null || permissions.canDescribe(ResourceType.TOPIC, topic.name)) return withOperations(topic)
     return isAll ? null : deniedTopic(null, topic.topicId)
   }
   return {
@@ -325,7 +324,7 @@ export const metadataAccess: Access<AuthorizedRequest, MetadataResponse> = ({ re
       ...response,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? permissions.clusterOperations()
-        : OPERATIONS_NOT_ASKED,
+        : AUTHORIZED_OPERATIONS_OMITTED,
     }),
     topicError: (name) =>
       permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, name)

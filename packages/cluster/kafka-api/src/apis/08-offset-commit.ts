@@ -2,12 +2,12 @@ import { ErrorCode } from '@millrace/base'
 import type { OffsetCommit, OffsetCommitResponse as CommitResult } from '@millrace/groups'
 import type { OffsetCommitRequest, OffsetCommitResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { withCurrentMetadata } from '../controller/current-metadata.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
 import { RequestedPartitions } from '../groups/requested-partitions.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** The first version that has member epochs (KIP-848). */
 const MEMBER_EPOCHS_SINCE = 9
@@ -26,21 +26,21 @@ type CommittedPartition = OffsetCommitRequest['topics'][number]['partitions'][nu
 export function offsetCommit(
   exchange: Exchange<OffsetCommitResponse>,
   request: OffsetCommitRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const requested = partitionsOf(exchange, request, services)
-  if (request.groupId === '') exchange.respond(responseOf(requested.withError(ErrorCode.INVALID_GROUP_ID)))
-  else if (requested.allExist) commit(exchange, { request, requested }, services)
+  const requested = requestedPartitions(exchange, request, deps)
+  if (request.groupId === '') exchange.respond(buildResponse(requested.withError(ErrorCode.INVALID_GROUP_ID)))
+  else if (requested.allExist) commit(exchange, { request, requested }, deps)
   else
-    withCurrentMetadata(exchange, services, () =>
-      commit(exchange, { request, requested: partitionsOf(exchange, request, services) }, services),
+    withCurrentMetadata(exchange, deps, () =>
+      commit(exchange, { request, requested: requestedPartitions(exchange, request, deps) }, deps),
     )
 }
 
-function partitionsOf(
+function requestedPartitions(
   { version, topicError }: Exchange<OffsetCommitResponse>,
   { topics }: OffsetCommitRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): RequestedPartitions<CommittedPartition> {
   return new RequestedPartitions(broker.image, topics, {
     key: version >= TOPIC_IDS_SINCE ? 'id' : 'name',
@@ -54,7 +54,7 @@ function commit(
     request,
     requested,
   }: { readonly request: OffsetCommitRequest; readonly requested: RequestedPartitions<CommittedPartition> },
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const { groupId } = request
   const topics = requested.existing.map(({ topic, partitions }) => ({
@@ -67,7 +67,7 @@ function commit(
       metadata: one.committedMetadata ?? '',
     })),
   }))
-  if (topics.length === 0) return exchange.respond(responseOf(requested.withError(ErrorCode.NONE)))
+  if (topics.length === 0) return exchange.respond(buildResponse(requested.withError(ErrorCode.NONE)))
   const coordinatorRequest = {
     groupId,
     request: (reply: OffsetCommit['reply']): OffsetCommit => ({
@@ -81,17 +81,17 @@ function commit(
       topics,
       reply,
     }),
-    toResponse: (result: CommitResult) => responseOf(requested.withErrorsOf(result.topics)),
-    failed: (error: ErrorCode) => responseOf(requested.withError(error)),
+    toResponse: (result: CommitResult) => buildResponse(requested.withErrorsFrom(result.topics)),
+    failed: (error: ErrorCode) => buildResponse(requested.withError(error)),
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
-function responseOf(topics: OffsetCommitResponse['topics']): OffsetCommitResponse {
+function buildResponse(topics: OffsetCommitResponse['topics']): OffsetCommitResponse {
   return { throttleTimeMs: 0, topics }
 }
 
-export const offsetCommitAccess: Access<OffsetCommitRequest, OffsetCommitResponse> = ({ request, permissions }) => {
+export const offsetCommitAccess: AccessRule<OffsetCommitRequest, OffsetCommitResponse> = ({ request, permissions }) => {
   if (!permissions.mayGroup(Operation.READ, request.groupId)) return { response: deniedResponse(request) }
   return {
     topicError: (name) =>
@@ -106,5 +106,5 @@ function deniedResponse({ topics }: OffsetCommitRequest): OffsetCommitResponse {
     topicId,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
   }))
-  return responseOf(failed)
+  return buildResponse(failed)
 }

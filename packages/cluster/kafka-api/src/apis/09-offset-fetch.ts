@@ -4,12 +4,12 @@ import type { OffsetFetch, OffsetFetchResponse as FetchResult } from '@millrace/
 import type { ClusterImage } from '@millrace/metadata'
 import type { OffsetFetchRequest, OffsetFetchResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Permissions } from '../access/permissions.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import { callCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
 import { entriesByTopic, findTopic, type TopicKey, unknownTopicError } from '../groups/requested-partitions.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type GroupResponse = OffsetFetchResponse['groups'][number]
 type TopicResponse = GroupResponse['topics'][number]
@@ -19,7 +19,7 @@ type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 /** The first version that has an error for the whole group. Before it, each partition has the error. */
 const GROUP_ERROR_SINCE = 2
 /** The first version that can name several groups (KIP-709). */
-const SEVERAL_GROUPS_SINCE = 8
+const BATCHED_SINCE = 8
 /** The first version that names topics by id. */
 const TOPIC_IDS_SINCE = 10
 
@@ -35,45 +35,45 @@ const TOPIC_IDS_SINCE = 10
 export function offsetFetch(
   exchange: Exchange<OffsetFetchResponse>,
   request: OffsetFetchRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const { image } = services.broker
+  const { image } = deps.broker
   const key = exchange.version >= TOPIC_IDS_SINCE ? 'id' : 'name'
-  const asked = { groups: groupsOf(request, exchange.version), requireStable: request.requireStable }
-  const topics = asked.groups.flatMap((group) => group.topics ?? [])
+  const requested = { groups: requestedGroups(request, exchange.version), requireStable: request.requireStable }
+  const topics = requested.groups.flatMap((group) => group.topics ?? [])
   if (topics.every((topic) => key === 'id' && findTopic(image, topic, key) !== null))
-    return fetch(exchange, asked, services)
+    return fetch(exchange, requested, deps)
   exchange.releaseRequest()
-  services.metadataRefresh.refresh(() => {
-    if (!exchange.finished) exchange.connection.guard(() => fetch(exchange, asked, services))
+  deps.metadataRefresh.refresh(() => {
+    if (!exchange.finished) exchange.connection.guard(() => fetch(exchange, requested, deps))
   })
 }
 
 function fetch(
   exchange: Exchange<OffsetFetchResponse>,
-  { groups: asked, requireStable }: Pick<OffsetFetchRequest, 'groups' | 'requireStable'>,
-  services: Services,
+  { groups: requested, requireStable }: Pick<OffsetFetchRequest, 'groups' | 'requireStable'>,
+  deps: HandlerDeps,
 ): void {
   const { version } = exchange
   const key = version >= TOPIC_IDS_SINCE ? 'id' : 'name'
-  const { image } = services.broker
-  const requests = asked.map((group) => new GroupOffsetFetch(image, group, { key, requireStable }))
+  const { image } = deps.broker
+  const requests = requested.map((group) => new GroupOffsetFetch(image, group, { key, requireStable }))
   const respond = (groups: readonly GroupResponse[]): OffsetFetchResponse =>
-    version >= SEVERAL_GROUPS_SINCE ? severalGroups(groups) : oneGroup(groups[0] as GroupResponse, version)
-  askCoordinators(exchange, { requests, respond }, services)
+    version >= BATCHED_SINCE ? batchedResponse(groups) : singleGroupResponse(groups[0] as GroupResponse, version)
+  callCoordinators(exchange, { requests, respond }, deps)
 }
 
-function groupsOf({ groups, groupId, topics }: OffsetFetchRequest, version: number): readonly RequestedGroup[] {
-  if (version >= SEVERAL_GROUPS_SINCE) return withoutDuplicates(groups)
+function requestedGroups({ groups, groupId, topics }: OffsetFetchRequest, version: number): readonly RequestedGroup[] {
+  if (version >= BATCHED_SINCE) return deduplicate(groups)
   const withIds = topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null
-  return withoutDuplicates([{ groupId, memberId: null, memberEpoch: -1, topics: withIds }])
+  return deduplicate([{ groupId, memberId: null, memberEpoch: -1, topics: withIds }])
 }
 
 /** Each group and each of its partitions once: the metadata of an offset is a thousand times larger than the number of its partition. */
-function withoutDuplicates(groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
+function deduplicate(groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   return Array.from(Map.groupBy(groups, ({ groupId }) => groupId).values(), (entries) => {
-    const asksForAll = entries.some(({ topics }) => topics === null)
-    const topics = asksForAll ? null : uniquePartitions(entries.flatMap((entry) => entry.topics ?? []))
+    const requestsAll = entries.some(({ topics }) => topics === null)
+    const topics = requestsAll ? null : uniquePartitions(entries.flatMap((entry) => entry.topics ?? []))
     return { ...(entries[0] as RequestedGroup), topics }
   })
 }
@@ -105,9 +105,9 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     this.image = image
     this.key = key
     this.member = { memberId, memberEpoch }
-    const nameOf = (topic: RequestedTopic): string | null =>
+    const resolveName = (topic: RequestedTopic): string | null =>
       key === 'name' ? topic.name : (findTopic(image, topic, key)?.name ?? null)
-    this.topics = topics?.map((topic) => ({ ...topic, foundName: nameOf(topic) })) ?? null
+    this.topics = topics?.map((topic) => ({ ...topic, foundName: resolveName(topic) })) ?? null
   }
 
   request(reply: OffsetFetch['reply']): OffsetFetch {
@@ -170,48 +170,51 @@ function failedTopic({ name, topicId, partitionIndexes }: RequestedTopic, errorC
 }
 
 /** A group with an error has no topics. */
-function severalGroups(responses: readonly GroupResponse[]): OffsetFetchResponse {
+function batchedResponse(responses: readonly GroupResponse[]): OffsetFetchResponse {
   const groups = responses.map((group) => (group.errorCode === ErrorCode.NONE ? group : { ...group, topics: [] }))
   return { throttleTimeMs: 0, topics: [], errorCode: ErrorCode.NONE, groups }
 }
 
-function oneGroup({ errorCode, topics }: GroupResponse, version: number): OffsetFetchResponse {
+function singleGroupResponse({ errorCode, topics }: GroupResponse, version: number): OffsetFetchResponse {
   const hasGroupError = errorCode !== ErrorCode.NONE && version >= GROUP_ERROR_SINCE
   return { throttleTimeMs: 0, topics: hasGroupError ? [] : topics, errorCode, groups: [] }
 }
 
 /** Denied groups and topics have their own errors. */
-export const offsetFetchAccess: Access<OffsetFetchRequest, OffsetFetchResponse> = ({
+export const offsetFetchAccess: AccessRule<OffsetFetchRequest, OffsetFetchResponse> = ({
   request,
   version,
   permissions,
-  services,
+  deps,
 }) => {
-  const checks = groupsOf(request, version).map((group) => new GroupCheck(group, permissions, services.broker.image))
+  const checks = requestedGroups(request, version).map(
+    (group) => new GroupAuthorization(group, permissions, deps.broker.image),
+  )
   const allowed = checks.filter(({ isDenied }) => !isDenied)
-  if (version >= SEVERAL_GROUPS_SINCE) {
+  if (version >= BATCHED_SINCE) {
     const denied = checks.filter(({ isDenied }) => isDenied).map((check) => check.deniedResponse())
     return {
       request: { ...request, groups: allowed.map(({ group }) => group) },
       complete: (response) => {
         const groups = response.groups.map((one, at) => allowed[at]?.complete(one) ?? one)
-        return severalGroups([...groups, ...denied])
+        return batchedResponse([...groups, ...denied])
       },
     }
   }
   const [check] = allowed
-  if (check === undefined) return { response: oneGroup((checks[0] as GroupCheck).deniedResponse(), version) }
+  if (check === undefined)
+    return { response: singleGroupResponse((checks[0] as GroupAuthorization).deniedResponse(), version) }
   return {
     request: { ...request, topics: check.group.topics },
     complete: ({ errorCode, topics }) => {
       const withIds = topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }))
-      return oneGroup(check.complete({ groupId: request.groupId, errorCode, topics: withIds }), version)
+      return singleGroupResponse(check.complete({ groupId: request.groupId, errorCode, topics: withIds }), version)
     },
   }
 }
 
 /** What the client may see of one group. */
-class GroupCheck {
+class GroupAuthorization {
   readonly isDenied: boolean
   /** The request without the denied topics. */
   readonly group: RequestedGroup
@@ -224,7 +227,9 @@ class GroupCheck {
     this.isDenied = !permissions.mayGroup(Operation.DESCRIBE, groupId)
     this.requested = requested
     this.permissions = permissions
-    const checked = this.isDenied ? null : split(topics ?? [], (topic) => mayDescribe(topic, permissions, image))
+    const checked = this.isDenied
+      ? null
+      : splitByAccess(topics ?? [], (topic) => mayDescribe(topic, permissions, image))
     this.denied = checked?.denied ?? []
     this.group = checked === null ? requested : { ...requested, topics: checked.allowed }
   }
@@ -240,7 +245,7 @@ class GroupCheck {
     if (response.errorCode !== ErrorCode.NONE) return response
     const topics =
       this.requested.topics === null
-        ? response.topics.filter(({ name }) => this.permissions.sees(ResourceType.TOPIC, name))
+        ? response.topics.filter(({ name }) => this.permissions.canDescribe(ResourceType.TOPIC, name))
         : response.topics
     const denied = this.denied.map((topic) => failedTopic(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
     return { ...response, topics: [...topics, ...denied] }

@@ -3,14 +3,14 @@ import type { PartitionImage } from '@millrace/metadata'
 import type { FindCoordinatorRequest, FindCoordinatorResponse } from '@millrace/protocol'
 import type { LeaderLookup } from '../cluster/leader-responses.ts'
 import { Operation } from '@millrace/security'
-import { type Access, GROUP_DENIED, split, TRANSACTIONAL_ID_DENIED } from '../access/access.ts'
+import { type AccessRule, GROUP_DENIED, splitByAccess, TRANSACTIONAL_ID_DENIED } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type Coordinator = FindCoordinatorResponse['coordinators'][number]
 
 /** The first version that can name several keys (KIP-699). */
-const SEVERAL_KEYS_SINCE = 4
+const BATCHED_SINCE = 4
 const GROUP = 0
 const TRANSACTION = 1
 /** The fields for a single key in versions that have a list. */
@@ -24,16 +24,16 @@ const NO_COORDINATOR = { nodeId: 0, host: '', port: 0, errorCode: ErrorCode.NONE
 export function findCoordinator(
   exchange: Exchange<FindCoordinatorResponse>,
   { key, keyType, coordinatorKeys }: FindCoordinatorRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const { version } = exchange
-  const hasList = version >= SEVERAL_KEYS_SINCE
+  const hasList = version >= BATCHED_SINCE
   const keys = hasList ? [...new Set(coordinatorKeys)] : [key]
-  const { groups, transactions } = services.broker
-  services.leaderResponses.respond(exchange, (leaders) => {
+  const { groups, transactions } = deps.broker
+  deps.leaderResponses.respond(exchange, (leaders) => {
     const found = keys.map((one) => {
-      if (keyType === GROUP) return coordinatorOf(one, groups.homeOf(one), leaders)
-      if (keyType === TRANSACTION) return coordinatorOf(one, transactions.homeOf(one), leaders)
+      if (keyType === GROUP) return describeCoordinator(one, groups.coordinatorPartition(one), leaders)
+      if (keyType === TRANSACTION) return describeCoordinator(one, transactions.coordinatorPartition(one), leaders)
       const reason = `unknown coordinator type ${keyType}; use 0 for groups and 1 for transactions`
       return notFound(one, ErrorCode.INVALID_REQUEST, reason)
     })
@@ -42,7 +42,7 @@ export function findCoordinator(
   })
 }
 
-function coordinatorOf(id: string, partition: PartitionImage | null, leaders: LeaderLookup): Coordinator {
+function describeCoordinator(id: string, partition: PartitionImage | null, leaders: LeaderLookup): Coordinator {
   if (partition === null)
     return notFound(id, ErrorCode.COORDINATOR_NOT_AVAILABLE, 'the internal topic for it is being created')
   const endpoint = leaders.live.get(leaders.leaderOf(partition).leaderId)
@@ -59,7 +59,7 @@ function notFound(key: string, errorCode: ErrorCode, errorMessage: string): Coor
 }
 
 /** Requires DESCRIBE on the groups and transactional ids. */
-export const findCoordinatorAccess: Access<FindCoordinatorRequest, FindCoordinatorResponse> = ({
+export const findCoordinatorAccess: AccessRule<FindCoordinatorRequest, FindCoordinatorResponse> = ({
   request,
   version,
   permissions,
@@ -70,11 +70,11 @@ export const findCoordinatorAccess: Access<FindCoordinatorRequest, FindCoordinat
   const { errorCode, errorMessage } = isGroup ? GROUP_DENIED : TRANSACTIONAL_ID_DENIED
   const isAllowed = (one: string): boolean =>
     isGroup ? permissions.mayGroup(Operation.DESCRIBE, one) : permissions.mayTransactionalId(Operation.DESCRIBE, one)
-  if (version < SEVERAL_KEYS_SINCE) {
+  if (version < BATCHED_SINCE) {
     if (isAllowed(key)) return null
     return { response: { throttleTimeMs: 0, ...notFound(key, errorCode, errorMessage), coordinators: [] } }
   }
-  const keys = split([...new Set(coordinatorKeys)], isAllowed)
+  const keys = splitByAccess([...new Set(coordinatorKeys)], isAllowed)
   if (keys === null) return null
   const denied = keys.denied.map((one) => notFound(one, errorCode, errorMessage))
   return {

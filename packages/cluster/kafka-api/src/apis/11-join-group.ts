@@ -2,11 +2,11 @@ import { ErrorCode } from '@millrace/base'
 import { type JoinGroup, type JoinGroupResponse as JoinResult, protocolBytes } from '@millrace/groups'
 import type { JoinGroupRequest, JoinGroupResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import type { Access } from '../access/access.ts'
+import type { AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
+import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
 import { topicAccess } from '../groups/topic-access.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** The first version with a rebalance timeout. Before it, the session timeout is used. */
 const REBALANCE_TIMEOUT_SINCE = 1
@@ -18,26 +18,26 @@ const NULL_PROTOCOL_SINCE = 7
 const SKIP_ASSIGNMENT_SINCE = 9
 
 /** Joins a classic group. The response waits for the other members, up to their rebalance timeout. */
-export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGroupRequest, services: Services): void {
+export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGroupRequest, deps: HandlerDeps): void {
   const { version } = exchange
   const { groupId, memberId } = request
   if (groupId === '') return exchange.respond(failed(memberId, ErrorCode.INVALID_GROUP_ID, version))
-  const join = { ...joinOf(exchange, request), ...topicAccess(exchange, services) }
+  const join = { ...toJoinGroup(exchange, request), ...topicAccess(exchange, deps) }
   const coordinatorRequest = {
     groupId,
     // A client that is rejected while the coordinator loads may send its heartbeats to the new coordinator and its
     // commits to the old one (kafkajs).
     waitsForLoading: true,
-    keptBytes: protocolBytes(join.protocols),
+    retainedBytes: protocolBytes(join.protocols),
     request: (reply: JoinGroup['reply']): JoinGroup => ({ ...join, reply }),
-    toResponse: (result: JoinResult) => responseOf(result, version),
+    toResponse: (result: JoinResult) => buildResponse(result, version),
     failed: (error: ErrorCode) => failed(memberId, error, version),
   }
   exchange.hasOpaqueBytes(join.protocols.reduce((sum, { metadata }) => sum + metadata.length, 0))
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
-function joinOf(exchange: Exchange<JoinGroupResponse>, request: JoinGroupRequest): Omit<JoinGroup, 'reply'> {
+function toJoinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGroupRequest): Omit<JoinGroup, 'reply'> {
   const { version, clientId } = exchange
   const { groupId, memberId, groupInstanceId, sessionTimeoutMs, protocolType, protocols, reason } = request
   return {
@@ -58,7 +58,7 @@ function joinOf(exchange: Exchange<JoinGroupResponse>, request: JoinGroupRequest
   }
 }
 
-function responseOf(result: JoinResult, version: number): JoinGroupResponse {
+function buildResponse(result: JoinResult, version: number): JoinGroupResponse {
   return {
     throttleTimeMs: 0,
     errorCode: result.error,
@@ -74,14 +74,14 @@ function responseOf(result: JoinResult, version: number): JoinGroupResponse {
 
 function failed(memberId: string, error: ErrorCode, version: number): JoinGroupResponse {
   const unknown = { generation: -1, protocolType: null, protocolName: null, leader: '', skipAssignment: false }
-  return responseOf({ ...unknown, error, memberId, members: [] }, version)
+  return buildResponse({ ...unknown, error, memberId, members: [] }, version)
 }
 
 /**
  * The response can come much later, so the group is authorized again for it. The leader gets the subscriptions of the others unchanged. It must know a topic
  * to report that it may not describe it, and to assign it once it may.
  */
-export const joinGroupAccess: Access<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
+export const joinGroupAccess: AccessRule<JoinGroupRequest, JoinGroupResponse> = ({ request, version, permissions }) => {
   const denial = (): JoinGroupResponse | null =>
     permissions.mayGroup(Operation.READ, request.groupId)
       ? null

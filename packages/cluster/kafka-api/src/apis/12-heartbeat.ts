@@ -4,9 +4,9 @@ import type { HeartbeatRequest, HeartbeatResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { onGroup } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
 import { topicAccess } from '../groups/topic-access.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
  * Keeps a member of a classic group alive. REBALANCE_IN_PROGRESS makes it rejoin. While the coordinator loads, all
@@ -15,10 +15,10 @@ import type { Services } from '../services.ts'
 export function heartbeat(
   exchange: Exchange<HeartbeatResponse>,
   { groupId, memberId, groupInstanceId, generationId: generation }: HeartbeatRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const responseOf = (errorCode: ErrorCode): HeartbeatResponse => ({ throttleTimeMs: 0, errorCode })
-  if (groupId === '') return exchange.respond(responseOf(ErrorCode.INVALID_GROUP_ID))
+  const buildResponse = (errorCode: ErrorCode): HeartbeatResponse => ({ throttleTimeMs: 0, errorCode })
+  if (groupId === '') return exchange.respond(buildResponse(ErrorCode.INVALID_GROUP_ID))
   const coordinatorRequest = {
     groupId,
     request: (reply: Heartbeat['reply']): Heartbeat => ({
@@ -27,13 +27,14 @@ export function heartbeat(
       memberId,
       groupInstanceId,
       generation,
-      ...topicAccess(exchange, services),
+      ...topicAccess(exchange, deps),
       reply,
     }),
-    toResponse: ({ error }: { readonly error: ErrorCode }) => responseOf(error),
-    failed: (error: ErrorCode) => responseOf(error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? ErrorCode.NONE : error),
+    toResponse: ({ error }: { readonly error: ErrorCode }) => buildResponse(error),
+    failed: (error: ErrorCode) =>
+      buildResponse(error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? ErrorCode.NONE : error),
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
 export const heartbeatAccess = onGroup<HeartbeatRequest, HeartbeatResponse>(Operation.READ, (errorCode) => ({

@@ -4,40 +4,41 @@ import type { LeaveGroupRequest, LeaveGroupResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { onGroup } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
-import type { Services } from '../services.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
  * The first version in which several members can leave (KIP-345). Before it, the response has the error of the only
  * member.
  */
-const SEVERAL_MEMBERS_SINCE = 3
+const BATCHED_SINCE = 3
 
 /** Removes members from a classic group. */
 export function leaveGroup(
   exchange: Exchange<LeaveGroupResponse>,
   { groupId, memberId, members }: LeaveGroupRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   if (groupId === '') return exchange.respond(failed(ErrorCode.INVALID_GROUP_ID))
-  const hasList = exchange.version >= SEVERAL_MEMBERS_SINCE
+  const hasList = exchange.version >= BATCHED_SINCE
   const leaving = hasList ? members : [{ memberId, groupInstanceId: null, reason: null }]
   const coordinatorRequest = {
     groupId,
     request: (reply: LeaveGroup['reply']): LeaveGroup => ({ kind: 'leaveGroup', groupId, members: leaving, reply }),
-    toResponse: (left: LeaveResult) => (hasList ? severalMembers(ofEachMember(left, leaving)) : oneMember(left)),
+    toResponse: (left: LeaveResult) =>
+      hasList ? batchedResponse(withMemberErrors(left, leaving)) : singleMemberResponse(left),
     failed,
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
 /** A group that does not exist has none of the members; then each has this error, because tools look at the members. */
-function ofEachMember(left: LeaveResult, leaving: LeaveGroup['members']): LeaveResult {
+function withMemberErrors(left: LeaveResult, leaving: LeaveGroup['members']): LeaveResult {
   if (left.error !== ErrorCode.UNKNOWN_MEMBER_ID) return left
   return { error: ErrorCode.NONE, members: leaving.map((member) => ({ ...member, error: left.error })) }
 }
 
-function severalMembers({ error, members }: LeaveResult): LeaveGroupResponse {
+function batchedResponse({ error, members }: LeaveResult): LeaveGroupResponse {
   return {
     throttleTimeMs: 0,
     errorCode: error,
@@ -49,7 +50,7 @@ function severalMembers({ error, members }: LeaveResult): LeaveGroupResponse {
   }
 }
 
-function oneMember({ error, members }: LeaveResult): LeaveGroupResponse {
+function singleMemberResponse({ error, members }: LeaveResult): LeaveGroupResponse {
   const [member] = members
   return failed(error === ErrorCode.NONE && member !== undefined ? member.error : error)
 }

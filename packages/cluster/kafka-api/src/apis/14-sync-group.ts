@@ -7,10 +7,10 @@ import {
 } from '@millrace/groups'
 import type { SyncGroupRequest, SyncGroupResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import type { Access } from '../access/access.ts'
+import type { AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
-import type { Services } from '../services.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** The first version in which the member must name the protocol type and the protocol (KIP-559). */
 const PROTOCOL_SINCE = 5
@@ -21,25 +21,25 @@ const NO_ASSIGNMENT = new Uint8Array(0)
  * While the coordinator loads, the generation is lost, and the members must rejoin: COORDINATOR_LOAD_IN_PROGRESS
  * would be fatal to Java's consumers here.
  */
-export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGroupRequest, services: Services): void {
+export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGroupRequest, deps: HandlerDeps): void {
   const { groupId, protocolType, protocolName } = request
   if (exchange.version >= PROTOCOL_SINCE && (protocolType === null || protocolName === null))
     return exchange.respond(failed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL))
   if (groupId === '') return exchange.respond(failed(ErrorCode.INVALID_GROUP_ID))
-  const sync = syncOf(request)
+  const sync = toSyncGroup(request)
   const coordinatorRequest = {
     groupId,
-    keptBytes: sync.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0),
+    retainedBytes: sync.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0),
     request: (reply: SyncGroup['reply']): SyncGroup => ({ ...sync, reply }),
-    toResponse: responseOf,
+    toResponse: buildResponse,
     failed: (error: ErrorCode) =>
       failed(error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? ErrorCode.REBALANCE_IN_PROGRESS : error),
   }
-  exchange.hasOpaqueBytes(coordinatorRequest.keptBytes)
-  askCoordinator(exchange, coordinatorRequest, services)
+  exchange.hasOpaqueBytes(coordinatorRequest.retainedBytes)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
-function syncOf(request: SyncGroupRequest): Omit<SyncGroup, 'reply'> {
+function toSyncGroup(request: SyncGroupRequest): Omit<SyncGroup, 'reply'> {
   const { groupId, memberId, groupInstanceId, generationId, protocolType, protocolName, assignments } = request
   return {
     kind: 'syncGroup',
@@ -54,28 +54,28 @@ function syncOf(request: SyncGroupRequest): Omit<SyncGroup, 'reply'> {
   }
 }
 
-function responseOf({ error, protocolType, protocolName, assignment }: SyncResult): SyncGroupResponse {
+function buildResponse({ error, protocolType, protocolName, assignment }: SyncResult): SyncGroupResponse {
   return { throttleTimeMs: 0, errorCode: error, protocolType, protocolName, assignment }
 }
 
 function failed(error: ErrorCode): SyncGroupResponse {
-  return responseOf({ error, protocolType: null, protocolName: null, assignment: NO_ASSIGNMENT })
+  return buildResponse({ error, protocolType: null, protocolName: null, assignment: NO_ASSIGNMENT })
 }
 
 /**
  * The response can come much later, so the group is authorized again for it. A member gets an error instead of partitions of a topic that it may not describe,
  * unless it has sent them itself. If they were only left out, nobody would read them, or notice.
  */
-export const syncGroupAccess: Access<SyncGroupRequest, SyncGroupResponse> = ({ request, permissions }) => {
+export const syncGroupAccess: AccessRule<SyncGroupRequest, SyncGroupResponse> = ({ request, permissions }) => {
   const { groupId, memberId } = request
   if (!permissions.mayGroup(Operation.READ, groupId)) return { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED) }
-  const topicsIn = (assignment: Uint8Array = NO_ASSIGNMENT): readonly string[] =>
+  const assignedTopics = (assignment: Uint8Array = NO_ASSIGNMENT): readonly string[] =>
     topicsOfMember({ metadata: NO_ASSIGNMENT, assignment })
-  const sent = new Set(topicsIn(request.assignments.find((one) => one.memberId === memberId)?.assignment))
+  const sent = new Set(assignedTopics(request.assignments.find((one) => one.memberId === memberId)?.assignment))
   return {
     complete(response) {
       if (!permissions.mayGroup(Operation.READ, groupId)) return failed(ErrorCode.GROUP_AUTHORIZATION_FAILED)
-      const topics = response.protocolType === CONSUMER_PROTOCOL ? topicsIn(response.assignment) : []
+      const topics = response.protocolType === CONSUMER_PROTOCOL ? assignedTopics(response.assignment) : []
       const isAllowed = topics.every((topic) => sent.has(topic) || permissions.mayTopic(Operation.DESCRIBE, topic))
       return isAllowed ? response : failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     },

@@ -5,13 +5,13 @@ import {
   topicsOfMember,
   withoutTopics,
 } from '@millrace/groups'
-import { OPERATIONS_NOT_ASKED } from '@millrace/protocol'
+import { AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import type { DescribeGroupsRequest, DescribeGroupsResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, GROUP_DENIED, split } from '../access/access.ts'
+import { type AccessRule, GROUP_DENIED, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
-import type { Services } from '../services.ts'
+import { callCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { GROUP_OPERATIONS } from '../access/permissions.ts'
 
 type GroupResponse = DescribeGroupsResponse['groups'][number]
@@ -26,12 +26,12 @@ const NOT_FOUND_ERROR_SINCE = 6
 export function describeGroups(
   exchange: Exchange<DescribeGroupsResponse>,
   { groups, includeAuthorizedOperations }: DescribeGroupsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED
+  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : AUTHORIZED_OPERATIONS_OMITTED
   const requests = [...new Set(groups)].map((groupId) => describeGroup(groupId, exchange.version, operations))
   const respond = (described: readonly GroupResponse[]) => ({ throttleTimeMs: 0, groups: [...described] })
-  askCoordinators(exchange, { requests, respond }, services)
+  callCoordinators(exchange, { requests, respond }, deps)
 }
 
 function describeGroup(
@@ -45,7 +45,8 @@ function describeGroup(
     request: (reply) => ({ kind: 'describeGroup', groupId, reply }),
     failed: (errorCode) => ({ ...unknown, errorCode, errorMessage: null, groupState: '' }),
     toResponse(group) {
-      if (group.error !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, authorizedOperations, ...responseOf(group) }
+      if (group.error !== ErrorCode.GROUP_ID_NOT_FOUND)
+        return { groupId, authorizedOperations, ...buildResponse(group) }
       const hasError = version >= NOT_FOUND_ERROR_SINCE
       return {
         ...unknown,
@@ -57,7 +58,7 @@ function describeGroup(
   }
 }
 
-function responseOf(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'authorizedOperations'> {
+function buildResponse(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'authorizedOperations'> {
   const { error, state, protocolType, protocol, members } = group
   return {
     errorCode: error,
@@ -76,20 +77,20 @@ function responseOf(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'a
   }
 }
 
-export const describeGroupsAccess: Access<DescribeGroupsRequest, DescribeGroupsResponse> = ({
+export const describeGroupsAccess: AccessRule<DescribeGroupsRequest, DescribeGroupsResponse> = ({
   request,
   permissions,
 }) => {
-  const groups = split([...new Set(request.groups)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
+  const groups = splitByAccess([...new Set(request.groups)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
   const denied = (groups?.denied ?? []).map(deniedGroup)
-  const isVisible = (topic: string): boolean => permissions.sees(ResourceType.TOPIC, topic)
+  const isVisible = (topic: string): boolean => permissions.canDescribe(ResourceType.TOPIC, topic)
   const checked = (group: GroupResponse): GroupResponse => ({
     ...group,
     members: visibleMembers(group, isVisible),
     authorizedOperations:
       request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
         ? permissions.groupOperations(group.groupId)
-        : OPERATIONS_NOT_ASKED,
+        : AUTHORIZED_OPERATIONS_OMITTED,
   })
   return {
     request: groups === null ? request : { ...request, groups: groups.allowed },
@@ -104,15 +105,15 @@ function visibleMembers(
 ): GroupResponse['members'] {
   // The bytes of other protocols are opaque.
   if (protocolType !== CONSUMER_PROTOCOL) return members
-  const bytesOf = (member: GroupResponse['members'][number]) => ({
+  const memberBytes = (member: GroupResponse['members'][number]) => ({
     metadata: member.memberMetadata,
     assignment: member.memberAssignment,
   })
-  const topics = new Set(members.flatMap((member) => topicsOfMember(bytesOf(member))))
+  const topics = new Set(members.flatMap((member) => topicsOfMember(memberBytes(member))))
   const hidden = new Set([...topics].filter((topic) => !isVisible(topic)))
   if (hidden.size === 0) return members
   return members.map((member) => {
-    const { metadata, assignment } = withoutTopics(bytesOf(member), hidden)
+    const { metadata, assignment } = withoutTopics(memberBytes(member), hidden)
     return { ...member, memberMetadata: metadata, memberAssignment: assignment }
   })
 }
@@ -126,6 +127,6 @@ function deniedGroup(groupId: string): GroupResponse {
     protocolType: '',
     protocolData: '',
     members: [],
-    authorizedOperations: OPERATIONS_NOT_ASKED,
+    authorizedOperations: AUTHORIZED_OPERATIONS_OMITTED,
   }
 }

@@ -1,9 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import type { ListGroupsRequest, ListGroupsResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
  * Lists the groups that this broker coordinates; clients ask every broker. Groups can be filtered by state since
@@ -12,7 +12,7 @@ import type { Services } from '../services.ts'
 export function listGroups(
   exchange: Exchange<ListGroupsResponse>,
   { statesFilter, typesFilter }: ListGroupsRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   const groups = broker.groups.list(statesFilter, typesFilter)
   if (typeof groups === 'number') return exchange.respond({ throttleTimeMs: 0, errorCode: groups, groups: [] })
@@ -29,9 +29,9 @@ export function listGroups(
 }
 
 /** Without DESCRIBE on the cluster, a principal sees only the groups that it may describe. */
-export const listGroupsAccess: Access<ListGroupsRequest, ListGroupsResponse> = ({ permissions }) => {
+export const listGroupsAccess: AccessRule<ListGroupsRequest, ListGroupsResponse> = ({ permissions }) => {
   if (permissions.canCluster(Operation.DESCRIBE)) return null
   const isVisible = ({ groupId }: { readonly groupId: string }): boolean =>
-    permissions.sees(ResourceType.GROUP, groupId)
+    permissions.canDescribe(ResourceType.GROUP, groupId)
   return { complete: (response) => ({ ...response, groups: response.groups.filter(isVisible) }) }
 }

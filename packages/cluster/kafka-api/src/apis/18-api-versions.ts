@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import { featureLevel, FEATURES } from '@millrace/metadata'
 import type { ApiVersionsRequest, ApiVersionsResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** The first version with the name of the client software (KIP-511) and with the features of the cluster. */
 const FEATURES_SINCE = 3
@@ -17,7 +17,7 @@ const SOFTWARE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 export function apiVersions(
   exchange: Exchange<ApiVersionsResponse>,
   request: ApiVersionsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const hasFeatures = exchange.version >= FEATURES_SINCE
   exchange.connection.namesSoftware ||= hasFeatures
@@ -25,12 +25,12 @@ export function apiVersions(
   const features = hasFeatures && isValid ? FEATURES : []
   exchange.respond({
     errorCode: isValid ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,
-    apiKeys: isValid ? services.apiVersions : [],
+    apiKeys: isValid ? deps.apiVersions : [],
     throttleTimeMs: 0,
     supportedFeatures: features.map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
-    finalizedFeaturesEpoch: hasFeatures && isValid ? services.broker.image.index : -1,
+    finalizedFeaturesEpoch: hasFeatures && isValid ? deps.broker.image.index : -1,
     finalizedFeatures: features.map(({ name }) => {
-      const level = featureLevel(services.broker.image, name)
+      const level = featureLevel(deps.broker.image, name)
       return { name, maxVersionLevel: level, minVersionLevel: level }
     }),
     zkMigrationReady: false,

@@ -1,9 +1,9 @@
 import { ErrorCode, isInternalTopic, type Timer, topicNameProblem } from '@millrace/base'
 import type { DeleteRecordsRequest, DeleteRecordsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { Deadline } from '../timing-wheel.ts'
 
 type RequestedPartition = DeleteRecordsRequest['topics'][number]['partitions'][number]
@@ -19,9 +19,9 @@ const HIGH_WATERMARK = -1
 export function deleteRecords(
   exchange: Exchange<DeleteRecordsResponse>,
   request: DeleteRecordsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  new PendingDeleteRecords(exchange, request, services).start()
+  new PendingDeleteRecords(exchange, request, deps).start()
 }
 
 interface PendingPartition {
@@ -32,15 +32,15 @@ interface PendingPartition {
 }
 
 class PendingDeleteRecords extends Deadline {
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly exchange: Exchange<DeleteRecordsResponse>
   private readonly timeoutMs: number
   private readonly topics: readonly { readonly name: string; readonly partitions: readonly PendingPartition[] }[]
   private incomplete = 1
 
-  constructor(exchange: Exchange<DeleteRecordsResponse>, request: DeleteRecordsRequest, services: Services) {
+  constructor(exchange: Exchange<DeleteRecordsResponse>, request: DeleteRecordsRequest, deps: HandlerDeps) {
     super()
-    this.services = services
+    this.deps = deps
     this.exchange = exchange
     this.timeoutMs = request.timeoutMs
     this.topics = request.topics.map(({ name, partitions }) => ({
@@ -55,7 +55,7 @@ class PendingDeleteRecords extends Deadline {
         this.incomplete++
         this.deleteFrom(name, partition)
       }
-    this.services.wheel.add(this, Math.max(0, this.timeoutMs))
+    this.deps.wheel.add(this, Math.max(0, this.timeoutMs))
     this.exchange.onDisconnect = () => this.expire()
     this.countDown()
   }
@@ -71,9 +71,9 @@ class PendingDeleteRecords extends Deadline {
     const { partitionIndex, offset } = partition.requested
     const error = validate(topic, offset)
     if (error !== ErrorCode.NONE) return this.complete(partition, error)
-    const replica = this.services.broker.replicas.find(topic, partitionIndex)
+    const replica = this.deps.broker.replicas.find(topic, partitionIndex)
     if (typeof replica === 'number') return this.complete(partition, replica)
-    const { cleanupPolicy } = this.services.settings.topic(topic).config
+    const { cleanupPolicy } = this.deps.settings.topic(topic).config
     if (replica.copied.source !== null || (cleanupPolicy.includes('compact') && !cleanupPolicy.includes('delete')))
       return this.complete(partition, ErrorCode.POLICY_VIOLATION)
     partition.waiting = replica.deleteRecords(offset, (result, lowWatermark) =>
@@ -116,8 +116,11 @@ function validate(topic: string, offset: number): ErrorCode {
   return offset < 0 && offset !== HIGH_WATERMARK ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NONE
 }
 
-export const deleteRecordsAccess: Access<DeleteRecordsRequest, DeleteRecordsResponse> = ({ request, permissions }) => {
-  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.DELETE, name))
+export const deleteRecordsAccess: AccessRule<DeleteRecordsRequest, DeleteRecordsResponse> = ({
+  request,
+  permissions,
+}) => {
+  const topics = splitByAccess(request.topics, ({ name }) => permissions.mayTopic(Operation.DELETE, name))
   if (topics === null) return null
   const errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
   const denied = topics.denied.map(({ name, partitions }) => ({

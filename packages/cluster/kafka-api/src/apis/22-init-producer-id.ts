@@ -2,10 +2,10 @@ import { ErrorCode } from '@millrace/base'
 import type { InitProducerIdRequest, InitProducerIdResponse } from '@millrace/protocol'
 import type { InitProducerIdResult } from '@millrace/transactions'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
-import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
+import { callTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
 /** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 4
@@ -20,31 +20,32 @@ const FENCED_SINCE = 4
 export function initProducerId(
   exchange: Exchange<InitProducerIdResponse>,
   request: InitProducerIdRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
-  const responseOf = ({ error, ...identity }: InitProducerIdResult): InitProducerIdResponse => ({
+  const buildResponse = ({ error, ...identity }: InitProducerIdResult): InitProducerIdResponse => ({
     throttleTimeMs: 0,
     errorCode: fencedError(error, exchange, FENCED_SINCE),
     ...identity,
   })
-  const failed = (error: ErrorCode): InitProducerIdResponse => responseOf({ error, producerId: -1, producerEpoch: -1 })
-  if (transactionalId === null) return exchange.respond(responseOf(services.broker.producerIds.init(request)))
+  const failed = (error: ErrorCode): InitProducerIdResponse =>
+    buildResponse({ error, producerId: -1, producerEpoch: -1 })
+  if (transactionalId === null) return exchange.respond(buildResponse(deps.broker.producerIds.init(request)))
   if (transactionalId === '') return exchange.respond(failed(ErrorCode.INVALID_REQUEST))
-  askTransactionCoordinator<InitProducerIdResult, InitProducerIdResponse>(
+  callTransactionCoordinator<InitProducerIdResult, InitProducerIdResponse>(
     exchange,
     {
       transactionalId,
       request: (reply) => ({ kind: 'initProducer', transactionalId, timeoutMs, producerId, producerEpoch, reply }),
-      toResponse: responseOf,
+      toResponse: buildResponse,
       failed,
     },
-    services,
+    deps,
   )
 }
 
 /** A non-transactional producer needs WRITE on at least one topic. */
-export const initProducerIdAccess: Access<InitProducerIdRequest, InitProducerIdResponse> = ({
+export const initProducerIdAccess: AccessRule<InitProducerIdRequest, InitProducerIdResponse> = ({
   request,
   permissions,
 }) => {

@@ -2,9 +2,9 @@ import { ErrorCode } from '@millrace/base'
 import type { Replica } from '@millrace/broker'
 import type { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type RequestedPartition = OffsetForLeaderEpochRequest['topics'][number]['partitions'][number]
 type PartitionResponse = OffsetForLeaderEpochResponse['topics'][number]['partitions'][number]
@@ -17,7 +17,7 @@ type PartitionResponse = OffsetForLeaderEpochResponse['topics'][number]['partiti
 export function offsetForLeaderEpoch(
   exchange: Exchange<OffsetForLeaderEpochResponse>,
   request: OffsetForLeaderEpochRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const topics: { topic: string; partitions: PartitionResponse[] }[] = []
   let incomplete = 1
@@ -29,7 +29,7 @@ export function offsetForLeaderEpoch(
     topics.push({ topic, partitions: responses })
     incomplete += partitions.length
     partitions.forEach((requested, at) =>
-      findEpochEnd(services.broker.replicas.find(topic, requested.partition), requested, (response) => {
+      findEpochEnd(deps.broker.replicas.find(topic, requested.partition), requested, (response) => {
         responses[at] = response
         countDown()
       }),
@@ -44,30 +44,30 @@ function findEpochEnd(
   done: (response: PartitionResponse) => void,
 ): void {
   const { partition, leaderEpoch, currentLeaderEpoch } = requested
-  if (typeof replica === 'number') return done(failed(partition, replica))
+  if (typeof replica === 'number') return done(failedPartition(partition, replica))
   replica.epochEnd(leaderEpoch, currentLeaderEpoch, ({ error, epoch, endOffset }) =>
     done(
       error === ErrorCode.NONE
         ? { errorCode: error, partition, leaderEpoch: epoch, endOffset }
-        : failed(partition, error),
+        : failedPartition(partition, error),
     ),
   )
 }
 
-function failed(partition: number, errorCode: ErrorCode): PartitionResponse {
+function failedPartition(partition: number, errorCode: ErrorCode): PartitionResponse {
   return { errorCode, partition, leaderEpoch: -1, endOffset: -1 }
 }
 
-export const offsetForLeaderEpochAccess: Access<OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse> = ({
+export const offsetForLeaderEpochAccess: AccessRule<OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse> = ({
   request,
   permissions,
 }) => {
   if (permissions.canCluster(Operation.CLUSTER_ACTION)) return null
-  const topics = split(request.topics, ({ topic }) => permissions.mayTopic(Operation.DESCRIBE, topic))
+  const topics = splitByAccess(request.topics, ({ topic }) => permissions.mayTopic(Operation.DESCRIBE, topic))
   if (topics === null) return null
   const denied = topics.denied.map(({ topic, partitions }) => ({
     topic,
-    partitions: partitions.map(({ partition }) => failed(partition, ErrorCode.TOPIC_AUTHORIZATION_FAILED)),
+    partitions: partitions.map(({ partition }) => failedPartition(partition, ErrorCode.TOPIC_AUTHORIZATION_FAILED)),
   }))
   return {
     request: { ...request, topics: topics.allowed },

@@ -2,10 +2,10 @@ import { ErrorCode, isInternalTopic } from '@millrace/base'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { mirrorSource } from '@millrace/settings'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
-import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
+import { callTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
 /** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
@@ -17,7 +17,7 @@ const FENCED_SINCE = 2
 export function addPartitionsToTxn(
   exchange: Exchange<AddPartitionsToTxnResponse>,
   request: AddPartitionsToTxnRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const {
     v3AndBelowTransactionalId: transactionalId,
@@ -25,11 +25,11 @@ export function addPartitionsToTxn(
     v3AndBelowProducerEpoch: producerEpoch,
     v3AndBelowTopics: topics,
   } = request
-  const { image } = services.broker
+  const { image } = deps.broker
   const exists = (topic: string, partition: number): boolean =>
     image.topicByName(topic)?.partitions[partition] !== undefined
-  const respondWith = (errorOf: (topic: string, partition: number) => ErrorCode): AddPartitionsToTxnResponse =>
-    responseOf(topics, (topic, partition) => fencedError(errorOf(topic, partition), exchange, FENCED_SINCE))
+  const respondWith = (errorFor: (topic: string, partition: number) => ErrorCode): AddPartitionsToTxnResponse =>
+    buildResponse(topics, (topic, partition) => fencedError(errorFor(topic, partition), exchange, FENCED_SINCE))
   if (!topics.every(({ name, partitions }) => partitions.every((one) => exists(name, one))))
     return exchange.respond(
       respondWith((topic, partition) =>
@@ -41,7 +41,7 @@ export function addPartitionsToTxn(
     return exchange.respond(respondWith(() => ErrorCode.CONCURRENT_TRANSACTIONS))
   const partitions = topics.map(({ name, partitions: numbers }) => ({ topic: name, partitions: numbers }))
   const producer = { transactionalId, producerId, producerEpoch }
-  askTransactionCoordinator<{ readonly error: ErrorCode }, AddPartitionsToTxnResponse>(
+  callTransactionCoordinator<{ readonly error: ErrorCode }, AddPartitionsToTxnResponse>(
     exchange,
     {
       transactionalId,
@@ -49,33 +49,33 @@ export function addPartitionsToTxn(
       toResponse: ({ error }) => respondWith(() => error),
       failed: (error) => respondWith(() => error),
     },
-    services,
+    deps,
   )
 }
 
 /** If one topic is denied, no partition is added. */
-export const addPartitionsToTxnAccess: Access<AddPartitionsToTxnRequest, AddPartitionsToTxnResponse> = ({
+export const addPartitionsToTxnAccess: AccessRule<AddPartitionsToTxnRequest, AddPartitionsToTxnResponse> = ({
   request,
   permissions,
-  services,
+  deps,
 }) => {
   const { v3AndBelowTransactionalId: transactionalId, v3AndBelowTopics: topics } = request
   if (!permissions.mayTransactionalId(Operation.WRITE, transactionalId))
-    return { response: responseOf(topics, () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
+    return { response: buildResponse(topics, () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
   const isAllowed = (name: string): boolean => !isInternalTopic(name) && permissions.mayTopic(Operation.WRITE, name)
   if (topics.every(({ name }) => isAllowed(name))) return null
-  const { image } = services.broker
-  const errorOf = (topic: string, partition: number): ErrorCode => {
+  const { image } = deps.broker
+  const errorFor = (topic: string, partition: number): ErrorCode => {
     if (!isAllowed(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
     const exists = image.topicByName(topic)?.partitions[partition] !== undefined
     return exists ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   }
-  return { response: responseOf(topics, errorOf) }
+  return { response: buildResponse(topics, errorFor) }
 }
 
-function responseOf(
+function buildResponse(
   topics: AddPartitionsToTxnRequest['v3AndBelowTopics'],
-  errorOf: (topic: string, partition: number) => ErrorCode,
+  errorFor: (topic: string, partition: number) => ErrorCode,
 ): AddPartitionsToTxnResponse {
   return {
     throttleTimeMs: 0,
@@ -85,7 +85,7 @@ function responseOf(
       name,
       resultsByPartition: partitions.map((partitionIndex) => ({
         partitionIndex,
-        partitionErrorCode: errorOf(name, partitionIndex),
+        partitionErrorCode: errorFor(name, partitionIndex),
       })),
     })),
   }

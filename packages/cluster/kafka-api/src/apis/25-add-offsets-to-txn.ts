@@ -1,10 +1,10 @@
 import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
 import type { AddOffsetsToTxnRequest, AddOffsetsToTxnResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
-import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
+import { callTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
 /** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
@@ -13,27 +13,27 @@ const FENCED_SINCE = 2
 export function addOffsetsToTxn(
   exchange: Exchange<AddOffsetsToTxnResponse>,
   { transactionalId, producerId, producerEpoch, groupId }: AddOffsetsToTxnRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const responseOf = (error: ErrorCode): AddOffsetsToTxnResponse => ({
+  const buildResponse = (error: ErrorCode): AddOffsetsToTxnResponse => ({
     throttleTimeMs: 0,
     errorCode: fencedError(error, exchange, FENCED_SINCE),
   })
-  const partitions = [{ topic: OFFSETS_TOPIC, partitions: [services.broker.groups.partitionOf(groupId)] }]
+  const partitions = [{ topic: OFFSETS_TOPIC, partitions: [deps.broker.groups.partitionOf(groupId)] }]
   const producer = { transactionalId, producerId, producerEpoch }
-  askTransactionCoordinator<{ readonly error: ErrorCode }, AddOffsetsToTxnResponse>(
+  callTransactionCoordinator<{ readonly error: ErrorCode }, AddOffsetsToTxnResponse>(
     exchange,
     {
       transactionalId,
       request: (reply) => ({ kind: 'addPartitions', ...producer, partitions, raisesEpoch: false, reply }),
-      toResponse: ({ error }) => responseOf(error),
-      failed: responseOf,
+      toResponse: ({ error }) => buildResponse(error),
+      failed: buildResponse,
     },
-    services,
+    deps,
   )
 }
 
-export const addOffsetsToTxnAccess: Access<AddOffsetsToTxnRequest, AddOffsetsToTxnResponse> = ({
+export const addOffsetsToTxnAccess: AccessRule<AddOffsetsToTxnRequest, AddOffsetsToTxnResponse> = ({
   request,
   permissions,
 }) => {

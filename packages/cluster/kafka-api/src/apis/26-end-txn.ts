@@ -2,10 +2,10 @@ import { ErrorCode } from '@millrace/base'
 import type { EndTxnRequest, EndTxnResponse } from '@millrace/protocol'
 import type { InitProducerIdResult } from '@millrace/transactions'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
-import { askTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
+import { callTransactionCoordinator, fencedError } from '../transactions/coordinator-requests.ts'
 
 /** The first version that supports PRODUCER_FENCED. */
 const FENCED_SINCE = 2
@@ -19,28 +19,28 @@ const BUMPS_EPOCH_SINCE = 5
 export function endTxn(
   exchange: Exchange<EndTxnResponse>,
   { transactionalId, producerId, producerEpoch, committed: commit }: EndTxnRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const raisesEpoch = exchange.version >= BUMPS_EPOCH_SINCE
-  const responseOf = ({ error, ...identity }: InitProducerIdResult): EndTxnResponse => ({
+  const buildResponse = ({ error, ...identity }: InitProducerIdResult): EndTxnResponse => ({
     throttleTimeMs: 0,
     errorCode: fencedError(error, exchange, FENCED_SINCE),
     ...identity,
   })
   const producer = { transactionalId, producerId, producerEpoch }
-  askTransactionCoordinator<InitProducerIdResult, EndTxnResponse>(
+  callTransactionCoordinator<InitProducerIdResult, EndTxnResponse>(
     exchange,
     {
       transactionalId,
       request: (reply) => ({ kind: 'endTransaction', ...producer, commit, raisesEpoch, reply }),
-      toResponse: responseOf,
-      failed: (error: ErrorCode) => responseOf({ error, producerId: -1, producerEpoch: -1 }),
+      toResponse: buildResponse,
+      failed: (error: ErrorCode) => buildResponse({ error, producerId: -1, producerEpoch: -1 }),
     },
-    services,
+    deps,
   )
 }
 
-export const endTxnAccess: Access<EndTxnRequest, EndTxnResponse> = ({ request, permissions }) => {
+export const endTxnAccess: AccessRule<EndTxnRequest, EndTxnResponse> = ({ request, permissions }) => {
   if (permissions.mayTransactionalId(Operation.WRITE, request.transactionalId)) return null
   const errorCode = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
   return { response: { throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 } }

@@ -1,10 +1,10 @@
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@millrace/protocol'
 import { ErrorCode } from '@millrace/base'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { MAX_FORWARDED_ITEMS } from '../controller/forwarding.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type Marker = WriteTxnMarkersRequest['markers'][number]
 
@@ -18,14 +18,14 @@ const MAX_LOGGED = 20
 export function writeTxnMarkers(
   exchange: Exchange<WriteTxnMarkersResponse>,
   request: WriteTxnMarkersRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   if (countPartitions(request) > MAX_FORWARDED_ITEMS)
-    return exchange.respond(refused(request, ErrorCode.INVALID_REQUEST))
+    return exchange.respond(errorResponse(request, ErrorCode.INVALID_REQUEST))
   const { clientId, connection } = exchange
   for (const marker of request.markers.slice(0, MAX_LOGGED))
     broker.world.log.warn(
-      { clientId, remote: connection.remote, ...factsOf(marker) },
+      { clientId, remote: connection.remote, ...logFields(marker) },
       'a client is writing a transaction marker manually',
     )
   exchange.releaseRequest()
@@ -38,7 +38,7 @@ function countPartitions({ markers }: WriteTxnMarkersRequest): number {
   return count
 }
 
-function factsOf({ producerId, producerEpoch, transactionResult, topics }: Marker): Record<string, unknown> {
+function logFields({ producerId, producerEpoch, transactionResult, topics }: Marker): Record<string, unknown> {
   const partitions = topics
     .slice(0, MAX_LOGGED)
     .flatMap(({ name, partitionIndexes }) =>
@@ -47,15 +47,15 @@ function factsOf({ producerId, producerEpoch, transactionResult, topics }: Marke
   return { producerId, producerEpoch, outcome: transactionResult ? 'commit' : 'abort', partitions }
 }
 
-export const writeTxnMarkersAccess: Access<WriteTxnMarkersRequest, WriteTxnMarkersResponse> = ({
+export const writeTxnMarkersAccess: AccessRule<WriteTxnMarkersRequest, WriteTxnMarkersResponse> = ({
   request,
   permissions,
 }) => {
   if (permissions.canCluster(Operation.ALTER) || permissions.mayCluster(Operation.CLUSTER_ACTION)) return null
-  return { response: refused(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
+  return { response: errorResponse(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
 }
 
-function refused(request: WriteTxnMarkersRequest, errorCode: ErrorCode): WriteTxnMarkersResponse {
+function errorResponse(request: WriteTxnMarkersRequest, errorCode: ErrorCode): WriteTxnMarkersResponse {
   const markers = request.markers.map(({ producerId, topics }) => ({
     producerId,
     topics: topics.map(({ name, partitionIndexes }) => ({

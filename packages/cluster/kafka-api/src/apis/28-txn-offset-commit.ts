@@ -2,11 +2,11 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { OffsetCommitResponse } from '@millrace/groups'
 import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { withCurrentMetadata } from '../controller/current-metadata.ts'
 import { RequestedPartitions } from '../groups/requested-partitions.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { fencedError } from '../transactions/coordinator-requests.ts'
 
 /** No version supports PRODUCER_FENCED. */
@@ -23,22 +23,22 @@ const ABORTABLE_SINCE = 4
 export function txnOffsetCommit(
   exchange: Exchange<TxnOffsetCommitResponse>,
   request: TxnOffsetCommitRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const requested = partitionsOf(exchange, request, services)
-  if (requested.allExist) return commit(exchange, { request, requested }, services)
+  const requested = requestedPartitions(exchange, request, deps)
+  if (requested.allExist) return commit(exchange, { request, requested }, deps)
   // As for OffsetCommit: the topic may have been created a moment ago.
-  withCurrentMetadata(exchange, services, () =>
-    commit(exchange, { request, requested: partitionsOf(exchange, request, services) }, services),
+  withCurrentMetadata(exchange, deps, () =>
+    commit(exchange, { request, requested: requestedPartitions(exchange, request, deps) }, deps),
   )
 }
 
 type CommittedPartition = TxnOffsetCommitRequest['topics'][number]['partitions'][number]
 
-function partitionsOf(
+function requestedPartitions(
   { topicError }: Exchange,
   { topics }: TxnOffsetCommitRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): RequestedPartitions<CommittedPartition> {
   const byName = topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }))
   return new RequestedPartitions(broker.image, byName, { key: 'name', topicError })
@@ -50,7 +50,7 @@ function commit(
     request,
     requested,
   }: { readonly request: TxnOffsetCommitRequest; readonly requested: RequestedPartitions<CommittedPartition> },
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const { groupId, transactionalId, producerId, producerEpoch, memberId, groupInstanceId } = request
   const topics = requested.existing.map(({ topic, partitions }) => ({
@@ -71,7 +71,7 @@ function commit(
   const member = { memberId, groupInstanceId, generation: request.generationId }
   // The coordinator of the transaction is asked first. Offsets that the client sends later must not overtake these.
   const release = exchange.hold()
-  const cancel = services.broker.groups.askInTransaction<OffsetCommitResponse>(
+  const cancel = deps.broker.groups.submitInTransaction<OffsetCommitResponse>(
     {
       groupId,
       // kafkajs does not retry this request.
@@ -80,7 +80,7 @@ function commit(
         release()
         return { kind: 'txnOffsetCommit', groupId, ...member, ...producer, topics, reply }
       },
-      completed: (result) => respond(requested.withErrorsOf(result.topics)),
+      completed: (result) => respond(requested.withErrorsFrom(result.topics)),
       failed: (error) => {
         release()
         respond(requested.withError(errorForClient(error, exchange)))
@@ -109,7 +109,7 @@ function errorForClient(error: ErrorCode, exchange: Exchange): ErrorCode {
   }
 }
 
-export const txnOffsetCommitAccess: Access<TxnOffsetCommitRequest, TxnOffsetCommitResponse> = ({
+export const txnOffsetCommitAccess: AccessRule<TxnOffsetCommitRequest, TxnOffsetCommitResponse> = ({
   request,
   permissions,
 }) => {

@@ -2,16 +2,16 @@ import { ErrorCode } from '@millrace/base'
 import type { DescribeAclsRequest, DescribeAclsResponse } from '@millrace/protocol'
 import {
   type Acl,
-  aclFilterOf,
+  decodeAclFilter,
   matchesFilter,
   Operation,
-  PATTERN_NUMBERS,
-  PERMISSION_NUMBERS,
-  UnknownNumber,
+  PATTERN_CODES,
+  PERMISSION_CODES,
+  UnknownCodeError,
 } from '@millrace/security'
 import { type Failure, NO_AUTHORIZER, onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type Resource = DescribeAclsResponse['resources'][number]
 
@@ -22,41 +22,41 @@ type Resource = DescribeAclsResponse['resources'][number]
 export function describeAcls(
   exchange: Exchange<DescribeAclsResponse>,
   request: DescribeAclsRequest,
-  { broker, authorizer }: Services,
+  { broker, authorizer }: HandlerDeps,
 ): void {
-  if (authorizer === null) return exchange.respond(failed(request, NO_AUTHORIZER))
+  if (authorizer === null) return exchange.respond(errorResponse(request, NO_AUTHORIZER))
   try {
-    const filter = aclFilterOf(request)
+    const filter = decodeAclFilter(request)
     const acls = [...broker.image.acls].filter((acl) => matchesFilter(acl, filter))
-    const resources = [...Map.groupBy(acls, keyOf).values()].map(resourceOf)
+    const resources = [...Map.groupBy(acls, toKey).values()].map(toResource)
     exchange.respond({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, resources })
   } catch (error) {
-    if (!(error instanceof UnknownNumber)) throw error
-    exchange.respond(failed(request, { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: error.message }))
+    if (!(error instanceof UnknownCodeError)) throw error
+    exchange.respond(errorResponse(request, { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: error.message }))
   }
 }
 
-function keyOf({ resourceType, pattern, resourceName }: Acl): string {
+function toKey({ resourceType, pattern, resourceName }: Acl): string {
   return `${resourceType}/${pattern}/${resourceName}`
 }
 
-function resourceOf(acls: readonly Acl[]): Resource {
+function toResource(acls: readonly Acl[]): Resource {
   const { resourceType, resourceName, pattern } = acls[0] as Acl
   return {
     resourceType,
     resourceName,
-    patternType: PATTERN_NUMBERS[pattern],
+    patternType: PATTERN_CODES[pattern],
     acls: acls.map(({ principal, host, operation, permission }) => ({
       principal,
       host,
       operation,
-      permissionType: PERMISSION_NUMBERS[permission],
+      permissionType: PERMISSION_CODES[permission],
     })),
   }
 }
 
-function failed(_request: DescribeAclsRequest, error: Failure): DescribeAclsResponse {
+function errorResponse(_request: DescribeAclsRequest, error: Failure): DescribeAclsResponse {
   return { throttleTimeMs: 0, ...error, resources: [] }
 }
 
-export const describeAclsAccess = onCluster(Operation.DESCRIBE, failed)
+export const describeAclsAccess = onCluster(Operation.DESCRIBE, errorResponse)

@@ -1,9 +1,9 @@
-import { countOf, ErrorCode, topicNameProblem, VERSION } from '@millrace/base'
+import { pluralize, ErrorCode, topicNameProblem, VERSION } from '@millrace/base'
 import {
   BROKER_KEYS,
   GROUP_KEYS,
   groupConfigValue,
-  layered,
+  mergeLayers,
   listedTopicKeys,
   topicConfigValue,
   writtenValue,
@@ -12,12 +12,19 @@ import type { ConfigKey, ConfigType, Properties } from '@millrace/settings'
 import { balancerState } from '@millrace/metadata'
 import type { DescribeConfigsRequest, DescribeConfigsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, CLUSTER_DENIED, type Failure, GROUP_DENIED, split, TOPIC_DENIED } from '../access/access.ts'
+import {
+  type AccessRule,
+  CLUSTER_DENIED,
+  type Failure,
+  GROUP_DENIED,
+  splitByAccess,
+  TOPIC_DENIED,
+} from '../access/access.ts'
 import type { Permissions } from '../access/permissions.ts'
 import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { inTurns } from '../connections/turns.ts'
-import type { Services } from '../services.ts'
+import { forEachSliced } from '../connections/time-slicing.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { ResourceType } from '../settings/resource-types.ts'
 
 type NamedResource = Pick<DescribeConfigsRequest['resources'][number], 'resourceType' | 'resourceName'>
@@ -53,12 +60,12 @@ const TYPES: Readonly<Record<ConfigType, number>> = {
 export function describeConfigs(
   exchange: Exchange<DescribeConfigsResponse>,
   request: DescribeConfigsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const { broker, responseBudget } = services
+  const { broker, responseBudget } = deps
   const { clock, timers } = broker.world
-  const describer = new Describer(request, services)
-  const resources = withoutDuplicates(request)
+  const describer = new ConfigDescriber(request, deps)
+  const resources = deduplicate(request)
   const deadlineUs = clock.monotonicUs() + MEMORY_TIMEOUT_US
   exchange.releaseRequest()
   const describeAll = (): void => {
@@ -66,13 +73,13 @@ export function describeConfigs(
     const size = new ResponseSize(responseBudget)
     const take = (one: Resource): void => {
       const result = size.isReached ? null : describer.describe(one)
-      results.push(result !== null && size.hasRoomFor(result) ? result : withoutRoom(one, size))
+      results.push(result !== null && size.tryAdd(result) ? result : tooLargeResult(one, size))
     }
     const done = (): void => {
       if (size.isReached && size.isReduced && clock.monotonicUs() < deadlineUs) timers.after(RETRY_US, again)
       else exchange.respond({ throttleTimeMs: 0, results })
     }
-    inTurns(exchange, { items: resources, take, done }, broker.world)
+    forEachSliced(exchange, { items: resources, take, done }, broker.world)
   }
   const again = (): void => {
     if (exchange.finished) return
@@ -83,7 +90,7 @@ export function describeConfigs(
 }
 
 /** Each resource once, with all requested keys: its description is a thousand times larger than its name in the request. */
-function withoutDuplicates({ resources }: DescribeConfigsRequest): readonly Resource[] {
+function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[] {
   return Array.from(Map.groupBy(resources, (one) => `${one.resourceType}/${one.resourceName}`).values(), (entries) => {
     const { resourceType, resourceName } = entries[0] as NamedResource
     const lists = entries.map(({ configurationKeys }) => configurationKeys ?? [])
@@ -98,14 +105,14 @@ function withoutDuplicates({ resources }: DescribeConfigsRequest): readonly Reso
 const MEMORY_TIMEOUT_US = 20_000_000
 const RETRY_US = 500_000
 
-function withoutRoom(resource: NamedResource, { isReduced }: ResponseSize): ResourceResponse {
+function tooLargeResult(resource: NamedResource, { isReduced }: ResponseSize): ResourceResponse {
   return isReduced
-    ? failed(
+    ? errorResult(
         resource,
         ErrorCode.REQUEST_TIMED_OUT,
         'the memory for responses is exhausted by clients that do not read theirs: retry',
       )
-    : failed(resource, ErrorCode.INVALID_REQUEST, TOO_LARGE)
+    : errorResult(resource, ErrorCode.INVALID_REQUEST, TOO_LARGE)
 }
 
 const TOO_LARGE = 'the response would be too large: request fewer resources at a time, or omit the documentation'
@@ -116,13 +123,13 @@ interface Layer {
   readonly values: Properties
 }
 
-class Describer {
+class ConfigDescriber {
   private readonly request: DescribeConfigsRequest
-  private readonly services: Services
+  private readonly deps: HandlerDeps
 
-  constructor(request: DescribeConfigsRequest, services: Services) {
+  constructor(request: DescribeConfigsRequest, deps: HandlerDeps) {
     this.request = request
-    this.services = services
+    this.deps = deps
   }
 
   describe(resource: Resource): ResourceResponse {
@@ -135,36 +142,36 @@ class Describer {
         return this.describeGroup(resource)
       case ResourceType.BROKER_LOGGER:
       case ResourceType.CLIENT_METRICS:
-        return described(resource, [])
+        return successResult(resource, [])
       default:
-        return failed(resource, ErrorCode.INVALID_REQUEST, `unknown resource type ${resource.resourceType}`)
+        return errorResult(resource, ErrorCode.INVALID_REQUEST, `unknown resource type ${resource.resourceType}`)
     }
   }
 
   private describeTopic(resource: Resource): ResourceResponse {
-    const { image } = this.services.broker
+    const { image } = this.deps.broker
     const name = resource.resourceName
     if (image.topicByName(name) === null) {
       const problem = topicNameProblem(name)
-      if (problem !== null) return failed(resource, ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
-      return failed(resource, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name}" does not exist`)
+      if (problem !== null) return errorResult(resource, ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+      return errorResult(resource, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name}" does not exist`)
     }
     const own = { source: Source.TOPIC, values: image.configs({ kind: 'topic', name }) }
-    return described(resource, this.entries(resource, listedTopicKeys(own.values), own))
+    return successResult(resource, this.entries(resource, listedTopicKeys(own.values), own))
   }
 
   /** The group need not exist: its settings can be set before its first member joins. */
   private describeGroup(resource: Resource): ResourceResponse {
     const name = resource.resourceName
-    if (name === '') return failed(resource, ErrorCode.INVALID_REQUEST, 'the group id is empty')
-    const own = { source: Source.GROUP, values: this.services.broker.image.configs({ kind: 'group', name }) }
-    return described(resource, this.entries(resource, GROUP_KEYS, own))
+    if (name === '') return errorResult(resource, ErrorCode.INVALID_REQUEST, 'the group id is empty')
+    const own = { source: Source.GROUP, values: this.deps.broker.image.configs({ kind: 'group', name }) }
+    return successResult(resource, this.entries(resource, GROUP_KEYS, own))
   }
 
   /** The settings of a topic or a group, whose defaults are settings of the broker. */
   private entries(resource: Resource, keys: ReadonlyMap<string, ConfigKey>, own: Layer): readonly Entry[] {
-    const layers = this.brokerLayers(String(this.services.broker.config.nodeId))
-    const broker = layered(...layers.map(({ values }) => values))
+    const layers = this.brokerLayers(String(this.deps.broker.config.nodeId))
+    const broker = mergeLayers(...layers.map(({ values }) => values))
     return requestedKeys(resource, keys).map((key) => ({
       ...this.entry(key, withBrokerSynonyms(key, own, layers)),
       // A synonym may have another unit, such as hours instead of milliseconds. The value has the unit of the key.
@@ -176,12 +183,12 @@ class Describer {
   }
 
   private describeBroker(resource: Resource): ResourceResponse {
-    const { nodeId } = this.services.broker.config
+    const { nodeId } = this.deps.broker.config
     const name = resource.resourceName
     if (name === '') return this.describeClusterDefaults(resource)
     if (name !== String(nodeId)) {
       const message = `this is broker ${nodeId}; send the request to broker ${name.slice(0, 20)}`
-      return failed(resource, ErrorCode.INVALID_REQUEST, message)
+      return errorResult(resource, ErrorCode.INVALID_REQUEST, message)
     }
     const layers = this.brokerLayers(name)
     const keys = [
@@ -192,41 +199,41 @@ class Describer {
       ...(isRequested(resource, OWNER_KEY.name) ? this.ownerKeys() : []),
       ...(isRequested(resource, BACKUP_KEY.name) ? this.backupKeys() : []),
     ]
-    const known = keys.map((key) => this.entry(key, [...synonymsOf(key, layers), ...defaultOf(key)]))
-    return described(resource, [...known, ...this.unknownKeys(resource, layers)])
+    const known = keys.map((key) => this.entry(key, [...findSynonyms(key, layers), ...defaultSynonyms(key)]))
+    return successResult(resource, [...known, ...this.unknownKeys(resource, layers)])
   }
 
   private sourceKeys(): readonly ConfigKey[] {
-    const { broker, sourceClusterId } = this.services
+    const { broker, sourceClusterId } = this.deps
     return broker.config.properties.has('migration.source.config')
       ? [{ ...SOURCE_KEY, default: sourceClusterId() }]
       : []
   }
 
   private ownerKeys(): readonly ConfigKey[] {
-    const restores = this.services.restores()
+    const restores = this.deps.restores()
     return restores === null ? [] : [{ ...OWNER_KEY, default: restores.ownership }]
   }
 
   private backupKeys(): readonly ConfigKey[] {
-    const restores = this.services.restores()
+    const restores = this.deps.restores()
     return restores === null ? [] : [{ ...BACKUP_KEY, default: JSON.stringify(restores.backups.status) }]
   }
 
   private balancerKeys(): readonly ConfigKey[] {
-    const { status, moves } = balancerState(this.services.broker.image)
-    const detail = status.reason ?? (moves.size > 0 ? `${countOf(moves.size, 'partition')} in progress` : null)
+    const { status, moves } = balancerState(this.deps.broker.image)
+    const detail = status.reason ?? (moves.size > 0 ? `${pluralize(moves.size, 'partition')} in progress` : null)
     const text = detail === null ? status.state : `${status.state}: ${detail}`
     return text === 'off' ? [] : [{ ...BALANCER_KEY, default: text }]
   }
 
   /** The cluster-wide settings contain only what was set. */
   private describeClusterDefaults(resource: Resource): ResourceResponse {
-    const values = this.services.broker.image.configs({ kind: 'broker', name: '' })
+    const values = this.deps.broker.image.configs({ kind: 'broker', name: '' })
     const layers = [{ source: Source.DYNAMIC_DEFAULT, values }]
     const keys = requestedKeys(resource, BROKER_KEYS).filter(({ name }) => values.has(name))
-    const known = keys.map((key) => this.entry(key, synonymsOf(key, layers)))
-    return described(resource, [...known, ...this.unknownKeys(resource, layers)])
+    const known = keys.map((key) => this.entry(key, findSynonyms(key, layers)))
+    return successResult(resource, [...known, ...this.unknownKeys(resource, layers)])
   }
 
   /**
@@ -240,15 +247,15 @@ class Describer {
       .filter((name) => isRequested(resource, name))
       .sort()
       .map(unknownKey)
-      .map((key) => this.entry(key, synonymsOf(key, layers)))
+      .map((key) => this.entry(key, findSynonyms(key, layers)))
   }
 
-  /** `layered` leaves out stored values that are not valid, because they have no effect. */
+  /** `mergeLayers` leaves out stored values that are not valid, because they have no effect. */
   private brokerLayers(broker: string): readonly Layer[] {
-    const { image, config } = this.services.broker
+    const { image, config } = this.deps.broker
     return [
-      { source: Source.DYNAMIC_BROKER, values: layered(image.configs({ kind: 'broker', name: broker })) },
-      { source: Source.DYNAMIC_DEFAULT, values: layered(image.configs({ kind: 'broker', name: '' })) },
+      { source: Source.DYNAMIC_BROKER, values: mergeLayers(image.configs({ kind: 'broker', name: broker })) },
+      { source: Source.DYNAMIC_DEFAULT, values: mergeLayers(image.configs({ kind: 'broker', name: '' })) },
       { source: Source.STATIC, values: config.properties },
     ]
   }
@@ -272,12 +279,12 @@ class Describer {
 
 /** The resource's own value, then the broker settings that supply it in their order, then the default. */
 function withBrokerSynonyms(key: ConfigKey, own: Layer, layers: readonly Layer[]): readonly Synonym[] {
-  const synonyms: Synonym[] = [...synonymsOf(key, [own])]
-  for (const { name } of key.brokerKeys) synonyms.push(...synonymsOf({ name, type: key.type }, layers))
-  return [...synonyms, ...defaultOf(key, key.brokerKeys[0]?.name)]
+  const synonyms: Synonym[] = [...findSynonyms(key, [own])]
+  for (const { name } of key.brokerKeys) synonyms.push(...findSynonyms({ name, type: key.type }, layers))
+  return [...synonyms, ...defaultSynonyms(key, key.brokerKeys[0]?.name)]
 }
 
-function synonymsOf(key: Pick<ConfigKey, 'name' | 'type'>, layers: readonly Layer[]): readonly Synonym[] {
+function findSynonyms(key: Pick<ConfigKey, 'name' | 'type'>, layers: readonly Layer[]): readonly Synonym[] {
   const { name } = key
   return layers.flatMap(({ source, values }) => {
     const value = values.get(name)
@@ -285,11 +292,11 @@ function synonymsOf(key: Pick<ConfigKey, 'name' | 'type'>, layers: readonly Laye
   })
 }
 
-function defaultOf(key: ConfigKey, name = key.name): readonly Synonym[] {
+function defaultSynonyms(key: ConfigKey, name = key.name): readonly Synonym[] {
   return key.default === null ? [] : [{ name, value: key.default, source: Source.DEFAULT }]
 }
 
-/** Not a setting: the protocol has no other place for the version of a broker. */
+/** Not a setting: the protocol has no other field for the version of a broker. */
 const VERSION_KEY: ConfigKey = {
   name: 'millrace.version',
   type: 'string',
@@ -349,11 +356,11 @@ function isRequested({ keys }: Resource, name: string): boolean {
   return keys === null || keys.has(name)
 }
 
-function described({ resourceType, resourceName }: Resource, configs: readonly Entry[]): ResourceResponse {
+function successResult({ resourceType, resourceName }: Resource, configs: readonly Entry[]): ResourceResponse {
   return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
 }
 
-function failed(
+function errorResult(
   { resourceType, resourceName }: NamedResource,
   errorCode: ErrorCode,
   errorMessage: string,
@@ -361,18 +368,18 @@ function failed(
   return { errorCode, errorMessage, resourceType, resourceName, configs: [] }
 }
 
-export const describeConfigsAccess: Access<DescribeConfigsRequest, DescribeConfigsResponse> = ({
+export const describeConfigsAccess: AccessRule<DescribeConfigsRequest, DescribeConfigsResponse> = ({
   request,
   permissions,
 }) => {
-  const resources = split(
+  const resources = splitByAccess(
     request.resources,
     (one) => configsError(one, Operation.DESCRIBE_CONFIGS, permissions) === null,
   )
   if (resources === null) return null
   const denied = resources.denied.map((one) => {
     const error = configsError(one, Operation.DESCRIBE_CONFIGS, permissions) ?? CLUSTER_DENIED
-    return failed(one, error.errorCode, error.errorMessage)
+    return errorResult(one, error.errorCode, error.errorMessage)
   })
   return {
     request: { ...request, resources: resources.allowed },

@@ -3,7 +3,7 @@ import type { AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse } from '@m
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
  * Begins to move replicas between the log directories of this broker; a replica's current directory cancels its move. As in Kafka, a cordoned
@@ -12,7 +12,7 @@ import type { Services } from '../services.ts'
 export function alterReplicaLogDirs(
   exchange: Exchange<AlterReplicaLogDirsResponse>,
   { dirs }: AlterReplicaLogDirsRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   const targets = dirs.flatMap(({ path, topics }) =>
     topics.flatMap(({ name, partitions }) => partitions.map((partition) => ({ topic: name, partition, path }))),

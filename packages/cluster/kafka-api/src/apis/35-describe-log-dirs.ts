@@ -1,10 +1,10 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import type { DescribeLogDirsRequest, DescribeLogDirsResponse } from '@millrace/protocol'
 import type { BrokerContext, Replicas, StoredReplica } from '@millrace/broker'
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type Directory = ReturnType<Replicas['directories']>[number]
 type DirectoryResponse = DescribeLogDirsResponse['results'][number]
@@ -22,9 +22,9 @@ const UNKNOWN_BYTES = -1
 export function describeLogDirs(
   exchange: Exchange<DescribeLogDirsResponse>,
   request: DescribeLogDirsRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
-  const filter = filterOf(request)
+  const filter = buildFilter(request)
   const results = broker.replicas.directories().map((directory) => describe(directory, filter, broker))
   exchange.respond({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, results })
 }
@@ -35,13 +35,13 @@ function describe(directory: Directory, filter: Filter, broker: BrokerContext): 
     errorCode: directory.error,
     logDir: directory.path,
     isCordoned: directory.isCordoned,
-    topics: isOnline ? topicsOf(directory, filter, broker) : [],
+    topics: isOnline ? describeTopics(directory, filter, broker) : [],
     totalBytes: isOnline ? directory.totalBytes : UNKNOWN_BYTES,
     usableBytes: isOnline ? directory.usableBytes : UNKNOWN_BYTES,
   }
 }
 
-function filterOf({ topics }: DescribeLogDirsRequest): Filter {
+function buildFilter({ topics }: DescribeLogDirsRequest): Filter {
   if (topics === null) return () => true
   const requested = new Map<string, Set<number>>()
   for (const { topic, partitions } of topics) {
@@ -52,17 +52,16 @@ function filterOf({ topics }: DescribeLogDirsRequest): Filter {
   return ({ topic, partition }) => requested.get(topic)?.has(partition) ?? false
 }
 
-function topicsOf({ path, replicas, inactive }: Directory, filter: Filter, broker: BrokerContext): Topics {
+function describeTopics({ path, replicas, inactive }: Directory, filter: Filter, broker: BrokerContext): Topics {
   const topics = new Map<string, Partition[]>()
   const add = (replica: StoredReplica, rest: Pick<Partition, 'isFutureKey' | 'remote'>): void => {
-    const partitions = topics.get(replica.topic) ?? []
+    const partitions = getOrInsert(topics, replica.topic, () => [])
     partitions.push({
       partitionIndex: replica.partition,
       partitionSize: replica.sizeBytes,
       offsetLag: replica.lag,
       ...rest,
     })
-    topics.set(replica.topic, partitions)
   }
   for (const replica of replicas.filter(filter))
     add(replica, { isFutureKey: false, remote: broker.remoteSizes(replica) })

@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import type { DeleteGroupsRequest, DeleteGroupsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
-import type { Services } from '../services.ts'
+import { callCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type GroupResponse = DeleteGroupsResponse['results'][number]
 
@@ -12,11 +12,11 @@ type GroupResponse = DeleteGroupsResponse['results'][number]
 export function deleteGroups(
   exchange: Exchange<DeleteGroupsResponse>,
   { groupsNames }: DeleteGroupsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const requests = [...new Set(groupsNames)].map(deleteGroup)
   const respond = (results: readonly GroupResponse[]) => ({ throttleTimeMs: 0, results: [...results] })
-  askCoordinators(exchange, { requests, respond, areChanges: true }, services)
+  callCoordinators(exchange, { requests, respond, areChanges: true }, deps)
 }
 
 function deleteGroup(groupId: string): CoordinatorRequest<{ error: ErrorCode }, GroupResponse> {
@@ -28,8 +28,8 @@ function deleteGroup(groupId: string): CoordinatorRequest<{ error: ErrorCode }, 
   }
 }
 
-export const deleteGroupsAccess: Access<DeleteGroupsRequest, DeleteGroupsResponse> = ({ request, permissions }) => {
-  const groups = split([...new Set(request.groupsNames)], (id) => permissions.mayGroup(Operation.DELETE, id))
+export const deleteGroupsAccess: AccessRule<DeleteGroupsRequest, DeleteGroupsResponse> = ({ request, permissions }) => {
+  const groups = splitByAccess([...new Set(request.groupsNames)], (id) => permissions.mayGroup(Operation.DELETE, id))
   if (groups === null) return null
   const denied = groups.denied.map((groupId) => ({ groupId, errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }))
   return {

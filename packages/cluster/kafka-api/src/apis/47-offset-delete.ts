@@ -2,11 +2,11 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { OffsetDelete } from '@millrace/groups'
 import type { OffsetDeleteRequest, OffsetDeleteResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, topicReadError } from '../access/access.ts'
+import { type AccessRule, topicReadError } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
 import { RequestedPartitions } from '../groups/requested-partitions.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type DeleteResult = Parameters<OffsetDelete['reply']>[0]
 
@@ -17,10 +17,10 @@ type DeleteResult = Parameters<OffsetDelete['reply']>[0]
 export function offsetDelete(
   exchange: Exchange<OffsetDeleteResponse>,
   { groupId, topics }: OffsetDeleteRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const withIds = topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }))
-  const requested = new RequestedPartitions(services.broker.image, withIds, {
+  const requested = new RequestedPartitions(deps.broker.image, withIds, {
     key: 'name',
     topicError: exchange.topicError,
   })
@@ -38,18 +38,18 @@ export function offsetDelete(
     }),
     toResponse: ({ error, topics: deleted }: DeleteResult) =>
       error === ErrorCode.NONE
-        ? { errorCode: error, throttleTimeMs: 0, topics: requested.withErrorsOf(deleted) }
+        ? { errorCode: error, throttleTimeMs: 0, topics: requested.withErrorsFrom(deleted) }
         : failed(error),
     failed,
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
 function failed(errorCode: ErrorCode): OffsetDeleteResponse {
   return { errorCode, throttleTimeMs: 0, topics: [] }
 }
 
-export const offsetDeleteAccess: Access<OffsetDeleteRequest, OffsetDeleteResponse> = ({ request, permissions }) => {
+export const offsetDeleteAccess: AccessRule<OffsetDeleteRequest, OffsetDeleteResponse> = ({ request, permissions }) => {
   if (!permissions.mayGroup(Operation.DELETE, request.groupId))
     return { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED) }
   return { topicError: topicReadError(permissions) }

@@ -4,7 +4,7 @@ import { QUOTA_ENTITY_TYPES, type QuotaEntityPart, quotaEntityParts } from '@mil
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 const IP = 'ip'
 // How a filter matches the name of an entity.
@@ -16,7 +16,7 @@ const ANY = 2
 export function describeClientQuotas(
   exchange: Exchange<DescribeClientQuotasResponse>,
   request: DescribeClientQuotasRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   const errorMessage = filterProblem(request)
   if (errorMessage !== null)

@@ -5,7 +5,7 @@ import type { ScramMechanism } from '@millrace/security'
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type UserResponse = DescribeUserScramCredentialsResponse['results'][number]
 
@@ -15,7 +15,7 @@ const MECHANISMS: Readonly<Record<ScramMechanism, number>> = { 'SCRAM-SHA-256': 
 export function describeUserScramCredentials(
   exchange: Exchange<DescribeUserScramCredentialsResponse>,
   { users }: DescribeUserScramCredentialsRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   const named =
     users === null || users.length === 0 ? [...broker.image.scramUsers.keys()] : users.map(({ name }) => name)
@@ -24,14 +24,15 @@ export function describeUserScramCredentials(
   const results = Array.from(counts, ([user, count]) =>
     count === 1
       ? describe(broker.image, user)
-      : failed(user, ErrorCode.DUPLICATE_RESOURCE, 'the request names this user more than once'),
+      : errorResult(user, ErrorCode.DUPLICATE_RESOURCE, 'the request names this user more than once'),
   )
   exchange.respond({ throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, results })
 }
 
 function describe({ scramUsers }: ClusterImage, user: string): UserResponse {
   const credentials = scramUsers.get(user)
-  if (credentials === undefined) return failed(user, ErrorCode.RESOURCE_NOT_FOUND, 'this user has no SCRAM credentials')
+  if (credentials === undefined)
+    return errorResult(user, ErrorCode.RESOURCE_NOT_FOUND, 'this user has no SCRAM credentials')
   const credentialInfos = Array.from(credentials, ([mechanism, { iterations }]) => ({
     mechanism: MECHANISMS[mechanism],
     iterations,
@@ -39,7 +40,7 @@ function describe({ scramUsers }: ClusterImage, user: string): UserResponse {
   return { user, errorCode: ErrorCode.NONE, errorMessage: null, credentialInfos }
 }
 
-function failed(user: string, errorCode: ErrorCode, errorMessage: string): UserResponse {
+function errorResult(user: string, errorCode: ErrorCode, errorMessage: string): UserResponse {
   return { user, errorCode, errorMessage, credentialInfos: [] }
 }
 

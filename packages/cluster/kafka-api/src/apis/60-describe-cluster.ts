@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
-import { OPERATIONS_NOT_ASKED } from '@millrace/protocol'
+import { AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import type { DescribeClusterRequest, DescribeClusterResponse } from '@millrace/protocol'
-import { clientController, endpointOf, liveEndpoints } from '../cluster/endpoints.ts'
-import { type Access } from '../access/access.ts'
+import { clientController, findEndpoint, liveEndpoints } from '../cluster/endpoints.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { CLUSTER_OPERATIONS } from '../access/permissions.ts'
 
 // The endpoint types that a request can ask for.
@@ -18,12 +18,12 @@ const CONTROLLERS = 2
 export function describeCluster(
   exchange: Exchange<DescribeClusterResponse>,
   request: DescribeClusterRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  exchange.respond(request.endpointType === BROKERS ? describe(request, services) : refuse(request, services))
+  exchange.respond(request.endpointType === BROKERS ? describe(request, deps) : refuse(request, deps))
 }
 
-function refuse({ endpointType }: DescribeClusterRequest, { broker }: Services): DescribeClusterResponse {
+function refuse({ endpointType }: DescribeClusterRequest, { broker }: HandlerDeps): DescribeClusterResponse {
   return {
     throttleTimeMs: 0,
     errorCode: endpointType === CONTROLLERS ? ErrorCode.MISMATCHED_ENDPOINT_TYPE : ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
@@ -33,16 +33,16 @@ function refuse({ endpointType }: DescribeClusterRequest, { broker }: Services):
     clusterId: broker.image.clusterId ?? '',
     controllerId: -1,
     brokers: [],
-    clusterAuthorizedOperations: OPERATIONS_NOT_ASKED,
+    clusterAuthorizedOperations: AUTHORIZED_OPERATIONS_OMITTED,
   }
 }
 
-function describe(request: DescribeClusterRequest, { broker, listener }: Services): DescribeClusterResponse {
+function describe(request: DescribeClusterRequest, { broker, listener }: HandlerDeps): DescribeClusterResponse {
   const { image, controller, config } = broker
   const live = liveEndpoints(image, listener.name)
   const brokers: DescribeClusterResponse['brokers'][number][] = []
   for (const one of image.brokers.values()) {
-    const endpoint = one.fenced && !request.includeFencedBrokers ? null : endpointOf(one, listener.name)
+    const endpoint = one.fenced && !request.includeFencedBrokers ? null : findEndpoint(one, listener.name)
     if (endpoint === null) continue
     const { nodeId: brokerId, host, port, rack } = endpoint
     brokers.push({ brokerId, host, port, rack, isFenced: one.fenced })
@@ -55,12 +55,14 @@ function describe(request: DescribeClusterRequest, { broker, listener }: Service
     clusterId: image.clusterId ?? '',
     controllerId: clientController(live, controller.controllerId, config.nodeId),
     brokers,
-    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? CLUSTER_OPERATIONS : OPERATIONS_NOT_ASKED,
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+      ? CLUSTER_OPERATIONS
+      : AUTHORIZED_OPERATIONS_OMITTED,
   }
 }
 
 /** Listing the brokers requires no permission. */
-export const describeClusterAccess: Access<DescribeClusterRequest, DescribeClusterResponse> = ({
+export const describeClusterAccess: AccessRule<DescribeClusterRequest, DescribeClusterResponse> = ({
   request,
   permissions,
 }) => {

@@ -1,11 +1,11 @@
 import { ErrorCode } from '@millrace/base'
 import type { DescribeProducersRequest, DescribeProducersResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, split, TOPIC_DENIED } from '../access/access.ts'
+import { type AccessRule, splitByAccess, TOPIC_DENIED } from '../access/access.ts'
 import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { inTurns } from '../connections/turns.ts'
-import type { Services } from '../services.ts'
+import { forEachSliced } from '../connections/time-slicing.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type PartitionResponse = DescribeProducersResponse['topics'][number]['partitions'][number]
 
@@ -20,7 +20,7 @@ const TRUNCATED = `the partition has more than ${MAX_PRODUCERS} producers; only 
 export function describeProducers(
   exchange: Exchange<DescribeProducersResponse>,
   { topics }: DescribeProducersRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   // Each partition once: its description is much larger than its number in the request.
   const requested = new Map<string, Set<number>>()
@@ -30,25 +30,25 @@ export function describeProducers(
     requested.set(name, indexes)
   }
   const results = Array.from(requested, ([name, indexes]) => ({ name, indexes, partitions: [] as PartitionResponse[] }))
-  const size = new ResponseSize(services.responseBudget)
+  const size = new ResponseSize(deps.responseBudget)
   const items = results.flatMap(({ name, indexes, partitions }) =>
     Array.from(indexes, (index) => ({ name, index, partitions })),
   )
   const take = ({ name, index, partitions }: (typeof items)[number]): void => {
-    const described = size.isReached ? null : describe(name, index, services)
-    const fits = described !== null && size.hasRoomFor(described.activeProducers)
-    partitions.push(fits ? described : failed(index, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    const described = size.isReached ? null : describe(name, index, deps)
+    const fits = described !== null && size.tryAdd(described.activeProducers)
+    partitions.push(fits ? described : failedPartition(index, ErrorCode.NOT_LEADER_OR_FOLLOWER))
   }
   const done = (): void =>
     exchange.respond({ throttleTimeMs: 0, topics: results.map(({ name, partitions }) => ({ name, partitions })) })
   exchange.releaseRequest()
-  inTurns(exchange, { items, take, done }, services.broker.world)
+  forEachSliced(exchange, { items, take, done }, deps.broker.world)
 }
 
-function describe(topic: string, partitionIndex: number, { broker }: Services): PartitionResponse {
+function describe(topic: string, partitionIndex: number, { broker }: HandlerDeps): PartitionResponse {
   const replica = broker.replicas.find(topic, partitionIndex)
   const producers = typeof replica === 'number' ? replica : replica.activeProducers()
-  if (typeof producers === 'number') return failed(partitionIndex, producers)
+  if (typeof producers === 'number') return failedPartition(partitionIndex, producers)
   const activeProducers: PartitionResponse['activeProducers'][number][] = []
   const described = { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }
   for (const one of producers) {
@@ -65,15 +65,15 @@ function describe(topic: string, partitionIndex: number, { broker }: Services): 
   return described
 }
 
-function failed(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {
+function failedPartition(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {
   return { partitionIndex, errorCode, errorMessage: null, activeProducers: [] }
 }
 
-export const describeProducersAccess: Access<DescribeProducersRequest, DescribeProducersResponse> = ({
+export const describeProducersAccess: AccessRule<DescribeProducersRequest, DescribeProducersResponse> = ({
   request,
   permissions,
 }) => {
-  const topics = split(request.topics, ({ name }) => permissions.mayTopic(Operation.READ, name))
+  const topics = splitByAccess(request.topics, ({ name }) => permissions.mayTopic(Operation.READ, name))
   if (topics === null) return null
   const denied = topics.denied.map(({ name, partitionIndexes }) => ({
     name,

@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import type { DescribeTransactionsRequest, DescribeTransactionsResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type State = DescribeTransactionsResponse['transactionStates'][number]
 
@@ -15,13 +15,13 @@ type State = DescribeTransactionsResponse['transactionStates'][number]
 export function describeTransactions(
   exchange: Exchange<DescribeTransactionsResponse>,
   { transactionalIds }: DescribeTransactionsRequest,
-  { broker, responseBudget }: Services,
+  { broker, responseBudget }: HandlerDeps,
 ): void {
   const size = new ResponseSize(responseBudget)
   const transactionStates = Array.from(new Set(transactionalIds), (transactionalId): State => {
     const found = transactionalId === '' ? ErrorCode.INVALID_REQUEST : broker.transactions.view(transactionalId)
     if (typeof found === 'number') return { ...UNKNOWN, transactionalId, errorCode: found }
-    if (!size.hasRoomFor(found.partitions))
+    if (!size.tryAdd(found.partitions))
       return { ...UNKNOWN, transactionalId, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
     return {
       errorCode: ErrorCode.NONE,
@@ -47,18 +47,18 @@ const UNKNOWN = {
 }
 
 /** The topics of a transaction are only those that the client may describe. */
-export const describeTransactionsAccess: Access<DescribeTransactionsRequest, DescribeTransactionsResponse> = ({
+export const describeTransactionsAccess: AccessRule<DescribeTransactionsRequest, DescribeTransactionsResponse> = ({
   request,
   permissions,
 }) => {
-  const ids = split([...new Set(request.transactionalIds)], (id) =>
+  const ids = splitByAccess([...new Set(request.transactionalIds)], (id) =>
     permissions.mayTransactionalId(Operation.DESCRIBE, id),
   )
   const errorCode = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
   const denied = (ids?.denied ?? []).map((transactionalId) => ({ ...UNKNOWN, transactionalId, errorCode }))
   const withVisibleTopics = (state: State): State => ({
     ...state,
-    topics: state.topics.filter(({ topic }) => permissions.sees(ResourceType.TOPIC, topic)),
+    topics: state.topics.filter(({ topic }) => permissions.canDescribe(ResourceType.TOPIC, topic)),
   })
   return {
     request: ids === null ? request : { ...request, transactionalIds: ids.allowed },

@@ -2,10 +2,10 @@ import { ErrorCode } from '@millrace/base'
 import { TopicPattern } from '@millrace/groups'
 import type { ListTransactionsRequest, ListTransactionsResponse } from '@millrace/protocol'
 import { ResourceType } from '@millrace/security'
-import { type Access } from '../access/access.ts'
+import { type AccessRule } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { inTurns } from '../connections/turns.ts'
-import type { Services } from '../services.ts'
+import { forEachSliced } from '../connections/time-slicing.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** The states that clients can filter by. Kafka knows two more, which no transaction has here. */
 const STATES: ReadonlySet<string> = new Set([
@@ -29,7 +29,7 @@ const MAX_STEPS = 1_000_000
 export function listTransactions(
   exchange: Exchange<ListTransactionsResponse>,
   { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }: ListTransactionsRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   const unknownStateFilters = [...new Set(stateFilters)].filter((state) => !STATES.has(state))
   const respond = (errorCode: ErrorCode, transactionStates: ListTransactionsResponse['transactionStates']): void =>
@@ -40,13 +40,13 @@ export function listTransactions(
   if (typeof all === 'number') return respond(all, [])
   const nowMs = broker.world.clock.wallMs()
   const [states, producerIds] = [new Set(stateFilters), new Set(producerIdFilters)]
-  const isAsked = ({ state, producerId, isOpen, startMs }: (typeof all)[number]): boolean =>
+  const isRequested = ({ state, producerId, isOpen, startMs }: (typeof all)[number]): boolean =>
     (states.size === 0 || states.has(state)) &&
     (producerIds.size === 0 || producerIds.has(producerId)) &&
     (durationFilter <= 0 || (isOpen && nowMs - startMs > durationFilter))
   const found: ListTransactionsResponse['transactionStates'][number][] = []
   const work = {
-    items: all.filter(isAsked),
+    items: all.filter(isRequested),
     take: ({ transactionalId, producerId, state }: (typeof all)[number]) => {
       if (pattern === null || pattern.matches(transactionalId))
         found.push({ transactionalId, producerId, transactionState: state })
@@ -54,20 +54,23 @@ export function listTransactions(
     done: () => respond(ErrorCode.NONE, found),
   }
   // With a pattern, each id can take a few milliseconds.
-  if (!all.some(({ transactionalId }) => isTooMuch(transactionalId, pattern))) inTurns(exchange, work, broker.world)
+  if (!all.some(({ transactionalId }) => isTooExpensive(transactionalId, pattern)))
+    forEachSliced(exchange, work, broker.world)
   else respond(ErrorCode.INVALID_REGULAR_EXPRESSION, [])
 }
 
 /** Ids can have 10,000 characters, with which an expensive pattern takes seconds. */
-function isTooMuch({ length }: string, pattern: TopicPattern | null): boolean {
+function isTooExpensive({ length }: string, pattern: TopicPattern | null): boolean {
   return pattern !== null && length * pattern.stepsPerCharacter > MAX_STEPS
 }
 
-export const listTransactionsAccess: Access<ListTransactionsRequest, ListTransactionsResponse> = ({ permissions }) => ({
+export const listTransactionsAccess: AccessRule<ListTransactionsRequest, ListTransactionsResponse> = ({
+  permissions,
+}) => ({
   complete: (response) => ({
     ...response,
     transactionStates: response.transactionStates.filter(({ transactionalId }) =>
-      permissions.sees(ResourceType.TRANSACTIONAL_ID, transactionalId),
+      permissions.canDescribe(ResourceType.TRANSACTIONAL_ID, transactionalId),
     ),
   }),
 })

@@ -2,10 +2,10 @@ import { ErrorCode } from '@millrace/base'
 import type { ConsumerHeartbeat } from '@millrace/groups'
 import type { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
+import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
 import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
 import { topicAccess } from '../groups/topic-access.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** The first version in which members choose their own id (KIP-1082). */
 const CLIENT_MEMBER_ID_SINCE = 1
@@ -17,28 +17,28 @@ const CLIENT_MEMBER_ID_SINCE = 1
 export function consumerGroupHeartbeat(
   exchange: Exchange<ConsumerGroupHeartbeatResponse>,
   request: ConsumerGroupHeartbeatRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const problem = problemOf(request, exchange.version)
+  const problem = validationError(request, exchange.version)
   if (problem !== null) return exchange.respond(failedHeartbeat(ErrorCode.INVALID_REQUEST, problem))
-  const heartbeat = { ...heartbeatOf(exchange, request), ...topicAccess(exchange, services) }
+  const heartbeat = { ...toHeartbeat(exchange, request), ...topicAccess(exchange, deps) }
   const coordinatorRequest = {
     groupId: request.groupId,
-    keptBytes: subscriptionBytes(heartbeat.topicNames),
+    retainedBytes: subscriptionBytes(heartbeat.topicNames),
     request: (reply: ConsumerHeartbeat['reply']): ConsumerHeartbeat => ({ ...heartbeat, reply }),
     toResponse: heartbeatResponse,
     failed: (error: ErrorCode) => failedHeartbeat(error, null),
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
 /** The messages are Kafka's. */
-function problemOf({ groupId, memberId }: ConsumerGroupHeartbeatRequest, version: number): string | null {
+function validationError({ groupId, memberId }: ConsumerGroupHeartbeatRequest, version: number): string | null {
   if (groupId === '') return 'GroupId can not be empty.'
   return memberId === '' && version >= CLIENT_MEMBER_ID_SINCE ? 'MemberId can not be empty.' : null
 }
 
-function heartbeatOf(
+function toHeartbeat(
   exchange: Exchange<ConsumerGroupHeartbeatResponse>,
   request: ConsumerGroupHeartbeatRequest,
 ): Omit<ConsumerHeartbeat, 'reply'> {

@@ -1,10 +1,10 @@
 import type { DescribeConsumerGroupResponse as GroupDescription } from '@millrace/groups'
-import { OPERATIONS_NOT_ASKED } from '@millrace/protocol'
+import { AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import type { ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
-import { assignmentOf, describeAccess, UNKNOWN_GROUP } from '../groups/descriptions.ts'
-import type { Services } from '../services.ts'
+import { callCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import { toAssignment, describeAccess, UNKNOWN_GROUP } from '../groups/descriptions.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { GROUP_OPERATIONS } from '../access/permissions.ts'
 
 type GroupResponse = ConsumerGroupDescribeResponse['groups'][number]
@@ -16,12 +16,12 @@ type GroupResponse = ConsumerGroupDescribeResponse['groups'][number]
 export function consumerGroupDescribe(
   exchange: Exchange<ConsumerGroupDescribeResponse>,
   { groupIds, includeAuthorizedOperations }: ConsumerGroupDescribeRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED
+  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : AUTHORIZED_OPERATIONS_OMITTED
   const requests = [...new Set(groupIds)].map((groupId) => describeGroup(groupId, operations))
   const respond = (groups: readonly GroupResponse[]) => ({ throttleTimeMs: 0, groups: [...groups] })
-  askCoordinators(exchange, { requests, respond }, services)
+  callCoordinators(exchange, { requests, respond }, deps)
 }
 
 function describeGroup(
@@ -31,12 +31,12 @@ function describeGroup(
   return {
     groupId,
     request: (reply) => ({ kind: 'describeConsumerGroup', groupId, reply }),
-    toResponse: (group) => ({ groupId, authorizedOperations, ...responseOf(group) }),
+    toResponse: (group) => ({ groupId, authorizedOperations, ...buildResponse(group) }),
     failed: (errorCode) => ({ groupId, authorizedOperations, errorCode, ...UNKNOWN_GROUP }),
   }
 }
 
-function responseOf(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'authorizedOperations'> {
+function buildResponse(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'authorizedOperations'> {
   const { error, message, state, epoch, assignmentEpoch, assignor, members } = group
   return {
     errorCode: error,
@@ -49,8 +49,8 @@ function responseOf(group: GroupDescription): Omit<GroupResponse, 'groupId' | 'a
       ...member,
       subscribedTopicNames: [...topicNames],
       subscribedTopicRegex: topicRegex,
-      assignment: assignmentOf(assignment),
-      targetAssignment: assignmentOf(targetAssignment),
+      assignment: toAssignment(assignment),
+      targetAssignment: toAssignment(targetAssignment),
     })),
   }
 }

@@ -4,7 +4,7 @@ import type { ListConfigResourcesRequest, ListConfigResourcesResponse } from '@m
 import { Operation } from '@millrace/security'
 import { onCluster } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { ResourceType } from '../settings/resource-types.ts'
 
 type Resource = ListConfigResourcesResponse['configResources'][number]
@@ -20,7 +20,7 @@ const TYPES_SINCE = 1
 export function listConfigResources(
   exchange: Exchange<ListConfigResourcesResponse>,
   { resourceTypes }: ListConfigResourcesRequest,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): void {
   const types = exchange.version < TYPES_SINCE ? [ResourceType.CLIENT_METRICS] : resourceTypes
   const requested = new Set<number>(types.length === 0 ? ALL_TYPES : types)
@@ -28,15 +28,15 @@ export function listConfigResources(
   exchange.respond({
     throttleTimeMs: 0,
     errorCode: allKnown ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
-    configResources: allKnown ? [...requested].flatMap((type) => resourcesOf(broker.image, type)) : [],
+    configResources: allKnown ? [...requested].flatMap((type) => listResources(broker.image, type)) : [],
   })
 }
 
-function resourcesOf(image: ClusterImage, resourceType: number): Resource[] {
-  return Array.from(namesOf(image, resourceType), (resourceName) => ({ resourceName, resourceType }))
+function listResources(image: ClusterImage, resourceType: number): Resource[] {
+  return Array.from(resourceNames(image, resourceType), (resourceName) => ({ resourceName, resourceType }))
 }
 
-function namesOf(image: ClusterImage, resourceType: number): Iterable<string> {
+function resourceNames(image: ClusterImage, resourceType: number): Iterable<string> {
   switch (resourceType) {
     case ResourceType.TOPIC:
       return Array.from(image.topics.values(), ({ name }) => name)

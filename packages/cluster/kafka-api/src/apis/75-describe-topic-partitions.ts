@@ -1,14 +1,14 @@
 import { ErrorCode, isInternalTopic, topicNameProblem, ZERO_UUID } from '@millrace/base'
 import type { ClusterImage, PartitionImage, TopicImage } from '@millrace/metadata'
-import { OPERATIONS_NOT_ASKED } from '@millrace/protocol'
+import { AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import type { DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse } from '@millrace/protocol'
 import { offlineReplicas } from '../cluster/endpoints.ts'
 import type { LeaderLookup } from '../cluster/leader-responses.ts'
 import type { SortedTopics } from '../cluster/sorted-topics.ts'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, split } from '../access/access.ts'
+import { type AccessRule, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { type Permissions, TOPIC_OPERATIONS } from '../access/permissions.ts'
 
 type TopicResponse = DescribeTopicPartitionsResponse['topics'][number]
@@ -25,9 +25,9 @@ const MAX_PARTITIONS = 2000
 export function describeTopicPartitions(
   exchange: Exchange<DescribeTopicPartitionsResponse>,
   request: DescribeTopicPartitionsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  services.leaderResponses.respond(exchange, (leaders) => new Page(services, leaders).build(request))
+  deps.leaderResponses.respond(exchange, (leaders) => new Page(deps, leaders).build(request))
 }
 
 class Page {
@@ -36,7 +36,7 @@ class Page {
   private readonly leaders: LeaderLookup
   private readonly topics: TopicResponse[] = []
 
-  constructor({ broker, sortedTopics }: Services, leaders: LeaderLookup) {
+  constructor({ broker, sortedTopics }: HandlerDeps, leaders: LeaderLookup) {
     this.image = broker.image
     this.sorted = sortedTopics
     this.leaders = leaders
@@ -111,13 +111,12 @@ function unknownTopic(name: string): TopicResponse {
 }
 
 /** As in Metadata, a topic that the client may not describe looks the same whether it exists or not. */
-export const describeTopicPartitionsAccess: Access<DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse> = ({
-  request,
-  permissions,
-  services,
-}) => {
-  const topics = request.topics.length === 0 ? visibleTopics(services, permissions, request) : request.topics
-  const named = split(topics, ({ name }) => permissions.mayTopic(Operation.DESCRIBE, name))
+export const describeTopicPartitionsAccess: AccessRule<
+  DescribeTopicPartitionsRequest,
+  DescribeTopicPartitionsResponse
+> = ({ request, permissions, deps }) => {
+  const topics = request.topics.length === 0 ? visibleTopics(deps, permissions, request) : request.topics
+  const named = splitByAccess(topics, ({ name }) => permissions.mayTopic(Operation.DESCRIBE, name))
   const allowed = named?.allowed ?? topics
   const denied = (named?.denied ?? []).filter(({ name }) => name >= (request.cursor?.topicName ?? '')).map(deniedTopic)
   if (allowed.length === 0) return { response: { throttleTimeMs: 0, topics: denied, nextCursor: null } }
@@ -136,13 +135,13 @@ export const describeTopicPartitionsAccess: Access<DescribeTopicPartitionsReques
  * the topic that follows it.
  */
 function visibleTopics(
-  { sortedTopics }: Services,
+  { sortedTopics }: HandlerDeps,
   permissions: Permissions,
   { cursor }: DescribeTopicPartitionsRequest,
 ): { name: string }[] {
   const visible: { name: string }[] = []
   for (const name of sortedTopics.from(cursor?.topicName ?? ''))
-    if (permissions.sees(ResourceType.TOPIC, name) && visible.push({ name }) === MAX_PARTITIONS + 2) break
+    if (permissions.canDescribe(ResourceType.TOPIC, name) && visible.push({ name }) === MAX_PARTITIONS + 2) break
   return visible
 }
 
@@ -151,6 +150,6 @@ function deniedTopic({ name }: { readonly name: string }): TopicResponse {
     ...unknownTopic(name),
     errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
     isInternal: false,
-    topicAuthorizedOperations: OPERATIONS_NOT_ASKED,
+    topicAuthorizedOperations: AUTHORIZED_OPERATIONS_OMITTED,
   }
 }

@@ -2,23 +2,23 @@ import type { ErrorCode } from '@millrace/base'
 import type { ShareHeartbeat } from '@millrace/groups'
 import type { ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse } from '@millrace/protocol'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator, clientHost } from '../groups/coordinator-requests.ts'
+import { callCoordinator, clientHost } from '../groups/coordinator-requests.ts'
 import { failedHeartbeat, heartbeatResponse, subscriptionBytes } from '../groups/heartbeats.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** A member of a share group (KIP-932) joins, stays alive, learns its partitions and leaves with this request. */
 export function shareGroupHeartbeat(
   exchange: Exchange<ShareGroupHeartbeatResponse>,
   { subscribedTopicNames: topicNames, ...request }: ShareGroupHeartbeatRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const heartbeat = { ...request, topicNames, clientId: exchange.clientId ?? '', clientHost: clientHost(exchange) }
   const coordinatorRequest = {
     groupId: request.groupId,
-    keptBytes: subscriptionBytes(topicNames),
+    retainedBytes: subscriptionBytes(topicNames),
     request: (reply: ShareHeartbeat['reply']): ShareHeartbeat => ({ kind: 'shareHeartbeat', ...heartbeat, reply }),
     toResponse: heartbeatResponse,
     failed: (error: ErrorCode) => failedHeartbeat(error, null),
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }

@@ -1,14 +1,14 @@
 import type { DescribeShareGroupResponse as GroupDescription } from '@millrace/groups'
 import {
-  OPERATIONS_NOT_ASKED,
+  AUTHORIZED_OPERATIONS_OMITTED,
   type ShareGroupDescribeRequest,
   type ShareGroupDescribeResponse,
 } from '@millrace/protocol'
 import { GROUP_OPERATIONS } from '../access/permissions.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
-import { assignmentOf, describeAccess, UNKNOWN_GROUP } from '../groups/descriptions.ts'
-import type { Services } from '../services.ts'
+import { callCoordinators, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
+import { toAssignment, describeAccess, UNKNOWN_GROUP } from '../groups/descriptions.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type GroupResponse = ShareGroupDescribeResponse['groups'][number]
 
@@ -16,12 +16,12 @@ type GroupResponse = ShareGroupDescribeResponse['groups'][number]
 export function shareGroupDescribe(
   exchange: Exchange<ShareGroupDescribeResponse>,
   { groupIds, includeAuthorizedOperations }: ShareGroupDescribeRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED
+  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : AUTHORIZED_OPERATIONS_OMITTED
   const requests = [...new Set(groupIds)].map((groupId) => describeGroup(groupId, operations))
   const respond = (groups: readonly GroupResponse[]) => ({ throttleTimeMs: 0, groups: [...groups] })
-  askCoordinators(exchange, { requests, respond }, services)
+  callCoordinators(exchange, { requests, respond }, deps)
 }
 
 function describeGroup(
@@ -43,7 +43,7 @@ function describeGroup(
       members: members.map(({ topicNames, assignment, ...member }) => ({
         ...member,
         subscribedTopicNames: [...topicNames],
-        assignment: assignmentOf(assignment),
+        assignment: toAssignment(assignment),
       })),
     }),
     failed: (errorCode) => ({ groupId, authorizedOperations, errorCode, ...UNKNOWN_GROUP }),

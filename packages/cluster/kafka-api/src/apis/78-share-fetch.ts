@@ -2,12 +2,12 @@ import { ErrorCode } from '@millrace/base'
 import type { ShareFetchRequest, ShareFetchResponse } from '@millrace/protocol'
 import type { Failure } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { Acknowledgements, hasAcknowledgements, SUCCEEDED } from '../share/acknowledgements.ts'
 import { PendingShareFetch } from '../share/pending-share-fetch.ts'
 import { failedResponse, leaderHint, shareResponse } from '../share/share-response.ts'
 import { CLOSING_EPOCH, OPENING_EPOCH, ShareSession } from '../share/share-session.ts'
-import { invalidRequest } from '../share/share-sessions.ts'
+import { invalidRequest } from '../share/share-session-cache.ts'
 import { Deadline } from '../timing-wheel.ts'
 
 const BATCH_OPTIMIZED = 0
@@ -30,7 +30,7 @@ const KNOWN_ERRORS: ReadonlySet<ErrorCode> = new Set([
 interface Call {
   readonly exchange: Exchange<ShareFetchResponse>
   readonly session: ShareSession
-  readonly services: Services
+  readonly deps: HandlerDeps
   readonly acknowledgements: Acknowledgements
 }
 
@@ -44,25 +44,25 @@ interface Call {
 export function shareFetch(
   exchange: Exchange<ShareFetchResponse>,
   request: ShareFetchRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const session = problemOf(request) ?? services.shareSessions.admit(exchange.connection, request)
+  const session = validationError(request) ?? deps.shareSessions.admit(exchange.connection, request)
   exchange.releaseRequest()
-  if (!(session instanceof ShareSession)) return reject(exchange, session, { services, maxWaitMs: request.maxWaitMs })
+  if (!(session instanceof ShareSession)) return reject(exchange, session, { deps, maxWaitMs: request.maxWaitMs })
   // Not in `startFetch`: acknowledgements count in the order of the requests, and also if the client has disconnected.
-  const acknowledgements = new Acknowledgements(exchange, session, services)
+  const acknowledgements = new Acknowledgements(exchange, session, deps)
   acknowledgements.apply(request)
   for (const partition of acknowledgements.outcomes.keys()) session.startFetching(partition)
   for (const { topicId, partitions } of request.forgottenTopicsData)
     for (const index of partitions) session.forget(topicId, index)
-  if (request.shareSessionEpoch === CLOSING_EPOCH) services.shareSessions.close(session)
-  const call = { exchange, session, services, acknowledgements }
+  if (request.shareSessionEpoch === CLOSING_EPOCH) deps.shareSessions.close(session)
+  const call = { exchange, session, deps, acknowledgements }
   if (!session.isClosed && request.maxRecords > 0) acquire(call, request)
-  else acknowledgements.whenCommitted(() => exchange.respond(responseOf(call, null)))
+  else acknowledgements.whenCommitted(() => exchange.respond(buildResponse(call, null)))
 }
 
 /** These checks come before the session is looked up, so that an invalid request leaves it as it is. */
-function problemOf(request: ShareFetchRequest): Failure | null {
+function validationError(request: ShareFetchRequest): Failure | null {
   const { maxWaitMs, minBytes, maxBytes, maxRecords, shareAcquireMode: mode } = request
   if (request.shareSessionEpoch === OPENING_EPOCH && hasAcknowledgements(request.topics))
     return invalidRequest('a request that opens a share session cannot have acknowledgements')
@@ -75,17 +75,17 @@ function problemOf(request: ShareFetchRequest): Failure | null {
   return null
 }
 
-/** Clients that find no room for their session retry at once, so that response takes as long as an empty fetch. */
+/** Clients that find the session cache full retry at once, so that response takes as long as an empty fetch. */
 function reject(
   exchange: Exchange<ShareFetchResponse>,
   failure: Failure,
-  { services, maxWaitMs }: { readonly services: Services; readonly maxWaitMs: number },
+  { deps, maxWaitMs }: { readonly deps: HandlerDeps; readonly maxWaitMs: number },
 ): void {
   const respond = (): void => exchange.respond(failedResponse(failure))
   if (failure.errorCode !== ErrorCode.SHARE_SESSION_LIMIT_REACHED || maxWaitMs <= 0) return respond()
   const delay = new Delay(() => exchange.connection.guard(respond))
   exchange.onDisconnect = () => delay.cancel()
-  services.wheel.add(delay, maxWaitMs)
+  deps.wheel.add(delay, maxWaitMs)
 }
 
 class Delay extends Deadline {
@@ -98,9 +98,9 @@ class Delay extends Deadline {
 }
 
 function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode }: ShareFetchRequest): void {
-  const { exchange, session, services, acknowledgements } = call
+  const { exchange, session, deps, acknowledgements } = call
   const isRecordLimit = shareAcquireMode === RECORD_LIMIT
-  const fetch = new PendingShareFetch(exchange, session, services, { maxWaitMs, maxBytes, maxRecords, isRecordLimit })
+  const fetch = new PendingShareFetch(exchange, session, deps, { maxWaitMs, maxBytes, maxRecords, isRecordLimit })
   acknowledgements.whenCommitted(() => {
     if (acknowledgements.hasFailed) fetch.stopWaiting()
   })
@@ -111,17 +111,17 @@ function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode
 
 /** A client that has exceeded its quota gets no records and is throttled (KIP-219). */
 function deliver(call: Call, fetch: PendingShareFetch): void {
-  const { exchange, session, services } = call
+  const { exchange, session, deps } = call
   if (exchange.finished) return
   // Closing the session has released them.
   if (session.isClosed) fetch.giveBack()
-  fetch.authorizeAgain()
+  fetch.reauthorize()
   const { waitMs = 0, isSent = true } = exchange.usage?.fetched(fetch.bytes) ?? {}
   exchange.throttleTimeMs = waitMs
   if (!isSent) fetch.giveBack()
   const [first] = fetch.deliveries.keys()
   if (first !== undefined) session.moveToEnd(first)
-  services.traffic.delivered(
+  deps.traffic.delivered(
     exchange,
     Array.from(fetch.deliveries, ([{ topicId }, { batches, records }]) => ({
       topicId,
@@ -130,14 +130,11 @@ function deliver(call: Call, fetch: PendingShareFetch): void {
     })),
   )
   fetch.releaseBudget()
-  exchange.respond(responseOf(call, fetch))
+  exchange.respond(buildResponse(call, fetch))
 }
 
 /** Has the partitions that the request names, and those with records or an error. */
-function responseOf(
-  { session, services, acknowledgements }: Call,
-  fetch: PendingShareFetch | null,
-): ShareFetchResponse {
+function buildResponse({ session, deps, acknowledgements }: Call, fetch: PendingShareFetch | null): ShareFetchResponse {
   const { outcomes } = acknowledgements
   const partitions = new Set([...outcomes.keys(), ...(fetch?.deliveries.keys() ?? []), ...(fetch?.errors.keys() ?? [])])
   const results = Array.from(partitions, (partition) => {
@@ -152,11 +149,11 @@ function responseOf(
       errorMessage: null,
       acknowledgeErrorCode: outcome.errorCode,
       acknowledgeErrorMessage: outcome.errorMessage,
-      currentLeader: leaderHint(services, partition, [error, outcome.errorCode]),
+      currentLeader: leaderHint(deps, partition, [error, outcome.errorCode]),
       records: delivery?.batches ?? NO_RECORDS,
       acquiredRecords: delivery?.ranges ?? [],
     }
     return [partition, result] as const
   })
-  return shareResponse(services, session, results)
+  return shareResponse(deps, session, results)
 }

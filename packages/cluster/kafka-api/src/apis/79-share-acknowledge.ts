@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { ShareAcknowledgeRequest, ShareAcknowledgeResponse } from '@millrace/protocol'
 import type { Failure } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { Acknowledgements } from '../share/acknowledgements.ts'
 import { failedResponse, leaderHint, shareResponse } from '../share/share-response.ts'
 import { CLOSING_EPOCH, OPENING_EPOCH, ShareSession } from '../share/share-session.ts'
@@ -19,21 +19,21 @@ const CANNOT_OPEN: Failure = {
 export function shareAcknowledge(
   exchange: Exchange<ShareAcknowledgeResponse>,
   request: ShareAcknowledgeRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  const { shareSessions } = services
+  const { shareSessions } = deps
   const epoch = request.shareSessionEpoch
   const session = epoch === OPENING_EPOCH ? CANNOT_OPEN : shareSessions.admit(exchange.connection, request)
   if (!(session instanceof ShareSession)) return exchange.respond(failedResponse(session))
   exchange.releaseRequest()
-  const acknowledgements = new Acknowledgements(exchange, session, services)
+  const acknowledgements = new Acknowledgements(exchange, session, deps)
   acknowledgements.apply(request)
   if (epoch === CLOSING_EPOCH) shareSessions.close(session)
   acknowledgements.whenCommitted(() => {
     const results = Array.from(acknowledgements.outcomes, ([partition, outcome]) => {
-      const currentLeader = leaderHint(services, partition, [outcome.errorCode])
+      const currentLeader = leaderHint(deps, partition, [outcome.errorCode])
       return [partition, { partitionIndex: partition.index, ...outcome, currentLeader }] as const
     })
-    exchange.respond(shareResponse(services, session, results))
+    exchange.respond(shareResponse(deps, session, results))
   })
 }

@@ -3,12 +3,12 @@ import type { SharePartitionKey } from '@millrace/broker'
 import type { NamedPartitions } from '@millrace/groups'
 import type { DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, GROUP_DENIED, split } from '../access/access.ts'
+import { type AccessRule, GROUP_DENIED, splitByAccess } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { collectResults, type CoordinatorRequest } from '../groups/coordinator-requests.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
-type AskedGroup = DescribeShareGroupOffsetsRequest['groups'][number]
+type RequestedGroup = DescribeShareGroupOffsetsRequest['groups'][number]
 type GroupResponse = DescribeShareGroupOffsetsResponse['groups'][number]
 type TopicResponse = GroupResponse['topics'][number]
 type PartitionResponse = TopicResponse['partitions'][number]
@@ -26,15 +26,15 @@ interface Found {
 export function describeShareGroupOffsets(
   exchange: Exchange<DescribeShareGroupOffsetsResponse>,
   { groups }: DescribeShareGroupOffsetsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const requests = [...Map.groupBy(groups, ({ groupId }) => groupId)].map(([groupId, entries]) => {
     const topics = entries.some((one) => one.topics === null) ? null : entries.flatMap((one) => one.topics ?? [])
-    return findPartitions({ groupId, topics }, exchange, services)
+    return findPartitions({ groupId, topics }, exchange, deps)
   })
   const done = (found: readonly Found[]): void => {
     const wanted = found.flatMap(partitionsToDescribe)
-    services.broker.shareOffsets.describe(wanted, (offsets) =>
+    deps.broker.shareOffsets.describe(wanted, (offsets) =>
       exchange.connection.guard(() => {
         for (const [at, { error, ...offset }] of offsets.entries())
           Object.assign(wanted[at]?.response as PartitionResponse, { ...offset, errorCode: error })
@@ -42,32 +42,36 @@ export function describeShareGroupOffsets(
       }),
     )
   }
-  collectResults(exchange, { requests, done }, services)
+  collectResults(exchange, { requests, done }, deps)
 }
 
 function findPartitions(
-  { groupId, topics: asked }: AskedGroup,
+  { groupId, topics: requested }: RequestedGroup,
   { topicError }: Pick<Exchange, 'topicError'>,
-  { broker }: Services,
+  { broker }: HandlerDeps,
 ): CoordinatorRequest<readonly NamedPartitions[], Found> {
-  const topicOf = (topicName: string, partitions: readonly number[], errorCode: ErrorCode): TopicResponse => ({
+  const topicFor = (topicName: string, partitions: readonly number[], errorCode: ErrorCode): TopicResponse => ({
     topicName,
     topicId: (errorCode === ErrorCode.NONE ? broker.image.topicByName(topicName)?.id : null) ?? ZERO_UUID,
     partitions: partitions.map((partitionIndex) => ({ partitionIndex, ...NO_OFFSET, errorCode })),
   })
-  const topicsOf = (withState: readonly NamedPartitions[]): TopicResponse[] =>
-    asked === null
-      ? withState.map(({ topic, partitions }) => topicOf(topic, partitions, ErrorCode.NONE))
+  const topicsFor = (withState: readonly NamedPartitions[]): TopicResponse[] =>
+    requested === null
+      ? withState.map(({ topic, partitions }) => topicFor(topic, partitions, ErrorCode.NONE))
       : Array.from(
-          Map.groupBy(asked, ({ topicName }) => topicName),
+          Map.groupBy(requested, ({ topicName }) => topicName),
           ([name, entries]) =>
-            topicOf(name, [...new Set(entries.flatMap((one) => one.partitions))], topicError?.(name) ?? ErrorCode.NONE),
+            topicFor(
+              name,
+              [...new Set(entries.flatMap((one) => one.partitions))],
+              topicError?.(name) ?? ErrorCode.NONE,
+            ),
         )
   return {
     groupId,
     request: (reply) => ({ kind: 'listShareTopics', groupId, reply }),
     toResponse: (withState) => ({
-      group: { ...failed(groupId, ErrorCode.NONE), topics: topicsOf(withState) },
+      group: { ...failed(groupId, ErrorCode.NONE), topics: topicsFor(withState) },
       withState,
     }),
     failed: (errorCode) => ({ group: failed(groupId, errorCode), withState: [] }),
@@ -93,14 +97,14 @@ function partitionsToDescribe({
 }
 
 /** A topic that the principal may not describe is an error if it was named, and is left out otherwise. */
-export const describeShareGroupOffsetsAccess: Access<
+export const describeShareGroupOffsetsAccess: AccessRule<
   DescribeShareGroupOffsetsRequest,
   DescribeShareGroupOffsetsResponse
 > = ({ request, permissions }) => {
-  const groups = split(request.groups, ({ groupId }) => permissions.mayGroup(Operation.DESCRIBE, groupId))
+  const groups = splitByAccess(request.groups, ({ groupId }) => permissions.mayGroup(Operation.DESCRIBE, groupId))
   const denied = [...new Set(groups?.denied.map(({ groupId }) => groupId))]
-  const isShown = ({ topicName, topicId }: TopicResponse): boolean =>
-    topicId === ZERO_UUID || permissions.sees(ResourceType.TOPIC, topicName)
+  const isVisible = ({ topicName, topicId }: TopicResponse): boolean =>
+    topicId === ZERO_UUID || permissions.canDescribe(ResourceType.TOPIC, topicName)
   return {
     request: groups === null ? request : { groups: groups.allowed },
     topicError: (name) =>
@@ -108,7 +112,7 @@ export const describeShareGroupOffsetsAccess: Access<
     complete: (response) => ({
       ...response,
       groups: [
-        ...response.groups.map((group) => ({ ...group, topics: group.topics.filter(isShown) })),
+        ...response.groups.map((group) => ({ ...group, topics: group.topics.filter(isVisible) })),
         ...denied.map((groupId) => ({ groupId, topics: [], ...GROUP_DENIED })),
       ],
     }),

@@ -2,11 +2,11 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { ResetShareOffsets, ShareOutcome } from '@millrace/groups'
 import type { AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, GROUP_DENIED, topicReadError } from '../access/access.ts'
+import { type AccessRule, GROUP_DENIED, topicReadError } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
 import { RequestedPartitions } from '../groups/requested-partitions.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /**
  * Sets the start offsets of a share group that has no members, and forgets what was delivered after them. A group that does not exist is
@@ -15,12 +15,12 @@ import type { Services } from '../services.ts'
 export function alterShareGroupOffsets(
   exchange: Exchange<AlterShareGroupOffsetsResponse>,
   { groupId, topics }: AlterShareGroupOffsetsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   if (topics.some(({ partitions }) => partitions.some(({ startOffset }) => !isOffset(startOffset))))
     return exchange.respond(failed(ErrorCode.INVALID_REQUEST, 'a start offset must be -1, or from 0 to 2^53 - 1'))
   const named = topics.map(({ topicName: name, partitions }) => ({ name, topicId: ZERO_UUID, partitions }))
-  const requested = new RequestedPartitions(services.broker.image, named, {
+  const requested = new RequestedPartitions(deps.broker.image, named, {
     key: 'name',
     topicError: exchange.topicError,
   })
@@ -49,7 +49,7 @@ export function alterShareGroupOffsets(
     }),
     failed: (error: ErrorCode) => failed(error, null),
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
 function isOffset(offset: number): boolean {
@@ -60,10 +60,10 @@ function failed(errorCode: ErrorCode, errorMessage: string | null): AlterShareGr
   return { throttleTimeMs: 0, errorCode, errorMessage, responses: [] }
 }
 
-export const alterShareGroupOffsetsAccess: Access<AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse> = ({
-  request,
-  permissions,
-}) =>
+export const alterShareGroupOffsetsAccess: AccessRule<
+  AlterShareGroupOffsetsRequest,
+  AlterShareGroupOffsetsResponse
+> = ({ request, permissions }) =>
   permissions.mayGroup(Operation.READ, request.groupId)
     ? { topicError: topicReadError(permissions) }
     : { response: failed(GROUP_DENIED.errorCode, GROUP_DENIED.errorMessage) }

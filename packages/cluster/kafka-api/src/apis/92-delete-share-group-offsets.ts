@@ -2,10 +2,10 @@ import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { DeleteShareOffsets } from '@millrace/groups'
 import type { DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, GROUP_DENIED, topicReadError, TOPIC_DENIED } from '../access/access.ts'
+import { type AccessRule, GROUP_DENIED, topicReadError, TOPIC_DENIED } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { askCoordinator } from '../groups/coordinator-requests.ts'
-import type { Services } from '../services.ts'
+import { callCoordinator } from '../groups/coordinator-requests.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 type DeleteResult = Parameters<DeleteShareOffsets['reply']>[0]
 type TopicResponse = DeleteShareGroupOffsetsResponse['responses'][number]
@@ -17,10 +17,10 @@ type TopicResponse = DeleteShareGroupOffsetsResponse['responses'][number]
 export function deleteShareGroupOffsets(
   exchange: Exchange<DeleteShareGroupOffsetsResponse>,
   { groupId, topics }: DeleteShareGroupOffsetsRequest,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   const names = new Set(topics.map(({ topicName }) => topicName))
-  const found = Array.from(names, (name) => lookUp(name, exchange, services))
+  const found = Array.from(names, (name) => lookUp(name, exchange, deps))
   const topicIds = found.flatMap(({ errorCode, topicId }) => (errorCode === ErrorCode.NONE ? [topicId] : []))
   const coordinatorRequest = {
     groupId,
@@ -32,14 +32,18 @@ export function deleteShareGroupOffsets(
     }),
     toResponse: ({ error, message, deleted }: DeleteResult) => ({
       ...failed(error, message),
-      ...(error === ErrorCode.NONE && { responses: responsesOf(found, new Set(deleted)) }),
+      ...(error === ErrorCode.NONE && { responses: topicResponses(found, new Set(deleted)) }),
     }),
     failed: (error: ErrorCode) => failed(error, null),
   }
-  askCoordinator(exchange, coordinatorRequest, services)
+  callCoordinator(exchange, coordinatorRequest, deps)
 }
 
-function lookUp(topicName: string, { topicError }: Pick<Exchange, 'topicError'>, { broker }: Services): TopicResponse {
+function lookUp(
+  topicName: string,
+  { topicError }: Pick<Exchange, 'topicError'>,
+  { broker }: HandlerDeps,
+): TopicResponse {
   const unknown = { topicName, topicId: ZERO_UUID }
   if ((topicError?.(topicName) ?? ErrorCode.NONE) !== ErrorCode.NONE) return { ...unknown, ...TOPIC_DENIED }
   const topic = broker.image.topicByName(topicName)
@@ -53,7 +57,7 @@ const NO_STATE = {
   errorMessage: 'the group has no offsets for the topic',
 }
 
-function responsesOf(found: readonly TopicResponse[], deleted: ReadonlySet<Uuid>): TopicResponse[] {
+function topicResponses(found: readonly TopicResponse[], deleted: ReadonlySet<Uuid>): TopicResponse[] {
   return found.map((one) =>
     one.errorCode !== ErrorCode.NONE || deleted.has(one.topicId) ? one : { ...one, ...NO_STATE },
   )
@@ -63,10 +67,10 @@ function failed(errorCode: ErrorCode, errorMessage: string | null): DeleteShareG
   return { throttleTimeMs: 0, errorCode, errorMessage, responses: [] }
 }
 
-export const deleteShareGroupOffsetsAccess: Access<DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse> = ({
-  request,
-  permissions,
-}) =>
+export const deleteShareGroupOffsetsAccess: AccessRule<
+  DeleteShareGroupOffsetsRequest,
+  DeleteShareGroupOffsetsResponse
+> = ({ request, permissions }) =>
   permissions.mayGroup(Operation.DELETE, request.groupId)
     ? { topicError: topicReadError(permissions) }
     : { response: failed(GROUP_DENIED.errorCode, GROUP_DENIED.errorMessage) }

@@ -1,18 +1,18 @@
 import { DecodeError } from '@millrace/codec'
 import type { BackUpClusterRequest, BackUpClusterResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
-import { type Access, CLUSTER_DENIED } from '../access/access.ts'
-import type { Handler } from '../services.ts'
+import { type AccessRule, CLUSTER_DENIED } from '../access/access.ts'
+import type { Handler } from '../handler-deps.ts'
 
 /** ALTER on the cluster, because a cut delays all producers for a moment. */
-export const backUpClusterAccess: Access<BackUpClusterRequest, BackUpClusterResponse> = ({ permissions }) =>
+export const backUpClusterAccess: AccessRule<BackUpClusterRequest, BackUpClusterResponse> = ({ permissions }) =>
   permissions.mayCluster(Operation.ALTER)
     ? null
     : { response: { ...CLUSTER_DENIED, progress: '', report: new Uint8Array(0) } }
 
 /** Asks for a restore point, or returns its progress. */
-export const backUpCluster: Handler<BackUpClusterRequest, BackUpClusterResponse> = (exchange, request, services) => {
-  const restores = services.restores()
+export const backUpCluster: Handler<BackUpClusterRequest, BackUpClusterResponse> = (exchange, request, deps) => {
+  const restores = deps.restores()
   if (restores === null) throw new DecodeError('BackUpCluster is not supported without remote.log.storage.url')
   exchange.respond(restores.backups.follow(request))
 }

@@ -16,10 +16,10 @@ import {
 } from '@millrace/protocol'
 import { DecodeError } from '@millrace/codec'
 import { Operation, principalText } from '@millrace/security'
-import { type Access, CLUSTER_DENIED } from '../access/access.ts'
+import { type AccessRule, CLUSTER_DENIED } from '../access/access.ts'
 import { restoredTopicChanges } from '../changes/topic-changes.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Handler, Services } from '../services.ts'
+import type { Handler, HandlerDeps } from '../handler-deps.ts'
 
 /** What an operator needs to connect, to look at the nodes, and to run the restore again. */
 const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
@@ -42,12 +42,12 @@ const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
  * ALTER on the cluster, as for changing ACLs, and DESCRIBE for the list. The copy of a topic also needs READ on its old name and CREATE on the new one.
  * Anyone who knows the random ID of a restore may follow it, whatever the restored ACLs say.
  */
-export const restoreClusterAccess: Access<RestoreClusterRequest, RestoreClusterResponse> = ({
+export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClusterResponse> = ({
   request: { restoreId, action, topic, newName },
   permissions,
-  services,
+  deps,
 }) => {
-  if (services.restores()?.knows(restoreId) === true) return null
+  if (deps.restores()?.knows(restoreId) === true) return null
   if (!permissions.mayCluster(action === 'list' ? Operation.DESCRIBE : Operation.ALTER))
     return { response: { ...NO_RESULT, ...CLUSTER_DENIED } }
   if (action !== 'topic') return null
@@ -63,16 +63,16 @@ function topicDenied(operation: string, topic: string): { response: RestoreClust
 }
 
 /** Starts a restore, or returns its progress. */
-export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterResponse> = (exchange, request, services) => {
-  const restores = services.restores()
+export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterResponse> = (exchange, request, deps) => {
+  const restores = deps.restores()
   if (restores === null) throw new DecodeError('RestoreCluster is not supported without remote.log.storage.url')
   const { restoreId, url: _url, ...options } = request
   if (request.action !== 'list' && !restores.knows(restoreId)) {
     const principal = principalText(exchange.connection.caller.principal)
-    services.broker.world.log.info({ principal, ...options }, 'a restore was requested')
+    deps.broker.world.log.info({ principal, ...options }, 'a restore was requested')
   }
   const onCreated = (pointAt: number): void =>
-    services.changes?.report(exchange, restoredTopicChanges(services.broker, request, pointAt))
+    deps.changes?.report(exchange, restoredTopicChanges(deps.broker, request, pointAt))
   exchange.respond(restores.follow(request, onCreated))
 }
 
@@ -80,7 +80,7 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
  * Whether a restore keeps this request out. Its connection is then closed, which every client retries. Only the embedded client of the
  * latest attempt, which has the attempt as its client ID, may use a half-restored cluster.
  */
-export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: Services): boolean {
+export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: HandlerDeps): boolean {
   const attempt = broker.image.tierOwner === null ? null : restoreAttempt(broker.image)
   if (attempt === null || SERVED_DURING_RESTORE.has(api.key)) return false
   return listener.name !== NODE_LISTENER || clientId !== attempt

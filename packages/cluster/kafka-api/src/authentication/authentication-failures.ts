@@ -56,9 +56,9 @@ export class AuthenticationFailures {
 
   /** Whether a new connection of this address must be closed. */
   blocks(host: string): boolean {
-    const isTooMuch = (this.hosts.get(host)?.allowance.waitMs(MAX_PER_SECOND, this.nowMs) ?? 0) > 0
-    if (isTooMuch) this.closedConnections++
-    return isTooMuch
+    const isOverLimit = (this.hosts.get(host)?.allowance.waitMs(MAX_PER_SECOND, this.nowMs) ?? 0) > 0
+    if (isOverLimit) this.closedConnections++
+    return isOverLimit
   }
 
   stop(): void {
@@ -69,12 +69,12 @@ export class AuthenticationFailures {
   private summarize(): void {
     this.timer = null
     const { count, closedConnections } = this
-    const most = [...this.hosts].map(([host, refused]) => [host, refused.count] as const)
-    most.sort(([, a], [, b]) => b - a)
+    const topHosts = [...this.hosts].map(([host, refused]) => [host, refused.count] as const)
+    topHosts.sort(([, a], [, b]) => b - a)
     const fields = {
       count,
       addresses: this.hosts.size,
-      most: Object.fromEntries(most.slice(0, SHOWN_HOSTS)),
+      most: Object.fromEntries(topHosts.slice(0, SHOWN_HOSTS)),
       ...(closedConnections > 0 && { closedConnections }),
     }
     this.hosts.clear()

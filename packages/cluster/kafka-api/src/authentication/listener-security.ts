@@ -18,7 +18,7 @@ export function withoutSecurity(world: World): ListenerSecurity {
   return {
     streams: world.streams,
     authenticator: null,
-    certificates: { nameOf: () => null },
+    certificates: { principalName: () => null },
     authenticationFailures: new AuthenticationFailures(world),
   }
 }

@@ -6,7 +6,7 @@ export class PlainUsers {
   /** Passwords are compared by their keyed hashes, which takes the same time for all of them. */
   private readonly key = randomBytes(32)
   private readonly hashes: ReadonlyMap<string, Buffer>
-  private readonly nobody = randomBytes(32)
+  private readonly dummyHash = randomBytes(32)
 
   constructor(passwords: ReadonlyMap<string, string>) {
     this.hashes = new Map(Array.from(passwords, ([user, password]) => [user, this.hash(password)]))
@@ -17,7 +17,7 @@ export class PlainUsers {
   }
 
   check(user: string, password: string): boolean {
-    return timingSafeEqual(this.hash(password), this.hashes.get(user) ?? this.nobody)
+    return timingSafeEqual(this.hash(password), this.hashes.get(user) ?? this.dummyHash)
   }
 
   private hash(password: string): Buffer {

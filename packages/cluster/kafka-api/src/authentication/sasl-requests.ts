@@ -21,7 +21,7 @@ export function saslAuthenticate(
   { authBytes }: SaslAuthenticateRequest,
 ): void {
   const { sasl } = exchange.connection
-  if (sasl !== null) return sasl.authenticate(exchange, authBytes, (response) => exchange.respond(response))
+  if (sasl !== null) return sasl.authenticate(exchange, authBytes)
   const errorMessage = 'this listener does not use SASL authentication'
   exchange.respond({
     errorCode: ErrorCode.ILLEGAL_SASL_STATE,

@@ -60,17 +60,17 @@ export class ScramUsers {
     const digest = DIGESTS[mechanism]
     const { salt, iterations, storedKey } = credential
     const salted = await derive(password, salt, iterations, storedKey.length, digest)
-    return timingSafeEqual(storedKeyOf(salted, mechanism), storedKey) && exists
+    return timingSafeEqual(computeStoredKey(salted, mechanism), storedKey) && exists
   }
 
   private fakeCredential(user: string, mechanism: ScramMechanism): ScramCredential {
-    const { salt, iterations } = this.challengeOf(user, mechanism)
+    const { salt, iterations } = this.deriveChallenge(user, mechanism)
     const key = hmac(mechanism, salt, 'nobody')
     return { salt, storedKey: key, serverKey: key, iterations }
   }
 
   /** The salt and the iterations of a name without a stored credential. */
-  private challengeOf(user: string, mechanism: ScramMechanism): Pick<ScramCredential, 'salt' | 'iterations'> {
+  private deriveChallenge(user: string, mechanism: ScramMechanism): Pick<ScramCredential, 'salt' | 'iterations'> {
     const secret = loginSecret(this.cluster()) ?? this.ownSecret
     const keyed = (purpose: string): Buffer =>
       createHmac('sha512', secret).update(`${mechanism}/${purpose}/${user}`).digest()
@@ -95,7 +95,7 @@ export class ScramUsers {
       if (count++ === SAMPLED_USERS) break
       const credential = credentials.get(mechanism)
       if (credential === undefined) continue
-      const parameters = parametersOf(credential)
+      const parameters = credentialParameters(credential)
       distinct.set(`${parameters.iterations} ${parameters.salt}`, parameters)
     }
     return distinct.size === 0 ? [DEFAULT_PARAMETERS] : [...distinct.values()]
@@ -105,14 +105,14 @@ export class ScramUsers {
   private firstUser(mechanism: ScramMechanism): ScramCredential | null {
     const user = this.first.get(mechanism)
     if (user === undefined) return null
-    const { salt, iterations } = this.challengeOf(user.name, mechanism)
+    const { salt, iterations } = this.deriveChallenge(user.name, mechanism)
     const known = this.firstCredentials.get(mechanism)
     if (known !== undefined && known.iterations === iterations && Buffer.compare(known.salt, salt) === 0) return known
     const bytes = createHash(DIGESTS[mechanism]).digest().length
     const salted = pbkdf2Sync(user.password, salt, iterations, bytes, DIGESTS[mechanism])
     const credential = {
       salt,
-      storedKey: storedKeyOf(salted, mechanism),
+      storedKey: computeStoredKey(salted, mechanism),
       serverKey: hmac(mechanism, salted, 'Server Key'),
       iterations,
     }
@@ -121,7 +121,7 @@ export class ScramUsers {
   }
 }
 
-function parametersOf({ iterations, salt }: ScramCredential): CredentialParameters {
+function credentialParameters({ iterations, salt }: ScramCredential): CredentialParameters {
   const isText = /^[0-9a-z]{20,26}$/.test(Buffer.from(salt).toString('latin1'))
   return { iterations, salt: isText ? 'text' : salt.length }
 }
@@ -136,10 +136,10 @@ export function hmac(mechanism: ScramMechanism, key: Uint8Array, text: string): 
   return createHmac(DIGESTS[mechanism], key).update(text).digest()
 }
 
-export function hashOf(mechanism: ScramMechanism, bytes: Uint8Array): Buffer {
+export function computeHash(mechanism: ScramMechanism, bytes: Uint8Array): Buffer {
   return createHash(DIGESTS[mechanism]).update(bytes).digest()
 }
 
-function storedKeyOf(saltedPassword: Uint8Array, mechanism: ScramMechanism): Buffer {
-  return hashOf(mechanism, hmac(mechanism, saltedPassword, 'Client Key'))
+function computeStoredKey(saltedPassword: Uint8Array, mechanism: ScramMechanism): Buffer {
+  return computeHash(mechanism, hmac(mechanism, saltedPassword, 'Client Key'))
 }

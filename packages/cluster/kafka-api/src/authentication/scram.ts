@@ -2,13 +2,13 @@ import { timingSafeEqual } from 'node:crypto'
 import type { Random } from '@millrace/base'
 import type { ScramMechanism } from '@millrace/security'
 import { refused, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
-import { type FoundCredential, hashOf, hmac, type ScramUsers } from './scram-users.ts'
+import { type FoundCredential, computeHash, hmac, type ScramUsers } from './scram-users.ts'
 
 const NONCE_BYTES = 24
 const MAX_NONCE = 256
 
 /** The client's first message: its user name and nonce. */
-interface Begun extends FoundCredential {
+interface ClientFirst extends FoundCredential {
   readonly user: string
   /** The nonces that are accepted in the client's final message. */
   readonly nonces: readonly string[]
@@ -23,7 +23,7 @@ export class ScramExchange implements SaslExchange {
   private readonly mechanism: ScramMechanism
   private readonly users: ScramUsers
   private readonly random: Random
-  private begun: Begun | null = null
+  private clientFirst: ClientFirst | null = null
 
   constructor(mechanism: ScramMechanism, users: ScramUsers, random: Random) {
     this.mechanism = mechanism
@@ -33,17 +33,17 @@ export class ScramExchange implements SaslExchange {
 
   step(message: Uint8Array): SaslStep {
     const text = Buffer.from(message).toString('utf8')
-    return this.begun === null ? this.begin(text) : this.finish(text, this.begun)
+    return this.clientFirst === null ? this.begin(text) : this.finish(text, this.clientFirst)
   }
 
   private begin(text: string): SaslStep {
     const match = /^(([^,]*),(?:a=([^,]*))?,)(n=([^,]*),r=([!-+\--~]+)(,.*)?)$/s.exec(text)
     if (match === null) return refused('', 'the client-first message is invalid')
     const [, header = '', binding, authorizationId, bare, name = '', nonce = '', extensions] = match
-    const user = unescaped(name)
+    const user = unescapeName(name)
     if (binding !== 'n' && binding !== 'y')
       return refused(user, 'the client requested channel binding, which is not supported')
-    if (authorizationId !== undefined && unescaped(authorizationId) !== user)
+    if (authorizationId !== undefined && unescapeName(authorizationId) !== user)
       return refused(user, 'the authorization id differs from the user name')
     if (extensions !== undefined || nonce.length > MAX_NONCE || user === '')
       return refused(user, 'the client-first message has an unsupported extension, such as a delegation token')
@@ -55,22 +55,22 @@ export class ScramExchange implements SaslExchange {
     // librdkafka before 2.6.1, which many systems still have, prepends its own nonce again. Kafka 3 accepts this, too. The proof covers the
     // node's part in any case, because it is in the transcript.
     const nonces = [both, nonce + both]
-    this.begun = { ...found, user, nonces, transcript: `${bare},${reply}`, channel }
+    this.clientFirst = { ...found, user, nonces, transcript: `${bare},${reply}`, channel }
     return { kind: 'challenge', reply: Buffer.from(reply) }
   }
 
-  private finish(text: string, { user, nonces, transcript, channel, credential, exists }: Begun): SaslStep {
+  private finish(text: string, { user, nonces, transcript, channel, credential, exists }: ClientFirst): SaslStep {
     const { mechanism } = this
     const match = /^(c=([^,]*),r=([^,]*)),p=([^,]*)$/.exec(text)
     if (match?.[2] !== channel || !nonces.includes(match[3] ?? ''))
       return refused(user, 'the client-final message is invalid')
-    const covered = `${transcript},${match[1]}`
-    const signature = hmac(mechanism, credential.storedKey, covered)
+    const authMessage = `${transcript},${match[1]}`
+    const signature = hmac(mechanism, credential.storedKey, authMessage)
     const proof = Buffer.from(match[4] ?? '', 'base64')
     if (proof.length !== signature.length) return refused(user, 'the client-final message is invalid')
     const clientKey = signature.map((byte, at) => byte ^ (proof[at] as number))
-    const isValid = timingSafeEqual(hashOf(mechanism, clientKey), credential.storedKey)
-    const reply = `v=${hmac(mechanism, credential.serverKey, covered).toString('base64')}`
+    const isValid = timingSafeEqual(computeHash(mechanism, clientKey), credential.storedKey)
+    const reply = `v=${hmac(mechanism, credential.serverKey, authMessage).toString('base64')}`
     if (!isValid || !exists) return refused(user, exists ? 'wrong password' : 'unknown user')
     return { kind: 'accepted', reply: Buffer.from(reply), user }
   }
@@ -83,6 +83,6 @@ export class ScramExchange implements SaslExchange {
 }
 
 /** SCRAM writes a comma as =2C and an equals sign as =3D. */
-function unescaped(name: string): string {
+function unescapeName(name: string): string {
   return name.replaceAll('=2C', ',').replaceAll('=3D', '=')
 }

@@ -55,7 +55,7 @@ import {
 } from './topic-changes.ts'
 import { type Change, type ChangeRecord, type Describe, NO_CHANGES } from './types.ts'
 
-function of<Request, Response>(
+function entryFor<Request, Response>(
   api: Api<Request, Response>,
   describe: Describe<Request, Response>,
 ): [number, Describe<never, never>] {
@@ -64,29 +64,29 @@ function of<Request, Response>(
 
 /** How the changes of each administrative request are found. */
 const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
-  of(CreateTopicsApi, createTopicsChanges),
-  of(DeleteTopicsApi, deleteTopicsChanges),
-  of(CreatePartitionsApi, createPartitionsChanges),
-  of(AlterPartitionReassignmentsApi, reassignmentChanges),
-  of(ElectLeadersApi, electionChanges),
-  of(DeleteRecordsApi, deleteRecordsChanges),
-  of(AlterReplicaLogDirsApi, directoryChanges),
-  of(AlterConfigsApi, configChanges),
-  of(IncrementalAlterConfigsApi, configChanges),
-  of(UpdateFeaturesApi, featureChanges),
-  of(UnregisterBrokerApi, unregisterChanges),
-  of(AddRaftVoterApi, addVoterChanges),
-  of(RemoveRaftVoterApi, removeVoterChanges),
-  of(CreateAclsApi, createAclsChanges),
-  of(DeleteAclsApi, deleteAclsChanges),
-  of(AlterClientQuotasApi, quotaChanges),
-  of(AlterUserScramCredentialsApi, userChanges),
-  of(DeleteGroupsApi, deleteGroupsChanges),
-  of(OffsetDeleteApi, offsetDeleteChanges),
-  of(OffsetCommitApi, offsetCommitChanges),
-  of(AlterShareGroupOffsetsApi, alterShareOffsetsChanges),
-  of(DeleteShareGroupOffsetsApi, deleteShareOffsetsChanges),
-  of(WriteTxnMarkersApi, markerChanges),
+  entryFor(CreateTopicsApi, createTopicsChanges),
+  entryFor(DeleteTopicsApi, deleteTopicsChanges),
+  entryFor(CreatePartitionsApi, createPartitionsChanges),
+  entryFor(AlterPartitionReassignmentsApi, reassignmentChanges),
+  entryFor(ElectLeadersApi, electionChanges),
+  entryFor(DeleteRecordsApi, deleteRecordsChanges),
+  entryFor(AlterReplicaLogDirsApi, directoryChanges),
+  entryFor(AlterConfigsApi, configChanges),
+  entryFor(IncrementalAlterConfigsApi, configChanges),
+  entryFor(UpdateFeaturesApi, featureChanges),
+  entryFor(UnregisterBrokerApi, unregisterChanges),
+  entryFor(AddRaftVoterApi, addVoterChanges),
+  entryFor(RemoveRaftVoterApi, removeVoterChanges),
+  entryFor(CreateAclsApi, createAclsChanges),
+  entryFor(DeleteAclsApi, deleteAclsChanges),
+  entryFor(AlterClientQuotasApi, quotaChanges),
+  entryFor(AlterUserScramCredentialsApi, userChanges),
+  entryFor(DeleteGroupsApi, deleteGroupsChanges),
+  entryFor(OffsetDeleteApi, offsetDeleteChanges),
+  entryFor(OffsetCommitApi, offsetCommitChanges),
+  entryFor(AlterShareGroupOffsetsApi, alterShareOffsetsChanges),
+  entryFor(DeleteShareGroupOffsetsApi, deleteShareOffsetsChanges),
+  entryFor(WriteTxnMarkersApi, markerChanges),
 ])
 
 /** Brokers do not know the voters, so only a response shows what has changed. */
@@ -101,7 +101,7 @@ export class ChangeObserver {
   private readonly broker: BrokerContext
   private readonly changed: (record: ChangeRecord) => void
   private readonly metadata: MetadataRefresh
-  /** The size of the requests in `followLate`. */
+  /** The size of the requests in `observeLate`. */
   private lateBytes = 0
 
   constructor(broker: BrokerContext, changed: (record: ChangeRecord) => void) {
@@ -111,13 +111,13 @@ export class ChangeObserver {
   }
 
   /** Call it before the request is served. `request` is its allowed part. */
-  follow(exchange: Exchange, request: unknown): void {
+  observe(exchange: Exchange, request: unknown): void {
     const describe = DESCRIBED.get(exchange.api.key)
     if (describe === undefined || (request as { readonly validateOnly?: boolean }).validateOnly === true) return
-    const changesOf = this.guarded(exchange, () => describe(request as never, this.broker))
-    if (changesOf === null || changesOf === NO_CHANGES) return
+    const findChanges = this.tryOrNull(exchange, () => describe(request as never, this.broker))
+    if (findChanges === null || findChanges === NO_CHANGES) return
     exchange.onResponse = (response) => {
-      const changes = this.guarded(exchange, () => changesOf(response)) ?? []
+      const changes = this.tryOrNull(exchange, () => findChanges(response)) ?? []
       this.report(exchange, changes)
     }
   }
@@ -126,7 +126,7 @@ export class ChangeObserver {
    * The controller did not respond within the timeout, which the client chooses, but may have applied the request. `success` is the response if it has. It is
    * compared with the metadata once this node has caught up with the controller.
    */
-  followLate(exchange: Exchange, success: () => unknown): void {
+  observeLate(exchange: Exchange, success: () => unknown): void {
     const { onResponse, api, chargedBytes } = exchange
     exchange.onResponse = null
     if (onResponse === null || NOT_IN_METADATA.has(api.key)) return
@@ -166,7 +166,7 @@ export class ChangeObserver {
   }
 
   /** The request itself must not fail because of an error here. */
-  private guarded<T>({ api }: Exchange, find: () => T): T | null {
+  private tryOrNull<T>({ api }: Exchange, find: () => T): T | null {
     try {
       return find()
     } catch (error) {

@@ -10,7 +10,7 @@ import type {
   UpdateFeaturesResponse,
 } from '@millrace/protocol'
 import { BROKER_KEYS } from '@millrace/settings'
-import { type Change, type Describe, differences, type SettingChange } from './types.ts'
+import { type Change, type Describe, diffSettings, type SettingChange } from './types.ts'
 
 type Resource = Pick<AlterConfigsRequest['resources'][number], 'resourceType' | 'resourceName'>
 
@@ -30,7 +30,7 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
       const isDone = responses.some(
         (one) => one.errorCode === ErrorCode.NONE && KINDS[one.resourceType] === kind && one.resourceName === name,
       )
-      const settings = isDone ? differences(old, image.configs({ kind, name })).map(withoutSecret) : []
+      const settings = isDone ? diffSettings(old, image.configs({ kind, name })).map(redactSecret) : []
       if (settings.length === 0) return []
       const id = kind === 'topic' ? image.topicByName(name)?.id : undefined
       return [{ type: kind, name: name || '<default>', ...(id !== undefined && { id }), action: 'alter', settings }]
@@ -38,7 +38,7 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
 }
 
 /** A setting that this release does not know may be secret, unless it is one of a topic or group, which never are. */
-function withoutSecret(change: SettingChange): SettingChange {
+function redactSecret(change: SettingChange): SettingChange {
   return isSecret(change.name) ? { name: change.name, from: null, to: null, isHidden: true } : change
 }
 
@@ -55,7 +55,7 @@ export const featureChanges: Describe<UpdateFeaturesRequest, UpdateFeaturesRespo
   const before = featureUpdates.map(({ feature }) => ({ feature, level: levelOf(feature) }))
   return ({ errorCode }) =>
     before.flatMap(({ feature: name, level }): Change[] => {
-      const settings = errorCode === ErrorCode.NONE ? differences(level, levelOf(name)) : []
+      const settings = errorCode === ErrorCode.NONE ? diffSettings(level, levelOf(name)) : []
       return settings.length === 0 ? [] : [{ type: 'feature', name, action: 'alter', settings }]
     })
 }

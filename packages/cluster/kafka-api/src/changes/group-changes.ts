@@ -1,4 +1,4 @@
-import { isCopiedEpoch } from '@millrace/base'
+import { getOrInsert, isMirroredEpoch } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { CommittedOffset } from '@millrace/groups'
 import type {
@@ -15,22 +15,22 @@ import type {
   WriteTxnMarkersRequest,
   WriteTxnMarkersResponse,
 } from '@millrace/protocol'
-import { succeeded } from './topic-changes.ts'
+import { filterSuccessful } from './topic-changes.ts'
 import { type Change, type Describe, NO_CHANGES, type PartitionChange } from './types.ts'
 
 export const deleteGroupsChanges: Describe<DeleteGroupsRequest, DeleteGroupsResponse> =
   () =>
   ({ results }) =>
-    succeeded(results).map(({ groupId: name }) => ({ type: 'group', name, action: 'delete' }))
+    filterSuccessful(results).map(({ groupId: name }) => ({ type: 'group', name, action: 'delete' }))
 
 export const offsetDeleteChanges: Describe<OffsetDeleteRequest, OffsetDeleteResponse> = (
-  { groupId, topics: asked },
+  { groupId, topics: requested },
   broker,
 ) => {
-  const before = offsetsOf(broker, groupId, asked)
+  const before = committedOffsets(broker, groupId, requested)
   return ({ topics }) => {
     const partitions = topics.flatMap(({ name: topic, partitions: deleted }) =>
-      succeeded(deleted).flatMap(({ partitionIndex: partition }): PartitionChange[] => {
+      filterSuccessful(deleted).flatMap(({ partitionIndex: partition }): PartitionChange[] => {
         const from = before.get(topic)?.get(partition)?.offset
         return from === undefined ? [] : [{ topic, partition, from, to: null }]
       }),
@@ -41,19 +41,18 @@ export const offsetDeleteChanges: Describe<OffsetDeleteRequest, OffsetDeleteResp
 
 type Offsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>>
 
-interface AskedTopic {
+interface RequestedTopic {
   readonly name: string
   readonly partitions: readonly { readonly partitionIndex: number }[]
 }
 
 /** What the group has committed for these partitions. */
-function offsetsOf({ groups }: BrokerContext, groupId: string, topics: readonly AskedTopic[]): Offsets {
+function committedOffsets({ groups }: BrokerContext, groupId: string, topics: readonly RequestedTopic[]): Offsets {
   const view = groups.view(groupId)
   const offsets = new Map<string, Map<number, CommittedOffset>>()
   if (typeof view === 'number') return offsets
   for (const { name, partitions } of topics) {
-    const known = offsets.get(name) ?? new Map<number, CommittedOffset>()
-    offsets.set(name, known)
+    const known = getOrInsert(offsets, name, () => new Map<number, CommittedOffset>())
     for (const { partitionIndex } of partitions) {
       const offset = view.offset(name, partitionIndex)
       if (offset !== null) known.set(partitionIndex, offset)
@@ -68,21 +67,21 @@ function offsetsOf({ groups }: BrokerContext, groupId: string, topics: readonly 
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request
-  if (memberId !== '' || generation >= 0 || isCopy(request)) return NO_CHANGES
+  if (memberId !== '' || generation >= 0 || isMirrored(request)) return NO_CHANGES
   const view = broker.groups.view(name)
   if (typeof view === 'number') return NO_CHANGES
-  const asked = request.topics.map((topic) => ({ name: nameOf(topic, broker), partitions: topic.partitions }))
+  const requested = request.topics.map((topic) => ({ name: resolveName(topic, broker), partitions: topic.partitions }))
   const hadMembers = view.protocolType !== ''
-  const goesBack = asked.some(({ name: topic, partitions }) =>
+  const rewinds = requested.some(({ name: topic, partitions }) =>
     partitions.some((one) => one.committedOffset < (view.offset(topic, one.partitionIndex)?.offset ?? 0)),
   )
-  if (!hadMembers && !goesBack) return NO_CHANGES
-  const before = offsetsOf(broker, name, asked)
-  const committed = committedIn(request, broker)
+  if (!hadMembers && !rewinds) return NO_CHANGES
+  const before = committedOffsets(broker, name, requested)
+  const committed = requestedOffsets(request, broker)
   return ({ topics }) => {
     const partitions = topics.flatMap((topicResult): PartitionChange[] => {
-      const topic = nameOf(topicResult, broker)
-      return succeeded(topicResult.partitions).flatMap(({ partitionIndex: partition }) => {
+      const topic = resolveName(topicResult, broker)
+      return filterSuccessful(topicResult.partitions).flatMap(({ partitionIndex: partition }) => {
         const from = before.get(topic)?.get(partition)?.offset ?? null
         const to = committed.get(topic)?.get(partition) ?? null
         const isReset = from !== to && (hadMembers || (to ?? 0) < (from ?? 0))
@@ -94,26 +93,26 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
 }
 
 /** Offsets mirrored from another cluster arrive every few seconds, and never replace one that was committed here. */
-function isCopy({ topics }: OffsetCommitRequest): boolean {
-  return topics.every(({ partitions }) => partitions.every((one) => isCopiedEpoch(one.committedLeaderEpoch)))
+function isMirrored({ topics }: OffsetCommitRequest): boolean {
+  return topics.every(({ partitions }) => partitions.every((one) => isMirroredEpoch(one.committedLeaderEpoch)))
 }
 
 type CommittedTopic = OffsetCommitRequest['topics'][number]
 
 /** Requests name topics by name or by id. */
-function nameOf({ name, topicId }: Pick<CommittedTopic, 'name' | 'topicId'>, { image }: BrokerContext): string {
+function resolveName({ name, topicId }: Pick<CommittedTopic, 'name' | 'topicId'>, { image }: BrokerContext): string {
   return name === '' ? (image.topics.get(topicId)?.name ?? '') : name
 }
 
 /** The offsets in a request. The last entry for a partition wins. */
-function committedIn(
+function requestedOffsets(
   { topics }: OffsetCommitRequest,
   broker: BrokerContext,
 ): ReadonlyMap<string, ReadonlyMap<number, number>> {
-  const byName = Map.groupBy(topics, (topic) => nameOf(topic, broker))
-  const offsetsIn = (all: readonly CommittedTopic[]): ReadonlyMap<number, number> =>
+  const byName = Map.groupBy(topics, (topic) => resolveName(topic, broker))
+  const readOffsets = (all: readonly CommittedTopic[]): ReadonlyMap<number, number> =>
     new Map(all.flatMap(({ partitions }) => partitions.map((one) => [one.partitionIndex, one.committedOffset])))
-  return new Map(Array.from(byName, ([name, all]) => [name, offsetsIn(all)]))
+  return new Map(Array.from(byName, ([name, all]) => [name, readOffsets(all)]))
 }
 
 /** The group coordinator does not know the former start offsets of a share group, so these changes have no `from`. */
@@ -121,17 +120,17 @@ export const alterShareOffsetsChanges: Describe<AlterShareGroupOffsetsRequest, A
   groupId: name,
   topics,
 }) => {
-  const asked = new Map(
+  const requested = new Map(
     topics.flatMap(({ topicName, partitions }) =>
       partitions.map((one) => [`${topicName}:${one.partitionIndex}`, one.startOffset]),
     ),
   )
   return ({ responses }) => {
     const partitions = responses.flatMap(({ topicName: topic, partitions: reset }) =>
-      succeeded(reset).map(({ partitionIndex: partition }) => ({
+      filterSuccessful(reset).map(({ partitionIndex: partition }) => ({
         topic,
         partition,
-        to: asked.get(`${topic}:${partition}`) ?? null,
+        to: requested.get(`${topic}:${partition}`) ?? null,
       })),
     )
     return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'reset-offsets', partitions }]
@@ -141,7 +140,7 @@ export const alterShareOffsetsChanges: Describe<AlterShareGroupOffsetsRequest, A
 export const deleteShareOffsetsChanges: Describe<DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse> =
   ({ groupId: name }, { image }) =>
   ({ responses }) => {
-    const partitions = succeeded(responses).flatMap(({ topicName: topic, topicId }) =>
+    const partitions = filterSuccessful(responses).flatMap(({ topicName: topic, topicId }) =>
       (image.topics.get(topicId)?.partitions ?? []).map(({ partition }) => ({ topic, partition, to: null })),
     )
     return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'delete-offsets', partitions }]
@@ -153,7 +152,7 @@ export const markerChanges: Describe<WriteTxnMarkersRequest, WriteTxnMarkersResp
   (response) =>
     response.markers.flatMap(({ producerId, topics }): Change[] => {
       const partitions = topics.flatMap(({ name: topic, partitions: written }) =>
-        succeeded(written).map(({ partitionIndex: partition }) => ({ topic, partition })),
+        filterSuccessful(written).map(({ partitionIndex: partition }) => ({ topic, partition })),
       )
       const isCommit = markers.find((one) => one.producerId === producerId)?.transactionResult === true
       const action = isCommit ? 'commit' : 'abort'

@@ -1,4 +1,4 @@
-import { ErrorCode, plainAddress } from '@millrace/base'
+import { ErrorCode, canonicalAddress } from '@millrace/base'
 import type {
   AlterClientQuotasRequest,
   AlterClientQuotasResponse,
@@ -11,26 +11,26 @@ import type {
 } from '@millrace/protocol'
 import {
   type Acl,
-  aclFilterOf,
-  aclOf,
+  decodeAclFilter,
+  decodeAcl,
   type Acls,
   matchesFilter,
   Operation,
-  quotaEntityOf,
+  toQuotaEntity,
   type QuotaEntityPart,
   quotaKey,
   ResourceType,
   type ScramCredential,
 } from '@millrace/security'
-import { succeeded } from './topic-changes.ts'
-import { actionOf, type Change, type Describe, differences } from './types.ts'
+import { filterSuccessful } from './topic-changes.ts'
+import { classifyChange, type Change, type Describe, diffSettings } from './types.ts'
 
 export const createAclsChanges: Describe<CreateAclsRequest, CreateAclsResponse> = ({ creations }, { image }) => {
   const existed = creations.map((one) => hasAcl(image.acls, one))
   return ({ results }) =>
     creations.flatMap((one, at) =>
       results[at]?.errorCode === ErrorCode.NONE && existed[at] === false && hasAcl(image.acls, one)
-        ? [aclChange(aclOf(one), 'create')]
+        ? [aclChange(decodeAcl(one), 'create')]
         : [],
     )
 }
@@ -38,9 +38,9 @@ export const createAclsChanges: Describe<CreateAclsRequest, CreateAclsResponse> 
 export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> = ({ filters }, { image }) => {
   const before = [...image.acls]
   return ({ filterResults }) => {
-    const results = succeeded(filterResults)
+    const results = filterSuccessful(filterResults)
     const named = results.flatMap(({ matchingAcls }) =>
-      succeeded(matchingAcls).map((one) => aclOf({ ...one, resourcePatternType: one.patternType })),
+      filterSuccessful(matchingAcls).map((one) => decodeAcl({ ...one, resourcePatternType: one.patternType })),
     )
     // If the response was lost, the deleted ACLs are unknown.
     const isNamed = named.length > 0 || results.length === 0
@@ -49,14 +49,14 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
 }
 
 function deletedBy(filters: DeleteAclsRequest['filters'], before: readonly Acl[], now: Acls): readonly Acl[] {
-  const wanted = filters.map((one) => aclFilterOf(one))
+  const wanted = filters.map((one) => decodeAclFilter(one))
   return before.filter((acl) => !now.has(acl) && wanted.some((filter) => matchesFilter(acl, filter)))
 }
 
 /** The controller rejects an ACL with unknown codes. */
-function hasAcl(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof aclOf>[0]): boolean {
+function hasAcl(acls: { has(acl: Acl): boolean }, numbered: Parameters<typeof decodeAcl>[0]): boolean {
   try {
-    return acls.has(aclOf(numbered))
+    return acls.has(decodeAcl(numbered))
   } catch {
     return false
   }
@@ -68,34 +68,34 @@ function aclChange(acl: Acl, action: 'create' | 'delete'): Change {
     ['permission', permission],
     ['principal', principal],
     ['host', host],
-    ['operation', wordOf(Operation, operation)],
+    ['operation', enumName(Operation, operation)],
     ['pattern', pattern],
   ])
-  const settings = action === 'create' ? differences(undefined, entry) : differences(entry)
-  return { type: 'acl', name: `${wordOf(ResourceType, resourceType)}:${resourceName}`, action, settings }
+  const settings = action === 'create' ? diffSettings(undefined, entry) : diffSettings(entry)
+  return { type: 'acl', name: `${enumName(ResourceType, resourceType)}:${resourceName}`, action, settings }
 }
 
-function wordOf(numbers: Readonly<Record<string, number>>, number: number): string {
+function enumName(numbers: Readonly<Record<string, number>>, number: number): string {
   const [word = String(number)] = Object.entries(numbers).find(([, value]) => value === number) ?? []
   return word.toLowerCase()
 }
 
 export const quotaChanges: Describe<AlterClientQuotasRequest, AlterClientQuotasResponse> = ({ entries }, { image }) => {
-  const limitsOf = (entity: readonly QuotaEntityPart[]): ReadonlyMap<string, string> => {
-    const given = quotaEntityOf(entity)
+  const readLimits = (entity: readonly QuotaEntityPart[]): ReadonlyMap<string, string> => {
+    const given = toQuotaEntity(entity)
     // The controller stores a new address in this notation.
-    const plain = typeof given.ip === 'string' ? { ip: plainAddress(given.ip) } : given
+    const plain = typeof given.ip === 'string' ? { ip: canonicalAddress(given.ip) } : given
     const limits = (image.quotas.get(quotaKey(given)) ?? image.quotas.get(quotaKey(plain)))?.limits ?? []
     return new Map(Array.from(limits, ([name, value]) => [name, String(value)]))
   }
-  const before = entries.map(({ entity }) => ({ entity, limits: limitsOf(entity) }))
+  const before = entries.map(({ entity }) => ({ entity, limits: readLimits(entity) }))
   return ({ entries: results }) =>
     before.flatMap(({ entity, limits }, at): Change[] => {
       if (results[at]?.errorCode !== ErrorCode.NONE) return []
-      const after = limitsOf(entity)
-      const settings = differences(limits, after)
+      const after = readLimits(entity)
+      const settings = diffSettings(limits, after)
       const name = entity.map((one) => `${one.entityType}=${one.entityName ?? '<default>'}`).join(',')
-      return settings.length === 0 ? [] : [{ type: 'quota', name, action: actionOf(limits, after), settings }]
+      return settings.length === 0 ? [] : [{ type: 'quota', name, action: classifyChange(limits, after), settings }]
     })
 }
 
@@ -106,11 +106,11 @@ export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserSc
   { deletions, upsertions },
   { image },
 ) => {
-  const credentialsOf = (user: string): Credentials => new Map(image.scramUsers.get(user))
-  const before = new Map([...deletions, ...upsertions].map(({ name }) => [name, credentialsOf(name)]))
+  const readCredentials = (user: string): Credentials => new Map(image.scramUsers.get(user))
+  const before = new Map([...deletions, ...upsertions].map(({ name }) => [name, readCredentials(name)]))
   return ({ results }) =>
-    succeeded(results).flatMap(({ user: name }): Change[] => {
-      const [old, present] = [before.get(name) ?? new Map(), credentialsOf(name)] as const
+    filterSuccessful(results).flatMap(({ user: name }): Change[] => {
+      const [old, present] = [before.get(name) ?? new Map(), readCredentials(name)] as const
       const mechanisms = [...new Set([...old.keys(), ...present.keys()])] as string[]
       const settings = mechanisms
         .filter((one) => !isSame(old.get(one), present.get(one)))

@@ -18,16 +18,16 @@ import type {
   ElectLeadersResponse,
   RestoreClusterRequest,
 } from '@millrace/protocol'
-import { type Change, type Describe, differences, type PartitionChange } from './types.ts'
+import { type Change, type Describe, diffSettings, type PartitionChange } from './types.ts'
 
 type Topics = ReadonlyMap<string, TopicImage | null>
 
 /** The current topics. The image never modifies a topic object. */
-function topicsNow({ image }: BrokerContext, names: Iterable<string>): Topics {
+function currentTopics({ image }: BrokerContext, names: Iterable<string>): Topics {
   return new Map(Array.from(names, (name) => [name, image.topicByName(name)]))
 }
 
-function sizeOf({ partitions }: TopicImage): ReadonlyMap<string, string> {
+function sizeSettings({ partitions }: TopicImage): ReadonlyMap<string, string> {
   return new Map([
     ['partitions', String(partitions.length)],
     ['replication.factor', String(partitions[0]?.replicas.length ?? 0)],
@@ -60,7 +60,7 @@ export function restoredTopicChanges(
 }
 
 function creation(topic: TopicImage, configs: Iterable<[string, string]>): Change {
-  const settings = differences(undefined, new Map([...sizeOf(topic), ...configs]))
+  const settings = diffSettings(undefined, new Map([...sizeSettings(topic), ...configs]))
   return { type: 'topic', name: topic.name, id: topic.id, action: 'create', settings }
 }
 
@@ -81,7 +81,7 @@ export const createPartitionsChanges: Describe<CreatePartitionsRequest, CreatePa
   { topics },
   broker,
 ) => {
-  const before = topicsNow(
+  const before = currentTopics(
     broker,
     topics.map(({ name }) => name),
   )
@@ -89,13 +89,13 @@ export const createPartitionsChanges: Describe<CreatePartitionsRequest, CreatePa
     results.flatMap(({ name, errorCode }): Change[] => {
       const [from, to] = [before.get(name) ?? null, broker.image.topicByName(name)]
       if (errorCode !== ErrorCode.NONE || from === null || to?.id !== from.id) return []
-      const settings = differences(sizeOf(from), sizeOf(to))
+      const settings = diffSettings(sizeSettings(from), sizeSettings(to))
       return settings.length === 0 ? [] : [{ type: 'topic', name, id: to.id, action: 'alter', settings }]
     })
 }
 
 /** Where a partition will be when its reassignment has completed. */
-function targetOf({ replicas, removingReplicas }: PartitionImage): readonly number[] {
+function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly number[] {
   return replicas.filter((id) => !removingReplicas.includes(id))
 }
 
@@ -129,23 +129,23 @@ export const reassignmentChanges: Describe<AlterPartitionReassignmentsRequest, A
   { topics },
   broker,
 ) => {
-  const before = topicsNow(
+  const before = currentTopics(
     broker,
     topics.map(({ name }) => name),
   )
-  const moved = movedPartitions(broker, before, { action: 'reassign', of: targetOf })
+  const moved = movedPartitions(broker, before, { action: 'reassign', of: targetReplicas })
   return ({ responses }) =>
     responses.flatMap(({ name, partitions }) =>
       moved(
         name,
-        succeeded(partitions).map(({ partitionIndex }) => partitionIndex),
+        filterSuccessful(partitions).map(({ partitionIndex }) => partitionIndex),
       ),
     )
 }
 
 export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse> = ({ topicPartitions }, broker) => {
   const all = topicPartitions?.map(({ topic }) => topic) ?? Array.from(broker.image.topics.values(), ({ name }) => name)
-  const before = topicsNow(broker, all)
+  const before = currentTopics(broker, all)
   const moved = movedPartitions(broker, before, { action: 'elect', of: ({ leader }) => leader })
   return ({ replicaElectionResults: results }) => {
     // After a late response, it is unknown which of all partitions changed their leader.
@@ -154,7 +154,7 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
     return results.flatMap(({ topic, partitionResult }) =>
       moved(
         topic,
-        succeeded(partitionResult).map(({ partitionId }) => partitionId),
+        filterSuccessful(partitionResult).map(({ partitionId }) => partitionId),
       ),
     )
   }
@@ -164,14 +164,14 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
 const CLEARED_BY_PROGRAMS = /-repartition$/
 
 export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsResponse> = ({ topics }, broker) => {
-  const startOf = (topic: string, partition: number): number => {
+  const readLogStart = (topic: string, partition: number): number => {
     const replica = broker.replicas.find(topic, partition)
     return typeof replica === 'number' ? -1 : replica.earliestOffset(-1).offset
   }
   const before = new Map(
     topics.map(({ name, partitions }) => [
       name,
-      new Map(partitions.map(({ partitionIndex }) => [partitionIndex, startOf(name, partitionIndex)])),
+      new Map(partitions.map(({ partitionIndex }) => [partitionIndex, readLogStart(name, partitionIndex)])),
     ]),
   )
   return (response) =>
@@ -180,7 +180,7 @@ export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsR
       const deleted = partitions.flatMap(({ partitionIndex: partition, lowWatermark, errorCode }) => {
         const from = before.get(name)?.get(partition) ?? -1
         // The leader deletes at once. Only the wait for its followers can time out.
-        const to = errorCode === ErrorCode.REQUEST_TIMED_OUT ? startOf(name, partition) : lowWatermark
+        const to = errorCode === ErrorCode.REQUEST_TIMED_OUT ? readLogStart(name, partition) : lowWatermark
         return from === to || to === -1 ? [] : [{ partition, from, to }]
       })
       return deleted.length === 0 ? [] : [topicChange(broker, name, { action: 'delete-records', partitions: deleted })]
@@ -191,7 +191,7 @@ export const directoryChanges: Describe<AlterReplicaLogDirsRequest, AlterReplica
   ({ dirs }, broker) =>
   ({ results }) =>
     results.flatMap(({ topicName: name, partitions }): Change[] => {
-      const moved = succeeded(partitions).map(({ partitionIndex: partition }) => {
+      const moved = filterSuccessful(partitions).map(({ partitionIndex: partition }) => {
         const target = dirs.find(({ topics }) =>
           topics.some((topic) => topic.name === name && topic.partitions.includes(partition)),
         )
@@ -209,6 +209,6 @@ function topicChange(
   return { type: 'topic', name, ...(id !== undefined && { id }), ...change }
 }
 
-export function succeeded<T extends { readonly errorCode: number }>(all: readonly T[]): T[] {
+export function filterSuccessful<T extends { readonly errorCode: number }>(all: readonly T[]): T[] {
   return all.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
 }

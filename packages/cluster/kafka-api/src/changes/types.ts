@@ -84,7 +84,7 @@ type Settings = ReadonlyMap<string, string>
 const NONE: Settings = new Map()
 
 /** The settings that differ. A missing map has none. */
-export function differences(before: Settings = NONE, after: Settings = NONE): SettingChange[] {
+export function diffSettings(before: Settings = NONE, after: Settings = NONE): SettingChange[] {
   const names = [...new Set([...before.keys(), ...after.keys()])]
   return names
     .map((name) => ({ name, from: before.get(name) ?? null, to: after.get(name) ?? null }))
@@ -92,7 +92,10 @@ export function differences(before: Settings = NONE, after: Settings = NONE): Se
 }
 
 /** Whether something with settings was created, deleted or altered. */
-export function actionOf(before: Settings | undefined, after: Settings | undefined): 'create' | 'delete' | 'alter' {
+export function classifyChange(
+  before: Settings | undefined,
+  after: Settings | undefined,
+): 'create' | 'delete' | 'alter' {
   if ((before?.size ?? 0) === 0) return 'create'
   return (after?.size ?? 0) === 0 ? 'delete' : 'alter'
 }

@@ -3,7 +3,7 @@ import {
   type BrokerImage,
   type ClusterImage,
   type PartitionImage,
-  peerEndpointOf,
+  findPeerEndpoint,
   UNASSIGNED,
 } from '@millrace/metadata'
 
@@ -18,10 +18,10 @@ export interface ClientEndpoint {
 }
 
 /** The address of the broker on the listener; null when it does not have this listener. */
-export function endpointOf(broker: BrokerImage, listener: string): ClientEndpoint | null {
+export function findEndpoint(broker: BrokerImage, listener: string): ClientEndpoint | null {
   const endpoint =
     listener === NODE_LISTENER
-      ? peerEndpointOf(broker.endpoints)
+      ? findPeerEndpoint(broker.endpoints)
       : broker.endpoints.find((one) => one.name === listener)
   return endpoint === undefined
     ? null
@@ -32,7 +32,7 @@ export function endpointOf(broker: BrokerImage, listener: string): ClientEndpoin
  * The addresses of the leaders that a response names, each once, so that the client need not ask for metadata
  * (KIP-951).
  */
-export function endpointsOf(
+export function findEndpoints(
   {
     broker,
     listener,
@@ -42,7 +42,7 @@ export function endpointsOf(
   const endpoints = new Map<number, ClientEndpoint>()
   for (const { leaderId } of leaders) {
     const image = broker.image.brokers.get(leaderId)
-    const endpoint = image === undefined ? null : endpointOf(image, listener.name)
+    const endpoint = image === undefined ? null : findEndpoint(image, listener.name)
     if (endpoint !== null) endpoints.set(leaderId, endpoint)
   }
   return [...endpoints.values()]
@@ -52,7 +52,7 @@ export function endpointsOf(
 export function liveEndpoints(image: ClusterImage, listener: string): ReadonlyMap<number, ClientEndpoint> {
   const live = new Map<number, ClientEndpoint>()
   for (const broker of image.brokers.values()) {
-    const endpoint = broker.fenced ? null : endpointOf(broker, listener)
+    const endpoint = broker.fenced ? null : findEndpoint(broker, listener)
     if (endpoint !== null) live.set(broker.id, endpoint)
   }
   return live

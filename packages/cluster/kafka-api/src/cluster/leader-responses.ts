@@ -72,7 +72,7 @@ export class LeaderResponses {
   }
 
   /** Responds with the result of many steps. It names too many leaders to be built twice, so it first waits for any election. */
-  respondInTurns<R>(exchange: Exchange<R>, steps: Generator<void, R>, work: number): void {
+  respondInSteps<R>(exchange: Exchange<R>, steps: Generator<void, R>, work: number): void {
     function* responding(): Generator<void, void> {
       exchange.respond(yield* steps)
     }

@@ -1,11 +1,10 @@
-import { ErrorCode, topicNameProblem, type Uuid } from '@millrace/base'
+import { ErrorCode, exponentialBackoff, topicNameProblem, type Uuid } from '@millrace/base'
 import { CREATION_WAIT_US } from '@millrace/broker'
 import type { TopicImage } from '@millrace/metadata'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Handler, Services } from '../services.ts'
+import type { Handler, HandlerDeps } from '../handler-deps.ts'
 
-const FIRST_POLL_US = 1_000
-const MAX_POLL_US = 32_000
+const POLL_US = { first: 1_000, max: 32_000 }
 
 /** The partitions of one topic that a request names. */
 export interface RequestedTopic {
@@ -24,49 +23,49 @@ export function awaitingNewPartitions<Request extends { readonly timeoutMs: numb
   listTopics: (request: Request) => readonly RequestedTopic[],
   handle: Handler<Request, Response>,
 ): Handler<Request, Response> {
-  return (exchange, request, services) => {
+  return (exchange, request, deps) => {
     const topics = listTopics(request)
-    const hasUnknown = topics.some((topic) => isUnknown(topic, exchange, services))
-    const isCreating = (): boolean => topics.some((topic) => isBeingCreated(topic, exchange, services))
-    if (!hasUnknown && !isCreating()) return handle(exchange, request, services)
+    const hasUnknown = topics.some((topic) => isUnknown(topic, exchange, deps))
+    const isCreating = (): boolean => topics.some((topic) => isBeingCreated(topic, exchange, deps))
+    if (!hasUnknown && !isCreating()) return handle(exchange, request, deps)
 
-    const { clock, timers } = services.broker.world
+    const { clock, timers } = deps.broker.world
     const timeoutUs = request.timeoutMs > 0 ? request.timeoutMs * 1000 : Infinity
     const deadlineUs = clock.monotonicUs() + Math.min(timeoutUs, CREATION_WAIT_US)
     const release = exchange.hold()
     // The request continues if its client disconnects, as a producer with acks=0 does.
     exchange.isWorking = true
-    const poll = (delayUs: number): void => {
+    const poll = (polls: number): void => {
       if (exchange.finished) return
       if (isCreating() && clock.monotonicUs() < deadlineUs)
-        return void timers.after(delayUs, () => poll(Math.min(2 * delayUs, MAX_POLL_US)))
+        return void timers.after(exponentialBackoff(POLL_US, polls), () => poll(polls + 1))
       exchange.isWorking = false
       release()
-      exchange.connection.guard(() => handle(exchange, request, services))
+      exchange.connection.guard(() => handle(exchange, request, deps))
     }
-    if (hasUnknown) services.metadataRefresh.refresh(() => poll(FIRST_POLL_US))
-    else poll(FIRST_POLL_US)
+    if (hasUnknown) deps.metadataRefresh.refresh(() => poll(0))
+    else poll(0)
   }
 }
 
 /** Whether newer metadata may have a partition that this broker does not know. */
-function isUnknown(requested: RequestedTopic, exchange: Exchange, services: Services): boolean {
-  const topic = findTopic(requested, services)
+function isUnknown(requested: RequestedTopic, exchange: Exchange, deps: HandlerDeps): boolean {
+  const topic = findTopic(requested, deps)
   if (requested.partitions.every((partition) => partition < (topic?.partitions.length ?? 0))) return false
   const name = topic?.name ?? requested.name
   return name === '' || (topicNameProblem(name) === null && isAuthorized(name, exchange))
 }
 
-function isBeingCreated(requested: RequestedTopic, exchange: Exchange, services: Services): boolean {
-  const topic = findTopic(requested, services)
+function isBeingCreated(requested: RequestedTopic, exchange: Exchange, deps: HandlerDeps): boolean {
+  const topic = findTopic(requested, deps)
   if (topic === null) return false
-  const { replicas } = services.broker
+  const { replicas } = deps.broker
   return (
     requested.partitions.some((one) => replicas.isCreatingLeader(topic.id, one)) && isAuthorized(topic.name, exchange)
   )
 }
 
-function findTopic({ name, topicId }: RequestedTopic, { broker: { image } }: Services): TopicImage | null {
+function findTopic({ name, topicId }: RequestedTopic, { broker: { image } }: HandlerDeps): TopicImage | null {
   return name === '' && topicId !== undefined ? (image.topics.get(topicId) ?? null) : image.topicByName(name)
 }
 

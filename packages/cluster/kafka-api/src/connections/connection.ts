@@ -1,17 +1,15 @@
-import { BrokenInvariant, LIMITS, remoteAddress } from '@millrace/base'
-import type { ByteHandler, ByteStream } from '@millrace/base'
+import { BrokenInvariant, LIMITS, remoteAddress, type ByteHandler, type ByteStream } from '@millrace/base'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { ClientUsage } from '../quotas/client-usage.ts'
 import type { ClientTraffic } from '../traffic/counts.ts'
-import type { ConnectionHost } from './connection-host.ts'
-import type { Exchange } from './exchange.ts'
+import { type PauseReason, Backpressure } from './backpressure.ts'
+import type { Exchange, ClientConnection } from './exchange.ts'
 import { FrameAssembler, InvalidFrameLength } from './frames.ts'
-import { type Hold, Holds } from './holds.ts'
-import type { SaslSession } from './sasl-session.ts'
-import { PendingRequests } from './pending-requests.ts'
+import { PendingRequests, type ListenerResources } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 import { ReadProgress } from './response-budget.ts'
-import { TURN_US } from './turns.ts'
+import type { SaslSession } from './sasl-session.ts'
+import { SLICE_US } from './time-slicing.ts'
 
 /** A client that makes no progress with its responses for so long is disconnected if the memory for them is exhausted. */
 const STALLED_US = 10_000_000
@@ -20,27 +18,34 @@ const HEADER_BYTES = 12
 /** For this many checks, one per second, the requests of a disconnected client are still processed. */
 const MAX_DRAINING_CHECKS = 300
 
+/** The listener of a connection. */
+export interface ConnectionHost extends ListenerResources {
+  /** Its clients are those of the nodes themselves. */
+  readonly isForNodes: boolean
+  /** The TLS handshake is complete, if the listener uses TLS. The subject is that of the client's certificate. */
+  opened(connection: Connection, certificateSubject: string | undefined): void
+  /** Decodes a request and starts to serve it. Throws `DecodeError` when it is malformed. */
+  accept(connection: Connection, frame: Uint8Array): void
+  /** The response to a request is ready, or the request is done without one. */
+  responded(exchange: Exchange): void
+  closed(connection: Connection): void
+}
+
 /** `draining`: the stream is closed, and the requests that were fully received are still processed. */
 type State = 'open' | 'draining' | 'ended'
 
 /**
- * One client's connection. Requests start in the order of arrival unless a {@link Hold} stops them, and their responses
+ * One client's connection. Requests start in the order of arrival unless a {@link PauseReason} stops them, and their responses
  * are written in that order. Every event that can release a hold calls `advance`, which checks all of them again, so
  * none has to know what waits for it. A request that was fully received starts even if the client has closed by then.
  */
-export class Connection implements ByteHandler, BudgetWaiter {
+export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   readonly remote: string
-  /** The principal and host of this connection. Authentication replaces the whole object, because authorization results are cached for it. */
   caller: Caller
-  /** Null on a listener without SASL. */
   sasl: SaslSession | null = null
-  /** The client has sent the name of its software (KIP-511). */
   namesSoftware = false
-  /** The client's quota usage; null while there are no quotas. */
   usage: ClientUsage | null = null
-  /** What the client has read and written; null before its first request. */
   traffic: ClientTraffic | null = null
-  /** When a request last started, bytes were last written, or the node last held the client back. */
   lastActiveUs: number
   /** When bytes last arrived. */
   arrivedUs = 0
@@ -48,7 +53,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   private readonly stream: ByteStream
   private readonly host: ConnectionHost
   private readonly pending: PendingRequests
-  private readonly holds: Holds
+  private readonly backpressure: Backpressure
   private readonly progress = new ReadProgress()
   private state: State = 'open'
   /** The bytes charged to the request budget for requests that have not started. */
@@ -69,7 +74,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
     this.caller = { principal: ANONYMOUS, host: remoteAddress(stream.remote) }
     this.frames = new FrameAssembler(host.limits.maxRequestBytes)
     this.pending = new PendingRequests(host)
-    this.holds = new Holds(host, this.pending, this)
+    this.backpressure = new Backpressure(host, this.pending, this)
     this.lastActiveUs = host.world.clock.monotonicUs()
   }
 
@@ -77,12 +82,20 @@ export class Connection implements ByteHandler, BudgetWaiter {
     return this.frameBytes + this.pending.chargedBytes
   }
 
+  get isFromNode(): boolean {
+    return this.host.isForNodes
+  }
+
   get hasPendingRequests(): boolean {
     return this.pending.chargedBytes > 0
   }
 
   get wantsToRead(): boolean {
-    return this.frameBytes > LIMITS.exemptRequestBytes && this.holds.isFreeButForMemory && !this.hasPendingRequests
+    return (
+      this.frameBytes > LIMITS.exemptRequestBytes &&
+      this.backpressure.isReadyExceptForBudget &&
+      !this.hasPendingRequests
+    )
   }
 
   get arrivedBytes(): number {
@@ -111,10 +124,14 @@ export class Connection implements ByteHandler, BudgetWaiter {
   data(chunk: Uint8Array): void {
     if (this.state !== 'open') return
     this.arrivedUs = this.host.world.clock.monotonicUs()
-    if (!this.frames.hasPartialFrame) this.headerChecks = 0
+    if (!this.frames.hasBufferedBytes) this.headerChecks = 0
     this.frames.push(chunk)
     this.startRequests()
     this.frames.copyRemaining()
+  }
+
+  readTarget(): Uint8Array | null {
+    return this.frames.readTarget()
   }
 
   drained(): void {
@@ -127,7 +144,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   closed(_reason: string): void {
     if (this.state !== 'open') return
     this.state = 'draining'
-    this.holds.clientLeft()
+    this.backpressure.clientDisconnected()
     this.pending.drop('waiting')
     this.recount()
     this.endIfDrained()
@@ -138,7 +155,6 @@ export class Connection implements ByteHandler, BudgetWaiter {
     this.advanceSoon()
   }
 
-  /** Closes the stream and logs the reason. The requests that were fully received are still processed. */
   disconnectWithWarning(kind: string, reason: string): void {
     this.warn(kind, reason)
     if (this.state !== 'open') return
@@ -146,14 +162,12 @@ export class Connection implements ByteHandler, BudgetWaiter {
     this.closed('closed by this side')
   }
 
-  /** Closes the connection and logs the reason. */
   closeWithWarning(kind: string, reason: string): void {
     if (this.state === 'ended') return
     this.warn(kind, reason)
     this.close()
   }
 
-  /** Closes the connection and starts no further request. */
   close(): void {
     const isOpen = this.state === 'open'
     this.end()
@@ -169,36 +183,31 @@ export class Connection implements ByteHandler, BudgetWaiter {
       const reason = `the client disconnected ${MAX_DRAINING_CHECKS} seconds ago, and its remaining requests are dropped; check the disks and the load of this node`
       return this.closeWithWarning('draining', reason)
     }
-    const lacksHeader = !this.paused && frames.hasPartialFrame && frames.arrivedBytes < HEADER_BYTES
-    if (lacksHeader && ++this.headerChecks * 1000 > headerTimeoutMs)
+    const isHeaderMissing = !this.paused && frames.hasBufferedBytes && frames.arrivedBytes < HEADER_BYTES
+    if (isHeaderMissing && ++this.headerChecks * 1000 > headerTimeoutMs)
       return this.closeWithWarning(
         'header-timeout',
         `the header of a request did not arrive within ${headerTimeoutMs} ms`,
       )
     // A client that waits for the node is not idle.
-    if (pending.isBlocked ? this.progress.isMade(this.stream) : this.paused || !pending.isEmpty)
+    if (pending.isBlocked ? this.progress.hasAdvanced(this.stream) : this.paused || !pending.isEmpty)
       this.lastActiveUs = nowUs
     // Not logged: clients leave idle connections behind all the time. Requests this old could overwrite newer ones.
     if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.close()
   }
 
-  /** Reserves the place of the response. Call it before the handler, which may respond at once. */
+  /** Reserves the slot of the response. Call it before the handler, which may respond at once. */
   add(exchange: Exchange): void {
     this.pending.add(exchange)
   }
 
-  /** The response is written at the end of this turn, unless an earlier request is still pending. */
   responseReady(exchange: Exchange): void {
     this.host.responded(exchange)
-    if (exchange.throttleTimeMs > 0) this.holds.muteFor(exchange.throttleTimeMs)
+    if (exchange.throttleTimeMs > 0) this.backpressure.muteFor(exchange.throttleTimeMs)
     this.pending.addResponse(exchange)
     this.advanceSoon()
   }
 
-  /**
-   * Starts a fetch once the responses of all earlier fetches are written, so that a client has one large response in
-   * memory at a time.
-   */
   startFetch(exchange: Exchange, start: () => void): void {
     this.pending.addFetch(exchange, start)
     this.startNextFetch()
@@ -206,17 +215,15 @@ export class Connection implements ByteHandler, BudgetWaiter {
 
   /** Starts no request for this long. */
   muteFor(ms: number): void {
-    this.holds.muteFor(ms)
+    this.backpressure.muteFor(ms)
   }
 
-  /** Advances at the end of this turn. */
   advanceSoon(): void {
     if (this.advanceScheduled || this.state === 'ended') return
     this.advanceScheduled = true
     this.host.world.timers.endOfTurn(this.onEndOfTurn)
   }
 
-  /** Runs code on behalf of this client. An error closes this connection and affects no other. */
   guard(run: () => void): void {
     const { usage } = this
     const isCounted = usage?.begin() === true
@@ -228,7 +235,6 @@ export class Connection implements ByteHandler, BudgetWaiter {
     if (isCounted) usage.end()
   }
 
-  /** Serving a request threw an error: a warning where the client sent something malformed, otherwise a bug. */
   failed(error: unknown): void {
     if (error instanceof BrokenInvariant) this.host.world.fatal('broken-invariant', error)
     if (error instanceof InvalidFrameLength) return this.closeWithWarning('frame-length', error.message)
@@ -253,11 +259,11 @@ export class Connection implements ByteHandler, BudgetWaiter {
   }
 
   private recount(): void {
-    if (this.pending.recount() && !this.hasPendingRequests) this.host.requestBudget.stopExceeding(this)
+    if (this.pending.recount() && !this.hasPendingRequests) this.host.requestBudget.endOverdraft(this)
   }
 
   private startNextFetch(): void {
-    const start = this.holds.holdsFetches ? null : this.pending.nextFetch()
+    const start = this.backpressure.blocksFetches ? null : this.pending.nextFetch()
     if (start !== null) this.guard(start)
   }
 
@@ -269,18 +275,18 @@ export class Connection implements ByteHandler, BudgetWaiter {
     }
     if (this.state === 'ended') return
     this.chargeFrames()
-    const hold = this.holds.find()
-    if (hold === 'memory') this.host.requestBudget.wait(this)
-    if (this.state === 'open') this.setPaused(hold !== null && !this.readsAhead(hold))
+    const pauseReason = this.backpressure.find()
+    if (pauseReason === 'memory') this.host.requestBudget.wait(this)
+    if (this.state === 'open') this.setPaused(pauseReason !== null && !this.readsAhead(pauseReason))
   }
 
   private startCompleteFrames(): void {
     let startUs: number | null = null
-    while (this.frames.hasPartialFrame && this.holds.find() === null) {
+    while (this.frames.hasBufferedBytes && this.backpressure.find() === null) {
       const nowUs = this.host.world.clock.monotonicUs()
       startUs ??= nowUs
       // A client can send a thousand requests at once, each of which may take long.
-      if (nowUs - startUs > TURN_US) return this.holds.yieldTurn()
+      if (nowUs - startUs > SLICE_US) return this.backpressure.yieldTurn()
       const frame = this.frames.next()
       if (frame === null) return
       this.lastActiveUs = nowUs
@@ -292,9 +298,9 @@ export class Connection implements ByteHandler, BudgetWaiter {
   }
 
   /** While a request waits only for its turn, the stream is read until the next one is complete, and further while they are small. */
-  private readsAhead(hold: Hold): boolean {
+  private readsAhead(pauseReason: PauseReason): boolean {
     return (
-      (hold === 'order' || hold === 'turn') &&
+      (pauseReason === 'order' || pauseReason === 'turn') &&
       (this.frameBytes <= LIMITS.exemptRequestBytes || !this.hasCompleteFrame())
     )
   }
@@ -322,7 +328,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   private chargeFrames(): void {
     const { requestBudget } = this.host
     const bytes = this.frames.heldBytes
-    const waitingBytes = bytes > 0 && this.holds.isAtItsLimits ? bytes : 0
+    const waitingBytes = bytes > 0 && this.backpressure.isAtLimit ? bytes : 0
     const parked = waitingBytes - this.waitingFrameBytes
     const change = bytes - this.frameBytes - parked
     this.frameBytes = bytes
@@ -348,12 +354,12 @@ export class Connection implements ByteHandler, BudgetWaiter {
     if (this.state === 'ended') return
     this.state = 'ended'
     this.host.requestBudget.stopWaiting(this)
-    this.holds.clientLeft()
+    this.backpressure.clientDisconnected()
     this.frames.clear()
     this.chargeFrames()
     this.pending.drop('all')
     this.pending.recount()
-    this.usage?.leave()
+    this.usage?.cancelReservation()
     this.sasl?.stop()
     this.host.closed(this)
   }

@@ -1,9 +1,15 @@
-import { beginningOf, type ErrorCode } from '@millrace/base'
-import { encodeResponse } from '@millrace/protocol'
-import type { Api, DecodedRequest } from '@millrace/protocol'
+import { truncateText, type ErrorCode } from '@millrace/base'
+import {
+  encodeResponse,
+  type Api,
+  type DecodedRequest,
+  type SaslAuthenticateResponse,
+  type SaslHandshakeResponse,
+} from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
+import type { Caller } from '@millrace/security'
 import type { ClientUsage } from '../quotas/client-usage.ts'
-import type { Connection } from './connection.ts'
+import type { ClientTraffic } from '../traffic/counts.ts'
 
 const NO_BYTES = new Uint8Array(0)
 const PRODUCE = 0
@@ -39,12 +45,57 @@ export function releaseAll(memories: readonly ResponseMemory[]): () => void {
   }
 }
 
+/** Serves the SASL requests of one connection. */
+export interface SaslHandler {
+  handshake(exchange: Exchange<SaslHandshakeResponse>, mechanism: string): void
+  authenticate(exchange: Exchange<SaslAuthenticateResponse>, message: Uint8Array): void
+}
+
+/** A connection as the handlers of its requests see it. */
+export interface ClientConnection {
+  /** The client is part of a node, and has no principal. */
+  readonly isFromNode: boolean
+  readonly remote: string
+  /** The principal and host of this connection. Authentication replaces the whole object, because authorization results are cached for it. */
+  caller: Caller
+  /** Null on a listener without SASL. */
+  readonly sasl: SaslHandler | null
+  /** The client has sent the name of its software (KIP-511). */
+  namesSoftware: boolean
+  /** The client's quota usage; null while there are no quotas. */
+  usage: ClientUsage | null
+  /** What the client has read and written; null before its first request. */
+  traffic: ClientTraffic | null
+  /** When a request last started, bytes were last written, or the node last held the client back. */
+  readonly lastActiveUs: number
+  readonly hasPendingRequests: boolean
+  /** Runs code on behalf of this client. An error closes this connection and affects no other. */
+  guard(run: () => void): void
+  /** Serving a request threw an error: a warning where the client sent something malformed, otherwise a bug. */
+  failed(error: unknown): void
+  /**
+   * Starts a fetch once the responses of all earlier fetches are written, so that a client has one large response in
+   * memory at a time.
+   */
+  startFetch(exchange: Exchange, start: () => void): void
+  /** The response is written at the end of this turn, unless an earlier request is still pending. */
+  responseReady(exchange: Exchange): void
+  /** Advances at the end of this turn. */
+  advanceSoon(): void
+  /** Closes the connection and starts no further request. */
+  close(): void
+  /** Closes the connection and logs the reason. */
+  closeWithWarning(kind: string, reason: string): void
+  /** Closes the stream and logs the reason. The requests that were fully received are still processed. */
+  disconnectWithWarning(kind: string, reason: string): void
+}
+
 /**
  * One request and its response. The handler finishes it exactly once: with a response, without one (acks=0), or by
  * closing the connection. Later calls have no effect, nor have calls after the client has disconnected.
  */
 export class Exchange<Response = unknown> {
-  readonly connection: Connection
+  readonly connection: ClientConnection
   readonly api: Api<unknown, Response>
   readonly version: number
   readonly correlationId: number
@@ -52,7 +103,7 @@ export class Exchange<Response = unknown> {
   /** The bytes charged to the request budget when the request starts. */
   readonly chargedBytes: number
   /** The memory that the request takes now. */
-  keptBytes: number
+  retainedBytes: number
   /**
    * Set by a handler while the node itself works on the request. It then continues if the client disconnects, and makes other
    * requests wait for its memory. Any other unfinished request waits for others, and is dropped when its client disconnects.
@@ -85,19 +136,19 @@ export class Exchange<Response = unknown> {
   private readonly bodyStart: number
   private readonly bodyEnd: number
 
-  constructor(connection: Connection, { header, bodyEnd }: DecodedRequest, frame: Uint8Array) {
+  constructor(connection: ClientConnection, { header, bodyEnd }: DecodedRequest, frame: Uint8Array) {
     this.connection = connection
     this.startUs = connection.lastActiveUs
     this.api = header.api as Api<unknown, Response>
     this.version = header.apiVersion
     this.correlationId = header.correlationId
-    this.clientId = header.clientId === null ? null : beginningOf(header.clientId, MAX_CLIENT_ID)
+    this.clientId = header.clientId === null ? null : truncateText(header.clientId, MAX_CLIENT_ID)
     this.frame = frame
     this.bodyStart = header.bodyAt
     this.bodyEnd = bodyEnd
     const keepsItsSize = header.apiKey === PRODUCE || frame.length <= SMALL_BYTES
     this.chargedBytes = keepsItsSize ? frame.length : frame.length * DECODED_FACTOR
-    this.keptBytes = this.chargedBytes
+    this.retainedBytes = this.chargedBytes
   }
 
   /** The encoded request without its header, and without bytes that follow the request in its frame. */
@@ -113,9 +164,11 @@ export class Exchange<Response = unknown> {
     this.allowedRequest = allowedRequest
   }
 
-  /** Drops the bytes of the request. Call it before waiting long for something. */
-  releaseRequest(): void {
+  /** Drops and returns the bytes of the request. Call it before waiting long for something. */
+  releaseRequest(): Uint8Array {
+    const { frame } = this
     this.frame = NO_BYTES
+    return frame
   }
 
   /** Starts no later request of the connection until the returned function is called, or this request has finished. */
@@ -128,16 +181,16 @@ export class Exchange<Response = unknown> {
   }
 
   /** The node has done its part. The request now waits for others, and keeps only so much memory. */
-  waitForOthers(keptBytes: number): void {
+  waitForOthers(retainedBytes: number): void {
     if (this.finished) return
     this.isWorking = false
-    this.keptBytes = keptBytes
+    this.retainedBytes = retainedBytes
     this.connection.advanceSoon()
   }
 
   /** So many bytes of the request are opaque, and take no more memory when they are decoded. */
   hasOpaqueBytes(bytes: number): void {
-    if (this.chargedBytes > SMALL_BYTES && !this.finished) this.keptBytes -= bytes * (DECODED_FACTOR - 1)
+    if (this.chargedBytes > SMALL_BYTES && !this.finished) this.retainedBytes -= bytes * (DECODED_FACTOR - 1)
   }
 
   respond(response: Response): void {
@@ -215,7 +268,7 @@ export class Exchange<Response = unknown> {
     // The response may wait long for earlier ones, or for the client.
     this.releaseRequest()
     this.complete = this.allowedRequest = null
-    this.keptBytes = 0
+    this.retainedBytes = 0
     this.connection.responseReady(this)
   }
 }

@@ -1,3 +1,5 @@
+import { allocateMessage, copyUnlessInPlace } from '@millrace/base'
+
 /** The length in front of every frame. */
 const LENGTH_BYTES = 4
 /** A request header has at least an API key, a version and a correlation id. */
@@ -20,7 +22,7 @@ export class InvalidFrameLength extends Error {
 
 /**
  * Splits a byte stream into frames: an int32 length, then that many bytes. Chunks are borrowed from the stream while
- * frames belong to the caller, so every byte is copied once. The buffer of a frame that arrives in several chunks grows
+ * frames belong to the caller, so a byte is copied once, unless it was read into `readTarget`. The buffer of a frame that arrives in several chunks grows
  * fourfold as they come, so that announcing a large frame costs no memory. A connection that has sent large frames gets
  * a larger first buffer, up to a limit.
  */
@@ -60,8 +62,15 @@ export class FrameAssembler {
     if (newest < 0) return
     const isFirst = newest === this.firstChunk
     const remaining = (this.chunks[newest] as Uint8Array).subarray(isFirst ? this.position : 0)
-    this.chunks[newest] = copyOf(remaining)
+    this.chunks[newest] = copyBytes(remaining)
     if (isFirst) this.position = 0
+  }
+
+  /** The free part of the incomplete frame's buffer. There is none while chunks wait, because they will be copied there. */
+  readTarget(): Uint8Array | null {
+    const { partial, partialBytes } = this
+    if (partial === null || this.unreadBytes > 0 || partialBytes === partial.length) return null
+    return partial.subarray(partialBytes)
   }
 
   /** Memory that is held for frames that were not returned yet. */
@@ -74,8 +83,8 @@ export class FrameAssembler {
     return [...this.chunks, this.partial, this.whole].filter((view) => view !== null)
   }
 
-  /** Whether a part of a frame has arrived. */
-  get hasPartialFrame(): boolean {
+  /** Whether a frame, or a part of one, has arrived and is still unread. */
+  get hasBufferedBytes(): boolean {
     return this.lengthBytes > 0 || this.unreadBytes > 0 || this.whole !== null
   }
 
@@ -105,7 +114,7 @@ export class FrameAssembler {
       const whole = this.fromOneChunk(size)
       if (whole !== null) return whole
       if (this.unreadBytes === 0) return null
-      this.partial = Buffer.allocUnsafeSlow(Math.min(size, Math.max(this.firstCapacity, this.unreadBytes)))
+      this.partial = allocate(Math.min(size, Math.max(this.firstCapacity, this.unreadBytes)))
     }
     return this.fromSeveralChunks(size)
   }
@@ -139,7 +148,7 @@ export class FrameAssembler {
   private fromOneChunk(size: number): Uint8Array | null {
     const chunk = this.chunks[this.firstChunk]
     if (chunk === undefined || chunk.length - this.position < size) return null
-    const frame = copyOf(chunk.subarray(this.position, this.position + size))
+    const frame = copyBytes(chunk.subarray(this.position, this.position + size))
     this.consume(size)
     this.lengthBytes = 0
     this.length = 0
@@ -153,7 +162,7 @@ export class FrameAssembler {
       const count = Math.min(chunk.length - this.position, size - this.partialBytes)
       const buffer = this.bufferFor(count, size)
       const bytes = count === chunk.length ? chunk : chunk.subarray(this.position, this.position + count)
-      buffer.set(bytes, this.partialBytes)
+      copyUnlessInPlace(bytes, buffer, this.partialBytes)
       this.partialBytes += count
       this.consume(count)
       if (this.partialBytes < size) continue
@@ -172,7 +181,7 @@ export class FrameAssembler {
     const current = this.partial as Uint8Array
     const needed = this.partialBytes + count
     if (needed <= current.length) return current
-    const larger = Buffer.allocUnsafeSlow(Math.min(size, Math.max(needed, current.length * 4)))
+    const larger = allocate(Math.min(size, Math.max(needed, current.length * 4)))
     larger.set(current.subarray(0, this.partialBytes))
     this.partial = larger
     return larger
@@ -192,7 +201,12 @@ export class FrameAssembler {
   }
 }
 
-function copyOf(bytes: Uint8Array): Uint8Array {
+/** An incomplete frame may stay for long, so it must not keep a buffer of Node's pool. */
+function allocate(bytes: number): Uint8Array {
+  return allocateMessage(bytes, (size) => Buffer.allocUnsafeSlow(size))
+}
+
+function copyBytes(bytes: Uint8Array): Uint8Array {
   const copy = Buffer.allocUnsafe(bytes.length)
   copy.set(bytes)
   return copy

@@ -1,6 +1,33 @@
-import type { ByteStream } from '@millrace/base'
-import type { ConnectionHost } from './connection-host.ts'
+import type { ByteStream, RateLimitedLog, World } from '@millrace/base'
+import type { TimingWheel } from '../timing-wheel.ts'
 import { type Exchange, releaseAll, type ResponseMemory } from './exchange.ts'
+import type { RequestBudget } from './request-budget.ts'
+import type { ResponseBudget } from './response-budget.ts'
+
+/** What one connection may use at a time. */
+export interface ConnectionLimits {
+  readonly maxRequestBytes: number
+  /** Requests without a response. While there are that many, the socket is not read. */
+  readonly maxPendingRequests: number
+  /** Bytes of such requests. A single request may be larger. */
+  readonly maxPendingBytes: number
+  /** Responses that are not written yet. While there are more, no request is started. */
+  readonly maxUnwrittenBytes: number
+  /** From the first byte of a frame to the end of its request header. */
+  readonly headerTimeoutMs: number
+  /** Negative: idle connections stay open. */
+  readonly idleTimeoutMs: number
+}
+
+/** What the connections of a listener share. */
+export interface ListenerResources {
+  readonly world: World
+  readonly limits: ConnectionLimits
+  readonly requestBudget: RequestBudget
+  readonly responseBudget: ResponseBudget
+  readonly log: RateLimitedLog
+  readonly wheel: TimingWheel
+}
 
 /**
  * The requests of a connection from their start until their responses are written, in the order of arrival, and the bytes that
@@ -9,7 +36,7 @@ import { type Exchange, releaseAll, type ResponseMemory } from './exchange.ts'
 export class PendingRequests {
   /** The send buffer of the socket is full. */
   isBlocked = false
-  private readonly host: ConnectionHost
+  private readonly resources: ListenerResources
   private exchanges: Exchange[] = []
   /** The size of the requests when they started. */
   private requestBytes = 0
@@ -25,8 +52,8 @@ export class PendingRequests {
   private currentFetch: Exchange | null = null
   private readonly waitingFetches: { readonly exchange: Exchange; readonly start: () => void }[] = []
 
-  constructor(host: ConnectionHost) {
-    this.host = host
+  constructor(resources: ListenerResources) {
+    this.resources = resources
   }
 
   get isEmpty(): boolean {
@@ -34,7 +61,7 @@ export class PendingRequests {
   }
 
   get isFull(): boolean {
-    const { maxPendingRequests, maxPendingBytes, maxUnwrittenBytes } = this.host.limits
+    const { maxPendingRequests, maxPendingBytes, maxUnwrittenBytes } = this.resources.limits
     return (
       this.exchanges.length >= maxPendingRequests ||
       this.requestBytes >= maxPendingBytes ||
@@ -50,7 +77,7 @@ export class PendingRequests {
 
   /** What the requests take of the memory for which other connections may have to wait. */
   get chargedBytes(): number {
-    return this.workingBytes + (this.host.requestBudget.hasTooManyWaiting ? this.waitingBytes : 0)
+    return this.workingBytes + (this.resources.requestBudget.hasTooManyWaiting ? this.waitingBytes : 0)
   }
 
   get responseBytes(): number {
@@ -60,7 +87,7 @@ export class PendingRequests {
   /** The memory of the requests that wait for others and started before this time. */
   bytesWaitingSince(startUs: number): number {
     let bytes = 0
-    for (const one of this.exchanges) if (!one.isWorking && one.startUs < startUs) bytes += one.keptBytes
+    for (const one of this.exchanges) if (!one.isWorking && one.startUs < startUs) bytes += one.retainedBytes
     return bytes
   }
 
@@ -68,29 +95,29 @@ export class PendingRequests {
     this.exchanges.push(exchange)
     this.requestBytes += exchange.chargedBytes
     this.workingBytes += exchange.chargedBytes
-    this.host.requestBudget.charge(exchange.chargedBytes)
+    this.resources.requestBudget.charge(exchange.chargedBytes)
   }
 
   /** Charges the memory that the requests retain now. Returns whether one of them has finished or started to wait. */
   recount(): boolean {
     let working = 0
     let waiting = 0
-    for (const { isWorking, keptBytes } of this.exchanges)
-      if (isWorking) working += keptBytes
-      else waiting += keptBytes
+    for (const { isWorking, retainedBytes } of this.exchanges)
+      if (isWorking) working += retainedBytes
+      else waiting += retainedBytes
     const released = this.workingBytes - working
     const parked = waiting - this.waitingBytes
     if (released === 0 && parked === 0) return false
     this.workingBytes = working
     this.waitingBytes = waiting
-    this.host.requestBudget.chargeWaiting(parked)
-    this.host.requestBudget.release(released)
+    this.resources.requestBudget.chargeWaiting(parked)
+    this.resources.requestBudget.release(released)
     return true
   }
 
   addResponse({ responseBytes }: Exchange): void {
     this.unwrittenBytes += responseBytes
-    this.host.responseBudget.charge(responseBytes)
+    this.resources.responseBudget.charge(responseBytes)
   }
 
   /** Writes the responses that are next in order, all in one write. Returns whether there were any. */
@@ -112,14 +139,14 @@ export class PendingRequests {
     if (parts.length === 0) return false
     this.isBlocked = !stream.write(parts, memories === null ? undefined : releaseAll(memories))
     if (this.isBlocked) this.bufferedBytes += bytes
-    else this.host.responseBudget.release(bytes)
+    else this.resources.responseBudget.release(bytes)
     return true
   }
 
   /** The socket has taken what was written, or never will. */
   drained(): void {
     this.isBlocked = false
-    this.host.responseBudget.release(this.bufferedBytes)
+    this.resources.responseBudget.release(this.bufferedBytes)
     this.bufferedBytes = 0
   }
 
@@ -131,7 +158,7 @@ export class PendingRequests {
     this.waitingFetches.length = 0
     this.drained()
     for (const exchange of dropped) {
-      this.host.responseBudget.release(exchange.responseBytes)
+      this.resources.responseBudget.release(exchange.responseBytes)
       this.forget(exchange)
       exchange.disconnected()
     }

@@ -20,7 +20,7 @@ const MAX_CHECKS = 30
 const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
 
 /** The one connection that may read although the budget is exhausted. */
-interface Exceeding {
+interface Overdraft {
   readonly waiter: BudgetWaiter
   /** At the last check; -1 before the first one, which may come a moment later. */
   arrivedBytes: number
@@ -44,7 +44,7 @@ export class RequestBudget {
   /** Whether the budget has been exhausted since the last call of `silent`. */
   private stayedExhausted = false
   private readonly waiters = new Set<BudgetWaiter>()
-  private exceeding: Exceeding | null = null
+  private overdraft: Overdraft | null = null
   /** Waiters that may read until something arrives, with what had arrived before. */
   private probed = new Map<BudgetWaiter, number>()
 
@@ -77,15 +77,15 @@ export class RequestBudget {
   silent(): ReadonlySet<BudgetWaiter> {
     const wasExhausted = this.stayedExhausted && this.exhausted
     this.stayedExhausted = this.exhausted
-    const { exceeding, probed } = this
-    if (exceeding !== null && this.mayContinue(exceeding)) return NOBODY
-    this.exceeding = null
+    const { overdraft, probed } = this
+    if (overdraft !== null && this.mayContinue(overdraft)) return NOBODY
+    this.overdraft = null
     this.probed = new Map()
     if (!wasExhausted) return NOBODY
-    if (exceeding !== null) probed.set(exceeding.waiter, exceeding.waiter.arrivedBytes)
+    if (overdraft !== null) probed.set(overdraft.waiter, overdraft.waiter.arrivedBytes)
     const silent = Array.from(probed).filter(([one, arrived]) => one.wantsToRead && one.arrivedBytes === arrived)
     this.probe()
-    this.letNextExceed(true)
+    this.grantNextOverdraft(true)
     return new Set(silent.map(([waiter]) => waiter))
   }
 
@@ -112,24 +112,24 @@ export class RequestBudget {
   stopWaiting(waiter: BudgetWaiter): void {
     this.waiters.delete(waiter)
     this.probed.delete(waiter)
-    this.stopExceeding(waiter)
+    this.endOverdraft(waiter)
   }
 
   /**
    * Whether this connection may continue reading although the budget is exhausted: at once if it is not the others who
-   * exhaust it. Call {@link stopExceeding} when its request was served.
+   * exhaust it. Call {@link endOverdraft} when its request was served.
    */
-  mayExceed(waiter: BudgetWaiter): boolean {
-    if (this.exceeding === null && this.used - waiter.heldBytes <= this.limit / 2)
-      this.exceeding = { waiter, arrivedBytes: -1, checks: 0 }
-    return this.exceeding?.waiter === waiter || this.probed.get(waiter) === waiter.arrivedBytes
+  mayOverdraw(waiter: BudgetWaiter): boolean {
+    if (this.overdraft === null && this.used - waiter.heldBytes <= this.limit / 2)
+      this.overdraft = { waiter, arrivedBytes: -1, checks: 0 }
+    return this.overdraft?.waiter === waiter || this.probed.get(waiter) === waiter.arrivedBytes
   }
 
   /** The request was served or abandoned. The next connection may exceed the budget now. */
-  stopExceeding(waiter: BudgetWaiter): void {
-    if (this.exceeding?.waiter !== waiter) return
-    this.exceeding = null
-    if (this.exhausted) this.letNextExceed(false)
+  endOverdraft(waiter: BudgetWaiter): void {
+    if (this.overdraft?.waiter !== waiter) return
+    this.overdraft = null
+    if (this.exhausted) this.grantNextOverdraft(false)
   }
 
   /** A dead connection cannot be detected without reading from it, so each one reads once more. */
@@ -142,19 +142,19 @@ export class RequestBudget {
   }
 
   /** `isCheck`: the whole time until the next check is left. */
-  private letNextExceed(isCheck: boolean): void {
+  private grantNextOverdraft(isCheck: boolean): void {
     for (const waiter of this.waiters) {
       if (!waiter.wantsToRead) continue
       this.waiters.delete(waiter)
-      this.exceeding = { waiter, arrivedBytes: isCheck ? waiter.arrivedBytes : -1, checks: 0 }
+      this.overdraft = { waiter, arrivedBytes: isCheck ? waiter.arrivedBytes : -1, checks: 0 }
       return waiter.budgetAvailable()
     }
   }
 
-  private mayContinue(exceeding: Exceeding): boolean {
-    const { waiter, arrivedBytes } = exceeding
-    exceeding.arrivedBytes = waiter.arrivedBytes
-    return ++exceeding.checks <= MAX_CHECKS && (waiter.hasPendingRequests || exceeding.arrivedBytes !== arrivedBytes)
+  private mayContinue(overdraft: Overdraft): boolean {
+    const { waiter, arrivedBytes } = overdraft
+    overdraft.arrivedBytes = waiter.arrivedBytes
+    return ++overdraft.checks <= MAX_CHECKS && (waiter.hasPendingRequests || overdraft.arrivedBytes !== arrivedBytes)
   }
 
   /** Notifies waiters in the order in which they began to wait, until the budget is exhausted again. */

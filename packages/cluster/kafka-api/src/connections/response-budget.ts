@@ -39,9 +39,9 @@ export class ReadProgress {
   private unsentBefore = 0
 
   /** Whether the client has read {@link PROGRESS_BYTES} since this was last true. */
-  isMade({ unsentBytes = 0 }: ByteStream): boolean {
-    const isMade = this.unsentBefore - unsentBytes >= PROGRESS_BYTES
-    if (isMade || unsentBytes > this.unsentBefore) this.unsentBefore = unsentBytes
-    return isMade
+  hasAdvanced({ unsentBytes = 0 }: ByteStream): boolean {
+    const hasAdvanced = this.unsentBefore - unsentBytes >= PROGRESS_BYTES
+    if (hasAdvanced || unsentBytes > this.unsentBefore) this.unsentBefore = unsentBytes
+    return hasAdvanced
   }
 }

@@ -19,7 +19,7 @@ export class ResponseSize {
   }
 
   /** Adds an item if it fits into the response. The first one always does, so that clients make progress. */
-  hasRoomFor(item: unknown): boolean {
+  tryAdd(item: unknown): boolean {
     if (this.isReached) return false
     const before = this.bytes
     this.bytes += encodedBytes(item)

@@ -6,12 +6,11 @@ import {
   SaslHandshakeApi,
   type SaslHandshakeResponse,
 } from '@millrace/protocol'
-import type { Connection } from './connection.ts'
-import { Exchange } from './exchange.ts'
-import type { Authenticator } from '../authentication/authenticator.ts'
 import type { AuthenticationFailures } from '../authentication/authentication-failures.ts'
+import type { Authenticator } from '../authentication/authenticator.ts'
 import { NO_AUTH_BYTES, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
 import type { Mechanism } from '../authentication/settings.ts'
+import { Exchange, type ClientConnection, type SaslHandler } from './exchange.ts'
 
 /** A client that has not authenticated after this many checks is disconnected. They run once a second, except during a process pause. */
 const MAX_CHECKS = 30
@@ -20,6 +19,12 @@ const KERBEROS = 'Kerberos is not supported: clients can use SCRAM-SHA-512 or OA
 
 type Accepted = Extract<SaslStep, { kind: 'accepted' }>
 type Respond = (response: SaslAuthenticateResponse) => void
+
+interface SaslConnection extends ClientConnection {
+  readonly arrivedUs: number
+  maxRequestBytes: number
+  add(exchange: Exchange): void
+}
 
 /** What the SASL sessions of a listener share. */
 export interface SaslSessionHost {
@@ -32,21 +37,21 @@ export interface SaslSessionHost {
  * The SASL session of a connection. Before authentication only ApiVersions is served. The client can re-authenticate on the same connection, and must do so
  * before the session expires (KIP-368).
  */
-export class SaslSession {
-  private readonly connection: Connection
+export class SaslSession implements SaslHandler {
+  private readonly connection: SaslConnection
   private readonly host: SaslSessionHost
   private checks = 0
   /** Null before the handshake, and after authentication. */
   private exchange: SaslExchange | null = null
   private mechanism = ''
   /** After a handshake of version 0 the messages of the mechanism are frames without a header. */
-  private bareMessages = false
+  private rawTokens = false
   private isRefused = false
   private isAuthenticated = false
   private expiresUs = Infinity
   private delay: Timer | null = null
 
-  constructor(connection: Connection, host: SaslSessionHost) {
+  constructor(connection: SaslConnection, host: SaslSessionHost) {
     this.connection = connection
     this.host = host
     connection.maxRequestBytes = host.authenticator.settings.maxRequestBytes
@@ -55,8 +60,8 @@ export class SaslSession {
   /** Whether a request may be served now. Closes the connection of a client that must authenticate first. */
   admits(frame: Uint8Array): boolean {
     if (this.isRefused) return false
-    if (this.bareMessages && this.exchange !== null) {
-      this.takeBareMessage(frame)
+    if (this.rawTokens && this.exchange !== null) {
+      this.handleRawToken(frame)
       return false
     }
     const apiKey = ((frame[0] as number) << 8) | (frame[1] as number)
@@ -93,28 +98,32 @@ export class SaslSession {
       exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms })
       return this.closeAfterResponse()
     }
-    this.bareMessages = exchange.version === 0
+    this.rawTokens = exchange.version === 0
     exchange.respond({ errorCode: ErrorCode.NONE, mechanisms })
   }
 
   /** Later requests of the connection wait until the message is checked. */
-  authenticate(request: Exchange<SaslAuthenticateResponse>, message: Uint8Array, respond: Respond): void {
+  authenticate(
+    request: Exchange<SaslAuthenticateResponse>,
+    message: Uint8Array,
+    respond: Respond = (response) => request.respond(response),
+  ): void {
     if (this.exchange === null) {
       const errorMessage = 'a SaslHandshake request must come first'
       respond({ ...RESPONSE, errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage })
       return this.closeAfterResponse()
     }
     const step = this.exchange.step(message)
-    if (!(step instanceof Promise)) return this.follow(step, respond)
+    if (!(step instanceof Promise)) return this.handleStep(step, respond)
     request.isWorking = true
     request.hold()
     step.then(
-      (later) => this.connection.guard(() => this.follow(later, respond)),
+      (later) => this.connection.guard(() => this.handleStep(later, respond)),
       (error: unknown) => this.connection.failed(error),
     )
   }
 
-  private follow(step: SaslStep, respond: Respond): void {
+  private handleStep(step: SaslStep, respond: Respond): void {
     if (step.kind === 'challenge') return respond({ ...RESPONSE, authBytes: step.reply })
     this.exchange = null
     const { name } = this.connection.caller.principal
@@ -167,9 +176,9 @@ export class SaslSession {
     })
   }
 
-  private takeBareMessage(frame: Uint8Array): void {
+  private handleRawToken(frame: Uint8Array): void {
     const { connection } = this
-    const header = { ...BARE_HEADER, api: SaslAuthenticateApi }
+    const header = { ...RAW_HEADER, api: SaslAuthenticateApi }
     const exchange = new Exchange<SaslAuthenticateResponse>(
       connection,
       { header, value: null, refusal: null, bodyEnd: 0 },
@@ -202,7 +211,7 @@ const RESPONSE: SaslAuthenticateResponse = {
   sessionLifetimeMs: 0,
 }
 
-const BARE_HEADER = {
+const RAW_HEADER = {
   apiKey: SaslAuthenticateApi.key,
   apiVersion: 0,
   correlationId: 0,

@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import type { CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse } from '@millrace/protocol'
 import { type Acls, Operation, ResourceType } from '@millrace/security'
 import { type Failure, NO_AUTHORIZER, onCluster } from '../access/access.ts'
-import type { Handler } from '../services.ts'
+import type { Handler } from '../handler-deps.ts'
 import { type ErrorResponse, forwardToController } from './forwarding.ts'
 
 /** The maximum number of comparisons between filters and ACLs. The response lists the matching ACLs for each filter. */
@@ -14,10 +14,10 @@ const TOO_MANY_FILTERS: Failure = {
 
 /** The controller creates and deletes ACLs. Without an authorizer they would have no effect, so the requests are rejected. */
 export const createAcls = withAuthorizer(createAclsError)
-export const deleteAcls: Handler<DeleteAclsRequest, DeleteAclsResponse> = (exchange, request, services) => {
-  if (request.filters.length > 1 && needsTooMuch(request, services.broker.image.acls))
+export const deleteAcls: Handler<DeleteAclsRequest, DeleteAclsResponse> = (exchange, request, deps) => {
+  if (request.filters.length > 1 && isTooExpensive(request, deps.broker.image.acls))
     exchange.respond(deleteAclsError(request, TOO_MANY_FILTERS))
-  else forwardDeletion(exchange, request, services)
+  else forwardDeletion(exchange, request, deps)
 }
 const forwardDeletion = withAuthorizer(deleteAclsError)
 
@@ -28,14 +28,14 @@ function withAuthorizer<Request, Response>(
   errorResponse: ErrorResponse<Request, Response>,
 ): Handler<Request, Response> {
   const forward = forwardToController(errorResponse)
-  return (exchange, request, services) => {
-    if (services.authorizer !== null) return forward(exchange, request, services)
+  return (exchange, request, deps) => {
+    if (deps.authorizer !== null) return forward(exchange, request, deps)
     exchange.respond(errorResponse(request, NO_AUTHORIZER, exchange.version))
   }
 }
 
 /** A filter that names a resource is only compared with the ACLs of that resource. */
-function needsTooMuch({ filters }: DeleteAclsRequest, acls: Acls): boolean {
+function isTooExpensive({ filters }: DeleteAclsRequest, acls: Acls): boolean {
   let comparisons = 0
   return filters.some(({ resourceTypeFilter: type, resourceNameFilter: name }) => {
     comparisons +=

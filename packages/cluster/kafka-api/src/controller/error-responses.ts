@@ -125,7 +125,7 @@ export function alterUserScramCredentialsError(
 }
 
 /** For APIs whose response has only the error: UnregisterBroker, AddRaftVoter and RemoveRaftVoter. */
-export function onlyError(
+export function topLevelError(
   _request: unknown,
   error: ForwardingError,
 ): UnregisterBrokerResponse & AddRaftVoterResponse & RemoveRaftVoterResponse {

@@ -1,7 +1,7 @@
 import { ErrorCode, errorName } from '@millrace/base'
 import { CreatePartitionsApi, CreateTopicsApi, DeleteTopicsApi } from '@millrace/protocol'
 import { principalText } from '@millrace/security'
-import type { Handler } from '../services.ts'
+import type { Handler } from '../handler-deps.ts'
 
 /** For requests that have no timeout of their own. */
 const DEFAULT_TIMEOUT_MS = 30_000
@@ -37,7 +37,7 @@ export function forwardToController<Request, Response>(
     if (hasTooManyItems(request)) return exchange.respond(errorResponse(request, TOO_MANY_ITEMS, exchange.version))
     const { api, version, clientId, body, connection } = exchange
     const principal = principalText(connection.caller.principal)
-    const timeoutMs = Math.min(MAX_TIMEOUT_MS, timeoutOf(request))
+    const timeoutMs = Math.min(MAX_TIMEOUT_MS, requestTimeoutMs(request))
     const forwarded = { apiKey: api.key, apiVersion: version, clientId: clientId ?? '', principal, body, timeoutMs }
     broker.controller.forward(forwarded, (error, response) =>
       connection.guard(() => {
@@ -47,7 +47,7 @@ export function forwardToController<Request, Response>(
           return
         }
         if (error === ErrorCode.REQUEST_TIMED_OUT)
-          changes?.followLate(exchange, () => errorResponse(request, APPLIED, version))
+          changes?.observeLate(exchange, () => errorResponse(request, APPLIED, version))
         exchange.respond(errorResponse(request, forwardingError(error), version))
       }),
     )
@@ -69,16 +69,19 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
 }
 
 /** A request with a timeout of 0 waits for the decision, too: librdkafka takes its REQUEST_TIMED_OUT for success, and would hide a rejection. */
-function timeoutOf(request: unknown): number {
+function requestTimeoutMs(request: unknown): number {
   const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }
   return timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS
 }
 
 function forwardingError(error: ErrorCode): ForwardingError {
-  return { errorCode: error === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : error, errorMessage: explain(error) }
+  return {
+    errorCode: error === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : error,
+    errorMessage: describeError(error),
+  }
 }
 
-function explain(error: ErrorCode): string {
+function describeError(error: ErrorCode): string {
   if (error === ErrorCode.NOT_CONTROLLER)
     return 'there is no active controller; retry when the controller quorum has elected one'
   if (error === ErrorCode.REQUEST_TIMED_OUT)

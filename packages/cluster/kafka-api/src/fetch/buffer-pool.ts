@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, retains } from '@millrace/base'
+import { type Clock, LIMITS, trackRetained } from '@millrace/base'
 
 /** A buffer holds one piece of a partition, and the part of an index interval that is read before it. */
 export const bufferBytes = (): number => Math.ceil(LIMITS.fetchPieceBytes * (1 + 1 / 16))
@@ -37,7 +37,7 @@ export class BufferPool {
     this.clock = clock
     this.maxBuffers = options.maxBuffers ?? LIMITS.fetchBuffers
     this.onReturn = options.onReturn
-    retains('the buffers for fetches', () => ({
+    trackRetained('the buffers for fetches', () => ({
       views: [...this.free, ...this.borrowed.keys()],
       limitBytes: this.maxBuffers * bufferBytes(),
       spareBuffers: 0,
@@ -63,7 +63,7 @@ export class BufferPool {
   }
 
   /** Call it when nothing reads from or writes to the buffer any more. */
-  giveBack(buffer: Uint8Array): void {
+  release(buffer: Uint8Array): void {
     if (!this.borrowed.delete(buffer)) return
     this.onReturn?.(buffer)
     this.free.push(buffer)

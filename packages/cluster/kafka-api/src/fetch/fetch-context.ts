@@ -1,7 +1,7 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import type { FetchRequest } from '@millrace/protocol'
 import type { Replica } from '@millrace/broker'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { FetchPartition, type FetchOptions } from './fetch-partition.ts'
 import { TOPIC_IDS_SINCE } from './fetch-response.ts'
 import type { FetchedTopic } from './fetch-response.ts'
@@ -27,15 +27,15 @@ export interface FetchContext {
   /** Call it once, when everything is read. */
   contents(): FetchContents
   /** The same for a client that has to wait first: nothing is sent, so the session does not change. */
-  withheld(): FetchContents
+  throttledContents(): FetchContents
   /** Lets a newer request of the same session interrupt this fetch. */
   started(fetch: SessionFetch): void
   /** The response is encoded, or the client has disconnected. */
   ended(): void
 }
 
-export interface FetchContextParts {
-  readonly services: Services
+export interface FetchContextInit {
+  readonly deps: HandlerDeps
   readonly version: number
   readonly request: FetchRequest
   readonly options: FetchOptions
@@ -46,31 +46,31 @@ export interface FetchContextParts {
  * its partitions closes the session that it names. Any other request needs an existing session, its current epoch, and
  * the same way to name topics; otherwise the result is the error of the whole response.
  */
-export function contextOf(parts: FetchContextParts): FetchContext | ErrorCode {
-  const { services, version, request } = parts
+export function newFetchContext(init: FetchContextInit): FetchContext | ErrorCode {
+  const { deps, version, request } = init
   const { sessionId, sessionEpoch } = request
-  const { fetchSessions } = services
+  const { fetchSessions } = deps
   if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
     if (sessionId !== NO_SESSION) fetchSessions.remove(sessionId)
-    return sessionEpoch === FINAL_EPOCH ? new SessionlessFetch(parts) : new FullFetch(parts)
+    return sessionEpoch === FINAL_EPOCH ? new SessionlessFetch(init) : new FullFetch(init)
   }
   const session = fetchSessions.get(sessionId)
   if (session === null) return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
   if (session.epoch !== sessionEpoch) return ErrorCode.INVALID_FETCH_SESSION_EPOCH
   if (session.usesTopicIds !== version >= TOPIC_IDS_SINCE) return ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR
   session.currentFetch?.interrupt()
-  if (!fetchSessions.hasRoomFor(session.addedPartitions(request.topics))) {
+  if (!fetchSessions.hasCapacityFor(session.addedPartitions(request.topics))) {
     fetchSessions.remove(sessionId)
     return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
   }
   session.update(request.topics, request.forgottenTopicsData)
   if (session.size === 0) {
     fetchSessions.remove(sessionId)
-    return new SessionlessFetch(parts)
+    return new SessionlessFetch(init)
   }
-  fetchSessions.used(session)
+  fetchSessions.touch(session)
   session.advanceEpoch()
-  return new IncrementalFetch(parts, session)
+  return new IncrementalFetch(init, session)
 }
 
 /** The request names all partitions, and the response contains all of them. */
@@ -78,12 +78,12 @@ class SessionlessFetch implements FetchContext {
   readonly partitions: FetchPartition[] = []
   protected readonly topics: { name: string; readonly id: Uuid; readonly partitions: FetchPartition[] }[] = []
 
-  constructor({ services, request, options }: FetchContextParts) {
+  constructor({ deps, request, options }: FetchContextInit) {
     for (const { topic: name, topicId: id, partitions } of request.topics) {
       const topic = { name, id, partitions: [] as FetchPartition[] }
       for (const requested of partitions) {
         const partition = new FetchPartition(requested)
-        partition.startFetch(findReplica(services, topic, requested.partition, options), options)
+        partition.startFetch(findReplica(deps, topic, requested.partition, options), options)
         topic.partitions.push(partition)
         this.partitions.push(partition)
       }
@@ -95,7 +95,7 @@ class SessionlessFetch implements FetchContext {
     return { sessionId: NO_SESSION, topics: this.topics }
   }
 
-  withheld(): FetchContents {
+  throttledContents(): FetchContents {
     return { sessionId: NO_SESSION, topics: [] }
   }
 
@@ -106,11 +106,11 @@ class SessionlessFetch implements FetchContext {
 
 /** Like {@link SessionlessFetch}, and the response starts a session if there is room for one. */
 class FullFetch extends SessionlessFetch {
-  private readonly parts: FetchContextParts
+  private readonly init: FetchContextInit
 
-  constructor(parts: FetchContextParts) {
-    super(parts)
-    this.parts = parts
+  constructor(init: FetchContextInit) {
+    super(init)
+    this.init = init
   }
 
   override contents(): FetchContents {
@@ -118,8 +118,8 @@ class FullFetch extends SessionlessFetch {
   }
 
   private createSession(): number {
-    const { services, version, request } = this.parts
-    const { fetchSessions } = services
+    const { deps, version, request } = this.init
+    const { fetchSessions } = deps
     if (this.partitions.length === 0) return NO_SESSION
     const usesTopicIds = version >= TOPIC_IDS_SINCE
     const session = fetchSessions.create({ partitions: this.partitions.length, usesTopicIds })
@@ -127,7 +127,7 @@ class FullFetch extends SessionlessFetch {
     const topics = request.topics.map((requested, at) => ({ ...requested, topic: this.topics[at]?.name ?? '' }))
     session.update(topics, [])
     session.markAllSent(this.partitions)
-    fetchSessions.used(session)
+    fetchSessions.touch(session)
     return session.id
   }
 }
@@ -137,10 +137,10 @@ class IncrementalFetch implements FetchContext {
   readonly partitions: readonly SessionPartition[]
   private readonly session: FetchSession
 
-  constructor({ services, options }: FetchContextParts, session: FetchSession) {
+  constructor({ deps, options }: FetchContextInit, session: FetchSession) {
     this.session = session
     this.partitions = session.partitions
-    for (const one of this.partitions) one.startFetch(findReplica(services, one.topic, one.index, options), options)
+    for (const one of this.partitions) one.startFetch(findReplica(deps, one.topic, one.index, options), options)
   }
 
   started(fetch: SessionFetch): void {
@@ -159,7 +159,7 @@ class IncrementalFetch implements FetchContext {
     return { sessionId: this.session.id, topics }
   }
 
-  withheld(): FetchContents {
+  throttledContents(): FetchContents {
     return { sessionId: this.session.id, topics: [] }
   }
 
@@ -173,12 +173,12 @@ class IncrementalFetch implements FetchContext {
  * created again.
  */
 function findReplica(
-  services: Services,
+  deps: HandlerDeps,
   topic: { name: string; readonly id: Uuid },
   partition: number,
   { byId, topicError }: FetchOptions,
 ): Replica | ErrorCode {
-  const { replicas, image } = services.broker
+  const { replicas, image } = deps.broker
   if (byId && topic.name === '') topic.name = image.topics.get(topic.id)?.name ?? ''
   // An id that is unknown reveals nothing.
   const denied = topic.name === '' ? ErrorCode.NONE : (topicError?.(topic.name) ?? ErrorCode.NONE)

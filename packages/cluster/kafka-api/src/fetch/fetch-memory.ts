@@ -21,7 +21,7 @@ export class FetchMemory implements ReadMemory {
   private usedBytes = 0
   private activeReads = 0
   private released = false
-  private isForfeited = false
+  private isAbandoned = false
 
   constructor(pool: BufferPool) {
     this.pool = pool
@@ -44,8 +44,8 @@ export class FetchMemory implements ReadMemory {
     return this.takeFrom(buffer, bytes)
   }
 
-  borrowed(giveBack: () => void): void {
-    this.loans.push(giveBack)
+  addLoan(release: () => void): void {
+    this.loans.push(release)
   }
 
   /** A read writes to this memory until `readEnded`. */
@@ -59,8 +59,8 @@ export class FetchMemory implements ReadMemory {
   }
 
   /** A read was abandoned while the disk may still write to this memory. So none of it is reused: the pool replaces buffers that are not returned. */
-  forfeit(): void {
-    this.isForfeited = true
+  abandon(): void {
+    this.isAbandoned = true
   }
 
   /** Drops what was read so far. More may be read afterwards. */
@@ -85,7 +85,7 @@ export class FetchMemory implements ReadMemory {
     const { buffers, loans } = this
     this.buffers = []
     this.loans = []
-    for (const giveBack of loans) giveBack()
-    if (!this.isForfeited) for (const buffer of buffers) this.pool.giveBack(buffer)
+    for (const release of loans) release()
+    if (!this.isAbandoned) for (const buffer of buffers) this.pool.release(buffer)
   }
 }

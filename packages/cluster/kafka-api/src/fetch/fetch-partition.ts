@@ -195,8 +195,9 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   addRecords(slice: ReplicaSlice): void {
     this.parts = this.bytes === 0 ? slice.parts : [...this.parts, ...slice.parts]
     this.bytes += slice.bytes
-    this.moveBehind(slice)
-    if (this.limits.isolation === 1 && slice.aborted !== undefined) this.aborted = merged(this.aborted, slice.aborted)
+    this.advancePast(slice)
+    if (this.limits.isolation === 1 && slice.aborted !== undefined)
+      this.aborted = mergeAborted(this.aborted, slice.aborted)
   }
 
   /**
@@ -207,7 +208,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     const last = this.bytes === 0 ? lastEmptyBatch(slice) : null
     if (last === null) return false
     this.skipped = last
-    this.moveBehind(slice)
+    this.advancePast(slice)
     return true
   }
 
@@ -222,7 +223,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     this.bytes = skipped.length
   }
 
-  private moveBehind(slice: LogSlice): void {
+  private advancePast(slice: LogSlice): void {
     this.nextOffset = slice.nextOffset
     // The high watermark may have advanced since `refresh`. A response must not contain records above the watermark that
     // it reports.
@@ -255,7 +256,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
  * A transaction that two slices have is listed once, or librdkafka would skip the producer's next one. Its marker identifies it, since a
  * replica may know only the part in its local log.
  */
-function merged(earlier: readonly AbortedRange[], later: readonly AbortedRange[]): readonly AbortedRange[] {
+function mergeAborted(earlier: readonly AbortedRange[], later: readonly AbortedRange[]): readonly AbortedRange[] {
   if (earlier.length === 0) return later
   const markers = new Set(earlier.map(({ lastOffset }) => lastOffset))
   return [...earlier, ...later.filter(({ lastOffset }) => !markers.has(lastOffset))].sort(

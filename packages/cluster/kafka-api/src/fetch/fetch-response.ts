@@ -1,6 +1,6 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
 import type { AbortedRange } from '@millrace/broker'
-import { FetchApi, framed } from '@millrace/protocol'
+import { FetchApi, finishFrame } from '@millrace/protocol'
 import { uuid, Writer } from '@millrace/codec'
 import type { EpochEnd } from '@millrace/storage'
 import type { ClientEndpoint } from '../cluster/endpoints.ts'
@@ -87,7 +87,7 @@ export function encodeFetchResponse(result: FetchResult): Uint8Array[] {
     if (flexible) writer.uint8(0)
   }
   if (flexible) writeEndpoints(writer, result.endpoints)
-  return framed(writer)
+  return finishFrame(writer)
 }
 
 function writePartition(writer: Writer, partition: FetchedPartition, result: FetchResult, flexible: boolean): void {

@@ -90,7 +90,7 @@ export class FetchSession {
   addedPartitions(topics: readonly RequestedTopic[]): number {
     let added = 0
     for (const requested of topics) {
-      const known = this.topics.get(this.keyOf(requested))?.partitions
+      const known = this.topics.get(this.toKey(requested))?.partitions
       for (const { partition } of requested.partitions) if (known === undefined || !known.has(partition)) added++
     }
     return added
@@ -99,7 +99,7 @@ export class FetchSession {
   /** Adds, changes and removes partitions as the request says. */
   update(topics: readonly RequestedTopic[], forgotten: readonly ForgottenTopic[]): void {
     for (const requested of topics) {
-      const { topic, partitions } = this.topicOf(requested)
+      const { topic, partitions } = this.topicEntry(requested)
       for (const one of requested.partitions) {
         const known = partitions.get(one.partition)
         if (known !== undefined) {
@@ -148,7 +148,7 @@ export class FetchSession {
   }
 
   private forget(forgotten: ForgottenTopic, removed: Set<SessionPartition>): void {
-    const key = this.keyOf(forgotten)
+    const key = this.toKey(forgotten)
     const topic = this.topics.get(key)
     if (topic === undefined) return
     for (const index of forgotten.partitions) {
@@ -160,8 +160,8 @@ export class FetchSession {
     if (topic.partitions.size === 0) this.topics.delete(key)
   }
 
-  private topicOf(requested: RequestedTopic): { topic: SessionTopic; partitions: Map<number, SessionPartition> } {
-    const key = this.keyOf(requested)
+  private topicEntry(requested: RequestedTopic): { topic: SessionTopic; partitions: Map<number, SessionPartition> } {
+    const key = this.toKey(requested)
     let found = this.topics.get(key)
     if (found === undefined) {
       found = { topic: { name: requested.topic, id: requested.topicId }, partitions: new Map() }
@@ -170,7 +170,7 @@ export class FetchSession {
     return found
   }
 
-  private keyOf({ topic, topicId }: { readonly topic: string; readonly topicId: Uuid }): string {
+  private toKey({ topic, topicId }: { readonly topic: string; readonly topicId: Uuid }): string {
     return this.usesTopicIds ? topicId : topic
   }
 }

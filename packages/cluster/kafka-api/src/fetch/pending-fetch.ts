@@ -1,12 +1,12 @@
 import { ErrorCode, LIMITS } from '@millrace/base'
 import type { Done, IoError } from '@millrace/base'
 import type { Replica, ReplicaSlice } from '@millrace/broker'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { Deadline } from '../timing-wheel.ts'
 import { type FetchMemory, maxResponseBytes } from './fetch-memory.ts'
 import type { FetchPartition, PartitionFetch } from './fetch-partition.ts'
 
-export interface PendingFetchParts {
+export interface PendingFetchInit {
   readonly version: number
   readonly maxWaitMs: number
   readonly minBytes: number
@@ -34,8 +34,8 @@ type State = 'new' | 'waiting' | 'ready' | 'reading' | 'ended'
  * follows.
  */
 export class PendingFetch extends Deadline implements PartitionFetch {
-  private readonly services: Services
-  private readonly parts: PendingFetchParts
+  private readonly deps: HandlerDeps
+  private readonly init: PendingFetchInit
   /** When it last stopped waiting for records; 0 if it has not waited. */
   waitedUntilUs = 0
   private state: State = 'new'
@@ -62,14 +62,14 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   /** The partitions whose read from the remote tier has failed. */
   private unavailable: FetchPartition[] | null = null
 
-  constructor(services: Services, parts: PendingFetchParts) {
+  constructor(deps: HandlerDeps, init: PendingFetchInit) {
     super()
-    this.services = services
-    this.parts = parts
+    this.deps = deps
+    this.init = init
   }
 
   start(): void {
-    const { partitions, maxWaitMs, minBytes, maxBytes } = this.parts
+    const { partitions, maxWaitMs, minBytes, maxBytes } = this.init
     let maxAvailableBytes = 0
     for (const partition of partitions) {
       partition.fetch = this
@@ -91,7 +91,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   expire(): void {
-    if (this.state === 'waiting') this.parts.guard(() => this.stopWaitingAndRead())
+    if (this.state === 'waiting') this.init.guard(() => this.stopWaitingAndRead())
   }
 
   /** Other fetches are notified after this one, so it must not throw. */
@@ -100,12 +100,12 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     try {
       this.refreshOne(partition)
     } catch (error) {
-      this.parts.failed(error)
+      this.init.failed(error)
     }
   }
 
   private get nowUs(): number {
-    return this.services.broker.world.clock.monotonicUs()
+    return this.deps.broker.world.clock.monotonicUs()
   }
 
   private get isSatisfied(): boolean {
@@ -115,7 +115,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private refresh(): void {
     this.availableBytes = 0
     this.needsResponse = false
-    for (const partition of this.parts.partitions) {
+    for (const partition of this.init.partitions) {
       partition.refresh()
       this.include(partition)
     }
@@ -127,8 +127,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     this.include(partition)
     if (!this.isSatisfied) return
     this.state = 'ready'
-    this.services.broker.world.timers.endOfTurn(() => {
-      if (this.state === 'ready') this.parts.guard(() => this.stopWaitingAndRead())
+    this.deps.broker.world.timers.endOfTurn(() => {
+      if (this.state === 'ready') this.init.guard(() => this.stopWaitingAndRead())
     })
   }
 
@@ -139,14 +139,14 @@ export class PendingFetch extends Deadline implements PartitionFetch {
 
   private wait(waitMs: number): void {
     this.state = 'waiting'
-    this.services.wheel.add(this, waitMs)
-    for (const partition of this.parts.partitions)
-      if (partition.replica !== null) this.services.watches.add(partition.replica, partition)
+    this.deps.wheel.add(this, waitMs)
+    for (const partition of this.init.partitions)
+      if (partition.replica !== null) this.deps.watches.add(partition.replica, partition)
   }
 
   private stopWaiting(): void {
     this.cancel()
-    for (const partition of this.parts.partitions) partition.stopWaiting()
+    for (const partition of this.init.partitions) partition.stopWaiting()
   }
 
   private stopWaitingAndRead(): void {
@@ -158,15 +158,15 @@ export class PendingFetch extends Deadline implements PartitionFetch {
 
   /** Reads from disk run in parallel, so each partition gets its share of the response before its read starts. */
   private read(): void {
-    const { responseBudget } = this.services
+    const { responseBudget } = this.deps
     this.state = 'reading'
     this.hasFailedRead = false
-    const maxBytes = responseBudget.allowance(Math.max(0, this.parts.maxBytes))
-    this.remainingBytes = Math.min(maxBytes, this.parts.memory.allowance)
+    const maxBytes = responseBudget.allowance(Math.max(0, this.init.maxBytes))
+    this.remainingBytes = Math.min(maxBytes, this.init.memory.allowance)
     this.chargedBytes = Math.min(this.remainingBytes, this.availableBytes)
     responseBudget.charge(this.chargedBytes)
     this.activeReads = 1
-    for (const partition of this.parts.partitions) {
+    for (const partition of this.init.partitions) {
       if (partition.availableBytes > 0 && partition.error === ErrorCode.NONE) this.readPartition(partition)
     }
     this.readEnded()
@@ -190,15 +190,15 @@ export class PendingFetch extends Deadline implements PartitionFetch {
 
   /** Reads the partition piece by piece. Returns false when a read is asynchronous; its callback then continues. */
   private readPieces(partition: FetchPartition): boolean {
-    const { memory } = this.parts
+    const { memory } = this.init
     for (;;) {
       const maxBytes = Math.min(partition.remainingBytes, LIMITS.fetchPieceBytes)
       memory.readStarted()
       const later: Done<ReplicaSlice> = (error, slice) => {
-        if (error?.code === 'EAGAIN') memory.forfeit()
+        if (error?.code === 'EAGAIN') memory.abandon()
         memory.readEnded()
         if (this.state === 'ended') return
-        this.parts.guard(() => {
+        this.init.guard(() => {
           if (this.addPiece(partition, error, slice) || this.readPieces(partition)) this.readEnded()
         })
       }
@@ -240,18 +240,18 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private readEnded(): void {
     if (--this.activeReads > 0) return
     this.releaseBudget()
-    const { partitions, version } = this.parts
+    const { partitions, version } = this.init
     const { oversized } = this
     const foundNothing = partitions.every(({ bytes }) => bytes === 0)
     if (foundNothing && oversized !== null) oversized.partition.addRecords(oversized.slice)
-    else if (foundNothing && (this.continueBehindFailed() || this.continueBehindSkipped())) return
+    else if (foundNothing && (this.continueAfterFailed() || this.continueAfterSkipped())) return
     if (!foundNothing || oversized !== null) this.withholdRemoteErrors()
     this.state = 'ended'
     for (const partition of partitions) {
       partition.addSkippedBatch()
-      partition.error = knownError(partition.error, version)
+      partition.error = errorForVersion(partition.error, version)
     }
-    this.parts.done()
+    this.init.done()
   }
 
   /** kafkajs discards a whole response if one partition has an error, so an outage of the bucket would stop its local partitions, too. */
@@ -267,13 +267,13 @@ export class PendingFetch extends Deadline implements PartitionFetch {
    * Gives the shares of unreadable partitions to the others, which would otherwise get nothing for as long as those come
    * first. Returns false if there is nothing more to read.
    */
-  private continueBehindFailed(): boolean {
+  private continueAfterFailed(): boolean {
     if (!this.hasFailedRead) return false
-    const others = this.parts.partitions.filter(({ error }) => error === ErrorCode.NONE)
+    const others = this.init.partitions.filter(({ error }) => error === ErrorCode.NONE)
     for (const partition of others) partition.refresh()
     if (others.every(({ availableBytes }) => availableBytes === 0)) return false
     this.firstBatchGiven = false
-    this.parts.memory.clear()
+    this.init.memory.clear()
     this.read()
     return true
   }
@@ -282,11 +282,11 @@ export class PendingFetch extends Deadline implements PartitionFetch {
    * All batches so far had no records: continues reading, or waits for more. Returns false when the response must be sent
    * without records.
    */
-  private continueBehindSkipped(): boolean {
-    if (!this.skippedBatches || this.parts.partitions.some(({ error }) => error !== ErrorCode.NONE)) return false
+  private continueAfterSkipped(): boolean {
+    if (!this.skippedBatches || this.init.partitions.some(({ error }) => error !== ErrorCode.NONE)) return false
     this.skippedBatches = false
     this.firstBatchGiven = false
-    this.parts.memory.clear()
+    this.init.memory.clear()
     this.refresh()
     const remainingMs = (this.deadlineUs - this.nowUs) / 1000
     if (!this.isSatisfied && remainingMs > 0) this.wait(remainingMs)
@@ -296,7 +296,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   private releaseBudget(): void {
-    this.services.responseBudget.release(this.chargedBytes)
+    this.deps.responseBudget.release(this.chargedBytes)
     this.chargedBytes = 0
   }
 }
@@ -305,7 +305,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
  * The nearest error that the version supports, because clients treat unknown errors as fatal. KAFKA_STORAGE_ERROR exists
  * since version 6, OFFSET_NOT_AVAILABLE since version 11.
  */
-function knownError(error: ErrorCode, version: number): ErrorCode {
+function errorForVersion(error: ErrorCode, version: number): ErrorCode {
   if (error === ErrorCode.KAFKA_STORAGE_ERROR && version < 6) return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (error === ErrorCode.OFFSET_NOT_AVAILABLE && version < 11) return ErrorCode.NOT_LEADER_OR_FOLLOWER
   return error

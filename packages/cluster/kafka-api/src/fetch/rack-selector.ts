@@ -1,6 +1,6 @@
 import type { InSyncFollower, ReplicaSelector } from '@millrace/broker'
-import { endpointOf } from '../cluster/endpoints.ts'
-import type { Services } from '../services.ts'
+import { findEndpoint } from '../cluster/endpoints.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
@@ -8,10 +8,10 @@ const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
  * Selects the replica that a consumer in this rack reads from, according to `replica.selector.class`; null when it is always
  * the leader.
  */
-export function selectorFor(services: Services, rack: string): ReplicaSelector | null {
-  if (rack === '' || services.settings.broker('replica.selector.class') !== RACK_AWARE) return null
+export function selectorFor(deps: HandlerDeps, rack: string): ReplicaSelector | null {
+  if (rack === '' || deps.settings.broker('replica.selector.class') !== RACK_AWARE) return null
   // No follower is closer than a leader in the same rack.
-  return rack === services.broker.config.rack ? null : new RackSelector(services, rack)
+  return rack === deps.broker.config.rack ? null : new RackSelector(deps, rack)
 }
 
 /**
@@ -19,11 +19,11 @@ export function selectorFor(services: Services, rack: string): ReplicaSelector |
  * the largest id.
  */
 class RackSelector implements ReplicaSelector {
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly rack: string
 
-  constructor(services: Services, rack: string) {
-    this.services = services
+  constructor(deps: HandlerDeps, rack: string) {
+    this.deps = deps
     this.rack = rack
   }
 
@@ -38,9 +38,9 @@ class RackSelector implements ReplicaSelector {
   }
 
   private isInRack(brokerId: number): boolean {
-    const { broker, listener } = this.services
+    const { broker, listener } = this.deps
     const image = broker.image.brokers.get(brokerId)
     if (image === undefined || image.fenced || image.rack !== this.rack) return false
-    return endpointOf(image, listener.name) !== null
+    return findEndpoint(image, listener.name) !== null
   }
 }

@@ -2,8 +2,8 @@ import { ErrorCode } from '@millrace/base'
 import type { GroupRequest, Reply } from '@millrace/groups'
 import { ResponseSize } from '../connections/response-size.ts'
 import type { Exchange } from '../connections/exchange.ts'
-import { inTurns } from '../connections/turns.ts'
-import type { Services } from '../services.ts'
+import { forEachSliced } from '../connections/time-slicing.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** A request to the coordinator of one group, and how its outcome becomes a (part of the) response to the client. */
 export interface CoordinatorRequest<R, Result> {
@@ -11,7 +11,7 @@ export interface CoordinatorRequest<R, Result> {
   /** Wait some seconds while the coordinator loads, instead of failing at once. */
   readonly waitsForLoading?: boolean
   /** How much of the request the coordinator keeps. */
-  readonly keptBytes?: number
+  readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
   toResponse(response: R): Result
   failed(error: ErrorCode): Result
@@ -22,15 +22,15 @@ export interface CoordinatorRequest<R, Result> {
  * refer to the bytes of the client's request, which are released. When the client disconnects, the coordinator request
  * is dropped, unless an observer needs its result.
  */
-export function askCoordinator<R, Response>(
+export function callCoordinator<R, Response>(
   exchange: Exchange<Response>,
   request: CoordinatorRequest<R, Response>,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
-  askCoordinators(exchange, { requests: [request], respond: ([result]) => result as Response }, services)
+  callCoordinators(exchange, { requests: [request], respond: ([result]) => result as Response }, deps)
 }
 
-interface Questions<R, Result, Response> {
+interface CoordinatorRequests<R, Result, Response> {
   readonly requests: readonly CoordinatorRequest<R, Result>[]
   respond(results: readonly Result[]): Response
   /** The requests change the groups, so each outcome must be in the response, which is then about as long as the request. Default false. */
@@ -41,12 +41,12 @@ interface Questions<R, Result, Response> {
  * Asks about several groups, which must be different ones. `respond` gets the results in the order of the requests once all have arrived. The
  * response size is limited: groups beyond it fail with COORDINATOR_LOAD_IN_PROGRESS, on which clients retry them.
  */
-export function askCoordinators<R, Result, Response>(
+export function callCoordinators<R, Result, Response>(
   exchange: Exchange<Response>,
-  { respond, ...questions }: Questions<R, Result, Response>,
-  services: Services,
+  { respond, ...questions }: CoordinatorRequests<R, Result, Response>,
+  deps: HandlerDeps,
 ): void {
-  collectResults(exchange, { ...questions, done: (results) => exchange.respond(respond(results)) }, services)
+  collectResults(exchange, { ...questions, done: (results) => exchange.respond(respond(results)) }, deps)
 }
 
 /** The same, for a handler that has more to do before it responds. */
@@ -56,12 +56,14 @@ export function collectResults<R, Result, Response>(
     requests,
     done,
     areChanges = false,
-  }: Omit<Questions<R, Result, Response>, 'respond'> & { readonly done: (results: readonly Result[]) => void },
-  services: Services,
+  }: Omit<CoordinatorRequests<R, Result, Response>, 'respond'> & {
+    readonly done: (results: readonly Result[]) => void
+  },
+  deps: HandlerDeps,
 ): void {
   const results: Result[] = []
   const cancellations: (() => void)[] = []
-  const size = new ResponseSize(services.responseBudget)
+  const size = new ResponseSize(deps.responseBudget)
   const isLimited = requests.length > 1 && !areChanges
   let missing = requests.length + 1
   const countDown = (): void => {
@@ -73,19 +75,19 @@ export function collectResults<R, Result, Response>(
       results[at] = result()
       countDown()
     })
-  const ask = (one: CoordinatorRequest<R, Result>, at: number): void => {
-    const tooMuch = (): Result => one.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-    if (services.referrals.refers(exchange)) return complete(at, () => one.failed(ErrorCode.NOT_COORDINATOR))
-    if (size.isReached) return complete(at, tooMuch)
-    const cancel = services.broker.groups.ask<R>({
+  const submit = (one: CoordinatorRequest<R, Result>, at: number): void => {
+    const overLimit = (): Result => one.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    if (deps.redirector.redirects(exchange)) return complete(at, () => one.failed(ErrorCode.NOT_COORDINATOR))
+    if (size.isReached) return complete(at, overLimit)
+    const cancel = deps.broker.groups.submit<R>({
       groupId: one.groupId,
       waitsForLoading: one.waitsForLoading ?? false,
-      keptBytes: one.keptBytes ?? 0,
+      retainedBytes: one.retainedBytes ?? 0,
       request: (reply) => one.request(reply),
       completed: (response) =>
         complete(at, () => {
           const result = one.toResponse(response)
-          return !isLimited || size.hasRoomFor(result) ? result : tooMuch()
+          return !isLimited || size.tryAdd(result) ? result : overLimit()
         }),
       failed: (error) => complete(at, () => one.failed(error)),
     })
@@ -96,7 +98,7 @@ export function collectResults<R, Result, Response>(
     exchange.onDisconnect = () => {
       for (const cancel of cancellations) cancel()
     }
-  inTurns(exchange, { items: requests, take: ask, done: countDown }, services.broker.world)
+  forEachSliced(exchange, { items: requests, take: submit, done: countDown }, deps.broker.world)
 }
 
 /** The address of a client as Kafka writes it: `/127.0.0.1`. */

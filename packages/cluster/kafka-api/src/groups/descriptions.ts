@@ -2,12 +2,12 @@
 import { ErrorCode } from '@millrace/base'
 import type { NamedPartitions } from '@millrace/groups'
 import {
-  OPERATIONS_NOT_ASKED,
+  AUTHORIZED_OPERATIONS_OMITTED,
   type ShareGroupDescribeRequest,
   type ShareGroupDescribeResponse,
 } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { type Access, GROUP_DENIED, split, TOPIC_DENIED } from '../access/access.ts'
+import { type AccessRule, GROUP_DENIED, splitByAccess, TOPIC_DENIED } from '../access/access.ts'
 
 type ShareGroup = ShareGroupDescribeResponse['groups'][number]
 type Assignment = ShareGroup['members'][number]['assignment']
@@ -30,7 +30,7 @@ export const UNKNOWN_GROUP = {
   members: [],
 }
 
-export function assignmentOf(partitions: readonly NamedPartitions[]): Assignment {
+export function toAssignment(partitions: readonly NamedPartitions[]): Assignment {
   return {
     topicPartitions: partitions.map((one) => ({
       topicId: one.topicId,
@@ -42,26 +42,28 @@ export function assignmentOf(partitions: readonly NamedPartitions[]): Assignment
 
 /** Describing a group requires DESCRIBE on the topics that are assigned in it. Other subscribed topics are left out without it. */
 export function describeAccess<Member extends { readonly subscribedTopicNames: readonly string[] }>(
-  assignmentsOf: (member: Member) => readonly Assignment[],
-): Access<ShareGroupDescribeRequest, Described<Member>> {
+  getAssignments: (member: Member) => readonly Assignment[],
+): AccessRule<ShareGroupDescribeRequest, Described<Member>> {
   return ({ request, permissions }) => {
-    const groups = split([...new Set(request.groupIds)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
-    const unknown = { ...UNKNOWN_GROUP, authorizedOperations: OPERATIONS_NOT_ASKED }
+    const groups = splitByAccess([...new Set(request.groupIds)], (id) => permissions.mayGroup(Operation.DESCRIBE, id))
+    const unknown = { ...UNKNOWN_GROUP, authorizedOperations: AUTHORIZED_OPERATIONS_OMITTED }
     const denied = (groups?.denied ?? []).map((groupId) => ({ ...unknown, groupId, errorCode: GROUP_DENIED.errorCode }))
     const isVisible = ({ members }: Group<Member>): boolean =>
       members
-        .flatMap(assignmentsOf)
+        .flatMap(getAssignments)
         .flatMap(({ topicPartitions }) => topicPartitions)
-        .every(({ topicName }) => permissions.sees(ResourceType.TOPIC, topicName))
+        .every(({ topicName }) => permissions.canDescribe(ResourceType.TOPIC, topicName))
     const withVisibleNames = (member: Member): Member => ({
       ...member,
-      subscribedTopicNames: member.subscribedTopicNames.filter((name) => permissions.sees(ResourceType.TOPIC, name)),
+      subscribedTopicNames: member.subscribedTopicNames.filter((name) =>
+        permissions.canDescribe(ResourceType.TOPIC, name),
+      ),
     })
     const checked = (group: Group<Member>): Group<Member> => {
-      if (group.errorCode !== ErrorCode.NONE) return { ...group, authorizedOperations: OPERATIONS_NOT_ASKED }
+      if (group.errorCode !== ErrorCode.NONE) return { ...group, authorizedOperations: AUTHORIZED_OPERATIONS_OMITTED }
       const authorizedOperations = request.includeAuthorizedOperations
         ? permissions.groupOperations(group.groupId)
-        : OPERATIONS_NOT_ASKED
+        : AUTHORIZED_OPERATIONS_OMITTED
       return isVisible(group)
         ? { ...group, members: group.members.map(withVisibleNames), authorizedOperations }
         : { ...group, ...TOPIC_DENIED, members: [], authorizedOperations }

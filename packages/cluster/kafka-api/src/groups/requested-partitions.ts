@@ -52,7 +52,7 @@ export function entriesByTopic<T extends RequestedTopic>(topics: readonly T[]): 
 }
 
 /** Each topic and partition once, with its last entry in the request. Clients read the response into a map. */
-function withoutDuplicates<P extends RequestedPartition>(
+function deduplicate<P extends RequestedPartition>(
   topics: readonly TopicWithPartitions<P>[],
 ): readonly TopicWithPartitions<P>[] {
   if (topics.length === 1 && topics.every(({ partitions }) => areDistinct(partitions))) return topics
@@ -75,7 +75,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
   private readonly topics: readonly FoundTopic<P>[]
 
   constructor(image: ClusterImage, topics: readonly TopicWithPartitions<P>[], { key, topicError }: TopicLookup) {
-    this.topics = withoutDuplicates(topics).map((topic) => {
+    this.topics = deduplicate(topics).map((topic) => {
       const found = findTopic(image, topic, key)
       const name = found?.name ?? topic.name
       const denied = name === '' ? ErrorCode.NONE : (topicError?.(name) ?? ErrorCode.NONE)
@@ -108,7 +108,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
   }
 
   /** The response with the errors that the coordinator returned for {@link existing}, in that order. */
-  withErrorsOf(topics: OffsetCommitResponse['topics']): TopicResult[] {
+  withErrorsFrom(topics: OffsetCommitResponse['topics']): TopicResult[] {
     const errors: ErrorCode[] = []
     for (const { partitions } of topics) for (const { error } of partitions) errors.push(error)
     let at = 0

@@ -1,10 +1,10 @@
 import type { TopicAccess } from '@millrace/groups'
 import { Operation, ResourceType } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** What the sender may describe, for the coordinator's assignor. */
-export function topicAccess({ connection }: Exchange, { authorizer, isForNodes, broker }: Services): TopicAccess {
+export function topicAccess({ connection }: Exchange, { authorizer, isForNodes, broker }: HandlerDeps): TopicAccess {
   if (authorizer === null) return {}
   const { caller } = connection
   return {

@@ -11,18 +11,18 @@ import {
   codec,
   compress,
   hasDeleteHorizon,
-  inflate,
+  inflateBorrowed,
   InvalidBatch,
   isLogAppendTime,
   isTransactional,
   lastOffsetDelta,
   maxTimestamp,
-  optionsOf,
+  readBatchOptions,
   recordCount,
   recordsSection,
   setMaxTimestamp,
 } from '@millrace/records'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import type { TopicSettings } from '../settings/effective-settings.ts'
 import type { ProducePartition } from './produce-partition.ts'
 
@@ -44,6 +44,9 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
   lz4: 32 * 1024,
 }
 
+/** Multiplies `syncCompressedBytes`. zstd is several times as fast as gzip, and the other two use the main thread in any case. */
+const INLINE_FACTOR = { gzip: 1, zstd: 8, snappy: 16, lz4: 16 } as const
+
 /**
  * The maximum decompressed size of a batch, unless the topic allows larger uncompressed batches. Every record is checked on the main
  * thread, and a megabyte can decompress to millions of them.
@@ -51,14 +54,14 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
 const MAX_DECOMPRESSED_BYTES = 32 * 1024 * 1024
 
 /** Runs the rest of the work on behalf of the client. `finish` returns true if it continues on another thread. */
-export type Later = (finish: () => boolean) => void
+export type Defer = (finish: () => boolean) => void
 
 /** A batch whose header is valid. */
-interface Produced {
+interface ProducedBatch {
   readonly partition: ProducePartition
   readonly batch: Uint8Array
   readonly topic: TopicSettings
-  readonly later: Later
+  readonly defer: Defer
 }
 
 /**
@@ -68,22 +71,22 @@ interface Produced {
  * A compressed batch is stored as it arrived, unless the topic has another codec.
  */
 export class BatchValidator {
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly request: ProduceInfo
 
-  constructor(services: Services, request: ProduceInfo) {
-    this.services = services
+  constructor(deps: HandlerDeps, request: ProduceInfo) {
+    this.deps = deps
     this.request = request
   }
 
   /**
    * Sets the `batch` of the partition, or its error. Returns true when the records are still being decompressed or
-   * compressed on another thread: then `later` is called with the rest of the work.
+   * compressed on another thread: then `defer` is called with the rest of the work.
    */
-  validate(partition: ProducePartition, later: Later): boolean {
-    const topic = this.services.settings.topic(partition.topic)
-    const rules = this.request.version >= ZSTD_SINCE ? topic.rules : topic.rulesWithoutZstd
-    const header = checkProducedBatch(partition.records, rules)
+  validate(partition: ProducePartition, defer: Defer): boolean {
+    const topic = this.deps.settings.topic(partition.topic)
+    const limits = this.request.version >= ZSTD_SINCE ? topic.limits : topic.limitsWithoutZstd
+    const header = checkProducedBatch(partition.records, limits)
     if (header.error !== ErrorCode.NONE) {
       partition.fail(header.error, header.message)
       return false
@@ -95,11 +98,11 @@ export class BatchValidator {
       partition.fail(transactionError)
       return false
     }
-    const produced = { partition, batch, topic, later }
-    const records = decompressSmall(batch)
+    const produced = { partition, batch, topic, defer }
+    const records = decompressInline(batch, this.deps.broker.config.maxRequestBytes)
     if (records !== null) return this.checkRecords(produced, records)
     this.decompress(produced, (error, decompressed) =>
-      later(() => {
+      defer(() => {
         if (error === null) return this.checkRecords(produced, decompressed)
         this.acceptUnchecked(produced, error)
         return false
@@ -114,22 +117,22 @@ export class BatchValidator {
     return hasNoId ? ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED : ErrorCode.NONE
   }
 
-  private decompress({ batch, topic }: Produced, done: Done<Uint8Array>): void {
-    const { world, config } = this.services.broker
-    const limit = Math.min(config.maxRequestBytes, Math.max(MAX_DECOMPRESSED_BYTES, topic.rules.maxMessageBytes))
+  private decompress({ batch, topic }: ProducedBatch, done: Done<Uint8Array>): void {
+    const { world, config } = this.deps.broker
+    const limit = Math.min(config.maxRequestBytes, Math.max(MAX_DECOMPRESSED_BYTES, topic.limits.maxMessageBytes))
     world.compute.inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), limit, done)
   }
 
   /** Returns true if the records are being recompressed. */
-  private checkRecords(produced: Produced, records: Uint8Array): boolean {
+  private checkRecords(produced: ProducedBatch, records: Uint8Array): boolean {
     const { partition, batch, topic } = produced
-    const result = checkProducedRecords(batch, records, topic.rules, this.request.nowMs)
+    const result = checkProducedRecords(batch, records, topic.limits, this.request.nowMs)
     if ('message' in result) {
       partition.fail(result.error, result.message, result.recordErrors ?? null)
       return false
     }
     // Kafka corrects the header too, because the time index is built from it.
-    if (topic.rules.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
+    if (topic.limits.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
     const current = codec(batch, 0) ?? 'none'
     const stored = storedCodec(topic, current)
@@ -139,15 +142,18 @@ export class BatchValidator {
   }
 
   /** Returns true if this continues on another thread. */
-  private recompress({ partition, batch, topic, later }: Produced, records: Uint8Array, stored: Codec): boolean {
-    const take = (packed: Uint8Array): void => accept(partition, withRecords(batch, records, { packed, stored }), topic)
+  private recompress({ partition, batch, topic, defer }: ProducedBatch, records: Uint8Array, stored: Codec): boolean {
+    const take = (section: Uint8Array, packed: Uint8Array): void =>
+      accept(partition, withRecords(batch, section, { packed, stored }), topic)
     if (records.length <= MAX_SYNC_BYTES[stored]) {
-      take(compress(stored, records))
+      take(records, compress(stored, records))
       return false
     }
-    this.services.broker.world.compute.compress(stored, records, (error, packed) =>
-      later(() => {
-        if (error === null) take(packed)
+    // The next batch may be decompressed into the same memory.
+    const owned = codec(batch, 0) === 'none' ? records : new Uint8Array(records)
+    this.deps.broker.world.compute.compress(stored, owned, (error, packed) =>
+      defer(() => {
+        if (error === null) take(owned, packed)
         else partition.fail(ErrorCode.UNKNOWN_SERVER_ERROR, `the records cannot be compressed: ${error.message}`)
         return false
       }),
@@ -159,10 +165,10 @@ export class BatchValidator {
    * The records could not be decompressed: they are corrupt, or too large for the memory limit. In the second case the
    * batch is stored unchecked, as in Kafka, unless the topic needs its records.
    */
-  private acceptUnchecked({ partition, batch, topic }: Produced, { cause, message }: IoError): void {
+  private acceptUnchecked({ partition, batch, topic }: ProducedBatch, { cause, message }: IoError): void {
     const isTooLarge = cause instanceof InvalidBatch && cause.code === ErrorCode.MESSAGE_TOO_LARGE
     const current = codec(batch, 0) ?? 'none'
-    const mustCheck = topic.rules.compacted || topic.rules.maxDecompressedMessageBytes !== undefined
+    const mustCheck = topic.limits.compacted || topic.limits.maxDecompressedMessageBytes !== undefined
     if (isTooLarge && !mustCheck && storedCodec(topic, current) === current) accept(partition, batch, topic)
     else
       partition.fail(
@@ -172,16 +178,11 @@ export class BatchValidator {
   }
 }
 
-/** The records of a small batch; null when it is large or corrupt, which the other thread detects. */
-function decompressSmall(batch: Uint8Array): Uint8Array | null {
+/** The records of a batch, valid until the next call. Null when it is large, unusual or corrupt, which `Compute.inflate` tells apart. */
+function decompressInline(batch: Uint8Array, maxBytes: number): Uint8Array | null {
   const current = codec(batch, 0) ?? 'none'
-  if (current !== 'none' && batch.length > LIMITS.syncCompressedBytes) return null
-  try {
-    return inflate(current, recordsSection(batch, 0), LIMITS.syncDecompressedBytes)
-  } catch (error) {
-    if (error instanceof InvalidBatch) return null
-    throw error
-  }
+  if (current !== 'none' && batch.length > LIMITS.syncCompressedBytes * INLINE_FACTOR[current]) return null
+  return inflateBorrowed(current, recordsSection(batch, 0), Math.min(LIMITS.syncDecompressedBytes, maxBytes))
 }
 
 /**
@@ -219,14 +220,14 @@ function withRecords(
     baseTimestamp: baseTimestamp(batch, 0),
     maxTimestamp: maxTimestamp(batch, 0),
   }
-  return assembleBatch(encoded, packed, { ...optionsOf(batch), codec: stored })
+  return assembleBatch(encoded, packed, { ...readBatchOptions(batch), codec: stored })
 }
 
-function accept(partition: ProducePartition, batch: Uint8Array, { config, rules }: TopicSettings): void {
-  if (batch.length > rules.maxMessageBytes) {
+function accept(partition: ProducePartition, batch: Uint8Array, { config, limits }: TopicSettings): void {
+  if (batch.length > limits.maxMessageBytes) {
     partition.fail(
       ErrorCode.MESSAGE_TOO_LARGE,
-      `with compression.type=${config.compressionType} the batch has ${batch.length} bytes, more than max.message.bytes (${rules.maxMessageBytes})`,
+      `with compression.type=${config.compressionType} the batch has ${batch.length} bytes, more than max.message.bytes (${limits.maxMessageBytes})`,
     )
     return
   }

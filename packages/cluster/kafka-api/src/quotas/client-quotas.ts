@@ -38,7 +38,7 @@ export class ClientQuotas {
     const { quotas } = this.broker.image
     if (quotas !== this.known) this.changed(quotas)
     if (!this.isLimited || BEFORE_AUTHENTICATION.has(exchange.api.key)) return
-    exchange.usage = this.usageOf(exchange)
+    exchange.usage = this.usageFor(exchange)
     if (exchange.api.key === ProduceApi.key) exchange.throttleTimeMs = exchange.usage.produced(bytes)
   }
 
@@ -64,7 +64,7 @@ export class ClientQuotas {
   }
 
   /** The usage of the client is cached on the connection, to avoid a lookup per request. */
-  private usageOf({ connection, clientId }: Exchange): ClientUsage {
+  private usageFor({ connection, clientId }: Exchange): ClientUsage {
     const { caller, usage } = connection
     const id = clientId ?? ''
     if (usage?.isFor(caller, id, this.version) === true) return usage

@@ -4,7 +4,7 @@ import type { FetchQuota, Reservation } from './fetch-quota.ts'
 
 type Meter = ClientMeter<UsageRate>
 
-export interface ClientUsageParts {
+export interface ClientUsageDeps {
   readonly clock: Clock
   readonly caller: Caller
   readonly clientId: string
@@ -20,7 +20,7 @@ export interface ClientUsageParts {
 
 /** Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared with others. */
 export class ClientUsage {
-  private readonly parts: ClientUsageParts
+  private readonly deps: ClientUsageDeps
   /** The limit is the one for which the time of the reservation was computed. */
   private reserved: (Reservation & { readonly limit: number }) | null = null
   private isReplaced = false
@@ -28,19 +28,19 @@ export class ClientUsage {
   /** When the node began to work for this client; -1 while it does not. */
   private busySinceUs = -1
 
-  constructor(parts: ClientUsageParts) {
-    this.parts = parts
+  constructor(deps: ClientUsageDeps) {
+    this.deps = deps
   }
 
   /** Whether this is still the right object for requests of this caller and client id. */
   isFor(caller: Caller, clientId: string, version: number): boolean {
-    const { parts } = this
-    return parts.caller === caller && parts.clientId === clientId && parts.version === version
+    const { deps } = this
+    return deps.caller === caller && deps.clientId === clientId && deps.version === version
   }
 
   /** The client has sent a produce request. Returns its throttle time. */
   produced(bytes: number): number {
-    return use(this.parts.produce, bytes, this.nowMs)
+    return use(this.deps.produce, bytes, this.nowMs)
   }
 
   /** Whether records were withheld from the client, and it has not received them yet. */
@@ -50,7 +50,7 @@ export class ClientUsage {
 
   /** The largest response to a fetch, unless a single batch is larger. */
   get maxFetchBytes(): number {
-    const { fetch } = this.parts
+    const { fetch } = this.deps
     if (fetch === null) return Infinity
     const { usage, limit } = fetch
     return Math.max(this.reserved?.bytes ?? usage.share(limit), Math.floor(usage.available(limit, this.nowMs)))
@@ -61,8 +61,8 @@ export class ClientUsage {
    * waited for its reservation. What goes beyond that, such as a large batch, is paid for by waiting afterwards.
    */
   fetched(bytes: number): { readonly waitMs: number; readonly isSent: boolean } {
-    const { fetch } = this.parts
-    if (fetch === null || bytes === 0) return SENT_AT_ONCE
+    const { fetch } = this.deps
+    if (fetch === null || bytes === 0) return NOT_THROTTLED
     const { usage, limit } = fetch
     const { nowMs } = this
     fetch.lastUseMs = nowMs
@@ -71,42 +71,42 @@ export class ClientUsage {
       this.reserved = { ...usage.reserve(share, limit, nowMs), limit }
     const { bytes: paidBytes = 0, dueMs = nowMs } = this.reserved ?? {}
     // No further fetch comes to a usage that was replaced.
-    if (dueMs <= nowMs || this.isReplaced) this.leave()
+    if (dueMs <= nowMs || this.isReplaced) this.cancelReservation()
     if (dueMs > nowMs) return { waitMs: throttle(fetch, dueMs - nowMs), isSent: false }
     const debtMs = usage.take(bytes, limit, nowMs)
-    return bytes > paidBytes ? { waitMs: throttle(fetch, debtMs), isSent: true } : SENT_AT_ONCE
+    return bytes > paidBytes ? { waitMs: throttle(fetch, debtMs), isSent: true } : NOT_THROTTLED
   }
 
-  /** Replaces the earlier usage of the connection. The consumer keeps its place in the queue if its quota is the same. */
+  /** Replaces the earlier usage of the connection. The consumer keeps its position in the queue if its quota is the same. */
   takeOver(earlier: ClientUsage): void {
-    const { fetch } = this.parts
+    const { fetch } = this.deps
     earlier.isReplaced = true
-    if (fetch !== earlier.parts.fetch || fetch?.limit !== earlier.reserved?.limit) return earlier.leave()
+    if (fetch !== earlier.deps.fetch || fetch?.limit !== earlier.reserved?.limit) return earlier.cancelReservation()
     this.reserved = earlier.reserved
     earlier.reserved = null
   }
 
-  /** Gives up the consumer's place in the queue. */
-  leave(): void {
-    if (this.reserved !== null) this.parts.fetch?.usage.cancel(this.reserved)
+  /** Gives up the consumer's position in the queue. */
+  cancelReservation(): void {
+    if (this.reserved !== null) this.deps.fetch?.usage.cancel(this.reserved)
     this.reserved = null
   }
 
   /** The node starts to work for this client. Returns false if it already does, or if the time is not measured. */
   begin(): boolean {
-    if (this.parts.request === null || this.busySinceUs >= 0) return false
-    this.busySinceUs = this.parts.clock.monotonicUs()
+    if (this.deps.request === null || this.busySinceUs >= 0) return false
+    this.busySinceUs = this.deps.clock.monotonicUs()
     return true
   }
 
   end(): void {
-    this.busyUs += this.parts.clock.monotonicUs() - this.busySinceUs
+    this.busyUs += this.deps.clock.monotonicUs() - this.busySinceUs
     this.busySinceUs = -1
   }
 
   /** A response is ready. Returns the throttle time for the processing time that the client has used. */
   responded(): number {
-    const { request, maxRequestWaitMs } = this.parts
+    const { request, maxRequestWaitMs } = this.deps
     if (request === null) return 0
     if (this.busySinceUs >= 0) {
       this.end()
@@ -118,19 +118,19 @@ export class ClientUsage {
   }
 
   private get nowMs(): number {
-    return Math.floor(this.parts.clock.monotonicUs() / 1000)
+    return Math.floor(this.deps.clock.monotonicUs() / 1000)
   }
 }
 
 /** The maximum throttle time that a response can carry: 24 days. */
 const MAX_THROTTLE_MS = 0x7fff_ffff
-const SENT_AT_ONCE = { waitMs: 0, isSent: true } as const
+const NOT_THROTTLED = { waitMs: 0, isSent: true } as const
 
 // oxlint-disable-next-line max-params -- an options object would be one more allocation per request.
 function use(meter: Meter | null, amount: number, nowMs: number, maxMs = Infinity): number {
   if (meter === null) return 0
   meter.lastUseMs = nowMs
-  meter.usage.use(amount, nowMs)
+  meter.usage.record(amount, nowMs)
   return throttle(meter, Math.min(meter.usage.waitMs(meter.limit, nowMs), maxMs))
 }
 

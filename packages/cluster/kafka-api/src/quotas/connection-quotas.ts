@@ -1,4 +1,5 @@
-import { parseAddressCounts, parseWhole, USUAL_CONNECTIONS } from '@millrace/settings'
+import { getOrInsert } from '@millrace/base'
+import { parseAddressCounts, parseInteger, USUAL_CONNECTIONS } from '@millrace/settings'
 import type { BrokerContext } from '@millrace/broker'
 import { type ClientMeter, ClientMeters, type ClientQuota, type QuotaWindows, UsageRate } from '@millrace/security'
 import { EffectiveSettings } from '../settings/effective-settings.ts'
@@ -44,7 +45,7 @@ export class ConnectionQuotas {
 
   /** Admits or rejects a new connection. If it is admitted, `closed` must follow. */
   admit(listener: string, host: string): Admission {
-    const scopes = this.scopesOf(listener)
+    const scopes = this.scopesFor(listener)
     const admission = this.countProblem(scopes, host) ?? this.start(scopes, host)
     if ('limit' in admission) this.countRejected(admission.limit)
     else for (const scope of scopes) add(scope, host, 1)
@@ -56,7 +57,7 @@ export class ConnectionQuotas {
   }
 
   closed(listener: string, host: string): void {
-    for (const scope of this.scopesOf(listener)) add(scope, host, -1)
+    for (const scope of this.scopesFor(listener)) add(scope, host, -1)
   }
 
   /** Call periodically. */
@@ -69,12 +70,8 @@ export class ConnectionQuotas {
   }
 
   /** Tools can always connect to the listener that is named for them, also when clients use all connections of the node. */
-  private scopesOf(listener: string): readonly ConnectionScope[] {
-    let own = this.listeners.get(listener)
-    if (own === undefined) {
-      own = this.scope(`listener.name.${listener.toLowerCase()}.`)
-      this.listeners.set(listener, own)
-    }
+  private scopesFor(listener: string): readonly ConnectionScope[] {
+    const own = getOrInsert(this.listeners, listener, () => this.scope(`listener.name.${listener.toLowerCase()}.`))
     const isReserved = this.broker.config.listeners.length > 1 && listener === this.reservedListener
     return isReserved ? [own] : [this.node, own]
   }
@@ -85,20 +82,20 @@ export class ConnectionQuotas {
 
   private countProblem(scopes: readonly ConnectionScope[], host: string): Admission | null {
     for (const { prefix, count, byHost } of scopes) {
-      const most = this.most(prefix, 'max.connections')
-      if (count >= most)
+      const maxSetting = this.maxSetting(prefix, 'max.connections')
+      if (count >= maxSetting)
         return {
           limit: 'max.connections',
           refusal: `there are ${count} connections, and ${prefix}max.connections is reached`,
         }
       const maxPerHost =
         parseAddressCounts(this.settings.broker(`${prefix}max.connections.per.ip.overrides`)).get(host) ??
-        this.most(prefix, 'max.connections.per.ip')
-      const countOfHost = byHost.get(host) ?? 0
-      if (countOfHost >= maxPerHost)
+        this.maxSetting(prefix, 'max.connections.per.ip')
+      const hostCount = byHost.get(host) ?? 0
+      if (hostCount >= maxPerHost)
         return {
           limit: 'max.connections.per.ip',
-          refusal: `this address has ${countOfHost} connections, and ${prefix}max.connections.per.ip is reached`,
+          refusal: `this address has ${hostCount} connections, and ${prefix}max.connections.per.ip is reached`,
         }
     }
     return null
@@ -109,22 +106,22 @@ export class ConnectionQuotas {
     const { nowMs } = this
     const rates = scopes.map(({ prefix, rate }) => {
       const name = `${prefix}max.connection.creation.rate`
-      return { name, usage: rate, limit: this.number(name) }
+      return { name, usage: rate, limit: this.numberSetting(name) }
     })
-    const address = this.quotaOf(host, nowMs)
+    const address = this.quotaFor(host, nowMs)
     if (address !== null) rates.push({ name: this.addresses.quota, usage: address.usage, limit: address.limit })
     let slowest = { name: '', waitMs: 0 }
     for (const { name, usage, limit } of rates) {
-      usage.use(1, nowMs)
+      usage.record(1, nowMs)
       const waitMs = usage.waitMs(limit, nowMs)
       if (waitMs > slowest.waitMs) slowest = { name, waitMs }
     }
     if (slowest.waitMs <= this.windows.lengthMs) return slowest
-    for (const { usage } of rates) usage.use(-1, nowMs)
+    for (const { usage } of rates) usage.record(-1, nowMs)
     return { limit: 'rate', refusal: `the connection rate exceeds ${slowest.name}` }
   }
 
-  private quotaOf(host: string, nowMs: number): ClientMeter<UsageRate> | null {
+  private quotaFor(host: string, nowMs: number): ClientMeter<UsageRate> | null {
     const { quotas } = this.broker.image
     if (quotas !== this.knownQuotas) {
       this.knownQuotas = quotas
@@ -134,14 +131,14 @@ export class ConnectionQuotas {
   }
 
   /** If neither the listener nor the node has the setting, the listener has the default limit. */
-  private most(prefix: string, name: keyof typeof USUAL_CONNECTIONS): number {
+  private maxSetting(prefix: string, name: keyof typeof USUAL_CONNECTIONS): number {
     const isSet = prefix === '' || this.settings.isSet(`${prefix}${name}`) || this.settings.isSet(name)
-    return isSet ? this.number(`${prefix}${name}`) : USUAL_CONNECTIONS[name]
+    return isSet ? this.numberSetting(`${prefix}${name}`) : USUAL_CONNECTIONS[name]
   }
 
   /** A listener without the setting has no limit of its own. */
-  private number(name: string): number {
-    const limit = parseWhole(this.settings.broker(name))
+  private numberSetting(name: string): number {
+    const limit = parseInteger(this.settings.broker(name))
     return Number.isNaN(limit) ? Infinity : limit
   }
 

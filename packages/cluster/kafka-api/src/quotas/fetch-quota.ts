@@ -1,7 +1,7 @@
 /** While the quota is short, the consumers that wait for it reserve about this many seconds of it together. */
 const ROUND_SECONDS = 2
 
-/** A consumer's place in the queue: bytes that are paid for, and when it may have them. */
+/** A consumer's position in the queue: bytes that are paid for, and when it may have them. */
 export interface Reservation {
   readonly bytes: number
   readonly dueMs: number

@@ -1,15 +1,15 @@
-import { brokerConfigValue, effectiveTopicConfig, layered } from '@millrace/settings'
+import { brokerConfigValue, effectiveTopicConfig, mergeLayers } from '@millrace/settings'
 import type { Properties, TopicConfig } from '@millrace/settings'
-import type { ProduceRules } from '@millrace/records'
+import type { ProduceLimits } from '@millrace/records'
 import type { BrokerContext } from '@millrace/broker'
 
 /** The parsed settings of a topic. */
 export interface TopicSettings {
   readonly config: TopicConfig
   /** What a produced batch must satisfy. */
-  readonly rules: ProduceRules
+  readonly limits: ProduceLimits
   /** The same for Produce versions that do not support zstd. */
-  readonly rulesWithoutZstd: ProduceRules
+  readonly limitsWithoutZstd: ProduceLimits
 }
 
 /**
@@ -35,8 +35,8 @@ export class EffectiveSettings {
     const cached = this.topics.get(overrides)
     if (cached !== undefined) return cached
     const config = effectiveTopicConfig(overrides, this.properties)
-    const rules = rulesOf(config)
-    const parsed = { config, rules, rulesWithoutZstd: { ...rules, zstdAllowed: false } }
+    const limits = produceLimits(config)
+    const parsed = { config, limits, limitsWithoutZstd: { ...limits, zstdAllowed: false } }
     this.topics.set(overrides, parsed)
     return parsed
   }
@@ -61,11 +61,11 @@ export class EffectiveSettings {
     this.brokerOverrides = brokerOverrides
     this.clusterOverrides = clusterOverrides
     this.topics = new WeakMap()
-    this.properties = layered(brokerOverrides, clusterOverrides, config.properties)
+    this.properties = mergeLayers(brokerOverrides, clusterOverrides, config.properties)
   }
 }
 
-function rulesOf(config: TopicConfig): ProduceRules {
+function produceLimits(config: TopicConfig): ProduceLimits {
   return {
     maxMessageBytes: config.maxMessageBytes,
     maxDecompressedMessageBytes: config.maxDecompressedMessageBytes,

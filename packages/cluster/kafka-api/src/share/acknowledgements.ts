@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { Acknowledgement } from '@millrace/broker'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { clientError } from './share-response.ts'
 import type { RequestedTopics, SessionPartition, ShareSession } from './share-session.ts'
 
@@ -30,14 +30,14 @@ export class Acknowledgements {
   readonly outcomes = new Map<SessionPartition, Outcome>()
   private readonly exchange: Exchange
   private readonly session: ShareSession
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private pending = 0
   private onCommitted: (() => void) | null = null
 
-  constructor(exchange: Exchange, session: ShareSession, services: Services) {
+  constructor(exchange: Exchange, session: ShareSession, deps: HandlerDeps) {
     this.exchange = exchange
     this.session = session
-    this.services = services
+    this.deps = deps
   }
 
   get hasFailed(): boolean {
@@ -47,7 +47,7 @@ export class Acknowledgements {
   /** Applies them before it returns. */
   apply({ topics, isRenewAck }: { readonly topics: RequestedTopics; readonly isRenewAck: boolean }): void {
     for (const [partition, batches] of this.byPartition(topics)) {
-      const problem = problemOf(batches, isRenewAck)
+      const problem = validationError(batches, isRenewAck)
       if (problem === null) this.outcomes.set(partition, SUCCEEDED)
       else this.outcomes.set(partition, { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: problem })
       if (problem === null && batches.length > 0) this.acknowledge(partition, batches)
@@ -75,16 +75,16 @@ export class Acknowledgements {
 
   private acknowledge(partition: SessionPartition, batches: readonly Acknowledgement[]): void {
     const { session, outcomes } = this
-    const reader = session.readerOf(partition, this.exchange.topicError)
-    if (typeof reader === 'number') return void outcomes.set(partition, outcomeOf(reader))
+    const reader = session.readerFor(partition, this.exchange.topicError)
+    if (typeof reader === 'number') return void outcomes.set(partition, toOutcome(reader))
     if (batches.some(({ acknowledgeTypes }) => acknowledgeTypes.includes(RENEW))) {
-      if (!this.services.broker.sharePartitions.mayRenew(session.owner.groupId))
+      if (!this.deps.broker.sharePartitions.mayRenew(session.owner.groupId))
         return void outcomes.set(partition, RENEWAL_FORBIDDEN)
       session.locked(partition)
     }
     this.pending++
     reader.acknowledge(batches, (error) => {
-      outcomes.set(partition, outcomeOf(clientError(this.services, partition, error)))
+      outcomes.set(partition, toOutcome(clientError(this.deps, partition, error)))
       if (--this.pending === 0 && this.onCommitted !== null) this.exchange.connection.guard(this.onCommitted)
     })
   }
@@ -94,13 +94,13 @@ export function hasAcknowledgements(topics: RequestedTopics): boolean {
   return topics.some(({ partitions }) => partitions.some((one) => one.acknowledgementBatches.length > 0))
 }
 
-function outcomeOf(errorCode: ErrorCode): Outcome {
+function toOutcome(errorCode: ErrorCode): Outcome {
   if (errorCode === ErrorCode.NONE) return SUCCEEDED
   return errorCode === ErrorCode.INVALID_RECORD_STATE ? NOT_HELD : { errorCode, errorMessage: null }
 }
 
 /** Why the acknowledgements of a partition are malformed; null if they are not. */
-function problemOf(batches: readonly Acknowledgement[], isRenewAck: boolean): string | null {
+function validationError(batches: readonly Acknowledgement[], isRenewAck: boolean): string | null {
   let previousOffset = -1
   for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
     if (firstOffset <= previousOffset || lastOffset < firstOffset)

@@ -2,7 +2,7 @@ import { ErrorCode, LIMITS } from '@millrace/base'
 import type { Acquired, AcquiredRange, ShareReader } from '@millrace/broker'
 import type { Exchange } from '../connections/exchange.ts'
 import { maxResponseBytes } from '../fetch/fetch-memory.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import { Deadline } from '../timing-wheel.ts'
 import { clientError } from './share-response.ts'
 import type { SessionFetch, SessionPartition, ShareSession } from './share-session.ts'
@@ -38,7 +38,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   bytes = 0
   private readonly exchange: Exchange
   private readonly session: ShareSession
-  private readonly services: Services
+  private readonly deps: HandlerDeps
   private readonly limits: ShareFetchLimits
   /** The partitions that may have records. */
   private readonly candidates: Set<SessionPartition>
@@ -52,11 +52,11 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   private done: () => void = () => {}
 
   // oxlint-disable-next-line max-params -- three collaborators and the limits.
-  constructor(exchange: Exchange, session: ShareSession, services: Services, limits: ShareFetchLimits) {
+  constructor(exchange: Exchange, session: ShareSession, deps: HandlerDeps, limits: ShareFetchLimits) {
     super()
     this.exchange = exchange
     this.session = session
-    this.services = services
+    this.deps = deps
     this.limits = limits
     this.mayWait = limits.maxWaitMs > 0
     this.candidates = new Set(session.fetched)
@@ -67,7 +67,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   /** Calls `done` once, unless the client disconnects. */
   start(done: () => void): void {
     this.done = done
-    if (this.mayWait) this.services.wheel.add(this, this.limits.maxWaitMs)
+    if (this.mayWait) this.deps.wheel.add(this, this.limits.maxWaitMs)
     this.acquire()
   }
 
@@ -75,7 +75,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     this.candidates.add(partition)
     if (this.state !== 'waiting') return
     this.state = 'ready'
-    this.services.broker.world.timers.endOfTurn(() => {
+    this.deps.broker.world.timers.endOfTurn(() => {
       if (this.state === 'ready') this.resume()
     })
   }
@@ -104,11 +104,11 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   }
 
   /** Gives back the records that the member may no longer read: reading them and committing its acknowledgements may have taken long. */
-  authorizeAgain(): void {
+  reauthorize(): void {
     const { topicError } = this.exchange
     if (topicError === null) return
     for (const [partition, { batches, ranges }] of this.deliveries) {
-      const reader = this.session.readerOf(partition, topicError)
+      const reader = this.session.readerFor(partition, topicError)
       if (typeof reader !== 'number') continue
       partition.reader?.giveBack(ranges)
       this.deliveries.delete(partition)
@@ -129,12 +129,12 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   }
 
   private resume(): void {
-    this.exchange.startUs = this.services.broker.world.clock.monotonicUs()
+    this.exchange.startUs = this.deps.broker.world.clock.monotonicUs()
     this.exchange.connection.guard(() => this.acquire())
   }
 
   private acquire(): void {
-    const { responseBudget, settings } = this.services
+    const { responseBudget, settings } = this.deps
     const maxBytes = Math.min(
       this.limits.maxBytes,
       Number(settings.broker('fetch.max.bytes')),
@@ -152,7 +152,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
       this.candidates.delete(partition)
       if (this.deliveries.has(partition)) continue
       this.errors.delete(partition)
-      const reader = this.session.readerOf(partition, this.exchange.topicError)
+      const reader = this.session.readerFor(partition, this.exchange.topicError)
       if (typeof reader === 'number') this.fail(partition, reader)
       else if (reader.isReady && !this.acquireFrom(partition, reader)) return
     }
@@ -199,7 +199,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
 
   /** A client that already knows the error waits for it, or it would fetch in a tight loop for as long as the error lasts. */
   private fail(partition: SessionPartition, cause: ErrorCode): void {
-    const error = clientError(this.services, partition, cause)
+    const error = clientError(this.deps, partition, cause)
     // Clients expect this error only for a whole request, and get it for their next one.
     if (error === ErrorCode.GROUP_AUTHORIZATION_FAILED) this.mayAcquire = false
     else this.errors.set(partition, error)
@@ -207,7 +207,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   }
 
   private charge(bytes: number): void {
-    this.services.responseBudget.charge(bytes - this.chargedBytes)
+    this.deps.responseBudget.charge(bytes - this.chargedBytes)
     this.chargedBytes = bytes
   }
 

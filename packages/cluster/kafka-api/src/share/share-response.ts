@@ -2,12 +2,12 @@ import { ErrorCode, type Uuid } from '@millrace/base'
 import { NO_LEADER } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type Call, type Failure, GROUP_DENIED } from '../access/access.ts'
-import { type ClientEndpoint, endpointsOf } from '../cluster/endpoints.ts'
+import { type ClientEndpoint, findEndpoints } from '../cluster/endpoints.ts'
 import type { TopicError } from '../connections/exchange.ts'
 import type { CurrentLeader } from '../fetch/fetch-response.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 import type { SessionPartition, ShareSession } from './share-session.ts'
-import type { SessionRequest } from './share-sessions.ts'
+import type { SessionRequest } from './share-session-cache.ts'
 
 /** The responses of ShareFetch and ShareAcknowledge differ only in their partitions. */
 export interface ShareResponse<Partition> {
@@ -25,7 +25,7 @@ export function failedResponse(failure: Failure): ShareResponse<never> {
 
 /** Groups the results by topic, and adds the addresses of the leaders that they name. */
 export function shareResponse<Partition extends { readonly currentLeader: CurrentLeader }>(
-  services: Services,
+  deps: HandlerDeps,
   session: ShareSession,
   results: readonly (readonly [SessionPartition, Partition])[],
 ): ShareResponse<Partition> {
@@ -37,7 +37,7 @@ export function shareResponse<Partition extends { readonly currentLeader: Curren
     errorMessage: null,
     acquisitionLockTimeoutMs: session.lockDurationMs,
     responses: Array.from(byTopic, ([topicId, all]) => ({ topicId, partitions: all.map(([, result]) => result) })),
-    nodeEndpoints: endpointsOf(services, leaders),
+    nodeEndpoints: findEndpoints(deps, leaders),
   }
 }
 
@@ -45,7 +45,11 @@ export function shareResponse<Partition extends { readonly currentLeader: Curren
  * The error as a client gets it. A failed disk matters only while this broker is the leader: Java's share consumer, since
  * 4.4, retries KAFKA_STORAGE_ERROR at the same broker, whatever the metadata says.
  */
-export function clientError({ broker }: Services, { topicId, index }: SessionPartition, error: ErrorCode): ErrorCode {
+export function clientError(
+  { broker }: HandlerDeps,
+  { topicId, index }: SessionPartition,
+  error: ErrorCode,
+): ErrorCode {
   if (error !== ErrorCode.KAFKA_STORAGE_ERROR) return error
   const isLeader = broker.image.partition(topicId, index)?.leader === broker.config.nodeId
   return isLeader ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER
@@ -53,7 +57,7 @@ export function clientError({ broker }: Services, { topicId, index }: SessionPar
 
 /** The leader to which the client should turn after these errors, if one is known to be alive (KIP-951). */
 export function leaderHint(
-  { broker }: Services,
+  { broker }: HandlerDeps,
   { topicId, index }: SessionPartition,
   errors: readonly ErrorCode[],
 ): CurrentLeader {

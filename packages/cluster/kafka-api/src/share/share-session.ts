@@ -1,8 +1,7 @@
 import { ErrorCode, type Uuid } from '@millrace/base'
 import type { BrokerContext, ShareReader } from '@millrace/broker'
 import type { ShareAcknowledgeRequest } from '@millrace/protocol'
-import type { Connection } from '../connections/connection.ts'
-import type { TopicError } from '../connections/exchange.ts'
+import type { ClientConnection, TopicError } from '../connections/exchange.ts'
 
 /** The session epoch of the request that opens a session, and of the one that closes it. */
 export const OPENING_EPOCH = 0
@@ -46,7 +45,7 @@ export interface SessionOwner {
   /** Only this principal may use the session. */
   readonly principal: string
   /** The session ends with the connection that opened it. */
-  readonly connection: Connection
+  readonly connection: ClientConnection
 }
 
 /** What one member of a share group reads from this broker (KIP-932). ShareFetch and ShareAcknowledge count its epoch together. */
@@ -125,7 +124,7 @@ export class ShareSession {
   }
 
   /** The partition's reader, or the reason why this request cannot use it. */
-  readerOf(partition: SessionPartition, topicError: TopicError | null): ShareReader | ErrorCode {
+  readerFor(partition: SessionPartition, topicError: TopicError | null): ShareReader | ErrorCode {
     const { topicId, index } = partition
     const topic = this.broker.image.topics.get(topicId)
     if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID

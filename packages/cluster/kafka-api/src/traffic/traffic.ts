@@ -1,4 +1,4 @@
-import { ErrorCode, type Uuid } from '@millrace/base'
+import { NODE_USER, ErrorCode, type Uuid } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { FetchApi, JoinGroupApi, ProduceApi, ShareFetchApi, SyncGroupApi } from '@millrace/protocol'
 import { batchBytes, recordCount } from '@millrace/records'
@@ -33,8 +33,8 @@ export class Traffic {
   responded(exchange: Exchange): void {
     const { key } = exchange.api
     if (BEFORE_AUTHENTICATION.has(key)) return
-    const client = this.clientOf(exchange)
-    const times = client[kindOf(key)]
+    const client = this.clientTraffic(exchange)
+    const times = client[requestKind(key)]
     times.count++
     times.us += this.nowUs - exchange.startUs
     client.throttledMs += exchange.throttleTimeMs
@@ -44,14 +44,14 @@ export class Traffic {
   /** The batches of a produce request are written or rejected. */
   produced(exchange: Exchange, partitions: readonly ProducePartition[]): void {
     const us = this.nowUs - exchange.startUs
-    const client = this.clientOf(exchange)
+    const client = this.clientTraffic(exchange)
     let topicId: Uuid | null = null
     let topic: TrafficCounts | null = null
     for (const { error, writtenTo, writtenBytes: bytes, writtenRecords: records } of partitions) {
       if (error !== ErrorCode.NONE || writtenTo === null) continue
       if (topic === null || writtenTo !== topicId) {
         topicId = writtenTo
-        topic = this.topicOf(writtenTo)
+        topic = this.topicCounts(writtenTo)
         topic.produce.count++
         topic.produce.us += us
       }
@@ -69,14 +69,14 @@ export class Traffic {
     let topic: TrafficCounts | null = null
     for (const { replica, bytes, parts } of partitions) {
       if (replica === null || bytes === 0) continue
-      client ??= this.clientOf(exchange)
+      client ??= this.clientTraffic(exchange)
       if (topic === null || replica.topicId !== topicId) {
         topicId = replica.topicId
-        topic = this.topicOf(topicId)
+        topic = this.topicCounts(topicId)
         topic.fetch.count++
         topic.fetch.us += this.nowUs - exchange.startUs
       }
-      const records = recordsIn(parts)
+      const records = countRecords(parts)
       topic.bytesOut += bytes
       topic.recordsOut += records
       client.bytesOut += bytes
@@ -86,10 +86,10 @@ export class Traffic {
 
   /** These records are sent to a member of a share group. The bytes are those of whole batches, of which only the acquired records count. */
   delivered(exchange: Exchange, deliveries: readonly Delivery[]): void {
-    const client = this.clientOf(exchange)
+    const client = this.clientTraffic(exchange)
     const topics = new Set<TrafficCounts>()
     for (const { topicId, bytes, records } of deliveries) {
-      const topic = this.topicOf(topicId)
+      const topic = this.topicCounts(topicId)
       topics.add(topic)
       topic.bytesOut += bytes
       topic.recordsOut += records
@@ -120,15 +120,15 @@ export class Traffic {
     for (const id of this.byTopic.keys()) if (!topics.has(id)) this.byTopic.delete(id)
   }
 
-  private topicOf(id: Uuid): TrafficCounts {
+  private topicCounts(id: Uuid): TrafficCounts {
     let counts = this.byTopic.get(id)
     if (counts === undefined) this.byTopic.set(id, (counts = new TrafficCounts()))
     return counts
   }
 
   /** Cached on the connection, so that most requests need no lookup. */
-  private clientOf({ connection, clientId }: Exchange): ClientTraffic {
-    const { name } = connection.caller.principal
+  private clientTraffic({ connection, clientId }: Exchange): ClientTraffic {
+    const name = connection.isFromNode ? NODE_USER : connection.caller.principal.name
     const id = clientId ?? ''
     const { traffic } = connection
     if (traffic !== null && traffic.clientId === id && traffic.user === name && !traffic.isMerged) return traffic
@@ -140,13 +140,13 @@ export class Traffic {
   }
 }
 
-function kindOf(apiKey: number): RequestKind {
+function requestKind(apiKey: number): RequestKind {
   if (apiKey === ProduceApi.key) return 'produce'
   if (apiKey === FetchApi.key || apiKey === ShareFetchApi.key) return 'fetch'
   return apiKey === JoinGroupApi.key || apiKey === SyncGroupApi.key ? 'rebalance' : 'other'
 }
 
-function recordsIn(parts: readonly Uint8Array[]): number {
+function countRecords(parts: readonly Uint8Array[]): number {
   let records = 0
   for (const part of parts)
     for (let at = 0; at < part.length; at += batchBytes(part, at)) records += recordCount(part, at)

@@ -1,7 +1,7 @@
 import { ErrorCode, type Reply } from '@millrace/base'
 import type { TransactionRequest } from '@millrace/transactions'
 import type { Exchange } from '../connections/exchange.ts'
-import type { Services } from '../services.ts'
+import type { HandlerDeps } from '../handler-deps.ts'
 
 /** A request to the coordinator of a transactional id, and how its outcome becomes the response to the client. */
 export interface TransactionCoordinatorRequest<R, Response> {
@@ -12,15 +12,15 @@ export interface TransactionCoordinatorRequest<R, Response> {
 }
 
 /** Asks the coordinator of a transactional id and responds to the client, at the latest when the records are committed. */
-export function askTransactionCoordinator<R, Response>(
+export function callTransactionCoordinator<R, Response>(
   exchange: Exchange<Response>,
   { transactionalId, request, toResponse, failed }: TransactionCoordinatorRequest<R, Response>,
-  services: Services,
+  deps: HandlerDeps,
 ): void {
   // The coordinator calls this in a loop over several clients, so an error here must not reach it.
   const respond = (build: () => Response): void => exchange.connection.guard(() => exchange.respond(build()))
   exchange.releaseRequest()
-  const cancel = services.broker.transactions.ask<R>({
+  const cancel = deps.broker.transactions.submit<R>({
     transactionalId,
     request,
     completed: (response) => respond(() => toResponse(response)),

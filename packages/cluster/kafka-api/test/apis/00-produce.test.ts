@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, overrideLimits } from '@millrace/base'
 import type { TopicImage } from '@millrace/metadata'
 import { ApiVersionsApi, ProduceApi } from '@millrace/protocol'
 import type { ProduceResponse } from '@millrace/protocol'
@@ -42,6 +42,24 @@ describe('Produce', () => {
     const frame = client.frame(ProduceApi, 9, produceRequest('t', batch(['a'])))
     client.end.send(frame)
     expect(replica?.batches[0]?.buffer).toBe(frame.buffer)
+  })
+
+  test.each([
+    ['reuses the memory of a large request whose batch is written', false, null, 1],
+    ['does not reuse it while the batch is staged', true, null, 2],
+    ['does not reuse that of a transactional producer', false, 'id', 2],
+  ])('%s', (_name, hasStaged, transactionalId, buffers) => {
+    const { world, broker, connect } = harness()
+    const [replica] = broker.topic('t') as [FakeReplica]
+    replica.hasStaged = hasStaged
+    const client = connect()
+    for (const letter of 'ab') {
+      const request = { ...produceRequest('t', batch([letter.repeat(100_000)])), transactionalId }
+      const frame = client.frame(ProduceApi, 9, request)
+      client.end.send(frame.subarray(0, 1_000), frame.subarray(1_000))
+      world.time.pass(1)
+    }
+    expect([replica.batches.length, new Set(replica.batches.map(({ buffer }) => buffer)).size]).toEqual([2, buffers])
   })
 
   describe('lets others be served while it checks many records', () => {
@@ -330,6 +348,7 @@ describe('Produce with topic ids', () => {
     const [replica] = broker.topic('t')
     const client = connect()
     // Decompressed on another thread.
+    using _ = overrideLimits({ syncCompressedBytes: 0 })
     client.send(ProduceApi, 13, produceRequest('t', batch(['x'.repeat(300_000)], { codec: 'gzip' })))
     client.send(ProduceApi, 13, produceRequest('t', batch(['a'])))
     const { topics } = broker.image

@@ -76,8 +76,8 @@ describe('Fetch', () => {
     broker.topic('t', 2)
     const reader = connect()
     const writer = connect()
-    const places = [0, 1].map((partition) => ({ topic: 't', partition }))
-    reader.send(FetchApi, 11, fetchRequest(places, { maxWaitMs: 60_000 }))
+    const positions = [0, 1].map((partition) => ({ topic: 't', partition }))
+    reader.send(FetchApi, 11, fetchRequest(positions, { maxWaitMs: 60_000 }))
     writer.send(ProduceApi, 9, {
       transactionalId: null,
       acks: 1,
@@ -142,8 +142,8 @@ describe('Fetch', () => {
     const client = connect()
     fill(client, 'large', 2, 5000)
     fill(client, 'small', 2, 10)
-    const places = ['empty', 'large', 'small'].map((topic) => ({ topic, maxBytes: 10 }))
-    const partitions = fetch(client, places, { maxBytes: 10 })
+    const positions = ['empty', 'large', 'small'].map((topic) => ({ topic, maxBytes: 10 }))
+    const partitions = fetch(client, positions, { maxBytes: 10 })
     expect(partitions.map(({ records }) => splitBatches(records as Uint8Array).length)).toEqual([0, 1, 0])
   })
 
@@ -155,12 +155,12 @@ describe('Fetch', () => {
     const client = connect()
     for (const topic of ['a', 'b', 'c']) fill(client, topic, 10, 1000)
     const size = batch(['v'.repeat(1000)]).length
-    const places = ['a', 'b', 'c'].map((topic) => ({ topic, maxBytes: 3 * size }))
+    const positions = ['a', 'b', 'c'].map((topic) => ({ topic, maxBytes: 3 * size }))
     const counts = (list: PartitionResponse[]): number[] => list.map(({ records }) => (records?.length ?? 0) / size)
-    expect(counts(fetch(client, places))).toEqual([3, 3, 3])
-    expect(counts(fetch(client, places, { maxBytes: 4 * size }))).toEqual([3, 1, 0])
-    expect(counts(fetch(client, places, { maxBytes: 2 ** 31 - 1 }))).toEqual([3, 3, 3])
-    expect(counts(fetch(client, places, { maxBytes: -1 }))).toEqual([1, 0, 0])
+    expect(counts(fetch(client, positions))).toEqual([3, 3, 3])
+    expect(counts(fetch(client, positions, { maxBytes: 4 * size }))).toEqual([3, 1, 0])
+    expect(counts(fetch(client, positions, { maxBytes: 2 ** 31 - 1 }))).toEqual([3, 3, 3])
+    expect(counts(fetch(client, positions, { maxBytes: -1 }))).toEqual([1, 0, 0])
   })
 
   test('returns at most fetch.max.bytes, whatever the client requests', () => {
@@ -181,13 +181,13 @@ describe('Fetch', () => {
       client.ask(ProduceApi, 9, produceRequest('t', batch(['v'.repeat(100)]), { index }))
     for (const replica of replicas) replica.readsFromDisk = true
     if (replicas[1] !== undefined) replicas[1].readErrors = 2
-    const places = [0, 1, 2].map((partition) => ({ topic: 't', partition }))
-    expect(fetch(client, places).map(({ errorCode, records }) => [errorCode, (records?.length ?? 0) > 0])).toEqual([
+    const positions = [0, 1, 2].map((partition) => ({ topic: 't', partition }))
+    expect(fetch(client, positions).map(({ errorCode, records }) => [errorCode, (records?.length ?? 0) > 0])).toEqual([
       [0, true],
       [ErrorCode.KAFKA_STORAGE_ERROR, false],
       [0, true],
     ])
-    expect(fetch(client, places, { version: 5 })[1]?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(fetch(client, positions, { version: 5 })[1]?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   })
 
   test.each([
@@ -196,12 +196,12 @@ describe('Fetch', () => {
   ])('returns the records of a partition behind unreadable ones although %s', (_, partitionBytes, maxBytes) => {
     const { broker, connect } = harness()
     const client = connect()
-    const places = ['a', 'b', 'healthy'].map((topic) => {
+    const positions = ['a', 'b', 'healthy'].map((topic) => {
       for (const replica of broker.topic(topic)) replica.readErrors = topic === 'healthy' ? 0 : Infinity
       fill(client, topic, 1, 5000)
       return { topic, maxBytes: partitionBytes }
     })
-    const partitions = fetch(client, places, { maxBytes })
+    const partitions = fetch(client, positions, { maxBytes })
     expect(partitions.map(({ errorCode, records }) => [errorCode, (records?.length ?? 0) > 0])).toEqual([
       [ErrorCode.KAFKA_STORAGE_ERROR, false],
       [ErrorCode.KAFKA_STORAGE_ERROR, false],
@@ -214,7 +214,7 @@ describe('Fetch', () => {
     const [replica] = broker.topic('remote')
     broker.topic('healthy')
     const client = connect()
-    const places = [{ topic: 'remote' }, { topic: 'healthy' }]
+    const positions = [{ topic: 'remote' }, { topic: 'healthy' }]
     fill(client, 'remote', 1, 100)
     Object.assign(replica ?? {}, {
       read: (nextOffset: number, _: ReadLimits, done: (error: IoError, slice: object) => void) => {
@@ -223,9 +223,9 @@ describe('Fetch', () => {
         return null
       },
     })
-    expect(fetch(client, places)).toMatchObject([{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, { errorCode: 0 }])
+    expect(fetch(client, positions)).toMatchObject([{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, { errorCode: 0 }])
     fill(client, 'healthy', 1, 100)
-    const [remote, healthy] = fetch(client, places)
+    const [remote, healthy] = fetch(client, positions)
     expect(remote).toMatchObject({ errorCode: 0, highWatermark: 1 })
     expect(healthy?.records?.length).toBeGreaterThan(100)
   })
@@ -325,12 +325,12 @@ describe('Fetch', () => {
     broker.topic('t', 3)
     broker.topic('a', 1)
     const client = connect()
-    const places = [
+    const positions = [
       { topic: 't', partition: 2 },
       { topic: 'a', partition: 0 },
       { topic: 't', partition: 0 },
     ]
-    const answer = client.ask(FetchApi, 11, fetchRequest(places, { maxWaitMs: 0 }))
+    const answer = client.ask(FetchApi, 11, fetchRequest(positions, { maxWaitMs: 0 }))
     expect(answer.responses.map(({ topic, partitions }) => [topic, partitions[0]?.partitionIndex])).toEqual([
       ['t', 2],
       ['a', 0],
@@ -354,13 +354,13 @@ describe('Fetch with min_bytes above its limits', () => {
       3,
     ],
     ['limits below the smallest batch', {}, [{ topic: 't', maxBytes: 0 }], 1],
-  ] as const)('does not wait for more than %s', (_, change, places, batches) => {
+  ] as const)('does not wait for more than %s', (_, change, positions, batches) => {
     const { broker, connect } = harness()
     broker.topic('t')
     broker.topic('u')
     const client = connect()
     for (const topic of ['t', 'u']) fill(client, topic, 5, 1000)
-    const partitions = fetch(client, places, { maxWaitMs: 60_000, minBytes: 1_000_000, ...change })
+    const partitions = fetch(client, positions, { maxWaitMs: 60_000, minBytes: 1_000_000, ...change })
     expect(partitions.reduce((sum, { records }) => sum + (records?.length ?? 0), 0)).toBe(batches * size)
   })
 
@@ -370,8 +370,8 @@ describe('Fetch with min_bytes above its limits', () => {
     broker.topic('u')
     const client = connect()
     fill(client, 't', 5, 1000)
-    const places = ['t', 'u'].map((topic) => ({ topic, maxBytes: size }))
-    client.send(FetchApi, 11, fetchRequest(places, { maxWaitMs: 60_000, minBytes: 1_000_000 }))
+    const positions = ['t', 'u'].map((topic) => ({ topic, maxBytes: size }))
+    client.send(FetchApi, 11, fetchRequest(positions, { maxWaitMs: 60_000, minBytes: 1_000_000 }))
     world.time.pass(1000)
     expect(client.receive()).toEqual([])
     fill(connect(), 'u', 1, 1000)
@@ -438,8 +438,8 @@ describe('Fetch with topic ids', () => {
     ])
     const [fenced] = broker.topic('t')
     if (fenced !== undefined) fenced.leaderEpoch = 6
-    const places = [{ topic: 'away' }, { topic: 'away', partition: 1 }, { topic: 't', epoch: 5 }]
-    const answer = connect().ask(FetchApi, version, fetchRequest(places, { maxWaitMs: 60_000 }))
+    const positions = [{ topic: 'away' }, { topic: 'away', partition: 1 }, { topic: 't', epoch: 5 }]
+    const answer = connect().ask(FetchApi, version, fetchRequest(positions, { maxWaitMs: 60_000 }))
     const errors = [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH]
     expect(fetchedPartitions(answer).map(({ errorCode }) => errorCode)).toEqual(errors)
     const nobody = { leaderId: -1, leaderEpoch: -1 }

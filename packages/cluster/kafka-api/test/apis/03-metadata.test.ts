@@ -1,5 +1,5 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
-import { CreateTopicsApi, MetadataApi, OPERATIONS_NOT_ASKED } from '@millrace/protocol'
+import { CreateTopicsApi, MetadataApi, AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import type { MetadataRequest, MetadataResponse } from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
 import { describe, expect, test } from 'vitest'
@@ -137,15 +137,15 @@ describe('Metadata', () => {
     broker.topic('t')
     const client = connect()
     const silent = ask(client, 9, ['t'])
-    expect(silent.clusterAuthorizedOperations).toBe(OPERATIONS_NOT_ASKED)
-    expect(silent.topics[0]?.topicAuthorizedOperations).toBe(OPERATIONS_NOT_ASKED)
-    const told = ask(client, 9, ['t'], {
+    expect(silent.clusterAuthorizedOperations).toBe(AUTHORIZED_OPERATIONS_OMITTED)
+    expect(silent.topics[0]?.topicAuthorizedOperations).toBe(AUTHORIZED_OPERATIONS_OMITTED)
+    const response = ask(client, 9, ['t'], {
       includeClusterAuthorizedOperations: true,
       includeTopicAuthorizedOperations: true,
     })
     // The values of Apache Kafka without an authorizer.
-    expect(told.clusterAuthorizedOperations).toBe(8096)
-    expect(told.topics[0]?.topicAuthorizedOperations).toBe(3576)
+    expect(response.clusterAuthorizedOperations).toBe(8096)
+    expect(response.topics[0]?.topicAuthorizedOperations).toBe(3576)
   })
 
   test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13])('works in version %i', (version) => {

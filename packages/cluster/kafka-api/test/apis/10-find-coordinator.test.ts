@@ -8,7 +8,7 @@ describe('FindCoordinator', () => {
     const parts = groupHarness()
     parts.broker.image.addBroker(2)
     const topic = parts.broker.image.addTopic(OFFSETS_TOPIC, [{ leader }])
-    parts.groups.homeOf = () => topic.partitions[0] as never
+    parts.groups.coordinatorPartition = () => topic.partitions[0] as never
     return parts
   }
 

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { DescribeGroupsApi, OPERATIONS_NOT_ASKED } from '@millrace/protocol'
+import { DescribeGroupsApi, AUTHORIZED_OPERATIONS_OMITTED } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
 import { bytes, groupHarness, OK } from '../fake-groups.ts'
 
@@ -13,7 +13,9 @@ describe('DescribeGroups', () => {
       groups.answer('describeGroup', gone)
       const error = version === 6 ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.NONE
       expect(client.receive()[0]?.value).toMatchObject({
-        groups: [{ groupId: 'g', groupState: 'Dead', errorCode: error, authorizedOperations: OPERATIONS_NOT_ASKED }],
+        groups: [
+          { groupId: 'g', groupState: 'Dead', errorCode: error, authorizedOperations: AUTHORIZED_OPERATIONS_OMITTED },
+        ],
       })
     }
   })

@@ -30,7 +30,7 @@ describe('DescribeLogDirs', () => {
     expect(some.results[0]?.topics[0]?.partitions.map(({ partitionIndex }) => partitionIndex)).toEqual([1])
     expect(client.ask(DescribeLogDirsApi, 2, { topics: [] }).results[0]?.topics).toEqual([])
   })
-  test('tells which directories are cordoned', () => {
+  test('reports which directories are cordoned', () => {
     const { broker, connect } = harness()
     const client = connect()
     const cordoned = () =>

@@ -71,7 +71,7 @@ describe('the coordinator of a transactional id', () => {
     expect(client.receive()).toMatchObject([{ value: { resultsByTopicV3AndBelow: [{ resultsByPartition }] } }])
   })
 
-  test('tells old clients of a fenced producer with the error that they know', () => {
+  test('reports a fenced producer to old clients with the error that they know', () => {
     const { client, transactions } = transactionHarness()
     for (const version of [1, 2]) {
       client.send(EndTxnApi, version, { ...PRODUCER, committed: true })
@@ -134,8 +134,8 @@ test('TxnOffsetCommit is not overtaken by later requests while the transaction i
   const { client, groups, world } = transactionHarness()
   const waiting: (() => void)[] = []
   let dropped = 0
-  groups.askInTransaction = (question) => {
-    waiting.push(() => groups.ask(question))
+  groups.submitInTransaction = (question) => {
+    waiting.push(() => groups.submit(question))
     return () => void dropped++
   }
   client.send(TxnOffsetCommitApi, 3, txnOffsetCommit([0]))
@@ -151,8 +151,8 @@ test('TxnOffsetCommit is not overtaken by later requests while the transaction i
 
 test('TxnOffsetCommit waits for its own confirmation, whatever becomes of the request before', () => {
   const { client, groups, world } = transactionHarness()
-  const questions: Parameters<typeof groups.askInTransaction>[0][] = []
-  groups.askInTransaction = (question) => {
+  const questions: Parameters<typeof groups.submitInTransaction>[0][] = []
+  groups.submitInTransaction = (question) => {
     questions.push(question)
     return () => {}
   }

@@ -35,7 +35,7 @@ function secured(change: Partial<SaslSettings> = {}, image = clusterOf({ bob: BO
     security: (broker) => ({
       streams: broker.world.streams,
       authenticator: new Authenticator(broker.world, { ...SETTINGS, ...change }, () => image),
-      certificates: { nameOf: () => null },
+      certificates: { principalName: () => null },
       authenticationFailures: new AuthenticationFailures(broker.world),
     }),
   })

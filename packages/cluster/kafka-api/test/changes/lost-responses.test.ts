@@ -13,16 +13,16 @@ import {
   ProduceApi,
   UpdateFeaturesApi,
 } from '@millrace/protocol'
-import { type Acl, aclOf, quotaKey } from '@millrace/security'
+import { type Acl, decodeAcl, quotaKey } from '@millrace/security'
 import { expect, test } from 'vitest'
 import { groupHarness, OK } from '../fake-groups.ts'
 import { batch, type Harness, harness, produceRequest } from '../harness.ts'
 import type { Change, ChangeRecord } from '../../src/changes/types.ts'
 
-/** The changes that a node tells, and what to pass to `harness`. */
-function recorder(): { readonly told: Change[]; readonly changed: (record: ChangeRecord) => void } {
-  const told: Change[] = []
-  return { told, changed: ({ changes }) => void told.push(...changes) }
+/** The changes that a node reports, and what to pass to `harness`. */
+function recorder(): { readonly reported: Change[]; readonly changed: (record: ChangeRecord) => void } {
+  const reported: Change[] = []
+  return { reported, changed: ({ changes }) => void reported.push(...changes) }
 }
 
 /** The controller carries requests out, but its answers come too late. It answers a refresh of the metadata from the given attempt on. */
@@ -39,28 +39,28 @@ function answerLate({ broker }: Harness, carryOut: () => void, fromAttempt = 1):
 const DELETION = { topics: [{ name: 't', topicId: ZERO_UUID }], topicNames: [], timeoutMs: 1 }
 
 test('a topic is known to be deleted although the answer of the controller came too late', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.topic('t')
   answerLate(of, () => of.broker.image.topics.clear(), 3)
   const { responses } = of.connect().ask(DeleteTopicsApi, 6, DELETION)
   expect(responses[0]?.errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT)
   of.world.time.pass(100)
-  expect(told).toMatchObject([{ action: 'delete', type: 'topic', name: 't' }])
+  expect(reported).toMatchObject([{ action: 'delete', type: 'topic', name: 't' }])
 })
 
 test('elections in all topics are known although the answer of the controller came too late', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.topic('t', 2)
   answerLate(of, () => of.broker.image.addTopic('t', [{ leader: 1 }, { leader: 2 }]))
   of.connect().ask(ElectLeadersApi, 2, { electionType: 1, topicPartitions: null, timeoutMs: 1 })
   of.world.time.pass(100)
-  expect(told).toMatchObject([{ action: 'elect', name: 't', partitions: [{ partition: 1, from: 1, to: 2 }] }])
+  expect(reported).toMatchObject([{ action: 'elect', name: 't', partitions: [{ partition: 1, from: 1, to: 2 }] }])
 })
 
 test('the ACLs that a filter matched are known to be deleted although the controller was lost', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const properties = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
@@ -68,7 +68,7 @@ test('the ACLs that a filter matched are known to be deleted although the contro
   const of = harness({ changed, properties })
   const { acls } = of.broker.image
   const [ofAda, ofBob, other] = ['User:ada', 'User:bob', 'User:ada'].map((principal, at) =>
-    aclOf({
+    decodeAcl({
       resourceType: 2,
       resourceName: at === 2 ? 'payments' : 'orders',
       resourcePatternType: 3,
@@ -85,12 +85,12 @@ test('the ACLs that a filter matched are known to be deleted although the contro
   const filters = [{ ...filter, principalFilter: 'User:ada', operation: 1, permissionType: 1 }]
   of.connect().ask(DeleteAclsApi, 3, { filters })
   of.world.time.pass(100)
-  expect(told).toMatchObject([{ type: 'acl', name: 'topic:orders', action: 'delete' }])
-  expect(told[0]?.settings).toContainEqual({ name: 'principal', from: 'User:ada', to: null })
+  expect(reported).toMatchObject([{ type: 'acl', name: 'topic:orders', action: 'delete' }])
+  expect(reported[0]?.settings).toContainEqual({ name: 'principal', from: 'User:ada', to: null })
 })
 
-test('nothing is told of a request that timed out and was not carried out', () => {
-  const { told, changed } = recorder()
+test('nothing is reported for a request that timed out and was not carried out', () => {
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.topic('t')
   answerLate(of, () => undefined)
@@ -99,7 +99,7 @@ test('nothing is told of a request that timed out and was not carried out', () =
   const topic = { name: 't', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
   client.ask(CreateTopicsApi, 7, { topics: [topic], timeoutMs: 1, validateOnly: false })
   of.world.time.pass(100)
-  expect(told).toStrictEqual([])
+  expect(reported).toStrictEqual([])
 })
 
 function setQuota({ broker }: Harness, ip: string): void {
@@ -115,15 +115,15 @@ function askForQuota(of: Harness, entityName: string): void {
 }
 
 test('a quota is known to be set although the request writes the address in another notation', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   answerLate(of, () => setQuota(of, '2001:db8::1'))
   askForQuota(of, '2001:db8:0:0:0:0:0:1')
-  expect(told).toMatchObject([{ type: 'quota', action: 'create' }])
+  expect(reported).toMatchObject([{ type: 'quota', action: 'create' }])
 })
 
 test('a refused request has changed nothing, whoever changes the quota or the feature meanwhile', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.controller.answer = ({ apiKey }) => {
     if (apiKey === AlterClientQuotasApi.key) setQuota(of, '10.0.0.1')
@@ -133,21 +133,21 @@ test('a refused request has changed nothing, whoever changes the quota or the fe
   askForQuota(of, '10.0.0.1')
   const featureUpdates = [{ feature: 'a', maxVersionLevel: 1, allowDowngrade: false, upgradeType: 1 }]
   of.connect().ask(UpdateFeaturesApi, 1, { featureUpdates, timeoutMs: 1000, validateOnly: false })
-  expect(told).toStrictEqual([])
+  expect(reported).toStrictEqual([])
 })
 
 test('a request that only validates has changed nothing, whoever creates the topic meanwhile', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   answerLate(of, () => void of.broker.topic('t'))
   const topic = { name: 't', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
   of.connect().ask(CreateTopicsApi, 7, { topics: [topic], timeoutMs: 1, validateOnly: true })
   of.world.time.pass(100)
-  expect(told).toStrictEqual([])
+  expect(reported).toStrictEqual([])
 })
 
 test.each(['times out', 'loses its client'])('records are known to be deleted when the request %s', (end) => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const of = harness({ changed })
   const [replica] = of.broker.topic('t')
   const client = of.connect()
@@ -158,11 +158,13 @@ test.each(['times out', 'loses its client'])('records are known to be deleted wh
   of.world.time.turn()
   if (end === 'loses its client') client.end.hangUp()
   of.world.time.pass(100)
-  expect(told).toMatchObject([{ action: 'delete-records', name: 't', partitions: [{ partition: 0, from: 0, to: 1 }] }])
+  expect(reported).toMatchObject([
+    { action: 'delete-records', name: 't', partitions: [{ partition: 0, from: 0, to: 1 }] },
+  ])
 })
 
 test('a group is known to be deleted when the client does not wait for the answer', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const { client, groups, world } = groupHarness({ changed })
   client.send(DeleteGroupsApi, 2, { groupsNames: ['billing'] })
   world.time.turn()
@@ -170,11 +172,11 @@ test('a group is known to be deleted when the client does not wait for the answe
   world.time.turn()
   expect(groups.dropped).toBe(0)
   groups.answer('deleteGroup', OK)
-  expect(told).toStrictEqual([{ type: 'group', name: 'billing', action: 'delete' }])
+  expect(reported).toStrictEqual([{ type: 'group', name: 'billing', action: 'delete' }])
 })
 
 test('a commit of a consumer is dropped with its client, and one without a member looks up its own partitions', () => {
-  const { told, changed } = recorder()
+  const { reported, changed } = recorder()
   const { client, connect, groups, world } = groupHarness({ changed })
   groups.group = {
     protocolType: 'consumer',
@@ -188,7 +190,9 @@ test('a commit of a consumer is dropped with its client, and one without a membe
   client.send(OffsetCommitApi, 6, { ...commit, memberId: '', generationIdOrMemberEpoch: -1 })
   world.time.turn()
   groups.answer('offsetCommit', answer)
-  expect(told).toMatchObject([{ action: 'reset-offsets', partitions: [{ topic: 't', partition: 1, from: 7, to: 3 }] }])
+  expect(reported).toMatchObject([
+    { action: 'reset-offsets', partitions: [{ topic: 't', partition: 1, from: 7, to: 3 }] },
+  ])
   const member = connect()
   member.send(OffsetCommitApi, 6, { ...commit, memberId: 'm', generationIdOrMemberEpoch: 3 })
   world.time.turn()

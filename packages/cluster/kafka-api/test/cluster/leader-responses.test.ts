@@ -2,7 +2,7 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { DescribeTopicPartitionsApi, FindCoordinatorApi, MetadataApi, ProduceApi } from '@millrace/protocol'
 import type { FindCoordinatorResponse, MetadataResponse } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
-import { CollectedChanges } from '@millrace/broker'
+import { MetadataDelta } from '@millrace/broker'
 import type { FakeBroker } from '../fake-broker.ts'
 import { batch, harness, produceRequest } from '../harness.ts'
 import type { Harness, TestClient } from '../harness.ts'
@@ -21,7 +21,7 @@ function cluster(): Harness {
 }
 
 function changed(broker: FakeBroker, brokers: readonly number[]): void {
-  const changes = new CollectedChanges()
+  const changes = new MetadataDelta()
   for (const id of brokers) changes.brokers.add(id)
   broker.failures.imageChanged(changes)
 }
@@ -54,7 +54,7 @@ describe('Metadata of a topic whose leader may have died', () => {
   ])('waits for the election of a new leader when %s are requested', (_what, names, count) => {
     const { world, broker, connect } = cluster()
     const client = connect()
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     askFor(client, names)
     world.time.pass(900)
     expect(client.receive()).toEqual([])
@@ -69,11 +69,11 @@ describe('Metadata of a topic whose leader may have died', () => {
   test('returns a broker that died a moment ago once it is back and elected', () => {
     const { world, broker, connect } = cluster()
     const client = connect()
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     replace(broker, 2, 3)
     broker.image.addBroker(2)
     changed(broker, [2])
-    broker.failures.connectionBroke(3)
+    broker.failures.connectionLost(3)
     askFor(client, ['t'])
     expect(client.receive()).toEqual([])
     replace(broker, 3, 2)
@@ -101,7 +101,7 @@ describe('Metadata of a topic whose leader may have died', () => {
   test('returns LEADER_NOT_AVAILABLE after a second, and at once for later requests', () => {
     const { world, broker, connect } = cluster()
     const client = connect()
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     broker.failures.controllerLost([2])
     world.time.pass(100)
     askFor(client, ['t'])
@@ -119,7 +119,7 @@ describe('Metadata of a topic whose leader may have died', () => {
   test('returns the leader as soon as the broker has a connection to it again', () => {
     const { world, broker, connect } = cluster()
     const client = connect()
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     askFor(client, ['t'])
     world.time.pass(50)
     broker.failures.connectionOpened(2)
@@ -130,7 +130,7 @@ describe('Metadata of a topic whose leader may have died', () => {
   test('goes on waiting while another leader may have died', () => {
     const { world, broker, connect } = cluster()
     const client = connect()
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     broker.failures.controllerLost([2, 3])
     askFor(client, null)
     world.time.pass(300)
@@ -145,7 +145,7 @@ describe('Metadata of a topic whose leader may have died', () => {
     const { world, broker, connect } = cluster()
     const [waiting, other] = [connect(), connect()]
     const [mine] = broker.topic('mine')
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     askFor(waiting, ['t'])
     waiting.send(ProduceApi, 9, produceRequest('mine', batch(['a'])))
     askFor(other, ['other'])
@@ -164,7 +164,7 @@ describe('Metadata of a topic whose leader may have died', () => {
       'large',
       Array.from({ length: 4_000 }, () => ({ leader: 2 })),
     )
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     const clients = Array.from({ length: 10 }, connect)
     const timers = world.time.pendingTimers
     for (const client of clients) askFor(client, ['large'])
@@ -183,7 +183,7 @@ describe('Metadata of a topic whose leader may have died', () => {
   test('stops waiting when the listener stops', () => {
     const { world, broker, listener, connect } = cluster()
     const client = connect()
-    broker.failures.connectionBroke(2)
+    broker.failures.connectionLost(2)
     askFor(client, ['t'])
     listener.stop(() => {})
     replace(broker, 2, 1)
@@ -196,8 +196,8 @@ describe('Metadata of a topic whose leader may have died', () => {
 test('FindCoordinator waits for the election of a new coordinator', () => {
   const { world, broker, connect } = cluster()
   const client = connect()
-  broker.groups = { ...broker.groups, homeOf: () => broker.image.topicByName('t')?.partitions[0] ?? null }
-  broker.failures.connectionBroke(2)
+  broker.groups = { ...broker.groups, coordinatorPartition: () => broker.image.topicByName('t')?.partitions[0] ?? null }
+  broker.failures.connectionLost(2)
   const ask = (): void => client.send(FindCoordinatorApi, 2, { key: 'g', keyType: 0, coordinatorKeys: [] })
   const answer = (): FindCoordinatorResponse | undefined =>
     (client.receive()[0] as { value: FindCoordinatorResponse } | undefined)?.value
@@ -207,7 +207,7 @@ test('FindCoordinator waits for the election of a new coordinator', () => {
   replace(broker, 2, 1)
   world.time.pass(1)
   expect(answer()).toMatchObject({ errorCode: 0, nodeId: 1 })
-  broker.failures.connectionBroke(3)
+  broker.failures.connectionLost(3)
   broker.image.addTopic('t', [{ leader: 3 }])
   ask()
   broker.connected = false
@@ -218,7 +218,7 @@ test('FindCoordinator waits for the election of a new coordinator', () => {
 test('DescribeTopicPartitions waits for the election of a new leader', () => {
   const { world, broker, connect } = cluster()
   const client = connect()
-  broker.failures.connectionBroke(2)
+  broker.failures.connectionLost(2)
   client.send(DescribeTopicPartitionsApi, 0, {
     topics: [{ name: 't' }],
     responsePartitionLimit: 10,
@@ -239,6 +239,6 @@ test('Produce does not return a current leader that may have died', () => {
     client.ask(ProduceApi, 10, produceRequest('t', batch(['a']))).responses[0]?.partitionResponses[0]?.currentLeader
       .leaderId
   expect(named()).toBe(2)
-  broker.failures.connectionBroke(2)
+  broker.failures.connectionLost(2)
   expect(named()).toBe(-1)
 })

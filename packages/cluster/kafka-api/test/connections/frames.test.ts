@@ -35,9 +35,35 @@ describe('the frame assembler', () => {
       }
       expect(found).toEqual(bodies)
       expect(frames.heldBytes).toBe(0)
-      expect(frames.hasPartialFrame).toBe(false)
+      expect(frames.hasBufferedBytes).toBe(false)
     }
   })
+
+  test.each([1, 2, 5])(
+    'lets a stream read into a frame, also if frames are taken only after every %i chunks',
+    (every) => {
+      const bodies = [bodyOf(300_000), bodyOf(9, 2), bodyOf(200_000, 3)]
+      const bytes = framed(...bodies)
+      const frames = new FrameAssembler(bytes.length)
+      const borrowed = Buffer.alloc(10_001)
+      const found: Buffer[] = []
+      let inPlace = 0
+      for (let at = 0, chunks = 1; at < bytes.length; chunks++) {
+        const into = frames.readTarget() ?? borrowed
+        // A connection that was held continues between two reads.
+        if (chunks % every === 0) found.push(...all(frames))
+        const count = bytes.copy(into, 0, at, at + borrowed.length)
+        frames.push(into.subarray(0, count))
+        if (chunks % every === 0) found.push(...all(frames))
+        frames.copyRemaining()
+        borrowed.fill(0xdd)
+        at += count
+        if (into !== borrowed) inPlace += count
+      }
+      expect(framed(...found, ...all(frames)).equals(bytes)).toBe(true)
+      expect(inPlace).toBeGreaterThan((0.8 * bytes.length) / every)
+    },
+  )
 
   test.each([0, 1, 2, 3])('does not use the memory of a chunk after copyRemaining, called after %i frames', (taken) => {
     const bodies = [bodyOf(100), bodyOf(300, 2), bodyOf(50, 3), bodyOf(9, 4)]

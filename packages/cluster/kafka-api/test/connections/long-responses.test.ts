@@ -1,7 +1,7 @@
 import { ErrorCode, overrideLimits, ZERO_UUID } from '@millrace/base'
 import { MetadataApi, type MetadataRequest, type MetadataResponse } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
-import { CollectedChanges } from '@millrace/broker'
+import { MetadataDelta } from '@millrace/broker'
 import { expect, test, vi } from 'vitest'
 import { idOf } from '../fake-image.ts'
 import { type Harness, harness, type TestClient } from '../harness.ts'
@@ -91,12 +91,12 @@ test('a long response waits for an election, and is built once', () => {
   using _ = overrideLimits({ describedPartitionsPerTurn: 10 })
   const { world, broker, connect } = cluster()
   const changed = (): void => {
-    const changes = new CollectedChanges()
+    const changes = new MetadataDelta()
     changes.brokers.add(2)
     broker.failures.imageChanged(changes)
   }
   changed()
-  broker.failures.connectionBroke(2)
+  broker.failures.connectionLost(2)
   const reads = vi.spyOn(broker.image, 'partition')
   const client = connect()
   client.send(MetadataApi, 12, requestFor(null))

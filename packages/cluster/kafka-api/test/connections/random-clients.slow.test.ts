@@ -96,7 +96,7 @@ class Client {
     if (this.draw.chance(30)) {
       const { behind } = this.replica
       this.replica.behind = null
-      for (const goOn of behind ?? []) goOn()
+      for (const proceed of behind ?? []) proceed()
     }
     if (this.hasLeft) return
     this.end.deliver()

@@ -18,8 +18,8 @@ describe('the buffer pool', () => {
     expect(one.length).toBe(BUFFER_BYTES)
     expect(buffers.borrow()).toBeNull()
     expect(buffers.available).toBe(0)
-    buffers.giveBack(one)
-    buffers.giveBack(other)
+    buffers.release(one)
+    buffers.release(other)
     expect(buffers.allocatedBytes).toBe(2 * BUFFER_BYTES)
     expect(buffers.borrow()).toBe(other)
     expect(buffers.borrow()).toBe(one)
@@ -28,9 +28,9 @@ describe('the buffer pool', () => {
   test('accepts a returned buffer once', () => {
     const { pool: buffers, returned } = pool(2)
     const one = buffers.borrow() as Uint8Array
-    buffers.giveBack(one)
-    buffers.giveBack(one)
-    buffers.giveBack(new Uint8Array(BUFFER_BYTES))
+    buffers.release(one)
+    buffers.release(one)
+    buffers.release(new Uint8Array(BUFFER_BYTES))
     expect(returned).toHaveLength(1)
     expect(returned[0]).toBe(one)
     expect(buffers.borrow()).toBe(one)
@@ -47,9 +47,9 @@ describe('the buffer pool', () => {
     expect(buffers.available).toBe(1)
     const another = buffers.borrow()
     expect(another === slow || another === quick).toBe(false)
-    buffers.giveBack(slow)
+    buffers.release(slow)
     expect(returned).toEqual([])
-    buffers.giveBack(quick)
+    buffers.release(quick)
     expect(returned).toHaveLength(1)
     expect(returned[0]).toBe(quick)
     expect(buffers.allocatedBytes).toBe(2 * BUFFER_BYTES)
@@ -59,7 +59,7 @@ describe('the buffer pool', () => {
     const { time, pool: buffers } = pool(8)
     const use = (count: number): void => {
       const out = Array.from({ length: count }, () => buffers.borrow() as Uint8Array)
-      for (const one of out) buffers.giveBack(one)
+      for (const one of out) buffers.release(one)
     }
     use(8)
     for (let second = 0; second < 25; second++) {
@@ -117,7 +117,7 @@ describe('the memory of a fetch', () => {
   test('gives back what it has borrowed from the tail cache once, when it is released', () => {
     const memory = new FetchMemory(pool(4).pool)
     let givenBack = 0
-    memory.borrowed(() => givenBack++)
+    memory.addLoan(() => givenBack++)
     expect(givenBack).toBe(0)
     memory.release()
     memory.release()

@@ -10,7 +10,7 @@ import { baseOffset, batchBytes, encodeBatch, nextOffset } from '@millrace/recor
 import { expect, inject, test } from 'vitest'
 import type { BrokerListenerConfig } from '@millrace/broker'
 import type { KafkaListener } from '../../src/kafka-listener.ts'
-import { FetchSessions, sessionSlots } from '../../src/fetch/fetch-sessions.ts'
+import { FetchSessionCache, sessionSlots } from '../../src/fetch/fetch-session-cache.ts'
 import { KafkaServer } from '../../src/kafka-server.ts'
 import { BufferPool } from '../../src/fetch/buffer-pool.ts'
 import { FrameAssembler } from '../../src/connections/frames.ts'
@@ -32,7 +32,7 @@ interface PartitionLog {
   readonly positions: number[]
 }
 
-interface ReaderParts {
+interface ReaderDeps {
   readonly port: number
   readonly random: Random
   readonly logs: readonly PartitionLog[]
@@ -52,7 +52,7 @@ class Reader {
   private readonly frames = new FrameAssembler(1 << 26)
   private readonly asked: number[][] = []
 
-  constructor({ port, random, logs, onChunk }: ReaderParts) {
+  constructor({ port, random, logs, onChunk }: ReaderDeps) {
     this.random = random
     this.logs = logs
     this.socket = connect(port, HOST, () => this.ask())
@@ -73,9 +73,9 @@ class Reader {
     for (let more = 1 + random.below(3); more > 0; more--) {
       const offsets = this.logs.map(() => random.below(BATCHES))
       const maxBytes = [1, 200_000, 1_000_000, 3_000_000][random.below(4)] as number
-      const places = offsets.map((offset, partition) => ({ topic: 't', partition, offset, maxBytes }))
+      const positions = offsets.map((offset, partition) => ({ topic: 't', partition, offset, maxBytes }))
       this.asked.push(offsets)
-      for (const part of encodeRequest(FetchApi, 11, this.asked.length, 'reader', fetchRequest(places)))
+      for (const part of encodeRequest(FetchApi, 11, this.asked.length, 'reader', fetchRequest(positions)))
         this.socket.write(part)
     }
   }
@@ -107,7 +107,7 @@ class Reader {
  * Writes half of the batches, restarts the broker and writes the rest, so that the first half is read from disk and the
  * second from the tail cache.
  */
-async function filled(cluster: Cluster, start: () => Promise<void>, folder: string): Promise<PartitionLog[]> {
+async function filled(cluster: Cluster, start: () => Promise<void>, directory: string): Promise<PartitionLog[]> {
   const broker = cluster.broker(1)
   const append = async (from: number, to: number): Promise<void> => {
     for (let partition = 0; partition < PARTITIONS; partition++)
@@ -127,7 +127,7 @@ async function filled(cluster: Cluster, start: () => Promise<void>, folder: stri
   await ready()
   await append(BATCHES / 2, BATCHES)
   return all.map((_, partition) => {
-    const bytes = readFileSync(join(folder, `t-${partition}`, '00000000000000000000.log'))
+    const bytes = readFileSync(join(directory, `t-${partition}`, '00000000000000000000.log'))
     const positions: number[] = []
     for (let at = 0; positions.length < BATCHES; at += batchBytes(bytes, at)) {
       assert.deepEqual([baseOffset(bytes, at), nextOffset(bytes, at)], [positions.length, positions.length + 1])
@@ -139,7 +139,7 @@ async function filled(cluster: Cluster, start: () => Promise<void>, folder: stri
 
 function listen(broker: TestBroker, config: BrokerListenerConfig, buffers: BufferPool): Promise<KafkaListener> {
   const { context } = broker.running
-  const fetchSessions = new FetchSessions(context.world, sessionSlots(context.config.properties))
+  const fetchSessions = new FetchSessionCache(context.world, sessionSlots(context.config.properties))
   const listener = new KafkaServer(context, { buffers, fetchSessions }).createListener(config)
   return new Promise((resolve, reject) => {
     listener.start((error) => (error === null ? resolve(listener) : reject(error)))
@@ -147,17 +147,17 @@ function listen(broker: TestBroker, config: BrokerListenerConfig, buffers: Buffe
 }
 
 test('no client receives bytes of a returned buffer while connections are killed', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-buffers-'))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-buffers-'))
   await using cluster = new Cluster('buffer-reuse', 1)
   const broker = cluster.broker(1)
   broker.disk = new NodeDisk()
   const [port = 0] = await freePorts(1)
   const at = { host: HOST, port }
   const config: BrokerListenerConfig = { name: 'PLAINTEXT', bind: at, advertised: at, securityProtocol: 'PLAINTEXT' }
-  const logDirs = [{ path: folder, directoryId: broker.directoryId }]
+  const logDirs = [{ path: directory, directoryId: broker.directoryId }]
   const start = (): Promise<void> => broker.start({ listeners: [config], logDirs, flushMode: 'pagecache' })
   await start()
-  const logs = await filled(cluster, start, folder)
+  const logs = await filled(cluster, start, directory)
   let returned = 0
   const overwrite = (buffer: Uint8Array): void => {
     returned++
@@ -191,5 +191,5 @@ test('no client receives bytes of a returned buffer while connections are killed
   await eventually(() => expect(buffers.available).toBe(BUFFERS))
   await new Promise<void>((resolve) => listener.stop(() => resolve()))
   await broker.stop()
-  rmSync(folder, { recursive: true })
+  rmSync(directory, { recursive: true })
 })

@@ -4,7 +4,7 @@ import { baseOffset, encodeGap, nextOffset, recordCount, setBaseOffset, splitBat
 import { describe, expect, test } from 'vitest'
 import type { FakeReplica } from '../fake-replica.ts'
 import { batch, fetchRequest, harness } from '../harness.ts'
-import type { FetchChange, FetchPlace, Harness, TestClient } from '../harness.ts'
+import type { FetchChange, FetchPosition, Harness, TestClient } from '../harness.ts'
 
 /** The content of a compacted log: a number is a gap of that many offsets, a text is a record. */
 type Content = readonly (number | string)[]
@@ -49,8 +49,12 @@ function batchesOf(answer: FetchResponse): number[][][] {
     })
 }
 
-function fetch(client: TestClient, places: readonly Partial<FetchPlace>[], change: FetchChange = {}): number[][][] {
-  const asked = places.map((place) => ({ topic: 't', ...place }))
+function fetch(
+  client: TestClient,
+  positions: readonly Partial<FetchPosition>[],
+  change: FetchChange = {},
+): number[][][] {
+  const asked = positions.map((position) => ({ topic: 't', ...position }))
   return batchesOf(client.ask(FetchApi, 11, fetchRequest(asked, { maxWaitMs: 60_000, ...change }), 100))
 }
 
@@ -75,8 +79,8 @@ describe.each([false, true])('Fetch from a compacted log (from disk: %s)', (cold
 
   test('returns the record of a later partition when the first one has none', () => {
     const { client } = made([20], [7, LARGE], ['a'])
-    const places = [0, 1, 2].map((partition) => ({ partition, maxBytes: 10 }))
-    const [first, second] = fetch(client, places, { maxBytes: 10 })
+    const positions = [0, 1, 2].map((partition) => ({ partition, maxBytes: 10 }))
+    const [first, second] = fetch(client, positions, { maxBytes: 10 })
     expect(first).toEqual([[0, 20, 0]])
     expect(second).toEqual([[7, 8, 1]])
   })
@@ -105,8 +109,8 @@ describe.each([false, true])('Fetch from a compacted log (from disk: %s)', (cold
 
   test('does not wait behind a gap when another partition has an error', () => {
     const { world, client, replicas } = made([20], ['a'])
-    const places = [0, 1].map((partition) => ({ topic: 't', partition, offset: partition }))
-    client.send(FetchApi, 11, fetchRequest(places, { maxWaitMs: 60_000 }))
+    const positions = [0, 1].map((partition) => ({ topic: 't', partition, offset: partition }))
+    client.send(FetchApi, 11, fetchRequest(positions, { maxWaitMs: 60_000 }))
     world.time.pass(1000)
     expect(client.receive()).toEqual([])
     Object.assign(replicas[1] as FakeReplica, { error: 6 }).notifyWatchers()
@@ -131,8 +135,8 @@ describe.each([false, true])('Fetch from a compacted log (from disk: %s)', (cold
 
   test('of a session skips gaps too', () => {
     const { world, client, replicas } = made([20], ['a'])
-    const places = [0, 1].map((partition) => ({ topic: 't', partition }))
-    const { sessionId, ...first } = client.ask(FetchApi, 11, fetchRequest(places, { sessionEpoch: 0 }), 100)
+    const positions = [0, 1].map((partition) => ({ topic: 't', partition }))
+    const { sessionId, ...first } = client.ask(FetchApi, 11, fetchRequest(positions, { sessionEpoch: 0 }), 100)
     expect(batchesOf({ sessionId, ...first })).toEqual([[[0, 20, 0]], [[0, 1, 1]]])
     const next = fetchRequest([{ topic: 't', partition: 1, offset: 1 }], {
       sessionId,

@@ -22,8 +22,8 @@ function filled(): Harness & { places: { topic: string; partition: number; maxBy
   return { ...made, places: [0, 1, 2, 3].map((partition) => ({ topic: 't', partition })) }
 }
 
-function send(client: TestClient, places: Parameters<typeof fetchRequest>[0], change: FetchChange = {}): void {
-  client.send(FetchApi, 11, fetchRequest(places, change))
+function send(client: TestClient, positions: Parameters<typeof fetchRequest>[0], change: FetchChange = {}): void {
+  client.send(FetchApi, 11, fetchRequest(positions, change))
 }
 
 function errorsOf(client: TestClient): number[] {
@@ -134,10 +134,10 @@ describe('the memory of fetch responses', () => {
     const client = connect()
     for (let index = 0; index < 20; index++)
       client.ask(ProduceApi, 9, produceRequest('wide', batch(['x'.repeat(900_000)]), { index }))
-    const places = replicas.map(({ partition }) => ({ topic: 'wide', partition }))
+    const positions = replicas.map(({ partition }) => ({ topic: 'wide', partition }))
     const read = new Set<number>()
     for (let round = 0; round < 4 && read.size < 20; round++) {
-      const left = places.filter(({ partition }) => !read.has(partition))
+      const left = positions.filter(({ partition }) => !read.has(partition))
       const { responses } = client.ask(FetchApi, 11, fetchRequest(left), 1000)
       const found = responses.flatMap(({ partitions }) => partitions).filter(({ records }) => records?.length)
       expect(found.length).toBeLessThanOrEqual(9)

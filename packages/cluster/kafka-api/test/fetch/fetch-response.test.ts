@@ -41,7 +41,7 @@ describe('the encoded Fetch response', () => {
           bytes: 0,
         }
         const leader = { leaderId: 2, leaderEpoch: 77 }
-        const told = version >= 16
+        const hasLeaderHints = version >= 16
         const endpoints = [
           { nodeId: 2, host: 'größer'.repeat(30), port: 9092, rack: 'r' },
           { nodeId: 3, host: 'h', port: 1, rack: null },
@@ -57,8 +57,8 @@ describe('the encoded Fetch response', () => {
             { name: 'größe', id: idOf('x'), partitions: [whole, failed] },
             { name: 'empty', id: ZERO_UUID, partitions: [] },
           ],
-          leaders: new Map(told ? [[failed, leader]] : []),
-          endpoints: told ? endpoints : [],
+          leaders: new Map(hasLeaderHints ? [[failed, leader]] : []),
+          endpoints: hasLeaderHints ? endpoints : [],
         })
         const declared = (one: FetchedPartition, content: Uint8Array): PartitionResponse => ({
           partitionIndex: one.index,
@@ -67,7 +67,7 @@ describe('the encoded Fetch response', () => {
           lastStableOffset: one.lastStableOffset,
           logStartOffset: one.logStart,
           divergingEpoch: one.diverging ?? { epoch: -1, endOffset: -1 },
-          currentLeader: told && one === failed ? leader : { leaderId: -1, leaderEpoch: -1 },
+          currentLeader: hasLeaderHints && one === failed ? leader : { leaderId: -1, leaderEpoch: -1 },
           snapshotId: { endOffset: -1, epoch: -1 },
           abortedTransactions: readCommitted
             ? one.aborted.map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
@@ -87,7 +87,7 @@ describe('the encoded Fetch response', () => {
             },
             { topic: 'empty', topicId: ZERO_UUID, partitions: [] },
           ],
-          nodeEndpoints: told ? endpoints : [],
+          nodeEndpoints: hasLeaderHints ? endpoints : [],
         })
         expect(Buffer.concat(written)).toEqual(Buffer.concat(expected))
         expect(written.some((part) => part === records[0])).toBe(true)

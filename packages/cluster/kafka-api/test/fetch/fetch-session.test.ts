@@ -6,7 +6,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { idOf } from '../fake-image.ts'
 import type { FakeReplica } from '../fake-replica.ts'
 import { batch, fetchRequest, harness } from '../harness.ts'
-import type { FetchChange, FetchPlace, Harness, TestClient } from '../harness.ts'
+import type { FetchChange, FetchPosition, Harness, TestClient } from '../harness.ts'
 
 const MINUTE_MS = 60_000
 
@@ -34,8 +34,8 @@ class SessionClient {
     this.version = version
   }
 
-  ask(places: readonly FetchPlace[], change: FetchChange = {}): FetchResponse {
-    const request = fetchRequest(places, {
+  ask(positions: readonly FetchPosition[], change: FetchChange = {}): FetchResponse {
+    const request = fetchRequest(positions, {
       maxWaitMs: 0,
       sessionId: this.id,
       sessionEpoch: this.epoch,
@@ -68,7 +68,7 @@ function sessionHarness(properties: Readonly<Record<string, string>> = {}) {
   return { ...setup, replicas, add, size: batch(['v'.repeat(10)]).length }
 }
 
-const ALL: readonly FetchPlace[] = [0, 1, 2].map((partition) => ({ topic: 't', partition }))
+const ALL: readonly FetchPosition[] = [0, 1, 2].map((partition) => ({ topic: 't', partition }))
 
 describe('a fetch session', () => {
   test('checks a partition that it has read to the end only after the replica or the request has changed', () => {
@@ -208,8 +208,8 @@ describe('a fetch session', () => {
     reader.ask(ALL)
     for (let round = 1; round <= 3; round++) {
       const { client } = reader
-      const places = round === 1 ? [] : [{ topic: 't', partition: 2, offset: round - 1 }]
-      client.send(FetchApi, 12, fetchRequest(places, { sessionId: reader.id, sessionEpoch: round, maxWaitMs: 9000 }))
+      const positions = round === 1 ? [] : [{ topic: 't', partition: 2, offset: round - 1 }]
+      client.send(FetchApi, 12, fetchRequest(positions, { sessionId: reader.id, sessionEpoch: round, maxWaitMs: 9000 }))
       setup.world.time.turn()
       setup.add(2)
       const [answer] = client.receive()
@@ -331,10 +331,10 @@ test('the state that a client knows from its session always equals that of full 
       const view = new Map<string, { error: number; highWatermark: number; logStart: number }>()
       const reader = session({ world, broker, connect } as Harness, version)
       const plain = connect()
-      let changed: FetchPlace[] = [{ topic: 't', partition: 0 }]
+      let changed: FetchPosition[] = [{ topic: 't', partition: 0 }]
       for (const { kind, at, bytes, maxBytes } of steps) {
         const replica = replicas[at] as FakeReplica
-        const forgotten: FetchPlace[] = []
+        const forgotten: FetchPosition[] = []
         const offset = positions.get(at)
         if (kind === 'append') append(replica, bytes)
         else if (kind === 'fail') replica.error = ErrorCode.KAFKA_STORAGE_ERROR
@@ -349,10 +349,10 @@ test('the state that a client knows from its session always equals that of full 
           changed = changed.filter(({ partition }) => partition !== at)
         }
         if ((kind === 'seek' || kind === 'take') && positions.has(at))
-          changed = [...changed.filter(({ partition }) => partition !== at), place(positions, at)]
+          changed = [...changed.filter(({ partition }) => partition !== at), position(positions, at)]
         world.time.turn()
         const answer = reader.ask(
-          reader.epoch === 0 ? [...positions.keys()].map((one) => place(positions, one)) : changed,
+          reader.epoch === 0 ? [...positions.keys()].map((one) => position(positions, one)) : changed,
           {
             forgotten,
             maxBytes,
@@ -369,13 +369,13 @@ test('the state that a client knows from its session always equals that of full 
           if (sent.length === 0) continue
           const count = countOf(replicas[index] as FakeReplica, positions.get(index) ?? 0, sent.length)
           positions.set(index, (positions.get(index) ?? 0) + count)
-          changed.push(place(positions, index))
+          changed.push(position(positions, index))
         }
         const full = plain.ask(
           FetchApi,
           12,
           fetchRequest(
-            [...positions.keys()].map((one) => place(positions, one)),
+            [...positions.keys()].map((one) => position(positions, one)),
             { maxWaitMs: 0 },
           ),
         )
@@ -393,7 +393,7 @@ test('the state that a client knows from its session always equals that of full 
   )
 })
 
-function place(positions: ReadonlyMap<number, number>, partition: number): FetchPlace {
+function position(positions: ReadonlyMap<number, number>, partition: number): FetchPosition {
   return { topic: 't', partition, offset: positions.get(partition) ?? 0 }
 }
 

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, LIMITS, overrideLimits } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { ProduceApi } from '@millrace/protocol'
 import type { ProduceResponse } from '@millrace/protocol'
@@ -138,16 +138,19 @@ describe('batch validation', () => {
     const old = NOW - 7 * 86_400_000
     const mixed = (): Buffer => Buffer.from(batch(['old', 'new'], { codec, timestamps: [old, NOW] }))
 
-    test.each([-1, old, NOW * 2])('corrects the largest timestamp in the batch header when it is %i', (told) => {
-      const { broker, connect } = harness()
-      const [replica] = broker.topic('t')
-      const sent = mixed()
-      setMaxTimestamp(sent, 0, told)
-      expect(produce(connect(), sent).errorCode).toBe(ErrorCode.NONE)
-      const stored = replica?.batches[0] as Uint8Array
-      expect([maxTimestamp(stored, 0), crcMatches(stored, 0)]).toEqual([NOW, true])
-      expect(Buffer.from(recordsSection(stored, 0))).toEqual(Buffer.from(recordsSection(mixed(), 0)))
-    })
+    test.each([-1, old, NOW * 2])(
+      'corrects the largest timestamp in the batch header when it is %i',
+      (headerTimestamp) => {
+        const { broker, connect } = harness()
+        const [replica] = broker.topic('t')
+        const sent = mixed()
+        setMaxTimestamp(sent, 0, headerTimestamp)
+        expect(produce(connect(), sent).errorCode).toBe(ErrorCode.NONE)
+        const stored = replica?.batches[0] as Uint8Array
+        expect([maxTimestamp(stored, 0), crcMatches(stored, 0)]).toEqual([NOW, true])
+        expect(Buffer.from(recordsSection(stored, 0))).toEqual(Buffer.from(recordsSection(mixed(), 0)))
+      },
+    )
 
     test('refuses a record that is more than an hour ahead with INVALID_TIMESTAMP, whatever the batch header says', () => {
       const { broker, connect } = harness()
@@ -199,6 +202,7 @@ describe('batch validation', () => {
   test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
     'appends a large batch with codec %s before the next one of the same client, although it is decompressed on another thread',
     (codec) => {
+      using _ = overrideLimits({ syncCompressedBytes: 1024 })
       const { world, broker, connect } = harness()
       const [replica] = broker.topic('t')
       const client = connect()
@@ -217,15 +221,19 @@ describe('batch validation', () => {
   )
 
   test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
-    'checks a batch of the default size with codec %s at once, unless it decompresses to much more',
+    'checks a batch of a usual size with codec %s at once, unless it decompresses to much more',
     (codec) => {
       const { world, broker, connect } = harness()
       broker.topic('t')
       const client = connect()
       const inflate = vi.spyOn(world.compute, 'inflate')
-      expect(produce(client, batch([randomText(16_000)], { codec })).errorCode).toBe(ErrorCode.NONE)
+      expect(produce(client, batch([randomText(codec === 'gzip' ? 16_000 : 250_000)], { codec })).errorCode).toBe(
+        ErrorCode.NONE,
+      )
       expect(inflate).not.toHaveBeenCalled()
-      expect(produce(client, batch(['x'.repeat(300_000)], { codec })).errorCode).toBe(ErrorCode.NONE)
+      expect(produce(client, batch(['x'.repeat(LIMITS.syncDecompressedBytes)], { codec })).errorCode).toBe(
+        ErrorCode.NONE,
+      )
       expect(inflate).toHaveBeenCalledOnce()
     },
   )
@@ -254,7 +262,9 @@ describe('batch validation', () => {
     const transactionalId = 'tx'
     for (const version of [11, 12]) produce(client, inTransaction(), { transactionalId, version })
     produce(client, batch(['b']), { transactionalId })
-    expect(replica?.produced).toEqual([11, 12].map((version) => ({ transactionalId, raisesEpoch: version > 11 })))
+    expect(replica?.producedTransactions).toEqual(
+      [11, 12].map((version) => ({ transactionalId, raisesEpoch: version > 11 })),
+    )
     expect(replica?.batches).toHaveLength(3)
   })
 })
@@ -276,6 +286,17 @@ function withMagic(records: Uint8Array, magic: number): Uint8Array {
   copy[16] = magic
   return copy
 }
+
+test('a batch that waits to be compressed anew keeps its records while that of another client is decompressed', () => {
+  const of = harness()
+  const [replica] = of.broker.topic('t')
+  setTopicSetting(of, 'compression.type', 'gzip')
+  const values = ['a', 'b'].map((letter) => [letter.repeat(10_000)])
+  for (const value of values) of.connect().send(ProduceApi, 9, produceRequest('t', batch(value, { codec: 'lz4' })))
+  of.world.time.pass(50)
+  const letters = replica?.batches.map((one) => inflate('gzip', recordsSection(one, 0), 20_000)[5000])
+  expect(new Set(letters)).toEqual(new Set(Buffer.from('ab')))
+})
 
 test('a large batch is compressed anew on another thread, and the batches of the next requests wait for it', () => {
   const of = harness()

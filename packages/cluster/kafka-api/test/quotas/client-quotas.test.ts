@@ -91,21 +91,21 @@ describe('a producer', () => {
 })
 
 describe('a consumer', () => {
-  const places = (offset: number) => [{ topic: 't', offset }]
+  const positions = (offset: number) => [{ topic: 't', offset }]
 
   it('gets an empty answer when it exceeds its quota, and the records after the throttle time', () => {
     const one = node()
     fill(one.connect(), 't', 30, 1000)
     one.broker.image.limit({ user: null }, { consumer_byte_rate: 2000 })
     const client = one.connect()
-    const first = client.ask(FetchApi, 11, fetchRequest(places(0), { sessionEpoch: 0 }))
+    const first = client.ask(FetchApi, 11, fetchRequest(positions(0), { sessionEpoch: 0 }))
     expect(first.throttleTimeMs).toBe(0)
     const { sessionId } = first
     // At most what is allowed in ten seconds.
     const bytes = fetchedPartitions(first)[0]?.records?.length ?? 0
     expect(bytes).toBeGreaterThan(15_000)
     expect(bytes).toBeLessThanOrEqual(20_000)
-    const second = client.ask(FetchApi, 11, fetchRequest(places(18), { sessionId, sessionEpoch: 1 }))
+    const second = client.ask(FetchApi, 11, fetchRequest(positions(18), { sessionId, sessionEpoch: 1 }))
     expect(second).toMatchObject({ errorCode: ErrorCode.NONE, sessionId, responses: [] })
     expect(second.throttleTimeMs).toBeGreaterThan(1000)
     one.world.time.pass(second.throttleTimeMs + 20)
@@ -119,7 +119,7 @@ describe('a consumer', () => {
     const one = node()
     one.connect().ask(ProduceApi, 9, produceRequest('t', KILOBYTES_20))
     one.broker.image.limit({ user: null }, { consumer_byte_rate: 1000 })
-    const answer = one.connect().ask(FetchApi, 11, fetchRequest(places(0)))
+    const answer = one.connect().ask(FetchApi, 11, fetchRequest(positions(0)))
     expect(fetchedPartitions(answer)[0]?.records?.length).toBeGreaterThan(20_000)
     expect(answer.throttleTimeMs).toBeGreaterThan(10_000)
   })

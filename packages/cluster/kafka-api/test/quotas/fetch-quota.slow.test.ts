@@ -81,7 +81,7 @@ describe('consumers that share a quota', () => {
     expect(Math.max(...consumers.map(({ longestWaitMs }) => longestWaitMs))).toBeLessThan(15_000)
   })
 
-  it('keep their places when the quotas of others change', () => {
+  it('keep their queue positions when the quotas of others change', () => {
     const of = node()
     const consumers = [new Consumer(of, 'small'), new Consumer(of, 'small')]
     const total = run(of, consumers, () => of.broker.image.limit({ user: 'other' }, { consumer_byte_rate: 1 }))
@@ -123,13 +123,15 @@ describe('a consumer at its quota gets records of all partitions with a backlog'
   }
 
   it('in a session', () => {
-    const places = TOPICS.map((topic) => ({ topic }))
-    const counts = served((at, sessionId) => fetchRequest(at === 0 ? places : [], { sessionId, sessionEpoch: at }))
+    const positions = TOPICS.map((topic) => ({ topic }))
+    const counts = served((at, sessionId) => fetchRequest(at === 0 ? positions : [], { sessionId, sessionEpoch: at }))
     expect(Math.min(...counts)).toBeGreaterThan(10)
   })
 
   it('if each request begins with the next partition, as those of librdkafka do', () => {
-    const counts = served((at) => fetchRequest(TOPICS.map((_, place) => ({ topic: TOPICS[(at + place) % 2] ?? '' }))))
+    const counts = served((at) =>
+      fetchRequest(TOPICS.map((_, position) => ({ topic: TOPICS[(at + position) % 2] ?? '' }))),
+    )
     expect(Math.min(...counts)).toBeGreaterThan(10)
   })
 })

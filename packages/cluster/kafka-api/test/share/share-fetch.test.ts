@@ -243,7 +243,7 @@ describe('ACLs', () => {
 
 test('a session belongs to the principal that opened it', () => {
   const { first, member } = scene({
-    security: ({ world }) => ({ ...withoutSecurity(world), certificates: { nameOf: (subject) => subject } }),
+    security: ({ world }) => ({ ...withoutSecurity(world), certificates: { principalName: (subject) => subject } }),
   })
   const [one, other] = [member('a'), member('a')]
   Object.assign(other.client.end.stream, { certificateSubject: 'CN=other' })

@@ -1,8 +1,8 @@
-import { countOf, LIMITS } from '@millrace/base'
+import { pluralize, LIMITS } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import type { PartitionImage } from '../image.ts'
 import { isActive, PartitionDecider } from '../partition-decider.ts'
-import { isReassigning, targetOf } from '../reassignment.ts'
+import { isReassigning, targetReplicas } from '../reassignment.ts'
 import type { MetadataRecord } from '../records.ts'
 import type { Decision, RequestOf, ResponseOf } from '../requests.ts'
 import { isCordoned } from '../log-dirs.ts'
@@ -12,16 +12,16 @@ import { type Choice, Loads } from './loads.ts'
 import { Moves } from './moves.ts'
 import type { BalancerProgress, Goal, Pass } from './progress.ts'
 import { balancerSettings, type BalancerSettings, balancerState, type BalancerStatus } from './stored.ts'
-import { moveKey, noteRecords, OFF, stateRecords } from './stored.ts'
-import { Tour } from './tour.ts'
+import { moveKey, auditRecords, OFF, stateRecords } from './stored.ts'
+import { ScanOrder } from './scan-order.ts'
 
 type Request = RequestOf<'balanceReplicas'>
 
 /** The pause between two rounds of passes is `auto.balance.delay.ms`, within these bounds. */
-const MIN_REST_MS = 1_000
-const MAX_REST_MS = 60_000
+const MIN_PAUSE_MS = 1_000
+const MAX_PAUSE_MS = 60_000
 /** A large cluster that is even rests longer, so that checking it takes a small share of the controller's time. */
-const REST_MS_PER_PARTITION = 1
+const PAUSE_MS_PER_PARTITION = 1
 
 /**
  * One bounded step of automatic balancing. The balancer passes over all partitions with one goal after the other, repeats a pass until it
@@ -62,8 +62,8 @@ class Step {
   decide(): Decision<ResponseOf<'balanceReplicas'>> {
     const { state, settings, watch, moves, progress } = this
     this.notice()
-    const stop = settings.isEnabled ? this.upgrade() : 'automatic balancing is off'
-    moves.giveUp((topic) => stop ?? (settings.excludedTopics.has(topic) ? `topic ${topic} is excluded` : null))
+    const stop = settings.isEnabled ? this.upgradeProblem() : 'automatic balancing is off'
+    moves.cancel((topic) => stop ?? (settings.excludedTopics.has(topic) ? `topic ${topic} is excluded` : null))
     const hold = stop ?? watch.outage
     // The loads are counted from the state, which does not show the moves that were just cancelled.
     const hasMore = hold === null && (moves.changes.length > 0 || this.search())
@@ -78,27 +78,27 @@ class Step {
   private notice(): void {
     const { watch, moves, progress } = this
     const { nowMs } = this.request
-    const wasEven = progress.isEven
+    const wasBalanced = progress.isEven
     progress.seen = watch.seen
     if (watch.hasChanged || moves.hasOperator) Object.assign(progress, { calmSinceMs: nowMs, isEven: false })
     if (watch.hasChanged) progress.pass = null
     // The pass may have skipped that partition while it was moving.
     if (moves.hasCompleted && progress.pass !== null) progress.pass = { ...progress.pass, hasChanged: true }
-    if (watch.hasChanged || moves.hasCompleted || (moves.hasOperator && wasEven)) progress.restsUntilMs = nowMs
+    if (watch.hasChanged || moves.hasCompleted || (moves.hasOperator && wasBalanced)) progress.restsUntilMs = nowMs
   }
 
   /** A leader of an older release would not throttle the moves. */
-  private upgrade(): string | null {
+  private upgradeProblem(): string | null {
     const { oldestProtocol } = this.request
     const older = [...this.state.brokers.values()].filter((one) => !one.fenced && one.protocolVersion < oldestProtocol)
     return older.length === 0 ? null : `${brokersText(older)} not upgraded yet`
   }
 
-  /** Why the cluster is not evened out now; null if it is. */
-  private unrest(): string | null {
+  /** Why balancing must wait; null if it may run. */
+  private unstableReason(): string | null {
     if (this.moves.hasOperator) return 'a manual reassignment is in progress'
-    const isCalm = this.request.nowMs - this.progress.calmSinceMs >= this.settings.delayMs
-    return this.watch.absence ?? (isCalm ? null : 'the cluster has changed within auto.balance.delay.ms')
+    const isStable = this.request.nowMs - this.progress.calmSinceMs >= this.settings.delayMs
+    return this.watch.downBrokerProblem ?? (isStable ? null : 'the cluster has changed within auto.balance.delay.ms')
   }
 
   /** Continues the pass. Returns whether the next step can continue at once. */
@@ -107,31 +107,32 @@ class Step {
     const { nowMs } = this.request
     if (progress.pass === null && nowMs < progress.restsUntilMs) return false
     const pass = { ...(progress.pass ?? this.newPass('replace')) }
-    if (pass.goal !== 'replace' && this.unrest() !== null) return this.rest()
+    if (pass.goal !== 'replace' && this.unstableReason() !== null) return this.pause()
     const loads = new Loads(state, this.watch, moves.running.values())
-    const end = Math.min(pass.tour.length, pass.position + LIMITS.balancerPartitions)
+    const end = Math.min(pass.order.length, pass.position + LIMITS.balancerPartitions)
     progress.pass = pass
     for (; pass.position < end && !moves.isFull; pass.position++) {
-      const { topicId, partition } = pass.tour.at(pass.position)
+      const { topicId, partition } = pass.order.at(pass.position)
       const found = state.partition(topicId, partition)
       if (found === null) continue
       const outcome = this.visit(found, pass.goal, loads)
-      if (outcome === 'no room') return this.waitForRoom(pass)
+      if (outcome === 'no room') return this.waitForCapacity(pass)
       if (outcome === 'stuck') pass.stuck++
       if (outcome === 'changed') pass.hasChanged = true
     }
-    return pass.position < pass.tour.length || this.finish(pass)
+    return pass.position < pass.order.length || this.finish(pass)
   }
 
   private visit(partition: PartitionImage, goal: Goal, loads: Loads): 'fine' | 'stuck' | 'no room' | 'changed' {
     const { moves, settings, watch } = this
     if (settings.excludedTopics.has(partition.topic)) return 'fine'
     if (isReassigning(partition) && !moves.running.has(moveKey(partition))) return 'fine'
-    const replicas = targetOf(partition)
+    const replicas = targetReplicas(partition)
     const gone = replicas.filter((id) => watch.isGone(id) && !partition.addingReplicas.includes(id))
     if (goal === 'replace' && gone.length === 0)
       return partition.leader === -1 && partition.removingReplicas.some((id) => watch.isGone(id)) ? 'stuck' : 'fine'
-    const choice = goal === 'replace' ? this.replacement(partition, gone, loads) : this.evening(partition, goal, loads)
+    const choice =
+      goal === 'replace' ? this.replacement(partition, gone, loads) : this.chooseBalancingMove(partition, goal, loads)
     if (choice === null) return goal === 'replace' ? 'stuck' : 'fine'
     if (goal !== 'leaders' && !moves.copies(partition) && moves.copying >= settings.maxMoves) return 'no room'
     if (!moves.change(partition, choice)) return 'stuck'
@@ -139,50 +140,57 @@ class Step {
     return 'changed'
   }
 
-  /** A move completes only when all its replicas are in sync, so one with another replica that lags would only block its place. */
+  /** A move completes only when all its replicas are in sync, so one with another replica that lags would only block its slot. */
   private replacement(partition: PartitionImage, gone: readonly number[], loads: Loads): Choice | null {
-    const { leader, isr, addingReplicas, doubtEpoch } = partition
-    const replicas = targetOf(partition)
+    const { leader, isr, addingReplicas, suspectEpoch } = partition
+    const replicas = targetReplicas(partition)
     const canFinish = replicas.every((id) => gone.includes(id) || isr.includes(id) || addingReplicas.includes(id))
-    if (leader === -1 || doubtEpoch > 0 || !canFinish) return null
+    if (leader === -1 || suspectEpoch > 0 || !canFinish) return null
     return loads.replacement(replicas, gone)
   }
 
   /** Only healthy partitions move for the sake of balance. Those of a cordoned broker belong to its drain. */
-  private evening(partition: PartitionImage, goal: Goal, loads: Loads): Choice | null {
+  private chooseBalancingMove(partition: PartitionImage, goal: Goal, loads: Loads): Choice | null {
     const { replicas, isr } = partition
     if (isReassigning(partition) || isr.length < replicas.length) return null
-    const choice = goal === 'replicas' ? loads.evenReplicas(replicas) : loads.evenLeaders(replicas)
+    const choice = goal === 'replicas' ? loads.balanceReplicas(replicas) : loads.balanceLeaders(replicas)
     return choice === null || replicas.some((id) => isCordoned(this.state, id)) ? null : choice
   }
 
   /** Evening out can take days, and must not keep the replicas that could not be replaced earlier from being tried again. */
-  private waitForRoom({ goal, sinceMs }: Pass): false {
+  private waitForCapacity({ goal, sinceMs }: Pass): false {
     const { progress } = this
-    if (goal !== 'replace' && progress.stuck > 0 && this.request.nowMs - sinceMs >= MAX_REST_MS) progress.pass = null
+    if (goal !== 'replace' && progress.stuck > 0 && this.request.nowMs - sinceMs >= MAX_PAUSE_MS) progress.pass = null
     return false
   }
 
-  private finish({ goal, tour, hasChanged, stuck }: Pass): boolean {
+  private finish({ goal, order, hasChanged, stuck }: Pass): boolean {
     const { progress } = this
     if (goal === 'replace') progress.stuck = stuck
     if (hasChanged) progress.isEven = false
     else if (goal === 'leaders') {
       progress.isEven = this.moves.running.size === 0
-      return this.rest(progress.stuck > 0 ? 0 : tour.length * REST_MS_PER_PARTITION)
+      return this.pause(progress.stuck > 0 ? 0 : order.length * PAUSE_MS_PER_PARTITION)
     }
     progress.pass = this.newPass(hasChanged ? goal : goal === 'replace' ? 'replicas' : 'leaders')
     return true
   }
 
   private newPass(goal: Goal): Pass {
-    return { goal, tour: new Tour(this.state), position: 0, sinceMs: this.request.nowMs, hasChanged: false, stuck: 0 }
+    return {
+      goal,
+      order: new ScanOrder(this.state),
+      position: 0,
+      sinceMs: this.request.nowMs,
+      hasChanged: false,
+      stuck: 0,
+    }
   }
 
-  private rest(atLeastMs = 0): false {
+  private pause(minMs = 0): false {
     this.progress.pass = null
-    const restMs = Math.min(MAX_REST_MS, Math.max(MIN_REST_MS, this.settings.delayMs))
-    this.progress.restsUntilMs = this.request.nowMs + Math.max(restMs, atLeastMs)
+    const pauseMs = Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, this.settings.delayMs))
+    this.progress.restsUntilMs = this.request.nowMs + Math.max(pauseMs, minMs)
     return false
   }
 
@@ -192,11 +200,11 @@ class Step {
     if (hold !== null) return { state: 'waiting', reason: hold }
     if (moves.copying > 0 || moves.changes.length > 0) return { state: 'moving', reason: null }
     if (progress.stuck > 0) {
-      const reason = `${countOf(progress.stuck, 'partition')} of lost brokers cannot be rebuilt: no broker in a suitable rack is free, or the other replicas are not in sync`
+      const reason = `${pluralize(progress.stuck, 'partition')} of lost brokers cannot be rebuilt: no broker in a suitable rack is free, or the other replicas are not in sync`
       return { state: 'blocked', reason }
     }
-    const unrest = this.unrest()
-    if (unrest !== null) return { state: 'waiting', reason: unrest }
+    const unstableReason = this.unstableReason()
+    if (unstableReason !== null) return { state: 'waiting', reason: unstableReason }
     if (moves.running.size > 0) return { state: 'moving', reason: null }
     if (progress.isEven) return { state: 'balanced', reason: null }
     const { status } = balancerState(this.state)
@@ -211,6 +219,6 @@ class Step {
       .filter((one) => isActive(one) && one.protocolVersion >= oldestProtocol)
       .toSorted((a, b) => a.id - b.id)
     if (writer === undefined) return []
-    return noteRecords(this.state, { atMs, controller, writer: { id: writer.id, epoch: writer.epoch }, changes })
+    return auditRecords(this.state, { atMs, controller, writer: { id: writer.id, epoch: writer.epoch }, changes })
   }
 }

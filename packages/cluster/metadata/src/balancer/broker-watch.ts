@@ -10,7 +10,7 @@ const FULL_PAUSE_MS = 3_600_000
 /** A longer list of brokers is cut in messages. */
 const MAX_NAMED = 10
 
-export interface WatchParts {
+export interface BrokerWatchDeps {
   readonly state: ImageState
   readonly settings: BalancerSettings
   readonly seen: ReadonlyMap<number, SeenBroker>
@@ -25,30 +25,30 @@ export class BrokerWatch {
   readonly hasChanged: boolean
   /** Why this looks like an outage, which copying would only make worse; null if it does not. */
   readonly outage: string | null
-  private readonly parts: WatchParts
+  private readonly deps: BrokerWatchDeps
   /** The brokers that are down and have replicas. */
   private readonly down: readonly BrokerImage[]
 
-  constructor(parts: WatchParts) {
-    const { state, seen } = parts
-    this.parts = parts
+  constructor(deps: BrokerWatchDeps) {
+    const { state, seen } = deps
+    this.deps = deps
     const brokers = [...state.brokers.values()]
     this.down = brokers.filter((one) => !isActive(one) && state.replicas.replicasOn(one.id) > 0)
     this.outage = this.outageAmong(brokers)
-    for (const broker of brokers) this.look(broker)
+    for (const broker of brokers) this.observe(broker)
     this.hasChanged =
       seen.size !== this.seen.size || [...this.seen].some(([id, now]) => seen.get(id)?.condition !== now.condition)
   }
 
-  /** Why the cluster must not be evened out: a broker is down that may come back. Null if none is. */
-  get absence(): string | null {
+  /** Why the cluster must not be balanced: a broker is down that may come back. Null if none is. */
+  get downBrokerProblem(): string | null {
     const awaited = this.down.filter(({ id }) => !this.lost.has(id))
     return awaited.length === 0 ? null : `${brokersText(awaited)} down`
   }
 
   /** Whether the broker gets replicas and leaderships. */
-  isOpen(id: number): boolean {
-    const { state, nowMs } = this.parts
+  acceptsReplicas(id: number): boolean {
+    const { state, nowMs } = this.deps
     const broker = state.brokers.get(id)
     if (broker === undefined || !isActive(broker) || isCordoned(state, id)) return false
     return (this.seen.get(id) as SeenBroker).fullUntilMs <= nowMs
@@ -56,13 +56,13 @@ export class BrokerWatch {
 
   /** Whether the replicas of a broker are to be rebuilt elsewhere. A cordoned broker is left to the operator. */
   isGone(id: number): boolean {
-    const { state } = this.parts
+    const { state } = this.deps
     return !state.brokers.has(id) || (this.lost.has(id) && !isCordoned(state, id))
   }
 
   /** Why a broker cannot continue to copy a partition; null if it can. A restart does not end its moves. */
   targetProblem(id: number): string | null {
-    const { state, settings, nowMs } = this.parts
+    const { state, settings, nowMs } = this.deps
     const broker = state.brokers.get(id)
     if (broker === undefined) return `broker ${id} was unregistered`
     if (isCordoned(state, id)) return `broker ${id} is cordoned`
@@ -72,8 +72,8 @@ export class BrokerWatch {
     return this.lost.has(id) ? `broker ${id} is lost` : null
   }
 
-  private look(broker: BrokerImage): void {
-    const { state, settings, seen, nowMs } = this.parts
+  private observe(broker: BrokerImage): void {
+    const { state, settings, seen, nowMs } = this.deps
     const { id, epoch } = broker
     const before = seen.get(id)
     const isUp = isActive(broker)
@@ -91,7 +91,7 @@ export class BrokerWatch {
   }
 
   private outageAmong(brokers: readonly BrokerImage[]): string | null {
-    const { maxDownBrokers } = this.parts.settings
+    const { maxDownBrokers } = this.deps.settings
     for (const [rack, down] of Map.groupBy(this.down, (one) => one.rack))
       if (rack !== null && down.length > 1 && !brokers.some((one) => one.rack === rack && isActive(one)))
         return `rack ${rack} is down`

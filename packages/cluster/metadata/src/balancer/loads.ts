@@ -34,7 +34,7 @@ export class Loads {
     this.watch = watch
     const { replicas } = state
     for (const { id, rack } of state.brokers.values())
-      if (watch.isOpen(id))
+      if (watch.acceptsReplicas(id))
         this.open.set(id, { id, rack, replicas: replicas.replicasOn(id), leaders: replicas.preferredOn(id) })
     for (const { from, to } of moves) for (const id of from) if (!to.includes(id)) this.add(id, 'replicas', -1)
     this.planner = new ReplicaPlanner(state.brokers.values(), this.open.values())
@@ -64,7 +64,7 @@ export class Loads {
   }
 
   /** Moves a replica to a rack with fewer replicas of the partition, or else to a broker with clearly fewer replicas. */
-  evenReplicas(replicas: readonly number[]): Choice | null {
+  balanceReplicas(replicas: readonly number[]): Choice | null {
     const sources = replicas.flatMap((id) => this.open.get(id) ?? []).toSorted((a, b) => b.replicas - a.replicas)
     const { planner } = this
     const moved = (from: number, to: number): readonly number[] => replicas.with(replicas.indexOf(from), to)
@@ -88,7 +88,7 @@ export class Loads {
   }
 
   /** Makes a replica on a broker with clearly fewer leaders the preferred leader. */
-  evenLeaders(replicas: readonly number[]): Choice | null {
+  balanceLeaders(replicas: readonly number[]): Choice | null {
     const source = this.open.get(replicas[0] as number)
     const [target] = replicas.flatMap((id) => this.open.get(id) ?? []).toSorted((a, b) => a.leaders - b.leaders)
     if (source === undefined || target === undefined || !exceeds(source.leaders, target.leaders)) return null

@@ -1,6 +1,7 @@
+import { isSameList } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from '../image.ts'
 import type { PartitionDecider } from '../partition-decider.ts'
-import { isReassigning, targetOf } from '../reassignment.ts'
+import { isReassigning, targetReplicas } from '../reassignment.ts'
 import type { MetadataRecord } from '../records.ts'
 import { reassignmentRecord } from '../safe-reassignment.ts'
 import type { ImageState } from '../state.ts'
@@ -12,7 +13,7 @@ import { type BalancerMove, balancerState, isCopyingTo, moveKey } from './stored
 /** The changes of one step become one note, which must fit into the value of a setting. */
 const NOTE_CHARACTERS = 8_000
 
-export interface MovesParts {
+export interface MovesDeps {
   readonly state: ImageState
   readonly decider: PartitionDecider
   readonly watch: BrokerWatch
@@ -29,24 +30,24 @@ export class Moves {
   readonly hasCompleted: boolean = false
   /** Whether an operator has reassignments in progress, or has just cancelled or replaced one of the balancer. */
   readonly hasOperator: boolean = false
-  private readonly parts: MovesParts
+  private readonly deps: MovesDeps
   /** The running moves that only wait: for a leader, for a target that is down, or for an old replica to be in sync. */
   private readonly idle = new Set<string>()
   private characters = 0
 
-  constructor(parts: MovesParts) {
-    const { state } = parts
-    this.parts = parts
+  constructor(deps: MovesDeps) {
+    const { state } = deps
+    this.deps = deps
     for (const [key, move] of balancerState(state).moves) {
       const partition = state.partition(move.topicId, move.partition)
       if (partition === null) continue
-      if (!isSame(targetOf(partition), move.to)) this.hasOperator = true
+      if (!isSameList(targetReplicas(partition), move.to)) this.hasOperator = true
       else if (isReassigning(partition)) this.running.set(key, move)
       else this.hasCompleted = true
       if (this.running.has(key) && !partition.addingReplicas.some((id) => isCopyingTo(state, partition, id)))
         this.idle.add(key)
     }
-    if (state.partitionsThatAre('reassigning').size > this.running.size) this.hasOperator = true
+    if (state.partitionsByCondition('reassigning').size > this.running.size) this.hasOperator = true
   }
 
   /** How many moves copy records. The others may wait for good, so they must not keep further moves from starting. */
@@ -69,9 +70,9 @@ export class Moves {
    * Takes back the new replicas that cannot catch up, or all of those of a topic that has a `reasonOf`. A replica that has caught up stays, because
    * acknowledged records may depend on it, and so does every replica of a partition without a leader.
    */
-  giveUp(reasonOf: (topic: string) => string | null): void {
+  cancel(reasonOf: (topic: string) => string | null): void {
     for (const move of this.running.values()) {
-      const partition = this.parts.state.partition(move.topicId, move.partition) as PartitionImage
+      const partition = this.deps.state.partition(move.topicId, move.partition) as PartitionImage
       if (this.isFull) return
       if (partition.leader === -1) continue
       const { addingReplicas, isr, elr } = partition
@@ -88,12 +89,12 @@ export class Moves {
 
   /** Starts or redirects a move, or only changes the preferred leader. Returns false if the rules for all reassignments forbid it. */
   change(partition: PartitionImage, choice: Choice): boolean {
-    const { decider, wallMs } = this.parts
+    const { decider, wallMs } = this.deps
     const { topicId, topic } = partition
     const key = moveKey(partition)
     const earlier = this.running.get(key)
     const from = earlier?.from ?? partition.replicas
-    const to = earlier === undefined ? choice.to : inPlacesOf(from, choice.to)
+    const to = earlier === undefined ? choice.to : keepPositions(from, choice.to)
     const copies = to.some((id) => !from.includes(id))
     const record = reassignmentRecord(decider, partition, { to, elects: !copies && earlier === undefined })
     if (record === null) return false
@@ -101,7 +102,7 @@ export class Moves {
     if (copies) this.running.set(key, { ...name, from, to, sinceMs: earlier?.sinceMs ?? wallMs })
     else this.running.delete(key)
     this.idle.delete(key)
-    const change = { ...name, topic, from: targetOf(partition), to, reason: choice.reason }
+    const change = { ...name, topic, from: targetReplicas(partition), to, reason: choice.reason }
     this.records.push(record)
     this.changes.push(change)
     this.characters += JSON.stringify(change).length
@@ -109,19 +110,15 @@ export class Moves {
   }
 
   private targetProblem({ replicas, directories }: PartitionImage, id: number): string | null {
-    const { watch, decider } = this.parts
+    const { watch, decider } = this.deps
     const directory = directories[replicas.indexOf(id)] ?? UNASSIGNED
     const isOnline = directory === UNASSIGNED || decider.broker(id)?.directories.includes(directory) === true
     return watch.targetProblem(id) ?? (isOnline ? null : `a log directory of broker ${id} is offline`)
   }
 }
 
-/** `to`, with each broker that stays at its place in `from`. A cancellation relies on that. */
-function inPlacesOf(from: readonly number[], to: readonly number[]): readonly number[] {
+/** `to`, with each broker that stays at its position in `from`. A cancellation relies on that. */
+function keepPositions(from: readonly number[], to: readonly number[]): readonly number[] {
   const added = to.filter((id) => !from.includes(id))
   return from.map((id) => (to.includes(id) ? id : (added.shift() as number)))
-}
-
-function isSame(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((id, at) => id === b[at])
 }

@@ -6,7 +6,7 @@ export type Goal = 'replace' | 'replicas' | 'leaders'
 /** A pass over all partitions. */
 export interface Pass {
   readonly goal: Goal
-  readonly tour: {
+  readonly order: {
     readonly length: number
     at(position: number): { readonly topicId: Uuid; readonly partition: number }
   }

@@ -1,5 +1,12 @@
-import type { Uuid } from '@millrace/base'
-import { brokerConfigValue, layered, parseBoolean, parseList, parseWhole, type Properties } from '@millrace/settings'
+import { getOrInsert, type Uuid } from '@millrace/base'
+import {
+  brokerConfigValue,
+  mergeLayers,
+  parseBoolean,
+  parseList,
+  parseInteger,
+  type Properties,
+} from '@millrace/settings'
 import type { ClusterImage, ConfigResource, PartitionImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import { configRecord } from '../snapshot.ts'
@@ -28,7 +35,7 @@ export interface BalancerSettings {
   readonly replaceAfterMs: number
 }
 
-/** A reassignment that the balancer has started. Each broker of `to` replaces the one at the same place in `from`. */
+/** A reassignment that the balancer has started. Each broker of `to` replaces the one at the same position in `from`. */
 export interface BalancerMove {
   readonly topicId: Uuid
   readonly partition: number
@@ -58,7 +65,7 @@ export interface BalancerState {
 }
 
 /** The changes of one decision, for the audit log. Controllers cannot write to topics, so the note names a broker that does. */
-export interface BalancerNote {
+export interface BalancerAuditEntry {
   /** The wall time. */
   readonly atMs: number
   readonly controller: number
@@ -70,16 +77,16 @@ export const OFF: BalancerStatus = { state: 'off', reason: null }
 
 /** The cluster-wide settings, or else those in the controller's file. */
 export function balancerSettings(image: Configs, file: Properties): BalancerSettings {
-  const properties = layered(image.configs({ kind: 'broker', name: '' }), file)
+  const properties = mergeLayers(image.configs({ kind: 'broker', name: '' }), file)
   const text = (name: string): string => brokerConfigValue(properties, `auto.balance.${name}`)
-  const replaceAfterMs = parseWhole(text('replace.after.ms'))
+  const replaceAfterMs = parseInteger(text('replace.after.ms'))
   return {
     isEnabled: parseBoolean(text('enable')),
-    bytesPerSecond: parseWhole(text('bytes.per.second')),
-    delayMs: parseWhole(text('delay.ms')),
+    bytesPerSecond: parseInteger(text('bytes.per.second')),
+    delayMs: parseInteger(text('delay.ms')),
     excludedTopics: new Set(parseList(text('excluded.topics'))),
-    maxDownBrokers: parseWhole(text('max.down.brokers')),
-    maxMoves: parseWhole(text('max.moves')),
+    maxDownBrokers: parseInteger(text('max.down.brokers')),
+    maxMoves: parseInteger(text('max.moves')),
     replaceAfterMs: replaceAfterMs === -1 ? Number.POSITIVE_INFINITY : replaceAfterMs,
   }
 }
@@ -94,7 +101,7 @@ export function moveKey({ topicId, partition }: Pick<BalancerMove, 'topicId' | '
   return `${MOVE}${topicId}/${partition}`
 }
 
-/** Whether a new replica of a move gets records now. Only then does it take a place among the moves, and a share of their rate. */
+/** Whether a new replica of a move gets records now. Only then does it take a slot among the moves, and a share of their rate. */
 export function isCopyingTo(
   image: Pick<ClusterImage, 'brokers'>,
   { leader, isr }: PartitionImage,
@@ -109,12 +116,10 @@ const PARSED = new WeakMap<Properties, BalancerState>()
 /** The state of the balancer in this image. */
 export function balancerState(image: Configs): BalancerState {
   const stored = image.configs(STATE)
-  let state = PARSED.get(stored)
-  if (state === undefined) PARSED.set(stored, (state = parsed(stored)))
-  return state
+  return getOrInsert(PARSED, stored, () => parseState(stored))
 }
 
-function parsed(stored: Properties): BalancerState {
+function parseState(stored: Properties): BalancerState {
   const moves = new Map<string, BalancerMove>()
   const lost = new Set<number>()
   for (const [key, value] of stored)
@@ -142,15 +147,18 @@ export function stateRecords(image: Configs, state: BalancerState): readonly Met
 }
 
 /** The latest notes whose number is above `after`, the oldest first. */
-export function balancerNotes(image: Configs, after: number): readonly (BalancerNote & { readonly number: number })[] {
+export function balancerAuditEntries(
+  image: Configs,
+  after: number,
+): readonly (BalancerAuditEntry & { readonly number: number })[] {
   return [...image.configs(NOTES)]
     .filter(([number]) => Number(number) > after)
-    .map(([number, note]) => ({ ...(JSON.parse(note) as BalancerNote), number: Number(number) }))
+    .map(([number, note]) => ({ ...(JSON.parse(note) as BalancerAuditEntry), number: Number(number) }))
     .toSorted((a, b) => a.number - b.number)
 }
 
 /** The records that add a note and remove the oldest. */
-export function noteRecords(image: Configs, note: BalancerNote): readonly MetadataRecord[] {
+export function auditRecords(image: Configs, note: BalancerAuditEntry): readonly MetadataRecord[] {
   const numbers = [...image.configs(NOTES).keys()].map(Number)
   const next = Math.max(0, ...numbers) + 1
   return [

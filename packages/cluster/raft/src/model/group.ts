@@ -22,15 +22,15 @@ export interface GroupOptions {
   /** Called after every output of a member, which may need a sync, a read or a snapshot. */
   readonly settled?: (member: Member) => void
   /** Delivers the messages. By default they stay in `network` until the test takes them. */
-  readonly carrier?: Carrier
+  readonly carrier?: Transport
   readonly create?: typeof createRaft
 }
 
 /** The connections between members. */
-export interface Carrier {
+export interface Transport {
   send(envelope: Envelope): void
   /** The connection between two nodes breaks; both ends are notified next. */
-  broken(a: number, b: number): void
+  fail(a: number, b: number): void
 }
 
 /** The members of a group, the messages between them, and the checks of the invariants. Nothing happens by itself. */
@@ -42,14 +42,14 @@ export class Group {
   /** Pairs of node ids, such as `1>2`, whose messages are lost in this direction. */
   readonly cuts = new Set<string>()
   readonly #options: GroupOptions
-  readonly #carrier: Carrier
+  readonly #carrier: Transport
   #all: readonly Member[] = []
 
   constructor(options: GroupOptions) {
     this.#options = options
     this.#carrier = options.carrier ?? {
       send: (envelope) => this.network.push(envelope),
-      broken: (a, b) => {
+      fail: (a, b) => {
         const isOn = ({ from, to }: Envelope): boolean =>
           (from.id === a && to.id === b) || (from.id === b && to.id === a)
         this.network = this.network.filter((envelope) => !isOn(envelope))
@@ -119,7 +119,7 @@ export class Group {
 
   /** Breaks a connection: its messages are lost, and both ends are notified. */
   breakConnection(a: number, b: number): void {
-    this.#carrier.broken(a, b)
+    this.#carrier.fail(a, b)
     const [first, second] = [this.members.get(a), this.members.get(b)]
     if (first === undefined || second === undefined) return
     first.step({ kind: 'connectionBroken', peer: second.voter })
@@ -133,7 +133,7 @@ export class Group {
 
   propose(member: Member, value: string): ReturnType<NonNullable<Member['machine']>['propose']> | 'down' {
     const result = member.machine?.propose(bytes(value)) ?? 'down'
-    member.settle()
+    member.processOutput()
     return result
   }
 

@@ -66,13 +66,13 @@ export class Invariants {
     let before: number | null = null
     for (const entry of write.append ?? []) {
       before ??= member.memory.term(entry.index - 1)
-      this.#matches(entry, before)
+      this.#checkLogMatching(entry, before)
       before = entry.term
     }
   }
 
   /** `before` is null if the log begins with the entry, so that the term before it is unknown. */
-  #matches(entry: Entry, before: number | null): void {
+  #checkLogMatching(entry: Entry, before: number | null): void {
     const key = entry.index * TERMS + entry.term
     const known = this.#written.get(key)
     if (known === undefined) {
@@ -118,9 +118,9 @@ export class Invariants {
     const onDisk = member.disk.hardState?.term ?? 0
     if (onDisk < seen.durableTerm) this.#fail(`${name(member)} lost term ${seen.durableTerm} from its disk`)
     seen.durableTerm = onDisk
-    if (view.role === 'leader') this.#leads(member, view.term, seen)
+    if (view.role === 'leader') this.#checkLeader(member, view.term, seen)
     else seen.leading = 0
-    if (view.commitIndex > seen.commitIndex) this.#commits(member, seen, view.commitIndex, all)
+    if (view.commitIndex > seen.commitIndex) this.#checkCommits(member, seen, view.commitIndex, all)
     seen.term = view.term
     seen.commitIndex = view.commitIndex
     seen.lastIndex = view.lastIndex
@@ -138,7 +138,7 @@ export class Invariants {
     this.#of(member).durableTerm = 0
   }
 
-  #leads(member: Member, term: number, seen: Seen): void {
+  #checkLeader(member: Member, term: number, seen: Seen): void {
     const { memory } = member
     if (seen.leading === term) {
       if (memory.lastIndex < seen.lastIndex)
@@ -148,7 +148,7 @@ export class Invariants {
       if (known !== seen.key)
         this.#fail(`ElectionSafety: ${known} and ${name(member)} are both leaders of term ${term}`)
       this.#leaders.set(term, known)
-      this.#complete(member, term)
+      this.#checkLeaderCompleteness(member, term)
     }
     seen.leading = term
     let changes = 0
@@ -158,7 +158,7 @@ export class Invariants {
   }
 
   /** Late votes may still elect a leader of an old term. It may lack entries that newer leaders committed, but it cannot commit any. */
-  #complete(member: Member, term: number): void {
+  #checkLeaderCompleteness(member: Member, term: number): void {
     for (let index = this.#committed.length; index > (member.memory.snapshot?.index ?? 0); index--) {
       const committed = this.#committed[index - 1] as Committed
       if (committed.by >= term) continue
@@ -167,7 +167,7 @@ export class Invariants {
     }
   }
 
-  #commits(member: Member, seen: Seen, commitIndex: number, all: readonly Member[]): void {
+  #checkCommits(member: Member, seen: Seen, commitIndex: number, all: readonly Member[]): void {
     const from = Math.max(seen.commitIndex, member.memory.firstIndex - 1, member.memory.snapshot?.index ?? 0)
     for (let index = from + 1; index <= commitIndex; index++) {
       const entry = member.memory.entry(index)

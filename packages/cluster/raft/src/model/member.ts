@@ -65,7 +65,7 @@ export class Member {
     this.machine = this.#hooks.create(this.#config, state)
     this.applied = [...(this.disk.snapshot?.applied ?? [])]
     this.appliedIndex = this.disk.snapshot?.index ?? 0
-    this.settle()
+    this.processOutput()
   }
 
   crash(): void {
@@ -81,11 +81,11 @@ export class Member {
   step(input: RaftInput): void {
     if (this.machine === null) return
     this.machine.step(input)
-    if (!this.#hooks.lazy(this)) this.settle()
+    if (!this.#hooks.lazy(this)) this.processOutput()
   }
 
   /** Does what the machine's output asks for. */
-  settle(): void {
+  processOutput(): void {
     const { machine } = this
     if (machine === null) return
     const output = machine.ready()

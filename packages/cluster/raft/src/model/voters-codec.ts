@@ -16,7 +16,7 @@ export function voterName(voter: VoterId): string {
   return voter.directoryId === 'a' ? String(voter.id) : `${voter.id}${voter.directoryId}`
 }
 
-export function voterOf(name: string): VoterId {
+export function parseVoter(name: string): VoterId {
   const [, id, directoryId] = /^(\d+)([a-z]*)$/.exec(name) ?? []
   if (id === undefined) throw new Error(`"${name}" does not name a voter`)
   return { id: Number(id), directoryId: directoryId === '' ? 'a' : (directoryId as string) }
@@ -24,5 +24,5 @@ export function voterOf(name: string): VoterId {
 
 export const votersCodec: VotersCodec = {
   encode: ({ voters }) => bytes(voters.map(voterName).join(' ')),
-  decode: (payload) => ({ voters: text(payload).split(' ').filter(Boolean).map(voterOf), addresses: [] }),
+  decode: (payload) => ({ voters: text(payload).split(' ').filter(Boolean).map(parseVoter), addresses: [] }),
 }

@@ -60,12 +60,12 @@ export class ModelLog implements EpochHistory {
   }
 
   record(offset: number): ModelRecord | undefined {
-    return recordOf(this.content, offset)
+    return recordAt(this.content, offset)
   }
 
   /** The record that is certainly there after a power failure. */
   syncedRecord(offset: number): ModelRecord | undefined {
-    return recordOf(this.synced, offset)
+    return recordAt(this.synced, offset)
   }
 
   slice(from: number, to: number): readonly ModelRecord[] {
@@ -140,7 +140,7 @@ export class ModelLog implements EpochHistory {
   }
 
   /** The log that the next process opens: everything after a crash of the process; after a power failure the synced content and `kept` later changes. */
-  reopened(kept: number = Infinity): ModelLog {
+  reopen(kept: number = Infinity): ModelLog {
     if (kept >= this.unsynced.length) return new ModelLog(this.content)
     return new ModelLog(kept <= 0 ? this.synced : this.unsynced[kept - 1])
   }
@@ -155,6 +155,6 @@ export class ModelLog implements EpochHistory {
   }
 }
 
-function recordOf({ logStart, endOffset, records }: Content, offset: number): ModelRecord | undefined {
+function recordAt({ logStart, endOffset, records }: Content, offset: number): ModelRecord | undefined {
   return offset < endOffset ? records[offset - logStart] : undefined
 }

@@ -142,7 +142,7 @@ export class ModelNode {
         highWatermark: this.machine.highWatermark,
         logStart: this.machine.logStart,
       })
-      this.machine.carried(follower.session)
+      this.machine.offsetsSent(follower.session)
     }
     for (const session of this.cursors.keys()) if (!live.has(session)) this.cursors.delete(session)
   }

@@ -14,6 +14,7 @@ export interface FileCalls {
   fdatasync(fd: number, done: Ended): void
   fsync(fd: number, done: Ended): void
   close(fd: number, done: Ended): void
+  closeSync(fd: number): void
   rename(from: string, to: string, done: Ended): void
   renameSync(from: string, to: string): void
 }

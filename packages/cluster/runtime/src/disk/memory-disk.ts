@@ -1,6 +1,6 @@
 import { IoError, type Volume } from '@millrace/base'
-import type { Clock, DirEntry, Disk, Done, File, IoErrorCode, OpenHow } from '@millrace/base'
-import { LaterTurns, type Turns } from '../turns.ts'
+import type { Clock, DirEntry, Disk, Done, File, IoErrorCode, OpenMode } from '@millrace/base'
+import { DeferredTurns, type Turns } from '../turns.ts'
 import { MemoryBytes } from './memory-bytes.ts'
 import { MemoryFile } from './memory-file.ts'
 import type { MemoryNode, MemorySpace } from './memory-space.ts'
@@ -29,7 +29,7 @@ export class MemoryDisk implements Disk, MemorySpace {
 
   constructor(options: MemoryDiskOptions) {
     this.clock = options.clock
-    this.turns = options.turns ?? new LaterTurns()
+    this.turns = options.turns ?? new DeferredTurns()
     this.quotaBytes = options.quotaBytes ?? 2 ** 42
     this.root = { entries: new Map(), modifiedMs: this.clock.wallMs() }
   }
@@ -40,27 +40,27 @@ export class MemoryDisk implements Disk, MemorySpace {
     return true
   }
 
-  open(path: string, how: OpenHow, done: Done<File>): void {
-    this.complete(path, done, () => this.openNow(path, how))
+  open(path: string, mode: OpenMode, done: Done<File>): void {
+    this.complete(path, done, () => this.openBlocking(path, mode))
   }
 
-  openNow(path: string, how: OpenHow): File {
-    const { dir, name } = this.place(path)
+  openBlocking(path: string, mode: OpenMode): File {
+    const { dir, name } = this.resolve(path)
     let node = dir.entries.get(name)
     if (node !== undefined && isDirectory(node)) throw new IoError('EIO', path, 'not a regular file')
-    if (node === undefined && how === 'read') throw new IoError('ENOENT', path, 'no such file')
+    if (node === undefined && mode === 'read') throw new IoError('ENOENT', path, 'no such file')
     if (node === undefined) {
       node = { bytes: new MemoryBytes(), modifiedMs: this.clock.wallMs() }
       this.link(dir, name, node)
     }
-    const file = new MemoryFile(path, node, how, this)
-    if (how === 'create') file.truncateNow(0)
+    const file = new MemoryFile(path, node, mode, this)
+    if (mode === 'create') file.truncateBlocking(0)
     return file
   }
 
   list(path: string, done: Done<readonly DirEntry[]>): void {
     this.complete(path, done, () => {
-      const entries = [...this.dir(path).entries].map(([name, node]) => entryOf(name, node))
+      const entries = [...this.dir(path).entries].map(([name, node]) => toDirEntry(name, node))
       return entries.sort((a, b) => (a.name < b.name ? -1 : 1))
     })
   }
@@ -78,13 +78,13 @@ export class MemoryDisk implements Disk, MemorySpace {
   }
 
   rename(from: string, to: string, done: Done<void>): void {
-    this.complete(from, done, () => this.renameNow(from, to))
+    this.complete(from, done, () => this.renameBlocking(from, to))
   }
 
-  renameNow(from: string, to: string): void {
+  renameBlocking(from: string, to: string): void {
     if (isWithin(names(from), names(to))) throw new IoError('EIO', from, 'a directory cannot be moved into itself')
-    const source = this.place(from)
-    const target = this.place(to)
+    const source = this.resolve(from)
+    const target = this.resolve(to)
     const node = source.dir.entries.get(source.name)
     if (node === undefined) throw new IoError('ENOENT', from, 'no such file')
     const replaced = target.dir.entries.get(target.name)
@@ -97,7 +97,7 @@ export class MemoryDisk implements Disk, MemorySpace {
 
   remove(path: string, done: Done<void>): void {
     this.complete(path, done, () => {
-      const { dir, name } = this.place(path)
+      const { dir, name } = this.resolve(path)
       const node = dir.entries.get(name)
       if (node === undefined) throw new IoError('ENOENT', path, 'no such file')
       this.unlink(node)
@@ -148,11 +148,11 @@ export class MemoryDisk implements Disk, MemorySpace {
   }
 
   private exists(path: string): boolean {
-    const { dir, name } = this.place(path)
+    const { dir, name } = this.resolve(path)
     return dir.entries.has(name)
   }
 
-  private place(path: string): { dir: Directory; name: string } {
+  private resolve(path: string): { dir: Directory; name: string } {
     const all = names(path)
     const name = all.pop()
     if (name === undefined) throw new IoError('EACCES', path, 'the root cannot be changed')
@@ -178,7 +178,7 @@ function isDirectory(node: MemoryNode | Directory): node is Directory {
   return 'entries' in node
 }
 
-function entryOf(name: string, node: MemoryNode | Directory): DirEntry {
+function toDirEntry(name: string, node: MemoryNode | Directory): DirEntry {
   if (isDirectory(node)) return { name, kind: 'directory', size: 0, modifiedMs: node.modifiedMs }
   return { name, kind: 'file', size: node.bytes.size, modifiedMs: node.modifiedMs }
 }

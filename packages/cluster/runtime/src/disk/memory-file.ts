@@ -1,5 +1,5 @@
 import { IoError } from '@millrace/base'
-import type { Done, File, OpenHow } from '@millrace/base'
+import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError } from '../io-error.ts'
 import type { MemoryNode, MemorySpace } from './memory-space.ts'
 
@@ -7,14 +7,14 @@ import type { MemoryNode, MemorySpace } from './memory-space.ts'
 export class MemoryFile implements File {
   readonly path: string
   private readonly node: MemoryNode
-  private readonly how: OpenHow
+  private readonly mode: OpenMode
   private readonly space: MemorySpace
   private closed = false
 
-  constructor(path: string, node: MemoryNode, how: OpenHow, space: MemorySpace) {
+  constructor(path: string, node: MemoryNode, mode: OpenMode, space: MemorySpace) {
     this.path = path
     this.node = node
-    this.how = how
+    this.mode = mode
     this.space = space
   }
 
@@ -22,7 +22,7 @@ export class MemoryFile implements File {
     return this.node.bytes.size
   }
 
-  appendNow(parts: readonly Uint8Array[]): void {
+  appendBlocking(parts: readonly Uint8Array[]): void {
     this.checkWritable()
     let total = 0
     for (const part of parts) total += part.length
@@ -33,13 +33,13 @@ export class MemoryFile implements File {
   }
 
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
-    const error = this.writeNow(at, parts)
+    const error = this.writeBlocking(at, parts)
     this.space.turns.later(() => done(error))
   }
 
-  private writeNow(at: number, parts: readonly Uint8Array[]): IoError | null {
+  private writeBlocking(at: number, parts: readonly Uint8Array[]): IoError | null {
     if (this.closed) return closedError(this.path)
-    if (this.how !== 'overwrite') return new IoError('EACCES', this.path, 'the file is not open for overwriting')
+    if (this.mode !== 'overwrite') return new IoError('EACCES', this.path, 'the file is not open for overwriting')
     let total = 0
     for (const part of parts) total += part.length
     if (at + total > this.size && !this.node.bytes.released && !this.space.take(at + total - this.size))
@@ -58,12 +58,12 @@ export class MemoryFile implements File {
     this.space.turns.later(() => done(null, this.node.bytes.read(at, into)))
   }
 
-  readNow(at: number, into: Uint8Array): number {
+  readBlocking(at: number, into: Uint8Array): number {
     if (this.closed) throw closedError(this.path)
     return this.node.bytes.read(at, into)
   }
 
-  truncateNow(size: number): void {
+  truncateBlocking(size: number): void {
     this.checkWritable()
     this.take(size - this.size)
     this.node.bytes.truncate(size)
@@ -83,8 +83,8 @@ export class MemoryFile implements File {
 
   private checkWritable(): void {
     if (this.closed) throw closedError(this.path)
-    if (this.how === 'read') throw new IoError('EACCES', this.path, 'the file is open for reading only')
-    if (this.how === 'overwrite') throw new IoError('EACCES', this.path, 'the file is open for overwriting only')
+    if (this.mode === 'read') throw new IoError('EACCES', this.path, 'the file is open for reading only')
+    if (this.mode === 'overwrite') throw new IoError('EACCES', this.path, 'the file is open for overwriting only')
   }
 
   private take(bytes: number): void {

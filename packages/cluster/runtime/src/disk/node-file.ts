@@ -1,7 +1,7 @@
-import { closeSync, fstatSync } from 'node:fs'
+import { fstatSync } from 'node:fs'
 import { setImmediate } from 'node:timers'
 import { IoError } from '@millrace/base'
-import type { Done, File, OpenHow } from '@millrace/base'
+import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
@@ -13,7 +13,7 @@ import type { FileCalls } from './file-calls.ts'
 export class NodeFile implements File {
   readonly path: string
   private readonly fd: number
-  private readonly how: OpenHow
+  private readonly mode: OpenMode
   private readonly calls: FileCalls
   private readonly system: System
   private length: number
@@ -27,13 +27,13 @@ export class NodeFile implements File {
     path: string,
     fd: number,
     size: number,
-    how: OpenHow,
+    mode: OpenMode,
     { calls, system }: { calls: FileCalls; system: System },
   ) {
     this.path = path
     this.fd = fd
     this.length = size
-    this.how = how
+    this.mode = mode
     this.calls = calls
     this.system = system
   }
@@ -42,7 +42,7 @@ export class NodeFile implements File {
     return this.length
   }
 
-  sizeNow(): number {
+  sizeBlocking(): number {
     if (this.closing !== null) throw closedError(this.path)
     try {
       return fstatSync(this.fd).size
@@ -51,7 +51,7 @@ export class NodeFile implements File {
     }
   }
 
-  appendNow(parts: readonly Uint8Array[]): void {
+  appendBlocking(parts: readonly Uint8Array[]): void {
     this.checkWritable()
     let total = 0
     for (const part of parts) total += part.length
@@ -85,7 +85,7 @@ export class NodeFile implements File {
     this.readPiece(at, into, 0, done)
   }
 
-  readNow(at: number, into: Uint8Array): number {
+  readBlocking(at: number, into: Uint8Array): number {
     if (this.closing !== null) throw closedError(this.path)
     try {
       let filled = 0
@@ -100,7 +100,7 @@ export class NodeFile implements File {
     }
   }
 
-  truncateNow(size: number): void {
+  truncateBlocking(size: number): void {
     this.checkWritable()
     try {
       this.calls.ftruncateSync(this.fd, size)
@@ -128,19 +128,19 @@ export class NodeFile implements File {
     if (this.inFlight === 0) this.release()
   }
 
-  closeNow(): void {
+  closeBlocking(): void {
     if (this.closing !== null || this.inFlight > 0) return this.close(() => undefined)
     this.closing = () => undefined
     try {
-      closeSync(this.fd)
+      this.calls.closeSync(this.fd)
     } catch {
-      // The descriptor is free even so, and nothing was written.
+      // The descriptor is free even so, and nothing was left to write.
     }
   }
 
   private overwriteProblem(): IoError | null {
     if (this.closing !== null) return closedError(this.path)
-    return this.how === 'overwrite' ? this.poison : notOverwritable(this.path)
+    return this.mode === 'overwrite' ? this.poison : notOverwritable(this.path)
   }
 
   private writeEnded(error: IoError | null): void {
@@ -151,8 +151,8 @@ export class NodeFile implements File {
 
   private checkWritable(): void {
     if (this.closing !== null) throw closedError(this.path)
-    if (this.how === 'read') throw new IoError('EACCES', this.path, 'the file is open for reading only')
-    if (this.how === 'overwrite') throw new IoError('EACCES', this.path, 'the file is open for overwriting only')
+    if (this.mode === 'read') throw new IoError('EACCES', this.path, 'the file is open for reading only')
+    if (this.mode === 'overwrite') throw new IoError('EACCES', this.path, 'the file is open for overwriting only')
     if (this.poison !== null) throw this.poison
   }
 

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import { IoError, isShortage } from '@millrace/base'
+import { IoError, isResourceShortage } from '@millrace/base'
 import type {
   ByteRange,
   ObjectCall,
@@ -46,7 +46,7 @@ export class BackedStore implements ObjectStore {
   }
 
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall {
-    return this.call(key, done, (signal) => this.backend.write(validKey(key), piecesOf(source, signal), signal))
+    return this.call(key, done, (signal) => this.backend.write(validKey(key), readPieces(source, signal), signal))
   }
 
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall {
@@ -102,12 +102,12 @@ export function isValidKey(key: string): boolean {
   return key.split('/').every((name) => !/^\.{0,2}$|[\\:\p{Cc}]/u.test(name))
 }
 
-/** The page with the first of these sorted entries. A key that ends with a slash is a folder. */
-export function pageOf(entries: readonly ObjectEntry[], limit: number): ObjectPage {
+/** The page with the first of these sorted entries. A key that ends with a slash is a prefix. */
+export function buildPage(entries: readonly ObjectEntry[], limit: number): ObjectPage {
   const page = entries.slice(0, limit)
   return {
     objects: page.filter(({ key }) => !key.endsWith('/')),
-    folders: page.map(({ key }) => key).filter((key) => key.endsWith('/')),
+    commonPrefixes: page.map(({ key }) => key).filter((key) => key.endsWith('/')),
     cursor: entries.length > limit ? (page.at(-1)?.key ?? null) : null,
   }
 }
@@ -121,7 +121,7 @@ export function beyondEnd(path: string, { at, bytes }: ByteRange): IoError {
 function storeError(path: string, cause: unknown): IoError {
   const error = ioError(path, cause)
   if (error === cause || error.code === 'ENOENT' || error.code === 'EACCES') return error
-  const isTransient = error.code === 'EIO' || (isShortage(error) && error.code !== 'ENOSPC')
+  const isTransient = error.code === 'EIO' || (isResourceShortage(error) && error.code !== 'ENOSPC')
   return new IoError(isTransient ? 'EAGAIN' : 'EOTHER', path, error.message, cause)
 }
 
@@ -136,10 +136,10 @@ function validPrefix(prefix: string): string {
 }
 
 /** Other programs can write keys that every call would refuse, so a sweep could never get past them. */
-function validEntries({ objects, folders, cursor }: ObjectPage): ObjectPage {
+function validEntries({ objects, commonPrefixes, cursor }: ObjectPage): ObjectPage {
   return {
     objects: objects.filter(({ key }) => isValidKey(key)),
-    folders: folders.filter((folder) => isValidKey(folder.slice(0, -1))),
+    commonPrefixes: commonPrefixes.filter((prefix) => isValidKey(prefix.slice(0, -1))),
     cursor,
   }
 }
@@ -149,7 +149,7 @@ function validRange(range: ByteRange): ByteRange {
   throw new Error(`${range.bytes} bytes at position ${range.at} are not a valid range`)
 }
 
-async function* piecesOf(source: ObjectSource, signal: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
+async function* readPieces(source: ObjectSource, signal: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
   for (let piece = await nextPiece(source, signal); piece !== null; piece = await nextPiece(source, signal)) yield piece
 }
 

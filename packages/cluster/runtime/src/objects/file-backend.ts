@@ -4,12 +4,11 @@ import type { FileHandle } from 'node:fs/promises'
 import { dirname, join, sep } from 'node:path'
 import { IoError } from '@millrace/base'
 import type { ByteRange, Done, ObjectContent, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
-import { NameChanges } from '../disk/name-changes.ts'
+import { Renamer } from '../disk/renamer.ts'
 import { ioError } from '../io-error.ts'
-import { SYSTEM_FILES, thisSystem } from '../system.ts'
-import { PAGE_ENTRIES, beyondEnd, pageOf } from './backed-store.ts'
+import { SYSTEM_FILES, currentSystem } from '../system.ts'
+import { PAGE_ENTRIES, beyondEnd, buildPage } from './backed-store.ts'
 import type { ObjectBackend } from './backed-store.ts'
-import { ThreadShare } from './thread-share.ts'
 
 /** An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount. */
 const MARKER = '.millrace'
@@ -22,11 +21,48 @@ const SYNC_BYTES = 32 * 2 ** 20
 const READ_BYTES = 64 * 2 ** 20
 const CREATE_ATTEMPTS = 20
 
+/** Limits how many threads of libuv's pool some calls may block. A call that hangs keeps its thread, even if it was cancelled. */
+class ThreadLimiter {
+  private free: number
+  private readonly waiting = new Set<() => void>()
+
+  constructor(threads: number) {
+    this.free = threads
+  }
+
+  /** Runs `work`, which must use one thread at a time. If `signal` is aborted first, it leaves the queue and never runs. */
+  async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    signal?.throwIfAborted()
+    if (this.free > 0) this.free--
+    else await this.acquire(signal)
+    try {
+      return await work()
+    } finally {
+      const [next] = this.waiting
+      if (next === undefined) this.free++
+      else next()
+    }
+  }
+
+  private acquire(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        this.waiting.delete(leave)
+        signal?.removeEventListener('abort', leave)
+        if (signal?.aborted === true) reject(signal.reason)
+        else resolve()
+      }
+      this.waiting.add(leave)
+      signal?.addEventListener('abort', leave)
+    })
+  }
+}
+
 /** Shared by all stores of the process, so that a network file system that hangs leaves threads for the logs. Node's default pool has four. */
-const threads = new ThreadShare(Number(process.env['UV_THREADPOOL_SIZE']) >= 16 ? 4 : 2)
-const names = new NameChanges(fs, thisSystem())
-const rename = (from: string, to: string): Promise<void> => changed((done) => names.rename(from, to, done))
-const syncDir = (path: string): Promise<void> => changed((done) => names.sync(path, done))
+const threads = new ThreadLimiter(Number(process.env['UV_THREADPOOL_SIZE']) >= 16 ? 4 : 2)
+const names = new Renamer(fs, currentSystem())
+const rename = (from: string, to: string): Promise<void> => awaitChange((done) => names.rename(from, to, done))
+const syncDir = (path: string): Promise<void> => awaitChange((done) => names.sync(path, done))
 
 /** Objects as files below a directory, which several processes may share. Like a bucket, the directory must exist. */
 export class FileBackend implements ObjectBackend {
@@ -70,7 +106,7 @@ export class FileBackend implements ObjectBackend {
     return this.inRoot(async () => {
       const entries: ObjectEntry[] = []
       for await (const entry of this.entries(query, signal)) if (entries.push(entry) > this.pageEntries) break
-      return pageOf(entries, this.pageEntries)
+      return buildPage(entries, this.pageEntries)
     }, signal)
   }
 
@@ -80,7 +116,7 @@ export class FileBackend implements ObjectBackend {
 
   async abortUploads(prefix: string, ageMs: number, signal: AbortSignal): Promise<void> {
     const latestMs = ageMs === 0 ? Infinity : Date.now() - ageMs
-    for (const name of await this.inRoot(() => this.namesIn(prefix), signal)) {
+    for (const name of await this.inRoot(() => this.listNames(prefix), signal)) {
       if (name.endsWith('/')) await this.abortUploads(prefix + name, ageMs, signal)
       else if (Number(TEMPORARY.exec(name)?.[1]) <= latestMs) await this.remove(prefix + name, signal)
     }
@@ -107,13 +143,13 @@ export class FileBackend implements ObjectBackend {
       throw new IoError('EOTHER', this.root, `there is no directory ${this.root}; create or mount it`)
   }
 
-  /** Creates the file and its folders, but never the root. A removal may take an empty folder away until the file is in it. */
+  /** Creates the file and its directories, but never the root. A removal may take an empty directory away until the file is in it. */
   private async create(key: string, temporary: string): Promise<FileHandle> {
     for (let attempt = 1; ; attempt++) {
       await this.checkRoot()
       try {
         if (!this.marked) await makeDirectory(join(this.root, MARKER))
-        for (const folder of this.foldersOf(key).toReversed()) await makeDirectory(folder)
+        for (const directory of this.parentDirectories(key).toReversed()) await makeDirectory(directory)
         return await fs.promises.open(temporary, 'wx')
       } catch (error) {
         if (!isMissing(error) || attempt === CREATE_ATTEMPTS) throw error
@@ -121,51 +157,51 @@ export class FileBackend implements ObjectBackend {
     }
   }
 
-  /** Syncs every folder, because another writer may have created one and not synced it yet. */
+  /** Syncs every directory, because another writer may have created one and not synced it yet. */
   private async publish(key: string, temporary: string): Promise<void> {
     await rename(temporary, join(this.root, key))
-    for (const folder of [...this.foldersOf(key), this.root]) await syncDir(folder)
+    for (const directory of [...this.parentDirectories(key), this.root]) await syncDir(directory)
   }
 
-  /** Removes a file in the folder of `key`, and the folders that this leaves empty. */
+  /** Removes a file in the directory of `key`, and the directories that this leaves empty. */
   private async unlink(key: string, path: string): Promise<void> {
     await unlessMissing(fs.promises.unlink(path))
     await unlessMissing(syncDir(dirname(path)))
     try {
-      for (const folder of this.foldersOf(key)) await fs.promises.rmdir(folder)
+      for (const directory of this.parentDirectories(key)) await fs.promises.rmdir(directory)
     } catch {
-      // The folder is in use, or is gone. Listings omit an empty one.
+      // The directory is in use, or is gone. Listings omit an empty one.
     }
   }
 
   /** The directories between a key and the root, innermost first. */
-  private foldersOf(key: string): string[] {
+  private parentDirectories(key: string): string[] {
     const parts = key.split('/').slice(0, -1)
     return parts.map((_, up) => join(this.root, ...parts.slice(0, parts.length - up)))
   }
 
   private async *entries(query: ObjectQuery, signal: AbortSignal): AsyncGenerator<ObjectEntry> {
     const cursor = query.cursor ?? ''
-    for (const name of await this.namesIn(query.prefix)) {
+    for (const name of await this.listNames(query.prefix)) {
       signal.throwIfAborted()
       const key = query.prefix + name
-      if (name.endsWith('/') && query.folders !== true) {
+      if (name.endsWith('/') && query.delimited !== true) {
         if (key > cursor || cursor.startsWith(key)) yield* this.entries({ prefix: key, cursor }, signal)
       } else if (key > cursor && !TEMPORARY.test(name)) {
-        const bytes = await this.sizeOf(key, signal)
+        const bytes = await this.readSize(key, signal)
         if (bytes !== null) yield { key, bytes }
       }
     }
   }
 
-  /** Null for a folder without objects. A file that was just removed stays listed, because the listing may lack its replacement. */
-  private async sizeOf(key: string, signal: AbortSignal): Promise<number | null> {
+  /** Null for a directory without objects. A file that was just removed stays listed, because the listing may lack its replacement. */
+  private async readSize(key: string, signal: AbortSignal): Promise<number | null> {
     if (key.endsWith('/')) return (await this.entries({ prefix: key }, signal).next()).done === true ? null : 0
     return (await unlessMissing(fs.promises.stat(join(this.root, key))))?.size ?? 0
   }
 
   /** Directories get a slash, which sorts them like the keys in them. */
-  private async namesIn(prefix: string): Promise<string[]> {
+  private async listNames(prefix: string): Promise<string[]> {
     const found = await unlessMissing(fs.promises.readdir(join(this.root, prefix), { withFileTypes: true }))
     return (found ?? [])
       .filter(({ name }) => !SYSTEM_FILES.includes(name) && !NFS_REMNANT.test(name))
@@ -175,7 +211,7 @@ export class FileBackend implements ObjectBackend {
 }
 
 /** Rejects with the error of the system call, because a store has other error codes than a disk. */
-function changed(change: (done: Done<void>) => void): Promise<void> {
+function awaitChange(change: (done: Done<void>) => void): Promise<void> {
   return new Promise((resolve, reject) => change((error) => (error === null ? resolve() : reject(error.cause))))
 }
 
@@ -199,7 +235,7 @@ async function readRange(path: string, wanted: ByteRange | null): Promise<Uint8A
     if (stats.isDirectory()) throw new IoError('ENOENT', path, 'the object does not exist')
     const range = wanted ?? { at: 0, bytes: stats.size }
     if (range.at + range.bytes > stats.size) throw beyondEnd(path, range)
-    const bytes = Buffer.allocUnsafeSlow(range.bytes)
+    const bytes = range.into ?? Buffer.allocUnsafeSlow(range.bytes)
     for (let at = 0; at < bytes.length;) {
       const { bytesRead } = await file.read(bytes, at, Math.min(READ_BYTES, bytes.length - at), range.at + at)
       if (bytesRead === 0) throw beyondEnd(path, range)

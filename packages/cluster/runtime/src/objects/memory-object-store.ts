@@ -1,6 +1,6 @@
 import { IoError } from '@millrace/base'
 import type { ByteRange, ObjectEntry, ObjectPage, ObjectQuery } from '@millrace/base'
-import { BackedStore, PAGE_ENTRIES, beyondEnd, pageOf } from './backed-store.ts'
+import { BackedStore, PAGE_ENTRIES, beyondEnd, buildPage } from './backed-store.ts'
 import type { ObjectBackend } from './backed-store.ts'
 
 /** An object store in memory. Stores with the same `objects` share a bucket. */
@@ -40,7 +40,9 @@ export function readObject(
   const object = objects.get(key)
   if (object === undefined) return new IoError('ENOENT', key, 'the object does not exist')
   if (range !== null && range.at + range.bytes > object.length) return beyondEnd(key, range)
-  return Buffer.from(range === null ? object : object.subarray(range.at, range.at + range.bytes))
+  const bytes = range === null ? object : object.subarray(range.at, range.at + range.bytes)
+  range?.into?.set(bytes)
+  return range?.into ?? Buffer.from(bytes)
 }
 
 /** One page of a listing of objects in memory. */
@@ -49,13 +51,16 @@ export function listObjects(
   query: ObjectQuery,
   pageEntries: number,
 ): ObjectPage {
-  return pageOf(entriesOf(objects, query), pageEntries)
+  return buildPage(listEntries(objects, query), pageEntries)
 }
 
-function entriesOf(objects: ReadonlyMap<string, Uint8Array>, { prefix, folders, cursor }: ObjectQuery): ObjectEntry[] {
+function listEntries(
+  objects: ReadonlyMap<string, Uint8Array>,
+  { prefix, delimited, cursor }: ObjectQuery,
+): ObjectEntry[] {
   const keys = new Set<string>()
   for (const key of objects.keys()) {
-    const slash = folders === true ? key.indexOf('/', prefix.length) : -1
+    const slash = delimited === true ? key.indexOf('/', prefix.length) : -1
     if (key.startsWith(prefix)) keys.add(slash === -1 ? key : key.slice(0, slash + 1))
   }
   return [...keys]

@@ -60,10 +60,10 @@ export class S3Backend implements ObjectBackend {
       return await send(this.bucket)
     } catch (error) {
       if (error instanceof IoError) throw error
-      const reason = s3.reasonOf(error)
+      const reason = s3.describeError(error)
       const advice = ADVICE.find(([pattern]) => pattern.test(reason))?.[1]
       // The SDK's error is not the cause, because it refers to the signed request, and causes are logged.
-      throw new IoError(s3.ioCodeOf(error), `${url}/${key}`, advice === undefined ? reason : `${reason}; ${advice}`)
+      throw new IoError(s3.toIoCode(error), `${url}/${key}`, advice === undefined ? reason : `${reason}; ${advice}`)
     }
   }
 }

@@ -39,12 +39,12 @@ export function s3Location(text: string, environment: Environment): S3Location {
     url: path === '' ? `s3://${bucket}` : `s3://${bucket}/${path}`,
     bucket,
     prefix: path === '' ? '' : `${path}/`,
-    client: clientOf(parametersOf(query), environment),
+    client: clientConfig(parseParameters(query), environment),
   }
 }
 
 /** The directory of a `file://` URL. On Windows it has a drive or a server. */
-export function directoryOf(text: string): string {
+export function parseFileUrl(text: string): string {
   if (!text.startsWith('file://')) throw invalid('has an unknown scheme', FORMS)
   if (/[?#]/.test(text))
     throw invalid('has parameters, but file:// takes none', 'In a name, write "?" as %3F and "#" as %23.')
@@ -55,7 +55,7 @@ export function directoryOf(text: string): string {
   }
 }
 
-function parametersOf(query: string): URLSearchParams {
+function parseParameters(query: string): URLSearchParams {
   const parameters = new URLSearchParams(query)
   for (const [name, value] of parameters) {
     if (!PARAMETERS.includes(name)) {
@@ -70,8 +70,8 @@ function parametersOf(query: string): URLSearchParams {
   return parameters
 }
 
-function clientOf(parameters: URLSearchParams, environment: Environment): S3Location['client'] {
-  const endpoint = parameters.get('endpoint') ?? endpointIn(environment)
+function clientConfig(parameters: URLSearchParams, environment: Environment): S3Location['client'] {
+  const endpoint = parameters.get('endpoint') ?? endpointFromEnv(environment)
   // Most compatible services have no regions, but a signature needs one. For AWS, the SDK also reads the profile.
   const fallback = endpoint && 'us-east-1'
   const region =
@@ -100,7 +100,7 @@ function clientOf(parameters: URLSearchParams, environment: Environment): S3Loca
 }
 
 /** The SDK reads these too, but would not get the defaults for compatible services. */
-function endpointIn(environment: Environment): string | undefined {
+function endpointFromEnv(environment: Environment): string | undefined {
   if (environment['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'] === 'true') return undefined
   return environment['AWS_ENDPOINT_URL_S3'] || environment['AWS_ENDPOINT_URL']
 }

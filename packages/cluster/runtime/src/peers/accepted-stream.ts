@@ -19,7 +19,7 @@ export class AcceptedStream implements PeerStream {
   private readonly stream: Http2Stream | null
   private readonly timeout: NodeJS.Timeout
   private handler: PeerHandler | null = null
-  private over = false
+  private isEnded = false
   /** Frames sent while `accept` runs. They are sent after the hello. */
   private early: Uint8Array[] | null = []
   private earlyBytes = 0
@@ -45,7 +45,7 @@ export class AcceptedStream implements PeerStream {
   }
 
   send(frame: Uint8Array): boolean {
-    if (this.over) return false
+    if (this.isEnded) return false
     if (this.early === null) return this.queue.send(frame)
     this.early.push(frame)
     this.earlyBytes += frame.length
@@ -53,12 +53,12 @@ export class AcceptedStream implements PeerStream {
   }
 
   sendParts(parts: readonly Uint8Array[]): boolean {
-    if (this.over) return false
+    if (this.isEnded) return false
     return this.early === null ? this.queue.sendParts(parts) : this.send(Buffer.concat(parts))
   }
 
   close(reason: string): void {
-    if (this.over) return
+    if (this.isEnded) return
     this.end(status.OK, reason)
     setImmediate(() => this.handler?.closed('local', reason))
   }
@@ -70,7 +70,7 @@ export class AcceptedStream implements PeerStream {
   }
 
   private readonly received = (frame: Uint8Array): void => {
-    if (this.over) return
+    if (this.isEnded) return
     if (this.handler === null) runCallback(() => this.handleHello(frame))
     else runCallback(() => this.handler?.frame(frame))
   }
@@ -80,7 +80,7 @@ export class AcceptedStream implements PeerStream {
     const result = this.accept(hello, this.lane, this)
     if ('refused' in result) return this.end(status.FAILED_PRECONDITION, result.refused)
     this.handler = result.handler
-    if (this.over) return
+    if (this.isEnded) return
     this.queue.send(result.hello)
     if (this.stream !== null) this.queue.useStream(this.stream)
     for (const frame of this.early ?? []) this.queue.send(frame)
@@ -95,7 +95,7 @@ export class AcceptedStream implements PeerStream {
   }
 
   private closed(why: 'remote' | 'broken', detail: string, code = status.OK): void {
-    if (this.over) return
+    if (this.isEnded) return
     const { handler } = this
     this.end(code, code === status.OK ? '' : detail)
     if (handler !== null) setImmediate(() => handler.closed(why, detail))
@@ -103,14 +103,14 @@ export class AcceptedStream implements PeerStream {
 
   /** Closes this side after everything sent before. grpc-js takes the status of a stream from an `error` event, also if the status is OK. */
   private end(code: status, details: string): void {
-    if (this.over) return
-    this.over = true
+    if (this.isEnded) return
+    this.isEnded = true
     clearTimeout(this.timeout)
     this.call.emit('error', { code, details: details.toWellFormed() })
   }
 
   private notify(callback: (handler: PeerHandler) => void): void {
     const { handler } = this
-    if (!this.over && handler !== null) runCallback(() => callback(handler))
+    if (!this.isEnded && handler !== null) runCallback(() => callback(handler))
   }
 }

@@ -1,11 +1,11 @@
 import type { AcceptPeer, Lane, PeerHandler, PeerStream } from '@millrace/base'
-import type { LaterTurns } from '../turns.ts'
+import type { DeferredTurns } from '../turns.ts'
 import { DirectEnd } from './direct-end.ts'
 import type { Ending, EndTurns } from './direct-end.ts'
 
 /** What a connection needs from its network. */
 export interface DirectLink {
-  readonly turns: LaterTurns
+  readonly turns: DeferredTurns
   readonly opener: string
   /** The node that listens at the address now. */
   acceptor(): { readonly node: string; readonly accept: AcceptPeer } | undefined
@@ -77,7 +77,7 @@ export class DirectConnection implements EndTurns {
     for (const frame of from.take()) {
       // Frames after a rejected hello are lost.
       if (to.closed) break
-      if (to === this.far && to.handler === null) this.greet(frame)
+      if (to === this.far && to.handler === null) this.handleHello(frame)
       else to.receive(frame)
     }
     from.drain()
@@ -97,13 +97,13 @@ export class DirectConnection implements EndTurns {
     return false
   }
 
-  private greet(hello: Uint8Array): void {
+  private handleHello(hello: Uint8Array): void {
     const listening = this.link.acceptor()
     if (listening === undefined) return this.break(NOT_LISTENING)
     const result = listening.accept(hello, this.lane, this.far)
     if ('refused' in result) return this.endBoth({ why: 'refused', detail: result.refused })
     this.far.handler = result.handler
-    this.far.greet(result.hello)
+    this.far.sendHello(result.hello)
   }
 
   private endBoth(ending: Ending): void {

@@ -3,11 +3,11 @@ import type { PeerHandler, PeerStream } from '@millrace/base'
 import { HIGH_WATER_BYTES } from './frame-queue.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
-export type Why = 'local' | 'remote' | 'broken' | 'refused'
+export type CloseReason = 'local' | 'remote' | 'broken' | 'refused'
 
 /** How a stream was closed, from the point of view of one end. */
 export interface Ending {
-  readonly why: Why
+  readonly why: CloseReason
   readonly detail: string
 }
 
@@ -70,7 +70,7 @@ export class DirectEnd implements PeerStream {
   }
 
   /** For the accepting end: sends its hello, before the frames that it sent while it accepted. */
-  greet(hello: Uint8Array): void {
+  sendHello(hello: Uint8Array): void {
     this.greeted = true
     if (this.closed) return
     this.queued.unshift(new Uint8Array(hello))

@@ -1,8 +1,8 @@
 import { setTimeout } from 'node:timers'
-import { IoError, addressText } from '@millrace/base'
+import { IoError, formatAddress } from '@millrace/base'
 import type { AcceptPeer, Address, Done, Lane, Listener, PeerHandler, PeerStream, Peers } from '@millrace/base'
 import { addressProblem } from '../address-problem.ts'
-import { LaterTurns } from '../turns.ts'
+import { DeferredTurns } from '../turns.ts'
 import { DirectConnection } from './direct-connection.ts'
 
 /** How a link is interrupted: its streams break at once, or nothing is delivered until the link is healed. */
@@ -21,7 +21,7 @@ interface Listening {
  * interrupt and heal the link between two nodes, pause a node, and remove one as if its process had died.
  */
 export class DirectNetwork {
-  readonly turns = new LaterTurns()
+  readonly turns = new DeferredTurns()
   private readonly listening = new Map<string, Listening>()
   private readonly connections = new Set<DirectConnection>()
   private readonly cuts = new Map<string, Cut>()
@@ -64,21 +64,21 @@ export class DirectNetwork {
   /** Removes a node as if its process had died: its handlers are not called any more, and its peers see broken streams. */
   kill(node: string): void {
     this.paused.delete(node)
-    for (const [place, { node: owner }] of this.listening) if (owner === node) this.listening.delete(place)
+    for (const [key, { node: owner }] of this.listening) if (owner === node) this.listening.delete(key)
     for (const connection of this.connections) connection.killed(node)
   }
 
   /** Called by the `Peers` of a node. */
   listen(node: string, at: Address, accept: AcceptPeer, done: Done<Listener>): void {
     const address = { host: at.host, port: at.port === 0 ? this.nextPort++ : at.port }
-    const place = addressText(address)
-    if (this.listening.has(place)) {
-      const error = new IoError('EADDRINUSE', place, 'the address is already in use')
+    const key = formatAddress(address)
+    if (this.listening.has(key)) {
+      const error = new IoError('EADDRINUSE', key, 'the address is already in use')
       return this.turns.later(() => done(error, undefined as unknown as Listener))
     }
-    this.listening.set(place, { node, accept })
+    this.listening.set(key, { node, accept })
     const close = (closed: Done<void>): void => {
-      if (this.listening.get(place)?.accept === accept) this.listening.delete(place)
+      if (this.listening.get(key)?.accept === accept) this.listening.delete(key)
       this.turns.later(() => closed(null))
     }
     this.turns.later(() => done(null, { address, close }))
@@ -89,7 +89,7 @@ export class DirectNetwork {
     const connection: DirectConnection = new DirectConnection({
       turns: this.turns,
       opener: node,
-      acceptor: () => this.listening.get(addressText(to)),
+      acceptor: () => this.listening.get(formatAddress(to)),
       cut: (other) => this.cuts.get(linkName(node, other)),
       paused: (receiver) => this.paused.has(receiver),
       over: () => void this.connections.delete(connection),
@@ -100,7 +100,7 @@ export class DirectNetwork {
 
   /** Called by the `Peers` of a node. */
   probe(node: string, to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {
-    const owner = this.listening.get(addressText(to))?.node
+    const owner = this.listening.get(formatAddress(to))?.node
     if (addressProblem(to) !== null) this.turns.later(() => done('unknown'))
     else if (owner === undefined) this.turns.later(() => done('refused'))
     else if (this.cuts.has(linkName(node, owner))) setTimeout(done, PROBE_TIMEOUT_MS, 'unknown')

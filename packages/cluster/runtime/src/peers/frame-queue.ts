@@ -1,6 +1,6 @@
 import type { Writable } from 'node:stream'
-import { assert } from '@millrace/base'
-import { messageOf, PREFIX_BYTES } from './grpc-messages.ts'
+import { assert, recycle } from '@millrace/base'
+import { encodeMessage, PREFIX_BYTES } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
@@ -62,9 +62,13 @@ export class FrameQueue {
   private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
     // grpc-js has closed the stream, and is about to report the end of the call.
     if (!stream.writable) return false
-    const message = messageOf(parts)
+    const message = encodeMessage(parts)
     this.count(message.length - PREFIX_BYTES)
-    stream.write(message, this.written)
+    stream.write(message, (error) => {
+      // A stream that breaks cancels its writes while the socket may still be sending a part of them.
+      if (!error && !stream.destroyed) recycle(message)
+      this.written()
+    })
     return !this.full
   }
 

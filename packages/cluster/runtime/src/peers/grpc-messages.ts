@@ -1,23 +1,27 @@
 // gRPC's messages on an HTTP/2 stream: a compressed flag byte, four bytes with its length, and its content.
 import { status } from '@grpc/grpc-js'
-import { gatherInto } from '@millrace/base'
+import { allocateMessage, concatInto } from '@millrace/base'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 export const PREFIX_BYTES = 5
 
-/** Copies the parts of a frame into a message. */
-export function messageOf(parts: readonly Uint8Array[]): Buffer {
+function allocate(bytes: number): Uint8Array {
+  return allocateMessage(bytes, (size) => Buffer.allocUnsafe(size))
+}
+
+/** Copies the parts of a frame into a message, which the caller may `recycle`. */
+export function encodeMessage(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const part of parts) length += part.length
-  const message = Buffer.allocUnsafe(PREFIX_BYTES + length)
+  const message = allocate(PREFIX_BYTES + length)
   message[0] = 0
-  message.writeUInt32BE(length, 1)
-  return gatherInto(message, parts, PREFIX_BYTES)
+  for (let at = 1; at < PREFIX_BYTES; at++) message[at] = length >>> (32 - 8 * at)
+  return concatInto(message, parts, PREFIX_BYTES)
 }
 
 /** Receives the messages of a stream. */
 export interface MessageReceiver {
-  /** The receiver may keep and change the bytes. */
+  /** The receiver may keep, change or `recycle` the bytes. */
   message(bytes: Uint8Array): void
   /** The stream must be closed with this status. Nothing follows. */
   invalid(code: status, details: string): void
@@ -64,12 +68,12 @@ export class MessageReader {
     else {
       this.pieces.push(piece)
       this.piecesBytes += piece.length
-      if (this.piecesBytes === this.length) this.deliver(gatherInto(Buffer.allocUnsafe(this.length), this.pieces))
+      if (this.piecesBytes === this.length) this.deliver(concatInto(allocate(this.length), this.pieces))
     }
     return at + piece.length
   }
 
-  private deliver(message: Buffer): void {
+  private deliver(message: Uint8Array): void {
     this.prefixBytes = this.length = this.piecesBytes = 0
     this.pieces = []
     this.receiver.message(message)

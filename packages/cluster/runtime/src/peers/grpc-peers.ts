@@ -68,10 +68,10 @@ export class GrpcPeers implements Peers {
 
 /** A stream that could not be opened. */
 function brokenStream(detail: string, handler: PeerHandler): PeerStream {
-  let over = false
+  let isEnded = false
   const end = (why: 'local' | 'broken', text: string): void => {
-    if (over) return
-    over = true
+    if (isEnded) return
+    isEnded = true
     setImmediate(() => handler.closed(why, text))
   }
   setImmediate(end, 'broken', detail)

@@ -4,7 +4,7 @@
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
-import type { Lane } from '@millrace/base'
+import { type Lane, recycle } from '@millrace/base'
 import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
 
 /** A request header by which the opener recognizes the stream of its call. The other node ignores it. */
@@ -56,7 +56,7 @@ export function arrivingStream(): Http2Stream | null {
 /** Reads the messages of the stream instead of grpc-js. Returns false, and changes nothing, unless grpc-js is waiting for the first `data` event. */
 export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageReceiver): boolean {
   if (stream.readableDidRead || stream.listenerCount('data') !== 1 || stream.listenerCount('readable') > 0) return false
-  const reader = new MessageReader(lane === 'replication' ? receiver : copying(receiver))
+  const reader = new MessageReader(lane === 'replication' ? receiver : copyingReceiver(receiver))
   stream.removeAllListeners('data')
   stream.on('data', (chunk: Buffer) => reader.read(chunk))
   // A chunk that overtakes none goes straight to the reader. As an event it would cost a further callback of the event loop.
@@ -71,8 +71,13 @@ export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageR
 }
 
 /** A message is a view of all that was read with it. Only those of replication are never kept for long. */
-function copying({ message, invalid }: MessageReceiver): MessageReceiver {
-  return { message: (bytes) => message(Buffer.from(bytes)), invalid }
+function copyingReceiver({ message, invalid }: MessageReceiver): MessageReceiver {
+  const deliverCopy = (bytes: Uint8Array): void => {
+    const copy = Buffer.from(bytes)
+    recycle(bytes)
+    message(copy)
+  }
+  return { message: deliverCopy, invalid }
 }
 
 function requested({ stream, headers }: Created): void {

@@ -1,7 +1,7 @@
 import type { Http2Stream } from 'node:http2'
 import { Client, credentials, status } from '@grpc/grpc-js'
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
-import { type Address, addressText, type Lane, type PeerHandler, type PeerStream } from '@millrace/base'
+import { type Address, formatAddress, type Lane, type PeerHandler, type PeerStream } from '@millrace/base'
 import type { ChannelSecurity } from '../tls/peer-security.ts'
 import { FrameQueue } from './frame-queue.ts'
 import { type ExpectedStream, expectStream, takeMessages } from './http2-streams.ts'
@@ -35,7 +35,7 @@ export class OpenedStream implements PeerStream {
   /** Why this side has cancelled the call, if something was wrong with it. */
   private problem: string | null = null
   private opened = false
-  private over = false
+  private isEnded = false
 
   constructor({ to, lane, method, security }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
     this.handler = handler
@@ -58,16 +58,16 @@ export class OpenedStream implements PeerStream {
   }
 
   send(frame: Uint8Array): boolean {
-    return !this.over && this.queue.send(frame)
+    return !this.isEnded && this.queue.send(frame)
   }
 
   sendParts(parts: readonly Uint8Array[]): boolean {
-    return !this.over && this.queue.sendParts(parts)
+    return !this.isEnded && this.queue.sendParts(parts)
   }
 
   close(reason: string): void {
-    if (this.over) return
-    this.over = true
+    if (this.isEnded) return
+    this.isEnded = true
     clearTimeout(this.timeout)
     if (this.opened) {
       this.call.end()
@@ -82,7 +82,7 @@ export class OpenedStream implements PeerStream {
   }
 
   private readonly received = (frame: Uint8Array): void => {
-    if (this.over || this.problem !== null) return
+    if (this.isEnded || this.problem !== null) return
     if (this.opened) return runCallback(() => this.handler.frame(frame))
     this.opened = true
     clearTimeout(this.timeout)
@@ -99,8 +99,8 @@ export class OpenedStream implements PeerStream {
     clearTimeout(this.timeout)
     this.expected.forget()
     this.client.close()
-    if (this.over) return
-    this.over = true
+    if (this.isEnded) return
+    this.isEnded = true
     if (this.problem !== null) this.handler.closed('broken', this.problem)
     else if (end.code === status.OK) this.handler.closed('remote', end.details)
     else if (end.code === status.FAILED_PRECONDITION) this.handler.closed('refused', end.details)
@@ -108,10 +108,10 @@ export class OpenedStream implements PeerStream {
   }
 
   private notify(callback: () => void): void {
-    if (!this.over) runCallback(callback)
+    if (!this.isEnded) runCallback(callback)
   }
 }
 
 function target(address: Address): string {
-  return `dns:${addressText(address)}`
+  return `dns:${formatAddress(address)}`
 }

@@ -5,7 +5,7 @@ import type { ServerDuplexStream } from '@grpc/grpc-js'
 import {
   type AcceptPeer,
   type Address,
-  addressText,
+  formatAddress,
   type Done,
   type Lane,
   type Listener,
@@ -63,7 +63,7 @@ export class PeerListener {
   }
 
   listen(at: Address, done: Done<Listener>): void {
-    const failed = (error: Error): void => done(ioError(addressText(at), error), undefined as unknown as Listener)
+    const failed = (error: Error): void => done(ioError(formatAddress(at), error), undefined as unknown as Listener)
     this.sockets.once('error', failed)
     this.sockets.listen({ host: at.host, port: at.port }, () => {
       this.sockets.removeListener('error', failed)

@@ -73,9 +73,9 @@ export function peerService(): Record<Lane, FrameMethod> & ServiceDefinition {
 }
 
 /** The path of peer.proto: inside the built package, or in the repository. */
-export function peerProtoPath(): string {
-  const places = ['../../proto/millrace/peer.proto', '../../../../../proto/millrace/peer.proto']
-  const paths = places.map((place) => fileURLToPath(new URL(place, import.meta.url)))
+function peerProtoPath(): string {
+  const candidates = ['../../proto/millrace/peer.proto', '../../../../../proto/millrace/peer.proto']
+  const paths = candidates.map((candidate) => fileURLToPath(new URL(candidate, import.meta.url)))
   const path = paths.find(existsSync)
   assert(path !== undefined, `peer.proto was not found at ${paths.join(' or ')}`)
   return path

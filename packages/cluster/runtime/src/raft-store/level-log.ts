@@ -2,7 +2,7 @@ import { IoError, LIMITS } from '@millrace/base'
 import type { Entry } from '@millrace/base'
 import { Level } from 'level'
 import { ioError } from '../io-error.ts'
-import { LEVEL_FAILURES, thisSystem } from '../system.ts'
+import { LEVEL_FAILURES, currentSystem } from '../system.ts'
 import { LogExtent } from './log-extent.ts'
 import { decodeEntry, entryIndex, entryKey } from './stored-entry.ts'
 import { decodeState } from './stored-state.ts'
@@ -17,10 +17,10 @@ export const STATE_KEY = Buffer.from('s')
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 /** No compression, because entries are small and the log is short. */
 const OPTIONS = { ...ENCODINGS, compression: false } as const
-const ENTRIES_AT_ONCE = 256
+const READ_BATCH_ENTRIES = 256
 const READ_AHEAD_BYTES = 1024 * 1024
 /** Trimmed entries are deleted in steps of this number, so that a write never waits for long. */
-const CLEARED_AT_ONCE = 2000
+const CLEAR_BATCH_ENTRIES = 2000
 
 /** The last entry that a read must find. It becomes lower when the log is truncated meanwhile. */
 export interface ReadEnd {
@@ -67,7 +67,7 @@ export class LevelLog {
   }
 
   /** Closes the database and opens it again from its files. Rejects as `open` does. */
-  async reopened(): Promise<LevelLog> {
+  async reopen(): Promise<LevelLog> {
     await this.level.close()
     return LevelLog.open(this.path, false)
   }
@@ -106,7 +106,7 @@ export class LevelLog {
     const iterator = this.level.iterator({ ...range, highWaterMarkBytes: READ_AHEAD_BYTES })
     try {
       for (;;) {
-        const found = await iterator.nextv(ENTRIES_AT_ONCE)
+        const found = await iterator.nextv(READ_BATCH_ENTRIES)
         if (found.length === 0) return extent
         for (const [key, value] of found) addChecked(extent, entryIndex(key), value)
       }
@@ -127,7 +127,7 @@ export class LevelLog {
 
   /** Deletes some of the entries below `firstIndex`, the oldest first. Not synced, because the state does not include them any more. */
   clearTrimmed(firstIndex: number): Promise<void> {
-    return this.level.clear({ gte: entryKey(0), lt: entryKey(firstIndex), limit: CLEARED_AT_ONCE })
+    return this.level.clear({ gte: entryKey(0), lt: entryKey(firstIndex), limit: CLEAR_BATCH_ENTRIES })
   }
 
   /** The entries from `from` to `end`, as many as fit in `maxBytes`, at least one. Rejects with EIO when one is missing or corrupt. */
@@ -138,7 +138,7 @@ export class LevelLog {
     const iterator = this.level.values({ gte: entryKey(from), lte: entryKey(to), highWaterMarkBytes })
     try {
       for (let bytes = 0; ;) {
-        const found = await iterator.nextv(Math.min(ENTRIES_AT_ONCE, to - from + 1))
+        const found = await iterator.nextv(Math.min(READ_BATCH_ENTRIES, to - from + 1))
         if (found.length === 0) break
         for (const value of found) {
           const entry = decodeEntry(value, from + entries.length)
@@ -175,7 +175,8 @@ function levelFailure(path: string, error: unknown): Error {
   if (code === 'LEVEL_LOCKED') return new IoError('EACCES', path, 'another process has opened this metadata log', error)
   for (const [words, known] of LEVEL_FAILURES)
     if (message.includes(words)) return new IoError(known, path, message, error)
-  const isUnknown = code === 'LEVEL_IO_ERROR' && thisSystem().translatesErrors && !message.includes('cannot find the')
+  const isUnknown =
+    code === 'LEVEL_IO_ERROR' && currentSystem().translatesErrors && !message.includes('cannot find the')
   if (isUnknown) return new IoError('EOTHER', path, message, error)
   return new LogDamaged(`LevelDB cannot read the log: ${message}`, { cause: error })
 }

@@ -37,11 +37,11 @@ export class LevelStoreFactory implements RaftStoreFactory {
   }
 
   open(path: string, done: Done<RaftStore>): void {
-    callbackify(new Opening(path, this.options).run(), path, done)
+    callbackify(new StoreOpener(path, this.options).run(), path, done)
   }
 }
 
-class Opening {
+class StoreOpener {
   private readonly path: string
   private readonly quorumPath: string
   private readonly options: LevelStoreOptions
@@ -159,7 +159,7 @@ class Opening {
     const kept = (await this.generations()).at(-1) ?? generation
     const event = `the metadata log is damaged; it is kept as damaged-${kept}, and a new log begins empty`
     this.options.log.error({ path: this.path, reason, generation, term }, event)
-    await copyIfThere(this.quorumPath, `${this.quorumPath}.damaged-${generation}`)
+    await copyIfExists(this.quorumPath, `${this.quorumPath}.damaged-${generation}`)
     return this.begin(blank(generation + 1, hardState, reason))
   }
 
@@ -234,7 +234,7 @@ function blank(generation: number, hardState: HardState | null, damage: string |
   return { generation, sequence: 0, hardState, firstIndex: 1, lastIndex: 0, lastTerm: 0, damage }
 }
 
-async function copyIfThere(from: string, to: string): Promise<void> {
+async function copyIfExists(from: string, to: string): Promise<void> {
   try {
     await copyFile(from, to)
   } catch (error) {

@@ -1,4 +1,4 @@
-import { assert, IoError, type IoErrorCode, isShortage } from '@millrace/base'
+import { assert, IoError, type IoErrorCode, isResourceShortage } from '@millrace/base'
 import type { Done, Entry, HardState, Logger, RaftStore, RaftStoreState, RaftWrite, Timers } from '@millrace/base'
 import { callbackify } from '../callbackify.ts'
 import { closedError } from '../io-error.ts'
@@ -50,7 +50,11 @@ const SHORTAGES: Partial<Record<IoErrorCode, ShortageEvents>> = { ENOSPC: NO_SPA
  * Writes are made in rounds. A round collects all writes called so far and writes them as one synced batch, together with the new state, whose
  * sequence number is one higher. Then it writes the same state to `quorum-state`, synced, and reports the writes as done. So after a crash the log
  * has the sequence number of the file, or the next one. If it has a lower one, acknowledged writes were lost, for example by a disk that ignored a
- * sync. This check costs a second, cheap sync per round.
+ * sync. This check costs a second, cheap sync per round. Without it:
+ *
+ * 1. Leader A and this node B store entry 10, so it is committed. C does not have it.
+ * 2. B loses power, and LevelDB drops the damaged end of its log without an error. B starts with entries up to 9.
+ * 3. A is down. B votes for C, whose log is as long as its own, and C writes another entry 10.
  *
  * Without disk space, file descriptors or memory a round is retried until it succeeds. LevelDB's own log may then end with an incomplete record, and
  * everything written after it would be lost, so the database is closed and opened again before the next attempt.
@@ -94,7 +98,7 @@ export class LevelStore implements RaftStore {
     this.damage = opened.state.damage
   }
 
-  get waitsForRoom(): boolean {
+  get waitsForSpace(): boolean {
     return this.shortage !== null
   }
 
@@ -222,7 +226,7 @@ export class LevelStore implements RaftStore {
 
   /** Whether the failure is a shortage, so that the call must be retried. */
   private waitsAfter({ code, message }: IoError): boolean {
-    if (!isShortage({ code }) || this.closing !== null) return false
+    if (!isResourceShortage({ code }) || this.closing !== null) return false
     const events = SHORTAGES[code] ?? NO_MEMORY
     if (events !== this.shortage) this.logger.error({ path: this.path, reason: message }, events[0])
     this.shortage = events
@@ -232,7 +236,7 @@ export class LevelStore implements RaftStore {
   /** Rejects if the database has lost acknowledged writes. */
   private async reopen(): Promise<void> {
     await Promise.allSettled(this.reading)
-    this.log = await this.log.reopened()
+    this.log = await this.log.reopen()
     const { sequence } = await this.log.state()
     if (sequence < this.durable.sequence)
       throw new LogDamaged(`the log has lost its last ${this.durable.sequence - sequence} writes`)

@@ -1,7 +1,7 @@
-import { assert, IoError } from '@millrace/base'
+import { assert, getOrInsert, IoError } from '@millrace/base'
 import type { Damage, Done, Entry, RaftStore, RaftStoreFactory, RaftStoreState, RaftWrite } from '@millrace/base'
 import { completeWith, closedError } from '../io-error.ts'
-import { LaterTurns, type Turns } from '../turns.ts'
+import { DeferredTurns, type Turns } from '../turns.ts'
 import { LogExtent } from './log-extent.ts'
 
 /** The content of a store, which is kept when the store is closed. */
@@ -17,13 +17,12 @@ export class MemoryRaftStores implements RaftStoreFactory {
   private readonly turns: Turns
   private readonly stores = new Map<string, Durable>()
 
-  constructor(turns: Turns = new LaterTurns()) {
+  constructor(turns: Turns = new DeferredTurns()) {
     this.turns = turns
   }
 
   open(path: string, done: Done<RaftStore>): void {
-    let durable = this.stores.get(path)
-    if (durable === undefined) this.stores.set(path, (durable = blank(null)))
+    const durable = getOrInsert(this.stores, path, () => blank(null))
     const store = new MemoryRaftStore(path, durable, this.turns)
     this.turns.later(() => done(null, store))
   }
@@ -36,7 +35,7 @@ export class MemoryRaftStores implements RaftStoreFactory {
 }
 
 class MemoryRaftStore implements RaftStore {
-  readonly waitsForRoom = false
+  readonly waitsForSpace = false
   private readonly path: string
   private readonly durable: Durable
   private readonly turns: Turns

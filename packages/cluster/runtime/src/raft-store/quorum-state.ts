@@ -3,7 +3,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { assert, type Disk, type Done } from '@millrace/base'
 import { NodeDisk } from '../disk/node-disk.ts'
-import { thisSystem } from '../system.ts'
+import { currentSystem } from '../system.ts'
 import { decodeState, encodeState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
 
@@ -47,7 +47,7 @@ export class QuorumStateFile {
   /** Writes the state into the older slot. It is on disk when the promise is fulfilled. */
   async write(state: StoredState): Promise<void> {
     // The log must be on disk before this file records it. A sync of any file flushes all that the drive has in its cache.
-    if (!thisSystem().levelFlushesDrive) await this.handle.datasync()
+    if (!currentSystem().levelFlushesDrive) await this.handle.datasync()
     await writeSlot(this.handle, slot(state), slotAt(state.sequence))
     await this.handle.datasync()
   }

@@ -1,5 +1,5 @@
 import type { ByteHandler, ByteStream } from '@millrace/base'
-import type { LaterTurns } from '../turns.ts'
+import type { DeferredTurns } from '../turns.ts'
 
 /** With more undelivered bytes than this `write` returns false. */
 const HIGH_WATER_BYTES = 1024 * 1024
@@ -18,7 +18,7 @@ interface Sent {
 export class MemoryStream implements ByteStream {
   readonly remote: string
   handler: ByteHandler | null = null
-  private readonly turns: LaterTurns
+  private readonly turns: DeferredTurns
   private peer: MemoryStream | null = null
   /** Written by the other end and not delivered yet. */
   private arrived: Sent[] = []
@@ -32,7 +32,7 @@ export class MemoryStream implements ByteStream {
   private closed = false
   private peerClosed = false
 
-  constructor(remote: string, turns: LaterTurns) {
+  constructor(remote: string, turns: DeferredTurns) {
     this.remote = remote
     this.turns = turns
   }

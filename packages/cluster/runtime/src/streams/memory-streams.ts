@@ -1,39 +1,39 @@
-import { IoError, addressText } from '@millrace/base'
+import { IoError, formatAddress } from '@millrace/base'
 import type { Address, ByteHandler, ByteStream, ByteStreams, Done, Listener } from '@millrace/base'
-import { LaterTurns } from '../turns.ts'
+import { DeferredTurns } from '../turns.ts'
 import { MemoryStream } from './memory-stream.ts'
 
 type Accept = (stream: ByteStream) => ByteHandler
 
 /** Byte streams within one process, without sockets. All users of the same object can connect to each other. */
 export class MemoryStreams implements ByteStreams {
-  private readonly turns = new LaterTurns()
+  private readonly turns = new DeferredTurns()
   private readonly listening = new Map<string, Accept>()
   private nextPort = 50_000
   private nextClientPort = 40_000
 
   listen(at: Address, accept: Accept, done: Done<Listener>): void {
     const address = { host: at.host, port: at.port === 0 ? this.nextPort++ : at.port }
-    const place = addressText(address)
-    if (this.listening.has(place)) {
-      const error = new IoError('EADDRINUSE', place, 'the address is already in use')
+    const key = formatAddress(address)
+    if (this.listening.has(key)) {
+      const error = new IoError('EADDRINUSE', key, 'the address is already in use')
       return this.turns.later(() => done(error, undefined as unknown as Listener))
     }
-    this.listening.set(place, accept)
+    this.listening.set(key, accept)
     const close = (closed: Done<void>): void => {
-      if (this.listening.get(place) === accept) this.listening.delete(place)
+      if (this.listening.get(key) === accept) this.listening.delete(key)
       this.turns.later(() => closed(null))
     }
     this.turns.later(() => done(null, { address, close }))
   }
 
   connect(to: Address, handler: ByteHandler): ByteStream {
-    const place = addressText(to)
-    const near = new MemoryStream(place, this.turns)
+    const key = formatAddress(to)
+    const near = new MemoryStream(key, this.turns)
     near.handler = handler
     this.turns.later(() => {
-      const accept = this.listening.get(place)
-      if (accept === undefined) near.finish(`connection refused: nothing listens at ${place}`)
+      const accept = this.listening.get(key)
+      if (accept === undefined) near.finish(`connection refused: nothing listens at ${key}`)
       else if (!near.isClosed()) this.join(near, accept)
     })
     return near

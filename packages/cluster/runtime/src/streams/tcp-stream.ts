@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { ByteHandler, ByteStream } from '@millrace/base'
-import type { ChunkReceiver } from './shared-read-buffer.ts'
+import { type ChunkReceiver, readInto } from './socket-reads.ts'
 
 /** With more unsent bytes in the socket than this `write` returns false. */
 const HIGH_WATER_BYTES = 1024 * 1024
@@ -9,7 +9,7 @@ const HIGH_WATER_BYTES = 1024 * 1024
 const LINGER_MS = 2000
 
 /** Node's public count, `writableLength`, changes only when a whole write is done, which can have many megabytes. */
-export function unsentBytesOf(socket: Socket): number | undefined {
+export function countUnsentBytes(socket: Socket): number | undefined {
   return (socket as Socket & { readonly _handle?: { readonly writeQueueSize?: number } | null })._handle?.writeQueueSize
 }
 
@@ -19,24 +19,28 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   private readonly socket: Socket
   private handler: ByteHandler | null = null
   private isOpen = false
-  private over = false
+  private isEnded = false
   private full = false
   private paused = false
   private error = 'the connection broke'
 
-  /** `createSocket` returns a paused socket that passes its bytes to the receiver. */
-  constructor(createSocket: (receiver: ChunkReceiver) => Socket, remote?: string) {
-    this.socket = createSocket(this)
+  /** The socket must be paused, or still connecting. */
+  constructor(socket: Socket, remote?: string) {
+    this.socket = socket
     const { remoteAddress, remotePort } = this.socket
     this.remote = remote ?? `${remoteAddress ?? 'unknown'}:${remotePort ?? 0}`
   }
 
   get unsentBytes(): number | undefined {
-    return unsentBytesOf(this.socket)
+    return countUnsentBytes(this.socket)
   }
 
   receive(chunk: Uint8Array): void {
-    if (!this.over) this.handler?.data(chunk)
+    if (!this.isEnded) this.handler?.data(chunk)
+  }
+
+  readTarget(): Uint8Array | null {
+    return this.isEnded ? null : (this.handler?.readTarget?.() ?? null)
   }
 
   /** Sets the handler. A stream that connects calls `opened` itself; for an accepted one the caller does. Data is read only after that. */
@@ -46,8 +50,8 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     this.socket.on('drain', () => this.sent())
     this.socket.on('error', (error) => void (this.error = error.message))
     this.socket.on('close', () => {
-      if (this.over) return
-      this.over = true
+      if (this.isEnded) return
+      this.isEnded = true
       handler.closed(this.error)
     })
   }
@@ -55,8 +59,9 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   /** Calls `opened` of the handler, then begins to read. */
   opened(): void {
     const { socket, handler } = this
-    if (this.over || handler === null) return
+    if (this.isEnded || handler === null) return
     this.isOpen = true
+    readInto(socket, this)
     handler.opened()
     socket.on('end', () => this.finish('closed by the other side'))
     if (this.paused) socket.pause()
@@ -64,9 +69,9 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   }
 
   write(parts: readonly Uint8Array[], written?: () => void): boolean {
-    if (this.over || parts.length === 0) {
+    if (this.isEnded || parts.length === 0) {
       if (written !== undefined) setImmediate(written)
-      return !this.over && !this.full
+      return !this.isEnded && !this.full
     }
     const { socket } = this
     const last = parts.length - 1
@@ -81,12 +86,12 @@ export class TcpStream implements ByteStream, ChunkReceiver {
 
   pause(): void {
     this.paused = true
-    if (this.isOpen && !this.over) this.socket.pause()
+    if (this.isOpen && !this.isEnded) this.socket.pause()
   }
 
   resume(): void {
     this.paused = false
-    if (this.isOpen && !this.over) this.socket.resume()
+    if (this.isOpen && !this.isEnded) this.socket.resume()
   }
 
   close(): void {
@@ -98,8 +103,8 @@ export class TcpStream implements ByteStream, ChunkReceiver {
    * too: closing a socket with unread data resets the connection, and the other side might lose the last bytes sent.
    */
   private finish(reason: string): void {
-    if (this.over) return
-    this.over = true
+    if (this.isEnded) return
+    this.isEnded = true
     const { socket } = this
     setImmediate(() => this.handler?.closed(reason))
     if (socket.connecting) return void socket.destroy()
@@ -113,7 +118,7 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   }
 
   private sent(): void {
-    if (!this.full || this.over) return
+    if (!this.full || this.isEnded) return
     this.full = false
     this.handler?.drained()
   }

@@ -3,7 +3,7 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { setImmediate } from 'node:timers'
 import {
   type Address,
-  addressText,
+  formatAddress,
   type ByteHandler,
   type ByteStream,
   type ByteStreams,
@@ -12,7 +12,6 @@ import {
 } from '@millrace/base'
 import { addressProblem } from '../address-problem.ts'
 import { ioError } from '../io-error.ts'
-import { type ChunkReceiver, withSharedBuffer, readToSharedBuffer } from './shared-read-buffer.ts'
 import { TcpStream } from './tcp-stream.ts'
 
 /** Options of {@link TcpStreams}. */
@@ -36,7 +35,7 @@ export class TcpStreams implements ByteStreams {
 
   listen(at: Address, accept: (stream: ByteStream) => ByteHandler, done: Done<Listener>): void {
     const accepted = (socket: Socket): void => {
-      const stream = new TcpStream((receiver) => withSharedBuffer(socket, receiver))
+      const stream = new TcpStream(socket)
       stream.start(accept(stream))
       setImmediate(() => stream.opened())
     }
@@ -49,9 +48,7 @@ export class TcpStreams implements ByteStreams {
     const problem = addressProblem(to)
     if (problem !== null) return unconnected(to, problem, handler)
     const { host, port } = to
-    const createSocket = (receiver: ChunkReceiver): Socket =>
-      connect({ ...NO_DELAY, host, port, allowHalfOpen: true, onread: readToSharedBuffer(receiver) })
-    const stream = new TcpStream(createSocket, addressText(to))
+    const stream = new TcpStream(connect({ ...NO_DELAY, host, port, allowHalfOpen: true }), formatAddress(to))
     stream.start(handler)
     return stream
   }
@@ -59,7 +56,7 @@ export class TcpStreams implements ByteStreams {
 
 /** Binds a server for connections. Closing its listener does not close them. */
 export function bindServer(server: Server, at: Address, done: Done<Listener>): void {
-  const failed = (error: Error): void => done(ioError(addressText(at), error), undefined as unknown as Listener)
+  const failed = (error: Error): void => done(ioError(formatAddress(at), error), undefined as unknown as Listener)
   const close = (closed: Done<void>): void => {
     server.close()
     setImmediate(() => closed(null))
@@ -81,5 +78,5 @@ function unconnected(to: Address, problem: string, handler: ByteHandler): ByteSt
     if (written !== undefined) setImmediate(written)
     return false
   }
-  return { remote: addressText(to), write, pause: nothing, resume: nothing, close: nothing }
+  return { remote: formatAddress(to), write, pause: nothing, resume: nothing, close: nothing }
 }

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { RateLimitedLog } from '@millrace/base'
-import { subjectOf } from '@millrace/certificates'
+import { formatSubject } from '@millrace/certificates'
 
 /** What the peer probably did wrong, by the code of OpenSSL's error. */
 const REASONS: readonly (readonly [code: RegExp, reason: string])[] = [
@@ -46,7 +46,7 @@ export function closeAfterFailure(
       : [code, `its certificate was rejected: ${code}`]
   log.warn(
     `tls/${listener}/${code.slice(0, 60)}`,
-    { listener, remote, ...(certificate !== undefined && { certificate: subjectOf(certificate) }), reason },
+    { listener, remote, ...(certificate !== undefined && { certificate: formatSubject(certificate) }), reason },
     'closed a connection whose TLS handshake failed',
   )
 }

@@ -19,7 +19,7 @@ export const HANDSHAKE_LIMITS: HandshakeLimits = {
   slowHandshakeMs: 2000,
 }
 
-interface HandshakeParts {
+interface HandshakeDeps {
   /** For messages. */
   readonly listener: string
   readonly keys: KeyWatch
@@ -36,41 +36,41 @@ interface Unfinished {
 
 /** The pending TLS handshakes of a listener. */
 export class Handshakes {
-  private readonly parts: HandshakeParts
+  private readonly deps: HandshakeDeps
   /** Does not listen itself: it is passed accepted connections. */
   private readonly server: Server
   /** By the address of the client, the oldest first. */
   private readonly unfinished = new Map<string, Unfinished>()
 
-  constructor(parts: HandshakeParts) {
-    this.parts = parts
-    const { listener, keys, log, limits, options } = parts
+  constructor(deps: HandshakeDeps) {
+    this.deps = deps
+    const { listener, keys, log, limits, options } = deps
     this.server = createServer({ ...keys.options, ...options, handshakeTimeout: limits.handshakeTimeoutMs })
     this.server.on('tlsClientError', (error, socket) => closeAfterFailure(log, listener, error, socket))
     this.server.on('secureConnection', (socket) => this.finish(socket))
   }
 
   keysChanged(): void {
-    this.server.setSecureContext(this.parts.keys.options)
+    this.server.setSecureContext(this.deps.keys.options)
   }
 
   /** `finished` gets the TLS socket. Without it the connection is closed. */
   begin(socket: Socket, finished: Unfinished['finished']): void {
-    if (socket.destroyed || !this.makeRoomFor(socket)) return
-    const remote = remoteOf(socket)
+    if (socket.destroyed || !this.evictFor(socket)) return
+    const remote = remoteEndpoint(socket)
     this.unfinished.set(remote, { socket, finished, startMs: performance.now() })
     socket.once('close', () => this.unfinished.delete(remote))
     this.server.emit('connection', socket)
   }
 
   /** Closes a connection if there are too many: a slow one, because clients that only hold connections open must not keep others out, else the new one. */
-  private makeRoomFor(socket: Socket): boolean {
-    const { listener, log, limits } = this.parts
+  private evictFor(socket: Socket): boolean {
+    const { listener, log, limits } = this.deps
     if (this.unfinished.size < limits.maxHandshakes) return true
     const [oldest] = this.unfinished.values()
     const isSlow = oldest !== undefined && performance.now() - oldest.startMs >= limits.slowHandshakeMs
     const victim = isSlow ? oldest.socket : socket
-    const remote = remoteOf(victim)
+    const remote = remoteEndpoint(victim)
     const reason = `${this.unfinished.size} connections have not finished their handshakes`
     log.warn(`tls/${listener}/handshakes`, { listener, remote, reason }, 'closed a connection before its TLS handshake')
     this.unfinished.delete(remote)
@@ -79,7 +79,7 @@ export class Handshakes {
   }
 
   private finish(socket: TLSSocket): void {
-    const remote = remoteOf(socket)
+    const remote = remoteEndpoint(socket)
     const finished = this.unfinished.get(remote)?.finished
     this.unfinished.delete(remote)
     // The client has closed the connection already.
@@ -89,6 +89,6 @@ export class Handshakes {
 }
 
 /** The address of the other side, `host:port`. */
-export function remoteOf({ remoteAddress, remotePort }: Socket): string {
+export function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress ?? 'unknown'}:${remotePort ?? 0}`
 }

@@ -22,12 +22,12 @@ const PRIVATE_KEY = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----[^]+?-----END (?:[A-
 export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMaterial> {
   const { keystore, truststore, versions } = settings
   const { key, passphrase, certificates } = await readKeystore(keystore)
-  const chain = certificates.map((one) => parsedCertificate(one, placeOf(keystore)))
+  const chain = certificates.map((one) => parseCertificate(one, contentSetting(keystore)))
   const certificate = chain[0] as X509Certificate
-  const privateKey = parsedKey(key, passphrase, keystore)
+  const privateKey = parseKey(key, passphrase, keystore)
   if (!certificate.checkPrivateKey(privateKey))
     throw invalid(
-      placeOf(keystore),
+      contentSetting(keystore),
       'the private key does not belong to the first certificate',
       "Put the node's certificate first, followed by its CA chain.",
     )
@@ -38,7 +38,7 @@ export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMateria
     maxVersion: versions.includes('TLSv1.3') ? 'TLSv1.3' : 'TLSv1.2',
   }
   if (truststore !== null) options.ca = [...(await readTruststore(truststore))]
-  if (settings.cipherSuites !== null) options.ciphers = ciphersOf(settings.cipherSuites)
+  if (settings.cipherSuites !== null) options.ciphers = cipherList(settings.cipherSuites)
   return { options, certificate, chain }
 }
 
@@ -54,40 +54,43 @@ interface Keystore {
 }
 
 async function readKeystore(store: TlsStore): Promise<Keystore> {
-  const place = placeOf(store)
+  const setting = contentSetting(store)
   if (store.type !== 'PEM') {
     const { key, certificates } = await readBinaryStore(store)
     if (key === null || certificates.length === 0)
-      throw invalid(place, 'it has no private key with a certificate', 'Export both into one PKCS12 file.')
+      throw invalid(setting, 'it has no private key with a certificate', 'Export both into one PKCS12 file.')
     return { key, passphrase: undefined, certificates }
   }
   const file = await readPem(store.location)
   const [key] = PRIVATE_KEY.exec(file ?? pemText(store.key?.value ?? '')) ?? []
   if (key === undefined)
     throw invalid(
-      store.key ?? place,
+      store.key ?? setting,
       'it has no private key',
       'It must contain a PEM block that begins with -----BEGIN PRIVATE KEY-----.',
     )
-  const certificates = certificatesIn(file ?? pemText(store.certificates?.value ?? ''), store.certificates ?? place)
+  const certificates = extractCertificates(
+    file ?? pemText(store.certificates?.value ?? ''),
+    store.certificates ?? setting,
+  )
   return { key, passphrase: store.keyPassword?.value, certificates }
 }
 
 async function readTruststore(store: TlsStore): Promise<readonly string[]> {
-  const place = placeOf(store)
+  const setting = contentSetting(store)
   if (store.type === 'PEM')
-    return certificatesIn((await readPem(store.location)) ?? pemText(store.certificates?.value ?? ''), place)
+    return extractCertificates((await readPem(store.location)) ?? pemText(store.certificates?.value ?? ''), setting)
   const { certificates } = await readBinaryStore(store)
   if (certificates.length > 0) return certificates
   throw invalid(
-    place,
+    setting,
     'it has no certificates',
     'Add the certificate of the CA that signs the certificates of clients and nodes.',
   )
 }
 
 async function readBinaryStore(store: TlsStore): Promise<{ key: string | null; certificates: readonly string[] }> {
-  const location = placeOf(store)
+  const location = contentSetting(store)
   const file = await readStoreFile(location)
   const path = location.value
   if (file.length > 4 && file.readUInt32BE(0) === JKS_MAGIC)
@@ -135,37 +138,37 @@ async function readStoreFile(location: NamedValue): Promise<Buffer> {
   }
 }
 
-function certificatesIn(text: string, place: NamedValue): readonly string[] {
+function extractCertificates(text: string, setting: NamedValue): readonly string[] {
   const found = text.match(CERTIFICATE) ?? []
   if (found.length < (text.match(CERTIFICATE_BEGIN) ?? []).length)
-    throw invalid(place, 'one of its certificates is incomplete', 'Copy the file again.')
-  if (found.length > 0) return found.map((one) => parsedCertificate(one, place).toString())
+    throw invalid(setting, 'one of its certificates is incomplete', 'Copy the file again.')
+  if (found.length > 0) return found.map((one) => parseCertificate(one, setting).toString())
   throw invalid(
-    place,
+    setting,
     'it has no certificate',
     'It must contain a PEM block that begins with -----BEGIN CERTIFICATE-----.',
   )
 }
 
-function parsedCertificate(pem: string, place: NamedValue): X509Certificate {
+function parseCertificate(pem: string, setting: NamedValue): X509Certificate {
   try {
     return new X509Certificate(pem)
   } catch (error) {
-    throw invalid(place, `it has a certificate that cannot be read: ${(error as Error).message}`, 'Export it again.')
+    throw invalid(setting, `it has a certificate that cannot be read: ${(error as Error).message}`, 'Export it again.')
   }
 }
 
-function parsedKey(key: string, passphrase: string | undefined, store: TlsStore): ReturnType<typeof createPrivateKey> {
+function parseKey(key: string, passphrase: string | undefined, store: TlsStore): ReturnType<typeof createPrivateKey> {
   try {
     return createPrivateKey({ key, ...(passphrase === undefined ? {} : { passphrase }) })
   } catch (error) {
-    const place = store.key ?? placeOf(store)
-    const passwordKey = place.key.replace(/ssl\..*$/, 'ssl.key.password')
-    throw invalid(place, `its private key cannot be read: ${(error as Error).message}`, `Check ${passwordKey}.`)
+    const setting = store.key ?? contentSetting(store)
+    const passwordKey = setting.key.replace(/ssl\..*$/, 'ssl.key.password')
+    throw invalid(setting, `its private key cannot be read: ${(error as Error).message}`, `Check ${passwordKey}.`)
   }
 }
 
-function ciphersOf({ key, value }: NamedValue): string {
+function cipherList({ key, value }: NamedValue): string {
   return value
     .split(',')
     .map((part) => part.trim())
@@ -181,7 +184,7 @@ function ciphersOf({ key, value }: NamedValue): string {
 }
 
 /** The setting that has the content. The value of one without a file is secret. */
-function placeOf({ location, certificates, key }: TlsStore): NamedValue {
+function contentSetting({ location, certificates, key }: TlsStore): NamedValue {
   return location ?? certificates ?? (key as NamedValue)
 }
 

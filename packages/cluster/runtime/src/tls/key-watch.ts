@@ -50,12 +50,12 @@ export class KeyWatch {
     this.current = read.material
     this.seen = read.seen
     this.context = createSecureContext(read.material.options)
-    this.warnBeforeEnd()
+    this.warnBeforeExpiry()
   }
 
   /** Rejects with a `MillraceError` that names the setting if the files cannot be used. */
   static async open(options: KeyWatchOptions): Promise<KeyWatch> {
-    const seen = await signatureOf(options.settings)
+    const seen = await fingerprintFiles(options.settings)
     return new KeyWatch(options, { material: await readKeyMaterial(options.settings), seen })
   }
 
@@ -93,8 +93,8 @@ export class KeyWatch {
   }
 
   private async check(): Promise<void> {
-    if (performance.now() - this.warnedMs > DAY_MS) this.warnBeforeEnd()
-    const seen = await signatureOf(this.settings)
+    if (performance.now() - this.warnedMs > DAY_MS) this.warnBeforeExpiry()
+    const seen = await fingerprintFiles(this.settings)
     const isChanged = seen !== this.seen
     const isRetry = this.rejection !== null && ++this.checksSinceReading >= CHECKS_UNTIL_RETRY
     if ((!isChanged && !isRetry) || this.timer === null) return
@@ -102,7 +102,7 @@ export class KeyWatch {
     this.checksSinceReading = 0
     const { listener } = this.settings
     try {
-      const material = await this.renewed()
+      const material = await this.reload()
       this.context = createSecureContext(material.options)
       this.current = material
       this.rejection = null
@@ -122,21 +122,21 @@ export class KeyWatch {
       { listener, validTo },
       `listener ${listener} uses the new certificate; existing connections stay open`,
     )
-    this.warnBeforeEnd()
+    this.warnBeforeExpiry()
   }
 
   /** The new keys. Rejects if the current ones must be kept. */
-  private async renewed(): Promise<KeyMaterial> {
+  private async reload(): Promise<KeyMaterial> {
     const material = await readKeyMaterial(this.settings)
     const problem = await renewalProblem(this.current, material, this.nodes)
     if (problem === null) return material
-    const place = watchedFiles(this.settings).join(' and ')
-    throw new MillraceError('CONFIG_INVALID', `${place}: ${problem}.`, {
+    const files = watchedFiles(this.settings).join(' and ')
+    throw new MillraceError('CONFIG_INVALID', `${files}: ${problem}.`, {
       fix: 'Replace it before the node restarts, because a node that starts has no other certificate.',
     })
   }
 
-  private warnBeforeEnd(): void {
+  private warnBeforeExpiry(): void {
     const { validTo } = this.current.certificate
     this.warnedMs = performance.now()
     const days = Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS)
@@ -152,7 +152,7 @@ export class KeyWatch {
 }
 
 /** Changes when one of the files was replaced or written. */
-async function signatureOf(settings: TlsSettings): Promise<string> {
+async function fingerprintFiles(settings: TlsSettings): Promise<string> {
   const parts = watchedFiles(settings).map((path) =>
     stat(path).then(
       ({ mtimeMs, size, ino }) => `${mtimeMs}/${size}/${ino}`,

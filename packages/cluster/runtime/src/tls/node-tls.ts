@@ -9,7 +9,7 @@ import {
   type Tls,
   type TlsSettings,
 } from '@millrace/base'
-import { subjectOf } from '@millrace/certificates'
+import { formatSubject } from '@millrace/certificates'
 import { GrpcPeers } from '../peers/grpc-peers.ts'
 import type { TcpOptions } from '../streams/tcp-streams.ts'
 import { HANDSHAKE_LIMITS, type HandshakeLimits } from './handshakes.ts'
@@ -43,7 +43,7 @@ export class NodeTls implements Tls {
 
   async peers(settings: TlsSettings, nodes: NodeCertificates): Promise<Peers> {
     const keys = await this.open(settings, nodes)
-    const subject = subjectOf(keys.certificate)
+    const subject = formatSubject(keys.certificate)
     if (!nodes.isNode(subject))
       throw new MillraceError(
         'CONFIG_INVALID',

@@ -3,14 +3,14 @@ import { createServer, isIP, type Server } from 'node:net'
 import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls'
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js'
 import type { Address, NodeCertificates, RateLimitedLog, TlsSettings } from '@millrace/base'
-import { subjectOf } from '@millrace/certificates'
+import { formatSubject } from '@millrace/certificates'
 import { type HandshakeLimits, Handshakes } from './handshakes.ts'
 import type { KeyWatch } from './key-watch.ts'
 
 const HTTP2 = 'h2'
 
 /** What {@link PeerSecurity} needs. */
-export interface PeerSecurityParts {
+export interface PeerSecurityDeps {
   readonly settings: TlsSettings
   readonly keys: KeyWatch
   readonly nodes: NodeCertificates
@@ -29,17 +29,17 @@ export interface ChannelSecurity {
  * CA, is not enough. This is checked before gRPC receives the connection.
  */
 export class PeerSecurity {
-  private readonly parts: PeerSecurityParts
+  private readonly deps: PeerSecurityDeps
 
-  constructor(parts: PeerSecurityParts) {
-    this.parts = parts
+  constructor(deps: PeerSecurityDeps) {
+    this.deps = deps
   }
 
   /** A server that passes only the connections of nodes to `accept`. */
   createServer(accept: (socket: TLSSocket) => void): Server {
-    const { keys, log, settings } = this.parts
+    const { keys, log, settings } = this.deps
     const options = { ALPNProtocols: [HTTP2], requestCert: true, rejectUnauthorized: true }
-    const handshakes = new Handshakes({ ...this.parts, listener: settings.listener, options })
+    const handshakes = new Handshakes({ ...this.deps, listener: settings.listener, options })
     const encrypted = (socket: TLSSocket): void => {
       const problem = this.problemWith(socket)
       if (problem === null) return accept(socket)
@@ -62,7 +62,7 @@ export class PeerSecurity {
 
   channelTo({ host }: Address): ChannelSecurity {
     return {
-      credentials: credentials.createFromSecureContext(this.parts.keys.context, {
+      credentials: credentials.createFromSecureContext(this.deps.keys.context, {
         checkServerIdentity: (_name, certificate) => this.checkServer(host, certificate),
       }),
       // SNI does not allow IP addresses. The certificate is still verified against the address.
@@ -78,16 +78,14 @@ export class PeerSecurity {
   }
 
   private checkServer(host: string, certificate: PeerCertificate): Error | undefined {
-    const mismatch = this.parts.nodes.checkHost ? checkServerIdentity(host, certificate) : undefined
+    const mismatch = this.deps.nodes.checkHost ? checkServerIdentity(host, certificate) : undefined
     if (mismatch !== undefined) return mismatch
     const problem = this.subjectProblem(new X509Certificate(certificate.raw))
     return problem === null ? undefined : new Error(`${host} is not a node: ${problem}`)
   }
 
   private subjectProblem(certificate: X509Certificate): string | null {
-    const subject = subjectOf(certificate)
-    return this.parts.nodes.isNode(subject)
-      ? null
-      : `its certificate is for ${subject}, which is not in peer.principals`
+    const subject = formatSubject(certificate)
+    return this.deps.nodes.isNode(subject) ? null : `its certificate is for ${subject}, which is not in peer.principals`
   }
 }

@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto'
 import { duplexPair } from 'node:stream'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import type { NodeCertificates } from '@millrace/base'
-import { subjectOf } from '@millrace/certificates'
+import { formatSubject } from '@millrace/certificates'
 import type { KeyMaterial } from './key-files.ts'
 
 /**
@@ -10,17 +10,17 @@ import type { KeyMaterial } from './key-files.ts'
  * null for a client listener. Returns why they must not replace the current ones, or null if they can.
  */
 export async function renewalProblem(
-  present: KeyMaterial,
+  current: KeyMaterial,
   next: KeyMaterial,
   nodes: NodeCertificates | null,
 ): Promise<string | null> {
-  const isSame = present.certificate.fingerprint256 === next.certificate.fingerprint256
+  const isSame = current.certificate.fingerprint256 === next.certificate.fingerprint256
   const dates = datesProblem(next.chain)
   // The truststore can be updated even while the node keeps an expired certificate.
   if (dates !== null) return isSame ? null : dates
   return (
-    issuerProblem(present.chain, next.chain) ??
-    hostProblem(present.certificate, next.certificate, nodes) ??
+    issuerProblem(current.chain, next.chain) ??
+    hostProblem(current.certificate, next.certificate, nodes) ??
     (nodes === null ? null : await nodeProblem(next, nodes))
   )
 }
@@ -41,27 +41,27 @@ function dateProblem({ validFrom, validTo, subject }: X509Certificate): string |
 }
 
 /** The current certificate was sent together with that of its issuer, which the peer may not know. */
-function issuerProblem(present: readonly X509Certificate[], next: readonly X509Certificate[]): string | null {
+function issuerProblem(current: readonly X509Certificate[], next: readonly X509Certificate[]): string | null {
   const last = next.at(-1) as X509Certificate
   if (last.checkIssued(last)) return null
-  const missing = present.slice(1).find((issuer) => last.checkIssued(issuer) && !issuer.checkIssued(issuer))
+  const missing = current.slice(1).find((issuer) => last.checkIssued(issuer) && !issuer.checkIssued(issuer))
   return missing === undefined
     ? null
     : `the certificate of its issuer, ${missing.subject.replaceAll('\n', ', ')}, is missing`
 }
 
 /** A host may be dropped from the SANs, but a certificate with none of them is for another machine. */
-function hostProblem(present: X509Certificate, next: X509Certificate, nodes: NodeCertificates | null): string | null {
+function hostProblem(current: X509Certificate, next: X509Certificate, nodes: NodeCertificates | null): string | null {
   if (nodes?.checkHost === false) return null
-  const hosts = [...(present.subjectAltName ?? '').matchAll(/(DNS|IP Address):([^,\s*]+)(?=,|$)/g)]
+  const hosts = [...(current.subjectAltName ?? '').matchAll(/(DNS|IP Address):([^,\s*]+)(?=,|$)/g)]
   const isKept = ([, kind, host = '']: RegExpMatchArray): boolean =>
     (kind === 'DNS' ? next.checkHost(host) : next.checkIP(host)) !== undefined
   if (hosts.length === 0 || hosts.some(isKept)) return null
-  return `it is for ${next.subjectAltName ?? 'no host'}, and the current one for ${present.subjectAltName}`
+  return `it is for ${next.subjectAltName ?? 'no host'}, and the current one for ${current.subjectAltName}`
 }
 
 async function nodeProblem({ certificate, options }: KeyMaterial, nodes: NodeCertificates): Promise<string | null> {
-  const subject = subjectOf(certificate)
+  const subject = formatSubject(certificate)
   if (!nodes.isNode(subject)) return `it is for ${subject}, which is not in peer.principals`
   const rejection = await loopbackHandshakeProblem(options)
   return rejection === null ? null : `other nodes would reject it: ${rejection}`

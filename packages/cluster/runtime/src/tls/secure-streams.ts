@@ -11,11 +11,11 @@ import type {
   RateLimitedLog,
   TlsSettings,
 } from '@millrace/base'
-import { subjectOf } from '@millrace/certificates'
-import { TcpStream, unsentBytesOf } from '../streams/tcp-stream.ts'
+import { formatSubject } from '@millrace/certificates'
+import { TcpStream, countUnsentBytes } from '../streams/tcp-stream.ts'
 import { bindServer, NO_DELAY } from '../streams/tcp-streams.ts'
 import { closeAfterFailure } from './handshake-failures.ts'
-import { type HandshakeLimits, Handshakes, remoteOf } from './handshakes.ts'
+import { type HandshakeLimits, Handshakes, remoteEndpoint } from './handshakes.ts'
 import type { KeyWatch } from './key-watch.ts'
 
 export interface SecureStreamsOptions {
@@ -68,7 +68,7 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
     const certificate = settings.clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
     if (certificate !== undefined && !socket.authorized)
       closeAfterFailure(log, settings.listener, socket.authorizationError, socket)
-    else stream.encrypted(socket, certificate === undefined ? undefined : subjectOf(certificate))
+    else stream.encrypted(socket, certificate === undefined ? undefined : formatSubject(certificate))
   }
 }
 
@@ -84,12 +84,12 @@ class SecureStream implements ByteStream {
 
   constructor(socket: Socket) {
     this.socket = socket
-    this.remote = remoteOf(socket)
+    this.remote = remoteEndpoint(socket)
   }
 
   /** Those of the underlying socket. The TLS socket counts a large write as unsent until it completes. */
   get unsentBytes(): number | undefined {
-    return unsentBytesOf(this.socket)
+    return countUnsentBytes(this.socket)
   }
 
   start(handler: ByteHandler): void {
@@ -100,10 +100,7 @@ class SecureStream implements ByteStream {
 
   encrypted(socket: TLSSocket, certificateSubject: string | undefined): void {
     this.certificateSubject = certificateSubject
-    const stream = new TcpStream((receiver) => {
-      // Paused first, because a new listener for data would let it flow.
-      return socket.pause().on('data', (chunk: Buffer) => receiver.receive(chunk))
-    }, this.remote)
+    const stream = new TcpStream(socket.pause(), this.remote)
     this.stream = stream
     if (this.isPaused) stream.pause()
     stream.start(this.handler as ByteHandler)

@@ -12,7 +12,7 @@ function failure(code: string): NodeJS.ErrnoException {
  * shows. It also knows what a power cut would leave.
  */
 export class PlayedSystem {
-  /** By path, the content of a file that has reached the medium, or the names in a folder. */
+  /** By path, the content of a file that has reached the medium, or the names in a directory. */
   readonly durable = new Map<string, string>()
   readonly calls: FileCalls
   private readonly name: System['name']
@@ -39,13 +39,14 @@ export class PlayedSystem {
       fsync: (fd, done) => later(() => this.sync(fd), done),
       fdatasync: (fd, done) => later(() => this.sync(fd), done),
       close: (fd, done) => later(() => void (this.open.delete(fd) && fs.closeSync(fd)), done),
+      closeSync: (fd) => void (this.open.delete(fd) && fs.closeSync(fd)),
       rename: (from, to, done) => later(() => this.rename(from, to), done),
       renameSync: (from, to) => this.rename(from, to),
     }
   }
 
   private openNow(path: string, flags: number, mode: number): number {
-    // Windows opens a folder for writing, too.
+    // Windows opens a directory for writing, too.
     const fd = fs.openSync(path, this.name === 'windows' && isDirectory(path) ? O_RDONLY : flags, mode)
     this.open.set(fd, { path, flags })
     return fd

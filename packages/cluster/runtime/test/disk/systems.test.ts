@@ -1,17 +1,18 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Done, File } from '@millrace/base'
-import { ask, diskContract, type FileCalls, NodeDisk, type System, SYSTEMS, untilReal } from '../../src/index.ts'
+import { type FileCalls, NodeDisk, type System, SYSTEMS } from '../../src/index.ts'
+import { awaitCall, diskContract, untilReal } from '../contract/index.ts'
 import { holdTo, temporaryDirectory } from '../contracts.ts'
 import { PlayedSystem } from './played-system.ts'
 
 const env = { until: untilReal, end: async () => {} }
 
 function machine(system: System, changes: (calls: FileCalls) => Partial<FileCalls> = () => ({})) {
-  const folder = temporaryDirectory()
-  onTestFinished(folder.remove)
+  const directory = temporaryDirectory()
+  onTestFinished(directory.remove)
   const { calls, durable } = new PlayedSystem(system.name)
-  return { disk: new NodeDisk({ ...calls, ...changes(calls) }, system), durable, root: folder.path }
+  return { disk: new NodeDisk({ ...calls, ...changes(calls) }, system), durable, root: directory.path }
 }
 
 function failing(code: string): (fd: number, done: (error: Error) => void) => void {
@@ -19,7 +20,7 @@ function failing(code: string): (fd: number, done: (error: Error) => void) => vo
 }
 
 function write(file: File, text: string): Promise<void> {
-  return ask<void>(env, (done) => file.writeAt(0, [Buffer.from(text)], done))
+  return awaitCall<void>(env, (done) => file.writeAt(0, [Buffer.from(text)], done))
 }
 
 describe.each(Object.values(SYSTEMS))('NodeDisk with the calls of $name', (system) => {
@@ -30,17 +31,17 @@ describe.each(Object.values(SYSTEMS))('NodeDisk with the calls of $name', (syste
 
   test('answers a durable write or a sync only when a power cut would leave it', async () => {
     const { disk, durable, root } = machine(system)
-    await write(disk.openNow(`${root}/journal`, 'overwrite'), 'record')
+    await write(disk.openBlocking(`${root}/journal`, 'overwrite'), 'record')
     writeFileSync(`${root}/left`, 'by a killed process')
-    const left = await ask<File>(env, (done) => disk.open(`${root}/left`, 'read', done))
-    await ask<void>(env, (done) => left.sync(done))
-    await ask<void>(env, (done) => disk.syncDir(root, done))
+    const left = await awaitCall<File>(env, (done) => disk.open(`${root}/left`, 'read', done))
+    await awaitCall<void>(env, (done) => left.sync(done))
+    await awaitCall<void>(env, (done) => disk.syncDir(root, done))
     expect([...durable.values()]).toEqual(['record', 'by a killed process', 'journal,left'])
   })
 
-  test('reports a folder that cannot be synced because its disk fails', async () => {
+  test('reports a directory that cannot be synced because its disk fails', async () => {
     const { disk, root } = machine(system, () => ({ fsync: failing('EIO') }))
-    await expect(ask<void>(env, (done) => disk.syncDir(root, done))).rejects.toMatchObject({ code: 'EIO' })
+    await expect(awaitCall<void>(env, (done) => disk.syncDir(root, done))).rejects.toMatchObject({ code: 'EIO' })
   })
 })
 
@@ -51,7 +52,7 @@ test.each([SYSTEMS.macos, SYSTEMS.windows])(
     const { disk, root } = machine(system, (calls) => ({
       fdatasync: (fd, done) => (fails ? failing('EIO') : calls.fdatasync)(fd, done),
     }))
-    const file = disk.openNow(`${root}/journal`, 'overwrite')
+    const file = disk.openBlocking(`${root}/journal`, 'overwrite')
     await expect(write(file, 'first')).rejects.toMatchObject({ code: 'EIO' })
     fails = false
     await expect(write(file, 'second')).rejects.toMatchObject({ code: 'EIO' })
@@ -60,13 +61,13 @@ test.each([SYSTEMS.macos, SYSTEMS.windows])(
 
 test('a durable write on Linux is one call', async () => {
   const { disk, root } = machine(SYSTEMS.linux, () => ({ fdatasync: failing('EIO') }))
-  await expect(write(disk.openNow(`${root}/journal`, 'overwrite'), 'record')).resolves.toBeUndefined()
+  await expect(write(disk.openBlocking(`${root}/journal`, 'overwrite'), 'record')).resolves.toBeUndefined()
 })
 
 describe('NodeDisk on Windows', () => {
-  test('goes on where the file system has no sync of folders', async () => {
+  test('goes on where the file system has no sync of directories', async () => {
     const { disk, root } = machine(SYSTEMS.windows, () => ({ fsync: failing('EPERM') }))
-    await expect(ask<void>(env, (done) => disk.syncDir(root, done))).resolves.toBeUndefined()
+    await expect(awaitCall<void>(env, (done) => disk.syncDir(root, done))).resolves.toBeUndefined()
   })
 
   test('reads a file that it may not write, and does not claim to have synced it', async () => {
@@ -77,16 +78,16 @@ describe('NodeDisk on Windows', () => {
       },
     }))
     writeFileSync(`${root}/a`, 'text')
-    const file = disk.openNow(`${root}/a`, 'read')
-    expect(file.readNow(0, new Uint8Array(9))).toBe(4)
-    await expect(ask<void>(env, (done) => file.sync(done))).rejects.toMatchObject({ code: 'EACCES' })
+    const file = disk.openBlocking(`${root}/a`, 'read')
+    expect(file.readBlocking(0, new Uint8Array(9))).toBe(4)
+    await expect(awaitCall<void>(env, (done) => file.sync(done))).rejects.toMatchObject({ code: 'EACCES' })
   })
 
   test('replaces a file as soon as it is closed', async () => {
     const { disk, root } = machine(SYSTEMS.windows)
     writeFileSync(`${root}/a.tmp`, 'new')
-    const old = disk.openNow(`${root}/a`, 'create')
-    await ask(env, (done: Done<void>) => {
+    const old = disk.openBlocking(`${root}/a`, 'create')
+    await awaitCall(env, (done: Done<void>) => {
       disk.rename(`${root}/a.tmp`, `${root}/a`, done)
       old.close(() => undefined)
     })

@@ -1,16 +1,19 @@
 import type { ObjectStore } from '@millrace/base'
 import { withDeadlines } from '@millrace/base'
-import { MemoryObjectStore, memoryWorld, mortalWorld, objectStoreContract, untilReal } from '../../src/index.ts'
+import { MemoryObjectStore, memoryWorld, killableWorld } from '../../src/index.ts'
+import { objectStoreContract, untilReal } from '../contract/index.ts'
 import { BackedStore } from '../../src/objects/backed-store.ts'
 import { FileBackend } from '../../src/objects/file-backend.ts'
 import { holdTo, temporaryDirectory } from '../contracts.ts'
 
 holdTo(
-  'objects in memory, with deadlines, in a mortal world',
+  'objects in memory, with deadlines, in a killable world',
   objectStoreContract(async () => {
-    const mortal = mortalWorld(memoryWorld({ name: 'a', openObjectStore: () => new MemoryObjectStore(new Map(), 2) }))
-    const store = withDeadlines(mortal.world.openObjectStore?.('') as ObjectStore, mortal.world.timers, 60e6)
-    return { store, until: untilReal, end: async () => mortal.die() }
+    const killable = killableWorld(
+      memoryWorld({ name: 'a', openObjectStore: () => new MemoryObjectStore(new Map(), 2) }),
+    )
+    const store = withDeadlines(killable.world.openObjectStore?.('') as ObjectStore, killable.world.timers, 60e6)
+    return { store, until: untilReal, end: async () => killable.die() }
   }),
 )
 

@@ -3,8 +3,9 @@ import { join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { IoError, type ObjectDone, type ObjectStore } from '@millrace/base'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { openObjectStore, untilReal } from '../../src/index.ts'
-import { NameChanges } from '../../src/disk/name-changes.ts'
+import { openObjectStore } from '../../src/index.ts'
+import { untilReal } from '../contract/index.ts'
+import { Renamer } from '../../src/disk/renamer.ts'
 import { temporaryDirectory } from '../contracts.ts'
 import { called, outcome, repeated } from './calls.ts'
 
@@ -28,14 +29,14 @@ const put = (key: string): Promise<string> => outcome((done) => store.put(key, B
 const get = (key: string): Promise<string> => outcome((done) => store.get(key, null, done))
 const remove = (key: string): Promise<string> => outcome((done) => store.remove(key, done))
 
-test('a write syncs its file before it is visible, and then every folder', async () => {
+test('a write syncs its file before it is visible, and then every directory', async () => {
   const synced: string[] = []
   const note = (what: string): void => void synced.push(`${what} ${fs.existsSync(join(root, 'a/b/c'))}`)
   const { open } = fs.promises
   vi.spyOn(fs.promises, 'open').mockImplementation(async (...args) =>
     Object.assign(await open(...args), { sync: async () => note('file') }),
   )
-  vi.spyOn(NameChanges.prototype, 'sync').mockImplementation((path, done) => done(null, note(relative(root, path))))
+  vi.spyOn(Renamer.prototype, 'sync').mockImplementation((path, done) => done(null, note(relative(root, path))))
   await put('a/b/c')
   expect(synced).toEqual(['file false', `${join('a', 'b')} true`, 'a true', ' true'])
 })
@@ -62,7 +63,7 @@ test('a directory that never existed is not created', async () => {
   expect([await put('a'), await get('a'), fs.existsSync(root)]).toEqual(['EOTHER', 'EOTHER', false])
 })
 
-test('a write succeeds if a removal takes its empty folder away, and no folder remains', async () => {
+test('a write succeeds if a removal takes its empty directory away, and no directory remains', async () => {
   const { open } = fs.promises
   vi.spyOn(fs.promises, 'open').mockImplementationOnce((...args) => remove('a/b/other').then(() => open(...args)))
   expect([await put('a/b/c'), await get('a/b/c'), await remove('a/b/c')]).toEqual(['ok', 'ok', 'ok'])
@@ -71,7 +72,7 @@ test('a write succeeds if a removal takes its empty folder away, and no folder r
 
 test.for([
   [{ prefix: 'a/' }, { objects: [{ key: 'a/old' }] }],
-  [{ prefix: '', folders: true }, { folders: ['a/'] }],
+  [{ prefix: '', delimited: true }, { commonPrefixes: ['a/'] }],
 ] as const)('a folder does not seem empty to %o while one object replaces another', async ([query, page]) => {
   await put('a/old')
   const { stat } = fs.promises
@@ -120,7 +121,7 @@ test.for(['../a', 'a//b', '/a', 'a\\..\\b', 'C:a', ''])('the key "%s" is refused
   await expect(called((done) => store.put(key, BYTES, done))).rejects.toThrow('not a valid object key')
 })
 
-test('a failed sync of a folder is not reported as a damaged object', async () => {
+test('a failed sync of a directory is not reported as a damaged object', async () => {
   vi.spyOn(fs, 'fsync').mockImplementation((_, done) => done(Object.assign(new Error('timed out'), { code: 'EIO' })))
   expect([await put('a'), await remove('a')]).toEqual(['EAGAIN', 'EAGAIN'])
 })

@@ -7,7 +7,8 @@ import * as s3 from '@millrace/s3'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { S3Server } from '../../../../core/s3/test/s3-server.ts'
 import { StsServer } from '../../../../core/s3/test/sts-server.ts'
-import { objectStoreContract, openObjectStore, untilReal } from '../../src/index.ts'
+import { openObjectStore } from '../../src/index.ts'
+import { objectStoreContract, untilReal } from '../contract/index.ts'
 import { BackedStore } from '../../src/objects/backed-store.ts'
 import { S3Backend } from '../../src/objects/s3-backend.ts'
 import { s3Location } from '../../src/objects/store-url.ts'
@@ -57,6 +58,7 @@ const REQUESTS = {
   put: [/PUT/, (done) => store.put('a', Buffer.from('a'), done)],
   get: [/GET/, (done) => store.get('a', null, done)],
   range: [/GET/, (done) => store.get('a', { at: 2, bytes: 2 }, done)],
+  into: [/GET/, (done) => store.get('a', { at: 2, bytes: 2, into: new Uint8Array(2) }, done)],
   list: [/GET/, (done) => store.list({ prefix: '', cursor: 'same' }, done)],
   remove: [/DELETE/, (done) => store.remove('a', done)],
   uploads: [/GET/, (done) => store.abortUploads('', 0, done)],
@@ -125,6 +127,8 @@ test.for<[Request, string, Respond]>([
   ['range', 'another range', reply(206, '01', { etag: '"a"', 'content-range': 'bytes 0-1/9' })],
   ['range', 'too few bytes', reply(206, '2', { etag: '"a"', 'content-range': 'bytes 2-3/9' })],
   ['range', 'too many bytes', reply(206, '234', { etag: '"a"', 'content-range': 'bytes 2-3/9' })],
+  ['into', 'too few bytes', reply(206, '2', { etag: '"a"', 'content-range': 'bytes 2-3/9' })],
+  ['into', 'too many bytes', reply(206, '234', { etag: '"a"', 'content-range': 'bytes 2-3/9' })],
 ])('a response to %s with %s is a retriable error', async ([request, , respond]) => {
   expect(await answered(request, respond)).toBe('EAGAIN')
 })
@@ -210,10 +214,10 @@ test.for([{}, { 'x-amz-checksum-crc32': 'AAAAAA==' }])(
   async (headers) => {
     const bucket = bucketWith({ requestHandler: { socketTimeout: 200 }, responseChecksumValidation: 'WHEN_SUPPORTED' })
     server.replace = () => (response) => response.writeHead(200, { etag: '"a"', ...headers }).write('a')
-    expect(await bucket.get('a').catch(s3.ioCodeOf)).toBe('EAGAIN')
-    expect(await bucket.list({ prefix: '' }).catch(s3.ioCodeOf)).toBe('EAGAIN')
+    expect(await bucket.get('a').catch(s3.toIoCode)).toBe('EAGAIN')
+    expect(await bucket.list({ prefix: '' }).catch(s3.toIoCode)).toBe('EAGAIN')
     server.replace = () => cutOff('a', headers)
-    expect(await bucket.get('a').catch(s3.ioCodeOf)).toBe('EAGAIN')
+    expect(await bucket.get('a').catch(s3.toIoCode)).toBe('EAGAIN')
   },
 )
 
@@ -307,7 +311,7 @@ test('a role is assumed again after denials and before it expires, and no connec
   const config = { ...s3.CALLER_DEADLINES, clientConfig, profile: 'role' }
   const bucket = bucketWith(config)
   sts.isDenying = true
-  for (let round = 0; round < 10; round++) expect(await bucket.get('a').catch(s3.ioCodeOf)).toBe('EACCES')
+  for (let round = 0; round < 10; round++) expect(await bucket.get('a').catch(s3.toIoCode)).toBe('EACCES')
   sts.isDenying = false
   expect([await bucket.get('a'), await bucket.get('a'), sts.requests]).toEqual([null, null, 11])
   vi.setSystemTime(Date.now() + 3_590_000)
@@ -318,9 +322,9 @@ test('a role is assumed again after denials and before it expires, and no connec
 
 test('a listing omits the keys that other calls would refuse', async () => {
   for (const key of ['a//b', 'a/b:Zone.Identifier', 'a/c:d/e', 'a/z']) server.put(`p/${key}`, '')
-  for (const folders of [false, true]) {
-    const page = await called((done) => listAll(store, { prefix: 'a/', folders }, done))
-    expect(page).toEqual({ objects: [{ key: 'a/z', bytes: 0 }], folders: [], cursor: null })
+  for (const delimited of [false, true]) {
+    const page = await called((done) => listAll(store, { prefix: 'a/', delimited }, done))
+    expect(page).toEqual({ objects: [{ key: 'a/z', bytes: 0 }], commonPrefixes: [], cursor: null })
   }
 })
 

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { status } from '@grpc/grpc-js'
-import { Draw } from '@millrace/base'
+import { Draw, isRecyclable } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { MAX_FRAME_BYTES, SeededRandom } from '../../src/index.ts'
 import { FrameQueue, HIGH_WATER_BYTES } from '../../src/peers/frame-queue.ts'
@@ -37,6 +37,13 @@ describe('the reader of messages', () => {
     for (let at = 0; at < bytes.length; at += chunks.at(-1)?.length ?? 0)
       chunks.push(bytes.subarray(at, at + draw.rate(5, 16_384)))
     expect(readAll(chunks)).toEqual(messages.map((message) => message.toString('hex')))
+  })
+
+  test('joins a large message in memory that can be recycled', () => {
+    const recyclable: boolean[] = []
+    const reader = new MessageReader({ message: (bytes) => recyclable.push(isRecyclable(bytes)), invalid: () => {} })
+    for (const chunk of [hex('0000020000'), Buffer.alloc(0x10000), Buffer.alloc(0x10000)]) reader.read(chunk)
+    expect(recyclable).toEqual([true])
   })
 
   test('accepts a message of the largest size', () => {
@@ -90,6 +97,21 @@ describe('the queue of frames', () => {
     expect([queue.send(new Uint8Array(HIGH_WATER_BYTES)), queue.queuedBytes]).toEqual([false, HIGH_WATER_BYTES])
     writeOne()
     expect([sent.at(-1), queue.queuedBytes]).toEqual(['drained', 0])
+  })
+
+  test.each(['written', 'pending', 'failed', 'destroyed'])('reuses only a written message: %s', (outcome) => {
+    const send = () => {
+      const writes: { bytes: Buffer; done: (error: Error | null) => void }[] = []
+      const stream = new Writable({ write: (bytes: Buffer, _encoding, done) => void writes.push({ bytes, done }) })
+      const { queue } = slowQueue()
+      queue.useStream(stream.on('error', () => {}))
+      queue.send(new Uint8Array(100_000))
+      return { stream, ...writes[0] }
+    }
+    const first = send()
+    if (outcome === 'destroyed') first.stream.destroy()
+    if (outcome !== 'pending') first.done?.(outcome === 'failed' ? new Error('cancelled') : null)
+    expect(send().bytes?.buffer === first.bytes?.buffer).toBe(outcome === 'written')
   })
 
   test('writes nothing to an HTTP/2 stream that has ended', () => {

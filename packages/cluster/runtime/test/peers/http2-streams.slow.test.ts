@@ -8,7 +8,8 @@ import type { ChannelOptions, ServerDuplexStream, StatusObject } from '@grpc/grp
 import { type Address, type Listener, type PeerHandler, type Peers, RateLimitedLog } from '@millrace/base'
 import { TestCa } from '@millrace/test-servers'
 import { afterAll, afterEach, describe, expect, test } from 'vitest'
-import { ask, GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock, untilReal } from '../../src/index.ts'
+import { GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock } from '../../src/index.ts'
+import { awaitCall, untilReal } from '../contract/index.ts'
 import { store, tlsSettings } from '../tls/settings.ts'
 
 const env = { until: untilReal, end: async () => {} }
@@ -85,7 +86,7 @@ class Recorder implements PeerHandler {
 /** A node that sends every frame back. */
 async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder }> {
   const far = new Recorder()
-  const listener = await ask<Listener>(env, (done) =>
+  const listener = await awaitCall<Listener>(env, (done) =>
     peers.listen(
       { host: '127.0.0.1', port: 0 },
       (hello, _lane, stream) => {
@@ -101,7 +102,7 @@ async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder 
       done,
     ),
   )
-  cleanUps.push(() => ask<void>(env, (done) => listener.close(done)))
+  cleanUps.push(() => awaitCall<void>(env, (done) => listener.close(done)))
   return { port: listener.address.port, far }
 }
 

@@ -1,22 +1,22 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { createCa, subjectNameOf, subjectOf } from '@millrace/certificates'
+import { createCa, readSubjectName, formatSubject } from '@millrace/certificates'
 import { expect, test } from 'vitest'
 
 test('the subject of a certificate is written as Java writes it', () => {
   const certificate = new X509Certificate(readFileSync(new URL('subject.pem', import.meta.url)))
   // What X500Principal.getName() of OpenJDK 17 returns for this file.
   const java = String.raw`CN=\#node \<1\>\;\=2,ST=\ \ BÃ¤y \"ern \#,UID=u1,2.5.4.5=#13023132,1.2.840.113549.1.9.1=#16056140622e63,OU=A+OU=B,O=Ex\, ample/x,DC=org,C=DE`
-  expect(subjectOf(certificate)).toBe(java)
+  expect(formatSubject(certificate)).toBe(java)
 })
 
 test('a subject is also read in an encoding that only OpenSSL accepts, so that no client can end the node with one', () => {
   const { raw } = new X509Certificate(createCa({ name: 'node-1' }).certificate)
-  const name = subjectNameOf(raw)
+  const name = readSubjectName(raw)
   const at = raw.lastIndexOf(name.raw)
   const longLength = Buffer.of(0x30, 0x85, 0, 0, 0, 0, name.content.length)
   const unusual = Buffer.concat([raw.subarray(0, at), longLength, raw.subarray(at + 2)])
   // The lengths of the certificate and of its signed part.
-  for (const place of [2, 6]) unusual.writeUInt16BE(unusual.readUInt16BE(place) + 5, place)
-  expect(subjectOf(new X509Certificate(unusual))).toBe('CN=node-1')
+  for (const position of [2, 6]) unusual.writeUInt16BE(unusual.readUInt16BE(position) + 5, position)
+  expect(formatSubject(new X509Certificate(unusual))).toBe('CN=node-1')
 })

@@ -8,12 +8,12 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { readKeyMaterial } from '../../src/tls/key-files.ts'
 import { store, tlsSettings } from './settings.ts'
 
-const authority = new TestCa()
-const node = authority.issue('/O=Example/CN=node-1')
-const other = authority.issue('/O=Example/CN=node-2')
-const at = (name: string): string => join(authority.folder, name)
+const ca = new TestCa()
+const node = ca.issue('/O=Example/CN=node-1')
+const other = ca.issue('/O=Example/CN=node-2')
+const at = (name: string): string => join(ca.directory, name)
 const fixture = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
-afterAll(() => authority.remove())
+afterAll(() => ca.remove())
 
 writeFileSync(at('mixed.pem'), node.key + other.certificate)
 writeFileSync(at('no-key.pem'), node.certificate)
@@ -24,11 +24,11 @@ writeFileSync(at('utf-16.pem'), `\uFEFF${node.key}${node.certificate}`, 'utf16le
 writeFileSync(at('indented.pem'), indented.replaceAll('\n', '\r\n'))
 writeFileSync(at('one-line.pem'), onOneLine(node.key + node.certificate))
 writeFileSync(at('no-certificate.pem'), node.key)
-writeFileSync(at('authority.cer'), new X509Certificate(readFileSync(authority.path)).raw)
+writeFileSync(at('authority.cer'), new X509Certificate(readFileSync(ca.path)).raw)
 const locked = openssl(['pkcs8', '-topk8', '-in', `${node.path}.key`, '-passout', 'pass:key-secret'])
 const traditional = openssl(['ec', '-aes256', '-in', `${node.path}.key`, '-passout', 'pass:key-secret'])
 const pkcs12 = (name: string, ...options: readonly string[]): string => {
-  const input = ['-inkey', `${node.path}.key`, '-in', `${node.path}.crt`, '-certfile', authority.path]
+  const input = ['-inkey', `${node.path}.key`, '-in', `${node.path}.crt`, '-certfile', ca.path]
   openssl(['pkcs12', '-export', ...input, '-passout', 'pass:store-secret', '-out', at(name), ...options])
   return at(name)
 }
@@ -79,7 +79,7 @@ test.each([
 test('the trusted certificates are read from a PEM file, a .cer file of Windows, and a PKCS12 file of keytool', async () => {
   const keystore = store('keystore', 'PEM', node.path)
   const trusts = [
-    store('truststore', 'PEM', authority.path),
+    store('truststore', 'PEM', ca.path),
     store('truststore', 'PEM', at('authority.cer')),
     store('truststore', 'PKCS12', fixture('keytool-truststore.p12'), { password: 'secret-1' }),
   ]

@@ -14,17 +14,8 @@ import {
 } from '@millrace/base'
 import { TestCa, type TestCertificate } from '@millrace/test-servers'
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import {
-  addressProblem,
-  ask,
-  MemoryLogger,
-  NodeTls,
-  peersContract,
-  streamsContract,
-  SystemClock,
-  TcpStreams,
-  untilReal,
-} from '../../src/index.ts'
+import { addressProblem, MemoryLogger, NodeTls, SystemClock, TcpStreams } from '../../src/index.ts'
+import { awaitCall, peersContract, streamsContract, untilReal } from '../contract/index.ts'
 import { KeyWatch } from '../../src/tls/key-watch.ts'
 import type { TlsOptions } from '../../src/tls/node-tls.ts'
 import { TcpStream } from '../../src/streams/tcp-stream.ts'
@@ -33,12 +24,12 @@ import { store, tlsSettings } from './settings.ts'
 
 const env = { until: untilReal, end: async () => {} }
 const localhost = { host: '127.0.0.1', port: 0 }
-const [authority, stranger] = [new TestCa(), new TestCa()]
-const node = authority.issue('/O=Example/CN=node')
-const alice = authority.issue('/O=Example/CN=alice')
+const [ca, stranger] = [new TestCa(), new TestCa()]
+const node = ca.issue('/O=Example/CN=node')
+const alice = ca.issue('/O=Example/CN=alice')
 const unknown = stranger.issue('/O=Example/CN=node')
-const elsewhere = authority.issue('/O=Example/CN=node', { names: 'DNS:elsewhere.example' })
-afterAll(() => [authority, stranger].forEach((one) => one.remove()))
+const elsewhere = ca.issue('/O=Example/CN=node', { names: 'DNS:elsewhere.example' })
+afterAll(() => [ca, stranger].forEach((one) => one.remove()))
 
 let log = new MemoryLogger()
 const nodes = { isNode: (subject: string): boolean => subject === 'CN=node,O=Example', checkHost: true }
@@ -48,19 +39,15 @@ function tls(options: TlsOptions = {}): NodeTls {
 }
 
 function settingsOf(certificate: TestCertificate, change: Partial<TlsSettings> = {}): TlsSettings {
-  return tlsSettings(store('keystore', 'PEM', certificate.path), store('truststore', 'PEM', authority.path), change)
+  return tlsSettings(store('keystore', 'PEM', certificate.path), store('truststore', 'PEM', ca.path), change)
 }
 
 /** Connects as a client with a certificate. */
 const connector = {
   connect: (to, handler) => {
     if (addressProblem(to) !== null) return new TcpStreams().connect(to, handler)
-    const options = { ...to, ca: authority.certificate, cert: alice.certificate, key: alice.key, allowHalfOpen: true }
-    const stream = new TcpStream((receiver) =>
-      connect(options)
-        .pause()
-        .on('data', (chunk) => receiver.receive(chunk)),
-    )
+    const options = { ...to, ca: ca.certificate, cert: alice.certificate, key: alice.key, allowHalfOpen: true }
+    const stream = new TcpStream(connect(options).pause())
     stream.start(handler)
     return stream
   },
@@ -97,7 +84,7 @@ beforeEach(() => {
 })
 afterEach(async () => {
   for (const one of extra.splice(0)) one.destroy()
-  if (listener !== null) await ask<void>(env, (done) => (listener as Listener).close(done))
+  if (listener !== null) await awaitCall<void>(env, (done) => (listener as Listener).close(done))
   listener = null
 })
 
@@ -125,7 +112,7 @@ describe('a listener with TLS', () => {
         closed: (why: string) => void (one.end = why),
       }
     }
-    listener = await ask<Listener>(env, (done) => streams.listen(localhost, accept, done))
+    listener = await awaitCall<Listener>(env, (done) => streams.listen(localhost, accept, done))
   }
 
   /** Connects, and returns the subject of the node's certificate, or the error. */
@@ -133,7 +120,7 @@ describe('a listener with TLS', () => {
     const socket = connect({
       port: (listener as Listener).address.port,
       host: '127.0.0.1',
-      ca: authority.certificate,
+      ca: ca.certificate,
       ...options,
     })
     extra.push(socket)
@@ -203,7 +190,7 @@ describe('a listener with TLS', () => {
     expect(await greet()).toBe('node')
   })
 
-  test('tells of a connection before its handshake, and of its end when this takes too long', async () => {
+  test('reports a connection before its handshake, and its end when this takes too long', async () => {
     await listen(settingsOf(node), { handshakeTimeoutMs: 50 })
     const silent = await connectSilently()
     await untilReal(() => silent.isClosed && seen[0]?.end !== null, 'the end')
@@ -286,11 +273,11 @@ describe('a listener with TLS', () => {
       start.call(this, changed, 20)
     })
     onTestFinished(() => watch.mockRestore())
-    const path = join(authority.folder, 'renewed.pem')
+    const path = join(ca.directory, 'renewed.pem')
     copyFileSync(node.path, path)
     await listen(tlsSettings(store('keystore', 'PEM', path)))
     expect(await greet()).toBe('node')
-    copyFileSync(authority.path, path)
+    copyFileSync(ca.path, path)
     await untilReal(() => log.lines.some(({ level }) => level === 'error'), 'the error', 15_000)
     expect(await greet()).toBe('node')
     copyFileSync(alice.path, path)
@@ -311,7 +298,7 @@ describe('the port for nodes', () => {
   async function listen(certificate = node, accepted = everybody): Promise<void> {
     const peers = await tls().peers(settingsOf(certificate), accepted)
     const handler: PeerHandler = { opened: () => {}, frame: () => {}, drained: () => {}, closed: () => {} }
-    listener = await ask<Listener>(env, (done) =>
+    listener = await awaitCall<Listener>(env, (done) =>
       peers.listen(localhost, () => ({ hello: Buffer.from('hi'), handler }), done),
     )
   }

@@ -4,19 +4,20 @@ import { join } from 'node:path'
 import type { NodeCertificates, TlsSettings } from '@millrace/base'
 import { createCa, type KeyPair, type Subject } from '@millrace/certificates'
 import { afterAll, describe, expect, test, vi } from 'vitest'
-import { MemoryLogger, untilReal } from '../../src/index.ts'
+import { MemoryLogger } from '../../src/index.ts'
+import { untilReal } from '../contract/index.ts'
 import { KeyWatch } from '../../src/tls/key-watch.ts'
 import { store, tlsSettings } from './settings.ts'
 
 const DAY_MS = 86_400_000
 const HOUR_MS = 3_600_000
-const folder = mkdtempSync(join(tmpdir(), 'millrace-renewal-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-renewal-'))
+afterAll(() => rmSync(directory, { recursive: true }))
 
-const authority = createCa({ name: 'Authority' })
+const ca = createCa({ name: 'Authority' })
 const stranger = createCa({ name: 'Stranger' })
 const hosts = ['node-1.example', '127.0.0.1']
-const issue = (change: Partial<Subject> = {}, by = authority): KeyPair => by.issue({ name: 'node', hosts, ...change })
+const issue = (change: Partial<Subject> = {}, by = ca): KeyPair => by.issue({ name: 'node', hosts, ...change })
 const pem = ({ key, certificate }: KeyPair): string => key + certificate
 const good = issue()
 const daysAgo = (days: number): Date => new Date(Date.now() - days * DAY_MS)
@@ -26,9 +27,9 @@ let files = 0
 
 /** A listener with the good certificate, whose file is then replaced. */
 async function replace(content: string, of: NodeCertificates | null, change: Partial<TlsSettings> = {}) {
-  const [path, trust] = [join(folder, `${++files}.pem`), join(folder, `${files}-trusted.pem`)]
+  const [path, trust] = [join(directory, `${++files}.pem`), join(directory, `${files}-trusted.pem`)]
   writeFileSync(path, pem(good))
-  writeFileSync(trust, authority.certificate)
+  writeFileSync(trust, ca.certificate)
   const log = new MemoryLogger()
   const settings = tlsSettings(store('keystore', 'PEM', path), store('truststore', 'PEM', trust), change)
   const keys = await KeyWatch.open({ settings, log, nodes: of })
@@ -98,7 +99,7 @@ test.each(['TLSv1.2', 'TLSv1.3'] as const)(
 test('a certificate of a new CA is used as soon as this CA is trusted', async () => {
   using renewed = await replace(pem(issue({}, stranger)), nodes)
   await renewed.event(/keeps its certificate/)
-  writeFileSync(renewed.trust, authority.certificate + stranger.certificate)
+  writeFileSync(renewed.trust, ca.certificate + stranger.certificate)
   await renewed.event(/uses the new certificate/)
   expect(renewed.isOld()).toBe(false)
 })
@@ -120,7 +121,7 @@ test('a certificate that was refused because the clock was wrong is used later, 
 })
 
 test('the end of a certificate is announced every day, also if the clock was wrong at the start', async () => {
-  const path = join(folder, 'ends.pem')
+  const path = join(directory, 'ends.pem')
   writeFileSync(path, pem(issue({ days: 10 })))
   const log = new MemoryLogger()
   const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 10_000 * DAY_MS)

@@ -9,11 +9,11 @@
 //   available  --not in the log, not deliverable--> archived
 //   rejected, exhausted  --dead letter written-->   archived; at once in a group without dead letters
 
-import { ErrorCode } from '@millrace/base'
+import { assert, ErrorCode } from '@millrace/base'
 import type { Acknowledgement, AcquiredRange, UndeliverableRecords } from '../types.ts'
-import { isArchiving, lengthOf, type OffsetRange, type Run, type Runs } from './runs.ts'
-import { type AcquireLimits, type LogBatch, Selection, type SelectionRules } from './selection.ts'
-import { type DeliverySnapshot, restoredRuns, snapshotOf } from './snapshot.ts'
+import { type DeliveryTally, isArchiving, rangeLength, type OffsetRange, type Run, type Runs } from './runs.ts'
+import { type AcquireLimits, type LogBatch, Selection, type SelectionOptions } from './selection.ts'
+import { type DeliverySnapshot, restoreRuns, toSnapshot } from './snapshot.ts'
 
 const GAP = 0
 const ACCEPT = 1
@@ -22,7 +22,7 @@ const REJECT = 3
 const RENEW = 4
 
 /** The settings of a group that delivery depends on. */
-export interface DeliveryRules extends SelectionRules {
+export interface DeliveryOptions extends SelectionOptions {
   readonly lockDurationMs: number
   readonly mayRenew: boolean
   readonly hasDeadLetters: boolean
@@ -47,7 +47,7 @@ export function deliveryCounters(): DeliveryCounters {
 }
 
 /** A member's request for records. */
-export interface Acquisition<Batch> {
+export interface AcquireRequest<Batch> {
   readonly member: string
   readonly limits: AcquireLimits
   /** The result of reading the log at `from`. */
@@ -65,23 +65,27 @@ export class DeliveryMachine {
   discarded: OffsetRange | null = null
   private readonly runs: Runs
   private readonly counters: DeliveryCounters
-  private rules: DeliveryRules
+  private options: DeliveryOptions
   private logStart = 0
 
-  constructor(snapshot: DeliverySnapshot, rules: DeliveryRules, counters: DeliveryCounters) {
-    this.runs = restoredRuns(snapshot, rules.deliveryCountLimit)
-    this.rules = rules
+  constructor(snapshot: DeliverySnapshot, options: DeliveryOptions, counters: DeliveryCounters) {
+    this.runs = restoreRuns(snapshot, options.deliveryCountLimit)
+    this.options = options
     this.counters = counters
-    this.configure(rules)
+    this.configure(options)
   }
 
   get snapshot(): DeliverySnapshot {
-    return snapshotOf(this.runs)
+    return toSnapshot(this.runs)
   }
 
   /** The numbers of in-flight records, by state. */
   get counts(): Readonly<Runs['counts']> {
     return this.runs.counts
+  }
+
+  get deliveries(): readonly DeliveryTally[] {
+    return this.runs.tally()
   }
 
   /** Records from this offset on were never delivered. */
@@ -94,7 +98,7 @@ export class DeliveryMachine {
     const { runs } = this
     const run = runs.availableFrom(runs.startOffset)
     if (run !== undefined) return run.firstOffset
-    return runs.unfinished < this.rules.maxRecordLocks ? runs.endOffset : Infinity
+    return runs.unfinished < this.options.maxRecordLocks ? runs.endOffset : Infinity
   }
 
   /** The first available offset at or after `offset`, whatever the lock limit allows. */
@@ -103,21 +107,22 @@ export class DeliveryMachine {
   }
 
   /** Existing locks keep their time. Available records that have reached a lowered delivery limit are exhausted. */
-  configure(rules: DeliveryRules): void {
-    this.rules = rules
+  configure(options: DeliveryOptions): void {
+    this.options = options
     this.runs.updateAll((run) => {
-      if (run.state === 'available' && run.deliveryCount >= rules.deliveryCountLimit) this.unlock(run)
+      if (run.state === 'available' && run.deliveryCount >= options.deliveryCountLimit) this.unlock(run)
     })
   }
 
   /** Locks records of the batches for the member, and archives the offsets between them that have nothing to deliver. */
   acquire<Batch extends LogBatch>(
-    { member, limits, batches, from }: Acquisition<Batch>,
+    { member, limits, batches, from }: AcquireRequest<Batch>,
     nowMs: number,
   ): { readonly ranges: readonly AcquiredRange[]; readonly batches: readonly Batch[] } {
-    const selection = new Selection<Batch>(this.runs, this.rules, limits)
+    const selection = new Selection<Batch>(this.runs, this.options, limits)
     selection.select(batches, from)
     const lock = (run: Run): void => {
+      assert(run.state === 'available', 'a record is acquired that is locked or finished')
       run.state = 'acquired'
       run.holder = member
       run.deliveryCount++
@@ -171,7 +176,7 @@ export class DeliveryMachine {
       if (run.state !== 'acquired') return
       if (run.expiresMs > nowMs) this.dueMs = Math.min(this.dueMs, run.expiresMs)
       else {
-        this.counters.expired += lengthOf(run)
+        this.counters.expired += rangeLength(run)
         this.unlock(run)
       }
     })
@@ -203,14 +208,27 @@ export class DeliveryMachine {
     })
   }
 
+  /** Throws `BrokenInvariant` if the state contradicts itself. It visits every run, so only tests and the simulator call it. */
+  checkInvariants(): void {
+    this.runs.checkInvariants()
+    for (const { state, deliveryCount, expiresMs, firstOffset } of this.runs.all)
+      if (state === 'acquired') {
+        assert(deliveryCount > 0, 'a delivery was not counted')
+        assert(expiresMs >= this.dueMs, 'a lock would expire unnoticed')
+      } else if (state === 'available') {
+        assert(deliveryCount < this.options.deliveryCountLimit, 'a record is available beyond its delivery limit')
+        assert(firstOffset >= this.logStart, 'a deleted record is available')
+      }
+  }
+
   private acknowledgementError(member: string, acknowledgements: readonly Acknowledgement[]): ErrorCode {
     let previous = -1
     for (const acknowledgement of acknowledgements) {
       const { firstOffset, lastOffset, acknowledgeTypes: types } = acknowledgement
-      const fits = types.length === 1 || types.length === lengthOf(acknowledgement)
+      const fits = types.length === 1 || types.length === rangeLength(acknowledgement)
       if (firstOffset <= previous || lastOffset < firstOffset || !fits) return ErrorCode.INVALID_REQUEST
       if (types.some((type) => type < GAP || type > RENEW)) return ErrorCode.INVALID_REQUEST
-      if (!this.rules.mayRenew && types.includes(RENEW)) return ErrorCode.INVALID_RECORD_STATE
+      if (!this.options.mayRenew && types.includes(RENEW)) return ErrorCode.INVALID_RECORD_STATE
       if (!this.runs.isHeld(acknowledgement, member)) return ErrorCode.INVALID_RECORD_STATE
       previous = lastOffset
     }
@@ -218,19 +236,20 @@ export class DeliveryMachine {
   }
 
   private apply(run: Run, type: number, nowMs: number): void {
+    assert(run.state === 'acquired', 'a record is acknowledged without a lock')
     const { counters } = this
     switch (type) {
       case ACCEPT:
-        counters.accepted += lengthOf(run)
-        return this.settle(run, 'acknowledged')
+        counters.accepted += rangeLength(run)
+        return this.finish(run, 'acknowledged')
       case RELEASE:
-        counters.released += lengthOf(run)
+        counters.released += rangeLength(run)
         return this.unlock(run)
       case REJECT:
-        counters.rejected += lengthOf(run)
+        counters.rejected += rangeLength(run)
         return this.abandon(run, 'rejected')
       case RENEW:
-        counters.renewed += lengthOf(run)
+        counters.renewed += rangeLength(run)
         return this.startLock(run, nowMs)
       default:
         return this.archive(run)
@@ -238,7 +257,7 @@ export class DeliveryMachine {
   }
 
   private startLock(run: Run, nowMs: number): void {
-    run.expiresMs = nowMs + this.rules.lockDurationMs
+    run.expiresMs = nowMs + this.options.lockDurationMs
     this.dueMs = Math.min(this.dueMs, run.expiresMs)
   }
 
@@ -249,19 +268,19 @@ export class DeliveryMachine {
 
   private reopen(run: Run): void {
     run.state = 'available'
-    if (run.deliveryCount < this.rules.deliveryCountLimit) return
-    this.counters.exhausted += lengthOf(run)
-    if (!this.rules.hasDeadLetters) this.discarded = { firstOffset: run.firstOffset, lastOffset: run.lastOffset }
+    if (run.deliveryCount < this.options.deliveryCountLimit) return
+    this.counters.exhausted += rangeLength(run)
+    if (!this.options.hasDeadLetters) this.discarded = { firstOffset: run.firstOffset, lastOffset: run.lastOffset }
     this.abandon(run, 'exhausted')
   }
 
   private abandon(run: Run, cause: 'rejected' | 'exhausted'): void {
-    this.settle(run, this.rules.hasDeadLetters ? cause : 'archived')
+    this.finish(run, this.options.hasDeadLetters ? cause : 'archived')
   }
 
-  private readonly archive = (run: Run): void => this.settle(run, 'archived')
+  private readonly archive = (run: Run): void => this.finish(run, 'archived')
 
-  private settle(run: Run, state: Run['state']): void {
+  private finish(run: Run, state: Run['state']): void {
     run.state = state
     this.revision++
   }

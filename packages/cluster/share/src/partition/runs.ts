@@ -1,4 +1,4 @@
-import { firstIndex } from '@millrace/base'
+import { assert, firstIndex } from '@millrace/base'
 
 /** `acknowledged` and `archived` are finished. `rejected` and `exhausted` wait for their dead letter: Kafka calls both "archiving". */
 export type RecordState = 'available' | 'acquired' | 'rejected' | 'exhausted' | 'acknowledged' | 'archived'
@@ -21,7 +21,15 @@ export interface Run {
   expiresMs: number
 }
 
-export const lengthOf = ({ firstOffset, lastOffset }: OffsetRange): number => lastOffset - firstOffset + 1
+/** The unfinished records of a share partition that have the same state and delivery count. */
+export interface DeliveryTally {
+  readonly state: 'available' | 'acquired' | 'archiving'
+  readonly deliveryCount: number
+  readonly firstOffset: number
+  records: number
+}
+
+export const rangeLength = ({ firstOffset, lastOffset }: OffsetRange): number => lastOffset - firstOffset + 1
 
 export const isFinished = ({ state }: Run): boolean => state === 'acknowledged' || state === 'archived'
 
@@ -50,6 +58,21 @@ export class Runs {
 
   get unfinished(): number {
     return this.endOffset - this.startOffset - this.counts.finished
+  }
+
+  /** Leaves out records that were never delivered. */
+  tally(): DeliveryTally[] {
+    const tallies = new Map<string, DeliveryTally>()
+    for (const run of this.list) {
+      const { deliveryCount, firstOffset } = run
+      if (isFinished(run) || deliveryCount === 0) continue
+      const state = run.state === 'available' || run.state === 'acquired' ? run.state : 'archiving'
+      const key = `${state} ${deliveryCount}`
+      const tally = tallies.get(key) ?? { state, deliveryCount, firstOffset, records: 0 }
+      tally.records += rangeLength(run)
+      tallies.set(key, tally)
+    }
+    return [...tallies.values()]
   }
 
   /** The first run with available records at or after `offset`. */
@@ -92,6 +115,22 @@ export class Runs {
     this.update({ firstOffset: this.startOffset, lastOffset: this.endOffset - 1 }, change)
   }
 
+  checkInvariants(): void {
+    const recounted = new Runs(this.startOffset)
+    let next = this.startOffset
+    let followsFinished = true
+    for (const run of this.list) {
+      assert(run.firstOffset === next && run.lastOffset >= next, 'the in-flight records have a hole or an overlap')
+      assert(!(followsFinished && isFinished(run)), 'finished records were neither merged nor dropped')
+      recounted.count(run, 1)
+      next = run.lastOffset + 1
+      followsFinished = isFinished(run)
+    }
+    assert(next === this.endOffset, 'the in-flight records do not reach the end offset')
+    for (const state of ['available', 'acquired', 'archiving', 'finished'] as const)
+      assert(recounted.counts[state] === this.counts[state], 'a count of in-flight records is wrong')
+  }
+
   /** The index of the run that has `offset`, or else of the next one. */
   private indexOf(offset: number): number {
     const { list } = this
@@ -128,7 +167,7 @@ export class Runs {
     let kept = from
     for (let index = from + 1; index < to; index++) {
       const run = list[index] as Run
-      if (!absorb(list[kept] as Run, run)) list[++kept] = run
+      if (!tryMerge(list[kept] as Run, run)) list[++kept] = run
     }
     if (kept + 1 < to) list.splice(kept + 1, to - kept - 1)
   }
@@ -143,7 +182,7 @@ export class Runs {
 
   private count(run: Run, sign: 1 | -1): void {
     const { counts } = this
-    const records = sign * lengthOf(run)
+    const records = sign * rangeLength(run)
     if (run.state === 'available') counts.available += records
     else if (run.state === 'acquired') counts.acquired += records
     else if (isArchiving(run)) counts.archiving += records
@@ -152,16 +191,16 @@ export class Runs {
 }
 
 /** Extends `run` by the run after it, if nothing depends on their differences. A mix of finished records counts as archived. */
-function absorb(run: Run, next: Run): boolean {
+function tryMerge(run: Run, next: Run): boolean {
   if (isFinished(run) && isFinished(next)) {
     if (run.state !== next.state) run.state = 'archived'
     run.deliveryCount = Math.max(run.deliveryCount, next.deliveryCount)
-  } else if (!isAlike(run, next)) return false
+  } else if (!canMerge(run, next)) return false
   run.lastOffset = next.lastOffset
   return true
 }
 
-function isAlike(run: Run, next: Run): boolean {
+function canMerge(run: Run, next: Run): boolean {
   if (run.state !== next.state || run.deliveryCount !== next.deliveryCount) return false
   if (isArchiving(run)) return true
   if (run.deliverySize !== next.deliverySize) return false

@@ -24,33 +24,33 @@ export interface AcquireLimits {
   readonly isRecordLimit: boolean
 }
 
-export interface SelectionRules {
+export interface SelectionOptions {
   readonly deliveryCountLimit: number
   readonly maxRecordLocks: number
 }
 
-type Growing = { -readonly [Key in keyof AcquiredRange]: AcquiredRange[Key] }
+type MutableRange = { -readonly [Key in keyof AcquiredRange]: AcquiredRange[Key] }
 
 /** Chooses the records of one delivery from consecutive batches, lowest offsets first. It changes nothing. */
 export class Selection<Batch extends LogBatch> {
   /** The records to deliver, with the delivery count that they will have. */
-  readonly ranges: Growing[] = []
+  readonly ranges: MutableRange[] = []
   /** The batches that have them. */
   readonly batches: Batch[] = []
   /** Available offsets that have no record to deliver. */
-  readonly skipped: Growing[] = []
+  readonly skipped: MutableRange[] = []
   records = 0
   private bytes = 0
   private newRecords = 0
   /** The delivery count of the selected records if they are near the limit, and 0 if they are not. */
   private suspectCount = 0
   private readonly runs: Runs
-  private readonly rules: SelectionRules
+  private readonly options: SelectionOptions
   private readonly limits: AcquireLimits
 
-  constructor(runs: Runs, rules: SelectionRules, limits: AcquireLimits) {
+  constructor(runs: Runs, options: SelectionOptions, limits: AcquireLimits) {
     this.runs = runs
-    this.rules = rules
+    this.options = options
     this.limits = limits
   }
 
@@ -64,9 +64,9 @@ export class Selection<Batch extends LogBatch> {
       while (index < batches.length && (batches[index] as Batch).lastOffset < firstOffset) index++
       const batch = batches[index]
       if (batch === undefined) return
-      const isHole = firstOffset < batch.firstOffset
-      const lastOffset = Math.min(run?.lastOffset ?? Infinity, isHole ? batch.firstOffset - 1 : batch.lastOffset)
-      if (isHole || !batch.isDeliverable) append(this.skipped, firstOffset, lastOffset, 0)
+      const isGap = firstOffset < batch.firstOffset
+      const lastOffset = Math.min(run?.lastOffset ?? Infinity, isGap ? batch.firstOffset - 1 : batch.lastOffset)
+      if (isGap || !batch.isDeliverable) append(this.skipped, firstOffset, lastOffset, 0)
       else if (!this.take(batch, run, firstOffset, lastOffset)) return
       offset = lastOffset + 1
     }
@@ -75,10 +75,10 @@ export class Selection<Batch extends LogBatch> {
   /** Takes as many of these records as the limits allow, and returns whether that was all. `run` is undefined for new records. */
   private take(batch: Batch, run: Run | undefined, firstOffset: number, lastOffset: number): boolean {
     const isNewBatch = batch !== this.batches.at(-1)
-    if (isNewBatch && !this.hasRoomFor(batch)) return false
+    if (isNewBatch && !this.hasCapacityFor(batch)) return false
     const { maxRecords, isRecordLimit } = this.limits
     const wanted = isRecordLimit ? maxRecords - this.records : Infinity
-    const allowed = run === undefined ? this.roomForNew() : this.roomForRedelivery(run)
+    const allowed = run === undefined ? this.newRecordCapacity() : this.redeliveryCapacity(run)
     const records = Math.min(lastOffset - firstOffset + 1, wanted, allowed)
     if (records <= 0) return false
     if (isNewBatch) {
@@ -92,14 +92,14 @@ export class Selection<Batch extends LogBatch> {
     return firstOffset + records > lastOffset
   }
 
-  private hasRoomFor(batch: Batch): boolean {
+  private hasCapacityFor(batch: Batch): boolean {
     const { maxRecords, maxBytes } = this.limits
     return this.records < maxRecords && (this.records === 0 || this.bytes + batch.bytes <= maxBytes)
   }
 
-  private roomForNew(): number {
+  private newRecordCapacity(): number {
     const unfinished = this.runs.unfinished + this.newRecords
-    const { maxRecordLocks } = this.rules
+    const { maxRecordLocks } = this.options
     if (this.suspectCount > 0 || unfinished >= maxRecordLocks) return 0
     return (this.limits.isRecordLimit ? maxRecordLocks : MAX_UNFINISHED_RECORDS) - unfinished
   }
@@ -108,19 +108,19 @@ export class Selection<Batch extends LogBatch> {
    * A record that kills its consumer uses up the attempts of all records that are delivered with it. So records near the limit are delivered
    * apart from others, half as many at a time as before, and alone in their last attempt.
    */
-  private roomForRedelivery(run: Run): number {
+  private redeliveryCapacity(run: Run): number {
     if (!this.isSuspect(run)) return this.suspectCount > 0 ? 0 : Infinity
     if (this.records > 0 && this.suspectCount !== run.deliveryCount) return 0
-    const isLastAttempt = run.deliveryCount + 1 >= this.rules.deliveryCountLimit
+    const isLastAttempt = run.deliveryCount + 1 >= this.options.deliveryCountLimit
     return (isLastAttempt ? 1 : Math.max(1, Math.floor(run.deliverySize / 2))) - this.records
   }
 
   private isSuspect({ deliveryCount }: Run): boolean {
-    return deliveryCount >= Math.max(2, Math.ceil(this.rules.deliveryCountLimit / 2))
+    return deliveryCount >= Math.max(2, Math.ceil(this.options.deliveryCountLimit / 2))
   }
 }
 
-function append(ranges: Growing[], firstOffset: number, lastOffset: number, deliveryCount: number): void {
+function append(ranges: MutableRange[], firstOffset: number, lastOffset: number, deliveryCount: number): void {
   const last = ranges.at(-1)
   if (last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount) last.lastOffset = lastOffset
   else ranges.push({ firstOffset, lastOffset, deliveryCount })

@@ -1,5 +1,5 @@
 import type { ShareState, StateBatch } from '../types.ts'
-import { lengthOf, type RecordState, Runs } from './runs.ts'
+import { rangeLength, type RecordState, Runs } from './runs.ts'
 
 /** What is stored of a share partition's records. */
 export type DeliverySnapshot = Omit<ShareState, 'stateEpoch'>
@@ -17,33 +17,33 @@ const STORED: Readonly<Record<RecordState, number>> = {
 }
 
 /** Records that were never delivered are left out. */
-export function snapshotOf(runs: Runs): DeliverySnapshot {
+export function toSnapshot(runs: Runs): DeliverySnapshot {
   const batches: { -readonly [Key in keyof StateBatch]: number }[] = []
   for (const { firstOffset, lastOffset, state, deliveryCount: count } of runs.all) {
     const deliveryState = STORED[state]
     const deliveryCount = state === 'acquired' ? count - 1 : count
     if (deliveryState === STORED.available && deliveryCount === 0) continue
     const last = batches.at(-1)
-    const isAlike = last?.deliveryState === deliveryState && last.deliveryCount === deliveryCount
-    if (isAlike && last.lastOffset + 1 === firstOffset) last.lastOffset = lastOffset
+    const canMerge = last?.deliveryState === deliveryState && last.deliveryCount === deliveryCount
+    if (canMerge && last.lastOffset + 1 === firstOffset) last.lastOffset = lastOffset
     else batches.push({ firstOffset, lastOffset, deliveryState, deliveryCount })
   }
   return { startOffset: runs.startOffset, deliveryCompleteCount: Math.min(MAX_INT32, runs.counts.finished), batches }
 }
 
-/** Why a record is being archived is not stored, so its delivery count has to tell. */
-export function restoredRuns({ startOffset, batches }: DeliverySnapshot, deliveryCountLimit: number): Runs {
+/** Why a record is being archived is not stored, so it is inferred from the delivery count. */
+export function restoreRuns({ startOffset, batches }: DeliverySnapshot, deliveryCountLimit: number): Runs {
   const runs = new Runs(startOffset)
   for (const batch of batches)
     runs.update(batch, (run) => {
-      run.state = stateOf(batch, deliveryCountLimit)
+      run.state = toRecordState(batch, deliveryCountLimit)
       run.deliveryCount = batch.deliveryCount
-      run.deliverySize = lengthOf(batch)
+      run.deliverySize = rangeLength(batch)
     })
   return runs
 }
 
-function stateOf({ deliveryState, deliveryCount }: StateBatch, deliveryCountLimit: number): RecordState {
+function toRecordState({ deliveryState, deliveryCount }: StateBatch, deliveryCountLimit: number): RecordState {
   if (deliveryState === STORED.acknowledged) return 'acknowledged'
   if (deliveryState === STORED.archived) return 'archived'
   if (deliveryState !== STORED.rejected) return 'available'
@@ -51,13 +51,13 @@ function stateOf({ deliveryState, deliveryCount }: StateBatch, deliveryCountLimi
 }
 
 /** Forgets the offsets from `endOffset` on, because the log has lost their records. Returns `snapshot` itself if it has none of them. */
-export function truncatedSnapshot(snapshot: DeliverySnapshot, endOffset: number): DeliverySnapshot {
+export function truncateSnapshot(snapshot: DeliverySnapshot, endOffset: number): DeliverySnapshot {
   const { startOffset, batches } = snapshot
   if (startOffset <= endOffset && batches.every(({ lastOffset }) => lastOffset < endOffset)) return snapshot
   const kept = batches
     .filter(({ firstOffset }) => firstOffset < endOffset)
     .map((batch) => ({ ...batch, lastOffset: Math.min(batch.lastOffset, endOffset - 1) }))
-  return snapshotOf(
-    restoredRuns({ ...snapshot, startOffset: Math.min(startOffset, endOffset), batches: kept }, Infinity),
+  return toSnapshot(
+    restoreRuns({ ...snapshot, startOffset: Math.min(startOffset, endOffset), batches: kept }, Infinity),
   )
 }

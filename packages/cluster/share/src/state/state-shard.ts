@@ -67,7 +67,7 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
   handle({ id, operations, reply }: StateRequest, nowMs: number, wallMs = nowMs): Decision {
     const records = this.newRecords()
     const results = operations.map((operation) => this.execute(operation, records, Math.floor(wallMs)))
-    records.answer(id, reply, results)
+    records.respond(id, reply, results)
     return records
   }
 
@@ -83,7 +83,7 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
     const { action, groupId, topicId, partition } = operation
     const key: SharePartitionKey = { groupId, topicId, partition }
     const before = this.states.get(coordinatorKey(key))?.snapshot ?? null
-    const after = this.next(operation, before, wallMs)
+    const after = this.nextState(operation, before, wallMs)
     if (typeof after === 'number') return { error: after, ...NO_STATE }
     if (after !== before) records.record({ key, snapshot: after })
     const error = ErrorCode.NONE
@@ -94,30 +94,30 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
   }
 
   /** The state after an operation, or why it is rejected. */
-  private next(
+  private nextState(
     operation: StateOperation,
     before: ShareSnapshot | null,
     wallMs: number,
   ): ShareSnapshot | null | ErrorCode {
     switch (operation.action) {
       case StateAction.create:
-        return before ?? this.created(operation, wallMs)
+        return before ?? this.createSnapshot(operation, wallMs)
       case StateAction.reset:
-        return before === null ? this.created(operation, wallMs) : reset(before, operation, wallMs)
+        return before === null ? this.createSnapshot(operation, wallMs) : reset(before, operation, wallMs)
       case StateAction.delete:
         return null
       case StateAction.summary:
         return before ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       case StateAction.read:
       case StateAction.write:
-        return before === null ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : usedByLeader(before, operation, wallMs)
+        return before === null ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : applyLeaderOperation(before, operation, wallMs)
       default:
         return ErrorCode.INVALID_REQUEST
     }
   }
 
   /** The state epoch is random, so that a leader that remembers a deleted state cannot write to its successor. */
-  private created({ topicId, startOffset }: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
+  private createSnapshot({ topicId, startOffset }: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
     // This broker may not know a new topic yet, and would remove its state again.
     if (!this.host.hasTopic(topicId)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const stateEpoch = this.host.randomBelow(EPOCHS)
@@ -138,18 +138,22 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 /** The new start offset does not come from a leader, so the state has no leader epoch. The state epoch fences earlier writes. */
 function reset(before: ShareSnapshot, { startOffset }: StateOperation, wallMs: number): ShareSnapshot {
   const stateEpoch = (before.stateEpoch + 1) % EPOCHS
-  return { ...successor(before, wallMs), ...NO_STATE, stateEpoch, startOffset }
+  return { ...nextSnapshot(before, wallMs), ...NO_STATE, stateEpoch, startOffset }
 }
 
 /** A read writes a record even in the same leader epoch: its commit proves that no other coordinator has a newer state. */
-function usedByLeader(before: ShareSnapshot, operation: StateOperation, wallMs: number): ShareSnapshot | ErrorCode {
+function applyLeaderOperation(
+  before: ShareSnapshot,
+  operation: StateOperation,
+  wallMs: number,
+): ShareSnapshot | ErrorCode {
   const { action, leaderEpoch, stateEpoch, startOffset, deliveryCompleteCount, batches } = operation
   if (leaderEpoch < before.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
-  if (action === StateAction.read) return { ...successor(before, wallMs), leaderEpoch }
+  if (action === StateAction.read) return { ...nextSnapshot(before, wallMs), leaderEpoch }
   if (stateEpoch !== before.stateEpoch) return ErrorCode.FENCED_STATE_EPOCH
-  return { ...successor(before, wallMs), leaderEpoch, startOffset, deliveryCompleteCount, batches }
+  return { ...nextSnapshot(before, wallMs), leaderEpoch, startOffset, deliveryCompleteCount, batches }
 }
 
-function successor(before: ShareSnapshot, wallMs: number): ShareSnapshot {
+function nextSnapshot(before: ShareSnapshot, wallMs: number): ShareSnapshot {
   return { ...before, snapshotEpoch: (before.snapshotEpoch + 1) % EPOCHS, writeTimestamp: wallMs }
 }

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { deliveryCounters, type DeliveryRules } from '../../src/index.ts'
+import { deliveryCounters, type DeliveryOptions } from '../../src/index.ts'
 import type { OffsetRange } from '../../src/partition/runs.ts'
 import type { Acknowledgement } from '../../src/types.ts'
 
@@ -22,11 +22,11 @@ export function offsetsOf({ firstOffset, lastOffset }: OffsetRange): number[] {
 export class Model {
   readonly records: ModelRecord[] = []
   readonly counters = deliveryCounters()
-  rules: DeliveryRules
+  options: DeliveryOptions
   logStart = 0
 
-  constructor(rules: DeliveryRules) {
-    this.rules = rules
+  constructor(options: DeliveryOptions) {
+    this.options = options
   }
 
   append(count: number, isDeliverable: boolean): void {
@@ -51,7 +51,7 @@ export class Model {
       else if (taken.length < count) taken.push(record)
       else break
     }
-    const lock = { state: 'acquired', holder: member, expiresMs: nowMs + this.rules.lockDurationMs }
+    const lock = { state: 'acquired', holder: member, expiresMs: nowMs + this.options.lockDurationMs }
     for (const record of taken) Object.assign(record, lock, { deliveries: record.deliveries + 1 })
     this.counters.acquired += taken.length
     return taken
@@ -65,7 +65,7 @@ export class Model {
         type: (types[at] ?? types[0]) as number,
       })),
     )
-    if (all.some(({ record, type }) => !held.includes(record) || (type === RENEW && !this.rules.mayRenew)))
+    if (all.some(({ record, type }) => !held.includes(record) || (type === RENEW && !this.options.mayRenew)))
       return ErrorCode.INVALID_RECORD_STATE
     for (const { record, type } of all) this.apply(record, type, nowMs)
     return ErrorCode.NONE
@@ -90,19 +90,19 @@ export class Model {
   /** No record stays available at the delivery limit or below the log start. */
   settle(): void {
     for (const record of this.inState('available'))
-      if (record.deliveries >= this.rules.deliveryCountLimit) this.abandon(record, 'exhausted')
+      if (record.deliveries >= this.options.deliveryCountLimit) this.abandon(record, 'exhausted')
       else if (record.offset < this.logStart) record.state = 'finished'
   }
 
   private apply(record: ModelRecord, type: number, nowMs: number): void {
     if (type === REJECT) return this.abandon(record, 'rejected')
-    if (type === RENEW) record.expiresMs = nowMs + this.rules.lockDurationMs
+    if (type === RENEW) record.expiresMs = nowMs + this.options.lockDurationMs
     else record.state = type === RELEASE ? 'available' : 'finished'
     if (type !== GAP) this.counters[type === ACCEPT ? 'accepted' : type === RELEASE ? 'released' : 'renewed']++
   }
 
   private abandon(record: ModelRecord, cause: 'rejected' | 'exhausted'): void {
-    record.state = this.rules.hasDeadLetters ? 'archiving' : 'finished'
+    record.state = this.options.hasDeadLetters ? 'archiving' : 'finished'
     this.counters[cause]++
   }
 }

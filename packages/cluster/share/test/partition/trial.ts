@@ -4,7 +4,7 @@ import {
   type AcquireLimits,
   deliveryCounters,
   DeliveryMachine,
-  type DeliveryRules,
+  type DeliveryOptions,
   type LogBatch,
 } from '../../src/index.ts'
 import type { DeliverySnapshot } from '../../src/partition/snapshot.ts'
@@ -28,8 +28,8 @@ export class Trial {
 
   constructor(seed: number) {
     this.random = new SeededRandom(`deliveries ${seed}`)
-    this.model = new Model(this.someRules())
-    this.machine = new DeliveryMachine(this.stored, this.model.rules, this.counters)
+    this.model = new Model(this.someOptions())
+    this.machine = new DeliveryMachine(this.stored, this.model.options, this.counters)
   }
 
   step(): void {
@@ -92,11 +92,11 @@ export class Trial {
     assert.deepEqual(result.batches, batches.filter(isUsed))
     this.checkLimits(limits, taken, result.batches)
     if (limits.isRecordLimit && taken.some(({ offset }) => offset >= endOffset))
-      assert.ok(machine.counts.acquired + machine.counts.archiving <= model.rules.maxRecordLocks)
+      assert.ok(machine.counts.acquired + machine.counts.archiving <= model.options.maxRecordLocks)
   }
 
   private checkLimits(limits: AcquireLimits, taken: readonly ModelRecord[], batches: readonly LogBatch[]): void {
-    const { deliveryCountLimit } = this.model.rules
+    const { deliveryCountLimit } = this.model.options
     const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0)
     // Mode 0 may exceed the limits on records, but only within its last batch.
     const limited = taken.filter(({ offset }) => limits.isRecordLimit || offset <= (batches.at(-1)?.firstOffset ?? 0))
@@ -160,8 +160,8 @@ export class Trial {
   }
 
   private configure(): void {
-    this.model.rules = this.someRules()
-    this.machine.configure(this.model.rules)
+    this.model.options = this.someOptions()
+    this.machine.configure(this.model.options)
   }
 
   private deleteRecords(): void {
@@ -171,7 +171,7 @@ export class Trial {
   }
 
   private changeLeader(): void {
-    this.machine = new DeliveryMachine(this.stored, this.model.rules, this.counters)
+    this.machine = new DeliveryMachine(this.stored, this.model.options, this.counters)
     this.storedRevision = 0
     this.machine.advanceLogStart(this.model.logStart)
     this.model.revert(this.model.inState('acquired'))
@@ -179,13 +179,14 @@ export class Trial {
 
   private check(): void {
     const { machine, model } = this
+    machine.checkInvariants()
     model.settle()
     if (machine.revision !== this.storedRevision) this.stored = machine.snapshot
     this.storedRevision = machine.revision
     const [acquired, archiving] = [model.inState('acquired').length, model.inState('archiving').length]
     const startOffset = model.records.find(({ state }) => state !== 'finished')?.offset ?? model.records.length
     const available = model.inState('available')[0]?.offset ?? model.records.length
-    const isFull = available >= machine.endOffset && acquired + archiving >= model.rules.maxRecordLocks
+    const isFull = available >= machine.endOffset && acquired + archiving >= model.options.maxRecordLocks
     assert.deepEqual(
       {
         ...this.stored,
@@ -205,7 +206,7 @@ export class Trial {
     )
   }
 
-  private someRules(): DeliveryRules {
+  private someOptions(): DeliveryOptions {
     return {
       deliveryCountLimit: this.pick([2, 3, 5]),
       maxRecordLocks: this.pick([4, 15, 100]),

@@ -100,9 +100,9 @@ test('the state of a deleted topic is removed, also if the topic was deleted whi
   }
 })
 
-/** What a share partition should have. Every create and reset begins another `life`. */
+/** What a share partition should have. Every create and reset begins another `incarnation`. */
 interface Expected extends Pick<StateResult, 'leaderEpoch' | 'startOffset' | 'batches'> {
-  readonly life: number
+  readonly incarnation: number
 }
 
 test.each([1, 2, 3, 4, 5])('random operations, compactions and failovers agree with a model (seed %d)', (seed) => {
@@ -110,12 +110,12 @@ test.each([1, 2, 3, 4, 5])('random operations, compactions and failovers agree w
   const below = (limit: number): number => (random = (random * 48_271) % 0x7fffffff) % limit
   const harness = new Harness()
   const model = new Map<string, Expected>()
-  const lastRead = new Map<string, { readonly life: number; readonly stateEpoch: number }>()
+  const lastRead = new Map<string, { readonly incarnation: number; readonly stateEpoch: number }>()
   for (let step = 0; step < 1000; step++) {
     if (below(20) === 0) harness.failOver()
     const groupId = ['a', 'a:', `a:${KEY.topicId}:2`][below(3)] as string
     const before = model.get(groupId)
-    const { life, stateEpoch } = lastRead.get(groupId) ?? { life: -1, stateEpoch: -1 }
+    const { incarnation, stateEpoch } = lastRead.get(groupId) ?? { incarnation: -1, stateEpoch: -1 }
     const given = { leaderEpoch: below(4), startOffset: step, batches: BATCHES.slice(below(3)) }
     const action =
       (['create', 'reset', 'delete', 'read', 'read', 'write', 'write', 'write'] as const)[below(8)] ?? 'read'
@@ -124,15 +124,15 @@ test.each([1, 2, 3, 4, 5])('random operations, compactions and failovers agree w
     let state = {}
     if (action === 'delete') model.delete(groupId)
     else if (action === 'create' || action === 'reset') {
-      const fresh = { life: step, leaderEpoch: -1, startOffset: step, batches: [] }
+      const fresh = { incarnation: step, leaderEpoch: -1, startOffset: step, batches: [] }
       model.set(groupId, action === 'create' ? (before ?? fresh) : fresh)
     } else if (before === undefined) error = UNKNOWN_TOPIC_OR_PARTITION
     else if (given.leaderEpoch < before.leaderEpoch) error = FENCED_LEADER_EPOCH
     else if (action === 'read') {
       state = { startOffset: before.startOffset, batches: before.batches }
       model.set(groupId, { ...before, leaderEpoch: given.leaderEpoch })
-      lastRead.set(groupId, { life: before.life, stateEpoch: result.stateEpoch })
-    } else if (life === before.life) model.set(groupId, { ...given, life })
+      lastRead.set(groupId, { incarnation: before.incarnation, stateEpoch: result.stateEpoch })
+    } else if (incarnation === before.incarnation) model.set(groupId, { ...given, incarnation })
     else error = FENCED_STATE_EPOCH
     expect(result, `${action} in step ${step}`).toMatchObject({ error, ...state })
   }

@@ -14,7 +14,6 @@ export class CompactedFile {
   private staged = 0
   private gap: Gap | null = null
 
-  // oxlint-disable-next-line max-params -- a constructor that one place calls.
   constructor(segment: Segment, file: File, indexIntervalBytes: number, written: (bytes: number) => void) {
     this.segment = segment
     this.file = file
@@ -23,14 +22,14 @@ export class CompactedFile {
   }
 
   /** Adds a batch, whose bytes are copied. Throws `IoError`. */
-  kept(batch: Uint8Array, changed: boolean): void {
+  retain(batch: Uint8Array, changed: boolean): void {
     this.changed ||= changed
     this.endGap()
     this.add(batch)
   }
 
   /** Replaces a batch by a gap. Adjacent gaps are merged, unless their leader epochs differ: the start of an epoch must stay known. */
-  removed(batch: Uint8Array): void {
+  discard(batch: Uint8Array): void {
     const { gap } = this
     const epoch = leaderEpoch(batch, 0)
     this.changed ||= !isGap(batch, 0)
@@ -59,7 +58,7 @@ export class CompactedFile {
   }
 
   private add(batch: Uint8Array): void {
-    this.segment.added(batch, 0, batch.length, this.indexIntervalBytes)
+    this.segment.trackBatch(batch, 0, batch.length, this.indexIntervalBytes)
     if (this.staged + batch.length > this.staging.length) this.flush()
     if (batch.length > this.staging.length) return this.append(batch)
     this.staging.set(batch, this.staged)
@@ -72,7 +71,7 @@ export class CompactedFile {
   }
 
   private append(bytes: Uint8Array): void {
-    this.file.appendNow([bytes])
+    this.file.appendBlocking([bytes])
     this.written(bytes.length)
   }
 }

@@ -39,6 +39,10 @@ export class OffsetMap {
     return true
   }
 
+  advanceTo(offset: number): void {
+    this.latest = offset
+  }
+
   /** The latest offset of the key; -1 if it is not in the map. */
   get(key: Uint8Array): number {
     return (this.offsets[this.find(key)] as number) - 1

@@ -1,19 +1,19 @@
 import { type Done, type File, IoError } from '@millrace/base'
-import { CLEANED_FILE } from '../disk/file-names.ts'
+import { CLEANED_SUFFIX } from '../disk/file-names.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
-import type { PacedTurns } from '../disk/paced-turns.ts'
-import { abandoned, visitBatches, type BatchVisitor } from '../segment/record-reader.ts'
+import type { Throttler } from '../disk/throttler.ts'
+import { cancelledError, visitBatches, type BatchVisitor } from '../segment/record-reader.ts'
 import { Segment } from '../segment/segment.ts'
 import type { TombstoneClock } from '../types.ts'
-import { Cleaning, KeyIndexing } from './batch-cleaning.ts'
-import { type CompactionPlan, groupsOf } from './choice.ts'
+import { BatchCleaner, OffsetMapBuilder } from './batch-cleaner.ts'
+import { type CompactionPlan, groupSegmentsBySize } from './plan.ts'
 import { CompactedFile } from './compacted-file.ts'
 import { OffsetMap } from './offset-map.ts'
-import { giveUp, swapIn } from './swap.ts'
+import { abortSwap, swapIn } from './swap.ts'
 import { CompactedTransactions } from './transactions.ts'
 
 /** The result of a pass. */
-export interface Compacted {
+export interface PassStats {
   /** The segments that were replaced, and their size. */
   readonly segments: number
   readonly bytesBefore: number
@@ -30,7 +30,7 @@ export interface Compacted {
  */
 export class CompactionPass {
   private readonly plan: CompactionPlan
-  private readonly turns: PacedTurns
+  private readonly throttler: Throttler
   private readonly map: OffsetMap
   /** The state that replaced groups carry over to the next ones. */
   private transactions: CompactedTransactions
@@ -39,7 +39,7 @@ export class CompactionPass {
   private readonly nowMs: number
   private readonly clock: TombstoneClock | undefined
   /** The result so far. */
-  readonly did: { -readonly [Field in keyof Compacted]: Compacted[Field] } = {
+  readonly stats: { -readonly [Field in keyof PassStats]: PassStats[Field] } = {
     segments: 0,
     bytesBefore: 0,
     bytesAfter: 0,
@@ -47,7 +47,7 @@ export class CompactionPass {
 
   constructor(
     plan: CompactionPlan,
-    turns: PacedTurns,
+    throttler: Throttler,
     {
       keyMapBytes,
       nowMs,
@@ -55,7 +55,7 @@ export class CompactionPass {
     }: { readonly keyMapBytes: number; readonly nowMs: number; readonly clock?: TombstoneClock | undefined },
   ) {
     this.plan = plan
-    this.turns = turns
+    this.throttler = throttler
     this.transactions = new CompactedTransactions(plan.log.observer)
     this.map = new OffsetMap(keyMapBytes, plan.end - plan.dirtyFrom)
     this.generation = plan.log.generation
@@ -63,35 +63,29 @@ export class CompactionPass {
     this.clock = clock
   }
 
-  /** Fails with ECLOSED if it was cancelled, and with `LogDamage` if the log is damaged. */
+  /** Fails with ECLOSED if it was cancelled, and with `CorruptLogError` if the log is damaged. */
   run(done: Done<void>): void {
     const steps = [
-      (ended: Done<void>) => this.checkEnd(ended),
+      // After a crash, this compares the files with what they were before it.
+      (ended: Done<void>) => this.plan.log.reader.checkEnd(ended),
       (ended: Done<void>) => (this.alive() ? this.plan.log.marks.raiseCompaction(this.plan.end, ended) : ended(null)),
-      (ended: Done<void>) => this.index(ended),
-      (ended: Done<void>) => eachLimited(groupsOf(this.plan, this.map.latest + 1), 1, this.rewrite, ended),
+      (ended: Done<void>) => this.buildOffsetMap(ended),
+      (ended: Done<void>) => eachLimited(groupSegmentsBySize(this.plan, this.map.latest + 1), 1, this.rewrite, ended),
     ]
     inOrder(steps, (error) => {
-      if (error === null && this.alive() && this.map.latest >= 0) this.plan.log.cleanedEnd = this.map.latest + 1
-      done(error ?? (this.alive() ? null : abandoned(this.plan.log.dir)))
+      if (error === null && this.alive() && this.map.latest >= 0) this.plan.log.offsets.markCleaned(this.map.latest + 1)
+      done(error ?? (this.alive() ? null : cancelledError(this.plan.log.dir)))
     })
   }
 
   private readonly alive = (): boolean => {
     const { log } = this.plan
-    return log.isUsable && !this.turns.ended && log.generation === this.generation
+    return log.isUsable && !this.throttler.ended && log.generation === this.generation
   }
 
-  /** Waits for the check that the first read makes after a crash: it compares the files with what they were before the crash. */
-  private checkEnd(done: Done<void>): void {
-    const { endCheck } = this.plan.log
-    if (endCheck === null) done(null)
-    else endCheck.run(done)
-  }
-
-  private index(done: Done<void>): void {
+  private buildOffsetMap(done: Done<void>): void {
     const { segments, dirtyFrom, end } = this.plan
-    const visitor = new KeyIndexing(this.map, dirtyFrom, end, this.transactions)
+    const visitor = new OffsetMapBuilder(this.map, dirtyFrom, end, this.transactions)
     // In the clean part only markers matter: one of them may be the last of its producer.
     const needed = segments.filter(
       ({ hasMarkers }, at) => hasMarkers || (segments[at + 1]?.baseOffset ?? end) > dirtyFrom,
@@ -101,78 +95,81 @@ export class CompactionPass {
     eachLimited(needed, 1, one, done)
   }
 
-  // oxlint-disable-next-line max-params -- a segment, its visitor, a condition and the callback.
   private visit(segment: Segment, visitor: BatchVisitor, alive: () => boolean, done: Done<void>): void {
-    const { world } = this.plan.log.services
-    if (segment.removed) return done(abandoned(segment.logPath))
-    visitBatches({ world, turns: this.turns, path: segment.logPath, size: segment.size, visitor, alive }, (error) =>
-      // The segment was removed, and its name may belong to another file now.
-      done(error !== null && segment.removed ? abandoned(segment.logPath) : error),
+    const { world } = this.plan.log.deps
+    if (segment.removed) return done(cancelledError(segment.logPath))
+    visitBatches(
+      { world, throttler: this.throttler, path: segment.logPath, size: segment.size, visitor, alive },
+      (error) =>
+        // The segment was removed, and its name may belong to another file now.
+        done(error !== null && segment.removed ? cancelledError(segment.logPath) : error),
     )
   }
 
   private readonly rewrite = (group: readonly Segment[], done: Done<void>): void => {
     const { log } = this.plan
     const sources = group.filter(({ removed }) => !removed)
-    if (!this.alive()) return done(abandoned(log.dir))
+    if (!this.alive()) return done(cancelledError(log.dir))
     const [first] = sources
     if (first === undefined) return done(null)
-    const bytes = sizeOf(sources)
+    const bytes = totalBytes(sources)
     // The old segments are removed after the new one is complete, so the disk needs space for both.
-    if (!log.services.space.hasRoomFor(bytes))
+    if (!log.deps.space.hasSpaceFor(bytes))
       return done(new IoError('ENOSPC', log.dir, `the compacted segment may need ${bytes} bytes`))
     const fresh = Segment.empty(log.dir, first.baseOffset, Math.max(...sources.map(({ modifiedMs }) => modifiedMs)))
-    log.services.world.disk.open(fresh.logPath + CLEANED_FILE, 'create', (error, file) => {
+    log.deps.world.disk.open(fresh.logPath + CLEANED_SUFFIX, 'create', (error, file) => {
       if (error !== null) return done(error)
-      const output = new CompactedFile(fresh, file, log.config.indexIntervalBytes, (count) => this.turns.spent(count))
-      const rewriting = { sources, fresh, output, cleaning: this.cleaning(output) }
-      this.write(rewriting, file, (failed) => this.written(rewriting, failed, done))
+      const output = new CompactedFile(fresh, file, log.config.indexIntervalBytes, (count) =>
+        this.throttler.record(count),
+      )
+      const rewriting = { sources, fresh, output, cleaning: this.createCleaner(output) }
+      this.write(rewriting, file, (failed) => this.finishRewrite(rewriting, failed, done))
     })
   }
 
-  private write({ sources, output, cleaning }: Rewriting, file: File, done: Done<void>): void {
-    const alive = (): boolean => this.allThere(sources)
+  private write({ sources, output, cleaning }: Rewrite, file: File, done: Done<void>): void {
+    const alive = (): boolean => this.sourcesExist(sources)
     const visits = (ended: Done<void>): void =>
       eachLimited(sources, 1, (source, visited) => this.visit(source, cleaning, alive, visited), ended)
-    const finish = (ended: Done<void>): void => (tried(() => output.finish(), ended) ? file.sync(ended) : undefined)
+    const finish = (ended: Done<void>): void => (tryOrFail(() => output.finish(), ended) ? file.sync(ended) : undefined)
     const mark = (ended: Done<void>): void =>
       alive() ? this.plan.log.marks.raisePurge(cleaning.purgedEnd, ended) : ended(null)
-    inOrder([visits, finish, mark], (failed) => file.close((unclosed) => done(failed ?? unclosed)))
+    inOrder([visits, finish, mark], (failed) => file.close((closeError) => done(failed ?? closeError)))
   }
 
   /** Replaces the sources by the new segment. If some were removed meanwhile, rewrites the others again. */
-  private written(rewriting: Rewriting, problem: IoError | null, done: Done<void>): void {
+  private finishRewrite(rewriting: Rewrite, problem: IoError | null, done: Done<void>): void {
     const { log } = this.plan
     const { sources, fresh, output, cleaning } = rewriting
     const cleaned = (): void => {
       this.transactions = cleaning.transactions
       this.hasUnread = cleaning.hasUnread
-      for (const source of sources) source.hasMarkers = fresh.hasMarkers
+      for (const source of sources) source.markCleaned(fresh)
       done(null)
     }
-    const again = (): void => this.rewrite(sources, done)
-    const isUseless = sources.length === 1 && !output.changed
-    if (problem === null && !isUseless && this.allThere(sources))
+    const retry = (): void => this.rewrite(sources, done)
+    const isUnchanged = sources.length === 1 && !output.changed
+    if (problem === null && !isUnchanged && this.sourcesExist(sources))
       return this.swap(rewriting, (error, swapped) => {
         if (error !== null) done(error)
         else if (swapped) cleaned()
-        else again()
+        else retry()
       })
-    giveUp({ log, fresh }, (left) => {
-      if (!this.allThere(sources)) again()
-      else if (problem !== null || left !== null) done(problem ?? left)
+    abortSwap({ log, fresh }, (cleanupError) => {
+      if (!this.sourcesExist(sources)) retry()
+      else if (problem !== null || cleanupError !== null) done(problem ?? cleanupError)
       else cleaned()
     })
   }
 
-  private allThere(sources: readonly Segment[]): boolean {
+  private sourcesExist(sources: readonly Segment[]): boolean {
     return this.alive() && sources.every(({ removed }) => !removed)
   }
 
-  private cleaning(output: CompactedFile): Cleaning {
+  private createCleaner(output: CompactedFile): BatchCleaner {
     const { log } = this.plan
     const { events } = log
-    return new Cleaning({
+    return new BatchCleaner({
       map: this.map,
       transactions: this.transactions.next(),
       hasUnread: this.hasUnread,
@@ -186,21 +183,21 @@ export class CompactionPass {
         // A truncation may remove a batch above the high watermark. Then the one before it is the last again.
         return latest === last || (latest >= log.highWatermark && this.transactions.isLastBatch(producer, last))
       },
-      kept: (batch, changed) => output.kept(batch, changed),
-      removed: (batch) => output.removed(batch),
+      kept: (batch, changed) => output.retain(batch, changed),
+      removed: (batch) => output.discard(batch),
     })
   }
 
-  private swap({ sources, fresh, cleaning }: Rewriting, done: Done<boolean>): void {
+  private swap({ sources, fresh, cleaning }: Rewrite, done: Done<boolean>): void {
     const { log } = this.plan
-    const { did } = this
-    const before = sizeOf(sources)
+    const { stats } = this
+    const before = totalBytes(sources)
     const { purgedEnd } = cleaning
-    swapIn({ log, sources, fresh, purgedEnd, alive: () => this.allThere(sources) }, (error, swapped) => {
+    swapIn({ log, sources, fresh, purgedEnd, alive: () => this.sourcesExist(sources) }, (error, swapped) => {
       if (swapped) {
-        did.segments += sources.length
-        did.bytesBefore += before
-        did.bytesAfter += fresh.size
+        stats.segments += sources.length
+        stats.bytesBefore += before
+        stats.bytesAfter += fresh.size
       }
       done(error, swapped)
     })
@@ -208,19 +205,19 @@ export class CompactionPass {
 }
 
 /** The rewriting of a group of segments into a fresh one. */
-interface Rewriting {
+interface Rewrite {
   readonly sources: readonly Segment[]
   readonly fresh: Segment
   readonly output: CompactedFile
-  readonly cleaning: Cleaning
+  readonly cleaning: BatchCleaner
 }
 
-function sizeOf(segments: readonly Segment[]): number {
+function totalBytes(segments: readonly Segment[]): number {
   return segments.reduce((bytes, { size }) => bytes + size, 0)
 }
 
 /** Runs a step. On an `IoError` calls `failed` and returns false. */
-function tried(run: () => void, failed: Done<void>): boolean {
+function tryOrFail(run: () => void, failed: Done<void>): boolean {
   try {
     run()
     return true

@@ -1,6 +1,6 @@
 import { type Disk, type Done, type IoError, readSmallFile, replaceSmallFile } from '@millrace/base'
-import { lastOffset, maxTimestamp, nextOffset } from '@millrace/records'
-import { CLEANED_FILE, DELETED_FILE, swapMarkName } from '../disk/file-names.ts'
+import { nextOffset } from '@millrace/records'
+import { CLEANED_SUFFIX, swapMarkerName } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
 import { DiskStalled } from '../disk/watched-disk.ts'
@@ -40,67 +40,66 @@ export interface Swap {
  */
 export function swapIn(swap: Swap, done: Done<boolean>): void {
   const { log, fresh } = swap
-  const { disk } = log.services.world
+  const { disk } = log.deps.world
   const { dir } = log
-  const name = swapMarkName(fresh.baseOffset)
+  const name = swapMarkerName(fresh.baseOffset)
   replaceSmallFile(
     disk,
     dir,
     name,
     new TextEncoder().encode(`${fresh.size}\n`),
-  )((unmarked) => {
+  )((markerError) => {
     // The swap cannot stop halfway, and a stalled disk would reject its renames.
-    const error = unmarked ?? (log.services.stalled ? new DiskStalled(dir) : null)
-    const given = error !== null || !swap.alive()
-    if (given) return giveUp(swap, (failed) => done(error ?? failed, false))
-    const settled: Done<void> = (failed) => {
+    const error = markerError ?? (log.deps.stalled ? new DiskStalled(dir) : null)
+    const isAborted = error !== null || !swap.alive()
+    if (isAborted) return abortSwap(swap, (failed) => done(error ?? failed, false))
+    const finish: Done<void> = (failed) => {
       // A failed sync takes the log directory offline, unless the log was closed meanwhile.
-      if (failed !== null && !log.closed) log.services.fail(failed)
+      if (failed !== null && !log.closed) log.deps.fail(failed)
       done(failed, true)
     }
     try {
-      exchange(swap)
+      replaceSegments(swap)
     } catch (cause) {
       // Some files may be renamed and others not, so the log is invalid.
-      return settled(cause as IoError)
+      return finish(cause as IoError)
     }
-    const steps = [(ended: Done<void>) => syncIndexes(disk, fresh, ended), syncing(disk, dir)]
-    const ending = [...steps, removing(disk, `${dir}/${name}`), syncing(disk, dir)]
+    const steps = [(ended: Done<void>) => syncIndexes(disk, fresh, ended), syncDirStep(disk, dir)]
+    const ending = [...steps, removeStep(disk, `${dir}/${name}`), syncDirStep(disk, dir)]
     inOrder(
-      ending.map((step) => log.services.untilRoom(step)),
-      settled,
+      ending.map((step) => log.deps.retryOnExhaustion(step)),
+      finish,
     )
   })
 }
 
 /** Removes the files of a cancelled swap. */
-export function giveUp({ log, fresh }: Pick<Swap, 'log' | 'fresh'>, done: Done<void>): void {
-  const { disk } = log.services.world
-  const mark = `${log.dir}/${swapMarkName(fresh.baseOffset)}`
-  const steps = [removing(disk, fresh.logPath + CLEANED_FILE), removing(disk, mark), syncing(disk, log.dir)]
+export function abortSwap({ log, fresh }: Pick<Swap, 'log' | 'fresh'>, done: Done<void>): void {
+  const { disk } = log.deps.world
+  const mark = `${log.dir}/${swapMarkerName(fresh.baseOffset)}`
+  const steps = [removeStep(disk, fresh.logPath + CLEANED_SUFFIX), removeStep(disk, mark), syncDirStep(disk, log.dir)]
   // Ignore errors of a closed log, whose directory may be removed.
   inOrder(steps, (error) => done(log.closed ? null : error))
 }
 
-function exchange({ log, sources, fresh, purgedEnd }: Swap): void {
-  const { services, truncation } = log
+function replaceSegments({ log, sources, fresh, purgedEnd }: Swap): void {
+  const { space, world } = log.deps
   const at = log.segments.indexOf(sources[0] as Segment)
-  for (const source of sources) truncation.discard(truncation.takeOut(log.segments.indexOf(source)))
-  services.space.withReserve(() => services.world.disk.renameNow(fresh.logPath + CLEANED_FILE, fresh.logPath))
-  log.segments.splice(at, 0, fresh)
-  log.sizeBytes += fresh.size
-  log.reads.forgetPlaces()
-  log.tail.forgetBelow(log.segments[at + 1]?.baseOffset ?? log.endOffset)
-  log.writer.spill(fresh)
+  log.store.replace(sources, fresh, () =>
+    space.withReserve(() => world.disk.renameBlocking(fresh.logPath + CLEANED_SUFFIX, fresh.logPath)),
+  )
+  log.reader.clearPositions()
+  log.tail.evictBelow(log.segments[at + 1]?.baseOffset ?? log.endOffset)
+  log.store.flushIndex(fresh)
   if (purgedEnd > 0) log.events.purged?.(purgedEnd)
 }
 
-function syncing(disk: Disk, dir: string): (done: Done<void>) => void {
+function syncDirStep(disk: Disk, dir: string): (done: Done<void>) => void {
   return (done) => disk.syncDir(dir, done)
 }
 
 /** Removes a file if it exists. */
-function removing(disk: Disk, path: string): (done: Done<void>) => void {
+function removeStep(disk: Disk, path: string): (done: Done<void>) => void {
   return (done) => disk.remove(path, (error) => done(error?.code === 'ENOENT' ? null : error))
 }
 
@@ -113,43 +112,43 @@ export interface SwapDir {
 }
 
 /** Finishes the swaps that a crash interrupted, and syncs the result. The caller must list the directory again. */
-export function completeSwaps(where: SwapDir, done: Done<void>): void {
-  eachLimited(where.listing.swaps, 1, (base, ended) => new SwapCompletion(where, base).run(ended), done)
+export function completeSwaps(swapDir: SwapDir, done: Done<void>): void {
+  eachLimited(swapDir.listing.swaps, 1, (base, ended) => new SwapRecovery(swapDir, base).run(ended), done)
 }
 
-class SwapCompletion {
-  private readonly where: SwapDir
+class SwapRecovery {
+  private readonly swapDir: SwapDir
   private readonly base: number
   private readonly mark: string
   private segment: Segment
 
-  constructor(where: SwapDir, base: number) {
-    this.where = where
+  constructor(swapDir: SwapDir, base: number) {
+    this.swapDir = swapDir
     this.base = base
-    this.mark = `${where.dir}/${swapMarkName(base)}`
-    this.segment = Segment.empty(where.dir, base, 0)
+    this.mark = `${swapDir.dir}/${swapMarkerName(base)}`
+    this.segment = Segment.empty(swapDir.dir, base, 0)
   }
 
   run(done: Done<void>): void {
-    const { disk, dir } = this.where
+    const { disk, dir } = this.swapDir
     readSmallFile(disk, this.mark, (error, bytes) => {
       if (error !== null) return done(error)
       const size = Number(new TextDecoder().decode(bytes ?? new Uint8Array(0)))
-      inOrder([(ended) => this.complete(size, ended), removing(disk, this.mark), syncing(disk, dir)], done)
+      inOrder([(ended) => this.complete(size, ended), removeStep(disk, this.mark), syncDirStep(disk, dir)], done)
     })
   }
 
   private complete(size: number, done: Done<void>): void {
-    const { disk } = this.where
-    const path = this.segment.logPath + CLEANED_FILE
+    const { disk } = this.swapDir
+    const path = this.segment.logPath + CLEANED_SUFFIX
     disk.open(path, 'read', (error, file) => {
-      if (error !== null) return error.code === 'ENOENT' ? this.completeNamed(done) : done(error)
+      if (error !== null) return error.code === 'ENOENT' ? this.completeRenamed(done) : done(error)
       const found = file.size
       file.close(() => {
-        if (found !== size) return this.completeNamed(done)
+        if (found !== size) return this.completeRenamed(done)
         this.walk(path, { to: size, checkCrc: true }, (failed, end) => {
           if (failed !== null) return done(failed)
-          if (end.why !== 'end' || size === 0) return this.completeNamed(done)
+          if (end.why !== 'end' || size === 0) return this.completeRenamed(done)
           this.replace(true, done)
         })
       })
@@ -157,10 +156,10 @@ class SwapCompletion {
   }
 
   /** There is no valid `.cleaned` file. Either `<base>.log` is already the compacted segment, or the swap had not begun. */
-  private completeNamed(done: Done<void>): void {
-    const size = this.where.listing.segments.find(({ baseOffset }) => baseOffset === this.base)?.size ?? 0
+  private completeRenamed(done: Done<void>): void {
+    const size = this.swapDir.listing.segments.find(({ baseOffset }) => baseOffset === this.base)?.size ?? 0
     if (size === 0) return done(null)
-    this.segment = Segment.empty(this.where.dir, this.base, 0)
+    this.segment = Segment.empty(this.swapDir.dir, this.base, 0)
     this.walk(this.segment.logPath, { to: size, checkCrc: false }, (error) => {
       if (error !== null) return done(error)
       this.replace(false, done)
@@ -172,42 +171,29 @@ class SwapCompletion {
   private walk(path: string, { to, checkCrc }: { to: number; checkCrc: boolean }, done: Done<WalkEnd>): void {
     this.end = this.base
     const visit = (bytes: Uint8Array, at: number, position: number, size: number): boolean => {
-      const last = lastOffset(bytes, at) - this.base
-      this.segment.index.add(
-        { position, size, lastOffset: last, maxTimestamp: maxTimestamp(bytes, at) },
-        INDEX_INTERVAL_BYTES,
-      )
+      this.segment.indexBatch(bytes, at, position, size, INDEX_INTERVAL_BYTES)
       this.end = nextOffset(bytes, at)
       return true
     }
-    walkBatches(this.where.disk, { path, from: 0, to, checkCrc, visit }, done)
+    walkBatches(this.swapDir.disk, { path, from: 0, to, checkCrc, visit }, done)
   }
 
   /** Removes the old segments inside the compacted one, and writes its indexes. */
   private replace(cleaned: boolean, done: Done<void>): void {
-    const { disk, dir, listing } = this.where
+    const { disk, dir, listing, remover } = this.swapDir
     const { segment } = this
     try {
       for (const { baseOffset } of listing.segments)
         if (baseOffset > this.base && baseOffset < this.end)
-          this.away(new Segment({ ...NO_FILES, dir, baseOffset }).paths)
-      this.away(cleaned ? segment.paths : segment.paths.slice(1))
-      if (cleaned) disk.renameNow(segment.logPath + CLEANED_FILE, segment.logPath)
+          remover.discard(new Segment({ ...NO_FILES, dir, baseOffset }).paths)
+      remover.discard(cleaned ? segment.paths : segment.paths.slice(1))
+      if (cleaned) disk.renameBlocking(segment.logPath + CLEANED_SUFFIX, segment.logPath)
       segment.index.finish()
-      segment.index.spill(disk)
+      segment.index.flush(disk)
     } catch (error) {
       return done(error as IoError)
     }
-    inOrder([(ended) => syncIndexes(disk, segment, ended), syncing(disk, dir)], done)
-  }
-
-  private away(paths: readonly string[]): void {
-    const { remover } = this.where
-    const renamed = paths.map((path) => remover.renameAway(path, DELETED_FILE))
-    remover.removeLater(
-      renamed.filter((path) => path !== null),
-      0,
-    )
+    inOrder([(ended) => syncIndexes(disk, segment, ended), syncDirStep(disk, dir)], done)
   }
 }
 

@@ -46,12 +46,12 @@ export class CompactedTransactions {
   }
 
   /** Records a marker found by the first scan. */
-  foundMarker(batch: Uint8Array): void {
+  onMarkerRead(batch: Uint8Array): void {
     this.lastMarkers.set(producerId(batch, 0), baseOffset(batch, 0))
   }
 
   /** Records a data batch found by the first scan of the dirty part. */
-  foundBatch(batch: Uint8Array): void {
+  onBatchRead(batch: Uint8Array): void {
     if (producerId(batch, 0) >= 0) this.lastBatches.set(producerId(batch, 0), lastOffset(batch, 0))
   }
 
@@ -61,7 +61,7 @@ export class CompactedTransactions {
   }
 
   /** Records a retained batch. */
-  kept(batch: Uint8Array): void {
+  onBatchRetained(batch: Uint8Array): void {
     if (isTransactional(batch, 0) && !isControl(batch, 0) && recordCount(batch, 0) > 0)
       this.withRecords.add(producerId(batch, 0))
   }

@@ -1,7 +1,6 @@
 // Kafka's text formats for checkpoints. Every parser returns null for incomplete or damaged text.
 import { isUuid, type Uuid } from '@millrace/base'
-import type { Mark, StoredMarks } from '../log/compacted-log.ts'
-import type { EpochStart } from '../types.ts'
+import type { EpochStart, Mark, StoredMarks } from '../types.ts'
 import { dirName } from '../disk/file-names.ts'
 
 const encoder = new TextEncoder()
@@ -25,8 +24,8 @@ export function parseOffsets(bytes: Uint8Array): Map<string, number> | null {
   const offsets = new Map<string, number>()
   for (const line of lines) {
     const [topic, partition, offset] = line.split(' ')
-    const value = wholeNumber(offset)
-    if (topic === undefined || wholeNumber(partition) === null || value === null) return null
+    const value = parseUnsigned(offset)
+    if (topic === undefined || parseUnsigned(partition) === null || value === null) return null
     offsets.set(dirName(topic, Number(partition)), value)
   }
   return offsets
@@ -43,8 +42,8 @@ export function parseEpochs(bytes: Uint8Array): EpochStart[] | null {
   const epochs: EpochStart[] = []
   for (const line of lines) {
     const [first, second] = line.split(' ')
-    const epoch = wholeNumber(first)
-    const startOffset = wholeNumber(second)
+    const epoch = parseUnsigned(first)
+    const startOffset = parseUnsigned(second)
     const last = epochs.at(-1)
     if (epoch === null || startOffset === null) return null
     if (last !== undefined && (epoch <= last.epoch || startOffset <= last.startOffset)) return null
@@ -59,7 +58,7 @@ export function encodeMarks(purge: Mark, compaction: Mark): Uint8Array {
 }
 
 export function parseMarks(bytes: Uint8Array): StoredMarks | null {
-  const numbers = parseLines(bytes)?.[0]?.split(' ').map(wholeNumber) ?? []
+  const numbers = parseLines(bytes)?.[0]?.split(' ').map(parseUnsigned) ?? []
   const markAt = (at: number): Mark | null => {
     const [epoch = null, endOffset = null] = numbers.slice(at)
     return epoch === null || endOffset === null ? null : { epoch, endOffset }
@@ -88,12 +87,12 @@ function encodeLines(lines: readonly string[]): Uint8Array {
 
 function parseLines(bytes: Uint8Array): string[] | null {
   const [version, count, ...lines] = decoder.decode(bytes).split('\n')
-  if (version !== VERSION || wholeNumber(count) === null) return null
+  if (version !== VERSION || parseUnsigned(count) === null) return null
   // A file without its last line break is truncated, and its last number may be incomplete.
   return lines.pop() === '' && lines.length === Number(count) ? lines : null
 }
 
-function wholeNumber(text: string | undefined): number | null {
+function parseUnsigned(text: string | undefined): number | null {
   if (text === undefined || !/^\d{1,16}$/.test(text)) return null
   const value = Number(text)
   return Number.isSafeInteger(value) ? value : null

@@ -8,7 +8,7 @@ import {
   LOG_STARTS,
   RECOVERY_POINTS,
 } from '../disk/file-names.ts'
-import { eachLimited, inOrder, shared, type Step } from '../disk/flow.ts'
+import { eachLimited, inOrder, coalesce, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { encodeEpochs, encodeOffsets, parseOffsets } from './checkpoint-text.ts'
 
@@ -34,7 +34,7 @@ export class DirectoryCheckpoints {
   private readonly world: World
   private readonly path: string
   private readonly logs: () => Iterable<SegmentedLog>
-  private readonly writeNext = shared((done) => this.writeNow([...this.logs()], this.clean, done))
+  private readonly writeNext = coalesce((done) => this.writeNow([...this.logs()], this.clean, done))
   private clean = false
   /** What this process has written to each file. A file is written only when its offsets change. */
   private readonly written = new Map<string, ReadonlyMap<string, number>>()
@@ -99,10 +99,10 @@ export class DirectoryCheckpoints {
       const { name } = log
       // A quarantined log gets no recovery point, so that the next startup reads all of it.
       const recoveryPoint = clean ? log.endOffset : this.recoveryPointOf(log)
-      log.willCheckpoint(recoveryPoint)
+      log.offsets.promiseRecoveryPoint(recoveryPoint)
       if (log.quarantined === null) recoveryPoints.set(name, recoveryPoint)
       highWatermarks.set(name, log.highWatermarkForCheckpoint)
-      const logStart = log.truncation.startForCheckpoint
+      const logStart = log.logStartForCheckpoint
       if (logStart > 0) logStarts.set(name, logStart)
       if (clean) sizes.set(name, log.sizeBytes)
       if (log.cleanedEnd > 0) cleanedEnds.set(name, log.cleanedEnd)
@@ -116,15 +116,15 @@ export class DirectoryCheckpoints {
     inOrder(
       [
         // The epoch files lack epochs below the log start, so write the log starts first.
-        this.file(LOG_STARTS, logStarts),
+        this.writeStep(LOG_STARTS, logStarts),
         // Recovery does not read batches below the recovery point, so write the epochs of that part first.
         (ended) => eachLimited(epochs, PARALLEL_FILES, (one, written) => this.writeEpochs(one, written), ended),
         // Without its marker and recovery point, startup would mistake a corrupt log for a torn tail.
-        (ended) => writeDueMarks(logs, ended),
-        this.file(RECOVERY_POINTS, recoveryPoints),
-        this.file(HIGH_WATERMARKS, highWatermarks),
-        this.file(CLEANED_ENDS, cleanedEnds),
-        ...(clean ? [this.file(LOG_SIZES, sizes)] : []),
+        (ended) => writeQuarantineMarkers(logs, ended),
+        this.writeStep(RECOVERY_POINTS, recoveryPoints),
+        this.writeStep(HIGH_WATERMARKS, highWatermarks),
+        this.writeStep(CLEANED_ENDS, cleanedEnds),
+        ...(clean ? [this.writeStep(LOG_SIZES, sizes)] : []),
       ],
       (error) => {
         if (error === null) this.mentioned = names
@@ -143,7 +143,7 @@ export class DirectoryCheckpoints {
   }
 
   /** Writes one file, unless it has these offsets already. */
-  private file(name: string, offsets: ReadonlyMap<string, number>): Step {
+  private writeStep(name: string, offsets: ReadonlyMap<string, number>): Step {
     return (done) => {
       if (isSame(this.written.get(name), offsets)) return done(null)
       this.written.delete(name)
@@ -167,14 +167,14 @@ export class DirectoryCheckpoints {
       LEADER_EPOCHS,
       encodeEpochs(epochs),
     )((error: IoError | null) => {
-      if (error === null) log.epochs.wrote(epochs)
+      if (error === null) log.epochs.markCheckpointed(epochs)
       // The directory may have been renamed or removed meanwhile.
       done(log.closed ? null : error)
     })
   }
 }
 
-function writeDueMarks(logs: readonly SegmentedLog[], done: Done<void>): void {
+function writeQuarantineMarkers(logs: readonly SegmentedLog[], done: Done<void>): void {
   const due = logs.filter(({ quarantineMark }) => quarantineMark?.isDue === true)
   const write = (log: SegmentedLog, ended: Done<void>): void => {
     // The directory of a closed log may belong to another log by now.

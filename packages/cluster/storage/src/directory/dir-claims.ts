@@ -1,7 +1,7 @@
 import { type Done, IoError, type World } from '@millrace/base'
-import { dirName, isUsableDirName, markedDirName } from '../disk/file-names.ts'
+import { dirName, isUsableDirName, suffixedDirName } from '../disk/file-names.ts'
 import { eachLimited } from '../disk/flow.ts'
-import { holdsNothing } from '../segment/dir-listing.ts'
+import { hasNoData } from '../segment/dir-listing.ts'
 
 /**
  * Gives each new log an unused partition directory. That is Kafka's `<topic>-<partition>`, unless the name is reserved, is too long, differs
@@ -11,7 +11,7 @@ export class PartitionDirClaims {
   private readonly world: World
   private readonly path: string
   /** The paths in use, keyed by their lowercase form. Older releases created some that differ only in case. */
-  private readonly held = new Map<string, Set<string>>()
+  private readonly reserved = new Map<string, Set<string>>()
   /** The directories of failed creations that are not removed yet, by log name. They stay reserved. */
   private readonly abandoned = new Map<string, string>()
 
@@ -20,16 +20,16 @@ export class PartitionDirClaims {
     this.path = path
   }
 
-  hold(dir: string): void {
+  reserve(dir: string): void {
     const key = dir.toLowerCase()
-    this.held.set(key, (this.held.get(key) ?? new Set<string>()).add(dir))
+    this.reserved.set(key, (this.reserved.get(key) ?? new Set<string>()).add(dir))
   }
 
   /** Call this when the directory was renamed or abandoned. */
   release(dir: string): void {
     const key = dir.toLowerCase()
-    const same = this.held.get(key)
-    if (same?.delete(dir) === true && same.size === 0) this.held.delete(key)
+    const same = this.reserved.get(key)
+    if (same?.delete(dir) === true && same.size === 0) this.reserved.delete(key)
   }
 
   /** Removes the directory of a failed creation. If that fails, the next claim for this log does it: startup could prefer this directory to the new one. */
@@ -51,15 +51,15 @@ export class PartitionDirClaims {
       return this.abandon(name, left, (error) =>
         error === null ? this.claim(topic, partition, done) : done(error, left),
       )
-    const marked = (): void => {
-      const dir = `${this.path}/${markedDirName(topic, partition, randomHex(this.world))}`
+    const claimSuffixed = (): void => {
+      const dir = `${this.path}/${suffixedDirName(topic, partition, randomHex(this.world))}`
       this.take(dir, (error) =>
         error === null ? done(null, dir) : this.world.disk.remove(dir, () => done(error, dir)),
       )
     }
     const plain = `${this.path}/${name}`
-    if (!isUsableDirName(name) || this.held.has(plain.toLowerCase())) return marked()
-    this.take(plain, (error) => (error?.code === 'EEXIST' ? marked() : done(error, plain)))
+    if (!isUsableDirName(name) || this.reserved.has(plain.toLowerCase())) return claimSuffixed()
+    this.take(plain, (error) => (error?.code === 'EEXIST' ? claimSuffixed() : done(error, plain)))
   }
 
   /** Fails with EEXIST if something else has the name. Removes what an unfinished creation has left in the directory. */
@@ -69,12 +69,12 @@ export class PartitionDirClaims {
       if (error !== null) this.release(dir)
       done(error)
     }
-    this.hold(dir)
+    this.reserve(dir)
     disk.mkdir(dir, (error) => {
       if (error !== null) return ended(error)
-      disk.list(dir, (unlisted, entries) => {
-        if (unlisted !== null) return ended(unlisted)
-        if (!holdsNothing(entries)) return ended(new IoError('EEXIST', dir, 'the directory contains other files'))
+      disk.list(dir, (listError, entries) => {
+        if (listError !== null) return ended(listError)
+        if (!hasNoData(entries)) return ended(new IoError('EEXIST', dir, 'the directory contains other files'))
         eachLimited(entries, 1, ({ name }, removed) => disk.remove(`${dir}/${name}`, removed), ended)
       })
     })

@@ -26,12 +26,12 @@ export class ExpectedLog {
     const logStart = checkpoints.logStarts?.get(name) ?? 0
     const cleanedEnd = checkpoints.cleanedEnds.get(name) ?? 0
     // A truncation in the journal lowers the offsets.
-    const { beginning, start, lowest, lowered, syncedEnd } = changes ?? UNCHANGED
-    this.recoveryPoint = beginning ?? Math.min(recoveryPoint, lowest)
+    const { initialOffset, start, minTruncation, highWatermarkLimit, syncedEnd } = changes ?? UNCHANGED
+    this.recoveryPoint = initialOffset ?? Math.min(recoveryPoint, minTruncation)
     this.syncedEnd = Math.max(this.recoveryPoint, syncedEnd)
-    this.highWatermark = Math.min(highWatermark, beginning ?? lowered, lowered)
-    this.logStart = beginning === null ? Math.max(logStart, start) : start
-    this.cleanedEnd = beginning === null ? Math.min(cleanedEnd, lowest) : 0
+    this.highWatermark = Math.min(highWatermark, initialOffset ?? highWatermarkLimit, highWatermarkLimit)
+    this.logStart = initialOffset === null ? Math.max(logStart, start) : start
+    this.cleanedEnd = initialOffset === null ? Math.min(cleanedEnd, minTruncation) : 0
   }
 
   get hasRecoveryPoint(): boolean {
@@ -39,7 +39,7 @@ export class ExpectedLog {
   }
 
   get isStartKnown(): boolean {
-    return this.checkpoints.logStarts !== null || (this.changes?.beginning ?? null) !== null
+    return this.checkpoints.logStarts !== null || (this.changes?.initialOffset ?? null) !== null
   }
 
   /**
@@ -60,9 +60,9 @@ export class ExpectedLog {
    * first segment must begin at or below the log start. The exception is a log that was restarted above its former end, and had not written
    * that yet.
    */
-  lostHead(baseOffset: number): string | null {
+  checkFirstSegment(baseOffset: number): string | null {
     const { changes, logStart } = this
-    const knownEnd = Math.max(this.syncedEnd, this.highWatermark, changes?.pieces.at(-1)?.end ?? 0)
+    const knownEnd = Math.max(this.syncedEnd, this.highWatermark, changes?.extents.at(-1)?.end ?? 0)
     if (!this.isStartKnown || baseOffset <= logStart || baseOffset > knownEnd) return null
     return `the first segment begins at offset ${baseOffset}, but the log starts at offset ${logStart}`
   }
@@ -72,7 +72,7 @@ export class ExpectedLog {
    * that removed the name of a new segment and kept that of a later one. Null if the files have records that the journal lacks.
    */
   get journaledFrom(): number | null {
-    const first = this.changes?.pieces[0]
+    const first = this.changes?.extents[0]
     if (first === undefined) return null
     const from = Math.max(first.from, this.recoveryPoint)
     return from > this.logStart ? null : from
@@ -80,7 +80,7 @@ export class ExpectedLog {
 
   /** The first offset whose records may not be on disk. The journal drops records only after their segments are synced. */
   get unsyncedFrom(): number {
-    const piece = this.changes?.pieces.find(({ end }) => end > this.recoveryPoint)
+    const piece = this.changes?.extents.find(({ end }) => end > this.recoveryPoint)
     return Math.max(this.syncedEnd, piece?.from ?? 0)
   }
 

@@ -1,12 +1,13 @@
-import { type Disk, type Done, IoError } from '@millrace/base'
-import { baseOffset, leaderEpoch, repairCompacted, nextOffset, splitBatches } from '@millrace/records'
+import { type Disk, type Done, IoError, publishFile } from '@millrace/base'
+import { baseOffset, leaderEpoch, nextOffset, repairCompacted, splitBatches } from '@millrace/records'
 import type { LogSlice } from '../types.ts'
-import { attempted, type Step } from '../disk/flow.ts'
-import type { JournalPiece, LogChanges } from '../journal/changes.ts'
+import { eachLimited, type Step, tryIo } from '../disk/flow.ts'
+import type { JournalExtent, LogChanges } from '../journal/changes.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
+import { rescuedFileName } from '../disk/file-names.ts'
 
 /** Bytes that a replay appended, and bytes in the journal that it could not append. */
-export interface Replayed {
+export interface ReplayStats {
   readonly appended: number
   readonly dropped: number
 }
@@ -15,26 +16,29 @@ export interface Replayed {
  * Replays the journal's changes of a log. Batches that the segments already have are compared and kept: if only the process died, the
  * segments have all of them. Some truncations are applied to the segments before they are in the journal. If the process died in between, the
  * log ends before the journal's batches or has a later epoch there, and the replay stops. The caller then checks that the log has everything
- * that was synced. A log that contradicts the journal below `settled` is quarantined. Fails only on disk errors.
+ * that was synced. A log that contradicts the journal below `recoveryPoint` is quarantined. Fails only on disk errors.
  */
-// oxlint-disable-next-line max-params -- a log, its changes and a callback.
-export function replayChanges(log: SegmentedLog, changes: LogChanges, settled: number, done: Done<Replayed>): void {
-  new LogReplay(log, changes, settled, done).start()
+export function replayChanges(
+  log: SegmentedLog,
+  changes: LogChanges,
+  recoveryPoint: number,
+  done: Done<ReplayStats>,
+): void {
+  new LogReplay(log, changes, recoveryPoint, done).start()
 }
 
 class LogReplay {
   private readonly log: SegmentedLog
   private readonly changes: LogChanges
   /** Below this offset the segments were synced at the checkpoint, and were not truncated since. */
-  private readonly settled: number
-  private readonly done: Done<Replayed>
+  private readonly recoveryPoint: number
+  private readonly done: Done<ReplayStats>
   private readonly replayed = { appended: 0, dropped: 0 }
 
-  // oxlint-disable-next-line max-params -- a constructor that one place calls.
-  constructor(log: SegmentedLog, changes: LogChanges, settled: number, done: Done<Replayed>) {
+  constructor(log: SegmentedLog, changes: LogChanges, recoveryPoint: number, done: Done<ReplayStats>) {
     this.log = log
     this.changes = changes
-    this.settled = settled
+    this.recoveryPoint = recoveryPoint
     this.done = done
   }
 
@@ -44,65 +48,65 @@ class LogReplay {
   }
 
   private replay(from: number): void {
-    const { pieces } = this.changes
+    const { extents } = this.changes
     let index = from
-    while (index < pieces.length && (pieces[index] as JournalPiece).end <= this.settled) index++
-    const piece = pieces[index]
-    if (piece === undefined) return this.finish()
-    const { services } = this.log
+    while (index < extents.length && (extents[index] as JournalExtent).end <= this.recoveryPoint) index++
+    const extent = extents[index]
+    if (extent === undefined) return this.finish()
+    const { deps } = this.log
     let bytes: Uint8Array = new Uint8Array(0)
     const read: Step = (ended) =>
-      readPiece(services.world.disk, piece, (error, found) => {
+      readExtent(deps.world.disk, extent, (error, found) => {
         bytes = found
         ended(error)
       })
-    services.untilRoom(read)((error) => {
+    deps.retryOnExhaustion(read)((error) => {
       if (error !== null) return this.done(error, this.replayed)
-      // Skip batches below the first segment, which were deleted, and below `settled`, which may have been compacted.
+      // Skip batches below the first segment, which were deleted, and below `recoveryPoint`, which may have been compacted.
       const batches = splitBatches(bytes).filter(
         (batch) =>
-          nextOffset(batch, 0) <= piece.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.settled),
+          nextOffset(batch, 0) <= extent.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.recoveryPoint),
       )
       // Reads see the log the same way, and it must not appear to have other records.
       for (const batch of batches) repairCompacted(batch, 0)
-      this.compare(piece, batches, () => this.replay(index + 1))
+      this.compare(extent, batches, () => this.replay(index + 1))
     })
   }
 
   /** Skips the batches that the log already has, and appends the others. */
-  private compare(piece: JournalPiece, batches: readonly Uint8Array[], then: () => void): void {
+  private compare(extent: JournalExtent, batches: readonly Uint8Array[], then: () => void): void {
     const { log } = this
     const [first] = batches
     if (first === undefined) return then()
     const offset = baseOffset(first, 0)
-    if (offset >= log.endOffset) return this.append(piece, batches, then)
+    if (offset >= log.endOffset) return this.append(extent, batches, then)
     // The first segment begins inside this batch, so all segments are those before a truncation.
-    if (offset < log.logStart) return this.truncate(offset, () => this.append(piece, batches, then))
+    if (offset < log.logStart) return this.truncate(offset, () => this.append(extent, batches, then))
     const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
     let slice: LogSlice | null = null
     const read: Step = (ended) => {
-      slice = log.read(offset, bytes, piece.end, (error, found) => {
+      slice = log.read(offset, bytes, extent.end, (error, found) => {
         slice = found
         ended(error)
       })
       if (slice !== null) ended(null)
     }
-    log.services.untilRoom(read)((error) => {
+    log.deps.retryOnExhaustion(read)((error) => {
       if (error !== null || log.quarantined !== null) return this.end(error)
       const same = countSame(batches, slice?.parts[0] ?? new Uint8Array(0))
-      if (same > 0) return this.compare(piece, batches.slice(same), then)
-      if (offset < this.settled) return this.quarantine(`they have different records at offset ${offset}`)
-      this.truncate(offset, () => this.append(piece, batches, then))
+      if (same > 0) return this.compare(extent, batches.slice(same), then)
+      if (offset < this.recoveryPoint) return this.quarantine(`they have different records at offset ${offset}`)
+      this.truncate(offset, () => this.append(extent, batches, then))
     })
   }
 
-  private append(piece: JournalPiece, batches: readonly Uint8Array[], then: () => void): void {
+  private append(extent: JournalExtent, batches: readonly Uint8Array[], then: () => void): void {
     const { log } = this
-    if (piece.from > log.endOffset || leaderEpoch(batches[0] as Uint8Array, 0) < log.lastEpoch) return this.stop(piece)
+    if (extent.from > log.endOffset || leaderEpoch(batches[0] as Uint8Array, 0) < log.lastEpoch)
+      return this.stop(extent)
     // Use the writer directly: these records were accepted before, so the limit for free space does not apply.
-    const append: Step = (ended) =>
-      ended(attempted(() => log.writer.append(batches, log.services.world.clock.wallMs())))
-    log.services.untilRoom(append)((error) => {
+    const append: Step = (ended) => ended(tryIo(() => log.write(batches, log.deps.world.clock.wallMs())))
+    log.deps.retryOnExhaustion(append)((error) => {
       if (error !== null) return this.end(error)
       for (const batch of batches) this.replayed.appended += batch.length
       then()
@@ -110,16 +114,16 @@ class LogReplay {
   }
 
   /** Stops the replay: the log was truncated, and the process died before the journal had that. */
-  private stop(piece: JournalPiece): void {
-    const { pieces } = this.changes
-    for (const lost of pieces.slice(pieces.indexOf(piece))) this.replayed.dropped += lost.bytes
+  private stop(extent: JournalExtent): void {
+    const { extents } = this.changes
+    for (const lost of extents.slice(extents.indexOf(extent))) this.replayed.dropped += lost.bytes
     this.done(null, this.replayed)
   }
 
   private finish(): void {
     const { log, changes } = this
     const { end, truncated, removedEpoch } = changes
-    // Records after the journal's end were either truncated, or written to the segments at once and not yet to the journal. The latter are of a new leader epoch.
+    // Records after the journal's end were either truncated, or written to the segments unbuffered (as with `writeThrough`) and not yet to the journal. The latter are of a new leader epoch.
     if (truncated && end !== null && end < log.endOffset && log.epochs.epochAt(end) <= removedEpoch)
       this.truncate(Math.max(end, log.logStart), () => this.end(null))
     else this.end(null)
@@ -132,7 +136,7 @@ class LogReplay {
 
   private truncate(offset: number, then: () => void): void {
     const { log } = this
-    log.services.untilRoom((ended) => ended(attempted(() => log.truncate(offset))))((error) => {
+    log.deps.retryOnExhaustion((ended) => ended(tryIo(() => log.truncate(offset))))((error) => {
       if (error === null) then()
       else this.end(error)
     })
@@ -155,15 +159,38 @@ function countSame(batches: readonly Uint8Array[], bytes: Uint8Array): number {
   return count
 }
 
-export function readPiece(disk: Disk, piece: JournalPiece, done: Done<Uint8Array>): void {
-  const into = new Uint8Array(piece.bytes)
-  disk.open(piece.path, 'read', (error, file) => {
+function readExtent(disk: Disk, extent: JournalExtent, done: Done<Uint8Array>): void {
+  const into = new Uint8Array(extent.bytes)
+  disk.open(extent.path, 'read', (error, file) => {
     if (error !== null) return done(error, into)
-    file.read(piece.at, into, (failed, count) =>
+    file.read(extent.at, into, (failed, count) =>
       file.close(() => {
-        const short = count < into.length ? new IoError('EIO', piece.path, 'the file is shorter than expected') : null
+        const short = count < into.length ? new IoError('EIO', extent.path, 'the file is shorter than expected') : null
         done(failed ?? short, into)
       }),
     )
+  })
+}
+
+/**
+ * Copies the journal's changes of a quarantined log to a file in its directory, where a repair finds them. They cannot be replayed, and the
+ * journal may have the only copy of acknowledged records. The file has plain batches, and its name indicates what a truncation has removed.
+ */
+export function rescueChanges(disk: Disk, dir: string, changes: LogChanges, done: Done<void>): void {
+  const baseOffset = changes.extents[0]?.from ?? changes.end
+  if (baseOffset === null) return done(null)
+  const path = `${dir}/${rescuedFileName({ baseOffset, tailEpoch: changes.removedEpoch + 1 })}`
+  disk.open(`${path}.tmp`, 'create', (error, file) => {
+    if (error !== null) return done(error)
+    const copy = (extent: JournalExtent, ended: Done<void>): void =>
+      readExtent(disk, extent, (readError, bytes) => {
+        if (readError !== null) return ended(readError)
+        const batches = splitBatches(bytes).filter((batch) => nextOffset(batch, 0) <= extent.end)
+        ended(tryIo(() => file.appendBlocking(batches)))
+      })
+    eachLimited(changes.extents, 1, copy, (failed) => {
+      if (failed === null) publishFile(disk, file, path, done)
+      else file.close(() => done(failed))
+    })
   })
 }

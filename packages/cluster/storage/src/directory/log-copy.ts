@@ -6,18 +6,17 @@ import {
   PARTITION_METADATA,
   PURGE_MARK,
   segmentFileName,
-  snapshotOfName,
+  parseSnapshotName,
 } from '../disk/file-names.ts'
-import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
-import type { CopyOptions, LogCopy } from '../log-copy-types.ts'
-import type { PartitionLog } from '../types.ts'
+import type { CopyOptions, LogCopy, PartitionLog } from '../types.ts'
 import { encodeEpochs, encodePartitionMetadata } from './checkpoint-text.ts'
 import { randomHex } from './dir-claims.ts'
 import { NO_LOG } from './log-creation.ts'
 import type { CopiedLog } from './log-installation.ts'
-import type { PartitionDirs, PartitionDirServices } from './partition-dirs.ts'
+import type { PartitionDirs, PartitionDirDeps } from './partition-dirs.ts'
 
 /** A long file is synced in parts, so that the journal of the target never waits behind much data. */
 const SYNC_BYTES = 16 << 20
@@ -38,7 +37,7 @@ interface FileState {
  */
 export class FileLogCopy implements LogCopy<PartitionLog> {
   private readonly source: SegmentedLog
-  private readonly target: PartitionDirServices & { readonly dirs: PartitionDirs }
+  private readonly target: PartitionDirDeps & { readonly dirs: PartitionDirs }
   private readonly options: CopyOptions
   private readonly dir: string
   private readonly copied = new Map<string, FileState>()
@@ -55,7 +54,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     this.options = options
     this.dir = `${target.path}/${FUTURE_REPLICAS}/${randomHex(target.world)}`
     // Compaction could rewrite segments faster than they are copied.
-    this.resumeCompaction = source.services.compactor.pause(source)
+    this.resumeCompaction = source.deps.compactor.pause(source)
   }
 
   get missingBytes(): number {
@@ -74,7 +73,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     this.isFinishing = true
     const lastPass: Step = (ended) => {
       // On a full disk the last appends are copied from memory, and the target rebuilds their index.
-      if (attempted(() => source.writer.writeOut()) === null) source.settle()
+      if (tryIo(() => source.store.writeBuffered()) === null) source.flushIndexes()
       const segments = source.segments.slice()
       const { topic, topicId, partition, logStart, endOffset, cleanedEnd, config } = source
       copied = { dir, topic, topicId, partition, logStart, endOffset, cleanedEnd, config, highWatermark }
@@ -84,7 +83,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
           segments.length === source.segments.length &&
           source.segments.every((one, at) => one === segments[at] && this.validCopy(one)?.size === one.size)
         if (error !== null || isComplete) ended(error)
-        else this.guarded(lastPass)(ended)
+        else this.guard(lastPass)(ended)
       })
     }
     const writeEpochs: Step = (ended) =>
@@ -106,7 +105,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   private run(steps: readonly Step[], done: Done<void>): void {
     this.isRunning = true
     inOrder(
-      steps.map((step) => this.guarded(step)),
+      steps.map((step) => this.guard(step)),
       (error) => {
         this.isRunning = false
         if (this.isClosed) this.close()
@@ -115,7 +114,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     )
   }
 
-  private guarded(step: Step): Step {
+  private guard(step: Step): Step {
     const { source, target } = this
     return (done) => {
       if (this.isClosed || !source.isUsable)
@@ -146,7 +145,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   private pass(done: Done<void>): void {
     const { source, target } = this
     if (source.truncation.isUnfinished)
-      return void target.world.timers.after(TRUNCATION_POLL_US, () => this.guarded((ended) => this.pass(ended))(done))
+      return void target.world.timers.after(TRUNCATION_POLL_US, () => this.guard((ended) => this.pass(ended))(done))
     const wanted = new Map<string, FileState>()
     const copyAll = (files: Steps<readonly string[]>, ended: Done<void>): void =>
       target.background.run(files, (names) =>
@@ -155,8 +154,8 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const steps: readonly Step[] = [
       (ended) => copyAll(this.changedSegments(wanted), ended),
       (ended) =>
-        source.services.world.disk.list(source.dir, (error, entries) =>
-          error === null ? copyAll(this.changedOthers(entries, wanted), ended) : ended(error),
+        source.deps.world.disk.list(source.dir, (error, entries) =>
+          error === null ? copyAll(this.changedAuxiliaryFiles(entries, wanted), ended) : ended(error),
         ),
       (ended) =>
         eachLimited(
@@ -182,15 +181,15 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   }
 
   /** The same for indexes, producer state and the purge mark. */
-  private *changedOthers(entries: readonly DirEntry[], wanted: Map<string, FileState>): Steps<string[]> {
+  private *changedAuxiliaryFiles(entries: readonly DirEntry[], wanted: Map<string, FileState>): Steps<string[]> {
     const changed: string[] = []
     for (const { name, size, modifiedMs } of entries) {
       yield
       const stem = /^(\d{20})\.(?:time)?index$/.exec(name)?.[1]
       const segment = wanted.get(`${stem}.log`)?.segment ?? null
-      const isIndex = segment !== null && !segment.index.isOutdated && segment.delayedBytes === 0
+      const isIndex = segment !== null && !segment.index.isOutdated && segment.bufferedBytes === 0
       const isRewritten = name === PURGE_MARK || name === EARLIER_PRODUCERS
-      if (!isIndex && !isRewritten && snapshotOfName(name) === null) continue
+      if (!isIndex && !isRewritten && parseSnapshotName(name) === null) continue
       if (!this.isFinishing && (isRewritten || segment === this.source.active)) continue
       const state = {
         segment,
@@ -235,9 +234,9 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     const path = records?.logPath ?? `${source.dir}/${name}`
     const steps: readonly Step[] = [
       (ended) => (copy === old ? ended(null) : this.remove(name, ended)),
-      (ended) => withOpenFile((opened) => source.services.world.disk.open(path, 'read', opened), append, ended),
+      (ended) => withOpenFile((opened) => source.deps.world.disk.open(path, 'read', opened), append, ended),
     ]
-    this.guarded((ended) => inOrder(steps, ended))((error) => {
+    this.guard((ended) => inOrder(steps, ended))((error) => {
       // The next pass sees what has replaced the file.
       const mayBeGone = records === null || records.removed || records.logPath !== path
       done(error?.code === 'ENOENT' && error.path === path && mayBeGone ? null : error)
@@ -260,14 +259,14 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
             return ended(
               new IoError(records === null ? 'EAGAIN' : 'EIO', transfer.from.path, 'the file is shorter than expected'),
             )
-          const rejected = attempted(() => to.appendNow([bytes]))
+          const rejected = tryIo(() => to.appendBlocking([bytes]))
           if (rejected !== null) return ended(rejected)
           copy.size += bytes.length
           this.target.space.wrote(bytes.length)
           if (copy.size % SYNC_BYTES < bytes.length) this.sync(to, ended)
           else ended(null)
         })
-    this.options.acquire(end - copy.size, (maxBytes) => this.guarded(copyChunk(maxBytes))(next))
+    this.options.acquire(end - copy.size, (maxBytes) => this.guard(copyChunk(maxBytes))(next))
   }
 
   /** A failed sync is final, whatever its reason: it must not look like a shortage, after which the pass is repeated. */
@@ -278,7 +277,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   }
 
   private read({ from, copy, records }: Transfer, maxBytes: number, done: Done<Uint8Array>): void {
-    const inFile = records === null ? Infinity : records.size - records.delayedBytes - copy.size
+    const inFile = records === null ? Infinity : records.size - records.bufferedBytes - copy.size
     if (inFile <= 0) return done(null, Buffer.concat(this.source.delayed).subarray(-inFile, maxBytes - inFile))
     if (this.buffer.length < maxBytes) this.buffer = new Uint8Array(maxBytes)
     const into = this.buffer.subarray(0, Math.min(maxBytes, inFile))
@@ -312,5 +311,7 @@ function withOpenFile(
   use: (file: File, ended: Done<void>) => void,
   done: Done<void>,
 ): void {
-  open((unopened, file) => (unopened === null ? use(file, (error) => file.close(() => done(error))) : done(unopened)))
+  open((openError, file) =>
+    openError === null ? use(file, (error) => file.close(() => done(error))) : done(openError),
+  )
 }

@@ -1,13 +1,12 @@
-import { type Disk, type Done, type File, type IoError, replaceSmallFile, type Uuid } from '@millrace/base'
+import { type Disk, type Done, type File, type IoError, LIMITS, replaceSmallFile, type Uuid } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
-import { dirName, PARTITION_METADATA, partitionOfMarkedDir, segmentFileName, TOPIC_NAME } from '../disk/file-names.ts'
-import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import { dirName, PARTITION_METADATA, parseSuffixedDirName, TOPIC_NAME } from '../disk/file-names.ts'
+import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
 import { journalKey } from '../journal/format.ts'
-import { EpochHistory } from '../log/epoch-history.ts'
+import { LeaderEpochCache } from '../log/leader-epoch-cache.ts'
 import { SegmentedLog } from '../log/partition-log.ts'
-import { ProducerSnapshots } from '../log/producer-snapshots.ts'
-import type { LogServices } from '../log/services.ts'
+import type { LogDeps } from '../log/log-deps.ts'
 import { encodePartitionMetadata } from './checkpoint-text.ts'
 import type { PartitionDirClaims } from './dir-claims.ts'
 
@@ -15,95 +14,148 @@ import type { PartitionDirClaims } from './dir-claims.ts'
 export const NO_LOG = null as unknown as SegmentedLog
 
 /** The log directory in which a log is created. */
-export interface CreationServices extends LogServices {
+export interface CreationDeps extends LogDeps {
   readonly path: string
+  /** Set when the log directory has failed or is closed. */
+  readonly stopped: IoError | null
   /** Creates the observer of a log's batches; null if there is none. */
   readonly observe: (() => BatchObserver) | null
 }
 
 /** What creating a log needs from the other partitions of its log directory. */
-export interface Siblings {
+export interface ParentDir {
   readonly claims: PartitionDirClaims
   /** Syncs the log directory. */
-  readonly syncNames: Step
+  readonly syncDirEntries: Step
+}
+
+/** A log to create, and who waits for it. */
+export interface PendingLog {
+  readonly request: CreateLog
+  readonly done: Done<SegmentedLog>
 }
 
 /** Creates a log's directory, first segment and metadata. All of it is on disk when `done` is called. */
-// oxlint-disable-next-line max-params -- the directory, the request and the callback.
-export function createLog(
-  services: CreationServices,
-  siblings: Siblings,
-  request: CreateLog,
-  done: Done<SegmentedLog>,
-): void {
-  const { topic, topicId, partition, startOffset } = request
-  const { journal } = services
-  const claim: Done<void> = (unwritten) => {
-    if (unwritten !== null) return done(unwritten, NO_LOG)
-    siblings.claims.claim(topic, partition, (error, dir) =>
-      error === null ? fillDir(services, siblings, { ...request, dir }, done) : done(error, NO_LOG),
-    )
-  }
-  // Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition.
-  if (journal === null) claim(null)
-  else journal.begins(journalKey(topicId, partition), startOffset, claim)
+export function createLog(deps: CreationDeps, parent: ParentDir, pending: PendingLog): void {
+  const creation = new LogCreation(deps, parent.claims, pending)
+  creation.record(() => creation.writeFiles([parent.syncDirEntries], () => creation.finish(null)))
 }
 
-// oxlint-disable-next-line max-params -- the second half of `createLog`.
-function fillDir(
-  services: CreationServices,
-  { claims, syncNames }: Siblings,
-  request: CreateLog & { readonly dir: string },
-  done: Done<SegmentedLog>,
-): void {
-  const { topic, topicId, partition, startOffset, dir } = request
-  const { files, world } = services
-  const isShortened = partitionOfMarkedDir(dir.slice(services.path.length + 1))?.isShortened === true
-  const segment = Segment.empty(dir, startOffset, world.clock.wallMs())
-  segment.writable = true
-  const makeSegment = (): void => {
-    files.keep(segment, world.disk.openNow(`${dir}/${segmentFileName(startOffset, 'log')}`, 'create'))
-    segment.index.spill(world.disk)
-  }
-  const syncDir: Step = (ended) => world.disk.syncDir(dir, ended)
-  const steps = [
-    ...(isShortened ? [replaceSmallFile(world.disk, dir, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
-    (ended: Done<void>) => ended(attempted(makeSegment)),
-    (ended: Done<void>) => writeMetadata(world.disk, dir, topicId, ended),
-    (ended: Done<void>) => eachLimited([syncDir, syncNames], 2, (sync, synced) => sync(synced), ended),
+/**
+ * The same for a group of logs, which share the write of the journal and the sync of the log directory. They are reported in one turn, so
+ * their replicas share messages, too. A log that fails does not affect the others.
+ */
+export function createLogs(deps: CreationDeps, parent: ParentDir, group: readonly PendingLog[]): void {
+  const creations = group.map((pending) => new LogCreation(deps, parent.claims, pending))
+  const steps: Step[] = [
+    (ended) => eachLimited(creations, Infinity, (one, next) => one.record(() => next(null)), ended),
+    (ended) => eachLimited(creations, LIMITS.parallelLogs, (one, next) => one.writeFiles([], () => next(null)), ended),
+    parent.syncDirEntries,
   ]
   inOrder(steps, (error) => {
-    if (error === null) return done(null, newLog(services, request, segment))
-    files.close(segment)
-    // The caller may never retry. A directory without metadata would stay until the next startup, which moves it aside if it can't be removed now.
-    claims.abandon(dirName(topic, partition), dir, () => done(error, NO_LOG))
+    for (const creation of creations) creation.finish(error)
   })
+}
+
+/** The steps that create one log. After an error the others are skipped, and `finish` reports it. */
+class LogCreation {
+  private readonly deps: CreationDeps
+  private readonly claims: PartitionDirClaims
+  private readonly pending: PendingLog
+  private error: IoError | null = null
+  /** Null until the log has a directory. */
+  private segment: Segment | null = null
+
+  constructor(deps: CreationDeps, claims: PartitionDirClaims, pending: PendingLog) {
+    this.deps = deps
+    this.claims = claims
+    this.pending = pending
+  }
+
+  /** Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition. */
+  record(next: () => void): void {
+    const { topicId, partition, startOffset } = this.pending.request
+    const { journal } = this.deps
+    if (journal === null) next()
+    else journal.addCreation(journalKey(topicId, partition), startOffset, this.keepingError(next))
+  }
+
+  /** `otherSyncs` run beside the sync of the log's own directory. */
+  writeFiles(otherSyncs: readonly Step[], next: () => void): void {
+    // A creation can wait until after the shutdown, when another node may use the directory.
+    this.error ??= this.deps.stopped
+    if (this.error !== null) return next()
+    const { topic, partition } = this.pending.request
+    const ended = this.keepingError(next)
+    this.claims.claim(topic, partition, (error, dir) =>
+      error === null ? this.fillDir(dir, otherSyncs, ended) : ended(error),
+    )
+  }
+
+  private fillDir(dir: string, otherSyncs: readonly Step[], done: Done<void>): void {
+    const { topic, topicId, startOffset } = this.pending.request
+    const { files, world, path } = this.deps
+    const isShortened = parseSuffixedDirName(dir.slice(path.length + 1))?.isShortened === true
+    const segment = Segment.empty(dir, startOffset, world.clock.wallMs())
+    this.segment = segment
+    segment.activate()
+    const makeSegment = (): void => {
+      files.add(segment, world.disk.openBlocking(segment.logPath, 'create'))
+      segment.index.flush(world.disk)
+    }
+    const syncDir: Step = (ended) => world.disk.syncDir(dir, ended)
+    const steps: Step[] = [
+      ...(isShortened ? [replaceSmallFile(world.disk, dir, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
+      (ended) => ended(tryIo(makeSegment)),
+      (ended) => writeMetadata(world.disk, dir, topicId, ended),
+      (ended) => eachLimited([syncDir, ...otherSyncs], Infinity, (sync, synced) => sync(synced), ended),
+    ]
+    inOrder(steps, done)
+  }
+
+  finish(groupError: IoError | null): void {
+    const { deps, segment } = this
+    const { request, done } = this.pending
+    const error = this.error ?? groupError
+    if (segment === null) return done(error, NO_LOG)
+    if (error === null) return done(null, newLog(deps, request, segment))
+    deps.files.close(segment)
+    // The caller may never retry. A directory without metadata would stay until the next startup, which moves it aside if it can't be removed now.
+    this.claims.abandon(dirName(request.topic, request.partition), segment.dir, () => done(error, NO_LOG))
+  }
+
+  private keepingError(next: () => void): Done<void> {
+    return (error) => {
+      this.error = error
+      next()
+    }
+  }
 }
 
 /**
  * Like `replaceSmallFile`, but waits only for the sync. A log directory has few calls in flight, and each takes a turn of the event loop: a busy
  * node would need minutes for a hundred logs.
  */
-// oxlint-disable-next-line max-params -- a directory, its topic and a callback.
 function writeMetadata(disk: Disk, dir: string, topicId: Uuid, done: Done<void>): void {
   const path = `${dir}/${PARTITION_METADATA}`
   let file: File
   try {
-    file = disk.openNow(`${path}.tmp`, 'create')
+    file = disk.openBlocking(`${path}.tmp`, 'create')
   } catch (error) {
     return done(error as IoError)
   }
   const end: Done<void> = (error) => {
     // The sync has reported all errors of the write.
-    file.close(() => undefined)
-    done(error ?? attempted(() => disk.renameNow(file.path, path)))
+    if (error === null && file.closeBlocking !== undefined) file.closeBlocking()
+    else file.close(() => undefined)
+    done(error ?? tryIo(() => disk.renameBlocking(file.path, path)))
   }
-  const rejected = attempted(() => file.appendNow([encodePartitionMetadata(topicId)]))
+  const rejected = tryIo(() => file.appendBlocking([encodePartitionMetadata(topicId)]))
   if (rejected === null) file.sync(end)
   else end(rejected)
 }
 
-function newLog(services: CreationServices, request: CreateLog, segment: Segment): SegmentedLog {
+function newLog(deps: CreationDeps, request: CreateLog, segment: Segment): SegmentedLog {
   const { topic, topicId, partition, startOffset, config, events } = request
   const state = {
     topic,
@@ -111,15 +163,15 @@ function newLog(services: CreationServices, request: CreateLog, segment: Segment
     partition,
     dir: segment.dir,
     segments: [segment],
-    epochs: new EpochHistory(),
+    epochs: new LeaderEpochCache(),
     logStart: startOffset,
     endOffset: startOffset,
     durableEnd: startOffset,
     highWatermark: startOffset,
     quarantined: null,
   }
-  const log = new SegmentedLog(services, state, config)
+  const log = new SegmentedLog(deps, state, config)
   log.attach(events)
-  if (services.observe !== null) log.snapshots = new ProducerSnapshots(log, services.observe())
+  if (deps.observe !== null) log.observe(deps.observe())
   return log
 }

@@ -1,10 +1,21 @@
-import { type Disk, type Done, IoError, isShortage, LIMITS, repeated, type Uuid, type World } from '@millrace/base'
+import {
+  type Disk,
+  type Done,
+  IoError,
+  isResourceShortage,
+  LIMITS,
+  retryWhile,
+  type Uuid,
+  type World,
+} from '@millrace/base'
 import type {
   BatchObserver,
   CompactionCounts,
   CompactionSettings,
+  CopyOptions,
   CreateLog,
   FlushMode,
+  LogCopy,
   LogDirectory,
   LogDirectoryOptions,
   OpenedLogs,
@@ -17,8 +28,8 @@ import { FileRemover } from '../disk/file-remover.ts'
 import { inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import { OpenFiles } from '../disk/open-files.ts'
-import { Shortages } from '../disk/shortages.ts'
-import { StallWatch } from '../disk/stall-watch.ts'
+import { ShortageReporter } from '../disk/shortages.ts'
+import { DiskWatchdog } from '../disk/disk-watchdog.ts'
 import { SyncScheduler } from '../disk/sync-scheduler.ts'
 import { DiskStalled, WatchedDisk } from '../disk/watched-disk.ts'
 import { IndexCache } from '../segment/index-cache.ts'
@@ -26,16 +37,15 @@ import { TailCache } from '../segment/tail-cache.ts'
 import { JOURNAL_FILE_BYTES, replaceJournalId, retireJournal } from '../journal/files.ts'
 import { Journal } from '../journal/journal.ts'
 import { listSlots } from '../journal/slots.ts'
-import { DelayedLogs } from '../log/delayed-appends.ts'
-import { NewestRecords } from '../log/newest-records.ts'
+import { WriteBuffer } from '../log/write-buffer.ts'
+import { MaxTimestampScanner } from '../log/max-timestamp-scanner.ts'
 import { Compactor } from '../compaction/compactor.ts'
 import { DirectoryCheckpoints } from './checkpoints.ts'
-import { closeCleanly, CLOSING_TRIES, type ClosingDirectory, TRUNCATION_POLL_US } from './closing.ts'
-import { type PartitionDirServices, PartitionDirs } from './partition-dirs.ts'
-import type { CopyOptions, LogCopy } from '../log-copy-types.ts'
+import { closeCleanly, CLOSE_ATTEMPTS, type ShutdownDeps, TRUNCATION_POLL_US } from './shutdown.ts'
+import { type PartitionDirDeps, PartitionDirs } from './partition-dirs.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { FileLogCopy } from './log-copy.ts'
-import { DirectoryOpening, type OpeningDirectory } from './opening.ts'
+import { DirectoryLoader, type StartupDeps } from './directory-loader.ts'
 import { SettledLogs } from './settled-logs.ts'
 
 /** How long startup waits for file descriptors or memory. Then it fails, so that a node with too low limits does not hang. */
@@ -49,26 +59,27 @@ export function openLogDirectory(world: World, options: LogDirectoryOptions): Lo
   return new FileLogDirectory(world, options)
 }
 
-class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDirectory, ClosingDirectory {
+class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, ShutdownDeps {
   readonly path: string
   readonly directoryId: Uuid
   readonly world: World
   readonly disk: Disk
-  private readonly watch: StallWatch | null
+  private readonly watchdog: DiskWatchdog | null
   readonly flushMode: FlushMode
   readonly files: OpenFiles
   readonly indexes: IndexCache
   readonly tails: TailCache
   readonly background: BackgroundWork
-  readonly newestRecords = new NewestRecords()
+  readonly timestampScanner = new MaxTimestampScanner()
   readonly scheduler: SyncScheduler
   readonly space: DiskSpace
   readonly remover: FileRemover
-  private readonly shortages: Shortages
+  private readonly shortages: ShortageReporter
   readonly observe: (() => BatchObserver) | null
   failed: IoError | null = null
+  stopped: IoError | null = null
   journal: Journal | null = null
-  delayedLogs: DelayedLogs | null = null
+  writeBuffer: WriteBuffer | null = null
   private settled: SettledLogs | null = null
   private opened = false
   closing = false
@@ -79,11 +90,14 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
 
   constructor(base: World, options: LogDirectoryOptions) {
     const { path, stallTimeoutMs: timeoutMs } = options
-    const events = { changed: () => options.roomChanged?.(), timedOut: (error: IoError) => this.giveUp(error) }
-    this.watch = timeoutMs === undefined ? null : new StallWatch({ world: base, path, timeoutMs, ...events })
+    const events = {
+      changed: () => options.availabilityChanged?.(),
+      timedOut: (error: IoError) => this.onStallTimeout(error),
+    }
+    this.watchdog = timeoutMs === undefined ? null : new DiskWatchdog({ world: base, path, timeoutMs, ...events })
     // The creation of a log waits for the sync of its topic id.
     const isSyncAwaited = (file: string): boolean => this.flushMode === 'pagecache' || file.includes(PARTITION_METADATA)
-    this.disk = this.watch === null ? base.disk : new WatchedDisk(base.disk, this.watch, isSyncAwaited)
+    this.disk = this.watchdog === null ? base.disk : new WatchedDisk(base.disk, this.watchdog, isSyncAwaited)
     const world = Object.create(base, { disk: { value: this.disk } }) as World
     this.world = world
     this.background = new BackgroundWork(world)
@@ -96,10 +110,10 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
     )
     this.indexes = new IndexCache(world.disk, options.indexCacheBytes ?? LIMITS.indexCacheBytes)
     this.tails = new TailCache(options.tailCacheBytes ?? LIMITS.tailCacheBytes)
-    const changed = (): void => this.roomChanged()
+    const changed = (): void => this.availabilityChanged()
     this.space = new DiskSpace({ world, path: options.path, reserveBytes: options.reserveBytes, changed })
     this.remover = new FileRemover(world, this.space)
-    this.shortages = new Shortages(world, options.path)
+    this.shortages = new ShortageReporter(world, options.path)
     this.observe = options.observe ?? null
     this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.dirs.logs())
     this.dirs = new PartitionDirs(this)
@@ -127,7 +141,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
   }
 
   get stalled(): boolean {
-    return this.watch?.stalled ?? false
+    return this.watchdog?.stalled ?? false
   }
 
   get overloaded(): boolean {
@@ -147,7 +161,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
   }
 
   open(done: Done<OpenedLogs>): void {
-    new DirectoryOpening(this, this.options, this.checkpoints).run((error, opened) => {
+    new DirectoryLoader(this, this.options, this.checkpoints).run((error, opened) => {
       if (error !== null) return done(error, { logs: [], clean: false, damaged: [], torn: [] })
       this.space.start()
       this.opened = true
@@ -161,13 +175,13 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
     const journal = this.makeJournal()
     listSlots(world.disk, path, (error, slots) => {
       if (error !== null) return done(error)
-      reportForeign(world.log, path, slots.doubtful.map(journalFileName), 'the content is not that of a journal')
+      reportForeign(world.log, path, slots.unrecognized.map(journalFileName), 'the content is not that of a journal')
       inOrder([replaceJournalId(world.disk, path, journal.id), (ended) => journal.begin(slots, ended)], (failed) => {
         // A retry reopens its files.
         if (failed !== null) return journal.close(() => done(failed))
         this.journal = journal
         this.settled = new SettledLogs(world, path, journal.id, () => this.dirs.logs())
-        this.delayedLogs = this.makeDelayedLogs()
+        this.writeBuffer = this.createWriteBuffer()
         done(null)
       })
     })
@@ -180,7 +194,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
       path,
       tails,
       space,
-      lacks: (error) => this.lacks(error),
+      isResourceExhausted: (error) => this.isResourceExhausted(error),
       caughtUp: () => this.caughtUp(),
       fileBytes: options.journalFileBytes ?? JOURNAL_FILE_BYTES,
       failed: (error) => this.fail(error),
@@ -189,8 +203,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
         const steps: readonly Step[] = [
           (ended) => this.whenResponsive(() => ended(this.failed)),
           // Write everything to the segments first: the checkpoint allows the journal to drop its copy.
-          (ended) => ended(this.delayedLogs?.writeOut() ?? null),
-          (ended) => this.dirs.untilCreated(ended),
+          (ended) => ended(this.writeBuffer?.writeBuffered() ?? null),
+          (ended) => this.dirs.awaitCreations(ended),
           (ended) => this.syncRemaining(ended),
           (ended) => this.checkpoint(ended),
           (ended) => this.writeSettled(ended, covered),
@@ -220,17 +234,17 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
   writeSettled(done: Done<void>, covered?: number): void {
     const { settled } = this
     if (this.failed !== null || settled === null) return done(this.failed)
-    settled.write((error) => (error?.code === 'ECLOSED' ? done(error) : this.checkpointed(error, done)), covered)
+    settled.write((error) => (error?.code === 'ECLOSED' ? done(error) : this.afterCheckpoint(error, done)), covered)
   }
 
-  private makeDelayedLogs(): DelayedLogs {
+  private createWriteBuffer(): WriteBuffer {
     const { world, options } = this
-    return new DelayedLogs(world, {
+    return new WriteBuffer(world, {
       bytesPerLog: options.delayedBytes ?? LIMITS.delayedBytesPerLog,
       tails: this.tails,
       whenResponsive: (work) => this.whenResponsive(work),
       failed: (error) => this.fail(error),
-      lacks: (error) => this.lacks(error),
+      isResourceExhausted: (error) => this.isResourceExhausted(error),
     })
   }
 
@@ -259,7 +273,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
     this.dirs.replace(log, offset, done)
   }
 
-  forgetting(name: string): Step | null {
+  forgetStep(name: string): Step | null {
     if (this.settled?.mentions(name) === true) return (ended) => this.writeSettled(ended)
     // The journal records where the new log begins, so with a journal the checkpoints may stay.
     if (this.journal === null && this.checkpoints.mentions(name)) return (ended) => this.checkpoint(ended)
@@ -272,37 +286,38 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
 
   checkpoint(done: Done<void>): void {
     if (this.failed !== null) return void this.world.timers.after(0, () => done(this.failed))
-    this.checkpoints.write((error) => this.checkpointed(error, done))
+    this.checkpoints.write((error) => this.afterCheckpoint(error, done))
   }
 
-  private checkpointed(error: IoError | null, done: Done<void>): void {
+  private afterCheckpoint(error: IoError | null, done: Done<void>): void {
     // A shortage is temporary, and the previous checkpoint is still on disk.
     if (error?.code === 'ENOSPC') this.space.release()
-    else if (error !== null && !this.lacks(error)) this.fail(error)
+    else if (error !== null && !this.isResourceExhausted(error)) this.fail(error)
     done(error)
   }
 
-  untilRoom(step: Step): Step {
-    let closingTries = CLOSING_TRIES
-    const goesOn = (error: IoError): boolean => {
+  retryOnExhaustion(step: Step): Step {
+    let closingTries = CLOSE_ATTEMPTS
+    const shouldRetry = (error: IoError): boolean => {
       if (error.code === 'ENOSPC') this.space.release()
-      else if (!this.lacks(error) || (!this.opened && this.shortages.lastsUs > OPENING_TIMEOUT_US)) return false
+      else if (!this.isResourceExhausted(error) || (!this.opened && this.shortages.durationUs > OPENING_TIMEOUT_US))
+        return false
       if (this.closing && (!this.opened || --closingTries <= 0)) return false
       return this.failed === null
     }
-    return repeated(this.world.timers, goesOn, step)
+    return retryWhile(this.world.timers, shouldRetry, step)
   }
 
-  lacks(error: IoError): boolean {
-    if (!isShortage(error)) return false
-    if (error.code === 'ENOSPC') this.space.noSpace(error)
-    else if (this.failed === null && !(error instanceof DiskStalled)) this.shortages.met(error)
+  isResourceExhausted(error: IoError): boolean {
+    if (!isResourceShortage(error)) return false
+    if (error.code === 'ENOSPC') this.space.onDiskFull(error)
+    else if (this.failed === null && !(error instanceof DiskStalled)) this.shortages.record(error)
     return true
   }
 
-  private roomChanged(): void {
+  private availabilityChanged(): void {
     if (this.space.full) this.remover.removeNow()
-    this.options.roomChanged?.()
+    this.options.availabilityChanged?.()
   }
 
   caughtUp(): void {
@@ -318,16 +333,16 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
   fail(error: IoError): void {
     if (this.failed !== null) return
     this.failed = error
-    this.endWork(error)
-    if (this.isInUse) this.watch?.end()
+    this.stopBackgroundWork(error)
+    if (this.isInUse) this.watchdog?.end()
     for (const log of this.dirs.logs()) log.events.failed(error)
     // Fail the operations that are waiting for the disk.
     this.caughtUp()
   }
 
   private whenResponsive(work: () => void): void {
-    if (this.watch === null) work()
-    else this.watch.whenResponsive(work)
+    if (this.watchdog === null) work()
+    else this.watchdog.whenResponsive(work)
   }
 
   private get isInUse(): boolean {
@@ -335,9 +350,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
   }
 
   /** Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover. */
-  private giveUp(error: IoError): void {
+  private onStallTimeout(error: IoError): void {
     if (this.isInUse) return
-    this.watch?.abandon(error)
+    this.watchdog?.abandon(error)
     this.fail(error)
   }
 
@@ -353,16 +368,17 @@ class FileLogDirectory implements LogDirectory, PartitionDirServices, OpeningDir
 
   private finish(error: IoError | null, done: Done<void>): void {
     for (const log of this.dirs.logs()) log.release()
-    this.endWork(error ?? new IoError('ECLOSED', this.path, 'the log directory is closed'))
-    this.watch?.end()
+    this.stopBackgroundWork(error ?? new IoError('ECLOSED', this.path, 'the log directory is closed'))
+    this.watchdog?.end()
     done(error)
   }
 
-  private endWork(error: IoError): void {
+  private stopBackgroundWork(error: IoError): void {
+    this.stopped ??= error
     this.scheduler.end(error)
     this.journal?.end()
     this.settled?.end(error)
-    this.delayedLogs?.end()
+    this.writeBuffer?.end()
     this.space.end()
     this.shortages.end()
     this.remover.end()

@@ -1,10 +1,9 @@
 import { baseName, type Done, IoError, replaceSmallFile } from '@millrace/base'
-import { dirName, FUTURE_REPLICAS, partitionOfMarkedDir, TOPIC_NAME } from '../disk/file-names.ts'
+import { dirName, FUTURE_REPLICAS, parseSuffixedDirName, TOPIC_NAME } from '../disk/file-names.ts'
 import { inOrder, type Step } from '../disk/flow.ts'
 import { SegmentedLog } from '../log/partition-log.ts'
-import { ProducerSnapshots } from '../log/producer-snapshots.ts'
-import { type CreationServices, NO_LOG } from './log-creation.ts'
-import { openPartitionDir } from './log-opening.ts'
+import { type CreationDeps, NO_LOG } from './log-creation.ts'
+import { openPartitionDir } from './log-loader.ts'
 
 /** The complete and synced copy of a log in `future-replicas/`, with what the checkpoints would say about it. */
 export type CopiedLog = Pick<
@@ -13,27 +12,26 @@ export type CopiedLog = Pick<
 >
 
 /** Replaces the empty partition directory `dir` by the copy, in one rename, and opens it like a log that was closed cleanly. */
-// oxlint-disable-next-line max-params -- a log directory, the copy, its new name and a callback.
-export function installCopy(services: CreationServices, copy: CopiedLog, dir: string, done: Done<SegmentedLog>): void {
-  const { disk } = services.world
-  const isShortened = partitionOfMarkedDir(baseName(dir))?.isShortened === true
-  const syncCopies: Step = (ended) => disk.syncDir(`${services.path}/${FUTURE_REPLICAS}`, ended)
+export function installCopy(deps: CreationDeps, copy: CopiedLog, dir: string, done: Done<SegmentedLog>): void {
+  const { disk } = deps.world
+  const isShortened = parseSuffixedDirName(baseName(dir))?.isShortened === true
+  const syncCopies: Step = (ended) => disk.syncDir(`${deps.path}/${FUTURE_REPLICAS}`, ended)
   const steps: readonly Step[] = [
     ...(isShortened ? [replaceSmallFile(disk, copy.dir, TOPIC_NAME, new TextEncoder().encode(copy.topic))] : []),
     // A power failure can undo the rename of a name that is not on disk.
     syncCopies,
     (ended) => disk.remove(dir, ended),
     // Another move may sync the rename through `future-replicas/`. The removal of the same name must not reach the disk after it.
-    (ended) => disk.syncDir(services.path, ended),
+    (ended) => disk.syncDir(deps.path, ended),
     (ended) => disk.rename(copy.dir, dir, ended),
-    (ended) => disk.syncDir(services.path, ended),
+    (ended) => disk.syncDir(deps.path, ended),
     syncCopies,
   ]
-  inOrder(steps, (error) => (error === null ? openCopy(services, { ...copy, dir }, done) : done(error, NO_LOG)))
+  inOrder(steps, (error) => (error === null ? openCopy(deps, { ...copy, dir }, done) : done(error, NO_LOG)))
 }
 
-function openCopy(services: CreationServices, copy: CopiedLog, done: Done<SegmentedLog>): void {
-  const { world, files, remover, background, flushMode, observe } = services
+function openCopy(deps: CreationDeps, copy: CopiedLog, done: Done<SegmentedLog>): void {
+  const { world, files, remover, background, flushMode, observe } = deps
   const { dir, topic, partition, endOffset } = copy
   const name = dirName(topic, partition)
   const checkpoints = {
@@ -51,17 +49,16 @@ function openCopy(services: CreationServices, copy: CopiedLog, done: Done<Segmen
     { ...request, ...closedCleanly, beforeRecovery, known: () => true, topicOf: () => topic },
     (error, opened) => {
       if (error !== null || opened.kind !== 'log') return done(error ?? invalid('it is not a log'), NO_LOG)
-      const log = new SegmentedLog(services, opened.state, copy.config)
-      log.settledEnd = endOffset
-      const restored: Done<void> = (unread) => {
+      const log = new SegmentedLog(deps, opened.state, copy.config)
+      log.offsets.markReleased(endOffset)
+      const restored: Done<void> = (readError) => {
         const problem = log.quarantined ?? (log.endOffset === endOffset ? null : `it ends at offset ${log.endOffset}`)
-        const rejected = unread ?? (problem === null ? null : invalid(problem))
+        const rejected = readError ?? (problem === null ? null : invalid(problem))
         if (rejected !== null) log.release()
         done(rejected, log)
       }
       if (observe === null || log.quarantined !== null) return restored(null)
-      log.snapshots = new ProducerSnapshots(log, observe(), opened.listing)
-      log.snapshots.open(opened.listing.snapshots, endOffset, restored)
+      log.observe(observe(), opened.listing).open(opened.listing.snapshots, endOffset, restored)
     },
   )
 }

@@ -1,15 +1,14 @@
-import { type Disk, type Done, IoError, isShortage, LIMITS } from '@millrace/base'
-import { BATCH_HEADER_BYTES, baseOffset, lastOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
+import { type Disk, type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
+import { baseOffset, BATCH_HEADER_BYTES, lastOffset, leaderEpoch, nextOffset } from '@millrace/records'
 import type { FlushMode } from '../types.ts'
-import { DELETED_FILE, LEADER_EPOCHS } from '../disk/file-names.ts'
+import { LEADER_EPOCHS } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import { walkBatches } from '../segment/batch-walk.ts'
-import { Unreadable } from '../segment/segment-file.ts'
-import { type BatchBoundary, type Segment, firstBatchProblem } from '../segment/segment.ts'
-import { EpochHistory } from '../log/epoch-history.ts'
-import { segmentAt } from '../log/reads.ts'
+import { UnreadableError } from '../segment/segment-file.ts'
+import { type BatchBoundary, firstBatchProblem, type Segment, segmentAt } from '../segment/segment.ts'
+import { LeaderEpochCache } from '../log/leader-epoch-cache.ts'
 import { syncIndexes } from '../log/sync.ts'
 
 /** The topic's own interval is not known during recovery. An index is correct with any interval. */
@@ -26,7 +25,7 @@ export interface RecoveryRequest {
   /** By base offset; at least one. */
   readonly segments: Segment[]
   /** Null if the checkpoint is missing or damaged: then the whole log is read. */
-  readonly epochs: EpochHistory | null
+  readonly epochs: LeaderEpochCache | null
   readonly recoveryPoint: number
   /** The records below were on disk. At least the recovery point. */
   readonly syncedEnd: number
@@ -38,11 +37,11 @@ export interface RecoveryRequest {
   /** Records from this offset on may be readable, but may not be on disk. */
   readonly unsyncedFrom: number
   /** A read has failed before. */
-  readonly again?: boolean
+  readonly isRetry?: boolean
 }
 
-export interface Recovered {
-  readonly epochs: EpochHistory
+export interface RecoveryResult {
+  readonly epochs: LeaderEpochCache
   readonly endOffset: number
   /** The reason if the log is damaged, and then its files were not changed; else null. */
   readonly quarantined: string | null
@@ -57,43 +56,43 @@ export interface Recovered {
  * file is changed. Ends with a sync, because data that can be read after a crash may still be in memory only. Fails when the files cannot
  * be read or synced.
  */
-export function recoverLog(request: RecoveryRequest, done: Done<Recovered>): void {
-  new Recovery(request, done).start()
+export function recoverLog(request: RecoveryRequest, done: Done<RecoveryResult>): void {
+  new LogRecovery(request, done).start()
 }
 
-class Recovery {
+class LogRecovery {
   private readonly request: RecoveryRequest
-  private readonly done: Done<Recovered>
-  private readonly epochs: EpochHistory
-  private readonly firstWalked: number
+  private readonly done: Done<RecoveryResult>
+  private readonly epochs: LeaderEpochCache
+  private readonly firstScanned: number
   /** The offset that the next batch begins at. */
   private next: number
   private detail = ''
   private sawBatch = false
   /** The first batch that may not be on disk; null until the check has reached it. */
   private unsynced: { readonly segment: Segment; readonly position: number } | null = null
-  private isCacheSuspect = false
+  private isEpochCacheSuspect = false
 
-  constructor(request: RecoveryRequest, done: Done<Recovered>) {
+  constructor(request: RecoveryRequest, done: Done<RecoveryResult>) {
     this.request = request
     this.done = done
     const from = request.epochs === null ? 0 : request.recoveryPoint
     // Include the segment that ends there: it may still have records that a truncation in the journal removed.
-    this.firstWalked = request.segments.indexOf(segmentAt(request.segments, from - 1))
-    this.epochs = request.epochs ?? new EpochHistory()
-    this.next = (request.segments[this.firstWalked] as Segment).baseOffset
+    this.firstScanned = request.segments.indexOf(segmentAt(request.segments, from - 1))
+    this.epochs = request.epochs ?? new LeaderEpochCache()
+    this.next = (request.segments[this.firstScanned] as Segment).baseOffset
   }
 
   start(): void {
     const { disk, files, epochs, segments, recoveryPoint, truncated } = this.request
-    const first = segments[this.firstWalked] as Segment
+    const first = segments[this.firstScanned] as Segment
     // Only the last segment of a log can be empty, and the segments below the recovery point were synced.
-    const emptied = segments.slice(0, this.firstWalked).find(({ size }) => size === 0)
+    const emptied = segments.slice(0, this.firstScanned).find(({ size }) => size === 0)
     if (emptied !== undefined) return this.finish(`${emptied.logPath} is empty, but later segments exist`, 0)
     if (epochs === null || truncated) {
-      first.index.forget()
-      epochs?.truncateEnd(this.next)
-      return this.walk(this.firstWalked, 0)
+      first.index.reset()
+      epochs?.truncateFromEnd(this.next)
+      return this.walk(this.firstScanned, 0)
     }
     let start: BatchBoundary
     try {
@@ -103,34 +102,34 @@ class Recovery {
     }
     this.next = start.endOffset
     // The batches that are read next add the later epochs again.
-    epochs.truncateEnd(this.next)
-    if (start.epoch >= 0 && start.epoch !== epochs.lastEpoch) return this.startWithoutCache()
-    this.walk(this.firstWalked, start.position)
+    epochs.truncateFromEnd(this.next)
+    if (start.epoch >= 0 && start.epoch !== epochs.lastEpoch) return this.startWithoutEpochCache()
+    this.walk(this.firstScanned, start.position)
   }
 
   /** The log contradicts the epoch checkpoint, which has no checksum. Ignore the checkpoint and read the whole log. */
-  private startWithoutCache(): void {
+  private startWithoutEpochCache(): void {
     recoverLog({ ...this.request, epochs: null }, this.done)
   }
 
   private walk(at: number, from: number): void {
     const segment = this.request.segments[at]
     if (segment === undefined) return this.finishCheck(at - 1, null)
-    if (at > this.firstWalked) {
-      segment.index.forget()
+    if (at > this.firstScanned) {
+      segment.index.reset()
       // Segments follow each other without a hole. If this one begins elsewhere, the end of the one before is lost.
       if (segment.baseOffset !== this.next) {
         this.detail = `the next segment begins at offset ${segment.baseOffset} instead of ${this.next}`
         return this.finishCheck(at, 0)
       }
     }
-    readBeginning(this.request.disk, segment.logPath, (error, header) => {
+    readFirstHeader(this.request.disk, segment.logPath, (error, header) => {
       if (error !== null) return this.failed(error)
       const mismatch = firstBatchProblem(header, segment.baseOffset)
       // A segment that was never synced may contain anything after a power loss, and the journal has its records.
       const { journaled, unsyncedFrom } = this.request
-      const isPromised = !journaled || segment.baseOffset < unsyncedFrom
-      if (mismatch !== null && isPromised) return this.finish(`${segment.logPath}: ${mismatch}`, 0)
+      const wasDurable = !journaled || segment.baseOffset < unsyncedFrom
+      if (mismatch !== null && wasDurable) return this.finish(`${segment.logPath}: ${mismatch}`, 0)
       this.walkFrom(at, from)
     })
   }
@@ -142,7 +141,7 @@ class Recovery {
     const walk = { path: segment.logPath, from, to: segment.size, checkCrc: true, visit }
     walkBatches(this.request.disk, walk, (error, end) => {
       if (error !== null) return this.failed(error)
-      if (this.isCacheSuspect) return this.startWithoutCache()
+      if (this.isEpochCacheSuspect) return this.startWithoutEpochCache()
       if (end.why === 'end') return this.walk(at + 1, 0)
       if (end.why === 'damage') this.detail = end.detail
       this.finishCheck(at, end.position)
@@ -157,16 +156,14 @@ class Recovery {
     if (base !== this.next) this.detail = `a batch begins at offset ${base} instead of ${this.next}`
     else if (epoch < this.epochs.lastEpoch) {
       this.detail = `a batch of leader epoch ${epoch} follows one of leader epoch ${this.epochs.lastEpoch}`
-      this.isCacheSuspect = this.request.epochs !== null && !this.sawBatch
+      this.isEpochCacheSuspect = this.request.epochs !== null && !this.sawBatch
     } else if (lastOffset(bytes, at) - segment.baseOffset >= 2 ** 31)
       this.detail = `the batch at offset ${base} does not belong to this segment`
     if (this.detail !== '') return false
     this.sawBatch = true
     if (base >= this.request.unsyncedFrom) this.unsynced ??= { segment, position }
     if (epoch > this.epochs.lastEpoch) this.epochs.assign(epoch, base)
-    if (position === 0) segment.firstTimestamp = maxTimestamp(bytes, at)
-    const last = lastOffset(bytes, at) - segment.baseOffset
-    segment.index.add({ position, size, lastOffset: last, maxTimestamp: maxTimestamp(bytes, at) }, INDEX_INTERVAL_BYTES)
+    segment.indexBatch(bytes, at, position, size, INDEX_INTERVAL_BYTES)
     this.next = nextOffset(bytes, at)
     return true
   }
@@ -175,15 +172,15 @@ class Recovery {
   private finishCheck(at: number, position: number | null): void {
     const { syncedEnd, highWatermark, wasSynced, journaled } = this.request
     // In page-cache mode records below the high watermark may not be synced yet, so a missing tail is not corruption.
-    const promised = wasSynced && !journaled ? Math.max(syncedEnd, highWatermark) : syncedEnd
-    if (this.next < promised) {
+    const durableOffset = wasSynced && !journaled ? Math.max(syncedEnd, highWatermark) : syncedEnd
+    if (this.next < durableOffset) {
       const found = position === null ? 'there are no more segments' : this.detail
       return this.finish(
-        `the log is intact only up to offset ${this.next}, but had been synced up to offset ${promised}: ${found}`,
+        `the log is intact only up to offset ${this.next}, but had been synced up to offset ${durableOffset}: ${found}`,
         0,
       )
     }
-    if (this.request.again !== true) return this.accept(at, position)
+    if (this.request.isRetry !== true) return this.accept(at, position)
     this.removeEpochs((error) => (error === null ? this.accept(at, position) : this.done(error, this.outcome(null, 0))))
   }
 
@@ -203,7 +200,7 @@ class Recovery {
     // Sync the truncated indexes first. If this recovery is interrupted after the truncation, the log can look as it did at its last checkpoint,
     // and then the next startup trusts them.
     const { segments, disk } = this.request
-    syncIndexes(disk, segments[this.firstWalked] as Segment, (error) => {
+    syncIndexes(disk, segments[this.firstScanned] as Segment, (error) => {
       if (error === null) this.conclude(at, position)
       else this.done(error, this.outcome(null, 0))
     })
@@ -213,7 +210,7 @@ class Recovery {
     let lostBytes = 0
     try {
       if (position !== null) lostBytes = this.truncate(at, position)
-      this.settle()
+      this.flushIndexes()
     } catch (error) {
       // The disk rejects writes. That does not mean that the log is corrupt.
       if (!(error instanceof IoError)) throw error
@@ -236,54 +233,49 @@ class Recovery {
       this.remove(segment)
     }
     const last = segments.at(-1) as Segment
-    last.writable = true
+    last.activate()
     if (empty || position === last.size) return lost
     lost += last.size - position
-    files.now(last).truncateNow(position)
-    last.size = position
+    last.truncateFile(files, position)
     return lost
   }
 
   private remove(segment: Segment): void {
     const { files, remover } = this.request
-    segment.removed = true
+    segment.markRemoved()
     files.close(segment)
-    const renamed = segment.paths.map((path) => remover.renameAway(path, DELETED_FILE))
-    remover.removeLater(
-      renamed.filter((path) => path !== null),
-      0,
-    )
+    remover.discard(segment.paths)
   }
 
   /** Writes the rebuilt indexes, and prepares the last segment for appends. */
-  private settle(): void {
+  private flushIndexes(): void {
     const { segments, disk } = this.request
     const last = segments.at(-1) as Segment
-    for (const segment of segments.slice(this.firstWalked)) {
-      segment.awake = true
+    for (const segment of segments.slice(this.firstScanned)) {
+      segment.markLoaded()
       try {
         if (segment !== last) segment.index.finish()
-        segment.index.spill(disk)
+        segment.index.flush(disk)
       } catch (error) {
         // Continue: the entries stay in memory, and an incomplete index file is rebuilt when it is needed. After a shortage it would seem complete.
-        if (!(error instanceof IoError) || isShortage(error)) throw error
+        if (!(error instanceof IoError) || isResourceShortage(error)) throw error
       }
     }
-    last.writable = true
+    last.activate()
   }
 
   private sync(done: Done<void>): void {
     const { segments, files, disk, dir } = this.request
     const syncOne = (segment: Segment, ended: Done<void>): void =>
-      files.later(segment, (error, file) => {
+      files.get(segment, (error, file) => {
         if (error !== null) return ended(error)
-        segment.index.foundAfterCrash()
+        segment.index.markDirty()
         file.sync((failed) => (failed === null ? syncIndexes(disk, segment, ended) : ended(failed)))
       })
     inOrder(
       [
-        (ended) => this.writeOver(ended),
-        (ended) => eachLimited(segments.slice(this.firstWalked), 1, syncOne, ended),
+        (ended) => this.rewriteUnsynced(ended),
+        (ended) => eachLimited(segments.slice(this.firstScanned), 1, syncOne, ended),
         (ended) => disk.syncDir(dir, ended),
       ],
       done,
@@ -294,7 +286,7 @@ class Recovery {
    * Rewrites all data that may not be on disk. If a sync of the earlier process failed, the kernel marked the pages as clean: they can
    * be read, but another sync does not write them. Page-cache mode gives no guarantee that needs this.
    */
-  private writeOver(done: Done<void>): void {
+  private rewriteUnsynced(done: Done<void>): void {
     const { segments, disk, flushMode } = this.request
     const { unsynced } = this
     if (unsynced === null || flushMode !== 'fsync') return done(null)
@@ -302,7 +294,7 @@ class Recovery {
     const writeOne = (segment: Segment, ended: Done<void>): void => {
       const from = segment === unsynced.segment ? unsynced.position : 0
       if (from >= segment.size) ended(null)
-      else writeOverItself(disk, segment.logPath, { from, to: segment.size }, ended)
+      else rewriteInPlace(disk, segment.logPath, { from, to: segment.size }, ended)
     }
     eachLimited(first < 0 ? [] : segments.slice(first), 1, writeOne, done)
   }
@@ -311,7 +303,7 @@ class Recovery {
     this.done(null, this.outcome(quarantined, lostBytes))
   }
 
-  private outcome(quarantined: string | null, lostBytes: number): Recovered {
+  private outcome(quarantined: string | null, lostBytes: number): RecoveryResult {
     return { epochs: this.epochs, endOffset: this.next, quarantined, lostBytes, detail: this.detail }
   }
 
@@ -322,23 +314,23 @@ class Recovery {
   private failed(error: unknown): void {
     if (!(error instanceof IoError)) throw error
     if (error.code !== 'EIO') return this.done(error, this.outcome(null, 0))
-    if (this.request.again === true || error instanceof Unreadable) return this.finish(error.message, 0)
+    if (this.request.isRetry === true || error instanceof UnreadableError) return this.finish(error.message, 0)
     // The epoch history was changed during the failed check, so read the whole log.
-    recoverLog({ ...this.request, epochs: null, again: true }, this.done)
+    recoverLog({ ...this.request, epochs: null, isRetry: true }, this.done)
   }
 }
 
 /** Reads the first batch header of a file, or less if the file is shorter. */
-export function readBeginning(disk: Disk, path: string, done: Done<Uint8Array>): void {
+export function readFirstHeader(disk: Disk, path: string, done: Done<Uint8Array>): void {
   const header = new Uint8Array(BATCH_HEADER_BYTES)
   disk.open(path, 'read', (error, file) => {
     if (error !== null) return done(error, header)
-    file.read(0, header, (unread, count) => file.close(() => done(unread, header.subarray(0, count))))
+    file.read(0, header, (readError, count) => file.close(() => done(readError, header.subarray(0, count))))
   })
 }
 
 /** Reads a part of a file and writes it to the same place. It is on disk when `done` is called. */
-function writeOverItself(
+function rewriteInPlace(
   disk: Disk,
   path: string,
   { from, to }: { readonly from: number; readonly to: number },
@@ -346,12 +338,12 @@ function writeOverItself(
 ): void {
   disk.open(path, 'overwrite', (error, file) => {
     if (error !== null) return done(error)
-    const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
+    const end: Done<void> = (failed) => file.close((closeError) => done(failed ?? closeError))
     const step = (at: number): void => {
       if (at >= to) return end(null)
       const into = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, to - at))
-      file.read(at, into, (unread, count) => {
-        if (unread !== null || count === 0) return end(unread)
+      file.read(at, into, (readError, count) => {
+        if (readError !== null || count === 0) return end(readError)
         file.writeAt(at, [into.subarray(0, count)], (failed) => (failed === null ? step(at + count) : end(failed)))
       })
     }

@@ -1,4 +1,12 @@
-import { type DirEntry, type Disk, type Done, IoError, parentOf, readSmallFile, replaceSmallFile } from '@millrace/base'
+import {
+  type DirEntry,
+  type Disk,
+  type Done,
+  IoError,
+  parentPath,
+  readSmallFile,
+  replaceSmallFile,
+} from '@millrace/base'
 import { BATCH_HEADER_BYTES, encodeGap, leaderEpoch } from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
@@ -15,11 +23,11 @@ import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { type DirListing, readListing, type RescuedFile } from '../segment/dir-listing.ts'
 import { REPAIRED } from '../log/quarantine.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
-import { readPartitionOf } from './dir-survey.ts'
-import { readBeginning } from './log-recovery.ts'
+import { readTopicPartition } from './dir-scan.ts'
+import { readFirstHeader } from './log-recovery.ts'
 import { type LostOffsets, RepairNotes } from './repair-notes.ts'
 import { type RepairedFile, RepairWriter } from './repair-writer.ts'
-import { findRuns, MAX_OFFSETS, type Run, type SalvageRequest } from './segment-salvage.ts'
+import { findRuns, MAX_OFFSETS, type BatchRun, type SalvageRequest } from './segment-salvage.ts'
 
 export interface RepairRequest {
   readonly disk: Disk
@@ -28,7 +36,7 @@ export interface RepairRequest {
   /** Reports what is lost, and changes nothing. */
   readonly dryRun: boolean
   /** Called before each segment is read, with the bytes of those before it and of all. */
-  readonly reads?: (bytes: number, total: number) => void
+  readonly onProgress?: (bytes: number, total: number) => void
 }
 
 /**
@@ -54,13 +62,13 @@ export type RepairOutcome =
  */
 export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): void {
   const { disk, dir } = request
-  disk.list(parentOf(dir), (error, directory) => {
+  disk.list(parentPath(dir), (error, directory) => {
     if (error !== null) return done(error, { kind: 'open' })
     if (directory.every(({ name }) => name !== CLEAN_SHUTDOWN)) return done(null, { kind: 'open' })
     disk.list(dir, (failed, entries) => {
       if (failed !== null) return done(failed, { kind: 'open' })
-      readPartitionOf(disk, dir, (unread, named) => {
-        if (unread !== null) return done(unread, { kind: 'open' })
+      readTopicPartition(disk, dir, (readError, named) => {
+        if (readError !== null) return done(readError, { kind: 'open' })
         const name = named === null ? '' : dirName(named.topic, named.partition)
         new Repair({ ...request, name, entries }, readListing(dir, entries)).run(done)
       })
@@ -76,7 +84,7 @@ interface SegmentFile {
   readonly size: number
 }
 
-type Parts = (Run | Uint8Array)[]
+type SegmentContent = (BatchRun | Uint8Array)[]
 
 class Repair {
   private readonly request: NamedRequest
@@ -148,8 +156,8 @@ class Repair {
 
   private readCheckpoints(done: Done<void>): void {
     const { disk, dir, name, entries } = this.request
-    const directory = parentOf(dir)
-    const reading = (path: string, take: (bytes: Uint8Array | null) => void): Step => {
+    const directory = parentPath(dir)
+    const readStep = (path: string, take: (bytes: Uint8Array | null) => void): Step => {
       return (ended) =>
         readSmallFile(disk, path, (error, bytes) => {
           if (error === null) take(bytes)
@@ -160,20 +168,20 @@ class Repair {
       bytes === null ? null : parseOffsets(bytes)
     inOrder(
       [
-        reading(`${directory}/${LOG_STARTS}`, (bytes) => {
+        readStep(`${directory}/${LOG_STARTS}`, (bytes) => {
           const starts = offsets(bytes)
           this.logStart = starts === null ? (this.segments[0]?.baseOffset ?? 0) : (starts.get(name) ?? 0)
         }),
         ...[HIGH_WATERMARKS, RECOVERY_POINTS].map((checkpoint) =>
-          reading(`${directory}/${checkpoint}`, (bytes) => {
+          readStep(`${directory}/${checkpoint}`, (bytes) => {
             this.knownEnd = Math.max(this.knownEnd, offsets(bytes)?.get(name) ?? 0)
           }),
         ),
-        reading(`${dir}/${QUARANTINED}`, (bytes) => {
+        readStep(`${dir}/${QUARANTINED}`, (bytes) => {
           const text = new TextDecoder().decode(bytes ?? new Uint8Array(0))
           this.notes.resume(text, (copy) => entries.some((entry) => entry.name === copy))
         }),
-        reading(`${dir}/${LEADER_EPOCHS}`, (bytes) => {
+        readStep(`${dir}/${LEADER_EPOCHS}`, (bytes) => {
           this.knownEpoch = (bytes === null ? null : parseEpochs(bytes))?.at(-1)?.epoch ?? Number.POSITIVE_INFINITY
         }),
       ],
@@ -200,9 +208,9 @@ class Repair {
   }
 
   private read(at: number, done: Done<void>): void {
-    const { reads } = this.request
+    const { onProgress } = this.request
     const segment = this.segments[at] as SegmentFile
-    reads?.(bytesIn(this.segments.slice(0, at)), bytesIn(this.segments))
+    onProgress?.(totalBytes(this.segments.slice(0, at)), totalBytes(this.segments))
     if (segment === this.listing.rescued) return this.readRescued(this.listing.rescued, done)
     this.findLastEpoch(at, (error, knownEpoch) =>
       error === null ? this.readSegment(at, knownEpoch, done) : done(error),
@@ -219,7 +227,7 @@ class Repair {
     if (rescued === null) return done(null, this.knownEpoch)
     const next = this.segments[at + 1] as SegmentFile
     const name = next === rescued ? rescuedFileName(rescued) : segmentFileName(next.baseOffset, 'log')
-    readBeginning(disk, `${dir}/${name}`, (error, header) => {
+    readFirstHeader(disk, `${dir}/${name}`, (error, header) => {
       const following = header.length < BATCH_HEADER_BYTES ? Number.POSITIVE_INFINITY : leaderEpoch(header, 0)
       done(error, Math.max(this.knownEpoch, following))
     })
@@ -232,14 +240,14 @@ class Repair {
     const path = `${dir}/${segmentFileName(baseOffset, 'log')}`
     const expectedEnd = Number.isFinite(below) ? below : this.knownEnd
     const { epoch } = this
-    const parts: Parts = []
+    const parts: SegmentContent = []
     this.salvage({ path, size, baseOffset, below, expectedEnd, epoch, knownEpoch }, parts, (error) => {
       if (error !== null) return done(error)
       parts.push(...this.gapUntil(expectedEnd))
       const [only] = parts
       const kept = only === undefined || only instanceof Uint8Array ? 0 : only.to - only.from
-      const isWhole = kept === size && parts.every((part) => !(part instanceof Uint8Array))
-      if (!isWhole) this.files.push({ baseOffset, size, parts })
+      const isIntact = kept === size && parts.every((part) => !(part instanceof Uint8Array))
+      if (!isIntact) this.files.push({ baseOffset, size, parts })
       done(this.checkLength(baseOffset))
     })
   }
@@ -251,7 +259,7 @@ class Repair {
   private readRescued(rescued: RescuedFile, done: Done<void>): void {
     const { dir } = this.request
     const { segments } = this.listing
-    const parts: Parts = []
+    const parts: SegmentContent = []
     const take = (name: string, size: number, lowestEpoch: number): Step => {
       // The checkpoint of the leader epochs is older than these batches.
       const limits = {
@@ -284,7 +292,7 @@ class Repair {
   }
 
   /** Adds the valid batches of a file to `parts`, with gaps between them. */
-  private salvage(file: Omit<SalvageRequest, 'sawGap'>, parts: Parts, done: Done<void>): void {
+  private salvage(file: Omit<SalvageRequest, 'sawGap'>, parts: SegmentContent, done: Done<void>): void {
     findRuns(this.request.disk, { ...file, sawGap: (from, to) => this.notes.sawGap(from, to) }, (error, runs) => {
       for (const run of runs) {
         parts.push(...this.gapUntil(run.baseOffset), run)
@@ -312,6 +320,6 @@ class Repair {
   }
 }
 
-function bytesIn(segments: readonly SegmentFile[]): number {
+function totalBytes(segments: readonly SegmentFile[]): number {
   return segments.reduce((sum, { size }) => sum + size, 0)
 }

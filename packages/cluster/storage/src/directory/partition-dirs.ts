@@ -1,18 +1,21 @@
-import { type Done, IoError, isShortage, LIMITS } from '@millrace/base'
+import { type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
 import type { CreateLog, PartitionLog } from '../types.ts'
 import { deletedDirName, dirName, STRAY, strayDirName } from '../disk/file-names.ts'
-import { attempted, inOrder, shared, type Step } from '../disk/flow.ts'
+import { tryIo, inOrder, coalesce, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
-import { hasMaxLag } from '../compaction/choice.ts'
+import { hasMaxLag } from '../compaction/plan.ts'
 import { PartitionDirClaims, randomHex } from './dir-claims.ts'
-import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
+import { createLog, createLogs, type CreationDeps, NO_LOG, type ParentDir, type PendingLog } from './log-creation.ts'
 import { type CopiedLog, installCopy } from './log-installation.ts'
 
+/** If this many logs wait for their creation, they are created together. */
+const GROUP_LOGS = 128
+
 /** The parent log directory. */
-export interface PartitionDirServices extends CreationServices {
+export interface PartitionDirDeps extends CreationDeps {
   readonly closing: boolean
   /** Returns the step that removes an earlier log with this name from the log directory's files; null if they mention none. */
-  forgetting(name: string): Step | null
+  forgetStep(name: string): Step | null
 }
 
 /**
@@ -20,21 +23,21 @@ export interface PartitionDirServices extends CreationServices {
  * new log can then reuse it.
  */
 export class PartitionDirs {
-  private readonly directory: PartitionDirServices
+  private readonly directory: PartitionDirDeps
   /** Syncs all earlier name changes. */
-  private readonly syncNames: Step
+  private readonly syncDirEntries: Step
   private readonly claims: PartitionDirClaims
   private readonly open = new Map<string, SegmentedLog>()
   /** The logs being created, each with the callbacks that wait for it. */
   private readonly creating = new Set<(() => void)[]>()
-  private readonly creations: (() => void)[] = []
+  private readonly creationQueue: PendingLog[] = []
   /** The names of deleted logs whose directories could not be renamed yet, each with the shortage. */
-  private readonly leaving = new Map<string, IoError>()
+  private readonly pendingDeletes = new Map<string, IoError>()
 
-  constructor(directory: PartitionDirServices) {
+  constructor(directory: PartitionDirDeps) {
     this.directory = directory
     this.claims = new PartitionDirClaims(directory.world, directory.path)
-    this.syncNames = shared((done) => directory.world.disk.syncDir(directory.path, done))
+    this.syncDirEntries = coalesce((done) => directory.world.disk.syncDir(directory.path, done))
   }
 
   logs(): Iterable<SegmentedLog> {
@@ -47,31 +50,45 @@ export class PartitionDirs {
 
   adopt(log: SegmentedLog): void {
     this.open.set(log.name, log)
-    this.claims.hold(log.dir)
+    this.claims.reserve(log.dir)
   }
 
   create(request: CreateLog, done: Done<PartitionLog>): void {
     const problem = this.rejection(dirName(request.topic, request.partition))
     if (problem !== null) return void this.directory.world.timers.after(0, () => done(problem, NO_LOG))
-    const begin = (): void => {
-      const ended: (() => void)[] = []
-      this.creating.add(ended)
-      this.createNow(request, (error, log) => {
-        this.creating.delete(ended)
-        this.creations.shift()?.()
-        done(error, log)
-        for (const call of ended) call()
-      })
+    this.creationQueue.push({ request, done })
+    this.beginCreations()
+  }
+
+  private beginCreations(): void {
+    const queue = this.creationQueue
+    while (queue.length > 0 && this.creating.size < LIMITS.parallelLogs) {
+      const next = queue.splice(0, queue.length >= GROUP_LOGS ? GROUP_LOGS : 1)
+      this.createNow(next.map((pending) => this.track(pending)))
     }
-    if (this.creating.size < LIMITS.parallelLogs) begin()
-    else this.creations.push(begin)
+  }
+
+  /** Counts a log as being created until it is reported. */
+  private track({ request, done }: PendingLog): PendingLog {
+    const waiting: (() => void)[] = []
+    this.creating.add(waiting)
+    const ended: Done<SegmentedLog> = (error, log) => {
+      const rejected = error ?? this.rejection(log.name)
+      if (rejected === null) this.adopt(log)
+      else if (error === null) log.release()
+      this.creating.delete(waiting)
+      this.beginCreations()
+      done(rejected, rejected === null ? log : NO_LOG)
+      for (const call of waiting) call()
+    }
+    return { request, done: ended }
   }
 
   /**
    * Calls `done` when all logs that are being created now exist or have failed. The journal may have their start offsets, which a checkpoint would not
    * have: after a crash a log that begins above offset 0 would seem to have lost records.
    */
-  untilCreated(done: Done<void>): void {
+  awaitCreations(done: Done<void>): void {
     let missing = this.creating.size
     if (missing === 0) return done(null)
     for (const ended of this.creating) ended.push(() => --missing === 0 && done(null))
@@ -81,28 +98,29 @@ export class PartitionDirs {
     const { failed, path } = this.directory
     if (failed !== null) return failed
     if (this.open.has(name)) return new IoError('EEXIST', `${path}/${name}`, 'the log already exists')
-    return this.leaving.get(name) ?? null
+    return this.pendingDeletes.get(name) ?? null
   }
 
-  private createNow(request: CreateLog, done: Done<PartitionLog>): void {
-    const name = dirName(request.topic, request.partition)
+  private createNow(group: readonly PendingLog[]): void {
+    const { directory, claims, syncDirEntries } = this
+    const parent: ParentDir = { claims, syncDirEntries }
     // The on-disk state of a deleted log with the same name must be removed first.
-    const forget = this.directory.forgetting(name)
-    if (forget !== null)
-      return forget((error) => {
-        const rejected = error ?? this.rejection(name)
-        if (rejected === null) this.createNow(request, done)
-        else done(rejected, NO_LOG)
-      })
-    createLog(this.directory, { claims: this.claims, syncNames: this.syncNames }, request, (error, log) => {
-      const rejected = error ?? this.rejection(name)
-      if (rejected !== null) {
-        if (error === null) log.release()
-        return done(rejected, NO_LOG)
-      }
-      this.adopt(log)
-      done(null, log)
-    })
+    for (const { request } of group) {
+      const forget = directory.forgetStep(dirName(request.topic, request.partition))
+      if (forget !== null) return forget((error) => this.createUnlessRejected(group, error))
+    }
+    if (group.length === 1) createLog(directory, parent, group[0] as PendingLog)
+    else createLogs(directory, parent, group)
+  }
+
+  private createUnlessRejected(group: readonly PendingLog[], error: IoError | null): void {
+    const accepted: PendingLog[] = []
+    for (const pending of group) {
+      const rejected = error ?? this.rejection(dirName(pending.request.topic, pending.request.partition))
+      if (rejected === null) accepted.push(pending)
+      else pending.done(rejected, NO_LOG)
+    }
+    if (accepted.length > 0) this.createNow(accepted)
   }
 
   /** Makes a complete copy one of these logs. The checkpoints have it when `done` is called. */
@@ -112,8 +130,8 @@ export class PartitionDirs {
     const rejection = (): IoError | null =>
       directory.closing ? new IoError('ECLOSED', directory.path, 'the log directory is closing') : this.rejection(name)
     if (rejection() !== null) return done(rejection(), NO_LOG)
-    claims.claim(copy.topic, copy.partition, (unclaimed, dir) => {
-      if (unclaimed !== null) return done(unclaimed, NO_LOG)
+    claims.claim(copy.topic, copy.partition, (claimError, dir) => {
+      if (claimError !== null) return done(claimError, NO_LOG)
       installCopy(directory, copy, dir, (error, log) => {
         const rejected = error ?? rejection()
         if (rejected === null) return this.adoptCopy(log, done)
@@ -128,7 +146,7 @@ export class PartitionDirs {
     const { journal } = directory
     this.adopt(log)
     // The entry changes nothing. Its group records that the entries of an earlier log of this partition are obsolete.
-    journal?.changed(log, { op: 'trim', from: log.logStart })
+    journal?.addChange(log, { op: 'trim', from: log.logStart })
     inOrder(
       [(ended) => directory.checkpoint(ended), (ended) => (journal === null ? ended(null) : journal.flush(ended))],
       (error) => {
@@ -141,43 +159,43 @@ export class PartitionDirs {
   delete(log: PartitionLog): void {
     const { directory } = this
     const { world, space, remover, path } = directory
-    const own = this.retire(log)
+    const own = this.unregister(log)
     // If the log has moved, its compactions no longer erase what this journal has of it.
     if (hasMaxLag(own)) directory.journal?.eraseSoon()
     const target = `${path}/${deletedDirName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
-      const rejected = attempted(() => space.withReserve(() => world.disk.renameNow(own.dir, target)))
-      if (rejected === null) this.leaving.delete(own.name)
-      else this.leaving.set(own.name, rejected)
+      const rejected = tryIo(() => space.withReserve(() => world.disk.renameBlocking(own.dir, target)))
+      if (rejected === null) this.pendingDeletes.delete(own.name)
+      else this.pendingDeletes.set(own.name, rejected)
       return rejected
     }
     const steps = [
-      directory.untilRoom((ended) => ended(rename())),
+      directory.retryOnExhaustion((ended) => ended(rename())),
       (ended: Done<void>) => {
         this.claims.release(own.dir)
         remover.removeLater([target], own.config.fileDeleteDelayMs)
         ended(null)
       },
-      directory.untilRoom(this.syncNames),
+      directory.retryOnExhaustion(this.syncDirEntries),
     ]
     inOrder(steps, (error) => {
       // If the log directory is closed during a shortage, the next startup finds a log that belongs to no topic.
-      if (error !== null && !(directory.closing && isShortage(error))) directory.fail(error)
+      if (error !== null && !(directory.closing && isResourceShortage(error))) directory.fail(error)
     })
   }
 
   moveAside(log: PartitionLog, done: Done<void>): void {
     const { world, path } = this.directory
-    const own = this.retire(log)
+    const own = this.unregister(log)
     // Nothing is moved yet if this fails, so the caller can retry.
     world.disk.mkdir(`${path}/${STRAY}`, (error) => {
       if (error !== null) return done(error)
-      this.putAside(own, done)
+      this.moveToStray(own, done)
     })
   }
 
   /** Moves the directory of a log into `stray/`, and syncs the names. */
-  putAside({ dir, topic, partition }: Pick<SegmentedLog, 'dir' | 'topic' | 'partition'>, done: Done<void>): void {
+  moveToStray({ dir, topic, partition }: Pick<SegmentedLog, 'dir' | 'topic' | 'partition'>, done: Done<void>): void {
     const { world, path } = this.directory
     const { disk, log } = world
     const stray = `${path}/${STRAY}`
@@ -186,11 +204,11 @@ export class PartitionDirs {
       (ended) => disk.mkdir(stray, ended),
       (ended) => disk.rename(dir, target, ended),
       (ended) => disk.syncDir(stray, ended),
-      this.syncNames,
+      this.syncDirEntries,
     ]
     inOrder(
       // Retry each step separately: once the directory is moved, a retry would not find it.
-      steps.map((step) => this.directory.untilRoom(step)),
+      steps.map((step) => this.directory.retryOnExhaustion(step)),
       (error) => {
         const fields = { path: dir, to: target }
         if (error === null) this.claims.release(dir)
@@ -210,7 +228,7 @@ export class PartitionDirs {
   }
 
   /** Closes the log and removes it from the list, so that its name can be used again. */
-  private retire(log: PartitionLog): SegmentedLog {
+  private unregister(log: PartitionLog): SegmentedLog {
     const own = log as SegmentedLog
     own.release()
     this.open.delete(own.name)

@@ -1,13 +1,13 @@
 import { type DirEntry, type Disk, type Done, type File, IoError, LIMITS } from '@millrace/base'
-import { PROVISIONAL_FILE, segmentFileName } from '../disk/file-names.ts'
-import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
-import type { Run } from './segment-salvage.ts'
+import { PROVISIONAL_SUFFIX, segmentFileName } from '../disk/file-names.ts'
+import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import type { BatchRun } from './segment-salvage.ts'
 
 /** Suffix of the copy of a damaged segment file. */
 const DAMAGED_FILE = '.damaged'
 
 /** A part of a file, in bytes. */
-type Part = Pick<Run, 'path' | 'from' | 'to'>
+type FileRange = Pick<BatchRun, 'path' | 'from' | 'to'>
 
 /** A segment that a repair changes. */
 export interface RepairedFile {
@@ -15,7 +15,7 @@ export interface RepairedFile {
   /** The size of the damaged file; null if it is missing. */
   readonly size: number | null
   /** The new content; null if the segment is not needed any more. */
-  readonly parts: readonly (Part | Uint8Array)[] | null
+  readonly parts: readonly (FileRange | Uint8Array)[] | null
 }
 
 /** Changes the files of a log for a repair. Each file that it replaces or removes is kept under another name. */
@@ -50,29 +50,29 @@ export class RepairWriter {
       return (ended) => disk.remove(index, (error) => ended(error?.code === 'ENOENT' ? null : error))
     }
     const steps: Step[] = [remove('index'), remove('timeindex')]
-    const syncNames: Step = (ended) => disk.syncDir(dir, ended)
+    const syncDirEntries: Step = (ended) => disk.syncDir(dir, ended)
     if (parts === null) steps.push((ended) => disk.rename(path, copy, ended))
     else if (size === null) steps.push(this.create(path, parts))
-    else steps.push(this.create(copy, [{ path, from: 0, to: size }]), syncNames, this.create(path, parts))
-    inOrder([...steps, syncNames], done)
+    else steps.push(this.create(copy, [{ path, from: 0, to: size }]), syncDirEntries, this.create(path, parts))
+    inOrder([...steps, syncDirEntries], done)
   }
 
   /** The file gets its name when it is complete. */
-  private create(path: string, parts: readonly (Part | Uint8Array)[]): Step {
-    const provisional = path + PROVISIONAL_FILE
+  private create(path: string, parts: readonly (FileRange | Uint8Array)[]): Step {
+    const provisional = path + PROVISIONAL_SUFFIX
     return (done) =>
       this.fill(provisional, parts, (error) =>
         error === null ? this.disk.rename(provisional, path, done) : done(error),
       )
   }
 
-  private fill(path: string, parts: readonly (Part | Uint8Array)[], done: Done<void>): void {
+  private fill(path: string, parts: readonly (FileRange | Uint8Array)[], done: Done<void>): void {
     const { disk } = this
     disk.open(path, 'create', (error, file) => {
       if (error !== null) return done(error)
-      const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
-      const add = (part: Part | Uint8Array, ended: Done<void>): void => {
-        if (part instanceof Uint8Array) ended(attempted(() => file.appendNow([part])))
+      const end: Done<void> = (failed) => file.close((closeError) => done(failed ?? closeError))
+      const add = (part: FileRange | Uint8Array, ended: Done<void>): void => {
+        if (part instanceof Uint8Array) ended(tryIo(() => file.appendBlocking([part])))
         else copyBytes(disk, part, file, ended)
       }
       eachLimited(parts, 1, add, (failed) => (failed === null ? file.sync(end) : end(failed)))
@@ -81,18 +81,17 @@ export class RepairWriter {
 }
 
 /** Appends the bytes `from` to `to` of a file to another one. */
-// oxlint-disable-next-line max-params -- the source, the target and the callback.
-function copyBytes(disk: Disk, { path, from, to }: Part, into: File, done: Done<void>): void {
+function copyBytes(disk: Disk, { path, from, to }: FileRange, into: File, done: Done<void>): void {
   disk.open(path, 'read', (error, file) => {
     if (error !== null) return done(error)
-    const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
+    const end: Done<void> = (failed) => file.close((closeError) => done(failed ?? closeError))
     const step = (at: number): void => {
       if (at >= to) return end(null)
       const bytes = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, to - at))
-      file.read(at, bytes, (unread, count) => {
-        if (unread !== null) return end(unread)
+      file.read(at, bytes, (readError, count) => {
+        if (readError !== null) return end(readError)
         if (count === 0) return end(new IoError('EIO', path, 'the file is shorter than expected'))
-        const failed = attempted(() => into.appendNow([bytes.subarray(0, count)]))
+        const failed = tryIo(() => into.appendBlocking([bytes.subarray(0, count)]))
         if (failed === null) step(at + count)
         else end(failed)
       })

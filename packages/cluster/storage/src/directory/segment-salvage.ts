@@ -6,7 +6,7 @@ import { headerProblem, walkBatches } from '../segment/batch-walk.ts'
 export const MAX_OFFSETS = 2 ** 31
 
 /** Contiguous valid batches: the bytes `from` to `to` of a file. */
-export interface Run {
+export interface BatchRun {
   readonly path: string
   readonly from: number
   readonly to: number
@@ -36,7 +36,7 @@ export interface SalvageRequest {
  * Finds the valid batches of a segment, including those after corrupt data. The checksum of a batch does not cover its offset and its leader epoch,
  * so a batch is skipped if these do not fit the batches around it. Fails if the file cannot be read.
  */
-export function findRuns(disk: Disk, request: SalvageRequest, done: Done<readonly Run[]>): void {
+export function findRuns(disk: Disk, request: SalvageRequest, done: Done<readonly BatchRun[]>): void {
   new RunSearch(disk, request, done).walk(0)
 }
 
@@ -52,14 +52,14 @@ interface Batch {
 class RunSearch {
   private readonly disk: Disk
   private readonly request: SalvageRequest
-  private readonly done: Done<readonly Run[]>
-  private readonly runs: Run[] = []
+  private readonly done: Done<readonly BatchRun[]>
+  private readonly runs: BatchRun[] = []
   private next: number
   private epoch: number
   /** The last batch found. The next one decides whether it is kept. */
   private last: Batch | null = null
 
-  constructor(disk: Disk, request: SalvageRequest, done: Done<readonly Run[]>) {
+  constructor(disk: Disk, request: SalvageRequest, done: Done<readonly BatchRun[]>) {
     this.disk = disk
     this.request = request
     this.done = done
@@ -72,7 +72,7 @@ class RunSearch {
     const visit = (bytes: Uint8Array, at: number, position: number, length: number): boolean => {
       const [base, end] = [baseOffset(bytes, at), nextOffset(bytes, at)]
       if (isGap(bytes, at)) this.request.sawGap(base, end)
-      this.found({
+      this.onBatch({
         from: position,
         to: position + length,
         baseOffset: base,
@@ -94,35 +94,35 @@ class RunSearch {
     this.disk.open(path, 'read', (error, file) => {
       if (error !== null) return this.done(error, [])
       const window = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, Math.max(size - from, 0)))
-      const look = (position: number): void => {
+      const scanFrom = (position: number): void => {
         const wanted = Math.min(window.length, size - position)
         if (wanted < BATCH_HEADER_BYTES) return file.close(() => this.finish())
         file.read(position, window.subarray(0, wanted), (failed, count) => {
           if (failed !== null) return file.close(() => this.done(failed, []))
-          const at = this.headerIn(window.subarray(0, count), size - position)
+          const at = this.findHeader(window.subarray(0, count), size - position)
           if (at >= 0) file.close(() => this.walk(position + at))
           else if (count < wanted) file.close(() => this.finish())
-          else look(position + wanted - BATCH_HEADER_BYTES + 1)
+          else scanFrom(position + wanted - BATCH_HEADER_BYTES + 1)
         })
       }
-      look(from)
+      scanFrom(from)
     })
   }
 
-  /** The position of the first batch header that may belong to this segment; -1 if there is none. `room` is the remaining file size. */
-  private headerIn(bytes: Uint8Array, room: number): number {
+  /** The position of the first batch header that may belong to this segment; -1 if there is none. `remaining` is the remaining file size. */
+  private findHeader(bytes: Uint8Array, remaining: number): number {
     const { baseOffset: first, below } = this.request
     const limit = Math.min(below, first + MAX_OFFSETS)
     for (let at = 0; at <= bytes.length - BATCH_HEADER_BYTES; at++) {
       // Most positions fail this test, which is cheap.
       if (magic(bytes, at) !== 2) continue
       const base = baseOffset(bytes, at)
-      if (base >= first && base < limit && headerProblem(bytes, at, room - at) === null) return at
+      if (base >= first && base < limit && headerProblem(bytes, at, remaining - at) === null) return at
     }
     return -1
   }
 
-  private found(batch: Batch): void {
+  private onBatch(batch: Batch): void {
     if (this.last !== null) this.decide(this.last, batch)
     this.last = batch
   }
@@ -130,17 +130,17 @@ class RunSearch {
   private decide(batch: Batch, following: Batch | null): void {
     const { path, below, expectedEnd, knownEpoch } = this.request
     // After a hole the offset is trusted only if the next batch agrees.
-    const isInPlace =
+    const isOffsetValid =
       batch.baseOffset === this.next ||
       (batch.baseOffset > this.next && batch.endOffset <= (following?.baseOffset ?? expectedEnd))
-    const isInEpoch =
+    const isEpochValid =
       batch.epoch === this.epoch || (batch.epoch > this.epoch && batch.epoch <= (following?.epoch ?? knownEpoch))
-    if (!isInPlace || !isInEpoch || batch.endOffset > below) return
+    if (!isOffsetValid || !isEpochValid || batch.endOffset > below) return
     this.next = batch.endOffset
     this.epoch = batch.epoch
     const run = this.runs.at(-1)
     const continues = run?.to === batch.from && run.endOffset === batch.baseOffset
-    const { from, baseOffset: base } = continues ? (this.runs.pop() as Run) : batch
+    const { from, baseOffset: base } = continues ? (this.runs.pop() as BatchRun) : batch
     this.runs.push({ path, from, to: batch.to, baseOffset: base, endOffset: batch.endOffset, lastEpoch: batch.epoch })
   }
 

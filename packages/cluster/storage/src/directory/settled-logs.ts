@@ -1,8 +1,8 @@
 import {
   type Disk,
   type Done,
-  inGroups,
-  inTurns,
+  batchSteps,
+  runInTurns,
   type IoError,
   LIMITS,
   replaceSmallFile,
@@ -12,7 +12,7 @@ import {
 } from '@millrace/base'
 import type { EpochStart } from '../types.ts'
 import { SETTLED_LOGS } from '../disk/file-names.ts'
-import { shared } from '../disk/flow.ts'
+import { coalesce } from '../disk/flow.ts'
 import type { DirListing } from '../segment/dir-listing.ts'
 import { encodeSettledLogs, type SegmentSizes, type SettledLog } from '../journal/settled-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
@@ -29,16 +29,15 @@ export class SettledLogs {
   private readonly path: string
   private readonly journalId: Uint8Array
   private readonly logs: () => Iterable<SegmentedLog>
-  private readonly lines = new WeakMap<SegmentedLog, Line>()
+  private readonly lines = new WeakMap<SegmentedLog, CachedEntry>()
   private firstNeeded = 1
   private ended: IoError | null = null
   /** The partitions that the file on disk may mention. */
   private mentioned = new Set<string>()
-  private readonly writeNext = shared((done) => {
-    inTurns(this.timers, inGroups(LIMITS.settledLogsPerTurn, this.prepare()), () => this.writeNow(done))
+  private readonly writeNext = coalesce((done) => {
+    runInTurns(this.timers, batchSteps(LIMITS.settledLogsPerTurn, this.prepare()), () => this.writeNow(done))
   })
 
-  // oxlint-disable-next-line max-params -- a directory, its journal and its logs.
   constructor({ disk, timers }: World, path: string, journalId: Uint8Array, logs: () => Iterable<SegmentedLog>) {
     this.disk = disk
     this.timers = timers
@@ -68,7 +67,7 @@ export class SettledLogs {
     let bytes = 0
     for (const log of Array.from(this.logs())) {
       if (this.ended !== null || bytes >= LIMITS.settledFileBytes) return
-      if (!log.closed) bytes += this.textOf(log)?.length ?? 0
+      if (!log.closed) bytes += this.formatEntry(log)?.length ?? 0
       yield
     }
   }
@@ -79,7 +78,7 @@ export class SettledLogs {
     const lines: string[] = []
     let bytes = 0
     for (const log of this.logs()) {
-      const text = bytes < LIMITS.settledFileBytes ? this.textOf(log) : null
+      const text = bytes < LIMITS.settledFileBytes ? this.formatEntry(log) : null
       if (text === null) continue
       bytes += text.length
       names.add(log.name)
@@ -95,15 +94,15 @@ export class SettledLogs {
   }
 
   /** The log's entry; null if part of it may not be on disk. */
-  private textOf(log: SegmentedLog): string | null {
-    const segment = completeSegment(log)
+  private formatEntry(log: SegmentedLog): string | null {
+    const segment = syncedSegmentSizes(log)
     if (segment === null) return null
     const { generation, endOffset, epochs } = log
     const known = this.lines.get(log)
     const isSame =
       known?.generation === generation && known.endOffset === endOffset && known.epochs === epochs.checkpointed
     if (isSame && known.segment.every((size, at) => size === segment[at])) return known.text
-    const state = stateOf(log)
+    const state = encodeState(log)
     const { name, topicId } = log
     const text = JSON.stringify({ name, topicId, endOffset, segment, epochs: epochs.checkpointed, state })
     this.lines.set(log, { generation, endOffset, segment, epochs: epochs.checkpointed, text })
@@ -112,7 +111,7 @@ export class SettledLogs {
 }
 
 /** The entry of a log, and what it was made from. */
-interface Line {
+interface CachedEntry {
   readonly generation: number
   readonly endOffset: number
   readonly segment: SegmentSizes
@@ -121,11 +120,12 @@ interface Line {
 }
 
 /** The sizes of the last segment's files if the whole log is on disk, and all checkpoints agree with it; else null. */
-function completeSegment(log: SegmentedLog): SegmentSizes | null {
+function syncedSegmentSizes(log: SegmentedLog): SegmentSizes | null {
   const { active, endOffset, epochs } = log
   const { index, size, baseOffset } = active
-  const isOnDisk = log.sync.isComplete && log.recoveryPoint === endOffset && log.highestRecoveryPoint === endOffset
-  const isWhole = active.delayedBytes === 0 && !log.truncation.isDelayed && index.dirtyFiles.length === 0
+  const isOnDisk =
+    log.sync.isFullySynced && log.recoveryPoint === endOffset && log.offsets.highestRecoveryPoint === endOffset
+  const isWhole = active.bufferedBytes === 0 && !log.truncation.isDelayed && index.dirtyFiles.length === 0
   if (
     !isOnDisk ||
     !isWhole ||
@@ -140,7 +140,7 @@ function completeSegment(log: SegmentedLog): SegmentSizes | null {
     : [baseOffset, size, offsets.fileBytes, times.fileBytes]
 }
 
-function stateOf({ snapshots, endOffset }: SegmentedLog): string | null {
+function encodeState({ snapshots, endOffset }: SegmentedLog): string | null {
   if (snapshots === null) return null
   const state = snapshots.smallState(LIMITS.settledStateBytes)
   if (state !== null) return Buffer.from(state).toString('base64')

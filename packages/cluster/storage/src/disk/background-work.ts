@@ -24,7 +24,7 @@ export class BackgroundWork {
     this.world = world
   }
 
-  /** Call before each step of long work. If it returns false, continue with `later`. Begins a turn if there is none. */
+  /** Call before each step of long work. If it returns false, continue with `enqueue`. Begins a turn if there is none. */
   mayContinue(): boolean {
     if (!this.isBusy) {
       this.begin(0)
@@ -37,7 +37,7 @@ export class BackgroundWork {
   }
 
   /** Runs the job in a later turn, after those already queued. */
-  later(job: () => void): void {
+  enqueue(job: () => void): void {
     this.waiting.push(job)
     if (!this.isBusy) this.schedule()
   }
@@ -48,7 +48,7 @@ export class BackgroundWork {
       const step = work.next()
       if (step.done === true) return done(step.value)
     }
-    this.later(() => this.run(work, done))
+    this.enqueue(() => this.run(work, done))
   }
 
   private get hasTime(): boolean {

@@ -31,7 +31,7 @@ export class DiskSpace {
   private readonly reserved: ReservedSpace
   private timer: Timer | null = null
   private ended = false
-  private asking = false
+  private polling = false
   /** Space is reserved from the second check on, so that it does not slow down startup. */
   private started = false
 
@@ -42,7 +42,7 @@ export class DiskSpace {
   }
 
   start(): void {
-    this.reserved.find(() => this.ask())
+    this.reserved.detect(() => this.poll())
   }
 
   end(): void {
@@ -53,21 +53,21 @@ export class DiskSpace {
   /** Counts an append. Checks the disk at once if the reserve may be reached. */
   wrote(bytes: number): void {
     this.freeBytes -= bytes
-    if (!this.full && this.freeBytes < this.options.reserveBytes) this.ask()
+    if (!this.full && this.freeBytes < this.options.reserveBytes) this.poll()
   }
 
   /** Call this after a write failed with ENOSPC. Releases the reserved space, so that the next write can succeed. */
-  noSpace(error: IoError): void {
+  onDiskFull(error: IoError): void {
     this.freeBytes = 0
     this.reserved.release()
     this.setFull(this.options.reserveBytes > 0, error)
-    this.ask()
+    this.poll()
   }
 
   /** Releases the reserved space for a file that must be written. */
   release(): void {
     this.reserved.release()
-    this.ask()
+    this.poll()
   }
 
   /**
@@ -79,13 +79,13 @@ export class DiskSpace {
       return change()
     } catch (error) {
       if (!(error instanceof IoError) || error.code !== 'ENOSPC') throw error
-      this.noSpace(error)
+      this.onDiskFull(error)
       return change()
     }
   }
 
   /** Whether there is space for temporary data of this size, as in a compaction. */
-  hasRoomFor(bytes: number): boolean {
+  hasSpaceFor(bytes: number): boolean {
     return this.freeBytes - bytes >= this.options.reserveBytes / 2
   }
 
@@ -95,21 +95,21 @@ export class DiskSpace {
     return options.reserveBytes * HYSTERESIS + (reserved.held ? 0 : reserved.bytes)
   }
 
-  private ask(): void {
-    if (this.asking || this.ended) return
-    this.asking = true
+  private poll(): void {
+    if (this.polling || this.ended) return
+    this.polling = true
     this.timer?.cancel()
     const { disk, timers } = this.options.world
-    const again = (): void => {
-      this.asking = false
+    const scheduleNext = (): void => {
+      this.polling = false
       this.started = true
-      if (!this.ended) this.timer = timers.after(this.full ? POLL_WHEN_FULL_US : POLL_US, () => this.ask())
+      if (!this.ended) this.timer = timers.after(this.full ? POLL_WHEN_FULL_US : POLL_US, () => this.poll())
     }
     disk.volume(this.options.path, (error, volume) => {
-      if (error !== null || this.ended) return again()
+      if (error !== null || this.ended) return scheduleNext()
       this.freeBytes = volume.freeBytes
       this.totalBytes = volume.totalBytes
-      this.update(again)
+      this.update(scheduleNext)
     })
   }
 
@@ -127,7 +127,7 @@ export class DiskSpace {
 
   /** Reserves space again. This also proves that writes succeed; free space in `statfs` is not enough, for example with quotas. */
   private reserve(done: () => void): void {
-    this.reserved.make((rejected) => {
+    this.reserved.create((rejected) => {
       if (rejected === null) this.setFull(false)
       else if (rejected.code === 'ENOSPC') this.setFull(true, rejected)
       done()

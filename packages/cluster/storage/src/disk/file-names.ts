@@ -32,27 +32,27 @@ export const STRAY = 'stray'
 export const FUTURE_REPLICAS = 'future-replicas'
 /** The default directory of the cache for reads from tiered storage. No partition can have this name. */
 export const REMOTE_CACHE = 'remote-log-cache'
-export const DELETED_FILE = '.deleted'
+export const DELETED_SUFFIX = '.deleted'
 /** Suffix of a segment file that is not part of the log yet. Kafka has no such file. */
-export const PROVISIONAL_FILE = '.new'
+export const PROVISIONAL_SUFFIX = '.new'
 
 /** `00000000000000000042.7.log.new`. The number makes the name unique, because a log can restart at the same offset several times. */
 export function provisionalFileName(baseOffset: number, number: number): string {
-  return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${number}.log${PROVISIONAL_FILE}`
+  return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${number}.log${PROVISIONAL_SUFFIX}`
 }
 
 /** Suffix of a segment file that compaction wrote. */
-export const CLEANED_FILE = '.cleaned'
+export const CLEANED_SUFFIX = '.cleaned'
 /** `<base offset>.swapping`: a compacted segment is replacing others. Kafka has no such file. */
-const SWAP_MARK = /^(\d{20})\.swapping$/
-const DELETED_DIR = '-delete'
-const MARKED_DIR = /^(.+)\+[0-9a-f]{16}$/
-const MARK_DIGITS = 16
-const MARKED_TOPIC_LENGTH = 200
+const SWAP_MARKER = /^(\d{20})\.swapping$/
+const DELETED_DIR_SUFFIX = '-delete'
+const SUFFIXED_DIR = /^(.+)\+[0-9a-f]{16}$/
+const SUFFIX_DIGITS = 16
+const SUFFIXED_TOPIC_LENGTH = 200
 const LOG_FILE =
   /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|earlier-producers|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
 /** Used only to decide what to log. Nothing is deleted because it is missing here. */
-const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
+const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,
   HIGH_WATERMARKS,
   LOG_STARTS,
@@ -98,34 +98,34 @@ export interface SnapshotName {
  */
 export function snapshotFileName({ endOffset, since }: SnapshotName): string {
   const stem = String(endOffset).padStart(OFFSET_DIGITS, '0')
-  return since === null ? `${stem}.snapshot` : `${stem}.${since}.snapshot${PROVISIONAL_FILE}`
+  return since === null ? `${stem}.snapshot` : `${stem}.${since}.snapshot${PROVISIONAL_SUFFIX}`
 }
 
 /** Null for the name of any other file. */
-export function snapshotOfName(name: string): SnapshotName | null {
+export function parseSnapshotName(name: string): SnapshotName | null {
   const [, end, before] = /^(\d{20})(?:\.snapshot|\.(0|[1-9]\d*)\.snapshot\.new)$/.exec(name) ?? []
-  const [endOffset, since] = [offsetOf(end), offsetOf(before)]
+  const [endOffset, since] = [parseOffset(end), parseOffset(before)]
   if (endOffset === null || (before !== undefined && (since === null || since >= endOffset))) return null
   return { endOffset, since }
 }
 
 /** The base offset of a segment's log file, or null for any other name. */
-export function baseOffsetOfName(name: string): number | null {
-  return offsetOf(/^(\d{20})\.log$/.exec(name)?.[1])
+export function parseSegmentName(name: string): number | null {
+  return parseOffset(/^(\d{20})\.log$/.exec(name)?.[1])
 }
 
-function offsetOf(digits: string | undefined): number | null {
+function parseOffset(digits: string | undefined): number | null {
   const offset = digits === undefined ? Number.NaN : Number(digits)
   return Number.isSafeInteger(offset) ? offset : null
 }
 
-export function swapMarkName(baseOffset: number): string {
+export function swapMarkerName(baseOffset: number): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.swapping`
 }
 
 /** The base offset in the name of a swap marker, or null for any other name. */
-export function baseOffsetOfMark(name: string): number | null {
-  const digits = SWAP_MARK.exec(name)?.[1]
+export function parseSwapMarkerName(name: string): number | null {
+  const digits = SWAP_MARKER.exec(name)?.[1]
   return digits === undefined ? null : Number(digits)
 }
 
@@ -141,9 +141,9 @@ export function rescuedFileName({ baseOffset, tailEpoch }: RescuedName): string 
 }
 
 /** Parses the name of a rescued file; null for any other name. */
-export function rescuedOfName(name: string): RescuedName | null {
+export function parseRescuedName(name: string): RescuedName | null {
   const match = /^(\d{20})\.(0|[1-9]\d{0,9})\.journal$/.exec(name)
-  const baseOffset = offsetOf(match?.[1])
+  const baseOffset = parseOffset(match?.[1])
   return baseOffset === null ? null : { baseOffset, tailEpoch: Number(match?.[2]) }
 }
 
@@ -153,7 +153,7 @@ export function journalFileName(slot: number): string {
 }
 
 /** The number of a journal's file, or null for any other name. */
-export function slotOfName(name: string): number | null {
+export function parseJournalName(name: string): number | null {
   const digits = JOURNAL_FILE.exec(name)?.[1]
   return digits === undefined ? null : Number(digits)
 }
@@ -165,21 +165,21 @@ export function dirName(topic: string, partition: number): string {
 
 /** Whether a new log may use this directory name, even on a case-insensitive file system. No other reserved name ends in a dash and a number. */
 export function isUsableDirName(name: string): boolean {
-  return name.length <= MAX_NAME_BYTES && !isDated(name) && slotOfName(name.toLowerCase()) === null
+  return name.length <= MAX_NAME_BYTES && !endsWithDate(name) && parseJournalName(name.toLowerCase()) === null
 }
 
 /** Whether a name ends like `backup-20261226`. No cluster can run a topic with that many partitions. */
-export function isDated(name: string): boolean {
+export function endsWithDate(name: string): boolean {
   return /-\d{8,}$/.test(name)
 }
 
-export interface NamedPartition {
+export interface TopicPartition {
   readonly topic: string
   readonly partition: number
 }
 
 /** The topic and partition in a directory's name; null for any other name. */
-export function partitionOfDir(name: string): NamedPartition | null {
+export function parseDirName(name: string): TopicPartition | null {
   const match = /^([a-zA-Z0-9._-]{1,249})-(0|[1-9]\d{0,9})$/.exec(name)
   const partition = Number(match?.[2])
   if (match === null || !(partition < 2 ** 31)) return null
@@ -187,25 +187,25 @@ export function partitionOfDir(name: string): NamedPartition | null {
 }
 
 /** `<topic>-<partition>+<id>`, for a log that cannot have its plain name. No topic has a plus in its name. */
-export function markedDirName(topic: string, partition: number, id: string): string {
-  return `${dirName(topic.slice(0, MARKED_TOPIC_LENGTH), partition)}+${id.slice(0, MARK_DIGITS)}`
+export function suffixedDirName(topic: string, partition: number, id: string): string {
+  return `${dirName(topic.slice(0, SUFFIXED_TOPIC_LENGTH), partition)}+${id.slice(0, SUFFIX_DIGITS)}`
 }
 
 /** Parses the name of a marked directory; null for any other name. If the topic may be shortened, the file {@link TOPIC_NAME} has the full name. */
-export function partitionOfMarkedDir(name: string): (NamedPartition & { readonly isShortened: boolean }) | null {
-  const named = partitionOfDir(MARKED_DIR.exec(name)?.[1] ?? '')
-  return named === null ? null : { ...named, isShortened: named.topic.length === MARKED_TOPIC_LENGTH }
+export function parseSuffixedDirName(name: string): (TopicPartition & { readonly isShortened: boolean }) | null {
+  const named = parseDirName(SUFFIXED_DIR.exec(name)?.[1] ?? '')
+  return named === null ? null : { ...named, isShortened: named.topic.length === SUFFIXED_TOPIC_LENGTH }
 }
 
 /** `<topic>-<partition>.<id>-delete`. A topic name that is too long for the file system is shortened. */
 export function deletedDirName(topic: string, partition: number, id: string): string {
-  const suffix = `.${id}${DELETED_DIR}`
+  const suffix = `.${id}${DELETED_DIR_SUFFIX}`
   return dirName(topic, partition).slice(0, MAX_NAME_BYTES - suffix.length) + suffix
 }
 
 export function isDeletedDir(name: string): boolean {
   const stem = /^(.+)\.[0-9a-f]+-delete$/.exec(name)?.[1]
-  return stem !== undefined && (partitionOfDir(stem) !== null || name.length === MAX_NAME_BYTES)
+  return stem !== undefined && (parseDirName(stem) !== null || name.length === MAX_NAME_BYTES)
 }
 
 /** Whether a file in a partition directory has a name that a log gives its files, also while they are written or deleted. */
@@ -214,8 +214,8 @@ export function isLogFile(name: string): boolean {
 }
 
 /** Whether a node or a file system keeps an entry with this name in a log directory, other than a partition directory. */
-export function isDirectoryEntry(name: string): boolean {
-  return DIRECTORY_ENTRIES.has(name.replace(/\.tmp$/, '')) || slotOfName(name) !== null
+export function isKnownEntry(name: string): boolean {
+  return KNOWN_ENTRIES.has(name.replace(/\.tmp$/, '')) || parseJournalName(name) !== null
 }
 
 /** The name of a partition directory inside `stray/`. */

@@ -1,8 +1,8 @@
 import { baseName, type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
 import { isOwn } from '../segment/dir-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { DELETED_FILE, isDeletedDir } from './file-names.ts'
-import { attempted, eachLimited } from './flow.ts'
+import { DELETED_SUFFIX, isDeletedDir } from './file-names.ts'
+import { tryIo, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
 
 /** Syncs need the disk and the thread pool, too, and must not wait behind thousands of removals. */
@@ -41,7 +41,7 @@ export class FileRemover {
   *removeInSteps(paths: Iterable<string>): Steps {
     const renamed: string[] = []
     for (const path of paths) {
-      const rejected = attempted(() => renamed.push(this.renameAway(path, DELETED_FILE) ?? path + DELETED_FILE))
+      const rejected = tryIo(() => renamed.push(this.renameForDeletion(path, DELETED_SUFFIX) ?? path + DELETED_SUFFIX))
       if (rejected !== null) this.remove(path, () => undefined)
       yield
     }
@@ -81,7 +81,7 @@ export class FileRemover {
   private removeDir(path: string, done: Done<void>): void {
     if (this.ended) return done(null)
     this.world.disk.list(path, (error, entries) => {
-      if (error !== null) return this.removed(path, error, done)
+      if (error !== null) return this.afterRemove(path, error, done)
       // Removing a directory starts the removal of all its files at once.
       if (entries.length <= LIMITS.removedDirectoryFiles && entries.every(isOwn)) return this.remove(path, done)
       const foreign: string[] = []
@@ -100,10 +100,10 @@ export class FileRemover {
 
   private remove(path: string, done: Done<void>): void {
     if (this.ended) done(null)
-    else this.world.disk.remove(path, (error) => this.removed(path, error, done))
+    else this.world.disk.remove(path, (error) => this.afterRemove(path, error, done))
   }
 
-  private removed(path: string, error: IoError | null, done: Done<void>): void {
+  private afterRemove(path: string, error: IoError | null, done: Done<void>): void {
     const isRetry = this.retried.delete(path)
     if (error === null || error.code === 'ENOENT') return done(null)
     // A whole log should not stay after one transient error. Only the name of such a directory is never reused.
@@ -114,23 +114,29 @@ export class FileRemover {
     done(null)
   }
 
+  /** Frees the names of these files at once, and removes the files after the delay. Throws `IoError`. */
+  discard(paths: readonly string[], delayMs = 0): void {
+    const renamed = paths.map((path) => this.renameForDeletion(path, DELETED_SUFFIX)).filter((path) => path !== null)
+    this.removeLater(renamed, delayMs)
+  }
+
   /** Frees the name of a file at once, and removes the file soon. Throws `IoError`. */
   removeFile(path: string): void {
-    const renamed = this.renameAway(path, DELETED_FILE)
+    const renamed = this.renameForDeletion(path, DELETED_SUFFIX)
     if (renamed !== null) this.removeLater([renamed], 0)
   }
 
   /** Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`. */
-  renameAway(path: string, suffix: string): string | null {
+  renameForDeletion(path: string, suffix: string): string | null {
     try {
-      this.space.withReserve(() => this.world.disk.renameNow(path, path + suffix))
+      this.space.withReserve(() => this.world.disk.renameBlocking(path, path + suffix))
       return path + suffix
     } catch (error) {
       if (!(error instanceof IoError)) throw error
       if (error.code === 'ENOENT') return null
       // An earlier file with this name may still be read, and Windows cannot replace an open file.
-      if (error.code === 'EBUSY' && suffix.length < MAX_SUFFIXES * DELETED_FILE.length)
-        return this.renameAway(path, suffix + DELETED_FILE)
+      if (error.code === 'EBUSY' && suffix.length < MAX_SUFFIXES * DELETED_SUFFIX.length)
+        return this.renameForDeletion(path, suffix + DELETED_SUFFIX)
       throw error
     }
   }

@@ -45,7 +45,7 @@ export function inOrder(steps: readonly Step[], done: Done<void>): void {
 }
 
 /** Runs a step for many callers: all calls that arrive while it runs share the next run. */
-export function shared(step: Step): Step {
+export function coalesce(step: Step): Step {
   let waiting: Done<void>[] = []
   let running = false
   const begin = (): void => {
@@ -65,7 +65,7 @@ export function shared(step: Step): Step {
 }
 
 /** Runs a file operation. Returns its `IoError`, or null if it succeeded. */
-export function attempted(run: () => void): IoError | null {
+export function tryIo(run: () => void): IoError | null {
   try {
     run()
     return null

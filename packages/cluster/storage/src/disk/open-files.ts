@@ -17,13 +17,17 @@ interface Handle {
   readonly writable: boolean
 }
 
+/** A search for a file to close passes this many unsynced ones again and again. It sets further ones aside. */
+const MAX_REVISITED = 64
+
 /** Limits the number of open log files, and closes the least recently used ones. */
 export class OpenFiles {
   private readonly disk: Disk
   private readonly limit: number
   private readonly overLimit: () => void
-  /** In LRU order. */
   private readonly handles = new Map<FileOwner, Handle>()
+  /** In LRU order. A file that was set aside returns when it is used or synced. */
+  private readonly candidates = new Set<FileOwner>()
   private readonly opening = new Map<FileOwner, Done<File>[]>()
 
   /** `overLimit` is called when more than `limit` files stay open because they are not synced. */
@@ -38,50 +42,50 @@ export class OpenFiles {
   }
 
   /** Returns the file, and opens it synchronously if necessary. Throws `IoError`. */
-  now(owner: FileOwner): File {
+  getBlocking(owner: FileOwner): File {
     const handle = this.handles.get(owner)
-    if (handle !== undefined && (handle.writable || !owner.writable)) return this.used(owner, handle)
-    const file = this.disk.openNow(owner.logPath, owner.writable ? 'append' : 'read')
-    return this.keep(owner, file)
+    if (handle !== undefined && (handle.writable || !owner.writable)) return this.touch(owner, handle)
+    const file = this.disk.openBlocking(owner.logPath, owner.writable ? 'append' : 'read')
+    return this.add(owner, file)
   }
 
   /** Adds a file that was just created. */
-  keep(owner: FileOwner, file: File): File {
-    return this.hold(owner, { file, writable: owner.writable })
+  add(owner: FileOwner, file: File): File {
+    return this.insert(owner, { file, writable: owner.writable })
   }
 
   /** Gets the file for reading, and opens it in the background if necessary. `done` may be called synchronously. */
-  later(owner: FileOwner, done: Done<File>): void {
+  get(owner: FileOwner, done: Done<File>): void {
     const handle = this.handles.get(owner)
-    if (handle !== undefined) return done(null, this.used(owner, handle))
+    if (handle !== undefined) return done(null, this.touch(owner, handle))
     const waiting = this.opening.get(owner)
     if (waiting !== undefined) return void waiting.push(done)
     const waiters = [done]
     this.opening.set(owner, waiters)
-    this.disk.open(owner.logPath, 'read', (error, file) => this.opened(owner, waiters, error, file))
+    this.disk.open(owner.logPath, 'read', (error, file) => this.onOpened(owner, waiters, error, file))
   }
 
-  // oxlint-disable-next-line max-params -- the two arguments of a callback, and the callers that wait.
-  private opened(owner: FileOwner, waiters: readonly Done<File>[], error: IoError | null, file: File): void {
+  private onOpened(owner: FileOwner, waiters: readonly Done<File>[], error: IoError | null, file: File): void {
     // If the owner was closed, removed or opened synchronously meanwhile, use this handle only for the reads that wait.
     const awaited = this.opening.get(owner) === waiters
     if (awaited) this.opening.delete(owner)
     if (error === null && awaited && !this.handles.has(owner) && owner.removed !== true)
-      this.hold(owner, { file, writable: false })
+      this.insert(owner, { file, writable: false })
     for (const done of waiters) done(error, file)
     if (error === null && this.handles.get(owner)?.file !== file) file.close(() => undefined)
   }
 
-  private hold(owner: FileOwner, handle: Handle): File {
+  private insert(owner: FileOwner, handle: Handle): File {
     this.close(owner)
     this.handles.set(owner, handle)
-    this.trim(owner)
+    this.candidates.add(owner)
+    this.evict(owner)
     return handle.file
   }
 
-  private used(owner: FileOwner, handle: Handle): File {
-    this.handles.delete(owner)
-    this.handles.set(owner, handle)
+  private touch(owner: FileOwner, handle: Handle): File {
+    this.candidates.delete(owner)
+    this.candidates.add(owner)
     return handle.file
   }
 
@@ -91,20 +95,24 @@ export class OpenFiles {
     const handle = this.handles.get(owner)
     if (handle === undefined) return
     this.handles.delete(owner)
+    this.candidates.delete(owner)
     handle.file.close(() => undefined)
   }
 
-  /** Call this after a sync: more files can be closed. */
-  synced(): void {
-    this.trim(null)
+  /** Call this after a sync of these files: they can be closed. */
+  synced(owners: readonly FileOwner[]): void {
+    for (const owner of owners) if (this.handles.has(owner)) this.candidates.add(owner)
+    this.evict(null)
   }
 
   /** Closes files above the limit, but not `needed` and not unsynced ones. */
-  private trim(needed: FileOwner | null): void {
+  private evict(needed: FileOwner | null): void {
     if (this.handles.size <= this.limit) return
-    for (const owner of this.handles.keys()) {
-      if (owner.unsynced || owner === needed) continue
-      this.close(owner)
+    let unsynced = 0
+    for (const owner of this.candidates) {
+      if (owner === needed) continue
+      if (!owner.unsynced) this.close(owner)
+      else if (++unsynced > MAX_REVISITED) this.candidates.delete(owner)
       if (this.handles.size <= this.limit) return
     }
     this.overLimit()

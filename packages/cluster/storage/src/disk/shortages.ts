@@ -14,11 +14,11 @@ const MEMORY = 'the system is out of memory: free memory, or give the node more'
  * Logs when a directory's files cannot be opened or written for lack of file descriptors or memory, or because they are in use, and when that is over. The
  * work waits meanwhile. `DiskSpace` does the same for disk space.
  */
-export class Shortages {
+export class ShortageReporter {
   private readonly world: World
   private readonly path: string
   private timer: Timer | null = null
-  private beganUs = 0
+  private startedUs = 0
   private isReported = false
 
   constructor(world: World, path: string) {
@@ -27,16 +27,16 @@ export class Shortages {
   }
 
   /** How long the current shortage has lasted; 0 if there is none. */
-  get lastsUs(): number {
-    return this.timer === null ? 0 : this.world.clock.monotonicUs() - this.beganUs
+  get durationUs(): number {
+    return this.timer === null ? 0 : this.world.clock.monotonicUs() - this.startedUs
   }
 
   /** Call this after each call that failed for lack of a resource. */
-  met(error: IoError): void {
+  record(error: IoError): void {
     const { world, path } = this
-    if (this.timer === null) this.beganUs = world.clock.monotonicUs()
+    if (this.timer === null) this.startedUs = world.clock.monotonicUs()
     // On Windows the directory of every deleted log is busy for a moment, until its files are closed.
-    if (!this.isReported && (error.code !== 'EBUSY' || this.lastsUs > 2 * QUIET_US)) {
+    if (!this.isReported && (error.code !== 'EBUSY' || this.durationUs > 2 * QUIET_US)) {
       this.isReported = true
       const event = `writes to ${path} are blocked and retried every second, because ${REASONS[error.code] ?? MEMORY}`
       world.log.error({ path, reason: error.message }, event)

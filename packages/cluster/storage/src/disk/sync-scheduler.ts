@@ -30,10 +30,10 @@ export class SyncScheduler {
   /** In the order in which they became dirty. */
   private readonly dirty = new Set<SyncTarget>()
   /** Targets for the next round, even if it is not a round over everything. */
-  private readonly hurried = new Set<SyncTarget>()
+  private readonly urgent = new Set<SyncTarget>()
   private timer: Timer | null = null
-  private asked = false
-  private all = false
+  private scheduled = false
+  private syncAll = false
   private running = false
   private ended = false
   private failure: IoError | null = null
@@ -54,19 +54,19 @@ export class SyncScheduler {
   /** Syncs the target in the background, from the end of this turn on. Null means everything that is dirty. */
   syncSoon(target: SyncTarget | null): void {
     if (this.ended) return
-    if (target === null) this.all = true
-    else this.hurried.add(target)
-    if (this.asked || this.running) return
-    this.asked = true
+    if (target === null) this.syncAll = true
+    else this.urgent.add(target)
+    if (this.scheduled || this.running) return
+    this.scheduled = true
     this.options.timers.endOfTurn(() => {
-      this.asked = false
+      this.scheduled = false
       if (!this.running) this.begin()
     })
   }
 
   forget(target: SyncTarget): void {
     this.dirty.delete(target)
-    this.hurried.delete(target)
+    this.urgent.delete(target)
   }
 
   /** Syncs everything that was written before this call. `done` gets an error if a sync failed. */
@@ -88,7 +88,7 @@ export class SyncScheduler {
     this.failure ??= why
     this.timer?.cancel()
     this.dirty.clear()
-    this.hurried.clear()
+    this.urgent.clear()
     const { waiting } = this
     this.waiting = []
     if (waiting.length > 0) this.options.timers.after(0, () => this.reject(waiting))
@@ -100,12 +100,12 @@ export class SyncScheduler {
 
   private begin(): void {
     if (this.ended) return
-    const served = this.waiting
+    const waiters = this.waiting
     this.waiting = []
-    const targets = new Set(this.hurried)
-    this.hurried.clear()
-    if (served.length > 0 || this.all) {
-      this.all = false
+    const targets = new Set(this.urgent)
+    this.urgent.clear()
+    if (waiters.length > 0 || this.syncAll) {
+      this.syncAll = false
       this.timer?.cancel()
       this.timer = null
       for (const target of this.dirty) targets.add(target)
@@ -118,20 +118,20 @@ export class SyncScheduler {
       begun.push(work)
       work.run(done)
     }
-    eachLimited([...targets], LIMITS.parallelSyncs, run, (error) => this.finish(begun, served, error))
+    eachLimited([...targets], LIMITS.parallelSyncs, run, (error) => this.finish(begun, waiters, error))
   }
 
-  private finish(begun: readonly SyncWork[], served: readonly Done<void>[], error: IoError | null): void {
+  private finish(begun: readonly SyncWork[], waiters: readonly Done<void>[], error: IoError | null): void {
     this.running = false
-    if (this.ended) return this.reject(served)
-    if (error !== null) return this.failed(error, [...served, ...this.waiting])
+    if (this.ended) return this.reject(waiters)
+    if (error !== null) return this.fail(error, [...waiters, ...this.waiting])
     for (const work of begun) work.finished()
     this.options.roundEnded()
-    for (const done of served) done(null)
-    if (!this.running && (this.waiting.length > 0 || this.hurried.size > 0 || this.all)) this.begin()
+    for (const done of waiters) done(null)
+    if (!this.running && (this.waiting.length > 0 || this.urgent.size > 0 || this.syncAll)) this.begin()
   }
 
-  private failed(error: IoError, waiting: readonly Done<void>[]): void {
+  private fail(error: IoError, waiting: readonly Done<void>[]): void {
     this.waiting = []
     this.end(error)
     this.options.failed(error)

@@ -1,5 +1,5 @@
-import { type DirEntry, type Disk, type Done, type File, IoError, type OpenHow, type Volume } from '@millrace/base'
-import type { DiskCall, StallWatch } from './stall-watch.ts'
+import { type DirEntry, type Disk, type Done, type File, IoError, type OpenMode, type Volume } from '@millrace/base'
+import type { DiskCall, DiskWatchdog } from './disk-watchdog.ts'
 
 /** A synchronous call was not made, because it would block the event loop. Like any shortage it has changed nothing, and can be retried. */
 export class DiskStalled extends IoError {
@@ -8,74 +8,74 @@ export class DiskStalled extends IoError {
   }
 }
 
-/** A disk whose calls all go through a {@link StallWatch}. While it is stalled, synchronous calls throw {@link DiskStalled}. */
+/** A disk whose calls all go through a {@link DiskWatchdog}. While it is stalled, synchronous calls throw {@link DiskStalled}. */
 export class WatchedDisk implements Disk {
   private readonly disk: Disk
-  private readonly watch: StallWatch
+  private readonly watchdog: DiskWatchdog
   private readonly isSyncAwaited: (path: string) => boolean
 
   /** `isSyncAwaited` returns whether clients wait for the syncs of a file. */
-  constructor(disk: Disk, watch: StallWatch, isSyncAwaited: (path: string) => boolean) {
+  constructor(disk: Disk, watchdog: DiskWatchdog, isSyncAwaited: (path: string) => boolean) {
     this.disk = disk
-    this.watch = watch
+    this.watchdog = watchdog
     this.isSyncAwaited = isSyncAwaited
   }
 
-  open(path: string, how: OpenHow, done: Done<File>): void {
-    this.awaited<File>(
+  open(path: string, how: OpenMode, done: Done<File>): void {
+    this.runAwaited<File>(
       path,
       (ended) => this.disk.open(path, how, ended),
-      (error, file) => done(error, error === null ? this.watched(file) : file),
+      (error, file) => done(error, error === null ? this.wrap(file) : file),
     )
   }
 
-  openNow(path: string, how: OpenHow): File {
-    checkResponsive(this.watch, path)
-    return this.watched(this.disk.openNow(path, how))
+  openBlocking(path: string, how: OpenMode): File {
+    checkResponsive(this.watchdog, path)
+    return this.wrap(this.disk.openBlocking(path, how))
   }
 
   list(path: string, done: Done<readonly DirEntry[]>): void {
-    this.awaited(path, (ended, progressed) => this.disk.list(path, ended, progressed), done)
+    this.runAwaited(path, (ended, progressed) => this.disk.list(path, ended, progressed), done)
   }
 
   mkdir(path: string, done: Done<void>): void {
-    this.awaited(path, (ended) => this.disk.mkdir(path, ended), done)
+    this.runAwaited(path, (ended) => this.disk.mkdir(path, ended), done)
   }
 
   rename(from: string, to: string, done: Done<void>): void {
-    this.awaited(from, (ended) => this.disk.rename(from, to, ended), done)
+    this.runAwaited(from, (ended) => this.disk.rename(from, to, ended), done)
   }
 
-  renameNow(from: string, to: string): void {
-    checkResponsive(this.watch, from)
-    this.disk.renameNow(from, to)
+  renameBlocking(from: string, to: string): void {
+    checkResponsive(this.watchdog, from)
+    this.disk.renameBlocking(from, to)
   }
 
   remove(path: string, done: Done<void>): void {
-    this.watch.run({ kind: 'background', path, run: (ended) => this.disk.remove(path, ended) }, done)
+    this.watchdog.run({ kind: 'background', path, run: (ended) => this.disk.remove(path, ended) }, done)
   }
 
   syncDir(path: string, done: Done<void>): void {
-    this.awaited(path, (ended) => this.disk.syncDir(path, ended), done)
+    this.runAwaited(path, (ended) => this.disk.syncDir(path, ended), done)
   }
 
   volume(path: string, done: Done<Volume>): void {
-    this.awaited(path, (ended) => this.disk.volume(path, ended), done)
+    this.runAwaited(path, (ended) => this.disk.volume(path, ended), done)
   }
 
-  private awaited<T>(path: string, run: DiskCall<T>['run'], done: Done<T>): void {
-    this.watch.run({ kind: 'awaited', path, run }, done)
+  private runAwaited<T>(path: string, run: DiskCall<T>['run'], done: Done<T>): void {
+    this.watchdog.run({ kind: 'awaited', path, run }, done)
   }
 
-  private watched(file: File): File {
-    return new WatchedFile(file, this.watch, this.isSyncAwaited(file.path) ? 'awaited' : 'background')
+  private wrap(file: File): File {
+    return new WatchedFile(file, this.watchdog, this.isSyncAwaited(file.path) ? 'awaited' : 'background')
   }
 }
 
 class WatchedFile implements File {
   readonly path: string
   private readonly file: File
-  private readonly watch: StallWatch
+  private readonly watchdog: DiskWatchdog
   private readonly syncKind: DiskCall<void>['kind']
   private readonly openedSize: number
   /** The size at the last sync; null before the first. An earlier process may have left all of the file unsynced. */
@@ -84,10 +84,10 @@ class WatchedFile implements File {
   private calls = 0
   private closing: (() => void) | null = null
 
-  constructor(file: File, watch: StallWatch, syncKind: DiskCall<void>['kind']) {
+  constructor(file: File, watchdog: DiskWatchdog, syncKind: DiskCall<void>['kind']) {
     this.path = file.path
     this.file = file
-    this.watch = watch
+    this.watchdog = watchdog
     this.syncKind = syncKind
     this.openedSize = file.size
   }
@@ -96,14 +96,14 @@ class WatchedFile implements File {
     return this.file.size
   }
 
-  sizeNow(): number {
-    checkResponsive(this.watch, this.path)
-    return this.file.sizeNow?.() ?? this.size
+  sizeBlocking(): number {
+    checkResponsive(this.watchdog, this.path)
+    return this.file.sizeBlocking?.() ?? this.size
   }
 
-  appendNow(parts: readonly Uint8Array[]): void {
-    checkResponsive(this.watch, this.path)
-    this.file.appendNow(parts)
+  appendBlocking(parts: readonly Uint8Array[]): void {
+    checkResponsive(this.watchdog, this.path)
+    this.file.appendBlocking(parts)
   }
 
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
@@ -114,14 +114,14 @@ class WatchedFile implements File {
     this.run({ kind: 'awaited', path: this.path, run: (ended) => this.file.read(at, into, ended) }, done)
   }
 
-  readNow(at: number, into: Uint8Array): number {
-    checkResponsive(this.watch, this.path)
-    return this.file.readNow(at, into)
+  readBlocking(at: number, into: Uint8Array): number {
+    checkResponsive(this.watchdog, this.path)
+    return this.file.readBlocking(at, into)
   }
 
-  truncateNow(size: number): void {
-    checkResponsive(this.watch, this.path)
-    this.file.truncateNow(size)
+  truncateBlocking(size: number): void {
+    checkResponsive(this.watchdog, this.path)
+    this.file.truncateBlocking(size)
   }
 
   sync(done: Done<void>, kind = this.syncKind): void {
@@ -138,7 +138,7 @@ class WatchedFile implements File {
   close(done: Done<void>): void {
     const earlier = this.closing
     const close = (): void =>
-      this.watch.run({ kind: 'closing', path: this.path, run: (ended) => this.file.close(ended) }, done)
+      this.watchdog.run({ kind: 'closing', path: this.path, run: (ended) => this.file.close(ended) }, done)
     if (this.calls === 0) return close()
     this.closing = () => {
       earlier?.()
@@ -146,14 +146,14 @@ class WatchedFile implements File {
     }
   }
 
-  closeNow(): void {
-    if (this.file.closeNow === undefined || this.calls > 0 || this.watch.stalled) this.close(() => undefined)
-    else this.file.closeNow()
+  closeBlocking(): void {
+    if (this.file.closeBlocking === undefined || this.calls > 0 || this.watchdog.stalled) this.close(() => undefined)
+    else this.file.closeBlocking()
   }
 
   private run<T>(call: DiskCall<T>, done: Done<T>): void {
     this.calls++
-    this.watch.run(call, (error, value) => {
+    this.watchdog.run(call, (error, value) => {
       const { closing } = this
       if (--this.calls === 0 && closing !== null) {
         this.closing = null
@@ -173,7 +173,7 @@ export function syncAppends(file: File, done: Done<void>): void {
   else file.sync(done)
 }
 
-function checkResponsive({ abandoned, stalled }: StallWatch, path: string): void {
+function checkResponsive({ abandoned, stalled }: DiskWatchdog, path: string): void {
   if (abandoned !== null) throw abandoned
   if (stalled) throw new DiskStalled(path)
 }

@@ -1,5 +1,5 @@
 import { LIMITS, type Retained, type Timer, type World } from '@millrace/base'
-import type { Pending } from './group.ts'
+import type { PendingEntry } from './group.ts'
 
 /** An entry without its batches. */
 const ENTRY_BYTES = 256
@@ -17,16 +17,16 @@ export class JournalBacklog {
   private logged = false
   private readonly world: World
   private readonly path: string
-  private readonly shrunk: () => void
+  private readonly onDrain: () => void
 
-  /** `shrunk` is called when the backlog is no longer too large. */
-  constructor(world: World, path: string, shrunk: () => void) {
+  /** `onDrain` is called when the backlog is no longer too large. */
+  constructor(world: World, path: string, onDrain: () => void) {
     this.world = world
     this.path = path
-    this.shrunk = shrunk
+    this.onDrain = onDrain
   }
 
-  added(bytes: number): void {
+  add(bytes: number): void {
     this.bytes += bytes + ENTRY_BYTES
     if (this.isTooLarge || this.bytes <= LIMITS.journalBacklogBytes) return
     this.isTooLarge = true
@@ -46,7 +46,7 @@ export class JournalBacklog {
     if (this.logged)
       this.world.log.info({ path: this.path }, `the disk of ${this.path} has caught up: producers resume`)
     this.logged = false
-    this.shrunk()
+    this.onDrain()
   }
 
   end(): void {
@@ -65,7 +65,7 @@ export class JournalBacklog {
  * The memory of queued entries. Only producers get backpressure: each leader may fill its window, and the first slabs are shared with the
  * tail cache. The spare buffers are for requests admitted before the backlog was too large, and for coordinators.
  */
-export function retainedBy(pending: readonly Pending[]): Retained {
+export function retainedBy(pending: readonly PendingEntry[]): Retained {
   const views = pending.flatMap(({ slab, batches }) => (slab === null ? batches : [slab.bytes]))
   const limitBytes = LIMITS.journalBacklogBytes + LIMITS.tailCacheBytes + 4 * LIMITS.replicationWindowBytes
   return { views, limitBytes, spareBuffers: 32 }

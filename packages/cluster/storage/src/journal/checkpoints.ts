@@ -20,8 +20,8 @@ export class JournalCheckpoints {
   private readonly firstPending: () => number
   private timer: Timer | null = null
   private running = false
-  private asked = false
-  private uncovered = false
+  private requested = false
+  private dirty = false
   /** Something changed since the timer was set. */
   private busy = false
   private waitedUs = 0
@@ -39,9 +39,9 @@ export class JournalCheckpoints {
 
   /** Call this when something is added to the journal. */
   changed(): void {
-    this.uncovered = true
+    this.dirty = true
     this.busy = true
-    if (this.timer === null && !this.running) this.waitForQuiet()
+    if (this.timer === null && !this.running) this.waitForIdle()
   }
 
   /** Call this for appends that are not written to the journal. They fill none of its files, which would cause a checkpoint. */
@@ -52,7 +52,7 @@ export class JournalCheckpoints {
 
   /** Begins a checkpoint, now or after the running one. */
   due(): void {
-    if (this.running) this.asked = true
+    if (this.running) this.requested = true
     else this.begin()
   }
 
@@ -72,11 +72,11 @@ export class JournalCheckpoints {
     for (const done of waiting) done(why)
   }
 
-  private waitForQuiet(): void {
+  private waitForIdle(): void {
     this.busy = false
     this.timer = this.timers.after(LIMITS.journalQuietUs, () => {
       this.waitedUs += LIMITS.journalQuietUs
-      if (this.busy && this.waitedUs < LIMITS.journalCheckpointUs) this.waitForQuiet()
+      if (this.busy && this.waitedUs < LIMITS.journalCheckpointUs) this.waitForIdle()
       else this.begin()
     })
   }
@@ -88,8 +88,8 @@ export class JournalCheckpoints {
     this.waitedUs = 0
     this.skippedBytes = 0
     this.running = true
-    this.asked = false
-    this.uncovered = false
+    this.requested = false
+    this.dirty = false
     const covered = this.firstPending()
     const { waiting } = this
     this.waiting = []
@@ -99,8 +99,8 @@ export class JournalCheckpoints {
       for (const done of waiting) done(error ?? this.ended)
       if (this.ended !== null) return
       if (error !== null) this.timer = this.timers.after(RETRY_US, () => this.begin())
-      else if (this.asked) this.begin()
-      else if (this.uncovered) this.waitForQuiet()
+      else if (this.requested) this.begin()
+      else if (this.dirty) this.waitForIdle()
     }, covered)
   }
 }

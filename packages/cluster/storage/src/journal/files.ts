@@ -1,4 +1,12 @@
-import { type Disk, type Done, type File, isShortage, LIMITS, replaceSmallFile, type World } from '@millrace/base'
+import {
+  type Disk,
+  type Done,
+  type File,
+  isResourceShortage,
+  LIMITS,
+  replaceSmallFile,
+  type World,
+} from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import { journalFileName, JOURNAL_ID } from '../disk/file-names.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
@@ -21,7 +29,7 @@ interface JournalFile {
 }
 
 /** The position of a group in a file. */
-export interface GroupPlace {
+export interface GroupPosition {
   readonly file: File
   readonly at: number
   /** Bytes to write after the group, so that the file grows in large steps. */
@@ -45,7 +53,7 @@ export class JournalFiles {
   private active: JournalFile | null = null
   private full: JournalFile[] = []
   private free: JournalFile[] = []
-  private slots = 0
+  private nextSlot = 0
   private taken: ReadonlySet<number> = new Set()
 
   constructor(options: JournalFilesOptions) {
@@ -62,7 +70,7 @@ export class JournalFiles {
     const { disk, path, fileBytes } = this.options
     this.taken = taken
     this.hasInherited = own.length > 0
-    this.slots = own.reduce((max, slot) => Math.max(max, slot + 1), 0)
+    this.nextSlot = own.reduce((max, slot) => Math.max(max, slot + 1), 0)
     const openOne = (slot: number, ended: Done<void>): void => {
       const name = `${path}/${journalFileName(slot)}`
       disk.open(name, 'overwrite', (error, file) => {
@@ -77,7 +85,7 @@ export class JournalFiles {
   }
 
   /** The position of the next group in the active file; null if a new file must begin. */
-  place(bytes: number): GroupPlace | null {
+  nextPosition(bytes: number): GroupPosition | null {
     const { active } = this
     if (active === null || active.isRetired === true) return null
     if (active.position > 0 && active.position + bytes > this.options.fileBytes) return null
@@ -90,7 +98,7 @@ export class JournalFiles {
     return { file, at: position, growth: end > file.size ? grown - end : 0 }
   }
 
-  /** Call this when the group from `place` is on disk. */
+  /** Call this when the group from `nextPosition` is on disk. */
   wrote(bytes: number, number: number): void {
     const active = this.active as JournalFile
     active.position += bytes
@@ -98,7 +106,7 @@ export class JournalFiles {
   }
 
   /** Begins another file. Calls `done` once its name is on disk. May be called again after an error. */
-  begin(done: Done<void>): void {
+  roll(done: Done<void>): void {
     if (this.active !== null) this.full.push(this.active)
     this.active = this.free.shift() ?? null
     if (this.active !== null) {
@@ -111,25 +119,25 @@ export class JournalFiles {
   /** Skips the names that something else has taken, also since startup. */
   private create(done: Done<void>): void {
     const { disk, path } = this.options
-    while (this.taken.has(this.slots)) this.slots++
-    const name = `${path}/${journalFileName(this.slots)}`
+    while (this.taken.has(this.nextSlot)) this.nextSlot++
+    const name = `${path}/${journalFileName(this.nextSlot)}`
     const skip = (): void => {
-      this.slots++
+      this.nextSlot++
       this.create(done)
     }
     disk.open(name, 'overwrite', (error, file) => {
-      if (error !== null && isShortage(error)) return done(error)
+      if (error !== null && isResourceShortage(error)) return done(error)
       if (error !== null)
-        return listSlots(disk, path, (unlisted, { taken }) =>
-          unlisted === null && taken.has(this.slots) ? skip() : done(error),
+        return listSlots(disk, path, (listError, { taken }) =>
+          listError === null && taken.has(this.nextSlot) ? skip() : done(error),
         )
       if (file.size > 0) return file.close(skip)
-      disk.syncDir(path, (unsynced) => {
-        if (unsynced === null) {
-          this.slots++
+      disk.syncDir(path, (syncError) => {
+        if (syncError === null) {
+          this.nextSlot++
           this.active = { path: name, file, position: 0, last: 0 }
         } else file.close(() => undefined)
-        done(unsynced)
+        done(syncError)
       })
     })
   }
@@ -226,10 +234,10 @@ export function removeJournal(disk: Disk, path: string, done: Done<void>): void 
 function listJournal(disk: Disk, path: string, done: Done<readonly string[]>): void {
   listSlots(disk, path, (error, { own }) => {
     if (error !== null) return done(error, [])
-    disk.open(`${path}/${JOURNAL_ID}`, 'read', (unopened, file) => {
+    disk.open(`${path}/${JOURNAL_ID}`, 'read', (openError, file) => {
       const names = own.map(journalFileName)
-      if (unopened === null) file.close(() => done(null, [...names, JOURNAL_ID]))
-      else done(unopened.code === 'ENOENT' ? null : unopened, names)
+      if (openError === null) file.close(() => done(null, [...names, JOURNAL_ID]))
+      else done(openError.code === 'ENOENT' ? null : openError, names)
     })
   })
 }

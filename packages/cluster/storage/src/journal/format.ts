@@ -4,8 +4,7 @@
 //            that a replay needs, entry count, digest of the payload; then the entries
 //   payload  the batches of all appends, one after another
 //   padding  up to the next multiple of 4 KiB, so that no write touches a sector of the group before it
-import type { Uuid } from '@millrace/base'
-import { uuidFromBytes, uuidToBytes } from '@millrace/base'
+import { type Uuid, uuidFromBytes, uuidToBytes } from '@millrace/base'
 import {
   batchBytes,
   crc32c,
@@ -52,11 +51,11 @@ export function journalKey(topicId: Uuid, partition: number): Uint8Array {
   return key
 }
 
-/** How many bytes of a file {@link beginsJournal} needs. */
-export const JOURNAL_BEGINNING_BYTES = HEADER_BYTES
+/** How many bytes of a file {@link hasJournalPrefix} needs. */
+export const JOURNAL_PREFIX_BYTES = HEADER_BYTES
 
 /** Whether a file begins with a group, or with zeros: its first write may not have completed. */
-export function beginsJournal(bytes: Uint8Array): boolean {
+export function hasJournalPrefix(bytes: Uint8Array): boolean {
   return readUint32(bytes, 0) === MAGIC || bytes.every((byte) => byte === 0)
 }
 
@@ -82,11 +81,11 @@ function encodedEnd({ end, removedEpoch }: JournalEntry): number {
   return removedEpoch === undefined ? end : -2 - removedEpoch
 }
 
-function removedEpochOf(encodedEnd: number): number {
+function decodeRemovedEpoch(encodedEnd: number): number {
   return encodedEnd < 0 ? -2 - encodedEnd : Number.POSITIVE_INFINITY
 }
 
-export interface GroupHead {
+export interface GroupHeader {
   readonly journalId: Uint8Array
   /** Number of the group in its journal, beginning with 1. */
   readonly number: number
@@ -105,7 +104,7 @@ export function paddedBytes(bytes: number): number {
 /** Writes a group's header to the start of `into`; `payload` holds whole batches. */
 export function encodeGroupHeader(
   into: Uint8Array,
-  head: GroupHead,
+  head: GroupHeader,
   entries: readonly JournalEntry[],
   payload: readonly Uint8Array[],
 ): void {
@@ -152,7 +151,7 @@ function batchEnd(bytes: Uint8Array, at: number): number {
 }
 
 /** One entry as it is read back. */
-export interface FoundEntry {
+export interface DecodedEntry {
   readonly topicId: Uuid
   readonly partition: number
   readonly op: JournalOp
@@ -165,12 +164,12 @@ export interface FoundEntry {
   readonly bytes: number
 }
 
-export interface FoundGroup {
+export interface DecodedGroup {
   readonly number: number
   readonly firstNeeded: number
   /** With the padding. */
   readonly bytes: number
-  readonly entries: readonly FoundEntry[]
+  readonly entries: readonly DecodedEntry[]
 }
 
 /** The number of the group at `at` if its header is intact, else null. Does not check the payload. */
@@ -185,30 +184,30 @@ export function groupNumberAt(bytes: Uint8Array, at: number, journalId: Uint8Arr
 }
 
 /** The group at `at`, or null if it is damaged or incomplete. */
-export function groupAt(bytes: Uint8Array, at: number, journalId: Uint8Array): FoundGroup | null {
+export function decodeGroup(bytes: Uint8Array, at: number, journalId: Uint8Array): DecodedGroup | null {
   const number = groupNumberAt(bytes, at, journalId)
   if (number === null) return null
   const header = readUint32(bytes, at + 8)
   const payload = readUint32(bytes, at + 12)
   const from = at + header
   if (payload > bytes.length - from) return null
-  if (!isWholePayload(bytes.subarray(from, from + payload), readUint32(bytes, at + 52))) return null
+  if (!isPayloadIntact(bytes.subarray(from, from + payload), readUint32(bytes, at + 52))) return null
   return {
     number,
     firstNeeded: readInt64(bytes, at + 40),
     bytes: paddedBytes(header + payload),
-    entries: entriesOf(bytes, at, header),
+    entries: decodeEntries(bytes, at, header),
   }
 }
 
-function isWholePayload(payload: Uint8Array, digest: number): boolean {
+function isPayloadIntact(payload: Uint8Array, digest: number): boolean {
   for (let at = 0; at < payload.length; at += batchBytes(payload, at))
     if (wholeBatchBytes(payload, at) <= 0 || !crcMatches(payload, at)) return false
   return payloadDigest([payload]) === digest
 }
 
-function entriesOf(bytes: Uint8Array, start: number, header: number): FoundEntry[] {
-  const entries: FoundEntry[] = []
+function decodeEntries(bytes: Uint8Array, start: number, header: number): DecodedEntry[] {
+  const entries: DecodedEntry[] = []
   let payload = start + header
   for (let at = start + HEADER_BYTES; at < start + header; at += ENTRY_BYTES) {
     const size = readUint32(bytes, at + 40)
@@ -220,7 +219,7 @@ function entriesOf(bytes: Uint8Array, start: number, header: number): FoundEntry
       op: OPS[readInt32(bytes, at + 20)] as JournalOp,
       from,
       end: end < 0 ? from : end,
-      removedEpoch: removedEpochOf(end),
+      removedEpoch: decodeRemovedEpoch(end),
       at: payload,
       bytes: size,
     })

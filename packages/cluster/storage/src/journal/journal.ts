@@ -1,4 +1,13 @@
-import { type Done, IoError, isShortage, LIMITS, retains, type Timer, type World, ZERO_UUID } from '@millrace/base'
+import {
+  type Done,
+  IoError,
+  isResourceShortage,
+  LIMITS,
+  trackRetained,
+  type Timer,
+  type World,
+  ZERO_UUID,
+} from '@millrace/base'
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
 import { inOrder } from '../disk/flow.ts'
@@ -7,8 +16,16 @@ import { JournalBacklog, retainedBy } from './backlog.ts'
 import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES, journalKey } from './format.ts'
-import { type Group, groupCount, groupOf, type JournaledLog, type Pending } from './group.ts'
-import { largeAppendsOf, syncLargeAppends } from './large-appends.ts'
+import {
+  COMPLETING_ENTRIES,
+  encodeGroup,
+  findLargeAppends,
+  type Group,
+  groupCount,
+  type JournaledLog,
+  type PendingEntry,
+  syncLargeAppends,
+} from './group.ts'
 import type { Slots } from './slots.ts'
 
 export interface JournalOptions {
@@ -17,8 +34,8 @@ export interface JournalOptions {
   readonly fileBytes: number
   readonly tails: TailCache
   readonly space: DiskSpace
-  /** Whether an error is a shortage, so that the call may succeed later; see `LogServices`. */
-  readonly lacks: (error: IoError) => boolean
+  /** Whether an error is a shortage, so that the call may succeed later; see `LogDeps`. */
+  readonly isResourceExhausted: (error: IoError) => boolean
   /** A write failed, so that the whole directory must go offline. */
   readonly failed: (error: IoError) => void
   /** Called after the durable reports of a group, in the same turn. */
@@ -62,15 +79,17 @@ export class Journal {
   private readonly files: JournalFiles
   private readonly checkpoints: JournalCheckpoints
   readonly backlog: JournalBacklog
-  private readonly header = new Uint8Array(headerBytes(LIMITS.journalGroupEntries))
-  private pending: Pending[] = []
+  private readonly header = new Uint8Array(headerBytes(LIMITS.journalGroupEntries + COMPLETING_ENTRIES))
+  private pending: PendingEntry[] = []
   private nextNumber = 1
-  private asked = false
+  private scheduled = false
   /** The backoff timer after a shortage. */
   private timer: Timer | null = null
   private eraseTimer: Timer | null = null
   /** The next group waits for the syncs of its large appends. */
   private syncing = false
+  /** The result of those syncs: the pending entries that they cover, and the bytes that these no longer have. */
+  private synced: { readonly count: number; readonly bytes: number } | null = null
   private writing = false
   private ended = false
   /** The error of the current group during a shortage. */
@@ -94,17 +113,16 @@ export class Journal {
     this.checkpoints = new JournalCheckpoints({ timers: world.timers, run: checkpoint, firstPending })
     this.backlog = new JournalBacklog(world, path, options.caughtUp)
     world.random.fill(this.id)
-    retains('the journal', () => retainedBy(this.pending))
+    trackRetained('the journal', () => retainedBy(this.pending))
   }
 
   /** Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other method. */
   begin(slots: Slots, done: Done<void>): void {
-    this.files.adopt(slots, (error) => (error === null ? this.files.begin(done) : done(error)))
+    this.files.adopt(slots, (error) => (error === null ? this.files.roll(done) : done(error)))
   }
 
   /** Adds batches that were appended to a log that ended at `from`. `copy` is their position in the tail cache, if they have one. */
-  // oxlint-disable-next-line max-params -- the append path.
-  appended(log: JournaledLog, from: number, batches: readonly Uint8Array[], copy: Chunk | null): void {
+  addAppend(log: JournaledLog, from: number, batches: readonly Uint8Array[], copy: Chunk | null): void {
     const { journalKey: key, generation } = log
     const slab = copy?.slab ?? null
     let at = copy?.at ?? 0
@@ -117,7 +135,8 @@ export class Journal {
       if (bytes + (batches[index + 1]?.length ?? LIMITS.journalEntryBytes) <= LIMITS.journalEntryBytes) continue
       const end = nextOffset(batch, 0)
       if (slab !== null) this.options.tails.pin(slab)
-      const own = slab === null ? batches.slice(first, index + 1) : NO_BATCHES
+      // The caller may reuse the memory of the batches.
+      const own = slab === null ? batches.slice(first, index + 1).map((one) => new Uint8Array(one)) : NO_BATCHES
       this.push({ key, log, generation, op: 'append', from: begin, end, bytes, slab, at, batches: own, done: null })
       begin = end
       at += bytes
@@ -127,13 +146,13 @@ export class Journal {
   }
 
   /** Adds a truncation, restart or new log start. `done` is called once it is on disk, after the durable report. */
-  changed(log: JournaledLog, change: LogChange, done: Done<void> | null = null): void {
+  addChange(log: JournaledLog, change: LogChange, done: Done<void> | null = null): void {
     const { journalKey: key, generation, endOffset: end } = log
-    this.push({ key, log, generation, ...change, end, ...NO_PAYLOAD, done })
+    this.push({ key, log, generation, ...change, end, ...NO_PAYLOAD, done, isIncomplete: end < log.logStart })
   }
 
   /** Adds the creation of a log that begins at `offset`. After `done` a replay ignores all earlier entries of the same partition. */
-  begins(key: Uint8Array, offset: number, done: Done<void>): void {
+  addCreation(key: Uint8Array, offset: number, done: Done<void>): void {
     if (this.ended) return done(this.endedError())
     this.push({ key, op: 'make', from: offset, end: offset, log: null, generation: 0, done, ...NO_PAYLOAD })
   }
@@ -165,11 +184,11 @@ export class Journal {
    * Calls `done` once startup will not replay anything that was added before this call, because the segments have all of it. This needs a
    * checkpoint and then one more group, which makes the earlier ones unnecessary. That group repeats the log start of `log`.
    */
-  releaseRecords(log: JournaledLog & { readonly logStart: number }, done: Done<void>): void {
+  releaseRecords(log: JournaledLog, done: Done<void>): void {
     const steps = [
       (ended: Done<void>) => this.checkpoint(ended),
       (ended: Done<void>) =>
-        this.ended ? ended(this.endedError()) : this.changed(log, { op: 'trim', from: log.logStart }, ended),
+        this.ended ? ended(this.endedError()) : this.addChange(log, { op: 'trim', from: log.logStart }, ended),
     ]
     inOrder(steps, done)
   }
@@ -210,7 +229,7 @@ export class Journal {
     const abandoned = this.pending
     this.pending = []
     for (const { done } of abandoned) done?.(this.endedError())
-    if (this.waiting.length > 0) this.options.world.timers.after(0, () => this.released(this.endedError()))
+    if (this.waiting.length > 0) this.options.world.timers.after(0, () => this.completeFlushes(this.endedError()))
   }
 
   private endedError(): IoError {
@@ -223,44 +242,56 @@ export class Journal {
     this.files.close(done)
   }
 
-  private push(entry: Pending): void {
+  private push(entry: PendingEntry): void {
     if (this.ended) return
     this.pending.push(entry)
     this.added++
-    this.backlog.added(entry.bytes)
+    this.backlog.add(entry.bytes)
     this.checkpoints.changed()
     this.schedule()
   }
 
   /** Writes at the end of the turn, so that all appends of the turn are in one group. */
   private schedule(): void {
-    if (this.asked || this.syncing || this.writing || this.ended) return
-    this.asked = true
+    if (this.scheduled || this.syncing || this.writing || this.ended) return
+    this.scheduled = true
     this.options.world.timers.endOfTurn(this.write)
   }
 
   private readonly write = (): void => {
-    this.asked = false
+    this.scheduled = false
     if (this.syncing || this.writing || this.ended || this.pending.length === 0) return
-    // Entries that are added during the syncs are left to the next group: the syncs may not cover them, and they may be large, too.
+    const { synced } = this
+    if (synced === null && this.startSyncs()) return
+    this.synced = null
+    this.writeGroup(this.takeGroup(synced?.count ?? this.pending.length))
+    if (synced === null || synced.bytes === 0) return
+    this.checkpoints.skipped(synced.bytes)
+    // The syncs of the next group do not depend on this write, so they run beside it.
+    this.startSyncs()
+  }
+
+  /** Syncs the large appends of the next group, and then writes it as soon as it can. Returns false if it has none. */
+  private startSyncs(): boolean {
+    const large = findLargeAppends(this.pending)
+    if (large === null) return false
+    // Entries that are added during the syncs are left to a later group: the syncs may not cover them, and they may be large, too.
     const count = this.pending.length
-    const large = largeAppendsOf(this.pending)
-    if (large === null) return this.writeGroup(this.takeGroup(count))
     this.syncing = true
-    syncLargeAppends(large, (synced) => {
+    syncLargeAppends(large, (logs) => {
       this.syncing = false
       if (this.ended) return
-      const bytes = this.dropBatches(synced, count)
-      this.writeGroup(this.takeGroup(count))
-      this.checkpoints.skipped(bytes)
+      this.synced = { count, bytes: this.dropBatches(logs, count) }
+      this.write()
     })
+    return true
   }
 
   /** Removes the batches of these logs from the first `count` entries, because their segments have them on disk. Returns their bytes. */
   private dropBatches(synced: ReadonlySet<JournaledLog | null>, count: number): number {
     let bytes = 0
     for (let at = 0; at < count; at++) {
-      const entry = this.pending[at] as Pending
+      const entry = this.pending[at] as PendingEntry
       if (!synced.has(entry.log)) continue
       if (entry.slab !== null) this.options.tails.unpin(entry.slab)
       this.pending[at] = { ...entry, ...NO_PAYLOAD }
@@ -278,48 +309,48 @@ export class Journal {
     const entries = count === pending.length ? pending : pending.slice(0, count)
     this.pending = count === pending.length ? [] : pending.slice(count)
     const head = { journalId: this.id, number: this.nextNumber++, firstNeeded: this.checkpoints.firstNeeded }
-    return groupOf(head, entries, this.header)
+    return encodeGroup(head, entries, this.header)
   }
 
   private writeGroup(group: Group): void {
-    const place = this.files.place(group.bytes)
-    if (place === null) return this.beginFile(group)
-    const { file, at, growth } = place
+    const position = this.files.nextPosition(group.bytes)
+    if (position === null) return this.rollFile(group)
+    const { file, at, growth } = position
     const size = file.size
     const used = group.parts.reduce((sum, part) => sum + part.length, 0)
     file.writeAt(at, [...group.parts, ZEROS.subarray(0, group.bytes - used + growth)], (error) => {
       // After any other error it is unknown what is on disk, and a retry could succeed without writing the data.
-      if (error?.code === 'ENOSPC') return this.tryLater(group, error)
-      if (error !== null) return this.failed(group, error)
+      if (error?.code === 'ENOSPC') return this.retryLater(group, error)
+      if (error !== null) return this.fail(group, error)
       this.options.space.wrote(Math.max(0, at + group.bytes + growth - size))
       this.finish(group)
     })
   }
 
-  private beginFile(group: Group): void {
-    this.files.begin((error) => {
+  private rollFile(group: Group): void {
+    this.files.roll((error) => {
       // Nothing was written, so every shortage is temporary.
-      if (error !== null) return isShortage(error) ? this.tryLater(group, error) : this.failed(group, error)
+      if (error !== null) return isResourceShortage(error) ? this.retryLater(group, error) : this.fail(group, error)
       if (this.files.fullCount > 0) this.checkpoints.due()
       this.writeGroup(group)
     })
   }
 
   /** Takes the directory offline. */
-  private failed(group: Group, error: IoError): void {
+  private fail(group: Group, error: IoError): void {
     if (this.ended) return
     this.end()
     this.options.failed(error)
     for (const { done } of group.entries) done?.(error)
-    this.released(error)
+    this.completeFlushes(error)
   }
 
   /** Retries the whole group later, because of a shortage. */
-  private tryLater(group: Group, error: IoError): void {
+  private retryLater(group: Group, error: IoError): void {
     if (this.ended) return
     this.shortage = error
-    this.options.lacks(error)
-    this.released(error)
+    this.options.isResourceExhausted(error)
+    this.completeFlushes(error)
     this.timer = this.options.world.timers.after(RETRY_US, () => this.writeGroup(group))
   }
 
@@ -332,28 +363,28 @@ export class Journal {
     this.bytes += group.bytes
     this.files.wrote(group.bytes, group.number)
     this.files.release(group.firstNeeded)
-    this.report(group)
+    this.reportDurable(group)
     this.backlog.written(group.entries)
-    this.released(null)
+    this.completeFlushes(null)
     if (this.waiting.length > 0) this.write()
     else if (this.pending.length > 0) this.schedule()
   }
 
   /** Reports the group as durable: each log once, with its last entry, unless the log was truncated since. */
-  private report({ entries }: Group): void {
-    const latest = new Map<JournaledLog, Pending>()
+  private reportDurable({ entries }: Group): void {
+    const latest = new Map<JournaledLog, PendingEntry>()
     for (const entry of entries) {
       if (entry.slab !== null) this.options.tails.unpin(entry.slab)
       if (entry.log !== null) latest.set(entry.log, entry)
     }
     for (const { log, end, generation } of latest.values())
-      if (log?.generation === generation && !log.closed) log.becameDurable(end)
+      if (log?.generation === generation && !log.closed) log.markDurable(end)
     for (const { done } of entries) done?.(null)
     if (latest.size > 0) this.options.groupEnded()
   }
 
   /** Completes the calls of `flush` whose entries are on disk, or all of them after an error. */
-  private released(error: IoError | null): void {
+  private completeFlushes(error: IoError | null): void {
     if (this.waiting.length === 0) return
     const due = error === null ? this.waiting.filter(({ until }) => until <= this.written) : this.waiting
     this.waiting = this.waiting.slice(due.length)

@@ -23,7 +23,7 @@ const VERSION = 0
 const CHECKSUM_BYTES = 10
 
 /** The content of the file. */
-export interface Settled {
+export interface SettledFile {
   readonly version: typeof VERSION
   readonly journalId: string
   /** Groups of this journal with smaller numbers need no replay. */
@@ -32,9 +32,8 @@ export interface Settled {
 }
 
 /** Reads the file of this journal. If it is missing, damaged or that of an earlier journal, nothing is known, and all logs are checked. */
-// oxlint-disable-next-line max-params -- a file and a callback.
-export function readSettledLogs(disk: Disk, path: string, journalId: Uint8Array, done: Done<Settled>): void {
-  const nothing: Settled = { version: VERSION, journalId: hexOf(journalId), firstNeeded: 1, logs: [] }
+export function readSettledLogs(disk: Disk, path: string, journalId: Uint8Array, done: Done<SettledFile>): void {
+  const nothing: SettledFile = { version: VERSION, journalId: toHex(journalId), firstNeeded: 1, logs: [] }
   readSmallFile(disk, `${path}/${SETTLED_LOGS}`, (error, bytes) => {
     const settled = bytes === null ? null : parse(bytes)
     // The file only saves work, so one that cannot be read does not keep the logs offline.
@@ -51,23 +50,23 @@ export function encodeSettledLogs(
   firstNeeded: number,
   lines: readonly string[],
 ): readonly Uint8Array[] {
-  const head = `{"version":${VERSION},"journalId":"${hexOf(journalId)}","firstNeeded":${firstNeeded},"logs":[`
+  const head = `{"version":${VERSION},"journalId":"${toHex(journalId)}","firstNeeded":${firstNeeded},"logs":[`
   const content = new TextEncoder().encode(`${head}\n${lines.join(',\n')}]}`)
-  return [content, checksumOf(content)]
+  return [content, checksumLine(content)]
 }
 
-function hexOf(journalId: Uint8Array): string {
+function toHex(journalId: Uint8Array): string {
   return Buffer.from(journalId).toString('hex')
 }
 
-function parse(bytes: Uint8Array): Settled | null {
+function parse(bytes: Uint8Array): SettledFile | null {
   const end = bytes.length - CHECKSUM_BYTES
   const content = bytes.subarray(0, Math.max(0, end))
-  if (Buffer.compare(bytes.subarray(content.length), checksumOf(content)) !== 0) return null
-  return JSON.parse(new TextDecoder().decode(content)) as Settled
+  if (Buffer.compare(bytes.subarray(content.length), checksumLine(content)) !== 0) return null
+  return JSON.parse(new TextDecoder().decode(content)) as SettledFile
 }
 
 /** A line with the CRC-32C of the content. */
-function checksumOf(content: Uint8Array): Uint8Array {
+function checksumLine(content: Uint8Array): Uint8Array {
   return new TextEncoder().encode(`\n${crc32c(content).toString(16).padStart(8, '0')}\n`)
 }

@@ -1,14 +1,14 @@
 import type { Disk, Done } from '@millrace/base'
-import { journalFileName, slotOfName } from '../disk/file-names.ts'
+import { journalFileName, parseJournalName } from '../disk/file-names.ts'
 import { eachLimited } from '../disk/flow.ts'
-import { beginsJournal, JOURNAL_BEGINNING_BYTES } from './format.ts'
+import { hasJournalPrefix, JOURNAL_PREFIX_BYTES } from './format.ts'
 
 /** The entries of a directory that have the names of journal files, by their slots (file numbers). */
 export interface Slots {
   /** Files that a journal has written. Only these are overwritten and removed. */
   readonly own: readonly number[]
   /** Other files. They may be foreign, or have a damaged beginning. */
-  readonly doubtful: readonly number[]
+  readonly unrecognized: readonly number[]
   /** Everything that is not `own`, in any case, such as the directories that older releases created for a topic named "journal". */
   readonly taken: ReadonlySet<number>
 }
@@ -17,11 +17,11 @@ export interface Slots {
 export const MAX_FILE_BYTES = 1024 * 1024 * 1024
 
 export function listSlots(disk: Disk, path: string, done: Done<Slots>): void {
-  const slots = { own: [] as number[], doubtful: [] as number[], taken: new Set<number>() }
+  const slots = { own: [] as number[], unrecognized: [] as number[], taken: new Set<number>() }
   disk.list(path, (error, entries) => {
     if (error !== null) return done(error, slots)
-    const look = ({ name, kind, size }: (typeof entries)[number], ended: Done<void>): void => {
-      const slot = slotOfName(name.toLowerCase())
+    const classify = ({ name, kind, size }: (typeof entries)[number], ended: Done<void>): void => {
+      const slot = parseJournalName(name.toLowerCase())
       if (slot === null) return ended(null)
       if (kind !== 'file' || name !== journalFileName(slot) || size > MAX_FILE_BYTES) {
         slots.taken.add(slot)
@@ -29,19 +29,19 @@ export function listSlots(disk: Disk, path: string, done: Done<Slots>): void {
       }
       isJournalFile(disk, `${path}/${name}`, (failed, isOwn) => {
         if (isOwn) slots.own.push(slot)
-        else slots.doubtful.push(slot)
+        else slots.unrecognized.push(slot)
         if (!isOwn) slots.taken.add(slot)
         ended(failed)
       })
     }
-    eachLimited(entries, 1, look, (failed) => done(failed, slots))
+    eachLimited(entries, 1, classify, (failed) => done(failed, slots))
   })
 }
 
 function isJournalFile(disk: Disk, path: string, done: Done<boolean>): void {
   disk.open(path, 'read', (error, file) => {
     if (error !== null) return done(error, false)
-    const beginning = new Uint8Array(JOURNAL_BEGINNING_BYTES)
-    file.read(0, beginning, (failed) => file.close(() => done(failed, beginsJournal(beginning))))
+    const beginning = new Uint8Array(JOURNAL_PREFIX_BYTES)
+    file.read(0, beginning, (failed) => file.close(() => done(failed, hasJournalPrefix(beginning))))
   })
 }

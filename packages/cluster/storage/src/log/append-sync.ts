@@ -1,8 +1,14 @@
 import type { Done } from '@millrace/base'
-import { attempted } from '../disk/flow.ts'
+import { tryIo } from '../disk/flow.ts'
 import { syncAppends } from '../disk/watched-disk.ts'
 import type { Segment } from '../segment/segment.ts'
-import type { SegmentedLog } from './partition-log.ts'
+import type { LogState } from './log-state.ts'
+
+/** The other syncs of the log; see `LogSync`. */
+interface SyncRounds {
+  readonly isSyncedExceptTail: boolean
+  syncRolled(): void
+}
 
 /**
  * Syncs the large appends of one log in its last segment, so that the journal needs no copy of them. The journal then records that the files
@@ -10,9 +16,8 @@ import type { SegmentedLog } from './partition-log.ts'
  * true. Otherwise the appends go to the journal, which is always possible.
  */
 export class AppendSync {
-  /** The highest end of a large append that the journal may have and does not lower. */
-  highestEnd = 0
-  private readonly log: SegmentedLog
+  private readonly log: LogState
+  private readonly rounds: SyncRounds
   /** The last segment and its size when a sync of it last began. */
   private segment: Segment
   private size: number
@@ -21,8 +26,9 @@ export class AppendSync {
   /** The callbacks that wait for the running sync; null if there is none. */
   private waiting: Done<void>[] | null = null
 
-  constructor(log: SegmentedLog) {
+  constructor(log: LogState, rounds: SyncRounds) {
     this.log = log
+    this.rounds = rounds
     this.segment = log.active
     this.size = log.active.size
   }
@@ -33,33 +39,33 @@ export class AppendSync {
    */
   run(bytes: number, done: (isSynced: boolean) => void): void {
     const { log } = this
-    const { active, services } = log
+    const { active, deps } = log
     this.largeBytes += bytes
-    if (!log.isUsable || !log.truncation.isSettled || !this.isWorthIt) return done(false)
-    if (!log.sync.lacksOnlyAppends) {
-      log.sync.rolled()
+    if (!log.isUsable || !this.areFilesTrusted || !this.isMostlyLarge) return done(false)
+    if (!this.rounds.isSyncedExceptTail) {
+      this.rounds.syncRolled()
       return done(false)
     }
-    const rejected = attempted(() => {
-      log.writer.writeOut()
-      services.files.now(active)
+    const rejected = tryIo(() => {
+      log.store.writeBuffered()
+      deps.files.getBlocking(active)
     })
     if (rejected !== null) return done(false)
     // From now on a truncation of these records leaves the files as they are until the journal has it.
-    this.highestEnd = log.endOffset
-    this.began()
+    log.offsets.promiseLargeAppend()
+    this.onSyncStart()
     const waiting: Done<void>[] = []
     this.waiting = waiting
-    syncAppends(services.files.now(active), (error) => {
+    syncAppends(deps.files.getBlocking(active), (error) => {
       this.waiting = null
-      if (error !== null && !log.closed) services.fail(error)
+      if (error !== null && !log.closed) deps.fail(error)
       for (const waiter of waiting) waiter(error)
       done(error === null)
     })
   }
 
   /** Call this when any sync of the last segment begins. */
-  began(): void {
+  onSyncStart(): void {
     this.segment = this.log.active
     this.size = this.segment.size
     this.largeBytes = 0
@@ -71,8 +77,17 @@ export class AppendSync {
     else this.waiting.push(done)
   }
 
+  /**
+   * Whether startup will trust the files as they are: no dropped segment is left, and the journal has no creation, restart or truncation of
+   * the log any more. After one of those, startup may remove segments and rely on the journal for their records.
+   */
+  private get areFilesTrusted(): boolean {
+    const { truncation, store, deps } = this.log
+    return !truncation.isUnfinished && store.dropped.size === 0 && deps.journal?.needs(truncation.lastGroup) === false
+  }
+
   /** All logs wait for the sync, so it must not consist mostly of small appends, which the journal already has. */
-  private get isWorthIt(): boolean {
+  private get isMostlyLarge(): boolean {
     const { active } = this.log
     return 2 * this.largeBytes >= active.size - (active === this.segment ? this.size : 0)
   }

@@ -1,10 +1,11 @@
 import { type Done, readSmallFile, replaceSmallFile, type World } from '@millrace/base'
 import { encodeMarks, parseMarks } from '../directory/checkpoint-text.ts'
 import { PURGE_MARK } from '../disk/file-names.ts'
-import { inOrder, shared, type Step } from '../disk/flow.ts'
-import { abandoned } from '../segment/record-reader.ts'
-import type { Mark, StoredMarks } from './compacted-log.ts'
-import type { SegmentedLog } from './partition-log.ts'
+import { inOrder, coalesce, type Step } from '../disk/flow.ts'
+import { cancelledError } from '../segment/record-reader.ts'
+import type { Mark, StoredMarks } from '../types.ts'
+import type { LogState } from './log-state.ts'
+import type { LogSync } from './sync.ts'
 
 /**
  * Records what compaction has removed from a log, or from the log that it was copied from.
@@ -18,16 +19,18 @@ import type { SegmentedLog } from './partition-log.ts'
  * no change when a log is truncated, or is elected before its copy is complete.
  */
 export class CompactionMarks {
-  private readonly log: SegmentedLog
+  private readonly log: LogState
+  private readonly sync: LogSync
   private marks: { readonly purge: Mark; readonly compaction: Mark }
   private written: StoredMarks | null
-  private readonly write = shared((done) => this.writeNow(done))
+  private readonly write = coalesce((done) => this.writeNow(done))
 
   /** A mark that an older release has not written covers all that it compacted. */
-  constructor(log: SegmentedLog, found: StoredMarks | null) {
+  constructor(log: LogState, sync: LogSync, found: StoredMarks | null) {
     const cleaned = { epoch: Math.max(log.lastEpoch, 0), endOffset: Math.min(log.cleanedEnd, log.endOffset) }
     const compaction = found?.compaction ?? cleaned
     this.log = log
+    this.sync = sync
     this.marks = {
       purge: found?.purge ?? cleaned,
       compaction: compaction.endOffset < cleaned.endOffset ? cleaned : compaction,
@@ -63,24 +66,24 @@ export class CompactionMarks {
   adoptPurge(purge: Mark, done: Done<void>): void {
     const { epoch, endOffset } = this.marks.purge
     if (purge.epoch !== epoch || purge.endOffset !== endOffset) this.marks = { ...this.marks, purge }
-    this.log.services.untilRoom(this.write)(done)
+    this.log.deps.retryOnExhaustion(this.write)(done)
   }
 
   /** Waits until a restart of the log is on disk, because a crash must not restore the old records without their mark. */
   adoptCompaction(compaction: Mark, done: Done<void>): void {
-    const { services, sync } = this.log
-    const { journal, world } = services
+    const { deps } = this.log
+    const { journal, world } = deps
     const flush: Step = (ended) => {
-      if (this.log.closed) ended(abandoned(this.log.dir))
+      if (this.log.closed) ended(cancelledError(this.log.dir))
       else if (journal !== null) journal.flush(ended)
-      else if (sync.mayResurrect) sync.flush(ended)
+      else if (this.log.hasUnsyncedTruncation) this.sync.flush(ended)
       else ended(null)
     }
     const replace: Step = (ended) => {
       this.marks = { ...this.marks, compaction }
       this.write(ended)
     }
-    world.timers.after(0, () => inOrder([services.untilRoom(flush), services.untilRoom(replace)], done))
+    world.timers.after(0, () => inOrder([deps.retryOnExhaustion(flush), deps.retryOnExhaustion(replace)], done))
   }
 
   /** How far this log has the records below a mark. */
@@ -92,9 +95,9 @@ export class CompactionMarks {
     const { log, marks } = this
     if (marks === this.written) return done(null)
     // The directory of a closed log may belong to another log.
-    if (log.closed) return done(abandoned(log.dir))
+    if (log.closed) return done(cancelledError(log.dir))
     const content = encodeMarks(marks.purge, marks.compaction)
-    const replace = replaceSmallFile(log.services.world.disk, log.dir, PURGE_MARK, content)
+    const replace = replaceSmallFile(log.deps.world.disk, log.dir, PURGE_MARK, content)
     replace((error) => {
       if (error === null) this.written = marks
       done(error)

@@ -1,8 +1,8 @@
-import { type Done, isShortage, replaceSmallFile } from '@millrace/base'
+import { type Done, isResourceShortage, replaceSmallFile } from '@millrace/base'
 import { EARLIER_PRODUCERS } from '../disk/file-names.ts'
-import { shared } from '../disk/flow.ts'
+import { coalesce } from '../disk/flow.ts'
 import type { BatchObserver } from '../types.ts'
-import type { SegmentedLog } from './partition-log.ts'
+import type { LogState } from './log-state.ts'
 
 const NEWLINE = 10
 
@@ -14,12 +14,12 @@ const NEWLINE = 10
  * written at each roll, before the segment is uploaded and deleted.
  */
 export class EarlierProducers {
-  private readonly log: SegmentedLog
+  private readonly log: LogState
   private readonly observer: BatchObserver
   private content: readonly Uint8Array[] = []
-  private readonly write = shared((done) => this.writeNow(done))
+  private readonly write = coalesce((done) => this.writeNow(done))
 
-  constructor(log: SegmentedLog, observer: BatchObserver) {
+  constructor(log: LogState, observer: BatchObserver) {
     this.log = log
     this.observer = observer
   }
@@ -35,8 +35,8 @@ export class EarlierProducers {
     if (state === undefined) return done()
     const content = [new TextEncoder().encode(`${log.topicId} ${offset}\n`), state]
     this.content = content
-    log.services.untilRoom(this.write)((error) => {
-      if (error !== null && !isShortage(error) && error.code !== 'ECLOSED' && log.isUsable) log.services.fail(error)
+    log.deps.retryOnExhaustion(this.write)((error) => {
+      if (error !== null && !isResourceShortage(error) && error.code !== 'ECLOSED' && log.isUsable) log.deps.fail(error)
       if (this.content === content) this.content = []
       done()
     })
@@ -53,7 +53,7 @@ export class EarlierProducers {
       return observer.load(observer.snapshotBelow?.(first) ?? null, first)
     const event =
       'the state of earlier producers is damaged; a retry of a batch below the local log start is not detected'
-    log.services.world.log.warn({ path: this.path }, event)
+    log.deps.world.log.warn({ path: this.path }, event)
     return false
   }
 
@@ -61,6 +61,6 @@ export class EarlierProducers {
     const { log, content } = this
     // The directory of a closed log may belong to another log.
     if (!log.isUsable || content.length === 0) return done(null)
-    replaceSmallFile(log.services.world.disk, log.dir, EARLIER_PRODUCERS, content)(done)
+    replaceSmallFile(log.deps.world.disk, log.dir, EARLIER_PRODUCERS, content)(done)
   }
 }

@@ -1,9 +1,9 @@
-import { type Done, type IoError, isShortage } from '@millrace/base'
+import { type Done, type IoError, isResourceShortage } from '@millrace/base'
 import { baseOffset, nextOffset } from '@millrace/records'
 import type { VisitBatch } from '../segment/batch-walk.ts'
 import { type Segment, walkSegment } from '../segment/segment.ts'
-import { LogDamage } from '../segment/segment-file.ts'
-import type { SegmentedLog } from './partition-log.ts'
+import { CorruptLogError } from '../segment/segment-file.ts'
+import type { LogState } from './log-state.ts'
 
 /**
  * Checks the end of a log that crash recovery assumed to be unchanged, because its files have the right sizes. This happens before the
@@ -11,14 +11,16 @@ import type { SegmentedLog } from './partition-log.ts'
  * quarantines the log.
  */
 export class LogEndCheck {
-  private readonly log: SegmentedLog
+  private readonly log: LogState
   private readonly segment: Segment
   private readonly endOffset: number
   private readonly generation: number
+  private readonly onChecked: () => void
   private waiting: Done<void>[] = []
 
-  constructor(log: SegmentedLog) {
+  constructor(log: LogState, onChecked: () => void) {
     this.log = log
+    this.onChecked = onChecked
     this.segment = log.active
     this.endOffset = log.endOffset
     this.generation = log.generation
@@ -32,10 +34,10 @@ export class LogEndCheck {
 
   private begin(): void {
     const { log, segment, endOffset } = this
-    const to = segment.size - segment.delayedBytes
-    log.services.indexes.load(segment, log.config.indexIntervalBytes, (error) => {
+    const to = segment.size - segment.bufferedBytes
+    log.deps.indexes.load(segment, log.config.indexIntervalBytes, (error) => {
       if (error !== null) return this.end(error)
-      const from = segment.index.before(segment.relative(endOffset - 1))?.position ?? 0
+      const from = segment.index.lookup(segment.relative(endOffset - 1))?.position ?? 0
       let next = from === 0 ? segment.baseOffset : -1
       let problem: string | null = null
       const visit: VisitBatch = (bytes, at) => {
@@ -43,14 +45,14 @@ export class LogEndCheck {
         problem =
           next >= 0 && base !== next
             ? `a batch begins at offset ${base} instead of ${next}`
-            : log.epochs.problemOf(bytes, at)
+            : log.epochs.checkBatch(bytes, at)
         next = nextOffset(bytes, at)
         return problem === null && next < endOffset
       }
-      walkSegment(log.services.world.disk, segment, { from, to, checkCrc: true, visit }, (failed, end) => {
+      walkSegment(log.deps.world.disk, segment, { from, to, checkCrc: true, visit }, (failed, end) => {
         const detail = problem ?? end.detail
         this.end(
-          failed ?? (detail === '' ? null : new LogDamage(segment.logPath, `${detail}, at byte ${end.position}`)),
+          failed ?? (detail === '' ? null : new CorruptLogError(segment.logPath, `${detail}, at byte ${end.position}`)),
         )
       })
     })
@@ -59,10 +61,10 @@ export class LogEndCheck {
   /** A read error is left to the read that follows. A truncation has checked the end itself, and a removed segment is not read. */
   private end(error: IoError | null): void {
     const { log, segment } = this
-    const shortage = error !== null && isShortage(error) ? error : null
-    if (shortage === null) log.endCheck = null
+    const shortage = error !== null && isResourceShortage(error) ? error : null
+    if (shortage === null) this.onChecked()
     const isSame = log.generation === this.generation && !segment.removed && !log.closed
-    if (error instanceof LogDamage && isSame) log.damaged(error)
+    if (error instanceof CorruptLogError && isSame) log.reportCorruption(error)
     for (const done of this.waiting.splice(0)) done(shortage)
   }
 }

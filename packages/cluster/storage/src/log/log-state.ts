@@ -1,25 +1,301 @@
-import type { Uuid } from '@millrace/base'
-import type { Segment } from '../segment/segment.ts'
-import type { EpochHistory } from './epoch-history.ts'
-import type { QuarantineMark } from './quarantine.ts'
-import type { StoredMarks } from './compacted-log.ts'
+import { assert, IoError, type Uuid } from '@millrace/base'
+import type { EpochEnd, Generation, LogConfig, LogEvents, LogInspection, StoredMarks } from '../types.ts'
+import { dirName } from '../disk/file-names.ts'
+import { tryIo } from '../disk/flow.ts'
+import type { SyncTarget } from '../disk/sync-scheduler.ts'
+import type { Segment, SegmentDeps } from '../segment/segment.ts'
+import { CorruptLogError, UnreadableError } from '../segment/segment-file.ts'
+import { LogTail } from '../segment/tail-cache.ts'
+import { journalKey } from '../journal/format.ts'
+import type { JournaledLog } from '../journal/group.ts'
+import type { LeaderEpochCache } from './leader-epoch-cache.ts'
+import type { LogDeps } from './log-deps.ts'
+import { type InitialOffsets, LogOffsets } from './offsets.ts'
+import { lastCopyWarning, markQuarantined, type QuarantineMarker } from './quarantine.ts'
+import { SegmentStore } from './segment-store.ts'
+import { TruncationState } from './truncation-state.ts'
 
 /** The initial state of a log, from its creation or its recovery. */
-export interface LogState {
+export interface InitialState extends InitialOffsets {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
   readonly dir: string
   /** At least one, by base offset. */
   readonly segments: Segment[]
-  readonly epochs: EpochHistory
-  readonly logStart: number
-  readonly endOffset: number
-  readonly durableEnd: number
-  readonly highWatermark: number
-  readonly cleanedEnd?: number
+  readonly epochs: LeaderEpochCache
   readonly marks?: StoredMarks
   readonly quarantined: string | null
-  readonly quarantineMark?: QuarantineMark | null
+  readonly quarantineMark?: QuarantineMarker | null
   readonly repaired?: boolean
+}
+
+/**
+ * What all operations on a log see: its identity, whether it is in service, and the owners of its offsets, segments and truncations.
+ * `SegmentedLog` adds the operations.
+ */
+export abstract class LogState implements JournaledLog, LogInspection {
+  readonly topic: string
+  readonly topicId: Uuid
+  readonly partition: number
+  /** `<topic>-<partition>`, the log's name in the checkpoints. */
+  readonly name: string
+  /** The path of its directory, while the log is open. */
+  readonly dir: string
+  readonly deps: LogDeps
+  readonly epochs: LeaderEpochCache
+  readonly offsets: LogOffsets
+  readonly store: SegmentStore
+  readonly truncation: TruncationState
+  readonly tail: LogTail
+  readonly journalKey: Uint8Array
+  /** What the directory's scheduler and journal call to sync this log. */
+  abstract readonly sync: SyncTarget & JournaledLog['sync']
+  #config: LogConfig
+  #events: LogEvents = { durable: () => undefined, failed: () => undefined }
+  #phase: 'open' | 'stopped' | 'closed' = 'open'
+  #quarantined: string | null
+  #quarantineMark: QuarantineMarker | null
+  #warnOfLastCopy: ((reason: string) => void) | null = null
+
+  constructor(deps: LogDeps, state: InitialState, config: LogConfig) {
+    this.deps = deps
+    this.topic = state.topic
+    this.topicId = state.topicId
+    this.partition = state.partition
+    this.name = dirName(state.topic, state.partition)
+    this.dir = state.dir
+    this.journalKey = journalKey(state.topicId, state.partition)
+    this.#config = config
+    this.#quarantined = state.quarantined
+    this.#quarantineMark = state.quarantineMark ?? null
+    this.epochs = state.epochs
+    this.offsets = new LogOffsets(state)
+    this.truncation = new TruncationState(deps.journal?.groups ?? 0)
+    this.store = new SegmentStore(this, state.segments)
+    this.tail = new LogTail(deps.tails)
+  }
+
+  get config(): LogConfig {
+    return this.#config
+  }
+
+  get events(): LogEvents {
+    return this.#events
+  }
+
+  get closed(): boolean {
+    return this.#phase === 'closed'
+  }
+
+  get quarantined(): string | null {
+    return this.#quarantined
+  }
+
+  /** Null unless this process has found the damage. */
+  get quarantineMark(): QuarantineMarker | null {
+    return this.#quarantineMark
+  }
+
+  get generation(): Generation {
+    return this.offsets.generation
+  }
+
+  get logStart(): number {
+    return this.offsets.start
+  }
+
+  get formerStart(): number | null {
+    return this.offsets.formerStart
+  }
+
+  get endOffset(): number {
+    return this.offsets.end
+  }
+
+  get durableEnd(): number {
+    return this.offsets.durableEnd
+  }
+
+  get highWatermark(): number {
+    return this.offsets.highWatermark
+  }
+
+  get cleanedEnd(): number {
+    return this.offsets.cleanedEnd
+  }
+
+  get segments(): readonly Segment[] {
+    return this.store.segments
+  }
+
+  get active(): Segment {
+    return this.store.active
+  }
+
+  get sizeBytes(): number {
+    return this.store.sizeBytes
+  }
+
+  get delayed(): readonly Uint8Array[] {
+    return this.store.buffered.parts
+  }
+
+  /** The segment files have everything below this offset. */
+  get writtenEnd(): number {
+    return this.store.buffered.bytes > 0 ? this.store.buffered.from : this.endOffset
+  }
+
+  get lastEpoch(): number {
+    return this.epochs.lastEpoch
+  }
+
+  get truncating(): boolean {
+    return this.truncation.mayBeUndone && this.deps.failed === null
+  }
+
+  get isUsable(): boolean {
+    return !this.closed && this.quarantined === null && this.deps.failed === null
+  }
+
+  get inspection(): LogInspection {
+    return this
+  }
+
+  /**
+   * Whether a power loss may restore truncated records, because there is no journal and the truncation is not synced. The log must not roll
+   * meanwhile. Otherwise:
+   *
+   * 1. A segment that ends at 100 is truncated to 80, and gets the records 80 to 99 of a new leader.
+   * 2. The log rolls, and the kernel writes the new segment, which begins at 100.
+   * 3. A power loss restores the old records 80 to 99. The new segment follows them without a gap, so the log looks valid.
+   */
+  get hasUnsyncedTruncation(): boolean {
+    return this.deps.journal === null && this.truncation.unsynced !== null
+  }
+
+  /**
+   * The segments are synced up to this offset, so missing records below it are damage. The files are truncated below it only after the
+   * journal has the truncation. Page-cache mode has no journal, so there it is limited by the high watermark, below which a log is normally
+   * not truncated.
+   */
+  get recoveryPoint(): number {
+    if (this.truncation.unsynced === 'restart') return 0
+    const { syncedEnd } = this.offsets
+    return Math.max(this.deps.flushMode === 'fsync' ? syncedEnd : Math.min(syncedEnd, this.highWatermark), 0)
+  }
+
+  get highWatermarkForCheckpoint(): number {
+    return this.truncation.unsynced === 'restart' ? 0 : Math.max(this.highWatermark, 0)
+  }
+
+  get logStartForCheckpoint(): number {
+    const { phase } = this.truncation
+    return phase.kind === 'restarting' ? phase.formerStart : this.logStart
+  }
+
+  get segmentDeps(): SegmentDeps {
+    const { world, files } = this.deps
+    return { disk: world.disk, files, indexIntervalBytes: this.config.indexIntervalBytes }
+  }
+
+  configure(config: LogConfig): void {
+    this.#config = config
+  }
+
+  attach(events: LogEvents): void {
+    this.#events = events
+  }
+
+  beginEpoch(epoch: number): void {
+    this.epochs.assign(epoch, this.endOffset)
+  }
+
+  epochEnd(epoch: number): EpochEnd | null {
+    return this.epochs.epochEnd(epoch, this.endOffset)
+  }
+
+  checkpointHighWatermark(offset: number): void {
+    this.offsets.setHighWatermark(offset)
+  }
+
+  /** Everything below `end` survives a crash. */
+  markDurable(end: number): void {
+    this.offsets.markDurable(end)
+    this.events.durable(this.durableEnd, this.generation)
+  }
+
+  /**
+   * The segments are synced below `end`. With a journal this does not make the records durable: the journal may have a truncation of this
+   * log, and then a replay ends where the journal ends.
+   */
+  markSynced(end: number): void {
+    this.offsets.markSynced(end)
+    if (this.deps.journal === null) this.markDurable(end)
+  }
+
+  /** Stops all reads and writes of this log, because damage was found. The directory of a closed log may belong to another log by now. */
+  quarantine(reason: string): void {
+    if (this.quarantined !== null || this.closed) return
+    this.#quarantined = reason
+    this.deps.world.log.error({ path: this.dir, reason }, `log quarantined: ${reason}`)
+    this.#quarantineMark = markQuarantined(this.deps.world, this.dir, reason)
+    this.events.quarantined?.(reason)
+  }
+
+  /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
+  reportCorruption(error: CorruptLogError): void {
+    if (error instanceof UnreadableError) this.quarantineUnlessLastCopy(error.message)
+    else this.quarantine(error.message)
+  }
+
+  quarantineUnlessLastCopy(reason: string): void {
+    if (this.events.isLastCopy?.() !== true) return this.quarantine(reason)
+    this.#warnOfLastCopy ??= lastCopyWarning(this.deps.world, this.dir)
+    if (!this.closed) this.#warnOfLastCopy(reason)
+  }
+
+  /** Quarantines the log if `run` finds damage, and rethrows the error. */
+  guardCorruption<T>(run: () => T): T {
+    try {
+      return run()
+    } catch (error) {
+      if (error instanceof CorruptLogError) this.quarantine(error.message)
+      throw error
+    }
+  }
+
+  /** Rejects further appends. */
+  stop(): void {
+    if (this.#phase === 'open') this.#phase = 'stopped'
+  }
+
+  /** Closes the log and its files. */
+  release(): void {
+    if (this.closed) return
+    // Write buffered appends, so that the files of a log that is moved aside are complete.
+    if (this.deps.failed === null) tryIo(() => this.store.writeBuffered())
+    this.store.discardBuffered()
+    this.#phase = 'closed'
+    this.tail.clear()
+    this.deps.scheduler.forget(this.sync)
+    this.store.close()
+  }
+
+  protected checkWritable(): void {
+    const { failed } = this.deps
+    if (failed !== null)
+      throw new IoError(failed.code, this.dir, 'the log directory is offline after a disk error', failed)
+    if (this.#phase !== 'open') throw new IoError('ECLOSED', this.dir, 'the log is closed')
+    if (this.quarantined !== null) throw new IoError('EIO', this.dir, `the log is quarantined: ${this.quarantined}`)
+  }
+
+  checkInvariants(): void {
+    if (!this.isUsable) return
+    this.offsets.checkInvariants()
+    this.store.checkInvariants()
+    assert(this.active.baseOffset <= this.endOffset, 'the active segment begins above the log end')
+    assert((this.segments[0] as Segment).baseOffset <= this.logStart, 'no segment has the log start')
+    assert(this.recoveryPoint <= this.writtenEnd, 'the recovery point covers buffered appends')
+  }
 }

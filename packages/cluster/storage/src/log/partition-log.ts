@@ -1,132 +1,69 @@
-import { type Done, IoError, type Uuid } from '@millrace/base'
-import { repairCompacted } from '@millrace/records'
+import { assert, type Done, IoError, LIMITS, type Steps } from '@millrace/base'
+import { baseOffset, leaderEpoch, maxTimestamp, nextOffset, repairCompacted } from '@millrace/records'
 import type {
   BatchObserver,
   EpochEnd,
-  Generation,
   LogConfig,
-  LogEvents,
-  LogInspection,
   LogSlice,
   PartitionLog,
   ReadMemory,
+  RetentionOptions,
   TimestampHit,
 } from '../types.ts'
-import { dirName, QUARANTINED } from '../disk/file-names.ts'
-import { attempted, inOrder } from '../disk/flow.ts'
-import type { Segment, SegmentSources } from '../segment/segment.ts'
-import { LogDamage, Unreadable } from '../segment/segment-file.ts'
-import { LogTail, OWN_MEMORY } from '../segment/tail-cache.ts'
-import { journalKey } from '../journal/format.ts'
+import { QUARANTINED } from '../disk/file-names.ts'
+import { inOrder } from '../disk/flow.ts'
+import type { RollParams, Segment } from '../segment/segment.ts'
+import { CorruptLogError } from '../segment/segment-file.ts'
+import { type Chunk, splitForSlabs, UNPOOLED_MEMORY } from '../segment/tail-cache.ts'
 import { CompactionMarks } from './compaction-marks.ts'
-import { DEFAULT_LOG_CONFIG } from './config.ts'
-import type { LogEndCheck } from './end-check.ts'
-import type { EpochHistory } from './epoch-history.ts'
-import type { LogState } from './log-state.ts'
-import type { ProducerSnapshots } from './producer-snapshots.ts'
-import { lastCopyWarning, markQuarantined, type QuarantineMark } from './quarantine.ts'
-import { LogReads } from './reads.ts'
+import { SegmentDeleter } from './deleter.ts'
+import type { LogDeps } from './log-deps.ts'
+import { type InitialState, LogState } from './log-state.ts'
+import { ProducerSnapshots } from './producer-snapshots.ts'
+import { LogReader } from './reader.ts'
 import { LogRetention } from './retention.ts'
-import type { RetentionOptions } from './retention-types.ts'
+import { writeRuns } from './rolling-append.ts'
 import { LogSearch } from './search.ts'
-import type { LogServices } from './services.ts'
 import { LogSync } from './sync.ts'
-import { LogTruncation } from './truncation.ts'
-import { LogWriter } from './writer.ts'
+import { LogTruncator } from './truncator.ts'
 
-/**
- * A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. This class has the state. Writer, truncation,
- * reads, search and sync work on it.
- */
-export class SegmentedLog implements PartitionLog {
-  readonly topic: string
-  readonly topicId: Uuid
-  readonly partition: number
-  /** `<topic>-<partition>`, the log's name in the checkpoints. */
-  readonly name: string
-  /** The path of its directory, while the log is open. */
-  readonly dir: string
-  readonly services: LogServices
-  readonly epochs: EpochHistory
-  readonly segments: Segment[]
-  readonly tail: LogTail
+/** Checking the indexes of this many segments takes a few milliseconds at most, and needs no background work. */
+const FEW_SEGMENTS = 500
+
+/** A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. It appends, and delegates the other operations. */
+export class SegmentedLog extends LogState implements PartitionLog {
   readonly sync: LogSync
-  readonly writer: LogWriter
-  readonly truncation: LogTruncation
-  readonly reads: LogReads
+  readonly reader: LogReader
   readonly marks: CompactionMarks
   readonly retention: LogRetention
-  config: LogConfig
-  events: LogEvents = { durable: () => undefined, failed: () => undefined }
-  logStart: number
-  formerStart: number | null = null
-  endOffset: number
-  durableEnd: number
-  /** The segments are synced up to here. With a journal the durable end can be higher. */
-  syncedEnd: number
-  /** Below this offset the log is compacted. */
-  cleanedEnd: number
-  /** Below this offset startup replays nothing from the journal. */
-  settledEnd = 0
-  /** The highest recovery point that may be on disk and that the journal does not lower. */
-  highestRecoveryPoint = 0
-  readonly journalKey: Uint8Array
-  generation: Generation = 0
-  sizeBytes: number
-  highWatermark: number
-  quarantined: string | null
-  /** Null unless this process has found the damage. */
-  quarantineMark: QuarantineMark | null
-  repaired: boolean
-  /** `retention.bytes` was lowered while the disk was full, to free space. */
-  mustShrink = false
-  closed = false
-  /** Updates the owner's observer; null if there is none. */
-  snapshots: ProducerSnapshots | null = null
-  /** The check that the first read from the files waits for; null if none is pending. */
-  endCheck: LogEndCheck | null = null
-  private stopped = false
-  private warnOfLastCopy: ((reason: string) => void) | null = null
+  private readonly deleter: SegmentDeleter
+  private readonly truncator: LogTruncator
   private readonly search: LogSearch
+  #snapshots: ProducerSnapshots | null = null
+  #repaired: boolean
 
-  constructor(services: LogServices, state: LogState, config: LogConfig) {
-    this.services = services
-    this.topic = state.topic
-    this.topicId = state.topicId
-    this.partition = state.partition
-    this.name = dirName(state.topic, state.partition)
-    this.dir = state.dir
-    this.segments = state.segments
-    this.epochs = state.epochs
-    this.logStart = state.logStart
-    this.endOffset = state.endOffset
-    this.durableEnd = state.durableEnd
-    this.syncedEnd = state.durableEnd
-    this.journalKey = journalKey(state.topicId, state.partition)
-    this.highWatermark = state.highWatermark
-    this.cleanedEnd = state.cleanedEnd ?? 0
-    this.quarantined = state.quarantined
-    this.quarantineMark = state.quarantineMark ?? null
-    this.repaired = state.repaired ?? false
-    this.config = config
-    this.sizeBytes = state.segments.reduce((sum, segment) => sum + segment.size, 0)
-    this.tail = new LogTail(services.tails)
+  constructor(deps: LogDeps, state: InitialState, config: LogConfig) {
+    super(deps, state, config)
+    this.#repaired = state.repaired ?? false
     this.sync = new LogSync(this)
-    this.writer = new LogWriter(this)
-    this.truncation = new LogTruncation(this)
-    this.reads = new LogReads(this)
-    this.marks = new CompactionMarks(this, state.marks ?? null)
-    this.retention = new LogRetention(this)
+    this.reader = new LogReader(this)
     this.search = new LogSearch(this)
-    this.active.writable = true
+    this.marks = new CompactionMarks(this, this.sync, state.marks ?? null)
+    this.deleter = new SegmentDeleter(this, this.sync)
+    this.truncator = new LogTruncator(this, { sync: this.sync, reader: this.reader, deleter: this.deleter })
+    this.retention = new LogRetention(this, this.deleter)
   }
 
-  get active(): Segment {
-    return this.segments.at(-1) as Segment
+  get repaired(): boolean {
+    return this.#repaired
   }
 
-  get lastEpoch(): number {
-    return this.epochs.lastEpoch
+  get snapshots(): ProducerSnapshots | null {
+    return this.#snapshots
+  }
+
+  get observer(): BatchObserver | null {
+    return this.snapshots?.observer ?? null
   }
 
   get purgedEnd(): number {
@@ -137,123 +74,205 @@ export class SegmentedLog implements PartitionLog {
     return this.marks.compaction
   }
 
-  get observer(): BatchObserver | null {
-    return this.snapshots?.observer ?? null
+  /** Reports all further changes to the observer. The caller restores its state through the result. */
+  observe(observer: BatchObserver, { hasEarlierProducers } = { hasEarlierProducers: false }): ProducerSnapshots {
+    assert(this.#snapshots === null, 'the log already has an observer')
+    this.#snapshots = new ProducerSnapshots(this, { sync: this.sync, observer, hasEarlierProducers })
+    return this.#snapshots
   }
 
-  get truncating(): boolean {
-    return this.truncation.mayBeUndone && this.services.failed === null
+  override configure(config: LogConfig): void {
+    this.retention.onReconfigure(config)
+    super.configure(config)
+    if (this.isUsable) this.completeIndexes()
   }
 
-  get isUsable(): boolean {
-    return !this.closed && this.quarantined === null && this.services.failed === null
-  }
-
-  get inspection(): LogInspection {
-    return this
-  }
-
-  get delayed(): readonly Uint8Array[] {
-    return this.writer.delayedAppends
-  }
-
-  /**
-   * The segments are synced up to this offset, so missing records below it are damage. The files are truncated below it only after the
-   * journal has the truncation. Page-cache mode has no journal, so there it is limited by the high watermark, below which a log is normally
-   * not truncated.
-   */
-  get recoveryPoint(): number {
-    if (this.sync.restartUnsynced) return 0
-    const onDisk = Math.min(this.syncedEnd, this.durableEnd)
-    return Math.max(this.services.flushMode === 'fsync' ? onDisk : Math.min(onDisk, this.highWatermark), 0)
-  }
-
-  /** Call this before a checkpoint with this recovery point is written. */
-  willCheckpoint(recoveryPoint: number): void {
-    if (recoveryPoint > this.highestRecoveryPoint) this.highestRecoveryPoint = recoveryPoint
-  }
-
-  /** The high watermark for the checkpoint. */
-  get highWatermarkForCheckpoint(): number {
-    return this.sync.restartUnsynced ? 0 : Math.max(this.highWatermark, 0)
-  }
-
-  get sources(): SegmentSources {
-    const { world, files } = this.services
-    return { disk: world.disk, files, indexIntervalBytes: this.config.indexIntervalBytes }
-  }
-
-  configure(config: LogConfig): void {
-    const { retentionBytes: before } = this.config.local ?? this.config
-    const { retentionBytes: after } = config.local ?? config
-    // A log that was just opened gets its settings for the first time: they were not lowered.
-    const isKnown = this.config !== DEFAULT_LOG_CONFIG
-    const isLowered = isKnown && after >= 0 && (before < 0 || after < before)
-    if (isLowered && this.services.space.full) this.mustShrink = true
-    this.config = config
-    if (this.isUsable) this.writer.completeIndexes()
-  }
-
-  attach(events: LogEvents): void {
-    this.events = events
-  }
-
-  append(batches: readonly Uint8Array[], nowMs: number, atOnce = false): void {
-    this.checkServed()
-    if (this.services.space.full)
+  append(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): void {
+    this.checkWritable()
+    if (this.deps.space.full)
       throw new IoError('ENOSPC', this.dir, 'the disk has less free space than log.dir.min.free.bytes')
     // A leader of an older release may send such batches to its followers.
     for (const batch of batches) repairCompacted(batch, 0)
-    this.writer.append(batches, nowMs, atOnce)
+    this.write(batches, nowMs, writeThrough)
   }
 
-  writeOut(): void {
-    this.checkServed()
-    this.writer.writeOut()
+  /** Appends also on a full disk, as a replay and a truncation must. There is no work per record, and only the tail cache copies the bytes. */
+  write(batches: readonly Uint8Array[], nowMs: number, writeThrough = false): void {
+    const { store, deps, endOffset: from } = this
+    const first = batches[0]
+    if (first === undefined) return
+    const base = baseOffset(first, 0)
+    if (base < from && this.logStart === from && nextOffset(first, 0) > from)
+      return this.writeAcrossStart(base, () => this.write(batches, nowMs, writeThrough))
+    this.snapshots?.rebuildIfOutdated()
+    const incoming = this.analyzeAndValidate(batches)
+    this.loadActive()
+    const rolls = this.mustRoll(incoming, nowMs)
+    const buffers = !rolls && !writeThrough && store.mayBuffer(incoming.bytes)
+    if (rolls) this.reportingShortage(() => this.writeRolling(batches, nowMs))
+    else {
+      if (!buffers) this.reportingShortage(() => store.write(batches))
+      this.trackBatches(batches, nowMs)
+    }
+    this.offsets.advanceEnd(incoming.lastOffset + 1)
+    deps.space.wrote(incoming.bytes)
+    let runStart = from
+    for (const run of buffers ? [batches] : splitForSlabs(batches))
+      runStart = this.cacheAndJournal(run, runStart, buffers)
+    if (!buffers) store.markDirty(store.active)
+    if (store.active.index.needsFlush) store.flushIndex(store.active)
+    this.snapshots?.maybeSnapshot(incoming.bytes)
   }
 
-  beginEpoch(epoch: number): void {
-    this.epochs.assign(epoch, this.endOffset)
+  /** Copies batches that continue the log at `from`, and returns the offset after them. */
+  private cacheAndJournal(batches: readonly Uint8Array[], from: number, buffers: boolean): number {
+    const { store, deps } = this
+    const { journal } = deps
+    const base = baseOffset(batches[0] as Uint8Array, 0)
+    const end = nextOffset(batches.at(-1) as Uint8Array, 0)
+    if (journal === null) this.tail.offer(batches, base, end)
+    else {
+      const copy = this.tail.add(batches, base, end)
+      if (buffers) store.buffer(copy as Chunk)
+      journal.addAppend(this, from, batches, copy)
+    }
+    return end
   }
 
-  epochEnd(epoch: number): EpochEnd | null {
-    return this.epochs.epochEnd(epoch, this.endOffset)
+  /** The log is empty, and starts inside the batch that begins at `base`. */
+  private writeAcrossStart(base: number, write: () => void): void {
+    const { lastEpoch } = this
+    this.reportingShortage(() => this.truncator.beginAtBatch(base))
+    try {
+      write()
+    } catch (error) {
+      // The log is as empty as before, so it must end at its start again.
+      if (this.deps.failed === null) this.truncator.beginAtBatch(this.logStart)
+      if (lastEpoch >= 0) this.beginEpoch(lastEpoch)
+      throw error
+    }
   }
 
-  // oxlint-disable-next-line max-params -- the seam's signature.
+  /** Adds up sizes and timestamps of the batches, and checks that they continue the log. */
+  private analyzeAndValidate(batches: readonly Uint8Array[]): RollParams {
+    let bytes = 0
+    let next = this.endOffset
+    let epoch = this.lastEpoch
+    let timestamp = -1
+    for (const batch of batches) {
+      const base = baseOffset(batch, 0)
+      const batchEpoch = leaderEpoch(batch, 0)
+      // Build the message only on a failure, because this runs for every batch.
+      if (base < next) assert(false, `cannot append a batch at offset ${base}: the log ends at offset ${next}`)
+      if (batchEpoch < epoch)
+        assert(false, `cannot append a batch of leader epoch ${batchEpoch} after one of leader epoch ${epoch}`)
+      bytes += batch.length
+      epoch = batchEpoch
+      timestamp = Math.max(timestamp, maxTimestamp(batch, 0))
+      next = nextOffset(batch, 0)
+    }
+    return { bytes, lastOffset: next - 1, maxTimestamp: timestamp }
+  }
+
+  private loadActive(): void {
+    if (this.active.loaded) return
+    this.guardCorruption(() => {
+      const epoch = this.active.load(this.segmentDeps, this.endOffset)
+      const known = this.epochs.epochAt(this.endOffset - 1)
+      // The epoch of a batch below the log start is not known.
+      if (epoch >= 0 && epoch !== known && this.endOffset > this.logStart)
+        throw new CorruptLogError(
+          this.dir,
+          `the last batch has leader epoch ${epoch}, but leader-epoch-checkpoint has ${known}`,
+        )
+    })
+  }
+
+  private trackBatches(batches: readonly Uint8Array[], nowMs: number): void {
+    const { epochs, store, snapshots } = this
+    store.active.touch(nowMs)
+    for (const batch of batches) {
+      const epoch = leaderEpoch(batch, 0)
+      if (epoch > epochs.lastEpoch) epochs.assign(epoch, baseOffset(batch, 0))
+      store.trackBatch(batch)
+      snapshots?.appended(batch)
+    }
+  }
+
+  private reportingShortage(run: () => void): void {
+    try {
+      run()
+    } catch (error) {
+      if (error instanceof IoError) this.deps.isResourceExhausted(error)
+      throw error
+    }
+  }
+
+  private mustRoll(incoming: RollParams, nowMs: number): boolean {
+    const { active, config } = this
+    if (this.hasUnsyncedTruncation && active.canHold(incoming.lastOffset, incoming.bytes)) return false
+    return active.shouldRoll(config, incoming, nowMs)
+  }
+
+  private writeRolling(batches: readonly Uint8Array[], nowMs: number): void {
+    for (const run of writeRuns(this, batches, nowMs)) {
+      if (run.segment !== this.active) this.roll(run.segment)
+      this.trackBatches(run.batches, nowMs)
+    }
+  }
+
+  private roll(fresh: Segment): void {
+    this.store.roll(fresh)
+    this.sync.syncRolled()
+    this.snapshots?.rolled(fresh.baseOffset)
+  }
+
+  /** Begins an empty segment, so that retention can delete all others. Throws `IoError`. */
+  rollEmpty(nowMs: number): void {
+    this.loadActive()
+    this.store.writeBuffered()
+    this.roll(this.store.create(this.endOffset, nowMs))
+  }
+
+  writeBuffered(): void {
+    this.checkWritable()
+    this.store.writeBuffered()
+  }
+
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null {
-    return this.reads.read({ from, maxBytes, below, done, proven: false, memory: memory ?? OWN_MEMORY })
+    return this.reader.read({ from, maxBytes, below, done, checkCrc: false, memory: memory ?? UNPOOLED_MEMORY })
   }
 
-  readProven(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
-    return this.reads.read({ from, maxBytes, below, done, proven: true, memory: OWN_MEMORY })
+  readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
+    return this.reader.read({ from, maxBytes, below, done, checkCrc: true, memory: UNPOOLED_MEMORY })
   }
 
   readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
-    return this.reads.read({ from, maxBytes, below, done, proven: true, isPinned: true, memory: OWN_MEMORY })
+    return this.reader.read({ from, maxBytes, below, done, checkCrc: true, isPinned: true, memory: UNPOOLED_MEMORY })
   }
 
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
-    return this.reads.peek(from, maxBytes, below)
+    return this.reader.peek(from, maxBytes, below)
   }
 
   truncate(offset: number): void {
-    this.checkServed()
-    this.truncation.truncate(offset)
+    this.checkWritable()
+    const gap = this.truncator.truncate(offset)
+    if (gap !== null) this.deps.space.withReserve(() => this.write([gap], this.deps.world.clock.wallMs()))
   }
 
   restart(offset: number): void {
-    this.checkServed()
-    this.truncation.restart(offset)
+    this.checkWritable()
+    this.truncator.restart(offset)
   }
 
   advanceLogStart(offset: number): void {
-    this.checkServed()
-    this.truncation.advanceLogStart(offset)
+    this.checkWritable()
+    this.deleter.advanceLogStart(offset)
   }
 
   applyRetention(highWatermark: number, nowMs: number, options?: RetentionOptions): number {
-    this.checkServed()
+    this.checkWritable()
     return this.retention.apply(highWatermark, nowMs, options)
   }
 
@@ -273,125 +292,72 @@ export class SegmentedLog implements PartitionLog {
     this.marks.adoptCompaction(mark, (error) => done(this.closed ? null : error))
   }
 
-  checkpointHighWatermark(offset: number): void {
-    this.highWatermark = offset
-  }
-
   acceptRepair(done: Done<void>): void {
-    const { services, dir } = this
-    const { disk } = services.world
+    const { deps, dir } = this
+    const { disk } = deps.world
     const steps = [
-      services.untilRoom((ended) => disk.remove(`${dir}/${QUARANTINED}`, ended)),
-      services.untilRoom((ended) => disk.syncDir(dir, ended)),
+      deps.retryOnExhaustion((ended) => disk.remove(`${dir}/${QUARANTINED}`, ended)),
+      deps.retryOnExhaustion((ended) => disk.syncDir(dir, ended)),
     ]
     inOrder(steps, (error) => {
-      if (error === null) this.repaired = false
+      if (error === null) this.#repaired = false
       done(error)
     })
   }
 
-  /** Everything below `end` survives a crash. */
-  becameDurable(end: number): void {
-    if (end > this.durableEnd) this.durableEnd = end
-    this.events.durable(this.durableEnd, this.generation)
-  }
-
-  /**
-   * The segments are synced below `end`. With a journal this does not make the records durable: the journal may have a truncation of this
-   * log, and then a replay ends where the journal ends.
-   */
-  becameSynced(end: number): void {
-    if (end > this.syncedEnd) this.syncedEnd = end
-    if (this.services.journal === null) this.becameDurable(end)
-  }
-
-  /** Stops all reads and writes of this log, because damage was found. The directory of a closed log may belong to another log by now. */
-  quarantine(reason: string): void {
-    if (this.quarantined !== null || this.closed) return
-    this.quarantined = reason
-    this.services.world.log.error({ path: this.dir, reason }, `log quarantined: ${reason}`)
-    this.quarantineMark = markQuarantined(this.services.world, this.dir, reason)
-    this.events.quarantined?.(reason)
-  }
-
-  /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
-  damaged(error: LogDamage): void {
-    if (error instanceof Unreadable) this.quarantineUnlessLastCopy(error.message)
-    else this.quarantine(error.message)
-  }
-
-  quarantineUnlessLastCopy(reason: string): void {
-    if (this.events.isLastCopy?.() !== true) return this.quarantine(reason)
-    this.warnOfLastCopy ??= lastCopyWarning(this.services.world, this.dir)
-    if (!this.closed) this.warnOfLastCopy(reason)
-  }
-
-  /** Quarantines the log if `run` finds damage, and rethrows the error. */
-  guardDamage<T>(run: () => T): T {
-    try {
-      return run()
-    } catch (error) {
-      if (error instanceof LogDamage) this.quarantine(error.message)
-      throw error
-    }
-  }
-
   close(done: Done<void>): void {
-    const settled = this.isUsable
+    const wasUsable = this.isUsable
     const finish: Done<void> = (error) => {
       this.release()
       done(error)
     }
-    const { journal } = this.services
+    const { journal } = this.deps
     const sync = (): void => {
-      this.settle()
+      this.flushIndexes()
       this.sync.flush(finish)
     }
-    if (settled && journal !== null) journal.flush(sync)
-    else if (settled) sync()
-    else this.services.world.timers.after(0, () => finish(null))
+    if (wasUsable && journal !== null) journal.flush(sync)
+    else if (wasUsable) sync()
+    else this.deps.world.timers.after(0, () => finish(null))
   }
 
   /** Writes the index entries that are only in memory, so that a clean startup need not read the log. */
-  settle(): void {
+  flushIndexes(): void {
     if (this.quarantined !== null || this.closed) return
     const { active } = this
-    if (active.awake) active.index.finish()
+    if (active.loaded) active.index.finish()
     for (const segment of this.segments) {
       // The next startup rebuilds missing index files whose entries are not in memory either.
-      if (!segment.index.isOutdated || (!segment.awake && segment !== active && segment.index.isLost)) continue
-      this.writer.spill(segment)
-      this.sync.wrote(segment)
+      if (!segment.index.isOutdated || (!segment.loaded && segment !== active && segment.index.needsRebuild)) continue
+      this.store.flushIndex(segment)
+      this.store.markDirty(segment)
     }
   }
 
-  /** Rejects further appends. */
-  stop(): void {
-    this.stopped = true
+  /**
+   * Creates missing index files. A log may have been copied without them, and older releases did not write empty ones, which Kafka's
+   * tools need.
+   */
+  private completeIndexes(): void {
+    const { active, segments, deps } = this
+    if (active.index.needsRebuild) this.store.flushIndex(active)
+    const older = segments.slice(0, -1)
+    const suspects = older.length > FEW_SEGMENTS ? older : older.filter(({ index }) => index.needsRebuild)
+    if (suspects.length > 0) deps.background.run(this.replaceIndexes(suspects))
   }
 
-  /** Closes the log and its files. */
-  release(): void {
-    if (this.closed) return
-    // Write delayed appends, so that the files of a log that is moved aside are complete.
-    if (this.services.failed === null) attempted(() => this.writer.writeOut())
-    this.writer.forget()
-    this.closed = true
-    this.tail.clear()
-    this.services.scheduler.forget(this.sync)
-    for (const segment of this.segments) {
-      // Another log may get the names of these files, so running operations must not use them any more.
-      segment.removed = true
-      this.services.files.close(segment)
-      this.services.indexes.forget(segment)
+  private *replaceIndexes(segments: readonly Segment[]): Steps {
+    for (const segment of segments) {
+      if (!this.isUsable) return
+      if (!segment.removed && segment.index.needsRebuild) this.replaceIndex(segment)
+      yield
     }
   }
 
-  private checkServed(): void {
-    const { failed } = this.services
-    if (failed !== null)
-      throw new IoError(failed.code, this.dir, 'the log directory is offline after a disk error', failed)
-    if (this.closed || this.stopped) throw new IoError('ECLOSED', this.dir, 'the log is closed')
-    if (this.quarantined !== null) throw new IoError('EIO', this.dir, `the log is quarantined: ${this.quarantined}`)
+  private replaceIndex(segment: Segment): void {
+    if (segment.size <= LIMITS.smallSegmentBytes) return this.store.flushIndex(segment)
+    this.deps.indexes.rebuildLater(segment, this.config.indexIntervalBytes, (error) => {
+      if (error instanceof CorruptLogError && !segment.removed && !this.closed) this.reportCorruption(error)
+    })
   }
 }

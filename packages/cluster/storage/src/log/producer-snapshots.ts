@@ -1,14 +1,23 @@
-import { type Done, type IoError, isShortage, LIMITS, type Steps } from '@millrace/base'
+import { type Done, type IoError, isResourceShortage, LIMITS, type Steps } from '@millrace/base'
 import type { BatchObserver } from '../types.ts'
 import { snapshotFileName, type SnapshotName } from '../disk/file-names.ts'
-import { attempted, type Step } from '../disk/flow.ts'
-import type { Segment } from '../segment/segment.ts'
+import { tryIo, type Step } from '../disk/flow.ts'
+import { type Segment, segmentAt } from '../segment/segment.ts'
 import { EarlierProducers } from './earlier-producers.ts'
-import type { SegmentedLog } from './partition-log.ts'
-import { segmentAt } from './reads.ts'
+import type { LogState } from './log-state.ts'
 import { type SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotWrite } from './snapshot-write.ts'
 import { StateRestore } from './state-restore.ts'
+import type { LogSync } from './sync.ts'
+
+/** A log whose changes must be reported to its observer. It has none until its recovery is complete. */
+export type ObservedLog = LogState & { readonly snapshots: ProducerSnapshots | null }
+
+interface SnapshotDeps {
+  readonly sync: LogSync
+  readonly observer: BatchObserver
+  readonly hasEarlierProducers: boolean
+}
 
 /**
  * Updates the observer of a log, and takes snapshots of it: at each roll, every few megabytes, and at a clean shutdown. Each has the observer's state at the
@@ -23,10 +32,9 @@ export class ProducerSnapshots {
   readonly observer: BatchObserver
   /** The observer's state predates a truncation, because the log could not be read for lack of a resource. */
   outdated = false
-  private readonly log: SegmentedLog
+  private readonly log: LogState
   private readonly files = new SnapshotFiles()
-  /** The names of files that must be removed, and could not be yet: a resource was missing, or they are too many for one turn. */
-  private readonly pendingRemoval = new Set<string>()
+  private readonly sync: LogSync
   private write: SnapshotWrite | null = null
   /** A snapshot was skipped, and the next append takes it. */
   private isDue = false
@@ -36,27 +44,23 @@ export class ProducerSnapshots {
   /** Null unless the log is or was tiered. */
   private earlier: EarlierProducers | null
 
-  constructor(log: SegmentedLog, observer: BatchObserver, { hasEarlierProducers } = { hasEarlierProducers: false }) {
+  constructor(log: LogState, { sync, observer, hasEarlierProducers }: SnapshotDeps) {
     this.log = log
+    this.sync = sync
     this.observer = observer
     this.earlier = hasEarlierProducers ? new EarlierProducers(log, observer) : null
     observer.load(null, log.segments[0]?.baseOffset ?? log.endOffset)
   }
 
-  /** Whether a file of removed records is still there. Until it is gone startup must not trust the records that replaced them. */
-  get isStale(): boolean {
-    return this.pendingRemoval.size > 0
-  }
-
   /** Begins a snapshot for `endOffset`, unless there is one. A small one is written at once. If it fails, the log continues without it. */
   take(endOffset: number): void {
     const { log, files } = this
-    this.isDue = this.outdated || log.truncation.isUnfinished || this.write?.isOver === false
-    if (this.isDue || endOffset === this.first || files.newest?.endOffset === endOffset) return
+    this.isDue = this.outdated || log.truncation.isUnfinished || this.write?.isFinished === false
+    if (this.isDue || endOffset === this.firstOffset || files.newest?.endOffset === endOffset) return
     const file = { endOffset, since: this.incrementSince(), bytes: Infinity }
-    const content = this.observer.large?.snapshotInSteps(file.since) ?? atOnce(this.observer)
+    const content = this.observer.large?.snapshotInSteps(file.since) ?? snapshotInOneStep(this.observer)
     const ended = (error: IoError | null): void => this.written(file, error)
-    this.write = new SnapshotWrite(log, { file, content, named: () => files.add(file), ended })
+    this.write = new SnapshotWrite(log, { file, files, content, ended })
     this.write.start()
   }
 
@@ -70,7 +74,7 @@ export class ProducerSnapshots {
   inherit(state: Uint8Array, done: () => void): void {
     const { log, observer } = this
     if (!observer.load(state, log.endOffset)) {
-      log.services.world.log.warn({ path: log.dir }, 'the producer state from the leader is damaged and ignored')
+      log.deps.world.log.warn({ path: log.dir }, 'the producer state from the leader is damaged and ignored')
       observer.load(null, log.endOffset)
     }
     this.saveEarlier(log.endOffset, done)
@@ -83,7 +87,7 @@ export class ProducerSnapshots {
 
   /** Takes the snapshot of a log that gets no more appends. `done` is called in a later turn, when it is written or has failed. */
   takeLast(done: () => void): void {
-    if (this.write?.isOver === false) return void this.write.waiting.push(() => this.takeLast(done))
+    if (this.write?.isFinished === false) return this.write.whenFinished(() => this.takeLast(done))
     this.take(this.log.endOffset)
     this.afterWrite(done)
   }
@@ -101,7 +105,7 @@ export class ProducerSnapshots {
   }
 
   /** Call this after all batches of an append, which have `bytes` together. */
-  grew(bytes: number): void {
+  maybeSnapshot(bytes: number): void {
     const { active, endOffset } = this.log
     const interval = LIMITS.producerSnapshotIntervalBytes
     if (this.isDue || (active.size >= interval && active.size % interval < bytes)) this.take(endOffset)
@@ -109,32 +113,32 @@ export class ProducerSnapshots {
 
   /** Call this after a truncation. Throws `IoError`. */
   truncated(): void {
-    const { endOffset, services } = this.log
-    this.cutAt(endOffset)
+    const { endOffset, deps } = this.log
+    this.removeAbove(endOffset)
     this.outdated ||= !this.observer.truncated(endOffset)
-    const rejected = attempted(() => this.update())
+    const rejected = tryIo(() => this.rebuildIfOutdated())
     if (rejected === null) return
-    if (!services.lacks(rejected)) throw rejected
+    if (!deps.isResourceExhausted(rejected)) throw rejected
     // The log is truncated already, so the shortage only delays this.
-    const retry: Step = (ended) => ended(this.log.closed ? null : attempted(() => this.update()))
-    services.untilRoom(retry)((error) => {
-      if (error !== null && !isShortage(error) && this.log.quarantined === null) services.fail(error)
+    const retry: Step = (ended) => ended(this.log.closed ? null : tryIo(() => this.rebuildIfOutdated()))
+    deps.retryOnExhaustion(retry)((error) => {
+      if (error !== null && !isResourceShortage(error) && this.log.quarantined === null) deps.fail(error)
     })
   }
 
   /** Replays the log if the observer is stale after a truncation. Call this before an append. Throws `IoError`. */
-  update(): void {
+  rebuildIfOutdated(): void {
     if (!this.outdated) return
     const { log, observer, files, earlier } = this
-    const restore = new StateRestore({ log, observer, files, earlier, remove: (gone) => this.removeAll(gone) })
-    log.guardDamage(() => restore.runNow())
-    this.restored(restore)
+    const restore = new StateRestore({ log, observer, files, earlier, remove: (toRemove) => this.removeAll(toRemove) })
+    log.guardCorruption(() => restore.runBlocking())
+    this.afterRestore(restore)
     this.outdated = false
   }
 
   /** Call this after a restart, when the log is empty. Throws `IoError`. */
   restarted(): void {
-    this.cutAt(-1)
+    this.removeAbove(-1)
     this.outdated = false
     this.observer.load(null, this.log.endOffset)
   }
@@ -148,21 +152,21 @@ export class ProducerSnapshots {
   open(found: readonly SnapshotName[], trusted: number, done: Done<void>): void {
     const { log, observer, files, earlier } = this
     files.reset(found)
-    const restore = new StateRestore({ log, observer, files, earlier, remove: (gone) => this.remove(gone) })
+    const restore = new StateRestore({ log, observer, files, earlier, remove: (toRemove) => this.remove(toRemove) })
     const load = (): void =>
       restore.run((error) => {
         if (error !== null) return done(error)
-        this.restored(restore)
+        this.afterRestore(restore)
         if (this.isDue) this.take(log.endOffset)
         this.prune()
         done(null)
       })
-    const gone = files.all.filter(({ endOffset }) => endOffset > trusted)
-    if (gone.length === 0) return load()
-    const rejected = attempted(() => this.remove(gone))
+    const toRemove = files.all.filter(({ endOffset }) => endOffset > trusted)
+    if (toRemove.length === 0) return load()
+    const rejected = tryIo(() => this.remove(toRemove))
     if (rejected !== null) return done(rejected)
     // The next checkpoint may have a recovery point above them, and a power loss must not restore them then.
-    log.services.world.disk.syncDir(log.dir, (unsynced) => (unsynced === null ? load() : done(unsynced)))
+    log.deps.world.disk.syncDir(log.dir, (syncError) => (syncError === null ? load() : done(syncError)))
   }
 
   /** Restores the state from `state`, which was taken at the log's end. Returns false if it is damaged. */
@@ -171,17 +175,17 @@ export class ProducerSnapshots {
     return this.observer.load(state, this.log.endOffset)
   }
 
-  private get first(): number {
+  private get firstOffset(): number {
     return (this.log.segments[0] as Segment).baseOffset
   }
 
-  private restored({ replayedBytes }: StateRestore): void {
+  private afterRestore({ replayedBytes }: StateRestore): void {
     this.isDue ||= replayedBytes > LIMITS.producerSnapshotIntervalBytes
   }
 
   private afterWrite(done: () => void): void {
-    if (this.write?.isOver === false) this.write.waiting.push(done)
-    else this.log.services.world.timers.after(0, done)
+    if (this.write?.isFinished === false) this.write.whenFinished(done)
+    else this.log.deps.world.timers.after(0, done)
   }
 
   /** The snapshot to which the next one can be an increment. Null if it must be a full one, or if loading the increments would cost more than the state. */
@@ -190,23 +194,23 @@ export class ProducerSnapshots {
     const { newest } = this.files
     if (large === undefined || newest === undefined || !large.knowsChangesSince(newest.endOffset)) return null
     if (large.minSnapshotBytes <= LIMITS.wholeProducerStateBytes) return null
-    const [whole, ...increments] = this.files.chainOf(newest)
-    if (whole?.since !== null || whole.bytes === Infinity || increments.length >= LIMITS.producerIncrements) return null
+    const [full, ...increments] = this.files.chainOf(newest)
+    if (full?.since !== null || full.bytes === Infinity || increments.length >= LIMITS.producerIncrements) return null
     return increments.reduce((sum, { bytes }) => sum + bytes, 0) < large.minSnapshotBytes ? newest.endOffset : null
   }
 
   private written(file: SnapshotFile, error: IoError | null): void {
     const { log } = this
     if (error !== null)
-      return log.services.world.log.warn(
+      return log.deps.world.log.warn(
         { path: `${log.dir}/${snapshotFileName(file)}`, error },
         'cannot write a producer snapshot; the next start reads more of the log instead',
       )
-    const before = this.files.upTo(file.endOffset - 1)
+    const before = this.files.floor(file.endOffset - 1)
     if (before?.since === null && file.since === null) {
       // One in the middle of a small segment saves little.
       const { baseOffset, size } = segmentAt(log.segments, before.endOffset)
-      if (baseOffset < before.endOffset && size < LIMITS.producerSnapshotIntervalBytes) this.removeNeedless([before])
+      if (baseOffset < before.endOffset && size < LIMITS.producerSnapshotIntervalBytes) this.removeObsolete([before])
     }
     this.prune()
   }
@@ -214,45 +218,46 @@ export class ProducerSnapshots {
   /** Removes the snapshots that are not needed any more. The one that is being written may need any of them. */
   private prune(): void {
     const { log, recoveryPoints } = this
-    if (this.isPruning || this.write?.isOver === false || log.closed || log.quarantined !== null) return
-    if (log.highestRecoveryPoint !== recoveryPoints.last)
-      this.recoveryPoints = { last: log.highestRecoveryPoint, written: recoveryPoints.last }
+    if (this.isPruning || this.write?.isFinished === false || log.closed || log.quarantined !== null) return
+    if (log.offsets.highestRecoveryPoint !== recoveryPoints.last)
+      this.recoveryPoints = { last: log.offsets.highestRecoveryPoint, written: recoveryPoints.last }
     const { last, written } = this.recoveryPoints
-    const needless = this.files.needless(this.first, Math.min(last, written, log.highWatermark))
-    const now = needless.slice(0, LIMITS.producerSnapshotRemovals)
-    if (!this.removeNeedless(now) || now.length === needless.length) return
+    const stable = Math.min(last, written, log.highWatermark)
+    const obsolete = this.files.findObsolete(this.firstOffset, stable, LIMITS.producerSnapshotRemovals + 1)
+    const now = obsolete.slice(0, LIMITS.producerSnapshotRemovals)
+    if (!this.removeObsolete(now) || now.length === obsolete.length) return
     this.isPruning = true
-    log.services.background.later(() => {
+    log.deps.background.enqueue(() => {
       this.isPruning = false
       this.prune()
     })
   }
 
   /** Returns whether all are gone. Those that stay are valid, and the next snapshot retries. */
-  private removeNeedless(gone: readonly SnapshotFile[]): boolean {
-    const { dir, services } = this.log
-    const error = attempted(() => this.remove(gone))
-    if (error !== null && !services.lacks(error))
-      services.world.log.warn({ path: dir, error }, 'cannot remove an old producer snapshot; will retry later')
+  private removeObsolete(toRemove: readonly SnapshotFile[]): boolean {
+    const { dir, deps } = this.log
+    const error = tryIo(() => this.remove(toRemove))
+    if (error !== null && !deps.isResourceExhausted(error))
+      deps.world.log.warn({ path: dir, error }, 'cannot remove an old producer snapshot; will retry later')
     return error === null
   }
 
   /** Removes the snapshots above the offset, and aborts the one that is being written. Throws `IoError`. */
-  private cutAt(offset: number): void {
-    this.isDue ||= this.write?.isOver === false
+  private removeAbove(offset: number): void {
+    this.isDue ||= this.write?.isFinished === false
     this.write?.cancel()
     this.removeAll(this.files.all.filter(({ endOffset }) => endOffset > offset))
   }
 
   /** Removes the snapshots at once or, if a resource is missing, as soon as possible. Throws `IoError` after another error. */
-  private removeAll(gone: readonly SnapshotFile[]): void {
-    if (gone.length === 0) return
-    const isRetrying = this.isStale
-    this.files.delete(gone)
-    for (const file of gone) this.pendingRemoval.add(snapshotFileName(file))
-    const error = attempted(() => this.removePending())
+  private removeAll(toRemove: readonly SnapshotFile[]): void {
+    if (toRemove.length === 0) return
+    const isRetrying = this.log.truncation.staleSnapshots.size > 0
+    this.files.delete(toRemove)
+    for (const file of toRemove) this.log.truncation.addStaleSnapshot(snapshotFileName(file))
+    const error = tryIo(() => this.removePending())
     if (error === null) return
-    if (!this.log.services.lacks(error)) {
+    if (!this.log.deps.isResourceExhausted(error)) {
       this.removalFailed(error)
       throw error
     }
@@ -261,44 +266,44 @@ export class ProducerSnapshots {
 
   private retryRemoval(): void {
     const { log } = this
-    const retry: Step = (ended) => ended(log.closed ? null : attempted(() => this.removePending()))
-    log.services.untilRoom(retry)((error) => {
-      if (error === null) log.sync.carriedOut()
+    const retry: Step = (ended) => ended(log.closed ? null : tryIo(() => this.removePending()))
+    log.deps.retryOnExhaustion(retry)((error) => {
+      if (error === null) this.sync.onTruncationApplied()
       else this.removalFailed(error)
     })
   }
 
   /** Takes the log directory offline, because the next startup would use the invalid snapshot. A quarantined log is not used. */
   private removalFailed(error: IoError): void {
-    if (this.log.quarantined === null) this.log.services.fail(error)
+    if (this.log.quarantined === null) this.log.deps.fail(error)
   }
 
   private removePending(): void {
     let left = LIMITS.removedSegments
-    for (const name of this.pendingRemoval) {
-      if (left-- === 0) return this.log.services.background.later(() => this.retryRemoval())
+    for (const name of this.log.truncation.staleSnapshots) {
+      if (left-- === 0) return this.log.deps.background.enqueue(() => this.retryRemoval())
       this.removeFile(name)
-      this.pendingRemoval.delete(name)
+      this.log.truncation.onSnapshotRemoved(name)
     }
-    this.log.sync.dirChanged()
+    this.log.store.markDirDirty()
   }
 
   /** Throws `IoError`, and then the list has the remaining ones. */
-  private remove(gone: readonly SnapshotFile[]): void {
+  private remove(toRemove: readonly SnapshotFile[]): void {
     let count = 0
     try {
-      for (; count < gone.length; count++) this.removeFile(snapshotFileName(gone[count] as SnapshotFile))
+      for (; count < toRemove.length; count++) this.removeFile(snapshotFileName(toRemove[count] as SnapshotFile))
     } finally {
-      this.files.delete(gone.slice(0, count))
+      this.files.delete(toRemove.slice(0, count))
     }
   }
 
   private removeFile(name: string): void {
-    this.log.services.remover.removeFile(`${this.log.dir}/${name}`)
+    this.log.deps.remover.removeFile(`${this.log.dir}/${name}`)
   }
 }
 
 // oxlint-disable-next-line require-yield -- a small state is one step.
-function* atOnce(observer: BatchObserver): Steps<Uint8Array[]> {
+function* snapshotInOneStep(observer: BatchObserver): Steps<Uint8Array[]> {
   return [observer.snapshot()]
 }

@@ -1,4 +1,4 @@
-import { type Done, isShortage, replaceSmallFile, type World } from '@millrace/base'
+import { type Done, isResourceShortage, replaceSmallFile, type World } from '@millrace/base'
 import { QUARANTINED } from '../disk/file-names.ts'
 
 /** The file content of a repaired log, in place of the reason. Older releases treat it as a reason, and do not use the log. */
@@ -8,26 +8,26 @@ export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 export const INTERRUPTED = 'its repair was interrupted'
 
 /** The reason for a quarantine, from the content of its file. */
-export function reasonOf(bytes: Uint8Array | null): string {
+export function parseReason(bytes: Uint8Array | null): string {
   const text = new TextDecoder().decode(bytes ?? new Uint8Array(0))
   return text.startsWith(INTERRUPTED) ? INTERRUPTED : text || 'quarantined by an earlier process'
 }
 
 /** The marker file that reports a corrupt log to the next startup. */
-export interface QuarantineMark {
+export interface QuarantineMarker {
   /** A resource was missing for the last write. The next checkpoint retries it. */
   isDue: boolean
   write(done: Done<void>): void
 }
 
 /** Marks the log's directory as quarantined, so that the next startup knows about the damage without reading the log. */
-export function markQuarantined(world: World, dir: string, reason: string): QuarantineMark {
+export function markQuarantined(world: World, dir: string, reason: string): QuarantineMarker {
   const replace = replaceSmallFile(world.disk, dir, QUARANTINED, new TextEncoder().encode(reason))
-  const mark: QuarantineMark = {
+  const mark: QuarantineMarker = {
     isDue: false,
     write: (done) =>
       replace((error) => {
-        mark.isDue = error !== null && isShortage(error)
+        mark.isDue = error !== null && isResourceShortage(error)
         done(error)
       }),
   }

@@ -1,10 +1,12 @@
 import { type Done, type Steps } from '@millrace/base'
-import { attempted, eachLimited } from '../disk/flow.ts'
+import { tryIo, eachLimited } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
-import { LogDamage } from '../segment/segment-file.ts'
-import { dueBytes } from './dirty-part.ts'
-import type { SegmentedLog } from './partition-log.ts'
-import type { LocalRetention, RetentionLimits, RetentionOptions, RetentionQuery } from './retention-types.ts'
+import { CorruptLogError } from '../segment/segment-file.ts'
+import { DEFAULT_LOG_CONFIG } from './config.ts'
+import type { SegmentDeleter } from './deleter.ts'
+import { cleanableBytes } from './dirty-part.ts'
+import type { LogState } from './log-state.ts'
+import type { LocalRetention, LogConfig, RetentionLimits, RetentionOptions, RetentionQuery } from '../types.ts'
 
 /** Differences up to this between record timestamps and our clock are ignored. */
 const TOLERANCE_MS = 10_000
@@ -20,14 +22,16 @@ type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
 type Age = 'young' | 'expired' | 'unread' | 'future'
 
 /** What one check applies. */
-interface Check extends RetentionLimits {
+interface RetentionCheck extends RetentionLimits {
   /** A leader must free space on a full disk. */
-  readonly makesRoom: boolean
+  readonly mustFreeSpace: boolean
   /** Reading the ages of segments must not take more than a turn. */
-  readonly isBrief: boolean
+  readonly isTimeSliced: boolean
   /** The limits are those for the local copies of a tiered log. */
   readonly isLocal: boolean
 }
+
+type RollableLog = LogState & { rollEmpty(nowMs: number): void }
 
 const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
 
@@ -46,24 +50,38 @@ const UNLIMITED: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
  * finds the results in memory.
  */
 export class LogRetention implements RetentionQuery {
-  private readonly log: SegmentedLog
+  private readonly log: RollableLog
+  private readonly deleter: SegmentDeleter
+  /** `retention.bytes` was lowered while the disk was full, to free space. */
+  private mustShrink = false
   /** The base offset of the active segment if an earlier process has written to it, so that its creation time is unknown; else -1. */
-  private readonly foundBase: number
+  private readonly recoveredBase: number
   private warnedMs = Number.NEGATIVE_INFINITY
   private correctTimestamp = (timestampMs: number): number => timestampMs
   private again: (() => void) | undefined
-  private isSurveying = false
+  private isScanning = false
 
-  constructor(log: SegmentedLog) {
+  constructor(log: RollableLog, deleter: SegmentDeleter) {
     this.log = log
-    this.foundBase = log.active.size > 0 ? log.active.baseOffset : -1
+    this.deleter = deleter
+    this.recoveredBase = log.active.size > 0 ? log.active.baseOffset : -1
   }
 
   get storedStart(): number {
-    const { segments, truncation } = this.log
+    const { segments, dropped } = this.log.store
     let start = (segments[0] as Segment).baseOffset
-    for (const { baseOffset } of truncation.dropped) start = Math.min(start, baseOffset)
+    for (const { baseOffset } of dropped) start = Math.min(start, baseOffset)
     return start
+  }
+
+  /** Call this before the log gets these settings. */
+  onReconfigure(config: LogConfig): void {
+    const { retentionBytes: before } = this.log.config.local ?? this.log.config
+    const { retentionBytes: after } = config.local ?? config
+    // A log that was just opened gets its settings for the first time: they were not lowered.
+    const isKnown = this.log.config !== DEFAULT_LOG_CONFIG
+    const isLowered = isKnown && after >= 0 && (before < 0 || after < before)
+    if (isLowered && this.log.deps.space.full) this.mustShrink = true
   }
 
   /** Returns the log's start afterwards. Throws `IoError`. */
@@ -73,16 +91,16 @@ export class LogRetention implements RetentionQuery {
     { correctTimestamp, isLeader = true, deletableEnd = 0, again }: RetentionOptions = {},
   ): number {
     const { log } = this
-    const { space, background } = log.services
+    const { space, background } = log.deps
     this.correctTimestamp = correctTimestamp ?? ((timestampMs) => timestampMs)
     if (again !== undefined && !background.mayContinue()) {
-      background.later(again)
+      background.enqueue(again)
       return log.logStart
     }
     const { full } = space
     this.again = again
-    log.mustShrink &&= full
-    const rejected = attempted(() => log.writer.writeOut())
+    this.mustShrink &&= full
+    const rejected = tryIo(() => log.store.writeBuffered())
     // Continue on a full disk, because deleting segments frees space.
     if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
     const { local } = log.config
@@ -90,25 +108,25 @@ export class LogRetention implements RetentionQuery {
     const check = {
       retentionMs,
       retentionBytes,
-      makesRoom: log.mustShrink && isLeader,
-      isBrief: again !== undefined,
+      mustFreeSpace: this.mustShrink && isLeader,
+      isTimeSliced: again !== undefined,
       isLocal: local !== undefined,
     }
-    const committed = Math.min(highWatermark, log.writer.writtenEnd)
+    const committed = Math.min(highWatermark, log.writtenEnd)
     const below = local === undefined ? committed : Math.min(committed, Math.max(deletableEnd, log.logStart))
-    const reasons = this.deletable(below, nowMs, check)
+    const reasons = this.findDeletable(below, nowMs, check)
     if (log.quarantined !== null) return log.logStart
-    if (reasons.length === log.segments.length && !this.rolled(Math.max(nowMs, log.services.world.clock.wallMs())))
+    if (reasons.length === log.segments.length && !this.tryRoll(Math.max(nowMs, log.deps.world.clock.wallMs())))
       reasons.pop()
     const first = log.segments[reasons.length]
     if (reasons.length > 0 && first !== undefined) {
-      log.truncation.advanceLogStart(first.baseOffset)
+      this.deleter.advanceLogStart(first.baseOffset)
       this.logDeletion(reasons)
     }
     // Replicas roll at different offsets, so a follower's log start is often inside its active segment.
     const hasExcess = (): boolean =>
       log.logStart > log.active.baseOffset ||
-      (log.segments.length === 1 && this.deletable(committed, nowMs, check).length === 1)
+      (log.segments.length === 1 && this.findDeletable(committed, nowMs, check).length === 1)
     if (local !== undefined) this.rollTiered(isLeader ? local : { ...local, rollMs: Infinity }, hasExcess)
     return log.logStart
   }
@@ -122,7 +140,7 @@ export class LogRetention implements RetentionQuery {
     this.correctTimestamp = limits.correctTimestamp ?? this.correctTimestamp
     const below = Math.min(highWatermark, log.active.baseOffset)
     const expired = log.isUsable
-      ? this.deletable(below, nowMs, { ...limits, makesRoom: false, isBrief: true, isLocal: false })
+      ? this.findDeletable(below, nowMs, { ...limits, mustFreeSpace: false, isTimeSliced: true, isLocal: false })
       : []
     return Math.max(log.logStart, log.segments[expired.length]?.baseOffset ?? 0)
   }
@@ -130,38 +148,38 @@ export class LogRetention implements RetentionQuery {
   private rollTiered({ rollMs, minRollMs }: LocalRetention, hasExcess: () => boolean): void {
     const { size, baseOffset, createdMs, firstTimestamp } = this.log.active
     if (size === 0) return
-    const wallMs = this.log.services.world.clock.wallMs()
-    const isFound = baseOffset === this.foundBase && firstTimestamp >= 0
+    const wallMs = this.log.deps.world.clock.wallMs()
+    const isRecovered = baseOffset === this.recoveredBase && firstTimestamp >= 0
     // A clock that was set back must not postpone the roll.
-    const ageMs = Math.abs(wallMs - (isFound ? Math.min(createdMs, firstTimestamp) : createdMs))
-    if ((ageMs >= rollMs || (ageMs >= minRollMs && hasExcess())) && this.log.isUsable) this.rolled(wallMs)
+    const ageMs = Math.abs(wallMs - (isRecovered ? Math.min(createdMs, firstTimestamp) : createdMs))
+    if ((ageMs >= rollMs || (ageMs >= minRollMs && hasExcess())) && this.log.isUsable) this.tryRoll(wallMs)
   }
 
   /** Begins an empty segment after the last one. Returns false if that must wait, as on a full disk; then the last one stays. Throws `IoError`. */
-  private rolled(nowMs: number): boolean {
-    if (this.log.sync.mayResurrect) return false
-    const rejected = attempted(() => this.log.writer.rollEmpty(nowMs))
+  private tryRoll(nowMs: number): boolean {
+    if (this.log.hasUnsyncedTruncation) return false
+    const rejected = tryIo(() => this.log.rollEmpty(nowMs))
     if (rejected !== null && rejected.code !== 'ENOSPC') throw rejected
     return rejected === null
   }
 
   /** The reason for each of the oldest segments that may be deleted, which can include the active one. */
-  private deletable(below: number, nowMs: number, check: Check): Reason[] {
-    const { retentionMs, retentionBytes, makesRoom, isBrief, isLocal } = check
+  private findDeletable(below: number, nowMs: number, check: RetentionCheck): Reason[] {
+    const { retentionMs, retentionBytes, mustFreeSpace, isTimeSliced, isLocal } = check
     const { log } = this
-    const { segments, config, services } = log
+    const { segments, config, deps } = log
     const deletes = config.cleanupPolicy.includes('delete')
     let excess = deletes && retentionBytes >= 0 ? this.countedBytes(nowMs, check) - retentionBytes : -1
     const reasons: Reason[] = []
     let reads = 0
-    const mayRead = (): boolean => !isBrief || reads++ === 0 || services.background.mayContinue()
+    const mayRead = (): boolean => !isTimeSliced || reads++ === 0 || deps.background.mayContinue()
     for (const segment of segments) {
       const successor = segments[reasons.length + 1]
       const end = successor?.baseOffset ?? log.endOffset
       if (end > below || (successor === undefined && segment.size === 0)) break
       if (end <= log.logStart) reasons.push(null)
       else if (excess >= 0 && excess >= segment.size) reasons.push('retention.bytes')
-      else if (makesRoom && excess > retentionBytes) reasons.push(LOWERED)
+      else if (mustFreeSpace && excess > retentionBytes) reasons.push(LOWERED)
       else if (deletes && retentionMs >= 0 && this.isExpired(segment, { nowMs, retentionMs, isLocal }, mayRead))
         reasons.push('retention.ms')
       else break
@@ -171,10 +189,10 @@ export class LogRetention implements RetentionQuery {
   }
 
   /** The size for `retention.bytes`. With `compactsFirst` no live key is deleted to free space for records that compaction is about to remove. */
-  private countedBytes(nowMs: number, { makesRoom }: Check): number {
+  private countedBytes(nowMs: number, { mustFreeSpace }: RetentionCheck): number {
     const { log } = this
-    const waits = log.config.compactsFirst === true && !makesRoom
-    return log.sizeBytes - (waits ? dueBytes(log, nowMs) : 0)
+    const waits = log.config.compactsFirst === true && !mustFreeSpace
+    return log.sizeBytes - (waits ? cleanableBytes(log, nowMs) : 0)
   }
 
   private isExpired(
@@ -182,23 +200,23 @@ export class LogRetention implements RetentionQuery {
     { nowMs, retentionMs, isLocal }: { nowMs: number; retentionMs: number; isLocal: boolean },
     mayRead: () => boolean,
   ): boolean {
-    const age = segment.lastTimestamp !== null || mayRead() ? this.ageOf(segment, nowMs, retentionMs) : null
-    if (age === null || age === 'unread') this.survey(segment, nowMs)
+    const age = segment.lastTimestamp !== null || mayRead() ? this.classifyAge(segment, nowMs, retentionMs) : null
+    if (age === null || age === 'unread') this.scanAges(segment, nowMs)
     if (age !== 'future') return age === 'expired'
     // Deleting a local copy loses no record, so one that is dated in the future does not keep it.
-    if (!isLocal) this.warnOfFuture(segment.largestTimestampNow(this.log.services.world.disk), nowMs)
+    if (!isLocal) this.warnOfFuture(segment.readMaxTimestamp(this.log.deps.world.disk), nowMs)
     return isLocal
   }
 
-  private ageOf(segment: Segment, nowMs: number, retentionMs: number): Age {
-    const { config, services } = this.log
-    const { disk } = services.world
+  private classifyAge(segment: Segment, nowMs: number, retentionMs: number): Age {
+    const { config, deps } = this.log
+    const { disk } = deps.world
     const isOld = (timeMs: number): boolean => nowMs - this.correctTimestamp(timeMs) > retentionMs
     // In a segment too small for an index entry the last batches are all batches, so the log file alone gives its age.
     const isTiny = segment.index.offsets.count === 0 && segment.size <= config.indexIntervalBytes
     const last = isTiny && isOld(segment.modifiedMs) ? this.lastTimestamp(segment) : -1
     if (last === Number.POSITIVE_INFINITY) return 'young'
-    const largest = last >= 0 ? last : segment.largestTimestampNow(disk)
+    const largest = last >= 0 ? last : segment.readMaxTimestamp(disk)
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs))
       return this.correctTimestamp(largest) > nowMs && isOld(segment.modifiedMs) ? 'future' : 'young'
@@ -220,39 +238,39 @@ export class LogRetention implements RetentionQuery {
    */
   private lastTimestamp(segment: Segment): number {
     const { log } = this
-    const { disk } = log.services.world
+    const { disk } = log.deps.world
     try {
-      return segment.lastTimestampNow(disk)
+      return segment.readLastTimestamp(disk)
     } catch (error) {
-      if (!(error instanceof LogDamage)) throw error
+      if (!(error instanceof CorruptLogError)) throw error
       log.quarantineUnlessLastCopy(error.message)
-      return log.isUsable ? Math.max(segment.largestTimestampNow(disk), segment.modifiedMs) : Number.POSITIVE_INFINITY
+      return log.isUsable ? Math.max(segment.readMaxTimestamp(disk), segment.modifiedMs) : Number.POSITIVE_INFINITY
     }
   }
 
   /** Finds the ages of the segments from `first` up to an unexpired one, and then requests another check. */
-  private survey(first: Segment, nowMs: number): void {
-    if (this.isSurveying) return
-    this.isSurveying = true
+  private scanAges(first: Segment, nowMs: number): void {
+    if (this.isScanning) return
+    this.isScanning = true
     const { log } = this
-    const { background, newestRecords } = log.services
+    const { background, timestampScanner } = log.deps
     const read = (segment: Segment, done: Done<void>): void =>
-      segment.removed ? done(null) : newestRecords.find(log, segment, done)
+      segment.removed ? done(null) : timestampScanner.find(log, segment, done)
     const ended: Done<void> = (error) => {
-      this.isSurveying = false
-      if (error === null && log.isUsable && this.again !== undefined) background.later(this.again)
+      this.isScanning = false
+      if (error === null && log.isUsable && this.again !== undefined) background.enqueue(this.again)
     }
     const work = this.findUnread(log.segments.slice(log.segments.indexOf(first)), nowMs)
-    background.later(() => background.run(work, (unread) => eachLimited(unread, 1, read, ended)))
+    background.enqueue(() => background.run(work, (unread) => eachLimited(unread, 1, read, ended)))
   }
 
   private *findUnread(segments: readonly Segment[], nowMs: number): Steps<Segment[]> {
     const unread: Segment[] = []
     for (const segment of segments) {
       if (segment.removed) continue
-      if (!this.log.isUsable || segment.size === 0 || segment.delayedBytes > 0) break
+      if (!this.log.isUsable || segment.size === 0 || segment.bufferedBytes > 0) break
       const { retentionMs } = this.log.config.local ?? this.log.config
-      const age = retentionMs < 0 ? 'young' : this.ageOf(segment, nowMs, retentionMs)
+      const age = retentionMs < 0 ? 'young' : this.classifyAge(segment, nowMs, retentionMs)
       if (age === 'young') break
       if (age === 'unread') unread.push(segment)
       yield
@@ -261,26 +279,26 @@ export class LogRetention implements RetentionQuery {
   }
 
   private logDeletion(reasons: readonly Reason[]): void {
-    const { topic, partition, logStart, services, config } = this.log
+    const { topic, partition, logStart, deps, config } = this.log
     const settings = [...new Set(reasons)].filter((reason) => reason !== null)
     if (settings.length === 0) return
     const segments = reasons.length
     if (config.local !== undefined)
-      return services.world.log.debug({ topic, partition, segments, logStart }, 'local copies of segments deleted')
-    services.world.log.info(
+      return deps.world.log.debug({ topic, partition, segments, logStart }, 'local copies of segments deleted')
+    deps.world.log.info(
       { topic, partition, segments, logStart },
       `${segments} old ${segments === 1 ? 'segment' : 'segments'} deleted by ${settings.join(' and ')}; the log now starts at ${logStart}`,
     )
   }
 
   private warnOfFuture(timestamp: number, nowMs: number): void {
-    const { topic, partition, services } = this.log
+    const { topic, partition, deps } = this.log
     // After downtime `nowMs` is behind for a while, and correct timestamps are ahead of it.
-    if (timestamp <= services.world.clock.wallMs() || nowMs - this.warnedMs < WARN_AGAIN_MS) return
+    if (timestamp <= deps.world.clock.wallMs() || nowMs - this.warnedMs < WARN_AGAIN_MS) return
     this.warnedMs = nowMs
     const date = new Date(timestamp)
     const newestRecord = Number.isNaN(date.getTime()) ? `${timestamp} ms` : date.toISOString()
-    services.world.log.warn(
+    deps.world.log.warn(
       { topic, partition, newestRecord },
       `a record dated in the future (${newestRecord}) keeps old segments from being deleted by retention.ms; delete them with kafka-delete-records or by retention.bytes, and lower message.timestamp.after.max.ms to reject such records`,
     )

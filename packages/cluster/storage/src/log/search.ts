@@ -1,29 +1,39 @@
-import { type Done, IoError, isShortage } from '@millrace/base'
+import { type Done, IoError, isResourceShortage } from '@millrace/base'
 import {
   baseOffset,
+  batchBytes,
+  findRecord,
   hasUnknownMaximum,
   lastOffset,
-  newestOf,
+  batchMaxTimestamp,
   nextOffset,
   recordCount,
-  type Wanted,
+  repairCompacted,
+  type RecordPredicate,
 } from '@millrace/records'
-import { indexAfter, indexAt } from '../segment/lookup.ts'
 import type { TimestampHit } from '../types.ts'
-import { attempted } from '../disk/flow.ts'
+import { tryIo } from '../disk/flow.ts'
 import type { VisitBatch, WalkEnd, WalkRequest } from '../segment/batch-walk.ts'
-import { type Segment, walkSegment } from '../segment/segment.ts'
-import { LogDamage, Unreadable } from '../segment/segment-file.ts'
-import { type BatchPlace, searchBatch } from './batch-search.ts'
-import type { SegmentedLog } from './partition-log.ts'
+import { indexAfter, indexAt, type Segment, walkSegment } from '../segment/segment.ts'
+import { CorruptLogError, readSegment, UnreadableError } from '../segment/segment-file.ts'
+import type { LogState } from './log-state.ts'
 
 /** How often a search rebuilds an index. If the rebuilt index still contradicts the log, the log is damaged. */
 const MAX_REBUILDS = 1
 
+/** The position of a batch that a search found by its header. */
+interface BatchLocation {
+  readonly segment: Segment
+  readonly position: number
+  readonly size: number
+  /** Whether the header proves that the batch has the record. */
+  readonly isSure: boolean
+}
+
 /** The batches of a segment that can have the record, in their order. */
-interface Places {
-  readonly unsure: readonly (BatchPlace | null)[]
-  readonly found: BatchPlace | null
+interface Candidates {
+  readonly unsure: readonly (BatchLocation | null)[]
+  readonly found: BatchLocation | null
 }
 
 /** A search by timestamp. */
@@ -35,10 +45,10 @@ interface Query {
 }
 
 /** Whether a search can skip a segment with this max timestamp. */
-type Skips = (segment: Segment, max: number) => boolean
+type SkipPredicate = (segment: Segment, max: number) => boolean
 
 /** The search of one segment for a query. */
-interface Part {
+interface SegmentQuery {
   readonly segment: Segment
   readonly query: Query
   readonly done: Done<TimestampHit | null>
@@ -50,41 +60,41 @@ interface Part {
  * Damage quarantines the log. If the log is truncated or a segment removed meanwhile, the search restarts.
  */
 export class LogSearch {
-  private readonly log: SegmentedLog
+  private readonly log: LogState
 
-  constructor(log: SegmentedLog) {
+  constructor(log: LogState) {
     this.log = log
   }
 
   offsetForTimestamp(timestamp: number, done: Done<TimestampHit | null>): void {
-    this.inTurn(() => this.search(timestamp, this.unlessClosed(done)))
+    this.defer(() => this.search(timestamp, this.unlessClosed(done)))
   }
 
   /** Finds the first record with the max timestamp. */
   maxTimestamp(done: Done<TimestampHit | null>): void {
-    this.inTurn(() => this.searchLargest(this.unlessClosed(done)))
+    this.defer(() => this.searchLargest(this.unlessClosed(done)))
   }
 
   /** A closed log may have been searched only in part. */
   private unlessClosed(done: Done<TimestampHit | null>): Done<TimestampHit | null> {
     const { log } = this
     return (error, hit) => {
-      if (error instanceof Unreadable) log.damaged(error)
+      if (error instanceof UnreadableError) log.reportCorruption(error)
       if (log.closed) done(new IoError('ECLOSED', log.dir, 'the log is closed'), null)
       else done(error, hit)
     }
   }
 
   /** Begins in a later turn, so that the callback is never synchronous. */
-  private inTurn(run: () => void): void {
-    this.log.services.world.timers.after(0, run)
+  private defer(run: () => void): void {
+    this.log.deps.world.timers.after(0, run)
   }
 
   private searchLargest(done: Done<TimestampHit | null>): void {
-    const isOvertaken = this.watch()
+    const isStale = this.watchTruncation()
     const find = (exact: boolean): void =>
       this.largest(exact, (error, largest) => {
-        if (isOvertaken()) return this.searchLargest(done)
+        if (isStale()) return this.searchLargest(done)
         if (error !== null || largest < 0) return done(error, null)
         this.search(largest, (failed, hit) => {
           // The record with that timestamp was deleted, but the index of its segment still has it.
@@ -98,22 +108,22 @@ export class LogSearch {
   /** The max timestamp of the log. With `exact`, records below the log start are excluded, which requires a scan of the first segment. */
   private largest(exact: boolean, done: Done<number>): void {
     const { log } = this
-    const isDivided = (segment: Segment): boolean => exact && segment.baseOffset < log.logStart
+    const spansLogStart = (segment: Segment): boolean => exact && segment.baseOffset < log.logStart
     let known = -1
-    const skips: Skips = (segment, max) => {
-      if (!isDivided(segment)) known = Math.max(known, max)
-      return !isDivided(segment)
+    const skips: SkipPredicate = (segment, max) => {
+      if (!spansLogStart(segment)) known = Math.max(known, max)
+      return !spansLogStart(segment)
     }
     const read = (segment: Segment | null): void => {
       if (segment === null) return done(null, known)
-      const took: Done<number> = (error, max) => {
+      const onMax: Done<number> = (error, max) => {
         if (segment.removed && !log.closed) return this.largest(exact, done)
         if (error !== null) return done(error, -1)
         known = Math.max(known, max)
         this.skip(segment, skips, read)
       }
-      if (isDivided(segment)) this.visibleMax(segment, took)
-      else this.segmentMax(segment, took)
+      if (spansLogStart(segment)) this.visibleMax(segment, onMax)
+      else this.segmentMax(segment, onMax)
     }
     this.skip(null, skips, read)
   }
@@ -122,14 +132,14 @@ export class LogSearch {
    * Skips the segments after `last` whose index is enough to rule them out, in background turns. `found` gets the next other one, or
    * null at the end. Begins at the log start if `last` is null or was removed.
    */
-  private skip(last: Segment | null, skips: Skips, found: (segment: Segment | null) => void): void {
-    const { segments, logStart, services, closed } = this.log
+  private skip(last: Segment | null, skips: SkipPredicate, found: (segment: Segment | null) => void): void {
+    const { segments, logStart, deps, closed } = this.log
     if (closed) return found(null)
     let at = last === null || last.removed ? indexAt(segments, logStart) : indexAfter(segments, last.baseOffset)
     for (let skipped = last; ; skipped = segments[at++] as Segment) {
       const segment = segments[at]
       if (segment === undefined) return found(null)
-      if (!services.background.mayContinue()) return services.background.later(() => this.skip(skipped, skips, found))
+      if (!deps.background.mayContinue()) return deps.background.enqueue(() => this.skip(skipped, skips, found))
       const max = this.indexedMax(segment)
       if (max === null || !skips(segment, max)) return found(segment)
     }
@@ -138,7 +148,7 @@ export class LogSearch {
   /** The max timestamp of a segment; null if its batches must be read for that. */
   private indexedMax(segment: Segment): number | null {
     if (segment.size === 0) return -1
-    const max = !segment.writable || segment.awake ? segment.largestTimestampNow(this.log.services.world.disk) : -1
+    const max = !segment.writable || segment.loaded ? segment.readMaxTimestamp(this.log.deps.world.disk) : -1
     return max >= 0 ? max : null
   }
 
@@ -147,7 +157,7 @@ export class LogSearch {
     if (indexed !== null) return done(null, indexed)
     let max = -1
     const visit: VisitBatch = (bytes, at) => {
-      max = Math.max(max, newestOf(bytes, at))
+      max = Math.max(max, batchMaxTimestamp(bytes, at))
       return true
     }
     this.walkHeaders(segment, visit, (error) => done(error, max))
@@ -157,20 +167,20 @@ export class LogSearch {
   private visibleMax(segment: Segment, done: Done<number>): void {
     const { logStart } = this.log
     let max = -1
-    let divided: BatchPlace | null = null
+    let straddling: BatchLocation | null = null
     const visit: VisitBatch = (bytes, at, position, size) => {
       if (nextOffset(bytes, at) <= logStart) return true
-      if (baseOffset(bytes, at) < logStart) divided = { segment, position, size, isSure: false }
-      else max = Math.max(max, newestOf(bytes, at))
+      if (baseOffset(bytes, at) < logStart) straddling = { segment, position, size, isSure: false }
+      else max = Math.max(max, batchMaxTimestamp(bytes, at))
       return true
     }
     this.walkHeaders(segment, visit, (error) => {
-      if (error !== null || divided === null) return done(error, max)
-      const wanted: Wanted = (time, offset) => {
+      if (error !== null || straddling === null) return done(error, max)
+      const wanted: RecordPredicate = (time, offset) => {
         if (offset >= logStart) max = Math.max(max, time)
         return false
       }
-      searchBatch(this.log, divided, wanted, (failed, whole) => done(failed, Math.max(max, whole?.timestamp ?? -1)))
+      searchBatch(this.log, straddling, wanted, (failed, whole) => done(failed, Math.max(max, whole?.timestamp ?? -1)))
     })
   }
 
@@ -182,39 +192,39 @@ export class LogSearch {
   }
 
   private search(timestamp: number, done: Done<TimestampHit | null>): void {
-    const isOvertaken = this.watch()
+    const isStale = this.watchTruncation()
     const respond: Done<TimestampHit | null> = (error, hit) => {
-      if (isOvertaken()) this.search(timestamp, done)
+      if (isStale()) this.search(timestamp, done)
       else done(error, hit)
     }
     this.searchAfter(null, { timestamp, done: respond, rebuildsLeft: MAX_REBUILDS })
   }
 
   /** Returns a function that returns whether records were removed at either end of the log since, so that a result may be wrong. */
-  private watch(): () => boolean {
+  private watchTruncation(): () => boolean {
     const { log } = this
     const { generation, logStart } = log
     return () => (log.generation !== generation || log.logStart !== logStart) && !log.closed
   }
 
   private searchAfter(last: Segment | null, query: Query): void {
-    const isOlder: Skips = (_, max) => max < query.timestamp
+    const isOlder: SkipPredicate = (_, max) => max < query.timestamp
     this.skip(last, isOlder, (segment) => (segment === null ? query.done(null, null) : this.searchFrom(segment, query)))
   }
 
   private searchFrom(segment: Segment, query: Query): void {
     const { size } = segment
     // Records appended to the segment meanwhile precede those of the next one.
-    const goOn = (): void =>
+    const proceed = (): void =>
       segment.size > size && segment !== this.log.active
         ? this.searchFrom(segment, query)
         : this.searchAfter(segment, query)
     this.segmentMax(segment, (error, max) => {
-      if (error !== null || segment.removed) return this.stopped(segment, error, query)
-      if (max < query.timestamp) return goOn()
+      if (error !== null || segment.removed) return this.restartOrFail(segment, error, query)
+      if (max < query.timestamp) return proceed()
       const done: Done<TimestampHit | null> = (failed, hit) => {
-        if (failed !== null || segment.removed) return this.stopped(segment, failed, query)
-        if (hit === null) return goOn()
+        if (failed !== null || segment.removed) return this.restartOrFail(segment, failed, query)
+        if (hit === null) return proceed()
         query.done(null, hit)
       }
       this.searchSegment({ segment, query, done })
@@ -222,46 +232,46 @@ export class LogSearch {
   }
 
   /** Fails the search, or restarts it if the segment was removed meanwhile. */
-  private stopped(segment: Segment, error: IoError | null, query: Query): void {
+  private restartOrFail(segment: Segment, error: IoError | null, query: Query): void {
     if (segment.removed && !this.log.closed) this.searchAfter(null, query)
     else query.done(error, null)
   }
 
-  private searchSegment(part: Part): void {
-    const { segment, query, done } = part
+  private searchSegment(segmentQuery: SegmentQuery): void {
+    const { segment, query, done } = segmentQuery
     const { timestamp } = query
     const before = segment.index.offsetBeforeTime(timestamp)
-    const start = before === null ? null : segment.index.before(before)
-    if (start === null) return this.withIndex('load', part)
-    let found: BatchPlace | null = null
-    let divided: BatchPlace | null = null
-    let previous: BatchPlace | null = null
+    const start = before === null ? null : segment.index.lookup(before)
+    if (start === null) return this.withIndex('load', segmentQuery)
+    let found: BatchLocation | null = null
+    let straddling: BatchLocation | null = null
+    let previous: BatchLocation | null = null
     let first = -1
-    let due = -1
-    let misplaced: string | null = null
+    let expected = -1
+    let problem: string | null = null
     const visit: VisitBatch = (bytes, at, position, size) => {
       if (position === start.position) first = segment.relative(lastOffset(bytes, at))
-      misplaced = this.misplaced(bytes, at, due)
-      if (misplaced !== null) return false
-      due = nextOffset(bytes, at)
+      problem = this.checkHeader(bytes, at, expected)
+      if (problem !== null) return false
+      expected = nextOffset(bytes, at)
       const { logStart } = this.log
-      const isSought = recordCount(bytes, at) > 0 && newestOf(bytes, at) >= timestamp
-      if (isSought && baseOffset(bytes, at) >= logStart) {
+      const matches = recordCount(bytes, at) > 0 && batchMaxTimestamp(bytes, at) >= timestamp
+      if (matches && baseOffset(bytes, at) >= logStart) {
         found = { segment, position, size, isSure: true }
         return false
       }
-      if (isSought && nextOffset(bytes, at) > logStart) divided = { segment, position, size, isSure: false }
+      if (matches && nextOffset(bytes, at) > logStart) straddling = { segment, position, size, isSure: false }
       previous = hasUnknownMaximum(bytes, at) ? { segment, position, size, isSure: false } : null
       return true
     }
     const checkDamage = this.checkDamage(segment)
     this.walk(segment, { from: start.position, checkCrc: true, visit }, (error, end) => {
       if (error !== null) return done(error, null)
-      const isAsIndexed = start.lastOffset < 0 || first === start.lastOffset
-      if (!isAsIndexed && query.rebuildsLeft-- > 0) return this.withIndex('rebuild', part)
-      if (misplaced !== null) return done(checkDamage(damageAt(segment, { ...end, detail: misplaced })), null)
+      const matchesIndex = start.lastOffset < 0 || first === start.lastOffset
+      if (!matchesIndex && query.rebuildsLeft-- > 0) return this.withIndex('rebuild', segmentQuery)
+      if (problem !== null) return done(checkDamage(damageAt(segment, { ...end, detail: problem })), null)
       if (end.why === 'damage') return done(checkDamage(damageAt(segment, end)), null)
-      this.searchBatches({ unsure: [divided, previous], found }, timestamp, done)
+      this.searchBatches({ unsure: [straddling, previous], found }, timestamp, done)
     })
   }
 
@@ -269,11 +279,11 @@ export class LogSearch {
    * Searches the batches that may have the record, then the one that was found. The headers are inconclusive for a batch in which the log
    * starts, because the matching record may be deleted, and for the last batch before the one that was found, if it has no maximum timestamp.
    */
-  private searchBatches({ unsure, found }: Places, timestamp: number, done: Done<TimestampHit | null>): void {
-    const wanted: Wanted = (time, offset) => time >= timestamp && offset >= this.log.logStart
-    const [place, ...others] = unsure.filter((one) => one !== null)
-    if (place !== undefined)
-      searchBatch(this.log, place, wanted, (error, hit) => {
+  private searchBatches({ unsure, found }: Candidates, timestamp: number, done: Done<TimestampHit | null>): void {
+    const wanted: RecordPredicate = (time, offset) => time >= timestamp && offset >= this.log.logStart
+    const [candidate, ...others] = unsure.filter((one) => one !== null)
+    if (candidate !== undefined)
+      searchBatch(this.log, candidate, wanted, (error, hit) => {
         if (error !== null || (hit !== null && hit.timestamp >= timestamp)) done(error, hit)
         else this.searchBatches({ unsure: others, found }, timestamp, done)
       })
@@ -282,21 +292,21 @@ export class LogSearch {
   }
 
   /**
-   * Checks the offset and leader epoch of a batch, which its CRC does not cover. `due` is the expected offset, or -1 for the first batch.
+   * Checks the offset and leader epoch of a batch, which its CRC does not cover. `expected` is the expected offset, or -1 for the first batch.
    */
-  private misplaced(bytes: Uint8Array, at: number, due: number): string | null {
+  private checkHeader(bytes: Uint8Array, at: number, expected: number): string | null {
     const base = baseOffset(bytes, at)
-    return due >= 0 && base !== due
-      ? `a batch begins at offset ${base} instead of ${due}`
-      : this.log.epochs.problemOf(bytes, at)
+    return expected >= 0 && base !== expected
+      ? `a batch begins at offset ${base} instead of ${expected}`
+      : this.log.epochs.checkBatch(bytes, at)
   }
 
   /** Continues the search after the segment's index was loaded or rebuilt. */
-  private withIndex(how: 'load' | 'rebuild', part: Part): void {
-    const { segment, done } = part
+  private withIndex(how: 'load' | 'rebuild', segmentQuery: SegmentQuery): void {
+    const { segment, done } = segmentQuery
     const checkDamage = this.checkDamage(segment)
-    this.log.services.indexes[how](segment, this.log.config.indexIntervalBytes, (error) => {
-      if (error === null) this.searchSegment(part)
+    this.log.deps.indexes[how](segment, this.log.config.indexIntervalBytes, (error) => {
+      if (error === null) this.searchSegment(segmentQuery)
       else done(checkDamage(error), null)
     })
   }
@@ -306,7 +316,8 @@ export class LogSearch {
     const { log } = this
     const { generation } = log
     return (error) => {
-      if (error instanceof LogDamage && log.generation === generation && !segment.removed) log.damaged(error)
+      if (error instanceof CorruptLogError && log.generation === generation && !segment.removed)
+        log.reportCorruption(error)
       return error
     }
   }
@@ -316,17 +327,37 @@ export class LogSearch {
     { from, checkCrc, visit }: Pick<WalkRequest, 'from' | 'checkCrc' | 'visit'>,
     done: Done<WalkEnd>,
   ): void {
-    const rejected = segment === this.log.active ? attempted(() => this.log.writer.writeOut()) : null
-    // During a shortage the file lacks the delayed appends, but the search may end before them.
-    const to = segment.size - segment.delayedBytes
-    if (rejected !== null && (!isShortage(rejected) || from >= to))
+    const rejected = segment === this.log.active ? tryIo(() => this.log.store.writeBuffered()) : null
+    // During a shortage the file lacks the buffered appends, but the search may end before them.
+    const to = segment.size - segment.bufferedBytes
+    if (rejected !== null && (!isResourceShortage(rejected) || from >= to))
       return done(rejected, { position: from, why: 'stopped', detail: '' })
-    walkSegment(this.log.services.world.disk, segment, { from, to, checkCrc, visit }, (error, end) =>
+    walkSegment(this.log.deps.world.disk, segment, { from, to, checkCrc, visit }, (error, end) =>
       done(error ?? (end.why === 'end' ? rejected : null), end),
     )
   }
 }
 
-function damageAt({ logPath }: Segment, { detail, position }: WalkEnd): LogDamage {
-  return new LogDamage(logPath, `${detail}, at byte ${position}`)
+/** Finds the first wanted record of a batch. */
+function searchBatch(
+  log: LogState,
+  location: BatchLocation,
+  wanted: RecordPredicate,
+  done: Done<TimestampHit | null>,
+): void {
+  log.deps.files.get(location.segment, (error, file) => {
+    if (error !== null) return done(error, null)
+    const bytes = new Uint8Array(location.size)
+    readSegment(file, location.position, bytes, (failed) => {
+      if (failed !== null) return done(failed, null)
+      if (batchBytes(bytes, 0) !== location.size) return done(null, null)
+      repairCompacted(bytes, 0)
+      const search = { batch: bytes, wanted, isSure: location.isSure, logStart: log.logStart }
+      findRecord(log.deps.world.compute, search, done)
+    })
+  })
+}
+
+function damageAt({ logPath }: Segment, { detail, position }: WalkEnd): CorruptLogError {
+  return new CorruptLogError(logPath, `${detail}, at byte ${position}`)
 }

@@ -23,7 +23,7 @@ export class SnapshotFiles {
   }
 
   reset(names: readonly SnapshotName[]): void {
-    this.files = names.map((name) => ({ ...name, bytes: 0 }))
+    this.files = names.map(({ endOffset, since }) => ({ endOffset, since, bytes: 0 }))
     this.files.sort((a, b) => a.endOffset - b.endOffset || (b.since ?? -1) - (a.since ?? -1))
   }
 
@@ -32,22 +32,33 @@ export class SnapshotFiles {
     this.files.push(file)
   }
 
+  setSize(file: SnapshotFile, bytes: number): void {
+    file.bytes = bytes
+  }
+
   delete(gone: Iterable<SnapshotFile>): void {
     const set = new Set(gone)
-    if (set.size > 0) this.files = this.files.filter((file) => !set.has(file))
+    let lowest = Infinity
+    for (const { endOffset } of set) lowest = Math.min(lowest, endOffset)
+    // Files are deleted newest first, so few follow them.
+    for (const file of this.files.splice(this.countUpTo(lowest - 1))) if (!set.has(file)) this.files.push(file)
   }
 
   /** The newest one at or below the offset. */
-  upTo(offset: number): SnapshotFile | undefined {
+  floor(offset: number): SnapshotFile | undefined {
+    return this.files[this.countUpTo(offset) - 1]
+  }
+
+  private countUpTo(offset: number): number {
     const { files } = this
-    return files[firstIndex(files.length, (at) => (files[at] as SnapshotFile).endOffset > offset) - 1]
+    return firstIndex(files.length, (at) => (files[at] as SnapshotFile).endOffset > offset)
   }
 
   /** What must be loaded for the state at `last`, in that order: a full snapshot and its increments. It begins with an increment if a file is missing. */
   chainOf(last: SnapshotFile): SnapshotFile[] {
     const chain = [last]
     for (let { since } = last; since !== null;) {
-      const before = this.upTo(since)
+      const before = this.floor(since)
       if (before?.endOffset !== since) break
       chain.push(before)
       since = before.since
@@ -66,27 +77,34 @@ export class SnapshotFiles {
   }
 
   /**
-   * The files that can be deleted, newest first. Those from the last one at or below `settled` on stay, because startup or a truncation may need them.
+   * The files that can be deleted, newest first. Those from the last one at or below `stableOffset` on stay, because startup or a truncation may need them.
    * Of the older ones a few full snapshots stay, with gaps that grow with their age. They replace a damaged one, and a deep truncation reads a few times
    * as much as it removes. One that ends below `first`, the log start, is useless unless an increment needs it.
+   *
+   * The work is proportional to `max`, because earlier releases left a snapshot for every segment.
    */
-  needless(first: number, settled: number): SnapshotFile[] {
-    const from = Math.max(first, this.upTo(settled)?.endOffset ?? first)
-    const oldest = this.upTo(from - 1)
-    if (oldest === undefined) return []
-    const older = this.files.slice(0, this.files.lastIndexOf(oldest) + 1)
-    const next = this.files[older.length]
+  findObsolete(first: number, stableOffset: number, max = Infinity): SnapshotFile[] {
+    const { files } = this
+    const from = Math.max(first, this.floor(stableOffset)?.endOffset ?? first)
+    const older = this.countUpTo(from - 1)
+    if (older === 0) return []
+    const next = files[older]
     const chain = next === undefined ? [] : this.chainOf(next)
-    const kept = new Set(chain)
-    const wholes = older.filter((file) => file.since === null && file.endOffset >= first && !kept.has(file))
-    const newest = chain[0]?.endOffset ?? from
-    let above = newest
-    for (let at = wholes.length - 1; at >= 0; at--) {
-      const gap = above - (wholes[at - 1]?.endOffset ?? first)
-      if (gap <= GAP_FACTOR * (newest - above)) continue
-      kept.add(wholes[at] as SnapshotFile)
-      above = (wholes[at] as SnapshotFile).endOffset
+    const needed = new Set(chain)
+    const mayStay = (file: SnapshotFile): boolean => file.since === null && file.endOffset >= first && !needed.has(file)
+    const endBelow = (index: number): number => {
+      let at = index - 1
+      while (at >= 0 && !mayStay(files[at] as SnapshotFile)) at--
+      return files[at]?.endOffset ?? first
     }
-    return older.filter((file) => !kept.has(file)).reverse()
+    const newest = chain[0]?.endOffset ?? from
+    const obsolete: SnapshotFile[] = []
+    let above = newest
+    for (let at = older - 1; at >= 0 && obsolete.length < max; at--) {
+      const file = files[at] as SnapshotFile
+      if (mayStay(file) && above - endBelow(at) > GAP_FACTOR * (newest - above)) above = file.endOffset
+      else if (!needed.has(file)) obsolete.push(file)
+    }
+    return obsolete
   }
 }

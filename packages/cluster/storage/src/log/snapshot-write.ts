@@ -1,14 +1,14 @@
 import { type File, type IoError, LIMITS, type Steps, type Timer } from '@millrace/base'
 import { snapshotFileName } from '../disk/file-names.ts'
-import { attempted } from '../disk/flow.ts'
-import type { SegmentedLog } from './partition-log.ts'
-import type { SnapshotFile } from './snapshot-files.ts'
+import { tryIo } from '../disk/flow.ts'
+import type { LogState } from './log-state.ts'
+import type { SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
 
 export interface SnapshotJob {
   readonly file: SnapshotFile
   readonly content: Steps<Uint8Array[]>
-  /** The file has its name now. Called before its content is written if that takes only one turn. */
-  named(): void
+  /** Gets the file once it has its name: before its content is written, if that takes only one turn. */
+  readonly files: SnapshotFiles
   /** Not called after `cancel`, nor if the log was closed or quarantined meanwhile. */
   ended(error: IoError | null): void
 }
@@ -18,43 +18,47 @@ export interface SnapshotJob {
  * name until it is complete.
  */
 export class SnapshotWrite {
-  /** Called on completion, failure or cancellation. */
-  readonly waiting: (() => void)[] = []
-  isOver = false
-  private readonly log: SegmentedLog
+  private readonly waiting: (() => void)[] = []
+  isFinished = false
+  private readonly log: LogState
   private readonly job: SnapshotJob
   private readonly path: string
   private readonly steps = this.write()
   private timer: Timer | null = null
 
-  constructor(log: SegmentedLog, job: SnapshotJob) {
+  constructor(log: LogState, job: SnapshotJob) {
     this.log = log
     this.job = job
     this.path = `${log.dir}/${snapshotFileName(job.file)}`
   }
 
   start(): void {
-    const { closed, quarantined, services } = this.log
-    if (closed || quarantined !== null || services.failed !== null) return this.cancel()
+    const { closed, quarantined, deps } = this.log
+    if (closed || quarantined !== null || deps.failed !== null) return this.cancel()
     let isDone = true
-    const error = attempted(() => (isDone = this.steps.next().done === true))
-    if (!isDone) this.timer = services.world.timers.after(0, () => this.start())
+    const error = tryIo(() => (isDone = this.steps.next().done === true))
+    if (!isDone) this.timer = deps.world.timers.after(0, () => this.start())
     else {
       this.end()
       this.job.ended(error)
     }
   }
 
+  /** Calls `done` after completion, failure or cancellation. */
+  whenFinished(done: () => void): void {
+    this.waiting.push(done)
+  }
+
   cancel(): void {
-    if (this.isOver) return
+    if (this.isFinished) return
     this.timer?.cancel()
     this.steps.return()
     this.end()
   }
 
   private end(): void {
-    this.isOver = true
-    for (const waiter of this.waiting) this.log.services.world.timers.after(0, waiter)
+    this.isFinished = true
+    for (const waiter of this.waiting) this.log.deps.world.timers.after(0, waiter)
   }
 
   private *write(): Steps {
@@ -64,42 +68,42 @@ export class SnapshotWrite {
     if (bytes > LIMITS.producerSnapshotWriteBytes) yield* this.writeLarge(parts)
     else {
       const file = this.create(path)
-      job.named()
+      job.files.add(job.file)
       try {
-        file.appendNow(parts)
+        file.appendBlocking(parts)
       } finally {
         file.close(() => undefined)
       }
     }
-    job.file.bytes = bytes
+    job.files.setSize(job.file, bytes)
   }
 
   private *writeLarge(parts: Uint8Array[]): Steps {
     const { log, path } = this
-    const { world, remover, space } = log.services
+    const { world, remover, space } = log.deps
     const file = this.create(`${path}.tmp`)
     let isNamed = false
     try {
       let bytes = 0
       for (let part = parts.shift(); part !== undefined; part = parts.shift()) {
-        file.appendNow([part])
+        file.appendBlocking([part])
         space.wrote(part.length)
         bytes += part.length
         if (bytes < LIMITS.producerSnapshotWriteBytes) continue
         bytes = 0
         yield
       }
-      world.disk.renameNow(file.path, path)
+      world.disk.renameBlocking(file.path, path)
       isNamed = true
-      this.job.named()
+      this.job.files.add(this.job.file)
     } finally {
       file.close(() => undefined)
       // The directory of a closed log may belong to another log by now. Startup removes what is left.
-      if (!isNamed && !log.closed) attempted(() => remover.removeFile(file.path))
+      if (!isNamed && !log.closed) tryIo(() => remover.removeFile(file.path))
     }
   }
 
   private create(path: string): File {
-    return this.log.services.world.disk.openNow(path, 'create')
+    return this.log.deps.world.disk.openBlocking(path, 'create')
   }
 }

@@ -1,19 +1,19 @@
-import { allSteps, type Done, firstIndex, IoError, isShortage, readSmallFile, type Steps } from '@millrace/base'
+import { runSteps, type Done, firstIndex, IoError, isResourceShortage, readSmallFile, type Steps } from '@millrace/base'
 import { BATCH_HEADER_BYTES, lastOffset, nextOffset } from '@millrace/records'
 import type { BatchObserver } from '../types.ts'
 import { snapshotFileName } from '../disk/file-names.ts'
-import { attempted, eachLimited } from '../disk/flow.ts'
-import { headerProblem, type VisitBatch, walkBatches, walkHeadersNow } from '../segment/batch-walk.ts'
+import { tryIo, eachLimited } from '../disk/flow.ts'
+import { headerProblem, type VisitBatch, walkBatches, walkHeadersBlocking } from '../segment/batch-walk.ts'
 import { withFile } from '../segment/index-file.ts'
 import type { IndexedPosition } from '../segment/segment-index.ts'
 import type { Segment } from '../segment/segment.ts'
-import { LogDamage } from '../segment/segment-file.ts'
+import { CorruptLogError } from '../segment/segment-file.ts'
 import type { EarlierProducers } from './earlier-producers.ts'
-import type { SegmentedLog } from './partition-log.ts'
+import type { LogState } from './log-state.ts'
 import type { SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
 
-export interface RestoreParts {
-  readonly log: SegmentedLog
+export interface RestoreDeps {
+  readonly log: LogState
   readonly observer: BatchObserver
   readonly files: SnapshotFiles
   readonly earlier: EarlierProducers | null
@@ -25,10 +25,10 @@ export interface RestoreParts {
 export class StateRestore {
   /** The bytes of the log that were read. */
   replayedBytes = 0
-  private readonly parts: RestoreParts
+  private readonly deps: RestoreDeps
 
-  constructor(parts: RestoreParts) {
-    this.parts = parts
+  constructor(deps: RestoreDeps) {
+    this.deps = deps
   }
 
   /** In the background, for startup. */
@@ -45,18 +45,18 @@ export class StateRestore {
     eachLimited(chain, 1, load, (error) => {
       if (error !== null) return done(error)
       if (damaged === undefined) return this.replay(chain, done)
-      const rejected = attempted(() => this.discard(damaged as SnapshotFile))
+      const rejected = tryIo(() => this.discard(damaged as SnapshotFile))
       if (rejected !== null) return done(rejected)
-      this.parts.log.services.world.timers.after(0, () => this.run(done))
+      this.deps.log.deps.world.timers.after(0, () => this.run(done))
     })
   }
 
   /** Synchronously, for a truncation. Throws `IoError`. */
-  runNow(): void {
+  runBlocking(): void {
     for (;;) {
       const chain = this.chainUpTo(Infinity)
-      const damaged = chain.find((file) => !allSteps(this.decode(file, this.readNow(this.pathOf(file)))))
-      if (damaged === undefined) return this.replayNow(this.replayFrom(chain))
+      const damaged = chain.find((file) => !runSteps(this.decode(file, this.readBlocking(this.snapshotPath(file)))))
+      if (damaged === undefined) return this.replayBlocking(this.replayFrom(chain))
       this.discard(damaged)
     }
   }
@@ -66,37 +66,39 @@ export class StateRestore {
    * long to load again. So its last increments are skipped if that gets below the high watermark.
    */
   private preferredEnd(): number {
-    const { files, log } = this.parts
+    const { files, log } = this.deps
     const last = files.all.slice(-3)
     const committed = last.findLast(({ endOffset }) => endOffset <= log.highWatermark)
     const isLarge = last.some(({ since }) => since !== null)
-    return isLarge && committed !== undefined && committed.endOffset >= this.first ? committed.endOffset : Infinity
+    return isLarge && committed !== undefined && committed.endOffset >= this.firstOffset
+      ? committed.endOffset
+      : Infinity
   }
 
-  private get first(): number {
-    return (this.parts.log.segments[0] as Segment).baseOffset
+  private get firstOffset(): number {
+    return (this.deps.log.segments[0] as Segment).baseOffset
   }
 
   private chainUpTo(offset: number): SnapshotFile[] {
-    const { files } = this.parts
-    const last = files.upTo(offset)
-    return last === undefined || last.endOffset < this.first ? [] : files.chainOf(last)
+    const { files } = this.deps
+    const last = files.floor(offset)
+    return last === undefined || last.endOffset < this.firstOffset ? [] : files.chainOf(last)
   }
 
   /** Where the loaded snapshots end. Without any it resets the observer for a replay of the whole log. Throws `IoError`. */
   private replayFrom(chain: readonly SnapshotFile[]): number {
-    if (chain.length === 0 && !this.loadEarlier()) this.parts.observer.load(null, this.first)
-    return chain.at(-1)?.endOffset ?? this.first
+    if (chain.length === 0 && !this.loadEarlier()) this.deps.observer.load(null, this.firstOffset)
+    return chain.at(-1)?.endOffset ?? this.firstOffset
   }
 
   private loadEarlier(): boolean {
-    const { earlier } = this.parts
-    const bytes = earlier === null || this.first === 0 ? null : this.readNow(earlier.path)
-    return bytes !== null && earlier?.load(bytes, this.first) === true
+    const { earlier } = this.deps
+    const bytes = earlier === null || this.firstOffset === 0 ? null : this.readBlocking(earlier.path)
+    return bytes !== null && earlier?.load(bytes, this.firstOffset) === true
   }
 
   private load(file: SnapshotFile, done: Done<boolean>): void {
-    const { disk, timers } = this.parts.log.services.world
+    const { disk, timers } = this.deps.log.deps.world
     const read: Done<Uint8Array | null> = (error, bytes) => {
       if (error !== null) return done(error.code === 'EIO' ? null : error, false)
       const steps = this.decode(file, bytes)
@@ -107,46 +109,51 @@ export class StateRestore {
       }
       next()
     }
-    readSmallFile(disk, this.pathOf(file), read, Infinity)
+    readSmallFile(disk, this.snapshotPath(file), read, Infinity)
   }
 
   private *decode(file: SnapshotFile, bytes: Uint8Array | null): Steps<boolean> {
-    const { observer, files } = this.parts
+    const { observer, files } = this.deps
     const { endOffset, since } = file
-    if (bytes === null || (since !== null && files.upTo(since)?.endOffset !== since)) return false
-    file.bytes = bytes.length
+    if (bytes === null || (since !== null && files.floor(since)?.endOffset !== since)) return false
+    files.setSize(file, bytes.length)
     if (observer.large === undefined) return since === null && observer.load(bytes, endOffset)
     return yield* observer.large.loadInSteps({ bytes, endOffset, isIncrement: since !== null })
   }
 
-  private readNow(path: string): Uint8Array | null {
+  private readBlocking(path: string): Uint8Array | null {
     try {
-      return withFile(this.parts.log.services.world.disk, path, 'read', (file) => {
+      return withFile(this.deps.log.deps.world.disk, path, 'read', (file) => {
         const bytes = new Uint8Array(file.size)
-        return bytes.subarray(0, file.readNow(0, bytes))
+        return bytes.subarray(0, file.readBlocking(0, bytes))
       })
     } catch (error) {
-      if (error instanceof IoError && !isShortage(error)) return null
+      if (error instanceof IoError && !isResourceShortage(error)) return null
       throw error
     }
   }
 
   private discard(file: SnapshotFile): void {
-    const { log, files } = this.parts
-    const path = this.pathOf(file)
-    log.services.world.log.warn({ path }, 'producer snapshot is missing or damaged; reading the log instead')
-    this.parts.remove(files.withDependents(file))
+    const { log, files } = this.deps
+    const path = this.snapshotPath(file)
+    log.deps.world.log.warn({ path }, 'producer snapshot is missing or damaged; reading the log instead')
+    this.deps.remove(files.withDependents(file))
   }
 
   /** The log was intact when it was recovered, so damage quarantines it. */
   private replay(chain: readonly SnapshotFile[], done: Done<void>): void {
-    const { log } = this.parts
+    const { log } = this.deps
     let from = 0
-    const rejected = attempted(() => (from = this.replayFrom(chain)))
+    const rejected = tryIo(() => (from = this.replayFrom(chain)))
     if (rejected !== null) return done(rejected)
     const one = (segment: Segment, ended: Done<void>): void => {
-      const walk = { path: segment.logPath, from: this.beginIn(segment, from), to: segment.size, checkCrc: false }
-      walkBatches(log.services.world.disk, { ...walk, visit: this.visitFrom(from) }, (error, { why, detail }) => {
+      const walk = {
+        path: segment.logPath,
+        from: this.findStartPosition(segment, from),
+        to: segment.size,
+        checkCrc: false,
+      }
+      walkBatches(log.deps.world.disk, { ...walk, visit: this.visitFrom(from) }, (error, { why, detail }) => {
         const problem = error === null ? detail : error.message
         if (why === 'damage' || error?.code === 'EIO') log.quarantine(`${segment.logPath}: ${problem}`)
         ended(error?.code === 'EIO' ? null : error)
@@ -155,17 +162,17 @@ export class StateRestore {
     eachLimited(this.segmentsFrom(from), 1, one, done)
   }
 
-  private replayNow(from: number): void {
-    const { files } = this.parts.log.services
+  private replayBlocking(from: number): void {
+    const { files } = this.deps.log.deps
     for (const segment of this.segmentsFrom(from)) {
-      const position = this.beginIn(segment, from)
-      const end = walkHeadersNow(files.now(segment), position, segment.size, this.visitFrom(from))
-      if (end.why === 'damage') throw new LogDamage(segment.logPath, `${end.detail}, at byte ${end.position}`)
+      const position = this.findStartPosition(segment, from)
+      const end = walkHeadersBlocking(files.getBlocking(segment), position, segment.size, this.visitFrom(from))
+      if (end.why === 'damage') throw new CorruptLogError(segment.logPath, `${end.detail}, at byte ${end.position}`)
     }
   }
 
   private visitFrom(from: number): VisitBatch {
-    const { observer } = this.parts
+    const { observer } = this.deps
     return (bytes, at) => {
       if (nextOffset(bytes, at) > from) observer.replay(bytes, at)
       return true
@@ -173,38 +180,38 @@ export class StateRestore {
   }
 
   private segmentsFrom(offset: number): Segment[] {
-    const { segments, endOffset } = this.parts.log
+    const { segments, endOffset } = this.deps.log
     return segments.filter(({ size }, at) => size > 0 && (segments[at + 1]?.baseOffset ?? endOffset) > offset)
   }
 
   /** The position of a batch shortly before the offset. The index has no checksum, so it is 0 unless the log confirms the entry. */
-  private beginIn(segment: Segment, offset: number): number {
+  private findStartPosition(segment: Segment, offset: number): number {
     let position = 0
     const search = (): void => {
       const entry = this.entryBefore(segment, segment.relative(offset - 1))
       if (entry === null || entry.position <= 0 || entry.position >= segment.size) return
       const header = new Uint8Array(BATCH_HEADER_BYTES)
-      withFile(this.parts.log.services.world.disk, segment.logPath, 'read', (file) =>
-        file.readNow(entry.position, header),
+      withFile(this.deps.log.deps.world.disk, segment.logPath, 'read', (file) =>
+        file.readBlocking(entry.position, header),
       )
       const isValid = headerProblem(header, 0, segment.size - entry.position) === null
       if (isValid && lastOffset(header, 0) === segment.baseOffset + entry.lastOffset) position = entry.position
     }
-    if (offset > segment.baseOffset) attempted(search)
+    if (offset > segment.baseOffset) tryIo(search)
     this.replayedBytes += segment.size - position
     return position
   }
 
   /** Searches the index file itself if it is not in memory, because it can have megabytes. Throws `IoError`. */
   private entryBefore({ index }: Segment, relativeOffset: number): IndexedPosition | null {
-    const { path, width, fileCount } = index.offsets
-    const known = index.before(relativeOffset)
+    const { path, entryBytes, fileCount } = index.offsets
+    const known = index.lookup(relativeOffset)
     if (known !== null || fileCount === 0) return known
-    return withFile(this.parts.log.services.world.disk, path, 'read', (file) => {
-      const bytes = new Uint8Array(width)
+    return withFile(this.deps.log.deps.world.disk, path, 'read', (file) => {
+      const bytes = new Uint8Array(entryBytes)
       const view = new DataView(bytes.buffer)
       const entry = (at: number): IndexedPosition => {
-        file.readNow(at * width, bytes)
+        file.readBlocking(at * entryBytes, bytes)
         return { lastOffset: view.getInt32(0), position: view.getInt32(4) }
       }
       const count = firstIndex(fileCount, (at) => entry(at).lastOffset > relativeOffset)
@@ -212,7 +219,7 @@ export class StateRestore {
     })
   }
 
-  private pathOf(file: SnapshotFile): string {
-    return `${this.parts.log.dir}/${snapshotFileName(file)}`
+  private snapshotPath(file: SnapshotFile): string {
+    return `${this.deps.log.dir}/${snapshotFileName(file)}`
   }
 }

@@ -11,7 +11,7 @@ import {
   readUint32,
   wholeBatchBytes,
 } from '@millrace/records'
-import { readSegment, readSegmentNow, Unreadable } from './segment-file.ts'
+import { readSegment, readSegmentBlocking, UnreadableError } from './segment-file.ts'
 
 /** Batches up to this size are passed to `visit` with their records. All transaction markers are smaller. */
 const SMALL_BATCH_BYTES = 512
@@ -41,12 +41,12 @@ export interface WalkRequest {
   readonly visit: VisitBatch
 }
 
-/** Describes what is wrong with the batch header at `at`, or returns null. `room` is the number of bytes to the end of the range. */
-export function headerProblem(bytes: Uint8Array, at: number, room: number): string | null {
-  if (room < BATCH_HEADER_BYTES) return 'the file ends inside a batch'
+/** Describes what is wrong with the batch header at `at`, or returns null. `remaining` is the number of bytes to the end of the range. */
+export function headerProblem(bytes: Uint8Array, at: number, remaining: number): string | null {
+  if (remaining < BATCH_HEADER_BYTES) return 'the file ends inside a batch'
   const size = wholeBatchBytes(bytes, at)
   if (size === MALFORMED) return 'there is no valid record batch'
-  if (batchBytes(bytes, at) > room) return 'the file ends inside a batch'
+  if (batchBytes(bytes, at) > remaining) return 'the file ends inside a batch'
   if (lastOffsetDelta(bytes, at) < 0 || !Number.isSafeInteger(nextOffset(bytes, at)))
     return 'a batch has an invalid last offset'
   return null
@@ -55,12 +55,12 @@ export function headerProblem(bytes: Uint8Array, at: number, room: number): stri
 /** Reads the batches of a file in the background. Its memory is limited, whatever sizes the headers have. */
 export function walkBatches(disk: Disk, request: WalkRequest, done: Done<WalkEnd>): void {
   disk.open(request.path, 'read', (error, file) => {
-    if (error !== null) return done(error, NOWHERE)
+    if (error !== null) return done(error, NO_RESULT)
     new BatchWalk(file, request, (failed, end) => file.close(() => done(failed, end))).start()
   })
 }
 
-const NOWHERE: WalkEnd = { position: 0, why: 'stopped', detail: '' }
+const NO_RESULT: WalkEnd = { position: 0, why: 'stopped', detail: '' }
 
 class BatchWalk {
   private readonly file: File
@@ -90,7 +90,7 @@ class BatchWalk {
     if (wanted <= 0) return this.end('end', position, '')
     this.position = position
     readSegment(this.file, position, this.buffer.subarray(0, wanted), (error) => {
-      if (error !== null) return this.done(error, NOWHERE)
+      if (error !== null) return this.done(error, NO_RESULT)
       this.filled = wanted
       this.walk()
     })
@@ -101,10 +101,10 @@ class BatchWalk {
     let at = 0
     for (;;) {
       const position = this.position + at
-      const room = request.to - position
-      if (room === 0) return this.end('end', position, '')
-      if (this.filled - at < Math.min(BATCH_HEADER_BYTES, room)) return this.fill(position)
-      const problem = headerProblem(buffer.subarray(0, this.filled), at, room)
+      const remaining = request.to - position
+      if (remaining === 0) return this.end('end', position, '')
+      if (this.filled - at < Math.min(BATCH_HEADER_BYTES, remaining)) return this.fill(position)
+      const problem = headerProblem(buffer.subarray(0, this.filled), at, remaining)
       if (problem !== null) return this.end('damage', position, problem)
       const size = batchBytes(buffer, at)
       const whole = at + size <= this.filled
@@ -127,7 +127,7 @@ class BatchWalk {
       const wanted = Math.min(this.buffer.length, begin + size - at)
       if (wanted === 0) return finish()
       readSegment(this.file, at, this.buffer.subarray(0, wanted), (error) => {
-        if (error !== null) return this.done(error, NOWHERE)
+        if (error !== null) return this.done(error, NO_RESULT)
         crc = continueCrc32c(crc, this.buffer.subarray(0, wanted))
         more(at + wanted)
       })
@@ -140,14 +140,13 @@ class BatchWalk {
     more(begin + this.filled)
   }
 
-  // oxlint-disable-next-line max-params -- the three fields of a scan's result.
   private end(why: WalkEnd['why'], position: number, detail: string): void {
     this.done(null, { position, why, detail })
   }
 }
 
 /** Reads batch headers synchronously. Use it only for the few batches after an index entry. Throws `IoError`. */
-export function walkHeadersNow(file: File, from: number, to: number, visit: VisitBatch): WalkEnd {
+export function walkHeadersBlocking(file: File, from: number, to: number, visit: VisitBatch): WalkEnd {
   const buffer = new Uint8Array(Math.min(LIMITS.headerChunkBytes, Math.max(to - from, 0)))
   let position = from
   let begin = from
@@ -156,8 +155,8 @@ export function walkHeadersNow(file: File, from: number, to: number, visit: Visi
     const needed = Math.min(SMALL_BATCH_BYTES, to - position)
     if (position + needed > begin + filled) {
       begin = position
-      filled = readSegmentNow(file, begin, buffer.subarray(0, Math.min(buffer.length, to - begin)))
-      if (filled < needed) throw new Unreadable(file.path, begin + filled, null)
+      filled = readSegmentBlocking(file, begin, buffer.subarray(0, Math.min(buffer.length, to - begin)))
+      if (filled < needed) throw new UnreadableError(file.path, begin + filled, null)
     }
     const at = position - begin
     const problem = headerProblem(buffer.subarray(0, filled), at, to - position)

@@ -1,26 +1,25 @@
-import { allSteps, type DirEntry, type Steps } from '@millrace/base'
+import { runSteps, type DirEntry, type Steps } from '@millrace/base'
 import {
-  baseOffsetOfMark,
-  baseOffsetOfName,
-  CLEANED_FILE,
-  DELETED_FILE,
+  parseSwapMarkerName,
+  parseSegmentName,
+  CLEANED_SUFFIX,
+  DELETED_SUFFIX,
   EARLIER_PRODUCERS,
   isLogFile,
   PARTITION_METADATA,
-  PROVISIONAL_FILE,
+  PROVISIONAL_SUFFIX,
   PURGE_MARK,
   QUARANTINED,
   type RescuedName,
-  rescuedOfName,
-  segmentFileName,
+  parseRescuedName,
   type SnapshotName,
-  snapshotOfName,
+  parseSnapshotName,
 } from '../disk/file-names.ts'
 import { Segment, type SegmentFiles } from './segment.ts'
 
 export type RescuedFile = RescuedName & { readonly size: number }
 
-const UNFINISHED = [PROVISIONAL_FILE, CLEANED_FILE, '.tmp']
+const UNFINISHED = [PROVISIONAL_SUFFIX, CLEANED_SUFFIX, '.tmp']
 
 /** The contents of a partition directory. */
 export interface DirListing {
@@ -47,11 +46,11 @@ export interface DirListing {
 
 /** Classifies the files of a partition directory. */
 export function readListing(dir: string, entries: readonly DirEntry[]): DirListing {
-  return allSteps(listingOf(dir, entries))
+  return runSteps(readListingInSteps(dir, entries))
 }
 
 /** The same in steps, because a directory can have hundreds of thousands of files. */
-export function* listingOf(dir: string, entries: readonly DirEntry[]): Steps<DirListing> {
+export function* readListingInSteps(dir: string, entries: readonly DirEntry[]): Steps<DirListing> {
   const files = new Map<string, DirEntry>()
   const foreign: string[] = []
   for (const entry of entries) {
@@ -64,18 +63,25 @@ export function* listingOf(dir: string, entries: readonly DirEntry[]): Steps<Dir
   const [snapshots, swaps]: [SnapshotName[], number[]] = [[], []]
   const [leftovers, provisional]: [string[], string[]] = [[], []]
   for (const { name, size, modifiedMs } of files.values()) {
-    const [baseOffset, snapshot, swap] = [baseOffsetOfName(name), snapshotOfName(name), baseOffsetOfMark(name)]
-    const named = rescuedOfName(name)
+    // Every name is that of a log file. Its last suffix selects the one parser that can match.
+    const stem = name.slice(0, name.lastIndexOf('.') + 1)
+    const suffix = name.slice(stem.length)
+    const baseOffset = suffix === 'log' ? parseSegmentName(name) : null
+    const snapshot = suffix === 'snapshot' || suffix === 'new' ? parseSnapshotName(name) : null
+    const swap = suffix === 'swapping' ? parseSwapMarkerName(name) : null
+    const named = suffix === 'journal' ? parseRescuedName(name) : null
     if (named !== null) rescued = { ...named, size }
     else if (baseOffset !== null) {
-      const indexBytes = files.get(segmentFileName(baseOffset, 'index'))?.size ?? null
-      const timeIndexBytes = files.get(segmentFileName(baseOffset, 'timeindex'))?.size ?? null
+      const indexBytes = files.get(`${stem}index`)?.size ?? null
+      const timeIndexBytes = files.get(`${stem}timeindex`)?.size ?? null
       segments.push({ baseOffset, dir, size, indexBytes, timeIndexBytes, modifiedMs })
     } else if (snapshot !== null) snapshots.push(snapshot)
     else if (swap !== null) swaps.push(swap)
-    else if (name.endsWith(DELETED_FILE)) leftovers.push(name)
-    else if (UNFINISHED.some((suffix) => name.endsWith(suffix)) || isIndexWithoutLog(name, files))
-      provisional.push(name)
+    else if (suffix === 'index' || suffix === 'timeindex') {
+      // A power loss may remove the name of a segment's log file and keep those of its indexes.
+      if (!files.has(`${stem}log`) && /^\d+\.$/.test(stem)) provisional.push(name)
+    } else if (name.endsWith(DELETED_SUFFIX)) leftovers.push(name)
+    else if (UNFINISHED.some((unfinished) => name.endsWith(unfinished))) provisional.push(name)
     yield
   }
   segments.sort((a, b) => a.baseOffset - b.baseOffset)
@@ -86,7 +92,7 @@ export function* listingOf(dir: string, entries: readonly DirEntry[]): Steps<Dir
   return { segments, snapshots, hasEarlierProducers, leftovers, provisional, swaps, rescued, foreign, ...marks }
 }
 
-export function* segmentsOf(listing: DirListing): Steps<Segment[]> {
+export function* createSegments(listing: DirListing): Steps<Segment[]> {
   const segments: Segment[] = []
   for (const files of listing.segments) {
     segments.push(new Segment(files))
@@ -101,14 +107,8 @@ export function isOwn({ name, kind }: DirEntry): boolean {
 }
 
 /** Whether a directory has neither records nor foreign files, as after a creation that was not finished. */
-export function holdsNothing(entries: readonly DirEntry[]): boolean {
+export function hasNoData(entries: readonly DirEntry[]): boolean {
   return entries.every(
     (entry) => isOwn(entry) && (entry.size === 0 || !/^[\d.]+\.(log(\.damaged)?|journal)$/.test(entry.name)),
   )
-}
-
-/** A power loss may remove the name of a segment's log file and keep those of its indexes. */
-function isIndexWithoutLog(name: string, files: ReadonlyMap<string, DirEntry>): boolean {
-  const log = /^(\d{20}\.)(?:index|timeindex)$/.exec(name)?.[1]
-  return log !== undefined && !files.has(`${log}log`)
 }

@@ -1,11 +1,11 @@
-import { type Disk, type Done, type File, IoError, isShortage, retains, tryAppend } from '@millrace/base'
+import { type Disk, type Done, type File, IoError, isResourceShortage, trackRetained, tryAppend } from '@millrace/base'
 import { lastOffset, maxTimestamp } from '@millrace/records'
 import { eachLimited } from '../disk/flow.ts'
 import type { IndexFile } from './index-file.ts'
 import { IndexTable } from './index-table.ts'
 import { SegmentIndex } from './segment-index.ts'
 import { type Segment, walkSegment } from './segment.ts'
-import { LogDamage } from './segment-file.ts'
+import { CorruptLogError } from './segment-file.ts'
 
 /** The max restarts of a load because the index changed meanwhile. */
 const MAX_ATTEMPTS = 8
@@ -17,7 +17,7 @@ export class IndexCache {
   /** Least recently used first, with the size of each. */
   private readonly loaded = new Map<Segment, number>()
   private readonly loading = new Map<Segment, Done<void>[]>()
-  private readonly lost = new Map<Segment, { readonly intervalBytes: number; readonly done: Done<void> }>()
+  private readonly rebuildQueue = new Map<Segment, { readonly intervalBytes: number; readonly done: Done<void> }>()
   private usedBytes = 0
   rebuilds = 0
 
@@ -25,21 +25,21 @@ export class IndexCache {
     this.disk = disk
     this.limitBytes = limitBytes
     // The newest indexes stay whatever their size, and a truncation may load larger ones for a segment that is counted already.
-    retains('the index cache', () => {
+    trackRetained('the index cache', () => {
       const tables = [...this.loaded.keys()].flatMap(({ index }) => [index.offsets.loaded, index.times.loaded])
       return { views: tables.flatMap((table) => (table ? [table.content] : [])), limitBytes, spareBuffers: 8 }
     })
   }
 
   /** Marks the segment's indexes as recently used. */
-  used(segment: Segment): void {
+  touch(segment: Segment): void {
     const bytes = this.loaded.get(segment)
     if (bytes === undefined) return
     this.loaded.delete(segment)
     this.loaded.set(segment, bytes)
   }
 
-  forget(segment: Segment): void {
+  evict(segment: Segment): void {
     this.usedBytes -= this.loaded.get(segment) ?? 0
     this.loaded.delete(segment)
     segment.index.unload()
@@ -47,34 +47,34 @@ export class IndexCache {
 
   /** Loads both indexes into memory, and checks them without reading the log. `intervalBytes` is for a rebuild. */
   load(segment: Segment, intervalBytes: number, done: Done<void>): void {
-    this.share(segment, done, (ended) => this.attempt(segment, intervalBytes, MAX_ATTEMPTS, ended))
+    this.coalesce(segment, done, (ended) => this.tryLoad(segment, intervalBytes, MAX_ATTEMPTS, ended))
   }
 
   /** Rebuilds both indexes from the log, because they contradict it. Fails with EIO if the log is damaged. */
   rebuild(segment: Segment, intervalBytes: number, done: Done<void>): void {
-    this.share(segment, done, (ended) => this.rebuildNow(segment, intervalBytes, MAX_ATTEMPTS, ended))
+    this.coalesce(segment, done, (ended) => this.rebuildNow(segment, intervalBytes, MAX_ATTEMPTS, ended))
   }
 
   /** Rebuilds the indexes of many segments in the background, one after another. `done` is not called for a segment that is removed before its turn. */
   rebuildLater(segment: Segment, intervalBytes: number, done: Done<void>): void {
-    if (this.lost.has(segment)) return
-    this.lost.set(segment, { intervalBytes, done })
-    if (this.lost.size === 1) this.rebuildNext()
+    if (this.rebuildQueue.has(segment)) return
+    this.rebuildQueue.set(segment, { intervalBytes, done })
+    if (this.rebuildQueue.size === 1) this.rebuildNext()
   }
 
   private rebuildNext(): void {
-    for (const [segment, { intervalBytes, done }] of this.lost) {
+    for (const [segment, { intervalBytes, done }] of this.rebuildQueue) {
       if (!segment.removed)
         return this.rebuild(segment, intervalBytes, (error) => {
           done(error)
-          this.lost.delete(segment)
+          this.rebuildQueue.delete(segment)
           this.rebuildNext()
         })
-      this.lost.delete(segment)
+      this.rebuildQueue.delete(segment)
     }
   }
 
-  private share(segment: Segment, done: Done<void>, run: (ended: Done<void>) => void): void {
+  private coalesce(segment: Segment, done: Done<void>, run: (ended: Done<void>) => void): void {
     const waiting = this.loading.get(segment)
     if (waiting !== undefined) return void waiting.push(done)
     const waiters = [done]
@@ -86,21 +86,20 @@ export class IndexCache {
     })
   }
 
-  // oxlint-disable-next-line max-params -- one retried step.
-  private attempt(segment: Segment, intervalBytes: number, attempts: number, done: Done<void>): void {
+  private tryLoad(segment: Segment, intervalBytes: number, attempts: number, done: Done<void>): void {
     const { offsets, times, version } = segment.index
-    this.readTable(offsets, (noOffsets, offsetTable) => {
-      this.readTable(times, (noTimes, timeTable) => {
+    this.readTable(offsets, (offsetsError, offsetTable) => {
+      this.readTable(times, (timesError, timeTable) => {
         if (segment.index.version !== version && attempts > 0)
-          return this.attempt(segment, intervalBytes, attempts - 1, done)
+          return this.tryLoad(segment, intervalBytes, attempts - 1, done)
         // A lack of descriptors or memory does not mean that the index is damaged.
-        const shortage = [noOffsets, noTimes].find((error) => error !== null && isShortage(error))
+        const shortage = [offsetsError, timesError].find((error) => error !== null && isResourceShortage(error))
         if (shortage !== undefined) return done(shortage)
-        const whole = noOffsets === null && noTimes === null
-        if (!whole || !SegmentIndex.plausible(offsetTable, timeTable, segment.size))
+        const whole = offsetsError === null && timesError === null
+        if (!whole || !SegmentIndex.isPlausible(offsetTable, timeTable, segment.size))
           return this.rebuildNow(segment, intervalBytes, attempts, done)
-        offsets.loaded = offsetTable
-        times.loaded = timeTable
+        offsets.cache(offsetTable)
+        times.cache(timeTable)
         done(null)
       })
     })
@@ -108,22 +107,23 @@ export class IndexCache {
 
   private readTable(index: IndexFile, done: Done<IndexTable>): void {
     if (index.loaded !== null) return done(null, index.loaded)
-    const bytes = new Uint8Array(index.fileCount * index.width)
+    const bytes = new Uint8Array(index.fileCount * index.entryBytes)
     this.disk.open(index.path, 'read', (error, file) => {
-      if (error !== null) return done(error, new IndexTable(index.width))
+      if (error !== null) return done(error, new IndexTable(index.entryBytes))
       file.read(0, bytes, (failed, count) =>
-        close(file, () => done(failed ?? short(file, count, bytes.length), new IndexTable(index.width, bytes))),
+        file.close(() =>
+          done(failed ?? shortReadError(file, count, bytes.length), new IndexTable(index.entryBytes, bytes)),
+        ),
       )
     })
   }
 
-  // oxlint-disable-next-line max-params -- one retried step.
   private rebuildNow(segment: Segment, intervalBytes: number, attempts: number, done: Done<void>): void {
     this.rebuilds++
     const { version, offsets } = segment.index
     const fresh = new SegmentIndex('', 0, 0)
     // The entries in memory were made by this process and are correct, so rebuild only those before them.
-    const written = segment.size - segment.delayedBytes
+    const written = segment.size - segment.bufferedBytes
     const to = offsets.tail.count > 0 ? Math.min(offsets.tail.int32(0, 4), written) : written
     const request = {
       from: 0,
@@ -141,7 +141,8 @@ export class IndexCache {
           ? this.rebuildNow(segment, intervalBytes, attempts - 1, done)
           : done(new IoError('EIO', segment.logPath, 'the segment changed while its index was rebuilt'))
       if (error !== null) return done(error)
-      if (end.why === 'damage') return done(new LogDamage(segment.logPath, `${end.detail}, at byte ${end.position}`))
+      if (end.why === 'damage')
+        return done(new CorruptLogError(segment.logPath, `${end.detail}, at byte ${end.position}`))
       if (!segment.writable) fresh.finish()
       segment.index.adopt(fresh)
       done(null)
@@ -158,14 +159,14 @@ export class IndexCache {
         if (error !== null) return done(error)
         const rejected = tryAppend(file, [index.tail.content])
         if (rejected !== null) return file.close(() => done(rejected))
-        file.sync((unsynced) => file.close(() => done(unsynced)))
+        file.sync((syncError) => file.close(() => done(syncError)))
       })
     }
     eachLimited(names, 1, write, (error) => {
       if (error !== null || segment.removed || segment.hasDelayedTruncation || segment.index.version !== version) return
       try {
         for (const { index, temporary } of names) {
-          this.disk.renameNow(temporary, index.path)
+          this.disk.renameBlocking(temporary, index.path)
           index.published()
         }
       } catch (cause) {
@@ -186,15 +187,11 @@ export class IndexCache {
     this.usedBytes += bytes
     for (const [oldest] of this.loaded) {
       if (this.usedBytes <= this.limitBytes || oldest === segment) return
-      this.forget(oldest)
+      this.evict(oldest)
     }
   }
 }
 
-function close(file: File, then: () => void): void {
-  file.close(then)
-}
-
-function short(file: File, count: number, expected: number): IoError | null {
+function shortReadError(file: File, count: number, expected: number): IoError | null {
   return count === expected ? null : new IoError('EIO', file.path, `read ${count} bytes instead of ${expected}`)
 }

@@ -1,5 +1,5 @@
 import { detachedBytes, type Disk, type File } from '@millrace/base'
-import { attempted } from '../disk/flow.ts'
+import { tryIo } from '../disk/flow.ts'
 import { IndexTable } from './index-table.ts'
 
 /**
@@ -8,7 +8,7 @@ import { IndexTable } from './index-table.ts'
  */
 export class IndexFile {
   readonly path: string
-  readonly width: number
+  readonly entryBytes: number
   /** Entries in the file. */
   fileCount: number
   /** The entries of the file while they are in memory; null when they must be read first. */
@@ -23,14 +23,14 @@ export class IndexFile {
   private torn = false
 
   /** `bytes` is the size of the file, or null if it is missing. A missing file, or one of an invalid size, is rebuilt from the log. */
-  constructor(path: string, width: number, bytes: number | null) {
+  constructor(path: string, entryBytes: number, bytes: number | null) {
     this.path = path
-    this.width = width
+    this.entryBytes = entryBytes
     this.exists = bytes !== null
-    this.untrimmed = bytes !== null && bytes % width !== 0
-    this.fileCount = bytes === null || this.untrimmed ? 0 : bytes / width
-    this.loaded = bytes === 0 ? new IndexTable(width) : null
-    this.tail = new IndexTable(width)
+    this.untrimmed = bytes !== null && bytes % entryBytes !== 0
+    this.fileCount = bytes === null || this.untrimmed ? 0 : bytes / entryBytes
+    this.loaded = bytes === 0 ? new IndexTable(entryBytes) : null
+    this.tail = new IndexTable(entryBytes)
   }
 
   /** The file is missing, lacks entries, or has too many. Kafka's tools need the file even if it has no entries. */
@@ -39,12 +39,12 @@ export class IndexFile {
   }
 
   /** The file has entries of records that were truncated. */
-  get hasRemoved(): boolean {
-    return this.untrimmed && !this.isLost
+  get hasTruncatedEntries(): boolean {
+    return this.untrimmed && !this.needsRebuild
   }
 
   /** The file is missing, or has an invalid size. */
-  get isLost(): boolean {
+  get needsRebuild(): boolean {
     return !this.exists || (this.fileCount === 0 && this.loaded === null)
   }
 
@@ -54,7 +54,7 @@ export class IndexFile {
 
   /** The size of the file; null if it is missing, or has bytes that are not entries. */
   get fileBytes(): number | null {
-    return this.exists && !this.untrimmed && !this.torn ? this.fileCount * this.width : null
+    return this.exists && !this.untrimmed && !this.torn ? this.fileCount * this.entryBytes : null
   }
 
   /** The number of leading entries whose key at `at` is at most `key`; null if the file must be loaded first. */
@@ -77,14 +77,31 @@ export class IndexFile {
       : (this.loaded as IndexTable).int64(entry, at)
   }
 
+  /** Keeps the checked entries of the file in memory. */
+  cache(entries: IndexTable): void {
+    this.loaded = entries
+  }
+
+  unload(): void {
+    if (this.fileCount > 0) this.loaded = null
+  }
+
+  markDirty(): void {
+    this.dirty = true
+  }
+
+  beginSync(): void {
+    this.dirty = false
+  }
+
   /** Writes the entries in memory to the file. Returns whether that created it. Throws `IoError`, and then nothing has changed. */
-  spill(disk: Disk): boolean {
+  flush(disk: Disk): boolean {
     if (!this.isOutdated) return false
-    const made = !this.exists
-    const bytes = this.fileCount * this.width
+    const created = !this.exists
+    const bytes = this.fileCount * this.entryBytes
     withFile(disk, this.path, 'append', (file) => {
       // Remove bytes after the valid entries, which would be read as entries.
-      if (file.size !== bytes) file.truncateNow(bytes)
+      if (file.size !== bytes) file.truncateBlocking(bytes)
       if (this.tail.count > 0) this.append(file, bytes)
     })
     // A new file without entries needs no sync of its own; its name is synced with the directory.
@@ -92,74 +109,77 @@ export class IndexFile {
     this.exists = true
     this.untrimmed = false
     this.torn = false
-    if (this.fileCount === 0) this.loaded = new IndexTable(this.width)
-    if (this.tail.count === 0) return made
+    if (this.fileCount === 0) this.loaded = new IndexTable(this.entryBytes)
+    if (this.tail.count === 0) return created
     this.fileCount += this.tail.count
     this.loaded = null
-    this.tail = new IndexTable(this.width)
-    return made
+    this.tail = new IndexTable(this.entryBytes)
+    return created
   }
 
   /** If that fails, the file gets a size that is invalid: the next reader must not treat it as complete. */
   private append(file: File, bytes: number): void {
     try {
-      file.appendNow([this.tail.content])
+      file.appendBlocking([this.tail.content])
     } catch (error) {
       this.torn = true
-      attempted(() => file.truncateNow(bytes + 1))
+      tryIo(() => file.truncateBlocking(bytes + 1))
       throw error
     }
   }
 
   /** Keeps the first `count` entries. The file has the others until `trim`. */
-  keep(count: number): void {
-    this.tail.count = Math.max(0, Math.min(this.tail.count, count - this.fileCount))
+  truncateToEntries(count: number): void {
+    this.tail.truncate(Math.max(0, count - this.fileCount))
     if (count >= this.fileCount) return
     this.fileCount = count
     this.untrimmed = true
-    this.loaded = count === 0 ? new IndexTable(this.width) : null
+    this.loaded = count === 0 ? new IndexTable(this.entryBytes) : null
   }
 
-  /** Removes the entries from the file that `keep` left there. Throws `IoError`. */
+  /** Removes the entries from the file that `truncateToEntries` left there. Throws `IoError`. */
   trim(disk: Disk): void {
     if (!this.untrimmed) return
-    withFile(disk, this.path, 'append', (file) => file.truncateNow(this.fileCount * this.width))
+    withFile(disk, this.path, 'append', (file) => file.truncateBlocking(this.fileCount * this.entryBytes))
     this.exists = true
     this.untrimmed = false
     this.dirty = true
   }
 
   /** Reads the entries of the file synchronously. Throws `IoError`. */
-  readNow(disk: Disk): IndexTable {
+  readBlocking(disk: Disk): IndexTable {
     if (this.loaded !== null) return this.loaded
     return withFile(disk, this.path, 'read', (file) => {
-      const bytes = new Uint8Array(this.fileCount * this.width)
-      return new IndexTable(this.width, bytes.subarray(0, file.readNow(0, bytes)))
+      const bytes = new Uint8Array(this.fileCount * this.entryBytes)
+      return new IndexTable(this.entryBytes, bytes.subarray(0, file.readBlocking(0, bytes)))
     })
   }
 
   /** Reads only the last entry of the file, synchronously. The table is empty if there is none. Throws `IoError`. */
-  lastNow(disk: Disk): IndexTable {
-    if (this.fileCount === 0) return new IndexTable(this.width)
+  readLastBlocking(disk: Disk): IndexTable {
+    if (this.fileCount === 0) return new IndexTable(this.entryBytes)
     return withFile(disk, this.path, 'read', (file) => {
-      const bytes = new Uint8Array(this.width)
-      return new IndexTable(this.width, bytes.subarray(0, file.readNow((this.fileCount - 1) * this.width, bytes)))
+      const bytes = new Uint8Array(this.entryBytes)
+      return new IndexTable(
+        this.entryBytes,
+        bytes.subarray(0, file.readBlocking((this.fileCount - 1) * this.entryBytes, bytes)),
+      )
     })
   }
 
-  /** See `SegmentIndex.remember`. */
-  remember(): () => void {
-    const { fileCount, loaded, untrimmed, width } = this
+  /** See `SegmentIndex.savepoint`. */
+  savepoint(): () => void {
+    const { fileCount, loaded, untrimmed, entryBytes } = this
     const tail = Uint8Array.from(this.tail.content)
-    return () => Object.assign(this, { fileCount, loaded, untrimmed, tail: new IndexTable(width, tail) })
+    return () => Object.assign(this, { fileCount, loaded, untrimmed, tail: new IndexTable(entryBytes, tail) })
   }
 
   /** Drops all entries. The next write replaces the file's content. */
-  forget(): void {
+  reset(): void {
     this.untrimmed ||= this.fileCount > 0
     this.fileCount = 0
-    this.loaded = new IndexTable(this.width)
-    this.tail = new IndexTable(this.width)
+    this.loaded = new IndexTable(this.entryBytes)
+    this.tail = new IndexTable(this.entryBytes)
   }
 
   /** Replaces the entries in the file by rebuilt ones. Those in memory stay after them. */
@@ -168,8 +188,8 @@ export class IndexFile {
     const joined = new Uint8Array(rebuilt.content.length + tail.length)
     joined.set(rebuilt.content)
     joined.set(tail, rebuilt.content.length)
-    this.forget()
-    this.tail = new IndexTable(this.width, joined)
+    this.reset()
+    this.tail = new IndexTable(this.entryBytes, joined)
   }
 
   /** Call this after the file was replaced by one with all entries in memory. */
@@ -178,19 +198,19 @@ export class IndexFile {
     this.untrimmed = false
     this.torn = false
     this.fileCount = this.tail.count
-    this.loaded = new IndexTable(this.width, detachedBytes(this.tail.content))
-    this.tail = new IndexTable(this.width)
+    this.loaded = new IndexTable(this.entryBytes, detachedBytes(this.tail.content))
+    this.tail = new IndexTable(this.entryBytes)
   }
 }
 
 /** Opens a file for one use. Throws `IoError`. */
 export function withFile<T>(disk: Disk, path: string, how: 'read' | 'append' | 'create', use: (file: File) => T): T {
-  const file = disk.openNow(path, how)
+  const file = disk.openBlocking(path, how)
   try {
     return use(file)
   } finally {
     // Thousands of such uses can follow each other, faster than the thread pool closes files.
-    if (how === 'read' && file.closeNow !== undefined) file.closeNow()
+    if ((how === 'read' || file.size === 0) && file.closeBlocking !== undefined) file.closeBlocking()
     else file.close(() => undefined)
   }
 }

@@ -6,34 +6,38 @@ const NO_BYTES = new Uint8Array(0)
 
 /** Entries of one size in the format of Kafka's index files. */
 export class IndexTable {
-  readonly width: number
+  readonly entryBytes: number
   count = 0
   private bytes: Uint8Array
 
-  constructor(width: number, bytes: Uint8Array = NO_BYTES) {
-    this.width = width
+  constructor(entryBytes: number, bytes: Uint8Array = NO_BYTES) {
+    this.entryBytes = entryBytes
     this.bytes = bytes
-    this.count = Math.floor(bytes.length / width)
+    this.count = Math.floor(bytes.length / entryBytes)
   }
 
   /** The entries in the file's format; a view. */
   get content(): Uint8Array {
-    return this.bytes.subarray(0, this.count * this.width)
+    return this.bytes.subarray(0, this.count * this.entryBytes)
   }
 
   int32(entry: number, at: number): number {
-    return readInt32(this.bytes, entry * this.width + at)
+    return readInt32(this.bytes, entry * this.entryBytes + at)
   }
 
   int64(entry: number, at: number): number {
-    return readInt64(this.bytes, entry * this.width + at)
+    return readInt64(this.bytes, entry * this.entryBytes + at)
+  }
+
+  truncate(count: number): void {
+    this.count = Math.min(this.count, count)
   }
 
   /** Adds an entry, and returns the position for its bytes. */
   push(): { readonly bytes: Uint8Array; readonly at: number } {
-    const at = this.count++ * this.width
-    if (at + this.width > this.bytes.length) {
-      const grown = new Uint8Array(Math.max(FIRST_CAPACITY * this.width, this.bytes.length * 2))
+    const at = this.count++ * this.entryBytes
+    if (at + this.entryBytes > this.bytes.length) {
+      const grown = new Uint8Array(Math.max(FIRST_CAPACITY * this.entryBytes, this.bytes.length * 2))
       grown.set(this.bytes)
       this.bytes = grown
     }
@@ -41,12 +45,12 @@ export class IndexTable {
   }
 
   /** The number of leading entries whose key, read at `at`, is at most `key`. Keys must increase. */
-  countUpTo(key: number, at: number, wide = false): number {
+  countUpTo(key: number, at: number, isInt64 = false): number {
     let low = 0
     let high = this.count
     while (low < high) {
       const middle = (low + high) >>> 1
-      const value = wide ? this.int64(middle, at) : this.int32(middle, at)
+      const value = isInt64 ? this.int64(middle, at) : this.int32(middle, at)
       if (value <= key) low = middle + 1
       else high = middle
     }

@@ -1,4 +1,4 @@
-import { type Codec, type Done, type File, IoError, isShortage, LIMITS, type World } from '@millrace/base'
+import { type Codec, type Done, type File, IoError, isResourceShortage, LIMITS, type World } from '@millrace/base'
 import {
   BATCH_HEADER_BYTES,
   batchBytes,
@@ -8,12 +8,12 @@ import {
   InvalidBatch,
   recordsSection,
 } from '@millrace/records'
-import type { PacedTurns } from '../disk/paced-turns.ts'
+import type { Throttler } from '../disk/throttler.ts'
 import { headerProblem } from './batch-walk.ts'
-import { isLostFile, LogDamage, readSegment, Unreadable } from './segment-file.ts'
+import { isLostFile, CorruptLogError, readSegment, UnreadableError } from './segment-file.ts'
 
 /** Number of records between two checks of the time. */
-const STRIDE = 128
+const RECORDS_PER_STEP = 128
 /** The limit for decompressed batches. A larger batch is kept as it is. */
 const INFLATE_LIMIT_BYTES = 64 * 1024 * 1024
 
@@ -35,7 +35,7 @@ export interface BatchVisitor {
 
 export interface ReadRequest {
   readonly world: World
-  readonly turns: PacedTurns
+  readonly throttler: Throttler
   readonly path: string
   readonly size: number
   readonly visitor: BatchVisitor
@@ -44,37 +44,37 @@ export interface ReadRequest {
 }
 
 /**
- * Passes all batches of a segment to a visitor, in short turns. Fails with `LogDamage` if the segment is damaged, and with ECLOSED if
+ * Passes all batches of a segment to a visitor, in short turns. Fails with `CorruptLogError` if the segment is damaged, and with ECLOSED if
  * `alive` returns false.
  */
 export function visitBatches(request: ReadRequest, done: Done<void>): void {
   const open = (isLast: boolean): void =>
     request.world.disk.open(request.path, 'read', (error, file) => {
-      if (error === null) new BatchReading(request, file, (failed) => file.close(() => done(failed))).start()
+      if (error === null) new BatchReader(request, file, (failed) => file.close(() => done(failed))).start()
       else if (!isLostFile(error)) done(error)
-      else if (isLast) done(new Unreadable(request.path, 0, error))
+      else if (isLast) done(new UnreadableError(request.path, 0, error))
       else open(true)
     })
   open(false)
 }
 
 /** The error of a compaction that was cancelled. */
-export function abandoned(path: string): IoError {
+export function cancelledError(path: string): IoError {
   return new IoError('ECLOSED', path, 'the compaction was cancelled')
 }
 
 /** Null if the result is large, or if anything fails: then another thread determines the cause. */
-function inflateSmall(packing: Codec, section: Uint8Array): Uint8Array | null {
+function inflateSmall(compression: Codec, section: Uint8Array): Uint8Array | null {
   if (section.length > LIMITS.backgroundInflateBytes) return null
   try {
-    return inflate(packing, section, LIMITS.backgroundInflateBytes)
+    return inflate(compression, section, LIMITS.backgroundInflateBytes)
   } catch (error) {
     if (error instanceof InvalidBatch || error instanceof RangeError) return null
     throw error
   }
 }
 
-class BatchReading {
+class BatchReader {
   private readonly request: ReadRequest
   private readonly file: File
   private readonly done: Done<void>
@@ -92,39 +92,39 @@ class BatchReading {
   }
 
   start(): void {
-    this.request.turns.next(() => this.run())
+    this.request.throttler.next(() => this.run())
   }
 
   private run(): void {
     const { request } = this
     for (;;) {
-      if (!request.alive()) return this.done(abandoned(request.path))
+      if (!request.alive()) return this.done(cancelledError(request.path))
       if (request.visitor.full || this.position + this.at === request.size) return this.done(null)
-      if (!request.turns.mayContinue()) return request.turns.next(() => this.run())
-      const size = this.wholeBatch()
+      if (!request.throttler.mayContinue()) return request.throttler.next(() => this.run())
+      const size = this.nextBatchSize()
       if (size <= 0) return this.fill(-size)
       const batch = this.buffer.subarray(this.at, this.at + size)
       const problem = crcMatches(batch, 0) ? null : 'a batch does not match its CRC'
-      if (problem !== null) return this.damaged(problem)
+      if (problem !== null) return this.failCorrupt(problem)
       this.at += size
       const wanted = this.attempt(() => request.visitor.header(batch))
-      if (wanted === null || (wanted && !this.look(batch))) return
+      if (wanted === null || (wanted && !this.visitRecords(batch))) return
     }
   }
 
   /** The size of the next batch in the buffer. If the buffer lacks a part of it, the negative number of bytes to read. */
-  private wholeBatch(): number {
-    const room = this.request.size - this.position - this.at
-    const there = this.filled - this.at
-    if (there < Math.min(BATCH_HEADER_BYTES, room)) return -Math.min(LIMITS.recordChunkBytes, room)
-    const size = headerProblem(this.buffer, this.at, room) === null ? batchBytes(this.buffer, this.at) : 0
-    return size <= there ? size : -Math.max(size, Math.min(LIMITS.recordChunkBytes, room))
+  private nextBatchSize(): number {
+    const remaining = this.request.size - this.position - this.at
+    const buffered = this.filled - this.at
+    if (buffered < Math.min(BATCH_HEADER_BYTES, remaining)) return -Math.min(LIMITS.recordChunkBytes, remaining)
+    const size = headerProblem(this.buffer, this.at, remaining) === null ? batchBytes(this.buffer, this.at) : 0
+    return size <= buffered ? size : -Math.max(size, Math.min(LIMITS.recordChunkBytes, remaining))
   }
 
   private fill(bytes: number): void {
     const { request } = this
     if (bytes === 0)
-      return this.damaged(headerProblem(this.buffer, this.at, request.size - this.position - this.at) ?? '')
+      return this.failCorrupt(headerProblem(this.buffer, this.at, request.size - this.position - this.at) ?? '')
     this.position += this.at
     this.at = 0
     this.filled = 0
@@ -132,35 +132,35 @@ class BatchReading {
     readSegment(this.file, this.position, this.buffer.subarray(0, bytes), (error) => {
       if (error !== null) return this.done(error)
       this.filled = bytes
-      request.turns.spent(bytes)
-      request.turns.next(() => this.run())
+      request.throttler.record(bytes)
+      request.throttler.next(() => this.run())
     })
   }
 
   /** Handles the records of a batch. Returns false if it continues later, or has stopped. */
-  private look(batch: Uint8Array): boolean {
+  private visitRecords(batch: Uint8Array): boolean {
     const { visitor, world } = this.request
-    const packing = codec(batch, 0)
+    const compression = codec(batch, 0)
     const section = recordsSection(batch, 0)
-    if (packing === null || packing === 'none')
-      return this.work(visitor.records(batch, packing === null ? null : section))
-    const small = inflateSmall(packing, section)
+    if (compression === null || compression === 'none')
+      return this.work(visitor.records(batch, compression === null ? null : section))
+    const small = inflateSmall(compression, section)
     if (small !== null) return this.work(visitor.records(batch, small))
-    world.compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) => {
+    world.compute.inflate(compression, section, INFLATE_LIMIT_BYTES, (error, inflated) => {
       // Running out of memory does not make the batch invalid. If it were treated so, its keys would never be indexed.
-      if (error !== null && isShortage(error)) this.done(error)
+      if (error !== null && isResourceShortage(error)) this.done(error)
       else this.resume(visitor.records(batch, error === null ? inflated : null))
     })
     return false
   }
 
   private work(work: BatchWork): boolean {
-    const { turns } = this.request
+    const { throttler } = this.request
     for (;;) {
-      const ended = this.attempt(() => work.advance(STRIDE))
+      const ended = this.attempt(() => work.advance(RECORDS_PER_STEP))
       if (ended !== false) return ended === true
-      if (turns.mayContinue()) continue
-      turns.next(() => this.resume(work))
+      if (throttler.mayContinue()) continue
+      throttler.next(() => this.resume(work))
       return false
     }
   }
@@ -177,11 +177,11 @@ class BatchReading {
   }
 
   private resume(work: BatchWork): void {
-    if (!this.request.alive()) return this.done(abandoned(this.request.path))
+    if (!this.request.alive()) return this.done(cancelledError(this.request.path))
     if (this.work(work)) this.run()
   }
 
-  private damaged(problem: string): void {
-    this.done(new LogDamage(this.request.path, `${problem}, at byte ${this.position + this.at}`))
+  private failCorrupt(problem: string): void {
+    this.done(new CorruptLogError(this.request.path, `${problem}, at byte ${this.position + this.at}`))
   }
 }

@@ -1,5 +1,5 @@
 import { type Disk, LIMITS } from '@millrace/base'
-import { attempted } from '../disk/flow.ts'
+import { tryIo } from '../disk/flow.ts'
 import { IndexFile } from './index-file.ts'
 import {
   type IndexTable,
@@ -48,7 +48,7 @@ export class SegmentIndex {
   /** Increases when entries move between memory and files. Results of earlier reads of the files are then invalid. */
   version = 0
   /** The last write reached only the offset index. Startup would read on from its last entry, and miss the timestamps before it. */
-  lacksTimes = false
+  isTimeIndexBehind = false
   private bytesSince = 0
   private lastTime = -1
   private lastTimeOffset = 0
@@ -59,14 +59,14 @@ export class SegmentIndex {
     this.times = new IndexFile(`${pathWithoutKind}.timeindex`, TIME_ENTRY_BYTES, timeBytes)
   }
 
-  get wantsSpill(): boolean {
+  get needsFlush(): boolean {
     return this.offsets.tail.count >= LIMITS.indexSpillEntries
   }
 
   /** Whether the files are so far behind a segment of this size that a sync must write them. */
   lags(size: number): boolean {
     const { tail } = this.offsets
-    return this.wantsSpill || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
+    return this.needsFlush || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
   }
 
   /** A file is missing, lacks entries, or has too many. */
@@ -75,12 +75,12 @@ export class SegmentIndex {
   }
 
   /** The files have entries of records that were truncated. */
-  get hasRemoved(): boolean {
-    return this.offsets.hasRemoved || this.times.hasRemoved
+  get hasTruncatedEntries(): boolean {
+    return this.offsets.hasTruncatedEntries || this.times.hasTruncatedEntries
   }
 
-  get isLost(): boolean {
-    return this.offsets.isLost || this.times.isLost
+  get needsRebuild(): boolean {
+    return this.offsets.needsRebuild || this.times.needsRebuild
   }
 
   isFull(maxBytes: number): boolean {
@@ -116,7 +116,7 @@ export class SegmentIndex {
   }
 
   /** The last indexed batch that ends at or below the offset; null if the file must be loaded first. */
-  before(relativeOffset: number): IndexedPosition | null {
+  lookup(relativeOffset: number): IndexedPosition | null {
     const count = this.offsets.countUpTo(relativeOffset, 0)
     return count === null ? null : this.entry(count - 1)
   }
@@ -132,12 +132,12 @@ export class SegmentIndex {
    * entries, but a time entry that exists proves that those before it exist, too. Where timestamps do not rise there are no time
    * entries, but all except the last entries below the recovery point were synced with it. Both files must be loaded.
    */
-  surelyBefore(relativeOffset: number): IndexedPosition {
+  lookupAfterCrash(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this
-    const sure = times.count === 0 ? -1 : times.int32(times.count - 1, 8)
-    const proven = offsets.countUpTo(Math.min(relativeOffset, sure), 0) as number
+    const lastTimeIndexed = times.count === 0 ? -1 : times.int32(times.count - 1, 8)
+    const covered = offsets.countUpTo(Math.min(relativeOffset, lastTimeIndexed), 0) as number
     const synced = (offsets.countUpTo(relativeOffset, 0) as number) - MAX_UNWRITTEN_ENTRIES
-    return this.entry(Math.max(proven, synced) - 1)
+    return this.entry(Math.max(covered, synced) - 1)
   }
 
   private entry(at: number): IndexedPosition {
@@ -154,14 +154,14 @@ export class SegmentIndex {
   }
 
   /** Writes the entries in memory to the files. Returns whether that created one. Throws `IoError`, and then the entries stay in memory. */
-  spill(disk: Disk): boolean {
+  flush(disk: Disk): boolean {
     this.version++
-    let made = this.offsets.spill(disk)
-    const rejected = attempted(() => (made = this.times.spill(disk) || made))
+    let created = this.offsets.flush(disk)
+    const rejected = tryIo(() => (created = this.times.flush(disk) || created))
     // A full disk leaves the file missing or with an invalid size, so that startup rebuilds it.
-    this.lacksTimes = rejected !== null && rejected.code !== 'ENOSPC'
+    this.isTimeIndexBehind = rejected !== null && rejected.code !== 'ENOSPC'
     if (rejected !== null) throw rejected
-    return made
+    return created
   }
 
   /** Replaces the entries in the files by rebuilt ones. */
@@ -175,9 +175,9 @@ export class SegmentIndex {
    * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and then a power loss would
    * restore their old content.
    */
-  foundAfterCrash(): void {
-    this.offsets.dirty = true
-    this.times.dirty = true
+  markDirty(): void {
+    this.offsets.markDirty()
+    this.times.markDirty()
   }
 
   /** Files that changed since they were synced. */
@@ -196,8 +196,8 @@ export class SegmentIndex {
     while (times > 0 && this.times.int32(times - 1, 8) > kept.lastOffset) times--
     const lastTime = times === 0 ? -1 : this.times.int64(times - 1, 0)
     const lastTimeOffset = times === 0 ? 0 : this.times.int32(times - 1, 8)
-    this.offsets.keep(offsets)
-    this.times.keep(times)
+    this.offsets.truncateToEntries(offsets)
+    this.times.truncateToEntries(times)
     this.resume(keptBytes, lastTime, lastTimeOffset)
   }
 
@@ -219,9 +219,9 @@ export class SegmentIndex {
   }
 
   /** Returns a function that undoes what changed in memory since this call. The files must not have changed. */
-  remember(): () => void {
+  savepoint(): () => void {
     const { maxTimestamp, offsetOfMax, bytesSince, lastTime, lastTimeOffset } = this
-    const undoes = [this.offsets.remember(), this.times.remember()]
+    const undoes = [this.offsets.savepoint(), this.times.savepoint()]
     return () => {
       this.version++
       for (const undo of undoes) undo()
@@ -230,27 +230,27 @@ export class SegmentIndex {
   }
 
   /** Drops all entries. */
-  forget(): void {
+  reset(): void {
     this.version++
-    this.offsets.forget()
-    this.times.forget()
+    this.offsets.reset()
+    this.times.reset()
     this.resume(0, -1, 0)
   }
 
   /** Frees the memory of entries that are in the files. */
   unload(): void {
-    if (this.offsets.fileCount > 0) this.offsets.loaded = null
-    if (this.times.fileCount > 0) this.times.loaded = null
+    this.offsets.unload()
+    this.times.unload()
   }
 
   /** Memory of the loaded entries. */
   get loadedBytes(): number {
     const { offsets, times } = this
-    return (offsets.loaded?.count ?? 0) * offsets.width + (times.loaded?.count ?? 0) * times.width
+    return (offsets.loaded?.count ?? 0) * offsets.entryBytes + (times.loaded?.count ?? 0) * times.entryBytes
   }
 
   /** Whether the loaded entries can belong to a log file of `size` bytes. */
-  static plausible(offsets: IndexTable, times: IndexTable, size: number): boolean {
+  static isPlausible(offsets: IndexTable, times: IndexTable, size: number): boolean {
     return isOffsetTable(offsets, size) && isTimeTable(times)
   }
 }

@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, IoError, isShortage } from '@millrace/base'
+import { type Disk, type Done, type File, firstIndex, IoError, isResourceShortage } from '@millrace/base'
 import {
   baseOffset,
   BATCH_HEADER_BYTES,
@@ -13,14 +13,15 @@ import {
   nextOffset,
   wholeBatchBytes,
 } from '@millrace/records'
+import type { LogConfig } from '../types.ts'
 import { provisionalFileName, segmentFileName } from '../disk/file-names.ts'
-import { attempted } from '../disk/flow.ts'
+import { tryIo } from '../disk/flow.ts'
 import type { FileOwner, OpenFiles } from '../disk/open-files.ts'
-import { headerProblem, walkBatches, type WalkEnd, walkHeadersNow, type WalkRequest } from './batch-walk.ts'
+import { headerProblem, walkBatches, type WalkEnd, walkHeadersBlocking, type WalkRequest } from './batch-walk.ts'
 import { withFile } from './index-file.ts'
 import type { IndexTable } from './index-table.ts'
-import { type IndexedBatch, type IndexedPosition, SegmentIndex } from './segment-index.ts'
-import { isLostFile, LogDamage, readSegmentNow, Unreadable } from './segment-file.ts'
+import { type IndexedPosition, SegmentIndex } from './segment-index.ts'
+import { isLostFile, CorruptLogError, readSegmentBlocking, UnreadableError } from './segment-file.ts'
 
 /** Relative offsets and positions are int32 in the index files. */
 const MAX_RELATIVE = 2 ** 31 - 1
@@ -36,6 +37,14 @@ export interface SegmentFiles {
   readonly modifiedMs: number
 }
 
+/** The facts about an append that decide whether the log rolls. */
+export interface RollParams {
+  readonly bytes: number
+  readonly lastOffset: number
+  /** Milliseconds; -1 for none. */
+  readonly maxTimestamp: number
+}
+
 const NO_INDEXES = { indexBytes: null, timeIndexBytes: null }
 
 /** A position between two batches; the batches before it end at `endOffset`. */
@@ -49,7 +58,7 @@ export interface BatchBoundary {
 }
 
 /**
- * One segment: a log file and its indexes. At first only its name and size are known. It is `awake` once the state for further appends has
+ * One segment: a log file and its indexes. At first only its name and size are known. It is `loaded` once the state for further appends has
  * been read, too.
  */
 export class Segment implements FileOwner {
@@ -58,7 +67,7 @@ export class Segment implements FileOwner {
   /** Bytes of complete batches. The file is longer while a truncation waits for the journal. */
   size: number
   /** Bytes that are not in the file yet. Only the last segment of a log has any. */
-  delayedBytes = 0
+  bufferedBytes = 0
   /** Time of the last append, or of the file's last change if an earlier process wrote it. Milliseconds. */
   modifiedMs: number
   /** When the segment was created, if this process did it; else the file's last change. */
@@ -67,29 +76,29 @@ export class Segment implements FileOwner {
   writable = false
   /** Written since the last sync began. */
   dirty = false
-  syncing = false
+  private syncing = false
   /** It was removed from the log. Reads in progress can finish. */
   removed = false
-  awake = false
+  loaded = false
   /** While this number stays the same, its log file only grows. */
   truncations = 0
   /** The number in the name of its file until the journal has the truncation before it, and else null. Startup removes such files. */
-  provisionalNumber: number | null = null
+  private provisionalNumber: number | null = null
   /** It was truncated in memory. Its files are truncated once the journal has that. */
   hasDelayedTruncation = false
   /** It may have compressed batches: one was appended, or another process wrote the file. */
   compressed = true
   /** It may have transaction markers. */
   hasMarkers = true
-  /** The result of `lastTimestampNow`; null until it has succeeded. */
+  /** The result of `readLastTimestamp`; null until it has succeeded. */
   lastTimestamp: number | null = null
   private indexedTimestamp: { readonly timestamp: number; readonly version: number } | null = null
-  /** The largest record timestamp, found when the segment had `size` bytes; null until `NewestRecords` has read it. */
+  /** The largest record timestamp, found when the segment had `size` bytes; null until `MaxTimestampScanner` has read it. */
   newestRecord: { readonly timestamp: number; readonly size: number } | null = null
   /** The max timestamp of the first batch, from which the segment's age is measured; -1 for none. */
   firstTimestamp = -1
   /** Random, from 0 to 1: the part of `segment.jitter.ms` by which this segment rolls earlier. */
-  jitter = 0
+  private jitter = 0
   readonly index: SegmentIndex
   /** The name of its log file, unless it is provisional. */
   readonly path: string
@@ -105,12 +114,19 @@ export class Segment implements FileOwner {
   }
 
   /** Creates a new, empty segment. The caller creates its files. */
-  static empty(dir: string, baseOffset: number, nowMs: number): Segment {
+  static empty(
+    dir: string,
+    baseOffset: number,
+    nowMs: number,
+    options?: { provisionalNumber: number | null; jitter: number },
+  ): Segment {
     const segment = new Segment({ baseOffset, dir, ...NO_INDEXES, size: 0, modifiedMs: nowMs })
-    segment.awake = true
+    segment.provisionalNumber = options?.provisionalNumber ?? null
+    segment.jitter = options?.jitter ?? 0
+    segment.loaded = true
     segment.compressed = false
     segment.hasMarkers = false
-    segment.index.forget()
+    segment.index.reset()
     return segment
   }
 
@@ -142,41 +158,111 @@ export class Segment implements FileOwner {
     return lastOffset - this.baseOffset <= MAX_RELATIVE && this.size + bytes <= MAX_RELATIVE
   }
 
+  /**
+   * Whether the log must roll before `incoming`: the active segment would become too large, is too old, has a full index, or cannot hold
+   * the offset. Its age is measured by record timestamps, or by wall time if there are none.
+   */
+  shouldRoll(config: LogConfig, incoming: RollParams, nowMs: number): boolean {
+    if (!this.canHold(incoming.lastOffset, incoming.bytes))
+      return this.size > 0 || incoming.lastOffset - this.baseOffset >= 2 ** 31
+    if (this.size === 0) return false
+    if (this.size + incoming.bytes > config.segmentBytes) return true
+    const began = this.firstTimestamp
+    const age = began >= 0 && incoming.maxTimestamp >= 0 ? incoming.maxTimestamp - began : nowMs - this.createdMs
+    // As in Apache Kafka, the jitter is below `segment.ms`. Otherwise every append would roll the log.
+    const jitterMs = Math.floor(this.jitter * Math.min(config.segmentJitterMs, config.segmentMs))
+    return age > config.segmentMs - jitterMs || this.index.isFull(config.segmentIndexBytes)
+  }
+
+  /** It gets the appends of its log from now on. */
+  activate(): void {
+    this.writable = true
+  }
+
+  seal(): void {
+    this.writable = false
+  }
+
+  touch(nowMs: number): void {
+    this.modifiedMs = nowMs
+  }
+
+  setBufferedBytes(bytes: number): void {
+    this.bufferedBytes = bytes
+  }
+
+  markDirty(): void {
+    this.dirty = true
+  }
+
+  beginSync(): void {
+    this.dirty = false
+    this.syncing = true
+  }
+
+  endSync(): void {
+    this.syncing = false
+  }
+
+  markRemoved(): void {
+    this.removed = true
+    this.dirty = false
+  }
+
+  /** Recovery has indexed all of its batches. */
+  markLoaded(): void {
+    this.loaded = true
+  }
+
+  /** Its provisional file was renamed to `path`. */
+  markPublished(): void {
+    this.provisionalNumber = null
+  }
+
+  /** A compaction has read it, and produced `result`. */
+  markCleaned(result: Segment): void {
+    this.hasMarkers = result.hasMarkers
+  }
+
+  cacheNewestRecord(timestamp: number, size: number): void {
+    this.newestRecord = { timestamp, size }
+  }
+
   /** Call this after a batch was written at the end. */
-  // oxlint-disable-next-line max-params -- a batch in place, on the append path.
-  added(bytes: Uint8Array, at: number, size: number, indexIntervalBytes: number): void {
-    if (this.size === 0) this.firstTimestamp = maxTimestamp(bytes, at)
+  trackBatch(bytes: Uint8Array, at: number, size: number, indexIntervalBytes: number): void {
     this.compressed ||= codec(bytes, at) !== 'none'
     this.hasMarkers ||= isControl(bytes, at)
     this.lastTimestamp = null
-    this.index.add(this.indexed(bytes, at, this.size, size), indexIntervalBytes)
+    this.indexBatch(bytes, at, this.size, size, indexIntervalBytes)
     this.size += size
   }
 
-  // oxlint-disable-next-line max-params -- a batch in place.
-  private indexed(bytes: Uint8Array, at: number, position: number, size: number): IndexedBatch {
-    return {
+  /** Adds the batch at `position` of the file to the index. */
+  indexBatch(bytes: Uint8Array, at: number, position: number, size: number, intervalBytes: number): void {
+    const batch = {
       position,
       size,
       lastOffset: lastOffset(bytes, at) - this.baseOffset,
       maxTimestamp: maxTimestamp(bytes, at),
     }
+    if (position === 0) this.firstTimestamp = batch.maxTimestamp
+    this.index.add(batch, intervalBytes)
   }
 
   /**
    * Reads the state for further appends, from the last index entries on. Rebuilds indexes that contradict the log. The log must end at
    * `endOffset`. Returns the leader epoch of the last batch, or -1. Throws `IoError`.
    */
-  wake(from: SegmentSources, endOffset: number): number {
-    const file = from.files.now(this)
+  load(deps: SegmentDeps, endOffset: number): number {
+    const file = deps.files.getBlocking(this)
     if (file.size !== this.size)
-      throw new LogDamage(this.logPath, `the file has ${file.size} bytes instead of ${this.size}`)
-    const end = this.allOrNothing(() =>
-      this.walkOn(file, this.resumeAtLast(from.disk, file), from.indexIntervalBytes, () => true),
+      throw new CorruptLogError(this.logPath, `the file has ${file.size} bytes instead of ${this.size}`)
+    const end = this.withIndexRollback(() =>
+      this.indexFrom(file, this.resumeAtLast(deps.disk, file), deps.indexIntervalBytes, () => true),
     )
     if (this.size > 0 && end.endOffset !== endOffset)
-      throw new LogDamage(this.logPath, `the segment ends at offset ${end.endOffset} instead of ${endOffset}`)
-    this.awake = true
+      throw new CorruptLogError(this.logPath, `the segment ends at offset ${end.endOffset} instead of ${endOffset}`)
+    this.loaded = true
     return end.epoch
   }
 
@@ -184,13 +270,13 @@ export class Segment implements FileOwner {
    * Finds the position for a truncation to `offset`, and truncates the indexes; only in memory if `delayed`. The file must have all batches below
    * `offset`. Throws `IoError`, and then nothing has changed.
    */
-  truncateAt(from: SegmentSources, offset: number, delayed: boolean): BatchBoundary {
+  truncateAt(deps: SegmentDeps, offset: number, delayed: boolean): BatchBoundary {
     this.truncations++
-    const file = from.files.now(this)
+    const file = deps.files.getBlocking(this)
     let gapEpoch = -1
-    const cut = this.allOrNothing(() => {
-      const start = this.resumeBefore(from.disk, file, { at: this.relative(offset - 1) })
-      return this.walkOn(file, start, from.indexIntervalBytes, (bytes, at) => {
+    const boundary = this.withIndexRollback(() => {
+      const start = this.resumeBefore(deps.disk, file, { at: this.relative(offset - 1) })
+      return this.indexFrom(file, start, deps.indexIntervalBytes, (bytes, at) => {
         if (nextOffset(bytes, at) <= offset) return true
         if (baseOffset(bytes, at) < offset && isGap(bytes, at)) gapEpoch = leaderEpoch(bytes, at)
         return false
@@ -198,15 +284,38 @@ export class Segment implements FileOwner {
     })
     this.lastTimestamp = null
     this.newestRecord = null
-    if (!delayed) this.trimIndex(from.disk)
+    if (!delayed) this.trimIndex(deps.disk)
     this.index.unload()
-    this.awake = true
-    return { ...cut, gapEpoch }
+    this.loaded = true
+    return { ...boundary, gapEpoch }
+  }
+
+  /** Throws `IoError`. */
+  truncateFile(files: OpenFiles, position: number): void {
+    files.getBlocking(this).truncateBlocking(position)
+    this.size = position
+  }
+
+  /** Seals the segment at `position`. Its files stay as they are until `applyTruncation`. */
+  truncateInMemory(position: number): void {
+    this.size = position
+    this.hasDelayedTruncation = true
+    this.writable = false
+    this.index.finish()
+  }
+
+  /** Throws `IoError`, and may be retried. */
+  applyTruncation({ files, disk }: SegmentDeps): void {
+    this.writable = true
+    this.truncateFile(files, this.size)
+    this.writable = false
+    this.index.trim(disk)
+    this.hasDelayedTruncation = false
   }
 
   /** Runs a change of the index in memory. Undoes it if the log cannot be read, as for lack of memory. */
-  private allOrNothing<T>(change: () => T): T {
-    const undo = this.index.remember()
+  private withIndexRollback<T>(change: () => T): T {
+    const undo = this.index.savepoint()
     try {
       return change()
     } catch (error) {
@@ -217,18 +326,18 @@ export class Segment implements FileOwner {
 
   private trimIndex(disk: Disk): void {
     // During a shortage the next write of the index removes the entries.
-    const rejected = attempted(() => this.index.trim(disk))
-    if (rejected !== null && !isShortage(rejected)) throw rejected
+    const rejected = tryIo(() => this.index.trim(disk))
+    if (rejected !== null && !isResourceShortage(rejected)) throw rejected
   }
 
   /**
    * Finds the position at which recovery must begin to check everything from `offset` on. Truncates the indexes there; the check adds the
    * later entries again. Throws `IoError`.
    */
-  resumeAt(from: SegmentSources, offset: number): BatchBoundary {
-    const file = from.files.now(this)
-    const start = this.resumeBefore(from.disk, file, { at: this.relative(offset - 1), afterCrash: true })
-    this.trimIndex(from.disk)
+  resumeAt(deps: SegmentDeps, offset: number): BatchBoundary {
+    const file = deps.files.getBlocking(this)
+    const start = this.resumeBefore(deps.disk, file, { at: this.relative(offset - 1), afterCrash: true })
+    this.trimIndex(deps.disk)
     this.index.unload()
     if (start.position > 0) this.readFirstTimestamp(file)
     return start
@@ -236,8 +345,8 @@ export class Segment implements FileOwner {
 
   private resumeAtLast(disk: Disk, file: File): BatchBoundary {
     const { index } = this
-    const lastOffset = attempt(() => index.offsets.lastNow(disk))
-    const lastTime = attempt(() => index.times.lastNow(disk))
+    const lastOffset = tryRead(() => index.offsets.readLastBlocking(disk))
+    const lastTime = tryRead(() => index.times.readLastBlocking(disk))
     const entry = lastOffset === null || lastOffset.count === 0 ? null : lastOffset
     const after = entry && this.batchEnd(file, { position: entry.int32(0, 4), lastOffset: entry.int32(0, 0) })
     if (after === null || lastTime === null || lastTime.count === 0 || !this.isPlausibleTime(lastTime))
@@ -252,15 +361,15 @@ export class Segment implements FileOwner {
     )
   }
 
-  private resumeBefore(disk: Disk, file: File, { at, afterCrash }: Resumption): BatchBoundary {
+  private resumeBefore(disk: Disk, file: File, { at, afterCrash }: ResumePoint): BatchBoundary {
     const { index } = this
-    const offsets = attempt(() => index.offsets.readNow(disk))
-    const times = attempt(() => index.times.readNow(disk))
-    if (offsets === null || times === null || !SegmentIndex.plausible(offsets, times, this.size))
+    const offsets = tryRead(() => index.offsets.readBlocking(disk))
+    const times = tryRead(() => index.times.readBlocking(disk))
+    if (offsets === null || times === null || !SegmentIndex.isPlausible(offsets, times, this.size))
       return this.startFromBeginning()
-    index.offsets.loaded = offsets
-    index.times.loaded = times
-    const start = afterCrash === true ? index.surelyBefore(at) : (index.before(at) as IndexedPosition)
+    index.offsets.cache(offsets)
+    index.times.cache(times)
+    const start = afterCrash === true ? index.lookupAfterCrash(at) : (index.lookup(at) as IndexedPosition)
     const after =
       start.lastOffset < 0
         ? { position: 0, endOffset: this.baseOffset, epoch: -1, size: 0 }
@@ -271,22 +380,21 @@ export class Segment implements FileOwner {
   }
 
   private startFromBeginning(): BatchBoundary {
-    this.index.forget()
+    this.index.reset()
     return { position: 0, endOffset: this.baseOffset, epoch: -1 }
   }
 
   /** The position after the batch of an index entry; null if the entry does not match a batch. */
   private batchEnd(file: File, entry: IndexedPosition): (BatchBoundary & { size: number }) | null {
     const header = new Uint8Array(BATCH_HEADER_BYTES)
-    if (entry.position < 0 || readSegmentNow(file, entry.position, header) < header.length) return null
+    if (entry.position < 0 || readSegmentBlocking(file, entry.position, header) < header.length) return null
     if (headerProblem(header, 0, this.size - entry.position) !== null) return null
     if (lastOffset(header, 0) - this.baseOffset !== entry.lastOffset) return null
     const size = batchBytes(header, 0)
     return { position: entry.position + size, endOffset: nextOffset(header, 0), epoch: leaderEpoch(header, 0), size }
   }
 
-  // oxlint-disable-next-line max-params -- where a scan begins, and how far it goes.
-  private walkOn(
+  private indexFrom(
     file: File,
     from: BatchBoundary,
     intervalBytes: number,
@@ -294,58 +402,86 @@ export class Segment implements FileOwner {
   ): BatchBoundary {
     let { position, endOffset, epoch } = from
     if (position > 0) this.readFirstTimestamp(file)
-    const end = walkHeadersNow(file, position, this.size - this.delayedBytes, (bytes, at, where, size) => {
+    const end = walkHeadersBlocking(file, position, this.size - this.bufferedBytes, (bytes, at, where, size) => {
       if (!keep(bytes, at)) return false
-      if (where === 0) this.firstTimestamp = maxTimestamp(bytes, at)
-      this.index.add(this.indexed(bytes, at, where, size), intervalBytes)
+      this.indexBatch(bytes, at, where, size, intervalBytes)
       endOffset = nextOffset(bytes, at)
       epoch = leaderEpoch(bytes, at)
       position = where + size
       return true
     })
-    if (end.why === 'damage') throw new LogDamage(this.logPath, `${end.detail}, at byte ${end.position}`)
+    if (end.why === 'damage') throw new CorruptLogError(this.logPath, `${end.detail}, at byte ${end.position}`)
     return { position, endOffset, epoch }
+  }
+
+  /** Reads `firstTimestamp` unless it is known. An error is left to the next read or compaction. */
+  loadFirstTimestamp(files: OpenFiles): void {
+    if (this.loaded || this.firstTimestamp >= 0) return
+    const header = new Uint8Array(BATCH_HEADER_BYTES)
+    tryIo(() => {
+      if (files.getBlocking(this).readBlocking(0, header) === header.length)
+        this.firstTimestamp = maxTimestamp(header, 0)
+    })
   }
 
   private readFirstTimestamp(file: File): void {
     const header = new Uint8Array(BATCH_HEADER_BYTES)
-    if (readSegmentNow(file, 0, header) === header.length) this.firstTimestamp = maxTimestamp(header, 0)
+    if (readSegmentBlocking(file, 0, header) === header.length) this.firstTimestamp = maxTimestamp(header, 0)
   }
 
   /** The max timestamp in the index, read synchronously; -1 if the index has none. */
-  largestTimestampNow(disk: Disk): number {
-    if (this.awake) return this.index.maxTimestamp
+  readMaxTimestamp(disk: Disk): number {
+    if (this.loaded) return this.index.maxTimestamp
     const { version, times } = this.index
     if (this.indexedTimestamp?.version === version) return this.indexedTimestamp.timestamp
-    const last = attempt(() => times.lastNow(disk))
+    const last = tryRead(() => times.readLastBlocking(disk))
     if (last === null || last.count === 0 || !this.isPlausibleTime(last)) return -1
     this.indexedTimestamp = { timestamp: last.int64(0, 0), version }
     return this.indexedTimestamp.timestamp
   }
 
-  /** The max timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `LogDamage`. */
-  lastTimestampNow(disk: Disk): number {
+  /** The max timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `CorruptLogError`. */
+  readLastTimestamp(disk: Disk): number {
     if (this.lastTimestamp !== null) return this.lastTimestamp
-    const last = attempt(() => this.index.offsets.lastNow(disk))
+    const last = tryRead(() => this.index.offsets.readLastBlocking(disk))
     try {
       return withFile(disk, this.logPath, 'read', (file) => {
         const entry =
           last === null || last.count === 0 ? null : { position: last.int32(0, 4), lastOffset: last.int32(0, 0) }
         const from = entry !== null && this.batchEnd(file, entry) !== null ? entry.position : 0
         let largest = -1
-        const end = walkHeadersNow(file, from, this.size, (bytes, at) => {
+        const end = walkHeadersBlocking(file, from, this.size, (bytes, at) => {
           largest = Math.max(largest, maxTimestamp(bytes, at))
           return true
         })
-        if (end.why === 'damage') throw new LogDamage(this.logPath, `${end.detail}, at byte ${end.position}`)
+        if (end.why === 'damage') throw new CorruptLogError(this.logPath, `${end.detail}, at byte ${end.position}`)
         return (this.lastTimestamp = largest)
       })
     } catch (error) {
-      if (!(error instanceof IoError) || error instanceof LogDamage) throw error
-      if (error.code === 'ENOENT' && this.size > 0) throw new Unreadable(this.logPath, 0, error)
+      if (!(error instanceof IoError) || error instanceof CorruptLogError) throw error
+      if (error.code === 'ENOENT' && this.size > 0) throw new UnreadableError(this.logPath, 0, error)
       return Number.POSITIVE_INFINITY
     }
   }
+}
+
+/** The index of the first segment that begins above the offset. */
+export function indexAfter(segments: readonly Segment[], offset: number): number {
+  return firstIndex(segments.length, (at) => (segments[at] as Segment).baseOffset > offset)
+}
+
+/** The index of the last segment that begins at or below the offset; 0 if there is none. */
+export function indexAt(segments: readonly Segment[], offset: number): number {
+  return Math.max(indexAfter(segments, offset) - 1, 0)
+}
+
+/** The last segment that begins at or below the offset. */
+export function segmentAt(segments: readonly Segment[], offset: number): Segment {
+  return segments[indexAt(segments, offset)] as Segment
+}
+
+export function totalBytes(segments: readonly Segment[]): number {
+  return segments.reduce((bytes, { size }) => bytes + size, 0)
 }
 
 /**
@@ -359,7 +495,7 @@ export function firstBatchProblem(header: Uint8Array, baseOfName: number): strin
 }
 
 /** Where to continue in a segment. */
-interface Resumption {
+interface ResumePoint {
   /** An offset relative to the base offset. Index entries up to it are kept. */
   readonly at: number
   /** The index files may lack their last entries. */
@@ -367,7 +503,7 @@ interface Resumption {
 }
 
 /** What a segment needs to read its state. */
-export interface SegmentSources {
+export interface SegmentDeps {
   readonly disk: Disk
   readonly files: OpenFiles
   readonly indexIntervalBytes: number
@@ -386,14 +522,14 @@ export function walkSegment(
       // During a shortage an empty segment may have no file yet.
       if (!isLostFile(error) || segment.removed || request.to === 0) done(error, end)
       else if (failedPath !== segment.logPath) walk(path)
-      else done(new Unreadable(path, request.from, error), end)
+      else done(new UnreadableError(path, request.from, error), end)
     })
   }
   walk(null)
 }
 
 /** Returns null if the file cannot be read. */
-function attempt(read: () => IndexTable): IndexTable | null {
+function tryRead(read: () => IndexTable): IndexTable | null {
   try {
     return read()
   } catch (error) {

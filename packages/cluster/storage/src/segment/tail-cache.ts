@@ -1,4 +1,4 @@
-import { gatherInto, retains } from '@millrace/base'
+import { concatInto, trackRetained } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
 import type { LogSlice, ReadMemory } from '../types.ts'
 
@@ -12,14 +12,29 @@ const LENT_SHARE = 1 / 4
 const MIN_BYTES = BATCH_HEADER_BYTES
 
 /** Allocates new memory for each read. */
-export const OWN_MEMORY: ReadMemory = Object.freeze({ take: (bytes: number) => Buffer.allocUnsafeSlow(bytes) })
+export const UNPOOLED_MEMORY: ReadMemory = Object.freeze({ take: (bytes: number) => Buffer.allocUnsafeSlow(bytes) })
+
+/** Divides an append into runs of batches that fit into a slab. A larger one would need new memory, which only a full garbage collection frees. */
+export function splitForSlabs(batches: readonly Uint8Array[]): readonly (readonly Uint8Array[])[] {
+  const runs: Uint8Array[][] = []
+  let room = 0
+  for (const batch of batches) {
+    if (batch.length > room) {
+      runs.push([])
+      room = SLAB_BYTES
+    }
+    runs.at(-1)?.push(batch)
+    room -= batch.length
+  }
+  return runs
+}
 
 /** A block of the cache's memory, with appends of all logs in their order. */
 export interface Slab {
   readonly bytes: Uint8Array
   used: number
   /** Number of its appends that are still cached, plus pins. */
-  live: number
+  refCount: number
   /**
    * Counts the readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. The count is an object of its own, so that a
    * reader that has dropped what it read does not keep the bytes in memory.
@@ -59,7 +74,7 @@ export class TailCache {
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes
     this.slabBytes = Math.min(SLAB_BYTES, Math.floor(limitBytes / MIN_SLABS))
-    retains('the tail cache', () => {
+    trackRetained('the tail cache', () => {
       const slabs = this.current === null ? [...this.free] : [...this.free, this.current]
       for (const chunk of this.queue) if (chunk !== null && chunk.slab !== slabs.at(-1)) slabs.push(chunk.slab)
       return { views: slabs.map(({ bytes }) => bytes), limitBytes, spareBuffers: 0 }
@@ -82,12 +97,12 @@ export class TailCache {
   }
 
   /** Whether an append of this size fits into the cache. */
-  holds(bytes: number): boolean {
+  fits(bytes: number): boolean {
     return bytes <= this.limitBytes
   }
 
   /** Copies an append into the cache. Returns null if it is larger than the whole cache. */
-  hold(tail: LogTail, batches: readonly Uint8Array[], from: number, to: number): Chunk | null {
+  add(tail: LogTail, batches: readonly Uint8Array[], from: number, to: number): Chunk | null {
     let bytes = 0
     for (const batch of batches) bytes += batch.length
     const slab = this.slabFor(bytes)
@@ -97,7 +112,7 @@ export class TailCache {
       slab.bytes.set(batch, slab.used)
       slab.used += batch.length
     }
-    slab.live++
+    slab.refCount++
     // Slots of removed appends stay in the queue until all older appends are removed, too.
     if (this.appends - this.oldest > this.limitBytes / MIN_BYTES) this.evictOldest()
     const sequence = this.appends
@@ -114,11 +129,11 @@ export class TailCache {
 
   /** Keeps the content of the slab until `unpin`, even if the cache removes its appends. */
   pin(slab: Slab): void {
-    slab.live++
+    slab.refCount++
   }
 
   unpin(slab: Slab): void {
-    if (--slab.live === 0) this.emptied(slab)
+    if (--slab.refCount === 0) this.onSlabEmpty(slab)
   }
 
   private slabFor(bytes: number): Slab | null {
@@ -128,7 +143,7 @@ export class TailCache {
     if (current !== null && current.used + bytes <= current.bytes.length) return current
     // A full slab is freed with its last append, which may already be gone.
     this.current = null
-    if (current !== null && current.live === 0) this.giveBack(current)
+    if (current !== null && current.refCount === 0) this.recycle(current)
     while (this.free.length === 0 && this.allocated + this.slabBytes > this.limitBytes && this.evictOldest());
     this.current = this.free.pop() ?? this.allocate(this.slabBytes)
     return this.current
@@ -151,22 +166,22 @@ export class TailCache {
   private forgetCurrent(): void {
     const { current } = this
     this.current = null
-    if (current !== null && current.live === 0) this.allocated -= current.bytes.length
+    if (current !== null && current.refCount === 0) this.allocated -= current.bytes.length
   }
 
   private allocate(bytes: number): Slab {
     this.allocated += bytes
-    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0, loans: { count: 0 } }
+    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, refCount: 0, loans: { count: 0 } }
   }
 
   /** Returns false if the cache is empty. */
   private evictOldest(): boolean {
     if (this.oldest === this.appends) return false
-    const place = this.oldest++ - this.first
-    const chunk = this.queue[place]
-    this.queue[place] = null
-    if (place > 1024 && place * 2 > this.queue.length) {
-      this.queue = this.queue.slice(place + 1)
+    const index = this.oldest++ - this.first
+    const chunk = this.queue[index]
+    this.queue[index] = null
+    if (index > 1024 && index * 2 > this.queue.length) {
+      this.queue = this.queue.slice(index + 1)
       this.first = this.oldest
     }
     if (chunk === null || chunk === undefined) return true
@@ -180,13 +195,13 @@ export class TailCache {
     this.unpin(chunk.slab)
   }
 
-  private emptied(slab: Slab): void {
-    if (slab !== this.current) this.giveBack(slab)
+  private onSlabEmpty(slab: Slab): void {
+    if (slab !== this.current) this.recycle(slab)
     else if (slab.loans.count === 0) slab.used = 0
   }
 
   /** A slab that is still borrowed is left to its readers and replaced, so that slow ones do not make the cache smaller. */
-  private giveBack(slab: Slab): void {
+  private recycle(slab: Slab): void {
     slab.used = 0
     const isReusable = slab.loans.count === 0 && slab.bytes.length === this.slabBytes
     if (isReusable && this.allocated <= this.limitBytes) this.free.push(slab)
@@ -200,7 +215,7 @@ export class LogTail {
   private chunks: Chunk[] = []
   private head = 0
   /** The cache's number of appends at the last read of this log. */
-  private looked = 0
+  private lastReadSequence = 0
   /** An append of this log was removed from the cache without a read since it was added. */
   private unread = false
 
@@ -216,20 +231,19 @@ export class LogTail {
 
   /** Adds an append and returns its copy, or null if it is larger than the whole cache. `endOffset` is the offset after the last batch. */
   add(batches: readonly Uint8Array[], baseOffset: number, endOffset: number): Chunk | null {
-    const chunk = this.cache.hold(this, batches, baseOffset, endOffset)
+    const chunk = this.cache.add(this, batches, baseOffset, endOffset)
     if (chunk === null) this.clear()
     else this.chunks.push(chunk)
     return chunk
   }
 
   /** Lends or copies the cached batches from `from` on. Returns null if that offset is not cached. */
-  // oxlint-disable-next-line max-params -- what, how much, up to where, and where to.
-  read(from: number, maxBytes: number, below: number, memory: ReadMemory = OWN_MEMORY): LogSlice | null {
+  read(from: number, maxBytes: number, below: number, memory: ReadMemory = UNPOOLED_MEMORY): LogSlice | null {
     const slice = this.peek(from, maxBytes, below)
     if (slice === null || slice.bytes === 0) return slice
     if (this.lend(from, slice.parts, memory)) return slice
     return {
-      parts: [gatherInto(memory.take(slice.bytes), slice.parts)],
+      parts: [concatInto(memory.take(slice.bytes), slice.parts)],
       bytes: slice.bytes,
       nextOffset: slice.nextOffset,
     }
@@ -237,23 +251,23 @@ export class LogTail {
 
   /** Lends the slabs of the parts, which are in consecutive chunks. Returns false if the reader must get a copy. */
   private lend(from: number, parts: readonly Uint8Array[], memory: ReadMemory): boolean {
-    if (memory.borrowed === undefined) return false
+    if (memory.addLoan === undefined) return false
     if (parts.some(({ length, buffer }) => length < buffer.byteLength * LENT_SHARE)) return false
-    const first = this.chunkOf(from) as number
+    const first = this.findChunk(from) as number
     for (const { slab } of this.chunks.slice(first, first + parts.length)) {
       const { loans } = slab
       loans.count++
-      memory.borrowed(() => loans.count--)
+      memory.addLoan(() => loans.count--)
     }
     return true
   }
 
   /** The same without a copy or a loan. The parts are valid until the next append of any log. */
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
-    this.looked = this.cache.appends
+    this.lastReadSequence = this.cache.appends
     this.unread = false
-    let at = this.chunkOf(from)
-    if (at === null || this.dividesGap(at, from)) return null
+    let at = this.findChunk(from)
+    if (at === null || this.splitsGap(at, from)) return null
     const regions: Uint8Array[] = []
     const found = { from, maxBytes, below, bytes: 0, nextOffset: from }
     for (; at < this.chunks.length; at++) {
@@ -267,7 +281,7 @@ export class LogTail {
   }
 
   /** Whether `from` is inside a gap. A part of a gap must be re-encoded, which is not possible without a copy. */
-  private dividesGap(number: number, from: number): boolean {
+  private splitsGap(number: number, from: number): boolean {
     const { slab, at } = this.chunks[number] as Chunk
     const { bytes } = slab
     let position = at
@@ -277,7 +291,7 @@ export class LogTail {
 
   /** Called by the cache when it removes this log's oldest chunk, which was append number `sequence`. */
   dropOldest(sequence: number): void {
-    if (sequence >= this.looked) this.unread = true
+    if (sequence >= this.lastReadSequence) this.unread = true
     this.head++
     if (this.head * 2 < this.chunks.length) return
     this.chunks = this.chunks.slice(this.head)
@@ -285,7 +299,7 @@ export class LogTail {
   }
 
   /** Removes the appends that begin below `offset`, because compaction changed the log there. */
-  forgetBelow(offset: number): void {
+  evictBelow(offset: number): void {
     let kept = this.head
     for (; kept < this.chunks.length && (this.chunks[kept] as Chunk).baseOffset < offset; kept++)
       this.cache.drop(this.chunks[kept] as Chunk)
@@ -308,7 +322,7 @@ export class LogTail {
     this.head = 0
   }
 
-  private chunkOf(offset: number): number | null {
+  private findChunk(offset: number): number | null {
     let low = this.head
     let high = this.chunks.length
     if (low === high || (this.chunks[low] as Chunk).baseOffset > offset) return null

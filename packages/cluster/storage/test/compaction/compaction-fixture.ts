@@ -122,12 +122,12 @@ export function reopen(
 }
 
 /** Commits and syncs the whole log, and writes the checkpoints. */
-export function settle({ world, directory }: Opened, log: PartitionLog): void {
+export function commitAndCheckpoint({ world, directory }: Opened, log: PartitionLog): void {
   world.until(() => log.durableEnd === log.endOffset)
   log.checkpointHighWatermark(log.endOffset)
   for (let i = 0; i < 2; i++) {
     world.run(100_000)
-    world.ask<void>((done) => directory.checkpoint(done))
+    world.awaitCall<void>((done) => directory.checkpoint(done))
   }
 }
 

@@ -4,13 +4,14 @@ import { computeCrc, isControl, recordCount, writeInt32 } from '@millrace/record
 import { afterEach, describe, expect, it } from 'vitest'
 import type { Segment } from '../../src/segment/segment.ts'
 import { LogEndCheck } from '../../src/log/end-check.ts'
+import { LogReader } from '../../src/log/reader.ts'
 import { LogSearch } from '../../src/log/search.ts'
-import { RecordCleaning } from '../../src/compaction/batch-cleaning.ts'
+import { RecordCleaner } from '../../src/compaction/batch-cleaner.ts'
 import { CompactedFile } from '../../src/compaction/compacted-file.ts'
 import { CompactionPass } from '../../src/compaction/pass.ts'
 import { CompactedTransactions } from '../../src/compaction/transactions.ts'
-import { plant, restore } from '../planting.ts'
-import { CompactionLife } from './compaction-life.ts'
+import { isFound, plant, restore } from '../planting.ts'
+import { CompactionLife } from './compaction-scenario.ts'
 
 const MAX_SEEDS = 100
 
@@ -20,7 +21,7 @@ const BUGS: Readonly<Record<string, () => void>> = {
   'a batch without records that is marked as compressed': () =>
     plant(
       CompactedFile,
-      'kept',
+      'retain',
       (right) =>
         function (this: object, batch: Uint8Array, changed: boolean) {
           if (changed && recordCount(batch, 0) === 0 && !isControl(batch, 0)) {
@@ -31,15 +32,15 @@ const BUGS: Readonly<Record<string, () => void>> = {
         },
     ),
   'a delete horizon that does not fit into the header': () =>
-    plant(RecordCleaning, 'horizonFrom', () => (timeMs: number) => timeMs),
+    plant(RecordCleaner, 'horizonFrom', () => (timeMs: number) => timeMs),
   'a compaction before the check of a log that was idle before a crash': () => {
-    plant(CompactionPass, 'checkEnd', () => (done: Done<void>) => done(null))
+    plant(LogReader, 'checkEnd', () => (done: Done<void>) => done(null))
     plant(
       LogEndCheck,
       'end',
       (right) =>
-        function (this: { segment: Segment }, error: IoError | null) {
-          this.segment.removed = false
+        function (this: LogEndCheck, error: IoError | null) {
+          this['segment'].removed = false
           right.call(this as never, error as never)
         },
     )
@@ -49,18 +50,18 @@ const BUGS: Readonly<Record<string, () => void>> = {
       CompactedTransactions,
       'keepsMarker',
       (right) =>
-        function (this: { withRecords: Set<number> }, batch: Uint8Array) {
-          this.withRecords.clear()
+        function (this: CompactedTransactions, batch: Uint8Array) {
+          this['withRecords'].clear()
           return right.call(this as never, batch as never)
         },
     ),
   'a tombstone that goes although an earlier segment has a batch that was not read': () =>
     plant(
       CompactionPass,
-      'cleaning',
+      'createCleaner',
       (right) =>
-        function (this: { hasUnread: boolean }, output: unknown) {
-          this.hasUnread = false
+        function (this: CompactionPass, output: unknown) {
+          this['hasUnread'] = false
           return right.call(this as never, output as never)
         },
     ),
@@ -69,12 +70,8 @@ const BUGS: Readonly<Record<string, () => void>> = {
       LogSearch,
       'visibleMax',
       () =>
-        function (
-          this: { segmentMax(segment: Segment, done: Done<number>): void },
-          segment: Segment,
-          done: Done<number>,
-        ) {
-          this.segmentMax(segment, done)
+        function (this: LogSearch, segment: Segment, done: Done<number>) {
+          this['segmentMax'](segment, done)
         },
     ),
 }
@@ -82,13 +79,6 @@ const BUGS: Readonly<Record<string, () => void>> = {
 describe('the random life of a compacted log finds', () => {
   it.each(Object.keys(BUGS))('%s', (bug) => {
     BUGS[bug]?.()
-    let found = 0
-    for (let seed = 1; seed <= MAX_SEEDS && found === 0; seed++)
-      try {
-        new CompactionLife(seed).live(120)
-      } catch {
-        found = seed
-      }
-    expect(found).toBeGreaterThan(0)
+    expect(isFound(MAX_SEEDS, (seed) => new CompactionLife(seed).run(120))).toBe(true)
   })
 })

@@ -13,7 +13,7 @@ import {
   latestOf,
   recordsOf,
   reopen,
-  settle,
+  commitAndCheckpoint,
   UNLIMITED,
 } from './compaction-fixture.ts'
 
@@ -45,7 +45,7 @@ describe('compaction', () => {
   it('keeps the last record of each key, and all offsets', () => {
     const of = setup()
     fill(of, 200, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const before = recordsOf(all(of))
     const size = of.log.sizeBytes
     compact(of)
@@ -62,7 +62,7 @@ describe('compaction', () => {
   it('counts what it did, and reports since when a log waits', () => {
     const of = setup()
     fill(of, 200, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const size = of.log.sizeBytes
     const idle = { passes: 0, failures: 0, cleanedBytes: 0, lastPassMs: null, waitingSinceMs: null }
     const { compaction } = of.directory
@@ -82,7 +82,7 @@ describe('compaction', () => {
     fill(of, 60, 5)
     append(of, [{ key: 'gone', value: null }])
     fill(of, 60, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     expect(of.log.peek(0, 1, 1)?.bytes).toBeGreaterThan(0)
     compact(of)
     const active = of.log.inspection.segments.at(-1)!.baseOffset
@@ -90,7 +90,7 @@ describe('compaction', () => {
     expect(cleaned.map(({ key }) => key)).toEqual([...new Set(cleaned.map(({ key }) => key))])
     expect(cleaned.map(({ value }) => value)).not.toContain('secret')
     expect(of.log.peek(0, 1, 1)).toBeNull()
-    expect(of.log.readProven(0, 1, 1, () => undefined)).toBeNull()
+    expect(of.log.readVerified(0, 1, 1, () => undefined)).toBeNull()
     // Later records did not change, and are still read from the cache.
     expect(of.log.peek(of.log.endOffset - 1, 1, of.log.endOffset)?.bytes).toBeGreaterThan(0)
   })
@@ -100,7 +100,7 @@ describe('compaction', () => {
     fill(of, 100, 2)
     of.world.until(() => of.log.durableEnd === 100)
     of.log.checkpointHighWatermark(20)
-    of.world.ask<void>((done) => of.directory.checkpoint(done))
+    of.world.awaitCall<void>((done) => of.directory.checkpoint(done))
     compact(of)
     const offsets = recordsOf(all(of)).map(({ offset }) => offset)
     const bound = of.log.inspection.segments[1]!.baseOffset
@@ -117,7 +117,7 @@ describe('compaction', () => {
     ]) {
       const of = setup(config)
       fill(of, 100, 2)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       compact(of)
       expect(recordsOf(all(of)).length).toBe(100)
     }
@@ -132,7 +132,7 @@ describe('compaction', () => {
       const isCertain = how === 'unnoticed' || days > 0
       const correctTimestamp = (ms: number): number => (how === 'unnoticed' && ms === lateMs ? ms + 30 * day : ms)
       fill(of, 100, 2)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       compact(of, {
         ...UNLIMITED,
         nowMs: () => lateMs + days * day,
@@ -149,7 +149,7 @@ describe('compaction', () => {
     const began = of.world.clock.wallMs()
     append(of, [{ key: 'gone', value: null }])
     fill(of, 100, 2)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const compactAt = (ms: number): number => {
       compact(of, { ...UNLIMITED, nowMs: () => ms })
       return recordsOf(all(of)).length
@@ -166,7 +166,7 @@ describe('compaction', () => {
       [3.5, false],
     ] as const) {
       fill(of, 60, 2)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       compact(of, { ...UNLIMITED, nowMs: () => began + days * day })
       expect(hasTombstone()).toBe(there)
     }
@@ -175,7 +175,7 @@ describe('compaction', () => {
   it('compacts a log with a small dirty part after max.compaction.lag.ms', () => {
     const of = setup({ minCleanableDirtyRatio: 1, maxCompactionLagMs: 60_000 })
     for (let i = 0; i < 100; i++) append(of, [{ key: 'k', value: 'v'.repeat(60), timestamp: of.world.clock.wallMs() }])
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     expect(recordsOf(all(of)).length).toBe(100)
     of.world.run(61_000_000)
@@ -190,7 +190,7 @@ describe('compaction', () => {
     for (const value of ['old', 'new']) append(of, [{ key: 'user', value, timestamp: clock.wallMs() }])
     for (const endMs = clock.wallMs() + 300_000; clock.wallMs() < endMs;) {
       append(of, [{ key: 'other', value: 'v', timestamp: clock.wallMs() }])
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       compact(of)
     }
     expect(recordsOf(all(of)).filter(({ key }) => key === 'user')).toMatchObject([{ value: 'new' }])
@@ -205,7 +205,7 @@ describe('compaction', () => {
       }))
       append(of, records, { codec })
     }
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const before = recordsOf(all(of))
     compact(of)
     const after = recordsOf(all(of))
@@ -224,7 +224,7 @@ describe('compaction', () => {
     append(of, [{ key: 'gone', value: null }])
     const again = (): void => {
       fill(of, 60, 2)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       compact(of)
     }
     again()
@@ -247,7 +247,7 @@ describe('compaction', () => {
       { key: 'k', value: 'v' },
     ])
     fill(of, 60, 2)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     expect(recordsOf(all(of))[0]).toMatchObject({ offset: 1, key: 'k' })
   })
@@ -255,7 +255,7 @@ describe('compaction', () => {
   it('needs several passes if the key map is small', () => {
     const of = setup()
     fill(of, 300, 60)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const before = latestOf(recordsOf(all(of)))
     compact(of, { ...UNLIMITED, keyMapBytes: 24 * 30 })
     const after = recordsOf(all(of))
@@ -267,7 +267,7 @@ describe('compaction', () => {
   it('keeps to the limit of bytes per second', () => {
     const of = setup()
     fill(of, 400, 100)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const size = of.log.sizeBytes
     of.directory.compact({ ...UNLIMITED, bytesPerSecond: size / 10 })
     of.world.run(9_000_000)
@@ -279,7 +279,7 @@ describe('compaction', () => {
   it('leaves gaps that can be read and truncated at any offset', () => {
     const of = setup()
     fill(of, 100, 1)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     const [gap] = all(of)
     expect(isGap(gap!, 0)).toBe(true)
@@ -295,7 +295,7 @@ describe('compaction', () => {
   it('keeps where leader epochs begin', () => {
     const of = setup()
     for (let epoch = 0; epoch < 20; epoch++) fill(of, 7, 1, { epoch })
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     for (let epoch = 0; epoch < 19; epoch++) expect(of.log.epochEnd(epoch)?.endOffset).toBe((epoch + 1) * 7)
     of.world.kill()
@@ -313,7 +313,7 @@ describe('compaction', () => {
     for (let i = 0; i < 4; i++)
       append(of, [{ key: 'k', value: 'v' }], { producer: { id: i < 2 ? 7 : 8, epoch: 1, sequence: i } })
     fill(of, 60, 1)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     const batches = all(of)
     const headers = batches.filter((batch) => !isGap(batch, 0)).slice(0, 1)
@@ -330,7 +330,7 @@ describe('compaction', () => {
       append(of, [{ key: 'k', value: 'v' }], { producer: { id: 7, epoch: 1, sequence } })
     append(of, [{ key: 'k', value: 'v' }])
     fill(of, 60, 1)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     append(of, [{ key: 'k', value: 'v' }], { producer: { id: 7, epoch: 1, sequence: 2 } })
     compact(of)
     const producers = all(of).filter((batch) => producerId(batch, 0) === 7)
@@ -343,7 +343,7 @@ describe('compaction', () => {
     append(of, [{ key: 'a', value: null }])
     for (let round = 0; round < 3; round++) {
       fill(of, 60, 2)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       compact(of)
       of.world.run(1_000_000)
     }
@@ -356,11 +356,11 @@ describe('compaction', () => {
   it('keeps the search by timestamp correct', () => {
     const of = setup()
     fill(of, 300, 30)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     const records = recordsOf(all(of))
     for (const time of [0, 100, 250, 270, 299, 300].map((more) => 1_700_000_000_000 + more)) {
-      const hit = of.world.ask<{ offset: number } | null>((done) => of.log.offsetForTimestamp(time, done))
+      const hit = of.world.awaitCall<{ offset: number } | null>((done) => of.log.offsetForTimestamp(time, done))
       expect(hit?.offset).toBe(records.find(({ timestamp }) => timestamp >= time)?.offset)
     }
   })
@@ -377,17 +377,17 @@ describe('compaction', () => {
     )
     append(of, [{ key: 'a', value: 'new', timestamp: 6000 }])
     fill(of, 60, 1)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     expect(recordsOf(all(of))[0]).toMatchObject({ key: 'b', timestamp: -1 })
-    const hit = of.world.ask<{ offset: number } | null>((done) => of.log.offsetForTimestamp(4000, done))
+    const hit = of.world.awaitCall<{ offset: number } | null>((done) => of.log.offsetForTimestamp(4000, done))
     expect(hit).toMatchObject({ offset: 2, timestamp: 6000 })
   })
 
   it('is not undone by the journal after a crash', () => {
     const of = setup()
     fill(of, 100, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     const before = recordsOf(all(of))
     of.world.kill()
@@ -399,9 +399,9 @@ describe('compaction', () => {
   it('continues after a restart where it was', () => {
     const of = setup({ minCleanableDirtyRatio: 0.3 })
     fill(of, 200, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
-    of.world.ask<void>((done) => of.directory.close(done))
+    of.world.awaitCall<void>((done) => of.directory.close(done))
     const text = of.world.disk.file('/data/cleaner-offset-checkpoint').content.toString()
     expect(text).toMatch(/^0\n1\ntopic 0 \d+\n$/)
     const again = reopen(of, 2)
@@ -417,7 +417,7 @@ describe('compaction', () => {
   ] as const)('is tried again after a failed %s (%s), and the log is as it was', (operation, code) => {
     const of = setup()
     fill(of, 100, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     of.world.disk.fault = (what, path) => (what === operation && path.endsWith('.cleaned') ? code : undefined)
     compact(of)
     expect(of.world.lines.filter(({ level }) => level === 'warn').length).toBe(1)
@@ -430,7 +430,7 @@ describe('compaction', () => {
   it('quarantines a damaged log', () => {
     const of = setup()
     fill(of, 100, 5)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     const first = of.log.inspection.segments[0]!
     of.world.disk.file(first.logPath).content[100]! ^= 1
     compact(of)
@@ -446,13 +446,13 @@ describe('compaction', () => {
     for (let steps = 0; steps < 300; steps += 13) {
       const of = setup()
       fill(of, 100, 5)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       of.directory.compact(UNLIMITED)
       for (let i = 0; i < steps; i++) of.world.step()
       change?.(of)
       if (change !== null) fill(of, 30, 3, { epoch: 2 })
       if (change !== null) of.world.run(5_000_000)
-      of.world.ask<void>((done) => of.directory.close(done))
+      of.world.awaitCall<void>((done) => of.directory.close(done))
       of.world.kill()
       const again = reopen(of, 2)
       expect([again.found.clean, again.log.quarantined, again.found.damaged]).toEqual([true, null, []])
@@ -466,7 +466,7 @@ describe('compaction', () => {
     for (let steps = 0; steps < 300; steps += 13) {
       const of = setup()
       fill(of, 100, 5)
-      settle(of, of.log)
+      commitAndCheckpoint(of, of.log)
       of.directory.compact(UNLIMITED)
       for (let i = 0; i < steps; i++) of.world.step()
       of.directory.delete(of.log)
@@ -480,7 +480,7 @@ describe('compaction', () => {
 it('does not compact a log if the disk has no space for the new segments', () => {
   const of = setup()
   fill(of, 200, 5)
-  settle(of, of.log)
+  commitAndCheckpoint(of, of.log)
   const before = all(of)
   of.world.disk.free = 2 ** 19 + 1000
   of.world.run(10_000_000)

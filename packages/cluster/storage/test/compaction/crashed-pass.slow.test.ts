@@ -2,7 +2,15 @@ import { describe, expect, inject, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
 import { createLog, type Opened, openDirectory, readAll } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
-import { latestOf, recordsOf, reopen, settle, COMPACTED, keyedBatch, UNLIMITED } from './compaction-fixture.ts'
+import {
+  latestOf,
+  recordsOf,
+  reopen,
+  commitAndCheckpoint,
+  COMPACTED,
+  keyedBatch,
+  UNLIMITED,
+} from './compaction-fixture.ts'
 
 /** Number of steps between two crashes; `npm run hunt` tries every step. */
 const STRIDE = inject('depth') > 1 ? 1 : 3
@@ -17,11 +25,11 @@ describe('a crash at any step of a pass', () => {
     const { log } = createLog(opened, { ...COMPACTED, segmentBytes: 700 })
     for (let i = 0; i < 36; i++)
       log.append([keyedBatch({ at: i, records: [{ key: `k${i % 4}`, value: `v${'x'.repeat(i)}` }] })], 0)
-    settle(opened, log)
+    commitAndCheckpoint(opened, log)
     if (!journaled) {
       opened.world.run(61_000_000)
       log.append([keyedBatch({ at: 36, records: [{ key: 'last', value: 'v' }] })], 0)
-      settle(opened, log)
+      commitAndCheckpoint(opened, log)
     }
     return { ...opened, log }
   }

@@ -11,7 +11,7 @@ import {
   keyedBatch,
   latestOf,
   recordsOf,
-  settle,
+  commitAndCheckpoint,
   UNLIMITED,
 } from './compaction-fixture.ts'
 
@@ -35,7 +35,7 @@ function write({ log, world }: Setup, ...records: Keyed[]): void {
 /** Compacts all records that were written before. */
 function compactAll(of: Setup): void {
   for (let i = 0; i < 60; i++) write(of, { key: 'other', value: 'x'.repeat(60) })
-  settle(of, of.log)
+  commitAndCheckpoint(of, of.log)
   compact(of)
   of.world.run(1_000_000)
 }
@@ -56,7 +56,7 @@ describe('a deleted key stays deleted', () => {
     writeAt(8, 'user', 'v')
     writeAt(6, 'user', null)
     writeAt(4, 'other', 'v')
-    settle(of, log)
+    commitAndCheckpoint(of, log)
 
     directory.compact({ ...UNLIMITED, bytesPerSecond: 500 })
     world.run(afterUs)
@@ -66,7 +66,7 @@ describe('a deleted key stays deleted', () => {
     expect(log.inspection.cleanedEnd).toBe(3)
     for (const hoursAgo of [2.9, 1.8, 0.7]) {
       writeAt(hoursAgo, 'other', 'v')
-      settle(of, log)
+      commitAndCheckpoint(of, log)
       compact(of)
     }
     expect(latestOf(recordsOf(readAll(world, log))).has('user')).toBe(false)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
 import { createLog, type Opened, openDirectory, readAll, Reports } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
-import { COMPACTED, compact, keyedBatch, reopen, settle } from './compaction-fixture.ts'
+import { COMPACTED, compact, keyedBatch, reopen, commitAndCheckpoint } from './compaction-fixture.ts'
 
 const MARK = '/data/topic-0/purge-checkpoint'
 
@@ -40,7 +40,7 @@ class Purged extends Reports {
   compactTwice(): void {
     for (let pass = 0; pass < 2; pass++) {
       for (let i = 0; i < 20; i++) this.write('other', 'x'.repeat(60))
-      settle(this.opened, this.log)
+      commitAndCheckpoint(this.opened, this.log)
       compact(this.opened)
     }
   }
@@ -80,18 +80,18 @@ describe('a log is purged', () => {
   it('as far as the log that it is copied from, but not in epochs of its own', () => {
     const of = new Purged()
     const { log, opened } = of
-    opened.world.ask<void>((done) => log.adoptPurge({ epoch: 0, endOffset: 5 }, done))
+    opened.world.awaitCall<void>((done) => log.adoptPurge({ epoch: 0, endOffset: 5 }, done))
     for (let i = 0; i < 3; i++) of.write('k', 'v')
     log.beginEpoch(1)
     log.append([keyedBatch({ at: 3, epoch: 1, records: [{ key: 'k', value: 'v' }] })], 0)
-    settle(opened, log)
+    commitAndCheckpoint(opened, log)
     expect([log.purgedEnd, of.reopened().purgedEnd]).toEqual([3, 3])
   })
 
   it('as far as it is compacted, if an earlier release has left no mark', () => {
     const of = new Purged()
     of.compactTwice()
-    settle(of.opened, of.log)
+    commitAndCheckpoint(of.opened, of.log)
     const log = of.reopened(() => of.opened.world.disk.drop(MARK))
     expect([of.log.purgedEnd, log.purgedEnd > 20]).toEqual([0, true])
     expect(log.purgedEnd).toBe(log.inspection.cleanedEnd)

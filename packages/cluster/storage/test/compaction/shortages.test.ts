@@ -12,7 +12,7 @@ import {
   readAll,
   recordsOf,
   reopen,
-  settle,
+  commitAndCheckpoint,
   UNLIMITED,
 } from './compaction-fixture.ts'
 
@@ -26,7 +26,7 @@ function compactedLog(options: Partial<LogDirectoryOptions> = {}) {
     log.append([keyedBatch({ at: log.endOffset, records: [record], codec })], 0)
   const fill = (): void => {
     for (let i = 0; i < 8; i++) write(FILLER)
-    settle(opened, log)
+    commitAndCheckpoint(opened, log)
   }
   return { ...opened, log, reports, write, fill, records: () => recordsOf(readAll(opened.world, log)) }
 }
@@ -74,15 +74,15 @@ describe('compaction', () => {
   it('does not make a search for the largest timestamp skip a segment', () => {
     const first = compactedLog()
     for (let at = 0; at < 18; at++) first.write({ ...FILLER, timestamp: at === 13 ? 2000 : 1000 })
-    settle(first, first.log)
-    first.world.ask<void>((done) => first.directory.close(done))
+    commitAndCheckpoint(first, first.log)
+    first.world.awaitCall<void>((done) => first.directory.close(done))
     const opened = reopen(first, 2, { ...COMPACTED, segmentBytes: 1 << 20 })
     const { world, log } = opened
     log.checkpointHighWatermark(9)
     // Without its index the segment is read in the background. The three before it become one meanwhile.
     world.disk.fault = (_, path) => (path.endsWith('09.timeindex') ? 'EMFILE' : undefined)
     world.disk.hangs = (_, path) => path.endsWith('09.log')
-    const hit = world.ask<TimestampHit | null>((done) => {
+    const hit = world.awaitCall<TimestampHit | null>((done) => {
       log.maxTimestamp(done)
       compact(opened)
       expect(log.inspection.segments.map(({ baseOffset }) => baseOffset)).toEqual([0, 9, 12, 15])

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createLog, openDirectory } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
-import { COMPACTED, keyedBatch, settle, UNLIMITED } from './compaction-fixture.ts'
+import { COMPACTED, keyedBatch, commitAndCheckpoint, UNLIMITED } from './compaction-fixture.ts'
 
 it('a log is compacted although the journal is never idle', () => {
   const opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
@@ -9,7 +9,7 @@ it('a log is compacted although the journal is never idle', () => {
   const { log } = createLog(opened, COMPACTED)
   const write = (): unknown => log.append([keyedBatch({ at: log.endOffset, records: [{ key: 'k', value: 'v' }] })], 0)
   for (let at = 0; at < 60; at++) write()
-  settle(opened, log)
+  commitAndCheckpoint(opened, log)
   // Each write of the journal is followed by a record at once.
   log.attach({ durable: write, failed: () => undefined, quarantined: () => undefined })
   write()
@@ -24,7 +24,7 @@ it('small compressed batches do not take a turn of a busy event loop each', () =
   const { log } = createLog(opened, { ...COMPACTED, segmentBytes: 32 * 1024 })
   for (let at = 0; log.inspection.segments.length === 1; at++)
     log.append([keyedBatch({ at, records: [{ key: 'k', value: 'v' }], codec: 'lz4' })], 0)
-  settle(opened, log)
+  commitAndCheckpoint(opened, log)
   directory.compact(UNLIMITED)
   let turns = 0
   for (; directory.compaction.passes === 0 && world.step(); turns++) world.nowUs += 10_000

@@ -4,7 +4,7 @@ import type { PartitionLog } from '../../src/index.ts'
 import { BatchList } from '../batch-list.ts'
 import { createLog, type Opened, openDirectory, readAll } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
-import { COMPACTED, compact, keyedBatch, recordsOf, settle } from './compaction-fixture.ts'
+import { COMPACTED, compact, keyedBatch, recordsOf, commitAndCheckpoint } from './compaction-fixture.ts'
 
 /** Knows the transactions that a test names. */
 class TestTransactions extends BatchList {
@@ -42,7 +42,7 @@ describe('compaction of a log with transactions', () => {
 
   function compactAll(): Uint8Array[] {
     for (let i = 0; i < 60; i++) write(`k${i % 2}`, 'x'.repeat(60))
-    settle(opened, log)
+    commitAndCheckpoint(opened, log)
     compact(opened)
     return readAll(opened.world, log)
   }

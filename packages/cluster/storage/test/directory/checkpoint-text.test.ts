@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { baseOffsetOfName, deletedDirName, partitionOfDir, strayDirName } from '../../src/disk/file-names.ts'
-import { EpochHistory } from '../../src/log/epoch-history.ts'
+import { parseSegmentName, deletedDirName, parseDirName, strayDirName } from '../../src/disk/file-names.ts'
+import { LeaderEpochCache } from '../../src/log/leader-epoch-cache.ts'
 import {
   encodeEpochs,
   encodeOffsets,
@@ -67,21 +67,21 @@ describe('checkpoint files', () => {
 
 describe('names', () => {
   it('of folders are recognised if they belong to partitions', () => {
-    expect(partitionOfDir('a-b-3')).toEqual({ topic: 'a-b', partition: 3 })
-    expect(partitionOfDir('__consumer_offsets-49')).toEqual({ topic: '__consumer_offsets', partition: 49 })
+    expect(parseDirName('a-b-3')).toEqual({ topic: 'a-b', partition: 3 })
+    expect(parseDirName('__consumer_offsets-49')).toEqual({ topic: '__consumer_offsets', partition: 49 })
     for (const name of ['a', 'a-', 'a-01', '-3', 'stray', 'a-99999999999', 'a b-1', 'a-0.0123-delete'])
-      expect(partitionOfDir(name)).toBeNull()
+      expect(parseDirName(name)).toBeNull()
   })
 
   it('of segments have twenty digits', () => {
-    expect(baseOffsetOfName('00000000000000000042.log')).toBe(42)
+    expect(parseSegmentName('00000000000000000042.log')).toBe(42)
     for (const name of [
       '42.log',
       '00000000000000000042.index',
       '99999999999999999999.log',
       '00000000000000000042.log.deleted',
     ])
-      expect(baseOffsetOfName(name)).toBeNull()
+      expect(parseSegmentName(name)).toBeNull()
   })
 
   it('of deleted and stray folders are short enough for any file system', () => {
@@ -94,7 +94,7 @@ describe('names', () => {
 
 describe('an epoch history', () => {
   it('knows where each epoch ends', () => {
-    const history = new EpochHistory()
+    const history = new LeaderEpochCache()
     expect([history.lastEpoch, history.epochEnd(5, 0)]).toEqual([-1, null])
     for (const [epoch, start] of [
       [2, 0],
@@ -116,7 +116,7 @@ describe('an epoch history', () => {
   })
 
   it('removes an epoch without records when the next one begins', () => {
-    const history = new EpochHistory()
+    const history = new LeaderEpochCache()
     history.assign(1, 0)
     history.assign(3, 10)
     history.assign(4, 10)
@@ -132,34 +132,34 @@ describe('an epoch history', () => {
       { epoch: 4, startOffset: 10 },
       { epoch: 6, startOffset: 20 },
     ]
-    const ended = new EpochHistory(starts)
-    ended.truncateEnd(20)
+    const ended = new LeaderEpochCache(starts)
+    ended.truncateFromEnd(20)
     expect(ended.entries).toEqual(starts.slice(0, 2))
-    ended.truncateEnd(0)
+    ended.truncateFromEnd(0)
     expect(ended.lastEpoch).toBe(-1)
-    const begun = new EpochHistory(starts)
-    begun.truncateStart(15)
+    const begun = new LeaderEpochCache(starts)
+    begun.truncateFromStart(15)
     expect(begun.entries).toEqual([
       { epoch: 4, startOffset: 15 },
       { epoch: 6, startOffset: 20 },
     ])
-    begun.truncateStart(15)
-    begun.truncateStart(99)
+    begun.truncateFromStart(15)
+    begun.truncateFromStart(99)
     expect(begun.entries).toEqual([{ epoch: 6, startOffset: 99 }])
   })
 
   it('is written again when it has other epochs with records', () => {
-    const history = new EpochHistory([{ epoch: 1, startOffset: 0 }])
+    const history = new LeaderEpochCache([{ epoch: 1, startOffset: 0 }])
     expect(history.isOutdated(10)).toBe(false)
     history.assign(2, 10)
     expect(history.isOutdated(10)).toBe(false)
     expect(history.isOutdated(11)).toBe(true)
-    history.wrote(history.withRecords(11))
+    history.markCheckpointed(history.withRecords(11))
     expect(history.isOutdated(11)).toBe(false)
-    history.truncateEnd(10)
+    history.truncateFromEnd(10)
     expect([history.isOutdated(10), history.withRecords(10)]).toEqual([true, [{ epoch: 1, startOffset: 0 }]])
-    history.truncateStart(5)
-    history.wrote([{ epoch: 1, startOffset: 0 }])
+    history.truncateFromStart(5)
+    history.markCheckpointed([{ epoch: 1, startOffset: 0 }])
     expect(history.isOutdated(10)).toBe(true)
   })
 })

@@ -63,7 +63,7 @@ class Directory {
     const contents = (logs: readonly PartitionLog[]): string[] =>
       logs.map((log) => `${log.topic} ${log.partition} ${log.topicId} ${readAll(this.opened.world, log).length}`).sort()
     const before = contents(this.logs)
-    if (how === 'stop') world.ask<void>((done) => directory.close(done))
+    if (how === 'stop') world.awaitCall<void>((done) => directory.close(done))
     world.kill()
     if (how === 'crash') world.disk.loseUnsynced()
     between()
@@ -184,7 +184,7 @@ describe('a start', () => {
       startOffset: 0,
       events: new Reports(),
     }
-    const other = one.opened.world.ask<PartitionLog>((done) => one.opened.directory.create(request, done))
+    const other = one.opened.world.awaitCall<PartitionLog>((done) => one.opened.directory.create(request, done))
     one.write(other, 2)
     one.opened.world.kill()
     one.copy(dirOf(log!), dirOf(log!).replace('Orders', 'saved-Orders'))

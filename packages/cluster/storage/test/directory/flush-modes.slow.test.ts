@@ -13,7 +13,7 @@ describe('a power cut in page-cache mode', () => {
       for (let at = 0; at < 10; at++) log.append([batchAt({ at })], 0)
       // Other replicas have these records, too.
       log.checkpointHighWatermark(10)
-      world.ask<void>((done) => directory.checkpoint(done))
+      world.awaitCall<void>((done) => directory.checkpoint(done))
       world.kill()
       world.disk.loseUnsynced()
       const { found } = openDirectory(new SimWorld(2, world.disk), { flushMode })

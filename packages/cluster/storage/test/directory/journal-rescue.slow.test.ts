@@ -24,12 +24,12 @@ class Written {
     this.world.run(20_000_000)
   }
 
-  append(count: number, atOnce = false): void {
+  append(count: number, writeThrough = false): void {
     for (let left = count; left > 0; left--) {
       const at = this.log.endOffset
       const batch = batchAt({ at, bytes: 400, epoch: this.epoch })
       this.batches.set(at, batch)
-      this.log.append([batch], 0, atOnce)
+      this.log.append([batch], 0, writeThrough)
     }
   }
 
@@ -48,13 +48,13 @@ class Written {
   /** Starts the node, and stops it cleanly. Returns the reason of the quarantine. */
   startAndStop(): string | null | undefined {
     const { world, directory, found } = openDirectory(new SimWorld(2, this.disk))
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     return found.logs[0]?.quarantined
   }
 
   repair(): RepairOutcome {
     const { disk } = this
-    return new SimWorld(3, disk).ask((done) => repairLog({ disk, dir: DIR, dryRun: false }, done))
+    return new SimWorld(3, disk).awaitCall((done) => repairLog({ disk, dir: DIR, dryRun: false }, done))
   }
 }
 

@@ -5,7 +5,7 @@ import { batchAt, createLog, openDirectory, readAll, Reports, SMALL, TOPIC_ID } 
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
 /** Checks that a deleted log has no files any more. */
-const AT_ONCE = { ...SMALL, fileDeleteDelayMs: 0 }
+const NO_DELETE_DELAY = { ...SMALL, fileDeleteDelayMs: 0 }
 
 const request = (partition: number, more: Partial<CreateLog> = {}): CreateLog => ({
   topic: 'topic',
@@ -20,7 +20,7 @@ const request = (partition: number, more: Partial<CreateLog> = {}): CreateLog =>
 function withLogs(count: number, seed = 1) {
   const opened = openDirectory(new SimWorld(seed))
   const logs = Array.from({ length: count }, (_, i) =>
-    opened.world.ask<PartitionLog>((done) => opened.directory.create(request(i), done)),
+    opened.world.awaitCall<PartitionLog>((done) => opened.directory.create(request(i), done)),
   )
   return { ...opened, logs }
 }
@@ -58,20 +58,20 @@ describe('a log directory', () => {
     const { world, directory } = withLogs(0)
     for (const operation of ['mkdir', 'open', 'append', 'sync', 'rename', 'syncDir']) {
       world.disk.fault = (called, path) => (called === operation && path.startsWith('/data') ? 'ENOSPC' : undefined)
-      expect(() => world.ask<PartitionLog>((done) => directory.create(request(0), done))).toThrow('ENOSPC')
+      expect(() => world.awaitCall<PartitionLog>((done) => directory.create(request(0), done))).toThrow('ENOSPC')
     }
     world.disk.fault = () => undefined
-    const log = world.ask<PartitionLog>((done) => directory.create(request(0), done))
+    const log = world.awaitCall<PartitionLog>((done) => directory.create(request(0), done))
     log.append([batchAt({ at: 0 })], 0)
     expect(readAll(world, log).length).toBe(1)
   })
 
   it('creates a log with a given start offset', () => {
     const { world, directory } = withLogs(0)
-    const log = world.ask<PartitionLog>((done) => directory.create(request(0, { startOffset: 5000 }), done))
+    const log = world.awaitCall<PartitionLog>((done) => directory.create(request(0, { startOffset: 5000 }), done))
     expect([log.logStart, log.endOffset, log.highWatermark]).toEqual([5000, 5000, 5000])
     log.append([batchAt({ at: 5000, epoch: 3 })], 0)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const [found] = openDirectory(new SimWorld(2, world.disk)).found.logs
     expect([found?.logStart, found?.endOffset, found?.lastEpoch]).toEqual([5000, 5001, 3])
   })
@@ -83,7 +83,7 @@ describe('a log directory', () => {
     logs[0]!.append([batchAt({ at: 0 })], 0)
     directory.delete(logs[0]!)
     expect(() => logs[0]!.append([batchAt({ at: 1 })], 0)).toThrow('closed')
-    const again = world.ask<PartitionLog>((done) =>
+    const again = world.awaitCall<PartitionLog>((done) =>
       directory.create(request(0, { topicId: 'MkU3OEVBNTcwNTJENDM2Qg', config }), done),
     )
     expect(again.endOffset).toBe(0)
@@ -122,8 +122,8 @@ describe('a log directory', () => {
     (flushMode) => {
       let opened = openDirectory(new SimWorld(1), { flushMode })
       const make = (topicId: Uuid): PartitionLog =>
-        opened.world.ask<PartitionLog>((done) =>
-          opened.directory.create(request(0, { topicId, config: AT_ONCE }), done),
+        opened.world.awaitCall<PartitionLog>((done) =>
+          opened.directory.create(request(0, { topicId, config: NO_DELETE_DELAY }), done),
         )
       const dieAndOpen = (seed: number): PartitionLog | undefined => {
         opened.world.kill()
@@ -135,14 +135,14 @@ describe('a log directory', () => {
       opened.world.run(200_000_000)
       old.checkpointHighWatermark(60)
       old.advanceLogStart(50)
-      opened.world.ask<void>((done) => opened.directory.checkpoint(done))
+      opened.world.awaitCall<void>((done) => opened.directory.checkpoint(done))
       opened.directory.delete(old)
       make('AAAAAAAAAAAAAAAAAAAAAQ').append([batchAt({ at: 0, records: 3 })], 0, true)
       let log = dieAndOpen(2)
       expect([log?.quarantined, log?.logStart, log?.endOffset]).toEqual([null, 0, 3])
       // Also if another process deleted the earlier log.
-      opened.world.ask<void>((done) => opened.directory.checkpoint(done))
-      log?.configure(AT_ONCE)
+      opened.world.awaitCall<void>((done) => opened.directory.checkpoint(done))
+      log?.configure(NO_DELETE_DELAY)
       opened.directory.delete(log!)
       expect(dieAndOpen(3)).toBeUndefined()
       make('AAAAAAAAAAAAAAAAAAAAAg').append([batchAt({ at: 0 })], 0, true)
@@ -155,7 +155,7 @@ describe('a log directory', () => {
     const { world, directory, logs } = withLogs(1)
     logs[0]!.append([batchAt({ at: 0 })], 0)
     world.run(100_000)
-    world.ask<void>((done) => directory.moveAside(logs[0]!, done))
+    world.awaitCall<void>((done) => directory.moveAside(logs[0]!, done))
     expect(world.disk.paths().filter((path) => path.endsWith('.log'))).toEqual([
       expect.stringMatching(/^\/data\/stray\/topic-0\./),
     ])
@@ -168,7 +168,7 @@ describe('a log directory', () => {
     const reports = new Reports()
     logs[0]!.attach(reports)
     logs[0]!.append([batchAt({ at: 0 })], 0)
-    const fresh = world.ask<PartitionLog>((done) => directory.replace(logs[0]!, 77, done))
+    const fresh = world.awaitCall<PartitionLog>((done) => directory.replace(logs[0]!, 77, done))
     expect([fresh.logStart, fresh.endOffset, fresh.topicId]).toEqual([77, 77, TOPIC_ID])
     fresh.append([batchAt({ at: 77 })], 0)
     world.until(() => reports.durableEnd === 78)
@@ -186,7 +186,7 @@ describe('a log directory', () => {
   it('removes the marker of a clean shutdown at the start', () => {
     const { world, directory, logs } = withLogs(2)
     for (let i = 0; i < 30; i++) logs[0]!.append([batchAt({ at: i, bytes: 500 })], 0)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     expect(world.disk.has('/data/.kafka_cleanshutdown')).toBe(true)
     world.disk.crash(new TestRandom(1))
     const first = openDirectory(new SimWorld(2, world.disk))
@@ -224,8 +224,8 @@ describe('a log directory', () => {
     const reports = new Reports()
     logs[0]!.attach(reports)
     logs[0]!.append([batchAt({ at: 0 })], 0)
-    world.ask<void>((done) => logs[0]!.close(done))
-    world.ask<void>((done) => logs[0]!.close(done))
+    world.awaitCall<void>((done) => logs[0]!.close(done))
+    world.awaitCall<void>((done) => logs[0]!.close(done))
     expect(logs[0]!.durableEnd).toBe(1)
     expect(() => logs[0]!.append([batchAt({ at: 1 })], 0)).toThrow('closed')
     logs[1]!.append([batchAt({ at: 0 })], 0)
@@ -242,15 +242,20 @@ function restartAndCrash(seed: number): { seed: number; promised: boolean; ends:
   for (let i = 0; i < 60; i++) log.append([batchAt({ at: i, bytes: 400 })], 0)
   world.run(200_000)
   log.checkpointHighWatermark(40)
-  world.ask<void>((done) => directory.checkpoint(done))
+  world.awaitCall<void>((done) => directory.checkpoint(done))
   log.restart(1000)
   log.append([batchAt({ at: 1000, epoch: 8 })], 0)
   directory.checkpoint(() => undefined)
   world.run(seed * 60)
-  const promised = reports.generation === 1 && reports.durableEnd === 1001
+  const durableOffset = reports.generation === 1 && reports.durableEnd === 1001
   world.kill()
   world.disk.crash(new TestRandom(seed))
   const { found } = openDirectory(new SimWorld(seed + 1000, world.disk))
   const [after] = found.logs
-  return { seed, promised, ends: `${after?.logStart}..${after?.endOffset}`, damaged: found.damaged.length > 0 }
+  return {
+    seed,
+    promised: durableOffset,
+    ends: `${after?.logStart}..${after?.endOffset}`,
+    damaged: found.damaged.length > 0,
+  }
 }

@@ -36,7 +36,7 @@ function killed(count: number, highWatermark: number): Stopped {
   for (const batch of batches) log.append([Uint8Array.from(batch)], world.clock.wallMs())
   world.until(() => reports.durableEnd === count * 2)
   log.checkpointHighWatermark(highWatermark)
-  world.ask<void>((done) => opened.directory.checkpoint(done))
+  world.awaitCall<void>((done) => opened.directory.checkpoint(done))
   world.kill()
   const logs = world.disk.paths().filter((path) => path.endsWith('.log'))
   return { world, batches, logs }
@@ -54,7 +54,7 @@ function reopen(
 }
 
 /** The file and position of the batch with this base offset. */
-function placeOf({ world, logs, batches }: Stopped, offset: number): { path: string; at: number; size: number } {
+function locateBatch({ world, logs, batches }: Stopped, offset: number): { path: string; at: number; size: number } {
   for (const path of logs) {
     const content = world.disk.file(path).content
     for (let at = 0; at < content.length; at += content.readInt32BE(at + 8) + 12)
@@ -69,7 +69,7 @@ function cutFile(stopped: Stopped, path: string, size: number): void {
 }
 
 describe('the check of logs after a crash', () => {
-  const told = ({ lines }: SimWorld): string[] =>
+  const messages = ({ lines }: SimWorld): string[] =>
     lines.map(({ event }) => event).filter((event) => /logs checked|checking/.test(event))
 
   it('logs the number of logs, the progress, and the time', () => {
@@ -81,7 +81,7 @@ describe('the check of logs after a crash', () => {
       world.disk.fault = () => undefined
     })
     openDirectory(world)
-    expect(told(world)).toEqual([
+    expect(messages(world)).toEqual([
       'the last shutdown was not clean: checking 1 logs',
       '0 of 1 logs checked',
       '0 of 1 logs checked',
@@ -93,9 +93,9 @@ describe('the check of logs after a crash', () => {
   it('logs nothing after a clean shutdown', () => {
     const opened = openDirectory(new SimWorld(1))
     createLog(opened)
-    opened.world.ask<void>((done) => opened.directory.close(done))
+    opened.world.awaitCall<void>((done) => opened.directory.close(done))
     const { world } = openDirectory(new SimWorld(2, opened.world.disk))
-    expect(told(world)).toEqual([])
+    expect(messages(world)).toEqual([])
   })
 })
 
@@ -115,28 +115,28 @@ describe('after a crash, a log', () => {
     [
       'whose last batch is incomplete',
       (stopped) => {
-        const { path, at } = placeOf(stopped, 78)
+        const { path, at } = locateBatch(stopped, 78)
         cutFile(stopped, path, at + 100)
       },
     ],
     [
       'whose last batch has an incomplete header',
       (stopped) => {
-        const { path, at } = placeOf(stopped, 78)
+        const { path, at } = locateBatch(stopped, 78)
         cutFile(stopped, path, at + 30)
       },
     ],
     [
       'whose last batch is zeros',
       (stopped) => {
-        const { path, at, size } = placeOf(stopped, 78)
+        const { path, at, size } = locateBatch(stopped, 78)
         stopped.world.disk.file(path).content.fill(0, at, at + size)
       },
     ],
     [
       'whose last batch does not match its CRC',
       (stopped) => {
-        const { path, at } = placeOf(stopped, 78)
+        const { path, at } = locateBatch(stopped, 78)
         stopped.world.disk.file(path).content[at + 90]! ^= 4
       },
     ],
@@ -161,7 +161,7 @@ describe('after a crash, a log', () => {
 
   it('with damage in its unsynced part is truncated there', () => {
     const stopped = killed(40, 30)
-    const { path, at } = placeOf(stopped, 34)
+    const { path, at } = locateBatch(stopped, 34)
     stopped.world.disk.file(path).content[at + 70]! ^= 1
     const { log, found, world } = reopen(stopped)
     expect([log.quarantined, log.endOffset, log.lastEpoch, found.torn.length]).toEqual([null, 34, 1, 1])
@@ -173,14 +173,14 @@ describe('after a crash, a log', () => {
     [
       'damage below the high watermark',
       (stopped) => {
-        const { path, at } = placeOf(stopped, 70)
+        const { path, at } = locateBatch(stopped, 70)
         stopped.world.disk.file(path).content[at + 70]! ^= 1
       },
     ],
     [
       'an end below the high watermark',
       (stopped) => {
-        const { path, at } = placeOf(stopped, 70)
+        const { path, at } = locateBatch(stopped, 70)
         cutFile(stopped, path, at)
       },
     ],
@@ -210,20 +210,20 @@ describe('after a crash, a log', () => {
     expect(found.damaged).toMatchObject([{ topicId: TOPIC_ID, partition: 0, reason: log.quarantined }])
     expect(() => log.append([batchAt({ at: log.endOffset })], 0)).toThrow('quarantined')
     expect(() => log.truncate(0)).toThrow('quarantined')
-    expect(() => world.ask((done) => log.read(0, 100, 100, done))).toThrow('quarantined')
+    expect(() => world.awaitCall((done) => log.read(0, 100, 100, done))).toThrow('quarantined')
     for (const [path, size] of sizes) expect(world.disk.file(path).size).toBe(size)
   })
 
   it('that is quarantined stays quarantined until it is replaced', () => {
     const stopped = killed(40, 76)
-    const { path, at } = placeOf(stopped, 70)
+    const { path, at } = locateBatch(stopped, 70)
     stopped.world.disk.file(path).content[at + 70]! ^= 1
     const first = reopen(stopped)
     expect(first.log.quarantined).not.toBeNull()
-    first.world.ask<void>((done) => first.directory.close(done))
+    first.world.awaitCall<void>((done) => first.directory.close(done))
     const second = reopen({ ...stopped, world: first.world })
     expect(second.log.quarantined).not.toBeNull()
-    const fresh = second.world.ask<PartitionLog>((done) => second.directory.replace(second.log, 50, done))
+    const fresh = second.world.awaitCall<PartitionLog>((done) => second.directory.replace(second.log, 50, done))
     expect([fresh.logStart, fresh.endOffset, fresh.quarantined, fresh.topicId]).toEqual([50, 50, null, TOPIC_ID])
     expect(
       second.world.disk.paths().some((name) => /^\/data\/stray\/topic-0\.[0-9a-f]{32}-stray\/.*\.log$/.test(name)),
@@ -255,7 +255,7 @@ describe('after a crash, a log', () => {
     for (let at = 0; at < 40; at++) log.append([batchAt({ at, bytes: 2500, timestamp: time + at })], time)
     opened.world.until(() => reports.durableEnd === 40)
     log.checkpointHighWatermark(40)
-    opened.world.ask<void>((done) => opened.directory.checkpoint(done))
+    opened.world.awaitCall<void>((done) => opened.directory.checkpoint(done))
     opened.world.kill()
     for (const seed of [0, 2]) {
       const disk = opened.world.disk.copy()
@@ -272,7 +272,7 @@ describe('after a crash, a log', () => {
       const { world, found } = openDirectory(new SimWorld(3, disk))
       const offsets = [10, 21, 32]
       const hits = offsets.map((at) =>
-        world.ask<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(time + at, done)),
+        world.awaitCall<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(time + at, done)),
       )
       expect(hits.map((hit) => hit?.offset)).toEqual(offsets)
       expect(disk.has(`${DIR}/leader-epoch-checkpoint`)).toBe(true)
@@ -298,7 +298,7 @@ describe('after a crash, a log', () => {
       [76, true],
     ] as const) {
       const stopped = killed(40, watermark)
-      const [to, from] = [placeOf(stopped, 44), placeOf(stopped, 50)]
+      const [to, from] = [locateBatch(stopped, 44), locateBatch(stopped, 50)]
       const moved = stopped.world.disk.file(from.path).content.subarray(from.at, from.at + from.size)
       stopped.world.disk.file(to.path).content.set(moved, to.at)
       // Without the epochs the whole log is read.
@@ -317,7 +317,7 @@ describe('after a crash, a log', () => {
   it('in page-cache mode may end below the high watermark without being quarantined', () => {
     const stopped = killed(40, 20)
     stopped.world.disk.put('/data/replication-offset-checkpoint', Buffer.from('0\n1\ntopic 0 76\n'))
-    const { path, at } = placeOf(stopped, 70)
+    const { path, at } = locateBatch(stopped, 70)
     cutFile(stopped, path, at + 20)
     const { log, found } = reopen(stopped, { flushMode: 'pagecache' })
     expect([log.quarantined, log.endOffset, log.highWatermark]).toEqual([null, 70, 70])
@@ -412,7 +412,7 @@ describe('after a crash, a log', () => {
       const { log, world } = reopen(stopped)
       expect(offsetsOf(readAll(world, log, 400))).toEqual(stopped.batches.map((batch) => baseOffset(batch, 0)))
       for (const from of [1, 99, 250, 399]) {
-        const slice = world.ask<{ parts: readonly Uint8Array[] }>((done) => log.read(from, 1, 1000, done))
+        const slice = world.awaitCall<{ parts: readonly Uint8Array[] }>((done) => log.read(from, 1, 1000, done))
         expect(nextOffset(slice.parts[0]!, 0)).toBeGreaterThan(from)
         expect(baseOffset(slice.parts[0]!, 0)).toBeLessThanOrEqual(from)
       }

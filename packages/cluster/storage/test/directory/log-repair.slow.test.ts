@@ -18,10 +18,10 @@ function quarantined(logStart = 0): SimWorld {
   log.checkpointHighWatermark(END)
   if (logStart > 0) log.advanceLogStart(logStart)
   world.run(5_000_000)
-  world.ask<void>((done) => directory.close(done))
+  world.awaitCall<void>((done) => directory.close(done))
   world.disk.put(`${DIR}/quarantined`, new TextEncoder().encode('a batch does not match its CRC'))
   const later = openDirectory(new SimWorld(2, world.disk))
-  later.world.ask<void>((done) => later.directory.close(done))
+  later.world.awaitCall<void>((done) => later.directory.close(done))
   return later.world
 }
 
@@ -34,7 +34,7 @@ function segmentsOf({ disk }: SimWorld): string[] {
 
 function repair({ disk }: SimWorld, dryRun = false): RepairOutcome {
   const world = new SimWorld(3, disk)
-  return world.ask<RepairOutcome>((done) => repairLog({ disk, dir: DIR, dryRun }, done))
+  return world.awaitCall<RepairOutcome>((done) => repairLog({ disk, dir: DIR, dryRun }, done))
 }
 
 function reopened({ disk }: SimWorld): { log: PartitionLog; batches: Uint8Array[] } {
@@ -128,7 +128,7 @@ describe('the repair of a quarantined log', () => {
     const { world: next, found } = openDirectory(new SimWorld(5, world.disk))
     const log = found.logs[0] as PartitionLog
     expect(log.repaired).toBe(true)
-    next.ask<void>((done) => log.acceptRepair(done))
+    next.awaitCall<void>((done) => log.acceptRepair(done))
     next.kill()
     world.disk.loseUnsynced()
     expect(reopened(world).log.repaired).toBe(false)
@@ -213,10 +213,10 @@ describe('the repair of a quarantined log', () => {
         const { size } = world.disk.file(path)
         const at = random.below(size)
         const length = Math.min(size - at, [1, 512, size][random.below(3)] as number)
-        for (const [offset, place] of placesIn(path, whole))
-          if (place.to > at && place.from < at + length) touched.add(offset)
+        for (const [offset, range] of batchRanges(path, whole))
+          if (range.to > at && range.from < at + length) touched.add(offset)
         const cuts = random.chance(20)
-        if (cuts) for (const [offset, place] of placesIn(path, whole)) if (place.to > at) touched.add(offset)
+        if (cuts) for (const [offset, range] of batchRanges(path, whole)) if (range.to > at) touched.add(offset)
         damage(world, path, (content) => {
           if (cuts) return content.subarray(0, at)
           for (let each = at; each < at + length; each++) flip(content, each)
@@ -244,14 +244,14 @@ function reopenedWhole(): Map<number, Uint8Array> {
 }
 
 /** The places of the batches in an undamaged segment file. */
-function placesIn(path: string, whole: ReadonlyMap<number, Uint8Array>): [number, { from: number; to: number }][] {
-  const places: [number, { from: number; to: number }][] = []
+function batchRanges(path: string, whole: ReadonlyMap<number, Uint8Array>): [number, { from: number; to: number }][] {
+  const ranges: [number, { from: number; to: number }][] = []
   let from = 0
   let offset = Number(path.slice(-24, -4))
   for (let batch = whole.get(offset); batch !== undefined; batch = whole.get(offset)) {
-    places.push([offset, { from, to: from + batch.length }])
+    ranges.push([offset, { from, to: from + batch.length }])
     from += batch.length
     offset = nextOffset(batch, 0)
   }
-  return places
+  return ranges
 }

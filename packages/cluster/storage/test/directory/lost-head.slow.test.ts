@@ -22,7 +22,7 @@ function filled(flushMode: FlushMode): Opened & { log: PartitionLog } {
   const directory = opened(new SimWorld(1), flushMode)
   const { log } = createLog(directory)
   fill(directory.world, log)
-  directory.world.ask<void>((done) => directory.directory.checkpoint(done))
+  directory.world.awaitCall<void>((done) => directory.directory.checkpoint(done))
   return { ...directory, log }
 }
 
@@ -42,7 +42,7 @@ function next({ world }: Opened, flushMode: FlushMode): PartitionLog {
 describe.each(MODES)('a log without its first segment, in %s mode,', (mode) => {
   it.each(['stopped cleanly', 'killed'])('is quarantined if its last process was %s', (how) => {
     const was = filled(mode)
-    was.world.ask<void>((done) => was.directory.close(done))
+    was.world.awaitCall<void>((done) => was.directory.close(done))
     if (how === 'killed') {
       const world = new SimWorld(3, was.world.disk)
       fill(world, opened(world, mode).found.logs[0] as PartitionLog)
@@ -57,14 +57,14 @@ describe.each(MODES)('a log without its first segment, in %s mode,', (mode) => {
     const was = filled(mode)
     was.log.advanceLogStart(50)
     was.world.run(10_000_000)
-    was.world.ask<void>((done) => was.directory.close(done))
+    was.world.awaitCall<void>((done) => was.directory.close(done))
     was.world.disk.drop(segmentsOf(was)[0] as string)
     expect(next(was, mode).quarantined).toMatch(/but the log starts at offset 50$/)
   })
 
   it('is accepted if its log start is not known', () => {
     const was = filled(mode)
-    was.world.ask<void>((done) => was.directory.close(done))
+    was.world.awaitCall<void>((done) => was.directory.close(done))
     was.world.disk.drop(segmentsOf(was)[0] as string)
     was.world.disk.drop(STARTS)
     const log = next(was, mode)

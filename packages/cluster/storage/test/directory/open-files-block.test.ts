@@ -30,7 +30,7 @@ describe('where open files prevent renames', () => {
     const opened = openDirectory(windows())
     const { world, directory } = opened
     const { log } = createLog(opened)
-    const foreign = world.disk.openNow('/data/topic-0/partition.metadata', 'read')
+    const foreign = world.disk.openBlocking('/data/topic-0/partition.metadata', 'read')
     directory.delete(log)
     world.run(20_000_000)
     expect(complaints(world)).toMatchObject([{ event: expect.stringContaining('in use by another process') }])
@@ -43,8 +43,8 @@ describe('where open files prevent renames', () => {
     const world = windows()
     const remover = new FileRemover(world, new DiskSpace({ world, path: '/', reserveBytes: 0, changed: () => {} }))
     const renamed = [1, 2].map(() => {
-      world.disk.openNow('/0.log', 'create')
-      return remover.renameAway('/0.log', '.deleted')
+      world.disk.openBlocking('/0.log', 'create')
+      return remover.renameForDeletion('/0.log', '.deleted')
     })
     expect(renamed).toEqual(['/0.log.deleted', '/0.log.deleted.deleted'])
   })

@@ -6,24 +6,24 @@ import type { Segment } from '../../src/segment/segment.ts'
 import { batchAt, createLog, type Opened, openDirectory, readAll, SMALL } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-type Life = Opened & { readonly log: PartitionLog }
+type Incarnation = Opened & { readonly log: PartitionLog }
 
-function begin(flushMode: FlushMode): Life {
+function begin(flushMode: FlushMode): Incarnation {
   const opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0, flushMode })
   const { log } = createLog(opened, { ...SMALL, retentionBytes: 4096 })
-  const life = { ...opened, log }
-  append(life, 100, 0)
+  const run = { ...opened, log }
+  append(run, 100, 0)
   // Long enough for a checkpoint.
   opened.world.run(61_000_000)
-  return life
+  return run
 }
 
-function append({ log, world }: Life, count: number, epoch: number): void {
+function append({ log, world }: Incarnation, count: number, epoch: number): void {
   for (let i = 0; i < count; i++) log.append([batchAt({ at: log.endOffset, bytes: 320, epoch })], world.clock.wallMs())
 }
 
 /** The epochs of all records: now, after a minute, and after a crash. */
-function epochs({ log, world }: Life): string[] {
+function epochs({ log, world }: Incarnation): string[] {
   const now = epochsOf(world, log)
   world.run(61_000_000)
   const later = epochsOf(world, log)
@@ -40,50 +40,50 @@ function epochsOf(world: SimWorld, log: PartitionLog): string {
 
 describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 (%s)', (flushMode) => {
   it.each([5, 60])('keeps its %i new records while old segments are being deleted', (count) => {
-    const life = begin(flushMode)
-    life.log.applyRetention(100, 0)
-    life.log.restart(0)
-    append(life, count, 1)
-    expect(new Set(epochs(life))).toEqual(new Set(['1'.repeat(count)]))
+    const run = begin(flushMode)
+    run.log.applyRetention(100, 0)
+    run.log.restart(0)
+    append(run, count, 1)
+    expect(new Set(epochs(run))).toEqual(new Set(['1'.repeat(count)]))
   })
 
   it('twice keeps the last records while segments of both are being deleted', () => {
-    const life = begin(flushMode)
-    life.log.applyRetention(100, 0)
-    life.log.restart(0)
-    append(life, 60, 1)
-    life.log.applyRetention(60, 0)
-    life.log.restart(0)
-    append(life, 60, 2)
-    expect(new Set(epochs(life))).toEqual(new Set(['2'.repeat(60)]))
+    const run = begin(flushMode)
+    run.log.applyRetention(100, 0)
+    run.log.restart(0)
+    append(run, 60, 1)
+    run.log.applyRetention(60, 0)
+    run.log.restart(0)
+    append(run, 60, 2)
+    expect(new Set(epochs(run))).toEqual(new Set(['2'.repeat(60)]))
   })
 
   it('because it was deleted and created again keeps its new records', () => {
-    const life = begin(flushMode)
-    life.log.applyRetention(100, 0)
-    life.directory.delete(life.log)
-    const again = { ...life, ...createLog(life) }
+    const run = begin(flushMode)
+    run.log.applyRetention(100, 0)
+    run.directory.delete(run.log)
+    const again = { ...run, ...createLog(run) }
     append(again, 60, 1)
     expect(new Set(epochs(again))).toEqual(new Set(['1'.repeat(60)]))
   })
 
   it('because it was deleted and created again has nothing to do with reads of the former one', () => {
     for (let delayUs = 0; delayUs <= 4000; delayUs += 200) {
-      const life = begin(flushMode)
+      const run = begin(flushMode)
       const found: number[] = []
       for (const from of [20, 50])
-        life.log.read(from, 1000, 100, (error, { parts }) => {
+        run.log.read(from, 1000, 100, (error, { parts }) => {
           if (error === null) found.push(...parts.map((batch) => leaderEpoch(batch, 0)))
         })
       // "No such record" would be wrong.
-      life.log.offsetForTimestamp(0, (error, hit) => error === null && found.push(hit?.leaderEpoch ?? 1))
-      life.world.run(delayUs)
-      life.directory.delete(life.log)
-      const again = { ...life, ...createLog(life) }
+      run.log.offsetForTimestamp(0, (error, hit) => error === null && found.push(hit?.leaderEpoch ?? 1))
+      run.world.run(delayUs)
+      run.directory.delete(run.log)
+      const again = { ...run, ...createLog(run) }
       append(again, 30, 1)
       expect(new Set(epochs(again)), `after ${delayUs} us`).toEqual(new Set(['1'.repeat(30)]))
       expect(found).not.toContain(1)
-      const { loaded } = Reflect.get(life.directory, 'indexes') as { readonly loaded: ReadonlyMap<Segment, number> }
+      const { loaded } = Reflect.get(run.directory, 'indexes') as { readonly loaded: ReadonlyMap<Segment, number> }
       expect([...loaded.keys()].filter(({ removed }) => removed)).toEqual([])
     }
   })

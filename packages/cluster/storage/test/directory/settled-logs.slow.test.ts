@@ -15,7 +15,14 @@ import {
   TOPIC_ID,
 } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
-import { COMPACTED, compact, keyedBatch, recordsOf, reopen, settle } from '../compaction/compaction-fixture.ts'
+import {
+  COMPACTED,
+  compact,
+  keyedBatch,
+  recordsOf,
+  reopen,
+  commitAndCheckpoint,
+} from '../compaction/compaction-fixture.ts'
 
 const OTHER_ID = 'AAAAAAAAAAAAAAAAAAAAAA'
 /** Long enough for a checkpoint of the journal. */
@@ -24,7 +31,7 @@ const lists = { observe: (): BatchList => new BatchList() }
 
 function create({ world, directory }: Opened, partition: number, topicId = TOPIC_ID): PartitionLog {
   const request = { topic: 'topic', topicId, partition, config: SMALL, startOffset: 0, events: new Reports() }
-  return world.ask<PartitionLog>((done) => directory.create(request, done))
+  return world.awaitCall<PartitionLog>((done) => directory.create(request, done))
 }
 
 /** Logs of six batches in two segments, and an empty one, that were all on disk when a checkpoint was written. */
@@ -67,7 +74,7 @@ describe('after a crash, logs that had not changed since a checkpoint of the jou
   it('have their records, epochs, bounds and producers', () => {
     const stopped = withLogs(2)
     stopped.logs[1]!.checkpointHighWatermark(5)
-    stopped.world.ask<void>((done) => stopped.directory.checkpoint(done))
+    stopped.world.awaitCall<void>((done) => stopped.directory.checkpoint(done))
     const { logs, world } = restart(stopped)
     const [empty, log] = logs as [PartitionLog, PartitionLog]
     expect([empty.endOffset, empty.lastEpoch, log.endOffset, log.durableEnd, log.highWatermark]).toEqual([
@@ -193,7 +200,7 @@ it('a log that is created above offset 0 during a checkpoint of the journal stil
     }
     world.run(checkpointUs - beforeUs - world.clock.monotonicUs())
     const request = { topic: 'topic', topicId: TOPIC_ID, partition: 15, config: SMALL, startOffset: 50 }
-    const log = world.ask<PartitionLog>((done) => directory.create({ ...request, events: new Reports() }, done))
+    const log = world.awaitCall<PartitionLog>((done) => directory.create({ ...request, events: new Reports() }, done))
     log.append([batchAt({ at: 50, epoch: 1 })], 0)
     world.run(100_000)
     const { found, logs } = restart(opened)
@@ -220,7 +227,7 @@ it('a log that was idle before a crash can be read after a compaction that came 
   const again = reopen(of, 2)
   const { log } = again
   fill(again, log, 100)
-  settle(again, log)
+  commitAndCheckpoint(again, log)
   compact(again)
   expect(recordsOf(readAll(again.world, log)).at(-1)?.offset).toBe(104)
   expect(log.quarantined).toBe(null)

@@ -20,9 +20,9 @@ function compete(jobs: number, othersUs: number, rounds: number): { steps: numbe
   for (let at = 0; at < jobs; at++) background.run(job(at))
   let longestUs = world.nowUs
   for (let round = 0; round < rounds; round++) {
-    const beganUs = (world.nowUs += othersUs)
+    const startedUs = (world.nowUs += othersUs)
     world.step()
-    longestUs = Math.max(longestUs, world.nowUs - beganUs)
+    longestUs = Math.max(longestUs, world.nowUs - startedUs)
   }
   return { steps, longestUs }
 }

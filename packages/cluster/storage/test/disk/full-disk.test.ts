@@ -16,10 +16,10 @@ const T0 = 1_700_000_000_000
 const RESERVED = '/data/reserved-space'
 const KEEPS_LITTLE: LogConfig = { ...SMALL, retentionBytes: 4096, fileDeleteDelayMs: 60_000 }
 
-type Life = Opened & { readonly log: PartitionLog }
+type Incarnation = Opened & { readonly log: PartitionLog }
 
 /** A log of 100 records in several segments, and a directory that has reserved its space. */
-function begin(options: Partial<LogDirectoryOptions> = {}): Life {
+function begin(options: Partial<LogDirectoryOptions> = {}): Incarnation {
   const opened = openDirectory(new SimWorld(1), options)
   const { log } = createLog(opened, KEEPS_LITTLE)
   for (let i = 0; i < 100; i++) log.append([batchAt({ at: i, bytes: 320 })], T0)
@@ -34,7 +34,7 @@ function fill({ disk }: SimWorld): void {
   disk.fault = (operation) => (/append|write/.test(operation) && disk.has(RESERVED) ? 'ENOSPC' : undefined)
 }
 
-function makeRoom({ disk }: SimWorld): void {
+function freeSpace({ disk }: SimWorld): void {
   disk.free = 2 ** 40
   disk.fault = () => undefined
 }
@@ -66,7 +66,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a disk that is full to the l
     expect(files(world, /\.log$/).length).toBeLessThan(before / 2)
     expect(files(world, /deleted$/)).toEqual([])
     expect(offsetsOf(readAll(world, log)).at(-1)).toBe(99)
-    makeRoom(world)
+    freeSpace(world)
     world.run(2_000_000)
     expect([directory.full, world.disk.has(RESERVED)]).toEqual([false, true])
     log.append([batchAt({ at: 100 })], T0)
@@ -82,7 +82,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a disk that is full to the l
     expect(events(world, 'error')).toEqual([
       'the disk is full in /data: new records are rejected until 2 MiB are free; free disk space or reduce retention',
     ])
-    makeRoom(world)
+    freeSpace(world)
     world.run(2_000_000)
     expect(events(world, 'info')).toContain('enough space is free again in /data: new records are accepted')
   })
@@ -91,7 +91,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a disk that is full to the l
     const { world, directory } = begin({ flushMode })
     fill(world)
     world.run(6_000_000)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const next = openDirectory(new SimWorld(2, world.disk), { flushMode })
     expect([next.found.clean, next.found.logs[0]?.endOffset]).toEqual([true, 100])
   })
@@ -102,7 +102,7 @@ describe('a full disk whose logs have all records in their last segment', () => 
   const sizes = ({ disk }: SimWorld): number[] =>
     files({ disk } as SimWorld, /\.log/).map((path) => disk.file(path).size)
 
-  function fullWithOneSegment(config: Partial<LogConfig> = {}): Life {
+  function fullWithOneSegment(config: Partial<LogConfig> = {}): Incarnation {
     const opened = openDirectory(new SimWorld(1))
     const { log } = createLog(opened, { ...LARGE, ...config })
     for (let i = 0; i < 100; i++) log.append([batchAt({ at: i, bytes: 320 })], T0)
@@ -126,7 +126,7 @@ describe('a full disk whose logs have all records in their last segment', () => 
     )
     world.run(5_000_000)
     expect(sizes(world)).toEqual([0])
-    makeRoom(world)
+    freeSpace(world)
     world.run(2_000_000)
     log.append([batchAt({ at: 100 })], T0)
     expect(offsetsOf(readAll(world, log))).toEqual([100])
@@ -180,7 +180,7 @@ describe('a start on a full disk', () => {
     })
     world.run(10_000_000)
     expect(found).toBeNull()
-    makeRoom(world)
+    freeSpace(world)
     world.run(3_000_000)
     expect(found).toMatchObject({ damaged: [], logs: [{ endOffset: 100, quarantined: null }] })
   })
@@ -189,7 +189,7 @@ describe('a start on a full disk', () => {
     const world = full()
     const directory = directoryOf(world)
     world.timers.after(5_000_000, () => directory.stopWaiting())
-    expect(() => world.ask<OpenedLogs>((done) => directory.open(done))).toThrow('ENOSPC')
+    expect(() => world.awaitCall<OpenedLogs>((done) => directory.open(done))).toThrow('ENOSPC')
   })
 })
 
@@ -199,7 +199,7 @@ it('a log that cannot be created leaves no folder behind, and can be created lat
   world.disk.fault = (_operation, path) => (path.includes('partition.metadata') ? 'ENOSPC' : undefined)
   expect(() => createLog(opened, SMALL)).toThrow('ENOSPC')
   expect(files(world, /topic/)).toEqual([])
-  makeRoom(world)
+  freeSpace(world)
   const { log } = createLog(opened, SMALL)
   expect([log.endOffset, files(world, /partition\.metadata$/)]).toEqual([0, [expect.any(String)]])
 })
@@ -210,7 +210,7 @@ it('a directory stays full while writes fail, even if the disk reports free spac
   expect(() => log.append([batchAt({ at: 100, bytes: 5000 })], T0)).toThrow('ENOSPC')
   world.run(20_000_000)
   expect(directory.full).toBe(true)
-  makeRoom(world)
+  freeSpace(world)
   world.run(2_000_000)
   expect(directory.full).toBe(false)
 })
@@ -229,7 +229,7 @@ it('a truncation is done to the files once the disk has space for their new name
   log.truncate(17)
   world.run(3_000_000)
   expect(files(world, /\.new$/)).toHaveLength(1)
-  makeRoom(world)
+  freeSpace(world)
   world.run(3_000_000)
   expect(files(world, /\.new$/)).toEqual([])
   expect(log.endOffset).toBe(17)

@@ -78,7 +78,7 @@ describe('an opening while the system lacks file handles', () => {
       const { logs, damaged } = found as unknown as OpenedLogs
       expect([damaged, logs.map(({ endOffset }) => endOffset)]).toEqual([[], [60]])
       expect(readAll(world, logs[0] as PartitionLog).length).toBe(60)
-      world.ask<void>((done) => directory.close(done))
+      world.awaitCall<void>((done) => directory.close(done))
     }
   })
 
@@ -114,10 +114,10 @@ describe.each(SHORTAGES)('a rename that fails for some seconds (%s)', (code) => 
       heal()
       world.run(3_000_000)
       fill(log, 70)
-      world.ask<void>((done) => directory.checkpoint(done))
+      world.awaitCall<void>((done) => directory.checkpoint(done))
       world.run(3_000_000)
       expect(reports.error).toBeNull()
-      world.ask<void>((done) => directory.close(done))
+      world.awaitCall<void>((done) => directory.close(done))
       const next = openDirectory(new SimWorld(2, world.disk), { flushMode, observe })
       const [found] = next.found.logs
       expect([next.found.clean, next.found.damaged, found?.endOffset]).toEqual([true, [], end + 70])
@@ -194,7 +194,7 @@ describe('a lack of file handles', () => {
     for (let first = 20; first < 40; first++) {
       const { world, directory, log } = begin(1, { flushMode })
       append(log, first)
-      world.ask<void>((done) => directory.close(done))
+      world.awaitCall<void>((done) => directory.close(done))
       // The index of the last segment has some entries now.
       const next = openDirectory(new SimWorld(2, world.disk), { flushMode })
       const again = next.found.logs[0] as PartitionLog
@@ -206,13 +206,13 @@ describe('a lack of file handles', () => {
       append(again, 60)
       next.world.run(70_000_000)
       again.checkpointHighWatermark(again.durableEnd)
-      next.world.ask<void>((done) => next.directory.checkpoint(done))
+      next.world.awaitCall<void>((done) => next.directory.checkpoint(done))
       next.world.kill()
       next.world.disk.loseUnsynced()
       const last = openDirectory(new SimWorld(3, world.disk), { flushMode })
       const found = last.found.logs[0] as PartitionLog
       const search = (time: number): TimestampHit | null =>
-        last.world.ask((done) => found.offsetForTimestamp(time, done))
+        last.world.awaitCall((done) => found.offsetForTimestamp(time, done))
       const offsets = Array.from({ length: found.endOffset }, (_, at) => at)
       expect(offsets.map((at) => search(times[at] as number)?.offset)).toEqual(offsets)
     }
@@ -224,7 +224,7 @@ describe('a lack of file handles', () => {
     const heal = refuse(world, 'EMFILE', /open/, /index$/)
     fill(log, 60)
     heal()
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     expect(complaintsAbout(world.disk, '/data/topic-0')).toEqual([])
   })
 })
@@ -268,11 +268,11 @@ describe('a truncation that is refused', () => {
       const left = ALL.slice(0, log.endOffset)
       expect(offsetsOf(readAll(world, log))).toEqual(left)
       const search = (at: number): TimestampHit | null =>
-        world.ask((done) => log.offsetForTimestamp(FIRST_MS + at, done))
+        world.awaitCall((done) => log.offsetForTimestamp(FIRST_MS + at, done))
       expect(left.map((at) => search(at)?.offset)).toEqual(left)
       fill(log, 20)
       expect(reports.error).toBeNull()
-      world.ask<void>((done) => directory.close(done))
+      world.awaitCall<void>((done) => directory.close(done))
       expect(complaintsAbout(world.disk, '/data/topic-0')).toEqual([])
       const { found } = openDirectory(new SimWorld(2, world.disk))
       expect(found.logs[0]?.endOffset).toBe(left.length + 20)
@@ -302,7 +302,7 @@ it.each<FlushMode>(['fsync', 'pagecache'])(
       expect([log.logStart, log.endOffset]).toEqual([5, 9])
       world.run(3_000_000)
       expect(reports.error).toBeNull()
-      world.ask<void>((done) => directory.close(done))
+      world.awaitCall<void>((done) => directory.close(done))
       const { found } = openDirectory(new SimWorld(2, world.disk), { flushMode })
       expect([found.logs[0]?.logStart, found.logs[0]?.endOffset]).toEqual([5, 9])
     }
@@ -314,12 +314,12 @@ it('a clean stop repeats a sync that fails once for lack of room', () => {
   fill(log, 20)
   world.run(1_000_000)
   log.checkpointHighWatermark(20)
-  world.ask<void>((done) => directory.checkpoint(done))
+  world.awaitCall<void>((done) => directory.checkpoint(done))
   // The sync after this writes a checkpoint with the lower high watermark.
   log.truncate(10)
   const heal = refuse(world, 'ENOSPC', /append/, /checkpoint/)
   world.timers.after(500_000, heal)
-  world.ask<void>((done) => directory.close(done))
+  world.awaitCall<void>((done) => directory.close(done))
   expect(openDirectory(new SimWorld(2, world.disk)).found.clean).toBe(true)
 })
 
@@ -330,11 +330,11 @@ describe('a rename that fails until the process dies', () => {
       const { world, directory, log } = begin(1, { flushMode })
       const append = (epoch: number): void => {
         for (let i = 0; i < 30; i++) log.append([batchAt({ at: log.endOffset, bytes: 300, epoch })], 0)
-        world.ask<void>((done) => (log as SegmentedLog).sync.flush(done))
+        world.awaitCall<void>((done) => (log as SegmentedLog).sync.flush(done))
         log.checkpointHighWatermark(log.endOffset)
       }
       append(1)
-      world.ask<void>((done) => directory.checkpoint(done))
+      world.awaitCall<void>((done) => directory.checkpoint(done))
       append(2)
       // The checkpoints of this minute have no room for the epochs, and stop there.
       refuse(world, 'ENOSPC', /append|write/)
@@ -343,7 +343,7 @@ describe('a rename that fails until the process dies', () => {
       // A start reads from the beginning of this segment on, and so does not see the epoch of the batch before.
       const { baseOffset } = log.inspection.segments.at(-2) as LogInspection['segments'][number]
       log.truncate(baseOffset + 1)
-      world.ask<void>((done) => directory.checkpoint(done))
+      world.awaitCall<void>((done) => directory.checkpoint(done))
       world.kill()
       world.disk.fault = () => undefined
       const next = openDirectory(new SimWorld(2, world.disk), { flushMode })

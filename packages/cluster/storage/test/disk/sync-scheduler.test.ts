@@ -65,13 +65,13 @@ describe('sync rounds', () => {
     const { syncs } = scheduler(world)
     const target = new FakeTarget(world, 5000)
     const synced: number[] = []
-    const ask = (): void => syncs.sync(() => void synced.push(world.nowUs))
+    const requestSync = (): void => syncs.sync(() => void synced.push(world.nowUs))
     syncs.markDirty(target)
-    ask()
+    requestSync()
     world.run(1000)
     for (let i = 0; i < 10; i++) {
       syncs.markDirty(target)
-      ask()
+      requestSync()
     }
     world.run(100_000)
     expect([target.begun, target.finished]).toEqual([
@@ -102,16 +102,16 @@ describe('sync rounds', () => {
     targets[1]!.error = new Failure('EIO', '/x', 'failed')
     targets[2]!.error = new Failure('EIO', '/y', 'failed')
     for (const target of targets) syncs.markDirty(target)
-    const told: (IoError | null)[] = []
-    syncs.drain((error) => void told.push(error))
+    const results: (IoError | null)[] = []
+    syncs.drain((error) => void results.push(error))
     world.run(500)
-    syncs.sync((error) => void told.push(error))
+    syncs.sync((error) => void results.push(error))
     world.run(50_000)
     syncs.markDirty(targets[0]!)
-    syncs.sync((error) => void told.push(error))
+    syncs.sync((error) => void results.push(error))
     world.run(50_000)
     expect([ends, errors.map(({ path }) => path), targets[0]!.finished]).toEqual([[], ['/x'], []])
-    expect(told).toEqual([errors[0], errors[0], errors[0]])
+    expect(results).toEqual([errors[0], errors[0], errors[0]])
     expect(targets[0]!.begun.length).toBe(1)
   })
 
@@ -142,7 +142,7 @@ describe('durable reports', () => {
       const reports = new Reports()
       reports.durable = (end) => void order.push(`${partition} durable ${end}`)
       const request = { topic: 'topic', topicId: TOPIC_ID, partition, config: SMALL, startOffset: 0, events: reports }
-      return world.ask<PartitionLog>((done) => opened.directory.create(request, done))
+      return world.awaitCall<PartitionLog>((done) => opened.directory.create(request, done))
     })
     return { world, order, logs }
   }
@@ -190,7 +190,7 @@ describe('durable reports', () => {
     opened.world.run(1_000_000_000)
     expect([log.endOffset, reports.durableEnd]).toEqual([10, 7])
     const syncs = opened.world.disk.syncs
-    opened.world.ask<void>((done) => opened.directory.close(done))
+    opened.world.awaitCall<void>((done) => opened.directory.close(done))
     expect(log.durableEnd).toBe(10)
     expect(opened.world.disk.syncs).toBeGreaterThan(syncs)
   })

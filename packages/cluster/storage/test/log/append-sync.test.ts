@@ -30,7 +30,7 @@ function settled(options: Partial<LogDirectoryOptions> = {}, config: LogConfig =
     world.run(A_MOMENT_US)
     return journal.skippedBytes > before
   }
-  return { ...opened, log, reports, append }
+  return { ...opened, log, reports, append, journal }
 }
 
 function afterPowerCut(before: SimWorld, damage?: () => void): { world: SimWorld; log: PartitionLog } {
@@ -143,10 +143,27 @@ describe('the sync of a large append', () => {
     expect([log.durableEnd, directory.stalled]).toEqual([2, false])
   })
 
+  it('runs beside the previous write of the journal, and makes nothing durable before its own', () => {
+    const { world, log, journal, append } = settled()
+    world.disk.hangs = (operation) => operation === 'sync'
+    append(LARGE)
+    append(LARGE)
+    world.disk.resume()
+    world.disk.hangs = (operation) => operation === 'write'
+    world.run(A_MOMENT_US)
+    append(SMALL)
+    expect(journal.skippedBytes).toBe(2 * batchAt({ at: 0, bytes: LARGE }).length)
+    expect([world.disk.hanging.length, log.durableEnd]).toEqual([1, 0])
+    world.disk.resume()
+    world.until(() => log.durableEnd === 3)
+    const after = afterPowerCut(world)
+    expect(offsetsOf(readAll(after.world, after.log))).toEqual([0, 1, 2])
+  })
+
   it('does not wait for reads', () => {
     const { world, directory, log, append } = settled({ stallTimeoutMs: 9_000 })
     world.disk.hangs = (operation) => operation === 'read'
-    const file = directory.disk.openNow(FILE, 'read')
+    const file = directory.disk.openBlocking(FILE, 'read')
     for (let i = 0; i < 50; i++) file.read(0, new Uint8Array(1), () => {})
     expect([append(LARGE), append(SMALL), log.durableEnd]).toEqual([true, false, 2])
   })
@@ -154,7 +171,7 @@ describe('the sync of a large append', () => {
   it('gets no more time for what its segment had at the start', () => {
     const before = settled()
     before.log.append([batchAt({ at: 0, bytes: 8 << 20 })], 0)
-    before.world.ask<void>((done) => before.directory.close(done))
+    before.world.awaitCall<void>((done) => before.directory.close(done))
     const { world, directory, found } = openDirectory(new SimWorld(2, before.world.disk), { stallTimeoutMs: 9_000 })
     world.disk.hangs = (operation) => operation === 'sync'
     found.logs[0]?.append([batchAt({ at: 1, bytes: LARGE })], 0)

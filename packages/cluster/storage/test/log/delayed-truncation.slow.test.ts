@@ -2,7 +2,8 @@ import { baseOffset, leaderEpoch, nextOffset } from '@millrace/records'
 import { describe, expect, inject, it } from 'vitest'
 import type { LogDirectoryOptions, PartitionLog, TimestampHit } from '../../src/index.ts'
 import type { Journal } from '../../src/journal/journal.ts'
-import { DelayedTruncation } from '../../src/log/delayed-truncation.ts'
+import { LogTruncator } from '../../src/log/truncator.ts'
+import { plant, restore } from '../planting.ts'
 import {
   batchAt,
   createLog,
@@ -32,26 +33,26 @@ function append({ log, world }: Living, count: number, epoch: number): void {
 }
 
 /** A log of 60 records of epoch 1 in several segments, with a recovery point of 60 on disk. */
-function promised(): Living {
-  const life = begin()
-  append(life, 60, 1)
-  life.world.run(61_000_000)
-  life.world.ask<void>((done) => life.directory.checkpoint(done))
-  expect(life.world.disk.file('/data/recovery-point-offset-checkpoint').content.toString()).toContain('topic 0 60')
+function durableOffset(): Living {
+  const run = begin()
+  append(run, 60, 1)
+  run.world.run(61_000_000)
+  run.world.awaitCall<void>((done) => run.directory.checkpoint(done))
+  expect(run.world.disk.file('/data/recovery-point-offset-checkpoint').content.toString()).toContain('topic 0 60')
   // This append writes a group, after which the earlier groups of the journal are not needed.
-  append(life, 1, 1)
-  life.world.until(() => life.reports.durableEnd === 61)
-  return life
+  append(run, 1, 1)
+  run.world.until(() => run.reports.durableEnd === 61)
+  return run
 }
 
 /** The same log, truncated while the journal cannot be written. */
 function refused(): Living {
-  const life = promised()
-  life.world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
-  life.log.truncate(17)
-  life.world.run(3_000_000)
-  expect(life.world.disk.paths().some((path) => path.endsWith('.new'))).toBe(true)
-  return life
+  const run = durableOffset()
+  run.world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
+  run.log.truncate(17)
+  run.world.run(3_000_000)
+  expect(run.world.disk.paths().some((path) => path.endsWith('.new'))).toBe(true)
+  return run
 }
 
 function reopen({ world }: Living, options: Partial<LogDirectoryOptions> = {}): Living {
@@ -63,25 +64,25 @@ function reopen({ world }: Living, options: Partial<LogDirectoryOptions> = {}): 
   return { ...opened, log, reports }
 }
 
-const CRASHES: Readonly<Record<string, (life: Living, seed: number) => void>> = {
+const CRASHES: Readonly<Record<string, (run: Living, seed: number) => void>> = {
   'that loses all unsynced data': ({ world }) => world.disk.loseUnsynced(),
   'that loses a part of it': ({ world }, seed) => world.disk.crash(new TestRandom(seed)),
   'of only the process': ({ world }, seed) => world.disk.killProcess(new TestRandom(seed)),
 }
 
-const CUTS: Readonly<Record<string, (life: Living) => void>> = {
+const CUTS: Readonly<Record<string, (run: Living) => void>> = {
   'within a segment': ({ log }) => log.truncate(17),
   'at the start of a segment': ({ log }) => log.truncate(log.inspection.segments[2]!.baseOffset),
   'of all': ({ log }) => log.truncate(0),
-  'followed by a lower one in the same turn': (life) => {
-    life.log.truncate(41)
-    append(life, 3, 2)
-    life.log.truncate(17)
+  'followed by a lower one in the same turn': (run) => {
+    run.log.truncate(41)
+    append(run, 3, 2)
+    run.log.truncate(17)
   },
-  'followed by one of later records': (life) => {
-    life.log.truncate(17)
-    append(life, 20, 2)
-    life.log.truncate(23)
+  'followed by one of later records': (run) => {
+    run.log.truncate(17)
+    append(run, 20, 2)
+    run.log.truncate(23)
   },
   'followed by a restart': ({ log }) => {
     log.truncate(17)
@@ -105,18 +106,18 @@ describe.each(Object.keys(CUTS))('a truncation below the recovery point, %s,', (
   it.each(Object.keys(CRASHES))('does not look like damage after a crash %s, at any step', (crash) => {
     let ended = false
     for (let step = 0; !ended; step += STRIDE) {
-      const life = promised()
-      CUTS[cut]?.(life)
-      const kept = life.log.endOffset
-      life.log.checkpointHighWatermark(Math.min(kept, 10))
-      append(life, 25, 3)
+      const run = durableOffset()
+      CUTS[cut]?.(run)
+      const kept = run.log.endOffset
+      run.log.checkpointHighWatermark(Math.min(kept, 10))
+      append(run, 25, 3)
       // A checkpoint is under way that has read the old state of the log.
-      if (step % 2 === 0) life.directory.checkpoint(() => undefined)
-      for (let i = 0; i < step && !ended; i++) ended = !life.world.step() || life.world.nowUs > 61_500_000
-      const reported = life.reports.generation === life.log.generation ? life.reports.durableEnd : 0
-      life.world.kill()
-      CRASHES[crash]?.(life, step)
-      const after = reopen(life)
+      if (step % 2 === 0) run.directory.checkpoint(() => undefined)
+      for (let i = 0; i < step && !ended; i++) ended = !run.world.step() || run.world.nowUs > 61_500_000
+      const reported = run.reports.generation === run.log.generation ? run.reports.durableEnd : 0
+      run.world.kill()
+      CRASHES[crash]?.(run, step)
+      const after = reopen(run)
       checkContent(after, kept, reported)
       after.world.kill()
       after.world.disk.loseUnsynced()
@@ -126,21 +127,21 @@ describe.each(Object.keys(CUTS))('a truncation below the recovery point, %s,', (
 })
 
 it('a checkpoint while a truncation waits for the journal leaves the epochs of the old records', () => {
-  const life = begin()
-  for (const epoch of [1, 2, 3]) append(life, 20, epoch)
-  life.world.run(61_000_000)
-  life.world.ask<void>((done) => life.directory.checkpoint(done))
-  life.world.disk.fault = (operation, path) =>
+  const run = begin()
+  for (const epoch of [1, 2, 3]) append(run, 20, epoch)
+  run.world.run(61_000_000)
+  run.world.awaitCall<void>((done) => run.directory.checkpoint(done))
+  run.world.disk.fault = (operation, path) =>
     (operation === 'write' && path.includes('journal')) || (operation === 'open' && path.includes('recovery-point'))
       ? 'ENOSPC'
       : undefined
-  life.log.truncate(17)
-  life.directory.checkpoint(() => undefined)
-  life.world.run(1_000_000)
-  life.world.kill()
-  life.world.disk.fault = () => undefined
-  life.world.disk.loseUnsynced()
-  const { log, world } = reopen(life)
+  run.log.truncate(17)
+  run.directory.checkpoint(() => undefined)
+  run.world.run(1_000_000)
+  run.world.kill()
+  run.world.disk.fault = () => undefined
+  run.world.disk.loseUnsynced()
+  const { log, world } = reopen(run)
   expect(readAll(world, log).length).toBe(60)
   expect(log.epochEnd(1)).toEqual({ epoch: 1, endOffset: 20 })
   expect(log.epochEnd(2)).toEqual({ epoch: 2, endOffset: 40 })
@@ -148,11 +149,11 @@ it('a checkpoint while a truncation waits for the journal leaves the epochs of t
 
 it('a truncation during a checkpoint of the journal brings no records back that an earlier one has removed', () => {
   for (let seed = 1; seed <= 30; seed++) {
-    const life = promised()
-    life.log.truncate(50)
-    append(life, 5, 2)
-    life.world.until(() => life.reports.generation === life.log.generation && life.reports.durableEnd === 55)
-    const { journal } = life.directory as unknown as { readonly journal: Journal }
+    const run = durableOffset()
+    run.log.truncate(50)
+    append(run, 5, 2)
+    run.world.until(() => run.reports.generation === run.log.generation && run.reports.durableEnd === 55)
+    const { journal } = run.directory as unknown as { readonly journal: Journal }
     // The checkpoint waits for this creation, so that the truncation comes before its sync.
     const other = {
       topic: 'topic',
@@ -162,17 +163,17 @@ it('a truncation during a checkpoint of the journal brings no records back that 
       startOffset: 0,
       events: new Reports(),
     }
-    life.directory.create(other, () => undefined)
-    life.world.until(() => life.world.disk.has('/data/topic-1'))
+    run.directory.create(other, () => undefined)
+    run.world.until(() => run.world.disk.has('/data/topic-1'))
     Reflect.get(journal, 'checkpoints').due()
-    life.world.disk.fault = (operation, path) =>
+    run.world.disk.fault = (operation, path) =>
       operation === 'write' && path.includes('journal') ? 'ENOSPC' : undefined
-    life.log.truncate(17)
-    life.world.run(3_000_000)
-    life.world.kill()
-    life.world.disk.fault = () => undefined
-    life.world.disk.crash(new TestRandom(seed))
-    const next = reopen(life)
+    run.log.truncate(17)
+    run.world.run(3_000_000)
+    run.world.kill()
+    run.world.disk.fault = () => undefined
+    run.world.disk.crash(new TestRandom(seed))
+    const next = reopen(run)
     const log = next.found.logs.find(({ partition }) => partition === 0) as PartitionLog
     const old = readAll(next.world, log).filter((batch) => baseOffset(batch, 0) >= 50 && leaderEpoch(batch, 0) === 1)
     expect(offsetsOf(old), `seed ${seed}`).toEqual([])
@@ -181,13 +182,13 @@ it('a truncation during a checkpoint of the journal brings no records back that 
 
 describe('a truncation below the recovery point', () => {
   it('is done to the files once it is in the journal', () => {
-    const life = promised()
-    const files = life.world.disk.paths().filter((path) => path.startsWith('/data/topic-0/0'))
-    const before = new Map(files.map((path) => [path, Buffer.from(life.world.disk.file(path).content)]))
-    life.log.truncate(17)
-    append(life, 30, 2)
-    expect(offsetsOf(readAll(life.world, life.log)).length).toBe(47)
-    const again = promised()
+    const run = durableOffset()
+    const files = run.world.disk.paths().filter((path) => path.startsWith('/data/topic-0/0'))
+    const before = new Map(files.map((path) => [path, Buffer.from(run.world.disk.file(path).content)]))
+    run.log.truncate(17)
+    append(run, 30, 2)
+    expect(offsetsOf(readAll(run.world, run.log)).length).toBe(47)
+    const again = durableOffset()
     again.log.truncate(17)
     append(again, 30, 2)
     for (const [path, content] of before) expect(again.world.disk.file(path).content.equals(content)).toBe(true)
@@ -200,24 +201,24 @@ describe('a truncation below the recovery point', () => {
   })
 
   it('waits while the disk is full', () => {
-    const life = refused()
-    const { world, directory } = life
+    const run = refused()
+    const { world, directory } = run
     world.disk.fault = () => undefined
     world.run(3_000_000)
     expect(world.disk.paths().some((path) => path.endsWith('.new'))).toBe(false)
-    world.ask<void>((done) => directory.close(done))
-    expect(reopen(life).log.endOffset).toBe(17)
+    world.awaitCall<void>((done) => directory.close(done))
+    expect(reopen(run).log.endOffset).toBe(17)
   })
 
   it('stays in the journal while a later one waits for the disk', () => {
-    const life = promised()
-    const { world, log, reports } = life
+    const run = durableOffset()
+    const { world, log, reports } = run
     log.truncate(17)
-    append(life, 20, 2)
+    append(run, 20, 2)
     world.step()
     // The first truncation is being written. Its files have to wait for the second one, which the disk refuses.
     log.truncate(30)
-    append(life, 1, 3)
+    append(run, 1, 3)
     const { writes } = world.disk
     world.until(() => world.disk.writes > writes)
     world.disk.fault = (operation) => (operation === 'write' ? 'ENOSPC' : undefined)
@@ -226,20 +227,20 @@ describe('a truncation below the recovery point', () => {
     world.disk.fault = () => undefined
     world.until(() => reports.durableEnd === 31)
     world.run(2_000_000)
-    append(life, 1, 3)
+    append(run, 1, 3)
     world.until(() => reports.durableEnd === 32)
     world.kill()
     world.disk.loseUnsynced()
-    const after = reopen(life)
+    const after = reopen(run)
     const epochs = readAll(after.world, after.log).map((batch) => leaderEpoch(batch, 0))
     expect(epochs.join('')).toBe('1'.repeat(17) + '2'.repeat(13) + '33')
   })
 
   it('is done to all files although the disk becomes full in the middle', () => {
-    const life = promised()
-    const { world, log } = life
+    const run = durableOffset()
+    const { world, log } = run
     log.restart(0)
-    append(life, 60, 2)
+    append(run, 60, 2)
     let renamed = 0
     // The second new segment cannot get its name at first.
     world.disk.fault = (operation, path) =>
@@ -249,7 +250,7 @@ describe('a truncation below the recovery point', () => {
     world.run(140_000_000)
     expect(renamed).toBeGreaterThan(2)
     world.kill()
-    const after = reopen(life)
+    const after = reopen(run)
     expect(after.log.quarantined).toBeNull()
     expect(
       readAll(after.world, after.log)
@@ -259,57 +260,57 @@ describe('a truncation below the recovery point', () => {
   })
 
   it('is done by the next start, also if the log begins inside a later batch by then', () => {
-    const life = promised()
-    const { world, log, reports, directory } = life
+    const run = durableOffset()
+    const { world, log, reports, directory } = run
     world.disk.fault = (operation, path) => (operation === 'rename' && path.endsWith('.log') ? 'ENOMEM' : undefined)
     log.truncate(17)
     log.append([batchAt({ at: 17, records: 30, epoch: 2 })], 0)
     world.until(() => reports.generation === log.generation && reports.durableEnd === 47)
     log.checkpointHighWatermark(47)
     log.advanceLogStart(40)
-    world.ask<void>((done) => directory.checkpoint(done))
+    world.awaitCall<void>((done) => directory.checkpoint(done))
     world.kill()
     world.disk.fault = () => undefined
     world.disk.loseUnsynced()
-    const after = reopen(life)
+    const after = reopen(run)
     expect([after.log.quarantined, after.log.logStart, after.log.endOffset]).toEqual([null, 40, 47])
     expect(readAll(after.world, after.log).map((batch) => leaderEpoch(batch, 0))).toEqual([2])
   })
 
   it('is lost if the node crashes while the disk is full', () => {
-    const life = refused()
-    life.world.kill()
-    life.world.disk.loseUnsynced()
-    life.world.disk.fault = () => undefined
-    expect(reopen(life).log.endOffset).toBe(61)
+    const run = refused()
+    run.world.kill()
+    run.world.disk.loseUnsynced()
+    run.world.disk.fault = () => undefined
+    expect(reopen(run).log.endOffset).toBe(61)
   })
 
   it('takes the directory offline if the files cannot be changed, and is done by the next start', () => {
     for (const operation of ['rename', 'truncate']) {
-      const life = promised()
-      life.log.truncate(17)
-      append(life, 3, 2)
-      life.world.disk.fault = (called, path) => (called === operation && path.endsWith('.log') ? 'EIO' : undefined)
-      life.world.run(100_000)
-      expect(life.reports.error?.code).toBe('EIO')
-      life.world.disk.fault = () => undefined
-      life.world.kill()
-      const after = reopen(life)
+      const run = durableOffset()
+      run.log.truncate(17)
+      append(run, 3, 2)
+      run.world.disk.fault = (called, path) => (called === operation && path.endsWith('.log') ? 'EIO' : undefined)
+      run.world.run(100_000)
+      expect(run.reports.error?.code).toBe('EIO')
+      run.world.disk.fault = () => undefined
+      run.world.kill()
+      const after = reopen(run)
       expect([after.log.endOffset, after.log.quarantined]).toEqual([20, null])
       expect(readAll(after.world, after.log).map((batch) => leaderEpoch(batch, 0))[17]).toBe(2)
     }
   })
 
   it('allows searches by timestamp while it waits, and is complete after a clean shutdown', () => {
-    const life = promised()
-    life.log.truncate(17)
+    const run = durableOffset()
+    run.log.truncate(17)
     const timestamp = 1_800_000_000_000
-    life.log.append([batchAt({ at: 17, epoch: 2, timestamp })], 0)
-    append(life, 29, 2)
-    const hit = life.world.ask<TimestampHit | null>((done) => life.log.offsetForTimestamp(timestamp, done))
+    run.log.append([batchAt({ at: 17, epoch: 2, timestamp })], 0)
+    append(run, 29, 2)
+    const hit = run.world.awaitCall<TimestampHit | null>((done) => run.log.offsetForTimestamp(timestamp, done))
     expect(hit).toEqual({ offset: 17, timestamp, leaderEpoch: 2 })
-    life.world.ask<void>((done) => life.directory.close(done))
-    const after = reopen(life)
+    run.world.awaitCall<void>((done) => run.directory.close(done))
+    const after = reopen(run)
     expect([after.found.clean, after.log.endOffset]).toEqual([true, 47])
     append(after, 1, 3)
     expect(after.log.quarantined).toBeNull()
@@ -318,21 +319,21 @@ describe('a truncation below the recovery point', () => {
   it('allows searches by timestamp while its files are renamed', () => {
     const timestamp = 1_800_000_000_000
     for (let delay = 0; delay < 1500; delay += 50) {
-      const life = promised()
-      life.log.truncate(17)
-      life.log.append([batchAt({ at: 17, epoch: 2, timestamp })], 0)
-      life.world.run(delay)
-      const hit = life.world.ask<TimestampHit | null>((done) => life.log.offsetForTimestamp(timestamp, done))
+      const run = durableOffset()
+      run.log.truncate(17)
+      run.log.append([batchAt({ at: 17, epoch: 2, timestamp })], 0)
+      run.world.run(delay)
+      const hit = run.world.awaitCall<TimestampHit | null>((done) => run.log.offsetForTimestamp(timestamp, done))
       expect(hit?.offset).toBe(17)
     }
   })
 
   it('leaves no file that a later start could use by mistake', () => {
-    const life = promised()
-    life.log.truncate(17)
-    append(life, 1, 2)
-    life.world.kill()
-    const after = reopen(life)
+    const run = durableOffset()
+    run.log.truncate(17)
+    append(run, 1, 2)
+    run.world.kill()
+    const after = reopen(run)
     after.log.truncate(17)
     append(after, 2, 3)
     after.world.run(1_000_000)
@@ -341,21 +342,23 @@ describe('a truncation below the recovery point', () => {
   })
 
   it('looks like damage after the same crashes if the files are changed first', () => {
-    const right = Reflect.get(DelayedTruncation.prototype, 'afterJournal') as (
-      this: DelayedTruncation,
-    ) => (error: null) => void
-    DelayedTruncation.prototype.afterJournal = function (this: DelayedTruncation) {
-      const told = right.call(this)
-      told(null)
-      return () => undefined
-    }
+    plant(
+      LogTruncator,
+      'afterJournal',
+      (right) =>
+        function (this: never) {
+          const onJournaled = right.call(this) as (error: null) => void
+          onJournaled(null)
+          return () => undefined
+        },
+    )
     try {
-      const life = promised()
-      life.log.truncate(17)
-      life.world.kill()
-      expect(reopen(life).log.quarantined).toContain('had been synced up to')
+      const run = durableOffset()
+      run.log.truncate(17)
+      run.world.kill()
+      expect(reopen(run).log.quarantined).toContain('had been synced up to')
     } finally {
-      DelayedTruncation.prototype.afterJournal = right as typeof DelayedTruncation.prototype.afterJournal
+      restore()
     }
   })
 })
@@ -364,11 +367,11 @@ describe('records that a start recovered', () => {
   it.each(['zeros', 'the first sector of another segment'])(
     'are durable after the start, whatever the high watermark is: %s in their place is damage',
     (what) => {
-      const life = begin()
-      append(life, 5, 1)
-      life.world.run(1_000_000)
-      life.world.kill()
-      const young = reopen(life)
+      const run = begin()
+      append(run, 5, 1)
+      run.world.run(1_000_000)
+      run.world.kill()
+      const young = reopen(run)
       expect(young.log.endOffset).toBe(5)
       young.world.kill()
       const { content } = young.world.disk.file(FIRST)

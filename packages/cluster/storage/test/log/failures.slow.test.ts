@@ -119,7 +119,7 @@ describe('a disk that fills up', () => {
     world.run(6_000_000)
     expect(directory.full).toBe(true)
     log.truncate(10)
-    world.ask<void>((done) => directory.checkpoint(done))
+    world.awaitCall<void>((done) => directory.checkpoint(done))
     expect(log.endOffset).toBe(10)
   })
 })
@@ -146,7 +146,7 @@ describe('a lack of file handles or memory', () => {
     world.run(70_000_000)
     const events = world.lines.map(({ event }) => event).filter((event) => event.startsWith('writes to /data'))
     expect(events).toEqual([expect.stringContaining('because the system is out of'), 'writes to /data succeed again'])
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const { found } = openDirectory(new SimWorld(2, world.disk))
     expect([found.clean, found.damaged, found.logs[0]?.endOffset]).toEqual([true, [], 280])
   })
@@ -164,7 +164,7 @@ describe('a write of the journal, or a sync, that fails', () => {
   it('takes the directory offline, reports it to every log, and is not tried again', () => {
     const { world, directory, log, reports } = fresh()
     const other = new Reports()
-    const second = world.ask<PartitionLog>((done) =>
+    const second = world.awaitCall<PartitionLog>((done) =>
       directory.create(
         { topic: 'topic', topicId: TOPIC_ID, partition: 1, config: SMALL, startOffset: 0, events: other },
         done,
@@ -179,8 +179,8 @@ describe('a write of the journal, or a sync, that fails', () => {
     const calls = [world.disk.syncs, world.disk.writes]
     expect(() => second.append([batchAt({ at: 0 })], 0)).toThrow('the log directory is offline')
     expect(() => log.append([batchAt({ at: 1 })], 0)).toThrow('the log directory is offline')
-    expect(() => world.ask<void>((done) => directory.checkpoint(done))).toThrow('EIO')
-    expect(() => world.ask<void>((done) => directory.close(done))).toThrow('EIO')
+    expect(() => world.awaitCall<void>((done) => directory.checkpoint(done))).toThrow('EIO')
+    expect(() => world.awaitCall<void>((done) => directory.close(done))).toThrow('EIO')
     world.run(100_000)
     expect([world.disk.syncs, world.disk.writes]).toEqual(calls)
     expect(world.disk.has('/data/.kafka_cleanshutdown')).toBe(false)
@@ -210,11 +210,11 @@ describe('a write of the journal, or a sync, that fails', () => {
   it('of a checkpoint does the same, unless the disk is only full', () => {
     const { world, directory, reports } = fresh()
     let heal = failing(world, 'append', 'ENOSPC', /checkpoint/)
-    expect(() => world.ask<void>((done) => directory.checkpoint(done))).toThrow('ENOSPC')
+    expect(() => world.awaitCall<void>((done) => directory.checkpoint(done))).toThrow('ENOSPC')
     expect(reports.error).toBeNull()
     heal()
     heal = failing(world, 'sync', 'EIO', /checkpoint/)
-    expect(() => world.ask<void>((done) => directory.checkpoint(done))).toThrow('EIO')
+    expect(() => world.awaitCall<void>((done) => directory.checkpoint(done))).toThrow('EIO')
     heal()
     expect(reports.error?.code).toBe('EIO')
   })
@@ -234,7 +234,7 @@ describe('a read that fails', () => {
     const { world, log } = fresh()
     filler(log, 40)
     const heal = failing(world, 'open', 'EMFILE')
-    expect(() => world.ask<LogSlice>((done) => log.read(0, 100, 100, done))).toThrow('EMFILE')
+    expect(() => world.awaitCall<LogSlice>((done) => log.read(0, 100, 100, done))).toThrow('EMFILE')
     heal()
     expect(readAll(world, log).length).toBe(40)
   })
@@ -243,7 +243,7 @@ describe('a read that fails', () => {
     const { world, log, reports } = fresh()
     filler(log, 5)
     world.disk.file('/data/topic-0/00000000000000000000.log').content.fill(0xff, 8, 12)
-    expect(() => world.ask<LogSlice>((done) => log.read(0, 100, 100, done))).toThrow('quarantined')
+    expect(() => world.awaitCall<LogSlice>((done) => log.read(0, 100, 100, done))).toThrow('quarantined')
     expect(log.quarantined).toContain('at byte 0')
     expect(reports.rot).toBe(log.quarantined)
     expect(() => log.append([batchAt({ at: 10 })], 0)).toThrow('quarantined')
@@ -255,8 +255,9 @@ describe('a read that fails', () => {
     const { content } = world.disk.file('/data/topic-0/00000000000000000000.log')
     const second = batchAt({ at: 0, records: 2, bytes: 300 }).length
     content[second + 100]! ^= 0x04
-    const proven = (from: number): LogSlice => world.ask<LogSlice>((done) => log.readProven(from, 1 << 20, 100, done))
-    expect(() => proven(0)).toThrow('quarantined')
+    const readVerified = (from: number): LogSlice =>
+      world.awaitCall<LogSlice>((done) => log.readVerified(from, 1 << 20, 100, done))
+    expect(() => readVerified(0)).toThrow('quarantined')
     expect(log.quarantined).toContain('does not match its CRC')
   })
 
@@ -269,7 +270,7 @@ describe('a read that fails', () => {
     filler(log, 8)
     const { content } = world.disk.file('/data/topic-0/00000000000000000000.log')
     content[3 * batchAt({ at: 0, records: 2, bytes: 300 }).length + at] = value
-    const read = (from: number): LogSlice => world.ask<LogSlice>((done) => log.read(from, 1 << 20, 100, done))
+    const read = (from: number): LogSlice => world.awaitCall<LogSlice>((done) => log.read(from, 1 << 20, 100, done))
     expect(read(0).nextOffset).toBe(6)
     expect(() => read(6)).toThrow('quarantined')
     expect(log.quarantined).toContain(problem)
@@ -278,12 +279,12 @@ describe('a read that fails', () => {
   it('because the log contradicts even a rebuilt index quarantines the log', () => {
     const { world, directory, log } = fresh()
     filler(log, 40)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const { content } = world.disk.file('/data/topic-0/00000000000000000000.log')
     content.fill(0, 300, 1100)
     const { world: later, found } = openDirectory(new SimWorld(2, world.disk), { tailCacheBytes: 0 })
     const opened = found.logs[0] as PartitionLog
-    expect(() => later.ask<LogSlice>((done) => opened.read(4, 100, 100, done))).toThrow('EIO')
+    expect(() => later.awaitCall<LogSlice>((done) => opened.read(4, 100, 100, done))).toThrow('EIO')
     expect(opened.quarantined).toContain('00000000000000000000.log')
   })
 
@@ -293,7 +294,7 @@ describe('a read that fails', () => {
   ])('because a file in the middle of the log is %s one, quarantines the log and skips nothing', (_, lost) => {
     const { world, directory, log } = fresh()
     filler(log, 60)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const segments = world.disk.paths().filter((path) => /^\/data\/topic-0\/\d+\.log$/.test(path))
     expect(segments.length).toBeGreaterThan(3)
     const gone = segments.toSorted()[lost] as string
@@ -302,9 +303,9 @@ describe('a read that fails', () => {
     const { world: later, found } = openDirectory(new SimWorld(2, world.disk), { tailCacheBytes: 0 })
     const opened = found.logs[0] as PartitionLog
     const hole = Number(/(\d+)\.log$/.exec(gone)?.[1])
-    const first = later.ask<LogSlice>((done) => opened.read(0, 1 << 20, 1_000, done))
+    const first = later.awaitCall<LogSlice>((done) => opened.read(0, 1 << 20, 1_000, done))
     expect(first.nextOffset).toBeLessThanOrEqual(hole)
-    expect(() => later.ask<LogSlice>((done) => opened.read(hole, 1 << 20, 1_000, done))).toThrow('quarantined')
+    expect(() => later.awaitCall<LogSlice>((done) => opened.read(hole, 1 << 20, 1_000, done))).toThrow('quarantined')
     expect(opened.quarantined).toMatch(new RegExp(`offset \\d+ instead of ${hole}, at byte 0`))
   })
 
@@ -322,9 +323,9 @@ describe('a read that fails', () => {
       startOffset: 0,
       events: new Reports(),
     }
-    const other = world.ask<PartitionLog>((done) => directory.create(request, done))
+    const other = world.awaitCall<PartitionLog>((done) => directory.create(request, done))
     for (const each of [log, other]) filler(each, 5)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const path = '/data/topic-0/00000000000000000000.log'
     world.disk.put(path, damage(Uint8Array.from(world.disk.file(path).content)))
     world.disk.drop(SIZES)
@@ -342,10 +343,10 @@ describe('a read that fails', () => {
     const { world, directory, log } = fresh()
     filler(log, 30)
     log.advanceLogStart(20)
-    expect(() => world.ask<LogSlice>((done) => log.read(19, 100, 100, done))).toThrow('ENOENT')
+    expect(() => world.awaitCall<LogSlice>((done) => log.read(19, 100, 100, done))).toThrow('ENOENT')
     expect(log.read(20, 100, 20, () => undefined)).toEqual({ parts: [], bytes: 0, nextOffset: 20 })
-    world.ask<void>((done) => directory.close(done))
-    expect(() => world.ask<LogSlice>((done) => log.read(20, 100, 100, done))).toThrow('ECLOSED')
+    world.awaitCall<void>((done) => directory.close(done))
+    expect(() => world.awaitCall<LogSlice>((done) => log.read(20, 100, 100, done))).toThrow('ECLOSED')
   })
 })
 
@@ -413,7 +414,7 @@ describe('a directory that fails', () => {
     log.checkpointHighWatermark(80)
     failing(world, 'open', 'EIO', /log-start-offset-checkpoint/)
     log.advanceLogStart(50)
-    expect(() => world.ask<void>((done) => directory.close(done))).toThrow('EIO')
+    expect(() => world.awaitCall<void>((done) => directory.close(done))).toThrow('EIO')
   })
 })
 
@@ -428,7 +429,7 @@ describe('after a clean stop', () => {
   ])('a start finds that a log has lost %s', (_what, at, change) => {
     const { world, directory, log } = fresh()
     filler(log, 60)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     const segments = world.disk.paths().filter((path) => /^\/data\/topic-0\/\d+\.log$/.test(path))
     const path = segments.toSorted().at(at) as string
     if (change === null) world.disk.drop(path)
@@ -440,7 +441,7 @@ describe('after a clean stop', () => {
   it('a start knows nothing of the sizes at an earlier one', () => {
     const { world, directory, log } = fresh()
     filler(log, 5)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     expect(world.disk.paths()).toContain(SIZES)
     openDirectory(new SimWorld(2, world.disk))
     expect(world.disk.paths()).not.toContain(SIZES)

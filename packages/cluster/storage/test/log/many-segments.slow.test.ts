@@ -18,7 +18,7 @@ function aged(count = SEGMENTS): Opened & { log: PartitionLog } {
   const first = openDirectory(new SimWorld(1))
   const { disk } = first.world
   createLog(first, CONFIG, FIRST)
-  first.world.ask<void>((done) => first.directory.close(done))
+  first.world.awaitCall<void>((done) => first.directory.close(done))
   for (let at = 0; at < count; at++) {
     const time = Buffer.alloc(12)
     time.writeBigInt64BE(BigInt(T0 + at))
@@ -39,38 +39,40 @@ function aged(count = SEGMENTS): Opened & { log: PartitionLog } {
 }
 
 /** Runs the action and ten seconds after it. Returns the most calls of the disk in one callback. */
-function mostCallsAtOnce(world: SimWorld, act: () => void): number {
+function maxCallsPerTurn(world: SimWorld, act: () => void): number {
   let calls = 0
-  let most = 0
-  const count = (): undefined => void (most = Math.max(most, ++calls))
+  let max = 0
+  const count = (): undefined => void (max = Math.max(max, ++calls))
   const remove = world.disk.remove.bind(world.disk)
   world.disk.fault = count
   world.disk.remove = (path, done) => count() ?? remove(path, done)
   act()
   for (const endUs = world.nowUs + 10_000_000; world.nowUs < endUs; world.step()) calls = 0
-  return most
+  return max
 }
 
 const filesOf = (world: SimWorld): string[] => world.disk.paths().filter((path) => /\d{20}\./.test(path))
 
 it('a search by time passes thousands of segments, and reads their indexes only once', () => {
   const { world, log } = aged(4000)
-  expect(world.ask<TimestampHit | null>((done) => log.maxTimestamp(done))?.offset).toBe(FIRST + 3999)
+  expect(world.awaitCall<TimestampHit | null>((done) => log.maxTimestamp(done))?.offset).toBe(FIRST + 3999)
   let calls = 0
   world.disk.fault = () => void calls++
-  expect(world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(T0 + 3998, done))?.offset).toBe(FIRST + 3998)
+  expect(world.awaitCall<TimestampHit | null>((done) => log.offsetForTimestamp(T0 + 3998, done))?.offset).toBe(
+    FIRST + 3998,
+  )
   expect(calls).toBeLessThan(100)
 })
 
 it('new settings look for missing indexes in steps, and create them', () => {
   const { world, directory } = aged(600)
-  world.ask<void>((done) => directory.close(done))
+  world.awaitCall<void>((done) => directory.close(done))
   const path = `/data/topic-0/${segmentFileName(FIRST + 598, 'index')}`
   world.disk.drop(path)
   const opened = openDirectory(new SimWorld(3, world.disk))
   using _ = overrideLimits({ backgroundSteps: 8 })
   opened.world.run(1_000_000)
-  using looks = vi.spyOn(SegmentIndex.prototype, 'isLost', 'get')
+  using looks = vi.spyOn(SegmentIndex.prototype, 'needsRebuild', 'get')
   opened.found.logs[0]?.configure(CONFIG)
   expect(looks.mock.calls.length).toBeLessThan(20)
   opened.world.run(1_000_000)
@@ -102,7 +104,7 @@ describe('a log with many segments', () => {
     ['its deletion', ({ directory, log }) => directory.delete(log), 0],
   ])('touches few files in each callback of %s', (_, act, left) => {
     const one = aged()
-    expect(mostCallsAtOnce(one.world, () => act(one))).toBeLessThan(SEGMENTS / 2)
+    expect(maxCallsPerTurn(one.world, () => act(one))).toBeLessThan(SEGMENTS / 2)
     expect(filesOf(one.world).filter((path) => path.endsWith('.log'))).toHaveLength(left)
     expect(filesOf(one.world).length).toBeLessThanOrEqual(4 * left)
   })
@@ -114,7 +116,7 @@ describe('a log with many segments', () => {
     const { log, reports } = createLog(opened, { ...SMALL, segmentBytes: 1 }, 1000)
     for (let at = 1000; at < 1040; at++) log.append([batchAt({ at })], T0)
     world.run(2_000_000)
-    world.ask<void>((done) => directory.checkpoint(done))
+    world.awaitCall<void>((done) => directory.checkpoint(done))
     // A sync ends before all files are renamed.
     world.disk.fault = (operation) => void (operation === 'rename' && (world.nowUs += 10_000))
     log.restart(5)
@@ -129,12 +131,12 @@ describe('a log with many segments', () => {
   it('is not read again after a clean stop in the middle of a long deletion', () => {
     const { world, directory, log } = aged()
     log.advanceLogStart(END - 2)
-    world.ask<void>((done) => directory.close(done))
+    world.awaitCall<void>((done) => directory.close(done))
     world.kill()
     const later = new SimWorld(3, world.disk)
     const read: string[] = []
     later.disk.fault = (operation, path) => void (operation === 'read' && path.endsWith('.log') && read.push(path))
-    const [found] = later.ask<OpenedLogs>((done) => directoryOf(later).open(done)).logs
+    const [found] = later.awaitCall<OpenedLogs>((done) => directoryOf(later).open(done)).logs
     later.run(1_000_000)
     expect([found?.logStart, found?.endOffset, read]).toEqual([END - 2, END, []])
     expect(filesOf(later).filter((path) => path.includes('.log'))).toHaveLength(2)

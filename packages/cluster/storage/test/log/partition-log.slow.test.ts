@@ -24,14 +24,14 @@ describe('a log', () => {
     const opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
     const { log } = createLog(opened, { ...SMALL, segmentBytes: 2 ** 30, indexIntervalBytes: 2 ** 31 - 1 })
     for (let at = 0; at < 40; at++) log.append([batchAt({ at, bytes: 2 ** 20 })], 0)
-    let most = 0
+    let max = 0
     const take = (bytes: number): Uint8Array => {
-      most = Math.max(most, bytes)
+      max = Math.max(max, bytes)
       return new Uint8Array(bytes)
     }
-    const slice = opened.world.ask<LogSlice>((done) => void log.read(35, 1000, 40, done, { take }))
+    const slice = opened.world.awaitCall<LogSlice>((done) => void log.read(35, 1000, 40, done, { take }))
     expect([offsetsOf(slice.parts), slice.nextOffset]).toEqual([[35], 36])
-    expect(most).toBeLessThan(10 * 2 ** 20)
+    expect(max).toBeLessThan(10 * 2 ** 20)
   })
 
   it('returns appended records from memory and from disk, over many segments', () => {
@@ -51,7 +51,7 @@ describe('a log', () => {
     const { log, reports } = createLog(opened)
     fill(log, world, 50)
     world.until(() => reports.durableEnd === 100)
-    world.ask<void>((done) => opened.directory.close(done))
+    world.awaitCall<void>((done) => opened.directory.close(done))
     const again = new SimWorld(3, world.disk)
     const readsBefore = world.disk.reads
     const reopened = openDirectory(again)
@@ -76,7 +76,7 @@ describe('a log', () => {
     log.advanceLogStart(10)
     log.truncate(10)
     world.until(() => reports.generation === 1)
-    world.ask<void>((done) => opened.directory.close(done))
+    world.awaitCall<void>((done) => opened.directory.close(done))
     const again = new SimWorld(22, world.disk)
     const found = openDirectory(again).found.logs[0]!
     found.configure(SMALL)
@@ -98,7 +98,7 @@ describe('a log', () => {
       expect(log.inspection.segments.map(({ baseOffset: base }) => base)).toEqual([18])
       expect(offsetsOf(readAll(world, log))).toEqual([18, 23])
       world.until(() => reports.durableEnd === 24)
-      if (end === 'clean stop') world.ask<void>((done) => opened.directory.close(done))
+      if (end === 'clean stop') world.awaitCall<void>((done) => opened.directory.close(done))
       else {
         world.kill()
         world.disk.crash(world.random)

@@ -27,7 +27,7 @@ function numbers(end: number): number[] {
 
 function names({ world }: Opened): string[] {
   return world
-    .ask<readonly { name: string }[]>((done) => world.disk.list(DIR, done))
+    .awaitCall<readonly { name: string }[]>((done) => world.disk.list(DIR, done))
     .map(({ name }) => name)
     .filter((name) => name.endsWith('.snapshot'))
     .toSorted()
@@ -38,7 +38,7 @@ function nameOf(offset: number): string {
 }
 
 function stop({ world, directory }: Opened): void {
-  world.ask<void>((done) => directory.close(done))
+  world.awaitCall<void>((done) => directory.close(done))
 }
 
 function reopen(
@@ -52,8 +52,8 @@ function reopen(
 }
 
 function write({ world }: Opened, name: string, content: Uint8Array): void {
-  const file = world.disk.openNow(`${DIR}/${name}`, 'create')
-  file.appendNow([content])
+  const file = world.disk.openBlocking(`${DIR}/${name}`, 'create')
+  file.appendBlocking([content])
   file.close(() => undefined)
 }
 
@@ -100,7 +100,7 @@ describe('producer snapshots', () => {
       append(opened.log, 10)
       stop(opened)
       if (content !== null) write(opened, nameOf(10), content)
-      else opened.world.ask<void>((done) => opened.world.disk.remove(`${DIR}/${nameOf(10)}`, done))
+      else opened.world.awaitCall<void>((done) => opened.world.disk.remove(`${DIR}/${nameOf(10)}`, done))
       const { log } = reopen(opened)
       expect(listOfLog(log)).toMatchObject({ offsets: numbers(10), loaded: 1, replayed: 2 })
     }
@@ -110,7 +110,8 @@ describe('producer snapshots', () => {
     const opened = withLog()
     append(opened.log, 10)
     stop(opened)
-    for (const name of names(opened)) opened.world.ask<void>((done) => opened.world.disk.remove(`${DIR}/${name}`, done))
+    for (const name of names(opened))
+      opened.world.awaitCall<void>((done) => opened.world.disk.remove(`${DIR}/${name}`, done))
     const again = reopen(opened)
     expect(listOfLog(again.log)).toMatchObject({ offsets: numbers(10), loaded: 0, replayed: 10 })
     stop(again)
@@ -121,7 +122,7 @@ describe('producer snapshots', () => {
     const opened = withLog()
     append(opened.log, 10)
     opened.world.run(100_000)
-    opened.world.ask<void>((done) => opened.directory.checkpoint(done))
+    opened.world.awaitCall<void>((done) => opened.directory.checkpoint(done))
     const wrong = new BatchList()
     wrong.appended(batchAt({ at: 3 }), 0)
     write(opened, nameOf(9), wrong.snapshot())
@@ -214,7 +215,7 @@ describe('a log whose batches cannot be read again', () => {
     const opened = withLog()
     append(opened.log, 3)
     stop(opened)
-    opened.world.ask<void>((done) => opened.world.disk.remove(`${DIR}/${nameOf(3)}`, done))
+    opened.world.awaitCall<void>((done) => opened.world.disk.remove(`${DIR}/${nameOf(3)}`, done))
     const file = opened.world.disk.file(`${DIR}/${'0'.repeat(20)}.log`)
     file.volatile.fill(0, 0, 200)
     const { log, found } = reopen(opened)

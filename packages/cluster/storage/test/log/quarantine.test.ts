@@ -11,7 +11,7 @@ function commit({ world, directory }: Opened, log: PartitionLog, count: number):
   for (let left = count; left > 0; left--) log.append([batchAt({ at: log.endOffset, bytes: 400 })], 0)
   world.run(100_000)
   log.checkpointHighWatermark(log.endOffset)
-  world.ask<void>((done) => directory.checkpoint(done))
+  world.awaitCall<void>((done) => directory.checkpoint(done))
 }
 
 describe('what a quarantine has found', () => {
@@ -24,10 +24,10 @@ describe('what a quarantine has found', () => {
     commit(opened, log, 1)
     world.disk.file(FIRST_SEGMENT).overwrite(600, new Uint8Array(50))
     world.disk.fault = (_, path) => (path.includes('quarantined') ? 'EMFILE' : undefined)
-    expect(() => world.ask<LogSlice>((done) => log.readProven(0, 4096, 40, done))).toThrow(/CRC/)
+    expect(() => world.awaitCall<LogSlice>((done) => log.readVerified(0, 4096, 40, done))).toThrow(/CRC/)
     world.run(100_000)
     world.disk.fault = () => undefined
-    world.ask<void>((done) => directory.checkpoint(done))
+    world.awaitCall<void>((done) => directory.checkpoint(done))
     world.kill()
     const segments = (): string[] => world.disk.paths().filter((path) => path.endsWith('.log'))
     const before = segments()
@@ -41,7 +41,7 @@ describe('what a quarantine has found', () => {
     const { disk } = opened.world
     const { log } = createLog(opened)
     for (let at = 0; at < 4; at++) log.append([batchAt({ at })], 0)
-    opened.world.ask<void>((done) => opened.directory.close(done))
+    opened.world.awaitCall<void>((done) => opened.directory.close(done))
     disk.put(FIRST_SEGMENT, disk.file(FIRST_SEGMENT).content.subarray(0, 300))
     let refusals = 1
     disk.fault = (_, path) => (path.includes('quarantined') && refusals-- > 0 ? 'EMFILE' : undefined)
@@ -66,8 +66,8 @@ describe('what a quarantine has found', () => {
     journal.overwrite(journal.content.lastIndexOf('MRJ1') + 300, new Uint8Array(50))
     const { world, directory, found } = openDirectory(new SimWorld(2, disk))
     expect(found.logs[0]?.quarantined).toMatch(/end at offset 2/)
-    world.ask<void>((done) => directory.close(done))
-    const outcome = world.ask<RepairOutcome>((done) => repairLog({ disk, dir: DIR, dryRun: false }, done))
+    world.awaitCall<void>((done) => directory.close(done))
+    const outcome = world.awaitCall<RepairOutcome>((done) => repairLog({ disk, dir: DIR, dryRun: false }, done))
     expect(outcome).toMatchObject({ endOffset: 5, lost: [{ from: 2, to: 5 }] })
   })
 })

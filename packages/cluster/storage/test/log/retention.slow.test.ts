@@ -143,7 +143,7 @@ describe('delete retention', () => {
 
   it.each([['.timeindex'], ['.timeindex', '.index']])('by time does not trust a wrong %s', (...lying) => {
     const was = tenSegments({ retentionMs: 200_000 })
-    was.world.ask<void>((done) => was.directory.close(done))
+    was.world.awaitCall<void>((done) => was.directory.close(done))
     for (const kind of lying) was.world.disk.file(`/data/topic-0/00000000000000000000${kind}`).content.fill(0)
     const later = openDirectory(new SimWorld(2, was.world.disk), { tailCacheBytes: 0 })
     const log = later.found.logs[0] as PartitionLog
@@ -202,7 +202,7 @@ describe('delete retention', () => {
       opened.world.run(1_000_000)
     }
     expect(log.applyRetention(8, clock.wallMs())).toBe(0)
-    opened.world.ask<void>((done) => opened.directory.close(done))
+    opened.world.awaitCall<void>((done) => opened.directory.close(done))
     const again = openDirectory(new SimWorld(2, opened.world.disk))
     const [found] = again.found.logs
     found?.configure(config)
@@ -302,9 +302,9 @@ describe('delete retention', () => {
       const { world, directory, log } = tenSegments()
       log.checkpointHighWatermark(200)
       log.advanceLogStart(47)
-      if (clean) world.ask<void>((done) => directory.close(done))
+      if (clean) world.awaitCall<void>((done) => directory.close(done))
       else {
-        world.ask<void>((done) => directory.checkpoint(done))
+        world.awaitCall<void>((done) => directory.checkpoint(done))
         world.kill()
       }
       const { found } = openDirectory(new SimWorld(2, world.disk))

@@ -1,6 +1,6 @@
 import type { Codec } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { computeCrc, encodeBatch, setBaseOffset, setMaxTimestamp, stampLogAppendTime } from '@millrace/records'
+import { computeCrc, encodeBatch, setBaseOffset, setMaxTimestamp, setLogAppendTime } from '@millrace/records'
 import type { PartitionLog, TimestampHit } from '../../src/index.ts'
 import type { SegmentedLog } from '../../src/log/partition-log.ts'
 import { batchAt, createLog, type Opened, openDirectory, SMALL } from '../log-fixture.ts'
@@ -37,7 +37,7 @@ function wandering(seed: number): Opened & { log: PartitionLog; records: Known[]
 }
 
 function search({ world }: Opened, log: PartitionLog, timestamp: number): Known | null {
-  const hit = world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(timestamp, done))
+  const hit = world.awaitCall<TimestampHit | null>((done) => log.offsetForTimestamp(timestamp, done))
   return hit === null ? null : { offset: hit.offset, timestamp: hit.timestamp }
 }
 
@@ -48,7 +48,7 @@ describe('a search by time', () => {
       const { log, records } = opened
       for (let time = T0 - 500; time < T0 + 17_000; time += 371)
         expect(search(opened, log, time)).toEqual(records.find(({ timestamp }) => timestamp >= time) ?? null)
-      const latest = opened.world.ask<TimestampHit | null>((done) => log.maxTimestamp(done))
+      const latest = opened.world.awaitCall<TimestampHit | null>((done) => log.maxTimestamp(done))
       const max = Math.max(...records.map(({ timestamp }) => timestamp))
       expect(latest).toMatchObject(records.find(({ timestamp }) => timestamp === max)!)
       expect(latest?.leaderEpoch).toBe(log.epochEnd(5)?.epoch)
@@ -61,7 +61,7 @@ describe('a search by time', () => {
     log.truncate(250)
     log.checkpointHighWatermark(200)
     log.advanceLogStart(101)
-    opened.world.ask<void>((done) => opened.directory.close(done))
+    opened.world.awaitCall<void>((done) => opened.directory.close(done))
     const again = openDirectory(new SimWorld(9, opened.world.disk), { tailCacheBytes: 0 })
     log = again.found.logs[0]!
     const records = opened.records.filter(({ offset }) => offset >= 101 && offset < log.endOffset)
@@ -86,7 +86,7 @@ describe('a search by time', () => {
             log.append([encodeBatch(records, { codec, leaderEpoch: 0, baseOffset: at })], 0)
           }
           log.advanceLogStart(start)
-          const newest = opened.world.ask<TimestampHit | null>((done) => log.maxTimestamp(done))
+          const newest = opened.world.awaitCall<TimestampHit | null>((done) => log.maxTimestamp(done))
           expect(newest).toMatchObject(newestFrom(start)!)
           for (const time of [0, 600, 1350, 1450, 1800, 2500]) {
             const offset = times.findIndex((timestamp, at) => at >= start && timestamp >= time)
@@ -111,18 +111,18 @@ describe('a search by time', () => {
       expect(hits).toHaveLength(1)
       directory.delete(log)
       world.run(10_000_000)
-      expect([delayUs, (log as SegmentedLog).services.files.count]).toEqual([delayUs, 0])
+      expect([delayUs, (log as SegmentedLog).deps.files.count]).toEqual([delayUs, 0])
     }
   })
 
   it('does not skip records that a segment gets while it is read, before the next one begins', () => {
     const before = openDirectory(new SimWorld(1))
     createLog(before).log.append([batchAt({ at: 0, timestamp: T0 })], T0)
-    before.world.ask<void>((done) => before.directory.close(done))
+    before.world.awaitCall<void>((done) => before.directory.close(done))
     const { world, found } = openDirectory(new SimWorld(2, before.world.disk))
     const log = found.logs[0] as PartitionLog
     log.configure(SMALL)
-    const hit = world.ask<TimestampHit | null>((done) => {
+    const hit = world.awaitCall<TimestampHit | null>((done) => {
       log.offsetForTimestamp(T0 + 5, done)
       for (const at of [1, 2])
         world.timers.after(0, () => log.append([batchAt({ at, bytes: 3000, timestamp: T0 + 10 })], T0))
@@ -133,10 +133,10 @@ describe('a search by time', () => {
   it('of an empty log, or one without timestamps, finds nothing', () => {
     const opened = openDirectory(new SimWorld(1))
     const { log } = createLog(opened)
-    expect([search(opened, log, 0), opened.world.ask((done) => log.maxTimestamp(done))]).toEqual([null, null])
+    expect([search(opened, log, 0), opened.world.awaitCall((done) => log.maxTimestamp(done))]).toEqual([null, null])
     const batch = encodeBatch([{ timestamp: -1, key: null, value: null }], { leaderEpoch: 0 })
     log.append([batch], T0)
-    expect([search(opened, log, 0), opened.world.ask((done) => log.maxTimestamp(done))]).toEqual([null, null])
+    expect([search(opened, log, 0), opened.world.awaitCall((done) => log.maxTimestamp(done))]).toEqual([null, null])
   })
 
   it('finds records in compressed batches without a timestamp in the header, as earlier versions stored them', () => {
@@ -166,7 +166,7 @@ describe('a search by time', () => {
         { leaderEpoch: 0 },
       )
       setBaseOffset(batch, 0, i * 3)
-      stampLogAppendTime(batch, 0, T0 + i)
+      setLogAppendTime(batch, 0, T0 + i)
       log.append([batch], T0)
     }
     expect(search(opened, log, T0 + 1)).toEqual({ offset: 3, timestamp: T0 + 1 })
@@ -182,7 +182,7 @@ describe('a search by time', () => {
       const opened = openDirectory(new SimWorld(5), { tailCacheBytes: 0 })
       const { log } = createLog(opened)
       for (let i = 0; i < 60; i++) log.append([batchAt({ at: i, bytes: 200, timestamp: T0 + i })], T0)
-      opened.world.ask<void>((done) => opened.directory.close(done))
+      opened.world.awaitCall<void>((done) => opened.directory.close(done))
       const content = Uint8Array.from(opened.world.disk.file(path).content)
       damage(content)
       opened.world.disk.put(path, content)
@@ -238,7 +238,7 @@ describe('a search by time on a full disk', () => {
     log.append([batchAt({ at: 5, timestamp: 2000 })], 0)
     world.disk.fault = (operation) => (/append|write/.test(operation) ? 'ENOSPC' : undefined)
     const find = (timestamp: number): TimestampHit | null =>
-      world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(timestamp, done))
+      world.awaitCall<TimestampHit | null>((done) => log.offsetForTimestamp(timestamp, done))
     expect(find(1003)?.offset).toBe(3)
     expect(() => find(1500)).toThrow('ENOSPC')
   })

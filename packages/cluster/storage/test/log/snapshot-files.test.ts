@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { snapshotFileName, snapshotOfName } from '../../src/disk/file-names.ts'
+import { snapshotFileName, parseSnapshotName } from '../../src/disk/file-names.ts'
 import { SnapshotFiles } from '../../src/log/snapshot-files.ts'
 
 const endsOf = (files: readonly { endOffset: number }[]): number[] => files.map(({ endOffset }) => endOffset)
@@ -8,7 +8,7 @@ it('old snapshots are thinned out, and no gap is much longer than the log after 
   const files = new SnapshotFiles()
   for (let endOffset = 1; endOffset <= 2000; endOffset++) {
     files.add({ endOffset, since: null, bytes: 1 })
-    files.delete(files.needless(0, endOffset))
+    files.delete(files.findObsolete(0, endOffset))
   }
   const ends = endsOf(files.all)
   expect(ends.length).toBeLessThan(15)
@@ -21,14 +21,33 @@ it('a snapshot below the start of the log stays while an increment needs it', ()
   files.reset(
     [10, 20, 30, 40, 50].map((endOffset) => ({ endOffset, since: endOffset % 30 === 10 ? null : endOffset - 10 })),
   )
-  expect(endsOf(files.needless(25, 0))).toEqual([])
-  expect(endsOf(files.needless(45, 0))).toEqual([30, 20, 10])
-  expect(endsOf(files.needless(0, 50))).toEqual([30, 20])
+  expect(endsOf(files.findObsolete(25, 0))).toEqual([])
+  expect(endsOf(files.findObsolete(45, 0))).toEqual([30, 20, 10])
+  expect(endsOf(files.findObsolete(0, 50))).toEqual([30, 20])
 })
 
 it('the name of an increment ends like those that earlier releases remove at their start', () => {
   const name = snapshotFileName({ endOffset: 42, since: 17 })
   expect(name).toBe('00000000000000000042.17.snapshot.new')
-  expect(snapshotOfName(name)).toEqual({ endOffset: 42, since: 17 })
-  expect(snapshotOfName('00000000000000000042.42.snapshot.new')).toBeNull()
+  expect(parseSnapshotName(name)).toEqual({ endOffset: 42, since: 17 })
+  expect(parseSnapshotName('00000000000000000042.42.snapshot.new')).toBeNull()
+})
+
+it('obsolete snapshots are the same in small portions, each of which looks at few files', () => {
+  const files = new SnapshotFiles()
+  files.reset(Array.from({ length: 5000 }, (_, at) => ({ endOffset: at + 1, since: at % 7 === 3 ? at : null })))
+  const expected = endsOf(files.findObsolete(100, 4990))
+  let looks = 0
+  for (const file of files.all) {
+    const { endOffset } = file
+    Object.defineProperty(file, 'endOffset', { get: () => (looks++, endOffset) })
+  }
+  const removed: number[] = []
+  for (let portion = 0; portion < 100; portion++) {
+    const obsolete = files.findObsolete(100, 4990, 50)
+    files.delete(obsolete)
+    removed.push(...endsOf(obsolete))
+  }
+  expect(removed).toEqual(expected)
+  expect(looks).toBeLessThan(10 * 5000)
 })

@@ -1,9 +1,17 @@
 import { codec, crcMatches, encodeGap, repairCompacted, setBaseOffset } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
+import type { SegmentedLog } from '../../src/log/partition-log.ts'
 import type { PartitionLog } from '../../src/index.ts'
 import { createLog, type Opened, openDirectory, readAll, readLog } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
-import { COMPACTED, compact, keyedBatch, recordsOf, reopen, settle } from '../compaction/compaction-fixture.ts'
+import {
+  COMPACTED,
+  compact,
+  keyedBatch,
+  recordsOf,
+  reopen,
+  commitAndCheckpoint,
+} from '../compaction/compaction-fixture.ts'
 import { EMPTY_BUT_COMPRESSED, NEWEST_MS, OVERFLOWN_HORIZON } from './spoiled-batches.ts'
 
 const LOG = '/data/topic-0/00000000000000000000.log'
@@ -37,7 +45,7 @@ describe('batches that an earlier version spoiled', () => {
   it('can be read from disk', () => {
     const { world, log } = old()
     expectReadable(readAll(world, log))
-    const late = world.ask<{ parts: readonly Uint8Array[] }>((done) => log.readProven(0, 1, 1, done))
+    const late = world.awaitCall<{ parts: readonly Uint8Array[] }>((done) => log.readVerified(0, 1, 1, done))
     expect(codec(late.parts[0]!, 0)).toBe('none')
   })
 
@@ -60,7 +68,7 @@ describe('batches that an earlier version spoiled', () => {
     const of = old()
     for (let i = 0; i < 60; i++)
       of.log.append([keyedBatch({ at: of.log.endOffset, records: [{ key: 'k', value: 'x'.repeat(60) }] })], 0)
-    settle(of, of.log)
+    commitAndCheckpoint(of, of.log)
     compact(of)
     const { content } = of.world.disk.file(LOG)
     expect(content.includes(EMPTY_BUT_COMPRESSED.subarray(17))).toBe(false)
@@ -76,7 +84,7 @@ describe('batches that an earlier version spoiled', () => {
     const spoiled = Uint8Array.from(EMPTY_BUT_COMPRESSED)
     setBaseOffset(spoiled, 0, 1)
     // As the earlier version appended it.
-    ;(log as unknown as { writer: { append(batches: Uint8Array[], nowMs: number): void } }).writer.append([spoiled], 0)
+    ;(log as SegmentedLog).write([spoiled], 0)
     of.world.run(100_000)
     of.world.kill()
     const again = reopen(of, 2)

@@ -12,7 +12,7 @@ function reopened() {
   const written = createLog(before).log
   for (let at = 0; at < 100; at++) written.append([batchAt({ at, timestamp: T0 + at })], T0)
   written.checkpointHighWatermark(100)
-  before.world.ask<void>((done) => before.directory.close(done))
+  before.world.awaitCall<void>((done) => before.directory.close(done))
   const opened = openDirectory(new SimWorld(2, before.world.disk))
   const log = opened.found.logs[0] as PartitionLog
   const reports = new Reports()
@@ -32,7 +32,7 @@ const FAULTS: Record<string, (world: SimWorld) => void> = {
 
 const READERS: Record<string, (one: Reopened) => unknown> = {
   'a fetch': ({ log }) => log.read(10, 1000, 100, () => {}),
-  replication: ({ log }) => log.readProven(10, 1000, 100, () => {}),
+  replication: ({ log }) => log.readVerified(10, 1000, 100, () => {}),
   'a search by time': ({ log }) => log.offsetForTimestamp(T0 + 10, () => {}),
   retention: ({ log }) => log.applyRetention(100, 2 * T0),
   compaction: ({ log, directory }) => {
@@ -55,7 +55,7 @@ describe.each(Object.entries(FAULTS))('a segment that %s', (_, spoil) => {
     log.attach(Object.assign(reports, { isLastCopy: () => true }))
     spoil(world)
     for (const from of [10, 11])
-      expect(() => world.ask<LogSlice>((done) => log.read(from, 1000, 100, done))).toThrow('EIO')
+      expect(() => world.awaitCall<LogSlice>((done) => log.read(from, 1000, 100, done))).toThrow('EIO')
     log.append([batchAt({ at: 100 })], T0)
     expect(offsetsOf(readAll(world, log, 1500, 50))).toHaveLength(51)
     expect([log.quarantined, reports.error]).toEqual([null, null])
@@ -66,12 +66,12 @@ describe.each(Object.entries(FAULTS))('a segment that %s', (_, spoil) => {
 it.each([
   ['at once', true],
   ['later', false],
-])('an append that is written %s finds that the last segment was shortened', (_, atOnce) => {
+])('an append that is written %s finds that the last segment was shortened', (_, writeThrough) => {
   const opened = openDirectory(new SimWorld(1))
   const { log, reports } = createLog(opened)
   log.append([batchAt({ at: 0 })], T0, true)
   opened.world.disk.file(FILE).resize(70)
-  log.append([batchAt({ at: 1 })], T0, atOnce)
+  log.append([batchAt({ at: 1 })], T0, writeThrough)
   opened.world.run(60_000_000)
   expect(reports).toMatchObject({ rot: expect.stringContaining('shorter than expected, from byte 70'), error: null })
 })

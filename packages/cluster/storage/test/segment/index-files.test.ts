@@ -26,9 +26,9 @@ function shortSegments(): { opened: Opened; log: PartitionLog } {
 
 /** Stops the directory, changes its files, and opens it again. */
 function reopened({ world, directory }: Opened, change: (remove: (path: string) => void) => void): Opened {
-  world.ask<void>((done) => directory.close(done))
+  world.awaitCall<void>((done) => directory.close(done))
   const between = new SimWorld(2, world.disk)
-  change((path) => between.ask<void>((done) => between.disk.remove(path, done)))
+  change((path) => between.awaitCall<void>((done) => between.disk.remove(path, done)))
   return openDirectory(new SimWorld(3, world.disk))
 }
 
@@ -37,7 +37,7 @@ function crashed(count: number, timestamp: (at: number) => number): Opened {
   const opened = openDirectory(new SimWorld(1))
   const { log } = createLog(opened, CONFIG)
   for (let at = 0; at < count; at++) log.append([batchAt({ at, bytes: 400, timestamp: timestamp(at) })], T0)
-  opened.world.ask<void>((done) => opened.directory.close(done))
+  opened.world.awaitCall<void>((done) => opened.directory.close(done))
   opened.world.disk.drop('/data/.kafka_cleanshutdown')
   return opened
 }
@@ -98,23 +98,23 @@ describe('the index files of a segment', () => {
     before.world.disk.put(`${DIR}/00000000000000000000.index`, new Uint8Array(8))
     before.world.disk.put(`${DIR}/00000000000000000000.timeindex`, new Uint8Array(12))
     const { world, found } = openDirectory(new SimWorld(2, before.world.disk))
-    const hit = world.ask<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(T0 + 100, done))
+    const hit = world.awaitCall<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(T0 + 100, done))
     expect(hit?.offset).toBe(0)
   })
 
   it('give the largest timestamp after a stop that could open only one of them at first', () => {
     let opened = openDirectory(new SimWorld(1))
     createLog(opened, CONFIG)
-    for (let life = 0; life < 3; life++) {
-      let refusals = life === 2 ? 1 : 0
+    for (let incarnation = 0; incarnation < 3; incarnation++) {
+      let refusals = incarnation === 2 ? 1 : 0
       opened.world.disk.fault = (_, path) => (path.endsWith('.timeindex') && refusals-- > 0 ? 'EMFILE' : undefined)
       opened = reopened(opened, () => undefined)
       const log = opened.found.logs[0] as PartitionLog
       log.configure(CONFIG)
-      for (let at = life * 10; at < life * 10 + 10; at++)
+      for (let at = incarnation * 10; at < incarnation * 10 + 10; at++)
         log.append([batchAt({ at, bytes: 400, timestamp: at === 13 ? T0 + 100 : T0 + at })], T0)
     }
-    const hit = opened.world.ask<TimestampHit | null>((done) => opened.found.logs[0]?.maxTimestamp(done))
+    const hit = opened.world.awaitCall<TimestampHit | null>((done) => opened.found.logs[0]?.maxTimestamp(done))
     expect(hit?.offset).toBe(13)
   })
 
@@ -135,12 +135,12 @@ describe('the index files of a segment', () => {
 it('an index file gets a valid size again if the entries of a failed write are truncated', () => {
   const { disk } = new SimWorld(1)
   const index = new IndexFile('/0.index', OFFSET_ENTRY_BYTES, null)
-  index.spill(disk)
+  index.flush(disk)
   pushOffsetEntry(index.tail, 4, 600)
   disk.fault = (operation) => (operation === 'append' ? 'ENOSPC' : undefined)
-  expect(() => index.spill(disk)).toThrow('ENOSPC')
+  expect(() => index.flush(disk)).toThrow('ENOSPC')
   disk.fault = () => undefined
-  index.keep(0)
-  index.spill(disk)
+  index.truncateToEntries(0)
+  index.flush(disk)
   expect([disk.file('/0.index').size, index.dirty]).toEqual([0, true])
 })

@@ -14,6 +14,17 @@ function batches(from: number, count: number, bytes: number): Uint8Array[] {
 
 const DEPTH = inject('depth')
 
+it('caches an append that is larger than a slab in slabs of the usual size', () => {
+  const { log } = createLog(openDirectory(new SimWorld(1), { tailCacheBytes: 8 << 20 }), {
+    ...SMALL,
+    segmentBytes: 8 << 20,
+  })
+  log.append(batches(0, 7, 300_000), 0)
+  const parts = log.peek(0, 8 << 20, 7)?.parts ?? []
+  expect(offsetsOf(parts)).toEqual([0, 3, 6])
+  expect(parts.map(({ buffer }) => buffer.byteLength)).toEqual([1 << 20, 1 << 20, 1 << 20])
+})
+
 describe('a reader that borrows from the tail cache', () => {
   /** A cache with slabs of 1,000 bytes, and a reader that notes what it takes. */
   function borrower() {
@@ -24,7 +35,7 @@ describe('a reader that borrows from the tail cache', () => {
         taken.push(bytes)
         return new Uint8Array(bytes)
       },
-      borrowed: (giveBack: () => void) => void loans.push(giveBack),
+      addLoan: (release: () => void) => void loans.push(release),
     }
     const tail = new LogTail(cache)
     const add = (from: number, to: number, bytes: number): void => {
@@ -79,7 +90,7 @@ describe('a reader that borrows from the tail cache', () => {
     const { loans, add, read } = borrower()
     add(0, 1, 600)
     const [first] = read(0, 1)
-    for (const giveBack of loans) giveBack()
+    for (const release of loans) release()
     add(1, 9, 600)
     expect(read(8, 9)[0]?.buffer).toBe(first?.buffer)
   })
@@ -223,11 +234,11 @@ describe('a tail whose older part was compacted', () => {
     const cache = new TailCache(8000)
     const tail = new LogTail(cache)
     for (let i = 0; i < 10; i += 2) tail.add(batches(i, 2, 200), i, i + 2)
-    tail.forgetBelow(5)
+    tail.evictBelow(5)
     expect([tail.peek(0, 1, 10), tail.peek(5, 1, 10), tail.peek(6, 1 << 20, 10)?.nextOffset]).toEqual([null, null, 10])
-    tail.forgetBelow(5)
+    tail.evictBelow(5)
     expect(tail.peek(6, 1 << 20, 10)?.nextOffset).toBe(10)
-    tail.forgetBelow(10)
+    tail.evictBelow(10)
     expect(tail.peek(9, 1, 10)).toBeNull()
     // The memory is reused without errors.
     for (let i = 10; i < 200; i += 2) {
@@ -318,7 +329,7 @@ describe('reads', () => {
     expect(readAll(opened.world, log).length).toBe(200)
     opened.world.run(1_000_000)
     expect(opened.world.disk.opened).toBeLessThanOrEqual(5)
-    opened.world.ask<void>((done) => opened.directory.close(done))
+    opened.world.awaitCall<void>((done) => opened.directory.close(done))
     opened.world.run(1_000_000)
     expect(opened.world.disk.opened).toBe(0)
   })

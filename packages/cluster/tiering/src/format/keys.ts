@@ -1,10 +1,10 @@
 import { isUuid, type Random } from '@millrace/base'
 import type { TieredPartition } from './types.ts'
 
-/** The folder that has one folder for each topic. */
-export const TOPICS_FOLDER = 'topics/'
+/** The key prefix of all topics. */
+export const TOPICS_PREFIX = 'topics/'
 
-/** The kinds of objects in a partition's folder. Each has its own subfolder. */
+/** The kinds of objects under a partition's prefix. Each has its own nested prefix. */
 export type ObjectKind = 'segment' | 'manifest' | 'page'
 
 /** The leader epoch of an object's writer, and the head version that the object was written for. */
@@ -18,36 +18,31 @@ export interface ParsedName extends ObjectOrigin {
   readonly kind: ObjectKind
 }
 
-/** Identifies a topic's folder. */
+/** Identifies a topic's prefix. */
 export type TieredTopic = Pick<TieredPartition, 'topic' | 'topicId'>
 
 const EXTENSIONS: Readonly<Record<ObjectKind, string>> = { segment: 'seg', manifest: 'json', page: 'json' }
 const NAME = /^(segment|manifest|page)s\/(\d{10})-(\d{12})-[0-9a-f]{16}\.(seg|json)$/
 const TOPIC_KEY = /^topics\/([^/~]*)~([^/]{22})\/(?:(\d+)\/(.*))?/
-/** With the ID, a folder's name must fit into the 255 bytes that file systems allow. */
+/** With the ID, this part of a key must fit into the 255 bytes that file systems allow. */
 const MAX_TOPIC_CHARACTERS = 200
 
 /** `topics/<topic>~<topic ID>/`. A very long name is shortened; only the ID identifies the topic. */
-export function topicFolder({ topic, topicId }: TieredTopic): string {
-  return `${TOPICS_FOLDER}${topic.slice(0, MAX_TOPIC_CHARACTERS)}~${topicId}/`
+export function topicPrefix({ topic, topicId }: TieredTopic): string {
+  return `${TOPICS_PREFIX}${topic.slice(0, MAX_TOPIC_CHARACTERS)}~${topicId}/`
 }
 
 /** `topics/<topic>~<topic ID>/<partition>/`. */
-export function partitionFolder(partition: TieredPartition): string {
-  return `${topicFolder(partition)}${partition.partition}/`
-}
-
-/** The subfolder with a partition's manifests. They are listed by leader epoch and version, so the last one is the newest. */
-export function manifestsFolder(partition: TieredPartition): string {
-  return `${partitionFolder(partition)}manifests/`
+export function partitionPrefix(partition: TieredPartition): string {
+  return `${topicPrefix(partition)}${partition.partition}/`
 }
 
 /** The key of an object that a head, a manifest or a page names. */
 export function objectKey(partition: TieredPartition, name: string): string {
-  return partitionFolder(partition) + name
+  return partitionPrefix(partition) + name
 }
 
-/** A unique name in a partition's folder, such as `segments/0000000003-000000000017-9f3c5a0e71b2d468.seg`. */
+/** A unique name under a partition's prefix, such as `segments/0000000003-000000000017-9f3c5a0e71b2d468.seg`. */
 export function newObjectName(kind: ObjectKind, origin: ObjectOrigin, random: Pick<Random, 'uint32'>): string {
   const epoch = String(origin.leaderEpoch).padStart(10, '0')
   const version = String(origin.version).padStart(12, '0')
@@ -62,15 +57,15 @@ export function parseObjectName(name: string): ParsedName | null {
   return { kind: kind as ObjectKind, leaderEpoch: Number(leaderEpoch), version: Number(version) }
 }
 
-/** The topic of a folder, or of any key below it; null for other keys. Its name may be shortened. */
-export function parseTopicFolder(key: string): TieredTopic | null {
+/** The topic of a prefix, or of any key below it; null for other keys. Its name may be shortened. */
+export function parseTopicPrefix(key: string): TieredTopic | null {
   const [, topic, topicId] = TOPIC_KEY.exec(key) ?? []
   return topic === undefined || topicId === undefined || !isUuid(topicId) ? null : { topic, topicId }
 }
 
-/** The inverse of `objectKey`; null for a key outside of the partitions' folders. The name of a partition's folder itself is empty. */
+/** The inverse of `objectKey`; null for a key outside of the partitions' prefixes. The name of a partition's prefix itself is empty. */
 export function parseObjectKey(key: string): (TieredPartition & { readonly name: string }) | null {
-  const topic = parseTopicFolder(key)
+  const topic = parseTopicPrefix(key)
   const [, , , partition, name] = TOPIC_KEY.exec(key) ?? []
   return topic === null || name === undefined ? null : { ...topic, partition: Number(partition), name }
 }

@@ -45,13 +45,19 @@ export function decodePage(bytes: Uint8Array, key = 'page'): readonly RemoteSegm
 }
 
 /** What a head says about the manifest that is stored under `name`. */
-export function extentOf({ pages, segments, endOffset, lastEpoch }: Manifest, name: string): TierExtent {
+export function manifestExtent({ pages, segments, endOffset, lastEpoch }: Manifest, name: string): TierExtent {
   const count = pages.reduce((sum, page) => sum + page.segments, segments.length)
-  return { manifest: name, endOffset, lastEpoch, bytes: bytesOf(pages) + bytesOf(segments), segments: count }
+  return {
+    manifest: name,
+    endOffset,
+    lastEpoch,
+    bytes: totalSpanBytes(pages) + totalSpanBytes(segments),
+    segments: count,
+  }
 }
 
 /** The size of the record batches of all spans. */
-export function bytesOf(spans: readonly Pick<RemoteSpan, 'bytes'>[]): number {
+export function totalSpanBytes(spans: readonly Pick<RemoteSpan, 'bytes'>[]): number {
   return spans.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
@@ -65,10 +71,10 @@ function decode<T>(
   read: (content: Fields) => T,
 ): T {
   try {
-    const { format, crc32c: checksum, [kind]: content } = fieldsOf(JSON.parse(new TextDecoder().decode(bytes)))
+    const { format, crc32c: checksum, [kind]: content } = asFields(JSON.parse(new TextDecoder().decode(bytes)))
     check(format === FORMAT, `it has format ${JSON.stringify(format)}, and this release reads only format ${FORMAT}`)
-    check(checksum === crc32c(jsonBytes(fieldsOf(content))), 'its checksum does not match')
-    return read(fieldsOf(content))
+    check(checksum === crc32c(jsonBytes(asFields(content))), 'its checksum does not match')
+    return read(asFields(content))
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
     throw new IoError('EIO', key, `invalid ${kind}: ${error.message}`)
@@ -80,7 +86,7 @@ function checkSpans(spans: unknown, kind: ObjectKind, from: number): number {
   check(Array.isArray(spans), `it has no list of ${kind}s`)
   let end = from
   for (const span of spans as RemoteSpan[]) {
-    checkNumbers(fieldsOf(span), kind)
+    checkNumbers(asFields(span), kind)
     check(typeof span.name === 'string' && parseObjectName(span.name)?.kind === kind, `a ${kind} has an invalid name`)
     check(span.baseOffset >= end && span.endOffset > span.baseOffset, `the offsets of ${span.name} are out of order`)
     end = span.endOffset
@@ -92,7 +98,7 @@ function checkNumbers(fields: Fields, kind: ObjectKind): void {
   for (const name of NUMBERS[kind]) check(typeof fields[name] === 'number', `${name} of a ${kind} is not a number`)
 }
 
-function fieldsOf(value: unknown): Fields {
+function asFields(value: unknown): Fields {
   check(typeof value === 'object' && value !== null, 'an object is missing')
   return value as Fields
 }

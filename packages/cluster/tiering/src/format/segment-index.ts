@@ -4,7 +4,7 @@ import { crc32c, readInt32, readInt64, readUint32, writeInt32, writeInt64 } from
 /** The size of an entry in both tables. */
 export const ENTRY_BYTES = 32
 
-/** A place between two batches of a segment object. */
+/** A position between two batches of a segment object. */
 export interface Boundary {
   readonly offset: number
   readonly position: number
@@ -81,7 +81,7 @@ export class SegmentIndex {
   }
 
   /** Checks the bytes of `range`. `path` names them in the error. */
-  damageIn(bytes: Uint8Array, path: string): IoError | null {
+  findCorruption(bytes: Uint8Array, path: string): IoError | null {
     const { at, bytes: expected } = this.range
     if (bytes.length !== expected) return new IoError('EIO', path, `got ${bytes.length} bytes instead of ${expected}`)
     for (let block = 0; block < this.blocks; block++) {
@@ -106,7 +106,7 @@ export class SegmentIndex {
   }
 
   /** The index of the blocks `[from, below)`. It shares no memory with this one. */
-  part(from: number, below: number): SegmentIndex {
+  slice(from: number, below: number): SegmentIndex {
     const start = { offset: this.offsetOf(from), position: this.positionOf(from) }
     const blocks = new Uint8Array(this.blockTable.subarray(from * ENTRY_BYTES, below * ENTRY_BYTES))
     return new SegmentIndex(start, blocks, encodeAborted(this.abortedWithin(start.offset, this.offsetOf(below))))

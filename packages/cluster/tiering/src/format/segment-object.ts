@@ -1,12 +1,12 @@
 // A segment object: record batches, the table of blocks, the table of aborted transactions, and a footer.
 // docs/internals/tiered-storage.md has the layout.
-import { assert, gathered, IoError, LIMITS, uuidFromBytes, uuidToBytes } from '@millrace/base'
+import { assert, concatBytes, IoError, LIMITS, uuidFromBytes, uuidToBytes } from '@millrace/base'
 import {
   baseOffset,
   continueCrc32c,
   crc32c,
   leaderEpoch,
-  newestOf,
+  batchMaxTimestamp,
   nextOffset,
   readInt32,
   readInt64,
@@ -68,7 +68,7 @@ export class SegmentObjectWriter {
     const { blocks, identity, bytes } = this
     const last = blocks.at(-1)
     assert(last !== undefined, 'a segment object has at least one batch')
-    const trailer = gathered([encodeBlocks(blocks), encodeAborted(aborted), new Uint8Array(FOOTER_BYTES)])
+    const trailer = concatBytes([encodeBlocks(blocks), encodeAborted(aborted), new Uint8Array(FOOTER_BYTES)])
     const at = trailer.length - FOOTER_BYTES
     uuidToBytes(identity.topicId, trailer, at + FOOTER.topicId)
     writeInt32(trailer, at + FOOTER.partition, identity.partition)
@@ -91,7 +91,8 @@ export class SegmentObjectWriter {
     do {
       const size = wholeBatchBytes(part, at)
       assert(size > 0, 'a segment object consists of whole batches')
-      if (recordCount(part, at) > 0) block.maxTimestamp = Math.max(block.maxTimestamp, indexedTime(newestOf(part, at)))
+      if (recordCount(part, at) > 0)
+        block.maxTimestamp = Math.max(block.maxTimestamp, indexedTime(batchMaxTimestamp(part, at)))
       block.endOffset = nextOffset(part, at)
       this.bytes += size
       at += size
@@ -135,7 +136,7 @@ export function decodeSegmentIndex(trailer: Uint8Array, expected: Identity & Seg
 export function decodeSegmentObject(bytes: Uint8Array, key = 'segment object'): SegmentObject {
   const { topicId, partition, index } = decodeTrailer(bytes, key)
   const records = bytes.subarray(0, bytes.length - FOOTER_BYTES - index.tableBytes)
-  const damage = index.damageIn(records, key)
+  const damage = index.findCorruption(records, key)
   if (damage !== null) throw damage
   const offsets = { baseOffset: index.offsetOf(0), endOffset: index.offsetOf(index.blocks) }
   const aborted = index.abortedWithin(offsets.baseOffset, offsets.endOffset)

@@ -3,8 +3,8 @@ import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/m
 import type { Owner } from '../ownership/owners.ts'
 import { type Frame, FrameFormat, jsonArrays, parseJson } from './frames.ts'
 
-/** The folder with the cluster's snapshots. Their keys sort from the oldest to the newest. */
-export const SNAPSHOTS_FOLDER = 'snapshots/'
+/** The key prefix of the cluster's snapshots. Their keys sort from the oldest to the newest. */
+export const SNAPSHOTS_PREFIX = 'snapshots/'
 
 /** An offset in a partition, with the wall time at which it was read. */
 export interface SavedOffset {
@@ -65,7 +65,7 @@ type Kind = (typeof KINDS)[number]
 
 /** `owner` comes first, so a late snapshot of a former owner is never the newest one. */
 export function snapshotKey(owner: string, sequence: number, unique: Uuid): string {
-  return `${SNAPSHOTS_FOLDER}${owner}-${String(sequence).padStart(12, '0')}-${unique}.snapshot`
+  return `${SNAPSHOTS_PREFIX}${owner}-${String(sequence).padStart(12, '0')}-${unique}.snapshot`
 }
 
 /** A snapshot with what its key says. */
@@ -74,7 +74,7 @@ export interface ListedSnapshot extends ObjectEntry {
   readonly sequence: number
 }
 
-/** The snapshots in a listing of `SNAPSHOTS_FOLDER`, the newest one last. */
+/** The snapshots in a listing of `SNAPSHOTS_PREFIX`, the newest one last. */
 export function snapshotsIn(objects: readonly ObjectEntry[]): readonly ListedSnapshot[] {
   return sortedByKey(objects).flatMap((object) => {
     const [, counter, token, sequence] = KEY.exec(object.key) ?? []
@@ -110,7 +110,7 @@ function* decodeFrames(bytes: Uint8Array, key: string): Steps<ClusterSnapshot> {
   const rows = { ends: [], offsets: [], schemas: [] }
   let header = NOTHING_SAVED
   for (const [kind, payload] of FRAMES.decode(bytes, key)) {
-    if (kind === 'header') header = headerIn(payload, key)
+    if (kind === 'header') header = parseHeader(payload, key)
     else if (kind === 'image') loader.push(payload)
     else rows[kind].push(...(parseJson(payload) as never[]))
     if (kind === 'image') while (loader.step()) yield
@@ -120,7 +120,7 @@ function* decodeFrames(bytes: Uint8Array, key: string): Steps<ClusterSnapshot> {
   return { ...header, ...rows, image }
 }
 
-function headerIn(payload: Uint8Array, key: string): SavedState {
+function parseHeader(payload: Uint8Array, key: string): SavedState {
   const { format, ...header } = parseJson(payload) as SavedState & { readonly format: number }
   if (format !== FORMAT) throw FRAMES.tooNew(key, `it has format ${format}`)
   return header

@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 
-/** Identifies a partition's folder in the bucket. */
+/** Identifies a partition's prefix in the bucket. */
 export interface TieredPartition {
   readonly topic: string
   readonly topicId: Uuid
@@ -9,7 +9,7 @@ export interface TieredPartition {
 
 /** An object that covers the offsets from `baseOffset` up to, but not including, `endOffset`. */
 export interface RemoteSpan {
-  /** The name in the partition's folder. */
+  /** The name under the partition's prefix. */
   readonly name: string
   readonly baseOffset: number
   readonly endOffset: number

@@ -12,11 +12,11 @@ import {
   type World,
 } from '@millrace/base'
 import { type ClusterImage, restoreAttempt, tierGeneration } from '@millrace/metadata'
-import { TOPICS_FOLDER } from '../format/keys.ts'
-import { SNAPSHOTS_FOLDER, snapshotsIn } from '../format/snapshot.ts'
-import { POINTS_FOLDER, pointsIn } from '../points/keys.ts'
+import { TOPICS_PREFIX } from '../format/keys.ts'
+import { SNAPSHOTS_PREFIX, snapshotsIn } from '../format/snapshot.ts'
+import { POINTS_PREFIX, parsePointListing } from '../points/keys.ts'
 import { decodeHeartbeat, encodeHeartbeat, type Heartbeat, heartbeatKey, REMOVAL_LEASE_SHARE } from './heartbeat.ts'
-import { claimKey, type ListedOwner, type Owner, OWNERS_FOLDER, ownersIn } from './owners.ts'
+import { claimKey, type ListedOwner, type Owner, OWNERS_PREFIX, ownersIn } from './owners.ts'
 
 /**
  * Only `owned` allows writes. `foreign`: the bucket has another cluster's data. `superseded`: another cluster was restored from it.
@@ -33,7 +33,7 @@ export const OWNERSHIP_STATES = [
 ] as const
 export type OwnershipState = (typeof OWNERSHIP_STATES)[number]
 
-export interface OwnershipParts {
+export interface OwnershipDeps {
   readonly world: Pick<World, 'clock' | 'timers' | 'log' | 'random'>
   /** Its calls have deadlines. */
   readonly store: ObjectStore
@@ -62,7 +62,7 @@ interface Lease {
   readonly endsUs: number
 }
 
-const DATA_FOLDERS = [TOPICS_FOLDER, SNAPSHOTS_FOLDER, POINTS_FOLDER]
+const DATA_PREFIXES = [TOPICS_PREFIX, SNAPSHOTS_PREFIX, POINTS_PREFIX]
 const EMPTY = new Uint8Array(0)
 /** How often a broker looks for its cluster's token or claim in the metadata. */
 const TOKEN_POLL_MS = 100
@@ -80,7 +80,7 @@ const FLUSH_US = 1_000_000
 export class BucketOwnership {
   /** This cluster's claim, when it was last confirmed. */
   owner: Owner | null = null
-  private readonly parts: OwnershipParts
+  private readonly deps: OwnershipDeps
   private readonly controller: OwnershipProposals
   private readonly jitter: Random
   private lease: Lease | null = null
@@ -100,10 +100,10 @@ export class BucketOwnership {
   private timer: Timer | null = null
   private isStopped = false
 
-  constructor(parts: OwnershipParts, controller: OwnershipProposals) {
-    this.parts = parts
+  constructor(deps: OwnershipDeps, controller: OwnershipProposals) {
+    this.deps = deps
     this.controller = controller
-    this.jitter = parts.world.random.fork('ownership checks')
+    this.jitter = deps.world.random.fork('ownership checks')
   }
 
   start(): void {
@@ -117,7 +117,7 @@ export class BucketOwnership {
 
   /** Records this broker's last changes in the generation, if that is possible within a second. Call it before a shutdown. */
   flush(done: () => void): void {
-    const { image, world } = this.parts
+    const { image, world } = this.deps
     if (!this.mayWrite || (this.changedGeneration ?? 0) < this.bucketGeneration) return done()
     const finish = withDeadline(world.timers, FLUSH_US, done)
     this.raiseGeneration(() => {
@@ -128,7 +128,7 @@ export class BucketOwnership {
 
   /** This broker has changed the bucket, so its next check raises the generation. */
   bucketChanged(): void {
-    this.changedGeneration = tierGeneration(this.parts.image)
+    this.changedGeneration = tierGeneration(this.deps.image)
   }
 
   /** Null if this broker may write an object. */
@@ -145,7 +145,7 @@ export class BucketOwnership {
   }
 
   get state(): OwnershipState {
-    if (this.refusal !== 'superseded' && restoreAttempt(this.parts.image) !== null) return 'restoring'
+    if (this.refusal !== 'superseded' && restoreAttempt(this.deps.image) !== null) return 'restoring'
     return this.refusal ?? (this.holds(this.lease) ? 'owned' : 'unconfirmed')
   }
 
@@ -155,7 +155,7 @@ export class BucketOwnership {
 
   /** Why writes are refused, and what to do. Null if they are not, and before the first check has ended. */
   get problem(): string | null {
-    const { store, image } = this.parts
+    const { store, image } = this.deps
     const restore = `"millrace restore ${store.url}"`
     const claim = claimKey({ counter: this.missingCounter, token: image.tierOwner ?? '' }, image.tierClaim ?? '')
     return {
@@ -166,17 +166,17 @@ export class BucketOwnership {
       foreign: `${store.url} has the data of another cluster, so this cluster writes nothing there. Run ${restore} to continue that cluster, or set remote.log.storage.url to this cluster's own prefix.`,
       superseded: `Another cluster has taken over ${store.url}, so this cluster no longer writes there. Move its clients to the restored cluster and stop it.`,
       missing: `${store.url} on this broker is not the store that the cluster has claimed, so this broker writes nothing there. Make remote.log.storage.url name the same store on all brokers: check its endpoint, or that the directory is shared. Only if all brokers report this and the store is the right one, create the empty object ${claim} there.`,
-      outdated: `The metadata of this cluster is older than ${store.url}, as after its controllers were restored from a backup, so it changes nothing there. Stop it, and run ${restore} in an empty cluster. To keep this cluster and give up the newer data instead, make sure that the original cluster is stopped, move the folder ${POINTS_FOLDER} away, and only then remove the object ${heartbeatKey(image.tierOwner ?? '')}.`,
+      outdated: `The metadata of this cluster is older than ${store.url}, as after its controllers were restored from a backup, so it changes nothing there. Stop it, and run ${restore} in an empty cluster. To keep this cluster and give up the newer data instead, make sure that the original cluster is stopped, move the folder ${POINTS_PREFIX} away, and only then remove the object ${heartbeatKey(image.tierOwner ?? '')}.`,
     }[this.state]
   }
 
   private holds(lease: Lease | null): boolean {
-    const { image, world } = this.parts
+    const { image, world } = this.deps
     return lease?.claim === image.tierClaim && world.clock.monotonicUs() < lease.endsUs
   }
 
   private check(): void {
-    const { image, store } = this.parts
+    const { image, store } = this.deps
     const token = image.tierOwner
     if (token === null) return this.checkAfter(TOKEN_POLL_MS)
     const proceed = (heartbeat: Heartbeat | null): void => this.list(token, (listed) => this.compare(listed, heartbeat))
@@ -198,13 +198,13 @@ export class BucketOwnership {
 
   /** Ends the check unless the cluster is the current owner. */
   private list(token: Uuid, next: (confirmation: Confirmation) => void): void {
-    const { store, world } = this.parts
+    const { store, world } = this.deps
     // Read first, because a listing may lack a claim that is recorded while it runs.
-    const claim = this.parts.image.tierClaim
-    const askedUs = world.clock.monotonicUs()
+    const claim = this.deps.image.tierClaim
+    const requestedUs = world.clock.monotonicUs()
     listAll(
       store,
-      { prefix: OWNERS_FOLDER },
+      { prefix: OWNERS_PREFIX },
       this.step(({ objects }) => {
         const owners = ownersIn(objects)
         const owner = owners.at(-1)
@@ -215,14 +215,14 @@ export class BucketOwnership {
           return owner.claims[0] === undefined ? this.writeClaim(owner) : this.awaitDecision(owner.claims[0])
         if (!owner.claims.includes(claim)) return this.reportMissing(token)
         this.hasHeartbeat = objects.some(({ key }) => key === heartbeatKey(token))
-        next({ owner, claim, askedUs })
+        next({ owner, claim, askedUs: requestedUs })
       }),
     )
   }
 
   /** `heartbeat` was read before the listing. */
   private compare(listed: Confirmation, heartbeat: Heartbeat | null): void {
-    const { image, world, leaseMs } = this.parts
+    const { image, world, leaseMs } = this.deps
     if (heartbeat === null && this.hasHeartbeat) return this.check()
     if (heartbeat === null && this.refusal === 'outdated') return this.liftFence(listed)
     if (heartbeat?.createdMs !== this.heartbeatCreatedMs) this.bucketGeneration = 0
@@ -253,15 +253,16 @@ export class BucketOwnership {
   /** The operator has removed the heartbeat. New points must not continue those of the history that this cluster has lost. */
   private liftFence(listed: Confirmation): void {
     const proceed = this.step<Pick<ObjectPage, 'objects'>>(({ objects }) => {
-      if (pointsIn(objects).some(({ owner }) => owner.token === listed.owner.token)) return this.refuse('outdated')
+      if (parsePointListing(objects).some(({ owner }) => owner.token === listed.owner.token))
+        return this.refuse('outdated')
       this.refusal = null
       this.compare(listed, null)
     })
-    listAll(this.parts.store, { prefix: POINTS_FOLDER, folders: true }, proceed)
+    listAll(this.deps.store, { prefix: POINTS_PREFIX, delimited: true }, proceed)
   }
 
   private get isBehind(): boolean {
-    return tierGeneration(this.parts.image) < this.bucketGeneration
+    return tierGeneration(this.deps.image) < this.bucketGeneration
   }
 
   /** Only the controller can tell a broker that lags from a cluster that has lost metadata. Generation 0 is never accepted. */
@@ -277,7 +278,7 @@ export class BucketOwnership {
 
   /** Raises the generation if this broker has changed the bucket in the current one. Heartbeats go on without a controller. */
   private raiseGeneration(next: () => void): void {
-    const { image, world, leaseMs } = this.parts
+    const { image, world, leaseMs } = this.deps
     const generation = tierGeneration(image)
     this.changedGeneration ??= generation
     if (this.changedGeneration < generation) return next()
@@ -287,7 +288,7 @@ export class BucketOwnership {
   }
 
   private putHeartbeat(done: ObjectDone<void>): void {
-    const { store, image, world, leaseMs } = this.parts
+    const { store, image, world, leaseMs } = this.deps
     const wallMs = world.clock.wallMs()
     const heartbeat = {
       wallMs,
@@ -299,7 +300,7 @@ export class BucketOwnership {
   }
 
   private grant({ owner, claim, askedUs }: Confirmation, latestStartUs = Infinity): void {
-    const { world, leaseMs } = this.parts
+    const { world, leaseMs } = this.deps
     this.owner = owner
     this.failure = null
     this.lease = { claim, endsUs: Math.min(askedUs, latestStartUs) + leaseMs * 1000 }
@@ -309,16 +310,16 @@ export class BucketOwnership {
   }
 
   private claimIfEmpty(token: Uuid): void {
-    const { store } = this.parts
+    const { store } = this.deps
     listAll(
       store,
-      { prefix: '', folders: true },
-      this.step(({ folders }) => {
-        if (!folders.some((folder) => DATA_FOLDERS.includes(folder))) return this.writeClaim({ counter: 1, token })
+      { prefix: '', delimited: true },
+      this.step(({ commonPrefixes }) => {
+        if (!commonPrefixes.some((key) => DATA_PREFIXES.includes(key))) return this.writeClaim({ counter: 1, token })
         // Another broker of this cluster may have claimed the bucket and written to it since the first listing.
         listAll(
           store,
-          { prefix: OWNERS_FOLDER },
+          { prefix: OWNERS_PREFIX },
           this.step(({ objects }) => (ownersIn(objects).length === 0 ? this.refuse('foreign') : this.checkAfter(0))),
         )
       }),
@@ -327,7 +328,7 @@ export class BucketOwnership {
 
   /** The object precedes the decision, so no broker depends on this one to complete its claim. */
   private writeClaim(owner: Owner): void {
-    const { store, world } = this.parts
+    const { store, world } = this.deps
     const claim = randomUuid(world.random)
     store.put(
       claimKey(owner, claim),
@@ -337,7 +338,7 @@ export class BucketOwnership {
   }
 
   private awaitDecision(claim: Uuid): void {
-    const { image, world } = this.parts
+    const { image, world } = this.deps
     if (image.tierClaim !== null) return this.check()
     this.controller.proposeClaim(claim)
     this.timer = world.timers.after(TOKEN_POLL_MS * 1000, () => this.awaitDecision(claim))
@@ -345,8 +346,8 @@ export class BucketOwnership {
 
   private reportMissing(token: Uuid): void {
     listAll(
-      this.parts.store,
-      { prefix: SNAPSHOTS_FOLDER },
+      this.deps.store,
+      { prefix: SNAPSHOTS_PREFIX },
       this.step(({ objects }) => {
         const last = snapshotsIn(objects).at(-1)?.owner ?? { counter: 1, token }
         this.missingCounter = last.counter
@@ -359,7 +360,7 @@ export class BucketOwnership {
     const isNew = this.refusal !== refusal
     this.refusal = refusal
     this.lease = this.removalLease = null
-    if (isNew) this.parts.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
+    if (isNew) this.deps.world.log.error({ problem: this.problem }, 'this cluster does not own its bucket')
     // A restore makes the bucket this cluster's own, with a new claim.
     this.checkAfter(refusal === 'superseded' ? Infinity : RETRY_MS)
   }
@@ -374,13 +375,13 @@ export class BucketOwnership {
   }
 
   private fail(error: IoError): void {
-    if (this.failure === null) this.parts.world.log.warn({ error }, 'cannot confirm the ownership of the bucket')
+    if (this.failure === null) this.deps.world.log.warn({ error }, 'cannot confirm the ownership of the bucket')
     this.failure = error
     this.checkAfter(RETRY_MS)
   }
 
   private checkAfter(delayMs: number): void {
-    const { world, leaseMs } = this.parts
+    const { world, leaseMs } = this.deps
     this.timer = world.timers.after(Math.ceil(Math.min(delayMs, leaseMs / 3)) * 1000, () => this.check())
   }
 }

@@ -1,5 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import { OWNERS_FOLDER } from './owners.ts'
+import { OWNERS_PREFIX } from './owners.ts'
 
 /** The share of a lease for which a broker may remove objects although the store has refused its heartbeat. */
 export const REMOVAL_LEASE_SHARE = 0.1
@@ -17,7 +17,7 @@ export interface Heartbeat {
 
 /** All brokers of a cluster overwrite one object. Removals would leave delete markers in a versioned bucket, which slow down listings. */
 export function heartbeatKey(token: Uuid): string {
-  return `${OWNERS_FOLDER}${token}.heartbeat`
+  return `${OWNERS_PREFIX}${token}.heartbeat`
 }
 
 export function isHeartbeatKey(key: string): boolean {

@@ -1,13 +1,13 @@
 import type { IoError, ObjectCall, ObjectDone, ObjectStore } from '@millrace/base'
-import { holdsOf } from '@millrace/metadata'
+import { readHolds } from '@millrace/metadata'
 import { parseObjectKey, parseObjectName } from '../format/keys.ts'
-import type { BucketOwnership, OwnershipParts } from './bucket-ownership.ts'
+import type { BucketOwnership, OwnershipDeps } from './bucket-ownership.ts'
 
 /**
  * A store that changes nothing unless the cluster owns the bucket, and its metadata is not older than the bucket. Its listings leave out
  * held objects, so that no sweep removes them.
  */
-export function ownedStore({ store, world, image }: OwnershipParts, ownership: BucketOwnership): ObjectStore {
+export function ownedStore({ store, world, image }: OwnershipDeps, ownership: BucketOwnership): ObjectStore {
   let isClosed = false
   const refuse = (error: IoError | null, done: ObjectDone<void>): ObjectCall | null =>
     error && world.timers.after(0, () => (isClosed ? undefined : done(error)))
@@ -39,11 +39,11 @@ export function ownedStore({ store, world, image }: OwnershipParts, ownership: B
 }
 
 /** The objects of a deleted topic need no protection. */
-function isHeld(image: OwnershipParts['image'], key: string): boolean {
+function isHeld(image: OwnershipDeps['image'], key: string): boolean {
   const object = parseObjectKey(key)
   const origin = object && parseObjectName(object.name)
   if (object === null || origin === null || !image.topics.has(object.topicId)) return false
-  return holdsOf(image, object.topicId, object.partition).some(
+  return readHolds(image, object.topicId, object.partition).some(
     ({ belowEpoch, aboveVersion }) => origin.leaderEpoch < belowEpoch && origin.version > aboveVersion,
   )
 }

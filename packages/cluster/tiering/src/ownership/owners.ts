@@ -1,7 +1,7 @@
 import { type ObjectEntry, sortedByKey, type Uuid } from '@millrace/base'
 
-/** The folder with the claims and heartbeats of clusters. */
-export const OWNERS_FOLDER = 'owners/'
+/** The key prefix of the claims and heartbeats of clusters. */
+export const OWNERS_PREFIX = 'owners/'
 
 const KEY = /^owners\/(\d{10})-([\w-]{22})(?:\.(\d+)\.(\d+)|\.([\w-]{22}))$/
 
@@ -32,10 +32,10 @@ export function ownerName({ counter, token }: Owner): string {
 
 /** The key of the object with which a cluster claims the bucket. */
 export function claimKey(owner: Owner, claim: Uuid): string {
-  return `${OWNERS_FOLDER}${ownerName(owner)}.${claim}`
+  return `${OWNERS_PREFIX}${ownerName(owner)}.${claim}`
 }
 
-/** The owners in a listing of `OWNERS_FOLDER`, the current one last. */
+/** The owners in a listing of `OWNERS_PREFIX`, the current one last. */
 export function ownersIn(objects: readonly ObjectEntry[]): readonly ListedOwner[] {
   const owners = new Map<string, Owner & { claims: Uuid[]; legacyHeartbeats: LegacyHeartbeat[] }>()
   for (const { key } of sortedByKey(objects)) {

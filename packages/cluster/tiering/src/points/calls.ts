@@ -4,7 +4,7 @@ import type { OffsetRange } from '../upload/task.ts'
 import type { Extent, LogBounds } from './format.ts'
 
 /** What a leader notes about a partition at a cut. */
-export interface LogNote extends LogBounds {
+export interface LogSummary extends LogBounds {
   readonly leaderEpoch: number
   /** The last leader epochs of the log, oldest first. */
   readonly epochs: readonly { readonly epoch: number; readonly startOffset: number }[]
@@ -28,7 +28,7 @@ export interface CutCalls {
   hold(request: { cut: Uuid; coversAll: boolean }): Promise<number>
   /** Rejects if the hold has expired. */
   release(request: { cut: Uuid }): Promise<void>
-  notes(request: { cut: Uuid; from: number; below: number }): Promise<readonly LogNote[]>
+  notes(request: { cut: Uuid; from: number; below: number }): Promise<readonly LogSummary[]>
   /** Reads ranges into a pack in memory until it is full. Returns one extent for each range that it has begun. */
   fill(request: { cut: Uuid; pack: string; ranges: readonly LogRange[] }): Promise<readonly Extent[]>
   store(request: { cut: Uuid; pack: string; key: string }): Promise<void>

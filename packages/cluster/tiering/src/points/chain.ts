@@ -1,7 +1,7 @@
 // A chain is the extents of one log. Every decision here only drops extents; the holes are then uploaded from the leader's log.
 import { LIMITS } from '@millrace/base'
-import { bytesOf } from '../format/manifest.ts'
-import type { LogNote, LogRange } from './calls.ts'
+import { totalSpanBytes } from '../format/manifest.ts'
+import type { LogSummary, LogRange } from './calls.ts'
 import type { Extent } from './format.ts'
 
 const MERGED_EXTENTS = 8
@@ -20,16 +20,16 @@ export interface LogEnd {
  */
 export function keptExtents(
   chain: readonly Extent[],
-  note: LogNote,
+  note: LogSummary,
   { sparsePacks, source }: { readonly sparsePacks: ReadonlySet<string>; readonly source: LogEnd | undefined },
 ): readonly Extent[] {
   const live = chain.filter(({ endOffset }) => endOffset > note.tailOffset)
   const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
   if (live.length > 0 && !isSameHistory) return []
-  if (bytesOf(live) > 2 * note.localBytes) return []
+  if (totalSpanBytes(live) > 2 * note.localBytes) return []
   // Moving an extent of the purged part moves all earlier ones, too.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
-  const hasSmallBase = bytesOf(live.filter(isPurged)) <= LIMITS.packBytes
+  const hasSmallBase = totalSpanBytes(live.filter(isPurged)) <= LIMITS.packBytes
   const kept = live
     .slice(0, mergeStart(live, note))
     .filter((extent) => !sparsePacks.has(extent.pack) || (isPurged(extent) && !hasSmallBase))
@@ -40,7 +40,7 @@ export function keptExtents(
 }
 
 /** The holes of a chain, up to the cut. */
-export function missingRanges(chain: readonly Extent[], note: LogNote): LogRange[] {
+export function missingRanges(chain: readonly Extent[], note: LogSummary): LogRange[] {
   const { topicId, partition } = note
   const ranges: LogRange[] = []
   let from = note.tailOffset
@@ -57,18 +57,18 @@ export function withExtent(chain: readonly Extent[], extent: Extent): readonly E
 }
 
 /** Its epoch is undefined if the note does not reach back that far. */
-export function logEnd({ epochs }: LogNote, endOffset: number): LogEnd {
+export function logEnd({ epochs }: LogSummary, endOffset: number): LogEnd {
   return { endOffset, lastEpoch: epochs.findLast(({ startOffset }) => startOffset < endOffset)?.epoch }
 }
 
 /** Two logs with a record of the same leader epoch at the same offset are equal below it (KIP-101). */
-function isPrefix(end: LogEnd | undefined, note: LogNote): boolean {
+function isPrefix(end: LogEnd | undefined, note: LogSummary): boolean {
   if (end?.lastEpoch === undefined) return false
   return end.endOffset <= note.endOffset && logEnd(note, end.endOffset).lastEpoch === end.lastEpoch
 }
 
 /** The index from which small extents are uploaded again together with the new records. */
-function mergeStart(chain: readonly Extent[], note: LogNote): number {
+function mergeStart(chain: readonly Extent[], note: LogSummary): number {
   let start = chain.length
   if (chain.at(-1)?.endOffset === note.endOffset) return start
   // Logs that are written alike must not all merge at the same point.

@@ -1,14 +1,14 @@
-import type { Uuid } from '@millrace/base'
+import { toChunks, type Uuid } from '@millrace/base'
 import { NO_TIER_HEAD, partitionKey, type TierHead } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, mapConcurrently } from '../restore/bucket.ts'
-import { decodeHeader, inChunks } from './format.ts'
-import { DATA_FOLDER, type ListedData, type ListedPoint, parseData } from './keys.ts'
+import { decodeHeader } from './format.ts'
+import { DATA_PREFIX, type ListedData, type ListedPoint, parseData } from './keys.ts'
 import { listPoints, loadPoint } from './reader.ts'
 
 const ITEMS_PER_STEP = 2000
 
-/** What the kept points of one owner refer to. A point has only what its predecessor has and new objects, so the oldest one tells. */
+/** What the kept points of one owner refer to. A point has only what its predecessor has and new objects, so the oldest one suffices. */
 export interface References {
   readonly owner: Owner
   /** That of the oldest kept point. */
@@ -32,7 +32,7 @@ export interface ExpiryOptions {
  * A point expires when its successor is older than the retention, so the state at any time within the retention can be restored, and the
  * newest point stays. A point that is dated in the future expires with its successor.
  */
-export function expiredCount(points: readonly ListedPoint[], options: Omit<ExpiryOptions, 'owner'>): number {
+function expiredCount(points: readonly ListedPoint[], options: Omit<ExpiryOptions, 'owner'>): number {
   let oldestKept = points[0]
   for (const point of points) {
     const ageMs = options.ageMs(point.takenMs)
@@ -60,7 +60,7 @@ export async function expirePoints(bucket: Bucket, options: ExpiryOptions): Prom
     if (references === undefined) return owner.counter < counter
     return sequence <= references.sequence && !references.names.has(name)
   }
-  await removeData(bucket, DATA_FOLDER, isGarbage)
+  await removeData(bucket, DATA_PREFIX, isGarbage)
   return [...kept.values()]
 }
 
@@ -69,7 +69,7 @@ export async function removeData(
   prefix: string,
   isGarbage: (data: ListedData) => boolean,
 ): Promise<void> {
-  for (const objects of inChunks((await bucket.list({ prefix })).objects, ITEMS_PER_STEP)) {
+  for (const objects of toChunks((await bucket.list({ prefix })).objects, ITEMS_PER_STEP)) {
     const garbage = objects.flatMap((object) => parseData(object) ?? []).filter(isGarbage)
     await mapConcurrently(garbage, ({ key }) => bucket.remove(key))
     await bucket.sleep(0)
@@ -91,7 +91,7 @@ async function readReferences(bucket: Bucket, points: readonly ListedPoint[]): P
   for (const oldest of points.filter((point) => point.sequence === sequence)) {
     const { header, catalog } = await loadPoint(bucket, oldest)
     if (header.base !== null) names.add(header.base.name)
-    for (const logs of inChunks(catalog.logs, ITEMS_PER_STEP)) {
+    for (const logs of toChunks(catalog.logs, ITEMS_PER_STEP)) {
       for (const [key, { extents, head }] of logs) {
         for (const { pack } of extents) names.add(pack)
         if (head !== null && oldest === points[0]) heads.set(key, head)

@@ -1,5 +1,5 @@
 // A point is stored as its difference from a base, and a base as its difference from nothing.
-import type { Steps, Uuid } from '@millrace/base'
+import { type Steps, toChunks, type Uuid } from '@millrace/base'
 import { partitionKey, type TierHead } from '@millrace/metadata'
 import { type Frame, FrameFormat, jsonArrays, parseJson } from '../format/frames.ts'
 
@@ -78,13 +78,13 @@ export function encodePoint(header: PointHeader, catalog: Catalog, base: Catalog
     yield ['header', JSON.stringify({ format: FORMAT, ...header })]
     for (const [at, part] of catalog.imageParts.entries())
       yield areEqual(part, base.imageParts[at]) ? ['sameImage', ''] : ['image', part]
-    for (const chunk of inChunks(catalog.logs, LOGS_PER_STEP)) {
+    for (const chunk of toChunks(catalog.logs, LOGS_PER_STEP)) {
       const changed = chunk.filter(([key, log]) => log !== base.logs.get(key))
       if (changed.length === 0) yield ['logs', '[]']
       for (const rows of jsonArrays(changed.map(([key, log]) => encodeLog(log, base.logs.get(key)))))
         yield ['logs', rows]
     }
-    for (const keys of inChunks(base.logs.keys(), LOGS_PER_STEP))
+    for (const keys of toChunks(base.logs.keys(), LOGS_PER_STEP))
       yield ['removedLogs', JSON.stringify(keys.filter((key) => !catalog.logs.has(key)))]
   }
   return POINT_FRAMES.encode(frames())
@@ -141,15 +141,4 @@ function decodeLog([topicId, partition, startOffset, tailOffset, end, head, rows
 
 function areEqual(a: Uint8Array, b: Uint8Array | undefined): boolean {
   return a.length === b?.length && a.every((byte, at) => byte === b[at])
-}
-
-/** Splits items into lists of `size`. */
-export function* inChunks<T>(items: Iterable<T>, size: number): Generator<T[], void> {
-  let chunk: T[] = []
-  for (const item of items) {
-    if (chunk.push(item) < size) continue
-    yield chunk
-    chunk = []
-  }
-  if (chunk.length > 0) yield chunk
 }

@@ -1,9 +1,9 @@
 import type { ObjectEntry, Random } from '@millrace/base'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 
-/** The folder with the restore points. Their packs and bases are in a subfolder. */
-export const POINTS_FOLDER = 'points/'
-export const DATA_FOLDER = 'points/data/'
+/** The key prefix of the restore points. Their packs and bases are under a nested prefix. */
+export const POINTS_PREFIX = 'points/'
+export const DATA_PREFIX = 'points/data/'
 
 const POINT_KEY = /^points\/(\d{10})-([\w-]{22})-(\d{12})-(\d+)-[0-9a-f]{16}\.point$/
 const DATA_KEY = /^points\/data\/(\d{10})-([\w-]{22})\/((\d+)-[0-9a-f]{16}\.(?:pack|base))$/
@@ -30,20 +30,20 @@ export function newPointKey(
   random: Random,
 ): string {
   const numbers = `${String(sequence).padStart(12, '0')}-${String(takenMs).padStart(14, '0')}`
-  return `${POINTS_FOLDER}${ownerName(owner)}-${numbers}-${randomHex(random)}.point`
+  return `${POINTS_PREFIX}${ownerName(owner)}-${numbers}-${randomHex(random)}.point`
 }
 
 export function newDataName(kind: 'pack' | 'base', sequence: number, random: Random): string {
   return `${sequence}-${randomHex(random)}.${kind}`
 }
 
-/** The points of an owner refer only to its own folder, whose key has the empty name. */
+/** The points of an owner refer only to its own prefix, whose key has the empty name. */
 export function dataKey(owner: Owner, name: string): string {
-  return `${DATA_FOLDER}${ownerName(owner)}/${name}`
+  return `${DATA_PREFIX}${ownerName(owner)}/${name}`
 }
 
 /** The points in a listing, the newest one last. */
-export function pointsIn(objects: readonly ObjectEntry[]): ListedPoint[] {
+export function parsePointListing(objects: readonly ObjectEntry[]): ListedPoint[] {
   const points = objects.flatMap(({ key, bytes }) => {
     const [, counter, token, sequence, takenMs] = POINT_KEY.exec(key) ?? []
     if (token === undefined) return []

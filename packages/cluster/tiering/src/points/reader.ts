@@ -1,4 +1,4 @@
-import { IoError, LIMITS, type Steps } from '@millrace/base'
+import { IoError, LIMITS, type Steps, toChunks } from '@millrace/base'
 import { type ClusterImage, createImage, MetadataDecodeError } from '@millrace/metadata'
 import { batchBytes, crc32c, isGap, nextOffset, restOfGap } from '@millrace/records'
 import { type Bucket, damageIn } from '../restore/bucket.ts'
@@ -8,12 +8,11 @@ import {
   decodeHeader,
   EMPTY_CATALOG,
   type Extent,
-  inChunks,
   POINT_FRAMES,
   type PointHeader,
   type SavedLog,
 } from './format.ts'
-import { dataKey, type ListedPoint, POINTS_FOLDER, pointsIn } from './keys.ts'
+import { dataKey, type ListedPoint, POINTS_PREFIX, parsePointListing } from './keys.ts'
 
 const MAX_DOWNLOADS = 16
 const LOGS_PER_STEP = 1000
@@ -48,13 +47,13 @@ interface Cursor {
 
 /** From the oldest to the newest, by owner and sequence. */
 export async function listPoints(bucket: Bucket): Promise<ListedPoint[]> {
-  return pointsIn((await bucket.list({ prefix: POINTS_FOLDER, folders: true })).objects)
+  return parsePointListing((await bucket.list({ prefix: POINTS_PREFIX, delimited: true })).objects)
 }
 
 /** Rejects with `IoError` EIO or ENOENT if the point is damaged, and with `MillraceError` if a newer release wrote it. */
 export async function openPoint(bucket: Bucket, listed: ListedPoint): Promise<RestorePoint> {
   const { header, catalog } = await loadPoint(bucket, listed)
-  const image = await bucket.inTurns(loadImage(catalog, listed.key))
+  const image = await bucket.runInTurns(loadImage(catalog, listed.key))
   return { ...listed, image, retention: header.retention, logs: [...catalog.logs.values()] }
 }
 
@@ -65,9 +64,9 @@ export async function loadPoint(bucket: Bucket, listed: ListedPoint): Promise<St
   let base = EMPTY_CATALOG
   if (header.base !== null) {
     const key = dataKey(listed.owner, header.base.name)
-    base = await bucket.inTurns(decodeCatalog(await bucket.getInParts({ key, bytes: header.base.bytes }), key, base))
+    base = await bucket.runInTurns(decodeCatalog(await bucket.getInParts({ key, bytes: header.base.bytes }), key, base))
   }
-  return { header, base, catalog: await bucket.inTurns(decodeCatalog(bytes, listed.key, base)) }
+  return { header, base, catalog: await bucket.runInTurns(decodeCatalog(bytes, listed.key, base)) }
 }
 
 function* loadImage({ imageParts }: Catalog, key: string): Steps<ClusterImage> {
@@ -95,7 +94,7 @@ export async function checkPoint(
   const { objects } = await bucket.list({ prefix })
   const sizes = new Map(objects.map(({ key, bytes }) => [key.slice(prefix.length), bytes]))
   const damage = new Set<string>()
-  for (const chunk of inChunks(logs, LOGS_PER_STEP)) {
+  for (const chunk of toChunks(logs, LOGS_PER_STEP)) {
     for (const { pack, at, bytes } of chunk.flatMap(({ extents }) => extents))
       if ((sizes.get(pack) ?? 0) < at + bytes)
         damage.add(`${prefix}${pack} is ${sizes.has(pack) ? 'truncated' : 'missing'}`)

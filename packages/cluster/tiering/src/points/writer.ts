@@ -1,8 +1,8 @@
-import { assert, IoError, LIMITS, type Steps, type Uuid, type World } from '@millrace/base'
+import { assert, IoError, LIMITS, type Steps, toChunks, type Uuid, type World } from '@millrace/base'
 import { partitionKey } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, damageIn } from '../restore/bucket.ts'
-import type { LogNote, LogRange } from './calls.ts'
+import type { LogSummary, LogRange } from './calls.ts'
 import { keptExtents, type LogEnd, logEnd, missingRanges, withExtent } from './chain.ts'
 import { removeData } from './expiry.ts'
 import {
@@ -11,7 +11,6 @@ import {
   EMPTY_HEADER,
   encodePoint,
   type Extent,
-  inChunks,
   type PointHeader,
   type SavedLog,
   savedLog,
@@ -28,7 +27,7 @@ const MAX_SPARSE_PACKS = 256
 /** A consistent cut with its metadata. */
 export interface PointContent extends Pick<PointHeader, 'retention'> {
   readonly takenMs: number
-  readonly notes: readonly LogNote[]
+  readonly notes: readonly LogSummary[]
   readonly imageParts: Iterable<Uint8Array>
 }
 
@@ -93,17 +92,17 @@ export class PointWriter {
   async verify(): Promise<void> {
     const prefix = dataKey(this.owner, '')
     const sizes = new Map<string, number>()
-    for (const objects of inChunks((await this.bucket.list({ prefix })).objects, 10 * LOGS_PER_STEP)) {
+    for (const objects of toChunks((await this.bucket.list({ prefix })).objects, 10 * LOGS_PER_STEP)) {
       for (const { key, bytes } of objects) sizes.set(key.slice(prefix.length), bytes)
       await this.bucket.sleep(0)
     }
-    const lost = await this.bucket.inTurns(this.dropLostExtents(sizes))
+    const lost = await this.bucket.runInTurns(this.dropLostExtents(sizes))
     const { base } = this.header
     if (base !== null && sizes.get(base.name) !== base.bytes) lost.add(base.name)
     const { previous } = this
     const isPrevious = ({ key, bytes }: ListedPoint): boolean => key === previous?.key && bytes === previous.bytes
     if (previous !== null && !(await this.list()).some(isPrevious)) lost.add(previous.key)
-    const used = await this.bucket.inTurns(this.usedBytes())
+    const used = await this.bucket.runInTurns(this.usedBytes())
     const sparse = [...used.keys()].filter((pack) => (used.get(pack) ?? 0) < SPARSE_SHARE * (sizes.get(pack) ?? 0))
     this.sparsePacks = new Set(sparse.slice(0, MAX_SPARSE_PACKS))
     if (lost.size === 0) return
@@ -122,10 +121,10 @@ export class PointWriter {
   }
 
   /** Decides what the leader that took these notes has to upload. */
-  *plan(notes: readonly LogNote[]): Steps<UploadPlan> {
+  *plan(notes: readonly LogSummary[]): Steps<UploadPlan> {
     const { sparsePacks, sources } = this
     const [small, compacted, others, moved]: [LogRange[], LogRange[], LogRange[], LogRange[]] = [[], [], [], []]
-    for (const chunk of inChunks(notes, LOGS_PER_STEP)) {
+    for (const chunk of toChunks(notes, LOGS_PER_STEP)) {
       for (const note of chunk) {
         const key = partitionKey(note)
         const before = this.logs.get(key)
@@ -162,7 +161,9 @@ export class PointWriter {
       this.sequence = 0
       throw new IoError('EAGAIN', bucket.url, 'another restore point was written meanwhile')
     }
-    const { catalog, tieredTopics, logBytes } = await bucket.inTurns(this.assemble(content, points[0]?.sequence ?? 0))
+    const { catalog, tieredTopics, logBytes } = await bucket.runInTurns(
+      this.assemble(content, points[0]?.sequence ?? 0),
+    )
     if (this.deltaBytes > (this.header.base?.bytes ?? LIMITS.unbasedPointBytes)) await this.writeBase(catalog)
     // If the write fails, it may still land.
     this.header = { base: this.header.base, retention, tieredTopics }
@@ -174,10 +175,10 @@ export class PointWriter {
     return (this.previous = { key, bytes, owner, sequence, takenMs })
   }
 
-  /** Makes room in a full store: removes the packs of dropped cuts that the next point would not use. */
+  /** Frees space in a full store: removes the packs of dropped cuts that the next point would not use. */
   async removeAbandoned(isCovered: (topicId: Uuid) => boolean): Promise<void> {
     for (const [key, { topicId }] of this.logs) if (!isCovered(topicId)) this.logs.delete(key)
-    const used = await this.bucket.inTurns(this.usedBytes())
+    const used = await this.bucket.runInTurns(this.usedBytes())
     const newest = (await this.list()).at(-1)?.sequence ?? 0
     await removeData(
       this.bucket,
@@ -263,7 +264,7 @@ export class PointWriter {
   private *dropLostExtents(sizes: ReadonlyMap<string, number>): Steps<Set<string>> {
     const lost = new Set<string>()
     const isStored = ({ pack, at, bytes }: Extent): boolean => at + bytes <= (sizes.get(pack) ?? 0)
-    for (const chunk of inChunks(this.logs, LOGS_PER_STEP)) {
+    for (const chunk of toChunks(this.logs, LOGS_PER_STEP)) {
       for (const [key, log] of chunk.filter(([, { extents }]) => !extents.every(isStored))) {
         for (const extent of log.extents) if (!isStored(extent)) lost.add(extent.pack)
         this.logs.set(key, savedLog(log, log.extents.filter(isStored)))
@@ -275,7 +276,7 @@ export class PointWriter {
 
   private *usedBytes(): Steps<ReadonlyMap<string, number>> {
     const used = new Map<string, number>()
-    for (const chunk of inChunks(this.logs.values(), LOGS_PER_STEP)) {
+    for (const chunk of toChunks(this.logs.values(), LOGS_PER_STEP)) {
       for (const { extents } of chunk)
         for (const { pack, bytes } of extents) used.set(pack, (used.get(pack) ?? 0) + bytes)
       yield
@@ -284,7 +285,7 @@ export class PointWriter {
   }
 }
 
-function hasBounds(log: SavedLog, note: LogNote): boolean {
+function hasBounds(log: SavedLog, note: LogSummary): boolean {
   const hasHead = log.head?.version === note.head?.version && log.head?.startOffset === note.head?.startOffset
   return (
     hasHead &&

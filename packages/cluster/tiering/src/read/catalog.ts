@@ -74,16 +74,16 @@ export class Catalog {
   }
 
   /** Downloads blocks, and verifies them. */
-  *download(log: RemoteLog, { segment, index }: SegmentPart): Task<Uint8Array> {
+  *download(log: RemoteLog, { segment, index }: SegmentPart, into?: Uint8Array): Task<Uint8Array> {
     const key = objectKey(log, segment.name)
-    const bytes = yield* call<Uint8Array>((done) => this.store.get(key, index.range, done))
-    const damage = index.damageIn(bytes, key)
+    const bytes = yield* call<Uint8Array>((done) => this.store.get(key, { ...index.range, into }, done))
+    const damage = index.findCorruption(bytes, key)
     if (damage !== null) throw damage
     return bytes
   }
 
   *batches(log: RemoteLog, { segment, index }: SegmentPart, block: number): Task<Uint8Array[]> {
-    return splitBatches(yield* this.download(log, { segment, index: index.part(block, block + 1) }))
+    return splitBatches(yield* this.download(log, { segment, index: index.slice(block, block + 1) }))
   }
 
   /** The chunk with the first batch that ends above the offset. A chunk has the blocks that begin in the same stretch of their segment. */
@@ -91,7 +91,7 @@ export class Catalog {
     const { segment, index } = yield* this.withSpans(log, (spans) => this.segmentAt(log, spans, offset))
     const size = LIMITS.remoteChunkBytes
     const stretch = Math.floor(index.positionOf(index.blockAt(offset)) / size) * size
-    return { segment, index: index.part(index.blockFrom(stretch), index.blockFrom(stretch + size)) }
+    return { segment, index: index.slice(index.blockFrom(stretch), index.blockFrom(stretch + size)) }
   }
 
   private *segmentAt(log: RemoteLog, spans: Spans, offset: number): Task<SegmentPart> {

@@ -1,7 +1,8 @@
-import { type Clock, firstIndex, LIMITS } from '@millrace/base'
+import { type Clock, firstIndex, getOrInsert, LIMITS } from '@millrace/base'
 import type { SegmentPart } from './catalog.ts'
+import { ChunkBuffers } from './chunk-buffers.ts'
 import type { ChunkFile, ChunkFiles } from './chunk-files.ts'
-import { type Demand, Worth } from './demand.ts'
+import { type Demand, CachePriority } from './demand.ts'
 import type { RemoteLog } from './types.ts'
 
 /** The memory of a `Chunk` besides its index. */
@@ -15,6 +16,7 @@ export interface Chunk extends SegmentPart {
   from: number
   readonly endOffset: number
   readonly bytes: number
+  /** Another chunk reuses the memory after an eviction, so readers copy from it. */
   content: Uint8Array | null
   file: ChunkFile | null
   /** Where the last read ended; -1 before the first one. */
@@ -27,7 +29,7 @@ export interface Chunk extends SegmentPart {
 
 /**
  * Decides where chunks are. A chunk is queued, then downloaded into memory, and then copied to disk in the background. It can be read from either,
- * so reads do not depend on the disk. When all room is taken by chunks that readers wait for, further downloads wait.
+ * so reads do not depend on the disk. When all space is taken by chunks that readers wait for, further downloads wait.
  */
 export class ChunkCache {
   /** In the order of their arrival. */
@@ -42,6 +44,9 @@ export class ChunkCache {
   private readonly inMemory = new Set<Chunk>()
   private readonly onDisk = new Set<Chunk>()
   private readonly unwritten = new Set<Chunk>()
+  private readonly buffers = new ChunkBuffers()
+  /** The content that is being copied to disk. It is not reused before that has ended. */
+  private writing: Uint8Array | null = null
   private indexBytes = 0
 
   constructor(clock: Clock, files: ChunkFiles) {
@@ -55,7 +60,7 @@ export class ChunkCache {
 
   find(log: RemoteLog, offset: number): Chunk | null {
     const chunks = this.byLog.get(log) ?? []
-    const chunk = chunks[placeOf(chunks, offset)]
+    const chunk = chunks[findChunkIndex(chunks, offset)]
     return chunk !== undefined && chunk.from <= offset ? chunk : null
   }
 
@@ -68,38 +73,40 @@ export class ChunkCache {
     if (known !== null) return void (known.from = Math.min(known.from, from))
     const unread = { content: null, file: null, readEnd: -1, hasReadAhead: false, isAwaited: false }
     const chunk: Chunk = { ...found, from, endOffset, bytes: index.range.bytes, ...unread }
-    this.indexBytes += indexBytesOf(chunk)
+    this.indexBytes += indexSize(chunk)
     const nowUs = this.clock.monotonicUs()
     for (const oldest of this.all) {
       if (this.indexBytes <= LIMITS.remoteIndexBytes) break
-      if (isReadable(oldest) && oldest.demand.worth(nowUs) !== Worth.PINNED) this.remove(oldest)
+      if (isReadable(oldest) && oldest.demand.priority(nowUs) !== CachePriority.PINNED) this.remove(oldest)
     }
-    const chunks = this.byLog.get(log) ?? []
-    chunks.splice(placeOf(chunks, from), 0, chunk)
-    this.byLog.set(log, chunks)
+    const chunks = getOrInsert(this.byLog, log, () => [])
+    chunks.splice(findChunkIndex(chunks, from), 0, chunk)
     this.all.add(chunk)
     this.queued.add(chunk)
   }
 
-  used(chunk: Chunk): void {
+  touch(chunk: Chunk): void {
     for (const order of [this.all, this.inMemory, this.onDisk]) if (order.delete(chunk)) order.add(chunk)
   }
 
-  /** Takes a chunk from the queue if there is memory for it, or can be made by evicting chunks of less worth. `settle` must follow. */
-  admit(chunk: Chunk, worth: number): boolean {
+  /**
+   * Takes a chunk from the queue and returns the memory for its download; `completeDownload` must follow. Null if there is no room even after
+   * evicting chunks of less worth.
+   */
+  admit(chunk: Chunk, priority: number): Uint8Array | null {
     const nowUs = this.clock.monotonicUs()
     const bytes = this.memoryBytes - Math.max(0, LIMITS.remoteChunkMemoryBytes - chunk.bytes)
-    const worthOf = (one: Chunk): number => (one.file === null ? one.demand.worth(nowUs) : Worth.USED)
-    const victims = cheapest(this.inMemory, { bytes, below: worth }, worthOf)
-    if (victims === null) return false
+    const priorityOf = (one: Chunk): number => (one.file === null ? one.demand.priority(nowUs) : CachePriority.USED)
+    const victims = selectVictims(this.inMemory, { bytes, below: priority }, priorityOf)
+    if (victims === null) return null
     for (const victim of victims) this.dropContent(victim)
     this.queued.delete(chunk)
     this.memoryBytes += chunk.bytes
-    return true
+    return this.buffers.take(chunk.bytes)
   }
 
-  /** A download has ended. Without content the chunk is queued again. */
-  settle(chunk: Chunk, content: Uint8Array | null): void {
+  /** A download has ended. Without content the chunk is queued again, and its memory is not reused, because the store may still write to it. */
+  completeDownload(chunk: Chunk, content: Uint8Array | null): void {
     if (content !== null && this.all.has(chunk)) {
       chunk.content = content
       this.inMemory.add(chunk)
@@ -119,11 +126,11 @@ export class ChunkCache {
     }
     if (!files.isWritable) return
     const nowUs = this.clock.monotonicUs()
-    const worthOf = (one: Chunk): number => one.demand.worth(nowUs)
+    const priorityOf = (one: Chunk): number => one.demand.priority(nowUs)
     let next: Chunk | null = null
     for (const one of this.unwritten)
-      if (one.bytes <= files.capacityBytes && (next === null || worthOf(one) > worthOf(next))) next = one
-    if (next !== null) this.write(next, worthOf)
+      if (one.bytes <= files.capacityBytes && (next === null || priorityOf(one) > priorityOf(next))) next = one
+    if (next !== null) this.write(next, priorityOf)
     if (files.hasDiscarded) files.maintain()
   }
 
@@ -134,9 +141,10 @@ export class ChunkCache {
     for (const [log, chunks] of this.byLog) {
       const { logStart, localStart } = log.bounds()
       // A chunk may reach into the local log. If tiered storage was disabled, another object will have those records.
-      const count = log.isOver() || logStart >= localStart ? chunks.length : placeOf(chunks, logStart)
+      const count = log.isOver() || logStart >= localStart ? chunks.length : findChunkIndex(chunks, logStart)
       for (const chunk of chunks.slice(0, count).toReversed()) this.remove(chunk)
     }
+    if (this.memoryBytes === 0) this.buffers.clear()
   }
 
   dropFile(chunk: Chunk): void {
@@ -149,21 +157,25 @@ export class ChunkCache {
   private dropContent(chunk: Chunk): void {
     if (this.inMemory.delete(chunk)) this.memoryBytes -= chunk.bytes
     this.unwritten.delete(chunk)
+    if (chunk.content !== null && chunk.content !== this.writing) this.buffers.release(chunk.content)
     chunk.content = null
     if (chunk.file === null) this.remove(chunk)
   }
 
-  private write(chunk: Chunk, worthOf: (chunk: Chunk) => number): void {
+  private write(chunk: Chunk, priorityOf: (chunk: Chunk) => number): void {
     const { files } = this
     const needed = {
       bytes: files.bytes + chunk.bytes - files.capacityBytes,
-      below: Math.max(Worth.EXPECTED, worthOf(chunk)),
+      below: Math.max(CachePriority.EXPECTED, priorityOf(chunk)),
     }
-    const victims = cheapest(this.onDisk, needed, worthOf)
+    const victims = selectVictims(this.onDisk, needed, priorityOf)
     if (victims === null) return
     for (const victim of victims) this.dropFile(victim)
     this.unwritten.delete(chunk)
-    files.write(chunk.content as Uint8Array, (file) => {
+    const content = (this.writing = chunk.content as Uint8Array)
+    files.write(content, (file) => {
+      this.writing = null
+      if (chunk.content === null && this.memoryBytes > 0) this.buffers.release(content)
       if (file === null) return
       if (!this.all.has(chunk)) return files.discard(file)
       chunk.file = file
@@ -176,7 +188,7 @@ export class ChunkCache {
     this.queued.delete(chunk)
     this.dropContent(chunk)
     this.dropFile(chunk)
-    this.indexBytes -= indexBytesOf(chunk)
+    this.indexBytes -= indexSize(chunk)
     const chunks = this.byLog.get(chunk.log) as Chunk[]
     chunks.splice(chunks.lastIndexOf(chunk), 1)
     if (chunks.length === 0) this.byLog.delete(chunk.log)
@@ -187,27 +199,27 @@ export function isReadable({ content, file }: Chunk): boolean {
   return content !== null || file !== null
 }
 
-function indexBytesOf({ index }: Chunk): number {
+function indexSize({ index }: Chunk): number {
   return CHUNK_OBJECT_BYTES + index.tableBytes
 }
 
-/** The place of the first chunk that ends above the offset. */
-function placeOf(chunks: readonly Chunk[], offset: number): number {
+/** The index of the first chunk that ends above the offset. */
+function findChunkIndex(chunks: readonly Chunk[], offset: number): number {
   return firstIndex(chunks.length, (at) => (chunks[at] as Chunk).endOffset > offset)
 }
 
-/** The chunks of least worth that together have `bytes`; null if those that are worth less than `below` are too few. */
-function cheapest(
+/** The chunks of lowest priority that together have `bytes`; null if those that are worth less than `below` are too few. */
+function selectVictims(
   chunks: ReadonlySet<Chunk>,
   { bytes, below }: { bytes: number; below: number },
-  worthOf: (chunk: Chunk) => number,
+  priorityOf: (chunk: Chunk) => number,
 ): Chunk[] | null {
   const chosen: Chunk[] = []
   let missing = bytes
-  for (let worth: number = Worth.USED; worth < below; worth++)
+  for (let priority: number = CachePriority.USED; priority < below; priority++)
     for (const chunk of chunks) {
       if (missing <= 0) return chosen
-      if (worthOf(chunk) !== worth) continue
+      if (priorityOf(chunk) !== priority) continue
       chosen.push(chunk)
       missing -= chunk.bytes
     }

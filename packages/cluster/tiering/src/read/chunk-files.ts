@@ -10,7 +10,7 @@ const PARALLEL_READS = 2
 const HEADROOM_BYTES = 2 ** 30
 
 /** Where the cache keeps its files. */
-export interface CachePlace {
+export interface DiskCacheOptions {
   readonly directory: string
   /** It is part of the file names, so that nodes can share the directory. */
   readonly nodeId: number
@@ -39,7 +39,7 @@ export class ChunkFiles {
   private readonly events: ChunkFileEvents
   private readonly reads: TaskQueue
   private readonly discarded = new Set<ChunkFile>()
-  private place: CachePlace | null = null
+  private options: DiskCacheOptions | null = null
   private isEmptied = false
   private isBusy = false
   private pausedUntilUs = Number.NEGATIVE_INFINITY
@@ -48,35 +48,35 @@ export class ChunkFiles {
   constructor(world: World, events: ChunkFileEvents) {
     this.world = world
     this.events = events
-    this.reads = new TaskQueue(world.timers, { parallel: PARALLEL_READS, source: 'disk cache', isPatient: true })
+    this.reads = new TaskQueue(world.timers, { parallel: PARALLEL_READS, source: 'disk cache', renewsDeadline: true })
   }
 
   get isWritable(): boolean {
-    return this.place !== null && !this.isBusy && this.world.clock.monotonicUs() >= this.pausedUntilUs
+    return this.options !== null && !this.isBusy && this.world.clock.monotonicUs() >= this.pausedUntilUs
   }
 
   get hasDiscarded(): boolean {
     return this.discarded.size > 0
   }
 
-  start(place: CachePlace): void {
-    this.place = place
+  start(options: DiskCacheOptions): void {
+    this.options = options
     this.maintain()
   }
 
   stop(): void {
-    this.place = null
+    this.options = null
     this.reads.stop()
   }
 
   /** Removes the discarded files, and adapts the capacity to the free space. */
   maintain(): void {
-    if (this.isWritable) this.change(this.tidy(this.place as CachePlace), () => {})
+    if (this.isWritable) this.change(this.cleanUp(this.options as DiskCacheOptions), () => {})
   }
 
-  /** Only while `isWritable`. The result is null if the disk has no room or fails. */
+  /** Only while `isWritable`. The result is null if the disk has no space or fails. */
   write(content: Uint8Array, done: (file: ChunkFile | null) => void): void {
-    this.change(this.create(this.place as CachePlace, content), done)
+    this.change(this.create(this.options as DiskCacheOptions, content), done)
   }
 
   discard(file: ChunkFile): void {
@@ -108,14 +108,14 @@ export class ChunkFiles {
     this.isBusy = true
     runTask(task, (error, value) => {
       this.isBusy = false
-      if (this.place === null) return
+      if (this.options === null) return
       if (error !== null) this.fail(error)
       done(error === null ? value : null)
       this.events.changed()
     })
   }
 
-  private *tidy({ directory, nodeId, maxBytes, reserveBytes }: CachePlace): Task<void> {
+  private *cleanUp({ directory, nodeId, maxBytes, reserveBytes }: DiskCacheOptions): Task<void> {
     const { disk } = this.world
     if (this.capacityBytes === 0) yield* call((done) => disk.mkdir(directory, done))
     if (!this.isEmptied) {
@@ -125,7 +125,7 @@ export class ChunkFiles {
       this.isEmptied = true
     }
     for (const file of this.discarded) {
-      if (this.place === null) return
+      if (this.options === null) return
       yield* call((done) => disk.remove(file.path, (error) => done(error?.code === 'ENOENT' ? null : error)))
       this.discarded.delete(file)
     }
@@ -135,10 +135,13 @@ export class ChunkFiles {
       this.capacityBytes = Math.max(0, Math.min(maxBytes, this.bytes + spareBytes))
   }
 
-  private *create(place: CachePlace, content: Uint8Array): Task<ChunkFile | null> {
-    yield* this.tidy(place)
-    if (this.place === null || this.bytes + content.length > this.capacityBytes) return null
-    const file = { path: `${place.directory}/millrace-${place.nodeId}-${this.written++}.chunk`, bytes: content.length }
+  private *create(options: DiskCacheOptions, content: Uint8Array): Task<ChunkFile | null> {
+    yield* this.cleanUp(options)
+    if (this.options === null || this.bytes + content.length > this.capacityBytes) return null
+    const file = {
+      path: `${options.directory}/millrace-${options.nodeId}-${this.written++}.chunk`,
+      bytes: content.length,
+    }
     this.discarded.add(file)
     yield* this.withFile<void>(file.path, 'overwrite', (opened, done) => runTask(writePieces(opened, content), done))
     this.discarded.delete(file)

@@ -7,7 +7,7 @@ const REPORTED_FAILURE = 3
 export const PIN_PERIODS = 15
 
 /** How much would be lost by evicting a chunk. */
-export const Worth = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
+export const CachePriority = { USED: 0, EXPECTED: 1, PINNED: 2 } as const
 
 /** The interest of readers in a chunk or a lookup, and the failures to satisfy it. Waiting readers keep asking, so nothing has to be released. */
 export class Demand {
@@ -15,7 +15,7 @@ export class Demand {
   error: IoError | null = null
   failures = 0
   retryUs = Number.NEGATIVE_INFINITY
-  private askedUs = Number.NEGATIVE_INFINITY
+  private requestedUs = Number.NEGATIVE_INFINITY
   /** Since when a read is expected; null after one has reached the end. */
   private sinceUs: number | null
 
@@ -23,26 +23,26 @@ export class Demand {
     this.sinceUs = nowUs
   }
 
-  ask(nowUs: number): void {
+  request(nowUs: number): void {
     if (this.sinceUs === null || this.isAbandoned(nowUs)) this.sinceUs = nowUs
-    this.askedUs = nowUs
+    this.requestedUs = nowUs
   }
 
-  isAsked(nowUs: number): boolean {
-    return nowUs - this.askedUs < LIMITS.remotePinUs
+  isRequested(nowUs: number): boolean {
+    return nowUs - this.requestedUs < LIMITS.remotePinUs
   }
 
   isAbandoned(nowUs: number): boolean {
-    return nowUs - Math.max(this.askedUs, this.sinceUs ?? this.askedUs) >= PIN_PERIODS * LIMITS.remotePinUs
+    return nowUs - Math.max(this.requestedUs, this.sinceUs ?? this.requestedUs) >= PIN_PERIODS * LIMITS.remotePinUs
   }
 
-  worth(nowUs: number): number {
-    if (this.sinceUs === null || nowUs - this.sinceUs >= PIN_PERIODS * LIMITS.remotePinUs) return Worth.USED
-    return this.isAsked(nowUs) ? Worth.PINNED : Worth.EXPECTED
+  priority(nowUs: number): number {
+    if (this.sinceUs === null || nowUs - this.sinceUs >= PIN_PERIODS * LIMITS.remotePinUs) return CachePriority.USED
+    return this.isRequested(nowUs) ? CachePriority.PINNED : CachePriority.EXPECTED
   }
 
   arrived(nowUs: number): void {
-    if (this.isAsked(nowUs)) this.askedUs = nowUs
+    if (this.isRequested(nowUs)) this.requestedUs = nowUs
     this.sinceUs = nowUs
     this.error = null
     this.failures = 0

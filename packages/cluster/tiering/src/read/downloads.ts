@@ -2,7 +2,7 @@ import { type IoError, LIMITS, type Timer, type World } from '@millrace/base'
 import type { Catalog } from './catalog.ts'
 import { type Chunk, type ChunkCache, isReadable } from './chunk-cache.ts'
 import type { ChunkFiles } from './chunk-files.ts'
-import { Demand, PIN_PERIODS, Worth } from './demand.ts'
+import { Demand, PIN_PERIODS, CachePriority } from './demand.ts'
 import { runTask, TaskQueue } from './tasks.ts'
 import type { ReadCounters, RemoteLog } from './types.ts'
 
@@ -13,7 +13,7 @@ const READ_AHEAD_SHARE = 0.75
 /** A reader also occupies its current chunk, and the previous one until that is the least recently used. */
 const CHUNKS_IN_USE = 2
 
-export interface DownloadParts {
+export interface DownloadDeps {
   readonly world: World
   readonly url: string
   readonly catalog: Catalog
@@ -34,7 +34,7 @@ interface Lookup {
 /** Brings the chunks that readers ask for into the cache: it looks them up, and downloads them in order, within the limits of rate and memory. */
 export class Downloads {
   active = 0
-  private readonly parts: DownloadParts
+  private readonly deps: DownloadDeps
   private readonly tasks: TaskQueue
   /** By partition and offset. A failed one stays, for its backoff. */
   private readonly lookups = new Map<string, Lookup>()
@@ -47,21 +47,21 @@ export class Downloads {
   private alarm: { readonly timer: Timer; readonly atUs: number } | null = null
   private isStopped = false
 
-  constructor(parts: DownloadParts) {
-    this.parts = parts
-    this.tasks = new TaskQueue(parts.world.timers, { parallel: LIMITS.remoteDownloads, source: parts.url })
+  constructor(deps: DownloadDeps) {
+    this.deps = deps
+    this.tasks = new TaskQueue(deps.world.timers, { parallel: LIMITS.remoteDownloads, source: deps.url })
   }
 
   /** Returns the chunk of the offset if it can be read. Otherwise it has it downloaded, and returns the state of that; null if the queue is full. */
-  ask(log: RemoteLog, offset: number): Chunk | Demand | null {
+  request(log: RemoteLog, offset: number): Chunk | Demand | null {
     const { nowUs } = this
     this.asking.add(log)
     if (this.competing.has(log)) this.competing.set(log, nowUs)
     this.sweepLater()
-    const chunk = this.parts.cache.find(log, offset)
+    const chunk = this.deps.cache.find(log, offset)
     const demand = chunk?.demand ?? this.lookUp(log, offset, 0)
-    const isNew = demand?.isAsked(nowUs) === false
-    demand?.ask(nowUs)
+    const isNew = demand?.isRequested(nowUs) === false
+    demand?.request(nowUs)
     if (chunk === null) return demand
     if (isReadable(chunk)) return chunk
     chunk.isAwaited = true
@@ -72,7 +72,7 @@ export class Downloads {
   /** Keeps within the log's share of the cache, because further chunks would be evicted before they are read. */
   readAhead(log: RemoteLog, from: number): void {
     this.competing.set(log, this.nowUs)
-    const bytes = Math.max(LIMITS.remoteChunkMemoryBytes, this.parts.files.capacityBytes)
+    const bytes = Math.max(LIMITS.remoteChunkMemoryBytes, this.deps.files.capacityBytes)
     const share = Math.floor(bytes / LIMITS.remoteChunkBytes / this.competing.size)
     this.queue(log, from, Math.min(LIMITS.remoteReadAheadChunks, share - CHUNKS_IN_USE))
   }
@@ -81,9 +81,9 @@ export class Downloads {
   private queue(log: RemoteLog, from: number, count: number): void {
     const { head, localStart } = log.bounds()
     for (let offset = from, left = count; left > 0 && offset < Math.min(localStart, head?.endOffset ?? 0); left--) {
-      const chunk = this.parts.cache.find(log, offset)
+      const chunk = this.deps.cache.find(log, offset)
       if (chunk === null) return void this.lookUp(log, offset, left)
-      this.parts.cache.used(chunk)
+      this.deps.cache.touch(chunk)
       offset = chunk.endOffset
     }
   }
@@ -92,9 +92,9 @@ export class Downloads {
   update(atUs: number = this.nowUs): void {
     if (this.isStopped || (this.alarm !== null && this.alarm.atUs <= atUs)) return
     this.alarm?.timer.cancel()
-    const timer = this.parts.world.timers.after(Math.max(0, Math.ceil(atUs - this.nowUs)), () => {
+    const timer = this.deps.world.timers.after(Math.max(0, Math.ceil(atUs - this.nowUs)), () => {
       this.alarm = null
-      this.parts.cache.updateFiles()
+      this.deps.cache.updateFiles()
       while (this.active < LIMITS.remoteDownloads) if (!this.startNext()) break
     })
     this.alarm = { timer, atUs }
@@ -108,17 +108,17 @@ export class Downloads {
   }
 
   private get nowUs(): number {
-    return this.parts.world.clock.monotonicUs()
+    return this.deps.world.clock.monotonicUs()
   }
 
   /** `ahead` is the number of chunks to read ahead from there on; 0 for a reader that waits. */
   private lookUp(log: RemoteLog, offset: number, ahead: number): Demand | null {
-    const { cache, catalog } = this.parts
+    const { cache, catalog } = this.deps
     const key = `${log.topicId}/${log.partition}/${offset}`
     const known = this.lookups.get(key)
     const lookup = known?.log === log ? known : { log, demand: new Demand(this.nowUs), isRunning: false }
-    const room = LIMITS.remoteQueueEntries / (ahead > 0 ? 2 : 1)
-    if (known === undefined && this.lookups.size + cache.queued.size >= room) return null
+    const capacity = LIMITS.remoteQueueEntries / (ahead > 0 ? 2 : 1)
+    if (known === undefined && this.lookups.size + cache.queued.size >= capacity) return null
     const { demand } = lookup
     if (lookup.isRunning || this.nowUs < demand.retryUs) return demand
     lookup.isRunning = true
@@ -142,35 +142,37 @@ export class Downloads {
     const { nowUs, last } = this
     const chunk = this.nextInQueue(nowUs)
     if (chunk === null) return false
-    const dueUs = last.startUs + Math.floor((last.bytes * 1e6) / this.parts.bytesPerSecond())
+    const dueUs = last.startUs + Math.floor((last.bytes * 1e6) / this.deps.bytesPerSecond())
     if (nowUs < dueUs) {
       this.update(Math.min(dueUs, nowUs + LIMITS.remotePinUs))
       return false
     }
-    if (!this.parts.cache.admit(chunk, chunk.demand.isAsked(nowUs) ? Worth.PINNED : Worth.EXPECTED)) return false
+    const priority = chunk.demand.isRequested(nowUs) ? CachePriority.PINNED : CachePriority.EXPECTED
+    const into = this.deps.cache.admit(chunk, priority)
+    if (into === null) return false
     this.last = { startUs: nowUs, bytes: chunk.bytes }
-    this.download(chunk)
+    this.download(chunk, into)
     return true
   }
 
   /** Waiting readers come first. A failed download is retried only for them. */
   private nextInQueue(nowUs: number): Chunk | null {
     let ahead: Chunk | null = null
-    for (const chunk of this.parts.cache.queued) {
+    for (const chunk of this.deps.cache.queued) {
       const { demand } = chunk
       if (nowUs < demand.retryUs) this.update(demand.retryUs)
-      else if (demand.isAsked(nowUs)) return chunk
+      else if (demand.isRequested(nowUs)) return chunk
       else if (demand.failures === 0) ahead ??= chunk
     }
     return this.active < LIMITS.remoteDownloads * READ_AHEAD_SHARE ? ahead : null
   }
 
-  private download(chunk: Chunk): void {
-    const { catalog, cache, counters } = this.parts
+  private download(chunk: Chunk, into: Uint8Array): void {
+    const { catalog, cache, counters } = this.deps
     this.active++
-    runTask(catalog.download(chunk.log, chunk), (error, content) => {
+    runTask(catalog.download(chunk.log, chunk, into), (error, content) => {
       this.active--
-      cache.settle(chunk, error === null ? content : null)
+      cache.completeDownload(chunk, error === null ? content : null)
       chunk.log.wake()
       this.update()
       if (error !== null) return this.failed(chunk, chunk.endOffset, error)
@@ -183,21 +185,21 @@ export class Downloads {
   /** It is no failure if the offsets below `endOffset` were deleted meanwhile. */
   private failed({ log, demand }: Pick<Chunk, 'log' | 'demand'>, endOffset: number, error: IoError): void {
     demand.failed(error, this.nowUs)
-    if (!log.isOver() && endOffset > log.bounds().logStart) this.parts.failed(log, error)
+    if (!log.isOver() && endOffset > log.bounds().logStart) this.deps.failed(log, error)
   }
 
   private sweepLater(): void {
     if (!this.isStopped)
-      this.sweepTimer ??= this.parts.world.timers.after(Math.floor(LIMITS.remotePinUs / 3), () => this.sweep())
+      this.sweepTimer ??= this.deps.world.timers.after(Math.floor(LIMITS.remotePinUs / 3), () => this.sweep())
   }
 
   private sweep(): void {
-    const { cache, files } = this.parts
+    const { cache, files } = this.deps
     this.sweepTimer = null
     for (const log of this.asking) log.wake()
     this.asking.clear()
-    for (const [log, askedUs] of this.competing)
-      if (this.nowUs - askedUs >= PIN_PERIODS * LIMITS.remotePinUs) this.competing.delete(log)
+    for (const [log, requestedUs] of this.competing)
+      if (this.nowUs - requestedUs >= PIN_PERIODS * LIMITS.remotePinUs) this.competing.delete(log)
     for (const [key, { demand, isRunning }] of this.lookups)
       if (!isRunning && demand.isAbandoned(this.nowUs)) this.lookups.delete(key)
     cache.sweep()

@@ -43,7 +43,7 @@ export class ManifestCache {
   }
 
   /** Adds a manifest or page that this broker has written, so that readers need not download it before it is replaced. */
-  keep(partition: TieredPartition, name: string, written: Listing): void {
-    this.cache.keep(objectKey(partition, name), written)
+  put(partition: TieredPartition, name: string, written: Listing): void {
+    this.cache.put(objectKey(partition, name), written)
   }
 }

@@ -29,7 +29,7 @@ export class ObjectCache<T> {
     const { key } = object
     const cached = this.values.get(key)
     if (cached !== undefined) {
-      this.keep(key, cached)
+      this.put(key, cached)
       return done(null, cached)
     }
     const others = this.waiting.get(key)
@@ -38,13 +38,13 @@ export class ObjectCache<T> {
     this.waiting.set(key, waiters)
     this.store.get(key, object.range, (error, bytes) => {
       this.waiting.delete(key)
-      const result = error ?? decoded(object, bytes)
-      if (!(result instanceof IoError)) this.keep(key, result)
+      const result = error ?? tryDecode(object, bytes)
+      if (!(result instanceof IoError)) this.put(key, result)
       for (const waiter of waiters) waiter(result instanceof IoError ? result : null, result as T)
     })
   }
 
-  keep(key: string, value: T): void {
+  put(key: string, value: T): void {
     this.remove(key)
     this.bytes += ENTRY_BYTES + this.sizeOf(value)
     for (const oldest of this.values.keys()) {
@@ -61,7 +61,7 @@ export class ObjectCache<T> {
   }
 }
 
-function decoded<T>(object: CachedObject<T>, bytes: Uint8Array): T | IoError {
+function tryDecode<T>(object: CachedObject<T>, bytes: Uint8Array): T | IoError {
   try {
     return object.decode(bytes)
   } catch (error) {

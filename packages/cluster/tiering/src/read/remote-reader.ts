@@ -2,12 +2,12 @@ import { type Done, Draw, IoError, LIMITS, type ObjectStore, RateLimitedLog, typ
 import type { TimestampHit } from '@millrace/records'
 import { Catalog } from './catalog.ts'
 import { type Chunk, ChunkCache } from './chunk-cache.ts'
-import { type CachePlace, type ChunkFile, ChunkFiles } from './chunk-files.ts'
+import { type DiskCacheOptions, type ChunkFile, ChunkFiles } from './chunk-files.ts'
 import { Demand } from './demand.ts'
 import { Downloads } from './downloads.ts'
 import type { ManifestCache } from './manifest-cache.ts'
 import { RemoteSearch } from './search.ts'
-import { blocksFor, holeSlice, pendingSlice, sliceOf } from './slices.ts'
+import { blocksFor, holeSlice, pendingSlice, sliceBatches } from './slices.ts'
 import { type Task, TaskQueue } from './tasks.ts'
 import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
 
@@ -29,7 +29,7 @@ interface TimeSearch {
 }
 
 /** What a `RemoteReader` needs. */
-export interface RemoteReaderParts {
+export interface RemoteReaderDeps {
   readonly world: World
   /** Its calls must have deadlines. */
   readonly store: ObjectStore
@@ -65,7 +65,7 @@ export class RemoteReader {
     lastError: null,
   }
 
-  constructor({ world, store, manifests, bytesPerSecond }: RemoteReaderParts) {
+  constructor({ world, store, manifests, bytesPerSecond }: RemoteReaderDeps) {
     const { counters } = this
     this.world = world
     this.logger = new RateLimitedLog(world.log, world.clock)
@@ -80,15 +80,15 @@ export class RemoteReader {
     const cache = (this.cache = new ChunkCache(world.clock, files))
     const failed = (log: RemoteLog, error: IoError): void => this.failed(log, error)
     this.downloads = new Downloads({ world, url: store.url, catalog, cache, files, counters, bytesPerSecond, failed })
-    const rules = { parallel: LIMITS.remoteDownloads, source: store.url }
-    this.searches = new TaskQueue(world.timers, rules)
-    this.epochSearches = new TaskQueue(world.timers, rules)
-    this.background = new TaskQueue(world.timers, { ...rules, parallel: 1, draw: new Draw(world.random) })
+    const options = { parallel: LIMITS.remoteDownloads, source: store.url }
+    this.searches = new TaskQueue(world.timers, options)
+    this.epochSearches = new TaskQueue(world.timers, options)
+    this.background = new TaskQueue(world.timers, { ...options, parallel: 1, draw: new Draw(world.random) })
   }
 
   /** Removes the files that an earlier process has left there, and begins to cache on disk. */
-  useDisk(place: CachePlace): void {
-    this.files.start(place)
+  useDisk(options: DiskCacheOptions): void {
+    this.files.start(options)
   }
 
   stop(): void {
@@ -104,7 +104,7 @@ export class RemoteReader {
   /** Has the records at the offset downloaded, and pins them for a while. Returns whether `read` has a result now: records or an error. */
   prepare(log: RemoteLog, offset: number): boolean {
     if (offset >= (log.bounds().head?.endOffset ?? 0)) return true
-    const found = this.downloads.ask(log, offset)
+    const found = this.downloads.request(log, offset)
     return found instanceof Demand ? found.error !== null : found !== null
   }
 
@@ -116,7 +116,7 @@ export class RemoteReader {
     const { offset } = read
     const { head, localStart } = log.bounds()
     if (offset >= (head?.endOffset ?? 0)) return holeSlice(offset, localStart)
-    const found = this.downloads.ask(log, offset)
+    const found = this.downloads.request(log, offset)
     if (found === null) return pendingSlice(offset)
     if (!(found instanceof Demand)) {
       const first = Math.min(localStart, found.index.offsetOf(0))
@@ -147,32 +147,32 @@ export class RemoteReader {
     this.search(log, (search) => search.firstAt(timestamp), found)
   }
 
-  /** Finds the first record with the max timestamp. Null if no record below the local start reaches `atLeast`. */
-  maxTimestamp(log: RemoteLog, atLeast: number, done: Done<TimestampHit | null>): void {
-    this.search(log, (search) => search.newest(atLeast), done)
+  /** Finds the first record with the max timestamp. Null if no record below the local start reaches `minTimestamp`. */
+  maxTimestamp(log: RemoteLog, minTimestamp: number, done: Done<TimestampHit | null>): void {
+    this.search(log, (search) => search.newest(minTimestamp), done)
   }
 
   /** Finds the first offset that a later leader epoch has written. Null if it is not in the bucket. */
   epochEnd(log: RemoteLog, epoch: number, done: Done<number | null>): void {
-    this.epochSearches.run(this.searchOf(log).epochEnd(epoch), OPTIONAL_TIMEOUT_US, done)
+    this.epochSearches.run(this.createSearch(log).epochEnd(epoch), OPTIONAL_TIMEOUT_US, done)
   }
 
   /** Estimates the timestamp of a record from the index, in the background; -1 if it has none. */
   estimateTimestamp(log: RemoteLog, offset: number, done: Done<number>): void {
-    this.background.run(this.searchOf(log).timeAt(offset), OPTIONAL_TIMEOUT_US, done)
+    this.background.run(this.createSearch(log).timeAt(offset), OPTIONAL_TIMEOUT_US, done)
   }
 
   /** Reads from an uploaded offset to the end of its block, in the background and without the chunk cache. */
   readBlock(log: RemoteLog, offset: number, done: Done<RemoteSlice>): void {
-    this.background.run(this.searchOf(log).blockAt(offset), OPTIONAL_TIMEOUT_US, done)
+    this.background.run(this.createSearch(log).blockAt(offset), OPTIONAL_TIMEOUT_US, done)
   }
 
-  private searchOf(log: RemoteLog): RemoteSearch {
+  private createSearch(log: RemoteLog): RemoteSearch {
     return new RemoteSearch(this.catalog, this.world.compute, log)
   }
 
   private search<T>(log: RemoteLog, task: (search: RemoteSearch) => Task<T>, done: Done<T>): void {
-    this.searches.run(task(this.searchOf(log)), SEARCH_TIMEOUT_US, (error, value) => {
+    this.searches.run(task(this.createSearch(log)), SEARCH_TIMEOUT_US, (error, value) => {
       if (error !== null && !log.isOver()) this.failed(log, error)
       done(error, value)
     })
@@ -187,16 +187,16 @@ export class RemoteReader {
     const { bytes } = blocks.range
     const at = blocks.range.at - chunk.index.range.at
     const into = read.memory?.take(bytes) ?? new Uint8Array(bytes)
-    const finish = (): RemoteSlice => this.served(chunk, read, sliceOf(blocks, into, read))
-    this.cache.used(chunk)
+    const finish = (): RemoteSlice => this.served(chunk, read, sliceBatches(blocks, into, read))
+    this.cache.touch(chunk)
     if (chunk.content !== null) {
-      // A copy, so that a slow client does not keep the whole chunk in memory.
+      // A copy, because the chunk may be evicted before the client has its response.
       into.set(chunk.content.subarray(at, at + bytes))
       return finish()
     }
     const file = chunk.file as ChunkFile
     this.files.read(file, { at, into }, (unread, count) => {
-      const error = unread ?? blocks.damageIn(into.subarray(0, count), file.path)
+      const error = unread ?? blocks.findCorruption(into.subarray(0, count), file.path)
       if (error === null) return done(null, finish())
       if (chunk.file === file) this.files.fail(error)
       this.cache.dropFile(chunk)

@@ -3,16 +3,16 @@ import {
   baseOffset,
   findRecord,
   hasUnknownMaximum,
-  newestOf,
+  batchMaxTimestamp,
   nextOffset,
   recordCount,
   type TimestampHit,
-  type Wanted,
+  type RecordPredicate,
 } from '@millrace/records'
 import { indexedTime } from '../format/segment-object.ts'
 import type { ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
 import type { Catalog, Spans } from './catalog.ts'
-import { blocksFor, holeSlice, sliceOf } from './slices.ts'
+import { blocksFor, holeSlice, sliceBatches } from './slices.ts'
 import { call, type Task } from './tasks.ts'
 import type { RemoteLog, RemoteSlice } from './types.ts'
 
@@ -35,17 +35,17 @@ export class RemoteSearch {
 
   /** The first record with this timestamp or a later one. */
   firstAt(timestamp: number): Task<Hit> {
-    return this.find((spans) => this.firstIn(spans, timestamp))
+    return this.find((spans) => this.findFirst(spans, timestamp))
   }
 
-  /** The first record with the max timestamp, unless that is below `atLeast`. */
-  newest(atLeast: number): Task<Hit> {
-    return this.find((spans) => this.newestIn(spans, atLeast))
+  /** The first record with the max timestamp, unless that is below `minTimestamp`. */
+  newest(minTimestamp: number): Task<Hit> {
+    return this.find((spans) => this.findNewest(spans, minTimestamp))
   }
 
   /** The first offset that a later epoch has written; null if it is not in the bucket. */
   epochEnd(epoch: number): Task<number | null> {
-    return this.catalog.withSpans(this.log, (spans) => this.epochEndIn(spans, epoch))
+    return this.catalog.withSpans(this.log, (spans) => this.findEpochEnd(spans, epoch))
   }
 
   /** The max timestamp of the block with the offset; -1 if it has none. */
@@ -60,7 +60,7 @@ export class RemoteSearch {
     if (offset < segment.baseOffset) return holeSlice(offset, segment.baseOffset)
     const index = blocksFor(chunk, { offset, maxBytes: 0 })
     const bytes = yield* this.catalog.download(this.log, { segment, index })
-    return sliceOf(index, bytes, { offset, maxBytes: bytes.length, below: segment.endOffset })
+    return sliceBatches(index, bytes, { offset, maxBytes: bytes.length, below: segment.endOffset })
   }
 
   /** Repeats a search whose result was deleted meanwhile. */
@@ -80,11 +80,11 @@ export class RemoteSearch {
     return span.endOffset > this.from && span.baseOffset < this.below && span.maxTimestamp >= indexedTime(timestamp)
   }
 
-  private *firstIn(spans: readonly Span[], timestamp: number): Task<Hit> {
+  private *findFirst(spans: readonly Span[], timestamp: number): Task<Hit> {
     for (const span of spans) {
       if (!this.mayHave(span, timestamp)) continue
       const hit = yield* 'segments' in span
-        ? this.firstIn(yield* this.catalog.page(this.log, span), timestamp)
+        ? this.findFirst(yield* this.catalog.page(this.log, span), timestamp)
         : this.firstInSegment(span, timestamp)
       if (hit !== null) return hit
     }
@@ -94,55 +94,59 @@ export class RemoteSearch {
   private *firstInSegment(segment: RemoteSegment, timestamp: number): Task<Hit> {
     const { catalog, log, from } = this
     const index = yield* catalog.index(log, segment)
-    const wanted: Wanted = (time, offset) => time >= timestamp && offset >= from
+    const wanted: RecordPredicate = (time, offset) => time >= timestamp && offset >= from
     for (let block = index.blockAt(from); block < index.blocks; block++) {
       if (index.maxTimestampOf(block) < indexedTime(timestamp)) continue
       for (const batch of yield* catalog.batches(log, { segment, index }, block)) {
-        const isLate = newestOf(batch, 0) >= timestamp
+        const isLate = batchMaxTimestamp(batch, 0) >= timestamp
         if (!this.hasRecords(batch) || !(isLate || hasUnknownMaximum(batch, 0))) continue
-        const hit = yield* this.recordIn(batch, wanted, { isSure: isLate && baseOffset(batch, 0) >= from })
+        const hit = yield* this.searchBatch(batch, wanted, { isSure: isLate && baseOffset(batch, 0) >= from })
         if (hit !== null && (isLate || hit.timestamp >= timestamp)) return hit
       }
     }
     return null
   }
 
-  private *newestIn(spans: readonly Span[], atLeast: number): Task<Hit> {
-    const max = yield* this.maxOf(spans, atLeast)
-    return max < 0 ? null : yield* this.firstIn(spans, Math.max(max, atLeast))
+  private *findNewest(spans: readonly Span[], minTimestamp: number): Task<Hit> {
+    const max = yield* this.findMaxTimestamp(spans, minTimestamp)
+    return max < 0 ? null : yield* this.findFirst(spans, Math.max(max, minTimestamp))
   }
 
   /** Only a span in which the log starts must be opened, because its newest record may be deleted. */
-  private *maxOf(spans: readonly Span[], atLeast: number): Task<number> {
+  private *findMaxTimestamp(spans: readonly Span[], minTimestamp: number): Task<number> {
     let max = -1
     for (const span of spans.toReversed()) {
-      if (!this.mayHave(span, Math.max(atLeast, max + 1))) continue
+      if (!this.mayHave(span, Math.max(minTimestamp, max + 1))) continue
       if ('segments' in span) {
         const isWhole = span.baseOffset > this.from && span.endOffset <= this.below
         max = Math.max(
           max,
-          isWhole ? span.maxTimestamp : yield* this.maxOf(yield* this.catalog.page(this.log, span), atLeast),
+          isWhole
+            ? span.maxTimestamp
+            : yield* this.findMaxTimestamp(yield* this.catalog.page(this.log, span), minTimestamp),
         )
-      } else max = Math.max(max, span.baseOffset > this.from ? span.maxTimestamp : yield* this.maxOfSegment(span))
+      } else
+        max = Math.max(max, span.baseOffset > this.from ? span.maxTimestamp : yield* this.segmentMaxTimestamp(span))
     }
     return max
   }
 
-  private *maxOfSegment(segment: RemoteSegment): Task<number> {
+  private *segmentMaxTimestamp(segment: RemoteSegment): Task<number> {
     const { catalog, log, from } = this
     const index = yield* catalog.index(log, segment)
     const first = index.blockAt(from)
     let max = -1
     for (let block = first + 1; block < index.blocks; block++) max = Math.max(max, index.maxTimestampOf(block))
     if (max >= index.maxTimestampOf(first)) return max
-    const visit: Wanted = (time, offset) => {
+    const visit: RecordPredicate = (time, offset) => {
       if (offset >= from) max = Math.max(max, time)
       return false
     }
     for (const batch of yield* catalog.batches(log, { segment, index }, first)) {
       if (!this.hasRecords(batch)) continue
-      const isWhole = baseOffset(batch, 0) >= from || (yield* this.recordIn(batch, visit, { isSure: false })) !== null
-      if (isWhole) max = Math.max(max, newestOf(batch, 0))
+      const isWhole =
+        baseOffset(batch, 0) >= from || (yield* this.searchBatch(batch, visit, { isSure: false })) !== null
+      if (isWhole) max = Math.max(max, batchMaxTimestamp(batch, 0))
     }
     return max
   }
@@ -151,11 +155,11 @@ export class RemoteSearch {
     return recordCount(batch, 0) > 0 && nextOffset(batch, 0) > this.from
   }
 
-  private recordIn(batch: Uint8Array, wanted: Wanted, { isSure }: { isSure: boolean }): Task<Hit> {
+  private searchBatch(batch: Uint8Array, wanted: RecordPredicate, { isSure }: { isSure: boolean }): Task<Hit> {
     return call<Hit>((done) => findRecord(this.compute, { batch, wanted, isSure, logStart: this.from }, done))
   }
 
-  private *epochEndIn({ pages, segments }: Spans, epoch: number): Task<number | null> {
+  private *findEpochEnd({ pages, segments }: Spans, epoch: number): Task<number | null> {
     const { logStart } = this.log.bounds()
     const isLater = ({ lastEpoch, endOffset }: RemoteSegment): boolean => lastEpoch > epoch && endOffset > logStart
     let segment = segments.find(isLater)

@@ -23,11 +23,11 @@ export function blocksFor(index: SegmentIndex, { offset, maxBytes }: RemoteRead)
   const limit = index.positionOf(first) + maxBytes
   let below = first + 1
   while (below < index.blocks && index.positionOf(below + 1) <= limit) below++
-  return index.part(first, below)
+  return index.slice(first, below)
 }
 
 /** Selects the batches of a read from verified blocks: none that begins at or above `below`. */
-export function sliceOf(
+export function sliceBatches(
   blocks: SegmentIndex,
   bytes: Uint8Array,
   read: RemoteRead & { readonly below: number },

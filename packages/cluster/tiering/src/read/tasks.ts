@@ -37,12 +37,12 @@ function advance<T>(task: Task<T>, error: IoError | null, value: unknown): Retur
   }
 }
 
-export interface QueueRules {
+export interface TaskQueueOptions {
   readonly parallel: number
   /** Errors name it. */
   readonly source: string
   /** A deadline is renewed if its task has moved up or begun meanwhile, so a timeout means that the source hangs. */
-  readonly isPatient?: boolean
+  readonly renewsDeadline?: boolean
   /** Makes the order random. Otherwise a caller that always adds more tasks than fit into their deadline would never get the last results. */
   readonly draw?: Draw
 }
@@ -50,19 +50,19 @@ export interface QueueRules {
 /** Runs tasks in their order, a limited number at a time. None begins or ends within `run`. */
 export class TaskQueue {
   private readonly timers: Timers
-  private readonly rules: QueueRules
+  private readonly options: TaskQueueOptions
   private readonly queued = new Set<() => void>()
   private readonly deadlines = new Set<Timer>()
   private running = 0
   private started = 0
   private isStopped = false
 
-  constructor(timers: Timers, rules: QueueRules) {
+  constructor(timers: Timers, options: TaskQueueOptions) {
     this.timers = timers
-    this.rules = rules
+    this.options = options
   }
 
-  /** Fails with EAGAIN if the queue is full, or after `timeoutUs`. A task that has timed out keeps its place until its current call ends. */
+  /** Fails with EAGAIN if the queue is full, or after `timeoutUs`. A task that has timed out keeps its slot until its current call ends. */
   run<T>(task: Task<T>, timeoutUs: number, done: Done<T>): void {
     if (this.isStopped) return
     const isFull = this.queued.size >= LIMITS.remoteQueueEntries
@@ -73,10 +73,10 @@ export class TaskQueue {
       const before = progress()
       deadline = this.timers.after(isFull ? 0 : timeoutUs, () => {
         this.deadlines.delete(deadline)
-        if (this.rules.isPatient === true && progress() > before) return setDeadline()
+        if (this.options.renewsDeadline === true && progress() > before) return setDeadline()
         this.queued.delete(start)
         const reason = isFull ? 'too many reads are waiting' : `no result within ${timeoutUs / 1000} ms`
-        expired = new IoError('EAGAIN', this.rules.source, reason)
+        expired = new IoError('EAGAIN', this.options.source, reason)
         done(expired, undefined as T)
       })
       this.deadlines.add(deadline)
@@ -104,7 +104,7 @@ export class TaskQueue {
   }
 
   private startNext(): void {
-    const { parallel, draw } = this.rules
+    const { parallel, draw } = this.options
     const [first] = this.queued
     if (first === undefined || this.running >= parallel) return
     const start = draw?.pick([...this.queued]) ?? first

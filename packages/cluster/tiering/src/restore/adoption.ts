@@ -1,7 +1,7 @@
-import { countOf, RESTORE_GAP } from '@millrace/base'
+import { pluralize, RESTORE_GAP } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
-import { objectKey, type ParsedName, parseObjectName, partitionFolder } from '../format/keys.ts'
-import { decodeManifest, decodePage, extentOf } from '../format/manifest.ts'
+import { objectKey, type ParsedName, parseObjectName, partitionPrefix } from '../format/keys.ts'
+import { decodeManifest, decodePage, manifestExtent } from '../format/manifest.ts'
 import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
 import { type Bucket, damageIn } from './bucket.ts'
 
@@ -11,11 +11,11 @@ export interface KnownPartition extends TieredPartition {
   readonly head: TierHead | null
 }
 
-/** What a partition takes over from its folder. */
+/** What a partition takes over from its prefix. */
 export interface Adoption {
   /** Null if the partition has never been tiered. */
   readonly head: TierHead | null
-  /** The topic's name in the manifest. That of the folder may be shortened. */
+  /** The topic's name in the manifest. That of the prefix may be shortened. */
   readonly topic: string | null
   /** The highest leader epoch of which there is evidence. */
   readonly leaderEpoch: number
@@ -29,7 +29,7 @@ export interface Adoption {
 /** How far leader epochs and head versions continue above the known ones, since the lost cluster may have used more. */
 export { RESTORE_GAP }
 
-/** A dry run reads the folders of running leaders, which may replace a manifest between the listing and its download. */
+/** A dry run reads the prefixes of running leaders, which may replace a manifest between the listing and its download. */
 const MAX_LISTINGS = 5
 
 interface Stored extends ParsedName {
@@ -45,18 +45,18 @@ interface Candidate extends Stored {
 
 /** For a partition of which nothing is in the bucket. */
 export function withoutObjects(known: KnownPartition): Adoption {
-  return adoptionOf(known, [], [])
+  return chooseAdoption(known, [], [])
 }
 
 /**
  * Chooses the newest manifest whose objects are all there. Uploads have only committed records, so it does not matter whether the manifest
- * itself was committed. It lists the folder and reads manifests and pages, but no segment.
+ * itself was committed. It lists the prefix and reads manifests and pages, but no segment.
  */
 export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adoption> {
   let before = ''
   for (let listings = 1; ; listings++) {
-    const objects = await objectsOf(bucket, known)
-    const adoption = adoptionOf(known, objects, await candidatesIn(bucket, known, objects))
+    const objects = await listObjects(bucket, known)
+    const adoption = chooseAdoption(known, objects, await findCandidates(bucket, known, objects))
     const damage = adoption.damage.join()
     if (damage === '' || damage === before || listings === MAX_LISTINGS) return adoption
     before = damage
@@ -67,15 +67,15 @@ export async function adopt(bucket: Bucket, known: KnownPartition): Promise<Adop
 export async function checkTier(bucket: Bucket, partition: TieredPartition, head: TierHead): Promise<string | null> {
   if (head.manifest === null || head.startOffset >= head.endOffset) return null
   const known = { ...partition, head, leaderEpoch: 0 }
-  const objects = await objectsOf(bucket, known)
+  const objects = await listObjects(bucket, known)
   const stored = objects.find(({ name }) => name === head.manifest)
   if (stored === undefined) return `${head.manifest} is missing`
   return (await examine(bucket, known, { stored, sizes: new Map(objects.map(({ name, bytes }) => [name, bytes])) }))
     .problem
 }
 
-async function objectsOf(bucket: Bucket, known: KnownPartition): Promise<readonly Stored[]> {
-  const prefix = partitionFolder(known)
+async function listObjects(bucket: Bucket, known: KnownPartition): Promise<readonly Stored[]> {
+  const prefix = partitionPrefix(known)
   return (await bucket.list({ prefix })).objects.flatMap(({ key, bytes }): Stored[] => {
     const name = key.slice(prefix.length)
     const parsed = parseObjectName(name)
@@ -83,14 +83,14 @@ async function objectsOf(bucket: Bucket, known: KnownPartition): Promise<readonl
   })
 }
 
-async function candidatesIn(
+async function findCandidates(
   bucket: Bucket,
   known: KnownPartition,
   objects: readonly Stored[],
 ): Promise<readonly Candidate[]> {
   const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
   const candidates: Candidate[] = []
-  for (const stored of manifestsIn(objects, known).toReversed()) {
+  for (const stored of findManifests(objects, known).toReversed()) {
     // Retries leave several manifests with the same epoch and version.
     if (candidates.some((one) => one.problem === null && byOrigin(one, stored) < 0)) break
     candidates.push(await examine(bucket, known, { stored, sizes }))
@@ -99,7 +99,7 @@ async function candidatesIn(
 }
 
 /** The manifest of the snapshot's head, and its possible successors. */
-function manifestsIn(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
+function findManifests(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
   return objects.filter((one) => one.kind === 'manifest' && (isNewer(one, known) || one.name === known.head?.manifest))
 }
 
@@ -129,24 +129,24 @@ async function examine(
     segments.push(...manifest.segments)
     const lost = segments.filter((one) => one.endOffset > start && sizes.get(one.name) !== one.bytes + one.indexBytes)
     const range = `between offsets ${lost[0]?.baseOffset} and ${lost.at(-1)?.endOffset}`
-    const problem = lost.length === 0 ? null : `the bucket lacks ${countOf(lost.length, 'segment')} ${range}`
+    const problem = lost.length === 0 ? null : `the bucket lacks ${pluralize(lost.length, 'segment')} ${range}`
     return { ...stored, manifest, segments, problem }
   } catch (error) {
     return { ...stored, manifest, segments: manifest?.segments ?? [], problem: damageIn(error) }
   }
 }
 
-function adoptionOf(known: KnownPartition, objects: readonly Stored[], candidates: readonly Candidate[]): Adoption {
+function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candidates: readonly Candidate[]): Adoption {
   const readable = candidates
     .filter(({ manifest }) => manifest !== null)
-    .toSorted((one, other) => byOrigin(one, other) || endOf(other) - endOf(one))
+    .toSorted((one, other) => byOrigin(one, other) || candidateEnd(other) - candidateEnd(one))
   const chosen = readable.find(({ problem }) => problem === null) ?? readable[0] ?? null
   const version = settledVersion(known, chosen)
   const listed = new Set(chosen?.segments.map(({ name }) => name))
   const unlisted = objects.filter((one) => one.kind === 'segment' && one.version > version && !listed.has(one.name))
   const damage = candidates.flatMap((one) => (chosen !== null && isSuperseded(one, chosen) ? [] : (one.problem ?? [])))
   return {
-    head: known.head === null && objects.length === 0 ? null : headOf(known, chosen, { objects, readable }),
+    head: known.head === null && objects.length === 0 ? null : buildHead(known, chosen, { objects, readable }),
     topic: chosen?.manifest?.topic ?? null,
     leaderEpoch: objects.reduce((highest, one) => Math.max(highest, one.leaderEpoch), known.leaderEpoch),
     lastSegment: chosen?.segments.at(-1) ?? null,
@@ -159,12 +159,12 @@ function adoptionOf(known: KnownPartition, objects: readonly Stored[], candidate
 function isSuperseded(one: Candidate, chosen: Candidate): boolean {
   if (one === chosen || one.manifest === null || chosen.manifest === null) return false
   return (
-    endOf(one) <= endOf(chosen) ||
-    (one.segments[0]?.baseOffset ?? Infinity) < (chosen.segments[0]?.baseOffset ?? endOf(chosen))
+    candidateEnd(one) <= candidateEnd(chosen) ||
+    (one.segments[0]?.baseOffset ?? Infinity) < (chosen.segments[0]?.baseOffset ?? candidateEnd(chosen))
   )
 }
 
-function endOf({ manifest }: Candidate): number {
+function candidateEnd({ manifest }: Candidate): number {
   return manifest?.endOffset ?? 0
 }
 
@@ -182,10 +182,10 @@ function missingManifest(known: KnownPartition, chosen: Candidate | null, unlist
   // An upload in progress is only one version ahead of the head.
   const inProgress = Math.max(chosen?.version ?? 0, version) + 1
   const hasLater = unlisted.some((one) => one.version > inProgress && isNewer(one, known))
-  return hasLater ? [`the manifest of its newest ${countOf(unlisted.length, 'segment')} is missing`] : []
+  return hasLater ? [`the manifest of its newest ${pluralize(unlisted.length, 'segment')} is missing`] : []
 }
 
-function headOf(
+function buildHead(
   { head }: KnownPartition,
   chosen: Candidate | null,
   { objects, readable }: { readonly objects: readonly Stored[]; readonly readable: readonly Candidate[] },
@@ -194,6 +194,6 @@ function headOf(
   // Deleted records stay deleted, whichever manifest is adopted.
   const startOffset = Math.max(head?.startOffset ?? 0, ...readable.map(({ manifest }) => manifest?.startOffset ?? 0))
   if (chosen !== null && chosen.manifest !== null)
-    return { ...extentOf(chosen.manifest, chosen.name), version, startOffset }
+    return { ...manifestExtent(chosen.manifest, chosen.name), version, startOffset }
   return { ...NO_TIER_HEAD, version, startOffset: Math.max(startOffset, head?.endOffset ?? 0) }
 }

@@ -8,6 +8,7 @@ import {
   type ObjectPage,
   type ObjectQuery,
   type ObjectStore,
+  runStepsAsync,
   type Steps,
   type Timer,
   type Uuid,
@@ -17,11 +18,11 @@ import {
   type ClusterSnapshot,
   decodeSnapshot,
   type ListedSnapshot,
-  SNAPSHOTS_FOLDER,
+  SNAPSHOTS_PREFIX,
   snapshotsIn,
 } from '../format/snapshot.ts'
 import { decodeHeartbeat, heartbeatKey } from '../ownership/heartbeat.ts'
-import { type ListedOwner, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
+import { type ListedOwner, OWNERS_PREFIX, ownersIn } from '../ownership/owners.ts'
 
 const RETRY_DELAYS_MS = [100, 400, 1600, 5000]
 const PART_BYTES = 4 * 2 ** 20
@@ -49,23 +50,23 @@ export class Bucket {
   }
 
   list(query: ObjectQuery): Promise<ObjectPage> {
-    return this.retried((done) => listAll(this.store, query, done))
+    return this.withRetries((done) => listAll(this.store, query, done))
   }
 
   get(key: string, range: ByteRange | null = null): Promise<Uint8Array> {
-    return this.retried((done) => this.store.get(key, range, done))
+    return this.withRetries((done) => this.store.get(key, range, done))
   }
 
   put(key: string, bytes: Uint8Array): Promise<void> {
-    return this.retried((done) => this.store.put(key, bytes, done))
+    return this.withRetries((done) => this.store.put(key, bytes, done))
   }
 
   remove(key: string): Promise<void> {
-    return this.retried((done) => this.store.remove(key, done))
+    return this.withRetries((done) => this.store.remove(key, done))
   }
 
   abortUploads(prefix: string, ageMs: number): Promise<void> {
-    return this.retried((done) => this.store.abortUploads(prefix, ageMs, done))
+    return this.withRetries((done) => this.store.abortUploads(prefix, ageMs, done))
   }
 
   /** Takes each piece in a turn of its own. It is not retried. */
@@ -80,13 +81,13 @@ export class Bucket {
 
   /** The current owner is the last one. */
   async owners(): Promise<readonly ListedOwner[]> {
-    return ownersIn((await this.list({ prefix: OWNERS_FOLDER })).objects)
+    return ownersIn((await this.list({ prefix: OWNERS_PREFIX })).objects)
   }
 
   /** The time of a cluster's last heartbeat; null if it has none. */
   async lastSeenMs(token: Uuid | null): Promise<number | null> {
     if (token === null) return null
-    const { objects } = await this.list({ prefix: OWNERS_FOLDER })
+    const { objects } = await this.list({ prefix: OWNERS_PREFIX })
     const key = heartbeatKey(token)
     const heartbeat = objects.some((one) => one.key === key) ? decodeHeartbeat(await this.get(key)) : null
     const legacy = ownersIn(objects)
@@ -97,14 +98,14 @@ export class Bucket {
 
   /** From the oldest to the newest. */
   async snapshots(): Promise<readonly ListedSnapshot[]> {
-    return snapshotsIn((await this.list({ prefix: SNAPSHOTS_FOLDER })).objects)
+    return snapshotsIn((await this.list({ prefix: SNAPSHOTS_PREFIX })).objects)
   }
 
   async newestSnapshot(listed: readonly ListedSnapshot[]): Promise<FoundSnapshot> {
     const damage: string[] = []
     for (const one of listed.toReversed())
       try {
-        return { snapshot: await this.inTurns(decodeSnapshot(await this.getInParts(one), one.key)), damage }
+        return { snapshot: await this.runInTurns(decodeSnapshot(await this.getInParts(one), one.key)), damage }
       } catch (error) {
         damage.push(damageIn(error))
       }
@@ -116,11 +117,8 @@ export class Bucket {
   }
 
   /** Does each step in a turn of its own. */
-  async inTurns<T>(steps: Steps<T>): Promise<T> {
-    for (let step = steps.next(); ; step = steps.next()) {
-      if (step.done === true) return step.value
-      await this.sleep(0)
-    }
+  runInTurns<T>(steps: Steps<T>): Promise<T> {
+    return runStepsAsync(steps, () => this.sleep(0))
   }
 
   /** Rejects all calls and waits, now and later. The store stays open. */
@@ -140,7 +138,7 @@ export class Bucket {
     return whole
   }
 
-  private async retried<T>(start: (done: ObjectDone<T>) => ObjectCall): Promise<T> {
+  private async withRetries<T>(start: (done: ObjectDone<T>) => ObjectCall): Promise<T> {
     for (const delayMs of RETRY_DELAYS_MS)
       try {
         return await this.call(start)

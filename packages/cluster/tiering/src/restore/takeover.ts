@@ -1,6 +1,6 @@
 import { type Clock, MillraceError, type Uuid } from '@millrace/base'
 import { decodeHeartbeat, heartbeatKey, isHeartbeatKey, REMOVAL_LEASE_SHARE } from '../ownership/heartbeat.ts'
-import { claimKey, type Owner, ownerName, OWNERS_FOLDER, ownersIn } from '../ownership/owners.ts'
+import { claimKey, type Owner, ownerName, OWNERS_PREFIX, ownersIn } from '../ownership/owners.ts'
 import { listPoints } from '../points/reader.ts'
 import type { Bucket } from './bucket.ts'
 
@@ -17,7 +17,7 @@ interface SeenHeartbeat {
   readonly leaseMs: number
 }
 
-export interface TakeoverParts {
+export interface TakeoverDeps {
   readonly bucket: Bucket
   readonly clock: Clock
   /** The token of the cluster that takes over. */
@@ -27,27 +27,36 @@ export interface TakeoverParts {
 
 /** Moves the ownership of a bucket to a new cluster. */
 export class Takeover {
-  private readonly parts: TakeoverParts
+  private readonly deps: TakeoverDeps
   /** The heartbeats that were seen, and when the last new one appeared. */
   private readonly seen = new Set<string>()
   private changedUs = 0
 
-  constructor(parts: TakeoverParts) {
-    this.parts = parts
+  constructor(deps: TakeoverDeps) {
+    this.deps = deps
   }
 
   /** Rejects if another cluster still writes heartbeats. */
   async checkAbandoned(): Promise<void> {
     await this.checkNotOvertaken()
     if (await this.isSilent()) return
-    throw new MillraceError('REQUEST_REFUSED', `The cluster that owns ${this.parts.bucket.url} is still running.`, {
+    throw new MillraceError('REQUEST_REFUSED', `The cluster that owns ${this.deps.bucket.url} is still running.`, {
       fix: 'Stop it first. With --force it loses the bucket, and the records that it has not uploaded are not restored.',
     })
   }
 
-  /** Resolves when no other cluster begins a write or a removal any more. It can be repeated. */
+  /**
+   * Resolves when no other cluster begins a write or a removal any more. It can be repeated.
+   *
+   * Writing the claim is not enough:
+   * 1. A broker of the old cluster lists the owners, finds its own cluster, and so gets a lease.
+   * 2. This cluster writes its claim, and adopts the manifest of a partition.
+   * 3. Under its lease, the old broker replaces that manifest and removes it. The restored head now refers to a missing object.
+   *
+   * A lease needs a recent heartbeat, so all leases have expired once the heartbeats have stopped for `SILENT_LEASES`.
+   */
   async claim(attempt: Uuid): Promise<Owner> {
-    const { bucket, token } = this.parts
+    const { bucket, token } = this.deps
     await this.checkNotOvertaken()
     // A copy of a bucket may lack the claims, and this cluster's snapshots must still sort last.
     const saved = (await bucket.snapshots()).at(-1)?.owner
@@ -63,19 +72,19 @@ export class Takeover {
       await this.checkNotOvertaken()
       return this.confirm()
     }
-    throw this.contested()
+    throw this.conflictError()
   }
 
   /** Rejects unless this cluster is the current owner. */
   async confirm(): Promise<Owner> {
-    const owner = (await this.parts.bucket.owners()).at(-1)
-    if (owner?.token !== this.parts.token) throw this.contested()
+    const owner = (await this.deps.bucket.owners()).at(-1)
+    if (owner?.token !== this.deps.token) throw this.conflictError()
     return owner
   }
 
   /** Rejects if another cluster was restored after this one's first claim. The heads of the earlier attempt are then outdated. */
   private async checkNotOvertaken(): Promise<void> {
-    const { bucket, token } = this.parts
+    const { bucket, token } = this.deps
     const first = (await bucket.owners()).find((owner) => owner.token === token)
     if (first === undefined) return
     const other = (await bucket.snapshots()).findLast(({ owner }) => owner.token !== token)
@@ -91,13 +100,13 @@ export class Takeover {
 
   /** Waits until the leases of all other clusters have expired. False as soon as one of them writes a heartbeat. */
   private async isSilent(): Promise<boolean> {
-    const { bucket, clock, progress } = this.parts
+    const { bucket, clock, progress } = this.deps
     for (let isFirst = true; ; isFirst = false) {
-      const askedUs = clock.monotonicUs()
+      const requestedUs = clock.monotonicUs()
       const heartbeats = await this.otherHeartbeats()
       if (this.hasNew(heartbeats) && !isFirst) return false
       const silenceMs = SILENT_LEASES * longestLeaseMs(heartbeats)
-      const leftMs = silenceMs - (askedUs - this.changedUs) / 1000
+      const leftMs = silenceMs - (requestedUs - this.changedUs) / 1000
       if (silenceMs === 0 || leftMs <= 0) return true
       progress(`waiting ${Math.ceil(leftMs / 1000)} s for the lease of the previous cluster to expire`)
       await bucket.sleep(Math.min(leftMs, silenceMs / 20))
@@ -105,8 +114,8 @@ export class Takeover {
   }
 
   private async otherHeartbeats(): Promise<readonly SeenHeartbeat[]> {
-    const { bucket, token } = this.parts
-    const { objects } = await bucket.list({ prefix: OWNERS_FOLDER })
+    const { bucket, token } = this.deps
+    const { objects } = await bucket.list({ prefix: OWNERS_PREFIX })
     const legacy = ownersIn(objects).flatMap((owner) => (owner.token === token ? [] : owner.legacyHeartbeats))
     const heartbeats = legacy.map(({ key, leaseMs }) => ({ id: key, leaseMs }))
     for (const { key } of objects) {
@@ -120,12 +129,12 @@ export class Takeover {
   private hasNew(heartbeats: readonly SeenHeartbeat[]): boolean {
     const before = this.seen.size
     for (const { id } of heartbeats) this.seen.add(id)
-    if (this.seen.size > before) this.changedUs = this.parts.clock.monotonicUs()
+    if (this.seen.size > before) this.changedUs = this.deps.clock.monotonicUs()
     return this.seen.size > before
   }
 
-  private contested(): MillraceError {
-    return new MillraceError('REQUEST_REFUSED', `Another cluster is also taking over ${this.parts.bucket.url}.`, {
+  private conflictError(): MillraceError {
+    return new MillraceError('REQUEST_REFUSED', `Another cluster is also taking over ${this.deps.bucket.url}.`, {
       fix: 'Stop one of the two clusters, and run the restore again on the other.',
     })
   }

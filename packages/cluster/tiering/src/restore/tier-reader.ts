@@ -22,9 +22,9 @@ export async function* readTier(bucket: Bucket, partition: TieredPartition, head
     const trailer = await bucket.get(key, { at: segment.bytes, bytes: segment.indexBytes })
     const index = decodeSegmentIndex(trailer, { ...partition, ...segment }, key)
     for (let block = index.blockAt(head.startOffset); block < index.blocks;) {
-      const part = index.part(block, index.blockFrom(index.positionOf(block) + CHUNK_BYTES))
+      const part = index.slice(block, index.blockFrom(index.positionOf(block) + CHUNK_BYTES))
       const batches = await bucket.get(key, part.range)
-      const damage = part.damageIn(batches, key)
+      const damage = part.findCorruption(batches, key)
       if (damage !== null) throw damage
       yield { batches, aborted: part.abortedWithin(0, Infinity) }
       block += part.blocks

@@ -2,7 +2,7 @@ import { IoError } from '@millrace/base'
 import type { TierHead } from '@millrace/metadata'
 import { objectKey } from '../format/keys.ts'
 import type { Manifest, ManifestPage, RemoteSegment, TieredPartition } from '../format/types.ts'
-import { ask, type Task } from './task.ts'
+import { perform, type Task } from './task.ts'
 
 /** The objects that a manifest lists. */
 export type Listed = Pick<Manifest, 'startOffset' | 'pages' | 'segments'>
@@ -14,7 +14,7 @@ export function* committedManifest(partition: TieredPartition, head: TierHead): 
   const name = head.manifest
   if (name === null) return NOTHING
   try {
-    const manifest = yield* ask({ kind: 'readManifest', partition, name })
+    const manifest = yield* perform({ kind: 'readManifest', partition, name })
     if (manifest.endOffset === head.endOffset) return manifest
     throw new IoError(
       'EIO',
@@ -24,20 +24,20 @@ export function* committedManifest(partition: TieredPartition, head: TierHead): 
   } catch (error) {
     if (!isLost(error)) throw error
     if (head.startOffset >= head.endOffset) return NOTHING
-    throw withRemedy(error, 'manifest', head.endOffset)
+    throw withFix(error, 'manifest', head.endOffset)
   }
 }
 
 /** Reads a page of a committed manifest. */
 export function* committedPage(partition: TieredPartition, page: ManifestPage): Task<readonly RemoteSegment[]> {
   try {
-    return yield* ask({ kind: 'readPage', partition, name: page.name })
+    return yield* perform({ kind: 'readPage', partition, name: page.name })
   } catch (error) {
-    throw isLost(error) ? withRemedy(error, 'manifest page', page.endOffset) : error
+    throw isLost(error) ? withFix(error, 'manifest page', page.endOffset) : error
   }
 }
 
-function withRemedy(error: IoError, object: string, endOffset: number): IoError {
+function withFix(error: IoError, object: string, endOffset: number): IoError {
   const fix = `put it back from a backup, or give up the remote records by deleting those below offset ${endOffset}`
   return new IoError(error.code, error.path, `the ${object} is missing or corrupt (${error.message}); ${fix}`)
 }

@@ -1,19 +1,19 @@
 import type { Clock, ObjectPage, Uuid } from '@millrace/base'
-import { parseObjectKey, parseObjectName, TOPICS_FOLDER } from '../format/keys.ts'
+import { parseObjectKey, parseObjectName, TOPICS_PREFIX } from '../format/keys.ts'
 import type { TieredPartition } from '../format/types.ts'
-import { ask, type Duty, type Task } from './task.ts'
+import { perform, type Job, type Task } from './task.ts'
 
 /** By topic ID and partition number. */
 type Counts = Map<Uuid, (number | undefined)[]>
 
-/** The number of objects in a partition's folder, according to a listing that began at `listedUs`. Null if they were not counted. */
-export interface FolderCount {
+/** The number of objects under a partition's prefix, according to a listing that began at `listedUs`. Null if they were not counted. */
+export interface PrefixCount {
   readonly objects: number | null
   readonly listedUs: number
 }
 
 /** Counts the objects of all partitions with one listing, so that the sweeps of a broker's idle partitions need no requests of their own. */
-export class Inventory implements Duty {
+export class Inventory implements Job {
   readonly action = 'count the objects in remote storage'
   private readonly clock: Pick<Clock, 'monotonicUs'>
   private readonly maxPages: () => number
@@ -21,14 +21,14 @@ export class Inventory implements Duty {
   private listedUs = -Infinity
   private wantedUs = -Infinity
 
-  /** A listing is abandoned after `maxPages`, when it is cheaper to list the folder of each partition. */
+  /** A listing is abandoned after `maxPages`, when it is cheaper to list the prefix of each partition. */
   constructor(clock: Pick<Clock, 'monotonicUs'>, maxPages: () => number) {
     this.clock = clock
     this.maxPages = maxPages
   }
 
-  /** Returns null, and makes this duty due, if the last listing began before `sinceUs`. */
-  request({ topicId, partition }: TieredPartition, sinceUs: number): FolderCount | null {
+  /** Returns null, and makes this job due, if the last listing began before `sinceUs`. */
+  request({ topicId, partition }: TieredPartition, sinceUs: number): PrefixCount | null {
     const { counts, listedUs } = this
     this.wantedUs = Math.max(this.wantedUs, sinceUs)
     return listedUs < sinceUs ? null : { objects: counts && (counts.get(topicId)?.[partition] ?? 0), listedUs }
@@ -48,7 +48,7 @@ export class Inventory implements Duty {
     const counts: Counts = new Map()
     let cursor: string | null = null
     for (let pages = this.maxPages(); pages > 0; pages--) {
-      const page: ObjectPage = yield* ask({ kind: 'list', query: { prefix: TOPICS_FOLDER, cursor } })
+      const page: ObjectPage = yield* perform({ kind: 'list', query: { prefix: TOPICS_PREFIX, cursor } })
       for (const { key } of page.objects) {
         const object = parseObjectKey(key)
         if (object === null || parseObjectName(object.name) === null) continue

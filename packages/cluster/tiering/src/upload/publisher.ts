@@ -1,16 +1,16 @@
 import { IoError, LIMITS } from '@millrace/base'
-import { logStartOf, type TierCommit, type TierHead } from '@millrace/metadata'
-import { newObjectName, objectKey, type ObjectKind, partitionFolder } from '../format/keys.ts'
-import { bytesOf, extentOf } from '../format/manifest.ts'
+import { effectiveLogStart, type TierCommit, type TierHead } from '@millrace/metadata'
+import { newObjectName, objectKey, type ObjectKind, partitionPrefix } from '../format/keys.ts'
+import { totalSpanBytes, manifestExtent } from '../format/manifest.ts'
 import type { Manifest, ManifestPage, RemoteSegment, RemoteSpan } from '../format/types.ts'
 import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
-import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
+import { deletableEnd, type LeaderPartition, segmentAfter } from './leader-partition.ts'
 import type { Garbage, Sweeper } from './sweeper.ts'
-import { ask, type Duty, type OffsetRange, type Task } from './task.ts'
+import { perform, type Job, type OffsetRange, type Task } from './task.ts'
 import type { TierRetention } from './total-retention.ts'
 
 /** Small segments share a manifest and a commit, as many as are uploaded in this time. */
-const GATHER_US = 1_000_000
+const LINGER_US = 1_000_000
 const GATHERED_SEGMENTS = 16
 
 /** The successor of a head, while it is being written. */
@@ -18,7 +18,7 @@ interface Draft {
   readonly base: TierHead
   /** They are in the bucket, and are kept if a later step fails. */
   readonly segments: RemoteSegment[]
-  /** Set once the manifest is in the bucket. From then on the draft may be committed at any time, and only the head tells. */
+  /** Set once the manifest is in the bucket. From then on the draft may be committed at any time, and only the head shows whether it was. */
   proposal: { readonly commit: TierCommit; readonly replaced: readonly Garbage[] } | null
 }
 
@@ -39,24 +39,24 @@ export interface PublisherEvents {
  * | uploaded | write pages and a manifest, without expired segments  | again under new names; the segments stay  |
  * | proposed | commit                                                | the same commit, until the head changes   |
  */
-export class Publisher implements Duty {
+export class Publisher implements Job {
   readonly action = 'upload to the remote tier'
-  private readonly led: LedPartition
+  private readonly led: LeaderPartition
   private readonly retention: TierRetention
   private readonly sweeper: Sweeper
   private readonly events: PublisherEvents
   private draft: Draft | null = null
-  /** The segments below this offset were removed to make room, although the manifest may still list them. */
+  /** The segments below this offset were removed to free space, although the manifest may still list them. */
   private freedEnd = 0
 
-  constructor(led: LedPartition, parts: { retention: TierRetention; sweeper: Sweeper; events: PublisherEvents }) {
+  constructor(led: LeaderPartition, parts: { retention: TierRetention; sweeper: Sweeper; events: PublisherEvents }) {
     this.led = led
     this.retention = parts.retention
     this.sweeper = parts.sweeper
     this.events = parts.events
   }
 
-  due(): ReturnType<Duty['due']> {
+  due(): ReturnType<Job['due']> {
     if (this.draft !== null) return this.draft.proposal === null ? 'bucket' : 'controller'
     if (this.nextRange() !== null) return 'upload'
     return this.retention.isManifestBehind ? 'bucket' : null
@@ -66,7 +66,7 @@ export class Publisher implements Duty {
     const draft = this.draft ?? (yield* this.upload())
     if (this.isOpen(draft)) {
       draft.proposal ??= yield* this.propose(draft)
-      yield* ask({ kind: 'commit', commit: draft.proposal.commit })
+      yield* perform({ kind: 'commit', commit: draft.proposal.commit })
     }
     if (!this.isOpen(draft)) this.resolve(draft)
   }
@@ -78,7 +78,7 @@ export class Publisher implements Duty {
   /** The rest of the first sealed segment that is not uploaded, if all of it is stable. */
   private nextRange(): OffsetRange | null {
     const { led, draft } = this
-    if (led.mode !== 'copy' || led.isInDoubt()) return null
+    if (led.mode !== 'copy' || led.isSuspect()) return null
     const from = Math.max(deletableEnd(led.head()), led.localStart(), draft?.segments.at(-1)?.endOffset ?? 0)
     const segments = led.segments()
     const below = segments[segmentAfter(segments, from)]?.baseOffset
@@ -88,12 +88,12 @@ export class Publisher implements Duty {
   private *upload(): Task<Draft> {
     const { led } = this
     const draft: Draft = { base: led.head(), segments: [], proposal: null }
-    // If the store has no room for a segment, the retry goes on to the manifest, which frees the expired ones.
+    // If the store has no space for a segment, the retry goes on to the manifest, which frees the expired ones.
     if (this.retention.isManifestBehind) this.draft = draft
-    const untilUs = led.nowUs() + GATHER_US
+    const untilUs = led.nowUs() + LINGER_US
     for (let range = this.nextRange(); range !== null; range = this.nextRange()) {
       const name = this.nameFor('segment', draft)
-      const write = ask({ kind: 'writeSegment', partition: led.id, name, ...range })
+      const write = perform({ kind: 'writeSegment', partition: led.id, name, ...range })
       draft.segments.push(yield* this.sweeper.writing([name], write))
       this.draft = draft
       if (!this.isOpen(draft) || draft.segments.length >= GATHERED_SEGMENTS || led.nowUs() >= untilUs) break
@@ -111,7 +111,7 @@ export class Publisher implements Duty {
     try {
       return yield* this.sweeper.writing(names, this.writeManifest(draft, newName))
     } catch (error) {
-      if (error instanceof IoError && error.code === 'EOTHER') yield* this.makeRoom()
+      if (error instanceof IoError && error.code === 'EOTHER') yield* this.freeSpace()
       throw error
     }
   }
@@ -120,7 +120,7 @@ export class Publisher implements Duty {
    * A store that is over its quota refuses even a manifest, so the segments below the committed start offset have to go first. No client
    * reads them, but a restore reports them as missing until the manifest is replaced.
    */
-  private *makeRoom(): Task {
+  private *freeSpace(): Task {
     const { id } = this.led
     const head = this.led.head()
     const keptStart = Math.min(...[head, ...(this.led.keptHeads?.() ?? [])].map(({ startOffset }) => startOffset))
@@ -129,7 +129,7 @@ export class Publisher implements Duty {
       if (span.endOffset <= this.freedEnd || span.baseOffset >= keptStart) continue
       for (const { name, endOffset } of 'segments' in span ? yield* this.readableSegments(span) : [span]) {
         if (endOffset <= this.freedEnd || endOffset > keptStart) continue
-        yield* ask({ kind: 'remove', key: objectKey(id, name) })
+        yield* perform({ kind: 'remove', key: objectKey(id, name) })
         this.freedEnd = endOffset
       }
     }
@@ -138,7 +138,7 @@ export class Publisher implements Duty {
   private *writeManifest(draft: Draft, newName: (kind: ObjectKind) => string): Task<NonNullable<Draft['proposal']>> {
     const { id: partition, leaderEpoch } = this.led
     const head = this.led.head()
-    const startOffset = logStartOf(head, this.led.localStart())
+    const startOffset = effectiveLogStart(head, this.led.localStart())
     const old = yield* committedManifest(partition, head)
     const all = { startOffset, pages: old.pages, segments: [...old.segments, ...draft.segments] }
     const { pages, segments, dropped } = yield* this.rearrange(all, () => newName('page'))
@@ -146,8 +146,8 @@ export class Publisher implements Duty {
     const version = head.version + 1
     const content = { ...partition, leaderEpoch, version, startOffset, endOffset, lastEpoch, pages, segments }
     const name = newName('manifest')
-    yield* ask({ kind: 'writeManifest', partition, name, content })
-    const next = { ...extentOf(content, name), version }
+    yield* perform({ kind: 'writeManifest', partition, name, content })
+    const next = { ...manifestExtent(content, name), version }
     return {
       commit: { topicId: partition.topicId, partition: partition.partition, leaderEpoch, startOffset, next },
       replaced: head.manifest === null ? dropped : [{ name: head.manifest }, ...dropped],
@@ -197,16 +197,16 @@ export class Publisher implements Duty {
     const wrong = spans.find(({ baseOffset }, at) => baseOffset < (spans[at - 1]?.endOffset ?? 0))
     if (wrong === undefined) return
     const problem = `the local batch at offset ${wrong.baseOffset} overlaps the remote tier; elect another leader`
-    throw new IoError('EOTHER', partitionFolder(this.led.id), problem)
+    throw new IoError('EOTHER', partitionPrefix(this.led.id), problem)
   }
 
   private *writePage(name: string, content: readonly RemoteSegment[]): Task<ManifestPage> {
-    yield* ask({ kind: 'writePage', partition: this.led.id, name, content })
+    yield* perform({ kind: 'writePage', partition: this.led.id, name, content })
     return {
       name,
       baseOffset: (content[0] as RemoteSegment).baseOffset,
       endOffset: (content.at(-1) as RemoteSegment).endOffset,
-      bytes: bytesOf(content),
+      bytes: totalSpanBytes(content),
       maxTimestamp: Math.max(...content.map(({ maxTimestamp }) => maxTimestamp)),
       segments: content.length,
     }

@@ -1,10 +1,10 @@
 import { IoError, type ObjectPage } from '@millrace/base'
 import type { TierHead } from '@millrace/metadata'
-import { objectKey, type ObjectOrigin, parseObjectName, partitionFolder } from '../format/keys.ts'
+import { objectKey, type ObjectOrigin, parseObjectName, partitionPrefix } from '../format/keys.ts'
 import { committedManifest, committedPage, isLost } from './committed-manifest.ts'
-import type { FolderCount, Inventory } from './inventory.ts'
-import type { LedPartition } from './led-partition.ts'
-import { ask, type Duty, type Task } from './task.ts'
+import type { PrefixCount, Inventory } from './inventory.ts'
+import type { LeaderPartition } from './leader-partition.ts'
+import { perform, type Job, type Task } from './task.ts'
 
 /** More garbage than this is forgotten, and a sweep finds it again. */
 const MAX_QUEUED = 512
@@ -35,20 +35,20 @@ export interface SweeperDeps {
 }
 
 /**
- * Removes a partition's garbage: at once what this leader knows of, and at intervals what a listing shows. Both are one duty, so the
+ * Removes a partition's garbage: at once what this leader knows of, and at intervals what a listing shows. Both are one job, so the
  * manifest that a sweep compares with is not removed under it. An idle partition is listed only if the inventory disagrees with its head.
  */
-export class Sweeper implements Duty {
+export class Sweeper implements Job {
   readonly action = 'remove unused objects from the remote tier'
   /** When the last complete sweep began. */
   sweptUs = -1
-  private readonly led: LedPartition
+  private readonly led: LeaderPartition
   private readonly intervalUs: number
   private readonly counters: SweepCounters
   private readonly inventory: Inventory
   private queue: Garbage[] = []
   /** What the head of `version` has replaced, and a restore point still refers to. Oldest first. */
-  private readonly spared: (Garbage & { readonly version: number })[] = []
+  private readonly retained: (Garbage & { readonly version: number })[] = []
   /** Other objects were spared, and a sweep follows when no restore point has a head below this version. */
   private sweepAtVersion: number | null = null
   private sweepAtUs: number
@@ -59,7 +59,7 @@ export class Sweeper implements Duty {
   /** The pages of the manifest at the last sweep. A head counts only its segments. */
   private pages = 0
 
-  constructor(led: LedPartition, { sweepIntervalUs: intervalUs, inventory, counters }: SweeperDeps) {
+  constructor(led: LeaderPartition, { sweepIntervalUs: intervalUs, inventory, counters }: SweeperDeps) {
     this.led = led
     this.intervalUs = intervalUs
     this.counters = counters
@@ -77,8 +77,8 @@ export class Sweeper implements Duty {
   /** The head of this version no longer refers to these objects. */
   replaced(version: number, garbage: readonly Garbage[]): void {
     if (version <= this.keptVersion) this.discard(garbage)
-    else if (this.spared.length + garbage.length > MAX_QUEUED) this.sweepAtVersion ??= version
-    else this.spared.push(...garbage.map((object) => ({ ...object, version })))
+    else if (this.retained.length + garbage.length > MAX_QUEUED) this.sweepAtVersion ??= version
+    else this.retained.push(...garbage.map((object) => ({ ...object, version })))
   }
 
   /** The objects are removed in this order. */
@@ -102,7 +102,7 @@ export class Sweeper implements Duty {
   }
 
   due(): 'cleanup' | null {
-    if (this.spared.length > 0 || this.sweepAtVersion !== null) this.releaseSpared()
+    if (this.retained.length > 0 || this.sweepAtVersion !== null) this.releaseRetained()
     return this.queue.length > 0 || this.dueSweep() !== null ? 'cleanup' : null
   }
 
@@ -117,16 +117,16 @@ export class Sweeper implements Duty {
     return Math.min(...(this.led.keptHeads?.() ?? []).map(({ version }) => version))
   }
 
-  private releaseSpared(): void {
-    const { spared, keptVersion } = this
-    this.discard(spared.splice(0, spared.findLastIndex(({ version }) => version <= keptVersion) + 1))
+  private releaseRetained(): void {
+    const { retained, keptVersion } = this
+    this.discard(retained.splice(0, retained.findLastIndex(({ version }) => version <= keptVersion) + 1))
     if (this.sweepAtVersion === null || this.sweepAtVersion > keptVersion) return
     this.sweepAtVersion = null
     this.request()
   }
 
-  /** What is known of the folder, if a sweep is due and need not wait for the inventory. */
-  private dueSweep(): FolderCount | null {
+  /** What is known of the prefix, if a sweep is due and need not wait for the inventory. */
+  private dueSweep(): PrefixCount | null {
     const { led } = this
     const nowUs = led.nowUs()
     if (this.requests === 0 && nowUs < this.sweepAtUs) return null
@@ -139,16 +139,16 @@ export class Sweeper implements Duty {
   private *removeFirst(): Task {
     const { name, withSegments = false } = this.queue[0] as Garbage
     if (withSegments) {
-      this.queue.splice(0, 1, { name }, ...(yield* this.segmentsOf(name)))
+      this.queue.splice(0, 1, { name }, ...(yield* this.readSegments(name)))
       return
     }
-    yield* ask({ kind: 'remove', key: objectKey(this.led.id, name) })
+    yield* perform({ kind: 'remove', key: objectKey(this.led.id, name) })
     this.queue.shift()
   }
 
-  private *segmentsOf(name: string): Task<readonly Garbage[]> {
+  private *readSegments(name: string): Task<readonly Garbage[]> {
     try {
-      return yield* ask({ kind: 'readPage', partition: this.led.id, name })
+      return yield* perform({ kind: 'readPage', partition: this.led.id, name })
     } catch (error) {
       if (!isLost(error)) throw error
       this.request()
@@ -156,12 +156,12 @@ export class Sweeper implements Duty {
     }
   }
 
-  private *sweep({ objects, listedUs }: FolderCount): Task {
+  private *sweep({ objects, listedUs }: PrefixCount): Task {
     const { led, requests } = this
     const beganUs = led.nowUs()
     const { manifest, segments } = led.head()
     const isClean = objects === (manifest === null ? 0 : 1 + this.pages + segments)
-    const denial = isClean ? null : yield* this.sweepFolder()
+    const denial = isClean ? null : yield* this.sweepPrefix()
     this.requests -= requests
     this.sweptUs = isClean ? listedUs : beganUs
     if (beganUs >= this.sweepAtUs) this.sweepAtUs = led.nowUs() + this.intervalUs
@@ -169,14 +169,14 @@ export class Sweeper implements Duty {
     if (denial !== null) throw denial
   }
 
-  private *sweepFolder(): Task<IoError | null> {
+  private *sweepPrefix(): Task<IoError | null> {
     const { id: partition, leaderEpoch } = this.led
     const head = this.led.head()
     const used = yield* this.usedNames(head)
     const isKept = yield* this.keptByPoints(head)
-    const prefix = partitionFolder(partition)
+    const prefix = partitionPrefix(partition)
     const isGarbage = (name: string): boolean => !used.has(name) && isPast(name, { leaderEpoch, version: head.version })
-    const known = new Set(this.spared.map(({ name }) => name))
+    const known = new Set(this.retained.map(({ name }) => name))
     const spare = (name: string): boolean => {
       if (!isKept(name)) return false
       if (!known.has(name)) this.sweepAtVersion ??= head.version
@@ -221,7 +221,7 @@ export class Sweeper implements Duty {
 /** This needs permissions of its own. A denial is returned, so that the caller reports it without repeating its listing at once. */
 export function* abortUploads(prefix: string, ageMs: number): Task<IoError | null> {
   try {
-    yield* ask({ kind: 'abortUploads', prefix, ageMs })
+    yield* perform({ kind: 'abortUploads', prefix, ageMs })
     return null
   } catch (error) {
     if (error instanceof IoError && error.code === 'EACCES') return error
@@ -229,7 +229,14 @@ export function* abortUploads(prefix: string, ageMs: number): Task<IoError | nul
   }
 }
 
-/** Whether the head for which an object was written can no longer be committed. Objects of other programs are kept. */
+/**
+ * Whether the head for which an object was written can no longer be committed. Objects of other programs are kept.
+ *
+ * It is not enough that the sweeper's head does not refer to the object:
+ * 1. The leader of epoch 4 begins a sweep with head version 7, and its process is paused.
+ * 2. The leader of epoch 5 uploads a segment for version 8, commits it, and deletes its local copy.
+ * 3. The former leader resumes and lists the segment, which version 7 lacks. It would remove the only copy of these records.
+ */
 function isPast(name: string, current: ObjectOrigin): boolean {
   const origin = parseObjectName(name)
   return origin !== null && (origin.version <= current.version || origin.leaderEpoch < current.leaderEpoch)
@@ -256,10 +263,10 @@ function* removeMatching(prefix: string, isGarbage: (name: string) => boolean, c
   let removed = 0
   let cursor: string | null = null
   do {
-    const page: ObjectPage = yield* ask({ kind: 'list', query: { prefix, cursor } })
+    const page: ObjectPage = yield* perform({ kind: 'list', query: { prefix, cursor } })
     for (const { key } of page.objects) {
       if (!isGarbage(key.slice(prefix.length))) continue
-      yield* ask({ kind: 'remove', key })
+      yield* perform({ kind: 'remove', key })
       counters.sweptObjects++
       removed++
     }

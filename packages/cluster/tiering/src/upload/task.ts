@@ -2,7 +2,7 @@ import type { ObjectPage, ObjectQuery, Uuid } from '@millrace/base'
 import type { TierCommit } from '@millrace/metadata'
 import type { Manifest, RemoteSegment, TieredPartition } from '../format/types.ts'
 
-/** An object in a partition's folder. */
+/** An object under a partition's prefix. */
 interface Named {
   readonly partition: TieredPartition
   readonly name: string
@@ -42,8 +42,8 @@ export type ResultOf<R extends TierRequest> = R['kind'] extends keyof Results ? 
  */
 export type Task<T = void> = Generator<TierRequest, T, unknown>
 
-/** Recurring work. A duty has one task at a time, and its failures do not delay other duties. */
-export interface Duty {
+/** Recurring work. A job has one task at a time, and its failures do not delay other jobs. */
+export interface Job {
   /** For messages: "cannot …". */
   readonly action: string
   /** What the next task needs; null if there is nothing to do. */
@@ -51,6 +51,6 @@ export interface Duty {
   run(): Task
 }
 
-export function* ask<R extends TierRequest>(request: R): Task<ResultOf<R>> {
+export function* perform<R extends TierRequest>(request: R): Task<ResultOf<R>> {
   return (yield request) as ResultOf<R>
 }

@@ -1,8 +1,8 @@
-import { logStartOf, type TierHead } from '@millrace/metadata'
+import { effectiveLogStart, type TierHead } from '@millrace/metadata'
 import type { ManifestPage, RemoteSegment } from '../format/types.ts'
 import { committedManifest, committedPage, isLost, type Listed } from './committed-manifest.ts'
-import { deletableEnd, type LedPartition, segmentAfter } from './led-partition.ts'
-import { ask, type Duty, type Task } from './task.ts'
+import { deletableEnd, type LeaderPartition, segmentAfter } from './leader-partition.ts'
+import { perform, type Job, type Task } from './task.ts'
 
 /** A segment that seems to have outlived its retention by this much suggests a wrong clock. */
 const OVERDUE_MS = 86_400_000
@@ -23,24 +23,24 @@ interface Summary {
 
 /** Applies `retention.ms` and `retention.bytes` to both tiers together, by raising the head's start offset. */
 export class TierRetention {
-  private readonly led: LedPartition
+  private readonly led: LeaderPartition
   private summary: Summary | null = null
 
   /** Expires uploaded segments. */
-  readonly remote: Duty = {
+  readonly remote: Job = {
     action: 'apply retention to the remote tier',
     due: () => (this.isRemoteDue() ? 'bucket' : null),
     run: () => this.expireRemote(),
   }
 
   /** Expires segments that are not uploaded, and everything before them. It works while the bucket is down. */
-  readonly local: Duty = {
+  readonly local: Job = {
     action: 'apply retention to segments that are not uploaded',
     due: () => (this.localTarget() > 0 ? 'controller' : null),
     run: () => this.raiseStart(this.localTarget()),
   }
 
-  constructor(led: LedPartition) {
+  constructor(led: LeaderPartition) {
     this.led = led
   }
 
@@ -65,7 +65,7 @@ export class TierRetention {
       const { start, ...retained } = yield* this.findOldest(head, listed)
       yield* this.raiseStart(start)
       const raised = { ...head, startOffset: start }
-      this.summary = { head: raised, manifestStart: listed.startOffset, newestMs: newestOf(listed), ...retained }
+      this.summary = { head: raised, manifestStart: listed.startOffset, newestMs: newestTimestamp(listed), ...retained }
     } catch (error) {
       // The objects of a head that has been replaced meanwhile may be gone.
       if (!isLost(error) || this.led.head().version === head.version) throw error
@@ -82,7 +82,7 @@ export class TierRetention {
       }
       // What has expired so far does not depend on the next page, which may be lost.
       if ('segments' in span) yield* this.raiseStart(start)
-      for (const segment of 'segments' in span ? yield* this.segmentsOf(span, head, bytes + localBytes) : [span]) {
+      for (const segment of 'segments' in span ? yield* this.readSegments(span, head, bytes + localBytes) : [span]) {
         if (segment.endOffset > start && !this.isExpired(segment, bytes + localBytes))
           return { oldest: segment, bytes, start }
         bytes -= segment.bytes
@@ -93,7 +93,7 @@ export class TierRetention {
   }
 
   /** A lost page counts as one segment once all of it has expired. Until then it is an error. */
-  private *segmentsOf(page: ManifestPage, head: TierHead, totalBytes: number): Task<readonly Expirable[]> {
+  private *readSegments(page: ManifestPage, head: TierHead, totalBytes: number): Task<readonly Expirable[]> {
     try {
       return yield* committedPage(this.led.id, page)
     } catch (error) {
@@ -107,11 +107,11 @@ export class TierRetention {
   private isExpired(oldest: Expirable, totalBytes: number): boolean {
     const { retentionBytes } = this.led.retention()
     if (retentionBytes >= 0 && totalBytes - oldest.bytes >= retentionBytes) return true
-    return this.isOld(timeOf(oldest)) && !this.doubtsClock(oldest)
+    return this.isOld(retentionTimestamp(oldest)) && !this.distrustsWallClock(oldest)
   }
 
   /** If the clock is right, an earlier leader would have deleted the segment, unless retention was lowered or the cluster was down. */
-  private doubtsClock(oldest: Expirable | null): boolean {
+  private distrustsWallClock(oldest: Expirable | null): boolean {
     return oldest !== null && this.led.isClockNew() && this.isOld(oldest.uploadedMs + OVERDUE_MS)
   }
 
@@ -122,18 +122,20 @@ export class TierRetention {
 
   /** The size of the local segments of which no part is uploaded. */
   private bytesAbove({ endOffset }: TierHead): number {
-    const segments = this.led.isInDoubt() ? [] : this.led.segments()
+    const segments = this.led.isSuspect() ? [] : this.led.segments()
     return segments.slice(segmentAfter(segments, endOffset - 1)).reduce((sum, { size }) => sum + size, 0)
   }
 
   /** 0 if no such segment has expired. Timestamps need not increase, so age counts only if all earlier remote records are old, too. */
   private localTarget(): number {
     const { led, summary } = this
-    if (led.mode === 'off' || led.isInDoubt()) return 0
+    if (led.mode === 'off' || led.isSuspect()) return 0
     const head = led.head()
-    const isAllLocal = logStartOf(head, led.localStart()) >= led.localStart()
+    const isAllLocal = effectiveLogStart(head, led.localStart()) >= led.localStart()
     const isRemoteOld =
-      summary?.head.manifest === head.manifest && this.isOld(summary.newestMs) && !this.doubtsClock(summary.oldest)
+      summary?.head.manifest === head.manifest &&
+      this.isOld(summary.newestMs) &&
+      !this.distrustsWallClock(summary.oldest)
     const { retentionMs, retentionBytes } = led.retention()
     const end = led.expiredEnd({ retentionBytes, retentionMs: isAllLocal || isRemoteOld ? retentionMs : -1 })
     return end > Math.max(deletableEnd(head), led.localStart()) ? end : 0
@@ -142,20 +144,20 @@ export class TierRetention {
   private *raiseStart(startOffset: number): Task {
     const { id, leaderEpoch } = this.led
     const commit = { topicId: id.topicId, partition: id.partition, leaderEpoch, startOffset, next: null }
-    if (startOffset > this.led.head().startOffset) yield* ask({ kind: 'commit', commit })
+    if (startOffset > this.led.head().startOffset) yield* perform({ kind: 'commit', commit })
   }
 }
 
-function timeOf({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs }: Expirable): number {
+function retentionTimestamp({ maxTimestamp, uploadedMs, modifiedMs = uploadedMs }: Expirable): number {
   return maxTimestamp >= 0 ? maxTimestamp : modifiedMs
 }
 
 /** A page has no upload times, but its segments were uploaded before those of the manifest. */
-function newestOf({ pages, segments }: Listed): number {
+function newestTimestamp({ pages, segments }: Listed): number {
   const pagedMs = segments[0]?.uploadedMs ?? Infinity
   const times = [
     ...pages.map(({ maxTimestamp }) => (maxTimestamp >= 0 ? maxTimestamp : pagedMs)),
-    ...segments.map(timeOf),
+    ...segments.map(retentionTimestamp),
   ]
   return times.reduce((newest, time) => Math.max(newest, time), -1)
 }

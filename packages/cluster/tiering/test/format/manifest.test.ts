@@ -10,7 +10,7 @@ import {
   objectKey,
   parseObjectKey,
   parseObjectName,
-  topicFolder,
+  topicPrefix,
 } from '../../src/index.ts'
 
 const partition = { topic: 'a.b-c', topicId: 'AAAAAAAAAAAAAAAAAAAAAQ', partition: 12 }
@@ -74,6 +74,6 @@ describe('keys', () => {
   })
 
   it('of the longest topic name fit into a file system', () => {
-    expect(topicFolder({ ...partition, topic: 'x'.repeat(249) }).length).toBeLessThan(255)
+    expect(topicPrefix({ ...partition, topic: 'x'.repeat(249) }).length).toBeLessThan(255)
   })
 })

@@ -1,4 +1,4 @@
-import { gathered, IoError, overrideLimits } from '@millrace/base'
+import { concatBytes, IoError, overrideLimits } from '@millrace/base'
 import { encodeBatch, setMaxTimestamp } from '@millrace/records'
 import { expect, it } from 'vitest'
 import { decodeSegmentIndex, decodeSegmentObject, SegmentObjectWriter } from '../../src/format/segment-object.ts'
@@ -25,7 +25,7 @@ const TRAILER = new Uint8Array(
     'hex',
   ),
 )
-const OBJECT = gathered([...BATCHES, TRAILER])
+const OBJECT = concatBytes([...BATCHES, TRAILER])
 
 function written(parts: readonly Uint8Array[]): ReturnType<SegmentObjectWriter['finish']> {
   const writer = new SegmentObjectWriter(IDENTITY)
@@ -36,7 +36,7 @@ function written(parts: readonly Uint8Array[]): ReturnType<SegmentObjectWriter['
 it('format version 1 has these bytes, however the batches arrive', () => {
   const segment = { baseOffset: 16, endOffset: 19, bytes: 207, indexBytes: 176, maxTimestamp: 0x300, lastEpoch: 3 }
   expect(written(BATCHES)).toEqual({ trailer: TRAILER, segment })
-  expect(written([gathered(BATCHES)]).trailer).toEqual(TRAILER)
+  expect(written([concatBytes(BATCHES)]).trailer).toEqual(TRAILER)
   expect(decodeSegmentObject(OBJECT)).toEqual({
     ...IDENTITY,
     baseOffset: 16,
@@ -68,7 +68,7 @@ it.each([{ partition: 8 }, { topicId: 'B'.padEnd(22, 'A') }, { baseOffset: 15 },
 
 it('a batch that is larger than a block gets its own', () => {
   using _ = overrideLimits({ remoteBlockBytes: 1 })
-  const { trailer, segment } = written([gathered(BATCHES)])
+  const { trailer, segment } = written([concatBytes(BATCHES)])
   expect(decodeSegmentIndex(trailer, { ...IDENTITY, ...segment }, 'a.seg').blocks).toBe(3)
 })
 

@@ -1,4 +1,4 @@
-import { allSteps, ZERO_UUID } from '@millrace/base'
+import { runSteps, ZERO_UUID } from '@millrace/base'
 import { configRecord, createImage, encodeBatch } from '@millrace/metadata'
 import { MemoryObjectStore, SystemClock, SystemTimers } from '@millrace/runtime'
 import { expect, test, vi } from 'vitest'
@@ -20,7 +20,7 @@ const stateWith = (length: number): SavedState => ({
   schemas: [{ key: 'AA==', value: null }],
   ends: Array.from({ length }, (_, partition) => ({ topicId: 'id', partition, offset: 7, readMs: 3 })),
 })
-const decoded = (parts: readonly Uint8Array[]) => allSteps(decodeSnapshot(Buffer.concat(parts), 'key'))
+const decoded = (parts: readonly Uint8Array[]) => runSteps(decodeSnapshot(Buffer.concat(parts), 'key'))
 
 test('a large snapshot has small frames, and is read back', () => {
   const frames = [...encodeSnapshot(stateWith(12_000), image.snapshotParts(1))]

@@ -1,6 +1,6 @@
 import { type Clock, Draw, ErrorCode, IoError, randomUuid, withDeadlines } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import { CALM_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
+import { FAULTLESS_BUCKET, SimBucket, testWorld } from '@millrace/sim-world'
 import { expect, test, vi } from 'vitest'
 import { Bucket, BucketOwnership, ownedStore, ownerName, snapshotKey, snapshotsIn, Takeover } from '../../src/index.ts'
 import { claimKey, ownersIn } from '../../src/ownership/owners.ts'
@@ -16,7 +16,7 @@ function scene(seed = 0) {
   const { time } = world
   const newBucket = () => new SimBucket({ schedule: time.schedule, random })
   const bucket = newBucket()
-  const connect = (to = bucket) => withDeadlines(to.store(time.life), time, 500_000)
+  const connect = (to = bucket) => withDeadlines(to.store(time.incarnation), time, 500_000)
   /** What the controller of each cluster has recorded, by token. */
   const claims = new Map<string, string>()
   const generations = new Map<string, number>()
@@ -117,7 +117,7 @@ test.each(SEEDS)('a cluster is fenced if, and only if, its metadata is older tha
   const runWithFaults = (steps: number, check: () => void) => {
     const rate = () => draw.between(0, 80)
     const rates = { refusedPer1000: rate(), hangsPer1000: rate(), lostPer1000: rate(), latePer1000: rate() }
-    bucket.faults = { ...CALM_BUCKET, ...rates, lateMeanUs: 400_000 }
+    bucket.faults = { ...FAULTLESS_BUCKET, ...rates, lateMeanUs: 400_000 }
     for (let step = 0; step < steps; step++) {
       restart(5)
       act()
@@ -314,7 +314,7 @@ test.each(SEEDS)('after a takeover under faults, the old cluster never writes ag
   expect(old.map(({ ownership }) => ownership.state)).toEqual(['owned', 'owned', 'owned'])
   const rate = () => draw.between(0, 100)
   bucket.faults = {
-    ...CALM_BUCKET,
+    ...FAULTLESS_BUCKET,
     refusedPer1000: rate(),
     hangsPer1000: rate(),
     lostPer1000: rate(),

@@ -26,7 +26,7 @@ import {
   type CutCalls,
   expirePoints,
   type ListedPoint,
-  type LogNote,
+  type LogSummary,
   type LogRange,
   openPoint,
   PackWriter,
@@ -93,7 +93,7 @@ export class ModelLog {
     return encodeGap({ ...header, lastOffset })
   }
 
-  note(): LogNote {
+  note(): LogSummary {
     const { entries, partition, start, purgedEnd, isCompacted } = this
     return {
       topicId: ZERO_UUID,
@@ -173,7 +173,7 @@ export class Model {
     )
     const notes = this.logs.map((log) => log.note())
     await writer.open()
-    const { fresh, moved } = await this.bucket.inTurns(writer.plan(notes))
+    const { fresh, moved } = await this.bucket.runInTurns(writer.plan(notes))
     const stored = (bytes: number): void => void (this.uploadedBytes += bytes)
     let packs = 0
     const check = (): void => {
@@ -257,7 +257,7 @@ export class Model {
         const objects = [...this.objects].flatMap(([key, { length }]) =>
           key.startsWith(prefix) ? [{ key, bytes: length }] : [],
         )
-        return answer(done, null, { objects: objects.toReversed(), folders: [], cursor: null })
+        return answer(done, null, { objects: objects.toReversed(), commonPrefixes: [], cursor: null })
       },
       remove: (key, done) => change(done, () => this.objects.delete(key)),
       abortUploads: (_prefix, _ageMs, done) => answer(done, null, undefined),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type Done, Draw, LIMITS, overrideLimits } from '@millrace/base'
 import { baseOffset, isGap, nextOffset, splitBatches, type TimestampHit } from '@millrace/records'
 import { SeededRandom } from '@millrace/runtime'
-import { CALM_BUCKET } from '@millrace/sim-world'
+import { FAULTLESS_BUCKET } from '@millrace/sim-world'
 import { expect, it } from 'vitest'
 import type { RemoteSlice } from '../../src/read/types.ts'
 import { consume, DISK_FAULTS, ModelLog, Rig } from './rig.ts'
@@ -28,7 +28,7 @@ it.each(SEEDS)('reads and searches agree with a list of records, and all readers
   const cacheBytes = draw.pick([0, 3000, 20_000, 1e6])
   const isFaulty = draw.chance(50)
   rig.useDisk(cacheBytes)
-  if (isFaulty) rig.bucket.faults = { ...CALM_BUCKET, refusedPer1000: 100, hangsPer1000: 5 }
+  if (isFaulty) rig.bucket.faults = { ...FAULTLESS_BUCKET, refusedPer1000: 100, hangsPer1000: 5 }
   const logs = [0, 1, 2].map((partition) => new ModelLog(rig, partition).upload(20))
   const consumers: ReturnType<typeof consume>[] = []
   const searches = { open: 0, failed: 0 }

@@ -1,9 +1,10 @@
 import { IoError, overrideLimits } from '@millrace/base'
 import { NO_TIER_HEAD } from '@millrace/metadata'
-import { CALM_BUCKET } from '@millrace/sim-world'
+import { FAULTLESS_BUCKET } from '@millrace/sim-world'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { objectKey } from '../../src/format/keys.ts'
 import type { RemoteSegment } from '../../src/format/types.ts'
+import { ChunkFiles } from '../../src/read/chunk-files.ts'
 import { CACHE, consume, DISK_FAULTS, ModelLog, Rig } from './rig.ts'
 
 let rig: Rig
@@ -93,6 +94,24 @@ describe('downloads', () => {
     expect(rig.reader.prepare(log, endOffset)).toBe(true)
   })
 
+  it('reuse the memory of evicted chunks', () => {
+    using _ = overrideLimits({ remoteChunkBytes: 8000, remoteChunkMemoryBytes: 128_000 })
+    const get = vi.spyOn(rig.store, 'get')
+    readAll(partitions(1, 3000))
+    const buffers = get.mock.calls.flatMap(([, range]) => range?.into?.buffer ?? [])
+    expect(new Set(buffers).size).toBeLessThan(buffers.length / 3)
+  })
+
+  it('do not reuse the memory of one that has timed out', () => {
+    rig.until(() => rig.reader.prepare(log, 0))
+    const get = vi.spyOn(rig.store, 'get')
+    rig.bucket.outage('hangs', 5e6)
+    readAll()
+    const [first, ...later] = get.mock.calls.flatMap(([, range]) => range?.into?.buffer ?? [])
+    expect(rig.reader.status().failures).toBeGreaterThan(0)
+    expect(later).not.toContain(first)
+  })
+
   it('keep to the rate, which may change', () => {
     rig.bytesPerSecond = 1000
     const consumer = consume(rig, log)
@@ -131,7 +150,7 @@ describe('downloads', () => {
   })
 
   it('progress while the manifest is replaced twenty times a second', () => {
-    rig.bucket.faults = { ...CALM_BUCKET, delayMeanUs: 30_000 }
+    rig.bucket.faults = { ...FAULTLESS_BUCKET, delayMeanUs: 30_000 }
     const replace = (): void => void [log.commit(), rig.time.after(50_000, replace)]
     replace()
     expect([readAll(), rig.reader.status().failures]).toEqual([0, 0])
@@ -144,7 +163,7 @@ describe('more lookups than fit into a deadline', () => {
   beforeEach(() => {
     const limits = overrideLimits({ remoteIndexBytes: 1, remoteDownloads: 1 })
     rig = new Rig()
-    rig.bucket.faults = { ...CALM_BUCKET, delayMeanUs: 100_000 }
+    rig.bucket.faults = { ...FAULTLESS_BUCKET, delayMeanUs: 100_000 }
     logs = partitions(60, 2)
     return () => limits[Symbol.dispose]()
   })
@@ -214,7 +233,7 @@ describe('the disk cache', () => {
   it('removes its own files at the start, and no others', () => {
     rig.wait<void>((done) => rig.disk.mkdir(CACHE, done))
     for (const name of ['millrace-1-5.chunk', 'millrace-11-5.chunk', 'notes'])
-      rig.disk.openNow(`${CACHE}/${name}`, 'create')
+      rig.disk.openBlocking(`${CACHE}/${name}`, 'create')
     rig.useDisk(0)
     rig.time.pass(10)
     expect(rig.files().map(({ name }) => name)).toEqual(['millrace-11-5.chunk', 'notes'])
@@ -240,6 +259,19 @@ describe('the disk cache', () => {
     rig.diskCallUs = 200_000
     expect(readAll(Array.from({ length: 30 }, () => log))).toBe(0)
     expect(rig.reader.status()).toMatchObject({ cacheFailures: 0, downloadedBytes: log.head.bytes })
+  })
+
+  it('keeps the memory of an evicted chunk unchanged while it is being written', () => {
+    using _ = overrideLimits({ remoteChunkMemoryBytes: 40_000 })
+    using write = vi.spyOn(ChunkFiles.prototype, 'write')
+    rig.useDisk(1e6)
+    rig.disk.fault = 'hangs'
+    rig.reader.prepare(log, 0)
+    rig.until(() => write.mock.calls.length > 0)
+    const content = write.mock.calls[0]?.[0] as Uint8Array
+    const before = Buffer.from(content)
+    readAll([log.upload(1000)])
+    expect(before.equals(content)).toBe(true)
   })
 
   it('gives its space back when the logs need it', () => {

@@ -3,9 +3,10 @@ import {
   type Done,
   Draw,
   type File,
-  gathered,
+  concatBytes,
   IoError,
-  type OpenHow,
+  type ObjectStore,
+  type OpenMode,
   withDeadlines,
 } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
@@ -13,7 +14,7 @@ import { encodeBatch, type TimestampHit } from '@millrace/records'
 import { MemoryDisk, SeededRandom } from '@millrace/runtime'
 import { SimBucket, type TestWorld, testWorld, VirtualTime } from '@millrace/sim-world'
 import { newObjectName, objectKey, type ObjectKind } from '../../src/format/keys.ts'
-import { bytesOf, encodeManifest, encodePage, extentOf } from '../../src/format/manifest.ts'
+import { totalSpanBytes, encodeManifest, encodePage, manifestExtent } from '../../src/format/manifest.ts'
 import type { AbortedRange } from '../../src/format/segment-index.ts'
 import { SegmentObjectWriter } from '../../src/format/segment-object.ts'
 import type { ManifestPage, RemoteSegment } from '../../src/format/types.ts'
@@ -31,7 +32,7 @@ class FaultyDisk extends MemoryDisk {
     return !(this.fault === 'full' && bytes > 0) && super.take(bytes)
   }
 
-  override open(path: string, how: OpenHow, done: Done<File>): void {
+  override open(path: string, how: OpenMode, done: Done<File>): void {
     const { fault } = this
     if (fault === 'hangs') return
     super.open(path, how, (error, file) => {
@@ -52,6 +53,7 @@ export class Rig {
   readonly world: TestWorld = testWorld({ disk: this.disk }, this.time)
   readonly draw: Draw
   readonly bucket: SimBucket
+  readonly store: ObjectStore
   readonly manifests: ManifestCache
   readonly reader: RemoteReader
   bytesPerSecond = Number.POSITIVE_INFINITY
@@ -62,7 +64,8 @@ export class Rig {
     const { time, world } = this
     this.draw = new Draw(new SeededRandom(`reads/${seed}`))
     this.bucket = new SimBucket({ schedule: time.schedule, random: new SeededRandom(`bucket/${seed}`) })
-    const store = withDeadlines(this.bucket.store(time.life), time, 12_000_000)
+    const store = withDeadlines(this.bucket.store(time.incarnation), time, 12_000_000)
+    this.store = store
     this.manifests = new ManifestCache(store)
     this.reader = new RemoteReader({
       world,
@@ -138,7 +141,7 @@ export class ModelLog implements RemoteLog {
     const { trailer, segment } = writer.finish(
       this.aborted.filter(({ lastOffset }) => lastOffset >= this.head.endOffset),
     )
-    this.segments.push({ ...segment, uploadedMs: 0, name: this.put('segment', gathered([...batches, trailer])) })
+    this.segments.push({ ...segment, uploadedMs: 0, name: this.put('segment', concatBytes([...batches, trailer])) })
     this.commit()
     return this
   }
@@ -168,7 +171,7 @@ export class ModelLog implements RemoteLog {
       pages,
       segments,
     }
-    this.head = { ...extentOf(manifest, this.put('manifest', encodeManifest(manifest))), version, startOffset }
+    this.head = { ...manifestExtent(manifest, this.put('manifest', encodeManifest(manifest))), version, startOffset }
     this.wake()
   }
 
@@ -180,7 +183,7 @@ export class ModelLog implements RemoteLog {
       baseOffset,
       endOffset,
       maxTimestamp,
-      bytes: bytesOf(segments),
+      bytes: totalSpanBytes(segments),
       segments: 2,
     }
   }

@@ -8,7 +8,7 @@ import {
   Bucket,
   encodeManifest,
   encodePage,
-  extentOf,
+  manifestExtent,
   type KnownPartition,
   newObjectName,
   type ObjectKind,
@@ -17,7 +17,7 @@ import {
   type RemoteSegment,
 } from '../../src/index.ts'
 
-const PLACE = { topic: 'orders', topicId: ZERO_UUID, partition: 0 }
+const PARTITION = { topic: 'orders', topicId: ZERO_UUID, partition: 0 }
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 150 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
 
@@ -30,7 +30,7 @@ class History {
   readonly listed = new Map<string | null, readonly RemoteSegment[]>()
   head = NO_TIER_HEAD
   leaderEpoch = 0
-  snapshot: KnownPartition = { ...PLACE, leaderEpoch: 0, head: null }
+  snapshot: KnownPartition = { ...PARTITION, leaderEpoch: 0, head: null }
   private readonly random: SeededRandom
 
   constructor(seed: number) {
@@ -84,11 +84,11 @@ class History {
   }
 
   save(): void {
-    this.snapshot = { ...PLACE, leaderEpoch: this.leaderEpoch, head: this.head }
+    this.snapshot = { ...PARTITION, leaderEpoch: this.leaderEpoch, head: this.head }
   }
 
   remove(name: string): void {
-    this.store.objects.delete(objectKey(PLACE, name))
+    this.store.objects.delete(objectKey(PARTITION, name))
   }
 
   private publish(segments: readonly RemoteSegment[], endOffset: number): boolean {
@@ -102,7 +102,7 @@ class History {
       segments: paged.length,
     }))
     const manifest = {
-      ...PLACE,
+      ...PARTITION,
       ...next,
       leaderEpoch,
       endOffset,
@@ -113,14 +113,14 @@ class History {
     const name = this.put('manifest', encodeManifest(manifest))
     this.listed.set(name, segments)
     if (this.draw.chance(25)) return false
-    this.head = { ...extentOf(manifest, name), ...next }
+    this.head = { ...manifestExtent(manifest, name), ...next }
     if (head.manifest !== null && this.draw.chance(80)) this.remove(head.manifest)
     return true
   }
 
   private put(kind: ObjectKind, bytes: Uint8Array): string {
     const name = newObjectName(kind, { leaderEpoch: this.leaderEpoch, version: this.head.version + 1 }, this.random)
-    this.store.objects.set(objectKey(PLACE, name), bytes)
+    this.store.objects.set(objectKey(PARTITION, name), bytes)
     return name
   }
 }
@@ -145,7 +145,7 @@ test.each(SEEDS)('everything committed is adopted, or after damage is at least k
   if (history.head.manifest === null) return
   const victim = draw.pick([history.head.manifest, draw.pick([history.head.manifest, ...needed])])
   if (draw.chance(50)) history.remove(victim)
-  else store.objects.set(objectKey(PLACE, victim), new Uint8Array(1))
+  else store.objects.set(objectKey(PARTITION, victim), new Uint8Array(1))
   const { head: rest, damage, unlisted } = await adopt(bucket, snapshot)
   const adopted = (listed.get(rest?.manifest ?? null) ?? []).map(({ name }) => name)
   const isHeld = (name: string) => unlisted.segments > 0 && (parseObjectName(name)?.version ?? 0) > unlisted.version
@@ -178,7 +178,7 @@ test('manifests that cannot follow the snapshot are not adopted, but the loss is
   const { head: outdated } = history
   while (history.head.version < outdated.version + 3) history.upload()
   history.remove(outdated.manifest ?? '')
-  const known = { ...PLACE, head: outdated, leaderEpoch: history.leaderEpoch + 1 }
+  const known = { ...PARTITION, head: outdated, leaderEpoch: history.leaderEpoch + 1 }
   const { damage, unlisted } = await adopt(history.bucket, known)
   expect(damage).toEqual([expect.stringContaining('is missing')])
   expect(unlisted.segments).toBeGreaterThan(0)

@@ -7,11 +7,11 @@ import {
   type Timers,
   withDeadlines,
 } from '@millrace/base'
-import { logStartOf, NO_TIER_HEAD, type TierCommit, type TierHead } from '@millrace/metadata'
+import { effectiveLogStart, NO_TIER_HEAD, type TierCommit, type TierHead } from '@millrace/metadata'
 import { SeededRandom } from '@millrace/runtime'
 import { createSchedule, SimBucket, type SimSchedule } from '@millrace/sim-world'
-import { bytesOf, decodeManifest, decodePage, objectKey, type RemoteSegment } from '../../src/index.ts'
-import type { TotalRetention } from '../../src/upload/led-partition.ts'
+import { totalSpanBytes, decodeManifest, decodePage, objectKey, type RemoteSegment } from '../../src/index.ts'
+import type { TotalRetention } from '../../src/upload/leader-partition.ts'
 import { check, expiredEnd, ModelLeader, type ModelWorld, PARTITION, SWEEP_US } from './model-leader.ts'
 
 /** Successive leaders of one partition, a model of the controller, and a faulty bucket. It throws if an invariant is violated. */
@@ -37,10 +37,10 @@ export class ModelCluster implements ModelWorld {
     const random = (this.random = new SeededRandom(`uploads ${seed}`))
     const draw = (this.draw = new Draw(random))
     const schedule = (this.schedule = createSchedule(random.fork('schedule')))
-    const life = schedule.newLife('cluster')
+    const incarnation = schedule.newIncarnation('cluster')
     this.timers = {
-      after: (us, run) => schedule.post(us + 1, life, run),
-      endOfTurn: (run) => schedule.endOfTurn(life, run),
+      after: (us, run) => schedule.post(us + 1, incarnation, run),
+      endOfTurn: (run) => schedule.endOfTurn(incarnation, run),
     }
     const changing = (key: string): void =>
       check(!this.used.keys.has(key), `${key} is changed while the head refers to it`)
@@ -48,7 +48,7 @@ export class ModelCluster implements ModelWorld {
     const rate = (): number => draw.pick([0, 10, 60])
     const rates = { refusedPer1000: rate(), hangsPer1000: rate(), lostPer1000: rate(), latePer1000: rate() }
     this.bucket.faults = { ...rates, delayMeanUs: 2000, lateMeanUs: 500_000 }
-    this.store = withDeadlines(this.bucket.store(life), this.timers, 200_000)
+    this.store = withDeadlines(this.bucket.store(incarnation), this.timers, 200_000)
     this.retention = { retentionMs: draw.pick([-1, 1000, 4000]), retentionBytes: draw.pick([-1, 20, 100]) }
     this.leaders.push(new ModelLeader(this, { epoch: 0, mode: 'copy', head: this.head, localStart: 0 }))
   }
@@ -74,7 +74,7 @@ export class ModelCluster implements ModelWorld {
     this.bucket.heal()
     if (this.leader.mode !== 'copy') this.elect('copy')
     for (const former of this.leaders.splice(0, this.leaders.length - 1)) former.stop()
-    this.leader.isInDoubt = false
+    this.leader.isSuspect = false
     this.append()
     this.stableEnd = this.timestamps.length
     this.leader.roll()
@@ -120,7 +120,7 @@ export class ModelCluster implements ModelWorld {
       roll: () => draw.pick([leader, ...this.leaders]).roll(),
       stabilize: () => (this.stableEnd = draw.between(this.stableEnd, this.timestamps.length)),
       deleteLocal: () => leader.deleteLocal(),
-      doubt: () => (leader.isInDoubt = draw.chance(20)),
+      doubt: () => (leader.isSuspect = draw.chance(20)),
       elect: () => this.elect(draw.weighted({ copy: 12, readOnly: 2, off: 1 })),
       outage: () => this.bucket.outage(draw.pick(['refused', 'hangs', 'lost', 'late']), draw.around(700_000)),
       deleteRecords: () => {
@@ -170,7 +170,7 @@ export class ModelCluster implements ModelWorld {
     while (this.schedule.step(untilUs));
     this.schedule.pass(untilUs)
     const { head, leader } = this
-    const start = logStartOf(head, leader.localStart)
+    const start = effectiveLogStart(head, leader.localStart)
     check(start <= expiredEnd(this, this.retention, this.deleted), `records below ${start} are deleted too early`)
     check(leader.localStart <= Math.max(start, head.endOffset), 'records are in neither tier')
   }
@@ -192,7 +192,7 @@ export class ModelCluster implements ModelWorld {
       end = Math.max(end, endOffset)
     }
     check(
-      end >= head.endOffset && head.bytes === bytesOf(segments) && head.segments === segments.length,
+      end >= head.endOffset && head.bytes === totalSpanBytes(segments) && head.segments === segments.length,
       'the head differs from its manifest',
     )
     this.head = head

@@ -11,17 +11,17 @@ import type { TierCommit, TierHead } from '@millrace/metadata'
 import {
   createPartitionTier,
   deletableEnd,
-  DutyRunner,
+  JobRunner,
   encodeManifest,
   encodePage,
   Inventory,
-  type LedPartition,
+  type LeaderPartition,
   ManifestCache,
   objectKey,
-  type RunningDuty,
+  type RunningJob,
   type TierRequest,
 } from '../../src/index.ts'
-import type { TotalRetention } from '../../src/upload/led-partition.ts'
+import type { TotalRetention } from '../../src/upload/leader-partition.ts'
 
 export const PARTITION = { topic: 't', topicId: 'AAAAAAAAAAAAAAAAAAAAAQ', partition: 0 }
 export const SWEEP_US = 1_000_000
@@ -42,14 +42,14 @@ export interface ModelWorld {
 /** The leader of one epoch, with its own segments and its own, possibly stale, head. It goes on after it was replaced. */
 export class ModelLeader {
   readonly epoch: number
-  readonly mode: LedPartition['mode']
+  readonly mode: LeaderPartition['mode']
   head: TierHead
   localStart: number
-  isInDoubt = false
+  isSuspect = false
   /** The base offsets of its segments. */
   bases: number[]
   private readonly world: ModelWorld
-  private readonly duties: RunningDuty[]
+  private readonly jobs: RunningJob[]
   private readonly uploadedFrom = new Set<string>()
 
   constructor(world: ModelWorld, state: Pick<ModelLeader, 'epoch' | 'mode' | 'head' | 'localStart'>) {
@@ -68,17 +68,17 @@ export class ModelLeader {
       inventory,
       events,
     })
-    const runner = new DutyRunner(world, 200_000)
+    const runner = new JobRunner(world, 200_000)
     const owner = { perform: this.perform.bind(this), ended: () => {} }
-    this.duties = [...tier.duties, inventory].map((duty) => runner.add(duty, owner))
+    this.jobs = [...tier.jobs, inventory].map((job) => runner.add(job, owner))
   }
 
   check(): void {
-    for (const duty of this.duties) duty.check()
+    for (const job of this.jobs) job.check()
   }
 
   stop(): void {
-    for (const duty of this.duties) duty.cancel()
+    for (const job of this.jobs) job.cancel()
   }
 
   roll(): void {
@@ -91,7 +91,7 @@ export class ModelLeader {
     this.localStart = Math.max(this.bases[0] as number, this.head.startOffset)
   }
 
-  private view(): LedPartition {
+  private view(): LeaderPartition {
     const { world } = this
     const size = (base: number, at: number): number => (this.bases[at + 1] ?? world.timestamps.length) - base
     return {
@@ -100,7 +100,7 @@ export class ModelLeader {
       mode: this.mode,
       random: world.random,
       head: () => this.head,
-      isInDoubt: () => this.isInDoubt,
+      isSuspect: () => this.isSuspect,
       localStart: () => this.localStart,
       segments: () => this.bases.map((baseOffset, at) => ({ baseOffset, size: size(baseOffset, at) })),
       stableEnd: () => world.stableEnd,
@@ -135,7 +135,7 @@ export class ModelLeader {
   ): ObjectCall {
     const { store, timestamps, stableEnd } = this.world
     const attempt = `${this.head.version} ${from}`
-    check(this.mode === 'copy' && !this.isInDoubt, 'an upload is not allowed')
+    check(this.mode === 'copy' && !this.isSuspect, 'an upload is not allowed')
     check(from >= this.localStart && below <= stableEnd, 'an upload has records that are deleted or not stable')
     check(!this.uploadedFrom.has(attempt), 'a segment is uploaded again')
     const maxTimestamp = Math.max(...timestamps.slice(from, below))

@@ -4,7 +4,7 @@ import type { Transaction } from './transaction.ts'
 import type { TransactionRecord } from './transaction-record.ts'
 
 /** What the expiry needs of a decision. */
-interface DatedDecision {
+interface TimedDecision {
   readonly nowMs: number
   readonly dateMs: number
   record(record: TransactionRecord): void
@@ -24,18 +24,18 @@ export class IdExpiry {
     this.all = all
   }
 
-  loaded({ nowMs, dateMs }: DatedDecision): void {
+  loaded({ nowMs, dateMs }: TimedDecision): void {
     this.dueMs = nowMs + this.config.expirationCheckMs
     this.loadedMs = dateMs
   }
 
-  tick(out: DatedDecision, earliestMs: number): void {
+  tick(out: TimedDecision, earliestMs: number): void {
     if (out.nowMs < this.dueMs) return
     this.left ??= this.all.values()
     for (
-      let looks = 0, changes = 0;
-      looks < LIMITS.offsetExpiryLooks && changes < LIMITS.offsetExpiryChanges;
-      looks++
+      let checks = 0, changes = 0;
+      checks < LIMITS.offsetExpiryLooks && changes < LIMITS.offsetExpiryChanges;
+      checks++
     ) {
       const { value: transaction } = this.left.next()
       if (transaction === undefined) {
@@ -51,7 +51,7 @@ export class IdExpiry {
    * Returns whether it wrote a record. An id that seems to have expired before this coordinator loaded it gets a new timestamp, because the clock of the previous
    * coordinator may have been behind, as with committed offsets.
    */
-  private expire({ transactionalId, log, isOpen }: Transaction, out: DatedDecision, earliestMs: number): boolean {
+  private expire({ transactionalId, log, isOpen }: Transaction, out: TimedDecision, earliestMs: number): boolean {
     const { expirationMs } = this.config
     if (isOpen || earliestMs - log.lastUpdateMs < expirationMs) return false
     const isSeen = this.loadedMs - log.lastUpdateMs < expirationMs

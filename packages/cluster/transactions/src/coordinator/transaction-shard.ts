@@ -1,4 +1,4 @@
-import { type Decision, DecisionBuilder, ErrorCode, type Reply } from '@millrace/base'
+import { assert, type Decision, DecisionBuilder, ErrorCode, type Reply } from '@millrace/base'
 import type { InitProducerIdResult, ProducerIdentity } from '../producer-ids.ts'
 import { IdExpiry } from './id-expiry.ts'
 import type {
@@ -31,7 +31,7 @@ const { Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbo
 const MAX_ID_LENGTH = 10_000
 
 /** Collects the result of one call. `dateMs` is the time for timestamps in the log. */
-class Out extends DecisionBuilder<TransactionRecord> {
+class TransactionDecisionBuilder extends DecisionBuilder<TransactionRecord> {
   readonly nowMs: number
   readonly dateMs: number
 
@@ -103,7 +103,7 @@ class Shard implements TransactionShard {
     for (const transaction of this.open) {
       transaction.knownSince(nowMs)
       // The markers of the previous coordinator may be missing.
-      if (transaction.isEnding) this.askForMarkers(transaction, out)
+      if (transaction.isEnding) this.requestMarkers(transaction, out)
     }
     return out
   }
@@ -112,7 +112,7 @@ class Shard implements TransactionShard {
     const out = this.decision(nowMs, wallMs)
     switch (request.kind) {
       case 'initProducer':
-        out.answer(request.transactionalId, request.reply, this.initProducer(request, out))
+        out.respond(request.transactionalId, request.reply, this.initProducer(request, out))
         break
       case 'addPartitions':
         this.handlePartitions(request, out)
@@ -121,10 +121,10 @@ class Shard implements TransactionShard {
         this.verifyPartitions(request, out)
         break
       case 'endTransaction':
-        out.answer(request.transactionalId, request.reply, this.endTransaction(request, out))
+        out.respond(request.transactionalId, request.reply, this.endTransaction(request, out))
         break
       case 'retireProducer':
-        out.answer(request.transactionalId, request.reply, { error: this.retire(request, out) })
+        out.respond(request.transactionalId, request.reply, { error: this.retire(request, out) })
         break
       case 'markersWritten':
         this.markersWritten(request, out)
@@ -154,8 +154,15 @@ class Shard implements TransactionShard {
     return this.all.get(transactionalId) ?? null
   }
 
-  private decision(nowMs: number, wallMs: number): Out {
-    return new Out((record) => this.apply(record), nowMs, wallMs)
+  checkInvariants(): void {
+    for (const transaction of this.all.values()) {
+      transaction.checkInvariants()
+      assert(this.open.has(transaction) === transaction.isOpen, 'the set of open transactions is wrong')
+    }
+  }
+
+  private decision(nowMs: number, wallMs: number): TransactionDecisionBuilder {
+    return new TransactionDecisionBuilder((record) => this.apply(record), nowMs, wallMs)
   }
 
   private apply({ transactionalId, state }: TransactionRecord): void {
@@ -173,70 +180,81 @@ class Shard implements TransactionShard {
   }
 
   /** Writes the next state. What `change` doesn't name stays. */
-  private change(transaction: Transaction, change: Partial<TransactionState>, out: Out): void {
+  private transitionTo(
+    transaction: Transaction,
+    change: Partial<TransactionState>,
+    out: TransactionDecisionBuilder,
+  ): void {
     const { transactionalId, log } = transaction
+    const { producerId = log.producerId, producerEpoch = log.producerEpoch } = change
+    assert(producerId !== log.producerId || producerEpoch >= log.producerEpoch, 'a producer epoch decreases')
     const previousProducerId = log.producerId
     out.record({ transactionalId, state: { ...log, previousProducerId, lastUpdateMs: out.dateMs, ...change } })
   }
 
   // InitProducerId
 
-  private initProducer(request: InitProducer, out: Out): InitProducerIdResult {
+  private initProducer(request: InitProducer, out: TransactionDecisionBuilder): InitProducerIdResult {
     const { transactionalId, producerId, producerEpoch, timeoutMs } = request
     const isValidId = transactionalId !== '' && transactionalId.length <= MAX_ID_LENGTH
-    if (!isValidId || (producerId === -1) !== (producerEpoch === -1)) return refused(ErrorCode.INVALID_REQUEST)
-    if (timeoutMs <= 0 || timeoutMs > this.config.maxTimeoutMs) return refused(ErrorCode.INVALID_TRANSACTION_TIMEOUT)
+    if (!isValidId || (producerId === -1) !== (producerEpoch === -1)) return errorResult(ErrorCode.INVALID_REQUEST)
+    if (timeoutMs <= 0 || timeoutMs > this.config.maxTimeoutMs)
+      return errorResult(ErrorCode.INVALID_TRANSACTION_TIMEOUT)
     const transaction = this.all.get(transactionalId)
     if (transaction === undefined) return this.create(request, out)
     const isKnown = producerId !== -1
     const isRetry = transaction.isRetriedBy(request)
-    if (isKnown && !isRetry && !transaction.isOf(request)) return refused(ErrorCode.PRODUCER_FENCED)
-    if (!transaction.isOpen) return this.renew(transaction, request, out)
+    if (isKnown && !isRetry && !transaction.matchesProducer(request)) return errorResult(ErrorCode.PRODUCER_FENCED)
+    if (!transaction.isOpen) return this.bumpEpoch(transaction, request, out)
     if (!transaction.isEnding) {
       // The producer has begun a transaction in its current epoch, so it has received the response. This request was delayed, and nobody waits for it.
-      if (isRetry) return refused(ErrorCode.PRODUCER_FENCED)
+      if (isRetry) return errorResult(ErrorCode.PRODUCER_FENCED)
       this.prepare(transaction, isKnown ? ABORT : ABORT_AND_FENCE, out)
     } else if (!isKnown && transaction.isAbortingWithoutFence) this.fence(transaction, out)
     // The client retries, and gets its epoch when the markers are written.
-    return refused(ErrorCode.CONCURRENT_TRANSACTIONS)
+    return errorResult(ErrorCode.CONCURRENT_TRANSACTIONS)
   }
 
   /** Denies the producer the epoch of the abort that is under way. The record supersedes a request for markers that still waits, so that is repeated. */
-  private fence(transaction: Transaction, out: Out): void {
-    this.change(transaction, { replacedEpoch: -1 }, out)
-    this.askForMarkers(transaction, out)
+  private fence(transaction: Transaction, out: TransactionDecisionBuilder): void {
+    this.transitionTo(transaction, { replacedEpoch: -1 }, out)
+    this.requestMarkers(transaction, out)
   }
 
   /** A producer that sends an identity has used the transactional id before it expired. */
-  private create(request: InitProducer, out: Out): InitProducerIdResult {
+  private create(request: InitProducer, out: TransactionDecisionBuilder): InitProducerIdResult {
     const { transactionalId, timeoutMs, producerId: previousProducerId, producerEpoch: replacedEpoch } = request
     const producerId = this.host.takeProducerId()
-    if (producerId === null) return refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    if (producerId === null) return errorResult(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     const state = { ...NEW_STATE, producerId, previousProducerId, replacedEpoch, timeoutMs, lastUpdateMs: out.dateMs }
     out.record({ transactionalId, state })
     return { error: ErrorCode.NONE, producerId, producerEpoch: 0 }
   }
 
   /** Bumps the epoch, which fences all earlier producers with this transactional id. A retried request gets the epoch of the first one. */
-  private renew(transaction: Transaction, request: InitProducer, out: Out): InitProducerIdResult {
+  private bumpEpoch(
+    transaction: Transaction,
+    request: InitProducer,
+    out: TransactionDecisionBuilder,
+  ): InitProducerIdResult {
     const { producerEpoch: replacedEpoch, timeoutMs } = request
     const change = { status: Empty, partitions: null, startMs: -1, timeoutMs }
     if (transaction.isRetriedBy(request)) {
       const { previousProducerId } = transaction.log
-      this.change(transaction, { ...change, replacedEpoch, previousProducerId }, out)
-    } else if (transaction.isExhausted) {
+      this.transitionTo(transaction, { ...change, replacedEpoch, previousProducerId }, out)
+    } else if (transaction.isEpochExhausted) {
       const producerId = this.host.takeProducerId()
-      if (producerId === null) return refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-      this.change(transaction, { ...change, replacedEpoch, producerId, producerEpoch: 0 }, out)
+      if (producerId === null) return errorResult(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+      this.transitionTo(transaction, { ...change, replacedEpoch, producerId, producerEpoch: 0 }, out)
     } else {
       const producerEpoch = transaction.producerEpoch + 1
-      this.change(transaction, { ...change, replacedEpoch, producerEpoch }, out)
+      this.transitionTo(transaction, { ...change, replacedEpoch, producerEpoch }, out)
     }
-    return identityOf(transaction)
+    return toInitResult(transaction)
   }
 
   /** After a restore a producer can be any number of epochs ahead of this state, so its id expires. If it still runs, it then gets a new one. */
-  private retire(request: RetireProducer, out: Out): ErrorCode {
+  private retire(request: RetireProducer, out: TransactionDecisionBuilder): ErrorCode {
     const transaction = this.all.get(request.transactionalId)
     if (transaction?.producerId !== request.producerId) return ErrorCode.NONE
     if (transaction.log.status === Ongoing) this.prepare(transaction, ABORT_AND_FENCE, out)
@@ -248,71 +266,76 @@ class Shard implements TransactionShard {
   // Partitions
 
   /** Not all clients retry while the markers of the previous transaction are still being written, so the request waits for them. */
-  private handlePartitions(request: AddPartitions, out: Out): void {
+  private handlePartitions(request: AddPartitions, out: TransactionDecisionBuilder): void {
     const error = this.addPartitions(request, out)
     if (error === ErrorCode.CONCURRENT_TRANSACTIONS) this.all.get(request.transactionalId)?.waiting.push(request)
-    else out.answer(request.transactionalId, request.reply, { error })
+    else out.respond(request.transactionalId, request.reply, { error })
   }
 
-  private addPartitions(request: AddPartitions, out: Out): ErrorCode {
+  private addPartitions(request: AddPartitions, out: TransactionDecisionBuilder): ErrorCode {
     const transaction = this.all.get(request.transactionalId)
     if (transaction === undefined) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
-    const error = transaction.refusal(request)
+    const error = transaction.validateProducer(request)
     if (error !== ErrorCode.NONE) return error
     const isFirst = !transaction.isOpen
-    const missing = isFirst ? request.partitions : transaction.missing(request.partitions)
+    const missing = isFirst ? request.partitions : transaction.missingPartitions(request.partitions)
     if (missing.length === 0) return ErrorCode.NONE
     if (this.open.size === 0) this.timeoutCheckMs = out.nowMs + this.config.timeoutCheckMs
     const partitions = withPartitions(isFirst ? [] : transaction.partitions, missing)
     const startMs = isFirst ? out.dateMs : transaction.startMs
     const openMs = isFirst ? 0 : (transaction.log.openMs ?? 0)
     const clientVersion = request.raisesEpoch ? RAISES_EPOCH : 0
-    this.change(transaction, { status: Ongoing, partitions, startMs, clientVersion, openMs }, out)
+    this.transitionTo(transaction, { status: Ongoing, partitions, startMs, clientVersion, openMs }, out)
     if (isFirst) transaction.knownSince(out.nowMs)
     return ErrorCode.NONE
   }
 
-  private verifyPartitions(request: VerifyPartitions, out: Out): void {
+  private verifyPartitions(request: VerifyPartitions, out: TransactionDecisionBuilder): void {
     const { transactionalId, partitions, reply } = request
     const transaction = this.all.get(transactionalId)
-    const error = transaction?.refusal(request) ?? ErrorCode.INVALID_PRODUCER_ID_MAPPING
-    const missing = transaction?.isOpen === true ? transaction.missing(partitions) : partitions
-    out.answer(transactionalId, reply, { error, missing: error === ErrorCode.NONE ? missing : [] })
+    const error = transaction?.validateProducer(request) ?? ErrorCode.INVALID_PRODUCER_ID_MAPPING
+    const missing = transaction?.isOpen === true ? transaction.missingPartitions(partitions) : partitions
+    out.respond(transactionalId, reply, { error, missing: error === ErrorCode.NONE ? missing : [] })
   }
 
   // The end of a transaction
 
-  private endTransaction(request: EndTransaction, out: Out): InitProducerIdResult {
+  private endTransaction(request: EndTransaction, out: TransactionDecisionBuilder): InitProducerIdResult {
     const { transactionalId, commit, raisesEpoch } = request
     const transaction = this.all.get(transactionalId)
-    if (transaction === undefined) return refused(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+    if (transaction === undefined) return errorResult(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
     const { status } = transaction.log
     const isEnded = status === CompleteCommit || status === CompleteAbort
     const isRetry = raisesEpoch && (isEnded || transaction.isEnding) && transaction.isRetriedBy(request)
     // The producer may already be ending its next transaction, so a different decision is not an error. It retries when the markers are written.
-    const refusal = isRetry ? ErrorCode.NONE : transaction.refusal(request)
-    if (refusal !== ErrorCode.NONE) return refused(refusal)
-    if (transaction.isEnding) return refused(ErrorCode.CONCURRENT_TRANSACTIONS)
+    const refusal = isRetry ? ErrorCode.NONE : transaction.validateProducer(request)
+    if (refusal !== ErrorCode.NONE) return errorResult(refusal)
+    if (transaction.isEnding) return errorResult(ErrorCode.CONCURRENT_TRANSACTIONS)
     const end = { commit, raisesEpoch, fences: false }
     if (status === Ongoing) return this.prepare(transaction, end, out)
     const isSameEnd = status === (commit ? CompleteCommit : CompleteAbort)
-    if (isSameEnd && (isRetry || !raisesEpoch)) return identityOf(transaction)
+    if (isSameEnd && (isRetry || !raisesEpoch)) return toInitResult(transaction)
     // Such a producer doesn't know whether the broker has seen its transaction, and may abort one without partitions.
     if (raisesEpoch && !isRetry && !commit) return this.prepare(transaction, end, out)
-    return refused(ErrorCode.INVALID_TXN_STATE)
+    return errorResult(ErrorCode.INVALID_TXN_STATE)
   }
 
   /**
    * Decides the end of a transaction. One that is aborted without its producer always bumps the epoch. After a timeout that producer can still ask for the new
    * epoch, or send an abort, and continue.
    */
-  private prepare(transaction: Transaction, end: TransactionEnd, out: Out): InitProducerIdResult {
+  private prepare(
+    transaction: Transaction,
+    end: TransactionEnd,
+    out: TransactionDecisionBuilder,
+  ): InitProducerIdResult {
+    assert(!transaction.isEnding, 'the outcome of a transaction is decided twice')
     const { commit, raisesEpoch, fences } = end
     const { producerEpoch, isOpen } = transaction
     let nextProducerId = -1
-    if (raisesEpoch && transaction.isExhausted) {
+    if (raisesEpoch && transaction.isEpochExhausted) {
       const next = this.host.takeProducerId()
-      if (next === null) return refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+      if (next === null) return errorResult(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
       nextProducerId = next
     }
     const change = {
@@ -322,21 +345,27 @@ class Shard implements TransactionShard {
       ...(raisesEpoch ? { producerEpoch: producerEpoch + 1, replacedEpoch: fences ? -1 : producerEpoch } : {}),
       ...(isOpen ? {} : { partitions: [], startMs: out.dateMs }),
     }
-    this.change(transaction, change, out)
+    this.transitionTo(transaction, change, out)
     if (transaction.partitions.length === 0) this.complete(transaction, out)
-    else this.askForMarkers(transaction, out)
-    if (nextProducerId === -1) return identityOf(transaction)
+    else this.requestMarkers(transaction, out)
+    if (nextProducerId === -1) return toInitResult(transaction)
     return { error: ErrorCode.NONE, producerId: nextProducerId, producerEpoch: 0 }
   }
 
-  private askForMarkers(transaction: Transaction, out: Out): void {
+  /**
+   * Markers are written once the decision is committed, and only if the state is still the same. Otherwise:
+   *
+   * 1. The markers of a commit are slow, so a tick requests them again. That request waits for the records of other ids.
+   * 2. The first markers arrive. The transaction completes, and the producer begins its next one in the same epoch.
+   * 3. The second markers are written, and commit a part of the next transaction.
+   */
+  private requestMarkers(transaction: Transaction, out: TransactionDecisionBuilder): void {
+    assert(transaction.isEnding, 'markers are requested before the outcome is decided')
     const { transactionalId, producerId, producerEpoch, partitions, log } = transaction
     const writeMarkers: Reply<TransactionMarkers> = (markers) => {
-      // All markers may have been written while this response waited for records of other ids. One more could end the next transaction.
       if (transaction.log === log) this.host.writeMarkers(markers)
     }
-    // No marker is written before the decision is committed.
-    out.answer(transactionalId, writeMarkers, {
+    out.respond(transactionalId, writeMarkers, {
       transactionalId,
       producerId,
       producerEpoch,
@@ -346,7 +375,7 @@ class Shard implements TransactionShard {
     })
   }
 
-  private markersWritten(request: MarkersWritten, out: Out): void {
+  private markersWritten(request: MarkersWritten, out: TransactionDecisionBuilder): void {
     const { transactionalId, producerId, producerEpoch, reply } = request
     const transaction = this.all.get(transactionalId)
     if (
@@ -355,37 +384,38 @@ class Shard implements TransactionShard {
       transaction.producerEpoch === producerEpoch
     )
       this.complete(transaction, out)
-    out.answer(transactionalId, reply, null)
+    out.respond(transactionalId, reply, null)
   }
 
-  private complete(transaction: Transaction, out: Out): void {
+  private complete(transaction: Transaction, out: TransactionDecisionBuilder): void {
+    assert(transaction.isEnding, 'a transaction completes without an outcome')
     const { status, nextProducerId } = transaction.log
     const ended = { status: status === PrepareCommit ? CompleteCommit : CompleteAbort, partitions: [] }
     const next = nextProducerId === -1 ? {} : { producerId: nextProducerId, producerEpoch: 0, nextProducerId: -1 }
-    this.change(transaction, { ...ended, ...next }, out)
+    this.transitionTo(transaction, { ...ended, ...next }, out)
     for (const request of transaction.waiting.splice(0)) this.handlePartitions(request, out)
   }
 
-  private checkOpen(transaction: Transaction, out: Out): void {
+  private checkOpen(transaction: Transaction, out: TransactionDecisionBuilder): void {
     if (transaction.isEnding) {
-      this.askForMarkers(transaction, out)
+      this.requestMarkers(transaction, out)
       for (const { transactionalId, reply } of transaction.waiting.splice(0))
-        out.answer(transactionalId, reply, { error: ErrorCode.CONCURRENT_TRANSACTIONS })
+        out.respond(transactionalId, reply, { error: ErrorCode.CONCURRENT_TRANSACTIONS })
     } else this.checkTimeout(transaction, out)
   }
 
   /** The elapsed time of a long transaction is written at each check, so that it times out however often its coordinator changes. */
-  private checkTimeout(transaction: Transaction, out: Out): void {
+  private checkTimeout(transaction: Transaction, out: TransactionDecisionBuilder): void {
     const openMs = transaction.openMs(out.nowMs)
     if (openMs >= transaction.timeoutMs) this.prepare(transaction, ABORT, out)
-    else if (openMs >= this.config.timeoutCheckMs) this.change(transaction, { openMs }, out)
+    else if (openMs >= this.config.timeoutCheckMs) this.transitionTo(transaction, { openMs }, out)
   }
 }
 
-function identityOf({ producerId, producerEpoch }: ProducerIdentity): InitProducerIdResult {
+function toInitResult({ producerId, producerEpoch }: ProducerIdentity): InitProducerIdResult {
   return { error: ErrorCode.NONE, producerId, producerEpoch }
 }
 
-function refused(error: ErrorCode): InitProducerIdResult {
+function errorResult(error: ErrorCode): InitProducerIdResult {
   return { error, producerId: -1, producerEpoch: -1 }
 }

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { assert, ErrorCode } from '@millrace/base'
 import { LAST_EPOCH, type ProducerIdentity } from '../producer-ids.ts'
 import type { AddPartitions, TransactionStateName, TransactionView } from './requests.ts'
 import { type TransactionPartitions, type TransactionState, TransactionStatus } from './transaction-record.ts'
@@ -38,6 +38,14 @@ export class Transaction implements TransactionView {
   replay(state: TransactionState): void {
     this.current = state
     this.members = null
+  }
+
+  checkInvariants(): void {
+    const { isEnding, current } = this
+    assert(this.isOpen === this.partitions.length > 0, 'the partitions of a transaction do not match its state')
+    assert(isEnding || this.waiting.length === 0, 'a request waits for markers that nobody writes')
+    assert(isEnding || current.nextProducerId === -1, 'a producer has two ids after its transaction')
+    assert(current.producerEpoch <= LAST_EPOCH + Number(isEnding), 'no epoch is left to fence the producer')
   }
 
   get producerId(): number {
@@ -95,7 +103,7 @@ export class Transaction implements TransactionView {
   }
 
   /** The next transaction needs another producer id. */
-  get isExhausted(): boolean {
+  get isEpochExhausted(): boolean {
     return this.current.producerEpoch >= LAST_EPOCH
   }
 
@@ -105,7 +113,7 @@ export class Transaction implements TransactionView {
   }
 
   /** The partitions of a request that are not in the transaction. */
-  missing(partitions: TransactionPartitions): TransactionPartitions {
+  missingPartitions(partitions: TransactionPartitions): TransactionPartitions {
     return partitions
       .map(({ topic, partitions: asked }) => ({ topic, partitions: asked.filter((one) => !this.has(topic, one)) }))
       .filter((one) => one.partitions.length > 0)
@@ -115,7 +123,7 @@ export class Transaction implements TransactionView {
    * Whether the request has the identity that the producer uses from now on. While the transaction is ending, that can be one with another id, which it got
    * with the decision.
    */
-  isOf({ producerId, producerEpoch }: ProducerIdentity): boolean {
+  matchesProducer({ producerId, producerEpoch }: ProducerIdentity): boolean {
     const { nextProducerId } = this.current
     if (this.isEnding && nextProducerId !== -1) return producerId === nextProducerId && producerEpoch === 0
     return producerId === this.producerId && producerEpoch === this.producerEpoch
@@ -139,8 +147,8 @@ export class Transaction implements TransactionView {
   }
 
   /** Why a request of this producer about its current transaction is rejected; NONE if it isn't. */
-  refusal(producer: ProducerIdentity): ErrorCode {
-    if (this.isEnding && this.isOf(producer)) return ErrorCode.CONCURRENT_TRANSACTIONS
+  validateProducer(producer: ProducerIdentity): ErrorCode {
+    if (this.isEnding && this.matchesProducer(producer)) return ErrorCode.CONCURRENT_TRANSACTIONS
     const { producerId, producerEpoch } = producer
     if (producerId !== this.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
     if (producerEpoch !== this.producerEpoch) return ErrorCode.PRODUCER_FENCED

@@ -13,7 +13,7 @@ import type { ChangeEvents } from '../change-events.ts'
 import { type ChunkSource, TableLocked } from '../chunks.ts'
 import type { Chunk, ChunkRequest, RowKey } from '../incremental-snapshot.ts'
 import { type DescribedTable, END_WATCH, REMOVE_KEYS, WATCH_KEYS } from '../removals.ts'
-import { neutralValue } from '../rows.ts'
+import { zeroValue } from '../rows.ts'
 import type { TableEvents } from '../table-events.ts'
 import type { Change, Row, Table } from '../types.ts'
 
@@ -37,7 +37,7 @@ const NO_KEY = 'it has no primary key'
 const NO_POSITION = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
 
 /** Why a source cannot repair its topics; null if it can. */
-export function repairProblemOf({ signals }: ChangeEvents): string | null {
+export function findRepairProblem({ signals }: ChangeEvents): string | null {
   if (signals.path !== null) return null
   return 'Nothing was repaired: the connector has no signaling table. Create one, and set signal.data.collection.'
 }
@@ -61,7 +61,7 @@ class VerifiedTable implements OpenSourceTable {
     this.table = table
     this.events = events
     this.source = database.source(table.path)
-    const neutral = table.columns.map((one) => [one.name, neutralValue(one.schema, one.type.scale)] as const)
+    const neutral = table.columns.map((one) => [one.name, zeroValue(one.schema, one.type.scale)] as const)
     this.row = Object.fromEntries(neutral)
   }
 
@@ -77,11 +77,11 @@ class VerifiedTable implements OpenSourceTable {
 
   get example(): SourceRecord {
     if (this.events.keyColumns.length === 0) throw new Error(NO_KEY)
-    return this.recordOf(this.events, this.row)
+    return this.toRecord(this.events, this.row)
   }
 
   deletion(key?: Data): readonly SourceRecord[] {
-    const values = this.valuesOf(key ?? this.example.key)
+    const values = this.keyValues(key ?? this.example.key)
     const own = Object.fromEntries(this.events.keyColumns.map(({ name }, at) => [name, values[at]]))
     const before = { ...this.row, ...own }
     return this.events.records({ operation: 'd', before, after: null, source: this.source, ...NO_POSITION })
@@ -92,20 +92,20 @@ class VerifiedTable implements OpenSourceTable {
     let chunk = await this.chunk({ after: null, until: null, size: FIRST_ROWS })
     while (chunk !== null) {
       const { events, rows, until, isLast } = chunk
-      yield rows.map(({ key, row }) => ({ record: this.recordOf(events, row), place: JSON.stringify(key) }))
+      yield rows.map(({ key, row }) => ({ record: this.toRecord(events, row), place: JSON.stringify(key) }))
       // Fewer large rows fit in a chunk, and the excess would be transferred for nothing.
       const size = Math.min(MAX_ROWS, 2 * rows.length)
       chunk = isLast ? null : await this.chunk({ after: rows.at(-1)?.key ?? null, until, size })
     }
   }
 
-  async reread(places: readonly string[] | null): Promise<void> {
+  async reread(locators: readonly string[] | null): Promise<void> {
     const { name } = this
     const pattern = name.replaceAll(/[^\w]/g, (sign) => (sign < '\u007F' ? `\\${sign}` : sign))
     const request = { 'data-collections': [pattern] }
-    if (places === null) return void (await this.send('execute-snapshot', JSON.stringify(request)))
-    const keys = places.map((place) => JSON.parse(place) as RowKey)
-    await this.sendInParts('execute-snapshot', keys, (part) => {
+    if (locators === null) return void (await this.send('execute-snapshot', JSON.stringify(request)))
+    const keys = locators.map((place) => JSON.parse(place) as RowKey)
+    await this.sendInBatches('execute-snapshot', keys, (part) => {
       const filter = this.database.among(this.table, part)
       return JSON.stringify({ ...request, 'additional-conditions': [{ 'data-collection': pattern, filter }] })
     })
@@ -118,22 +118,22 @@ class VerifiedTable implements OpenSourceTable {
       JSON.stringify({ table: this.name, columns: columns.map(({ name }) => name) }),
     )
     const textOf = (key: Data): string =>
-      `[${this.valuesOf(key)
+      `[${this.keyValues(key)
         .map((value, at) => encodeValue(columns[at]?.schema ?? null, value))
         .join()}]`
     return {
       remove: (keys) =>
-        this.sendInParts(REMOVE_KEYS, keys.map(textOf), (part) => `{"watch":"${watch}","keys":[${part.join()}]}`),
+        this.sendInBatches(REMOVE_KEYS, keys.map(textOf), (part) => `{"watch":"${watch}","keys":[${part.join()}]}`),
       end: async () => void (await this.send(END_WATCH, JSON.stringify({ watch }))),
     }
   }
 
-  private valuesOf(key: Data | undefined): readonly unknown[] {
+  private keyValues(key: Data | undefined): readonly unknown[] {
     return (key?.schema?.fields ?? []).map(({ name }) => (key?.value as Row | undefined)?.[name])
   }
 
   /** The timestamps are 0, because JSON with long numbers is slow to parse. */
-  private recordOf(events: TableEvents, after: Row): SourceRecord {
+  private toRecord(events: TableEvents, after: Row): SourceRecord {
     const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_POSITION }
     const [record] = events.records(change)
     if (record === undefined) throw new Error('skipped.operations skips snapshot rows')
@@ -156,7 +156,7 @@ class VerifiedTable implements OpenSourceTable {
   }
 
   /** Halves the list until its signals are short enough. */
-  private async sendInParts<Item>(
+  private async sendInBatches<Item>(
     type: string,
     items: readonly Item[],
     dataOf: (part: readonly Item[]) => string,
@@ -165,7 +165,7 @@ class VerifiedTable implements OpenSourceTable {
     const data = dataOf(items)
     if (data.length <= SIGNAL_LENGTH || items.length === 1) return void (await this.send(type, data))
     const half = items.length >> 1
-    for (const part of [items.slice(0, half), items.slice(half)]) await this.sendInParts(type, part, dataOf)
+    for (const part of [items.slice(0, half), items.slice(half)]) await this.sendInBatches(type, part, dataOf)
   }
 }
 

@@ -62,7 +62,7 @@ export function parseConnectionUrl(given: string, credentials: Credentials = {})
     .replaceAll('#', '%23')
     .replace(PASSWORD, (text) => text.replaceAll('/', '%2F').replaceAll('?', '%3F'))
   // `jdbc:postgresql:shop` is a database on this machine.
-  const parsed = parsedUrl(rest.startsWith('//') ? `x:${rest}` : `x://localhost/${rest}`, given)
+  const parsed = parseUrl(rest.startsWith('//') ? `x:${rest}` : `x://localhost/${rest}`, given)
   const parameters = new Map(parsed.searchParams)
   // Otherwise the error would later look like a connection error.
   isTrue(parameters, 'allowPublicKeyRetrieval')
@@ -70,20 +70,20 @@ export function parseConnectionUrl(given: string, credentials: Credentials = {})
     product,
     host: parsed.hostname.replace(/^\[|\]$/g, '') || 'localhost',
     port: parsed.port === '' ? PORTS[product] : Number(parsed.port),
-    user: (credentials.user || parameters.get('user')) ?? decoded(parsed.username),
-    password: (credentials.password || parameters.get('password')) ?? decoded(parsed.password),
-    database: decoded(parsed.pathname.slice(1)),
-    tls: tlsOf(product, parameters),
+    user: (credentials.user || parameters.get('user')) ?? percentDecode(parsed.username),
+    password: (credentials.password || parameters.get('password')) ?? percentDecode(parsed.password),
+    database: percentDecode(parsed.pathname.slice(1)),
+    tls: parseTls(product, parameters),
     parameters,
   }
 }
 
 /** A literal percent sign is not an error. */
-function decoded(text: string): string {
+function percentDecode(text: string): string {
   return text.replaceAll(/(?:%[\da-f]{2})+/gi, (codes) => Buffer.from(codes.replaceAll('%', ''), 'hex').toString())
 }
 
-function parsedUrl(url: string, given: string): URL {
+function parseUrl(url: string, given: string): URL {
   if (/^x:\/\/[^/?]*[,(]/.test(url))
     throw new Error(
       'It names several hosts. Specify a single one, such as a proxy or a DNS name that follows the primary.',
@@ -118,10 +118,10 @@ const TLS_MODES: Readonly<Record<string, TlsMode | undefined>> = {
 
 type Parameters = ReadonlyMap<string, string>
 
-function tlsOf(product: keyof typeof PORTS, parameters: Parameters): Tls | null {
-  const mode = tlsModeOf(parameters)
+function parseTls(product: keyof typeof PORTS, parameters: Parameters): Tls | null {
+  const mode = parseTlsMode(parameters)
   if (mode === 'none') return null
-  const path = parameterOf(parameters, 'sslrootcert') ?? parameterOf(parameters, 'serverSslCert')
+  const path = findParameter(parameters, 'sslrootcert') ?? findParameter(parameters, 'serverSslCert')
   // PostgreSQL's own clients interpret these two this way.
   const isOfSystem = path === 'system'
   const isChecked = mode === 'ca' || (mode === 'encrypted' && product === 'postgresql' && path !== undefined)
@@ -134,8 +134,8 @@ function tlsOf(product: keyof typeof PORTS, parameters: Parameters): Tls | null 
   }
 }
 
-function tlsModeOf(parameters: Parameters): TlsMode {
-  const named = parameterOf(parameters, 'sslMode')
+function parseTlsMode(parameters: Parameters): TlsMode {
+  const named = findParameter(parameters, 'sslMode')
   const isOn = ['ssl', 'useSSL', 'requireSSL'].map((name) => isTrue(parameters, name)).includes(true)
   const isVerified = isTrue(parameters, 'verifyServerCertificate')
   const isTrusted = isTrue(parameters, 'trustServerCertificate') === true || isVerified === false
@@ -147,9 +147,9 @@ function tlsModeOf(parameters: Parameters): TlsMode {
 }
 
 /** The MySQL and MariaDB drivers treat parameter names as case-insensitive. */
-function parameterOf(parameters: Parameters, name: string): string | undefined {
-  const small = name.toLowerCase()
-  return parameters.get(name) ?? [...parameters].find(([one]) => one.toLowerCase() === small)?.[1]
+function findParameter(parameters: Parameters, name: string): string | undefined {
+  const lowercase = name.toLowerCase()
+  return parameters.get(name) ?? [...parameters].find(([one]) => one.toLowerCase() === lowercase)?.[1]
 }
 
 /** How the drivers write booleans. A parameter without a value is true. */
@@ -167,7 +167,7 @@ const TRUTH: Readonly<Record<string, boolean>> = {
 
 /** Undefined if it is absent. Throws if it is not a boolean: a guess could send a password in cleartext. */
 export function isTrue(parameters: Parameters, name: string): boolean | undefined {
-  const text = parameterOf(parameters, name)
+  const text = findParameter(parameters, name)
   if (text === undefined) return undefined
   const value = TRUTH[text.trim().toLowerCase()]
   if (value === undefined) throw new Error(`It has ${name}=${text}, which is neither true nor false.`)

@@ -110,7 +110,7 @@ export interface Read {
  * - `refused`: the database rejects these rows.
  * - `setup`: no row would succeed, for example because a privilege is missing.
  */
-export type Fault = 'lost' | 'conflict' | 'refused' | 'setup'
+export type ErrorKind = 'lost' | 'conflict' | 'refused' | 'setup'
 
 /** An error that concerns a whole table and is not caused by a record. */
 export class SetupError extends Error {
@@ -134,7 +134,7 @@ export interface Database {
   /** All columns of a table for writing, including invisible ones. Null if there is no such table. In a transaction they cannot change until it ends. */
   target(table: TableName): Promise<readonly Column[] | null>
   /** Whether the order of changes to different rows matters: foreign keys from or to the table, a second unique index, triggers, or the table behind a view. */
-  noticesOrder(table: TableName): Promise<boolean>
+  isOrderSensitive(table: TableName): Promise<boolean>
   /** Changes when the table is replaced, and possibly at other times. Null if the database does not provide it. */
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the key, which is the only one of `rows`. */
@@ -144,7 +144,7 @@ export interface Database {
   /** The statement that changes the type of a column and nothing else; null if the database has no such type. */
   widenSql(table: TableName, column: Column, wider: WiderType): Promise<string | null>
   /** Whether a row violated a foreign key or a unique index, so that it may fit when other rows have changed. */
-  isConflictOfRows(error: Error): boolean
+  isRowConflict(error: Error): boolean
   /** All tables of the database that users have created. */
   tables(types: readonly string[]): Promise<readonly TableName[]>
   write(write: Write): Promise<void>
@@ -164,9 +164,9 @@ export interface Database {
 /** What a file in this directory exports for its database. */
 export interface Driver {
   open(address: Address): Promise<Database>
-  faultOf(error: unknown): Fault
+  classifyError(error: unknown): ErrorKind
   /** Whether the connection failed because the server does not support TLS. */
-  lacksTls(error: unknown): boolean
+  isTlsUnsupported(error: unknown): boolean
 }
 
 export function isTable(selection: Selection): selection is TableName {
@@ -186,16 +186,16 @@ export function bitsType({ name, parameters }: Schema, max: number): string | nu
 }
 
 /** The columns of a statement that get a value. */
-export function written<Item extends { readonly column: Column }>(items: readonly Item[]): readonly Item[] {
+export function writableColumns<Item extends { readonly column: Column }>(items: readonly Item[]): readonly Item[] {
   return items.filter(({ column }) => column.isComputed !== true)
 }
 
 /** Those of them that can be updated in an existing row. */
-export function changed<Item extends { readonly column: Column }>(
+export function updatableColumns<Item extends { readonly column: Column }>(
   items: readonly Item[],
   keyLength: number,
 ): readonly Item[] {
-  return written(items.slice(keyLength)).filter(({ column }) => column.isFixed !== true)
+  return writableColumns(items.slice(keyLength)).filter(({ column }) => column.isFixed !== true)
 }
 
 /** An upsert matched a row whose key differs, but compares equal in the database. */

@@ -10,7 +10,7 @@ function schemaSql(schema: string | null): string {
 }
 
 /** Selects the tables of the same database whose foreign keys point to a table. MariaDB would open all tables of the server to find those of other databases. */
-export function referrersSql({ schema, name }: TableName): string {
+export function referencingTablesSql({ schema, name }: TableName): string {
   return `SELECT table_name FROM information_schema.referential_constraints
     WHERE constraint_schema = ${schemaSql(schema)} AND referenced_table_name = ${mysql.escape(name)}`
 }
@@ -18,7 +18,7 @@ export function referrersSql({ schema, name }: TableName): string {
 /** Selects a row if the table has a trigger, or if a foreign key points to it. */
 export function dependentsSql(table: TableName): string {
   return `SELECT 1 FROM information_schema.triggers WHERE ${isNamed('event_object_schema', 'event_object_table', table)}
-    UNION ALL SELECT 1 FROM (${referrersSql(table)}) AS referrers`
+    UNION ALL SELECT 1 FROM (${referencingTablesSql(table)}) AS referrers`
 }
 
 /** Whether the result of `SHOW CREATE TABLE` is a view, or has a foreign key or more than one unique index. */
@@ -42,7 +42,7 @@ export function creationSql(table: TableName): string {
 export function widerColumn(definition: string, quotedName: string, wider: WiderType): string | null {
   const line = definition.split('\n').find((one) => one.trimStart().startsWith(`${quotedName} `))
   const [, former, rest] = /^ (\w+)(?:\([\d,]+\))?(.*?),?$/.exec(line?.trimStart().slice(quotedName.length) ?? '') ?? []
-  const type = former === undefined ? null : typeOf(wider, former)
+  const type = former === undefined ? null : widenedType(wider, former)
   return type === null ? null : `${quotedName} ${type}${rest}`
 }
 
@@ -51,7 +51,7 @@ const MAX_SCALE = 30
 /** The maximum length of a string that an index covers completely. */
 const INDEXED_LENGTH = 768
 
-function typeOf({ kind, whole = 0, scale = 0, length = 0 }: WiderType, former: string): string | null {
+function widenedType({ kind, whole = 0, scale = 0, length = 0 }: WiderType, former: string): string | null {
   switch (kind) {
     case 'decimal':
       return scale <= MAX_SCALE && whole + scale <= MAX_DIGITS ? `DECIMAL(${MAX_DIGITS},${scale})` : null

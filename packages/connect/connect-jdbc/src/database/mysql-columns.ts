@@ -49,7 +49,7 @@ const KINDS: Readonly<Record<number, readonly [type: string, kind: ColumnKind, s
 const BINARY = 63
 const FLAGS = { notNull: 1, unsigned: 32, automatic: 512 } as const
 
-export function columnOf(field: mysql.FieldPacket): Column {
+export function toColumn(field: mysql.FieldPacket): Column {
   const { name, columnType = 0, columnLength = 0, decimals, characterSet } = field
   const flags = Number(field.flags)
   const isUnsigned = (flags & FLAGS.unsigned) !== 0

@@ -1,11 +1,11 @@
-import type { Fault } from './database.ts'
+import type { ErrorKind } from './database.ts'
 
-export function faultOf(error: unknown): Fault {
-  const number = numberOf(error)
+export function classifyError(error: unknown): ErrorKind {
+  const number = errorNumber(error)
   if (number === null) return 'lost'
   if (CONFLICTS.has(number)) return 'conflict'
-  if (LOSSES.has(number)) return 'lost'
-  return SETUPS.has(number) ? 'setup' : 'refused'
+  if (CONNECTION_ERRORS.has(number)) return 'lost'
+  return SETUP_ERRORS.has(number) ? 'setup' : 'refused'
 }
 
 export const NO_SUCH_TABLE = 1146
@@ -14,14 +14,29 @@ export const OUT_OF_RANGE = 1690
 /** Deadlock, lock wait timeout, and a row or a table that has changed since the transaction began. */
 const CONFLICTS = new Set([1213, 1205, 1020, 1412])
 /** Duplicate key and foreign key violations. */
-export const CONFLICTS_OF_ROWS = new Set([1062, 1216, 1217, 1451, 1452])
+export const ROW_CONFLICTS = new Set([1062, 1216, 1217, 1451, 1452])
 /** Shutdown, too many connections (total or per user), a blocked host, a full disk, out of memory, a cluster node that is not ready, a read-only server after a failover, and killed queries and connections. */
-const LOSSES = new Set([1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1836, 1317, 1927, 3024, 4031])
+const CONNECTION_ERRORS = new Set([
+  1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1836, 1317, 1927, 3024, 4031,
+])
 /** Missing privileges, databases and tables, a trigger or view whose definer is gone, and a table that is read-only or corrupt. */
-const SETUPS = new Set([1044, 1045, 1049, TABLE_ACCESS_DENIED, 1143, 1227, 1698, NO_SUCH_TABLE, 1449, 1036, 1194, 1195])
+const SETUP_ERRORS = new Set([
+  1044,
+  1045,
+  1049,
+  TABLE_ACCESS_DENIED,
+  1143,
+  1227,
+  1698,
+  NO_SUCH_TABLE,
+  1449,
+  1036,
+  1194,
+  1195,
+])
 
 /** The error number of the server; null for connection errors. */
-export function numberOf(error: unknown): number | null {
+export function errorNumber(error: unknown): number | null {
   const { errno, sqlState } = error as { readonly errno?: number; readonly sqlState?: string }
   return errno !== undefined && errno > 0 && sqlState !== undefined ? errno : null
 }

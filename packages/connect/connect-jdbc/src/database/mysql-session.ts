@@ -23,9 +23,9 @@ export interface Capabilities {
 export async function prepareSession(connection: mysql.Connection): Promise<Capabilities> {
   await connection.promise().query(SESSION)
   await preventDirtyReads(connection)
-  const limits = await rowsOf(connection, `SHOW VARIABLES WHERE variable_name IN (${LIMITS})`)
+  const limits = await queryRows(connection, `SHOW VARIABLES WHERE variable_name IN (${LIMITS})`)
   for (const [name] of limits) await connection.promise().query(`SET ${String(name)} = 0`)
-  const [row = []] = await rowsOf(
+  const [row = []] = await queryRows(
     connection,
     `SELECT @@max_allowed_packet, VERSION(), (SELECT MIN(collation_name) FROM information_schema.collations
      WHERE collation_name IN ('utf8mb4_0900_bin', 'utf8mb4_nopad_bin'))`,
@@ -44,13 +44,13 @@ export async function prepareSession(connection: mysql.Connection): Promise<Capa
 
 /** Other isolation levels stay: they decide which locks a sink takes, and which binlog formats accept its writes. */
 async function preventDirtyReads(connection: mysql.Connection): Promise<void> {
-  const levels = await rowsOf(connection, "SHOW VARIABLES LIKE 't%_isolation'")
+  const levels = await queryRows(connection, "SHOW VARIABLES LIKE 't%_isolation'")
   if (levels.some(([, level]) => String(level) === 'READ-UNCOMMITTED'))
     await connection.promise().query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
 }
 
 /** With the options of the connection, rows are arrays and values come as bytes. */
-export async function rowsOf(
+export async function queryRows(
   connection: mysql.Connection,
   sql: string,
 ): Promise<readonly (readonly (Buffer | null)[])[]> {

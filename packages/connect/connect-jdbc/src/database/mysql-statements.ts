@@ -1,13 +1,13 @@
 import mysql from 'mysql2'
 import {
-  changed,
+  updatableColumns,
   type Column,
   type Database,
   RefusedError,
   type SqlValue,
   tableSql,
   type Write,
-  written,
+  writableColumns,
 } from './database.ts'
 
 export interface Statement {
@@ -28,11 +28,11 @@ function writtenColumns(database: Database, columns: readonly Column[]): readonl
   return columns.map((column, at) => ({ column, name: database.quote(column.name), at }))
 }
 
-export function statementOf(database: Database, { action, table, columns, keyLength }: Write): Statement {
+export function buildStatement(database: Database, { action, table, columns, keyLength }: Write): Statement {
   const to = tableSql(database, table)
   const all = writtenColumns(database, columns)
   const key = all.slice(0, keyLength)
-  const others = changed(all, keyLength)
+  const others = updatableColumns(all, keyLength)
   switch (action) {
     case 'delete':
       return {
@@ -47,14 +47,14 @@ export function statementOf(database: Database, { action, table, columns, keyLen
         return `UPDATE ${to} SET ${set.join()} WHERE ${sameSql(key, literals)}`
       })
     default: {
-      const inserted = written(all)
+      const inserted = writableColumns(all)
       return {
         start: `INSERT INTO ${to} (${inserted.map(({ name }) => name).join()}) VALUES `,
         row: (literals) => `(${inserted.map(({ at }) => literals[at]).join()})`,
         between: ',',
         end:
           action === 'upsert'
-            ? ` ON DUPLICATE KEY UPDATE ${changeSql(key, others.length > 0 ? others : written(key))}`
+            ? ` ON DUPLICATE KEY UPDATE ${changeSql(key, others.length > 0 ? others : writableColumns(key))}`
             : '',
       }
     }
@@ -88,7 +88,7 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
 }
 
 /** Reports for each row whether its key exists. */
-export function countOf(database: Database, { table, columns, keyLength }: Write): Statement {
+export function existsStatement(database: Database, { table, columns, keyLength }: Write): Statement {
   const key = writtenColumns(database, columns.slice(0, keyLength))
   return statements((literals) => `SELECT COUNT(*) FROM ${tableSql(database, table)} WHERE ${sameSql(key, literals)}`)
 }

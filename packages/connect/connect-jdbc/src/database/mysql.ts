@@ -21,23 +21,30 @@ import {
   withoutRows,
   type Write,
 } from './database.ts'
-import { creationSql, dependentsSql, hasConstraints, referrersSql, tableIdSql, widerColumn } from './mysql-catalog.ts'
-import { columnOf, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
 import {
-  CONFLICTS_OF_ROWS,
-  faultOf,
+  creationSql,
+  dependentsSql,
+  hasConstraints,
+  referencingTablesSql,
+  tableIdSql,
+  widerColumn,
+} from './mysql-catalog.ts'
+import { toColumn, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
+import {
+  ROW_CONFLICTS,
+  classifyError,
   NO_SUCH_TABLE,
-  numberOf,
+  errorNumber,
   OUT_OF_RANGE,
   TABLE_ACCESS_DENIED,
 } from './mysql-errors.ts'
-import { type Capabilities, prepareSession, rowsOf } from './mysql-session.ts'
-import { countOf, literal, type Statement, statementOf } from './mysql-statements.ts'
+import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
+import { existsStatement, literal, type Statement, buildStatement } from './mysql-statements.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
 
-function explained(error: unknown): never {
+function rethrowWithHint(error: unknown): never {
   if ((error as { readonly code?: string }).code !== 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED') throw error
   throw new SetupError(
     'MySQL requires an authentication method that is only safe with TLS. Add sslMode=REQUIRED to connection.url, or better VERIFY_CA or VERIFY_IDENTITY.',
@@ -85,7 +92,7 @@ class MysqlDatabase implements Database {
     // The next query reports a lost connection. Without a listener the error would crash the process.
     connection.on('error', () => undefined)
     try {
-      await connection.promise().connect().catch(explained)
+      await connection.promise().connect().catch(rethrowWithHint)
       return new MysqlDatabase(connection, await prepareSession(connection))
     } catch (error) {
       connection.destroy()
@@ -105,9 +112,9 @@ class MysqlDatabase implements Database {
   async describe(selection: Selection): Promise<readonly Column[] | null> {
     try {
       const [, fields] = await this.promised.query(`SELECT * FROM ${fromSql(this, selection)} LIMIT 0`)
-      return fields.map(columnOf)
+      return fields.map(toColumn)
     } catch (error) {
-      if (numberOf(error) === NO_SUCH_TABLE) return null
+      if (errorNumber(error) === NO_SUCH_TABLE) return null
       throw error
     }
   }
@@ -119,38 +126,38 @@ class MysqlDatabase implements Database {
     // `SELECT *` would omit invisible columns.
     const names = shown.map(({ Field: name }) => this.quote(name ?? ''))
     const [, fields] = await this.promised.query(`SELECT ${names.join()} FROM ${tableSql(this, table)} LIMIT 0`)
-    return fields.map((field, at) => targetColumn(columnOf(field), shown[at] as NamedRow))
+    return fields.map((field, at) => targetColumn(toColumn(field), shown[at] as NamedRow))
   }
 
-  async noticesOrder(table: TableName): Promise<boolean> {
+  async isOrderSensitive(table: TableName): Promise<boolean> {
     // A user who may write to a view, or to some columns, may lack the privilege to see the definition.
-    const mayNotice = await this.definitionOf(table).then(hasConstraints, (error: unknown) => {
-      if (numberOf(error) !== TABLE_ACCESS_DENIED) throw error
+    const mayNotice = await this.showCreateTable(table).then(hasConstraints, (error: unknown) => {
+      if (errorNumber(error) !== TABLE_ACCESS_DENIED) throw error
       return true
     })
-    return mayNotice || (await rowsOf(this.connection, dependentsSql(table))).length > 0
+    return mayNotice || (await queryRows(this.connection, dependentsSql(table))).length > 0
   }
 
   /** Without the id there is only the second in which the table was created. */
   async identity(table: TableName): Promise<string | null> {
-    const ids = await rowsOf(this.connection, tableIdSql(table, this.capabilities.isMariadb)).catch(
+    const ids = await queryRows(this.connection, tableIdSql(table, this.capabilities.isMariadb)).catch(
       (error: unknown) => {
-        if (faultOf(error) === 'lost') throw error
+        if (classifyError(error) === 'lost') throw error
         return []
       },
     )
-    const [[id = null] = []] = ids.length > 0 ? ids : await rowsOf(this.connection, creationSql(table))
+    const [[id = null] = []] = ids.length > 0 ? ids : await queryRows(this.connection, creationSql(table))
     return id === null ? null : String(id)
   }
 
   async has(key: Omit<Write, 'action'>): Promise<boolean> {
     const write = { ...key, action: 'add' } as const
-    return String((await this.run(write, countOf(this, write)))[0]) !== '0'
+    return String((await this.run(write, existsStatement(this, write)))[0]) !== '0'
   }
 
   /** InnoDB checks after each row, so rows that reference each other could not be deleted together. */
   async empty(table: TableName): Promise<void> {
-    const referrers = (await rowsOf(this.connection, referrersSql(table))).map(([name]) => String(name))
+    const referrers = (await queryRows(this.connection, referencingTablesSql(table))).map(([name]) => String(name))
     const isOwn = referrers.length > 0 && referrers.every((name) => name === table.name)
     if (isOwn) await this.execute('SET foreign_key_checks = 0')
     try {
@@ -161,16 +168,16 @@ class MysqlDatabase implements Database {
   }
 
   async widenSql(table: TableName, { name }: Column, wider: WiderType): Promise<string | null> {
-    const column = widerColumn(await this.definitionOf(table), this.quote(name), wider)
+    const column = widerColumn(await this.showCreateTable(table), this.quote(name), wider)
     return column === null ? null : `ALTER TABLE ${tableSql(this, table)} MODIFY COLUMN ${column}`
   }
 
-  isConflictOfRows(error: Error): boolean {
-    return CONFLICTS_OF_ROWS.has(numberOf(error.cause ?? error) ?? 0)
+  isRowConflict(error: Error): boolean {
+    return ROW_CONFLICTS.has(errorNumber(error.cause ?? error) ?? 0)
   }
 
-  private async definitionOf(table: TableName): Promise<string> {
-    return String((await rowsOf(this.connection, `SHOW CREATE TABLE ${tableSql(this, table)}`))[0]?.[1])
+  private async showCreateTable(table: TableName): Promise<string> {
+    return String((await queryRows(this.connection, `SHOW CREATE TABLE ${tableSql(this, table)}`))[0]?.[1])
   }
 
   private async show(sql: string): Promise<readonly NamedRow[]> {
@@ -182,7 +189,7 @@ class MysqlDatabase implements Database {
 
   async tables(types: readonly string[]): Promise<readonly TableName[]> {
     const kinds = types.map((type) => mysql.escape(type === 'TABLE' ? 'BASE TABLE' : type))
-    const rows = await rowsOf(
+    const rows = await queryRows(
       this.connection,
       `SELECT table_schema, table_name FROM information_schema.tables WHERE table_type IN (${kinds.join()})
        AND table_schema = COALESCE(DATABASE(), table_schema) AND table_schema NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys') ORDER BY 1, 2`,
@@ -192,9 +199,9 @@ class MysqlDatabase implements Database {
 
   async write(write: Write): Promise<void> {
     if (write.action === 'upsert') return this.upsert(write)
-    if (write.action !== 'add') return void (await this.run(write, statementOf(this, write)))
+    if (write.action !== 'add') return void (await this.run(write, buildStatement(this, write)))
     // An insert that omits a column without a default is rejected, even if the row exists and there is nothing to insert.
-    const counts = await this.run(write, countOf(this, write))
+    const counts = await this.run(write, existsStatement(this, write))
     const rows = write.rows.filter((_, at) => String(counts[at]) === '0')
     if (rows.length > 0) await this.write({ ...write, action: 'insert', rows })
   }
@@ -202,9 +209,9 @@ class MysqlDatabase implements Database {
   private async upsert(write: Write): Promise<void> {
     await this.checkKey(write)
     try {
-      await this.run(write, statementOf(this, write))
+      await this.run(write, buildStatement(this, write))
     } catch (error) {
-      if (numberOf(error) !== OUT_OF_RANGE || !/\bexp\(if\(/i.test((error as Error).message)) throw error
+      if (errorNumber(error) !== OUT_OF_RANGE || !/\bexp\(if\(/i.test((error as Error).message)) throw error
       await this.explain(write, error)
     }
   }
@@ -213,13 +220,13 @@ class MysqlDatabase implements Database {
   private async explain(write: Write, cause: unknown): Promise<void> {
     if (write.rows.length > 1) throw new RefusedError('An upsert would change the row of another key.', { cause })
     try {
-      await this.run(write, statementOf(this, { ...write, action: 'insert' }))
+      await this.run(write, buildStatement(this, { ...write, action: 'insert' }))
     } catch (error) {
       const [, entry, name = ''] = /^Duplicate entry '(.*)' for key '(.*)'$/s.exec((error as Error).message) ?? []
       if (entry === undefined) throw error
       const index = name.slice(name.lastIndexOf('.') + 1)
       const key = write.columns.slice(0, write.keyLength)
-      if ((await this.indexesOf(write.table, key)).includes(index)) throw sameKeyError(key)
+      if ((await this.findUniqueIndexes(write.table, key)).includes(index)) throw sameKeyError(key)
       throw new RefusedError(
         `Another row has the same value in the unique index ${index}, and MySQL would overwrite it. Remove the index, or skip such records with errors.tolerance=all.`,
         { cause: error },
@@ -279,7 +286,7 @@ class MysqlDatabase implements Database {
   }
 
   async now(): Promise<string> {
-    const rows = await rowsOf(this.connection, 'SELECT UTC_TIMESTAMP(6)')
+    const rows = await queryRows(this.connection, 'SELECT UTC_TIMESTAMP(6)')
     return String(rows[0]?.[0])
   }
 
@@ -310,7 +317,7 @@ class MysqlDatabase implements Database {
     const names = key.map(({ name }) => name).join()
     const name = tableSql(this, table)
     if (this.checkedKeys.has(`${name} ${names}`)) return
-    if ((await this.indexesOf(table, key)).length === 0)
+    if ((await this.findUniqueIndexes(table, key)).length === 0)
       throw new SetupError(
         `The table ${name} has no primary key or unique index of the columns ${names}, which insert.mode=upsert needs.`,
       )
@@ -318,7 +325,7 @@ class MysqlDatabase implements Database {
   }
 
   /** The unique indexes of a key. MariaDB adds the time of system versioning to them. */
-  private async indexesOf(table: TableName, key: readonly Column[]): Promise<readonly string[]> {
+  private async findUniqueIndexes(table: TableName, key: readonly Column[]): Promise<readonly string[]> {
     const rows = await this.show(`SHOW INDEX FROM ${tableSql(this, table)} WHERE Non_unique = 0`)
     const versioned = new Set(
       (await this.target(table))?.flatMap(({ name, isComputed, kind }) =>
@@ -340,8 +347,8 @@ class MysqlDatabase implements Database {
 
 export const mysqlAndMariadb: Driver = {
   open: (address) => MysqlDatabase.open(address),
-  faultOf,
-  lacksTls: (error) => (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT',
+  classifyError,
+  isTlsUnsupported: (error) => (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT',
 }
 
 /** The server would close the connection instead of responding. */

@@ -1,12 +1,12 @@
 import {
-  changed,
+  updatableColumns,
   type Column,
   type Database,
   type SqlValue,
   tableSql,
   type WiderType,
   type Write,
-  written,
+  writableColumns,
 } from './database.ts'
 
 type Search = Omit<Write, 'action'> & { readonly action: 'find' }
@@ -28,12 +28,12 @@ export function writeSql(database: Database, { action, table, columns, keyLength
   const from = `unnest(${arrays.join()}) AS v(${columns.map((_, at) => `c${at}`).join()})`
   const key = all.slice(0, keyLength)
   const isSame = key.map((one) => sameSql(one, one.value)).join(' AND ')
-  const others = changed(all, keyLength)
+  const others = updatableColumns(all, keyLength)
   if (action === 'find') return `SELECT FROM ${to} AS t, ${from} WHERE ${isSame}`
   if (action === 'delete') return `DELETE FROM ${to} AS t USING ${from} WHERE ${isSame}`
   if (action === 'update')
     return `UPDATE ${to} AS t SET ${others.map(({ name, value }) => `${name} = ${value}`).join()} FROM ${from} WHERE ${isSame}`
-  const inserted = written(all)
+  const inserted = writableColumns(all)
   const names = inserted.map(({ name }) => name).join()
   const insert = `INSERT INTO ${to} AS t (${names}) OVERRIDING SYSTEM VALUE SELECT ${inserted.map(({ value }) => value).join()} FROM ${from}`
   if (action === 'insert') return insert
@@ -62,12 +62,12 @@ function isSentAsText({ kind }: Column): boolean {
   return kind === 'array' || kind === 'other'
 }
 
-export function arraysOf({ columns, rows }: Pick<Write, 'columns' | 'rows'>): string[] {
+export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'>): string[] {
   return columns.map((_, at) => arrayText(rows.map((row) => elementText(row[at] as SqlValue))))
 }
 
 /** Foreign keys have triggers at both ends. Each partition of a table may have constraints of its own. */
-export const NOTICES_ORDER = `
+export const IS_ORDER_SENSITIVE = `
   SELECT FROM pg_class c WHERE (c.oid = to_regclass($1) OR c.oid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)))
   AND (relkind NOT IN ('r', 'p') OR relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid)
     OR (SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) > 1) LIMIT 1`
@@ -91,14 +91,14 @@ export const WIDEST: Readonly<Record<WiderType['kind'], string>> = {
 
 /** An array nested in the array of a column is sent as text. */
 function elementText(value: SqlValue): string {
-  return Array.isArray(value) ? quoted(valueText(value)) : valueText(value)
+  return Array.isArray(value) ? quote(valueText(value)) : valueText(value)
 }
 
 /** A value as a part of the text of an array. */
 function valueText(value: SqlValue): string {
   switch (typeof value) {
     case 'string':
-      return quoted(value)
+      return quote(value)
     case 'boolean':
       return value ? 't' : 'f'
     case 'object':
@@ -119,7 +119,7 @@ function arrayText(elements: readonly string[]): string {
   return `{${elements.join()}}`
 }
 
-function quoted(text: string): string {
+function quote(text: string): string {
   return `"${/["\\]/.test(text) ? text.replaceAll(/["\\]/g, '\\$&') : text}"`
 }
 

@@ -6,7 +6,7 @@ import {
   type ColumnKind,
   type Database,
   type Driver,
-  type Fault,
+  type ErrorKind,
   fromSql,
   type Read,
   type ReadValue,
@@ -19,7 +19,14 @@ import {
   withoutRows,
   type Write,
 } from './database.ts'
-import { arraysOf, COLLATE_CLAUSE, NOTICES_ORDER, plainText, WIDEST, writeSql } from './postgres-statements.ts'
+import {
+  toColumnArrays,
+  COLLATE_CLAUSE,
+  IS_ORDER_SENSITIVE,
+  plainText,
+  WIDEST,
+  writeSql,
+} from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
 /** The kinds of the types in `pg_type`. */
@@ -105,10 +112,10 @@ class PostgresDatabase implements Database {
   }
 
   describe(selection: Selection): Promise<readonly Column[] | null> {
-    return this.columnsOf(selection, 'read')
+    return this.readColumns(selection, 'read')
   }
 
-  private async columnsOf(selection: Selection, use: Use): Promise<readonly Column[] | null> {
+  private async readColumns(selection: Selection, use: Use): Promise<readonly Column[] | null> {
     let fields: readonly FieldDef[]
     try {
       fields = (await this.client.query(`SELECT * FROM ${fromSql(this, selection)} LIMIT 0`)).fields
@@ -122,19 +129,19 @@ class PostgresDatabase implements Database {
       fields.map(({ tableID }) => tableID),
       fields.map(({ columnID }) => columnID),
     ])
-    return rows.map((row, at) => columnOf((fields[at] as FieldDef).name, row, use))
+    return rows.map((row, at) => toColumn((fields[at] as FieldDef).name, row, use))
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {
     // The query for the columns of a missing table would abort the transaction.
     if ((await this.identity(table)) === null) return null
-    const columns = await this.columnsOf(table, 'write')
+    const columns = await this.readColumns(table, 'write')
     if (columns === null) throw new Error(`the table ${tableSql(this, table)} was dropped or renamed`)
     return columns
   }
 
-  async noticesOrder(table: TableName): Promise<boolean> {
-    return (await this.client.query(NOTICES_ORDER, [tableSql(this, table)])).rowCount === 1
+  async isOrderSensitive(table: TableName): Promise<boolean> {
+    return (await this.client.query(IS_ORDER_SENSITIVE, [tableSql(this, table)])).rowCount === 1
   }
 
   /** TRUNCATE gives a table another file, or all of its partitions. */
@@ -146,7 +153,7 @@ class PostgresDatabase implements Database {
 
   async has(key: Omit<Write, 'action'>): Promise<boolean> {
     const sql = writeSql(this, { ...key, action: 'find' })
-    return (await this.client.query(sql, arraysOf(key)).catch(withoutRows)).rowCount !== 0
+    return (await this.client.query(sql, toColumnArrays(key)).catch(withoutRows)).rowCount !== 0
   }
 
   async empty(table: TableName): Promise<void> {
@@ -160,7 +167,7 @@ class PostgresDatabase implements Database {
     return `ALTER TABLE ${tableSql(this, table)} ALTER COLUMN ${this.quote(name)} TYPE ${type}`
   }
 
-  isConflictOfRows(error: Error): boolean {
+  isRowConflict(error: Error): boolean {
     return /^23(001|503|505|P01)$/.test((error as DatabaseError).code ?? '')
   }
 
@@ -177,7 +184,7 @@ class PostgresDatabase implements Database {
 
   async write(write: Write): Promise<void> {
     const { columns, rows } = write
-    const { rowCount } = await this.client.query(writeSql(this, write), arraysOf(write)).catch(withoutRows)
+    const { rowCount } = await this.client.query(writeSql(this, write), toColumnArrays(write)).catch(withoutRows)
     const key = columns.slice(0, write.keyLength)
     if (write.action === 'upsert' && key.some(({ isLoose }) => isLoose) && rowCount !== rows.length)
       throw sameKeyError(key)
@@ -221,11 +228,11 @@ class PostgresDatabase implements Database {
 
 export const postgres: Driver = {
   open: (address) => PostgresDatabase.open(address),
-  faultOf,
-  lacksTls: (error) => (error as Error).message.includes('does not support SSL'),
+  classifyError,
+  isTlsUnsupported: (error) => (error as Error).message.includes('does not support SSL'),
 }
 
-function faultOf(error: unknown): Fault {
+function classifyError(error: unknown): ErrorKind {
   // An error that does not come from the server is a connection error.
   if (!(error instanceof DatabaseError)) return 'lost'
   const { code = '' } = error
@@ -285,7 +292,7 @@ const INTERVALS_WITH_INFINITY = 170_000
 /** The limits of domains and of the elements of arrays apply when rows are written. The schemas of the source do not depend on them. */
 type Use = 'read' | 'write'
 
-function columnOf(name: string, row: TypeRow, use: Use): Column {
+function toColumn(name: string, row: TypeRow, use: Use): Column {
   const modifier = Number(use === 'write' ? row.inner_modifier : row.modifier)
   const infinity = Number(row.version) >= INTERVALS_WITH_INFINITY ? { hasInfinity: true as const } : {}
   const element =
@@ -293,7 +300,7 @@ function columnOf(name: string, row: TypeRow, use: Use): Column {
       ? {}
       : {
           element: {
-            ...elementOf(row.element_name, row.element_type as string, use === 'write' ? modifier : -1),
+            ...elementColumn(row.element_name, row.element_type as string, use === 'write' ? modifier : -1),
             ...infinity,
           },
         }
@@ -307,16 +314,23 @@ function columnOf(name: string, row: TypeRow, use: Use): Column {
     ...(row.fixed === 't' && { isFixed: true as const }),
     ...(row.loose === 't' && { isLoose: true as const }),
     ...(row.name === 'interval' && infinity),
-    ...sizeOf(row.name, modifier),
+    ...parseTypeModifier(row.name, modifier),
     ...element,
   }
 }
 
-function elementOf(name: string, type: string, modifier: number): Column {
-  return { name, type, kind: KINDS[name] ?? 'other', isOptional: true, isAutomatic: false, ...sizeOf(name, modifier) }
+function elementColumn(name: string, type: string, modifier: number): Column {
+  return {
+    name,
+    type,
+    kind: KINDS[name] ?? 'other',
+    isOptional: true,
+    isAutomatic: false,
+    ...parseTypeModifier(name, modifier),
+  }
 }
 
-function sizeOf(name: string, modifier: number): Pick<Column, 'size' | 'scale' | 'length'> {
+function parseTypeModifier(name: string, modifier: number): Pick<Column, 'size' | 'scale' | 'length'> {
   if (name === 'varchar' && modifier >= 4) return { length: modifier - 4 }
   if (BITS[name] !== undefined) return { size: BITS[name] }
   if (name === 'numeric' && modifier >= 4)

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address } from './connection-url.ts'
-import { type Database, type Driver, type Fault, RefusedError, SetupError } from './database.ts'
+import { type Database, type Driver, type ErrorKind, RefusedError, SetupError } from './database.ts'
 import { mysqlAndMariadb } from './mysql.ts'
 import { postgres } from './postgres.ts'
 import { sqlite } from './sqlite.ts'
 
 const DRIVERS: Readonly<Record<Address['product'], Driver>> = { postgresql: postgres, mysql: mysqlAndMariadb, sqlite }
 
-export interface Retries {
+export interface RetryOptions {
   /** How often a step is retried while the database is unavailable. Conflicts with other transactions do not count. */
   readonly max: number
   readonly backoffMs: number
@@ -30,40 +30,43 @@ export class Session {
   }
 
   async open(): Promise<Database> {
-    this.database ??= await this.opened().catch((error: unknown) => {
-      if (this.faultOf(error) !== 'refused') throw error
+    this.database ??= await this.connect().catch((error: unknown) => {
+      if (this.classifyError(error) !== 'refused') throw error
       // A connection failure is not caused by a record.
       throw new SetupError((error as Error).message, { cause: error })
     })
     return this.database
   }
 
-  private async opened(): Promise<Database> {
+  private async connect(): Promise<Database> {
     const { address, driver } = this
     try {
       return await driver.open(address)
     } catch (error) {
-      if (address.tls?.isOptional !== true || !driver.lacksTls(error)) throw error
+      if (address.tls?.isOptional !== true || !driver.isTlsUnsupported(error)) throw error
       return driver.open({ ...address, tls: null })
     }
   }
 
-  faultOf(error: unknown): Fault {
+  classifyError(error: unknown): ErrorKind {
     if (error instanceof SetupError) return 'setup'
-    return error instanceof RefusedError ? 'refused' : this.driver.faultOf(error)
+    return error instanceof RefusedError ? 'refused' : this.driver.classifyError(error)
   }
 
   /** Retries a step while the database is unavailable, or it conflicts with other transactions. */
-  async retried<T>(step: (database: Database) => Promise<T>, { max, backoffMs, signal, failed }: Retries): Promise<T> {
+  async withRetries<T>(
+    step: (database: Database) => Promise<T>,
+    { max, backoffMs, signal, failed }: RetryOptions,
+  ): Promise<T> {
     for (let losses = 0; ;)
       try {
         return await step(await this.open())
       } catch (error) {
-        const fault = this.faultOf(error)
-        if (fault === 'lost') void this.close()
-        const isOver = fault === 'lost' && ++losses > max
-        if (isOver || fault === 'refused' || fault === 'setup' || signal.aborted) throw error
-        const ms = fault === 'lost' ? backoffMs : Math.random() * MAX_CONFLICT_BACKOFF_MS
+        const errorKind = this.classifyError(error)
+        if (errorKind === 'lost') void this.close()
+        const isOver = errorKind === 'lost' && ++losses > max
+        if (isOver || errorKind === 'refused' || errorKind === 'setup' || signal.aborted) throw error
+        const ms = errorKind === 'lost' ? backoffMs : Math.random() * MAX_CONFLICT_BACKOFF_MS
         failed(error as Error, ms)
         await sleep(ms, undefined, { signal }).catch(() => undefined)
         if (signal.aborted) throw error

@@ -2,12 +2,12 @@ import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 import {
-  changed,
+  updatableColumns,
   type Column,
   type ColumnKind,
   type Database,
   type Driver,
-  type Fault,
+  type ErrorKind,
   fromSql,
   isTable,
   type Read,
@@ -18,7 +18,7 @@ import {
   type TableName,
   tableSql,
   type Write,
-  written,
+  writableColumns,
 } from './database.ts'
 
 /** SQLite runs in this process: its calls are synchronous. */
@@ -48,13 +48,13 @@ class SqliteDatabase implements Database {
   async describe(selection: Selection): Promise<readonly Column[] | null> {
     if (isTable(selection)) {
       const of = selection.schema === null ? '' : `${this.quote(selection.schema)}.`
-      const rows = this.columnsOf(`${of}table_xinfo(${this.quote(selection.name)})`)
+      const rows = this.readColumns(`${of}table_xinfo(${this.quote(selection.name)})`)
       return rows.length === 0 ? null : rows
     }
     // A view has the declared types of the columns that it selects.
     this.database.exec(`CREATE TEMP VIEW millrace_query AS SELECT * FROM ${fromSql(this, selection)}`)
     try {
-      return this.columnsOf('temp.table_xinfo(millrace_query)')
+      return this.readColumns('temp.table_xinfo(millrace_query)')
     } finally {
       this.database.exec('DROP VIEW temp.millrace_query')
     }
@@ -66,7 +66,7 @@ class SqliteDatabase implements Database {
     return columns?.map((one) => ({ ...one, keepsDigits: true, ...(loose.has(one.name) && { isLoose: true }) })) ?? null
   }
 
-  async noticesOrder({ schema, name }: TableName): Promise<boolean> {
+  async isOrderSensitive({ schema, name }: TableName): Promise<boolean> {
     const of = schema ?? 'main'
     const sql = `SELECT 1 FROM ${this.quote(of)}.sqlite_schema AS s WHERE (type IN ('trigger', 'view') AND tbl_name = :name COLLATE NOCASE)
       OR (type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(s.name, :of) WHERE :name COLLATE NOCASE IN (s.name, "table")))
@@ -85,7 +85,7 @@ class SqliteDatabase implements Database {
   async has({ table, columns, rows: [row = []] }: Omit<Write, 'action'>): Promise<boolean> {
     const isSame = columns.map(({ name }) => `${this.quote(name)} COLLATE BINARY = ?`).join(' AND ')
     const isIndexed = columns.map(({ name }) => `${this.quote(name)} = ?`).join(' AND ')
-    const values = columns.map((column, at) => inputOf(row[at] as SqlValue, column))
+    const values = columns.map((column, at) => toInputValue(row[at] as SqlValue, column))
     const sql = `SELECT 1 FROM ${tableSql(this, table)} WHERE ${isSame} AND ${isIndexed}`
     return this.database.prepare(sql).get(...values, ...values) !== undefined
   }
@@ -98,17 +98,17 @@ class SqliteDatabase implements Database {
     return null
   }
 
-  isConflictOfRows({ message }: Error): boolean {
+  isRowConflict({ message }: Error): boolean {
     return /^(?:FOREIGN KEY|UNIQUE) constraint failed/.test(message)
   }
 
   /** The columns that a unique index compares ignoring case or trailing spaces. */
   private looseColumns({ schema, name }: TableName): ReadonlySet<unknown> {
     const of = schema === null ? '' : `${this.quote(schema)}.`
-    const ask = (pragma: string): readonly Record<string, unknown>[] =>
+    const query = (pragma: string): readonly Record<string, unknown>[] =>
       this.database.prepare(`PRAGMA ${of}${pragma}`).all()
-    const indexes = ask(`index_list(${this.quote(name)})`).filter(({ unique }) => Number(unique) === 1)
-    const columns = indexes.flatMap((index) => ask(`index_xinfo(${this.quote(String(index['name']))})`))
+    const indexes = query(`index_list(${this.quote(name)})`).filter(({ unique }) => Number(unique) === 1)
+    const columns = indexes.flatMap((index) => query(`index_xinfo(${this.quote(String(index['name']))})`))
     const isLoose = ({ coll, key }: Record<string, unknown>): boolean => Number(key) === 1 && coll !== 'BINARY'
     return new Set(columns.filter(isLoose).map((column) => column['name']))
   }
@@ -128,7 +128,7 @@ class SqliteDatabase implements Database {
     for (const row of write.rows) {
       const values: Record<string, SQLInputValue> = {}
       for (const [at, column] of write.columns.entries())
-        if (isBound(write, at)) values[`c${at}`] = inputOf(row[at] as SqlValue, column)
+        if (isBound(write, at)) values[`c${at}`] = toInputValue(row[at] as SqlValue, column)
       const { changes } = statement.run(values)
       const key = write.columns.slice(0, write.keyLength)
       if (write.action === 'upsert' && Number(changes) === 0 && key.some(({ isLoose }) => isLoose))
@@ -167,7 +167,7 @@ class SqliteDatabase implements Database {
   }
 
   defaultSql(value: SqlValue, column: Column): string {
-    const input = inputOf(value, column)
+    const input = toInputValue(value, column)
     if (typeof input === 'string') return `'${input.replaceAll("'", "''")}'`
     return typeof input === 'object' ? `X'${Buffer.from(input as Uint8Array).toString('hex')}'` : String(input)
   }
@@ -176,25 +176,29 @@ class SqliteDatabase implements Database {
     this.database.close()
   }
 
-  private columnsOf(pragma: string): readonly Column[] {
+  private readColumns(pragma: string): readonly Column[] {
     const rows = this.database.prepare(`PRAGMA ${pragma}`).all()
-    return rows.filter(({ hidden }) => Number(hidden) !== HIDDEN).map(columnOf)
+    return rows.filter(({ hidden }) => Number(hidden) !== HIDDEN).map(toColumn)
   }
 }
 
 /** Of a virtual table. The numbers above are those of generated columns. */
 const HIDDEN = 1
 
-export const sqlite: Driver = { open: (address) => SqliteDatabase.open(address), faultOf, lacksTls: () => false }
+export const sqlite: Driver = {
+  open: (address) => SqliteDatabase.open(address),
+  classifyError,
+  isTlsUnsupported: () => false,
+}
 
-function faultOf(error: unknown): Fault {
+function classifyError(error: unknown): ErrorKind {
   const code = (error as { readonly errcode?: number }).errcode
   // The numbers above 255 are extended result codes of the same errors.
   return code === undefined ? 'setup' : (FAULTS[code & 0xff] ?? 'refused')
 }
 
 /** Busy and locked; an I/O error, a full disk; a file that cannot be opened, written or parsed. */
-const FAULTS: Readonly<Record<number, Fault>> = {
+const FAULTS: Readonly<Record<number, ErrorKind>> = {
   5: 'conflict',
   6: 'conflict',
   10: 'lost',
@@ -219,11 +223,11 @@ function writeSql(database: Database, { action, table, columns, keyLength }: Wri
   const same = ({ column, name }: (typeof all)[number], value: string): string =>
     column.isLoose ? `${name} = ${value} AND ${name} COLLATE BINARY = ${value}` : `${name} = ${value}`
   const isSame = key.map((one) => same(one, one.value)).join(' AND ')
-  const others = changed(all, keyLength)
+  const others = updatableColumns(all, keyLength)
   if (action === 'delete') return `DELETE FROM ${to} WHERE ${isSame}`
   if (action === 'update')
     return `UPDATE ${to} SET ${others.map(({ name, value }) => `${name} = ${value}`).join()} WHERE ${isSame}`
-  const inserted = written(all)
+  const inserted = writableColumns(all)
   const values = inserted.map(({ value }) => value).join()
   const insert = `INSERT INTO ${to} (${inserted.map(({ name }) => name).join()})`
   if (action === 'add') return `${insert} SELECT ${values} WHERE NOT EXISTS (SELECT 1 FROM ${to} WHERE ${isSame})`
@@ -236,7 +240,7 @@ function writeSql(database: Database, { action, table, columns, keyLength }: Wri
   return `${insert} VALUES (${values}) ON CONFLICT (${key.map(({ name }) => name).join()}) DO ${change}`
 }
 
-function inputOf(value: SqlValue, { kind }: Column): SQLInputValue {
+function toInputValue(value: SqlValue, { kind }: Column): SQLInputValue {
   if (typeof value === 'boolean') return value ? 1n : 0n
   // SQLite would store null for NaN, and has no integers beyond 64 bits.
   if (Number.isNaN(value) || (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)) return String(value)
@@ -259,7 +263,7 @@ const KINDS: readonly (readonly [RegExp, ColumnKind, number?])[] = [
   [/DEC|NUM/i, 'decimal'],
 ]
 
-function columnOf({ name, type, notnull, pk, hidden }: Record<string, unknown>): Column {
+function toColumn({ name, type, notnull, pk, hidden }: Record<string, unknown>): Column {
   const declared = String(type)
   const [, kind, size] = KINDS.find(([pattern]) => pattern.test(declared)) ?? [null, 'other' as const]
   const [, digits, scale = 0] = /\((\d+)(?:\s*,\s*(\d+))?\)/.exec(declared) ?? []

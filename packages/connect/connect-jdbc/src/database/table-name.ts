@@ -6,7 +6,7 @@ export const PROGRESS_TABLE = 'millrace_sink_progress'
 const PART = /"(?:[^"]|"")+"|`(?:[^`]|``)+`|[^."`]+/g
 
 /** Splits `schema."my table"` at the dots that are not quoted. Quotes are `"` or those of MySQL. */
-export function nameParts(text: string): readonly string[] {
+export function splitName(text: string): readonly string[] {
   const parts = text.match(PART) ?? []
   if (parts.length === 0 || parts.join('.') !== text) throw new Error(`"${text}" is not a valid table name.`)
   return parts.map((part) => {
@@ -16,7 +16,7 @@ export function nameParts(text: string): readonly string[] {
 }
 
 /** The table that the last parts of a name stand for. */
-export function tableOf(parts: readonly string[]): TableName {
+export function toTableName(parts: readonly string[]): TableName {
   return { schema: parts.at(-2) ?? null, name: parts.at(-1) as string }
 }
 

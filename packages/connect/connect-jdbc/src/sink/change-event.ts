@@ -29,10 +29,12 @@ export function changeEvent(data: Data): ChangeEvent {
     throw new RefusedError(
       `The value must be a struct or JSON object, but is ${schema?.type ?? typeof value}. Use the HoistField transformation to wrap a single value in a struct.`,
     )
-  return isEnvelope(schema, value) ? unwrapped(schema, value) : { ...PLAIN, operation: 'write', row: value, schema }
+  return isEnvelope(schema, value)
+    ? unwrapEnvelope(schema, value)
+    : { ...PLAIN, operation: 'write', row: value, schema }
 }
 
-function unwrapped(envelope: Schema | null, event: Fields): ChangeEvent {
+function unwrapEnvelope(envelope: Schema | null, event: Fields): ChangeEvent {
   const schema = envelope?.fields?.find(({ name }) => name === 'after')?.schema ?? null
   const row = fieldsOrNull(event['after'])
   const operation = OPERATIONS[String(event['op'])] ?? 'none'

@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { SinkRecord } from '@millrace/connect'
 import {
   type Database,
@@ -9,7 +10,7 @@ import {
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { SinkSettings } from './sink-config.ts'
-import { isPartial, keyOf, merged, type Row, TableBatch } from './table-batch.ts'
+import { isPartial, rowKey, mergeRows, type Row, TableBatch } from './table-batch.ts'
 
 /** What a record does to its table, ready for the database. */
 export interface Change {
@@ -18,7 +19,7 @@ export interface Change {
   readonly operation: 'write' | 'delete' | 'truncate'
   readonly row: Row
   /** The keys that the row had before, the latest first. */
-  readonly formers: readonly Row[]
+  readonly oldKeys: readonly Row[]
   /** The row had another key, also if that is not known. */
   readonly hasMoved: boolean
   /** The source may have written it before. */
@@ -48,18 +49,18 @@ export interface WriteOptions {
 /** Writes changes in an open transaction, with the effect of their order. */
 export class ChangeWriter {
   private readonly database: Database
-  private readonly rules: WriteOptions
+  private readonly options: WriteOptions
   /** What the database has rejected so far, by the name of its row. */
   private readonly waiting = new Map<string, { readonly change: Change; readonly error: Error }>()
 
-  constructor(database: Database, rules: WriteOptions) {
+  constructor(database: Database, options: WriteOptions) {
     this.database = database
-    this.rules = rules
+    this.options = options
   }
 
   /** Throws if the database rejects any of them. */
   async write(changes: readonly Change[]): Promise<void> {
-    const { mode, isOrdered } = this.rules
+    const { mode, isOrdered } = this.options
     const batches = new Map<string, TableBatch>()
     const store = async (): Promise<void> => {
       for (const batch of batches.values()) await batch.store(this.database)
@@ -68,12 +69,11 @@ export class ChangeWriter {
     for (const change of changes) {
       const { table, operation, row } = change
       const name = plainName(table)
-      const isAlone = operation === 'truncate' || change.formers.length > 0 || (change.hasMoved && isPartial(row))
+      const isAlone = operation === 'truncate' || change.oldKeys.length > 0 || (change.hasMoved && isPartial(row))
       if (isAlone || (isOrdered && batches.get(name)?.continues(operation, row) !== true)) await store()
       if (isAlone) await (operation === 'truncate' ? this.database.empty(table) : this.move(change))
       else {
-        const batch = batches.get(name) ?? new TableBatch(table, { mode, isOrdered })
-        batches.set(name, batch)
+        const batch = getOrInsert(batches, name, () => new TableBatch(table, { mode, isOrdered }))
         batch[operation](row)
       }
     }
@@ -84,58 +84,58 @@ export class ChangeWriter {
    * Finds and reports the changes that the database rejects. Each gets a second chance: a later change of its row replaces it, or the rest of the batch
    * makes room for it, as when the source has checked a constraint only at the end of a statement.
    */
-  async sift(changes: readonly Change[]): Promise<void> {
-    if (this.rules.triesSingly) for (const change of changes) await this.single(change)
-    else await this.halve(changes)
+  async isolateRejected(changes: readonly Change[]): Promise<void> {
+    if (this.options.triesSingly) for (const change of changes) await this.writeOne(change)
+    else await this.bisect(changes)
     for (let before = Infinity, isBackwards = true; this.waiting.size < before; isBackwards = !isBackwards) {
       before = this.waiting.size
       const entries = [...this.waiting]
       for (const [name, { change }] of isBackwards ? entries.toReversed() : entries)
-        if ((await this.tried([change])) === null) this.waiting.delete(name)
+        if ((await this.tryWrite([change])) === null) this.waiting.delete(name)
     }
-    for (const { change, error } of this.waiting.values()) await this.rules.reject(change.record, error)
+    for (const { change, error } of this.waiting.values()) await this.options.reject(change.record, error)
   }
 
-  private async halve(changes: readonly Change[]): Promise<void> {
+  private async bisect(changes: readonly Change[]): Promise<void> {
     const [first] = changes
     if (first === undefined) return
-    if (changes.length === 1) return this.single(first)
-    if (this.waitingBefore(changes).length === 0 && (await this.tried(changes)) === null) return
+    if (changes.length === 1) return this.writeOne(first)
+    if (this.waitingBefore(changes).length === 0 && (await this.tryWrite(changes)) === null) return
     const middle = Math.ceil(changes.length / 2)
-    await this.halve(changes.slice(0, middle))
-    await this.halve(changes.slice(middle))
+    await this.bisect(changes.slice(0, middle))
+    await this.bisect(changes.slice(middle))
   }
 
-  private async single(given: Change): Promise<void> {
+  private async writeOne(given: Change): Promise<void> {
     const change = await this.withWaiting(given)
-    const error = await this.tried([change])
+    const error = await this.tryWrite([change])
     if (error === null || (await this.wasInserted(change))) return
-    if (this.canWait(change, error)) this.waiting.set(rowName(change, change.row), { change, error })
-    else await this.rules.reject(change.record, error)
+    if (this.canWait(change, error)) this.waiting.set(rowId(change, change.row), { change, error })
+    else await this.options.reject(change.record, error)
   }
 
   private async wasInserted({ table, operation, row, mayBeDuplicate }: Change): Promise<boolean> {
-    if (mayBeDuplicate !== true || this.rules.mode !== 'insert' || operation !== 'write' || row.keyLength === 0)
+    if (mayBeDuplicate !== true || this.options.mode !== 'insert' || operation !== 'write' || row.keyLength === 0)
       return false
-    return this.database.has(keyIn(table, row))
+    return this.database.has(extractKey(table, row))
   }
 
   /** A value that the table does not accept stays invalid, whatever comes later. */
   private canWait({ operation, row }: Change, error: Error): boolean {
-    if (operation !== 'truncate' && (row.keyLength === 0 || this.rules.mode === 'insert')) return false
-    return isPartial(row) || this.database.isConflictOfRows(error)
+    if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
+    return isPartial(row) || this.database.isRowConflict(error)
   }
 
   /** Settles what must not be written after this change, and takes over what it replaces. */
   private async withWaiting(given: Change): Promise<Change> {
     let change = given
-    const names = namesOf(given)
+    const names = rowIds(given)
     for (const [name, earlier] of this.waitingBefore([given])) {
       this.waiting.delete(name)
-      const error = await this.tried([earlier])
+      const error = await this.tryWrite([earlier])
       if (error === null || given.operation === 'truncate') continue
-      if (names.includes(name)) change = replacing(earlier, change)
-      else await this.rules.reject(earlier.record, error)
+      if (names.includes(name)) change = supersede(earlier, change)
+      else await this.options.reject(earlier.record, error)
     }
     return change
   }
@@ -143,42 +143,42 @@ export class ChangeWriter {
   /** The pending changes that concern the same rows as one of these. */
   private waitingBefore(changes: readonly Change[]): readonly (readonly [string, Change])[] {
     if (this.waiting.size === 0) return []
-    const names = new Set(changes.flatMap(namesOf))
-    const tables = new Set(changes.map((change) => rowName(change, NO_ROW)))
+    const names = new Set(changes.flatMap(rowIds))
+    const tables = new Set(changes.map((change) => rowId(change, NO_ROW)))
     const isMet = (change: Change): boolean =>
       change.operation === 'truncate'
-        ? tables.has(rowName(change, NO_ROW))
-        : [...namesOf(change), rowName(change, NO_ROW)].some((name) => names.has(name))
+        ? tables.has(rowId(change, NO_ROW))
+        : [...rowIds(change), rowId(change, NO_ROW)].some((name) => names.has(name))
     return [...this.waiting].flatMap(([name, { change }]) => (isMet(change) ? [[name, change] as const] : []))
   }
 
-  private async tried(changes: readonly Change[]): Promise<Error | null> {
+  private async tryWrite(changes: readonly Change[]): Promise<Error | null> {
     try {
       await inSavepoint(this.database, () => this.write(changes))
       return null
     } catch (failure) {
       const error = failure instanceof RolledBackError ? failure.cause : failure
-      if (!this.rules.isRejection(error)) throw error
+      if (!this.options.isRejection(error)) throw error
       if (failure instanceof RolledBackError) throw new RolledBackByRejection(changes, error as Error)
       return error as Error
     }
   }
 
   /** Gives the row its new key, as the source did. If a row with that key exists, the change was already applied. */
-  private async move({ table, operation, row, formers }: Change): Promise<void> {
+  private async move({ table, operation, row, oldKeys }: Change): Promise<void> {
     const { database } = this
-    const key = keyIn(table, row)
+    const key = extractKey(table, row)
     let isRenamed = false
     let isThere = await database.has(key)
     const canRename = operation === 'write' && key.columns.every((one) => !(one.isFixed ?? one.isComputed))
-    for (const former of formers.map((one) => keyIn(table, one)))
+    for (const former of oldKeys.map((one) => extractKey(table, one)))
       if (!isThere && canRename && (await database.has(former))) {
         const rows = [[...former.rows[0], ...key.rows[0]]]
         await database.write({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })
         isThere = isRenamed = true
       } else await database.write({ ...former, action: 'delete' })
-    if (operation === 'write' && !isThere && isPartial(row) && this.rules.mode !== 'update') throw lostValueError(row)
-    const batch = new TableBatch(table, { mode: isRenamed ? 'update' : this.rules.mode, isOrdered: true })
+    if (operation === 'write' && !isThere && isPartial(row) && this.options.mode !== 'update') throw lostValueError(row)
+    const batch = new TableBatch(table, { mode: isRenamed ? 'update' : this.options.mode, isOrdered: true })
     batch[operation === 'delete' ? 'delete' : 'write'](row)
     await batch.store(database)
   }
@@ -186,23 +186,23 @@ export class ChangeWriter {
 
 export const NO_ROW: Row = { columns: [], values: [], keyLength: 0 }
 
-function keyIn(table: TableName, { columns, values, keyLength }: Row) {
+function extractKey(table: TableName, { columns, values, keyLength }: Row) {
   const rows = [values.slice(0, keyLength) as SqlValue[]] as const
   return { table, keyLength, columns: columns.slice(0, keyLength), rows }
 }
 
-function rowName({ table }: Change, row: Row): string {
-  return `${plainName(table)}\0${row.keyLength}\0${keyOf(row)}`
+function rowId({ table }: Change, row: Row): string {
+  return `${plainName(table)}\0${row.keyLength}\0${rowKey(row)}`
 }
 
-function namesOf(change: Change): readonly string[] {
-  return [change.row, ...change.formers].map((row) => rowName(change, row))
+function rowIds(change: Change): readonly string[] {
+  return [change.row, ...change.oldKeys].map((row) => rowId(change, row))
 }
 
-function replacing(earlier: Change, later: Change): Change {
-  const formers = [...later.formers, ...earlier.formers]
-  if (later.operation !== 'write' || earlier.operation !== 'write') return { ...later, formers }
-  return { ...later, formers, row: merged(earlier.row, later.row), hasMoved: later.hasMoved || earlier.hasMoved }
+function supersede(earlier: Change, later: Change): Change {
+  const oldKeys = [...later.oldKeys, ...earlier.oldKeys]
+  if (later.operation !== 'write' || earlier.operation !== 'write') return { ...later, oldKeys }
+  return { ...later, oldKeys, row: mergeRows(earlier.row, later.row), hasMoved: later.hasMoved || earlier.hasMoved }
 }
 
 function lostValueError({ columns, values }: Row): RefusedError {

@@ -1,24 +1,24 @@
 import type { Cell, ComparedColumn } from '@millrace/connect'
 import type { Column, SqlValue } from '../database/database.ts'
 import { dateTimeText, parseDateTime } from '../times.ts'
-import { isFloat } from './fit.ts'
+import { isFloat } from './range-check.ts'
 
 /** Normalizes a value that is written to a column, and what the database returns for it, to the same text. */
-export function cellOf(value: SqlValue | undefined, column: Column): Cell {
+export function toCell(value: SqlValue | undefined, column: Column): Cell {
   if (value === undefined) return false
   if (value === null) return null
   if (Array.isArray(value))
     return JSON.stringify(
-      (value as SqlValue[]).flat(MAX_DIMENSIONS).map((one) => cellOf(one, column.element ?? column)),
+      (value as SqlValue[]).flat(MAX_DIMENSIONS).map((one) => toCell(one, column.element ?? column)),
     )
   if (value instanceof Uint8Array || column.kind === 'bytes')
     return Buffer.from(value instanceof Uint8Array ? value : String(value)).toString('base64')
-  return textOf(String(value), column)
+  return normalizeText(String(value), column)
 }
 
 const MAX_DIMENSIONS = 6
 
-function textOf(text: string, { kind, type, size, keepsDigits }: Column): string {
+function normalizeText(text: string, { kind, type, size, keepsDigits }: Column): string {
   // SQLite has a float for such a number, which comes back with an exponent.
   if (keepsDigits && kind === 'decimal' && /^-?0\.0{6}\d+$/.test(text) && isFloat(text, 64)) return String(Number(text))
   switch (kind) {
@@ -34,7 +34,7 @@ function textOf(text: string, { kind, type, size, keepsDigits }: Column): string
     case 'date':
     case 'timestamp':
     case 'instant':
-      return momentText(text, kind)
+      return instantText(text, kind)
     case 'json':
       return jsonText(text)
     case 'text':
@@ -44,9 +44,9 @@ function textOf(text: string, { kind, type, size, keepsDigits }: Column): string
   }
 }
 
-function momentText(text: string, kind: Column['kind']): string {
-  const moment = kind === 'date' ? null : parseDateTime(text)
-  if (moment !== null) return dateTimeText(moment)
+function instantText(text: string, kind: Column['kind']): string {
+  const instant = kind === 'date' ? null : parseDateTime(text)
+  if (instant !== null) return dateTimeText(instant)
   return kind === 'date' ? text.replace(/[ T]\d\d:\S*/, '') : text
 }
 
@@ -72,10 +72,10 @@ function withAllDigits(_name: string, value: unknown, { source = '' }: { readonl
 /** Whether a cell has more fractional digits than its column keeps. */
 export function losesDigits(cell: Cell, { kind, scale, keepsDigits }: Column): boolean {
   if (keepsDigits || !/^(integer|decimal|time|timestamp|instant)$/.test(kind)) return false
-  return decimalsOf(String(cell).replace(/0+$/, '')) > Math.max(0, scale ?? (kind === 'integer' ? 0 : Infinity))
+  return countDecimals(String(cell).replace(/0+$/, '')) > Math.max(0, scale ?? (kind === 'integer' ? 0 : Infinity))
 }
 
-function decimalsOf(text: string): number {
+function countDecimals(text: string): number {
   return /\.(\d*)/.exec(text)?.[1]?.length ?? 0
 }
 
@@ -87,19 +87,19 @@ export function isExact({ kind, type }: Column): boolean {
 
 export function comparedColumn(column: Column): ComparedColumn {
   const { name, type } = column
-  const doubt = (written: string | null, read: string | null): string | null => {
+  const uncertainty = (written: string | null, read: string | null): string | null => {
     if (written === null || read === null) return null
     const hasOwnForm = column.element ? !isExact(column.element) || !written.startsWith('[') : !isExact(column)
     if (hasOwnForm) return `the database has its own text for values of ${name} (${type})`
     return isRounded(written, read, column) ? `the database may have rounded ${name} (${type})` : null
   }
-  return { name, type: null, doubt }
+  return { name, type: null, doubt: uncertainty }
 }
 
 function isRounded(written: string, read: string, { kind, scale, size, element, keepsDigits }: Column): boolean {
   if (element !== undefined) return read.startsWith('[') && areRounded(JSON.parse(written), JSON.parse(read), element)
   const distance = Math.abs(Number(written) - Number(read))
-  const hasMoreDigits = decimalsOf(written) > (scale ?? decimalsOf(read))
+  const hasMoreDigits = countDecimals(written) > (scale ?? countDecimals(read))
   switch (kind) {
     case 'float':
       return size === 32 && distance <= Math.abs(Number(read)) * 1e-5

@@ -24,7 +24,7 @@ export function isGeometry(name: string | undefined): boolean {
 
 /** The conversion for columns that have a geometric type; null for others, which get JSON. */
 export function geometryConversion({ type, kind }: Column): ((value: unknown) => SqlValue) | null {
-  const write = type === 'geometry' && kind === 'bytes' ? withReference : WRITERS[type]
+  const write = type === 'geometry' && kind === 'bytes' ? withSrid : WRITERS[type]
   return write === undefined ? null : (value) => write(value as GeometryStruct)
 }
 
@@ -35,26 +35,26 @@ export function boxArray(value: unknown): SqlValue {
 }
 
 function boxText(value: GeometryStruct): string {
-  const [first = [0, 0], , opposite = first] = ringOf(value)
+  const [first = [0, 0], , opposite = first] = readRing(value)
   return pointsText([first, opposite])
 }
 
 /** What MySQL stores: the SRID, 0 for none, followed by well-known binary (WKB). */
-function withReference({ wkb, srid }: GeometryStruct): SqlValue {
+function withSrid({ wkb, srid }: GeometryStruct): SqlValue {
   const reference = Buffer.alloc(4)
   reference.writeUInt32LE(srid ?? 0)
   return Buffer.concat([reference, wkb ?? new Uint8Array()])
 }
 
-const HAS_REFERENCE = 0x2000_0000
+const HAS_SRID = 0x2000_0000
 
 /** What PostGIS reads (EWKB): a flag in the type indicates that the SRID follows. */
-function extended({ wkb, srid }: GeometryStruct): SqlValue {
+function toEwkb({ wkb, srid }: GeometryStruct): SqlValue {
   const bytes = Buffer.from(wkb ?? [])
   if (srid === null || srid === undefined || bytes.length < 5) return bytes.toString('hex')
   const isLittle = bytes[0] === 1
   const head = Buffer.alloc(9, bytes.subarray(0, 1))
-  const type = (isLittle ? bytes.readUInt32LE(1) : bytes.readUInt32BE(1)) | HAS_REFERENCE
+  const type = (isLittle ? bytes.readUInt32LE(1) : bytes.readUInt32BE(1)) | HAS_SRID
   for (const [at, value] of [
     [1, type >>> 0],
     [5, srid],
@@ -69,28 +69,28 @@ const pointsText = (points: readonly Point[]): string => points.map(pointText).j
 
 /** The text of PostgreSQL's own types. */
 const WRITERS: Readonly<Record<string, (value: GeometryStruct) => SqlValue>> = {
-  geometry: extended,
-  geography: extended,
+  geometry: toEwkb,
+  geography: toEwkb,
   point: ({ x = 0, y = 0 }) => pointText([x, y]),
   line: ({ a, b, c }) => `{${a},${b},${c}}`,
   circle: ({ center: { x = 0, y = 0 } = {}, radius }) => `<${pointText([x, y])},${radius}>`,
-  lseg: (value) => `[${pointsText(pointsOf(value))}]`,
+  lseg: (value) => `[${pointsText(readPoints(value))}]`,
   path: (value) => {
-    const text = pointsText(pointsOf(value))
-    return extensionOf(value, 'closed') === 'true' ? `(${text})` : `[${text}]`
+    const text = pointsText(readPoints(value))
+    return findExtension(value, 'closed') === 'true' ? `(${text})` : `[${text}]`
   },
-  polygon: (value) => `(${pointsText(ringOf(value))})`,
+  polygon: (value) => `(${pointsText(readRing(value))})`,
   box: boxText,
 }
 
-function extensionOf({ extensions }: GeometryStruct, name: string): string | undefined {
+function findExtension({ extensions }: GeometryStruct, name: string): string | undefined {
   return extensions instanceof Map
     ? (extensions as ReadonlyMap<string, string>).get(name)
     : (extensions as Record<string, string> | null)?.[name]
 }
 
 /** The points of a line string, or of the first ring of a polygon. */
-function pointsOf({ wkb }: GeometryStruct): readonly Point[] {
+function readPoints({ wkb }: GeometryStruct): readonly Point[] {
   const bytes = Buffer.from(wkb ?? [])
   const isLittle = bytes[0] === 1
   const whole = (at: number): number => (isLittle ? bytes.readUInt32LE(at) : bytes.readUInt32BE(at))
@@ -105,8 +105,8 @@ function pointsOf({ wkb }: GeometryStruct): readonly Point[] {
 const POLYGON = 3
 
 /** A ring ends where it begins, and PostgreSQL's polygons do not. */
-function ringOf(value: GeometryStruct): readonly Point[] {
-  const points = pointsOf(value)
+function readRing(value: GeometryStruct): readonly Point[] {
+  const points = readPoints(value)
   const [first, last] = [points[0], points.at(-1)]
   const isClosed = points.length > 1 && first?.[0] === last?.[0] && first?.[1] === last?.[1]
   return isClosed ? points.slice(0, -1) : points

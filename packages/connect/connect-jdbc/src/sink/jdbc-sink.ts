@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SinkConnector, SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
-import { addressOf, authenticationProblems } from '../connection-config.ts'
+import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import { Session } from '../database/session.ts'
-import { leavesKey, unfinished } from './key-changes.ts'
+import { isOldKeyHalf, incompleteKeyChanges } from './key-changes.ts'
 import { Progress } from './progress.ts'
 import { RecordWriter } from './record-writer.ts'
 import {
@@ -55,7 +55,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
 
   start(context: SinkContext<SinkConfig>): void {
     const settings = sinkSettings(context.config, context.properties)
-    const session = new Session(addressOf(sinkConnection(context.config)))
+    const session = new Session(parseAddress(sinkConnection(context.config)))
     this.context = context
     this.settings = settings
     this.session = session
@@ -71,7 +71,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
       const held = [...this.held].filter(([source]) => batch.some((record) => record.source === source))
       const all = [...held.flatMap(([, one]) => one.records), ...batch]
       const whole = await this.wholeTopics(all)
-      const later = unfinished(all, whole)
+      const later = incompleteKeyChanges(all, whole)
       await this.store(later.length === 0 ? all : all.filter((record) => !later.includes(record)), whole)
       for (const [source, own] of Map.groupBy(later, (record) => record.source))
         this.held.set(source, { records: own, dueMs: Date.now() + KEY_CHANGE_MS })
@@ -112,7 +112,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
 
   /** Of the partitions with key changes, those that are the only ones of their topics. Elsewhere the creation may be in another partition. */
   private async wholeTopics(records: readonly SinkRecord[]): Promise<ReadonlySet<TopicPartition>> {
-    const sources = new Set(this.settings.deletes ? records.filter(leavesKey).map(({ source }) => source) : [])
+    const sources = new Set(this.settings.deletes ? records.filter(isOldKeyHalf).map(({ source }) => source) : [])
     for (const source of sources) if ((await this.context.topic(source.topic)).partitions > 1) sources.delete(source)
     return sources
   }

@@ -3,10 +3,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { SinkRecord, TopicPartition } from '@millrace/connect'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
-import { isBefore, type LogPosition, positionOf } from './source-position.ts'
+import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
 
 /** A record and its parsed content. */
-export interface Step {
+export interface ParsedRecord {
   readonly record: SinkRecord
   readonly event: ChangeEvent
   /** The deletion under the former key. */
@@ -16,48 +16,57 @@ export interface Step {
 }
 
 /** Whether the record deletes a row because it gets another key. */
-export function leavesKey({ headers }: SinkRecord): boolean {
+export function isOldKeyHalf({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.newkey')
 }
 
 /** Whether the record creates a row that had another key. */
-export function takesKey({ headers }: SinkRecord): boolean {
+export function isNewKeyHalf({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.oldkey')
 }
 
 /** Joins the records of each key change within a partition. `whole` has the partitions that have all records of their topics. */
-export function joinKeyChanges(steps: readonly Step[], whole: ReadonlySet<TopicPartition>): readonly Step[] {
-  const open = new Map<TopicPartition, Step[]>()
-  const joined: Step[] = []
-  const needless = new Set<Step>()
+export function joinKeyChanges(
+  steps: readonly ParsedRecord[],
+  whole: ReadonlySet<TopicPartition>,
+): readonly ParsedRecord[] {
+  const open = new Map<TopicPartition, ParsedRecord[]>()
+  const joined: ParsedRecord[] = []
+  const needless = new Set<ParsedRecord>()
   for (const step of steps) {
     const { record, event } = step
     const halves = open.get(record.source) ?? []
     const [first] = halves
-    const isTombstone = leavesKey(record) && event.source === null && isDeepStrictEqual(record.key, first?.record.key)
-    const isPair = first !== undefined && takesKey(record) && (whole.has(record.source) || isSameChange(first, step))
+    const isTombstone =
+      isOldKeyHalf(record) && event.source === null && isDeepStrictEqual(record.key, first?.record.key)
+    const isPair =
+      first !== undefined && isNewKeyHalf(record) && (whole.has(record.source) || isSameChange(first, step))
     // A source that restarted within a key change writes all of it again.
-    const comesAgain = first !== undefined && leavesKey(record) && isSameChange(first, step)
-    if (isPair || comesAgain || (first !== undefined && isBefore(positionOf(event), positionOf(first.event))))
+    const isRedelivered = first !== undefined && isOldKeyHalf(record) && isSameChange(first, step)
+    if (
+      isPair ||
+      isRedelivered ||
+      (first !== undefined && isBefore(parseLogPosition(event), parseLogPosition(first.event)))
+    )
       for (const half of halves) needless.add(half)
     if (isTombstone) halves.push(step)
-    else open.set(record.source, leavesKey(record) ? [step] : [])
+    else open.set(record.source, isOldKeyHalf(record) ? [step] : [])
     joined.push(isPair ? { ...step, left: first.record } : step)
   }
   return joined.filter((step) => !needless.has(step))
 }
 
 /** Joins halves from different partitions, unless a record between them concerns one of the two keys. Neither may have been applied before. */
-export function joinAcross(steps: readonly Step[]): readonly Step[] {
+export function joinAcross(steps: readonly ParsedRecord[]): readonly ParsedRecord[] {
   const deletions = Map.groupBy(
-    steps.filter(({ record }) => leavesKey(record)),
+    steps.filter(({ record }) => isOldKeyHalf(record)),
     ({ event }) => changeName(event),
   )
   if (deletions.size === 0) return steps
-  const needless = new Set<Step>()
+  const needless = new Set<ParsedRecord>()
   const joined = steps.map((step, at) => {
     const { record, event, left } = step
-    if (left !== undefined || event.source === null || !takesKey(record)) return step
+    if (left !== undefined || event.source === null || !isNewKeyHalf(record)) return step
     const [first, other] = deletions.get(changeName(event)) ?? []
     if (first === undefined || other !== undefined || first.record.topic !== record.topic) return step
     const from = steps.indexOf(first)
@@ -65,7 +74,7 @@ export function joinAcross(steps: readonly Step[]): readonly Step[] {
     const between = steps
       .slice(Math.min(from, at) + 1, Math.max(from, at))
       .filter((one) => keys.some((key) => isDeepStrictEqual(one.record.key.value, key)))
-    if (between.some((one) => one.event.source !== null || !leavesKey(one.record))) return step
+    if (between.some((one) => one.event.source !== null || !isOldKeyHalf(one.record))) return step
     for (const half of [first, ...between]) needless.add(half)
     return { ...step, left: first.record }
   })
@@ -76,29 +85,32 @@ function changeName({ source }: ChangeEvent): string {
   return Object.values(source ?? {}).join()
 }
 
-function isSameChange(one: Step, other: Step): boolean {
-  if (leavesKey(other.record) && !isDeepStrictEqual(one.record.key.value, other.record.key.value)) return false
+function isSameChange(one: ParsedRecord, other: ParsedRecord): boolean {
+  if (isOldKeyHalf(other.record) && !isDeepStrictEqual(one.record.key.value, other.record.key.value)) return false
   return one.event.source !== null && isDeepStrictEqual(one.event.source, other.event.source)
 }
 
 /** The records at the end of each partition whose key change is not complete. */
-export function unfinished(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): readonly SinkRecord[] {
+export function incompleteKeyChanges(
+  records: readonly SinkRecord[],
+  whole: ReadonlySet<TopicPartition>,
+): readonly SinkRecord[] {
   return [...whole].flatMap((source) => {
     const own = records.filter((record) => record.source === source)
-    const halves = own.slice(own.findLastIndex((one) => !leavesKey(one)) + 1)
+    const halves = own.slice(own.findLastIndex((one) => !isOldKeyHalf(one)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((one) => !isDeepStrictEqual(one.key.value, key)) + 1
     // A source may restart within a key change, and resume at an earlier one. Only together they show that the first is void.
-    const positions = halves.map(positionIn)
+    const positions = halves.map(tryParsePosition)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))
   })
 }
 
 /** A record that cannot be read is rejected when it is stored. */
-function positionIn({ value }: SinkRecord): LogPosition | null {
+function tryParsePosition({ value }: SinkRecord): LogPosition | null {
   try {
-    return positionOf(changeEvent(value))
+    return parseLogPosition(changeEvent(value))
   } catch {
     return null
   }

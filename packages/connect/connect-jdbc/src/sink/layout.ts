@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import { type Schema, type SinkRecord, STRING } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
 import type { ChangeEvent, Fields } from './change-event.ts'
@@ -42,9 +43,8 @@ export class Layouts {
     if (this.settings.keyMode === 'record_key' && (record.key.value ?? null) === null)
       throw new RefusedError('The record has no key, but pk.mode=record_key takes the primary key from it.')
     const ofValue = event.schema ?? PLAIN_JSON
-    const known = this.bySchema.get(ofValue) ?? new Map<string, Layout>()
-    this.bySchema.set(ofValue, known)
-    const shape = `${record.topic} ${this.shapeOf(record.key)} ${event.schema === null ? namesOf(event.row) : ''}${event.operation}`
+    const known = getOrInsert(this.bySchema, ofValue, () => new Map<string, Layout>())
+    const shape = `${record.topic} ${this.shapeKey(record.key)} ${event.schema === null ? fieldNames(event.row) : ''}${event.operation}`
     const layout = known.get(shape) ?? this.create(record, event)
     // Objects with ever new fields must not fill the memory.
     if (known.size > MAX_SHAPES) known.clear()
@@ -52,34 +52,33 @@ export class Layouts {
     return layout
   }
 
-  private shapeOf({ schema, value }: SinkRecord['key']): string {
-    if (schema === null) return namesOf(value)
-    const id = this.ids.get(schema) ?? ++this.lastId
-    this.ids.set(schema, id)
+  private shapeKey({ schema, value }: SinkRecord['key']): string {
+    if (schema === null) return fieldNames(value)
+    const id = getOrInsert(this.ids, schema, () => ++this.lastId)
     return String(id)
   }
 
   private create(record: SinkRecord, event: ChangeEvent): Layout {
-    const key = this.keyOf(record, event)
+    const key = this.primaryKeyFields(record, event)
     const isDeletion = event.operation === 'delete'
     const names = new Set(key.map(({ name }) => name))
     const others = isDeletion
       ? []
-      : fieldsOf(event.schema, event.row).filter(
+      : listFields(event.schema, event.row).filter(
           ({ name }) => !names.has(name) && this.settings.stores(record.topic, name),
         )
-    const fields = [...key, ...others.map(({ name, schema }) => ({ name, schema, of: valueOf(name) }))]
+    const fields = [...key, ...others.map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))]
     if (fields.length === 0) throw new RefusedError('The record has no fields that could be stored.')
     return { fields, keyLength: key.length, isDeletion }
   }
 
-  private keyOf(record: SinkRecord, event: ChangeEvent): readonly LayoutField[] {
+  private primaryKeyFields(record: SinkRecord, event: ChangeEvent): readonly LayoutField[] {
     const { keyMode, keyFields } = this.settings
     if (keyMode === 'none') return []
     if (keyMode === 'kafka') return coordinates(keyFields.length === 0 ? COORDINATES : keyFields)
     if (keyMode === 'record_key') return keyOfRecord(record, keyFields)
-    const fields = fieldsOf(event.schema, event.row)
-    return chosen(fields, keyFields, 'value').map(({ name, schema }) => ({ name, schema, of: valueOf(name) }))
+    const fields = listFields(event.schema, event.row)
+    return selectFields(fields, keyFields, 'value').map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))
   }
 }
 
@@ -88,16 +87,16 @@ const PLAIN_JSON = {}
 
 type NamedSchema = Pick<LayoutField, 'name' | 'schema'>
 
-function fieldsOf(schema: Schema | null, value: unknown): readonly NamedSchema[] {
+function listFields(schema: Schema | null, value: unknown): readonly NamedSchema[] {
   if (schema !== null) return schema.fields ?? []
   return Object.keys(value ?? {}).map((name) => ({ name, schema: null }))
 }
 
-function namesOf(value: unknown): string {
+function fieldNames(value: unknown): string {
   return typeof value === 'object' && value !== null ? Object.keys(value).join('\0') : typeof value
 }
 
-function valueOf(name: string): LayoutField['of'] {
+function fieldGetter(name: string): LayoutField['of'] {
   return (_record, row) => row?.[name]
 }
 
@@ -114,7 +113,7 @@ function keyOfRecord({ key }: SinkRecord, names: readonly string[]): readonly La
   const { schema, value } = key
   const isStruct = schema === null ? typeof value === 'object' : schema.type === 'struct'
   if (isStruct)
-    return chosen(fieldsOf(schema, value), names, 'key').map(({ name, schema: ofField }) => ({
+    return selectFields(listFields(schema, value), names, 'key').map(({ name, schema: ofField }) => ({
       name,
       schema: ofField,
       of: (record) => (record.key.value as Fields)[name],
@@ -125,7 +124,7 @@ function keyOfRecord({ key }: SinkRecord, names: readonly string[]): readonly La
   return [{ name, schema, of: (record) => record.key.value }]
 }
 
-function chosen(fields: readonly NamedSchema[], names: readonly string[], part: string): readonly NamedSchema[] {
+function selectFields(fields: readonly NamedSchema[], names: readonly string[], part: string): readonly NamedSchema[] {
   if (names.length === 0) return fields
   return names.map((name) => {
     const field = fields.find((one) => one.name === name)

@@ -11,8 +11,8 @@ import {
 import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
-import type { Step } from './key-changes.ts'
-import { advanced, isBefore, isSamePosition, type LogPosition, positionOf } from './source-position.ts'
+import type { ParsedRecord } from './key-changes.ts'
+import { advancePosition, isBefore, isSamePosition, type LogPosition, parseLogPosition } from './source-position.ts'
 
 /** What is stored of a partition. */
 interface Applied {
@@ -29,7 +29,7 @@ interface Applied {
   readonly skipsTombstone: boolean
 }
 
-interface Noted {
+interface Checkpoint {
   /** Null if there is no note. */
   readonly applied: Applied | null
   /** The group has committed this offset, or a later one. Only an offset reset makes the sink read before it. */
@@ -37,7 +37,7 @@ interface Noted {
 }
 
 /** What a transaction records, with the offset of its last record in each partition. */
-export type Notes = ReadonlyMap<TopicPartition, Noted & { readonly offset: number }>
+export type Checkpoints = ReadonlyMap<TopicPartition, Checkpoint & { readonly offset: number }>
 
 const INT64: Schema = { type: 'int64' }
 const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
@@ -51,9 +51,9 @@ export class Progress {
   /** Null while the table does not exist. */
   private columns: readonly Column[] | null = null
   private isRefused = false
-  private known = new WeakMap<TopicPartition, Noted>()
+  private known = new WeakMap<TopicPartition, Checkpoint>()
   /** Notes that have the ID of another topic with the same name, until `inherit` has examined them. */
-  private readonly foreign = new Map<TopicPartition, Noted & { readonly applied: Applied }>()
+  private readonly foreign = new Map<TopicPartition, Checkpoint & { readonly applied: Applied }>()
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
@@ -101,12 +101,12 @@ export class Progress {
     }
   }
 
-  hasNote(sources: readonly TopicPartition[]): boolean {
+  hasCheckpoint(sources: readonly TopicPartition[]): boolean {
     return sources.some((source) => (this.known.get(source)?.applied ?? null) !== null)
   }
 
   /** After a failure it is unknown whether the last transaction was committed. */
-  forget(): void {
+  invalidate(): void {
     this.known = new WeakMap()
     this.foreign.clear()
   }
@@ -123,38 +123,41 @@ export class Progress {
         if ((await database.target(this.table)) === null) throw error
       })
     })
-    this.forget()
+    this.invalidate()
   }
 
   /** Skips the steps that were already applied, and records the others in the open transaction. */
-  async advance(database: Database, steps: readonly Step[]): Promise<{ fresh: readonly Step[]; notes: Notes }> {
-    const notes = new Map<TopicPartition, Noted & { readonly offset: number }>()
-    if (this.columns === null) return { fresh: steps, notes }
-    const fresh: Step[] = []
+  async advance(
+    database: Database,
+    steps: readonly ParsedRecord[],
+  ): Promise<{ fresh: readonly ParsedRecord[]; notes: Checkpoints }> {
+    const checkpoints = new Map<TopicPartition, Checkpoint & { readonly offset: number }>()
+    if (this.columns === null) return { fresh: steps, notes: checkpoints }
+    const fresh: ParsedRecord[] = []
     for (const step of steps) {
       const { source, offset } = step.record
-      const { applied: former, committed } = this.noteBefore(step.record, notes)
+      const { applied: former, committed } = this.previousCheckpoint(step.record, checkpoints)
       const { applied, isDuplicate } = after(former ?? { ...BEGINNING, ...this.identity(source) }, step)
-      notes.set(source, { applied, committed, offset })
+      checkpoints.set(source, { applied, committed, offset })
       const mayBeDuplicate = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
       if (!isDuplicate) fresh.push(mayBeDuplicate ? { ...step, mayBeDuplicate } : step)
     }
-    const rows = Array.from(notes, ([source, one]) => [
-      ...this.keyOf(source),
+    const rows = Array.from(checkpoints, ([source, one]) => [
+      ...this.rowKey(source),
       one.committed,
       JSON.stringify(one.applied),
     ])
     await database.write({ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows })
-    return { fresh, notes }
+    return { fresh, notes: checkpoints }
   }
 
   /** The transaction with these notes is committed. */
-  confirm(notes: Notes): void {
-    for (const [source, note] of notes) {
-      this.known.set(source, note)
-      this.reached.set(source, note.offset)
+  confirm(checkpoints: Checkpoints): void {
+    for (const [source, checkpoint] of checkpoints) {
+      this.known.set(source, checkpoint)
+      this.reached.set(source, checkpoint.offset)
       this.noted.set(`${source.topic} ${source.partition}`, source)
-      this.hurry(source)
+      this.requestEarlyCommit(source)
     }
   }
 
@@ -162,11 +165,11 @@ export class Progress {
     const source = this.noted.get(`${topic} ${partition}`)
     if (source === undefined) return
     this.unsaved.set(source, offset)
-    this.hurry(source)
+    this.requestEarlyCommit(source)
   }
 
   /** Until a note has a committed offset, a reset looks like a crash. So the first commit, and the flush that notes it, do not wait for their interval. */
-  private hurry(source: TopicPartition): void {
+  private requestEarlyCommit(source: TopicPartition): void {
     if (this.known.get(source)?.committed === 0) this.context.requestCommit()
   }
 
@@ -175,25 +178,25 @@ export class Progress {
     const { table, columns } = this
     const offsets = [...this.unsaved]
     if (columns === null || offsets.length === 0) return
-    const rows = offsets.map(([source, offset]) => [...this.keyOf(source), offset])
+    const rows = offsets.map(([source, offset]) => [...this.rowKey(source), offset])
     const database = await this.session.open()
     await database.write({ action: 'update', table, columns: columns.slice(0, -1), keyLength: KEY_LENGTH, rows })
     for (const [source, committed] of offsets) {
-      const note = this.known.get(source)
-      if (note !== undefined) this.known.set(source, { ...note, committed })
+      const checkpoint = this.known.get(source)
+      if (checkpoint !== undefined) this.known.set(source, { ...checkpoint, committed })
       if (this.unsaved.get(source) === committed) this.unsaved.delete(source)
     }
   }
 
   /** What is still valid in a note when a record arrives: offsets may have gone back through log truncation or a reset. */
-  private noteBefore({ source, offset }: SinkRecord, notes: Notes): Noted {
-    const { applied, committed: saved } = notes.get(source) ?? this.known.get(source) ?? NOTHING_NOTED
-    if (offset <= (notes.get(source)?.offset ?? this.reached.get(source) ?? -1)) {
+  private previousCheckpoint({ source, offset }: SinkRecord, checkpoints: Checkpoints): Checkpoint {
+    const { applied, committed: saved } = checkpoints.get(source) ?? this.known.get(source) ?? NO_CHECKPOINT
+    if (offset <= (checkpoints.get(source)?.offset ?? this.reached.get(source) ?? -1)) {
       this.unsaved.delete(source)
       return { applied: applied && { ...applied, next: 0 }, committed: 0 }
     }
     const committed = this.unsaved.get(source) ?? saved
-    return offset < committed ? NOTHING_NOTED : { applied, committed }
+    return offset < committed ? NO_CHECKPOINT : { applied, committed }
   }
 
   /**
@@ -201,7 +204,7 @@ export class Progress {
    * waits for it. A query would not, and cannot lock a row that is being inserted.
    */
   private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
-    const rows = [[...this.keyOf(source), 0, '']]
+    const rows = [[...this.rowKey(source), 0, '']]
     await database.execute(database.begin)
     try {
       await database.write({ action: 'upsert', table: this.table, columns, keyLength: KEY_LENGTH, rows })
@@ -215,28 +218,30 @@ export class Progress {
     return { topicId: topic?.id ?? '', restores: topic?.restores }
   }
 
-  private keyOf({ topic, partition }: TopicPartition): readonly (string | number)[] {
+  private rowKey({ topic, partition }: TopicPartition): readonly (string | number)[] {
     return [this.context.connector, topic, partition]
   }
 
-  private async read(database: Database, source: TopicPartition): Promise<Noted> {
+  private async read(database: Database, source: TopicPartition): Promise<Checkpoint> {
     const { columns } = this
-    if (columns === null) return NOTHING_NOTED
+    if (columns === null) return NO_CHECKPOINT
     await this.awaitWriters(database, columns, source)
-    const isOwn = this.keyOf(source).map((value, at) => {
+    const isOwn = this.rowKey(source).map((value, at) => {
       const column = columns[at] as Column
       return `${column.name} = ${database.defaultSql(value, column)}`
     })
     const sql = `SELECT committed_offset, applied FROM ${tableSql(database, this.table)} WHERE ${isOwn.join(' AND ')}`
-    let found = NOTHING_NOTED
+    let found = NO_CHECKPOINT
     for await (const page of database.read({ sql, columns: [], pageRows: 2 }))
       for (const [committed, text] of page) {
         const applied = JSON.parse(String(text)) as Applied
-        const note = { applied, committed: Number(committed) }
+        const checkpoint = { applied, committed: Number(committed) }
         const { topicId, restores } = this.identity(source)
-        if (applied.topicId !== topicId) this.foreign.set(source, note)
+        if (applied.topicId !== topicId) this.foreign.set(source, checkpoint)
         // After a restore, other records can have the noted offsets.
-        else found = applied.restores === restores ? note : { ...note, applied: { ...applied, restores, next: 0 } }
+        else
+          found =
+            applied.restores === restores ? checkpoint : { ...checkpoint, applied: { ...applied, restores, next: 0 } }
       }
     return found
   }
@@ -246,7 +251,7 @@ export class Progress {
     try {
       await step()
     } catch (error) {
-      if (/lost|conflict/.test(this.session.faultOf(error))) throw error
+      if (/lost|conflict/.test(this.session.classifyError(error))) throw error
       this.isRefused = true
       this.columns = null
       const table = plainName(this.table)
@@ -258,18 +263,21 @@ export class Progress {
   }
 }
 
-const NOTHING_NOTED: Noted = { applied: null, committed: 0 }
+const NO_CHECKPOINT: Checkpoint = { applied: null, committed: 0 }
 const BEGINNING = { next: 0, timestamp: -1, position: null, skipsTombstone: false } as const
 
-function after(last: Applied, { record, event }: Step): { readonly applied: Applied; readonly isDuplicate: boolean } {
+function after(
+  last: Applied,
+  { record, event }: ParsedRecord,
+): { readonly applied: Applied; readonly isDuplicate: boolean } {
   if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
   const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
   if (event.source === null && event.operation === 'delete')
     return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
-  const found = positionOf(event)
+  const found = parseLogPosition(event)
   if (isBefore(found, last.position))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
   // Once a record is applied, all after it must be, also if they were before.
-  const position = advanced(found, last.position)
+  const position = advancePosition(found, last.position)
   return { applied: { ...read, position, skipsTombstone: false }, isDuplicate: false }
 }

@@ -4,9 +4,9 @@ import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
-import { joinAcross, joinKeyChanges, leavesKey, type Step } from './key-changes.ts'
+import { joinAcross, joinKeyChanges, isOldKeyHalf, type ParsedRecord } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
-import type { Notes, Progress } from './progress.ts'
+import type { Checkpoints, Progress } from './progress.ts'
 import { RoundedColumns } from './rounded-columns.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { TableNames } from './table-names.ts'
@@ -14,7 +14,7 @@ import { type TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
 
 /** A step that has an effect on a table. */
-interface Placed extends Step {
+interface Routed extends ParsedRecord {
   readonly table: TableName
   /** Null for a truncation. */
   readonly layout: Layout | null
@@ -22,7 +22,7 @@ interface Placed extends Step {
 
 /** The records of a transaction, and what its attempts have found out. */
 interface Batch {
-  readonly steps: readonly Step[]
+  readonly steps: readonly ParsedRecord[]
   readonly sources: readonly TopicPartition[]
   /** The table changes that were attempted, with the error if the database rejected them. */
   readonly tried: Map<string, Error | null>
@@ -32,7 +32,7 @@ interface Batch {
   triesSingly: boolean
 }
 
-export interface WriterParts {
+export interface WriterDeps {
   readonly session: Session
   readonly context: SinkContext<SinkConfig>
   readonly progress: Progress | null
@@ -42,7 +42,7 @@ export interface WriterParts {
 class Interruption extends SetupError {}
 
 /** Aborts a transaction for a step that cannot be part of it. */
-class Detour extends SetupError {
+class OutOfTransactionStep extends SetupError {
   readonly step: () => Promise<void>
 
   constructor(step: () => Promise<void>) {
@@ -64,7 +64,7 @@ export class RecordWriter {
   /** They must not be rejected again when their batch is retried. */
   private readonly rejected = new WeakSet<SinkRecord>()
 
-  constructor(settings: SinkSettings, { session, context, progress }: WriterParts) {
+  constructor(settings: SinkSettings, { session, context, progress }: WriterDeps) {
     this.settings = settings
     this.session = session
     this.context = context
@@ -82,46 +82,46 @@ export class RecordWriter {
   async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
     try {
       const read = await this.read(records)
-      const steps = await this.place(
-        records.some(leavesKey) && this.settings.deletes ? joinKeyChanges(read, whole) : read,
+      const steps = await this.route(
+        records.some(isOldKeyHalf) && this.settings.deletes ? joinKeyChanges(read, whole) : read,
       )
-      if (!steps.some(isPlaced)) return
+      if (!steps.some(isRouted)) return
       const sources = [...new Set(steps.map(({ record }) => record.source))]
       await this.progress?.identify(sources)
       const batch = { steps, sources, tried: new Map(), isSuspect: false, triesSingly: false }
-      await this.retried((database) => this.attempt(database, batch))
+      await this.withRetries((database) => this.attempt(database, batch))
     } catch (error) {
       throw error instanceof Interruption ? error.cause : error
     }
   }
 
-  private async read(records: readonly SinkRecord[]): Promise<readonly Step[]> {
-    const steps: Step[] = []
+  private async read(records: readonly SinkRecord[]): Promise<readonly ParsedRecord[]> {
+    const steps: ParsedRecord[] = []
     for (const record of records)
       try {
         steps.push({ record, event: changeEvent(record.value) })
       } catch (error) {
-        await this.refused(record, error)
+        await this.rejectOrThrow(record, error)
       }
     return steps
   }
 
   /** Steps without an effect stay, because they carry the progress of the partition. */
-  private async place(steps: readonly Step[]): Promise<readonly Step[]> {
-    const placed: (Step | Placed)[] = []
+  private async route(steps: readonly ParsedRecord[]): Promise<readonly ParsedRecord[]> {
+    const routed: (ParsedRecord | Routed)[] = []
     for (const step of steps) {
       const { record, event, left } = step
       try {
         const table = this.hasEffect(event) ? this.names.of(record, event.source) : null
-        if (table === null) placed.push(step)
+        if (table === null) routed.push(step)
         else if (event.operation !== 'truncate')
-          placed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
-        else placed.push({ ...step, table: await this.truncated(table, record.source), layout: null })
+          routed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
+        else routed.push({ ...step, table: await this.tableToTruncate(table, record.source), layout: null })
       } catch (error) {
-        await this.refused(record, error)
+        await this.rejectOrThrow(record, error)
       }
     }
-    return placed
+    return routed
   }
 
   private hasEffect({ operation }: ChangeEvent): boolean {
@@ -129,7 +129,7 @@ export class RecordWriter {
     return operation === 'write' || (operation === 'delete' && deletes) || (operation === 'truncate' && truncates)
   }
 
-  private async truncated(table: TableName, { topic }: TopicPartition): Promise<TableName> {
+  private async tableToTruncate(table: TableName, { topic }: TopicPartition): Promise<TableName> {
     const { partitions } = await this.context.topic(topic)
     if (partitions === 1) return table
     throw new RefusedError(
@@ -144,14 +144,14 @@ export class RecordWriter {
         await this.progress?.inherit().catch((cause: unknown) => {
           throw new Interruption('The cluster did not describe a topic.', { cause })
         })
-        const isNoted = this.progress?.hasNote(batch.sources) === true
-        const notes = await inTransaction(database, () => this.write(database, batch, isNoted))
+        const tracksProgress = this.progress?.hasCheckpoint(batch.sources) === true
+        const notes = await inTransaction(database, () => this.write(database, batch, tracksProgress))
         return this.progress?.confirm(notes)
       } catch (error) {
-        this.progress?.forget()
-        if (error instanceof Detour) await error.step()
+        this.progress?.invalidate()
+        if (error instanceof OutOfTransactionStep) await error.step()
         else if (error instanceof RolledBackByRejection) await this.blame(batch, error)
-        else if (this.session.faultOf(error) === 'refused' && !batch.isSuspect) batch.isSuspect = true
+        else if (this.session.classifyError(error) === 'refused' && !batch.isSuspect) batch.isSuspect = true
         else throw error
       }
   }
@@ -161,28 +161,31 @@ export class RecordWriter {
     if (first !== undefined && other === undefined) await this.reject(first.record, cause as Error)
   }
 
-  private async write(database: Database, batch: Batch, isNoted: boolean): Promise<Notes> {
+  private async write(database: Database, batch: Batch, tracksProgress: boolean): Promise<Checkpoints> {
     const { targets, isOrdered } = await this.describe(database, batch)
-    const progress = isNoted || isOrdered || this.needsDeduplication(batch.steps) ? this.progress : null
-    if (progress?.isMissing === true) throw new Detour(() => progress.create(database))
+    const progress = tracksProgress || isOrdered || this.needsDeduplication(batch.steps) ? this.progress : null
+    if (progress?.isMissing === true) throw new OutOfTransactionStep(() => progress.create(database))
     const { fresh = batch.steps, notes = new Map() } = (await progress?.advance(database, batch.steps)) ?? {}
     const changes: Change[] = []
     for (const step of this.settings.deletes ? joinAcross(fresh) : fresh)
       try {
-        if (!isPlaced(step) || this.rejected.has(step.record)) continue
-        const change = targets.get(step.table)?.changeOf(step, step.layout) ?? null
+        if (!isRouted(step) || this.rejected.has(step.record)) continue
+        const change = targets.get(step.table)?.toChange(step, step.layout) ?? null
         if (change !== null) changes.push(change)
       } catch (error) {
-        await this.refused(step.record, error instanceof NeedsChange ? this.detour(database, batch, error) : error)
+        await this.rejectOrThrow(
+          step.record,
+          error instanceof NeedsChange ? this.leaveTransaction(database, batch, error) : error,
+        )
       }
     const writer = new ChangeWriter(database, {
       mode: this.settings.mode,
       isOrdered,
       triesSingly: batch.triesSingly,
-      isRejection: (error) => this.session.faultOf(error) === 'refused',
+      isRejection: (error) => this.session.classifyError(error) === 'refused',
       reject: (record, error) => this.reject(record, error),
     })
-    await (batch.isSuspect ? writer.sift(changes) : writer.write(changes))
+    await (batch.isSuspect ? writer.isolateRejected(changes) : writer.write(changes))
     await this.checkOwnership()
     const duplicates = batch.steps.length - fresh.length
     if (duplicates > 0) this.context.log.info({ records: duplicates }, 'skipped records that were already stored')
@@ -195,35 +198,35 @@ export class RecordWriter {
     const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
     const targets = new Map<TableName, Target>()
     let isOrdered = false
-    for (const table of new Set(steps.filter(isPlaced).map((step) => step.table))) {
+    for (const table of new Set(steps.filter(isRouted).map((step) => step.table))) {
       const columns = await database.target(table)
       if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
-      isOrdered ||= columns !== null && (await database.noticesOrder(table))
+      isOrdered ||= columns !== null && (await database.isOrderSensitive(table))
       targets.set(table, new Target(table, columns, { settings, rounded, wasTried }))
     }
     return { targets, isOrdered }
   }
 
   /** Whether a duplicate would fail or lose a value, even in a table without constraints. */
-  private needsDeduplication(steps: readonly Step[]): boolean {
+  private needsDeduplication(steps: readonly ParsedRecord[]): boolean {
     const { mode, keyMode } = this.settings
     if (keyMode === 'none') return false
     return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
   }
 
   /** A table change is tried once per batch. If it fails or does not help, the records that need it are rejected. A missing table is no record's fault. */
-  private detour(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
+  private leaveTransaction(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
     const name = changeName(change)
     if (tried.has(name))
       return new RefusedError(
         `${message} The sink could not change that: ${tried.get(name)?.message ?? 'do it yourself.'}`,
       )
-    return new Detour(async () => {
+    return new OutOfTransactionStep(async () => {
       const failure = await this.tables.change(database, change).catch((error: unknown) => {
         // A table that the sink may not widen still accepts the other records.
-        const fault = this.session.faultOf(error)
-        if (fault !== 'refused' && (fault !== 'setup' || change.kind !== 'widen')) throw error
+        const errorKind = this.session.classifyError(error)
+        if (errorKind !== 'refused' && (errorKind !== 'setup' || change.kind !== 'widen')) throw error
         if (change.kind !== 'create') return error as Error
         throw new SetupError(`${message} The sink could not create it: ${(error as Error).message}`, { cause: error })
       })
@@ -238,19 +241,19 @@ export class RecordWriter {
     })
   }
 
-  private async retried(step: (database: Database) => Promise<void>): Promise<void> {
+  private async withRetries(step: (database: Database) => Promise<void>): Promise<void> {
     const { signal } = this.context
     let hasFailed = false
     const failed = (error: Error, backoffMs: number): void => {
       hasFailed = true
       this.context.status(`waiting ${Math.ceil(backoffMs / 1000)} s for the database: ${error.message}`)
     }
-    await this.session.retried(step, { ...this.settings.retries, signal, failed })
+    await this.session.withRetries(step, { ...this.settings.retries, signal, failed })
     if (hasFailed) this.context.status('storing records again')
   }
 
   /** Rejects the record if it caused the error, and throws the error otherwise. */
-  private async refused(record: SinkRecord, error: unknown): Promise<void> {
+  private async rejectOrThrow(record: SinkRecord, error: unknown): Promise<void> {
     if (error instanceof RefusedError) return this.reject(record, error)
     throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })
   }
@@ -264,7 +267,7 @@ export class RecordWriter {
   }
 }
 
-function isPlaced(step: Step): step is Placed {
+function isRouted(step: ParsedRecord): step is Routed {
   return 'table' in step
 }
 

@@ -12,12 +12,12 @@ export class RoundedColumns {
   }
 
   has(table: TableName, column: Column): boolean {
-    return this.names.has(nameOf(table, column))
+    return this.names.has(qualifiedName(table, column))
   }
 
   add(table: TableName, column: Column): void {
     if (this.has(table, column)) return
-    this.names.add(nameOf(table, column))
+    this.names.add(qualifiedName(table, column))
     this.context.log.warn({ table: plainName(table), column: column.name }, 'values are rounded to fit their column')
     this.context.status(
       `storing records, but the database rounds values of ${[...this.names].join(', ')}. Widen the columns to keep all digits, or set rounding.enabled=false to reject such records`,
@@ -25,6 +25,6 @@ export class RoundedColumns {
   }
 }
 
-function nameOf(table: TableName, { name }: Column): string {
+function qualifiedName(table: TableName, { name }: Column): string {
   return `${plainName(table)}.${name}`
 }

@@ -1,7 +1,7 @@
 import type { ConfigKeys, ConfigOf, ConfigProblem, Properties } from '@millrace/connect'
-import { addressOf, CONNECTION_KEYS, connectionProblems, ignored } from '../connection-config.ts'
+import { parseAddress, CONNECTION_KEYS, connectionProblems, ignored } from '../connection-config.ts'
 import type { TableName } from '../database/database.ts'
-import { nameParts, PROGRESS_TABLE, tableOf } from '../database/table-name.ts'
+import { splitName, PROGRESS_TABLE, toTableName } from '../database/table-name.ts'
 
 const KEY_MODES = ['none', 'kafka', 'record_key', 'record_value'] as const
 
@@ -18,7 +18,7 @@ export const SINK_KEYS = {
   'batch.size': {
     type: 'INT',
     default: 3000,
-    least: 1,
+    min: 1,
     group: 'Writes',
     doc: 'The maximum number of records to store in one transaction.',
   },
@@ -87,14 +87,14 @@ export const SINK_KEYS = {
   'max.retries': {
     type: 'INT',
     default: 10,
-    least: 0,
+    min: 0,
     group: 'Retries',
     doc: 'The maximum number of retries of a batch while the database is unavailable, before the task fails. Deadlocks do not count.',
   },
   'retry.backoff.ms': {
     type: 'INT',
     default: 3000,
-    least: 0,
+    min: 0,
     group: 'Retries',
     doc: 'The time to wait before each retry, in milliseconds.',
   },
@@ -122,8 +122,8 @@ export const SINK_KEYS = {
   'field.exclude.list': { type: 'LIST', default: [], doc: 'The fields that are not stored, as FIELD or TOPIC:FIELD.' },
   'use.time.zone': { type: 'STRING', default: null, doc: "Debezium's newer name for db.timezone." },
   'database.time_zone': { type: 'STRING', default: null, doc: "Debezium's older name for db.timezone." },
-  'flush.max.retries': { type: 'INT', default: null, least: 0, doc: "Debezium's name for max.retries." },
-  'flush.retry.delay.ms': { type: 'INT', default: null, least: 0, doc: "Debezium's name for retry.backoff.ms." },
+  'flush.max.retries': { type: 'INT', default: null, min: 0, doc: "Debezium's name for max.retries." },
+  'flush.retry.delay.ms': { type: 'INT', default: null, min: 0, doc: "Debezium's name for retry.backoff.ms." },
   'quote.identifiers': { type: 'BOOLEAN', default: null, doc: 'false is the same as quote.sql.identifiers=never.' },
   'use.reduction.buffer': ignored('BOOLEAN', 'a batch always writes only the latest state of each row'),
   'connection.provider': ignored('CLASS', 'each task has one connection'),
@@ -166,7 +166,7 @@ export interface SinkSettings {
   /** Debezium's connector writes the dots of a topic as underscores; with the other one they separate schema and table. */
   readonly joinsTopic: boolean
   /** PostgreSQL folds unquoted names to lowercase. */
-  readonly inSmallLetters: boolean
+  readonly lowercasesNames: boolean
   /** A database has schemas, as those of PostgreSQL have. */
   readonly hasSchemas: boolean
   readonly stores: (topic: string, field: string) => boolean
@@ -178,8 +178,8 @@ export interface SinkSettings {
 }
 
 export function sinkSettings(config: SinkConfig, properties: Properties): SinkSettings {
-  const isDebezium = isOfDebezium(properties)
-  const isPostgres = addressOf(sinkConnection(config)).product === 'postgresql'
+  const isDebezium = isDebeziumConfig(properties)
+  const isPostgres = parseAddress(sinkConnection(config)).product === 'postgresql'
   const evolution = config['schema.evolution'] === 'basic'
   const quotes = config['quote.identifiers'] ?? (isDebezium ? false : config['quote.sql.identifiers'] === 'always')
   return {
@@ -189,15 +189,15 @@ export function sinkSettings(config: SinkConfig, properties: Properties): SinkSe
     deletes: config['delete.enabled'],
     truncates: config['truncate.enabled'],
     rounds: config['rounding.enabled'],
-    progressTable: config['progress.table'] === '' ? null : tableOf(nameParts(config['progress.table'])),
+    progressTable: config['progress.table'] === '' ? null : toTableName(splitName(config['progress.table'])),
     tableFormat: config['collection.name.format'] ?? config['table.name.format'],
     joinsTopic: isDebezium,
-    inSmallLetters: !quotes && isPostgres,
+    lowercasesNames: !quotes && isPostgres,
     hasSchemas: isPostgres,
     stores: fieldFilter(config),
     creates: evolution || config['auto.create'],
     evolves: evolution || config['auto.evolve'],
-    zone: zoneOf(config),
+    zone: timeZone(config),
     batchSize: config['batch.size'],
     retries: {
       max: config['flush.max.retries'] ?? config['max.retries'],
@@ -209,13 +209,13 @@ export function sinkSettings(config: SinkConfig, properties: Properties): SinkSe
 /** The configuration with the names of the connection that both Java connectors have. */
 export function sinkConnection(config: SinkConfig): SinkConfig {
   const user = config['connection.user'] ?? config['connection.username']
-  return { ...config, 'connection.user': user, 'db.timezone': zoneOf(config) }
+  return { ...config, 'connection.user': user, 'db.timezone': timeZone(config) }
 }
 
 export function sinkProblems(config: SinkConfig, properties: Properties): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [...connectionProblems(sinkConnection(config))]
   try {
-    if (config['progress.table'] !== '') nameParts(config['progress.table'])
+    if (config['progress.table'] !== '') splitName(config['progress.table'])
   } catch (error) {
     problems.push({ key: 'progress.table', message: (error as Error).message })
   }
@@ -237,11 +237,11 @@ export function sinkProblems(config: SinkConfig, properties: Properties): readon
   return problems
 }
 
-function isOfDebezium(properties: Properties): boolean {
+function isDebeziumConfig(properties: Properties): boolean {
   return properties['connector.class']?.startsWith('io.debezium.') === true
 }
 
-function zoneOf(config: SinkConfig): string {
+function timeZone(config: SinkConfig): string {
   return config['use.time.zone'] ?? config['database.time_zone'] ?? config['db.timezone']
 }
 

@@ -14,33 +14,33 @@ export interface LogPosition {
 }
 
 /** Null for records that do not come from the log of PostgreSQL, MySQL or MariaDB, and for truncations, which may be followed by a snapshot. */
-export function positionOf({ source, isFromLog }: ChangeEvent): LogPosition | null {
+export function parseLogPosition({ source, isFromLog }: ChangeEvent): LogPosition | null {
   const snapshot = source?.['snapshot'] ?? false
   if (source === null || !isFromLog || (snapshot !== false && snapshot !== 'false')) return null
-  const place = 'sequence' in source && 'lsn' in source ? inWal(source) : inBinlog(source)
+  const coordinates = 'sequence' in source && 'lsn' in source ? walPosition(source) : binlogPosition(source)
   const ms = Number(source['ts_ms'] ?? Number.NaN)
-  if (place === null || Number.isNaN(ms)) return null
+  if (coordinates === null || Number.isNaN(ms)) return null
   const table = ['name', 'db', 'schema', 'table'].map((name) => String(source[name])).join()
-  return { ...place, origin: `${table},${place.origin}`, ms }
+  return { ...coordinates, origin: `${table},${coordinates.origin}`, ms }
 }
 
 /** Changes of concurrent transactions are interleaved in the log, so the order is that of the commit before each. */
-function inWal({ sequence, txId }: Fields): Omit<LogPosition, 'ms'> | null {
+function walPosition({ sequence, txId }: Fields): Omit<LogPosition, 'ms'> | null {
   const [, committed, inner] = /^\["(\d+)", ?"(\d+)"\]$/.exec(String(sequence)) ?? []
   if (committed === undefined || inner === undefined || (txId ?? null) === null) return null
   return { origin: '', transaction: String(txId), outer: [committed], inner }
 }
 
 /** After a failover the files are those of another server, so the GTID must agree. */
-function inBinlog({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosition, 'ms'> | null {
+function binlogPosition({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosition, 'ms'> | null {
   const [, files, number] = /^(.*)\.(\d+)$/.exec(String(file)) ?? []
   if (number === undefined || !/^\d+$/.test(String(pos))) return null
   const [, issuer = '', count] = /^(.*)[:-](\d+)$/.exec(String(gtid)) ?? []
-  const place = String((BigInt(number) << 64n) + BigInt(String(pos)))
+  const coordinates = String((BigInt(number) << 64n) + BigInt(String(pos)))
   return {
     origin: `${String(server)},${files},${issuer}`,
     transaction: `${number},${count}`,
-    outer: count === undefined ? [place] : [place, count],
+    outer: count === undefined ? [coordinates] : [coordinates, count],
     inner: String(pos),
   }
 }
@@ -49,7 +49,7 @@ function inBinlog({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosit
 const SKEW_MS = 60_000
 
 /** The position of a partition after a change that is not a duplicate. It keeps the greatest time so far, but none from a clock that was ahead and was reset. */
-export function advanced(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
+export function advancePosition(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
   if (found === null || last === null || last.ms > Math.max(found.ms, Date.now()) + SKEW_MS) return found
   return { ...found, ms: Math.max(found.ms, last.ms) }
 }

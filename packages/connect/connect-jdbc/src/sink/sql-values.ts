@@ -1,7 +1,7 @@
 import { DATE, decimalText, isUnavailable, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue } from '../database/database.ts'
 import { boxArray, geometryConversion, isGeometry } from './geometry.ts'
-import { dateText, dateTimeText, hasOffset, type Moment, momentAfter, parseDateTime, timeText } from '../times.ts'
+import { dateText, dateTimeText, hasOffset, type Instant, fromEpochUnits, parseDateTime, timeText } from '../times.ts'
 
 /** Makes the value for a column. Undefined leaves the column as it is. Throws if the value does not fit. */
 export type ToSql = (value: unknown) => SqlValue | undefined
@@ -54,7 +54,7 @@ function conversion(schema: Schema | null, column: Column, zone: string): Conver
     case 'interval':
       return (value) => (typeof value === 'string' ? value : intervalText(value as number | bigint, column))
     case 'bits':
-      return (value) => fitted(bitsText(value), column)
+      return (value) => fitBits(bitsText(value), column)
     case 'bytes':
       return schema === null ? bytesOfJson : simple
     case 'array':
@@ -71,9 +71,9 @@ function conversion(schema: Schema | null, column: Column, zone: string): Conver
 
 /** Databases write years before 1 and after 9999 in another way than ISO 8601. */
 function isoText(text: string): string {
-  const moment = /^(?:[+-]\d|0000-)/.test(text) ? parseDateTime(text) : null
-  if (moment === null) return text.replace('T', ' ').replace(/Z$/, '')
-  return text.includes('T') ? dateTimeText(moment) : dateText(Math.floor(moment.ms / DAY_MS))
+  const instant = /^(?:[+-]\d|0000-)/.test(text) ? parseDateTime(text) : null
+  if (instant === null) return text.replace('T', ' ').replace(/Z$/, '')
+  return text.includes('T') ? dateTimeText(instant) : dateText(Math.floor(instant.ms / DAY_MS))
 }
 
 /** Columns without a boolean type get `true` as text or as 1. */
@@ -109,26 +109,26 @@ function timeConversion({ of, perMs, isMoment = false }: TimeType, column: Colum
   // The JDBC driver for SQLite, and tables that others have created, store the bare number.
   if (/^(integer|decimal|float)$/.test(column.kind)) return simple
   if (of === 'date') return (value) => dateText(Number(value))
-  if (of === 'time') return (value) => timeText(momentAfter(value as number | bigint, perMs))
-  const write = momentText(column, isMoment ? zone : 'UTC')
-  return (value) => write(momentAfter(value as number | bigint, perMs))
+  if (of === 'time') return (value) => timeText(fromEpochUnits(value as number | bigint, perMs))
+  const write = instantText(column, isMoment ? zone : 'UTC')
+  return (value) => write(fromEpochUnits(value as number | bigint, perMs))
 }
 
-function momentText({ kind }: Column, zone: string): (moment: Moment) => string {
-  if (kind === 'instant') return (moment) => dateTimeText(moment)
-  return (moment) => dateTimeText(moment, zone)
+function instantText({ kind }: Column, zone: string): (instant: Instant) => string {
+  if (kind === 'instant') return (instant) => dateTimeText(instant)
+  return (instant) => dateTimeText(instant, zone)
 }
 
 /** A string with an offset, such as `2024-02-12T10:11:12Z`, is an instant. Other strings are left to the database to parse. */
 function plainTime(column: Column, zone: string): Convert {
-  const write = momentText(column, zone)
+  const write = instantText(column, zone)
   const ofNumber = numberOfTime(column, zone)
   return (value) => {
     if (typeof value === 'number' || typeof value === 'bigint') return ofNumber(value)
     const text = String(value)
     if (column.kind === 'time') return text.replace(/Z$/, '')
-    const moment = parseDateTime(text)
-    return moment === null || !hasOffset(text) ? text : write(moment)
+    const instant = parseDateTime(text)
+    return instant === null || !hasOffset(text) ? text : write(instant)
   }
 }
 
@@ -137,10 +137,10 @@ const YEAR_10000_MS = 253_402_300_800_000
 /** Numbers without a logical type are treated as in Kafka Connect: days for a date, milliseconds for anything else. */
 function numberOfTime(column: Column, zone: string): Convert {
   if (column.kind === 'date') return (value) => dateText(Number(value))
-  if (column.kind === 'time') return (value) => timeText(momentAfter(value as number, 1))
-  const write = momentText(column, zone)
+  if (column.kind === 'time') return (value) => timeText(fromEpochUnits(value as number, 1))
+  const write = instantText(column, zone)
   return (value) => {
-    if (Math.abs(Number(value)) < YEAR_10000_MS) return write(momentAfter(Number(value), 1))
+    if (Math.abs(Number(value)) < YEAR_10000_MS) return write(fromEpochUnits(Number(value), 1))
     throw new RefusedError(
       `${String(value)} is not a valid time in milliseconds for the column ${column.name}. Use a converter with schemas, which specify the unit.`,
     )
@@ -174,7 +174,7 @@ function bitsText(value: unknown): string {
 }
 
 /** Bytes do not preserve the leading zeros of a variable-length bit string. */
-function fitted(bits: string, { size, type }: Column): string {
+function fitBits(bits: string, { size, type }: Column): string {
   if (type === 'bit varying') return bits.replace(/^0+/, '')
   if (size === undefined) return bits
   if (bits.slice(0, -size).includes('1'))
@@ -184,8 +184,8 @@ function fitted(bits: string, { size, type }: Column): string {
 
 /** Sources write the extreme 64-bit values for infinity. */
 function intervalText(micros: number | bigint, { hasInfinity }: Column): string {
-  const isEndless = hasInfinity === true && (BigInt(micros) === 2n ** 63n - 1n || BigInt(micros) === -(2n ** 63n))
-  return isEndless ? `${micros < 0 ? '-' : ''}infinity` : `${String(micros)} microseconds`
+  const isInfinite = hasInfinity === true && (BigInt(micros) === 2n ** 63n - 1n || BigInt(micros) === -(2n ** 63n))
+  return isInfinite ? `${micros < 0 ? '-' : ''}infinity` : `${String(micros)} microseconds`
 }
 
 /** Debezium's decimal for columns with a variable scale. */

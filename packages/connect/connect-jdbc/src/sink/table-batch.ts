@@ -1,6 +1,7 @@
+import { getOrInsert } from '@millrace/base'
 import {
   type Action,
-  changed,
+  updatableColumns,
   type Column,
   type Database,
   type SqlValue,
@@ -48,23 +49,23 @@ export class TableBatch {
     if (operation === 'delete') return true
     const isAlike = (value: SqlValue | undefined, at: number): boolean =>
       (value === undefined) === (last.row.values[at] === undefined)
-    return last.row.columns === row.columns && row.values.every(isAlike) && !this.changes.has(keyOf(row))
+    return last.row.columns === row.columns && row.values.every(isAlike) && !this.changes.has(rowKey(row))
   }
 
   write(row: Row): void {
     if (this.isOrdered) this.last = { operation: 'write', row }
     if (row.keyLength === 0) return void this.keyless.push(row)
-    const change = this.changeOf(row)
+    const change = this.getKeyChange(row)
     const last = change.rows.at(-1)
     // In the mode `insert` a second row with the same key is an error, which the database reports.
     if (last === undefined || this.mode === 'insert') change.rows.push(row)
-    else change.rows = [merged(last, row)]
+    else change.rows = [mergeRows(last, row)]
   }
 
   delete(row: Row): void {
     if (this.isOrdered) this.last = { operation: 'delete', row }
     const { columns, values, keyLength } = row
-    const change = this.changeOf(row)
+    const change = this.getKeyChange(row)
     change.deleted = { columns: columns.slice(0, keyLength), values: values.slice(0, keyLength), keyLength }
     change.rows = []
   }
@@ -95,7 +96,7 @@ export class TableBatch {
     const { table } = this
     for (const [{ columns, keyLength }, group] of byColumns(rows)) {
       const all = columns.map((column) => ({ column }))
-      if (action === 'update' && changed(all, keyLength).length === 0) continue
+      if (action === 'update' && updatableColumns(all, keyLength).length === 0) continue
       const values = group.map((row) => row.values as readonly SqlValue[])
       await database.write({ action, table, columns, keyLength, rows: values })
     }
@@ -103,13 +104,13 @@ export class TableBatch {
 
   /** Transactions of several tasks then lock rows in the same order. */
   private byKey(): readonly KeyChange[] {
-    return Array.from(this.changes, ([key, change]) => ({ key: folded(key), change }))
+    return Array.from(this.changes, ([key, change]) => ({ key: foldKey(key), change }))
       .toSorted((one, other) => (one.key < other.key ? -1 : one.key > other.key ? 1 : 0))
       .map(({ change }) => change)
   }
 
-  private changeOf(row: Row): KeyChange {
-    const key = keyOf(row)
+  private getKeyChange(row: Row): KeyChange {
+    const key = rowKey(row)
     const change = this.changes.get(key) ?? { deleted: null, rows: [] }
     // The last change comes last, even among keys that only the database treats as equal.
     this.changes.delete(key)
@@ -118,18 +119,18 @@ export class TableBatch {
   }
 }
 
-export function keyOf({ values, keyLength }: Row): string {
+export function rowKey({ values, keyLength }: Row): string {
   return keyLength === 1 ? keyText(values[0]) : values.slice(0, keyLength).map(keyText).join('\0')
 }
 
 /** Distinguishes key values. Bytes get a character each: as UTF-8, many that differ would be the same string. */
-export function keyText(value: SqlValue | undefined): string {
+function keyText(value: SqlValue | undefined): string {
   if (!(value instanceof Uint8Array)) return String(value)
   return Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1')
 }
 
 /** The later row, with what only the earlier one has. */
-export function merged(earlier: Row, later: Row): Row {
+export function mergeRows(earlier: Row, later: Row): Row {
   if (earlier.columns === later.columns && !isPartial(later)) return later
   if (earlier.columns === later.columns)
     return { ...later, values: later.values.map((value, at) => (value === undefined ? earlier.values[at] : value)) }
@@ -156,15 +157,13 @@ function withoutUndefined({ columns, values, keyLength }: Row): Row {
 function byColumns(rows: readonly Row[]): readonly (readonly [Row, readonly Row[]])[] {
   const names = new Map<readonly Column[], string>()
   const groups = Map.groupBy(rows, ({ columns }) => {
-    const known = names.get(columns) ?? columns.map(({ name }) => name).join('\0')
-    names.set(columns, known)
-    return known
+    return getOrInsert(names, columns, () => columns.map(({ name }) => name).join('\0'))
   })
   return Array.from(groups.values(), (group) => [group[0] as Row, group])
 }
 
 /** Many databases treat `A`, `a` and `ä ` as the same key. Sorted next to each other, in the order of the records, the last one wins there as well. */
-function folded(key: string): string {
+function foldKey(key: string): string {
   const small = key.toLowerCase().trimEnd()
   // oxlint-disable-next-line no-control-regex
   return /^[\0-\x7f]*$/.test(small) ? small : small.normalize('NFKD').replaceAll(/\p{M}/gu, '')

@@ -1,6 +1,6 @@
 import { isTombstone, type SinkRecord } from '@millrace/connect'
 import { RefusedError, SetupError, type TableName } from '../database/database.ts'
-import { nameParts, tableOf } from '../database/table-name.ts'
+import { splitName, toTableName } from '../database/table-name.ts'
 import type { Fields } from './change-event.ts'
 import type { SinkSettings } from './sink-config.ts'
 
@@ -20,14 +20,14 @@ export class TableNames {
     const { topic } = record
     const { tableFormat, joinsTopic } = this.settings
     const named = tableFormat.replaceAll('${topic}', joinsTopic ? topic.replaceAll('.', '_') : topic)
-    if (!named.includes('${source.')) return this.parsed(named)
+    if (!named.includes('${source.')) return this.parse(named)
     if (source === null) {
       if (isTombstone(record)) return null
       throw new RefusedError(
         `The record has no source block, which table.name.format=${tableFormat} needs. Send whole change events, without ExtractNewRecordState, or name the table by \${topic}.`,
       )
     }
-    return this.parsed(
+    return this.parse(
       named.replaceAll(SOURCE, (_, field: string) => {
         const value = source[field]
         if (typeof value !== 'string')
@@ -37,11 +37,11 @@ export class TableNames {
     )
   }
 
-  private parsed(text: string): TableName {
+  private parse(text: string): TableName {
     const known = this.known.get(text)
     if (known !== undefined) return known
-    const parts = nameParts(this.settings.inSmallLetters ? text.toLowerCase() : text)
-    const table = tableOf(parts)
+    const parts = splitName(this.settings.lowercasesNames ? text.toLowerCase() : text)
+    const table = toTableName(parts)
     // PostgreSQL cannot reach other databases. The first part is the prefix of a topic such as shop.public.orders.
     if (parts.length > (this.settings.hasSchemas ? 3 : 2))
       throw new SetupError(

@@ -8,12 +8,30 @@ import {
   type TableName,
   tableSql,
   type WiderType,
+  type ColumnKind,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Layout, LayoutField } from './layout.ts'
-import { newColumn } from './new-column.ts'
 import type { SinkSettings } from './sink-config.ts'
 import { toSql } from './sql-values.ts'
+
+/** What the names of types contain. The first match wins. */
+const KINDS: readonly (readonly [RegExp, ColumnKind])[] = [
+  [/\[\]$/, 'array'],
+  [/^BOOL/, 'boolean'],
+  [/^INTERVAL/, 'interval'],
+  [/INT/, 'integer'],
+  [/^TIMESTAMPTZ/, 'instant'],
+  [/^(?:TIMESTAMP|DATETIME)/, 'timestamp'],
+  [/^DATE/, 'date'],
+  [/^TIME(?!TZ)/, 'time'],
+  [/^JSON/, 'json'],
+  [/^(?:VAR)?BIT/, 'bits'],
+  [/CHAR|TEXT/, 'text'],
+  [/BYTEA|BLOB|BINARY/, 'bytes'],
+  [/^(?:REAL|FLOAT|DOUBLE)/, 'float'],
+  [/^(?:DEC|NUM)/, 'decimal'],
+]
 
 /** What the sink does to a table, outside of the transaction that writes rows. */
 export type TableChange = { readonly table: TableName } & (
@@ -48,7 +66,7 @@ export class Tables {
     const sql = await database.widenSql(table, column, wider)
     if (sql === null) throw new RefusedError('the database has no type that is wide enough.')
     // If somebody has changed the column meanwhile, the statement could make it narrower.
-    if (!isDeepStrictEqual(columnNamed((await database.target(table)) ?? [], column.name), column)) return
+    if (!isDeepStrictEqual(findColumn((await database.target(table)) ?? [], column.name), column)) return
     await database.execute(sql)
     this.log.info({ sql }, 'table changed')
   }
@@ -71,7 +89,7 @@ export class Tables {
         `ALTER TABLE ${tableSql(database, name)} ADD COLUMN ${this.columnSql(database, name, field, { isNew: true, hasDefaults })}`
       await this.run(database, statement, async () => {
         const columns = await database.target(name)
-        return columns !== null && columnNamed(columns, field.name) !== null
+        return columns !== null && findColumn(columns, field.name) !== null
       })
     }
   }
@@ -121,14 +139,21 @@ export class Tables {
   }
 
   private columnName({ name }: Pick<LayoutField, 'name'>): string {
-    return this.settings.inSmallLetters ? name.toLowerCase() : name
+    return this.settings.lowercasesNames ? name.toLowerCase() : name
   }
 }
 
 /** Column names are case-insensitive in MySQL and SQLite. In PostgreSQL they are not, but two hardly ever differ only in case. */
-export function columnNamed(columns: readonly Column[], name: string): Column | null {
+export function findColumn(columns: readonly Column[], name: string): Column | null {
   const exact = columns.find((column) => column.name === name)
   if (exact !== undefined) return exact
   const [one, ...others] = columns.filter((column) => column.name.toLowerCase() === name.toLowerCase())
   return others.length === 0 ? (one ?? null) : null
+}
+
+/** A column that does not exist yet, as far as the value of its default depends on it. */
+function newColumn(name: string, type: string): Column {
+  const kind = KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? 'other'
+  const element = kind === 'array' ? { element: newColumn(name, type.slice(0, -2)) } : {}
+  return { name, type, kind, isOptional: true, isAutomatic: false, ...element }
 }

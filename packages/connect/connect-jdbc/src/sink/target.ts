@@ -1,27 +1,27 @@
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
-import { type Fit, fitOf, type Misfit } from './fit.ts'
-import { type Step, takesKey } from './key-changes.ts'
+import { type RangeCheck, createRangeCheck, type Overflow } from './range-check.ts'
+import { type ParsedRecord, isNewKeyHalf } from './key-changes.ts'
 import type { Layout, LayoutField } from './layout.ts'
 import type { RoundedColumns } from './rounded-columns.ts'
 import type { SinkSettings } from './sink-config.ts'
 import { type ToSql, toSql } from './sql-values.ts'
-import { keyOf, type Row } from './table-batch.ts'
-import { columnNamed, type TableChange } from './tables.ts'
+import { rowKey, type Row } from './table-batch.ts'
+import { findColumn, type TableChange } from './tables.ts'
 
 /** A field of the records with its column. */
-interface Bound {
+interface BoundField {
   readonly field: LayoutField
   readonly column: Column
   readonly convert: ToSql
-  readonly fit: Fit | null
+  readonly fit: RangeCheck | null
   readonly isKey: boolean
 }
 
 /** Without the fields of generated columns, except for those of the key. */
 interface Binding {
-  readonly fields: readonly Bound[]
+  readonly fields: readonly BoundField[]
   readonly columns: readonly Column[]
 }
 
@@ -35,7 +35,7 @@ export class NeedsChange extends Error {
   }
 }
 
-export interface TargetParts {
+export interface TargetDeps {
   readonly settings: SinkSettings
   readonly rounded: RoundedColumns
   /** The change was tried for this batch already. */
@@ -48,37 +48,45 @@ export class Target {
   /** Null if there is no such table. */
   private readonly columns: readonly Column[] | null
   private readonly settings: SinkSettings
-  private readonly parts: TargetParts
+  private readonly deps: TargetDeps
   private readonly bindings = new Map<Layout, Binding>()
 
-  constructor(table: TableName, columns: readonly Column[] | null, parts: TargetParts) {
+  constructor(table: TableName, columns: readonly Column[] | null, deps: TargetDeps) {
     this.table = table
     this.columns = columns
-    this.settings = parts.settings
-    this.parts = parts
+    this.settings = deps.settings
+    this.deps = deps
   }
 
   /** Null for a deletion from a table that does not exist yet. A truncation has no layout. */
-  changeOf(step: Step, layout: Layout | null): Change | null {
+  toChange(step: ParsedRecord, layout: Layout | null): Change | null {
     const { table } = this
     const { record, event } = step
     if (this.columns === null) {
       if (layout === null || layout.isDeletion) return null
       throw new NeedsChange(`The table ${plainName(table)} does not exist.`, { kind: 'create', table, layout })
     }
-    if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, formers: [], hasMoved: false }
+    if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, oldKeys: [], hasMoved: false }
     const { fields, columns } = this.bindings.get(layout) ?? this.bind(this.columns, layout)
-    const values = fields.map((one) => this.valueOf(one, one.field.of(record, event.row)))
+    const values = fields.map((one) => this.convertValue(one, one.field.of(record, event.row)))
     const row = { columns, values, keyLength: layout.keyLength }
-    if (layout.isDeletion) return { record, table, operation: 'delete', row, formers: NONE, hasMoved: false }
+    if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
     const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
-    const hasMoved = formers.length > 0 || takesKey(record)
-    return { record, table, operation: 'write', row, formers, hasMoved, mayBeDuplicate: step.mayBeDuplicate === true }
+    const hasMoved = formers.length > 0 || isNewKeyHalf(record)
+    return {
+      record,
+      table,
+      operation: 'write',
+      row,
+      oldKeys: formers,
+      hasMoved,
+      mayBeDuplicate: step.mayBeDuplicate === true,
+    }
   }
 
   private bind(columns: readonly Column[], layout: Layout): Binding {
     const { table, settings } = this
-    const missing = layout.fields.filter(({ name }) => columnNamed(columns, name) === null)
+    const missing = layout.fields.filter(({ name }) => findColumn(columns, name) === null)
     if (missing.length > 0) {
       const lack = `The table ${plainName(table)} has no column ${missing.map(({ name }) => name).join(', ')}.`
       if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields: missing })
@@ -86,33 +94,39 @@ export class Target {
         `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
       )
     }
-    const fields = layout.fields.flatMap((field, at): Bound | [] => {
-      const column = columnNamed(columns, field.name) as Column
+    const fields = layout.fields.flatMap((field, at): BoundField | [] => {
+      const column = findColumn(columns, field.name) as Column
       const isKey = at < layout.keyLength
       if (!isKey && column.isComputed === true) return []
-      return { field, column, isKey, convert: toSql(field.schema, column, settings), fit: fitOf(field.schema, column) }
+      return {
+        field,
+        column,
+        isKey,
+        convert: toSql(field.schema, column, settings),
+        fit: createRangeCheck(field.schema, column),
+      }
     })
     const binding = { fields, columns: fields.map(({ column }) => column) }
     this.bindings.set(layout, binding)
     return binding
   }
 
-  private valueOf(bound: Bound, given: unknown): SqlValue | undefined {
+  private convertValue(bound: BoundField, given: unknown): SqlValue | undefined {
     let value: SqlValue | undefined
     try {
       value = bound.convert(given)
     } catch (error) {
       throw new RefusedError(`field ${bound.field.name}: ${(error as Error).message}`, { cause: error })
     }
-    const misfit = value === null || value === undefined ? null : (bound.fit?.(value) ?? null)
-    if (misfit !== null) this.makeRoom(bound, misfit)
+    const mismatch = value === null || value === undefined ? null : (bound.fit?.(value) ?? null)
+    if (mismatch !== null) this.widenOrRound(bound, mismatch)
     return value
   }
 
   /** Throws, unless the value is left to the database. */
-  private makeRoom({ field, column, isKey }: Bound, { wider, isSilent, isRounding = false }: Misfit): void {
+  private widenOrRound({ field, column, isKey }: BoundField, { wider, isSilent, isRounding = false }: Overflow): void {
     const { table } = this
-    const { settings, rounded, wasTried } = this.parts
+    const { settings, rounded, wasTried } = this.deps
     // Rounded keys would replace or miss other rows. With a plain insert the database rejects the second one.
     const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
     const rounds = canRound && settings.rounds
@@ -128,13 +142,13 @@ export class Target {
   }
 
   /** The key before the change, if the records have all of it and it was another one. */
-  private formerKeys({ event, left }: Step, fields: readonly Bound[], row: Row): readonly Row[] {
+  private formerKeys({ event, left }: ParsedRecord, fields: readonly BoundField[], row: Row): readonly Row[] {
     const { before } = event
     if (left === undefined && before === null) return NONE
     const givenOf = ({ of, name }: LayoutField): unknown => (left ? of(left, null) : before?.[name])
-    const values = fields.slice(0, row.keyLength).map((one) => this.valueOf(one, givenOf(one.field)) ?? null)
+    const values = fields.slice(0, row.keyLength).map((one) => this.convertValue(one, givenOf(one.field)) ?? null)
     const former = { ...row, values }
-    return values.includes(null) || keyOf(former) === keyOf(row) ? NONE : [former]
+    return values.includes(null) || rowKey(former) === rowKey(row) ? NONE : [former]
   }
 }
 

@@ -1,5 +1,6 @@
+import { getOrInsert } from '@millrace/base'
 import type { ComparedColumn, KeyedRow, SinkChange, SinkRecord, SinkVerifier, TaskContext } from '@millrace/connect'
-import { addressOf } from '../connection-config.ts'
+import { parseAddress } from '../connection-config.ts'
 import {
   type Column,
   type Database,
@@ -13,11 +14,11 @@ import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { type Layout, type LayoutField, Layouts } from './layout.ts'
 import { type SinkConfig, sinkConnection, type SinkSettings, sinkSettings } from './sink-config.ts'
-import { advanced, isBefore, type LogPosition, positionOf } from './source-position.ts'
+import { advancePosition, isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
 import { type ToSql, toSql } from './sql-values.ts'
 import { TableNames } from './table-names.ts'
-import { columnNamed } from './tables.ts'
-import { cellOf, comparedColumn, isExact, losesDigits } from './compared-values.ts'
+import { findColumn } from './tables.ts'
+import { toCell, comparedColumn, isExact, losesDigits } from './compared-values.ts'
 
 interface Target {
   readonly name: TableName
@@ -61,7 +62,7 @@ export class JdbcVerifier implements SinkVerifier {
   }
 
   static async open({ config, properties }: TaskContext<SinkConfig>): Promise<JdbcVerifier> {
-    const session = new Session(addressOf(sinkConnection(config)))
+    const session = new Session(parseAddress(sinkConnection(config)))
     return new JdbcVerifier(sinkSettings(config, properties), session, await session.open())
   }
 
@@ -79,8 +80,7 @@ export class JdbcVerifier implements SinkVerifier {
     if (event.operation === 'truncate') return [{ kind: 'truncate', table }]
     const target = this.targets.get(table) ?? (await this.describe(name))
     const layout = this.layouts.of(record, event)
-    const binding = target.bindings.get(layout) ?? this.bind(target, layout)
-    target.bindings.set(layout, binding)
+    const binding = getOrInsert(target.bindings, layout, () => this.bind(target, layout))
     if (typeof binding === 'string') return [{ kind: 'unknown', table, reason: binding }]
     return this.rowChanges({ record, event, table }, binding, layout.keyLength)
   }
@@ -93,7 +93,7 @@ export class JdbcVerifier implements SinkVerifier {
     const compared = columns.map(comparedColumn)
     for await (const page of this.pages(target.name, columns, key))
       yield page.map((values) => {
-        const cells = columns.map((column, at) => cellOf(values[at] ?? null, column))
+        const cells = columns.map((column, at) => toCell(values[at] ?? null, column))
         return { key: keyText(key, cells), row: { columns: compared, cells } }
       })
   }
@@ -112,9 +112,9 @@ export class JdbcVerifier implements SinkVerifier {
     // A tombstone belongs to the deletion before it.
     if (event.source === null) return
     const name = `${source.topic} ${source.partition}`
-    const [found, last] = [positionOf(event), this.partitions.get(name)?.position ?? null]
+    const [found, last] = [parseLogPosition(event), this.partitions.get(name)?.position ?? null]
     if (isBefore(found, last)) this.partitions.set(name, { position: last, repeated: table })
-    else this.partitions.set(name, { position: advanced(found, last), repeated: null })
+    else this.partitions.set(name, { position: advancePosition(found, last), repeated: null })
   }
 
   private rowChanges(
@@ -122,7 +122,7 @@ export class JdbcVerifier implements SinkVerifier {
     { parts, columns }: Binding,
     keyLength: number,
   ): readonly SinkChange[] {
-    const cells = parts.map(({ field, column, convert }) => cellOf(convert(field.of(record, event.row)), column))
+    const cells = parts.map(({ field, column, convert }) => toCell(convert(field.of(record, event.row)), column))
     const ofKey = parts.slice(0, keyLength)
     const keyColumns = ofKey.map(({ column }) => column)
     const rounded = keyColumns.find((column, at) => losesDigits(cells[at] ?? null, column))
@@ -135,7 +135,7 @@ export class JdbcVerifier implements SinkVerifier {
     const write: SinkChange = { kind: 'write', table, key, row: { columns, cells } }
     const { before } = event
     if (before === null || !this.settings.deletes) return [write]
-    const old = ofKey.map(({ field, column, convert }) => cellOf(convert(before[field.name]) ?? null, column))
+    const old = ofKey.map(({ field, column, convert }) => toCell(convert(before[field.name]) ?? null, column))
     const former = old.includes(null) ? key : keyText(keyColumns, old)
     return former === key ? [write] : [{ kind: 'delete', table, key: former }, write]
   }
@@ -151,7 +151,7 @@ export class JdbcVerifier implements SinkVerifier {
   /** Fields without a column are skipped: the column may have been dropped since. */
   private bind(target: Target, { fields, keyLength }: Layout): Binding | string {
     if (target.columns === null) return 'it does not exist'
-    const all = fields.map((field) => ({ field, column: columnNamed(target.columns ?? [], field.name) }))
+    const all = fields.map((field) => ({ field, column: findColumn(target.columns ?? [], field.name) }))
     const parts = all.flatMap(({ field, column }, at) =>
       column === null || (column.isComputed === true && at >= keyLength)
         ? []
@@ -165,8 +165,7 @@ export class JdbcVerifier implements SinkVerifier {
       return 'its records have different keys'
     for (const { column } of parts) target.written.add(column)
     const shape = parts.map(({ column }) => column.name).join('\0')
-    const columns = target.shapes.get(shape) ?? parts.map(({ column }) => comparedColumn(column))
-    target.shapes.set(shape, columns)
+    const columns = getOrInsert(target.shapes, shape, () => parts.map(({ column }) => comparedColumn(column)))
     return { parts, columns }
   }
 
@@ -213,14 +212,14 @@ async function firstRows(
     for (const row of rows) {
       isTruncated ||= bytes > RANGE_BYTES
       if (!isTruncated) page.push(row)
-      bytes += sizeOf(row)
+      bytes += estimateSize(row)
     }
   return { page, isTruncated }
 }
 
-function sizeOf(value: ReadValue): number {
+function estimateSize(value: ReadValue): number {
   if (value === null || typeof value === 'string' || value instanceof Uint8Array) return value?.length ?? 0
-  return value.reduce<number>((sum, one) => sum + sizeOf(one), 0)
+  return value.reduce<number>((sum, one) => sum + estimateSize(one), 0)
 }
 
 /** MySQL orders an ENUM by its numbers and compares it as text. It has the type `text`, and is never loose. */

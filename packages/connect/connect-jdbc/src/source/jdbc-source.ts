@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, SourceTask } from '@millrace/connect'
-import { addressOf, authenticationProblems } from '../connection-config.ts'
+import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import type { Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { parseDateTime } from '../times.ts'
 import { NO_LANDMARKS } from './landmarks.ts'
-import { checkNotNull, markersOf } from './markers.ts'
+import { checkNotNull, findOffsetColumns } from './offset-columns.ts'
 import { BEGINNING, checkPosition, committedPosition, type Position } from './position.ts'
-import { readsNumbers, readsTimes, SOURCE_KEYS, type SourceConfig, sourceProblems } from './source-config.ts'
-import { chosenTables, missingTables, tablesOfTask, taskTables } from './table-choice.ts'
+import { isIncrementingMode, isTimestampMode, SOURCE_KEYS, type SourceConfig, sourceProblems } from './source-config.ts'
+import { selectTables, missingTables, tablesOfTask, taskTables } from './table-filter.ts'
 import { TableReader } from './table-reader.ts'
 
 /** Reads tables of PostgreSQL, MySQL, MariaDB and SQLite by query. Its settings and offsets are those of Confluent's JDBC source. */
@@ -23,14 +23,14 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
     const problems = sourceProblems(config, properties)
     return problems.length > 0 ? problems : authenticationProblems(config)
   },
-  exactlyOnce: readsNumbers,
+  exactlyOnce: isIncrementingMode,
   checkPosition,
   async taskConfigs(config, { most }) {
     if (config.query !== '') return [{}]
-    const session = new Session(addressOf(config))
+    const session = new Session(parseAddress(config))
     try {
       const database = await session.open()
-      return taskTables(database, await chosenTables(database, config), most)
+      return taskTables(database, await selectTables(database, config), most)
     } finally {
       await session.close()
     }
@@ -38,7 +38,7 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   createTask: () => new JdbcSourceTask(),
 }
 
-interface Reading {
+interface ScheduledReader {
   readonly reader: TableReader
   dueMs: number
 }
@@ -46,7 +46,7 @@ interface Reading {
 class JdbcSourceTask implements SourceTask<SourceConfig> {
   private context!: SourceContext<SourceConfig>
   private session: Session | null = null
-  private readings: readonly Reading[] = []
+  private schedule: readonly ScheduledReader[] = []
   private open: AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null = null
   private current: TableReader | null = null
   private tablesDueMs = 0
@@ -58,10 +58,10 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   async start(context: SourceContext<SourceConfig>): Promise<void> {
     const { config, properties } = context
     this.context = context
-    this.session = new Session(addressOf(config))
+    this.session = new Session(parseAddress(config))
     const selections: readonly Selection[] =
       config.query === '' ? tablesOfTask(properties) : [{ query: config.query.trim().replace(/;$/, '') }]
-    const readings: Reading[] = []
+    const schedule: ScheduledReader[] = []
     const starts: SourcePosition[] = []
     for (const selection of selections) {
       const committed = config.mode === 'bulk' ? null : await committedPosition(context, selection)
@@ -70,11 +70,11 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
         context,
         committed ?? { position: await this.firstPosition(), landmarks: NO_LANDMARKS },
       )
-      readings.push({ reader, dueMs: 0 })
-      if (committed === null && config['timestamp.initial'] === -1 && readsTimes(config)) starts.push(reader.start)
+      schedule.push({ reader, dueMs: 0 })
+      if (committed === null && config['timestamp.initial'] === -1 && isTimestampMode(config)) starts.push(reader.start)
     }
     this.starts = starts
-    this.readings = readings
+    this.schedule = schedule
     await this.check()
     this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
   }
@@ -91,8 +91,8 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
       return []
     } catch (error) {
       this.open = null
-      const fault = this.session?.faultOf(error)
-      if (fault !== 'lost' && fault !== 'conflict' && !(await this.hasChanged())) throw error
+      const errorKind = this.session?.classifyError(error)
+      if (errorKind !== 'lost' && errorKind !== 'conflict' && !(await this.hasChanged())) throw error
       void this.session?.close()
       throw new MillraceError('UNREACHABLE', (error as Error).message, { retriable: true, cause: error })
     }
@@ -121,7 +121,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private async openNext(): Promise<void> {
     const { signal } = this.context
     this.missing ??= await this.findMissing()
-    const [next] = this.readings.toSorted((one, other) => one.dueMs - other.dueMs)
+    const [next] = this.schedule.toSorted((one, other) => one.dueMs - other.dueMs)
     const dueMs =
       this.context.task === 0 ? Math.min(next?.dueMs ?? Infinity, this.tablesDueMs) : (next?.dueMs ?? Infinity)
     if (next === undefined) this.context.status(`waiting for a table that the connector may read${this.missing}`)
@@ -132,7 +132,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     next.dueMs = Date.now() + this.context.config['poll.interval.ms']
     this.current = next.reader
     this.open = await next.reader.read(await (this.session as Session).open())
-    const hints = this.readings.flatMap(({ reader }) => reader.hint ?? [])
+    const hints = this.schedule.flatMap(({ reader }) => reader.hint ?? [])
     this.context.status(`${hints.length > 0 ? hints.join('; ') : `reading ${next.reader.name}`}${this.missing ?? ''}`)
     if (this.open === null) this.context.log.warn({ table: next.reader.name }, 'table no longer exists')
   }
@@ -155,7 +155,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private async firstPosition(): Promise<Position> {
     const { config } = this.context
     const initial = config['timestamp.initial']
-    if (initial === null || !readsTimes(config)) return BEGINNING
+    if (initial === null || !isTimestampMode(config)) return BEGINNING
     if (initial !== -1) return { number: null, time: { ms: initial, nanos: 0 } }
     return { number: null, time: parseDateTime(await (await (this.session as Session).open()).now()) }
   }
@@ -165,9 +165,9 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     // Databases do not report whether a column of a query is nullable.
     if (!config['validate.non.null'] || config.query !== '') return
     const database = await (this.session as Session).open()
-    for (const { reader } of this.readings) {
+    for (const { reader } of this.schedule) {
       const columns = await database.describe(reader.selection)
-      if (columns !== null) checkNotNull(markersOf(columns, config, reader.name), reader.name)
+      if (columns !== null) checkNotNull(findOffsetColumns(columns, config, reader.name), reader.name)
     }
   }
 }

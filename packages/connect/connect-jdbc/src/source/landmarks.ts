@@ -28,7 +28,7 @@ const MAX_COLUMNS = 24
 const NAME_LENGTH = 3
 const VALUE_LENGTH = 6
 
-export function digestOf(columns: readonly Column[], values: readonly ReadValue[]): string {
+export function rowDigest(columns: readonly Column[], values: readonly ReadValue[]): string {
   const short = (data: string | Uint8Array, length: number): string =>
     hash('sha256', data, 'base64url').slice(0, length)
   const parts = columns.slice(0, MAX_COLUMNS).map(({ name }, at) => {
@@ -52,7 +52,7 @@ export function landmarksOffset(landmarks: Landmarks): SourceMap {
 }
 
 /** Throws if the offset has something else under their name. */
-export function landmarksOf({ landmarks }: SourceMap): Landmarks {
+export function parseLandmarks({ landmarks }: SourceMap): Landmarks {
   if (landmarks === undefined || landmarks === null) return NO_LANDMARKS
   try {
     const found = { ...NO_LANDMARKS, ...(JSON.parse(String(landmarks)) as Partial<Landmarks>) }

@@ -1,15 +1,15 @@
 import type { SourceContext, SourceMap } from '@millrace/connect'
 import { isTable, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
-import type { Moment } from '../times.ts'
-import { type Landmarks, landmarksOf } from './landmarks.ts'
+import type { Instant } from '../times.ts'
+import { type Landmarks, parseLandmarks } from './landmarks.ts'
 import type { SourceConfig } from './source-config.ts'
 
 /** How far a table was read: up to a number, a time, or both. */
 export interface Position {
   /** The greatest number, in the digits of the database. */
   readonly number: string | null
-  readonly time: Moment | null
+  readonly time: Instant | null
 }
 
 /** Where a task begins to read a table. */
@@ -21,14 +21,14 @@ export interface Start {
 export const BEGINNING: Position = { number: null, time: null }
 
 /** The source partition of a table or query. Partitions and offsets have the format of the Java connector, so that either can resume from the other. */
-export function partitionOf(selection: Selection, isBulk: boolean): SourceMap {
+export function toSourcePartition(selection: Selection, isBulk: boolean): SourceMap {
   if (!isTable(selection)) return { query: 'query' }
   return isBulk ? { table: selection.name } : { protocol: '1', table: plainName(selection) }
 }
 
-export function offsetOf({ number, time }: Position): SourceMap {
+export function toOffset({ number, time }: Position): SourceMap {
   return {
-    ...(number !== null && { incrementing: numberOf(number) }),
+    ...(number !== null && { incrementing: parseInteger(number) }),
     ...(time !== null && {
       timestamp: time.ms,
       timestamp_nanos: (((time.ms % 1000) + 1000) % 1000) * 1e6 + time.nanos,
@@ -36,12 +36,12 @@ export function offsetOf({ number, time }: Position): SourceMap {
   }
 }
 
-function numberOf(digits: string): number | bigint {
+function parseInteger(digits: string): number | bigint {
   const value = BigInt(digits.replace(/\.0*$/, ''))
   return Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
 
-export function positionOf(offset: SourceMap): Position {
+export function parsePosition(offset: SourceMap): Position {
   const { incrementing = null, timestamp = null, timestamp_nanos: nanos } = offset
   const number = incrementing === null ? null : String(BigInt(incrementing))
   if (timestamp === null) return { number, time: null }
@@ -60,7 +60,7 @@ export function checkPosition({
     throw new Error(
       'A partition of this connector is { "protocol": "1", "table": "SCHEMA.TABLE" } or { "query": "query" }.',
     )
-  landmarksOf(sourceOffset)
+  parseLandmarks(sourceOffset)
   const isWhole = (value: unknown): boolean =>
     value === undefined || typeof value === 'bigint' || Number.isSafeInteger(value)
   if (!['incrementing', 'timestamp', 'timestamp_nanos'].every((name) => isWhole(sourceOffset[name])))
@@ -75,13 +75,13 @@ export async function committedPosition(
   selection: Selection,
 ): Promise<Start | null> {
   const partitions = isTable(selection)
-    ? [partitionOf(selection, false), { table: selection.name }]
-    : [partitionOf(selection, false)]
+    ? [toSourcePartition(selection, false), { table: selection.name }]
+    : [toSourcePartition(selection, false)]
   for (const partition of partitions) {
     const found = await offset(partition)
     // An empty offset is the beginning of a table, except in the partitions that the mode `bulk` writes.
     if (found !== null && (Object.keys(found).length > 0 || 'protocol' in partition))
-      return { position: positionOf(found), landmarks: landmarksOf(found) }
+      return { position: parsePosition(found), landmarks: parseLandmarks(found) }
   }
   return null
 }

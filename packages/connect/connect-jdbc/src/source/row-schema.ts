@@ -1,6 +1,7 @@
+import { getOrInsert } from '@millrace/base'
 import { type Data, DATE, DECIMAL, type Schema, type SchemaType, TIME, TIMESTAMP } from '@millrace/connect'
 import type { Column, ReadValue } from '../database/database.ts'
-import { dateTimeText, type Moment, parseDateTime, unitsOf } from '../times.ts'
+import { dateTimeText, type Instant, parseDateTime, toEpochUnits } from '../times.ts'
 import type { SourceConfig } from './source-config.ts'
 
 /** Converts the rows of a table or query to record values. */
@@ -9,7 +10,7 @@ export type RowSchema = (row: readonly ReadValue[]) => Data
 /** `name` is that of the struct: the table. A row whose values do not fit the usual schema gets its own. */
 export function rowSchema(name: string | null, columns: readonly Column[], config: SourceConfig): RowSchema {
   const conversions = columns.map((column) => conversion(column, config))
-  const usual = structOf(name, columns, conversions)
+  const usual = buildStruct(name, columns, conversions)
   const limited = conversions.flatMap(({ larger }, at) => (larger === undefined ? [] : [{ at, ...larger }]))
   const others = new Map<string, RowSchema>()
   return (row) => {
@@ -17,19 +18,18 @@ export function rowSchema(name: string | null, columns: readonly Column[], confi
     if (large.length === 0) return usual(row)
     const key = large.map(({ at }) => at).join()
     const own = large.reduce((all, one) => all.with(one.at, one.conversion), conversions)
-    const other = others.get(key) ?? structOf(name, columns, own)
-    others.set(key, other)
+    const other = getOrInsert(others, key, () => buildStruct(name, columns, own))
     return other(row)
   }
 }
 
-function structOf(name: string | null, columns: readonly Column[], conversions: readonly Conversion[]): RowSchema {
+function buildStruct(name: string | null, columns: readonly Column[], conversions: readonly Conversion[]): RowSchema {
   const schema: Schema = Object.freeze({
     type: 'struct',
     ...(name !== null && { name }),
     fields: columns.map((column, at) => ({
       name: column.name,
-      schema: schemaOf(column, conversions[at] as Conversion),
+      schema: columnSchema(column, conversions[at] as Conversion),
     })),
   })
   const fields = columns.map((column, at) => ({ name: column.name, decode: (conversions[at] as Conversion).decode }))
@@ -44,7 +44,7 @@ function structOf(name: string | null, columns: readonly Column[], conversions: 
   })
 }
 
-function schemaOf({ isOptional }: Column, given: Conversion): Schema {
+function columnSchema({ isOptional }: Column, given: Conversion): Schema {
   const { decode: _, larger: __, ...schema } = given
   return Object.freeze({ ...schema, ...(isOptional && { optional: true }) })
 }
@@ -84,7 +84,7 @@ function conversion(column: Column, config: SourceConfig): Conversion {
         type: 'int32',
         name: DATE,
         version: 1,
-        decode: (value) => dayOf(momentOf(value, 'UTC')),
+        decode: (value) => toEpochDays(toInstant(value, 'UTC')),
       }
     case 'time':
       return { type: 'int32', name: TIME, version: 1, decode: timeOfDay, larger: LONG_TIME }
@@ -146,7 +146,7 @@ function bitsConversion({ size = 0 }: Column): Conversion {
 const MAX_INT32 = 2 ** 31 - 1
 
 /** Days since 1970. PostgreSQL's infinity becomes the last day, which the sink writes as infinity again. */
-function dayOf({ ms }: Moment): number {
+function toEpochDays({ ms }: Instant): number {
   return Math.min(Math.max(Math.floor(ms / 86_400_000), -MAX_INT32), MAX_INT32)
 }
 
@@ -170,7 +170,7 @@ const LONG_TIME: Larger = {
 }
 
 /** SQLite also has milliseconds as a number. MySQL has days that do not exist, such as 0000-00-00: they become the first day of 1970. */
-export function momentOf(value: ReadValue, zone: string): Moment {
+export function toInstant(value: ReadValue, zone: string): Instant {
   const text = String(value)
   return /^-?\d+$/.test(text) ? { ms: Number(text), nanos: 0 } : (parseDateTime(text, zone) ?? { ms: 0, nanos: 0 })
 }
@@ -178,15 +178,16 @@ export function momentOf(value: ReadValue, zone: string): Moment {
 function timestampConversion(zone: string, config: SourceConfig): Conversion {
   const granularity = config['timestamp.granularity']
   if (granularity === 'connect_logical')
-    return { type: 'int64', name: TIMESTAMP, version: 1, decode: (value) => unitsOf(momentOf(value, zone), 1) }
+    return { type: 'int64', name: TIMESTAMP, version: 1, decode: (value) => toEpochUnits(toInstant(value, zone), 1) }
   const [perMs, digits] = granularity.startsWith('micros') ? ([1_000, 6] as const) : ([1_000_000, 9] as const)
-  if (granularity.endsWith('_long')) return { type: 'int64', decode: (value) => unitsOf(momentOf(value, zone), perMs) }
+  if (granularity.endsWith('_long'))
+    return { type: 'int64', decode: (value) => toEpochUnits(toInstant(value, zone), perMs) }
   if (!granularity.endsWith('_iso_datetime_string'))
-    return { type: 'string', decode: (value) => String(unitsOf(momentOf(value, zone), perMs)) }
+    return { type: 'string', decode: (value) => String(toEpochUnits(toInstant(value, zone), perMs)) }
   return {
     type: 'string',
     decode: (value) =>
-      dateTimeText(momentOf(value, zone), config['db.timezone'])
+      dateTimeText(toInstant(value, zone), config['db.timezone'])
         .replace(' ', 'T')
         .padEnd(20 + digits, '0'),
   }
@@ -196,5 +197,5 @@ function arrayConversion(element: Column, config: SourceConfig): Conversion {
   const own = conversion(element, config)
   const decodeAll = (values: ReadValue): unknown =>
     (values as readonly ReadValue[]).map((value) => (value === null ? null : own.decode(value)))
-  return { type: 'array', values: schemaOf(element, own), decode: decodeAll }
+  return { type: 'array', values: columnSchema(element, own), decode: decodeAll }
 }

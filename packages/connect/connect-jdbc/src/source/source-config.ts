@@ -31,7 +31,7 @@ export const SOURCE_KEYS = {
   'timestamp.delay.interval.ms': {
     type: 'LONG',
     default: 0,
-    least: 0,
+    min: 0,
     group: 'Mode',
     doc: 'Read rows only when their timestamp is at least this old. Set it higher than the duration of the longest transaction, because rows that are committed later than others may have an earlier timestamp.',
   },
@@ -87,14 +87,14 @@ export const SOURCE_KEYS = {
   'table.poll.interval.ms': {
     type: 'LONG',
     default: 60_000,
-    least: 1,
+    min: 1,
     group: 'Connector',
     doc: 'How often the connector checks for new tables.',
   },
   'poll.interval.ms': {
     type: 'INT',
     default: 5_000,
-    least: 0,
+    min: 0,
     importance: 'HIGH',
     group: 'Connector',
     doc: 'The time between two polls of a table.',
@@ -102,7 +102,7 @@ export const SOURCE_KEYS = {
   'batch.max.rows': {
     type: 'INT',
     default: 1_000,
-    least: 1,
+    min: 1,
     group: 'Connector',
     doc: 'How many rows are read at once.',
   },
@@ -159,36 +159,36 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
   'catalog.pattern': 'name the database in connection.url',
 }
 
-export function readsTimes({ mode }: SourceConfig): boolean {
+export function isTimestampMode({ mode }: SourceConfig): boolean {
   return mode.startsWith('timestamp')
 }
 
-export function readsNumbers({ mode }: SourceConfig): boolean {
+export function isIncrementingMode({ mode }: SourceConfig): boolean {
   return mode.endsWith('incrementing')
 }
 
 export function sourceProblems(config: SourceConfig, properties: Properties): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [...connectionProblems(config)]
   const problem = (key: string, message: string): void => void problems.push({ key, message })
-  if (readsTimes(config) && config['timestamp.column.name'].length === 0)
+  if (isTimestampMode(config) && config['timestamp.column.name'].length === 0)
     problem('timestamp.column.name', `mode=${config.mode} needs timestamp.column.name.`)
   const lists = ['table.whitelist', 'table.blacklist', 'table.include.list', 'table.exclude.list'] as const
   const isSet = (key: (typeof lists)[number]): boolean => config[key].length > 0
   if (config.query !== '' && lists.some(isSet)) problem('query', 'query cannot be combined with lists of tables.')
-  if (config.query !== '' && readsNumbers(config) && config['incrementing.column.name'] === '')
+  if (config.query !== '' && isIncrementingMode(config) && config['incrementing.column.name'] === '')
     problem('incrementing.column.name', `mode=${config.mode} with a query needs incrementing.column.name.`)
   if (isSet('table.whitelist') && isSet('table.blacklist'))
     problem('table.blacklist', 'table.whitelist and table.blacklist cannot be combined.')
   for (const key of ['table.include.list', 'table.exclude.list'] as const)
     for (const pattern of config[key])
-      if (patternOf(pattern) === null) problem(key, `"${pattern}" is not a valid regular expression.`)
+      if (tryParseRegex(pattern) === null) problem(key, `"${pattern}" is not a valid regular expression.`)
   for (const [key, fix] of Object.entries(UNSUPPORTED))
     if ((properties[key] ?? '').trim() !== '') problem(key, `This connector does not support ${key}: ${fix}.`)
   return problems
 }
 
 /** Null if it is not a regular expression. */
-export function patternOf(text: string): RegExp | null {
+export function tryParseRegex(text: string): RegExp | null {
   try {
     return new RegExp(`^(?:${text})$`, 'i')
   } catch {

@@ -14,7 +14,7 @@ export interface Verdict {
   readonly landmarks: Landmarks
 }
 
-export interface Checked {
+export interface CheckContext {
   readonly identity: string | null
   readonly rows: RowFinder
   /** The position is only a number. */
@@ -46,13 +46,13 @@ export function landmarksAfter(landmarks: Landmarks, before: Landmark | null, la
 }
 
 /** Checks whether the position is valid in the table that currently has the name. If in doubt, rows are read again. */
-export async function checkTable(landmarks: Landmarks, checked: Checked): Promise<Verdict> {
+export async function checkTable(landmarks: Landmarks, checked: CheckContext): Promise<Verdict> {
   const { identity, rows, isCounted, current } = checked
   const { first, last, earlier } = landmarks
   const valid: Verdict = { goOn: 'position', landmarks: { ...(current?.last ? current : landmarks), identity } }
   // A position without landmarks applies to the current table.
   if (first === null || last === null) return valid
-  const anew: Verdict = { goOn: 'beginning', landmarks: { ...NO_LANDMARKS, identity } }
+  const fromStart: Verdict = { goOn: 'beginning', landmarks: { ...NO_LANDMARKS, identity } }
   const behind = (row: Landmark): Verdict => ({
     goOn: 'landmark',
     landmarks: { identity, first, last: row, earlier: [] },
@@ -60,15 +60,15 @@ export async function checkTable(landmarks: Landmarks, checked: Checked): Promis
   if (identity !== landmarks.identity) {
     if (await rows.has(last)) return valid
     const unchanged = await firstUnchanged(earlier, rows)
-    return unchanged === null ? anew : behind(unchanged)
+    return unchanged === null ? fromStart : behind(unchanged)
   }
   const highest = isCounted ? await rows.edge('last', 'all') : last
-  if (highest === null) return anew
+  if (highest === null) return fromStart
   if (wholeOf(highest) >= wholeOf(last)) return valid
   // The last rows are gone, and their numbers may be used again. If the table begins as low with other rows, it was emptied.
   const lowest = await rows.edge('first', 'all')
   const isRefilled = wholeOf(lowest) <= wholeOf(first) && (await firstUnchanged([first, ...earlier], rows)) === null
-  return isRefilled ? anew : behind(highest)
+  return isRefilled ? fromStart : behind(highest)
 }
 
 async function firstUnchanged(landmarks: readonly Landmark[], rows: RowFinder): Promise<Landmark | null> {

@@ -10,12 +10,12 @@ import {
   type Selection,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
-import { dateTimeText, type Moment, parseDateTime } from '../times.ts'
-import { digestOf, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
-import { type Markers, markersOf } from './markers.ts'
-import { BEGINNING, offsetOf, partitionOf, type Position, type Start } from './position.ts'
-import { type RowSchema, momentOf, rowSchema } from './row-schema.ts'
-import { readsTimes, type SourceConfig } from './source-config.ts'
+import { dateTimeText, type Instant, parseDateTime } from '../times.ts'
+import { rowDigest, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
+import { type OffsetColumns, findOffsetColumns } from './offset-columns.ts'
+import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
+import { type RowSchema, toInstant, rowSchema } from './row-schema.ts'
+import { isTimestampMode, type SourceConfig } from './source-config.ts'
 import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
 
 /** A row with what its position depends on, as the database has written it. */
@@ -28,7 +28,7 @@ interface Row {
 /** A table as one query finds it. */
 interface Version {
   readonly columns: readonly Column[]
-  readonly markers: Markers
+  readonly offsetColumns: OffsetColumns
 }
 
 const SLOW_LOOKUP_MS = 1_000
@@ -72,12 +72,12 @@ export class TableReader {
     const columns = await database.describe(selection)
     if (columns === null) return null
     this.seen = { columns, identity: isTable(selection) ? await database.identity(selection) : null }
-    const version = { columns, markers: markersOf(columns, this.config, this.name) }
+    const version = { columns, offsetColumns: findOffsetColumns(columns, this.config, this.name) }
     const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
-    const dataOf = rowSchema(isTable(selection) ? selection.name : null, columns, this.config)
-    return this.records(pages, dataOf, { ...version, moved, database })
+    const toData = rowSchema(isTable(selection) ? selection.name : null, columns, this.config)
+    return this.records(pages, toData, { ...version, moved, database })
   }
 
   /** Whether the table was dropped or replaced since the last query began. */
@@ -97,11 +97,11 @@ export class TableReader {
 
   /** The source partition and the position at which the table begins, so that a restart before the first row resumes there. */
   get start(): SourcePosition {
-    return { sourcePartition: partitionOf(this.selection, false), sourceOffset: this.offset }
+    return { sourcePartition: toSourcePartition(this.selection, false), sourceOffset: this.offset }
   }
 
   private get offset(): SourceMap {
-    return { ...offsetOf(this.position), ...this.landmarksOffset }
+    return { ...toOffset(this.position), ...this.landmarksOffset }
   }
 
   /** A query has no identity, and the mode `bulk` no position. */
@@ -117,7 +117,7 @@ export class TableReader {
   /** Moves the position back if it is not valid in this table. Returns the offset if that has changed. */
   private async check(database: Database, version: Version): Promise<readonly SourcePosition[]> {
     const { selection, hasLandmarks } = this
-    const { columns, markers } = version
+    const { columns, offsetColumns } = version
     const rows = this.finder(database, version)
     const current = hasLandmarks ? await this.lookUp(rows) : null
     // Only now, because the queries before have waited for a migration that holds the table.
@@ -125,8 +125,8 @@ export class TableReader {
     this.seen = { columns, identity }
     if (!hasLandmarks) return []
     const before = this.offset
-    const isCounted = markers.times.length === 0
-    this.follow(await checkTable(this.landmarks, { identity, isCounted, rows, current }), markers)
+    const isCounted = offsetColumns.times.length === 0
+    this.follow(await checkTable(this.landmarks, { identity, isCounted, rows, current }), offsetColumns)
     return isDeepStrictEqual(before, this.offset) ? [] : [this.start]
   }
 
@@ -138,19 +138,25 @@ export class TableReader {
     if (!this.hasLandmarks || !isTable(this.selection)) return false
     const identity = await database.identity(this.selection)
     if (identity === checked.identity) return false
-    const { markers } = version
+    const { offsetColumns } = version
     const rows = this.finder(database, version)
-    const verdict = await checkTable(checked, { identity, isCounted: markers.times.length === 0, rows, current: null })
+    const verdict = await checkTable(checked, {
+      identity,
+      isCounted: offsetColumns.times.length === 0,
+      rows,
+      current: null,
+    })
     if (verdict.goOn === 'position') return false
-    this.follow(verdict, markers)
+    this.follow(verdict, offsetColumns)
     return true
   }
 
-  private follow({ goOn, landmarks }: Verdict, markers: Markers): void {
+  private follow({ goOn, landmarks }: Verdict, offsetColumns: OffsetColumns): void {
     this.mark(landmarks)
-    if (goOn === 'landmark') this.position = positionAt(landmarks.last as Landmark, zoneOf(markers, this.config))
+    if (goOn === 'landmark')
+      this.position = positionAt(landmarks.last as Landmark, comparisonZone(offsetColumns, this.config))
     if (goOn === 'beginning') {
-      const ms = readsTimes(this.config) ? (this.config['timestamp.initial'] ?? -1) : -1
+      const ms = isTimestampMode(this.config) ? (this.config['timestamp.initial'] ?? -1) : -1
       this.position = ms === -1 ? BEGINNING : { number: null, time: { ms, nanos: 0 } }
       this.context.log.warn({ table: this.name }, 'table was replaced or emptied, and is read from its beginning')
     }
@@ -166,11 +172,11 @@ export class TableReader {
     return found
   }
 
-  private finder(database: Database, { columns, markers }: Version): RowFinder {
-    const { number, time, order, select } = expressionsOf(database, this.selection, { columns, markers })
+  private finder(database: Database, { columns, offsetColumns }: Version): RowFinder {
+    const { number, time, order, select } = buildExpressions(database, this.selection, { columns, offsetColumns })
     const find = async (rest: string, isWanted: (one: Landmark) => boolean = () => true): Promise<Landmark | null> => {
       const landmark = (values: readonly ReadValue[]): Landmark =>
-        landmarkOf(rowOf(values, columns.length, markers), columns)
+        toLandmark(toRow(values, columns.length, offsetColumns), columns)
       let found: Landmark | null = null
       // Aborting a query would close a connection to MySQL.
       for await (const page of database.read({ sql: `${select} ${rest}`, columns, pageRows: 100 }))
@@ -181,7 +187,7 @@ export class TableReader {
     return {
       edge: async (end, among, skipped = 0) => {
         if (among === 'read' && this.position.number === null && this.position.time === null) return null
-        const unread = among === 'read' ? this.knownRows(number, time, markers) : []
+        const unread = among === 'read' ? this.knownRows(number, time, offsetColumns) : []
         const conditions = [...order.map((one) => `${one} IS NOT NULL`), ...unread.map((one) => `NOT (${one})`)]
         const sorted = order.map((one) => (end === 'last' ? `${one} DESC` : one))
         return find(`WHERE ${conditions.join(' AND ')} ORDER BY ${sorted.join()} LIMIT 1 OFFSET ${skipped}`)
@@ -198,11 +204,11 @@ export class TableReader {
   }
 
   /** Rows with a timestamp far in the future wait until it has passed. Usually the column holds local times. */
-  private async lookAhead(database: Database, time: string, markers: Markers): Promise<void> {
+  private async lookAhead(database: Database, time: string, offsetColumns: OffsetColumns): Promise<void> {
     if (Date.now() < this.hintDueMs) return
     this.hintDueMs = Date.now() + HINT_INTERVAL_MS
-    const zone = zoneOf(markers, this.config)
-    const { ms } = parseDateTime(await database.now()) as Moment
+    const zone = comparisonZone(offsetColumns, this.config)
+    const { ms } = parseDateTime(await database.now()) as Instant
     const text = dateTimeText({ ms: ms + CLOCK_DIFFERENCE_MS, nanos: 0 }, zone)
     const sql = `SELECT ${time} AS millrace_0 FROM ${fromSql(database, this.selection)} WHERE ${time} > '${text}' LIMIT 1`
     this.lastHint = null
@@ -213,12 +219,17 @@ export class TableReader {
 
   private async *records(
     pages: AsyncIterable<readonly (readonly ReadValue[])[]>,
-    dataOf: RowSchema,
-    { columns, markers, moved, database }: Version & { readonly moved: readonly SourcePosition[]; database: Database },
+    toData: RowSchema,
+    {
+      columns,
+      offsetColumns,
+      moved,
+      database,
+    }: Version & { readonly moved: readonly SourcePosition[]; database: Database },
   ): AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> {
     if (moved.length > 0) yield moved
     const checked = this.landmarks
-    const zone = zoneOf(markers, this.config)
+    const zone = comparisonZone(offsetColumns, this.config)
     /** Only the next row shows whether a row is the last one with its timestamp. */
     let held: Row | null = null
     /** The row at the position. */
@@ -229,17 +240,19 @@ export class TableReader {
       if (row === null) return []
       // A digest of every row would cost too much: those at the end of each page are enough.
       if (this.hasLandmarks && (at === 0 || this.landmarks.first === null))
-        this.mark(landmarksAfter(this.landmarks, passed && landmarkOf(passed, columns), landmarkOf(row, columns)))
+        this.mark(landmarksAfter(this.landmarks, passed && toLandmark(passed, columns), toLandmark(row, columns)))
       // Rows that share a timestamp are read again together, unless an incrementing column distinguishes them.
-      if (markers.number !== null || next?.time !== row.time || next === null) {
+      if (offsetColumns.number !== null || next?.time !== row.time || next === null) {
         this.position = positionAt(row, zone)
         passed = row
       }
-      return [this.record(dataOf, row)]
+      return [this.record(toData, row)]
     }
     for await (const page of pages)
-      yield this.atomically(() => page.flatMap((values, at) => released(rowOf(values, columns.length, markers), at)))
-    const isMovedBack = held !== null && (await this.recheck(database, { columns, markers }, checked))
+      yield this.atomically(() =>
+        page.flatMap((values, at) => released(toRow(values, columns.length, offsetColumns), at)),
+      )
+    const isMovedBack = held !== null && (await this.recheck(database, { columns, offsetColumns }, checked))
     yield isMovedBack ? [this.start] : this.atomically(() => released(null))
   }
 
@@ -256,13 +269,13 @@ export class TableReader {
   }
 
   /** Only the position, if the row is skipped. */
-  private record(dataOf: RowSchema, { values }: Row): SourceRecord | SourcePosition {
+  private record(toData: RowSchema, { values }: Row): SourceRecord | SourcePosition {
     const { mode, 'topic.prefix': prefix } = this.config
     const topic = isTable(this.selection) ? prefix + this.selection.name : prefix
-    const sourcePartition = partitionOf(this.selection, mode === 'bulk')
+    const sourcePartition = toSourcePartition(this.selection, mode === 'bulk')
     const sourceOffset = mode === 'bulk' ? {} : this.offset
     try {
-      return { topic, value: dataOf(values), sourcePartition, sourceOffset }
+      return { topic, value: toData(values), sourcePartition, sourceOffset }
     } catch (error) {
       this.context.reject({ sourcePartition, sourceOffset }, error)
       return { sourcePartition, sourceOffset }
@@ -270,11 +283,14 @@ export class TableReader {
   }
 
   private async sql(database: Database, version: Version): Promise<string> {
-    const { markers } = version
-    const { number, time, order, select } = expressionsOf(database, this.selection, version)
-    if (time !== null && markers.times.every(({ kind }) => kind !== 'date'))
-      await this.lookAhead(database, time, markers)
-    const conditions = [...(await this.lateRows(database, time, markers)), ...this.knownRows(number, time, markers)]
+    const { offsetColumns } = version
+    const { number, time, order, select } = buildExpressions(database, this.selection, version)
+    if (time !== null && offsetColumns.times.every(({ kind }) => kind !== 'date'))
+      await this.lookAhead(database, time, offsetColumns)
+    const conditions = [
+      ...(await this.lateRows(database, time, offsetColumns)),
+      ...this.knownRows(number, time, offsetColumns),
+    ]
     return [
       select,
       ...(conditions.length > 0 ? [`WHERE ${conditions.join(' AND ')}`] : []),
@@ -284,18 +300,22 @@ export class TableReader {
   }
 
   /** Excludes rows whose timestamp has not passed yet at the precision of the column: others may still get the same timestamp. */
-  private async lateRows(database: Database, time: string | null, markers: Markers): Promise<readonly string[]> {
+  private async lateRows(
+    database: Database,
+    time: string | null,
+    offsetColumns: OffsetColumns,
+  ): Promise<readonly string[]> {
     if (time === null) return []
-    const now = parseDateTime(await database.now()) as Moment
+    const now = parseDateTime(await database.now()) as Instant
     const end = { ms: now.ms - this.config['timestamp.delay.interval.ms'], nanos: now.nanos }
-    const text = dateTimeText(end, zoneOf(markers, this.config))
-    const digits = Math.min(...markers.times.map(({ kind, scale = 6 }) => (kind === 'date' ? -9 : scale)))
+    const text = dateTimeText(end, comparisonZone(offsetColumns, this.config))
+    const digits = Math.min(...offsetColumns.times.map(({ kind, scale = 6 }) => (kind === 'date' ? -9 : scale)))
     return [`${time} < '${text.slice(0, digits > 0 ? 20 + digits : 19 + Math.min(digits, 0))}'`]
   }
 
-  private knownRows(number: string | null, time: string | null, markers: Markers): readonly string[] {
+  private knownRows(number: string | null, time: string | null, offsetColumns: OffsetColumns): readonly string[] {
     const last = this.position
-    const after = last.time === null ? null : `'${dateTimeText(last.time, zoneOf(markers, this.config))}'`
+    const after = last.time === null ? null : `'${dateTimeText(last.time, comparisonZone(offsetColumns, this.config))}'`
     if (number !== null && last.number !== null && time !== null && after !== null)
       return [`(${time} > ${after} OR (${time} = ${after} AND ${number} > ${last.number}))`]
     if (time !== null) return after === null ? [] : [`${time} > ${after}`]
@@ -307,9 +327,9 @@ export class TableReader {
 const TEXT: Column = { name: '', kind: 'text', type: 'text', isOptional: true, isAutomatic: false }
 
 /** The SQL for the columns of the mode, and a query for all rows, which has them after the other columns. */
-function expressionsOf(database: Database, selection: Selection, { columns, markers }: Version) {
-  const number = markers.number === null ? null : database.quote(markers.number.name)
-  const times = markers.times.map((column) => database.timeExpression(column))
+function buildExpressions(database: Database, selection: Selection, { columns, offsetColumns }: Version) {
+  const number = offsetColumns.number === null ? null : database.quote(offsetColumns.number.name)
+  const times = offsetColumns.times.map((column) => database.timeExpression(column))
   const time = times.length > 1 ? `COALESCE(${times.join()})` : (times[0] ?? null)
   const order = [time, number].flatMap((expression) => expression ?? [])
   // The aliases must not shadow the columns that the conditions refer to.
@@ -320,20 +340,20 @@ function expressionsOf(database: Database, selection: Selection, { columns, mark
 }
 
 function positionAt({ number, time }: Pick<Row, 'number' | 'time'>, zone: string): Position {
-  return { number, time: time === null ? null : momentOf(time, zone) }
+  return { number, time: time === null ? null : toInstant(time, zone) }
 }
 
-function landmarkOf({ number, time, values }: Row, columns: readonly Column[]): Landmark {
-  return { number, time, digest: digestOf(columns, values) }
+function toLandmark({ number, time, values }: Row, columns: readonly Column[]): Landmark {
+  return { number, time, digest: rowDigest(columns, values) }
 }
 
-function rowOf(values: readonly ReadValue[], width: number, { number, times }: Markers): Row {
+function toRow(values: readonly ReadValue[], width: number, { number, times }: OffsetColumns): Row {
   const more = values.slice(width) as readonly (string | null)[]
   const time = times.length > 0 ? (more[0] ?? null) : null
   return { values: values.slice(0, width), time, number: number === null ? null : (more.at(-1) ?? null) }
 }
 
 /** Columns with a time zone are compared in UTC. */
-function zoneOf({ times: [first] }: Markers, config: SourceConfig): string {
+function comparisonZone({ times: [first] }: OffsetColumns, config: SourceConfig): string {
   return first?.kind === 'instant' ? 'UTC' : config['db.timezone']
 }

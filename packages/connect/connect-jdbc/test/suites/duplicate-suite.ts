@@ -1,8 +1,8 @@
 import { type RecordToPut, runSink } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { jdbcSink } from '../../src/index.ts'
-import { Folders, foldersSql } from './folders.ts'
-import { type Place, sinkWith } from './place.ts'
+import { Categories, categoriesSql } from './categories.ts'
+import { type TestDatabase, sinkWith } from './place.ts'
 
 /** The records from an offset on, all with the same timestamp. */
 function from(first: number, records: readonly RecordToPut[]): readonly RecordToPut[] {
@@ -19,62 +19,63 @@ function withSource(record: RecordToPut | undefined, fields: object): RecordToPu
   }
 }
 
-/** How the sink tells records that come again from new ones. */
-export function describeDuplicates(open: () => Promise<Place>): void {
-  let place: Place
+/** How the sink distinguishes redelivered records from new ones. */
+export function describeDuplicates(open: () => Promise<TestDatabase>): void {
+  let database: TestDatabase
   beforeAll(async () => {
-    place = await open()
+    database = await open()
   })
   afterAll(async () => {
-    await place?.[Symbol.asyncDispose]()
+    await database?.[Symbol.asyncDispose]()
   })
 
   const config = (mode = 'upsert') => ({
-    'connection.url': place.url,
+    'connection.url': database.url,
     'insert.mode': mode,
     'pk.mode': 'record_key',
     'delete.enabled': 'true',
   })
-  const create = async (table: string, ids: readonly number[]): Promise<Folders> => {
+  const create = async (table: string, ids: readonly number[]): Promise<Categories> => {
     // A constraint that refuses a repetition would hide it.
-    await place.ask(foldersSql(table).replaceAll(/ NOT NULL( UNIQUE)?/g, ''))
-    const folders = new Folders(table)
-    for (const id of ids) folders.insert(id, null)
-    return folders
+    await database.query(categoriesSql(table).replaceAll(/ NOT NULL( UNIQUE)?/g, ''))
+    const categories = new Categories(table)
+    for (const id of ids) categories.insert(id, null)
+    return categories
   }
-  const rowsOf = (table: string) => place.ask(`SELECT * FROM ${table} ORDER BY id`)
+  const rowsOf = (table: string) => database.query(`SELECT * FROM ${table} ORDER BY id`)
 
   describe('the progress of the sink', () => {
     it('includes a transaction that the former task commits late', async () => {
-      const folders = await create('late_commit', [1, 2])
+      const categories = await create('late_commit', [1, 2])
       const [checked, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
       let certainty = async (): Promise<void> => undefined
       await using former = await runSink(sinkWith({ certainty: () => certainty() }), config())
-      await former.put(from(0, folders.records.splice(0)))
-      folders.delete(1)
-      folders.insert(1, null)
-      folders.update(2, { parent: 1 })
+      await former.put(from(0, categories.records.splice(0)))
+      categories.delete(1)
+      categories.insert(1, null)
+      categories.update(2, { parent: 1 })
       certainty = () => (checked.resolve(), resumed.promise)
-      const late = former.put(from(2, folders.records))
+      const late = former.put(from(2, categories.records))
       await checked.promise
       await using next = await runSink(jdbcSink, config())
-      const again = next.put(from(2, folders.records))
-      const locks = place.url.startsWith('jdbc:postgresql')
+      const again = next.put(from(2, categories.records))
+      const locks = database.url.startsWith('jdbc:postgresql')
         ? 'SELECT 1 FROM pg_locks WHERE NOT granted'
         : "SELECT 1 FROM information_schema.processlist WHERE info LIKE 'INSERT%millrace_sink_progress%'"
-      const waits = async () => (place.url.startsWith('jdbc:sqlite') ? next.told.statuses : await place.ask(locks))
+      const waits = async () =>
+        database.url.startsWith('jdbc:sqlite') ? next.reports.statuses : await database.query(locks)
       await expect.poll(waits).not.toEqual([])
       resumed.resolve()
       await Promise.all([late, again])
-      expect(await rowsOf('late_commit')).toEqual(folders.expected)
+      expect(await rowsOf('late_commit')).toEqual(categories.expected)
     })
 
     it('goes back with a partition that is truncated, whatever timestamps the new records have', async () => {
-      const folders = await create('cut_off', [1, 2, 3, 4, 5])
+      const categories = await create('cut_off', [1, 2, 3, 4, 5])
       await using run = await runSink(jdbcSink, config())
-      await run.put(from(0, folders.records.slice(0, 3)))
-      await run.put(from(1, folders.records.slice(3)))
-      expect(await rowsOf('cut_off')).toEqual(folders.expected)
+      await run.put(from(0, categories.records.slice(0, 3)))
+      await run.put(from(1, categories.records.slice(3)))
+      expect(await rowsOf('cut_off')).toEqual(categories.expected)
     })
 
     it('does not take new records for those that had their offsets before a restore', async () => {
@@ -131,14 +132,14 @@ export function describeDuplicates(open: () => Promise<Place>): void {
 
     it.each(['creation', 'deletion'])('completes a key change whose %s was stored before a crash', async (half) => {
       const table = `only_${half}`
-      const folders = await create(table, [1])
-      folders.move(1, 2)
-      folders.insert(1, null)
-      const [first, deletion, tombstone, moved, reused] = from(0, folders.records) as RecordToPut[]
-      const event = { ...(moved?.value.value as object), after: folders.rows.get(2) }
+      const categories = await create(table, [1])
+      categories.move(1, 2)
+      categories.insert(1, null)
+      const [first, deletion, tombstone, moved, reused] = from(0, categories.records) as RecordToPut[]
+      const event = { ...(moved?.value.value as object), after: categories.rows.get(2) }
       const creation = { ...moved, partition: 1, value: { ...moved?.value, value: event } }
       const others = half === 'creation' ? [deletion, tombstone] : [deletion, tombstone, reused]
-      if (half === 'creation') folders.rows.delete(1)
+      if (half === 'creation') categories.rows.delete(1)
       for (const records of [
         [first, ...(half === 'creation' ? [creation] : others)],
         half === 'creation' ? [...others, creation] : [creation, ...others],
@@ -146,7 +147,7 @@ export function describeDuplicates(open: () => Promise<Place>): void {
         await using run = await runSink(jdbcSink, config(), { topics: { [table]: { id: 'a', partitions: 2 } } })
         await run.put(records as RecordToPut[])
       }
-      expect(await rowsOf(table)).toEqual(folders.expected)
+      expect(await rowsOf(table)).toEqual(categories.expected)
     })
   })
 }

@@ -2,13 +2,13 @@ import { DECIMAL, runSink, runSource, type Schema, type SourceRun, TIMESTAMP } f
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { jdbcSink, jdbcSource } from '../../src/index.ts'
 import { TableReader } from '../../src/source/table-reader.ts'
-import { keyed, type Place, struct, TEXT } from './place.ts'
+import { keyed, type TestDatabase, struct, TEXT } from './place.ts'
 
 type Settings = Readonly<Record<string, string>>
 
-const MOMENT: Schema = { type: 'int64', name: TIMESTAMP }
+const INSTANT: Schema = { type: 'int64', name: TIMESTAMP }
 const WIDE = struct({
-  due: MOMENT,
+  due: INSTANT,
   total: { type: 'float64' },
   price: { type: 'bytes', name: DECIMAL, parameters: { scale: '4' } },
   amount: { type: 'int64' },
@@ -18,37 +18,37 @@ const FITTING = { due: Date.UTC(2024, 1, 12), total: 0.1, price: '1.5000', amoun
 const WIDER = { due: FITTING.due + 36_672_125, total: 1234567.89, price: '1.2345', amount: 2 ** 40, name: 'abcdef' }
 
 /** What both connectors must do when tables are altered, swapped, emptied or created again. */
-export function describeMigrations(open: () => Promise<Place>): void {
-  let place: Place
+export function describeMigrations(open: () => Promise<TestDatabase>): void {
+  let database: TestDatabase
   beforeAll(async () => {
-    place = await open()
+    database = await open()
   })
   afterAll(async () => {
-    await place?.[Symbol.asyncDispose]()
+    await database?.[Symbol.asyncDispose]()
   })
-  const ask = async (...statements: readonly string[]): Promise<void> => {
-    for (const statement of statements) await place.ask(statement)
+  const query = async (...statements: readonly string[]): Promise<void> => {
+    for (const statement of statements) await database.query(statement)
   }
-  const isSqlite = (): boolean => place.url.includes('sqlite')
+  const isSqlite = (): boolean => database.url.includes('sqlite')
 
   describe('the sink under migrations', () => {
     const start = (more: Settings = {}) =>
-      runSink(jdbcSink, { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key', ...more })
+      runSink(jdbcSink, { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key', ...more })
     const narrow = (table: string) =>
-      ask(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, due DATE, total FLOAT(20), price DECIMAL(5,2),
+      query(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, due DATE, total FLOAT(20), price DECIMAL(5,2),
         amount INTEGER, name VARCHAR(3) NOT NULL DEFAULT 'x')`)
     const expectWhole = async (table: string): Promise<void> => {
-      const [row] = await place.ask(`SELECT * FROM ${table} WHERE id = 2`)
+      const [row] = await database.query(`SELECT * FROM ${table} WHERE id = 2`)
       expect(row).toMatchObject({ total: '1234567.89', price: '1.2345', amount: String(2 ** 40), name: 'abcdef' })
       expect(row?.['due']).toMatch(/^2024-02-12 10:11:12\.125/)
     }
 
-    it('stores whole values in a wider table that has taken the place of its own', async () => {
+    it('stores whole values in a wider table that has replaced its own', async () => {
       await narrow('replaced')
       await using run = await start()
       await run.put([keyed('replaced', 1, { schema: WIDE, value: FITTING })])
-      await ask(
-        `CREATE TABLE wider (name VARCHAR(20), id INTEGER PRIMARY KEY, due ${place.timestamp}, total DOUBLE PRECISION, price DECIMAL(9,4), amount BIGINT)`,
+      await query(
+        `CREATE TABLE wider (name VARCHAR(20), id INTEGER PRIMARY KEY, due ${database.timestamp}, total DOUBLE PRECISION, price DECIMAL(9,4), amount BIGINT)`,
         'DROP TABLE replaced',
         'ALTER TABLE wider RENAME TO replaced',
       )
@@ -62,46 +62,46 @@ export function describeMigrations(open: () => Promise<Place>): void {
       await using run = await start({ 'auto.evolve': 'true', 'auto.create': 'true' })
       await run.put([FITTING, WIDER].map((value, at) => keyed('widened', at + 1, { schema: WIDE, value })))
       await expectWhole('widened')
-      await ask('INSERT INTO widened (id) VALUES (3)')
-      expect(await place.ask('SELECT name FROM widened WHERE id = 3')).toEqual([{ name: 'x' }])
-      await ask('DROP TABLE widened')
+      await query('INSERT INTO widened (id) VALUES (3)')
+      expect(await database.query('SELECT name FROM widened WHERE id = 3')).toEqual([{ name: 'x' }])
+      await query('DROP TABLE widened')
       await run.put([keyed('widened', 2, { schema: WIDE, value: WIDER })])
       await expectWhole('widened')
       expect(run.rejected).toEqual([])
     })
 
     it('stores numbers beyond 64 bits, in a wider column where that is needed', async () => {
-      await ask('CREATE TABLE huge (id INTEGER PRIMARY KEY, amount BIGINT, digits TEXT)')
+      await query('CREATE TABLE huge (id INTEGER PRIMARY KEY, amount BIGINT, digits TEXT)')
       const schema = struct({ amount: { type: 'float64' }, digits: { type: 'int64' } })
       await using run = await start({ 'auto.evolve': 'true' })
       await run.put([keyed('huge', 1, { schema, value: { amount: 1e20, digits: 1 } })])
       await run.put([keyed('huge', 2, { schema: null, value: { digits: 2n ** 64n - 1n } })])
-      expect(await place.ask('SELECT amount, digits FROM huge ORDER BY id')).toEqual([
+      expect(await database.query('SELECT amount, digits FROM huge ORDER BY id')).toEqual([
         { amount: String(1e20), digits: '1' },
         { amount: null, digits: '18446744073709551615' },
       ])
     })
 
     it('never makes null of NaN', async () => {
-      await ask('CREATE TABLE measured (id INTEGER PRIMARY KEY, total DOUBLE PRECISION)')
+      await query('CREATE TABLE measured (id INTEGER PRIMARY KEY, total DOUBLE PRECISION)')
       await using run = await start()
       await run.put([keyed('measured', 1, { schema: struct({ total: { type: 'float64' } }), value: { total: NaN } })])
-      expect(await place.ask('SELECT total FROM measured')).toEqual(
-        /mysql|mariadb/.test(place.url) ? [] : [{ total: 'NaN' }],
+      expect(await database.query('SELECT total FROM measured')).toEqual(
+        /mysql|mariadb/.test(database.url) ? [] : [{ total: 'NaN' }],
       )
     })
 
     it('writes by the table as it is after a migration that it has waited for', async (test) => {
-      test.skip(!place.url.includes('postgres'), 'only PostgreSQL lets a migration wait within a transaction')
+      test.skip(!database.url.includes('postgres'), 'only PostgreSQL lets a migration wait within a transaction')
       await narrow('awaited')
       await using run = await start()
       await run.put([keyed('awaited', 1, { schema: WIDE, value: FITTING })])
       const migration =
-        ask(`ALTER TABLE awaited ALTER due TYPE timestamp, ALTER total TYPE float8, ALTER price TYPE numeric,
+        query(`ALTER TABLE awaited ALTER due TYPE timestamp, ALTER total TYPE float8, ALTER price TYPE numeric,
         ALTER amount TYPE bigint, ALTER name TYPE text; DO $$ BEGIN
         WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.02); END LOOP; END $$`)
       const locks = `SELECT 1 FROM pg_locks WHERE relation = 'awaited'::regclass AND mode = 'AccessExclusiveLock'`
-      await expect.poll(() => place.ask(locks)).toHaveLength(1)
+      await expect.poll(() => database.query(locks)).toHaveLength(1)
       await run.put([keyed('awaited', 2, { schema: WIDE, value: WIDER })])
       await migration
       await expectWhole('awaited')
@@ -126,34 +126,34 @@ export function describeMigrations(open: () => Promise<Place>): void {
     it('rounds last digits and names their columns, but refuses a lost time of day, overflow and long text', async (test) => {
       test.skip(isSqlite(), 'its columns have no sizes')
       await narrow('rounded')
-      await ask(`ALTER TABLE rounded ADD COLUMN seen ${place.timestamp.replace(/(\(6\))?$/, '(0)')}`)
-      const schema = { ...WIDE, fields: [...(WIDE.fields ?? []), { name: 'seen', schema: MOMENT }] }
+      await query(`ALTER TABLE rounded ADD COLUMN seen ${database.timestamp.replace(/(\(6\))?$/, '(0)')}`)
+      const schema = { ...WIDE, fields: [...(WIDE.fields ?? []), { name: 'seen', schema: INSTANT }] }
       const digits = { ...FITTING, total: WIDER.total, price: WIDER.price, seen: WIDER.due }
       const others = [{}, { due: WIDER.due }, { price: '1234.5678' }, { total: 1e300 }, { name: 'abc  ' }, {}]
       await using run = await start()
       await run.put(others.map((other, id) => keyed('rounded', id, { schema, value: { ...digits, ...other } })))
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([1, 2, 3, 4])
       const row = { price: '1.23', seen: '2024-02-12 10:11:12' }
-      expect(await place.ask('SELECT price, seen FROM rounded')).toEqual([row, row])
-      expect(run.told.statuses[0]).toContain('rounds values of rounded.total, rounded.price, rounded.seen.')
+      expect(await database.query('SELECT price, seen FROM rounded')).toEqual([row, row])
+      expect(run.reports.statuses[0]).toContain('rounds values of rounded.total, rounded.price, rounded.seen.')
     })
 
     it('rounds in a column that auto.evolve cannot widen, but not in a key', async () => {
-      await ask('CREATE TABLE unwidened (id DECIMAL(5,2) PRIMARY KEY, price DECIMAL(5,2))')
-      if (place.url.includes('postgres')) await ask('CREATE VIEW in_the_way AS SELECT * FROM unwidened')
+      await query('CREATE TABLE unwidened (id DECIMAL(5,2) PRIMARY KEY, price DECIMAL(5,2))')
+      if (database.url.includes('postgres')) await query('CREATE VIEW in_the_way AS SELECT * FROM unwidened')
       const long = `1.${'1'.repeat(70)}`
       const schema = struct({ id: TEXT, price: TEXT })
       await using run = await start({ 'auto.evolve': 'true', 'pk.mode': 'record_value', 'pk.fields': 'id' })
       await run.put(['1', long].map((id) => ({ topic: 'unwidened', value: { schema, value: { id, price: long } } })))
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
-      expect(await place.ask('SELECT price FROM unwidened')).toEqual([{ price: expect.stringMatching(/^1\.11/) }])
-      expect(run.told.statuses[0]).toContain('rounds values of unwidened.price.')
+      expect(await database.query('SELECT price FROM unwidened')).toEqual([{ price: expect.stringMatching(/^1\.11/) }])
+      expect(run.reports.statuses[0]).toContain('rounds values of unwidened.price.')
     })
   })
 
   describe('the source under migrations', () => {
     const settings = (table: string, mode: string): Settings => ({
-      'connection.url': place.url,
+      'connection.url': database.url,
       'topic.prefix': '',
       'table.whitelist': table,
       'poll.interval.ms': '20',
@@ -162,12 +162,12 @@ export function describeMigrations(open: () => Promise<Place>): void {
       ...(mode.includes('timestamp') && { 'timestamp.column.name': 'at' }),
     })
     const insert = (table: string, name: string, ids: readonly number[]) =>
-      ask(
+      query(
         `INSERT INTO ${table} (id, name, at) VALUES ${ids.map((id) => `(${id}, '${name}${id}', '2024-02-12 10:00:0${id}')`).join()}`,
       )
     const create = async (table: string, name: string, ids: readonly number[]): Promise<void> => {
-      await ask(
-        `CREATE TABLE ${table} (id INTEGER NOT NULL PRIMARY KEY, name VARCHAR(20), at ${place.timestamp} NOT NULL)`,
+      await query(
+        `CREATE TABLE ${table} (id INTEGER NOT NULL PRIMARY KEY, name VARCHAR(20), at ${database.timestamp} NOT NULL)`,
       )
       await insert(table, name, ids)
     }
@@ -175,7 +175,7 @@ export function describeMigrations(open: () => Promise<Place>): void {
       (await run.take(count)).map(({ value }) => (value.value as { readonly name: string }).name)
 
     const rebuild = (table: string) =>
-      ask(isSqlite() ? 'VACUUM' : `${place.url.includes('postgres') ? 'VACUUM FULL' : 'OPTIMIZE TABLE'} ${table}`)
+      query(isSqlite() ? 'VACUUM' : `${database.url.includes('postgres') ? 'VACUUM FULL' : 'OPTIMIZE TABLE'} ${table}`)
     /** The names that a source reads after something was done while it was stopped, up to a row that is added last. */
     const readAfter = async (table: string, mode: string, work: () => Promise<void>): Promise<readonly unknown[]> => {
       await create(table, 'row', [1, 2, 3, 4])
@@ -199,24 +199,24 @@ export function describeMigrations(open: () => Promise<Place>): void {
         await create(table, 'old', [1, 2])
         const first = await runSource(jdbcSource, settings(table, mode))
         await first.take(2)
-        await ask(`DROP TABLE ${table}`)
+        await query(`DROP TABLE ${table}`)
         await create(table, 'new', [1, 2])
         expect(await names(first, 2)).toEqual(['new1', 'new2'])
         await first.commit()
         await first.stop()
-        await ask(`DROP TABLE ${table}`)
+        await query(`DROP TABLE ${table}`)
         await create(table, 'third', [1, 2, 3])
         await using second = await runSource(jdbcSource, settings(table, mode), { offsets: first.offsets })
         expect(await names(second, 3)).toEqual(['third1', 'third2', 'third3'])
       })
 
-      it('goes on in a copy with another column that was swapped in', async () => {
+      it('continues in a copy with another column that was swapped in', async () => {
         const table = named('swapped')
         await create(table, 'row', [1, 2])
         await using run = await runSource(jdbcSource, settings(table, mode))
         await run.take(2)
         await create(`${table}_copy`, 'row', [1, 2, 3])
-        await ask(
+        await query(
           `ALTER TABLE ${table}_copy ADD COLUMN more INTEGER`,
           `DROP TABLE ${table}`,
           `ALTER TABLE ${table}_copy RENAME TO ${table}`,
@@ -230,21 +230,21 @@ export function describeMigrations(open: () => Promise<Place>): void {
         ['old_deleted', 'DELETE FROM $ WHERE id < 3'],
       ])('reads nothing twice from a table that was rebuilt: %s', async (name, statement) => {
         const table = named(name)
-        const work = () => ask(statement.replace('$', table)).then(() => rebuild(table))
+        const work = () => query(statement.replace('$', table)).then(() => rebuild(table))
         expect(await readAfter(table, mode, work)).toEqual(['row9'])
       })
 
-      it('goes on behind the last unchanged row of a rebuilt table', async () => {
+      it('resumes after the last unchanged row of a rebuilt table', async () => {
         const table = named('diverged')
         const change = `UPDATE ${table} SET name = 'other', at = '2024-02-12 10:00:05' WHERE id = 4`
-        expect(await readAfter(table, mode, () => ask(change).then(() => rebuild(table)))).toEqual(['other', 'row9'])
+        expect(await readAfter(table, mode, () => query(change).then(() => rebuild(table)))).toEqual(['other', 'row9'])
       })
 
       // Both versions wrote exactly these offsets after the second row.
-      it('goes on at an offset of the releases bfbfe45b and 3521d7e3, and notices another table from then on', async () => {
+      it('resumes at an offset of the releases bfbfe45b and 3521d7e3, and notices another table from then on', async () => {
         const table = named('released')
         await create(table, 'row', [1, 2, 3])
-        const schema = isSqlite() ? '' : place.url.includes('postgres') ? 'public.' : 'test.'
+        const schema = isSqlite() ? '' : database.url.includes('postgres') ? 'public.' : 'test.'
         const sourceOffset = {
           ...(mode.includes('incrementing') && { incrementing: 2 }),
           ...(mode.includes('timestamp') && { timestamp: 1_707_732_002_000, timestamp_nanos: 0 }),
@@ -252,7 +252,7 @@ export function describeMigrations(open: () => Promise<Place>): void {
         const offsets = [{ sourcePartition: { protocol: '1', table: schema + table }, sourceOffset }]
         await using run = await runSource(jdbcSource, settings(table, mode), { offsets })
         expect(await names(run, 1)).toEqual(['row3'])
-        await ask(`DROP TABLE ${table}`)
+        await query(`DROP TABLE ${table}`)
         await create(table, 'new', [1])
         expect(await names(run, 1)).toEqual(['new1'])
       })
@@ -266,10 +266,10 @@ export function describeMigrations(open: () => Promise<Place>): void {
         expect(await names(run, 1)).toEqual([`row${id}`])
       }
       await run.take(3)
-      await ask(`UPDATE worked SET name = 'done'`)
+      await query(`UPDATE worked SET name = 'done'`)
       await expectNext(4)
       await expectNext(5)
-      await ask('DELETE FROM worked WHERE id = 5')
+      await query('DELETE FROM worked WHERE id = 5')
       await expect(run.take(1, 200)).rejects.toThrow('only 0 of 1')
       await expectNext(6)
       await rebuild('worked')
@@ -279,7 +279,7 @@ export function describeMigrations(open: () => Promise<Place>): void {
     it('finds its row among many with the same time in a rebuilt table', async () => {
       await create('digits', 'row', [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
       await create('tied', 'row', [1])
-      await ask(`INSERT INTO tied SELECT 10 + a.id + 10 * b.id + 100 * c.id + 1000 * d.id, 'tie', '2024-02-12 10:00:01'
+      await query(`INSERT INTO tied SELECT 10 + a.id + 10 * b.id + 100 * c.id + 1000 * d.id, 'tie', '2024-02-12 10:00:01'
         FROM digits a, digits b, digits c, digits d`)
       await using run = await runSource(jdbcSource, settings('tied', 'timestamp'))
       await run.take(10_001)
@@ -289,12 +289,12 @@ export function describeMigrations(open: () => Promise<Place>): void {
     })
 
     it('reads all of a table that a transaction has truncated and filled while the source waited', async (test) => {
-      test.skip(!place.url.includes('postgres'), 'only PostgreSQL truncates within a transaction')
+      test.skip(!database.url.includes('postgres'), 'only PostgreSQL truncates within a transaction')
       await create('reloaded', 'old', [1, 4])
       await using run = await runSource(jdbcSource, settings('reloaded', 'timestamp'))
       await run.take(2)
       const reading = names(run, 1)
-      await ask(`TRUNCATE reloaded; INSERT INTO reloaded VALUES (2, 'new2', '2024-02-12 10:00:02'), (5, 'new5', '2024-02-12 10:00:05');
+      await query(`TRUNCATE reloaded; INSERT INTO reloaded VALUES (2, 'new2', '2024-02-12 10:00:02'), (5, 'new5', '2024-02-12 10:00:05');
         DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.02); END LOOP; END $$`)
       expect(await reading).toEqual(['new2'])
     })
@@ -308,13 +308,13 @@ export function describeMigrations(open: () => Promise<Place>): void {
       read.mockImplementation(async function (this: TableReader, database) {
         read.mockRestore()
         const pages = await this.read(database)
-        await ask('ALTER TABLE raced RENAME TO outraced', 'ALTER TABLE racing RENAME TO raced')
+        await query('ALTER TABLE raced RENAME TO outraced', 'ALTER TABLE racing RENAME TO raced')
         return pages
       })
       expect(await names(run, 2)).toEqual(['new2', 'new5'])
     })
 
-    it('goes on when a table is dropped during a query, and created again while the error is examined', async () => {
+    it('continues when a table is dropped during a query, and created again while the error is examined', async () => {
       await create('flickering', 'old', [1, 2])
       await using run = await runSource(jdbcSource, settings('flickering', 'incrementing'))
       await run.take(2)
@@ -324,7 +324,7 @@ export function describeMigrations(open: () => Promise<Place>): void {
         const identity = database.identity.bind(database)
         let calls = 0
         vi.spyOn(database, 'identity').mockImplementation(async (table) => {
-          if (++calls === 2) await ask('DROP TABLE flickering')
+          if (++calls === 2) await query('DROP TABLE flickering')
           return identity(table)
         })
         return this.read(database)
@@ -344,15 +344,15 @@ export function describeMigrations(open: () => Promise<Place>): void {
 
     it('notices that a partitioned table was truncated', async (test) => {
       test.skip(isSqlite(), 'it has no partitions')
-      const table = `CREATE TABLE parted (id INTEGER NOT NULL PRIMARY KEY, name VARCHAR(20), at ${place.timestamp}) PARTITION BY HASH (id)`
-      if (!place.url.includes('postgres')) await ask(`${table} PARTITIONS 2`)
-      else await ask(table, 'CREATE TABLE parted_0 PARTITION OF parted FOR VALUES WITH (MODULUS 1, REMAINDER 0)')
+      const table = `CREATE TABLE parted (id INTEGER NOT NULL PRIMARY KEY, name VARCHAR(20), at ${database.timestamp}) PARTITION BY HASH (id)`
+      if (!database.url.includes('postgres')) await query(`${table} PARTITIONS 2`)
+      else await query(table, 'CREATE TABLE parted_0 PARTITION OF parted FOR VALUES WITH (MODULUS 1, REMAINDER 0)')
       await insert('parted', 'old', [1, 2])
       const first = await runSource(jdbcSource, settings('parted', 'incrementing'))
       await first.take(2)
       await first.commit()
       await first.stop()
-      await ask('TRUNCATE parted')
+      await query('TRUNCATE parted')
       await insert('parted', 'new', [1, 2, 3])
       await using second = await runSource(jdbcSource, settings('parted', 'incrementing'), { offsets: first.offsets })
       expect(await names(second, 1)).toEqual(['new1'])
@@ -363,7 +363,10 @@ export function describeMigrations(open: () => Promise<Place>): void {
       await create('begun', 'old', [1])
       const first = await runSource(jdbcSource, settings('begun', 'timestamp'))
       await first.take(1)
-      await ask('DROP TABLE begun', `CREATE TABLE begun (id INTEGER, name VARCHAR(20), at ${place.timestamp} NOT NULL)`)
+      await query(
+        'DROP TABLE begun',
+        `CREATE TABLE begun (id INTEGER, name VARCHAR(20), at ${database.timestamp} NOT NULL)`,
+      )
       const isAtBeginning = async (): Promise<boolean> => {
         await first.take(1, 50).catch(() => undefined)
         await first.commit()
@@ -380,10 +383,10 @@ export function describeMigrations(open: () => Promise<Place>): void {
       await create('refilled', 'old', [1, 2, 3, 4])
       await using run = await runSource(jdbcSource, settings('refilled', 'incrementing'))
       await run.take(4)
-      await ask(`UPDATE refilled SET name = 'changed'`, 'DELETE FROM refilled WHERE id = 1')
+      await query(`UPDATE refilled SET name = 'changed'`, 'DELETE FROM refilled WHERE id = 1')
       await insert('refilled', 'old', [5])
       expect(await names(run, 1)).toEqual(['old5'])
-      await ask('DELETE FROM refilled')
+      await query('DELETE FROM refilled')
       await insert('refilled', 'new', [1, 2])
       expect(await names(run, 2)).toEqual(['new1', 'new2'])
     })

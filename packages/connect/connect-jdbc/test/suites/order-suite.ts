@@ -2,8 +2,8 @@ import { type RecordToPut, runSink } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
 import { type Draw, drawOf } from '../../../connect/test/draw.ts'
 import { jdbcSink } from '../../src/index.ts'
-import { Folders, foldersSql } from './folders.ts'
-import { keyed, type Place, sinkWith, struct, TEXT } from './place.ts'
+import { Categories, categoriesSql } from './categories.ts'
+import { keyed, type TestDatabase, sinkWith, struct, TEXT } from './place.ts'
 
 const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
@@ -12,12 +12,12 @@ function inTopic(records: readonly RecordToPut[]): readonly RecordToPut[] {
   return records.map((record, offset) => ({ ...record, offset, timestamp: 1_000 + offset }))
 }
 
-/** What a source writes that crashes now and then, and goes on at an earlier change. */
-function withRepeats(folders: Folders, starts: readonly number[], draw: Draw): readonly RecordToPut[] {
+/** What a source writes that crashes now and then, and resumes at an earlier change. */
+function withRepeats(categories: Categories, starts: readonly number[], draw: Draw): readonly RecordToPut[] {
   const written: RecordToPut[] = []
   let reached = 0
-  for (let at = 0; at < folders.records.length;) {
-    written.push(folders.records[at++] as RecordToPut)
+  for (let at = 0; at < categories.records.length;) {
+    written.push(categories.records[at++] as RecordToPut)
     if (at <= reached) continue
     reached = at
     if (draw(1, 25) === 1) at = starts.findLast((start) => start <= reached - draw(1, 20)) ?? 0
@@ -26,42 +26,42 @@ function withRepeats(folders: Folders, starts: readonly number[], draw: Draw): r
 }
 
 /** What the sink must do with tables that notice the order of changes, and with records that come again. */
-export function describeOrder(open: () => Promise<Place>, seeds: number): void {
-  let place: Place
+export function describeOrder(open: () => Promise<TestDatabase>, seeds: number): void {
+  let database: TestDatabase
   beforeAll(async () => {
-    place = await open()
+    database = await open()
   })
   afterAll(async () => {
-    await place?.[Symbol.asyncDispose]()
+    await database?.[Symbol.asyncDispose]()
   })
 
   const config = (more: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> => ({
-    'connection.url': place.url,
+    'connection.url': database.url,
     'insert.mode': 'upsert',
     'pk.mode': 'record_key',
     'delete.enabled': 'true',
     'truncate.enabled': 'true',
     ...more,
   })
-  const create = async (table: string): Promise<Folders> => {
-    await place.ask(foldersSql(table))
-    return new Folders(table)
+  const create = async (table: string): Promise<Categories> => {
+    await database.query(categoriesSql(table))
+    return new Categories(table)
   }
-  const rowsOf = (table: string) => place.ask(`SELECT * FROM ${table} ORDER BY id`)
+  const rowsOf = (table: string) => database.query(`SELECT * FROM ${table} ORDER BY id`)
 
   describe('the order of the sink', () => {
     const all = Array.from({ length: seeds * inject('depth') }, (_, at) => FIRST_SEED + at)
     it.each(all)('gives the table of the source, whatever comes again after crashes (seed %i)', async (seed) => {
       const draw = drawOf(seed)
-      const folders = await create(`random_${seed}`)
+      const categories = await create(`random_${seed}`)
       const tables = new Map<RecordToPut | undefined, readonly object[]>()
       const starts = Array.from({ length: 200 }, () => {
-        const start = folders.records.length
-        folders.change(draw, { movesParents: !place.url.startsWith('jdbc:m') })
-        tables.set(folders.records.at(-1), folders.expected)
+        const start = categories.records.length
+        categories.change(draw, { movesParents: !database.url.startsWith('jdbc:m') })
+        tables.set(categories.records.at(-1), categories.expected)
         return start
       })
-      const written = withRepeats(folders, starts, draw)
+      const written = withRepeats(categories, starts, draw)
       const records = inTopic(written)
       const compare = async (last: RecordToPut | undefined): Promise<void> =>
         expect(await rowsOf(`random_${seed}`)).toEqual(tables.get(last))
@@ -79,128 +79,129 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
         await run.stop()
         expect(run.rejected.map(({ error }) => error.message)).toEqual([])
       }
-      expect(await rowsOf(`random_${seed}`)).toEqual(folders.expected)
+      expect(await rowsOf(`random_${seed}`)).toEqual(categories.expected)
     })
 
     it('keeps the rows below one that was moved before its parent was deleted', async () => {
-      const folders = await create('moved_first')
-      for (const [id, parent] of [null, null, 0, 2, 3].entries()) folders.insert(id, parent)
+      const categories = await create('moved_first')
+      for (const [id, parent] of [null, null, 0, 2, 3].entries()) categories.insert(id, parent)
       await using run = await runSink(jdbcSink, config())
-      await run.put(folders.records.splice(0))
-      folders.update(2, { parent: 1 })
-      folders.delete(0)
-      await run.put(folders.records)
-      expect(await rowsOf('moved_first')).toEqual(folders.expected)
+      await run.put(categories.records.splice(0))
+      categories.update(2, { parent: 1 })
+      categories.delete(0)
+      await run.put(categories.records)
+      expect(await rowsOf('moved_first')).toEqual(categories.expected)
     })
 
     it('passes over a repeated record that a later one replaces, also without a progress table', async () => {
-      const folders = await create('unnoted')
-      folders.insert(1, null)
-      folders.insert(2, 1)
-      folders.update(2, { name: 'taken' })
-      folders.move(2, 3)
-      folders.delete(3)
-      folders.delete(1)
-      folders.insert(4, null, 'taken')
+      const categories = await create('unnoted')
+      categories.insert(1, null)
+      categories.insert(2, 1)
+      categories.update(2, { name: 'taken' })
+      categories.move(2, 3)
+      categories.delete(3)
+      categories.delete(1)
+      categories.insert(4, null, 'taken')
       await using run = await runSink(jdbcSink, config({ 'progress.table': '' }))
-      for (const from of [0, 1, 2, 3]) await run.put(folders.records.slice(from))
+      for (const from of [0, 1, 2, 3]) await run.put(categories.records.slice(from))
       expect(run.rejected).toEqual([])
-      expect(await rowsOf('unnoted')).toEqual(folders.expected)
+      expect(await rowsOf('unnoted')).toEqual(categories.expected)
     })
 
     it('stores rows that come before their parents in a batch, and rejects one that has none', async () => {
-      const folders = await create('backwards')
-      for (const id of [4, 3, 2]) folders.insert(id, id - 1)
-      folders.insert(9, 8)
-      folders.insert(1, null)
-      folders.rows.delete(9)
+      const categories = await create('backwards')
+      for (const id of [4, 3, 2]) categories.insert(id, id - 1)
+      categories.insert(9, 8)
+      categories.insert(1, null)
+      categories.rows.delete(9)
       await using run = await runSink(jdbcSink, config())
-      await run.put(folders.records)
+      await run.put(categories.records)
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([3])
-      expect(await rowsOf('backwards')).toEqual(folders.expected)
+      expect(await rowsOf('backwards')).toEqual(categories.expected)
     })
 
     it('writes everything again when a user has reset its offsets', async () => {
-      const folders = await create('reset_by_user')
-      for (const id of [1, 2]) folders.insert(id, null)
+      const categories = await create('reset_by_user')
+      for (const id of [1, 2]) categories.insert(id, null)
       for (let round = 0; round < 2; round++) {
-        await place.ask('DELETE FROM reset_by_user')
+        await database.query('DELETE FROM reset_by_user')
         await using run = await runSink(jdbcSink, config())
-        await run.put(inTopic(folders.records))
+        await run.put(inTopic(categories.records))
         await run.flush()
-        expect(await rowsOf('reset_by_user')).toEqual(folders.expected)
+        expect(await rowsOf('reset_by_user')).toEqual(categories.expected)
       }
     })
 
     it.each([0, 1])('writes everything again after a kill and a reset, with %i regular commits', async (commits) => {
       const table = `killed_after_${commits}`
-      const folders = await create(table)
-      for (const id of [1, 2]) folders.insert(id, null)
+      const categories = await create(table)
+      for (const id of [1, 2]) categories.insert(id, null)
       let requests = commits
       // It is not stopped before the end, because a killed task notes nothing more.
       await using killed = await runSink(sinkWith({ requestCommit: () => void requests++ }), config())
-      await killed.put(inTopic(folders.records))
+      await killed.put(inTopic(categories.records))
       for (; requests > 0; requests--) await killed.flush()
-      await place.ask(`DELETE FROM ${table}`)
+      await database.query(`DELETE FROM ${table}`)
       await using run = await runSink(jdbcSink, config())
-      await run.put(inTopic(folders.records))
-      expect(await rowsOf(table)).toEqual(folders.expected)
+      await run.put(inTopic(categories.records))
+      expect(await rowsOf(table)).toEqual(categories.expected)
     })
 
     it('inserts a record once that comes again after a crash', async () => {
-      const folders = await create('inserted_once')
-      for (const id of [1, 2]) folders.insert(id, null)
+      const categories = await create('inserted_once')
+      for (const id of [1, 2]) categories.insert(id, null)
       for (const count of [1, 2]) {
         await using run = await runSink(jdbcSink, config({ 'insert.mode': 'insert' }))
-        await run.put(inTopic(folders.records.slice(0, count)))
+        await run.put(inTopic(categories.records.slice(0, count)))
         expect(run.rejected).toEqual([])
       }
-      expect(await rowsOf('inserted_once')).toEqual(folders.expected)
+      expect(await rowsOf('inserted_once')).toEqual(categories.expected)
     })
 
     it('commits no offset within a key change', async () => {
-      const folders = await create('half_moved')
-      folders.insert(1, null)
-      folders.move(1, 2)
+      const categories = await create('half_moved')
+      categories.insert(1, null)
+      categories.move(1, 2)
       await using run = await runSink(jdbcSink, config())
-      await run.put(folders.records.slice(0, 3))
+      await run.put(categories.records.slice(0, 3))
       expect(await run.flush()).toMatchObject([{ offset: 1 }])
-      await run.put(folders.records.slice(3))
+      await run.put(categories.records.slice(3))
       expect(await run.flush()).toMatchObject([{ offset: 4 }])
-      expect(await rowsOf('half_moved')).toEqual(folders.expected)
+      expect(await rowsOf('half_moved')).toEqual(categories.expected)
     })
 
-    it('keeps a row when the source breaks its key change off, and goes on at an earlier one', async () => {
-      const folders = await create('broken_off')
-      for (const id of [1, 2]) folders.insert(id, null)
-      folders.move(1, 3)
-      folders.move(2, 4)
+    it('keeps a row when the source breaks its key change off, and resumes at an earlier one', async () => {
+      const categories = await create('broken_off')
+      for (const id of [1, 2]) categories.insert(id, null)
+      categories.move(1, 3)
+      categories.move(2, 4)
       await using run = await runSink(jdbcSink, config())
-      for (const record of [...folders.records.slice(0, -1), ...folders.records.slice(2)]) await run.put([record])
+      for (const record of [...categories.records.slice(0, -1), ...categories.records.slice(2)]) await run.put([record])
       expect(run.rejected).toEqual([])
-      expect(await rowsOf('broken_off')).toEqual(folders.expected)
+      expect(await rowsOf('broken_off')).toEqual(categories.expected)
     })
 
     it.each([
       ['deletion_first', [0, 1, 2]],
       ['creation_first', [2, 0, 1]],
     ])('moves a row whose keys are in two partitions of a batch: %s', async (table, order) => {
-      const folders = await create(table)
-      folders.insert(1, null)
+      const categories = await create(table)
+      categories.insert(1, null)
       await using run = await runSink(jdbcSink, config(), { topics: { [table]: { id: 'a', partitions: 2 } } })
-      await run.put(folders.records.splice(0))
-      folders.move(1, 2)
-      await run.put(order.map((at) => ({ ...(folders.records[at] as RecordToPut), partition: at === 2 ? 1 : 0 })))
-      expect(await rowsOf(table)).toEqual(folders.expected)
+      await run.put(categories.records.splice(0))
+      categories.move(1, 2)
+      await run.put(order.map((at) => ({ ...(categories.records[at] as RecordToPut), partition: at === 2 ? 1 : 0 })))
+      expect(await rowsOf(table)).toEqual(categories.expected)
     })
 
-    it('refuses what several partitions cannot tell: the place of a truncation, and the value of a moved row', async () => {
-      const folders = await create('spread')
-      for (const id of [1, 2]) folders.insert(id, null)
-      folders.move(2, 3)
-      folders.truncate()
+    it('refuses what several partitions cannot determine: the position of a truncation, and the value of a moved row', async () => {
+      const categories = await create('spread')
+      for (const id of [1, 2]) categories.insert(id, null)
+      categories.move(2, 3)
+      categories.truncate()
       await using run = await runSink(jdbcSink, config(), { topics: { spread: { id: 'a', partitions: 2 } } })
-      for (const [at, record] of folders.records.entries()) await run.put([{ ...record, partition: at === 4 ? 1 : 0 }])
+      for (const [at, record] of categories.records.entries())
+        await run.put([{ ...record, partition: at === 4 ? 1 : 0 }])
       expect(run.rejected.map(({ error }) => error.message)).toEqual([
         expect.stringContaining('neither the record nor the table has its value of body'),
         expect.stringContaining('the topic spread has 2 partitions'),
@@ -209,7 +210,7 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
     })
 
     it('commits nothing when another task has got its partitions meanwhile', async () => {
-      await place.ask('CREATE TABLE taken_over (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+      await database.query('CREATE TABLE taken_over (id INTEGER PRIMARY KEY, name VARCHAR(20))')
       await using run = await runSink(sinkWith({ certainty: () => Promise.reject(new Error('excluded')) }), config())
       const value = { schema: struct({ name: TEXT }), value: { name: 'old' } }
       await expect(run.put([keyed('taken_over', 1, value)])).rejects.toThrow('excluded')

@@ -2,14 +2,14 @@ import type { Data, RecordToPut, Schema, SinkContext } from '@millrace/connect'
 import { jdbcSink } from '../../src/index.ts'
 
 /** A database for a suite. */
-export interface Place extends AsyncDisposable {
+export interface TestDatabase extends AsyncDisposable {
   readonly url: string
   /** The type of a column with a date, a time and microseconds, but no time zone. */
   readonly timestamp: string
   /** A type for text in which upper and lower case are the same. */
   readonly looseText: string
   /** Runs a statement on a connection of its own. Values come as text. */
-  ask(sql: string): Promise<readonly Readonly<Record<string, string | null>>[]>
+  query(sql: string): Promise<readonly Readonly<Record<string, string | null>>[]>
 }
 
 export const INT32: Schema = { type: 'int32' }

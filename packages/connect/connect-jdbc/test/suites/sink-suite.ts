@@ -1,7 +1,7 @@
 import { DATE, DECIMAL, runSink, type SinkContext, TIMESTAMP } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { jdbcSink } from '../../src/index.ts'
-import { change, envelope, INT32, keyed, type Place, sinkWith, struct, TEXT } from './place.ts'
+import { change, envelope, INT32, keyed, type TestDatabase, sinkWith, struct, TEXT } from './place.ts'
 
 const ROW = struct({ id: INT32, name: TEXT })
 const row = (id: number, name: string | null) => ({ schema: ROW, value: { id, name } })
@@ -9,17 +9,17 @@ const row = (id: number, name: string | null) => ({ schema: ROW, value: { id, na
 const DECIMAL_2 = { type: 'bytes', name: DECIMAL, parameters: { scale: '2' } } as const
 
 /** What every database must do with the records of a sink. */
-export function describeSink(open: () => Promise<Place>): void {
-  let place: Place
+export function describeSink(open: () => Promise<TestDatabase>): void {
+  let database: TestDatabase
   beforeAll(async () => {
-    place = await open()
+    database = await open()
   })
   afterAll(async () => {
-    await place?.[Symbol.asyncDispose]()
+    await database?.[Symbol.asyncDispose]()
   })
 
   const config = (more: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> => ({
-    'connection.url': place.url,
+    'connection.url': database.url,
     'insert.mode': 'upsert',
     'pk.mode': 'record_key',
     'delete.enabled': 'true',
@@ -29,12 +29,12 @@ export function describeSink(open: () => Promise<Place>): void {
 
   describe('the sink', () => {
     it('stores the last of several changes of a row in one batch, also after a deletion', async () => {
-      await place.ask('CREATE TABLE last (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+      await database.query('CREATE TABLE last (id INTEGER PRIMARY KEY, name VARCHAR(20))')
       await using run = await runSink(jdbcSink, config())
       await run.put([keyed('last', 1, row(1, 'v1')), keyed('last', 1), keyed('last', 1, row(1, 'v2'))])
       await run.put([keyed('last', 2, row(2, 'v1')), keyed('last', 2, row(2, 'v2')), keyed('last', 1, row(1, 'v3'))])
       await run.put([keyed('last', 3, row(3, 'v1')), keyed('last', 3)])
-      expect(await place.ask('SELECT id, name FROM last ORDER BY id')).toEqual([
+      expect(await database.query('SELECT id, name FROM last ORDER BY id')).toEqual([
         { id: '1', name: 'v3' },
         { id: '2', name: 'v2' },
       ])
@@ -42,18 +42,18 @@ export function describeSink(open: () => Promise<Place>): void {
     })
 
     it('deletes only the row whose key it is, when the column has another type than the record', async () => {
-      await place.ask('CREATE TABLE codes (id VARCHAR(20) PRIMARY KEY, name VARCHAR(20))')
-      await place.ask("INSERT INTO codes VALUES ('123', 'a'), ('0123', 'b'), ('00123', 'c')")
-      await place.ask('CREATE TABLE large_ids (id DECIMAL(30) PRIMARY KEY, name VARCHAR(20))')
-      await place.ask("INSERT INTO large_ids VALUES (1234567890123456781, 'a'), (1234567890123456782, 'b')")
+      await database.query('CREATE TABLE codes (id VARCHAR(20) PRIMARY KEY, name VARCHAR(20))')
+      await database.query("INSERT INTO codes VALUES ('123', 'a'), ('0123', 'b'), ('00123', 'c')")
+      await database.query('CREATE TABLE large_ids (id DECIMAL(30) PRIMARY KEY, name VARCHAR(20))')
+      await database.query("INSERT INTO large_ids VALUES (1234567890123456781, 'a'), (1234567890123456782, 'b')")
       const ID = struct({ id: { type: 'string' } })
       await using run = await runSink(jdbcSink, config())
       const deleted = { schema: null, value: null }
       const large = { schema: ID, value: { id: '1234567890123456781' } }
       await run.put([keyed('codes', 123), { topic: 'large_ids', key: large, value: deleted }])
       expect(run.rejected).toEqual([])
-      expect(await place.ask('SELECT id FROM codes ORDER BY id')).toEqual([{ id: '00123' }, { id: '0123' }])
-      expect(await place.ask('SELECT name FROM large_ids')).toEqual([{ name: 'b' }])
+      expect(await database.query('SELECT id FROM codes ORDER BY id')).toEqual([{ id: '00123' }, { id: '0123' }])
+      expect(await database.query('SELECT name FROM large_ids')).toEqual([{ name: 'b' }])
     })
 
     it('tells rows apart whose keys are bytes that are no text', async () => {
@@ -65,10 +65,10 @@ export function describeSink(open: () => Promise<Place>): void {
       })
       await using run = await runSink(jdbcSink, config({ 'auto.create': 'true' }))
       await run.put([event(0x80), event(0x81), event(0x82)])
-      expect(await place.ask('SELECT count(*) AS n FROM binary_keys')).toEqual([{ n: '3' }])
+      expect(await database.query('SELECT count(*) AS n FROM binary_keys')).toEqual([{ n: '3' }])
       // The key has changed from 82 to 83.
       await run.put([event(0x83, 0x82)])
-      expect(await place.ask('SELECT count(*) AS n FROM binary_keys')).toEqual([{ n: '3' }])
+      expect(await database.query('SELECT count(*) AS n FROM binary_keys')).toEqual([{ n: '3' }])
     })
 
     it('creates a table and adds a column, and stores every value exactly', async () => {
@@ -92,7 +92,7 @@ export function describeSink(open: () => Promise<Place>): void {
       await run.put([keyed('exact', 1, { schema: struct(fields), value })])
       await run.put([keyed('exact', 2, { schema: struct({ ...fields, more: TEXT }), value: { ...value, more: 'x' } })])
       expect(run.rejected).toEqual([])
-      const [first] = await place.ask('SELECT * FROM exact WHERE id = 1')
+      const [first] = await database.query('SELECT * FROM exact WHERE id = 1')
       expect(first).toMatchObject({
         id: '1',
         big: '9007199254740993',
@@ -121,14 +121,14 @@ export function describeSink(open: () => Promise<Place>): void {
       const value = { name: 'b', state: 'x', count: 1, price: '2.00', day: 1, flag: null, data: Buffer.of(1) }
       await run.put([keyed('defaults', 2, { schema: struct(fields), value: { ...value, note: null } })])
       expect(run.rejected).toEqual([])
-      const [first] = await place.ask('SELECT * FROM defaults WHERE id = 1')
+      const [first] = await database.query('SELECT * FROM defaults WHERE id = 1')
       expect(first).toMatchObject({ state: "it's new", count: '7', price: '1.50', day: '2024-02-12', note: null })
       expect(first?.['flag']).toMatch(/^(1|t)$/)
       expect(first?.['data']).toMatch(/^(ab|97,98|\\x6162)$/)
       // Others may leave the columns out, also in a table that was created with them.
       await run.put([keyed('with_defaults', 2, { schema: struct(fields), value: { ...value, note: null } })])
-      await place.ask("INSERT INTO with_defaults (id, name) VALUES (1, 'a')")
-      expect(await place.ask('SELECT * FROM with_defaults WHERE id = 1')).toEqual([first])
+      await database.query("INSERT INTO with_defaults (id, name) VALUES (1, 'a')")
+      expect(await database.query('SELECT * FROM with_defaults WHERE id = 1')).toEqual([first])
     })
 
     it('tells keys apart that differ in case, in accents or in spaces at the end', async () => {
@@ -142,11 +142,11 @@ export function describeSink(open: () => Promise<Place>): void {
       await using run = await runSink(jdbcSink, config({ 'auto.create': 'true' }))
       await run.put(codes.map((code) => record('exact_keys', code, code)))
       expect(run.rejected).toEqual([])
-      const stored = await place.ask('SELECT code, name FROM exact_keys')
+      const stored = await database.query('SELECT code, name FROM exact_keys')
       expect(new Set(stored.map(({ code }) => code))).toEqual(new Set(codes))
       expect(stored.every(({ code, name }) => code === name)).toBe(true)
 
-      await place.ask(`CREATE TABLE loose_keys (code ${place.looseText} PRIMARY KEY, name VARCHAR(20))`)
+      await database.query(`CREATE TABLE loose_keys (code ${database.looseText} PRIMARY KEY, name VARCHAR(20))`)
       await run.put([record('loose_keys', 'a', 'first'), record('loose_keys', 'b', 'first')])
       await run.put([record('loose_keys', 'A', 'other'), record('loose_keys', 'b', 'second')])
       expect(run.rejected.map(({ error }) => error.message)).toEqual([
@@ -155,15 +155,15 @@ export function describeSink(open: () => Promise<Place>): void {
       await run.put([record('loose_keys', 'A', null), record('loose_keys', 'B', null)])
       await using updating = await runSink(jdbcSink, config({ 'insert.mode': 'update' }))
       await updating.put([record('loose_keys', 'A', 'other'), record('loose_keys', 'b', 'third')])
-      expect(await place.ask('SELECT code, name FROM loose_keys ORDER BY code')).toEqual([
+      expect(await database.query('SELECT code, name FROM loose_keys ORDER BY code')).toEqual([
         { code: 'a', name: 'first' },
         { code: 'b', name: 'third' },
       ])
     })
 
     it('overwrites no other row that has the same value in a second unique index', async () => {
-      await place.ask('CREATE TABLE two_indexes (id INTEGER PRIMARY KEY, email VARCHAR(20), name VARCHAR(20))')
-      await place.ask('CREATE UNIQUE INDEX only_email ON two_indexes (email)')
+      await database.query('CREATE TABLE two_indexes (id INTEGER PRIMARY KEY, email VARCHAR(20), name VARCHAR(20))')
+      await database.query('CREATE UNIQUE INDEX only_email ON two_indexes (email)')
       const schema = struct({ email: TEXT, name: TEXT })
       const record = (id: number, email: string, name: string) =>
         keyed('two_indexes', id, { schema, value: { email, name } })
@@ -173,7 +173,7 @@ export function describeSink(open: () => Promise<Place>): void {
       expect(run.rejected.map(({ error }) => error.message)).toEqual([
         expect.stringMatching(/only_email|two_indexes\.email/),
       ])
-      expect(await place.ask('SELECT id, name FROM two_indexes ORDER BY id')).toEqual([
+      expect(await database.query('SELECT id, name FROM two_indexes ORDER BY id')).toEqual([
         { id: '1', name: 'b' },
         { id: '2', name: 'b' },
       ])
@@ -181,66 +181,68 @@ export function describeSink(open: () => Promise<Place>): void {
 
     it.each(['insert', 'upsert', 'update'])('leaves columns to the database that it computes: %s', async (mode) => {
       const table = `computed_${mode}`
-      await place.ask(
+      await database.query(
         `CREATE TABLE ${table} (id INTEGER PRIMARY KEY, a INTEGER, twice INTEGER GENERATED ALWAYS AS (a * 2) STORED)`,
       )
-      await place.ask(`INSERT INTO ${table} (id, a) VALUES (2, 5)`)
+      await database.query(`INSERT INTO ${table} (id, a) VALUES (2, 5)`)
       const schema = struct({ twice: INT32, a: INT32 })
       await using run = await runSink(jdbcSink, config({ 'insert.mode': mode }))
       const id = mode === 'insert' ? 1 : 2
       await run.put([keyed(table, id, { schema, value: { a: 10, twice: 0 } })])
       expect(run.rejected).toEqual([])
-      expect(await place.ask(`SELECT a, twice FROM ${table} WHERE id = ${id}`)).toEqual([{ a: '10', twice: '20' }])
+      expect(await database.query(`SELECT a, twice FROM ${table} WHERE id = ${id}`)).toEqual([{ a: '10', twice: '20' }])
     })
 
     it('finds a column that somebody has added to the table since', async () => {
-      await place.ask('CREATE TABLE grown (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+      await database.query('CREATE TABLE grown (id INTEGER PRIMARY KEY, name VARCHAR(20))')
       await using run = await runSink(jdbcSink, config())
       await run.put([keyed('grown', 1, row(1, 'a'))])
-      await place.ask('ALTER TABLE grown ADD COLUMN note VARCHAR(20)')
+      await database.query('ALTER TABLE grown ADD COLUMN note VARCHAR(20)')
       const value = { schema: struct({ name: TEXT, note: TEXT }), value: { name: 'b', note: 'new' } }
       await run.put([keyed('grown', 2, value)])
       expect(run.rejected).toEqual([])
-      expect(await place.ask('SELECT note FROM grown ORDER BY id')).toEqual([{ note: null }, { note: 'new' }])
+      expect(await database.query('SELECT note FROM grown ORDER BY id')).toEqual([{ note: null }, { note: 'new' }])
     })
 
     it('stores the same day and converts times, whatever the time zone of the database is', async () => {
-      await place.ask(
-        `CREATE TABLE zoned (id INTEGER PRIMARY KEY, day DATE, at ${place.timestamp}, iso ${place.timestamp})`,
+      await database.query(
+        `CREATE TABLE zoned (id INTEGER PRIMARY KEY, day DATE, at ${database.timestamp}, iso ${database.timestamp})`,
       )
       const schema = struct({ day: { type: 'int32', name: DATE }, at: { type: 'int64', name: TIMESTAMP }, iso: TEXT })
       await using run = await runSink(jdbcSink, config({ 'db.timezone': 'America/New_York' }))
       const value = { day: 19765, at: Date.UTC(2024, 1, 12, 3), iso: '2024-07-01T12:00:00Z' }
       await run.put([keyed('zoned', 1, { schema, value })])
-      const [found] = await place.ask('SELECT day, at, iso FROM zoned')
+      const [found] = await database.query('SELECT day, at, iso FROM zoned')
       expect(found?.['day']).toBe('2024-02-12')
       expect(found?.['at']).toMatch(/^2024-02-11 22:00:00/)
       expect(found?.['iso']).toMatch(/^2024-07-01 08:00:00/)
     })
 
     it('rejects only the records that the database refuses', async () => {
-      await place.ask(`CREATE TABLE strict (id INTEGER PRIMARY KEY, name VARCHAR(20) NOT NULL CHECK (name <> 'bad'))`)
+      await database.query(
+        `CREATE TABLE strict (id INTEGER PRIMARY KEY, name VARCHAR(20) NOT NULL CHECK (name <> 'bad'))`,
+      )
       await using run = await runSink(jdbcSink, config())
       const records = Array.from({ length: 50 }, (_, at) =>
         keyed('strict', at, row(at, at === 17 ? null : at === 40 ? 'bad' : `n${at}`)),
       )
       await run.put([...records, { topic: 'strict', value: row(99, 'without a key') }])
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([50, 17, 40])
-      expect(await place.ask('SELECT count(*) AS n FROM strict')).toEqual([{ n: '48' }])
+      expect(await database.query('SELECT count(*) AS n FROM strict')).toEqual([{ n: '48' }])
     })
 
     it('stores nothing of a batch when it must not leave out a record', async () => {
-      await place.ask('CREATE TABLE once (id INTEGER NOT NULL, name VARCHAR(20) NOT NULL)')
+      await database.query('CREATE TABLE once (id INTEGER NOT NULL, name VARCHAR(20) NOT NULL)')
       const given = config({ 'insert.mode': 'insert', 'pk.mode': 'none', 'delete.enabled': 'false', 'batch.size': '2' })
       await using run = await runSink(strictSink, given)
       const records = ['a', 'b', 'c', null].map((name, id) => ({ topic: 'once', value: row(id, name) }))
       await expect(run.put(records)).rejects.toThrow(/null/i)
-      expect(await place.ask('SELECT id FROM once ORDER BY id')).toEqual([{ id: '0' }, { id: '1' }])
+      expect(await database.query('SELECT id FROM once ORDER BY id')).toEqual([{ id: '0' }, { id: '1' }])
       expect(await run.close()).toEqual([{ topic: 'once', partition: 0, offset: 2 }])
     })
 
     it('stores and rejects each record once when the dead letter queue does not answer for a while', async () => {
-      await place.ask('CREATE TABLE repeated (id INTEGER NOT NULL, name VARCHAR(20))')
+      await database.query('CREATE TABLE repeated (id INTEGER NOT NULL, name VARCHAR(20))')
       const rejected: unknown[] = []
       let failures = 3
       const failingSink = rejecting(async ({ value: { value } }) => {
@@ -255,12 +257,12 @@ export function describeSink(open: () => Promise<Place>): void {
       // The last two do not fit the table, and are in a batch of their own.
       const values = Object.entries(ids).map(([name, id]) => ({ schema: null, value: { id, name } }))
       await run.put(values.map((value) => ({ topic: 'repeated', value })))
-      expect(await place.ask('SELECT id FROM repeated ORDER BY id')).toEqual([{ id: '1' }, { id: '2' }])
+      expect(await database.query('SELECT id FROM repeated ORDER BY id')).toEqual([{ id: '1' }, { id: '2' }])
       expect(rejected).toEqual(['c', 'd'])
     })
 
     it('follows the change events of Debezium', async () => {
-      await place.ask('CREATE TABLE orders (id INTEGER PRIMARY KEY, doc VARCHAR(100) NOT NULL, state VARCHAR(20))')
+      await database.query('CREATE TABLE orders (id INTEGER PRIMARY KEY, doc VARCHAR(100) NOT NULL, state VARCHAR(20))')
       const schema = envelope(struct({ id: INT32, doc: TEXT, state: TEXT }))
       const topic = 'shop.public.orders'
       await using run = await runSink(jdbcSink, config({ 'table.name.format': '${source.table}' }))
@@ -282,7 +284,7 @@ export function describeSink(open: () => Promise<Place>): void {
           change(schema, 'u', { before: { id: 4, doc: 'doc 4', state: 'new' }, ...after(5, 'doc 5', 'moved') }),
         ),
       ])
-      expect(await place.ask('SELECT id, doc, state FROM orders ORDER BY id')).toEqual([
+      expect(await database.query('SELECT id, doc, state FROM orders ORDER BY id')).toEqual([
         { id: '1', doc: 'doc 1', state: 'paid' },
         { id: '2', doc: 'new doc', state: 'sent' },
         { id: '5', doc: 'doc 5', state: 'moved' },
@@ -291,18 +293,18 @@ export function describeSink(open: () => Promise<Place>): void {
     })
 
     it('empties a table when it was truncated, and keeps what came later', async () => {
-      await place.ask('CREATE TABLE emptied (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+      await database.query('CREATE TABLE emptied (id INTEGER PRIMARY KEY, name VARCHAR(20))')
       const schema = envelope(ROW)
       const event = (id: number) => keyed('emptied', id, change(schema, 'c', { after: { id, name: 'x' } }))
       await using run = await runSink(jdbcSink, config({ 'truncate.enabled': 'true' }))
       await run.put([event(1)])
       await run.put([event(2), { topic: 'emptied', value: change(schema, 't', {}) }, event(3)])
-      expect(await place.ask('SELECT id FROM emptied')).toEqual([{ id: '3' }])
+      expect(await database.query('SELECT id FROM emptied')).toEqual([{ id: '3' }])
     })
 
     it('stores plain JSON in a table that exists, and says what it needs to create one', async () => {
-      await place.ask(
-        `CREATE TABLE plain (id INTEGER PRIMARY KEY, flag INTEGER, word VARCHAR(20), data VARCHAR(100), at ${place.timestamp})`,
+      await database.query(
+        `CREATE TABLE plain (id INTEGER PRIMARY KEY, flag INTEGER, word VARCHAR(20), data VARCHAR(100), at ${database.timestamp})`,
       )
       const data = { n: [1, 2n ** 60n] }
       const record = (topic: string) => ({
@@ -312,14 +314,16 @@ export function describeSink(open: () => Promise<Place>): void {
       })
       await using run = await runSink(jdbcSink, config({ 'auto.create': 'true' }))
       await run.put([record('plain')])
-      const [found] = await place.ask('SELECT * FROM plain')
+      const [found] = await database.query('SELECT * FROM plain')
       expect(found).toMatchObject({ id: '1', flag: '1', word: 'true', data: '{"n":[1,1152921504606846976]}' })
       expect(found?.['at']).toMatch(/^2024-02-12 10:11:12\.123/)
       await expect(run.put([record('missing')])).rejects.toThrow(/Create the table .* or use a converter with schemas/)
     })
 
     it('leaves large values alone in whatever form an event says that it does not have them', async () => {
-      await place.ask('CREATE TABLE large (id INTEGER PRIMARY KEY, amount VARCHAR(40), list VARCHAR(200), day DATE)')
+      await database.query(
+        'CREATE TABLE large (id INTEGER PRIMARY KEY, amount VARCHAR(40), list VARCHAR(200), day DATE)',
+      )
       const marker = Buffer.from('__debezium_unavailable_value')
       const decimal = struct({ scale: INT32, value: { type: 'bytes' } }, 'io.debezium.data.VariableScaleDecimal')
       const schema = struct({
@@ -331,25 +335,25 @@ export function describeSink(open: () => Promise<Place>): void {
       await using run = await runSink(jdbcSink, config())
       await run.put([event({ amount: { scale: 2, value: Buffer.from([1, 0]) }, list: [1, 2], day: '2024-02-12Z' })])
       await run.put([event({ amount: { scale: 0, value: marker }, list: [...marker], day: '2024-02-13Z' })])
-      expect(await place.ask('SELECT amount, list, day FROM large')).toEqual([
+      expect(await database.query('SELECT amount, list, day FROM large')).toEqual([
         { amount: '2.56', list: '[1,2]', day: '2024-02-13' },
       ])
     })
 
-    it('stores the chosen fields under the place of their record', async () => {
+    it('stores the chosen fields under the Kafka coordinates of their record', async () => {
       const given = { 'pk.mode': 'kafka', 'delete.enabled': 'false', 'fields.whitelist': 'name', 'auto.create': 'true' }
       await using run = await runSink(jdbcSink, config(given))
       const record = { topic: 'placed', partition: 1, offset: 7, value: row(1, 'a') }
       await run.put([record])
       await run.put([record])
-      expect(await place.ask('SELECT * FROM placed')).toEqual([
+      expect(await database.query('SELECT * FROM placed')).toEqual([
         { __connect_topic: 'placed', __connect_partition: '1', __connect_offset: '7', name: 'a' },
       ])
     })
 
     it('updates only rows that exist in the mode "update"', async () => {
-      await place.ask('CREATE TABLE updated (a INTEGER, b VARCHAR(20), name VARCHAR(20), PRIMARY KEY (a, b))')
-      await place.ask(`INSERT INTO updated VALUES (1, 'x', 'old'), (2, 'x', 'old')`)
+      await database.query('CREATE TABLE updated (a INTEGER, b VARCHAR(20), name VARCHAR(20), PRIMARY KEY (a, b))')
+      await database.query(`INSERT INTO updated VALUES (1, 'x', 'old'), (2, 'x', 'old')`)
       const schema = struct({ a: INT32, b: TEXT, name: TEXT })
       const record = (a: number, name: string) => ({ topic: 'updated', value: { schema, value: { a, b: 'x', name } } })
       const given = {
@@ -360,14 +364,14 @@ export function describeSink(open: () => Promise<Place>): void {
       }
       await using run = await runSink(jdbcSink, config(given))
       await run.put([record(1, 'new'), record(3, 'new')])
-      expect(await place.ask('SELECT a, name FROM updated ORDER BY a')).toEqual([
+      expect(await database.query('SELECT a, name FROM updated ORDER BY a')).toEqual([
         { a: '1', name: 'new' },
         { a: '2', name: 'old' },
       ])
     })
 
     it('ends without an error when tasks write the same rows in opposite order', async () => {
-      await place.ask('CREATE TABLE shared (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+      await database.query('CREATE TABLE shared (id INTEGER PRIMARY KEY, name VARCHAR(20))')
       await using first = await runSink(jdbcSink, config({ 'batch.size': '40' }))
       await using second = await runSink(jdbcSink, config({ 'batch.size': '40' }))
       const ids = Array.from({ length: 200 }, (_, id) => id)
@@ -375,7 +379,7 @@ export function describeSink(open: () => Promise<Place>): void {
         const records = (name: string) => ids.map((id) => keyed('shared', id, row(id, `${name}${round}`)))
         await Promise.all([first.put(records('a')), second.put(records('b').toReversed())])
       }
-      const rows = await place.ask('SELECT name, count(*) AS n FROM shared GROUP BY name')
+      const rows = await database.query('SELECT name, count(*) AS n FROM shared GROUP BY name')
       expect(rows.every(({ name }) => name === 'a4' || name === 'b4')).toBe(true)
       expect(rows.reduce((sum, { n }) => sum + Number(n), 0)).toBe(200)
     })

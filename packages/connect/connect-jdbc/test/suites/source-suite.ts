@@ -1,20 +1,20 @@
 import { runSource, type SourceRecord } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { jdbcSource } from '../../src/index.ts'
-import type { Place } from './place.ts'
+import type { TestDatabase } from './place.ts'
 
 /** What every database must do for a source. */
-export function describeSource(open: () => Promise<Place>): void {
-  let place: Place
+export function describeSource(open: () => Promise<TestDatabase>): void {
+  let database: TestDatabase
   beforeAll(async () => {
-    place = await open()
+    database = await open()
   })
   afterAll(async () => {
-    await place?.[Symbol.asyncDispose]()
+    await database?.[Symbol.asyncDispose]()
   })
 
   const config = (table: string, more: Readonly<Record<string, string>>): Readonly<Record<string, string>> => ({
-    'connection.url': place.url,
+    'connection.url': database.url,
     'topic.prefix': 'db-',
     'table.whitelist': table,
     'poll.interval.ms': '20',
@@ -24,9 +24,9 @@ export function describeSource(open: () => Promise<Place>): void {
     records.map(({ value }) => (value.value as Record<string, unknown>)[name])
 
   describe('the source', () => {
-    it('reads rows with a greater number, and goes on after a restart', async () => {
-      await place.ask('CREATE TABLE counted (id BIGINT NOT NULL PRIMARY KEY, name VARCHAR(20))')
-      await place.ask(`INSERT INTO counted VALUES (-1, 'a'), (9007199254740993, 'b')`)
+    it('reads rows with a greater number, and resumes after a restart', async () => {
+      await database.query('CREATE TABLE counted (id BIGINT NOT NULL PRIMARY KEY, name VARCHAR(20))')
+      await database.query(`INSERT INTO counted VALUES (-1, 'a'), (9007199254740993, 'b')`)
       const given = config('counted', { mode: 'incrementing', 'incrementing.column.name': 'ID' })
       const first = await runSource(jdbcSource, given)
       const records = await first.take(2)
@@ -40,13 +40,13 @@ export function describeSource(open: () => Promise<Place>): void {
         sourcePartition: { protocol: '1' },
         sourceOffset: { incrementing: 9007199254740993n },
       })
-      await place.ask(`INSERT INTO counted VALUES (9007199254740994, 'c')`)
+      await database.query(`INSERT INTO counted VALUES (9007199254740994, 'c')`)
       await using second = await runSource(jdbcSource, given, { offsets: first.offsets })
       expect(valuesOf(await second.take(1), 'name')).toEqual(['c'])
     })
 
     it('loses no row that shares its time with others, wherever it is stopped', async () => {
-      await place.ask(`CREATE TABLE timed (id INTEGER NOT NULL PRIMARY KEY, at ${place.timestamp} NOT NULL)`)
+      await database.query(`CREATE TABLE timed (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
       const times = [
         '2024-02-12 10:00:00',
         '2024-02-12 10:00:01.5',
@@ -54,7 +54,7 @@ export function describeSource(open: () => Promise<Place>): void {
         '2024-02-12 10:00:01.5',
         '2024-02-12 10:00:02',
       ]
-      await place.ask(`INSERT INTO timed VALUES ${times.map((time, id) => `(${id}, '${time}')`).join()}`)
+      await database.query(`INSERT INTO timed VALUES ${times.map((time, id) => `(${id}, '${time}')`).join()}`)
       const given = config('timed', { mode: 'timestamp', 'timestamp.column.name': 'at', 'batch.max.rows': '2' })
       for (let stop = 1; stop <= times.length; stop++) {
         const first = await runSource(jdbcSource, given)
@@ -62,59 +62,61 @@ export function describeSource(open: () => Promise<Place>): void {
         await first.commit()
         await first.stop()
         const missing = times.flatMap((_, id) => (seen.has(id) ? [] : [id]))
-        await place.ask(`INSERT INTO timed VALUES (100, '2024-02-12 10:00:03')`)
+        await database.query(`INSERT INTO timed VALUES (100, '2024-02-12 10:00:03')`)
         await using second = await runSource(jdbcSource, given, { offsets: first.offsets })
         while (!seen.has(100)) for (const id of valuesOf(await second.take(1), 'id')) seen.add(id)
         expect(missing.filter((id) => !seen.has(id))).toEqual([])
-        await place.ask('DELETE FROM timed WHERE id = 100')
+        await database.query('DELETE FROM timed WHERE id = 100')
       }
     })
 
     it('leaves rows alone until their time is as long ago as the delay, so that others may commit', async () => {
-      await place.ask(`CREATE TABLE late (id INTEGER NOT NULL PRIMARY KEY, at ${place.timestamp} NOT NULL)`)
+      await database.query(`CREATE TABLE late (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
       const ago = (minutes: number): string =>
         new Date(Date.now() - minutes * 60_000).toISOString().slice(0, 19).replace('T', ' ')
-      await place.ask(`INSERT INTO late VALUES (1, '${ago(120)}'), (3, '${ago(30)}')`)
+      await database.query(`INSERT INTO late VALUES (1, '${ago(120)}'), (3, '${ago(30)}')`)
       const both = { mode: 'timestamp+incrementing', 'timestamp.column.name': 'at', 'incrementing.column.name': 'id' }
       const first = await runSource(jdbcSource, config('late', { ...both, 'timestamp.delay.interval.ms': '3600000' }))
       expect(valuesOf(await first.take(1), 'id')).toEqual([1])
       await expect(first.take(1, 300)).rejects.toThrow('only 0 of 1')
       await first.stop()
-      await place.ask(`INSERT INTO late VALUES (2, '${ago(40)}')`)
+      await database.query(`INSERT INTO late VALUES (2, '${ago(40)}')`)
       await using second = await runSource(jdbcSource, config('late', both), { offsets: first.offsets })
       expect(valuesOf(await second.take(2), 'id')).toEqual([2, 3])
     })
 
     it('says that db.timezone is missing when the column has local times', async () => {
-      await place.ask(`CREATE TABLE berlin (id INTEGER NOT NULL PRIMARY KEY, at ${place.timestamp} NOT NULL)`)
+      await database.query(`CREATE TABLE berlin (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
       const local = new Date(Date.now() + 3_600_000).toISOString().slice(0, 19).replace('T', ' ')
-      await place.ask(`INSERT INTO berlin VALUES (1, '${local}')`)
+      await database.query(`INSERT INTO berlin VALUES (1, '${local}')`)
       const given = config('berlin', { mode: 'timestamp', 'timestamp.column.name': 'at' })
       const run = await runSource(jdbcSource, given)
-      await expect.poll(() => run.told.statuses[0]).toMatch(/berlin has rows with future timestamps, .*db\.timezone/)
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/berlin has rows with future timestamps, .*db\.timezone/)
       await run.stop()
       await using right = await runSource(jdbcSource, { ...given, 'db.timezone': 'Etc/GMT-2' })
       expect(valuesOf(await right.take(1), 'id')).toEqual([1])
-      expect(right.told.statuses[0]).toMatch(/^reading /)
+      expect(right.reports.statuses[0]).toMatch(/^reading /)
     })
 
     it('reads a row that was inserted during a restart, also if it is the first one', async () => {
-      await place.ask(`CREATE TABLE first_row (id INTEGER NOT NULL PRIMARY KEY, at ${place.timestamp} NOT NULL)`)
+      await database.query(
+        `CREATE TABLE first_row (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`,
+      )
       const given = config('first_row', { mode: 'timestamp', 'timestamp.column.name': 'at', 'timestamp.initial': '-1' })
       const first = await runSource(jdbcSource, given)
-      await expect.poll(() => first.told.statuses[0]).toMatch(/^reading /)
+      await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading /)
       await first.commit()
       await first.stop()
       const second = new Date(Date.now() + 1_000).toISOString().slice(0, 19).replace('T', ' ')
-      await place.ask(`INSERT INTO first_row VALUES (1, '${second}')`)
+      await database.query(`INSERT INTO first_row VALUES (1, '${second}')`)
       await expect.poll(() => Date.now()).toBeGreaterThan(Date.parse(`${second}Z`) + 1_000)
       await using run = await runSource(jdbcSource, given, { offsets: first.offsets })
       expect(valuesOf(await run.take(1), 'id')).toEqual([1])
     })
 
-    it('goes on where the connector of Java has stopped', async () => {
-      await place.ask(`CREATE TABLE taken (id INTEGER NOT NULL PRIMARY KEY, at ${place.timestamp} NOT NULL)`)
-      await place.ask(
+    it('resumes where the Java connector has stopped', async () => {
+      await database.query(`CREATE TABLE taken (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
+      await database.query(
         `INSERT INTO taken VALUES (1, '2024-02-12 10:00:00.5'), (2, '2024-02-12 10:00:00.5'), (3, '2024-02-12 10:00:01')`,
       )
       const ms = Date.UTC(2024, 1, 12, 10) + 500
@@ -131,8 +133,8 @@ export function describeSource(open: () => Promise<Place>): void {
     })
 
     it('reads a query, and a whole table again and again', async () => {
-      await place.ask('CREATE TABLE whole (id INTEGER NOT NULL PRIMARY KEY, amount DECIMAL(10,2))')
-      await place.ask('INSERT INTO whole VALUES (1, 1.50), (2, 20)')
+      await database.query('CREATE TABLE whole (id INTEGER NOT NULL PRIMARY KEY, amount DECIMAL(10,2))')
+      await database.query('INSERT INTO whole VALUES (1, 1.50), (2, 20)')
       const { 'table.whitelist': _, ...query } = config('', {
         mode: 'incrementing',
         'incrementing.column.name': 'number',
@@ -148,28 +150,28 @@ export function describeSource(open: () => Promise<Place>): void {
 
     it('says which of its tables are not there, until they are', async () => {
       const given = config('misnamed,not_yet_there', { mode: 'bulk', 'table.poll.interval.ms': '50' })
-      await place.ask('CREATE TABLE misnames (id INTEGER NOT NULL PRIMARY KEY)')
+      await database.query('CREATE TABLE misnames (id INTEGER NOT NULL PRIMARY KEY)')
       await using run = await runSource(jdbcSource, given)
       await expect
-        .poll(() => run.told.statuses[0])
+        .poll(() => run.reports.statuses[0])
         .toMatch(
           /^waiting for a table .*; table.whitelist .* nothing: misnamed \(the nearest name is .*misnames\), not_yet/,
         )
-      await place.ask('CREATE TABLE misnamed (id INTEGER NOT NULL PRIMARY KEY)')
-      await place.ask('CREATE TABLE not_yet_there (id INTEGER NOT NULL PRIMARY KEY)')
+      await database.query('CREATE TABLE misnamed (id INTEGER NOT NULL PRIMARY KEY)')
+      await database.query('CREATE TABLE not_yet_there (id INTEGER NOT NULL PRIMARY KEY)')
       await using later = await runSource(jdbcSource, given)
-      await expect.poll(() => later.told.statuses[0]).toMatch(/^reading \S+$/)
+      await expect.poll(() => later.reports.statuses[0]).toMatch(/^reading \S+$/)
     })
 
     it('divides the tables among tasks, and refuses columns that may be null', async () => {
       for (const name of ['part1', 'part2', 'part3']) {
-        await place.ask(`CREATE TABLE ${name} (id INTEGER NOT NULL PRIMARY KEY, other INTEGER)`)
-        await place.ask(`INSERT INTO ${name} VALUES (1, 1)`)
+        await database.query(`CREATE TABLE ${name} (id INTEGER NOT NULL PRIMARY KEY, other INTEGER)`)
+        await database.query(`INSERT INTO ${name} VALUES (1, 1)`)
       }
       const given = config('part1,part2,part3', { mode: 'incrementing', 'incrementing.column.name': 'id' })
       await using run = await runSource(jdbcSource, given, { tasksMax: 2 })
       expect((await run.take(3)).map(({ topic }) => topic).toSorted()).toEqual(['db-part1', 'db-part2', 'db-part3'])
-      expect(run.told.statuses).toHaveLength(2)
+      expect(run.reports.statuses).toHaveLength(2)
       const wrong = await runSource(jdbcSource, { ...given, 'incrementing.column.name': 'other' })
       await expect(wrong.take(1)).rejects.toThrow(/other of .*part1 may be null/)
       await wrong.stop().catch(() => undefined)

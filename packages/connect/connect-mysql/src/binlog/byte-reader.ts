@@ -1,3 +1,5 @@
+import { narrowInteger } from '@millrace/cdc'
+
 /** Reads numbers and strings in MySQL's binary formats sequentially. Throws a `RangeError` if the input is truncated. */
 export class ByteReader {
   readonly bytes: Buffer
@@ -10,7 +12,7 @@ export class ByteReader {
     this.end = end
   }
 
-  get left(): number {
+  get remaining(): number {
     return this.end - this.offset
   }
 
@@ -41,11 +43,11 @@ export class ByteReader {
   }
 
   u64(): number | bigint {
-    return exact(this.bytes.readBigUInt64LE(this.advance(8)))
+    return narrowInteger(this.bytes.readBigUInt64LE(this.advance(8)))
   }
 
   i64(): number | bigint {
-    return exact(this.bytes.readBigInt64LE(this.advance(8)))
+    return narrowInteger(this.bytes.readBigInt64LE(this.advance(8)))
   }
 
   f32(): number {
@@ -57,7 +59,7 @@ export class ByteReader {
   }
 
   /** A length-encoded integer, of 1, 3, 4 or 9 bytes. */
-  packed(): number {
+  lengthEncoded(): number {
     const first = this.u8()
     if (first < 0xfb) return first
     if (first === 0xfc) return this.u16()
@@ -86,10 +88,4 @@ export class ByteReader {
     this.offset = start + size
     return start
   }
-}
-
-/** A `number` if it is a safe integer. */
-export function exact(value: bigint): number | bigint {
-  const number = Number(value)
-  return Number.isSafeInteger(number) ? number : value
 }

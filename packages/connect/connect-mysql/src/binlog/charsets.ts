@@ -1,8 +1,8 @@
 /** Decodes the bytes of a character set. */
-export type TextDecoding = (bytes: Buffer) => string
+export type Decode = (bytes: Buffer) => string
 
-const utf8: TextDecoding = (bytes) => bytes.toString('utf8')
-const binary: TextDecoding = (bytes) => bytes.toString('latin1')
+const utf8: Decode = (bytes) => bytes.toString('utf8')
+const binary: Decode = (bytes) => bytes.toString('latin1')
 
 /** Multibyte character sets: their MySQL names, and their WHATWG encoding labels. */
 const MULTIBYTE: Readonly<Record<string, string>> = {
@@ -34,7 +34,7 @@ export interface ServerCharsets {
 
 /** The character sets of a server. Single-byte sets are decoded with tables from the server itself, so that a value reads the same as in a query. */
 export class Charsets {
-  private readonly decodings = new Map<string, TextDecoding>([
+  private readonly decodings = new Map<string, Decode>([
     ['utf8', utf8],
     ['utf8mb3', utf8],
     ['utf8mb4', utf8],
@@ -65,7 +65,7 @@ export class Charsets {
   }
 
   /** The maximum bytes per character. */
-  bytesOf(charset: string): number {
+  maxBytesPerChar(charset: string): number {
     return this.server.sizes.get(charset) ?? 1
   }
 
@@ -73,14 +73,14 @@ export class Charsets {
     return this.decodings.has(charset)
   }
 
-  decoding(charset: string): TextDecoding {
+  decoding(charset: string): Decode {
     const decoding = this.decodings.get(charset)
     if (decoding === undefined) throw new Error(`Text in the character set ${charset} cannot be decoded.`)
     return decoding
   }
 }
 
-function oneByte(characters: readonly string[]): TextDecoding {
+function oneByte(characters: readonly string[]): Decode {
   return (bytes) => {
     let text = ''
     for (const byte of bytes) text += characters[byte] ?? '?'

@@ -1,15 +1,15 @@
 import type { BinlogEvent, EventData } from './events.ts'
 
 /** Rereads the binlog from a position. */
-export type ReadAgain = (file: string, position: number) => AsyncIterable<readonly BinlogEvent[]>
+export type RereadBinlog = (file: string, position: number) => AsyncIterable<readonly BinlogEvent[]>
 
 export interface CommittedOptions {
   readonly isMariaDb: boolean
   /** The file of the first events. */
   readonly file: string
-  readonly readAgain: ReadAgain
+  readonly rereadBinlog: RereadBinlog
   /** Larger transactions are not buffered, but read twice. */
-  readonly mostBytes?: number
+  readonly maxBytes?: number
 }
 
 const MAX_BYTES = 32 << 20
@@ -21,9 +21,9 @@ const OTHER: EventData = Object.freeze({ kind: 'other' })
  * Filters out rolled-back rows. A server logs them when it cannot roll back all of a transaction, for example after `CREATE TEMPORARY TABLE` in MariaDB,
  * and only a later `ROLLBACK` or `ROLLBACK TO` reveals it. Their events remain as `other` events, because positions count them.
  */
-export async function* committed(
+export async function* filterCommitted(
   batches: AsyncIterable<readonly BinlogEvent[]>,
-  { isMariaDb, readAgain, mostBytes = MAX_BYTES, ...start }: CommittedOptions,
+  { isMariaDb, rereadBinlog, maxBytes = MAX_BYTES, ...start }: CommittedOptions,
 ): AsyncGenerator<readonly BinlogEvent[], void, void> {
   let { file } = start
   let transaction: Transaction | null = null
@@ -36,13 +36,13 @@ export async function* committed(
         ready.push(...transaction.release())
         transaction = null
       }
-      if (begins(event.data, isMariaDb)) transaction = new Transaction(file, event)
+      if (beginsTransaction(event.data, isMariaDb)) transaction = new Transaction(file, event)
       if (transaction === null) {
         ready.push(event)
         continue
       }
       transaction.add(event)
-      if (transaction.bytes > mostBytes || transaction.held > MAX_EVENTS) await transaction.lookAhead(readAgain)
+      if (transaction.bytes > maxBytes || transaction.held > MAX_EVENTS) await transaction.lookAhead(rereadBinlog)
       if (transaction.isKnown) ready.push(...transaction.release())
       if (transaction.isDone) transaction = null
     }
@@ -50,7 +50,7 @@ export async function* committed(
   }
 }
 
-function begins(data: EventData, isMariaDb: boolean): boolean {
+function beginsTransaction(data: EventData, isMariaDb: boolean): boolean {
   return data.kind === 'begin' || (isMariaDb && data.kind === 'gtid' && !data.isStandalone)
 }
 
@@ -87,13 +87,13 @@ class Transaction {
   add(event: BinlogEvent): void {
     this.events.push(event)
     this.own.add(event.data)
-    if (event.data.kind === 'rows' && this.outcome === null) this.bytes += event.data.rows.body.left
+    if (event.data.kind === 'rows' && this.outcome === null) this.bytes += event.data.rows.body.remaining
   }
 
-  async lookAhead(readAgain: ReadAgain): Promise<void> {
+  async lookAhead(rereadBinlog: RereadBinlog): Promise<void> {
     this.bytes = 0
     const outcome = new Outcome()
-    for await (const events of readAgain(this.file, this.position)) {
+    for await (const events of rereadBinlog(this.file, this.position)) {
       // Before the first event the server describes the file.
       for (const { data } of events) if (!outcome.isDone) outcome.add(data)
       if (outcome.isDone) break
@@ -107,7 +107,7 @@ class Transaction {
     this.events = []
     return events.map((event) => {
       if (event.data.kind !== 'rows') return event
-      return outcome.isUndone(this.released++) ? { ...event, data: OTHER } : event
+      return outcome.isRolledBack(this.released++) ? { ...event, data: OTHER } : event
     })
   }
 }
@@ -118,21 +118,21 @@ class Outcome {
   private rows = 0
   /** The rows before each savepoint. The binlog does not record their release, and frameworks give each one a new name. */
   private readonly savepoints = new Map<string, number>()
-  private readonly undone: { readonly from: number; readonly to: number }[] = []
+  private readonly rolledBack: { readonly from: number; readonly to: number }[] = []
 
   add(data: EventData): void {
     if (data.kind === 'rows') this.rows++
     else if (data.kind === 'commit') this.isDone = true
-    else if (data.kind === 'query') this.follow(data.sql)
+    else if (data.kind === 'query') this.applyStatement(data.sql)
   }
 
-  isUndone(row: number): boolean {
-    return this.undone.some(({ from, to }) => from <= row && row < to)
+  isRolledBack(row: number): boolean {
+    return this.rolledBack.some(({ from, to }) => from <= row && row < to)
   }
 
-  private follow(sql: string): void {
+  private applyStatement(sql: string): void {
     if (/^rollback$/i.test(sql)) {
-      this.undone.push({ from: 0, to: this.rows })
+      this.rolledBack.push({ from: 0, to: this.rows })
       this.isDone = true
       return
     }
@@ -141,6 +141,6 @@ class Outcome {
     if (statement === '') return
     const from = this.savepoints.get(name.toLowerCase())
     if (/^savepoint$/i.test(statement)) this.savepoints.set(name.toLowerCase(), this.rows)
-    else if (from !== undefined) this.undone.push({ from, to: this.rows })
+    else if (from !== undefined) this.rolledBack.push({ from, to: this.rows })
   }
 }

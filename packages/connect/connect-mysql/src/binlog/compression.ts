@@ -3,9 +3,9 @@ import { createZstdDecompress, inflateRawSync, inflateSync } from 'node:zlib'
 import { ByteReader } from './byte-reader.ts'
 
 /** MariaDB's compression (`log_bin_compress`): a byte with the size of the length, the length, and zlib data. */
-export function inflated(reader: ByteReader): Buffer {
+export function inflate(reader: ByteReader): Buffer {
   reader.skip(reader.u8() & 7)
-  return inflateSync(reader.slice(reader.left))
+  return inflateSync(reader.slice(reader.remaining))
 }
 
 const PAYLOAD_END = 0
@@ -18,11 +18,11 @@ const SIZE_AT = 9
 export async function* payloadEvents(payload: Buffer): AsyncGenerator<Buffer, void, void> {
   const from = new ByteReader(payload)
   let type = ZSTD
-  for (let field = from.packed(); field !== PAYLOAD_END; field = from.packed()) {
-    const value = new ByteReader(from.slice(from.packed()))
-    if (field === COMPRESSION_TYPE) type = value.packed()
+  for (let field = from.lengthEncoded(); field !== PAYLOAD_END; field = from.lengthEncoded()) {
+    const value = new ByteReader(from.slice(from.lengthEncoded()))
+    if (field === COMPRESSION_TYPE) type = value.lengthEncoded()
   }
-  const data = from.slice(from.left)
+  const data = from.slice(from.remaining)
   const chunks = type === ZSTD ? Readable.from([data]).pipe(createZstdDecompress()) : [data]
   let rest: Buffer[] = []
   let bytes = 0
@@ -51,7 +51,7 @@ const ZLIB = 8
  * A value of a MariaDB compressed column. The high bits of its first byte give the compression method, 0 for none. The low bits give the size of the length that
  * follows, and whether the stream has no header.
  */
-export function uncompressed(value: Buffer): Buffer {
+export function decompressColumn(value: Buffer): Buffer {
   const [head] = value
   if (head === undefined || head === 0) return value.subarray(1)
   if (head >> 4 !== ZLIB) throw new Error(`A column uses an unknown compression method (${head >> 4}).`)

@@ -47,8 +47,8 @@ export async function* dump(
   try {
     const decoder = new EventDecoder(await prepare(database, start, options), options.charsets)
     const socket = database.takeSocket()
-    socket.write(commandPacket(commandOf(database, start, options)))
-    for await (const batch of packets(socket, 3 * options.heartbeatMs)) yield* unpacked(batch, decoder)
+    socket.write(commandPacket(buildDumpCommand(database, start, options)))
+    for await (const batch of packets(socket, 3 * options.heartbeatMs)) yield* unpackPayloads(batch, decoder)
     throw new LostConnection(new Error('the server closed the connection'))
   } finally {
     database.destroy()
@@ -58,14 +58,14 @@ export async function* dump(
 /** Compressed transactions are yielded in parts of this size. */
 const PART_BYTES = 1 << 20
 
-async function* unpacked(
+async function* unpackPayloads(
   batch: readonly Buffer[],
   decoder: EventDecoder,
 ): AsyncGenerator<readonly BinlogEvent[], void, void> {
   let events: BinlogEvent[] = []
   let unpackedBytes = 0
   for (const packet of batch) {
-    const event = eventOf(packet, decoder)
+    const event = decodePacket(packet, decoder)
     if (event.data.kind !== 'compressed') {
       events.push(event)
       continue
@@ -101,7 +101,7 @@ async function prepare(database: Database, start: DumpStart, options: DumpOption
   return checksum !== 'NONE'
 }
 
-function commandOf({ isMariaDb }: Database, { file, position, gtids }: DumpStart, options: DumpOptions): Buffer {
+function buildDumpCommand({ isMariaDb }: Database, { file, position, gtids }: DumpStart, options: DumpOptions): Buffer {
   if (gtids instanceof MySqlGtidSet) {
     const set = gtids.toBytes()
     const head = Buffer.alloc(23)
@@ -120,7 +120,7 @@ function commandOf({ isMariaDb }: Database, { file, position, gtids }: DumpStart
   return Buffer.concat([head, Buffer.from(gtids === null ? file : '')])
 }
 
-function eventOf(packet: Buffer, decoder: EventDecoder): BinlogEvent {
+function decodePacket(packet: Buffer, decoder: EventDecoder): BinlogEvent {
   if (packet[0] === OK) return decoder.read(packet.subarray(1))
   if (packet[0] !== ERROR) throw new LostConnection(new Error('the server ended the binlog stream'))
   const code = packet.readUInt16LE(1)

@@ -1,10 +1,17 @@
 import { crc32 } from 'node:zlib'
+import { isUtf8 } from 'node:buffer'
 import { ByteReader } from './byte-reader.ts'
 import type { Charsets } from './charsets.ts'
-import { inflated } from './compression.ts'
+import { inflate } from './compression.ts'
 import { type RowsEvent, readRowsEvent } from './rows.ts'
-import { hasLiteralBackslashes, statementText } from './statement-text.ts'
 import { readTableMap, type TableMap } from './table-map.ts'
+
+const SQL_MODE = 1
+const NO_BACKSLASH_ESCAPES = 1 << 20
+const CLIENT_CHARSET = 4
+const CATALOG = 6
+/** The sizes of the other status variables that precede the character set: flags, SQL mode and auto-increment. */
+const SIZES: Readonly<Record<number, number>> = { 0: 4, 1: 8, 3: 4 }
 
 /** The common header of all events. */
 export interface EventHeader {
@@ -116,7 +123,7 @@ export class EventDecoder {
         return readQuery(reader, this.charsets, { moreBytes: LOAD_FIELDS_BYTES })
       case 4: {
         const position = Number(reader.u64())
-        return { kind: 'rotate', position, file: reader.text(reader.left) }
+        return { kind: 'rotate', position, file: reader.text(reader.remaining) }
       }
       case 16:
       // The end of an XA transaction's rows: `XA PREPARE`.
@@ -131,9 +138,9 @@ export class EventDecoder {
         return { kind: 'heartbeat' }
       case 29:
         reader.skip(1)
-        return { kind: 'statement', sql: reader.text(reader.left) }
+        return { kind: 'statement', sql: reader.text(reader.remaining) }
       case 160:
-        return { kind: 'statement', sql: reader.text(reader.left) }
+        return { kind: 'statement', sql: reader.text(reader.remaining) }
       case 33:
       case 34:
         return readGtid(reader, type === 33)
@@ -142,7 +149,7 @@ export class EventDecoder {
       case 162:
         return readMariaDbGtid(reader, header.serverId)
       case 40:
-        return { kind: 'compressed', bytes: reader.slice(reader.left) }
+        return { kind: 'compressed', bytes: reader.slice(reader.remaining) }
       default: {
         const rows = readRowsEvent(type, reader)
         return rows === null ? OTHER : { kind: 'rows', rows }
@@ -153,7 +160,7 @@ export class EventDecoder {
   private readTable(reader: ByteReader): EventData {
     const id = reader.uint(6)
     reader.skip(2)
-    const bytes = reader.slice(reader.left)
+    const bytes = reader.slice(reader.remaining)
     const { isMariaDb } = this
     const read = (): TableMap => readTableMap(new ByteReader(bytes), isMariaDb)
     return { kind: 'table', id, description: bytes.toString('latin1'), read }
@@ -186,7 +193,7 @@ function readQuery(
   const status = reader.slice(statusBytes)
   const database = reader.text(nameBytes)
   reader.skip(1)
-  const sql = statementText(isCompressed ? inflated(reader) : reader.slice(reader.left), status, charsets)
+  const sql = statementText(isCompressed ? inflate(reader) : reader.slice(reader.remaining), status, charsets)
   if (sql === 'BEGIN') return { kind: 'begin', thread }
   if (sql === 'COMMIT') return { kind: 'commit' }
   return { kind: 'query', thread, database, sql, ...(hasLiteralBackslashes(status) && { hasLiteralBackslashes: true }) }
@@ -194,10 +201,10 @@ function readQuery(
 
 function readGtid(reader: ByteReader, hasNumber: boolean): EventData {
   reader.skip(1)
-  const gtid = `${uuidOf(reader.slice(16))}:${reader.u64()}`
+  const gtid = `${formatUuid(reader.slice(16))}:${reader.u64()}`
   let committedUs = 0
   // Since MySQL 8.0.1 there are commit timestamps; the highest bit of the first indicates that the original server's timestamp follows.
-  if (reader.left >= 24 && reader.u8() === 2) {
+  if (reader.remaining >= 24 && reader.u8() === 2) {
     reader.skip(16)
     committedUs = microseconds(reader)
     if (committedUs >= 2 ** 55) committedUs = microseconds(reader)
@@ -215,9 +222,9 @@ function readTaggedGtid(reader: ByteReader): EventData {
   const found = new Map<number, bigint>()
   let uuid = ''
   let tag = ''
-  while (reader.left > 0 && !found.has(7)) {
+  while (reader.remaining > 0 && !found.has(7)) {
     const field = Number(readVariable(reader))
-    if (field === 1) uuid = uuidOf(Buffer.from(Array.from({ length: 16 }, () => Number(readVariable(reader)))))
+    if (field === 1) uuid = formatUuid(Buffer.from(Array.from({ length: 16 }, () => Number(readVariable(reader)))))
     else if (field === 3) tag = reader.text(Number(readVariable(reader)))
     else if (field <= 7) found.set(field, readVariable(reader))
     else break
@@ -239,7 +246,7 @@ function readVariable(reader: ByteReader): bigint {
   return value
 }
 
-function uuidOf(bytes: Buffer): string {
+export function formatUuid(bytes: Buffer): string {
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
@@ -259,5 +266,30 @@ function readMoreFlags(reader: ByteReader, flags: number): number {
     reader.skip(4)
     reader.skip(reader.u8() + reader.u8())
   }
-  return reader.left > 0 ? reader.u8() : 0
+  return reader.remaining > 0 ? reader.u8() : 0
+}
+
+/** A statement is in its client's character set, which the event's status variables name. Statements that the server generates are still in UTF-8. */
+function statementText(bytes: Buffer, status: Buffer, charsets: Charsets | null): string {
+  const collation = isUtf8(bytes) ? null : (findVariable(status, CLIENT_CHARSET)?.u16() ?? null)
+  if (collation === null || charsets === null) return bytes.toString('utf8')
+  return charsets.decoding(charsets.nameOf(collation))(bytes)
+}
+
+/** Whether the session that ran a statement treats backslashes in strings as ordinary characters. */
+function hasLiteralBackslashes(status: Buffer): boolean {
+  return ((findVariable(status, SQL_MODE)?.u32() ?? 0) & NO_BACKSLASH_ESCAPES) !== 0
+}
+
+/** Returns a reader at the value of a status variable. */
+function findVariable(variables: Buffer, wanted: number): ByteReader | null {
+  const status = new ByteReader(variables)
+  while (status.remaining > 0) {
+    const code = status.u8()
+    if (code === wanted) return status
+    const size = code === CATALOG ? status.u8() : SIZES[code]
+    if (size === undefined) break
+    status.skip(size)
+  }
+  return null
 }

@@ -1,3 +1,5 @@
+import { getOrInsert } from '@millrace/base'
+
 /** The transactions that a server or connector has executed. MySQL and MariaDB both write it as text, but track different things. */
 export interface GtidSet {
   add(gtid: string): void
@@ -6,7 +8,7 @@ export interface GtidSet {
   toString(): string
 }
 
-function partsOf(text: string, form: RegExp): readonly string[] {
+function splitGtidSet(text: string, form: RegExp): readonly string[] {
   const parts = text.replace(/\s/g, '').toLowerCase().split(',')
   const wrong = parts.find((part) => part !== '' && !form.test(part))
   if (wrong !== undefined) throw new Error(`"${wrong}" is not a valid GTID or GTID range.`)
@@ -22,7 +24,7 @@ export class MySqlGtidSet implements GtidSet {
   private readonly intervals = new Map<string, Interval[]>()
 
   constructor(text: string) {
-    for (const part of partsOf(text, /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?::[\w-]+)+$/)) {
+    for (const part of splitGtidSet(text, /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?::[\w-]+)+$/)) {
       const [uuid = '', ...rest] = part.split(':')
       let source = uuid
       for (const item of rest) {
@@ -77,8 +79,7 @@ export class MySqlGtidSet implements GtidSet {
   }
 
   private insert(source: string, [first, last]: Interval): void {
-    const all = this.intervals.get(source) ?? []
-    this.intervals.set(source, all)
+    const all = getOrInsert(this.intervals, source, () => [])
     const end = all.at(-1)
     // The usual case: the next transaction of the same server.
     if (end !== undefined && end[1] + 1n === first) {
@@ -103,7 +104,7 @@ export class MariaDbGtidSet implements GtidSet {
   private readonly last = new Map<string, { readonly server: string; readonly sequence: bigint }>()
 
   constructor(text: string) {
-    for (const gtid of partsOf(text, /^\d+-\d+-\d+$/)) this.add(gtid)
+    for (const gtid of splitGtidSet(text, /^\d+-\d+-\d+$/)) this.add(gtid)
   }
 
   add(gtid: string): void {

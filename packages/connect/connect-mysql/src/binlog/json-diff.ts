@@ -5,14 +5,14 @@ const REPLACE = 0
 const INSERT = 1
 
 /** The value after an update that is logged as a diff from the previous value (`binlog_row_value_options=PARTIAL_JSON`). */
-export function patchedJson(before: JsonNode, diffs: ByteReader): JsonNode {
+export function applyJsonDiffs(before: JsonNode, diffs: ByteReader): JsonNode {
   const copy = structuredClone(before)
   // The whole value has the path `$`, so the root needs a container.
   const root: JsonNode[] = [copy]
-  while (diffs.left > 0) {
+  while (diffs.remaining > 0) {
     const operation = diffs.u8()
-    const steps = stepsOf(diffs.text(diffs.packed()))
-    const value = operation === REPLACE || operation === INSERT ? readJson(diffs.slice(diffs.packed())) : null
+    const steps = parsePath(diffs.text(diffs.lengthEncoded()))
+    const value = operation === REPLACE || operation === INSERT ? readJson(diffs.slice(diffs.lengthEncoded())) : null
     change(root, steps, { operation, value })
   }
   return root[0] as JsonNode
@@ -21,7 +21,7 @@ export function patchedJson(before: JsonNode, diffs: ByteReader): JsonNode {
 type Step = string | number
 
 /** `$.a[1]."b c"` as the steps a, 1 and `b c`. */
-function stepsOf(path: string): readonly Step[] {
+function parsePath(path: string): readonly Step[] {
   return Array.from(path.matchAll(/\[(\d+)\]|\.("(?:[^"\\]|\\.)*"|[^.[]+)/g), ([, index, name = '']) => {
     if (index !== undefined) return Number(index)
     return name.startsWith('"') ? (JSON.parse(name) as string) : name
@@ -33,31 +33,31 @@ function change(
   steps: readonly Step[],
   { operation, value }: { readonly operation: number; readonly value: JsonNode | null },
 ): void {
-  let place: JsonNode = root
+  let parent: JsonNode = root
   const path: readonly Step[] = [0, ...steps]
-  for (const step of path.slice(0, -1)) place = childOf(place, step)
+  for (const step of path.slice(0, -1)) parent = getChild(parent, step)
   const last = path.at(-1) ?? 0
-  if (Array.isArray(place) && typeof last === 'number') {
-    if (value === null) place.splice(last, 1)
-    else place.splice(last, operation === REPLACE ? 1 : 0, value)
-  } else if (place instanceof Map && typeof last === 'string') {
-    if (value === null) place.delete(last)
-    else if (place.has(last)) place.set(last, value)
-    else insert(place, last, value)
-  } else throw unfit(path)
+  if (Array.isArray(parent) && typeof last === 'number') {
+    if (value === null) parent.splice(last, 1)
+    else parent.splice(last, operation === REPLACE ? 1 : 0, value)
+  } else if (parent instanceof Map && typeof last === 'string') {
+    if (value === null) parent.delete(last)
+    else if (parent.has(last)) parent.set(last, value)
+    else insert(parent, last, value)
+  } else throw mismatchError(path)
 }
 
-function childOf(place: JsonNode, step: Step): JsonNode {
-  const child = Array.isArray(place)
-    ? place[step as number]
-    : place instanceof Map
-      ? place.get(String(step))
+function getChild(parent: JsonNode, step: Step): JsonNode {
+  const child = Array.isArray(parent)
+    ? parent[step as number]
+    : parent instanceof Map
+      ? parent.get(String(step))
       : undefined
-  if (child === undefined) throw unfit([step])
+  if (child === undefined) throw mismatchError([step])
   return child
 }
 
-function unfit(path: readonly Step[]): Error {
+function mismatchError(path: readonly Step[]): Error {
   return new Error(`A partial update of a JSON value does not apply to the previous value, at ${path.join('.')}.`)
 }
 

@@ -137,7 +137,7 @@ function readOpaque(type: number, from: ByteReader): string {
   if (type === TYPE.decimal) return decimalReader(from.u8(), from.u8())(from)
   const isTime = type === TYPE.oldTime
   if (!isTime && type !== TYPE.date && type !== TYPE.oldDatetime && type !== TYPE.oldTimestamp)
-    return JSON.stringify(from.slice(from.left).toString('base64'))
+    return JSON.stringify(from.slice(from.remaining).toString('base64'))
   const packed = BigInt(from.i64())
   const positive = packed < 0n ? -packed : packed
   const two = (value: number): string => String(value).padStart(2, '0')

@@ -15,22 +15,22 @@ export function commandPacket(payload: Buffer): Buffer {
  * The packets that the server sends, without their headers. The socket is read only while the caller waits for more, which applies backpressure to the
  * server. Returns when the server closes the connection, and throws on an idle timeout.
  */
-export async function* packets(socket: Duplex, silenceMs: number): AsyncGenerator<readonly Buffer[], void, void> {
+export async function* packets(socket: Duplex, idleTimeoutMs: number): AsyncGenerator<readonly Buffer[], void, void> {
   const buffer = new PacketBuffer()
   const chunks = socket[Symbol.asyncIterator]() as AsyncIterator<Buffer>
   for (;;) {
-    const { done, value } = await inTime(chunks.next(), socket, silenceMs)
+    const { done, value } = await withIdleTimeout(chunks.next(), socket, idleTimeoutMs)
     if (done === true) return
     const complete = buffer.add(value)
     if (complete.length > 0) yield complete
   }
 }
 
-async function inTime<T>(next: Promise<T>, socket: Duplex, silenceMs: number): Promise<T> {
+async function withIdleTimeout<T>(next: Promise<T>, socket: Duplex, idleTimeoutMs: number): Promise<T> {
   const timer = setTimeout(() => {
-    const message = `nothing was received from the database for ${silenceMs / 1000} s, not even a heartbeat`
+    const message = `nothing was received from the database for ${idleTimeoutMs / 1000} s, not even a heartbeat`
     socket.destroy(Object.assign(new Error(message), { code: 'ETIMEDOUT' }))
-  }, timerMs(silenceMs))
+  }, timerMs(idleTimeoutMs))
   try {
     return await next
   } catch (error) {

@@ -23,7 +23,7 @@ export interface BinlogPosition {
 /** The position of the first event in a file. */
 export const FIRST_POSITION = 4
 
-export function startOf(file: string, pos: number, gtids: string | null): BinlogPosition {
+export function startPosition(file: string, pos: number, gtids: string | null): BinlogPosition {
   return { file, pos, gtids, gtid: null, event: 0, row: 0 }
 }
 
@@ -37,7 +37,7 @@ export interface Origin {
   readonly seconds: number
 }
 
-export function offsetOf(position: BinlogPosition, { serverId, seconds }: Origin): SourceMap {
+export function toOffset(position: BinlogPosition, { serverId, seconds }: Origin): SourceMap {
   const { file, pos, gtids, gtid, event, row, rows } = position
   return {
     ts_sec: seconds,
@@ -52,11 +52,11 @@ export function offsetOf(position: BinlogPosition, { serverId, seconds }: Origin
 }
 
 /** Reads an offset of this connector or of Debezium. Throws if it is neither. */
-export function positionOf(offset: SourceMap): BinlogPosition {
+export function parsePosition(offset: SourceMap): BinlogPosition {
   const { file, gtids = null, gtid = null } = offset
-  const whole = (key: string, least: number): number => {
+  const whole = (key: string, min: number): number => {
     const value = Number(offset[key] ?? 0)
-    if (Number.isSafeInteger(value) && value >= least) return value
+    if (Number.isSafeInteger(value) && value >= min) return value
     throw new Error(`The offset has no valid ${key}. ${FORM}`)
   }
   if (typeof file !== 'string') throw new Error(`The offset has no file. ${FORM}`)
@@ -90,10 +90,10 @@ export function isReached(
     const isMariaDb = !`${first.gtids}${other.gtids}`.includes(':')
     return gtidSet(other.gtids, isMariaDb).hasAll(gtidSet(first.gtids, isMariaDb))
   }
-  const [one, two] = [numberOf(first.file), numberOf(other.file)]
+  const [one, two] = [fileNumber(first.file), fileNumber(other.file)]
   return one < two || (one === two && first.pos <= other.pos)
 }
 
-function numberOf(file: string): number {
+function fileNumber(file: string): number {
   return Number(/\d+$/.exec(file)?.[0] ?? 0)
 }

@@ -1,7 +1,7 @@
 import { ByteReader } from './byte-reader.ts'
-import { inflated } from './compression.ts'
+import { inflate } from './compression.ts'
 import { type JsonNode, jsonText, readJson } from './json.ts'
-import { patchedJson } from './json-diff.ts'
+import { applyJsonDiffs } from './json-diff.ts'
 import { bit } from './table-map.ts'
 import type { ValueReader } from './values.ts'
 
@@ -44,10 +44,10 @@ export function readRowsEvent(type: number, reader: ByteReader): RowsEvent | nul
   const table = reader.uint(6)
   reader.skip(2)
   if (HAS_EXTRA.includes(type)) reader.skip(reader.u16() - 2)
-  const bitmapBytes = (reader.packed() + 7) >> 3
+  const bitmapBytes = (reader.lengthEncoded() + 7) >> 3
   const first = reader.slice(bitmapBytes)
   const second = operation === 'u' ? reader.slice(bitmapBytes) : first
-  const body = type >= COMPRESSED ? new ByteReader(inflated(reader)) : reader
+  const body = type >= COMPRESSED ? new ByteReader(inflate(reader)) : reader
   return {
     table,
     operation,
@@ -82,7 +82,7 @@ export interface RowReader {
 export function* readRows(event: RowsEvent, table: RowReader): Generator<RowChange, void, void> {
   const from = new ByteReader(event.body.bytes, event.body.offset, event.body.end)
   const partial = event.isPartial ? new PartialRows(table) : null
-  while (from.left > 0) {
+  while (from.remaining > 0) {
     if (partial !== null) yield partial.read(from, event)
     else {
       const before = event.before === null ? null : readRow(from, event.before, table.columns)
@@ -122,12 +122,12 @@ class PartialRows {
   }
 
   private columnsAfter(from: ByteReader, before: RowValues): readonly ValueReader[] {
-    if ((from.packed() & HAS_DIFFS) === 0) return this.columns
+    if ((from.lengthEncoded() & HAS_DIFFS) === 0) return this.columns
     const isDiff = from.slice((this.table.json.length + 7) >> 3)
     const columns = [...this.columns]
     this.table.json.forEach((at, index) => {
       if (bit(isDiff, index))
-        columns[at] = (reader) => patchedJson(before[at] as JsonNode, new ByteReader(reader.slice(reader.u32())))
+        columns[at] = (reader) => applyJsonDiffs(before[at] as JsonNode, new ByteReader(reader.slice(reader.u32())))
     })
     return columns
   }

@@ -59,12 +59,12 @@ export interface TableMap {
 export function readTableMap(reader: ByteReader, isMariaDb: boolean): TableMap {
   const database = readName(reader)
   const name = readName(reader)
-  const types = Array.from(reader.slice(reader.packed()))
-  const metaEnd = reader.packed() + reader.offset
+  const types = Array.from(reader.slice(reader.lengthEncoded()))
+  const metaEnd = reader.lengthEncoded() + reader.offset
   const typed = types.map((type) => realType(type, readMeta(reader, type)))
   if (reader.offset !== metaEnd) throw new Error(`The table ${database}.${name} has columns of an unknown type.`)
   const optional = reader.slice((types.length + 7) >> 3)
-  const more = readDetails(reader, typed, isMariaDb)
+  const more = readOptionalMetadata(reader, typed, isMariaDb)
   const columns = typed.map(({ type, meta }, at) => ({
     type,
     meta,
@@ -143,7 +143,7 @@ const TEXT: readonly number[] = [
 ]
 
 /** The optional metadata that `binlog_row_metadata` adds, by column index. */
-interface Details {
+interface OptionalMetadata {
   readonly unsigned: Map<number, boolean>
   readonly collations: Map<number, number>
   readonly names: string[]
@@ -151,52 +151,58 @@ interface Details {
   readonly key: number[]
 }
 
-function readDetails(reader: ByteReader, columns: readonly Typed[], isMariaDb: boolean): Details {
-  const placesOf = (types: readonly number[]): readonly number[] =>
+function readOptionalMetadata(reader: ByteReader, columns: readonly Typed[], isMariaDb: boolean): OptionalMetadata {
+  const columnIndexes = (types: readonly number[]): readonly number[] =>
     columns.flatMap(({ type }, at) => (types.includes(type) ? [at] : []))
   // MariaDB counts geometry columns as character columns.
-  const texts = placesOf(isMariaDb ? [...TEXT, TYPE.geometry] : TEXT)
-  const choices = placesOf([TYPE.enum, TYPE.set])
-  const details: Details = { unsigned: new Map(), collations: new Map(), names: [], labels: new Map(), key: [] }
-  while (reader.left > 0) {
+  const texts = columnIndexes(isMariaDb ? [...TEXT, TYPE.geometry] : TEXT)
+  const choices = columnIndexes([TYPE.enum, TYPE.set])
+  const details: OptionalMetadata = {
+    unsigned: new Map(),
+    collations: new Map(),
+    names: [],
+    labels: new Map(),
+    key: [],
+  }
+  while (reader.remaining > 0) {
     const kind = reader.u8()
-    const bytes = reader.packed()
+    const bytes = reader.lengthEncoded()
     const end = reader.offset + bytes
     const isOpen = (): boolean => reader.offset < end
-    if (kind === 1) readUnsigned(reader.slice(bytes), placesOf(NUMERIC), details)
+    if (kind === 1) readUnsigned(reader.slice(bytes), columnIndexes(NUMERIC), details)
     else if (kind === 2 || kind === 10) readDefaultCollation(reader, kind === 2 ? texts : choices, { isOpen, details })
     else if (kind === 3 || kind === 11)
-      for (const at of kind === 3 ? texts : choices) details.collations.set(at, reader.packed())
-    else if (kind === 4) while (isOpen()) details.names.push(reader.text(reader.packed()))
+      for (const at of kind === 3 ? texts : choices) details.collations.set(at, reader.lengthEncoded())
+    else if (kind === 4) while (isOpen()) details.names.push(reader.text(reader.lengthEncoded()))
     else if (kind === 5 || kind === 6)
-      for (const at of placesOf([kind === 5 ? TYPE.set : TYPE.enum])) details.labels.set(at, readLabels(reader))
-    else if (kind === 8) while (isOpen()) details.key.push(reader.packed())
+      for (const at of columnIndexes([kind === 5 ? TYPE.set : TYPE.enum])) details.labels.set(at, readLabels(reader))
+    else if (kind === 8) while (isOpen()) details.key.push(reader.lengthEncoded())
     else if (kind === 9)
       while (isOpen()) {
-        details.key.push(reader.packed())
+        details.key.push(reader.lengthEncoded())
         // The length of the key prefix.
-        reader.packed()
+        reader.lengthEncoded()
       }
     reader.offset = end
   }
   return details
 }
 
-function readUnsigned(bits: Buffer, places: readonly number[], { unsigned }: Details): void {
-  places.forEach((at, index) => unsigned.set(at, (((bits[index >> 3] ?? 0) << (index & 7)) & 0x80) !== 0))
+function readUnsigned(bits: Buffer, indexes: readonly number[], { unsigned }: OptionalMetadata): void {
+  indexes.forEach((at, index) => unsigned.set(at, (((bits[index >> 3] ?? 0) << (index & 7)) & 0x80) !== 0))
 }
 
 /** The default collation, then the exceptions by their index among the columns of that kind. */
 function readDefaultCollation(
   reader: ByteReader,
-  places: readonly number[],
-  { isOpen, details }: { readonly isOpen: () => boolean; readonly details: Details },
+  indexes: readonly number[],
+  { isOpen, details }: { readonly isOpen: () => boolean; readonly details: OptionalMetadata },
 ): void {
-  const common = reader.packed()
-  for (const at of places) details.collations.set(at, common)
-  while (isOpen()) details.collations.set(places[reader.packed()] ?? -1, reader.packed())
+  const common = reader.lengthEncoded()
+  for (const at of indexes) details.collations.set(at, common)
+  while (isOpen()) details.collations.set(indexes[reader.lengthEncoded()] ?? -1, reader.lengthEncoded())
 }
 
 function readLabels(reader: ByteReader): readonly Buffer[] {
-  return Array.from({ length: reader.packed() }, () => reader.slice(reader.packed()))
+  return Array.from({ length: reader.lengthEncoded() }, () => reader.slice(reader.lengthEncoded()))
 }

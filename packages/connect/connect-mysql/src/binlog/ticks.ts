@@ -6,7 +6,7 @@ export async function* withTicks<Item>(
   let arrival: PromiseSettledResult<IteratorResult<readonly Item[], void>> | undefined
   let wake = (): void => undefined
   // One listener per batch: a race per tick would pile up listeners on an idle server.
-  const ask = async (): Promise<void> => {
+  const pull = async (): Promise<void> => {
     ;[arrival] = await Promise.allSettled([batches.next()])
     wake()
   }
@@ -24,7 +24,7 @@ export async function* withTicks<Item>(
   try {
     for (;;) {
       arrival = undefined
-      void ask()
+      void pull()
       let result = await next()
       for (; result === undefined; result = await next()) yield []
       if (result.status === 'rejected') throw result.reason

@@ -1,9 +1,9 @@
 import type { ByteReader } from './byte-reader.ts'
-import type { TextDecoding } from './charsets.ts'
-import { uncompressed } from './compression.ts'
+import type { Decode } from './charsets.ts'
+import { decompressColumn } from './compression.ts'
 import { decimalReader } from './decimal.ts'
 import { jsonText, readJson } from './json.ts'
-import { daysOf, microsOf, microsOfTime } from './timestamps.ts'
+import { toEpochDays, toEpochMicros, timeToMicros } from './timestamps.ts'
 import { type MappedColumn, TYPE } from './table-map.ts'
 
 /** Reads one value. 64-bit integers are a `bigint` beyond the safe integers, decimals are text, dates are days, and times are microseconds. */
@@ -13,7 +13,7 @@ export type ValueReader = (reader: ByteReader) => unknown
 export interface ColumnDetails {
   readonly isUnsigned: boolean
   /** Null for binary columns. */
-  readonly text: TextDecoding | null
+  readonly text: Decode | null
   readonly labels: readonly string[]
 }
 
@@ -25,7 +25,7 @@ export function valueReader(column: MappedColumn, { isUnsigned, text, labels }: 
   const isCompressed = type === TYPE.varcharCompressed || type === TYPE.blobCompressed
   const sized = (sizeOf: ValueReader): ValueReader => {
     const plain = (from: ByteReader): Buffer => from.slice(sizeOf(from) as number)
-    const bytes = isCompressed ? (from: ByteReader): Buffer => uncompressed(plain(from)) : plain
+    const bytes = isCompressed ? (from: ByteReader): Buffer => decompressColumn(plain(from)) : plain
     return text === null ? bytes : (from) => text(bytes(from))
   }
   switch (type) {
@@ -86,7 +86,7 @@ function timeReader(type: number, meta: number): ValueReader {
     case TYPE.date:
       return (from) => {
         const packed = from.uint(3)
-        return daysOf(packed >> 9, (packed >> 5) & 15, packed & 31)
+        return toEpochDays(packed >> 9, (packed >> 5) & 15, packed & 31)
       }
     case TYPE.time:
       return packedTimeReader(meta)
@@ -104,14 +104,14 @@ function timeReader(type: number, meta: number): ValueReader {
       return (from) => {
         const digits = String(from.u64()).padStart(14, '0')
         const [year = 0, month = 0, day = 0, ...time] = (digits.match(/^\d{4}|\d\d/g) ?? []).map(Number)
-        const days = daysOf(year, month, day)
-        return days === null ? null : microsOf(days, microsOfTime(time[0] ?? 0, time[1] ?? 0, time[2] ?? 0))
+        const days = toEpochDays(year, month, day)
+        return days === null ? null : toEpochMicros(days, timeToMicros(time[0] ?? 0, time[1] ?? 0, time[2] ?? 0))
       }
     case TYPE.oldTime:
       return (from) => {
         const packed = from.int(3)
         const size = Math.abs(packed)
-        return Math.sign(packed) * microsOfTime(Math.trunc(size / 10_000), Math.trunc(size / 100) % 100, size % 100)
+        return Math.sign(packed) * timeToMicros(Math.trunc(size / 10_000), Math.trunc(size / 100) % 100, size % 100)
       }
     default:
       throw new Error(`The binlog column type ${type} is not supported. Exclude the table with table.exclude.list.`)
@@ -131,9 +131,9 @@ function fraction(from: ByteReader, digits: number): number {
 function packedDatetime(packed: number, micros: number): number | bigint | null {
   const low = packed % 2 ** 22
   const months = Math.floor(packed / 2 ** 22) - 2 ** 17
-  const days = daysOf(Math.floor(months / 13), months % 13, low >> 17)
+  const days = toEpochDays(Math.floor(months / 13), months % 13, low >> 17)
   if (days === null) return null
-  return microsOf(days, microsOfTime((low >> 12) & 31, (low >> 6) & 63, low & 63) + micros)
+  return toEpochMicros(days, timeToMicros((low >> 12) & 31, (low >> 6) & 63, low & 63) + micros)
 }
 
 /** A number with the fraction in its lowest bytes, biased so that it is never negative. */
@@ -145,7 +145,7 @@ function packedTimeReader(digits: number): ValueReader {
     const packed = from.uintBe(3 + size) - 0x800000 * scale
     const positive = Math.abs(packed)
     const time = Math.floor(positive / scale)
-    const micros = microsOfTime((time >> 12) & 1023, (time >> 6) & 63, time & 63) + (positive % scale) * unit
+    const micros = timeToMicros((time >> 12) & 1023, (time >> 6) & 63, time & 63) + (positive % scale) * unit
     return packed < 0 ? -micros : micros
   }
 }

@@ -1,5 +1,5 @@
 import type { GtidSet } from '../binlog/gtid-set.ts'
-import { type BinlogPosition, gtidSet, startOf } from '../binlog/position.ts'
+import { type BinlogPosition, gtidSet, startPosition } from '../binlog/position.ts'
 
 /** The delivered part of a transaction: events plus rows of the next event, or only a row count. */
 interface Skipped {
@@ -35,7 +35,7 @@ export class LogCursor {
     this.isMariaDb = isMariaDb
     this.done = start.gtids === null ? null : gtidSet(start.gtids, isMariaDb)
     this.partial = start.event > 0 ? start : null
-    this.base = startOf(start.file, start.pos, start.gtids)
+    this.base = startPosition(start.file, start.pos, start.gtids)
   }
 
   get isWithinTransaction(): boolean {
@@ -73,17 +73,17 @@ export class LogCursor {
   }
 
   rotate(file: string, pos: number): void {
-    this.base = startOf(file, pos, this.base.gtids)
+    this.base = startPosition(file, pos, this.base.gtids)
   }
 
   /** Starts tracking GTIDs, from this set. */
-  count(gtids: string): void {
+  trackGtids(gtids: string): void {
     this.done = gtidSet(gtids, this.isMariaDb)
     this.base = { ...this.base, gtids: this.done.toString() }
   }
 
   /** The next transaction or statement has this GTID. */
-  name(gtid: string | null): void {
+  setGtid(gtid: string | null): void {
     this.gtid = gtid
   }
 
@@ -91,7 +91,7 @@ export class LogCursor {
   begin(end: number | null = null): void {
     const { partial } = this
     const isSame = partial !== null && (partial.gtid === null || partial.gtid === this.gtid)
-    this.skipped = isSame ? this.skippedOf(partial, end) : NOTHING
+    this.skipped = isSame ? this.computeSkipped(partial, end) : NOTHING
     if (this.skipped.event === 0) this.rows = 0
     else this.rows = partial?.rows === undefined ? undefined : partial.rows - partial.row
     if (isSame) this.partial = null
@@ -102,14 +102,14 @@ export class LogCursor {
    * Another server, or this one after a restore, may have logged the transaction as different events. Rows are then counted instead of events. An offset
    * without a row count replays the whole transaction.
    */
-  private skippedOf({ file, pos, gtid, event, row, rows = 0 }: BinlogPosition, end: number | null): Skipped {
+  private computeSkipped({ file, pos, gtid, event, row, rows = 0 }: BinlogPosition, end: number | null): Skipped {
     const isHere = end === null || (file === this.base.file && this.base.pos <= pos && pos <= end)
     if (isHere || gtid === null) return { event, row, rows: 0 }
     return rows === 0 ? NOTHING : { event: 0, row: 0, rows }
   }
 
   /** Rows of the current event were delivered. */
-  delivered(rows: number): void {
+  markDelivered(rows: number): void {
     const done = this.rows === undefined ? {} : { rows: this.rows + rows }
     this.position = { ...this.base, gtid: this.gtid, event: this.event ?? 0, row: rows, ...done }
   }
@@ -125,7 +125,7 @@ export class LogCursor {
     if (this.gtid !== null) this.done?.add(this.gtid)
     // Debezium also counts events after a standalone statement in MariaDB. That count does not apply to the next transaction.
     if (this.partial?.gtid === null) this.partial = null
-    this.base = startOf(this.base.file, pos, this.done?.toString() ?? null)
+    this.base = startPosition(this.base.file, pos, this.done?.toString() ?? null)
     this.position = this.base
     this.gtid = null
     this.event = null
@@ -133,9 +133,9 @@ export class LogCursor {
   }
 
   /** The binlog has advanced outside of transactions. */
-  pass(pos: number): void {
+  advance(pos: number): void {
     if (this.event !== null || this.gtid !== null || pos === 0) return
-    this.base = startOf(this.base.file, pos, this.base.gtids)
+    this.base = startPosition(this.base.file, pos, this.base.gtids)
     if (this.partial === null) this.position = this.base
   }
 }

@@ -4,13 +4,14 @@ import type { EventData } from '../binlog/events.ts'
 import type { RowReader } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
 import type { MySqlConfig } from '../config.ts'
-import type { Path, Statement } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
+import type { Statement } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowReader } from '../tables/captured-table.ts'
 import { isSequence, visibleMap } from '../tables/hidden-columns.ts'
-import type { Place } from '../tables/schema-history.ts'
+import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 
-export interface LoggedTablesParts {
+export interface LoggedTablesDeps {
   readonly isMariaDb: boolean
   readonly config: MySqlConfig
   readonly events: ChangeEvents
@@ -32,13 +33,13 @@ const MAX_DESCRIPTIONS = 5_000
 
 /** The tables that the binlog describes before their rows. */
 export class LoggedTables {
-  private readonly parts: LoggedTablesParts
+  private readonly deps: LoggedTablesDeps
   /** Keyed by the text of the table map; null for tables that are not captured. */
   private readonly described = new Map<string, KnownTable | null>()
   private readonly byId = new Map<number, KnownTable | null>()
 
-  constructor(parts: LoggedTablesParts) {
-    this.parts = parts
+  constructor(deps: LoggedTablesDeps) {
+    this.deps = deps
   }
 
   /** Null for tables that are not captured. */
@@ -46,41 +47,46 @@ export class LoggedTables {
     return this.byId.get(id) ?? null
   }
 
-  async describe({ id, description, read }: Extract<EventData, { kind: 'table' }>, place: () => Place): Promise<void> {
+  async describe(
+    { id, description, read }: Extract<EventData, { kind: 'table' }>,
+    coordinates: () => BinlogCoordinates,
+  ): Promise<void> {
     const known = this.described.get(description)
     if (known !== undefined) return void this.byId.set(id, known)
-    const { includes, versions } = this.parts
+    const { includes, versions } = this.deps
     const map = read()
     const path: Path = [map.database, map.name]
-    if (includes(path) && versions.isCovered(path, place())) return void this.byId.set(id, null)
-    const found = includes(path) ? await this.found(path, map, place()) : null
+    if (includes(path) && versions.isCovered(path, coordinates())) return void this.byId.set(id, null)
+    const resolveTable = includes(path) ? await this.resolveTable(path, map, coordinates()) : null
     if (this.described.size >= MAX_DESCRIPTIONS) this.described.clear()
-    this.described.set(description, found)
-    this.byId.set(id, found)
+    this.described.set(description, resolveTable)
+    this.byId.set(id, resolveTable)
   }
 
-  private async found(path: Path, map: TableMap, place: Place): Promise<KnownTable | null> {
-    const { charsets, isMariaDb, versions } = this.parts
-    const known = isMariaDb ? await versions.last(path, place) : null
+  private async resolveTable(path: Path, map: TableMap, coordinates: BinlogCoordinates): Promise<KnownTable | null> {
+    const { charsets, isMariaDb, versions } = this.deps
+    const known = isMariaDb ? await versions.last(path, coordinates) : null
     if (isMariaDb && isSequence(map, known)) return null
     const { map: visible, rowEnd } = isMariaDb ? visibleMap(map, known) : { map, rowEnd: null }
-    const table = capturedTable(path, await versions.at(visible, place), this.parts)
+    const table = capturedTable(path, await versions.at(visible, coordinates), this.deps)
     return { table, reader: rowReader(table.shape, map, charsets), rowEnd }
   }
 
   /** Applies a DDL statement. Returns its effects on captured tables, unless their rows were read after it. */
-  run(statement: Statement, place: Place): readonly TableChange[] {
-    const { versions } = this.parts
-    const changes = versions.run(statement, place)
+  applyDdl(statement: Statement, coordinates: BinlogCoordinates): readonly TableChange[] {
+    const { versions } = this.deps
+    const changes = versions.applyDdl(statement, coordinates)
     if (changes.length > 0) this.described.clear()
-    return changes.filter(({ path }) => !versions.isCovered(path, place))
+    return changes.filter(({ path }) => !versions.isCovered(path, coordinates))
   }
 
   /** The table that a statement truncated, if it is captured. */
-  async emptied(statement: Statement | null, place: Place): Promise<CapturedTable | null> {
-    const { includes, versions } = this.parts
+  async truncatedTable(statement: Statement | null, coordinates: BinlogCoordinates): Promise<CapturedTable | null> {
+    const { includes, versions } = this.deps
     if (statement?.kind !== 'truncate' || !includes(statement.table)) return null
-    const shape = versions.isCovered(statement.table, place) ? null : await versions.last(statement.table, place)
-    return shape === null ? null : capturedTable(statement.table, shape, this.parts)
+    const shape = versions.isCovered(statement.table, coordinates)
+      ? null
+      : await versions.last(statement.table, coordinates)
+    return shape === null ? null : capturedTable(statement.table, shape, this.deps)
   }
 }

@@ -1,12 +1,13 @@
-import type { ReadAgain } from '../binlog/committed.ts'
+import type { RereadBinlog } from '../binlog/committed.ts'
 import type { EventData } from '../binlog/events.ts'
 import { isReached } from '../binlog/position.ts'
-import { effectsOf, isSamePath } from '../statements/effects.ts'
-import { type Dialect, type Path, statementIn } from '../statements/statement.ts'
-import type { Place } from '../tables/schema-history.ts'
+import { computeEffects, isSamePath } from '../statements/effects.ts'
+import { type Dialect, parseQueryEvent } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
+import type { BinlogCoordinates } from '../tables/schema-history.ts'
 
 /** What a range of the binlog contains about a table. */
-export interface Outlook {
+export interface LookAheadResult {
   /** A statement changes the table, or gives its name to another one. */
   readonly isChanged: boolean
   /** It has row events without column names. */
@@ -14,40 +15,43 @@ export interface Outlook {
 }
 
 interface Range {
-  readonly from: Place
-  readonly to: Place
+  readonly from: BinlogCoordinates
+  readonly to: BinlogCoordinates
 }
 
-export interface LookAheadParts extends Dialect {
-  readonly readAgain: ReadAgain
+export interface LookAheadDeps extends Dialect {
+  readonly rereadBinlog: RereadBinlog
 }
 
-export async function lookAhead(path: Path, range: Range, parts: LookAheadParts): Promise<Outlook> {
-  const outlook = { isChanged: false, hasNamelessRows: false }
-  for await (const { data } of eventsIn(range, parts)) {
-    outlook.isChanged ||= changes(data, path, parts)
-    outlook.hasNamelessRows ||= isNameless(data, path)
+export async function lookAhead(path: Path, range: Range, deps: LookAheadDeps): Promise<LookAheadResult> {
+  const preview = { isChanged: false, hasNamelessRows: false }
+  for await (const { data } of readEvents(range, deps)) {
+    preview.isChanged ||= changesTable(data, path, deps)
+    preview.hasNamelessRows ||= isUnnamed(data, path)
   }
-  return outlook
+  return preview
 }
 
 /** The names that receive another table's rows in a range of the binlog, each with the position after its statement. */
-export async function* swapsIn(range: Range, parts: LookAheadParts): AsyncGenerator<readonly [Path, Place]> {
-  for await (const { data, end } of eventsIn(range, parts)) {
-    const statement = data.kind === 'query' ? statementIn(data, parts) : null
-    for (const { kind, path } of statement === null ? [] : effectsOf(statement, () => []))
+export async function* findSwaps(
+  range: Range,
+  deps: LookAheadDeps,
+): AsyncGenerator<readonly [Path, BinlogCoordinates]> {
+  for await (const { data, end } of readEvents(range, deps)) {
+    const statement = data.kind === 'query' ? parseQueryEvent(data, deps) : null
+    for (const { kind, path } of statement === null ? [] : computeEffects(statement, () => []))
       if (kind === 'moved' || kind === 'refilled') yield [path, end]
   }
 }
 
 /** Reads the binlog between two positions of this server on a separate connection. */
-async function* eventsIn(
+async function* readEvents(
   { from, to }: Range,
-  { readAgain }: LookAheadParts,
-): AsyncGenerator<{ readonly data: EventData; readonly end: Place }> {
-  let end: Place = { file: from.file, pos: from.pos, gtids: null }
+  { rereadBinlog }: LookAheadDeps,
+): AsyncGenerator<{ readonly data: EventData; readonly end: BinlogCoordinates }> {
+  let end: BinlogCoordinates = { file: from.file, pos: from.pos, gtids: null }
   if (isReached(to, end)) return
-  for await (const events of readAgain(from.file, from.pos)) {
+  for await (const events of rereadBinlog(from.file, from.pos)) {
     for (const { header, data } of events) {
       if (data.kind === 'rotate') end = { ...end, file: data.file, pos: data.position }
       else if (header.end > 0) end = { ...end, pos: header.end }
@@ -58,12 +62,12 @@ async function* eventsIn(
   }
 }
 
-function changes(data: EventData, path: Path, dialect: Dialect): boolean {
-  const statement = data.kind === 'query' ? statementIn(data, dialect) : null
-  return statement !== null && effectsOf(statement, () => [path]).some((one) => isSamePath(one.path, path))
+function changesTable(data: EventData, path: Path, dialect: Dialect): boolean {
+  const statement = data.kind === 'query' ? parseQueryEvent(data, dialect) : null
+  return statement !== null && computeEffects(statement, () => [path]).some((one) => isSamePath(one.path, path))
 }
 
-function isNameless(data: EventData, path: Path): boolean {
+function isUnnamed(data: EventData, path: Path): boolean {
   if (data.kind !== 'table') return false
   const { database, name, key } = data.read()
   return key === null && isSamePath([database, name], path)

@@ -1,23 +1,24 @@
 import { type Row, snapshotFilter } from '@millrace/cdc'
 import type { SourcePosition, SourceRecord } from '@millrace/connect'
-import type { ReadAgain } from '../binlog/committed.ts'
-import { type RowsParts, tableRows } from '../snapshot/table-rows.ts'
+import type { RereadBinlog } from '../binlog/committed.ts'
+import { type RowsDeps, tableRows } from '../snapshot/table-rows.ts'
 import { openView, type View } from '../snapshot/view.ts'
-import type { Dialect, Path } from '../statements/statement.ts'
+import type { Dialect } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
 import { lockMetadata, readTables } from '../tables/catalog.ts'
-import type { Place } from '../tables/schema-history.ts'
+import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 import { lookAhead } from './look-ahead.ts'
 import type { Rereads } from './rereads.ts'
 import type { TableWarnings } from './table-warnings.ts'
 
-export interface ReplacedParts extends RowsParts, Dialect {
+export interface ReplacedDeps extends RowsDeps, Dialect {
   readonly versions: TableVersions
-  readonly readAgain: ReadAgain
+  readonly rereadBinlog: RereadBinlog
   readonly warnings: TableWarnings
   readonly rereads: Rereads
-  readonly isMissedBySnapshot: (path: Path, statement: Place) => boolean
+  readonly isMissedBySnapshot: (path: Path, statement: BinlogCoordinates) => boolean
   /** Sets the task status; null when streaming resumes. */
   readonly setStatus: (activity: string | null) => Promise<void>
 }
@@ -25,7 +26,7 @@ export interface ReplacedParts extends RowsParts, Dialect {
 /** The statement that has changed a table. */
 export interface Cause {
   /** The position after it. */
-  readonly place: Place
+  readonly coordinates: BinlogCoordinates
   /** The offset before it. All records have this one, so that a restart among them replays the statement. */
   readonly position: SourcePosition
   /** The `source` field of the records. */
@@ -39,18 +40,18 @@ type Records = AsyncGenerator<readonly SourceRecord[], void, void>
  * They follow in chunks between the changes. Streaming waits only for a table without a key, and for one that the preceding snapshot should have read.
  */
 export class ReplacedTables {
-  private readonly parts: ReplacedParts
+  private readonly deps: ReplacedDeps
 
-  constructor(parts: ReplacedParts) {
-    this.parts = parts
+  constructor(deps: ReplacedDeps) {
+    this.deps = deps
   }
 
-  async *follow(change: TableChange, cause: Cause): Records {
-    const { context, events, warnings, rereads } = this.parts
+  async *resync(change: TableChange, cause: Cause): Records {
+    const { context, events, warnings, rereads } = this.deps
     const { kind, path, hadTable } = change
     if (events.signals.has(path)) return
     if (kind === 'gone' || kind === 'created') rereads.cancel(path)
-    if (kind === 'altered') yield* this.altered(change, cause)
+    if (kind === 'altered') yield* this.onAltered(change, cause)
     if (kind === 'gone' || kind === 'altered') return
     const isSkipped = context.config['skipped.operations'].includes('t')
     const isChosen = snapshotFilter(context.config, events)(change)
@@ -62,20 +63,20 @@ export class ReplacedTables {
     const withRows = needsRows && isChosen
     if (withRows || change.shape === null) yield* this.read(change, cause, { truncates, withRows })
     else if (truncates) yield this.truncation(path, change.shape, cause)
-    await this.parts.setStatus(null)
+    await this.deps.setStatus(null)
   }
 
   /** A table that loses its key before its last chunk starts over. */
-  private async *altered(change: TableChange, cause: Cause): Records {
-    if (!this.parts.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
+  private async *onAltered(change: TableChange, cause: Cause): Records {
+    if (!this.deps.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
     yield* this.read(change, cause, { truncates: true, withRows: true })
-    await this.parts.setStatus(null)
+    await this.deps.setStatus(null)
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
     // This waits for the statement to complete: it is in the binlog before its result is visible.
-    await lockMetadata(this.parts.catalog, path)
-    const [now] = await readTables(this.parts.catalog, path)
+    await lockMetadata(this.deps.catalog, path)
+    const [now] = await readTables(this.deps.catalog, path)
     return now?.shape.key.length === 0
   }
 
@@ -84,11 +85,11 @@ export class ReplacedTables {
     cause: Cause,
     { truncates, withRows }: { readonly truncates: boolean; readonly withRows: boolean },
   ): Records {
-    const { catalog, context, events, versions, rereads, setStatus } = this.parts
+    const { catalog, context, events, versions, rereads, setStatus } = this.deps
     const { path } = change
     const isKeyless = await this.isKeyless(path)
-    const isAtOnce = isKeyless || this.parts.isMissedBySnapshot(path, cause.place)
-    if (!isAtOnce && change.shape !== null) {
+    const isBlocking = isKeyless || this.deps.isMissedBySnapshot(path, cause.coordinates)
+    if (!isBlocking && change.shape !== null) {
       if (truncates) yield this.truncation(path, change.shape, cause)
       rereads.request(path)
       return
@@ -96,18 +97,18 @@ export class ReplacedTables {
     await setStatus(`reading ${path.join('.')}, because a statement replaced its rows`)
     // Only rows without a key need the exact position, which MySQL does not report without a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
-    await using view = await openView(this.parts, { tables: (database) => readTables(database, path), isLocked })
-    const isCovered = await this.learn(change, { view, place: cause.place, withRows })
+    await using view = await openView(this.deps, { tables: (database) => readTables(database, path), isLocked })
+    const isCovered = await this.storeColumns(change, { view, coordinates: cause.coordinates, withRows })
     // Rows without a key do not replace those of an attempt that was interrupted.
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
-    if (!isAtOnce && view.tables[0]?.shape.key.length !== 0) {
+    if (!isBlocking && view.tables[0]?.shape.key.length !== 0) {
       rereads.request(path)
       return
     }
     rereads.cancel(path)
-    for await (const rows of tableRows(view.database, path, this.parts)) {
+    for await (const rows of tableRows(view.database, path, this.deps)) {
       const source = cause.source(path, 'incremental')
       yield rows.flatMap(({ table, row }) => this.records(table, { after: row, source }, cause))
     }
@@ -117,23 +118,27 @@ export class ReplacedTables {
    * Stores the table's columns as the view has them. Returns whether the view's rows supersede the changes before it, which are then skipped. They do if
    * the columns of those changes are unknown, or if there is no key by which a consumer could detect duplicates.
    */
-  private async learn(
+  private async storeColumns(
     { path, shape: known }: TableChange,
-    { view, place, withRows }: { readonly view: View; readonly place: Place; readonly withRows: boolean },
+    {
+      view,
+      coordinates,
+      withRows,
+    }: { readonly view: View; readonly coordinates: BinlogCoordinates; readonly withRows: boolean },
   ): Promise<boolean> {
-    const { versions, warnings } = this.parts
+    const { versions, warnings } = this.deps
     const shape = view.tables[0]?.shape ?? null
-    const outlook = known === null ? await lookAhead(path, { from: place, to: view.position }, this.parts) : null
-    const isUnreadable = outlook !== null && outlook.isChanged && outlook.hasNamelessRows
-    if (outlook !== null && shape !== null) versions.add(path, shape, outlook.isChanged ? view.position : place)
+    const preview = known === null ? await lookAhead(path, { from: coordinates, to: view.position }, this.deps) : null
+    const isUnreadable = preview !== null && preview.isChanged && preview.hasNamelessRows
+    if (preview !== null && shape !== null) versions.add(path, shape, preview.isChanged ? view.position : coordinates)
     if (isUnreadable) warnings.add('merged', path)
     const isCovered = isUnreadable || (withRows && shape?.key.length === 0)
-    if (isCovered) versions.cover(path, shape, { from: place, to: view.position })
+    if (isCovered) versions.cover(path, shape, { from: coordinates, to: view.position })
     return isCovered
   }
 
   private truncation(path: Path, shape: CapturedTable['shape'] | null, cause: Cause): readonly SourceRecord[] {
-    const { context, events } = this.parts
+    const { context, events } = this.deps
     const table = capturedTable(path, shape ?? { columns: [], key: [] }, { config: context.config, events })
     return this.records(table, { after: null, source: cause.source(path, 'false') }, cause)
   }
@@ -148,7 +153,7 @@ export class ReplacedTables {
     try {
       return table.events.records({ ...change, ...position, previousOffset: position.sourceOffset })
     } catch (error) {
-      this.parts.events.failed(error, position)
+      this.deps.events.failed(error, position)
       return []
     }
   }

@@ -6,24 +6,24 @@ import type { Database } from '../server/connection.ts'
 import { loggedEnd } from '../server/server-state.ts'
 import { seesAllLogged } from '../server/visibility.ts'
 import { LOCK_SECONDS, MySqlChunks } from '../snapshot/chunk-source.ts'
-import type { RowsParts } from '../snapshot/table-rows.ts'
-import type { Path } from '../statements/statement.ts'
+import type { RowsDeps } from '../snapshot/table-rows.ts'
+import type { Path } from '../statements/alter-table.ts'
 import { lockMetadata } from '../tables/catalog.ts'
-import { pathIn, type Place } from '../tables/schema-history.ts'
+import { parsePath, type BinlogCoordinates } from '../tables/schema-history.ts'
 
-export interface RereadsParts extends RowsParts {
+export interface RereadsDeps extends RowsDeps {
   readonly includes: (path: Path) => boolean
 }
 
 /** The offset field with the remaining tables and the last key that was written. */
 const FIELD = 'replaced_tables'
 /** Lets the writes that a table swap blocked, and the migration tool's last statements, precede the first chunk. */
-const SETTLE_MS = 500
+const DELAY_MS = 500
 const RETRY_MS = 3_000
 const STATUS_MS = 1_000
 
 /** The fields of an offset that `Rereads` has written. */
-export function rereadsIn(offset: SourceMap): SourceMap {
+export function rereadFields(offset: SourceMap): SourceMap {
   return typeof offset[FIELD] === 'string' ? { [FIELD]: offset[FIELD] } : {}
 }
 
@@ -39,10 +39,10 @@ export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
 export class Rereads {
   /** Must be notified of changed rows and altered tables. */
   readonly snapshot: IncrementalSnapshot
-  private readonly parts: RereadsParts
+  private readonly deps: RereadsDeps
   private reader: { readonly database: Database; readonly chunks: MySqlChunks } | null = null
   /** The position that streaming must reach before the next step; null for the binlog's end at that time. */
-  private awaited: Place | null = null
+  private awaited: BinlogCoordinates | null = null
   /** When the next step is due, in milliseconds of `performance.now()`; null if it waits for changes. */
   private dueMs: number | null = 0
   private problem: string | null = null
@@ -50,18 +50,19 @@ export class Rereads {
   private shown = { status: '', atMs: 0 }
   private cached: { readonly of: SourceMap | null; readonly fields: SourceMap } = { of: null, fields: {} }
 
-  constructor(parts: RereadsParts, offset: SourceMap) {
-    const { context, events, includes } = parts
-    this.parts = parts
+  constructor(deps: RereadsDeps, offset: SourceMap) {
+    const { context, events, includes } = deps
+    this.deps = deps
     this.snapshot = rereadsAt(offset, context.log)
     const isChosen = snapshotFilter(context.config, events)
-    for (const path of this.snapshot.tables.map(pathIn)) if (!includes(path) || !isChosen({ path })) this.cancel(path)
+    for (const path of this.snapshot.tables.map(parsePath))
+      if (!includes(path) || !isChosen({ path })) this.cancel(path)
   }
 
   /** The current offset fields. */
   get progress(): SourceMap {
     const of = this.snapshot.progress
-    if (this.cached.of !== of) this.cached = { of, fields: this.snapshot.table === null ? {} : fieldsOf(of) }
+    if (this.cached.of !== of) this.cached = { of, fields: this.snapshot.table === null ? {} : toOffsetFields(of) }
     return this.cached.fields
   }
 
@@ -100,11 +101,11 @@ export class Rereads {
   request(path: Path): void {
     const name = path.join('.')
     this.cancel(path)
-    this.snapshot.want({ name, filter: null, surrogateKey: null, signal: null })
+    this.snapshot.enqueue({ name, filter: null, surrogateKey: null, signal: null })
     this.awaited = null
     this.dueMs ??= 0
-    if (this.snapshot.table === name) this.dueMs = performance.now() + SETTLE_MS
-    this.parts.context.log.info({ table: name }, 'a replaced table will be read again')
+    if (this.snapshot.table === name) this.dueMs = performance.now() + DELAY_MS
+    this.deps.context.log.info({ table: name }, 'a replaced table will be read again')
   }
 
   cancel(path: Path): void {
@@ -114,11 +115,11 @@ export class Rereads {
   }
 
   /** Runs the step that is due once streaming has reached a position, which is null within a transaction. Returns the rows to write there. */
-  async step(position: Place | null): Promise<ClosedWindow | null> {
+  async step(position: BinlogCoordinates | null): Promise<ClosedWindow | null> {
     if (this.snapshot.table === null) return this.rest()
     if ((this.waitMs ?? 0) > 0) return null
     this.dueMs = null
-    this.awaited ??= await loggedEnd(this.parts.catalog)
+    this.awaited ??= await loggedEnd(this.deps.catalog)
     if (position === null || !isReached(this.awaited, position)) return null
     const { table } = this.snapshot
     const closed = this.snapshot.closeWindow()
@@ -140,10 +141,10 @@ export class Rereads {
       await this.readChunk()
       this.problem = null
     } catch (error) {
-      if (isRetriable(error) || this.parts.context.signal.aborted) throw error
+      if (isRetriable(error) || this.deps.context.signal.aborted) throw error
       const { message } = error as Error
       if (message !== this.problem)
-        this.parts.context.log.warn({ table: this.snapshot.table, reason: message }, 'a reread will be retried')
+        this.deps.context.log.warn({ table: this.snapshot.table, reason: message }, 'a reread will be retried')
       this.problem = message
       this.dueMs = performance.now() + RETRY_MS
       this.rest()
@@ -154,17 +155,17 @@ export class Rereads {
     const { request } = this.snapshot
     if (request === null) return
     const { database, chunks } = (this.reader ??= await this.connect())
-    if (!(await seesAllLogged(database, this.parts.context)))
+    if (!(await seesAllLogged(database, this.deps.context)))
       throw new Error('a transaction in the binlog is not committed yet, for example a prepared XA transaction')
     // If a table takes the name again, the binlog will show it.
-    const chunk = (await lockMetadata(database, pathIn(request.table.name))) ? await chunks.readChunk(request) : null
+    const chunk = (await lockMetadata(database, parsePath(request.table.name))) ? await chunks.readChunk(request) : null
     if (chunk === null) return this.snapshot.skip()
     this.awaited = await loggedEnd(database)
     this.snapshot.openWindow(chunk)
   }
 
   private async connect(): Promise<NonNullable<Rereads['reader']>> {
-    const { context, events, connect } = this.parts
+    const { context, events, connect } = this.deps
     const database = await connect()
     await database.run(`SET lock_wait_timeout = ${LOCK_SECONDS}, autocommit = 1`)
     return { database, chunks: new MySqlChunks({ context, events, database, withOverrides: true }) }
@@ -172,6 +173,6 @@ export class Rereads {
 }
 
 /** The fields of an offset for the progress of a row. */
-export function fieldsOf(progress: SourceMap): SourceMap {
+export function toOffsetFields(progress: SourceMap): SourceMap {
   return { [FIELD]: JSON.stringify(progress) }
 }

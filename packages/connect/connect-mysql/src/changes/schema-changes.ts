@@ -1,11 +1,12 @@
 import { type Row, struct, topicName } from '@millrace/cdc'
 import { OPTIONAL_STRING, type Schema, type SourcePosition, type SourceRecord, STRING } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
-import type { Path, Statement } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
+import type { Statement } from '../statements/statement.ts'
 import { isGeometry, parseType } from '../tables/sql-type.ts'
 import { quotedName } from '../tables/catalog.ts'
 import { type ColumnShape, type TableShape, TEXT } from '../tables/shape.ts'
-import type { Place } from '../tables/schema-history.ts'
+import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { type ConnectorName, SOURCES } from './source-info.ts'
 
@@ -75,7 +76,7 @@ export interface SchemaChange {
   readonly table: TableChange | null
 }
 
-export interface SchemaParts {
+export interface SchemaDeps {
   readonly connector: ConnectorName
   readonly config: MySqlConfig
   readonly versions: TableVersions
@@ -89,14 +90,14 @@ const OF_DATABASE =
 
 /** Builds the records of the schema change topic, for `include.schema.changes`. */
 export class SchemaChanges {
-  private readonly parts: SchemaParts
+  private readonly deps: SchemaDeps
   private readonly topic: string
   private readonly key: Schema
   private readonly value: Schema
 
-  constructor(parts: SchemaParts) {
-    const { connector, config } = parts
-    this.parts = parts
+  constructor(deps: SchemaDeps) {
+    const { connector, config } = deps
+    this.deps = deps
     this.topic = topicName(config['topic.prefix'])
     const name = `io.debezium.connector.${connector}`
     this.key = struct(`${name}.SchemaChangeKey`, [{ name: 'databaseName', schema: STRING }], VERSION)
@@ -114,21 +115,24 @@ export class SchemaChanges {
     )
   }
 
-  /** The schema changes of a binlog statement, table by table. `place` is the position after it. */
-  async of(sql: string, statement: Statement | null, place: Place): Promise<readonly SchemaChange[]> {
+  /** The schema changes of a binlog statement, table by table. `coordinates` is the position after it. */
+  async of(sql: string, statement: Statement | null, coordinates: BinlogCoordinates): Promise<readonly SchemaChange[]> {
     if (statement === null || statement.kind === 'drop database') {
       const [, quoted, plain] = OF_DATABASE.exec(sql) ?? []
       const database = quoted?.replaceAll('``', '`') ?? plain
       return database === undefined ? [] : [{ database, sql, table: null }]
     }
-    const changes = changedTables(sql, statement).filter(({ path }) => this.parts.includes(path))
-    return Promise.all(changes.map((change) => this.described(change, place)))
+    const changes = changedTables(sql, statement).filter(({ path }) => this.deps.includes(path))
+    return Promise.all(changes.map((change) => this.describeTable(change, coordinates)))
   }
 
-  private async described({ type, path, sql }: ChangedTable, place: Place): Promise<SchemaChange> {
-    const { versions, charsetOf } = this.parts
+  private async describeTable(
+    { type, path, sql }: ChangedTable,
+    coordinates: BinlogCoordinates,
+  ): Promise<SchemaChange> {
+    const { versions, charsetOf } = this.deps
     const isGone = type === 'DROP'
-    const shape = isGone ? null : await versions.last(path, place)
+    const shape = isGone ? null : await versions.last(path, coordinates)
     const charset = isGone ? null : await charsetOf(path)
     return { database: path[0], sql, table: { type, path, shape, charset } }
   }
@@ -140,7 +144,7 @@ export class SchemaChanges {
       databaseName: database,
       schemaName: null,
       ddl: sql,
-      tableChanges: table === null ? [] : [changeOf(table)],
+      tableChanges: table === null ? [] : [toChangeStruct(table)],
     }
     return {
       topic: this.topic,
@@ -175,16 +179,16 @@ function changedTables(sql: string, statement: Statement): readonly ChangedTable
   }
 }
 
-function changeOf({ type, path, shape, charset }: TableChange): Row {
+function toChangeStruct({ type, path, shape, charset }: TableChange): Row {
   const id = path.map((name) => `"${name}"`).join('.')
-  return { type, id, table: shape === null ? null : tableOf(shape, charset) }
+  return { type, id, table: shape === null ? null : toTableStruct(shape, charset) }
 }
 
-function tableOf(shape: TableShape, charset: string | null): Row {
+function toTableStruct(shape: TableShape, charset: string | null): Row {
   return {
     defaultCharsetName: charset,
     primaryKeyColumnNames: shape.key,
-    columns: shape.columns.map((column, at) => columnOf(column, at + 1, charset)),
+    columns: shape.columns.map((column, at) => toColumnStruct(column, at + 1, charset)),
     comment: null,
   }
 }
@@ -222,10 +226,10 @@ const JDBC: Readonly<Record<string, number>> = {
 }
 const OTHER = 1111
 
-function columnOf(column: ColumnShape, position: number, charset: string | null): Row {
+function toColumnStruct(column: ColumnShape, position: number, charset: string | null): Row {
   const type = parseType(column.type)
   const { name, sizes, labels } = type
-  const typeName = nameOf(column.type)
+  const typeName = baseTypeName(column.type)
   const lengthOfLabels = name === 'enum' ? 1 : name === 'set' ? Math.max(0, labels.length * 2 - 1) : null
   return {
     name: column.name,
@@ -241,19 +245,19 @@ function columnOf(column: ColumnShape, position: number, charset: string | null)
     autoIncremented: column.isNumbered === true,
     generated: column.isNumbered === true,
     comment: null,
-    defaultValueExpression: name === 'bit' ? bitsOf(column.default) : column.default,
+    defaultValueExpression: name === 'bit' ? formatBits(column.default) : column.default,
     enumValues: labels.length === 0 ? null : labels.map((label) => `'${label.replaceAll("'", "''")}'`),
   }
 }
 
 /** The type as it was written, without what is in parentheses. */
-function nameOf(type: string): string {
+function baseTypeName(type: string): string {
   const [word = ''] = /^[^(]+/.exec(type) ?? []
   const signs = type.includes('(') ? (/\)([^)]*)$/.exec(type)?.[1] ?? '') : ''
   return `${word}${signs}`.trim().toUpperCase()
 }
 
 /** Shapes store bit values as `latin1`. */
-function bitsOf(text: string | null): string | null {
+function formatBits(text: string | null): string | null {
   return text === null ? null : BigInt(`0x${Buffer.from(text, 'latin1').toString('hex') || '0'}`).toString(2)
 }

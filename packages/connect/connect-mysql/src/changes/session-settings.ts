@@ -2,13 +2,13 @@ import type { EventData, EventHeader } from '../binlog/events.ts'
 import { isFullImage, type RowsEvent } from '../binlog/rows.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { changedTable, temporaryTables } from '../statements/row-statement.ts'
-import type { Path } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 import type { RunsComment } from '../statements/tokens.ts'
 import type { KnownTable } from './logged-tables.ts'
 
 type Query = Extract<EventData, { readonly kind: 'query' }>
 
-export interface SettingsParts {
+export interface SettingsDeps {
   readonly includes: (path: Path) => boolean
   readonly runsComment: RunsComment
   readonly hasLowercaseNames?: boolean
@@ -22,25 +22,25 @@ const MAX_TEMPORARY = 10_000
  * connector fails there with the reason.
  */
 export class SessionSettings {
-  private readonly parts: SettingsParts
+  private readonly deps: SettingsDeps
   /** By session. Only sessions with statement-based logging log these tables. */
   private readonly temporary = new Set<string>()
 
-  constructor(parts: SettingsParts) {
-    this.parts = parts
+  constructor(deps: SettingsDeps) {
+    this.deps = deps
   }
 
   /** Throws if the event lacks columns. */
-  checkRows(event: RowsEvent, { table, reader }: KnownTable, place: string): void {
+  checkRows(event: RowsEvent, { table, reader }: KnownTable, location: string): void {
     if (isFullImage(event, reader.columns.length)) return
     throw new UnreadableChanges(
-      `A change of ${table.path.join('.')} before ${place} lacks columns: a session wrote it with a binlog_row_image other than FULL. Close the sessions that predate the server's setting, and remove the setting from applications.`,
+      `A change of ${table.path.join('.')} before ${location} lacks columns: a session wrote it with a binlog_row_image other than FULL. Close the sessions that predate the server's setting, and remove the setting from applications.`,
     )
   }
 
   /** Throws if a statement was logged instead of the rows of a captured table. */
-  checkStatement({ sql, database, thread }: Query, place: string): void {
-    const { includes, runsComment, hasLowercaseNames = false } = this.parts
+  checkStatement({ sql, database, thread }: Query, location: string): void {
+    const { includes, runsComment, hasLowercaseNames = false } = this.deps
     const stored = (name: string): string => (hasLowercaseNames ? name.toLowerCase() : name)
     const keyOf = (path: Path): string => `${thread} ${path.map(stored).join('.')}`
     const { created, dropped } = temporaryTables(sql, database, runsComment)
@@ -53,12 +53,12 @@ export class SessionSettings {
       return
     const what = table === 'unknown' ? 'some tables' : table.join('.')
     throw new UnreadableChanges(
-      `The rows that a statement has changed in ${what} before ${place} are not in the binlog: its session has binlog_format=STATEMENT or MIXED. Close the sessions that predate the server's setting, and remove the setting from applications.`,
+      `The rows that a statement has changed in ${what} before ${location} are not in the binlog: its session has binlog_format=STATEMENT or MIXED. Close the sessions that predate the server's setting, and remove the setting from applications.`,
     )
   }
 }
 
 /** Formats the position of an event for messages. */
-export function placeOf(file: string, { end }: EventHeader): string {
+export function formatPosition(file: string, { end }: EventHeader): string {
   return `position ${end} of ${file}`
 }

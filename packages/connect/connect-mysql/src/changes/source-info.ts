@@ -1,6 +1,6 @@
 import { type Row, sourceSchema } from '@millrace/cdc'
 import { type Field, OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
-import type { Path } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 
 export const VERSION = '0.1.0'
 
@@ -26,14 +26,14 @@ export const SOURCES: Readonly<Record<ConnectorName, Schema>> = {
 }
 
 /** What all changes of a transaction, or all rows of a snapshot, have in common. */
-export interface Moment {
+export interface CommitInfo {
   readonly micros: number
   readonly gtid: string | null
   readonly thread: number | null
   readonly query: string | null
 }
 
-interface Place {
+interface RowOrigin {
   readonly path: Path
   /** `false`, or where in a snapshot the row is. */
   readonly snapshot: string
@@ -53,7 +53,7 @@ export class SourceInfo {
     this.name = name
   }
 
-  at({ micros, gtid, thread, query }: Moment, { path, snapshot, serverId, file, pos, row }: Place): Row {
+  at({ micros, gtid, thread, query }: CommitInfo, { path, snapshot, serverId, file, pos, row }: RowOrigin): Row {
     return {
       version: VERSION,
       connector: this.connector,

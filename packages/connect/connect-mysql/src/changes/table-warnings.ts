@@ -1,5 +1,5 @@
 import type { Logger } from '@millrace/connect'
-import type { Path } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 
 const WARNINGS = {
   former:

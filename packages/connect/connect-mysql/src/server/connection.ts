@@ -29,7 +29,7 @@ const LIMITS = [
 /** Rows can be large. */
 const ROWS_AHEAD = 100
 
-interface ServerFacts {
+interface ServerInfo {
   readonly version: string
   /** `lower_case_table_names` */
   readonly names: number
@@ -46,7 +46,7 @@ export class Database implements AsyncDisposable {
   /** Rejects the pending queries. The driver notifies only some of them when the connection closes. */
   private readonly waiting = new Set<(error: Error) => void>()
 
-  private constructor(connection: Connection, { version, names }: ServerFacts) {
+  private constructor(connection: Connection, { version, names }: ServerInfo) {
     const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number)
     this.connection = connection
     this.hasLowercaseNames = names === 1
@@ -65,14 +65,14 @@ export class Database implements AsyncDisposable {
   }
 
   static async connect(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Database> {
-    const connection = await connected(config, properties).catch((error: unknown) => {
+    const connection = await openConnection(config, properties).catch((error: unknown) => {
       throw asLostConnection(error)
     })
     // An error without a listener would crash the process. Queries and streams receive their connection's error anyway.
     ;(connection as unknown as NodeJS.EventEmitter).on('error', () => undefined)
     try {
       const [rows] = await connection.query('SELECT VERSION() AS version, @@lower_case_table_names AS names')
-      const database = new Database(connection, (rows as unknown as readonly [ServerFacts])[0])
+      const database = new Database(connection, (rows as unknown as readonly [ServerInfo])[0])
       await database.run(SESSION)
       await database.liftLimits()
       for (const sql of initialStatements(config['database.initial.statements'])) await database.run(sql)
@@ -175,7 +175,7 @@ interface PlainConnection {
 /** The JDBC driver's properties that are honored here. */
 export const DRIVER_KEYS = ['driver.allowPublicKeyRetrieval', 'database.allowPublicKeyRetrieval']
 
-async function connected(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Connection> {
+async function openConnection(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Connection> {
   const options: ConnectionOptions = {
     host: config['database.hostname'],
     port: config['database.port'],
@@ -211,13 +211,13 @@ export function sslOptions(config: MySqlConfig): SslOptions | null {
   return {
     rejectUnauthorized: isVerified,
     verifyIdentity: mode === 'verify_identity' || mode === 'verify-full',
-    ...(trusted !== null && { ca: pemOf(trusted) }),
-    ...(keys !== null && { cert: pemOf(keys), key: pemOf(keys) }),
+    ...(trusted !== null && { ca: readPem(trusted) }),
+    ...(keys !== null && { cert: readPem(keys), key: readPem(keys) }),
     ...(config['database.ssl.keystore.password'] !== null && { passphrase: config['database.ssl.keystore.password'] }),
   }
 }
 
-function pemOf(path: string): string {
+function readPem(path: string): string {
   const text = pemText(readFileSync(path))
   if (text.includes('-----BEGIN ')) return text
   throw new Error(

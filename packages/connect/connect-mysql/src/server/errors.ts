@@ -26,15 +26,15 @@ const CONNECTION_KILLED = 1927
 const BROKEN_HANDSHAKE = /socket disconnected|ECONNRESET|EPIPE|ETIMEDOUT/
 
 /** The name that the server gives an error; empty for others. */
-export function codeOf(error: unknown): string {
+export function errorCode(error: unknown): string {
   return (error as { readonly code?: string } | null)?.code ?? ''
 }
 
 /** Whether the connection failed, rather than the operation on it. */
-function isLost(error: unknown): boolean {
+function isConnectionLost(error: unknown): boolean {
   const { errno, message = '' } = (error ?? {}) as { readonly errno?: number; readonly message?: string }
-  if (codeOf(error) === 'HANDSHAKE_SSL_ERROR') return BROKEN_HANDSHAKE.test(message)
-  return LOST.has(codeOf(error)) || errno === CONNECTION_KILLED || message.includes('closed state')
+  if (errorCode(error) === 'HANDSHAKE_SSL_ERROR') return BROKEN_HANDSHAKE.test(message)
+  return LOST.has(errorCode(error)) || errno === CONNECTION_KILLED || message.includes('closed state')
 }
 
 /** The server is temporarily unreachable. The task retries. */
@@ -50,7 +50,7 @@ export class LostConnection extends MillraceError {
 
 /** Wraps connection errors, and leaves other errors unchanged. */
 export function asLostConnection(error: unknown): unknown {
-  return isLost(error) ? new LostConnection(error) : error
+  return isConnectionLost(error) ? new LostConnection(error) : error
 }
 
 /** The server no longer has changes that the connector needs. */

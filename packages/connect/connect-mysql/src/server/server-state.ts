@@ -1,12 +1,12 @@
 import type { ConfigProblem } from '@millrace/connect'
-import { type BinlogPosition, startOf } from '../binlog/position.ts'
+import { type BinlogPosition, startPosition } from '../binlog/position.ts'
 import { Charsets } from '../binlog/charsets.ts'
 import type { Database } from './connection.ts'
 
 /** The current end of the binlog. */
 export async function currentPosition(database: Database): Promise<BinlogPosition> {
   const { File: file, Position: position, Executed_Gtid_Set: executed = '' } = await logStatus(database)
-  return startOf(file, position, await gtidsAt(database, { file, position, executed }))
+  return startPosition(file, position, await gtidsAt(database, { file, position, executed }))
 }
 
 /** Like `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the position. */
@@ -14,7 +14,7 @@ export async function loggedEnd(database: Database): Promise<BinlogPosition> {
   if (!database.isMariaDb) return currentPosition(database)
   const { File: file, Position: position } = await logStatus(database)
   const { gtids } = await database.one<{ gtids: string }>('SELECT @@GLOBAL.gtid_binlog_pos AS gtids')
-  return startOf(file, position, gtids)
+  return startPosition(file, position, gtids)
 }
 
 /** The GTID set before a position: empty if there are no transactions, and null if the server does not use GTIDs. */
@@ -73,7 +73,7 @@ export async function firstPosition(database: Database): Promise<BinlogPosition>
     ? { purged: '' }
     : await database.one<{ purged: string }>('SELECT @@GLOBAL.gtid_purged AS purged')
   const start = { file: oldest.Log_name, position: 4 }
-  return startOf(start.file, start.position, await gtidsAt(database, { ...start, executed: purged }))
+  return startPosition(start.file, start.position, await gtidsAt(database, { ...start, executed: purged }))
 }
 
 /** Checks the server settings that change data capture requires. */

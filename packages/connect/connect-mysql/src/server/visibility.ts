@@ -1,11 +1,11 @@
 // A server writes a transaction into the binlog before other sessions can see it. In between it may sync a disk, or wait for a semi-synchronous replica.
 import { type Logger, pause } from '@millrace/connect'
-import { type BinlogPosition, isReached, startOf } from '../binlog/position.ts'
+import { type BinlogPosition, isReached, startPosition } from '../binlog/position.ts'
 import type { Database } from './connection.ts'
-import { codeOf } from './errors.ts'
+import { errorCode } from './errors.ts'
 import { currentPosition, gtidsAt, loggedEnd, usesGtids } from './server-state.ts'
 
-interface Waiting {
+interface WaitContext {
   readonly log: Logger
   readonly signal: AbortSignal
 }
@@ -19,7 +19,7 @@ const POLL_MS = 10
 /** Begins a transaction, and returns a position of the binlog up to which it sees all changes. `hasLock`: the tables that it reads are locked. */
 export async function beginView(
   database: Database,
-  { hasLock, ...waiting }: Waiting & { readonly hasLock: boolean },
+  { hasLock, ...context }: WaitContext & { readonly hasLock: boolean },
 ): Promise<BinlogPosition> {
   const begin = async (): Promise<void> => {
     await database.run('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')
@@ -29,11 +29,11 @@ export async function beginView(
   if (database.isMariaDb) {
     await begin()
     const [file, position] = [await status(database, 'file'), Number(await status(database, 'position'))]
-    return startOf(file, position, await gtidsAt(database, { file, position, executed: '' }))
+    return startPosition(file, position, await gtidsAt(database, { file, position, executed: '' }))
   }
   const position = await currentPosition(database)
   // The GTIDs of a position are those of visible transactions, and the locks of MySQL wait for commits.
-  if (position.gtids === null && !hasLock) await awaitCommits(database, waiting)
+  if (position.gtids === null && !hasLock) await awaitCommits(database, context)
   await begin()
   return position
 }
@@ -52,18 +52,18 @@ async function status(database: Database, name: 'file' | 'position'): Promise<st
 }
 
 /** Called after a commit of this session: waits until everything before it in the binlog is visible. Only MySQL can be configured to commit out of order. */
-export async function awaitEarlierCommits(database: Database, waiting: Waiting): Promise<void> {
+export async function awaitEarlierCommits(database: Database, context: WaitContext): Promise<void> {
   if (database.isMariaDb) return
   const { ordered } = await database.one<{ ordered: number | string }>(
     'SELECT @@GLOBAL.binlog_order_commits AS ordered',
   )
-  if (Number(ordered) === 0) await awaitCommits(database, waiting)
+  if (Number(ordered) === 0) await awaitCommits(database, context)
 }
 
 /** Waits until the transactions now in MySQL's binlog are visible. */
-async function awaitCommits(database: Database, waiting: Waiting): Promise<void> {
-  if (await waitFor(await commitsInProgress(database), waiting)) return
-  waiting.log.warn(
+async function awaitCommits(database: Database, context: WaitContext): Promise<void> {
+  if (await waitFor(await commitsInProgress(database), context)) return
+  context.log.warn(
     { afterMs: MAX_WAIT_MS },
     'commits are still in progress, and the rows that are read now may lack them: set gtid_mode=ON and binlog_order_commits=ON',
   )
@@ -73,22 +73,22 @@ async function awaitCommits(database: Database, waiting: Waiting): Promise<void>
 export async function preparedTransactions(database: Database): Promise<readonly string[]> {
   const rows = await database.rows<{ readonly data: unknown }>('XA RECOVER').catch((error: unknown) => {
     // MySQL lists them only for users with the XA_RECOVER_ADMIN privilege.
-    if (['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(codeOf(error))) return []
+    if (['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(errorCode(error))) return []
     throw error
   })
   return rows.map(({ data }) => String(data))
 }
 
 /** Waits for the currently prepared XA transactions to complete, with a timeout: their application may be gone. */
-export async function awaitPrepared(database: Database, waiting: Waiting): Promise<void> {
-  await waitFor(await endOf(() => preparedTransactions(database)), waiting)
+export async function awaitPrepared(database: Database, context: WaitContext): Promise<void> {
+  await waitFor(await completionCheck(() => preparedTransactions(database)), context)
 }
 
 /** Waits briefly until everything now in the binlog is visible. Returns whether it is. */
-export async function seesAllLogged(database: Database, waiting: Waiting): Promise<boolean> {
+export async function seesAllLogged(database: Database, context: WaitContext): Promise<boolean> {
   const areCommitted = database.isMariaDb ? await commitsUpToEnd(database) : await commitsInProgress(database)
-  if (!(await waitFor(areCommitted, waiting, SHORT_WAIT_MS))) return false
-  return waitFor(await endOf(() => preparedTransactions(database)), waiting, SHORT_WAIT_MS)
+  if (!(await waitFor(areCommitted, context, SHORT_WAIT_MS))) return false
+  return waitFor(await completionCheck(() => preparedTransactions(database)), context, SHORT_WAIT_MS)
 }
 
 /** Returns a check for whether MariaDB has committed everything now in its binlog. */
@@ -101,8 +101,8 @@ async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean
 }
 
 /** Returns false on timeout. */
-async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting, mostMs = MAX_WAIT_MS): Promise<boolean> {
-  const endMs = performance.now() + mostMs
+async function waitFor(isDone: () => Promise<boolean>, { signal }: WaitContext, maxMs = MAX_WAIT_MS): Promise<boolean> {
+  const endMs = performance.now() + maxMs
   while (!(await isDone())) {
     if (performance.now() > endMs) return false
     await pause(POLL_MS, { signal })
@@ -112,7 +112,7 @@ async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting, most
 }
 
 /** Returns a check for whether all currently listed transactions have left the list. */
-async function endOf(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
+async function completionCheck(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
   const first = new Set(await list())
   return async () => first.size === 0 || !(await list()).some((one) => first.has(one))
 }
@@ -123,7 +123,7 @@ export async function commitsInProgress(database: Database): Promise<() => Promi
     const count = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'"
     return async () => Number((await database.one<{ Value: string }>(count)).Value) === 0
   }
-  return endOf(async () => {
+  return completionCheck(async () => {
     const { gtids } = await database.one<{ gtids: string }>('SELECT @@GLOBAL.gtid_owned AS gtids')
     // Each transaction is `NUMBER#THREAD`.
     return gtids.match(/\d+#\d+/g) ?? []

@@ -2,7 +2,7 @@ import type { ChunkRequest, RowKey } from '@millrace/cdc'
 import { parseType } from '../tables/sql-type.ts'
 import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape, TableShape } from '../tables/shape.ts'
-import { columnsOf } from './columns.ts'
+import { selectList } from './columns.ts'
 
 /** How a key column is read as text, and compared with it again. */
 interface KeyColumn {
@@ -22,7 +22,7 @@ function numberLiteral(value: string): string {
   throw new Error(`"${value}" in the offset of the incremental snapshot is not a number`)
 }
 
-function hexOf(text: string, encoding: 'utf8' | 'hex'): string {
+function toHex(text: string, encoding: 'utf8' | 'hex'): string {
   return `x'${Buffer.from(text, encoding).toString('hex')}'`
 }
 
@@ -33,8 +33,8 @@ function keyColumn({ name, type }: ColumnShape): KeyColumn {
   if (NUMBERS.includes(kind)) return { compared: column, text: column, literal: numberLiteral }
   // As text it would lose digits.
   if (kind === 'float') return { compared: column, text: `${column} + 0E0`, literal: numberLiteral }
-  if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => hexOf(value, 'hex') }
-  return { compared: column, text: column, literal: (value) => `_utf8mb4 ${hexOf(value, 'utf8')}` }
+  if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => toHex(value, 'hex') }
+  return { compared: column, text: column, literal: (value) => `_utf8mb4 ${toHex(value, 'utf8')}` }
 }
 
 /** A condition for the rows with these keys. */
@@ -67,23 +67,23 @@ export class ChunkQuery {
   }
 
   /** The maximum key. */
-  highest(): string {
+  maxKey(): string {
     const notNull = this.order.map(({ compared }) => `${compared} IS NOT NULL`)
-    return `SELECT ${this.keys()} ${this.from(notNull)} ORDER BY ${this.sorted(' DESC')} LIMIT 1`
+    return `SELECT ${this.keys()} ${this.from(notNull)} ORDER BY ${this.orderBy(' DESC')} LIMIT 1`
   }
 
   /** The next rows. Each has its key before the columns. */
   rows(until: RowKey, size: number): string {
     const { after } = this.request
     const bounds = [...(after === null ? [] : [this.isAfter(after)]), `NOT ${this.isAfter(until)}`]
-    return `SELECT ${this.keys()}, ${columnsOf(this.columns)} ${this.from(bounds)} ORDER BY ${this.sorted('')} LIMIT ${size}`
+    return `SELECT ${this.keys()}, ${selectList(this.columns)} ${this.from(bounds)} ORDER BY ${this.orderBy('')} LIMIT ${size}`
   }
 
   private keys(): string {
     return this.order.map(({ text }, at) => `${text} AS chunk_key_${at}`).join()
   }
 
-  private sorted(direction: string): string {
+  private orderBy(direction: string): string {
     return this.order.map(({ compared }) => `${compared}${direction}`).join()
   }
 

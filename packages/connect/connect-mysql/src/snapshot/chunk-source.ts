@@ -7,7 +7,7 @@ import {
   ChunkRows,
   type ChunkSource,
   type DescribedTable,
-  overriddenRows,
+  selectOverride,
   type RowKey,
   type Signal,
   TableLocked,
@@ -15,14 +15,14 @@ import {
 import type { SourceContext } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { Cell, Database } from '../server/connection.ts'
-import { codeOf } from '../server/errors.ts'
+import { errorCode } from '../server/errors.ts'
 import { awaitEarlierCommits, beginReadCommitted } from '../server/visibility.ts'
-import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
-import { lockMetadata, orderOf, quotedName, readTables } from '../tables/catalog.ts'
-import { pathIn } from '../tables/schema-history.ts'
+import { type CapturedTable, capturedTable, toRow } from '../tables/captured-table.ts'
+import { lockMetadata, describeOrder, quotedName, readTables } from '../tables/catalog.ts'
+import { parsePath } from '../tables/schema-history.ts'
 import { ChunkQuery } from './chunk-query.ts'
 
-export interface ChunkParts {
+export interface ChunkDeps {
   readonly context: SourceContext<MySqlConfig>
   readonly events: ChangeEvents
   readonly database: Database
@@ -37,41 +37,41 @@ const RETRIABLE: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class MySqlChunks implements ChunkSource {
-  private readonly parts: ChunkParts
+  private readonly deps: ChunkDeps
   private readonly signals: string
   /** The table of the last chunk. While it stays as it is, its records share their schemas. */
   private table: CapturedTable | null = null
 
-  constructor(parts: ChunkParts) {
-    this.parts = parts
-    this.signals = quotedName(parts.events.signals.path ?? [])
+  constructor(deps: ChunkDeps) {
+    this.deps = deps
+    this.signals = quotedName(deps.events.signals.path ?? [])
   }
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
-    await this.parts.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
+    await this.deps.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
     // A chunk must include all changes that precede its low watermark.
-    await awaitEarlierCommits(this.parts.database, this.parts.context)
+    await awaitEarlierCommits(this.deps.database, this.deps.context)
   }
 
   async deleteSignal(id: string): Promise<void> {
-    await this.parts.database.rows(`DELETE FROM ${this.signals} WHERE id = ?`, [id])
+    await this.deps.database.rows(`DELETE FROM ${this.signals} WHERE id = ?`, [id])
   }
 
   async describe(name: string): Promise<DescribedTable> {
-    const { path, shape, events, values } = await this.opened(name)
+    const { path, shape, events, values } = await this.openTable(name)
     return { table: { path, columns: values.map(({ column }) => column), key: shape.key }, events }
   }
 
   /** The table cannot be altered or swapped between reading its columns and reading its rows. */
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
-    const { database } = this.parts
+    const { database } = this.deps
     await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)
     await beginReadCommitted(database)
     try {
-      await lockMetadata(database, pathIn(request.table.name))
+      await lockMetadata(database, parsePath(request.table.name))
       return await this.heldChunk(request)
     } catch (error) {
-      throw RETRIABLE.has(codeOf(error)) ? new TableLocked((error as Error).message) : error
+      throw RETRIABLE.has(errorCode(error)) ? new TableLocked((error as Error).message) : error
     } finally {
       await database.run('COMMIT')
       await database.run('SET lock_wait_timeout = @millrace_wait')
@@ -79,50 +79,50 @@ export class MySqlChunks implements ChunkSource {
   }
 
   private async heldChunk(request: ChunkRequest): Promise<Chunk | null> {
-    const table = await this.opened(request.table.name)
+    const table = await this.openTable(request.table.name)
     const { path, shape, events, values } = table
     const described = { path, columns: values.map(({ column }) => column), key: shape.key }
     const { order, identity } = chunkColumns(described, events, request.table)
-    const ordered = await orderOf(this.parts.database, path, order)
+    const ordered = await describeOrder(this.deps.database, path, order)
     const rest = (request.order ?? ordered) === ordered ? request : { ...request, after: null, until: null }
-    const from = this.parts.withOverrides === true ? overriddenRows(this.parts.context.properties, path) : null
+    const from = this.deps.withOverrides === true ? selectOverride(this.deps.context.properties, path) : null
     const query = new ChunkQuery({ path, columns: shape.columns, from }, order, rest)
     const until = rest.until ?? (await this.highestKey(query))
     if (until === null) return null
-    const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
-    const page = (await this.rowsOf(table, query.rows(until, size), order.length)).page(size)
+    const size = request.size ?? this.deps.context.config['incremental.snapshot.chunk.size']
+    const page = (await this.readRows(table, query.rows(until, size), order.length)).page(size)
     return page && { ...page, path, events, identity, until, order: ordered }
   }
 
-  private async opened(name: string): Promise<CapturedTable> {
-    const [now] = await readTables(this.parts.database, pathIn(name))
+  private async openTable(name: string): Promise<CapturedTable> {
+    const [now] = await readTables(this.deps.database, parsePath(name))
     if (now === undefined) throw new Error(`the table ${name} does not exist`)
     const { table } = this
     const isSame =
       table !== null && isDeepStrictEqual(table.path, now.path) && isDeepStrictEqual(table.shape, now.shape)
     if (isSame) return table
-    const { context, events } = this.parts
+    const { context, events } = this.deps
     this.table = capturedTable(now.path, now.shape, { config: context.config, events })
     return this.table
   }
 
   private async highestKey(query: ChunkQuery): Promise<RowKey | null> {
     let key: RowKey | null = null
-    for await (const cells of this.parts.database.stream(query.highest())) key = textOf(cells)
+    for await (const cells of this.deps.database.stream(query.maxKey())) key = toRowKey(cells)
     return key
   }
 
-  private async rowsOf(table: CapturedTable, statement: string, keys: number): Promise<ChunkRows> {
-    const rows = new ChunkRows(this.parts.context.bufferBytes)
+  private async readRows(table: CapturedTable, statement: string, keys: number): Promise<ChunkRows> {
+    const rows = new ChunkRows(this.deps.context.bufferBytes)
     const parse = (cell: Cell, at: number): unknown => (cell === null ? null : table.values[at]?.parse(cell))
-    for await (const cells of this.parts.database.stream(statement)) {
+    for await (const cells of this.deps.database.stream(statement)) {
       const bytes = cells.reduce((sum, cell) => sum + (cell?.length ?? 0), 0)
-      rows.add(textOf(cells.slice(0, keys)), bytes, () => rowOf(table, cells.slice(keys).map(parse)))
+      rows.add(toRowKey(cells.slice(0, keys)), bytes, () => toRow(table, cells.slice(keys).map(parse)))
     }
     return rows
   }
 }
 
-function textOf(cells: readonly Cell[]): RowKey {
+function toRowKey(cells: readonly Cell[]): RowKey {
   return cells.map((cell) => cell?.toString('utf8') ?? '')
 }

@@ -1,8 +1,8 @@
 import { type Logger, pause } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { Database } from '../server/connection.ts'
-import { codeOf } from '../server/errors.ts'
-import type { Path } from '../statements/statement.ts'
+import { errorCode } from '../server/errors.ts'
+import type { Path } from '../statements/alter-table.ts'
 import { quotedName } from '../tables/catalog.ts'
 
 /** The user lacks the privilege to lock tables, as on managed servers. */
@@ -35,7 +35,7 @@ export class SnapshotLock {
       try {
         return await this.lockTables(await tables())
       } catch (error) {
-        if (!RETRIABLE.includes(codeOf(error))) throw error
+        if (!RETRIABLE.includes(errorCode(error))) throw error
         this.log.info({ seconds, reason: (error as Error).message }, 'the snapshot failed to lock and will retry')
       }
       await pause(BACKOFF_FACTOR * seconds * 1000, { signal })
@@ -52,7 +52,7 @@ export class SnapshotLock {
     try {
       await this.database.run(`LOCK TABLES ${tables.map((path) => `${quotedName(path)} READ`).join()}`)
     } catch (error) {
-      if (!DENIED.includes(codeOf(error))) throw error
+      if (!DENIED.includes(errorCode(error))) throw error
       await this.lockServer()
     }
   }
@@ -62,7 +62,7 @@ export class SnapshotLock {
     try {
       await this.database.run('FLUSH TABLES WITH READ LOCK')
     } catch (error) {
-      if (!DENIED.includes(codeOf(error))) throw error
+      if (!DENIED.includes(errorCode(error))) throw error
       throw new Error(
         `The user ${this.config['database.user']} can take neither a global read lock (RELOAD) nor table locks (LOCK TABLES). Grant one of these privileges, or set snapshot.locking.mode=none.`,
         { cause: error },

@@ -8,30 +8,30 @@ import {
   type SourceItem,
 } from '@millrace/cdc'
 import type { SourceMap, SourceRecord } from '@millrace/connect'
-import type { ReadAgain } from '../binlog/committed.ts'
-import { type BinlogPosition, isReached, offsetOf } from '../binlog/position.ts'
+import type { RereadBinlog } from '../binlog/committed.ts'
+import { type BinlogPosition, isReached, toOffset } from '../binlog/position.ts'
 import type { Items } from '../changes/change-reader.ts'
-import { swapsIn } from '../changes/look-ahead.ts'
+import { findSwaps } from '../changes/look-ahead.ts'
 import type { SchemaChanges } from '../changes/schema-changes.ts'
-import type { Moment, SourceInfo } from '../changes/source-info.ts'
+import type { CommitInfo, SourceInfo } from '../changes/source-info.ts'
 import type { Database } from '../server/connection.ts'
 import { firstPosition, loggedEnd } from '../server/server-state.ts'
-import type { Path } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 import type { CapturedTable } from '../tables/captured-table.ts'
-import { readTables, type TableNow } from '../tables/catalog.ts'
-import type { Place } from '../tables/schema-history.ts'
+import { readTables, type CurrentTable } from '../tables/catalog.ts'
+import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
-import { type RowsParts, tableRows } from './table-rows.ts'
+import { type RowsDeps, tableRows } from './table-rows.ts'
 import { tableStatements } from './table-statements.ts'
 import { openView } from './view.ts'
 
-export interface SnapshotParts extends RowsParts {
+export interface SnapshotDeps extends RowsDeps {
   readonly source: SourceInfo
   /** Null without `include.schema.changes`. */
   readonly schemaChanges: SchemaChanges | null
   readonly versions: TableVersions
   readonly partition: SourceMap
-  readonly readAgain: ReadAgain
+  readonly rereadBinlog: RereadBinlog
   readonly includes: (path: Path) => boolean
   /** Where streaming starts after an interrupted snapshot; null if there was none. */
   readonly since: BinlogPosition | null
@@ -48,36 +48,39 @@ export class Snapshot {
   position: BinlogPosition | null = null
   /** The position in the binlog at which the snapshot sees the rows. */
   private seen!: BinlogPosition
-  private readonly parts: SnapshotParts
-  private readonly moment: Moment = { micros: Date.now() * 1000, gtid: null, thread: null, query: null }
+  private readonly deps: SnapshotDeps
+  private readonly commitInfo: CommitInfo = { micros: Date.now() * 1000, gtid: null, thread: null, query: null }
   /** The offset of all rows. It marks the snapshot as incomplete. */
   private offset: SourceMap = {}
   private readonly marked = new MarkedRows<CapturedTable>()
   /** By table name, the end of the binlog when the table had been read. */
-  private readonly ends = new Map<string, Place>()
+  private readonly ends = new Map<string, BinlogCoordinates>()
 
-  constructor(parts: SnapshotParts) {
-    this.parts = parts
+  constructor(deps: SnapshotDeps) {
+    this.deps = deps
   }
 
   /** Without rows, it only stores the table structures. */
   async *read({ withRows }: { readonly withRows: boolean }): Items {
-    const { context, events, versions, partition } = this.parts
+    const { context, events, versions, partition } = this.deps
     context.status('waiting for the snapshot locks')
-    await using view = await openView(this.parts, { tables: (database) => this.included(database), isLocked: true })
+    await using view = await openView(this.deps, {
+      tables: (database) => this.includedTables(database),
+      isLocked: true,
+    })
     const { database, tables } = view
     this.seen = view.position
-    const position = await this.start(this.parts.catalog)
+    const position = await this.start(this.deps.catalog)
     this.position = position
     if (position === this.seen) versions.skipStatements()
     versions.endAt(this.seen)
-    const sourceOffset = offsetOf(position, { serverId: 0, seconds: Math.floor(this.moment.micros / SECOND) })
+    const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL' }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
     // After a crash, this gives the next snapshot the position of the first rows, and the structure of their tables.
     yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]
-    if (this.parts.schemaChanges !== null)
-      yield asTransaction(await this.statements(database, tables, this.parts.schemaChanges))
+    if (this.deps.schemaChanges !== null)
+      yield asTransaction(await this.statements(database, tables, this.deps.schemaChanges))
     if (withRows) yield* this.tables(database, tables.filter(snapshotFilter(context.config, events)))
     if (context.config['snapshot.mode'] === 'initial_only') await this.failIfTablesMissed()
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
@@ -85,20 +88,20 @@ export class Snapshot {
   }
 
   /** Whether a statement has replaced a table after the snapshot began and before it read the table, so that it has not seen the right rows. */
-  hasMissed(path: Path, statement: Place): boolean {
+  hasMissed(path: Path, statement: BinlogCoordinates): boolean {
     const end = this.ends.get(path.join('.'))
     return end !== undefined && isReached(statement, end) && !isReached(statement, this.seen)
   }
 
   /** If no streaming follows, nothing else would detect that rows are missing. */
   private async failIfTablesMissed(): Promise<void> {
-    const { catalog, context, readAgain } = this.parts
+    const { catalog, context, rereadBinlog } = this.deps
     const { runsComment, hasLowercaseNames } = catalog
     const range = { from: this.seen, to: await loggedEnd(catalog) }
     const missed = new Set<string>()
     try {
-      for await (const [path, place] of swapsIn(range, { readAgain, runsComment, hasLowercaseNames }))
-        if (this.hasMissed(path, place)) missed.add(path.join('.'))
+      for await (const [path, coordinates] of findSwaps(range, { rereadBinlog, runsComment, hasLowercaseNames }))
+        if (this.hasMissed(path, coordinates)) missed.add(path.join('.'))
     } catch (error) {
       if (isRetriable(error)) throw error
       const reason = (error as Error).message
@@ -115,16 +118,16 @@ export class Snapshot {
 
   private async statements(
     database: Database,
-    tables: readonly TableNow[],
+    tables: readonly CurrentTable[],
     schemaChanges: SchemaChanges,
   ): Promise<readonly SourceItem[]> {
-    const { source, partition } = this.parts
+    const { source, partition } = this.deps
     const { file, pos } = this.seen
     const position = { sourcePartition: partition, sourceOffset: this.offset }
     return (await tableStatements(database, tables)).map((change) => {
       const path: Path = change.table?.path ?? [change.database, '']
       const at = { path, snapshot: 'true', serverId: 0, file, pos, row: 0 }
-      return schemaChanges.record(change, source.at(this.moment, at), position)
+      return schemaChanges.record(change, source.at(this.commitInfo, at), position)
     })
   }
 
@@ -133,23 +136,23 @@ export class Snapshot {
    * that were deleted since.
    */
   private async start(database: Database): Promise<BinlogPosition> {
-    const { since, context } = this.parts
+    const { since, context } = this.deps
     if (since === null || !isReached(since, this.seen)) return this.seen
     if (isReached(await firstPosition(database), since)) return since
     context.log.warn({ since }, 'the server no longer has the changes since the last snapshot, including deletes')
     return this.seen
   }
 
-  private async included(database: Database): Promise<readonly TableNow[]> {
-    const { context, includes } = this.parts
+  private async includedTables(database: Database): Promise<readonly CurrentTable[]> {
+    const { context, includes } = this.deps
     const tables = (await readTables(database)).filter(({ path }) => includes(path))
     return inSnapshotOrder(tables, context.config)
   }
 
-  private async *tables(database: Database, tables: readonly TableNow[]): Items {
+  private async *tables(database: Database, tables: readonly CurrentTable[]): Items {
     for (const [at, { path }] of tables.entries()) {
-      this.parts.context.status(`reading ${path.join('.')}, table ${at + 1} of ${tables.length} of the snapshot`)
-      for await (const rows of tableRows(database, path, this.parts))
+      this.deps.context.status(`reading ${path.join('.')}, table ${at + 1} of ${tables.length} of the snapshot`)
+      for await (const rows of tableRows(database, path, this.deps))
         yield asTransaction(rows.flatMap(({ table, row }) => this.records(this.marked.next(table, row))))
       this.ends.set(path.join('.'), await loggedEnd(database))
     }
@@ -158,14 +161,14 @@ export class Snapshot {
 
   private records(row: MarkedRow<CapturedTable> | null): readonly SourceRecord[] {
     if (row === null) return []
-    const { events, partition, source } = this.parts
+    const { events, partition, source } = this.deps
     const { file, pos } = this.seen
     const position = { sourcePartition: partition, sourceOffset: this.offset }
     const { path } = row.table
-    const place = { path, snapshot: row.mark, serverId: 0, file, pos, row: 0 }
+    const coordinates = { path, snapshot: row.mark, serverId: 0, file, pos, row: 0 }
     const change = { operation: 'r', before: null, after: row.row, previousOffset: position.sourceOffset } as const
     try {
-      return row.table.events.records({ ...change, ...position, source: source.at(this.moment, place) })
+      return row.table.events.records({ ...change, ...position, source: source.at(this.commitInfo, coordinates) })
     } catch (error) {
       events.failed(error, position)
       return []

@@ -1,14 +1,14 @@
-import { type ChangeEvents, overriddenRows, type Row } from '@millrace/cdc'
+import { type ChangeEvents, selectOverride, type Row } from '@millrace/cdc'
 import type { Database } from '../server/connection.ts'
-import { codeOf } from '../server/errors.ts'
+import { errorCode } from '../server/errors.ts'
 import { beginReadCommitted } from '../server/visibility.ts'
-import type { Path } from '../statements/statement.ts'
-import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
+import type { Path } from '../statements/alter-table.ts'
+import { type CapturedTable, capturedTable, toRow } from '../tables/captured-table.ts'
 import { lockMetadata, quotedName, readTables } from '../tables/catalog.ts'
-import { columnsOf } from './columns.ts'
-import type { ViewParts } from './view.ts'
+import { selectList } from './columns.ts'
+import type { ViewDeps } from './view.ts'
 
-export interface RowsParts extends ViewParts {
+export interface RowsDeps extends ViewDeps {
   readonly events: ChangeEvents
   /** A connection outside of any transaction, which sees the tables as they are now. */
   readonly catalog: Database
@@ -30,27 +30,27 @@ const BATCH_BYTES = 1 << 20
 export async function* tableRows(
   database: Database,
   path: Path,
-  parts: RowsParts,
+  deps: RowsDeps,
 ): AsyncGenerator<readonly TableRow[], void, void> {
   // The rollback to the savepoint lets others alter this table while the next ones are read.
   await database.run('SAVEPOINT millrace')
   let isRejected = false
   try {
-    yield* heldRows(database, path, parts)
+    yield* heldRows(database, path, deps)
   } catch (error) {
-    if (codeOf(error) === 'ER_BAD_FIELD_ERROR') throw lacksColumns(path, error as Error)
-    if (codeOf(error) !== 'ER_TABLE_DEF_CHANGED') throw error
+    if (errorCode(error) === 'ER_BAD_FIELD_ERROR') throw missingColumnsError(path, error as Error)
+    if (errorCode(error) !== 'ER_TABLE_DEF_CHANGED') throw error
     isRejected = true
   }
   await database.run('ROLLBACK TO SAVEPOINT millrace')
   if (!isRejected) return
-  parts.context.log.info({ table: path.join('.') }, 'the snapshot reads an altered table')
-  await using now = await parts.connect()
+  deps.context.log.info({ table: path.join('.') }, 'the snapshot reads an altered table')
+  await using now = await deps.connect()
   await beginReadCommitted(now)
-  yield* heldRows(now, path, parts)
+  yield* heldRows(now, path, deps)
 }
 
-function lacksColumns(path: Path, cause: Error): Error {
+function missingColumnsError(path: Path, cause: Error): Error {
   const setting = `snapshot.select.statement.overrides.${path.join('.')}`
   return new Error(`${setting} must select all columns that the table has now, as SELECT * does: ${cause.message}`, {
     cause,
@@ -61,17 +61,17 @@ function lacksColumns(path: Path, cause: Error): Error {
 async function* heldRows(
   database: Database,
   path: Path,
-  { context, events, catalog }: RowsParts,
+  { context, events, catalog }: RowsDeps,
 ): AsyncGenerator<readonly TableRow[], void, void> {
   const [now] = (await lockMetadata(database, path)) ? await readTables(catalog, path) : []
   if (now === undefined) return
   const table = capturedTable(path, now.shape, { config: context.config, events })
-  const from = overriddenRows(context.properties, path) ?? quotedName(path)
+  const from = selectOverride(context.properties, path) ?? quotedName(path)
   let batch: TableRow[] = []
   let bytes = 0
-  for await (const cells of database.stream(`SELECT ${columnsOf(now.shape.columns)} FROM ${from}`)) {
+  for await (const cells of database.stream(`SELECT ${selectList(now.shape.columns)} FROM ${from}`)) {
     const raw = cells.map((cell, column) => (cell === null ? null : table.values[column]?.parse(cell)))
-    batch.push({ table, row: rowOf(table, raw) })
+    batch.push({ table, row: toRow(table, raw) })
     for (const cell of cells) bytes += cell?.length ?? 0
     if (batch.length < BATCH && bytes < BATCH_BYTES) continue
     yield batch

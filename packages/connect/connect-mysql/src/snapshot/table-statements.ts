@@ -1,13 +1,13 @@
 import type { SchemaChange } from '../changes/schema-changes.ts'
 import type { Database } from '../server/connection.ts'
-import { createdShape } from '../statements/altered.ts'
-import { type Path, readStatement } from '../statements/statement.ts'
-import { quotedName, type TableNow } from '../tables/catalog.ts'
+import { createdShape, type Path } from '../statements/alter-table.ts'
+import { readStatement } from '../statements/statement.ts'
+import { quotedName, type CurrentTable } from '../tables/catalog.ts'
 
 /** The DDL that would recreate the tables, in Debezium's order: all existing tables are dropped first. */
 export async function tableStatements(
   database: Database,
-  tables: readonly TableNow[],
+  tables: readonly CurrentTable[],
 ): Promise<readonly SchemaChange[]> {
   const paths = tables.map(({ path }) => path).toSorted((one, other) => (one.join('.') < other.join('.') ? -1 : 1))
   const changes: SchemaChange[] = [{ database: '', sql: await serverCharset(database), table: null }]
@@ -17,9 +17,9 @@ export async function tableStatements(
   }
   for (const [name, own] of Map.groupBy(paths, ([first]) => first)) {
     const quoted = quotedName([name])
-    for (const sql of [`DROP DATABASE IF EXISTS ${quoted}`, await creation(database, name), `USE ${quoted}`])
+    for (const sql of [`DROP DATABASE IF EXISTS ${quoted}`, await showCreate(database, name), `USE ${quoted}`])
       changes.push({ database: name, sql, table: null })
-    for (const path of own) changes.push(await tableCreation(database, path))
+    for (const path of own) changes.push(await showCreateTable(database, path))
   }
   return changes
 }
@@ -31,7 +31,7 @@ async function serverCharset(database: Database): Promise<string> {
   return `SET character_set_server=${charset}, collation_server=${collation}`
 }
 
-async function creation(database: Database, name: string): Promise<string> {
+async function showCreate(database: Database, name: string): Promise<string> {
   const [row] = await database.rows<{ readonly charset: string; readonly collation: string }>(
     `SELECT DEFAULT_CHARACTER_SET_NAME AS charset, DEFAULT_COLLATION_NAME AS collation
      FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?`,
@@ -41,7 +41,7 @@ async function creation(database: Database, name: string): Promise<string> {
   return `CREATE DATABASE ${quotedName([name])}${charset}`
 }
 
-async function tableCreation(database: Database, path: Path): Promise<SchemaChange> {
+async function showCreateTable(database: Database, path: Path): Promise<SchemaChange> {
   const { 'Create Table': sql = '' } = await database.one<{ readonly 'Create Table'?: string }>(
     `SHOW CREATE TABLE ${quotedName(path)}`,
   )

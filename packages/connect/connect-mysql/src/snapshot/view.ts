@@ -4,17 +4,17 @@ import type { BinlogPosition } from '../binlog/position.ts'
 import type { MySqlConfig } from '../config.ts'
 import type { Database } from '../server/connection.ts'
 import { awaitPrepared, beginView, preparedTransactions } from '../server/visibility.ts'
-import type { TableNow } from '../tables/catalog.ts'
+import type { CurrentTable } from '../tables/catalog.ts'
 import { SnapshotLock } from './lock.ts'
 
-export interface ViewParts {
+export interface ViewDeps {
   readonly context: SourceContext<MySqlConfig>
   readonly connect: () => Promise<Database>
 }
 
 export interface ViewOptions {
   /** Reads the tables that the view is for. */
-  readonly tables: (database: Database) => Promise<readonly TableNow[]>
+  readonly tables: (database: Database) => Promise<readonly CurrentTable[]>
   /** Whether to block writes while it begins, if `snapshot.locking.mode` allows it. */
   readonly isLocked: boolean
 }
@@ -24,7 +24,7 @@ export interface View extends AsyncDisposable {
   readonly database: Database
   readonly position: BinlogPosition
   /** As they are at the position. */
-  readonly tables: readonly TableNow[]
+  readonly tables: readonly CurrentTable[]
 }
 
 /** How often a view without locks is retried because a table was altered concurrently. */
@@ -33,7 +33,7 @@ const MAX_ATTEMPTS = 5
 const PREPARED =
   'XA transactions are prepared and not committed, so the rows that are read now lack their changes: verify the connector when they have completed'
 
-export async function openView({ context, connect }: ViewParts, options: ViewOptions): Promise<View> {
+export async function openView({ context, connect }: ViewDeps, options: ViewOptions): Promise<View> {
   const mode = context.config['snapshot.locking.mode']
   await using stack = new AsyncDisposableStack()
   const database = stack.use(await connect())

@@ -18,8 +18,8 @@ export function readColumn(from: Tokens): ColumnDefinition {
   const isNational = /^(?:national|nchar|nvarchar)$/i.test(from.next?.text ?? '')
   let type = LONG_NAMES.find(([words]) => from.skip(...words.split(' ')))?.[1] ?? from.take()?.text ?? ''
   const sizes = from.group()
-  if (sizes !== null) type += `(${sizes.map(written).join('')})`
-  for (let sign = signOf(from); sign !== ''; sign = signOf(from)) type += sign
+  if (sizes !== null) type += `(${sizes.map(formatToken).join('')})`
+  for (let sign = readSignedness(from); sign !== ''; sign = readSignedness(from)) type += sign
   const found = readAttributes(from, parseType(type))
   const { name: plain } = parseType(type)
   const isSerial = plain === 'serial'
@@ -57,14 +57,14 @@ const LONG_NAMES = [
   ['LONG VARBINARY', 'mediumblob'],
 ] as const
 
-function signOf(from: Tokens): string {
+function readSignedness(from: Tokens): string {
   from.skip('SIGNED')
   if (from.skip('UNSIGNED')) return ' unsigned'
   return from.skip('ZEROFILL') ? ' zerofill' : ''
 }
 
 /** The server strips trailing spaces from labels. */
-function written({ kind, text }: Token): string {
+function formatToken({ kind, text }: Token): string {
   return kind === 'text' ? `'${text.replace(/ +$/, '').replaceAll('\\', '\\\\').replaceAll("'", "''")}'` : text
 }
 
@@ -97,7 +97,7 @@ function readAttributes(from: Tokens, type: SqlType): Attributes {
     else if (from.skip('AUTO_INCREMENT')) found.isNumbered = true
     else if (from.skip('CHARACTER', 'SET') || from.skip('CHAR', 'SET') || from.skip('CHARSET'))
       found.charset = from.name()?.toLowerCase() ?? null
-    else if (from.skip('COLLATE')) found.charset ??= charsetOf(from.name() ?? '')
+    else if (from.skip('COLLATE')) found.charset ??= collationCharset(from.name() ?? '')
     else if (from.skip('ASCII')) found.charset = 'latin1'
     else if (from.skip('UNICODE')) found.charset = 'ucs2'
     else if (from.skip('BYTE')) found.charset = 'binary'
@@ -110,7 +110,7 @@ function readAttributes(from: Tokens, type: SqlType): Attributes {
 }
 
 /** The character set of a collation. */
-export function charsetOf(collation: string): string {
+export function collationCharset(collation: string): string {
   const name = collation.toLowerCase().split('_')[0] ?? ''
   return name === 'utf8' ? 'utf8mb3' : name
 }
@@ -123,7 +123,7 @@ export function tableCharset(from: Tokens): string | null {
     else {
       from.skip('=')
       const name = from.name() ?? ''
-      return isName ? name.toLowerCase() : charsetOf(name)
+      return isName ? name.toLowerCase() : collationCharset(name)
     }
   }
   return null

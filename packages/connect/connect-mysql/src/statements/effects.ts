@@ -1,6 +1,6 @@
 import type { TableShape } from '../tables/shape.ts'
-import { alteredShape, createdShape } from './altered.ts'
-import { type Path, pathOf, type Statement } from './statement.ts'
+import { applyAlter, createdShape, type Path } from './alter-table.ts'
+import { readPath, type Statement } from './statement.ts'
 import { Tokens } from './tokens.ts'
 
 /**
@@ -8,12 +8,12 @@ import { Tokens } from './tokens.ts'
  *
  * | kind | afterwards the name has |
  * |---|---|
- * | `altered` | the same table with the same rows |
- * | `created` | a new table, all of whose rows follow in the binlog |
+ * | `alterEffects` | the same table with the same rows |
+ * | `createEffect` | a new table, all of whose rows follow in the binlog |
  * | `moved` | another table, with rows that the binlog does not have under this name |
  * | `refilled` | the same table, with rows that the binlog does not have |
  * | `reduced` | the same table, without rows whose deletion the binlog does not have |
- * | `gone` | no table |
+ * | `dropEffect` | no table |
  */
 export interface Effect {
   readonly kind: 'altered' | 'created' | 'moved' | 'refilled' | 'reduced' | 'gone'
@@ -27,22 +27,22 @@ export interface Effect {
 }
 
 /** One effect for each name that a statement changes. `known` are the tables that `DROP DATABASE` may drop. */
-export function effectsOf(statement: Statement, known: () => readonly Path[]): readonly Effect[] {
+export function computeEffects(statement: Statement, known: () => readonly Path[]): readonly Effect[] {
   switch (statement.kind) {
     case 'truncate':
       return []
     case 'create':
-      return [created(statement)]
+      return [createEffect(statement)]
     case 'alter':
-      return altered(statement)
+      return alterEffects(statement)
     case 'rename':
-      return renamed(statement.pairs)
+      return renameEffects(statement.pairs)
     case 'drop':
-      return statement.tables.map(gone)
+      return statement.tables.map(dropEffect)
     default:
       return known()
         .filter(([database]) => database === statement.database)
-        .map(gone)
+        .map(dropEffect)
   }
 }
 
@@ -52,11 +52,11 @@ export function isSamePath(one: Path, other: Path): boolean {
 
 const same: Effect['shape'] = (shape) => shape
 
-function gone(path: Path): Effect {
+function dropEffect(path: Path): Effect {
   return { kind: 'gone', path, from: null, shape: same }
 }
 
-function created({ table, like, parts, charset, isReplacing }: Extract<Statement, { kind: 'create' }>): Effect {
+function createEffect({ table, like, parts, charset, isReplacing }: Extract<Statement, { kind: 'create' }>): Effect {
   const written = (): TableShape | null => {
     const shape = createdShape(parts, charset)
     return shape && (charset === null ? shape : { ...shape, charset })
@@ -66,11 +66,11 @@ function created({ table, like, parts, charset, isReplacing }: Extract<Statement
 }
 
 /** The server renames one pair at a time, so a table can pass through several names. */
-function renamed(pairs: readonly (readonly [from: Path, to: Path])[]): readonly Effect[] {
+function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): readonly Effect[] {
   const effects = new Map<string, Effect>()
   for (const [from, path] of pairs) {
     const origin = effects.get(from.join('.'))?.from ?? from
-    effects.set(from.join('.'), gone(from))
+    effects.set(from.join('.'), dropEffect(from))
     const isSwap = isLeftFirst(pairs, path)
     effects.set(path.join('.'), { kind: 'moved', path, from: origin, shape: same, ...(isSwap && { isSwap }) })
   }
@@ -85,23 +85,23 @@ function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: 
   return pairs.flat().findIndex((one) => isSamePath(one, path)) % 2 === 0
 }
 
-function altered({ table, to, clauses }: Extract<Statement, { kind: 'alter' }>): readonly Effect[] {
-  const shape: Effect['shape'] = (before) => before && alteredShape(before, clauses)
-  if (!isSamePath(table, to)) return [{ kind: 'moved', path: to, from: table, shape }, gone(table)]
-  return ofPartitions(table, new Tokens(clauses[0] ?? [])) ?? [{ kind: 'altered', path: table, from: table, shape }]
+function alterEffects({ table, to, clauses }: Extract<Statement, { kind: 'alter' }>): readonly Effect[] {
+  const shape: Effect['shape'] = (before) => before && applyAlter(before, clauses)
+  if (!isSamePath(table, to)) return [{ kind: 'moved', path: to, from: table, shape }, dropEffect(table)]
+  return partitionEffects(table, new Tokens(clauses[0] ?? [])) ?? [{ kind: 'altered', path: table, from: table, shape }]
 }
 
 /** Clauses that move or delete the rows of whole partitions and tablespaces. They stand alone in their statement. Null for others. */
-function ofPartitions(table: Path, clause: Tokens): readonly Effect[] | null {
+function partitionEffects(table: Path, clause: Tokens): readonly Effect[] | null {
   const kept = (kind: Effect['kind'], path = table): Effect => ({ kind, path, from: path, shape: same })
   const other = (): Path => {
     while (clause.next !== null && !clause.skip('TABLE')) clause.take()
-    return pathOf(clause, table[0])
+    return readPath(clause, table[0])
   }
   if (clause.skip('DROP', 'PARTITION') || clause.skip('TRUNCATE', 'PARTITION')) return [kept('reduced')]
   if (clause.skip('IMPORT')) return [kept('refilled')]
   if (clause.skip('EXCHANGE', 'PARTITION')) return [kept('refilled'), kept('refilled', other())]
-  if (clause.skip('CONVERT', 'TABLE')) return [kept('refilled'), gone(pathOf(clause, table[0]))]
+  if (clause.skip('CONVERT', 'TABLE')) return [kept('refilled'), dropEffect(readPath(clause, table[0]))]
   if (!clause.skip('CONVERT', 'PARTITION')) return null
   return [kept('reduced'), { kind: 'moved', path: other(), from: table, shape: same }]
 }

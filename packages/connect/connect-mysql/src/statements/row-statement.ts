@@ -1,5 +1,6 @@
-import { type Path, pathOf } from './statement.ts'
-import { type RunsComment, Tokens, tokensOf } from './tokens.ts'
+import type { Path } from './alter-table.ts'
+import { readPath } from './statement.ts'
+import { type RunsComment, Tokens, tokenize } from './tokens.ts'
 
 const MODIFIERS = ['LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'QUICK', 'IGNORE', 'INTO', 'FROM']
 /** What can follow the only table of an `UPDATE` or `DELETE`, after its alias. */
@@ -10,23 +11,23 @@ const AFTER_TABLE = ['SET', 'WHERE', 'ORDER', 'LIMIT', 'PARTITION', 'RETURNING',
  * instead of the rows when a session has `binlog_format=STATEMENT` or `MIXED`.
  */
 export function changedTable(sql: string, database: string, runsComment: RunsComment): Path | 'unknown' | null {
-  const from = new Tokens(tokensOf(sql.slice(0, 10_000), runsComment))
+  const from = new Tokens(tokenize(sql.slice(0, 10_000), runsComment))
   if (from.skip('SET', 'STATEMENT')) while (from.next !== null && !from.skip('FOR')) from.take()
   const verb = from.take()?.text.toUpperCase() ?? ''
   switch (verb) {
     case 'INSERT':
     case 'REPLACE':
       skipModifiers(from)
-      return pathOf(from, database)
+      return readPath(from, database)
     case 'UPDATE':
     case 'DELETE': {
       skipModifiers(from)
-      const path = pathOf(from, database)
+      const path = readPath(from, database)
       return isOnly(from) ? path : 'unknown'
     }
     case 'LOAD':
       while (from.next !== null && !from.skip('INTO', 'TABLE')) from.take()
-      return pathOf(from, database)
+      return readPath(from, database)
     case 'CREATE':
       return filledTable(from, database)
     case 'WITH':
@@ -55,7 +56,7 @@ function filledTable(from: Tokens, database: string): Path | null {
   from.skip('OR', 'REPLACE')
   if (!from.skip('TABLE')) return null
   from.skip('IF', 'NOT', 'EXISTS')
-  const path = pathOf(from, database)
+  const path = readPath(from, database)
   while (from.next !== null) {
     if (from.skip('SELECT')) return path
     const group = from.group()
@@ -73,14 +74,14 @@ export function temporaryTables(
 ): { readonly created: readonly Path[]; readonly dropped: readonly Path[] } {
   const none = { created: [], dropped: [] }
   if (!/\btemporary\b/i.test(sql.slice(0, 1_000))) return none
-  const from = new Tokens(tokensOf(sql.slice(0, 10_000), runsComment))
+  const from = new Tokens(tokenize(sql.slice(0, 10_000), runsComment))
   const isCreated = from.skip('CREATE')
   if (!isCreated && !from.skip('DROP')) return none
   from.skip('OR', 'REPLACE')
   if (!from.skip('TEMPORARY', 'TABLE')) return none
   if (!from.skip('IF', 'NOT', 'EXISTS')) from.skip('IF', 'EXISTS')
-  const paths = [pathOf(from, database)]
+  const paths = [readPath(from, database)]
   if (isCreated) return { ...none, created: paths }
-  while (from.skip(',')) paths.push(pathOf(from, database))
+  while (from.skip(',')) paths.push(readPath(from, database))
   return { ...none, dropped: paths }
 }

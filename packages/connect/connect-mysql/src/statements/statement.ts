@@ -1,8 +1,6 @@
-import { newPath } from './altered.ts'
+import { newPath, type Path } from './alter-table.ts'
 import { tableCharset } from './column-definition.ts'
-import { listed, type RunsComment, type Token, Tokens, tokensOf } from './tokens.ts'
-
-export type Path = readonly [database: string, table: string]
+import { splitAtCommas, type RunsComment, type Token, Tokens, tokenize } from './tokens.ts'
 
 /** A DDL statement that changes tables. The connector ignores all others. */
 export type Statement =
@@ -38,7 +36,7 @@ export interface Dialect {
 }
 
 /** The statement of an event, with names as the server stores them; null if it changes no table. */
-export function statementIn(
+export function parseQueryEvent(
   query: { readonly sql: string; readonly database: string; readonly hasLiteralBackslashes?: true },
   { runsComment, hasLowercaseNames }: Dialect,
 ): Statement | null {
@@ -52,12 +50,12 @@ const CHANGING = /\b(?:create|alter|drop|rename|truncate)\b/i
 /** Parses a statement that was run in a database; null if it changes no table. */
 export function readStatement(sql: string, database: string, runsComment: RunsComment): Statement | null {
   if (!CHANGING.test(sql.slice(0, 10_000))) return null
-  const from = new Tokens(tokensOf(sql, runsComment))
+  const from = new Tokens(tokenize(sql, runsComment))
   // MariaDB: settings for one statement.
   if (from.skip('SET', 'STATEMENT')) while (from.next !== null && !from.skip('FOR')) from.take()
   const first = from.take()
   if (first?.kind !== 'word') return null
-  const table = (): Path => pathOf(from, database)
+  const table = (): Path => readPath(from, database)
   switch (first.text.toUpperCase()) {
     case 'TRUNCATE':
       from.skip('TABLE')
@@ -68,7 +66,7 @@ export function readStatement(sql: string, database: string, runsComment: RunsCo
       while (from.skip('ONLINE') || from.skip('OFFLINE') || from.skip('IGNORE'));
       if (!from.skip('TABLE')) return null
       from.skip('IF', 'EXISTS')
-      return altered(withoutWait(table(), from), listed(from.rest()), database)
+      return alterStatement(withoutWait(table(), from), splitAtCommas(from.rest()), database)
     case 'DROP':
       return drop(from, table)
     case 'RENAME':
@@ -78,7 +76,7 @@ export function readStatement(sql: string, database: string, runsComment: RunsCo
   }
 }
 
-export function pathOf(from: Tokens, database: string): Path {
+export function readPath(from: Tokens, database: string): Path {
   const first = from.name() ?? ''
   return from.skip('.') ? [first, from.name() ?? ''] : [database, first]
 }
@@ -90,7 +88,7 @@ function withoutWait(table: Path, from: Tokens): Path {
   return table
 }
 
-function altered(table: Path, clauses: readonly (readonly Token[])[], database?: string): Statement {
+function alterStatement(table: Path, clauses: readonly (readonly Token[])[], database?: string): Statement {
   return { kind: 'alter', table, to: newPath(table, clauses, database), clauses }
 }
 
@@ -101,7 +99,7 @@ function create(from: Tokens, table: () => Path): Statement | null {
   const created = { kind: 'create', isConditional, isReplacing, table: table() } as const
   // The other table may be in parentheses.
   if (from.skip('LIKE') || from.skip('(', 'LIKE')) return { ...created, like: table(), parts: [], charset: null }
-  const parts = listed(from.group() ?? [])
+  const parts = splitAtCommas(from.group() ?? [])
   return { ...created, like: null, parts, charset: tableCharset(from) }
 }
 
@@ -109,7 +107,7 @@ function create(from: Tokens, table: () => Path): Statement | null {
 function createIndex(from: Tokens, table: () => Path): Statement | null {
   if (!from.skip('UNIQUE')) return null
   while (from.next !== null && !from.skip('ON')) from.take()
-  return altered(table(), [])
+  return alterStatement(table(), [])
 }
 
 function drop(from: Tokens, table: () => Path): Statement | null {
@@ -117,7 +115,7 @@ function drop(from: Tokens, table: () => Path): Statement | null {
     from.skip('IF', 'EXISTS')
     const clause = ['DROP', 'INDEX', from.name() ?? ''].map((text): Token => ({ kind: 'word', text }))
     while (from.next !== null && !from.skip('ON')) from.take()
-    return altered(table(), [clause])
+    return alterStatement(table(), [clause])
   }
   if (from.skip('DATABASE') || from.skip('SCHEMA')) {
     from.skip('IF', 'EXISTS')

@@ -1,4 +1,4 @@
-import { unquoted } from '../tables/sql-type.ts'
+import { unquote } from '../tables/sql-type.ts'
 
 /** A token: a word or number, an identifier in backticks, a quoted string, or any other single character. */
 export interface Token {
@@ -22,7 +22,7 @@ const PARTS = new RegExp(
 /** Whether the server executes a conditional comment, which begins with `!` and a version, or with `M!` for MariaDB only. */
 export type RunsComment = (version: number, isMariaDbOnly: boolean) => boolean
 
-export function tokensOf(sql: string, runsComment: RunsComment): readonly Token[] {
+export function tokenize(sql: string, runsComment: RunsComment): readonly Token[] {
   const tokens: Token[] = []
   PARTS.lastIndex = 0
   for (let part = PARTS.exec(sql); part !== null; part = PARTS.exec(sql)) {
@@ -34,7 +34,7 @@ export function tokensOf(sql: string, runsComment: RunsComment): readonly Token[
       }
     } else if (name !== undefined) tokens.push({ kind: 'name', text: name.replaceAll('``', '`') })
     else if (single !== undefined || double !== undefined)
-      tokens.push({ kind: 'text', text: unquoted(single ?? double ?? '', single === undefined ? '"' : "'") })
+      tokens.push({ kind: 'text', text: unquote(single ?? double ?? '', single === undefined ? '"' : "'") })
     else if (word !== undefined) tokens.push({ kind: 'word', text: word })
     else if (symbol !== undefined) tokens.push({ kind: 'symbol', text: symbol })
   }
@@ -101,7 +101,7 @@ export class Tokens {
 }
 
 /** Splits at the commas that are not within parentheses. */
-export function listed(tokens: readonly Token[]): readonly (readonly Token[])[] {
+export function splitAtCommas(tokens: readonly Token[]): readonly (readonly Token[])[] {
   const parts: Token[][] = [[]]
   let depth = 0
   for (const token of tokens) {

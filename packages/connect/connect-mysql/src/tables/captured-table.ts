@@ -1,10 +1,11 @@
 import type { ChangeEvents, Operation, Row, TableEvents } from '@millrace/cdc'
 import type { Charsets } from '../binlog/charsets.ts'
+import { formatUuid } from '../binlog/events.ts'
 import type { RowChange, RowReader, RowValues } from '../binlog/rows.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
 import { type ValueReader, valueReader } from '../binlog/values.ts'
 import type { MySqlConfig } from '../config.ts'
-import type { Path } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 import { parseType } from './sql-type.ts'
 import { type ColumnValues, columnValues, UNAVAILABLE } from './column-types.ts'
 import type { ColumnShape, TableShape } from './shape.ts'
@@ -28,7 +29,7 @@ export function capturedTable(
 }
 
 /** Converts a row's values, in column order, to a record row. */
-export function rowOf({ values }: CapturedTable, raw: RowValues): Row {
+export function toRow({ values }: CapturedTable, raw: RowValues): Row {
   const row: Record<string, unknown> = {}
   for (let at = 0; at < values.length; at++) {
     const { column, convert } = values[at] as ColumnValues
@@ -39,7 +40,7 @@ export function rowOf({ values }: CapturedTable, raw: RowValues): Row {
 
 /** The row after an update. Columns that the binlog omits, because `binlog_row_image` is not `FULL`, keep their old values. */
 function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValues): Row {
-  return rowOf(
+  return toRow(
     table,
     after.map((value, at) => {
       if (value !== undefined) return value
@@ -52,14 +53,14 @@ function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValu
 export function rowReader(shape: TableShape, map: TableMap, charsets: Charsets): RowReader {
   const columns = map.columns.map((mapped, at) => {
     const column = shape.columns[at]
-    if (column !== undefined) return readerOf(column, mapped, charsets)
+    if (column !== undefined) return columnReader(column, mapped, charsets)
     // A hidden column, which becomes no field.
     return valueReader(mapped, { isUnsigned: true, text: null, labels: [] })
   })
   return { columns, json: map.columns.flatMap(({ type }, at) => (type === TYPE.json ? [at] : [])) }
 }
 
-function readerOf(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets): ValueReader {
+function columnReader(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets): ValueReader {
   const { name, isUnsigned, labels } = parseType(shape.type)
   const text = shape.charset === null ? null : charsets.decoding(shape.charset)
   const read = valueReader(mapped, { isUnsigned, text, labels })
@@ -69,18 +70,14 @@ function readerOf(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets):
 
 /** MariaDB types that are binary in the binlog, and text in queries. */
 const ADDRESSES: Readonly<Record<string, (bytes: Buffer) => string>> = {
-  inet4: (bytes) => [...padded(bytes, 4)].join('.'),
-  inet6: (bytes) => inet6Text(padded(bytes, 16)),
-  uuid: (bytes) => uuidText(padded(bytes, 16)),
+  inet4: (bytes) => [...padBytes(bytes, 4)].join('.'),
+  inet6: (bytes) => inet6Text(padBytes(bytes, 16)),
+  uuid: (bytes) => formatUuid(padBytes(bytes, 16)),
 }
 
 /** The binlog omits trailing zeros. */
-function padded(bytes: Buffer, size: number): Buffer {
+function padBytes(bytes: Buffer, size: number): Buffer {
   return bytes.length === size ? bytes : Buffer.concat([bytes], size)
-}
-
-function uuidText(bytes: Buffer): string {
-  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
 /** In the short form. The last four bytes are written as in IPv4 where the prefix calls for it. */
@@ -98,10 +95,10 @@ export interface Rows {
   readonly after: Row | null
 }
 
-export function rowsOf({ before, after }: RowChange, table: CapturedTable): Rows {
+export function toRows({ before, after }: RowChange, table: CapturedTable): Rows {
   return {
     operation: before === null ? 'c' : after === null ? 'd' : 'u',
-    before: before === null ? null : rowOf(table, before),
+    before: before === null ? null : toRow(table, before),
     after: after === null ? null : rowAfter(table, before, after),
   }
 }

@@ -1,9 +1,9 @@
 import type { Database } from '../server/connection.ts'
-import { codeOf } from '../server/errors.ts'
-import { charsetOf } from '../statements/column-definition.ts'
-import type { Path } from '../statements/statement.ts'
+import { errorCode } from '../server/errors.ts'
+import { collationCharset } from '../statements/column-definition.ts'
+import type { Path } from '../statements/alter-table.ts'
 import type { ColumnShape, TableShape } from './shape.ts'
-import { parseType, unquoted } from './sql-type.ts'
+import { parseType, unquote } from './sql-type.ts'
 
 interface ColumnRow {
   readonly db: string
@@ -52,13 +52,13 @@ const keysOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_NAME
   COLUMN_NAME AS name, NULLABLE AS nullable FROM information_schema.STATISTICS
   WHERE ${which} AND NON_UNIQUE = 0 ORDER BY TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, SEQ_IN_INDEX`
 
-export interface TableNow {
+export interface CurrentTable {
   readonly path: Path
   readonly shape: TableShape
 }
 
 /** The current tables, sorted by name: all of them, or one. */
-export async function readTables(database: Database, one?: Path): Promise<readonly TableNow[]> {
+export async function readTables(database: Database, one?: Path): Promise<readonly CurrentTable[]> {
   const which = one === undefined ? IS_USER_TABLE : OF_ONE
   const columns = await database.rows<ColumnRow>(columnsOf(which), one)
   const keys = await database.rows<KeyRow>(keysOf(which), one)
@@ -69,17 +69,17 @@ export async function readTables(database: Database, one?: Path): Promise<readon
     const table = tables.get(name)
     if (table === undefined) return []
     const shape = {
-      columns: rows.map((row) => columnOf(row, database.isMariaDb)),
-      key: keyOf(keysByTable.get(name) ?? []),
+      columns: rows.map((row) => toColumnShape(row, database.isMariaDb)),
+      key: chooseKey(keysByTable.get(name) ?? []),
       ...(keysByTable.get(name)?.some((row) => row.key_name === 'PRIMARY') && { hasPrimaryKey: true as const }),
-      ...(table.collation && { charset: charsetOf(table.collation) }),
+      ...(table.collation && { charset: collationCharset(table.collation) }),
     }
     return { path: [table.db, table.tab] as const, shape }
   })
 }
 
 /** Describes how some columns sort the rows of a table. It stays the same when a column only gets wider. */
-export async function orderOf(database: Database, path: Path, names: readonly string[]): Promise<string> {
+export async function describeOrder(database: Database, path: Path, names: readonly string[]): Promise<string> {
   const columns = await database.rows<{
     readonly name: string
     readonly type: string
@@ -103,7 +103,7 @@ export async function lockMetadata(database: Database, path: Path): Promise<bool
     await database.run(`SELECT 1 FROM ${quotedName(path)} LIMIT 0`)
     return true
   } catch (error) {
-    if (['ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR'].includes(codeOf(error))) return false
+    if (['ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR'].includes(errorCode(error))) return false
     throw error
   }
 }
@@ -122,14 +122,14 @@ export async function tableCharset(database: Database, path: Path): Promise<stri
        @@GLOBAL.collation_server) AS collation`,
     [...path, path[0]],
   )
-  return charsetOf(collation ?? '')
+  return collationCharset(collation ?? '')
 }
 
 export function quotedName(path: readonly string[]): string {
   return path.map((name) => `\`${name.replaceAll('`', '``')}\``).join('.')
 }
 
-function columnOf(row: ColumnRow, isMariaDb: boolean): ColumnShape {
+function toColumnShape(row: ColumnRow, isMariaDb: boolean): ColumnShape {
   return {
     name: row.name,
     type: row.type,
@@ -145,7 +145,7 @@ const NOW = /^current_timestamp/i
 /** MySQL has the value as text, and marks expressions. */
 function mySqlDefault({ type, value, extra }: ColumnRow): string | null {
   if (value === null || (extra.includes('DEFAULT_GENERATED') && !NOW.test(value))) return null
-  return literalOf(type, value)
+  return parseLiteral(type, value)
 }
 
 /** MariaDB has the default as an SQL literal or expression. */
@@ -154,12 +154,12 @@ function mariaDbDefault({ type, value }: ColumnRow): string | null {
   if (NOW.test(value)) return /^(?:date|time)/.test(type) ? value : null
   if (/^-?[\d.]+(?:e[+-]?\d+)?$/i.test(value)) return value
   const [, text] = /^'(.*)'$/s.exec(value) ?? []
-  if (text !== undefined) return literalOf(type, unquoted(text))
-  return value.startsWith("b'") ? literalOf(type, value) : null
+  if (text !== undefined) return parseLiteral(type, unquote(text))
+  return value.startsWith("b'") ? parseLiteral(type, value) : null
 }
 
 /** Bits and bytes are written as `b'101'` and `0x6162`; the result has them as `latin1`. */
-function literalOf(type: string, value: string): string | null {
+function parseLiteral(type: string, value: string): string | null {
   const { name, sizes } = parseType(type)
   if (name === 'bit') {
     if (!/^b'[01]*'$/.test(value)) return null
@@ -172,7 +172,7 @@ function literalOf(type: string, value: string): string | null {
 }
 
 /** The primary key, or else the first unique key on NOT NULL columns. Functional key parts have no name. */
-function keyOf(rows: readonly KeyRow[]): readonly string[] {
+function chooseKey(rows: readonly KeyRow[]): readonly string[] {
   const unique = Map.groupBy(rows, ({ key_name: name }) => name)
   const isIdentity = (key: readonly KeyRow[]): boolean =>
     key.every((row) => row.name !== null && row.nullable !== 'YES')

@@ -4,7 +4,7 @@ import {
   dateType,
   decimalType,
   isoTimestamp,
-  neutralValue,
+  zeroValue,
   timestampType,
   timeType,
   type ValueType,
@@ -43,11 +43,11 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const toValue = (raw: unknown): unknown => (raw === null ? null : convert(raw))
   const byDefault = defaultValue(type, shape.default, (text) => toValue(parse(text)))
   const hasDefault = byDefault !== undefined && (byDefault !== null || !shape.isOptional)
-  const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? neutralValue(typed) }) : typed
+  const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? zeroValue(typed) }) : typed
   // Zero dates such as 0000-00-00 become null, even in NOT NULL columns.
-  const missing = neutralValue(schema)
+  const missing = zeroValue(schema)
   return {
-    column: { name: shape.name, schema, type: describedType(type) },
+    column: { name: shape.name, schema, type: describeType(type) },
     parse,
     convert: (raw) => {
       if (raw === UNAVAILABLE) return placeholder(schema, config)
@@ -69,7 +69,7 @@ function defaultValue(type: SqlType, written: string | null, parse: (text: Buffe
   }
 }
 
-function describedType({ name, sizes, isUnsigned }: SqlType): Column['type'] {
+function describeType({ name, sizes, isUnsigned }: SqlType): Column['type'] {
   const [length, scale] = sizes
   const whole = `${name}${isUnsigned ? ' unsigned' : ''}`
   return { name: whole, ...(length !== undefined && { length }), ...(scale !== undefined && { scale }) }
@@ -140,14 +140,14 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
   const isAdjusted = config['enable.time.adjuster']
   switch (name) {
     case 'year':
-      return { schema: logical('int32', 'time.Year'), convert: isAdjusted ? adjustedYear : same }
+      return { schema: logical('int32', 'time.Year'), convert: isAdjusted ? adjustYear : same }
     case 'date': {
       const { schema, convert } = dateType(mode)
-      return { schema, convert: isAdjusted ? (days: number) => convert(adjustedDays(days)) : convert }
+      return { schema, convert: isAdjusted ? (days: number) => convert(adjustDays(days)) : convert }
     }
     case 'datetime': {
       const { schema, convert } = timestampType(mode, digits)
-      return { schema, convert: isAdjusted ? (micros: number | bigint) => convert(adjustedMicros(micros)) : convert }
+      return { schema, convert: isAdjusted ? (micros: number | bigint) => convert(adjustMicros(micros)) : convert }
     }
     case 'time': {
       const { schema, convert } = timeType(mode, digits)
@@ -155,7 +155,10 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
       return { schema, convert: (micros: number) => (isOfDay && !isWithinDay(micros) ? null : convert(micros)) }
     }
     case 'timestamp':
-      return { schema: logical('string', 'time.ZonedTimestamp'), convert: (micros: number) => zoned(micros, digits) }
+      return {
+        schema: logical('string', 'time.ZonedTimestamp'),
+        convert: (micros: number) => formatZoned(micros, digits),
+      }
     default:
       return null
   }
@@ -168,7 +171,7 @@ function isWithinDay(micros: number): boolean {
   return micros >= 0 && micros < DAY_MICROS
 }
 
-function zoned(micros: number, digits: number): string {
+function formatZoned(micros: number, digits: number): string {
   const fraction = micros % 1_000_000
   const text = isoTimestamp(micros - fraction)
   return `${text}${digits > 0 ? `.${String(fraction).padStart(6, '0').slice(0, digits)}` : ''}Z`
@@ -207,20 +210,20 @@ const DAY_MS = 86_400_000
 const FIRST_DAY_OF_YEAR_100 = -683_003
 
 /** `enable.time.adjuster`: two-digit years, which applications write by mistake, map to 1970 to 2069. */
-function adjustedYear(year: number): number {
+function adjustYear(year: number): number {
   if (year >= 100) return year
   return year < 70 ? year + 2000 : year + 1900
 }
 
-function adjustedDays(days: number): number {
+function adjustDays(days: number): number {
   if (days >= FIRST_DAY_OF_YEAR_100) return days
   const date = new Date(days * DAY_MS)
-  return date.setUTCFullYear(adjustedYear(date.getUTCFullYear())) / DAY_MS
+  return date.setUTCFullYear(adjustYear(date.getUTCFullYear())) / DAY_MS
 }
 
-function adjustedMicros(micros: number | bigint): number | bigint {
+function adjustMicros(micros: number | bigint): number | bigint {
   const days = Math.floor(Number(micros) / DAY_MICROS)
   if (days >= FIRST_DAY_OF_YEAR_100) return micros
-  const added = BigInt(adjustedDays(days) - days) * BigInt(DAY_MICROS)
+  const added = BigInt(adjustDays(days) - days) * BigInt(DAY_MICROS)
   return Number(BigInt(micros) + added)
 }

@@ -1,7 +1,7 @@
 import type { Charsets } from '../binlog/charsets.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
 import { differByTimeZone } from './defaults.ts'
-import { parseType, storageOf, storedAs, typeText } from './sql-type.ts'
+import { parseType, storageType, storedAs, typeText } from './sql-type.ts'
 
 /** A column of one version of a table. */
 export interface ColumnShape {
@@ -48,16 +48,16 @@ function textCharset({ collation }: MappedColumn, charsets: Charsets): string | 
 /** Whatever the binlog omits is assumed to match. */
 function columnFits(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets): boolean {
   const type = parseType(shape.type)
-  if (storageOf(type) !== storedAs(mapped) || shape.isOptional !== mapped.isOptional) return false
+  if (storageType(type) !== storedAs(mapped) || shape.isOptional !== mapped.isOptional) return false
   if (mapped.name !== null && mapped.name !== shape.name) return false
   if (mapped.isUnsigned !== null && mapped.type !== TYPE.year && mapped.isUnsigned !== type.isUnsigned) return false
   if (mapped.collation !== null && !ADDRESSES.includes(type.name) && textCharset(mapped, charsets) !== shape.charset)
     return false
-  const labels = labelsOf(mapped, charsets)
+  const labels = decodeLabels(mapped, charsets)
   return labels === null || labels.join('\n') === type.labels.join('\n')
 }
 
-function labelsOf({ labels, collation }: MappedColumn, charsets: Charsets): readonly string[] | null {
+function decodeLabels({ labels, collation }: MappedColumn, charsets: Charsets): readonly string[] | null {
   if (labels === null) return null
   const decode = charsets.decoding(collation === null ? 'utf8mb4' : charsets.nameOf(collation))
   return labels.map(decode)
@@ -67,7 +67,7 @@ function labelsOf({ labels, collation }: MappedColumn, charsets: Charsets): read
  * The version that `binlog_row_metadata=FULL` describes. It has everything except defaults and unique keys: those come from other versions of the table, for the
  * columns that have the same type there.
  */
-export function shapeOf(map: TableMap, others: readonly TableShape[], charsets: Charsets): TableShape | null {
+export function shapeFromTableMap(map: TableMap, others: readonly TableShape[], charsets: Charsets): TableShape | null {
   if (map.key === null) return null
   const columns = map.columns.map((mapped): ColumnShape => {
     const name = mapped.name ?? ''
@@ -76,7 +76,11 @@ export function shapeOf(map: TableMap, others: readonly TableShape[], charsets: 
       .find((column) => columnFits(column, mapped, charsets))
     if (same !== undefined) return same
     const charset = textCharset(mapped, charsets)
-    const type = typeText(mapped, charset === null ? 0 : charsets.bytesOf(charset), labelsOf(mapped, charsets) ?? [])
+    const type = typeText(
+      mapped,
+      charset === null ? 0 : charsets.maxBytesPerChar(charset),
+      decodeLabels(mapped, charsets) ?? [],
+    )
     return { name, type, charset, isOptional: mapped.isOptional, default: null }
   })
   const names = new Set(columns.filter(({ isOptional }) => !isOptional).map(({ name }) => name))
@@ -126,7 +130,7 @@ function withUtcDefault(column: ColumnShape, current: TableShape | null): Column
 function resolveType(written: string, charset: string | null, mapped: MappedColumn): string {
   const type = parseType(written)
   const isResized =
-    /text$|blob$|^var/.test(type.name) && mapped.type === TYPE.blob && storageOf(type) !== storedAs(mapped)
-  const isBinary = charset === null && /char$|text$/.test(type.name) && storageOf(type) === storedAs(mapped)
+    /text$|blob$|^var/.test(type.name) && mapped.type === TYPE.blob && storageType(type) !== storedAs(mapped)
+  const isBinary = charset === null && /char$|text$/.test(type.name) && storageType(type) === storedAs(mapped)
   return isResized || isBinary ? typeText(mapped, charset === null ? 0 : 1, []) : written
 }

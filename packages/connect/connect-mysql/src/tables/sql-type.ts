@@ -47,7 +47,7 @@ export function parseType(text: string): SqlType {
     /^\s*([a-z]\w*(?:\s+(?:precision|varying|char|varchar)\b)?)\s*(.*)$/is.exec(text) ?? []
   const lower = words.toLowerCase().replace(/\s+/g, ' ')
   const name = SYNONYMS[lower] ?? lower
-  if (name === 'enum' || name === 'set') return { name, sizes: [], isUnsigned: false, labels: labelsOf(rest) }
+  if (name === 'enum' || name === 'set') return { name, sizes: [], isUnsigned: false, labels: parseLabels(rest) }
   const [, sizes = ''] = /^\(([\d\s,]+)\)/.exec(rest) ?? []
   const numbers = sizes === '' ? [] : sizes.split(',').map(Number)
   // FLOAT(p) gives the precision in bits.
@@ -72,14 +72,14 @@ const ESCAPES: Readonly<Record<string, string>> = {
 }
 
 /** The content of a string literal, without its quotes. */
-export function unquoted(text: string, quote: '"' | "'" = "'"): string {
+export function unquote(text: string, quote: '"' | "'" = "'"): string {
   return text.replace(quote === '"' ? /""|\\(.)/gs : /''|\\(.)/gs, (_, escaped?: string) =>
     escaped === undefined ? quote : (ESCAPES[escaped] ?? escaped),
   )
 }
 
-function labelsOf(list: string): readonly string[] {
-  return Array.from(list.matchAll(/'((?:[^'\\]|''|\\.)*)'/gs), ([, label = '']) => unquoted(label))
+function parseLabels(list: string): readonly string[] {
+  return Array.from(list.matchAll(/'((?:[^'\\]|''|\\.)*)'/gs), ([, label = '']) => unquote(label))
 }
 
 const GEOMETRIES = [
@@ -129,7 +129,7 @@ const STORED: Readonly<Record<string, string>> = {
 }
 
 /** How the server stores the type, in a form that can be compared with {@link storedAs}. */
-export function storageOf(type: SqlType): string {
+export function storageType(type: SqlType): string {
   const [first = 0, second = 0] = type.sizes
   if (type.name === 'decimal') return `decimal ${first} ${second}`
   if (type.name === 'bit') return `bit ${type.sizes[0] ?? 1}`

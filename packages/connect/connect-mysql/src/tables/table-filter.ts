@@ -1,12 +1,12 @@
-import { type ChangeEvents, filterOf, MissingTables, type NamesOf } from '@millrace/cdc'
+import { type ChangeEvents, createFilter, MissingTables, type NameLister } from '@millrace/cdc'
 import type { MySqlConfig } from '../config.ts'
 import type { Database } from '../server/connection.ts'
-import type { Path } from '../statements/statement.ts'
+import type { Path } from '../statements/alter-table.ts'
 import { IS_USER_TABLE, isSystem } from './catalog.ts'
 
 /** Whether a table is captured. System tables never are. */
 export function tableFilter(config: MySqlConfig, events: ChangeEvents): (path: Path) => boolean {
-  const includesDatabase = filterOf(config['database.include.list'], config['database.exclude.list'])
+  const includesDatabase = createFilter(config['database.include.list'], config['database.exclude.list'])
   return (path) => !isSystem(path) && events.includes(path) && (includesDatabase(path[0]) || events.signals.has(path))
 }
 
@@ -28,7 +28,7 @@ const NAMES = {
 }
 
 /** The fully qualified names of all databases, tables or columns, such as `shop.orders.total`. */
-export function namesIn(database: Database): NamesOf<keyof typeof NAMES> {
+export function nameLister(database: Database): NameLister<keyof typeof NAMES> {
   return async (kind, max) => {
     const rows = await database.rows<{ readonly name: string }>(`${NAMES[kind]} LIMIT ${max}`)
     return rows.map(({ name }) => name)

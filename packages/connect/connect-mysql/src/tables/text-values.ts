@@ -1,6 +1,6 @@
-import { exact } from '../binlog/byte-reader.ts'
+import { narrowInteger } from '@millrace/cdc'
 import { compactJson } from '../binlog/json.ts'
-import { daysOf, microsOf, microsOfTime } from '../binlog/timestamps.ts'
+import { toEpochDays, toEpochMicros, timeToMicros } from '../binlog/timestamps.ts'
 import { isGeometry, type SqlType } from './sql-type.ts'
 
 const BYTES = ['binary', 'varbinary', 'tinyblob', 'blob', 'mediumblob', 'longblob', 'vector']
@@ -13,18 +13,18 @@ export function textParser(type: SqlType): (text: Buffer) => unknown {
   if (SMALL.includes(name)) return (text) => Number(text.toString('latin1'))
   switch (name) {
     case 'bigint':
-      return (text) => exact(BigInt(text.toString('latin1')))
+      return (text) => narrowInteger(BigInt(text.toString('latin1')))
     case 'decimal':
       return (text) => text.toString('latin1')
     case 'float':
       return (text) => Math.fround(Number(text.toString('latin1')))
     case 'date':
-      return (text) => dateOf(text.toString('latin1'))
+      return (text) => parseDate(text.toString('latin1'))
     case 'datetime':
     case 'timestamp':
-      return (text) => momentOf(text.toString('latin1'))
+      return (text) => parseDateTime(text.toString('latin1'))
     case 'time':
-      return (text) => timeOf(text.toString('latin1'))
+      return (text) => parseTime(text.toString('latin1'))
     case 'bit':
       return (bytes) => (bytes.length === 0 ? Buffer.alloc((sizes[0] ?? 1) >> 3) : bytes)
     case 'json':
@@ -34,20 +34,20 @@ export function textParser(type: SqlType): (text: Buffer) => unknown {
   }
 }
 
-function dateOf(text: string): number | null {
-  return daysOf(Number(text.slice(0, 4)), Number(text.slice(5, 7)), Number(text.slice(8, 10)))
+function parseDate(text: string): number | null {
+  return toEpochDays(Number(text.slice(0, 4)), Number(text.slice(5, 7)), Number(text.slice(8, 10)))
 }
 
-function momentOf(text: string): number | bigint | null {
-  const days = dateOf(text)
-  return days === null ? null : microsOf(days, timeOf(text.slice(11) || '00:00:00'))
+function parseDateTime(text: string): number | bigint | null {
+  const days = parseDate(text)
+  return days === null ? null : toEpochMicros(days, parseTime(text.slice(11) || '00:00:00'))
 }
 
 /** `-838:59:59.000001` in microseconds. */
-function timeOf(text: string): number {
+function parseTime(text: string): number {
   const isNegative = text.startsWith('-')
   const [hours = '0', minutes = '0', seconds = '0'] = text.slice(isNegative ? 1 : 0).split(':')
   const [whole = '0', fraction = ''] = seconds.split('.')
-  const micros = microsOfTime(Number(hours), Number(minutes), Number(whole)) + Number(fraction.padEnd(6, '0'))
+  const micros = timeToMicros(Number(hours), Number(minutes), Number(whole)) + Number(fraction.padEnd(6, '0'))
   return isNegative ? -micros : micros
 }

@@ -4,13 +4,20 @@ import type { Charsets } from '../binlog/charsets.ts'
 import { isReached } from '../binlog/position.ts'
 import type { TableMap } from '../binlog/table-map.ts'
 import { UnreadableChanges } from '../server/errors.ts'
-import { type Effect, effectsOf } from '../statements/effects.ts'
-import type { Path, Statement } from '../statements/statement.ts'
-import { SchemaHistory, type SchemaHistoryParts, isSamePlace, type Place, type Version } from './schema-history.ts'
+import { type Effect, computeEffects } from '../statements/effects.ts'
+import type { Path } from '../statements/alter-table.ts'
+import type { Statement } from '../statements/statement.ts'
+import {
+  SchemaHistory,
+  type SchemaHistoryDeps,
+  isSameCoordinates,
+  type BinlogCoordinates,
+  type Version,
+} from './schema-history.ts'
 import { parseType } from './sql-type.ts'
-import { fits, resolveShape, shapeOf, type TableShape } from './shape.ts'
+import { fits, resolveShape, shapeFromTableMap, type TableShape } from './shape.ts'
 
-export interface VersionsParts extends SchemaHistoryParts {
+export interface VersionsDeps extends SchemaHistoryDeps {
   readonly charsets: Charsets
   /** The current structure of a table. */
   readonly current: (path: Path) => Promise<TableShape | null>
@@ -34,12 +41,12 @@ const UNKNOWN: TableShape = { columns: [], key: [] }
  * tracked too, because any of them can be renamed to a captured name.
  */
 export class TableVersions {
-  private readonly parts: VersionsParts
+  private readonly deps: VersionsDeps
   private readonly history: SchemaHistory
 
-  constructor(parts: VersionsParts) {
-    this.parts = parts
-    this.history = new SchemaHistory(parts)
+  constructor(deps: VersionsDeps) {
+    this.deps = deps
+    this.history = new SchemaHistory(deps)
   }
 
   /** The offsets to write for what is new since the last call. */
@@ -48,17 +55,17 @@ export class TableVersions {
   }
 
   /** Records a table's structure at a position. */
-  add(path: Path, shape: TableShape, place: Place): void {
-    const last = this.history.until(path, place).at(-1)
+  add(path: Path, shape: TableShape, coordinates: BinlogCoordinates): void {
+    const last = this.history.until(path, coordinates).at(-1)
     if (last !== undefined && last.isExpected !== true && isSameShape(last, shape)) return
-    this.history.store(path, { ...plain(shape), since: placeIn(place) })
+    this.history.store(path, { ...toShape(shape), since: toCoordinates(coordinates) })
   }
 
   /** Starts from the offset of another connector, which stored no versions. `paths` gives the tables that it may have captured. */
-  async takeOver(paths: () => Promise<readonly Path[]>, place: Place): Promise<void> {
+  async takeOver(paths: () => Promise<readonly Path[]>, coordinates: BinlogCoordinates): Promise<void> {
     if (this.history.paths.length > 0) return
     for (const path of await paths())
-      this.history.store(path, { ...UNKNOWN, since: placeIn(place), isExpected: true, isAssumed: true })
+      this.history.store(path, { ...UNKNOWN, since: toCoordinates(coordinates), isExpected: true, isAssumed: true })
   }
 
   /** Statements may have been missed, so only what a snapshot finds is known from here on. */
@@ -67,50 +74,56 @@ export class TableVersions {
   }
 
   /** The binlog ends at a position. Versions beyond it are from another server or from before a reset, and would apply again when the binlog gets that far. */
-  endAt(place: Place): void {
-    this.history.forgetAfter(place)
+  endAt(coordinates: BinlogCoordinates): void {
+    this.history.forgetAfter(coordinates)
   }
 
   /** Positions have GTIDs from this one on. */
-  beginGtids(place: Place): void {
-    this.history.beginGtids(place)
+  beginGtids(coordinates: BinlogCoordinates): void {
+    this.history.beginGtids(coordinates)
   }
 
   /** Records that a table's rows, which were read at `to`, supersede its changes after `from`. */
-  cover(path: Path, shape: TableShape | null, { from, to }: { readonly from: Place; readonly to: Place }): void {
+  cover(
+    path: Path,
+    shape: TableShape | null,
+    { from, to }: { readonly from: BinlogCoordinates; readonly to: BinlogCoordinates },
+  ): void {
     if (isReached(to, from)) return
-    const version = shape === null ? ({ ...UNKNOWN, isExpected: true, isGone: true } as const) : plain(shape)
-    this.history.store(path, { ...version, since: placeIn(to), covers: placeIn(from) })
+    const version = shape === null ? ({ ...UNKNOWN, isExpected: true, isGone: true } as const) : toShape(shape)
+    this.history.store(path, { ...version, since: toCoordinates(to), covers: toCoordinates(from) })
   }
 
   /** Whether a change that ends at a position is part of rows that were read already. */
-  isCovered(path: Path, place: Place): boolean {
+  isCovered(path: Path, coordinates: BinlogCoordinates): boolean {
     return this.history
       .of(path)
-      .some(({ covers, since }) => covers !== undefined && !isReached(place, covers) && isReached(place, since))
+      .some(
+        ({ covers, since }) => covers !== undefined && !isReached(coordinates, covers) && isReached(coordinates, since),
+      )
   }
 
   /** The version that the next rows of a table have. */
-  async at(map: TableMap, place: Place): Promise<TableShape> {
+  async at(map: TableMap, coordinates: BinlogCoordinates): Promise<TableShape> {
     const path: Path = [map.database, map.name]
-    const { charsets } = this.parts
+    const { charsets } = this.deps
     const isFit = (shape: TableShape | null): shape is TableShape => shape !== null && fits(shape, map, charsets)
-    const known = this.history.until(path, place)
+    const known = this.history.until(path, coordinates)
     const last = known.at(-1) ?? null
     if (last?.isExpected !== true && isFit(last)) return last
-    const current = await this.parts.current(path)
+    const current = await this.deps.current(path)
     const isKnown = last?.isExpected === true && last.columns.length > 0
     const expected = isKnown ? resolveShape(last, map, { charsets, current }) : null
     const others = [current, expected, ...known.toReversed()].filter((one) => one !== null)
-    const found = candidates(current, expected, map).find(isFit) ?? shapeOf(map, others, charsets)
+    const found = candidates(current, expected, map).find(isFit) ?? shapeFromTableMap(map, others, charsets)
     if (found === null) throw unknownVersion(path)
-    this.add(path, found, last?.isExpected === true && last.isGone !== true ? last.since : place)
+    this.add(path, found, last?.isExpected === true && last.isGone !== true ? last.since : coordinates)
     return found
   }
 
   /** The version at a position, as far as it is known without a table map. A former table with the same name is irrelevant. */
-  async last(path: Path, place: Place): Promise<TableShape | null> {
-    return withColumns(this.history.until(path, place).at(-1)) ?? (await this.parts.current(path))
+  async last(path: Path, coordinates: BinlogCoordinates): Promise<TableShape | null> {
+    return withColumns(this.history.until(path, coordinates).at(-1)) ?? (await this.deps.current(path))
   }
 
   /** The newest columns that a name is known to have had. */
@@ -118,13 +131,13 @@ export class TableVersions {
     return this.history.of(path).findLast(withColumns) ?? null
   }
 
-  /** Records the effects of a statement that ends at `place`. Returns the changes of captured tables. */
-  run(statement: Statement, place: Place): readonly TableChange[] {
+  /** Records the effects of a statement that ends at `coordinates`. Returns the changes of captured tables. */
+  applyDdl(statement: Statement, coordinates: BinlogCoordinates): readonly TableChange[] {
     const isConditional = 'isConditional' in statement && statement.isConditional
     // All effects start from the tables before the statement.
-    const steps = effectsOf(statement, () => this.history.paths).map((effect) => {
-      const before = effect.from === null ? null : withColumns(this.before(effect.from, place))
-      return { effect, last: this.before(effect.path, place), shape: effect.shape(before) }
+    const steps = computeEffects(statement, () => this.history.paths).map((effect) => {
+      const before = effect.from === null ? null : withColumns(this.before(effect.from, coordinates))
+      return { effect, last: this.before(effect.path, coordinates), shape: effect.shape(before) }
     })
     return steps.flatMap(({ effect, last, shape }) => {
       const { kind, path, isSwap } = effect
@@ -132,26 +145,26 @@ export class TableVersions {
       // With `IF EXISTS` and `IF NOT EXISTS`, a statement is logged even if it had no effect.
       if (kind === 'created' && isConditional && isCertain && last.isGone !== true) return []
       if (kind === 'gone' && (last === undefined ? isConditional : last.isGone === true)) return []
-      if (!this.parts.includes(path)) return this.followOther(effect, shape, place)
-      const isRepeated = this.history.of(path).some(({ since }) => isSamePlace(since, place))
+      if (!this.deps.includes(path)) return this.followOther(effect, shape, coordinates)
+      const isRepeated = this.history.of(path).some(({ since }) => isSameCoordinates(since, coordinates))
       const isKept = kind !== 'created' && kind !== 'moved'
       const hadTable = isKept || isCertain || (isSwap === true && (kind === 'moved' || last !== undefined))
-      return { kind, path, hadTable, isRepeated, shape: withColumns(this.expect(effect, shape, place)) }
+      return { kind, path, hadTable, isRepeated, shape: withColumns(this.expect(effect, shape, coordinates)) }
     })
   }
 
   /** The last version before the statement that ends at a position. */
-  private before(path: Path, place: Place): Version | undefined {
-    return this.history.until(path, place).findLast(({ since }) => !isSamePlace(since, place))
+  private before(path: Path, coordinates: BinlogCoordinates): Version | undefined {
+    return this.history.until(path, coordinates).findLast(({ since }) => !isSameCoordinates(since, coordinates))
   }
 
-  private expect({ kind, path }: Effect, shape: TableShape | null, place: Place): Version {
+  private expect({ kind, path }: Effect, shape: TableShape | null, coordinates: BinlogCoordinates): Version {
     // After a restart from an earlier position the statement is replayed, and its result is known.
-    const stored = this.history.of(path).find(({ since }) => isSamePlace(since, place))
+    const stored = this.history.of(path).find(({ since }) => isSameCoordinates(since, coordinates))
     if (stored !== undefined) return stored
-    const since = placeIn(place)
+    const since = toCoordinates(coordinates)
     const version: Version = {
-      ...plain(shape ?? UNKNOWN),
+      ...toShape(shape ?? UNKNOWN),
       since,
       isExpected: true,
       ...(kind === 'gone' && { isGone: true }),
@@ -161,9 +174,13 @@ export class TableVersions {
   }
 
   /** For a table that is not captured, only known columns are worth storing. */
-  private followOther(effect: Effect, shape: TableShape | null, place: Place): readonly TableChange[] {
+  private followOther(
+    effect: Effect,
+    shape: TableShape | null,
+    coordinates: BinlogCoordinates,
+  ): readonly TableChange[] {
     if (shape === null) this.history.forget(effect.path)
-    else this.expect(effect, shape, place)
+    else this.expect(effect, shape, coordinates)
     return []
   }
 }
@@ -173,16 +190,16 @@ function withColumns(version: Version | undefined): Version | null {
 }
 
 /** A version without what is not part of its shape. */
-function plain({ columns, key, hasPrimaryKey, charset }: TableShape): TableShape {
+function toShape({ columns, key, hasPrimaryKey, charset }: TableShape): TableShape {
   return { columns, key, ...(hasPrimaryKey && { hasPrimaryKey }), ...(charset !== undefined && { charset }) }
 }
 
-function placeIn({ file, pos, gtids }: Place): Place {
+function toCoordinates({ file, pos, gtids }: BinlogCoordinates): BinlogCoordinates {
   return { file, pos, gtids }
 }
 
 function isSameShape(one: TableShape, other: TableShape): boolean {
-  return isDeepStrictEqual(plain(one), plain({ ...one, ...plain(other) }))
+  return isDeepStrictEqual(toShape(one), toShape({ ...one, ...toShape(other) }))
 }
 
 /** The candidate versions for rows after a statement, the likeliest first: the current table, or the one derived from the statement. */
@@ -194,7 +211,7 @@ function candidates(
   if (current === null || expected === null) return [current, expected]
   // Columns stay as the statement has them: the server may add a length to `int`. Only the server knows which unique index stands in for a primary key.
   if (hasSameColumns(current, expected))
-    return [expected.hasPrimaryKey ? expected : { ...plain(expected), key: current.key }, current]
+    return [expected.hasPrimaryKey ? expected : { ...toShape(expected), key: current.key }, current]
   // Without column names in the binlog, the current table may be a later version with the same storage types.
   // With names, it may still have later defaults, and is preferred only for its unique key.
   return map.key === null || expected.hasPrimaryKey ? [expected, current] : [current, expected]

@@ -1,7 +1,7 @@
-import { ChangeEvents, progressIn, repairProblemOf, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import { ChangeEvents, progressFields, findRepairProblem, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
 import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
 import { comparedJson } from '../binlog/json.ts'
-import { isReached, isWithinSnapshot, positionOf } from '../binlog/position.ts'
+import { isReached, isWithinSnapshot, parsePosition } from '../binlog/position.ts'
 import { rereadsAt } from '../changes/rereads.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.ts'
 import type { MySqlConfig } from '../config.ts'
@@ -32,7 +32,7 @@ export class MySqlVerifier implements SourceVerifier {
     this.context = context
     this.database = database
     this.events = new ChangeEvents({ config, properties, source: SOURCES[connector], log })
-    this.repairProblem = repairProblemOf(this.events)
+    this.repairProblem = findRepairProblem(this.events)
   }
 
   static async open(connector: ConnectorName, context: Context): Promise<MySqlVerifier> {
@@ -85,13 +85,13 @@ export class MySqlVerifier implements SourceVerifier {
     return async () => {
       const offset = await this.context.offset({ server: this.context.config['topic.prefix'] })
       if (offset === null || isWithinSnapshot(offset)) return 'the first snapshot is not complete'
-      const position = positionOf(offset)
-      const place = `position ${position.pos} of ${position.file}`
-      if (Object.keys(progressIn(offset)).length > 0) return `an incremental snapshot is at ${place}`
+      const position = parsePosition(offset)
+      const location = `position ${position.pos} of ${position.file}`
+      if (Object.keys(progressFields(offset)).length > 0) return `an incremental snapshot is at ${location}`
       const { request } = rereadsAt(offset, this.context.log)
       if (request !== null)
-        return `the replaced table ${request.table.name} is being read again, ${request.after === null ? `with the changes at ${place}` : `after the key ${request.after.join()}`}`
-      return isReached(end, position) ? null : `the connector is at ${place}`
+        return `the replaced table ${request.table.name} is being read again, ${request.after === null ? `with the changes at ${location}` : `after the key ${request.after.join()}`}`
+      return isReached(end, position) ? null : `the connector is at ${location}`
     }
   }
 

@@ -26,12 +26,12 @@ import {
   readType,
 } from '../replication/messages.ts'
 import { type ChangeState, LogCursor } from './cursor.ts'
-import { type KnownTable, LoggedTables, type LoggedTablesParts } from './logged-tables.ts'
+import { type KnownTable, LoggedTables, type LoggedTablesDeps } from './logged-tables.ts'
 import { LogicalMessages } from './logical-messages.ts'
-import { offsetOf, type Position } from '../replication/position.ts'
-import { type Moment, momentOf, SourceInfo } from './source-info.ts'
+import { toOffset, type Position } from '../replication/position.ts'
+import { type CommitInfo, toCommitInfo, SourceInfo } from './source-info.ts'
 
-export interface ReaderParts extends LoggedTablesParts {
+export interface ReaderDeps extends LoggedTablesDeps {
   readonly partition: SourceMap
   readonly position: Position
   /** The names of the captured tables. */
@@ -52,20 +52,20 @@ interface HeldChange {
 /** Converts the WAL stream to records, starting at a position. It serves one connection. */
 export class ChangeReader {
   /** Whether the server has requested a status update. */
-  isAsked = false
+  isReplyRequested = false
   /** Why nothing more can be read. */
   failure: { readonly error: unknown } | null = null
   readonly snapshot: IncrementalSnapshot
   readonly tables: LoggedTables
-  private readonly parts: ReaderParts
+  private readonly deps: ReaderDeps
   private readonly info: SourceInfo
   private readonly messages: LogicalMessages
   private readonly reader = new ByteReader()
   private items: SourceItem[] = []
   private readonly cursor: LogCursor
   /** The last LSN that was reported in an offset. */
-  private told: number
-  private moment: Moment | null = null
+  private reportedLsn: number
+  private commitInfo: CommitInfo | null = null
   private held: HeldChange | null = null
   /** The transaction's BEGIN record. It has no position of its own either, and is held for the next record. */
   private beginning: readonly SourceRecord[] = []
@@ -77,16 +77,16 @@ export class ChangeReader {
   /** Messages received from the server and held back by the limit. */
   private readonly waiting: Chunk[] = []
 
-  constructor(parts: ReaderParts) {
-    const { config, position } = parts
-    this.parts = parts
+  constructor(deps: ReaderDeps) {
+    const { config, position } = deps
+    this.deps = deps
     this.cursor = new LogCursor(position)
     // A start without a snapshot has no record whose offset would list its tables.
-    this.told = position.tables === undefined ? position.committed : -1
-    this.tables = new LoggedTables(parts, position)
-    this.snapshot = new IncrementalSnapshot(position.progress, parts.log)
+    this.reportedLsn = position.tables === undefined ? position.committed : -1
+    this.tables = new LoggedTables(deps, position)
+    this.snapshot = new IncrementalSnapshot(position.progress, deps.log)
     this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
-    this.messages = new LogicalMessages(config, parts.events)
+    this.messages = new LogicalMessages(config, deps.events)
   }
 
   /** The position up to which records were returned. */
@@ -95,7 +95,7 @@ export class ChangeReader {
   }
 
   get isBetweenTransactions(): boolean {
-    return this.moment === null
+    return this.commitInfo === null
   }
 
   /** Whether `read` has buffered messages to process. */
@@ -105,7 +105,7 @@ export class ChangeReader {
 
   /** Whether exactly the transactions before the limit were returned. */
   get isAtLimit(): boolean {
-    return this.moment === null && (this.isHalted || this.position.committed >= this.limit)
+    return this.commitInfo === null && (this.isHalted || this.position.committed >= this.limit)
   }
 
   /** Limits streaming to an LSN that it has not passed yet; `Infinity` removes the limit. */
@@ -119,7 +119,7 @@ export class ChangeReader {
     const tables = this.tables.topics.text
     if (tables === this.position.tables) return
     this.cursor.move({ tables })
-    this.told = -1
+    this.reportedLsn = -1
   }
 
   /** Returns the records of chunks, up to the limit; after a failure only those that come before it. */
@@ -141,16 +141,16 @@ export class ChangeReader {
   /** The position after changes without records: null if the last offset has it, or within a transaction. */
   idlePosition(): SourcePosition | null {
     const { committed } = this.position
-    if (this.moment !== null || committed === this.told) return null
-    this.told = committed
-    return { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset, endsTransaction: true }
+    if (this.commitInfo !== null || committed === this.reportedLsn) return null
+    this.reportedLsn = committed
+    return { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset, endsTransaction: true }
   }
 
   /** Heartbeats, with the position of the last record. */
   heartbeat(): readonly SourceRecord[] {
-    const { events, partition } = this.parts
-    const beats = events.heartbeat({ sourcePartition: partition, sourceOffset: offsetOf(this.position) })
-    return beats.map((beat) => ({ ...beat, endsTransaction: this.moment === null }))
+    const { events, partition } = this.deps
+    const beats = events.heartbeat({ sourcePartition: partition, sourceOffset: toOffset(this.position) })
+    return beats.map((beat) => ({ ...beat, endsTransaction: this.commitInfo === null }))
   }
 
   /** Handles a signal that predates the publication of its table, and is therefore not in the stream. */
@@ -184,8 +184,8 @@ export class ChangeReader {
 
   private async describeTable(): Promise<void> {
     const table = readTable(this.reader)
-    const isRead = await this.tables.describe(table, this.moment?.transaction ?? null)
-    if (isRead) this.snapshot.altered(table.path)
+    const isRead = await this.tables.describe(table, this.commitInfo?.transaction ?? null)
+    if (isRead) this.snapshot.onTableAltered(table.path)
   }
 
   private describeType(): void {
@@ -194,11 +194,11 @@ export class ChangeReader {
   }
 
   private keepalive(): void {
-    const { end, isQuestion } = readKeepalive(this.reader)
-    this.isAsked ||= isQuestion
-    if (this.moment !== null || end <= this.position.committed) return
-    this.tables.keys.passed(end)
-    this.cursor.pass(end, { keys: this.tables.keys.text })
+    const { end, isReplyRequested } = readKeepalive(this.reader)
+    this.isReplyRequested ||= isReplyRequested
+    if (this.commitInfo !== null || end <= this.position.committed) return
+    this.tables.keys.advanceTo(end)
+    this.cursor.advance(end, { keys: this.tables.keys.text })
   }
 
   private message(kind: string, lsn: number): void {
@@ -225,42 +225,42 @@ export class ChangeReader {
     const { commitLsn, timeMicros, transaction } = readBegin(this.reader)
     this.commitLsn = commitLsn
     this.snapshot.begin(transaction)
-    this.moment = momentOf(timeMicros, transaction)
+    this.commitInfo = toCommitInfo(timeMicros, transaction)
     cursor.begin(transaction)
     const start = { id: `${transaction}:${lsn}`, timestampMs: Math.floor(timeMicros / 1000) }
-    const records = this.parts.events.begin({
+    const records = this.deps.events.begin({
       ...start,
-      sourcePartition: this.parts.partition,
+      sourcePartition: this.deps.partition,
       sourceOffset: cursor.offset,
     })
     this.beginning = cursor.isResumed ? [] : records
   }
 
   private origin(): void {
-    if (this.moment !== null) this.moment = { ...this.moment, ...readOrigin(this.reader) }
+    if (this.commitInfo !== null) this.commitInfo = { ...this.commitInfo, ...readOrigin(this.reader) }
   }
 
   private commit(): void {
-    const { cursor, held, moment } = this
-    if (moment === null) return
+    const { cursor, held, commitInfo } = this
+    if (commitInfo === null) return
     const end = readCommit(this.reader)
-    cursor.commit(end, this.stateAt(moment))
-    this.moment = null
-    const place = { sourcePartition: this.parts.partition, sourceOffset: cursor.offset }
-    const last = this.parts.events.end({ ...place, timestampMs: Math.floor(moment.timeMicros / 1000) })
+    cursor.commit(end, this.stateAt(commitInfo))
+    this.commitInfo = null
+    const offsets = { sourcePartition: this.deps.partition, sourceOffset: cursor.offset }
+    const last = this.deps.events.end({ ...offsets, timestampMs: Math.floor(commitInfo.timeMicros / 1000) })
     this.held = null
     const records = [...(held?.records ?? []), ...last]
     const final = records.pop()
     if (final === undefined) return
-    this.emit([...records, { ...final, ...place, endsTransaction: true }])
-    this.told = end
+    this.emit([...records, { ...final, ...offsets, endsTransaction: true }])
+    this.reportedLsn = end
   }
 
   /** Returns a promise only if the catalog must be queried: one per change would be slow. */
   private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
     const id = this.reader.uint32()
     const table = this.tables.of(id, this.commitLsn)
-    const change = table === null ? undefined : this.attempt(() => this.rowsOf(kind, table, lsn))
+    const change = table === null ? undefined : this.attempt(() => this.readRowChange(kind, table, lsn))
     if (table === null || change === undefined) return undefined
     const write = (known: KnownTable): void => this.attempt(() => this.change(known, change))
     if (table.labels.add(change.after)) return this.tables.withNewLabels(id, table).then(write)
@@ -268,7 +268,7 @@ export class ChangeReader {
     return undefined
   }
 
-  private rowsOf(kind: 'I' | 'U' | 'D', { rows }: KnownTable, lsn: number): RowChange {
+  private readRowChange(kind: 'I' | 'U' | 'D', { rows }: KnownTable, lsn: number): RowChange {
     const before = kind === 'I' ? null : readOldRow(this.reader, rows)
     const after = kind === 'D' ? null : readNewRow(this.reader, rows, before)
     return { operation: OPERATIONS[kind], before, after, lsn }
@@ -278,29 +278,29 @@ export class ChangeReader {
   private async signal(kind: 'I' | 'D', lsn: number): Promise<void> {
     const table = this.tables.of(this.reader.uint32(), this.commitLsn)
     if (table === null) return
-    const change = this.rowsOf(kind, table, lsn)
+    const change = this.readRowChange(kind, table, lsn)
     const signal = this.cursor.isNextDelivered(lsn)
       ? null
-      : this.parts.events.signals.signalOf(change.operation, change)
+      : this.deps.events.signals.parseSignal(change.operation, change)
     const closed = signal === null ? null : await this.applySignal(signal)
     if (closed !== null) this.closeWindow(closed, lsn)
     this.attempt(() => this.change(table, change))
   }
 
   private async applySignal(signal: Signal): Promise<ClosedWindow | null> {
-    return this.snapshot.signal(signal, namesTables(signal) ? await this.parts.tables() : [])
+    return this.snapshot.signal(signal, namesTables(signal) ? await this.deps.tables() : [])
   }
 
   private closeWindow(window: ClosedWindow, lsn: number): void {
     this.release()
-    const { events, partition } = this.parts
+    const { events, partition } = this.deps
     const { position } = this
-    const place = { path: window.path, committed: position.committed, lsn, snapshot: 'incremental' }
+    const origin = { path: window.path, committed: position.committed, lsn, snapshot: 'incremental' }
     const records = events.windowRecords(window, {
       // As in Debezium, the rows have no LSN.
-      source: { ...this.info.at(momentOf(Date.now() * 1000, null), place), lsn: null },
+      source: { ...this.info.at(toCommitInfo(Date.now() * 1000, null), origin), lsn: null },
       sourcePartition: partition,
-      offsetWith: (progress) => offsetOf({ ...position, progress }),
+      offsetWith: (progress) => toOffset({ ...position, progress }),
     })
     this.emit(records)
     this.cursor.move({ progress: this.snapshot.progress })
@@ -314,12 +314,12 @@ export class ChangeReader {
   }
 
   private change({ path, events, rows }: KnownTable, change: RowChange): void {
-    const { moment, position } = this
-    if (moment === null) return
+    const { commitInfo, position } = this
+    if (commitInfo === null) return
     const { operation, before, after, lsn } = change
-    const source = this.info.at(moment, { path, committed: position.committed, lsn, snapshot: 'false' })
-    this.add(lsn, (place) => {
-      const records = events.records({ operation, before, after, source, ...place })
+    const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, snapshot: 'false' })
+    this.add(lsn, (offsets) => {
+      const records = events.records({ operation, before, after, source, ...offsets })
       const unavailableIn = rows.unavailableIn.bind(rows)
       this.snapshot.change(path, operation, { before, after, unavailableIn, isSkipped: records.length === 0 })
       return records
@@ -327,34 +327,34 @@ export class ChangeReader {
   }
 
   private logicalMessage(): void {
-    const { isOfTransaction, lsn, prefix, content } = readLogicalMessage(this.reader)
+    const { isTransactional, lsn, prefix, content } = readLogicalMessage(this.reader)
     const { position } = this
-    const moment = this.moment ?? momentOf(Date.now() * 1000, null)
-    const committed = isOfTransaction ? position.committed : lsn
-    const source = this.info.at(moment, { path: ['', ''], committed, lsn, snapshot: 'false' })
-    if (isOfTransaction) return this.add(lsn, (place) => this.messages.records({ prefix, content, source }, place))
+    const commitInfo = this.commitInfo ?? toCommitInfo(Date.now() * 1000, null)
+    const committed = isTransactional ? position.committed : lsn
+    const source = this.info.at(commitInfo, { path: ['', ''], committed, lsn, snapshot: 'false' })
+    if (isTransactional) return this.add(lsn, (offsets) => this.messages.records({ prefix, content, source }, offsets))
     // It is sent immediately, between two transactions. Its LSN is its end, where a commit may begin.
-    this.cursor.pass(lsn)
-    const place = { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset }
-    const records = this.messages.records({ prefix, content, source }, place)
-    if (records.length > 0) this.told = this.position.committed
+    this.cursor.advance(lsn)
+    const offsets = { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset }
+    const records = this.messages.records({ prefix, content, source }, offsets)
+    if (records.length > 0) this.reportedLsn = this.position.committed
     this.items.push(...records.map((record) => ({ ...record, endsTransaction: true })))
   }
 
   /** Adds the records of a change of the transaction, unless they were delivered before this connection. */
-  private add(lsn: number, recordsAt: (place: ChangePlace) => readonly SourceRecord[]): void {
-    const { cursor, moment } = this
-    const behind = cursor.next(lsn, this.stateAt(moment))
-    const sourceOffset = offsetOf(behind)
-    const records = recordsAt({ sourcePartition: this.parts.partition, sourceOffset, previousOffset: cursor.offset })
+  private add(lsn: number, recordsAt: (offsets: ChangeOffsets) => readonly SourceRecord[]): void {
+    const { cursor, commitInfo } = this
+    const behind = cursor.next(lsn, this.stateAt(commitInfo))
+    const sourceOffset = toOffset(behind)
+    const records = recordsAt({ sourcePartition: this.deps.partition, sourceOffset, previousOffset: cursor.offset })
     if (records.length === 0 || cursor.isDelivered(behind)) return
     this.release()
     this.held = { records, position: behind }
     cursor.offset = sourceOffset
   }
 
-  private stateAt(moment: Moment | null): ChangeState {
-    const { transaction = null, timeMicros = 0 } = moment ?? {}
+  private stateAt(commitInfo: CommitInfo | null): ChangeState {
+    const { transaction = null, timeMicros = 0 } = commitInfo ?? {}
     const { keys, topics } = this.tables
     return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
   }
@@ -379,13 +379,13 @@ export class ChangeReader {
     try {
       return convert()
     } catch (error) {
-      this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset })
+      this.deps.events.failed(error, { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset })
       return undefined
     }
   }
 }
 
-type ChangePlace = Pick<Change, 'sourcePartition' | 'sourceOffset' | 'previousOffset'>
+type ChangeOffsets = Pick<Change, 'sourcePartition' | 'sourceOffset' | 'previousOffset'>
 
 interface RowChange {
   readonly operation: Operation

@@ -1,5 +1,5 @@
 import type { SourceMap } from '@millrace/connect'
-import { offsetOf, type Position } from '../replication/position.ts'
+import { toOffset, type Position } from '../replication/position.ts'
 
 /** What the position after a change carries besides its LSN. */
 export type ChangeState = Required<Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables'>>
@@ -21,7 +21,7 @@ export class LogCursor {
 
   constructor(position: Position) {
     this.position = position
-    this.offset = offsetOf(position)
+    this.offset = toOffset(position)
   }
 
   /** Whether a part of the transaction was delivered before this connection. */
@@ -37,7 +37,7 @@ export class LogCursor {
 
   /** Advances to the next change, and returns the position after it. */
   next(lsn: number, { transaction, timeMicros, progress, keys, tables }: ChangeState): Position {
-    this.countAtLsn = this.countOf(lsn)
+    this.countAtLsn = this.changeCount(lsn)
     this.lastLsn = lsn
     const { committed, identity } = this.position
     return { committed, transaction, change: lsn, done: this.countAtLsn, identity, timeMicros, progress, keys, tables }
@@ -52,7 +52,7 @@ export class LogCursor {
 
   /** Whether the next change was delivered before this connection. */
   isNextDelivered(lsn: number): boolean {
-    return this.isDelivered({ change: lsn, done: this.countOf(lsn) })
+    return this.isDelivered({ change: lsn, done: this.changeCount(lsn) })
   }
 
   /** The transaction is complete. */
@@ -61,16 +61,16 @@ export class LogCursor {
   }
 
   /** Everything up to an LSN is processed, except for a partially delivered transaction. */
-  pass(committed: number, state: Partial<ChangeState> = {}): void {
+  advance(committed: number, state: Partial<ChangeState> = {}): void {
     this.move({ committed, ...(this.position.done === 0 && { change: committed }), ...state })
   }
 
   move(changes: Partial<Position>): void {
     this.position = { ...this.position, ...changes }
-    this.offset = offsetOf(this.position)
+    this.offset = toOffset(this.position)
   }
 
-  private countOf(lsn: number): number {
+  private changeCount(lsn: number): number {
     return lsn === this.lastLsn ? this.countAtLsn + 1 : 1
   }
 }

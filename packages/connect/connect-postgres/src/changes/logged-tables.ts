@@ -1,14 +1,13 @@
-import type { ChangeEvents, TableEvents } from '@millrace/cdc'
+import type { ChangeEvents, TableEvents, Column, Row } from '@millrace/cdc'
 import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
 import { hasTruncations } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
-import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
-import { EnumLabels } from './enum-labels.ts'
+import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 
-export interface LoggedTablesParts {
+export interface LoggedTablesDeps {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
   /** Looks up a table in the catalog. */
@@ -59,15 +58,15 @@ export class LoggedTables {
   signals: number | null = null
   /** The type names from Type messages, by OID. */
   readonly typeNames = new Map<number, string>()
-  private readonly parts: LoggedTablesParts
+  private readonly deps: LoggedTablesDeps
   private readonly hasTruncations: boolean
   private readonly tables = new Map<number, Description>()
 
-  constructor(parts: LoggedTablesParts, { keys = null, tables = null }: Position) {
-    this.parts = parts
+  constructor(deps: LoggedTablesDeps, { keys = null, tables = null }: Position) {
+    this.deps = deps
     this.keys = new StoredKeys(keys)
     this.topics = new TopicTables(tables)
-    this.hasTruncations = hasTruncations(parts.config)
+    this.hasTruncations = hasTruncations(deps.config)
   }
 
   /** The table of a change in a transaction that ends at an LSN; null if the change is skipped. */
@@ -75,11 +74,11 @@ export class LoggedTables {
     const description = this.tables.get(id)
     if (description === undefined) throw new Error('The WAL stream has a change without a preceding Relation message.')
     const { table, name } = description
-    const { overlap } = this.parts
+    const { overlap } = this.deps
     const isRepeated = commitLsn < overlap.lsn
     // Replayed changes converge on the snapshot's rows only if the topic gets all of them.
     if (isRepeated) this.topics.leave(id, name)
-    else this.topics.meet(id, name, description)
+    else this.topics.observeChange(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
     // The changes of a replacement table are part of the rows that follow the truncate event. Without one, the topic needs every delete.
@@ -88,14 +87,14 @@ export class LoggedTables {
 
   /** Handles a Relation message, which precedes a table's first change and follows each schema change. Returns whether the table is captured. */
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
-    const { events, includes, wasMoved } = this.parts
+    const { events, includes, wasMoved } = this.deps
     const { id, path } = logged
     const isForSignals = events.signals.has(path)
     if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
     const table = includes(path) ? await this.known(logged, transaction) : null
-    const name = table === null || isForSignals ? null : keyOf(path)
+    const name = table === null || isForSignals ? null : tableKey(path)
     const before = this.tables.get(id)?.logged.path ?? path
-    const isMoved = name !== null && !this.topics.has(name) && (keyOf(before) !== name || (await wasMoved(logged)))
+    const isMoved = name !== null && !this.topics.has(name) && (tableKey(before) !== name || (await wasMoved(logged)))
     this.tables.set(id, { logged, transaction, table, name, isMoved })
     return table !== null
   }
@@ -127,7 +126,7 @@ export class LoggedTables {
   }
 
   private async known(logged: LoggedTable, transaction: number | null): Promise<KnownTable> {
-    const { config, events, describe } = this.parts
+    const { config, events, describe } = this.deps
     const columns = logged.columns.map((column) => ({ ...column, typeName: this.typeNames.get(column.typeId) }))
     const table = await describe({ ...logged, columns }, transaction, this.earlierKey(logged.id, transaction))
     if (!marksKey(logged)) this.keys.set(logged.id, table.key)
@@ -140,5 +139,29 @@ export class LoggedTables {
     const columns = this.keys.get(id)
     if (columns === undefined || transaction === null) return undefined
     return { columns, transaction, isFirst: !this.tables.has(id) }
+  }
+}
+
+/** The labels that a table's schemas allow. The server sends no new Relation message when an enum gains a label, so only a value reveals it. */
+class EnumLabels {
+  private readonly columns: readonly (readonly [string, Set<unknown>])[]
+
+  constructor(columns: readonly Column[]) {
+    this.columns = columns.flatMap(({ name, schema }) => {
+      const allowed = (schema.values ?? schema).parameters?.['allowed']
+      return allowed === undefined ? [] : [[name, new Set<unknown>([null, undefined, ...allowed.split(',')])] as const]
+    })
+  }
+
+  /** Records the labels of a row, and returns whether one is new. Each is new only once, because the catalog lacks labels that were renamed since. */
+  add(row: Row | null): boolean {
+    let isNew = false
+    for (const [name, labels] of this.columns) {
+      const { size } = labels
+      const value = row?.[name]
+      for (const label of Array.isArray(value) ? value : [value]) labels.add(label)
+      isNew ||= labels.size > size
+    }
+    return isNew
   }
 }

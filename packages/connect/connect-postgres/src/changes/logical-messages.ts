@@ -1,7 +1,7 @@
 import {
   binaryType,
   type ChangeEvents,
-  filterOf,
+  createFilter,
   type Pattern,
   type Row,
   struct,
@@ -46,7 +46,7 @@ export class LogicalMessages {
   constructor(config: PostgresConfig, events: ChangeEvents) {
     this.events = events
     this.topic = topicName([config['topic.prefix'], 'message'].join(config['topic.delimiter']))
-    this.includes = filterOf(config['message.prefix.include.list'], config['message.prefix.exclude.list'])
+    this.includes = createFilter(config['message.prefix.include.list'], config['message.prefix.exclude.list'])
     this.content = binaryType(config['binary.handling.mode'])
     this.schema = valueSchema(this.content.schema)
   }

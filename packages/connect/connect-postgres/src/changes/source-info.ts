@@ -17,7 +17,7 @@ export const SOURCE = sourceSchema('postgresql', [
 ])
 
 /** What all changes of a transaction, or all rows of a snapshot, have in common. */
-export interface Moment {
+export interface CommitInfo {
   readonly timeMicros: number
   readonly timeNanos: bigint
   readonly transaction: number | null
@@ -25,11 +25,11 @@ export interface Moment {
   readonly originLsn: number | null
 }
 
-export function momentOf(timeMicros: number, transaction: number | null): Moment {
+export function toCommitInfo(timeMicros: number, transaction: number | null): CommitInfo {
   return { timeMicros, timeNanos: BigInt(timeMicros) * 1000n, transaction, origin: null, originLsn: null }
 }
 
-interface Place {
+interface RowOrigin {
   readonly path: readonly [string, string]
   /** The end of the last transaction before this one. */
   readonly committed: number | null
@@ -48,24 +48,24 @@ export class SourceInfo {
     this.db = db
   }
 
-  at(moment: Moment, { path, committed, lsn, snapshot }: Place): Row {
+  at(commitInfo: CommitInfo, { path, committed, lsn, snapshot }: RowOrigin): Row {
     return {
       version: VERSION,
       connector: 'postgresql',
       name: this.name,
-      ts_ms: Math.floor(moment.timeMicros / 1000),
+      ts_ms: Math.floor(commitInfo.timeMicros / 1000),
       snapshot,
       db: this.db,
       sequence: committed === null ? `[null,"${lsn}"]` : `["${committed}","${lsn}"]`,
-      ts_us: moment.timeMicros,
-      ts_ns: moment.timeNanos,
+      ts_us: commitInfo.timeMicros,
+      ts_ns: commitInfo.timeNanos,
       schema: path[0],
       table: path[1],
-      txId: moment.transaction,
+      txId: commitInfo.transaction,
       lsn,
       xmin: null,
-      origin: moment.origin,
-      origin_lsn: moment.originLsn,
+      origin: commitInfo.origin,
+      origin_lsn: commitInfo.originLsn,
     }
   }
 }

@@ -1,19 +1,19 @@
 import { type Client, DatabaseError, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { leavesOf, rowsOf } from '../tables/published-tables.ts'
+import { leafPartitionsSql, fromClause } from '../tables/published-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
 import { runTableDdl } from '../tables/table-ddl.ts'
 import {
   changeUnread,
-  commentOf,
-  creationOf,
-  isOfSlot,
+  readComment,
+  readCreationLsn,
+  belongsToSlot,
   isOwnComment,
-  noteCreation,
+  recordCreation,
   ownerText,
   unreadTables,
 } from './publication-comment.ts'
@@ -36,7 +36,7 @@ const MAX_NAME_LENGTH = 63
 /** New partitions of a table with a primary key have it, too. */
 const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
   EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AND NOT EXISTS
-    (SELECT 1 FROM pg_class part WHERE part.oid IN (${leavesOf('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
+    (SELECT 1 FROM pg_class part WHERE part.oid IN (${leafPartitionsSql('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
 
 const TABLES = `
   SELECT c.oid AS id, nspname AS schema, relname AS name, relkind = 'p' AS "isPartitioned", ${IS_WHOLE} AS "isWhole",
@@ -76,7 +76,7 @@ export class OwnPublications {
     await sql.query(`CREATE PUBLICATION ${whole}${root.length > 0 ? ` WITH (${root.join()})` : ''}`)
     await sql.query(`DROP PUBLICATION IF EXISTS ${inserts}`)
     await sql.query(`CREATE PUBLICATION ${inserts} WITH (${["publish = 'insert, truncate'", ...root].join(', ')})`)
-    await noteCreation(sql, this.names[0], ownerText(this.config['slot.name']))
+    await recordCreation(sql, this.names[0], ownerText(this.config['slot.name']))
     await sql.query('COMMIT')
   }
 
@@ -93,7 +93,9 @@ export class OwnPublications {
 
   /** The tables that are not in the right publication, and those whose rows were not read. */
   async misplaced(sql: Client): Promise<readonly Placement[]> {
-    const { rows } = await sql.query<TableRow>(quick(TABLES, [this.names, this.config['publish.via.partition.root']]))
+    const { rows } = await sql.query<TableRow>(
+      queryWithTimeout(TABLES, [this.names, this.config['publish.via.partition.root']]),
+    )
     const unread = await unreadTables(sql, this.names[0])
     return rows.flatMap(({ id, schema, name, isPartitioned, present, isWhole }) => {
       const path = [schema, name] as const
@@ -107,28 +109,28 @@ export class OwnPublications {
    * Puts all tables in the right publication, before streaming or a snapshot. A locked table is deferred. Returns the tables that were not published until now.
    * With `marksUnread` their rows are marked unread: an earlier snapshot may have read other tables with their names.
    */
-  async placeAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
+  async assignAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)
     const isAdded = ({ wanted }: Placement): boolean => wanted !== null
     if (marksUnread) await changeUnread(sql, this.names[0], () => all.filter(isAdded).map(({ id }) => id))
     try {
-      if (await this.place(sql, all)) return all.filter(isAdded)
-      const placed: Placement[] = []
-      for (const one of all) if (await this.place(sql, [one])) placed.push(one)
-      return placed.filter(isAdded)
+      if (await this.assign(sql, all)) return all.filter(isAdded)
+      const assigned: Placement[] = []
+      for (const one of all) if (await this.assign(sql, [one])) assigned.push(one)
+      return assigned.filter(isAdded)
     } catch (error) {
       throw withAdvice(error)
     }
   }
 
   /** Puts tables in the right publication. Returns false if one of them is locked. */
-  async place(sql: Client, tables: readonly Placement[]): Promise<boolean> {
-    const isPlaced = await unlessLocked(sql, async () => {
-      await sql.query(quick(IDLE_TIMEOUT))
+  async assign(sql: Client, tables: readonly Placement[]): Promise<boolean> {
+    const isAssigned = await unlessLocked(sql, async () => {
+      await sql.query(queryWithTimeout(IDLE_TIMEOUT))
       await moveTables(sql, tables)
       return true
     })
-    return isPlaced ?? false
+    return isAssigned ?? false
   }
 
   /** Records that a table's rows are being read, and moves it to the right publication if it is `misplaced`. The caller has locked it. */
@@ -163,8 +165,8 @@ export async function findOwnPublications(
   // Two connectors may read one database with the same publication.name. The name of a slot is unique.
   const found: { readonly name: string; readonly comment: string | null | undefined }[] = []
   for (const name of [config['publication.name'], config['slot.name']])
-    found.push({ name, comment: await commentOf(sql, name) })
-  const mine = found.find(({ comment }) => isOfSlot(comment, config['slot.name']))
+    found.push({ name, comment: await readComment(sql, name) })
+  const mine = found.find(({ comment }) => belongsToSlot(comment, config['slot.name']))
   const chosen = mine ?? found.find(({ comment }) => !isOwnComment(comment))
   if (chosen === undefined || (mine === undefined && chosen.comment !== undefined)) return null
   const own = new OwnPublications(chosen.name, config, includes)
@@ -172,7 +174,7 @@ export async function findOwnPublications(
   const isStandby = rows[0]?.standby === true
   const isNew = mine === undefined && !isStandby
   if (!isStandby) await (isNew ? own.create(sql) : own.setRoot(sql))
-  return { names: own.names, own: isStandby ? null : own, isNew, since: await creationOf(sql, chosen.name) }
+  return { names: own.names, own: isStandby ? null : own, isNew, since: await readCreationLsn(sql, chosen.name) }
 }
 
 /** Adds the fix to the error if the user lacks the privilege to publish something. */
@@ -186,8 +188,10 @@ async function moveTables(sql: Client, tables: readonly Placement[]): Promise<vo
   const moved = tables.filter(({ present, wanted }) => present !== wanted)
   const changes = (what: 'ADD' | 'DROP', of: 'present' | 'wanted'): readonly string[] =>
     [...Map.groupBy(moved, (one) => one[of])].flatMap(([name, own]) =>
-      name === null ? [] : [`ALTER PUBLICATION ${escapeIdentifier(name)} ${what} TABLE ${own.map(rowsOf).join(', ')}`],
+      name === null
+        ? []
+        : [`ALTER PUBLICATION ${escapeIdentifier(name)} ${what} TABLE ${own.map(fromClause).join(', ')}`],
     )
   for (const statement of [...changes('DROP', 'present'), ...changes('ADD', 'wanted')])
-    await runTableDdl(sql, moved, quick(statement))
+    await runTableDdl(sql, moved, queryWithTimeout(statement))
 }

@@ -1,6 +1,6 @@
 import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
-import { lsnOf } from '../replication/position.ts'
-import { quick } from '../server/connection.ts'
+import { parseLsn } from '../replication/position.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 
 // Connectors store state in the comments of the publications that they create. A comment changes atomically with the tables, and survives a crash.
 
@@ -14,7 +14,7 @@ interface FoundPublication {
 }
 
 /** The comment of a publication; undefined if it does not exist. */
-export async function commentOf(sql: Client, publication: string): Promise<string | null | undefined> {
+export async function readComment(sql: Client, publication: string): Promise<string | null | undefined> {
   return (await find(sql, publication))?.comment
 }
 
@@ -29,29 +29,29 @@ export function isOwnComment(comment: string | null | undefined): boolean {
 }
 
 /** Whether the connector with this slot manages a publication. */
-export function isOfSlot(comment: string | null | undefined, slot: string): boolean {
-  return notesIn(comment).owner === ownerText(slot)
+export function belongsToSlot(comment: string | null | undefined, slot: string): boolean {
+  return parseComment(comment).owner === ownerText(slot)
 }
 
 /** Records the current LSN in a new publication's comment. The OID reveals a comment that was restored from a dump of another database, with a different WAL. */
-export async function noteCreation(sql: Client, publication: string, text: string): Promise<void> {
-  const { rows } = await sql.query<{ place: string }>(
-    "SELECT pg_current_wal_insert_lsn()::text || ' as ' || oid::text AS place FROM pg_publication WHERE pubname = $1",
+export async function recordCreation(sql: Client, publication: string, text: string): Promise<void> {
+  const { rows } = await sql.query<{ origin: string }>(
+    "SELECT pg_current_wal_insert_lsn()::text || ' as ' || oid::text AS origin FROM pg_publication WHERE pubname = $1",
     [publication],
   )
-  await setComment(sql, publication, text + CREATED + (rows[0]?.place ?? ''))
+  await setComment(sql, publication, text + CREATED + (rows[0]?.origin ?? ''))
 }
 
 /** PostgreSQL cannot send through a publication what was committed before this LSN; 0 if it is unknown. */
-export async function creationOf(sql: Client, publication: string): Promise<number> {
+export async function readCreationLsn(sql: Client, publication: string): Promise<number> {
   const found = await find(sql, publication)
-  const [lsn = '', id] = notesIn(found?.comment).created.split(' as ')
-  return id !== undefined && id === found?.id ? lsnOf(lsn) : 0
+  const [lsn = '', id] = parseComment(found?.comment).created.split(' as ')
+  return id !== undefined && id === found?.id ? parseLsn(lsn) : 0
 }
 
 /** The OIDs of published tables whose rows are not in the topics yet. */
 export async function unreadTables(sql: Client, publication: string): Promise<readonly number[]> {
-  return notesIn(await commentOf(sql, publication)).unread
+  return parseComment(await readComment(sql, publication)).unread
 }
 
 export async function changeUnread(
@@ -59,12 +59,12 @@ export async function changeUnread(
   publication: string,
   change: (unread: readonly number[]) => readonly number[],
 ): Promise<void> {
-  const { text, unread } = notesIn(await commentOf(sql, publication))
+  const { text, unread } = parseComment(await readComment(sql, publication))
   const next = change(unread)
   await setComment(sql, publication, next.length > 0 ? text + UNREAD + next.join(', ') : text)
 }
 
-interface Notes {
+interface ParsedComment {
   /** Everything but the unread tables. */
   readonly text: string
   readonly owner: string
@@ -72,7 +72,7 @@ interface Notes {
   readonly unread: readonly number[]
 }
 
-function notesIn(comment: string | null | undefined): Notes {
+function parseComment(comment: string | null | undefined): ParsedComment {
   const [text = '', unread = ''] = (comment ?? '').split(UNREAD)
   const [owner = '', created = ''] = text.split(CREATED)
   return { text, owner, created, unread: (unread.match(/\d+/g) ?? []).map(Number) }
@@ -80,7 +80,7 @@ function notesIn(comment: string | null | undefined): Notes {
 
 async function find(sql: Client, publication: string): Promise<FoundPublication | undefined> {
   const { rows } = await sql.query<FoundPublication>(
-    quick(
+    queryWithTimeout(
       "SELECT oid::text AS id, obj_description(oid, 'pg_publication') AS comment FROM pg_publication WHERE pubname = $1",
       [publication],
     ),
@@ -89,5 +89,5 @@ async function find(sql: Client, publication: string): Promise<FoundPublication 
 }
 
 async function setComment(sql: Client, publication: string, text: string): Promise<void> {
-  await sql.query(quick(`COMMENT ON PUBLICATION ${escapeIdentifier(publication)} IS ${escapeLiteral(text)}`))
+  await sql.query(queryWithTimeout(`COMMENT ON PUBLICATION ${escapeIdentifier(publication)} IS ${escapeLiteral(text)}`))
 }

@@ -3,12 +3,12 @@ import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { IDLE_TIMEOUT } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { nameOf } from '../tables/published-tables.ts'
+import { qualifiedName } from '../tables/published-tables.ts'
 import { runTableDdl, type TableRef } from '../tables/table-ddl.ts'
-import { missingTables, namesIn } from '../tables/table-filter.ts'
+import { missingTables, nameLister } from '../tables/table-filter.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
 import { findOwnPublications, type Publications, withAdvice } from './own-publications.ts'
-import { commentOf, creationOf, isOwnComment, noteCreation } from './publication-comment.ts'
+import { readComment, readCreationLsn, isOwnComment, recordCreation } from './publication-comment.ts'
 
 /** Creates what is missing, according to `publication.autocreate.mode`. */
 export async function preparePublications(
@@ -32,7 +32,7 @@ export async function preparePublications(
       { publication: name, tables },
       'PostgreSQL rejects updates and deletes on these tables, because they are published and have no key; ALTER TABLE … REPLICA IDENTITY FULL allows it',
     )
-  return { names: [name], own: null, isNew, since: await creationOf(sql, name) }
+  return { names: [name], own: null, isNew, since: await readCreationLsn(sql, name) }
 }
 
 /** Creates the publication if it is missing, and with `filtered` sets it to the captured tables. Returns whether it was missing. */
@@ -43,7 +43,7 @@ async function ensurePublication(
 ): Promise<boolean> {
   const name = config['publication.name']
   const mode = config['publication.autocreate.mode']
-  const comment = await commentOf(sql, name)
+  const comment = await readComment(sql, name)
   const exists = comment !== undefined
   if (mode === 'all_tables' && isOwnComment(comment))
     throw new Error(
@@ -57,18 +57,22 @@ async function ensurePublication(
   const tables = mode === 'filtered' ? await includedTables(sql, includes) : []
   if (mode === 'filtered' && tables.length === 0)
     throw new Error(
-      `The database has no table that passes the include and exclude lists${await missingTables(config).search(namesIn(sql))}.`,
+      `The database has no table that passes the include and exclude lists${await missingTables(config).search(nameLister(sql))}.`,
     )
   if (exists) {
     await setTables(sql, name, tables)
     return false
   }
   const content =
-    mode === 'all_tables' ? ' FOR ALL TABLES' : mode === 'filtered' ? ` FOR TABLE ${tables.map(nameOf).join(', ')}` : ''
+    mode === 'all_tables'
+      ? ' FOR ALL TABLES'
+      : mode === 'filtered'
+        ? ` FOR TABLE ${tables.map(qualifiedName).join(', ')}`
+        : ''
   const root = config['publish.via.partition.root'] ? ' WITH (publish_via_partition_root = true)' : ''
   await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
   await runTableDdl(sql, tables, `CREATE PUBLICATION ${escapeIdentifier(name)}${content}${root}`)
-  await noteCreation(sql, name, 'Made by the connector')
+  await recordCreation(sql, name, 'Made by the connector')
   await sql.query('COMMIT')
   return true
 }
@@ -92,7 +96,7 @@ async function setTables(sql: Client, name: string, tables: readonly TableRef[])
   const present = new Set(rows.map(({ id }) => id))
   const missing = tables.filter(({ id }) => !present.has(id))
   if (missing.length === 0) return
-  const names = missing.map(nameOf).join(', ')
+  const names = missing.map(qualifiedName).join(', ')
   await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
   await runTableDdl(sql, missing, `ALTER PUBLICATION ${escapeIdentifier(name)} ADD TABLE ${names}`)
   await sql.query('COMMIT')

@@ -12,10 +12,10 @@ const FULL_OLD_ROW = 0x4f
 export const MICROS_TO_2000 = 946_684_800_000_000
 
 /** The end of the WAL, which the server reports when there is nothing to send. */
-export function readKeepalive(reader: ByteReader): { readonly end: number; readonly isQuestion: boolean } {
+export function readKeepalive(reader: ByteReader): { readonly end: number; readonly isReplyRequested: boolean } {
   const end = reader.int64()
   reader.skip(8)
-  return { end, isQuestion: reader.uint8() === 1 }
+  return { end, isReplyRequested: reader.uint8() === 1 }
 }
 
 /** The LSN of a change. The end of the WAL and the server's clock follow it. */
@@ -71,12 +71,12 @@ function readColumn(reader: ByteReader): LoggedColumn {
 /** The old row of an update or delete. An update has it only if the replica identity is FULL, or its values changed. */
 export function readOldRow(reader: ByteReader, rows: RowReader): Row | null {
   if (reader.bytes[reader.at] === NEW_ROW) return null
-  return reader.uint8() === FULL_OLD_ROW ? rows.logged(reader, null) : rows.identity(reader)
+  return reader.uint8() === FULL_OLD_ROW ? rows.readTuple(reader, null) : rows.identity(reader)
 }
 
 export function readNewRow(reader: ByteReader, rows: RowReader, before: Row | null): Row {
   reader.skip(1)
-  return rows.logged(reader, before)
+  return rows.readTuple(reader, before)
 }
 
 /** The OIDs of the truncated tables. */
@@ -88,14 +88,14 @@ export function readTruncated(reader: ByteReader): readonly number[] {
 
 /** A logical decoding message, written with `pg_logical_emit_message`. */
 export interface LogicalMessage {
-  readonly isOfTransaction: boolean
+  readonly isTransactional: boolean
   readonly lsn: number
   readonly prefix: string
   readonly content: Buffer
 }
 
 export function readLogicalMessage(reader: ByteReader): LogicalMessage {
-  const isOfTransaction = reader.uint8() === 1
+  const isTransactional = reader.uint8() === 1
   const [lsn, prefix, length] = [reader.int64(), reader.text(), reader.int32()]
-  return { isOfTransaction, lsn, prefix, content: Buffer.from(reader.bytes.subarray(reader.at, reader.at + length)) }
+  return { isTransactional, lsn, prefix, content: Buffer.from(reader.bytes.subarray(reader.at, reader.at + length)) }
 }

@@ -1,4 +1,4 @@
-import { progressIn } from '@millrace/cdc'
+import { progressFields } from '@millrace/cdc'
 import type { SourceMap } from '@millrace/connect'
 
 /** Identifies the database that a position's LSNs belong to. */
@@ -36,7 +36,7 @@ const KEYS = 'table_keys'
 const TABLES = 'table_ids'
 
 /** The offset in the format of Debezium, with the identity of the database. `done` is 0 between two transactions. */
-export function offsetOf(position: Position): SourceMap {
+export function toOffset(position: Position): SourceMap {
   const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables } = position
   // Every change has one, so it is built without copies.
   const offset: Record<string, SourceMap[string]> = {
@@ -59,7 +59,7 @@ export function offsetOf(position: Position): SourceMap {
 
 /** The offset of a record of a snapshot that is not complete. After a restart, the snapshot starts again. */
 export function snapshotOffset(position: Position): SourceMap {
-  const { lsn_commit: _, lsn_proc: __, ...rest } = offsetOf(position)
+  const { lsn_commit: _, lsn_proc: __, ...rest } = toOffset(position)
   return { ...rest, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }
 }
 
@@ -71,7 +71,7 @@ export function isPartOfSnapshot(offset: SourceMap): boolean {
 }
 
 /** Reads an offset of this connector or of Debezium. Throws if it has no LSN. */
-export function positionOf(offset: SourceMap): Position {
+export function parsePosition(offset: SourceMap): Position {
   const number = (key: string): number | null => (typeof offset[key] === 'number' ? offset[key] : null)
   const change = number('lsn_proc') ?? number('lsn')
   // After a Debezium snapshot, only the slot knows where streaming starts.
@@ -80,7 +80,7 @@ export function positionOf(offset: SourceMap): Position {
     throw new Error('An offset of this connector has the numeric fields lsn, lsn_proc and lsn_commit.')
   const { system_id: systemId, timeline } = offset
   const keys = offset[KEYS]
-  const tables = tablesIn(offset)
+  const tables = storedTables(offset)
   const isOwn = typeof systemId === 'string' && typeof timeline === 'number'
   return {
     committed,
@@ -89,24 +89,24 @@ export function positionOf(offset: SourceMap): Position {
     done: number('lsn_events_processed') ?? (isOwn ? 0 : null),
     identity: isOwn ? { systemId, timeline } : null,
     timeMicros: number('ts_usec') ?? 0,
-    progress: progressIn(offset),
+    progress: progressFields(offset),
     ...(typeof keys === 'string' && { keys }),
     ...(tables !== null && { tables }),
   }
 }
 
 /** The tables that the topics follow according to an offset, including one of an incomplete snapshot. */
-export function tablesIn(offset: SourceMap | null): string | null {
+export function storedTables(offset: SourceMap | null): string | null {
   const tables = offset?.[TABLES]
   return typeof tables === 'string' ? tables : null
 }
 
 /** An LSN in PostgreSQL's text format, such as `16/B374D848`. */
-export function lsnText(lsn: number): string {
+export function formatLsn(lsn: number): string {
   return `${Math.floor(lsn / 2 ** 32).toString(16)}/${(lsn % 2 ** 32).toString(16)}`.toUpperCase()
 }
 
-export function lsnOf(text: string): number {
+export function parseLsn(text: string): number {
   const [high = '', low = ''] = text.split('/')
   return Number.parseInt(high, 16) * 2 ** 32 + Number.parseInt(low, 16)
 }

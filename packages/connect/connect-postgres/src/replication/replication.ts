@@ -1,10 +1,10 @@
 import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { closed, pidOf } from '../server/connection.ts'
+import { closeClient, backendPid } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
 import { LostConnection } from '../server/errors.ts'
 import { MICROS_TO_2000 } from './messages.ts'
-import { lsnText } from './position.ts'
+import { formatLsn } from './position.ts'
 
 interface ReplicationOptions {
   readonly publications: readonly string[]
@@ -31,7 +31,7 @@ export class Replication {
     this.reader = reader
     this.acknowledged = options.acknowledged
     // The server closes silent connections. Status updates continue while records wait to be written.
-    this.timer = setInterval(() => this.report(), options.intervalMs).unref()
+    this.timer = setInterval(() => this.sendStatusUpdate(), options.intervalMs).unref()
   }
 
   /** Takes over the connection. Rejects if the slot is in use. */
@@ -44,19 +44,19 @@ export class Replication {
       ...(Number(version[0]?.server_version_num) >= 140_000 ? ["messages 'true'"] : []),
     ]
     const reader = new CopyReader(
-      `START_REPLICATION SLOT "${config['slot.name']}" LOGICAL ${lsnText(options.from)} (${settings.join(', ')})`,
+      `START_REPLICATION SLOT "${config['slot.name']}" LOGICAL ${formatLsn(options.from)} (${settings.join(', ')})`,
       options.bufferBytes,
     )
     client.query(reader)
-    await reader.begun()
-    const timeoutMs = millisOf(timeout[0]?.wal_sender_timeout ?? '')
+    await reader.waitForStart()
+    const timeoutMs = parseDurationMs(timeout[0]?.wal_sender_timeout ?? '')
     const intervalMs = Math.min(config['status.update.interval.ms'], timeoutMs / 3)
     return new Replication(client, reader, { acknowledged: options.acknowledged, intervalMs })
   }
 
   /** The backend process that serves this connection. */
   get pid(): number {
-    return pidOf(this.client)
+    return backendPid(this.client)
   }
 
   /** How long the server has been silent. It replies to each status update. */
@@ -75,11 +75,11 @@ export class Replication {
   acknowledge(lsn: number): void {
     if (lsn <= this.acknowledged) return
     this.acknowledged = lsn
-    this.report()
+    this.sendStatusUpdate()
   }
 
   /** Sends a status update with the acknowledged LSN, and requests a reply. */
-  report(): void {
+  sendStatusUpdate(): void {
     const message = Buffer.alloc(34)
     const lsn = BigInt(this.acknowledged)
     message[0] = 'r'.charCodeAt(0)
@@ -92,14 +92,14 @@ export class Replication {
   async close(): Promise<void> {
     clearInterval(this.timer)
     this.reader.interrupt()
-    await closed(this.client)
+    await closeClient(this.client)
   }
 }
 
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** A duration as PostgreSQL shows it, such as `1min`; 0 means no limit. */
-function millisOf(text: string): number {
+function parseDurationMs(text: string): number {
   const [, number, unit = 'ms'] = /^(\d+)([a-z]*)$/.exec(text) ?? []
   return Number(number) === 0 || number === undefined ? Infinity : Number(number) * (UNITS[unit] ?? 1)
 }

@@ -31,7 +31,7 @@ export class RowReader {
   }
 
   /** Decodes a row from the stream. Unchanged TOAST values are taken from the old row. */
-  logged(reader: ByteReader, old: Row | null): Row {
+  readTuple(reader: ByteReader, old: Row | null): Row {
     const row: Record<string, unknown> = {}
     const count = reader.int16()
     for (let at = 0; at < count; at++) {
@@ -59,13 +59,13 @@ export class RowReader {
 
   /** Reads the columns of the replica identity. The stream has null for all others, whose old values are not known. */
   identity(reader: ByteReader): Row {
-    const row = this.logged(reader, null) as Record<string, unknown>
+    const row = this.readTuple(reader, null) as Record<string, unknown>
     for (const name of Object.keys(row)) if (row[name] === null) row[name] = undefined
     return row
   }
 
   /** Reads a line of COPY in its text format: values are separated by tabs, `\N` is null, and a backslash escapes the next character. */
-  copied(bytes: Buffer, start: number, end: number): Row {
+  readCopyLine(bytes: Buffer, start: number, end: number): Row {
     const row: Record<string, unknown> = {}
     let from = start
     for (const column of this.columns) {
@@ -73,7 +73,7 @@ export class RowReader {
       let isEscaped = false
       for (; to < end - 1 && bytes[to] !== TAB; to++) if (bytes[to] === BACKSLASH) isEscaped = true
       if (column !== null)
-        row[column.name] = isEscaped ? escaped(column, bytes, [from, to]) : column.read(bytes, from, to)
+        row[column.name] = isEscaped ? readEscaped(column, bytes, [from, to]) : column.read(bytes, from, to)
       from = to + 1
     }
     return row
@@ -87,7 +87,7 @@ export class RowReader {
   }
 }
 
-function escaped(column: RowColumn, bytes: Buffer, [from, to]: readonly [number, number]): unknown {
+function readEscaped(column: RowColumn, bytes: Buffer, [from, to]: readonly [number, number]): unknown {
   if (to - from === 2 && bytes[from + 1] === CAPITAL_N) return null
   const plain = Buffer.allocUnsafe(to - from)
   let length = 0

@@ -1,8 +1,8 @@
-import { isOver } from '@millrace/cdc'
+import { hasElapsed } from '@millrace/cdc'
 import type { SourceContext } from '@millrace/connect'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { findSlot, type Slot } from './slot.ts'
 
 const INTERVAL_MS = 2_000
@@ -23,11 +23,11 @@ export class SlotMonitor {
   }
 
   /** Reports how much WAL the slot retains. Returns the slot if it was queried, and undefined if the last query was too recent. */
-  async look(sql: Client): Promise<Slot | null | undefined> {
-    if (!isOver(this.lastMs + INTERVAL_MS, INTERVAL_MS)) return undefined
+  async check(sql: Client): Promise<Slot | null | undefined> {
+    if (!hasElapsed(this.lastMs + INTERVAL_MS, INTERVAL_MS)) return undefined
     const name = this.context.config['slot.name']
     const slot = await findSlot(sql, name)
-    const { rows } = await sql.query<{ kept: string | null; limit: string }>(quick(KEPT, [name]))
+    const { rows } = await sql.query<{ kept: string | null; limit: string }>(queryWithTimeout(KEPT, [name]))
     this.lastMs = Date.now()
     const [row] = rows
     if (row?.kept) this.context.gauge('retained_wal_bytes', Number(row.kept))

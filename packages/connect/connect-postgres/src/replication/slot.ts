@@ -1,8 +1,8 @@
 import type { Client, QueryArrayConfig } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { pidOf, quick } from '../server/connection.ts'
+import { backendPid, queryWithTimeout } from '../server/connection.ts'
 import { LostConnection } from '../server/errors.ts'
-import { type Identity, lsnOf, lsnText, type Position } from './position.ts'
+import { type Identity, parseLsn, formatLsn, type Position } from './position.ts'
 
 /** The current state of a replication slot. */
 export interface Slot {
@@ -33,7 +33,7 @@ const IDLE_LIMIT = 'idle_replication_slot_timeout'
 export async function findSlot(sql: Client, name: string): Promise<Slot | null> {
   // Columns differ between versions of PostgreSQL.
   const { rows } = await sql.query<Record<string, string | number | null>>(
-    quick('SELECT * FROM pg_replication_slots WHERE slot_name = $1', [name]),
+    queryWithTimeout('SELECT * FROM pg_replication_slots WHERE slot_name = $1', [name]),
   )
   const [row] = rows
   if (row === undefined) return null
@@ -41,7 +41,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
     plugin: String(row['plugin']),
     database: String(row['database']),
     activePid: row['active_pid'] as number | null,
-    confirmed: lsnOf(String(row['confirmed_flush_lsn'] ?? '0/0')),
+    confirmed: parseLsn(String(row['confirmed_flush_lsn'] ?? '0/0')),
     isPending: row['confirmed_flush_lsn'] === null && row['active_pid'] !== null,
     isLost: row['wal_status'] === 'lost',
     limit: row['invalidation_reason'] === 'idle_timeout' ? IDLE_LIMIT : 'max_slot_wal_keep_size',
@@ -52,7 +52,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
 /** Keeps a slot without a consumer from reaching its idle timeout. Advancing it to its current position resets the timer. */
 export async function keepSlot(sql: Client, name: string): Promise<void> {
   await sql.query(
-    quick(
+    queryWithTimeout(
       `SELECT pg_replication_slot_advance(slot_name, confirmed_flush_lsn) FROM pg_replication_slots
        WHERE slot_name = $1 AND NOT active AND wal_status <> 'lost'
          AND EXISTS (SELECT 1 FROM pg_settings WHERE name = '${IDLE_LIMIT}' AND setting::bigint > 0)`,
@@ -61,7 +61,7 @@ export async function keepSlot(sql: Client, name: string): Promise<void> {
   )
 }
 
-export async function identify(replication: Client): Promise<Server> {
+export async function identifySystem(replication: Client): Promise<Server> {
   // Queried first, so that a standby's end of WAL is never attributed to a promoted server.
   const recovery = await replication.query<{ standby: boolean }>('SELECT pg_is_in_recovery() AS standby')
   const isStandby = recovery.rows[0]?.standby === true
@@ -70,7 +70,7 @@ export async function identify(replication: Client): Promise<Server> {
   )
   const [row] = rows
   if (row === undefined) throw new Error('PostgreSQL returned no row for IDENTIFY_SYSTEM.')
-  return { systemId: row.systemid, timeline: Number(row.timeline), end: lsnOf(row.xlogpos), isStandby }
+  return { systemId: row.systemid, timeline: Number(row.timeline), end: parseLsn(row.xlogpos), isStandby }
 }
 
 export interface CreatedSlot {
@@ -87,17 +87,17 @@ export async function createSlot(
   isTemporary: boolean,
 ): Promise<CreatedSlot> {
   const name = config['slot.name']
-  const own = isTemporary ? `${name.slice(0, 40)}_snapshot_${pidOf(replication)}` : name
+  const own = isTemporary ? `${name.slice(0, 40)}_snapshot_${backendPid(replication)}` : name
   const options = config['slot.failover'] && !isTemporary ? "(SNAPSHOT 'export', FAILOVER)" : 'EXPORT_SNAPSHOT'
   const text = `CREATE_REPLICATION_SLOT "${own}" ${isTemporary ? 'TEMPORARY ' : ''}LOGICAL pgoutput ${options}`
   const { rows } = await replication.query<{ consistent_point: string; snapshot_name: string }>(text)
   const [row] = rows
   if (row === undefined) throw new Error(`PostgreSQL did not create the replication slot ${own}.`)
-  return { start: lsnOf(row.consistent_point), snapshot: row.snapshot_name }
+  return { start: parseLsn(row.consistent_point), snapshot: row.snapshot_name }
 }
 
 /** Describes which transactions another process waits for; null if it does not wait. */
-export async function blockersOf(sql: Client, pid: number): Promise<string | null> {
+export async function describeBlockers(sql: Client, pid: number): Promise<string | null> {
   const { rows } = await sql.query<{ pid: number; since: Date | null }>(
     'SELECT pid, xact_start AS since FROM pg_stat_activity WHERE pid = ANY (pg_blocking_pids($1)) ORDER BY xact_start',
     [pid],
@@ -113,7 +113,7 @@ export async function gapAfter(
   slot: Slot | null,
   { server, replication }: ServerLink,
 ): Promise<string | null> {
-  const at = lsnText(position.committed)
+  const at = formatLsn(position.committed)
   if (slot === null) return `its replication slot no longer exists, so the changes after ${at} are lost`
   if (slot.isLost)
     return `PostgreSQL has deleted changes after ${at}, because the slot ${slot.limit === IDLE_LIMIT ? 'was idle for longer' : 'retained more WAL'} than ${slot.limit}`
@@ -123,15 +123,15 @@ export async function gapAfter(
     return `the offset is from the database system ${identity.systemId}, and this is ${server.systemId}`
   // After a restart, a standby accepts connections before it has replayed all that it had sent.
   if (server.end < position.committed && server.isStandby)
-    throw new LostConnection(`The standby is at ${lsnText(server.end)}, and has not reached the offset ${at} yet.`)
-  if (server.end < position.committed) return `the WAL ends at ${lsnText(server.end)}, before the offset ${at}`
+    throw new LostConnection(`The standby is at ${formatLsn(server.end)}, and has not reached the offset ${at} yet.`)
+  if (server.end < position.committed) return `the WAL ends at ${formatLsn(server.end)}, before the offset ${at}`
   if (identity.timeline !== server.timeline && (await hasLeft(position, identity, { server, replication })))
     return `the database was restored to a time before the offset ${at}`
   if (slot.confirmed <= position.committed) return null
-  return `the slot begins at ${lsnText(slot.confirmed)}, after the offset ${at}: it was recreated, or another client has consumed it, or the offset went back in a restore or failover of the Kafka cluster`
+  return `the slot begins at ${formatLsn(slot.confirmed)}, after the offset ${at}: it was recreated, or another client has consumed it, or the offset went back in a restore or failover of the Kafka cluster`
 }
 
-interface ServerLink {
+export interface ServerLink {
   readonly server: Server
   readonly replication: Client
 }
@@ -152,5 +152,5 @@ async function hasLeft(
   const { rows } = await replication.query<[string, string]>(query)
   const line = (rows[0]?.[1] ?? '').split('\n').find((one) => Number.parseInt(one, 10) === timeline)
   const [, end] = /^\s*\d+\s+([\dA-F]+\/[\dA-F]+)/i.exec(line ?? '') ?? []
-  return end === undefined || lsnOf(end) < committed
+  return end === undefined || parseLsn(end) < committed
 }

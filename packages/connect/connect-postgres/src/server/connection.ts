@@ -28,7 +28,7 @@ const CLOSE_MS = 1_000
 export type ConnectionKind = 'sql' | 'replication'
 
 /** The settings of a connection and the signal that closes it. A task's context has both. */
-export interface Owner {
+export interface ConnectContext {
   readonly config: PostgresConfig
   readonly signal?: AbortSignal
 }
@@ -37,9 +37,9 @@ export interface Owner {
  * Opens a connection. Its errors surface through its queries; the client emits none that would crash the process. It is closed when the signal is
  * aborted, whoever holds it then: its locks would block migrations, and its slot the next task.
  */
-export async function connect({ config, signal }: Owner, kind: ConnectionKind): Promise<Client> {
-  const client = await negotiated(config, kind)
-  const end = (): void => void closed(client)
+export async function connect({ config, signal }: ConnectContext, kind: ConnectionKind): Promise<Client> {
+  const client = await negotiateTls(config, kind)
+  const end = (): void => void closeClient(client)
   if (signal?.aborted === true) end()
   signal?.throwIfAborted()
   signal?.addEventListener('abort', end, { once: true })
@@ -47,19 +47,19 @@ export async function connect({ config, signal }: Owner, kind: ConnectionKind): 
   return client
 }
 
-async function negotiated(config: PostgresConfig, kind: ConnectionKind): Promise<Client> {
+async function negotiateTls(config: PostgresConfig, kind: ConnectionKind): Promise<Client> {
   const mode = config['database.sslmode']
   const ssl = mode === 'disable' ? false : await tlsOptions(config)
   try {
-    return await opened(config, kind, ssl)
+    return await openClient(config, kind, ssl)
   } catch (error) {
     const isWithoutTls = ssl !== false && (error as Error).message.includes('does not support SSL')
-    if ((mode === 'prefer' || mode === 'allow') && isWithoutTls) return opened(config, kind, false)
+    if ((mode === 'prefer' || mode === 'allow') && isWithoutTls) return openClient(config, kind, false)
     throw error
   }
 }
 
-async function opened(config: PostgresConfig, kind: ConnectionKind, ssl: ClientConfig['ssl']): Promise<Client> {
+async function openClient(config: PostgresConfig, kind: ConnectionKind, ssl: ClientConfig['ssl']): Promise<Client> {
   const options: ClientConfig & { readonly replication?: string } = {
     host: config['database.hostname'],
     port: config['database.port'],
@@ -80,14 +80,14 @@ async function opened(config: PostgresConfig, kind: ConnectionKind, ssl: ClientC
     await client.query(SESSION)
     for (const statement of initialStatements(config['database.initial.statements'])) await client.query(statement)
   } catch (error) {
-    await closed(client)
+    await closeClient(client)
     throw asLostConnection(error)
   }
   return client
 }
 
 /** Closes a connection, even an unresponsive one. */
-export async function closed(client: Client | null): Promise<void> {
+export async function closeClient(client: Client | null): Promise<void> {
   if (client === null) return
   const ended = client.end().catch(() => undefined)
   const isLate = await Promise.race([ended, sleep(CLOSE_MS, true, { ref: false })])
@@ -95,14 +95,14 @@ export async function closed(client: Client | null): Promise<void> {
 }
 
 /** The backend process of a connection. */
-export function pidOf(client: Client): number {
+export function backendPid(client: Client): number {
   return (client as Client & { readonly processID: number }).processID
 }
 
 const QUERY_TIMEOUT_MS = 30_000
 
 /** A query that should return immediately. Without a response the connection is considered lost, although it is still open: its host has vanished. */
-export function quick(text: string, values: readonly unknown[] = []): QueryConfig {
+export function queryWithTimeout(text: string, values: readonly unknown[] = []): QueryConfig {
   return { text, values: [...values], query_timeout: QUERY_TIMEOUT_MS } as QueryConfig
 }
 

@@ -45,7 +45,7 @@ export class CopyReader implements Submittable {
 
   /** The messages received; an empty array after `timeoutMs` without any, and null at the end. Rejects with the error that ended it. */
   async next(timeoutMs: number): Promise<readonly Chunk[] | null> {
-    if (this.waitingBytes === 0 && this.result === null) await this.change(timeoutMs)
+    if (this.waitingBytes === 0 && this.result === null) await this.waitForChange(timeoutMs)
     this.closeChunk()
     const chunks = this.full.splice(0)
     this.waitingBytes = 0
@@ -56,8 +56,8 @@ export class CopyReader implements Submittable {
   }
 
   /** Resolves when the server has started replication, and rejects with the server's error otherwise. */
-  async begun(): Promise<void> {
-    while (!this.hasBegun && this.result === null) await this.change(BEGIN_MS)
+  async waitForStart(): Promise<void> {
+    while (!this.hasBegun && this.result === null) await this.waitForChange(BEGIN_MS)
     if (this.result?.error) throw this.result.error
   }
 
@@ -80,7 +80,7 @@ export class CopyReader implements Submittable {
 
   handleCopyData({ chunk }: { readonly chunk: Buffer }): void {
     const size = chunk.length
-    if (this.end + size > this.page.length) this.turnPage(size)
+    if (this.end + size > this.page.length) this.allocatePage(size)
     chunk.copy(this.page, this.end)
     this.end += size
     this.ends.push(this.end)
@@ -126,7 +126,7 @@ export class CopyReader implements Submittable {
     this.connection?.stream.resume()
   }
 
-  private turnPage(size: number): void {
+  private allocatePage(size: number): void {
     this.closeChunk()
     this.page = Buffer.allocUnsafeSlow(Math.max(PAGE_BYTES, size))
     this.start = 0
@@ -141,7 +141,7 @@ export class CopyReader implements Submittable {
     this.ends = []
   }
 
-  private change(timeoutMs: number): Promise<void> {
+  private waitForChange(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeoutMs)
       this.wake = () => {

@@ -21,13 +21,13 @@ export function asLostConnection(error: unknown): unknown {
     if (CONFLICT.test(error.code ?? ''))
       return new LostConnection(`PostgreSQL canceled a statement: ${error.message}`, { cause: error })
     if (!TRANSIENT.test(error.code ?? '')) return error
-  } else if (!isOfNetwork(error)) return error
+  } else if (!isNetworkError(error)) return error
   return new LostConnection(`PostgreSQL cannot be reached: ${error.message || String(error)}`, {
     cause: error,
   })
 }
 
-function isOfNetwork(error: Error & { readonly code?: string }): boolean {
+function isNetworkError(error: Error & { readonly code?: string }): boolean {
   return /^E(AI_)?[A-Z]+$/.test(error.code ?? '') || /^Connection terminated|not queryable|timeout/.test(error.message)
 }
 

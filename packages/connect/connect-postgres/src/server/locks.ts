@@ -1,5 +1,5 @@
 import { type Client, DatabaseError } from 'pg'
-import { quick } from './connection.ts'
+import { queryWithTimeout } from './connection.ts'
 import { LOCK_NOT_AVAILABLE } from './errors.ts'
 
 /** Less than `deadlock_timeout`, so that PostgreSQL never aborts an application's transaction because of the connector. */
@@ -10,13 +10,13 @@ export const IDLE_TIMEOUT = 'SET LOCAL idle_in_transaction_session_timeout = 100
 
 /** Runs `work` in a transaction that blocks nobody for long, not even to wait for a synchronous standby. Returns null if something is locked. */
 export async function unlessLocked<Result>(sql: Client, work: () => Promise<Result>): Promise<Result | null> {
-  await sql.query(quick(`BEGIN; ${SHORT_LOCKS}; SET LOCAL synchronous_commit = local`))
+  await sql.query(queryWithTimeout(`BEGIN; ${SHORT_LOCKS}; SET LOCAL synchronous_commit = local`))
   try {
     const result = await work()
-    await sql.query(quick('COMMIT'))
+    await sql.query(queryWithTimeout('COMMIT'))
     return result
   } catch (error) {
-    await sql.query(quick('ROLLBACK'))
+    await sql.query(queryWithTimeout('ROLLBACK'))
     if (isLocked(error)) return null
     throw error
   }

@@ -1,7 +1,7 @@
 // PostgreSQL writes a commit to the WAL, and waits for the disk and for synchronous standbys, before the changes become visible. It holds its locks until then.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from 'pg'
-import { quick } from './connection.ts'
+import { queryWithTimeout } from './connection.ts'
 import { LostConnection } from './errors.ts'
 
 const POLL_MS = 50
@@ -9,7 +9,9 @@ const ATTEMPTS = 200
 
 /** Returns whether what is read from now on may lack the changes of a transaction. */
 export async function unseenTransactions(sql: Client): Promise<(transaction: number) => boolean> {
-  const { rows } = await sql.query<{ snapshot: string }>(quick('SELECT txid_current_snapshot()::text AS snapshot'))
+  const { rows } = await sql.query<{ snapshot: string }>(
+    queryWithTimeout('SELECT txid_current_snapshot()::text AS snapshot'),
+  )
   const [, next = '', running = ''] = (rows[0]?.snapshot ?? '').split(':')
   // The WAL has only the low 32 bits of transaction IDs.
   const first = Number(BigInt.asUintN(32, BigInt(next)))
@@ -20,7 +22,7 @@ export async function unseenTransactions(sql: Client): Promise<(transaction: num
 /** The transactions that may already be in the WAL but are not visible yet. Not every user has the privilege to see other sessions' activity. */
 export async function committingTransactions(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ id: string }>(
-    quick(`SELECT backend_xid::text AS id FROM pg_stat_activity
+    queryWithTimeout(`SELECT backend_xid::text AS id FROM pg_stat_activity
       WHERE backend_xid IS NOT NULL AND datname = current_database() AND state IS DISTINCT FROM 'idle in transaction'`),
   )
   return rows.map(({ id }) => Number(id))
@@ -36,7 +38,7 @@ interface Lock {
 export async function holdsLock(sql: Client, { transactions, table, mode }: Lock): Promise<boolean> {
   if (transactions.length === 0) return false
   const { rowCount } = await sql.query(
-    quick(
+    queryWithTimeout(
       `WITH locks AS (SELECT * FROM pg_locks WHERE granted) SELECT 1 FROM locks own JOIN locks held USING (virtualtransaction)
        WHERE own.transactionid::text = ANY ($1) AND held.relation = $2 AND held.mode = $3 LIMIT 1`,
       [transactions.map(String), table, mode],

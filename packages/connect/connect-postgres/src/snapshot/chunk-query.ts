@@ -1,6 +1,6 @@
 import type { ChunkRequest, RowKey } from '@millrace/cdc'
 import { escapeIdentifier, escapeLiteral } from 'pg'
-import { conditionOf, type PublishedTable, rowsOf } from '../tables/published-tables.ts'
+import { whereClause, type PublishedTable, fromClause } from '../tables/published-tables.ts'
 
 /** The queries that read a table sorted by some of its columns. The database compares their values, which are passed in its text format. */
 export class ChunkQuery {
@@ -18,7 +18,7 @@ export class ChunkQuery {
   }
 
   /** The maximum key. */
-  highest(): string {
+  maxKey(): string {
     const notNull = this.order.map((name) => `${name} IS NOT NULL`)
     return `SELECT ${this.keys} ${this.from(notNull)} ORDER BY ${this.order.join(' DESC, ')} DESC LIMIT 1`
   }
@@ -27,17 +27,17 @@ export class ChunkQuery {
   rows(columns: readonly string[], until: RowKey, size: number): string {
     const { after } = this.request
     const names = columns.map((name) => escapeIdentifier(name)).join(', ')
-    const bounds = [...(after === null ? [] : [this.compared('>', after)]), this.compared('<=', until)]
+    const bounds = [...(after === null ? [] : [this.keyComparison('>', after)]), this.keyComparison('<=', until)]
     return `COPY (SELECT ${this.keys}, ${names} ${this.from(bounds)} ORDER BY ${this.order.join(', ')} LIMIT ${size}) TO STDOUT`
   }
 
-  private compared(operator: string, key: RowKey): string {
+  private keyComparison(operator: string, key: RowKey): string {
     return `(${this.order.join(', ')}) ${operator} (${key.map((value) => escapeLiteral(value)).join(', ')})`
   }
 
   private from(conditions: readonly string[]): string {
     const { filter } = this.request.table
-    const all = [conditionOf(this.published), filter].flatMap((one) => (one === null ? [] : `(${one})`))
-    return `FROM ${rowsOf(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
+    const all = [whereClause(this.published), filter].flatMap((one) => (one === null ? [] : `(${one})`))
+    return `FROM ${fromClause(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
   }
 }

@@ -15,22 +15,22 @@ import {
 } from '@millrace/cdc'
 import { STRING } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
-import { lsnOf } from '../replication/position.ts'
+import { parseLsn } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { batchBytes, CopyReader } from '../server/copy-reader.ts'
 import { awaitResponse } from '../server/errors.ts'
 import { isLocked } from '../server/locks.ts'
 import { holdsLock, unseenTransactions } from '../server/visibility.ts'
-import type { StartParts } from '../start.ts'
+import type { StartDeps } from '../start.ts'
 import { type LoggedTable, type ReadableTable, readableTable } from '../tables/catalog.ts'
 import {
-  describedTable,
+  describeTable,
   hasName,
   isOfOtherTable,
   type PublishedTable,
   publishedTables,
-  rowsOf,
+  fromClause,
 } from '../tables/published-tables.ts'
 import { readText } from '../tables/text-values.ts'
 import { ChunkQuery } from './chunk-query.ts'
@@ -52,7 +52,7 @@ interface Shape {
   readonly publications: unknown
 }
 
-interface ChunkParts extends Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'> {
+interface ChunkDeps extends Pick<StartDeps, 'context' | 'events' | 'publications' | 'sql'> {
   /** Transactions that may be in the WAL before the change reader's start position, so that it does not know them. */
   readonly earlier?: readonly number[]
 }
@@ -68,39 +68,39 @@ const LOCK_MS = 200
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class PostgresChunks implements ChunkSource {
-  private readonly parts: ChunkParts
+  private readonly deps: ChunkDeps
   private readonly signals: string
   private open: OpenTable | null = null
   /** The last watermarks, and an LSN after them. */
   private written: { readonly id: string; readonly lsn: number } | null = null
 
-  constructor(parts: ChunkParts) {
-    this.parts = parts
-    this.signals = (parts.events.signals.path ?? []).map((name) => escapeIdentifier(name)).join('.')
+  constructor(deps: ChunkDeps) {
+    this.deps = deps
+    this.signals = (deps.events.signals.path ?? []).map((name) => escapeIdentifier(name)).join('.')
   }
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
-    await awaitResponse(this.parts.sql.query(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data]))
+    await awaitResponse(this.deps.sql.query(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data]))
   }
 
   async deleteSignal(id: string): Promise<void> {
-    await awaitResponse(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
+    await awaitResponse(this.deps.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
   }
 
   /** Watermarks never arrive if their table was not published when they were written. Streaming has reached `committed`. */
   async checkWatermarks(snapshot: IncrementalSnapshot, committed: number): Promise<void> {
-    const id = snapshot.awaited
+    const id = snapshot.pendingWindowId
     if (id === null) return
     if (this.written?.id !== id) {
       const text = 'SELECT pg_current_wal_insert_lsn()::text AS lsn'
-      const { rows } = await this.parts.sql.query<{ lsn: string }>(quick(text))
-      this.written = { id, lsn: lsnOf(rows[0]?.lsn ?? '') }
+      const { rows } = await this.deps.sql.query<{ lsn: string }>(queryWithTimeout(text))
+      this.written = { id, lsn: parseLsn(rows[0]?.lsn ?? '') }
     }
     if (committed >= this.written.lsn) snapshot.missWatermarks()
   }
 
   describe(name: string): Promise<DescribedTable> {
-    return awaitResponse(this.unlessLocked((sql) => this.opened(sql, name)))
+    return awaitResponse(this.unlessLocked((sql) => this.openTable(sql, name)))
   }
 
   readChunk(request: ChunkRequest): Promise<Chunk | null> {
@@ -108,7 +108,7 @@ export class PostgresChunks implements ChunkSource {
   }
 
   private async unlessLocked<Result>(read: (sql: Client) => Promise<Result>): Promise<Result> {
-    const { sql } = this.parts
+    const { sql } = this.deps
     await sql.query(`BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${LOCK_MS}; ${ALL_ROWS}`)
     try {
       return await read(sql)
@@ -120,27 +120,27 @@ export class PostgresChunks implements ChunkSource {
   }
 
   private async read(sql: Client, request: ChunkRequest): Promise<Chunk | null> {
-    const open = await this.opened(sql, request.table.name)
+    const open = await this.openTable(sql, request.table.name)
     const { table, events, published } = open
     const { order, identity } = chunkColumns(table, events, request.table)
     const query = new ChunkQuery(published, order, request)
-    const { earlier: transactions = [] } = this.parts
+    const { earlier: transactions = [] } = this.deps
     if (await holdsLock(sql, { transactions, table: published.id, mode: 'RowExclusiveLock' })) throw new TableLocked()
     const mayLack = await unseenTransactions(sql)
     const until = request.until ?? (await highestKey(sql, query))
     if (until === null) return null
-    const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
+    const size = request.size ?? this.deps.context.config['incremental.snapshot.chunk.size']
     const names = table.columns.map(({ name }) => name)
-    const page = await this.rowsOf(sql, query.rows(names, until, size), { open, keys: order.length, size })
-    return page && { ...page, path: table.path, events, identity, until, mayLack }
+    const page = await this.readRows(sql, query.rows(names, until, size), { open, keys: order.length, size })
+    return page && { ...page, path: table.path, events, identity, until, mayMiss: mayLack }
   }
 
   /** Locks the table that currently has a name. While it is unchanged, its records share their schemas. */
-  private async opened(sql: Client, name: string): Promise<OpenTable> {
-    const { context, events } = this.parts
+  private async openTable(sql: Client, name: string): Promise<OpenTable> {
+    const { context, events } = this.deps
     const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
-    const { published, shape } = known ?? (await this.lockedTable(sql, name))
-    const table = await readableTable(sql, context.config, await describedTable(sql, published))
+    const { published, shape } = known ?? (await this.lockTable(sql, name))
+    const table = await readableTable(sql, context.config, await describeTable(sql, published))
     if (known !== null && isDeepStrictEqual([table.key, table.columns], [known.table.key, known.table.columns]))
       return known
     this.open = { published, shape, table, events: events.table(table) }
@@ -148,44 +148,44 @@ export class PostgresChunks implements ChunkSource {
   }
 
   private async isSame(sql: Client, { published, shape }: OpenTable): Promise<boolean> {
-    return (await lock(sql, published)) && isDeepStrictEqual(await this.shapeOf(sql, published), shape)
+    return (await lock(sql, published)) && isDeepStrictEqual(await this.readShape(sql, published), shape)
   }
 
-  private async shapeOf(sql: Client, table: PublishedTable): Promise<Shape> {
-    const { rows } = await sql.query(PUBLICATION_VERSIONS, [this.parts.publications.names, table.id])
-    return { table: await describedTable(sql, { ...table, columns: null }), publications: rows }
+  private async readShape(sql: Client, table: PublishedTable): Promise<Shape> {
+    const { rows } = await sql.query(PUBLICATION_VERSIONS, [this.deps.publications.names, table.id])
+    return { table: await describeTable(sql, { ...table, columns: null }), publications: rows }
   }
 
-  private async lockedTable(sql: Client, name: string): Promise<Pick<OpenTable, 'published' | 'shape'>> {
-    const { publications } = this.parts
+  private async lockTable(sql: Client, name: string): Promise<Pick<OpenTable, 'published' | 'shape'>> {
+    const { publications } = this.deps
     const found = (await publishedTables(sql, publications)).find(({ path }) => path.join('.') === name)
     if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
     // It may have been altered or replaced before the lock was granted.
     if (!(await lock(sql, found))) throw new TableLocked()
     // The lock does not block changes to publications. The shape is read first, so that the next chunk detects them.
-    const shape = await this.shapeOf(sql, found)
+    const shape = await this.readShape(sql, found)
     const [published] = await publishedTables(sql, publications, found.id)
     if (published === undefined) throw new TableLocked()
     return { published, shape }
   }
 
-  private async rowsOf(
+  private async readRows(
     sql: Client,
     statement: string,
     { open, keys, size }: { readonly open: OpenTable; readonly keys: number; readonly size: number },
   ): Promise<ChunkPage | null> {
-    const rows = new ChunkRows(this.parts.context.bufferBytes)
+    const rows = new ChunkRows(this.deps.context.bufferBytes)
     const values = new RowReader(open.table, open.events, '')
     const keyReader = textReader(keys)
-    const copy = new CopyReader(statement, batchBytes(this.parts.context))
+    const copy = new CopyReader(statement, batchBytes(this.deps.context))
     sql.query(copy)
     for (let chunks = await copy.next(WAIT_MS); chunks !== null; chunks = await copy.next(WAIT_MS))
       for (const { bytes, start, ends } of chunks) {
         let from = start
         for (const end of ends) {
-          const key = Object.values(keyReader.copied(bytes, from, end)) as string[]
+          const key = Object.values(keyReader.readCopyLine(bytes, from, end)) as string[]
           const valuesAt = afterTabs(bytes, from, keys)
-          rows.add(key, end - from, () => values.copied(bytes, valuesAt, end))
+          rows.add(key, end - from, () => values.readCopyLine(bytes, valuesAt, end))
           from = end
         }
       }
@@ -196,12 +196,12 @@ export class PostgresChunks implements ChunkSource {
 /** Locks a table against DDL until the transaction ends. Returns false if it no longer has its name. */
 async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
   if (!(await hasName(sql, table))) return false
-  await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+  await sql.query(`LOCK TABLE ${fromClause(table)} IN ACCESS SHARE MODE`)
   return hasName(sql, table)
 }
 
 async function highestKey(sql: Client, query: ChunkQuery): Promise<RowKey | null> {
-  const { rows } = await sql.query<string[]>({ text: query.highest(), rowMode: 'array' })
+  const { rows } = await sql.query<string[]>({ text: query.maxKey(), rowMode: 'array' })
   return rows[0] ?? null
 }
 

@@ -5,36 +5,36 @@ import {
   inSnapshotOrder,
   type MarkedRow,
   MarkedRows,
-  overriddenRows,
+  selectOverride,
   snapshotFilter,
   type SourceItem,
   type TableEvents,
 } from '@millrace/cdc'
 import type { Logger, Properties, SourceMap, SourceRecord } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
-import { type Moment, momentOf, SourceInfo } from '../changes/source-info.ts'
+import { type CommitInfo, toCommitInfo, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import type { Publications } from '../publications/own-publications.ts'
-import { offsetOf, type Position } from '../replication/position.ts'
+import { toOffset, type Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
-import { closed, connect, type Owner } from '../server/connection.ts'
+import { closeClient, connect, type ConnectContext } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
 import { isMissing, LostConnection } from '../server/errors.ts'
 import { isLocked, SHORT_LOCKS } from '../server/locks.ts'
 import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
 import {
-  conditionOf,
-  describedTable,
+  whereClause,
+  describeTable,
   hasName,
   isOfOtherTable,
-  leavesOf,
-  nameOf,
+  leafPartitionsSql,
+  qualifiedName,
   type PublishedTable,
   publishedTables,
-  rowsOf,
+  fromClause,
 } from '../tables/published-tables.ts'
 
-interface CommonParts {
+interface CommonDeps {
   readonly config: PostgresConfig
   readonly properties: Properties
   readonly signal: AbortSignal
@@ -60,12 +60,12 @@ interface AllTables {
   readonly later?: undefined
 }
 
-interface LaterTable {
+interface AddedTable {
   /** The only table to read. It came after the others, whose changes are in the topics already. */
   readonly later: PublishedTable
 }
 
-export type SnapshotParts = CommonParts & (AllTables | LaterTable)
+export type SnapshotDeps = CommonDeps & (AllTables | AddedTable)
 
 interface OpenTable {
   readonly path: readonly [string, string]
@@ -84,45 +84,45 @@ export class Snapshot {
   isComplete = false
   /** Where streaming starts. */
   readonly position: Position
-  private readonly parts: SnapshotParts
+  private readonly deps: SnapshotDeps
   private readonly info: SourceInfo
-  private readonly moment: Moment
+  private readonly commitInfo: CommitInfo
   private tables: PublishedTable[] | null = null
   private table: OpenTable | null = null
   private readonly marked = new MarkedRows<OpenTable>()
 
-  constructor(parts: SnapshotParts) {
-    const { config, position } = parts
-    this.parts = parts
+  constructor(deps: SnapshotDeps) {
+    const { config, position } = deps
+    this.deps = deps
     this.position = position
     this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
-    this.moment = momentOf(position.timeMicros, position.transaction)
+    this.commitInfo = toCommitInfo(position.timeMicros, position.transaction)
   }
 
   /** The next records, or none yet after `timeoutMs`. The last ones have the position where streaming starts. Returns null when there are no more. */
   async next(timeoutMs: number): Promise<readonly SourceItem[] | null> {
     if (this.isComplete) return null
-    this.tables ??= await this.chosenTables()
+    this.tables ??= await this.selectTables()
     if (this.table === null) {
       const next = this.tables.shift()
       if (next === undefined) return this.complete()
       this.table = await this.open(next)
       if (this.table === null) return this.unlock()
-      if (this.parts.truncated.includes(next.id)) return this.truncation(this.table)
+      if (this.deps.truncated.includes(next.id)) return this.truncation(this.table)
     }
     const { table } = this
-    const chunks = await this.chunksOf(table, timeoutMs)
+    const chunks = await this.readChunks(table, timeoutMs)
     if (chunks !== null) return asTransaction(chunks.flatMap((chunk) => this.rows(table, chunk)))
     this.table = null
-    await closed(table.own)
+    await closeClient(table.own)
     return this.unlock()
   }
 
-  private async chunksOf({ copy, path }: OpenTable, timeoutMs: number): Promise<readonly Chunk[] | null> {
+  private async readChunks({ copy, path }: OpenTable, timeoutMs: number): Promise<readonly Chunk[] | null> {
     try {
       return await copy.next(timeoutMs)
     } catch (error) {
-      const isOwnStatement = overriddenRows(this.parts.properties, path) === null
+      const isOwnStatement = selectOverride(this.deps.properties, path) === null
       if (!isOwnStatement || !(isMissing(error) || isOfOtherTable(error))) throw error
       throw new LostConnection(`The schema of ${path.join('.')} was renamed before its rows were read.`, {
         cause: error,
@@ -132,22 +132,22 @@ export class Snapshot {
 
   /** Releases the lock on the last table, which blocks its migrations. */
   private async unlock(): Promise<readonly SourceItem[]> {
-    await this.parts.sql.query('ROLLBACK TO SAVEPOINT one_table')
+    await this.deps.sql.query('ROLLBACK TO SAVEPOINT one_table')
     return []
   }
 
   async close(): Promise<void> {
     this.table?.copy.interrupt()
-    await Promise.all([closed(this.table?.own ?? null), closed(this.parts.sql)])
+    await Promise.all([closeClient(this.table?.own ?? null), closeClient(this.deps.sql)])
   }
 
   private rows(table: OpenTable, { bytes, start, ends }: Chunk): readonly SourceItem[] {
     const items: SourceItem[] = []
     let from = start
     for (const end of ends) {
-      const row = this.attempt(() => table.rows.copied(bytes, from, end))
+      const row = this.attempt(() => table.rows.readCopyLine(bytes, from, end))
       from = end
-      if (row !== undefined) for (const record of this.recordsOf(this.marked.next(table, row))) items.push(record)
+      if (row !== undefined) for (const record of this.toRecords(this.marked.next(table, row))) items.push(record)
     }
     return items
   }
@@ -159,39 +159,42 @@ export class Snapshot {
 
   private async complete(): Promise<readonly SourceItem[]> {
     this.isComplete = true
-    await this.parts.sql.query('COMMIT')
-    const sourceOffset = offsetOf(this.parts.position)
-    const last = this.recordsOf(this.marked.end()).map((record) => ({ ...record, sourceOffset }))
-    return asTransaction(last.length > 0 ? last : [{ sourcePartition: this.parts.partition, sourceOffset }])
+    await this.deps.sql.query('COMMIT')
+    const sourceOffset = toOffset(this.deps.position)
+    const last = this.toRecords(this.marked.end()).map((record) => ({ ...record, sourceOffset }))
+    return asTransaction(last.length > 0 ? last : [{ sourcePartition: this.deps.partition, sourceOffset }])
   }
 
   private attempt<Result>(convert: () => Result): Result | undefined {
     try {
       return convert()
     } catch (error) {
-      this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.parts.offset })
+      this.deps.events.failed(error, { sourcePartition: this.deps.partition, sourceOffset: this.deps.offset })
       return undefined
     }
   }
 
-  private async chosenTables(): Promise<PublishedTable[]> {
-    const { parts } = this
-    if (parts.later !== undefined) return [parts.later]
-    const { config, events, includes, publications, sql } = parts
+  private async selectTables(): Promise<PublishedTable[]> {
+    const { deps } = this
+    if (deps.later !== undefined) return [deps.later]
+    const { config, events, includes, publications, sql } = deps
     const included = (await publishedTables(sql, publications)).filter(({ path }) => includes(path))
     return [...inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)]
   }
 
   /** Starts a table. It may have changed since the snapshot was taken, but cannot while it is read. Returns null if it is skipped or retried. */
   private async open(chosen: PublishedTable): Promise<OpenTable | null> {
-    const { config, events, sql, present, bufferBytes, log } = this.parts
-    const published = await this.locked(chosen)
+    const { config, events, sql, present, bufferBytes, log } = this.deps
+    const published = await this.lockTable(chosen)
     if (published === null) {
       log.warn({ table: chosen.path.join('.') }, 'the snapshot skips a table that was dropped since it began')
       return null
     }
     // The custom SELECT names the table, and would now read a different one, or none.
-    if (nameOf(published) !== nameOf(chosen) && overriddenRows(this.parts.properties, chosen.path) !== null) {
+    if (
+      qualifiedName(published) !== qualifiedName(chosen) &&
+      selectOverride(this.deps.properties, chosen.path) !== null
+    ) {
       log.warn(
         { table: chosen.path.join('.') },
         'the snapshot skips a table with a custom SELECT that was renamed since it began',
@@ -201,12 +204,12 @@ export class Snapshot {
     // The rows belong to the name that the table had at the snapshot. A later name gets them when streaming reaches the rename.
     const { path } = chosen
     this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
-    const described = await describedTable(present, chosen)
+    const described = await describeTable(present, chosen)
     const table = await readableTable(present, config, described)
     const own = events.table(table)
     // The rows of a rewritten table are invisible to older snapshots. The stream replays what has changed in them since.
-    const isRewritten = (await filesOf(sql, published)) !== (await filesOf(present, published))
-    const reading = isRewritten ? await currentReader(this.parts, published) : null
+    const isRewritten = (await readFileNodes(sql, published)) !== (await readFileNodes(present, published))
+    const reading = isRewritten ? await currentReader(this.deps, published) : null
     if (isRewritten && reading === null) {
       this.tables?.unshift(chosen)
       return null
@@ -217,8 +220,8 @@ export class Snapshot {
   }
 
   /** Locks a table against DDL while it is read. Returns it with its current name, or null if it was dropped. */
-  private async locked(chosen: PublishedTable): Promise<PublishedTable | null> {
-    const { sql, present } = this.parts
+  private async lockTable(chosen: PublishedTable): Promise<PublishedTable | null> {
+    const { sql, present } = this.deps
     await sql.query('SAVEPOINT one_table')
     for (;;) {
       const { rows } = await present.query<{ schema: string; name: string }>(
@@ -229,7 +232,7 @@ export class Snapshot {
       if (row === undefined) return null
       const table: PublishedTable = { ...chosen, path: [row.schema, row.name] }
       try {
-        await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+        await sql.query(`LOCK TABLE ${fromClause(table)} IN ACCESS SHARE MODE`)
         if (await hasName(present, table)) return table
       } catch (error) {
         if (!isMissing(error)) throw error
@@ -242,11 +245,11 @@ export class Snapshot {
   private statement(published: PublishedTable, columns: readonly LoggedColumn[]): string {
     const { path } = published
     const names = columns.map(({ name }) => escapeIdentifier(name)).join(', ')
-    const rows = `${rowsOf(published)} WHERE ${conditionOf(published)}`
-    return `COPY (SELECT ${names} FROM ${overriddenRows(this.parts.properties, path) ?? rows}) TO STDOUT`
+    const rows = `${fromClause(published)} WHERE ${whereClause(published)}`
+    return `COPY (SELECT ${names} FROM ${selectOverride(this.deps.properties, path) ?? rows}) TO STDOUT`
   }
 
-  private recordsOf(marked: MarkedRow<OpenTable> | null): readonly SourceRecord[] {
+  private toRecords(marked: MarkedRow<OpenTable> | null): readonly SourceRecord[] {
     if (marked === null) return []
     const { table, row, mark } = marked
     return this.attempt(() => this.records(table, { operation: 'r', after: row, snapshot: mark })) ?? []
@@ -256,11 +259,11 @@ export class Snapshot {
     { path, events }: OpenTable,
     { operation, after, snapshot }: Pick<Change, 'operation' | 'after'> & { readonly snapshot: string },
   ): readonly SourceRecord[] {
-    const { info, moment, parts } = this
-    const { offset } = parts
-    const source = info.at(moment, { path, committed: null, lsn: parts.position.committed, snapshot })
-    const place = { sourcePartition: parts.partition, sourceOffset: offset, previousOffset: offset }
-    return events.records({ operation, before: null, after, source, ...place })
+    const { info, commitInfo, deps } = this
+    const { offset } = deps
+    const source = info.at(commitInfo, { path, committed: null, lsn: deps.position.committed, snapshot })
+    const offsets = { sourcePartition: deps.partition, sourceOffset: offset, previousOffset: offset }
+    return events.records({ operation, before: null, after, source, ...offsets })
   }
 }
 
@@ -273,23 +276,23 @@ export function beginWith(snapshot: string): string {
 }
 
 /** A connection that sees a table's current state; null if a migration is waiting for the snapshot's lock, behind which it would block forever. */
-async function currentReader(owner: Owner, table: PublishedTable): Promise<Client | null> {
+async function currentReader(owner: ConnectContext, table: PublishedTable): Promise<Client | null> {
   const reader = await connect(owner, 'sql')
   try {
-    await reader.query(`${ALL_ROWS}; BEGIN; ${SHORT_LOCKS}; LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+    await reader.query(`${ALL_ROWS}; BEGIN; ${SHORT_LOCKS}; LOCK TABLE ${fromClause(table)} IN ACCESS SHARE MODE`)
     return reader
   } catch (error) {
-    await closed(reader)
+    await closeClient(reader)
     if (isLocked(error) || isMissing(error)) return null
     throw error
   }
 }
 
 /** The files of a table and its partitions, as the connection sees them. A table that is rewritten gets new ones. */
-async function filesOf(sql: Client, { id }: PublishedTable): Promise<string> {
+async function readFileNodes(sql: Client, { id }: PublishedTable): Promise<string> {
   const { rows } = await sql.query<{ files: string }>(
     `SELECT string_agg(oid || ':' || relfilenode, ' ' ORDER BY oid) AS files FROM pg_class
-     WHERE oid = $1 OR oid IN (${leavesOf('$1::oid')})`,
+     WHERE oid = $1 OR oid IN (${leafPartitionsSql('$1::oid')})`,
     [id],
   )
   return rows[0]?.files ?? ''

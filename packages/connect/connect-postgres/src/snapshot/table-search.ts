@@ -4,17 +4,17 @@ import { type Client, escapeIdentifier } from 'pg'
 import type { ChangeReader } from '../changes/change-reader.ts'
 import type { PostgresConfig } from '../config.ts'
 import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { capturedOf, hasTruncations } from '../tables/table-filter.ts'
-import { filledPartitions, type CurrentTable, currentTables } from '../tables/current-tables.ts'
-import { rowsOf } from '../tables/published-tables.ts'
+import { capturedTables, hasTruncations } from '../tables/table-filter.ts'
+import { nonEmptyPartitions, type CurrentTable, currentTables } from '../tables/current-tables.ts'
+import { fromClause } from '../tables/published-tables.ts'
 import { runTableDdl } from '../tables/table-ddl.ts'
 import type { TableWarnings } from '../tables/table-warnings.ts'
-import { keyOf, type PartitionRules, type TopicTables } from '../tables/topic-tables.ts'
+import { tableKey, type PartitionOptions, type TopicTables } from '../tables/topic-tables.ts'
 import type { TableRequest } from './table-snapshot.ts'
 
-export interface SearchParts {
+export interface SearchDeps {
   readonly context: SourceContext<PostgresConfig>
   readonly events: ChangeEvents
   readonly publications: Publications
@@ -24,11 +24,11 @@ export interface SearchParts {
 }
 
 /** The state of the catalog at one point in time. */
-export interface Findings {
+export interface CatalogState {
   readonly all: readonly CurrentTable[]
   /** The captured tables. */
   readonly tables: readonly CurrentTable[]
-  readonly rules: PartitionRules
+  readonly options: PartitionOptions
   /** What the connector's own publications lack. */
   readonly misplaced: readonly Placement[]
 }
@@ -38,43 +38,43 @@ export type UnreadTable = Pick<TableRequest, 'table' | 'publish'>
 
 /** Compares the tables of the database with those that the topics follow, and determines whose rows are missing. */
 export class TableSearch {
-  private readonly parts: SearchParts
+  private readonly deps: SearchDeps
   private readonly topics: TopicTables
 
-  constructor(parts: SearchParts) {
-    this.parts = parts
-    this.topics = parts.log.tables.topics
+  constructor(deps: SearchDeps) {
+    this.deps = deps
+    this.topics = deps.log.tables.topics
   }
 
   /** Returns null if a lock keeps the catalog from being read. */
-  find(): Promise<Findings | null> {
-    const { context, events, publications, sql } = this.parts
+  find(): Promise<CatalogState | null> {
+    const { context, events, publications, sql } = this.deps
     return unlessLocked(sql, async () => {
       const all = await currentTables(sql, context.config['slot.name'], publications.names)
-      const tables = capturedOf(all, context.config, events)
-      const filled = await filledPartitions(sql, this.topics.newPartitions(tables))
+      const tables = capturedTables(all, context.config, events)
+      const filled = await nonEmptyPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []
-      return { all, tables, rules: { filled, hasTruncations: hasTruncations(context.config) }, misplaced }
+      return { all, tables, options: { filled, hasTruncations: hasTruncations(context.config) }, misplaced }
     })
   }
 
   /** Whether the mapping of names to tables differs from the one that the change reader knows. */
-  hasChanges({ all, tables, rules }: Findings): boolean {
-    return this.topics.differs(tables, rules) || this.parts.log.tables.hasOldSchemas(all)
+  hasChanges({ all, tables, options }: CatalogState): boolean {
+    return this.topics.differs(tables, options) || this.deps.log.tables.hasOldSchemas(all)
   }
 
   /** Applies findings once streaming has reached their position. */
-  async apply({ all, tables, rules }: Findings): Promise<void> {
-    const { log, warnings } = this.parts
-    for (const name of this.topics.compare(tables, rules)) warnings.lostPartition(name)
+  async apply({ all, tables, options }: CatalogState): Promise<void> {
+    const { log, warnings } = this.deps
+    for (const name of this.topics.compare(tables, options)) warnings.lostPartition(name)
     await log.tables.renameSchemas(all)
     log.noteTables()
   }
 
   /** The tables whose topics lack rows, and those of `wanted`. Warns of those that cannot be read because they are not published. */
-  unread({ tables }: Findings, wanted: readonly Placement[]): readonly UnreadTable[] {
-    const { publications, warnings } = this.parts
-    const lacking = tables.filter(({ id, path }) => this.topics.lacksRows(keyOf(path)) && !wanted.some(is(id)))
+  unread({ tables }: CatalogState, wanted: readonly Placement[]): readonly UnreadTable[] {
+    const { publications, warnings } = this.deps
+    const lacking = tables.filter(({ id, path }) => this.topics.needsSnapshot(tableKey(path)) && !wanted.some(is(id)))
     const { own } = publications
     if (own !== null) {
       // The others are wanted now, or published by the next search.
@@ -82,37 +82,37 @@ export class TableSearch {
       return [...published, ...wanted].map((table) => this.ofOwn(own, table))
     }
     const isReadable = (table: CurrentTable): boolean => table.isPublished || this.mayPublish(table)
-    const left = lacking.filter((table) => !isReadable(table) && this.topics.hasOther(keyOf(table.path), table.id))
-    warnings.unpublished(left.map(({ path }) => keyOf(path)))
+    const left = lacking.filter((table) => !isReadable(table) && this.topics.hasOther(tableKey(table.path), table.id))
+    warnings.unpublished(left.map(({ path }) => tableKey(path)))
     return lacking
       .filter(isReadable)
       .map((table) => ({ table, publish: table.isPublished ? null : () => this.add(table) }))
   }
 
   private ofOwn(own: OwnPublications, table: Placement | CurrentTable): UnreadTable {
-    const { context, events, sql, warnings } = this.parts
+    const { context, events, sql, warnings } = this.deps
     const misplaced = 'wanted' in table ? [table] : []
     const [whole, inserts] = own.names
     const hasNewKey = misplaced.some(({ present, wanted }) => present === inserts && wanted === whole)
     const publish = async (): Promise<void> => {
       await own.publish(sql, table.id, misplaced)
       if (hasNewKey && !hasTruncations(context.config) && !events.signals.has(table.path))
-        warnings.missedDeletions(keyOf(table.path))
+        warnings.missedDeletions(tableKey(table.path))
     }
     return { table, publish }
   }
 
   /** With `filtered` the connector adds tables, but at run time none on which updates would then fail. */
   private mayPublish({ hasIdentity, isPartitioned }: CurrentTable): boolean {
-    const { config } = this.parts.context
+    const { config } = this.deps.context
     const isLogged = !isPartitioned || config['publish.via.partition.root']
     return config['publication.autocreate.mode'] === 'filtered' && hasIdentity && isLogged
   }
 
   private async add(table: CurrentTable): Promise<void> {
-    const { context, sql } = this.parts
+    const { context, sql } = this.deps
     const publication = escapeIdentifier(context.config['publication.name'])
-    await runTableDdl(sql, [table], quick(`ALTER PUBLICATION ${publication} ADD TABLE ${rowsOf(table)}`))
+    await runTableDdl(sql, [table], queryWithTimeout(`ALTER PUBLICATION ${publication} ADD TABLE ${fromClause(table)}`))
   }
 }
 

@@ -1,10 +1,10 @@
 import { type Client, DatabaseError } from 'pg'
-import { lsnOf } from '../replication/position.ts'
+import { parseLsn } from '../replication/position.ts'
 import { createSlot } from '../replication/slot.ts'
-import { closed, connect, type Owner, quick } from '../server/connection.ts'
+import { closeClient, connect, type ConnectContext, queryWithTimeout } from '../server/connection.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
 import { isLocked, SHORT_LOCKS, IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
-import { hasName, type PublishedTable, rowsOf } from '../tables/published-tables.ts'
+import { hasName, type PublishedTable, fromClause } from '../tables/published-tables.ts'
 import { beginWith } from './snapshot.ts'
 
 export interface TableRequest {
@@ -27,14 +27,18 @@ const NO_LOCK: ReadonlySet<string> = new Set([INSUFFICIENT_PRIVILEGE, '25006', '
 const SLOT_MS = 30_000
 
 /** Takes a snapshot of one table at a known LSN. Returns null if the table is locked, or no longer has its name. */
-export async function snapshotTable(sql: Client, owner: Owner, request: TableRequest): Promise<TableSnapshot | null> {
+export async function snapshotTable(
+  sql: Client,
+  owner: ConnectContext,
+  request: TableRequest,
+): Promise<TableSnapshot | null> {
   const reader = await connect(owner, 'sql')
   const begin = async (snapshot: string): Promise<boolean> => {
     // Streaming would be blocked by a lock that another session acquires before the rows are read.
     await reader.query(`${beginWith(snapshot)}; ${SHORT_LOCKS}`)
-    await reader.query(`LOCK TABLE ${rowsOf(request.table)} IN ACCESS SHARE MODE`)
+    await reader.query(`LOCK TABLE ${fromClause(request.table)} IN ACCESS SHARE MODE`)
     // A missing privilege is detected before the topic gets a truncate event.
-    await reader.query(`SELECT FROM ${rowsOf(request.table)} LIMIT 0`)
+    await reader.query(`SELECT FROM ${fromClause(request.table)} LIMIT 0`)
     return hasName(reader, request.table)
   }
   let lsn: number | null = null
@@ -46,7 +50,7 @@ export async function snapshotTable(sql: Client, owner: Owner, request: TableReq
     })
     return lsn === null ? null : { reader, lsn }
   } finally {
-    if (lsn === null) await closed(reader)
+    if (lsn === null) await closeClient(reader)
   }
 }
 
@@ -60,9 +64,11 @@ type Begin = (snapshot: string) => Promise<boolean>
 function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin: Begin): Promise<number | null> {
   return unlessLocked(sql, async () => {
     // Nobody can be waiting for this transaction yet, so a long wait aborts no application. The lock on a partitioned table is one of many.
-    if (!table.isPartitioned) await sql.query(quick(`SET LOCAL lock_timeout = ${lockMs}`))
-    await sql.query(quick(`${IDLE_TIMEOUT}; LOCK TABLE ${rowsOf(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`))
-    const { rows } = await sql.query<{ snapshot: string }>(quick('SELECT pg_export_snapshot() AS snapshot'))
+    if (!table.isPartitioned) await sql.query(queryWithTimeout(`SET LOCAL lock_timeout = ${lockMs}`))
+    await sql.query(
+      queryWithTimeout(`${IDLE_TIMEOUT}; LOCK TABLE ${fromClause(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`),
+    )
+    const { rows } = await sql.query<{ snapshot: string }>(queryWithTimeout('SELECT pg_export_snapshot() AS snapshot'))
     const lsn = await markLog(sql)
     if (!(await hasName(sql, table)) || !(await begin(rows[0]?.snapshot ?? ''))) return null
     await publish?.()
@@ -71,9 +77,9 @@ function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin:
 }
 
 /** For a user who may only read the table, and on a standby. A new slot waits for all write transactions on the server. */
-async function fromSlot(owner: Owner, { lockMs }: TableRequest, begin: Begin): Promise<number | null> {
+async function fromSlot(owner: ConnectContext, { lockMs }: TableRequest, begin: Begin): Promise<number | null> {
   const replication = await connect(owner, 'replication')
-  const timer = setTimeout(() => void closed(replication), SLOT_MS)
+  const timer = setTimeout(() => void closeClient(replication), SLOT_MS)
   try {
     await replication.query(`SET lock_timeout = ${lockMs}`)
     const { snapshot, start } = await createSlot(replication, owner.config, true)
@@ -83,15 +89,15 @@ async function fromSlot(owner: Owner, { lockMs }: TableRequest, begin: Begin): P
     throw error
   } finally {
     clearTimeout(timer)
-    await closed(replication)
+    await closeClient(replication)
   }
 }
 
 /** Returns the end of the WAL. It may not be flushed yet, so the transaction is assigned an ID: its commit advances the WAL. */
 export async function markLog(sql: Client): Promise<number> {
   const { rows } = await sql.query<{ lsn: string }>(
-    quick(`SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+    queryWithTimeout(`SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
       WHEN txid_current() > 0 THEN pg_current_wal_insert_lsn() END)::text AS lsn`),
   )
-  return lsnOf(rows[0]?.lsn ?? '')
+  return parseLsn(rows[0]?.lsn ?? '')
 }

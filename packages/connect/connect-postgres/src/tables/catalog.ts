@@ -2,8 +2,8 @@ import type { Column, Table } from '@millrace/cdc'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { type ColumnType, columnType, type PostgresType } from './column-types.ts'
-import { defaultOf } from './defaults.ts'
-import { type CatalogKey, keysOf } from './table-keys.ts'
+import { parseDefault } from './defaults.ts'
+import { type CatalogKey, readKeys } from './table-keys.ts'
 
 /** A column as a Relation message describes it. */
 export interface LoggedColumn {
@@ -95,20 +95,20 @@ export async function readableTable(
 ): Promise<ReadableTable> {
   const [columns, keys, types] = [
     await sql.query<ColumnRow>(COLUMNS, [logged.id]),
-    await keysOf(sql, [logged.id]),
+    await readKeys(sql, [logged.id]),
     await sql.query<TypeRow>(TYPES, [logged.columns.map(({ typeId }) => typeId)]),
   ]
   const typesById = new Map(types.rows.map((row) => [row.id, row]))
   const generated = columns.rows.filter((row) => row.generated).map(({ name }) => name)
   const now = { key: keys.get(logged.id), generated, isGone: columns.rows.length === 0 }
   const known = new Map(columns.rows.map((row) => [row.name, row]))
-  const key = keyOf(logged, now, earlier)
+  const key = resolveKey(logged, now, earlier)
   const made = logged.columns.map((column) => {
     const row = known.get(column.name)
     const same = row?.type === column.typeId ? row : undefined
-    const { type, modifier } = resolved(typesById, column)
+    const { type, modifier } = resolveType(typesById, column)
     const own = columnType(config, type, modifier)
-    return { type: own, column: columnOf(column.name, type, own, { now: same, isKey: key.includes(column.name) }) }
+    return { type: own, column: toColumn(column.name, type, own, { now: same, isKey: key.includes(column.name) }) }
   })
   return { path: logged.path, key, columns: made.map(({ column }) => column), types: made.map(({ type }) => type) }
 }
@@ -118,8 +118,8 @@ interface Known {
   readonly isKey: boolean
 }
 
-function columnOf(name: string, type: PostgresType, own: ColumnType, { now, isKey }: Known): Column {
-  const given = now?.default === undefined || now.default === null ? undefined : defaultOf(now.default, type, own)
+function toColumn(name: string, type: PostgresType, own: ColumnType, { now, isKey }: Known): Column {
+  const given = now?.default === undefined || now.default === null ? undefined : parseDefault(now.default, type, own)
   const isOptional = !isKey && now?.required !== true
   const schema = Object.freeze({
     ...own.schema,
@@ -148,7 +148,7 @@ interface Present {
 }
 
 /** If the Relation message flags the key, only the order of its columns comes from the catalog. */
-function keyOf(table: LoggedTable, present: Present, earlier: EarlierKey | undefined): readonly string[] {
+function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | undefined): readonly string[] {
   const now = present.key?.columns ?? []
   const names = new Set(table.columns.map(({ name }) => name))
   if (marksKey(table)) {
@@ -172,19 +172,19 @@ function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present)
   return key.since !== null && ((transaction - key.since) | 0) < 0
 }
 
-function resolved(
+function resolveType(
   types: ReadonlyMap<number, TypeRow>,
   column: Pick<LoggedColumn, 'typeId' | 'modifier' | 'typeName'>,
 ): { readonly type: PostgresType; readonly modifier: number } {
   const row = types.get(column.typeId)
   // The type was dropped since.
   if (row === undefined) return { type: { name: column.typeName ?? 'text' }, modifier: -1 }
-  if (row.base !== 0) return resolved(types, { typeId: row.base, modifier: row.modifier })
+  if (row.base !== 0) return resolveType(types, { typeId: row.base, modifier: row.modifier })
   if (row.element === 0) {
     const type = { name: row.name, ...(row.labels !== null && { labels: row.labels }) }
     return { type, modifier: column.modifier }
   }
-  const element = resolved(types, { typeId: row.element, modifier: column.modifier })
+  const element = resolveType(types, { typeId: row.element, modifier: column.modifier })
   const delimiter = types.get(row.element)?.delimiter ?? ','
   return { type: { name: row.name, element: element.type, delimiter }, modifier: element.modifier }
 }

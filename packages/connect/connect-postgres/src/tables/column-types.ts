@@ -1,4 +1,4 @@
-import { binaryType, dateType, decimalType, neutralValue, timestampType, timeType, type ValueType } from '@millrace/cdc'
+import { binaryType, dateType, decimalType, zeroValue, timestampType, timeType, type ValueType } from '@millrace/cdc'
 import { isDecimal, OPTIONAL_STRING, type Schema, STRING, unscaledText } from '@millrace/connect'
 import type { PostgresConfig } from '../config.ts'
 import { GEOMETRY } from './geometry.ts'
@@ -60,17 +60,17 @@ function namedText(name: string): () => ColumnType {
 }
 
 /** A type whose text is parsed first, and then converted according to the configuration. */
-function converted<Raw>({ schema, convert }: ValueType<Raw>, read: (text: string) => Raw): ColumnType {
+function convertedType<Raw>({ schema, convert }: ValueType<Raw>, read: (text: string) => Raw): ColumnType {
   return { schema, read: (bytes, start, end) => convert(read(bytes.toString('latin1', start, end))) }
 }
 
 function numeric(config: PostgresConfig, modifier: number): ColumnType {
   const mode = config['decimal.handling.mode']
-  if (modifier < 0) return converted(decimalType(mode, {}), (number) => number)
+  if (modifier < 0) return convertedType(decimalType(mode, {}), (number) => number)
   const precision = ((modifier - 4) >> 16) & 0xffff
   // The scale has 11 bits and may be negative.
   const scale = ((modifier - 4) << 21) >> 21
-  return { ...converted(decimalType(mode, { precision, scale }), (number) => number), length: precision, scale }
+  return { ...convertedType(decimalType(mode, { precision, scale }), (number) => number), length: precision, scale }
 }
 
 function money(config: PostgresConfig): ColumnType {
@@ -100,52 +100,52 @@ const INFINITY_MILLIS: readonly [bigint, bigint] = [9_223_372_036_825_200_000n, 
 const INFINITY_INT64: readonly [bigint, bigint] = [2n ** 63n - 1n, -(2n ** 63n)]
 
 function date(config: PostgresConfig): ColumnType {
-  return converted(dateType(config['time.precision.mode']), (day) => {
-    const parts = values.dateTimeOf(day)
+  return convertedType(dateType(config['time.precision.mode']), (day) => {
+    const parts = values.parseDateTime(day)
     return parts === null ? INFINITY_DAYS[day.startsWith('-') ? 1 : 0] : parts.days
   })
 }
 
-function digitsOf(modifier: number): number {
+function fractionDigits(modifier: number): number {
   return modifier < 0 ? 6 : modifier
 }
 
 function time(config: PostgresConfig, modifier: number): ColumnType {
-  const { schema, convert } = timeType(config['time.precision.mode'], digitsOf(modifier))
+  const { schema, convert } = timeType(config['time.precision.mode'], fractionDigits(modifier))
   return {
     schema,
     read: (bytes, start, end) => convert(values.readTime(bytes, start, end)),
-    length: digitsOf(modifier),
+    length: fractionDigits(modifier),
   }
 }
 
 function timestamp(config: PostgresConfig, modifier: number): ColumnType {
-  const { schema, convert } = timestampType(config['time.precision.mode'], digitsOf(modifier))
+  const { schema, convert } = timestampType(config['time.precision.mode'], fractionDigits(modifier))
   const isInMillis = schema.name?.endsWith('.Timestamp') === true
   const read: Reader = (bytes, start, end) => {
-    const moment = bytes.toString('latin1', start, end)
-    const micros = values.microsOf(moment)
+    const commitInfo = bytes.toString('latin1', start, end)
+    const micros = values.parseEpochMicros(commitInfo)
     if (micros !== null) return convert(micros)
-    const infinity = (isInMillis ? INFINITY_MILLIS : INFINITY_INT64)[moment.startsWith('-') ? 1 : 0]
-    return schema.type === 'string' ? moment : infinity
+    const infinity = (isInMillis ? INFINITY_MILLIS : INFINITY_INT64)[commitInfo.startsWith('-') ? 1 : 0]
+    return schema.type === 'string' ? commitInfo : infinity
   }
-  return { schema, read, length: digitsOf(modifier) }
+  return { schema, read, length: fractionDigits(modifier) }
 }
 
 const ZONED_TIMESTAMP = text('io.debezium.time.ZonedTimestamp')
 const ZONED_TIME = text('io.debezium.time.ZonedTime')
 
 function zonedTimestamp(_: PostgresConfig, modifier: number): ColumnType {
-  const digits = digitsOf(modifier)
+  const digits = fractionDigits(modifier)
   const read: Reader = (bytes, start, end) => values.zonedTimestamp(bytes.toString('latin1', start, end), digits)
   return { schema: ZONED_TIMESTAMP, read, length: digits }
 }
 
 function interval(config: PostgresConfig): ColumnType {
   if (config['interval.handling.mode'] === 'string')
-    return converted({ schema: text('io.debezium.time.Interval'), convert: values.intervalText }, (one) => one)
+    return convertedType({ schema: text('io.debezium.time.Interval'), convert: values.intervalText }, (one) => one)
   const schema = logical('int64', 'io.debezium.time.MicroDuration')
-  return converted({ schema, convert: values.intervalMicros }, (one) => one)
+  return convertedType({ schema, convert: values.intervalMicros }, (one) => one)
 }
 
 const JSON_TEXT = text('io.debezium.data.Json')
@@ -153,7 +153,7 @@ const PAIRS: Schema = Object.freeze({ type: 'map', keys: STRING, values: OPTIONA
 
 function hstore(config: PostgresConfig): ColumnType {
   const pairs = (bytes: Buffer, start: number, end: number): ReadonlyMap<string, string | null> =>
-    values.pairsOf(values.readText(bytes, start, end))
+    values.parseHstore(values.readText(bytes, start, end))
   if (config['hstore.handling.mode'] === 'map') return { schema: PAIRS, read: pairs }
   return { schema: JSON_TEXT, read: (...at) => JSON.stringify(Object.fromEntries(pairs(...at))) }
 }
@@ -187,7 +187,7 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
   bytea,
   date,
   time,
-  timetz: () => converted({ schema: ZONED_TIME, convert: values.zonedTime }, (one) => one),
+  timetz: () => convertedType({ schema: ZONED_TIME, convert: values.zonedTime }, (one) => one),
   timestamp,
   timestamptz: zonedTimestamp,
   interval,
@@ -197,7 +197,7 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
   ...Object.fromEntries(
     Object.entries(GEOMETRY).map(([name, { schema, read }]) => [
       name,
-      () => converted({ schema, convert: read }, (one) => one),
+      () => convertedType({ schema, convert: read }, (one) => one),
     ]),
   ),
 }
@@ -206,7 +206,7 @@ function arrayType({ schema, read }: ColumnType, { delimiter }: PostgresType): C
   return {
     schema: Object.freeze({ type: 'array', values: Object.freeze({ ...schema, optional: true }) }),
     read: (bytes, start, end) =>
-      values.elementsOf(values.readText(bytes, start, end), delimiter).map((one) => {
+      values.parseArray(values.readText(bytes, start, end), delimiter).map((one) => {
         if (one === null) return null
         const own = Buffer.from(one)
         return read(own, 0, own.length)
@@ -223,7 +223,7 @@ export function unavailableValue({ type, values: element, name, fields = [] }: S
   if (type === 'bytes' && name === undefined) return Buffer.from(placeholder)
   if (type === 'struct')
     return Object.fromEntries(
-      fields.map((field) => [field.name, unavailableValue(field.schema, placeholder) ?? neutralValue(field.schema)]),
+      fields.map((field) => [field.name, unavailableValue(field.schema, placeholder) ?? zeroValue(field.schema)]),
     )
   return type === 'array' && element !== undefined ? unavailableList(element, placeholder) : undefined
 }

@@ -1,5 +1,5 @@
 import type { Client } from 'pg'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import { HAS_IDENTITY } from './replica-identity.ts'
 
@@ -59,12 +59,14 @@ export async function currentTables(
   slot: string,
   publications: readonly string[],
 ): Promise<readonly CurrentTable[]> {
-  return (await sql.query<CurrentTable>(quick(TABLES, [slot, publications]))).rows
+  return (await sql.query<CurrentTable>(queryWithTimeout(TABLES, [slot, publications]))).rows
 }
 
 /** The OIDs of all tables. The query waits for no table lock. */
 export async function tableIds(sql: Client): Promise<ReadonlySet<number>> {
-  const { rows } = await sql.query<{ id: number }>(quick("SELECT oid AS id FROM pg_class WHERE relkind IN ('r', 'p')"))
+  const { rows } = await sql.query<{ id: number }>(
+    queryWithTimeout("SELECT oid AS id FROM pg_class WHERE relkind IN ('r', 'p')"),
+  )
   return new Set(rows.map(({ id }) => id))
 }
 
@@ -75,22 +77,25 @@ export async function wasMovedTo(
   { id, path }: Pick<CurrentTable, 'id' | 'path'>,
 ): Promise<boolean> {
   const text = `SELECT 1 ${FROM} WHERE c.oid = $2 AND nspname = $3 AND relname = $4 AND ${IS_MOVED}`
-  return (await sql.query(quick(text, [slot, id, ...path]))).rowCount === 1
+  return (await sql.query(queryWithTimeout(text, [slot, id, ...path]))).rowCount === 1
 }
 
 /** Those of the given partitions that were standalone tables before, and are not empty. */
-export async function filledPartitions(sql: Client, partitions: readonly Partition[]): Promise<ReadonlySet<Partition>> {
+export async function nonEmptyPartitions(
+  sql: Client,
+  partitions: readonly Partition[],
+): Promise<ReadonlySet<Partition>> {
   if (partitions.length === 0) return new Set()
-  // A partition of a table that is attached as a whole is older than its place in the tree, too.
+  // A partition of a table that is attached as a whole is older than its position in the tree, too.
   const text = `SELECT partition FROM unnest($1::text[]) AS partition, CAST(split_part(partition, '.', 1) AS oid) AS leaf
     WHERE pg_relation_size(leaf) > 0 AND EXISTS
     (SELECT 1 ${FROM} WHERE c.oid IN (SELECT relid FROM pg_partition_ancestors(leaf)) AND relispartition AND ${WAS_ATTACHED})`
-  const { rows } = await sql.query<{ partition: Partition }>(quick(text, [partitions]))
+  const { rows } = await sql.query<{ partition: Partition }>(queryWithTimeout(text, [partitions]))
   return new Set(rows.map(({ partition }) => partition))
 }
 
 /** The partitions of a table, as the connection sees them. */
-export async function partitionsOf(sql: Client, id: number): Promise<readonly Partition[]> {
-  const { rows } = await sql.query<{ partition: Partition }>(quick(PARTITIONS('$1::oid'), [id]))
+export async function listPartitions(sql: Client, id: number): Promise<readonly Partition[]> {
+  const { rows } = await sql.query<{ partition: Partition }>(queryWithTimeout(PARTITIONS('$1::oid'), [id]))
   return rows.map(({ partition }) => partition)
 }

@@ -40,20 +40,20 @@ const WRITTEN: Readonly<Record<string, RegExp>> = {
 }
 
 /** Parses the default of a column from its expression. Returns undefined if a schema cannot have it. */
-export function defaultOf(expression: string, type: PostgresType, { schema, read, scale }: ColumnType): unknown {
+export function parseDefault(expression: string, type: PostgresType, { schema, read, scale }: ColumnType): unknown {
   if (schema.type === 'struct' || schema.type === 'array' || schema.type === 'map') return undefined
   if (type.labels === undefined && COMPUTED[type.name] === undefined) return undefined
-  const text = textOf(expression, type)
+  const text = literalText(expression, type)
   if (text === undefined) return undefined
   // A decimal number in a schema is never NaN or infinite.
   if (isDecimal(schema) && !/\d/.test(text)) return undefined
   const digits = /^int\d$/.test(type.name) ? 0 : scale
-  const bytes = Buffer.from(digits === undefined ? text : rounded(text, digits))
+  const bytes = Buffer.from(digits === undefined ? text : roundToScale(text, digits))
   return read(bytes, 0, bytes.length)
 }
 
 /** A decimal number as a column with this scale stores it. Other text, such as `NaN`, stays as it is. */
-function rounded(text: string, scale: number): string {
+function roundToScale(text: string, scale: number): string {
   const [, sign = '', whole = '', fraction = ''] = /^(-?)(\d*)(?:\.(\d*))?$/.exec(text) ?? []
   if (whole + fraction === '') return text
   const missing = scale - fraction.length
@@ -63,7 +63,7 @@ function rounded(text: string, scale: number): string {
   return unscaledText(sign === '-' ? -unscaled : unscaled, scale)
 }
 
-function textOf(expression: string, type: PostgresType): string | undefined {
+function literalText(expression: string, type: PostgresType): string | undefined {
   if (expression === 'true' || expression === 'false') return expression.charAt(0)
   const [, quoted, number] = CONSTANT.exec(expression) ?? []
   const text = quoted?.replaceAll("''", "'") ?? number

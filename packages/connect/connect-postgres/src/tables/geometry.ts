@@ -31,31 +31,31 @@ type Point = readonly [number, number]
 
 /** PostgreSQL's geometric types, with the structs of Debezium. Shapes are in the well-known binary format of the Open Geospatial Consortium. */
 export const GEOMETRY: Readonly<Record<string, GeometryType>> = {
-  point: { schema: POINT, read: (text) => point(pointsOf(text)[0] as Point) },
+  point: { schema: POINT, read: (text) => point(parsePoints(text)[0] as Point) },
   line: {
     schema: LINE,
     read: (text) => {
-      const [a, b, c] = numbersOf(text)
+      const [a, b, c] = parseNumbers(text)
       return { a, b, c }
     },
   },
   circle: {
     schema: CIRCLE,
     read: (text) => {
-      const [x, y, radius] = numbersOf(text) as [number, number, number]
+      const [x, y, radius] = parseNumbers(text) as [number, number, number]
       return { center: point([x, y]), radius }
     },
   },
-  lseg: { schema: SHAPE, read: (text) => shape(lineString(pointsOf(text)), { type: 'lseg' }) },
+  lseg: { schema: SHAPE, read: (text) => shape(lineString(parsePoints(text)), { type: 'lseg' }) },
   path: {
     schema: SHAPE,
-    read: (text) => shape(lineString(pointsOf(text)), { type: 'path', closed: String(text.startsWith('(')) }),
+    read: (text) => shape(lineString(parsePoints(text)), { type: 'path', closed: String(text.startsWith('(')) }),
   },
-  polygon: { schema: SHAPE, read: (text) => shape(polygon(pointsOf(text)), { type: 'polygon' }) },
+  polygon: { schema: SHAPE, read: (text) => shape(polygon(parsePoints(text)), { type: 'polygon' }) },
   box: {
     schema: SHAPE,
     read: (text) => {
-      const [[right, top], [left, bottom]] = pointsOf(text) as [Point, Point]
+      const [[right, top], [left, bottom]] = parsePoints(text) as [Point, Point]
       const corners: readonly Point[] = [
         [right, top],
         [right, bottom],
@@ -68,17 +68,17 @@ export const GEOMETRY: Readonly<Record<string, GeometryType>> = {
   },
 }
 
-function numbersOf(text: string): readonly number[] {
+function parseNumbers(text: string): readonly number[] {
   return (text.match(/[^(){}<>[\],]+/g) ?? []).map(Number)
 }
 
-function pointsOf(text: string): readonly Point[] {
-  const numbers = numbersOf(text)
+function parsePoints(text: string): readonly Point[] {
+  const numbers = parseNumbers(text)
   return Array.from({ length: numbers.length / 2 }, (_, at) => numbers.slice(at * 2, at * 2 + 2) as unknown as Point)
 }
 
-function point(place: Point): unknown {
-  return { x: place[0], y: place[1], wkb: wellKnown(1, coordinates([place])), srid: null }
+function point(position: Point): unknown {
+  return { x: position[0], y: position[1], wkb: toWkb(1, coordinates([position])), srid: null }
 }
 
 function shape(wkb: Buffer, extensions: Readonly<Record<string, string>>): unknown {
@@ -86,7 +86,7 @@ function shape(wkb: Buffer, extensions: Readonly<Record<string, string>>): unkno
 }
 
 function lineString(points: readonly Point[]): Buffer {
-  return wellKnown(2, uint32(points.length), coordinates(points))
+  return toWkb(2, uint32(points.length), coordinates(points))
 }
 
 /** A polygon with one ring, which ends where it begins. */
@@ -94,10 +94,10 @@ function polygon(points: readonly Point[]): Buffer {
   const [first, last] = [points[0] as Point, points.at(-1) as Point]
   const isClosed = first[0] === last[0] && first[1] === last[1]
   const ring = isClosed ? points : [...points, first]
-  return wellKnown(3, uint32(1), uint32(ring.length), coordinates(ring))
+  return toWkb(3, uint32(1), uint32(ring.length), coordinates(ring))
 }
 
-function wellKnown(type: number, ...parts: readonly Buffer[]): Buffer {
+function toWkb(type: number, ...parts: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.of(1), uint32(type), ...parts])
 }
 

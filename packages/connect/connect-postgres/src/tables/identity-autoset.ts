@@ -1,8 +1,8 @@
-import { type Pattern, patternOf } from '@millrace/cdc'
+import { type Pattern, compilePattern } from '@millrace/cdc'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { IDLE_TIMEOUT } from '../server/locks.ts'
-import { nameOf } from './published-tables.ts'
+import { qualifiedName } from './published-tables.ts'
 import { runTableDdl, type TableRef } from './table-ddl.ts'
 
 const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', NOTHING: 'n', INDEX: 'i' }
@@ -20,7 +20,7 @@ export function identityRules(list: readonly string[]): readonly IdentityRule[] 
     const kind = word.toUpperCase()
     if (table === undefined || IDENTITIES[kind] === undefined || (kind === 'INDEX') !== (index !== undefined))
       throw new Error(`"${entry}" is not TABLE:IDENTITY with DEFAULT, FULL, NOTHING or INDEX NAME`)
-    return { fits: patternOf(table), identity: index === undefined ? kind : `INDEX ${escapeIdentifier(index)}` }
+    return { fits: compilePattern(table), identity: index === undefined ? kind : `INDEX ${escapeIdentifier(index)}` }
   })
 }
 
@@ -41,7 +41,7 @@ export async function setIdentities(
     if (rule === undefined || IDENTITIES[rule.identity.split(' ')[0] as string] === table.identity) continue
     const identity = rule.identity.replace(/^INDEX/, 'USING INDEX')
     await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
-    await runTableDdl(sql, [table], `ALTER TABLE ${nameOf(table)} REPLICA IDENTITY ${identity}`)
+    await runTableDdl(sql, [table], `ALTER TABLE ${qualifiedName(table)} REPLICA IDENTITY ${identity}`)
     await sql.query('COMMIT')
   }
 }

@@ -65,7 +65,7 @@ const COLUMNS = `
   ORDER BY attnum`
 
 /** Describes a table as a Relation message would now, so that its rows have the same keys in the stream and in snapshots. */
-export async function describedTable(sql: Client, { id, path, columns }: PublishedTable): Promise<LoggedTable> {
+export async function describeTable(sql: Client, { id, path, columns }: PublishedTable): Promise<LoggedTable> {
   const { rows } = await sql.query<ColumnRow>(COLUMNS, [id])
   return {
     id,
@@ -78,8 +78,8 @@ export async function describedTable(sql: Client, { id, path, columns }: Publish
 }
 
 /** The FROM clause that reads the published rows. */
-export function rowsOf(table: Pick<PublishedTable, 'path' | 'isPartitioned'>): string {
-  return `${table.isPartitioned ? '' : 'ONLY '}${nameOf(table)}`
+export function fromClause(table: Pick<PublishedTable, 'path' | 'isPartitioned'>): string {
+  return `${table.isPartitioned ? '' : 'ONLY '}${qualifiedName(table)}`
 }
 
 const OTHER_TABLE = 'another table has the name'
@@ -88,30 +88,30 @@ const OTHER_TABLE = 'another table has the name'
  * The WHERE clause that reads the published rows. No lock keeps a schema from being renamed, so the statement itself fails during planning if it resolves to
  * another table.
  */
-export function conditionOf(table: PublishedTable): string {
-  const isSame = `${escapeLiteral(nameOf(table))}::regclass::oid = ${table.id}::oid`
+export function whereClause(table: PublishedTable): string {
+  const isSame = `${escapeLiteral(qualifiedName(table))}::regclass::oid = ${table.id}::oid`
   const guard = `(CASE WHEN ${isSame} THEN 'true' ELSE '${OTHER_TABLE}' END)::boolean`
   return table.condition === null ? guard : `${guard} AND (${table.condition})`
 }
 
-/** Whether a statement with {@link conditionOf} has named another table. */
+/** Whether a statement with {@link whereClause} has named another table. */
 export function isOfOtherTable(error: unknown): boolean {
   return error instanceof DatabaseError && error.message.includes(OTHER_TABLE)
 }
 
 /** Whether a table currently has its name, regardless of the connection's snapshot. */
 export async function hasName(sql: Client, table: Pick<PublishedTable, 'id' | 'path'>): Promise<boolean> {
-  const { rows } = await sql.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [nameOf(table)])
+  const { rows } = await sql.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [qualifiedName(table)])
   return rows[0]?.id === table.id
 }
 
 /** A query for the leaf partitions of a table. Unlike `pg_partition_tree` it waits for no lock, and sees what the snapshot has. */
-export function leavesOf(id: string): string {
+export function leafPartitionsSql(id: string): string {
   return `WITH RECURSIVE tree (id) AS (
       SELECT inhrelid FROM pg_inherits WHERE inhparent = ${id} UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
     SELECT id FROM tree JOIN pg_class leaf ON leaf.oid = id WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
 }
 
-export function nameOf({ path }: Pick<PublishedTable, 'path'>): string {
+export function qualifiedName({ path }: Pick<PublishedTable, 'path'>): string {
   return path.map((name) => escapeIdentifier(name)).join('.')
 }

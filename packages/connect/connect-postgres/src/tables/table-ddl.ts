@@ -1,7 +1,7 @@
 import { type Client, DatabaseError, type QueryConfig } from 'pg'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing, LostConnection } from '../server/errors.ts'
-import { nameOf, type PublishedTable } from './published-tables.ts'
+import { qualifiedName, type PublishedTable } from './published-tables.ts'
 
 /** A table and the name that it had when the catalog was read. */
 export type TableRef = Pick<PublishedTable, 'id' | 'path'>
@@ -22,14 +22,14 @@ export async function runTableDdl(
   tables: readonly TableRef[],
   statement: string | QueryConfig,
 ): Promise<void> {
-  await sql.query(quick('SAVEPOINT table_ddl'))
+  await sql.query(queryWithTimeout('SAVEPOINT table_ddl'))
   try {
     await sql.query(statement)
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error
     // The table may have its name back already.
     if (isMissing(error)) throw new StaleTableName(error.message, { cause: error })
-    await sql.query(quick('ROLLBACK TO SAVEPOINT table_ddl'))
+    await sql.query(queryWithTimeout('ROLLBACK TO SAVEPOINT table_ddl'))
     await checkNames(sql, tables)
     throw error
   }
@@ -39,6 +39,8 @@ export async function runTableDdl(
 async function checkNames(sql: Client, tables: readonly TableRef[]): Promise<void> {
   const text =
     'SELECT name FROM unnest($1::text[], $2::oid[]) AS t (name, id) WHERE to_regclass(name)::oid IS DISTINCT FROM id LIMIT 1'
-  const { rows } = await sql.query<{ name: string }>(quick(text, [tables.map(nameOf), tables.map(({ id }) => id)]))
+  const { rows } = await sql.query<{ name: string }>(
+    queryWithTimeout(text, [tables.map(qualifiedName), tables.map(({ id }) => id)]),
+  )
   if (rows[0] !== undefined) throw new StaleTableName(`${rows[0].name} no longer names it`)
 }

@@ -1,7 +1,7 @@
-import { type ChangeEvents, filterOf, MissingTables, type NamesOf } from '@millrace/cdc'
+import { type ChangeEvents, createFilter, MissingTables, type NameLister } from '@millrace/cdc'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { quick } from '../server/connection.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import type { CurrentTable } from './current-tables.ts'
 
@@ -10,12 +10,12 @@ export function tableFilter(
   config: PostgresConfig,
   events: ChangeEvents,
 ): (path: readonly [string, string]) => boolean {
-  const includesSchema = filterOf(config['schema.include.list'], config['schema.exclude.list'])
+  const includesSchema = createFilter(config['schema.include.list'], config['schema.exclude.list'])
   return (path) => events.includes(path) && (includesSchema(path[0]) || events.signals.has(path))
 }
 
 /** The captured tables, without the signaling table. */
-export function capturedOf(
+export function capturedTables(
   tables: readonly CurrentTable[],
   config: PostgresConfig,
   events: ChangeEvents,
@@ -52,9 +52,9 @@ export function missingTables(config: PostgresConfig): MissingTables<keyof typeo
 }
 
 /** The fully qualified names of schemas, tables or columns, such as `public.orders.total`. */
-export function namesIn(sql: Client): NamesOf<keyof typeof LISTS> {
+export function nameLister(sql: Client): NameLister<keyof typeof LISTS> {
   return async (kind, max) => {
-    const { rows } = await sql.query<{ name: string }>(quick(`${NAMES[kind]} LIMIT ${max}`))
+    const { rows } = await sql.query<{ name: string }>(queryWithTimeout(`${NAMES[kind]} LIMIT ${max}`))
     return rows.map(({ name }) => name)
   }
 }

@@ -1,5 +1,5 @@
 import type { Client } from 'pg'
-import { lsnOf } from '../replication/position.ts'
+import { parseLsn } from '../replication/position.ts'
 import { IDENTITY_INDEX } from './replica-identity.ts'
 
 /** The key of a table as the catalog has it. */
@@ -21,7 +21,7 @@ const KEYS = `
     HAVING bool_and(attnotnull)) AS keys
   ORDER BY indrelid, indisprimary DESC, indisreplident DESC, indexrelid`
 
-export async function keysOf(sql: Client, tables: readonly number[]): Promise<ReadonlyMap<number, CatalogKey>> {
+export async function readKeys(sql: Client, tables: readonly number[]): Promise<ReadonlyMap<number, CatalogKey>> {
   const { rows } = await sql.query<CatalogKey & { readonly id: number }>(KEYS, [tables])
   return new Map(rows.map(({ id, columns, since }) => [id, { columns, since }]))
 }
@@ -63,7 +63,7 @@ export class StoredKeys {
       [tables.filter((id) => !this.keys.has(id))],
     )
     const ids = rows.map(({ id }) => id)
-    for (const [id, { columns }] of await keysOf(sql, ids)) this.keys.set(id, columns)
+    for (const [id, { columns }] of await readKeys(sql, ids)) this.keys.set(id, columns)
     if (ids.length > 0) this.write()
   }
 
@@ -75,11 +75,11 @@ export class StoredKeys {
       [[...this.keys.keys()]],
     )
     const [row] = rows
-    this.gone = row?.ids ? { ids: row.ids.map(Number), lsn: lsnOf(row.lsn) } : null
+    this.gone = row?.ids ? { ids: row.ids.map(Number), lsn: parseLsn(row.lsn) } : null
   }
 
   /** Everything that was committed before an LSN was read. */
-  passed(lsn: number): void {
+  advanceTo(lsn: number): void {
     if (this.gone === null || lsn <= this.gone.lsn) return
     for (const id of this.gone.ids) this.keys.delete(id)
     this.gone = null

@@ -19,11 +19,11 @@ export class TableWarnings {
     const { former, deleted, missing } = this
     const parts = [
       former.length > 0 &&
-        `rows of a former table or partition stay in the topic of ${listed(former)}, because skipped.operations contains t`,
+        `rows of a former table or partition stay in the topic of ${formatNames(former)}, because skipped.operations contains t`,
       deleted.length > 0 &&
-        `deleted rows may stay in the topic of ${listed(deleted)}, because skipped.operations contains t`,
+        `deleted rows may stay in the topic of ${formatNames(deleted)}, because skipped.operations contains t`,
       missing.length > 0 &&
-        `${listed(missing)} was replaced by a table that is not in the publication, and is not read`,
+        `${formatNames(missing)} was replaced by a table that is not in the publication, and is not read`,
     ]
     return parts.map((part) => (part === false ? '' : `; warning: ${part}`)).join('')
   }
@@ -63,6 +63,6 @@ export class TableWarnings {
   }
 }
 
-function listed(names: readonly string[]): string {
+function formatNames(names: readonly string[]): string {
   return names.slice(0, MAX_NAMES).join(', ') + (names.length > MAX_NAMES ? ' and others' : '')
 }

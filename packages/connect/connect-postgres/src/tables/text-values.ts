@@ -62,16 +62,16 @@ interface DateTime {
 }
 
 /** Reads a date, or a date and a time. Returns null for infinity. */
-export function dateTimeOf(text: string): DateTime | null {
+export function parseDateTime(text: string): DateTime | null {
   const [, year, month, day, hour = 0, minute = 0, second = 0, fraction = '', era] = DATE_TIME.exec(text) ?? []
   if (year === undefined) return null
-  const days = daysOf(era === undefined ? Number(year) : 1 - Number(year), Number(month), Number(day))
+  const days = toEpochDays(era === undefined ? Number(year) : 1 - Number(year), Number(month), Number(day))
   const seconds = Number(hour) * 3600 + Number(minute) * 60 + Number(second)
   return { days, micros: seconds * 1_000_000 + Number(fraction.padEnd(6, '0')) }
 }
 
 /** Days since the epoch in the proleptic Gregorian calendar. Years begin in March for this count, so that the leap day comes last. */
-function daysOf(year: number, month: number, day: number): number {
+function toEpochDays(year: number, month: number, day: number): number {
   const shifted = month > 2 ? year : year - 1
   const era = Math.floor(shifted / 400)
   const ofEra = shifted - era * 400
@@ -82,8 +82,8 @@ function daysOf(year: number, month: number, day: number): number {
 const DAY_MICROS = 86_400_000_000
 
 /** Microseconds since the epoch. Returns null for infinity. */
-export function microsOf(text: string): number | bigint | null {
-  const parts = dateTimeOf(text)
+export function parseEpochMicros(text: string): number | bigint | null {
+  const parts = parseDateTime(text)
   if (parts === null) return null
   const micros = parts.days * DAY_MICROS + parts.micros
   return Number.isSafeInteger(micros) ? micros : BigInt(parts.days) * BigInt(DAY_MICROS) + BigInt(parts.micros)
@@ -143,7 +143,7 @@ const LONG = 2n ** 63n
 /** An interval in microseconds, with months of average length, clamped to 64 bits. The limits also represent infinity, which PostgreSQL has since version 17. */
 export function intervalMicros(text: string): number | bigint {
   if (text.endsWith('infinity')) return text.startsWith('-') ? -LONG : LONG - 1n
-  const [years, months, days, hours, minutes, seconds] = intervalParts(text).map(Number) as [
+  const [years, months, days, hours, minutes, seconds] = parseInterval(text).map(Number) as [
     number,
     number,
     number,
@@ -161,18 +161,18 @@ export function intervalMicros(text: string): number | bigint {
 /** An interval with all its parts, as Debezium writes it, or infinity. */
 export function intervalText(text: string): string {
   if (text.endsWith('infinity')) return text
-  const [years, months, days, hours, minutes, seconds] = intervalParts(text)
+  const [years, months, days, hours, minutes, seconds] = parseInterval(text)
   return `P${years}Y${months}M${days}DT${hours}H${minutes}M${seconds}S`
 }
 
-function intervalParts(text: string): readonly string[] {
+function parseInterval(text: string): readonly string[] {
   const parts = INTERVAL.exec(text)
   if (parts === null) throw new Error(`"${text}" is not an interval`)
   return Array.from({ length: 6 }, (_, at) => parts[at + 1] ?? '0')
 }
 
 /** The pairs of an `hstore`, such as `"a"=>"1", "b"=>NULL`. */
-export function pairsOf(text: string): ReadonlyMap<string, string | null> {
+export function parseHstore(text: string): ReadonlyMap<string, string | null> {
   const pairs = new Map<string, string | null>()
   const quoted = (from: number, to: number): string => text.slice(from, to).replaceAll(/\\(.)/gs, '$1')
   for (let at = text.indexOf('"'); at >= 0;) {
@@ -187,7 +187,7 @@ export function pairsOf(text: string): ReadonlyMap<string, string | null> {
 }
 
 /** The elements of an array as text, null for NULL. Multidimensional arrays are flattened, because topics have no type for them. */
-export function elementsOf(text: string, delimiter = ','): readonly (string | null)[] {
+export function parseArray(text: string, delimiter = ','): readonly (string | null)[] {
   const elements: (string | null)[] = []
   for (let at = text.indexOf('{'); at < text.length; at++) {
     const one = text[at]

@@ -51,7 +51,7 @@ export class TopicTables {
   }
 
   /** Whether the topic of a name waits for the rows of a table. */
-  lacksRows(name: string): boolean {
+  needsSnapshot(name: string): boolean {
     return (this.entries.get(name)?.[0] ?? 1) <= 0
   }
 
@@ -68,18 +68,18 @@ export class TopicTables {
 
   /** The rows of a table are being read. Until the last one, the topic follows no table. */
   expectRows(name: string): void {
-    if (!this.lacksRows(name)) this.set(name, [0])
+    if (!this.needsSnapshot(name)) this.set(name, [0])
   }
 
   /** The topic has all rows of a table. */
   follow({ id, path, partitions }: NamedTable): void {
-    const name = keyOf(path)
+    const name = tableKey(path)
     this.leave(id, name)
     this.set(name, [id, ...partitions])
   }
 
   /** The stream has a change of a table under a name; null for a name that is not captured. */
-  meet(id: number, name: string | null, { isMoved }: Pick<CurrentTable, 'isMoved'>): void {
+  observeChange(id: number, name: string | null, { isMoved }: Pick<CurrentTable, 'isMoved'>): void {
     const known = name === null ? undefined : this.entries.get(name)?.[0]
     if (known === id) return
     const hadName = this.leave(id, name)
@@ -99,7 +99,7 @@ export class TopicTables {
   /** The partitions that the topics do not know yet. */
   newPartitions(tables: readonly CurrentTable[]): readonly Partition[] {
     return tables.flatMap(({ id, path, partitions }) => {
-      const entry = partitions.length === 0 ? undefined : this.entries.get(keyOf(path))
+      const entry = partitions.length === 0 ? undefined : this.entries.get(tableKey(path))
       if (entry?.[0] !== id) return []
       const known = new Set(entry)
       return partitions.filter((one) => !known.has(one))
@@ -107,15 +107,15 @@ export class TopicTables {
   }
 
   /** Applies the captured tables of the catalog. Returns the names of those that have lost partitions, and are not read again for it. */
-  compare(tables: readonly CurrentTable[], rules: PartitionRules): readonly string[] {
-    const present = new Map(tables.map((table) => [keyOf(table.path), table]))
+  compare(tables: readonly CurrentTable[], options: PartitionOptions): readonly string[] {
+    const present = new Map(tables.map((table) => [tableKey(table.path), table]))
     for (const [name, [id]] of new Map(this.entries))
       if (present.get(name)?.id !== id || present.get(name)?.isPublished !== true) this.release(name)
     const shrunk: string[] = []
     for (const [name, table] of present) {
       const entry = this.entries.get(name)
       if (entry === undefined) this.add(name, table)
-      else if (entry[0] > 0 && this.comparePartitions(table, entry, rules)) shrunk.push(name)
+      else if (entry[0] > 0 && this.comparePartitions(table, entry, options)) shrunk.push(name)
     }
     const gone = [...this.entries.keys()].filter((name) => !present.has(name))
     for (const name of gone.slice(0, -MAX_GONE)) this.forget(name)
@@ -123,9 +123,9 @@ export class TopicTables {
   }
 
   /** Whether `compare` would change anything. */
-  differs(tables: readonly CurrentTable[], rules: PartitionRules): boolean {
+  differs(tables: readonly CurrentTable[], options: PartitionOptions): boolean {
     const copy = new TopicTables(this.text)
-    copy.compare(tables, rules)
+    copy.compare(tables, options)
     return copy.text !== this.text
   }
 
@@ -135,14 +135,14 @@ export class TopicTables {
   }
 
   /** The stream has no events for rows that are attached or detached with a partition. Returns whether some stay in the topic. */
-  private comparePartitions(table: CurrentTable, [id, ...known]: Entry, rules: PartitionRules): boolean {
-    const name = keyOf(table.path)
+  private comparePartitions(table: CurrentTable, [id, ...known]: Entry, options: PartitionOptions): boolean {
+    const name = tableKey(table.path)
     const present = new Set(table.partitions)
     const isShrunk = known.some((one) => !present.has(one))
-    if (isShrunk && rules.hasTruncations) this.release(name)
-    else if (table.partitions.some((one) => rules.filled.has(one))) this.set(name, [0])
+    if (isShrunk && options.hasTruncations) this.release(name)
+    else if (table.partitions.some((one) => options.filled.has(one))) this.set(name, [0])
     else if (isShrunk || known.length !== present.size) this.set(name, [id, ...table.partitions])
-    return isShrunk && !rules.hasTruncations
+    return isShrunk && !options.hasTruncations
   }
 
   /** The topic of a name no longer follows its table. */
@@ -165,7 +165,7 @@ export class TopicTables {
   }
 }
 
-export interface PartitionRules {
+export interface PartitionOptions {
   /** New partitions that have brought rows. */
   readonly filled: ReadonlySet<Partition>
   /** Only a truncate event can remove a partition's rows from a topic. */
@@ -173,6 +173,6 @@ export interface PartitionRules {
 }
 
 /** The name of a table, such as `public.orders`. Quotes keep `"a.b".c` and `a."b.c"` apart. */
-export function keyOf(path: Path): string {
+export function tableKey(path: Path): string {
   return path.map((name) => (/[."]/.test(name) ? JSON.stringify(name) : name)).join('.')
 }

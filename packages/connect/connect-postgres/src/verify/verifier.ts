@@ -1,18 +1,18 @@
-import { ChangeEvents, repairProblemOf, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import { ChangeEvents, findRepairProblem, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
 import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
 import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
-import { momentOf, SOURCE, SourceInfo } from '../changes/source-info.ts'
+import { toCommitInfo, SOURCE, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import { OwnPublications, type Publications } from '../publications/own-publications.ts'
-import { commentOf, isOfSlot } from '../publications/publication-comment.ts'
-import { isPartOfSnapshot, lsnText, positionOf } from '../replication/position.ts'
-import { closed, connect, quick } from '../server/connection.ts'
+import { readComment, belongsToSlot } from '../publications/publication-comment.ts'
+import { isPartOfSnapshot, formatLsn, parsePosition } from '../replication/position.ts'
+import { closeClient, connect, queryWithTimeout } from '../server/connection.ts'
 import { PostgresChunks } from '../snapshot/chunk-source.ts'
 import { markLog } from '../snapshot/table-snapshot.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { tableFilter } from '../tables/table-filter.ts'
 import { publishedTables } from '../tables/published-tables.ts'
-import { keyOf, TopicTables } from '../tables/topic-tables.ts'
+import { tableKey, TopicTables } from '../tables/topic-tables.ts'
 
 /** Transactions that wrote to one of the tables, and may have their commit in the WAL although it is not visible yet. They hold their locks until it is. */
 const WRITERS = `
@@ -41,7 +41,7 @@ export class PostgresVerifier implements SourceVerifier {
     this.events = events
     this.sql = sql
     this.includes = tableFilter(context.config, events)
-    this.repairProblem = repairProblemOf(events)
+    this.repairProblem = findRepairProblem(events)
     this.placeholder = context.config['unavailable.value.placeholder']
   }
 
@@ -59,13 +59,14 @@ export class PostgresVerifier implements SourceVerifier {
     const database = this.database(publications)
     // Without an include list, a publication that the user manages serves as the list.
     const isListed = publications.own !== null || this.context.config['table.include.list'].length > 0
-    const { rows } = await this.sql.query<{ schema: string; name: string }>(quick(PLAIN_TABLES))
+    const { rows } = await this.sql.query<{ schema: string; name: string }>(queryWithTimeout(PLAIN_TABLES))
     for (const { schema, name } of rows) if (isListed && this.isRead([schema, name])) names.add(`${schema}.${name}`)
     return Array.from(names, (name) => sourceTable(name, database))
   }
 
   async visibility(): Promise<Wait> {
-    const writers = async () => (await this.sql.query<{ id: string; pid: number }>(quick(WRITERS, [this.ids]))).rows
+    const writers = async () =>
+      (await this.sql.query<{ id: string; pid: number }>(queryWithTimeout(WRITERS, [this.ids]))).rows
     let open = await writers()
     return async () => {
       const now = new Set((await writers()).map(({ id }) => id))
@@ -79,16 +80,16 @@ export class PostgresVerifier implements SourceVerifier {
     return async () => {
       const offset = await this.context.offset({ server: this.context.config['topic.prefix'] })
       if (offset === null || isPartOfSnapshot(offset)) return 'the first snapshot is not complete'
-      const { committed, progress, tables = null } = positionOf(offset)
+      const { committed, progress, tables = null } = parsePosition(offset)
       const unread = await this.unreadTable(new TopicTables(tables))
       if (unread !== null) return `the connector has not read the rows of ${unread} yet`
-      if (Object.keys(progress).length > 0) return `an incremental snapshot is at ${lsnText(committed)}`
-      return committed >= end ? null : `the connector is at ${lsnText(committed)}`
+      if (Object.keys(progress).length > 0) return `an incremental snapshot is at ${formatLsn(committed)}`
+      return committed >= end ? null : `the connector is at ${formatLsn(committed)}`
     }
   }
 
   close(): Promise<void> {
-    return closed(this.sql)
+    return closeClient(this.sql)
   }
 
   /** A table that is new, or has replaced another one. The stream does not show it. */
@@ -97,7 +98,8 @@ export class PostgresVerifier implements SourceVerifier {
     const misplaced = (await publications.own?.misplaced(this.sql))?.find(({ wanted }) => wanted !== null)
     const published = await publishedTables(this.sql, publications)
     const replaced = published.find(
-      ({ id, path }) => this.isRead(path) && (topics.lacksRows(keyOf(path)) || topics.hasOther(keyOf(path), id)),
+      ({ id, path }) =>
+        this.isRead(path) && (topics.needsSnapshot(tableKey(path)) || topics.hasOther(tableKey(path), id)),
     )
     return (misplaced ?? replaced)?.path.join('.') ?? null
   }
@@ -111,7 +113,7 @@ export class PostgresVerifier implements SourceVerifier {
     const found = { isNew: false, since: 0 }
     if (config['publication.autocreate.mode'] === null)
       for (const name of [config['publication.name'], config['slot.name']]) {
-        if (!isOfSlot(await commentOf(this.sql, name), config['slot.name'])) continue
+        if (!belongsToSlot(await readComment(this.sql, name), config['slot.name'])) continue
         const own = new OwnPublications(name, config, this.includes)
         return { ...found, names: own.names, own }
       }
@@ -125,7 +127,7 @@ export class PostgresVerifier implements SourceVerifier {
     return {
       chunks,
       signal: context.signal,
-      source: (path) => info.at(momentOf(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
+      source: (path) => info.at(toCommitInfo(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
       among(table, keys) {
         const columns = table.key.map((column) => escapeIdentifier(column))
         const rows = keys.map((key) => `(${key.map((value) => escapeLiteral(value)).join()})`)

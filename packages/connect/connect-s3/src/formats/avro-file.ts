@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { crc32, deflateRawSync } from 'node:zlib'
-import { type AvroSchema, avroSchemaOf, type Data, type NullRule, type Schema, toAvro } from '@millrace/connect'
+import { getOrInsert } from '@millrace/base'
+import { type AvroSchema, toAvroSchema, type Data, type NullOptions, type Schema, toAvro } from '@millrace/connect'
 import { avroTypes } from '@millrace/registry'
 import avsc, { type Type } from 'avsc'
 import { snappyCompress } from 'hyparquet-writer/src/snappy.js'
@@ -34,17 +35,17 @@ interface Layout {
 /** Avro's object container files. The schema is in the file. */
 export function avroFormat(
   codec: (typeof AVRO_CODECS)[number],
-  rule: NullRule,
+  nullOptions: NullOptions,
   { storesNull }: { readonly storesNull: boolean },
 ): Format {
   const types = avroTypes(avsc, false)
   const layouts = new WeakMap<Schema, Layout>()
-  const layoutOf = (schema: Schema): Layout => {
-    const avro = avroSchemaOf({ ...schema, optional: storesNull })
+  const buildLayout = (schema: Schema): Layout => {
+    const avro = toAvroSchema({ ...schema, optional: storesNull })
     return {
       avro,
       type: types.parse(avro, types.newRegistry()),
-      convert: (value) => (value === null ? null : toAvro(schema, value, rule)),
+      convert: (value) => (value === null ? null : toAvro(schema, value, nullOptions)),
     }
   }
   return {
@@ -56,8 +57,7 @@ export function avroFormat(
         throw new Error(
           'AvroFormat needs records with a schema. Use a converter that has schemas, such as AvroConverter, or format.class=JsonFormat.',
         )
-      const layout = layouts.get(schema) ?? layoutOf(schema)
-      layouts.set(schema, layout)
+      const layout = getOrInsert(layouts, schema, () => buildLayout(schema))
       return new AvroEncoder(layout, codec)
     },
   }

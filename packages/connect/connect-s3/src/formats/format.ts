@@ -13,7 +13,7 @@ export interface Encoder {
   readonly heldBytes: number
   /** When `heldBytes` reaches this size, `encode` should be called. */
   readonly blockBytes: number
-  /** Whether the file has a place for the offsets of its records. Default: no. */
+  /** Whether the file can store the offsets of its records. Default: no. */
   readonly storesOffsets?: boolean
   /** Throws if the record does not fit. The returned function adds it, and must be called before the next record is prepared. */
   prepare(data: Data): () => void

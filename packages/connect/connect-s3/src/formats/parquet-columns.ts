@@ -1,37 +1,49 @@
-import { DATE, DECIMAL, decimalBytes, type NullRule, orDefault, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import {
+  DATE,
+  DECIMAL,
+  decimalBytes,
+  type NullOptions,
+  orDefault,
+  type Schema,
+  TIME,
+  TIMESTAMP,
+} from '@millrace/connect'
 import type { ConvertedType, FieldRepetitionType, ParquetType, SchemaElement } from 'hyparquet'
 
 /** Turns a value of a connector into the one for the library that writes Parquet. Throws if it does not fit the schema. */
 export type ToParquet = (value: unknown) => unknown
 
 /** Most Parquet readers do not support more digits. */
-const USUAL_PRECISION = 38
+const DEFAULT_PRECISION = 38
 
 /** The elements of Parquet's schema for a field, the field itself first. */
-export function elementsOf(name: string, schema: Schema): readonly SchemaElement[] {
+export function toSchemaElements(name: string, schema: Schema): readonly SchemaElement[] {
   const repetition_type: FieldRepetitionType = schema.optional === true ? 'OPTIONAL' : 'REQUIRED'
   const own = { name, repetition_type }
   switch (schema.type) {
     case 'struct': {
       const fields = schema.fields ?? []
       if (fields.length === 0) throw new Error(`Parquet cannot store the struct "${name}", which has no fields.`)
-      return [{ ...own, num_children: fields.length }, ...fields.flatMap((one) => elementsOf(one.name, one.schema))]
+      return [
+        { ...own, num_children: fields.length },
+        ...fields.flatMap((one) => toSchemaElements(one.name, one.schema)),
+      ]
     }
     case 'array':
       return [
         { ...own, num_children: 1, converted_type: 'LIST', logical_type: { type: 'LIST' } },
         { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
-        ...elementsOf('element', schema.values as Schema),
+        ...toSchemaElements('element', schema.values as Schema),
       ]
     case 'map':
       return [
         { ...own, num_children: 1, converted_type: 'MAP', logical_type: { type: 'MAP' } },
         { name: 'key_value', repetition_type: 'REPEATED', num_children: 2 },
-        ...elementsOf('key', { ...(schema.keys as Schema), optional: false }),
-        ...elementsOf('value', schema.values as Schema),
+        ...toSchemaElements('key', { ...(schema.keys as Schema), optional: false }),
+        ...toSchemaElements('value', schema.values as Schema),
       ]
     default:
-      return [{ ...own, ...leafOf(schema) }]
+      return [{ ...own, ...toLeafElement(schema) }]
   }
 }
 
@@ -55,48 +67,58 @@ const LOGICAL: Readonly<Record<string, Partial<SchemaElement>>> = {
   },
 }
 
-function leafOf(schema: Schema): Partial<SchemaElement> {
+function toLeafElement(schema: Schema): Partial<SchemaElement> {
   const { type, name = '' } = schema
   if (name === DECIMAL) {
-    const precision = precisionOf(schema)
+    const precision = decimalPrecision(schema)
     const type_length = Math.ceil((precision * Math.log2(10) + 1) / 8)
-    return { type: 'FIXED_LEN_BYTE_ARRAY', type_length, converted_type: 'DECIMAL', precision, scale: scaleOf(schema) }
+    return {
+      type: 'FIXED_LEN_BYTE_ARRAY',
+      type_length,
+      converted_type: 'DECIMAL',
+      precision,
+      scale: decimalScale(schema),
+    }
   }
   return { ...LEAVES[type], ...LOGICAL[name] }
 }
 
 /** Parquet has no negative scale. Numbers that end with zeros are written with them. */
-function scaleOf({ parameters }: Schema): number {
+function decimalScale({ parameters }: Schema): number {
   return Math.max(Number(parameters?.['scale'] ?? 0), 0)
 }
 
-function precisionOf(schema: Schema): number {
-  return Math.max(Number(schema.parameters?.['connect.decimal.precision'] ?? USUAL_PRECISION), scaleOf(schema), 1)
+function decimalPrecision(schema: Schema): number {
+  return Math.max(
+    Number(schema.parameters?.['connect.decimal.precision'] ?? DEFAULT_PRECISION),
+    decimalScale(schema),
+    1,
+  )
 }
 
-export function toParquet(schema: Schema, rule: NullRule): ToParquet {
-  const convert = valueOf(schema, rule)
+export function toParquet(schema: Schema, nullOptions: NullOptions): ToParquet {
+  const convert = valueConverter(schema, nullOptions)
   return (value) => {
-    const given = orDefault(schema, value, rule)
+    const given = orDefault(schema, value, nullOptions)
     if (given !== null) return convert(given)
     if (schema.optional !== true) throw new Error('null, but its schema is not optional')
     return null
   }
 }
 
-function valueOf(schema: Schema, rule: NullRule): ToParquet {
-  if (schema.name === DECIMAL) return decimalOf(schema)
+function valueConverter(schema: Schema, nullOptions: NullOptions): ToParquet {
+  if (schema.name === DECIMAL) return decimalConverter(schema)
   switch (schema.type) {
     case 'struct':
-      return structOf(schema, rule)
+      return structConverter(schema, nullOptions)
     case 'array': {
-      const item = toParquet(schema.values as Schema, rule)
-      return (value) => (Array.isArray(value) ? value.map(item) : misfit(value, 'array'))
+      const item = toParquet(schema.values as Schema, nullOptions)
+      return (value) => (Array.isArray(value) ? value.map(item) : mismatch(value, 'array'))
     }
     case 'map': {
       const [key, item] = [
-        toParquet({ ...(schema.keys as Schema), optional: false }, rule),
-        toParquet(schema.values as Schema, rule),
+        toParquet({ ...(schema.keys as Schema), optional: false }, nullOptions),
+        toParquet(schema.values as Schema, nullOptions),
       ]
       return (value) => {
         const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value as object)
@@ -108,10 +130,10 @@ function valueOf(schema: Schema, rule: NullRule): ToParquet {
   }
 }
 
-function structOf({ fields = [] }: Schema, rule: NullRule): ToParquet {
-  const parts = fields.map(({ name, schema }) => ({ name, convert: toParquet(schema, rule) }))
+function structConverter({ fields = [] }: Schema, nullOptions: NullOptions): ToParquet {
+  const parts = fields.map(({ name, schema }) => ({ name, convert: toParquet(schema, nullOptions) }))
   return (value) => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw misfit(value, 'struct')
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw mismatch(value, 'struct')
     const row: Record<string, unknown> = {}
     for (const { name, convert } of parts)
       try {
@@ -124,11 +146,11 @@ function structOf({ fields = [] }: Schema, rule: NullRule): ToParquet {
 }
 
 /** The library takes decimals as unscaled integers. */
-function decimalOf(schema: Schema): ToParquet {
-  const [scale, precision] = [scaleOf(schema), precisionOf(schema)]
+function decimalConverter(schema: Schema): ToParquet {
+  const [scale, precision] = [decimalScale(schema), decimalPrecision(schema)]
   const limit = 10n ** BigInt(precision)
   return (value) => {
-    if (typeof value !== 'string') throw misfit(value, 'decimal')
+    if (typeof value !== 'string') throw mismatch(value, 'decimal')
     const bytes = decimalBytes(value, scale)
     const unscaled = BigInt.asIntN(8 * bytes.length, BigInt(`0x${Buffer.from(bytes).toString('hex')}`))
     if (unscaled >= limit || unscaled <= -limit) throw new Error(`${value} has more than ${precision} digits`)
@@ -141,7 +163,7 @@ function integer(bits: number): ToParquet {
   return (value) =>
     Number.isInteger(value) && (value as number) >= -limit && (value as number) < limit
       ? value
-      : misfit(value, `int${bits}`)
+      : mismatch(value, `int${bits}`)
 }
 
 const SIMPLE: Readonly<Record<Exclude<Schema['type'], 'array' | 'map' | 'struct'>, ToParquet>> = {
@@ -150,16 +172,16 @@ const SIMPLE: Readonly<Record<Exclude<Schema['type'], 'array' | 'map' | 'struct'
   int32: integer(32),
   int64: (value) => {
     const long =
-      typeof value === 'bigint' || Number.isSafeInteger(value) ? BigInt(value as number) : misfit(value, 'int64')
-    return BigInt.asIntN(64, long) === long ? long : misfit(value, 'int64')
+      typeof value === 'bigint' || Number.isSafeInteger(value) ? BigInt(value as number) : mismatch(value, 'int64')
+    return BigInt.asIntN(64, long) === long ? long : mismatch(value, 'int64')
   },
-  float32: (value) => (typeof value === 'number' ? value : misfit(value, 'float32')),
-  float64: (value) => (typeof value === 'number' ? value : misfit(value, 'float64')),
-  boolean: (value) => (typeof value === 'boolean' ? value : misfit(value, 'boolean')),
-  string: (value) => (typeof value === 'string' ? value : misfit(value, 'string')),
-  bytes: (value) => (value instanceof Uint8Array ? value : misfit(value, 'bytes')),
+  float32: (value) => (typeof value === 'number' ? value : mismatch(value, 'float32')),
+  float64: (value) => (typeof value === 'number' ? value : mismatch(value, 'float64')),
+  boolean: (value) => (typeof value === 'boolean' ? value : mismatch(value, 'boolean')),
+  string: (value) => (typeof value === 'string' ? value : mismatch(value, 'string')),
+  bytes: (value) => (value instanceof Uint8Array ? value : mismatch(value, 'bytes')),
 }
 
-function misfit(value: unknown, type: string): never {
+function mismatch(value: unknown, type: string): never {
   throw new Error(`${String(value).slice(0, 100)} (${typeof value}) does not fit the type ${type} of its schema`)
 }

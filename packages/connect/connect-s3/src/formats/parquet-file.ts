@@ -1,10 +1,11 @@
 import { brotliCompressSync, constants, gzipSync, zstdCompressSync } from 'node:zlib'
-import { avroSchemaOf, type Data, type NullRule, type Schema } from '@millrace/connect'
+import { getOrInsert } from '@millrace/base'
+import { toAvroSchema, type Data, type NullOptions, type Schema } from '@millrace/connect'
 import type { CompressionCodec, SchemaElement } from 'hyparquet'
 import { ByteWriter, ParquetWriter } from 'hyparquet-writer'
 import { OFFSETS } from '../object-names.ts'
 import type { Encoder, Format } from './format.ts'
-import { elementsOf, type ToParquet, toParquet } from './parquet-columns.ts'
+import { toSchemaElements, type ToParquet, toParquet } from './parquet-columns.ts'
 
 /** Rows are written in groups, column by column. Larger groups are quicker to read and need more memory. */
 const GROUP_BYTES = 16 << 20
@@ -33,7 +34,7 @@ interface Layout {
   readonly avro: string
 }
 
-export function parquetFormat(codec: ParquetCodec, rule: NullRule): Format {
+export function parquetFormat(codec: ParquetCodec, nullOptions: NullOptions): Format {
   const layouts = new WeakMap<Schema, Layout>()
   return {
     extension: `${CODECS[codec].extension}.parquet`,
@@ -44,19 +45,18 @@ export function parquetFormat(codec: ParquetCodec, rule: NullRule): Format {
         throw new Error(
           'ParquetFormat needs records that are structs with a schema. Use a converter that has schemas, such as AvroConverter, or format.class=JsonFormat.',
         )
-      const layout = layouts.get(schema) ?? layoutOf(schema, rule)
-      layouts.set(schema, layout)
+      const layout = getOrInsert(layouts, schema, () => buildLayout(schema, nullOptions))
       return new ParquetEncoder(layout, CODECS[codec].codec)
     },
   }
 }
 
-function layoutOf(schema: Schema, rule: NullRule): Layout {
+function buildLayout(schema: Schema, nullOptions: NullOptions): Layout {
   return {
-    elements: elementsOf('schema', { ...schema, optional: false }),
+    elements: toSchemaElements('schema', { ...schema, optional: false }),
     columns: (schema.fields ?? []).map(({ name }) => name),
-    row: toParquet({ ...schema, optional: false }, rule),
-    avro: JSON.stringify(avroSchemaOf({ ...schema, optional: false }, { keepsNames: true })),
+    row: toParquet({ ...schema, optional: false }, nullOptions),
+    avro: JSON.stringify(toAvroSchema({ ...schema, optional: false }, { keepsNames: true })),
   }
 }
 
@@ -69,19 +69,19 @@ class ParquetEncoder implements Encoder {
   private readonly layout: Layout
   private readonly bytes = new ByteWriter()
   private readonly writer: ParquetWriter
-  private readonly notes: { readonly key: string; readonly value: string }[]
+  private readonly metadata: { readonly key: string; readonly value: string }[]
   private rows: Row[] = []
 
   constructor(layout: Layout, codec: CompressionCodec) {
     this.layout = layout
-    this.notes = [{ key: 'parquet.avro.schema', value: layout.avro }]
+    this.metadata = [{ key: 'parquet.avro.schema', value: layout.avro }]
     this.writer = new ParquetWriter({
       writer: this.bytes,
       schema: [...layout.elements],
       codec,
       compressors: COMPRESSORS,
       createdBy: 'millrace',
-      kvMetadata: this.notes,
+      kvMetadata: this.metadata,
     })
   }
 
@@ -89,7 +89,7 @@ class ParquetEncoder implements Encoder {
     const row = this.layout.row(value) as Row
     return () => {
       this.rows.push(row)
-      this.heldBytes += memoryOf(row)
+      this.heldBytes += estimateSize(row)
     }
   }
 
@@ -100,18 +100,18 @@ class ParquetEncoder implements Encoder {
     void this.writer.write({ columnData, rowGroupSize: rows.length })
     this.rows = []
     this.heldBytes = 0
-    return this.taken()
+    return this.takeOutput()
   }
 
   end(offsets: string | null): readonly Uint8Array[] {
     const last = this.encode()
-    if (offsets !== null) this.notes.push({ key: OFFSETS, value: offsets })
+    if (offsets !== null) this.metadata.push({ key: OFFSETS, value: offsets })
     void this.writer.finish()
-    return [...last, ...this.taken()]
+    return [...last, ...this.takeOutput()]
   }
 
   /** What was written. The writer reuses its buffer, and knows its position in the file. */
-  private taken(): readonly Uint8Array[] {
+  private takeOutput(): readonly Uint8Array[] {
     const bytes = this.bytes.getBytes().slice()
     this.bytes.index = 0
     return [bytes]
@@ -119,11 +119,11 @@ class ParquetEncoder implements Encoder {
 }
 
 /** The approximate memory that a value needs. */
-function memoryOf(value: unknown): number {
+function estimateSize(value: unknown): number {
   if (typeof value === 'string') return 16 + value.length
   if (typeof value !== 'object' || value === null) return 8
   if (value instanceof Uint8Array) return 64 + value.length
   let bytes = 24
-  for (const name in value) bytes += 8 + memoryOf((value as Row)[name])
+  for (const name in value) bytes += 8 + estimateSize((value as Row)[name])
   return bytes
 }

@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib'
-import { type Data, encodeValue, type ValueRules } from '@millrace/connect'
+import { type Data, encodeValue, type ValueOptions } from '@millrace/connect'
 import type { Encoder, Format } from './format.ts'
 
 export interface TextOptions {
@@ -12,9 +12,9 @@ const PLAIN_BLOCK_BYTES = 64 << 10
 const GZIP_BLOCK_BYTES = 1 << 20
 
 /** A line of JSON for each record. */
-export function jsonFormat(options: TextOptions & Partial<ValueRules>): Format {
+export function jsonFormat(options: TextOptions & Partial<ValueOptions>): Format {
   const { numericDecimals = false, nullIsDefault = false } = options
-  const rules: ValueRules = { numericDecimals, nullIsDefault }
+  const rules: ValueOptions = { numericDecimals, nullIsDefault }
   const text = ({ schema, value }: Data): string =>
     value === null ? 'null\n' : `${encodeValue(schema, value, rules)}\n`
   const extension = `.json${gzipExtension(options)}`
@@ -33,7 +33,7 @@ function gzipExtension({ gzipLevel }: TextOptions): string {
 }
 
 /** Files of several compressed blocks are valid for gzip, as if they had been joined by `cat`. */
-function compressed(block: Buffer, { gzipLevel }: TextOptions): Buffer {
+function compress(block: Buffer, { gzipLevel }: TextOptions): Buffer {
   return gzipLevel === null ? block : gzipSync(block, { level: gzipLevel })
 }
 
@@ -66,7 +66,7 @@ class JsonEncoder implements Encoder {
     if (this.held === '') return []
     const block = Buffer.from(this.held)
     this.held = ''
-    return [compressed(block, this.options)]
+    return [compress(block, this.options)]
   }
 
   end(): readonly Uint8Array[] {
@@ -104,7 +104,7 @@ class BytesEncoder implements Encoder {
     const block = Buffer.concat(this.held)
     this.held = []
     this.heldBytes = 0
-    return [compressed(block, this.options)]
+    return [compress(block, this.options)]
   }
 
   end(): readonly Uint8Array[] {

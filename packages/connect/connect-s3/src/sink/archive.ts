@@ -1,7 +1,7 @@
 import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
 import type { Logger, SinkRecord } from '@millrace/connect'
-import { isRetriable, isUnauthenticated, isUnsupported, reasonOf, type S3Error } from '@millrace/s3'
-import { markOf, nameIn, nameStart, TOPIC_ID } from '../object-names.ts'
+import { isRetriable, isUnauthenticated, isUnsupported, describeError, type S3Error } from '@millrace/s3'
+import { topicIdMark, parseObjectName, namePrefix, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
 /** The objects of a topic, which may have the directory of an earlier one with its name. */
@@ -12,7 +12,7 @@ export interface Archive {
 }
 
 /** Where to look for an archive. */
-export interface ArchivePlace {
+export interface ArchiveDeps {
   readonly client: S3Client
   readonly config: SinkConfig
   readonly log: Logger
@@ -25,17 +25,17 @@ export interface ArchivePlace {
 export async function findArchive(
   topicId: string,
   { record, directory }: { readonly record: SinkRecord; readonly directory: string },
-  place: ArchivePlace,
+  deps: ArchiveDeps,
 ): Promise<Archive> {
   try {
-    return { topicId, mark: await findMark(topicId, { record, directory }, place) }
+    return { topicId, mark: await findMark(topicId, { record, directory }, deps) }
   } catch (error) {
     if (isRetriable(error))
-      throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`), { retriable: true })
+      throw Object.assign(new Error(`S3 cannot be reached: ${describeError(error)}`), { retriable: true })
     if (!isDeniedOrUnsupported(error as S3Error))
-      throw new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
+      throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
     const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a recreated topic'
-    place.log.warn({ topic: record.source.topic, error, fix }, 'cannot check for objects of an earlier topic')
+    deps.log.warn({ topic: record.source.topic, error, fix }, 'cannot check for objects of an earlier topic')
     return { topicId, mark: '' }
   }
 }
@@ -48,19 +48,19 @@ function isDeniedOrUnsupported(error: S3Error): boolean {
 async function findMark(
   topicId: string,
   { record, directory }: { readonly record: SinkRecord; readonly directory: string },
-  { client, config }: ArchivePlace,
+  { client, config }: ArchiveDeps,
 ): Promise<string> {
   const { 's3.bucket.name': Bucket, 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
   const { source, topic, offset } = record
-  const own = markOf(topicId)
+  const own = topicIdMark(topicId)
   const inTopic = (root === '' ? '' : root + slash) + topic + slash
   // With time-based partitioning, the first directories of the topic have its oldest objects.
-  for (const Prefix of [inTopic + directory + slash + nameStart(source, plus), inTopic]) {
+  for (const Prefix of [inTopic + directory + slash + namePrefix(source, plus), inTopic]) {
     let found: readonly { readonly Key: string; readonly mark: string }[] = []
     // The objects of other partitions can fill many pages before the first one of this partition.
     for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket, Prefix })) {
       found = Contents.flatMap(({ Key = '' }) => {
-        const name = nameIn(Key, config)
+        const name = parseObjectName(Key, config)
         return name?.topic === source.topic && name.partition === source.partition ? [{ Key, ...name }] : []
       })
       if (found.length > 0) break

@@ -18,7 +18,7 @@ export interface ObjectSettings {
   readonly creation: Readonly<Record<string, string>>
 }
 
-export interface ObjectParts {
+export interface ObjectDeps {
   readonly key: string
   readonly encoder: Encoder
   readonly uploads: Uploads
@@ -34,8 +34,8 @@ const MAX_METADATA = 1_500
 
 /** An object while it is written. It is not visible before `finish`. */
 export class ObjectWriter {
-  private readonly parts: ObjectParts
-  private readonly place: { readonly Bucket: string; readonly Key: string }
+  private readonly deps: ObjectDeps
+  private readonly location: { readonly Bucket: string; readonly Key: string }
   private records = 0
   private firstOffset = -1
   private lastOffset = -1
@@ -49,14 +49,14 @@ export class ObjectWriter {
   /** The size of all parts but the last one: some services, such as Cloudflare R2, complete no other uploads. Null before the first part. */
   private partBytes: number | null = null
 
-  constructor(parts: ObjectParts) {
-    this.parts = parts
-    this.place = { Bucket: parts.settings.bucket, Key: parts.key }
+  constructor(deps: ObjectDeps) {
+    this.deps = deps
+    this.location = { Bucket: deps.settings.bucket, Key: deps.key }
   }
 
   /** The memory that it needs, without what is being sent. */
   get bytes(): number {
-    return this.parts.encoder.heldBytes + this.chunkBytes
+    return this.deps.encoder.heldBytes + this.chunkBytes
   }
 
   /** An object cannot have more parts than those that the rest of it may need. */
@@ -66,35 +66,35 @@ export class ObjectWriter {
 
   /** Throws if the record does not fit the format. The returned function adds it. */
   prepare(data: Data): (offset: number) => void {
-    const add = this.parts.encoder.prepare(data)
+    const add = this.deps.encoder.prepare(data)
     return (offset) => this.add(add, offset)
   }
 
   /** Reduces its memory use. Returns false if that is not possible. */
   shrink(): boolean {
     const before = this.bytes
-    this.take(() => this.parts.encoder.encode())
+    this.take(() => this.deps.encoder.encode())
     this.sendParts(this.partBytes ?? MIN_PART_BYTES)
     return this.bytes < before
   }
 
-  /** Sends the rest. `mayAppear` resolves when the object may become visible. */
-  async finish(mayAppear: Promise<void> | null): Promise<void> {
-    const { uploads, signals, settings, encoder } = this.parts
+  /** Sends the rest. `untilPublishable` resolves when the object may become visible. */
+  async finish(untilPublishable: Promise<void> | null): Promise<void> {
+    const { uploads, signals, settings, encoder } = this.deps
     const offsets = this.offsetsText()
     this.take(() => encoder.end(offsets))
     if (this.upload === null) {
-      await mayAppear
+      await untilPublishable
       this.addHead()
-      const Body = this.joined(this.chunkBytes)
+      const Body = this.takeBytes(this.chunkBytes)
       const isInMetadata = encoder.storesOffsets !== true && (offsets?.length ?? 0) <= MAX_METADATA
-      const put = new PutObjectCommand({ ...this.place, ...this.creation(isInMetadata ? offsets : null), Body })
+      const put = new PutObjectCommand({ ...this.location, ...this.createParams(isInMetadata ? offsets : null), Body })
       await uploads.send(Body.length, (client, signal) => client.send(put, signal), signals)
     } else {
       this.sendParts(this.partBytes ?? settings.partBytes)
       if (this.chunkBytes > 0) this.sendPart(this.chunkBytes)
       const [upload, sent] = await Promise.all([this.upload, Promise.all(this.sent)])
-      await mayAppear
+      await untilPublishable
       await uploads.send(0, (_, signal) => upload.complete(sent, signal), signals)
     }
     this.upload = null
@@ -102,8 +102,8 @@ export class ObjectWriter {
   }
 
   /** Discards the object. It does not appear in the bucket if it is not complete. */
-  async abandon(): Promise<void> {
-    const { uploads, signals } = this.parts
+  async abort(): Promise<void> {
+    const { uploads, signals } = this.deps
     uploads.heldBytes -= this.bytes
     this.chunks = []
     const upload = await this.upload?.catch(() => undefined)
@@ -112,8 +112,8 @@ export class ObjectWriter {
   }
 
   private add(add: () => void, offset: number): void {
-    const { encoder, settings } = this.parts
-    this.counted(add)
+    const { encoder, settings } = this.deps
+    this.trackMemory(add)
     if (this.records === 0) this.firstOffset = offset
     this.offsets ??= new RecordOffsets(offset)
     this.offsets.add(offset)
@@ -133,7 +133,7 @@ export class ObjectWriter {
   }
 
   private take(encoded: () => readonly Uint8Array[]): void {
-    this.counted(() => {
+    this.trackMemory(() => {
       for (const chunk of encoded()) {
         this.chunks.push(chunk)
         this.chunkBytes += chunk.length
@@ -142,31 +142,31 @@ export class ObjectWriter {
   }
 
   /** Reports to the task how much memory a step has used or freed. */
-  private counted(step: () => void): void {
+  private trackMemory(step: () => void): void {
     const before = this.bytes
     step()
-    this.parts.uploads.heldBytes += this.bytes - before
+    this.deps.uploads.heldBytes += this.bytes - before
   }
 
   /** Null if they are consecutive, or if that does not matter. */
   private offsetsText(): string | null {
     const { offsets } = this
-    return offsets === null || offsets.isWhole || !this.parts.isBesideOthers() ? null : String(offsets)
+    return offsets === null || offsets.isContiguous || !this.deps.isBesideOthers() ? null : String(offsets)
   }
 
   private addHead(): void {
     if (this.hasHead) return
     this.hasHead = true
-    this.counted(() => {
-      const head = this.parts.encoder.head?.(this.offsetsText()) ?? []
+    this.trackMemory(() => {
+      const head = this.deps.encoder.head?.(this.offsetsText()) ?? []
       this.chunks.unshift(...head)
       for (const { length } of head) this.chunkBytes += length
     })
   }
 
   /** The parameters of the request that creates the object. */
-  private creation(offsets: string | null) {
-    const { settings, topicId } = this.parts
+  private createParams(offsets: string | null) {
+    const { settings, topicId } = this.deps
     return { ...settings.creation, Metadata: { [TOPIC_ID]: topicId, ...(offsets !== null && { [OFFSETS]: offsets }) } }
   }
 
@@ -176,8 +176,8 @@ export class ObjectWriter {
     // An error surfaces in the parts, which wait for it.
     upload.catch(() => undefined)
     this.upload = upload
-    const { uploads, signals } = this.parts
-    const [PartNumber, Body] = [this.sent.length + 1, this.joined(bytes)]
+    const { uploads, signals } = this.deps
+    const [PartNumber, Body] = [this.sent.length + 1, this.takeBytes(bytes)]
     const sending = uploads.send(bytes, async (_, signal) => (await upload).sendPart(PartNumber, Body, signal), signals)
     // `finish` waits for it. Until then `Uploads` knows of an error.
     sending.catch(() => undefined)
@@ -185,24 +185,24 @@ export class ObjectWriter {
   }
 
   private begin(): Promise<MultipartUpload> {
-    const { uploads, signals } = this.parts
-    const object = { ...this.place, ...this.creation(null) }
+    const { uploads, signals } = this.deps
+    const object = { ...this.location, ...this.createParams(null) }
     return uploads.send(0, (client, signal) => MultipartUpload.begin(client, object, signal), signals)
   }
 
   private async tag(): Promise<void> {
-    const { uploads, signals } = this.parts
+    const { uploads, signals } = this.deps
     const { firstOffset: startOffset, lastOffset: endOffset, records: recordCount } = this
     const TagSet = Object.entries({ startOffset, endOffset, recordCount }).map(([Key, value]) => ({
       Key,
       Value: String(value),
     }))
-    const tag = new PutObjectTaggingCommand({ ...this.place, Tagging: { TagSet } })
+    const tag = new PutObjectTaggingCommand({ ...this.location, Tagging: { TagSet } })
     await uploads.send(0, (client, signal) => client.send(tag, signal), signals)
   }
 
   /** Takes the next bytes out of the chunks. */
-  private joined(bytes: number): Buffer {
+  private takeBytes(bytes: number): Buffer {
     const taken: Uint8Array[] = []
     let missing = bytes
     while (missing > 0) {
@@ -212,7 +212,7 @@ export class ObjectWriter {
       missing -= Math.min(missing, chunk.length)
     }
     this.chunkBytes -= bytes
-    this.parts.uploads.heldBytes -= bytes
+    this.deps.uploads.heldBytes -= bytes
     return Buffer.concat(taken)
   }
 }

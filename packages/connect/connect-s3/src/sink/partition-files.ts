@@ -6,17 +6,17 @@ import type { SinkConfig } from './sink-config.ts'
 import { ObjectWriter, type ObjectSettings } from './object-writer.ts'
 import type { Directory, Partitioner, TimestampExtractor } from './partitioner.ts'
 import { RecordObjects, type WrittenPart } from './record-objects.ts'
-import type { PartBeside } from './record-parts.ts'
+import type { SidecarPart } from './record-parts.ts'
 import type { Progress, Rotation } from './rotation.ts'
-import { fits, type KnownSchemas, projected } from './schema-choice.ts'
+import { canProject, type KnownSchemas, project } from './schema-projection.ts'
 import type { AbortSignals, Uploads } from './uploads.ts'
 
 /** What all partitions of a task share. */
-export interface FilesParts {
+export interface FilesDeps {
   readonly config: SinkConfig
   readonly format: Format
   /** What else of the records is stored. */
-  readonly beside: readonly PartBeside[]
+  readonly beside: readonly SidecarPart[]
   readonly partitioner: Partitioner
   readonly timeOf: TimestampExtractor
   readonly rotation: Rotation
@@ -39,7 +39,7 @@ interface Generation extends Progress {
   readonly newest: Map<string, Schema | null>
 }
 
-interface Ended {
+interface Rotated {
   /** The offset after its last record. */
   readonly end: number
   isStored: boolean
@@ -59,22 +59,22 @@ export class PartitionFiles {
   /** Null until the first record that can be stored. */
   archive: Archive | null = null
   private readonly source: TopicPartition
-  private readonly parts: FilesParts
+  private readonly deps: FilesDeps
   private readonly signals: AbortSignals
   private readonly retries = new AbortController()
   private readonly requests = new AbortController()
   private open: Generation | null = null
-  private ended: Ended[] = []
+  private ended: Rotated[] = []
   private storedUpTo = 0
   private committedUpTo = 0
   /** The offset after the last rotated objects. */
   private lastEnd = 0
   private waiting: (PromiseWithResolvers<void> & { readonly offset: number })[] = []
 
-  constructor(source: TopicPartition, parts: FilesParts, ending: AbortSignal) {
+  constructor(source: TopicPartition, deps: FilesDeps, stopSignal: AbortSignal) {
     this.source = source
-    this.parts = parts
-    this.signals = { retries: AbortSignal.any([ending, this.retries.signal]), requests: this.requests.signal }
+    this.deps = deps
+    this.signals = { retries: AbortSignal.any([stopSignal, this.retries.signal]), requests: this.requests.signal }
   }
 
   /** Everything before this offset is in complete objects. */
@@ -85,7 +85,7 @@ export class PartitionFiles {
   }
 
   get openObjects(): readonly ObjectWriter[] {
-    return this.open === null ? [] : objectsOf(this.open).flatMap(({ writers }) => writers)
+    return this.open === null ? [] : allObjects(this.open).flatMap(({ writers }) => writers)
   }
 
   /** Whether the next objects to be rotated can appear immediately. */
@@ -94,15 +94,15 @@ export class PartitionFiles {
   }
 
   /** The directory of a record, below that of its topic. Throws if the record lacks what determines it. */
-  directoryOf(record: SinkRecord, timeMs = this.parts.timeOf(record)): Directory {
-    return this.isKeyOnly(record) ? this.tombstones : this.parts.partitioner(record, timeMs)
+  chooseDirectory(record: SinkRecord, timeMs = this.deps.timeOf(record)): Directory {
+    return this.isKeyOnly(record) ? this.tombstones : this.deps.partitioner(record, timeMs)
   }
 
   /** Throws, and takes nothing, if the record cannot be stored. */
   add(record: SinkRecord): void {
-    const { timeOf, rotation } = this.parts
+    const { timeOf, rotation } = this.deps
     const timeMs = timeOf(record)
-    const directory = this.directoryOf(record, timeMs)
+    const directory = this.chooseDirectory(record, timeMs)
     const dirMs = directory.fromMs ?? -Infinity
     if (this.open !== null && rotation.rotatesBefore(this.open, timeMs, dirMs)) this.end()
     const open = this.open ?? generation(this.next, timeMs, dirMs)
@@ -114,8 +114,8 @@ export class PartitionFiles {
   }
 
   /** Rotates the objects if they are due although there are no records. */
-  endIfDue(nowMs: number): void {
-    const isDue = this.open !== null && this.parts.rotation.isDue(this.open, nowMs)
+  rotateIfDue(nowMs: number): void {
+    const isDue = this.open !== null && this.deps.rotation.isDue(this.open, nowMs)
     if (isDue || this.openObjects.some(({ isFull }) => isFull)) this.end()
   }
 
@@ -124,13 +124,13 @@ export class PartitionFiles {
     const { open, next } = this
     if (open === null) return
     this.open = null
-    const finished = finish(objectsOf(open), this.committed(this.lastEnd))
-    const ended: Ended = {
+    const finished = finish(allObjects(open), this.committed(this.lastEnd))
+    const ended: Rotated = {
       end: next,
       isStored: false,
       finished: finished.then(() => {
         ended.isStored = true
-        this.parts.stored()
+        this.deps.stored()
       }),
     }
     // `Uploads` tracks non-retriable errors.
@@ -167,7 +167,7 @@ export class PartitionFiles {
   }
 
   /** Stores nothing more: another task may have the partition already. */
-  async abandon(): Promise<void> {
+  async abort(): Promise<void> {
     this.requests.abort()
     this.giveUp()
     await this.forget()
@@ -183,20 +183,20 @@ export class PartitionFiles {
     const objects = this.openObjects
     this.next = this.open?.from ?? this.next
     this.open = null
-    await Promise.allSettled(objects.map((one) => one.abandon()))
+    await Promise.allSettled(objects.map((one) => one.abort()))
   }
 
   private isKeyOnly(record: SinkRecord): boolean {
-    return isTombstone(record) && this.parts.config['behavior.on.null.values'] !== 'keep'
+    return isTombstone(record) && this.deps.config['behavior.on.null.values'] !== 'keep'
   }
 
   /** The directory of the tombstones that are in no file of values. */
   private get tombstones(): Directory {
-    return { path: this.parts.config['tombstone.encoded.partition'] }
+    return { path: this.deps.config['tombstone.encoded.partition'] }
   }
 
   private store(open: Generation, { path }: Directory, record: SinkRecord): void {
-    const parts = this.partsOf(open, path, record)
+    const parts = this.splitRecord(open, path, record)
     const objects = open.directories.get(path) ?? []
     const known = objects.find((one) => one.takes(parts))
     const own = known ?? this.begin(open, path, { parts, record })
@@ -206,28 +206,28 @@ export class PartitionFiles {
     open.records++
   }
 
-  private partsOf(open: Generation, path: string, record: SinkRecord): readonly WrittenPart[] {
-    const { format, beside, schemas } = this.parts
+  private splitRecord(open: Generation, path: string, record: SinkRecord): readonly WrittenPart[] {
+    const { format, beside, schemas } = this.deps
     const parts = beside.map((part) => {
       const { schema: given, value } = part.dataOf(record)
       const schema = given === null ? null : schemas.find(given)
       return { ...part, data: { schema, value }, schema: part.format.hasSchema ? schema : null }
     })
     if (this.isKeyOnly(record)) return parts
-    const data = this.inSchemaOf(open, path, record)
+    const data = this.projectValue(open, path, record)
     return [{ suffix: '', format, data, schema: data.schema }, ...parts]
   }
 
   /** The value with the schema by which it is written. */
-  private inSchemaOf(open: Generation, path: string, record: SinkRecord): Data {
+  private projectValue(open: Generation, path: string, record: SinkRecord): Data {
     const { schema: given, value } = record.value
-    const schema = given && this.parts.schemas.find(given)
+    const schema = given && this.deps.schemas.find(given)
     const newest = open.newest.get(path) ?? null
     // A tombstone joins the object of the record before it, because the order across objects can be lost.
-    if (isTombstone(record)) return storedNull(this.parts.format, open.newest.has(path) ? newest : schema)
-    if (schema === null || newest === null || !fits(schema, newest, this.parts.config['schema.compatibility']))
+    if (isTombstone(record)) return storedNull(this.deps.format, open.newest.has(path) ? newest : schema)
+    if (schema === null || newest === null || !canProject(schema, newest, this.deps.config['schema.compatibility']))
       return { schema, value }
-    return { schema: newest, value: projected({ schema, value }, newest) }
+    return { schema: newest, value: project({ schema, value }, newest) }
   }
 
   /** Objects that begin with this record. */
@@ -236,7 +236,7 @@ export class PartitionFiles {
     path: string,
     { parts, record: { topic, offset } }: { readonly parts: readonly WrittenPart[]; readonly record: SinkRecord },
   ): RecordObjects {
-    const { config, uploads, objects: settings } = this.parts
+    const { config, uploads, objects: settings } = this.deps
     const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
     // The topic of the file is the one that was read: transformations may route several topics to one directory.
     const { topicId, mark } = this.archive ?? { topicId: '', mark: '' }
@@ -247,7 +247,7 @@ export class PartitionFiles {
     const writers = parts.map(({ suffix, format, data }) => {
       const key = directory + slash + name + suffix + format.extension
       const encoder = format.encoder(data.schema)
-      const isBesideOthers = (): boolean => suffix === '' && objectsOf(open).length > 1
+      const isBesideOthers = (): boolean => suffix === '' && allObjects(open).length > 1
       return new ObjectWriter({ ...common, key, encoder, isBesideOthers })
     })
     return new RecordObjects(parts, writers)
@@ -264,11 +264,11 @@ export class PartitionFiles {
   }
 }
 
-async function finish(objects: readonly RecordObjects[], mayAppear: Promise<void> | null): Promise<void> {
-  const results = await Promise.allSettled(objects.map((one) => one.finish(mayAppear)))
+async function finish(objects: readonly RecordObjects[], untilPublishable: Promise<void> | null): Promise<void> {
+  const results = await Promise.allSettled(objects.map((one) => one.finish(untilPublishable)))
   const failed = results.find((one) => one.status === 'rejected')
   if (failed === undefined) return
-  await Promise.allSettled(objects.map((one) => one.abandon()))
+  await Promise.allSettled(objects.map((one) => one.abort()))
   throw failed.reason
 }
 
@@ -279,6 +279,6 @@ function generation(from: number, firstMs: number, latestDirMs: number): Generat
   return { from, records: 0, begunMs: Date.now(), firstMs, latestDirMs, directories: new Map(), newest: new Map() }
 }
 
-function objectsOf({ directories }: Generation): readonly RecordObjects[] {
+function allObjects({ directories }: Generation): readonly RecordObjects[] {
   return [...directories.values()].flat()
 }

@@ -1,5 +1,5 @@
-import { type ConfigProblem, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
-import type { SinkConfig } from './sink-config.ts'
+import { type Schema, type SinkRecord, timeOf } from '@millrace/connect'
+import { type SinkConfig, SettingError } from './sink-config.ts'
 import { pathFormat, zoneOffset } from './path-format.ts'
 
 /** The directory of a record, below that of its topic. */
@@ -17,20 +17,20 @@ const DAY_MS = 24 * HOUR_MS
 const MAX_KNOWN = 10_000
 
 /** Throws an error with the key of the invalid setting. */
-export function partitionerOf(config: SinkConfig): Partitioner {
+export function createPartitioner(config: SinkConfig): Partitioner {
   const name = config['partitioner.class'].split('.').at(-1) ?? ''
   const delimiter = config['directory.delim']
   switch (name) {
     case 'DefaultPartitioner':
-      return byNumber()
+      return defaultPartitioner()
     case 'FieldPartitioner':
-      return byFields(config, delimiter)
+      return fieldPartitioner(config, delimiter)
     case 'TimeBasedPartitioner':
-      return byTime(config, config['path.format'], config['partition.duration.ms'])
+      return timePartitioner(config, config['path.format'], config['partition.duration.ms'])
     case 'DailyPartitioner':
-      return byTime(config, ["'year'=YYYY", "'month'=MM", "'day'=dd"].join(delimiter), DAY_MS)
+      return timePartitioner(config, ["'year'=YYYY", "'month'=MM", "'day'=dd"].join(delimiter), DAY_MS)
     case 'HourlyPartitioner':
-      return byTime(config, ["'year'=YYYY", "'month'=MM", "'day'=dd", "'hour'=HH"].join(delimiter), HOUR_MS)
+      return timePartitioner(config, ["'year'=YYYY", "'month'=MM", "'day'=dd", "'hour'=HH"].join(delimiter), HOUR_MS)
     default:
       throw new SettingError(
         'partitioner.class',
@@ -39,22 +39,12 @@ export function partitionerOf(config: SinkConfig): Partitioner {
   }
 }
 
-/** An invalid setting, as `validate` reports it. */
-export class SettingError extends Error implements ConfigProblem {
-  readonly key: string
-
-  constructor(key: string, message: string) {
-    super(message)
-    this.key = key
-  }
-}
-
-function byNumber(): Partitioner {
+function defaultPartitioner(): Partitioner {
   const directories: Directory[] = []
   return ({ partition }) => (directories[partition] ??= { path: `partition=${partition}` })
 }
 
-function byFields(config: SinkConfig, delimiter: string): Partitioner {
+function fieldPartitioner(config: SinkConfig, delimiter: string): Partitioner {
   const fields = config['partition.field.name']
   if (fields.length === 0)
     throw new SettingError(
@@ -68,7 +58,7 @@ function byFields(config: SinkConfig, delimiter: string): Partitioner {
 }
 
 function directoryName(name: string, record: unknown): string {
-  const value = fieldOf(record, name)
+  const value = readField(record, name)
   if (
     typeof value === 'string' ||
     typeof value === 'boolean' ||
@@ -82,21 +72,21 @@ function directoryName(name: string, record: unknown): string {
 }
 
 /** A field, or a nested field in dot notation. */
-function fieldOf(record: unknown, name: string): unknown {
+function readField(record: unknown, name: string): unknown {
   const of = (value: unknown, part: string): unknown =>
     value instanceof Map ? value.get(part) : (value as Record<string, unknown> | null | undefined)?.[part]
   return of(record, name) ?? name.split('.').reduce(of, record)
 }
 
 /** The schema of a field, which is found as its value is. */
-function schemaOf(record: Schema | null, name: string): Schema | undefined {
+function fieldSchema(record: Schema | null, name: string): Schema | undefined {
   const of = (schema: Schema | undefined, part: string): Schema | undefined =>
     schema?.fields?.find((one) => one.name === part)?.schema ?? schema?.values
   const whole = record?.fields?.find((one) => one.name === name)?.schema
   return whole ?? name.split('.').reduce(of, record ?? undefined)
 }
 
-function byTime(config: SinkConfig, pattern: string | null, durationMs: number): Partitioner {
+function timePartitioner(config: SinkConfig, pattern: string | null, durationMs: number): Partitioner {
   if (pattern === null)
     throw new SettingError(
       'path.format',
@@ -107,7 +97,7 @@ function byTime(config: SinkConfig, pattern: string | null, durationMs: number):
       'partition.duration.ms',
       'TimeBasedPartitioner needs partition.duration.ms, the time span of a directory.',
     )
-  const [format, offset] = [formatOf(pattern, config.locale), offsetOf(config.timezone)]
+  const [format, offset] = [parsePathFormat(pattern, config.locale), parseTimezone(config.timezone)]
   const directories = new Map<number, Directory>()
   return (_record, timeMs) => {
     const fromMs = Math.floor((timeMs + offset(timeMs)) / durationMs) * durationMs
@@ -118,7 +108,7 @@ function byTime(config: SinkConfig, pattern: string | null, durationMs: number):
   }
 }
 
-function formatOf(pattern: string, locale: string): ReturnType<typeof pathFormat> {
+function parsePathFormat(pattern: string, locale: string): ReturnType<typeof pathFormat> {
   try {
     // Java also writes en_US.
     const format = pathFormat(pattern, locale.replaceAll('_', '-'))
@@ -133,7 +123,7 @@ function formatOf(pattern: string, locale: string): ReturnType<typeof pathFormat
   }
 }
 
-export function offsetOf(timezone: string): (utcMs: number) => number {
+export function parseTimezone(timezone: string): (utcMs: number) => number {
   try {
     return zoneOffset(timezone)
   } catch {
@@ -152,7 +142,7 @@ export function timestampExtractor(config: SinkConfig): TimestampExtractor {
     .toLowerCase()
   if (name === 'wallclock') return () => Date.now()
   if (name === 'record') return ({ timestamp }) => timestamp
-  if (name === 'recordfield') return byField(config['timestamp.field'])
+  if (name === 'recordfield') return fieldExtractor(config['timestamp.field'])
   throw new SettingError(
     'timestamp.extractor',
     `There is no timestamp.extractor ${config['timestamp.extractor']}. Choose Wallclock, Record or RecordField.`,
@@ -160,20 +150,20 @@ export function timestampExtractor(config: SinkConfig): TimestampExtractor {
 }
 
 /** Text without a zone is in UTC, wherever the worker runs. */
-function utcOf(text: string): number {
+function parseUtc(text: string): number {
   const isLocal = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?$/.test(text)
   return Date.parse(isLocal ? `${text.replace(' ', 'T')}Z` : text)
 }
 
-function byField(field: string): TimestampExtractor {
+function fieldExtractor(field: string): TimestampExtractor {
   return ({ value: { schema, value }, timestamp }) => {
     // A record without a value has no fields.
     if (value === null || value === undefined) return timestamp
-    const found = fieldOf(value, field)
+    const found = readField(value, field)
     const ms =
       typeof found === 'string'
-        ? utcOf(found)
-        : (timeOf(schemaOf(schema, field), found) ?? Math.floor(Number(found ?? Number.NaN)))
+        ? parseUtc(found)
+        : (timeOf(fieldSchema(schema, field), found) ?? Math.floor(Number(found ?? Number.NaN)))
     if (Number.isFinite(ms)) return ms
     throw new Error(
       `The field "${field}" of timestamp.field must be a timestamp, as a string such as 2024-05-01T12:00:00Z or in milliseconds, but it is ${found === undefined ? 'missing' : JSON.stringify(found)}.`,

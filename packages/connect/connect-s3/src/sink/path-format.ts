@@ -1,7 +1,7 @@
 /** Formats times with a Joda-Time pattern, such as `'year'=YYYY/'month'=MM`. */
 export type PathFormat = (localMs: number) => string
 
-interface Part {
+interface Token {
   readonly letter: string | null
   readonly text: string
 }
@@ -22,8 +22,8 @@ const FIELDS: Readonly<Record<string, Field>> = {
   C: number((local) => Math.floor(local.getUTCFullYear() / 100)),
   Y: year,
   y: year,
-  x: (local, length) => year(thursdayOf(local), length, ''),
-  w: number((local) => 1 + Math.floor(dayOfYear(thursdayOf(local)) / 7)),
+  x: (local, length) => year(isoWeekThursday(local), length, ''),
+  w: number((local) => 1 + Math.floor(dayOfYear(isoWeekThursday(local)) / 7)),
   e: number((local) => local.getUTCDay() || 7),
   E: (local, length, locale) => text(local, locale, { weekday: length < 4 ? 'short' : 'long' }),
   D: number((local) => dayOfYear(local) + 1),
@@ -44,19 +44,19 @@ const FIELDS: Readonly<Record<string, Field>> = {
 
 /** Throws an error that names the unknown pattern letter. */
 export function pathFormat(pattern: string, locale: string): PathFormat {
-  const parts = partsOf(pattern)
-  for (const { letter } of parts)
+  const tokens = tokenize(pattern)
+  for (const { letter } of tokens)
     if (letter !== null && FIELDS[letter] === undefined)
       throw new Error(`path.format has the letter ${letter} outside of quotes, which is not a valid pattern letter.`)
   return (localMs) => {
     const local = new Date(localMs)
-    return parts
+    return tokens
       .map(({ letter, text: own }) => (letter === null ? own : (FIELDS[letter] as Field)(local, own.length, locale)))
       .join('')
   }
 }
 
-function partsOf(pattern: string): readonly Part[] {
+function tokenize(pattern: string): readonly Token[] {
   return Array.from(pattern.matchAll(/'((?:[^']|'')*)'|([A-Za-z])\2*|[^A-Za-z']+/g), ([all, quoted, letter]) => {
     if (quoted !== undefined) return { letter: null, text: quoted === '' ? "'" : quoted.replaceAll("''", "'") }
     return { letter: letter ?? null, text: all }
@@ -64,7 +64,7 @@ function partsOf(pattern: string): readonly Part[] {
 }
 
 /** The Thursday of the same week, which decides to which year the week belongs. */
-function thursdayOf(local: Date): Date {
+function isoWeekThursday(local: Date): Date {
   return new Date(local.getTime() + (4 - (local.getUTCDay() || 7)) * DAY_MS)
 }
 

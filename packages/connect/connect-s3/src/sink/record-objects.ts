@@ -31,14 +31,14 @@ export class RecordObjects {
   }
 
   /** Uploads the rest. The values appear last, so that a reader who finds them also finds their keys and headers. */
-  async finish(mayAppear: Promise<void> | null): Promise<void> {
+  async finish(untilPublishable: Promise<void> | null): Promise<void> {
     const [first, ...others] = this.writers
-    if (others.length === 0) return first?.finish(mayAppear)
-    const beside = Promise.all(others.map((one) => one.finish(mayAppear))).then(() => undefined)
+    if (others.length === 0) return first?.finish(untilPublishable)
+    const beside = Promise.all(others.map((one) => one.finish(untilPublishable))).then(() => undefined)
     await Promise.all([beside, first?.finish(beside)])
   }
 
-  async abandon(): Promise<void> {
-    await Promise.allSettled(this.writers.map((one) => one.abandon()))
+  async abort(): Promise<void> {
+    await Promise.allSettled(this.writers.map((one) => one.abort()))
   }
 }

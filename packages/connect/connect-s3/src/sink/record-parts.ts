@@ -1,7 +1,7 @@
 import type { Data, Schema, SinkRecord } from '@millrace/connect'
 import { type Format, storedNull } from '../formats/format.ts'
 import { STORED_HEADERS, storeHeader } from '../stored-headers.ts'
-import { formatNamed, type SinkConfig } from './sink-config.ts'
+import { createFormat, type SinkConfig } from './sink-config.ts'
 
 /** What of a record is stored in a file of its own: its value, key or headers. */
 export interface RecordPart {
@@ -11,20 +11,20 @@ export interface RecordPart {
 }
 
 /** A part that is stored beside the value. */
-export interface PartBeside extends RecordPart {
+export interface SidecarPart extends RecordPart {
   /** Throws if the record lacks this part and the format cannot represent that. */
   dataOf(record: SinkRecord): Data
 }
 
 /** The parts that `store.kafka.keys` and `store.kafka.headers` ask for. Throws `SettingError` if there is no such format. */
-export function storedParts(config: SinkConfig): readonly PartBeside[] {
-  const parts: PartBeside[] = []
-  if (config['store.kafka.keys']) parts.push(keyPart(formatNamed('keys.format.class', config)))
-  if (config['store.kafka.headers']) parts.push(headersPart(formatNamed('headers.format.class', config)))
+export function storedParts(config: SinkConfig): readonly SidecarPart[] {
+  const parts: SidecarPart[] = []
+  if (config['store.kafka.keys']) parts.push(keyPart(createFormat('keys.format.class', config)))
+  if (config['store.kafka.headers']) parts.push(headersPart(createFormat('headers.format.class', config)))
   return parts
 }
 
-function keyPart(format: Format): PartBeside {
+function keyPart(format: Format): SidecarPart {
   const within = inStruct(format, { name: 'RecordKey', field: 'key' })
   return {
     suffix: '.keys',
@@ -39,7 +39,7 @@ function keyPart(format: Format): PartBeside {
   }
 }
 
-function headersPart(format: Format): PartBeside {
+function headersPart(format: Format): SidecarPart {
   const within = inStruct(format, { name: 'RecordHeaders', field: 'headers' })
   return {
     suffix: '.headers',

@@ -1,5 +1,5 @@
 import type { SinkConfig } from './sink-config.ts'
-import { offsetOf } from './partitioner.ts'
+import { parseTimezone } from './partitioner.ts'
 
 /** What determines when the open objects of a partition are rotated. */
 export interface Progress {
@@ -23,7 +23,7 @@ export class Rotation {
     this.flushSize = config['flush.size']
     this.intervalMs = config['rotate.interval.ms']
     this.scheduleMs = config['rotate.schedule.interval.ms']
-    this.zoneOffset = offsetOf(config.timezone)
+    this.zoneOffset = parseTimezone(config.timezone)
   }
 
   isFull({ records }: Progress): boolean {

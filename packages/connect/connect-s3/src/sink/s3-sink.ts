@@ -10,20 +10,29 @@ import {
   type SinkRecord,
   type SinkTask,
   type TopicPartition,
+  type Logger,
 } from '@millrace/connect'
-import { isRetriable, MIN_PART_BYTES, reasonOf } from '@millrace/s3'
+import { isRetriable, MIN_PART_BYTES, describeError, abortUpload, incompleteUploads } from '@millrace/s3'
 import { bucketProblems, s3Client } from '../connection.ts'
-import { placeOf } from '../object-names.ts'
+import { formatLocation } from '../object-names.ts'
 import { findArchive } from './archive.ts'
-import { formatNamed, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
-import { abortIncompleteUploads } from './incomplete-uploads.ts'
-import { type FilesParts, PartitionFiles } from './partition-files.ts'
-import { partitionerOf, timestampExtractor } from './partitioner.ts'
+import { createFormat, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
+import { type FilesDeps, PartitionFiles } from './partition-files.ts'
+import { createPartitioner, timestampExtractor } from './partitioner.ts'
 import { storedParts } from './record-parts.ts'
 import { Rotation } from './rotation.ts'
-import { KnownSchemas } from './schema-choice.ts'
+import { KnownSchemas } from './schema-projection.ts'
 import { Uploads } from './uploads.ts'
 import { sinkProblems } from './validation.ts'
+
+/** Where the uploads of a task may be. */
+interface UploadScope {
+  readonly client: S3Client
+  readonly config: SinkConfig
+  readonly log: Logger
+  /** The extensions of its objects, such as `.keys.avro`. Another sink may store the same topic in another format. */
+  readonly endings: readonly string[]
+}
 
 /** Stores records as objects in S3 and S3-compatible services. */
 export const s3Sink: SinkConnector<typeof SINK_CONFIG> = {
@@ -43,7 +52,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private context!: SinkContext<SinkConfig>
   private client: S3Client | null = null
   private uploads!: Uploads
-  private parts!: FilesParts
+  private deps!: FilesDeps
   private readonly files = new Map<TopicPartition, PartitionFiles>()
   /** The location of all objects of the sink, as the source writes it in the records that it copies. */
   private directory = ''
@@ -57,21 +66,21 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     const { config } = context
     const client = s3Client(config)
     const { 's3.bucket.name': bucket, 'topics.dir': root, 'directory.delim': slash } = config
-    const place = placeOf(bucket, root)
-    this.directory = root === '' ? place : place + slash
+    const location = formatLocation(bucket, root)
+    this.directory = root === '' ? location : location + slash
     this.context = context
     this.client = client
     this.uploads = new Uploads({
       client,
-      failed: (reason) => context.status(`waiting for ${place}: ${reason}`),
-      recovered: () => context.status(`writing to ${place}`),
+      failed: (reason) => context.status(`waiting for ${location}: ${reason}`),
+      recovered: () => context.status(`writing to ${location}`),
       certainty: () => context.certainty(),
     })
-    this.parts = {
+    this.deps = {
       config,
-      format: formatNamed('format.class', config),
+      format: createFormat('format.class', config),
       beside: storedParts(config),
-      partitioner: partitionerOf(config),
+      partitioner: createPartitioner(config),
       timeOf: timestampExtractor(config),
       rotation: new Rotation(config),
       schemas: new KnownSchemas(),
@@ -79,12 +88,12 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       objects: objectSettings(context),
       stored: () => context.requestCommit(),
     }
-    context.status(`writing to ${place}`)
+    context.status(`writing to ${location}`)
   }
 
   open(partitions: readonly TopicPartition[]): void {
     for (const source of partitions) {
-      this.files.set(source, new PartitionFiles(source, this.parts, this.context.signal))
+      this.files.set(source, new PartitionFiles(source, this.deps, this.context.signal))
       this.opened.add(source)
     }
   }
@@ -92,7 +101,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   async put(records: readonly SinkRecord[]): Promise<void> {
     this.throwFailure()
     await this.clean()
-    await this.makeRoom()
+    await this.freeMemory()
     await this.findAll(records)
     for (const record of records) {
       const files = this.files.get(record.source)
@@ -105,7 +114,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       }
       files.next = record.offset + 1
       this.taken.add(record)
-      if (this.uploads.bytes > this.context.bufferBytes) await this.makeRoom()
+      if (this.uploads.bytes > this.context.bufferBytes) await this.freeMemory()
     }
     this.taken = new WeakSet()
   }
@@ -113,7 +122,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   flush(): readonly SinkOffset[] {
     this.throwFailure()
     const nowMs = Date.now()
-    for (const files of this.files.values()) files.endIfDue(nowMs)
+    for (const files of this.files.values()) files.rotateIfDue(nowMs)
     this.context.gauge('buffered_bytes', this.uploads.bytes)
     return Array.from(this.files, ([source, { stored: offset }]) => ({ ...source, offset }))
   }
@@ -134,14 +143,14 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       this.opened.delete(source)
       // The records of a deleted topic are neither committed nor read again, so nothing has to wait for their commit.
       if (isDeleted) files?.commit(Number.POSITIVE_INFINITY)
-      if (isLate) await files?.abandon()
+      if (isLate) await files?.abort()
       return { ...source, offset: isLate ? 0 : ((await files?.close()) ?? 0) }
     })
     return Promise.all(closing)
   }
 
   async stop(): Promise<void> {
-    await Promise.all(Array.from(this.files.values(), (files) => files.abandon()))
+    await Promise.all(Array.from(this.files.values(), (files) => files.abort()))
     this.client?.destroy()
   }
 
@@ -180,7 +189,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private async find(record: SinkRecord, files: PartitionFiles): Promise<void> {
     let directory: string
     try {
-      directory = files.directoryOf(record).path
+      directory = files.chooseDirectory(record).path
     } catch {
       return
     }
@@ -206,7 +215,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   }
 
   /** Sends the largest buffers until the memory of the task is below its limit. */
-  private async makeRoom(): Promise<void> {
+  private async freeMemory(): Promise<void> {
     const { uploads, context } = this
     while (uploads.bytes > context.bufferBytes) {
       this.throwFailure()
@@ -214,7 +223,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       if (uploads.retriableError !== null) throw retriable(uploads.retriableError.message)
       if (uploads.sendingBytes < context.bufferBytes / 2 && this.sendLargest()) continue
       if (uploads.sendingBytes === 0) throw retriable('the memory is full until offsets are committed')
-      await uploads.change()
+      await uploads.waitForChange()
     }
   }
 
@@ -234,12 +243,12 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private async clean(): Promise<void> {
     const { client, opened } = this
     if (client === null || opened.size === 0) return
-    const { format, beside } = this.parts
+    const { format, beside } = this.deps
     const endings = [format.extension, ...beside.map((part) => part.suffix + part.format.extension)]
     try {
       await abortIncompleteUploads([...opened], { client, config: this.context.config, log: this.context.log, endings })
     } catch (error) {
-      if (isRetriable(error)) throw retriable(`S3 cannot be reached: ${reasonOf(error)}`)
+      if (isRetriable(error)) throw retriable(`S3 cannot be reached: ${describeError(error)}`)
       // Nothing else needs the permissions for this.
       this.context.log.warn({ error }, 'incomplete uploads of earlier tasks cannot be removed')
     }
@@ -258,7 +267,7 @@ function retriable(message: string): Error {
 /** The minimum number of objects that can be open before the memory is full of buffers that are too small for a part. */
 const OPEN_OBJECTS = 32
 
-function objectSettings(context: SinkContext<SinkConfig>): FilesParts['objects'] {
+function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] {
   const { config } = context
   const { 's3.ssea.name': encryption, 's3.sse.kms.key.id': key, 's3.acl.canned': acl } = config
   return {
@@ -272,5 +281,24 @@ function objectSettings(context: SinkContext<SinkConfig>): FilesParts['objects']
       ...(key !== '' && { SSEKMSKeyId: key }),
       ...(acl !== null && { ACL: acl }),
     },
+  }
+}
+
+/**
+ * Aborts the incomplete multipart uploads of the previous owners of these partitions. Otherwise they would be paid for and never seen. A task that has lost a
+ * partition without knowing it cannot complete its uploads after that.
+ */
+async function abortIncompleteUploads(
+  partitions: readonly TopicPartition[],
+  { client, config, log, endings }: UploadScope,
+): Promise<void> {
+  const { 's3.bucket.name': Bucket, 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
+  const own = new Set(partitions.map(({ topic, partition }) => topic + plus + partition))
+  const location = { Bucket, ...(root !== '' && { Prefix: root + slash }) }
+  for await (const { Key = '', UploadId } of incompleteUploads(client, location)) {
+    const name = Key.slice(Key.lastIndexOf(slash) + slash.length)
+    if (!own.has(name.slice(0, name.lastIndexOf(plus))) || !endings.some((one) => name.endsWith(one))) continue
+    await abortUpload(client, { Bucket, Key, UploadId })
+    log.info({ key: Key }, 'incomplete upload of an earlier task removed')
   }
 }

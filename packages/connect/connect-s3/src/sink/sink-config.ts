@@ -1,18 +1,17 @@
-import type { ConfigKeys, ConfigOf } from '@millrace/connect'
+import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
 import { MIN_PART_BYTES } from '@millrace/s3'
 import { CONNECTION_KEYS } from '../connection.ts'
 import { AVRO_CODECS, avroFormat } from '../formats/avro-file.ts'
 import type { Format } from '../formats/format.ts'
 import { PARQUET_CODECS, parquetFormat } from '../formats/parquet-file.ts'
 import { bytesFormat, jsonFormat } from '../formats/text-files.ts'
-import { SettingError } from './partitioner.ts'
 
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
 
 const ROTATION_KEYS = {
   'flush.size': {
     type: 'INT',
-    least: 1,
+    min: 1,
     importance: 'HIGH',
     group: 'Objects',
     doc: 'Rotate the open objects of a partition when they contain this many records in total.',
@@ -72,8 +71,8 @@ const FORMAT_KEYS = {
   's3.compression.level': {
     type: 'INT',
     default: -1,
-    least: -1,
-    most: 9,
+    min: -1,
+    max: 9,
     group: 'Format',
     doc: 'From 1, the fastest, to 9, the smallest. -1 is 6.',
   },
@@ -218,7 +217,7 @@ const NAMING_KEYS = {
   'filename.offset.zero.pad.width': {
     type: 'INT',
     default: 10,
-    least: 0,
+    min: 0,
     group: 'Names',
     doc: 'The width to which offsets in object names are zero-padded.',
   },
@@ -228,7 +227,7 @@ const UPLOAD_KEYS = {
   's3.part.size': {
     type: 'INT',
     default: 25 << 20,
-    least: MIN_PART_BYTES,
+    min: MIN_PART_BYTES,
     group: 'S3',
     doc: 'The part size in bytes for multipart uploads. Parts are smaller when memory is low.',
   },
@@ -287,21 +286,21 @@ export const SINK_CONFIG = {
 export type SinkConfig = ConfigOf<typeof SINK_CONFIG>
 
 /** The format that a setting names. Throws {@link SettingError} if there is no such format. */
-export function formatNamed(
+export function createFormat(
   setting: 'format.class' | 'keys.format.class' | 'headers.format.class',
   config: SinkConfig,
 ): Format {
   const gzipLevel = config['s3.compression.type'] === 'gzip' ? config['s3.compression.level'] : null
-  const rule = { nullIsDefault: config['replace.null.with.default'] }
+  const nullOptions = { nullIsDefault: config['replace.null.with.default'] }
   switch (config[setting].split('.').at(-1)) {
     case 'JsonFormat':
-      return jsonFormat({ ...rule, gzipLevel, numericDecimals: config['json.decimal.format'] === 'NUMERIC' })
+      return jsonFormat({ ...nullOptions, gzipLevel, numericDecimals: config['json.decimal.format'] === 'NUMERIC' })
     case 'AvroFormat':
-      return avroFormat(config['avro.codec'], rule, {
+      return avroFormat(config['avro.codec'], nullOptions, {
         storesNull: config['behavior.on.null.values'] === 'keep' && setting !== 'headers.format.class',
       })
     case 'ParquetFormat':
-      return parquetFormat(config['parquet.codec'], rule)
+      return parquetFormat(config['parquet.codec'], nullOptions)
     case 'ByteArrayFormat': {
       const extension = config['format.bytearray.extension']
       return bytesFormat({ gzipLevel, extension, separator: config['format.bytearray.separator'] ?? '\n' })
@@ -311,5 +310,15 @@ export function formatNamed(
         setting,
         `There is no format ${config[setting]}. Choose JsonFormat, AvroFormat, ParquetFormat or ByteArrayFormat.`,
       )
+  }
+}
+
+/** An invalid setting, as `validate` reports it. */
+export class SettingError extends Error implements ConfigProblem {
+  readonly key: string
+
+  constructor(key: string, message: string) {
+    super(message)
+    this.key = key
   }
 }

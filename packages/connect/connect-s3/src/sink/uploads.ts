@@ -1,7 +1,7 @@
 import { exponentialBackoff } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import { pause } from '@millrace/connect'
-import { isRetriable, reasonOf } from '@millrace/s3'
+import { isRetriable, describeError } from '@millrace/s3'
 
 const MAX_REQUESTS = 8
 const BACKOFF_MS = { first: 100, max: 10_000 }
@@ -15,7 +15,7 @@ export interface AbortSignals {
 }
 
 /** Reports the status of the task. */
-export interface UploadsParts {
+export interface UploadsDeps {
   readonly client: S3Client
   readonly failed: (reason: string) => void
   readonly recovered: () => void
@@ -32,13 +32,13 @@ export class Uploads {
   retriableError: Error | null = null
   /** A non-retriable error. */
   failure: Error | null = null
-  private readonly parts: UploadsParts
+  private readonly deps: UploadsDeps
   private running = 0
   private waiting: (() => void)[] = []
   private watching: (() => void)[] = []
 
-  constructor(parts: UploadsParts) {
-    this.parts = parts
+  constructor(deps: UploadsDeps) {
+    this.deps = deps
   }
 
   get bytes(): number {
@@ -46,7 +46,7 @@ export class Uploads {
   }
 
   /** Resolves when a request has completed, or has begun to fail. */
-  change(): Promise<void> {
+  waitForChange(): Promise<void> {
     return new Promise((resolve) => this.watching.push(resolve))
   }
 
@@ -60,22 +60,22 @@ export class Uploads {
     if (this.running >= MAX_REQUESTS) await new Promise<void>((resolve) => this.waiting.push(resolve))
     else this.running++
     try {
-      return await this.withRetries(() => request(this.parts.client, { abortSignal: signals.requests }), signals)
+      return await this.withRetries(() => request(this.deps.client, { abortSignal: signals.requests }), signals)
     } finally {
       this.sendingBytes -= bytes
       const next = this.waiting.shift()
       if (next === undefined) this.running--
       else next()
-      this.changed()
+      this.notifyChange()
     }
   }
 
   private async withRetries<T>(request: () => Promise<T>, { retries }: AbortSignals): Promise<T> {
     for (let failures = 0; ; failures++)
       try {
-        await this.parts.certainty()
+        await this.deps.certainty()
         const result = await request()
-        if (this.retriableError !== null) this.parts.recovered()
+        if (this.retriableError !== null) this.deps.recovered()
         this.retriableError = null
         return result
       } catch (error) {
@@ -83,17 +83,17 @@ export class Uploads {
         if (retries.aborted) this.retriableError = null
         if (retries.aborted) throw error
         if (!isRetriable(error)) {
-          this.failure ??= new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
+          this.failure ??= new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
           throw error
         }
-        this.retriableError = new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error })
-        this.parts.failed(this.retriableError.message)
-        this.changed()
+        this.retriableError = new Error(`S3 cannot be reached: ${describeError(error)}`, { cause: error })
+        this.deps.failed(this.retriableError.message)
+        this.notifyChange()
         await pause(exponentialBackoff(BACKOFF_MS, failures), { signal: retries })
       }
   }
 
-  private changed(): void {
+  private notifyChange(): void {
     for (const resolve of this.watching.splice(0)) resolve()
   }
 }

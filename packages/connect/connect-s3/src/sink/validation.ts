@@ -1,7 +1,7 @@
 import type { ConfigProblem } from '@millrace/connect'
 import { connectionProblems } from '../connection.ts'
-import { formatNamed, type SinkConfig } from './sink-config.ts'
-import { offsetOf, partitionerOf, SettingError, timestampExtractor } from './partitioner.ts'
+import { createFormat, type SinkConfig, SettingError } from './sink-config.ts'
+import { parseTimezone, createPartitioner, timestampExtractor } from './partitioner.ts'
 import { storedParts } from './record-parts.ts'
 
 /** Validates the settings without contacting the bucket. */
@@ -10,11 +10,11 @@ export function sinkProblems(config: SinkConfig): readonly ConfigProblem[] {
   if (config['s3.sse.customer.key'] !== '')
     problems.push({ key: 's3.sse.customer.key', message: 'SSE-C keys are not supported. Use s3.ssea.name.' })
   const checks = [
-    () => formatNamed('format.class', config),
+    () => createFormat('format.class', config),
     () => storedParts(config),
-    () => partitionerOf(config),
+    () => createPartitioner(config),
     () => timestampExtractor(config),
-    () => offsetOf(config.timezone),
+    () => parseTimezone(config.timezone),
   ]
   for (const check of checks)
     try {

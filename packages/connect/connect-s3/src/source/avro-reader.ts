@@ -1,16 +1,16 @@
 import { inflateRawSync, zstdDecompressSync } from 'node:zlib'
-import { type AvroSchema, fromAvro, parseExactly, type Schema, schemaOfAvro } from '@millrace/connect'
+import { type AvroSchema, fromAvro, parseExactly, type Schema, fromAvroSchema } from '@millrace/connect'
 import { avroTypes } from '@millrace/registry'
 import avsc, { type Type } from 'avsc'
 import { snappyUncompress } from 'hyparquet'
 import { OFFSETS } from '../object-names.ts'
 import { checkLimit, type Limits } from './limits.ts'
 import type { Reader } from './reader.ts'
-import { contentOf } from './text-content.ts'
+import { readContent } from './text-content.ts'
 
 const MAGIC = 'Obj\u0001'
 const SYNC_BYTES = 16
-const SUM_BYTES = 4
+const CHECKSUM_BYTES = 4
 
 const types = avroTypes(avsc, false)
 
@@ -22,7 +22,7 @@ const CODECS: Readonly<Record<string, (block: Buffer, maxBytes: number) => Buffe
     const length = lengthOfSnappy(block)
     if (length > maxBytes) throw Object.assign(new Error('too long'), { code: TOO_LARGE })
     const output = Buffer.alloc(length)
-    snappyUncompress(block.subarray(0, -SUM_BYTES), output)
+    snappyUncompress(block.subarray(0, -CHECKSUM_BYTES), output)
     return output
   },
 }
@@ -31,7 +31,7 @@ const TOO_LARGE = 'ERR_BUFFER_TOO_LARGE'
 
 /** Avro's object container files. */
 export const readAvro: Reader = async function* (file) {
-  const bytes = new Bytes(await contentOf(file), file.limits)
+  const bytes = new ByteStream(await readContent(file), file.limits)
   if ((await bytes.take(MAGIC.length)).toString('latin1') !== MAGIC) throw new Error('it is not an Avro file')
   const header = await bytes.map()
   const offsets = header.get(OFFSETS)
@@ -42,20 +42,20 @@ export const readAvro: Reader = async function* (file) {
   if (decompressed === undefined) throw new Error(`its compression, ${codec}, is not supported`)
   const avro = header.get('avro.schema')?.toString() ?? ''
   const [stored, type] = [
-    schemaOfAvro(parseExactly(avro) as AvroSchema),
+    fromAvroSchema(parseExactly(avro) as AvroSchema),
     types.parse(JSON.parse(avro), types.newRegistry()),
   ]
   // The sink allows null only for tombstones and missing keys. The records keep their schema in a registry.
   const schema = file.isOfSink && stored.optional === true ? { ...stored, optional: false } : stored
   while (await bytes.hasMore()) {
     const count = await bytes.long()
-    const block = unpacked(await bytes.take(await bytes.long()), decompressed, file.limits)
-    yield* valuesOf({ block, count, schema, type, limits: file.limits })
+    const block = decompressBlock(await bytes.take(await bytes.long()), decompressed, file.limits)
+    yield* decodeBlock({ block, count, schema, type, limits: file.limits })
     if (!sync.equals(await bytes.take(SYNC_BYTES))) throw new Error('the sync marker after a block is missing')
   }
 }
 
-function unpacked(block: Buffer, decompressed: (typeof CODECS)[string], limits: Limits): Buffer {
+function decompressBlock(block: Buffer, decompressed: (typeof CODECS)[string], limits: Limits): Buffer {
   const name = 'avro.block.max.bytes'
   try {
     return decompressed(block, limits[name])
@@ -74,7 +74,7 @@ interface Block {
   readonly limits: Limits
 }
 
-function* valuesOf({ block, count, schema, type, limits }: Block) {
+function* decodeBlock({ block, count, schema, type, limits }: Block) {
   let position = 0
   for (let at = 0; at < count; at++) {
     const { value, offset } = type.decode(block, position) as { readonly value: unknown; readonly offset: number }
@@ -88,7 +88,7 @@ function* valuesOf({ block, count, schema, type, limits }: Block) {
 }
 
 /** The content of a file in pieces of the sizes that the format names. */
-class Bytes {
+class ByteStream {
   private readonly chunks: AsyncIterator<Buffer>
   private readonly limits: Limits
   private buffer: Buffer = Buffer.alloc(0)

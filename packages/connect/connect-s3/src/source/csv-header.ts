@@ -1,5 +1,5 @@
 /** What the first lines of a CSV file reveal about it. */
-export interface CsvForm {
+export interface CsvDialect {
   readonly delimiter: string
   readonly recordDelimiters: string[]
   /** Whether a space follows each separator, which belongs to neither names nor values. */
@@ -27,11 +27,11 @@ export function hasHeader(start: Buffer): boolean {
  * Detects the field separator, unless `given` specifies it: one that occurs in the header and equally often in the next row, or else a comma.
  * Lines may end with CR LF and LF in the same file; they end with CR alone only if the first one does.
  */
-export function formOf(start: Buffer, given: string | null): CsvForm {
+export function detectDialect(start: Buffer, given: string | null): CsvDialect {
   const text = start.toString('utf8', 0, MAX_PREFIX_BYTES)
   const [named = '', separator] = NAMED.exec(text) ?? []
   const [header = '', row] = firstLines(text.slice(named.length))
-  const delimiter = given ?? separator ?? separatorIn(header, row)
+  const delimiter = given ?? separator ?? detectSeparator(header, row)
   const [, ...others] = header.split(delimiter)
   const end = /\r\n?|\n/.exec(text.slice(named.length).replace(BLANK_LINES, '').replaceAll(QUOTED, ''))?.[0]
   return {
@@ -51,7 +51,7 @@ function firstLines(text: string): string[] {
 }
 
 /** The separator that yields the most columns. A comma wins a tie. */
-function separatorIn(header: string, row: string | undefined): string {
+function detectSeparator(header: string, row: string | undefined): string {
   const count = (line: string, one: string): number => line.split(one).length - 1
   const found = SEPARATORS.map((one) => ({ one, columns: count(header, one) })).filter(({ columns }) => columns > 0)
   const fitting = found.filter(

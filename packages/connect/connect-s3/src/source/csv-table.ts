@@ -4,7 +4,7 @@ import { type Data, OPTIONAL_STRING, type Schema } from '@millrace/connect'
 interface Columns {
   readonly names: readonly string[]
   /** Where the fields of these names are in a row. */
-  readonly places: readonly number[]
+  readonly indexes: readonly number[]
   readonly schema: Schema
 }
 
@@ -22,7 +22,7 @@ export class CsvTable {
   }
 
   /** Null for a row without any value, as spreadsheets leave them below a table. Throws if the fields of the row are not those of the header. */
-  dataOf(row: readonly string[], line: number): Data | null {
+  toData(row: readonly string[], line: number): Data | null {
     const { length } = this.names
     if ((length > 1 || row.length > 1) && row.every(isBlank)) return null
     if (row.length < length || !row.slice(length).every(isBlank))
@@ -34,17 +34,17 @@ export class CsvTable {
       throw new Error(
         `line ${line} has values in columns without a name (${unnamed.map((at) => at + 1).join(', ')}). Remove what is above the header`,
       )
-    const { names, places, schema } = this.columnsWith(unnamed[0])
-    return { schema, value: Object.fromEntries(names.map((name, at) => [name, row[places[at] as number]])) }
+    const { names, indexes, schema } = this.columnsWith(unnamed[0])
+    return { schema, value: Object.fromEntries(names.map((name, at) => [name, row[indexes[at] as number]])) }
   }
 
   private columnsWith(unnamed: number | undefined): Columns {
     const known = this.columns.get(unnamed)
     if (known !== undefined) return known
-    const places = this.names.flatMap((name, at) => (name !== '' || at === unnamed ? at : []))
-    const names = places.map((at) => this.names[at] as string)
+    const indexes = this.names.flatMap((name, at) => (name !== '' || at === unnamed ? at : []))
+    const names = indexes.map((at) => this.names[at] as string)
     const fields = names.map((name) => ({ name, schema: OPTIONAL_STRING }))
-    const columns = { names, places, schema: Object.freeze({ type: 'struct', fields } as const) }
+    const columns = { names, indexes, schema: Object.freeze({ type: 'struct', fields } as const) }
     if (this.columns.size === MAX_KNOWN) this.columns.clear()
     this.columns.set(unnamed, columns)
     return columns

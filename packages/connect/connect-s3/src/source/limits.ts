@@ -2,7 +2,7 @@ import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
 const MIB = 2 ** 20
 const key = (value: number, doc: string) =>
-  ({ type: 'LONG', default: value, least: 1, importance: 'LOW', group: 'Limits', doc }) as const
+  ({ type: 'LONG', default: value, min: 1, importance: 'LOW', group: 'Limits', doc }) as const
 
 /** A few bytes can expand enormously. These settings limit how much a task accepts before it rejects a file. */
 export const LIMIT_KEYS = {
@@ -51,7 +51,7 @@ export async function* limitedContent(
 }
 
 /** Counts the bytes of a line that has not ended yet. */
-export class OpenLine {
+export class PartialLine {
   private readonly limits: Limits
   private bytes = 0
 

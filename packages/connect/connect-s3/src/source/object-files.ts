@@ -1,11 +1,11 @@
 import type { Readable } from 'node:stream'
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3'
 import type { Logger, SourceContext } from '@millrace/connect'
-import { OFFSETS, placeOf, TOPIC_ID } from '../object-names.ts'
-import { readerOf, separatorOf, type SourceConfig } from './source-config.ts'
-import { type FoundObject, listBeside, type ListedObject } from './object-list.ts'
+import { OFFSETS, formatLocation, TOPIC_ID } from '../object-names.ts'
+import { chooseReader, parseSeparator, type SourceConfig } from './source-config.ts'
+import { type FoundObject, listSidecars, type ListedObject } from './object-list.ts'
 import { type ObjectOffset, OpenObject, type ObjectMetadata } from './open-object.ts'
-import { endingOf, type ObjectFile, type TextSettings } from './reader.ts'
+import { fileExtension, type ObjectFile, type TextSettings } from './reader.ts'
 import { readRecords, unwrapAll } from './record-reader.ts'
 
 /** Opens the objects of a bucket. */
@@ -19,33 +19,33 @@ export class ObjectFiles {
     this.client = client
     this.config = config
     this.log = log
-    this.settings = { encoding: config['file.charset'], separator: separatorOf(config['csv.separator.char']) }
+    this.settings = { encoding: config['file.charset'], separator: parseSeparator(config['csv.separator.char']) }
   }
 
   /** `before` is the offset of the object, or of one that had its name. */
   async open(object: FoundObject, before: ObjectOffset | null): Promise<OpenObject> {
-    const { keys, headers } = await listBeside(this.client, this.config, object)
+    const { keys, headers } = await listSidecars(this.client, this.config, object)
     const metadata: ObjectMetadata = { offsets: '', topicId: '' }
     const isOfSink = object.origin !== null
     const read = (one: ListedObject, format: string | null, own = { ...metadata }) =>
-      readerOf(format, one.key)(this.fileOf(one, { isOfSink, metadata: own }))
+      chooseReader(format, one.key)(this.toObjectFile(one, { isOfSink, metadata: own }))
     const values = read(object, this.config['format.class'], metadata)
     const beside = (one: ListedObject) =>
-      endingOf(one.key) === 'parquet' ? unwrapAll(read(one, null)) : read(one, null)
+      fileExtension(one.key) === 'parquet' ? unwrapAll(read(one, null)) : read(one, null)
     const records = readRecords(values, { keys: keys && beside(keys), headers: headers && beside(headers) })
     const { 's3.bucket.name': bucket, 'directory.delim': slash } = this.config
-    const place = placeOf(bucket, object.key.slice(0, object.key.lastIndexOf(slash) + slash.length))
-    return new OpenObject(object, before, { place, records, metadata })
+    const location = formatLocation(bucket, object.key.slice(0, object.key.lastIndexOf(slash) + slash.length))
+    return new OpenObject(object, before, { location, records, metadata })
   }
 
-  private fileOf(
+  private toObjectFile(
     { key, size, etag }: ListedObject,
     { isOfSink, metadata }: { readonly isOfSink: boolean; readonly metadata: ObjectMetadata },
   ): ObjectFile {
     const { client, config: limits, log, settings } = this
-    const place = { Bucket: this.config['s3.bucket.name'], Key: key, IfMatch: etag }
+    const location = { Bucket: this.config['s3.bucket.name'], Key: key, IfMatch: etag }
     const get = async (part: { readonly Range?: string }) => {
-      const { Body, Metadata } = await client.send(new GetObjectCommand({ ...place, ...part }))
+      const { Body, Metadata } = await client.send(new GetObjectCommand({ ...location, ...part }))
       metadata.offsets = Metadata?.[OFFSETS] ?? metadata.offsets
       metadata.topicId = Metadata?.[TOPIC_ID] ?? ''
       return Body

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
-import { nameIn, type ObjectName } from '../object-names.ts'
+import { parseObjectName, type ObjectName } from '../object-names.ts'
 import { type SourceConfig, topicsByKey } from './source-config.ts'
 
 export interface ListedObject {
@@ -18,13 +18,13 @@ export interface FoundObject extends ListedObject {
 }
 
 /** Which of the tasks this one is. */
-export interface Share {
+export interface Shard {
   readonly number: number
   readonly count: number
 }
 
 export interface Search {
-  readonly share: Share
+  readonly share: Shard
   /** Called for every object, also for those that belong to no topic. */
   readonly seen: (key: string) => void
 }
@@ -39,9 +39,9 @@ export async function* listObjects(
   { share, seen }: Search,
 ): AsyncGenerator<readonly FoundObject[]> {
   const described = describer(config)
-  const isOwn = isInShare(config, share)
-  const place = { Bucket: config['s3.bucket.name'], Prefix: directoryOf(config) }
-  for await (const { Contents = [] } of paginateListObjectsV2({ client }, place))
+  const isOwn = isInShard(config, share)
+  const location = { Bucket: config['s3.bucket.name'], Prefix: keyPrefix(config) }
+  for await (const { Contents = [] } of paginateListObjectsV2({ client }, location))
     yield Contents.flatMap(({ Key: key = '', ETag: etag = '', Size: size = 0, LastModified }) => {
       seen(key)
       const found = size === 0 || !isOwn(key) ? null : described(key)
@@ -50,20 +50,20 @@ export async function* listObjects(
 }
 
 /** The key prefix of all objects of the connector. */
-export function directoryOf({ 'topics.dir': root, 'directory.delim': slash }: SourceConfig): string {
+export function keyPrefix({ 'topics.dir': root, 'directory.delim': slash }: SourceConfig): string {
   return root === '' ? '' : root.replace(/\/$/, '') + slash
 }
 
 /** Whether an object belongs to a task, whatever its topic is. */
-export function isInShare(config: SourceConfig, { number, count }: Share): (key: string) => boolean {
+export function isInShard(config: SourceConfig, { number, count }: Shard): (key: string) => boolean {
   return (key) => {
-    const name = config.mode === 'GENERIC' ? null : nameIn(key, config)
+    const name = config.mode === 'GENERIC' ? null : parseObjectName(key, config)
     return crc32(name === null ? key : `${name.topic}:${name.partition}`) % count === number
   }
 }
 
 /** The objects with the keys and headers of an object that the sink has written. */
-export async function listBeside(
+export async function listSidecars(
   client: S3Client,
   config: SourceConfig,
   { key: values, origin }: FoundObject,
@@ -91,13 +91,13 @@ function describer(config: SourceConfig): (key: string) => Described | null {
     }
   }
   return (key) => {
-    const origin = nameIn(key, config)
+    const origin = parseObjectName(key, config)
     return origin === null ? null : { topic: origin.topic, origin }
   }
 }
 
 /** The order in which objects are read: that of their records, or that of their names. Of topics with the same name, the first one to be written comes first. */
-export function inOrder(objects: readonly FoundObject[]): FoundObject[] {
+export function sortObjects(objects: readonly FoundObject[]): FoundObject[] {
   const begunMs = new Map<string, number>()
   const archiveOf = ({ topic, partition, mark }: ObjectName): string => `${topic}:${partition}:${mark}`
   for (const { origin, modifiedMs } of objects) {

@@ -28,7 +28,7 @@ export interface ObjectMetadata {
 }
 
 interface Source {
-  readonly place: string
+  readonly location: string
   readonly records: AsyncIterator<() => StoredRecord | null>
   /** Complete when the first record was read. */
   readonly metadata: Readonly<ObjectMetadata>
@@ -38,7 +38,7 @@ interface Source {
 export class OpenObject {
   readonly found: FoundObject
   /** Its directory, as sinks know it. */
-  readonly place: string
+  readonly location: string
   /** How many of its records were returned. */
   record: number
   private readonly before: ObjectOffset | null
@@ -49,8 +49,8 @@ export class OpenObject {
   private offsets: OffsetReader | null = null
 
   /** `before` is the offset of the object, or of one that had its name. */
-  constructor(found: FoundObject, before: ObjectOffset | null, { place, records, metadata }: Source) {
-    this.place = place
+  constructor(found: FoundObject, before: ObjectOffset | null, { location, records, metadata }: Source) {
+    this.location = location
     this.found = found
     this.before = before
     this.record = before !== null && (before.etag === found.etag || found.origin !== null) ? before.record : 0
@@ -75,10 +75,10 @@ export class OpenObject {
   }
 
   /** The record was returned or skipped. */
-  pass(): void {
+  advance(): void {
     this.next = null
     this.record++
-    this.offsets?.pass()
+    this.offsets?.advance()
   }
 
   async close(): Promise<void> {
@@ -89,19 +89,19 @@ export class OpenObject {
   private async resume(): Promise<Next> {
     const { found, before, metadata } = this
     let next = await this.records.next()
-    if (found.origin !== null && next.done !== true) this.lineage = lineageOf(next.value, metadata)
+    if (found.origin !== null && next.done !== true) this.lineage = computeLineage(next.value, metadata)
     if (before !== null && before.etag !== found.etag && !continues(this.lineage, before)) this.record = 0
     const offsets = new OffsetReader(found.origin?.offset ?? 0, metadata.offsets)
     for (let skipped = 0; skipped < this.record; skipped++) {
       next = await this.records.next()
-      offsets.pass()
+      offsets.advance()
     }
     this.offsets = offsets
     return next
   }
 }
 
-function lineageOf(decode: () => StoredRecord | null, { topicId }: ObjectMetadata): Lineage {
+function computeLineage(decode: () => StoredRecord | null, { topicId }: ObjectMetadata): Lineage {
   const ofTopic = topicId === '' ? {} : { topicId }
   try {
     return { ...ofTopic, first: crc32(encodeValue(null, decode()?.value.value)) }

@@ -63,7 +63,7 @@ interface Column {
  * Checks a row group while hyparquet reads it. hyparquet allocates everything that the file claims to have, and a few bytes can claim any number of equal
  * values.
  */
-export class CheckedGroup {
+export class RowGroupValidator {
   /** For hyparquet. Each column has its own codec, so that each of its pages passes through here. */
   readonly group: RowGroup
   readonly compressors: Readonly<Record<string, (bytes: Uint8Array, length: number) => Uint8Array>>
@@ -75,8 +75,8 @@ export class CheckedGroup {
   constructor(group: RowGroup, schema: SchemaTree, { size, limits }: Pick<ObjectFile, 'size' | 'limits'>) {
     this.limits = limits
     this.rows = Number(group.num_rows)
-    this.need(this.rows * ROW_BYTES)
-    this.columns = group.columns.map(({ meta_data: meta }) => columnOf(meta, schema))
+    this.reserve(this.rows * ROW_BYTES)
+    this.columns = group.columns.map(({ meta_data: meta }) => toColumn(meta, schema))
     // S3 rejects or ignores such a range, which would count as a failed request instead of a corrupt file.
     if (this.rows > 0 && !this.columns.every(({ start, end }) => start >= 0 && start < Math.min(end, size)))
       throw new Error('a column is empty or begins outside of the file')
@@ -102,30 +102,30 @@ export class CheckedGroup {
     const reader = new ThriftReader(bytes)
     for (let values = 0; reader.at < bytes.length - 1 && values < max;) {
       const header = reader.struct()
-      const size = numberIn(header, 3)
-      const page = pageOf(header)
-      this.need(Math.max(page.bytes, page.values * VALUE_BYTES) + page.values * VALUE_BYTES)
+      const size = numberField(header, 3)
+      const page = parsePageHeader(header)
+      this.reserve(Math.max(page.bytes, page.values * VALUE_BYTES) + page.values * VALUE_BYTES)
       if (page.kind !== 'dictionary') values += page.values
       const content = bytes.subarray(reader.at, reader.at + size)
-      if (page.kind !== 'newer' || this.checkNewer(column, page, { header, content })) column.pages.push(page)
+      if (page.kind !== 'newer' || this.checkPageV2(column, page, { header, content })) column.pages.push(page)
       reader.at += size
     }
   }
 
   /** Checks the levels of a version 2 page. Returns true if its values are compressed, so that `unpack` checks them; others are checked here. */
-  private checkNewer(
+  private checkPageV2(
     column: Column,
     page: Page,
     { header, content }: { header: Fields; content: Uint8Array },
   ): boolean {
     const own = header.get(8) as Fields
-    const [definitions, repetitions] = [numberIn(own, 5), numberIn(own, 6)]
+    const [definitions, repetitions] = [numberField(own, 5), numberField(own, 6)]
     const levels = [
       { max: getMaxRepetitionLevel([...column.path]), at: 0, length: repetitions },
       { max: getMaxDefinitionLevel([...column.path]), at: repetitions, length: definitions },
     ]
-    for (const { max, ...place } of levels)
-      if (max > 0) checkRuns(content, { ...place, width: bitsOf(max), count: page.values })
+    for (const { max, ...range } of levels)
+      if (max > 0) checkRuns(content, { ...range, width: bitWidth(max), count: page.values })
     if (own.get(7) !== false) return true
     this.checkValues(column, page, { bytes: content, at: repetitions + definitions })
     return false
@@ -137,19 +137,19 @@ export class CheckedGroup {
     if (page === undefined) throw new Error('its pages are not where its metadata say')
     if (decompress === undefined) throw new Error(`its compression, ${codec}, is not supported`)
     // A page of nulls has no values.
-    const unpacked = length === 0 ? new Uint8Array() : decompressed(decompress, bytes, length)
+    const unpacked = length === 0 ? new Uint8Array() : decompressPage(decompress, bytes, length)
     if (page.kind === 'newer') this.checkValues(column, page, { bytes: unpacked, at: 0 })
-    if (page.kind === 'older') this.checkOlder(column, page, unpacked)
+    if (page.kind === 'older') this.checkPageV1(column, page, unpacked)
     return unpacked
   }
 
-  private checkOlder(column: Column, page: Page, bytes: Uint8Array): void {
+  private checkPageV1(column: Column, page: Page, bytes: Uint8Array): void {
     const { values: count } = page
     const [repetition, definition] = [getMaxRepetitionLevel([...column.path]), getMaxDefinitionLevel([...column.path])]
     let [at, nulls] = [0, 0]
-    if (repetition > 0) at = checkRuns(bytes, { at, width: bitsOf(repetition), count, length: null }).end
+    if (repetition > 0) at = checkRuns(bytes, { at, width: bitWidth(repetition), count, length: null }).end
     if (definition > 0) {
-      const levels = checkRuns(bytes, { at, width: bitsOf(definition), count, length: null, wanted: definition })
+      const levels = checkRuns(bytes, { at, width: bitWidth(definition), count, length: null, wanted: definition })
       at = levels.end
       nulls = count - levels.found
     }
@@ -159,7 +159,7 @@ export class CheckedGroup {
   private checkValues(column: Column, page: Page, { bytes, at }: { readonly bytes: Uint8Array; at: number }): void {
     const { encoding = '' } = page
     const count = page.values - page.nulls
-    if (encoding === 'DELTA_BYTE_ARRAY') return this.need(lengthOfTexts(bytes, at, count))
+    if (encoding === 'DELTA_BYTE_ARRAY') return this.reserve(lengthOfTexts(bytes, at, count))
     const size = column.path.at(-1)?.element.type_length ?? 0
     if (encoding === 'BYTE_STREAM_SPLIT' && size * count > bytes.length)
       throw new Error('a page is shorter than its values')
@@ -174,13 +174,13 @@ export class CheckedGroup {
     }
   }
 
-  private need(bytes: number): void {
+  private reserve(bytes: number): void {
     this.memory += bytes
     checkLimit(this.limits, 'parquet.group.max.bytes', this.memory, 'a row group needs more bytes of memory than')
   }
 }
 
-function decompressed(decompress: Decompress, bytes: Uint8Array, length: number): Uint8Array {
+function decompressPage(decompress: Decompress, bytes: Uint8Array, length: number): Uint8Array {
   try {
     return decompress(bytes, { maxOutputLength: length })
   } catch (error) {
@@ -189,30 +189,30 @@ function decompressed(decompress: Decompress, bytes: Uint8Array, length: number)
   }
 }
 
-function columnOf(meta: ColumnMetaData | undefined, schema: SchemaTree): Column {
+function toColumn(meta: ColumnMetaData | undefined, schema: SchemaTree): Column {
   if (meta === undefined) throw new Error('a column has no metadata')
   const start = Number(meta.dictionary_page_offset || meta.data_page_offset)
   const end = start + Number(meta.total_compressed_size)
   return { meta, start, end, path: getTreePath(schema, meta.path_in_schema), pages: [] }
 }
 
-function pageOf(header: Fields): Page {
+function parsePageHeader(header: Fields): Page {
   const [older, dictionary, newer] = [header.get(5), header.get(7), header.get(8)] as (Fields | undefined)[]
   const own = newer ?? older ?? dictionary
   if (own === undefined) throw corruptPage()
   const kind = own === newer ? 'newer' : own === older ? 'older' : 'dictionary'
-  const [values, nulls] = [numberIn(own, 1), kind === 'newer' ? numberIn(own, 2) : 0]
+  const [values, nulls] = [numberField(own, 1), kind === 'newer' ? numberField(own, 2) : 0]
   if (nulls > values) throw corruptPage()
   return {
     kind,
     values,
     nulls,
-    bytes: numberIn(header, 2),
-    encoding: ENCODINGS[numberIn(own, kind === 'newer' ? 4 : 2)],
+    bytes: numberField(header, 2),
+    encoding: ENCODINGS[numberField(own, kind === 'newer' ? 4 : 2)],
   }
 }
 
-function numberIn(fields: Fields, id: number): number {
+function numberField(fields: Fields, id: number): number {
   const value = fields.get(id)
   if (typeof value !== 'number' || value < 0) throw corruptPage()
   return value
@@ -223,7 +223,7 @@ function corruptPage(): Error {
 }
 
 /** How many bits the largest level needs. */
-function bitsOf(level: number): number {
+function bitWidth(level: number): number {
   return 32 - Math.clz32(level)
 }
 

@@ -5,7 +5,7 @@ import {
   decimalText,
   parseExactly,
   type Schema,
-  schemaOfAvro,
+  fromAvroSchema,
   type SchemaType,
   TIME,
   TIMESTAMP,
@@ -23,7 +23,7 @@ import {
 } from 'hyparquet'
 import { OFFSETS } from '../object-names.ts'
 import { checkLimit } from './limits.ts'
-import { CheckedGroup } from './parquet-pages.ts'
+import { RowGroupValidator } from './parquet-pages.ts'
 import type { ObjectFile, Reader } from './reader.ts'
 import { ThriftReader } from './thrift.ts'
 
@@ -31,9 +31,9 @@ const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
 /** Values as the file has them, so that no digit is lost. */
 const PARSERS = {
-  timestampFromMilliseconds: exact,
-  timestampFromMicroseconds: exact,
-  timestampFromNanoseconds: exact,
+  timestampFromMilliseconds: narrowInteger,
+  timestampFromMicroseconds: narrowInteger,
+  timestampFromNanoseconds: narrowInteger,
   dateFromDays: (days: number) => days,
   // The library would remove U+FEFF at the start of each string.
   stringFromBytes: (bytes: Uint8Array) => bytes && UTF8.decode(bytes),
@@ -41,19 +41,19 @@ const PARSERS = {
 
 /** Parquet files, one row group at a time. */
 export const readParquet: Reader = async function* (object) {
-  const metadata = withUsualForms(withRawDecimals(await metadataOf(object)))
-  const schema = schemaOfFile(metadata)
+  const metadata = withUsualForms(withRawDecimals(await readMetadata(object)))
+  const schema = fileSchema(metadata)
   const offsets = metadata.key_value_metadata?.find(({ key }) => key === OFFSETS)?.value
   if (offsets !== undefined) object.reportOffsets(offsets)
   const tree = parquetSchema(metadata)
   for (const group of metadata.row_groups) {
-    const checked = new CheckedGroup(group, tree, object)
+    const checked = new RowGroupValidator(group, tree, object)
     const file: AsyncBuffer = {
       byteLength: object.size,
       async slice(start, end) {
         const bytes = await slice(object, start, end)
         checked.checkHeaders(bytes, start)
-        return bufferOf(bytes)
+        return toArrayBuffer(bytes)
       },
     }
     let rows: readonly Record<string, unknown>[] = []
@@ -74,14 +74,14 @@ const TAIL_BYTES = 512 * 1024
 /** The length of the metadata and the magic number, at the end of the file. */
 const END_BYTES = 8
 
-async function metadataOf(object: ObjectFile): Promise<FileMetaData> {
+async function readMetadata(object: ObjectFile): Promise<FileMetaData> {
   const { size, limits } = object
   if (size < END_BYTES) throw new Error('it is not a Parquet file')
-  let tail = Buffer.from(bufferOf(await object.slice(Math.max(0, size - TAIL_BYTES), size)))
+  let tail = Buffer.from(toArrayBuffer(await object.slice(Math.max(0, size - TAIL_BYTES), size)))
   const length = tail.readUInt32LE(tail.length - END_BYTES) + END_BYTES
   if (length > tail.length && length <= size) {
     checkLimit(limits, 'parquet.group.max.bytes', length, 'its metadata have more bytes than')
-    tail = Buffer.from(bufferOf(await object.slice(size - length, size)))
+    tail = Buffer.from(toArrayBuffer(await object.slice(size - length, size)))
   }
   // The library reports an invalid magic number or length.
   if (length <= tail.length) new ThriftReader(tail.subarray(0, -END_BYTES), tail.length - length).struct()
@@ -92,11 +92,11 @@ function slice({ size, ...object }: ObjectFile, start: number, end = size): Prom
   return object.slice(start < 0 ? size + start : start, end < 0 ? size + end : end)
 }
 
-function bufferOf({ buffer, byteOffset, length }: Uint8Array): ArrayBuffer {
+function toArrayBuffer({ buffer, byteOffset, length }: Uint8Array): ArrayBuffer {
   return buffer.slice(byteOffset, byteOffset + length) as ArrayBuffer
 }
 
-function exact(value: number | bigint): number | bigint {
+function narrowInteger(value: number | bigint): number | bigint {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
 
@@ -120,9 +120,9 @@ function escapeName(name: string): string {
 /** The library would read decimals as numbers, which are not exact. */
 function withRawDecimals(metadata: FileMetaData): FileMetaData {
   const schema = metadata.schema.map((element): SchemaElement => {
-    if (scaleOf(element) === null) return element
+    if (decimalScale(element) === null) return element
     const { converted_type: _, logical_type: __, ...raw } = element
-    return { ...raw, scale: scaleOf(element) as number, precision: element.precision ?? 38 }
+    return { ...raw, scale: decimalScale(element) as number, precision: element.precision ?? 38 }
   })
   return { ...metadata, schema }
 }
@@ -173,15 +173,15 @@ function isItem({ num_children: children = 0, name }: SchemaElement, list: strin
 }
 
 /** Null if the values are not decimals. */
-function scaleOf({ converted_type, logical_type, scale = 0 }: SchemaElement): number | null {
+function decimalScale({ converted_type, logical_type, scale = 0 }: SchemaElement): number | null {
   if (logical_type?.type === 'DECIMAL') return logical_type.scale
   return converted_type === 'DECIMAL' ? scale : null
 }
 
 /** The schema of the records: the Avro schema, if the writer stored one in the file, or else one derived from the Parquet schema. */
-function schemaOfFile(metadata: FileMetaData): Schema {
+function fileSchema(metadata: FileMetaData): Schema {
   const avro = metadata.key_value_metadata?.find(({ key }) => key === 'parquet.avro.schema')?.value
-  return avro === undefined ? schemaOf(parquetSchema(metadata)) : schemaOfAvro(parseExactly(avro) as AvroSchema)
+  return avro === undefined ? toSchema(parquetSchema(metadata)) : fromAvroSchema(parseExactly(avro) as AvroSchema)
 }
 
 const LEAVES: Readonly<Record<string, SchemaType>> = {
@@ -197,7 +197,7 @@ const LEAVES: Readonly<Record<string, SchemaType>> = {
 const TEXTS = ['UTF8', 'STRING', 'UUID']
 
 /** A repeated field without a list annotation is a list, too. */
-function schemaOf(tree: SchemaTree): Schema {
+function toSchema(tree: SchemaTree): Schema {
   return tree.element.repetition_type === 'REPEATED' ? { type: 'array', values: schemaOfOne(tree) } : schemaOfOne(tree)
 }
 
@@ -205,22 +205,22 @@ function schemaOfOne({ element, children }: SchemaTree): Schema {
   const optional = element.repetition_type === 'OPTIONAL' && { optional: true }
   const [inner] = children
   if (isList(element) && inner !== undefined) {
-    const item = isItem(inner.element, element.name) ? schemaOfOne(inner) : schemaOf(inner.children[0] as SchemaTree)
+    const item = isItem(inner.element, element.name) ? schemaOfOne(inner) : toSchema(inner.children[0] as SchemaTree)
     return { type: 'array', values: item, ...optional }
   }
   const [keys, values] = inner?.children ?? []
   if (isMap(element) && keys?.element.name === 'key' && values?.element.name === 'value')
-    return { type: 'map', keys: schemaOf(keys), values: schemaOf(values), ...optional }
+    return { type: 'map', keys: toSchema(keys), values: toSchema(values), ...optional }
   if (children.length > 0)
     return {
       type: 'struct',
-      fields: children.map((child) => ({ name: child.element.name, schema: schemaOf(child) })),
+      fields: children.map((child) => ({ name: child.element.name, schema: toSchema(child) })),
       ...optional,
     }
-  return { ...leafOf(element), ...optional }
+  return { ...leafSchema(element), ...optional }
 }
 
-function leafOf({ type = 'BYTE_ARRAY', converted_type, logical_type, scale }: SchemaElement): Schema {
+function leafSchema({ type = 'BYTE_ARRAY', converted_type, logical_type, scale }: SchemaElement): Schema {
   if (scale !== undefined) return { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: String(scale) } }
   const kind = converted_type ?? logical_type?.type ?? ''
   if (TEXTS.includes(kind)) return { type: 'string' }
@@ -245,7 +245,7 @@ const LOGICAL: Readonly<Record<string, string>> = {
 function fromParquet(schema: Schema, value: unknown): unknown {
   // Repeated fields are never null, but the library has no value for an empty one.
   if (value === null || value === undefined) return schema.type === 'array' && schema.optional !== true ? [] : null
-  if (schema.name === DECIMAL) return decimalOf(Number(schema.parameters?.['scale'] ?? 0), value)
+  if (schema.name === DECIMAL) return formatDecimal(Number(schema.parameters?.['scale'] ?? 0), value)
   switch (schema.type) {
     case 'struct': {
       const row = value as Readonly<Record<string, unknown>>
@@ -254,14 +254,14 @@ function fromParquet(schema: Schema, value: unknown): unknown {
       )
     }
     case 'array':
-      return itemsOf(value as readonly unknown[] | object).map((one) => fromParquet(schema.values as Schema, one))
+      return groupItems(value as readonly unknown[] | object).map((one) => fromParquet(schema.values as Schema, one))
     case 'map': {
       const [keys, values] = [schema.keys as Schema, schema.values as Schema]
-      const entries = itemsOf(value) as readonly { readonly key: unknown; readonly value: unknown }[]
+      const entries = groupItems(value) as readonly { readonly key: unknown; readonly value: unknown }[]
       return new Map(entries.map((one) => [fromParquet(keys, one.key), fromParquet(values, one.value)]))
     }
     case 'int64':
-      return exact(value as bigint)
+      return narrowInteger(value as bigint)
     case 'bytes':
       // A copy, because the value is a view of the whole page.
       return Buffer.from(value as Uint8Array)
@@ -271,10 +271,10 @@ function fromParquet(schema: Schema, value: unknown): unknown {
 }
 
 /** A map, or a list of an old writer, is a group with one field, which has the items. */
-function itemsOf(value: readonly unknown[] | object): readonly unknown[] {
+function groupItems(value: readonly unknown[] | object): readonly unknown[] {
   return Array.isArray(value) ? value : ((Object.values(value)[0] ?? []) as readonly unknown[])
 }
 
-function decimalOf(scale: number, value: unknown): string {
+function formatDecimal(scale: number, value: unknown): string {
   return value instanceof Uint8Array ? decimalText(value, scale) : unscaledText(BigInt(value as number), scale)
 }

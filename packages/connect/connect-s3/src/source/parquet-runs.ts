@@ -36,13 +36,13 @@ export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted 
     if (isPacked) {
       if (wanted >= 0) found += countPacked(bytes.subarray(reader.at), { width, used, wanted })
       reader.at += Math.ceil((run * width) / 8)
-    } else if (valueOf(reader, width) === wanted) found += used
+    } else if (readRunValue(reader, width) === wanted) found += used
     seen += used
   }
   return { end, found }
 }
 
-function valueOf(reader: ThriftReader, width: number): number {
+function readRunValue(reader: ThriftReader, width: number): number {
   let value = 0
   for (let shift = 0; shift < width; shift += 8) value |= reader.byte() << shift
   return value

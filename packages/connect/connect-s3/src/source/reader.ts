@@ -34,7 +34,7 @@ export function isNamedCompressed(key: string): boolean {
 }
 
 /** The extension that identifies the format, in lowercase: `json` for `a.JSON.gz`. */
-export function endingOf(key: string): string {
+export function fileExtension(key: string): string {
   return key.replace(COMPRESSED, '').split('.').at(-1)?.toLowerCase() ?? ''
 }
 

@@ -8,7 +8,7 @@ type Part = () => Data | null
 type Values = AsyncIterable<Part>
 
 /** The keys and headers of the same records, where the sink has stored them. */
-export interface BesideValues {
+export interface SidecarValues {
   readonly keys: Values | null
   readonly headers: Values | null
 }
@@ -16,14 +16,14 @@ export interface BesideValues {
 /** The records of an object of the sink, from the object itself and those beside it. */
 export async function* readRecords(
   values: Values,
-  { keys, headers }: BesideValues,
+  { keys, headers }: SidecarValues,
 ): AsyncGenerator<() => StoredRecord | null, void> {
   const ofKeys = keys?.[Symbol.asyncIterator]()
   const ofHeaders = headers?.[Symbol.asyncIterator]()
   try {
     for await (const value of values) {
-      const key = await nextOf(ofKeys, 'keys')
-      const header = await nextOf(ofHeaders, 'headers')
+      const key = await readNext(ofKeys, 'keys')
+      const header = await readNext(ofHeaders, 'headers')
       yield () => {
         const data = value()
         if (data === null) return null
@@ -40,7 +40,7 @@ export async function* readRecords(
   }
 }
 
-async function nextOf(parts: AsyncIterator<Part> | undefined, what: string): Promise<Part | null> {
+async function readNext(parts: AsyncIterator<Part> | undefined, what: string): Promise<Part | null> {
   if (parts === undefined) return null
   const { value, done } = await parts.next()
   // The sink replaces objects after a crash, one after the other.
@@ -50,10 +50,10 @@ async function nextOf(parts: AsyncIterator<Part> | undefined, what: string): Pro
 
 /** The keys or headers of a Parquet file, which has each in a struct with a single field. */
 export async function* unwrapAll(values: Values): Values {
-  for await (const value of values) yield () => unwrapped(value())
+  for await (const value of values) yield () => unwrap(value())
 }
 
-function unwrapped(data: Data | null): Data {
+function unwrap(data: Data | null): Data {
   const { schema, value } = data ?? NOTHING
   const [field] = schema?.fields ?? []
   if (field === undefined || !/^Record(Key|Headers)$/.test(schema?.name ?? '')) return { schema, value }

@@ -1,6 +1,6 @@
 import type { SourceContext, SourceRemoval } from '@millrace/connect'
 import type { SourceConfig } from './source-config.ts'
-import { directoryOf, isInShare, type Share } from './object-list.ts'
+import { keyPrefix, isInShard, type Shard } from './object-list.ts'
 
 /** Finds the offsets of objects that are gone from the bucket, for example through a lifecycle rule. Otherwise they would be kept forever. */
 export class RemovedObjects {
@@ -9,9 +9,9 @@ export class RemovedObjects {
   /** Those that the last scan has not found. */
   private missing: ReadonlySet<string> = new Set()
 
-  constructor(context: SourceContext<SourceConfig>, share: Share) {
-    const directory = directoryOf(context.config)
-    const isShared = isInShare(context.config, share)
+  constructor(context: SourceContext<SourceConfig>, share: Shard) {
+    const directory = keyPrefix(context.config)
+    const isShared = isInShard(context.config, share)
     this.context = context
     this.isOwn = (key) => key.startsWith(directory) && isShared(key)
   }

@@ -11,11 +11,11 @@ import {
   type SourceRemoval,
   type SourceTask,
 } from '@millrace/connect'
-import { isMissing, isRetriable, reasonOf } from '@millrace/s3'
+import { isMissing, isRetriable, describeError } from '@millrace/s3'
 import { bucketProblems, s3Client } from '../connection.ts'
 import { SOURCE_CONFIG, type SourceConfig, sourceProblems } from './source-config.ts'
 import { ObjectFiles } from './object-files.ts'
-import { type FoundObject, inOrder, listObjects, type Share } from './object-list.ts'
+import { type FoundObject, sortObjects, listObjects, type Shard } from './object-list.ts'
 import type { ObjectOffset, OpenObject } from './open-object.ts'
 import type { StoredRecord } from './record-reader.ts'
 import { RemovedObjects } from './removed-objects.ts'
@@ -57,7 +57,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private client: S3Client | null = null
   private files!: ObjectFiles
   private removed!: RemovedObjects
-  private share: Share = { number: 0, count: 1 }
+  private share: Shard = { number: 0, count: 1 }
   private queue: FoundObject[] = []
   /** The first ones of the queue, of one partition. There are several while their records interleave. */
   private open: OpenObject[] = []
@@ -85,11 +85,11 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   async poll(): Promise<readonly (SourceRecord | SourcePosition | SourceRemoval)[]> {
     const { problem } = this
     this.problem = null
-    if (problem !== null) return this.failed(problem.error)
+    if (problem !== null) return this.handleFailure(problem.error)
     try {
       if (this.open.length === 0) await this.next()
     } catch (error) {
-      return this.failed(error)
+      return this.handleFailure(error)
     }
     const { removals } = this
     this.removals = []
@@ -128,7 +128,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private async begin(object: FoundObject): Promise<void> {
     this.reading = object
     this.context.status(`reading s3://${this.context.config['s3.bucket.name']}/${object.key}`)
-    this.open.push(await this.files.open(object, await this.offsetOf(object.key)))
+    this.open.push(await this.files.open(object, await this.readOffset(object.key)))
   }
 
   /** The objects that are not read completely, in their order. */
@@ -138,13 +138,13 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     const search = { share: this.share, seen: (key: string) => void keys.add(key) }
     for await (const page of listObjects(this.client as S3Client, this.context.config, search))
       for (const object of page) {
-        const offset = await this.offsetOf(object.key)
+        const offset = await this.readOffset(object.key)
         const isArchived = (this.archived.get(object.key) ?? 0) > performance.now()
         if (!isArchived && (offset?.complete !== true || offset.etag !== object.etag)) found.push(object)
       }
     this.removals = await this.removed.after(keys)
     this.warnOfTombstones(keys)
-    return inOrder(found)
+    return sortObjects(found)
   }
 
   /** These objects do not have the positions of their tombstones, and one in a wrong position would delete a later value. */
@@ -161,11 +161,11 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     )
   }
 
-  private async offsetOf(key: string): Promise<ObjectOffset | null> {
-    return this.read.get(key) ?? ((await this.context.offset(this.partitionOf(key))) as ObjectOffset | null)
+  private async readOffset(key: string): Promise<ObjectOffset | null> {
+    return this.read.get(key) ?? ((await this.context.offset(this.toSourcePartition(key))) as ObjectOffset | null)
   }
 
-  private partitionOf(key: string): SourceMap {
+  private toSourcePartition(key: string): SourceMap {
     return { bucket: this.context.config['s3.bucket.name'], key }
   }
 
@@ -179,10 +179,10 @@ class S3SourceTask implements SourceTask<SourceConfig> {
         const open = await this.earliest()
         const next = await open.peek()
         isComplete = next.done === true
-        const record = next.done === true ? null : this.decoded(next.value, open)
-        if (!isComplete) open.pass()
-        bytes += sizeOf(record?.value?.value)
-        batch.push(this.itemOf(open, record, isComplete))
+        const record = next.done === true ? null : this.tryDecode(next.value, open)
+        if (!isComplete) open.advance()
+        bytes += estimateSize(record?.value?.value)
+        batch.push(this.toSourceItem(open, record, isComplete))
         if (isComplete) this.close(open.found)
       }
     } catch (error) {
@@ -207,23 +207,27 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     }
   }
 
-  private itemOf(open: OpenObject, record: StoredRecord | null, complete: boolean): SourceRecord | SourcePosition {
+  private toSourceItem(
+    open: OpenObject,
+    record: StoredRecord | null,
+    complete: boolean,
+  ): SourceRecord | SourcePosition {
     const { topic, key, origin } = open.found
     const sourceOffset = open.sourceOffset({ complete })
     this.read.set(key, sourceOffset)
-    const position = { sourcePartition: this.partitionOf(key), sourceOffset }
+    const position = { sourcePartition: this.toSourcePartition(key), sourceOffset }
     if (record === null) return position
     return {
       ...position,
       topic,
       ...record,
-      copiedFrom: open.place,
+      copiedFrom: open.location,
       ...(origin !== null && { partition: origin.partition }),
     }
   }
 
   /** Null for a row that yields no record, and for a corrupt record that is skipped. */
-  private decoded(decode: () => StoredRecord | null, open: OpenObject): StoredRecord | null {
+  private tryDecode(decode: () => StoredRecord | null, open: OpenObject): StoredRecord | null {
     const { key } = open.found
     try {
       return decode()
@@ -231,7 +235,10 @@ class S3SourceTask implements SourceTask<SourceConfig> {
       const problem = new Error(`record ${open.record + 1} of ${key} cannot be read: ${(error as Error).message}`, {
         cause: error,
       })
-      const position = { sourcePartition: this.partitionOf(key), sourceOffset: open.sourceOffset({ complete: false }) }
+      const position = {
+        sourcePartition: this.toSourcePartition(key),
+        sourceOffset: open.sourceOffset({ complete: false }),
+      }
       this.context.reject(position, problem, this.failureMode)
       return null
     }
@@ -254,36 +261,36 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   }
 
   /** The objects are reopened after a network failure. */
-  private async failed(error: unknown): Promise<readonly SourcePosition[]> {
+  private async handleFailure(error: unknown): Promise<readonly SourcePosition[]> {
     const { reading: object } = this
     const reached = this.open.find(({ found }) => found === object)?.sourceOffset({ complete: true })
     await this.closeAll()
-    if ((error as Error).name === 'InvalidObjectState' && object !== undefined) return this.leaveArchived(object)
-    if (isOfNetwork(error)) {
+    if ((error as Error).name === 'InvalidObjectState' && object !== undefined) return this.skipArchived(object)
+    if (isNetworkError(error)) {
       if (isRetriable(error))
-        throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error }), {
+        throw Object.assign(new Error(`S3 cannot be reached: ${describeError(error)}`, { cause: error }), {
           retriable: true,
         })
       if (!isGone(error) || object === undefined)
-        throw new Error(`S3 rejected a request: ${reasonOf(error)}`, { cause: error })
+        throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
       // The next scan finds what has replaced it.
       this.context.log.info({ key: object.key }, 'object was deleted or replaced while it was read')
       this.close(object)
       return []
     }
     // An object has any number of records, so `errors.tolerance` alone does not skip it.
-    if (this.failureMode !== 'warn' || object === undefined) throw named(error, object)
+    if (this.failureMode !== 'warn' || object === undefined) throw withObjectName(error, object)
     const sourceOffset = reached ?? { etag: object.etag, record: 0, complete: true }
-    const position = { sourcePartition: this.partitionOf(object.key), sourceOffset }
+    const position = { sourcePartition: this.toSourcePartition(object.key), sourceOffset }
     this.context.reject(position, error, 'ignore')
-    this.context.log.warn({ error: named(error, object) }, 'object skipped')
+    this.context.log.warn({ error: withObjectName(error, object) }, 'object skipped')
     this.close(object)
     this.read.set(object.key, sourceOffset)
     return [position]
   }
 
   /** The object is not marked as read, because it can be restored later. */
-  private leaveArchived(object: FoundObject): readonly SourcePosition[] {
+  private skipArchived(object: FoundObject): readonly SourcePosition[] {
     const problem = `${object.key} is in an archival storage class, such as GLACIER`
     if (this.failureMode !== 'warn')
       throw new Error(`${problem}. Restore it, or skip such objects with behavior.on.error=log.`)
@@ -296,11 +303,11 @@ class S3SourceTask implements SourceTask<SourceConfig> {
 }
 
 /** The approximate size of the strings and bytes in a value. */
-function sizeOf(value: unknown): number {
+function estimateSize(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length
   if (typeof value !== 'object' || value === null) return 1
   let size = 1
-  for (const part of value instanceof Map ? value.values() : Object.values(value)) size += sizeOf(part)
+  for (const part of value instanceof Map ? value.values() : Object.values(value)) size += estimateSize(part)
   return size
 }
 
@@ -312,7 +319,7 @@ function beginsBefore({ origin }: FoundObject, { found, offset }: OpenObject): b
 }
 
 /** Other errors come from the content of an object. */
-function isOfNetwork(error: unknown): boolean {
+function isNetworkError(error: unknown): boolean {
   const { $metadata, code, name } = error as { $metadata?: object; code?: string; name?: string }
   return $metadata !== undefined || name === 'TimeoutError' || /^(E[A-Z]+|ERR_STREAM_PREMATURE_CLOSE)$/.test(code ?? '')
 }
@@ -322,6 +329,6 @@ function isGone(error: unknown): boolean {
   return status === 412 || isMissing(error)
 }
 
-function named(error: unknown, object: FoundObject | undefined): Error {
+function withObjectName(error: unknown, object: FoundObject | undefined): Error {
   return new Error(`${object?.key ?? 'an object'} cannot be read: ${(error as Error).message}`, { cause: error })
 }

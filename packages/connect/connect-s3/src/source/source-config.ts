@@ -3,7 +3,7 @@ import { CONNECTION_KEYS, connectionProblems } from '../connection.ts'
 import { readAvro } from './avro-reader.ts'
 import { LIMIT_KEYS } from './limits.ts'
 import { readParquet } from './parquet-reader.ts'
-import { endingOf, type Reader } from './reader.ts'
+import { fileExtension, type Reader } from './reader.ts'
 import { readBytes, readCsv, readJson } from './text-readers.ts'
 
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
@@ -55,14 +55,14 @@ export const SOURCE_CONFIG = {
   's3.poll.interval.ms': {
     type: 'LONG',
     default: 60_000,
-    least: 1,
+    min: 1,
     group: 'Objects',
     doc: 'How often the bucket is polled for new objects.',
   },
   'record.batch.max.size': {
     type: 'INT',
     default: 1_000,
-    least: 1,
+    min: 1,
     group: 'Objects',
     doc: 'The maximum number of records returned by one poll.',
   },
@@ -102,7 +102,7 @@ const READERS: Readonly<Record<string, Reader>> = {
   ParquetFormat: readParquet,
   ByteArrayFormat: readBytes,
 }
-const ENDINGS: Readonly<Record<string, Reader>> = {
+const EXTENSIONS: Readonly<Record<string, Reader>> = {
   json: readJson,
   jsonl: readJson,
   ndjson: readJson,
@@ -115,15 +115,15 @@ const ENDINGS: Readonly<Record<string, Reader>> = {
 }
 
 /** Chooses by the format, such as `format.class`, or else by the file extension. Throws if neither identifies one. */
-export function readerOf(format: string | null, key: string): Reader {
+export function chooseReader(format: string | null, key: string): Reader {
   const given = format?.split('.').at(-1)
-  const reader = given === undefined ? ENDINGS[endingOf(key)] : READERS[given]
+  const reader = given === undefined ? EXTENSIONS[fileExtension(key)] : READERS[given]
   if (reader === undefined) throw new Error('its name has no known extension. Set format.class.')
   return reader
 }
 
 /** The separator that the setting names; null if it names none. */
-export function separatorOf(text: string | null): string | null {
+export function parseSeparator(text: string | null): string | null {
   if (text === null || text === '') return null
   if (/^(?:tab|\\t)$/i.test(text)) return '\t'
   return /^\d+$/.test(text) ? String.fromCharCode(Number(text)) : text
@@ -155,7 +155,7 @@ export function sourceProblems(config: SourceConfig): readonly ConfigProblem[] {
       message: `There is no format ${format}. Choose ${Object.keys(READERS).join(', ')}.`,
     })
   const { 'csv.separator.char': separator, 'file.charset': encoding } = config
-  if ((separatorOf(separator)?.length ?? 1) !== 1)
+  if ((parseSeparator(separator)?.length ?? 1) !== 1)
     problems.push({ key: 'csv.separator.char', message: 'csv.separator.char must be one character, such as ; or \\t.' })
   if (encoding !== null && !isEncoding(encoding))
     problems.push({ key: 'file.charset', message: `There is no encoding ${encoding}. Use one such as windows-1251.` })

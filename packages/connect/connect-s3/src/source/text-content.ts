@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { pipeline, type Transform } from 'node:stream'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { utf16OfText } from '@millrace/base'
-import { limitedContent, OpenLine } from './limits.ts'
+import { limitedContent, PartialLine } from './limits.ts'
 import type { ObjectFile } from './reader.ts'
 
 type Chunks = AsyncIterable<Buffer>
@@ -25,13 +25,13 @@ const NEWLINE = 0x0a
 const RETURN = 0x0d
 
 /** The first bytes of a content, and all that follows. */
-export interface Begun {
+export interface Peeked {
   readonly start: Buffer
   readonly rest: Chunks
 }
 
 /** Reads until `isEnough`, or to the end. */
-export async function begin(content: Chunks, isEnough: (start: Buffer) => boolean): Promise<Begun> {
+export async function peek(content: Chunks, isEnough: (start: Buffer) => boolean): Promise<Peeked> {
   const chunks = content[Symbol.asyncIterator]()
   let start: Buffer = Buffer.alloc(0)
   while (!isEnough(start)) {
@@ -43,7 +43,7 @@ export async function begin(content: Chunks, isEnough: (start: Buffer) => boolea
   return { start, rest: { [Symbol.asyncIterator]: () => chunks } }
 }
 
-export async function* joined({ start, rest }: Begun): AsyncGenerator<Buffer> {
+export async function* rejoin({ start, rest }: Peeked): AsyncGenerator<Buffer> {
   if (start.length > 0) yield start
   yield* rest
 }
@@ -52,21 +52,21 @@ export async function* joined({ start, rest }: Begun): AsyncGenerator<Buffer> {
  * The decompressed content; the first bytes identify the compression. Some applications compress files again on upload. What the sink has compressed is
  * decompressed once, because the first record in it can be anything.
  */
-export async function contentOf(file: ObjectFile): Promise<Chunks> {
+export async function readContent(file: ObjectFile): Promise<Chunks> {
   let content: Chunks = await file.stream()
   for (let left = file.isOfSink ? 1 : 2; left > 0; left--) {
-    const begun = await begin(content, ({ length }) => length >= MAX_PREFIX_BYTES)
-    const create = await decompressorOf(begun)
-    if (create === undefined) return joined(begun)
+    const peeked = await peek(content, ({ length }) => length >= MAX_PREFIX_BYTES)
+    const create = await detectDecompressor(peeked)
+    if (create === undefined) return rejoin(peeked)
     content = limitedContent(
-      pipeline(joined(begun), create(), () => undefined),
+      pipeline(rejoin(peeked), create(), () => undefined),
       file,
     )
   }
   return content
 }
 
-async function decompressorOf({ start, rest }: Begun): Promise<(() => Transform) | undefined> {
+async function detectDecompressor({ start, rest }: Peeked): Promise<(() => Transform) | undefined> {
   const hex = start.toString('hex', 0, MAX_PREFIX_BYTES)
   const unsupported = UNSUPPORTED.find(([magic]) => hex.startsWith(magic))
   if (unsupported === undefined) return COMPRESSIONS.find(([magic]) => hex.startsWith(magic))?.[1]
@@ -78,13 +78,13 @@ async function decompressorOf({ start, rest }: Begun): Promise<(() => Transform)
  * The content as text in UTF-8. It is in the encoding of the settings, or else in UTF-16 or UTF-8. Lines that are
  * not are read as Windows-1252, as Excel saves them.
  */
-export async function textOf(file: ObjectFile): Promise<Chunks> {
-  const begun = await begin(await contentOf(file), ({ length }) => length >= 4)
-  const encoding = file.settings.encoding ?? utf16OfText(begun.start)
-  return encoding === null ? inUtf8(joined(begun), file) : converted(joined(begun), encoding, file)
+export async function readText(file: ObjectFile): Promise<Chunks> {
+  const peeked = await peek(await readContent(file), ({ length }) => length >= 4)
+  const encoding = file.settings.encoding ?? utf16OfText(peeked.start)
+  return encoding === null ? inUtf8(rejoin(peeked), file) : transcode(rejoin(peeked), encoding, file)
 }
 
-async function* converted(chunks: Chunks, encoding: string, { limits }: ObjectFile): AsyncGenerator<Buffer> {
+async function* transcode(chunks: Chunks, encoding: string, { limits }: ObjectFile): AsyncGenerator<Buffer> {
   const decoder = new TextDecoder(encoding, { fatal: true })
   const decode = (chunk?: Buffer): Buffer => {
     try {
@@ -93,7 +93,7 @@ async function* converted(chunks: Chunks, encoding: string, { limits }: ObjectFi
       throw new Error(`it is not text in ${decoder.encoding.toUpperCase()}. Set file.charset to its encoding`)
     }
   }
-  const line = new OpenLine(limits)
+  const line = new PartialLine(limits)
   for await (const chunk of chunks) {
     const text = decode(chunk)
     line.add(text, endOfLines(text))
@@ -114,10 +114,10 @@ async function* inUtf8(chunks: Chunks, file: ObjectFile): AsyncGenerator<Buffer>
     if (!hasWarned)
       file.warn('the object is not in UTF-8 and is read as Windows-1252; if it has another encoding, set file.charset')
     hasWarned = true
-    return convertedLines(lines)
+    return transcodeLines(lines)
   }
   const parts: Buffer[] = []
-  const line = new OpenLine(file.limits)
+  const line = new PartialLine(file.limits)
   for await (const chunk of chunks) {
     const end = endOfLines(chunk)
     line.add(chunk, end)
@@ -127,7 +127,7 @@ async function* inUtf8(chunks: Chunks, file: ObjectFile): AsyncGenerator<Buffer>
   yield checked(Buffer.concat(parts))
 }
 
-function convertedLines(lines: Buffer): Buffer {
+function transcodeLines(lines: Buffer): Buffer {
   const decoder = new TextDecoder('windows-1252')
   const converted: Buffer[] = []
   for (let start = 0; start < lines.length;) {

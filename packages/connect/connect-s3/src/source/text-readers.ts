@@ -1,11 +1,11 @@
 import { pipeline } from 'node:stream'
 import { decodeValue, parseExactly, type Schema } from '@millrace/connect'
 import { parse, type Parser } from 'csv-parse'
-import { formOf, hasHeader } from './csv-header.ts'
+import { detectDialect, hasHeader } from './csv-header.ts'
 import { CsvTable } from './csv-table.ts'
-import { checkElements, checkLimit, type Limits, OpenLine } from './limits.ts'
-import { endingOf, isNamedCompressed, type Reader } from './reader.ts'
-import { begin, contentOf, joined, textOf } from './text-content.ts'
+import { checkElements, checkLimit, type Limits, PartialLine } from './limits.ts'
+import { fileExtension, isNamedCompressed, type Reader } from './reader.ts'
+import { peek, readContent, rejoin, readText } from './text-content.ts'
 
 const BYTES: Schema = Object.freeze({ type: 'bytes' })
 const NEWLINE = 0x0a
@@ -15,7 +15,7 @@ const PIECE_BYTES = 64 * 1024
 /** A record for each line of JSON that is not empty. */
 export const readJson: Reader = async function* (file) {
   let isFirst = true
-  for await (const line of linesOf(await textOf(file), file.limits)) {
+  for await (const line of splitLines(await readText(file), file.limits)) {
     const text = line.toString().trim()
     if (text === '') continue
     if (isFirst && !file.isOfSink && /^\[\s*\{.*\]$/s.test(text))
@@ -23,23 +23,23 @@ export const readJson: Reader = async function* (file) {
     isFirst = false
     yield () => {
       checkElements(file.limits, line)
-      return { schema: null, value: jsonOf(text) }
+      return { schema: null, value: parseJson(text) }
     }
   }
 }
 
 /** A record for each line, with its bytes as they are. Those that the sink has written may begin as a compressed file does. */
 export const readBytes: Reader = async function* (file) {
-  const content = file.isOfSink && !isNamedCompressed(file.key) ? await file.stream() : await contentOf(file)
-  for await (const line of linesOf(content, file.limits)) yield () => ({ schema: BYTES, value: Buffer.from(line) })
+  const content = file.isOfSink && !isNamedCompressed(file.key) ? await file.stream() : await readContent(file)
+  for await (const line of splitLines(content, file.limits)) yield () => ({ schema: BYTES, value: Buffer.from(line) })
 }
 
 /** A struct of strings for each row. The first row has the names of the fields. */
 export const readCsv: Reader = async function* (file) {
-  const { start, rest } = await begin(await textOf(file), hasHeader)
-  const { hasSpaces, skippedBytes, ...form } = formOf(
+  const { start, rest } = await peek(await readText(file), hasHeader)
+  const { hasSpaces, skippedBytes, ...form } = detectDialect(
     start,
-    file.settings.separator ?? (endingOf(file.key) === 'tsv' ? '\t' : null),
+    file.settings.separator ?? (fileExtension(file.key) === 'tsv' ? '\t' : null),
   )
   const rows = parse({
     delimiter: form.delimiter,
@@ -51,17 +51,17 @@ export const readCsv: Reader = async function* (file) {
     info: true,
     max_record_size: file.limits['record.max.bytes'],
   })
-  const content = joined({ start: start.subarray(skippedBytes), rest })
+  const content = rejoin({ start: start.subarray(skippedBytes), rest })
   pipeline(inPieces(content, rows, file.limits), rows, () => undefined)
   const linesBefore = skippedBytes > 0 ? 1 : 0
   let table: CsvTable | null = null
-  for await (const { record, info } of rowsOf(rows, file.limits)) {
+  for await (const { record, info } of readRows(rows, file.limits)) {
     if (table === null) {
       if (record.some((name) => name.trim() !== '')) table = new CsvTable(record)
       continue
     }
     const own = table
-    yield () => own.dataOf(record, info.lines + linesBefore)
+    yield () => own.toData(record, info.lines + linesBefore)
   }
 }
 
@@ -80,7 +80,7 @@ async function* inPieces(content: AsyncIterable<Buffer>, parser: Parser, limits:
     }
 }
 
-async function* rowsOf(rows: AsyncIterable<unknown>, limits: Limits): AsyncGenerator<CsvRow> {
+async function* readRows(rows: AsyncIterable<unknown>, limits: Limits): AsyncGenerator<CsvRow> {
   try {
     yield* rows as AsyncIterable<CsvRow>
   } catch (error) {
@@ -91,7 +91,7 @@ async function* rowsOf(rows: AsyncIterable<unknown>, limits: Limits): AsyncGener
   }
 }
 
-function jsonOf(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return decodeValue(null, parseExactly(text))
   } catch (error) {
@@ -100,9 +100,9 @@ function jsonOf(text: string): unknown {
   }
 }
 
-async function* linesOf(content: AsyncIterable<Buffer>, limits: Limits): AsyncGenerator<Buffer> {
+async function* splitLines(content: AsyncIterable<Buffer>, limits: Limits): AsyncGenerator<Buffer> {
   let rest: Buffer[] = []
-  const open = new OpenLine(limits)
+  const open = new PartialLine(limits)
   for await (const chunk of content) {
     open.add(chunk, chunk.lastIndexOf(NEWLINE) + 1)
     let start = 0

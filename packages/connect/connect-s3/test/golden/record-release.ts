@@ -24,7 +24,7 @@ export interface Recording {
 const [packages = '', release = ''] = process.argv.slice(2)
 const load = (path: string): Promise<unknown> => import(pathToFileURL(resolve(packages, path)).href)
 const { runSink, runSource, STRING } = (await load('connect/src/index.ts')) as typeof Connect
-const { converterNamed, converterOf } = (await load('connect/src/converters/converters.ts')) as typeof Converters
+const { findConverter, converterOf } = (await load('connect/src/converters/converters.ts')) as typeof Converters
 const { s3Sink, s3Source } = (await load('connect-s3/src/index.ts')) as typeof S3
 const recording: Recording = { backups: [], topics: [] }
 
@@ -55,7 +55,7 @@ for (const format of ['AvroFormat', 'ParquetFormat', 'JsonFormat']) {
 }
 
 for (const converter of ['JsonConverter', 'AvroConverter', 'ProtobufConverter', 'JsonSchemaConverter']) {
-  if (converterNamed(converter) === null) continue
+  if (findConverter(converter) === null) continue
   const registry = await startTestRegistry()
   const settings = {
     'value.converter': converter,

@@ -1,6 +1,6 @@
 // Reads files as the source does, with the limits that it has without settings. Prints a line for each: how many records there were, and the error.
 import { createReadStream, existsSync, openAsBlob, readFileSync, statSync } from 'node:fs'
-import { readerOf } from '../../src/source/source-config.ts'
+import { chooseReader } from '../../src/source/source-config.ts'
 import { LIMIT_KEYS, type Limits } from '../../src/source/limits.ts'
 import type { ObjectFile } from '../../src/source/reader.ts'
 
@@ -24,7 +24,7 @@ async function fileAt(path: string): Promise<ObjectFile> {
 const STATUS = '/proc/self/status'
 
 /** The most memory that the process had. On Linux `maxRSS` is also that of the process that has started it. */
-function mostKilobytes(): number {
+function maxKilobytes(): number {
   if (!existsSync(STATUS)) return process.resourceUsage().maxRSS
   return Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync(STATUS, 'utf8'))?.[1])
 }
@@ -33,13 +33,13 @@ for (const path of process.argv.slice(2)) {
   let records = 0
   let error: string | null = null
   try {
-    for await (const read of readerOf(null, path)(await fileAt(path))) {
+    for await (const read of chooseReader(null, path)(await fileAt(path))) {
       read()
       records++
     }
   } catch (caught) {
     error = (caught as Error).message
   }
-  const megabytes = Math.round(mostKilobytes() / 1024)
+  const megabytes = Math.round(maxKilobytes() / 1024)
   process.stdout.write(`${JSON.stringify({ records, error, megabytes })}\n`)
 }

@@ -1,22 +1,16 @@
 import type { Format } from '@millrace/client'
 import { framed, type SchemaKey, type SchemaRegistry } from '@millrace/registry'
 import { type Data, isNull, NOTHING } from '../record.ts'
-import { type NullRule, orDefault, type Schema } from '../schema.ts'
+import { type NullOptions, orDefault, type Schema } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'
-import { type AvroSchema, avroSchemaOf, schemaOfAvro } from './avro-schema.ts'
-import { isUnionSchema, memberOf, RECURSIVE } from './avro-unions.ts'
+import { type AvroSchema, toAvroSchema, fromAvroSchema } from './avro-schema.ts'
+import { isUnionSchema, findUnionMember, RECURSIVE } from './avro-unions.ts'
 import type { Converter } from './converter.ts'
 import { parseExactly } from './json-text.ts'
 import { anyJson } from './json-values.ts'
 import { checkFields } from './missing-fields.ts'
-import { Prepared } from './prepared.ts'
-import {
-  type ConvertedKey,
-  inferredSchema,
-  REGISTRY_CONFIG,
-  type RegistrySettings,
-  SchemaIds,
-} from './registry-link.ts'
+import { SchemaCache } from './schema-cache.ts'
+import { type ConvertedKey, inferSchema, REGISTRY_CONFIG, type RegistrySettings, SchemaIds } from './schema-ids.ts'
 
 export const AVRO_CONFIG = {
   ...REGISTRY_CONFIG,
@@ -35,19 +29,19 @@ export function avroConverter(
   const ids = new SchemaIds(config, part)
   const { registry } = ids
   const register = config['auto.register.schemas']
-  const rule = { nullIsDefault: !config['ignore.default.for.nullables'] }
-  const formats = new Prepared<Schema, Format<unknown>>()
+  const nullOptions = { nullIsDefault: !config['ignore.default.for.nullables'] }
+  const formats = new SchemaCache<Schema, Format<unknown>>()
   const options = { dates: false, bytesWithLength: config['bytes.with.length'] } as const
   const reading: Format<unknown> = registry.avro(options)
   const schemas = new Map<SchemaKey, Schema>()
   const schemaOf = async (id: SchemaKey): Promise<Schema> => {
-    const schema = schemas.get(id) ?? (await schemaWithId(registry, id))
+    const schema = schemas.get(id) ?? (await fetchSchema(registry, id))
     schemas.set(id, schema)
     return schema
   }
   const newFormat = async (schema: Schema, topic: string): Promise<Format<unknown>> => {
-    const avro = avroSchemaOf(schema)
-    const chosen = await ids.chosen(ids.subject(topic, recordNameOf(avro)))
+    const avro = toAvroSchema(schema)
+    const chosen = await ids.configuredSchema(ids.subject(topic, recordName(avro)))
     // The registry client takes a string for the text of a schema, but the name of a primitive type is a JSON string.
     const own = typeof avro === 'string' ? JSON.stringify(avro) : (avro as object)
     if (chosen === null) return registry.avro({ schema: own, register, ...options })
@@ -58,10 +52,10 @@ export function avroConverter(
     async encode(topic, data) {
       if (data.schema === null && isNull(data)) return null
       const { schema, value } = data
-      const known = schema ?? inferredSchema(value) ?? JSON_TEXT
+      const known = schema ?? inferSchema(value) ?? JSON_TEXT
       const format = formats.get(known, topic) ?? (await formats.load(known, topic, () => newFormat(known, topic)))
       await format.prepareEncode?.(value, { topic, part })
-      return format.encode(toAvro(known, value, rule), { topic, part })
+      return format.encode(toAvro(known, value, nullOptions), { topic, part })
     },
     async decode(topic, bytes, headers = []): Promise<Data> {
       if (bytes === null) return NOTHING
@@ -74,15 +68,15 @@ export function avroConverter(
 }
 
 /** The full name of a record, by which its subject may be named. Other types have none. */
-function recordNameOf(avro: AvroSchema): string | null {
+function recordName(avro: AvroSchema): string | null {
   return typeof avro === 'object' && 'name' in avro ? (avro.name ?? null) : null
 }
 
-async function schemaWithId(registry: SchemaRegistry, id: SchemaKey): Promise<Schema> {
+async function fetchSchema(registry: SchemaRegistry, id: SchemaKey): Promise<Schema> {
   const known = new Map<string, Schema>()
   const add = ({ text, references }: Awaited<ReturnType<typeof registry.admin.schemaWithId>>): Schema => {
     for (const { schema } of references) add(schema)
-    return schemaOfAvro(
+    return fromAvroSchema(
       text.trimStart().startsWith('{') || text.startsWith('[') || text.startsWith('"')
         ? (parseExactly(text) as AvroSchema)
         : text,
@@ -95,25 +89,27 @@ async function schemaWithId(registry: SchemaRegistry, id: SchemaKey): Promise<Sc
 const JSON_TEXT: Schema = Object.freeze({ type: 'string', name: 'io.confluent.connect.avro.Json' })
 
 /** The value for avsc of a connector's value. Avro's values are those of connectors, except maps. */
-export function toAvro(schema: Schema, given: unknown, rule: NullRule): unknown {
-  const value = orDefault(schema, given, rule)
+export function toAvro(schema: Schema, given: unknown, nullOptions: NullOptions): unknown {
+  const value = orDefault(schema, given, nullOptions)
   if (value === null || value === undefined) return null
   if (schema === JSON_TEXT) return anyJson(value)
-  if (schema.type === 'array') return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one, rule))
+  if (schema.type === 'array')
+    return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one, nullOptions))
   if (schema.type === 'struct') {
     const { fields = [] } = schema
     const names = avroFieldNames(fields)
     return Object.fromEntries(
       fields.map(({ name, schema: own }, at) => [
         names[at],
-        toAvro(own, (value as Record<string, unknown>)[name], rule),
+        toAvro(own, (value as Record<string, unknown>)[name], nullOptions),
       ]),
     )
   }
   if (schema.type !== 'map') return value instanceof Uint8Array ? Buffer.from(value) : value
   const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
   const converted = entries.map(
-    ([key, one]) => [toAvro(schema.keys as Schema, key, rule), toAvro(schema.values as Schema, one, rule)] as const,
+    ([key, one]) =>
+      [toAvro(schema.keys as Schema, key, nullOptions), toAvro(schema.values as Schema, one, nullOptions)] as const,
   )
   if (schema.keys?.type === 'string' && schema.keys.optional !== true) return Object.fromEntries(converted)
   return converted.map(([key, one]) => ({ key, value: one }))
@@ -134,7 +130,7 @@ export function fromAvro(schema: Schema, value: unknown): unknown {
   if (schema.name === RECURSIVE.name && typeof value === 'object') return anyJson(value)
   if (schema.type !== 'struct') return value
   if (isUnionSchema(schema)) {
-    const member = memberOf(schema, value)
+    const member = findUnionMember(schema, value)
     return Object.fromEntries(
       (schema.fields ?? []).map(({ name, schema: own }) => [
         name,

@@ -1,18 +1,17 @@
+import { getOrInsert } from '@millrace/base'
 import type { Field } from '../schema.ts'
 
 const known = new WeakMap<readonly Field[], readonly string[]>()
 
 /** The names that the fields of a struct have in Avro, which differ from each other. */
 export function avroFieldNames(fields: readonly Field[]): readonly string[] {
-  const names = known.get(fields) ?? differentNames(fields.map(({ name }) => name))
-  known.set(fields, names)
-  return names
+  return getOrInsert(known, fields, () => uniqueNames(fields.map(({ name }) => name)))
 }
 
-function differentNames(names: readonly string[]): readonly string[] {
+function uniqueNames(names: readonly string[]): readonly string[] {
   const taken = new Set(names)
   return names.map((name) => {
-    const valid = validName(name)
+    const valid = sanitizeName(name)
     if (valid === name) return name
     let count = 1
     while (taken.has(count === 1 ? valid : `${valid}${count}`)) count++
@@ -24,14 +23,14 @@ function differentNames(names: readonly string[]): readonly string[] {
 
 /** The name of a type. Dots divide its namespace. */
 export function avroTypeName(name: string): string {
-  return name.split('.').map(validName).join('.')
+  return name.split('.').map(sanitizeName).join('.')
 }
 
 /**
  * Avro's names have only letters without accents, digits and underscores, and do not begin with a digit. Other characters are replaced as Confluent's
  * converter does it with `scrub.invalid.names=true`.
  */
-function validName(name: string): string {
+function sanitizeName(name: string): string {
   const valid = name.replaceAll(/\W/gu, (character) =>
     /[ .*-]/.test(character) ? '_' : Buffer.from(character).toString('hex').toUpperCase().replaceAll(/../g, '_$&'),
   )

@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import { hasValidDefault, InvalidSchema, type KnownTypes, parseType } from '@millrace/schema-model'
 import { isDeepStrictEqual } from 'node:util'
 import {
@@ -72,12 +73,12 @@ const LOGICAL: Readonly<Record<string, string>> = {
   [TIMESTAMP]: 'timestamp-millis',
 }
 /** The digits of a decimal, unless its column has more. */
-const USUAL_PRECISION = 64
-const NAMELESS = 'io.confluent.connect.avro.ConnectDefault'
+const DEFAULT_PRECISION = 64
+const DEFAULT_RECORD_NAME = 'io.confluent.connect.avro.ConnectDefault'
 /** The record of a map whose keys are not strings: Avro's maps have only string keys. */
 const MAP_ENTRY = 'io.confluent.connect.avro.MapEntry'
 
-interface Names {
+interface NamingContext {
   readonly fields: (fields: readonly Field[]) => readonly string[]
   readonly type: (name: string) => string
   /** The records that the schema has already, by their full names. */
@@ -85,23 +86,23 @@ interface Names {
   /** How many anonymous types the schema has. */
   readonly nameless: Map<string, number>
   /** The namespace around the current type. */
-  readonly space: string
+  readonly namespace: string
 }
 
 const VALID = { fields: avroFieldNames, type: avroTypeName }
 const OWN: typeof VALID = { fields: (fields) => fields.map(({ name }) => name), type: (name) => name }
 
 /** Avro's schema for a schema of a connector. `keepsNames` leaves names as they are that Avro does not allow: for a description that only has Avro's form. */
-export function avroSchemaOf(schema: Schema, { keepsNames = false } = {}): AvroSchema {
-  return optionalAvro(schema, { ...(keepsNames ? OWN : VALID), used: new Map(), nameless: new Map(), space: '' })
+export function toAvroSchema(schema: Schema, { keepsNames = false } = {}): AvroSchema {
+  return optionalAvro(schema, { ...(keepsNames ? OWN : VALID), used: new Map(), nameless: new Map(), namespace: '' })
 }
 
-function optionalAvro(schema: Schema, names: Names): AvroSchema {
+function optionalAvro(schema: Schema, names: NamingContext): AvroSchema {
   const avro = plainAvro(schema, names)
   return schema.optional === true ? ['null', avro] : avro
 }
 
-function plainAvro(schema: Schema, names: Names): AvroSchema {
+function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   if (isUnionSchema(schema)) {
     // Each union has other fields, so they cannot share a type, and by the name readers would take the struct for a union again.
     const { name: _, ...struct } = schema
@@ -117,12 +118,12 @@ function plainAvro(schema: Schema, names: Names): AvroSchema {
     ...(name !== undefined && LOGICAL[name] !== undefined && { logicalType: LOGICAL[name] }),
     ...(name === DECIMAL && {
       scale: Number(parameters?.['scale'] ?? 0),
-      precision: Math.max(Number(parameters?.['connect.decimal.precision'] ?? 0), USUAL_PRECISION),
+      precision: Math.max(Number(parameters?.['connect.decimal.precision'] ?? 0), DEFAULT_PRECISION),
     }),
   }
-  if (type === 'struct') return recordOf(schema, more, names)
+  if (type === 'struct') return toAvroRecord(schema, more, names)
   if (type === 'array') return { type: 'array', items: optionalAvro(schema.values as Schema, names), ...more }
-  if (type === 'map') return mapOf(schema, more, names)
+  if (type === 'map') return toAvroMap(schema, more, names)
   return Object.keys(more).length === 0 ? TO_AVRO[type] : { type: TO_AVRO[type], ...more }
 }
 
@@ -132,13 +133,13 @@ function withAvroScale(schema: Schema): Schema {
   return isNegative ? { ...schema, parameters: { ...schema.parameters, scale: '0' } } : schema
 }
 
-function recordOf(schema: Schema, more: object, names: Names): AvroSchema {
+function toAvroRecord(schema: Schema, more: object, names: NamingContext): AvroSchema {
   const name = recordName(schema, names)
-  const full = fullName(name, names.space)
+  const full = fullName(name, names.namespace)
   // The second use of a type is its name.
   if (names.used.has(full)) return name
   names.used.set(full, schema)
-  const inner = { ...names, space: namespace(full) }
+  const inner = { ...names, namespace: namespace(full) }
   const { fields = [] } = schema
   const own = names.fields(fields)
   const avro = fields.map((field, at) => ({ name: own[at] as string, ...fieldType(field.schema, inner) }))
@@ -146,19 +147,19 @@ function recordOf(schema: Schema, more: object, names: Names): AvroSchema {
 }
 
 /** Structs share a record only if they have the same name and fields. As for anonymous types in Confluent's converter, the name of a second one ends with 2. */
-function recordName(schema: Schema, names: Names): string {
-  const given = names.type(schema.name ?? NAMELESS)
-  if (given === NAMELESS || given === MAP_ENTRY) return freeName(given, names)
+function recordName(schema: Schema, names: NamingContext): string {
+  const given = names.type(schema.name ?? DEFAULT_RECORD_NAME)
+  if (given === DEFAULT_RECORD_NAME || given === MAP_ENTRY) return uniqueName(given, names)
   for (let count = PRIMITIVE_NAME.test(given) ? 2 : 1; ; count++) {
     const name = count === 1 ? given : `${given}${count}`
-    const other = names.used.get(fullName(name, names.space))
+    const other = names.used.get(fullName(name, names.namespace))
     if (other === undefined || other.fields === schema.fields || isDeepStrictEqual(layout(other), layout(schema)))
       return name
   }
 }
 
 /** Anonymous types never share a record. */
-function freeName(name: string, { used, nameless }: Names): string {
+function uniqueName(name: string, { used, nameless }: NamingContext): string {
   let count = (nameless.get(name) ?? 0) + 1
   while (used.has(count === 1 ? name : `${name}${count}`)) count++
   nameless.set(name, count)
@@ -189,7 +190,7 @@ function isFreeName(name: string | undefined, of: string): boolean {
   return name?.startsWith(of) === true && /^\d*$/.test(name.slice(of.length))
 }
 
-function fieldType(schema: Schema, names: Names): { readonly type: AvroSchema; readonly default?: unknown } {
+function fieldType(schema: Schema, names: NamingContext): { readonly type: AvroSchema; readonly default?: unknown } {
   const { default: given, optional } = schema
   // That of a union has a value in an optional field, where Avro allows only null.
   if (given === undefined || given === null || isUnionSchema(schema))
@@ -201,7 +202,7 @@ function fieldType(schema: Schema, names: Names): { readonly type: AvroSchema; r
 }
 
 /** Avro writes bytes as a string with one character per byte, at any depth of a default. */
-function defaultJson(schema: Schema, value: unknown, names: Names): unknown {
+function defaultJson(schema: Schema, value: unknown, names: NamingContext): unknown {
   if (value === null || value === undefined) return null
   const { type, fields = [], keys, values } = schema
   const part = (own: Schema | undefined, one: unknown): unknown => defaultJson(own as Schema, one, names)
@@ -224,7 +225,7 @@ function defaultJson(schema: Schema, value: unknown, names: Names): unknown {
 
 const KEEP_NULL = { nullIsDefault: false }
 
-function mapOf({ keys, values }: Schema, more: object, names: Names): AvroSchema {
+function toAvroMap({ keys, values }: Schema, more: object, names: NamingContext): AvroSchema {
   const [key, value] = [keys as Schema, values as Schema]
   if (key.type === 'string' && key.optional !== true)
     return { type: 'map', values: optionalAvro(value, names), ...more }
@@ -234,7 +235,7 @@ function mapOf({ keys, values }: Schema, more: object, names: Names): AvroSchema
   ]
   return {
     type: 'array',
-    items: recordOf({ type: 'struct', name: MAP_ENTRY, fields }, { 'connect.internal.type': 'MapEntry' }, names),
+    items: toAvroRecord({ type: 'struct', name: MAP_ENTRY, fields }, { 'connect.internal.type': 'MapEntry' }, names),
     ...more,
   }
 }
@@ -249,9 +250,8 @@ interface NamedTypes {
 const parsedTypes = new WeakMap<object, KnownTypes>()
 
 /** The schema of a connector for one of Avro. `known` has the named types that were seen, by their full names; `space` is the namespace around this one. */
-export function schemaOfAvro(avro: AvroSchema, known = new Map<string, Schema>(), space = ''): Schema {
-  const parsed = parsedTypes.get(known) ?? new Map<string, never>()
-  parsedTypes.set(known, parsed)
+export function fromAvroSchema(avro: AvroSchema, known = new Map<string, Schema>(), namespace = ''): Schema {
+  const parsed = getOrInsert(parsedTypes, known, () => new Map<string, never>())
   const text = JSON.stringify(avro, (_, part: unknown) => (part instanceof LongNumber ? parseToWrite(part.text) : part))
   try {
     parseType(parseToWrite(text), parsed)
@@ -259,45 +259,47 @@ export function schemaOfAvro(avro: AvroSchema, known = new Map<string, Schema>()
     // The description in a Parquet file can have names that Avro does not allow. Its defaults came from a connector's schema.
     if (!(error instanceof InvalidSchema)) throw error
   }
-  return connectSchema(avro, { schemas: known, parsed }, space)
+  return connectSchema(avro, { schemas: known, parsed }, namespace)
 }
 
-function connectSchema(avro: AvroSchema, known: NamedTypes, space: string): Schema {
-  if (typeof avro === 'string') return namedSchema(avro, known, space)
-  if (!isUnion(avro)) return Object.freeze({ ...schemaOfType(avro, known, space), ...metadataOf(avro) })
+function connectSchema(avro: AvroSchema, known: NamedTypes, namespace: string): Schema {
+  if (typeof avro === 'string') return namedSchema(avro, known, namespace)
+  if (!isUnion(avro)) return Object.freeze({ ...schemaOfType(avro, known, namespace), ...readMetadata(avro) })
   const branches = avro.filter((one) => one !== 'null')
   const [only] = branches
   if (branches.length === 1 && only !== undefined)
-    return Object.freeze({ ...connectSchema(only, known, space), optional: true })
-  const names = branches.map((one) => typeNameOf(one, space))
-  const types = branches.map((one) => connectSchema(one, known, space))
+    return Object.freeze({ ...connectSchema(only, known, namespace), optional: true })
+  const names = branches.map((one) => typeName(one, namespace))
+  const types = branches.map((one) => connectSchema(one, known, namespace))
   return unionSchema(types, names, branches.length < avro.length)
 }
 
 /** `long`, `array`, or the full name of a record, an enum or a fixed type. */
-function typeNameOf(avro: AvroSchema, space: string): string {
+function typeName(avro: AvroSchema, namespace: string): string {
   if (typeof avro === 'string')
-    return PRIMITIVE_NAME.test(avro) || avro === 'array' || avro === 'map' ? avro : fullName(avro, space)
-  const { name, type, namespace: own = space } = avro as AvroType
-  return name === undefined ? typeNameOf(type, space) : fullName(name, own)
+    return PRIMITIVE_NAME.test(avro) || avro === 'array' || avro === 'map' ? avro : fullName(avro, namespace)
+  const { name, type, namespace: own = namespace } = avro as AvroType
+  return name === undefined ? typeName(type, namespace) : fullName(name, own)
 }
 
-export function isUnion(avro: AvroSchema): avro is readonly AvroSchema[] {
+function isUnion(avro: AvroSchema): avro is readonly AvroSchema[] {
   return Array.isArray(avro)
 }
 
-function namedSchema(name: string, known: NamedTypes, space: string): Schema {
+function namedSchema(name: string, known: NamedTypes, namespace: string): Schema {
   if (name === 'null') return OPTIONAL_STRING
   const type = Object.hasOwn(FROM_AVRO, name) ? FROM_AVRO[name] : undefined
   const schema =
-    type === undefined ? (known.schemas.get(fullName(name, space)) ?? known.schemas.get(name)) : Object.freeze({ type })
+    type === undefined
+      ? (known.schemas.get(fullName(name, namespace)) ?? known.schemas.get(name))
+      : Object.freeze({ type })
   if (schema === undefined) throw new DataError(`Avro's type "${name}" is unknown`)
   return schema
 }
 
 /** A name without a dot belongs to the namespace around it. */
-function fullName(name: string, space: string): string {
-  return space === '' || name.includes('.') ? name : `${space}.${name}`
+function fullName(name: string, namespace: string): string {
+  return namespace === '' || name.includes('.') ? name : `${namespace}.${name}`
 }
 
 /** The name that a type gives itself, without the namespace around it. */
@@ -305,15 +307,15 @@ function ownName({ name, namespace = '' }: AvroType): string | undefined {
   return name === undefined ? undefined : fullName(name, namespace)
 }
 
-function schemaOfType(avro: AvroType, known: NamedTypes, space: string): Schema {
+function schemaOfType(avro: AvroType, known: NamedTypes, namespace: string): Schema {
   const { type, logicalType, items, values } = avro
-  if (typeof type !== 'string') return connectSchema(type, known, space)
+  if (typeof type !== 'string') return connectSchema(type, known, namespace)
   const name = ownName(avro)
-  const full = fullName(name ?? NAMELESS, avro.namespace ?? space)
+  const full = fullName(name ?? DEFAULT_RECORD_NAME, avro.namespace ?? namespace)
   if (type === 'record' || type === 'error') return recordSchema(avro, full, known)
-  if (type === 'array') return listSchema(connectSchema(items as AvroSchema, known, space))
+  if (type === 'array') return listSchema(connectSchema(items as AvroSchema, known, namespace))
   if (type === 'map')
-    return { type: 'map', keys: { type: 'string' }, values: connectSchema(values as AvroSchema, known, space) }
+    return { type: 'map', keys: { type: 'string' }, values: connectSchema(values as AvroSchema, known, namespace) }
   if (type === 'enum' || type === 'fixed') {
     const schema: Schema =
       type === 'enum'
@@ -327,7 +329,7 @@ function schemaOfType(avro: AvroType, known: NamedTypes, space: string): Schema 
   const logical = Object.keys(LOGICAL).find(
     (one) => one !== DECIMAL && LOGICAL[one] === logicalType && /^(?:int|long)$/.test(type),
   )
-  return { ...namedSchema(type, known, space), ...(logical !== undefined && { name: logical, version: 1 }) }
+  return { ...namedSchema(type, known, namespace), ...(logical !== undefined && { name: logical, version: 1 }) }
 }
 
 function bytesSchema({ logicalType, scale = 0 }: AvroType): Schema {
@@ -346,31 +348,32 @@ function listSchema(item: Schema): Schema {
 function recordSchema(avro: AvroType, full: string, known: NamedTypes): Schema {
   const { fields = [] } = avro
   // A registry omits the namespace of a type inside another of that namespace.
-  const name = isFreeName(full, NAMELESS) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? NAMELESS)
-  const space = namespace(full)
-  const isFromConverter = 'connect.name' in avro || isFreeName(full, NAMELESS)
+  const name =
+    isFreeName(full, DEFAULT_RECORD_NAME) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? DEFAULT_RECORD_NAME)
+  const enclosingNamespace = namespace(full)
+  const isFromConverter = 'connect.name' in avro || isFreeName(full, DEFAULT_RECORD_NAME)
   const record = known.parsed.get(full)
   const parsed = record !== undefined && 'fields' in record ? record.fields : []
   const withoutDefault = new Set(parsed.filter((field) => !hasValidDefault(field)).map((field) => field.name))
   known.schemas.set(full, RECURSIVE)
   const schema: Schema = {
     type: 'struct',
-    ...(!isFreeName(name, NAMELESS) && { name }),
+    ...(!isFreeName(name, DEFAULT_RECORD_NAME) && { name }),
     fields: fields.map((field): Field => {
-      const own = connectSchema(field.type, known, space)
+      const own = connectSchema(field.type, known, enclosingNamespace)
       const legacy = isFromConverter ? withLegacyDefault(own, field) : null
       return {
         name: field.name,
         schema: legacy ?? (withoutDefault.has(field.name) ? own : withDefault(own, field.default)),
       }
     }),
-    ...metadataOf(avro),
+    ...readMetadata(avro),
   }
   known.schemas.set(full, schema)
   return schema
 }
 
-function metadataOf(avro: AvroType): Partial<Schema> {
+function readMetadata(avro: AvroType): Partial<Schema> {
   const {
     'connect.type': type,
     'connect.name': name,
@@ -380,7 +383,7 @@ function metadataOf(avro: AvroType): Partial<Schema> {
   } = avro
   return {
     ...(type !== undefined && { type }),
-    ...(name !== undefined && !isFreeName(name, NAMELESS) && { name }),
+    ...(name !== undefined && !isFreeName(name, DEFAULT_RECORD_NAME) && { name }),
     ...(version !== undefined && { version }),
     ...(doc !== undefined && { doc }),
     ...(parameters !== undefined && { parameters }),

@@ -21,13 +21,16 @@ export function isUnionSchema({ type, name }: Schema): boolean {
 }
 
 /** The field with the value, and the value as avsc has it. Where the types are ambiguous, it is wrapped with the name of the type. */
-export function memberOf({ fields = [] }: Schema, value: unknown): { readonly name: string; readonly value: unknown } {
-  const kinds = fields.map(({ schema }) => (schema.name === DECIMAL ? null : kindOf(schema)))
+export function findUnionMember(
+  { fields = [] }: Schema,
+  value: unknown,
+): { readonly name: string; readonly value: unknown } {
+  const kinds = fields.map(({ schema }) => (schema.name === DECIMAL ? null : schemaKind(schema)))
   const isNamed = kinds.some((kind, at) => kind !== null && kinds.indexOf(kind) !== at)
   const [named] = isNamed ? Object.entries(value as object) : []
   if (named !== undefined)
     return { name: fields.some(({ name }) => name === named[0]) ? named[0] : simpleName(named[0]), value: named[1] }
-  const kind = kindOfValue(value)
+  const kind = valueKind(value)
   const found = fields[kinds.indexOf(kind)] ?? fields.find(({ schema }) => schema.name === DECIMAL)
   return { name: found?.name ?? '', value }
 }
@@ -38,7 +41,7 @@ function simpleName(name: string): string {
 
 type Kind = 'number' | 'string' | 'boolean' | 'bytes' | 'array' | 'object'
 
-function kindOf({ type, name, keys }: Schema): Kind {
+function schemaKind({ type, name, keys }: Schema): Kind {
   if (name === RECURSIVE.name) return 'object'
   if (type === 'string' || type === 'boolean' || type === 'bytes' || type === 'array') return type
   if (type === 'struct') return 'object'
@@ -47,7 +50,7 @@ function kindOf({ type, name, keys }: Schema): Kind {
   return 'number'
 }
 
-function kindOfValue(value: unknown): Kind {
+function valueKind(value: unknown): Kind {
   if (typeof value === 'string' || typeof value === 'boolean') return typeof value as Kind
   if (typeof value === 'number' || typeof value === 'bigint') return 'number'
   return value instanceof Uint8Array ? 'bytes' : Array.isArray(value) ? 'array' : 'object'

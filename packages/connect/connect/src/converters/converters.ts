@@ -9,7 +9,7 @@ import { headerConverter } from './header-text.ts'
 import { JSON_CONFIG, JsonConverter } from './json-converter.ts'
 import { JSON_SCHEMA_CONFIG, JsonSchemaConverter } from './json-schema-converter.ts'
 import { PROTOBUF_CONFIG, ProtobufConverter } from './protobuf-converter.ts'
-import { type ConvertedKey, REGISTRY_URL } from './registry-link.ts'
+import { type ConvertedKey, REGISTRY_URL } from './schema-ids.ts'
 import { bytesConverter, numberConverter, stringConverter } from './simple-converters.ts'
 
 export type ConvertedPart = 'key' | 'value' | 'header'
@@ -73,7 +73,7 @@ export const CONVERTER_CLASSES: readonly ConverterClass[] = [
 ]
 
 /** A class by its fully qualified or simple name. */
-export function converterNamed(name: string): ConverterClass | null {
+export function findConverter(name: string): ConverterClass | null {
   return CONVERTER_CLASSES.find((one) => one.name === name || one.name.endsWith(`.${name}`)) ?? null
 }
 
@@ -104,7 +104,7 @@ export function converterOf(
 ): { readonly converter: Converter | null; readonly problems: readonly ConfigProblem[] } {
   const key = `${part}.converter`
   const { name, settings } = converterSettings(part, connector, worker)
-  const found = converterNamed(name)
+  const found = findConverter(name)
   if (found === null)
     return {
       converter: null,

@@ -4,12 +4,12 @@ export class DataError extends Error {
 }
 
 /** The error to throw for a field in which `error` was thrown: a `DataError` names the field. */
-export function inField(name: string, error: unknown): unknown {
+export function withFieldName(name: string, error: unknown): unknown {
   return error instanceof DataError ? new DataError(`field "${name}": ${error.message}`) : error
 }
 
 /** The beginning of a value, for a message. */
-export function shownValue(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (value instanceof Uint8Array) return `${value.length} bytes`
   if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'a list' : 'an object'
   return `${JSON.stringify(String(value)).slice(0, 100)} (${typeof value})`

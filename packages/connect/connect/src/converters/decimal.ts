@@ -11,25 +11,25 @@ export function isDecimal({ name, type }: Schema): boolean {
   return name === DECIMAL && type === 'bytes'
 }
 
-export function scaleOf({ parameters }: Schema): number {
+export function decimalScale({ parameters }: Schema): number {
   const scale = Number(parameters?.['scale'])
   if (!Number.isSafeInteger(scale)) throw new DataError('the schema of a decimal lacks the parameter "scale"')
-  return checkedScale(scale)
+  return requireScale(scale)
 }
 
 /** Parses digits as a number, which takes superlinear time. */
 export function parseInteger(digits: string): bigint {
-  if (digits.length > MAX_DIGITS + 1) throw tooLong()
+  if (digits.length > MAX_DIGITS + 1) throw tooLongError()
   return BigInt(digits)
 }
 
-function checkedScale(scale: number): number {
+function requireScale(scale: number): number {
   const problem = decimal.scaleProblem(scale)
   if (problem === null) return scale
   throw new DataError(problem)
 }
 
-function tooLong(): DataError {
+function tooLongError(): DataError {
   return new DataError(`a number has more than ${MAX_DIGITS} digits, which is the maximum in PostgreSQL`)
 }
 
@@ -39,10 +39,10 @@ const WITH_EXPONENT = /^([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d{1,4})$/i
 
 /** The unscaled value, in the two's complement that Java's `BigInteger` writes. */
 export function decimalBytes(text: string, scale: number): Uint8Array {
-  checkedScale(scale)
-  if (text.length > MAX_DIGITS + '-.'.length) throw tooLong()
+  requireScale(scale)
+  if (text.length > MAX_DIGITS + '-.'.length) throw tooLongError()
   const [, sign = '', whole = '', fraction = ''] = DECIMAL_TEXT.exec(withoutExponent(text)) ?? []
-  const kept = withoutLastZeros(fraction)
+  const kept = trimTrailingZeros(fraction)
   const digits = whole + kept.padEnd(Math.max(scale, 0), '0')
   if (whole + fraction === '') throw new DataError(`"${text}" is not a decimal number`)
   if (kept.length > Math.max(scale, 0))
@@ -51,11 +51,11 @@ export function decimalBytes(text: string, scale: number): Uint8Array {
   if (number % unit !== 0n)
     throw new DataError(`${text} does not end with ${-scale} zeros, as the scale of its schema requires`)
   const unscaled = number / unit
-  return bytesOfInteger(sign === '-' ? -unscaled : unscaled)
+  return integerToBytes(sign === '-' ? -unscaled : unscaled)
 }
 
 /** A regular expression for trailing zeros would take quadratic time on runs of zeros. */
-function withoutLastZeros(digits: string): string {
+function trimTrailingZeros(digits: string): string {
   let end = digits.length
   while (digits.charAt(end - 1) === '0') end--
   return digits.slice(0, end)
@@ -69,7 +69,7 @@ function withoutExponent(text: string): string {
 }
 
 export function decimalText(bytes: Uint8Array, scale: number): string {
-  if (bytes.length > MAX_BYTES) throw tooLong()
+  if (bytes.length > MAX_BYTES) throw tooLongError()
   const unscaled =
     bytes.length === 0 ? 0n : BigInt.asIntN(bytes.length * 8, BigInt(`0x${Buffer.from(bytes).toString('hex')}`))
   return unscaledText(unscaled, scale)
@@ -77,10 +77,10 @@ export function decimalText(bytes: Uint8Array, scale: number): string {
 
 /** The text of `unscaled` × 10^-`scale`. Throws `DataError` if the scale is beyond those of all databases. */
 export function unscaledText(unscaled: bigint, scale: number): string {
-  return decimal.textOf(unscaled, scale, (problem) => new DataError(problem))
+  return decimal.formatDecimal(unscaled, scale, (problem) => new DataError(problem))
 }
 
-function bytesOfInteger(value: bigint): Uint8Array {
+function integerToBytes(value: bigint): Uint8Array {
   // As many bytes as the digits need, or one more for the sign.
   let length = Math.max(1, Math.ceil((value < 0n ? -value : value).toString(16).length / 2) - 1)
   while (BigInt.asIntN(length * 8, value) !== value) length++

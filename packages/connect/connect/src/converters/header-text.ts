@@ -1,6 +1,6 @@
 import { type Data, NOTHING } from '../record.ts'
 import { DATE, DECIMAL, type Schema, type SchemaType, STRING, TIME, TIMESTAMP } from '../schema.ts'
-import { textOf } from '../transforms/cast.ts'
+import { toText } from '../transforms/cast.ts'
 import type { Converter } from './converter.ts'
 import { isDecimal } from './decimal.ts'
 import { floatJson, textJson } from './json-text.ts'
@@ -22,18 +22,18 @@ const TIMES: readonly (readonly [RegExp, Schema, (text: string) => number])[] = 
 ]
 
 /** Infers the type of a string, as Kafka Connect does for headers. What it would truncate or round remains a string or a larger number. */
-export function headerOfText(text: string): Data {
+export function parseHeader(text: string): Data {
   if (text === 'null') return NOTHING
   if (text === 'true' || text === 'false') return { schema: { type: 'boolean' }, value: text === 'true' }
-  if (text.length <= MAX_DIGITS && NUMBER.test(text)) return numberOfText(text)
+  if (text.length <= MAX_DIGITS && NUMBER.test(text)) return parseNumber(text)
   for (const [pattern, schema, read] of TIMES) {
     const value = pattern.test(text) ? read(text) : Number.NaN
     // JavaScript reads February 30 as a day of March.
-    if (!Number.isNaN(value) && textOf(value, schema) === text) return { schema, value }
+    if (!Number.isNaN(value) && toText(value, schema) === text) return { schema, value }
   }
   if (!/^[[{]/.test(text) || hasRoundedNumber(text)) return { schema: STRING, value: text }
   try {
-    return dataOfJson(JSON.parse(text))
+    return jsonToData(JSON.parse(text))
   } catch {
     return { schema: STRING, value: text }
   }
@@ -61,7 +61,7 @@ function hasRoundedNumber(json: string): boolean {
   return (json.match(/(?<=[[:,\s])-?\d[\d.eE+-]*/g) ?? []).some((text) => NUMBER.test(text) && isRounded(text))
 }
 
-function numberOfText(text: string): Data {
+function parseNumber(text: string): Data {
   const number = Number(text)
   const isWhole = /^[+-]?\d+$/.test(text)
   if (!isWhole && isRounded(text)) return { schema: STRING, value: text }
@@ -77,10 +77,10 @@ function numberOfText(text: string): Data {
 }
 
 /** Lists and maps whose elements have one type get a schema. */
-function dataOfJson(json: unknown): Data {
+function jsonToData(json: unknown): Data {
   if (typeof json === 'string') return { schema: STRING, value: json }
-  if (typeof json !== 'object' || json === null) return headerOfText(String(json))
-  const parts = Object.values(json).map(dataOfJson)
+  if (typeof json !== 'object' || json === null) return parseHeader(String(json))
+  const parts = Object.values(json).map(jsonToData)
   const values = commonSchema(parts.map(({ schema }) => schema))
   if (values === null) return { schema: null, value: json }
   if (Array.isArray(json)) return { schema: { type: 'array', values }, value: parts.map(({ value }) => value) }
@@ -110,14 +110,14 @@ export function headerText({ schema, value }: Data): string | null {
 export const headerConverter: Converter = {
   encode: (_topic, data) => headerText(data),
   decode: (_topic, bytes) =>
-    bytes === null ? NOTHING : headerOfText(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()),
+    bytes === null ? NOTHING : parseHeader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()),
 }
 
 /** A value, or a part of one: like JSON, with Java's numbers and the keys of maps as they are. */
 function partText(schema: Schema | null, value: unknown): string {
   if (value === null || value === undefined) return 'null'
   if (typeof value === 'string') return schema !== null && isDecimal(schema) ? value : textJson(value)
-  if (typeof value !== 'object' || value instanceof Uint8Array) return textOf(value, schema)
+  if (typeof value !== 'object' || value instanceof Uint8Array) return toText(value, schema)
   if (Array.isArray(value)) return `[${value.map((one) => partText(schema?.values ?? null, one)).join()}]`
   const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
   const schemaOf = (key: unknown): Schema | null =>

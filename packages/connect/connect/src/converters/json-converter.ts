@@ -5,7 +5,7 @@ import type { Converter, Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { schemaFromJson, schemaJson } from './json-schema.ts'
 import { parseExactly } from './json-text.ts'
-import { decodeValue, encodeValue, type ValueRules } from './json-values.ts'
+import { decodeValue, encodeValue, type ValueOptions } from './json-values.ts'
 
 export const JSON_CONFIG = {
   'schemas.enable': {
@@ -46,12 +46,12 @@ interface KnownPrefix {
 /** JSON as Kafka Connect's `JsonConverter` writes it, with or without `{ "schema": …, "payload": … }` around each value. */
 export class JsonConverter implements Converter {
   private readonly hasSchemas: boolean
-  private readonly rules: ValueRules
+  private readonly options: ValueOptions
   private prefixes: KnownPrefix[] = []
 
   constructor(config: ConfigOf<typeof JSON_CONFIG>) {
     this.hasSchemas = config['schemas.enable']
-    this.rules = {
+    this.options = {
       numericDecimals: config['decimal.format'] === 'NUMERIC',
       nullIsDefault: config['replace.null.with.default'],
     }
@@ -59,7 +59,7 @@ export class JsonConverter implements Converter {
 
   encode(_topic: string, { schema, value }: Data): Encoded {
     if (schema === null && (value === null || value === undefined)) return null
-    const payload = encodeValue(schema, value, this.rules)
+    const payload = encodeValue(schema, value, this.options)
     if (!this.hasSchemas) return payload
     return `${PREFIX}${schema === null ? 'null' : schemaJson(schema)}${MIDDLE}${payload}}`
   }
@@ -80,7 +80,7 @@ export class JsonConverter implements Converter {
     } catch {
       return null
     }
-    return { schema: known.schema, value: decodeValue(known.schema, payload, this.rules) }
+    return { schema: known.schema, value: decodeValue(known.schema, payload, this.options) }
   }
 
   private decodeWhole(text: string): Data {
@@ -92,7 +92,7 @@ export class JsonConverter implements Converter {
     if (json.schema === null) return { schema: null, value: decodeValue(null, json.payload) }
     const schema = schemaFromJson(json.schema)
     this.remember(text, schema)
-    return { schema, value: decodeValue(schema, json.payload, this.rules) }
+    return { schema, value: decodeValue(schema, json.payload, this.options) }
   }
 
   private remember(text: string, schema: Schema): void {

@@ -10,12 +10,12 @@ import { jsonDocument } from './json-documents.ts'
 import { ANY_JSON } from './json-schema-names.ts'
 import { jsonReader } from './json-schema-reader.ts'
 import type { JsonReader } from './json-schema-values.ts'
-import { jsonSchemaOf, valueJson } from './json-schema-writer.ts'
+import { toJsonSchema, valueJson } from './json-schema-writer.ts'
 import { parseExactly } from './json-text.ts'
-import { anyJson, type ValueRules } from './json-values.ts'
+import { anyJson, type ValueOptions } from './json-values.ts'
 import { checkFields } from './missing-fields.ts'
-import { Prepared } from './prepared.ts'
-import { type ConvertedKey, inferredSchema, REGISTRY_CONFIG, SchemaIds } from './registry-link.ts'
+import { SchemaCache } from './schema-cache.ts'
+import { type ConvertedKey, inferSchema, REGISTRY_CONFIG, SchemaIds } from './schema-ids.ts'
 
 export const JSON_SCHEMA_CONFIG = {
   ...REGISTRY_CONFIG,
@@ -41,14 +41,14 @@ export const JSON_SCHEMA_CONFIG = {
 export class JsonSchemaConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ConfigOf<typeof JSON_SCHEMA_CONFIG>
-  private readonly rules: ValueRules
-  private readonly written = new Prepared<Schema, number>()
+  private readonly options: ValueOptions
+  private readonly written = new SchemaCache<Schema, number>()
   private readonly readers = new Map<SchemaKey, JsonReader>()
 
   constructor(config: ConfigOf<typeof JSON_SCHEMA_CONFIG>, part: ConvertedKey) {
     this.config = config
     this.ids = new SchemaIds(config, part)
-    this.rules = {
+    this.options = {
       numericDecimals: config['decimal.format'] === 'NUMERIC',
       nullIsDefault: !config['ignore.default.for.nullables'],
     }
@@ -57,9 +57,11 @@ export class JsonSchemaConverter implements Converter {
   async encode(topic: string, data: Data): Promise<Encoded> {
     if (isNull(data)) return null
     const { schema, value } = data
-    const known = schema ?? inferredSchema(value) ?? ANY_JSON
-    const text = schema === null ? anyJson(value) : valueJson(known, value, this.rules)
-    const id = this.written.get(known, topic) ?? (await this.written.load(known, topic, () => this.idOf(known, topic)))
+    const known = schema ?? inferSchema(value) ?? ANY_JSON
+    const text = schema === null ? anyJson(value) : valueJson(known, value, this.options)
+    const id =
+      this.written.get(known, topic) ??
+      (await this.written.load(known, topic, () => this.resolveSchemaId(known, topic)))
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)
@@ -79,16 +81,16 @@ export class JsonSchemaConverter implements Converter {
     if (schema.type !== 'JSON') throw new DataError(`schema ${id} has the type ${schema.type}, not JSON`)
     return jsonReader(jsonDocument(schema), {
       optionalForNonRequired: this.config['use.optional.for.nonrequired'],
-      nullIsDefault: this.rules.nullIsDefault,
+      nullIsDefault: this.options.nullIsDefault,
     })
   }
 
-  private async idOf(schema: Schema, topic: string): Promise<number> {
+  private async resolveSchemaId(schema: Schema, topic: string): Promise<number> {
     const required = this.config['use.optional.for.nonrequired']
-    const rules = { additionalProperties: this.config['object.additional.properties'], required }
-    const json = jsonSchemaOf(schema, rules)
+    const options = { additionalProperties: this.config['object.additional.properties'], required }
+    const json = toJsonSchema(schema, options)
     const subject = this.ids.subject(topic, schema.name ?? null)
-    const chosen = await this.ids.chosen(subject)
+    const chosen = await this.ids.configuredSchema(subject)
     if (chosen !== null) {
       checkFields(schema, (await this.reader(chosen.id, subject)).schema, (fields) => fields.map(({ name }) => name))
       return chosen.id
@@ -96,6 +98,6 @@ export class JsonSchemaConverter implements Converter {
     // Another converter may have written the same schema with its properties in another order.
     const latest = await this.ids.latest(subject)
     if (latest?.schema.type === 'JSON' && isDeepStrictEqual(JSON.parse(latest.schema.text), json)) return latest.id
-    return (await this.ids.own(subject, { type: 'JSON', schema: JSON.stringify(json) })).id
+    return (await this.ids.register(subject, { type: 'JSON', schema: JSON.stringify(json) })).id
   }
 }

@@ -19,7 +19,7 @@ export function isOneOf({ type, name }: Schema): boolean {
 }
 
 /** The values of an enum; empty for any other schema. */
-export function symbolsOf({ parameters = {} }: Schema): readonly string[] {
+export function enumSymbols({ parameters = {} }: Schema): readonly string[] {
   return Object.entries(parameters).flatMap(([key, symbol]) => (key.startsWith(`${JSON_ENUM}.`) ? [symbol] : []))
 }
 

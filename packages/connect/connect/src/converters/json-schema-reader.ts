@@ -1,17 +1,17 @@
-import { DECIMAL, type Field, type NullRule, type Schema, type SchemaType } from '../schema.ts'
+import { DECIMAL, type Field, type NullOptions, type Schema, type SchemaType } from '../schema.ts'
 import { DataError } from './data-error.ts'
-import { type JsonDocument, type JsonPart, type JsonPlace, partOf, resolved } from './json-documents.ts'
+import { type JsonDocument, type Subschema, type SchemaLocation, asSubschema, resolveRef } from './json-documents.ts'
 import { ANY_JSON, JSON_ENUM, JSON_ONE_OF } from './json-schema-names.ts'
-import { type JsonReader, readerOf } from './json-schema-values.ts'
+import { type JsonReader, createReader } from './json-schema-values.ts'
 
-export interface ReadOptions extends NullRule {
+export interface ReadOptions extends NullOptions {
   /** Whether properties that are not in `required` may be null. */
   readonly optionalForNonRequired: boolean
 }
 
 /** The schema of a connector for a JSON schema, and the function that reads its values. */
-export function jsonReader(document: JsonDocument, rules: ReadOptions): JsonReader {
-  return readerOf(new PartReader(rules).schema({ document, part: document.content }), rules)
+export function jsonReader(document: JsonDocument, options: ReadOptions): JsonReader {
+  return createReader(new SubschemaReader(options).schema({ document, part: document.content }), options)
 }
 
 const CONNECT_TYPES = new Set(['int8', 'int16', 'int32', 'int64', 'float32', 'float64', 'bytes'])
@@ -25,34 +25,34 @@ const TYPES: Readonly<Record<string, SchemaType>> = {
 /** Parts that refer to each other can stand for any number of values. */
 const MAX_PARTS = 100_000
 
-class PartReader {
-  private readonly rules: ReadOptions
+class SubschemaReader {
+  private readonly options: ReadOptions
   /** The parts that enclose the current one, to detect recursion. */
-  private readonly around: JsonPart[] = []
+  private readonly enclosing: Subschema[] = []
   private count = 0
 
-  constructor(rules: ReadOptions) {
-    this.rules = rules
+  constructor(options: ReadOptions) {
+    this.options = options
   }
 
-  schema(place: JsonPlace): Schema {
+  schema(location: SchemaLocation): Schema {
     if (++this.count > MAX_PARTS) throw new DataError(`a JSON schema describes more than ${MAX_PARTS} values`)
-    const { origin, ...whole } = merged(place)
-    if (this.around.includes(origin)) return ANY_JSON
-    this.around.push(origin)
+    const { origin, ...whole } = mergeAllOf(location)
+    if (this.enclosing.includes(origin)) return ANY_JSON
+    this.enclosing.push(origin)
     const schema = this.described(whole)
-    this.around.pop()
+    this.enclosing.pop()
     return Object.freeze(schema)
   }
 
-  private described({ document, part }: JsonPlace): Schema {
+  private described({ document, part }: SchemaLocation): Schema {
     const options = part['oneOf'] ?? part['anyOf']
-    if (Array.isArray(options)) return this.choice(document, part, options.map(partOf))
+    if (Array.isArray(options)) return this.union(document, part, options.map(asSubschema))
     const types = [part['type']].flat().filter((type) => type !== undefined)
     const others = types.filter((type) => type !== 'null')
     if (others.length > 1) {
       const { type: _, ...rest } = part
-      return this.choice(
+      return this.union(
         document,
         {},
         types.map((type) => ({ ...rest, type })),
@@ -60,16 +60,16 @@ class PartReader {
     }
     const isNullable = others.length < types.length
     const schema = this.plain(document, part, others[0])
-    return { ...schema, ...metadataOf(part, schema), ...(isNullable && { optional: true }) }
+    return { ...schema, ...readMetadata(part, schema), ...(isNullable && { optional: true }) }
   }
 
   /** With null, the only other type may be null; several types become a struct with a field for each. */
-  private choice(document: JsonDocument, around: JsonPart, options: readonly JsonPart[]): Schema {
+  private union(document: JsonDocument, enclosing: Subschema, options: readonly Subschema[]): Schema {
     const others = options.filter(({ type }) => type !== 'null')
     const optional = others.length < options.length && { optional: true }
     const schemas = others.map((part) => this.schema({ document, part }))
     const [only] = schemas
-    if (schemas.length === 1 && only !== undefined) return { ...only, ...metadataOf(around, only), ...optional }
+    if (schemas.length === 1 && only !== undefined) return { ...only, ...readMetadata(enclosing, only), ...optional }
     const fields = schemas.map((schema, at): Field => ({
       name: `${JSON_ONE_OF}.field.${at}`,
       schema: Object.freeze({ ...schema, optional: true }),
@@ -77,39 +77,42 @@ class PartReader {
     return { type: 'struct', name: JSON_ONE_OF, fields, ...optional }
   }
 
-  private plain(document: JsonDocument, part: JsonPart, type: unknown): Schema {
+  private plain(document: JsonDocument, part: Subschema, type: unknown): Schema {
     const own = part['connect.type']
     if (type === 'object' || (type === undefined && 'properties' in part)) return this.object(document, part)
     if (type === 'array' || (type === undefined && 'items' in part)) return this.list(document, part)
-    if (Array.isArray(part['enum']) && part['enum'].every((one) => typeof one === 'string')) return enumOf(part['enum'])
+    if (Array.isArray(part['enum']) && part['enum'].every((one) => typeof one === 'string'))
+      return enumSchema(part['enum'])
     if (type === 'number' && part['title'] === DECIMAL) return { type: 'bytes' }
     const known = TYPES[String(type)]
     if (known === undefined) return ANY_JSON
     return { type: CONNECT_TYPES.has(String(own)) ? (own as SchemaType) : known }
   }
 
-  private object(document: JsonDocument, part: JsonPart): Schema {
-    const properties = Object.entries(partOf(part['properties']))
+  private object(document: JsonDocument, part: Subschema): Schema {
+    const properties = Object.entries(asSubschema(part['properties']))
     const further = part['additionalProperties']
     if (properties.length === 0 && typeof further === 'object' && further !== null)
-      return { type: 'map', keys: { type: 'string' }, values: this.schema({ document, part: partOf(further) }) }
+      return { type: 'map', keys: { type: 'string' }, values: this.schema({ document, part: asSubschema(further) }) }
     if (!('properties' in part)) return ANY_JSON
     const required = new Set(Array.isArray(part['required']) ? (part['required'] as string[]) : [])
     const fields = properties
-      .map(([name, property], at) => ({ name, property: partOf(property), at }))
-      .sort((a, b) => indexOf(a.property, a.at) - indexOf(b.property, b.at))
+      .map(([name, property], at) => ({ name, property: asSubschema(property), at }))
+      .sort((a, b) => propertyIndex(a.property, a.at) - propertyIndex(b.property, b.at))
       .map(({ name, property }): Field => {
         const schema = this.schema({ document, part: property })
-        const isOptional = this.rules.optionalForNonRequired && !required.has(name)
+        const isOptional = this.options.optionalForNonRequired && !required.has(name)
         return { name, schema: isOptional ? Object.freeze({ ...schema, optional: true }) : schema }
       })
     return { type: 'struct', fields }
   }
 
-  private list(document: JsonDocument, part: JsonPart): Schema {
+  private list(document: JsonDocument, part: Subschema): Schema {
     const items = part['items']
     const values =
-      typeof items === 'object' && !Array.isArray(items) ? this.schema({ document, part: partOf(items) }) : ANY_JSON
+      typeof items === 'object' && !Array.isArray(items)
+        ? this.schema({ document, part: asSubschema(items) })
+        : ANY_JSON
     if (part['connect.type'] !== 'map') return { type: 'array', values }
     const [keys, value] = values.fields ?? []
     return keys === undefined || value === undefined
@@ -119,30 +122,30 @@ class PartReader {
 }
 
 /** Converters number the properties, because JSON objects have no order. */
-function indexOf(property: JsonPart, at: number): number {
+function propertyIndex(property: Subschema, at: number): number {
   const index = property['connect.index']
   return typeof index === 'number' ? index : at
 }
 
-function enumOf(symbols: readonly string[]): Schema {
+function enumSchema(symbols: readonly string[]): Schema {
   const each = symbols.map((symbol) => [`${JSON_ENUM}.${symbol}`, symbol])
   return { type: 'string', parameters: { [JSON_ENUM]: '', ...(Object.fromEntries(each) as Record<string, string>) } }
 }
 
-interface MergedPart extends JsonPlace {
+interface MergedSubschema extends SchemaLocation {
   /** What the part refers to, or the part itself. */
-  readonly origin: JsonPart
+  readonly origin: Subschema
 }
 
 /** A part with what it refers to, and with all of `allOf`. */
-function merged(place: JsonPlace): MergedPart {
-  let { document, part } = place
+function mergeAllOf(location: SchemaLocation): MergedSubschema {
+  let { document, part } = location
   let origin = part
-  const seen = new Set<JsonPart>()
+  const seen = new Set<Subschema>()
   while (typeof part['$ref'] === 'string' && !seen.has(part)) {
     seen.add(part)
-    const { $ref, ...beside } = part as JsonPart & { readonly $ref: string }
-    const target = resolved(document, $ref)
+    const { $ref, ...beside } = part as Subschema & { readonly $ref: string }
+    const target = resolveRef(document, $ref)
     document = target.document
     origin = target.part
     part = { ...target.part, ...beside }
@@ -150,10 +153,10 @@ function merged(place: JsonPlace): MergedPart {
   const all = part['allOf']
   if (!Array.isArray(all)) return { document, part, origin }
   const { allOf: _, ...rest } = part
-  const parts = [...all.map((one) => merged({ document, part: partOf(one) }).part), rest]
-  const properties = Object.assign({}, ...parts.map((one) => partOf(one['properties']))) as JsonPart
+  const parts = [...all.map((one) => mergeAllOf({ document, part: asSubschema(one) }).part), rest]
+  const properties = Object.assign({}, ...parts.map((one) => asSubschema(one['properties']))) as Subschema
   const required = parts.flatMap((one) => (Array.isArray(one['required']) ? (one['required'] as string[]) : []))
-  const whole = Object.assign({}, ...parts) as JsonPart
+  const whole = Object.assign({}, ...parts) as Subschema
   const hasProperties = Object.keys(properties).length > 0
   return {
     document,
@@ -162,7 +165,7 @@ function merged(place: JsonPlace): MergedPart {
   }
 }
 
-function metadataOf(part: JsonPart, schema: Schema): Partial<Schema> {
+function readMetadata(part: Subschema, schema: Schema): Partial<Schema> {
   const { title, description, default: given, 'connect.version': version, 'connect.parameters': parameters } = part
   const named: Schema = {
     ...schema,
@@ -175,6 +178,6 @@ function metadataOf(part: JsonPart, schema: Schema): Partial<Schema> {
     ...named,
     ...(typeof version === 'number' && { version }),
     ...(typeof description === 'string' && { doc: description }),
-    ...(given !== undefined && given !== null && { default: readerOf(named, { nullIsDefault: true }).read(given) }),
+    ...(given !== undefined && given !== null && { default: createReader(named, { nullIsDefault: true }).read(given) }),
   }
 }

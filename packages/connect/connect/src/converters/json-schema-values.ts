@@ -1,7 +1,7 @@
-import { type NullRule, orDefault, type Schema } from '../schema.ts'
-import { DataError, inField } from './data-error.ts'
+import { type NullOptions, orDefault, type Schema } from '../schema.ts'
+import { DataError, withFieldName } from './data-error.ts'
 import { isDecimal } from './decimal.ts'
-import { hasTextKeys, isAnyJson, isOneOf, symbolsOf } from './json-schema-names.ts'
+import { hasTextKeys, isAnyJson, isOneOf, enumSymbols } from './json-schema-names.ts'
 import { LongNumber } from './json-text.ts'
 import { anyJson, decodeValue } from './json-values.ts'
 
@@ -14,53 +14,59 @@ export interface JsonReader {
 type Read = (json: unknown) => unknown
 
 /** Reads the values of a schema that was made from a JSON schema. A missing property is null, as in Confluent's converter. */
-export function readerOf(schema: Schema, rule: NullRule): JsonReader {
-  const read = readWithoutNull(schema, rule)
-  return { schema, read: (json) => (json === null || json === undefined ? orDefault(schema, json, rule) : read(json)) }
+export function createReader(schema: Schema, nullOptions: NullOptions): JsonReader {
+  const read = readWithoutNull(schema, nullOptions)
+  return {
+    schema,
+    read: (json) => (json === null || json === undefined ? orDefault(schema, json, nullOptions) : read(json)),
+  }
 }
 
-function readWithoutNull(schema: Schema, rule: NullRule): Read {
+function readWithoutNull(schema: Schema, nullOptions: NullOptions): Read {
   const { type, values } = schema
   if (isAnyJson(schema)) return (json) => anyJson(decodeValue(null, json))
-  if (isOneOf(schema)) return choice(schema, rule)
-  if (type === 'struct') return struct(schema, rule)
-  if (type === 'map') return map(schema, rule)
+  if (isOneOf(schema)) return union(schema, nullOptions)
+  if (type === 'struct') return struct(schema, nullOptions)
+  if (type === 'map') return map(schema, nullOptions)
   if (type !== 'array') return (json) => decodeValue(schema, json)
-  const { read } = readerOf(values as Schema, rule)
-  return (json) => listOf(json).map((one) => read(one))
+  const { read } = createReader(values as Schema, nullOptions)
+  return (json) => asArray(json).map((one) => read(one))
 }
 
-function struct({ fields = [] }: Schema, rule: NullRule): Read {
-  const parts = fields.map((field) => ({ name: field.name, read: readerOf(field.schema, rule).read }))
+function struct({ fields = [] }: Schema, nullOptions: NullOptions): Read {
+  const parts = fields.map((field) => ({ name: field.name, read: createReader(field.schema, nullOptions).read }))
   return (json) => {
-    const object = objectOf(json)
+    const object = asObject(json)
     return Object.fromEntries(
       parts.map(({ name, read }) => {
         try {
           return [name, read(Object.hasOwn(object, name) ? object[name] : undefined)]
         } catch (error) {
-          throw inField(name, error)
+          throw withFieldName(name, error)
         }
       }),
     )
   }
 }
 
-function map(schema: Schema, rule: NullRule): Read {
-  const [key, value] = [readerOf(schema.keys as Schema, rule), readerOf(schema.values as Schema, rule)]
+function map(schema: Schema, nullOptions: NullOptions): Read {
+  const [key, value] = [
+    createReader(schema.keys as Schema, nullOptions),
+    createReader(schema.values as Schema, nullOptions),
+  ]
   if (hasTextKeys(schema))
-    return (json) => new Map(Object.entries(objectOf(json)).map(([name, one]) => [name, value.read(one)]))
+    return (json) => new Map(Object.entries(asObject(json)).map(([name, one]) => [name, value.read(one)]))
   return (json) =>
     new Map(
-      listOf(json)
-        .map(objectOf)
+      asArray(json)
+        .map(asObject)
         .map((entry) => [key.read(entry['key']), value.read(entry['value'])]),
     )
 }
 
 /** The value belongs to the first type that it fits. */
-function choice({ fields = [] }: Schema, rule: NullRule): Read {
-  const members = fields.map((field) => ({ ...field, read: readerOf(field.schema, rule).read }))
+function union({ fields = [] }: Schema, nullOptions: NullOptions): Read {
+  const members = fields.map((field) => ({ ...field, read: createReader(field.schema, nullOptions).read }))
   return (json) => {
     const chosen = FITS.reduce<(typeof members)[number] | undefined>(
       (found, fit) => found ?? members.find(({ schema }) => fits(schema, json, fit)),
@@ -74,13 +80,13 @@ function choice({ fields = [] }: Schema, rule: NullRule): Read {
 const LIMITS: Readonly<Record<string, number>> = { int8: 2 ** 7, int16: 2 ** 15, int32: 2 ** 31, int64: 2 ** 63 }
 
 /** Which properties an object may have beside those of a schema, and whether some may be missing. */
-interface Fit {
+interface Strictness {
   readonly more: boolean
   readonly fewer: boolean
 }
 
 /** The closest match wins. A schema does not specify which properties are required. */
-const FITS: readonly Fit[] = [
+const FITS: readonly Strictness[] = [
   { more: false, fewer: false },
   { more: true, fewer: false },
   { more: false, fewer: true },
@@ -88,13 +94,13 @@ const FITS: readonly Fit[] = [
 ]
 
 /** Whether a value has the type of a schema. */
-function fits(schema: Schema, json: unknown, fit: Fit): boolean {
+function fits(schema: Schema, json: unknown, fit: Strictness): boolean {
   if (json === null || json === undefined) return schema.optional === true
   const { type, fields = [] } = schema
   if (isOneOf(schema)) return fields.some((field) => fits(field.schema, json, fit))
   if (isDecimal(schema) && (typeof json === 'number' || json instanceof LongNumber)) return true
   if (type === 'string' || type === 'bytes' || type === 'boolean')
-    return typeof json === (type === 'boolean' ? type : 'string') && isListed(schema, json)
+    return typeof json === (type === 'boolean' ? type : 'string') && isEnumSymbol(schema, json)
   if (type === 'array') return Array.isArray(json) && json.every((one) => fits(schema.values as Schema, one, fit))
   if (type === 'map') return hasTextKeys(schema) ? isObject(json) : Array.isArray(json)
   if (type === 'struct') {
@@ -111,8 +117,8 @@ function fits(schema: Schema, json: unknown, fit: Fit): boolean {
   return limit === undefined || (Number.isInteger(json) && json >= -limit && json < limit)
 }
 
-function isListed(schema: Schema, json: unknown): boolean {
-  const symbols = symbolsOf(schema)
+function isEnumSymbol(schema: Schema, json: unknown): boolean {
+  const symbols = enumSymbols(schema)
   return symbols.length === 0 || symbols.some((symbol) => symbol === json)
 }
 
@@ -120,16 +126,16 @@ function isObject(json: unknown): json is Readonly<Record<string, unknown>> {
   return typeof json === 'object' && json !== null && !Array.isArray(json) && !(json instanceof LongNumber)
 }
 
-function objectOf(json: unknown): Readonly<Record<string, unknown>> {
+function asObject(json: unknown): Readonly<Record<string, unknown>> {
   if (isObject(json)) return json
-  throw new DataError(`${shown(json)} is not an object, which its JSON schema requires`)
+  throw new DataError(`${describeJson(json)} is not an object, which its JSON schema requires`)
 }
 
-function listOf(json: unknown): readonly unknown[] {
+function asArray(json: unknown): readonly unknown[] {
   if (Array.isArray(json)) return json
-  throw new DataError(`${shown(json)} is not a list, which its JSON schema requires`)
+  throw new DataError(`${describeJson(json)} is not a list, which its JSON schema requires`)
 }
 
-function shown(json: unknown): string {
+function describeJson(json: unknown): string {
   return anyJson(decodeValue(null, json)).slice(0, 100)
 }

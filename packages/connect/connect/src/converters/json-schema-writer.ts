@@ -1,8 +1,8 @@
 import { DECIMAL, orDefault, type Schema } from '../schema.ts'
-import { DataError, inField, shownValue } from './data-error.ts'
-import { hasTextKeys, isAnyJson, isOneOf, JSON_ENUM, symbolsOf } from './json-schema-names.ts'
+import { DataError, withFieldName, describeValue } from './data-error.ts'
+import { hasTextKeys, isAnyJson, isOneOf, JSON_ENUM, enumSymbols } from './json-schema-names.ts'
 import { parseToWrite, textJson } from './json-text.ts'
-import { encodeValue, type ValueRules } from './json-values.ts'
+import { encodeValue, type ValueOptions } from './json-values.ts'
 
 /** How the JSON schemas of structs are written. */
 export interface ObjectOptions {
@@ -26,20 +26,20 @@ const TYPES: Readonly<Record<string, string>> = {
 const SELF_EVIDENT = new Set(['boolean', 'string'])
 
 /** The JSON schema for a schema of a connector. The properties `connect.…` are those of Confluent's converter. */
-export function jsonSchemaOf(schema: Schema, rules: ObjectOptions, index?: number): object {
-  const place = index === undefined ? {} : { 'connect.index': index }
-  if (isAnyJson(schema)) return place
-  if (schema.optional !== true) return { ...withoutNull(schema, rules), ...place }
-  if (isOneOf(schema)) return { oneOf: [{ type: 'null' }, ...choices(schema, rules)], ...place }
-  return { oneOf: [{ type: 'null' }, withoutNull(schema, rules)], ...place }
+export function toJsonSchema(schema: Schema, options: ObjectOptions, index?: number): object {
+  const indexProperty = index === undefined ? {} : { 'connect.index': index }
+  if (isAnyJson(schema)) return indexProperty
+  if (schema.optional !== true) return { ...withoutNull(schema, options), ...indexProperty }
+  if (isOneOf(schema)) return { oneOf: [{ type: 'null' }, ...unionBranches(schema, options)], ...indexProperty }
+  return { oneOf: [{ type: 'null' }, withoutNull(schema, options)], ...indexProperty }
 }
 
-function withoutNull(schema: Schema, rules: ObjectOptions): object {
-  if (isOneOf(schema)) return { oneOf: choices(schema, rules) }
+function withoutNull(schema: Schema, options: ObjectOptions): object {
+  if (isOneOf(schema)) return { oneOf: unionBranches(schema, options) }
   const { name, version, doc, default: given } = schema
   const parameters = Object.entries(schema.parameters ?? {}).filter(([key]) => !key.startsWith(JSON_ENUM))
   return {
-    ...typeOf(schema, rules),
+    ...typeSchema(schema, options),
     ...(name !== undefined && { title: name }),
     ...(version !== undefined && { 'connect.version': version }),
     ...(doc !== undefined && { description: doc }),
@@ -48,32 +48,32 @@ function withoutNull(schema: Schema, rules: ObjectOptions): object {
   }
 }
 
-const DEFAULTS: ValueRules = { numericDecimals: false, nullIsDefault: true }
+const DEFAULTS: ValueOptions = { numericDecimals: false, nullIsDefault: true }
 
-function choices({ fields = [] }: Schema, rules: ObjectOptions): readonly object[] {
-  return fields.map(({ schema }, at) => jsonSchemaOf({ ...schema, optional: false }, rules, at))
+function unionBranches({ fields = [] }: Schema, options: ObjectOptions): readonly object[] {
+  return fields.map(({ schema }, at) => toJsonSchema({ ...schema, optional: false }, options, at))
 }
 
-function typeOf(schema: Schema, rules: ObjectOptions): object {
+function typeSchema(schema: Schema, options: ObjectOptions): object {
   const { type, name, keys, values } = schema
-  if (type === 'struct') return objectOf(schema, rules)
-  if (type === 'array') return { type, items: jsonSchemaOf(values as Schema, rules) }
+  if (type === 'struct') return objectSchema(schema, options)
+  if (type === 'array') return { type, items: toJsonSchema(values as Schema, options) }
   if (type === 'map') {
     const value = values as Schema
     if (hasTextKeys(schema))
-      return { type: 'object', additionalProperties: jsonSchemaOf(value, rules), 'connect.type': type }
-    const properties = { key: jsonSchemaOf(keys as Schema, rules, 0), value: jsonSchemaOf(value, rules, 1) }
+      return { type: 'object', additionalProperties: toJsonSchema(value, options), 'connect.type': type }
+    const properties = { key: toJsonSchema(keys as Schema, options, 0), value: toJsonSchema(value, options, 1) }
     return { type: 'array', items: { type: 'object', properties }, 'connect.type': type }
   }
-  const symbols = symbolsOf(schema)
+  const symbols = enumSymbols(schema)
   if (symbols.length > 0) return { enum: symbols }
   const json = name === DECIMAL ? 'number' : TYPES[type]
   return { type: json, ...(!SELF_EVIDENT.has(type) && { 'connect.type': type }) }
 }
 
-function objectOf({ fields = [] }: Schema, rules: ObjectOptions): object {
-  const { additionalProperties, required } = rules
-  const properties = fields.map(({ name, schema }, at) => [name, jsonSchemaOf(schema, rules, at)] as const)
+function objectSchema({ fields = [] }: Schema, options: ObjectOptions): object {
+  const { additionalProperties, required } = options
+  const properties = fields.map(({ name, schema }, at) => [name, toJsonSchema(schema, options, at)] as const)
   const needed = fields.filter(({ schema }) => schema.optional !== true).map(({ name }) => name)
   return {
     type: 'object',
@@ -84,27 +84,27 @@ function objectOf({ fields = [] }: Schema, rules: ObjectOptions): object {
 }
 
 /** The JSON of a value. */
-export function valueJson(schema: Schema, given: unknown, rules: ValueRules): string {
-  const value = orDefault(schema, given, rules)
+export function valueJson(schema: Schema, given: unknown, options: ValueOptions): string {
+  const value = orDefault(schema, given, options)
   if (value === null || value === undefined) {
     if (schema.optional === true) return 'null'
     throw new DataError('null, but its schema is not optional')
   }
-  if (isAnyJson(schema)) return checkedJson(value)
+  if (isAnyJson(schema)) return requireJson(value)
   switch (schema.type) {
     case 'struct':
-      return isOneOf(schema) ? choiceJson(schema, value, rules) : structJson(schema, value, rules)
+      return isOneOf(schema) ? unionJson(schema, value, options) : structJson(schema, value, options)
     case 'array':
-      if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is not a list`)
-      return `[${value.map((one) => valueJson(schema.values as Schema, one, rules)).join()}]`
+      if (!Array.isArray(value)) throw new DataError(`${describeValue(value)} is not a list`)
+      return `[${value.map((one) => valueJson(schema.values as Schema, one, options)).join()}]`
     case 'map':
-      return mapJson(schema, value, rules)
+      return mapJson(schema, value, options)
     default:
-      return encodeValue(schema, value, rules)
+      return encodeValue(schema, value, options)
   }
 }
 
-function checkedJson(text: unknown): string {
+function requireJson(text: unknown): string {
   try {
     JSON.parse(text as string)
     return text as string
@@ -113,30 +113,30 @@ function checkedJson(text: unknown): string {
   }
 }
 
-function structJson({ fields = [] }: Schema, value: unknown, rules: ValueRules): string {
+function structJson({ fields = [] }: Schema, value: unknown, options: ValueOptions): string {
   if (typeof value !== 'object' || Array.isArray(value) || value instanceof Uint8Array)
-    throw new DataError(`${shownValue(value)} is not a struct`)
+    throw new DataError(`${describeValue(value)} is not a struct`)
   const parts = fields.map(({ name, schema }) => {
     try {
-      return `${textJson(name)}:${valueJson(schema, (value as Record<string, unknown>)[name], rules)}`
+      return `${textJson(name)}:${valueJson(schema, (value as Record<string, unknown>)[name], options)}`
     } catch (error) {
-      throw inField(name, error)
+      throw withFieldName(name, error)
     }
   })
   return `{${parts.join()}}`
 }
 
-function choiceJson({ fields = [] }: Schema, value: object, rules: ValueRules): string {
+function unionJson({ fields = [] }: Schema, value: object, options: ValueOptions): string {
   const values = value as Readonly<Record<string, unknown>>
   const chosen = fields.find(({ name }) => values[name] !== null && values[name] !== undefined)
-  return chosen === undefined ? 'null' : valueJson(chosen.schema, values[chosen.name], rules)
+  return chosen === undefined ? 'null' : valueJson(chosen.schema, values[chosen.name], options)
 }
 
-function mapJson(schema: Schema, value: object, rules: ValueRules): string {
+function mapJson(schema: Schema, value: object, options: ValueOptions): string {
   const { keys, values } = schema as Required<Schema>
   const entries: readonly (readonly [unknown, unknown])[] = value instanceof Map ? [...value] : Object.entries(value)
-  const key = (one: unknown): string => valueJson(keys, one, rules)
-  const item = (one: unknown): string => valueJson(values, one, rules)
+  const key = (one: unknown): string => valueJson(keys, one, options)
+  const item = (one: unknown): string => valueJson(values, one, options)
   if (hasTextKeys(schema)) return `{${entries.map(([name, one]) => `${key(name)}:${item(one)}`).join()}}`
   return `[${entries.map(([name, one]) => `{"key":${key(name)},"value":${item(one)}}`).join()}]`
 }

@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { Field, Schema, SchemaType } from '../schema.ts'
 import { DataError } from './data-error.ts'
 import { textJson } from './json-text.ts'
@@ -23,19 +24,15 @@ const written = new WeakMap<Schema, string>()
 
 /** The `schema` of the JSON of a record, with the fields in Kafka Connect's order. */
 export function schemaJson(schema: Schema): string {
-  const known = written.get(schema)
-  if (known !== undefined) return known
-  const json = `{${schemaFields(schema)}}`
-  written.set(schema, json)
-  return json
+  return getOrInsert(written, schema, () => `{${schemaFields(schema)}}`)
 }
 
 function schemaFields(schema: Schema): string {
   const { type, optional = false, name, version, doc, parameters, fields, keys, values } = schema
   const parts = [`"type":"${NAMES[type] ?? type}"`]
-  if (type === 'array') parts.push(`"items":${schemaJson(partOf(schema, values))}`)
+  if (type === 'array') parts.push(`"items":${schemaJson(childSchema(schema, values))}`)
   if (type === 'map')
-    parts.push(`"keys":${schemaJson(partOf(schema, keys))}`, `"values":${schemaJson(partOf(schema, values))}`)
+    parts.push(`"keys":${schemaJson(childSchema(schema, keys))}`, `"values":${schemaJson(childSchema(schema, values))}`)
   if (type === 'struct')
     parts.push(
       `"fields":[${(fields ?? []).map((one) => `{${schemaFields(one.schema)},"field":${textJson(one.name)}}`).join()}]`,
@@ -52,7 +49,7 @@ function schemaFields(schema: Schema): string {
   return parts.join()
 }
 
-function partOf({ type }: Schema, part: Schema | undefined): Schema {
+function childSchema({ type }: Schema, part: Schema | undefined): Schema {
   if (part === undefined) throw new DataError(`a schema of the type ${type} lacks the schema of its elements`)
   return part
 }

@@ -1,52 +1,51 @@
-import { type NullRule, orDefault, type Schema } from '../schema.ts'
-import { DataError, inField } from './data-error.ts'
-import { decimalBytes, decimalText, isDecimal, scaleOf, parseInteger } from './decimal.ts'
+import { getOrInsert } from '@millrace/base'
+import { type NullOptions, orDefault, type Schema } from '../schema.ts'
+import { DataError, withFieldName } from './data-error.ts'
+import { decimalBytes, decimalText, isDecimal, decimalScale, parseInteger } from './decimal.ts'
 import { doubleJson, floatJson, LongNumber, numberJson, textJson } from './json-text.ts'
 
 /** How values are written. */
-export interface ValueRules extends NullRule {
+export interface ValueOptions extends NullOptions {
   /** Decimals as numbers, not as the Base64 of their bytes. */
   readonly numericDecimals: boolean
 }
 
-const DEFAULT_RULES: ValueRules = { numericDecimals: false, nullIsDefault: true }
+const DEFAULT_OPTIONS: ValueOptions = { numericDecimals: false, nullIsDefault: true }
 
 type Encoder = (value: unknown) => string
 type Decoder = (json: unknown) => unknown
 
 /** The encoders of each schema, by the rules. */
-const encoders = new WeakMap<ValueRules, WeakMap<Schema, Encoder>>()
-const decoders = new WeakMap<ValueRules, WeakMap<Schema, Decoder>>()
+const encoders = new WeakMap<ValueOptions, WeakMap<Schema, Encoder>>()
+const decoders = new WeakMap<ValueOptions, WeakMap<Schema, Decoder>>()
 
 /** The JSON of a value. Throws `DataError` if it does not fit the schema. */
-export function encodeValue(schema: Schema | null, value: unknown, rules = DEFAULT_RULES): string {
-  return schema === null ? anyJson(value) : encoderOf(schema, rules)(value)
+export function encodeValue(schema: Schema | null, value: unknown, options = DEFAULT_OPTIONS): string {
+  return schema === null ? anyJson(value) : getEncoder(schema, options)(value)
 }
 
 /** The value that parsed JSON stands for. Throws `DataError` if it does not fit the schema. */
-export function decodeValue(schema: Schema | null, json: unknown, rules = DEFAULT_RULES): unknown {
-  return schema === null ? anyValue(json) : decoderOf(schema, rules)(json)
+export function decodeValue(schema: Schema | null, json: unknown, options = DEFAULT_OPTIONS): unknown {
+  return schema === null ? anyValue(json) : getDecoder(schema, options)(json)
 }
 
-function cached<T>(
-  cache: WeakMap<ValueRules, WeakMap<Schema, T>>,
-  rules: ValueRules,
+function memoize<T>(
+  cache: WeakMap<ValueOptions, WeakMap<Schema, T>>,
+  options: ValueOptions,
   schema: Schema,
   make: () => T,
 ): T {
-  const ofRules = cache.get(rules) ?? new WeakMap<Schema, T>()
-  if (!cache.has(rules)) cache.set(rules, ofRules)
-  const made = ofRules.get(schema) ?? make()
-  ofRules.set(schema, made)
-  return made
+  const bySchema = cache.get(options) ?? new WeakMap<Schema, T>()
+  if (!cache.has(options)) cache.set(options, bySchema)
+  return getOrInsert(bySchema, schema, () => make())
 }
 
-function encoderOf(schema: Schema, rules: ValueRules): Encoder {
-  return cached(encoders, rules, schema, () => {
-    const encode = encoderWithoutNull(schema, rules)
+function getEncoder(schema: Schema, options: ValueOptions): Encoder {
+  return memoize(encoders, options, schema, () => {
+    const encode = encoderWithoutNull(schema, options)
     return (value) => {
       if (value !== null && value !== undefined) return encode(value)
-      const given = orDefault(schema, value, rules)
+      const given = orDefault(schema, value, options)
       if (given !== null) return encode(given)
       if (schema.optional !== true) throw new DataError('null, but its schema is not optional')
       return 'null'
@@ -54,17 +53,17 @@ function encoderOf(schema: Schema, rules: ValueRules): Encoder {
   })
 }
 
-function encoderWithoutNull(schema: Schema, rules: ValueRules): Encoder {
-  if (isDecimal(schema)) return decimalEncoder(schema, rules)
+function encoderWithoutNull(schema: Schema, options: ValueOptions): Encoder {
+  if (isDecimal(schema)) return decimalEncoder(schema, options)
   switch (schema.type) {
     case 'array': {
-      const item = encoderOf(schema.values as Schema, rules)
-      return (value) => `[${arrayOf(value).map(item).join()}]`
+      const item = getEncoder(schema.values as Schema, options)
+      return (value) => `[${asArray(value).map(item).join()}]`
     }
     case 'map':
-      return mapEncoder(schema, rules)
+      return mapEncoder(schema, options)
     case 'struct':
-      return structEncoder(schema, rules)
+      return structEncoder(schema, options)
     default: {
       const encode = SIMPLE[schema.type]
       return (value) => encode(value)
@@ -78,7 +77,8 @@ function integerEncoder(type: keyof typeof INTEGERS): Encoder {
   const bits = INTEGERS[type]
   return (value) => {
     const isWhole = typeof value === 'bigint' || Number.isSafeInteger(value)
-    if (!isWhole || BigInt.asIntN(bits, BigInt(value as number)) !== BigInt(value as number)) throw misfit(value, type)
+    if (!isWhole || BigInt.asIntN(bits, BigInt(value as number)) !== BigInt(value as number))
+      throw mismatch(value, type)
     return String(value)
   }
 }
@@ -89,7 +89,7 @@ function smallIntegerEncoder(type: 'int8' | 'int16' | 'int32'): Encoder {
   return (value) => {
     const number = typeof value === 'bigint' ? Number(value) : value
     if (typeof number !== 'number' || !Number.isInteger(number) || number < -limit || number >= limit)
-      throw misfit(value, type)
+      throw mismatch(value, type)
     return String(number)
   }
 }
@@ -106,24 +106,24 @@ const SIMPLE: Readonly<Record<Exclude<Schema['type'], 'array' | 'map' | 'struct'
   bytes: (value) => (value instanceof Uint8Array ? `"${base64(value)}"` : fail(value, 'bytes')),
 }
 
-function decimalEncoder(schema: Schema, { numericDecimals }: ValueRules): Encoder {
-  const scale = scaleOf(schema)
+function decimalEncoder(schema: Schema, { numericDecimals }: ValueOptions): Encoder {
+  const scale = decimalScale(schema)
   return (value) => {
-    if (typeof value !== 'string') throw misfit(value, 'decimal')
+    if (typeof value !== 'string') throw mismatch(value, 'decimal')
     const bytes = decimalBytes(value, scale)
     return numericDecimals ? decimalText(bytes, scale) : `"${base64(bytes)}"`
   }
 }
 
-function structEncoder({ fields = [] }: Schema, rules: ValueRules): Encoder {
+function structEncoder({ fields = [] }: Schema, options: ValueOptions): Encoder {
   const parts = fields.map(({ name, schema }, at) => ({
     name,
     start: `${at === 0 ? '{' : ','}${textJson(name)}:`,
-    encode: encoderOf(schema, rules),
+    encode: getEncoder(schema, options),
   }))
   if (parts.length === 0) return () => '{}'
   return (value) => {
-    if (typeof value !== 'object' || value === null || value instanceof Uint8Array) throw misfit(value, 'struct')
+    if (typeof value !== 'object' || value === null || value instanceof Uint8Array) throw mismatch(value, 'struct')
     let json = ''
     let field = ''
     try {
@@ -132,19 +132,19 @@ function structEncoder({ fields = [] }: Schema, rules: ValueRules): Encoder {
         json += start + encode((value as Record<string, unknown>)[name])
       }
     } catch (error) {
-      throw inField(field, error)
+      throw withFieldName(field, error)
     }
     return `${json}}`
   }
 }
 
 /** A map whose keys are strings is an object, any other a list of pairs. */
-function mapEncoder({ keys, values }: Schema, rules: ValueRules): Encoder {
-  const [key, item] = [encoderOf(keys as Schema, rules), encoderOf(values as Schema, rules)]
+function mapEncoder({ keys, values }: Schema, options: ValueOptions): Encoder {
+  const [key, item] = [getEncoder(keys as Schema, options), getEncoder(values as Schema, options)]
   const isObject = hasTextKeys(keys)
   return (value) => {
-    const entries = value instanceof Map ? [...value] : isObject && isObjectOf(value) ? Object.entries(value) : null
-    if (entries === null) throw misfit(value, 'map')
+    const entries = value instanceof Map ? [...value] : isObject && isRecordObject(value) ? Object.entries(value) : null
+    if (entries === null) throw mismatch(value, 'map')
     if (isObject && value instanceof Map && value.has(null))
       throw new DataError('JSON cannot hold a map with the key null')
     if (isObject) return `{${entries.map(([name, one]) => `${key(name)}:${item(one)}`).join()}}`
@@ -172,7 +172,7 @@ export function anyJson(value: unknown): string {
       if (value === null) return 'null'
       if (value instanceof Uint8Array) return `"${base64(value)}"`
       if (Array.isArray(value)) return `[${value.map(anyJson).join()}]`
-      return `{${entriesOf(value)
+      return `{${toEntries(value)
         .map(([name, one]) => `${textJson(String(name))}:${anyJson(one)}`)
         .join()}}`
     default:
@@ -180,14 +180,14 @@ export function anyJson(value: unknown): string {
   }
 }
 
-function entriesOf(value: object): readonly (readonly [unknown, unknown])[] {
+function toEntries(value: object): readonly (readonly [unknown, unknown])[] {
   return value instanceof Map ? [...value] : Object.entries(value)
 }
 
-function decoderOf(schema: Schema, rules: ValueRules): Decoder {
-  return cached(decoders, rules, schema, () => {
-    const decode = decoderWithoutNull(schema, rules)
-    const ofNull = rules.nullIsDefault && schema.default !== undefined ? schema.default : null
+function getDecoder(schema: Schema, options: ValueOptions): Decoder {
+  return memoize(decoders, options, schema, () => {
+    const decode = decoderWithoutNull(schema, options)
+    const ofNull = options.nullIsDefault && schema.default !== undefined ? schema.default : null
     return (json) => {
       if (json !== null && json !== undefined) return decode(json)
       if (ofNull === null && schema.optional !== true) throw new DataError('null, but its schema is not optional')
@@ -196,17 +196,17 @@ function decoderOf(schema: Schema, rules: ValueRules): Decoder {
   })
 }
 
-function decoderWithoutNull(schema: Schema, rules: ValueRules): Decoder {
+function decoderWithoutNull(schema: Schema, options: ValueOptions): Decoder {
   if (isDecimal(schema)) return decimalDecoder(schema)
   switch (schema.type) {
     case 'array': {
-      const item = decoderOf(schema.values as Schema, rules)
-      return (json) => arrayOf(json).map(item)
+      const item = getDecoder(schema.values as Schema, options)
+      return (json) => asArray(json).map(item)
     }
     case 'map':
-      return mapDecoder(schema, rules)
+      return mapDecoder(schema, options)
     case 'struct':
-      return structDecoder(schema, rules)
+      return structDecoder(schema, options)
     case 'bytes':
       return (json) => (typeof json === 'string' ? Buffer.from(json, 'base64') : fail(json, 'bytes'))
     case 'string':
@@ -217,32 +217,32 @@ function decoderWithoutNull(schema: Schema, rules: ValueRules): Decoder {
     }
     default: {
       const { type } = schema
-      return (json) => numberOf(json, type)
+      return (json) => toNumber(json, type)
     }
   }
 }
 
-function numberOf(json: unknown, type: string): number | bigint {
+function toNumber(json: unknown, type: string): number | bigint {
   if (typeof json === 'number') return type === 'float32' ? Math.fround(json) : json
   if (json instanceof LongNumber)
-    return type === 'int64' && json.isWhole ? (anyValue(json) as number | bigint) : numberOf(Number(json.text), type)
+    return type === 'int64' && json.isWhole ? (anyValue(json) as number | bigint) : toNumber(Number(json.text), type)
   const isWord = json === 'NaN' || json === 'Infinity' || json === '-Infinity'
   return isWord && type.startsWith('float') ? Number(json) : fail(json, type)
 }
 
 function decimalDecoder(schema: Schema): Decoder {
-  const scale = scaleOf(schema)
+  const scale = decimalScale(schema)
   return (json) => {
     if (typeof json === 'string') return decimalText(Buffer.from(json, 'base64'), scale)
-    if (typeof json !== 'number' && !(json instanceof LongNumber)) throw misfit(json, 'decimal')
+    if (typeof json !== 'number' && !(json instanceof LongNumber)) throw mismatch(json, 'decimal')
     return decimalText(decimalBytes(json instanceof LongNumber ? json.text : String(json), scale), scale)
   }
 }
 
-function structDecoder({ fields = [] }: Schema, rules: ValueRules): Decoder {
-  const parts = fields.map(({ name, schema }) => ({ name, decode: decoderOf(schema, rules) }))
+function structDecoder({ fields = [] }: Schema, options: ValueOptions): Decoder {
+  const parts = fields.map(({ name, schema }) => ({ name, decode: getDecoder(schema, options) }))
   return (json) => {
-    if (!isObjectOf(json)) throw misfit(json, 'struct')
+    if (!isRecordObject(json)) throw mismatch(json, 'struct')
     const value: Record<string, unknown> = {}
     let field = ''
     try {
@@ -251,20 +251,20 @@ function structDecoder({ fields = [] }: Schema, rules: ValueRules): Decoder {
         value[name] = decode(json[name])
       }
     } catch (error) {
-      throw inField(field, error)
+      throw withFieldName(field, error)
     }
     return value
   }
 }
 
-function mapDecoder({ keys, values }: Schema, rules: ValueRules): Decoder {
-  const [key, item] = [decoderOf(keys as Schema, rules), decoderOf(values as Schema, rules)]
+function mapDecoder({ keys, values }: Schema, options: ValueOptions): Decoder {
+  const [key, item] = [getDecoder(keys as Schema, options), getDecoder(values as Schema, options)]
   if (hasTextKeys(keys))
     return (json) => {
-      if (!isObjectOf(json)) throw misfit(json, 'map')
+      if (!isRecordObject(json)) throw mismatch(json, 'map')
       return new Map(Object.entries(json).map(([name, one]) => [name, item(one)]))
     }
-  return (json) => new Map(arrayOf(json).map((pair) => [key(arrayOf(pair)[0]), item(arrayOf(pair)[1])]))
+  return (json) => new Map(asArray(json).map((pair) => [key(asArray(pair)[0]), item(asArray(pair)[1])]))
 }
 
 /** A value without a schema: the numbers that were kept exactly become `bigint`, or rounded if they have a fraction. */
@@ -275,16 +275,16 @@ function anyValue(json: unknown): unknown {
     return json.isWhole && !Number.isSafeInteger(number) ? parseInteger(json.text) : number
   }
   if (Array.isArray(json)) return json.map(anyValue)
-  if (!isObjectOf(json)) return json
+  if (!isRecordObject(json)) return json
   for (const name of Object.keys(json)) json[name] = anyValue(json[name])
   return json
 }
 
-function isObjectOf(value: unknown): value is Record<string, unknown> {
+function isRecordObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
 }
 
-function arrayOf(value: unknown): readonly unknown[] {
+function asArray(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : fail(value, 'array')
 }
 
@@ -293,10 +293,10 @@ function base64(bytes: Uint8Array): string {
 }
 
 function fail(value: unknown, type: string): never {
-  throw misfit(value, type)
+  throw mismatch(value, type)
 }
 
-function misfit(value: unknown, type: string): DataError {
+function mismatch(value: unknown, type: string): DataError {
   const shown = value instanceof Uint8Array ? `${value.length} bytes` : (JSON.stringify(String(value)) ?? 'undefined')
   return new DataError(`${shown.slice(0, 100)} (${typeof value}) does not fit the type ${type} of its schema`)
 }

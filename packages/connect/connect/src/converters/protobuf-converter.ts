@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 import {
   framed,
@@ -21,10 +22,10 @@ import type { Schema } from '../schema.ts'
 import type { Converter, Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { type Reader, type ReadOptions, rootReader } from './protobuf-reader.ts'
-import { protoOf, type ProtoText } from './protobuf-schema.ts'
+import { buildProto, type ProtoText } from './protobuf-schema.ts'
 import { messageWriter } from './protobuf-writer.ts'
-import { type ConvertedKey, inferredSchema, REGISTRY_CONFIG, SchemaIds, type WrittenSchema } from './registry-link.ts'
-import { Prepared } from './prepared.ts'
+import { type ConvertedKey, inferSchema, REGISTRY_CONFIG, SchemaIds, type WrittenSchema } from './schema-ids.ts'
+import { SchemaCache } from './schema-cache.ts'
 
 export const PROTOBUF_CONFIG = {
   ...REGISTRY_CONFIG,
@@ -77,7 +78,7 @@ interface Decoder extends Reader {
 }
 
 /** A registered file, with what is known of its messages by their names. */
-interface ReadFile {
+interface ParsedFile {
   readonly file: ProtobufFile
   readonly find: MessageFinder
   readonly decoders: Map<string, Decoder>
@@ -87,8 +88,8 @@ interface ReadFile {
 export class ProtobufConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ProtobufConfig
-  private readonly encoders = new Prepared<Schema, Encode>()
-  private readonly files = new Map<SchemaKey, ReadFile>()
+  private readonly encoders = new SchemaCache<Schema, Encode>()
+  private readonly files = new Map<SchemaKey, ParsedFile>()
 
   constructor(config: ProtobufConfig, part: ConvertedKey) {
     this.config = config
@@ -98,7 +99,7 @@ export class ProtobufConverter implements Converter {
   async encode(topic: string, data: Data): Promise<Encoded> {
     if (isNull(data)) return null
     const { schema, value } = data
-    const known = schema ?? inferredSchema(value)
+    const known = schema ?? inferSchema(value)
     if (known === null)
       throw new DataError('ProtobufConverter needs a schema for structs, maps and lists. JsonConverter does not.')
     const encode =
@@ -113,23 +114,22 @@ export class ProtobufConverter implements Converter {
     this.files.set(id, file)
     const { indexes, end } = readMessageIndexes(buffer)
     const path = file.find(indexes, buffer.subarray(end))
-    const decoder = file.decoders.get(path) ?? this.decoder(file.file, path)
-    file.decoders.set(path, decoder)
+    const decoder = getOrInsert(file.decoders, path, () => this.decoder(file.file, path))
     return { schema: decoder.schema, value: decoder.read(decoder.type.decode(buffer.subarray(end))) }
   }
 
-  private async file(id: SchemaKey): Promise<ReadFile> {
-    const protobuf = await library()
-    const file = parsed(protobuf, await this.ids.registry.admin.schemaWithId(id))
+  private async file(id: SchemaKey): Promise<ParsedFile> {
+    const protobuf = await loadLibrary()
+    const file = parseFile(protobuf, await this.ids.registry.admin.schemaWithId(id))
     return { file, find: messageFinder(protobuf, file), decoders: new Map() }
   }
 
   private decoder(file: ProtobufFile, path: string): Decoder {
     const type = file.root.lookupType(file.prefix + path)
-    return { type, ...rootReader(type, this.readRules()) }
+    return { type, ...rootReader(type, this.readOptions()) }
   }
 
-  private readRules(): ReadOptions {
+  private readOptions(): ReadOptions {
     const { config } = this
     return {
       fullNames: config['enhanced.protobuf.schema.support'],
@@ -144,12 +144,12 @@ export class ProtobufConverter implements Converter {
   }
 
   private async encoder(schema: Schema, topic: string): Promise<Encode> {
-    const protobuf = await library()
-    const proto = this.protoOf(schema, null)
+    const protobuf = await loadLibrary()
+    const proto = this.buildProto(schema, null)
     const subject = this.ids.subject(topic, proto.message)
-    const written = (await this.ids.chosen(subject)) ?? (await this.own(subject, schema, proto))
-    const file = parsed(protobuf, written.schema)
-    const path = pathIn(file, proto.message)
+    const written = (await this.ids.configuredSchema(subject)) ?? (await this.register(subject, schema, proto))
+    const file = parseFile(protobuf, written.schema)
+    const path = messagePath(file, proto.message)
     const type = file.root.lookupType(file.prefix + path)
     const prefix = Buffer.concat([Buffer.alloc(PREFIX_BYTES), writeMessageIndexes(indexesOf(file, path) ?? [0])])
     writePrefix(prefix, written.id)
@@ -162,43 +162,43 @@ export class ProtobufConverter implements Converter {
     return (value) => type.encode(write(isValue ? { value } : value), protobuf.Writer.create().raw(prefix)).finish()
   }
 
-  private protoOf(schema: Schema, known: Protobuf.Type | null): ProtoText {
+  private buildProto(schema: Schema, known: Protobuf.Type | null): ProtoText {
     const { config } = this
-    const rules = {
+    const options = {
       optionalForNullables: config['optional.for.nullables'],
       wrapperForNullables: config['wrapper.for.nullables'],
     }
-    return protoOf(schema, rules, known)
+    return buildProto(schema, options, known)
   }
 
   /** If the subject has other schemas, the fields keep the numbers that they have there. */
-  private async own(subject: string, schema: Schema, plain: ProtoText): Promise<WrittenSchema> {
+  private async register(subject: string, schema: Schema, plain: ProtoText): Promise<WrittenSchema> {
     const latest = schema.type === 'struct' ? await this.ids.latest(subject) : null
     const isKnown = latest === null || (await this.ids.has(subject, { type: 'PROTOBUF', schema: plain.text }))
-    const proto = isKnown ? plain : this.protoOf(schema, await messageIn(latest.schema, plain.message))
-    return this.ids.own(subject, { type: 'PROTOBUF', schema: proto.text })
+    const proto = isKnown ? plain : this.buildProto(schema, await findMessage(latest.schema, plain.message))
+    return this.ids.register(subject, { type: 'PROTOBUF', schema: proto.text })
   }
 }
 
-async function library(): Promise<Library> {
+async function loadLibrary(): Promise<Library> {
   return (await import('protobufjs')).default
 }
 
-function parsed(protobuf: Library, schema: RegisteredSchema): ProtobufFile {
+function parseFile(protobuf: Library, schema: RegisteredSchema): ProtobufFile {
   if (schema.type === 'PROTOBUF') return parseProtobuf(protobuf, schema, { keepCase: true })
   throw new DataError(`the registered schema has the type ${schema.type}, not PROTOBUF`)
 }
 
 /** The message with this name, or the first one of a file that has none. */
-function pathIn(file: ProtobufFile, message: string): string {
+function messagePath(file: ProtobufFile, message: string): string {
   const path = message.startsWith(file.prefix) ? message.slice(file.prefix.length) : message
   const found = indexesOf(file, path) === null ? messageAt(file, [0]) : path
   if (found === null) throw new DataError('the registered schema has no message')
   return found
 }
 
-async function messageIn(schema: RegisteredSchema, message: string): Promise<Protobuf.Type | null> {
+async function findMessage(schema: RegisteredSchema, message: string): Promise<Protobuf.Type | null> {
   if (schema.type !== 'PROTOBUF') return null
-  const file = parsed(await library(), schema)
-  return file.root.lookupType(file.prefix + pathIn(file, message))
+  const file = parseFile(await loadLibrary(), schema)
+  return file.root.lookupType(file.prefix + messagePath(file, message))
 }

@@ -35,7 +35,7 @@ export function isWrapper(fullName: string): boolean {
 }
 
 /** The message that is the type of a field; null if that is an enum or a simple type. */
-export function messageOf({ resolvedType }: Field): Type | null {
+export function messageType({ resolvedType }: Field): Type | null {
   return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : null
 }
 
@@ -44,7 +44,7 @@ export function oneofName(name: string): string {
 }
 
 /** The name of the `oneof` that a struct stands for; null for any other schema. */
-export function oneofOf({ type, name }: Schema): string | null {
+export function findOneofName({ type, name }: Schema): string | null {
   if (type !== 'struct' || name?.startsWith(`${ONEOF}.`) !== true) return null
   return name.slice(name.lastIndexOf('.') + 1)
 }
@@ -57,7 +57,7 @@ export function mapKeyText(type: string, key: unknown): string {
   return bytes.toString('latin1')
 }
 
-export function mapKeyOf(type: string, text: string): unknown {
+export function parseMapKey(type: string, text: string): unknown {
   if (type === 'string') return text
   if (type === 'bool') return text === 'true'
   if (!type.endsWith('64')) return Number(text)

@@ -1,7 +1,7 @@
 import { protobufJson } from '@millrace/registry'
 import type { Enum, Field, Type } from 'protobufjs'
 import type { Field as StructField, Schema } from '../schema.ts'
-import { DECIMAL_MESSAGE, ENUM, isWrapper, mapKeyOf, messageOf, oneofName, TAG, TYPE } from './protobuf-names.ts'
+import { DECIMAL_MESSAGE, ENUM, isWrapper, parseMapKey, messageType, oneofName, TAG, TYPE } from './protobuf-names.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 
 /** How messages become structs. The names are those of the settings of Confluent's converter. */
@@ -25,9 +25,9 @@ export interface Reader {
 type Parameters = Readonly<Record<string, string>>
 
 /** The value of a record: a struct, or the value in one of Google's wrappers. */
-export function rootReader(type: Type, rules: ReadOptions): Reader {
-  const wrapped = rules.wrapperForRawPrimitives ? wrapperReader(type) : null
-  return wrapped ?? new MessageReaders(rules).message(type)
+export function rootReader(type: Type, options: ReadOptions): Reader {
+  const wrapped = options.wrapperForRawPrimitives ? wrapperReader(type) : null
+  return wrapped ?? new MessageReaders(options).message(type)
 }
 
 /** Reads the value in one of Google's wrappers; null for any other message. */
@@ -42,54 +42,54 @@ function wrapperReader(type: Type): Reader | null {
 }
 
 class MessageReaders {
-  private readonly rules: ReadOptions
+  private readonly options: ReadOptions
   /** The messages that enclose the current one, to detect recursion. */
-  private readonly around: Type[] = []
+  private readonly enclosing: Type[] = []
   private readonly known = new Map<Type, Reader>()
 
-  constructor(rules: ReadOptions) {
-    this.rules = rules
+  constructor(options: ReadOptions) {
+    this.options = options
   }
 
   message(type: Type): Reader {
     const known = this.known.get(type)
     if (known !== undefined) return known
-    this.around.push(type)
+    this.enclosing.push(type)
     const parts = [...this.oneofs(type), ...this.fields(type)]
-    this.around.pop()
+    this.enclosing.pop()
     const fields = parts.map(({ name, reader }): StructField => ({ name, schema: reader.schema }))
     const reader: Reader = {
-      schema: Object.freeze({ type: 'struct', name: this.nameOf(type), fields }),
+      schema: Object.freeze({ type: 'struct', name: this.schemaName(type), fields }),
       read: (message) => Object.fromEntries(parts.map(({ name, reader }) => [name, reader.read(message)])),
     }
     this.known.set(type, reader)
     return reader
   }
 
-  private nameOf({ name, fullName }: Type | Enum): string {
-    return this.rules.fullNames ? fullName.slice(1) : name
+  private schemaName({ name, fullName }: Type | Enum): string {
+    return this.options.fullNames ? fullName.slice(1) : name
   }
 
-  private fields(type: Type): readonly Part[] {
+  private fields(type: Type): readonly FieldReader[] {
     return type.fieldsArray
-      .filter((field) => this.rules.flattenUnions || !isInOneof(field))
+      .filter((field) => this.options.flattenUnions || !isInOneof(field))
       .map((field) => ({ name: field.name, reader: this.field(field) }))
   }
 
-  private oneofs(type: Type): readonly Part[] {
-    if (this.rules.flattenUnions) return []
+  private oneofs(type: Type): readonly FieldReader[] {
+    if (this.options.flattenUnions) return []
     return type.oneofsArray
       .filter((oneof) => !oneof.isProto3Optional)
       .map(({ name, fieldsArray }, at) => {
         const members = fieldsArray.map((field) => ({ name: field.name, reader: this.field(field) }))
         const fields = members.map((member): StructField => ({ name: member.name, schema: member.reader.schema }))
-        const full = this.rules.fullNames ? `${type.fullName.slice(1)}.${name}` : name
+        const full = this.options.fullNames ? `${type.fullName.slice(1)}.${name}` : name
         const schema: Schema = Object.freeze({ type: 'struct', name: oneofName(full), fields, optional: true })
         const read = (message: unknown): unknown => {
           if (!members.some((member) => Object.hasOwn(message as object, member.name))) return null
           return Object.fromEntries(members.map((member) => [member.name, member.reader.read(message)]))
         }
-        return { name: this.rules.indexForUnions ? `${name}_${at}` : name, reader: { schema, read } }
+        return { name: this.options.indexForUnions ? `${name}_${at}` : name, reader: { schema, read } }
       })
   }
 
@@ -116,20 +116,20 @@ class MessageReaders {
   /** Whether the field is null when the record omits it. All others have the default of their type. */
   private isNullable(field: Field): boolean {
     if (field.repeated || field.map) return false
-    if (messageOf(field) !== null || isInOneof(field)) return true
+    if (messageType(field) !== null || isInOneof(field)) return true
     const isProto2 = field.partOf === null || field.partOf === undefined
-    return field.hasPresence && (!isProto2 || this.rules.optionalForProto2)
+    return field.hasPresence && (!isProto2 || this.options.optionalForProto2)
   }
 
   /** By default all fields may be null, also those that never are. */
   private isOptional(field: Field): boolean {
     if (field.required) return false
-    const { optionalForNullables, wrapperForNullables } = this.rules
+    const { optionalForNullables, wrapperForNullables } = this.options
     return this.isNullable(field) || (!optionalForNullables && !wrapperForNullables)
   }
 
   private value(field: Field): Reader {
-    const entry = entryOf(field)
+    const entry = mapEntryFields(field)
     if (entry !== null) return this.entries(field, entry)
     if (field.map) return this.map(field)
     const one = this.element(field)
@@ -143,7 +143,7 @@ class MessageReaders {
 
   private element(field: Field): Reader {
     const { type, resolvedType } = field
-    const params = paramsOf(field)
+    const params = fieldParams(field)
     if (resolvedType === null) return scalarReader(type, params)
     if (!('fieldsArray' in resolvedType)) return this.enum(resolvedType)
     const logical = LOGICAL_MESSAGES[resolvedType.fullName]
@@ -154,20 +154,20 @@ class MessageReaders {
     // A recursive message, such as these of Google, becomes a JSON string there: Connect schemas cannot be recursive.
     const json = protobufJson[resolvedType.fullName]
     if (json !== undefined) return { schema: { type: 'string' }, read: (message) => JSON.stringify(json.read(message)) }
-    if (this.around.includes(resolvedType))
+    if (this.enclosing.includes(resolvedType))
       return {
         schema: { type: 'string' },
         read: (message) => JSON.stringify(resolvedType.toObject(message as never, AS_JSON)),
       }
-    const wrapped = this.rules.wrapperForNullables ? wrapperReader(resolvedType) : null
+    const wrapped = this.options.wrapperForNullables ? wrapperReader(resolvedType) : null
     return wrapped ?? this.message(resolvedType)
   }
 
   private enum(type: Enum): Reader {
-    const name = this.nameOf(type)
+    const name = this.schemaName(type)
     const symbols = Object.entries(type.values).map(([symbol, number]) => [`${ENUM}.${symbol}`, String(number)])
     const parameters = { [ENUM]: name, ...(Object.fromEntries(symbols) as Parameters) }
-    if (this.rules.intForEnums) return { schema: { type: 'int32', name, parameters }, read: (number) => number }
+    if (this.options.intForEnums) return { schema: { type: 'int32', name, parameters }, read: (number) => number }
     // A value without a name is from a newer schema.
     const read = (number: unknown): unknown => type.valuesById[number as number] ?? String(number)
     return { schema: { type: 'string', name, parameters }, read }
@@ -191,7 +191,7 @@ class MessageReaders {
     return {
       schema: { type: 'map', name: this.mapName(field), keys: tagged(keys, '1'), values: tagged(one, '2') },
       read: (map) =>
-        new Map(Object.entries(map as object).map(([name, value]) => [mapKeyOf(keyType, name), one.read(value)])),
+        new Map(Object.entries(map as object).map(([name, value]) => [parseMapKey(keyType, name), one.read(value)])),
     }
   }
 
@@ -200,14 +200,14 @@ class MessageReaders {
     const entry =
       field.resolvedType !== null && !field.map ? field.resolvedType.name.replace(/Entry\d*$/, '') : field.name
     const name = entry.replaceAll(/(?<=[a-z\d])[A-Z]/g, '_$&').toLowerCase()
-    return this.rules.fullNames ? `${(field.parent as Type).fullName.slice(1)}.${name}` : name
+    return this.options.fullNames ? `${(field.parent as Type).fullName.slice(1)}.${name}` : name
   }
 }
 
 /** With `json`, NaN and the infinities become strings instead of null. */
 const AS_JSON = { longs: String, enums: String, bytes: String, json: true }
 
-interface Part {
+interface FieldReader {
   readonly name: string
   readonly reader: Reader
 }
@@ -222,8 +222,8 @@ function isInOneof({ partOf }: Field): boolean {
 }
 
 /** The fields of the entries, if a list of messages is a map. */
-function entryOf(field: Field): Entry | null {
-  const message = messageOf(field)
+function mapEntryFields(field: Field): Entry | null {
+  const message = messageType(field)
   if (!field.repeated || field.map || message === null) return null
   const { key, value } = message.fields
   // The converter appends a number if another map in scope has the name.
@@ -242,7 +242,7 @@ interface Param {
 }
 
 /** The parameters in the option `confluent.field_meta`. */
-function paramsOf(field: Field): Parameters {
+function fieldParams(field: Field): Parameters {
   const options = (field.parsedOptions ?? []) as readonly Readonly<Record<string, FieldMeta>>[]
   const params = options.flatMap((option) => option['(confluent.field_meta)']?.params ?? [])
   return Object.fromEntries((params as readonly Param[]).map(({ key = '', value = '' }) => [key, value]))
@@ -278,7 +278,7 @@ function scalarReader(type: string, params: Parameters): Reader {
     type: own === 'int8' || own === 'int16' ? own : (SCALARS[type] as Schema['type']),
     ...(!USUAL.has(type) && { parameters: { [TYPE]: type } }),
   }
-  if (type.endsWith('64')) return { schema, read: (value) => longOf(value as Long | number) }
+  if (type.endsWith('64')) return { schema, read: (value) => fromLong(value as Long | number) }
   if (type === 'bytes') return { schema, read: (value) => Buffer.from(value as Uint8Array) }
   return { schema, read: (value) => value }
 }
@@ -289,7 +289,7 @@ interface Long {
 }
 
 /** A number where it is exact, else a bigint. */
-function longOf(value: Long | number): number | bigint {
+function fromLong(value: Long | number): number | bigint {
   if (typeof value === 'number') return value
   const number = value.high * 2 ** 32 + (value.low >>> 0)
   if (Number.isSafeInteger(number)) return number

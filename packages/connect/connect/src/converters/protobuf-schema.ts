@@ -2,7 +2,7 @@ import type { Type } from 'protobufjs'
 import { DATE, DECIMAL, type Field, type Schema, TIME, TIMESTAMP } from '../schema.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { DataError } from './data-error.ts'
-import { ENUM, messageOf, oneofOf, TAG, TYPE, WRAPPERS } from './protobuf-names.ts'
+import { ENUM, messageType, findOneofName, TAG, TYPE, WRAPPERS } from './protobuf-names.ts'
 
 /** How fields that may be null are declared. */
 export interface NullableOptions {
@@ -54,18 +54,18 @@ const WRAPPERS_FILE = [
  * The .proto file for a schema of a connector, as Confluent's converter writes it. `known` is the message in the latest version of the subject: its fields keep
  * their numbers, and those of removed fields are not reused.
  */
-export function protoOf(schema: Schema, rules: NullableOptions, known: Type | null = null): ProtoText {
-  if (schema.type !== 'struct') return wrapperOf(schema)
+export function buildProto(schema: Schema, options: NullableOptions, known: Type | null = null): ProtoText {
+  if (schema.type !== 'struct') return buildWrapper(schema)
   const path = avroTypeName(schema.name ?? `${UNNAMED}1`)
   const at = path.lastIndexOf('.')
-  const file = new ProtoWriter(rules)
+  const file = new ProtoWriter(options)
   const message = file.message(path.slice(at + 1), schema, { known, outer: null })
   const imports = [...file.imports].sort().map((name) => `import "${name}";`)
-  const space = at < 0 ? [] : [`package ${path.slice(0, at)};`]
-  return { text: ['syntax = "proto3";', ...space, ...imports, message].join('\n'), message: path }
+  const namespace = at < 0 ? [] : [`package ${path.slice(0, at)};`]
+  return { text: ['syntax = "proto3";', ...namespace, ...imports, message].join('\n'), message: path }
 }
 
-function wrapperOf(schema: Schema): ProtoText {
+function buildWrapper(schema: Schema): ProtoText {
   const name = schema.name !== undefined && schema.name in LOGICAL ? undefined : WRAPPERS[TYPES[schema.type] ?? '']
   if (name !== undefined) return { text: WRAPPERS_FILE, message: `google.protobuf.${name}` }
   const what = schema.name ?? schema.type
@@ -95,40 +95,40 @@ export interface Member {
   readonly path: readonly string[]
 }
 
-export function membersOf({ fields = [] }: Schema): readonly Member[] {
+export function messageMembers({ fields = [] }: Schema): readonly Member[] {
   const names = avroFieldNames(fields)
   return fields.flatMap((field: Field, at): readonly Member[] => {
-    const oneof = oneofOf(field.schema)
+    const oneof = findOneofName(field.schema)
     const path = [field.name]
     if (oneof === null) return [{ name: names[at] ?? field.name, schema: field.schema, oneof, path }]
-    return membersOf(field.schema).map((member) => ({ ...member, oneof, path: [...path, ...member.path] }))
+    return messageMembers(field.schema).map((member) => ({ ...member, oneof, path: [...path, ...member.path] }))
   })
 }
 
 class ProtoWriter {
   readonly imports = new Set<string>()
-  private readonly rules: NullableOptions
+  private readonly settings: NullableOptions
   /** How many messages are anonymous. The top-level message counts as one. */
   private unnamed = 1
 
-  constructor(rules: NullableOptions) {
-    this.rules = rules
+  constructor(options: NullableOptions) {
+    this.settings = options
   }
 
-  message(name: string, schema: Schema, around: Pick<Scope, 'known' | 'outer'>): string {
-    const members = membersOf(schema)
-    const numbers = numbersOf(members, around.known)
+  message(name: string, schema: Schema, enclosing: Pick<Scope, 'known' | 'outer'>): string {
+    const members = messageMembers(schema)
+    const numbers = assignFieldNumbers(members, enclosing.known)
     const fieldNames = new Set(members.map((member) => member.name))
-    const scope: Scope = { ...around, messages: new Map(), fieldNames, definitions: [] }
+    const scope: Scope = { ...enclosing, messages: new Map(), fieldNames, definitions: [] }
     const lines: string[] = []
     const oneofs = new Map<string, string[]>()
     for (const [at, member] of members.entries()) {
-      const line = `${this.field(member, scope)} = ${numbers[at]}${this.options(elementOf(member.schema))};`
+      const line = `${this.field(member, scope)} = ${numbers[at]}${this.options(elementSchema(member.schema))};`
       if (member.oneof === null) lines.push(line)
       else oneofs.set(member.oneof, [...(oneofs.get(member.oneof) ?? []), line])
     }
     for (const [oneof, fields] of oneofs) lines.push(`oneof ${oneof} {\n${fields.join('\n')}\n}`)
-    const gone = goneNumbers(around.known, new Set(numbers))
+    const gone = removedNumbers(enclosing.known, new Set(numbers))
     if (gone.length > 0) lines.push(`reserved ${gone.join(', ')};`)
     return `message ${name} {\n${[...lines, ...scope.definitions].join('\n')}\n}`
   }
@@ -139,18 +139,18 @@ class ProtoWriter {
       const { type } = schema.values as Schema
       if (type === 'array' || type === 'map')
         throw new DataError(`field "${name}": Protobuf has no list whose elements are of the type ${type}`)
-      return `repeated ${this.typeOf(name, schema.values as Schema, scope)} ${name}`
+      return `repeated ${this.fieldType(name, schema.values as Schema, scope)} ${name}`
     }
-    const type = this.typeOf(name, schema, scope)
+    const type = this.fieldType(name, schema, scope)
     const isPlain = schema.type !== 'struct' && LOGICAL[schema.name ?? ''] === undefined
     if (schema.optional !== true || !isPlain || oneof !== null) return `${type} ${name}`
-    const wrapper = this.rules.wrapperForNullables ? WRAPPERS[type] : undefined
-    if (wrapper === undefined) return `${this.rules.optionalForNullables ? 'optional ' : ''}${type} ${name}`
+    const wrapper = this.settings.wrapperForNullables ? WRAPPERS[type] : undefined
+    if (wrapper === undefined) return `${this.settings.optionalForNullables ? 'optional ' : ''}${type} ${name}`
     this.imports.add('google/protobuf/wrappers.proto')
     return `google.protobuf.${wrapper} ${name}`
   }
 
-  private typeOf(field: string, schema: Schema, scope: Scope): string {
+  private fieldType(field: string, schema: Schema, scope: Scope): string {
     const { type, name = '', parameters = {} } = schema
     if (type === 'struct') return this.nested(field, schema, scope)
     const logical = LOGICAL[name]
@@ -159,7 +159,7 @@ class ProtoWriter {
       return logical.type
     }
     const symbols = Object.entries(parameters).filter(([key]) => key.startsWith(`${ENUM}.`))
-    if (symbols.length > 0) return enumOf(schema, symbols, scope)
+    if (symbols.length > 0) return declareEnum(schema, symbols, scope)
     return parameters[TYPE] ?? (TYPES[type] as string)
   }
 
@@ -169,14 +169,14 @@ class ProtoWriter {
     const own = given.slice(given.lastIndexOf('.') + 1)
     let name = scope.fieldNames.has(own) ? `${own}Message` : own
     for (let count = 2; ; count++) {
-      const declared = declaredIn(scope, name)
+      const declared = findDeclared(scope, name)
       if (declared !== undefined && isSame(declared, schema)) return name
       if (declared === undefined && !scope.fieldNames.has(name)) break
       name = `${own}${count}`
     }
     scope.messages.set(name, schema)
     const before = scope.known?.fields[field]
-    const known = before === undefined ? null : messageOf(before)
+    const known = before === undefined ? null : messageType(before)
     scope.definitions.push(this.message(name, schema, { known, outer: scope }))
     return name
   }
@@ -206,11 +206,11 @@ class ProtoWriter {
 }
 
 /** Options of a list are those of its elements. */
-function elementOf(schema: Schema): Schema {
+function elementSchema(schema: Schema): Schema {
   return schema.type === 'array' ? (schema.values as Schema) : schema
 }
 
-function enumOf({ name, parameters = {} }: Schema, symbols: readonly [string, string][], scope: Scope): string {
+function declareEnum({ name, parameters = {} }: Schema, symbols: readonly [string, string][], scope: Scope): string {
   const full = avroTypeName(parameters[ENUM] || name || 'Enum')
   const own = full.slice(full.lastIndexOf('.') + 1)
   const type = scope.fieldNames.has(own) ? `${own}Enum` : own
@@ -222,8 +222,8 @@ function enumOf({ name, parameters = {} }: Schema, symbols: readonly [string, st
   return type
 }
 
-function declaredIn(scope: Scope | null, name: string): Schema | undefined {
-  return scope === null ? undefined : (scope.messages.get(name) ?? declaredIn(scope.outer, name))
+function findDeclared(scope: Scope | null, name: string): Schema | undefined {
+  return scope === null ? undefined : (scope.messages.get(name) ?? findDeclared(scope.outer, name))
 }
 
 /** Two columns or states of a row often have equal schemas, which need one message. */
@@ -243,8 +243,8 @@ function upperCamel(name: string): string {
  * The numbers of the fields. A schema that was read from Protobuf has them. Otherwise they follow the order of the fields, or those that the fields have
  * already: records remain readable only as long as a number keeps its field.
  */
-function numbersOf(members: readonly Member[], known: Type | null): readonly number[] {
-  const reserved = new Set(known === null ? [] : reservedIn(known))
+function assignFieldNumbers(members: readonly Member[], known: Type | null): readonly number[] {
+  const reserved = new Set(known === null ? [] : reservedNumbers(known))
   const taken = new Set<number>([...(known?.fieldsArray ?? []).map(({ id }) => id), ...reserved])
   const kept = members.map(({ name }) => known?.fields[name]?.id)
   const used = new Set(kept.filter((number) => number !== undefined))
@@ -267,7 +267,7 @@ function nextNumber(next: () => number): number {
   return number
 }
 
-function reservedIn({ reserved }: Type): readonly number[] {
+function reservedNumbers({ reserved }: Type): readonly number[] {
   return ((reserved as Type['reserved'] | undefined) ?? []).flatMap((one) => {
     if (!Array.isArray(one)) return []
     const [first = 0, last = first] = one
@@ -277,8 +277,8 @@ function reservedIn({ reserved }: Type): readonly number[] {
 
 const MAX_RESERVED = 10_000
 
-function goneNumbers(known: Type | null, used: ReadonlySet<number>): readonly number[] {
+function removedNumbers(known: Type | null, used: ReadonlySet<number>): readonly number[] {
   if (known === null) return []
-  const all = new Set([...known.fieldsArray.map(({ id }) => id), ...reservedIn(known)])
+  const all = new Set([...known.fieldsArray.map(({ id }) => id), ...reservedNumbers(known)])
   return [...all].filter((number) => !used.has(number)).sort((a, b) => a - b)
 }

@@ -1,6 +1,6 @@
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '../schema.ts'
-import { DataError, shownValue } from './data-error.ts'
-import { decimalBytes, decimalText, scaleOf } from './decimal.ts'
+import { DataError, describeValue } from './data-error.ts'
+import { decimalBytes, decimalText, decimalScale } from './decimal.ts'
 import { DATE_MESSAGE, DECIMAL_MESSAGE, TIME_MESSAGE, TIMESTAMP_MESSAGE } from './protobuf-names.ts'
 
 const DAY_MS = 86_400_000
@@ -23,7 +23,7 @@ const timestamp: LogicalMessage = {
   read: ({ seconds, nanos }: { readonly seconds: Long | number; readonly nanos: number }) =>
     (typeof seconds === 'number' ? seconds : seconds.toNumber()) * 1_000 + Math.floor(nanos / 1e6),
   write: (value) => {
-    const ms = numberOf(value, TIMESTAMP)
+    const ms = toNumber(value, TIMESTAMP)
     const seconds = Math.floor(ms / 1_000)
     return { seconds, nanos: (ms - seconds * 1_000) * 1e6 }
   },
@@ -39,9 +39,9 @@ const date: LogicalMessage = {
     return start.getTime() / DAY_MS
   },
   write: (value) => {
-    const day = new Date(numberOf(value, DATE) * DAY_MS)
+    const day = new Date(toNumber(value, DATE) * DAY_MS)
     if (Number.isNaN(day.getTime()))
-      throw new DataError(`${shownValue(value)} is not a day that Protobuf's Date can hold`)
+      throw new DataError(`${describeValue(value)} is not a day that Protobuf's Date can hold`)
     return { year: day.getUTCFullYear(), month: day.getUTCMonth() + 1, day: day.getUTCDate() }
   },
 }
@@ -59,7 +59,7 @@ const time: LogicalMessage = {
   read: ({ hours, minutes, seconds, nanos }: TimeOfDay) =>
     ((hours * 60 + minutes) * 60 + seconds) * 1_000 + Math.floor(nanos / 1e6),
   write: (value) => {
-    const ms = numberOf(value, TIME)
+    const ms = toNumber(value, TIME)
     const [hours, minutes, seconds] = [3_600_000, 60_000, 1_000].map((unit) => Math.floor(ms / unit))
     return { hours, minutes: minutes! % 60, seconds: seconds! % 60, nanos: (ms % 1_000) * 1e6 }
   },
@@ -70,20 +70,20 @@ const decimal: LogicalMessage = {
   schema: { type: 'bytes', name: DECIMAL, version: 1 },
   read: ({ value, scale }: { readonly value: Uint8Array; readonly scale: number }) => decimalText(value, scale),
   write: (value, schema) => {
-    if (typeof value !== 'string') throw new DataError(`${shownValue(value)} is not a decimal`)
-    const scale = scaleOf(schema)
-    return { value: decimalBytes(value, scale), precision: digitsIn(value), scale }
+    if (typeof value !== 'string') throw new DataError(`${describeValue(value)} is not a decimal`)
+    const scale = decimalScale(schema)
+    return { value: decimalBytes(value, scale), precision: countDigits(value), scale }
   },
 }
 
 /** The digits of a number without leading zeros. */
-function digitsIn(text: string): number {
+function countDigits(text: string): number {
   return Math.max(1, text.replaceAll(/^[+-]?0*|\./g, '').length)
 }
 
-function numberOf(value: unknown, type: string): number {
+function toNumber(value: unknown, type: string): number {
   if (typeof value === 'number' || typeof value === 'bigint') return Number(value)
-  throw new DataError(`${shownValue(value)} is not a number, which the type ${type} requires`)
+  throw new DataError(`${describeValue(value)} is not a number, which the type ${type} requires`)
 }
 
 /** The messages of Google and Confluent for the logical types of Kafka Connect, by their full names. */

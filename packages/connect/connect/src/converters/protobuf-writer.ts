@@ -1,12 +1,12 @@
 import type { Field, Type } from 'protobufjs'
-import { type NullRule, orDefault, type Schema } from '../schema.ts'
-import { DataError, inField, shownValue } from './data-error.ts'
+import { type NullOptions, orDefault, type Schema } from '../schema.ts'
+import { DataError, withFieldName, describeValue } from './data-error.ts'
 import { isDecimal } from './decimal.ts'
-import { isWrapper, mapKeyText, messageOf } from './protobuf-names.ts'
-import { type Member, membersOf } from './protobuf-schema.ts'
+import { isWrapper, mapKeyText, messageType } from './protobuf-names.ts'
+import { type Member, messageMembers } from './protobuf-schema.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 
-export interface WriteOptions extends NullRule {
+export interface WriteOptions extends NullOptions {
   /** A null in a list becomes the zero value of its type, instead of failing the record. */
   readonly zeroForNullElements: boolean
 }
@@ -15,55 +15,58 @@ export interface WriteOptions extends NullRule {
 type Write = (value: unknown) => unknown
 
 /** Writes the structs of a schema as a message. One that was not made for the schema may lack fields, which then must be null. */
-export function messageWriter(schema: Schema, type: Type, rule: WriteOptions): (value: unknown) => object {
-  const members = membersOf(schema).map((member) => ({ ...member, write: memberWriter(member, type, rule) }))
+export function messageWriter(schema: Schema, type: Type, nullOptions: WriteOptions): (value: unknown) => object {
+  const members = messageMembers(schema).map((member) => ({
+    ...member,
+    write: memberWriter(member, type, nullOptions),
+  }))
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)
-      throw new DataError(`${shownValue(value)} is not a struct`)
+      throw new DataError(`${describeValue(value)} is not a struct`)
     const message: Record<string, unknown> = {}
     for (const { name, schema: own, oneof, path, write } of members) {
-      const part = orDefault(own, partAt(value, path), rule)
+      const part = orDefault(own, valueAt(value, path), nullOptions)
       try {
         if (part !== null) message[name] = write(part)
         else if (own.optional !== true && oneof === null) throw new DataError('null, but its schema is not optional')
       } catch (error) {
-        throw inField(path.join('.'), error)
+        throw withFieldName(path.join('.'), error)
       }
     }
     return message
   }
 }
 
-function partAt(struct: object, path: readonly string[]): unknown {
+function valueAt(struct: object, path: readonly string[]): unknown {
   let part: unknown = struct
   for (const name of path) part = (part as Record<string, unknown> | null | undefined)?.[name]
   return part
 }
 
-function memberWriter({ name, schema }: Member, type: Type, rule: WriteOptions): Write {
+function memberWriter({ name, schema }: Member, type: Type, nullOptions: WriteOptions): Write {
   const field = type.fields[name]
-  if (field !== undefined) return valueWriter(schema, field, rule)
+  if (field !== undefined) return valueWriter(schema, field, nullOptions)
   return () => {
     throw new DataError(`the registered schema has no field "${name}" in ${type.fullName.slice(1)}`)
   }
 }
 
-function valueWriter(schema: Schema, field: Field, rule: WriteOptions): Write {
-  if (schema.type === 'map') return mapWriter(schema, field, rule)
-  if (schema.type !== 'array') return field.repeated ? refuse(schema, field) : elementWriter(schema, field, rule)
+function valueWriter(schema: Schema, field: Field, nullOptions: WriteOptions): Write {
+  if (schema.type === 'map') return mapWriter(schema, field, nullOptions)
+  if (schema.type !== 'array') return field.repeated ? refuse(schema, field) : elementWriter(schema, field, nullOptions)
   if (!field.repeated) return refuse(schema, field)
-  const write = elementWriter(schema.values as Schema, field, rule)
-  const zero = isDecimal(schema.values as Schema) ? () => write('0') : nullIn(field)
-  const ofNull = rule.zeroForNullElements ? zero : rejectNullElement
+  const write = elementWriter(schema.values as Schema, field, nullOptions)
+  const zero = isDecimal(schema.values as Schema) ? () => write('0') : zeroValue(field)
+  const ofNull = nullOptions.zeroForNullElements ? zero : rejectNullElement
   return (value) => {
-    if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is not a list`)
+    if (!Array.isArray(value)) throw new DataError(`${describeValue(value)} is not a list`)
     return value.map((one: unknown) => (one === null || one === undefined ? ofNull() : write(one)))
   }
 }
 
 function refuse(schema: Schema, field: Field): never {
-  const rule = field.repeated ? 'repeated ' : ''
-  throw new DataError(`a value of the type ${schema.type} does not fit "${rule}${field.type} ${field.name}"`)
+  const nullOptions = field.repeated ? 'repeated ' : ''
+  throw new DataError(`a value of the type ${schema.type} does not fit "${nullOptions}${field.type} ${field.name}"`)
 }
 
 function rejectNullElement(): never {
@@ -73,16 +76,16 @@ function rejectNullElement(): never {
 }
 
 /** The zero value of the type of a field. */
-function nullIn(field: Field): () => unknown {
-  const isMessage = messageOf(field) !== null
+function zeroValue(field: Field): () => unknown {
+  const isMessage = messageType(field) !== null
   return () => (isMessage ? {} : (field.typeDefault as unknown))
 }
 
-function mapWriter({ keys, values }: Schema, field: Field, rule: WriteOptions): Write {
-  const entry = messageOf(field)
-  if (!field.repeated || entry === null) return plainMapWriter(values as Schema, field, rule)
-  const write = messageWriter(entrySchema(keys as Schema, values as Schema), entry, rule)
-  return (value) => entriesOf(value).map(([key, one]) => write({ key, value: one }))
+function mapWriter({ keys, values }: Schema, field: Field, nullOptions: WriteOptions): Write {
+  const entry = messageType(field)
+  if (!field.repeated || entry === null) return plainMapWriter(values as Schema, field, nullOptions)
+  const write = messageWriter(entrySchema(keys as Schema, values as Schema), entry, nullOptions)
+  return (value) => toEntries(value).map(([key, one]) => write({ key, value: one }))
 }
 
 /** In Protobuf both have their default when they are missing. */
@@ -95,33 +98,33 @@ function entrySchema(keys: Schema, values: Schema): Schema {
 }
 
 /** A `map<…>` of a schema that was not made by a converter. */
-function plainMapWriter(values: Schema, field: Field, rule: WriteOptions): Write {
+function plainMapWriter(values: Schema, field: Field, nullOptions: WriteOptions): Write {
   const { keyType } = field as Field & { readonly keyType?: string }
   if (!field.map || keyType === undefined) return refuse({ type: 'map' }, field)
-  const write = elementWriter(values, field, rule)
-  const ofNull = nullIn(field)
+  const write = elementWriter(values, field, nullOptions)
+  const ofNull = zeroValue(field)
   return (value) =>
     Object.fromEntries(
-      entriesOf(value).map(([key, one]) => [
+      toEntries(value).map(([key, one]) => [
         mapKeyText(keyType, key),
         one === null || one === undefined ? ofNull() : write(one),
       ]),
     )
 }
 
-function entriesOf(value: unknown): readonly (readonly [unknown, unknown])[] {
+function toEntries(value: unknown): readonly (readonly [unknown, unknown])[] {
   if (value instanceof Map) return [...(value as Map<unknown, unknown>)]
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return Object.entries(value)
-  throw new DataError(`${shownValue(value)} is not a map`)
+  throw new DataError(`${describeValue(value)} is not a map`)
 }
 
-function elementWriter(schema: Schema, field: Field, rule: WriteOptions): Write {
+function elementWriter(schema: Schema, field: Field, nullOptions: WriteOptions): Write {
   const { resolvedType } = field
   if (resolvedType === null) return scalarWriter(field.type)
   if ('valuesById' in resolvedType) return enumWriter(resolvedType.values, resolvedType.name)
   const logical = LOGICAL_MESSAGES[resolvedType.fullName]
   if (logical !== undefined && schema.name === logical.name) return (value) => logical.write(value, schema)
-  if (schema.type === 'struct') return messageWriter(schema, resolvedType, rule)
+  if (schema.type === 'struct') return messageWriter(schema, resolvedType, nullOptions)
   const inner = resolvedType.fields['value']
   if (!isWrapper(resolvedType.fullName) || inner === undefined) return refuse(schema, field)
   const write = scalarWriter(inner.type)
@@ -144,10 +147,10 @@ const EXPECTED: Readonly<Record<string, string>> = {
 }
 
 function scalarWriter(type: string): Write {
-  if (type === 'bytes') return (value) => (value instanceof Uint8Array ? value : misfit(value, type))
+  if (type === 'bytes') return (value) => (value instanceof Uint8Array ? value : mismatch(value, type))
   const expected = EXPECTED[type]
   // oxlint-disable-next-line valid-typeof
-  if (expected !== undefined) return (value) => (typeof value === expected ? value : misfit(value, type))
+  if (expected !== undefined) return (value) => (typeof value === expected ? value : mismatch(value, type))
   return integerWriter(type)
 }
 
@@ -155,11 +158,11 @@ function integerWriter(type: string): Write {
   const bits = type.endsWith('64') ? 64 : 32
   const isUnsigned = /^u|^fixed/.test(type)
   return (value) => {
-    if (typeof value !== 'bigint' && !Number.isInteger(value)) return misfit(value, type)
+    if (typeof value !== 'bigint' && !Number.isInteger(value)) return mismatch(value, type)
     const whole = BigInt(value as number)
     const fits = (isUnsigned ? BigInt.asUintN : BigInt.asIntN)(bits, whole) === whole
     // Connect schemas have no unsigned 64-bit integers: the highest values are negative there.
-    if (!fits && !(bits === 64 && isUnsigned && BigInt.asIntN(64, whole) === whole)) return misfit(value, type)
+    if (!fits && !(bits === 64 && isUnsigned && BigInt.asIntN(64, whole) === whole)) return mismatch(value, type)
     if (bits === 32 || (Number.isSafeInteger(Number(whole)) && fits)) return Number(whole)
     return {
       low: Number(BigInt.asIntN(32, whole)),
@@ -169,6 +172,6 @@ function integerWriter(type: string): Write {
   }
 }
 
-function misfit(value: unknown, type: string): never {
-  throw new DataError(`${shownValue(value)} does not fit Protobuf's type ${type}`)
+function mismatch(value: unknown, type: string): never {
+  throw new DataError(`${describeValue(value)} does not fit Protobuf's type ${type}`)
 }

@@ -3,8 +3,8 @@ import { MillraceError } from '@millrace/base'
 import { type ConnectionOptions, passwordOrToken, type SaslOptions } from '@millrace/client'
 import { type RegistryAuth, type RegistryConnection, registryOptions } from '@millrace/registry'
 import type { Properties } from '../connector.ts'
-import { type ConvertedPart, converterNamed, converterSettings } from './converters.ts'
-import { REGISTRY_URL } from './registry-link.ts'
+import { type ConvertedPart, findConverter, converterSettings } from './converters.ts'
+import { REGISTRY_URL } from './schema-ids.ts'
 
 /** How each converter of a connector connects to its schema registry, if it uses one. */
 export type Registries = Readonly<Partial<Record<ConvertedPart, RegistryConnection>>>
@@ -30,7 +30,7 @@ export async function registryConnections(
   if (Object.keys(shared).length > 0) await registryConnection(shared, shared, connection)
   for (const part of ['key', 'value', 'header'] as const) {
     const { name, settings } = converterSettings(part, connector, worker)
-    if (converterNamed(name)?.config[REGISTRY_URL] === undefined || !settings[REGISTRY_URL]) continue
+    if (findConverter(name)?.config[REGISTRY_URL] === undefined || !settings[REGISTRY_URL]) continue
     registries[part] = await registryConnection(settings, shared, connection).catch((error: MillraceError) => {
       throw new MillraceError('CONFIG_INVALID', `${part}.converter.${error.message}`, { fix: error.fix ?? '' })
     })

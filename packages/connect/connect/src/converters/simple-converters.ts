@@ -1,6 +1,6 @@
 import type { Data } from '../record.ts'
 import { OPTIONAL_STRING, type Schema } from '../schema.ts'
-import { textOf } from '../transforms/cast.ts'
+import { toText } from '../transforms/cast.ts'
 import type { Converter } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { anyJson } from './json-values.ts'
@@ -12,10 +12,10 @@ export const stringConverter: Converter = {
   encode(_topic, { schema, value }) {
     if (value === null || value === undefined) return null
     const isPlain = typeof value !== 'object' || value instanceof Uint8Array
-    return isPlain ? textOf(value, schema) : anyJson(value)
+    return isPlain ? toText(value, schema) : anyJson(value)
   },
   decode(_topic, bytes) {
-    return { schema: OPTIONAL_STRING, value: bytes === null ? null : bufferOf(bytes).toString() }
+    return { schema: OPTIONAL_STRING, value: bytes === null ? null : asBuffer(bytes).toString() }
   },
 }
 
@@ -96,7 +96,7 @@ export function numberConverter(name: string): Converter | null {
     decode(_topic, bytes) {
       if (bytes === null) return { schema, value: null }
       if (bytes.length !== format.size) throw new DataError(`Size of data received by ${name} is not ${format.size}`)
-      return { schema, value: format.read(bufferOf(bytes)) }
+      return { schema, value: format.read(asBuffer(bytes)) }
     },
   }
 }
@@ -116,6 +116,6 @@ const booleanConverter: Converter = {
   },
 }
 
-function bufferOf(bytes: Uint8Array): Buffer {
+function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }

@@ -30,7 +30,7 @@ class FileSinkTask implements SinkTask<ConfigOf<typeof CONFIG>> {
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
-    const text = records.map(({ value }) => `${lineOf(value.value)}\n`).join('')
+    const text = records.map(({ value }) => `${formatLine(value.value)}\n`).join('')
     if (this.file === null) return void process.stdout.write(text)
     await this.file.appendFile(text)
     await this.file.datasync()
@@ -41,12 +41,12 @@ class FileSinkTask implements SinkTask<ConfigOf<typeof CONFIG>> {
   }
 }
 
-function lineOf(value: unknown): string {
-  return typeof value === 'string' ? value : JSON.stringify(value, exactly)
+function formatLine(value: unknown): string {
+  return typeof value === 'string' ? value : JSON.stringify(value, losslessReplacer)
 }
 
 /** 64-bit integers keep all their digits, and maps their entries. */
-function exactly(_: string, value: unknown): unknown {
+function losslessReplacer(_: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
   return typeof value === 'bigint' ? (JSON as ExactJson).rawJSON(String(value)) : value
 }

@@ -12,7 +12,7 @@ const CONFIG = {
   'batch.size': {
     type: 'INT',
     default: 2000,
-    least: 1,
+    min: 1,
     importance: 'LOW',
     doc: 'The maximum number of records returned by one poll.',
   },
@@ -134,11 +134,11 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
 
   /** The complete lines that were read. */
   private lines(): readonly SourceRecord[] {
-    const { topic, file: filename, 'batch.size': most } = this.context.config
+    const { topic, file: filename, 'batch.size': max } = this.context.config
     const { bufferStart } = this
     const decoder = new LineDecoder(this.head)
     const records: SourceRecord[] = []
-    while (records.length < most) {
+    while (records.length < max) {
       // An offset of Kafka's connector or of an earlier release can be in the middle of a UTF-16 line end.
       const line = decoder.line(this.buffer, this.position + (this.position % decoder.unitBytes) - bufferStart)
       if (line === null) break

@@ -8,9 +8,9 @@ import type {
   TopicDescription,
 } from '../connector.ts'
 import { type Data, type Header, NOTHING, type SinkOffset, type SinkRecord, type TopicPartition } from '../record.ts'
-import { placeKey } from '../settings/map-key.ts'
+import { partitionKey } from '../settings/map-key.ts'
 import { SinkDelivery } from '../tasks/sink-delivery.ts'
-import { errorHandling, type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
+import { errorHandling, type HarnessOptions, TaskContexts, type TaskReports } from './task-contexts.ts'
 
 export interface SinkRunOptions extends HarnessOptions {
   /** The topic descriptions that tasks get. Default: any name is a topic with one partition. */
@@ -32,7 +32,9 @@ export interface RecordToPut {
 
 /** The first task of a sink connector, which runs without a cluster. */
 export interface SinkRun extends AsyncDisposable {
-  readonly told: Told
+  readonly reports: TaskReports
+  /** @deprecated Use `reports`. */
+  readonly told: TaskReports
   /** The records that the task could not store. */
   readonly rejected: readonly { readonly record: SinkRecord; readonly error: Error }[]
   /** The partitions that the task has paused. */
@@ -62,20 +64,20 @@ export async function runSink<Keys extends ConfigKeys>(
   properties: Properties,
   options: SinkRunOptions = {},
 ): Promise<SinkRun> {
-  const ending = new AbortController()
-  const told = new TaskContexts(connector, properties, { signal: ending.signal, options })
-  const [context] = await told.all()
+  const stopController = new AbortController()
+  const contexts = new TaskContexts(connector, properties, { signal: stopController.signal, options })
+  const [context] = await contexts.all()
   if (context === undefined) throw new Error('The connector has no task: its taskConfigs has returned an empty list.')
   const paused = new Map<string, TopicPartition>()
   const rejected: { record: SinkRecord; error: Error }[] = []
   const sought: SinkOffset[] = []
   const errors = errorHandling(context)
   const own = {
-    pause: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.set(placeKey(one), one)),
-    resume: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.delete(placeKey(one))),
+    pause: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.set(partitionKey(one), one)),
+    resume: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.delete(partitionKey(one))),
     seek: (position: SinkOffset) => void sought.push(position),
     reject: async (record: SinkRecord, error: Error, mode?: FailureMode | null) => {
-      errors.giveUp(error, { where: { ...record.source, offset: record.offset }, record, mode: mode ?? 'ignore' })
+      errors.skipOrThrow(error, { where: { ...record.source, offset: record.offset }, record, mode: mode ?? 'ignore' })
       rejected.push({ record, error })
     },
     topic: async (name: string) => options.topics?.[name] ?? { id: `id-of-${name}`, partitions: 1 },
@@ -87,62 +89,61 @@ export async function runSink<Keys extends ConfigKeys>(
   const sink: SinkContext<ConfigOf<Keys>> = { ...context, ...own }
   const delivery = new SinkDelivery(connector.createTask(), sink)
   await delivery.start()
-  return new HarnessedSink({ delivery, ending, told, rejected, sought, pausedByName: paused })
+  return new HarnessedSink({ delivery, stopController, reports: contexts, rejected, sought, pausedByName: paused })
 }
 
-interface SinkParts extends Pick<SinkRun, 'told' | 'rejected' | 'sought'> {
+interface SinkDeps extends Pick<SinkRun, 'reports' | 'rejected' | 'sought'> {
   readonly delivery: Pick<SinkDelivery<unknown>, 'open' | 'put' | 'flush' | 'committed' | 'close' | 'stop'>
-  readonly ending: AbortController
+  readonly stopController: AbortController
   readonly pausedByName: ReadonlyMap<string, TopicPartition>
 }
 
 class HarnessedSink implements SinkRun {
-  readonly told: Told
+  readonly reports: TaskReports
+  readonly told: TaskReports
   readonly rejected: SinkRun['rejected']
   readonly sought: readonly SinkOffset[]
-  private readonly parts: SinkParts
+  private readonly deps: SinkDeps
   /** The open partitions with their next offsets. */
   private readonly open = new Map<string, { readonly source: TopicPartition; next: number }>()
   private isStopped = false
 
-  constructor(parts: SinkParts) {
-    this.parts = parts
-    this.told = parts.told
-    this.rejected = parts.rejected
-    this.sought = parts.sought
+  constructor(deps: SinkDeps) {
+    this.deps = deps
+    this.reports = this.told = deps.reports
+    this.rejected = deps.rejected
+    this.sought = deps.sought
   }
 
   get paused(): readonly TopicPartition[] {
-    return [...this.parts.pausedByName.values()]
+    return [...this.deps.pausedByName.values()]
   }
 
   async put(records: readonly RecordToPut[]): Promise<void> {
     const complete: SinkRecord[] = []
-    for (const record of records) complete.push(await this.completed(record))
-    await this.parts.delivery.put(
-      complete.map((record) => ({ record, source: record.source, next: record.offset + 1 })),
-    )
+    for (const record of records) complete.push(await this.withDefaults(record))
+    await this.deps.delivery.put(complete.map((record) => ({ record, source: record.source, next: record.offset + 1 })))
   }
 
   async flush(): Promise<readonly SinkOffset[]> {
-    const offsets = await this.parts.delivery.flush()
-    this.parts.delivery.committed(offsets)
+    const offsets = await this.deps.delivery.flush()
+    this.deps.delivery.committed(offsets)
     return offsets
   }
 
   close(
     partitions: readonly TopicPartition[] = Array.from(this.open.values(), ({ source }) => source),
   ): Promise<readonly SinkOffset[]> {
-    const sources = partitions.flatMap((one) => this.open.get(placeKey(one))?.source ?? [])
-    for (const source of sources) this.open.delete(placeKey(source))
-    return this.parts.delivery.close(sources, { isLate: false })
+    const sources = partitions.flatMap((one) => this.open.get(partitionKey(one))?.source ?? [])
+    for (const source of sources) this.open.delete(partitionKey(source))
+    return this.deps.delivery.close(sources, { isLate: false })
   }
 
   async stop(): Promise<void> {
     if (this.isStopped) return
     this.isStopped = true
-    this.parts.ending.abort()
-    await this.parts.delivery.stop()
+    this.deps.stopController.abort()
+    await this.deps.delivery.stop()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -150,17 +151,17 @@ class HarnessedSink implements SinkRun {
     await this.stop()
   }
 
-  private async completed(record: RecordToPut): Promise<SinkRecord> {
+  private async withDefaults(record: RecordToPut): Promise<SinkRecord> {
     const { topic, partition = 0, value, key = NOTHING, headers = [], timestamp = Date.now() } = record
-    const name = placeKey({ topic, partition })
+    const name = partitionKey({ topic, partition })
     const known = this.open.get(name)
-    const place = known ?? { source: { topic, partition }, next: 0 }
+    const partitionState = known ?? { source: { topic, partition }, next: 0 }
     if (known === undefined) {
-      this.open.set(name, place)
-      await this.parts.delivery.open(place.source)
+      this.open.set(name, partitionState)
+      await this.deps.delivery.open(partitionState.source)
     }
-    const offset = record.offset ?? place.next
-    place.next = offset + 1
-    return { topic, partition, offset, timestamp, key, value, headers, source: place.source }
+    const offset = record.offset ?? partitionState.next
+    partitionState.next = offset + 1
+    return { topic, partition, offset, timestamp, key, value, headers, source: partitionState.source }
   }
 }

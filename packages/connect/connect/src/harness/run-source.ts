@@ -5,7 +5,7 @@ import type { SourceMap, SourcePosition, SourceRecord } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
 import { Positions } from '../tasks/source-delivery.ts'
 import { type Delivery, isRecord, runSourceTask, type SourceItem } from '../tasks/source-loop.ts'
-import { errorHandling, type HarnessOptions, TaskContexts, type Told } from './task-contexts.ts'
+import { errorHandling, type HarnessOptions, TaskContexts, type TaskReports } from './task-contexts.ts'
 
 export interface SourceRunOptions extends HarnessOptions {
   /** The committed offsets at the start, such as `offsets` of an earlier run. */
@@ -14,7 +14,9 @@ export interface SourceRunOptions extends HarnessOptions {
 
 /** A source connector that runs without a cluster. */
 export interface SourceRun extends AsyncDisposable {
-  readonly told: Told
+  readonly reports: TaskReports
+  /** @deprecated Use `reports`. */
+  readonly told: TaskReports
   /** The input that the tasks have rejected, and that the settings have skipped. */
   readonly rejected: readonly { readonly position: SourcePosition; readonly error: unknown }[]
   /** The committed offsets: those of the records that `take` has returned, and the positions before the next one. */
@@ -40,10 +42,10 @@ export async function runSource<Keys extends ConfigKeys>(
   properties: Properties,
   options: SourceRunOptions = {},
 ): Promise<SourceRun> {
-  const ending = new AbortController()
-  const told = new TaskContexts(connector, properties, { signal: ending.signal, options })
-  const run = new HarnessedSource(ending, told, options.offsets ?? [])
-  for (const context of await told.all()) run.start(connector, context)
+  const stopController = new AbortController()
+  const contexts = new TaskContexts(connector, properties, { signal: stopController.signal, options })
+  const run = new HarnessedSource(stopController, contexts, options.offsets ?? [])
+  for (const context of await contexts.all()) run.start(connector, context)
   return run
 }
 
@@ -59,9 +61,10 @@ interface TaskOfRun {
 }
 
 class HarnessedSource implements SourceRun {
-  readonly told: Told
+  readonly reports: TaskReports
+  readonly told: TaskReports
   readonly rejected: SourceRun['rejected'][number][] = []
-  private readonly ending: AbortController
+  private readonly stopController: AbortController
   private readonly committedOffsets = new Map<string, SourcePosition>()
   private readonly ready: Taken[] = []
   private taken: Taken[] = []
@@ -69,9 +72,9 @@ class HarnessedSource implements SourceRun {
   private failure: { readonly error: unknown } | null = null
   private wake: (() => void)[] = []
 
-  constructor(ending: AbortController, told: Told, offsets: readonly SourcePosition[]) {
-    this.ending = ending
-    this.told = told
+  constructor(stopController: AbortController, reports: TaskReports, offsets: readonly SourcePosition[]) {
+    this.stopController = stopController
+    this.reports = this.told = reports
     for (const position of offsets) this.committedOffsets.set(mapKey(position.sourcePartition), position)
   }
 
@@ -97,7 +100,7 @@ class HarnessedSource implements SourceRun {
     this.tasks.push(running)
     running.catch((error: unknown) => {
       this.failure ??= { error }
-      this.changed()
+      this.notifyChange()
     })
   }
 
@@ -105,17 +108,17 @@ class HarnessedSource implements SourceRun {
     await this.commit()
     const late = AbortSignal.timeout(timerMs(timeoutMs))
     const records: SourceRecord[] = []
-    late.addEventListener('abort', () => this.changed(), { once: true })
+    late.addEventListener('abort', () => this.notifyChange(), { once: true })
     while (records.length < count) {
       const next = this.ready.shift()
       if (next !== undefined) {
         this.taken.push(next)
         if (isRecord(next.item)) records.push(next.item)
-        this.changed()
+        this.notifyChange()
       } else if (this.failure !== null) throw this.failure.error
       else if (late.aborted)
         throw new Error(`only ${records.length} of ${count} records arrived within ${timeoutMs} ms`)
-      else await this.change()
+      else await this.waitForChange()
     }
     return records
   }
@@ -124,7 +127,7 @@ class HarnessedSource implements SourceRun {
     // Positions that precede the next record are taken with the record before them.
     const next = this.ready.findIndex(({ item }) => isRecord(item))
     this.taken.push(...this.ready.splice(0, next < 0 ? this.ready.length : next))
-    this.changed()
+    this.notifyChange()
     const taken = this.taken.splice(0)
     for (const [of, own] of Map.groupBy(taken, (one) => one.of)) {
       const last = new Positions()
@@ -136,8 +139,8 @@ class HarnessedSource implements SourceRun {
   }
 
   async stop(): Promise<void> {
-    this.ending.abort()
-    this.changed()
+    this.stopController.abort()
+    this.notifyChange()
     await Promise.all(this.tasks)
   }
 
@@ -148,15 +151,15 @@ class HarnessedSource implements SourceRun {
   /** The task waits while there are many records that the test has not taken. */
   private async deliver(items: readonly SourceItem[], of: TaskOfRun): Promise<void> {
     this.ready.push(...items.map((item) => ({ item, of })))
-    this.changed()
-    while (this.ready.length > AHEAD && !this.ending.signal.aborted) await this.change()
+    this.notifyChange()
+    while (this.ready.length > AHEAD && !this.stopController.signal.aborted) await this.waitForChange()
   }
 
-  private change(): Promise<void> {
+  private waitForChange(): Promise<void> {
     return new Promise((resolve) => this.wake.push(resolve))
   }
 
-  private changed(): void {
+  private notifyChange(): void {
     for (const resolve of this.wake.splice(0)) resolve()
   }
 }

@@ -16,7 +16,7 @@ export interface HarnessOptions {
 }
 
 /** What the tasks of a connector have reported. */
-export interface Told {
+export interface TaskReports {
   /** The last status text of each task. */
   readonly statuses: readonly string[]
   readonly gauges: ReadonlyMap<string, number>
@@ -24,8 +24,11 @@ export interface Told {
   readonly taskConfigRequests: number
 }
 
+/** @deprecated Use {@link TaskReports}. */
+export type Told = TaskReports
+
 /** Validates a configuration as a worker does, and makes the contexts of the tasks. Throws an error that lists the problems. */
-export class TaskContexts<Keys extends ConfigKeys> implements Told {
+export class TaskContexts<Keys extends ConfigKeys> implements TaskReports {
   readonly statuses: string[] = []
   readonly gauges = new Map<string, number>()
   taskConfigRequests = 0
@@ -37,12 +40,12 @@ export class TaskContexts<Keys extends ConfigKeys> implements Told {
   constructor(
     connector: Connector<Keys>,
     properties: Properties,
-    parts: { signal: AbortSignal; options: HarnessOptions },
+    deps: { signal: AbortSignal; options: HarnessOptions },
   ) {
     this.connector = connector
     this.properties = properties
-    this.signal = parts.signal
-    this.options = parts.options
+    this.signal = deps.signal
+    this.options = deps.options
   }
 
   async all(): Promise<readonly TaskContext<ConfigOf<Keys>>[]> {
@@ -50,8 +53,8 @@ export class TaskContexts<Keys extends ConfigKeys> implements Told {
     const config = validConfig(connector.config, properties)
     const problems = (await connector.validate?.(config, { properties, signal })) ?? []
     if (problems.length > 0) throw new Error(problems.map(({ key, message }) => `${key}: ${message}`).join('\n'))
-    const most = this.options.tasksMax ?? 1
-    const configs = (await connector.taskConfigs?.(config, { properties, signal, most })) ?? [{}]
+    const max = this.options.tasksMax ?? 1
+    const configs = (await connector.taskConfigs?.(config, { properties, signal, most: max })) ?? [{}]
     return configs.map((own, task) => this.context({ ...properties, ...own }, task))
   }
 

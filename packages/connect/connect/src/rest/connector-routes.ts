@@ -3,10 +3,10 @@ import type { Properties } from '../connector.ts'
 import type { RestartRequest, StoredConnector, TargetState } from '../state/config-store.ts'
 import type { Status } from '../state/status-store.ts'
 import type { RestWorker } from './rest-worker.ts'
-import { objectOf, propertiesOf, settingText } from './request-properties.ts'
+import { asObject, parseProperties, settingText } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
-import type { RoutePlace } from './rest-server.ts'
-import { redacted, withSecrets } from './redacted-config.ts'
+import type { RouteDeps } from './route-deps.ts'
+import { redactConfig, withSecrets } from './redacted-config.ts'
 import { checkConfig } from './validation.ts'
 
 interface Named {
@@ -14,19 +14,19 @@ interface Named {
 }
 
 /** Creates, shows, changes and deletes connectors. */
-export function addConnectorRoutes(place: RoutePlace): void {
-  addReadingRoutes(place)
-  addChangingRoutes(place)
-  addRestartRoutes(place)
+export function addConnectorRoutes(deps: RouteDeps): void {
+  addReadRoutes(deps)
+  addWriteRoutes(deps)
+  addRestartRoutes(deps)
 }
 
-function addReadingRoutes({ server, worker }: RoutePlace): void {
+function addReadRoutes({ server, worker }: RouteDeps): void {
   server.get('/connectors', async (request) => {
     const expand = [(request.query as { expand?: string | string[] }).expand ?? []].flat()
     if (expand.length === 0) return worker.configs.names
     const parts = {
-      status: (name: string) => statusOf(worker, name),
-      info: (name: string) => infoOf(worker, known(worker, name)),
+      status: (name: string) => connectorStatus(worker, name),
+      info: (name: string) => connectorInfo(worker, known(worker, name)),
     }
     const wanted = Object.entries(parts).filter(([part]) => expand.includes(part))
     const all = worker.configs.names.map(async (name) => {
@@ -35,34 +35,36 @@ function addReadingRoutes({ server, worker }: RoutePlace): void {
     })
     return Object.fromEntries((await Promise.all(all.map((one) => one.catch(withoutMissing)))).flat())
   })
-  server.get('/connectors/:name', async (request) => infoOf(worker, connectorOf(worker, request)))
-  server.get('/connectors/:name/config', async (request) => redacted(worker, connectorOf(worker, request).config))
-  server.get('/connectors/:name/status', async (request) => statusOf(worker, nameIn(request)))
+  server.get('/connectors/:name', async (request) => connectorInfo(worker, requireConnector(worker, request)))
+  server.get('/connectors/:name/config', async (request) =>
+    redactConfig(worker, requireConnector(worker, request).config),
+  )
+  server.get('/connectors/:name/status', async (request) => connectorStatus(worker, nameParam(request)))
   server.get('/connectors/:name/tasks', async (request) => {
-    const { name, tasks } = connectorOf(worker, request)
-    const configs = await Promise.all(tasks.map((config) => redacted(worker, config)))
+    const { name, tasks } = requireConnector(worker, request)
+    const configs = await Promise.all(tasks.map((config) => redactConfig(worker, config)))
     return configs.map((config, task) => ({ id: { connector: name, task }, config }))
   })
   server.get('/connectors/:name/tasks-config', async (request) => {
-    const { name, tasks } = connectorOf(worker, request)
-    const configs = await Promise.all(tasks.map((config) => redacted(worker, config)))
+    const { name, tasks } = requireConnector(worker, request)
+    const configs = await Promise.all(tasks.map((config) => redactConfig(worker, config)))
     return Object.fromEntries(configs.map((config, task) => [`${name}-${task}`, config]))
   })
   server.get('/connectors/:name/tasks/:task/status', async (request) => {
-    const [name, task] = [nameIn(request), taskIn(request)]
+    const [name, task] = [nameParam(request), taskParam(request)]
     const status = worker.statuses.task(name, task)
     if (status === null) throw new RestError(404, `No status found for task ${name}-${task}`)
-    return { id: task, ...shown(status) }
+    return { id: task, ...toInstanceState(status) }
   })
   server.get('/connectors/:name/topics', async (request) => {
     if (!worker.config['topic.tracking.enable']) throw new RestError(403, 'Topic tracking is disabled.')
-    const name = nameIn(request)
+    const name = nameParam(request)
     return { [name]: { topics: worker.statuses.topicsOf(name) } }
   })
   server.put('/connectors/:name/topics/reset', async (request, reply) => {
     if (!worker.config['topic.tracking.enable']) throw new RestError(403, 'Topic tracking is disabled.')
     if (!worker.config['topic.tracking.allow.reset']) throw new RestError(403, 'Topic tracking reset is disabled.')
-    await worker.statuses.resetTopics(nameIn(request))
+    await worker.statuses.resetTopics(nameParam(request))
     return reply.code(202).send()
   })
 }
@@ -73,12 +75,12 @@ function withoutMissing(error: unknown): readonly [] {
   throw error
 }
 
-function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
+function addWriteRoutes({ server, worker, rest }: RouteDeps): void {
   const created = async (name: string, given: Properties, target?: TargetState): Promise<object> => {
     const config = withSecrets(worker, name, given)
     await checkConfig(worker, { name, ...config })
     await worker.configs.putConnector(name, { ...config, name }, target)
-    return infoOf(worker, known(worker, name))
+    return connectorInfo(worker, known(worker, name))
   }
   server.post(
     '/connectors',
@@ -86,25 +88,25 @@ function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
       const { name, config, target } = newConnector(request.body)
       if (worker.configs.get(name) !== null) throw new RestError(409, `Connector ${name} already exists`)
       const info = await created(name, config, target)
-      return reply.code(201).header('location', locationOf(worker, name)).send(info)
+      return reply.code(201).header('location', connectorUrl(worker, name)).send(info)
     }),
   )
   server.put(
     '/connectors/:name/config',
     rest.onLeader(async (request, reply) => {
-      const name = nameIn(request)
+      const name = nameParam(request)
       const isNew = worker.configs.get(name) === null
-      const info = await created(name, sameName(name, propertiesOf(request.body)))
-      if (isNew) reply.code(201).header('location', locationOf(worker, name))
+      const info = await created(name, sameName(name, parseProperties(request.body)))
+      if (isNew) reply.code(201).header('location', connectorUrl(worker, name))
       return reply.send(info)
     }),
   )
   server.patch(
     '/connectors/:name/config',
     rest.onLeader(async (request) => {
-      const { name, config } = connectorOf(worker, request)
+      const { name, config } = requireConnector(worker, request)
       const changed: Record<string, string> = { ...config }
-      for (const [key, value] of Object.entries(objectOf(request.body)))
+      for (const [key, value] of Object.entries(asObject(request.body)))
         if (value === null) delete changed[key]
         else changed[key] = settingText(key, value)
       return created(name, sameName(name, changed))
@@ -113,7 +115,7 @@ function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
   server.delete(
     '/connectors/:name',
     rest.onLeader(async (request, reply) => {
-      await worker.configs.deleteConnector(connectorOf(worker, request).name)
+      await worker.configs.deleteConnector(requireConnector(worker, request).name)
       return reply.code(204).send()
     }),
   )
@@ -122,18 +124,18 @@ function addChangingRoutes({ server, worker, rest }: RoutePlace): void {
     server.put(
       `/connectors/:name/${path}`,
       rest.onLeader(async (request, reply) => {
-        const { name, target: before } = connectorOf(worker, request, 'Unknown connector ')
+        const { name, target: before } = requireConnector(worker, request, 'Unknown connector ')
         if (before !== target) await worker.configs.putTarget(name, target)
         return reply.code(path === 'stop' ? 204 : 202).send()
       }),
     )
 }
 
-function addRestartRoutes({ server, worker, rest }: RoutePlace): void {
+function addRestartRoutes({ server, worker, rest }: RouteDeps): void {
   server.post(
     '/connectors/:name/restart',
     rest.onLeader(async (request, reply) => {
-      const { name } = connectorOf(worker, request, 'Unknown connector: ')
+      const { name } = requireConnector(worker, request, 'Unknown connector: ')
       const { includeTasks, onlyFailed } = request.query as {
         readonly includeTasks?: string
         readonly onlyFailed?: string
@@ -143,13 +145,13 @@ function addRestartRoutes({ server, worker, rest }: RoutePlace): void {
         worker.plan(name)
         return reply.code(204).send()
       }
-      const status = await statusOf(worker, name)
+      const status = await connectorStatus(worker, name)
       await worker.configs.requestRestart(wanted)
-      return reply.code(202).send(restarting(status, wanted))
+      return reply.code(202).send(markRestarting(status, wanted))
     }),
   )
   server.post('/connectors/:name/tasks/:task/restart', async (request, reply) => {
-    const [{ name, tasks }, task] = [connectorOf(worker, request, 'Unknown connector: '), taskIn(request)]
+    const [{ name, tasks }, task] = [requireConnector(worker, request, 'Unknown connector: '), taskParam(request)]
     if (tasks[task] === undefined) throw new RestError(404, `Unknown task: ${name}-${task}`)
     const runner = worker.assignments.runner(name, task)
     if (runner === null) return rest.forward(worker.assignments.ownerOf(name, task), request, reply)
@@ -158,7 +160,7 @@ function addRestartRoutes({ server, worker, rest }: RoutePlace): void {
   })
 }
 
-function locationOf({ url }: RestWorker, name: string): string {
+function connectorUrl({ url }: RestWorker, name: string): string {
   return `${url}/connectors/${encodeURIComponent(name)}`
 }
 
@@ -173,10 +175,10 @@ function newConnector(body: unknown): {
     name,
     config,
     initial_state: state,
-  } = objectOf(body) as { name?: string | number; config?: unknown; initial_state?: string }
-  const unknown = Object.keys(objectOf(body)).find((field) => !['name', 'config', 'initial_state'].includes(field))
+  } = asObject(body) as { name?: string | number; config?: unknown; initial_state?: string }
+  const unknown = Object.keys(asObject(body)).find((field) => !['name', 'config', 'initial_state'].includes(field))
   if (unknown !== undefined) throw new RestError(400, `Unrecognized field "${unknown}"`)
-  const given = propertiesOf(config)
+  const given = parseProperties(config)
   const called = String(name ?? given['name'] ?? '').trim()
   const target = state === undefined ? undefined : STATES[state.toUpperCase()]
   if (state !== undefined && target === undefined)
@@ -193,19 +195,19 @@ function sameName(name: string, config: Properties): Properties {
   )
 }
 
-export function nameIn(request: FastifyRequest): string {
+function nameParam(request: FastifyRequest): string {
   return (request.params as Named).name
 }
 
-function taskIn(request: FastifyRequest): number {
+function taskParam(request: FastifyRequest): number {
   const { task } = request.params as { readonly task: string }
   if (!/^\d+$/.test(task)) throw new RestError(404, 'HTTP 404 Not Found')
   return Number(task)
 }
 
 /** `unknown` is the message prefix when there is no such connector. Kafka Connect has one for each kind of request. */
-export function connectorOf(worker: RestWorker, request: FastifyRequest, unknown?: string): StoredConnector {
-  const name = nameIn(request)
+export function requireConnector(worker: RestWorker, request: FastifyRequest, unknown?: string): StoredConnector {
+  const name = nameParam(request)
   if (unknown !== undefined && worker.configs.get(name) === null) throw new RestError(404, unknown + name)
   return known(worker, name)
 }
@@ -216,20 +218,23 @@ function known({ configs }: RestWorker, name: string): StoredConnector {
   return connector
 }
 
-async function infoOf(worker: RestWorker, { name, config, tasks }: StoredConnector): Promise<object> {
+async function connectorInfo(worker: RestWorker, { name, config, tasks }: StoredConnector): Promise<object> {
   return {
     name,
-    config: await redacted(worker, config),
+    config: await redactConfig(worker, config),
     tasks: tasks.map((_, task) => ({ connector: name, task })),
-    type: await typeOf(worker, config),
+    type: await connectorType(worker, config),
   }
 }
 
-export async function typeOf({ plugins }: RestWorker, config: Properties): Promise<'source' | 'sink' | 'unknown'> {
+export async function connectorType(
+  { plugins }: RestWorker,
+  config: Properties,
+): Promise<'source' | 'sink' | 'unknown'> {
   return (await plugins.find(config['connector.class'] ?? ''))?.kind ?? 'unknown'
 }
 
-interface PartState {
+interface InstanceState {
   readonly state: string
   readonly worker_id: string
   readonly trace?: string
@@ -238,36 +243,36 @@ interface PartState {
 
 interface ConnectorState {
   readonly name: string
-  readonly connector: PartState
-  readonly tasks: readonly (PartState & { readonly id: number })[]
+  readonly connector: InstanceState
+  readonly tasks: readonly (InstanceState & { readonly id: number })[]
   readonly type: string
 }
 
 /** The status of a connector and its tasks, with their errors. */
-async function statusOf(worker: RestWorker, name: string): Promise<ConnectorState> {
+async function connectorStatus(worker: RestWorker, name: string): Promise<ConnectorState> {
   const [connector, stored] = [deniedStatus(worker) ?? worker.statuses.connector(name), worker.configs.get(name)]
   if (connector === null || stored === null) throw new RestError(404, `No status found for connector ${name}`)
   const tasks = stored.tasks.flatMap((_, id) => {
     const status = worker.statuses.task(name, id)
-    return status === null ? [] : [{ id, ...shown(status) }]
+    return status === null ? [] : [{ id, ...toInstanceState(status) }]
   })
-  return { name, connector: shown(connector), tasks, type: await typeOf(worker, stored.config) }
+  return { name, connector: toInstanceState(connector), tasks, type: await connectorType(worker, stored.config) }
 }
 
 /** While the worker is denied its group or its topics, the stored statuses are out of date. */
 function deniedStatus({ denials, secrets, url }: RestWorker): Omit<Status, 'generation'> | null {
   const error = denials.current
   if (error === null) return null
-  return { state: 'FAILED', worker_id: new URL(url).host, trace: secrets.hideIn(`${error.name}: ${error.message}`) }
+  return { state: 'FAILED', worker_id: new URL(url).host, trace: secrets.redact(`${error.name}: ${error.message}`) }
 }
 
-function shown({ state, worker_id, trace, detail }: Omit<Status, 'generation'>): PartState {
+function toInstanceState({ state, worker_id, trace, detail }: Omit<Status, 'generation'>): InstanceState {
   return { state, worker_id, ...(typeof trace === 'string' && { trace }), ...(detail !== undefined && { detail }) }
 }
 
 /** The status as it becomes with this request. */
-function restarting(status: ConnectorState, { includeTasks, onlyFailed }: RestartRequest): ConnectorState {
-  const changed = <Part extends PartState>(part: Part): Part =>
+function markRestarting(status: ConnectorState, { includeTasks, onlyFailed }: RestartRequest): ConnectorState {
+  const changed = <Part extends InstanceState>(part: Part): Part =>
     onlyFailed && part.state !== 'FAILED' ? part : { ...part, state: 'RESTARTING' }
   const { connector, tasks } = status
   return { ...status, connector: changed(connector), tasks: includeTasks ? tasks.map(changed) : tasks }

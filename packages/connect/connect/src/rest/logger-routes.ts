@@ -1,10 +1,10 @@
 import { LEVELS } from '../settings/log-levels.ts'
-import { objectOf } from './request-properties.ts'
+import { asObject } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
-import type { RoutePlace } from './rest-server.ts'
+import type { RouteDeps } from './route-deps.ts'
 
 /** Shows and changes log levels, of this worker or of all (`scope=cluster`). */
-export function addLoggerRoutes({ server, worker }: RoutePlace): void {
+export function addLoggerRoutes({ server, worker }: RouteDeps): void {
   const { levels } = worker
   server.get('/admin/loggers', async () => levels.all)
   server.get('/admin/loggers/:logger', async (request) => {
@@ -15,7 +15,7 @@ export function addLoggerRoutes({ server, worker }: RoutePlace): void {
   })
   server.put('/admin/loggers/:logger', async (request, reply) => {
     const { logger } = request.params as { readonly logger: string }
-    const { level } = objectOf(request.body) as { readonly level?: string }
+    const { level } = asObject(request.body) as { readonly level?: string }
     if (level === undefined) throw new RestError(400, "Desired 'level' parameter was not specified in request.")
     const wanted = LEVELS.find((one) => one === level.toUpperCase())
     if (wanted === undefined) throw new RestError(404, `invalid log level '${level}'.`)

@@ -1,26 +1,26 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, isObject } from '@millrace/base'
 import { type Admin, KafkaError, type NewOffset, type TopicPartition } from '@millrace/client'
 import type { Connector } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
-import { groupOf } from '../settings/client-options.ts'
+import { sinkGroupId } from '../settings/client-options.ts'
 import type { StoredConnector } from '../state/config-store.ts'
-import { connectorOf } from './connector-routes.ts'
-import { objectOf } from './request-properties.ts'
+import { requireConnector } from './connector-routes.ts'
+import { asObject } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
-import type { RoutePlace } from './rest-server.ts'
+import type { RouteDeps } from './route-deps.ts'
 import type { RestWorker } from './rest-worker.ts'
 
-interface GivenOffset {
+interface RequestedOffset {
   readonly partition: SourceMap
   readonly offset: SourceMap | null
 }
 
 /** Shows, changes and resets the offsets of connectors. */
-export function addOffsetRoutes({ server, worker, rest }: RoutePlace): void {
+export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
   server.get('/connectors/:name/offsets', async (request, reply) => {
-    const stored = connectorOf(worker, request)
-    const { kind } = await pluginOf(worker, stored)
+    const stored = requireConnector(worker, request)
+    const { kind } = await requirePlugin(worker, stored)
     const offsets = kind === 'sink' ? await sinkOffsets(worker, stored) : await sourceOffsets(worker, stored)
     // Fastify cannot serialize numbers beyond JavaScript's safe range.
     return reply.type('application/json').send(anyJson({ offsets }))
@@ -28,9 +28,9 @@ export function addOffsetRoutes({ server, worker, rest }: RoutePlace): void {
   server.patch(
     '/connectors/:name/offsets',
     rest.onLeader(async (request) => {
-      const stored = connectorOf(worker, request)
-      const offsets = givenOffsets(request.body)
-      const connector = await pluginOf(worker, stored)
+      const stored = requireConnector(worker, request)
+      const offsets = parseOffsets(request.body)
+      const connector = await requirePlugin(worker, stored)
       await hasEnded(worker, stored)
       if (connector.kind === 'sink') await alterSink(worker, stored, offsets)
       else await alterSource(worker, stored, { offsets, check: connector.checkPosition })
@@ -40,8 +40,8 @@ export function addOffsetRoutes({ server, worker, rest }: RoutePlace): void {
   server.delete(
     '/connectors/:name/offsets',
     rest.onLeader(async (request) => {
-      const stored = connectorOf(worker, request)
-      const { kind } = await pluginOf(worker, stored)
+      const stored = requireConnector(worker, request)
+      const { kind } = await requirePlugin(worker, stored)
       await hasEnded(worker, stored)
       if (kind === 'sink') await resetSink(worker, stored)
       else await resetSource(worker, stored)
@@ -50,7 +50,7 @@ export function addOffsetRoutes({ server, worker, rest }: RoutePlace): void {
   )
 }
 
-async function pluginOf({ plugins }: RestWorker, { config }: StoredConnector): Promise<Connector> {
+async function requirePlugin({ plugins }: RestWorker, { config }: StoredConnector): Promise<Connector> {
   const name = config['connector.class'] ?? ''
   const connector = await plugins.find(name)
   if (connector === null) throw new RestError(500, `This worker has no connector ${name}`)
@@ -70,21 +70,18 @@ async function hasEnded(
   await assignments.everyoneHasSeen(committedAt + 1)
 }
 
-function givenOffsets(body: unknown): readonly GivenOffset[] {
-  const { offsets } = objectOf(body) as { readonly offsets?: readonly Partial<GivenOffset>[] }
+function parseOffsets(body: unknown): readonly RequestedOffset[] {
+  const { offsets } = asObject(body) as { readonly offsets?: readonly Partial<RequestedOffset>[] }
   if (!Array.isArray(offsets) || offsets.length === 0)
     throw new RestError(400, 'Partitions / offsets need to be provided for an alter offsets request')
-  return (offsets as readonly (Partial<GivenOffset> | null)[]).map((one) => {
+  return (offsets as readonly (Partial<RequestedOffset> | null)[]).map((one) => {
     const { partition, offset = null } = one ?? {}
-    if (!isMap(partition)) throw new RestError(400, 'Each of the offsets needs a "partition", which is a JSON object')
-    if (offset !== null && !isMap(offset))
+    if (!isObject(partition))
+      throw new RestError(400, 'Each of the offsets needs a "partition", which is a JSON object')
+    if (offset !== null && !isObject(offset))
       throw new RestError(400, 'An "offset" must be a JSON object, or null to reset the partition')
     return { partition, offset }
   })
-}
-
-function isMap(value: unknown): value is SourceMap {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 async function sourceOffsets({ offsets }: RestWorker, { name }: StoredConnector): Promise<readonly object[]> {
@@ -96,7 +93,7 @@ async function resetSource({ offsets }: RestWorker, { name }: StoredConnector): 
   // Another worker may just have written the last ones.
   await offsets.readToEnd()
   const positions = offsets.all(name).map(({ sourcePartition }) => ({ sourcePartition, sourceOffset: null }))
-  if (positions.length > 0) await offsets.topic.write(offsets.recordsOf(name, positions))
+  if (positions.length > 0) await offsets.topic.write(offsets.toRecords(name, positions))
 }
 
 async function alterSource(
@@ -105,7 +102,7 @@ async function alterSource(
   {
     offsets,
     check,
-  }: { readonly offsets: readonly GivenOffset[]; readonly check: ((position: SourcePosition) => void) | undefined },
+  }: { readonly offsets: readonly RequestedOffset[]; readonly check: ((position: SourcePosition) => void) | undefined },
 ): Promise<void> {
   for (const { partition: sourcePartition, offset: sourceOffset } of offsets)
     try {
@@ -115,7 +112,7 @@ async function alterSource(
     }
   const positions = offsets.map(({ partition, offset }) => ({ sourcePartition: partition, sourceOffset: offset }))
   await store.readToEnd()
-  await store.topic.write(store.recordsOf(name, positions))
+  await store.topic.write(store.toRecords(name, positions))
 }
 
 /** Acts on the consumer group of a sink, as the user of that connector. */
@@ -125,8 +122,8 @@ async function withGroup<T>(
   use: (groups: Admin['groups'], group: string) => Promise<T>,
 ): Promise<T> {
   const properties = await worker.providers.resolve(stored.config)
-  await using connection = await worker.connections.open(await pluginOf(worker, stored), properties)
-  return await use(connection.clients.admin.admin.groups, groupOf(stored.name, properties))
+  await using connection = await worker.connections.open(await requirePlugin(worker, stored), properties)
+  return await use(connection.clients.admin.admin.groups, sinkGroupId(stored.name, properties))
 }
 
 async function sinkOffsets(worker: RestWorker, stored: StoredConnector): Promise<readonly object[]> {
@@ -137,13 +134,17 @@ async function sinkOffsets(worker: RestWorker, stored: StoredConnector): Promise
   }))
 }
 
-async function alterSink(worker: RestWorker, stored: StoredConnector, given: readonly GivenOffset[]): Promise<void> {
-  const places = given.map((one) => ({
-    ...placeOf(one.partition),
-    offset: one.offset === null ? null : offsetOf(one.offset),
+async function alterSink(
+  worker: RestWorker,
+  stored: StoredConnector,
+  given: readonly RequestedOffset[],
+): Promise<void> {
+  const offsets = given.map((one) => ({
+    ...parseTopicPartition(one.partition),
+    offset: one.offset === null ? null : parseOffset(one.offset),
   }))
-  const changed = places.filter((one): one is NewOffset => one.offset !== null)
-  const removed = places.filter(({ offset }) => offset === null).map(({ topic, partition }) => ({ topic, partition }))
+  const changed = offsets.filter((one): one is NewOffset => one.offset !== null)
+  const removed = offsets.filter(({ offset }) => offset === null).map(({ topic, partition }) => ({ topic, partition }))
   await withGroup(worker, stored, async (groups, group) => {
     if (changed.length > 0) await groups.alterOffsets(group, changed)
     if (removed.length > 0) await groups.deleteOffsets(group, removed)
@@ -173,7 +174,7 @@ function withMembers(error: unknown, name: string): unknown {
   )
 }
 
-function placeOf({ kafka_topic: topic, kafka_partition: partition }: SourceMap): TopicPartition {
+function parseTopicPartition({ kafka_topic: topic, kafka_partition: partition }: SourceMap): TopicPartition {
   const number = Number(partition)
   if (typeof topic === 'string' && partition !== undefined && Number.isSafeInteger(number) && number >= 0)
     return { topic, partition: number }
@@ -183,7 +184,7 @@ function placeOf({ kafka_topic: topic, kafka_partition: partition }: SourceMap):
   )
 }
 
-function offsetOf({ kafka_offset: offset }: SourceMap): number {
+function parseOffset({ kafka_offset: offset }: SourceMap): number {
   if (offset === undefined)
     throw new RestError(400, "The offset for a sink connector should either be null or contain the key 'kafka_offset'")
   const number = Number(offset)

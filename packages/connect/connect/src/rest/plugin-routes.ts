@@ -1,23 +1,23 @@
 import type { ConfigKeys } from '../config.ts'
-import { CONVERTER_CLASSES, converterNamed } from '../converters/converters.ts'
+import { CONVERTER_CLASSES, findConverter } from '../converters/converters.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
-import { classNamed, classNames, PREDICATES, TRANSFORMATIONS } from '../transforms/chain.ts'
-import { classOf } from '../plugins.ts'
+import { findClass, classNames, PREDICATES, TRANSFORMATIONS } from '../transforms/chain.ts'
+import { connectorClassName } from '../plugins.ts'
 import type { RestWorker } from './rest-worker.ts'
-import { propertiesOf } from './request-properties.ts'
+import { parseProperties } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
-import type { RoutePlace } from './rest-server.ts'
+import type { RouteDeps } from './route-deps.ts'
 import { withSecrets } from './redacted-config.ts'
-import { definitionOf, unknownClass, validateConfig, withoutClass } from './validation.ts'
+import { toKeyDefinition, unknownClass, validateConfig, withoutClass } from './validation.ts'
 
 const VERSION = '0.1.0'
 const HEADER_CONVERTER = 'org.apache.kafka.connect.storage.SimpleHeaderConverter'
 
 /** The available connectors, converters, transformations and predicates, and their settings. */
-export function addPluginRoutes({ server, worker }: RoutePlace): void {
+export function addPluginRoutes({ server, worker }: RouteDeps): void {
   server.get('/connector-plugins', async (request) => {
     const connectors = (await worker.plugins.all()).map((one) => ({
-      class: classOf(one),
+      class: connectorClassName(one),
       type: one.kind,
       version: one.version,
     }))
@@ -26,12 +26,12 @@ export function addPluginRoutes({ server, worker }: RoutePlace): void {
   })
   server.get('/connector-plugins/:plugin/config', async (request) => {
     const { plugin } = request.params as { readonly plugin: string }
-    const keys = await keysOf(worker, plugin)
-    return Object.entries(keys).map(([name, key], at) => definitionOf(name, key, at))
+    const keys = await findConfigKeys(worker, plugin)
+    return Object.entries(keys).map(([name, key], at) => toKeyDefinition(name, key, at))
   })
   server.put('/connector-plugins/:plugin/config/validate', async (request) => {
     const { plugin } = request.params as { readonly plugin: string }
-    const given = propertiesOf(request.body)
+    const given = parseProperties(request.body)
     const config = withSecrets(worker, given['name'] ?? '', given)
     const named = config['connector.class']
     if (named === undefined) throw withoutClass(config)
@@ -57,13 +57,13 @@ function otherPlugins(): readonly object[] {
   ]
 }
 
-async function keysOf({ plugins }: RestWorker, name: string): Promise<ConfigKeys> {
+async function findConfigKeys({ plugins }: RestWorker, name: string): Promise<ConfigKeys> {
   const connector = await plugins.find(name)
   if (connector !== null) return { ...connector.config, ...(connector.kind === 'source' ? SOURCE_KEYS : SINK_KEYS) }
   const found =
-    classNamed(TRANSFORMATIONS, name)?.transformation.config ??
-    classNamed(PREDICATES, name)?.transformation.config ??
-    converterNamed(name)?.config
+    findClass(TRANSFORMATIONS, name)?.transformation.config ??
+    findClass(PREDICATES, name)?.transformation.config ??
+    findConverter(name)?.config
   if (found === undefined) throw new RestError(404, `Unknown plugin ${name}.`)
   return found
 }

@@ -1,22 +1,22 @@
 import type { ConfigKeys } from '../config.ts'
 import type { Properties } from '../connector.ts'
-import { hasSecretName, HIDDEN, isReference, restored, withoutPasswords } from '../settings/hidden-values.ts'
+import { hasSecretName, HIDDEN, isReference, restoreSecrets, withoutPasswords } from '../settings/redaction.ts'
 import type { RestWorker } from './rest-worker.ts'
-import { partKeys } from './part-keys.ts'
+import { pluginKeys } from './plugin-keys.ts'
 import { RestError } from './rest-error.ts'
 
 /** The configuration of a connector or a task for a response. References to secrets remain, because they reveal nothing. */
-export async function redacted({ plugins }: Pick<RestWorker, 'plugins'>, config: Properties): Promise<Properties> {
+export async function redactConfig({ plugins }: Pick<RestWorker, 'plugins'>, config: Properties): Promise<Properties> {
   const connector = await plugins.find(config['connector.class'] ?? '')
-  return hiddenIn(config, { ...connector?.config, ...partKeys(config) })
+  return redactProperties(config, { ...connector?.config, ...pluginKeys(config) })
 }
 
 /** The same for a configuration without a connector. */
-export function hiddenIn(config: Properties, keys: ConfigKeys = {}): Properties {
-  return Object.fromEntries(Object.entries(config).map(([key, value]) => [key, shownValue(key, value, keys)]))
+export function redactProperties(config: Properties, keys: ConfigKeys = {}): Properties {
+  return Object.fromEntries(Object.entries(config).map(([key, value]) => [key, redactValue(key, value, keys)]))
 }
 
-export function shownValue(key: string, value: string, keys: ConfigKeys): string {
+export function redactValue(key: string, value: string, keys: ConfigKeys): string {
   if (keys[key]?.type !== 'PASSWORD' && !hasSecretName(key)) return withoutPasswords(value)
   return value === '' || isReference(value) ? value : HIDDEN
 }
@@ -25,7 +25,7 @@ export function shownValue(key: string, value: string, keys: ConfigKeys): string
 export function withSecrets({ configs }: Pick<RestWorker, 'configs'>, name: string, given: Properties) {
   const stored = configs.get(name)?.config ?? {}
   const entries = Object.entries(given).map(([key, value]) => {
-    const own = restored(value, stored[key])
+    const own = restoreSecrets(value, stored[key])
     if (own === null)
       throw new RestError(
         400,

@@ -1,11 +1,12 @@
+import { isObject } from '@millrace/base'
 import type { Properties } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
 import { RestError } from './rest-error.ts'
 
 /** The settings in the body of a request. Null omits one. */
-export function propertiesOf(value: unknown): Properties {
+export function parseProperties(value: unknown): Properties {
   return Object.fromEntries(
-    Object.entries(objectOf(value)).flatMap(([key, one]) => (one === null ? [] : [[key, settingText(key, one)]])),
+    Object.entries(asObject(value)).flatMap(([key, one]) => (one === null ? [] : [[key, settingText(key, one)]])),
   )
 }
 
@@ -13,15 +14,15 @@ export function propertiesOf(value: unknown): Properties {
 export function settingText(key: string, value: unknown): string {
   if (typeof value === 'string' || typeof value === 'number') return String(value)
   if (!Array.isArray(value) || value.some(isObject)) return anyJson(value)
-  const unfit = value.find((one) => one === null || typeof one === 'object' || /(?<!\\),/.test(String(one)))
-  if (unfit === undefined) return value.join()
+  const invalid = value.find((one) => one === null || typeof one === 'object' || /(?<!\\),/.test(String(one)))
+  if (invalid === undefined) return value.join()
   throw new RestError(
     400,
-    `The list ${anyJson(value)} of ${key} has the element ${anyJson(unfit)}, which would not be parsed back as one element. Use a comma-separated string instead of the list.`,
+    `The list ${anyJson(value)} of ${key} has the element ${anyJson(invalid)}, which would not be parsed back as one element. Use a comma-separated string instead of the list.`,
   )
 }
 
-export function objectOf(value: unknown): object {
+export function asObject(value: unknown): object {
   if (isObject(value)) return value
   const isOfConnectors = Array.isArray(value) && value.some((one) => isNamedConfig(one))
   throw new RestError(
@@ -34,8 +35,4 @@ export function objectOf(value: unknown): object {
 
 function isNamedConfig(value: unknown): boolean {
   return isObject(value) && 'config' in value
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

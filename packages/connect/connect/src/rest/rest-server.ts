@@ -1,5 +1,6 @@
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { hostname } from 'node:os'
-import { addressText, HTTP_CHALLENGE, MillraceError } from '@millrace/base'
+import { formatAddress, HTTP_CHALLENGE, MillraceError } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import {
   handleBadUrl,
@@ -9,7 +10,6 @@ import {
   localDomains,
   originProblem,
 } from '@millrace/http-auth'
-import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { parseExactly } from '../converters/json-text.ts'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import type { RestWorker } from './rest-worker.ts'
@@ -20,6 +20,7 @@ import { addPluginRoutes } from './plugin-routes.ts'
 import { RestError } from './rest-error.ts'
 import { addVerifyRoutes } from './verify-routes.ts'
 import { addWorkerRoutes } from './worker-routes.ts'
+import type { RouteDeps, Handler } from './route-deps.ts'
 
 /** Marks a request that another worker has forwarded, to prevent forwarding loops. */
 const FORWARDED = 'x-millrace-forwarded'
@@ -34,8 +35,6 @@ const ADVICE = {
   origin: 'To allow this origin, set access.control.allow.origin of the workers.',
 }
 
-export type Handler = (request: FastifyRequest, reply: FastifyReply) => unknown
-
 /** Kafka Connect's REST API. Every worker serves all requests: it forwards to the leader, or to the owner of a task, those that it cannot handle itself. */
 export class RestServer {
   private readonly worker: RestWorker
@@ -48,26 +47,26 @@ export class RestServer {
   constructor(worker: RestWorker, authenticator: ClusterAuthenticator | null) {
     this.worker = worker
     this.authenticator = authenticator
-    this.listeners = listenersOf(worker.config)
+    this.listeners = configuredListeners(worker.config)
     this.servers = this.listeners.map(({ routes }) => this.create(routes))
   }
 
   /** Resolves with the URL that is advertised to other workers. */
   async listen(): Promise<string> {
     const { 'rest.advertised.host.name': name, 'rest.advertised.port': port } = this.worker.config
-    const places = this.listeners.map(({ address }) => placeOf(address))
+    const addresses = this.listeners.map(({ address }) => parseAddress(address))
     const bound = await Promise.all(
       this.servers.map(async (server, at) => {
-        const { host, port: wanted } = places[at] as ReturnType<typeof placeOf>
+        const { host, port: wanted } = addresses[at] as ReturnType<typeof parseAddress>
         await server.listen({ host, port: wanted }).catch((error: NodeJS.ErrnoException) => {
-          throw error.code === 'EADDRINUSE' ? portTaken(host, wanted, error) : error
+          throw error.code === 'EADDRINUSE' ? portInUseError(host, wanted, error) : error
         })
         const [address] = server.addresses()
         return typeof address === 'object' ? address.port : wanted
       }),
     )
-    const host = name ?? reachable(places[0]?.host ?? '127.0.0.1')
-    return `http://${addressText({ host, port: port ?? bound[0] ?? 0 })}`
+    const host = name ?? advertisedHost(addresses[0]?.host ?? '127.0.0.1')
+    return `http://${formatAddress({ host, port: port ?? bound[0] ?? 0 })}`
   }
 
   private async authenticate({ headers, url }: FastifyRequest, reply: FastifyReply): Promise<void> {
@@ -85,7 +84,7 @@ export class RestServer {
 
   private get knownNames(): KnownNames {
     const { config } = this.worker
-    const hosts = this.listeners.map(({ address }) => placeOf(address).host)
+    const hosts = this.listeners.map(({ address }) => parseAddress(address).host)
     return {
       own: [...hosts, hostname(), config['rest.advertised.host.name'] ?? ''],
       domains: this.domains,
@@ -116,17 +115,17 @@ export class RestServer {
     return async (request, reply) => {
       const { assignments } = this.worker
       // During a rebalance there may briefly be no leader.
-      await assignments.untilLed(LEADER_TIMEOUT_MS)
+      await assignments.waitForLeader(LEADER_TIMEOUT_MS)
       return assignments.isLeader ? handler(request, reply) : this.forward(assignments.leaderUrl, request, reply)
     }
   }
 
   /** Forwards a request to another worker, and relays its response. */
   async forward(url: string | null, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-    if (url === null || request.headers[FORWARDED] !== undefined) throw busy()
+    if (url === null || request.headers[FORWARDED] !== undefined) throw busyError()
     const { method, url: path, body, headers } = request
     const { authorization } = headers
-    const answer = await fetch(url + path, {
+    const response = await fetch(url + path, {
       method,
       headers: {
         [FORWARDED]: 'true',
@@ -138,12 +137,12 @@ export class RestServer {
     }).catch((error: unknown) => {
       throw new RestError(500, `IO Error trying to forward REST request: ${(error as Error).message}`)
     })
-    const location = answer.headers.get('location')
+    const location = response.headers.get('location')
     if (location !== null) reply.header('location', location)
-    const text = await answer.text()
+    const text = await response.text()
     // The next response of this worker must reflect the change.
-    if (method !== 'GET' && answer.ok) await this.worker.configs.topic.readToEnd().catch(() => undefined)
-    reply.code(answer.status)
+    if (method !== 'GET' && response.ok) await this.worker.configs.topic.readToEnd().catch(() => undefined)
+    reply.code(response.status)
     return text === '' ? reply.send() : reply.type('application/json').send(text)
   }
 
@@ -179,34 +178,27 @@ export class RestServer {
       }
     })
     server.setErrorHandler(async (error, _, reply) => {
-      const { status, message } = answerOf(error)
+      const { status, message } = toErrorResponse(error)
       if (status >= 500) this.worker.log.error({ error }, 'request to the REST API failed')
-      return reply.code(status).send({ error_code: status, message: this.worker.secrets.hideIn(message) })
+      return reply.code(status).send({ error_code: status, message: this.worker.secrets.redact(message) })
     })
     handleUnknownPaths(server)
-    const place = { server, worker: this.worker, rest: this }
-    for (const add of routes) add(place)
+    const deps = { server, worker: this.worker, rest: this }
+    for (const add of routes) add(deps)
     return server
   }
-}
-
-/** What the functions that add routes get. */
-export interface RoutePlace {
-  readonly server: FastifyInstance
-  readonly worker: RestWorker
-  readonly rest: RestServer
 }
 
 /** A listener of the REST API, and the requests that it serves. */
 interface Listener {
   readonly address: string
-  readonly routes: readonly ((place: RoutePlace) => void)[]
+  readonly routes: readonly ((deps: RouteDeps) => void)[]
 }
 
 const ROUTES = [addWorkerRoutes, addPluginRoutes, addConnectorRoutes, addOffsetRoutes, addVerifyRoutes]
 
 /** As in Kafka Connect, log levels are only at `admin.listeners` if the settings have these. */
-function listenersOf({ listeners, 'admin.listeners': admin }: RestWorker['config']): readonly Listener[] {
+function configuredListeners({ listeners, 'admin.listeners': admin }: RestWorker['config']): readonly Listener[] {
   const own = listeners.map((address) => {
     const hasLevels = admin === null || admin.includes(address)
     return { address, routes: hasLevels ? [...ROUTES, addLoggerRoutes] : ROUTES }
@@ -220,7 +212,7 @@ function isProbe(url: string): boolean {
   return /^\/health\/?(?:\?|$)/.test(url)
 }
 
-function answerOf(error: unknown): { readonly status: number; readonly message: string } {
+function toErrorResponse(error: unknown): { readonly status: number; readonly message: string } {
   if (error instanceof RestError) return error
   const { statusCode, message } = error as { readonly statusCode?: number; readonly message?: string }
   // A secret that a configuration refers to is missing.
@@ -229,11 +221,11 @@ function answerOf(error: unknown): { readonly status: number; readonly message: 
   return { status: statusCode ?? 500, message: message ?? String(error) }
 }
 
-function busy(): RestError {
+function busyError(): RestError {
   return new RestError(409, 'Cannot complete request because of a conflicting operation (e.g. worker rebalance)')
 }
 
-function placeOf(address: string): { readonly host: string; readonly port: number } {
+function parseAddress(address: string): { readonly host: string; readonly port: number } {
   const [, scheme = 'http', host = '', port = '8083'] =
     /^(?:(\w+):\/\/)?(?:\[?([^\]/]*?)\]?)?(?::(\d+))?\/?$/.exec(address) ?? []
   if (scheme.toLowerCase() !== 'http')
@@ -244,14 +236,14 @@ function placeOf(address: string): { readonly host: string; readonly port: numbe
 }
 
 /** Other workers cannot connect to an address such as 0.0.0.0, on which a worker listens on all interfaces. */
-function reachable(host: string): string {
+function advertisedHost(host: string): string {
   return host === '::' || host === '0.0.0.0' ? hostname() : host
 }
 
-function portTaken(host: string, port: number, cause: unknown): MillraceError {
+function portInUseError(host: string, port: number, cause: unknown): MillraceError {
   return new MillraceError(
     'PORT_TAKEN',
-    `The REST API cannot listen on ${addressText({ host, port })}, because the port is in use.`,
+    `The REST API cannot listen on ${formatAddress({ host, port })}, because the port is in use.`,
     {
       cause,
       fix: 'Stop the other process, or choose another port with listeners=http://127.0.0.1:PORT.',

@@ -53,7 +53,7 @@ interface RestAssignments {
   /** Null if another worker has the task. */
   runner(connector: string, task: number): { restart(): void } | null
   /** Resolves when the workers have a leader, or after the timeout. */
-  untilLed(timeoutMs: number): Promise<void>
+  waitForLeader(timeoutMs: number): Promise<void>
   /** Resolves when every worker runs only tasks that were configured before this offset of the config topic. */
   everyoneHasSeen(offset: number): Promise<void>
 }

@@ -2,17 +2,17 @@ import { MillraceError } from '@millrace/base'
 import type { ConfigKey, ConfigKeys } from '../config.ts'
 import type { ConfigProblem, Connector, Properties, SourceConnector } from '../connector.ts'
 import { converterOf } from '../converters/converters.ts'
-import { REGISTRY_URL } from '../converters/registry-link.ts'
+import { REGISTRY_URL } from '../converters/schema-ids.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
 import { parseConfig } from '../settings/config-values.ts'
 import { aliases, transformChain } from '../transforms/chain.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
-import { classOf, namesOf } from '../plugins.ts'
+import { connectorClassName, connectorNames } from '../plugins.ts'
 import type { RestWorker } from './rest-worker.ts'
-import { HIDDEN } from '../settings/hidden-values.ts'
-import { partKeys } from './part-keys.ts'
+import { HIDDEN } from '../settings/redaction.ts'
+import { pluginKeys } from './plugin-keys.ts'
 import { RestError } from './rest-error.ts'
-import { hiddenIn, shownValue } from './redacted-config.ts'
+import { redactProperties, redactValue } from './redacted-config.ts'
 
 /** A key as consoles show it. */
 export interface KeyDefinition {
@@ -54,27 +54,27 @@ export async function validateConfig(
 ): Promise<ConfigInfos> {
   const properties = await worker.providers.resolve(given)
   const common = connector.kind === 'source' ? SOURCE_KEYS : SINK_KEYS
-  const keys: ConfigKeys = { ...common, ...connector.config, ...partKeys(properties) }
-  const problems = withoutRepetitions([
+  const keys: ConfigKeys = { ...common, ...connector.config, ...pluginKeys(properties) }
+  const problems = deduplicate([
     ...parseConfig(keys, { ...registryDefaults(worker), ...properties }).problems,
-    ...problemsOfParts(worker, connector, properties),
+    ...pluginProblems(worker, connector, properties),
   ])
   if (problems.length === 0) problems.push(...(await connectionProblems(worker, connector, properties)))
-  if (problems.length === 0) problems.push(...(await ownProblems(connector, properties)))
+  if (problems.length === 0) problems.push(...(await connectorProblems(connector, properties)))
   const errors = Map.groupBy(problems, ({ key }) => key)
   const names = [...new Set([...Object.keys(keys), ...errors.keys()])]
   const configs = names.map((name, at) => {
     const key = keys[name] ?? { type: 'STRING', default: null, doc: '' }
     return {
-      definition: definitionOf(name, key, at),
-      value: valueOf(name, key, {
+      definition: toKeyDefinition(name, key, at),
+      value: toKeyValue(name, key, {
         text: given[name],
-        errors: (errors.get(name) ?? []).map(({ message }) => worker.secrets.hideIn(message)),
+        errors: (errors.get(name) ?? []).map(({ message }) => worker.secrets.redact(message)),
       }),
     }
   })
   const groups = new Set(Object.values(keys).flatMap(({ group }) => group ?? []))
-  return { name: classOf(connector), error_count: errors.size, groups: [...groups], configs }
+  return { name: connectorClassName(connector), error_count: errors.size, groups: [...groups], configs }
 }
 
 /** Throws the error of a request that has an invalid configuration. */
@@ -93,22 +93,22 @@ export async function checkConfig(worker: RestWorker, config: Properties): Promi
 }
 
 export function unknownClass(name: string, connectors: readonly Connector[]): string {
-  const available = connectors.map((one) => namesOf(one).join(' or ')).join(', ')
+  const available = connectors.map((one) => connectorNames(one).join(' or ')).join(', ')
   return `Failed to find any class that implements Connector and which name matches ${name}, available connectors are: ${available}`
 }
 
 export function withoutClass(config: Properties): RestError {
-  const text = Object.entries(hiddenIn(config)).map(([key, value]) => `${key}=${value}`)
+  const text = Object.entries(redactProperties(config)).map(([key, value]) => `${key}=${value}`)
   return new RestError(400, `Connector config {${text.join(', ')}} contains no connector type`)
 }
 
-export function definitionOf(name: string, key: ConfigKey, order: number): KeyDefinition {
+export function toKeyDefinition(name: string, key: ConfigKey, order: number): KeyDefinition {
   const hasGroup = key.group !== undefined
   return {
     name,
     type: key.type,
     required: key.default === undefined,
-    default_value: defaultOf(key),
+    default_value: formatDefault(key),
     importance: key.importance ?? 'MEDIUM',
     documentation: key.doc,
     group: key.group ?? null,
@@ -119,20 +119,20 @@ export function definitionOf(name: string, key: ConfigKey, order: number): KeyDe
   }
 }
 
-function defaultOf({ default: given }: ConfigKey): string | null {
+function formatDefault({ default: given }: ConfigKey): string | null {
   return given === undefined || given === null ? null : String(given)
 }
 
-function valueOf(
+function toKeyValue(
   name: string,
   key: ConfigKey,
   { text, errors }: { text: string | undefined; errors: readonly string[] },
 ): KeyValue {
   const isUnreadable = errors.some((message) => /Not a number|either true or false|could not be found/.test(message))
-  const shown = isUnreadable ? null : (text ?? defaultOf(key))
+  const shown = isUnreadable ? null : (text ?? formatDefault(key))
   return {
     name,
-    value: key.type === 'PASSWORD' && shown !== null ? HIDDEN : shown && shownValue(name, shown, {}),
+    value: key.type === 'PASSWORD' && shown !== null ? HIDDEN : shown && redactValue(name, shown, {}),
     recommended_values: key.oneOf ?? [],
     errors,
     visible: true,
@@ -146,7 +146,7 @@ function registryDefaults({ config }: RestWorker): Properties {
   return Object.fromEntries(['key', 'value', 'header'].map((part) => [`${part}.converter.${REGISTRY_URL}`, url]))
 }
 
-function problemsOfParts(worker: RestWorker, connector: Connector, properties: Properties): readonly ConfigProblem[] {
+function pluginProblems(worker: RestWorker, connector: Connector, properties: Properties): readonly ConfigProblem[] {
   const converters = (['key', 'value', 'header'] as const).flatMap(
     (part) => converterOf(part, properties, worker.config.properties).problems,
   )
@@ -170,7 +170,7 @@ function nameProblems(name: string | undefined): readonly ConfigProblem[] {
 }
 
 /** The keys of transformations are checked together with all others, and when the transformations are made. */
-function withoutRepetitions(problems: readonly ConfigProblem[]): ConfigProblem[] {
+function deduplicate(problems: readonly ConfigProblem[]): ConfigProblem[] {
   return [...new Map(problems.map((problem) => [`${problem.key} ${problem.message}`, problem])).values()]
 }
 
@@ -230,7 +230,7 @@ async function connectionProblems(
 }
 
 /** The connector's own validation, for example that its database responds. */
-async function ownProblems(connector: Connector, properties: Properties): Promise<readonly ConfigProblem[]> {
+async function connectorProblems(connector: Connector, properties: Properties): Promise<readonly ConfigProblem[]> {
   const { values } = parseConfig(connector.config, properties)
   const signal = AbortSignal.timeout(VALIDATION_MS)
   const found = (await connector.validate?.(values, { properties, signal })) ?? []

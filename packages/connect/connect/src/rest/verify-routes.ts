@@ -1,27 +1,28 @@
 import { PassThrough } from 'node:stream'
 import { isDeepStrictEqual } from 'node:util'
+import { errorMessage } from '@millrace/base'
 import type { FastifyRequest } from 'fastify'
 import type { VerifyLine } from '../verify/report.ts'
 import { Session } from '../verify/session.ts'
 import { verify } from '../verify/verification.ts'
-import { connectorOf, typeOf } from './connector-routes.ts'
+import { requireConnector, connectorType } from './connector-routes.ts'
 import { RestError } from './rest-error.ts'
-import type { RoutePlace } from './rest-server.ts'
+import type { RouteDeps } from './route-deps.ts'
 
 const PROGRESS_MS = 1_000
 const TIMEOUT_SECONDS = 60
 const MAX_TIMEOUT_SECONDS = 86_400
 /** Each has its own memory, files and connection. */
-const MAX_AT_ONCE = 4
+const MAX_CONCURRENT = 4
 
 /** Verifies a connector on this worker. The response has a line of JSON each second, and the verification is canceled when the caller disconnects. */
-export function addVerifyRoutes({ server, worker }: RoutePlace): void {
+export function addVerifyRoutes({ server, worker }: RouteDeps): void {
   let running = 0
   server.post('/connectors/:name/verify', async (request, reply) => {
-    const { name, config } = connectorOf(worker, request)
-    const { repairs, timeoutMs } = optionsOf(request)
-    const ending = new AbortController()
-    reply.raw.once('close', () => ending.abort())
+    const { name, config } = requireConnector(worker, request)
+    const { repairs, timeoutMs } = parseOptions(request)
+    const stopController = new AbortController()
+    reply.raw.once('close', () => stopController.abort())
     const properties = await worker.providers.resolve(config)
     const className = properties['connector.class'] ?? ''
     const connector = await worker.plugins.find(className)
@@ -30,9 +31,9 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
       throw new RestError(400, `Connector ${name} cannot be verified: ${className} does not support it.`)
     const foreignTopics = await topicsOfOtherSources(worker, name)
     const connection = await worker.connections.open(connector, properties)
-    if (running >= MAX_AT_ONCE) {
+    if (running >= MAX_CONCURRENT) {
       await connection[Symbol.asyncDispose]()
-      throw new RestError(409, `This worker is running ${MAX_AT_ONCE} verifications. Retry when one completes.`)
+      throw new RestError(409, `This worker is running ${MAX_CONCURRENT} verifications. Retry when one completes.`)
     }
     const rest = (): string | null => {
       const target = worker.configs.get(name)?.target ?? 'DELETED'
@@ -40,21 +41,22 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
     }
     const isReconfigured = (): boolean => !isDeepStrictEqual(worker.configs.get(name)?.config ?? config, config)
     const { clients, registries } = connection
-    const session = new Session({ clients, signal: ending.signal, timeoutMs, rest, isReconfigured })
+    const session = new Session({ clients, signal: stopController.signal, timeoutMs, rest, isReconfigured })
     const answer = new PassThrough()
-    const lineOf = (line: VerifyLine): string => `${JSON.stringify(line, hidden)}\n`
+    const formatLine = (line: VerifyLine): string => `${JSON.stringify(line, hidden)}\n`
     // Keys are data of the user, and may look like a password by chance.
     const hidden = (field: string, value: unknown): unknown =>
-      field === 'reason' || field === 'error' ? worker.secrets.hideIn(String(value)) : value
-    const tell = (): void => void (answer.writableNeedDrain || answer.write(lineOf({ progress: session.progress })))
-    const timer = setInterval(tell, PROGRESS_MS)
+      field === 'reason' || field === 'error' ? worker.secrets.redact(String(value)) : value
+    const sendProgress = (): void =>
+      void (answer.writableNeedDrain || answer.write(formatLine({ progress: session.progress })))
+    const timer = setInterval(sendProgress, PROGRESS_MS)
     const log = worker.log.child({ connector: name })
     const {
       offsets,
       config: { properties: workerProperties },
     } = worker
     running++
-    tell()
+    sendProgress()
     void verify(connector, {
       name,
       properties,
@@ -67,28 +69,28 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
       repairs,
     })
       .then((report): VerifyLine => ({ report }))
-      .catch((error: unknown): VerifyLine => ({ error: error instanceof Error ? error.message : String(error) }))
+      .catch((error: unknown): VerifyLine => ({ error: errorMessage(error) }))
       .then((line) => {
         running--
         clearInterval(timer)
-        const result = 'report' in line ? line.report.result : ending.signal.aborted ? 'canceled' : 'failed'
+        const result = 'report' in line ? line.report.result : stopController.signal.aborted ? 'canceled' : 'failed'
         log.info({ result, ...session.counts }, 'verification ended')
-        answer.end(lineOf(line))
+        answer.end(formatLine(line))
         return connection[Symbol.asyncDispose]()
       })
     return reply.type('application/x-ndjson').send(answer)
   })
 }
 
-async function topicsOfOtherSources(worker: RoutePlace['worker'], own: string): Promise<ReadonlyMap<string, string>> {
+async function topicsOfOtherSources(worker: RouteDeps['worker'], own: string): Promise<ReadonlyMap<string, string>> {
   const topics = new Map<string, string>()
   for (const name of worker.configs.names)
-    if (name !== own && (await typeOf(worker, worker.configs.get(name)?.config ?? {})) !== 'sink')
+    if (name !== own && (await connectorType(worker, worker.configs.get(name)?.config ?? {})) !== 'sink')
       for (const topic of worker.statuses.topicsOf(name)) topics.set(topic, name)
   return topics
 }
 
-function optionsOf({ query }: FastifyRequest): { readonly repairs: boolean; readonly timeoutMs: number } {
+function parseOptions({ query }: FastifyRequest): { readonly repairs: boolean; readonly timeoutMs: number } {
   const { repair = 'false', timeout = String(TIMEOUT_SECONDS) } = query as Readonly<Record<string, string | undefined>>
   if (repair !== 'true' && repair !== 'false')
     throw new RestError(400, `repair must be true or false, not "${repair}".`)

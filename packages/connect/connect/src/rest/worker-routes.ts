@@ -1,12 +1,12 @@
 import { Exposition, type MetricSample } from '@millrace/base'
-import type { RoutePlace } from './rest-server.ts'
+import type { RouteDeps } from './route-deps.ts'
 import type { RestWorker } from './rest-worker.ts'
 
 /** The version of Kafka Connect whose API this is: tools ask for it. */
 const API_VERSION = '4.3.1'
 
 /** The version, health and metrics of the worker. */
-export function addWorkerRoutes({ server, worker }: RoutePlace): void {
+export function addWorkerRoutes({ server, worker }: RouteDeps): void {
   server.get('/', async () => {
     const { clusterId } = await worker.client.admin.describeCluster()
     return { version: API_VERSION, commit: 'millrace-0.1.0', kafka_cluster_id: clusterId }

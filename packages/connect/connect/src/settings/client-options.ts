@@ -31,23 +31,29 @@ const CONSUMER: Readonly<Record<string, readonly [keyof GroupConsumerOptions, Re
 
 /** The options that `producer.…` of the worker and `producer.override.…` of the connector ask for. */
 export function producerOptions(worker: Properties, connector: Properties): ProducerOptions {
-  return { ...optionsOf(PRODUCER, worker, 'producer.'), ...optionsOf(PRODUCER, connector, 'producer.override.') }
+  return {
+    ...toClientOptions(PRODUCER, worker, 'producer.'),
+    ...toClientOptions(PRODUCER, connector, 'producer.override.'),
+  }
 }
 
 export function consumerOptions(worker: Properties, connector: Properties): Partial<GroupConsumerOptions> {
-  return { ...optionsOf(CONSUMER, worker, 'consumer.'), ...optionsOf(CONSUMER, connector, 'consumer.override.') }
+  return {
+    ...toClientOptions(CONSUMER, worker, 'consumer.'),
+    ...toClientOptions(CONSUMER, connector, 'consumer.override.'),
+  }
 }
 
 /** How many records a sink gets at once: all that have arrived, unless `max.poll.records` limits them. */
 export function maxPollRecords(worker: Properties, connector: Properties): number {
   const text = connector['consumer.override.max.poll.records'] ?? worker['consumer.max.poll.records']
-  const most = Number(text ?? Infinity)
-  if (most >= 1) return most
+  const max = Number(text ?? Infinity)
+  if (max >= 1) return max
   throw new Error(`Invalid value ${text} for configuration max.poll.records: Value must be at least 1`)
 }
 
 /** The consumer group of a sink connector. */
-export function groupOf(connector: string, properties: Properties): string {
+export function sinkGroupId(connector: string, properties: Properties): string {
   return properties['consumer.override.group.id'] ?? `connect-${connector}`
 }
 
@@ -66,7 +72,7 @@ export function withoutOption(connector: Properties): readonly string[] {
   })
 }
 
-function optionsOf(
+function toClientOptions(
   known: Readonly<Record<string, readonly [string, Read]>>,
   properties: Properties,
   prefix: string,

@@ -40,7 +40,7 @@ export const COMMON_KEYS = {
   'tasks.max': {
     type: 'INT',
     default: 1,
-    least: 1,
+    min: 1,
     importance: 'HIGH',
     group: 'Common',
     displayName: 'Tasks max',
@@ -156,7 +156,7 @@ export const SOURCE_KEYS = {
   'transaction.boundary.interval.ms': {
     type: 'LONG',
     default: null,
-    least: 0,
+    min: 0,
     importance: 'LOW',
     group: 'Exactly Once Support',
     displayName: 'Transaction boundary interval',

@@ -21,7 +21,7 @@ export class ConfigProviders {
   constructor(settings: Properties, secrets: Secrets = SECRETS) {
     this.secrets = secrets
     const names = (settings['config.providers'] ?? '').split(',').map((name) => name.trim())
-    this.providers = new Map(names.filter((name) => name !== '').map((name) => [name, providerOf(name, settings)]))
+    this.providers = new Map(names.filter((name) => name !== '').map((name) => [name, createProvider(name, settings)]))
   }
 
   async resolve(properties: Properties): Promise<Properties> {
@@ -36,13 +36,13 @@ export class ConfigProviders {
     for (let start = text.indexOf('${'); start >= 0; start = text.indexOf('${', end)) {
       const close = text.indexOf('}', start)
       if (close < 0) break
-      parts.push(Promise.resolve(text.slice(end, start)), this.valueOf(text.slice(start, close + 1)))
+      parts.push(Promise.resolve(text.slice(end, start)), this.resolveReference(text.slice(start, close + 1)))
       end = close + 1
     }
     return [...(await Promise.all(parts)), text.slice(end)].join('')
   }
 
-  private async valueOf(reference: string): Promise<string> {
+  private async resolveReference(reference: string): Promise<string> {
     const [name = '', ...parts] = reference.slice('${'.length, -1).split(':')
     const provider = parts.length === 0 ? undefined : this.providers.get(name)
     // Text that only looks like a reference stays, as in Kafka.
@@ -66,7 +66,7 @@ export function resolveReferences(settings: Properties): Promise<Properties> {
   return new ConfigProviders(settings).resolve(settings)
 }
 
-function providerOf(name: string, settings: Properties): Provider {
+function createProvider(name: string, settings: Properties): Provider {
   const className = settings[`config.providers.${name}.class`] ?? ''
   const parameter = (key: string): string | undefined => settings[`config.providers.${name}.param.${key}`]
   const paths = (parameter('allowed.paths') ?? '').split(',').map((path) => path.trim())
@@ -75,9 +75,9 @@ function providerOf(name: string, settings: Properties): Provider {
   switch (className.replace(PREFIX, '')) {
     case 'FileConfigProvider':
       return async (path, key) =>
-        parseProperties(await contentOf(checked(path, allowed))).findLast((one) => one.key === key)?.value
+        parseProperties(await readContent(requireAllowedPath(path, allowed))).findLast((one) => one.key === key)?.value
     case 'DirectoryConfigProvider':
-      return (path, key) => readFile(checked(join(path, key), allowed)).then(decodeText, () => undefined)
+      return (path, key) => readFile(requireAllowedPath(join(path, key), allowed)).then(decodeText, () => undefined)
     case 'EnvVarConfigProvider': {
       const pattern = new RegExp(`^(?:${parameter('allowlist.pattern') ?? '.*'})$`)
       return async (_path, key) => (pattern.test(key) ? process.env[key] : undefined)
@@ -104,7 +104,7 @@ function checkParameters(name: string, settings: Properties, own: string): void 
   }
 }
 
-async function contentOf(path: string): Promise<Uint8Array> {
+async function readContent(path: string): Promise<Uint8Array> {
   try {
     return await readFile(path)
   } catch (error) {
@@ -115,7 +115,7 @@ async function contentOf(path: string): Promise<Uint8Array> {
   }
 }
 
-function checked(path: string, allowed: readonly string[]): string {
+function requireAllowedPath(path: string, allowed: readonly string[]): string {
   const file = normalize(resolve(path))
   if (allowed.length === 0 || allowed.some((one) => file === resolve(one) || file.startsWith(resolve(one) + sep)))
     return file

@@ -14,7 +14,7 @@ export function parseConfig<Keys extends ConfigKeys>(keys: Keys, properties: Pro
   for (const [name, key] of Object.entries(keys)) {
     const text = properties[name]
     try {
-      values[name] = text === undefined ? defaultOf(name, key) : parseValue(name, key, text)
+      values[name] = text === undefined ? defaultValue(name, key) : parseValue(name, key, text)
     } catch (error) {
       problems.push({ key: name, message: (error as Error).message })
     }
@@ -29,14 +29,14 @@ export function validConfig<Keys extends ConfigKeys>(keys: Keys, properties: Pro
   return values
 }
 
-function defaultOf(name: string, key: ConfigKey): unknown {
+function defaultValue(name: string, key: ConfigKey): unknown {
   if (key.default !== undefined) return key.default
   throw new Error(`Missing required configuration "${name}" which has no default value.`)
 }
 
 function parseValue(name: string, key: ConfigKey, text: string): unknown {
-  const value = typed(name, key, text.trim())
-  const problem = problemOf(key, value)
+  const value = parseTyped(name, key, text.trim())
+  const problem = validateValue(key, value)
   if (problem !== null) throw new Error(`Invalid value ${text.trim()} for configuration ${name}: ${problem}`)
   if (key.oneOf === undefined) return value
   return Array.isArray(value) ? value.map((one: string) => listed(key, one)) : listed(key, value as string)
@@ -44,7 +44,7 @@ function parseValue(name: string, key: ConfigKey, text: string): unknown {
 
 const RANGES: Readonly<Record<string, bigint>> = { SHORT: 2n ** 15n, INT: 2n ** 31n, LONG: 2n ** 63n }
 
-function typed(name: string, { type }: ConfigKey, text: string): unknown {
+function parseTyped(name: string, { type }: ConfigKey, text: string): unknown {
   const invalid = (why: string): Error => new Error(`Invalid value ${text} for configuration ${name}: ${why}`)
   switch (type) {
     case 'BOOLEAN':
@@ -69,9 +69,10 @@ function typed(name: string, { type }: ConfigKey, text: string): unknown {
   }
 }
 
-function problemOf({ oneOf, least, most }: ConfigKey, value: unknown): string | null {
-  if (typeof value === 'number' && least !== undefined && value < least) return `Value must be at least ${least}`
-  if (typeof value === 'number' && most !== undefined && value > most) return `Value must be no more than ${most}`
+function validateValue(key: ConfigKey, value: unknown): string | null {
+  const { oneOf, min = key.least, max = key.most } = key
+  if (typeof value === 'number' && min !== undefined && value < min) return `Value must be at least ${min}`
+  if (typeof value === 'number' && max !== undefined && value > max) return `Value must be no more than ${max}`
   if (oneOf === undefined) return null
   const isKnown = [value].flat().every((one) => oneOf.some((allowed) => isSame(allowed, String(one))))
   return isKnown ? null : `String must be one of: ${oneOf.join(', ')}`

@@ -7,6 +7,6 @@ export function mapKey(map: SourceMap): string {
 }
 
 /** For maps by partition. */
-export function placeKey({ topic, partition }: TopicPartition): string {
+export function partitionKey({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
 }

@@ -1,4 +1,4 @@
-import { byLikeness } from '@millrace/base'
+import { bySimilarity } from '@millrace/base'
 
 /** A status names at most this many entries, so that it remains readable. */
 const MAX_NAMED = 3
@@ -12,14 +12,14 @@ const MAX_NAMES = 10_000
 export function missingNames(key: string, missing: readonly string[], names: readonly string[]): string {
   if (missing.length === 0) return ''
   const each = missing.slice(0, MAX_NAMED).map((entry) => {
-    const nearest = nearestOf(entry.replaceAll(/\\(.)/g, '$1').toLowerCase(), names)
+    const nearest = findNearest(entry.replaceAll(/\\(.)/g, '$1').toLowerCase(), names)
     return nearest === null ? entry : `${entry} (the nearest name is ${nearest})`
   })
   const more = missing.length > MAX_NAMED ? ` and ${missing.length - MAX_NAMED} more` : ''
   return `; ${key} has entries that match nothing: ${each.join(', ')}${more}`
 }
 
-function nearestOf(entry: string, names: readonly string[]): string | null {
+function findNearest(entry: string, names: readonly string[]): string | null {
   const isPart = (name: string): boolean => name.endsWith(`.${entry}`) || entry.endsWith(`.${name}`)
-  return names.find((name) => isPart(name.toLowerCase())) ?? byLikeness(entry, names.slice(0, MAX_NAMES))[0] ?? null
+  return names.find((name) => isPart(name.toLowerCase())) ?? bySimilarity(entry, names.slice(0, MAX_NAMES))[0] ?? null
 }

@@ -1,6 +1,6 @@
 import type { LogFields, Logger } from '@millrace/base'
 import type { Status } from '../state/status-store.ts'
-import { HIDDEN } from './hidden-values.ts'
+import { HIDDEN } from './redaction.ts'
 
 /** A shorter value is hidden only where it stands alone, because it can be a part of any word. */
 const SURELY_SECRET = 4
@@ -14,69 +14,71 @@ export class Secrets {
   private readonly known = new Map<string, RegExp>()
 
   add(value: string): void {
-    for (const one of partsOf(value))
+    for (const one of secretFragments(value))
       if (!PLAIN.test(one))
         for (const form of [one, encodeURIComponent(one), JSON.stringify(one).slice(1, -1)])
-          this.known.set(form, patternOf(form))
+          this.known.set(form, toPattern(form))
   }
 
-  hideIn(text: string): string {
-    let shown = text
-    for (const pattern of this.known.values()) shown = shown.replaceAll(pattern, HIDDEN)
-    return shown
+  redact(text: string): string {
+    let redacted = text
+    for (const pattern of this.known.values()) redacted = redacted.replaceAll(pattern, HIDDEN)
+    return redacted
   }
 
   /** Redacts the error, and what it refers to, in place. A frozen error is replaced by a copy. */
-  hideInError(error: unknown): unknown {
-    return this.shown(error, new Map())
+  redactError(error: unknown): unknown {
+    return this.redactValue(error, new Map())
   }
 
-  hideInStatus<Told extends Partial<Status>>(status: Told): Told {
+  redactStatus<T extends Partial<Status>>(status: T): T {
     const { trace, detail } = status
     return {
       ...status,
-      ...(typeof trace === 'string' && { trace: this.hideIn(trace) }),
-      ...(typeof detail === 'string' && { detail: this.hideIn(detail) }),
+      ...(typeof trace === 'string' && { trace: this.redact(trace) }),
+      ...(typeof detail === 'string' && { detail: this.redact(detail) }),
     }
   }
 
   /** A logger that writes no secrets. */
   logger(to: Logger): Logger {
-    const shown = (fields: LogFields): LogFields => this.shown(fields, new Map()) as LogFields
+    const redactValue = (fields: LogFields): LogFields => this.redactValue(fields, new Map()) as LogFields
     return {
-      debug: (fields, event) => to.debug(shown(fields), this.hideIn(event)),
-      info: (fields, event) => to.info(shown(fields), this.hideIn(event)),
-      warn: (fields, event) => to.warn(shown(fields), this.hideIn(event)),
-      error: (fields, event) => to.error(shown(fields), this.hideIn(event)),
-      child: (fields) => this.logger(to.child(shown(fields))),
+      debug: (fields, event) => to.debug(redactValue(fields), this.redact(event)),
+      info: (fields, event) => to.info(redactValue(fields), this.redact(event)),
+      warn: (fields, event) => to.warn(redactValue(fields), this.redact(event)),
+      error: (fields, event) => to.error(redactValue(fields), this.redact(event)),
+      child: (fields) => this.logger(to.child(redactValue(fields))),
     }
   }
 
   /** `seen` maps each visited object to its replacement, because references can be cyclic. */
-  private shown(value: unknown, seen: Map<unknown, unknown>): unknown {
-    if (typeof value === 'string') return this.hideIn(value)
+  private redactValue(value: unknown, seen: Map<unknown, unknown>): unknown {
+    if (typeof value === 'string') return this.redact(value)
     if (typeof value !== 'object' || value === null) return value
     if (seen.has(value)) return seen.get(value)
-    if (value instanceof Error) return this.shownError(value, seen)
+    if (value instanceof Error) return this.redactErrorFields(value, seen)
     const copy = emptyLike(value)
     seen.set(value, copy ?? value)
-    if (copy instanceof Map) for (const [key, own] of value as typeof copy) copy.set(key, this.shown(own, seen))
-    else if (copy instanceof Set) for (const own of value as typeof copy) copy.add(this.shown(own, seen))
-    else if (copy !== null) for (const [key, own] of Object.entries(value)) copy[key] = this.shown(own, seen)
+    if (copy instanceof Map) for (const [key, own] of value as typeof copy) copy.set(key, this.redactValue(own, seen))
+    else if (copy instanceof Set) for (const own of value as typeof copy) copy.add(this.redactValue(own, seen))
+    else if (copy !== null) for (const [key, own] of Object.entries(value)) copy[key] = this.redactValue(own, seen)
     return copy ?? value
   }
 
-  private shownError(error: Error, seen: Map<unknown, unknown>): Error {
-    const shown = canChange(error) ? error : Object.setPrototypeOf(new Error(), Object.getPrototypeOf(error) as object)
-    seen.set(error, shown)
+  private redactErrorFields(error: Error, seen: Map<unknown, unknown>): Error {
+    const redacted = canChange(error)
+      ? error
+      : Object.setPrototypeOf(new Error(), Object.getPrototypeOf(error) as object)
+    seen.set(error, redacted)
     for (const key of new Set(['stack', 'message', ...Object.getOwnPropertyNames(error)])) {
       const own = (error as unknown as Record<string, unknown>)[key]
-      const value = this.shown(own, seen)
+      const value = this.redactValue(own, seen)
       const enumerable = Object.prototype.propertyIsEnumerable.call(error, key)
-      if (value !== own || shown !== error)
-        Object.defineProperty(shown, key, { value, enumerable, configurable: true, writable: true })
+      if (value !== own || redacted !== error)
+        Object.defineProperty(redacted, key, { value, enumerable, configurable: true, writable: true })
     }
-    return shown as Error
+    return redacted as Error
   }
 }
 
@@ -98,13 +100,13 @@ function emptyLike(value: object): Container | null {
 }
 
 /** Some messages contain a value in lowercase. */
-function patternOf(secret: string): RegExp {
+function toPattern(secret: string): RegExp {
   const text = secret.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
   return new RegExp(secret.length >= SURELY_SECRET ? text : `(?<![\\p{L}\\p{N}])${text}(?![\\p{L}\\p{N}])`, 'giu')
 }
 
 /** The value, and the parts of it that errors can contain: lines, and the passwords in `user:password` and in authentication settings. */
-function partsOf(value: string): readonly string[] {
+function secretFragments(value: string): readonly string[] {
   const whole = value.trim()
   const lines = whole.split('\n').map((line) => line.trim())
   const passwords = Array.from(whole.matchAll(/password="([^"]*)"/g), ([, password = '']) => password)

@@ -10,7 +10,7 @@ const text = (doc: string) => ({ type: 'STRING', doc }) as const
 const replication = {
   type: 'SHORT',
   default: 3,
-  least: -1,
+  min: -1,
   doc: 'The replication factor used when the worker creates the topic; -1 uses the broker default.',
 } as const
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, doc }) as const
@@ -56,7 +56,7 @@ export const WORKER_CONFIG = {
   'offset.storage.partitions': {
     type: 'INT',
     default: 25,
-    least: -1,
+    min: -1,
     doc: 'The number of partitions used when the worker creates the offsets topic.',
   },
   'status.storage.topic': text('The topic that stores connector and task statuses.'),
@@ -64,7 +64,7 @@ export const WORKER_CONFIG = {
   'status.storage.partitions': {
     type: 'INT',
     default: 5,
-    least: -1,
+    min: -1,
     doc: 'The number of partitions used when the worker creates the status topic.',
   },
   'key.converter': {
@@ -95,8 +95,8 @@ export const WORKER_CONFIG = {
   'rest.advertised.port': {
     type: 'INT',
     default: null,
-    least: 1,
-    most: 65_535,
+    min: 1,
+    max: 65_535,
     doc: 'The port advertised to other workers.',
   },
   'access.control.allow.origin': {
@@ -127,31 +127,31 @@ export const WORKER_CONFIG = {
   'offset.flush.interval.ms': {
     type: 'LONG',
     default: 1_000,
-    least: 1,
+    min: 1,
     doc: 'How often offsets are committed. Kafka Connect waits a minute.',
   },
   'offset.flush.timeout.ms': {
     type: 'LONG',
     default: 5_000,
-    least: 1,
+    min: 1,
     doc: 'How long a stopping task may take to write and commit what it has read.',
   },
   'task.shutdown.graceful.timeout.ms': {
     type: 'LONG',
     default: 5_000,
-    least: 0,
+    min: 0,
     doc: 'How long a task may take to shut down gracefully.',
   },
   'session.timeout.ms': {
     type: 'INT',
     default: 10_000,
-    least: 1_000,
+    min: 1_000,
     doc: 'The time without heartbeats after which the tasks of a worker are reassigned.',
   },
   'rebalance.timeout.ms': {
     type: 'INT',
     default: 60_000,
-    least: 1_000,
+    min: 1_000,
     doc: 'How long the group waits for a worker to stop its revoked tasks in a rebalance.',
   },
   'exactly.once.source.support': {
@@ -191,7 +191,7 @@ export const WORKER_CONFIG = {
   'memory.bytes': {
     type: 'LONG',
     default: 256 << 20,
-    least: 1 << 20,
+    min: 1 << 20,
     doc: 'The maximum total bytes of records that the tasks of this worker may buffer. Specific to Millrace.',
   },
   'config.providers': {
@@ -202,7 +202,7 @@ export const WORKER_CONFIG = {
   'metadata.max.age.ms': {
     type: 'LONG',
     default: 10_000,
-    least: 100,
+    min: 100,
     doc: 'How often sinks check for new topics and partitions. Kafka Connect waits 5 minutes.',
   },
   'client.id': { type: 'STRING', default: null, doc: 'The name of this worker in logs and metrics of brokers.' },
@@ -287,7 +287,7 @@ export function readWorkerConfig(
   try {
     values = validConfig(WORKER_CONFIG, properties)
   } catch (error) {
-    const problem = SECRETS.hideIn((error as Error).message)
+    const problem = SECRETS.redact((error as Error).message)
     throw new MillraceError('CONFIG_INVALID', problem, { fix: 'Correct the settings of the worker.' })
   }
   checkConnection(properties, connection, values['rest.users'])

@@ -1,6 +1,6 @@
 import type { Logger } from '@millrace/base'
 import type { Properties } from '../connector.ts'
-import { type NewRecord, type StoredRecord, TopicLog, type TopicLogParts, type TopicLogSettings } from './topic-log.ts'
+import { type NewRecord, type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'
 
 /** The target state of a connector. */
 export type TargetState = 'STARTED' | 'PAUSED' | 'STOPPED'
@@ -59,9 +59,9 @@ export class ConfigStore {
   private listener: ConfigListener | null = null
   readonly topic: TopicLog
 
-  constructor(settings: TopicLogSettings, parts: Omit<TopicLogParts, 'apply'>) {
-    this.log = parts.log
-    this.topic = new TopicLog(settings, { ...parts, apply: (record) => this.apply(record) })
+  constructor(settings: TopicLogSettings, deps: Omit<TopicLogDeps, 'apply'>) {
+    this.log = deps.log
+    this.topic = new TopicLog(settings, { ...deps, apply: (record) => this.apply(record) })
   }
 
   listen(listener: ConfigListener): void {

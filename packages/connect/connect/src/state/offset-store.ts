@@ -1,9 +1,10 @@
+import { getOrInsert } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import { parseExactly } from '../converters/json-text.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
-import { type NewRecord, type StoredRecord, TopicLog, type TopicLogParts, type TopicLogSettings } from './topic-log.ts'
+import { type NewRecord, type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'
 
 interface StoredPosition {
   /** The key as it is in the topic. Kafka Connect finds a position by these bytes. */
@@ -18,11 +19,11 @@ export class OffsetStore {
   readonly topic: TopicLog
   /** By connector, then by source partition. */
   private readonly positions = new Map<string, Map<string, StoredPosition>>()
-  private readonly parts: Omit<TopicLogParts, 'apply'>
+  private readonly deps: Omit<TopicLogDeps, 'apply'>
 
-  constructor(settings: TopicLogSettings, parts: Omit<TopicLogParts, 'apply'>) {
-    this.parts = parts
-    this.topic = new TopicLog(settings, { ...parts, apply: (record) => this.apply(record) })
+  constructor(settings: TopicLogSettings, deps: Omit<TopicLogDeps, 'apply'>) {
+    this.deps = deps
+    this.topic = new TopicLog(settings, { ...deps, apply: (record) => this.apply(record) })
   }
 
   /**
@@ -31,13 +32,13 @@ export class OffsetStore {
    */
   async readToEnd(): Promise<void> {
     let before: ReadonlySet<string> = new Set()
-    const look = async (): Promise<void> => {
-      before = await this.endAbandoned(before)
+    const check = async (): Promise<void> => {
+      before = await this.abortAbandoned(before)
     }
     const timer = setInterval(() => {
-      look().catch((error: unknown) => {
-        if (isAccessError(error)) this.parts.denials.report(error as Error)
-        else this.parts.log.info({ error }, 'cannot abort open offset transactions')
+      check().catch((error: unknown) => {
+        if (isAccessError(error)) this.deps.denials.report(error as Error)
+        else this.deps.log.info({ error }, 'cannot abort open offset transactions')
       })
     }, ABANDONED_MS)
     try {
@@ -48,8 +49,8 @@ export class OffsetStore {
   }
 
   /** Aborts the transactions that were also open at the previous check. Returns those that are open now. */
-  private async endAbandoned(before: ReadonlySet<string>): Promise<ReadonlySet<string>> {
-    const { admin } = this.parts.client
+  private async abortAbandoned(before: ReadonlySet<string>): Promise<ReadonlySet<string>> {
+    const { admin } = this.deps.client
     const { topic } = this.topic
     const { partitions } = await admin.describeTopic(topic)
     const open = await admin.transactions.openIn(partitions.map((_, partition) => ({ topic, partition })))
@@ -58,12 +59,12 @@ export class OffsetStore {
     )
     const ids = new Set([...named].flatMap(([name, id]) => (id !== null && before.has(name) ? [id] : [])))
     if ([...named].some(([name, id]) => id === null && before.has(name)))
-      this.parts.log.warn(
+      this.deps.log.warn(
         { topic, fix: "millrace acl add --for connector --user WORKER --group GROUP --transactional-id 'GROUP-*'" },
         "waiting for the timeout of an open transaction, because the worker's user may not see its transactional ID",
       )
     if (ids.size > 0) {
-      this.parts.log.warn({ transactionalIds: [...ids] }, 'aborting transactions that a lost worker has left open')
+      this.deps.log.warn({ transactionalIds: [...ids] }, 'aborting transactions that a lost worker has left open')
       await admin.transactions.fenceProducers([...ids])
     }
     return new Set(named.keys())
@@ -78,7 +79,7 @@ export class OffsetStore {
   }
 
   /** The records that store positions; null deletes one. A transaction writes them with the records of the source. */
-  recordsOf(
+  toRecords(
     connector: string,
     positions: readonly { readonly sourcePartition: SourceMap; readonly sourceOffset: SourceMap | null }[],
   ): readonly NewRecord[] {
@@ -100,8 +101,7 @@ export class OffsetStore {
     }
     if (!Array.isArray(found) || typeof found[1] !== 'object' || found[1] === null) return
     const [connector, sourcePartition] = found
-    const ofConnector = this.positions.get(connector) ?? new Map<string, StoredPosition>()
-    this.positions.set(connector, ofConnector)
+    const ofConnector = getOrInsert(this.positions, connector, () => new Map<string, StoredPosition>())
     if (sourceOffset === null) ofConnector.delete(mapKey(sourcePartition))
     else ofConnector.set(mapKey(sourcePartition), { key, position: { sourcePartition, sourceOffset } })
   }

@@ -1,5 +1,5 @@
-import type { Logger } from '@millrace/base'
-import { type StoredRecord, TopicLog, type TopicLogParts, type TopicLogSettings } from './topic-log.ts'
+import { getOrInsert, type Logger } from '@millrace/base'
+import { type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'
 
 export type RunState = 'UNASSIGNED' | 'RUNNING' | 'PAUSED' | 'FAILED' | 'RESTARTING' | 'STOPPED'
 
@@ -39,9 +39,9 @@ export class StatusStore {
   /** The topics of each connector, in the order in which they were found. */
   private readonly topics = new Map<string, Set<string>>()
 
-  constructor(settings: TopicLogSettings, parts: Omit<TopicLogParts, 'apply'>) {
-    this.log = parts.log
-    this.topic = new TopicLog(settings, { ...parts, apply: (record) => this.apply(record) })
+  constructor(settings: TopicLogSettings, deps: Omit<TopicLogDeps, 'apply'>) {
+    this.log = deps.log
+    this.topic = new TopicLog(settings, { ...deps, apply: (record) => this.apply(record) })
   }
 
   /** Resolves when the current statuses are known. */
@@ -51,7 +51,7 @@ export class StatusStore {
   }
 
   /** The group has a new generation. A group that was unreachable for a long time expires, and restarts at generation 1. */
-  follow(generation: number): void {
+  setGeneration(generation: number): void {
     if (generation < 0) return
     if (generation < this.generation) this.earlier = new Set(this.statuses.values())
     this.generation = generation
@@ -137,8 +137,7 @@ export class StatusStore {
 
   private applyTopic(key: string, isDeleted: boolean): void {
     const [topic = '', connector = ''] = key.split(`:${CONNECTOR_PART}`)
-    const topics = this.topics.get(connector) ?? new Set()
-    this.topics.set(connector, topics)
+    const topics = getOrInsert(this.topics, connector, () => new Set())
     if (isDeleted) topics.delete(topic)
     else topics.add(topic)
   }

@@ -15,7 +15,7 @@ export interface TopicLogSettings {
   readonly configs: Readonly<Record<string, string>>
 }
 
-export interface TopicLogParts {
+export interface TopicLogDeps {
   readonly client: Client
   readonly producer: Producer
   readonly log: Logger
@@ -37,14 +37,14 @@ export interface StoredRecord {
 export type NewRecord = Pick<StoredRecord, 'key' | 'value'>
 
 const RETRY_MS = 500
-const LOOK_MS = 50
+const POLL_INTERVAL_MS = 50
 
 /** A compacted topic whose records every worker reads from the beginning, as the state that the workers share. */
 export class TopicLog {
   readonly topic: string
   private readonly settings: TopicLogSettings
-  private readonly parts: TopicLogParts
-  private readonly closing = new AbortController()
+  private readonly deps: TopicLogDeps
+  private readonly closeController = new AbortController()
   /** The next offset of each partition. */
   private readonly positions = new Map<number, number>()
   /** The records that were applied before they were read, by key. */
@@ -58,10 +58,10 @@ export class TopicLog {
   private search: Promise<void> = Promise.resolve()
   private nextSearch: Promise<void> | null = null
 
-  constructor(settings: TopicLogSettings, parts: TopicLogParts) {
+  constructor(settings: TopicLogSettings, deps: TopicLogDeps) {
     this.settings = settings
     this.topic = settings.topic
-    this.parts = parts
+    this.deps = deps
   }
 
   /** Creates the topic if it is missing, and begins to read it. */
@@ -72,12 +72,12 @@ export class TopicLog {
   }
 
   /** Resolves when the records are written to all in-sync replicas, and applied here. */
-  async write(records: readonly NewRecord[], producer = this.parts.producer): Promise<void> {
+  async write(records: readonly NewRecord[], producer = this.deps.producer): Promise<void> {
     const { topic } = this
     // The producer of a task writes positions, which would skip what a restore has lost.
-    if (producer !== this.parts.producer) await this.checkHistory()
+    if (producer !== this.deps.producer) await this.checkHistory()
     const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
-    await Promise.all(sent.map(({ partition, offset }) => this.reached(partition, offset + 1)))
+    await Promise.all(sent.map(({ partition, offset }) => this.waitForOffset(partition, offset + 1)))
   }
 
   /** Applies the records of a committed transaction at once. They can be read only later, and not before all earlier transactions in their partitions have ended. */
@@ -85,7 +85,7 @@ export class TopicLog {
     for (const record of records) {
       if ((this.positions.get(record.partition) ?? 0) > record.offset) continue
       this.ahead.set(record.key, record)
-      this.parts.apply(record)
+      this.deps.apply(record)
     }
   }
 
@@ -101,17 +101,17 @@ export class TopicLog {
 
   /** Rejects if the cluster was restored since the topic was first read. */
   async checkHistory(): Promise<TopicMetadata> {
-    const topic = await this.parts.client.admin.describeTopic(this.topic)
+    const topic = await this.deps.client.admin.describeTopic(this.topic)
     this.restores ??= restoreCount(topic)
     if (restoreCount(topic) <= this.restores) return topic
-    this.parts.restored?.()
+    this.deps.restored?.()
     throw new MillraceError('UNREACHABLE', 'The cluster was restored, and the worker is reloading its state.', {
       retriable: true,
     })
   }
 
   async close(): Promise<void> {
-    this.closing.abort()
+    this.closeController.abort()
     this.consumer?.close()
     this.wake()
     await this.reading
@@ -119,8 +119,8 @@ export class TopicLog {
 
   private async searchEnd(): Promise<void> {
     const { partitions } = await this.checkHistory()
-    const ends = await Promise.all(partitions.map((_, at) => this.parts.client.admin.offsets(this.topic, at)))
-    await Promise.all(ends.map(({ latest }, at) => this.reached(at, latest)))
+    const ends = await Promise.all(partitions.map((_, at) => this.deps.client.admin.offsets(this.topic, at)))
+    await Promise.all(ends.map(({ latest }, at) => this.waitForOffset(at, latest)))
   }
 
   private async create(): Promise<void> {
@@ -131,7 +131,7 @@ export class TopicLog {
       ...(partitions > 0 && { partitions }),
       ...(replicationFactor > 0 && { replicationFactor }),
     }
-    const existing = await ensureTopic(this.parts.client.admin, topic)
+    const existing = await ensureTopic(this.deps.client.admin, topic)
     if (existing !== null) this.checkPartitions(existing)
   }
 
@@ -147,7 +147,7 @@ export class TopicLog {
 
   /** A topic with time-based retention would lose connectors. */
   private async checkCompaction(): Promise<void> {
-    const configs = await this.parts.client.admin.topicConfigs(this.topic)
+    const configs = await this.deps.client.admin.topicConfigs(this.topic)
     const policy = configs.find(({ name }) => name === 'cleanup.policy')?.value
     if (policy === 'compact' || policy === undefined) return
     throw new MillraceError(
@@ -160,10 +160,10 @@ export class TopicLog {
   }
 
   private async read(): Promise<void> {
-    const { signal } = this.closing
+    const { signal } = this.closeController
     while (!signal.aborted) {
       try {
-        await this.readOn()
+        await this.continueReading()
       } catch (error) {
         if (signal.aborted) return
         await pause(this.readFailed(error), { signal })
@@ -174,29 +174,29 @@ export class TopicLog {
   /** Returns the backoff. Callers that wait for records get a denial, because it may last forever. */
   private readFailed(error: unknown): number {
     if (!isAccessError(error)) {
-      this.parts.log.warn({ topic: this.topic, error }, 'cannot read state topic, retrying')
+      this.deps.log.warn({ topic: this.topic, error }, 'cannot read state topic, retrying')
       return RETRY_MS
     }
-    this.parts.denials.report(error as Error)
+    this.deps.denials.report(error as Error)
     for (const { reject } of this.waiting.splice(0)) reject(error)
     return DENIED_RETRY_MS
   }
 
-  private async readOn(): Promise<void> {
+  private async continueReading(): Promise<void> {
     const { topic, positions } = this
     const { partitions } = await this.checkHistory()
-    if (this.closing.signal.aborted) return
+    if (this.closeController.signal.aborted) return
     const assign = partitions.map((_, partition) => ({
       topic,
       partition,
       from: { offset: positions.get(partition) ?? 0 },
     }))
-    this.consumer = this.parts.client.consumer({ assign, onOutOfRange: 'earliest' })
+    this.consumer = this.deps.client.consumer({ assign, onOutOfRange: 'earliest' })
     for await (const records of this.consumer.batches()) {
       for (const { key, value, partition, offset } of records) {
         positions.set(partition, offset + 1)
         if (key === null) continue
-        this.applyRead({ key: textOf(key), value: value === null ? null : textOf(value), partition, offset })
+        this.applyRead({ key: decodeText(key), value: value === null ? null : decodeText(value), partition, offset })
       }
       this.wake()
     }
@@ -207,23 +207,23 @@ export class TopicLog {
     const newer = this.ahead.get(record.key)
     if (newer !== undefined && (record.partition !== newer.partition || record.offset < newer.offset)) return
     this.ahead.delete(record.key)
-    this.parts.apply(record)
+    this.deps.apply(record)
   }
 
-  private async reached(partition: number, offset: number): Promise<void> {
+  private async waitForOffset(partition: number, offset: number): Promise<void> {
     while ((this.positions.get(partition) ?? 0) < offset) {
-      if (this.closing.signal.aborted) throw new MillraceError('REQUEST_REFUSED', 'The worker was stopped.')
+      if (this.closeController.signal.aborted) throw new MillraceError('REQUEST_REFUSED', 'The worker was stopped.')
       const waiter = Promise.withResolvers<void>()
       this.waiting.push(waiter)
       // Partitions may have been added to the topic: then reading restarts, with all of them.
       if (this.consumer?.position.some((one) => one.partition === partition) === false) this.consumer.close()
       // The consumer passes a transaction marker without returning a record.
-      const timer = setTimeout(() => this.look(), LOOK_MS)
+      const timer = setTimeout(() => this.updatePositions(), POLL_INTERVAL_MS)
       await waiter.promise.finally(() => clearTimeout(timer))
     }
   }
 
-  private look(): void {
+  private updatePositions(): void {
     for (const { partition, offset } of this.consumer?.position ?? [])
       this.positions.set(partition, Math.max(offset, this.positions.get(partition) ?? 0))
     this.wake()
@@ -234,6 +234,6 @@ export class TopicLog {
   }
 }
 
-function textOf(bytes: Uint8Array): string {
+function decodeText(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
 }

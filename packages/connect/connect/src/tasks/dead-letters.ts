@@ -12,7 +12,7 @@ import type { Secrets } from '../settings/secrets.ts'
 import { ensureTopic } from '../topics.ts'
 import { StageError } from './error-handling.ts'
 
-export interface DeadLetterParts {
+export interface DeadLetterDeps {
   readonly connector: string
   readonly task: number
   readonly client: Client
@@ -25,24 +25,24 @@ const PREFIX = '__connect.errors.'
 
 /** Writes records that a sink cannot handle into the topic `errors.deadletterqueue.topic.name`, as they were read. */
 export class DeadLetters {
-  private readonly parts: DeadLetterParts
+  private readonly deps: DeadLetterDeps
   private readonly topic: string
   private creating: Promise<void> | null = null
   private readonly open = new Set<Promise<unknown>>()
   private denial: Error | null = null
 
-  constructor(parts: DeadLetterParts) {
-    this.parts = parts
-    this.topic = parts.settings['errors.deadletterqueue.topic.name']
+  constructor(deps: DeadLetterDeps) {
+    this.deps = deps
+    this.topic = deps.settings['errors.deadletterqueue.topic.name']
   }
 
-  get isOn(): boolean {
+  get isEnabled(): boolean {
     return this.topic !== ''
   }
 
   /** Resolves when the record is in the queue. */
   async write(record: ConsumedRecord, error: unknown): Promise<void> {
-    if (!this.isOn) return
+    if (!this.isEnabled) return
     const writing = this.writeOne(record, error)
     this.open.add(writing)
     try {
@@ -52,7 +52,7 @@ export class DeadLetters {
     }
   }
 
-  /** `write` for a record that the connector has taken. It may catch the error and go on, so after a denial every `flush` rejects. */
+  /** `write` for a record that the connector has taken. It may catch the error and continue, so after a denial every `flush` rejects. */
   async writeTaken(record: ConsumedRecord, error: unknown): Promise<void> {
     await this.write(record, error).catch((problem: unknown) => {
       if (isAccessError(problem)) this.denial ??= problem as Error
@@ -72,10 +72,10 @@ export class DeadLetters {
       this.creating = null
       throw problem
     })
-    const context = this.parts.settings['errors.deadletterqueue.context.headers.enable']
-      ? this.contextOf(record, error)
+    const context = this.deps.settings['errors.deadletterqueue.context.headers.enable']
+      ? this.contextHeaders(record, error)
       : []
-    const { producer } = this.parts
+    const { producer } = this.deps
     const letter = { topic: this.topic, key, value, headers: [...headers, ...context] }
     // Records of old producers have no timestamp, which is -1.
     await producer.send(timestamp < 0 ? letter : { ...letter, timestamp }).catch((problem: unknown) => {
@@ -85,11 +85,11 @@ export class DeadLetters {
     })
   }
 
-  private contextOf(
+  private contextHeaders(
     { topic, partition, offset }: Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>,
     error: unknown,
   ): readonly RecordHeader[] {
-    const { connector, task, secrets } = this.parts
+    const { connector, task, secrets } = this.deps
     const cause = error instanceof StageError ? error.cause : error
     const problem = cause instanceof Error ? cause : new Error(String(cause))
     const context: Readonly<Record<string, string>> = {
@@ -101,15 +101,15 @@ export class DeadLetters {
       stage: error instanceof StageError ? error.stage : 'TASK_PUT',
       'class.name': error instanceof StageError ? error.of : connector,
       'exception.class.name': problem.name,
-      'exception.message': secrets.hideIn(problem.message),
-      'exception.stacktrace': secrets.hideIn(problem.stack ?? ''),
+      'exception.message': secrets.redact(problem.message),
+      'exception.stacktrace': secrets.redact(problem.stack ?? ''),
     }
     return Object.entries(context).map(([name, text]) => ({ key: PREFIX + name, value: Buffer.from(text) }))
   }
 
   private async create(): Promise<void> {
-    const { admin } = this.parts.client
-    const replicationFactor = this.parts.settings['errors.deadletterqueue.topic.replication.factor']
+    const { admin } = this.deps.client
+    const replicationFactor = this.deps.settings['errors.deadletterqueue.topic.replication.factor']
     await ensureTopic(admin, { name: this.topic, partitions: 1, replicationFactor })
   }
 }

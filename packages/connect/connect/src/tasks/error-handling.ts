@@ -1,4 +1,4 @@
-import { isRetriable, type Logger } from '@millrace/base'
+import { errorMessage, isRetriable, type Logger } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
 import type { ConfigOf } from '../config.ts'
 import type { FailureMode } from '../connector.ts'
@@ -25,7 +25,7 @@ export class StageError extends Error {
   readonly of: string
 
   constructor(stage: Stage, of: string, cause: unknown) {
-    super(`${STAGES[stage]} (${of}): ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+    super(`${STAGES[stage]} (${of}): ${errorMessage(cause)}`, { cause })
     this.stage = stage
     this.of = of
   }
@@ -56,7 +56,7 @@ export interface ErrorCounts {
   skipped: number
 }
 
-export interface ErrorParts {
+export interface ErrorDeps {
   readonly log: Logger
   readonly signal: AbortSignal
   readonly counts: ErrorCounts
@@ -73,11 +73,11 @@ export interface FailedRecord {
 /** Decides what happens to a record that fails at any stage of a source or sink, and counts it. Nothing else may drop a failed record. */
 export class ErrorHandling {
   private readonly settings: ConfigOf<typeof COMMON_KEYS>
-  private readonly parts: ErrorParts
+  private readonly deps: ErrorDeps
 
-  constructor(settings: ConfigOf<typeof COMMON_KEYS>, parts: ErrorParts) {
+  constructor(settings: ConfigOf<typeof COMMON_KEYS>, deps: ErrorDeps) {
     this.settings = settings
-    this.parts = parts
+    this.deps = deps
   }
 
   get toleratesAll(): boolean {
@@ -85,16 +85,16 @@ export class ErrorHandling {
   }
 
   /** Retries a failed step, within `errors.retry.timeout`. Rejects with the last error. */
-  async again<T>(step: () => Promise<T> | T, first: unknown): Promise<T> {
+  async retry<T>(step: () => Promise<T> | T, first: unknown): Promise<T> {
     const { 'errors.retry.timeout': timeoutMs, 'errors.retry.delay.max.ms': delayMaxMs } = this.settings
     const deadline = timeoutMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + timeoutMs
     let error = first
     for (let failures = 0; isTransient(error); failures++) {
-      if (this.parts.signal.aborted)
+      if (this.deps.signal.aborted)
         throw new InterruptedError(`the task stopped after an error: ${(error as Error).message}`, { cause: error })
       const backoffMs = backoffAfter(failures, delayMaxMs)
       if (Date.now() + backoffMs > deadline) break
-      await pause(backoffMs, { signal: this.parts.signal })
+      await pause(backoffMs, { signal: this.deps.signal })
       try {
         return await step()
       } catch (next) {
@@ -105,9 +105,9 @@ export class ErrorHandling {
   }
 
   /** A record cannot be handled. Returns if it is skipped, and otherwise throws the error. A denial is never skipped. */
-  giveUp(error: unknown, { where, record, mode = null }: FailedRecord): void {
+  skipOrThrow(error: unknown, { where, record, mode = null }: FailedRecord): void {
     if (error instanceof InterruptedError || isAccessError(error)) throw error
-    const { counts, log } = this.parts
+    const { counts, log } = this.deps
     const { 'errors.log.enable': isLogged, 'errors.log.include.messages': includesRecord } = this.settings
     counts.failed++
     if (isLogged) log.error({ ...where, ...(includesRecord && { record }), error }, 'record failed')
@@ -120,12 +120,12 @@ export class ErrorHandling {
 
   /** See `SourceContext.reject`. */
   rejectInput({ sourcePartition, sourceOffset }: SourcePosition, error: unknown, mode?: FailureMode | null): void {
-    this.giveUp(error, { where: { sourcePartition, sourceOffset }, mode })
+    this.skipOrThrow(error, { where: { sourcePartition, sourceOffset }, mode })
   }
 }
 
 /** Runs a step whose errors name it. */
-export function staged<T>(stage: Stage, of: string, step: () => T): T {
+export function runStage<T>(stage: Stage, of: string, step: () => T): T {
   try {
     const result = step()
     if (!(result instanceof Promise)) return result

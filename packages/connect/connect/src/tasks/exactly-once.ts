@@ -1,6 +1,6 @@
 import { pause } from '../pause.ts'
 import type { NewRecord } from '../state/topic-log.ts'
-import type { DeliveryParts } from './source-delivery.ts'
+import type { DeliveryDeps } from './source-delivery.ts'
 import type { Delivery, SourceItem } from './source-loop.ts'
 import { SourceTransaction } from './source-transaction.ts'
 
@@ -16,25 +16,25 @@ export interface TransactionOptions {
  * `read_committed` consumers can see.
  */
 export class ExactlyOnceDelivery implements Delivery {
-  private readonly parts: DeliveryParts
-  private readonly rules: TransactionOptions
-  private readonly closing = new AbortController()
-  private readonly regular: Promise<void>
+  private readonly deps: DeliveryDeps
+  private readonly options: TransactionOptions
+  private readonly closeController = new AbortController()
+  private readonly commitLoop: Promise<void>
   private open: SourceTransaction | null = null
   /** A commit has failed. No later transaction may be committed, because records would be missing before it. */
   private hasFailed = false
   /** Steps run one after the other: a transaction can end at its interval while records arrive. */
   private last: Promise<unknown> = Promise.resolve()
 
-  constructor(parts: DeliveryParts, rules: TransactionOptions) {
-    this.parts = parts
-    this.rules = rules
-    this.regular = rules.boundary === 'interval' ? this.commitRegularly() : Promise.resolve()
+  constructor(deps: DeliveryDeps, options: TransactionOptions) {
+    this.deps = deps
+    this.options = options
+    this.commitLoop = options.boundary === 'interval' ? this.commitPeriodically() : Promise.resolve()
   }
 
   deliver(items: readonly SourceItem[]): Promise<void> {
-    return this.next(async () => {
-      for (const part of this.partsOf(items)) {
+    return this.enqueue(async () => {
+      for (const part of this.splitAtBoundaries(items)) {
         await this.send(part)
         if (this.endsAfter(part)) await this.commit()
       }
@@ -43,14 +43,14 @@ export class ExactlyOnceDelivery implements Delivery {
 
   /** A transaction that ends at an interval can be committed here. Any other is incomplete: it is aborted, and the next task reads its records again. */
   async finish(): Promise<void> {
-    this.closing.abort()
-    await this.regular
-    await this.next(() => (this.rules.boundary === 'interval' ? this.commit() : this.abort()))
+    this.closeController.abort()
+    await this.commitLoop
+    await this.enqueue(() => (this.options.boundary === 'interval' ? this.commit() : this.abort()))
   }
 
   /** Splits the records at the transaction boundaries that the connector defines. With other boundaries there is one part. */
-  private partsOf(items: readonly SourceItem[]): readonly (readonly SourceItem[])[] {
-    if (this.rules.boundary !== 'connector') return [items]
+  private splitAtBoundaries(items: readonly SourceItem[]): readonly (readonly SourceItem[])[] {
+    if (this.options.boundary !== 'connector') return [items]
     const parts: SourceItem[][] = [[]]
     for (const item of items) {
       parts.at(-1)?.push(item)
@@ -60,24 +60,24 @@ export class ExactlyOnceDelivery implements Delivery {
   }
 
   private endsAfter(items: readonly SourceItem[]): boolean {
-    if (this.rules.boundary === 'connector') return items.at(-1)?.endsTransaction === true
-    return this.rules.boundary === 'poll' || this.open?.shouldEnd === true
+    if (this.options.boundary === 'connector') return items.at(-1)?.endsTransaction === true
+    return this.options.boundary === 'poll' || this.open?.shouldEnd === true
   }
 
   private async send(items: readonly SourceItem[]): Promise<void> {
     if (this.hasFailed) throw new Error('the previous transaction could not be committed')
-    this.open ??= await SourceTransaction.begin(this.parts)
+    this.open ??= await SourceTransaction.begin(this.deps)
     await this.open.write(items)
   }
 
   private async commit(): Promise<void> {
     const { open } = this
-    const { offsets, connector, committed } = this.parts
+    const { offsets, connector, committed } = this.deps
     if (open === null) return
     this.open = null
     const { all, present } = open.positions
     const topic = offsets.topic.topic
-    const records = offsets.recordsOf(connector, all)
+    const records = offsets.toRecords(connector, all)
     this.hasFailed = true
     const sent = await open.commit(records.map((record) => ({ topic, ...record })))
     this.hasFailed = false
@@ -93,15 +93,15 @@ export class ExactlyOnceDelivery implements Delivery {
     await open?.abort()
   }
 
-  private async commitRegularly(): Promise<void> {
-    const { signal } = this.closing
+  private async commitPeriodically(): Promise<void> {
+    const { signal } = this.closeController
     while (!signal.aborted) {
-      await pause(this.rules.intervalMs, { signal })
-      if (!signal.aborted) await this.next(() => this.commit()).catch((error: unknown) => this.parts.fail(error))
+      await pause(this.options.intervalMs, { signal })
+      if (!signal.aborted) await this.enqueue(() => this.commit()).catch((error: unknown) => this.deps.fail(error))
     }
   }
 
-  private next<T>(step: () => Promise<T>): Promise<T> {
+  private enqueue<T>(step: () => Promise<T>): Promise<T> {
     const result = this.last.then(step)
     this.last = result.catch(() => undefined)
     return result

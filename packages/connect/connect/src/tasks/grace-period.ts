@@ -16,7 +16,7 @@ export interface TimeLimit {
  * The result of a method of a connector. Rejects with {@link LateError} if there is none `graceMs` after the signal was aborted, or after the call if that is
  * later: a call that hangs must not block other tasks.
  */
-export async function withGrace<T>(method: () => Promise<T> | T, { signal, graceMs }: TimeLimit): Promise<T> {
+export async function withGracePeriod<T>(method: () => Promise<T> | T, { signal, graceMs }: TimeLimit): Promise<T> {
   const running = (async () => method())()
   const { promise: late, reject } = Promise.withResolvers<never>()
   const ended = new AbortController()

@@ -14,7 +14,7 @@ export class MemoryBudget {
   }
 
   /** The share of each task, for its own buffers. Half of the memory is for in-flight records. */
-  get bytesOfTask(): number {
+  get bytesPerTask(): number {
     return Math.floor(this.limit / 2 / Math.max(1, this.tasks))
   }
 
@@ -25,15 +25,15 @@ export class MemoryBudget {
   }
 
   /** Resolves when the bytes are free. More than the whole budget is given when nothing else is held, so that a large record can pass. */
-  async take(bytes: number, signal: AbortSignal): Promise<void> {
+  async acquire(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.waiting.length === 0 && this.fits(bytes)) {
       this.used += bytes
       return
     }
     const { promise, resolve } = Promise.withResolvers<void>()
-    const place = { bytes, proceed: resolve }
+    const waiter = { bytes, proceed: resolve }
     const leave = (): void => {
-      const at = this.waiting.indexOf(place)
+      const at = this.waiting.indexOf(waiter)
       // The caller releases the bytes in any case, so they are counted as used.
       if (at >= 0) {
         this.waiting.splice(at, 1)
@@ -41,7 +41,7 @@ export class MemoryBudget {
       }
       resolve()
     }
-    this.waiting.push(place)
+    this.waiting.push(waiter)
     signal.addEventListener('abort', leave, { once: true })
     if (signal.aborted) leave()
     await promise

@@ -28,6 +28,6 @@ export function withoutRejected(
 ): readonly ProducerRecord[] {
   if (!hasRejection(error)) throw error
   for (const [at, outcome] of error.outcomes.entries())
-    if (isRejection(outcome)) errors.giveUp(outcome, { where: { topic: records[at]?.topic }, record: records[at] })
+    if (isRejection(outcome)) errors.skipOrThrow(outcome, { where: { topic: records[at]?.topic }, record: records[at] })
   return records.filter((_, at) => !isRejection(error.outcomes[at]))
 }

@@ -5,7 +5,7 @@ import { pause } from '../pause.ts'
 const INITIAL_BACKOFF_MS = 100
 const MAX_BACKOFF_MS = 30_000
 
-export interface Retrying {
+export interface RetryOptions {
   /** Stops the retries: the last error is then thrown. */
   readonly signal: AbortSignal
   /** Called before each backoff. */
@@ -20,7 +20,7 @@ export function backoffAfter(failures: number, max = MAX_BACKOFF_MS): number {
 }
 
 /** Retries a step with exponential backoff while it throws errors whose `retriable` is true, except denials. */
-export async function withRetries<T>(step: () => Promise<T> | T, { signal, failed, change }: Retrying): Promise<T> {
+export async function withRetries<T>(step: () => Promise<T> | T, { signal, failed, change }: RetryOptions): Promise<T> {
   for (let failures = 0; ; failures++) {
     const changed = change?.()
     try {

@@ -2,22 +2,22 @@ import type { ConsumedRecord } from '@millrace/client'
 import type { FailureMode } from '../connector.ts'
 import type { Data, Header, SinkRecord, TopicPartition } from '../record.ts'
 import { transformed } from '../transforms/chain.ts'
-import type { ConversionParts } from './conversion-parts.ts'
+import type { ConversionDeps } from './conversion-deps.ts'
 import type { DeadLetters } from './dead-letters.ts'
-import { staged } from './error-handling.ts'
+import { runStage } from './error-handling.ts'
 
-export interface SinkConversionParts extends ConversionParts {
+export interface SinkConversionDeps extends ConversionDeps {
   readonly deadLetters: DeadLetters
 }
 
 /** Turns records of a topic into those for a sink: converters, then transformations. */
 export class SinkConversion {
-  private readonly parts: SinkConversionParts
+  private readonly deps: SinkConversionDeps
   /** The records as they were read, for the dead letter queue. */
   private readonly originals = new WeakMap<SinkRecord, ConsumedRecord>()
 
-  constructor(parts: SinkConversionParts) {
-    this.parts = parts
+  constructor(deps: SinkConversionDeps) {
+    this.deps = deps
   }
 
   /** Null for a record that is dropped, because of a transformation or an error. */
@@ -27,46 +27,49 @@ export class SinkConversion {
       if (!(converted instanceof Promise)) return this.remember(converted, record)
       return converted.then(
         (one) => this.remember(one, record),
-        (error: unknown) => this.failed(record, source, error),
+        (error: unknown) => this.handleFailure(record, source, error),
       )
     } catch (error) {
-      return this.failed(record, source, error)
+      return this.handleFailure(record, source, error)
     }
   }
 
   /** The connector cannot store a record: it goes to the dead letter queue or is skipped. Rejects if neither is allowed. */
   async reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void> {
     const { source, offset } = record
-    this.parts.errors.giveUp(error, { where: { ...source, offset }, record, mode })
+    this.deps.errors.skipOrThrow(error, { where: { ...source, offset }, record, mode })
     const original = this.originals.get(record)
-    if (original !== undefined && this.parts.errors.toleratesAll)
-      await this.parts.deadLetters.writeTaken(original, error)
+    if (original !== undefined && this.deps.errors.toleratesAll) await this.deps.deadLetters.writeTaken(original, error)
   }
 
   private remember(record: SinkRecord | null, original: ConsumedRecord): SinkRecord | null {
-    if (record !== null && this.parts.deadLetters.isOn) this.originals.set(record, original)
+    if (record !== null && this.deps.deadLetters.isEnabled) this.originals.set(record, original)
     return record
   }
 
-  private async failed(record: ConsumedRecord, source: TopicPartition, first: unknown): Promise<SinkRecord | null> {
-    const { errors, deadLetters } = this.parts
+  private async handleFailure(
+    record: ConsumedRecord,
+    source: TopicPartition,
+    first: unknown,
+  ): Promise<SinkRecord | null> {
+    const { errors, deadLetters } = this.deps
     try {
-      return this.remember(await errors.again(() => this.attempt(record, source), first), record)
+      return this.remember(await errors.retry(() => this.attempt(record, source), first), record)
     } catch (error) {
-      errors.giveUp(error, { where: { ...source, offset: record.offset }, record })
+      errors.skipOrThrow(error, { where: { ...source, offset: record.offset }, record })
       await deadLetters.write(record, error)
       return null
     }
   }
 
   private attempt(record: ConsumedRecord, source: TopicPartition): SinkRecord | null | Promise<SinkRecord | null> {
-    const { key, value, header } = this.parts.converters
+    const { key, value, header } = this.deps.converters
     const { topic } = record
     const parts = [
-      staged('KEY_CONVERTER', 'key.converter', () => key.decode(topic, record.key, record.headers)),
-      staged('VALUE_CONVERTER', 'value.converter', () => value.decode(topic, record.value, record.headers)),
+      runStage('KEY_CONVERTER', 'key.converter', () => key.decode(topic, record.key, record.headers)),
+      runStage('VALUE_CONVERTER', 'value.converter', () => value.decode(topic, record.value, record.headers)),
       ...record.headers.map((one) =>
-        staged('HEADER_CONVERTER', 'header.converter', () => header.decode(topic, one.value)),
+        runStage('HEADER_CONVERTER', 'header.converter', () => header.decode(topic, one.value)),
       ),
     ]
     if (parts.some((part) => part instanceof Promise))
@@ -84,6 +87,6 @@ export class SinkConversion {
       ...(header.value !== null && { raw: Buffer.from(header.value) }),
     }))
     const whole: SinkRecord = { topic, partition, offset, timestamp, key, value, headers: named, source }
-    return staged('TRANSFORMATION', 'transforms', () => transformed(this.parts.transforms, whole))
+    return runStage('TRANSFORMATION', 'transforms', () => transformed(this.deps.transforms, whole))
   }
 }

@@ -1,7 +1,7 @@
 import type { SinkClosing, SinkContext, SinkTask } from '../connector.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
-import { placeKey } from '../settings/map-key.ts'
-import { withGrace, LateError } from './grace-period.ts'
+import { partitionKey } from '../settings/map-key.ts'
+import { withGracePeriod, LateError } from './grace-period.ts'
 import { withRetries } from './retry.ts'
 
 /** A record for the task, or null where one was skipped, with the offset after it. */
@@ -26,12 +26,12 @@ export interface DeliveryOptions {
   /** The grace period of a method after the signal of the context was aborted. */
   readonly graceMs: number
   /** Null while it is certain that the task has its partitions, otherwise a promise that resolves when it is certain again. */
-  readonly doubt: () => Promise<void> | null
+  readonly membershipConfirmed: () => Promise<void> | null
 }
 
-const RULES: DeliveryOptions = { graceMs: 5_000, doubt: () => null }
+const DEFAULT_OPTIONS: DeliveryOptions = { graceMs: 5_000, membershipConfirmed: () => null }
 /** The step was not run, because another task may have the partitions. */
-const DOUBTFUL = Symbol('doubtful')
+const UNCONFIRMED = Symbol('doubtful')
 /** `close` may take longer than other methods, because it stores the remaining records. */
 const CLOSE_MS = 30_000
 
@@ -39,20 +39,20 @@ const CLOSE_MS = 30_000
 export class SinkDelivery<Config> {
   private readonly task: SinkTask<Config>
   private readonly context: SinkContext<Config>
-  private readonly rules: DeliveryOptions
+  private readonly options: DeliveryOptions
   /** A method has not returned although the task must stop. Only `stop` is called after that. */
   private isStuck = false
   /** How many removals from the group the task has not been notified of yet. */
-  private unreportedExclusions = 0
+  private unreportedLosses = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
   /** Aborted by the next commit. */
   private nextCommit = new AbortController()
 
-  constructor(task: SinkTask<Config>, context: SinkContext<Config>, rules = RULES) {
+  constructor(task: SinkTask<Config>, context: SinkContext<Config>, options = DEFAULT_OPTIONS) {
     this.task = task
     this.context = context
-    this.rules = rules
+    this.options = options
   }
 
   start(): Promise<void> {
@@ -84,41 +84,41 @@ export class SinkDelivery<Config> {
       this.context.status(`waiting ${Math.ceil(backoffMs / 1000)} s after an error: ${error.message}`)
     }
     const attempt = async (): Promise<void> => {
-      const open = items.filter(({ source }) => this.partitions.get(placeKey(source))?.source === source)
+      const open = items.filter(({ source }) => this.partitions.get(partitionKey(source))?.source === source)
       const records = open.flatMap(({ record }) => (record === null ? [] : [record]))
       if (records.length > 0) await this.task.put(records)
       for (const item of open) this.taken(item)
     }
-    await withRetries(() => this.certainly(attempt), { signal, failed, change: () => this.nextCommit.signal })
+    await withRetries(() => this.withOwnership(attempt), { signal, failed, change: () => this.nextCommit.signal })
     if (hasFailed) this.context.status('storing records again')
   }
 
   /** The offsets up to which everything is stored, where they are not committed yet. */
   flush(): Promise<readonly SinkOffset[]> {
-    return this.certainly(async () => this.stored((await this.task.flush?.()) ?? []))
+    return this.withOwnership(async () => this.stored((await this.task.flush?.()) ?? []))
   }
 
   /** These partitions are revoked from the task. The result is that of `flush`. */
   close(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
-    return this.after(() => this.giveUp(sources, how))
+    return this.after(() => this.release(sources, how))
   }
 
   /** The task was removed from the group. Another one may already own these partitions, so nothing can be committed. */
-  exclude(sources: readonly TopicPartition[]): Promise<void> {
-    this.unreportedExclusions++
+  lose(sources: readonly TopicPartition[]): Promise<void> {
+    this.unreportedLosses++
     return this.after(async () => {
       try {
-        if (sources.length > 0) await this.giveUp(sources, { isLate: true })
+        if (sources.length > 0) await this.release(sources, { isLate: true })
       } finally {
-        this.unreportedExclusions--
+        this.unreportedLosses--
       }
     })
   }
 
   /** See `SinkContext`. A method that is running delays `close`, and would otherwise keep writing for partitions that are lost. */
-  async certainty(): Promise<void> {
-    await this.rules.doubt()
-    if (this.unreportedExclusions === 0) return
+  async confirmOwnership(): Promise<void> {
+    await this.options.membershipConfirmed()
+    if (this.unreportedLosses === 0) return
     const error = new Error('The task was removed from the group, and another task may own its partitions.')
     throw Object.assign(error, { retriable: true })
   }
@@ -126,16 +126,16 @@ export class SinkDelivery<Config> {
   /** Like `close`, for a rebalance. The partitions can be lost while earlier calls of the task still run, so `isLost` is asked only after those. */
   revoke(sources: readonly TopicPartition[], isLost: () => boolean): Promise<readonly SinkOffset[]> {
     return this.after(async () => {
-      await this.rules.doubt()
+      await this.options.membershipConfirmed()
       const isLate = isLost()
-      const offsets = await this.giveUp(sources, { isLate })
+      const offsets = await this.release(sources, { isLate })
       return isLate ? [] : offsets
     })
   }
 
   committed(offsets: readonly SinkOffset[]): void {
-    for (const { offset, ...place } of offsets) {
-      const progress = this.partitions.get(placeKey(place))
+    for (const { offset, ...topicPartition } of offsets) {
+      const progress = this.partitions.get(partitionKey(topicPartition))
       if (progress !== undefined) progress.committed = offset
     }
     this.task.committed?.(offsets)
@@ -145,24 +145,24 @@ export class SinkDelivery<Config> {
 
   /** Also called when another method has not returned, so that the task can close its connections. */
   stop(): Promise<void> {
-    return this.after(() => this.limited(() => this.task.stop?.(), this.rules.graceMs))
+    return this.after(() => this.withTimeLimit(() => this.task.stop?.(), this.options.graceMs))
   }
 
   private begin(source: TopicPartition): void {
-    this.partitions.set(placeKey(source), { source, given: 0, next: 0, stored: 0, committed: 0 })
+    this.partitions.set(partitionKey(source), { source, given: 0, next: 0, stored: 0, committed: 0 })
   }
 
-  private async giveUp(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
+  private async release(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
     const offsets = this.stored(this.isStuck ? [] : await this.closed(sources, how))
     for (const source of sources)
-      if (this.partitions.get(placeKey(source))?.source === source) this.partitions.delete(placeKey(source))
+      if (this.partitions.get(partitionKey(source))?.source === source) this.partitions.delete(partitionKey(source))
     return offsets
   }
 
   private async closed(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
-    const offsets = this.limited(
+    const offsets = this.withTimeLimit(
       async () => (await this.task.close?.(sources, how)) ?? (await this.task.flush?.()) ?? [],
-      Math.max(CLOSE_MS, this.rules.graceMs),
+      Math.max(CLOSE_MS, this.options.graceMs),
     )
     return offsets.catch((error: unknown) => {
       if (error instanceof LateError) return []
@@ -171,9 +171,9 @@ export class SinkDelivery<Config> {
   }
 
   private taken({ record, source, next }: SinkItem): void {
-    const progress = this.partitions.get(placeKey(source))
+    const progress = this.partitions.get(partitionKey(source))
     if (progress?.source !== source) return
-    // The partition was truncated. A committed offset beyond that place would make the next task skip records.
+    // The partition was truncated. A committed offset beyond the truncation point would make the next task skip records.
     if (next <= progress.next) Object.assign(progress, { given: 0, stored: 0, committed: 0 })
     progress.next = next
     if (record !== null) progress.given = next
@@ -182,8 +182,8 @@ export class SinkDelivery<Config> {
   }
 
   private stored(reported: readonly SinkOffset[]): readonly SinkOffset[] {
-    for (const { offset, ...place } of reported) {
-      const progress = this.partitions.get(placeKey(place))
+    for (const { offset, ...topicPartition } of reported) {
+      const progress = this.partitions.get(partitionKey(topicPartition))
       if (progress !== undefined) progress.stored = offset
     }
     return Array.from(this.partitions.values()).flatMap(({ source, given, next, stored, committed }) => {
@@ -194,25 +194,25 @@ export class SinkDelivery<Config> {
   }
 
   /** Runs a step that may write. After a process pause, older values must not replace those that the next task has written. */
-  private async certainly<T>(step: () => Promise<T>): Promise<T> {
+  private async withOwnership<T>(step: () => Promise<T>): Promise<T> {
     for (;;) {
-      const doubt = this.rules.doubt()
-      if (doubt !== null) await doubt
-      const result = await this.next(async () => (this.rules.doubt() === null ? step() : DOUBTFUL))
-      if (result !== DOUBTFUL) return result
+      const membershipConfirmed = this.options.membershipConfirmed()
+      if (membershipConfirmed !== null) await membershipConfirmed
+      const result = await this.next(async () => (this.options.membershipConfirmed() === null ? step() : UNCONFIRMED))
+      if (result !== UNCONFIRMED) return result
     }
   }
 
   private next<T>(step: () => Promise<T> | T): Promise<Awaited<T>> {
     return this.after(() => {
       if (this.isStuck) throw new LateError('the task was abandoned')
-      return this.limited(step, this.rules.graceMs)
+      return this.withTimeLimit(step, this.options.graceMs)
     })
   }
 
-  private async limited<T>(step: () => Promise<T> | T, graceMs: number): Promise<T> {
+  private async withTimeLimit<T>(step: () => Promise<T> | T, graceMs: number): Promise<T> {
     try {
-      return await withGrace(step, { signal: this.context.signal, graceMs })
+      return await withGracePeriod(step, { signal: this.context.signal, graceMs })
     } catch (error) {
       if (error instanceof LateError) {
         this.isStuck = true

@@ -11,16 +11,16 @@ import {
 import type { FailureMode, SinkContext, SinkTask, TaskContext } from '../connector.ts'
 import { pause } from '../pause.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
-import { placeKey } from '../settings/map-key.ts'
+import { partitionKey } from '../settings/map-key.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { partitionOrigin } from './partition-origin.ts'
 import type { SinkConversion } from './sink-conversion.ts'
 import { type SinkItem, SinkDelivery } from './sink-delivery.ts'
 
 /** What a sink task reads: the group, the topics and what the settings say about it. */
-export type SinkReading = Pick<GroupConsumerOptions, 'group' | 'topics'> & Partial<GroupConsumerOptions>
+export type SinkSubscription = Pick<GroupConsumerOptions, 'group' | 'topics'> & Partial<GroupConsumerOptions>
 
-export interface SinkLoopParts<Config> {
+export interface SinkLoopDeps<Config> {
   readonly client: Client
   readonly task: SinkTask<Config>
   readonly context: TaskContext<Config>
@@ -28,7 +28,7 @@ export interface SinkLoopParts<Config> {
   readonly abort: () => void
   readonly conversion: SinkConversion
   readonly deadLetters: DeadLetters
-  readonly reading: SinkReading
+  readonly reading: SinkSubscription
   readonly flushIntervalMs: number
   /** The grace period of a method of the task after the signal was aborted. */
   readonly graceMs: number
@@ -43,7 +43,7 @@ export interface SinkLoopParts<Config> {
 
 /** Runs a sink task: reads its share of the topics, delivers the records in batches, and commits what is stored. */
 export class SinkLoop<Config> {
-  private readonly parts: SinkLoopParts<Config>
+  private readonly deps: SinkLoopDeps<Config>
   private readonly delivery: SinkDelivery<Config>
   private readonly consumer: GroupConsumer
   /** The partitions of this task, as records name them. */
@@ -61,29 +61,29 @@ export class SinkLoop<Config> {
   private commitRequest = new AbortController()
   private failure: { readonly error: unknown } | null = null
 
-  constructor(parts: SinkLoopParts<Config>) {
-    this.parts = parts
-    this.delivery = new SinkDelivery(parts.task, this.context(), {
-      graceMs: parts.graceMs,
-      doubt: () => this.consumer.doubt,
+  constructor(deps: SinkLoopDeps<Config>) {
+    this.deps = deps
+    this.delivery = new SinkDelivery(deps.task, this.context(), {
+      graceMs: deps.graceMs,
+      membershipConfirmed: () => this.consumer.membershipConfirmed(),
     })
-    this.consumer = parts.client.consumer({
-      ...parts.reading,
+    this.consumer = deps.client.consumer({
+      ...deps.reading,
       commit: 'manual',
-      onRebalance: (event) => this.rebalanced(event),
+      onRebalance: (event) => this.onRebalance(event),
       onRevoke: (partitions) => this.revoke(partitions),
-      onRecreated: (partition) => this.recreated(partition),
+      onRecreated: (partition) => this.onTopicRecreated(partition),
     })
-    parts.context.signal.addEventListener('abort', () => this.end(), { once: true })
-    if (parts.context.signal.aborted) this.end()
+    deps.context.signal.addEventListener('abort', () => this.end(), { once: true })
+    if (deps.context.signal.aborted) this.end()
   }
 
   /** Resolves when the signal of the task was aborted, and everything that is stored is committed. Rejects with the error that ended the task. */
   async run(): Promise<void> {
     try {
       await this.delivery.start()
-      this.parts.started()
-      const loops = [this.read(), this.putAll(), this.flushRegularly()]
+      this.deps.started()
+      const loops = [this.read(), this.putAll(), this.flushPeriodically()]
       for (const loop of loops) loop.catch((error: unknown) => this.fail(error))
       await Promise.allSettled(loops)
     } catch (error) {
@@ -97,42 +97,43 @@ export class SinkLoop<Config> {
   private async read(): Promise<void> {
     for await (const records of this.consumer.batches()) {
       const [first] = records
-      if (first !== undefined && !this.seeking.has(placeKey(first))) await this.accept(records, this.sourceOf(first))
+      if (first !== undefined && !this.seeking.has(partitionKey(first)))
+        await this.accept(records, this.ensureOpen(first))
     }
   }
 
   private async accept(records: readonly ConsumedRecord[], source: TopicPartition): Promise<void> {
     for (const record of records) {
-      const converted = this.parts.conversion.convert(record, source)
+      const converted = this.deps.conversion.convert(record, source)
       const ready = converted instanceof Promise ? await converted : converted
       this.inboxBytes += RECORD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
       this.inbox.push({ record: ready, source, next: record.offset + 1 })
     }
-    if (this.inboxBytes > Math.min(MAX_INBOX_BYTES, this.parts.context.bufferBytes)) this.pauseAll()
+    if (this.inboxBytes > Math.min(MAX_INBOX_BYTES, this.deps.context.bufferBytes)) this.pauseAll()
     this.notify()
   }
 
   private async putAll(): Promise<void> {
-    const { maxPollRecords } = this.parts
-    const { signal } = this.parts.context
+    const { maxPollRecords } = this.deps
+    const { signal } = this.deps.context
     while (!signal.aborted) {
       const items = this.inbox.splice(0)
       this.inboxBytes = 0
       for (let at = 0; at < items.length && !signal.aborted; at += maxPollRecords) {
         const part = items.slice(at, at + maxPollRecords)
         await this.delivery.put(part)
-        this.parts.stored(part.length)
+        this.deps.stored(part.length)
       }
       this.resumeAll()
       if (this.inbox.length === 0 && !signal.aborted) await new Promise<void>((resolve) => (this.wake = resolve))
     }
   }
 
-  private async flushRegularly(): Promise<void> {
-    const { signal } = this.parts.context
+  private async flushPeriodically(): Promise<void> {
+    const { signal } = this.deps.context
     while (!signal.aborted) {
       const early = AbortSignal.any([signal, this.commitRequest.signal])
-      await pause(this.parts.flushIntervalMs, { signal: early })
+      await pause(this.deps.flushIntervalMs, { signal: early })
       this.commitRequest = new AbortController()
       if (!signal.aborted) await this.commit(() => this.delivery.flush())
     }
@@ -141,63 +142,63 @@ export class SinkLoop<Config> {
   private async commit(store: () => Promise<readonly SinkOffset[]>): Promise<void> {
     const sources = new Map(this.sources)
     const stored = await store()
-    await this.parts.deadLetters.flush()
+    await this.deps.deadLetters.flush()
     // A topic may have been deleted and recreated meanwhile. The offsets are not valid in the new one.
-    const offsets = stored.filter((one) => this.sources.get(placeKey(one)) === sources.get(placeKey(one)))
+    const offsets = stored.filter((one) => this.sources.get(partitionKey(one)) === sources.get(partitionKey(one)))
     if (offsets.length === 0) return
     try {
       await this.consumer.commit(offsets)
       // The same can happen during the commit.
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
-      this.delivery.committed(offsets.filter((one) => !isReplaced(placeKey(one))))
+      this.delivery.committed(offsets.filter((one) => !isReplaced(partitionKey(one))))
     } catch (error) {
       if (isAccessError(error)) this.fail(error)
       // The group is rebalancing, or its coordinator is unavailable. What is not committed by then is read again.
-      this.parts.context.log.warn({ error }, 'offsets cannot be committed now')
+      this.deps.context.log.warn({ error }, 'offsets cannot be committed now')
     }
   }
 
   /** The group waits until everything that can be stored is stored and committed. */
   private async revoke(partitions: readonly TopicPartition[]): Promise<void> {
-    await this.consumer.doubt
+    await this.consumer.membershipConfirmed()
     const lost = this.forget(partitions)
     const { exclusions } = this
     if (lost.length > 0) await this.commit(() => this.delivery.revoke(lost, () => this.exclusions > exclusions))
   }
 
-  private rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
+  private onRebalance({ assigned, revoked, reason }: RebalanceEvent): void {
     if (reason === 'fenced') {
       this.exclusions++
-      this.delivery.exclude(this.forget(revoked)).catch((error: unknown) => this.fail(error))
+      this.delivery.lose(this.forget(revoked)).catch((error: unknown) => this.fail(error))
     }
-    for (const place of assigned) this.sourceOf(place)
+    for (const topicPartition of assigned) this.ensureOpen(topicPartition)
   }
 
   /** The topic was deleted and recreated. Its partition is a different one, although it has the same name. */
-  private recreated(partition: TopicPartition): void {
+  private onTopicRecreated(partition: TopicPartition): void {
     const lost = this.forget([partition])
     if (lost.length === 0) return
     this.delivery.close(lost, { isLate: false, isDeleted: true }).catch((error: unknown) => this.fail(error))
-    this.setPaused(this.sourceOf(partition), this.isFull)
+    this.setPaused(this.ensureOpen(partition), this.isFull)
   }
 
   private forget(partitions: readonly TopicPartition[]): readonly TopicPartition[] {
-    return partitions.flatMap((place) => {
-      const source = this.sources.get(placeKey(place))
-      this.sources.delete(placeKey(place))
-      this.pausedByTask.delete(placeKey(place))
+    return partitions.flatMap((topicPartition) => {
+      const source = this.sources.get(partitionKey(topicPartition))
+      this.sources.delete(partitionKey(topicPartition))
+      this.pausedByTask.delete(partitionKey(topicPartition))
       return source === undefined ? [] : [source]
     })
   }
 
   /** Opens the partition when it is new. */
-  private sourceOf({ topic, partition }: TopicPartition): TopicPartition {
-    const known = this.sources.get(placeKey({ topic, partition }))
+  private ensureOpen({ topic, partition }: TopicPartition): TopicPartition {
+    const known = this.sources.get(partitionKey({ topic, partition }))
     if (known !== undefined) return known
     const source = { topic, partition }
-    this.sources.set(placeKey(source), source)
+    this.sources.set(partitionKey(source), source)
     this.delivery.open(source).catch((error: unknown) => this.fail(error))
-    if (!this.usedTopics.has(topic)) this.parts.used(topic)
+    if (!this.usedTopics.has(topic)) this.deps.used(topic)
     this.usedTopics.add(topic)
     return source
   }
@@ -214,10 +215,10 @@ export class SinkLoop<Config> {
     for (const [name, source] of this.sources) if (!this.pausedByTask.has(name)) this.setPaused(source, false)
   }
 
-  private setPaused(place: TopicPartition, isPaused: boolean): void {
+  private setPaused(topicPartition: TopicPartition, isPaused: boolean): void {
     try {
-      if (isPaused) this.consumer.pause(place)
-      else this.consumer.resume(place)
+      if (isPaused) this.consumer.pause(topicPartition)
+      else this.consumer.resume(topicPartition)
     } catch (error) {
       // Nothing is read from a partition whose start is still being looked up.
       if (!(error instanceof KafkaError)) throw error
@@ -225,19 +226,25 @@ export class SinkLoop<Config> {
   }
 
   private context(): SinkContext<Config> {
-    const { context, conversion, client } = this.parts
-    const each = (partitions: readonly TopicPartition[], change: (place: TopicPartition, name: string) => void): void =>
-      partitions.forEach((place) => this.sources.has(placeKey(place)) && change(place, placeKey(place)))
+    const { context, conversion, client } = this.deps
+    const each = (
+      partitions: readonly TopicPartition[],
+      change: (topicPartition: TopicPartition, name: string) => void,
+    ): void =>
+      partitions.forEach(
+        (topicPartition) =>
+          this.sources.has(partitionKey(topicPartition)) && change(topicPartition, partitionKey(topicPartition)),
+      )
     return Object.assign(Object.create(context) as TaskContext<Config>, {
       pause: (partitions: readonly TopicPartition[]) =>
-        each(partitions, (place, name) => {
+        each(partitions, (topicPartition, name) => {
           this.pausedByTask.add(name)
-          this.setPaused(place, true)
+          this.setPaused(topicPartition, true)
         }),
       resume: (partitions: readonly TopicPartition[]) =>
-        each(partitions, (place, name) => {
+        each(partitions, (topicPartition, name) => {
           this.pausedByTask.delete(name)
-          if (!this.isFull) this.setPaused(place, false)
+          if (!this.isFull) this.setPaused(topicPartition, false)
         }),
       seek: (position: SinkOffset) => this.seek(position),
       reject: (record: SinkRecord, error: Error, mode?: FailureMode | null) => conversion.reject(record, error, mode),
@@ -248,26 +255,26 @@ export class SinkLoop<Config> {
       },
       origin: (partition: TopicPartition) => partitionOrigin({ admin: client.admin, log: context.log }, partition),
       requestCommit: () => this.commitRequest.abort(),
-      certainty: () => this.delivery.certainty(),
+      certainty: () => this.delivery.confirmOwnership(),
     })
   }
 
   /** Records that were read before are dropped, because they have another `source`. */
   private seek({ topic, partition, offset }: SinkOffset): void {
-    const place = { topic, partition }
-    if (!this.sources.has(placeKey(place))) return
-    this.sources.set(placeKey(place), place)
-    void this.delivery.restart(place)
-    this.seeking.add(placeKey(place))
-    this.consumer.seek(place, { offset }).then(
-      () => this.seeking.delete(placeKey(place)),
+    const topicPartition = { topic, partition }
+    if (!this.sources.has(partitionKey(topicPartition))) return
+    this.sources.set(partitionKey(topicPartition), topicPartition)
+    void this.delivery.restart(topicPartition)
+    this.seeking.add(partitionKey(topicPartition))
+    this.consumer.seek(topicPartition, { offset }).then(
+      () => this.seeking.delete(partitionKey(topicPartition)),
       (error: unknown) => this.fail(error),
     )
   }
 
   private fail(error: unknown): void {
-    if (!this.parts.context.signal.aborted) this.failure ??= { error }
-    this.parts.abort()
+    if (!this.deps.context.signal.aborted) this.failure ??= { error }
+    this.deps.abort()
   }
 
   private end(): void {
@@ -277,7 +284,7 @@ export class SinkLoop<Config> {
 
   /** The task gets the configured grace period to store its last records. */
   private closeConsumer(): Promise<void> {
-    return this.consumer.close({ timeoutMs: CLOSE_MS + this.parts.graceMs })
+    return this.consumer.close({ timeoutMs: CLOSE_MS + this.deps.graceMs })
   }
 
   private notify(): void {

@@ -5,27 +5,29 @@ import { COPIED_FROM, NOTHING, type SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord } from '../transforms/transformation.ts'
-import type { ConversionParts } from './conversion-parts.ts'
-import { staged } from './error-handling.ts'
+import type { ConversionDeps } from './conversion-deps.ts'
+import { runStage } from './error-handling.ts'
 
 /** By error: the record whose schema was denied. It is no field of the error, which is logged. */
 const DENIED = new WeakMap<object, SourceRecord>()
 
 /** Turns records of a source into those of a topic: transformations, then converters. Null for a record that is dropped. */
 export class SourceConversion {
-  private readonly parts: ConversionParts
+  private readonly deps: ConversionDeps
 
-  constructor(parts: ConversionParts) {
-    this.parts = parts
+  constructor(deps: ConversionDeps) {
+    this.deps = deps
   }
 
   /** Returns a promise only if a converter has to ask a schema registry, or after an error: most records need none. */
   convert(record: SourceRecord): ProducerRecord | null | Promise<ProducerRecord | null> {
     try {
       const converted = this.attempt(record)
-      return converted instanceof Promise ? converted.catch((error: unknown) => this.failed(record, error)) : converted
+      return converted instanceof Promise
+        ? converted.catch((error: unknown) => this.handleFailure(record, error))
+        : converted
     } catch (error) {
-      return this.failed(record, error)
+      return this.handleFailure(record, error)
     }
   }
 
@@ -43,35 +45,35 @@ export class SourceConversion {
     }
   }
 
-  private async failed(record: SourceRecord, first: unknown): Promise<ProducerRecord | null> {
-    const { errors } = this.parts
+  private async handleFailure(record: SourceRecord, first: unknown): Promise<ProducerRecord | null> {
+    const { errors } = this.deps
     try {
-      return await errors.again(() => this.attempt(record), first)
+      return await errors.retry(() => this.attempt(record), first)
     } catch (error) {
       if (isAccessError(error)) DENIED.set(error as Error, record)
       const { topic, sourcePartition, sourceOffset } = record
-      errors.giveUp(error, { where: { topic, sourcePartition, sourceOffset }, record })
+      errors.skipOrThrow(error, { where: { topic, sourcePartition, sourceOffset }, record })
       return null
     }
   }
 
   private attempt(record: SourceRecord): ProducerRecord | null | Promise<ProducerRecord | null> {
-    const { transforms, converters } = this.parts
-    const changed = staged('TRANSFORMATION', 'transforms', () => transformed(transforms, wholeOf(record)))
+    const { transforms, converters } = this.deps
+    const changed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record)))
     if (changed === null) return null
     const { topic } = changed
     // Before the converters, which would register a schema for the name.
-    staged('KAFKA_PRODUCE', 'topic', () => checkTopicName(topic))
-    const key = staged('KEY_CONVERTER', 'key.converter', () => converters.key.encode(topic, changed.key))
-    const value = staged('VALUE_CONVERTER', 'value.converter', () => converters.value.encode(topic, changed.value))
+    runStage('KAFKA_PRODUCE', 'topic', () => checkTopicName(topic))
+    const key = runStage('KEY_CONVERTER', 'key.converter', () => converters.key.encode(topic, changed.key))
+    const value = runStage('VALUE_CONVERTER', 'value.converter', () => converters.value.encode(topic, changed.value))
     const headers = changed.headers.map(
       (header) =>
-        header.raw ?? staged('HEADER_CONVERTER', 'header.converter', () => converters.header.encode(topic, header)),
+        header.raw ?? runStage('HEADER_CONVERTER', 'header.converter', () => converters.header.encode(topic, header)),
     )
     const parts = [key, value, ...headers]
     if (parts.some((part) => part instanceof Promise))
-      return Promise.all(parts.map(async (part) => part)).then((all) => recordOf(changed, all))
-    return recordOf(changed, parts as Encoded[])
+      return Promise.all(parts.map(async (part) => part)).then((all) => toProducerRecord(changed, all))
+    return toProducerRecord(changed, parts as Encoded[])
   }
 }
 
@@ -80,13 +82,13 @@ function checkTopicName(topic: string): void {
   if (problem !== null) throw new Error(`"${topic}" is not a valid topic name: ${problem}`)
 }
 
-function wholeOf(record: SourceRecord): ConnectRecord {
+function toConnectRecord(record: SourceRecord): ConnectRecord {
   const { copiedFrom, headers = [] } = record
   if (copiedFrom === undefined) return { key: NOTHING, headers, ...record }
   return { key: NOTHING, ...record, headers: [...headers, { key: COPIED_FROM, schema: STRING, value: copiedFrom }] }
 }
 
-function recordOf(
+function toProducerRecord(
   { topic, partition, timestamp, headers }: ConnectRecord,
   [key = null, value = null, ...own]: readonly Encoded[],
 ): ProducerRecord {
@@ -101,6 +103,6 @@ function recordOf(
 }
 
 /** How much memory an in-flight record needs: its text or bytes, and the objects around them. */
-export function sizeOf({ key, value }: ProducerRecord): number {
+export function estimateSize({ key, value }: ProducerRecord): number {
   return 200 + (key?.length ?? 0) + (value?.length ?? 0)
 }

@@ -7,10 +7,10 @@ import type { ErrorHandling } from './error-handling.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { isRejection, withoutRejected } from './rejected-records.ts'
 import type { SourceConversion } from './source-conversion.ts'
-import { sizeOf } from './source-conversion.ts'
+import { estimateSize } from './source-conversion.ts'
 import { type Delivery, isRecord, type SourceItem } from './source-loop.ts'
 
-export interface DeliveryParts {
+export interface DeliveryDeps {
   readonly connector: string
   readonly producer: Producer
   /** For offsets outside of transactions. */
@@ -55,14 +55,10 @@ export class Positions {
   addAll(positions: readonly (SourcePosition | SourceRemoval)[]): void {
     for (const position of positions) this.add(position)
   }
-
-  clear(): void {
-    this.last.clear()
-  }
 }
 
 /** Records that were sent together, and the positions after them. */
-interface SentPart {
+interface SentBatch {
   readonly positions: Positions
   isWritten: boolean
 }
@@ -72,46 +68,46 @@ interface SentPart {
  * the next ones are read.
  */
 export class AtLeastOnceDelivery implements Delivery {
-  private readonly parts: DeliveryParts
+  private readonly deps: DeliveryDeps
   /** In the order of the source. The offsets of a part are committed only when all parts before it are written. */
-  private readonly sent: SentPart[] = []
-  private readonly closing = new AbortController()
-  private readonly regular: Promise<void>
+  private readonly sent: SentBatch[] = []
+  private readonly closeController = new AbortController()
+  private readonly commitLoop: Promise<void>
   private committing: Promise<void> = Promise.resolve()
   private failure: { readonly error: unknown } | null = null
   private readonly sending = new Set<Promise<void>>()
   private hasCommitted = false
 
-  constructor(parts: DeliveryParts) {
-    this.parts = parts
-    this.regular = this.commitRegularly()
+  constructor(deps: DeliveryDeps) {
+    this.deps = deps
+    this.commitLoop = this.commitPeriodically()
   }
 
   async deliver(items: readonly SourceItem[]): Promise<void> {
-    for await (const part of converted(items, this.parts)) {
+    for await (const part of convertInBatches(items, this.deps)) {
       if (this.failure !== null) throw this.failure.error
-      await roomFor(part.bytes, this.parts)
+      await waitForCapacity(part.bytes, this.deps)
       this.send(part)
     }
   }
 
   async finish(): Promise<void> {
-    this.closing.abort()
-    await this.regular
+    this.closeController.abort()
+    await this.commitLoop
     const written = new AbortController()
     void Promise.all(this.sending).then(() => written.abort())
-    await pause(this.parts.flushTimeoutMs, { signal: written.signal, ref: false })
+    await pause(this.deps.flushTimeoutMs, { signal: written.signal, ref: false })
     // Offsets of records that are written later must not be committed, because the next task may have begun.
     this.hasCommitted = true
     await this.commit()
     if (this.failure !== null) throw this.failure.error
   }
 
-  private send({ records, bytes, positions }: ConvertedPart): void {
-    const { budget, written } = this.parts
-    const part: SentPart = { positions, isWritten: false }
+  private send({ records, bytes, positions }: ConvertedBatch): void {
+    const { budget, written } = this.deps
+    const part: SentBatch = { positions, isWritten: false }
     this.sent.push(part)
-    const sent = this.settled(write(records, this.parts), (count) => {
+    const sent = this.settled(write(records, this.deps), (count) => {
       written(count)
       part.isWritten = true
       this.commitFirst()
@@ -126,7 +122,7 @@ export class AtLeastOnceDelivery implements Delivery {
   private commitFirst(): void {
     if (this.hasCommitted) return
     this.hasCommitted = true
-    this.commit().catch((error: unknown) => this.parts.fail(error))
+    this.commit().catch((error: unknown) => this.deps.fail(error))
   }
 
   /** Never rejects. */
@@ -136,15 +132,15 @@ export class AtLeastOnceDelivery implements Delivery {
     } catch (error) {
       if (this.failure !== null) return
       this.failure = { error }
-      this.parts.fail(error)
+      this.deps.fail(error)
     }
   }
 
-  private async commitRegularly(): Promise<void> {
-    const { signal } = this.closing
+  private async commitPeriodically(): Promise<void> {
+    const { signal } = this.closeController
     while (!signal.aborted) {
-      await pause(this.parts.flushIntervalMs, { signal })
-      if (!signal.aborted) await this.commit().catch((error: unknown) => this.parts.fail(error))
+      await pause(this.deps.flushIntervalMs, { signal })
+      if (!signal.aborted) await this.commit().catch((error: unknown) => this.deps.fail(error))
     }
   }
 
@@ -155,23 +151,23 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   private async commitWritten(): Promise<void> {
-    const { offsets, connector, committed, mayWrite, offsetProducer } = this.parts
+    const { offsets, connector, committed, mayWrite, offsetProducer } = this.deps
     const open = this.sent.findIndex(({ isWritten }) => !isWritten)
     const written = this.sent.slice(0, open < 0 ? undefined : open)
     // A task that has lost its source must not change its offsets.
     if (written.length === 0 || !mayWrite()) return
     const positions = new Positions()
     for (const part of written) positions.addAll(part.positions.all)
-    await offsets.topic.write(offsets.recordsOf(connector, positions.all), offsetProducer)
+    await offsets.topic.write(offsets.toRecords(connector, positions.all), offsetProducer)
     this.sent.splice(0, written.length)
     await committed(positions.present)
   }
 }
 
 /** The size of a part that is converted and sent at once. With its schema, a record can be forty times as large as the row that it is made from. */
-const PART_BYTES = 256 << 10
+const BATCH_BYTES = 256 << 10
 
-export interface ConvertedPart {
+export interface ConvertedBatch {
   readonly records: readonly ProducerRecord[]
   readonly bytes: number
   /** The positions after the records, including those that are dropped. */
@@ -179,10 +175,10 @@ export interface ConvertedPart {
 }
 
 /** Converts what `poll` has returned, part by part. When a record fails, those before it are a part of their own, so that the next task begins with the failed one. */
-export async function* converted(
+export async function* convertInBatches(
   items: readonly SourceItem[],
-  { conversion, topic, errors }: Pick<DeliveryParts, 'conversion' | 'topic' | 'errors'>,
-): AsyncGenerator<ConvertedPart, void> {
+  { conversion, topic, errors }: Pick<DeliveryDeps, 'conversion' | 'topic' | 'errors'>,
+): AsyncGenerator<ConvertedBatch, void> {
   const begin = () => ({ records: [] as ProducerRecord[], bytes: 0, positions: new Positions() })
   let part = begin()
   let failure: { readonly error: unknown } | null = null
@@ -193,14 +189,14 @@ export async function* converted(
       const preparing = record === null ? undefined : topic(record.topic)
       if (record !== null && (preparing === undefined || (await isPrepared(preparing, record, errors)))) {
         part.records.push(record)
-        part.bytes += sizeOf(record)
+        part.bytes += estimateSize(record)
       }
     } catch (error) {
       failure = { error }
       break
     }
     part.positions.add(item)
-    if (part.bytes < PART_BYTES) continue
+    if (part.bytes < BATCH_BYTES) continue
     yield part
     part = begin()
   }
@@ -209,9 +205,9 @@ export async function* converted(
 }
 
 /** Resolves when the buffer of the producer is not full and the worker has memory for the records, or when the task stops. */
-export async function roomFor(
+export async function waitForCapacity(
   bytes: number,
-  { producer, budget, signal }: Pick<DeliveryParts, 'producer' | 'budget' | 'signal'>,
+  { producer, budget, signal }: Pick<DeliveryDeps, 'producer' | 'budget' | 'signal'>,
 ): Promise<void> {
   if (!producer.writable && !signal.aborted) {
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -221,7 +217,7 @@ export async function roomFor(
     await promise
     signal.removeEventListener('abort', ended)
   }
-  await budget.take(bytes, signal)
+  await budget.acquire(bytes, signal)
 }
 
 /** False if the record is skipped because its topic can never be created, as when its name collides with another. */
@@ -231,7 +227,7 @@ async function isPrepared(preparing: Promise<void>, record: ProducerRecord, erro
     return true
   } catch (error) {
     if (!(error instanceof KafkaError && isRejection(error))) throw error
-    errors.giveUp(error, { where: { topic: record.topic }, record })
+    errors.skipOrThrow(error, { where: { topic: record.topic }, record })
     return false
   }
 }
@@ -239,7 +235,7 @@ async function isPrepared(preparing: Promise<void>, record: ProducerRecord, erro
 /** Resolves with the number of records that were written and not skipped. */
 async function write(
   records: readonly ProducerRecord[],
-  { producer, errors }: Pick<DeliveryParts, 'producer' | 'errors'>,
+  { producer, errors }: Pick<DeliveryDeps, 'producer' | 'errors'>,
 ): Promise<number> {
   try {
     if (records.length > 0) await producer.sendAll(records)

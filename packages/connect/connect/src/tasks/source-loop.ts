@@ -1,6 +1,6 @@
 import type { SourceContext, SourceTask } from '../connector.ts'
 import type { SourcePosition, SourceRecord, SourceRemoval } from '../record.ts'
-import { withGrace, LateError } from './grace-period.ts'
+import { withGracePeriod, LateError } from './grace-period.ts'
 import { withRetries } from './retry.ts'
 
 export type SourceItem = SourceRecord | SourcePosition | SourceRemoval
@@ -11,7 +11,7 @@ export function isRecord(item: SourceItem): item is SourceRecord {
 
 /** Where the records of a source task go. */
 export interface Delivery {
-  /** Takes what `poll` has returned. Resolves when there is room for more, and rejects when a record could not be written. */
+  /** Takes what `poll` has returned. Resolves when there is capacity for more, and rejects when a record could not be written. */
   deliver(items: readonly SourceItem[]): Promise<void>
   /** Resolves when everything that was delivered is written and committed, or has failed. */
   finish(): Promise<void>
@@ -31,7 +31,7 @@ export interface SourceLoop<Config> {
 export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<void> {
   const { task, context, delivery, graceMs } = loop
   try {
-    await withGrace(() => task.start?.(context), { signal: context.signal, graceMs })
+    await withGracePeriod(() => task.start?.(context), { signal: context.signal, graceMs })
     loop.started?.()
     await pollUntilAborted(loop)
     await delivery.finish()
@@ -47,7 +47,7 @@ export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<v
 
 /** A task that hangs must not keep the next one from starting. */
 async function stop<Config>({ task, context, graceMs }: SourceLoop<Config>): Promise<void> {
-  await withGrace(() => task.stop?.(), { signal: AbortSignal.abort(), graceMs }).catch((error: unknown) => {
+  await withGracePeriod(() => task.stop?.(), { signal: AbortSignal.abort(), graceMs }).catch((error: unknown) => {
     if (!(error instanceof LateError)) throw error
     context.log.warn({ afterMs: graceMs }, 'task did not stop in time and was abandoned')
   })
@@ -58,7 +58,7 @@ async function pollUntilAborted<Config>({ task, context, delivery, graceMs }: So
   const failed = (error: Error, backoffMs: number): void =>
     context.status(`waiting ${Math.ceil(backoffMs / 1000)} s after an error: ${error.message}`)
   while (!signal.aborted) {
-    const polling = withGrace(() => withRetries(() => task.poll(), { signal, failed }), { signal, graceMs })
+    const polling = withGracePeriod(() => withRetries(() => task.poll(), { signal, failed }), { signal, graceMs })
     const items = await polling.catch((error: unknown) => {
       if (signal.aborted) return []
       throw error

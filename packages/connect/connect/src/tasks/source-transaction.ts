@@ -8,7 +8,13 @@ import {
   type Transaction,
 } from '@millrace/client'
 import { hasRejection, withoutRejected } from './rejected-records.ts'
-import { converted, type ConvertedPart, type DeliveryParts, Positions, roomFor } from './source-delivery.ts'
+import {
+  convertInBatches,
+  type ConvertedBatch,
+  type DeliveryDeps,
+  Positions,
+  waitForCapacity,
+} from './source-delivery.ts'
 import type { SourceItem } from './source-loop.ts'
 
 /**
@@ -19,21 +25,21 @@ import type { SourceItem } from './source-loop.ts'
  */
 export class SourceTransaction {
   readonly positions = new Positions()
-  private readonly parts: DeliveryParts
+  private readonly deps: DeliveryDeps
   private attempt: Attempt
   /** Everything that was written, in order. Null if no record can be skipped. */
   private retained: (readonly ProducerRecord[])[] | null
   private retainedBytes = 0
   private wasRewritten = false
 
-  static async begin(parts: DeliveryParts): Promise<SourceTransaction> {
-    return new SourceTransaction(parts, await beginAttempt(parts.producer, parts.fail))
+  static async begin(deps: DeliveryDeps): Promise<SourceTransaction> {
+    return new SourceTransaction(deps, await beginAttempt(deps.producer, deps.fail))
   }
 
-  private constructor(parts: DeliveryParts, attempt: Attempt) {
-    this.parts = parts
+  private constructor(deps: DeliveryDeps, attempt: Attempt) {
+    this.deps = deps
     this.attempt = attempt
-    this.retained = parts.errors.toleratesAll ? [] : null
+    this.retained = deps.errors.toleratesAll ? [] : null
   }
 
   /** Whether skipping another record would be impossible, or would write the same records yet again. */
@@ -43,8 +49,8 @@ export class SourceTransaction {
 
   async write(items: readonly SourceItem[]): Promise<void> {
     if (this.isFull) this.retained = null
-    for await (const part of converted(items, this.parts)) {
-      await roomFor(part.bytes, this.parts)
+    for await (const part of convertInBatches(items, this.deps)) {
+      await waitForCapacity(part.bytes, this.deps)
       this.positions.addAll(part.positions.all)
       const sending = this.send(part)
       // A part must not overtake those that are written again.
@@ -67,13 +73,13 @@ export class SourceTransaction {
   }
 
   private get isFull(): boolean {
-    return this.retainedBytes > this.parts.budget.bytesOfTask
+    return this.retainedBytes > this.deps.budget.bytesPerTask
   }
 
-  private async send({ records, bytes }: ConvertedPart): Promise<void> {
+  private async send({ records, bytes }: ConvertedBatch): Promise<void> {
     try {
       const written = await this.sendOrSkip(records)
-      this.parts.written(written.length)
+      this.deps.written(written.length)
       if (this.retained === null) return
       this.retained.push(written)
       this.retainedBytes += bytes
@@ -82,13 +88,13 @@ export class SourceTransaction {
       this.attempt.fail(error)
       throw error
     } finally {
-      this.parts.budget.release(bytes)
+      this.deps.budget.release(bytes)
     }
   }
 
   /** Resolves with the records that were not skipped. */
   private async sendOrSkip(records: readonly ProducerRecord[]): Promise<readonly ProducerRecord[]> {
-    const { errors } = this.parts
+    const { errors } = this.deps
     let left = records
     let splits = 0
     for (let earlier: readonly (readonly ProducerRecord[])[] = []; ; earlier = await this.restart()) {
@@ -109,7 +115,7 @@ export class SourceTransaction {
   /** Begins a new transaction of the producer, and resolves with what it must write again. */
   private async restart(): Promise<readonly (readonly ProducerRecord[])[]> {
     await this.attempt.abort()
-    this.attempt = await beginAttempt(this.parts.producer, this.parts.fail)
+    this.attempt = await beginAttempt(this.deps.producer, this.deps.fail)
     this.wasRewritten = true
     return this.retained ?? []
   }

@@ -3,8 +3,8 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, parseInteger } from '../converters/decimal.ts'
 import { doubleJson, floatJson } from '../converters/json-text.ts'
 import { type Data, isNull } from '../record.ts'
-import { DATE, type NullRule, orDefault, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
-import { bySchema, fieldsOf, KAFKA, ofPart, type TransformClass, withFields } from './transformation.ts'
+import { DATE, type NullOptions, orDefault, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
+import { cacheBySchema, requireFields, KAFKA, onKeyOrValue, type TransformClass, withFields } from './transformation.ts'
 
 const CAST = {
   spec: {
@@ -31,25 +31,25 @@ export const cast: TransformClass<typeof CAST> = {
   hasParts: true,
   config: CAST,
   create(config, part) {
-    const spec = specOf(config.spec)
+    const spec = parseSpec(config.spec)
     if ('whole' in spec) {
-      const castSchema = bySchema((schema) => schemaOf(schema, spec.whole))
-      return ofPart(part, ({ schema, value }) => ({
+      const castSchema = cacheBySchema((schema) => targetSchema(schema, spec.whole))
+      return onKeyOrValue(part, ({ schema, value }) => ({
         schema: schema === null ? null : castSchema(schema),
         value: castValue(value, spec.whole, schema),
       }))
     }
-    const castSchema = bySchema((schema) =>
+    const castSchema = cacheBySchema((schema) =>
       withFields(
         schema,
         (schema.fields ?? []).map((field) => {
           const type = spec.fields.get(field.name)
-          return type === undefined ? field : { ...field, schema: schemaOf(field.schema, type) }
+          return type === undefined ? field : { ...field, schema: targetSchema(field.schema, type) }
         }),
       ),
     )
     const rule = { nullIsDefault: config['replace.null.with.default'] }
-    return ofPart(part, (data) => {
+    return onKeyOrValue(part, (data) => {
       if (isNull(data)) return data
       const value = castFields(data, spec.fields, rule)
       return { schema: data.schema && castSchema(data.schema), value }
@@ -57,8 +57,8 @@ export const cast: TransformClass<typeof CAST> = {
   },
 }
 
-function castFields(data: Data, types: ReadonlyMap<string, SchemaType>, rule: NullRule): object {
-  const fields = fieldsOf(data, 'cast types')
+function castFields(data: Data, types: ReadonlyMap<string, SchemaType>, rule: NullOptions): object {
+  const fields = requireFields(data, 'cast types')
   const value: Record<string, unknown> = { ...fields }
   for (const [name, type] of types) {
     const schema = data.schema?.fields?.find((one) => one.name === name)?.schema ?? null
@@ -68,7 +68,7 @@ function castFields(data: Data, types: ReadonlyMap<string, SchemaType>, rule: Nu
   return value
 }
 
-function specOf(list: readonly string[]): Spec {
+function parseSpec(list: readonly string[]): Spec {
   const fields = new Map<string, SchemaType>()
   for (const entry of list) {
     const [first = '', second, more] = entry.split(':').map((part) => part.trim())
@@ -86,7 +86,7 @@ function specOf(list: readonly string[]): Spec {
   return { fields }
 }
 
-function schemaOf(schema: Schema, type: SchemaType): Schema {
+function targetSchema(schema: Schema, type: SchemaType): Schema {
   const { optional = false, default: given } = schema
   return Object.freeze({
     type,
@@ -103,16 +103,16 @@ function castValue(value: unknown, type: SchemaType, schema: Schema | null): unk
     throw new DataError(
       `Cast transformation does not support casting from ${schema?.type ?? 'a list or map'} to ${type}`,
     )
-  if (type === 'string') return textOf(value, schema)
+  if (type === 'string') return toText(value, schema)
   const plain = schema !== null && isDecimal(schema) ? Number(value) : value
   if (type === 'boolean') {
     if (typeof plain === 'string') return plain.toLowerCase() === 'true'
     return typeof plain === 'boolean' ? plain : Math.trunc(Number(plain)) !== 0
   }
-  if (type === 'float64') return numberOf(plain, type)
-  if (type === 'float32') return float32Of(numberOf(plain, type), schema)
+  if (type === 'float64') return toNumber(plain, type)
+  if (type === 'float32') return toFloat32(toNumber(plain, type), schema)
   const bits = RANGES[type as keyof typeof RANGES]
-  const whole = wholeOf(value, schema, bits)
+  const whole = toInteger(value, schema, bits)
   const kept = BigInt.asIntN(bits, whole)
   if (typeof value === 'string' && plain === value && kept !== whole)
     throw new DataError(`"${value}" is out of the range of ${type}`)
@@ -120,12 +120,12 @@ function castValue(value: unknown, type: SchemaType, schema: Schema | null): unk
 }
 
 /** Without a schema it is unknown that 0.1 is a 32-bit float, and it would be written as 0.10000000149011612. */
-function float32Of(value: number, schema: Schema | null): number {
+function toFloat32(value: number, schema: Schema | null): number {
   const rounded = Math.fround(value)
   return schema === null && Number.isFinite(rounded) ? Number(floatJson(rounded)) : rounded
 }
 
-function numberOf(value: unknown, type: string): number {
+function toNumber(value: unknown, type: string): number {
   const number = typeof value === 'string' && value.trim() === '' ? Number.NaN : Number(value)
   if (Number.isNaN(number) && typeof value === 'string' && value.trim() !== 'NaN')
     throw new DataError(`"${value}" cannot be cast to ${type}: it is not a number`)
@@ -133,17 +133,17 @@ function numberOf(value: unknown, type: string): number {
 }
 
 /** The integer part of a value. Of an integer that is too long for the new type the lowest bits are kept, as Java does. */
-function wholeOf(value: unknown, schema: Schema | null, bits: number): bigint {
+function toInteger(value: unknown, schema: Schema | null, bits: number): bigint {
   if (schema !== null && isDecimal(schema)) return BigInt(String(value).split('.', 1)[0] ?? '')
   if (typeof value === 'string' && !/^[+-]?\d+$/.test(value.trim()))
     throw new DataError(`"${value}" cannot be cast to int${bits}: it is not an integer`)
   const isFloat = schema === null ? !Number.isSafeInteger(value) : schema.type.startsWith('float')
-  if (typeof value === 'number' && isFloat) return nearestWhole(value, bits === 64 ? 64 : 32)
+  if (typeof value === 'number' && isFloat) return nearestInteger(value, bits === 64 ? 64 : 32)
   return typeof value === 'string' ? parseInteger(value.trim()) : BigInt(value as number | bigint | boolean)
 }
 
 /** Java turns a float that is too large into the greatest integer. */
-function nearestWhole(value: number, bits: 32 | 64): bigint {
+function nearestInteger(value: number, bits: 32 | 64): bigint {
   const limit = 2n ** BigInt(bits - 1)
   if (Number.isNaN(value)) return 0n
   if (Math.abs(value) >= Number(limit)) return value > 0 ? limit - 1n : -limit
@@ -151,7 +151,7 @@ function nearestWhole(value: number, bits: 32 | 64): bigint {
 }
 
 /** The text of a value, as Java writes it. */
-export function textOf(value: unknown, schema: Schema | null): string {
+export function toText(value: unknown, schema: Schema | null): string {
   if (typeof value === 'string') return value
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
   if (schema?.name === TIMESTAMP) return new Date(Number(value)).toISOString()

@@ -12,7 +12,7 @@ import { eventRouter } from './outbox.ts'
 import { filter, hasHeaderKey, recordIsTombstone, topicNameMatches } from './predicates.ts'
 import { timestampConverter } from './timestamp-converter.ts'
 import { regexRouter, timestampRouter } from './topics.ts'
-import type { Test, Transform, TransformClass } from './transformation.ts'
+import type { Predicate, Transform, TransformClass } from './transformation.ts'
 
 export const TRANSFORMATIONS: readonly TransformClass[] = [
   cast,
@@ -35,7 +35,7 @@ export const TRANSFORMATIONS: readonly TransformClass[] = [
   eventRouter,
 ]
 
-export const PREDICATES: readonly TransformClass<ConfigKeys, Test>[] = [
+export const PREDICATES: readonly TransformClass<ConfigKeys, Predicate>[] = [
   hasHeaderKey,
   recordIsTombstone,
   topicNameMatches,
@@ -47,7 +47,7 @@ export interface NamedClass<Made> {
   readonly part: 'key' | 'value'
 }
 
-export function classNamed<Made>(
+export function findClass<Made>(
   classes: readonly TransformClass<ConfigKeys, Made>[],
   name: string,
 ): NamedClass<Made> | null {
@@ -58,8 +58,12 @@ export function classNamed<Made>(
 }
 
 /** The names that a configuration may use for a class. */
-export function classNames({ name, package: place, hasParts }: TransformClass<ConfigKeys, unknown>): readonly string[] {
-  return hasParts ? [`${place}.${name}$Key`, `${place}.${name}$Value`] : [`${place}.${name}`]
+export function classNames({
+  name,
+  package: packageName,
+  hasParts,
+}: TransformClass<ConfigKeys, unknown>): readonly string[] {
+  return hasParts ? [`${packageName}.${name}$Key`, `${packageName}.${name}$Value`] : [`${packageName}.${name}`]
 }
 
 export interface Chain {
@@ -70,19 +74,20 @@ export interface Chain {
 /** The transformations of a connector, with their predicates, in order. */
 export function transformChain(properties: Properties): Chain {
   const problems: ConfigProblem[] = []
-  const tests = new Map<string, Test>()
+  const tests = new Map<string, Predicate>()
   for (const alias of aliases(properties['predicates'])) {
-    const test = made(PREDICATES, { prefix: `predicates.${alias}.`, properties, problems })
+    const test = instantiate(PREDICATES, { prefix: `predicates.${alias}.`, properties, problems })
     if (test !== null) tests.set(alias, test)
   }
   const transforms = aliases(properties['transforms']).flatMap((alias) => {
     const prefix = `transforms.${alias}.`
-    const transform = made(TRANSFORMATIONS, { prefix, properties, problems })
+    const transform = instantiate(TRANSFORMATIONS, { prefix, properties, problems })
     if (transform === null) return []
     const predicate = properties[`${prefix}predicate`]
     if (predicate === undefined) return [transform]
     const test = tests.get(predicate)
-    if (test !== undefined) return [onlyIf(test, properties[`${prefix}negate`]?.toLowerCase() !== 'true', transform)]
+    if (test !== undefined)
+      return [withPredicate(test, properties[`${prefix}negate`]?.toLowerCase() !== 'true', transform)]
     if (!aliases(properties['predicates']).includes(predicate))
       problems.push({ key: `${prefix}predicate`, message: `Predicate '${predicate}' was not found in 'predicates'` })
     return []
@@ -97,22 +102,22 @@ export function aliases(list: string | undefined): readonly string[] {
     .filter((one) => one !== '')
 }
 
-function onlyIf(test: Test, wanted: boolean, transform: Transform): Transform {
+function withPredicate(test: Predicate, wanted: boolean, transform: Transform): Transform {
   return (record) => (test(record) === wanted ? transform(record) : record)
 }
 
-interface Place {
+interface ChainContext {
   readonly prefix: string
   readonly properties: Properties
   readonly problems: ConfigProblem[]
 }
 
-function made<Made>(
+function instantiate<Made>(
   classes: readonly TransformClass<ConfigKeys, Made>[],
-  { prefix, properties, problems }: Place,
+  { prefix, properties, problems }: ChainContext,
 ): Made | null {
   const name = properties[`${prefix}type`]
-  const found = name === undefined ? null : classNamed(classes, name)
+  const found = name === undefined ? null : findClass(classes, name)
   if (found === null) {
     const message =
       name === undefined

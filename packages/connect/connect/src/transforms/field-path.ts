@@ -2,7 +2,7 @@ import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import type { Data } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { fieldsOf, fieldValue } from './transformation.ts'
+import { requireFields, fieldValue } from './transformation.ts'
 
 export const FIELD_SYNTAX = {
   'field.syntax.version': {
@@ -14,29 +14,29 @@ export const FIELD_SYNTAX = {
   },
 } as const satisfies ConfigKeys
 
-/** The place of a field, which may be inside of other fields (KIP-821). */
+/** The path of a field, which may be inside of other fields (KIP-821). */
 export interface FieldPath {
   /** The value with its schema. Without a schema a missing field is null. */
   read(data: Data, nullIsDefault: boolean): Data
-  schemaIn(schema: Schema): Schema
+  findSchema(schema: Schema): Schema
 }
 
 export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
-  const steps = version === 'V1' ? [text] : stepsOf(text)
+  const steps = version === 'V1' ? [text] : splitPath(text)
   const unknown = (): DataError => new DataError(`Unknown field: ${text}`)
-  const schemaIn = (schema: Schema): Schema =>
+  const findSchema = (schema: Schema): Schema =>
     steps.reduce((inner, name) => {
       const field = inner.fields?.find((one) => one.name === name)
       if (field === undefined) throw unknown()
       return field.schema
     }, schema)
   return {
-    schemaIn,
+    findSchema,
     read(data, nullIsDefault) {
       let at: Data = data
       for (const name of steps) {
-        if (at.value === null) return { schema: data.schema === null ? null : schemaIn(data.schema), value: null }
-        const value = fieldsOf(at, 'field extraction')[name] ?? null
+        if (at.value === null) return { schema: data.schema === null ? null : findSchema(data.schema), value: null }
+        const value = requireFields(at, 'field extraction')[name] ?? null
         const schema = at.schema === null ? null : (at.schema.fields?.find((one) => one.name === name)?.schema ?? null)
         if (at.schema !== null && schema === null) throw unknown()
         at = { schema, value: schema !== null && nullIsDefault ? fieldValue(value, { schema }) : value }
@@ -47,6 +47,6 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
 }
 
 /** `a.b` has two names, and `` `a.b`.c `` too. */
-function stepsOf(text: string): readonly string[] {
+function splitPath(text: string): readonly string[] {
   return Array.from(text.matchAll(/`([^`]+)`|[^.]+/g), ([plain, quoted]) => quoted ?? plain)
 }

@@ -4,12 +4,12 @@ import { type Data, isNull } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
 import { FIELD_SYNTAX, fieldPath } from './field-path.ts'
 import {
-  bySchema,
+  cacheBySchema,
   type Fields,
-  fieldsOf,
+  requireFields,
   fieldValue,
   KAFKA,
-  ofPart,
+  onKeyOrValue,
   type TransformClass,
   uniqueFields,
   withFields,
@@ -35,8 +35,8 @@ export const extractField: TransformClass<typeof EXTRACT_FIELD> = {
   config: EXTRACT_FIELD,
   create(config, part) {
     const path = fieldPath(config.field, config['field.syntax.version'])
-    return ofPart(part, (data) => {
-      if (isNull(data)) return data.schema === null ? data : { schema: path.schemaIn(data.schema), value: null }
+    return onKeyOrValue(part, (data) => {
+      if (isNull(data)) return data.schema === null ? data : { schema: path.findSchema(data.schema), value: null }
       return path.read(data, config['replace.null.with.default'])
     })
   },
@@ -56,8 +56,8 @@ export const hoistField: TransformClass<typeof HOIST_FIELD> = {
   hasParts: true,
   config: HOIST_FIELD,
   create({ field: name }, part) {
-    const hoisted = bySchema((schema) => Object.freeze({ type: 'struct', fields: [{ name, schema }] } as const))
-    return ofPart(part, ({ schema, value }) => ({
+    const hoisted = cacheBySchema((schema) => Object.freeze({ type: 'struct', fields: [{ name, schema }] } as const))
+    return onKeyOrValue(part, ({ schema, value }) => ({
       schema: schema === null ? null : hoisted(schema),
       value: { [name]: value },
     }))
@@ -87,11 +87,11 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
   hasParts: true,
   config: REPLACE_FIELD,
   create({ exclude, include, renames, 'replace.null.with.default': nullIsDefault }, part) {
-    const names = new Map(renames.map(pairOf))
+    const names = new Map(renames.map(parsePair))
     const isKept = (name: string): boolean =>
       !exclude.includes(name) && (include.length === 0 || include.includes(name))
     const nameOf = (name: string): string => names.get(name) ?? name
-    const changed = bySchema((schema) => {
+    const changed = cacheBySchema((schema) => {
       const kept = (schema.fields ?? []).filter(({ name }) => isKept(name))
       return {
         kept,
@@ -101,10 +101,10 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
         ),
       }
     })
-    return ofPart(part, (data) => {
+    return onKeyOrValue(part, (data) => {
       const { schema } = data
       if (isNull(data)) return data
-      const fields = fieldsOf(data, 'field replacement')
+      const fields = requireFields(data, 'field replacement')
       if (schema === null) {
         const entries = Object.entries(fields).filter(([name]) => isKept(name))
         return { schema, value: uniqueFields(entries.map(([name, one]) => [nameOf(name), one])) }
@@ -117,7 +117,7 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
   },
 }
 
-function pairOf(text: string): readonly [string, string] {
+function parsePair(text: string): readonly [string, string] {
   const [from = '', to = '', more] = text.split(':')
   if (from.trim() === '' || to.trim() === '' || more !== undefined)
     throw new Error(`Invalid rename mapping: ${text}. It must be old:new.`)
@@ -136,10 +136,10 @@ export const setSchemaMetadata: TransformClass<typeof SCHEMA_METADATA> = {
   hasParts: true,
   config: SCHEMA_METADATA,
   create({ 'schema.name': name, 'schema.version': version }, part) {
-    const changed = bySchema((schema) =>
+    const changed = cacheBySchema((schema) =>
       Object.freeze({ ...schema, ...(name !== null && { name }), ...(version !== null && { version }) }),
     )
-    return ofPart(part, (data) => {
+    return onKeyOrValue(part, (data) => {
       if (data.schema === null && isNull(data)) return data
       if (data.schema === null) throw new DataError('Schema required for [updating schema metadata]')
       return { schema: changed(data.schema), value: data.value }
@@ -158,16 +158,16 @@ export const valueToKey: TransformClass<typeof VALUE_TO_KEY> = {
   hasParts: false,
   config: VALUE_TO_KEY,
   create({ fields: names, 'replace.null.with.default': nullIsDefault }) {
-    const keySchema = bySchema((schema): Schema => {
-      const fields = names.map((name) => fieldNamed(schema, name))
+    const keySchema = cacheBySchema((schema): Schema => {
+      const fields = names.map((name) => findField(schema, name))
       return Object.freeze({ type: 'struct', fields })
     })
     return (record) => {
       const { value } = record
-      const fields = fieldsOf(value, 'copying fields from value to key')
-      return { ...record, key: keyOf(fields, value.schema === null ? null : keySchema(value.schema)) }
+      const fields = requireFields(value, 'copying fields from value to key')
+      return { ...record, key: buildKey(fields, value.schema === null ? null : keySchema(value.schema)) }
     }
-    function keyOf(fields: Fields, schema: Schema | null): Data {
+    function buildKey(fields: Fields, schema: Schema | null): Data {
       const values = names.map((name, at) => {
         const field = schema?.fields?.[at]
         return [name, field === undefined || !nullIsDefault ? (fields[name] ?? null) : fieldValue(fields[name], field)]
@@ -177,7 +177,7 @@ export const valueToKey: TransformClass<typeof VALUE_TO_KEY> = {
   },
 }
 
-function fieldNamed(schema: Schema, name: string): Field {
+function findField(schema: Schema, name: string): Field {
   const field = schema.fields?.find((one) => one.name === name)
   if (field === undefined) throw new DataError(`Field does not exist: ${name}`)
   return field
@@ -198,12 +198,12 @@ export const flatten: TransformClass<typeof FLATTEN> = {
   hasParts: true,
   config: FLATTEN,
   create({ delimiter }, part) {
-    const flat = bySchema((schema) =>
+    const flat = cacheBySchema((schema) =>
       withFields(schema, flatFields(schema, { prefix: '', delimiter, isOptional: schema.optional === true })),
     )
-    return ofPart(part, (data) => {
+    return onKeyOrValue(part, (data) => {
       if (isNull(data)) return data.schema === null ? data : { schema: flat(data.schema), value: null }
-      const fields = fieldsOf(data, 'flattening')
+      const fields = requireFields(data, 'flattening')
       const entries: [string, unknown][] = []
       flattenInto(entries, fields, { schema: data.schema, prefix: '', delimiter })
       return { schema: data.schema === null ? null : flat(data.schema), value: uniqueFields(entries) }
@@ -211,13 +211,16 @@ export const flatten: TransformClass<typeof FLATTEN> = {
   },
 }
 
-interface Place {
+interface FlattenContext {
   readonly prefix: string
   readonly delimiter: string
 }
 
-function flatFields({ fields = [] }: Schema, place: Place & { readonly isOptional: boolean }): readonly Field[] {
-  const { prefix, delimiter, isOptional } = place
+function flatFields(
+  { fields = [] }: Schema,
+  context: FlattenContext & { readonly isOptional: boolean },
+): readonly Field[] {
+  const { prefix, delimiter, isOptional } = context
   return fields.flatMap(({ name, schema }) => {
     const optional = isOptional || schema.optional === true
     if (schema.type === 'struct')
@@ -234,16 +237,16 @@ function flatFields({ fields = [] }: Schema, place: Place & { readonly isOptiona
 function flattenInto(
   into: [string, unknown][],
   fields: Fields | null,
-  place: Place & { readonly schema: Schema | null },
+  context: FlattenContext & { readonly schema: Schema | null },
 ): void {
-  const { schema, prefix, delimiter } = place
+  const { schema, prefix, delimiter } = context
   const names = schema === null ? Object.keys(fields ?? {}) : (schema.fields ?? []).map(({ name }) => name)
   for (const [at, name] of names.entries()) {
     const value = fields?.[name] ?? null
     const inner = schema?.fields?.[at]?.schema ?? null
     const isNested = inner === null ? isMap(value) : inner.type === 'struct'
     if (isNested)
-      flattenInto(into, value === null ? null : fieldsOf({ schema: inner, value }, 'flattening'), {
+      flattenInto(into, value === null ? null : requireFields({ schema: inner, value }, 'flattening'), {
         schema: inner,
         prefix: prefix + name + delimiter,
         delimiter,

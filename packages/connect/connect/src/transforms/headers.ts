@@ -1,8 +1,8 @@
 import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
-import { headerOfText } from '../converters/header-text.ts'
+import { parseHeader } from '../converters/header-text.ts'
 import type { Data, Header } from '../record.ts'
-import { bySchema, fieldsOf, fieldValue, KAFKA, type TransformClass, withFields } from './transformation.ts'
+import { cacheBySchema, requireFields, fieldValue, KAFKA, type TransformClass, withFields } from './transformation.ts'
 
 const DROP_HEADERS = {
   headers: { type: 'LIST', importance: 'HIGH', doc: 'The name of the headers to be removed.' },
@@ -33,7 +33,7 @@ export const insertHeader: TransformClass<typeof INSERT_HEADER> = {
   hasParts: false,
   config: INSERT_HEADER,
   create({ header: key, 'value.literal': literal }) {
-    const header = { key, ...headerOfText(literal) }
+    const header = { key, ...parseHeader(literal) }
     return (record) => ({ ...record, headers: [...record.headers, header] })
   },
 }
@@ -72,7 +72,7 @@ export const headerFrom: TransformClass<typeof HEADER_FROM> = {
     if (names.length !== headers.length)
       throw new Error("'fields' config must have the same number of elements as 'headers' config.")
     if (names.length === 0) throw new Error("'fields' config must not be empty.")
-    const rest = bySchema((schema) =>
+    const rest = cacheBySchema((schema) =>
       withFields(
         schema,
         (schema.fields ?? []).filter(({ name }) => !names.includes(name)),
@@ -80,7 +80,7 @@ export const headerFrom: TransformClass<typeof HEADER_FROM> = {
     )
     const headerOf = (data: Data, at: number): Header => {
       const name = names[at] as string
-      const value = fieldsOf(data, 'header from')[name] ?? null
+      const value = requireFields(data, 'header from')[name] ?? null
       if (data.schema === null) return { key: headers[at] as string, schema: null, value }
       const field = data.schema.fields?.find((one) => one.name === name)
       if (field === undefined) throw new DataError(`${name} is not a valid field name`)
@@ -95,7 +95,7 @@ export const headerFrom: TransformClass<typeof HEADER_FROM> = {
       const added = names.map((_, at) => headerOf(data, at))
       const extended = { ...record, headers: [...record.headers, ...added] }
       if (operation === 'copy') return extended
-      const left = Object.entries(fieldsOf(data, 'header from')).filter(([name]) => !names.includes(name))
+      const left = Object.entries(requireFields(data, 'header from')).filter(([name]) => !names.includes(name))
       return {
         ...extended,
         [part]: { schema: data.schema === null ? null : rest(data.schema), value: Object.fromEntries(left) },

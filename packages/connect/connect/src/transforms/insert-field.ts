@@ -3,12 +3,12 @@ import { DataError } from '../converters/data-error.ts'
 import { isNull } from '../record.ts'
 import { type Field, OPTIONAL_STRING, type Schema, type SchemaType, STRING, TIMESTAMP } from '../schema.ts'
 import {
-  bySchema,
+  cacheBySchema,
   type ConnectRecord,
-  fieldsOf,
+  requireFields,
   fieldValue,
   KAFKA,
-  ofPart,
+  onKeyOrValue,
   type TransformClass,
   withFields,
 } from './transformation.ts'
@@ -47,16 +47,16 @@ export const insertField: TransformClass<typeof INSERT_FIELD> = {
   hasParts: true,
   config: INSERT_FIELD,
   create(config, part) {
-    const inserted = insertionsOf(config)
-    const extended = bySchema((schema) =>
+    const inserted = parseInsertions(config)
+    const extended = cacheBySchema((schema) =>
       withFields(schema, [
         ...(schema.fields ?? []),
         ...inserted.map(({ name: field, schema: own }) => ({ name: field, schema: own })),
       ]),
     )
-    return ofPart(part, (data, record) => {
+    return onKeyOrValue(part, (data, record) => {
       if (isNull(data)) return data
-      const value: Record<string, unknown> = { ...fieldsOf(data, 'field insertion') }
+      const value: Record<string, unknown> = { ...requireFields(data, 'field insertion') }
       if (config['replace.null.with.default'])
         for (const field of data.schema?.fields ?? []) value[field.name] = fieldValue(value[field.name], field)
       for (const one of inserted) value[one.name] = one.valueOf(record)
@@ -65,7 +65,7 @@ export const insertField: TransformClass<typeof INSERT_FIELD> = {
   },
 }
 
-function insertionsOf(config: ConfigOf<typeof INSERT_FIELD>): readonly Insertion[] {
+function parseInsertions(config: ConfigOf<typeof INSERT_FIELD>): readonly Insertion[] {
   const one = (
     given: string | null,
     type: SchemaType,
@@ -85,7 +85,7 @@ function insertionsOf(config: ConfigOf<typeof INSERT_FIELD>): readonly Insertion
   const inserted = [
     ...one(config['topic.field'], 'string', ({ topic }) => topic),
     ...one(config['partition.field'], 'int32', ({ partition }) => partition ?? null),
-    ...one(config['offset.field'], 'int64', offsetOf),
+    ...one(config['offset.field'], 'int64', requireOffset),
     ...one(config['timestamp.field'], 'int64', ({ timestamp }) => timestamp ?? null, TIMESTAMP),
     ...one(config['static.field'], 'string', () => config['static.value']),
   ]
@@ -95,7 +95,7 @@ function insertionsOf(config: ConfigOf<typeof INSERT_FIELD>): readonly Insertion
   return inserted
 }
 
-function offsetOf({ offset }: ConnectRecord): number {
+function requireOffset({ offset }: ConnectRecord): number {
   if (offset === undefined)
     throw new DataError('Only records of a topic have an offset: offset.field is for sink connectors')
   return offset

@@ -8,7 +8,7 @@ export interface DatePattern {
 const MONTHS = 'January February March April May June July August September October November December'.split(' ')
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
 
-interface Part {
+interface Token {
   /** Null for literal text. */
   readonly letter: string | null
   readonly text: string
@@ -16,21 +16,21 @@ interface Part {
 
 /** Throws an error that names the unknown pattern letter. */
 export function datePattern(pattern: string): DatePattern {
-  const parts = partsOf(pattern)
-  for (const { letter } of parts)
+  const tokens = tokenize(pattern)
+  for (const { letter } of tokens)
     if (letter !== null && !(letter in FIELDS)) throw new Error(`Illegal pattern character '${letter}' in ${pattern}`)
   return {
     format: (ms) => {
       const date = new Date(ms)
-      return parts
-        .map(({ letter, text }) => (letter === null ? text : fieldOf(letter).write(date, text.length)))
+      return tokens
+        .map(({ letter, text }) => (letter === null ? text : dateField(letter).write(date, text.length)))
         .join('')
     },
-    parse: (text) => parseDate(text, pattern, parts),
+    parse: (text) => parseDate(text, pattern, tokens),
   }
 }
 
-function partsOf(pattern: string): readonly Part[] {
+function tokenize(pattern: string): readonly Token[] {
   return Array.from(pattern.matchAll(/'((?:[^']|'')*)'|([A-Za-z])\2*|[^A-Za-z']+/g), ([all, quoted, letter]) => {
     if (quoted !== undefined) return { letter: null, text: quoted === '' ? "'" : quoted.replaceAll("''", "'") }
     return { letter: letter ?? null, text: all }
@@ -38,7 +38,7 @@ function partsOf(pattern: string): readonly Part[] {
 }
 
 /** The parts of a time that were read. */
-interface Found {
+interface ParsedFields {
   year: number
   month: number
   day: number
@@ -54,12 +54,12 @@ interface DateField {
   write(date: Date, length: number): string
   /** The regular expression for a field that has this many letters in the pattern. */
   expected(length: number): string
-  read?(text: string, found: Found, length: number): void
+  read?(text: string, found: ParsedFields, length: number): void
 }
 
 const DIGITS = String.raw`\d+`
 
-function numeric(get: (date: Date) => number, read: (value: number, found: Found) => void): DateField {
+function numeric(get: (date: Date) => number, read: (value: number, found: ParsedFields) => void): DateField {
   return {
     write: (date, length) => String(get(date)).padStart(length, '0'),
     expected: () => DIGITS,
@@ -87,12 +87,12 @@ const YEAR: DateField = {
       : String(date.getUTCFullYear()).padStart(length, '0'),
   expected: () => DIGITS,
   read(text, found, length) {
-    found.year = text.length === 2 && length < 3 ? nearYear(Number(text)) : Number(text)
+    found.year = text.length === 2 && length < 3 ? expandYear(Number(text)) : Number(text)
   },
 }
 
 /** The year that two digits stand for: it is at most 80 years ago, and less than 20 years away. */
-function nearYear(digits: number): number {
+function expandYear(digits: number): number {
   const first = new Date().getUTCFullYear() - 80
   return first + ((((digits - first) % 100) + 100) % 100)
 }
@@ -165,7 +165,7 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   z: offset('UTC'),
 }
 
-function fieldOf(letter: string): DateField {
+function dateField(letter: string): DateField {
   return FIELDS[letter] as DateField
 }
 
@@ -173,17 +173,17 @@ function dayOfYear(date: Date): number {
   return Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0, 1)) / 86_400_000) + 1
 }
 
-function parseDate(text: string, pattern: string, parts: readonly Part[]): number {
-  const expected = parts.map(({ letter, text: own }, at) => {
+function parseDate(text: string, pattern: string, tokens: readonly Token[]): number {
+  const expected = tokens.map(({ letter, text: own }, at) => {
     if (letter === null) return own.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`)
     // Adjacent numeric fields have as many digits as the pattern.
-    const next = parts[at + 1]?.letter ?? null
-    const field = fieldOf(letter).expected(own.length)
+    const next = tokens[at + 1]?.letter ?? null
+    const field = dateField(letter).expected(own.length)
     return field === DIGITS && next !== null ? `(\\d{${own.length}})` : `(${field})`
   })
   const values = new RegExp(`^${expected.join('')}`, 'i').exec(text)
   if (values === null) throw new Error(`Unparseable date: "${text}" does not fit ${pattern}`)
-  const found: Found = {
+  const found: ParsedFields = {
     year: 1970,
     month: 1,
     day: 1,
@@ -194,9 +194,9 @@ function parseDate(text: string, pattern: string, parts: readonly Part[]): numbe
     isAfternoon: null,
     zoneMinutes: 0,
   }
-  const fields = parts.flatMap(({ letter, text: own }) => (letter === null ? [] : [{ letter, length: own.length }]))
+  const fields = tokens.flatMap(({ letter, text: own }) => (letter === null ? [] : [{ letter, length: own.length }]))
   for (const [at, { letter, length }] of fields.entries())
-    fieldOf(letter).read?.(values[at + 1] as string, found, length)
+    dateField(letter).read?.(values[at + 1] as string, found, length)
   const hour = found.isAfternoon === null ? found.hour : (found.hour % 12) + (found.isAfternoon ? 12 : 0)
   const { year, month, day, minute, second, ms, zoneMinutes } = found
   // `Date.UTC` maps the years 0 to 99 to 1900 to 1999.

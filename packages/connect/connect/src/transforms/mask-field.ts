@@ -3,7 +3,7 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, unscaledText } from '../converters/decimal.ts'
 import { isNull } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { fieldsOf, fieldValue, KAFKA, ofPart, type TransformClass } from './transformation.ts'
+import { requireFields, fieldValue, KAFKA, onKeyOrValue, type TransformClass } from './transformation.ts'
 
 const MASK_FIELD = {
   fields: { type: 'LIST', importance: 'HIGH', doc: 'Names of fields to mask.' },
@@ -29,10 +29,10 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
   create({ fields: masked, replacement, 'replace.null.with.default': nullIsDefault }, part) {
     if (masked.length === 0) throw new Error('Invalid value [] for configuration fields: Empty list')
     const mask = (value: unknown, schema: Schema | null): unknown =>
-      replacement === null ? zeroOf(value, schema) : replaced(value, schema, replacement)
-    return ofPart(part, (data) => {
+      replacement === null ? zeroValue(value, schema) : parseReplacement(value, schema, replacement)
+    return onKeyOrValue(part, (data) => {
       if (isNull(data)) return data
-      const fields: Record<string, unknown> = { ...fieldsOf(data, 'mask fields') }
+      const fields: Record<string, unknown> = { ...requireFields(data, 'mask fields') }
       if (data.schema === null) {
         for (const name of masked) if (name in fields) fields[name] = mask(fields[name], null)
         return { schema: null, value: fields }
@@ -47,7 +47,7 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
 }
 
 /** The empty value of the type of a value. */
-function zeroOf(value: unknown, schema: Schema | null): unknown {
+function zeroValue(value: unknown, schema: Schema | null): unknown {
   if (value === null || value === undefined) return null
   if (schema !== null && isDecimal(schema)) return unscaledText(0n, Number(schema.parameters?.['scale'] ?? 0))
   if (typeof value === 'string') return ''
@@ -60,7 +60,7 @@ function zeroOf(value: unknown, schema: Schema | null): unknown {
   return {}
 }
 
-function replaced(value: unknown, schema: Schema | null, replacement: string): unknown {
+function parseReplacement(value: unknown, schema: Schema | null, replacement: string): unknown {
   if (value === null || value === undefined) return null
   if (typeof value === 'string' && (schema === null || !isDecimal(schema))) return replacement
   const isNumber = typeof value === 'number' || typeof value === 'bigint' || typeof value === 'string'

@@ -1,7 +1,7 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, type Header, isTombstone } from '../record.ts'
 import { type Field, OPTIONAL_STRING, type Schema } from '../schema.ts'
-import { bySchema, type Fields, fieldValue, type TransformClass, withFields } from './transformation.ts'
+import { cacheBySchema, type Fields, fieldValue, type TransformClass, withFields } from './transformation.ts'
 
 const NEW_RECORD_STATE = {
   'delete.tombstone.handling.mode': {
@@ -36,12 +36,12 @@ const NEW_RECORD_STATE = {
 type Config = ConfigOf<typeof NEW_RECORD_STATE>
 
 /** What is done with deletions and tombstones. */
-interface Deletions {
+interface DeleteHandling {
   readonly keepsTombstones: boolean
   readonly ofDeletion: 'drop' | 'rewrite' | 'tombstone'
 }
 
-const MODES: Readonly<Record<Config['delete.tombstone.handling.mode'], Deletions>> = {
+const MODES: Readonly<Record<Config['delete.tombstone.handling.mode'], DeleteHandling>> = {
   drop: { keepsTombstones: false, ofDeletion: 'drop' },
   tombstone: { keepsTombstones: false, ofDeletion: 'tombstone' },
   rewrite: { keepsTombstones: false, ofDeletion: 'rewrite' },
@@ -63,11 +63,11 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
   hasParts: false,
   config: NEW_RECORD_STATE,
   create(config) {
-    const deletions = deletionsOf(config)
-    const fields = additionsOf(config['add.fields'], config['add.fields.prefix'])
-    const headers = additionsOf(config['add.headers'], config['add.headers.prefix'])
+    const deletions = deleteHandling(config)
+    const fields = parseAdditions(config['add.fields'], config['add.fields.prefix'])
+    const headers = parseAdditions(config['add.headers'], config['add.headers.prefix'])
     const isMarked = deletions.ofDeletion === 'rewrite'
-    const rowSchema = bySchema((envelope) => extendedRow(envelope, fields, isMarked))
+    const rowSchema = cacheBySchema((envelope) => extendedRow(envelope, fields, isMarked))
     return (record) => {
       const { schema, value } = record.value
       if (isTombstone(record)) return deletions.keepsTombstones ? record : null
@@ -79,22 +79,22 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       if (isDeletion && deletions.ofDeletion === 'drop') return null
       const withHeaders = {
         ...record,
-        headers: [...record.headers, ...headers.map((one) => headerOf(record.value, one))],
+        headers: [...record.headers, ...headers.map((one) => toHeader(record.value, one))],
       }
       const row = (isDeletion ? event['before'] : event['after']) as Fields | null
       const route = config['route.by.field'] === null ? null : row?.[config['route.by.field']]
       const topic = typeof route === 'string' ? route : record.topic
       if (isDeletion && deletions.ofDeletion === 'tombstone')
-        return { ...withHeaders, topic, value: { schema: rowOf(schema), value: null } }
+        return { ...withHeaders, topic, value: { schema: findRowSchema(schema), value: null } }
       const extended: Record<string, unknown> = { ...completed(schema, row, config) }
-      for (const one of fields) extended[one.name] = partOf(record.value, one.path).value
+      for (const one of fields) extended[one.name] = eventField(record.value, one.path).value
       if (isMarked) extended['__deleted'] = String(isDeletion)
       return { ...withHeaders, topic, value: { schema: rowSchema(schema), value: extended } }
     }
   },
 }
 
-function deletionsOf(config: Config): Deletions {
+function deleteHandling(config: Config): DeleteHandling {
   const { 'delete.handling.mode': mode, 'drop.tombstones': isDropped } = config
   if (mode === null && isDropped === null) return MODES[config['delete.tombstone.handling.mode']]
   const ofDeletion = ({ drop: 'drop', rewrite: 'rewrite', none: 'tombstone' } as const)[mode ?? 'drop']
@@ -105,10 +105,10 @@ export function isEnvelope({ name = '' }: Schema): boolean {
   return name.endsWith('.Envelope') || name === 'Envelope'
 }
 
-function additionsOf(list: readonly string[], prefix: string): readonly Addition[] {
+function parseAdditions(list: readonly string[], prefix: string): readonly Addition[] {
   return list.map((entry) => {
-    const [place = '', alias] = entry.split(':')
-    const path = place.split('.')
+    const [fieldPath = '', alias] = entry.split(':')
+    const path = fieldPath.split('.')
     return { path, name: prefix + (alias ?? path.join('_')) }
   })
 }
@@ -116,7 +116,7 @@ function additionsOf(list: readonly string[], prefix: string): readonly Addition
 const EVENT_FIELDS = new Set(['op', 'ts_ms', 'ts_us', 'ts_ns', 'before', 'after', 'source', 'transaction'])
 
 /** A part of the event with its schema. A plain name that the event does not have is looked up in its source. */
-function partOf(event: Data, path: readonly string[]): Data {
+function eventField(event: Data, path: readonly string[]): Data {
   const whole = EVENT_FIELDS.has(path[0] ?? '') ? path : ['source', ...path]
   let at = event
   for (const name of whole) {
@@ -126,21 +126,21 @@ function partOf(event: Data, path: readonly string[]): Data {
   return at
 }
 
-function headerOf(event: Data, { path, name }: Addition): Header {
-  const { schema, value } = partOf(event, path)
+function toHeader(event: Data, { path, name }: Addition): Header {
+  const { schema, value } = eventField(event, path)
   return { key: name, schema: schema === null ? OPTIONAL_STRING : optional(schema), value }
 }
 
-const optional = bySchema((schema) => Object.freeze({ ...schema, optional: true }))
+const optional = cacheBySchema((schema) => Object.freeze({ ...schema, optional: true }))
 
-function rowOf(envelope: Schema): Schema {
+function findRowSchema(envelope: Schema): Schema {
   return envelope.fields?.find(({ name }) => name === 'after')?.schema as Schema
 }
 
 function extendedRow(envelope: Schema, additions: readonly Addition[], isMarked: boolean): Schema {
-  const row = rowOf(envelope)
+  const row = findRowSchema(envelope)
   const added = additions.map(({ path, name }): Field => {
-    const { schema } = partOf({ schema: envelope, value: null }, path)
+    const { schema } = eventField({ schema: envelope, value: null }, path)
     return { name, schema: schema === null ? OPTIONAL_STRING : optional(schema) }
   })
   const marks = isMarked ? [{ name: '__deleted', schema: OPTIONAL_STRING }] : []
@@ -149,7 +149,7 @@ function extendedRow(envelope: Schema, additions: readonly Addition[], isMarked:
 }
 
 function completed(envelope: Schema, row: Fields | null, config: Config): Fields {
-  const { fields = [] } = rowOf(envelope)
+  const { fields = [] } = findRowSchema(envelope)
   if (!config['replace.null.with.default']) return row ?? {}
   return Object.fromEntries(fields.map((field) => [field.name, fieldValue(row?.[field.name], field)]))
 }

@@ -61,7 +61,7 @@ const EVENT_ROUTER = {
 
 interface Placement {
   readonly column: string
-  readonly place: 'header' | 'envelope' | 'partition'
+  readonly target: 'header' | 'envelope' | 'partition'
   readonly name: string
 }
 
@@ -72,7 +72,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
   hasParts: false,
   config: EVENT_ROUTER,
   create(config) {
-    const placements = config['table.fields.additional.placement'].map(placementOf)
+    const placements = config['table.fields.additional.placement'].map(parsePlacement)
     const topics = new RegExp(`^(?:${config['route.topic.regex']})$`)
     const replacement = javaReplacement(config['route.topic.replacement'])
     return (record) => {
@@ -81,23 +81,29 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
       if (event['op'] === 'd' || event['op'] === 't') return null
-      if (event['op'] === 'u') return updated(config)
+      if (event['op'] === 'u') return handleUpdate(config)
       const rowSchema = schema.fields?.find(({ name }) => name === 'after')?.schema
       const row: Data = { schema: rowSchema ?? null, value: event['after'] }
-      const at = (place: Placement['place']): readonly Placement[] => placements.filter((one) => one.place === place)
-      const headers = at('header').map((one): Header => ({ key: one.name, ...partOf(row, one.column) }))
-      const route = String(partOf(row, config['route.by.field'] ?? '').value)
+      const at = (target: Placement['target']): readonly Placement[] =>
+        placements.filter((one) => one.target === target)
+      const headers = at('header').map((one): Header => ({ key: one.name, ...readColumn(row, one.column) }))
+      const route = String(readColumn(row, config['route.by.field'] ?? '').value)
       const timestamp = config['table.field.event.timestamp']
       const [partition] = at('partition')
       return {
         ...record,
         topic: route.replace(topics, replacement),
         // The partition in the table's topic does not apply to the new one.
-        partition: partition === undefined ? undefined : partitionOf(partOf(row, partition.column), partition.column),
-        key: partOf(row, config['table.field.event.key'] ?? ''),
-        value: valueOf(config, row, { added: at('envelope'), route }),
-        headers: [...record.headers, { key: 'id', ...partOf(row, config['table.field.event.id'] ?? '') }, ...headers],
-        timestamp: (timestamp === null ? null : timeOf(partOf(row, timestamp))) ?? Number(event['ts_ms']),
+        partition:
+          partition === undefined ? undefined : eventPartition(readColumn(row, partition.column), partition.column),
+        key: readColumn(row, config['table.field.event.key'] ?? ''),
+        value: buildValue(config, row, { added: at('envelope'), route }),
+        headers: [
+          ...record.headers,
+          { key: 'id', ...readColumn(row, config['table.field.event.id'] ?? '') },
+          ...headers,
+        ],
+        timestamp: (timestamp === null ? null : eventTimestamp(readColumn(row, timestamp))) ?? Number(event['ts_ms']),
       }
     }
   },
@@ -111,7 +117,7 @@ const UNITS: Readonly<Record<string, number>> = {
   'io.debezium.time.NanoTimestamp': 1e-6,
 }
 
-function timeOf({ schema, value }: Data): number | null {
+function eventTimestamp({ schema, value }: Data): number | null {
   if (value === null) return null
   const unit = UNITS[schema?.name ?? '']
   if (unit !== undefined) return Math.floor(Number(value) * unit)
@@ -119,44 +125,44 @@ function timeOf({ schema, value }: Data): number | null {
   throw new DataError(`Unsupported field type ${schema?.type} (without logical schema name) for event timestamp`)
 }
 
-function partitionOf({ schema, value }: Data, name: string): number | undefined {
+function eventPartition({ schema, value }: Data, name: string): number | undefined {
   if (schema?.type !== 'int32') throw new DataError(`Field '${name}' is not of type INT32`)
   return value === null ? undefined : Number(value)
 }
 
 type Config = ConfigOf<typeof EVENT_ROUTER>
 
-function updated(config: Config): null {
+function handleUpdate(config: Config): null {
   if (config['table.op.invalid.behavior'] !== 'fatal') return null
   throw new DataError('Unexpected update message received in the outbox table')
 }
 
-function placementOf(entry: string): Placement {
-  const [name = '', place = '', alias] = entry.split(':').map((part) => part.trim())
-  if (place !== 'header' && place !== 'envelope' && place !== 'partition')
+function parsePlacement(entry: string): Placement {
+  const [name = '', target = '', alias] = entry.split(':').map((part) => part.trim())
+  if (target !== 'header' && target !== 'envelope' && target !== 'partition')
     throw new Error(
       `table.fields.additional.placement: "${entry}" must be COLUMN:PLACE, where the place is header, envelope or partition.`,
     )
-  return { column: name, place, name: alias ?? name }
+  return { column: name, target, name: alias ?? name }
 }
 
-function partOf({ schema, value }: Data, name: string): Data {
+function readColumn({ schema, value }: Data, name: string): Data {
   const own = schema?.fields?.find((one) => one.name === name)?.schema
   if (own === undefined) throw new DataError(`Unable to find field ${name} in event`)
   return { schema: own, value: (value as Fields)[name] ?? null }
 }
 
-function valueOf(
+function buildValue(
   config: Config,
   row: Data,
   { added, route }: { readonly added: readonly Placement[]; readonly route: string },
 ): Data {
-  const payload = expanded(config, partOf(row, config['table.field.event.payload'] ?? ''))
+  const payload = expandJsonPayload(config, readColumn(row, config['table.field.event.payload'] ?? ''))
   if (payload.value === null && config['route.tombstone.on.empty.payload']) return { schema: null, value: null }
   if (added.length === 0) return payload
   const parts = [
     { name: 'payload', data: payload },
-    ...added.map((one) => ({ name: one.name, data: partOf(row, one.column) })),
+    ...added.map((one) => ({ name: one.name, data: readColumn(row, one.column) })),
   ]
   const fields = parts.map(({ name, data }) => ({ name, schema: data.schema ?? OPTIONAL_STRING }))
   const own = row.schema?.name
@@ -168,13 +174,13 @@ function valueOf(
 }
 
 /** The fields of a payload that is a string with a JSON object or list. It stays a string if no schema can represent all of it. */
-function expanded(config: Config, payload: Data): Data {
+function expandJsonPayload(config: Config, payload: Data): Data {
   const { value: text } = payload
   if (!config['table.expand.json.payload'] || typeof text !== 'string') return payload
   try {
     const json = JSON.parse(text, exactIntegers) as unknown
     const ofNull = config['table.json.payload.null.behavior'] === 'ignore' ? null : OPTIONAL_BYTES
-    const schema = typeof json === 'object' ? schemaOf(json, { name: 'payload', ofNull }) : null
+    const schema = typeof json === 'object' ? inferSchema(json, { name: 'payload', ofNull }) : null
     return schema === null ? payload : { schema, value: decodeValue(schema, parseExactly(text)) }
   } catch {
     return payload
@@ -189,27 +195,27 @@ function exactIntegers(_key: string, value: unknown, context?: { readonly source
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
-interface JsonPlace {
+interface InferenceContext {
   readonly name: string
   /** The schema of a null; null omits such fields. */
   readonly ofNull: Schema | null
 }
 
 /** Null for what has no type: a null, and an empty list. Throws if a list has elements of several types, or none that has a type. */
-function schemaOf(json: unknown, place: JsonPlace): Schema | null {
+function inferSchema(json: unknown, context: InferenceContext): Schema | null {
   if (typeof json === 'string') return OPTIONAL_STRING
   if (typeof json === 'boolean') return { type: 'boolean', optional: true }
   if (typeof json === 'number') return { type: 'float64', optional: true }
   if (typeof json === 'bigint') return { type: integerType(json), optional: true }
-  if (json === null || json === undefined) return place.ofNull
-  const { name } = place
+  if (json === null || json === undefined) return context.ofNull
+  const { name } = context
   if (Array.isArray(json)) {
-    const values = json.map((one) => schemaOf(one, place)).reduce(common, null)
+    const values = json.map((one) => inferSchema(one, context)).reduce(commonSchema, null)
     if (values === null && json.length > 0) throw new DataError(`The list ${name} has no element with a type`)
     return values === null ? null : { type: 'array', values, optional: true }
   }
   const fields = Object.entries(json).flatMap(([field, value]) => {
-    const schema = schemaOf(value, { ...place, name: `${name}.${field}` })
+    const schema = inferSchema(value, { ...context, name: `${name}.${field}` })
     return schema === null ? [] : [{ name: field, schema }]
   })
   return Object.freeze({ type: 'struct', name, fields, optional: true })
@@ -222,15 +228,16 @@ function integerType(value: bigint): 'int32' | 'int64' {
 }
 
 /** The schema for two elements of a list. Objects may have different fields. */
-function common(one: Schema | null, other: Schema | null): Schema | null {
+function commonSchema(one: Schema | null, other: Schema | null): Schema | null {
   // Only nulls are bytes.
   if (one === null || one.type === 'bytes') return other ?? one
   if (other === null || other.type === 'bytes') return one
   if (one.type !== other.type) throw new DataError(`A list has elements of the types ${one.type} and ${other.type}`)
-  if (one.type === 'array') return { ...one, values: common(one.values as Schema, other.values as Schema) as Schema }
+  if (one.type === 'array')
+    return { ...one, values: commonSchema(one.values as Schema, other.values as Schema) as Schema }
   if (one.type !== 'struct') return one
   const fields = new Map(one.fields?.map(({ name, schema }) => [name, schema]))
   for (const { name, schema } of other.fields ?? [])
-    fields.set(name, common(fields.get(name) ?? null, schema) as Schema)
+    fields.set(name, commonSchema(fields.get(name) ?? null, schema) as Schema)
   return { ...one, fields: Array.from(fields, ([name, schema]) => ({ name, schema })) }
 }

@@ -1,7 +1,7 @@
 import type { ConfigKeys } from '../config.ts'
 import { isTombstone } from '../record.ts'
 import { javaRegex } from './java-regex.ts'
-import { KAFKA, type Test, type TransformClass } from './transformation.ts'
+import { KAFKA, type Predicate, type TransformClass } from './transformation.ts'
 
 const PREDICATES = `${KAFKA}.predicates`
 
@@ -13,7 +13,7 @@ const TOPIC_NAME = {
   },
 } as const satisfies ConfigKeys
 
-export const topicNameMatches: TransformClass<typeof TOPIC_NAME, Test> = {
+export const topicNameMatches: TransformClass<typeof TOPIC_NAME, Predicate> = {
   name: 'TopicNameMatches',
   package: PREDICATES,
   hasParts: false,
@@ -24,7 +24,7 @@ export const topicNameMatches: TransformClass<typeof TOPIC_NAME, Test> = {
   },
 }
 
-export const recordIsTombstone: TransformClass<Record<string, never>, Test> = {
+export const recordIsTombstone: TransformClass<Record<string, never>, Predicate> = {
   name: 'RecordIsTombstone',
   package: PREDICATES,
   hasParts: false,
@@ -36,7 +36,7 @@ const HEADER_KEY = {
   name: { type: 'STRING', importance: 'MEDIUM', doc: 'The header name.' },
 } as const satisfies ConfigKeys
 
-export const hasHeaderKey: TransformClass<typeof HEADER_KEY, Test> = {
+export const hasHeaderKey: TransformClass<typeof HEADER_KEY, Predicate> = {
   name: 'HasHeaderKey',
   package: PREDICATES,
   hasParts: false,

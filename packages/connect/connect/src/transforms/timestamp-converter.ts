@@ -3,7 +3,15 @@ import { DataError } from '../converters/data-error.ts'
 import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
 import { timeOf } from '../logical-times.ts'
 import { datePattern } from './java-dates.ts'
-import { bySchema, fieldsOf, fieldValue, KAFKA, ofPart, type TransformClass, withFields } from './transformation.ts'
+import {
+  cacheBySchema,
+  requireFields,
+  fieldValue,
+  KAFKA,
+  onKeyOrValue,
+  type TransformClass,
+  withFields,
+} from './transformation.ts'
 
 const TIMESTAMP_CONVERTER = {
   field: {
@@ -59,20 +67,20 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
     const { field: name, 'target.type': target } = config
     if (target === 'string' && config.format === '')
       throw new Error('TimestampConverter requires format option to be specified when using string timestamps')
-    const convert = converterOf(config)
+    const convert = createConverter(config)
     const schemaOf = (schema: Schema): Schema =>
       Object.freeze({ ...TARGETS[target], ...(schema.optional === true && { optional: true }) })
-    const convertedWhole = bySchema(schemaOf)
-    const convertedField = bySchema((schema) =>
+    const convertedWhole = cacheBySchema(schemaOf)
+    const convertedField = cacheBySchema((schema) =>
       withFields(
         schema,
         (schema.fields ?? []).map((one) => (one.name === name ? { name, schema: schemaOf(one.schema) } : one)),
       ),
     )
-    return ofPart(part, ({ schema, value = null }) => {
+    return onKeyOrValue(part, ({ schema, value = null }) => {
       if (name === '') return { schema: schema === null ? null : convertedWhole(schema), value: convert(value, schema) }
       if (value === null) return { schema, value }
-      const fields = fieldsOf({ schema, value }, 'convert timestamp formats')
+      const fields = requireFields({ schema, value }, 'convert timestamp formats')
       const own = schema?.fields?.find((one) => one.name === name)
       if (schema === null) return { schema, value: { ...fields, [name]: convert(fields[name] ?? null, null) } }
       if (own === undefined) return { schema, value }
@@ -85,10 +93,10 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
 /** Milliseconds for each unit of `unix.precision`. */
 const UNIT_MS = { nanoseconds: 1e-6, microseconds: 1e-3, milliseconds: 1, seconds: 1000 } as const
 
-function converterOf(config: Config): (value: unknown, schema: Schema | null) => unknown {
+function createConverter(config: Config): (value: unknown, schema: Schema | null) => unknown {
   const dates = config.format === '' ? null : datePattern(config.format)
   const unit = UNIT_MS[config['unix.precision']]
-  const msOf = (value: unknown, schema: Schema | null): number => {
+  const toMs = (value: unknown, schema: Schema | null): number => {
     const known = schema?.name === TIME ? Number(value) : timeOf(schema, value)
     if (known !== null) return known
     if (typeof value === 'bigint' && unit < 1) return Number(value / BigInt(Math.round(1 / unit)))
@@ -107,5 +115,5 @@ function converterOf(config: Config): (value: unknown, schema: Schema | null) =>
     Time: (ms) => ((ms % DAY_MS) + DAY_MS) % DAY_MS,
     Timestamp: (ms) => ms,
   }
-  return (value, schema) => (value === null ? null : write[config['target.type']](msOf(value, schema)))
+  return (value, schema) => (value === null ? null : write[config['target.type']](toMs(value, schema)))
 }

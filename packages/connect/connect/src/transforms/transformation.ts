@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import type { Data, Header } from '../record.ts'
@@ -18,7 +19,7 @@ export interface ConnectRecord {
 /** Returns the changed record, or null if the record is to be dropped. */
 export type Transform = <R extends ConnectRecord>(record: R) => R | null
 
-export type Test = (record: ConnectRecord) => boolean
+export type Predicate = (record: ConnectRecord) => boolean
 
 /** A transformation or a predicate, as a configuration names it. */
 export interface TransformClass<Keys extends ConfigKeys = ConfigKeys, Made = Transform> {
@@ -35,7 +36,7 @@ export interface TransformClass<Keys extends ConfigKeys = ConfigKeys, Made = Tra
 export const KAFKA = 'org.apache.kafka.connect.transforms'
 
 /** A transformation of keys or values. */
-export function ofPart(part: 'key' | 'value', change: (data: Data, record: ConnectRecord) => Data): Transform {
+export function onKeyOrValue(part: 'key' | 'value', change: (data: Data, record: ConnectRecord) => Data): Transform {
   return (record) => {
     const data = record[part]
     const changed = change(data, record)
@@ -44,19 +45,17 @@ export function ofPart(part: 'key' | 'value', change: (data: Data, record: Conne
 }
 
 /** Caches what is derived from a schema, so that the records of a table share their new schema, too. */
-export function bySchema<T>(make: (schema: Schema) => T): (schema: Schema) => T {
+export function cacheBySchema<T>(make: (schema: Schema) => T): (schema: Schema) => T {
   const made = new WeakMap<Schema, T>()
   return (schema) => {
-    const known = made.get(schema) ?? make(schema)
-    made.set(schema, known)
-    return known
+    return getOrInsert(made, schema, () => make(schema))
   }
 }
 
 export type Fields = Readonly<Record<string, unknown>>
 
 /** The fields of a struct, or of a map without a schema. */
-export function fieldsOf({ schema, value }: Data, purpose: string): Fields {
+export function requireFields({ schema, value }: Data, purpose: string): Fields {
   if (schema !== null && schema.type !== 'struct')
     throw new DataError(`Only Struct objects supported for [${purpose}], found: ${schema.type}`)
   if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)

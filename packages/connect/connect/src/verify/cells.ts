@@ -40,9 +40,9 @@ function textMaker(schema: Schema | null): (value: unknown) => string {
   if (schema?.name === VARIABLE_DECIMAL)
     return (given) => {
       const { scale, value } = given as { readonly scale: number; readonly value: Uint8Array }
-      return withoutLastZeros(decimalText(value, scale))
+      return trimTrailingZeros(decimalText(value, scale))
     }
-  if (schema !== null && isDecimal(schema)) return (value) => withoutLastZeros(String(value))
+  if (schema !== null && isDecimal(schema)) return (value) => trimTrailingZeros(String(value))
   return (value) => {
     if (typeof value === 'string') return value
     if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') return String(value)
@@ -50,12 +50,12 @@ function textMaker(schema: Schema | null): (value: unknown) => string {
   }
 }
 
-function withoutLastZeros(decimal: string): string {
+function trimTrailingZeros(decimal: string): string {
   return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
 }
 
 /** Types whose cells are comparable have the same name. */
-export function typeOf(schema: Schema | null): string | null {
+export function comparableType(schema: Schema | null): string | null {
   if (schema === null) return null
   const [time] = TIMES[schema.name ?? ''] ?? []
   if (time !== undefined) return time
@@ -68,9 +68,13 @@ export function typeOf(schema: Schema | null): string | null {
  * Records without schemas do not show that a column was altered since, and converters write the current default for a null. A difference that either would
  * explain is not certain. `schema` is that of the column now, `decoded` what the converter keeps of it.
  */
-export function doubtOf(name: string, schema: Schema, decoded: Schema | null): NonNullable<ComparedColumn['doubt']> {
+export function columnUncertainty(
+  name: string,
+  schema: Schema,
+  decoded: Schema | null,
+): NonNullable<ComparedColumn['doubt']> {
   const standard = schema.optional === true ? defaultCell(schema, decoded) : null
-  const isWidened = wideningOf(schema, decoded)
+  const isWidened = wideningTest(schema, decoded)
   return (old, now) => {
     if (old === null || now === null)
       return now !== null && now === standard ? `${name} may have got its default after the last record` : null
@@ -87,7 +91,7 @@ function defaultCell(schema: Schema, decoded: Schema | null): Cell {
 const WHOLE = /^-?\d+$/
 const BASE64 = /^[\w+/]+=*$/
 
-function wideningOf(schema: Schema, decoded: Schema | null): (old: string, now: string) => boolean {
+function wideningTest(schema: Schema, decoded: Schema | null): (old: string, now: string) => boolean {
   if (schema.type === 'string') return (old, now) => old.trimEnd() === now.trimEnd() || isSameDecimal(old, now)
   if (decoded !== null && decoded.name === schema.name) return () => false
   if (schema.type === 'float64') return (old, now) => Math.fround(Number(old)) === Number(now)
@@ -103,7 +107,7 @@ function wideningOf(schema: Schema, decoded: Schema | null): (old: string, now: 
 }
 
 function isSameDecimal(old: string, now: string): boolean {
-  return /^-?\d+\.\d+$/.test(now) && withoutLastZeros(old) === withoutLastZeros(now)
+  return /^-?\d+\.\d+$/.test(now) && trimTrailingZeros(old) === trimTrailingZeros(now)
 }
 
 /** The column was an integer, or a decimal in Base64. */

@@ -1,12 +1,12 @@
 import type { RowChange } from '../verifier.ts'
-import type { RecordPlace } from './key-history.ts'
+import type { RecordPosition } from './key-history.ts'
 import { type TableReport, Tally } from './report.ts'
-import { type Judged, Round, RowCodec, type TableRow } from './round.ts'
+import { type KeyVerdict, Round, RowCodec, type TableRow } from './round.ts'
 import { Lines, type SpillOptions } from './spill.ts'
 
 export interface TopicChange {
   readonly change: RowChange
-  readonly at: RecordPlace
+  readonly at: RecordPosition
 }
 
 /** The topics and tables of a connector. The waits resolve with null, or with the reason why they were abandoned. */
@@ -22,15 +22,15 @@ export interface Sides {
   /** Waits until the topics have what was read from the tables. */
   topicsCaughtUp(): Promise<string | null>
   /** Why a table cannot be compared at all; null if it can. */
-  problemOf(table: string): string | null
+  tableProblem(table: string): string | null
   /** Why a difference may be spurious; null if it is real. */
-  doubtOf(judged: Judged): string | null
+  uncertaintyReason(judged: KeyVerdict): string | null
   /** A key in human-readable form. */
-  shown(table: string, key: string): string
+  formatKey(table: string, key: string): string
 }
 
 /** A key that is not known to be equal. */
-export interface Suspect extends Pick<Judged, 'table' | 'key' | 'place'> {
+export interface Suspect extends Pick<KeyVerdict, 'table' | 'key' | 'place'> {
   /** The topic certainly has a row that the table does not have. */
   readonly isOnlyInTopic: boolean
 }
@@ -41,8 +41,8 @@ interface TableState {
   suspects: number
   /** The suspects, unless they are too many: then all rows are spilled again. */
   keys: Set<string> | null
-  readonly early: Map<number, RecordPlace>
-  readonly late: Map<number, RecordPlace>
+  readonly early: Map<number, RecordPosition>
+  readonly late: Map<number, RecordPosition>
   readonly newColumns: Map<string, number>
 }
 
@@ -92,7 +92,7 @@ export class Comparison {
   report(): readonly TableReport[] {
     return this.sides.tables().map((table) => {
       const { rows, tally, newColumns } = this.stateOf(table)
-      const reason = this.sides.problemOf(table)
+      const reason = this.sides.tableProblem(table)
       const unverified = [...(reason === null ? [] : [{ reason }]), ...tally.unverified.values()]
       return { table, rows, differences: tally.differences, unverified, newColumns: Object.fromEntries(newColumns) }
     })
@@ -135,7 +135,7 @@ export class Comparison {
 
   private async readRows(table: string): Promise<void> {
     const state = this.stateOf(table)
-    if (this.sides.problemOf(table) !== null || (!this.isFirst && state.suspects === 0)) return
+    if (this.sides.tableProblem(table) !== null || (!this.isFirst && state.suspects === 0)) return
     const wants = (key: string): boolean => this.wants(state, key)
     for await (const rows of this.sides.rows(table, wants)) {
       if (this.isFirst) state.rows += rows.length
@@ -158,7 +158,7 @@ export class Comparison {
     let kept = 0
     for await (const all of round.judge(truncationsOf, this.isFirst ? 'all' : 'suspects')) {
       for (const judged of all) {
-        if (this.sides.problemOf(judged.table) !== null) continue
+        if (this.sides.tableProblem(judged.table) !== null) continue
         const finding = this.count(judged, stall)
         found.add(finding)
         if (finding !== 'equal') this.keep(judged, finding, kept++)
@@ -174,26 +174,26 @@ export class Comparison {
     return found
   }
 
-  private count(judged: Judged, stall: string | null): Finding {
+  private count(judged: KeyVerdict, stall: string | null): Finding {
     const { table, verdict } = judged
     const { tally, newColumns } = this.stateOf(table)
     if (verdict.kind === 'equal') {
       for (const name of verdict.newColumns) newColumns.set(name, (newColumns.get(name) ?? 0) + 1)
       return 'equal'
     }
-    const key = this.sides.shown(table, judged.key)
-    const reason = stall ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.doubtOf(judged))
+    const key = this.sides.formatKey(table, judged.key)
+    const reason = stall ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.uncertaintyReason(judged))
     if (reason !== null || verdict.kind === 'changing') {
-      tally.doubts(key, reason ?? 'the rows kept changing')
+      tally.addUnverified(key, reason ?? 'the rows kept changing')
       return reason === null ? 'changing' : 'doubtful'
     }
     const isInCopy = (verdict.kind === 'onlyInTopic') === (this.sides.copy === 'topic')
-    if (verdict.kind === 'changed') tally.differs({ kind: 'changed', key, columns: verdict.columns })
-    else tally.differs({ kind: isInCopy ? 'surplus' : 'missing', key })
+    if (verdict.kind === 'changed') tally.addDifference({ kind: 'changed', key, columns: verdict.columns })
+    else tally.addDifference({ kind: isInCopy ? 'surplus' : 'missing', key })
     return 'different'
   }
 
-  private keep(judged: Judged, finding: Finding, kept: number): void {
+  private keep(judged: KeyVerdict, finding: Finding, kept: number): void {
     const { table, key, place, verdict } = judged
     const state = this.stateOf(table)
     state.suspects++

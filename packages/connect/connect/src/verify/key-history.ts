@@ -1,7 +1,7 @@
 import type { Cell, RowImage } from '../verifier.ts'
 
 /** Where a record is. */
-export interface RecordPlace {
+export interface RecordPosition {
   /** Stands for a partition of a topic. */
   readonly stream: number
   readonly offset: number
@@ -10,7 +10,7 @@ export interface RecordPlace {
 }
 
 /** The row that the records of a key have built; null after a deletion. */
-export interface Version extends RecordPlace {
+export interface Version extends RecordPosition {
   readonly row: RowImage | null
 }
 
@@ -22,8 +22,8 @@ export type Verdict =
 
 /** The last truncation of a table in each partition, before the table was read and since. */
 export interface Truncations {
-  readonly early: readonly RecordPlace[]
-  readonly late: readonly RecordPlace[]
+  readonly early: readonly RecordPosition[]
+  readonly late: readonly RecordPosition[]
 }
 
 const EQUAL: Verdict = { kind: 'equal', newColumns: [] }
@@ -36,7 +36,7 @@ export class KeyHistory {
   /** Null if the topic has no record of the key. */
   version: Version | null = null
   /** Of the row in the table. */
-  place: string | null = null
+  locator: string | null = null
   /** It was not equal in the last round. */
   isSuspect = false
   private readonly truncations: Truncations
@@ -51,20 +51,22 @@ export class KeyHistory {
   early(next: Version): void {
     const { version } = this
     if (version !== null && version.stream !== next.stream && next.timestamp < version.timestamp) return
-    this.version = next.row?.cells.includes(false) ? { ...next, row: completed(next.row, version?.row ?? null) } : next
+    this.version = next.row?.cells.includes(false)
+      ? { ...next, row: fillOmitted(next.row, version?.row ?? null) }
+      : next
   }
 
-  read(row: RowImage, place: string | null): void {
+  read(row: RowImage, locator: string | null): void {
     this.isRepeated = this.row !== null
     this.row = row
-    this.place = place
+    this.locator = locator
   }
 
   late(next: Version): void {
     this.verdict ??= this.firstVerdict()
     this.early(next)
     if (this.verdict.kind === 'equal') return
-    const verdict = compared(this.version?.row ?? null, this.row)
+    const verdict = compareRows(this.version?.row ?? null, this.row)
     this.verdict = verdict.kind === 'equal' || verdict.kind === 'doubtful' ? verdict : this.unsettled(this.verdict)
   }
 
@@ -81,43 +83,43 @@ export class KeyHistory {
 
   private firstVerdict(): Verdict {
     const { version, row } = this
-    if (version === null || version.row === null) return compared(null, row)
+    if (version === null || version.row === null) return compareRows(null, row)
     let order = -1
-    for (const truncation of this.truncations.early) order = Math.max(order, orderOf(truncation, version))
+    for (const truncation of this.truncations.early) order = Math.max(order, compareOrder(truncation, version))
     // Nothing orders the records of two partitions within one millisecond: either order is accepted.
     const isGone = order > 0 || (order === 0 && row === null)
-    return compared(isGone ? null : version.row, row)
+    return compareRows(isGone ? null : version.row, row)
   }
 }
 
-function orderOf(one: RecordPlace, other: RecordPlace): number {
+function compareOrder(one: RecordPosition, other: RecordPosition): number {
   return Math.sign(one.stream === other.stream ? one.offset - other.offset : one.timestamp - other.timestamp)
 }
 
-function cellOf(row: RowImage | null, name: string): Cell | undefined {
+function findCell(row: RowImage | null, name: string): Cell | undefined {
   return row?.cells[row.columns.findIndex((column) => column.name === name)]
 }
 
 /** Takes the values that a record omits from the previous version. */
-function completed({ columns, cells }: RowImage, before: RowImage | null): RowImage {
+function fillOmitted({ columns, cells }: RowImage, before: RowImage | null): RowImage {
   const known = (cell: Cell, at: number): Cell => {
-    const earlier = cell === false ? cellOf(before, columns[at]?.name ?? '') : cell
+    const earlier = cell === false ? findCell(before, columns[at]?.name ?? '') : cell
     return earlier === undefined ? false : earlier
   }
   return { columns, cells: cells.map(known) }
 }
 
 /** Compares the columns that both have: a column may have been added or dropped since the record. */
-function compared(inTopic: RowImage | null, inTable: RowImage | null): Verdict {
+function compareRows(inTopic: RowImage | null, inTable: RowImage | null): Verdict {
   if (inTopic === null) return inTable === null ? EQUAL : { kind: 'onlyInTable' }
   if (inTable === null) return { kind: 'onlyInTopic' }
   const [columns, newColumns]: [string[], string[]] = [[], []]
   let reason: string | null = null
   for (const [at, { name, type, doubt }] of inTable.columns.entries()) {
-    const place = inTopic.columns[at]?.name === name ? at : inTopic.columns.findIndex((one) => one.name === name)
-    const [old, now = null] = [inTopic.cells[place], inTable.cells[at]]
+    const index = inTopic.columns[at]?.name === name ? at : inTopic.columns.findIndex((one) => one.name === name)
+    const [old, now = null] = [inTopic.cells[index], inTable.cells[at]]
     if (old === now) continue
-    const oldType = inTopic.columns[place]?.type ?? type
+    const oldType = inTopic.columns[index]?.type ?? type
     if (old === undefined) newColumns.push(name)
     else if (old === false) reason ??= `the topic has only a placeholder for the large value of ${name}`
     else if (oldType !== type) reason ??= `the type or default of ${name} has changed since the last record`

@@ -5,14 +5,14 @@ import type { Session } from './session.ts'
 import type { FollowedTable, SourceSides } from './source-sides.ts'
 
 /** With more or longer keys to reread, the whole table is read: each signal is in every offset until it is done, and an offset must fit into a record. */
-const MAX_PLACES = 2_000
-const MAX_PLACE_BYTES = 128 << 10
+const MAX_LOCATORS = 2_000
+const MAX_LOCATOR_BYTES = 128 << 10
 /** The maximum number of keys removed in one attempt. */
 const MAX_REMOVALS = 100_000
 
 interface Work {
   /** Null for all rows. */
-  places: string[] | null
+  locators: string[] | null
   bytes: number
   readonly surplus: Set<string>
   /** Further surplus keys wait for the next attempt. */
@@ -36,12 +36,12 @@ export class Repair {
   async attempt(): Promise<boolean> {
     const works = await this.collect()
     if (works.size === 0 || !(await this.isDelivered())) return false
-    for (const [name, { places, surplus, hasMore }] of works) {
+    for (const [name, { locators, surplus, hasMore }] of works) {
       const table = this.sides.followed.get(name) as FollowedTable
       this.session.step(`repairing ${name}`)
       if (surplus.size > 0) await this.remove(table, works)
       // A surplus row may have a unique value of a row that is read again, which a sink would reject permanently.
-      if (surplus.size === 0 && !hasMore && places?.length !== 0) await table.open.reread(places)
+      if (surplus.size === 0 && !hasMore && locators?.length !== 0) await table.open.reread(locators)
       if (!(await this.isDelivered())) break
     }
     return true
@@ -53,13 +53,13 @@ export class Repair {
     for await (const suspects of this.comparison.suspects())
       for (const { table, key, place, isOnlyInTopic } of suspects) {
         if (place === null && !isOnlyInTopic) continue
-        const work = works.get(table) ?? { places: [], bytes: 0, surplus: new Set(), hasMore: false }
+        const work = works.get(table) ?? { locators: [], bytes: 0, surplus: new Set(), hasMore: false }
         works.set(table, work)
         if (place === null && removals++ >= MAX_REMOVALS) work.hasMore = true
         else if (place === null) work.surplus.add(key)
-        else if (work.places !== null) {
+        else if (work.locators !== null) {
           work.bytes += Buffer.byteLength(place)
-          if (work.places.push(place) > MAX_PLACES || work.bytes > MAX_PLACE_BYTES) work.places = null
+          if (work.locators.push(place) > MAX_LOCATORS || work.bytes > MAX_LOCATOR_BYTES) work.locators = null
         }
       }
     return works
@@ -75,7 +75,7 @@ export class Repair {
       if (!(await this.dropChanged(works))) return
       const keys: Data[] = []
       for (const key of works.get(name)?.surplus ?? []) {
-        const found = await format.sourceKeyOf(key, open)
+        const found = await format.toSourceKey(key, open)
         if (found !== null) keys.push(found)
         else {
           works.get(name)?.surplus.delete(key)

@@ -1,3 +1,5 @@
+import { getOrInsert } from '@millrace/base'
+
 /** `missing`: the copy lacks the row. `surplus`: only the copy has it. The copy is the topic of a source, or the table of a sink. */
 export type DifferenceKind = 'missing' | 'surplus' | 'changed'
 
@@ -67,19 +69,18 @@ export class Tally {
   readonly differences = { missing: 0, surplus: 0, changed: 0, keys: [] as Difference[] }
   readonly unverified = new Map<string, { readonly reason: string; count: number; readonly keys: string[] }>()
 
-  differs(difference: Difference): void {
+  addDifference(difference: Difference): void {
     if (this.differences[difference.kind]++ < NAMED_KEYS) this.differences.keys.push(difference)
   }
 
-  doubts(key: string, why: string): void {
+  addUnverified(key: string, why: string): void {
     const reason = this.unverified.has(why) || this.unverified.size < MAX_REASONS ? why : 'there are further reasons'
-    const entry = this.unverified.get(reason) ?? { reason, count: 0, keys: [] }
-    this.unverified.set(reason, entry)
+    const entry = getOrInsert(this.unverified, reason, () => ({ reason, count: 0, keys: [] }))
     if (entry.count++ < NAMED_KEYS) entry.keys.push(key)
   }
 }
 
-export function resultOf(tables: readonly TableReport[]): VerifyReport['result'] {
+export function overallResult(tables: readonly TableReport[]): VerifyReport['result'] {
   if (tables.some(({ differences }) => differences.keys.length > 0)) return 'different'
   return tables.length === 0 || tables.some(({ unverified }) => unverified.length > 0) ? 'incomplete' : 'equal'
 }

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import type { Cell, ComparedColumn, KeyedRow, RowImage } from '../verifier.ts'
-import { KeyHistory, type RecordPlace, type Truncations, type Verdict, type Version } from './key-history.ts'
+import { KeyHistory, type RecordPosition, type Truncations, type Verdict, type Version } from './key-history.ts'
 import { Spill, type SpillOptions } from './spill.ts'
 
 /** A row of a table, with the text by which a source finds it again. */
@@ -9,7 +9,7 @@ export interface TableRow extends KeyedRow {
 }
 
 /** What a round has found out about a key. */
-export interface Judged {
+export interface KeyVerdict {
   readonly table: string
   readonly key: string
   readonly verdict: Verdict
@@ -21,11 +21,11 @@ export interface Judged {
 const MAX_CELL_LENGTH = 43
 
 /** Interns values that many lines share as numbers. */
-class Numbers<Thing> {
+class Interner<Thing> {
   readonly all: Thing[] = []
   private readonly numbers = new Map<Thing, number>()
 
-  of(thing: Thing): number {
+  intern(thing: Thing): number {
     const known = this.numbers.get(thing)
     if (known !== undefined) return known
     this.numbers.set(thing, this.all.length)
@@ -35,11 +35,11 @@ class Numbers<Thing> {
 
 /** Writes rows as arrays for JSON, and reads them back. */
 export class RowCodec {
-  readonly tables = new Numbers<string>()
-  private readonly shapes = new Numbers<readonly ComparedColumn[]>()
+  readonly tables = new Interner<string>()
+  private readonly shapes = new Interner<readonly ComparedColumn[]>()
 
   pack(row: RowImage | null): PackedRow {
-    return row === null ? null : [this.shapes.of(row.columns), row.cells.map(digest)]
+    return row === null ? null : [this.shapes.intern(row.columns), row.cells.map(digest)]
   }
 
   unpack(row: PackedRow): RowImage | null {
@@ -72,18 +72,18 @@ export class Round {
     this.spill = new Spill(options)
   }
 
-  record(kind: 'early' | 'late', { table, key }: Pick<Judged, 'table' | 'key'>, version: Version): void {
+  record(kind: 'early' | 'late', { table, key }: Pick<KeyVerdict, 'table' | 'key'>, version: Version): void {
     const { row, stream, offset, timestamp } = version
-    this.add([key, this.codec.tables.of(table), kind, this.codec.pack(row), stream, offset, timestamp])
+    this.add([key, this.codec.tables.intern(table), kind, this.codec.pack(row), stream, offset, timestamp])
   }
 
   row(table: string, { key, row, place }: TableRow): void {
-    this.add([key, this.codec.tables.of(table), 'row', this.codec.pack(row), place ?? null])
+    this.add([key, this.codec.tables.intern(table), 'row', this.codec.pack(row), place ?? null])
   }
 
   /** Takes over a key from the round before. */
-  suspect(judged: Judged): void {
-    this.add([judged.key, this.codec.tables.of(judged.table), 'suspect'])
+  suspect(judged: KeyVerdict): void {
+    this.add([judged.key, this.codec.tables.intern(judged.table), 'suspect'])
     if (judged.version !== null) this.record('early', judged, judged.version)
   }
 
@@ -96,7 +96,7 @@ export class Round {
   }
 
   /** The verdicts of all keys, or only of the suspects, bucket by bucket. */
-  async *judge(truncationsOf: (table: string) => Truncations, which: 'all' | 'suspects'): AsyncGenerator<Judged[]> {
+  async *judge(truncationsOf: (table: string) => Truncations, which: 'all' | 'suspects'): AsyncGenerator<KeyVerdict[]> {
     const names = this.codec.tables.all
     const truncations = names.map((table) => truncationsOf(table))
     for await (const bucket of this.spill.take((line) => (JSON.parse(line) as Line)[0])) {
@@ -108,25 +108,25 @@ export class Round {
           const keys = tables.get(table) ?? new Map<string, KeyHistory>()
           const history = keys.get(key) ?? new KeyHistory(truncations[table] as Truncations)
           tables.set(table, keys.set(key, history))
-          this.tell(history, line)
+          this.replay(history, line)
         }
-      const judged: Judged[] = []
+      const judged: KeyVerdict[] = []
       for (const [number, keys] of tables)
         for (const [key, history] of keys) {
-          const { version, place, isSuspect } = history
+          const { version, locator, isSuspect } = history
           if (which === 'all' || isSuspect)
-            judged.push({ table: names[number] as string, key, verdict: history.judge(), version, place })
+            judged.push({ table: names[number] as string, key, verdict: history.judge(), version, place: locator })
         }
       yield judged
     }
   }
 
-  private tell(history: KeyHistory, line: Line): void {
+  private replay(history: KeyHistory, line: Line): void {
     if (line[2] === 'suspect') history.isSuspect = true
     else if (line[2] === 'row') history.read(this.codec.unpack(line[3]) as RowImage, line[4])
     else {
-      const place: RecordPlace = { stream: line[4], offset: line[5], timestamp: line[6] }
-      history[line[2]]({ ...place, row: this.codec.unpack(line[3]) })
+      const position: RecordPosition = { stream: line[4], offset: line[5], timestamp: line[6] }
+      history[line[2]]({ ...position, row: this.codec.unpack(line[3]) })
     }
   }
 

@@ -1,9 +1,10 @@
+import { errorMessage } from '@millrace/base'
 import { type Client, isAccessError } from '@millrace/client'
 import { pause } from '../pause.ts'
 import type { Wait } from '../verifier.ts'
 import type { VerifyProgress } from './report.ts'
 
-export interface SessionParts {
+export interface SessionDeps {
   readonly clients: { readonly admin: Client; readonly consumer: Client }
   readonly signal: AbortSignal
   /** How long a wait may go without progress. */
@@ -14,23 +15,23 @@ export interface SessionParts {
   readonly isReconfigured: () => boolean
 }
 
-const ASK_MS = 100
+const POLL_INTERVAL_MS = 100
 /** How many timeouts a connector gets that makes progress but never catches up. */
 const MAX_TIMEOUTS = 30
 
 /** What all parts of one verification share: its progress, its cancellation, and how it waits. */
 export class Session {
-  readonly clients: SessionParts['clients']
+  readonly clients: SessionDeps['clients']
   readonly signal: AbortSignal
   readonly timeoutMs: number
   readonly counts = { records: 0, rows: 0 }
-  private readonly rest: SessionParts['rest']
+  private readonly rest: SessionDeps['rest']
   private readonly isReconfigured: () => boolean
   private text = 'connecting'
   /** Waits that have timed out. They are not repeated. */
   private readonly givenUp = new Set<string>()
 
-  constructor({ clients, signal, timeoutMs, rest, isReconfigured }: SessionParts) {
+  constructor({ clients, signal, timeoutMs, rest, isReconfigured }: SessionDeps) {
     this.clients = clients
     this.signal = signal
     this.timeoutMs = timeoutMs
@@ -53,7 +54,7 @@ export class Session {
     return this.await(wait, this.rest)
   }
 
-  async await(wait: Wait, rest: SessionParts['rest'] = () => null): Promise<string | null> {
+  async await(wait: Wait, rest: SessionDeps['rest'] = () => null): Promise<string | null> {
     const endMs = performance.now() + MAX_TIMEOUTS * this.timeoutMs
     let last = { awaited: '', sinceMs: 0 }
     for (let awaited = await wait(); awaited !== null; awaited = await wait()) {
@@ -64,15 +65,15 @@ export class Session {
       if (nowMs > last.sinceMs + this.timeoutMs) this.givenUp.add(awaited)
       if (this.givenUp.has(awaited)) return `nothing has moved for ${this.timeoutMs / 1000} s: ${awaited}`
       if (nowMs > endMs) return `the wait took more than ${(MAX_TIMEOUTS * this.timeoutMs) / 1000} s: ${awaited}`
-      await pause(ASK_MS, { signal: this.signal })
+      await pause(POLL_INTERVAL_MS, { signal: this.signal })
     }
     return null
   }
 
   /** The message of an error that concerns one table. Throws if the verification has ended, and for a denial. */
-  reasonOf(error: unknown): string {
+  describeError(error: unknown): string {
     this.signal.throwIfAborted()
     if (isAccessError(error)) throw error
-    return error instanceof Error ? error.message : String(error)
+    return errorMessage(error)
   }
 }

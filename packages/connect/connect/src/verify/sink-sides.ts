@@ -1,16 +1,16 @@
 import type { ConsumedRecord } from '@millrace/client'
 import type { SinkOffset } from '../record.ts'
-import type { ConversionParts } from '../tasks/conversion-parts.ts'
+import type { ConversionDeps } from '../tasks/conversion-deps.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { SinkChange, SinkVerifier } from '../verifier.ts'
 import type { Sides, TopicChange } from './comparison.ts'
-import type { Judged, TableRow } from './round.ts'
+import type { KeyVerdict, TableRow } from './round.ts'
 import type { Session } from './session.ts'
 import { Topics } from './topics.ts'
 
-export interface SinkParts {
+export interface SinkDeps {
   readonly verifier: SinkVerifier
-  readonly conversion: ConversionParts
+  readonly conversion: ConversionDeps
   readonly group: string
   /** Empty if the connector has a pattern. */
   readonly topics: readonly string[]
@@ -21,7 +21,7 @@ export interface SinkParts {
 export class SinkSides implements Sides {
   readonly copy = 'table'
   private readonly session: Session
-  private readonly parts: SinkParts
+  private readonly deps: SinkDeps
   private readonly topics: Topics
   private readonly topicsOfTables = new Map<string, Set<string>>()
   private readonly withRecords = new Set<string>()
@@ -31,23 +31,23 @@ export class SinkSides implements Sides {
   /** The last record of each partition whose effect is not known. */
   private readonly unread = new Map<number, SinkOffset>()
 
-  constructor(session: Session, parts: SinkParts) {
+  constructor(session: Session, deps: SinkDeps) {
     this.session = session
-    this.parts = parts
-    this.topics = new Topics(session, parts.reads, () => parts.topics)
+    this.deps = deps
+    this.topics = new Topics(session, deps.reads, () => deps.topics)
   }
 
   tables(): readonly string[] {
     return [...new Set([...this.topicsOfTables.keys(), ...this.problems.keys(), ...this.emptied()])]
   }
 
-  problemOf(table: string): string | null {
+  tableProblem(table: string): string | null {
     return this.problems.get(table) ?? (this.topicsOfTables.has(table) ? null : 'all its records were deleted')
   }
 
   tablesCaughtUp(): Promise<string | null> {
     return this.session.awaitConnector(async () => {
-      const committed = await this.session.clients.admin.admin.groups.offsets(this.parts.group)
+      const committed = await this.session.clients.admin.admin.groups.offsets(this.deps.group)
       const offsets = new Map(committed.map(({ topic, partition, offset }) => [`${topic} ${partition}`, offset]))
       let behind = 0
       for (const { topic, partition, offset } of this.ends.values())
@@ -67,7 +67,7 @@ export class SinkSides implements Sides {
       for (const record of records) {
         const { topic, partition, offset } = record
         this.withRecords.add(topic)
-        const at = this.topics.placeOf(record)
+        const at = this.topics.recordPosition(record)
         for (const change of await this.changesOf(record).catch((error: unknown) => this.failed(record, error))) {
           if (change.kind === 'unknown') {
             if (!this.problems.has(change.table)) this.problems.set(change.table, change.reason)
@@ -84,27 +84,27 @@ export class SinkSides implements Sides {
 
   async *rows(table: string): AsyncGenerator<readonly TableRow[]> {
     try {
-      for await (const rows of this.parts.verifier.rows(table)) {
+      for await (const rows of this.deps.verifier.rows(table)) {
         this.session.step(`reading ${table}`)
         this.session.counts.rows += rows.length
         yield rows
       }
     } catch (error) {
-      this.problems.set(table, this.session.reasonOf(error))
+      this.problems.set(table, this.session.describeError(error))
     }
   }
 
-  doubtOf({ table, version }: Judged): string | null {
+  uncertaintyReason({ table, version }: KeyVerdict): string | null {
     const topics = [...(this.topicsOfTables.get(table) ?? [])]
     if (version === null && topics.some((topic) => this.topics.shortened.has(topic)))
       return 'the topic has no record, but its oldest records were deleted'
     const unread = version === null ? [...this.unread.values()] : [this.unread.get(version.stream)]
     if (unread.some((one) => one !== undefined && topics.includes(one.topic) && one.offset > (version?.offset ?? -1)))
       return 'the rows may come from records that cannot be read now'
-    return this.parts.verifier.doubtOf?.(table) ?? null
+    return this.deps.verifier.doubtOf?.(table) ?? null
   }
 
-  shown(_table: string, key: string): string {
+  formatKey(_table: string, key: string): string {
     return key
   }
 
@@ -114,7 +114,7 @@ export class SinkSides implements Sides {
   }
 
   private async changesOf(record: ConsumedRecord): Promise<readonly SinkChange[]> {
-    const { converters, transforms } = this.parts.conversion
+    const { converters, transforms } = this.deps.conversion
     const { topic, partition, offset, timestamp } = record
     const key = await converters.key.decode(topic, record.key, record.headers)
     const value = await converters.value.decode(topic, record.value, record.headers)
@@ -123,14 +123,14 @@ export class SinkSides implements Sides {
       headers.push({ key: header.key, ...(await converters.header.decode(topic, header.value)) })
     const source = { topic, partition }
     const made = transformed(transforms, { topic, partition, offset, timestamp, key, value, headers, source })
-    return made === null ? [] : this.parts.verifier.changesOf(made)
+    return made === null ? [] : this.deps.verifier.changesOf(made)
   }
 
   /** The sink may still have stored the record, with other settings or at another time. */
   private failed(record: ConsumedRecord, error: unknown): readonly SinkChange[] {
     const { topic, partition, offset } = record
-    this.unread.set(this.topics.placeOf(record).stream, { topic, partition, offset })
-    const reason = `offset ${offset} of partition ${partition} cannot be stored: ${this.session.reasonOf(error)}`
+    this.unread.set(this.topics.recordPosition(record).stream, { topic, partition, offset })
+    const reason = `offset ${offset} of partition ${partition} cannot be stored: ${this.session.describeError(error)}`
     if ((error as { readonly retriable?: boolean }).retriable === true) throw error
     return [{ kind: 'unknown', table: `topic ${topic}`, reason }]
   }

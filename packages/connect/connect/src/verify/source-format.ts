@@ -4,13 +4,13 @@ import { parseExactly } from '../converters/json-text.ts'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import { type Data, NOTHING, type SourceRecord } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import type { ConversionParts } from '../tasks/conversion-parts.ts'
+import type { ConversionDeps } from '../tasks/conversion-deps.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord, Fields } from '../transforms/transformation.ts'
 import type { Cell, ComparedColumn, KeyedRow, OpenSourceTable, RowChange, RowImage } from '../verifier.ts'
-import { cellMaker, doubtOf, typeOf, type ValueForms } from './cells.ts'
+import { cellMaker, columnUncertainty, comparableType, type ValueForms } from './cells.ts'
 
-type Parts = Pick<ConversionParts, 'transforms' | 'converters'> & { readonly forms: ValueForms }
+type SourceFormatDeps = Pick<ConversionDeps, 'transforms' | 'converters'> & { readonly forms: ValueForms }
 
 interface Shape {
   readonly columns: readonly ComparedColumn[]
@@ -28,7 +28,7 @@ export class SourceFormat {
   /** Whether the deletion of a row leaves a record that shows it. */
   hasDeletions = false
   private readonly table: string
-  private readonly parts: Parts
+  private readonly deps: SourceFormatDeps
   private readonly example: SourceRecord
   private readonly isEnvelope: boolean
   private readonly keyNames: readonly string[]
@@ -39,18 +39,18 @@ export class SourceFormat {
   private readonly shapes = new Map<string, Shape>()
   private bySchema = new WeakMap<Schema, Shape>()
 
-  private constructor(table: string, parts: Parts, example: SourceRecord) {
+  private constructor(table: string, deps: SourceFormatDeps, example: SourceRecord) {
     this.table = table
-    this.parts = parts
+    this.deps = deps
     this.example = example
     const made = this.transform(example)
     if (made === null) throw new Error('the transformations leave out its records')
     if (made.key.value === null) throw new Error('its records have no key')
     const fields = made.value.schema?.fields ?? []
     this.topic = made.topic
-    this.isEnvelope = fields.some(({ name }) => name === 'op') && afterOf(made.value.schema)?.type === 'struct'
-    this.rowSchema = this.isEnvelope ? afterOf(made.value.schema) : made.value.schema
-    this.keyNames = Object.keys(fieldsIn(made.key.value))
+    this.isEnvelope = fields.some(({ name }) => name === 'op') && afterSchema(made.value.schema)?.type === 'struct'
+    this.rowSchema = this.isEnvelope ? afterSchema(made.value.schema) : made.value.schema
+    this.keyNames = Object.keys(toFields(made.key.value))
   }
 
   /** Whether transformations choose the topic, so that it may be that of other tables, too. */
@@ -59,41 +59,41 @@ export class SourceFormat {
   }
 
   /** Rejects with the reason if the topic cannot be compared with the table. */
-  static async of(table: string, open: OpenSourceTable, parts: Parts): Promise<SourceFormat> {
-    const format = new SourceFormat(table, parts, open.example)
+  static async of(table: string, open: OpenSourceTable, deps: SourceFormatDeps): Promise<SourceFormat> {
+    const format = new SourceFormat(table, deps, open.example)
     await format.findMetadata()
     for (const record of open.deletion()) {
       const made = format.transform(record)
-      if (made?.topic === format.topic && format.rowIn(made.value) === null) format.hasDeletions = true
+      if (made?.topic === format.topic && format.extractRow(made.value) === null) format.hasDeletions = true
     }
     return format
   }
 
   /** What a record of the topic does; null if it names no row. */
-  async changeOf({ topic, key, value, headers }: ConsumedRecord): Promise<RowChange | null> {
-    const { table, parts } = this
-    const data = await parts.converters.value.decode(topic, value, headers)
-    if (this.isEnvelope && fieldsIn(data.value)['op'] === 't') return { kind: 'truncate', table }
+  async toChange({ topic, key, value, headers }: ConsumedRecord): Promise<RowChange | null> {
+    const { table, deps } = this
+    const data = await deps.converters.value.decode(topic, value, headers)
+    if (this.isEnvelope && toFields(data.value)['op'] === 't') return { kind: 'truncate', table }
     if (key === null) return null
-    const text = keyText(await parts.converters.key.decode(topic, key, headers))
-    const row = this.rowIn(data)
+    const text = keyText(await deps.converters.key.decode(topic, key, headers))
+    const row = this.extractRow(data)
     if (row === null) return { kind: 'delete', table, key: text }
-    return { kind: 'write', table, key: text, row: this.imageOf(row, null) }
+    return { kind: 'write', table, key: text, row: this.toRowImage(row, null) }
   }
 
   /** A row of the table as a consumer would get it; null if its key is not wanted. */
-  async rowOf(record: SourceRecord, wants: (key: string) => boolean): Promise<KeyedRow | null> {
+  async toKeyedRow(record: SourceRecord, wants: (key: string) => boolean): Promise<KeyedRow | null> {
     const made = this.transform(record)
     if (made?.topic !== this.topic) throw new Error(`${CANNOT_FOLLOW}: the topic depends on the row or the change`)
-    const key = keyText(await this.thereAndBack('key', made.key))
+    const key = keyText(await this.roundTrip('key', made.key))
     if (!wants(key)) return null
-    const row = this.rowIn(await this.thereAndBack('value', made.value))
+    const row = this.extractRow(await this.roundTrip('value', made.value))
     if (row === null) throw new Error(`${CANNOT_FOLLOW}: a row has a record without a value`)
-    return { key, row: this.imageOf(row, this.isEnvelope ? afterOf(made.value.schema) : made.value.schema) }
+    return { key, row: this.toRowImage(row, this.isEnvelope ? afterSchema(made.value.schema) : made.value.schema) }
   }
 
   /** The key of the connector that becomes a key of the topic; null if none is found. */
-  async sourceKeyOf(key: string, open: OpenSourceTable): Promise<Data | null> {
+  async toSourceKey(key: string, open: OpenSourceTable): Promise<Data | null> {
     const schema = this.example.key?.schema ?? null
     const values = parseExactly(key) as readonly unknown[]
     // A decimal is text with its digits if the converter has schemas, and Base64 if it has none.
@@ -104,22 +104,22 @@ export class SourceFormat {
         })
         const candidate = { schema, value: Object.fromEntries(fields) }
         const made = open.deletion(candidate).flatMap((record) => this.transform(record) ?? [])
-        if (made[0] !== undefined && keyText(await this.thereAndBack('key', made[0].key)) === key) return candidate
+        if (made[0] !== undefined && keyText(await this.roundTrip('key', made[0].key)) === key) return candidate
       } catch {
         // The values do not fit the key in this form.
       }
     return null
   }
 
-  shown(key: string): string {
+  formatKey(key: string): string {
     const values = decodeValue(null, parseExactly(key)) as readonly unknown[]
     if (values.length !== this.keyNames.length) return key
     return anyJson(new Map(this.keyNames.map((name, at) => [name, values[at]])))
   }
 
   private async findMetadata(): Promise<void> {
-    const one = await this.rowOf(this.example, () => true)
-    const other = await this.rowOf(asOtherChange(this.example), () => true)
+    const one = await this.toKeyedRow(this.example, () => true)
+    const other = await this.toKeyedRow(asOtherChange(this.example), () => true)
     if (one === null || one.key !== other?.key) throw new Error(`${CANNOT_FOLLOW}: the key depends on the change`)
     const varying = one.row.columns.filter((_, at) => one.row.cells[at] !== other.row.cells[at])
     if (varying.length === one.row.columns.length)
@@ -130,36 +130,36 @@ export class SourceFormat {
   }
 
   private transform({ topic, key = NOTHING, value, headers = [] }: SourceRecord): ConnectRecord | null {
-    return transformed<ConnectRecord>(this.parts.transforms, { topic, key, value, headers })
+    return transformed<ConnectRecord>(this.deps.transforms, { topic, key, value, headers })
   }
 
-  private async thereAndBack(part: 'key' | 'value', data: Data): Promise<Data> {
-    const converter = this.parts.converters[part]
+  private async roundTrip(part: 'key' | 'value', data: Data): Promise<Data> {
+    const converter = this.deps.converters[part]
     const encoded = await converter.encode(this.topic, data)
     return converter.decode(this.topic, typeof encoded === 'string' ? Buffer.from(encoded) : encoded)
   }
 
   /** Null for a deletion. */
-  private rowIn({ schema, value }: Data): Data | null {
+  private extractRow({ schema, value }: Data): Data | null {
     if (value === null || value === undefined) return null
-    const fields = fieldsIn(value)
+    const fields = toFields(value)
     if (!this.isEnvelope || !('op' in fields)) return fields['__deleted'] === 'true' ? null : { schema, value: fields }
     const after = fields['after'] ?? null
-    return after === null || fields['op'] === 'd' ? null : { schema: afterOf(schema), value: after }
+    return after === null || fields['op'] === 'd' ? null : { schema: afterSchema(schema), value: after }
   }
 
   /** `before` is the schema that a row of the table had before the converter. */
-  private imageOf(row: Data, before: Schema | null): RowImage {
+  private toRowImage(row: Data, before: Schema | null): RowImage {
     const schema = before ?? row.schema
     let shape = schema === null ? undefined : this.bySchema.get(schema)
     if (shape === undefined) {
-      shape = this.shapeOf(row, before)
+      shape = this.getShape(row, before)
       if (schema !== null) this.bySchema.set(schema, shape)
     }
     return { columns: shape.columns, cells: shape.makers.map((make) => make(row.value as Fields)) }
   }
 
-  private shapeOf({ schema, value }: Data, before: Schema | null): Shape {
+  private getShape({ schema, value }: Data, before: Schema | null): Shape {
     const names = Object.keys(value as Fields)
     const signature = schema === null && before === null ? names.join('\0') : anyJson([schema, before])
     const known = this.shapes.get(signature)
@@ -169,14 +169,14 @@ export class SourceFormat {
     )
     const columns = fields.map(({ name, schema: own }): ComparedColumn => {
       const original = before?.fields?.find((field) => field.name === name)?.schema
-      return { name, type: typeOf(own), ...(original !== undefined && { doubt: doubtOf(name, original, own) }) }
+      return {
+        name,
+        type: comparableType(own),
+        ...(original !== undefined && { doubt: columnUncertainty(name, original, own) }),
+      }
     })
     const makers = fields.map(({ name, schema: own }) => {
-      const make = cellMaker(
-        own,
-        this.parts.forms,
-        this.rowSchema?.fields?.find((field) => field.name === name)?.schema,
-      )
+      const make = cellMaker(own, this.deps.forms, this.rowSchema?.fields?.find((field) => field.name === name)?.schema)
       return (row: Fields): Cell => make(row[name])
     })
     this.shapes.set(signature, { columns, makers })
@@ -184,12 +184,12 @@ export class SourceFormat {
   }
 }
 
-function afterOf(envelope: Schema | null): Schema | null {
+function afterSchema(envelope: Schema | null): Schema | null {
   return envelope?.fields?.find(({ name }) => name === 'after')?.schema ?? null
 }
 
 /** `StringConverter` writes a struct as JSON. A single value is a field of its own. */
-function fieldsIn(value: unknown): Fields {
+function toFields(value: unknown): Fields {
   if (typeof value === 'string' && /^\{".*\}$/s.test(value))
     try {
       return decodeValue(null, parseExactly(value)) as Fields
@@ -202,7 +202,7 @@ function fieldsIn(value: unknown): Fields {
 
 /** Without the names, so that a key stays the same when its column is renamed. */
 function keyText({ value }: Data): string {
-  return anyJson(Object.values(fieldsIn(value)))
+  return anyJson(Object.values(toFields(value)))
 }
 
 /** The fields that identify the table of a change. */

@@ -1,8 +1,8 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { ConversionParts } from '../tasks/conversion-parts.ts'
+import type { ConversionDeps } from '../tasks/conversion-deps.ts'
 import type { OpenSourceTable, SourceTable, SourceVerifier } from '../verifier.ts'
 import type { Sides, TopicChange } from './comparison.ts'
-import type { Judged, TableRow } from './round.ts'
+import type { KeyVerdict, TableRow } from './round.ts'
 import type { Session } from './session.ts'
 import { SourceFormat } from './source-format.ts'
 import { Topics } from './topics.ts'
@@ -14,9 +14,9 @@ export interface FollowedTable {
   readonly format: SourceFormat
 }
 
-export interface SourceParts {
+export interface SourceDeps {
   readonly verifier: SourceVerifier
-  readonly conversion: ConversionParts
+  readonly conversion: ConversionDeps
   /** The topics that other sources have written, each with the name of one of them. */
   readonly foreignTopics: ReadonlyMap<string, string>
 }
@@ -45,12 +45,12 @@ export class SourceSides implements Sides {
     )
   }
 
-  static async of(session: Session, parts: SourceParts): Promise<SourceSides> {
-    const { verifier } = parts
+  static async of(session: Session, deps: SourceDeps): Promise<SourceSides> {
+    const { verifier } = deps
     const sides = new SourceSides(session, verifier)
     // During a snapshot all rows would be suspects. If the connector is stalled, the rounds report it.
     await sides.topicsCaughtUp()
-    for (const table of await verifier.tables()) await sides.add(table, parts)
+    for (const table of await verifier.tables()) await sides.add(table, deps)
     return sides
   }
 
@@ -58,7 +58,7 @@ export class SourceSides implements Sides {
     return this.names
   }
 
-  problemOf(table: string): string | null {
+  tableProblem(table: string): string | null {
     return this.problems.get(table) ?? null
   }
 
@@ -76,9 +76,9 @@ export class SourceSides implements Sides {
       for (const record of records) {
         const { name, format } = this.byTopic.get(record.topic) as FollowedTable
         if (this.problems.has(name)) continue
-        const change = await format.changeOf(record).catch((error: unknown) => this.unreadable(name, record, error))
+        const change = await format.toChange(record).catch((error: unknown) => this.unreadable(name, record, error))
         if (change === null) this.withKeyless.add(name)
-        else changes.push({ change, at: this.topics.placeOf(record) })
+        else changes.push({ change, at: this.topics.recordPosition(record) })
       }
       yield changes
     }
@@ -92,17 +92,17 @@ export class SourceSides implements Sides {
         this.session.counts.rows += rows.length
         const made: TableRow[] = []
         for (const { record, place } of rows) {
-          const row = await format.rowOf(record, wants)
+          const row = await format.toKeyedRow(record, wants)
           if (row !== null) made.push({ key: row.key, row: row.row, place })
         }
         yield made
       }
     } catch (error) {
-      this.problems.set(table, this.session.reasonOf(error))
+      this.problems.set(table, this.session.describeError(error))
     }
   }
 
-  doubtOf({ table, verdict, version }: Judged): string | null {
+  uncertaintyReason({ table, verdict, version }: KeyVerdict): string | null {
     const { format } = this.followed.get(table) as FollowedTable
     if (verdict.kind === 'onlyInTopic' && this.unopened !== null && format.isRouted)
       return `only the topic has the rows, but they may be those of ${this.unopened}, which could not be read`
@@ -113,11 +113,11 @@ export class SourceSides implements Sides {
     return this.withKeyless.has(table) ? 'the topic has no record with the key, but records without a key' : null
   }
 
-  shown(table: string, key: string): string {
-    return this.followed.get(table)?.format.shown(key) ?? key
+  formatKey(table: string, key: string): string {
+    return this.followed.get(table)?.format.formatKey(key) ?? key
   }
 
-  private async add(table: SourceTable, { conversion, foreignTopics }: SourceParts): Promise<void> {
+  private async add(table: SourceTable, { conversion, foreignTopics }: SourceDeps): Promise<void> {
     const { name } = table
     this.session.step(`looking at ${name}`)
     this.names.push(name)
@@ -136,12 +136,12 @@ export class SourceSides implements Sides {
       this.followed.set(name, { name, open, format })
       this.byTopic.set(format.topic, { name, open, format })
     } catch (error) {
-      this.problems.set(name, this.session.reasonOf(error))
+      this.problems.set(name, this.session.describeError(error))
     }
   }
 
   private unreadable(table: string, { topic, partition, offset }: ConsumedRecord, error: unknown): null {
-    const reason = this.session.reasonOf(error)
+    const reason = this.session.describeError(error)
     this.problems.set(table, `offset ${offset} of ${topic}-${partition} cannot be read: ${reason}`)
     return null
   }

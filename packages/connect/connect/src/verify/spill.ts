@@ -80,7 +80,7 @@ export class Spill {
   }
 
   add(key: string, line: string): void {
-    this.buckets[(hashOf(key) >>> (this.level * BITS)) & ((1 << BITS) - 1)]?.add(line)
+    this.buckets[(fnv1a(key) >>> (this.level * BITS)) & ((1 << BITS) - 1)]?.add(line)
     this.waiting += line.length
   }
 
@@ -94,7 +94,7 @@ export class Spill {
   /** Each bucket is gone when the next one is taken. */
   async *take(keyOf: (line: string) => string): AsyncGenerator<Lines> {
     for (const bucket of this.buckets) {
-      if (bucket.size > this.options.bucketSize && this.level < LEVELS) yield* this.divided(bucket, keyOf)
+      if (bucket.size > this.options.bucketSize && this.level < LEVELS) yield* this.splitBucket(bucket, keyOf)
       else if (bucket.size > 0) yield bucket
       await bucket.close()
     }
@@ -104,7 +104,7 @@ export class Spill {
     await Promise.all(this.buckets.map((bucket) => bucket.close()))
   }
 
-  private async *divided(bucket: Lines, keyOf: (line: string) => string): AsyncGenerator<Lines> {
+  private async *splitBucket(bucket: Lines, keyOf: (line: string) => string): AsyncGenerator<Lines> {
     const finer = new Spill(this.options, this.level + 1)
     try {
       for await (const lines of bucket.read()) {
@@ -120,7 +120,7 @@ export class Spill {
 }
 
 /** FNV-1a, with the high bits folded into the low ones. */
-function hashOf(text: string): number {
+function fnv1a(text: string): number {
   let hash = 0x81_1c_9d_c5
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01_00_01_93)
   return hash ^ (hash >>> 15)

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { denialFor } from '../topics.ts'
-import type { RecordPlace } from './key-history.ts'
+import type { RecordPosition } from './key-history.ts'
 import type { Session } from './session.ts'
 
 const PREFETCH_BYTES = 4 << 20
@@ -30,7 +30,7 @@ export class Topics {
     this.isWanted = isWanted
   }
 
-  placeOf({ topic, partition, offset, timestamp }: ConsumedRecord): RecordPlace {
+  recordPosition({ topic, partition, offset, timestamp }: ConsumedRecord): RecordPosition {
     return { stream: this.streams.get(`${topic} ${partition}`)?.number ?? 0, offset, timestamp }
   }
 

@@ -22,7 +22,7 @@ interface MemberData {
   readonly seen: number
 }
 
-export interface AssignmentParts {
+export interface AssignmentDeps {
   readonly client: Client
   readonly config: WorkerConfig
   readonly configs: ConfigStore
@@ -30,9 +30,9 @@ export interface AssignmentParts {
   readonly denials: WorkerDenials
   /** The advertised URL of this worker. */
   readonly url: string
-  readonly runnerOf: (connector: string, task: number, mayWrite: () => boolean) => TaskRunner
+  readonly createRunner: (connector: string, task: number, mayWrite: () => boolean) => TaskRunner
   /** The group has rebalanced; `isLeader` indicates whether this worker is now the leader. */
-  readonly divided: (isLeader: boolean, generation: number) => void
+  readonly onRebalance: (isLeader: boolean, generation: number) => void
   readonly failed: (error: Error) => void
 }
 
@@ -50,8 +50,8 @@ interface OwnTask {
  */
 export class Assignments {
   generation = 0
-  private readonly parts: AssignmentParts
-  private readonly closing = new AbortController()
+  private readonly deps: AssignmentDeps
+  private readonly closeController = new AbortController()
   private group: WorkGroup
   private readonly own = new Map<string, OwnTask>()
   /** Tasks that were revoked and have not stopped yet. */
@@ -63,13 +63,13 @@ export class Assignments {
   private refreshing: Promise<void> = Promise.resolve()
   private waiting: (() => void)[] = []
 
-  constructor(parts: AssignmentParts) {
-    this.parts = parts
+  constructor(deps: AssignmentDeps) {
+    this.deps = deps
     this.group = this.createGroup()
   }
 
   private createGroup(): WorkGroup {
-    const { client, config, configs, url } = this.parts
+    const { client, config, configs, url } = this.deps
     return client.workGroup({
       group: config['group.id'],
       protocolType: 'connect',
@@ -77,8 +77,8 @@ export class Assignments {
       rebalanceTimeoutMs: config['rebalance.timeout.ms'],
       countOf: (connector) => configs.get(connector)?.tasks.length ?? 0,
       start: (tasks) => this.take(tasks),
-      stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.giveUp(task)))),
-      drop: (tasks) => tasks.forEach((task) => void this.giveUp(task)),
+      stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.revoke(task)))),
+      drop: (tasks) => tasks.forEach((task) => void this.revoke(task)),
       memberData: () => JSON.stringify({ url, seen: this.seen } satisfies MemberData),
       onAssigned: (members, { memberId, generation }) => this.assigned(members, { memberId, generation }),
       onFailed: (error) => this.groupFailed(error),
@@ -87,7 +87,7 @@ export class Assignments {
 
   /** A worker that is denied its group when it starts does not start. One that has been a member keeps serving statuses, and joins again after the grant. */
   private groupFailed(error: Error): void {
-    const { config, denials, failed } = this.parts
+    const { config, denials, failed } = this.deps
     if (!isAccessError(error) || this.generation === 0)
       return failed(isOtherKind(error) ? otherKind(config['group.id'], error) : error)
     denials.report(error)
@@ -95,7 +95,7 @@ export class Assignments {
   }
 
   private async rejoin(failed: WorkGroup): Promise<void> {
-    const { signal } = this.closing
+    const { signal } = this.closeController
     if (this.members.length > 0) this.assigned([], { memberId: '', generation: -1 })
     await failed.close()
     await pause(DENIED_RETRY_MS, { signal })
@@ -126,31 +126,31 @@ export class Assignments {
   }
 
   runner(connector: string, task: number): TaskRunner | null {
-    return this.own.get(keyOf({ work: connector, part: task }))?.runner ?? null
+    return this.own.get(taskKey({ work: connector, part: task }))?.runner ?? null
   }
 
   /** Notifies the group of new tasks, and applies new target states. */
   refresh(): Promise<void> {
     this.refreshing = this.refreshing
       .then(() => this.refreshOnce())
-      .catch((error: unknown) => this.parts.log.warn({ error }, 'cannot rebalance tasks now'))
+      .catch((error: unknown) => this.deps.log.warn({ error }, 'cannot rebalance tasks now'))
     return this.refreshing
   }
 
   /** Resolves when every worker runs only tasks that were configured before this offset of the config topic. */
   async everyoneHasSeen(offset: number): Promise<void> {
-    while (this.lowestSeen < offset) await this.change()
+    while (this.lowestSeen < offset) await this.waitForRebalance()
   }
 
   /** Resolves when the workers have a leader, or after the timeout. */
-  async untilLed(timeoutMs: number): Promise<void> {
+  async waitForLeader(timeoutMs: number): Promise<void> {
     const late = AbortSignal.timeout(timeoutMs)
     late.addEventListener('abort', () => this.wake(), { once: true })
-    while (this.leaderUrl === null && !late.aborted) await this.change()
+    while (this.leaderUrl === null && !late.aborted) await this.waitForRebalance()
   }
 
   close(): Promise<void> {
-    this.closing.abort()
+    this.closeController.abort()
     return this.group.close()
   }
 
@@ -159,7 +159,7 @@ export class Assignments {
   }
 
   private async refreshOnce(): Promise<void> {
-    const { configs } = this.parts
+    const { configs } = this.deps
     const { end: seen } = configs
     const stored = configs.names.flatMap((name) => configs.get(name) ?? [])
     const commits = new Map(stored.map(({ name, committedAt }) => [name, committedAt]))
@@ -179,16 +179,16 @@ export class Assignments {
     this.members = members.map((member) => ({ ...member, ...(JSON.parse(member.data) as MemberData) }))
     this.memberId = own.memberId
     this.generation = own.generation
-    const { log } = this.parts
+    const { log } = this.deps
     if (members.length === 0) log.warn({}, 'worker is no longer a member of the group, rejoining')
     else log.info({ generation: own.generation, workers: members.length, leader: this.leaderUrl }, 'tasks divided')
     this.wake()
-    this.parts.divided(this.isLeader, own.generation)
+    this.deps.onRebalance(this.isLeader, own.generation)
     this.reconcile()
   }
 
   /** Resolves when the group has rebalanced. */
-  private change(): Promise<void> {
+  private waitForRebalance(): Promise<void> {
     return new Promise((resolve) => this.waiting.push(resolve))
   }
 
@@ -199,18 +199,18 @@ export class Assignments {
   private take(tasks: readonly WorkPart[]): void {
     for (const task of tasks) {
       const { work: connector, part } = task
-      this.own.set(keyOf(task), {
+      this.own.set(taskKey(task), {
         connector,
         task: part,
-        runner: this.parts.runnerOf(connector, part, this.group.lease()),
+        runner: this.deps.createRunner(connector, part, this.group.lease()),
         committedAt: null,
       })
     }
     this.reconcile()
   }
 
-  private async giveUp(task: WorkPart): Promise<void> {
-    const key = keyOf(task)
+  private async revoke(task: WorkPart): Promise<void> {
+    const key = taskKey(task)
     const own = this.own.get(key)
     if (own === undefined) return this.ending.get(key)
     this.own.delete(key)
@@ -231,7 +231,7 @@ export class Assignments {
   private reconcile(): void {
     for (const [key, own] of this.own) {
       if (this.ending.has(key)) continue
-      const stored = this.parts.configs.get(own.connector)
+      const stored = this.deps.configs.get(own.connector)
       const config: Properties | undefined = stored?.tasks[own.task]
       if (stored === null || config === undefined || stored.committedAt >= this.lowestSeen) continue
       own.committedAt = stored.committedAt
@@ -251,6 +251,6 @@ function otherKind(group: string, cause: Error): MillraceError {
   })
 }
 
-function keyOf({ work, part }: WorkPart): string {
+function taskKey({ work, part }: WorkPart): string {
   return `${work}-${part}`
 }

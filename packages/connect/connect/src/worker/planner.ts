@@ -11,10 +11,10 @@ import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
-import { classOf, type Plugins } from '../plugins.ts'
-import { traceOf } from './task-runner.ts'
+import { connectorClassName, type Plugins } from '../plugins.ts'
+import { formatTrace } from './task-runner.ts'
 
-export interface PlannerParts {
+export interface PlannerDeps {
   readonly connections: Connections
   readonly config: WorkerConfig
   readonly configs: ConfigStore
@@ -42,35 +42,35 @@ const MAX_RETRY_BACKOFF_MS = 60_000
 
 /** What the leader of the workers does: it divides the work of each connector into tasks, and stores their configurations. */
 export class Planner {
-  private readonly parts: PlannerParts
+  private readonly deps: PlannerDeps
   private readonly plans = new Map<string, Plan>()
-  private ending: AbortController | null = null
+  private stopController: AbortController | null = null
 
-  constructor(parts: PlannerParts) {
-    this.parts = parts
+  constructor(deps: PlannerDeps) {
+    this.deps = deps
   }
 
   /** Starts when this worker becomes the leader, and stops when another one does. */
   lead(isLeader: boolean): void {
-    if (isLeader === (this.ending !== null)) return
-    this.ending?.abort()
-    this.ending = isLeader ? new AbortController() : null
+    if (isLeader === (this.stopController !== null)) return
+    this.stopController?.abort()
+    this.stopController = isLeader ? new AbortController() : null
     for (const { retry } of this.plans.values()) if (retry !== null) clearTimeout(retry)
     this.plans.clear()
-    if (this.ending !== null) void this.planAll(this.ending.signal)
+    if (this.stopController !== null) void this.planAll(this.stopController.signal)
   }
 
   /** The last writes of the previous leader may not have arrived here yet. */
   private async planAll(signal: AbortSignal): Promise<void> {
-    const { configs, log } = this.parts
+    const { configs, log } = this.deps
     await configs.topic.readToEnd().catch((error: unknown) => log.warn({ error }, 'config topic cannot be read'))
     if (!signal.aborted) for (const name of configs.names) this.changed(name)
   }
 
   /** A connector has changed, or one of its tasks requests a reconfiguration. */
   changed(name: string): void {
-    if (this.ending === null) return
-    const { signal } = this.ending
+    if (this.stopController === null) return
+    const { signal } = this.stopController
     const known = this.plans.get(name)
     if (known?.retry !== null && known !== undefined) clearTimeout(known.retry)
     const plan = known ?? { running: Promise.resolve(), isOutdated: false, failures: 0, retry: null }
@@ -85,59 +85,59 @@ export class Planner {
 
   /** Never rejects. */
   private async plan(name: string, plan: Plan, signal: AbortSignal): Promise<void> {
-    const stored = this.parts.configs.get(name)
+    const stored = this.deps.configs.get(name)
     try {
       if (stored === null) {
         this.plans.delete(name)
-        return await this.parts.statuses.delete(name)
+        return await this.deps.statuses.delete(name)
       }
       if (stored.target === 'STOPPED') {
         if (stored.tasks.length > 0 && (await this.isCurrent(stored, signal)))
-          await this.parts.configs.putTasks(name, [])
-      } else await this.divide(stored, signal)
+          await this.deps.configs.putTasks(name, [])
+      } else await this.reconfigureTasks(stored, signal)
       plan.failures = 0
       await this.report(name, { state: stored.target === 'STARTED' ? 'RUNNING' : stored.target })
     } catch (error) {
       if (signal.aborted) return
       const maxMs = isAccessError(error) ? DENIED_BACKOFF_MAX_MS : MAX_RETRY_BACKOFF_MS
       const backoffMs = backoffAfter(plan.failures++ + 3, maxMs)
-      this.parts.log.error({ connector: name, error, retryInMs: Math.round(backoffMs) }, 'connector failed')
+      this.deps.log.error({ connector: name, error, retryInMs: Math.round(backoffMs) }, 'connector failed')
       plan.retry = setTimeout(() => this.changed(name), backoffMs).unref()
-      await this.report(name, { state: 'FAILED', trace: traceOf(error) }).catch(() => undefined)
+      await this.report(name, { state: 'FAILED', trace: formatTrace(error) }).catch(() => undefined)
     }
   }
 
-  private async divide(stored: StoredConnector, signal: AbortSignal): Promise<void> {
+  private async reconfigureTasks(stored: StoredConnector, signal: AbortSignal): Promise<void> {
     const { name, config: given, tasks } = stored
-    const properties = await this.parts.providers.resolve(given)
-    const connector = await this.connectorOf(properties)
-    const own = await tasksOf(connector, properties, signal)
+    const properties = await this.deps.providers.resolve(given)
+    const connector = await this.requireConnector(properties)
+    const own = await computeTaskConfigs(connector, properties, signal)
     const configs = own.map((one) => ({
       ...given,
       ...one,
-      'task.class': classOf(connector).replace(/(Connector)?$/, 'Task'),
+      'task.class': connectorClassName(connector).replace(/(Connector)?$/, 'Task'),
     }))
     if (!(await this.isCurrent(stored, signal)) || JSON.stringify(configs) === JSON.stringify(tasks)) return
     if (tasks.length > configs.length) {
       await this.fenceTasks(connector, stored, properties)
       if (!(await this.isCurrent(stored, signal))) return
     }
-    await this.parts.configs.putTasks(name, configs)
+    await this.deps.configs.putTasks(name, configs)
     const keys = keysWithoutEffect(connector, given)
     if (keys.length > 0)
-      this.parts.log.warn({ connector: name, keys }, 'some settings of the connector have no effect and are ignored')
+      this.deps.log.warn({ connector: name, keys }, 'some settings of the connector have no effect and are ignored')
   }
 
   /** The connector may have changed meanwhile, so that another plan follows; or this worker stalled, and another one leads. */
   private async isCurrent({ name, config, target }: StoredConnector, signal: AbortSignal): Promise<boolean> {
-    await this.parts.configs.topic.readToEnd()
-    const now = this.parts.configs.get(name)
+    await this.deps.configs.topic.readToEnd()
+    const now = this.deps.configs.get(name)
     return !signal.aborted && now?.config === config && now.target === target
   }
 
-  private async connectorOf(properties: Properties): Promise<Connector> {
+  private async requireConnector(properties: Properties): Promise<Connector> {
     const name = properties['connector.class'] ?? ''
-    const connector = await this.parts.plugins.find(name)
+    const connector = await this.deps.plugins.find(name)
     if (connector !== null) return connector
     throw new Error(`There is no connector ${name}. Install its package on the workers, or name it in plugin.path.`)
   }
@@ -148,7 +148,7 @@ export class Planner {
     { name, tasks }: StoredConnector,
     properties: Properties,
   ): Promise<void> {
-    const { connections, config, configs, everyoneHasSeen } = this.parts
+    const { connections, config, configs, everyoneHasSeen } = this.deps
     if (connector.kind !== 'source' || config['exactly.once.source.support'] !== 'enabled') return
     await configs.putTasks(name, [])
     await everyoneHasSeen((configs.get(name)?.committedAt ?? 0) + 1)
@@ -163,8 +163,8 @@ export class Planner {
   }
 
   private async report(name: string, status: Pick<Status, 'state' | 'trace'>): Promise<void> {
-    const { statuses, reporter, secrets, denials, configs } = this.parts
-    const next = { ...secrets.hideInStatus(status), ...reporter() }
+    const { statuses, reporter, secrets, denials, configs } = this.deps
+    const next = { ...secrets.redactStatus(status), ...reporter() }
     await denials.write(`connector ${name}`, async () => {
       const known = statuses.connector(name)
       if (known?.state === next.state && known.trace === next.trace && known.worker_id === next.worker_id) return
@@ -174,18 +174,18 @@ export class Planner {
 }
 
 /** The settings that each task gets besides those of the connector. Throws when the configuration is invalid. */
-async function tasksOf(
+async function computeTaskConfigs(
   connector: Connector,
   properties: Properties,
   signal: AbortSignal,
 ): Promise<readonly Properties[]> {
-  const { 'tasks.max': most, 'tasks.max.enforce': isStrict } = validConfig(COMMON_KEYS, properties)
+  const { 'tasks.max': max, 'tasks.max.enforce': isStrict } = validConfig(COMMON_KEYS, properties)
   const config = validConfig(connector.config, properties)
   const problems = (await connector.validate?.(config, { properties, signal })) ?? []
   if (problems.length > 0) throw new Error(problems.map(({ key, message }) => `${key}: ${message}`).join('\n'))
-  const single = Array.from({ length: connector.kind === 'sink' ? most : 1 }, () => ({}))
-  const tasks = (await connector.taskConfigs?.(config, { properties, signal, most })) ?? single
-  if (tasks.length > most && isStrict)
-    throw new Error(`The connector generated ${tasks.length} tasks, but tasks.max is ${most}.`)
+  const single = Array.from({ length: connector.kind === 'sink' ? max : 1 }, () => ({}))
+  const tasks = (await connector.taskConfigs?.(config, { properties, signal, most: max })) ?? single
+  if (tasks.length > max && isStrict)
+    throw new Error(`The connector generated ${tasks.length} tasks, but tasks.max is ${max}.`)
   return tasks
 }

@@ -1,41 +1,41 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SinkConnector, TaskContext } from '../connector.ts'
-import { consumerOptions, groupOf, maxPollRecords, producerOptions } from '../settings/client-options.ts'
+import { consumerOptions, sinkGroupId, maxPollRecords, producerOptions } from '../settings/client-options.ts'
 import { SINK_KEYS, type SinkSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
-import { conversionParts } from '../tasks/conversion-parts.ts'
+import { conversionDeps } from '../tasks/conversion-deps.ts'
 import { DeadLetters } from '../tasks/dead-letters.ts'
 import { watchHiddenTopics } from '../tasks/hidden-topics.ts'
 import { SinkConversion } from '../tasks/sink-conversion.ts'
-import { SinkLoop, type SinkReading } from '../tasks/sink-loop.ts'
+import { SinkLoop, type SinkSubscription } from '../tasks/sink-loop.ts'
 import { denialFor } from '../topics.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
-import type { RunResources, TaskRunParts } from './task-context.ts'
+import type { RunResources, TaskRunDeps } from './task-context.ts'
 
 const MAX_PREFETCH_BYTES = 32 << 20
 
 /** A run of a sink task: from its topics to the task. */
 export class SinkRun<Keys extends ConfigKeys> {
-  private readonly parts: TaskRunParts
+  private readonly deps: TaskRunDeps
   private readonly resources: RunResources
   private readonly context: TaskContext<ConfigOf<Keys>>
   private readonly settings: SinkSettings
 
-  constructor(parts: TaskRunParts, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
-    this.parts = parts
+  constructor(deps: TaskRunDeps, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
+    this.deps = deps
     this.resources = resources
     this.context = context
     this.settings = validConfig(SINK_KEYS, context.properties)
   }
 
   async run(connector: SinkConnector<Keys>): Promise<void> {
-    const { connector: name, task, ending, counts, log, started, usedTopic } = this.parts
-    const { signal } = ending
+    const { connector: name, task, stopController, counts, log, started, usedTopic } = this.deps
+    const { signal } = stopController
     const { clients, config, registries, secrets } = this.resources
     const { context, settings } = this
     const { properties } = context
     await this.checkTopics()
-    const conversion = conversionParts({ log, signal, counts }, settings, {
+    const conversion = conversionDeps({ log, signal, counts }, settings, {
       properties,
       worker: config.properties,
       registries,
@@ -47,9 +47,9 @@ export class SinkRun<Keys extends ConfigKeys> {
       context,
       deadLetters,
       task: connector.createTask(),
-      abort: () => ending.abort(),
+      abort: () => stopController.abort(),
       conversion: new SinkConversion({ ...conversion, deadLetters }),
-      reading: this.reading(),
+      reading: this.subscription(),
       flushIntervalMs: config['offset.flush.interval.ms'],
       graceMs: config['task.shutdown.graceful.timeout.ms'],
       maxPollRecords: maxPollRecords(config.properties, properties),
@@ -70,25 +70,25 @@ export class SinkRun<Keys extends ConfigKeys> {
     const { admin } = this.resources.clients.consumer
     for (const topic of this.settings.topics) {
       // The consumer itself reports an invalid name, and waits for a cluster that does not respond.
-      const denial = await denialFor(admin, topic, this.parts.ending.signal).catch(() => null)
+      const denial = await denialFor(admin, topic, this.deps.stopController.signal).catch(() => null)
       if (denial !== null) throw denial.needing('read')
     }
   }
 
   private watchPattern(): void {
     const { clients, config, statuses } = this.resources
-    const [pattern] = topicsOf(this.settings)
+    const [pattern] = subscribedTopics(this.settings)
     if (!(pattern instanceof RegExp)) return
     void watchHiddenTopics({
       admin: clients.consumer.admin,
       pattern,
-      used: () => statuses.topicsOf(this.parts.connector),
+      used: () => statuses.topicsOf(this.deps.connector),
       context: this.context,
       intervalMs: config['metadata.max.age.ms'],
     })
   }
 
-  private reading(): SinkReading {
+  private subscription(): SinkSubscription {
     const { config } = this.resources
     const { bufferBytes, properties } = this.context
     return {
@@ -96,13 +96,13 @@ export class SinkRun<Keys extends ConfigKeys> {
       protocol: 'classic',
       sessionTimeoutMs: config['session.timeout.ms'],
       ...consumerOptions(config.properties, properties),
-      group: groupOf(this.parts.connector, properties),
-      topics: topicsOf(this.settings),
+      group: sinkGroupId(this.deps.connector, properties),
+      topics: subscribedTopics(this.settings),
       prefetchBytes: Math.min(MAX_PREFETCH_BYTES, bufferBytes),
     }
   }
 }
 
-function topicsOf(settings: SinkSettings): readonly (string | RegExp)[] {
+function subscribedTopics(settings: SinkSettings): readonly (string | RegExp)[] {
   return settings['topics.regex'] === '' ? settings.topics : [javaRegex(settings['topics.regex'], 'topics.regex')]
 }

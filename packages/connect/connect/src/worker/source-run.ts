@@ -5,14 +5,14 @@ import type { SourceMap, SourcePosition } from '../record.ts'
 import { producerOptions } from '../settings/client-options.ts'
 import { SOURCE_KEYS, type SourceSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
-import { type ConversionParts, conversionParts } from '../tasks/conversion-parts.ts'
+import { type ConversionDeps, conversionDeps } from '../tasks/conversion-deps.ts'
 import type { ErrorHandling } from '../tasks/error-handling.ts'
 import { ExactlyOnceDelivery } from '../tasks/exactly-once.ts'
-import { withGrace } from '../tasks/grace-period.ts'
+import { withGracePeriod } from '../tasks/grace-period.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
-import { AtLeastOnceDelivery, type DeliveryParts } from '../tasks/source-delivery.ts'
+import { AtLeastOnceDelivery, type DeliveryDeps } from '../tasks/source-delivery.ts'
 import { runSourceTask } from '../tasks/source-loop.ts'
-import type { RunResources, TaskRunParts } from './task-context.ts'
+import type { RunResources, TaskRunDeps } from './task-context.ts'
 import { TopicCreation } from './topic-creation.ts'
 
 /** The buffer of a producer, unless `buffer.memory` sets it. Even with a cluster that responds after 50 ms it is enough for 40 MB a second. */
@@ -23,15 +23,15 @@ const TRANSACTION_TIMEOUT_MS = 60_000
 
 /** A run of a source task: from the task to its topics, at least or exactly once. */
 export class SourceRun<Keys extends ConfigKeys> {
-  private readonly parts: TaskRunParts
+  private readonly deps: TaskRunDeps
   private readonly resources: RunResources
   private readonly context: TaskContext<ConfigOf<Keys>>
   private readonly settings: SourceSettings
   /** What has stopped the task while it waited for its source. */
   private failure: { readonly error: unknown } | null = null
 
-  constructor(parts: TaskRunParts, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
-    this.parts = parts
+  constructor(deps: TaskRunDeps, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
+    this.deps = deps
     this.resources = resources
     this.context = context
     this.settings = validConfig(SOURCE_KEYS, context.properties)
@@ -40,7 +40,7 @@ export class SourceRun<Keys extends ConfigKeys> {
   /** `lastError` has ended the previous run. */
   async run(connector: SourceConnector<Keys>, lastError: unknown): Promise<void> {
     const { client, config, offsets } = this.resources
-    const { ending, mayWrite } = this.parts
+    const { stopController, mayWrite } = this.deps
     if (isAccessError(lastError)) await this.checkSchema(lastError as Error)
     // A task that was lost while it was loaded must not fence the next one.
     if (!mayWrite()) return
@@ -53,7 +53,7 @@ export class SourceRun<Keys extends ConfigKeys> {
     const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
-    const { signal } = ending
+    const { signal } = stopController
     // A task that is lost does not wait for its records. `mayWrite` can drop tasks, so it is not called during a restart, which aborts the signal.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
@@ -61,22 +61,22 @@ export class SourceRun<Keys extends ConfigKeys> {
       // Fences the producer of an older task, and ends its open transaction, before the offsets are read.
       if (isExact) await producer.transaction(() => undefined)
       await offsets.readToEnd()
-      const parts = { ...this.deliveryParts(task), producer, offsetProducer }
+      const deps = { ...this.deliveryDeps(task), producer, offsetProducer }
       const { 'transaction.boundary': boundary, 'transaction.boundary.interval.ms': intervalMs } = this.settings
       const wantedMs = intervalMs ?? config['offset.flush.interval.ms']
       // The cluster aborts transactions that are open for longer than their timeout.
-      const rules = { boundary, intervalMs: Math.min(wantedMs, transactionTimeoutMs / 2) }
-      const delivery = isExact ? new ExactlyOnceDelivery(parts, rules) : new AtLeastOnceDelivery(parts)
+      const options = { boundary, intervalMs: Math.min(wantedMs, transactionTimeoutMs / 2) }
+      const delivery = isExact ? new ExactlyOnceDelivery(deps, options) : new AtLeastOnceDelivery(deps)
       const graceMs = config['task.shutdown.graceful.timeout.ms']
       await runSourceTask({
         task,
-        context: this.sourceContext(parts.errors),
+        context: this.sourceContext(deps.errors),
         delivery,
         graceMs,
-        started: this.parts.started,
+        started: this.deps.started,
       })
     } finally {
-      ending.abort()
+      stopController.abort()
       signal.removeEventListener('abort', lost)
       await close(config['offset.flush.timeout.ms'])
     }
@@ -85,19 +85,19 @@ export class SourceRun<Keys extends ConfigKeys> {
 
   /** Rejects while the registry denies the record that ended the last run, which would otherwise write the uncommitted records before it again. */
   private async checkSchema(lastError: Error): Promise<void> {
-    const conversion = new SourceConversion(this.conversionParts())
-    const denial = await withGrace(() => conversion.recheck(lastError), {
-      signal: this.parts.ending.signal,
+    const conversion = new SourceConversion(this.createConversionDeps())
+    const denial = await withGracePeriod(() => conversion.recheck(lastError), {
+      signal: this.deps.stopController.signal,
       graceMs: 0,
     })
     // By the same error object, the caller knows that the task did not run.
     if (denial !== null) throw denial.message === lastError.message ? lastError : denial
   }
 
-  private conversionParts(): ConversionParts {
-    const { ending, counts, log } = this.parts
+  private createConversionDeps(): ConversionDeps {
+    const { stopController, counts, log } = this.deps
     const { config, registries } = this.resources
-    return conversionParts({ log, signal: ending.signal, counts }, this.settings, {
+    return conversionDeps({ log, signal: stopController.signal, counts }, this.settings, {
       properties: this.context.properties,
       worker: config.properties,
       registries,
@@ -114,7 +114,7 @@ export class SourceRun<Keys extends ConfigKeys> {
 
   /** Null: it writes without transactions. */
   private producer(options: ProducerOptions, transactionTimeoutMs: number | null): Producer {
-    const { connector, task, mayWrite } = this.parts
+    const { connector, task, mayWrite } = this.deps
     const { clients, config } = this.resources
     const transactionalId = `${config['group.id']}-${connector}-${task}`
     return clients.producer.producer({
@@ -127,7 +127,7 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   private sourceContext(errors: ErrorHandling): SourceContext<ConfigOf<Keys>> {
-    const { connector } = this.parts
+    const { connector } = this.deps
     const offset = async (partition: SourceMap): Promise<SourceMap | null> =>
       this.resources.offsets.get(connector, partition)
     const all = async (): Promise<readonly SourcePosition[]> => this.resources.offsets.all(connector)
@@ -138,12 +138,12 @@ export class SourceRun<Keys extends ConfigKeys> {
     })
   }
 
-  private deliveryParts(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryParts, 'producer' | 'offsetProducer'> {
-    const { connector, ending, counts, usedTopic, mayWrite } = this.parts
-    const { signal } = ending
+  private deliveryDeps(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryDeps, 'producer' | 'offsetProducer'> {
+    const { connector, stopController, counts, usedTopic, mayWrite } = this.deps
+    const { signal } = stopController
     const { config, clients, offsets, budget } = this.resources
     const { properties } = this.context
-    const conversion = this.conversionParts()
+    const conversion = this.createConversionDeps()
     const creation = new TopicCreation(properties, {
       client: clients.admin,
       isOn: config['topic.creation.enable'],
@@ -160,7 +160,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       topic: (name) => creation.prepare(name),
       written: (records) => void (counts.records += records),
       committed: (positions) =>
-        withGrace(() => task.committed?.(positions), {
+        withGracePeriod(() => task.committed?.(positions), {
           signal,
           graceMs: config['task.shutdown.graceful.timeout.ms'],
         }),
@@ -171,8 +171,8 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   private fail(error: unknown): void {
-    const { ending } = this.parts
-    if (!ending.signal.aborted) this.failure ??= { error }
-    ending.abort()
+    const { stopController } = this.deps
+    if (!stopController.signal.aborted) this.failure ??= { error }
+    stopController.abort()
   }
 }

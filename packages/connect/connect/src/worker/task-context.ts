@@ -34,13 +34,13 @@ export interface TaskCounts extends ErrorCounts {
 }
 
 /** One run of a task, from its start to its end or failure. */
-export interface TaskRunParts {
+export interface TaskRunDeps {
   readonly connector: string
   readonly task: number
   /** As the config topic stores it, with references to secrets. */
   readonly stored: Properties
   readonly log: Logger
-  readonly ending: AbortController
+  readonly stopController: AbortController
   /** False when another worker may have the task, for example after a process pause. */
   readonly mayWrite: () => boolean
   readonly counts: TaskCounts
@@ -63,7 +63,7 @@ export class WorkerContext<Config> implements TaskContext<Config> {
   private readonly budget: MemoryBudget
 
   constructor(
-    { connector, task, log, ending, report }: TaskRunParts,
+    { connector, task, log, stopController, report }: TaskRunDeps,
     own: { readonly config: Config; readonly properties: Properties; readonly budget: MemoryBudget },
   ) {
     this.config = own.config
@@ -72,13 +72,13 @@ export class WorkerContext<Config> implements TaskContext<Config> {
     this.connector = connector
     this.task = task
     this.log = log
-    this.signal = ending.signal
+    this.signal = stopController.signal
     this.status = report.status
     this.gauge = report.gauge
     this.requestTaskConfigs = report.requestTaskConfigs
   }
 
   get bufferBytes(): number {
-    return this.budget.bytesOfTask
+    return this.budget.bytesPerTask
   }
 }

@@ -12,7 +12,7 @@ import {
   type RunResources,
   type TaskCounts,
   type TaskResources,
-  type TaskRunParts,
+  type TaskRunDeps,
   WorkerContext,
 } from './task-context.ts'
 
@@ -20,18 +20,18 @@ const RESTART_MS = { first: 1_000, max: 300_000 }
 /** A task that has run this long is treated as healthy: its backoff is reset. */
 const HEALTHY_AFTER_MS = 60_000
 /** After a failure a task must run this long before it is reported as running. */
-const PROOF_MS = 3_000
+const STABLE_AFTER_MS = 3_000
 /** Status texts change often, and each one that is reported costs a record. */
 const DETAIL_MS = 5_000
 
 type Reporter = Pick<Status, 'worker_id' | 'generation'>
 
-export interface TaskRunnerParts {
+export interface TaskRunnerDeps {
   readonly connector: string
   readonly task: number
   readonly log: Logger
   readonly resources: TaskResources
-  readonly mayWrite: TaskRunParts['mayWrite']
+  readonly mayWrite: TaskRunDeps['mayWrite']
   /** Who reports, and in which generation of the group. */
   readonly reporter: () => Reporter
   /** Reports the status. Must not throw. */
@@ -47,7 +47,7 @@ export class TaskRunner {
   gauges: ReadonlyMap<string, number> = new Map()
   /** How often it has failed since the start of the worker. */
   failures = 0
-  private readonly parts: TaskRunnerParts
+  private readonly deps: TaskRunnerDeps
   private stored: Properties | null = null
   private isPaused = false
   /** Stops the current run. */
@@ -59,8 +59,8 @@ export class TaskRunner {
   private state_: RunState = 'UNASSIGNED'
   private detailTimer: NodeJS.Timeout | null = null
 
-  constructor(parts: TaskRunnerParts) {
-    this.parts = parts
+  constructor(deps: TaskRunnerDeps) {
+    this.deps = deps
   }
 
   get state(): RunState {
@@ -89,7 +89,7 @@ export class TaskRunner {
   /** Resolves when the task has stopped. */
   async stop(): Promise<void> {
     // When the task has stopped, the worker may be in a newer generation than the one in which it had the task.
-    const reporter = this.parts.reporter()
+    const reporter = this.deps.reporter()
     if (this.detailTimer !== null) clearTimeout(this.detailTimer)
     this.detailTimer = null
     await this.end()
@@ -105,27 +105,27 @@ export class TaskRunner {
   }
 
   private begin(stored: Properties, before: Promise<void>): void {
-    const ending = new AbortController()
-    this.ended = before.then(() => this.keepRunning(stored, ending.signal))
-    this.current = ending
+    const stopController = new AbortController()
+    this.ended = before.then(() => this.keepRunning(stored, stopController.signal))
+    this.current = stopController
   }
 
   /** Never rejects. */
   private async keepRunning(stored: Properties, signal: AbortSignal): Promise<void> {
     let last: { readonly error: unknown; readonly atMs: number } | null = null
     for (let failures = 0; !signal.aborted;) {
-      const begunMs = Date.now()
+      const startedMs = Date.now()
       // The task may no longer need what it was denied, so it runs again after the longest backoff in any case.
-      const lastError: unknown = last !== null && begunMs - last.atMs < RESTART_MS.max ? last.error : null
-      const error = await this.runOnce(stored, { signal, isProved: failures === 0, lastError })
+      const lastError: unknown = last !== null && startedMs - last.atMs < RESTART_MS.max ? last.error : null
+      const error = await this.runOnce(stored, { signal, isStable: failures === 0, lastError })
       if (signal.aborted) return
       if (error !== lastError) last = { error, atMs: Date.now() }
-      failures = Date.now() - begunMs > HEALTHY_AFTER_MS ? 1 : failures + 1
+      failures = Date.now() - startedMs > HEALTHY_AFTER_MS ? 1 : failures + 1
       this.failures++
       const max = isAccessError(error) ? DENIED_BACKOFF_MAX_MS : RESTART_MS.max
       const backoffMs = exponentialBackoff({ ...RESTART_MS, max }, failures - 1)
-      this.parts.log.error({ error, restartInMs: backoffMs }, 'task failed')
-      this.trace = traceOf(error)
+      this.deps.log.error({ error, restartInMs: backoffMs }, 'task failed')
+      this.trace = formatTrace(error)
       this.detail = `starts again at ${new Date(Date.now() + backoffMs).toISOString()}`
       await this.report('FAILED')
       await pause(backoffMs, { signal })
@@ -135,41 +135,41 @@ export class TaskRunner {
   /** Resolves with the error that ended the run. */
   private async runOnce(
     stored: Properties,
-    { signal, isProved, lastError }: { signal: AbortSignal; isProved: boolean; lastError: unknown },
+    { signal, isStable, lastError }: { signal: AbortSignal; isStable: boolean; lastError: unknown },
   ): Promise<unknown> {
     this.detail = undefined
     const gauges = new Map<string, number>()
     this.gauges = gauges
-    const ending = new AbortController()
-    const end = (): void => ending.abort()
+    const stopController = new AbortController()
+    const end = (): void => stopController.abort()
     signal.addEventListener('abort', end, { once: true })
-    let proof: NodeJS.Timeout | null = null
+    let stableTimer: NodeJS.Timeout | null = null
     const running = (): void => {
       if (signal.aborted) return
       this.trace = undefined
       void this.report('RUNNING')
     }
-    const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.parts
+    const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.deps
     const report = {
       // An abandoned task may still report a status.
-      status: (text: string) => void (ending.signal.aborted || this.describe(text)),
+      status: (text: string) => void (stopController.signal.aborted || this.describe(text)),
       gauge: (name: string, value: number) => void gauges.set(name, value),
       requestTaskConfigs,
     }
     const started = (): void => {
-      if (isProved) running()
-      else proof = setTimeout(running, PROOF_MS)
+      if (isStable) running()
+      else stableTimer = setTimeout(running, STABLE_AFTER_MS)
     }
     try {
       const { counts } = this
-      const run = { connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, report }
+      const run = { connector, task, stored, log, stopController, mayWrite, counts, started, usedTopic, report }
       await runTask(run, resources, lastError)
       return new Error('The task stopped unexpectedly.')
     } catch (error) {
       return error
     } finally {
       this.gauges = new Map()
-      if (proof !== null) clearTimeout(proof)
+      if (stableTimer !== null) clearTimeout(stableTimer)
       signal.removeEventListener('abort', end)
     }
   }
@@ -183,11 +183,11 @@ export class TaskRunner {
     }, DETAIL_MS).unref()
   }
 
-  private async report(state: RunState, reporter = this.parts.reporter()): Promise<void> {
+  private async report(state: RunState, reporter = this.deps.reporter()): Promise<void> {
     this.state_ = state
     const { trace, detail } = this
     const isKnown = detail !== undefined && (state === 'RUNNING' || state === 'FAILED')
-    await this.parts.report({
+    await this.deps.report({
       state,
       ...reporter,
       ...(trace !== undefined && state === 'FAILED' && { trace }),
@@ -197,7 +197,7 @@ export class TaskRunner {
 }
 
 /** Resolves when the signal was aborted and the task has stopped. Rejects with the error that ended it, or with that of the last run if it still applies. */
-async function runTask(run: TaskRunParts, resources: TaskResources, lastError: unknown): Promise<void> {
+async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: unknown): Promise<void> {
   const properties = await resources.providers.resolve(run.stored)
   const name = properties['connector.class'] ?? ''
   const connector = await resources.plugins.find(name)
@@ -207,7 +207,7 @@ async function runTask(run: TaskRunParts, resources: TaskResources, lastError: u
   const context = new WorkerContext(run, { config, properties, budget: resources.budget })
   await using connection = await resources.connections.open(connector, properties)
   const own = { ...resources, clients: connection.clients, registries: connection.registries }
-  if (await isStillDenied(lastError, own, run.ending.signal)) throw lastError
+  if (await isStillDenied(lastError, own, run.stopController.signal)) throw lastError
   const leave = resources.budget.join()
   try {
     if (connector.kind === 'source') await new SourceRun(run, own, context).run(connector, lastError)
@@ -231,8 +231,8 @@ async function isStillDenied(error: unknown, resources: RunResources, signal: Ab
 }
 
 /** The error with its causes, as consoles show it. */
-export function traceOf(error: unknown): string {
+export function formatTrace(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const own = error.stack ?? `${error.name}: ${error.message}`
-  return error.cause === undefined ? own : `${own}\nCaused by: ${traceOf(error.cause)}`
+  return error.cause === undefined ? own : `${own}\nCaused by: ${formatTrace(error.cause)}`
 }

@@ -4,7 +4,7 @@ import { ensureTopic } from '../topics.ts'
 import { aliases } from '../transforms/chain.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
 
-interface CreationParts {
+interface CreationDeps {
   readonly client: Client
   readonly isOn: boolean
   /** Called for each topic once. */
@@ -25,28 +25,28 @@ const OWN = ['include', 'exclude', 'partitions', 'replication.factor']
 
 /** Creates the topics of a source connector, by its `topic.creation.…` settings (KIP-158) or the defaults of the brokers. */
 export class TopicCreation {
-  private readonly parts: CreationParts
+  private readonly deps: CreationDeps
   private readonly groups: readonly Group[]
   private readonly ready = new Set<string>()
 
-  constructor(properties: Properties, parts: CreationParts) {
-    this.parts = parts
-    const names = parts.isOn ? [...aliases(properties[`${PREFIX}groups`]), DEFAULT] : []
-    this.groups = names.map((name) => groupOf(name, properties))
+  constructor(properties: Properties, deps: CreationDeps) {
+    this.deps = deps
+    const names = deps.isOn ? [...aliases(properties[`${PREFIX}groups`]), DEFAULT] : []
+    this.groups = names.map((name) => parseGroup(name, properties))
   }
 
   /** Undefined when nothing is left to do for the topic. */
   prepare(topic: string): Promise<void> | undefined {
     if (this.ready.has(topic)) return undefined
     this.ready.add(topic)
-    this.parts.used(topic)
+    this.deps.used(topic)
     return this.groups.length === 0 ? undefined : this.create(topic)
   }
 
   private async create(name: string): Promise<void> {
     const { partitions, replicationFactor, configs } = this.groups.find(({ includes }) => includes(name)) as Group
     try {
-      await ensureTopic(this.parts.client.admin, {
+      await ensureTopic(this.deps.client.admin, {
         name,
         configs,
         ...(partitions > 0 && { partitions }),
@@ -59,7 +59,7 @@ export class TopicCreation {
   }
 }
 
-function groupOf(name: string, properties: Properties): Group {
+function parseGroup(name: string, properties: Properties): Group {
   const start = `${PREFIX}${name}.`
   const own = Object.entries(properties).filter(([key]) => key.startsWith(start))
   const settings = new Map(own.map(([key, value]) => [key.slice(start.length), value]))

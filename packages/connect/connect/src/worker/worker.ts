@@ -6,7 +6,7 @@ import { WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
 import { RestServer } from '../rest/rest-server.ts'
 import { ConfigProviders } from '../settings/config-providers.ts'
-import { hasSecretName } from '../settings/hidden-values.ts'
+import { hasSecretName } from '../settings/redaction.ts'
 import { SECRETS } from '../settings/secrets.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import { ConfigStore, type RestartRequest } from '../state/config-store.ts'
@@ -66,7 +66,7 @@ export class Worker implements AsyncDisposable {
     this.config = config
     for (const [key, value] of Object.entries(config.properties)) if (hasSecretName(key)) this.secrets.add(value)
     this.log = this.levels.logger('org.apache.kafka.connect.runtime', this.secrets.logger(log))
-    this.failed = (error) => failed(this.secrets.hideInError(error) as Error)
+    this.failed = (error) => failed(this.secrets.redactError(error) as Error)
     this.connections = connections
     this.client = connections.client
     this.denials = new WorkerDenials(this.log)
@@ -115,12 +115,12 @@ export class Worker implements AsyncDisposable {
   private createState(): WorkerState {
     const { client, config, connections, denials, log, plugins, providers, secrets } = this
     const producer = client.producer({ lingerMs: 0 })
-    const parts = { client, producer, log, denials, restored: () => void this.reload(state) }
-    const configs = new ConfigStore(topicSettings(config, 'config'), parts)
-    const statuses = new StatusStore(topicSettings(config, 'status'), parts)
-    const offsets = new OffsetStore(topicSettings(config, 'offset'), parts)
+    const deps = { client, producer, log, denials, restored: () => void this.reload(state) }
+    const configs = new ConfigStore(topicSettings(config, 'config'), deps)
+    const statuses = new StatusStore(topicSettings(config, 'status'), deps)
+    const offsets = new OffsetStore(topicSettings(config, 'offset'), deps)
     const planner = new Planner({
-      ...parts,
+      ...deps,
       connections,
       config,
       configs,
@@ -159,7 +159,7 @@ export class Worker implements AsyncDisposable {
 
   private async join(): Promise<void> {
     const { state } = this
-    const divided = Promise.withResolvers<void>()
+    const onRebalance = Promise.withResolvers<void>()
     this.assignments_ = new Assignments({
       client: this.client,
       config: this.config,
@@ -167,17 +167,18 @@ export class Worker implements AsyncDisposable {
       log: this.log,
       denials: this.denials,
       url: this.url_,
-      runnerOf: (connector, task, mayWrite) => this.runnerOf(connector, task, () => !state.isOutdated && mayWrite()),
-      divided: (isLeader, generation) => {
-        divided.resolve()
+      createRunner: (connector, task, mayWrite) =>
+        this.createRunner(connector, task, () => !state.isOutdated && mayWrite()),
+      onRebalance: (isLeader, generation) => {
+        onRebalance.resolve()
         if (state.isOutdated) return
         // A restore removes all members of the group, so even a worker without tasks comes here after one.
         state.configs.topic.checkHistory().catch(() => undefined)
-        this.statuses.follow(generation)
+        this.statuses.setGeneration(generation)
         this.state.planner.lead(isLeader)
       },
       failed: (error) => {
-        divided.reject(error)
+        onRebalance.reject(error)
         this.failed(error)
       },
     })
@@ -191,7 +192,7 @@ export class Worker implements AsyncDisposable {
       level: (logger, level) => void this.levels.set(logger, level as Parameters<LogLevels['set']>[1]),
     })
     await this.assignments.refresh()
-    await divided.promise
+    await onRebalance.promise
     this.log.info({ url: this.url_, group: this.config['group.id'] }, 'worker ready')
   }
 
@@ -223,7 +224,7 @@ export class Worker implements AsyncDisposable {
     return { worker_id: new URL(this.url_).host, generation: this.assignments.generation }
   }
 
-  private runnerOf(connector: string, task: number, mayWrite: () => boolean): TaskRunner {
+  private createRunner(connector: string, task: number, mayWrite: () => boolean): TaskRunner {
     const { client, config, connections, plugins, providers, secrets, offsets, statuses, budget } = this
     const name = `${connector}-${task}`
     const log = this.levels.logger('org.apache.kafka.connect.tasks', this.log).child({ connector, task })
@@ -250,7 +251,7 @@ export class Worker implements AsyncDisposable {
     if (this.state.isOutdated) return
     await this.configs.topic.readToEnd()
     const isDeleted = this.configs.get(connector) === null
-    await this.statuses.putTask(connector, task, isDeleted ? null : this.secrets.hideInStatus(status))
+    await this.statuses.putTask(connector, task, isDeleted ? null : this.secrets.redactStatus(status))
   }
 
   private track(topic: string, connector: string, task: number): void {
@@ -305,6 +306,6 @@ export async function startWorker(options: WorkerOptions): Promise<Worker> {
     return worker
   } catch (error) {
     await worker?.stop()
-    throw SECRETS.hideInError(error)
+    throw SECRETS.redactError(error)
   }
 }

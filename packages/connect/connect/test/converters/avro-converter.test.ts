@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { schemaRegistry } from '@millrace/registry'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { AVRO_CONFIG, avroConverter } from '../../src/converters/avro-converter.ts'
-import { type AvroType, schemaOfAvro } from '../../src/converters/avro-schema.ts'
+import { type AvroType, fromAvroSchema } from '../../src/converters/avro-schema.ts'
 import { JSON_CONFIG, JsonConverter } from '../../src/converters/json-converter.ts'
 import { validConfig } from '../../src/settings/config-values.ts'
 import type { Data } from '../../src/record.ts'
@@ -113,13 +113,13 @@ describe('AvroConverter', () => {
       ...more,
     })
     const known = new Map<string, Schema>()
-    schemaOfAvro(item('a', { namespace: 'shop' }), known)
+    fromAvroSchema(item('a', { namespace: 'shop' }), known)
     const other: AvroType = { type: 'record', name: 'store.Box', fields: [{ name: 'item', type: item('b') }] }
     const fields = [
       { name: 'box', type: other },
       { name: 'item', type: 'Item' },
     ]
-    const order = schemaOfAvro({ type: 'record', name: 'Order', namespace: 'shop', fields }, known)
+    const order = fromAvroSchema({ type: 'record', name: 'Order', namespace: 'shop', fields }, known)
     expect(order.fields?.[1]?.schema.fields).toEqual([{ name: 'a', schema: { type: 'string' } }])
   })
 

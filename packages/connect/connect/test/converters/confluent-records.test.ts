@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { FakeRegistry } from '../../../../sdk/registry/test/fake-registry.ts'
 import type { Converter } from '../../src/converters/converter.ts'
-import { converterNamed } from '../../src/converters/converters.ts'
+import { findConverter } from '../../src/converters/converters.ts'
 import type { Data } from '../../src/record.ts'
 
 /** What Confluent's serializers for Python have written, and what the registry has answered. */
@@ -12,7 +12,7 @@ const { records, answers } = JSON.parse(
 
 async function read(name: string, className: string, settings = {}): Promise<Data> {
   await using registry = await FakeRegistry.start(answers)
-  const created = converterNamed(className)?.create({ 'schema.registry.url': registry.url, ...settings }, 'value')
+  const created = findConverter(className)?.create({ 'schema.registry.url': registry.url, ...settings }, 'value')
   const converter = created?.converter as Converter
   return await converter.decode('t', Buffer.from(records[name] ?? '', 'base64'))
 }

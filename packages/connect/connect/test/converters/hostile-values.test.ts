@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { avroSchemaOf, schemaOfAvro } from '../../src/converters/avro-schema.ts'
+import { toAvroSchema, fromAvroSchema } from '../../src/converters/avro-schema.ts'
 import { decimalBytes, decimalText, unscaledText } from '../../src/converters/decimal.ts'
 import { headerConverter } from '../../src/converters/header-text.ts'
 import { JSON_CONFIG, JsonConverter } from '../../src/converters/json-converter.ts'
@@ -70,9 +70,9 @@ it('gives many records without a name names of their own', () => {
     name: `f${at}`,
     schema: { type: 'struct', fields: [] } satisfies Schema,
   }))
-  const avro = avroSchemaOf({ type: 'struct', name: 'all', fields }) as { readonly fields: readonly { type: object }[] }
+  const avro = toAvroSchema({ type: 'struct', name: 'all', fields }) as { readonly fields: readonly { type: object }[] }
   expect(avro.fields.at(-1)?.type).toMatchObject({ name: 'io.confluent.connect.avro.ConnectDefault30000' })
-  expect(schemaOfAvro(avro as never).fields?.at(-1)?.schema.name).toBeUndefined()
+  expect(fromAvroSchema(avro as never).fields?.at(-1)?.schema.name).toBeUndefined()
 })
 
 describe('references in a configuration', () => {

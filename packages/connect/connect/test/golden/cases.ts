@@ -112,19 +112,19 @@ add('ReplaceField$Value', { blacklist: 'id' }, struct)
 add('ReplaceField$Value', { renames: 'id' }, struct)
 add('SetSchemaMetadata$Value', { 'schema.name': 'New', 'schema.version': '5' }, struct, map, tombstone, number)
 add('SetSchemaMetadata$Key', { 'schema.name': 'New' }, struct)
-const stamp = (config: Record<string, string>, ...values: readonly Json[]) =>
+const convertTimestamp = (config: Record<string, string>, ...values: readonly Json[]) =>
   add('TimestampConverter$Value', config, ...values)
-stamp({ field: 'at', 'target.type': 'string', format: 'yyyy-MM-dd HH:mm:ss.SSS' }, struct, map)
-stamp({ field: 'at', 'target.type': 'unix' }, struct, map)
-stamp({ field: 'at', 'target.type': 'unix', 'unix.precision': 'seconds' }, struct)
-stamp({ field: 'at', 'target.type': 'unix', 'unix.precision': 'microseconds' }, struct)
-stamp({ field: 'at', 'target.type': 'Date' }, struct)
-stamp({ field: 'at', 'target.type': 'Time' }, struct)
-stamp({ field: 'day', 'target.type': 'Timestamp', format: 'yyyy-MM-dd' }, struct)
-stamp({ field: 'day', 'target.type': 'unix', format: 'yyyy-MM-dd' }, map)
-stamp({ field: 'day', 'target.type': 'unix', format: 'HH:mm' }, struct)
-stamp({ field: 'id', 'target.type': 'Timestamp', 'unix.precision': 'seconds' }, struct)
-stamp(
+convertTimestamp({ field: 'at', 'target.type': 'string', format: 'yyyy-MM-dd HH:mm:ss.SSS' }, struct, map)
+convertTimestamp({ field: 'at', 'target.type': 'unix' }, struct, map)
+convertTimestamp({ field: 'at', 'target.type': 'unix', 'unix.precision': 'seconds' }, struct)
+convertTimestamp({ field: 'at', 'target.type': 'unix', 'unix.precision': 'microseconds' }, struct)
+convertTimestamp({ field: 'at', 'target.type': 'Date' }, struct)
+convertTimestamp({ field: 'at', 'target.type': 'Time' }, struct)
+convertTimestamp({ field: 'day', 'target.type': 'Timestamp', format: 'yyyy-MM-dd' }, struct)
+convertTimestamp({ field: 'day', 'target.type': 'unix', format: 'yyyy-MM-dd' }, map)
+convertTimestamp({ field: 'day', 'target.type': 'unix', format: 'HH:mm' }, struct)
+convertTimestamp({ field: 'id', 'target.type': 'Timestamp', 'unix.precision': 'seconds' }, struct)
+convertTimestamp(
   { 'target.type': 'string', format: "EEE, d MMM yyyy h:mm a 'at' Z" },
   {
     schema: { type: 'int64', optional: false, name: 'org.apache.kafka.connect.data.Timestamp', version: 1 },
@@ -132,14 +132,14 @@ stamp(
   },
 )
 const read = (format: string, ...days: readonly string[]) =>
-  stamp({ 'target.type': 'Timestamp', format }, ...days.map(text))
+  convertTimestamp({ 'target.type': 'Timestamp', format }, ...days.map(text))
 read('yyyyMMdd', '20241102', '2024')
 read('yyyyMMddHHmmssSSS', '20241102030405678')
 read('MMddyyyy', '01022024')
 read('yy-MM-dd', '99-01-02', '24-01-02')
 read('d MMM yyyy', '2 feb 2024', '2 February 2024', '2 Many 2024')
-stamp({ 'target.type': 'string' }, struct)
-stamp({ 'target.type': 'wrong' }, struct)
+convertTimestamp({ 'target.type': 'string' }, struct)
+convertTimestamp({ 'target.type': 'wrong' }, struct)
 add('TimestampRouter', {}, struct)
 add('TimestampRouter', { 'topic.format': '${topic}_${timestamp}', 'timestamp.format': 'yyyy.MM' }, struct)
 add('TimestampRouter', { 'timestamp.format': 'YYYYMMdd' }, struct)

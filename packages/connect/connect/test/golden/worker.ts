@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
 
-const [bootstrap = '', url = '', folder = ''] = process.argv.slice(2)
+const [bootstrap = '', url = '', directory = ''] = process.argv.slice(2)
 const answers: object[] = []
 
 async function call(method: string, path: string, body?: unknown): Promise<number> {
@@ -29,9 +29,9 @@ async function settled(path: string): Promise<void> {
   }
 }
 
-const source = { 'connector.class': 'FileStreamSource', 'tasks.max': '1', file: `${folder}/in.txt`, topic: 'lines' }
-const sink = { 'connector.class': 'FileStreamSink', 'tasks.max': '2', file: `${folder}/out.txt`, topics: 'lines' }
-writeFileSync(`${folder}/in.txt`, 'one\ntwo\nthree\n')
+const source = { 'connector.class': 'FileStreamSource', 'tasks.max': '1', file: `${directory}/in.txt`, topic: 'lines' }
+const sink = { 'connector.class': 'FileStreamSink', 'tasks.max': '2', file: `${directory}/out.txt`, topics: 'lines' }
+writeFileSync(`${directory}/in.txt`, 'one\ntwo\nthree\n')
 
 await call('GET', '/')
 await call('GET', '/health')
@@ -144,14 +144,18 @@ await call('DELETE', '/connectors/source/offsets')
 await call('GET', '/connectors/source/offsets')
 await call('PUT', '/connectors/sink/stop')
 await settled('/connectors/sink/status')
-const place = { kafka_topic: 'lines', kafka_partition: 0 }
-await call('PATCH', '/connectors/sink/offsets', { offsets: [{ partition: place, offset: { kafka_offset: 1 } }] })
+const topicPartition = { kafka_topic: 'lines', kafka_partition: 0 }
+await call('PATCH', '/connectors/sink/offsets', {
+  offsets: [{ partition: topicPartition, offset: { kafka_offset: 1 } }],
+})
 await call('GET', '/connectors/sink/offsets')
 await call('PATCH', '/connectors/sink/offsets', {
   offsets: [{ partition: { kafka_topic: 'lines' }, offset: { kafka_offset: 1 } }],
 })
-await call('PATCH', '/connectors/sink/offsets', { offsets: [{ partition: place, offset: { kafka_offset: 'x' } }] })
-await call('PATCH', '/connectors/sink/offsets', { offsets: [{ partition: place, offset: null }] })
+await call('PATCH', '/connectors/sink/offsets', {
+  offsets: [{ partition: topicPartition, offset: { kafka_offset: 'x' } }],
+})
+await call('PATCH', '/connectors/sink/offsets', { offsets: [{ partition: topicPartition, offset: null }] })
 await call('DELETE', '/connectors/sink/offsets')
 await call('PUT', '/connectors/sink/resume')
 await call('POST', '/connectors', { name: 'stopped', config: source, initial_state: 'STOPPED' })
@@ -192,4 +196,4 @@ for (const topic of ['connect-configs', 'connect-offsets', 'connect-status', 'li
 /** Texts for people, which are other ones in Millrace. */
 const isLong = (key: string): boolean => key === 'documentation' || key === 'recommended_values'
 const json = JSON.stringify({ answers, topics }, (key, value: unknown) => (isLong(key) ? undefined : value), 1)
-process.stdout.write(`${json.replaceAll(folder, '/folder')}\n`)
+process.stdout.write(`${json.replaceAll(directory, '/folder')}\n`)

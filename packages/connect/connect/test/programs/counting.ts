@@ -4,7 +4,7 @@ import type { SourceConnector, SourceContext } from '../../src/connector.ts'
 // It stalls in a timer: afterwards the process reads answers and sends records before its next timers tell it how late it is.
 process.on('SIGUSR2', () => setTimeout(() => process.kill(process.pid, 'SIGSTOP'), 1))
 
-/** Counts for ever, and goes on after its last offset. The key is the id of its process. */
+/** Counts for ever, and resumes after its last offset. The key is the id of its process. */
 export const counting: SourceConnector = {
   kind: 'source',
   name: 'counting',

@@ -27,11 +27,11 @@ export const prices: SourceConnector = {
       async poll() {
         if (++polls === 1) throw Object.assign(new Error('not yet'), { retriable: true })
         if (polls > 2) return pause(60_000, { signal }).then(() => [])
-        const place = { topic: 'prices', partition: 0, sourcePartition: {}, sourceOffset: { polls } }
+        const base = { topic: 'prices', partition: 0, sourcePartition: {}, sourceOffset: { polls } }
         const headers = [{ key: 'currency', schema: STRING, value: 'EUR' }]
         return [
-          { ...place, key: NOTHING, value: { schema: PRICE, value: '12.50' }, headers },
-          { ...place, key: { schema: STRING, value: 'pen' }, value: NOTHING },
+          { ...base, key: NOTHING, value: { schema: PRICE, value: '12.50' }, headers },
+          { ...base, key: { schema: STRING, value: 'pen' }, value: NOTHING },
         ]
       },
     }

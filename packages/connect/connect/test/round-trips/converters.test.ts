@@ -1,8 +1,8 @@
 import type { Registry } from '@millrace/registry-server'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type AvroSchema, avroSchemaOf, schemaOfAvro } from '../../src/converters/avro-schema.ts'
+import { type AvroSchema, toAvroSchema, fromAvroSchema } from '../../src/converters/avro-schema.ts'
 import { CONVERTER_CLASSES } from '../../src/converters/converters.ts'
-import { headerOfText, headerText } from '../../src/converters/header-text.ts'
+import { parseHeader, headerText } from '../../src/converters/header-text.ts'
 import { parseExactly } from '../../src/converters/json-text.ts'
 import type { Data } from '../../src/record.ts'
 import type { Schema } from '../../src/schema.ts'
@@ -66,7 +66,7 @@ it.each([
   '1e-400',
   '{"id":9007199254740993}',
 ])('the header %s stays text, because no other type holds it', (text) =>
-  expect(headerText(headerOfText(text))).toBe(text),
+  expect(headerText(parseHeader(text))).toBe(text),
 )
 
 const item = (name: string, field: string) => ({ type: 'record', name, fields: [{ name: field, type: 'int' }] })
@@ -109,7 +109,7 @@ const defaults = ({ fields = [] }: Schema): unknown =>
 it('the defaults of fields come back from an Avro schema', () => {
   for (const seed of seeds(50)) {
     const { schema } = new RandomData(seed).struct()
-    const read = schemaOfAvro(parseExactly(JSON.stringify(avroSchemaOf(schema))) as AvroSchema)
+    const read = fromAvroSchema(parseExactly(JSON.stringify(toAvroSchema(schema))) as AvroSchema)
     expect(defaults(read), `seed ${seed}`).toEqual(defaults(schema))
   }
 })
@@ -137,9 +137,11 @@ it('ProtobufConverter rejects a null in a list of any type', async () => {
 it('reads the Base64 defaults of earlier releases, and tells them from bytes that look like Base64', async () => {
   const fields = [{ name: 'parts', type: { type: 'array', items: 'bytes' }, default: ['gP8='] }]
   const foreign = { type: 'record', name: 'Row', fields }
-  const literal = schemaOfAvro(foreign)
+  const literal = fromAvroSchema(foreign)
   expect(literal.fields?.[0]?.schema.default).toEqual([Buffer.from('gP8=')])
-  expect(schemaOfAvro({ ...foreign, 'connect.name': 'Row' }).fields?.[0]?.schema.default).toEqual([Buffer.of(128, 255)])
+  expect(fromAvroSchema({ ...foreign, 'connect.name': 'Row' }).fields?.[0]?.schema.default).toEqual([
+    Buffer.of(128, 255),
+  ])
   const [read] = await roundTrip('AvroConverter', [{ schema: literal, value: { parts: [] } }], registry.url)
   expect(defaults(read?.schema as Schema)).toEqual(defaults(literal))
 })

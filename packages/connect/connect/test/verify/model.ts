@@ -87,9 +87,9 @@ export class Model implements Sides {
   readonly tablesCaughtUp = async (): Promise<string | null> => this.catchUp('table')
   readonly topicsCaughtUp = async (): Promise<string | null> => this.catchUp('topic')
   readonly tables = (): readonly string[] => [TABLE]
-  readonly problemOf = (): null => null
-  readonly doubtOf = (): null => null
-  readonly shown = (_table: string, key: string): string => key
+  readonly tableProblem = (): null => null
+  readonly uncertaintyReason = (): null => null
+  readonly formatKey = (_table: string, key: string): string => key
 
   private catchUp(side: 'topic' | 'table'): string | null {
     if (side === this.copy && this.standsStill) return 'the connector is stalled'

@@ -1,7 +1,7 @@
 import type { IoError } from '../errors/errors.ts'
 
 /** Why a log directory cannot be used, and what the operator can do. The text follows a message that names the directory. */
-export function adviceOnDisk({ code }: IoError): string {
+export function diskErrorAdvice({ code }: IoError): string {
   switch (code) {
     case 'EACCES':
       return 'this process has no permission to read and write it; change its owner or permissions and restart the node'

@@ -4,19 +4,19 @@
 const WINDOWS_ROOT = /^(?:[a-z]:[\\/]|\\\\[^\\/]+[\\/][^\\/]+(?:[\\/]|$))/i
 
 /** The parent directory of a path. A root, and `.`, are their own parents. */
-export function parentOf(path: string): string {
-  const { root, rest, last } = parts(path)
+export function parentPath(path: string): string {
+  const { root, rest, last } = splitPath(path)
   return root + rest.slice(0, Math.max(last, 0)) || '.'
 }
 
 /** The last name in a path. */
 export function baseName(path: string): string {
-  const { rest, last } = parts(path)
+  const { rest, last } = splitPath(path)
   return rest.slice(last + 1)
 }
 
 /** `last` is the position of the last separator in `rest`, or -1. */
-function parts(path: string): { readonly root: string; readonly rest: string; readonly last: number } {
+function splitPath(path: string): { readonly root: string; readonly rest: string; readonly last: number } {
   const drive = WINDOWS_ROOT.exec(path)?.[0]
   const root = drive ?? (path.startsWith('/') ? '/' : '')
   const rest = path.slice(root.length).replace(drive === undefined ? /\/+$/ : /[\\/]+$/, '')

@@ -30,7 +30,7 @@ export class ReservedSpace {
   }
 
   /** Checks whether the file exists from an earlier process. */
-  find(done: () => void): void {
+  detect(done: () => void): void {
     this.disk.open(this.path, 'read', (error, file) => {
       if (error !== null) return done()
       if (file.size === this.bytes) this.state = 'held'
@@ -39,7 +39,7 @@ export class ReservedSpace {
   }
 
   /** Creates the file. `done` receives the error of the disk, or null. */
-  make(done: (refused: IoError | null) => void): void {
+  create(done: (refused: IoError | null) => void): void {
     this.state = 'making'
     this.disk.open(this.path, 'create', (error, file) => {
       const refused = error ?? this.fill(file)
@@ -67,7 +67,7 @@ export class ReservedSpace {
   private remove(): void {
     this.state = 'released'
     try {
-      this.disk.openNow(this.path, 'create').close(() => undefined)
+      this.disk.openBlocking(this.path, 'create').close(() => undefined)
     } catch (error) {
       if (!(error instanceof IoError)) throw error
     }
@@ -76,7 +76,7 @@ export class ReservedSpace {
 }
 
 /** Deletes the reserved file if the disk has too little space for a start. Must be called before anything is written to a log directory. */
-export function makeRoomToStart(disk: Disk, directory: string, done: () => void): void {
+export function freeSpaceForStartup(disk: Disk, directory: string, done: () => void): void {
   disk.volume(directory, (error, volume) => {
     if (error !== null || volume.freeBytes >= START_BYTES) return done()
     disk.remove(`${directory}/${FILE}`, () => done())

@@ -1,5 +1,5 @@
 import { IoError } from '../errors/errors.ts'
-import { parentOf } from './paths.ts'
+import { parentPath } from './paths.ts'
 import type { Disk, Done, File } from '../world/world.ts'
 
 /** Larger than any checkpoint or meta.properties. */
@@ -26,11 +26,11 @@ export function readSmallFile(disk: Disk, path: string, done: Done<Uint8Array | 
  */
 export function replaceSmallFile(
   disk: Disk,
-  folder: string,
+  directory: string,
   name: string,
   content: Uint8Array | readonly Uint8Array[],
 ): (done: Done<void>) => void {
-  const path = `${folder}/${name}`
+  const path = `${directory}/${name}`
   const parts = content instanceof Uint8Array ? [content] : content
   return (done) => {
     disk.open(`${path}.tmp`, 'create', (error, file) => {
@@ -42,7 +42,14 @@ export function replaceSmallFile(
   }
 }
 
-/** Syncs an open file, closes it, and renames it to its final name in the same directory. Content and name are on disk when `done` is called. */
+/**
+ * Syncs an open file, closes it, and renames it to its final name in the same directory. Content and name are on disk when `done` is called.
+ *
+ * Without the first sync, a power failure could leave an empty file under the final name. Without the sync of the directory:
+ * 1. The rename succeeds, but only in the page cache.
+ * 2. The caller relies on the new content, and deletes data that only the old content refers to.
+ * 3. The power fails. The old file is back, and its data is gone.
+ */
 export function publishFile(disk: Disk, file: File, path: string, done: Done<void>): void {
   file.sync((unsynced) => {
     if (unsynced !== null) return closeWith(file, unsynced, done)
@@ -50,7 +57,7 @@ export function publishFile(disk: Disk, file: File, path: string, done: Done<voi
       if (unclosed !== null) return done(unclosed)
       disk.rename(file.path, path, (unnamed) => {
         if (unnamed !== null) return done(unnamed)
-        disk.syncDir(parentOf(path), done)
+        disk.syncDir(parentPath(path), done)
       })
     })
   })
@@ -59,7 +66,7 @@ export function publishFile(disk: Disk, file: File, path: string, done: Done<voi
 /** Appends to a file; returns the error of the disk, or null. */
 export function tryAppend(file: File, parts: readonly Uint8Array[]): IoError | null {
   try {
-    file.appendNow(parts)
+    file.appendBlocking(parts)
     return null
   } catch (error) {
     if (error instanceof IoError) return error

@@ -1,13 +1,14 @@
+import { isObject } from '../collections.ts'
 import { MillraceError } from './errors.ts'
 import { nearestName } from '../text/nearest-name.ts'
 
 /** A rule for an argument or a part of it. */
-export interface Kind {
+export interface Validator {
   /** The description that follows "must be", such as `a list of strings`. */
   readonly expected: string
   readonly fits: (value: unknown) => boolean
   /** Checks the parts of a valid value. */
-  readonly parts?: (value: object, at: Place) => void
+  readonly parts?: (value: object, context: ArgumentContext) => void
   /** Whether `undefined` is allowed. */
   readonly optional?: boolean
   /** Whether messages may reveal only the type of a wrong value. */
@@ -15,7 +16,7 @@ export interface Kind {
 }
 
 /** The position of a value: the called function, and the path inside the argument, which is empty for the argument itself. */
-export interface Place {
+export interface ArgumentContext {
   readonly call: string
   readonly path: string
   readonly warn: (message: string) => void
@@ -24,17 +25,17 @@ export interface Place {
 }
 
 /** Throws a `MillraceError` CONFIG_INVALID with the argument's name, its value and what is expected. */
-export type Check = (call: string, kind: Kind, value: unknown) => void
+export type Check = (call: string, validator: Validator, value: unknown) => void
 
 const MAX_WARNINGS = 100
 
 /** The part of Node's `process` that prints warnings. This package has no access to it. */
-export interface Warner {
+export interface WarningEmitter {
   emitWarning(message: string, options: { readonly type: string; readonly code: string }): void
 }
 
 /** Warns of an option that has no effect. */
-export function warn(process: Warner, message: string): void {
+export function warn(process: WarningEmitter, message: string): void {
   process.emitWarning(message, { type: 'MillraceWarning', code: 'MILLRACE_UNKNOWN_OPTION' })
 }
 
@@ -42,24 +43,28 @@ export function warn(process: Warner, message: string): void {
  * Returns a function that checks the arguments of public functions. A wrong value is an error. An unknown property
  * only causes one warning, because an application that has always passed it should continue to work.
  */
-export function checker(process: Warner): Check {
+export function createChecker(process: WarningEmitter): Check {
   const warned = new Set<string>()
   const once = (message: string): void => {
     if (warned.has(message) || warned.size === MAX_WARNINGS) return
     warned.add(message)
     warn(process, message)
   }
-  return (call, kind, value) => check(kind, value, { call, path: '', warn: once })
+  return (call, validator, value) => check(validator, value, { call, path: '', warn: once })
 }
 
-function check(kind: Kind, value: unknown, at: Place): void {
-  if (value === undefined && kind.optional === true) return
-  if (!kind.fits(value)) throw unexpected(kind, value, at)
-  kind.parts?.(value as object, at)
+function check(validator: Validator, value: unknown, context: ArgumentContext): void {
+  if (value === undefined && validator.optional === true) return
+  if (!validator.fits(value)) throw invalidArgument(validator, value, context)
+  validator.parts?.(value as object, context)
 }
 
-function unexpected({ expected, secret: hidden }: Kind, value: unknown, { call, path, hint }: Place): MillraceError {
-  const given = hidden === true ? `a value of type ${typeof value}` : shown(value)
+function invalidArgument(
+  { expected, secret: hidden }: Validator,
+  value: unknown,
+  { call, path, hint }: ArgumentContext,
+): MillraceError {
+  const given = hidden === true ? `a value of type ${typeof value}` : describeValue(value)
   const problem =
     path === ''
       ? `${call} needs ${expected}, not ${given}`
@@ -76,7 +81,7 @@ function unexpected({ expected, secret: hidden }: Kind, value: unknown, { call, 
 const MAX_TEXT_SHOWN = 60
 
 /** Describes a value for a message. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (typeof value === 'string')
     return JSON.stringify(value.length > MAX_TEXT_SHOWN ? `${value.slice(0, MAX_TEXT_SHOWN)}…` : value)
   if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : 'a list'
@@ -86,75 +91,76 @@ export function shown(value: unknown): string {
   return name === 'Object' ? 'an object' : `an object of class ${name}`
 }
 
-export const text: Kind = { expected: 'a string', fits: (value) => typeof value === 'string' }
+export const text: Validator = { expected: 'a string', fits: (value) => typeof value === 'string' }
 /** A password or another text that must not appear in a message. */
-export const secret: Kind = {
+export const secret: Validator = {
   expected: 'a non-empty string',
   fits: (value) => typeof value === 'string' && value !== '',
   secret: true,
 }
-export const flag: Kind = { expected: 'true or false', fits: (value) => typeof value === 'boolean' }
+export const flag: Validator = { expected: 'true or false', fits: (value) => typeof value === 'boolean' }
 
 /** The types of a setting's value. */
-export const simple: Kind = {
+export const simple: Validator = {
   expected: 'a string, a number or a boolean',
   fits: (value) => ['string', 'number', 'boolean'].includes(typeof value),
 }
 
 /** Any number of at least `min`, including infinity. */
-export function numberFrom(min: number): Kind {
+export function numberAtLeast(min: number): Validator {
   return { expected: `a number of at least ${min}`, fits: (value) => typeof value === 'number' && value >= min }
 }
 
 /** For numbers whose range is checked elsewhere. */
-export const whole: Kind = { expected: 'an integer', fits: (value) => Number.isSafeInteger(value) }
+export const whole: Validator = { expected: 'an integer', fits: (value) => Number.isSafeInteger(value) }
 
-export function wholeFrom(min: number): Kind {
+export function integerAtLeast(min: number): Validator {
   return {
     expected: `an integer of at least ${min}`,
     fits: (value) => Number.isSafeInteger(value) && (value as number) >= min,
   }
 }
 
-export function oneOf(...choices: readonly (string | number | boolean)[]): Kind {
+export function oneOf(...choices: readonly (string | number | boolean)[]): Validator {
   const names = choices.map((choice) => JSON.stringify(choice))
   const expected = names.length === 1 ? `${names[0]}` : `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`
   return { expected, fits: (value) => (choices as readonly unknown[]).includes(value) }
 }
 
-export function optional(kind: Kind): Kind {
-  return { ...kind, optional: true }
+export function optional(validator: Validator): Validator {
+  return { ...validator, optional: true }
 }
 
-export function orNull(kind: Kind, expected = `${kind.expected} or null`): Kind {
-  const { parts } = kind
+export function orNull(validator: Validator, expected = `${validator.expected} or null`): Validator {
+  const { parts } = validator
   return {
-    ...kind,
+    ...validator,
     expected,
-    fits: (value) => value === null || kind.fits(value),
-    ...(parts === undefined ? {} : { parts: (value, at) => value === null || parts(value, at) }),
+    fits: (value) => value === null || validator.fits(value),
+    ...(parts === undefined ? {} : { parts: (value, context) => value === null || parts(value, context) }),
   }
 }
 
 /** `expected` describes the list. */
-export function listOf(kind: Kind, expected = 'a list'): Kind {
+export function listOf(validator: Validator, expected = 'a list'): Validator {
   return {
     expected,
     fits: (value) => Array.isArray(value),
-    parts: (list, at) => {
+    parts: (list, context) => {
       for (const [index, value] of (list as readonly unknown[]).entries())
-        check(kind, value, { ...at, path: `${at.path}[${index}]` })
+        check(validator, value, { ...context, path: `${context.path}[${index}]` })
     },
   }
 }
 
 /** An object with any property names. */
-export function valuesOf(kind: Kind, expected: string): Kind {
+export function recordOf(validator: Validator, expected: string): Validator {
   return {
     expected,
-    fits: isPlain,
-    parts: (object, at) => {
-      for (const [name, value] of Object.entries(object)) check(kind, value, { ...at, path: inPath(at.path, name) })
+    fits: isObject,
+    parts: (object, context) => {
+      for (const [name, value] of Object.entries(object))
+        check(validator, value, { ...context, path: joinPath(context.path, name) })
     },
   }
 }
@@ -178,26 +184,26 @@ export interface UnknownNames {
 /** An object with these properties. The compiler checks that `fields` has all properties of the type. */
 export function objectOf<T extends object>(
   expected: string,
-  fields: { readonly [Name in keyof Required<T>]: Kind },
+  fields: { readonly [Name in keyof Required<T>]: Validator },
   unknown: UnknownNames = {},
-): Kind {
-  const known = new Map(Object.entries<Kind>(fields))
+): Validator {
+  const known = new Map(Object.entries<Validator>(fields))
   return {
     expected,
-    fits: isPlain,
-    parts: (object, at) => {
+    fits: isObject,
+    parts: (object, context) => {
       const given = object as Readonly<Record<string, unknown>>
-      const strange = Object.keys(given).filter((name) => !known.has(name) && given[name] !== undefined)
-      for (const name of strange) refuse(name, given[name], at, unknown)
+      const unknownKeys = Object.keys(given).filter((name) => !known.has(name) && given[name] !== undefined)
+      for (const name of unknownKeys) refuse(name, given[name], context, unknown)
       const missing = [...known.keys()].filter((name) => given[name] === undefined)
-      const hints = strange.flatMap((name) => {
+      const hints = unknownKeys.flatMap((name) => {
         const hint = hintFor(name, missing, unknown)
-        return hint === null ? [] : `${inPath(at.path, name)} has no effect: ${hint}`
+        return hint === null ? [] : `${joinPath(context.path, name)} has no effect: ${hint}`
       })
-      for (const [name, kind] of known) {
-        check(kind, given[name], { ...at, path: inPath(at.path, name), hint: hints[0] })
+      for (const [name, validator] of known) {
+        check(validator, given[name], { ...context, path: joinPath(context.path, name), hint: hints[0] })
       }
-      for (const hint of hints) at.warn(`${at.call}: ${hint}`)
+      for (const hint of hints) context.warn(`${context.call}: ${hint}`)
     },
   }
 }
@@ -210,18 +216,23 @@ function hintFor(name: string, missing: readonly string[], { instead = {}, open 
   return open === true ? null : 'there is no such option.'
 }
 
-function refuse(name: string, value: unknown, at: Place, { refusal }: UnknownNames): void {
+function refuse(name: string, value: unknown, context: ArgumentContext, { refusal }: UnknownNames): void {
   const refused = refusal?.(name, value) ?? null
   if (refused === null) return
-  const problem = `${at.call}: ${inPath(at.path, name)} is not supported: ${refused.why}`
+  const problem = `${context.call}: ${joinPath(context.path, name)} is not supported: ${refused.why}`
   throw new MillraceError('CONFIG_INVALID', problem, { fix: refused.fix })
 }
 
-function inPath(path: string, name: string): string {
+function joinPath(path: string, name: string): string {
   const last = /^[\w$]+$/.test(name) ? name : JSON.stringify(name)
   return path === '' ? last : `${path}.${last}`
 }
 
-function isPlain(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+// Released builds of `@millrace/streams` and `@millrace/registry` import these names from the installed client.
+export {
+  createChecker as checker,
+  describeValue as shown,
+  integerAtLeast as wholeFrom,
+  numberAtLeast as numberFrom,
+  recordOf as valuesOf,
 }

@@ -60,12 +60,12 @@ export type IoErrorCode =
  * Whether the error is a transient lack of a resource (disk space, file descriptors, memory, or a file in use), so that the call can be retried.
  * This does not apply to fsync: a failed fsync is never retried.
  */
-export function isShortage({ code }: { readonly code: IoErrorCode }): boolean {
+export function isResourceShortage({ code }: { readonly code: IoErrorCode }): boolean {
   return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN' || code === 'EBUSY'
 }
 
 /** Adds code and path to the message, unless it has them already, as messages of the operating system do. */
-function withPlace(message: string, code: IoErrorCode, path: string): string {
+function withCodeAndPath(message: string, code: IoErrorCode, path: string): string {
   const coded = message.includes(code) ? message : `${message} (${code})`
   return coded.includes(path) ? coded : `${coded} ${path}`
 }
@@ -77,8 +77,13 @@ export class IoError extends Error {
   readonly path: string
 
   constructor(code: IoErrorCode, path: string, message: string, cause?: unknown) {
-    super(withPlace(message, code, path), cause === undefined ? undefined : { cause })
+    super(withCodeAndPath(message, code, path), cause === undefined ? undefined : { cause })
     this.code = code
     this.path = path
   }
+}
+
+/** The message of anything that was thrown. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
 }

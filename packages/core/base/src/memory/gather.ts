@@ -1,5 +1,5 @@
 /** Copies the parts one after another into `into`, beginning at `at`. Returns `into`, which must be large enough. */
-export function gatherInto<B extends Uint8Array>(into: B, parts: readonly Uint8Array[], at = 0): B {
+export function concatInto<B extends Uint8Array>(into: B, parts: readonly Uint8Array[], at = 0): B {
   let end = at
   for (const part of parts) {
     into.set(part, end)
@@ -9,7 +9,12 @@ export function gatherInto<B extends Uint8Array>(into: B, parts: readonly Uint8A
 }
 
 /** Joins the parts. A single part is returned without a copy. */
-export function gathered(parts: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) return parts[0] as Uint8Array
-  return gatherInto(new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0)), parts)
+  return concatInto(new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0)), parts)
+}
+
+/** Copies bytes to position `at` of `into`, unless they are a view of that very memory. */
+export function copyUnlessInPlace(bytes: Uint8Array, into: Uint8Array, at: number): void {
+  if (bytes.byteOffset !== into.byteOffset + at || bytes.buffer !== into.buffer) into.set(bytes, at)
 }

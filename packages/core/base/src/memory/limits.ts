@@ -24,7 +24,7 @@ export const LIMIT_TABLE = {
   tailCacheBytes: limit(32 * MIB, 512),
   /** The indexes that a log directory keeps in memory. */
   indexCacheBytes: limit(16 * MIB, 64),
-  /** The segment files that a log directory keeps open. */
+  /** The segment files that a log directory keeps open. `millrace server` raises it if the process has enough descriptors. */
   openFiles: limit(1024, 1),
   /** The maximum bytes of one read of a log, whatever a client asks for. */
   readBytes: limit(8 * MIB, 128),
@@ -64,10 +64,13 @@ export const LIMIT_TABLE = {
   journalGroupEntries: limit(1024, 1),
   /** A large append is split into journal entries of about this size, because a replay reads one entry at a time. */
   journalEntryBytes: limit(MIB, 1),
-  /** A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only once. */
-  largeAppendBytes: limit(128 * KIB, 1),
+  /**
+   * A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only once. It is more than
+   * the five default batches that a producer has in flight, and less than one nearly full batch of 128 KiB.
+   */
+  largeAppendBytes: limit(96 * KIB, 1),
   /** Such syncs at the same time. Reads need the disk and the thread pool, too. */
-  parallelAppendSyncs: limit(4, 1),
+  parallelAppendSyncs: limit(8, 1),
   /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
   largeAppendCheckpointBytes: limit(256 * MIB, KIB),
   /** The maximum time between a change and the journal's next checkpoint, so that a start replays little. */
@@ -76,7 +79,7 @@ export const LIMIT_TABLE = {
   journalQuietUs: limit(5 * SECOND_US, SECOND_US / 4),
   /** A larger state of a log's producers goes to a snapshot file of its own, not into the file of settled logs. */
   settledStateBytes: limit(2048, 0),
-  /** The file of settled logs, which a start reads into memory. Logs for which it has no room are checked after a crash. */
+  /** The file of settled logs, which a start reads into memory. Logs for which it has no space are checked after a crash. */
   settledFileBytes: limit(32 * MIB, 1),
   /** The logs whose entries for that file are made in one turn. */
   settledLogsPerTurn: limit(1000, 1),
@@ -246,9 +249,9 @@ export const LIMIT_TABLE = {
   cheapSnapshotBytes: limit(16 * MIB, 1),
   /** The metadata that may wait in the connection to a broker. */
   metadataQueuedBytes: limit(256 * KIB, 256),
-  /** The partitions that the active controller decides on in one turn, and so in one part of a divided decision. */
+  /** The partitions that the active controller decides on in one turn, and so in one part of a split decision. */
   decisionPartitions: limit(1000, 1),
-  /** The next part of a divided decision waits while this many entries are not committed. */
+  /** The next part of a split decision waits while this many entries are not committed. */
   uncommittedParts: limit(16, 1),
   /** A cluster with more partitions divides its decisions from then on, which excludes nodes of older releases. */
   undividedPartitions: limit(5000, 0),
@@ -286,10 +289,10 @@ export const LIMIT_TABLE = {
   buffersPerFetch: limit(8, 1),
   /** The partitions of all fetch sessions, because a client can name any number of them. Each takes about 400 bytes. */
   fetchSessionPartitions: limit(300_000, 1),
-  /** A compressed batch up to this size is validated at once, because passing it to another thread costs more than the work. */
+  /** A gzip batch up to this size is validated at once, because another thread costs more than the work. Faster codecs get a multiple. */
   syncCompressedBytes: limit(32 * KIB, 0),
-  /** A batch that decompresses to more is validated on another thread, so that it does not delay other clients. */
-  syncDecompressedBytes: limit(256 * KIB, 64),
+  /** The reused memory into which such batches are decompressed. A batch that needs more is validated in a later turn. */
+  syncDecompressedBytes: limit(4 * MIB, 64),
   /** How often a struct of a message is read or written before functions are generated for it. Generating them would slow down a start. */
   interpretedStructUses: limit(32, 0),
   /** The clients whose traffic is metered separately. They choose their ids, so there can be any number of them. */

@@ -10,8 +10,8 @@ const MIN_BUDGET_BYTES = 2 * MIB
 
 /** With less a node still starts, but a few busy clients can get it killed. */
 export const MIN_NODE_BYTES: number = 256 * MIB
-/** With this much a node has room for its console and its schema registry, too. */
-export const USUAL_NODE_BYTES: number = 512 * MIB
+/** With this much a node has enough memory for its console and its schema registry, too. */
+export const TYPICAL_NODE_BYTES: number = 512 * MIB
 
 /** How many of each part run in a process. */
 export interface MemoryUsers {
@@ -112,7 +112,7 @@ export interface Budgets {
 }
 
 const UNLIMITED = Object.fromEntries(Object.entries(POOLS).map(([name, { bytes }]) => [name, bytes])) as MemoryPools
-const current = budgetsOf(UNLIMITED)
+const current = computeBudgets(UNLIMITED)
 
 /** The current budgets. Read one where it is used, and do not copy it into a constant of a module. */
 export const BUDGETS: Budgets = current
@@ -127,7 +127,7 @@ export function divideMemory(limitBytes: number, users: MemoryUsers): MemoryPool
   let leftWeight = used.reduce((sum, { weight }) => sum + weight, 0)
   const pools: Record<string, number> = { ...UNLIMITED }
   for (const { name, bytes, weight, count } of used) {
-    const size = within(MIN_BUDGET_BYTES, (leftBytes * weight) / leftWeight / count, bytes)
+    const size = clamp(MIN_BUDGET_BYTES, (leftBytes * weight) / leftWeight / count, bytes)
     pools[name] = size
     leftBytes -= size * count
     leftWeight -= weight
@@ -139,7 +139,7 @@ export function divideMemory(limitBytes: number, users: MemoryUsers): MemoryPool
 export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable {
   const pools = divideMemory(limitBytes, users)
   const before = { ...current }
-  Object.assign(current, budgetsOf(pools))
+  Object.assign(current, computeBudgets(pools))
   const limits = overrideLimits({
     tailCacheBytes: pools.tailCache,
     indexCacheBytes: pools.indexCache,
@@ -166,17 +166,17 @@ export function limitMemory(limitBytes: number, users: MemoryUsers): Disposable 
 /** What V8's heap may take in a process with this limit. */
 export interface HeapBudget {
   /** Half of the memory, which is also what Node chooses for a process that has a container to itself. */
-  readonly mostBytes: number
+  readonly maxBytes: number
   /** How much garbage may gather before a full collection, relative to what the last one left. */
   readonly growingPercent: number
 }
 
 /** The heap holds many of the pools, so it is not one of them. */
 export function heapBudget(limitBytes: number): HeapBudget {
-  return { mostBytes: Math.floor(limitBytes / 2), growingPercent: within(30, limitBytes / (10 * MIB), 200) }
+  return { maxBytes: Math.floor(limitBytes / 2), growingPercent: clamp(30, limitBytes / (10 * MIB), 200) }
 }
 
-function budgetsOf(pools: MemoryPools): Budgets {
+function computeBudgets(pools: MemoryPools): Budgets {
   const queries = split(pools.queries, QUERY, 1)
   const results = split(pools.results, RESULT, 12)
   const readers = split(pools.readers, READER, 4)
@@ -200,10 +200,10 @@ function budgetsOf(pools: MemoryPools): Budgets {
 
 /** A small pool has fewer parts, so that each is still of use. */
 function split(poolBytes: number, max: typeof QUERY, minCount: number): { count: number; bytes: number } {
-  const count = within(minCount, poolBytes / max.minBytes, max.count)
+  const count = clamp(minCount, poolBytes / max.minBytes, max.count)
   return { count, bytes: Math.min(max.bytes, Math.floor(poolBytes / count)) }
 }
 
-function within(min: number, value: number, max: number): number {
+function clamp(min: number, value: number, max: number): number {
   return Math.floor(Math.min(max, Math.max(min, value)))
 }

@@ -13,7 +13,7 @@ export type RetainedWatcher = (part: string, retained: () => Retained) => void
 let watcher: RetainedWatcher | null = null
 
 /** A part that keeps bytes calls this once, when it is created. It does nothing unless the simulator or a test watches. */
-export function retains(part: string, retained: () => Retained): void {
+export function trackRetained(part: string, retained: () => Retained): void {
   watcher?.(part, retained)
 }
 

@@ -4,7 +4,7 @@ export interface Address {
 }
 
 /** The address as `host:port`, with brackets around an IPv6 host. */
-export function addressText({ host, port }: Address): string {
+export function formatAddress({ host, port }: Address): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 

@@ -35,10 +35,10 @@ export function credentialsInUrl({
   readonly username: string
   readonly password: string
 }): string | null {
-  return username === '' ? null : `${unescaped(username)}:${unescaped(password)}`
+  return username === '' ? null : `${percentDecode(username)}:${percentDecode(password)}`
 }
 
-function unescaped(text: string): string {
+function percentDecode(text: string): string {
   return text.replaceAll(/(?:%[0-9a-f]{2})+/gi, (escapes) => {
     try {
       return decodeURIComponent(escapes)

@@ -8,18 +8,18 @@ const MAX_LENGTH = 100
  * The canonical form of an IP address, as sockets report it: `::1` for `0:0:0:0:0:0:0:1`, which is how Java writes it, and `10.0.0.7` for
  * `::ffff:10.0.0.7`. Other text is returned as it is.
  */
-export function plainAddress(text: string): string {
+export function canonicalAddress(text: string): string {
   if (!text.includes(':') || text.length > MAX_LENGTH) return text
   let plain = KNOWN.get(text)
   if (plain !== undefined) return plain
-  plain = rewritten(text)
+  plain = canonicalize(text)
   if (KNOWN.size >= MAX_KNOWN) KNOWN.clear()
   KNOWN.set(text, plain)
   return plain
 }
 
-function rewritten(text: string): string {
-  const groups = groupsOf(text.trim().toLowerCase())
+function canonicalize(text: string): string {
+  const groups = parseIpv6Groups(text.trim().toLowerCase())
   if (groups === null) return text
   const [sixth, high = 0, low = 0] = groups.slice(5)
   if (sixth === 0xffff && groups.slice(0, 5).every((one) => one === 0))
@@ -35,16 +35,16 @@ function rewritten(text: string): string {
 /** The plain address of the other side of a connection, whose `remote` is `address:port` or `[address]:port`. */
 export function remoteAddress(remote: string): string {
   const colon = remote.lastIndexOf(':')
-  return plainAddress(colon < 0 ? remote : remote.slice(0, colon))
+  return canonicalAddress(colon < 0 ? remote : remote.slice(0, colon))
 }
 
 /** Whether two texts are the same IP address, in any notation. */
 export function sameAddress(a: string, b: string): boolean {
-  return a === b || plainAddress(a) === plainAddress(b)
+  return a === b || canonicalAddress(a) === canonicalAddress(b)
 }
 
 /** The eight numbers of an IPv6 address, without brackets and zone; null if it is invalid. */
-function groupsOf(text: string): readonly number[] | null {
+function parseIpv6Groups(text: string): readonly number[] | null {
   const address = text
     .replace(/^\[(.*)\]$/, '$1')
     .replace(/%.*$/, '')
@@ -61,5 +61,5 @@ function groupsOf(text: string): readonly number[] | null {
 
 /** Whether the host is a loopback address. It may be the host of a URL. */
 export function isLoopback(host: string): boolean {
-  return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(plainAddress(host))
+  return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(canonicalAddress(host))
 }

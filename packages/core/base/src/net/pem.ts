@@ -14,10 +14,12 @@ export function pemText(source: string | Uint8Array): string {
   const text = typeof source === 'string' ? source : decodeText(source)
   const parts = [...text.matchAll(PART)]
   if (parts.length === 0 || parts.length < (text.match(BEGIN) ?? []).length) return text
-  return parts.map(([, label = '', body = '']) => partOf(label, body.replaceAll(/\\[nr]|\\(?=\s)/g, '\n'))).join('')
+  return parts
+    .map(([, label = '', body = '']) => formatPemBlock(label, body.replaceAll(/\\[nr]|\\(?=\s)/g, '\n')))
+    .join('')
 }
 
-function partOf(label: string, body: string): string {
+function formatPemBlock(label: string, body: string): string {
   const [before = '', ...encryption] = ENCRYPTION.exec(body) ?? []
   const lines = body.slice(before.length).replaceAll(/\s+/g, '').match(LINE) ?? []
   const head = encryption.length === 0 ? [] : [...encryption, '']

@@ -10,10 +10,10 @@ const ESCAPED = new RegExp(String.raw`[\\'${CONTROL}]`, 'gu')
 export function commandText(text: string): string {
   if (/^[\w@%+=:,./-]+$/.test(text)) return text
   if (!HAS_CONTROL.test(text)) return `'${text.replaceAll("'", String.raw`'\''`)}'`
-  return `$'${text.replaceAll(ESCAPED, escapeOf)}'`
+  return `$'${text.replaceAll(ESCAPED, escapeCharacter)}'`
 }
 
-function escapeOf(sign: string): string {
+function escapeCharacter(sign: string): string {
   if (sign === '\\' || sign === "'") return `\\${sign}`
   const code = sign.charCodeAt(0)
   // Old versions of bash know only the first form.

@@ -4,7 +4,7 @@ export function countText(count: number): string {
 }
 
 /** `1 group`, `217 groups`. */
-export function countOf(count: number, one: string, many = `${one}s`): string {
+export function pluralize(count: number, one: string, many = `${one}s`): string {
   return `${countText(count)} ${count === 1 ? one : many}`
 }
 

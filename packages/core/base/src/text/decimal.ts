@@ -10,7 +10,7 @@ export function scaleProblem(scale: number): string | null {
 }
 
 /** The text of `unscaled` × 10^-`scale`, such as `12.50`. If it would have too many zeros, throws the error that `refused` returns for the reason. */
-export function textOf(unscaled: bigint, scale: number, refused: (problem: string) => Error): string {
+export function formatDecimal(unscaled: bigint, scale: number, refused: (problem: string) => Error): string {
   const problem = scaleProblem(scale)
   if (problem !== null) throw refused(problem)
   const own = String(unscaled < 0n ? -unscaled : unscaled)
@@ -22,3 +22,6 @@ export function textOf(unscaled: bigint, scale: number, refused: (problem: strin
   const digits = own.padStart(scale + 1, '0')
   return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
+
+// Released builds of `@millrace/registry` import this name from the installed client.
+export { formatDecimal as textOf }

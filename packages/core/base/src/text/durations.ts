@@ -43,7 +43,7 @@ export function durationLiteral(ms: number): string {
 }
 
 /** Parses one number with its unit, such as `500ms` or `1.5h`, into milliseconds, without rounding. Returns NaN for any other text. */
-export function durationLiteralIn(text: string): number {
+export function parseDurationLiteral(text: string): number {
   const [, count, unit = ''] = /^(\d+(?:\.\d+)?)([a-z]+)$/.exec(text) ?? []
   return Number(count) * (LITERAL_UNITS[unit] ?? Number.NaN)
 }
@@ -76,7 +76,7 @@ export function mayMeanMonths(text: string): boolean {
 }
 
 /** Parses a duration as people write it, `3d`, `90 minutes` or `1h 30m`, or as `isoDuration`, into milliseconds. Returns NaN for other or ambiguous text. */
-export function durationIn(text: string): number {
+export function parseDuration(text: string): number {
   if (mayMeanMonths(text)) return Number.NaN
   const written = text.trim().toLowerCase()
   const parts = [...written.matchAll(/(\d+(?:\.\d+)?)\s*([a-z]+)\s*/gy)]
@@ -88,3 +88,6 @@ export function durationIn(text: string): number {
     }, 0),
   )
 }
+
+// Released builds of `@millrace/streams` import this name from the installed client.
+export { parseDurationLiteral as durationLiteralIn }

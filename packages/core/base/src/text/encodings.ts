@@ -9,14 +9,14 @@ const UTF_16 = [
 ] as const
 
 /** The encoding that the byte order mark of UTF-16 at the start names; null if there is none. */
-export function utf16Of(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
+export function detectUtf16Bom(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   return UTF_16.find(([, first, second]) => start[0] === first && start[1] === second)?.[0] ?? null
 }
 
 /** The same for a file that can only be text. Without the byte order mark, the zero bytes of its first two characters indicate the encoding. */
 export function utf16OfText(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   const zeros = [...start.subarray(0, 4)].map((byte) => (byte === 0 ? 0 : 1)).join('')
-  return utf16Of(start) ?? (zeros === '1010' ? 'utf-16le' : zeros === '0101' ? 'utf-16be' : null)
+  return detectUtf16Bom(start) ?? (zeros === '1010' ? 'utf-16le' : zeros === '0101' ? 'utf-16be' : null)
 }
 
 /** The encoding of a text file. Bytes that are neither UTF-16 nor UTF-8 are Windows-1252, which has Latin-1 in it, the encoding of Java's properties files. */
@@ -42,7 +42,7 @@ export function textLines(text: string): string[] {
 }
 
 /** Truncates an untrusted string for retention, without splitting a character. */
-export function beginningOf(text: string, length: number): string {
+export function truncateText(text: string, length: number): string {
   if (text.length <= length) return text
   const units = text.slice(0, length)
   return detachedText(/[\uD800-\uDBFF]$/.test(units) ? units.slice(0, -1) : units)

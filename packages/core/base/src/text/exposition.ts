@@ -36,7 +36,9 @@ export class Exposition {
     if (sample === null) return
     let lines = this.families.get(family)
     if (lines === undefined) this.families.set(family, (lines = []))
-    const labels = family.labels.map((label, at) => `${label}="${escaped(String(values[at] ?? ''))}"`).join(',')
+    const labels = family.labels
+      .map((label, at) => `${label}="${escapeLabelValue(String(values[at] ?? ''))}"`)
+      .join(',')
     lines.push(`${family.name}${suffix}${labels === '' ? '' : `{${labels}}`} ${numberText(sample)}\n`)
   }
 
@@ -54,7 +56,7 @@ export class Exposition {
   }
 }
 
-function escaped(value: string): string {
+function escapeLabelValue(value: string): string {
   return /[\\"\n]/.test(value) ? value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n') : value
 }
 

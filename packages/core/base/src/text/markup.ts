@@ -13,14 +13,14 @@ export type MarkupPart = Markup | string | number | null | false | readonly Mark
 /** Builds markup. Everything that is put into it is escaped, unless it is markup itself. */
 export function html(strings: TemplateStringsArray, ...parts: readonly MarkupPart[]): Markup {
   let text = strings[0] ?? ''
-  for (const [at, part] of parts.entries()) text += textOf(part) + (strings[at + 1] ?? '')
+  for (const [at, part] of parts.entries()) text += renderPart(part) + (strings[at + 1] ?? '')
   return new Markup(text)
 }
 
-function textOf(part: MarkupPart): string {
+function renderPart(part: MarkupPart): string {
   if (part === null || part === false) return ''
   if (part instanceof Markup) return part.text
-  return typeof part === 'object' ? part.map(textOf).join('') : escaped(String(part))
+  return typeof part === 'object' ? part.map(renderPart).join('') : escapeHtml(String(part))
 }
 
 const ENTITIES: Readonly<Record<string, string>> = {
@@ -31,7 +31,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 }
 
-function escaped(text: string): string {
+function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (character) => ENTITIES[character] as string)
 }
 

@@ -1,14 +1,14 @@
 /**
  * The known name that is most similar to a misspelled one; null if none is similar. Only
- * letters and digits are compared, so `client.id` equals `clientId`. At most `most` letters may differ.
+ * letters and digits are compared, so `client.id` equals `clientId`. At most `maxDistance` letters may differ.
  */
-export function nearestName(name: string, known: Iterable<string>, most = 3): string | null {
-  const typed = plain(name)
+export function nearestName(name: string, known: Iterable<string>, maxDistance = 3): string | null {
+  const typed = normalize(name)
   let best: string | null = null
-  let least = Math.min(most + 1, Math.ceil(typed.length / 3))
+  let bestDistance = Math.min(maxDistance + 1, Math.ceil(typed.length / 3))
   for (const one of known) {
-    const distance = editDistance(typed, plain(one), least)
-    if (distance < least) [best, least] = [one, distance]
+    const distance = editDistance(typed, normalize(one), bestDistance)
+    if (distance < bestDistance) [best, bestDistance] = [one, distance]
   }
   return best
 }
@@ -17,35 +17,35 @@ export function nearestName(name: string, known: Iterable<string>, most = 3): st
  * The known names sorted by similarity to a misspelled one. It takes some microseconds, because a request can have
  * thousands of wrong names.
  */
-export function byLikeness(name: string, known: Iterable<string>): readonly string[] {
-  const typed = new Set(pairsOf(name.slice(0, 100)))
-  return Array.from(known, (one) => ({ one, likeness: likeness(typed, one) }))
-    .sort((a, b) => b.likeness - a.likeness || (a.one < b.one ? -1 : 1))
+export function bySimilarity(name: string, known: Iterable<string>): readonly string[] {
+  const typed = new Set(bigrams(name.slice(0, 100)))
+  return Array.from(known, (one) => ({ one, similarity: similarity(typed, one) }))
+    .sort((a, b) => b.similarity - a.similarity || (a.one < b.one ? -1 : 1))
     .map(({ one }) => one)
 }
 
 /** The share of common pairs of letters. */
-function likeness(typed: ReadonlySet<string>, known: string): number {
-  let pairs = KNOWN_PAIRS.get(known)
+function similarity(typed: ReadonlySet<string>, known: string): number {
+  let pairs = BIGRAM_CACHE.get(known)
   if (pairs === undefined) {
-    if (KNOWN_PAIRS.size >= MAX_KNOWN) KNOWN_PAIRS.clear()
-    KNOWN_PAIRS.set(known, (pairs = pairsOf(known)))
+    if (BIGRAM_CACHE.size >= MAX_KNOWN) BIGRAM_CACHE.clear()
+    BIGRAM_CACHE.set(known, (pairs = bigrams(known)))
   }
   let common = 0
   for (const pair of pairs) if (typed.has(pair)) common++
   return common / (typed.size + pairs.length)
 }
 
-/** Room for the names of all settings, which are compared again and again. A database can have more tables than that. */
+/** Capacity for the names of all settings, which are compared again and again. A database can have more tables than that. */
 const MAX_KNOWN = 2000
-const KNOWN_PAIRS = new Map<string, readonly string[]>()
+const BIGRAM_CACHE = new Map<string, readonly string[]>()
 
-function pairsOf(name: string): readonly string[] {
-  const letters = plain(name)
+function bigrams(name: string): readonly string[] {
+  const letters = normalize(name)
   return [...new Set(Array.from({ length: Math.max(0, letters.length - 1) }, (_, at) => letters.slice(at, at + 2)))]
 }
 
-function plain(name: string): string {
+function normalize(name: string): string {
   return name.toLowerCase().replaceAll(/[^a-z0-9]/g, '')
 }
 

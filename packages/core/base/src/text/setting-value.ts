@@ -1,4 +1,4 @@
-import { durationIn, durationText, mayMeanMonths } from './durations.ts'
+import { parseDuration, durationText, mayMeanMonths } from './durations.ts'
 import { sizeAmbiguity, sizeIn, sizeText, speedText } from './sizes.ts'
 
 const TIMES: Readonly<Record<string, number>> = { ms: 1, seconds: 1_000, minutes: 60_000, hours: 3_600_000 }
@@ -32,7 +32,7 @@ export function settingValue(key: string, text: string): string | InvalidQuantit
     return BYTES.test(key) || isRate ? (sizeAmbiguity(text, { isRate }) ?? whole(sizeIn(text))) : text
   if (mayMeanMonths(text))
     return { problem: 'could mean minutes or months', fix: 'Write minutes as in 6min, and months in days, as in 180d.' }
-  return whole(durationIn(text) / (TIMES[unit] as number))
+  return whole(parseDuration(text) / (TIMES[unit] as number))
 }
 
 /** The value of a setting or quota in words: `30 days`, `1.1 GB`, `no limit`. Null if it is neither a duration nor a size. */

@@ -1,4 +1,4 @@
-import { durationIn } from './durations.ts'
+import { parseDuration } from './durations.ts'
 
 const DAY = 86_400_000
 
@@ -37,7 +37,7 @@ export function dateText(ms: number): string {
 }
 
 /** A date and time in UTC that can be typed into a form: `2026-12-23 14:00`. */
-export function typedTime(ms: number): string {
+export function formatTimeInput(ms: number): string {
   if (!isTime(ms)) return 'unknown'
   const text = new Date(ms).toISOString().slice(0, 19).replace('T', ' ')
   return text.endsWith(':00') ? text.slice(0, -3) : text
@@ -57,7 +57,7 @@ const TIME = /^(\d{4}-\d{2}-\d{2})(?:[T ](\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?))?\s*
  * Parses a date, or a date and time such as `2026-01-31 12:00` or `2026-01-31T12:00:00Z`, into milliseconds since 1970. `defaultZone` applies if the
  * text has no zone. Returns NaN for any other text, and for days that do not exist.
  */
-export function timeIn(text: string, defaultZone: 'UTC' | 'local' = 'UTC'): number {
+export function parseDateTime(text: string, defaultZone: 'UTC' | 'local' = 'UTC'): number {
   // `Date.parse` alone accepts almost any text, takes 30 February for 2 March, and a date without a time for one in UTC.
   const [, date = '', time = '00:00', zone = defaultZone] = TIME.exec(text.trim()) ?? []
   if (new Date(`${date}T00:00Z`).getUTCDate() !== Number(date.slice(8))) return Number.NaN
@@ -67,14 +67,14 @@ export function timeIn(text: string, defaultZone: 'UTC' | 'local' = 'UTC'): numb
 const MAX_CHARACTERS = 100
 const TIME_OF_DAY = /^\s*\d{1,2}:\d{2}(?::\d{2}(?:\.\d+)?)?\s*$/
 
-/** Reads a time as people type it: like `timeIn`, a time of today such as `14:00`, or a distance such as `2 h ago`. NaN for any other text. */
-export function momentIn(text: string, nowMs: number): number {
+/** Reads a time as people type it: like `parseDateTime`, a time of today such as `14:00`, or a distance such as `2 h ago`. NaN for any other text. */
+export function parseTimeInput(text: string, nowMs: number): number {
   // Real input is never longer, and matching a relative time in a long string is slow.
   if (text.length > MAX_CHARACTERS) return Number.NaN
-  const distance = durationIn(text.replace(/\s+ago\s*$/i, ''))
+  const distance = parseDuration(text.replace(/\s+ago\s*$/i, ''))
   if (!Number.isNaN(distance)) return isTime(nowMs - distance) ? nowMs - distance : Number.NaN
-  if (!TIME_OF_DAY.test(text)) return timeIn(text)
-  return timeIn(`${dateText(nowMs)} ${text.trim().replace(/^(\d):/, '0$1:')}`)
+  if (!TIME_OF_DAY.test(text)) return parseDateTime(text)
+  return parseDateTime(`${dateText(nowMs)} ${text.trim().replace(/^(\d):/, '0$1:')}`)
 }
 
 /** A timestamp in ISO 8601; null if it is outside the range of dates, which a record timestamp can be. */

@@ -72,6 +72,8 @@ export interface CoordinatorMachine<Request> {
   tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */
   readonly nextDueMs: number
+  /** Throws `BrokenInvariant` if the state contradicts itself. It visits all state, so only tests and the simulator call it. */
+  checkInvariants?(): void
 }
 
 /** Collects the result of one call of a state machine. */
@@ -97,9 +99,9 @@ export class DecisionBuilder<R> implements Decision {
   }
 
   /** Adds a response. It is sent once all earlier records of `id` are committed. */
-  answer<T>(id: string, reply: Reply<T>, response: T): void {
-    const answer: CoordinatorResponse<T> = { id, reply, response }
+  respond<T>(id: string, reply: Reply<T>, response: T): void {
+    const respond: CoordinatorResponse<T> = { id, reply, response }
     // The list only pairs each response with its own reply function, so the response type can be dropped.
-    this.responses.push(answer as unknown as CoordinatorResponse)
+    this.responses.push(respond as unknown as CoordinatorResponse)
   }
 }

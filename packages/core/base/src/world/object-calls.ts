@@ -24,7 +24,7 @@ export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: num
   const advice = setting === undefined ? '' : `; if it is only slow, raise ${setting}`
   const calls = new Set<ObjectCall>()
 
-  function timed<T>(
+  function callWithDeadline<T>(
     key: string,
     done: ObjectDone<T>,
     start: (done: ObjectDone<T>, untimed: Untimed) => ObjectCall,
@@ -60,12 +60,14 @@ export function withDeadlines(store: ObjectStore, timers: Timers, timeoutUs: num
 
   return {
     url: store.url,
-    put: (key, bytes, done) => timed(key, done, (ended) => store.put(key, bytes, ended)),
-    upload: (key, source, done) => timed(key, done, (ended, untimed) => store.upload(key, untimed(source), ended)),
-    get: (key, range, done) => timed(key, done, (ended) => store.get(key, range, ended)),
-    list: (query, done) => timed(query.prefix, done, (ended) => store.list(query, ended)),
-    remove: (key, done) => timed(key, done, (ended) => store.remove(key, ended)),
-    abortUploads: (prefix, ageMs, done) => timed(prefix, done, (ended) => store.abortUploads(prefix, ageMs, ended)),
+    put: (key, bytes, done) => callWithDeadline(key, done, (ended) => store.put(key, bytes, ended)),
+    upload: (key, source, done) =>
+      callWithDeadline(key, done, (ended, untimed) => store.upload(key, untimed(source), ended)),
+    get: (key, range, done) => callWithDeadline(key, done, (ended) => store.get(key, range, ended)),
+    list: (query, done) => callWithDeadline(query.prefix, done, (ended) => store.list(query, ended)),
+    remove: (key, done) => callWithDeadline(key, done, (ended) => store.remove(key, ended)),
+    abortUploads: (prefix, ageMs, done) =>
+      callWithDeadline(prefix, done, (ended) => store.abortUploads(prefix, ageMs, ended)),
     close: () => {
       for (const call of calls) call.cancel()
       store.close()
@@ -81,12 +83,13 @@ export function sortedByKey(objects: readonly ObjectEntry[]): ObjectEntry[] {
 /** Joins all pages of a listing, and sorts it. It fails if any page fails. */
 export function listAll(store: ObjectStore, query: ObjectQuery, done: ObjectDone<ObjectPage>): ObjectCall {
   const objects: ObjectEntry[] = []
-  const folders: string[] = []
+  const prefixes: string[] = []
   const listed: ObjectDone<ObjectPage> = (error, page) => {
     if (error !== null) return done(error, page)
     objects.push(...page.objects)
-    folders.push(...page.folders)
-    if (page.cursor === null) done(null, { objects: sortedByKey(objects), folders: folders.toSorted(), cursor: null })
+    prefixes.push(...page.commonPrefixes)
+    if (page.cursor === null)
+      done(null, { objects: sortedByKey(objects), commonPrefixes: prefixes.toSorted(), cursor: null })
     else call = store.list({ ...query, cursor: page.cursor }, listed)
   }
   let call = store.list(query, listed)

@@ -17,8 +17,8 @@ export interface ObjectEntry {
 /** One page of a listing. Some stores, such as S3 Express, sort neither the pages nor their entries. */
 export interface ObjectPage {
   readonly objects: readonly ObjectEntry[]
-  /** With `folders`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. Some stores list emptied ones. */
-  readonly folders: readonly string[]
+  /** With `delimited`: the distinct prefixes up to and including the next slash. Their objects are not in `objects`. Some stores list emptied ones. */
+  readonly commonPrefixes: readonly string[]
   /** The `cursor` for the next page; null on the last one. */
   readonly cursor: string | null
 }
@@ -26,7 +26,7 @@ export interface ObjectPage {
 /** What to list. `prefix` is empty or ends with a slash. */
 export interface ObjectQuery {
   readonly prefix: string
-  readonly folders?: boolean
+  readonly delimited?: boolean
   readonly cursor?: string | null
 }
 
@@ -34,6 +34,8 @@ export interface ObjectQuery {
 export interface ByteRange {
   readonly at: number
   readonly bytes: number
+  /** Memory of exactly `bytes` that a read fills and returns. A read that has failed or was cancelled may still write to it. */
+  readonly into?: Uint8Array | undefined
 }
 
 /** Supplies the next bytes of an object, or null at its end. It is called again only after `done`, and the bytes then belong to the store. */

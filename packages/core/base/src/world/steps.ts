@@ -4,7 +4,7 @@ import type { Timer, Timers } from './world.ts'
 export type Steps<T = void> = Generator<void, T, void>
 
 /** Does all steps now, and returns their result. */
-export function allSteps<T>(steps: Steps<T>): T {
+export function runSteps<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -12,7 +12,7 @@ export function allSteps<T>(steps: Steps<T>): T {
 }
 
 /** Does the first step now, and each further one in a turn of its own. If the work has only one step, `done` is called before this returns. */
-export function inTurns<T>(timers: Timers, steps: Steps<T>, done: (result: T) => void): Timer {
+export function runInTurns<T>(timers: Timers, steps: Steps<T>, done: (result: T) => void): Timer {
   let timer: Timer | null = null
   let isCancelled = false
   const next = (): void => {
@@ -27,6 +27,41 @@ export function inTurns<T>(timers: Timers, steps: Steps<T>, done: (result: T) =>
       isCancelled = true
       timer?.cancel()
     },
+  }
+}
+
+/** Does the first step now, and awaits `pause` before each further one. */
+export async function runStepsAsync<T>(steps: Iterator<void, T>, pause: () => Promise<void>): Promise<T> {
+  for (;;) {
+    const step = steps.next()
+    if (step.done === true) return step.value
+    await pause()
+  }
+}
+
+/** Divides asynchronous work into slices of about `sliceMs`. Between them it awaits `pause`, which must let the event loop run. */
+export class TimeSlicer {
+  readonly #clock: { now(): number }
+  readonly #sliceMs: number
+  readonly #pause: () => Promise<void>
+  #begunMs: number
+
+  constructor(clock: { now(): number }, sliceMs: number, pause: () => Promise<void>) {
+    this.#clock = clock
+    this.#sliceMs = sliceMs
+    this.#pause = pause
+    this.#begunMs = clock.now()
+  }
+
+  /** Pauses if the slice is used up. Call it after each piece of work. */
+  async maybeYield(): Promise<void> {
+    if (this.#clock.now() - this.#begunMs >= this.#sliceMs) await this.yieldNow()
+  }
+
+  /** Always pauses, for example after a large response was read. */
+  async yieldNow(): Promise<void> {
+    await this.#pause()
+    this.#begunMs = this.#clock.now()
   }
 }
 
@@ -70,7 +105,7 @@ export class TurnBudget {
 }
 
 /** Combines short steps, so that each has up to `count` of them. */
-export function* inGroups(count: number, steps: Steps): Steps {
+export function* batchSteps(count: number, steps: Steps): Steps {
   let done = 0
   for (const _ of steps) if (++done % count === 0) yield
 }

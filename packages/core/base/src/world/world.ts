@@ -27,6 +27,8 @@ export interface World {
   readonly raftStore: RaftStoreFactory
   readonly compute: Compute
   readonly log: Logger
+  /** A state machine has made a step. Only the simulator has this, and checks the invariants of the machine. */
+  stepped?(machine: { checkInvariants?(): void }): void
   /** Stops the node after a broken invariant or a failure of its disk. */
   fatal(code: FatalCode, cause: unknown): never
 }
@@ -75,12 +77,12 @@ export interface Random {
  * `read` opens an existing file. `create` creates or empties the file. `append` opens or creates it.
  * `overwrite` does the same, for a file that is changed only by `writeAt`.
  */
-export type OpenHow = 'read' | 'append' | 'create' | 'overwrite'
+export type OpenMode = 'read' | 'append' | 'create' | 'overwrite'
 
 export interface Disk {
-  open(path: string, how: OpenHow, done: Done<File>): void
+  open(path: string, mode: OpenMode, done: Done<File>): void
   /** The same synchronously, for an append that needs a new file at once. Throws `IoError`. */
-  openNow(path: string, how: OpenHow): File
+  openBlocking(path: string, mode: OpenMode): File
   /** A large directory takes long. `progressed` may be called meanwhile, whenever the disk has returned a part of it. */
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void
   /** Creates the directory and its parents. Succeeds if it exists. */
@@ -91,7 +93,7 @@ export interface Disk {
    */
   rename(from: string, to: string, done: Done<void>): void
   /** The same synchronously. Throws `IoError`. */
-  renameNow(from: string, to: string): void
+  renameBlocking(from: string, to: string): void
   /** Deletes a file, or a directory with its content. Undone by a power failure until `syncDir` of the directory. */
   remove(path: string, done: Done<void>): void
   syncDir(path: string, done: Done<void>): void
@@ -121,9 +123,9 @@ export interface File {
   readonly path: string
   readonly size: number
   /** Asks the system for the size, if `size` does not show what other programs have done to the file. Throws `IoError`. */
-  sizeNow?(): number
+  sizeBlocking?(): number
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */
-  appendNow(parts: readonly Uint8Array[]): void
+  appendBlocking(parts: readonly Uint8Array[]): void
   /**
    * Writes all parts one after another from byte `at` on. It overwrites existing bytes and can extend the file. The bytes are on disk when `done` is
    * called without an error. The parts must not change until then, and a file can have only one such write at a time. After an error any part may
@@ -133,14 +135,14 @@ export interface File {
   /** Reads from position `at` into `into`. The value is the number of bytes read, which is lower than requested only at the end of the file. */
   read(at: number, into: Uint8Array, done: Done<number>): void
   /** The same synchronously, for a few bytes that are needed at once. Throws `IoError`. */
-  readNow(at: number, into: Uint8Array): number
+  readBlocking(at: number, into: Uint8Array): number
   /** Undone by a power failure until `sync`. Throws `IoError`. */
-  truncateNow(size: number): void
+  truncateBlocking(size: number): void
   /** Writes everything that was appended or truncated before to the disk. After an error every later sync fails too. */
   sync(done: Done<void>): void
   close(done: Done<void>): void
-  /** Frees the descriptor within the call, and ignores errors. Only for a file that was opened with `read`. */
-  closeNow?(): void
+  /** Frees the descriptor within the call, and ignores errors. Only for a file without unsynced writes, for which a close may wait. */
+  closeBlocking?(): void
 }
 
 export interface Listener {
@@ -192,6 +194,7 @@ export interface PeerStream {
 export interface PeerHandler {
   /** Called only for the opener, with the hello of the other node. */
   opened(hello: Uint8Array): void
+  /** The bytes belong to the handler, which may `recycle` them. */
   frame(bytes: Uint8Array): void
   drained(): void
   /** Called once, as the last event. */
@@ -225,6 +228,11 @@ export interface ByteHandler {
   opened(): void
   /** The chunk is valid only during the call, because its memory is reused. Copy what is needed later. */
   data(chunk: Uint8Array): void
+  /**
+   * The memory to which the next bytes would be copied, if that is known; never empty. A stream may ask after a chunk, and read into it. The
+   * next chunk is then a view of its beginning. Until that chunk, the memory must not be used for anything else.
+   */
+  readTarget?(): Uint8Array | null
   drained(): void
   /** Called once, as the last event. */
   closed(why: string): void
@@ -271,7 +279,7 @@ export interface RaftStoreState {
 /** Raft's log and hard state. Writes complete in order. Each one is atomic, and on disk when `done` is called. */
 export interface RaftStore {
   /** Disk space, file descriptors or memory are missing, and writes wait for them. They do not fail. */
-  readonly waitsForRoom: boolean
+  readonly waitsForSpace: boolean
   load(done: Done<RaftStoreState>): void
   write(change: RaftWrite, done: Done<void>): void
   /** Reads the entries [from, to], as many as fit into `maxBytes`, at least one. Fails with ENOENT if `from` is below the first index. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { baseName, parentOf, parseProperties, propertyText } from '../../src/index.ts'
+import { baseName, parentPath, parseProperties, propertyText } from '../../src/index.ts'
 
 it.each([
   ['/var/data/', '/var', 'data'],
@@ -16,7 +16,7 @@ it.each([
   ['\\\\server\\share\\data', '\\\\server\\share\\', 'data'],
   ['\\\\server\\share', '\\\\server\\share', ''],
 ])('%s is in the folder %s', (path, parent, name) => {
-  expect([parentOf(path), baseName(path)]).toEqual([parent, name])
+  expect([parentPath(path), baseName(path)]).toEqual([parent, name])
 })
 
 it.each(['C:\\new\\table\\u0041', '\\\\server\\share\\', 'two\r\nlines'])(

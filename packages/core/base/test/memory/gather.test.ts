@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest'
-import { gathered, gatherInto } from '../../src/index.ts'
+import { concatBytes, concatInto } from '../../src/index.ts'
 
 const bytes = (...values: number[]): Uint8Array => new Uint8Array(values)
 
 test('parts are joined, including empty ones', () => {
-  expect(gathered([bytes(1, 2), bytes(), bytes(3)])).toEqual(bytes(1, 2, 3))
-  expect(gathered([])).toEqual(bytes())
+  expect(concatBytes([bytes(1, 2), bytes(), bytes(3)])).toEqual(bytes(1, 2, 3))
+  expect(concatBytes([])).toEqual(bytes())
 })
 
 test('a single part is not copied', () => {
   const only = bytes(7)
-  expect(gathered([only])).toBe(only)
+  expect(concatBytes([only])).toBe(only)
 })
 
 test('parts are copied to the given position, and other bytes do not change', () => {
   const into = bytes(9, 9, 9, 9, 9)
-  expect(gatherInto(into, [bytes(1), bytes(2, 3)], 1)).toBe(into)
+  expect(concatInto(into, [bytes(1), bytes(2, 3)], 1)).toBe(into)
   expect(into).toEqual(bytes(9, 1, 2, 3, 9))
-  expect(() => gatherInto(into, [bytes(1, 2)], 4)).toThrow(RangeError)
+  expect(() => concatInto(into, [bytes(1, 2)], 4)).toThrow(RangeError)
 })

@@ -31,7 +31,7 @@ function allowedBytes({
 }
 
 describe('the budgets of a process', () => {
-  it('leave room for the process itself, whatever runs in it', () => {
+  it('leave memory for the process itself, whatever runs in it', () => {
     for (const mib of [512, 700, 1024, 2048, 4096, 8192])
       for (const count of [1, 2, 5])
         for (const consoles of [0, 1]) {
@@ -53,7 +53,7 @@ describe('the budgets of a process', () => {
   it('let everything go on with far too little', () => {
     using _ = limitMemory(MIB, NODE)
     expect(Object.values(BUDGETS).filter((value) => !(Number.isInteger(value) && value > 0))).toEqual([])
-    // One place always stays for other people.
+    // One slot always stays free for other users.
     expect(BUDGETS.parallelSearches).toBe(2)
   })
 
@@ -65,8 +65,8 @@ describe('the budgets of a process', () => {
 
   it('let less garbage gather in a small heap', () => {
     expect([512, 2048].map((mib) => heapBudget(mib * MIB))).toEqual([
-      { mostBytes: 256 * MIB, growingPercent: 51 },
-      { mostBytes: 1024 * MIB, growingPercent: 200 },
+      { maxBytes: 256 * MIB, growingPercent: 51 },
+      { maxBytes: 1024 * MIB, growingPercent: 200 },
     ])
   })
 })

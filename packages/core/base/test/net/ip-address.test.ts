@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { plainAddress, sameAddress } from '../../src/index.ts'
+import { canonicalAddress, sameAddress } from '../../src/index.ts'
 
 it.each([
   ['0:0:0:0:0:0:0:1', '::1'],
@@ -18,6 +18,6 @@ it.each([
   ['1::2::3', '1::2::3'],
   ['*', '*'],
 ])('the address %s is %s', (text, expected) => {
-  expect(plainAddress(text)).toBe(expected)
+  expect(canonicalAddress(text)).toBe(expected)
   expect(sameAddress(expected, text)).toBe(true)
 })

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { decimal } from '../../src/index.ts'
 
 const textOf = (unscaled: bigint, scale: number): string =>
-  decimal.textOf(unscaled, scale, (problem) => new RangeError(problem))
+  decimal.formatDecimal(unscaled, scale, (problem) => new RangeError(problem))
 
 it('decimals are written with all their zeros', () => {
   expect([textOf(1250n, 2), textOf(-5n, 3), textOf(0n, 1), textOf(7n, 0), textOf(-7n, -2)]).toEqual([

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import {
-  durationIn,
+  parseDuration,
   durationLiteral,
-  durationLiteralIn,
+  parseDurationLiteral,
   durationText,
   isoDuration,
   roundedDurationText,
@@ -29,9 +29,11 @@ describe('durations', () => {
     ['90 Seconds', 90_000],
     ['500ms', 500],
     ['PT1H', 3_600_000],
-  ])('people write %s', (text, duration) => expect(durationIn(text)).toBe(duration))
+  ])('people write %s', (text, duration) => expect(parseDuration(text)).toBe(duration))
 
-  it.each(['', '3', '3x', '3d later', 'd'])('%j is not what they write', (text) => expect(durationIn(text)).toBeNaN())
+  it.each(['', '3', '3x', '3d later', 'd'])('%j is not what they write', (text) =>
+    expect(parseDuration(text)).toBeNaN(),
+  )
 
   it.each([
     [0, '0 s'],
@@ -63,10 +65,10 @@ describe('durations', () => {
     [90_000, '90s'],
     [48 * HOUR, '2d'],
   ])('%d ms are %s in a program', (ms, text) =>
-    expect([durationLiteral(ms), durationLiteralIn(text)]).toEqual([text, ms]),
+    expect([durationLiteral(ms), parseDurationLiteral(text)]).toEqual([text, ms]),
   )
 
   it.each(['', '5', '1 h', '1w', '1constructor'])('%j is not a duration in a program', (text) =>
-    expect(durationLiteralIn(text)).toBeNaN(),
+    expect(parseDurationLiteral(text)).toBeNaN(),
   )
 })

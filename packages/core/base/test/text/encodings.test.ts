@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { beginningOf, decodeText } from '../../src/index.ts'
+import { truncateText, decodeText } from '../../src/index.ts'
 
 describe('decodeText', () => {
   const text = 'Grün, заказ'
@@ -18,9 +18,9 @@ describe('decodeText', () => {
   it('reads nothing as nothing', () => expect(decodeText(new Uint8Array())).toBe(''))
 })
 
-describe('beginningOf', () => {
+describe('truncateText', () => {
   it('leaves out what is too long, and characters that do not fit completely', () =>
-    expect(['', 'abc', 'abcd', 'ab😀', 'a😀b'].map((text) => beginningOf(text, 3))).toEqual([
+    expect(['', 'abc', 'abcd', 'ab😀', 'a😀b'].map((text) => truncateText(text, 3))).toEqual([
       '',
       'abc',
       'abc',

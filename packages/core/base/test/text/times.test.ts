@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { localText, momentIn, momentText, timeIn, typedTime } from '../../src/index.ts'
+import { localText, parseTimeInput, momentText, parseDateTime, formatTimeInput } from '../../src/index.ts'
 
 const HOUR = 3_600_000
 const NOW_MS = Date.UTC(2026, 11, 23, 14, 32, 10)
@@ -22,7 +22,7 @@ describe('times', () => {
     ['2026-01-31T12:30:05+02:00', Date.UTC(2026, 0, 31, 10, 30, 5)],
     ['2026-01-31T12:30:05-0230', Date.UTC(2026, 0, 31, 15, 0, 5)],
   ])('%s is a time, in the zone of the machine if it has none', (text, time) =>
-    expect(timeIn(text, 'local')).toBe(time),
+    expect(parseDateTime(text, 'local')).toBe(time),
   )
 
   it.each([
@@ -36,7 +36,7 @@ describe('times', () => {
     '2026-01-00',
     '2026-01-31T25:00',
     '2026-01-31T12:30:05X',
-  ])('%j is no time', (text) => expect(timeIn(text, 'local')).toBeNaN())
+  ])('%j is no time', (text) => expect(parseDateTime(text, 'local')).toBeNaN())
 
   it('are shown with their zone', () => {
     expect(localText(Date.UTC(2026, 0, 31, 16, 0, 5))).toBe('2026-01-31T12:30:05-03:30')
@@ -49,9 +49,13 @@ describe('times', () => {
   })
 
   it('are read as they are written, in UTC if they have no zone', () => {
-    for (const ms of [NOW_MS, NOW_MS - 10_000]) expect(timeIn(typedTime(ms))).toBe(ms)
-    expect(timeIn('2026-12-23 14:00+01:00')).toBe(Date.UTC(2026, 11, 23, 13))
-    expect([timeIn('2026-02-30'), timeIn('yesterday'), timeIn('')]).toEqual([Number.NaN, Number.NaN, Number.NaN])
+    for (const ms of [NOW_MS, NOW_MS - 10_000]) expect(parseDateTime(formatTimeInput(ms))).toBe(ms)
+    expect(parseDateTime('2026-12-23 14:00+01:00')).toBe(Date.UTC(2026, 11, 23, 13))
+    expect([parseDateTime('2026-02-30'), parseDateTime('yesterday'), parseDateTime('')]).toEqual([
+      Number.NaN,
+      Number.NaN,
+      Number.NaN,
+    ])
   })
 })
 
@@ -61,8 +65,8 @@ it.each([
   ['14:00:05', Date.UTC(2026, 11, 23, 14, 0, 5)],
   ['2 h ago', NOW_MS - 7_200_000],
   ['1d', NOW_MS - 86_400_000],
-])('%s is a time', (text, ms) => expect(momentIn(text, NOW_MS)).toBe(ms))
+])('%s is a time', (text, ms) => expect(parseTimeInput(text, NOW_MS)).toBe(ms))
 
 it.each(['', 'soon', '25:00', '2026-02-30', '99999999999 days ago'])('%j is not a time', (text) =>
-  expect(momentIn(text, NOW_MS)).toBeNaN(),
+  expect(parseTimeInput(text, NOW_MS)).toBeNaN(),
 )

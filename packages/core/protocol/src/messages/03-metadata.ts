@@ -16,7 +16,7 @@ import {
 } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
-import { OPERATIONS_NOT_ASKED } from './shared.ts'
+import { AUTHORIZED_OPERATIONS_OMITTED } from './shared.ts'
 
 /**
  * The brokers, topics and partitions of the cluster. Null topics means all of them, and so does an empty list in version 0. Version 7 adds leader
@@ -69,10 +69,10 @@ export const MetadataResponse = message({
             offlineReplicas: ignorable(since(5, array(int32), [])),
           }),
         ),
-        topicAuthorizedOperations: since(8, int32, OPERATIONS_NOT_ASKED),
+        topicAuthorizedOperations: since(8, int32, AUTHORIZED_OPERATIONS_OMITTED),
       }),
     ),
-    clusterAuthorizedOperations: between(8, 10, int32, OPERATIONS_NOT_ASKED),
+    clusterAuthorizedOperations: between(8, 10, int32, AUTHORIZED_OPERATIONS_OMITTED),
     errorCode: ignorable(since(13, int16, 0)),
   },
 })

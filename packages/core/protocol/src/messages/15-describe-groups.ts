@@ -13,7 +13,7 @@ import {
 } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
-import { OPERATIONS_NOT_ASKED } from './shared.ts'
+import { AUTHORIZED_OPERATIONS_OMITTED } from './shared.ts'
 
 /**
  * Describes classic groups and their members. Version 4 adds static members, 5 is flexible, 6
@@ -57,7 +57,7 @@ export const DescribeGroupsResponse = message({
             memberAssignment: bytes,
           }),
         ),
-        authorizedOperations: since(3, int32, OPERATIONS_NOT_ASKED),
+        authorizedOperations: since(3, int32, AUTHORIZED_OPERATIONS_OMITTED),
       }),
     ),
   },

@@ -50,7 +50,7 @@ export const DescribeClusterResponse = message({
         isFenced: ignorable(since(2, bool, false)),
       }),
     ),
-    /** `OPERATIONS_NOT_ASKED` if the request did not ask for them. */
+    /** `AUTHORIZED_OPERATIONS_OMITTED` if the request did not ask for them. */
     clusterAuthorizedOperations: int32,
   },
 })

@@ -55,7 +55,7 @@ export const DescribeTopicPartitionsResponse = message({
             offlineReplicas: array(int32),
           }),
         ),
-        /** `OPERATIONS_NOT_ASKED` if unknown. */
+        /** `AUTHORIZED_OPERATIONS_OMITTED` if unknown. */
         topicAuthorizedOperations: int32,
       }),
     ),

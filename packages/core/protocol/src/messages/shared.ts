@@ -1,7 +1,7 @@
 import { array, int32, int64, int8, nullableString, string, struct, tagged } from '@millrace/codec'
 
 /** The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is allowed). */
-export const OPERATIONS_NOT_ASKED = -2_147_483_648
+export const AUTHORIZED_OPERATIONS_OMITTED = -2_147_483_648
 
 /** The present leader of a partition (KIP-951), which saves clients a metadata request. */
 export const leaderIdAndEpoch = struct({ leaderId: int32, leaderEpoch: int32 })

@@ -71,7 +71,7 @@ function log(direction: 'request' | 'response', { key, version }: Asked, frame: 
   appendFileSync(out, `${JSON.stringify({ key, version, direction, client, hex: frame.toString('hex') })}\n`)
 }
 
-/** The highest version of an API that clients are told. */
+/** The highest version of an API that is advertised to clients. */
 function offered(api: Api, theirs = Infinity): number {
   return Math.max(api.versions[0], Math.min(theirs, api.versions[1]) - (lowers(api.key) ? lower : 0))
 }

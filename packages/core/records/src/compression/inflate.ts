@@ -5,7 +5,7 @@ import { inflateLz4 } from './lz4.ts'
 import { inflateSnappy } from './snappy.ts'
 
 /** The usual ratio of decompressed to compressed size. */
-const USUAL_RATIO = 5
+const TYPICAL_RATIO = 5
 const MIN_CHUNK_BYTES = 16 * 1024
 const MAX_CHUNK_BYTES = 1024 * 1024
 
@@ -54,7 +54,7 @@ export function inflateAsync(
  * enough for most batches.
  */
 function outputOptions(bytes: Uint8Array, limit: number): { maxOutputLength: number; chunkSize: number } {
-  const chunkSize = Math.min(Math.max(bytes.length * USUAL_RATIO, MIN_CHUNK_BYTES), MAX_CHUNK_BYTES)
+  const chunkSize = Math.min(Math.max(bytes.length * TYPICAL_RATIO, MIN_CHUNK_BYTES), MAX_CHUNK_BYTES)
   return { maxOutputLength: Math.max(limit, 1), chunkSize }
 }
 

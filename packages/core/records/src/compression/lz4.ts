@@ -62,19 +62,23 @@ export function inflateLz4(bytes: Uint8Array, limit: number): Uint8Array {
   }
 }
 
-interface Frame {
+export interface Frame {
+  readonly flags: number
+  /** The position after the end mark. */
+  readonly end: number
   /** The maximum block size. */
   readonly blockBytes: number
   readonly blocks: readonly Block[]
 }
 
-interface Block {
+export interface Block {
   readonly from: number
   readonly end: number
   readonly stored: boolean
 }
 
-function parseFrame(bytes: Uint8Array): Frame {
+/** Finds the blocks of the first frame. Throws {@link InvalidBatch}. */
+export function parseFrame(bytes: Uint8Array): Frame {
   if (bytes.length < 7 || readUint32Le(bytes, 0) !== FRAME_MAGIC) throw corrupt('the data is not an LZ4 frame')
   const flags = bytes[4] as number
   if (flags >>> 6 !== 1) throw corrupt(`frame format version ${flags >>> 6} is not supported`)
@@ -86,7 +90,7 @@ function parseFrame(bytes: Uint8Array): Frame {
   for (let at = (flags & 8) === 0 ? 7 : 15; ;) {
     if (at + 4 > bytes.length) throw corrupt('the frame is incomplete')
     const word = readUint32Le(bytes, at)
-    if (word === 0) return { blockBytes: 4 ** (sizeCode + 4), blocks }
+    if (word === 0) return { flags, end: at + END_MARK_BYTES, blockBytes: 4 ** (sizeCode + 4), blocks }
     const length = word % UNCOMPRESSED_BIT
     if (length > bytes.length - at - 4) throw corrupt('a block extends past the end of the data')
     blocks.push({ from: at + 4, end: at + 4 + length, stored: word >= UNCOMPRESSED_BIT })

@@ -43,7 +43,12 @@ function plain(bytes: Uint8Array): Uint8Array {
 
 /** Decompresses both formats that clients write: the stream format of snappy-java, and a raw block. Throws {@link InvalidBatch}. */
 export function inflateSnappy(bytes: Uint8Array, limit: number): Uint8Array {
-  if (!isXerial(bytes)) return inflateBlocks([bytes], limit)
+  return inflateBlocks(splitBlocks(bytes), limit)
+}
+
+/** The raw blocks of either format. Throws {@link InvalidBatch}. */
+export function splitBlocks(bytes: Uint8Array): Uint8Array[] {
+  if (!isXerial(bytes)) return [bytes]
   const blocks: Uint8Array[] = []
   for (let at = XERIAL_HEADER_BYTES; at < bytes.length;) {
     const length = at + 4 <= bytes.length ? readInt32(bytes, at) : -1
@@ -51,7 +56,7 @@ export function inflateSnappy(bytes: Uint8Array, limit: number): Uint8Array {
     blocks.push(bytes.subarray(at + 4, at + 4 + length))
     at += 4 + length
   }
-  return inflateBlocks(blocks, limit)
+  return blocks
 }
 
 function isXerial(bytes: Uint8Array): boolean {
@@ -67,8 +72,9 @@ function inflateBlocks(blocks: readonly Uint8Array[], limit: number): Uint8Array
       `snappy: the data decompresses to ${total} bytes, more than the limit of ${limit} bytes`,
     )
   // A copy element of two bytes gives at most 64 bytes. Check this before the memory is allocated.
-  const room = blocks.reduce((sum, block) => sum + block.length * 64, 0)
-  if (total > room) throw corrupt(`the data has an uncompressed length of ${total} bytes, but can hold at most ${room}`)
+  const capacity = blocks.reduce((sum, block) => sum + block.length * 64, 0)
+  if (total > capacity)
+    throw corrupt(`the data has an uncompressed length of ${total} bytes, but can hold at most ${capacity}`)
   const out = new Uint8Array(total)
   let at = 0
   blocks.forEach((block, i) => {
@@ -80,7 +86,7 @@ function inflateBlocks(blocks: readonly Uint8Array[], limit: number): Uint8Array
 }
 
 /** The uncompressed length at the beginning of a block, and the position of its first element. */
-function preamble(block: Uint8Array): { length: number; after: number } {
+export function preamble(block: Uint8Array): { length: number; after: number } {
   let length = 0
   for (let at = 0, scale = 1; at < 5 && at < block.length; at++, scale *= 128) {
     const byte = block[at] as number

@@ -1,3 +1,5 @@
+import { getOrInsert } from '@millrace/base'
+
 /** A name; null: the default, for every name without an entry of its own; undefined: the entry does not depend on it. */
 type Part = string | null | undefined
 
@@ -23,9 +25,7 @@ export class ClientLimits {
   }
 
   set(user: Part, clientId: Part, value: number): void {
-    let limits = this.byUser.get(user)
-    if (limits === undefined) this.byUser.set(user, (limits = new Map<Part, number>()))
-    limits.set(clientId, value)
+    getOrInsert(this.byUser, user, () => new Map<Part, number>()).set(clientId, value)
   }
 
   /** Whether an entry exists that these clients share. */

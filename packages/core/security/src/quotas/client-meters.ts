@@ -1,4 +1,4 @@
-import { plainAddress } from '@millrace/base'
+import { canonicalAddress } from '@millrace/base'
 import type { ClientQuota, QuotaName } from '../quotas.ts'
 import { ClientLimits } from './client-limits.ts'
 
@@ -9,7 +9,7 @@ const MAX_METERS = 10_000
 
 /** What the clients that share a limit have used. */
 export interface ClientMeter<Usage> {
-  /** The address in place of the user for `connection_creation_rate`. Null: all users together. */
+  /** The address instead of the user for `connection_creation_rate`. Null: all users together. */
   readonly user: string | null
   /** Null: all client ids together. */
   readonly clientId: string | null
@@ -49,7 +49,7 @@ export class ClientMeters<Usage> {
     this.limits = new ClientLimits()
     for (const { entity, limits } of quotas) {
       const value = limits.get(this.quota)
-      const user = typeof entity.ip === 'string' ? plainAddress(entity.ip) : entity.ip === null ? null : entity.user
+      const user = typeof entity.ip === 'string' ? canonicalAddress(entity.ip) : entity.ip === null ? null : entity.user
       if (value !== undefined) this.limits.set(user, entity.clientId, value)
     }
     for (const [key, meter] of this.meters) if (!this.limits.has(meter)) this.remove(key)

@@ -27,7 +27,7 @@ export class UsageRate {
   }
 
   /** A negative amount takes back an earlier one. */
-  use(amount: number, nowMs: number): void {
+  record(amount: number, nowMs: number): void {
     const window = this.windowAt(nowMs)
     window.amount += amount
     window.lastUseMs = nowMs
@@ -35,7 +35,7 @@ export class UsageRate {
 
   /** The average per second. */
   perSecond(nowMs: number): number {
-    this.forgetOld(nowMs)
+    this.expireWindows(nowMs)
     return this.total() / (this.measuredMs(nowMs) / 1000)
   }
 
@@ -55,7 +55,7 @@ export class UsageRate {
     return restart(next, nowMs)
   }
 
-  private forgetOld(nowMs: number): void {
+  private expireWindows(nowMs: number): void {
     const { count, lengthMs } = this.windows
     for (const window of this.ring) if (nowMs - window.lastUseMs >= count * lengthMs) restart(window, nowMs)
   }

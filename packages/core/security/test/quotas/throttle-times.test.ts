@@ -16,7 +16,7 @@ describe('the throttle times of Apache Kafka', () => {
   it.each(kafka.rate)('are those of a rate limited to $limit in $windows windows of $windowMs ms', (sensor) => {
     const rate = new UsageRate({ count: sensor.windows, lengthMs: sensor.windowMs }, sensor.uses[0]?.[0] ?? 0)
     const waits = sensor.uses.map(([atMs = 0, amount = 0]) => {
-      rate.use(amount, atMs)
+      rate.record(amount, atMs)
       return [atMs, amount, rate.waitMs(sensor.limit, atMs)]
     })
     expect(waits).toEqual(sensor.uses)

@@ -1,7 +1,7 @@
-import type { Timer } from '@millrace/base'
+import { everyTick, type Timer } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { Change, ChangeRecord } from '@millrace/kafka-api'
-import { type BalancerChange, balancerNotes } from '@millrace/metadata'
+import { type BalancerChange, balancerAuditEntries } from '@millrace/metadata'
 
 const CHECK_INTERVAL_US = 500_000
 
@@ -10,13 +10,13 @@ export class BalancerChanges {
   private readonly broker: BrokerContext
   private readonly changed: (record: ChangeRecord) => void
   private seen = 0
-  private timer: Timer
+  private readonly timer: Timer
 
   /** The image must include the registration of this process, or the notes of its predecessor would be written again. */
   constructor(broker: BrokerContext, changed: (record: ChangeRecord) => void) {
     this.broker = broker
     this.changed = changed
-    this.timer = this.schedule()
+    this.timer = everyTick(broker.world.timers, CHECK_INTERVAL_US, () => this.check())
   }
 
   stop(): void {
@@ -24,16 +24,9 @@ export class BalancerChanges {
     this.check()
   }
 
-  private schedule(): Timer {
-    return this.broker.world.timers.after(CHECK_INTERVAL_US, () => {
-      this.timer = this.schedule()
-      this.check()
-    })
-  }
-
   private check(): void {
     const { image, config } = this.broker
-    for (const { number, atMs, controller, writer, changes } of balancerNotes(image, this.seen)) {
+    for (const { number, atMs, controller, writer, changes } of balancerAuditEntries(image, this.seen)) {
       this.seen = number
       if (writer.id !== config.nodeId || writer.epoch !== image.brokers.get(writer.id)?.epoch) continue
       const who = { user: null, host: `controller ${controller}`, clientId: 'balancer', request: 'AutoBalance' }

@@ -16,15 +16,15 @@ export interface WrittenChange extends Pick<ChangeRecord, 'time' | 'user'> {
 }
 
 /** What is written for one request: a record for each change, and several for a change of many partitions. */
-export function recordsOf(record: ChangeRecord): readonly WrittenChange[] {
+export function toAuditRecords(record: ChangeRecord): readonly WrittenChange[] {
   const { time, user } = record
-  return record.changes.flatMap(inParts).map((change) => {
+  return record.changes.flatMap(splitChange).map((change) => {
     const value = JSON.stringify({ ...record, changes: [change] })
     return { time, user, key: `${change.type} ${change.name}`, value }
   })
 }
 
-function inParts(change: Change): readonly Change[] {
+function splitChange(change: Change): readonly Change[] {
   const { partitions = [] } = change
   if (partitions.length <= MAX_PARTS) return [change]
   const count = Math.ceil(partitions.length / MAX_PARTS)
@@ -35,7 +35,7 @@ function inParts(change: Change): readonly Change[] {
 }
 
 /** How many of these changes, the oldest ones, are too many to be kept in memory. */
-export function surplusOf(waiting: readonly WrittenChange[]): number {
+export function countOverflow(waiting: readonly WrittenChange[]): number {
   let characters = 0
   const newest = waiting.findLastIndex(({ value }, at) => {
     characters += value.length

@@ -120,10 +120,10 @@ class NodeSocket implements ClientSocket {
 
   private read(chunk: Uint8Array): void {
     for (let at = 0; at < chunk.length && !this.isDestroyed;) {
-      const room = this.handler.room()
-      const part = chunk.subarray(at, at + room.length)
-      room.set(part)
-      this.handler.take(room.subarray(0, part.length))
+      const space = this.handler.room()
+      const part = chunk.subarray(at, at + space.length)
+      space.set(part)
+      this.handler.take(space.subarray(0, part.length))
       at += part.length
     }
   }

@@ -1,4 +1,4 @@
-import { addressText, MillraceError, type World } from '@millrace/base'
+import { formatAddress, MillraceError, type World } from '@millrace/base'
 import type { Broker, NodeConnector } from '@millrace/broker'
 import type { Client, ClientOptions } from '@millrace/client'
 import type { ListenerSecurity } from '@millrace/kafka-api'
@@ -7,7 +7,7 @@ import { HttpAuthenticator, type HttpProtection } from '../http/access.ts'
 import { NodeClientWorld } from './node-client.ts'
 import { readFrom } from './node-request.ts'
 
-export interface NodeClusterParts {
+export interface NodeClusterDeps {
   readonly world: World
   readonly broker: Broker
   /** The security settings of this node's HTTP servers. */
@@ -28,7 +28,7 @@ export class NodeCluster {
   readonly httpAuthenticator: HttpAuthenticator
   private readonly world: World
 
-  constructor({ world, broker, protection, security }: NodeClusterParts) {
+  constructor({ world, broker, protection, security }: NodeClusterDeps) {
     this.world = world
     this.broker = broker
     this.protection = protection
@@ -44,7 +44,11 @@ export class NodeCluster {
   /** A client with the permissions and quotas of a user, whom the audit logs of all nodes name. Nodes of older releases reject its connections. */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
     const name = principal === ANONYMOUS ? null : principal.name
-    return this.clientOver(this.broker.nodeStreams.as({ name, host }), options, `${principal.type}:${principal.name}`)
+    return this.clientOver(
+      this.broker.nodeStreams.asUser({ name, host }),
+      options,
+      `${principal.type}:${principal.name}`,
+    )
   }
 
   /**
@@ -71,7 +75,7 @@ export class NodeCluster {
   }
 
   private clientOver(streams: NodeConnector, options: Partial<ClientOptions>, principal?: string): Client {
-    const bootstrap = [addressText(this.broker.context.config.peerAddress)]
+    const bootstrap = [formatAddress(this.broker.context.config.peerAddress)]
     return new NodeClientWorld(this.world, streams, principal).client({ bootstrap, ...options })
   }
 }

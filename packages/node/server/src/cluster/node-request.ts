@@ -18,7 +18,7 @@ export class NodeResponseError extends MillraceError {
   readonly body: string
 
   constructor(status: number, body: string) {
-    super('REQUEST_REFUSED', messageIn(body), { retriable: RETRIABLE.has(status) })
+    super('REQUEST_REFUSED', parseErrorMessage(body), { retriable: RETRIABLE.has(status) })
     this.status = status
     this.body = body
   }
@@ -70,7 +70,7 @@ function connect(streams: NodeConnector, to: Address): StreamSocket {
   return socket
 }
 
-function messageIn(body: string): string {
+function parseErrorMessage(body: string): string {
   try {
     const { message } = JSON.parse(body) as { readonly message?: unknown }
     return typeof message === 'string' ? message : body

@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Address, addressText, type Logger, type World } from '@millrace/base'
+import { type Address, formatAddress, type Logger, type World } from '@millrace/base'
 import { type Console, type ConsolePeers, startConsole } from '@millrace/console'
 import { ClusterWatch } from '@millrace/diagnostics'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
@@ -8,9 +8,9 @@ import { tryConnect } from '../cluster/node-request.ts'
 import { HttpConnections, type HttpLimits } from '../http/connections.ts'
 import { StreamServer } from '../http/stream-server.ts'
 import type { StreamSocket } from '../http/stream-socket.ts'
-import type { NodeService, ServiceParts } from '../node-services.ts'
-import { promised } from '../promised.ts'
-import { clusterFor } from './node-entrance.ts'
+import type { NodeService, ServiceDeps } from '../service-host.ts'
+import { fromCallback } from '../from-callback.ts'
+import { clusterFor } from './node-access.ts'
 import { openSchemas, type OwnSchemas } from './own-schemas.ts'
 
 /** A browser has up to six connections. */
@@ -29,14 +29,14 @@ export class NodeConsole implements NodeService {
   }
 
   /** Rejects if it cannot listen, or if nobody could log in. */
-  static async start({ world, at, openCluster }: ServiceParts): Promise<NodeConsole> {
-    const inside = await openCluster()
-    const own = await openSchemas(world, inside)
+  static async start({ world, at, openCluster }: ServiceDeps): Promise<NodeConsole> {
+    const nodeCluster = await openCluster()
+    const own = await openSchemas(world, nodeCluster)
     const { log } = world
     try {
-      const cluster = clusterFor(inside, own)
-      const options = { ...at, cluster, peers: consolePeers(inside), watch: new ClusterWatch(cluster), log }
-      const console = await startConsole({ ...options, serve: (...to) => serve(world, inside, ...to) })
+      const cluster = clusterFor(nodeCluster, own)
+      const options = { ...at, cluster, peers: consolePeers(nodeCluster), watch: new ClusterWatch(cluster), log }
+      const console = await startConsole({ ...options, serve: (...to) => serve(world, nodeCluster, ...to) })
       log.info({ url: console.url }, 'console ready')
       return new NodeConsole({ console, schemas: own, log })
     } catch (error) {
@@ -77,16 +77,16 @@ async function serve(
     const socket = request.socket as unknown as StreamSocket
     socket.encrypted = protection.tls !== null
     connections.begin(socket, false)
-    response.once('close', () => connections.answered(socket, false))
+    response.once('close', () => connections.endRequest(socket, false))
   })
   const listener = new StreamServer({ streams, server, connections })
-  const bound = await promised<Address>((done) => listener.listen(at, done))
+  const bound = await fromCallback<Address>((done) => listener.listen(at, done))
   const forwarded = new StreamServer({ streams: broker.nodeStreams.consoleListener, server, connections })
-  await promised<Address>((done) => forwarded.listen(at, done))
+  await fromCallback<Address>((done) => forwarded.listen(at, done))
   const close = async (): Promise<void> => {
     await forwarded.close()
     await listener.close()
   }
   const scheme = protection.tls === null ? 'http' : 'https'
-  return { url: `${scheme}://${addressText(bound)}`, close }
+  return { url: `${scheme}://${formatAddress(bound)}`, close }
 }

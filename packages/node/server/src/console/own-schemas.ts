@@ -4,7 +4,7 @@ import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import {
   type OpenRegistryLog,
   type RegistryAccess,
-  RegistryRefusal,
+  RestError,
   registryUser,
   startRegistry,
   subjectAuthorizer,
@@ -12,7 +12,7 @@ import {
 } from '@millrace/registry-server'
 import { ANONYMOUS, type Authorizer, type Caller } from '@millrace/security'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
-import { LateLog } from '../registry/late-log.ts'
+import { LazyLog } from '../registry/lazy-log.ts'
 
 const TOPIC = '_schemas'
 const HOST = '127.0.0.1'
@@ -29,15 +29,15 @@ export interface OwnSchemas {
  * Starts a schema registry for the console of this node alone, so that the console needs neither a registry URL nor credentials. It reads its topic when a
  * page first needs a schema.
  */
-export async function openSchemas({ log }: World, inside: NodeCluster): Promise<OwnSchemas> {
-  const { broker, clock } = inside
-  const client = inside.client({ clientId: 'console-schemas', retryTimeoutMs: TIMES.timeoutMs })
+export async function openSchemas({ log }: World, cluster: NodeCluster): Promise<OwnSchemas> {
+  const { broker, clock } = cluster
+  const client = cluster.client({ clientId: 'console-schemas', retryTimeoutMs: TIMES.timeoutMs })
   const hasTopic = (): boolean => broker.context.image.topicByName(TOPIC) !== null
-  const records = new ReadingLog(topicLog({ ...TIMES, client, clock, topic: TOPIC, log }), hasTopic)
+  const records = new ReadOnlyLog(topicLog({ ...TIMES, client, clock, topic: TOPIC, log }), hasTopic)
   const { config, image } = broker.context
   const tokens = new CallerTokens()
   const info = { clusterId: image.clusterId ?? '', version: VERSION }
-  const place = {
+  const deps = {
     host: HOST,
     port: 0,
     info,
@@ -45,7 +45,7 @@ export async function openSchemas({ log }: World, inside: NodeCluster): Promise<
     access: accessWith(tokens, subjectAuthorizer(config.properties, image.acls)),
   }
   try {
-    const server = await startRegistry({ ...place, topic: records.start, isPassive: true })
+    const server = await startRegistry({ ...deps, topic: records.start, isPassive: true })
     const close = async (): Promise<void> => {
       await server.close()
       await client.close({ timeoutMs: 0 })
@@ -58,7 +58,7 @@ export async function openSchemas({ log }: World, inside: NodeCluster): Promise<
 }
 
 /** Creates no topic: where there is none, there are no schemas. */
-class ReadingLog extends LateLog {
+class ReadOnlyLog extends LazyLog {
   private readonly hasTopic: () => boolean
 
   constructor(open: OpenRegistryLog, hasTopic: () => boolean) {
@@ -77,28 +77,28 @@ class CallerTokens {
 
   issue({ principal, host }: Caller): string {
     const name = principal === ANONYMOUS ? null : principal.name
-    return this.signed(Buffer.from(JSON.stringify([name, host])).toString('base64url'))
+    return this.sign(Buffer.from(JSON.stringify([name, host])).toString('base64url'))
   }
 
   /** Null if the token was not issued here. */
   verify(token: string): Caller | null {
     const [payload = ''] = token.split('.')
-    const [given, expected] = [Buffer.from(token), Buffer.from(this.signed(payload))]
+    const [given, expected] = [Buffer.from(token), Buffer.from(this.sign(payload))]
     if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null
     const [name, host] = JSON.parse(Buffer.from(payload, 'base64url').toString()) as [string | null, string]
     return { principal: name === null ? ANONYMOUS : { type: 'User', name }, host }
   }
 
-  private signed(payload: string): string {
+  private sign(payload: string): string {
     return `${payload}.${createHmac('sha256', this.key).update(payload).digest('base64url')}`
   }
 }
 
 function accessWith(tokens: CallerTokens, authorizer: Authorizer | null): RegistryAccess {
   return {
-    enter: async ({ headers: { authorization = '' } }) => {
+    authenticate: async ({ headers: { authorization = '' } }) => {
       const caller = tokens.verify(authorization.replace(/^Bearer /, ''))
-      if (caller === null) throw new RegistryRefusal(401, 401, 'This registry is only for the console of its node.')
+      if (caller === null) throw new RestError(401, 401, 'This registry is only for the console of its node.')
       return registryUser(caller, authorizer)
     },
   }

@@ -41,7 +41,7 @@ export function httpProtection({ security, listeners }: Pick<NodeConfig, 'securi
   const { peers } = security
   const first = [...security.listeners.values()].find(({ protocol }) => protocol !== 'PLAINTEXT')
   if (first !== undefined) return { ...first, ...forHttp(first.tls) }
-  const certificates = { nameOf: (subject: string): string | null => subject }
+  const certificates = { principalName: (subject: string): string | null => subject }
   if (listeners.length > 0 || peers === null)
     return { protocol: 'PLAINTEXT', ...forHttp(null), login: null, certificates }
   return { protocol: 'SSL', ...forHttp(peers.tls), login: null, certificates }
@@ -78,19 +78,19 @@ export class HttpAuthenticator {
     return this.security.authenticator?.settings.mechanisms.some((name) => name.startsWith('SCRAM-')) ?? false
   }
 
-  async callerOf(request: HttpCaller): Promise<Caller | AuthenticationProblem> {
+  async authenticate(request: HttpCaller): Promise<Caller | AuthenticationProblem> {
     const { certificateSubject: subject, host } = request
-    const named = subject === undefined ? null : this.security.certificates.nameOf(subject)
+    const named = subject === undefined ? null : this.security.certificates.principalName(subject)
     if (this.needsCertificate && named === null) return 'needs certificate'
     const { authenticator, authenticationFailures } = this.security
     if (authenticator !== null && authenticationFailures.blocks(host)) return 'too many failures'
-    const user = authenticator === null ? named : await this.loggedIn(authenticator, request)
+    const user = authenticator === null ? named : await this.logIn(authenticator, request)
     if (authenticator !== null && user === null) return 'needs login'
     return { principal: user === null ? ANONYMOUS : { type: 'User', name: user }, host }
   }
 
   /** The name of the user; null if the request has no valid credentials. */
-  private async loggedIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
+  private async logIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
     const credentials = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
     if (credentials === null) return null
     const { user, reason } = await check(authenticator, credentials)
@@ -116,12 +116,12 @@ export class HttpAccess {
   }
 
   /** The response to a rejected request; null if the request is allowed. */
-  async refusalOf(path: string, request: HttpCaller): Promise<HttpResponse | null> {
+  async authorize(path: string, request: HttpCaller): Promise<HttpResponse | null> {
     if (isProbe(path)) return null
     const { httpAuthenticator, authorizer } = this
     const dependsOnMetadata = authorizer !== null || httpAuthenticator.usesStoredCredentials
     if (dependsOnMetadata && !this.hasCaughtUp()) return NOT_CAUGHT_UP
-    const caller = await httpAuthenticator.callerOf(request)
+    const caller = await httpAuthenticator.authenticate(request)
     if (typeof caller === 'string') return REFUSALS[caller]
     if (authorizer?.isAllowed(caller, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) ?? true) return null
     const { name } = caller.principal

@@ -33,12 +33,12 @@ export class HttpConnections {
 
   add(socket: StreamSocket): void {
     if (this.open.size >= this.limits.connections) this.closeLongestWaiting()
-    this.open.set(socket, { timer: this.timeoutOf(socket), requests: 0, counted: 0 })
+    this.open.set(socket, { timer: this.startTimeout(socket), requests: 0, counted: 0 })
     socket.on('error', () => {})
     socket.on('close', () => this.remove(socket))
   }
 
-  /** A request has arrived. Returns false if it cannot be handled now, else `answered` must follow. */
+  /** A request has arrived. Returns false if it cannot be handled now, else `endRequest` must follow. */
   begin(socket: StreamSocket, isProbe: boolean): boolean {
     if (!isProbe && this.answers >= this.limits.answers) return false
     const connection = this.open.get(socket)
@@ -51,7 +51,7 @@ export class HttpConnections {
   }
 
   /** The response is complete, or the connection is closed. */
-  answered(socket: StreamSocket, isProbe: boolean): void {
+  endRequest(socket: StreamSocket, isProbe: boolean): void {
     const connection = this.open.get(socket)
     if (connection === undefined) return
     connection.requests--
@@ -75,12 +75,12 @@ export class HttpConnections {
 
   private restart(socket: StreamSocket, connection: Connection): void {
     connection.timer.cancel()
-    connection.timer = this.timeoutOf(socket)
+    connection.timer = this.startTimeout(socket)
     this.open.delete(socket)
     this.open.set(socket, connection)
   }
 
-  private timeoutOf(socket: StreamSocket): Timer {
+  private startTimeout(socket: StreamSocket): Timer {
     return this.world.timers.after(TIMEOUT_US, () => void socket.destroy())
   }
 

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { Address, ByteStreams, Done, World } from '@millrace/base'
 import type { NodeConfig } from '../node-config.ts'
-import { streamsOf } from '../security/protections.ts'
+import { listenerStreams } from '../security/protections.ts'
 import { type HttpCaller, httpProtection, isProbe } from './access.ts'
 import { type HttpResponse, problem } from './routes.ts'
 import { HttpConnections, type HttpLimits } from './connections.ts'
@@ -22,7 +22,7 @@ export async function protectedEndpoint(
   config: Pick<NodeConfig, 'security' | 'listeners'>,
   read: Read,
 ): Promise<HttpEndpoint> {
-  return new HttpEndpoint(world, await streamsOf(world, httpProtection(config).tls), read)
+  return new HttpEndpoint(world, await listenerStreams(world, httpProtection(config).tls), read)
 }
 
 /** A read-only HTTP endpoint: /livez and /readyz for probes, /metrics for Prometheus, and more as JSON. */
@@ -38,7 +38,7 @@ export class HttpEndpoint {
     this.connections = new HttpConnections(world, LIMITS)
     // The timeouts of Node apply only to servers that listen themselves.
     const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES, keepAliveTimeout: 0 }, (request, response) => {
-      this.answer(request, response).catch((error: unknown) => this.failed(request, response, error))
+      this.respond(request, response).catch((error: unknown) => this.failed(request, response, error))
     })
     this.server = new StreamServer({ streams, server, connections: this.connections })
   }
@@ -51,14 +51,18 @@ export class HttpEndpoint {
     return this.server.close()
   }
 
-  private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method, url = '/' } = request
     const path = url.split('?', 1)[0] as string
     const socket = request.socket as unknown as StreamSocket
-    const hasRoom = this.connections.begin(socket, isProbe(path))
-    if (hasRoom) response.once('close', () => this.connections.answered(socket, isProbe(path)))
+    const hasCapacity = this.connections.begin(socket, isProbe(path))
+    if (hasCapacity) response.once('close', () => this.connections.endRequest(socket, isProbe(path)))
     const isRead = method === 'GET' || method === 'HEAD'
-    const { status, type, body, headers } = !hasRoom ? BUSY : isRead ? await this.readFor(path, request) : NOT_ALLOWED
+    const { status, type, body, headers } = !hasCapacity
+      ? BUSY
+      : isRead
+        ? await this.readFor(path, request)
+        : NOT_ALLOWED
     response.writeHead(status, {
       'content-type': type,
       'cache-control': 'no-store',

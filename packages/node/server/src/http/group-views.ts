@@ -35,14 +35,14 @@ export function groupSummary(group: GroupLag): object {
 }
 
 /** A group with its partitions and members. */
-export function groupDetail(group: GroupLag, roster: Iterable<GroupMemberView>): object {
+export function groupDetail(group: GroupLag, members: Iterable<GroupMemberView>): object {
   return {
     ...groupSummary(group),
     watchedSince: isoTime(group.sinceMs),
     partitions: group.partitions
       .toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
       .map(partitionDetail),
-    roster: Array.from(roster, ({ memberId, groupInstanceId, clientId, clientHost, assigned }) => ({
+    roster: Array.from(members, ({ memberId, groupInstanceId, clientId, clientHost, assigned }) => ({
       memberId,
       groupInstanceId,
       clientId,
@@ -99,12 +99,12 @@ function rebalanceDetail(
     durationMs: endedMs - startedMs,
     members,
     moved,
-    moves: moves.map(({ topic, topicId, ...move }) => ({ topic: topic ?? nameOf(topicId, image), ...move })),
+    moves: moves.map(({ topic, topicId, ...move }) => ({ topic: topic ?? topicName(topicId, image), ...move })),
     causes,
   }
 }
 
 /** The name of a topic; null if it was deleted. */
-function nameOf(topicId: Uuid | null, image: ClusterImage): string | null {
+function topicName(topicId: Uuid | null, image: ClusterImage): string | null {
   return topicId === null ? null : (image.topics.get(topicId)?.name ?? null)
 }

@@ -70,7 +70,7 @@ const COPYING_METADATA: HealthReason = {
  * Decides whether a node is ready. After each start a node is ready only when its replicas are in sync, so that an upgrade that waits for it
  * never takes away a second replica. Later a slow replica does not matter. Neither does an election of a controller: all nodes would be
  * taken out of service at once, although their partitions can be written and read. For the same reason full disks matter only while another machine
- * has room: clients must reach some node to lower retention.
+ * has space: clients must reach some node to lower retention.
  */
 export class Health {
   private readonly nodeId: number
@@ -87,7 +87,7 @@ export class Health {
     const disks = status.directories.flatMap(diskProblem)
     const takesNoRecords = disks.length > 0 && disks.length === status.directories.length
     const staysReachable = (): boolean =>
-      disks.some(({ reason }) => reason === 'disk-full') && !this.othersHaveRoom(image)
+      disks.some(({ reason }) => reason === 'disk-full') && !this.othersHaveSpace(image)
     const isReplaced = takesNoRecords && !staysReachable()
     const blocks = ({ reason }: HealthReason): boolean =>
       isReplaced || (reason === 'disk-offline' && missing.onOfflineDisks > 0)
@@ -117,9 +117,9 @@ export class Health {
     }
   }
 
-  private othersHaveRoom({ brokers }: ClusterImage): boolean {
-    const machines = Map.groupBy(brokers, ([id, broker]) => machineOf(broker) ?? id)
-    return [...machines.values()].some((nodes) => nodes.every(([id, broker]) => id !== this.nodeId && hasRoom(broker)))
+  private othersHaveSpace({ brokers }: ClusterImage): boolean {
+    const machines = Map.groupBy(brokers, ([id, broker]) => machineKey(broker) ?? id)
+    return [...machines.values()].some((nodes) => nodes.every(([id, broker]) => id !== this.nodeId && hasSpace(broker)))
   }
 
   /** The replicas that have not been in sync since the start of the node. */
@@ -128,18 +128,18 @@ export class Health {
     const broker = image.brokers.get(this.nodeId)
     let copied = 0
     let onOfflineDisks = 0
-    let withoutRoom = 0
+    let withoutSpace = 0
     for (const partition of image.partitionsOf(this.nodeId)) {
       const { leader, isr, addingReplicas, replicas, directories } = partition
       // Without a leader there is nothing to copy, and a replica that is being added replaces one that still exists.
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
-      // Waiting would not help: the partition rejects writes, and this replica cannot copy any, until somebody makes room.
-      else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutRoom++
+      // Waiting would not help: the partition rejects writes, and this replica cannot copy any, until somebody frees disk space.
+      else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutSpace++
       else copied++
     }
-    this.hasCaughtUp = copied + onOfflineDisks + withoutRoom === 0
+    this.hasCaughtUp = copied + onOfflineDisks + withoutSpace === 0
     return { copied, onOfflineDisks }
   }
 }
@@ -154,11 +154,11 @@ interface MissingReplicas {
 const NONE_MISSING: MissingReplicas = { copied: 0, onOfflineDisks: 0 }
 
 /** The nodes of `--nodes` have one rack and one host. They share their disks, and are ready only together. */
-function machineOf({ rack, endpoints }: BrokerImage): string | null {
+function machineKey({ rack, endpoints }: BrokerImage): string | null {
   return typeof rack === 'string' ? `${rack} ${endpoints[0]?.host}` : null
 }
 
-function hasRoom({ fenced, shuttingDown, directories, fullDirectories }: BrokerImage): boolean {
+function hasSpace({ fenced, shuttingDown, directories, fullDirectories }: BrokerImage): boolean {
   return !fenced && !shuttingDown && directories.length > fullDirectories.length
 }
 

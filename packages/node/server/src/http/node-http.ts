@@ -4,7 +4,7 @@ import { type Hello, PROTOCOL_VERSION } from '@millrace/rpc'
 import type { HttpResponse } from './routes.ts'
 import { HttpEndpoint } from './endpoint.ts'
 
-export interface NodeHttpParts {
+export interface NodeHttpDeps {
   readonly world: World
   readonly nodeId: number
   /** The address for other nodes. */
@@ -14,18 +14,18 @@ export interface NodeHttpParts {
 
 /** The HTTP endpoint as other nodes see it. They may read everything, and need no `http.listener`. It begins with the first request. */
 export class NodeHttp {
-  private readonly parts: NodeHttpParts
+  private readonly deps: NodeHttpDeps
   private readonly streams: NodeStreamListener
   private endpoint: HttpEndpoint | null = null
 
-  constructor(parts: NodeHttpParts) {
-    this.parts = parts
-    this.streams = new NodeStreamListener(parts.world.timers)
+  constructor(deps: NodeHttpDeps) {
+    this.deps = deps
+    this.streams = new NodeStreamListener(deps.world.timers)
   }
 
   /** `clusterId` is that of this node. */
   accept(hello: Hello, frames: PeerStream, clusterId: string): Accepted | Refusal {
-    const { world, nodeId, at, answer } = this.parts
+    const { world, nodeId, at, answer } = this.deps
     if (this.endpoint === null) {
       this.endpoint = new HttpEndpoint(world, this.streams, answer)
       this.endpoint.start(at, () => {})

@@ -1,5 +1,5 @@
 import {
-  addressText,
+  formatAddress,
   ErrorCode,
   Exposition,
   EXPOSITION_TYPE,
@@ -8,7 +8,7 @@ import {
   OFFSETS_TOPIC,
   type MetricFamily,
 } from '@millrace/base'
-import { type Broker, httpEndpointOf } from '@millrace/broker'
+import { type Broker, findHttpEndpoint } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
 import type { GroupView } from '@millrace/groups'
 import type { KafkaServer } from '@millrace/kafka-api'
@@ -44,32 +44,32 @@ export interface HttpResponse {
 }
 
 const ENDPOINTS = ['/livez', '/readyz', '/metrics']
-const GROUP_ENDPOINTS = ['/groups', '/groups/NAME', '/groups/NAME/rebalances']
+const GROUP_ENDPOINTS = ['/groups', '/groups/NAME', '/groups/NAME/rebalances', '/groups/NAME/deliveries']
 const JSON_TYPE = 'application/json; charset=utf-8'
 
 /** Handles a GET request for any path. */
-export async function responseTo(roles: Roles, health: Health, path: string): Promise<HttpResponse> {
+export async function route(roles: Roles, health: Health, path: string): Promise<HttpResponse> {
   const { nodeId, broker } = roles
   // Kubernetes restarts a node that fails this. A restart repairs no other node and no disk, so only the process is checked.
   if (path === '/livez') return json(200, { alive: true, phase: broker?.status().phase ?? 'running' })
   if (path === '/readyz') {
-    const readiness = readinessOf(roles, health)
+    const readiness = checkReadiness(roles, health)
     return json(readiness.ready ? 200 : 503, readiness)
   }
-  if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await metricsOf(roles) }
-  if (path === '/') return json(200, { node: nodeId, endpoints: endpointsOf(broker) })
+  if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await collectMetrics(roles) }
+  if (path === '/') return json(200, { node: nodeId, endpoints: listEndpoints(broker) })
   if (broker === null) return unknownPath(path, broker)
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
 
-function readinessOf({ broker, controller, services }: Roles, health: Health): Readiness {
+function checkReadiness({ broker, controller, services }: Roles, health: Health): Readiness {
   const readiness =
     broker === null
       ? health.controllerReadiness((controller as Controller).status, (controller as Controller).image)
       : health.readiness(broker.status(), broker.context.image)
   const ofController = controller === null ? [] : controllerWarnings(controller.status)
-  const ofServices = broker === null ? [] : services.problems
-  return { ...readiness, warnings: [...readiness.warnings, ...ofController, ...ofServices] }
+  const serviceProblems = broker === null ? [] : services.problems
+  return { ...readiness, warnings: [...readiness.warnings, ...ofController, ...serviceProblems] }
 }
 
 const CERTIFICATE_END = gauge(
@@ -78,7 +78,7 @@ const CERTIFICATE_END = gauge(
   'Expiry time of the certificate of a listener, in seconds since the Unix epoch.',
 )
 
-async function metricsOf({ broker, controller, kafka, services, certificates }: Roles): Promise<Iterable<string>> {
+async function collectMetrics({ broker, controller, kafka, services, certificates }: Roles): Promise<Iterable<string>> {
   const into = new Exposition()
   if (broker !== null) await addBrokerMetrics(into, broker)
   if (kafka !== null) {
@@ -93,12 +93,13 @@ async function metricsOf({ broker, controller, kafka, services, certificates }: 
 
 function groupsResponse(broker: Broker, path: string): HttpResponse {
   const [first, name, what, ...rest] = path.split('/').slice(1)
-  if (first !== 'groups' || rest.length > 0 || (what !== undefined && what !== 'rebalances'))
+  if (first !== 'groups' || rest.length > 0 || ![undefined, 'rebalances', 'deliveries'].includes(what))
     return unknownPath(path, broker)
-  if (name === undefined) return json(200, listOf(broker))
-  const groupId = decoded(name)
+  if (name === undefined) return json(200, listGroups(broker))
+  const groupId = tryDecode(name)
   if (groupId === null)
     return problem(400, 'BAD_PATH', `"${name}" is not a valid group name: write a percent sign as %25.`)
+  if (what === 'deliveries') return json(200, { deliveries: broker.context.sharePartitions.deliveries(groupId) })
   // The coordinator would create the topic, which only clients that use a group need.
   if (broker.context.image.topicByName(OFFSETS_TOPIC) === null && broker.status().serving)
     return problem(404, 'GROUP_ID_NOT_FOUND', `There is no group "${groupId}": this cluster has no groups yet.`)
@@ -106,7 +107,9 @@ function groupsResponse(broker: Broker, path: string): HttpResponse {
   if (typeof view === 'number') return refusal(broker, groupId, view)
   return json(
     200,
-    what === undefined ? detailOf(broker, view) : groupRebalances(view, broker.lags.of(view), broker.context.image),
+    what === undefined
+      ? describeGroup(broker, view)
+      : groupRebalances(view, broker.lags.of(view), broker.context.image),
   )
 }
 
@@ -121,38 +124,38 @@ function json(status: number, value: object): HttpResponse {
 
 function unknownPath(path: string, broker: Broker | null): HttpResponse {
   const why = broker === null && path.startsWith('/groups') ? ' This node is only a controller: ask a broker.' : ''
-  return problem(404, 'NO_SUCH_PATH', `There is no endpoint ${path}.${why}`, { endpoints: endpointsOf(broker) })
+  return problem(404, 'NO_SUCH_PATH', `There is no endpoint ${path}.${why}`, { endpoints: listEndpoints(broker) })
 }
 
 /** Groups belong to brokers. */
-function endpointsOf(broker: Broker | null): readonly string[] {
+function listEndpoints(broker: Broker | null): readonly string[] {
   return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/migration']
 }
 
-function listOf(broker: Broker): object {
+function listGroups(broker: Broker): object {
   const { config, image } = broker.context
   return {
     node: config.nodeId,
-    surveyedAt: isoTime(broker.lags.surveyedMs),
+    surveyedAt: isoTime(broker.lags.scannedMs),
     groups: Array.from(broker.lags.all(), groupSummary),
     otherNodes: [...image.brokers.values()]
       .filter(({ id, fenced }) => id !== config.nodeId && !fenced)
-      .map(({ id }) => ({ node: id, url: urlOf(broker, id) })),
+      .map(({ id }) => ({ node: id, url: nodeUrl(broker, id) })),
   }
 }
 
-function detailOf(broker: Broker, view: GroupView): object {
-  const detail = groupDetail(broker.lags.of(view), view.roster())
-  return { node: broker.context.config.nodeId, surveyedAt: isoTime(broker.lags.surveyedMs), ...detail }
+function describeGroup(broker: Broker, view: GroupView): object {
+  const detail = groupDetail(broker.lags.of(view), view.describeMembers())
+  return { node: broker.context.config.nodeId, surveyedAt: isoTime(broker.lags.scannedMs), ...detail }
 }
 
 /** The URL of another node's HTTP endpoint; null if it has none. */
-function urlOf(broker: Broker, nodeId: number): string | null {
+function nodeUrl(broker: Broker, nodeId: number): string | null {
   const other = broker.context.image.brokers.get(nodeId)
-  const endpoint = other === undefined ? undefined : httpEndpointOf(other)
+  const endpoint = other === undefined ? undefined : findHttpEndpoint(other)
   if (endpoint === undefined) return null
   const scheme = endpoint.securityProtocol.endsWith('SSL') ? 'https' : 'http'
-  return `${scheme}://${addressText(endpoint)}`
+  return `${scheme}://${formatAddress(endpoint)}`
 }
 
 function refusal(broker: Broker, groupId: string, error: ErrorCode): HttpResponse {
@@ -162,7 +165,7 @@ function refusal(broker: Broker, groupId: string, error: ErrorCode): HttpRespons
       'GROUP_ID_NOT_FOUND',
       `There is no group "${groupId}", of which this node would be the coordinator.`,
     )
-  if (error === ErrorCode.NOT_COORDINATOR) return elsewhere(broker, groupId)
+  if (error === ErrorCode.NOT_COORDINATOR) return notCoordinatorResponse(broker, groupId)
   const loading = error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
   const why = loading ? 'Its coordinator is still loading.' : 'It has no coordinator now.'
   const name = loading ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'COORDINATOR_NOT_AVAILABLE'
@@ -170,9 +173,9 @@ function refusal(broker: Broker, groupId: string, error: ErrorCode): HttpRespons
   return { ...answer, headers: { 'retry-after': '1' } }
 }
 
-function elsewhere(broker: Broker, groupId: string): HttpResponse {
-  const node = broker.context.groups.homeOf(groupId)?.leader ?? -1
-  const url = urlOf(broker, node)
+function notCoordinatorResponse(broker: Broker, groupId: string): HttpResponse {
+  const node = broker.context.groups.coordinatorPartition(groupId)?.leader ?? -1
+  const url = nodeUrl(broker, node)
   const where = url === null ? 'which has no HTTP endpoint (http.listener)' : `with the endpoint ${url}`
   const detail = node === -1 ? 'It has no coordinator now.' : `Its coordinator is node ${node}, ${where}.`
   const coordinator = node === -1 ? null : { node, url }
@@ -181,7 +184,7 @@ function elsewhere(broker: Broker, groupId: string): HttpResponse {
   })
 }
 
-function decoded(name: string): string | null {
+function tryDecode(name: string): string | null {
   try {
     return decodeURIComponent(name)
   } catch {

@@ -1,10 +1,10 @@
 import type { Server } from 'node:http'
 import type { Address, ByteStream, ByteStreams, Done, Listener } from '@millrace/base'
-import { promised } from '../promised.ts'
+import { fromCallback } from '../from-callback.ts'
 import type { HttpConnections } from './connections.ts'
 import { StreamSocket } from './stream-socket.ts'
 
-export interface StreamServerParts {
+export interface StreamServerDeps {
   readonly streams: Pick<ByteStreams, 'listen'>
   readonly server: Server
   readonly connections: HttpConnections
@@ -12,15 +12,15 @@ export interface StreamServerParts {
 
 /** Runs a Node HTTP server on the streams of a node, which can use TLS or be simulated. */
 export class StreamServer {
-  private readonly parts: StreamServerParts
+  private readonly deps: StreamServerDeps
   private listener: Listener | null = null
 
-  constructor(parts: StreamServerParts) {
-    this.parts = parts
+  constructor(deps: StreamServerDeps) {
+    this.deps = deps
   }
 
   listen(at: Address, done: Done<Address>): void {
-    const { streams, server, connections } = this.parts
+    const { streams, server, connections } = this.deps
     const accept = (stream: ByteStream): StreamSocket['handler'] => {
       const socket = new StreamSocket(stream)
       connections.add(socket)
@@ -37,8 +37,8 @@ export class StreamServer {
   async close(answered?: Promise<void>): Promise<void> {
     const { listener } = this
     this.listener = null
-    if (listener !== null) await promised<void>((done) => listener.close(done))
+    if (listener !== null) await fromCallback<void>((done) => listener.close(done))
     await answered
-    this.parts.connections.closeAll()
+    this.deps.connections.closeAll()
   }
 }

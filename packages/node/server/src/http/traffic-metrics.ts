@@ -22,7 +22,7 @@ function counter(name: string, help: string, { labels, of }: Subject): MetricFam
   return { name: `millrace_traffic_${name}_total`, type: 'counter', help: `${help}, ${of}.`, labels }
 }
 
-function amountsOf(prefix: string, subject: Subject): Readonly<Record<Amount, MetricFamily>> {
+function amountFamilies(prefix: string, subject: Subject): Readonly<Record<Amount, MetricFamily>> {
   const family = (of: Amount): MetricFamily => counter(`${prefix}_${AMOUNTS[of][0]}`, AMOUNTS[of][1], subject)
   return {
     bytesIn: family('bytesIn'),
@@ -32,7 +32,7 @@ function amountsOf(prefix: string, subject: Subject): Readonly<Record<Amount, Me
   }
 }
 
-function secondsOf(prefix: string, what: string, { labels, of }: Subject): MetricFamily {
+function latencyFamily(prefix: string, what: string, { labels, of }: Subject): MetricFamily {
   return {
     name: `millrace_traffic_${prefix}_request_seconds`,
     type: 'summary',
@@ -41,10 +41,10 @@ function secondsOf(prefix: string, what: string, { labels, of }: Subject): Metri
   }
 }
 
-const TOPIC_AMOUNTS = amountsOf('topic', TOPIC)
-const CLIENT_AMOUNTS = amountsOf('client', CLIENT)
-const TOPIC_SECONDS = secondsOf('topic', 'Requests that wrote or returned records', TOPIC)
-const CLIENT_SECONDS = secondsOf('client', 'All requests', CLIENT)
+const TOPIC_AMOUNTS = amountFamilies('topic', TOPIC)
+const CLIENT_AMOUNTS = amountFamilies('client', CLIENT)
+const TOPIC_SECONDS = latencyFamily('topic', 'Requests that wrote or returned records', TOPIC)
+const CLIENT_SECONDS = latencyFamily('client', 'All requests', CLIENT)
 const THROTTLED = counter('client_throttled_seconds', 'Time for which clients were throttled by quotas', CLIENT)
 
 /** Adds what topics and clients read and write. Nothing is added for what did not happen, so idle topics have no series. */

@@ -1,15 +1,14 @@
-import type { Timer, World } from '@millrace/base'
+import { type Timer, type World, isInternalTopic } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { Client } from '@millrace/client'
-import type { CopyOrigin, CopyStatus, Follower, Mirror, NodeCopies } from '@millrace/migration'
-import { copyBytesPerSecond, layered, mirrorSource } from '@millrace/settings'
+import type { CopyOrigin, CopyStatus, MetadataSync, Mirror, NodeCopies } from '@millrace/migration'
+import { mirrorBytesPerSecond, mergeLayers, mirrorSource } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
-import { mirrorModule } from '../inside.ts'
-import { ClientActivity } from './client-activity.ts'
-import { LedPartitions } from './led-partitions.ts'
+import { mirrorModule } from '../lazy-modules.ts'
+import { LeaderPartitions } from './leader-partitions.ts'
 
-export interface NodeMigrationParts {
+export interface NodeMigrationDeps {
   readonly world: World
   readonly broker: BrokerContext
   /** What was read from the logs of this broker since its start. */
@@ -38,72 +37,72 @@ interface Running {
   link: Link
   readonly connect: () => Promise<Link>
   readonly target: Client
-  readonly follower: Follower
+  readonly follower: MetadataSync
   readonly clients: ClientActivity
 }
 
 /** Mirrors topics of another cluster while any mirror topic is active. */
 export class NodeMigration {
-  private readonly parts: NodeMigrationParts
-  private readonly led: LedPartitions
+  private readonly deps: NodeMigrationDeps
+  private readonly led: LeaderPartitions
   private running: Running | null = null
   private problem: string | null = null
   private isStopped = false
-  private looking: Promise<void> = Promise.resolve()
+  private polling: Promise<void> = Promise.resolve()
   private timer: Timer | null = null
   private bytesPerSecond = Number.POSITIVE_INFINITY
 
-  constructor(parts: NodeMigrationParts) {
-    this.parts = parts
-    this.led = new LedPartitions(parts.broker)
+  constructor(deps: NodeMigrationDeps) {
+    this.deps = deps
+    this.led = new LeaderPartitions(deps.broker)
   }
 
   start(): void {
-    if (this.parts.openSource !== null) this.look()
+    if (this.deps.openSource !== null) this.poll()
   }
 
   view(): NodeCopies {
     const { running, problem } = this
     const copies = running?.link.mirror.status() ?? []
-    return { node: this.parts.broker.config.nodeId, problem: problem ?? running?.follower.problem ?? this.idle, copies }
+    return { node: this.deps.broker.config.nodeId, problem: problem ?? running?.follower.problem ?? this.idle, copies }
   }
 
   get problems(): readonly HealthReason[] {
     const { problem, copies } = this.view()
-    const messages = [problem, aboutCopies(copies)].filter((message) => message !== null)
+    const messages = [problem, describeMirrors(copies)].filter((message) => message !== null)
     return messages.map((message) => ({ reason: 'migration', message }))
   }
 
   async stop(): Promise<void> {
     this.isStopped = true
     this.timer?.cancel()
-    await this.looking
+    await this.polling
     await this.end()
   }
 
   /** Nodes without a source check only on request. */
   private get idle(): string | null {
-    const isNeeded = this.parts.openSource === null && this.hasCopies && [...this.led.all()].length > 0
+    const isNeeded = this.deps.openSource === null && this.hasMirrors && [...this.led.all()].length > 0
     return isNeeded ? WITHOUT_SOURCE : null
   }
 
-  private get hasCopies(): boolean {
+  private get hasMirrors(): boolean {
     return this.copies.size > 0
   }
 
-  /** What each copy copies, by its name here. */
+  /** The source of each mirror topic, by its local name. */
   private get copies(): ReadonlyMap<string, CopyOrigin> {
     const copies = new Map<string, CopyOrigin>()
-    for (const [name, settings] of this.parts.broker.image.configured('topic')) {
+    for (const [name, settings] of this.deps.broker.image.configured('topic')) {
       const source = settings.has('mirror.source') ? mirrorSource(settings) : null
       if (source !== null) copies.set(name, { ...source, clusterId: settings.get('mirror.source.cluster.id') || null })
     }
     return copies
   }
 
-  private look(): void {
-    const { log, timers } = this.parts.world
-    this.looking = this.follow().then(
+  private poll(): void {
+    const { log, timers } = this.deps.world
+    this.polling = this.follow().then(
       () => void (this.problem = null),
       (error: Error) => {
         const problem = `This node cannot copy topics: ${error.message}`
@@ -111,40 +110,40 @@ export class NodeMigration {
         this.problem = problem
       },
     )
-    void this.looking.then(
-      () => (this.timer = this.isStopped ? null : timers.after(CHECK_INTERVAL_US, () => this.look())),
+    void this.polling.then(
+      () => (this.timer = this.isStopped ? null : timers.after(CHECK_INTERVAL_US, () => this.poll())),
     )
   }
 
   private async follow(): Promise<void> {
-    if (!this.hasCopies) return this.end()
-    const { image, config } = this.parts.broker
+    if (!this.hasMirrors) return this.end()
+    const { image, config } = this.deps.broker
     const changed = [String(config.nodeId), ''].map((name) => image.configs({ kind: 'broker', name }))
-    this.bytesPerSecond = copyBytesPerSecond(layered(...changed, config.properties))
+    this.bytesPerSecond = mirrorBytesPerSecond(mergeLayers(...changed, config.properties))
     this.running ??= await this.begin()
-    this.running.clients.look()
+    this.running.clients.poll()
     if (isFailing(this.running)) await this.reconnect(this.running)
   }
 
   /** The follower stays, because it remembers which ACLs the source had. */
   private async reconnect(running: Running): Promise<void> {
     const former = running.link
-    if ((await this.parts.sourceVersion?.()) === former.version) return
+    if ((await this.deps.sourceVersion?.()) === former.version) return
     running.link = await running.connect()
     former.mirror.stop()
-    this.parts.world.log.info({}, 'migration.source.config has changed; reconnecting to the source cluster')
+    this.deps.world.log.info({}, 'migration.source.config has changed; reconnecting to the source cluster')
     await former.source.close({ timeoutMs: 0 })
   }
 
   private async begin(): Promise<Running> {
-    const { world, broker, fetchedBytes, openCluster, openSource, sourceVersion } = this.parts
-    const [{ Mirror, Follower }, cluster] = await Promise.all([mirrorModule.get(), openCluster()])
+    const { world, broker, fetchedBytes, openCluster, openSource, sourceVersion } = this.deps
+    const [{ Mirror, MetadataSync }, cluster] = await Promise.all([mirrorModule.get(), openCluster()])
     const { clock } = cluster
     const bytesPerSecond = (): number => this.bytesPerSecond
     const clients = new ClientActivity(broker, () => fetchedBytes() - this.led.reads.bytes)
     // An operator who sets a limit has decided what the copies may take.
     const isThrottled = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
-    const partitions = (): ReturnType<LedPartitions['all']> => this.led.all()
+    const partitions = (): ReturnType<LeaderPartitions['all']> => this.led.all()
     const connect = async (): Promise<Link> => {
       const version = await sourceVersion?.()
       const source = await (openSource as () => Promise<Client>)()
@@ -153,7 +152,7 @@ export class NodeMigration {
     }
     const link = await connect()
     const target = cluster.client({ clientId: 'migration' })
-    const follower = new Follower({
+    const follower = new MetadataSync({
       clock,
       log: world.log,
       get source() {
@@ -169,7 +168,7 @@ export class NodeMigration {
 
   /** The leader of the first partition that has one does what only one node should do. */
   private get follows(): boolean {
-    const { image, config } = this.parts.broker
+    const { image, config } = this.deps.broker
     for (const name of [...this.copies.keys()].toSorted())
       for (const { leader } of image.topicByName(name)?.partitions ?? [])
         if (leader !== -1) return leader === config.nodeId
@@ -194,14 +193,14 @@ function isFailing({ link, follower }: Running): boolean {
 }
 
 /** Names one copy that has stopped, is stalled or lacks records; null if there is none. Transient failures are left to `/migration`. */
-export function aboutCopies(copies: readonly CopyStatus[]): string | null {
-  const troubles = copies.flatMap(troubleOf).toSorted((one, other) => one.rank - other.rank)
+export function describeMirrors(copies: readonly CopyStatus[]): string | null {
+  const troubles = copies.flatMap(describeProblem).toSorted((one, other) => one.rank - other.rank)
   const [first] = troubles
   if (first === undefined) return null
   return `${first.text}${troubles.length === 1 ? '' : ' /migration shows more such copies.'}`
 }
 
-function troubleOf({
+function describeProblem({
   topic,
   partition,
   state,
@@ -213,4 +212,34 @@ function troubleOf({
   if (state === 'stopped') return [{ rank: 0, text: `${copy} has stopped: ${problem}.` }]
   if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} is stalled: ${problem}.` }]
   return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
+}
+
+/** Clients that pause for a shorter time are still treated as active. */
+const REMEMBERED_US = 10_000_000
+
+/** Notices whether clients use a broker: they read from it, or write to partitions of which it has a replica. */
+class ClientActivity {
+  private readonly broker: BrokerContext
+  private readonly fetchedBytes: () => number
+  private last: { readonly written: number; readonly fetched: number } | null = null
+  private untilUs = 0
+  /** The result of the last check. The first check has no baseline, and assumes that there are clients. */
+  isActive = true
+
+  constructor(broker: BrokerContext, fetchedBytes: () => number) {
+    this.broker = broker
+    this.fetchedBytes = fetchedBytes
+  }
+
+  poll(): void {
+    const { broker, last } = this
+    let written = 0
+    for (const { topic, copied } of broker.replicas.all())
+      if (copied.source === null && !isInternalTopic(topic)) written += copied.endOffset
+    const fetched = this.fetchedBytes()
+    const nowUs = broker.world.clock.monotonicUs()
+    if (last !== null && (written > last.written || fetched > last.fetched)) this.untilUs = nowUs + REMEMBERED_US
+    this.isActive = last === null || nowUs < this.untilUs
+    this.last = { written, fetched }
+  }
 }

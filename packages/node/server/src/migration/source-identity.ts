@@ -20,12 +20,12 @@ export class SourceIdentity {
   constructor(clock: World['clock'], openSource: () => Promise<Client>) {
     this.clock = clock
     this.openSource = openSource
-    void this.ask()
+    void this.refresh()
   }
 
   /** The last response of the source; null if it gave none. */
   clusterId(): string | null {
-    if (!this.isStopped && this.clock.monotonicUs() >= this.nextUs) void this.ask()
+    if (!this.isStopped && this.clock.monotonicUs() >= this.nextUs) void this.refresh()
     return this.known
   }
 
@@ -34,7 +34,7 @@ export class SourceIdentity {
     await this.source?.close({ timeoutMs: 0 })
   }
 
-  private async ask(): Promise<void> {
+  private async refresh(): Promise<void> {
     this.nextUs = Number.POSITIVE_INFINITY
     // "millrace migrate plan" reports a source that does not respond, and the node does so as soon as it has copies.
     this.known = await this.describe().catch(() => null)

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Address,
-  addressText,
+  formatAddress,
   type Exposition,
   gauge,
   type Logger,
@@ -26,10 +26,10 @@ import { HttpConnections, type HttpLimits } from '../http/connections.ts'
 import type { HealthReason } from '../http/health.ts'
 import { StreamServer } from '../http/stream-server.ts'
 import type { StreamSocket } from '../http/stream-socket.ts'
-import type { NodeService, ServiceParts } from '../node-services.ts'
-import { promised } from '../promised.ts'
+import type { NodeService, ServiceDeps } from '../service-host.ts'
+import { fromCallback } from '../from-callback.ts'
 import { RegistryChanges } from './registry-changes.ts'
-import { LateLog } from './late-log.ts'
+import { LazyLog } from './lazy-log.ts'
 
 /** How many requests got which kind of status. */
 type StatusCounts = Map<string, number>
@@ -65,28 +65,28 @@ export class NodeRegistry implements NodeService {
   }
 
   /** Rejects if it cannot listen. */
-  static async start(parts: ServiceParts): Promise<NodeRegistry> {
-    const { world, at } = parts
-    const cluster = await parts.openCluster()
+  static async start(deps: ServiceDeps): Promise<NodeRegistry> {
+    const { world, at } = deps
+    const cluster = await deps.openCluster()
     const { image } = cluster.broker.context
     const { clock } = cluster
     const client = cluster.client({ clientId: 'schema-registry', retryTimeoutMs: RETRY_MS })
     // Opened without waiting for the cluster, so that each request gets the reason why its schemas cannot be read.
     const times = { timeoutMs: RESPONSE_TIMEOUT_MS, openTimeoutMs: 0 }
-    const log = new LateLog(topicLog({ ...times, client, clock, topic: SCHEMAS_TOPIC, log: world.log }))
+    const log = new LazyLog(topicLog({ ...times, client, clock, topic: SCHEMAS_TOPIC, log: world.log }))
     const answers: StatusCounts = new Map()
     const nodeId = cluster.broker.context.config.nodeId
-    const changes = parts.changed === null ? null : new RegistryChanges({ world, nodeId, changed: parts.changed })
+    const changes = deps.changed === null ? null : new RegistryChanges({ world, nodeId, changed: deps.changed })
     try {
       const registry = await startRegistry({
         ...at,
         topic: async (...listener) => {
           const started = await log.start(...listener)
-          return changes?.over(started) ?? started
+          return changes?.wrap(started) ?? started
         },
         log: world.log,
         info: { clusterId: image.clusterId ?? '', version: VERSION },
-        access: accessOf(cluster, changes),
+        access: createAccess(cluster, changes),
         serve: serveBy(cluster, { world, answers, changes }),
       })
       world.log.info({ url: registry.url }, 'schema registry ready')
@@ -126,7 +126,7 @@ export class NodeRegistry implements NodeService {
 }
 
 /** Null if neither authentication nor authorization is required. */
-function accessOf(
+function createAccess(
   { broker, protection, security, httpAuthenticator }: NodeCluster,
   changes: RegistryChanges | null,
 ): RegistryAccess | null {
@@ -151,15 +151,15 @@ function serveBy({ protection, security }: NodeCluster, { world, answers, change
       connections.begin(socket, false)
       changes?.begin(socket.remoteAddress, request.headers['user-agent'] ?? null)
       response.once('close', () => {
-        connections.answered(socket, false)
+        connections.endRequest(socket, false)
         const status = `${Math.floor(response.statusCode / 100)}xx`
         answers.set(status, (answers.get(status) ?? 0) + 1)
       })
     })
     const listener = new StreamServer({ streams: security.streams, server, connections })
-    const bound = await promised<Address>((done) => listener.listen(at, done))
+    const bound = await fromCallback<Address>((done) => listener.listen(at, done))
     const scheme = protection.tls === null ? 'http' : 'https'
-    return { url: `${scheme}://${addressText(bound)}`, close: (answered) => listener.close(answered) }
+    return { url: `${scheme}://${formatAddress(bound)}`, close: (answered) => listener.close(answered) }
   }
 }
 

@@ -13,7 +13,7 @@ interface Sender {
   user: string | null
 }
 
-export interface RegistryChangesParts {
+export interface RegistryChangesDeps {
   readonly world: World
   readonly nodeId: number
   readonly changed: (record: ChangeRecord) => void
@@ -21,11 +21,11 @@ export interface RegistryChangesParts {
 
 /** Reports the changes made by requests to a node's schema registry, as derived from their writes to its topic. */
 export class RegistryChanges {
-  private readonly parts: RegistryChangesParts
+  private readonly deps: RegistryChangesDeps
   private readonly senders = new AsyncLocalStorage<Sender>()
 
-  constructor(parts: RegistryChangesParts) {
-    this.parts = parts
+  constructor(deps: RegistryChangesDeps) {
+    this.deps = deps
   }
 
   /** Everything that follows in this event, and what it causes, belongs to a request of this sender. */
@@ -39,7 +39,7 @@ export class RegistryChanges {
   }
 
   /** The same log, whose writes are reported. */
-  over(log: RegistryLog): RegistryLog {
+  wrap(log: RegistryLog): RegistryLog {
     return {
       current: () => log.current(),
       close: () => log.close(),
@@ -58,15 +58,15 @@ export class RegistryChanges {
   }
 
   private report({ host, program, user }: Sender, written: readonly WrittenRecord[]): void {
-    const changes = written.flatMap(changesIn)
-    const { world, nodeId, changed } = this.parts
+    const changes = written.flatMap(extractChanges)
+    const { world, nodeId, changed } = this.deps
     if (changes.length === 0) return
     const time = new Date(world.clock.wallMs()).toISOString()
     changed({ time, node: nodeId, user, host, clientId: program, request: 'SchemaRegistry', changes })
   }
 }
 
-function changesIn({ key, value }: WrittenRecord): readonly Change[] {
+function extractChanges({ key, value }: WrittenRecord): readonly Change[] {
   if (key instanceof Uint8Array || key.keytype === 'NOOP' || key.keytype === 'CONTEXT') return []
   const name = key.subject ?? '<default>'
   const stored = (value ?? {}) as Readonly<Record<string, unknown>>

@@ -41,7 +41,7 @@ export class IssuerKeys {
   }
 
   /** Reads the keys again for a token that matches none. Returns false if they were read only a moment ago. */
-  async readAgain(log?: Logger): Promise<boolean> {
+  async refresh(log?: Logger): Promise<boolean> {
     if (performance.now() - this.triedMs < MIN_INTERVAL_MS && this.reading === null) return false
     await this.read(log)
     return true
@@ -57,7 +57,7 @@ export class IssuerKeys {
   private async readNow(): Promise<void> {
     const now = performance.now()
     this.triedMs = now
-    const { keys } = (await contentOf(this.url)) as Partial<JSONWebKeySet>
+    const { keys } = (await fetchJwks(this.url)) as Partial<JSONWebKeySet>
     if (!Array.isArray(keys) || keys.length === 0) throw new Error('there are no keys')
     const replaced = [...this.seenMs].filter(([, seenMs]) => now - seenMs < this.refreshMs)
     const seen = new Map([...replaced, ...keys.map((key) => [JSON.stringify(key), now] as const)])
@@ -78,7 +78,7 @@ export class IssuerKeys {
   }
 }
 
-async function contentOf(url: URL): Promise<unknown> {
+async function fetchJwks(url: URL): Promise<unknown> {
   if (url.protocol === 'file:') return JSON.parse(await readFile(url, 'utf8'))
   const headers = { accept: 'application/json, application/jwk-set+json' }
   const response = await fetch(url, { headers, redirect: 'manual', signal: AbortSignal.timeout(TIMEOUT_MS) })

@@ -20,7 +20,7 @@ export class ListenerSettings {
 
   /** The value with the key under which it was found; null if none is set. An empty value is treated as unset. */
   find(key: string, mechanism?: string): NamedValue | null {
-    for (const candidate of this.keysOf(key, mechanism)) {
+    for (const candidate of this.candidateKeys(key, mechanism)) {
       const value = this.all.get(candidate)?.value.trim()
       if (value === undefined) continue
       this.used.add(candidate)
@@ -31,7 +31,7 @@ export class ListenerSettings {
 
   /** Whether the key is set, be it to an empty value. */
   has(key: string): boolean {
-    return this.keysOf(key).some((candidate) => this.all.has(candidate))
+    return this.candidateKeys(key).some((candidate) => this.all.has(candidate))
   }
 
   /** Whether this listener alone has the setting. */
@@ -49,7 +49,7 @@ export class ListenerSettings {
     return mechanism === undefined ? `${own}${key}` : `${own}${mechanism.toLowerCase()}.${key}`
   }
 
-  private keysOf(key: string, mechanism?: string): readonly string[] {
+  private candidateKeys(key: string, mechanism?: string): readonly string[] {
     const keys = [this.ownKey(key), key]
     return mechanism === undefined ? keys : [this.ownKey(key, mechanism), ...keys]
   }

@@ -65,7 +65,7 @@ export function usesTls(protocol: SecurityProtocol): boolean {
   return protocol === 'SSL' || protocol === 'SASL_SSL'
 }
 
-export function usesSasl(protocol: SecurityProtocol): boolean {
+function usesSasl(protocol: SecurityProtocol): boolean {
   return protocol === 'SASL_PLAINTEXT' || protocol === 'SASL_SSL'
 }
 
@@ -79,7 +79,7 @@ function readListener(settings: ListenerSettings, protocol: SecurityProtocol, re
     protocol,
     tls: usesTls(protocol) ? readTls(settings, usesSasl(protocol) ? 'sasl' : 'clients', report) : null,
     login: usesSasl(protocol) ? readSasl(settings, report) : null,
-    certificates: usesTls(protocol) ? readMapping(settings, report) : { nameOf: () => null },
+    certificates: usesTls(protocol) ? readMapping(settings, report) : { principalName: () => null },
   }
 }
 
@@ -88,7 +88,7 @@ function readMapping(settings: ListenerSettings, report: Report): PrincipalMappi
   if (typeof mapping !== 'string') return mapping
   const { key } = settings.find('ssl.principal.mapping.rules') ?? { key: 'ssl.principal.mapping.rules' }
   report(key, `${key}: ${mapping}`)
-  return { nameOf: () => null }
+  return { principalName: () => null }
 }
 
 function readPeers({ settings, peer, interBroker, used }: SecurityInput, report: Report): PeerProtection | null {
@@ -153,7 +153,7 @@ function readNodes(settings: ListenerSettings, report: Report): NodeCertificates
   }
   const principals = new Set(names.map((name) => name.slice('User:'.length)))
   return {
-    isNode: (subject) => principals.has(mapping.nameOf(subject) ?? ''),
+    isNode: (subject) => principals.has(mapping.principalName(subject) ?? ''),
     checkHost:
       !settings.has('ssl.endpoint.identification.algorithm') ||
       settings.find('ssl.endpoint.identification.algorithm') !== null,

@@ -5,11 +5,11 @@ import type { ListenerProtection, NodeSecurity } from './node-security.ts'
 
 /** The world of a node whose connections to other nodes are protected as its settings say. Rejects if their files cannot be used. */
 export async function withPeerSecurity(world: World, { peers }: NodeSecurity): Promise<World> {
-  return peers === null ? world : { ...world, peers: await tlsOf(world).peers(peers.tls, peers.nodes) }
+  return peers === null ? world : { ...world, peers: await requireTls(world).peers(peers.tls, peers.nodes) }
 }
 
 /** What the listeners of a node need to protect their connections. */
-export interface ProtectionParts {
+export interface ProtectionDeps {
   readonly world: World
   readonly authenticationFailures: AuthenticationFailures
   readonly image: () => ClusterImage
@@ -18,10 +18,10 @@ export interface ProtectionParts {
 /** Loads the keystores of a listener, and prepares its authentication. */
 export async function openProtection(
   { tls, login, certificates }: ListenerProtection,
-  { world, authenticationFailures, image }: ProtectionParts,
+  { world, authenticationFailures, image }: ProtectionDeps,
 ): Promise<ListenerSecurity> {
   return {
-    streams: await streamsOf(world, tls),
+    streams: await listenerStreams(world, tls),
     authenticator: login === null ? null : new Authenticator(world, login, image),
     certificates,
     authenticationFailures,
@@ -29,11 +29,11 @@ export async function openProtection(
 }
 
 /** The streams of a listener, encrypted unless `tls` is null. */
-export function streamsOf(world: World, tls: TlsSettings | null): Promise<Pick<ByteStreams, 'listen'>> {
-  return tls === null ? Promise.resolve(world.streams) : tlsOf(world).streams(tls)
+export function listenerStreams(world: World, tls: TlsSettings | null): Promise<Pick<ByteStreams, 'listen'>> {
+  return tls === null ? Promise.resolve(world.streams) : requireTls(world).streams(tls)
 }
 
-function tlsOf({ tls }: World): Tls {
+function requireTls({ tls }: World): Tls {
   if (tls !== undefined) return tls
   throw new MillraceError(
     'CONFIG_INVALID',

@@ -1,4 +1,4 @@
-import { parseList, parseWhole } from '@millrace/settings'
+import { parseList, parseInteger } from '@millrace/settings'
 import { type SaslSettings, type Mechanism, MECHANISMS, type VerifyToken } from '@millrace/kafka-api'
 import { type LoginModule, parseJaas, type ScramMechanism } from '@millrace/security'
 import type { ListenerSettings, Report } from './listener-settings.ts'
@@ -23,10 +23,10 @@ export function readSasl(settings: ListenerSettings, report: Report): SaslSettin
       `${general.key}: must begin with the listener and the mechanism, e.g. ${settings.ownKey(JAAS, 'PLAIN')}`,
     )
   const plainUsers = mechanisms.includes('PLAIN') ? readPlainUsers(settings, check) : new Map<string, string>()
-  const firstUsers = readFirstUsers(settings, mechanisms, check)
+  const firstUsers = readBootstrapUsers(settings, mechanisms, check)
   const verifyToken = mechanisms.includes('OAUTHBEARER') ? readTokens(settings, check) : null
   if (!valid) return null
-  const number = (key: string, mechanism?: string): number => parseWhole(settings.text(key, mechanism))
+  const number = (key: string, mechanism?: string): number => parseInteger(settings.text(key, mechanism))
   return {
     listener: settings.name,
     mechanisms,
@@ -77,7 +77,7 @@ function readPlainUsers(settings: ListenerSettings, report: Report): ReadonlyMap
 }
 
 /** In Kafka this is the user that the node itself authenticates as. Here it is a bootstrap user, which can create the other users. */
-function readFirstUsers(
+function readBootstrapUsers(
   settings: ListenerSettings,
   mechanisms: readonly Mechanism[],
   report: Report,
@@ -134,8 +134,8 @@ function readTokens(settings: ListenerSettings, report: Report): VerifyToken | n
     url: new URL(url),
     issuer,
     audience: parseList(text('expected.audience')),
-    clockSkewSeconds: parseWhole(text('clock.skew.seconds')),
-    refreshMs: parseWhole(text('jwks.endpoint.refresh.ms')),
+    clockSkewSeconds: parseInteger(text('clock.skew.seconds')),
+    refreshMs: parseInteger(text('jwks.endpoint.refresh.ms')),
     nameClaim: text('sub.claim.name'),
   })
 }

@@ -31,7 +31,7 @@ export function tokenVerifier(settings: TokenSettings): VerifyToken {
       return await payload(token, await keys.current(log), options)
     } catch (error) {
       // The issuer may have a new key.
-      if (!isUnknownKey(error) || !(await keys.readAgain(log))) throw error
+      if (!isUnknownKey(error) || !(await keys.refresh(log))) throw error
       return payload(token, await keys.current(log), options)
     }
   }

@@ -18,7 +18,7 @@ import { NodeBackups } from './node-backups.ts'
 import type { RestoreTarget } from './restore-plan.ts'
 import { planRestore, type SourceChoice } from './restore-point-plan.ts'
 import { listRestorePoints } from './restore-points.ts'
-import { reportOf } from './restore-report.ts'
+import { buildReport } from './restore-report.ts'
 import { RestoreRun } from './restore-run.ts'
 import { RestoreWorkers } from './restore-tasks.ts'
 import { Snapshots, type TieringNode } from './snapshots.ts'
@@ -36,7 +36,7 @@ const MAX_RUNNING = 4
 const MAX_MESSAGE_LENGTH = 8000
 const REQUEST_TIMEOUT_US = 60_000_000
 
-interface Followed {
+interface TrackedRestore {
   readonly run: RestoreRun
   readonly request: RestoreClusterRequest
   result: RestoreClusterResponse | null
@@ -49,7 +49,7 @@ export class NodeTiering implements Restores {
   private readonly node: TieringNode
   private readonly snapshots: Snapshots
   private readonly workers: RestoreWorkers
-  private readonly restores = new Map<string, Followed>()
+  private readonly restores = new Map<string, TrackedRestore>()
 
   constructor(node: TieringNode) {
     this.node = node
@@ -89,7 +89,7 @@ export class NodeTiering implements Restores {
       // A command that was interrupted and repeated follows the restore that it has started.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
       const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
-      followed = [...running].find((one) => optionsOf(one.request) === optionsOf(request))
+      followed = [...running].find((one) => optionsKey(one.request) === optionsKey(request))
       if (followed === undefined && running.size >= (request.action === 'cluster' ? 1 : MAX_RUNNING))
         return failed(
           `A restore with other options is running: ${[...running][0]?.run.progress}.`,
@@ -118,9 +118,9 @@ export class NodeTiering implements Restores {
     this.backups.metrics(into)
   }
 
-  private begin(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): Followed {
+  private begin(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): TrackedRestore {
     const { log } = this.node.broker.context.world
-    const followed: Followed = { run: new RestoreRun(this.node, request), request, result: null }
+    const followed: TrackedRestore = { run: new RestoreRun(this.node, request), request, result: null }
     followed.run.run(onCreated).then(
       (report) => {
         const { action, dryRun, topic, newName } = request
@@ -152,7 +152,7 @@ export function previewRestore(
 ): Promise<RestoreReport> {
   const target = { ...options, token: null, properties: new Map(), overrides: [] }
   return withBucket(store, timers, async (bucket) =>
-    bucket.inTurns(reportOf(await planRestore(bucket, target, options), { isDryRun: true })),
+    bucket.runInTurns(buildReport(await planRestore(bucket, target, options), { isDryRun: true })),
   )
 }
 
@@ -166,7 +166,7 @@ function withBucket<T>(store: ObjectStore, timers: Timers, read: (bucket: Bucket
   return read(bucket).finally(() => bucket.close())
 }
 
-function optionsOf(request: RestoreClusterRequest): string {
+function optionsKey(request: RestoreClusterRequest): string {
   return JSON.stringify({ ...request, restoreId: null })
 }
 

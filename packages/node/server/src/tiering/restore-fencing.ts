@@ -27,14 +27,14 @@ function memberRemovals({ groups }: BrokerContext): Removals | null {
   return [...groups.views()].flatMap((group) =>
     leaveRequests(group).map(
       (request) => () =>
-        succeeds((callbacks) => groups.ask<Outcome>({ groupId: group.groupId, request, ...callbacks })),
+        succeeds((callbacks) => groups.submit<Outcome>({ groupId: group.groupId, request, ...callbacks })),
     ),
   )
 }
 
 function leaveRequests(group: GroupView): ((reply: Reply<Outcome>) => GroupRequest)[] {
   const { groupId } = group
-  const members = Array.from(group.roster(), (member) => ({ ...member, reason: 'the cluster was restored' }))
+  const members = Array.from(group.describeMembers(), (member) => ({ ...member, reason: 'the cluster was restored' }))
   if (members.length === 0) return []
   if (group.type !== 'share') return [(reply) => ({ kind: 'leaveGroup', groupId, members, reply })]
   const leave = { kind: 'shareHeartbeat', groupId, memberEpoch: -1, rackId: null, topicNames: null } as const
@@ -58,7 +58,7 @@ function producerRemovals({ transactions, image }: BrokerContext): Removals | nu
       ({ transactionalId, producerId }) =>
         () =>
           succeeds((callbacks) =>
-            transactions.ask<Outcome>({
+            transactions.submit<Outcome>({
               transactionalId,
               request: (reply) => ({ kind: 'retireProducer', transactionalId, producerId, reply }),
               ...callbacks,
@@ -67,9 +67,11 @@ function producerRemovals({ transactions, image }: BrokerContext): Removals | nu
     )
 }
 
-function succeeds(ask: (callbacks: { completed: Reply<Outcome>; failed: () => void }) => unknown): Promise<boolean> {
+function succeeds(
+  request: (callbacks: { completed: Reply<Outcome>; failed: () => void }) => unknown,
+): Promise<boolean> {
   return new Promise(
     (resolve) =>
-      void ask({ completed: ({ error }) => resolve(error === ErrorCode.NONE), failed: () => resolve(false) }),
+      void request({ completed: ({ error }) => resolve(error === ErrorCode.NONE), failed: () => resolve(false) }),
   )
 }

@@ -1,6 +1,6 @@
-import { countOf, isoTime, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
-import { createImage, isTiered, targetOf, type TopicImage } from '@millrace/metadata'
-import { brokerConfigValue, layered, mirrorSource, type Properties } from '@millrace/settings'
+import { pluralize, isoTime, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
+import { createImage, isTiered, targetReplicas, type TopicImage } from '@millrace/metadata'
+import { brokerConfigValue, mergeLayers, mirrorSource, type Properties } from '@millrace/settings'
 import {
   adopt,
   type Adoption,
@@ -11,13 +11,13 @@ import {
   NOTHING_SAVED,
   ownerName,
   parseObjectKey,
-  parseTopicFolder,
+  parseTopicPrefix,
   type RestorePoint,
   type SavedLog,
-  SNAPSHOTS_FOLDER,
+  SNAPSHOTS_PREFIX,
   type TieredTopic,
-  topicFolder,
-  TOPICS_FOLDER,
+  topicPrefix,
+  TOPICS_PREFIX,
   withoutObjects,
 } from '@millrace/tiering'
 import { changedDefaults, pinnedSettings, withoutMirroring } from './restore-settings.ts'
@@ -80,17 +80,17 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
   const { token } = target
   // An interrupted attempt may have written a snapshot, which no longer shows damage or lowered offsets.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
-  const folders = (await bucket.list({ prefix: TOPICS_FOLDER, folders: true })).folders.flatMap(
-    (one) => parseTopicFolder(one) ?? [],
+  const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
+    (one) => parseTopicPrefix(one) ?? [],
   )
-  if (snapshots.length === 0 && folders.length === 0)
+  if (snapshots.length === 0 && prefixes.length === 0)
     throw new MillraceError('REQUEST_REFUSED', `${bucket.url} has no snapshot and no topics of another cluster.`, {
       fix: 'Use the remote.log.storage.url of the lost cluster, including its prefix.',
     })
   const newest = await bucket.newestSnapshot(snapshots)
   const snapshot = newest.snapshot ?? { ...NOTHING_SAVED, image: createImage() }
   const notes: string[] = []
-  const found = current(await findTopics(bucket, { snapshot, folders, target }), snapshot, notes)
+  const found = chooseCurrent(await findTopics(bucket, { snapshot, prefixes, target }), snapshot, notes)
   const defaults = lostDefaults(snapshot, target)
   const topics = found.map((topic) => planTopic(topic, { snapshot, target, defaults, notes }))
   const damage = [
@@ -114,8 +114,8 @@ export async function checkOneHistory(bucket: Bucket): Promise<void> {
   if (clusters.size <= 1) return
   const lines = await mapConcurrently([...clusters], async ([name, own]) => {
     const { snapshot } = await bucket.newestSnapshot(own)
-    const content = snapshot && `${countOf(snapshot.image.topics.size, 'topic')} as of ${isoTime(snapshot.takenMs)}`
-    return `${SNAPSHOTS_FOLDER}${name}: ${content ?? 'no intact snapshot'}`
+    const content = snapshot && `${pluralize(snapshot.image.topics.size, 'topic')} as of ${isoTime(snapshot.takenMs)}`
+    return `${SNAPSHOTS_PREFIX}${name}: ${content ?? 'no intact snapshot'}`
   })
   const title = `${bucket.url} has snapshots of unrelated clusters, with these prefixes:`
   throw new MillraceError('REQUEST_REFUSED', [title, ...lines].join('\n  '), {
@@ -123,50 +123,54 @@ export async function checkOneHistory(bucket: Bucket): Promise<void> {
   })
 }
 
-/** The topics of the snapshot, followed by those that only have a folder. */
+/** The topics of the snapshot, followed by those that only have a prefix. */
 async function findTopics(
   bucket: Bucket,
   {
     snapshot: { image },
-    folders,
+    prefixes,
     target,
-  }: { snapshot: ClusterSnapshot; folders: readonly TieredTopic[]; target: RestoreTarget },
+  }: { snapshot: ClusterSnapshot; prefixes: readonly TieredTopic[]; target: RestoreTarget },
 ): Promise<readonly FoundTopic[]> {
-  const stored = new Set(folders.map(({ topicId }) => topicId))
+  const stored = new Set(prefixes.map(({ topicId }) => topicId))
   const recorded = [image.topics, image.deletedTieredTopics, image.purgedTieredTopics]
   const topics = [
     ...Array.from(image.topics.values(), ({ id, name }) => ({ topicId: id, topic: name })),
-    ...folders.filter(({ topicId }) => !recorded.some((ids) => ids.has(topicId))),
+    ...prefixes.filter(({ topicId }) => !recorded.some((ids) => ids.has(topicId))),
   ]
-  const places = await mapConcurrently(topics, async (topic) => {
+  const topicPartitions = await mapConcurrently(topics, async (topic) => {
     const listed = stored.has(topic.topicId)
-      ? (await bucket.list({ prefix: topicFolder(topic), folders: true })).folders
+      ? (await bucket.list({ prefix: topicPrefix(topic), delimited: true })).commonPrefixes
       : []
-    const numbers = new Set(listed.flatMap((folder) => parseObjectKey(folder)?.partition ?? []))
+    const numbers = new Set(listed.flatMap((prefix) => parseObjectKey(prefix)?.partition ?? []))
     const length = [...numbers].reduce(
       (count, number) => Math.max(count, number + 1),
       image.topics.get(topic.topicId)?.partitions.length ?? 0,
     )
-    return Array.from({ length }, (_, partition) => ({ ...topic, partition, hasFolder: numbers.has(partition) }))
+    return Array.from({ length }, (_, partition) => ({ ...topic, partition, hasPrefix: numbers.has(partition) }))
   })
-  const all = places.flat()
+  const all = topicPartitions.flat()
   let done = 0
-  const adoptions = await mapConcurrently(all, async ({ hasFolder, ...place }) => {
-    const leaderEpoch = image.partition(place.topicId, place.partition)?.leaderEpoch ?? 0
-    const known: KnownPartition = { ...place, leaderEpoch, head: image.tierHead(place.topicId, place.partition) }
-    const adoption = hasFolder ? await adopt(bucket, known) : withoutObjects(known)
-    target.progress(`reading manifests: ${++done} of ${countOf(all.length, 'partition')}`)
+  const adoptions = await mapConcurrently(all, async ({ hasPrefix, ...topicPartition }) => {
+    const leaderEpoch = image.partition(topicPartition.topicId, topicPartition.partition)?.leaderEpoch ?? 0
+    const known: KnownPartition = {
+      ...topicPartition,
+      leaderEpoch,
+      head: image.tierHead(topicPartition.topicId, topicPartition.partition),
+    }
+    const adoption = hasPrefix ? await adopt(bucket, known) : withoutObjects(known)
+    target.progress(`reading manifests: ${++done} of ${pluralize(all.length, 'partition')}`)
     return adoption
   })
   let from = 0
   return topics.map(({ topicId, topic }, at) => {
-    const partitions = adoptions.slice(from, (from += places[at]?.length ?? 0))
+    const partitions = adoptions.slice(from, (from += topicPartitions[at]?.length ?? 0))
     return { topicId, topic: partitions.find((one) => one.topic !== null)?.topic ?? topic, partitions }
   })
 }
 
-/** Chooses one topic for each name. The folders of the others stay, because nothing records their deletion. */
-function current(
+/** Chooses one topic for each name. The prefixes of the others stay, because nothing records their deletion. */
+function chooseCurrent(
   found: readonly FoundTopic[],
   { image, takenMs }: ClusterSnapshot,
   notes: string[],
@@ -179,7 +183,7 @@ function current(
   const byName = new Map<string, FoundTopic>()
   for (const topic of found.toSorted((one, other) => existedMs(other) - existedMs(one) || 0)) {
     const skip = (why: string): void =>
-      void notes.push(`${topicFolder(topic)} is not restored, and its objects stay in the bucket: ${why}.`)
+      void notes.push(`${topicPrefix(topic)} is not restored, and its objects stay in the bucket: ${why}.`)
     if (existedMs(topic) === -Infinity) skip('the snapshot does not know it, and no intact manifest lists a segment')
     else if (existedMs(topic) < takenMs - CLOCK_SKEW_MS) skip('it is older than the snapshot, which does not know it')
     else if (byName.has(topic.topic)) skip('the topic was deleted and created again')
@@ -192,7 +196,7 @@ function current(
 export function lostDefaults(saved: Pick<ClusterSnapshot, 'image' | 'retention'>, target: RestoreTarget): Properties {
   return changedDefaults(
     saved,
-    layered(saved.image.configs({ kind: 'broker', name: '' }), target.properties),
+    mergeLayers(saved.image.configs({ kind: 'broker', name: '' }), target.properties),
     target.overrides,
   )
 }
@@ -210,22 +214,22 @@ function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
   const known = snapshot.image.topics.get(topicId)
   if (partitions.length > (known?.partitions.length ?? 0))
     notes.push(
-      `${topic} was ${known === undefined ? 'created' : 'expanded'} after the snapshot. It gets ${countOf(partitions.length, 'partition')}, and may have had more that uploaded nothing.`,
+      `${topic} was ${known === undefined ? 'created' : 'expanded'} after the snapshot. It gets ${pluralize(partitions.length, 'partition')}, and may have had more that uploaded nothing.`,
     )
   for (const [at, { unlisted }] of partitions.entries())
     if (unlisted.segments > 0)
       notes.push(
-        `${topic}-${at} has ${countOf(unlisted.segments, 'segment')} without a manifest, which ${unlisted.segments === 1 ? 'stays' : 'stay'} in the bucket until the topic is deleted.`,
+        `${topic}-${at} has ${pluralize(unlisted.segments, 'segment')} without a manifest, which ${unlisted.segments === 1 ? 'stays' : 'stay'} in the bucket until the topic is deleted.`,
       )
   const first = known?.partitions[0]
   const factor =
     first === undefined
       ? Number(brokerConfigValue(target.properties, 'default.replication.factor'))
-      : targetOf(first).length
-  const settings = settingsOf(found, known, planning)
+      : targetReplicas(first).length
+  const settings = restoredSettings(found, known, planning)
   return {
     ...found,
-    settings: topic === SCHEMAS_TOPIC ? withRoomForSchemas(writableSchemas(settings, planning), planning) : settings,
+    settings: topic === SCHEMAS_TOPIC ? withSpaceForSchemas(writableSchemas(settings, planning), planning) : settings,
     replicationFactor: Math.min(factor, target.maxReplicationFactor),
   }
 }
@@ -240,7 +244,7 @@ function writableSchemas(settings: Properties, { notes }: Planning): Properties 
 }
 
 /** A schema may have been written with compression or under a higher limit, and nobody can change a setting during a restore. */
-function withRoomForSchemas(settings: Properties, { snapshot, target, notes }: Planning): Properties {
+function withSpaceForSchemas(settings: Properties, { snapshot, target, notes }: Planning): Properties {
   const name = 'max.message.bytes'
   const sizeOf = (text: string | null): number => Buffer.byteLength(text ?? '', 'base64')
   const largest = snapshot.schemas.reduce((max, { key, value }) => Math.max(max, sizeOf(key) + sizeOf(value)), 0)
@@ -250,7 +254,7 @@ function withRoomForSchemas(settings: Properties, { snapshot, target, notes }: P
   return new Map([...settings, [name, String(needed)]])
 }
 
-function settingsOf(
+function restoredSettings(
   { topic, partitions }: FoundTopic,
   known: TopicImage | undefined,
   { snapshot, defaults, notes }: Planning,

@@ -1,10 +1,10 @@
-import { countOf, isoTime, type Uuid } from '@millrace/base'
+import { pluralize, isoTime, type Uuid } from '@millrace/base'
 import {
   isTiered,
   NO_TIER_HEAD,
   type PartitionImage,
   partitionKey,
-  targetOf,
+  targetReplicas,
   type TopicImage,
   topicSource,
 } from '@millrace/metadata'
@@ -15,11 +15,11 @@ import {
   type ListedPoint,
   mapConcurrently,
   NOTHING_SAVED,
-  parseTopicFolder,
+  parseTopicPrefix,
   RESTORE_GAP,
   type RestorePoint,
   type SavedLog,
-  TOPICS_FOLDER,
+  TOPICS_PREFIX,
   withoutObjects,
 } from '@millrace/tiering'
 import {
@@ -33,7 +33,7 @@ import {
 } from './restore-plan.ts'
 import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
 import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
-import { grouped } from './saved-state.ts'
+import { groupInSteps } from './saved-state.ts'
 
 /** Uploads that are this much newer than the last point show that points had stopped. */
 const STALE_POINT_MS = 15 * 60_000
@@ -63,8 +63,8 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
   const notes: string[] = []
   if (choice.atMs < 0 && (snapshots.at(-1)?.owner.counter ?? 0) > point.owner.counter)
     notes.push('Another cluster was restored from this bucket after the point was taken. Its changes are not included.')
-  const { folders } = await bucket.list({ prefix: TOPICS_FOLDER, folders: true })
-  const uploadedTopics = new Set(folders.flatMap((folder) => parseTopicFolder(folder)?.topicId ?? []))
+  const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
+  const uploadedTopics = new Set(commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix)?.topicId ?? []))
   const topics = await planTopics(bucket, { point, target, laterOwners, uploadedTopics, notes })
   const { image, retention, takenMs } = point
   return {
@@ -138,7 +138,7 @@ interface Planning {
 async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly PlannedTopic[]> {
   const { point, target, notes } = planning
   const { image } = point
-  const logs = await bucket.inTurns(grouped(point.logs, partitionKey))
+  const logs = await bucket.runInTurns(groupInSteps(point.logs, partitionKey))
   const defaults = lostDefaults(point, target)
   const topics: PlannedTopic[] = []
   let count = 0
@@ -153,7 +153,7 @@ async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly 
       if (++count % PARTITIONS_PER_TURN === 0) await bucket.sleep(0)
       return planPartition(bucket, { partition, log: logs.get(partitionKey(partition))?.[0] }, planning)
     })
-    const replicationFactor = Math.min(targetOf(saved[0] as PartitionImage).length, target.maxReplicationFactor)
+    const replicationFactor = Math.min(targetReplicas(saved[0] as PartitionImage).length, target.maxReplicationFactor)
     topics.push({
       topic,
       topicId,
@@ -165,7 +165,7 @@ async function planTopics(bucket: Bucket, planning: Planning): Promise<readonly 
   const excluded = topics.filter(({ partitions }) => partitions[0]?.log === undefined).map(({ topic }) => topic)
   if (excluded.length > 0)
     notes.push(
-      `The point does not cover ${countOf(excluded.length, 'topic')} (backup.enable): ${excluded.slice(0, 20).join(', ')}. Such topics keep only their records in tiered storage.`,
+      `The point does not cover ${pluralize(excluded.length, 'topic')} (backup.enable): ${excluded.slice(0, 20).join(', ')}. Such topics keep only their records in tiered storage.`,
     )
   return topics
 }

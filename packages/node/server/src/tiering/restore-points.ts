@@ -1,5 +1,5 @@
 // Chooses restore points, and checks them.
-import { countOf, isoTime, MillraceError, sizeText } from '@millrace/base'
+import { pluralize, isoTime, MillraceError, sizeText } from '@millrace/base'
 import type { BackupVerification, RestorePoint as PointListing } from '@millrace/client'
 import {
   type Bucket,
@@ -79,7 +79,7 @@ export async function findDamage({ bucket, progress }: PointReader, point: Resto
   let done = 0
   const problems = await mapConcurrently(tiered, async (log) => {
     const problem = log.head && (await checkTier(bucket, tieredPartition(point, log), log.head))
-    progress(`reading manifests: ${++done} of ${countOf(tiered.length, 'partition')}`)
+    progress(`reading manifests: ${++done} of ${pluralize(tiered.length, 'partition')}`)
     return problem === null ? [] : [`${logName(point, log)}: ${problem}`]
   })
   return [...(await checkPoint(bucket, point)), ...problems.flat()]

@@ -5,7 +5,7 @@ import { parseBoolean } from '@millrace/settings'
 import type { SavedGroupOffset } from '@millrace/tiering'
 import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
 import { tailBytes } from './restore-points.ts'
-import { grouped } from './saved-state.ts'
+import { groupInSteps } from './saved-state.ts'
 
 /** A group's offset as it is restored. `saved` is the one in the snapshot. */
 export interface RestoredOffset extends SavedGroupOffset {
@@ -20,14 +20,16 @@ export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly Res
     const topic = byId.get(row.topicId)
     const adoption = topic?.partitions[row.partition]
     if (topic === undefined || adoption === undefined || adoption.log !== undefined) return []
-    return [{ ...row, topic: topic.topic, saved: row.offset, offset: Math.min(row.offset, endOf(adoption.head)) }]
+    return [
+      { ...row, topic: topic.topic, saved: row.offset, offset: Math.min(row.offset, headEndOffset(adoption.head)) },
+    ]
   })
 }
 
-export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: boolean }): Steps<RestoreReport> {
+export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRun: boolean }): Steps<RestoreReport> {
   const { snapshot, url, damage, notes } = plan
   const { image } = snapshot
-  const ends = yield* grouped(snapshot.ends, partitionKey)
+  const ends = yield* groupInSteps(snapshot.ends, partitionKey)
   const offsets = restoredOffsets(plan)
   const damaged = new Set(damage.map((text) => text.split(':')[0]))
   const describe = ({ topic, topicId, replicationFactor, settings, partitions }: PlannedTopic): RestoredTopic => ({
@@ -43,7 +45,7 @@ export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: 
     partitions: partitions.map(({ head, lastSegment, log }, partition): RestoredPartition => {
       const [seen] = ends.get(partitionKey({ topicId, partition })) ?? []
       const { maxTimestamp = -1, uploadedMs = 0 } = lastSegment ?? {}
-      const endOffset = log?.endOffset ?? endOf(head)
+      const endOffset = log?.endOffset ?? headEndOffset(head)
       return {
         partition,
         startOffset: log?.startOffset ?? head?.startOffset ?? 0,
@@ -79,7 +81,7 @@ export function* reportOf(plan: RestorePlan, { isDryRun }: { readonly isDryRun: 
   }
 }
 
-function endOf(head: TierHead | null): number {
+function headEndOffset(head: TierHead | null): number {
   const { startOffset, endOffset } = head ?? NO_TIER_HEAD
   return Math.max(startOffset, endOffset)
 }

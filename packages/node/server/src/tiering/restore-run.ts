@@ -1,10 +1,11 @@
 import {
-  countOf,
+  pluralize,
   ErrorCode,
   isInternalTopic,
   MillraceError,
   randomUuid,
   SCHEMAS_TOPIC,
+  toChunks,
   type Uuid,
   ZERO_UUID,
 } from '@millrace/base'
@@ -15,24 +16,16 @@ import {
   clusterSourceRecord,
   restoreAttempt,
   restoredClusterRecords,
-  restoreObstacle,
+  restoreBlocker,
   type RestoreStep,
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { brokerConfigValue, mirrorSource, storageLocation } from '@millrace/settings'
-import {
-  Bucket,
-  inChunks,
-  mapConcurrently,
-  NOTHING_SAVED,
-  ownerName,
-  type RestorePoint,
-  Takeover,
-} from '@millrace/tiering'
+import { Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
 import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
-import { reportOf, type RestoredOffset, restoredOffsets } from './restore-report.ts'
+import { buildReport, type RestoredOffset, restoredOffsets } from './restore-report.ts'
 import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
@@ -75,7 +68,7 @@ export class RestoreRun {
       if (request.action === 'topic') return await restoreTopic(context, request, onCreated)
       if (request.action !== 'cluster') throw refusal('This broker does not know that kind of restore.', 'Upgrade it.')
       this.client = (await this.node.openCluster()).client({ clientId: this.attempt, retryTimeoutMs: 120_000 })
-      return await (request.dryRun ? this.rehearse(this.client) : this.restore(this.client))
+      return await (request.dryRun ? this.dryRun(this.client) : this.restore(this.client))
     } finally {
       await this.cancel()
     }
@@ -87,12 +80,12 @@ export class RestoreRun {
   }
 
   /** In the cluster that owns the bucket, this shows what its loss would cost now. */
-  private async rehearse(client: Client): Promise<RestoreReport> {
+  private async dryRun(client: Client): Promise<RestoreReport> {
     const isOwner = this.node.tiering.ownership.state === 'owned'
     const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
     const refusals = isOwner ? [] : [await this.notEmpty(client), tooFewBrokers(this.broker.image, plan.topics)]
     const notes = [...refusals.flatMap((one) => (one === null ? [] : [`${one.message} ${one.fix}`])), ...plan.notes]
-    return this.bucket.inTurns(reportOf({ ...plan, notes }, { isDryRun: true }))
+    return this.bucket.runInTurns(buildReport({ ...plan, notes }, { isDryRun: true }))
   }
 
   private async restore(client: Client): Promise<RestoreReport> {
@@ -113,7 +106,7 @@ export class RestoreRun {
     // With the old end offsets, another restore can still report what is missing.
     const state = { ...(await readState(source, { ...plan.snapshot, offsets })), ends: plan.snapshot.ends }
     await writeSnapshot(source, { owner, listed: await bucket.snapshots() }, state)
-    const report = await bucket.inTurns(reportOf(plan, { isDryRun: false }))
+    const report = await bucket.runInTurns(buildReport(plan, { isDryRun: false }))
     await bucket.put(`restores/${ownerName(owner)}-${this.attempt}.json`, Buffer.from(JSON.stringify(report)))
     await this.send({ step: 'end' })
     return report
@@ -150,7 +143,7 @@ export class RestoreRun {
     this.progress = 'restoring settings, users and ACLs'
     if (plan.point !== null && clusterSource(image) === null)
       await this.send({ records: [clusterSourceRecord({ point: plan.point.key, isLoaded: false })] })
-    for (const records of inChunks(
+    for (const records of toChunks(
       restoredClusterRecords(plan.snapshot.image, image, {
         nowMs: world.clock.wallMs(),
         laterOwners: plan.laterOwners,
@@ -195,16 +188,16 @@ export class RestoreRun {
     const all = topics
       .filter(({ settings }) => mirrorSource(settings) === null)
       .flatMap(({ topic, partitions }) => partitions.map((_, partition) => ({ topic, partition })))
-    for (const chunk of inChunks(all, RECORDS_PER_STEP)) await transactions.abort(await transactions.openIn(chunk))
+    for (const chunk of toChunks(all, RECORDS_PER_STEP)) await transactions.abort(await transactions.openIn(chunk))
   }
 
   private async restoreSchemas(client: Client, { snapshot: { schemas, image } }: RestorePlan): Promise<void> {
     if (image.topicByName(SCHEMAS_TOPIC) === null) return
-    this.progress = `restoring ${countOf(schemas.length, 'record')} of the schema registry`
+    this.progress = `restoring ${pluralize(schemas.length, 'record')} of the schema registry`
     const bytesOf = (text: string | null): Uint8Array | null => (text === null ? null : Buffer.from(text, 'base64'))
     const { latest: written } = await client.admin.offsets(SCHEMAS_TOPIC, 0)
     const producer = client.producer()
-    for (const chunk of inChunks(schemas.slice(written), 100))
+    for (const chunk of toChunks(schemas.slice(written), 100))
       await Promise.all(
         chunk.map(({ key, value }) =>
           producer.send({ topic: SCHEMAS_TOPIC, partition: 0, key: bytesOf(key), value: bytesOf(value) }),
@@ -217,9 +210,9 @@ export class RestoreRun {
     let done = 0
     await mapConcurrently(groups, async ([group, rows]) => {
       const calls = rows[0]?.isShare === true ? admin.shareGroups : admin.groups
-      for (const chunk of inChunks(rows, RECORDS_PER_STEP))
+      for (const chunk of toChunks(rows, RECORDS_PER_STEP))
         await this.onceEmpty(group, () => calls.alterOffsets(group, chunk))
-      this.progress = `restoring offsets: ${++done} of ${countOf(groups.length, 'group')}`
+      this.progress = `restoring offsets: ${++done} of ${pluralize(groups.length, 'group')}`
     })
   }
 
@@ -284,11 +277,11 @@ export class RestoreRun {
             'The report is in the folder restores/ of the bucket.',
           )
     const hasSchemas = image.topicByName(SCHEMAS_TOPIC) !== null && (await admin.offsets(SCHEMAS_TOPIC, 0)).latest > 0
-    const obstacle =
-      restoreObstacle(image) ?? (hasSchemas ? `it is not empty, but has schemas in ${SCHEMAS_TOPIC}` : null)
-    if (obstacle === null) return null
+    const blocker =
+      restoreBlocker(image) ?? (hasSchemas ? `it is not empty, but has schemas in ${SCHEMAS_TOPIC}` : null)
+    if (blocker === null) return null
     return refusal(
-      `This cluster cannot be restored: ${obstacle}.`,
+      `This cluster cannot be restored: ${blocker}.`,
       'Use a new cluster. If applications have created the topics, stop them and delete the topics.',
     )
   }

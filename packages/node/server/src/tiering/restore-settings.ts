@@ -1,10 +1,10 @@
-import { countOf, INTERNAL_TOPICS, isInternalTopic, type MillraceError } from '@millrace/base'
+import { pluralize, INTERNAL_TOPICS, isInternalTopic, type MillraceError } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { type ClusterImage, isCordoned } from '@millrace/metadata'
 import { RESTORE_POINTS_SINCE } from '@millrace/rpc'
 import {
   type ConfigKey,
-  layered,
+  mergeLayers,
   MIRROR_SETTINGS,
   type Properties,
   TOPIC_KEYS,
@@ -22,7 +22,7 @@ export function brokerOverrides(image: ClusterImage): readonly Properties[] {
 
 /** A broker's properties under the cluster-wide settings. */
 export function clusterProperties({ image, config }: BrokerContext): Properties {
-  return layered(image.configs({ kind: 'broker', name: '' }), config.properties)
+  return mergeLayers(image.configs({ kind: 'broker', name: '' }), config.properties)
 }
 
 /** The lost cluster's defaults for retention that some broker would not apply with these `properties` and `overrides`. */
@@ -34,7 +34,9 @@ export function changedDefaults(saved: Saved, properties: Properties, overrides:
       .map(resolve)
       .map(({ source, value }) => (source === 'broker' ? value : common))
     const old = applied.toSorted((one, other) => keptAmount(one) - keptAmount(other)).at(-1) ?? common
-    return [new Map(), ...overrides].some((own) => resolve(layered(own, properties)).value !== old) ? [[name, old]] : []
+    return [new Map(), ...overrides].some((own) => resolve(mergeLayers(own, properties)).value !== old)
+      ? [[name, old]]
+      : []
   })
   return new Map(changed)
 }
@@ -85,7 +87,7 @@ export function tooFewBrokers(
   const named = tooWide.find(({ topic }) => !isInternalTopic(topic)) ?? tooWide[0]
   if (named === undefined) return null
   return refusal(
-    `Topic ${named.topic} has ${named.replicationFactor} replicas, but this cluster has ${countOf(brokers, 'broker')}${cordoned > 0 ? ` besides ${cordoned} cordoned` : ''}.`,
+    `Topic ${named.topic} has ${named.replicationFactor} replicas, but this cluster has ${pluralize(brokers, 'broker')}${cordoned > 0 ? ` besides ${cordoned} cordoned` : ''}.`,
     `${cordoned > 0 ? 'Uncordon' : 'Start'} more brokers, or add --max-replication-factor ${brokers}.`,
   )
 }

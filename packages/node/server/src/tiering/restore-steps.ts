@@ -4,7 +4,7 @@ import { decode, encodeToBytes } from '@millrace/codec'
 import {
   configRecord,
   encodeBatch,
-  holdsOf,
+  readHolds,
   holdsRecord,
   logStartRecord,
   type MetadataRecord,
@@ -75,7 +75,7 @@ function restoredTopic(
     if (head !== null) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
     else if (log !== undefined && log.startOffset > 0)
       records.push(logStartRecord({ topicId, partition, offset: log.startOffset }))
-    const holds = [...holdsOf(lost, topicId, partition)]
+    const holds = [...readHolds(lost, topicId, partition)]
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
   }

@@ -1,4 +1,4 @@
-import { countOf, MillraceError, sizeText, type Timer, type Uuid } from '@millrace/base'
+import { pluralize, MillraceError, sizeText, type Timer, type Uuid } from '@millrace/base'
 import { array, bool, int32, int64, message, nullableString, string, type TypeOf, uuid } from '@millrace/codec'
 import { api } from '@millrace/protocol'
 import { Bucket, type RestorePoint, type SavedLog } from '@millrace/tiering'
@@ -87,7 +87,7 @@ export async function runTask(
     if (task.kind === 'copy' && !image.topics.has(task.targetId)) throw failure('The new topic was deleted.')
     if (done.size === logs.length) return [...damage]
     const sum = (field: 'bytes' | 'steps'): number => statuses.reduce((all, status) => all + status[field], 0)
-    const partitions = `${done.size} of ${countOf(logs.length, 'partition')}`
+    const partitions = `${done.size} of ${pluralize(logs.length, 'partition')}`
     context.progress(
       task.kind === 'fence'
         ? `ending the transactions and group memberships of the lost cluster: ${partitions}`

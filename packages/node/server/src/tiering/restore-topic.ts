@@ -5,7 +5,7 @@ import {
   logStartRecord,
   type PartitionImage,
   type RestoredTopic,
-  targetOf,
+  targetReplicas,
   type TopicImage,
   topicSource,
   topicSourceRecord,
@@ -152,9 +152,9 @@ function planCopy(
   const { image } = broker
   const { newName: name, maxReplicationFactor: max } = request
   const first = image.partition(topicId, 0) ?? (topic.partitions[0] as PartitionImage)
-  const replicationFactor = Math.min(targetOf(first).length, max < 1 ? Infinity : max)
-  const obstacle = tooFewBrokers(image, [{ topic: topic.name, replicationFactor }])
-  if (obstacle !== null) throw obstacle
+  const replicationFactor = Math.min(targetReplicas(first).length, max < 1 ? Infinity : max)
+  const blocker = tooFewBrokers(image, [{ topic: topic.name, replicationFactor }])
+  if (blocker !== null) throw blocker
   const defaults = changedDefaults(point, clusterProperties(broker), brokerOverrides(image))
   const settings = [...withoutMirroring(pinnedSettings(point, topic.name, { defaults, notes }))].filter(
     ([key]) => !key.endsWith('.throttled.replicas'),

@@ -44,7 +44,7 @@ export interface WorkerStatus {
   failure: string | null
 }
 
-interface LedLog {
+interface LeaderLog {
   readonly index: number
   readonly log: SavedLog
   readonly replica: Replica
@@ -102,7 +102,7 @@ export class RestoreWorker {
 
   private async pass(): Promise<void> {
     const point = (this.point ??= await this.open())
-    const led = await this.findLed(point)
+    const led = await this.findLeaderLogs(point)
     if (led === null) return
     if (this.task.kind === 'fence') return this.fence(led)
     this.status.done = led
@@ -122,9 +122,9 @@ export class RestoreWorker {
   }
 
   /** Null while some of them are being created. Logs share packs, so a pass for a part of them would download those twice. */
-  private async findLed(point: RestorePoint): Promise<readonly LedLog[] | null> {
+  private async findLeaderLogs(point: RestorePoint): Promise<readonly LeaderLog[] | null> {
     const { image, replicas, config } = this.broker
-    const led: LedLog[] = []
+    const led: LeaderLog[] = []
     for (const [index, log] of taskLogs(point, this.task).entries()) {
       if (index % LOGS_PER_TURN === 0) await this.bucket.sleep(0)
       const topicId = this.task.kind === 'copy' ? this.task.targetId : log.topicId
@@ -138,7 +138,7 @@ export class RestoreWorker {
     return led
   }
 
-  private async fence(led: readonly LedLog[]): Promise<void> {
+  private async fence(led: readonly LeaderLog[]): Promise<void> {
     const done: number[] = []
     for (const [topic, logs] of Map.groupBy(led, ({ replica }) => replica.topic)) {
       // The coordinator has these partitions, and all that it has decided for them is committed.

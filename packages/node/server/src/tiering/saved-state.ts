@@ -1,16 +1,17 @@
-import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, type Steps, type Uuid } from '@millrace/base'
+import {
+  appendTo,
+  isInternalTopic,
+  OFFSETS_TOPIC,
+  SCHEMAS_TOPIC,
+  type Steps,
+  toChunks,
+  type Uuid,
+} from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import { BatchError, type Client, type NewOffset } from '@millrace/client'
 import { type ClusterImage, type PartitionImage, partitionKey, type TopicImage } from '@millrace/metadata'
-import { type ConfigKey, layered, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
-import {
-  type Bucket,
-  inChunks,
-  type SavedGroupOffset,
-  type SavedOffset,
-  type SavedSchema,
-  type SavedState,
-} from '@millrace/tiering'
+import { type ConfigKey, mergeLayers, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
+import type { Bucket, SavedGroupOffset, SavedOffset, SavedSchema, SavedState } from '@millrace/tiering'
 
 const PARTITIONS_PER_CALL = 1000
 const GROUPS_PER_CALL = 50
@@ -20,12 +21,12 @@ const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 interface StateSource {
   readonly broker: BrokerContext
   readonly client: Client
-  readonly bucket: Pick<Bucket, 'inTurns'>
+  readonly bucket: Pick<Bucket, 'runInTurns'>
 }
 
 /** The value of a setting in topics that do not have their own. */
 export function topicDefault(name: string, image: ClusterImage, properties: Properties): string {
-  const defaults = layered(image.configs({ kind: 'broker', name: '' }), properties)
+  const defaults = mergeLayers(image.configs({ kind: 'broker', name: '' }), properties)
   return topicConfigValue(TOPIC_KEYS.get(name) as ConfigKey, new Map(), defaults).value
 }
 
@@ -46,10 +47,10 @@ export async function readState(source: StateSource, before: SavedState): Promis
 }
 
 async function readEnds({ broker, client, bucket }: StateSource, before: SavedState): Promise<readonly SavedOffset[]> {
-  const known = await bucket.inTurns(grouped(before.ends, partitionKey))
+  const known = await bucket.runInTurns(groupInSteps(before.ends, partitionKey))
   const topics = [...broker.image.topics.values()].filter(({ name }) => !isInternalTopic(name))
   const ends: SavedOffset[] = []
-  for (const chunk of inChunks(partitionsOf(topics), PARTITIONS_PER_CALL)) {
+  for (const chunk of toChunks(allPartitions(topics), PARTITIONS_PER_CALL)) {
     const readMs = broker.world.clock.wallMs()
     // One leader that does not respond must not hide the offsets of the others.
     const each = Array.from(Map.groupBy(chunk, ({ leader }) => leader).values(), async (led) => {
@@ -71,7 +72,7 @@ async function readEnds({ broker, client, bucket }: StateSource, before: SavedSt
   return ends
 }
 
-export function* partitionsOf(topics: readonly TopicImage[]): Iterable<PartitionImage> {
+function* allPartitions(topics: readonly TopicImage[]): Iterable<PartitionImage> {
   for (const { partitions } of topics) yield* partitions
 }
 
@@ -82,15 +83,15 @@ async function readGroups(source: StateSource, before: SavedState): Promise<Pick
   const homes = broker.image.topicByName(OFFSETS_TOPIC)?.partitions
   // Asking for a group would create the topic.
   if (homes === undefined) return { offsets: [], groupsMs: startedMs }
-  const known = await bucket.inTurns(grouped(before.offsets, ({ group }) => group))
+  const known = await bucket.runInTurns(groupInSteps(before.offsets, ({ group }) => group))
   const listed = await client.admin.groups.list().catch(() => null)
   const shareGroups = new Map(Array.from(known, ([group, rows]) => [group, rows[0]?.isShare === true]))
   for (const { groupId, type } of listed ?? []) shareGroups.set(groupId, type === 'share')
   const offsets: SavedGroupOffset[] = []
   let isComplete = listed !== null && homes.every(({ leader }) => leader !== -1)
   for (const [isShare, groups] of Map.groupBy(shareGroups.keys(), (group) => shareGroups.get(group) === true))
-    for (const chunk of inChunks(groups, GROUPS_PER_CALL)) {
-      const found = await offsetsOf(source, { groups: chunk, isShare })
+    for (const chunk of toChunks(groups, GROUPS_PER_CALL)) {
+      const found = await fetchOffsets(source, { groups: chunk, isShare })
       isComplete &&= found.size === chunk.length
       for (const group of chunk) for (const row of found.get(group) ?? known.get(group) ?? []) offsets.push(row)
     }
@@ -98,12 +99,12 @@ async function readGroups(source: StateSource, before: SavedState): Promise<Pick
 }
 
 /** Leaves out the groups that cannot be read. */
-async function offsetsOf(
+async function fetchOffsets(
   { broker, client }: StateSource,
   { groups, isShare }: { readonly groups: readonly string[]; readonly isShare: boolean },
 ): Promise<ReadonlyMap<string, readonly SavedGroupOffset[]>> {
   const readMs = broker.world.clock.wallMs()
-  const asked = groups.filter((group) => broker.groups.homeOf(group)?.leader !== -1)
+  const asked = groups.filter((group) => broker.groups.coordinatorPartition(group)?.leader !== -1)
   const outcomes: readonly (readonly NewOffset[] | Error)[] = await (
     isShare ? client.admin.shareGroups : client.admin.groups
   )
@@ -141,13 +142,14 @@ async function readSchemas({ broker, client }: StateSource): Promise<Pick<SavedS
 }
 
 /** `Map.groupBy` in steps. */
-export function* grouped<T>(rows: readonly T[], keyOf: (row: T) => string): Steps<ReadonlyMap<string, readonly T[]>> {
+export function* groupInSteps<T>(
+  rows: readonly T[],
+  keyOf: (row: T) => string,
+): Steps<ReadonlyMap<string, readonly T[]>> {
   const groups = new Map<string, T[]>()
   for (const [at, row] of rows.entries()) {
     const key = keyOf(row)
-    const group = groups.get(key)
-    if (group === undefined) groups.set(key, [row])
-    else group.push(row)
+    appendTo(groups, key, row)
     if ((at + 1) % ROWS_PER_STEP === 0) yield
   }
   return groups

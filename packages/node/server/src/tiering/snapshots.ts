@@ -62,7 +62,7 @@ export class Snapshots {
   private marks: readonly unknown[] = []
   private dueUs = 0
   private writerSinceMs: number | null = null
-  private looking: Promise<void> = Promise.resolve()
+  private polling: Promise<void> = Promise.resolve()
   private isStopping = false
 
   constructor(node: TieringNode) {
@@ -87,7 +87,7 @@ export class Snapshots {
   /** Takes a last snapshot, if that is possible within a few seconds. */
   async stop(): Promise<void> {
     this.isStopping = true
-    await Promise.race([this.looking.then(() => this.look()), this.bucket.sleep(SHUTDOWN_MS)])
+    await Promise.race([this.polling.then(() => this.poll()), this.bucket.sleep(SHUTDOWN_MS)])
     this.bucket.close()
     await this.client?.close({ timeoutMs: 0 })
   }
@@ -96,7 +96,7 @@ export class Snapshots {
     const { clock } = this.broker.world
     while (!this.isStopping) {
       const startedUs = clock.monotonicUs()
-      await (this.looking = this.look())
+      await (this.polling = this.poll())
       // The first confirmation of the ownership is usually a moment away.
       const pauseMs = this.node.tiering.ownership.owner === null ? CHECK_MS / 20 : CHECK_MS
       // A large cluster that changes all the time spends at most a quarter of it on snapshots.
@@ -106,7 +106,7 @@ export class Snapshots {
     }
   }
 
-  private async look(): Promise<void> {
+  private async poll(): Promise<void> {
     const { world } = this.broker
     const { owner, mayWrite } = this.node.tiering.ownership
     if (!this.isWriter) return void (this.writerSinceMs = this.last = this.failure = null)
@@ -116,7 +116,7 @@ export class Snapshots {
       this.client ??= (await this.node.openCluster()).client(CLIENT)
       const marks = [
         await this.schemasEnd(this.client),
-        ...(await this.bucket.inTurns(metadataMarks(this.broker.image))),
+        ...(await this.bucket.runInTurns(metadataMarks(this.broker.image))),
       ]
       const hasChanged = marks.length !== this.marks.length || marks.some((mark, at) => mark !== this.marks[at])
       if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return

@@ -14,11 +14,11 @@ test('an address with too many wrong passwords has to wait, because each check t
   }
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
   const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
-  const security = { authenticator, authenticationFailures, certificates: { nameOf: () => null } }
+  const security = { authenticator, authenticationFailures, certificates: { principalName: () => null } }
   const access = new HttpAccess(new HttpAuthenticator(security as never, false), null, () => true)
   const ask = async (host: string, password: string, path = '/metrics') => {
     const headers = { authorization: `Basic ${Buffer.from(`ada:${password}`).toString('base64')}` }
-    const refusal = await access.refusalOf(path, { host, certificateSubject: undefined, headers })
+    const refusal = await access.authorize(path, { host, certificateSubject: undefined, headers })
     return refusal?.status ?? 200
   }
   const statuses: number[] = []

@@ -7,7 +7,7 @@ import { afterEach, expect, test } from 'vitest'
 import type { HttpCaller } from '../../src/http/access.ts'
 import type { HttpResponse } from '../../src/http/routes.ts'
 import { HttpEndpoint } from '../../src/http/endpoint.ts'
-import { promised } from '../../src/promised.ts'
+import { fromCallback } from '../../src/from-callback.ts'
 
 /** More than the buffers of both sockets take. */
 const LONG = 'x'.repeat(1024 * 1024)
@@ -25,7 +25,7 @@ async function start(world: World = memoryWorld({ name: 'n1' }), host = '127.0.0
   }
   endpoint = new HttpEndpoint(world, world.streams, read)
   const at = { host, port: 0 }
-  port = (await promised<Address>((done) => endpoint?.start(at, done))).port
+  port = (await fromCallback<Address>((done) => endpoint?.start(at, done))).port
 }
 
 afterEach(async () => {

@@ -3,7 +3,7 @@ import type { GroupLag, PartitionLag } from '@millrace/broker'
 import type { GroupView, Rebalance } from '@millrace/groups'
 import type { ClusterImage } from '@millrace/metadata'
 import { describe, expect, test } from 'vitest'
-import { responseTo, type Roles } from '../../src/http/routes.ts'
+import { route, type Roles } from '../../src/http/routes.ts'
 import { groupDetail, groupRebalances } from '../../src/http/group-views.ts'
 import { Health } from '../../src/http/health.ts'
 
@@ -103,7 +103,7 @@ test.each([
 ] as const)('a request for a group is to be retried after %s', async (error, why) => {
   const context = { image: { topicByName: () => ({}) }, groups: { view: () => ErrorCode[error] } }
   const roles = { nodeId: 1, broker: { context } } as unknown as Roles
-  const { status, headers, body } = await responseTo(roles, new Health(1), '/groups/g')
+  const { status, headers, body } = await route(roles, new Health(1), '/groups/g')
   expect([status, headers]).toEqual([503, { 'retry-after': '1' }])
   expect(JSON.parse([...body].join(''))).toEqual({
     error,

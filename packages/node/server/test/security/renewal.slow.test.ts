@@ -11,13 +11,13 @@ import { KeyWatch } from '../../../../cluster/runtime/src/tls/key-watch.ts'
 import { freePorts } from '../../../testing/src/ports.ts'
 import { type Node, type NodeConfig, readNodeConfig, startNode } from '../../src/index.ts'
 
-const PATIENT = { timeout: 30_000 }
-const authority = new TestCa()
-afterAll(() => authority.remove())
-const old = authority.issue('/CN=node', { days: 5 })
-const renewed = authority.issue('/CN=node', { days: 90 })
+const LONG_TIMEOUT = { timeout: 30_000 }
+const ca = new TestCa()
+afterAll(() => ca.remove())
+const old = ca.issue('/CN=node', { days: 5 })
+const renewed = ca.issue('/CN=node', { days: 90 })
 const { fingerprint256: NEW_FINGERPRINT, validTo: NEW_END } = new X509Certificate(renewed.certificate)
-const keystore = join(authority.folder, 'node.pem')
+const keystore = join(ca.directory, 'node.pem')
 
 const watch = Reflect.get(KeyWatch.prototype, 'start')
 const spy = vi.spyOn(KeyWatch.prototype, 'start').mockImplementation(function (this: KeyWatch, changed) {
@@ -55,7 +55,7 @@ function replaceKeystore(path: string): void {
 }
 
 async function shownAt(port: number): Promise<string> {
-  const socket = connect({ host: '127.0.0.1', port, ca: authority.certificate })
+  const socket = connect({ host: '127.0.0.1', port, ca: ca.certificate })
   await once(socket, 'secureConnect')
   const { fingerprint256 } = socket.getPeerCertificate()
   socket.destroy()
@@ -70,9 +70,9 @@ test('all ports of a node show a renewed certificate, and its end is reported', 
     `http.listener=127.0.0.1:${http}`,
   ])
   const shown = (): Promise<unknown> => Promise.all([kafka, registry, pages, http].map(shownAt)).catch(() => null)
-  await expect.poll(shown, PATIENT).toEqual(['old', 'old', 'old', 'old'])
+  await expect.poll(shown, LONG_TIMEOUT).toEqual(['old', 'old', 'old', 'old'])
   replaceKeystore(renewed.path)
-  await expect.poll(shown, PATIENT).toEqual(['new', 'new', 'new', 'new'])
+  await expect.poll(shown, LONG_TIMEOUT).toEqual(['new', 'new', 'new', 'new'])
   expect(tls.certificates()).toEqual([{ listener: 'SASL_SSL', endMs: Date.parse(NEW_END) }])
 }, 120_000)
 
@@ -81,6 +81,6 @@ test('keys that no port shows do not keep the old end in the metric', async () =
   const { node, tls } = await start(kafka, peer, [])
   await node.openCluster()
   replaceKeystore(renewed.path)
-  await expect.poll(() => shownAt(kafka), PATIENT).toBe('new')
+  await expect.poll(() => shownAt(kafka), LONG_TIMEOUT).toBe('new')
   expect(tls.certificates()).toEqual([{ listener: 'SASL_SSL', endMs: Date.parse(NEW_END) }])
 }, 120_000)

@@ -15,13 +15,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../../../testing/src/ports.ts'
 import { type Node, readNodeConfig, startNode } from '../../src/index.ts'
 
-const authority = new TestCa()
-const own = authority.issue('/O=Example/CN=node')
-const alice = authority.issue('/O=Example/CN=alice')
-const keystore = join(authority.folder, 'node.pem')
+const ca = new TestCa()
+const own = ca.issue('/O=Example/CN=node')
+const alice = ca.issue('/O=Example/CN=alice')
+const keystore = join(ca.directory, 'node.pem')
 const locked = openssl(['pkcs8', '-topk8', '-in', `${own.path}.key`, '-passout', 'pass:key-secret'])
 writeFileSync(keystore, locked + own.certificate)
-afterAll(() => authority.remove())
+afterAll(() => ca.remove())
 
 const [login = 0, certificates = 0, http = 0, schemas = 0] = await freePorts(4)
 
@@ -45,7 +45,7 @@ const SECURITY: Readonly<Record<string, string>> = {
   'ssl.keystore.location': keystore,
   'ssl.key.password': 'key-secret',
   'ssl.truststore.type': 'PEM',
-  'ssl.truststore.location': authority.path,
+  'ssl.truststore.location': ca.path,
   'listener.name.certificates.ssl.client.auth': 'required',
   'listener.name.controller.ssl.principal.mapping.rules': 'RULE:^CN=node,O=Example$/a-node/',
   'peer.principals': 'User:a-node',
@@ -106,7 +106,7 @@ describe('a secure node', () => {
   const REFUSED = /[Aa]uthentication failed|Closed connection/
 
   async function topics(port: number, sasl?: SASLOptions, client = {}): Promise<readonly string[]> {
-    const ssl = { ca: authority.certificate, ...client }
+    const ssl = { ca: ca.certificate, ...client }
     const brokers = [`127.0.0.1:${port}`]
     const kafka = new Kafka({
       brokers,
@@ -146,7 +146,7 @@ describe('a secure node', () => {
   })
 
   async function read(path: string, options: RequestOptions = {}): Promise<number | undefined> {
-    const request = get({ host: '127.0.0.1', port: http, path, ca: authority.certificate, agent: false, ...options })
+    const request = get({ host: '127.0.0.1', port: http, path, ca: ca.certificate, agent: false, ...options })
     const [response] = (await once(request, 'response')) as [{ statusCode?: number; resume(): void }]
     response.resume()
     return response.statusCode
@@ -163,7 +163,7 @@ describe('a secure node', () => {
   })
 
   async function schema(user: string, method: string, path = '/subjects'): Promise<readonly [unknown, string]> {
-    const own = { host: '127.0.0.1', port: schemas, ca: authority.certificate, agent: false }
+    const own = { host: '127.0.0.1', port: schemas, ca: ca.certificate, agent: false }
     const headers = { 'content-type': 'application/json' }
     const sent = request({ ...own, method, path, headers, ...(user !== '' && { auth: `${user}:${user}-secret` }) })
     sent.end(method === 'POST' ? '{"schema":"\\"int\\""}' : undefined)
@@ -185,8 +185,8 @@ describe('a secure node', () => {
     ])
   })
 
-  test('tells in its metrics when each certificate ends', async () => {
-    const options = { host: '127.0.0.1', port: http, path: '/metrics', ca: authority.certificate, agent: false }
+  test('reports in its metrics when each certificate expires', async () => {
+    const options = { host: '127.0.0.1', port: http, path: '/metrics', ca: ca.certificate, agent: false }
     const [response] = await once(get({ ...options, auth: 'admin:admin-secret' }), 'response')
     const lines = (await text(response as IncomingMessage)).split('\n')
     const ends = lines.filter((line) => line.startsWith('millrace_certificate_end_timestamp_seconds{'))
@@ -222,11 +222,11 @@ test('a connection counts against the limits before its handshake', async () => 
   const second = connect(certificates, '127.0.0.1').resume()
   await once(second, 'close')
   expect(refused()).toBe(true)
-  // A client that gives up makes room at once.
+  // A client that gives up frees its slot at once.
   silent.destroy()
   const canConnect = (): Promise<boolean> =>
     new Promise((resolve) => {
-      const socket = connectSecurely({ host: '127.0.0.1', port: login, ca: authority.certificate }, () => {
+      const socket = connectSecurely({ host: '127.0.0.1', port: login, ca: ca.certificate }, () => {
         socket.destroy()
         resolve(true)
       })
@@ -237,7 +237,7 @@ test('a connection counts against the limits before its handshake', async () => 
 })
 
 test('what runs inside of a node can use the cluster once a missing file is there again', async () => {
-  const path = join(authority.folder, 'moved.pem')
+  const path = join(ca.directory, 'moved.pem')
   copyFileSync(keystore, path)
   const settings = { ...NODE, ...SECURITY, 'ssl.keystore.location': path, 'schema.registry.listener': '' }
   const node = await start(settings)

@@ -26,11 +26,11 @@ async function keyOf(kid?: string) {
 }
 
 const [one, two] = [await keyOf('one'), await keyOf('two')]
-const folder = mkdtempSync(join(tmpdir(), 'millrace-tokens-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-tokens-'))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 test('a token is valid if its signature, issuer, audience and time are', async () => {
-  const path = join(folder, 'jwks.json')
+  const path = join(directory, 'jwks.json')
   writeFileSync(path, JSON.stringify({ keys: [one.jwk] }))
   const verify = tokenVerifier({ ...SETTINGS, url: new URL(`file://${path}`) })
   expect(await verify(await one.token())).toMatchObject({ name: 'carol' })

@@ -37,7 +37,7 @@ export class ClientNetwork implements ByteStreams {
   }
 
   private listenOn(inner: Acceptor, { at, accept }: Pick<Listening, 'at' | 'accept'>, done: Done<Listener>): void {
-    inner.listen(at, this.linked(accept), (error, listener) => {
+    inner.listen(at, this.wrapAccept(accept), (error, listener) => {
       if (error !== null) return done(error, listener)
       const entry: Listening = { inner, at: listener.address, accept, listener }
       this.listening.add(entry)
@@ -68,14 +68,14 @@ export class ClientNetwork implements ByteStreams {
   /** Delivers what was held back. Resolves when new connections are accepted. */
   async heal(): Promise<void> {
     this.state = null
-    for (const link of this.links) link.letGo()
+    for (const link of this.links) link.release()
     await Promise.all([...this.listening].map((entry) => this.listenAgain(entry)))
   }
 
   private listenAgain(entry: Listening): Promise<void> {
     if (entry.listener !== null) return Promise.resolve()
     return new Promise((resolve, reject) =>
-      entry.inner.listen(entry.at, this.linked(entry.accept), (error, listener) => {
+      entry.inner.listen(entry.at, this.wrapAccept(entry.accept), (error, listener) => {
         if (error !== null) return reject(error)
         entry.listener = listener
         // The node may have stopped, or the network may have been partitioned again.
@@ -85,7 +85,7 @@ export class ClientNetwork implements ByteStreams {
     )
   }
 
-  private linked(accept: Accept): Accept {
+  private wrapAccept(accept: Accept): Accept {
     return (stream) => {
       const link = new ClientLink(stream, () => this.links.delete(link))
       this.links.add(link)
@@ -131,7 +131,7 @@ class ClientLink implements ByteStream, ByteHandler {
     this.stream.pause()
   }
 
-  letGo(): void {
+  release(): void {
     if (!this.held) return
     this.held = false
     const waited = this.unsent.length > 0

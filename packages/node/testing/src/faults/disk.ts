@@ -1,7 +1,7 @@
 import { type Disk, type Done, type File, IoError } from '@millrace/base'
 
-/** A disk with directories that can fail: all operations in a failed directory then return an I/O error, as on a broken device. Delays are in `mortalWorld`. */
-export class BreakableDisk {
+/** A disk with directories that can fail: all operations in a failed directory then return an I/O error, as on a broken device. Delays are in `killableWorld`. */
+export class FaultyDisk {
   readonly disk: Disk
   private readonly broken = new Set<string>()
 
@@ -9,17 +9,17 @@ export class BreakableDisk {
     this.disk = this.wrap(inner)
   }
 
-  break(folder: string): void {
-    this.broken.add(folder)
+  fail(directory: string): void {
+    this.broken.add(directory)
   }
 
-  mend(folder: string): void {
-    this.broken.delete(folder)
+  repair(directory: string): void {
+    this.broken.delete(directory)
   }
 
   private failure(path: string): IoError | null {
-    for (const folder of this.broken)
-      if (path === folder || path.startsWith(`${folder}/`))
+    for (const directory of this.broken)
+      if (path === directory || path.startsWith(`${directory}/`))
         return new IoError('EIO', path, 'the directory was set to fail')
     return null
   }
@@ -44,13 +44,13 @@ export class BreakableDisk {
           if (error === null) found.close(() => undefined)
           done(failure, found)
         }),
-      openNow: (path, how) => {
+      openBlocking: (path, how) => {
         this.check(path)
-        return file(inner.openNow(path, how))
+        return file(inner.openBlocking(path, how))
       },
-      renameNow: (from, to) => {
+      renameBlocking: (from, to) => {
         this.check(from)
-        inner.renameNow(from, to)
+        inner.renameBlocking(from, to)
       },
       list: (path, done) => inner.list(path, this.done(path, done)),
       mkdir: (path, done) => inner.mkdir(path, this.done(path, done)),
@@ -73,9 +73,9 @@ export class BreakableDisk {
       get size() {
         return inner.size
       },
-      appendNow: (parts) => checked(() => inner.appendNow(parts)),
-      readNow: (at, into) => checked(() => inner.readNow(at, into)),
-      truncateNow: (size) => checked(() => inner.truncateNow(size)),
+      appendBlocking: (parts) => checked(() => inner.appendBlocking(parts)),
+      readBlocking: (at, into) => checked(() => inner.readBlocking(at, into)),
+      truncateBlocking: (size) => checked(() => inner.truncateBlocking(size)),
       writeAt: (at, parts, done) => inner.writeAt(at, parts, this.done(inner.path, done)),
       read: (at, into, done) => inner.read(at, into, this.done(inner.path, done)),
       sync: (done) => inner.sync(this.done(inner.path, done)),

@@ -16,7 +16,7 @@ import {
   MetadataApi,
   OffsetCommitApi,
 } from '@millrace/protocol'
-import { PATTERN_NUMBERS, PERMISSION_NUMBERS } from '@millrace/security'
+import { PATTERN_CODES, PERMISSION_CODES } from '@millrace/security'
 import { normalForm } from './normal-form.ts'
 import {
   type AccessRequest,
@@ -155,8 +155,8 @@ class Operator {
     const creations = clients.flatMap(({ host, rules }) =>
       rules.acls.map(({ pattern, permission, ...rest }) => ({
         ...rest,
-        resourcePatternType: PATTERN_NUMBERS[pattern],
-        permissionType: PERMISSION_NUMBERS[permission],
+        resourcePatternType: PATTERN_CODES[pattern],
+        permissionType: PERMISSION_CODES[permission],
         principal: PRINCIPAL,
         host,
       })),
@@ -243,8 +243,8 @@ export function report(answers: Answers): string {
   const lines: string[] = []
   for (const { name } of REQUESTS) {
     const byAnswer = [...Map.groupBy(answers, ([, ofRules]) => ofRules.get(name) ?? '')]
-    const most = Math.max(...byAnswer.map(([, ruleSets]) => ruleSets.length))
-    const usual = byAnswer.find(([, ruleSets]) => ruleSets.length === most)?.[0]
+    const max = Math.max(...byAnswer.map(([, ruleSets]) => ruleSets.length))
+    const usual = byAnswer.find(([, ruleSets]) => ruleSets.length === max)?.[0]
     lines.push(name)
     for (const [answer, ruleSets] of byAnswer) {
       lines.push(`  ${answer === '' ? 'nothing denied' : answer}`)

@@ -1,7 +1,7 @@
 import { BatchError, type KafkaError } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
-import { patientKafka } from '../patient-kafka.ts'
+import { retryingKafka } from '../retrying-kafka.ts'
 
 const { connection, client, newName, newTopic } = await connectTarget()
 const { admin } = client
@@ -117,7 +117,7 @@ describe('topics', () => {
 })
 
 describe('records', () => {
-  it('are deleted in several partitions, and found by place', async () => {
+  it('are deleted in several partitions, and found by offset spec', async () => {
     const topic = await newTopic(2)
     await write(topic, 5, 0)
     await write(topic, 3, 1)
@@ -329,7 +329,7 @@ describe('the cluster', () => {
 
   it('finds transactions that were left open, and ends them', async () => {
     const [topic, id] = [await newTopic(1), newName()]
-    const kafka = patientKafka({ ...connection, connection })
+    const kafka = retryingKafka({ ...connection, connection })
     const producer = kafka.producer({ transactionalId: id, idempotent: true, maxInFlightRequests: 1 })
     await producer.connect()
     const transaction = await producer.transaction()

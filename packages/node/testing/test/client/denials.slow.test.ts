@@ -19,7 +19,7 @@ import { QUICK_COORDINATORS } from '../quick-groups.ts'
 const cluster = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
 const { admin } = cluster.client
 afterAll(() => cluster.close())
-const PATIENT = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 
 let users = 0
 
@@ -40,7 +40,7 @@ async function reader(
 
 async function revoke(acl: Pick<NewAcl, 'resourceType' | 'resourceName'>): Promise<void> {
   await admin.acls.delete([acl])
-  await expect.poll(() => admin.acls.list(acl), PATIENT).toEqual([])
+  await expect.poll(() => admin.acls.list(acl), LONG_WAIT).toEqual([])
 }
 
 const CALLS: readonly (readonly [string, (admin: Admin, own: string) => Promise<unknown>])[] = [
@@ -84,7 +84,7 @@ test('a producer with acks 0 learns of a denial, although the broker can only cl
   const { name, client } = await reader()
   const producer = client.producer({ acks: 0, idempotent: false })
   const send = (): Promise<unknown> => producer.send({ topic: name, value: 'lost' }).catch((error: unknown) => error)
-  await expect.poll(send, PATIENT).toMatchObject({ missing: [{ resourceName: name, operation: 'write' }] })
+  await expect.poll(send, LONG_WAIT).toMatchObject({ missing: [{ resourceName: name, operation: 'write' }] })
 })
 
 test('a consumer whose last commit is denied says so', async () => {
@@ -107,7 +107,7 @@ test('a consumer warns when a topic no longer matches its pattern because it is 
   await cluster.caughtUp(name)
   consumer.pause({ topic: name, partition: 0 })
   await revoke({ resourceType: 'topic', resourceName: name })
-  await expect.poll(() => warnings.join(), PATIENT).toContain(`--topic ${name} --allow read`)
+  await expect.poll(() => warnings.join(), LONG_WAIT).toContain(`--topic ${name} --allow read`)
   await consumer.close()
   await stopped
 })
@@ -124,7 +124,7 @@ test('the leader of a classic group names a topic that it cannot assign, and ass
   }
   expect(leader.warnings.join()).toContain(`--user ${leader.name} --topic ${other.name} --allow describe`)
   await cluster.addApplication({ user: leader.name, kind: 'consumer', topics: [other.name] })
-  await expect.poll(() => new Set(read), PATIENT).toEqual(new Set([leader.name, other.name]))
+  await expect.poll(() => new Set(read), LONG_WAIT).toEqual(new Set([leader.name, other.name]))
 })
 
 test('a worker with only read permissions serves a group that has started, and stops at a new partition', async () => {
@@ -133,14 +133,14 @@ test('a worker with only read permissions serves a group that has started, and s
   const values: unknown[] = []
   const running = client.queue({ group: name, topics: [name], value: text }).run(({ value }) => values.push(value))
   const failure = running.catch((error: unknown) => error)
-  await expect.poll(() => values, PATIENT).toEqual(['first'])
+  await expect.poll(() => values, LONG_WAIT).toEqual(['first'])
   expect(warnings.join()).toContain(`--group ${name} --allow alter-configs`)
   await admin.createPartitions(name, 2)
   await cluster.client.producer().send({ topic: name, partition: 1, value: 'second' })
   expect(await failure).toMatchObject({ missing: [{ resourceName: name, operation: 'alter-configs' }] })
   await cluster.addApplication({ user: name, kind: 'queue', topics: [name], group: name })
   void client.queue({ group: name, topics: [name], value: text }).run(({ value }) => values.push(value))
-  await expect.poll(() => values, PATIENT).toEqual(['first', 'second'])
+  await expect.poll(() => values, LONG_WAIT).toEqual(['first', 'second'])
 })
 
 test.each(['names', 'a pattern'])(
@@ -201,9 +201,9 @@ test('a worker keeps a job whose schema is denied, warns, and handles it at its 
   await cluster.addApplication({ user: name, kind: 'queue', topics: [name], group: name })
   const attempts: number[] = []
   void client.queue({ group: name, topics: [name], value }).run((_, { attempt }) => attempts.push(attempt))
-  await expect.poll(() => warnings, PATIENT).toEqual([expect.stringMatching(/grant it$/)])
+  await expect.poll(() => warnings, LONG_WAIT).toEqual([expect.stringMatching(/grant it$/)])
   grant()
-  await expect.poll(() => attempts, PATIENT).toEqual([1])
+  await expect.poll(() => attempts, LONG_WAIT).toEqual([1])
 })
 
 test('no worker fetches before the leader knows where its group starts', async () => {
@@ -228,5 +228,5 @@ test('no worker fetches before the leader knows where its group starts', async (
   for (const group of groups) void client.queue({ group, topics: ['jobs'] }).run(() => served.add(group))
   await sleep(2_000)
   await own.heal()
-  await expect.poll(() => [...served].toSorted(), PATIENT).toEqual(groups)
+  await expect.poll(() => [...served].toSorted(), LONG_WAIT).toEqual(groups)
 })

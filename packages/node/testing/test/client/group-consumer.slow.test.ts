@@ -203,17 +203,17 @@ describe('a consumer in a group', () => {
     const topic = await newTopic(2, 200)
     const byKey = new Map<string, number[]>()
     let active = 0
-    let most = 0
+    let max = 0
     const consumer = client.consumer({ group: `${topic}-group`, topics: [topic] })
     let handled = 0
     await consumer.run({ concurrency: 8, orderBy: 'key' }, async ({ key, value }) => {
-      most = Math.max(most, ++active)
+      max = Math.max(max, ++active)
       await sleep(Number(utf8(value)) % 3)
       active--
       byKey.set(utf8(key), [...(byKey.get(utf8(key)) ?? []), Number(utf8(value))])
       if (++handled === 200) void consumer.close()
     })
-    expect(most).toBe(8)
+    expect(max).toBe(8)
     for (const numbers of byKey.values()) expect(numbers).toEqual(sorted(numbers))
     expect(sorted([...byKey.values()].flat())).toEqual(upTo(200))
   })
@@ -236,9 +236,9 @@ describe('a consumer in a group', () => {
     const committed = async (): Promise<unknown> => (await client.admin.groups.offsets(group))[0]
     for await (const { partition, offset } of consumer) {
       // The second commit changes nothing but the metadata.
-      const place = { topic, partition, offset: 1 }
-      await consumer.commit([{ ...place, metadata: `read ${offset}` }])
-      expect(await committed()).toMatchObject({ ...place, metadata: `read ${offset}` })
+      const topicPartition = { topic, partition, offset: 1 }
+      await consumer.commit([{ ...topicPartition, metadata: `read ${offset}` }])
+      expect(await committed()).toMatchObject({ ...topicPartition, metadata: `read ${offset}` })
       if (offset === 1) break
     }
   })

@@ -21,7 +21,7 @@ const cluster = await createTestCluster({ acls: [], properties: QUICK_COORDINATO
 const { admin } = cluster.client
 afterAll(() => cluster.close())
 
-const PATIENT = { timeout: 60_000, interval: 100 }
+const LONG_WAIT = { timeout: 60_000, interval: 100 }
 const COMMAND =
   /User:(\S+) is not authorized to .*Grant it with: millrace acl add --user \1 --(\S+) (\S+) --allow ([a-z-]+)$/
 
@@ -216,13 +216,13 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
         await vi.waitFor(
           async () =>
             expect(await distinctValues(output)).toEqual(sent.filter((value) => !failing.includes(value)).toSorted()),
-          PATIENT,
+          LONG_WAIT,
         )
-        await vi.waitFor(async () => expect(await distinctValues(dead)).toEqual(failing), PATIENT)
+        await vi.waitFor(async () => expect(await distinctValues(dead)).toEqual(failing), LONG_WAIT)
       }
       const remove = async (): Promise<void> => {
         await admin.acls.delete([removed])
-        await vi.waitFor(async () => expect(await admin.acls.list(removed)).toEqual([]), PATIENT)
+        await vi.waitFor(async () => expect(await admin.acls.list(removed)).toEqual([]), LONG_WAIT)
       }
       await admin.createTopics([{ name: input }, { name: output }, { name: dead }])
       await cluster.addApplication(own)
@@ -237,7 +237,7 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
         await remove()
         await send(1)
       }
-      await vi.waitUntil(() => complaints.length > 0, PATIENT)
+      await vi.waitUntil(() => complaints.length > 0, LONG_WAIT)
       const printed = printedAcl(complaints[0] as string)
       const { principal, resourceType, resourceName, operation, patternType } = removed
       const name =

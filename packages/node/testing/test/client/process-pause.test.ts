@@ -17,12 +17,12 @@ async function afterStandstill({ client }: TestCluster) {
   const now = Date.now.bind(Date)
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 10_000)
   onTestFinished(() => clock.mockRestore())
-  return { consumer, records, reasons, told: consumer.doubt?.then(() => reasons.at(-1)) }
+  return { consumer, records, reasons, told: consumer.membershipConfirmed()?.then(() => reasons.at(-1)) }
 }
 
 const OPTIONS = { topics: { orders: { records: [{ value: 'one' }] } }, properties: FEW_PARTITIONS }
 
-it('a consumer whose time to close ends in doubt tells first that its partitions may be lost', async () => {
+it('a consumer whose close times out while unconfirmed first reports that its partitions may be lost', async () => {
   await using cluster = await createTestCluster(OPTIONS)
   const { consumer, told } = await afterStandstill(cluster)
   cluster.kill(1)

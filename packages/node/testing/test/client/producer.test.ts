@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
 import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
-import { patientKafka } from '../patient-kafka.ts'
+import { retryingKafka } from '../retrying-kafka.ts'
 
 const { connection, client, newTopic } = await connectTarget()
 
@@ -77,7 +77,7 @@ describe('a producer against a cluster', () => {
     async (partitioner, createPartitioner) => {
       const topic = await newTopic(5)
       const keys = Array.from({ length: 100 }, (_, at) => `schlüssel ${at}`)
-      const theirs = patientKafka({ ...connection, connection }).producer({ createPartitioner })
+      const theirs = retryingKafka({ ...connection, connection }).producer({ createPartitioner })
       await theirs.connect()
       await theirs.send({ topic, messages: keys.map((key) => ({ key, value: 'x' })) })
       await theirs.disconnect()

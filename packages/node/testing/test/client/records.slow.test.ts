@@ -2,10 +2,10 @@ import { type Client, type ConsumedRecord } from '@millrace/client'
 import { CompressionTypes } from 'kafkajs'
 import { describe, expect, it } from 'vitest'
 import { connectTarget } from './target.ts'
-import { patientKafka } from '../patient-kafka.ts'
+import { retryingKafka } from '../retrying-kafka.ts'
 
 const { connection, client, newTopic } = await connectTarget()
-const kafka = patientKafka({ ...connection, connection })
+const kafka = retryingKafka({ ...connection, connection })
 const text = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString())
 
 async function readAll(client: Client, topic: string): Promise<ConsumedRecord[]> {

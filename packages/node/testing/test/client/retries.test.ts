@@ -6,7 +6,7 @@ import { connectTarget } from './target.ts'
 const { connection, client, newTopic } = await connectTarget()
 const SOON = { delayMs: 20, maxDelayMs: 50 }
 
-test('a failing record is handled again in its place, then goes to the dead-letter topic, and the group goes on behind it', async () => {
+test('a failing record is retried in order, then goes to the dead-letter topic, and the group goes on behind it', async () => {
   const topic = await newTopic(1)
   const dead = await newTopic(1)
   const values = ['good', 'flaky', 'bad', 'last']
@@ -25,8 +25,8 @@ test('a failing record is handled again in its place, then goes to the dead-lett
   const letters = client.consumer({ assign: [{ topic: dead }], until: 'end', key: text, value: text })
   for await (const { key, value, headers } of letters) {
     expect([key, value]).toEqual(['k', 'bad'])
-    const told = Object.fromEntries(headers.map((header) => [header.key, text.decode(header.value as Uint8Array)]))
-    expect(told).toMatchObject({
+    const reported = Object.fromEntries(headers.map((header) => [header.key, text.decode(header.value as Uint8Array)]))
+    expect(reported).toMatchObject({
       of: 'bad',
       '__connect.errors.topic': topic,
       '__connect.errors.offset': '2',
@@ -42,10 +42,10 @@ test('a record that waits for another attempt goes to the next member, whoever i
   const topic = await newTopic(2)
   await client.producer().sendAll([0, 1].map((partition) => ({ topic, partition, value: `${partition}` })))
   const options = { group: `${topic}-group`, topics: [topic], value: text }
-  const patient = { retry: { delayMs: 600_000, maxDelayMs: 600_000 } }
+  const slowRetry = { retry: { delayMs: 600_000, maxDelayMs: 600_000 } }
   const failed: (string | null)[] = []
   const first = client.consumer(options)
-  const running = first.run(patient, ({ value }) => {
+  const running = first.run(slowRetry, ({ value }) => {
     failed.push(value)
     throw new Error('no such customer')
   })

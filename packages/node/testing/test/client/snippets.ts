@@ -4,7 +4,7 @@ import { runInThisContext } from 'node:vm'
 
 const DOCS = new URL('../../../../../docs/', import.meta.url)
 
-export interface SnippetPlace {
+export interface SnippetContext {
   /** What the example uses, also what it imports. */
   readonly scope: Readonly<Record<string, unknown>>
   /** Other texts for some of the example, so that it reads a topic of the test. */
@@ -14,8 +14,8 @@ export interface SnippetPlace {
 }
 
 /** Runs the first example under a heading of a page of the manual. */
-export async function runSnippet(page: string, heading: string, place: SnippetPlace): Promise<unknown> {
-  const { scope, texts = {}, results = [] } = place
+export async function runSnippet(page: string, heading: string, context: SnippetContext): Promise<unknown> {
+  const { scope, texts = {}, results = [] } = context
   const section = readFileSync(new URL(`${page}.md`, DOCS), 'utf8').split(`## ${heading}\n`)[1]
   const example = section?.match(/```ts\n(.*?)```/s)?.[1]
   if (example === undefined) throw new Error(`docs/${page}.md has no example under the heading "${heading}"`)

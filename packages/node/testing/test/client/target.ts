@@ -1,4 +1,4 @@
-// The tests in this folder use nothing but Kafka's protocol, so they run against every broker: a test cluster inside this process, or the
+// The tests in this directory use nothing but Kafka's protocol, so they run against every broker: a test cluster inside this process, or the
 // cluster named by MILLRACE_TEST_BOOTSTRAP=host:port,…
 import type { Client, ClientOptions, ConnectionOptions } from '@millrace/client'
 import { afterAll } from 'vitest'

@@ -146,7 +146,7 @@ test('the loop of the manual continues the trace of its record', async () => {
   expect(parents(`send ${invoices}`)).toEqual(ids(`process ${topic}`))
 })
 
-test('the channels tell what a member does, and the metrics count it', async () => {
+test('the channels report what a member does, and the metrics count it', async () => {
   const topic = await newTopic(2)
   const group = `${topic}-group`
   const handled: HandleEvent[] = []
@@ -175,8 +175,8 @@ test('the channels tell what a member does, and the metrics count it', async () 
   await consumer.close()
   await running
   for (const [name, listener] of Object.entries(listeners)) unsubscribe(name, listener)
-  const places = handled.map(({ partition, offset, error }) => `${partition}/${offset} ${String(error)}`)
-  expect(new Set(places)).toEqual(new Set(['0/0 null', '1/0 null', '1/1 null']))
+  const positions = handled.map(({ partition, offset, error }) => `${partition}/${offset} ${String(error)}`)
+  expect(new Set(positions)).toEqual(new Set(['0/0 null', '1/0 null', '1/1 null']))
   expect(rebalances.flatMap(({ assigned }) => assigned)).toHaveLength(2)
   expect(rebalances[0]).toMatchObject({ group, reason: 'rebalance', memberId: member?.memberId })
   expect(rebalances[0]?.generation).toBeGreaterThan(0)

@@ -2,10 +2,10 @@
 import type { Producer } from 'kafkajs'
 import { afterAll, describe, expect, test } from 'vitest'
 import { connectTarget } from './target.ts'
-import { patientKafka } from '../patient-kafka.ts'
+import { retryingKafka } from '../retrying-kafka.ts'
 
 const { connection, client, newName, newTopic } = await connectTarget()
-const kafka = patientKafka({ ...connection, connection })
+const kafka = retryingKafka({ ...connection, connection })
 const producers: Producer[] = []
 
 afterAll(() => Promise.all(producers.map((producer) => producer.disconnect())))

@@ -16,17 +16,17 @@ test('a member reads all records of the new leader, although these have passed i
   await send('kept')
   await cluster.stop(5)
   await send('lost 1', 'lost 2')
-  const place = { topic: 'orders', partition: 0 }
+  const topicPartition = { topic: 'orders', partition: 0 }
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], value: text })
   const seen: (string | null)[] = []
   const running = consumer.run(({ value }) => void seen.push(value))
   await expect.poll(() => seen).toHaveLength(3)
   // Otherwise the consumer may see the shorter log before it grows.
-  consumer.pause(place)
+  consumer.pause(topicPartition)
   cluster.kill(4)
   await cluster.start(5)
   await send('new 1', 'new 2', 'new 3')
-  consumer.resume(place)
+  consumer.resume(topicPartition)
   await expect.poll(() => seen.at(-1)).toBe('new 3')
   await consumer.close()
   await running

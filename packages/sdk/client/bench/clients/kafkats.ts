@@ -21,10 +21,10 @@ measure(async (load, { bootstrap, idempotent }) => {
   const read = async (
     topic: string,
     onRecord: (bytes: number) => void,
-    place: { readonly groupId: string; readonly assignment?: readonly object[] },
+    target: { readonly groupId: string; readonly assignment?: readonly object[] },
   ): Promise<void> => {
     await client.connect()
-    const { groupId, ...options } = place
+    const { groupId, ...options } = target
     const consumer = client.consumer({ groupId, autoOffsetReset: 'earliest', maxRecords: 10_000 })
     const handle = async (messages: readonly Message[]): Promise<void> => {
       for (const { value } of messages) onRecord(value.length)

@@ -1,8 +1,9 @@
 // The process of one measured client. Each file beside this one drives a client in the way that its documentation recommends for speed, always with
 // acks=all. `measure` receives a job from `compare.ts`, runs it, and answers with a sample.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { payload } from '../payload.ts'
 
-export type Task = 'start' | 'latency' | 'singles' | 'batches' | 'read' | 'read-group'
+export type Task = 'start' | 'latency' | 'singles' | 'batches' | 'read' | 'read-group' | 'idle'
 
 export interface Job {
   readonly task: Task
@@ -15,12 +16,20 @@ export interface Job {
   readonly seconds: number
   /** How many records the topic has; 0 when the client writes them. */
   readonly records: number
-  /** A module that imports packages from the folder in which the client is installed. */
+  /** A module that imports packages from the directory in which the client is installed. */
   readonly installed: string
 }
 
 /** Times in milliseconds, memory in bytes, processor time in seconds. */
-export type Metric = 'rate' | 'cpuPerMillion' | 'peakBytes' | 'p50Ms' | 'p99Ms' | 'importMs' | 'firstAckMs'
+export type Metric =
+  | 'rate'
+  | 'cpuPerMillion'
+  | 'peakBytes'
+  | 'p50Ms'
+  | 'p99Ms'
+  | 'importMs'
+  | 'firstAckMs'
+  | 'cpuMsPerSecond'
 export type Sample = Partial<Record<Metric, number>>
 export type Answer = { readonly sample: Sample } | { readonly error: string }
 
@@ -39,7 +48,7 @@ export interface BenchClient {
   readInGroup(topic: string, group: string, onRecord: (bytes: number) => void): Promise<unknown>
 }
 
-/** Imports a package from the folder of the installed client. */
+/** Imports a package from the directory of the installed client. */
 export type Load = (name: string) => Promise<unknown>
 
 const BATCH_RECORDS = 500
@@ -47,6 +56,10 @@ const BATCHES_AT_ONCE = 8
 /** Unacknowledged records when each is sent by a call of its own. */
 const WINDOW = 1_000
 const CLOCK_EVERY = 100
+/** V8 shrinks its heap twice in the first 20 s of an idle process, which would dominate the result. */
+const IDLE_WARM_UP_MS = 25_000
+/** Long enough for several heartbeats and empty fetches. */
+const IDLE_MS = 10_000
 
 /** Counts records, and ends after the measured time or the last record. The first part does not count, because code is compiled in it. */
 class Meter {
@@ -157,6 +170,18 @@ async function read(client: BenchClient, job: Job): Promise<Sample> {
   return await Promise.race([meter.over, failed])
 }
 
+/** A producer and a member of a group that have exchanged one record, and then have nothing to do. */
+async function idle(client: BenchClient, { topic, bytes }: Job): Promise<Sample> {
+  const producer = await client.producer(topic, 'latency')
+  await producer.send(payload(bytes))
+  await new Promise((resolve, reject) => void client.readInGroup(topic, topic, resolve).catch(reject))
+  await sleep(IDLE_WARM_UP_MS)
+  const before = process.cpuUsage()
+  await sleep(IDLE_MS)
+  const { user, system } = process.cpuUsage(before)
+  return { cpuMsPerSecond: (user + system) / IDLE_MS }
+}
+
 async function start(open: () => Promise<BenchClient>, { topic, bytes }: Job): Promise<Sample> {
   const value = payload(bytes)
   const started = performance.now()
@@ -170,6 +195,7 @@ async function start(open: () => Promise<BenchClient>, { topic, bytes }: Job): P
 async function run(open: () => Promise<BenchClient>, job: Job): Promise<Sample> {
   if (job.task === 'start') return await start(open, job)
   const client = await open()
+  if (job.task === 'idle') return await idle(client, job)
   if (job.task === 'read' || job.task === 'read-group') return await read(client, job)
   const producer = await client.producer(job.topic, job.task === 'latency' ? 'latency' : 'throughput')
   if (job.task === 'latency') return await sendAndWait(producer, job)

@@ -2,9 +2,9 @@ import { argument } from '@millrace/base'
 import { CreateAclsApi, DeleteAclsApi, DescribeAclsApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
-import { argumentsOf, notIgnored, options as limits } from './arguments.ts'
+import { namedArguments, notIgnored, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
-import { all, changed, outcomeOf } from './outcomes.ts'
+import { unwrapAll, toChangeOutcome, captureOutcome } from './outcomes.ts'
 
 const { listOf, objectOf, oneOf, optional, text } = argument
 
@@ -41,25 +41,25 @@ const OPERATIONS = [
 const PERMISSIONS = ['unknown', 'any', 'deny', 'allow'] as const
 
 /** `unknown` is a value from a newer broker. */
-type NamedIn<Names extends readonly string[]> = Exclude<Names[number], 'any' | 'match'>
+type EnumName<Names extends readonly string[]> = Exclude<Names[number], 'any' | 'match'>
 
 /** An ACL, which allows or denies an operation. */
 export interface Acl {
-  readonly resourceType: NamedIn<typeof RESOURCES>
+  readonly resourceType: EnumName<typeof RESOURCES>
   /** `*` for all resources of the type; `kafka-cluster` for the cluster. */
   readonly resourceName: string
   /** Whether `resourceName` is the full name of a resource or a prefix. */
-  readonly patternType: NamedIn<typeof PATTERNS>
+  readonly patternType: EnumName<typeof PATTERNS>
   /** For example `User:ann`; `User:*` for all users. */
   readonly principal: string
   /** The address of the client; `*` for all. */
   readonly host: string
-  readonly operation: NamedIn<typeof OPERATIONS>
-  readonly permission: NamedIn<typeof PERMISSIONS>
+  readonly operation: EnumName<typeof OPERATIONS>
+  readonly permission: EnumName<typeof PERMISSIONS>
 }
 
 /** The operations in a bit field of the protocol; null if the broker has not reported them. */
-export function operationsIn(bits: number): readonly Acl['operation'][] | null {
+export function decodeOperations(bits: number): readonly Acl['operation'][] | null {
   if (bits < 0) return null
   return OPERATIONS.filter((name, code): name is Acl['operation'] => name !== 'any' && (bits & (1 << code)) !== 0)
 }
@@ -93,10 +93,10 @@ export class AclAdmin {
   async list(filter: AclFilter = {}, options: CallOptions = {}): Promise<readonly Acl[]> {
     check('admin.acls.list', ACLS.list, { filter, options })
     return this.calls.run(options, (call) =>
-      call.retrying('list of ACLs', async () => {
-        const response = await call.toAny(DescribeAclsApi, filterCodes(filter))
+      call.retry('list of ACLs', async () => {
+        const response = await call.sendToAny(DescribeAclsApi, encodeFilter(filter))
         checkResponse(response, 'list of ACLs')
-        return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => named({ ...resource, ...acl })))
+        return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => toAcl({ ...resource, ...acl })))
       }),
     )
   }
@@ -105,36 +105,36 @@ export class AclAdmin {
   async create(acls: readonly NewAcl[], options: CallOptions = {}): Promise<void> {
     check('admin.acls.create', ACLS.create, { acls, options })
     const outcomes = await this.calls.run(options, (call) =>
-      call.each('creation of ACLs', acls, async (open) => {
-        const { results } = await call.toController(CreateAclsApi, { creations: open.map(creation) })
-        return open.map((acl, at) => changed(results[at], `ACL for ${acl.principal}`))
+      call.runBatch('creation of ACLs', acls, async (open) => {
+        const { results } = await call.sendToController(CreateAclsApi, { creations: open.map(toAclCreation) })
+        return open.map((acl, at) => toChangeOutcome(results[at], `ACL for ${acl.principal}`))
       }),
     )
-    all('ACLs', outcomes)
+    unwrapAll('ACLs', outcomes)
   }
 
   /** Deletes the ACLs that match any of the filters, and returns them per filter. Rejects with `BatchError` if any filter fails. */
   async delete(filters: readonly AclFilter[], options: CallOptions = {}): Promise<readonly (readonly Acl[])[]> {
     check('admin.acls.delete', ACLS.delete, { filters, options })
     const outcomes = await this.calls.run(options, (call) =>
-      call.each('deletion of ACLs', filters, async (open) => {
-        const { filterResults } = await call.toController(DeleteAclsApi, { filters: open.map(filterCodes) })
+      call.runBatch('deletion of ACLs', filters, async (open) => {
+        const { filterResults } = await call.sendToController(DeleteAclsApi, { filters: open.map(encodeFilter) })
         return open.map((_, at) =>
-          outcomeOf(() => {
+          captureOutcome(() => {
             const result = filterResults[at]
             checkResponse(result, 'deletion of ACLs')
             const matching = result?.matchingAcls ?? []
             for (const acl of matching) checkResponse(acl, `ACL for ${acl.principal}`)
-            return matching.map(named)
+            return matching.map(toAcl)
           }),
         )
       }),
     )
-    return all('filters', outcomes)
+    return unwrapAll('filters', outcomes)
   }
 }
 
-function creation({ resourceType, resourceName, principal, operation, ...optional }: NewAcl) {
+function toAclCreation({ resourceType, resourceName, principal, operation, ...optional }: NewAcl) {
   const { patternType = 'literal', host = '*', permission = 'allow' } = optional
   return {
     resourceType: RESOURCES.indexOf(resourceType),
@@ -147,7 +147,7 @@ function creation({ resourceType, resourceName, principal, operation, ...optiona
   }
 }
 
-function filterCodes(filter: AclFilter) {
+function encodeFilter(filter: AclFilter) {
   return {
     resourceTypeFilter: RESOURCES.indexOf(filter.resourceType ?? 'any'),
     resourceNameFilter: filter.resourceName ?? null,
@@ -169,7 +169,7 @@ interface AclCodes {
   readonly permissionType: number
 }
 
-function named(acl: AclCodes): Acl {
+function toAcl(acl: AclCodes): Acl {
   const { resourceName, principal, host } = acl
   return {
     resourceType: (RESOURCES[acl.resourceType] ?? 'unknown') as Acl['resourceType'],
@@ -213,7 +213,7 @@ const filterFields = {
 const filter = objectOf<AclFilter>('a filter', filterFields)
 const strictFilter = objectOf<AclFilter>('a filter', filterFields, notIgnored(/./, Object.keys(fields).join(', ')))
 /** An empty filter would delete all ACLs, which is rarely intended. */
-const narrowFilter: argument.Kind = {
+const narrowFilter: argument.Validator = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((one) => one !== undefined),
@@ -222,7 +222,7 @@ const narrowFilter: argument.Kind = {
 }
 
 const ACLS = {
-  list: argumentsOf({ filter, options: limits }),
-  create: argumentsOf({ acls: listOf(acl, 'a list of ACLs'), options: limits }),
-  delete: argumentsOf({ filters: listOf(narrowFilter, 'a list of filters'), options: limits }),
+  list: namedArguments({ filter, options: limits }),
+  create: namedArguments({ acls: listOf(acl, 'a list of ACLs'), options: limits }),
+  delete: namedArguments({ filters: listOf(narrowFilter, 'a list of filters'), options: limits }),
 }

@@ -1,10 +1,10 @@
-import { type Cluster, needsCluster } from '../cluster/cluster.ts'
+import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
-import type { TopicMetadata } from '../cluster/known-topics.ts'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { ConnectionError } from '../errors.ts'
 import { check } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
-import { type Acl, AclAdmin, operationsIn } from './acls.ts'
+import { type Acl, AclAdmin, decodeOperations } from './acls.ts'
 import { ADMIN } from './arguments.ts'
 import {
   BACKUP,
@@ -21,9 +21,9 @@ import { FeatureAdmin } from './features.ts'
 import { type FirstRecord, firstRecords } from './first-records.ts'
 import { GroupAdmin } from './groups.ts'
 import { LogDirAdmin } from './log-dirs.ts'
-import { all, only } from './outcomes.ts'
+import { unwrapAll, unwrapOne } from './outcomes.ts'
 import {
-  electable,
+  findElectable,
   type Election,
   electLeaders,
   type PartitionMove,
@@ -35,13 +35,14 @@ import { QuorumAdmin } from './quorum.ts'
 import { QuotaAdmin } from './quotas.ts'
 import {
   deleteRecords,
-  type OffsetPlace,
+  type OffsetSpec,
   offsets,
   offsetsAt,
   partitionOffsets,
   type PartitionProducer,
   producers,
   type RecordDeletion,
+  topicOffsets,
   writeBatch,
 } from './records.ts'
 import { RESTORE, runRestore } from './restore.ts'
@@ -101,7 +102,7 @@ export class Admin {
   private readonly calls: AdminCalls
 
   constructor(cluster: Cluster) {
-    needsCluster(cluster, 'client.admin')
+    requireCluster(cluster, 'client.admin')
     this.calls = new AdminCalls(cluster, new ConnectionPool(cluster.options))
     this.groups = new GroupAdmin(this.calls)
     this.shareGroups = new ShareGroupAdmin(this.calls)
@@ -118,37 +119,37 @@ export class Admin {
   /** Resolves when all brokers know the topic and its leaders, at most five seconds after its creation. */
   async createTopic(topic: NewTopic, options: ChangeOptions = {}): Promise<void> {
     check('admin.createTopic', ADMIN.createTopic, { topic, options })
-    only(await this.calls.run(options, (call) => createTopics(call, [topic], options.validateOnly)))
+    unwrapOne(await this.calls.run(options, (call) => createTopics(call, [topic], options.validateOnly)))
   }
 
   /** `createTopic` for several topics. */
   async createTopics(topics: readonly NewTopic[], options: ChangeOptions = {}): Promise<void> {
     check('admin.createTopics', ADMIN.createTopics, { topics, options })
-    all('topics', await this.calls.run(options, (call) => createTopics(call, topics, options.validateOnly)))
+    unwrapAll('topics', await this.calls.run(options, (call) => createTopics(call, topics, options.validateOnly)))
   }
 
   /** Deletes a topic with its records. */
   async deleteTopic(topic: TopicRef, options: CallOptions = {}): Promise<void> {
     check('admin.deleteTopic', ADMIN.deleteTopic, { topic, options })
-    only(await this.calls.run(options, (call) => deleteTopics(call, [topic])))
+    unwrapOne(await this.calls.run(options, (call) => deleteTopics(call, [topic])))
   }
 
   /** Deletes topics, by name or id. */
   async deleteTopics(topics: readonly TopicRef[], options: CallOptions = {}): Promise<void> {
     check('admin.deleteTopics', ADMIN.deleteTopics, { topics, options })
-    all('topics', await this.calls.run(options, (call) => deleteTopics(call, topics)))
+    unwrapAll('topics', await this.calls.run(options, (call) => deleteTopics(call, topics)))
   }
 
   /** Increases the number of partitions to `total`. Afterwards a key may map to a different partition. */
   async createPartitions(name: string, total: number, options: NewPartitionsOptions = {}): Promise<void> {
     check('admin.createPartitions', ADMIN.createPartitions, { name, total, options })
-    only(await this.calls.run(options, (call) => createPartitions(call, name, { ...options, total })))
+    unwrapOne(await this.calls.run(options, (call) => createPartitions(call, name, { ...options, total })))
   }
 
   /** All topics, including internal ones, sorted by name. */
   async listTopics(options: CallOptions = {}): Promise<readonly TopicMetadata[]> {
     check('admin.listTopics', ADMIN.listTopics, { options })
-    const topics = await this.calls.run(options, ({ cluster, rules }) => cluster.allTopics(rules))
+    const topics = await this.calls.run(options, ({ cluster, retryPolicy }) => cluster.allTopics(retryPolicy))
     return topics.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }
 
@@ -170,7 +171,7 @@ export class Admin {
   /** The current metadata of a topic. Rejects immediately with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if it does not exist. */
   async describeTopic(topic: TopicRef, options: CallOptions = {}): Promise<TopicMetadata> {
     check('admin.describeTopic', ADMIN.describeTopic, { topic, options })
-    return only(await this.calls.run(options, (call) => describeTopics(call, [topic])))
+    return unwrapOne(await this.calls.run(options, (call) => describeTopics(call, [topic])))
   }
 
   /** The operations on an existing topic for which this client is authorized; null if the broker is too old to report them. */
@@ -179,13 +180,13 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<readonly Acl['operation'][] | null> {
     check('admin.authorizedTopicOperations', ADMIN.topicConfigs, { name: topic, options })
-    return operationsIn(only(await this.calls.run(options, (call) => topicOperations(call, topic))))
+    return decodeOperations(unwrapOne(await this.calls.run(options, (call) => topicOperations(call, topic))))
   }
 
   /** `describeTopic` for several topics, in input order. */
   async describeTopics(topics: readonly TopicRef[], options: CallOptions = {}): Promise<readonly TopicMetadata[]> {
     check('admin.describeTopics', ADMIN.describeTopics, { topics, options })
-    return all('topics', await this.calls.run(options, (call) => describeTopics(call, topics)))
+    return unwrapAll('topics', await this.calls.run(options, (call) => describeTopics(call, topics)))
   }
 
   /**
@@ -196,7 +197,13 @@ export class Admin {
     check('admin.reassign', ADMIN.reassign, { topic, moves, options })
     const named = moves.map(({ partition, replicas }) => ({ topic, partition, replicas }))
     const outcomes = await this.calls.run(options, (call) => reassign(call, named))
-    only(outcomes.filter((outcome) => outcome instanceof Error))
+    unwrapOne(outcomes.filter((outcome) => outcome instanceof Error))
+  }
+
+  /** `reassign` for partitions of several topics. Rejects with `BatchError` if any partition fails. */
+  async reassignAll(moves: readonly (PartitionMove & TopicPartition)[], options: CallOptions = {}): Promise<void> {
+    check('admin.reassignAll', ADMIN.reassignAll, { moves, options })
+    unwrapAll('partitions', await this.calls.run(options, (call) => reassign(call, moves)))
   }
 
   /** The reassignments in progress, of one topic or of all, sorted by topic and partition. */
@@ -216,22 +223,24 @@ export class Admin {
   ): Promise<readonly TopicPartition[]> {
     check('admin.electLeaders', ADMIN.electLeaders, { election, partitions, options })
     return this.calls.run(options, async (call) => {
-      const asked = partitions ?? (await electable(call, election))
-      const elected = all('elections', await electLeaders(call, election, asked))
-      return asked.filter((_, at) => elected[at])
+      const requested = partitions ?? (await findElectable(call, election))
+      const elected = unwrapAll('elections', await electLeaders(call, election, requested))
+      return requested.filter((_, at) => elected[at])
     })
   }
 
   /** All settings of a topic, with the source of each value. `configs` has the settings of several topics. */
   async topicConfigs(name: string, options: CallOptions = {}): Promise<readonly ConfigEntry[]> {
     check('admin.topicConfigs', ADMIN.topicConfigs, { name, options })
-    return only(await this.calls.run(options, (call) => describeConfigs(call, [{ type: 'topic', name }])))
+    return unwrapOne(await this.calls.run(options, (call) => describeConfigs(call, [{ type: 'topic', name }])))
   }
 
   /** All settings of a broker. */
   async brokerConfigs(id: number, options: CallOptions = {}): Promise<readonly ConfigEntry[]> {
     check('admin.brokerConfigs', ADMIN.brokerConfigs, { id, options })
-    return only(await this.calls.run(options, (call) => describeConfigs(call, [{ type: 'broker', name: String(id) }])))
+    return unwrapOne(
+      await this.calls.run(options, (call) => describeConfigs(call, [{ type: 'broker', name: String(id) }])),
+    )
   }
 
   /** Changes settings of a topic; null restores the default. Either all changes are applied or none. */
@@ -242,28 +251,28 @@ export class Admin {
   ): Promise<void> {
     check('admin.alterTopicConfigs', ADMIN.alterTopicConfigs, { name, changes, options })
     const resources = [{ type: 'topic', name, changes }] as const
-    only(await this.calls.run(options, (call) => alterConfigs(call, resources, options.validateOnly)))
+    unwrapOne(await this.calls.run(options, (call) => alterConfigs(call, resources, options.validateOnly)))
   }
 
   /** The active brokers; with `includeFenced` also those that are registered but fenced. */
   async describeCluster(options: DescribeClusterOptions = {}): Promise<ClusterDescription> {
     check('admin.describeCluster', ADMIN.describeCluster, { options })
     return this.calls.run(options, (call) =>
-      call.retrying('description of the cluster', () => describeCluster(call, options.includeFenced)),
+      call.retry('description of the cluster', () => describeCluster(call, options.includeFenced)),
     )
   }
 
   /** Unregisters a broker that was shut down permanently. Reassign its partitions first. */
   async unregisterBroker(id: number, options: CallOptions = {}): Promise<void> {
     check('admin.unregisterBroker', ADMIN.unregisterBroker, { id, options })
-    only(await this.calls.run(options, (call) => unregisterBroker(call, id)))
+    unwrapOne(await this.calls.run(options, (call) => unregisterBroker(call, id)))
   }
 
   /** Resolves when at least `count` brokers are running. Rejects with `TimeoutError` after the retry timeout. */
   async waitForBrokers(count = 1, options: CallOptions = {}): Promise<void> {
     check('admin.waitForBrokers', ADMIN.waitForBrokers, { count, options })
     await this.calls.run(options, (call) =>
-      call.retrying(`${count} brokers`, async () => {
+      call.retry(`${count} brokers`, async () => {
         const { brokers } = await describeCluster(call)
         if (brokers.length < count) throw new ConnectionError(`${brokers.length} of ${count} brokers are running`)
       }),
@@ -283,11 +292,17 @@ export class Admin {
   /** Offsets of several partitions, in input order. Null if a partition does not exist, has no leader, or has no such record. */
   async partitionOffsets(
     partitions: readonly TopicPartition[],
-    at: OffsetPlace,
+    at: OffsetSpec,
     options: CallOptions = {},
   ): Promise<readonly (number | null)[]> {
     check('admin.partitionOffsets', ADMIN.partitionOffsets, { partitions, at, options })
     return this.calls.run(options, (call) => partitionOffsets(call, partitions, at))
+  }
+
+  /** `partitionOffsets` for a whole topic, by partition number, but waits for leaders and rejects if the topic does not exist. */
+  async topicOffsets(topic: string, at: OffsetSpec, options: CallOptions = {}): Promise<readonly (number | null)[]> {
+    check('admin.topicOffsets', ADMIN.topicOffsets, { topic, at, options })
+    return this.calls.run(options, (call) => topicOffsets(call, topic, at))
   }
 
   /**
@@ -295,11 +310,11 @@ export class Admin {
    * were aborted, compacted or deleted. The call reads a few megabytes at most, and requires read permission on the topics.
    */
   async firstRecords(
-    places: readonly (TopicPartition & { readonly offset: number })[],
+    partitions: readonly (TopicPartition & { readonly offset: number })[],
     options: CallOptions = {},
   ): Promise<readonly FirstRecord[]> {
-    check('admin.firstRecords', ADMIN.firstRecords, { places, options })
-    return this.calls.run(options, (call) => firstRecords(call, places))
+    check('admin.firstRecords', ADMIN.firstRecords, { partitions, options })
+    return this.calls.run(options, (call) => firstRecords(call, partitions))
   }
 
   /** The first record at or after a timestamp (milliseconds since the Unix epoch) in each partition of a topic; null if there is none. */
@@ -315,28 +330,28 @@ export class Admin {
   /** Deletes the records before an offset; -1 means all committed records. Resolves with the new log start offset. */
   async deleteRecords(topic: string, partition: number, before: number, options: CallOptions = {}): Promise<number> {
     check('admin.deleteRecords', ADMIN.deleteRecords, { topic, partition, before, options })
-    return only(await this.calls.run(options, (call) => deleteRecords(call, [{ topic, partition, before }])))
+    return unwrapOne(await this.calls.run(options, (call) => deleteRecords(call, [{ topic, partition, before }])))
   }
 
   /** `deleteRecords` for several partitions, in input order. */
   async deleteRecordsOf(deletions: readonly RecordDeletion[], options: CallOptions = {}): Promise<readonly number[]> {
     check('admin.deleteRecordsOf', ADMIN.deleteRecordsOf, { deletions, options })
-    return all('partitions', await this.calls.run(options, (call) => deleteRecords(call, deletions)))
+    return unwrapAll('partitions', await this.calls.run(options, (call) => deleteRecords(call, deletions)))
   }
 
   /**
    * Writes an encoded batch unchanged, for tools that mirror topics, and resolves with its base offset when all in-sync replicas have it. A request whose response is
    * lost is retried, so only a batch with a producer id and a sequence number is written exactly once.
    */
-  async writeBatch(place: TopicPartition, batch: Uint8Array, options: CallOptions = {}): Promise<number> {
-    check('admin.writeBatch', ADMIN.writeBatch, { place, batch, options })
-    return only(await this.calls.run(options, (call) => writeBatch(call, place, batch)))
+  async writeBatch(topicPartition: TopicPartition, batch: Uint8Array, options: CallOptions = {}): Promise<number> {
+    check('admin.writeBatch', ADMIN.writeBatch, { topicPartition, batch, options })
+    return unwrapOne(await this.calls.run(options, (call) => writeBatch(call, topicPartition, batch)))
   }
 
   /** The idempotent and transactional producers that wrote to a partition recently. */
   async producers(topic: string, partition: number, options: CallOptions = {}): Promise<readonly PartitionProducer[]> {
     check('admin.producers', ADMIN.producers, { topic, partition, options })
-    return only(await this.calls.run(options, (call) => producers(call, [{ topic, partition }])))
+    return unwrapOne(await this.calls.run(options, (call) => producers(call, [{ topic, partition }])))
   }
 
   /** Takes a restore point of a Millrace cluster with a bucket, and waits until it is complete. It has all that was committed before the call. */

@@ -5,18 +5,19 @@ import { abortSignal } from '../options.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { DescribeClusterOptions } from './brokers.ts'
 import type { CallOptions } from './calls.ts'
+import type { DescribeGroupsOptions, GroupListOptions, MemberRef } from './group-descriptions.ts'
 import type { OffsetReset } from './group-lag.ts'
-import type { GroupListOptions, MemberRef } from './groups.ts'
 import type { PartitionMove } from './partitions.ts'
 import type { RecordDeletion } from './records.ts'
 import type { ChangeOptions, NewPartitionsOptions, NewTopic } from './topics.ts'
 
-const { flag, listOf, numberFrom, objectOf, oneOf, optional, orNull, text, valuesOf, whole, wholeFrom } = argument
+const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, orNull, text, recordOf, whole, integerAtLeast } =
+  argument
 
 export const OPTIONS = 'an options object'
 export const limits = {
   signal: optional(abortSignal),
-  timeoutMs: optional(numberFrom(0)),
+  timeoutMs: optional(numberAtLeast(0)),
 }
 /** The options that all calls accept. */
 export const options = optional(objectOf<CallOptions>(OPTIONS, limits))
@@ -24,12 +25,12 @@ export const changeFields = { ...limits, validateOnly: optional(flag) }
 export const changeOptions = optional(objectOf<ChangeOptions>(OPTIONS, changeFields))
 
 /** The arguments of a function, by name. */
-export function argumentsOf(fields: Readonly<Record<string, argument.Kind>>): argument.Kind {
+export function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
   return objectOf<Record<string, unknown>>('arguments', fields)
 }
 
 /** A value of one of two kinds. */
-export function either(expected: string, one: argument.Kind, other: argument.Kind): argument.Kind {
+export function either(expected: string, one: argument.Validator, other: argument.Validator): argument.Validator {
   return {
     expected,
     fits: (value) => one.fits(value) || other.fits(value),
@@ -54,7 +55,7 @@ const NEW_TOPIC = objectOf<NewTopic>(
     partitions: optional(orNull(whole)),
     replicationFactor: optional(orNull(whole)),
     assignments,
-    configs: optional(orNull(valuesOf(text, 'an object of settings'))),
+    configs: optional(orNull(recordOf(text, 'an object of settings'))),
   },
   {
     open: true,
@@ -81,6 +82,14 @@ const moves = listOf(
   objectOf<PartitionMove>('an object with partition and replicas', move, { open: true }),
   'a list of { partition, replicas }',
 )
+const topicMoves = listOf(
+  objectOf<PartitionMove & TopicPartition>(
+    'an object with topic, partition and replicas',
+    { ...move, topic: text },
+    { open: true },
+  ),
+  'a list of { topic, partition, replicas }',
+)
 const deletions = listOf(
   objectOf<RecordDeletion>(
     'an object with topic, partition and before',
@@ -90,7 +99,7 @@ const deletions = listOf(
   'a list of { topic, partition, before }',
 )
 
-const offsetPlace = either(
+const offsetSpec = either(
   '"earliest", "latest", "last-stable", "log-end", "max-timestamp", "earliest-local", "latest-tiered", "earliest-pending-upload" or { timestamp }',
   oneOf(
     'earliest',
@@ -102,43 +111,45 @@ const offsetPlace = either(
     'latest-tiered',
     'earliest-pending-upload',
   ),
-  objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: wholeFrom(0) }),
+  objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: integerAtLeast(0) }),
 )
 
 /** The arguments of the functions of `client.admin`. */
 export const ADMIN = {
-  createTopic: argumentsOf({ topic: NEW_TOPIC, options: changeOptions }),
-  createTopics: argumentsOf({ topics: listOf(NEW_TOPIC, 'a list of topics'), options: changeOptions }),
-  deleteTopic: argumentsOf({ topic: topicRef, options }),
-  deleteTopics: argumentsOf({ topics: topicRefs, options }),
-  createPartitions: argumentsOf({
+  createTopic: namedArguments({ topic: NEW_TOPIC, options: changeOptions }),
+  createTopics: namedArguments({ topics: listOf(NEW_TOPIC, 'a list of topics'), options: changeOptions }),
+  deleteTopic: namedArguments({ topic: topicRef, options }),
+  deleteTopics: namedArguments({ topics: topicRefs, options }),
+  createPartitions: namedArguments({
     name: text,
     total: whole,
     options: optional(objectOf<NewPartitionsOptions>(OPTIONS, { ...changeFields, assignments })),
   }),
-  reassign: argumentsOf({ topic: text, moves, options }),
-  reassignments: argumentsOf({ topic: optional(text), options }),
-  electLeaders: argumentsOf({ election: oneOf('preferred', 'unclean'), partitions: optional(partitions), options }),
-  listTopics: argumentsOf({ options }),
-  topicPages: argumentsOf({ options }),
-  describeTopic: argumentsOf({ topic: topicRef, options }),
-  describeTopics: argumentsOf({ topics: topicRefs, options }),
-  topicConfigs: argumentsOf({ name: text, options }),
-  brokerConfigs: argumentsOf({ id: whole, options }),
-  alterTopicConfigs: argumentsOf({
+  reassign: namedArguments({ topic: text, moves, options }),
+  reassignAll: namedArguments({ moves: topicMoves, options }),
+  reassignments: namedArguments({ topic: optional(text), options }),
+  electLeaders: namedArguments({ election: oneOf('preferred', 'unclean'), partitions: optional(partitions), options }),
+  listTopics: namedArguments({ options }),
+  topicPages: namedArguments({ options }),
+  describeTopic: namedArguments({ topic: topicRef, options }),
+  describeTopics: namedArguments({ topics: topicRefs, options }),
+  topicConfigs: namedArguments({ name: text, options }),
+  brokerConfigs: namedArguments({ id: whole, options }),
+  alterTopicConfigs: namedArguments({
     name: text,
-    changes: valuesOf(orNull(text), 'an object of settings'),
+    changes: recordOf(orNull(text), 'an object of settings'),
     options: changeOptions,
   }),
-  describeCluster: argumentsOf({
+  describeCluster: namedArguments({
     options: optional(objectOf<DescribeClusterOptions>(OPTIONS, { ...limits, includeFenced: optional(flag) })),
   }),
-  unregisterBroker: argumentsOf({ id: whole, options }),
-  waitForBrokers: argumentsOf({ count: numberFrom(0), options }),
-  offsets: argumentsOf({ ...topicPartition, options }),
-  partitionOffsets: argumentsOf({ partitions, at: offsetPlace, options }),
-  firstRecords: argumentsOf({
-    places: listOf(
+  unregisterBroker: namedArguments({ id: whole, options }),
+  waitForBrokers: namedArguments({ count: numberAtLeast(0), options }),
+  offsets: namedArguments({ ...topicPartition, options }),
+  partitionOffsets: namedArguments({ partitions, at: offsetSpec, options }),
+  topicOffsets: namedArguments({ topic: text, at: offsetSpec, options }),
+  firstRecords: namedArguments({
+    partitions: listOf(
       objectOf<TopicPartition & { readonly offset: number }>(
         '{ topic, partition, offset }',
         { ...topicPartition, offset: whole },
@@ -148,24 +159,29 @@ export const ADMIN = {
     ),
     options,
   }),
-  offsetsAt: argumentsOf({ topic: text, timestamp: wholeFrom(0), options }),
-  deleteRecords: argumentsOf({ ...topicPartition, before: whole, options }),
-  deleteRecordsOf: argumentsOf({ deletions, options }),
-  writeBatch: argumentsOf({
-    place: PARTITION,
+  offsetsAt: namedArguments({ topic: text, timestamp: integerAtLeast(0), options }),
+  deleteRecords: namedArguments({ ...topicPartition, before: whole, options }),
+  deleteRecordsOf: namedArguments({ deletions, options }),
+  writeBatch: namedArguments({
+    topicPartition: PARTITION,
     batch: { expected: 'bytes', fits: (value) => value instanceof Uint8Array },
     options,
   }),
-  producers: argumentsOf({ ...topicPartition, options }),
+  producers: namedArguments({ ...topicPartition, options }),
 }
 
 const groupId = text
+const rawOptions = optional(objectOf<DescribeGroupsOptions>(OPTIONS, { ...limits, raw: optional(flag) }))
 const OFFSET = 'an object with topic, partition and offset'
 const OFFSETS = 'a list of { topic, partition, offset }'
-const offsetFields = { ...topicPartition, offset: wholeFrom(0), metadata: optional(orNull(text)) }
+const offsetFields = { ...topicPartition, offset: integerAtLeast(0), metadata: optional(orNull(text)) }
 const newOffsets = listOf(objectOf<NewOffset>(OFFSET, offsetFields, { open: true }), OFFSETS)
+const rawOffsets = listOf(
+  objectOf<NewOffset>(OFFSET, { ...offsetFields, offset: integerAtLeast(-1) }, { open: true }),
+  OFFSETS,
+)
 const offsetCopies = listOf(
-  objectOf<OffsetCopy>(OFFSET, { ...offsetFields, copies: optional(wholeFrom(1)) }, { open: true }),
+  objectOf<OffsetCopy>(OFFSET, { ...offsetFields, copies: optional(integerAtLeast(1)) }, { open: true }),
   OFFSETS,
 )
 const members = listOf(
@@ -179,19 +195,23 @@ const members = listOf(
 
 /** The arguments of the functions of `client.admin.groups`. */
 export const GROUPS = {
-  list: argumentsOf({
+  list: namedArguments({
     options: optional(
       objectOf<GroupListOptions>(OPTIONS, { ...limits, states: optional(texts), types: optional(texts) }),
     ),
   }),
-  describe: argumentsOf({ groupIds: listOf(text, 'a list of group ids'), options }),
-  offsets: argumentsOf({ groupId, options }),
-  offsetsOfAll: argumentsOf({ groupIds: listOf(text, 'a list of group ids'), options }),
-  memberMetadata: argumentsOf({ groupId, options }),
-  lag: argumentsOf({ groupId, options }),
-  alterOffsets: argumentsOf({ groupId, offsets: newOffsets, options }),
-  copyOffsets: argumentsOf({ groupId, offsets: offsetCopies, options }),
-  resetOffsets: argumentsOf({
+  describe: namedArguments({
+    groupIds: listOf(text, 'a list of group ids'),
+    options: rawOptions,
+  }),
+  offsets: namedArguments({ groupId, options: rawOptions }),
+  offsetsOfAll: namedArguments({ groupIds: listOf(text, 'a list of group ids'), options }),
+  memberMetadata: namedArguments({ groupId, options }),
+  lag: namedArguments({ groupId, options }),
+  alterOffsets: namedArguments({ groupId, offsets: newOffsets, options: rawOptions }),
+  alterRawOffsets: namedArguments({ groupId, offsets: rawOffsets, options: rawOptions }),
+  copyOffsets: namedArguments({ groupId, offsets: offsetCopies, options }),
+  resetOffsets: namedArguments({
     groupId,
     reset: objectOf<OffsetReset>(
       "an object such as { to: 'earliest' }",
@@ -199,7 +219,7 @@ export const GROUPS = {
         to: either(
           '"earliest", "latest" or { timestamp }',
           oneOf('earliest', 'latest'),
-          objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: wholeFrom(0) }),
+          objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: integerAtLeast(0) }),
         ),
         topics: optional(texts),
       },
@@ -207,12 +227,12 @@ export const GROUPS = {
     ),
     options,
   }),
-  deleteOffsets: argumentsOf({ groupId, partitions, options }),
-  removeMembers: argumentsOf({
+  deleteOffsets: namedArguments({ groupId, partitions, options }),
+  removeMembers: namedArguments({
     groupId,
     members: optional(members),
     options: optional(objectOf<CallOptions & { reason?: string }>(OPTIONS, { ...limits, reason: optional(text) })),
   }),
-  delete: argumentsOf({ groupId, options }),
-  deleteAll: argumentsOf({ groupIds: listOf(text, 'a list of group ids'), options }),
+  delete: namedArguments({ groupId, options }),
+  deleteAll: namedArguments({ groupIds: listOf(text, 'a list of group ids'), options }),
 }

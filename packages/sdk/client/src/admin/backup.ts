@@ -2,7 +2,7 @@ import { argument, ErrorCode, MillraceError } from '@millrace/base'
 import { BackUpClusterApi, type BackUpClusterResponse, DescribeConfigsApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { callback } from '../options.ts'
-import { argumentsOf, limits, OPTIONS } from './arguments.ts'
+import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { describeCluster } from './brokers.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 
@@ -42,7 +42,7 @@ export interface BackupStatus extends Pick<BackupReport, 'bytes' | 'uncoveredTop
   readonly failure: string | null
 }
 
-export const BACKUP = argumentsOf({
+export const BACKUP = namedArguments({
   options: optional(objectOf<BackupOptions>(OPTIONS, { ...limits, onProgress: optional(callback) })),
 })
 
@@ -50,7 +50,7 @@ export async function backUpCluster(call: AdminCall, { onProgress }: BackupOptio
   const { world } = call.cluster
   const backupId = world.uuid()
   for (let shown = ''; ;) {
-    const { progress, report } = await call.retrying('backup', () => follow(call, backupId))
+    const { progress, report } = await call.retry('backup', () => pollBackup(call, backupId))
     if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as BackupReport
     if (progress !== shown) onProgress?.((shown = progress))
     await new Promise<void>((resolve) => world.after(POLL_MS, resolve))
@@ -58,7 +58,7 @@ export async function backUpCluster(call: AdminCall, { onProgress }: BackupOptio
 }
 
 export function backupStatus(call: AdminCall): Promise<BackupStatus | null> {
-  return call.retrying('describe the backups', async () => {
+  return call.retry('describe the backups', async () => {
     const broker = await lowestBroker(call)
     const { results } = await (
       await call.connection(broker)
@@ -75,7 +75,7 @@ export function backupStatus(call: AdminCall): Promise<BackupStatus | null> {
 }
 
 /** If the broker fails, the next one asks for a point of its own. */
-async function follow(call: AdminCall, backupId: string): Promise<BackUpClusterResponse> {
+async function pollBackup(call: AdminCall, backupId: string): Promise<BackUpClusterResponse> {
   const broker = await lowestBroker(call)
   const connection = await call.connection(broker)
   if (!connection.supports(BackUpClusterApi))

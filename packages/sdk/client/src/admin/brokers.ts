@@ -3,7 +3,7 @@ import { DescribeClusterApi, MetadataApi, UnregisterBrokerApi } from '@millrace/
 import { checkResponse } from '../cluster/check-response.ts'
 import { isUnsupported } from '../errors.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
-import { changed, type Outcome } from './outcomes.ts'
+import { toChangeOutcome, type Outcome } from './outcomes.ts'
 import { metadataRequest } from './topics.ts'
 
 /** A broker with its advertised address. */
@@ -40,7 +40,7 @@ export async function describeCluster(call: AdminCall, includeFenced = false): P
 
 /** For brokers without the DescribeCluster API. */
 async function describeFromMetadata(call: AdminCall): Promise<ClusterDescription> {
-  const response = await call.toAny(MetadataApi, metadataRequest([]))
+  const response = await call.sendToAny(MetadataApi, metadataRequest([]))
   checkResponse(response, 'cluster')
   const brokers = response.brokers.map(({ nodeId, host, port, rack }) => ({
     id: nodeId,
@@ -53,7 +53,7 @@ async function describeFromMetadata(call: AdminCall): Promise<ClusterDescription
 }
 
 async function requestDescription(call: AdminCall, { includeFenced = false }): Promise<ClusterDescription> {
-  const response = await call.toAny(DescribeClusterApi, (version) => ({
+  const response = await call.sendToAny(DescribeClusterApi, (version) => ({
     includeClusterAuthorizedOperations: false,
     endpointType: 1,
     includeFencedBrokers: includeFenced && version >= 2,
@@ -72,7 +72,7 @@ async function requestDescription(call: AdminCall, { includeFenced = false }): P
 
 export function unregisterBroker(call: AdminCall, id: number): Promise<readonly Outcome<void>[]> {
   const attempt = async (): Promise<readonly Outcome<void>[]> => [
-    changed(await call.toController(UnregisterBrokerApi, { brokerId: id }), `broker ${id}`),
+    toChangeOutcome(await call.sendToController(UnregisterBrokerApi, { brokerId: id }), `broker ${id}`),
   ]
-  return call.change(`broker ${id}`, [id], attempt, ErrorCode.BROKER_ID_NOT_REGISTERED)
+  return call.runMutations(`broker ${id}`, [id], attempt, ErrorCode.BROKER_ID_NOT_REGISTERED)
 }

@@ -6,7 +6,7 @@ import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection, Versioned } from '../cluster/connection.ts'
 import type { OffsetOptions } from '../cluster/list-offsets.ts'
 import { AbortError, ClosedError, ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
-import { retrying, type RetryPolicy } from '../retry.ts'
+import { withRetries, type RetryPolicy } from '../retry.ts'
 import type { Outcome } from './outcomes.ts'
 
 /** Per-call options, which every admin method takes as its last argument. */
@@ -38,9 +38,9 @@ export class AdminCalls {
     const late = (): void =>
       ending.abort(new TimeoutError(`the call did not complete within ${timeoutMs} ms (timeoutMs)`))
     const timer = timeoutMs === undefined ? undefined : this.cluster.world.after(timeoutMs, late)
-    const rules = this.cluster.retryPolicy(closingSignal(ending, this.cluster.signal))
+    const retryPolicy = this.cluster.retryPolicy(closingSignal(ending, this.cluster.signal))
     try {
-      const limited = timeoutMs === undefined ? rules : { ...rules, timeoutMs, setting: 'timeoutMs' }
+      const limited = timeoutMs === undefined ? retryPolicy : { ...retryPolicy, timeoutMs, setting: 'timeoutMs' }
       return await work(new AdminCall(this, limited))
     } catch (error) {
       throw ending.signal.aborted ? ending.signal.reason : error
@@ -58,14 +58,14 @@ const RESPONSE_SLACK_MS = 5_000
 export class AdminCall {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
-  readonly rules: RetryPolicy
+  readonly retryPolicy: RetryPolicy
   /** The errors of requests that were never sent. */
   private readonly unsent = new WeakSet<Error>()
 
-  constructor({ cluster, pool }: AdminCalls, rules: RetryPolicy) {
+  constructor({ cluster, pool }: AdminCalls, retryPolicy: RetryPolicy) {
     this.cluster = cluster
     this.pool = pool
-    this.rules = rules
+    this.retryPolicy = retryPolicy
   }
 
   /** The broker-side timeout of a change. */
@@ -74,8 +74,8 @@ export class AdminCall {
   }
 
   /** Looks up the brokers and the controller again before each retry, because they may have changed. */
-  retrying<T>(what: string, attempt: () => Promise<T>): Promise<T> {
-    return retrying(what, this.rules, async (tries) => {
+  retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
+    return withRetries(what, this.retryPolicy, async (tries) => {
       if (tries > 0) await this.cluster.refreshBrokers().catch(() => undefined)
       return attempt()
     })
@@ -85,7 +85,7 @@ export class AdminCall {
    * Processes several items. `attempt` returns an outcome for each item that it is given; those with retriable errors are retried.
    * A failed item does not affect the others. Rejects only if the call was aborted or the client closed.
    */
-  async each<I, R>(
+  async runBatch<I, R>(
     what: string,
     items: readonly I[],
     attempt: (open: readonly I[]) => Promise<readonly Outcome<R>[]>,
@@ -94,7 +94,7 @@ export class AdminCall {
     const isOpen = (at: number): boolean => !outcomes.has(at) || isRetriable(outcomes.get(at))
     if (items.length === 0) return []
     try {
-      await this.retrying(what, async () => {
+      await this.retry(what, async () => {
         const open = [...items.keys()].filter(isOpen)
         const found = await attempt(open.map((at) => items[at] as I))
         for (const [index, at] of open.entries()) outcomes.set(at, found[index] as Outcome<R>)
@@ -105,15 +105,15 @@ export class AdminCall {
       for (const at of items.keys())
         if (isRetriable(error) ? !outcomes.has(at) : isOpen(at)) outcomes.set(at, error as Error)
     }
-    if (this.rules.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
+    if (this.retryPolicy.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
     return items.map((_, at) => outcomes.get(at) as Outcome<R>)
   }
 
   /**
-   * `each` for changes. An attempt whose response was lost may have applied the change. `isDone` then decides whether the error of a later attempt
+   * `runBatch` for changes. An attempt whose response was lost may have applied the change. `isDone` then decides whether the error of a later attempt
    * means that it did, which is treated as success.
    */
-  async change<I>(
+  async runMutations<I>(
     what: string,
     items: readonly I[],
     attempt: (open: readonly I[]) => Promise<readonly Outcome<void>[]>,
@@ -121,7 +121,7 @@ export class AdminCall {
   ): Promise<readonly Outcome<void>[]> {
     const uncertain = new Set<I>()
     const done = typeof isDone === 'function' ? isDone : async ({ code }: KafkaError) => code === isDone
-    return this.each(what, items, async (open) => {
+    return this.runBatch(what, items, async (open) => {
       const outcomes = await attempt(open).catch((error: unknown) => {
         const isLost = error instanceof ConnectionError || error instanceof TimeoutError
         if (isLost && !this.unsent.has(error)) for (const item of open) uncertain.add(item)
@@ -140,15 +140,15 @@ export class AdminCall {
   }
 
   /** The error of one item, which does not affect the others, unless the call itself was aborted. */
-  outcomeOf(error: Error): Error {
-    if (this.rules.signal.aborted) throw error
+  toItemError(error: Error): Error {
+    if (this.retryPolicy.signal.aborted) throw error
     return error
   }
 
   /** A connection to a broker. Rejects if the call was aborted meanwhile: the caller has seen it fail, so it must not change anything. */
   async connection(broker: number): Promise<Connection> {
     const connection = await this.cluster.broker(this.pool, broker).catch((error: Error) => this.notSent(error))
-    if (this.rules.signal.aborted) throw new ClosedError('the call was aborted')
+    if (this.retryPolicy.signal.aborted) throw new ClosedError('the call was aborted')
     return connection
   }
 
@@ -157,34 +157,34 @@ export class AdminCall {
     throw error
   }
 
-  async toController<Q, R>(api: Api<Q, R>, request: Versioned<Q>): Promise<R> {
+  async sendToController<Q, R>(api: Api<Q, R>, request: Versioned<Q>): Promise<R> {
     const { cluster } = this
     if (!cluster.brokerIds.includes(cluster.controller))
       await cluster.refreshBrokers().catch((error: Error) => this.notSent(error))
     const connection = await this.connection(cluster.controller)
-    needs(connection, api)
+    requireApi(connection, api)
     return connection.send(api, request, this.requestTimeoutMs + RESPONSE_SLACK_MS)
   }
 
-  async toBroker<Q, R>(id: number, api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
+  async sendToBroker<Q, R>(id: number, api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
     if (!this.cluster.brokerIds.includes(id)) await this.cluster.refreshBrokers()
     const connection = await this.connection(id)
-    needs(connection, api)
+    requireApi(connection, api)
     return connection.sendPromptly(api, request, timeoutMs)
   }
 
   /** After `timeoutMs` the next broker is tried. */
-  toAny<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.requestTimeoutMs): Promise<R> {
+  sendToAny<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.requestTimeoutMs): Promise<R> {
     return this.cluster.sendToAny(api, request, { pool: this.pool, timeoutMs })
   }
 }
 
 /** For the functions that look up offsets. */
-export function offsetOptions({ pool, rules }: AdminCall): OffsetOptions {
-  return { pool, committedOnly: false, signal: rules.signal, timeoutMs: rules.timeoutMs }
+export function offsetOptions({ pool, retryPolicy }: AdminCall): OffsetOptions {
+  return { pool, committedOnly: false, signal: retryPolicy.signal, timeoutMs: retryPolicy.timeoutMs }
 }
 
-function needs<Q, R>(connection: Connection, api: Api<Q, R>): void {
+function requireApi<Q, R>(connection: Connection, api: Api<Q, R>): void {
   if (connection.supports(api)) return
   throw new KafkaError(
     ErrorCode.UNSUPPORTED_VERSION,

@@ -1,4 +1,7 @@
 import {
+  AlterConfigsApi,
+  type AlterConfigsResponse,
+  type Api,
   DescribeConfigsApi,
   type DescribeConfigsRequest,
   IncrementalAlterConfigsApi,
@@ -6,15 +9,22 @@ import {
 } from '@millrace/protocol'
 import { argument, ErrorCode } from '@millrace/base'
 import { checkResponse, checkTopicResponse } from '../cluster/check-response.ts'
-import { ConnectionError } from '../errors.ts'
+import { ConnectionError, KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { argumentsOf, changeOptions, either, limits as limitFields, OPTIONS, options as limits } from './arguments.ts'
+import {
+  namedArguments,
+  changeOptions,
+  either,
+  limits as limitFields,
+  OPTIONS,
+  options as limits,
+} from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { all, changed, type Outcome, outcomeOf } from './outcomes.ts'
+import { unwrapAll, toChangeOutcome, type Outcome, captureOutcome } from './outcomes.ts'
 import type { ChangeOptions } from './topics.ts'
 import { convertUnits } from './units.ts'
 
-const { flag, listOf, objectOf, oneOf, optional, orNull, text, valuesOf } = argument
+const { flag, listOf, objectOf, oneOf, optional, orNull, text, recordOf } = argument
 
 const TYPES = { topic: 2, broker: 4, 'broker-logger': 8, 'client-metrics': 16, group: 32 } as const
 
@@ -34,6 +44,8 @@ export interface ConfigEntry {
   readonly value: string | null
   readonly source: ConfigSource
   readonly readOnly: boolean
+  /** Set if the value is a secret, which brokers do not return. */
+  readonly sensitive?: true
   readonly documentation: string | null
   /** With the option `synonyms`: the settings that can supply the value, such as the broker's, in order of precedence. */
   readonly synonyms?: readonly ConfigSynonym[]
@@ -69,6 +81,11 @@ export interface ConfigChanges extends ConfigResource {
   readonly changes: Readonly<Record<string, ConfigChange>>
 }
 
+/** All the settings that a resource shall have of its own. Values may have units. */
+export interface ConfigReplacement extends ConfigResource {
+  readonly configs: Readonly<Record<string, string>>
+}
+
 /** Options of `configs.describe`. */
 export interface DescribeConfigsOptions extends CallOptions {
   /** If false, the entries omit their documentation, which is most of a response about many topics. Default true. */
@@ -91,14 +108,21 @@ export class ConfigAdmin {
     options: DescribeConfigsOptions = {},
   ): Promise<readonly (readonly ConfigEntry[])[]> {
     check('admin.configs.describe', CONFIGS.describe, { resources, options })
-    return all('resources', await this.calls.run(options, (call) => describeConfigs(call, resources, options)))
+    return unwrapAll('resources', await this.calls.run(options, (call) => describeConfigs(call, resources, options)))
   }
 
   /** Changes settings of several resources; the others keep their values. Rejects with `BatchError` if any resource fails. */
   async alter(resources: readonly ConfigChanges[], options: ChangeOptions = {}): Promise<void> {
     check('admin.configs.alter', CONFIGS.alter, { resources, options })
     const { validateOnly } = options
-    all('resources', await this.calls.run(options, (call) => alterConfigs(call, resources, validateOnly)))
+    unwrapAll('resources', await this.calls.run(options, (call) => alterConfigs(call, resources, validateOnly)))
+  }
+
+  /** Like `alter`, but every setting that is not named returns to its default, in the same atomic change. */
+  async replace(resources: readonly ConfigReplacement[], options: ChangeOptions = {}): Promise<void> {
+    check('admin.configs.replace', CONFIGS.replace, { resources, options })
+    const { validateOnly } = options
+    unwrapAll('resources', await this.calls.run(options, (call) => replaceConfigs(call, resources, validateOnly)))
   }
 
   /** The resources of these types that have settings of their own, or of all types. Brokers before Kafka 4.1 only know `client-metrics`. */
@@ -108,9 +132,17 @@ export class ConfigAdmin {
   ): Promise<readonly Required<ConfigResource>[]> {
     check('admin.configs.resources', CONFIGS.resources, { types, options })
     return this.calls.run(options, (call) =>
-      call.retrying('resources with settings', async () => {
-        const request = { resourceTypes: types.map((type) => TYPES[type]) }
-        const response = await call.toAny(ListConfigResourcesApi, request)
+      call.retry('resources with settings', async () => {
+        const request = (version: number) => {
+          if (version === 0 && types.some((type) => type !== 'client-metrics'))
+            throw new KafkaError(
+              ErrorCode.UNSUPPORTED_VERSION,
+              'resources with settings',
+              'this broker lists only client-metrics',
+            )
+          return { resourceTypes: version === 0 ? [] : types.map((type) => TYPES[type]) }
+        }
+        const response = await call.sendToAny(ListConfigResourcesApi, request)
         checkResponse(response, 'resources with settings')
         return response.configResources.flatMap(({ resourceName, resourceType }) => {
           const type = TYPE_NAMES.get(resourceType)
@@ -134,28 +166,31 @@ export function describeConfigs(
   resources: readonly ConfigResource[],
   { documentation: isDocumented = true, synonyms: hasSynonyms = false }: DescribeConfigsOptions = {},
 ): Promise<readonly Outcome<readonly ConfigEntry[]>[]> {
-  return call.each('settings', resources, (open) =>
-    byBroker(open, async (broker, asked) => {
+  return call.runBatch('settings', resources, (open) =>
+    byBroker(open, async (broker, requested) => {
       const request = (version: number): DescribeConfigsRequest => ({
-        resources: asked.map((one) => ({ ...identity(one), configurationKeys: null })),
+        resources: requested.map((one) => ({ ...toWireResource(one), configurationKeys: null })),
         includeSynonyms: hasSynonyms,
         includeDocumentation: isDocumented && version >= HAS_DOCUMENTATION,
       })
       const { results } = await (broker === null
-        ? call.toAny(DescribeConfigsApi, request)
-        : call.toBroker(broker, DescribeConfigsApi, request))
-      const byKey = new Map(results.map((result) => [keyOf(result), result]))
-      return asked.map((one) => {
-        const result = byKey.get(keyOf(identity(one)))
-        return outcomeOf(() => {
-          checkTopicResponse(result, textOf(one))
-          return (result?.configs ?? []).map(({ name, value, configSource, readOnly, documentation, synonyms }) => ({
-            name,
-            value,
-            source: sourceOf(configSource),
-            readOnly,
-            documentation,
-            ...(hasSynonyms && { synonyms: synonyms.map((other) => ({ ...other, source: sourceOf(other.source) })) }),
+        ? call.sendToAny(DescribeConfigsApi, request)
+        : call.sendToBroker(broker, DescribeConfigsApi, request))
+      const byKey = new Map(results.map((result) => [resourceKey(result), result]))
+      return requested.map((one) => {
+        const result = byKey.get(resourceKey(toWireResource(one)))
+        return captureOutcome(() => {
+          checkTopicResponse(result, formatResource(one))
+          return (result?.configs ?? []).map((entry) => ({
+            name: entry.name,
+            value: entry.value,
+            source: toConfigSource(entry.configSource),
+            readOnly: entry.readOnly,
+            documentation: entry.documentation,
+            ...(entry.isSensitive && { sensitive: true as const }),
+            ...(hasSynonyms && {
+              synonyms: entry.synonyms.map((other) => ({ ...other, source: toConfigSource(other.source) })),
+            }),
           }))
         })
       })
@@ -163,7 +198,7 @@ export function describeConfigs(
   )
 }
 
-function sourceOf(code: number): ConfigSource {
+function toConfigSource(code: number): ConfigSource {
   return SOURCES[code] ?? 'other'
 }
 
@@ -178,24 +213,50 @@ export async function alterConfigs(
   resources: readonly ConfigChanges[],
   validateOnly = false,
 ): Promise<readonly Outcome<void>[]> {
-  const converted = resources.map((one) => ({ ...one, changes: convertUnits(one.changes, textOf(one)) }))
-  return call.each('settings', converted, (open) =>
-    byBroker(open, async (broker, asked) => {
-      const request = {
-        resources: asked.map((one) => ({
-          ...identity(one),
-          configs: Object.entries(one.changes).map(([name, change]) => ({ name, ...operation(change) })),
-        })),
-        validateOnly,
-      }
+  const converted = resources.map((one) => ({ ...one, changes: convertUnits(one.changes, formatResource(one)) }))
+  return sendChanges(call, converted, IncrementalAlterConfigsApi, (requested) => ({
+    resources: requested.map((one) => ({
+      ...toWireResource(one),
+      configs: Object.entries(one.changes).map(([name, change]) => ({ name, ...toAlterOp(change) })),
+    })),
+    validateOnly,
+  }))
+}
+
+async function replaceConfigs(
+  call: AdminCall,
+  resources: readonly ConfigReplacement[],
+  validateOnly = false,
+): Promise<readonly Outcome<void>[]> {
+  const converted = resources.map((one) => ({ ...one, configs: convertUnits(one.configs, formatResource(one)) }))
+  return sendChanges(call, converted, AlterConfigsApi, (requested) => ({
+    resources: requested.map((one) => ({
+      ...toWireResource(one),
+      configs: Object.entries(one.configs).map(([name, value]) => ({ name, value })),
+    })),
+    validateOnly,
+  }))
+}
+
+function sendChanges<I extends ConfigResource, Q>(
+  call: AdminCall,
+  resources: readonly I[],
+  api: Api<Q, AlterConfigsResponse>,
+  toRequest: (requested: readonly I[]) => NoInfer<Q>,
+): Promise<readonly Outcome<void>[]> {
+  return call.runBatch('settings', resources, (open) =>
+    byBroker(open, async (broker, requested) => {
+      const request = toRequest(requested)
       const isDown = broker !== null && !(await isRunning(call, broker))
       const { responses } = await (broker === null || isDown
-        ? call.toController(IncrementalAlterConfigsApi, request)
-        : call.toBroker(broker, IncrementalAlterConfigsApi, request))
+        ? call.sendToController(api, request)
+        : call.sendToBroker(broker, api, request))
       // Millrace stores the settings of a broker that is down. Apache Kafka accepts them only from that broker, so the call waits for it.
       if (isDown && responses.some(({ errorCode }) => errorCode === ErrorCode.INVALID_REQUEST))
         throw new ConnectionError(`broker ${broker} is not running`)
-      return asked.map((one) => changed(responses.find(isAbout(one)), textOf(one), checkTopicResponse))
+      return requested.map((one) =>
+        toChangeOutcome(responses.find(matchesResource(one)), formatResource(one), checkTopicResponse),
+      )
     }),
   )
 }
@@ -205,7 +266,7 @@ async function isRunning({ cluster }: AdminCall, broker: number): Promise<boolea
   return cluster.brokerIds.includes(broker)
 }
 
-function operation(change: ConfigChange): { readonly configOperation: number; readonly value: string | null } {
+function toAlterOp(change: ConfigChange): { readonly configOperation: number; readonly value: string | null } {
   if (change === null) return { configOperation: DELETE, value: null }
   if (typeof change === 'string') return { configOperation: SET, value: change }
   return 'append' in change
@@ -216,37 +277,37 @@ function operation(change: ConfigChange): { readonly configOperation: number; re
 /** Sends one request to each named broker, and one for all other resources. Returns the outcomes in the order of `resources`. */
 async function byBroker<I extends ConfigResource, R>(
   resources: readonly I[],
-  ask: (broker: number | null, asked: readonly I[]) => Promise<readonly Outcome<R>[]>,
+  send: (broker: number | null, requested: readonly I[]) => Promise<readonly Outcome<R>[]>,
 ): Promise<readonly Outcome<R>[]> {
   const found = new Map<I, Outcome<R>>()
   const ofBroker = ({ type, name = '' }: I): number | null =>
     (type === 'broker' || type === 'broker-logger') && name !== '' ? Number(name) : null
   await Promise.all(
-    [...Map.groupBy(resources, ofBroker)].map(async ([broker, asked]) => {
-      const outcomes = await ask(broker, asked).catch((error: Error) => asked.map(() => error))
-      for (const [at, one] of asked.entries()) found.set(one, outcomes[at] as Outcome<R>)
+    [...Map.groupBy(resources, ofBroker)].map(async ([broker, requested]) => {
+      const outcomes = await send(broker, requested).catch((error: Error) => requested.map(() => error))
+      for (const [at, one] of requested.entries()) found.set(one, outcomes[at] as Outcome<R>)
     }),
   )
   return resources.map((one) => found.get(one) as Outcome<R>)
 }
 
-function identity({ type, name = '' }: ConfigResource): {
+function toWireResource({ type, name = '' }: ConfigResource): {
   readonly resourceType: number
   readonly resourceName: string
 } {
   return { resourceType: TYPES[type], resourceName: name }
 }
 
-function keyOf({ resourceType, resourceName }: ReturnType<typeof identity>): string {
+function resourceKey({ resourceType, resourceName }: ReturnType<typeof toWireResource>): string {
   return `${resourceType} ${resourceName}`
 }
 
-function isAbout(resource: ConfigResource): (result: ReturnType<typeof identity>) => boolean {
-  const { resourceType, resourceName } = identity(resource)
+function matchesResource(resource: ConfigResource): (result: ReturnType<typeof toWireResource>) => boolean {
+  const { resourceType, resourceName } = toWireResource(resource)
   return (result) => result.resourceType === resourceType && result.resourceName === resourceName
 }
 
-function textOf({ type, name = '' }: ConfigResource): string {
+function formatResource({ type, name = '' }: ConfigResource): string {
   return name === '' ? `settings of all ${type}s` : `${type} ${name}`
 }
 
@@ -262,11 +323,15 @@ const change = either(
 )
 const changedResource = objectOf<ConfigChanges>('a resource with changes', {
   ...resource,
-  changes: valuesOf(change, 'an object of settings'),
+  changes: recordOf(change, 'an object of settings'),
+})
+const replacement = objectOf<ConfigReplacement>('a resource with settings', {
+  ...resource,
+  configs: recordOf(text, 'an object of settings'),
 })
 
 const CONFIGS = {
-  describe: argumentsOf({
+  describe: namedArguments({
     resources: listOf(objectOf<ConfigResource>('a resource, { type, name }', resource), 'a list of { type, name }'),
     options: optional(
       objectOf<DescribeConfigsOptions>(OPTIONS, {
@@ -276,9 +341,13 @@ const CONFIGS = {
       }),
     ),
   }),
-  alter: argumentsOf({
+  alter: namedArguments({
     resources: listOf(changedResource, 'a list of { type, name, changes }'),
     options: changeOptions,
   }),
-  resources: argumentsOf({ types: listOf(configType, 'a list of types'), options: limits }),
+  replace: namedArguments({
+    resources: listOf(replacement, 'a list of { type, name, configs }'),
+    options: changeOptions,
+  }),
+  resources: namedArguments({ types: listOf(configType, 'a list of types'), options: limits }),
 }

@@ -5,51 +5,59 @@ import type { Connection } from '../cluster/connection.ts'
 import type { Coordinator, Coordinators, Query } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import type { AdminCall } from './calls.ts'
-import { fromClassicGroup, fromConsumerGroup, fromShareGroup, type GroupDescription } from './group-descriptions.ts'
-import { type Outcome, outcomeOf } from './outcomes.ts'
+import {
+  type DescribeGroupsOptions,
+  fromClassicGroup,
+  fromConsumerGroup,
+  fromShareGroup,
+  type GroupDescription,
+} from './group-descriptions.ts'
+import { type Outcome, captureOutcome } from './outcomes.ts'
 
 /** An outcome for each group, in input order. One that does not exist is described as `Dead`. */
 export function describeGroups(
   call: AdminCall,
   coordinators: Coordinators,
   groupIds: readonly string[],
+  options: DescribeGroupsOptions = {},
 ): Promise<readonly Outcome<GroupDescription>[]> {
-  return askEach(call, coordinators, { what: 'description of groups', groupIds, query: describeAll })
+  const query: Query<Outcome<GroupDescription>> = (...requested) => describeAll(...requested, options)
+  return queryCoordinators(call, coordinators, { what: 'description of groups', groupIds, query })
 }
 
-interface AskedGroups<T> {
+interface GroupsQuery<T> {
   readonly what: string
   readonly groupIds: readonly string[]
   readonly query: Query<Outcome<T>>
 }
 
 /** An outcome for each group, in input order. A failed group does not affect the others. */
-export async function askEach<T>(
-  { rules }: AdminCall,
+export async function queryCoordinators<T>(
+  { retryPolicy }: AdminCall,
   coordinators: Coordinators,
-  { what, groupIds, query }: AskedGroups<T>,
+  { what, groupIds, query }: GroupsQuery<T>,
 ): Promise<readonly Outcome<T>[]> {
   const responses = new Map<string, Outcome<T>>()
   // Partial results are kept when a coordinator must be queried again for the remaining groups, because its responses are size-limited.
-  const ask: Query<Outcome<T>> = async (connection, ids, coordinator) => {
+  const send: Query<Outcome<T>> = async (connection, ids, coordinator) => {
     const found = await query(connection, ids, coordinator)
     const temporary = [...found.values()].find(isRetriable)
     if (temporary === undefined) return found
     for (const [groupId, outcome] of found) if (!isRetriable(outcome)) responses.set(groupId, outcome)
     throw temporary
   }
-  const failureOf = (ids: readonly string[], timeoutMs: number): Promise<Error | null> =>
-    coordinators.ask(what, ids, ask, { rules: { ...rules, timeoutMs }, responses }).then(
+  const findFailure = (ids: readonly string[], timeoutMs: number): Promise<Error | null> =>
+    coordinators.queryAll(what, ids, send, { retryPolicy: { ...retryPolicy, timeoutMs }, responses }).then(
       () => null,
-      (error: Error) => (rules.signal.aborted ? Promise.reject(error) : error),
+      (error: Error) => (retryPolicy.signal.aborted ? Promise.reject(error) : error),
     )
-  const failure = await failureOf(groupIds, rules.timeoutMs)
+  const failure = await findFailure(groupIds, retryPolicy.timeoutMs)
   const open = new Set(groupIds.filter((groupId) => !responses.has(groupId)))
   // No coordinator is queried while the lookup for any group fails, so each group is requested separately.
   if (failure instanceof KafkaError && open.size > 1)
     await Promise.all(
       [...open].map(async (groupId) => {
-        const own = await failureOf([groupId], failure.retriable ? 0 : rules.timeoutMs)
+        const own = await findFailure([groupId], failure.retriable ? 0 : retryPolicy.timeoutMs)
         if (own !== null) responses.set(groupId, own)
       }),
     )
@@ -61,6 +69,7 @@ async function describeAll(
   connection: Connection,
   groupIds: readonly string[],
   coordinator: Coordinator,
+  options: DescribeGroupsOptions,
 ): Promise<ReadonlyMap<string, Outcome<GroupDescription>>> {
   const found = new Map<string, Outcome<GroupDescription>>()
   if (connection.supports(ConsumerGroupDescribeApi)) {
@@ -72,7 +81,7 @@ async function describeAll(
       if (OF_ANOTHER_TYPE.has(group.errorCode)) continue
       found.set(
         group.groupId,
-        described(group, group.groupId, (one) => fromConsumerGroup(one, coordinator)),
+        toOutcome(group, group.groupId, (one) => fromConsumerGroup(one, coordinator)),
       )
     }
   }
@@ -85,7 +94,7 @@ async function describeAll(
     const response = group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? { ...group, errorCode: ErrorCode.NONE } : group
     found.set(
       groupId,
-      described(response, groupId, (one) => fromClassicGroup(one, coordinator)),
+      toOutcome(response, groupId, (one) => fromClassicGroup(one, coordinator, options)),
     )
   }
   const unknown = others.filter((groupId) => isDead(found.get(groupId)))
@@ -103,7 +112,7 @@ export async function describeShareGroups(
   return new Map(
     groups
       .filter(({ errorCode }) => !OF_ANOTHER_TYPE.has(errorCode))
-      .map((group) => [group.groupId, described(group, group.groupId, (one) => fromShareGroup(one, coordinator))]),
+      .map((group) => [group.groupId, toOutcome(group, group.groupId, (one) => fromShareGroup(one, coordinator))]),
   )
 }
 
@@ -113,12 +122,12 @@ function isDead(group: Outcome<GroupDescription> | undefined): boolean {
 
 const OF_ANOTHER_TYPE: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION])
 
-function described<G extends ErrorFields>(
+function toOutcome<G extends ErrorFields>(
   group: G | undefined,
   groupId: string,
   convert: (group: G) => GroupDescription,
 ): Outcome<GroupDescription> {
-  return outcomeOf(() => {
+  return captureOutcome(() => {
     checkResponse(group, `group ${groupId}`)
     return convert(group as G)
   })

@@ -3,11 +3,11 @@ import { ApiVersionsApi, UpdateFeaturesApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { SOFTWARE } from '../cluster/connection.ts'
 import { check } from '../options.ts'
-import { argumentsOf, changeFields, OPTIONS, options as limits } from './arguments.ts'
+import { namedArguments, changeFields, OPTIONS, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
 import type { ChangeOptions } from './topics.ts'
 
-const { objectOf, oneOf, optional, valuesOf, wholeFrom } = argument
+const { objectOf, oneOf, optional, recordOf, integerAtLeast } = argument
 
 /** A feature, such as `metadata.version`, with its finalized level and the levels that the responding broker supports. */
 export interface Feature {
@@ -39,8 +39,8 @@ export class FeatureAdmin {
   async describe(options: CallOptions = {}): Promise<readonly Feature[]> {
     check('admin.features.describe', FEATURES.describe, { options })
     return this.calls.run(options, (call) =>
-      call.retrying('features', async () => {
-        const response = await call.toAny(ApiVersionsApi, SOFTWARE)
+      call.retry('features', async () => {
+        const response = await call.sendToAny(ApiVersionsApi, SOFTWARE)
         checkResponse(response, 'features')
         const levels = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
         const ranges = new Map(
@@ -60,8 +60,8 @@ export class FeatureAdmin {
     check('admin.features.update', FEATURES.update, { levels, options })
     const { downgrade, validateOnly = false } = options
     await this.calls.run(options, (call) =>
-      call.retrying('features', async () => {
-        const response = await call.toController(UpdateFeaturesApi, (version) => ({
+      call.retry('features', async () => {
+        const response = await call.sendToController(UpdateFeaturesApi, (version) => ({
           timeoutMs: call.requestTimeoutMs,
           featureUpdates: Object.entries(levels).map(([feature, maxVersionLevel]) => ({
             feature,
@@ -79,9 +79,9 @@ export class FeatureAdmin {
 }
 
 const FEATURES = {
-  describe: argumentsOf({ options: limits }),
-  update: argumentsOf({
-    levels: valuesOf(wholeFrom(0), 'an object of features and levels'),
+  describe: namedArguments({ options: limits }),
+  update: namedArguments({
+    levels: recordOf(integerAtLeast(0), 'an object of features and levels'),
     options: optional(
       objectOf<FeatureOptions>(OPTIONS, { ...changeFields, downgrade: optional(oneOf(...Object.keys(DOWNGRADES))) }),
     ),

@@ -1,10 +1,10 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
-import { EARLIEST, listOffsetsWhereLed } from '../cluster/list-offsets.ts'
+import { EARLIEST, listAvailableOffsets } from '../cluster/list-offsets.ts'
 import { fetchRecords } from '../consumer/fetch-requests.ts'
 import { ProtocolError } from '../errors.ts'
-import { BatchReader, extentOf } from '../records/batch-reader.ts'
-import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import { BatchReader, measureBatches } from '../records/batch-reader.ts'
+import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
 import { sleep } from '../world.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 
@@ -32,7 +32,7 @@ interface Search extends TopicPartition {
   next: number
   state: FirstRecord['state']
   /** This call can make no further progress. */
-  isOver: boolean
+  isDone: boolean
   /** The other searches in its partition go first, so that a remote offset does not hold up local ones. */
   emptyResponses: number
 }
@@ -40,23 +40,25 @@ interface Search extends TopicPartition {
 /** Reads from these offsets, skipping deleted records, transaction markers, aborted records and compaction gaps. */
 export async function firstRecords(
   call: AdminCall,
-  places: readonly (TopicPartition & { readonly offset: number })[],
+  positions: readonly (TopicPartition & { readonly offset: number })[],
 ): Promise<readonly FirstRecord[]> {
-  const partitions = new Map(places.map(({ topic, partition }) => [nameOf({ topic, partition }), { topic, partition }]))
-  const queries = Array.from(partitions.values(), (place) => ({ ...place, timestamp: EARLIEST }))
-  const found = await listOffsetsWhereLed(call.cluster, queries, offsetOptions(call))
-  const starts = new Map(queries.map((query, at) => [nameOf(query), found[at]?.offset ?? null]))
+  const partitions = new Map(
+    positions.map(({ topic, partition }) => [partitionName({ topic, partition }), { topic, partition }]),
+  )
+  const queries = Array.from(partitions.values(), (topicPartition) => ({ ...topicPartition, timestamp: EARLIEST }))
+  const found = await listAvailableOffsets(call.cluster, queries, offsetOptions(call))
+  const starts = new Map(queries.map((query, at) => [partitionName(query), found[at]?.offset ?? null]))
   const searches = new Map<string, Search>()
-  const asked = places.map(({ topic, partition, offset }) => {
-    const start = starts.get(nameOf({ topic, partition })) ?? null
+  const requested = positions.map(({ topic, partition, offset }) => {
+    const start = starts.get(partitionName({ topic, partition })) ?? null
     const next = Math.max(offset, start ?? 0)
-    const key = `${nameOf({ topic, partition })}/${next}`
+    const key = `${partitionName({ topic, partition })}/${next}`
     const search: Search = searches.get(key) ?? {
       topic,
       partition,
       next,
       state: 'open',
-      isOver: start === null,
+      isDone: start === null,
       emptyResponses: 0,
     }
     searches.set(key, search)
@@ -64,43 +66,43 @@ export async function firstRecords(
   })
   const byLeader = Map.groupBy(searches.values(), ({ topic, partition }) => call.cluster.leader(topic, partition))
   await Promise.all(Array.from(byLeader, ([leader, some]) => searchAt(call, leader, some)))
-  return asked.map(({ next, state }) => ({ offset: next, state }))
+  return requested.map(({ next, state }) => ({ offset: next, state }))
 }
 
 async function searchAt(call: AdminCall, leader: number, searches: readonly Search[]): Promise<void> {
-  const { cluster, rules } = call
+  const { cluster, retryPolicy } = call
   const pausesMs = [...PAUSES_MS]
-  for (let round = 0; round < MAX_ROUNDS && !rules.signal.aborted;) {
+  for (let round = 0; round < MAX_ROUNDS && !retryPolicy.signal.aborted;) {
     // A response does not include the requested offset, so a request lists each partition once.
     const open = Array.from(
       Map.groupBy(
-        searches.filter(({ isOver }) => !isOver).sort((a, b) => a.emptyResponses - b.emptyResponses),
-        nameOf,
+        searches.filter(({ isDone }) => !isDone).sort((a, b) => a.emptyResponses - b.emptyResponses),
+        partitionName,
       ).values(),
       ([first]) => first as Search,
     )
     if (open.length === 0) return
     const positions = open.map((search) => ({ ...search, topicId: ZERO_UUID }))
     const maxPartitionBytes = round === 0 ? FIRST_BYTES : Math.max(FIRST_BYTES, MAX_BYTES / open.length)
-    const question = { broker: leader, positions, maxBytes: MAX_BYTES }
-    const response = await fetchRecords({ cluster, pool: call.pool }, question, {
+    const query = { broker: leader, positions, maxBytes: MAX_BYTES }
+    const response = await fetchRecords({ cluster, pool: call.pool }, query, {
       maxWaitMs: 0,
       minBytes: 0,
       maxPartitionBytes,
       committedOnly: true,
-    }).catch((error: Error) => call.outcomeOf(error))
+    }).catch((error: Error) => call.toItemError(error))
     // The results so far are still valid.
     if (response instanceof Error) return
     const responses = new Map(
       response.responses.flatMap(({ topic, partitions }) =>
-        partitions.map((data) => [nameOf({ topic, partition: data.partitionIndex }), data] as const),
+        partitions.map((data) => [partitionName({ topic, partition: data.partitionIndex }), data] as const),
       ),
     )
-    const waiting = open.filter((search) => !advance(search, responses.get(nameOf(search))))
+    const waiting = open.filter((search) => !advance(search, responses.get(partitionName(search))))
     for (const search of waiting) search.emptyResponses++
     if (waiting.length < open.length) round++
     else if (pausesMs.length === 0) return
-    else await sleep(cluster.world, pausesMs.shift() as number, rules.signal)
+    else await sleep(cluster.world, pausesMs.shift() as number, retryPolicy.signal)
   }
 }
 
@@ -110,12 +112,12 @@ type Fetched = FetchResponse['responses'][number]['partitions'][number]
 function advance(search: Search, data: Fetched | undefined): boolean {
   if (data?.errorCode !== ErrorCode.NONE) {
     if (data?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) search.state = 'denied'
-    search.isOver = true
+    search.isDone = true
     return true
   }
   const { topic, partition, next: from } = search
   const { records, lastStableOffset: below, abortedTransactions } = data
-  const bytes = records?.subarray(0, extentOf(records).bytes) ?? new Uint8Array()
+  const bytes = records?.subarray(0, measureBatches(records).bytes) ?? new Uint8Array()
   const reader = new BatchReader(bytes, { topic, partition, from, below, aborted: abortedTransactions ?? [] })
   try {
     while (!reader.done && search.state === 'open') {
@@ -128,6 +130,6 @@ function advance(search: Search, data: Fetched | undefined): boolean {
     if (!(error instanceof ProtocolError)) throw error
     search.state = 'found'
   }
-  search.isOver = search.state === 'found' || search.next >= below
-  return search.isOver || (records?.length ?? 0) > 0
+  search.isDone = search.state === 'found' || search.next >= below
+  return search.isDone || (records?.length ?? 0) > 0
 }

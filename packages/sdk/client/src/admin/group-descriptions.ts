@@ -5,7 +5,43 @@ import type {
 } from '@millrace/protocol'
 import { array, DecodeError, decodeFrom, int32, message, Reader, string, struct } from '@millrace/codec'
 import type { Coordinator } from '../cluster/coordinators.ts'
-import { sorted, type TopicPartition } from '../records/topic-partition.ts'
+import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import type { CallOptions } from './calls.ts'
+
+/** A group in the list of all groups. */
+export interface GroupListing {
+  readonly groupId: string
+  /** `consumer` for consumer groups, `share` for share groups, empty for a group that only has offsets. Other clients, such as Kafka Connect, have their own types. */
+  readonly protocolType: string
+  /** Empty if the broker does not report it (before Kafka 2.6). */
+  readonly state: string
+  /** `classic`, `consumer` or `share`; also `streams` in Apache Kafka. Empty if the broker does not report it (before Kafka 3.8). */
+  readonly type: string
+}
+
+/** Selects groups in one of these states, such as `Empty`, and of one of these types, such as `classic`. */
+export interface GroupListOptions extends CallOptions {
+  readonly states?: readonly string[]
+  readonly types?: readonly string[]
+}
+
+/** Options of `groups.describe`. */
+export interface DescribeGroupsOptions extends CallOptions {
+  /** Also returns the bytes that the members of classic groups have exchanged. Default false. */
+  readonly raw?: boolean
+}
+
+/** Options of `groups.offsets` and `groups.alterOffsets`. */
+export interface GroupOffsetsOptions extends CallOptions {
+  /** Also returns negative offsets, and accepts -1. Consumers ignore them. kafkajs commits them when it resets a group. Default false. */
+  readonly raw?: boolean
+}
+
+/** A member as `describe` returns it. A static member can be identified by its `instanceId` alone. */
+export interface MemberRef {
+  readonly memberId?: string
+  readonly instanceId?: string | null
+}
 
 /** A member of a group. */
 export interface GroupMember {
@@ -24,6 +60,8 @@ export interface GroupMember {
   readonly epoch: number
   /** Whether the member uses the new protocol (KIP-848); null if the broker does not report it. */
   readonly newer: boolean | null
+  /** With the option `raw`, in a classic group: the metadata and the assignment as the members encoded them. Empty during a rebalance. */
+  readonly raw?: { readonly metadata: Uint8Array; readonly assignment: Uint8Array }
 }
 
 /** The description of a group. */
@@ -68,8 +106,8 @@ export function fromConsumerGroup(group: ConsumerGroup, coordinator: Coordinator
       clientId: member.clientId,
       host: member.clientHost,
       rack: member.rackId,
-      assignment: named(member.assignment),
-      target: named(member.targetAssignment),
+      assignment: toTopicPartitions(member.assignment),
+      target: toTopicPartitions(member.targetAssignment),
       epoch: member.memberEpoch,
       newer: member.memberType < 0 ? null : member.memberType === NEWER_MEMBER,
     })),
@@ -92,7 +130,7 @@ export function fromShareGroup(group: ShareGroup, coordinator: Coordinator): Gro
       clientId: member.clientId,
       host: member.clientHost,
       rack: member.rackId,
-      assignment: named(member.assignment),
+      assignment: toTopicPartitions(member.assignment),
       target: null,
       epoch: member.memberEpoch,
       newer: null,
@@ -101,7 +139,11 @@ export function fromShareGroup(group: ShareGroup, coordinator: Coordinator): Gro
 }
 
 /** A classic group. The broker describes one that does not exist as `Dead`. */
-export function fromClassicGroup(group: ClassicGroup, coordinator: Coordinator): GroupDescription {
+export function fromClassicGroup(
+  group: ClassicGroup,
+  coordinator: Coordinator,
+  { raw }: DescribeGroupsOptions = {},
+): GroupDescription {
   const isOfConsumers = group.protocolType === CONSUMER_PROTOCOL
   return {
     groupId: group.groupId,
@@ -118,10 +160,13 @@ export function fromClassicGroup(group: ClassicGroup, coordinator: Coordinator):
       clientId: member.clientId,
       host: member.clientHost,
       rack: null,
-      assignment: isOfConsumers ? assignedTo(member.memberAssignment) : [],
+      assignment: isOfConsumers ? decodeAssignment(member.memberAssignment) : [],
       target: null,
       epoch: -1,
       newer: null,
+      ...(raw && {
+        raw: { metadata: new Uint8Array(member.memberMetadata), assignment: new Uint8Array(member.memberAssignment) },
+      }),
     })),
   }
 }
@@ -139,12 +184,12 @@ const Assignment = message({
  * Reads the fields that all versions have; newer versions only add fields at the end. Invalid
  * bytes, which other clients may send, give an empty list.
  */
-function assignedTo(bytes: Uint8Array): readonly TopicPartition[] {
+function decodeAssignment(bytes: Uint8Array): readonly TopicPartition[] {
   if (bytes.length === 0) return []
   try {
     const reader = new Reader(bytes)
     if (reader.int16() < 0) return []
-    return sorted(
+    return sortPartitions(
       decodeFrom(Assignment, 0, reader).topics.flatMap(({ topic, partitions }) =>
         partitions.map((partition) => ({ topic, partition })),
       ),
@@ -155,8 +200,10 @@ function assignedTo(bytes: Uint8Array): readonly TopicPartition[] {
   }
 }
 
-function named({ topicPartitions }: ConsumerGroup['members'][number]['assignment']): readonly TopicPartition[] {
-  return sorted(
+function toTopicPartitions({
+  topicPartitions,
+}: ConsumerGroup['members'][number]['assignment']): readonly TopicPartition[] {
+  return sortPartitions(
     topicPartitions.flatMap(({ topicName, partitions }) =>
       partitions.map((partition) => ({ topic: topicName, partition })),
     ),

@@ -1,10 +1,9 @@
 import type { CommittedOffset, NewOffset } from '../cluster/committed-offsets.ts'
-import { LATEST, listOffsetsWhereLed, startOffsets } from '../cluster/list-offsets.ts'
-import { nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
+import { LATEST, listAvailableOffsets, startOffsets } from '../cluster/list-offsets.ts'
+import { partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 import { firstRecords } from './first-records.ts'
 import type { GroupDescription, GroupMember } from './group-descriptions.ts'
-import type { ShareOffset } from './share-groups.ts'
 
 /** The position of a group in a partition. */
 export interface PartitionLag extends TopicPartition {
@@ -16,6 +15,16 @@ export interface PartitionLag extends TopicPartition {
   readonly lag: number | null
   /** The member that currently owns the partition; null if there is none, and in a share group, whose members share partitions. */
   readonly member: GroupMember | null
+}
+
+/** The progress of a share group in a partition. */
+export interface ShareOffset extends TopicPartition {
+  /** The start offset: all records before it are finished. Later ones may be finished too. */
+  readonly offset: number
+  /** -1 if it is unknown. */
+  readonly leaderEpoch: number
+  /** How many records are not finished; null if the broker does not report it (before Kafka 4.2). */
+  readonly lag: number | null
 }
 
 /** How many records a group has not handled yet. */
@@ -35,38 +44,44 @@ export interface OffsetReset {
 }
 
 /** `committed` was read before this call, so that the lag cannot become negative when a consumer commits in between. */
-export async function lagOf(
+export async function computeLag(
   call: AdminCall,
   { type, members }: GroupDescription,
   committed: readonly (CommittedOffset | ShareOffset)[],
 ): Promise<GroupLag> {
-  const offsets = new Map(committed.map((one) => [nameOf(one), one.offset]))
-  const reported = new Map(committed.map((one) => [nameOf(one), 'lag' in one ? one.lag : null]))
+  const offsets = new Map(committed.map((one) => [partitionName(one), one.offset]))
+  const reported = new Map(committed.map((one) => [partitionName(one), 'lag' in one ? one.lag : null]))
   const owners = type === 'share' ? [] : members
-  const readers = new Map(owners.flatMap((member) => member.assignment.map((one) => [nameOf(one), member] as const)))
-  const places = new Map(
-    [...committed, ...members.flatMap(({ assignment }) => assignment)].map((one) => [nameOf(one), one]),
+  const readers = new Map(
+    owners.flatMap((member) => member.assignment.map((one) => [partitionName(one), member] as const)),
   )
-  const queries = sorted([...places.values()]).map(({ topic, partition }) => ({ topic, partition, timestamp: LATEST }))
-  const ends = await listOffsetsWhereLed(call.cluster, queries, offsetOptions(call))
+  const topicPartitions = new Map(
+    [...committed, ...members.flatMap(({ assignment }) => assignment)].map((one) => [partitionName(one), one]),
+  )
+  const queries = sortPartitions([...topicPartitions.values()]).map(({ topic, partition }) => ({
+    topic,
+    partition,
+    timestamp: LATEST,
+  }))
+  const ends = await listAvailableOffsets(call.cluster, queries, offsetOptions(call))
   const known = queries.map(({ topic, partition }, at) => {
     return {
       topic,
       partition,
-      offset: offsets.get(nameOf({ topic, partition })) ?? null,
+      offset: offsets.get(partitionName({ topic, partition })) ?? null,
       end: ends[at]?.offset ?? null,
     }
   })
-  const behind = known.flatMap(({ offset, end, ...place }) =>
-    offset !== null && offset < (end ?? 0) ? [{ ...place, offset }] : [],
+  const behind = known.flatMap(({ offset, end, ...topicPartition }) =>
+    offset !== null && offset < (end ?? 0) ? [{ ...topicPartition, offset }] : [],
   )
   const firsts = await firstRecords(call, behind)
-  const nexts = new Map(behind.map((place, at) => [nameOf(place), firsts[at]?.offset]))
+  const nexts = new Map(behind.map((topicPartition, at) => [partitionName(topicPartition), firsts[at]?.offset]))
   const partitions = known.map((one) => {
     const { offset, end } = one
-    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(nameOf(one)) ?? offset))
-    const unfinished = lag === null ? null : Math.min(lag, reported.get(nameOf(one)) ?? lag)
-    return { ...one, lag: unfinished, member: readers.get(nameOf(one)) ?? null }
+    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(partitionName(one)) ?? offset))
+    const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionName(one)) ?? lag)
+    return { ...one, lag: unfinished, member: readers.get(partitionName(one)) ?? null }
   })
   return { total: partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0), partitions }
 }
@@ -77,12 +92,12 @@ export async function resetTargets(
   { to, topics }: OffsetReset,
   committed: readonly TopicPartition[],
 ): Promise<readonly NewOffset[]> {
-  const places: TopicPartition[] = committed.map(({ topic, partition }) => ({ topic, partition }))
+  const topicPartitions: TopicPartition[] = committed.map(({ topic, partition }) => ({ topic, partition }))
   for (const topic of new Set(topics)) {
-    const { partitions } = await call.cluster.topicWith(Number.POSITIVE_INFINITY, topic, call.rules.signal)
-    places.push(...partitions.map(({ partition }) => ({ topic, partition })))
+    const { partitions } = await call.cluster.topicWith(Number.POSITIVE_INFINITY, topic, call.retryPolicy.signal)
+    topicPartitions.push(...partitions.map(({ partition }) => ({ topic, partition })))
   }
-  const starts = places.map((place) => ({ ...place, from: to }))
+  const starts = topicPartitions.map((topicPartition) => ({ ...topicPartition, from: to }))
   const offsets = await startOffsets(call.cluster, starts, offsetOptions(call))
-  return places.map((place, at) => ({ ...place, offset: offsets[at] as number }))
+  return topicPartitions.map((topicPartition, at) => ({ ...topicPartition, offset: offsets[at] as number }))
 }

@@ -24,38 +24,22 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators, type Query } from '../cluster/coordinators.ts'
 import { ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { askEach, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
-import type { GroupDescription } from './group-descriptions.ts'
-import { type GroupLag, lagOf, type OffsetReset, resetTargets } from './group-lag.ts'
-import { all, changed, only, type Outcome } from './outcomes.ts'
-import { alterShareOffsets, type ShareOffset, shareOffsets } from './share-groups.ts'
-
-/** A group in the list of all groups. */
-export interface GroupListing {
-  readonly groupId: string
-  /** `consumer` for consumer groups, `share` for share groups, empty for a group that only has offsets. Other clients, such as Kafka Connect, have their own types. */
-  readonly protocolType: string
-  /** Empty if the broker does not report it (before Kafka 2.6). */
-  readonly state: string
-  /** `classic`, `consumer` or `share`; also `streams` in Apache Kafka. Empty if the broker does not report it (before Kafka 3.8). */
-  readonly type: string
-}
-
-/** Selects groups in one of these states, such as `Empty`, and of one of these types, such as `classic`. */
-export interface GroupListOptions extends CallOptions {
-  readonly states?: readonly string[]
-  readonly types?: readonly string[]
-}
-
-/** A member as `describe` returns it. A static member can be identified by its `instanceId` alone. */
-export interface MemberRef {
-  readonly memberId?: string
-  readonly instanceId?: string | null
-}
+import { queryCoordinators, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
+import type {
+  DescribeGroupsOptions,
+  GroupDescription,
+  GroupListing,
+  GroupListOptions,
+  GroupOffsetsOptions,
+  MemberRef,
+} from './group-descriptions.ts'
+import { type GroupLag, computeLag, type OffsetReset, resetTargets, type ShareOffset } from './group-lag.ts'
+import { unwrapAll, toChangeOutcome, unwrapOne, type Outcome } from './outcomes.ts'
+import { alterShareOffsets, shareOffsets } from './share-groups.ts'
 
 /**
  * Lists, describes, changes and deletes consumer groups and share groups. Calls find the coordinators of the groups, and are retried while a coordinator changes or
@@ -74,15 +58,18 @@ export class GroupAdmin {
   async list(options: GroupListOptions = {}): Promise<readonly GroupListing[]> {
     check('admin.groups.list', GROUPS.list, { options })
     const found = await this.calls.run(options, (call) =>
-      call.retrying('list of groups', async () => {
+      call.retry('list of groups', async () => {
         await call.cluster.refreshBrokers()
-        return Promise.all(call.cluster.brokerIds.map((id) => this.listOf(call, id)))
+        return Promise.all(call.cluster.brokerIds.map((id) => this.listGroupsAt(call, id)))
       }),
     )
     // Two brokers can list the same group while its coordinator is moving.
     const groups = new Map(found.flat().map((group) => [group.groupId, group]))
     return [...groups.values()]
-      .filter(({ state, type }) => isIn(options.states, state) && isIn(options.types, type === '' ? 'classic' : type))
+      .filter(
+        ({ state, type }) =>
+          matchesFilter(options.states, state) && matchesFilter(options.types, type === '' ? 'classic' : type),
+      )
       .toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1))
   }
 
@@ -90,10 +77,13 @@ export class GroupAdmin {
    * Describes groups with their members, in the order of `groupIds`. A group that does not exist has the state `Dead`. If one of several groups
    * fails, rejects with `BatchError`.
    */
-  async describe(groupIds: readonly string[], options: CallOptions = {}): Promise<readonly GroupDescription[]> {
+  async describe(
+    groupIds: readonly string[],
+    options: DescribeGroupsOptions = {},
+  ): Promise<readonly GroupDescription[]> {
     check('admin.groups.describe', GROUPS.describe, { groupIds, options })
-    const outcomes = await this.calls.run(options, (call) => describeGroups(call, this.coordinators, groupIds))
-    return groupIds.length === 1 ? [only(outcomes)] : all('groups', outcomes)
+    const outcomes = await this.calls.run(options, (call) => describeGroups(call, this.coordinators, groupIds, options))
+    return groupIds.length === 1 ? [unwrapOne(outcomes)] : unwrapAll('groups', outcomes)
   }
 
   /**
@@ -113,13 +103,13 @@ export class GroupAdmin {
       const known = (group?.members ?? []).filter(({ memberMetadata }) => memberMetadata.length > 0)
       return new Map(known.map((member) => [member.memberId, member.memberMetadata.slice()]))
     }
-    return this.calls.run(options, ({ rules }) => this.coordinators.askOne(groupId, ask, rules))
+    return this.calls.run(options, ({ retryPolicy }) => this.coordinators.queryOne(groupId, ask, retryPolicy))
   }
 
   /** The committed offsets of a group, sorted; empty if the group does not exist. For a share group, use `admin.shareGroups`. */
-  async offsets(groupId: string, options: CallOptions = {}): Promise<readonly CommittedOffset[]> {
+  async offsets(groupId: string, options: GroupOffsetsOptions = {}): Promise<readonly CommittedOffset[]> {
     check('admin.groups.offsets', GROUPS.offsets, { groupId, options })
-    return this.calls.run(options, (call) => this.committed(call, groupId))
+    return this.calls.run(options, (call) => this.committed(call, groupId, options))
   }
 
   /** `offsets` for several groups, in input order. Rejects with `BatchError` if any group fails. */
@@ -128,9 +118,12 @@ export class GroupAdmin {
     options: CallOptions = {},
   ): Promise<readonly (readonly CommittedOffset[])[]> {
     check('admin.groups.offsetsOfAll', GROUPS.offsetsOfAll, { groupIds, options })
-    const asked = { what: 'offsets of groups', groupIds, query: offsetsOfGroups }
-    const found = all('groups', await this.calls.run(options, (call) => askEach(call, this.coordinators, asked)))
-    return found.map((offsets) => sorted(offsets.filter(({ offset }) => offset >= 0)))
+    const requested = { what: 'offsets of groups', groupIds, query: offsetsOfGroups }
+    const found = unwrapAll(
+      'groups',
+      await this.calls.run(options, (call) => queryCoordinators(call, this.coordinators, requested)),
+    )
+    return found.map((offsets) => sortPartitions(offsets.filter(({ offset }) => offset >= 0)))
   }
 
   /**
@@ -140,9 +133,9 @@ export class GroupAdmin {
   async lag(groupId: string, options: CallOptions = {}): Promise<GroupLag> {
     check('admin.groups.lag', GROUPS.lag, { groupId, options })
     return this.calls.run(options, async (call) => {
-      const group = only(await describeGroups(call, this.coordinators, [groupId]))
+      const group = unwrapOne(await describeGroups(call, this.coordinators, [groupId]))
       if (group.state === 'Dead') throw new KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, `group ${groupId}`)
-      return lagOf(call, group, await this.positions(call, groupId, group.type))
+      return computeLag(call, group, await this.positions(call, groupId, group.type))
     })
   }
 
@@ -150,8 +143,9 @@ export class GroupAdmin {
    * Commits offsets for a group without members, and creates the group if it does not exist. Resolves when they are replicated. Rejects
    * with UNKNOWN_MEMBER_ID if the group has members. After an error some of the offsets may be committed.
    */
-  async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: CallOptions = {}): Promise<void> {
-    check('admin.groups.alterOffsets', GROUPS.alterOffsets, { groupId, offsets, options })
+  async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: GroupOffsetsOptions = {}): Promise<void> {
+    const validator = options?.raw === true ? GROUPS.alterRawOffsets : GROUPS.alterOffsets
+    check('admin.groups.alterOffsets', validator, { groupId, offsets, options })
     await this.calls.run(options, (call) => this.commit(call, groupId, offsets)).catch(rethrowNeeding('read'))
   }
 
@@ -161,9 +155,12 @@ export class GroupAdmin {
     options: CallOptions = {},
   ): Promise<readonly (readonly MarkedOffset[])[]> {
     check('admin.groups.markedOffsets', GROUPS.offsetsOfAll, { groupIds, options })
-    const asked = { what: 'offsets of groups', groupIds, query: markedOffsetsOfGroups }
-    const found = all('groups', await this.calls.run(options, (call) => askEach(call, this.coordinators, asked)))
-    return found.map((offsets) => sorted(offsets.filter(({ offset, isPending }) => offset >= 0 || isPending)))
+    const requested = { what: 'offsets of groups', groupIds, query: markedOffsetsOfGroups }
+    const found = unwrapAll(
+      'groups',
+      await this.calls.run(options, (call) => queryCoordinators(call, this.coordinators, requested)),
+    )
+    return found.map((offsets) => sortPartitions(offsets.filter(({ offset, isPending }) => offset >= 0 || isPending)))
   }
 
   /**
@@ -172,7 +169,7 @@ export class GroupAdmin {
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
-    const epochs = new Map(offsets.map((one) => [nameOf(one), epochOfCopy(one)]))
+    const epochs = new Map(offsets.map((one) => [partitionName(one), epochOfCopy(one)]))
     await this.calls.run(options, (call) => this.commit(call, groupId, offsets, epochs)).catch(rethrowNeeding('read'))
   }
 
@@ -191,7 +188,7 @@ export class GroupAdmin {
         if (offsets.length === 0) return offsets
         const alter = (connection: Connection): Promise<void> => alterShareOffsets(connection, groupId, offsets)
         await (type === 'share'
-          ? this.coordinators.askOne(groupId, alter, call.rules)
+          ? this.coordinators.queryOne(groupId, alter, call.retryPolicy)
           : this.commit(call, groupId, offsets))
         return offsets
       })
@@ -215,7 +212,7 @@ export class GroupAdmin {
       checkEach(response.topics, partitions, `offset of group ${groupId}`)
     }
     await this.calls
-      .run(options, ({ rules }) => this.coordinators.askOne(groupId, ask, rules))
+      .run(options, ({ retryPolicy }) => this.coordinators.queryOne(groupId, ask, retryPolicy))
       .catch(rethrowNeeding('delete'))
   }
 
@@ -229,10 +226,10 @@ export class GroupAdmin {
   ): Promise<void> {
     check('admin.groups.removeMembers', GROUPS.removeMembers, { groupId, members, options })
     const outcomes = await this.calls.run(options, async (call) => {
-      const removed = members ?? only(await describeGroups(call, this.coordinators, [groupId])).members
-      return removed.length === 0 ? [] : this.removeEach(call, groupId, removed.map(leaving(options.reason)))
+      const removed = members ?? unwrapOne(await describeGroups(call, this.coordinators, [groupId])).members
+      return removed.length === 0 ? [] : this.removeEach(call, groupId, removed.map(toLeavingMember(options.reason)))
     })
-    all('members', outcomes)
+    unwrapAll('members', outcomes)
   }
 
   /** Deletes a group with its committed offsets. Rejects with NON_EMPTY_GROUP if it has members. */
@@ -245,10 +242,11 @@ export class GroupAdmin {
   async deleteAll(groupIds: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.deleteAll', GROUPS.deleteAll, { groupIds, options })
     const outcomes = await this.calls.run(options, (call) => {
-      const deleted = (groupId: string) => this.deleteOne(call, groupId).catch((error: Error) => call.outcomeOf(error))
+      const deleted = (groupId: string) =>
+        this.deleteOne(call, groupId).catch((error: Error) => call.toItemError(error))
       return Promise.all(groupIds.map(deleted))
     })
-    all('groups', outcomes)
+    unwrapAll('groups', outcomes)
   }
 
   private deleteOne(call: AdminCall, groupId: string): Promise<void> {
@@ -260,11 +258,13 @@ export class GroupAdmin {
   }
 
   private async isShareGroup(call: AdminCall, groupId: string): Promise<boolean> {
-    const query: Query<Outcome<boolean>> = async (...asked) => {
-      const group = (await describeShareGroups(...asked)).get(groupId)
+    const query: Query<Outcome<boolean>> = async (...requested) => {
+      const group = (await describeShareGroups(...requested)).get(groupId)
       return new Map([[groupId, group instanceof Error ? group : group !== undefined]])
     }
-    return only(await askEach(call, this.coordinators, { what: `group ${groupId}`, groupIds: [groupId], query }))
+    return unwrapOne(
+      await queryCoordinators(call, this.coordinators, { what: `group ${groupId}`, groupIds: [groupId], query }),
+    )
   }
 
   private async positions(
@@ -273,19 +273,25 @@ export class GroupAdmin {
     type: GroupDescription['type'],
   ): Promise<readonly (CommittedOffset | ShareOffset)[]> {
     return type === 'share'
-      ? only(await shareOffsets(call, this.coordinators, [groupId]))
+      ? unwrapOne(await shareOffsets(call, this.coordinators, [groupId]))
       : this.committed(call, groupId)
   }
 
-  private async committed({ rules }: AdminCall, groupId: string): Promise<readonly CommittedOffset[]> {
+  private async committed(
+    { retryPolicy }: AdminCall,
+    groupId: string,
+    { raw = false } = {},
+  ): Promise<readonly CommittedOffset[]> {
     const wanted = { partitions: null, requireStable: false }
     const ask = (connection: Connection) => fetchCommittedOffsets(connection, groupId, wanted)
-    return sorted((await this.coordinators.askOne(groupId, ask, rules)).filter(({ offset }) => offset >= 0))
+    return sortPartitions(
+      (await this.coordinators.queryOne(groupId, ask, retryPolicy)).filter(({ offset }) => raw || offset >= 0),
+    )
   }
 
   // oxlint-disable-next-line max-params -- a call, and what it commits.
   private commit(
-    { rules }: AdminCall,
+    { retryPolicy }: AdminCall,
     groupId: string,
     offsets: readonly NewOffset[],
     leaderEpochs: ReadonlyMap<string, number> = new Map(),
@@ -295,7 +301,8 @@ export class GroupAdmin {
       ...topic,
       partitions: topic.partitions.map((one) => ({
         ...one,
-        committedLeaderEpoch: leaderEpochs.get(nameOf({ topic: topic.name, partition: one.partitionIndex })) ?? -1,
+        committedLeaderEpoch:
+          leaderEpochs.get(partitionName({ topic: topic.name, partition: one.partitionIndex })) ?? -1,
       })),
     }))
     const request = { ...usual, topics }
@@ -303,7 +310,7 @@ export class GroupAdmin {
       const response = await connection.send(OffsetCommitByNameApi, request)
       checkEach(response.topics, offsets, `offset of group ${groupId}`)
     }
-    return this.coordinators.askOne(groupId, ask, rules)
+    return this.coordinators.queryOne(groupId, ask, retryPolicy)
   }
 
   private removeEach(
@@ -317,14 +324,14 @@ export class GroupAdmin {
       return members.map(({ memberId, groupInstanceId }, at) => {
         const result = response.members[at]
         if (uncertain && result?.errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return
-        return changed(result, `member ${groupInstanceId ?? memberId} of group ${groupId}`)
+        return toChangeOutcome(result, `member ${groupInstanceId ?? memberId} of group ${groupId}`)
       })
     })
   }
 
   /** `uncertain`: the response to an earlier attempt was lost, so the change may have been applied. */
   private change<T>(
-    { rules }: AdminCall,
+    { retryPolicy }: AdminCall,
     groupId: string,
     attempt: (connection: Connection, uncertain: boolean) => Promise<T>,
   ): Promise<T> {
@@ -337,23 +344,25 @@ export class GroupAdmin {
         throw error
       }
     }
-    return this.coordinators.askOne(groupId, ask, rules)
+    return this.coordinators.queryOne(groupId, ask, retryPolicy)
   }
 
-  private async listOf(call: AdminCall, broker: number): Promise<readonly GroupListing[]> {
+  private async listGroupsAt(call: AdminCall, broker: number): Promise<readonly GroupListing[]> {
     const connection = await call.cluster.broker(call.pool, broker)
     const response = await connection.send(ListGroupsApi, { statesFilter: [], typesFilter: [] })
     checkResponse(response, `groups of broker ${broker}`)
     const states = await missingStates(connection, response.groups)
     return response.groups.map(({ groupId, protocolType, groupState, groupType }) => {
-      this.coordinators.learn(groupId, { id: broker, ...connection.address })
+      this.coordinators.cache(groupId, { id: broker, ...connection.address })
       return { groupId, protocolType, state: states.get(groupId) ?? groupState, type: groupType.toLowerCase() }
     })
   }
 }
 
 /** A static member is identified by its instance id alone, so that the request also applies if it has just restarted. */
-function leaving(reason = 'removed by an administrator'): (member: MemberRef) => LeaveGroupRequest['members'][number] {
+function toLeavingMember(
+  reason = 'removed by an administrator',
+): (member: MemberRef) => LeaveGroupRequest['members'][number] {
   return ({ memberId = '', instanceId = null }) => ({
     memberId: instanceId === null ? memberId : '',
     groupInstanceId: instanceId,
@@ -361,7 +370,7 @@ function leaving(reason = 'removed by an administrator'): (member: MemberRef) =>
   })
 }
 
-function isIn(wanted: readonly string[] | undefined, value: string): boolean {
+function matchesFilter(wanted: readonly string[] | undefined, value: string): boolean {
   return wanted === undefined || wanted.some((one) => one.toLowerCase() === value.toLowerCase())
 }
 
@@ -371,12 +380,15 @@ interface TopicResult {
 }
 
 /** Throws the error of the first partition that failed or is missing from the response. */
-function checkEach(topics: readonly TopicResult[], asked: readonly TopicPartition[], what: string): void {
+function checkEach(topics: readonly TopicResult[], requested: readonly TopicPartition[], what: string): void {
   const responses = new Map(
     topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => [nameOf({ topic: name, partition: one.partitionIndex }), one] as const),
+      partitions.map((one) => [partitionName({ topic: name, partition: one.partitionIndex }), one] as const),
     ),
   )
-  for (const one of asked)
-    checkPartitionResponse(responses.get(nameOf(one)), `${what} for topic ${one.topic} partition ${one.partition}`)
+  for (const one of requested)
+    checkPartitionResponse(
+      responses.get(partitionName(one)),
+      `${what} for topic ${one.topic} partition ${one.partition}`,
+    )
 }

@@ -3,10 +3,10 @@ import { AlterReplicaLogDirsApi, DescribeLogDirsApi, type DescribeLogDirsRespons
 import { checkResponse, responseError } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
-import { argumentsOf, limits as limitFields, OPTIONS, options as limits, partitions } from './arguments.ts'
+import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { namedArguments, limits as limitFields, OPTIONS, options as limits, partitions } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { all, changed, type Outcome } from './outcomes.ts'
+import { unwrapAll, toChangeOutcome, type Outcome } from './outcomes.ts'
 
 const { listOf, objectOf, optional, text, whole } = argument
 
@@ -74,35 +74,35 @@ export class LogDirAdmin {
   async describe(brokers?: readonly number[], options: LogDirOptions = {}): Promise<readonly LogDir[]> {
     check('admin.logDirs.describe', LOG_DIRS.describe, { brokers, options })
     const outcomes = await this.calls.run(options, async (call) => {
-      if (brokers === undefined) await call.retrying('brokers', () => call.cluster.refreshBrokers())
-      const asked = brokers ?? call.cluster.brokerIds.toSorted((a, b) => a - b)
-      return call.each('log directories', asked, (open) =>
-        Promise.all(open.map((broker) => logDirsOf(call, broker, options.partitions))),
+      if (brokers === undefined) await call.retry('brokers', () => call.cluster.refreshBrokers())
+      const requested = brokers ?? call.cluster.brokerIds.toSorted((a, b) => a - b)
+      return call.runBatch('log directories', requested, (open) =>
+        Promise.all(open.map((broker) => describeLogDirs(call, broker, options.partitions))),
       )
     })
-    return all('brokers', outcomes).flat()
+    return unwrapAll('brokers', outcomes).flat()
   }
 
   /** Moves replicas. Resolves when the moves have begun: `describe` shows their progress. Rejects with `BatchError` if any move fails. */
   async move(moves: readonly LogDirMove[], options: CallOptions = {}): Promise<void> {
     check('admin.logDirs.move', LOG_DIRS.move, { moves, options })
     const outcomes = await this.calls.run(options, (call) =>
-      call.each('moves', moves, async (open) => {
+      call.runBatch('moves', moves, async (open) => {
         const found = new Map<LogDirMove, Outcome<void>>()
         await Promise.all(
-          [...Map.groupBy(open, ({ broker }) => broker)].map(async ([broker, asked]) => {
-            for (const [at, outcome] of (await moveAt(call, broker, asked)).entries())
-              found.set(asked[at] as LogDirMove, outcome)
+          [...Map.groupBy(open, ({ broker }) => broker)].map(async ([broker, requested]) => {
+            for (const [at, outcome] of (await moveAt(call, broker, requested)).entries())
+              found.set(requested[at] as LogDirMove, outcome)
           }),
         )
         return open.map((move) => found.get(move))
       }),
     )
-    all('moves', outcomes)
+    unwrapAll('moves', outcomes)
   }
 }
 
-async function logDirsOf(
+async function describeLogDirs(
   call: AdminCall,
   broker: number,
   wanted?: readonly TopicPartition[],
@@ -110,7 +110,7 @@ async function logDirsOf(
   const named = wanted === undefined ? null : byTopic(wanted)
   const topics = named?.map(([topic, ofTopic]) => ({ topic, partitions: ofTopic.map(({ partition }) => partition) }))
   try {
-    const response = await call.toBroker(broker, DescribeLogDirsApi, { topics: topics ?? null })
+    const response = await call.sendToBroker(broker, DescribeLogDirsApi, { topics: topics ?? null })
     checkResponse(response, `log directories of broker ${broker}`)
     return response.results.map((result) => toLogDir(broker, result))
   } catch (error) {
@@ -137,7 +137,7 @@ function toLogDir(broker: number, result: DescribeLogDirsResponse['results'][num
     totalBytes: totalBytes < 0 ? null : totalBytes,
     usableBytes: usableBytes < 0 ? null : usableBytes,
     cordoned: isCordoned,
-    replicas: sorted(replicas),
+    replicas: sortPartitions(replicas),
   }
 }
 
@@ -151,14 +151,17 @@ async function moveAt(
     topics: byTopic(inDir).map(([name, ofTopic]) => ({ name, partitions: ofTopic.map(({ partition }) => partition) })),
   }))
   try {
-    const { results } = await call.toBroker(broker, AlterReplicaLogDirsApi, { dirs })
+    const { results } = await call.sendToBroker(broker, AlterReplicaLogDirsApi, { dirs })
     const responses = new Map(
       results.flatMap(({ topicName, partitions }) =>
-        partitions.map((one) => [nameOf({ topic: topicName, partition: one.partitionIndex }), one] as const),
+        partitions.map((one) => [partitionName({ topic: topicName, partition: one.partitionIndex }), one] as const),
       ),
     )
     return moves.map((move) =>
-      changed(responses.get(nameOf(move)), `topic ${move.topic} partition ${move.partition} at broker ${broker}`),
+      toChangeOutcome(
+        responses.get(partitionName(move)),
+        `topic ${move.topic} partition ${move.partition} at broker ${broker}`,
+      ),
     )
   } catch (error) {
     return moves.map(() => error as Error)
@@ -167,11 +170,11 @@ async function moveAt(
 
 const move = { topic: text, partition: whole, broker: whole, path: text }
 const LOG_DIRS = {
-  describe: argumentsOf({
+  describe: namedArguments({
     brokers: optional(listOf(whole, 'a list of broker ids')),
     options: optional(objectOf<LogDirOptions>(OPTIONS, { ...limitFields, partitions: optional(partitions) })),
   }),
-  move: argumentsOf({
+  move: namedArguments({
     moves: listOf(
       objectOf<LogDirMove>('an object with topic, partition, broker and path', move, { open: true }),
       'a list of { topic, partition, broker, path }',

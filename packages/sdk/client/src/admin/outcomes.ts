@@ -5,7 +5,7 @@ import { BatchError } from '../errors.ts'
 export type Outcome<R> = R | Error
 
 /** The value that `read` returns, or the error that it throws. */
-export function outcomeOf<R>(read: () => R): Outcome<R> {
+export function captureOutcome<R>(read: () => R): Outcome<R> {
   try {
     return read()
   } catch (error) {
@@ -14,18 +14,18 @@ export function outcomeOf<R>(read: () => R): Outcome<R> {
 }
 
 /** The outcome of a change whose response has only an error code. */
-export function changed(response: ErrorFields | undefined, what: string, check = checkResponse): Outcome<void> {
-  return outcomeOf(() => check(response, what))
+export function toChangeOutcome(response: ErrorFields | undefined, what: string, check = checkResponse): Outcome<void> {
+  return captureOutcome(() => check(response, what))
 }
 
 /** The value of a call with one item. Throws its error. */
-export function only<R>([outcome]: readonly Outcome<R>[]): R {
+export function unwrapOne<R>([outcome]: readonly Outcome<R>[]): R {
   if (outcome instanceof Error) throw outcome
   return outcome as R
 }
 
 /** The values of all items. Throws `BatchError`, which has all outcomes, if any item failed. */
-export function all<R>(what: string, outcomes: readonly Outcome<R>[]): readonly R[] {
+export function unwrapAll<R>(what: string, outcomes: readonly Outcome<R>[]): readonly R[] {
   if (outcomes.some((outcome) => outcome instanceof Error)) throw new BatchError(what, outcomes)
   return outcomes as readonly R[]
 }

@@ -2,9 +2,9 @@ import { ErrorCode } from '@millrace/base'
 import { AlterPartitionReassignmentsApi, ElectLeadersApi, ListPartitionReassignmentsApi } from '@millrace/protocol'
 import { type ErrorFields, checkResponse, checkPartitionResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
-import { byTopic, nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import type { AdminCall } from './calls.ts'
-import { changed, type Outcome } from './outcomes.ts'
+import { toChangeOutcome, type Outcome } from './outcomes.ts'
 
 /** A partition and its new brokers, the preferred leader first. `replicas` null cancels a reassignment that is in progress. */
 export interface PartitionMove {
@@ -25,7 +25,7 @@ export function reassign(
   moves: readonly (PartitionMove & TopicPartition)[],
 ): Promise<readonly Outcome<void>[]> {
   const attempt = async (open: typeof moves): Promise<readonly Outcome<void>[]> => {
-    const response = await call.toController(AlterPartitionReassignmentsApi, {
+    const response = await call.sendToController(AlterPartitionReassignmentsApi, {
       timeoutMs: call.requestTimeoutMs,
       allowReplicationFactorChange: true,
       topics: byTopic(open).map(([name, ofTopic]) => ({
@@ -34,17 +34,19 @@ export function reassign(
       })),
     })
     checkResponse(response, 'partition moves')
-    const results = resultsOf(response.responses, ({ partitionIndex }) => partitionIndex)
-    return open.map((move) => changed(results.get(nameOf(move)), textOf(move), checkPartitionResponse))
+    const results = indexResults(response.responses, ({ partitionIndex }) => partitionIndex)
+    return open.map((move) =>
+      toChangeOutcome(results.get(partitionName(move)), formatPartition(move), checkPartitionResponse),
+    )
   }
-  return call.change('partition moves', moves, attempt, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
+  return call.runMutations('partition moves', moves, attempt, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
 }
 
 /** The reassignments in progress, of one topic or of all, sorted by topic and partition. */
 export function reassignments(call: AdminCall, wanted?: string): Promise<readonly Reassignment[]> {
-  return call.retrying('reassignments', async () => {
+  return call.retry('reassignments', async () => {
     const request = { timeoutMs: call.requestTimeoutMs, topics: null }
-    const response = await call.toController(ListPartitionReassignmentsApi, request)
+    const response = await call.sendToController(ListPartitionReassignmentsApi, request)
     checkResponse(response, 'reassignments')
     const moves = response.topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
@@ -55,7 +57,7 @@ export function reassignments(call: AdminCall, wanted?: string): Promise<readonl
         removing: removingReplicas,
       })),
     )
-    return sorted(moves.filter(({ topic }) => wanted === undefined || topic === wanted))
+    return sortPartitions(moves.filter(({ topic }) => wanted === undefined || topic === wanted))
   })
 }
 
@@ -73,8 +75,8 @@ export function electLeaders(
   election: Election,
   partitions: readonly TopicPartition[],
 ): Promise<readonly Outcome<boolean>[]> {
-  return call.each('elections', partitions, async (open) => {
-    const response = await call.toController(ElectLeadersApi, {
+  return call.runBatch('elections', partitions, async (open) => {
+    const response = await call.sendToController(ElectLeadersApi, {
       electionType: ELECTIONS[election],
       topicPartitions: byTopic(open).map(([topic, ofTopic]) => ({
         topic,
@@ -84,14 +86,14 @@ export function electLeaders(
     })
     checkResponse(response, 'elections')
     const named = response.replicaElectionResults.map((one) => ({ name: one.topic, partitions: one.partitionResult }))
-    const results = resultsOf(named, ({ partitionId }) => partitionId)
-    return open.map((one) => electionOutcome(results.get(nameOf(one)), textOf(one)))
+    const results = indexResults(named, ({ partitionId }) => partitionId)
+    return open.map((one) => electionOutcome(results.get(partitionName(one)), formatPartition(one)))
   })
 }
 
 function electionOutcome(result: ErrorFields | undefined, what: string): Outcome<boolean> {
   if (result?.errorCode === ErrorCode.ELECTION_NOT_NEEDED) return false
-  const outcome = changed(result, what, checkPartitionResponse)
+  const outcome = toChangeOutcome(result, what, checkPartitionResponse)
   if (!(outcome instanceof KafkaError)) return true
   return NO_REPLICA.has(outcome.code) ? Object.assign(outcome, { retriable: false }) : outcome
 }
@@ -102,8 +104,8 @@ const NO_REPLICA: ReadonlySet<number> = new Set([
 ])
 
 /** The partitions of all topics that need an election. */
-export async function electable(call: AdminCall, election: Election): Promise<readonly TopicPartition[]> {
-  const topics = await call.cluster.allTopics(call.rules)
+export async function findElectable(call: AdminCall, election: Election): Promise<readonly TopicPartition[]> {
+  const topics = await call.cluster.allTopics(call.retryPolicy)
   return topics.flatMap(({ name, partitions }) =>
     partitions
       .filter(({ leader, replicas }) => (election === 'preferred' ? leader !== replicas[0] : leader < 0))
@@ -111,18 +113,18 @@ export async function electable(call: AdminCall, election: Election): Promise<re
   )
 }
 
-export function textOf({ topic, partition }: TopicPartition): string {
+export function formatPartition({ topic, partition }: TopicPartition): string {
   return `topic ${topic} partition ${partition}`
 }
 
 /** The results of a response by partition. */
-export function resultsOf<P>(
+export function indexResults<P>(
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
   indexOf: (partition: P) => number,
 ): ReadonlyMap<string, P> {
   return new Map(
     topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => [nameOf({ topic: name, partition: indexOf(one) }), one] as const),
+      partitions.map((one) => [partitionName({ topic: name, partition: indexOf(one) }), one] as const),
     ),
   )
 }

@@ -2,11 +2,11 @@ import { argument, ErrorCode } from '@millrace/base'
 import { AddRaftVoterApi, DescribeQuorumApi, type DescribeQuorumResponse, RemoveRaftVoterApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
-import { argumentsOf, options as limits } from './arguments.ts'
+import { namedArguments, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
-import { changed, only } from './outcomes.ts'
+import { toChangeOutcome, unwrapOne } from './outcomes.ts'
 
-const { listOf, objectOf, text, wholeFrom } = argument
+const { listOf, objectOf, text, integerAtLeast } = argument
 
 /** A node that replicates the metadata log. */
 export interface QuorumReplica {
@@ -60,9 +60,9 @@ export class QuorumAdmin {
     check('admin.quorum.describe', QUORUM.describe, { options })
     const request = { topics: [{ topicName: METADATA, partitions: [{ partitionIndex: 0 }] }] }
     return this.calls.run(options, (call) =>
-      call.retrying('metadata quorum', async () => {
+      call.retry('metadata quorum', async () => {
         // Every broker forwards the request to the active controller. The controller that this client knows may be the one that failed.
-        const response = await call.toAny(
+        const response = await call.sendToAny(
           DescribeQuorumApi,
           request,
           Math.min(call.requestTimeoutMs, RESPONSE_TIMEOUT_MS),
@@ -86,12 +86,14 @@ export class QuorumAdmin {
     check('admin.quorum.addVoter', QUORUM.addVoter, { voter, options })
     const { id, directoryId, listeners } = voter
     const outcomes = await this.calls.run(options, (call) => {
-      const place = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
-      const request = { ...place, timeoutMs: call.requestTimeoutMs, listeners, ackWhenCommitted: true }
-      const attempt = async () => [changed(await call.toController(AddRaftVoterApi, request), `voter ${id}`)]
-      return call.change(`voter ${id}`, [id], attempt, ErrorCode.DUPLICATE_VOTER)
+      const voterRequest = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
+      const request = { ...voterRequest, timeoutMs: call.requestTimeoutMs, listeners, ackWhenCommitted: true }
+      const attempt = async () => [
+        toChangeOutcome(await call.sendToController(AddRaftVoterApi, request), `voter ${id}`),
+      ]
+      return call.runMutations(`voter ${id}`, [id], attempt, ErrorCode.DUPLICATE_VOTER)
     })
-    only(outcomes)
+    unwrapOne(outcomes)
   }
 
   /** Removes a controller from the voters. */
@@ -100,10 +102,12 @@ export class QuorumAdmin {
     const { id, directoryId } = voter
     const request = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
     const outcomes = await this.calls.run(options, (call) => {
-      const attempt = async () => [changed(await call.toController(RemoveRaftVoterApi, request), `voter ${id}`)]
-      return call.change(`voter ${id}`, [id], attempt, ErrorCode.VOTER_NOT_FOUND)
+      const attempt = async () => [
+        toChangeOutcome(await call.sendToController(RemoveRaftVoterApi, request), `voter ${id}`),
+      ]
+      return call.runMutations(`voter ${id}`, [id], attempt, ErrorCode.VOTER_NOT_FOUND)
     })
-    only(outcomes)
+    unwrapOne(outcomes)
   }
 }
 
@@ -119,11 +123,11 @@ function replica(state: Partition['currentVoters'][number]): QuorumReplica {
   }
 }
 
-const voterFields = { id: wholeFrom(0), directoryId: text }
-const listener = { name: text, host: text, port: wholeFrom(1) }
+const voterFields = { id: integerAtLeast(0), directoryId: text }
+const listener = { name: text, host: text, port: integerAtLeast(1) }
 const QUORUM = {
-  describe: argumentsOf({ options: limits }),
-  addVoter: argumentsOf({
+  describe: namedArguments({ options: limits }),
+  addVoter: namedArguments({
     voter: objectOf<Voter & { readonly listeners: readonly QuorumListener[] }>(
       'an object with id, directoryId and listeners',
       {
@@ -133,7 +137,7 @@ const QUORUM = {
     ),
     options: limits,
   }),
-  removeVoter: argumentsOf({
+  removeVoter: namedArguments({
     voter: objectOf<Voter>('an object with id and directoryId', voterFields, { open: true }),
     options: limits,
   }),

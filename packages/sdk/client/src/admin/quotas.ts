@@ -2,12 +2,12 @@ import { argument, sizeIn } from '@millrace/base'
 import { AlterClientQuotasApi, DescribeClientQuotasApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
-import { argumentsOf, changeOptions, either, options as limits } from './arguments.ts'
+import { namedArguments, changeOptions, either, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
-import { all, changed } from './outcomes.ts'
+import { unwrapAll, toChangeOutcome } from './outcomes.ts'
 import type { ChangeOptions } from './topics.ts'
 
-const { flag, listOf, numberFrom, objectOf, oneOf, optional, orNull, text, valuesOf } = argument
+const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, orNull, text, recordOf } = argument
 
 /** The entity that a quota applies to: a user, a client id, both, or an IP address. Null means the default entity. */
 export interface QuotaEntity {
@@ -62,11 +62,11 @@ export class QuotaAdmin {
       return { entityType: ENTITY_TYPES[key], matchType: wanted === null ? DEFAULT : ANY, match: null }
     })
     return this.calls.run(options, (call) =>
-      call.retrying('client quotas', async () => {
-        const response = await call.toAny(DescribeClientQuotasApi, { components, strict: filter.strict ?? false })
+      call.retry('client quotas', async () => {
+        const response = await call.sendToAny(DescribeClientQuotasApi, { components, strict: filter.strict ?? false })
         checkResponse(response, 'client quotas')
         return (response.entries ?? []).map(({ entity, values }) => ({
-          entity: Object.fromEntries(entity.map((part) => [keyOf(part.entityType), part.entityName])),
+          entity: Object.fromEntries(entity.map((part) => [toEntityKey(part.entityType), part.entityName])),
           quotas: Object.fromEntries(values.map(({ key, value }) => [key, value])),
         }))
       }),
@@ -77,10 +77,10 @@ export class QuotaAdmin {
   async alter(changes: readonly QuotaChange<number | string>[], options: ChangeOptions = {}): Promise<void> {
     check('admin.quotas.alter', QUOTAS.alter, { changes, options })
     const outcomes = await this.calls.run(options, (call) =>
-      call.each('client quotas', changes, async (open) => {
-        const { entries } = await call.toController(AlterClientQuotasApi, {
+      call.runBatch('client quotas', changes, async (open) => {
+        const { entries } = await call.sendToController(AlterClientQuotasApi, {
           entries: open.map(({ entity, quotas }) => ({
-            entity: parts(entity),
+            entity: toComponents(entity),
             ops: Object.entries(quotas).map(([key, value]) => ({
               key,
               value: typeof value === 'string' ? sizeIn(value) : (value ?? 0),
@@ -89,38 +89,40 @@ export class QuotaAdmin {
           })),
           validateOnly: options.validateOnly ?? false,
         })
-        const responses = new Map(entries.map((entry) => [nameOf(entry.entity), entry]))
-        return open.map(({ entity }) => changed(responses.get(nameOf(parts(entity))), `quotas of ${textOf(entity)}`))
+        const responses = new Map(entries.map((entry) => [canonicalName(entry.entity), entry]))
+        return open.map(({ entity }) =>
+          toChangeOutcome(responses.get(canonicalName(toComponents(entity))), `quotas of ${formatEntity(entity)}`),
+        )
       }),
     )
-    all('quotas', outcomes)
+    unwrapAll('quotas', outcomes)
   }
 }
 
-interface EntityPart {
+interface EntityComponent {
   readonly entityType: string
   readonly entityName: string | null
 }
 
-function parts(entity: QuotaEntity): readonly EntityPart[] {
+function toComponents(entity: QuotaEntity): readonly EntityComponent[] {
   return ENTITY_KEYS.filter((key) => entity[key] !== undefined).map((key) => ({
     entityType: ENTITY_TYPES[key],
     entityName: entity[key] ?? null,
   }))
 }
 
-function keyOf(entityType: string): string {
+function toEntityKey(entityType: string): string {
   return ENTITY_KEYS.find((key) => ENTITY_TYPES[key] === entityType) ?? entityType
 }
 
 /** Brokers return the components of an entity in any order. */
-function nameOf(entity: readonly EntityPart[]): string {
+function canonicalName(entity: readonly EntityComponent[]): string {
   const texts = entity.map(({ entityType, entityName }) => JSON.stringify([entityType, entityName]))
   return texts.toSorted().join()
 }
 
-function textOf(entity: QuotaEntity): string {
-  return parts(entity)
+function formatEntity(entity: QuotaEntity): string {
+  return toComponents(entity)
     .map(({ entityType, entityName }) => `${entityType} ${entityName ?? '(default)'}`)
     .join(', ')
 }
@@ -134,7 +136,7 @@ const filterKind = objectOf<QuotaFilter>('a filter', {
   ip: wantedPart,
   strict: optional(flag),
 })
-const size: argument.Kind = {
+const size: argument.Validator = {
   expected: 'a size',
   fits: (value) => typeof value === 'string' && /b$/i.test(value) && sizeIn(value, { isRate: true }) >= 0,
 }
@@ -144,13 +146,13 @@ const change = objectOf<QuotaChange<number | string>>('an object with entity and
     clientId: entityPart,
     ip: entityPart,
   }),
-  quotas: valuesOf(
-    orNull(either('a non-negative number, or a size such as "10MB"', numberFrom(0), size)),
+  quotas: recordOf(
+    orNull(either('a non-negative number, or a size such as "10MB"', numberAtLeast(0), size)),
     'an object of quotas',
   ),
 })
 
 const QUOTAS = {
-  list: argumentsOf({ filter: filterKind, options: limits }),
-  alter: argumentsOf({ changes: listOf(change, 'a list of { entity, quotas }'), options: changeOptions }),
+  list: namedArguments({ filter: filterKind, options: limits }),
+  alter: namedArguments({ changes: listOf(change, 'a list of { entity, quotas }'), options: changeOptions }),
 }

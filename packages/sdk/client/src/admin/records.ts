@@ -1,15 +1,17 @@
 import { ErrorCode, isRetriable, ZERO_UUID } from '@millrace/base'
 import { DeleteRecordsApi, DescribeProducersApi, ProduceApi, WriteTxnMarkersApi } from '@millrace/protocol'
+import { withMaxVersion } from '../cluster/api-versions.ts'
 import { type ErrorFields, checkResponse } from '../cluster/check-response.ts'
-import { type Connection, upTo } from '../cluster/connection.ts'
-import { EARLIEST, type FoundOffset, LATEST, listOffsets, listOffsetsWhereLed } from '../cluster/list-offsets.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { EARLIEST, type FoundOffset, LATEST, listOffsets, listAvailableOffsets } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
-import { byTopic, nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, partitionName, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
-import { changed, type Outcome, outcomeOf } from './outcomes.ts'
-import { resultsOf, textOf } from './partitions.ts'
+import { toChangeOutcome, type Outcome, captureOutcome, unwrapOne } from './outcomes.ts'
+import { indexResults, formatPartition } from './partitions.ts'
+import { describeTopics } from './topics.ts'
 
-const PLACES = {
+const OFFSET_SPECS = {
   earliest: EARLIEST,
   latest: LATEST,
   'last-stable': LATEST,
@@ -24,7 +26,10 @@ const PLACES = {
  * An offset spec: the log start offset, the high watermark, the last stable offset, the leader's log end offset, the record with the highest timestamp, the local log start offset,
  * the last offset in tiered storage, the first one that is not uploaded yet, or the first record at or after a timestamp (milliseconds since the Unix epoch).
  */
-export type OffsetPlace = keyof typeof PLACES | { readonly timestamp: number }
+export type OffsetSpec = keyof typeof OFFSET_SPECS | { readonly timestamp: number }
+
+/** @deprecated Use `OffsetSpec`. */
+export type OffsetPlace = OffsetSpec
 
 /** `before` is the offset of the first record to keep; -1 means all committed records are deleted. */
 export interface RecordDeletion extends TopicPartition {
@@ -54,21 +59,33 @@ export interface OpenTransaction extends TopicPartition {
 export async function partitionOffsets(
   call: AdminCall,
   partitions: readonly TopicPartition[],
-  at: OffsetPlace,
+  at: OffsetSpec,
+  list = listAvailableOffsets,
 ): Promise<readonly (number | null)[]> {
-  const timestamp = typeof at === 'string' ? PLACES[at] : at.timestamp
+  const timestamp = typeof at === 'string' ? OFFSET_SPECS[at] : at.timestamp
   const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-  const rules = { ...offsetOptions(call), committedOnly: at === 'last-stable', isLogEnd: at === 'log-end' }
-  const found = await listOffsetsWhereLed(call.cluster, queries, rules)
+  const options = { ...offsetOptions(call), committedOnly: at === 'last-stable', isLogEnd: at === 'log-end' }
+  const found = await list(call.cluster, queries, options)
   return found.map((one) => (one === null || one.offset < 0 ? null : one.offset))
+}
+
+/** By partition number; null if there is no such record. Waits for partitions without a leader. */
+export async function topicOffsets(
+  call: AdminCall,
+  topic: string,
+  at: OffsetSpec,
+): Promise<readonly (number | null)[]> {
+  const { partitions } = unwrapOne(await describeTopics(call, [topic]))
+  const all = partitions.map(({ partition }) => ({ topic, partition }))
+  return partitionOffsets(call, all, at, listOffsets)
 }
 
 /** The start and end offsets. */
 export async function offsets(
   call: AdminCall,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
 ): Promise<{ readonly earliest: number; readonly latest: number }> {
-  const queries = [EARLIEST, LATEST].map((timestamp) => ({ ...place, timestamp }))
+  const queries = [EARLIEST, LATEST].map((timestamp) => ({ ...topicPartition, timestamp }))
   const [earliest, latest] = await listOffsets(call.cluster, queries, offsetOptions(call))
   return { earliest: earliest?.offset ?? -1, latest: latest?.offset ?? -1 }
 }
@@ -79,7 +96,7 @@ export async function offsetsAt(
   topic: string,
   timestamp: number,
 ): Promise<readonly (FoundOffset | null)[]> {
-  const { partitions } = await call.cluster.topicWith(Number.POSITIVE_INFINITY, topic, call.rules.signal)
+  const { partitions } = await call.cluster.topicWith(Number.POSITIVE_INFINITY, topic, call.retryPolicy.signal)
   const queries = partitions.map(({ partition }) => ({ topic, partition, timestamp }))
   const found = await listOffsets(call.cluster, queries, offsetOptions(call))
   return found.map((one) => (one.offset < 0 ? null : one))
@@ -90,40 +107,44 @@ export function deleteRecords(
   call: AdminCall,
   deletions: readonly RecordDeletion[],
 ): Promise<readonly Outcome<number>[]> {
-  return atLeaders(call, 'deletion of records', deletions, async (connection, asked) => {
+  return sendToLeaders(call, 'deletion of records', deletions, async (connection, requested) => {
     const { topics } = await connection.send(DeleteRecordsApi, {
-      topics: byTopic(asked).map(([name, ofTopic]) => ({
+      topics: byTopic(requested).map(([name, ofTopic]) => ({
         name,
         partitions: ofTopic.map(({ partition, before }) => ({ partitionIndex: partition, offset: before })),
       })),
       timeoutMs: call.requestTimeoutMs,
     })
-    return outcomesOf(asked, topics, ({ lowWatermark }) => lowWatermark)
+    return toOutcomes(requested, topics, ({ lowWatermark }) => lowWatermark)
   })
 }
 
 /** Later versions identify topics by id. */
-const ProduceByNameApi = upTo(12, ProduceApi)
+const ProduceByNameApi = withMaxVersion(12, ProduceApi)
 
 /** Writes a batch unchanged. Resolves with the offset of its first record, when all in-sync replicas have it. */
 export function writeBatch(
   call: AdminCall,
-  place: TopicPartition,
+  topicPartition: TopicPartition,
   batch: Uint8Array,
 ): Promise<readonly Outcome<number>[]> {
-  return atLeaders(call, 'batch', [place], async (connection) => {
+  return sendToLeaders(call, 'batch', [topicPartition], async (connection) => {
     const { responses } = await connection.send(ProduceByNameApi, {
       transactionalId: null,
       acks: -1,
       timeoutMs: call.requestTimeoutMs,
       topicData: [
-        { name: place.topic, topicId: ZERO_UUID, partitionData: [{ index: place.partition, records: batch }] },
+        {
+          name: topicPartition.topic,
+          topicId: ZERO_UUID,
+          partitionData: [{ index: topicPartition.partition, records: batch }],
+        },
       ],
     })
     const result = responses[0]?.partitionResponses[0]
     return [
-      outcomeOf(() => {
-        checkResponse(result, textOf(place))
+      captureOutcome(() => {
+        checkResponse(result, formatPartition(topicPartition))
         return result?.baseOffset ?? -1
       }),
     ]
@@ -135,14 +156,14 @@ export function producers(
   call: AdminCall,
   partitions: readonly TopicPartition[],
 ): Promise<readonly Outcome<readonly PartitionProducer[]>[]> {
-  return atLeaders(call, 'producers', partitions, async (connection, asked) => {
+  return sendToLeaders(call, 'producers', partitions, async (connection, requested) => {
     const { topics } = await connection.send(DescribeProducersApi, {
-      topics: byTopic(asked).map(([name, ofTopic]) => ({
+      topics: byTopic(requested).map(([name, ofTopic]) => ({
         name,
         partitionIndexes: ofTopic.map(({ partition }) => partition),
       })),
     })
-    return outcomesOf(asked, topics, ({ activeProducers }) =>
+    return toOutcomes(requested, topics, ({ activeProducers }) =>
       activeProducers.map(({ currentTxnStartOffset, ...producer }) => ({
         ...producer,
         transactionStart: currentTxnStartOffset < 0 ? null : currentTxnStartOffset,
@@ -156,9 +177,9 @@ export function abortTransactions(
   call: AdminCall,
   transactions: readonly OpenTransaction[],
 ): Promise<readonly Outcome<void>[]> {
-  return atLeaders(call, 'open transactions', transactions, async (connection, asked) => {
+  return sendToLeaders(call, 'open transactions', transactions, async (connection, requested) => {
     const { markers } = await connection.send(WriteTxnMarkersApi, {
-      markers: asked.map(({ topic, partition, producerId, producerEpoch, coordinatorEpoch }) => ({
+      markers: requested.map(({ topic, partition, producerId, producerEpoch, coordinatorEpoch }) => ({
         producerId,
         producerEpoch,
         transactionResult: false,
@@ -167,73 +188,76 @@ export function abortTransactions(
         transactionVersion: 0,
       })),
     })
-    return asked.map((one) => {
+    return requested.map((one) => {
       const ofProducer = markers.filter(({ producerId }) => producerId === one.producerId)
-      const results = resultsOf(
+      const results = indexResults(
         ofProducer.flatMap(({ topics }) => topics),
         ({ partitionIndex }) => partitionIndex,
       )
-      return changed(results.get(nameOf(one)), textOf(one))
+      return toChangeOutcome(results.get(partitionName(one)), formatPartition(one))
     })
   })
 }
 
 /** For each partition what `read` takes from its result, or its error. */
-function outcomesOf<P extends ErrorFields & { readonly partitionIndex: number }, R>(
-  asked: readonly TopicPartition[],
+function toOutcomes<P extends ErrorFields & { readonly partitionIndex: number }, R>(
+  requested: readonly TopicPartition[],
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
   read: (result: P) => R,
 ): readonly Outcome<R>[] {
-  const results = resultsOf(topics, ({ partitionIndex }) => partitionIndex)
-  return asked.map((one) =>
-    outcomeOf(() => {
-      const result = results.get(nameOf(one))
-      checkResponse(result, textOf(one))
+  const results = indexResults(topics, ({ partitionIndex }) => partitionIndex)
+  return requested.map((one) =>
+    captureOutcome(() => {
+      const result = results.get(partitionName(one))
+      checkResponse(result, formatPartition(one))
       return read(result as P)
     }),
   )
 }
 
 /** Sends one request to the leader of each partition, and again to the new leader if it has changed. */
-function atLeaders<I extends TopicPartition, R>(
+function sendToLeaders<I extends TopicPartition, R>(
   call: AdminCall,
   what: string,
   items: readonly I[],
-  ask: (connection: Connection, asked: readonly I[]) => Promise<readonly Outcome<R>[]>,
+  send: (connection: Connection, requested: readonly I[]) => Promise<readonly Outcome<R>[]>,
 ): Promise<readonly Outcome<R>[]> {
-  const { cluster, rules } = call
+  const { cluster, retryPolicy } = call
   /** The topic ids at the time a request got no response. Requests carry only names, so a retry could affect a recreated topic. */
   const unanswered = new Map<I, string>()
-  const askOnce = (connection: Connection, asked: readonly I[]): Promise<readonly Outcome<R>[]> => {
-    const ids = asked.map(({ topic }) => cluster.known(topic)?.topicId ?? ZERO_UUID)
-    return ask(connection, asked).catch((error: unknown) => {
-      for (const [at, one] of asked.entries()) unanswered.set(one, ids[at] as string)
+  const sendOnce = (connection: Connection, requested: readonly I[]): Promise<readonly Outcome<R>[]> => {
+    const ids = requested.map(({ topic }) => cluster.cachedTopic(topic)?.topicId ?? ZERO_UUID)
+    return send(connection, requested).catch((error: unknown) => {
+      for (const [at, one] of requested.entries()) unanswered.set(one, ids[at] as string)
       throw error
     })
   }
-  return call.each(what, items, async (open) => {
+  return call.runBatch(what, items, async (open) => {
     const unknown = new Map<string, Error>()
     await Promise.all(
       byTopic(open).map(([topic, ofTopic]) => {
         const last = Math.max(...ofTopic.map(({ partition }) => partition))
-        return cluster.topicWith(last, topic, rules.signal).catch((error: Error) => unknown.set(topic, error))
+        return cluster.topicWith(last, topic, retryPolicy.signal).catch((error: Error) => unknown.set(topic, error))
       }),
     )
     const found = new Map<I, Outcome<R>>()
     const led: I[] = []
     for (const one of open) {
-      const error = unknown.get(one.topic) ?? replaced(call, one, unanswered.get(one)) ?? missing(call, one)
+      const error =
+        unknown.get(one.topic) ?? recreatedError(call, one, unanswered.get(one)) ?? unavailableError(call, one)
       if (error === null) led.push(one)
       else found.set(one, error)
     }
     await Promise.all(
-      [...Map.groupBy(led, ({ topic, partition }) => cluster.leader(topic, partition))].map(async ([leader, asked]) => {
-        const outcomes = await call
-          .connection(leader)
-          .then((connection) => askOnce(connection, asked))
-          .catch((error: Error) => asked.map(() => error))
-        for (const [at, one] of asked.entries()) found.set(one, outcomes[at] as Outcome<R>)
-      }),
+      [...Map.groupBy(led, ({ topic, partition }) => cluster.leader(topic, partition))].map(
+        async ([leader, requested]) => {
+          const outcomes = await call
+            .connection(leader)
+            .then((connection) => sendOnce(connection, requested))
+            .catch((error: Error) => requested.map(() => error))
+          for (const [at, one] of requested.entries()) found.set(one, outcomes[at] as Outcome<R>)
+        },
+      ),
     )
     const moved = open.filter((one) => isRetriable(found.get(one))).map(({ topic }) => topic)
     if (moved.length > 0) await cluster.refresh([...new Set(moved)]).catch(() => undefined)
@@ -242,15 +266,21 @@ function atLeaders<I extends TopicPartition, R>(
 }
 
 /** An error if the topic with this id was recreated under the same name. */
-function replaced({ cluster }: AdminCall, place: TopicPartition, topicId = ZERO_UUID): KafkaError | null {
-  if (!cluster.isReplaced({ topic: place.topic, topicId })) return null
+function recreatedError(
+  { cluster }: AdminCall,
+  topicPartition: TopicPartition,
+  topicId = ZERO_UUID,
+): KafkaError | null {
+  if (!cluster.isRecreated({ topic: topicPartition.topic, topicId })) return null
   const why = 'the topic was deleted and recreated, so the request was not retried'
-  return Object.assign(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, textOf(place), why), { retriable: false })
+  return Object.assign(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, formatPartition(topicPartition), why), {
+    retriable: false,
+  })
 }
 
 /** Why no request can be sent for a partition of a known topic; null if it has a leader. */
-function missing({ cluster }: AdminCall, { topic, partition }: TopicPartition): KafkaError | null {
-  const count = cluster.known(topic)?.partitions.length ?? 0
+function unavailableError({ cluster }: AdminCall, { topic, partition }: TopicPartition): KafkaError | null {
+  const count = cluster.cachedTopic(topic)?.partitions.length ?? 0
   const what = `topic ${topic} partition ${partition}`
   if (partition >= 0 && partition < count)
     return cluster.leader(topic, partition) >= 0 ? null : new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, what)

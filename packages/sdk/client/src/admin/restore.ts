@@ -1,12 +1,12 @@
 import { argument, MillraceError } from '@millrace/base'
 import { RestoreClusterApi, type RestoreClusterRequest, type RestoreClusterResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
-import { argumentsOf, limits, OPTIONS } from './arguments.ts'
+import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { describeCluster } from './brokers.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { callback } from '../options.ts'
 
-const { flag, objectOf, optional, text, wholeFrom } = argument
+const { flag, objectOf, optional, text, integerAtLeast } = argument
 
 /** Options of the calls that read a restore point. */
 export interface RestorePointOptions extends CallOptions {
@@ -148,20 +148,20 @@ const time = {
 }
 const point = { ...limits, at: optional(time), onProgress: optional(callback) }
 const bucket = { ...limits, url: optional(text) }
-const restore = { ...point, dryRun: optional(flag), maxReplicationFactor: optional(wholeFrom(1)) }
+const restore = { ...point, dryRun: optional(flag), maxReplicationFactor: optional(integerAtLeast(1)) }
 const overrides = { force: optional(flag), allowMissing: optional(flag), fromSnapshot: optional(flag) }
 
 export const RESTORE = {
-  cluster: argumentsOf({
+  cluster: namedArguments({
     url: text,
     options: optional(objectOf<RestoreOptions>(OPTIONS, { ...restore, ...overrides })),
   }),
-  topic: argumentsOf({
+  topic: namedArguments({
     topic: text,
     options: optional(objectOf<RestoreTopicOptions>(OPTIONS, { ...restore, ...bucket, as: optional(text) })),
   }),
-  list: argumentsOf({ options: optional(objectOf<BucketOptions>(OPTIONS, bucket)) }),
-  verify: argumentsOf({ options: optional(objectOf<RestorePointOptions>(OPTIONS, point)) }),
+  list: namedArguments({ options: optional(objectOf<BucketOptions>(OPTIONS, bucket)) }),
+  verify: namedArguments({ options: optional(objectOf<RestorePointOptions>(OPTIONS, point)) }),
 }
 
 interface Results {
@@ -199,18 +199,18 @@ export async function runRestore<Action extends keyof Results>(
     allowMissing,
     maxReplicationFactor,
   }
-  const { brokers } = await call.retrying('restore', () => describeCluster(call))
+  const { brokers } = await call.retry('restore', () => describeCluster(call))
   // Only the broker that runs a restore knows its progress.
   const broker = Math.min(...brokers.map(({ id }) => id))
   for (let shown = ''; ;) {
-    const { progress, report } = await call.retrying('restore', () => follow(call, broker, request))
+    const { progress, report } = await call.retry('restore', () => pollRestore(call, broker, request))
     if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as Results[Action]
     if (progress !== shown) onProgress?.((shown = progress))
     await new Promise<void>((resolve) => cluster.world.after(POLL_MS, resolve))
   }
 }
 
-async function follow(
+async function pollRestore(
   call: AdminCall,
   broker: number,
   request: RestoreClusterRequest,

@@ -10,11 +10,11 @@ import { checkResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
 import { describeConfigs } from './configs.ts'
-import { argumentsOf, options as limits, texts } from './arguments.ts'
+import { namedArguments, options as limits, texts } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { all, changed, type Outcome, outcomeOf } from './outcomes.ts'
+import { unwrapAll, toChangeOutcome, type Outcome, captureOutcome } from './outcomes.ts'
 
-const { listOf, objectOf, oneOf, optional, text, wholeFrom } = argument
+const { listOf, objectOf, oneOf, optional, text, integerAtLeast } = argument
 
 const MECHANISMS = {
   'SCRAM-SHA-256': { code: 1, digest: 'sha256', bytes: 32 },
@@ -67,8 +67,8 @@ export class ScramAdmin {
   async list(options: CallOptions = {}): Promise<readonly ScramUser[]> {
     check('admin.scram.list', SCRAM.list, { options })
     return this.calls.run(options, (call) =>
-      call.retrying('SCRAM users', async () => {
-        const response = await call.toAny(DescribeUserScramCredentialsApi, { users: null })
+      call.retry('SCRAM users', async () => {
+        const response = await call.sendToAny(DescribeUserScramCredentialsApi, { users: null })
         checkResponse(response, 'SCRAM users')
         return response.results.map(({ user, credentialInfos }) => toUser(user, credentialInfos))
       }),
@@ -79,12 +79,14 @@ export class ScramAdmin {
   async describe(users: readonly string[], options: CallOptions = {}): Promise<readonly ScramUser[]> {
     check('admin.scram.describe', SCRAM.describe, { users, options })
     const outcomes = await this.calls.run(options, (call) =>
-      call.each('SCRAM users', users, async (open): Promise<readonly Outcome<ScramUser>[]> => {
-        const response = await call.toAny(DescribeUserScramCredentialsApi, { users: open.map((name) => ({ name })) })
+      call.runBatch('SCRAM users', users, async (open): Promise<readonly Outcome<ScramUser>[]> => {
+        const response = await call.sendToAny(DescribeUserScramCredentialsApi, {
+          users: open.map((name) => ({ name })),
+        })
         checkResponse(response, 'SCRAM users')
         const results = new Map(response.results.map((result) => [result.user, result]))
         return open.map((user) =>
-          outcomeOf(() => {
+          captureOutcome(() => {
             const result = results.get(user)
             checkResponse(result, `user ${user}`)
             return toUser(user, result?.credentialInfos ?? [])
@@ -92,17 +94,17 @@ export class ScramAdmin {
         )
       }),
     )
-    return all('users', outcomes)
+    return unwrapAll('users', outcomes)
   }
 
   /** Sets passwords, and replaces those that the users have for the same mechanism. Rejects with `BatchError` if any credential fails. */
   async set(credentials: readonly NewScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.set', SCRAM.set, { credentials, options })
-    const upsertions = await Promise.all(credentials.map(hashed))
+    const upsertions = await Promise.all(credentials.map(hashCredential))
     const outcomes = await this.calls.run(options, (call) =>
-      call.each('SCRAM credentials', upsertions, (open) => alter(call, { deletions: [], upsertions: open }, open)),
+      call.runBatch('SCRAM credentials', upsertions, (open) => alter(call, { deletions: [], upsertions: open }, open)),
     )
-    all('credentials', outcomes)
+    unwrapAll('credentials', outcomes)
   }
 
   /**
@@ -125,11 +127,11 @@ export class ScramAdmin {
     })
     const outcomes = await this.calls.run(options, async (call) => {
       await checkImports(call)
-      return call.each('SCRAM credentials', upsertions, (open) =>
+      return call.runBatch('SCRAM credentials', upsertions, (open) =>
         alter(call, { deletions: [], upsertions: open }, open),
       )
     })
-    all('credentials', outcomes)
+    unwrapAll('credentials', outcomes)
   }
 
   /** Deletes credentials. Rejects with `BatchError` if any credential fails, for example with RESOURCE_NOT_FOUND if it does not exist. */
@@ -137,14 +139,14 @@ export class ScramAdmin {
     check('admin.scram.delete', SCRAM.delete, { credentials, options })
     const deletions = credentials.map(({ user, mechanism }) => ({ name: user, mechanism: MECHANISMS[mechanism].code }))
     const outcomes = await this.calls.run(options, (call) =>
-      call.change(
+      call.runMutations(
         'SCRAM credentials',
         deletions,
         (open) => alter(call, { deletions: open, upsertions: [] }, open),
         ErrorCode.RESOURCE_NOT_FOUND,
       ),
     )
-    all('credentials', outcomes)
+    unwrapAll('credentials', outcomes)
   }
 }
 
@@ -152,7 +154,7 @@ export class ScramAdmin {
 const KNOWN_WITH = 'producer.id.first'
 
 async function checkImports(call: AdminCall): Promise<void> {
-  await call.retrying('brokers', () => call.cluster.refreshBrokers())
+  await call.retry('brokers', () => call.cluster.refreshBrokers())
   const name = String(call.cluster.brokerIds[0])
   const [settings] = await describeConfigs(call, [{ type: 'broker', name }], { documentation: false })
   if (settings instanceof Error) throw settings
@@ -164,7 +166,7 @@ async function checkImports(call: AdminCall): Promise<void> {
   )
 }
 
-async function hashed({ user, mechanism, password, iterations = ITERATIONS }: NewScramCredential) {
+async function hashCredential({ user, mechanism, password, iterations = ITERATIONS }: NewScramCredential) {
   // Generic argument validation would include the invalid value in its message.
   if (typeof password !== 'string' || password === '')
     throw new MillraceError('CONFIG_INVALID', `admin.scram.set: the password of user ${user} must be a string`, {
@@ -181,9 +183,9 @@ async function alter(
   request: AlterUserScramCredentialsRequest,
   changes: readonly { readonly name: string }[],
 ): Promise<readonly Outcome<void>[]> {
-  const { results } = await call.toController(AlterUserScramCredentialsApi, request)
+  const { results } = await call.sendToController(AlterUserScramCredentialsApi, request)
   const responses = new Map(results.map((result) => [result.user, result]))
-  return changes.map(({ name }) => changed(responses.get(name), `user ${name}`))
+  return changes.map(({ name }) => toChangeOutcome(responses.get(name), `user ${name}`))
 }
 
 function toUser(
@@ -199,23 +201,26 @@ function toUser(
   }
 }
 
-const bytes: argument.Kind = { expected: 'bytes', fits: (value) => value instanceof Uint8Array }
+const bytes: argument.Validator = { expected: 'bytes', fits: (value) => value instanceof Uint8Array }
 const credential = { user: text, mechanism: oneOf(...Object.keys(MECHANISMS)) }
 const newCredential = objectOf<NewScramCredential>('an object with user, mechanism and password', {
   ...credential,
   password: { expected: 'a string', fits: () => true },
-  iterations: optional(wholeFrom(1)),
+  iterations: optional(integerAtLeast(1)),
 })
 
 const SCRAM = {
-  list: argumentsOf({ options: limits }),
-  describe: argumentsOf({ users: texts, options: limits }),
-  set: argumentsOf({ credentials: listOf(newCredential, 'a list of { user, mechanism, password }'), options: limits }),
-  import: argumentsOf({
+  list: namedArguments({ options: limits }),
+  describe: namedArguments({ users: texts, options: limits }),
+  set: namedArguments({
+    credentials: listOf(newCredential, 'a list of { user, mechanism, password }'),
+    options: limits,
+  }),
+  import: namedArguments({
     credentials: listOf(
       objectOf<StoredScramCredential>('a stored credential', {
         ...credential,
-        iterations: wholeFrom(1),
+        iterations: integerAtLeast(1),
         salt: bytes,
         storedKey: bytes,
         serverKey: bytes,
@@ -224,7 +229,7 @@ const SCRAM = {
     ),
     options: limits,
   }),
-  delete: argumentsOf({
+  delete: namedArguments({
     credentials: listOf(
       objectOf<ScramCredential>('an object with user and mechanism', credential, { open: true }),
       'a list of { user, mechanism }',

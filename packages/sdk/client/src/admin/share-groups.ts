@@ -12,23 +12,14 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, sorted, type TopicPartition } from '../records/topic-partition.ts'
-import { argumentsOf, GROUPS, options as limits } from './arguments.ts'
+import { byTopic, sortPartitions } from '../records/topic-partition.ts'
+import { namedArguments, GROUPS, options as limits } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { askEach } from './describe-groups.ts'
-import { all, only, type Outcome, outcomeOf } from './outcomes.ts'
+import { queryCoordinators } from './describe-groups.ts'
+import type { ShareOffset } from './group-lag.ts'
+import { unwrapAll, unwrapOne, type Outcome, captureOutcome } from './outcomes.ts'
 
 const { listOf, text } = argument
-
-/** The progress of a share group in a partition. */
-export interface ShareOffset extends TopicPartition {
-  /** The start offset: all records before it are finished. Later ones may be finished too. */
-  readonly offset: number
-  /** -1 if it is unknown. */
-  readonly leaderEpoch: number
-  /** How many records are not finished; null if the broker does not report it (before Kafka 4.2). */
-  readonly lag: number | null
-}
 
 /**
  * Reads and changes the start offsets of share groups, which have no committed offsets. `admin.groups` lists, describes and deletes share
@@ -46,7 +37,7 @@ export class ShareGroupAdmin {
   /** The start offsets of a group with its lag, sorted; empty if the group does not exist. Partitions that it has never fetched are left out. */
   async offsets(groupId: string, options: CallOptions = {}): Promise<readonly ShareOffset[]> {
     check('admin.shareGroups.offsets', GROUPS.offsets, { groupId, options })
-    return only(await this.calls.run(options, (call) => shareOffsets(call, this.coordinators, [groupId])))
+    return unwrapOne(await this.calls.run(options, (call) => shareOffsets(call, this.coordinators, [groupId])))
   }
 
   /** `offsets` for several groups, in input order. Rejects with `BatchError` if any group fails. */
@@ -55,7 +46,7 @@ export class ShareGroupAdmin {
     options: CallOptions = {},
   ): Promise<readonly (readonly ShareOffset[])[]> {
     check('admin.shareGroups.offsetsOfAll', GROUPS.offsetsOfAll, { groupIds, options })
-    return all('groups', await this.calls.run(options, (call) => shareOffsets(call, this.coordinators, groupIds)))
+    return unwrapAll('groups', await this.calls.run(options, (call) => shareOffsets(call, this.coordinators, groupIds)))
   }
 
   /**
@@ -65,8 +56,8 @@ export class ShareGroupAdmin {
    */
   async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: CallOptions = {}): Promise<void> {
     check('admin.shareGroups.alterOffsets', GROUPS.alterOffsets, { groupId, offsets, options })
-    await this.calls.run(options, ({ rules }) =>
-      this.coordinators.askOne(groupId, (connection) => alterShareOffsets(connection, groupId, offsets), rules),
+    await this.calls.run(options, ({ retryPolicy }) =>
+      this.coordinators.queryOne(groupId, (connection) => alterShareOffsets(connection, groupId, offsets), retryPolicy),
     )
   }
 
@@ -81,11 +72,11 @@ export class ShareGroupAdmin {
       for (const topic of topics)
         checkTopicResponse(results.get(topic), `offsets of group ${groupId} for topic ${topic}`)
     }
-    await this.calls.run(options, ({ rules }) => this.coordinators.askOne(groupId, ask, rules))
+    await this.calls.run(options, ({ retryPolicy }) => this.coordinators.queryOne(groupId, ask, retryPolicy))
   }
 }
 
-const DELETE_OFFSETS = argumentsOf({ groupId: text, topics: listOf(text, 'a list of topic names'), options: limits })
+const DELETE_OFFSETS = namedArguments({ groupId: text, topics: listOf(text, 'a list of topic names'), options: limits })
 
 /** An outcome for each group, in input order. */
 export function shareOffsets(
@@ -93,7 +84,7 @@ export function shareOffsets(
   coordinators: Coordinators,
   groupIds: readonly string[],
 ): Promise<readonly Outcome<readonly ShareOffset[]>[]> {
-  return askEach(call, coordinators, { what: 'offsets of share groups', groupIds, query: offsetsOfGroups })
+  return queryCoordinators(call, coordinators, { what: 'offsets of share groups', groupIds, query: offsetsOfGroups })
 }
 
 export async function alterShareOffsets(
@@ -123,13 +114,13 @@ async function offsetsOfGroups(
   const request = { groups: groupIds.map((groupId) => ({ groupId, topics: null })) }
   const { groups } = await send(connection, DescribeShareGroupOffsetsApi, request)
   const byId = new Map(groups.map((group) => [group.groupId, group]))
-  return new Map(groupIds.map((groupId) => [groupId, outcomeOf(() => offsetsIn(groupId, byId.get(groupId)))]))
+  return new Map(groupIds.map((groupId) => [groupId, captureOutcome(() => readOffsets(groupId, byId.get(groupId)))]))
 }
 
 /** The topic was deleted while the broker collected the offsets. */
 const DELETED: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
-function offsetsIn(
+function readOffsets(
   groupId: string,
   group: DescribeShareGroupOffsetsResponse['groups'][number] | undefined,
 ): readonly ShareOffset[] {
@@ -143,7 +134,7 @@ function offsetsIn(
       return offset < 0 ? [] : [{ topic, partition, offset, leaderEpoch, lag: lag < 0 ? null : lag }]
     }),
   )
-  return sorted(offsets)
+  return sortPartitions(offsets)
 }
 
 function offsetText(groupId: string, topic: string, partition: number): string {

@@ -4,8 +4,8 @@ import { checkTopicResponse } from '../cluster/check-response.ts'
 import { ConnectionError, type KafkaError } from '../errors.ts'
 import { afterPendingIo } from '../world.ts'
 import type { AdminCall } from './calls.ts'
-import { changed, type Outcome } from './outcomes.ts'
-import { idsUnsupported, isAbout, isName, reference, textOf, type TopicRef, topicsAt } from './topics.ts'
+import { toChangeOutcome, type Outcome } from './outcomes.ts'
+import { idsUnsupported, matchesTopic, isName, reference, formatTopicRef, type TopicRef, topicsAt } from './topics.ts'
 
 /** Versions from 6 on delete by name or by id, earlier ones only by name. */
 const DELETES_BY_ID = 6
@@ -27,8 +27,8 @@ export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[])
   const attempt = (open: readonly TopicRef[]): Promise<readonly Outcome<void>[]> => deletion.attempt(open)
   const isDone = async ({ code }: KafkaError, ref: TopicRef): Promise<boolean> =>
     UNKNOWN_TOPIC_ERRORS.has(code) && deletion.repeated.has(ref)
-  const outcomes = await call.change('deletion of topics', topics, attempt, isDone)
-  if (names.length > 0) await settledSoon(call, call.cluster.refresh(names))
+  const outcomes = await call.runMutations('deletion of topics', topics, attempt, isDone)
+  if (names.length > 0) await awaitPromptResults(call, call.cluster.refresh(names))
   return outcomes
 }
 
@@ -51,7 +51,7 @@ class TopicDeletion {
   }
 
   async attempt(open: readonly TopicRef[]): Promise<readonly Outcome<void>[]> {
-    this.idsBefore ??= await idsOf(this.call, this.names)
+    this.idsBefore ??= await fetchTopicIds(this.call, this.names)
     for (const ref of open) if (this.requested.has(ref)) this.repeated.add(ref)
     const ids = await this.idsToRetry(this.idsBefore)
     const named = new Map(open.map((ref) => [ref, this.repeated.has(ref) ? withIds(ref, ids) : [ref]]))
@@ -59,17 +59,21 @@ class TopicDeletion {
     const { responses } = left.length === 0 ? { responses: [] } : await this.send(left, [...named.values()].flat())
     return open.map((ref) => {
       const results = (named.get(ref) ?? []).map(
-        (sent) => responses.find(isAbout(sent)) ?? responses.find(isAbout(ref)),
+        (sent) => responses.find(matchesTopic(sent)) ?? responses.find(matchesTopic(ref)),
       )
       // At most one of several ids belongs to a topic that still exists.
       const existing = results.findIndex((result) => result?.errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
-      return changed(results.length === 0 ? GONE : results[Math.max(0, existing)], textOf(ref), checkTopicResponse)
+      return toChangeOutcome(
+        results.length === 0 ? GONE : results[Math.max(0, existing)],
+        formatTopicRef(ref),
+        checkTopicResponse,
+      )
     })
   }
 
   private send(open: readonly TopicRef[], refs: readonly TopicRef[]): Promise<DeleteTopicsResponse> {
     const timeoutMs = this.call.requestTimeoutMs
-    return this.call.toController(DeleteTopicsApi, (version) => {
+    return this.call.sendToController(DeleteTopicsApi, (version) => {
       for (const ref of open) this.requested.add(ref)
       if (version >= DELETES_BY_ID) return { topics: refs.map(reference), topicNames: [], timeoutMs }
       if (!open.every(isName)) throw idsUnsupported('DeleteTopics')
@@ -81,7 +85,7 @@ class TopicDeletion {
   private async idsToRetry(before: TopicIds): Promise<TopicIds> {
     const unclear = this.names.filter((name) => this.repeated.has(name) && (before.get(name)?.length ?? 0) > 1)
     if (unclear.length === 0) return before
-    const now = await idsOf(this.call, unclear)
+    const now = await fetchTopicIds(this.call, unclear)
     const known = [...before].map(([name, ids]) => [name, ids.filter((id) => now.get(name)?.includes(id))] as const)
     return new Map([...before, ...known.filter(([, ids]) => ids.length > 0)])
   }
@@ -95,26 +99,26 @@ function withIds(ref: TopicRef, ids: TopicIds): readonly TopicRef[] {
 }
 
 /** The current topic ids according to all brokers that respond promptly. Rejects if none responds: only a broker can confirm that a topic does not exist. */
-async function idsOf(call: AdminCall, names: readonly string[]): Promise<TopicIds> {
+async function fetchTopicIds(call: AdminCall, names: readonly string[]): Promise<TopicIds> {
   const { cluster } = call
   if (names.length === 0) return new Map()
   if (cluster.brokerIds.length === 0) await cluster.refreshBrokers()
   const results: MetadataResponse['topics'][] = []
-  const asking = cluster.brokerIds.map(async (id) => {
+  const requests = cluster.brokerIds.map(async (id) => {
     const topics = await topicsAt(call, id, names)
-    if (!names.every((name) => topics.some(isAbout(name))))
+    if (!names.every((name) => topics.some(matchesTopic(name))))
       throw new ConnectionError(`broker ${id} omitted topics from its response`)
     results.push(topics)
   })
-  await Promise.any(asking).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
-  await settledSoon(call, Promise.allSettled(asking))
+  await Promise.any(requests).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
+  await awaitPromptResults(call, Promise.allSettled(requests))
   const known = results.flat().filter(({ errorCode }) => errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-  const idsIn = (name: string): readonly string[] => known.filter(isAbout(name)).map(({ topicId }) => topicId)
-  return new Map(names.map((name) => [name, [...new Set(idsIn(name))]]))
+  const readIds = (name: string): readonly string[] => known.filter(matchesTopic(name)).map(({ topicId }) => topicId)
+  return new Map(names.map((name) => [name, [...new Set(readIds(name))]]))
 }
 
 /** Waits for responses, but not for a stalled broker. */
-function settledSoon({ cluster: { world } }: AdminCall, results: Promise<unknown>): Promise<void> {
+function awaitPromptResults({ cluster: { world } }: AdminCall, results: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = afterPendingIo(world, LATER_RESPONSES_MS, resolve)
     const settled = (): void => {

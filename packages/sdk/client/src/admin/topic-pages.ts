@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { DescribeTopicPartitionsApi, type DescribeTopicPartitionsResponse } from '@millrace/protocol'
-import { toMetadata, type TopicMetadata } from '../cluster/known-topics.ts'
+import { toMetadata, type TopicMetadata } from '../cluster/metadata-cache.ts'
 import { KafkaError } from '../errors.ts'
 import type { AdminCall } from './calls.ts'
 
@@ -8,9 +8,9 @@ type DescribedTopic = DescribeTopicPartitionsResponse['topics'][number]
 
 /** Where the next page begins. */
 export interface TopicCursor {
-  readonly place: DescribeTopicPartitionsResponse['nextCursor']
+  readonly nextCursor: DescribeTopicPartitionsResponse['nextCursor']
   /** The first partitions of the topic that continues on the next page. */
-  readonly begun: DescribedTopic | null
+  readonly partialTopic: DescribedTopic | null
 }
 
 export interface TopicPage {
@@ -19,39 +19,42 @@ export interface TopicPage {
   readonly next: TopicCursor | null
 }
 
-export const FIRST_PAGE: TopicCursor = { place: null, begun: null }
+export const FIRST_PAGE: TopicCursor = { nextCursor: null, partialTopic: null }
 /** The maximum that an Apache Kafka broker returns in one response. */
 const PAGE_PARTITIONS = 2_000
 
 /** The topics of a page, each with all its partitions. */
-export async function topicPage(call: AdminCall, { place, begun }: TopicCursor): Promise<TopicPage> {
+export async function topicPage(
+  call: AdminCall,
+  { nextCursor: cursor, partialTopic }: TopicCursor,
+): Promise<TopicPage> {
   try {
-    return await call.retrying('topics', async () => {
-      const request = { topics: [], responsePartitionLimit: PAGE_PARTITIONS, cursor: place }
-      const { topics, nextCursor } = await call.toAny(DescribeTopicPartitionsApi, request)
-      const found = topics.filter(({ errorCode }) => errorCode === ErrorCode.NONE).flatMap(joinedTo(begun))
+    return await call.retry('topics', async () => {
+      const request = { topics: [], responsePartitionLimit: PAGE_PARTITIONS, cursor }
+      const { topics, nextCursor } = await call.sendToAny(DescribeTopicPartitionsApi, request)
+      const found = topics.filter(({ errorCode }) => errorCode === ErrorCode.NONE).flatMap(joinedTo(partialTopic))
       const continues = nextCursor !== null && nextCursor.partitionIndex > 0
       const open = continues && found.at(-1)?.name === nextCursor.topicName ? (found.pop() ?? null) : null
       const now = call.cluster.world.now()
       return {
         topics: found.map((topic) => toMetadata(topic, now)),
-        next: nextCursor === null ? null : { place: nextCursor, begun: open },
+        next: nextCursor === null ? null : { nextCursor, partialTopic: open },
       }
     })
   } catch (error) {
-    if (place !== null || !(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
-    const all = await call.cluster.allTopics(call.rules)
+    if (cursor !== null || !(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
+    const all = await call.cluster.allTopics(call.retryPolicy)
     return { topics: all.toSorted((a, b) => (a.name < b.name ? -1 : 1)), next: null }
   }
 }
 
 /** The first topic of a page may have started on the previous page. If it was recreated meanwhile, its first partitions are unknown, so it is omitted. */
-function joinedTo(begun: DescribedTopic | null): (topic: DescribedTopic) => readonly DescribedTopic[] {
+function joinedTo(partialTopic: DescribedTopic | null): (topic: DescribedTopic) => readonly DescribedTopic[] {
   return (topic) => {
-    const isBegun = topic.name === begun?.name || (topic.partitions[0]?.partitionIndex ?? 0) > 0
+    const isBegun = topic.name === partialTopic?.name || (topic.partitions[0]?.partitionIndex ?? 0) > 0
     if (!isBegun) return [topic]
-    return begun !== null && topic.topicId === begun.topicId
-      ? [{ ...topic, partitions: [...begun.partitions, ...topic.partitions] }]
+    return partialTopic !== null && topic.topicId === partialTopic.topicId
+      ? [{ ...topic, partitions: [...partialTopic.partitions, ...topic.partitions] }]
       : []
   }
 }

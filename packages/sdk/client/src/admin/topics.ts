@@ -8,11 +8,11 @@ import {
 } from '@millrace/protocol'
 import { checkTopicResponse } from '../cluster/check-response.ts'
 import { PROMPT_MS } from '../cluster/connection.ts'
-import { toMetadata, type TopicMetadata } from '../cluster/known-topics.ts'
+import { toMetadata, type TopicMetadata } from '../cluster/metadata-cache.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
-import { before, retrying } from '../retry.ts'
+import { withDeadline, withRetries } from '../retry.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
-import { changed, type Outcome, outcomeOf } from './outcomes.ts'
+import { toChangeOutcome, type Outcome, captureOutcome } from './outcomes.ts'
 import { convertUnits } from './units.ts'
 
 /** A topic to be created. */
@@ -50,10 +50,10 @@ export async function createTopics(
   validateOnly = false,
 ): Promise<readonly Outcome<void>[]> {
   const attempt = async (open: readonly NewTopic[]): Promise<readonly Outcome<void>[]> => {
-    const request = { topics: open.map(creation), timeoutMs: call.requestTimeoutMs, validateOnly }
-    const response = await call.toController(CreateTopicsApi, request)
+    const request = { topics: open.map(toCreatableTopic), timeoutMs: call.requestTimeoutMs, validateOnly }
+    const response = await call.sendToController(CreateTopicsApi, request)
     const responses = new Map(response.topics.map((topic) => [topic.name, topic]))
-    return open.map(({ name }) => changed(responses.get(name), `topic ${name}`))
+    return open.map(({ name }) => toChangeOutcome(responses.get(name), `topic ${name}`))
   }
   const isDone = async ({ code }: KafkaError, topic: NewTopic): Promise<boolean> =>
     !validateOnly && code === ErrorCode.TOPIC_ALREADY_EXISTS && !(await hasOtherPartitions(call, topic))
@@ -61,7 +61,7 @@ export async function createTopics(
     ...one,
     configs: convertUnits(one.configs ?? {}, `topic ${one.name}`),
   }))
-  const outcomes = await call.change('creation of topics', converted, attempt, isDone)
+  const outcomes = await call.runMutations('creation of topics', converted, attempt, isDone)
   const created = topics.filter((_, at) => !(outcomes[at] instanceof Error))
   if (!validateOnly) await waitForPropagation(call, new Map(created.map(({ name }) => [name, 1])))
   return outcomes
@@ -75,13 +75,13 @@ async function hasOtherPartitions(
   const wanted = assignments?.length || (partitions ?? -1)
   if (wanted < 0) return false
   const existing = await cluster.refresh([name]).then(
-    () => cluster.known(name),
+    () => cluster.cachedTopic(name),
     () => null,
   )
   return existing !== null && existing.partitions.length !== wanted
 }
 
-function creation({ name, partitions, replicationFactor, assignments, configs }: NewTopic) {
+function toCreatableTopic({ name, partitions, replicationFactor, assignments, configs }: NewTopic) {
   return {
     name,
     numPartitions: partitions ?? -1,
@@ -100,16 +100,16 @@ export function describeTopics(
   call: AdminCall,
   topics: readonly TopicRef[],
 ): Promise<readonly Outcome<TopicMetadata>[]> {
-  return call.each('description of topics', topics, async (open) => {
+  return call.runBatch('description of topics', topics, async (open) => {
     const request = (version: number): MetadataRequest => {
       if (version < DESCRIBES_BY_ID && !open.every(isName)) throw idsUnsupported('Metadata')
       return metadataRequest(open)
     }
-    const response = await call.toAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))
+    const response = await call.sendToAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))
     return open.map((ref) => {
-      const topic = response.topics.find(isAbout(ref))
-      return outcomeOf(() => {
-        checkTopicResponse(topic, textOf(ref))
+      const topic = response.topics.find(matchesTopic(ref))
+      return captureOutcome(() => {
+        checkTopicResponse(topic, formatTopicRef(ref))
         return toMetadata(topic as NonNullable<typeof topic>, call.cluster.world.now())
       })
     })
@@ -118,15 +118,15 @@ export function describeTopics(
 
 /** The bit field of the operations on a topic for which the client is authorized. */
 export function topicOperations(call: AdminCall, name: string): Promise<readonly Outcome<number>[]> {
-  return call.each('description of topics', [name], async () => {
+  return call.runBatch('description of topics', [name], async () => {
     const request = (version: number): MetadataRequest => ({
       ...metadataRequest([name]),
       includeTopicAuthorizedOperations: version >= REPORTS_OPERATIONS,
     })
-    const [topic] = (await call.toAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))).topics
+    const [topic] = (await call.sendToAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))).topics
     return [
-      outcomeOf(() => {
-        checkTopicResponse(topic, textOf(name))
+      captureOutcome(() => {
+        checkTopicResponse(topic, formatTopicRef(name))
         return (topic as NonNullable<typeof topic>).topicAuthorizedOperations
       }),
     ]
@@ -145,12 +145,12 @@ export async function createPartitions(
     validateOnly,
   }
   const attempt = async (): Promise<readonly Outcome<void>[]> => {
-    const { results } = await call.toController(CreatePartitionsApi, request)
-    return [changed(results[0], `topic ${name}`, checkTopicResponse)]
+    const { results } = await call.sendToController(CreatePartitionsApi, request)
+    return [toChangeOutcome(results[0], `topic ${name}`, checkTopicResponse)]
   }
-  const outcomes = await call.change(`partitions of topic ${name}`, [name], attempt, async ({ code }) => {
+  const outcomes = await call.runMutations(`partitions of topic ${name}`, [name], attempt, async ({ code }) => {
     if (validateOnly || code !== ErrorCode.INVALID_PARTITIONS) return false
-    return (await call.cluster.topicWith(total - 1, name, call.rules.signal)).partitions.length === total
+    return (await call.cluster.topicWith(total - 1, name, call.retryPolicy.signal)).partitions.length === total
   })
   if (!validateOnly && !(outcomes[0] instanceof Error)) await waitForPropagation(call, new Map([[name, total]]))
   return outcomes
@@ -173,11 +173,13 @@ export function reference(ref: TopicRef): { readonly name: string | null; readon
   return typeof ref === 'string' ? { name: ref, topicId: ZERO_UUID } : { name: null, topicId: ref.topicId }
 }
 
-export function isAbout(ref: TopicRef): (topic: { readonly name: string | null; readonly topicId: string }) => boolean {
+export function matchesTopic(
+  ref: TopicRef,
+): (topic: { readonly name: string | null; readonly topicId: string }) => boolean {
   return typeof ref === 'string' ? ({ name }) => name === ref : ({ topicId }) => topicId === ref.topicId
 }
 
-export function textOf(ref: TopicRef): string {
+export function formatTopicRef(ref: TopicRef): string {
   return typeof ref === 'string' ? `topic ${ref}` : `topic with id ${ref.topicId}`
 }
 
@@ -192,7 +194,7 @@ export async function topicsAt(
   names: readonly string[],
 ): Promise<MetadataResponse['topics']> {
   const timeoutMs = Math.min(PROMPT_MS, call.requestTimeoutMs)
-  const { topics } = await call.toBroker(broker, MetadataApi, metadataRequest(names), timeoutMs)
+  const { topics } = await call.sendToBroker(broker, MetadataApi, metadataRequest(names), timeoutMs)
   return topics
 }
 
@@ -205,12 +207,16 @@ async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, n
     errorCode === ErrorCode.NONE &&
     partitions.length >= (wanted.get(name ?? '') ?? 1) &&
     partitions.every(({ leaderId }) => leaderId >= 0)
-  await retrying('new topics', { ...call.rules, timeoutMs: PROPAGATION_TIMEOUT_MS }, async () => {
+  await withRetries('new topics', { ...call.retryPolicy, timeoutMs: PROPAGATION_TIMEOUT_MS }, async () => {
     await cluster.refreshBrokers()
     // A metadata request may be queued behind a slow request.
-    const limit = { ...call.rules, deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS, problem: 'no response' }
+    const limit = {
+      ...call.retryPolicy,
+      deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS,
+      problem: 'no response',
+    }
     const responses = await Promise.all(
-      cluster.brokerIds.map((id) => before(topicsAt(call, id, names), limit).catch(() => [])),
+      cluster.brokerIds.map((id) => withDeadline(topicsAt(call, id, names), limit).catch(() => [])),
     )
     if (!responses.flat().every(isKnown)) throw new ConnectionError('not every broker knows the new topics yet')
     await cluster.refresh(names)

@@ -5,14 +5,14 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
-import { argumentsOf, limits, OPTIONS, options, partitions, texts } from './arguments.ts'
+import { partitionName, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { namedArguments, limits, OPTIONS, options, partitions, texts } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
-import { all, type Outcome } from './outcomes.ts'
+import { unwrapAll, type Outcome } from './outcomes.ts'
 import { abortTransactions, type OpenTransaction, producers } from './records.ts'
 import { describeTopics } from './topics.ts'
 
-const { listOf, objectOf, optional, text, whole, wholeFrom } = argument
+const { listOf, objectOf, optional, text, whole, integerAtLeast } = argument
 
 /** An entry in the list of transactional ids. */
 export interface TransactionListing {
@@ -66,10 +66,10 @@ export class TransactionAdmin {
     const { states = [], producerIds = [], openForMs = -1 } = options
     const filter = { stateFilters: states, producerIdFilters: producerIds, durationFilter: openForMs }
     const found = await this.calls.run(options, (call) =>
-      call.retrying('transactions', async () => {
+      call.retry('transactions', async () => {
         await call.cluster.refreshBrokers()
         const request = { ...filter, transactionalIdPattern: null }
-        const responses = call.cluster.brokerIds.map((id) => call.toBroker(id, ListTransactionsApi, request))
+        const responses = call.cluster.brokerIds.map((id) => call.sendToBroker(id, ListTransactionsApi, request))
         return (await Promise.all(responses)).flatMap((response) => {
           checkResponse(response, 'transactions')
           return response.transactionStates
@@ -113,10 +113,13 @@ export class TransactionAdmin {
     )
     const ids = new Map(
       known.flatMap(({ transactionalId, producerId, partitions: own }) =>
-        own.map((place) => [`${producerId} ${nameOf(place)}`, transactionalId] as const),
+        own.map((topicPartition) => [`${producerId} ${partitionName(topicPartition)}`, transactionalId] as const),
       ),
     )
-    const open = found.map((one) => ({ ...one, transactionalId: ids.get(`${one.producerId} ${nameOf(one)}`) ?? null }))
+    const open = found.map((one) => ({
+      ...one,
+      transactionalId: ids.get(`${one.producerId} ${partitionName(one)}`) ?? null,
+    }))
     const unknown = open.filter(({ transactionalId }) => transactionalId === null)
     if (unknown.length === 0) return open
     await this.expectCoordinators(options)
@@ -145,7 +148,7 @@ export class TransactionAdmin {
    */
   async abort(transactions: readonly OpenTransaction[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.abort', TRANSACTIONS.abort, { transactions, options })
-    all('transactions', await this.calls.run(options, (call) => abortTransactions(call, transactions)))
+    unwrapAll('transactions', await this.calls.run(options, (call) => abortTransactions(call, transactions)))
   }
 
   private async expectCoordinators(options: CallOptions): Promise<void> {
@@ -168,9 +171,9 @@ export class TransactionAdmin {
     partitions: readonly TopicPartition[],
     options: CallOptions,
   ): Promise<readonly Omit<PartitionTransaction, 'transactionalId'>[]> {
-    const places = sorted([...new Map(partitions.map((one) => [nameOf(one), one])).values()])
-    const responses = all('partitions', await this.calls.run(options, (call) => producers(call, places)))
-    return places.flatMap(({ topic, partition }, at) =>
+    const topicPartitions = sortPartitions([...new Map(partitions.map((one) => [partitionName(one), one])).values()])
+    const responses = unwrapAll('partitions', await this.calls.run(options, (call) => producers(call, topicPartitions)))
+    return topicPartitions.flatMap(({ topic, partition }, at) =>
       (responses[at] ?? [])
         .flatMap(({ producerId, producerEpoch, coordinatorEpoch, lastTimestamp, transactionStart: firstOffset }) =>
           firstOffset === null
@@ -184,23 +187,27 @@ export class TransactionAdmin {
   private async each<T>(
     transactionalIds: readonly string[],
     options: CallOptions,
-    ask: (connection: Connection, transactionalId: string) => Promise<T>,
+    send: (connection: Connection, transactionalId: string) => Promise<T>,
   ): Promise<readonly T[]> {
     const outcomes = await this.calls.run(options, (call) => {
-      const asked = (id: string): Promise<Outcome<T>> =>
+      const requested = (id: string): Promise<Outcome<T>> =>
         this.coordinators
-          .askOne(id, (connection) => ask(connection, id), call.rules)
-          .catch((error: Error) => call.outcomeOf(error))
-      return Promise.all(transactionalIds.map(asked))
+          .queryOne(id, (connection) => send(connection, id), call.retryPolicy)
+          .catch((error: Error) => call.toItemError(error))
+      return Promise.all(transactionalIds.map(requested))
     })
-    return all('transactional ids', outcomes)
+    return unwrapAll('transactional ids', outcomes)
   }
 }
 
-type Placed = Pick<PartitionTransaction, 'topic' | 'partition' | 'producerId' | 'firstOffset'>
+type TransactionKey = Pick<PartitionTransaction, 'topic' | 'partition' | 'producerId' | 'firstOffset'>
 
-function isSame(one: Placed, two: Placed): boolean {
-  return nameOf(one) === nameOf(two) && one.producerId === two.producerId && one.firstOffset === two.firstOffset
+function isSame(one: TransactionKey, two: TransactionKey): boolean {
+  return (
+    partitionName(one) === partitionName(two) &&
+    one.producerId === two.producerId &&
+    one.firstOffset === two.firstOffset
+  )
 }
 
 /** The transaction timeout of an id without a producer, which has no effect. It must be positive. */
@@ -219,7 +226,7 @@ async function describeTransaction(connection: Connection, transactionalId: stri
     timeoutMs: state.transactionTimeoutMs,
     // Apache Kafka also returns the start time of a completed transaction.
     startedAt: OPEN_STATES.includes(state.transactionState) ? state.transactionStartTimeMs : null,
-    partitions: sorted(
+    partitions: sortPartitions(
       state.topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),
     ),
   }
@@ -233,18 +240,18 @@ const openTransaction = objectOf<OpenTransaction>(
 )
 
 const TRANSACTIONS = {
-  list: argumentsOf({
+  list: namedArguments({
     options: optional(
       objectOf<TransactionListOptions>(OPTIONS, {
         ...limits,
         states: optional(texts),
         producerIds: optional(listOf(whole, 'a list of producer ids')),
-        openForMs: optional(wholeFrom(0)),
+        openForMs: optional(integerAtLeast(0)),
       }),
     ),
   }),
-  describe: argumentsOf({ transactionalIds, options }),
-  openIn: argumentsOf({ partitions, options }),
-  abort: argumentsOf({ transactions: listOf(openTransaction, 'a list of transactions'), options }),
-  fenceProducers: argumentsOf({ transactionalIds, options }),
+  describe: namedArguments({ transactionalIds, options }),
+  openIn: namedArguments({ partitions, options }),
+  abort: namedArguments({ transactions: listOf(openTransaction, 'a list of transactions'), options }),
+  fenceProducers: namedArguments({ transactionalIds, options }),
 }

@@ -10,11 +10,14 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientTimer } from '../world.ts'
 
 /** Where to read batches. */
-export interface BatchPlace extends TopicPartition {
+export interface BatchPosition extends TopicPartition {
   /** The topic id, so that a recreated topic is never read by mistake. `ZERO_UUID` if it has none. */
   readonly topicId: string
   readonly offset: number
 }
+
+/** @deprecated Use `BatchPosition`. */
+export type BatchPlace = BatchPosition
 
 /** Batches as the broker stores them, with the partition's state. */
 export interface StoredBatches {
@@ -30,7 +33,7 @@ export interface StoredBatches {
   readonly leaderEpoch: number
 }
 
-const RULES = { minBytes: 1, committedOnly: false }
+const SETTINGS = { minBytes: 1, committedOnly: false }
 const IDLE_WAIT_MS = 500
 /** Partitions that have just run out of batches must not hold up those that have more. */
 const BUSY_WAIT_MS = 20
@@ -62,7 +65,7 @@ interface Lane {
   readonly pool: ConnectionPool
   readonly maxWaitMs: number
   /** Brokers with a request in flight, or in backoff. */
-  readonly asked: Set<number>
+  readonly requested: Set<number>
 }
 
 /**
@@ -71,14 +74,14 @@ interface Lane {
  */
 export class BatchReader {
   private readonly cluster: Cluster
-  private readonly rules: typeof RULES & { readonly maxPartitionBytes: number }
+  private readonly settings: typeof SETTINGS & { readonly maxPartitionBytes: number }
   private readonly busy: Lane
   private readonly idle: Lane
   /** Partitions without batches at the last call, each with its offset: another caller may still be behind that. */
   private readonly quiet = new Map<string, number>()
   private readonly refresher: MetadataRefresher
   private readonly closed: () => void
-  private readonly rests = new Set<ClientTimer>()
+  private readonly backoffs = new Set<ClientTimer>()
   private reads: PendingRead[] = []
   private isSending = false
   private isClosed = false
@@ -86,10 +89,10 @@ export class BatchReader {
   /** Called by `client.batchReader`. */
   constructor(cluster: Cluster, closed: () => void, partitionBytes = PARTITION_BYTES) {
     this.cluster = cluster
-    this.rules = { ...RULES, maxPartitionBytes: partitionBytes }
+    this.settings = { ...SETTINGS, maxPartitionBytes: partitionBytes }
     this.closed = closed
-    this.busy = { pool: new ConnectionPool(cluster.options), maxWaitMs: BUSY_WAIT_MS, asked: new Set() }
-    this.idle = { pool: new ConnectionPool(cluster.options), maxWaitMs: IDLE_WAIT_MS, asked: new Set() }
+    this.busy = { pool: new ConnectionPool(cluster.options), maxWaitMs: BUSY_WAIT_MS, requested: new Set() }
+    this.idle = { pool: new ConnectionPool(cluster.options), maxWaitMs: IDLE_WAIT_MS, requested: new Set() }
     this.refresher = new MetadataRefresher(cluster, (denials) => this.deny(denials))
   }
 
@@ -97,7 +100,7 @@ export class BatchReader {
    * Waits up to half a second for batches, but only briefly at the first call and after one that had some. Waits longer while throttled, and rejects with
    * THROTTLING_QUOTA_EXCEEDED after two minutes of that. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not respond.
    */
-  read({ topic, topicId, partition, offset: next }: BatchPlace): Promise<StoredBatches> {
+  read({ topic, topicId, partition, offset: next }: BatchPosition): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) return reject(new ClosedError('the reader was closed'))
       this.reads.push({ topic, topicId, partition, next, resolve, reject })
@@ -108,7 +111,7 @@ export class BatchReader {
   close(): void {
     this.isClosed = true
     for (const { pool } of [this.busy, this.idle]) pool.close()
-    for (const rest of this.rests) rest.cancel()
+    for (const backOff of this.backoffs) backOff.cancel()
     for (const { reject } of this.reads) reject(new ClosedError('the reader was closed'))
     this.reads = []
     this.closed()
@@ -120,16 +123,16 @@ export class BatchReader {
     this.isSending = true
     this.cluster.world.afterReading(
       () =>
-        void this.learnTopics().then(() => {
+        void this.refreshTopics().then(() => {
           this.isSending = false
           this.send()
         }),
     )
   }
 
-  private async learnTopics(): Promise<void> {
+  private async refreshTopics(): Promise<void> {
     const { cluster } = this
-    const unknown = new Set(this.reads.map(({ topic }) => topic).filter((topic) => cluster.stale(topic)))
+    const unknown = new Set(this.reads.map(({ topic }) => topic).filter((topic) => cluster.isStale(topic)))
     // `send` rejects the reads of topics that have another error.
     if (unknown.size > 0) this.deny(denialsAmong([...unknown], await cluster.update([...unknown]).catch(() => null)))
   }
@@ -145,23 +148,23 @@ export class BatchReader {
     const requests = new Map([this.busy, this.idle].map((lane) => [lane, new Map<number, Map<string, PendingRead>>()]))
     const left: PendingRead[] = []
     for (const pending of this.reads) {
-      const leader = this.cluster.isReplaced(pending) ? -1 : this.cluster.leader(pending.topic, pending.partition)
-      const lane = this.quiet.get(nameOf(pending)) === pending.next ? this.idle : this.busy
+      const leader = this.cluster.isRecreated(pending) ? -1 : this.cluster.leader(pending.topic, pending.partition)
+      const lane = this.quiet.get(readKey(pending)) === pending.next ? this.idle : this.busy
       const together = requests.get(lane)?.get(leader) ?? new Map<string, PendingRead>()
       // A response does not include the requested offset, so a request lists each partition once.
-      const place = `${pending.topic}/${pending.partition}`
+      const key = `${pending.topic}/${pending.partition}`
       if (leader < 0) this.refuse(pending, this.withoutLeader(pending))
-      else if (lane.asked.has(leader) || together.has(place)) left.push(pending)
-      else requests.get(lane)?.set(leader, together.set(place, pending))
+      else if (lane.requested.has(leader) || together.has(key)) left.push(pending)
+      else requests.get(lane)?.set(leader, together.set(key, pending))
     }
     this.reads = left
     for (const [lane, byLeader] of requests)
-      for (const [leader, reads] of byLeader) void this.ask(lane, leader, [...reads.values()])
+      for (const [leader, reads] of byLeader) void this.sendFetch(lane, leader, [...reads.values()])
   }
 
   private withoutLeader({ topic, topicId, partition }: PendingRead): KafkaError {
-    const known = this.cluster.known(topic)
-    if (this.cluster.isReplaced({ topic, topicId }))
+    const known = this.cluster.cachedTopic(topic)
+    if (this.cluster.isRecreated({ topic, topicId }))
       return new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`, 'it was deleted and recreated')
     const exists = known !== null && partition < known.partitions.length
     const code = exists ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -169,14 +172,14 @@ export class BatchReader {
   }
 
   private refuse(pending: PendingRead, error: Error): void {
-    this.refresher.ask(pending.topic)
+    this.refresher.requestUpdate(pending.topic)
     pending.reject(error)
   }
 
   /** Never rejects. */
-  private async ask(lane: Lane, leader: number, reads: readonly PendingRead[]): Promise<void> {
-    const { pool, asked, maxWaitMs } = lane
-    asked.add(leader)
+  private async sendFetch(lane: Lane, leader: number, reads: readonly PendingRead[]): Promise<void> {
+    const { pool, requested, maxWaitMs } = lane
+    requested.add(leader)
     const { cluster } = this
     const beganMs = cluster.world.now()
     // The broker fills its response in this order, so the partitions are rotated.
@@ -184,34 +187,34 @@ export class BatchReader {
     const positions = [...reads.slice(first), ...reads.slice(0, first)]
     const query = { broker: leader, positions, maxBytes: maxBytesFor(reads, beganMs) }
     for (const pending of reads)
-      pending.leaderEpoch = cluster.known(pending.topic)?.partitions[pending.partition]?.leaderEpoch ?? -1
-    const response = await fetchRecords({ cluster, pool }, query, { ...this.rules, maxWaitMs }).catch(
+      pending.leaderEpoch = cluster.cachedTopic(pending.topic)?.partitions[pending.partition]?.leaderEpoch ?? -1
+    const response = await fetchRecords({ cluster, pool }, query, { ...this.settings, maxWaitMs }).catch(
       (error: Error) => error,
     )
     if (response instanceof Error) for (const pending of reads) this.refuse(pending, response)
-    else this.give(response, positions)
+    else this.deliver(response, positions)
     const quiet = lane === this.idle ? reads.length : 0
-    const restMs = Math.max(
+    const backoffMs = Math.max(
       Math.min(quiet * BACKOFF_PER_PARTITION_MS, IDLE_WAIT_MS) - (cluster.world.now() - beganMs),
       response instanceof Error ? 0 : Math.min(response.throttleTimeMs, MAX_THROTTLE_MS),
     )
-    if (restMs >= 1 && !this.isClosed) await this.rest(restMs)
-    asked.delete(leader)
+    if (backoffMs >= 1 && !this.isClosed) await this.backOff(backoffMs)
+    requested.delete(leader)
     if (this.reads.length > 0) this.sendSoon()
   }
 
-  private rest(ms: number): Promise<void> {
+  private backOff(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.cluster.world.after(ms, () => {
-        this.rests.delete(timer)
+        this.backoffs.delete(timer)
         resolve()
       })
-      this.rests.add(timer)
+      this.backoffs.add(timer)
     })
   }
 
   /** A broker responds to a client that exceeds its quota with no partitions and a throttle time (KIP-219). */
-  private askAgain(pending: PendingRead, what: string): void {
+  private retryRead(pending: PendingRead, what: string): void {
     const nowMs = this.cluster.world.now()
     pending.withheldAtMs ??= nowMs
     if (this.isClosed) pending.reject(new ClosedError('the reader was closed'))
@@ -219,7 +222,7 @@ export class BatchReader {
     else pending.reject(new KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, what, WITHHELD))
   }
 
-  private give({ responses, throttleTimeMs }: FetchResponse, reads: readonly PendingRead[]): void {
+  private deliver({ responses, throttleTimeMs }: FetchResponse, reads: readonly PendingRead[]): void {
     const byKey = new Map(
       responses.flatMap(({ topic, topicId, partitions }) =>
         partitions.map((data) => [`${topic === '' ? topicId : topic}/${data.partitionIndex}`, data] as const),
@@ -231,7 +234,7 @@ export class BatchReader {
       const what = `topic ${topic} partition ${partition}`
       const data = byKey.get(`${topic}/${partition}`) ?? byKey.get(`${topicId}/${partition}`)
       if (data === undefined && throttleTimeMs > 0) {
-        this.askAgain(pending, what)
+        this.retryRead(pending, what)
         continue
       }
       if (data?.errorCode !== ErrorCode.NONE) {
@@ -240,8 +243,8 @@ export class BatchReader {
       }
       const { records, highWatermark, lastStableOffset, logStartOffset: logStart } = data
       const bytes = records ?? new Uint8Array()
-      if (bytes.length === 0) this.quiet.set(nameOf(pending), pending.next)
-      else if (this.quiet.get(nameOf(pending)) === pending.next) this.quiet.delete(nameOf(pending))
+      if (bytes.length === 0) this.quiet.set(readKey(pending), pending.next)
+      else if (this.quiet.get(readKey(pending)) === pending.next) this.quiet.delete(readKey(pending))
       pending.resolve({ bytes, wasFirst: at === 0 || isEmpty, highWatermark, lastStableOffset, logStart, leaderEpoch })
     }
   }
@@ -252,6 +255,6 @@ function maxBytesFor(reads: readonly PendingRead[], nowMs: number): number {
   return Math.max(MIN_BYTES, MAX_BYTES / 2 ** Math.floor((nowMs - sinceMs) / HALVED_AFTER_MS))
 }
 
-function nameOf({ topic, topicId, partition }: PendingRead): string {
+function readKey({ topic, topicId, partition }: PendingRead): string {
   return `${topicId}/${topic}/${partition}`
 }

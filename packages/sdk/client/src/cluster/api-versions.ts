@@ -3,6 +3,11 @@ import { AbsentFieldError } from '@millrace/codec'
 import type { Api, ApiVersionsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
 
+/** The API without its later versions. */
+export function withMaxVersion<Q, R>(last: number, api: Api<Q, R>): Api<Q, R> {
+  return { ...api, versions: [api.versions[0], last] }
+}
+
 /** The API versions and features of one broker. */
 export class ApiVersions {
   private readonly broker: string

@@ -1,6 +1,7 @@
-import { type Address, addressText, isRetriable } from '@millrace/base'
+import { type Address, formatAddress, isRetriable } from '@millrace/base'
 import { isRetriableCode } from '../error-reactions.ts'
 import { ClosedError, isUnsupported, KafkaError } from '../errors.ts'
+import type { Bootstrap } from './bootstrap.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, ConnectionOptions } from './connection.ts'
 import { firstResponse } from './first-response.ts'
@@ -32,7 +33,8 @@ const IDLE_MS = 3_600_000
  * and nothing in its response indicates that. So a repeated lookup goes to the next broker.
  */
 export class Brokers {
-  private readonly options: ConnectionOptions & { readonly bootstrap: readonly Address[] }
+  private readonly options: ConnectionOptions
+  private readonly bootstrap: Bootstrap
   private running: ReadonlyMap<number, Address> = new Map()
   /** By address, until it responds again. */
   private readonly failedAt = new Map<string, number>()
@@ -42,8 +44,9 @@ export class Brokers {
   private readonly lenders = new Set<ConnectionPool>()
   private lookUps = 0
 
-  constructor(options: Brokers['options']) {
+  constructor(options: ConnectionOptions, bootstrap: Bootstrap) {
     this.options = options
+    this.bootstrap = bootstrap
   }
 
   get ids(): readonly number[] {
@@ -57,7 +60,7 @@ export class Brokers {
   /** Updates the list of running brokers. */
   replace(brokers: readonly (Address & { readonly nodeId: number })[]): void {
     this.running = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
-    const all = new Set([...this.known, ...this.options.bootstrap].map(addressText))
+    const all = new Set([...this.known, ...this.bootstrap.addresses].map(formatAddress))
     for (const address of this.failedAt.keys()) if (!all.has(address)) this.failedAt.delete(address)
   }
 
@@ -67,8 +70,10 @@ export class Brokers {
   }
 
   /** Uses the same broker for as long as it responds, so that the application does not see a change and then the state before it. */
-  askAny<R>(request: AnyRequest<R>): Promise<Reply<R>> {
-    return this.ask(this.byFailure([...this.known, ...this.spare]), request)
+  sendToAny<R>(request: AnyRequest<R>): Promise<Reply<R>> {
+    return this.bootstrap.search(() =>
+      this.sendInOrder(this.byFailure([...this.known, ...this.unusedBootstrap]), request),
+    )
   }
 
   /**
@@ -83,12 +88,12 @@ export class Brokers {
     const turns = subjects.flatMap((subject) => this.turns.get(subject) ?? [])
     const last = turns.toSorted((a, b) => a.number - b.number)[0]?.address
     const reply = await (last === undefined
-      ? this.askAny(request)
-      : this.ask(this.after(last, { orBootstrap }), request, last))
-    const turn = { address: addressText(reply.from), number: ++this.lookUps }
+      ? this.sendToAny(request)
+      : this.bootstrap.search(() => this.sendInOrder(this.addressesAfter(last, { orBootstrap }), request, last)))
+    const turn = { address: formatAddress(reply.from), number: ++this.lookUps }
     for (const subject of subjects) {
       this.turns.set(subject, turn)
-      this.idle.used(subject, this.options.world.now())
+      this.idle.touch(subject, this.options.world.now())
     }
     return reply
   }
@@ -97,21 +102,21 @@ export class Brokers {
    * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the search, unless another address has
    * `accepted` the client before.
    */
-  ask<R>(
+  sendInOrder<R>(
     addresses: readonly Address[],
     { pool, send, mayBorrow }: AnyRequest<R>,
     accepted?: string,
   ): Promise<Reply<R>> {
     const { world, connectTimeoutMs, requestTimeoutMs } = this.options
-    const failed = (address: Address): void => void this.failedAt.set(addressText(address), world.now())
+    const failed = (address: Address): void => void this.failedAt.set(formatAddress(address), world.now())
     let unanswered = 0
-    const ask = async (from: Address, isOver: () => boolean): Promise<Reply<R>> => {
+    const sendInOrder = async (from: Address, isOver: () => boolean): Promise<Reply<R>> => {
       const sendOver = (connection: Connection): Promise<R> => {
         if (isOver()) throw new ClosedError('another broker has responded')
         unanswered++
         return send(connection).finally(() => unanswered--)
       }
-      const sendOverOwn = (): Promise<R> => pool.to(from).then(sendOver)
+      const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
       // The lender may be closed at any time.
       const response = await (borrowed === null
@@ -120,13 +125,13 @@ export class Brokers {
             error instanceof ClosedError ? sendOverOwn() : Promise.reject(error),
           ))
       if (isRetriableCode((response as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
-      else this.failedAt.delete(addressText(from))
+      else this.failedAt.delete(formatAddress(from))
       return { response, from }
     }
     return firstResponse(addresses, {
       world,
-      ask: (address, isOver) =>
-        ask(address, isOver).catch((error: Error) => {
+      send: (address, isOver) =>
+        sendInOrder(address, isOver).catch((error: Error) => {
           if (!(error instanceof ClosedError) && !isUnsupported(error)) failed(address)
           throw error
         }),
@@ -135,7 +140,7 @@ export class Brokers {
       slow: failed,
       isFinal: (error, address) =>
         error instanceof ClosedError ||
-        (error instanceof KafkaError && (accepted === undefined || accepted === addressText(address))),
+        (error instanceof KafkaError && (accepted === undefined || accepted === formatAddress(address))),
       // Once the cluster was reached, one wrong address does not turn an outage into a fatal error.
       choose: (errors) =>
         (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
@@ -157,33 +162,33 @@ export class Brokers {
   }
 
   /** The bootstrap addresses that belong to no known broker. */
-  private get spare(): readonly Address[] {
-    const known = new Set(this.known.map(addressText))
-    return this.options.bootstrap.filter((address) => !known.has(addressText(address)))
+  private get unusedBootstrap(): readonly Address[] {
+    const known = new Set(this.known.map(formatAddress))
+    return this.bootstrap.addresses.filter((address) => !known.has(formatAddress(address)))
   }
 
   /** All addresses, beginning with the broker after `last`. */
-  private after(last: string, { orBootstrap }: { readonly orBootstrap: boolean }): readonly Address[] {
+  private addressesAfter(last: string, { orBootstrap }: { readonly orBootstrap: boolean }): readonly Address[] {
     const { world, requestTimeoutMs } = this.options
     const failedSince = world.now() - Math.min(FAILURE_BACKOFF_MS, requestTimeoutMs)
-    const isLast = (address: Address): boolean => addressText(address) === last
+    const isLast = (address: Address): boolean => formatAddress(address) === last
     const isBackingOff = (address: Address): boolean =>
-      (this.failedAt.get(addressText(address)) ?? failedSince) > failedSince
+      (this.failedAt.get(formatAddress(address)) ?? failedSince) > failedSince
     const inTurn = (ring: readonly Address[]): readonly Address[] => {
       // Without a position in the ring, avoid always starting with the same broker.
       const next = ring.some(isLast) ? ring.findIndex(isLast) + 1 : Math.floor(world.random() * ring.length)
       return [...ring.slice(next), ...ring.slice(0, next)]
     }
-    const [known, spare] = [inTurn(this.known), inTurn(this.spare)]
+    const [known, unusedBootstrap] = [inTurn(this.known), inTurn(this.unusedBootstrap)]
     const all = orBootstrap
-      ? [...known, ...spare].toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
-      : [...known, ...spare]
+      ? [...known, ...unusedBootstrap].toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
+      : [...known, ...unusedBootstrap]
     return [...all.filter((address) => !isBackingOff(address)), ...this.byFailure(all.filter(isBackingOff))]
   }
 
   /** Those that have failed come last, the latest failure at the end. */
   private byFailure(addresses: readonly Address[]): readonly Address[] {
-    const failedAt = (address: Address): number => this.failedAt.get(addressText(address)) ?? -1
+    const failedAt = (address: Address): number => this.failedAt.get(formatAddress(address)) ?? -1
     return addresses.toSorted((a, b) => failedAt(a) - failedAt(b))
   }
 }

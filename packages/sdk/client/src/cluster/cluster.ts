@@ -2,17 +2,17 @@ import { type Address, ErrorCode, MillraceError, ZERO_UUID } from '@millrace/bas
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
-import { retrying, type RetryPolicy } from '../retry.ts'
+import { withRetries, type RetryPolicy } from '../retry.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import { type ClientWorld, inTurns } from '../world.ts'
+import { Bootstrap, type BootstrapOptions } from './bootstrap.ts'
 import { Brokers } from './brokers.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import type { Connection, ConnectionOptions, Versioned } from './connection.ts'
-import { KnownTopics, listedTopics, type TopicMetadata } from './known-topics.ts'
+import { MetadataCache, listedTopics, type TopicMetadata } from './metadata-cache.ts'
 import { MetadataRequests, type TopicErrors } from './metadata-requests.ts'
 
-export interface ClusterOptions extends ConnectionOptions {
-  readonly bootstrap: readonly Address[]
+export interface ClusterOptions extends ConnectionOptions, BootstrapOptions {
   readonly metadataMaxAgeMs: number
   readonly rack?: string | undefined
   readonly maxRequestBytes?: number
@@ -34,7 +34,7 @@ export class Cluster {
   /** Aborted when the client is closed. */
   readonly signal: AbortSignal
   private readonly closing = new AbortController()
-  private readonly topics: KnownTopics
+  private readonly topics: MetadataCache
   private readonly brokers: Brokers
   private readonly metadata: MetadataRequests
   private refreshing: { readonly names: ReadonlySet<string>; readonly response: Promise<TopicErrors> } | null = null
@@ -42,9 +42,9 @@ export class Cluster {
   constructor(options: ClusterOptions) {
     this.options = options
     this.pool = new ConnectionPool(options)
-    this.topics = new KnownTopics(options.world)
-    this.brokers = new Brokers(options)
+    this.topics = new MetadataCache(options.world)
     this.signal = closingSignal(this.closing)
+    this.brokers = new Brokers(options, new Bootstrap(options, this.signal))
     const { pool, topics, brokers, signal } = this
     this.metadata = new MetadataRequests({ options, pool, topics, brokers, signal })
   }
@@ -66,10 +66,10 @@ export class Cluster {
    * not know the topic for three seconds, and with `TimeoutError` if no broker responds within the retry timeout.
    */
   async topic(name: string, signal = this.signal): Promise<TopicMetadata> {
-    const known = this.topics.get(name)
-    if (known !== undefined && !this.stale(name)) return known
+    const cachedTopic = this.topics.get(name)
+    if (cachedTopic !== undefined && !this.isStale(name)) return cachedTopic
     let deadline: number | undefined
-    return retrying(`topic ${name}`, this.retryPolicy(signal), async () => {
+    return withRetries(`topic ${name}`, this.retryPolicy(signal), async () => {
       await this.refresh([name])
       const found = this.topics.get(name)
       if (found !== undefined) return found
@@ -81,7 +81,7 @@ export class Cluster {
 
   /** The same. If the topic does not exist, a cluster with `auto.create.topics.enable` creates it. */
   async topicOrNew(name: string, signal: AbortSignal): Promise<TopicMetadata> {
-    await retrying(`topic ${name}`, this.retryPolicy(signal), () => this.metadata.update([name], { creates: true }))
+    await withRetries(`topic ${name}`, this.retryPolicy(signal), () => this.metadata.update([name], { creates: true }))
     return this.topic(name, signal)
   }
 
@@ -90,15 +90,16 @@ export class Cluster {
    * long as metadata may take to propagate. With `Infinity` it refreshes once, so that the result is always fresh.
    */
   async topicWith(partition: number, name: string, signal = this.signal): Promise<TopicMetadata> {
-    const isNew = this.known(name) === null
-    const known = await this.topic(name, signal)
-    if (partition < known.partitions.length || (isNew && partition === Number.POSITIVE_INFINITY)) return known
+    const isNew = this.cachedTopic(name) === null
+    const cachedTopic = await this.topic(name, signal)
+    if (partition < cachedTopic.partitions.length || (isNew && partition === Number.POSITIVE_INFINITY))
+      return cachedTopic
     let deadline: number | undefined
-    await retrying(`topic ${name}`, this.retryPolicy(signal), async () => {
+    await withRetries(`topic ${name}`, this.retryPolicy(signal), async () => {
       await this.refresh([name])
       deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
       const isMissing =
-        partition !== Number.POSITIVE_INFINITY && partition >= (this.known(name)?.partitions.length ?? 0)
+        partition !== Number.POSITIVE_INFINITY && partition >= (this.cachedTopic(name)?.partitions.length ?? 0)
       if (isMissing && this.world.now() < deadline)
         throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name} partition ${partition}`)
     })
@@ -106,13 +107,13 @@ export class Cluster {
   }
 
   /** The cached metadata, without a request. */
-  known(name: string): TopicMetadata | null {
+  cachedTopic(name: string): TopicMetadata | null {
     return this.topics.get(name) ?? null
   }
 
   /** Whether the topic with this id was deleted and recreated under the same name. */
-  isReplaced({ topic, topicId }: { readonly topic: string; readonly topicId: string }): boolean {
-    return areOfDifferentTopics(topicId, this.known(topic)?.topicId ?? ZERO_UUID)
+  isRecreated({ topic, topicId }: { readonly topic: string; readonly topicId: string }): boolean {
+    return areOfDifferentTopics(topicId, this.cachedTopic(topic)?.topicId ?? ZERO_UUID)
   }
 
   /** The leader according to the cached metadata; -1 for none. */
@@ -121,9 +122,11 @@ export class Cluster {
   }
 
   /** Whether the metadata of a topic is missing or stale. With a `share` below 1: whether it has reached that share of its maximum age. */
-  stale(name: string, share = 1): boolean {
-    const known = this.topics.get(name)
-    return known === undefined || this.world.now() - known.fetchedAt >= share * this.options.metadataMaxAgeMs
+  isStale(name: string, share = 1): boolean {
+    const cachedTopic = this.topics.get(name)
+    return (
+      cachedTopic === undefined || this.world.now() - cachedTopic.fetchedAt >= share * this.options.metadataMaxAgeMs
+    )
   }
 
   /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */
@@ -133,11 +136,11 @@ export class Cluster {
 
   /** Applies the new leader that a broker reported together with an error (KIP-951). Returns false if it is not newer than the known one, or of a deleted topic. */
   updateLeader(
-    place: { readonly topic: string; readonly topicId: string; readonly partition: number },
+    topicPartition: { readonly topic: string; readonly topicId: string; readonly partition: number },
     current: { readonly leaderId: number; readonly leaderEpoch: number },
   ): boolean {
-    if (this.isReplaced(place) || this.brokers.addressOf(current.leaderId) === undefined) return false
-    return this.topics.updateLeader(place.topic, place.partition, current)
+    if (this.isRecreated(topicPartition) || this.brokers.addressOf(current.leaderId) === undefined) return false
+    return this.topics.updateLeader(topicPartition.topic, topicPartition.partition, current)
   }
 
   /** As `update`, but rejects with the `KafkaError` of the first of these topics that has one. */
@@ -166,8 +169,8 @@ export class Cluster {
   }
 
   /** The metadata of all topics. */
-  async allTopics(rules = this.retryPolicy()): Promise<readonly TopicMetadata[]> {
-    return retrying('list of topics', rules, async () =>
+  async allTopics(retryPolicy = this.retryPolicy()): Promise<readonly TopicMetadata[]> {
+    return withRetries('list of topics', retryPolicy, async () =>
       inTurns(this.world, listedTopics(await this.metadata.allTopics(), this.world.now())),
     )
   }
@@ -186,7 +189,7 @@ export class Cluster {
 
   /** A connection to a broker from the caller's pool. Rejects with `ConnectionError` if the broker is unknown. */
   async broker(pool: ConnectionPool, id: number): Promise<Connection> {
-    return pool.to(this.addressOf(id))
+    return pool.connect(this.addressOf(id))
   }
 
   /** Sends a request to one broker after another until one responds, so several may get it. Brokers that failed recently are tried last. */
@@ -196,7 +199,7 @@ export class Cluster {
     { pool = this.pool, timeoutMs }: { pool?: ConnectionPool; timeoutMs?: number } = {},
   ): Promise<R> {
     const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, timeoutMs)
-    return (await this.brokers.askAny({ pool, send })).response
+    return (await this.brokers.sendToAny({ pool, send })).response
   }
 
   /** Looks something up, such as a group coordinator. Consecutive lookups of a subject go to different brokers. */
@@ -229,7 +232,7 @@ export function areOfDifferentTopics(one: string, other: string): boolean {
 }
 
 /** For the constructors of exported classes: throws a `MillraceError` if an application calls them directly, and names the right function. */
-export function needsCluster(cluster: unknown, maker: string): void {
+export function requireCluster(cluster: unknown, maker: string): void {
   if (cluster instanceof Cluster) return
   throw new MillraceError('CONFIG_INVALID', `Do not create this class with "new": use ${maker}.`)
 }

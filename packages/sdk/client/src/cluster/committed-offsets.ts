@@ -1,10 +1,11 @@
-import { argument, COPIED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
+import { argument, MIRRORED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi, type OffsetCommitRequest, OffsetFetchApi, type OffsetFetchResponse } from '@millrace/protocol'
 import { byTopic, type TopicPartition } from '../records/topic-partition.ts'
+import { withMaxVersion } from './api-versions.ts'
 import { checkResponse, type ErrorFields } from './check-response.ts'
-import { type Connection, upTo } from './connection.ts'
+import type { Connection } from './connection.ts'
 
-const { listOf, objectOf, optional, text, whole, wholeFrom } = argument
+const { listOf, objectOf, optional, text, whole, integerAtLeast } = argument
 
 /** A committed offset of a group. */
 export interface CommittedOffset extends TopicPartition {
@@ -49,14 +50,14 @@ export interface OffsetCopy extends NewOffset {
 export const NEW_OFFSETS = listOf(
   objectOf<NewOffset>(
     'an offset, { topic, partition, offset }',
-    { topic: text, partition: whole, offset: wholeFrom(0), metadata: optional(text) },
+    { topic: text, partition: whole, offset: integerAtLeast(0), metadata: optional(text) },
     { open: true },
   ),
   'a list of { topic, partition, offset }',
 )
 
 /** The committing member. A client that is not a member has epoch -1 and no id. */
-export interface Committer {
+export interface ConsumerGroupMetadata {
   readonly memberId: string
   /** The generation of a classic group, or the member epoch. */
   readonly epoch: number
@@ -64,8 +65,8 @@ export interface Committer {
 }
 
 /** Later versions identify topics only by id, so that an offset never applies to a recreated topic. */
-const OffsetFetchByNameApi = upTo(9, OffsetFetchApi)
-export const OffsetCommitByNameApi = upTo(9, OffsetCommitApi)
+const OffsetFetchByNameApi = withMaxVersion(9, OffsetFetchApi)
+export const OffsetCommitByNameApi = withMaxVersion(9, OffsetCommitApi)
 
 /** From this version on a request can ask for stable offsets. */
 const STABLE_OFFSETS = 7
@@ -87,11 +88,11 @@ export async function fetchCommittedOffsets(
   groupId: string,
   wanted: WantedOffsets,
 ): Promise<readonly CommittedOffset[]> {
-  return (await askCommittedOffsets(connection, groupId, wanted)).map(checked)
+  return (await sendOffsetFetch(connection, groupId, wanted)).map(toCommittedOffset)
 }
 
 /** The same with the error of each partition. */
-export async function askCommittedOffsets(
+export async function sendOffsetFetch(
   connection: Connection,
   groupId: string,
   { partitions, requireStable }: WantedOffsets,
@@ -101,7 +102,7 @@ export async function askCommittedOffsets(
       ? null
       : byTopic(partitions).map(([name, ofTopic]) => ({
           name,
-          topicId: idOf(ofTopic[0]),
+          topicId: findTopicId(ofTopic[0]),
           partitionIndexes: ofTopic.map(({ partition }) => partition),
         }))
   const hasIds = topics !== null && topics.every(({ topicId }) => topicId !== ZERO_UUID)
@@ -130,7 +131,7 @@ export async function offsetsOfGroups(
   connection: Connection,
   groupIds: readonly string[],
 ): Promise<ReadonlyMap<string, readonly CommittedOffset[] | Error>> {
-  return askGroups(connection, groupIds, { requireStable: false, memberEpoch: -1, convert: checked })
+  return fetchGroupOffsets(connection, groupIds, { requireStable: false, memberEpoch: -1, convert: toCommittedOffset })
 }
 
 /** The same with their marks. */
@@ -138,22 +139,26 @@ export async function markedOffsetsOfGroups(
   connection: Connection,
   groupIds: readonly string[],
 ): Promise<ReadonlyMap<string, readonly MarkedOffset[] | Error>> {
-  return askGroups(connection, groupIds, { requireStable: true, memberEpoch: COPIED_OFFSET_EPOCH, convert: marked })
+  return fetchGroupOffsets(connection, groupIds, {
+    requireStable: true,
+    memberEpoch: MIRRORED_OFFSET_EPOCH,
+    convert: toMarkedOffset,
+  })
 }
 
 /** The leader epoch with which a copy is committed. */
 export function epochOfCopy({ copies = 1 }: OffsetCopy): number {
-  return COPIED_OFFSET_EPOCH + 1 - copies
+  return MIRRORED_OFFSET_EPOCH + 1 - copies
 }
 
-function marked(response: FetchedOffset): MarkedOffset {
+function toMarkedOffset(response: FetchedOffset): MarkedOffset {
   const isPending = response.result.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT
-  const offset = checked(isPending ? { ...response, result: { errorCode: ErrorCode.NONE } } : response)
-  const copies = Math.max(0, COPIED_OFFSET_EPOCH + 1 - offset.leaderEpoch)
+  const offset = toCommittedOffset(isPending ? { ...response, result: { errorCode: ErrorCode.NONE } } : response)
+  const copies = Math.max(0, MIRRORED_OFFSET_EPOCH + 1 - offset.leaderEpoch)
   return { ...offset, leaderEpoch: Math.max(-1, offset.leaderEpoch), copies, isPending }
 }
 
-function checked({ result, ...offset }: FetchedOffset): CommittedOffset {
+function toCommittedOffset({ result, ...offset }: FetchedOffset): CommittedOffset {
   checkResponse(result, `offset of topic ${offset.topic} partition ${offset.partition}`)
   return offset
 }
@@ -166,7 +171,7 @@ interface GroupsQuery<T> {
 }
 
 /** Uses one request for all groups if the broker supports that. */
-async function askGroups<T>(
+async function fetchGroupOffsets<T>(
   connection: Connection,
   groupIds: readonly string[],
   { requireStable, memberEpoch, convert }: GroupsQuery<T>,
@@ -174,7 +179,7 @@ async function askGroups<T>(
   const version = connection.version(OffsetFetchByNameApi)
   if (version < MANY_GROUPS) {
     const each = groupIds.map((id) =>
-      askCommittedOffsets(connection, id, {
+      sendOffsetFetch(connection, id, {
         partitions: null,
         requireStable: requireStable && version >= STABLE_OFFSETS,
       })
@@ -187,12 +192,12 @@ async function askGroups<T>(
   const groups = groupIds.map((groupId) => ({ groupId, memberId: null, memberEpoch, topics: null }))
   const response = await connection.send(OffsetFetchByNameApi, { groupId: '', topics: [], groups, requireStable })
   const responses = new Map(response.groups.map((group) => [group.groupId, group]))
-  return new Map(groupIds.map((id) => [id, offsetsIn(id, responses.get(id), convert)]))
+  return new Map(groupIds.map((id) => [id, readOffsets(id, responses.get(id), convert)]))
 }
 
 type GroupResponse = OffsetFetchResponse['groups'][number]
 
-function offsetsIn<T>(
+function readOffsets<T>(
   groupId: string,
   group: GroupResponse | undefined,
   convert: GroupsQuery<T>['convert'],
@@ -201,8 +206,8 @@ function offsetsIn<T>(
     checkResponse(group, `offsets of group ${groupId}`)
     return (group as GroupResponse).topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, ...result }) => {
-        const place = { topic: name, partition: partitionIndex, offset: committedOffset }
-        return convert({ ...place, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '', result })
+        const entry = { topic: name, partition: partitionIndex, offset: committedOffset }
+        return convert({ ...entry, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '', result })
       }),
     )
   } catch (error) {
@@ -210,13 +215,13 @@ function offsetsIn<T>(
   }
 }
 
-function idOf(place: TopicPartition | IdentifiedPartition | undefined): string {
-  return place !== undefined && 'topicId' in place ? place.topicId : ZERO_UUID
+function findTopicId(entry: TopicPartition | IdentifiedPartition | undefined): string {
+  return entry !== undefined && 'topicId' in entry ? entry.topicId : ZERO_UUID
 }
 
 export function commitRequest(
   groupId: string,
-  { memberId, epoch, instanceId }: Committer,
+  { memberId, epoch, instanceId }: ConsumerGroupMetadata,
   offsets: readonly (NewOffset | (NewOffset & IdentifiedPartition))[],
 ): OffsetCommitRequest {
   return {
@@ -225,7 +230,7 @@ export function commitRequest(
     memberId,
     groupInstanceId: instanceId,
     retentionTimeMs: -1,
-    topics: [...Map.groupBy(offsets, idOf)].flatMap(([topicId, withId]) =>
+    topics: [...Map.groupBy(offsets, findTopicId)].flatMap(([topicId, withId]) =>
       offsetsByTopic(withId).map((topic) => ({ ...topic, topicId })),
     ),
   }

@@ -1,4 +1,4 @@
-import { type Address, addressText } from '@millrace/base'
+import { type Address, formatAddress } from '@millrace/base'
 import { ClosedError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
@@ -32,9 +32,9 @@ export class ConnectionPool {
   }
 
   /** The open connection to this address, or a new one. Rejects as `Connection.ready` does, or with `ClosedError`. */
-  async to(address: Address): Promise<Connection> {
+  async connect(address: Address): Promise<Connection> {
     if (this.closed) throw new ClosedError('the client was closed')
-    const key = addressText(address)
+    const key = formatAddress(address)
     const known = this.connections.get(key)
     if (known !== undefined) {
       const notBefore = Math.max(known.rejectedAt + REJECTED_BACKOFF_MS, this.failures.get(key)?.notBefore ?? 0)
@@ -57,7 +57,7 @@ export class ConnectionPool {
 
   /** The connection to this address, if it is open and ready. */
   existing(address: Address): Connection | null {
-    const known = this.connections.get(addressText(address))
+    const known = this.connections.get(formatAddress(address))
     return known?.open === true && this.established.has(known) ? known : null
   }
 
@@ -69,7 +69,7 @@ export class ConnectionPool {
 
   /** Closes the connection to this address. In-flight requests fail with the error. */
   abandon(address: Address, error: Error): void {
-    this.connections.get(addressText(address))?.close(error)
+    this.connections.get(formatAddress(address))?.close(error)
   }
 
   /** Closes all connections immediately. In-flight requests fail. */

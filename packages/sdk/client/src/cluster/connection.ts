@@ -1,4 +1,4 @@
-import { type Address, addressText, ErrorCode, isRetriable, VERSION } from '@millrace/base'
+import { type Address, formatAddress, ErrorCode, isRetriable, VERSION } from '@millrace/base'
 import {
   type Api,
   ApiVersionsApi,
@@ -12,12 +12,13 @@ import { principal } from '../security/principal.ts'
 import type { Authenticator } from '../security/sasl.ts'
 import type { TlsConnector } from '../security/tls.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
-import { type ClientSocket, type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
+import { type ClientSocket, type ClientWorld, afterPendingIo } from '../world.ts'
 import { ApiVersions } from './api-versions.ts'
 import { markDenials } from './denials.ts'
 import { FrameAssembler } from './frame-assembler.ts'
+import type { InFlightRequest, OutgoingRequest } from './outgoing-request.ts'
 import { ResponseDecoder } from './response-decoder.ts'
-import { closedEarly, socketError } from './socket-errors.ts'
+import { closedEarly, socketError, withOrigin } from './socket-errors.ts'
 
 export interface ConnectionOptions {
   readonly world: ClientWorld
@@ -31,34 +32,12 @@ export interface ConnectionOptions {
   readonly tls: TlsConnector | null
   /** Null for listeners without SASL. */
   readonly authenticator: Authenticator | null
-}
-
-interface Waiting {
-  readonly id: number
-  readonly api: Api
-  readonly version: number
-  readonly resolve: (value: unknown) => void
-  readonly reject: (error: Error) => void
-  readonly timer: ClientTimer
-  readonly sentAt: number
-}
-
-/** A request that is ready to be sent. */
-interface Outgoing {
-  readonly parts: readonly Uint8Array[]
-  /** Null if the broker sends no response. */
-  readonly waiting: Waiting | null
-  /** Called when the operating system has the bytes. */
-  readonly written?: (error?: Error | null) => void
+  readonly authenticationTimeoutMs?: number
+  readonly reauthenticationMarginMs?: number
 }
 
 /** A request, or a function that builds it for the negotiated version, because some APIs moved their fields. */
 export type Versioned<Q> = Q | ((version: number) => Q)
-
-/** The API without its later versions. */
-export function upTo<Q, R>(last: number, api: Api<Q, R>): Api<Q, R> {
-  return { ...api, versions: [api.versions[0], last] }
-}
 
 /** A healthy broker responds within this time if it can respond from memory. */
 export const PROMPT_MS = 5_000
@@ -85,9 +64,9 @@ export class Connection {
   private readonly socket: ClientSocket
   private readonly options: ConnectionOptions
   /** In-flight requests, in the order in which they were sent. */
-  private readonly waiting: Waiting[] = []
+  private readonly waiting: InFlightRequest[] = []
   /** Requests that wait for re-authentication to complete; null if none is in progress. */
-  private held: Outgoing[] | null = null
+  private held: OutgoingRequest[] | null = null
   /** When the connection must re-authenticate before its next request. */
   private reauthenticateAt = Number.POSITIVE_INFINITY
   private readonly frames: FrameAssembler
@@ -116,7 +95,7 @@ export class Connection {
     this.frames = new FrameAssembler(options.maxFrameBytes, (frame) => this.receive(frame))
     this.decoder = new ResponseDecoder(options.world, (error) => this.fail(error))
     this.socket = options.world.connect(address, options.tls, {
-      room: () => this.frames.room(),
+      room: () => this.frames.readBuffer(),
       take: (chunk) => this.take(chunk),
       opened: () => this.opened(),
       failed: (error) => this.socketFailed(error),
@@ -165,9 +144,9 @@ export class Connection {
    */
   async send<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.options.requestTimeoutMs): Promise<R> {
     const version = this.version(api)
-    const asked = typeof request === 'function' ? (request as (version: number) => Q)(version) : request
-    const response = (await this.sendAs(api, version, asked, { timeoutMs })) as R
-    markDenials({ api, request: asked, response, principal: () => principal(this.options) })
+    const requested = typeof request === 'function' ? (request as (version: number) => Q)(version) : request
+    const response = (await this.sendAs(api, version, requested, { timeoutMs })) as R
+    markDenials({ api, request: requested, response, principal: () => principal(this.options) })
     return response
   }
 
@@ -186,7 +165,11 @@ export class Connection {
       else resolve()
     }
     this.transmit({ parts, waiting: null, written })
-    await this.within(timeoutMs, `${this.name} did not read the ${api.name} request within ${timeoutMs} ms`, promise)
+    await this.withTimeout(
+      timeoutMs,
+      `${this.name} did not read the ${api.name} request within ${timeoutMs} ms`,
+      promise,
+    )
   }
 
   /** Closes the connection. In-flight requests fail with the error. */
@@ -195,7 +178,7 @@ export class Connection {
   }
 
   private get name(): string {
-    return addressText(this.address)
+    return formatAddress(this.address)
   }
 
   private async start(): Promise<this> {
@@ -214,11 +197,11 @@ export class Connection {
   private connect(): Promise<void> {
     const { connectTimeoutMs } = this.options
     const problem = `could not connect to ${this.name} within ${connectTimeoutMs} ms`
-    return this.within(connectTimeoutMs, problem, this.connecting.promise)
+    return this.withTimeout(connectTimeoutMs, problem, this.connecting.promise)
   }
 
   /** Awaits the promise. If it takes too long, the connection fails with a `TimeoutError`, and so does the result. */
-  private async within<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
+  private async withTimeout<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
     const late = Promise.withResolvers<never>()
     let isOver = false
     const timer = afterPendingIo(this.options.world, timeoutMs, () => {
@@ -250,14 +233,15 @@ export class Connection {
     if (authenticator === null) return
     const send = async <Q, R>(api: Api<Q, R>, request: Q): Promise<R> =>
       (await this.sendAs(api, this.version(api), request, { isSasl: true })) as R
-    const { requestTimeoutMs, world } = this.options
+    const { requestTimeoutMs, authenticationTimeoutMs: timeoutMs = requestTimeoutMs, world } = this.options
+    const setting = timeoutMs === requestTimeoutMs ? 'requestTimeoutMs' : 'authenticationTimeoutMs'
     const isRenewal = this.held !== null
-    const authenticated = authenticate(authenticator, this.address, send, () => world.random()).catch((error) => {
+    const authenticated = authenticate(authenticator, this.address, send, this.options).catch((error) => {
       throw authenticator.rejections.classify(error, { nowMs: world.now(), isRenewal })
     })
-    const problem = `authentication to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
+    const problem = `authentication to ${this.name} took longer than ${setting} (${timeoutMs} ms)`
     // The application's password or token callback may never return.
-    const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([authenticated, this.broken.promise]))
+    const lifetimeMs = await this.withTimeout(timeoutMs, problem, Promise.race([authenticated, this.broken.promise]))
     this.reauthenticateAt = this.options.world.now() + lifetimeMs
   }
 
@@ -276,7 +260,7 @@ export class Connection {
   }
 
   /** SASL requests are not queued behind the authentication that they belong to. */
-  private transmit(outgoing: Outgoing, { isSasl = false } = {}): void {
+  private transmit(outgoing: OutgoingRequest, { isSasl = false } = {}): void {
     if (!isSasl && this.held === null && this.options.world.now() >= this.reauthenticateAt) void this.reauthenticate()
     if (!isSasl && this.held !== null) return void this.held.push(outgoing)
     if (outgoing.waiting !== null) this.waiting.push(outgoing.waiting)
@@ -299,7 +283,7 @@ export class Connection {
           this.fail(new TimeoutError(`${this.name} did not respond to the ${api.name} request within ${timeoutMs} ms`))
       }
       const timer = afterPendingIo(this.options.world, timeoutMs, late)
-      const waiting: Waiting = { id, api, version, resolve, reject, timer, sentAt: this.options.world.now() }
+      const waiting: InFlightRequest = { id, api, version, resolve, reject, timer, sentAt: this.options.world.now() }
       this.transmit({ parts, waiting }, { isSasl })
     })
   }
@@ -367,18 +351,27 @@ export class Connection {
     this.waiting.shift()
     this.responses++
     waiting.timer.cancel()
-    this.report(waiting, null)
+    this.report(waiting, null, frame.length)
     waiting.resolve(value)
   }
 
-  private report({ api, version, sentAt }: Waiting, error: Error | null): void {
+  private report({ id, api, version, sentAt }: InFlightRequest, error: Error | null, responseBytes = 0): void {
     const durationMs = this.options.world.now() - sentAt
-    this.options.telemetry.request({ broker: this.name, api: api.name, version, durationMs, error })
+    this.options.telemetry.request({
+      broker: this.name,
+      api: api.name,
+      apiKey: api.key,
+      version,
+      correlationId: id,
+      durationMs,
+      responseBytes,
+      error,
+    })
   }
 
   private fail(error: Error): void {
     if (this.failure !== null) return
-    this.failure = error
+    this.failure = withOrigin(error, { broker: this.name, wasConnected: this.connected })
     this.broken.reject(error)
     this.socket.destroy()
     const isClosed = error instanceof ClosedError

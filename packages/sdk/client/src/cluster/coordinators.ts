@@ -1,14 +1,14 @@
-import { addressText, ErrorCode, isRetriable } from '@millrace/base'
+import { formatAddress, ErrorCode, isRetriable } from '@millrace/base'
 import { type Api, FindCoordinatorApi } from '@millrace/protocol'
 import { ClosedError, KafkaError } from '../errors.ts'
-import { type RetryPolicy, retrying } from '../retry.ts'
+import { type RetryPolicy, withRetries } from '../retry.ts'
 import { type MissingPermission, needing } from '../security/authorization-error.ts'
 import { checkResponse, type ErrorFields, responseError } from './check-response.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, Versioned } from './connection.ts'
 import { IdleNames } from './idle-names.ts'
-import { unlessMoved } from './moved-work.ts'
+import { unlessMoved } from './leader-watch.ts'
 
 /** A group coordinator with its advertised address. */
 export interface Coordinator {
@@ -18,7 +18,7 @@ export interface Coordinator {
 }
 
 /** How a request is sent. */
-interface Sending<R> {
+interface SendOptions<R> {
   /** The response timeout. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
@@ -26,8 +26,8 @@ interface Sending<R> {
   readonly sent?: (response: Promise<R>) => void
 }
 
-interface Asking<T> {
-  readonly rules?: RetryPolicy
+interface QueryOptions<T> {
+  readonly retryPolicy?: RetryPolicy
   /** Receives the responses as they arrive, so that they are kept when others fail. */
   readonly responses?: Map<string, T>
 }
@@ -79,37 +79,37 @@ export class Coordinators {
   }
 
   /** Caches a coordinator that is known from another response. */
-  learn(groupId: string, coordinator: Coordinator): void {
+  cache(groupId: string, coordinator: Coordinator): void {
     this.known.set(groupId, coordinator)
-    this.idle.used(groupId, this.cluster.world.now())
+    this.idle.touch(groupId, this.cluster.world.now())
   }
 
   /**
    * Sends the request to the coordinators of all groups, once to each broker. Failed requests are retried within the
    * client's retry timeout, after a new lookup. Rejects with the first non-retriable error.
    */
-  async ask<T>(
+  async queryAll<T>(
     what: string,
     groupIds: readonly string[],
     query: Query<T>,
-    { rules = this.cluster.retryPolicy(), responses = new Map<string, T>() }: Asking<T> = {},
+    { retryPolicy = this.cluster.retryPolicy(), responses = new Map<string, T>() }: QueryOptions<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
-    await retrying(what, rules, async (tries) => {
+    await withRetries(what, retryPolicy, async (tries) => {
       // Lookups need other brokers to fall back on, even in a client that uses no topic.
       if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
       const open = groupIds.filter((groupId) => !responses.has(groupId))
-      const places = await Promise.all(open.map((groupId) => this.find(groupId)))
-      const asked = Map.groupBy(open.keys(), (at) => places[at]?.id)
+      const coordinators = await Promise.all(open.map((groupId) => this.find(groupId)))
+      const requested = Map.groupBy(open.keys(), (at) => coordinators[at]?.id)
       const failures = await Promise.all(
-        [...asked.values()].map(async (ats) => {
+        [...requested.values()].map(async (ats) => {
           const ids = ats.map((at) => open[at] as string)
           try {
-            const coordinator = places[ats[0] as number] as Coordinator
+            const coordinator = coordinators[ats[0] as number] as Coordinator
             const hasMoved = (): Promise<boolean> => this.hasMoved(ids[0] as string, coordinator)
             const watch = { pool: this.pool, address: coordinator, hasMoved }
             const found = await unlessMoved(this.cluster, watch, (connection) => {
               // The caller has seen the request fail, so it must not change anything.
-              if (rules.signal.aborted) throw new ClosedError(`${what}: the request was aborted`)
+              if (retryPolicy.signal.aborted) throw new ClosedError(`${what}: the request was aborted`)
               return query(connection, ids, coordinator)
             })
             for (const [groupId, response] of found) responses.set(groupId, response)
@@ -127,11 +127,20 @@ export class Coordinators {
     return responses
   }
 
-  /** `ask` for a single group. */
-  async askOne<T>(groupId: string, query: (connection: Connection) => Promise<T>, rules?: RetryPolicy): Promise<T> {
-    const ask = async (connection: Connection): Promise<ReadonlyMap<string, T>> =>
+  /** `queryAll` for a single group. */
+  async queryOne<T>(
+    groupId: string,
+    query: (connection: Connection) => Promise<T>,
+    retryPolicy?: RetryPolicy,
+  ): Promise<T> {
+    const queryAll = async (connection: Connection): Promise<ReadonlyMap<string, T>> =>
       new Map([[groupId, await query(connection)]])
-    const responses = await this.ask(`${this.kind} ${groupId}`, [groupId], ask, rules === undefined ? {} : { rules })
+    const responses = await this.queryAll(
+      `${this.kind} ${groupId}`,
+      [groupId],
+      queryAll,
+      retryPolicy === undefined ? {} : { retryPolicy },
+    )
     return responses.get(groupId) as T
   }
 
@@ -143,24 +152,24 @@ export class Coordinators {
     groupId: string,
     api: Api<Q, R>,
     request: Versioned<Q>,
-    { timeoutMs, signal = this.cluster.signal, sent }: Sending<R>,
+    { timeoutMs, signal = this.cluster.signal, sent }: SendOptions<R>,
   ): Promise<R> {
-    const ask = async (connection: Connection): Promise<R> => {
+    const queryAll = async (connection: Connection): Promise<R> => {
       const answering = connection.send(api, request, timeoutMs)
       sent?.(answering)
       const response = await answering
       if (COORDINATOR_ERRORS.has(response.errorCode)) checkResponse(response, `group ${groupId}`)
       return response
     }
-    return this.askOne(groupId, ask, this.cluster.retryPolicy(signal))
+    return this.queryOne(groupId, queryAll, this.cluster.retryPolicy(signal))
   }
 
   private async find(groupId: string): Promise<Coordinator> {
     const known = this.known.get(groupId)
-    this.idle.used(groupId, this.cluster.world.now())
+    this.idle.touch(groupId, this.cluster.world.now())
     if (known !== undefined && !this.hasLeft(known)) return known
     const coordinator = await this.lookUp(groupId)
-    this.learn(groupId, coordinator)
+    this.cache(groupId, coordinator)
     return coordinator
   }
 
@@ -168,13 +177,13 @@ export class Coordinators {
   private hasLeft(coordinator: Coordinator): boolean {
     const { brokerIds } = this.cluster
     if (!brokerIds.includes(coordinator.id)) return brokerIds.length > 0
-    return addressText(this.cluster.addressOf(coordinator.id)) !== addressText(coordinator)
+    return formatAddress(this.cluster.addressOf(coordinator.id)) !== formatAddress(coordinator)
   }
 
   /** A coordinator that is still in the cluster reports on its own that it has lost a group. */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
     await this.cluster.update([])
-    return this.hasLeft(coordinator) && addressText(await this.lookUp(groupId)) !== addressText(coordinator)
+    return this.hasLeft(coordinator) && formatAddress(await this.lookUp(groupId)) !== formatAddress(coordinator)
   }
 
   private async lookUp(groupId: string): Promise<Coordinator> {

@@ -121,13 +121,13 @@ function resourceName(
 ): string | undefined {
   if (type === 'cluster') return 'kafka-cluster'
   for (const part of parts) {
-    const name = nameIn(part, type) ?? (type === 'topic' ? topicName(part.topicId) : undefined)
+    const name = findName(part, type) ?? (type === 'topic' ? topicName(part.topicId) : undefined)
     if (name !== undefined) return name
   }
   return undefined
 }
 
-function nameIn(part: Fields, type: keyof typeof NAME_FIELDS): string | undefined {
+function findName(part: Fields, type: keyof typeof NAME_FIELDS): string | undefined {
   return NAME_FIELDS[type]
     .map((field) => part[field])
     .find((name): name is string => typeof name === 'string' && name !== '')
@@ -137,7 +137,7 @@ function nameIn(part: Fields, type: keyof typeof NAME_FIELDS): string | undefine
 function topicNames(request: unknown): ReadonlyMap<unknown, string> {
   const names = new Map<unknown, string>()
   const visit = (part: Fields): void => {
-    const name = nameIn(part, 'topic')
+    const name = findName(part, 'topic')
     if (name !== undefined && (part.topicId ?? ZERO_UUID) !== ZERO_UUID) names.set(part.topicId, name)
     forEachChild(part, visit)
   }

@@ -1,10 +1,10 @@
 import { type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
 
 /** How one request is sent to several candidates. */
-export interface Search<C, R> {
+export interface HedgedRequest<C, R> {
   readonly world: ClientWorld
   /** `isOver` indicates that the response is no longer needed. */
-  readonly ask: (candidate: C, isOver: () => boolean) => Promise<R>
+  readonly send: (candidate: C, isOver: () => boolean) => Promise<R>
   /** How long the current candidate has before the next one is tried in parallel. */
   readonly headStartMs: () => number
   /** Called when a candidate has used up its head start. */
@@ -19,32 +19,32 @@ export interface Search<C, R> {
  * Hedged request: tries one candidate after another, and resolves with the first response. The next one is tried when one fails or is slow. A slow one is not cancelled, so an
  * unresponsive candidate costs only its head start, and a busy one can still respond. There must be at least one.
  */
-export async function firstResponse<C, R>(candidates: readonly C[], search: Search<C, R>): Promise<R> {
+export async function firstResponse<C, R>(candidates: readonly C[], search: HedgedRequest<C, R>): Promise<R> {
   const { promise, resolve, reject } = Promise.withResolvers<R>()
   const errors: Error[] = []
-  let asked = 0
+  let requested = 0
   let isOver = false
   let timer: ClientTimer | undefined
-  const askNext = (): void => {
-    const candidate = candidates[asked]
+  const sendNext = (): void => {
+    const candidate = candidates[requested]
     if (isOver || candidate === undefined) return
-    const turn = ++asked
+    const turn = ++requested
     const late = (): void => {
-      if (isOver || asked !== turn) return
+      if (isOver || requested !== turn) return
       search.slow(candidate)
-      askNext()
+      sendNext()
     }
     timer?.cancel()
-    if (asked < candidates.length) timer = afterPendingIo(search.world, search.headStartMs(), late)
+    if (requested < candidates.length) timer = afterPendingIo(search.world, search.headStartMs(), late)
     const failed = (error: Error): void => {
       errors.push(error)
       if (search.isFinal(error, candidate)) reject(error)
       else if (errors.length === candidates.length) reject(search.choose(errors))
-      else if (asked === turn) askNext()
+      else if (requested === turn) sendNext()
     }
-    search.ask(candidate, () => isOver).then(resolve, failed)
+    search.send(candidate, () => isOver).then(resolve, failed)
   }
-  askNext()
+  sendNext()
   try {
     return await promise
   } finally {

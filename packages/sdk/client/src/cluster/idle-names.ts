@@ -11,7 +11,7 @@ export class IdleNames {
     this.forget = forget
   }
 
-  used(name: string, nowMs: number): void {
+  touch(name: string, nowMs: number): void {
     this.usedAt.set(name, nowMs)
     if (nowMs - this.sweptAt < this.idleMs / 4) return
     this.sweptAt = nowMs

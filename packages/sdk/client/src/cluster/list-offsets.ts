@@ -1,14 +1,14 @@
 import { argument, ErrorCode, isRetriable } from '@millrace/base'
 import { ListOffsetsApi, type ListOffsetsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
-import { type RetryPolicy, retrying } from '../retry.ts'
+import { type RetryPolicy, withRetries } from '../retry.ts'
 import { responseError } from './check-response.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection } from './connection.ts'
-import { askLeader } from './moved-work.ts'
+import { sendToLeader } from './leader-watch.ts'
 
-const { objectOf, optional, wholeFrom } = argument
+const { objectOf, optional, integerAtLeast } = argument
 
 /** The timestamp that requests the first offset. */
 export const EARLIEST = -2
@@ -27,19 +27,19 @@ const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
 /** Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp (milliseconds since the Unix epoch). */
 export type StartPosition = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestamp: number }
 
-export const START_POSITION: argument.Kind = {
+export const START_POSITION: argument.Validator = {
   expected: '"earliest", "latest", { offset } or { timestamp }',
   fits: (value) =>
     value === 'earliest' ||
     value === 'latest' ||
     (typeof value === 'object' && value !== null && ('offset' in value || 'timestamp' in value)),
   parts: (value, at) => {
-    if (typeof value === 'object') startPlace.parts?.(value, at)
+    if (typeof value === 'object') startSpec.parts?.(value, at)
   },
 }
-const startPlace = objectOf<{ readonly offset?: number; readonly timestamp?: number }>(
-  'a place',
-  { offset: optional(wholeFrom(0)), timestamp: optional(wholeFrom(0)) },
+const startSpec = objectOf<{ readonly offset?: number; readonly timestamp?: number }>(
+  'a position',
+  { offset: optional(integerAtLeast(0)), timestamp: optional(integerAtLeast(0)) },
   { open: true },
 )
 
@@ -82,18 +82,18 @@ export interface OffsetOptions {
 export async function listOffsets(
   cluster: Cluster,
   queries: readonly OffsetQuery[],
-  rules: OffsetOptions,
+  options: OffsetOptions,
 ): Promise<readonly FoundOffset[]> {
   const found = new Map<OffsetQuery, FoundOffset>()
   const last = new Map<string, number>()
   for (const { topic, partition } of queries) last.set(topic, Math.max(partition, last.get(topic) ?? 0))
   const topics = [...last.keys()]
-  await retrying(`offsets of topic ${topics.join(', ')}`, retryPolicy(cluster, rules), async () => {
-    for (const [topic, partition] of last) await cluster.topicWith(partition, topic, rules.signal)
+  await withRetries(`offsets of topic ${topics.join(', ')}`, retryPolicy(cluster, options), async () => {
+    for (const [topic, partition] of last) await cluster.topicWith(partition, topic, options.signal)
     const open = queries.filter((query) => !found.has(query))
     const failures = await Promise.all(
-      requestsOf(cluster, open).map(({ leader, asked }) =>
-        ask(cluster, leader, { asked, rules, found }).catch((error: Error) => error),
+      groupByLeader(cluster, open).map(({ leader, requested }) =>
+        sendListOffsets(cluster, leader, { requested, options, found }).catch((error: Error) => error),
       ),
     )
     const failure =
@@ -109,25 +109,25 @@ export async function listOffsets(
 export async function startOffsets(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
-  rules: OffsetOptions,
+  options: OffsetOptions,
 ): Promise<readonly number[]> {
-  const queries = starts.map(({ topic, partition, from }) => ({ topic, partition, timestamp: timestampOf(from) }))
-  const asked = queries.filter((query): query is OffsetQuery => query.timestamp !== null)
+  const queries = starts.map(({ topic, partition, from }) => ({ topic, partition, timestamp: toQueryTimestamp(from) }))
+  const requested = queries.filter((query): query is OffsetQuery => query.timestamp !== null)
   const found = new Map<OffsetQuery, number>()
-  const look = async (open: readonly OffsetQuery[], timestamp?: number): Promise<void> => {
+  const lookUp = async (open: readonly OffsetQuery[], timestamp?: number): Promise<void> => {
     if (open.length === 0) return
     const located = timestamp === undefined ? open : open.map((query) => ({ ...query, timestamp }))
-    const offsets = await listOffsets(cluster, located, rules)
+    const offsets = await listOffsets(cluster, located, options)
     open.forEach((query, at) => {
       const offset = offsets[at]?.offset ?? -1
       if (offset >= 0) found.set(query, offset)
     })
   }
-  await look(asked)
-  const late = asked.filter((query) => !found.has(query))
-  await look(late, LATEST)
+  await lookUp(requested)
+  const late = requested.filter((query) => !found.has(query))
+  await lookUp(late, LATEST)
   // A record that was written between the two responses is before that end.
-  await look(late)
+  await lookUp(late)
   return starts.map(
     ({ from }, at) => found.get(queries[at] as OffsetQuery) ?? (from as { offset?: number }).offset ?? -1,
   )
@@ -137,84 +137,88 @@ export async function startOffsets(
 export async function readingRanges(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
-  { untilEnd, ...rules }: OffsetOptions & { readonly untilEnd: boolean },
+  { untilEnd, ...options }: OffsetOptions & { readonly untilEnd: boolean },
 ): Promise<readonly ReadingRange[]> {
   const queries = starts.map(({ topic, partition }) => ({ topic, partition, timestamp: LATEST }))
-  const ends = untilEnd ? await listOffsets(cluster, queries, rules) : []
-  const offsets = await startOffsets(cluster, starts, rules)
+  const ends = untilEnd ? await listOffsets(cluster, queries, options) : []
+  const offsets = await startOffsets(cluster, starts, options)
   return offsets.map((start, at) => ({ start, end: ends[at]?.offset ?? Number.POSITIVE_INFINITY }))
 }
 
 /** The timestamp for a ListOffsets request; null if the offset is known. */
-function timestampOf(from: StartPosition): number | null {
+function toQueryTimestamp(from: StartPosition): number | null {
   if (from === 'earliest') return EARLIEST
   if (from === 'latest') return LATEST
   return 'offset' in from ? null : from.timestamp
 }
 
 /** Like `listOffsets`, but returns null for partitions that do not exist or have no leader, and does not wait for them. */
-export async function listOffsetsWhereLed(
+export async function listAvailableOffsets(
   cluster: Cluster,
   queries: readonly OffsetQuery[],
-  rules: OffsetOptions,
+  options: OffsetOptions,
 ): Promise<readonly (FoundOffset | null)[]> {
   const topics = [...new Set(queries.map(({ topic }) => topic))]
   if (topics.length === 0) return []
-  await retrying(`topics ${topics.join(', ')}`, retryPolicy(cluster, rules), () => cluster.refresh(topics))
+  await withRetries(`topics ${topics.join(', ')}`, retryPolicy(cluster, options), () => cluster.refresh(topics))
   const led = queries.filter(({ topic, partition }) => cluster.leader(topic, partition) >= 0)
-  const found = await listOffsets(cluster, led, rules)
+  const found = await listOffsets(cluster, led, options)
   const responses = new Map(led.map((query, at) => [query, found[at] ?? null]))
   return queries.map((query) => responses.get(query) ?? null)
 }
 
 function retryPolicy(cluster: Cluster, { signal, timeoutMs }: OffsetOptions): RetryPolicy {
-  const rules = cluster.retryPolicy(signal)
-  return timeoutMs === undefined ? rules : { ...rules, timeoutMs }
+  const retryPolicy = cluster.retryPolicy(signal)
+  return timeoutMs === undefined ? retryPolicy : { ...retryPolicy, timeoutMs }
 }
 
 interface OffsetRequest {
   readonly leader: number
-  readonly asked: OffsetQuery[]
+  readonly requested: OffsetQuery[]
 }
 
 /**
  * Groups the queries into requests by leader. A broker rejects a request with the same
  * partition twice, so a second query for a partition is sent in another one.
  */
-function requestsOf(cluster: Cluster, queries: readonly OffsetQuery[]): readonly OffsetRequest[] {
+function groupByLeader(cluster: Cluster, queries: readonly OffsetQuery[]): readonly OffsetRequest[] {
   const requests: OffsetRequest[] = []
   const named = new Set<string>()
   for (const query of queries) {
     const leader = leaderOf(cluster, query)
     const name = `${query.topic}/${query.partition}`
     const request = named.has(name) ? undefined : requests.find((known) => known.leader === leader)
-    if (request !== undefined) request.asked.push(query)
-    else requests.push({ leader, asked: [query] })
+    if (request !== undefined) request.requested.push(query)
+    else requests.push({ leader, requested: [query] })
     named.add(name)
   }
   return requests
 }
 
 function leaderOf(cluster: Cluster, { topic, partition }: OffsetQuery): number {
-  const count = cluster.known(topic)?.partitions.length ?? 0
+  const count = cluster.cachedTopic(topic)?.partitions.length ?? 0
   if (partition >= 0 && partition < count) return cluster.leader(topic, partition)
   const what = `partition ${partition} of topic ${topic}`
   const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, `it has partitions 0 to ${count - 1}`)
   throw Object.assign(error, { retriable: false })
 }
 
-interface Asking {
-  readonly asked: readonly OffsetQuery[]
-  readonly rules: OffsetOptions
+interface PendingQuery {
+  readonly requested: readonly OffsetQuery[]
+  readonly options: OffsetOptions
   readonly found: Map<OffsetQuery, FoundOffset>
 }
 
 /** Resolves with the error of the first failed partition, or null. */
-async function ask(cluster: Cluster, leader: number, { asked, rules, found }: Asking): Promise<KafkaError | null> {
-  const [first] = asked
+async function sendListOffsets(
+  cluster: Cluster,
+  leader: number,
+  { requested, options, found }: PendingQuery,
+): Promise<KafkaError | null> {
+  const [first] = requested
   if (leader < 0)
     return new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${first?.topic} partition ${first?.partition}`)
-  const topics = [...Map.groupBy(asked, ({ topic }) => topic)].map(([name, queries]) => ({
+  const topics = [...Map.groupBy(requested, ({ topic }) => topic)].map(([name, queries]) => ({
     name,
     partitions: queries.map(({ partition, timestamp }) => ({
       partitionIndex: partition,
@@ -224,21 +228,21 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
   }))
   const send = (connection: Connection): Promise<ListOffsetsResponse> => {
     const version = connection.version(ListOffsetsApi)
-    if (asked.some(({ timestamp }) => version < (KNOWN_SINCE.get(timestamp) ?? 0)))
+    if (requested.some(({ timestamp }) => version < (KNOWN_SINCE.get(timestamp) ?? 0)))
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'offsets', 'the broker does not support this offset spec')
     return connection.send(ListOffsetsApi, {
-      replicaId: rules.isLogEnd === true ? DEBUGGING_REPLICA : -1,
-      isolationLevel: rules.committedOnly ? 1 : 0,
+      replicaId: options.isLogEnd === true ? DEBUGGING_REPLICA : -1,
+      isolationLevel: options.committedOnly ? 1 : 0,
       topics,
       timeoutMs: cluster.options.requestTimeoutMs,
     })
   }
-  const response = await askLeader(cluster, { pool: rules.pool, leader, partitions: asked }, send)
+  const response = await sendToLeader(cluster, { pool: options.pool, leader, partitions: requested }, send)
   const responses = new Map<string, (typeof response.topics)[number]['partitions'][number]>()
   for (const { name, partitions } of response.topics)
     for (const partition of partitions) responses.set(`${name}/${partition.partitionIndex}`, partition)
   let failure: KafkaError | null = null
-  for (const query of asked) {
+  for (const query of requested) {
     const what = `topic ${query.topic} partition ${query.partition}`
     const partition = responses.get(`${query.topic}/${query.partition}`)
     if (partition?.errorCode === ErrorCode.NONE)

@@ -23,7 +23,7 @@ export class MetadataRefresher {
     this.done = done
   }
 
-  ask(topic: string): void {
+  requestUpdate(topic: string): void {
     this.wanted.add(topic)
     if (!this.running) void this.run()
   }

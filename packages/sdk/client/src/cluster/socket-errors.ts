@@ -1,4 +1,4 @@
-import { ConnectionError } from '../errors.ts'
+import { ConnectionError, TimeoutError } from '../errors.ts'
 import { explainTlsError, type TlsSides } from '../security/certificate-error.ts'
 
 /** Translates a socket error. */
@@ -13,9 +13,16 @@ export function socketError(
   // Node writes `::1:9092`, which is not a valid address.
   const message = error.message.replace(/(?<= )([\da-f:]*:[\da-f:.]*:[\da-f.]*):(\d+)/i, '[$1]:$2')
   const reason = message === '' ? (error.code ?? 'unknown error') : message
-  return new ConnectionError(
+  const failure = new ConnectionError(
     wasConnected ? `the connection to ${broker} was lost: ${reason}` : `could not connect to ${broker}: ${reason}`,
   )
+  return Object.defineProperty(failure, 'systemCode', { value: error.code })
+}
+
+/** Records which connection an error has ended. Not enumerable, so that errors compare and print as they do without it. */
+export function withOrigin(error: Error, connection: NonNullable<ConnectionError['connection']>): Error {
+  if (!(error instanceof ConnectionError || error instanceof TimeoutError)) return error
+  return Object.defineProperty(error, 'connection', { value: connection, configurable: true })
 }
 
 /** The error for a broker that closed the connection before it responded to anything but ApiVersions. */

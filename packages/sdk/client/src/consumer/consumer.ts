@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { closeOnAbort, closingSignal } from '../closing.ts'
-import { type Cluster, needsCluster } from '../cluster/cluster.ts'
+import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
 import { check } from '../options.ts'
@@ -8,9 +8,9 @@ import { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION } from '../records/topic-partition.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
-import type { Ownership } from './lease.ts'
+import type { OwnedPartition } from './cursor.ts'
 import { type ConsumerOptions, type ConsumerSettings, consumerSettings } from './options.ts'
-import { Reading } from './reading.ts'
+import { FetchLoop } from './fetch-loop.ts'
 import { RecordLoop } from './record-loop.ts'
 import { startPositions } from './start-positions.ts'
 
@@ -28,11 +28,11 @@ export interface ConsumerPosition {
  */
 export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<ConsumedRecord<K, V>> {
   private readonly cluster: Cluster
-  private readonly options: ConsumerSettings
+  private readonly settings: ConsumerSettings
   private readonly pool: ConnectionPool
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
-  private readonly reading: Reading
+  private readonly fetchLoop: FetchLoop
   private readonly loop: RecordLoop<K, V>
   private starting: Promise<void> | null = null
   private hasStarted = false
@@ -40,14 +40,14 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   private failure: { readonly error: unknown } | null = null
 
   constructor(cluster: Cluster, options: ConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
-    needsCluster(cluster, 'client.consumer({ assign })')
+    requireCluster(cluster, 'client.consumer({ assign })')
     this.cluster = cluster
-    this.options = consumerSettings(options, cluster.options.retryTimeoutMs)
+    this.settings = consumerSettings(options, cluster.options.retryTimeoutMs)
     const pool = new ConnectionPool(cluster.options)
     const signal = closingSignal(this.closing, cluster.signal)
     const decoder = new RecordDecoder(options, cluster.retryPolicy(signal))
-    const place = { cluster, pool, decoder, signal, group: null, fail: (error: unknown) => this.fail(error) }
-    const reading = new Reading(place, this.options)
+    const fail = (error: unknown): void => this.fail(error)
+    const fetchLoop = new FetchLoop({ cluster, pool, decoder, signal, fail, group: null }, this.settings)
     const isAtEnd = (): boolean => this.isAtEnd()
     const close = async (): Promise<void> => {
       this.close()
@@ -55,13 +55,13 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     }
     this.pool = pool
     this.signal = signal
-    this.reading = reading
-    this.loop = new RecordLoop({ reading, decoder, counts: { recordsHandled: 0 }, isAtEnd, close })
+    this.fetchLoop = fetchLoop
+    this.loop = new RecordLoop({ fetchLoop, decoder, counts: { recordsHandled: 0 }, isAtEnd, close })
     const forgetSignal = closeOnAbort(options.signal, () => this.close())
     const stopped = (): void => {
-      if (this.loop.current !== null) reading.pass(this.loop.current)
+      if (this.loop.current !== null) fetchLoop.markHandled(this.loop.current)
       pool.close()
-      reading.close()
+      fetchLoop.close()
       forgetSignal()
       whenClosed()
     }
@@ -71,8 +71,8 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   /** The next offset of each assigned partition, after gaps and control records. Empty until the first record is requested. */
   get position(): readonly ConsumerPosition[] {
     const { current } = this.loop
-    return this.reading.all.map(({ topic, partition, lease }) => {
-      return { topic, partition, offset: current?.lease === lease ? current.entry.next : lease.queue.handled }
+    return this.fetchLoop.owned.map(({ topic, partition, cursor }) => {
+      return { topic, partition, offset: current?.cursor === cursor ? current.entry.next : cursor.queue.handled }
     })
   }
 
@@ -95,11 +95,14 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
    * Seeks to another position. Fetched records that were not returned yet are discarded. Resolves with the new offset. With
    * `until: 'end'` the end does not change. Rejects with `KafkaError` if the partition is not assigned.
    */
-  async seek(place: { readonly topic: string; readonly partition: number }, to: StartPosition): Promise<number> {
-    check('consumer.seek', PARTITION, place)
+  async seek(
+    topicPartition: { readonly topic: string; readonly partition: number },
+    to: StartPosition,
+  ): Promise<number> {
+    check('consumer.seek', PARTITION, topicPartition)
     check('consumer.seek', START_POSITION, to)
     if (!this.hasStarted) await this.start()
-    return this.reading.seek(place, to)
+    return this.fetchLoop.seek(topicPartition, to)
   }
 
   /** Stops the iteration and closes the consumer's connections. `position` can still be read. */
@@ -116,10 +119,10 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   private isAtEnd(): boolean {
-    const isRead = ({ lease: { terms, queue } }: Ownership): boolean =>
-      terms.search === null && queue.fetched.offset >= terms.end && queue.isEmpty
+    const isRead = ({ cursor: { range, queue } }: OwnedPartition): boolean =>
+      range.unresolvedStart === null && queue.fetched.offset >= range.end && queue.isEmpty
     if (!this.hasStarted) this.start().catch((error: unknown) => this.fail(error))
-    return this.hasStarted && this.reading.all.every((owner) => owner.seeking === null && isRead(owner))
+    return this.hasStarted && this.fetchLoop.owned.every((owner) => owner.seeking === null && isRead(owner))
   }
 
   private start(): Promise<void> {
@@ -128,13 +131,13 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   private async begin(): Promise<void> {
-    const { cluster, pool, signal, reading } = this
-    const { assign, until, committedOnly, onOutOfRange } = this.options
-    const rules = { pool, signal, committedOnly, onOutOfRange, untilEnd: until === 'end' }
-    const starts = await startPositions(cluster, assign, rules).catch(rethrowNeeding('read'))
-    for (const { place, terms } of starts) reading.add(place, terms)
+    const { cluster, pool, signal, fetchLoop } = this
+    const { assign, until, committedOnly, onOutOfRange } = this.settings
+    const options = { pool, signal, committedOnly, onOutOfRange, untilEnd: until === 'end' }
+    const starts = await startPositions(cluster, assign, options).catch(rethrowNeeding('read'))
+    for (const { topicPartition, range } of starts) fetchLoop.add(topicPartition, range)
     this.hasStarted = true
-    reading.responded()
+    fetchLoop.responded()
   }
 
   private fail(error: unknown): void {

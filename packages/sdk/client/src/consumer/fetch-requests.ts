@@ -1,11 +1,23 @@
 import { LONG_MAX, timerMs, ZERO_UUID } from '@millrace/base'
 import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/protocol'
+import { withMaxVersion } from '../cluster/api-versions.ts'
 import { checkResponse } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { IdentifiedPartition } from '../cluster/committed-offsets.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
-import { upTo } from '../cluster/connection.ts'
-import { askLeader } from '../cluster/moved-work.ts'
+import { sendToLeader } from '../cluster/leader-watch.ts'
+
+/** One value for all topics, or a function that returns the value for a topic. */
+export type PerTopic<T extends string> = T | ((topic: string) => T)
+
+export function forTopic<T extends string>(setting: PerTopic<T>, topic: string): T {
+  return typeof setting === 'function' ? setting(topic) : setting
+}
+
+/** A fetch request was sent, or its response has arrived with records for this many `partitions`. */
+export type FetchEvent =
+  | { readonly type: 'request'; readonly broker: number }
+  | { readonly type: 'response'; readonly broker: number; readonly durationMs: number; readonly partitions: number }
 
 export interface FetchSettings {
   readonly maxWaitMs: number
@@ -13,7 +25,9 @@ export interface FetchSettings {
   readonly maxPartitionBytes: number
   readonly prefetchBytes: number
   readonly committedOnly: boolean
-  readonly onOutOfRange: 'earliest' | 'latest' | 'fail'
+  readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'fail'>
+  /** Never throws. */
+  readonly onFetch?: ((event: FetchEvent) => void) | undefined
   /** Default: that of the client. */
   readonly rack?: string | undefined
   readonly giveUpAfterMs: number
@@ -22,7 +36,7 @@ export interface FetchSettings {
 }
 
 /** Later versions identify topics by id, so that a deleted topic's offset is not fetched from a recreated one. Upgraded clusters may lack ids. */
-const FetchByNameApi = upTo(12, FetchApi)
+const FetchByNameApi = withMaxVersion(12, FetchApi)
 /** From this version on the broker compares the epoch of the consumer's last batch with its log. */
 const DETECTS_DIVERGENCE = 12
 
@@ -51,15 +65,15 @@ type QueryOptions = Pick<FetchSettings, 'maxWaitMs' | 'minBytes' | 'maxPartition
 export async function fetchRecords(
   { cluster, pool }: { readonly cluster: Cluster; readonly pool: ConnectionPool },
   { broker, ...query }: FetchQuery,
-  rules: QueryOptions,
+  options: QueryOptions,
 ): Promise<FetchResponse> {
-  const { maxWaitMs } = rules
+  const { maxWaitMs } = options
   const { positions } = query
-  const response = await askLeader(
+  const response = await sendToLeader(
     cluster,
     { pool, leader: broker, partitions: positions, holdsMs: maxWaitMs },
     (connection) => {
-      const request = (version: number): FetchRequest => fetchRequest(cluster, { ...query, version }, rules)
+      const request = (version: number): FetchRequest => fetchRequest(cluster, { ...query, version }, options)
       const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
       return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
     },
@@ -71,23 +85,23 @@ export async function fetchRecords(
 function fetchRequest(
   cluster: Cluster,
   { positions, maxBytes, rack = '', version }: Omit<FetchQuery, 'broker'> & { readonly version: number },
-  rules: QueryOptions,
+  options: QueryOptions,
 ): FetchRequest {
   // A topic is listed again where that preserves the order, as in Kafka's Java client.
   const runs: [FetchPosition, ...FetchPosition[]][] = []
-  for (const place of positions) {
+  for (const position of positions) {
     const last = runs.at(-1)
-    if (last?.[0].topic === place.topic && last[0].topicId === place.topicId) last.push(place)
-    else runs.push([place])
+    if (last?.[0].topic === position.topic && last[0].topicId === position.topicId) last.push(position)
+    else runs.push([position])
   }
   return {
     clusterId: null,
     replicaId: -1,
     replicaState: { replicaId: -1, replicaEpoch: -1 },
-    maxWaitMs: timerMs(rules.maxWaitMs),
-    minBytes: rules.minBytes,
+    maxWaitMs: timerMs(options.maxWaitMs),
+    minBytes: options.minBytes,
     maxBytes,
-    isolationLevel: rules.committedOnly ? 1 : 0,
+    isolationLevel: options.committedOnly ? 1 : 0,
     sessionId: 0,
     sessionEpoch: -1,
     forgottenTopicsData: [],
@@ -98,11 +112,11 @@ function fetchRequest(
       partitions: run.map(({ topic, partition, next, epoch = -1 }) => ({
         partition,
         // Fences a stale leader that does not know of its successor yet: its log may end before this position.
-        currentLeaderEpoch: cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1,
+        currentLeaderEpoch: cluster.cachedTopic(topic)?.partitions[partition]?.leaderEpoch ?? -1,
         fetchOffset: next,
         lastFetchedEpoch: version >= DETECTS_DIVERGENCE ? epoch : -1,
         logStartOffset: -1,
-        partitionMaxBytes: Math.min(Math.ceil(rules.maxPartitionBytes), maxBytes),
+        partitionMaxBytes: Math.min(Math.ceil(options.maxPartitionBytes), maxBytes),
         replicaDirectoryId: ZERO_UUID,
         highWatermark: LONG_MAX,
       })),

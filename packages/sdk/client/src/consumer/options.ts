@@ -4,7 +4,7 @@ import { abortSignal, check, withDefaults } from '../options.ts'
 import { DECODING, type DecodingOptions } from '../records/decoder.ts'
 import type { FetchSettings } from './fetch-requests.ts'
 
-const { flag, listOf, numberFrom, objectOf, oneOf, optional, text, wholeFrom } = argument
+const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text, integerAtLeast } = argument
 
 /** A topic or partition to read. */
 export interface Assignment {
@@ -58,11 +58,11 @@ export const FETCHING_DEFAULTS = {
 
 /** How records are fetched, with and without a group. */
 export const FETCHING = {
-  maxWaitMs: optional(numberFrom(0)),
+  maxWaitMs: optional(numberAtLeast(0)),
   rack: optional(argument.text),
-  minBytes: optional(numberFrom(0)),
-  maxPartitionBytes: optional(numberFrom(1)),
-  prefetchBytes: optional(numberFrom(1)),
+  minBytes: optional(numberAtLeast(0)),
+  maxPartitionBytes: optional(numberAtLeast(1)),
+  prefetchBytes: optional(numberAtLeast(1)),
   committedOnly: optional(flag),
   onOutOfRange: optional(oneOf('earliest', 'latest', 'fail')),
 }
@@ -84,14 +84,19 @@ const CONSUMER_OPTIONS = objectOf<ConsumerOptions>(
     assign: listOf(
       objectOf<Assignment>(
         "an object such as { topic: 'orders' }",
-        { topic: text, partition: optional(wholeFrom(0)), from: optional(START_POSITION), to: optional(wholeFrom(0)) },
+        {
+          topic: text,
+          partition: optional(integerAtLeast(0)),
+          from: optional(START_POSITION),
+          to: optional(integerAtLeast(0)),
+        },
         { open: true, instead: { offset: 'write from: { offset }', timestamp: 'write from: { timestamp }' } },
       ),
       "a list, such as [{ topic: 'orders' }]",
     ),
     until: optional(oneOf('end')),
     ...FETCHING,
-    giveUpAfterMs: optional(numberFrom(0)),
+    giveUpAfterMs: optional(numberAtLeast(0)),
     signal: optional(abortSignal),
     ...DECODING,
   },

@@ -10,7 +10,7 @@ export interface Position {
 }
 
 /** The memory of all queues of a consumer. */
-export interface Budget {
+export interface MemoryBudget {
   bytes: number
   /** The part held by decompressed records. */
   openBytes: number
@@ -25,7 +25,7 @@ export interface Entry {
   count: number
   /** The position after them. */
   next: number
-  readonly epoch: number
+  epoch: number
   bytes: number
   isDone: boolean
   /** Set if records with the same key are handled in order. */
@@ -40,7 +40,7 @@ const RECORD_BYTES = 32
 const NONE: ConsumedRecord[] = []
 
 /**
- * The records of a lease from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are created in
+ * The records of a cursor from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are created in
  * order and may be done in any order; `handled` never passes one that is not.
  */
 export class RecordQueue {
@@ -58,6 +58,8 @@ export class RecordQueue {
   idleSince: number | null = null
   /** The first offset seen in the last leader epoch. */
   epochStart: number
+  /** Whether the fetch response of the last opened batch has further batches. */
+  isInResponse = false
   /** Starts at the oldest entry that is not done. */
   readonly entries: Entry[] = []
   /** Failed entries, by retry time. */
@@ -65,8 +67,8 @@ export class RecordQueue {
   /** Entries that were blocked by another one with their key, and can now start. */
   readonly ready: Entry[] = []
   /** For each key with an entry that is not done: those that wait behind it. */
-  readonly lines = new Map<string, Entry[]>()
-  private budget: Budget
+  readonly keyQueues = new Map<string, Entry[]>()
+  private budget: MemoryBudget
   private readonly epochs: LeaderEpochs
   private readonly chunks: BatchReader[] = []
   /** `bytes` counts those not yet attributed to an entry. */
@@ -74,7 +76,7 @@ export class RecordQueue {
   private at = 0
   private handledEpoch: number
 
-  constructor(start: Position, budget: Budget, epochs: LeaderEpochs) {
+  constructor(start: Position, budget: MemoryBudget, epochs: LeaderEpochs) {
     this.fetched = start
     this.handled = start.offset
     this.handledEpoch = start.epoch
@@ -109,29 +111,35 @@ export class RecordQueue {
 
   /** Decodes the next batch that has records, and returns these; none if there is no such batch. Throws `ProtocolError` for a corrupt one. */
   open(): readonly ConsumedRecord[] {
-    for (let chunk = this.chunks[0]; chunk !== undefined; chunk = this.chunks[0]) {
-      const { restBytes, next: from } = chunk
-      const records = chunk.read()
-      if (chunk.done) this.chunks.shift()
-      if (chunk.epoch !== this.batch.epoch) this.epochStart = from
-      this.epochs.add(chunk.epoch, from, chunk.next)
-      const bytes = records.length === 0 ? 0 : chunk.recordBytes + records.length * RECORD_BYTES
-      this.batch = { records, next: chunk.next, epoch: chunk.epoch, bytes }
-      this.at = 0
-      this.charge(chunk.restBytes - restBytes, bytes)
-      if (records.length > 0) return records
-      this.done(this.cut(0))
-    }
-    return NONE
+    let records: readonly ConsumedRecord[] = NONE
+    while (records.length === 0 && this.chunks.length > 0) records = this.openOne()
+    return records
+  }
+
+  /** Decodes exactly one batch, which must exist. If it has no records for the application, it is done at once. */
+  openOne(): readonly ConsumedRecord[] {
+    const chunk = this.chunks[0] as BatchReader
+    const { restBytes, next: from } = chunk
+    const records = chunk.read()
+    this.isInResponse = !chunk.done
+    if (chunk.done) this.chunks.shift()
+    if (chunk.epoch !== this.batch.epoch) this.epochStart = from
+    this.epochs.add(chunk.epoch, from, chunk.next)
+    const bytes = records.length === 0 ? 0 : chunk.recordBytes + records.length * RECORD_BYTES
+    this.batch = { records, next: chunk.next, epoch: chunk.epoch, bytes }
+    this.at = 0
+    this.charge(chunk.restBytes - restBytes, bytes)
+    if (records.length === 0) this.done(this.takeEntry(0))
+    return records
   }
 
   /** Makes an entry of the next records of the open batch. */
-  cut(maxRecords: number): Entry {
+  takeEntry(maxRecords: number): Entry {
     const { batch } = this
     const { records: all, epoch } = batch
     const records = maxRecords === 1 ? [all[this.at] as ConsumedRecord] : this.at === 0 ? all : all.slice(this.at)
     const count = records.length
-    const bytes = count === 1 ? sizeOf(records[0] as ConsumedRecord) : batch.bytes
+    const bytes = count === 1 ? recordSize(records[0] as ConsumedRecord) : batch.bytes
     this.at += count
     batch.bytes -= bytes
     const next = this.hasOpenRecords ? (records[0] as ConsumedRecord).offset + 1 : batch.next
@@ -148,7 +156,7 @@ export class RecordQueue {
     if (count === records.length) return
     entry.records = records.slice(0, count)
     entry.count = count
-    entry.bytes = entry.records.reduce((sum, record) => sum + sizeOf(record), 0)
+    entry.bytes = entry.records.reduce((sum, record) => sum + recordSize(record), 0)
     entry.next = (records[count - 1] as ConsumedRecord).offset + 1
     this.begun = entry.next
     this.batch = { records, next, epoch, bytes: bytes - entry.bytes }
@@ -156,7 +164,53 @@ export class RecordQueue {
     this.budget.entryBytes -= this.batch.bytes
   }
 
-  /** The same as `done` and `cut(1)`, but faster, because the entry is reused. False unless it is the only one, and two more records follow in its batch. */
+  /** Merges all later entries into this one, which is the oldest. */
+  merge(entry: Entry): void {
+    for (const { records, bytes, next, epoch } of this.entries.splice(1)) {
+      for (const record of records) entry.records.push(record)
+      entry.bytes += bytes
+      entry.next = next
+      entry.epoch = epoch
+    }
+    entry.count = entry.records.length
+  }
+
+  /** Moves `handled` past a record of the only entry. */
+  markHandled({ records, next, epoch }: Entry, offset: number): void {
+    this.handled = offset === records.at(-1)?.offset ? next : offset + 1
+    this.handledEpoch =
+      offset >= this.epochStart && epoch === this.batch.epoch ? epoch : this.epochs.before(this.handled)
+  }
+
+  /**
+   * Drops the handled records of the only entry, and returns their number. The entry is done, or keeps just the first other record. The rest become the
+   * open batch again, so that a paused or failing partition can release their memory.
+   */
+  splitAtHandled(entry: Entry): number {
+    const count = entry.records.findLastIndex(({ offset }) => offset < this.handled) + 1
+    const first = entry.records[count]
+    if (count > 0) entry.failures = 0
+    if (first === undefined) {
+      this.done(entry)
+      return count
+    }
+    // A later batch, which had to wait for its format, is in the way.
+    if (this.hasOpenRecords) this.trim()
+    this.shorten(entry, count + 1)
+    const freed = entry.bytes - recordSize(first)
+    this.charge(0, -freed)
+    this.budget.entryBytes -= freed
+    if (count > 0) this.idleSince = null
+    Object.assign(entry, {
+      records: [first],
+      count: 1,
+      bytes: entry.bytes - freed,
+      epoch: this.epochs.before(entry.next),
+    })
+    return count
+  }
+
+  /** The same as `done` and `takeEntry(1)`, but faster, because the entry is reused. False unless it is the only one, and two more records follow in its batch. */
   advance(entry: Entry): boolean {
     const { records } = this.batch
     if (this.entries.length !== 1 || this.entries[0] !== entry || this.at + 1 >= records.length) return false
@@ -193,9 +247,9 @@ export class RecordQueue {
   }
 
   /** Unblocks the next entry with this key. */
-  leave(key: string): void {
-    const next = this.lines.get(key)?.shift()
-    if (next === undefined) this.lines.delete(key)
+  releaseKey(key: string): void {
+    const next = this.keyQueues.get(key)?.shift()
+    if (next === undefined) this.keyQueues.delete(key)
     else this.ready.push(next)
   }
 
@@ -204,6 +258,7 @@ export class RecordQueue {
     const last = this.entries.at(-1)
     this.charge(this.openBytes - this.bytes, 0)
     this.chunks.length = 0
+    this.isInResponse = false
     this.closeBatch()
     this.fetched = last === undefined ? this.position : { offset: last.next, epoch: last.epoch }
   }
@@ -215,7 +270,7 @@ export class RecordQueue {
     this.charge(0, -this.openBytes)
     this.budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
     for (const list of [this.entries, this.retries, this.ready]) list.length = 0
-    this.lines.clear()
+    this.keyQueues.clear()
   }
 
   private closeBatch(): void {
@@ -232,7 +287,7 @@ export class RecordQueue {
   }
 }
 
-function sizeOf({ key, value, headers }: ConsumedRecord): number {
+function recordSize({ key, value, headers }: ConsumedRecord): number {
   let bytes = RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
   for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
   return bytes

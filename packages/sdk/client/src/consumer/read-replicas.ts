@@ -1,7 +1,7 @@
 // Fetching from followers (KIP-392). A consumer names its rack, and the leader refers it to a follower there. Only records are taken from a follower.
 // After any other outcome the consumer asks the leader, because a follower's log may lag or diverge, and must never move a consumer's position.
 import type { Cluster } from '../cluster/cluster.ts'
-import type { PartitionMetadata } from '../cluster/known-topics.ts'
+import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 
 /** A follower that is cut off from its leader keeps responding, without records. Only the metadata shows that it has left the in-sync replicas. */
@@ -44,8 +44,8 @@ export class ReadReplicas {
     return nowMs < (this.selections.get(partition)?.suspendedUntil ?? nowMs)
   }
 
-  /** Follows a leader's referral. Returns false if the cached metadata contradicts it. */
-  refer(partition: TopicPartition, id: number): boolean {
+  /** Switches to the preferred read replica. Returns false if the cached metadata contradicts it. */
+  setPreferred(partition: TopicPartition, id: number): boolean {
     const earlier = this.selections.get(partition) ?? { failingSince: null, suspendedUntil: Number.NEGATIVE_INFINITY }
     this.selections.set(partition, { ...earlier, follower: { id, leaderEpoch: this.metadata(partition)?.leaderEpoch } })
     return this.follower(partition) === id
@@ -66,6 +66,6 @@ export class ReadReplicas {
   }
 
   private metadata({ topic, partition }: TopicPartition): PartitionMetadata | undefined {
-    return this.cluster.known(topic)?.partitions[partition]
+    return this.cluster.cachedTopic(topic)?.partitions[partition]
   }
 }

@@ -2,13 +2,13 @@ import type { RecordDecoder } from '../records/decoder.ts'
 import { DecodingError } from '../records/formats.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import type { ClientCounts } from '../telemetry/metrics.ts'
-import type { Lease } from './lease.ts'
-import type { Reading } from './reading.ts'
+import type { Cursor } from './cursor.ts'
+import type { FetchLoop } from './fetch-loop.ts'
 import type { Task } from './scheduler.ts'
 
 /** What a loop shares with its consumer. */
-export interface LoopContext<K, V> {
-  readonly reading: Reading
+export interface RecordLoopDeps<K, V> {
+  readonly fetchLoop: FetchLoop
   readonly decoder: RecordDecoder<K, V>
   readonly counts: Pick<ClientCounts, 'recordsHandled'>
   /** Called when there is no record now. True if none will come. */
@@ -23,19 +23,19 @@ type Ready<T> = T | null | Promise<T | null>
 
 const DONE = { value: undefined, done: true } as const
 
-/** Passes the tasks of a reading to an application that handles them sequentially. */
+/** Passes the tasks of a fetch loop to an application that handles them sequentially. */
 export class RecordLoop<K, V> {
   /** What the application is handling. */
   current: Task | null = null
-  private readonly place: LoopContext<K, V>
+  private readonly deps: RecordLoopDeps<K, V>
   /** Earlier tasks that were merged with the current one. */
   private readonly joined: Task[] = []
   private pulls = 0
   private pulling: Promise<unknown> = Promise.resolve()
   private isOver = false
 
-  constructor(place: LoopContext<K, V>) {
-    this.place = place
+  constructor(deps: RecordLoopDeps<K, V>) {
+    this.deps = deps
   }
 
   records(): AsyncIterator<ConsumedRecord<K, V>, undefined> {
@@ -47,31 +47,31 @@ export class RecordLoop<K, V> {
    * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset.
    */
   batches({ yieldsSkipped = false } = {}): AsyncIterator<Batch<K, V>, undefined> {
-    this.place.reading.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop' }
+    this.deps.fetchLoop.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'loop' }
     return this.iterate(() => {
       const task = this.nextTask()
       if (task === null) return null
       const records = this.decodeBatch(task)
-      if (!(records instanceof DecodingError)) return this.handed(task, records)
+      if (!(records instanceof DecodingError)) return this.deliver(task, records)
       return this.skip(task, records, yieldsSkipped ? [] : null)
     })
   }
 
   /**
-   * Another batch, if one is buffered, optionally `only` of one lease; empty for a skipped record. The earlier ones are treated as handled, but hold their
+   * Another batch, if one is buffered, optionally `only` of one cursor; empty for a skipped record. The earlier ones are treated as handled, but hold their
    * partitions until the loop requests the next one.
    */
-  async joinBatch(only?: Lease): Promise<Batch<K, V> | null> {
-    const { reading, decoder } = this.place
+  async joinBatch(only?: Cursor): Promise<Batch<K, V> | null> {
+    const { fetchLoop, decoder } = this.deps
     if (this.current !== null) {
-      reading.pass(this.current)
+      fetchLoop.markHandled(this.current)
       this.joined.push(this.current)
     }
     this.current = null
-    const task = reading.take(only)
+    const task = fetchLoop.take(only)
     if (task === null) return null
     const records = this.decodeBatch(task)
-    if (!(records instanceof DecodingError)) return this.handed(task, records)
+    if (!(records instanceof DecodingError)) return this.deliver(task, records)
     // With `only`, the earlier records have yet to reach the application. And a record may stop the consumer only after they are committed.
     const isSkipped =
       only === undefined &&
@@ -79,27 +79,27 @@ export class RecordLoop<K, V> {
         () => true,
         () => false,
       ))
-    if (isSkipped) return this.handed(task, [])
-    reading.end(task, 0)
+    if (isSkipped) return this.deliver(task, [])
+    fetchLoop.end(task, 0)
     return null
   }
 
   /** Shortens a task to the records that can be decoded, or to one that cannot. */
-  private decodeBatch({ lease, entry }: Task): Batch<K, V> | DecodingError {
-    const records = this.place.decoder.decodePrefix(entry.records)
-    lease.queue.shorten(entry, records instanceof DecodingError ? 1 : records.length)
+  private decodeBatch({ cursor, entry }: Task): Batch<K, V> | DecodingError {
+    const records = this.deps.decoder.decodePrefix(entry.records)
+    cursor.queue.shorten(entry, records instanceof DecodingError ? 1 : records.length)
     return records
   }
 
   private nextRecord(): Ready<ConsumedRecord<K, V>> {
-    const { reading, decoder, counts } = this.place
+    const { fetchLoop, decoder, counts } = this.deps
     const { current } = this
-    const isAdvanced = current !== null && reading.advance(current)
+    const isAdvanced = current !== null && fetchLoop.advance(current)
     if (isAdvanced) counts.recordsHandled++
     const task = isAdvanced ? current : this.nextTask()
     if (task === null) return null
     const record = decoder.decode(task.entry.records[0] as ConsumedRecord)
-    if (!(record instanceof DecodingError)) return this.handed(task, record)
+    if (!(record instanceof DecodingError)) return this.deliver(task, record)
     this.current = null
     return this.skip<never>(task, record, null)
   }
@@ -108,30 +108,30 @@ export class RecordLoop<K, V> {
     if (this.joined.length > 0) for (const task of this.joined.splice(0)) this.finish(task)
     if (this.current !== null) this.finish(this.current)
     this.current = null
-    return this.place.reading.take()
+    return this.deps.fetchLoop.take()
   }
 
-  private handed<T>(task: Task, value: T): T {
+  private deliver<T>(task: Task, value: T): T {
     this.current = task
     return value
   }
 
   private finish(task: Task): void {
-    const { reading, counts } = this.place
-    if (task.lease.isLive) counts.recordsHandled += task.entry.count
-    reading.pass(task)
-    reading.end(task)
+    const { fetchLoop, counts } = this.deps
+    if (task.cursor.isLive) counts.recordsHandled += task.entry.count
+    fetchLoop.markHandled(task)
+    fetchLoop.end(task)
   }
 
   /** Lets `onUndecodable` handle a record, or stops the consumer. Unless it is null, the loop gets `substitute` for the record. */
   private async skip<T>(task: Task, cause: DecodingError, substitute: T | null): Promise<T | null> {
-    const { reading, decoder } = this.place
+    const { fetchLoop, decoder } = this.deps
     try {
       await decoder.undecodable(cause)
-      if (substitute !== null) return this.handed(task, substitute)
+      if (substitute !== null) return this.deliver(task, substitute)
       this.finish(task)
     } catch (error) {
-      reading.failed(task, error)
+      fetchLoop.failed(task, error)
     }
     return null
   }
@@ -150,8 +150,8 @@ export class RecordLoop<K, V> {
       },
       // The loop exited in the middle of a record, perhaps with an error: the record is not treated as handled.
       return: async () => {
-        const closing = this.place.close().catch(() => undefined)
-        for (const task of [...this.joined.splice(0), this.current]) if (task !== null) this.place.reading.end(task)
+        const closing = this.deps.close().catch(() => undefined)
+        for (const task of [...this.joined.splice(0), this.current]) if (task !== null) this.deps.fetchLoop.end(task)
         this.current = null
         this.isOver = true
         await closing
@@ -161,13 +161,13 @@ export class RecordLoop<K, V> {
   }
 
   private async pull<T>(ready: () => Ready<T>, first: Ready<T>): Promise<IteratorResult<T, undefined>> {
-    const { reading, isAtEnd, close } = this.place
+    const { fetchLoop, isAtEnd, close } = this.deps
     for (let next = first ?? ready(); ; next = ready()) {
       const value = next instanceof Promise ? await next : next
       if (value !== null) return { value, done: false }
       if (next !== null) continue
-      if (reading.isStopped || isAtEnd()) break
-      await reading.change()
+      if (fetchLoop.isStopped || isAtEnd()) break
+      await fetchLoop.nextChange()
     }
     if (this.isOver) return DONE
     this.isOver = true

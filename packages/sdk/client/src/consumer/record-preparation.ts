@@ -1,15 +1,20 @@
 import { isRetriable } from '@millrace/base'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { backoff } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
-import type { Lease, Ownership } from './lease.ts'
-import type { ReadingContext } from './reading.ts'
+import type { Cursor, OwnedPartition } from './cursor.ts'
 
 /** How long a format may fail before its records are evicted from memory. */
 const KEEP_MS = 1_000
 const READ_AGAIN = { backoffMs: 100, backoffMaxMs: 5_000 }
 
-type PreparationContext = Pick<ReadingContext, 'cluster' | 'decoder' | 'signal' | 'fail'> & {
+interface PreparationDeps {
+  readonly cluster: Cluster
+  readonly decoder: Pick<RecordDecoder<unknown, unknown>, 'prepare' | 'hasLoaded'>
+  readonly signal: AbortSignal
+  readonly fail: (error: unknown) => void
   readonly changed: () => void
 }
 
@@ -25,47 +30,47 @@ interface Wait {
  * periodically, so that its records wait in the log, not in memory.
  */
 export class RecordPreparation {
-  private readonly place: PreparationContext
+  private readonly deps: PreparationDeps
   private readonly giveUpAfterMs: number
-  private readonly waits = new WeakMap<Ownership, Wait>()
+  private readonly waits = new WeakMap<OwnedPartition, Wait>()
   /** Whether a warning was emitted, and no partition has resumed since. */
   private hasWarned = false
 
-  constructor(place: PreparationContext, giveUpAfterMs: number) {
-    this.place = place
+  constructor(deps: PreparationDeps, giveUpAfterMs: number) {
+    this.deps = deps
     this.giveUpAfterMs = giveUpAfterMs
   }
 
-  /** Sets `isLoading` of the lease for as long as its records cannot be decoded. There must be at least one. */
-  begin(lease: Lease, records: readonly ConsumedRecord[]): void {
-    const { cluster, decoder, signal, fail, changed } = this.place
+  /** Sets `isLoading` of the cursor for as long as its records cannot be decoded. There must be at least one. */
+  begin(cursor: Cursor, records: readonly ConsumedRecord[]): void {
+    const { cluster, decoder, signal, fail, changed } = this.deps
     const { retryTimeoutMs } = cluster.options
     const loading = decoder.prepare(records, decoder.hasLoaded ? Math.min(KEEP_MS, retryTimeoutMs) : retryTimeoutMs)
-    if (loading === undefined) return this.ready(lease, records)
-    lease.isLoading = true
+    if (loading === undefined) return this.ready(cursor, records)
+    cursor.isLoading = true
     const ended = (error: Error | null): void => {
-      if (signal.aborted || !lease.isLive) return
-      if (error === null) this.ready(lease, records)
-      else if (!this.later(lease, (records[0] as ConsumedRecord).offset, error)) return fail(error)
-      lease.isLoading = false
+      if (signal.aborted || !cursor.isLive) return
+      if (error === null) this.ready(cursor, records)
+      else if (!this.retryLater(cursor, (records[0] as ConsumedRecord).offset, error)) return fail(error)
+      cursor.isLoading = false
       changed()
     }
     loading.then(() => ended(null), ended)
   }
 
-  private ready({ owner }: Lease, records: readonly ConsumedRecord[]): void {
-    this.place.cluster.options.telemetry.counts.recordsRead += records.length
-    this.place.cluster.options.tracing?.received(owner, records.length)
+  private ready({ owner }: Cursor, records: readonly ConsumedRecord[]): void {
+    this.deps.cluster.options.telemetry.counts.recordsRead += records.length
+    this.deps.cluster.options.tracing?.received(owner, records.length)
     if (!this.waits.delete(owner)) return
     this.hasWarned = false
-    this.tell(owner, (records[0] as ConsumedRecord).offset, null)
+    this.notify(owner, (records[0] as ConsumedRecord).offset, null)
   }
 
   /** False if access was denied, if no format has ever loaded anything, or if loading has failed for `giveUpAfterMs`. */
-  private later(lease: Lease, offset: number, error: Error): boolean {
-    const { cluster, decoder } = this.place
+  private retryLater(cursor: Cursor, offset: number, error: Error): boolean {
+    const { cluster, decoder } = this.deps
     const { world } = cluster
-    const { owner, topic, partition } = lease
+    const { owner, topic, partition } = cursor
     const known = this.waits.get(owner)
     const wait = known?.offset === offset ? known : { offset, sinceMs: world.now(), tries: 0 }
     if (isAccessError(error)) return false
@@ -79,13 +84,13 @@ export class RecordPreparation {
         `topic ${topic} partition ${partition} is blocked at offset ${offset}, because its format cannot load what it needs: ${reason.message}. It resumes as soon as loading succeeds, for example when the schema registry is available again.`,
       )
     this.hasWarned = true
-    this.tell(owner, offset, reason)
-    lease.queue.trim()
-    lease.notBefore = world.now() + backoff({ world, ...READ_AGAIN }, wait.tries++)
+    this.notify(owner, offset, reason)
+    cursor.queue.trim()
+    cursor.notBefore = world.now() + backoff({ world, ...READ_AGAIN }, wait.tries++)
     return true
   }
 
-  private tell({ topic, partition }: Ownership, offset: number, error: Error | null): void {
-    this.place.cluster.options.telemetry.formatWaits({ topic, partition, offset, error })
+  private notify({ topic, partition }: OwnedPartition, offset: number, error: Error | null): void {
+    this.deps.cluster.options.telemetry.formatWaits({ topic, partition, offset, error })
   }
 }

@@ -1,10 +1,10 @@
 import type { ConsumedRecord } from '../records/record.ts'
-import type { Lease, Ownership } from './lease.ts'
-import type { Budget, Entry } from './queue.ts'
+import type { Cursor, OwnedPartition } from './cursor.ts'
+import type { MemoryBudget, Entry } from './queue.ts'
 
 /** An entry that the application is handling. */
 export interface Task {
-  readonly lease: Lease
+  readonly cursor: Cursor
   readonly entry: Entry
 }
 
@@ -14,12 +14,16 @@ export interface DispatchMode {
   readonly records: number
   /** The ordering guarantee. `loop` is for applications that handle tasks sequentially in their own loop. */
   readonly order: 'loop' | 'partition' | 'key'
+  /** Whether the batches of a partition that were fetched together form one task. Needs the order `partition`. */
+  readonly merges?: boolean
+  /** Called when a cursor has passed offsets without records, and has nothing after them. It must not call the scheduler. */
+  readonly skipped?: (cursor: Cursor, from: number) => void
 }
 
 /** What may be fetched now. */
 export interface FetchPlan {
   /** Those that have waited longest come first, because a broker fills its response in this order. */
-  readonly leases: readonly Lease[]
+  readonly cursors: readonly Cursor[]
   /** For all requests together, and for each partition. */
   readonly bytes: number
   readonly partitionBytes: number
@@ -39,17 +43,17 @@ const STALL_MS = 2_000
  * if the application is idle. Above three quarters, slow or stalled partitions release their records.
  */
 export class Scheduler {
-  readonly budget: Budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
+  readonly budget: MemoryBudget = { bytes: 0, openBytes: 0, entryBytes: 0 }
   mode: DispatchMode = { records: 1, order: 'loop' }
   /** The application has requested a task, and there was none. */
   isStarving = false
   private readonly half: number
   /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
-  private readonly opened: (lease: Lease, records: readonly ConsumedRecord[]) => void
-  /** The leases that have records, in round-robin order. */
-  private readonly waiting = new Set<Lease>()
+  private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
+  /** The cursors that have records, in round-robin order. */
+  private readonly waiting = new Set<Cursor>()
   /** A loop gets all records of a batch before those of another partition. */
-  private current: Lease | null = null
+  private current: Cursor | null = null
   /** A single record above the limit must not hold up the other partitions. */
   private largestRecord = 0
   /** Since when the memory limit has kept an idle application from getting records. */
@@ -71,83 +75,88 @@ export class Scheduler {
     return this.current !== null && this.current.queue.hasOpenRecords
   }
 
-  /** Called when a lease has received records. */
-  filled(lease: Lease): void {
-    lease.owner.turn = ++this.turns
-    this.waiting.add(lease)
+  /** Whether a batch handler has work, after which its partition may have to be fetched from an earlier offset. */
+  get mayRefetch(): boolean {
+    return this.mode.merges === true && this.budget.bytes > 0
   }
 
-  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. `only` restricts it to one lease. */
-  take(nowMs: number, only?: Lease): Task | null {
+  /** Called when a cursor has received records. */
+  onRecords(cursor: Cursor): void {
+    cursor.owner.turn = ++this.turns
+    this.waiting.add(cursor)
+  }
+
+  /** Starts the next task, if there is one. Throws `ProtocolError` at a corrupt batch. `only` restricts it to one cursor. */
+  take(nowMs: number, only?: Cursor): Task | null {
     if (only !== undefined) return only.isLive ? this.begin(only, nowMs) : null
-    const task = (this.isInBatch ? this.begin(this.current as Lease, nowMs) : null) ?? this.beginNext(nowMs)
+    const task = (this.isInBatch ? this.begin(this.current as Cursor, nowMs) : null) ?? this.beginNext(nowMs)
     this.isStarving = task === null
     return task
   }
 
   /** Passes the record of a loop's task, and gives the task the next one of its batch. False if that needs `take`. */
-  advance({ lease: { owner, queue }, entry }: Task): boolean {
+  advance({ cursor: { owner, queue }, entry }: Task): boolean {
     if (owner.state !== 'reading' || !mayDispatch(owner) || !queue.advance(entry)) return false
-    owner.unsettled ??= queue.position
+    owner.firstUncommitted ??= queue.position
     return true
   }
 
   /** Finishes a task. If its entry is not done, it is dispatched again at `dueMs`, or never. */
-  end({ lease, entry }: Task, dueMs: number | null): void {
-    const { owner } = lease
+  end({ cursor, entry }: Task, dueMs: number | null): void {
+    const { owner } = cursor
     owner.running--
-    if (dueMs !== null && lease.isLive) lease.queue.retry(entry, dueMs)
+    if (dueMs !== null && cursor.isLive) cursor.queue.retry(entry, dueMs)
     if (entry.key === null) return
     owner.runningKeys.delete(entry.key)
-    if (entry.isDone || !lease.isLive) owner.lease.queue.leave(entry.key)
+    if (entry.isDone || !cursor.isLive) owner.cursor.queue.releaseKey(entry.key)
   }
 
   /** Whether a partition that is being revoked has no more work. */
-  isDrained(owner: Ownership): boolean {
-    return !owner.isHeld || (owner.running === 0 && (!mayDispatch(owner) || overtaken(owner.lease) === -1))
+  isDrained(owner: OwnedPartition): boolean {
+    return !owner.isHeld || (owner.running === 0 && (!mayDispatch(owner) || findOvertaken(owner.cursor) === -1))
   }
 
   /** Frees memory that others need. Returns the time at which something is due without another change. */
-  review(leases: readonly Lease[], nowMs: number): number {
+  review(cursors: readonly Cursor[], nowMs: number): number {
     const { openBytes } = this.budget
-    if (this.budget.bytes >= this.half && leases.some(({ owner }) => !owner.isPaused))
+    if (this.budget.bytes >= this.half && cursors.some(({ owner }) => !owner.isPaused))
       for (const { owner, queue } of this.waiting) if (owner.isPaused) queue.trim()
     if (this.budget.bytes < this.limit) this.shortSince = null
     if (!this.isStarving) return Number.POSITIVE_INFINITY
     const isShort =
-      this.budget.bytes >= this.limit && leases.some((one) => this.isStarved(one, leases) || this.lacksRoom(one))
+      this.budget.bytes >= this.limit && cursors.some((one) => this.isStarved(one, cursors) || this.isOutOfMemory(one))
     let dueMs = Number.POSITIVE_INFINITY
-    for (const lease of this.waiting) {
-      const { owner, queue } = lease
+    for (const cursor of this.waiting) {
+      const { owner, queue } = cursor
       if (owner.state === 'reading' && mayDispatch(owner)) dueMs = Math.min(dueMs, queue.retries[0]?.dueMs ?? dueMs)
-      if (!isShort || !queue.hasMore || this.takesMore(lease)) continue
+      if (!isShort || !queue.hasMore || this.takesMore(cursor)) continue
       queue.idleSince ??= nowMs
-      if (this.isStalled(lease, nowMs)) queue.trim()
+      if (this.isStalled(cursor, nowMs)) queue.trim()
       else dueMs = Math.min(dueMs, queue.idleSince + STALL_MS)
     }
     this.shortSince = isShort ? (this.shortSince ?? nowMs) : null
-    if (this.shortSince !== null && nowMs - this.shortSince >= STALL_MS) this.makeRoom()
+    if (this.shortSince !== null && nowMs - this.shortSince >= STALL_MS) this.freeMemory()
     // What was freed may let a batch be opened.
     return this.budget.openBytes < openBytes ? nowMs : Math.min(dueMs, (this.shortSince ?? dueMs) + STALL_MS)
   }
 
-  /** Whether more records of a lease are wanted, if there is memory for them. */
-  wants(lease: Lease, nowMs: number): boolean {
-    const { owner, terms, queue } = lease
+  /** Whether more records of a cursor are wanted, if there is memory for them. */
+  wants(cursor: Cursor, nowMs: number): boolean {
+    const { owner, range, queue } = cursor
     if (owner.state !== 'reading') return false
-    if (terms.search !== null) return terms.search !== 'committed'
-    return !owner.isPaused && queue.fetched.offset < terms.end && !this.isStalled(lease, nowMs)
+    if (range.unresolvedStart !== null) return range.unresolvedStart !== 'committed'
+    return !owner.isPaused && queue.fetched.offset < range.end && !this.isStalled(cursor, nowMs)
   }
 
-  /** Chooses among the wanted leases that can be fetched now. */
-  plan(wanted: readonly Lease[], all: readonly Lease[]): FetchPlan {
-    const byTurn = (a: Lease, b: Lease): number => a.owner.turn - b.owner.turn
+  /** Chooses among the wanted cursors that can be fetched now. */
+  plan(wanted: readonly Cursor[], all: readonly Cursor[]): FetchPlan {
+    const byTurn = (a: Cursor, b: Cursor): number => a.owner.turn - b.owner.turn
     if (this.budget.bytes < this.half)
-      return { leases: wanted.toSorted(byTurn), bytes: this.half, partitionBytes: this.half, isPartial: false }
-    const hasRoom = this.isStarving && this.budget.bytes < this.limit
-    const leases = hasRoom ? wanted.filter((lease) => this.isStarved(lease, all)).sort(byTurn) : []
+      return { cursors: wanted.toSorted(byTurn), bytes: this.half, partitionBytes: this.half, isPartial: false }
+    const hasCapacity = this.isStarving && this.budget.bytes < this.limit
+    const cursors = hasCapacity ? wanted.filter((cursor) => this.isStarved(cursor, all)).sort(byTurn) : []
     const bytes = this.half / 2
-    return { leases, bytes, partitionBytes: bytes / leases.length, isPartial: leases.length < wanted.length }
+    return { cursors, bytes, partitionBytes: bytes / cursors.length, isPartial: cursors.length < wanted.length }
   }
 
   private get limit(): number {
@@ -155,74 +164,94 @@ export class Scheduler {
   }
 
   /** Slow handlers could take hours to free the memory. The largest queues that wait for them release as much as is needed. */
-  private makeRoom(): void {
+  private freeMemory(): void {
     this.shortSince = null
-    for (const lease of [...this.waiting].sort((a, b) => b.queue.bytes - a.queue.bytes))
-      if (this.budget.bytes >= this.limit && !this.takesMore(lease)) lease.queue.trim()
+    for (const cursor of [...this.waiting].sort((a, b) => b.queue.bytes - a.queue.bytes))
+      if (this.budget.bytes >= this.limit && !this.takesMore(cursor)) cursor.queue.trim()
   }
 
   private beginNext(nowMs: number): Task | null {
-    for (const lease of this.waiting) {
-      const task = this.begin(lease, nowMs)
-      if (task !== null || lease.queue.isEmpty) this.waiting.delete(lease)
+    for (const cursor of this.waiting) {
+      const task = this.begin(cursor, nowMs)
+      if (task !== null || cursor.queue.isEmpty) this.waiting.delete(cursor)
       if (task === null) continue
-      this.waiting.add(lease)
-      this.current = this.mode.order === 'loop' ? lease : null
+      this.waiting.add(cursor)
+      this.current = this.mode.order === 'loop' ? cursor : null
       return task
     }
     return null
   }
 
-  private begin(lease: Lease, nowMs: number): Task | null {
-    const { owner, queue } = lease
-    const entry = mayDispatch(owner) ? this.nextEntry(lease, nowMs) : undefined
+  private begin(cursor: Cursor, nowMs: number): Task | null {
+    const { owner, queue } = cursor
+    const entry = mayDispatch(owner) ? this.nextEntry(cursor, nowMs) : undefined
     if (entry === undefined) return null
+    if (this.mode.merges === true) this.extend(cursor, entry)
     owner.running++
     if (entry.next > queue.begun) queue.begun = entry.next
-    owner.unsettled ??= queue.position
+    owner.firstUncommitted ??= queue.position
     if (entry.key !== null) owner.runningKeys.add(entry.key)
     if (this.mode.records === 1 && entry.bytes > this.largestRecord) this.largestRecord = entry.bytes
-    return { lease, entry }
+    return { cursor, entry }
   }
 
-  private nextEntry(lease: Lease, nowMs: number): Entry | undefined {
-    const { queue } = lease
+  /** Adds the rest of its fetch response to an entry, as far as there is memory. */
+  private extend(cursor: Cursor, entry: Entry): void {
+    const { queue } = cursor
+    while (!cursor.isLoading) {
+      if (queue.hasOpenRecords) queue.takeEntry(this.mode.records)
+      if (!queue.isInResponse || this.budget.entryBytes >= this.half) break
+      try {
+        const records = queue.openOne()
+        if (records.length > 0) this.opened(cursor, records)
+      } catch {
+        // A corrupt batch fails again in its own turn, after the records before it are handled.
+        break
+      }
+    }
+    queue.merge(entry)
+  }
+
+  private nextEntry(cursor: Cursor, nowMs: number): Entry | undefined {
+    const { queue } = cursor
     const { ready, retries } = queue
-    if (lease.owner.state === 'draining') {
-      const at = overtaken(lease)
+    if (cursor.owner.state === 'draining') {
+      const at = findOvertaken(cursor)
       return at === -1 ? undefined : ready.splice(at, 1)[0]
     }
     // Retries and other records alternate, because either could starve the other.
     const isDue = retries.length > 0 && (retries[0] as Entry).dueMs <= nowMs
-    const other = isDue && !queue.wasRetry ? undefined : (ready.shift() ?? this.newEntry(lease))
+    const other = isDue && !queue.wasRetry ? undefined : (ready.shift() ?? this.newEntry(cursor))
     queue.wasRetry = isDue && other === undefined
     return queue.wasRetry ? retries.shift() : other
   }
 
-  private newEntry(lease: Lease): Entry | undefined {
-    const { owner, queue } = lease
-    while (this.takesMore(lease)) {
+  private newEntry(cursor: Cursor): Entry | undefined {
+    const { owner, queue } = cursor
+    while (this.takesMore(cursor)) {
       if (!queue.hasOpenRecords) {
+        const { handled } = queue
         const records = this.budget.openBytes < this.limit ? queue.open() : []
+        if (records.length === 0 && queue.handled > handled) this.mode.skipped?.(cursor, handled)
         if (records.length === 0) return undefined
-        this.opened(lease, records)
+        this.opened(cursor, records)
         continue
       }
-      const entry = queue.cut(this.mode.records)
+      const entry = queue.takeEntry(this.mode.records)
       const { key } = entry.records[0] as ConsumedRecord
       if (this.mode.order !== 'key' || key === null) return entry
       entry.key = Buffer.from(key).toString('latin1')
-      const line = queue.lines.get(entry.key) ?? []
-      const mustWait = queue.lines.has(entry.key) || owner.runningKeys.has(entry.key)
-      queue.lines.set(entry.key, line)
+      const line = queue.keyQueues.get(entry.key) ?? []
+      const mustWait = queue.keyQueues.has(entry.key) || owner.runningKeys.has(entry.key)
+      queue.keyQueues.set(entry.key, line)
       if (!mustWait) return entry
       line.push(entry)
     }
     return undefined
   }
 
-  /** Whether a further record of the lease could become an entry now. */
-  private takesMore({ owner, queue, isLoading }: Lease): boolean {
+  /** Whether a further record of the cursor could become an entry now. */
+  private takesMore({ owner, queue, isLoading }: Cursor): boolean {
     const { order } = this.mode
     if (isLoading || owner.state !== 'reading' || !mayDispatch(owner)) return false
     if (order !== 'key') return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
@@ -231,26 +260,26 @@ export class Scheduler {
     return queue.entries.length === 0 || (this.budget.entryBytes < maxBytes && queue.entries.length < MAX_READ_AHEAD)
   }
 
-  private lacksRoom(lease: Lease): boolean {
-    return this.budget.openBytes >= this.limit && lease.queue.hasMore && this.takesMore(lease)
+  private isOutOfMemory(cursor: Cursor): boolean {
+    return this.budget.openBytes >= this.limit && cursor.queue.hasMore && this.takesMore(cursor)
   }
 
-  /** Whether the lease has nothing to hand out, and less than its share of the memory. */
-  private isStarved(lease: Lease, all: readonly Lease[]): boolean {
-    const { queue, terms } = lease
-    const isAtEnd = queue.fetched.offset >= terms.end
-    return !queue.hasMore && !isAtEnd && queue.bytes < this.half / all.length && this.takesMore(lease)
+  /** Whether the cursor has nothing to hand out, and less than its share of the memory. */
+  private isStarved(cursor: Cursor, all: readonly Cursor[]): boolean {
+    const { queue, range } = cursor
+    const isAtEnd = queue.fetched.offset >= range.end
+    return !queue.hasMore && !isAtEnd && queue.bytes < this.half / all.length && this.takesMore(cursor)
   }
 
-  private isStalled(lease: Lease, nowMs: number): boolean {
-    const { retries, idleSince } = lease.queue
+  private isStalled(cursor: Cursor, nowMs: number): boolean {
+    const { retries, idleSince } = cursor.queue
     const isLong = idleSince !== null && nowMs - idleSince >= STALL_MS
-    return (isLong || retries.length > 0) && !this.takesMore(lease)
+    return (isLong || retries.length > 0) && !this.takesMore(cursor)
   }
 }
 
 /** Whether the application may get records of this partition now. */
-export function mayDispatch({ state, isPaused, seeking, mustCommitStart }: Ownership): boolean {
+function mayDispatch({ state, isPaused, seeking, mustCommitStart }: OwnedPartition): boolean {
   return (state === 'reading' || state === 'draining') && !isPaused && seeking === null && !mustCommitStart
 }
 
@@ -258,6 +287,6 @@ export function mayDispatch({ state, isPaused, seeking, mustCommitStart }: Owner
  * The index of a ready entry that a later one has overtaken; -1 for none. Its offset blocks the commit, so the later ones would be
  * redelivered. While a retry is pending that cannot be avoided, and nothing is drained.
  */
-function overtaken({ queue: { ready, retries, begun } }: Lease): number {
+function findOvertaken({ queue: { ready, retries, begun } }: Cursor): number {
   return retries.length > 0 ? -1 : ready.findIndex(({ next }) => next < begun)
 }

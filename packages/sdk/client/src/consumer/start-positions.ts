@@ -11,14 +11,14 @@ import {
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { FetchSettings } from './fetch-requests.ts'
-import { FOLLOWING, type Terms } from './lease.ts'
+import { WHOLE_LOG, type FetchRange } from './cursor.ts'
 import type { Assignment } from './options.ts'
 
 /** A partition and its start position. */
 interface Start {
-  readonly place: TopicPartition
+  readonly topicPartition: TopicPartition
   readonly from: StartPosition
-  terms: Terms
+  range: FetchRange
 }
 
 /** How offsets are looked up, and whether reading stops after the records that are there at the start. */
@@ -31,22 +31,22 @@ const OTHERS_WAIT_MS = 3_000
 export async function startPositions(
   cluster: Cluster,
   assign: readonly Assignment[],
-  rules: StartOptions,
+  options: StartOptions,
 ): Promise<readonly Start[]> {
   const starts: Start[] = []
-  for (const one of assign) starts.push(...(await startsOf(cluster, one, rules)))
+  for (const one of assign) starts.push(...(await expandAssignment(cluster, one, options)))
   const beganAt = cluster.world.wallMs()
-  const located = new Set(await locate(cluster, starts, rules))
-  if (rules.signal.aborted) throw new ClosedError('the consumer was closed')
+  const located = new Set(await locate(cluster, starts, options))
+  if (options.signal.aborted) throw new ClosedError('the consumer was closed')
   for (const start of starts) {
     // Records that are written before the end offset is resolved are new, too.
-    const search = start.from === 'latest' ? { timestamp: beganAt } : start.from
-    if (!located.has(start)) start.terms = { ...start.terms, search }
+    const unresolvedStart = start.from === 'latest' ? { timestamp: beganAt } : start.from
+    if (!located.has(start)) start.range = { ...start.range, unresolvedStart }
   }
   return starts
 }
 
-async function startsOf(
+async function expandAssignment(
   cluster: Cluster,
   { topic, partition, from = 'earliest', to = Number.POSITIVE_INFINITY }: Assignment,
   { signal, untilEnd }: StartOptions,
@@ -59,9 +59,9 @@ async function startsOf(
       `it has partitions 0 to ${partitions.length - 1}`,
     )
   return Array.from(partition === undefined ? partitions.keys() : [partition], (one) => ({
-    place: { topic, partition: one },
+    topicPartition: { topic, partition: one },
     from,
-    terms: { ...FOLLOWING, topicId, end: to, untilEnd },
+    range: { ...WHOLE_LOG, topicId, end: to, untilEnd },
   }))
 }
 
@@ -69,30 +69,32 @@ async function startsOf(
  * Finds and returns the offsets of partitions. Those without a leader, or with an unresponsive one, are left to the fetcher,
  * unless there are no others.
  */
-async function locate(cluster: Cluster, starts: readonly Start[], rules: StartOptions): Promise<readonly Start[]> {
-  const byLeader = Map.groupBy(starts, ({ place }) => cluster.leader(place.topic, place.partition))
+async function locate(cluster: Cluster, starts: readonly Start[], options: StartOptions): Promise<readonly Start[]> {
+  const byLeader = Map.groupBy(starts, ({ topicPartition }) =>
+    cluster.leader(topicPartition.topic, topicPartition.partition),
+  )
   const led = [...byLeader].flatMap(([leader, own]) => (leader < 0 ? [] : [own]))
   if (led.length > 1) {
     const unlessAway = (error: Error): readonly Start[] => {
       if (isRetriable(error)) return []
       throw error
     }
-    const soon = { ...rules, timeoutMs: OTHERS_WAIT_MS }
+    const soon = { ...options, timeoutMs: OTHERS_WAIT_MS }
     const found = await Promise.all(led.map((own) => find(cluster, own, soon).catch(unlessAway)))
     if (found.some((own) => own.length > 0)) return found.flat()
   }
-  return find(cluster, led.length > 0 ? led.flat() : starts, rules)
+  return find(cluster, led.length > 0 ? led.flat() : starts, options)
 }
 
-async function find(cluster: Cluster, starts: readonly Start[], rules: StartOptions): Promise<readonly Start[]> {
+async function find(cluster: Cluster, starts: readonly Start[], options: StartOptions): Promise<readonly Start[]> {
   const ranges = await findRanges(
     cluster,
-    starts.map(({ place, from, terms }) => ({ ...place, from, to: terms.end })),
-    rules,
+    starts.map(({ topicPartition, from, range }) => ({ ...topicPartition, from, to: range.end })),
+    options,
   )
   for (const [at, one] of starts.entries()) {
     const { start: offset, end } = ranges[at] as ReadingRange
-    one.terms = { ...one.terms, start: { offset, epoch: -1 }, search: null, end: Math.min(one.terms.end, end) }
+    one.range = { ...one.range, start: { offset, epoch: -1 }, unresolvedStart: null, end: Math.min(one.range.end, end) }
   }
   return starts
 }

@@ -31,7 +31,7 @@ export class Causes {
   private create(letter: DeadLetter): Mutable<DeadLetterCause> | null {
     if (this.causes.size === MAX_CAUSES) return null
     const { cause: id, writer, failedIn, origin, error, timestamp } = letter
-    const names = { failedIn: shortened(failedIn), origin: shortened(origin), error: shortened(error) }
+    const names = { failedIn: truncate(failedIn), origin: truncate(origin), error: truncate(error) }
     const cause = { id, writer, ...names, ...NONE, firstTimestamp: timestamp, ...asNewest(letter) }
     this.causes.set(id, cause)
     return cause
@@ -45,10 +45,10 @@ function count(counts: Mutable<DeadLetterCounts>, { state }: DeadLetter): void {
 
 function asNewest(letter: DeadLetter): Pick<DeadLetterCause, 'message' | 'lastTimestamp' | 'newest'> {
   const { message, timestamp, partition, offset } = letter
-  return { message: shortened(message), lastTimestamp: timestamp, newest: { partition, offset } }
+  return { message: truncate(message), lastTimestamp: timestamp, newest: { partition, offset } }
 }
 
-function shortened(text: string | null): string | null {
+function truncate(text: string | null): string | null {
   // A slice alone would keep the whole string in memory.
   return text === null || text.length <= MAX_TEXT ? text : Buffer.from(`${text.slice(0, MAX_TEXT)}…`).toString()
 }

@@ -7,7 +7,7 @@ import { Causes } from './causes.ts'
 import { Selection } from './selection.ts'
 import { sendBack } from './send-back.ts'
 import { SentOffsets } from './sent-offsets.ts'
-import type { Call, ClientParts } from './topic-scan.ts'
+import type { Call, ClientDeps } from './topic-scan.ts'
 import type {
   DeadLetter,
   DeadLetterList,
@@ -17,17 +17,17 @@ import type {
   SendBackResult,
 } from './types.ts'
 
-const { flag, listOf, numberFrom, objectOf, optional, wholeFrom } = argument
+const { flag, listOf, numberAtLeast, objectOf, optional, integerAtLeast } = argument
 
 const POSITION = objectOf<DeadLetterPosition>(
   'an object such as { partition: 0, offset: 7 }',
-  { partition: wholeFrom(0), offset: wholeFrom(0) },
+  { partition: integerAtLeast(0), offset: integerAtLeast(0) },
   { open: true },
 )
 const COMMON = {
   cause: optional(nonEmpty),
-  since: optional(numberFrom(0)),
-  until: optional(numberFrom(0)),
+  since: optional(numberAtLeast(0)),
+  until: optional(numberAtLeast(0)),
   at: optional(POSITION),
   except: optional(listOf(POSITION, 'a list of positions')),
   onProgress: optional(callback),
@@ -38,7 +38,7 @@ const READ = objectOf<{ topic: string; options: unknown }>('arguments', {
   options: objectOf<DeadLetterOptions>('an options object', {
     ...COMMON,
     origin: optional(topicName),
-    last: optional(wholeFrom(1)),
+    last: optional(integerAtLeast(1)),
   }),
 })
 const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
@@ -47,8 +47,8 @@ const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
     ...COMMON,
     origin: topicName,
     dryRun: optional(flag),
-    rate: optional(numberFrom(0.001)),
-    endOffsets: optional(listOf(wholeFrom(0), 'a list of offsets')),
+    rate: optional(numberAtLeast(0.001)),
+    endOffsets: optional(listOf(integerAtLeast(0), 'a list of offsets')),
   }),
 })
 
@@ -57,10 +57,10 @@ const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
  * for Apache Kafka and share groups. Every call reads committed records, up to the end offsets at its start.
  */
 export class DeadLetters {
-  private readonly client: ClientParts
+  private readonly client: ClientDeps
   private readonly cluster: Cluster
 
-  constructor(client: ClientParts, cluster: Cluster) {
+  constructor(client: ClientDeps, cluster: Cluster) {
     this.client = client
     this.cluster = cluster
   }

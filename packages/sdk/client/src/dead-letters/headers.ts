@@ -27,7 +27,7 @@ const WRITERS: readonly Writer[] = [
     keys: /^__connect\.errors\.(.*)/,
     first: /^topic$/,
     failure: (fields) => ({
-      ...originIn(fields),
+      ...parseOrigin(fields),
       writer: fields.has('consumer.group') ? 'consumer' : 'connector',
       failedIn: text(fields, 'consumer.group') ?? text(fields, 'connector.name'),
       error: text(fields, 'exception.class.name'),
@@ -40,7 +40,7 @@ const WRITERS: readonly Writer[] = [
     keys: /^__dlq\.errors\.(.*)/,
     first: /^topic$/,
     failure: (fields) => ({
-      ...originIn(fields),
+      ...parseOrigin(fields),
       writer: 'share-group',
       failedIn: text(fields, 'group'),
       message: text(fields, 'message'),
@@ -51,7 +51,7 @@ const WRITERS: readonly Writer[] = [
     keys: /^millrace-(step|error|topic|partition|offset|timestamp|missing)$/,
     first: /^step$/,
     failure: (fields) => ({
-      ...originIn(fields),
+      ...parseOrigin(fields),
       writer: 'stream',
       failedIn: text(fields, 'step'),
       message: text(fields, 'error'),
@@ -106,16 +106,16 @@ const UNKNOWN: DeadLetterFailure = {
 }
 
 /** Reads the newest failure of a record. Its state is never `sent`, which the headers cannot tell. */
-export function deadLetterOf(record: ConsumedRecord): DeadLetter {
+export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
   const { topic, partition, offset, timestamp, value } = record
   // Every writer appends its headers, so the last one identifies the newest.
-  const writer = record.headers.map(writerOf).findLast((one) => one !== undefined)
+  const writer = record.headers.map(detectWriter).findLast((one) => one !== undefined)
   const { fields, headers } = split(record.headers, writer)
   const failure = { ...UNKNOWN, ...writer?.failure(fields) }
   const key = hasSubstituteKey(record, failure) ? null : record.key
   const isBare = failure.writer === 'share-group' ? key === null && value === null : fields.has('missing')
   const state = !failure.origin || isInternal(failure.origin) ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
-  const facts = { cause: causeOf(failure), state, timesSentBack: timesSentBack(headers) } as const
+  const facts = { cause: computeCauseId(failure), state, timesSentBack: timesSentBack(headers) } as const
   return { topic, partition, offset, timestamp, key, value, headers, ...failure, ...facts }
 }
 
@@ -125,7 +125,7 @@ export function headersToSend({ headers, timesSentBack }: DeadLetter): readonly 
   return [...headers.filter(({ key }) => key !== SENT_BACK), count]
 }
 
-function writerOf({ key }: RecordHeader): Writer | undefined {
+function detectWriter({ key }: RecordHeader): Writer | undefined {
   return WRITERS.find(({ keys }) => keys.test(key))
 }
 
@@ -169,7 +169,7 @@ const VARIABLE_PARTS = [
 const VARIABLE = new RegExp(VARIABLE_PARTS.map(({ source }) => source).join('|'), 'gisu')
 const CAUSE_LENGTH = 300
 
-function causeOf({ writer, failedIn, origin, error, message }: DeadLetterFailure): string {
+function computeCauseId({ writer, failedIn, origin, error, message }: DeadLetterFailure): string {
   const pattern = (message ?? '').slice(0, 2_000).replaceAll(VARIABLE, '#').slice(0, CAUSE_LENGTH)
   const identity = JSON.stringify([writer, failedIn, origin, error, pattern])
   return createHash('sha256').update(identity).digest('hex').slice(0, 8)
@@ -179,7 +179,7 @@ function timesSentBack(headers: readonly RecordHeader[]): number {
   return decimal(new Map(headers.map(({ key, value }) => [key, value])), SENT_BACK) ?? 0
 }
 
-function originIn(fields: Fields): Partial<DeadLetterFailure> {
+function parseOrigin(fields: Fields): Partial<DeadLetterFailure> {
   return {
     origin: text(fields, 'topic'),
     originPartition: decimal(fields, 'partition'),

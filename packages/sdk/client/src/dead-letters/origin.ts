@@ -1,13 +1,13 @@
 // The topic to which dead letters are sent back: whether it may get them, which records it accepts, and who reads it.
 import { gzipSync } from 'node:zlib'
 import { ErrorCode, MillraceError } from '@millrace/base'
-import type { GroupListing } from '../admin/groups.ts'
+import type { GroupListing } from '../admin/group-descriptions.ts'
 import { BatchError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { PROGRESS_SUFFIX } from './progress-topic.ts'
-import { type Call, configOf, unless } from './topic-scan.ts'
+import { type Call, fetchTopicConfig, ignoreErrors } from './topic-scan.ts'
 import type { SendBackResult } from './types.ts'
 
 export interface Origin {
@@ -27,7 +27,7 @@ export function isInternal(topic: string): boolean {
 }
 
 /** Rejects if dead letters of `source` must not be sent to this topic. */
-export async function originOf(call: Call, name: string, source: string): Promise<Origin> {
+export async function describeOrigin(call: Call, name: string, source: string): Promise<Origin> {
   const refusal = (why: string, fix: string): MillraceError =>
     new MillraceError('REQUEST_REFUSED', `Dead letters cannot be sent back to topic ${name}: ${why}.`, { fix })
   if (name === source)
@@ -35,11 +35,12 @@ export async function originOf(call: Call, name: string, source: string): Promis
   if (isInternal(name))
     throw refusal('it is an internal topic', 'Write the records to the input topic of the application instead.')
   const { client, options } = call
-  const topic = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(name, options)).catch(
-    rethrowNeeding('write'),
-  )
+  const topic = await ignoreErrors(
+    [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+    client.admin.describeTopic(name, options),
+  ).catch(rethrowNeeding('write'))
   if (topic === null) throw refusal('it does not exist', 'Check the name, or create the topic first.')
-  const config = await configOf(call, name, 'predict which records the origin rejects')
+  const config = await fetchTopicConfig(call, name, 'predict which records the origin rejects')
   return {
     name,
     partitions: topic.partitions.length,
@@ -56,9 +57,9 @@ export function expectedRejection({ name, compacted, maxBytes }: Origin, payload
   const what = `topic ${name}`
   if (compacted === true && payload.key === null)
     return new KafkaError(ErrorCode.INVALID_RECORD, what, 'it is compacted, and the record has no key')
-  const parts = partsOf(payload)
+  const parts = payloadBuffers(payload)
   // Compression adds a little to data that it cannot shrink.
-  if (bytesOf(payload) * 1.01 + 2 * OVERHEAD_BYTES <= maxBytes) return null
+  if (payloadSize(payload) * 1.01 + 2 * OVERHEAD_BYTES <= maxBytes) return null
   if (gzipSync(Buffer.concat(parts)).length + OVERHEAD_BYTES <= maxBytes) return null
   return new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, what, `the record is larger than max.message.bytes (${maxBytes})`)
 }
@@ -79,10 +80,10 @@ export class TransactionPlanner {
 
   constructor({ maxBytes, compacted }: Origin, maxRequestBytes = Number.POSITIVE_INFINITY) {
     this.isLimitKnown = Number.isFinite(maxBytes)
-    const room = this.isLimitKnown ? Math.min(maxBytes, maxRequestBytes) - 2 * OVERHEAD_BYTES : 0
-    this.maxBatchBytes = Math.max(1, Math.min(MAX_BATCH_BYTES, Math.floor(room / 2)))
+    const capacity = this.isLimitKnown ? Math.min(maxBytes, maxRequestBytes) - 2 * OVERHEAD_BYTES : 0
+    this.maxBatchBytes = Math.max(1, Math.min(MAX_BATCH_BYTES, Math.floor(capacity / 2)))
     // A batch can exceed `maxBatchBytes` by the headers of its last record.
-    this.safeBytes = room / 4
+    this.safeBytes = capacity / 4
     this.acceptsNullKey = compacted === false
   }
 
@@ -90,7 +91,7 @@ export class TransactionPlanner {
   split<T extends { readonly record: Payload }>(records: readonly T[]): (readonly T[])[] {
     const parts: T[][] = [[]]
     for (const one of records) {
-      const [bytes, hasKey] = [bytesOf(one.record), one.record.key !== null]
+      const [bytes, hasKey] = [payloadSize(one.record), one.record.key !== null]
       if (bytes <= this.safeBytes && (hasKey || this.acceptsNullKey)) parts.at(-1)?.push(one)
       else parts.push([one], [])
       this.acceptsNullKey ||= !hasKey
@@ -100,11 +101,11 @@ export class TransactionPlanner {
   }
 }
 
-export function bytesOf(payload: Payload): number {
-  return partsOf(payload).reduce((sum, { length }) => sum + length, 0)
+export function payloadSize(payload: Payload): number {
+  return payloadBuffers(payload).reduce((sum, { length }) => sum + length, 0)
 }
 
-function partsOf({ key, value, headers }: Payload): Uint8Array[] {
+function payloadBuffers({ key, value, headers }: Payload): Uint8Array[] {
   const ofHeaders = headers.flatMap((header) => [Buffer.from(header.key), header.value])
   return [key, value, ...ofHeaders].filter((part) => part !== null)
 }
@@ -113,7 +114,7 @@ const MAX_GROUPS = 2_000
 const GROUPS_PER_REQUEST = 100
 
 /** The groups that have committed offsets for the topic, or a member that is assigned to it. */
-export async function readersOf(
+export async function findConsumerGroups(
   call: Call,
   topic: string,
 ): Promise<Pick<SendBackResult, 'groups' | 'uncheckedGroups'>> {
@@ -122,14 +123,19 @@ export async function readersOf(
   const checked = all.slice(0, MAX_GROUPS)
   const groups: string[] = []
   let uncheckedGroups = all.length - checked.length
-  for (const { isShare, page } of pagesOf(checked)) {
+  for (const { isShare, page } of paginate(checked)) {
     const offsets = await each<readonly TopicPartition[]>(
       (isShare ? shareGroups : admin).offsetsOfAll(page, call.options),
     )
     const described = await each(admin.describe(page, call.options))
     for (const [at, id] of page.entries()) {
       const assigned = described[at]?.members.flatMap(({ assignment }) => assignment)
-      if ([offsets[at], assigned].some((places) => places?.some((place) => place.topic === topic))) groups.push(id)
+      if (
+        [offsets[at], assigned].some((partitions) =>
+          partitions?.some((topicPartition) => topicPartition.topic === topic),
+        )
+      )
+        groups.push(id)
       else if (offsets[at] === undefined || assigned === undefined) uncheckedGroups++
     }
   }
@@ -137,7 +143,7 @@ export async function readersOf(
 }
 
 /** The offsets of share groups need a request of their own. */
-function* pagesOf(groups: readonly GroupListing[]): Iterable<{ isShare: boolean; page: readonly string[] }> {
+function* paginate(groups: readonly GroupListing[]): Iterable<{ isShare: boolean; page: readonly string[] }> {
   for (const [isShare, listed] of Map.groupBy(groups, ({ type }) => type === 'share'))
     for (let first = 0; first < listed.length; first += GROUPS_PER_REQUEST)
       yield { isShare, page: listed.slice(first, first + GROUPS_PER_REQUEST).map(({ groupId }) => groupId) }

@@ -1,10 +1,13 @@
-import { terminalText } from '@millrace/base'
-import type { TopicMetadata } from '../cluster/known-topics.ts'
-import { deadLetterOf } from './headers.ts'
-import { REPEAT_WINDOW, Repeats } from './repeats.ts'
+import { getOrInsert, terminalText } from '@millrace/base'
+import { createHash } from 'node:crypto'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
+import { parseDeadLetter } from './headers.ts'
 import type { SentOffsets } from './sent-offsets.ts'
-import { type Call, type Range, rangesOf, scan, sizeOf } from './topic-scan.ts'
+import { type Call, type Range, committedRanges, scan, countOffsets } from './topic-scan.ts'
 import type { DeadLetter, DeadLetterFilter, DeadLetterOptions, DeadLetterPosition, SendBackOptions } from './types.ts'
+
+/** How many dead letters of a partition are remembered. Those of one record are written close together. */
+const REPEAT_WINDOW = 1_000
 
 type SelectionOptions = DeadLetterOptions & Pick<SendBackOptions, 'endOffsets'>
 
@@ -31,7 +34,7 @@ export class Selection {
 
   static async of(call: Call, topic: TopicMetadata, options: SelectionOptions): Promise<Selection> {
     const { endOffsets } = options
-    const all = await rangesOf(call, topic)
+    const all = await committedRanges(call, topic)
     const ranges = endOffsets === undefined ? all : all.map((range) => before(range, endOffsets[range.partition] ?? 0))
     return new Selection(call, topic, { ...options, ranges })
   }
@@ -44,22 +47,22 @@ export class Selection {
     this.filter = options
     this.ranges = wanted.map((range) => ({ ...range, start: Math.max(range.start, range.end - last) }))
     this.endOffsets = ranges.map(({ end }) => end)
-    this.total = sizeOf(this.ranges)
-    this.unread = sizeOf(wanted) - this.total
+    this.total = countOffsets(this.ranges)
+    this.unread = countOffsets(wanted) - this.total
   }
 
   /** Batches can be empty, so that the caller can report progress. The last one is. */
   async *batches(sent: SentOffsets): AsyncGenerator<readonly Selected[], void, undefined> {
     const next = new Map(this.ranges.map(({ partition, start }) => [partition, start]))
-    const matches = matcherOf(this.filter)
-    const repeats = new Repeats()
+    const matches = buildMatcher(this.filter)
+    const repeats = new Duplicates()
     for await (const records of scan(this.call, this.topic, this.ranges)) {
       for (const { partition, offset } of records.slice(-1)) {
         this.read += offset + 1 - (next.get(partition) ?? 0)
         next.set(partition, offset + 1)
       }
-      yield records.map(deadLetterOf).flatMap((letter): Selected[] => {
-        const first = repeats.firstOf(letter)
+      yield records.map(parseDeadLetter).flatMap((letter): Selected[] => {
+        const first = repeats.firstOccurrence(letter)
         if (!matches(letter)) return []
         return [{ first, letter: sent.has(first) || sent.has(letter) ? { ...letter, state: 'sent' } : letter }]
       })
@@ -79,7 +82,7 @@ function upTo(range: Range, partition: number, offset: number): Range[] {
   return isInside ? [{ partition, start: Math.max(range.start, offset - REPEAT_WINDOW), end: offset + 1 }] : []
 }
 
-function matcherOf({
+function buildMatcher({
   cause,
   origin,
   since,
@@ -104,4 +107,33 @@ function matcherOf({
 /** An error as a table shows it, in lower case, so that text that is copied from there matches. */
 function asListed(text: string): string {
   return terminalText(text.replaceAll(/\s+/g, ' ')).toLowerCase()
+}
+
+/**
+ * Streams of earlier releases write a dead letter for each error, so a record that fails after `flatMap` or in two branches has several. They share the
+ * mark of the first one, and the record is sent back once.
+ */
+class Duplicates {
+  /** By partition, because the order in which partitions are read differs between runs. */
+  private readonly windows = new Map<number, Map<string, DeadLetterPosition>>()
+
+  /** The position of the first dead letter of the same record, always as the same object. Call it in offset order. */
+  firstOccurrence(letter: DeadLetter): DeadLetterPosition {
+    const { partition, offset, writer, originOffset } = letter
+    if (writer !== 'stream' || originOffset === null) return { partition, offset }
+    const window = getOrInsert(this.windows, partition, () => new Map<string, DeadLetterPosition>())
+    const identity = recordIdentity(letter)
+    const first = getOrInsert(window, identity, () => ({ partition, offset }))
+    if (window.size > REPEAT_WINDOW) window.delete(window.keys().next().value as string)
+    return first
+  }
+}
+
+/** The position in the origin is not enough, because that topic may have been recreated. */
+function recordIdentity({ origin, originPartition, originOffset, timestamp, key, value, state }: DeadLetter): string {
+  return createHash('sha256')
+    .update(JSON.stringify([origin, originPartition, originOffset, timestamp, state, key?.length, value?.length]))
+    .update(key ?? '')
+    .update(value ?? '')
+    .digest('base64')
 }

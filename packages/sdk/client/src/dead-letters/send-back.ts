@@ -1,19 +1,19 @@
 // Sends dead letters back exactly once. Each transaction holds records and the marks that they were sent. All runs on a topic share a transactional id,
 // and a run reads the marks again after it has fenced the others, so nobody can commit a mark that it does not know.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
-import { closeOnAbort, CloseLimit } from '../closing.ts'
+import { closeOnAbort, CloseDeadline } from '../closing.ts'
 import { AbortError, KafkaError, TimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import { headersToSend } from './headers.ts'
 import {
-  bytesOf,
+  payloadSize,
   expectedRejection,
   type Origin,
-  originOf,
+  describeOrigin,
   type Payload,
-  readersOf,
+  findConsumerGroups,
   TransactionPlanner,
 } from './origin.ts'
 import { type Selected, Selection } from './selection.ts'
@@ -50,27 +50,27 @@ interface Outgoing extends DeadLetterPosition, Pick<Selected, 'first'> {
 
 export async function sendBack(call: Call, topic: string, options: SendBackOptions): Promise<SendBackResult> {
   const source = await call.client.admin.describeTopic(topic, call.options).catch(rethrowNeeding('read'))
-  const origin = await originOf(call, options.origin, topic)
+  const origin = await describeOrigin(call, options.origin, topic)
   // Dead letters of other origins are counted, so that the result says what it left out.
   const selection = await Selection.of(call, source, { ...options, origin: undefined, last: undefined })
   const marks = new SentOffsets(call, source)
   await marks.loadVerified()
-  const readers = await readersOf(call, origin.name)
-  const outcome = await new Run(call, { origin, selection, marks }, options).complete()
+  const readers = await findConsumerGroups(call, origin.name)
+  const outcome = await new SendBackRun(call, { origin, selection, marks }, options).complete()
   const { dryRun = false } = options
   const { endOffsets } = selection
   return { topic, origin: origin.name, dryRun, endOffsets, ...outcome, compacted: origin.compacted, ...readers }
 }
 
-interface RunParts {
+interface RunDeps {
   readonly origin: Origin
   readonly selection: Selection
   readonly marks: SentOffsets
 }
 
-class Run {
+class SendBackRun {
   private readonly call: Call
-  private readonly parts: RunParts
+  private readonly deps: RunDeps
   private readonly options: SendBackOptions
   private readonly planner: TransactionPlanner
   /** Aborts the open transaction. */
@@ -86,16 +86,16 @@ class Run {
   /** When the rate allows the next transaction. */
   private nextAtMs = 0
 
-  constructor(call: Call, parts: RunParts, options: SendBackOptions) {
+  constructor(call: Call, deps: RunDeps, options: SendBackOptions) {
     this.call = call
-    this.parts = parts
+    this.deps = deps
     this.options = options
-    this.planner = new TransactionPlanner(parts.origin, call.cluster.options.maxRequestBytes)
+    this.planner = new TransactionPlanner(deps.origin, call.cluster.options.maxRequestBytes)
   }
 
   async complete(): Promise<Pick<SendBackResult, 'sent' | 'skipped' | 'rejected'>> {
     const { signal } = this.options
-    const grace = new CloseLimit(this.call.cluster.world, () => this.overdue.abort(signal?.reason))
+    const grace = new CloseDeadline(this.call.cluster.world, () => this.overdue.abort(signal?.reason))
     const forgetSignal = closeOnAbort(signal, () => grace.add(STOP_GRACE_MS))
     try {
       for await (const batch of this.batches()) {
@@ -105,19 +105,19 @@ class Run {
         if (this.rejected !== null) break
       }
     } catch (error) {
-      throw explained(error)
+      throw explainError(error)
     } finally {
       forgetSignal()
       grace.end()
       await this.producer?.close()
     }
-    if (this.sent > 0 && this.producer !== null) await this.parts.marks.awaitVisible(this.markOffset)
+    if (this.sent > 0 && this.producer !== null) await this.deps.marks.awaitVisible(this.markOffset)
     return { sent: this.sent, skipped: this.skipped, rejected: this.rejected }
   }
 
   /** The records to send, a transaction at a time. */
   private async *batches(): AsyncGenerator<readonly Outgoing[], void, undefined> {
-    const { selection, marks, origin } = this.parts
+    const { selection, marks, origin } = this.deps
     const { rate = Number.POSITIVE_INFINITY } = this.options
     const maxRecords = Math.min(TRANSACTION_RECORDS, Math.ceil(rate / TRANSACTIONS_PER_SECOND))
     let batch: Outgoing[] = []
@@ -127,7 +127,7 @@ class Run {
         if (this.skip(one)) continue
         this.taken.add(one.first)
         batch.push(outgoing(one, origin))
-        bytes += bytesOf(one.letter)
+        bytes += payloadSize(one.letter)
         if (batch.length < maxRecords && bytes < TRANSACTION_BYTES) continue
         yield batch
         batch = []
@@ -141,7 +141,7 @@ class Run {
   /** Counts a dead letter that is not to be sent, and returns whether it is one. */
   private skip({ letter: { state, origin }, first }: Selected): boolean {
     if (state === 'no-origin') this.skipped.noOrigin++
-    else if (origin !== this.parts.origin.name) this.skipped.otherOrigin++
+    else if (origin !== this.deps.origin.name) this.skipped.otherOrigin++
     else if (state === 'no-payload') this.skipped.noPayload++
     else if (state === 'sent' || this.taken.has(first)) this.skipped.alreadySent++
     else return false
@@ -150,7 +150,7 @@ class Run {
 
   private predict(batch: readonly Outgoing[]): void {
     for (const one of batch) {
-      const error = expectedRejection(this.parts.origin, one.record)
+      const error = expectedRejection(this.deps.origin, one.record)
       if (error !== null) return this.reject(one, error)
       this.sent++
     }
@@ -158,16 +158,16 @@ class Run {
 
   private async send(batch: readonly Outgoing[]): Promise<void> {
     const producer = this.producer ?? (await this.takeOver())
-    const unsent = batch.filter((one) => !this.parts.marks.has(one) && !this.parts.marks.has(one.first))
+    const unsent = batch.filter((one) => !this.deps.marks.has(one) && !this.deps.marks.has(one.first))
     this.skipped.alreadySent += batch.length - unsent.length
     if (unsent.length === 0) return
-    await this.pace(unsent.length)
+    await this.throttle(unsent.length)
     for (const part of this.planner.split(unsent)) if (this.rejected === null) await this.commit(producer, part)
   }
 
   /** Deferred until there is a record to send, so that a run without any changes nothing. */
   private async takeOver(): Promise<Producer> {
-    const { marks } = this.parts
+    const { marks } = this.deps
     await marks.create()
     this.producer = this.call.client.producer({
       transactionalId: marks.transactionalId,
@@ -184,7 +184,7 @@ class Run {
     return this.producer
   }
 
-  private async pace(records: number): Promise<void> {
+  private async throttle(records: number): Promise<void> {
     const { rate } = this.options
     if (rate === undefined) return
     const { world } = this.call.cluster
@@ -201,7 +201,7 @@ class Run {
   private async commit(producer: Producer, batch: readonly Outgoing[]): Promise<void> {
     const { signal } = this.options
     if (signal?.aborted === true) throw new AbortError('sending dead letters back', signal)
-    const { records, committed } = this.parts.marks.mark(batch.flatMap((one) => [one, one.first]))
+    const { records, committed } = this.deps.marks.mark(batch.flatMap((one) => [one, one.first]))
     try {
       this.markOffset = await producer.transaction(
         async (transaction) => {
@@ -230,12 +230,12 @@ class Run {
   private reject({ partition, offset }: Outgoing, { code, message }: KafkaError): void {
     const isTooLarge = code === ErrorCode.MESSAGE_TOO_LARGE
     const change = isTooLarge ? 'Raise max.message.bytes' : 'Change the configuration'
-    const fix = `${change} of topic ${this.parts.origin.name}, or exclude dead letter ${partition}:${offset}. Then run again.`
+    const fix = `${change} of topic ${this.deps.origin.name}, or exclude dead letter ${partition}:${offset}. Then run again.`
     this.rejected = { partition, offset, message, fix }
   }
 
   private report(): void {
-    const { read, total } = this.parts.selection
+    const { read, total } = this.deps.selection
     this.options.onProgress?.({ read, total, sent: this.sent })
   }
 }
@@ -245,12 +245,12 @@ function outgoing({ letter, first }: Selected, origin: Origin): Outgoing {
   const copy = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
   const { partition, offset, key, value, originPartition } = letter
   const headers = headersToSend(letter).map((header) => ({ key: header.key, value: copy(header.value) }))
-  const place = originPartition !== null && originPartition < origin.partitions ? { partition: originPartition } : {}
-  const record = { topic: origin.name, ...place, key: copy(key), value: copy(value), headers }
+  const target = originPartition !== null && originPartition < origin.partitions ? { partition: originPartition } : {}
+  const record = { topic: origin.name, ...target, key: copy(key), value: copy(value), headers }
   return { partition, offset, first, record }
 }
 
-function explained(error: unknown): unknown {
+function explainError(error: unknown): unknown {
   // Every record of a run has the current time.
   if (error instanceof KafkaError && error.code === ErrorCode.INVALID_TIMESTAMP)
     return new MillraceError('REQUEST_REFUSED', `A broker rejected the current time as a timestamp: ${error.message}`, {

@@ -3,13 +3,13 @@
 //
 // A record holds one page of bits. Its key is TOPIC_ID/PARTITION/PAGE. Its value is the number of pages that the topic id has so far, as 4 bytes, and
 // then the bits. The number reveals pages that were deleted.
-import { ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, getOrInsert, MillraceError, ZERO_UUID } from '@millrace/base'
 import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
-import type { TopicMetadata } from '../cluster/known-topics.ts'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { PROGRESS_SUFFIX } from './progress-topic.ts'
-import { type Call, configOf, rangesOf, scan, unless } from './topic-scan.ts'
+import { type Call, fetchTopicConfig, committedRanges, scan, ignoreErrors } from './topic-scan.ts'
 import type { DeadLetterPosition } from './types.ts'
 
 const PAGE_OFFSETS = 8_192
@@ -46,9 +46,8 @@ export class SentOffsets {
     const changed = new Map(this.areInherited ? Array.from(this.pages, ([key, page]) => [key, Buffer.from(page)]) : [])
     for (const position of positions) {
       const { key, byte, bit } = this.locate(position)
-      const page = changed.get(key) ?? Buffer.from(this.pages.get(key) ?? Buffer.alloc(VALUE_BYTES))
+      const page = getOrInsert(changed, key, () => Buffer.from(this.pages.get(key) ?? Buffer.alloc(VALUE_BYTES)))
       page.writeUInt8(page.readUInt8(byte) | bit, byte)
-      changed.set(key, page)
     }
     const count = this.pages.size + [...changed.keys()].filter((key) => !this.pages.has(key)).length
     for (const page of changed.values()) page.writeUInt32BE(count)
@@ -64,7 +63,7 @@ export class SentOffsets {
   /** Reads the committed progress, if there is any. It can lag behind a concurrent run. */
   async load(): Promise<void> {
     const { client, options } = this.call
-    const topic = await unless(
+    const topic = await ignoreErrors(
       [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
       client.admin.describeTopic(this.name, options),
     ).catch(rethrowNeeding('read'))
@@ -80,9 +79,9 @@ export class SentOffsets {
 
   /** Waits for the marker that commits the record at this offset. It is written asynchronously, and `load` sees nothing before. */
   async awaitVisible(offset: number): Promise<void> {
-    const topic = this.call.cluster.known(this.name)
+    const topic = this.call.cluster.cachedTopic(this.name)
     // The records are sent, whatever happens here.
-    if (topic !== null) await rangesOf(this.call, topic, offset + 1).catch(() => undefined)
+    if (topic !== null) await committedRanges(this.call, topic, offset + 1).catch(() => undefined)
   }
 
   /** Like `load`, but rejects if there is a sign that the progress is incomplete, or that it cannot be stored. */
@@ -92,7 +91,7 @@ export class SentOffsets {
     // A run creates the topic before it uses the transactional id, so they are looked up in the opposite order.
     const { client, options } = this.call
     const absent = [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
-    const used = await unless(absent, client.admin.transactions.describe([this.transactionalId], options)).catch(
+    const used = await ignoreErrors(absent, client.admin.transactions.describe([this.transactionalId], options)).catch(
       rethrowNeeding('write'),
     )
     await this.load()
@@ -110,12 +109,12 @@ export class SentOffsets {
     const copies = replicationFactor > 1 ? { replicationFactor } : {}
     const topic = { name: this.name, partitions: 1, ...copies, configs: { 'cleanup.policy': 'compact' } }
     const creating = client.admin.createTopic(topic, { ...options, validateOnly })
-    return (await unless([ErrorCode.TOPIC_ALREADY_EXISTS], creating)) !== null
+    return (await ignoreErrors([ErrorCode.TOPIC_ALREADY_EXISTS], creating)) !== null
   }
 
   private async read(topic: TopicMetadata, stableTo: 0 | 'latest', origin: TopicOrigin | null = null): Promise<void> {
     const { topicId } = origin ?? this.source
-    const ranges = await rangesOf(this.call, topic, stableTo)
+    const ranges = await committedRanges(this.call, topic, stableTo)
     const pages = new Map<string, Buffer>()
     let count = 0
     let hasOtherId = false
@@ -145,7 +144,10 @@ export class SentOffsets {
   private async origin(): Promise<TopicOrigin | null> {
     const { client, options } = this.call
     const originOf = async (topic: string): Promise<TopicOrigin | null> => {
-      const settings = await unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.topicConfigs(topic, options))
+      const settings = await ignoreErrors(
+        [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+        client.admin.topicConfigs(topic, options),
+      )
       return topicOrigin(new Map(settings?.map(({ name, value }) => [name, value])))
     }
     const progress = await originOf(this.name)
@@ -161,8 +163,9 @@ export class SentOffsets {
 
   private async checkRetention(): Promise<void> {
     const policy =
-      (await configOf(this.call, this.name, 'check that its progress does not expire'))?.get('cleanup.policy') ??
-      'compact'
+      (await fetchTopicConfig(this.call, this.name, 'check that its progress does not expire'))?.get(
+        'cleanup.policy',
+      ) ?? 'compact'
     if (policy !== 'compact')
       throw refusal(
         `Topic ${this.name} records which dead letters were sent back, but with cleanup.policy=${policy} its records expire.`,

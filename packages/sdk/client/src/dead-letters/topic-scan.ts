@@ -2,18 +2,18 @@ import { ErrorCode, MillraceError } from '@millrace/base'
 import type { Admin } from '../admin/admin.ts'
 import type { CallOptions } from '../admin/calls.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { TopicMetadata } from '../cluster/known-topics.ts'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import type { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerOptions } from '../consumer/options.ts'
 import { AbortError, BatchError, ClosedError, KafkaError } from '../errors.ts'
 import type { ProducerOptions } from '../producer/options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { ConsumedRecord } from '../records/record.ts'
-import { retrying } from '../retry.ts'
+import { withRetries } from '../retry.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
 
 /** The parts of a client that dead letters need. */
-export interface ClientParts {
+export interface ClientDeps {
   readonly admin: Admin
   consumer(options: ConsumerOptions): Consumer
   producer(options: ProducerOptions): Producer
@@ -21,7 +21,7 @@ export interface ClientParts {
 
 /** One call of `client.deadLetters`. */
 export interface Call {
-  readonly client: ClientParts
+  readonly client: ClientDeps
   readonly cluster: Cluster
   readonly options: Pick<CallOptions, 'signal'>
 }
@@ -34,15 +34,19 @@ export interface Range {
 }
 
 /** The committed records of each partition. Waits until the transactions that are open below `stableTo` have ended. */
-export async function rangesOf(call: Call, topic: TopicMetadata, stableTo: number | 'latest' = 0): Promise<Range[]> {
+export async function committedRanges(
+  call: Call,
+  topic: TopicMetadata,
+  stableTo: number | 'latest' = 0,
+): Promise<Range[]> {
   const { client, cluster, options } = call
-  const places = topic.partitions.map(({ partition }) => ({ topic: topic.name, partition }))
-  const offsets = (at: 'earliest' | 'latest' | 'last-stable', least: readonly number[] = []): Promise<number[]> =>
-    retrying(`offsets of topic ${topic.name}`, cluster.retryPolicy(options.signal), async () =>
-      (await client.admin.partitionOffsets(places, at, options)).map((offset, partition) => {
+  const partitions = topic.partitions.map(({ partition }) => ({ topic: topic.name, partition }))
+  const offsets = (at: 'earliest' | 'latest' | 'last-stable', minOffsets: readonly number[] = []): Promise<number[]> =>
+    withRetries(`offsets of topic ${topic.name}`, cluster.retryPolicy(options.signal), async () =>
+      (await client.admin.partitionOffsets(partitions, at, options)).map((offset, partition) => {
         const what = `topic ${topic.name} partition ${partition}`
         if (offset === null) throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, what)
-        if (offset >= (least[partition] ?? 0)) return offset
+        if (offset >= (minOffsets[partition] ?? 0)) return offset
         throw new MillraceError('TIMED_OUT', `${what} has an open transaction`, { retriable: true })
       }),
     )
@@ -52,7 +56,7 @@ export async function rangesOf(call: Call, topic: TopicMetadata, stableTo: numbe
 }
 
 /** The number of offsets in the ranges. */
-export function sizeOf(ranges: readonly Range[]): number {
+export function countOffsets(ranges: readonly Range[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
 
@@ -93,7 +97,7 @@ export async function* scan(
 }
 
 /** Resolves with null if the broker returns one of these errors. */
-export async function unless<T>(codes: readonly ErrorCode[], request: Promise<T>): Promise<T | null> {
+export async function ignoreErrors<T>(codes: readonly ErrorCode[], request: Promise<T>): Promise<T | null> {
   try {
     return await request
   } catch (thrown) {
@@ -104,13 +108,13 @@ export async function unless<T>(codes: readonly ErrorCode[], request: Promise<T>
 }
 
 /** The configuration of a topic. Without permission to describe it, warns about the check that is skipped, and resolves with null. */
-export async function configOf(
+export async function fetchTopicConfig(
   { client, cluster, options }: Call,
   topic: string,
   check: string,
 ): Promise<Map<string, string | null> | null> {
   // A broker may not know a new topic yet.
-  const reading = unless([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.topicConfigs(topic, options))
+  const reading = ignoreErrors([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.topicConfigs(topic, options))
   const entries = await reading.catch((error: unknown) => {
     if (!(error instanceof AuthorizationError)) throw error
     cluster.world.warn('MILLRACE_NOT_AUTHORIZED', error.with({ what: `sending back cannot ${check}` }).message)

@@ -1,14 +1,13 @@
 import { MillraceError } from '@millrace/base'
 import { CLOSE_OPTIONS, type CloseOptions, closingSignal } from '../closing.ts'
-import { type Cluster, needsCluster } from '../cluster/cluster.ts'
-import { NEW_OFFSETS, type NewOffset } from '../cluster/committed-offsets.ts'
+import { type Cluster, requireCluster } from '../cluster/cluster.ts'
+import type { NewOffset } from '../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
-import type { Ownership } from '../consumer/lease.ts'
-import { Reading } from '../consumer/reading.ts'
+import type { OwnedPartition } from '../consumer/cursor.ts'
+import { FetchLoop } from '../consumer/fetch-loop.ts'
 import { RecordLoop } from '../consumer/record-loop.ts'
-import { mayContinue } from '../errors.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { GroupProgress } from '../producer/transactions/transaction.ts'
@@ -16,23 +15,30 @@ import { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumerLag, MemberLag } from '../telemetry/metrics.ts'
-import { sleep } from '../world.ts'
+import { Callbacks } from './callbacks.ts'
 import { Shutdown } from './shutdown.ts'
-import { GroupPartitions, isStarting } from './group-partitions.ts'
-import { type RecordHandler, RUN_OPTIONS, type RunOptions } from './handling/options.ts'
+import { GroupPartitions } from './group-partitions.ts'
+import {
+  type RecordHandler,
+  RUN_BATCHES_OPTIONS,
+  RUN_OPTIONS,
+  type RunBatchesOptions,
+  type RunOptions,
+} from './handling/options.ts'
+import { type BatchHandler, runBatches } from './handling/run-batches.ts'
 import { runHandler } from './handling/run-handler.ts'
 import { handleInTransactions, type TransactionHandler } from './handling/run-in-transactions.ts'
 import { Member } from './membership/member.ts'
-import type { PartitionsChange } from './membership/membership.ts'
 import { SubscribedTopics } from './membership/subscribed-topics.ts'
 import { Committer } from './offsets/committer.ts'
+import { ConsumerCommits } from './offsets/consumer-commits.ts'
 import { GroupStart } from './offsets/group-start.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import { currentLag, followLag, knownLag } from './offsets/lag.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
 
-/** How the application consumes. `batches()` is a loop, too. */
+/** How the application consumes. `batches()` is a loop, too, and `runBatches` a run. */
 type Mode = 'loop' | 'run' | 'transactions'
 
 /**
@@ -44,88 +50,85 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   implements AsyncIterable<ConsumedRecord<K, V>>, AsyncDisposable
 {
   private readonly cluster: Cluster
-  private readonly rules: GroupSettings
-  private readonly fetches: ConnectionPool
+  private readonly settings: GroupSettings
+  private readonly fetchPool: ConnectionPool
   /** Heartbeats and commits. */
-  private readonly requests: ConnectionPool
+  private readonly coordinatorPool: ConnectionPool
   /** Requests that wait for the other members of a classic group. */
-  private readonly joins: ConnectionPool
-  private readonly ending: Shutdown
+  private readonly joinPool: ConnectionPool
+  private readonly shutdown: Shutdown
   private readonly stopped: AbortSignal
   private readonly leaving = new AbortController()
   private readonly decoder: RecordDecoder<K, V>
-  private readonly reading: Reading
+  private readonly fetchLoop: FetchLoop
   private readonly loop: RecordLoop<K, V>
   private readonly member: Member
-  private readonly beginning: GroupStart
+  private readonly groupStart: GroupStart
   private readonly committer: Committer
+  private readonly commits: ConsumerCommits
   private readonly partitions: GroupPartitions
-  private readonly handledInTransaction: TransactionProgress
-  private readonly options: GroupConsumerOptions<K, V>
+  private readonly transactionProgress: TransactionProgress
+  private readonly callbacks: Callbacks
   private readonly whenClosed: () => void
-  /** Application callbacks that have not completed. */
-  private calling = 0
   private mode: Mode | null = null
 
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
-    needsCluster(cluster, 'client.consumer({ group, topics })')
-    const rules = groupSettings(options)
+    requireCluster(cluster, 'client.consumer({ group, topics })')
+    const settings = groupSettings(options)
     this.cluster = cluster
-    this.rules = rules
-    this.options = options
+    this.settings = settings
     this.whenClosed = whenClosed
-    this.fetches = new ConnectionPool(cluster.options)
-    this.requests = new ConnectionPool(cluster.options)
-    this.joins = new ConnectionPool(cluster.options)
-    this.ending = new Shutdown(cluster, {
-      finish: (late) => this.finishAndLeave(late),
-      halt: () => partitions.halt(reading.all),
-      abandon: () => partitions.drop(reading.all),
+    this.fetchPool = new ConnectionPool(cluster.options)
+    this.coordinatorPool = new ConnectionPool(cluster.options)
+    this.joinPool = new ConnectionPool(cluster.options)
+    this.shutdown = new Shutdown(cluster, {
+      finish: (timedOut) => this.finishAndLeave(timedOut),
+      stopDispatching: () => this.partitions.stopDispatching(this.fetchLoop.owned),
+      abandon: () => this.partitions.onPartitionsLost(this.fetchLoop.owned),
       closed: () => this.closed(),
     })
-    const { fail } = this
+    const { fail, joinPool } = this
+    const { group } = settings
     const { world, telemetry } = cluster.options
-    const signal = this.ending.stopped
+    this.callbacks = new Callbacks({ telemetry, group, member: () => this.member, fail }, options)
+    // Fetching ends when the close begins. Heartbeats and commits continue until the member has left.
+    const { stopped } = this.shutdown
     const left = closingSignal(this.leaving, cluster.signal)
-    const coordinators = new Coordinators(cluster, this.requests)
-    const offsets = new GroupOffsets(cluster, rules.group, coordinators)
-    const beginning = new GroupStart(cluster, offsets, rules)
-    const decoder = new RecordDecoder(options, cluster.retryPolicy(signal))
-    const group = {
-      doubtAt: (wallMs: number) => member.doubtAt(wallMs),
-      recreated: (owner: Ownership) => this.recreated(owner),
-    }
-    const fetching = { ...rules, giveUpAfterMs: Number.POSITIVE_INFINITY, wholeTopics: new Set<string>() }
-    const reading = new Reading({ cluster, pool: this.fetches, decoder, signal, fail, group }, fetching)
-    const committer = new Committer({ world, offsets, beginning, member: () => member, signal: left })
-    const revoking = (places: readonly TopicPartition[]): Promise<void> => this.call(() => options.onRevoke?.(places))
-    const parts = { cluster, reading, offsets, beginning, committer, signal, revoking, fail }
-    const partitions = new GroupPartitions(parts, rules)
-    const place = { cluster, coordinators, waitingPool: this.joins, signal: left, fail, reading: partitions }
-    const member: Member = new Member({ ...place, onRebalance: (change) => this.rebalanced(change) }, rules)
-    this.stopped = signal
-    this.decoder = decoder
-    this.reading = reading
-    this.loop = new RecordLoop({
-      reading,
-      decoder,
-      counts: telemetry.counts,
-      isAtEnd: () => false,
-      close: this.rethrow,
-    })
-    this.member = member
-    this.beginning = beginning
-    this.committer = committer
-    this.partitions = partitions
-    const passCurrent = (): unknown => this.passCurrent()
-    this.handledInTransaction = new TransactionProgress({
-      ...parts,
-      group: rules.group,
+    const coordinators = new Coordinators(cluster, this.coordinatorPool)
+    const offsets = new GroupOffsets(cluster, group, coordinators)
+    const groupStart = new GroupStart(cluster, offsets, settings)
+    const decoder = new RecordDecoder(options, cluster.retryPolicy(stopped))
+    const fetchLoop = this.createFetchLoop(decoder)
+    const committer = new Committer({ world, offsets, groupStart, member: () => this.member, signal: left })
+    const { onRevoke, onRebalance, onMembership } = this.callbacks
+    const partitions = new GroupPartitions(
+      { cluster, fetchLoop, offsets, groupStart, committer, signal: stopped, onRevoke, fail },
+      settings,
+    )
+    const member = new Member(
+      { cluster, coordinators, joinPool, listener: partitions, signal: left, onRebalance, onMembership, fail },
+      settings,
+    )
+    const { markCurrentHandled, rethrow: close } = this
+    this.loop = new RecordLoop({ fetchLoop, decoder, counts: telemetry.counts, isAtEnd: () => false, close })
+    this.transactionProgress = new TransactionProgress({
+      cluster,
+      group,
+      fetchLoop,
       partitions,
+      committer,
       member,
-      passCurrent,
+      markCurrentHandled,
     })
-    this.ending.follow(options.signal)
+    this.stopped = stopped
+    this.decoder = decoder
+    this.fetchLoop = fetchLoop
+    this.member = member
+    this.groupStart = groupStart
+    this.committer = committer
+    this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
+    this.partitions = partitions
+    this.shutdown.follow(options.signal)
     telemetry.lags.add(this.knownLag)
   }
 
@@ -134,13 +137,30 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return this.member.owned
   }
 
+  /** The next offset of each partition with handled records that are not committed yet. */
+  get uncommitted(): readonly NewOffset[] {
+    const pending = this.committer.uncommittedOffsets(this.fetchLoop.owned)
+    return pending.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+  }
+
+  /** Resolves when each assigned partition has a position, or the consumer is closed. Records that are written later are read even with `from: 'latest'`. */
+  positionsKnown(): Promise<void> {
+    const { fetchLoop } = this
+    return fetchLoop.until(() => fetchLoop.owned.every(({ cursor }) => cursor.range.unresolvedStart === null))
+  }
+
   /**
    * Null while this member is certain to own its partitions. If its session may have expired, after a process pause or while the coordinator is unreachable, a promise that resolves
    * when the coordinator has responded or the consumer is closed. Partitions that may be lost are reported to `onRebalance` first. No records are delivered meanwhile; an application that buffers
    * records and writes them later should wait, too.
    */
+  membershipConfirmed(): Promise<void> | null {
+    return this.member.awaitConfirmation(this.cluster.world.wallMs())
+  }
+
+  /** @deprecated Use `membershipConfirmed()`. */
   get doubt(): Promise<void> | null {
-    return this.member.doubtAt(this.cluster.world.wallMs())
+    return this.membershipConfirmed()
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumedRecord<K, V>, undefined> {
@@ -170,9 +190,27 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     check('consumer.run', RUN_OPTIONS, options)
     check('consumer.run', HANDLER, { handler })
     this.begin('run', options.deadLetter)
-    this.ending.follow(options.signal)
-    const { cluster, reading, decoder, stopped: signal, fail, rethrow: close } = this
-    await runHandler({ cluster, group: this.rules.group, reading, decoder, signal, fail, close }, options, handler)
+    this.shutdown.follow(options.signal)
+    const { cluster, fetchLoop, decoder, stopped: signal, fail, rethrow: close } = this
+    await runHandler({ cluster, group: this.settings.group, fetchLoop, decoder, signal, fail, close }, options, handler)
+  }
+
+  /**
+   * Calls the handler with the records that a fetch has returned for a partition, for several partitions concurrently if configured, until the consumer
+   * is closed. The handler can mark a part of its batch as handled. If it fails, the rest is retried according to `retry`; otherwise the consumer
+   * commits what is handled and closes, and the call rejects with the error.
+   */
+  async runBatches(options: RunBatchesOptions, handler: BatchHandler<K, V>): Promise<void>
+  async runBatches(handler: BatchHandler<K, V>): Promise<void>
+  async runBatches(first: RunBatchesOptions | BatchHandler<K, V>, second?: BatchHandler<K, V>): Promise<void> {
+    const [options, handler] = typeof first === 'function' ? [{}, first] : [first, second as BatchHandler<K, V>]
+    const hasCustomRetry = typeof options?.retry === 'function'
+    check('consumer.runBatches', RUN_BATCHES_OPTIONS, hasCustomRetry ? { ...options, retry: undefined } : options)
+    check('consumer.runBatches', HANDLER, { handler })
+    this.begin('run')
+    this.shutdown.follow(options.signal)
+    const { cluster, fetchLoop, decoder, fail, rethrow: close } = this
+    await runBatches({ cluster, fetchLoop, decoder, fail, close }, options, handler)
   }
 
   /**
@@ -180,9 +218,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    * being fetched. Rejects with `KafkaError` or `TimeoutError` if it does not respond.
    */
   async lag(): Promise<readonly ConsumerLag[]> {
-    const { committedOnly, maxWaitMs } = this.rules
-    const rules = { pool: this.requests, committedOnly, maxWaitMs, signal: this.stopped }
-    return currentLag(this.cluster, this.reading.all, rules)
+    const { committedOnly, maxWaitMs } = this.settings
+    const options = { pool: this.coordinatorPool, committedOnly, maxWaitMs, signal: this.stopped }
+    return currentLag(this.cluster, this.fetchLoop.owned, options)
   }
 
   /**
@@ -199,7 +237,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const { progress, loop, stopped: signal } = this
     const { world, tracing } = this.cluster.options
     const traced: typeof handler =
-      tracing === null ? handler : (...args) => tracing.process(this.rules.group, args[0], () => handler(...args))
+      tracing === null ? handler : (...args) => tracing.process(this.settings.group, args[0], () => handler(...args))
     await handleInTransactions({ world, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
   }
 
@@ -210,7 +248,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
         'A transaction cannot commit the offsets of consumer.run, because a record counts as handled only after its handler.',
         'Use consumer.runInTransactions, or a for await loop.',
       )
-    if (this.rules.commit === 'manual') return this.handledInTransaction
+    if (this.settings.commit === 'manual') return this.transactionProgress
     throw refusal(
       'This consumer commits its offsets automatically, not in transactions.',
       "Create it with commit: 'manual', or use consumer.runInTransactions.",
@@ -221,49 +259,34 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    * Commits all handled records, and the one that the loop is currently handling, unless a callback such as `onRevoke` is running. With `offsets` it commits those instead, for applications with
    * `commit: 'manual'` that store records later. Offsets of lost partitions are skipped. If a partition was assigned to this member again, so are offsets below
    * the one at which it resumed, because other members have consumed past them; `seek` allows them. So are offsets from before a loss that it has not reached again.
-   * With `runInTransactions`, a call without offsets does nothing.
+   * `force` skips none of them, at the risk of undoing another member's commits. With `runInTransactions`, a call without offsets does nothing.
    */
-  async commit(offsets?: readonly NewOffset[]): Promise<void> {
-    const { reading, committer } = this
-    if (offsets === undefined) {
-      // Each transaction commits its own offsets, and the open one may still be aborted.
-      if (this.mode === 'transactions') return
-      // The commit must fail if the group has already assigned the partition of the current record to another member.
-      const current = this.calling === 0 ? this.passCurrent() : []
-      return committer.commit([...new Set([...reading.all, ...current])])
-    }
-    check('consumer.commit', NEW_OFFSETS, offsets)
-    const given = offsets.flatMap((offset) => {
-      const owner = reading.find(offset)
-      return owner === undefined ? [] : [[owner, { ...offset }] as const]
-    })
-    // The application may have just been notified of the partitions.
-    const isKnown = (): boolean => !given.some(([owner]) => isStarting(owner))
-    if (!isKnown()) await reading.until(isKnown)
-    const isOwn = ([owner, { offset }]: (typeof given)[number]): boolean =>
-      owner.isHeld && owner.lease.terms.search !== 'committed' && !owner.isStale(offset)
-    return committer.commitOffsets(given.filter(isOwn))
+  commit(offsets?: readonly NewOffset[], options?: { readonly force?: boolean }): Promise<void> {
+    if (offsets !== undefined) return this.commits.commitOffsets(offsets, options)
+    // Each transaction commits its own offsets, and the open one may still be aborted.
+    if (this.mode === 'transactions') return Promise.resolve()
+    return this.commits.commitHandled(this.callbacks.isRunning ? [] : this.markCurrentHandled())
   }
 
   /** Seeks to another position and resolves with the offset. Rejects with `KafkaError` if the partition is not assigned to this member. */
-  async seek(place: TopicPartition, to: StartPosition): Promise<number> {
-    check('consumer.seek', PARTITION, place)
+  async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
+    check('consumer.seek', PARTITION, topicPartition)
     check('consumer.seek', START_POSITION, to)
-    return this.reading.seek(place, to)
+    return this.fetchLoop.seek(topicPartition, to)
   }
 
   /** Stops delivering records of a partition until `resume`; it stays assigned to this member. */
-  pause(place: TopicPartition): void {
-    if (!this.reading.isClosed) this.reading.assigned(place).isPaused = true
-    this.reading.changed()
+  pause(topicPartition: TopicPartition): void {
+    if (!this.fetchLoop.isClosed) this.fetchLoop.assigned(topicPartition).isPaused = true
+    this.fetchLoop.changed()
   }
 
   /** Does nothing if this member no longer owns the partition, because it is often called from a timer. */
-  resume(place: TopicPartition): void {
-    check('consumer.resume', PARTITION, place)
-    const owner = this.reading.find(place)
+  resume(topicPartition: TopicPartition): void {
+    check('consumer.resume', PARTITION, topicPartition)
+    const owner = this.fetchLoop.find(topicPartition)
     if (owner !== undefined) owner.isPaused = false
-    this.reading.changed()
+    this.fetchLoop.changed()
   }
 
   /**
@@ -271,107 +294,93 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    * (30 s) at the latest. In a `for await` loop use `break` instead: awaited there, it would wait for the loop itself.
    */
   close(options: CloseOptions = {}): Promise<void> {
-    return this.ending.close(validOrDefaults('consumer.close', CLOSE_OPTIONS, options).timeoutMs)
+    return this.shutdown.close(validOrDefaults('consumer.close', CLOSE_OPTIONS, options).timeoutMs)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }
 
+  private createFetchLoop(decoder: RecordDecoder<K, V>): FetchLoop {
+    const { cluster, fetchPool: pool, shutdown, fail, settings } = this
+    const group = {
+      awaitConfirmation: (wallMs: number) => this.member.awaitConfirmation(wallMs),
+      recreated: (owner: OwnedPartition) => this.recreated(owner),
+    }
+    // A member waits for its partitions indefinitely, and the group discovers new ones.
+    const fetchSettings = {
+      ...settings,
+      onFetch: this.callbacks.onFetch,
+      giveUpAfterMs: Number.POSITIVE_INFINITY,
+      wholeTopics: new Set<string>(),
+    }
+    return new FetchLoop({ cluster, pool, decoder, signal: shutdown.stopped, fail, group }, fetchSettings)
+  }
+
   private begin(mode: Mode, deadLetter?: string): void {
     if (this.mode !== null)
       throw refusal('This consumer has already been started.', 'Create another consumer of the same group.')
     this.mode = mode
-    if (mode === 'transactions') this.rules.commit = 'manual'
+    if (mode === 'transactions') this.settings.commit = 'manual'
     if (this.stopped.aborted) return
     this.join(deadLetter).catch((error: unknown) => {
       if (!this.stopped.aborted) this.fail(error)
     })
-    if (this.rules.from === 'latest') void this.partitions.commitStarts()
-    if (this.rules.commit === 'handled') void this.commitRegularly()
-    const { committedOnly, maxWaitMs } = this.rules
-    const lagOptions = { pool: this.fetches, committedOnly, maxWaitMs, signal: this.stopped }
-    void followLag(this.cluster, () => this.reading.all, lagOptions)
+    if (this.settings.from !== 'earliest' && this.settings.commitStart) void this.partitions.commitStartOffsets()
+    if (this.settings.commit === 'handled') void this.commits.autoCommit(this.settings.commitIntervalMs)
+    const { committedOnly, maxWaitMs } = this.settings
+    const lagOptions = { pool: this.fetchPool, committedOnly, maxWaitMs, signal: this.stopped }
+    void followLag(this.cluster, () => this.fetchLoop.owned, lagOptions)
   }
 
   private async join(deadLetter?: string): Promise<void> {
     // A consumer that read its own dead letters would write each of them again, until the disks are full.
-    const subscribed = new SubscribedTopics(this.cluster, this.rules.topics, (topic) => topic === deadLetter)
-    await subscribed.checkAccess(this.rules.group, this.stopped)
+    const subscribed = new SubscribedTopics(this.cluster, this.settings.topics, (topic) => topic === deadLetter)
+    await subscribed.checkAccess(this.settings.group, this.stopped)
     const topics = await subscribed.names()
-    await this.beginning.look(topics, this.stopped)
+    await this.groupStart.recordPartitions(topics, this.stopped)
     await this.member.join(topics)
     await subscribed.follow(topics, this.stopped, (names) => this.member.subscribe(names))
   }
 
-  /** Continues while the consumer closes, because a handler may hang until the close timeout. */
-  private async commitRegularly(): Promise<void> {
-    const signal = closingSignal(this.leaving, this.cluster.signal)
-    for (;;) {
-      await sleep(this.cluster.world, this.rules.commitIntervalMs, signal)
-      if (signal.aborted) return
-      await this.committer.commit(this.reading.all).catch((error: unknown) => {
-        if (!mayContinue(error) && !this.stopped.aborted) this.fail(error)
-      })
-    }
-  }
-
   /** Marks the loop's current record as handled, for a commit from inside the loop. Returns its partition, if there is one. */
-  private passCurrent(): readonly Ownership[] {
+  private readonly markCurrentHandled = (): readonly OwnedPartition[] => {
     const { current } = this.loop
-    if (current !== null) this.reading.pass(current)
-    return current === null ? [] : [current.lease.owner]
+    if (current !== null) this.fetchLoop.markHandled(current)
+    return current === null ? [] : [current.cursor.owner]
   }
 
-  private readonly fail = (error: unknown): void => this.ending.fail(error)
-  private readonly rethrow = (): Promise<void> => this.ending.closeAndRethrow()
+  private readonly fail = (error: unknown): void => this.shutdown.fail(error)
+  private readonly rethrow = (): Promise<void> => this.shutdown.closeAndRethrow()
   private readonly knownLag = (): readonly MemberLag[] =>
-    knownLag(this.reading.all).map((lag) => ({ group: this.rules.group, ...lag }))
-
-  /** An error in a callback stops the consumer, as does a later rejection of an async callback. */
-  private async call(callback: () => unknown): Promise<void> {
-    this.calling++
-    try {
-      const result = callback()
-      if (result !== undefined) await Promise.resolve(result)
-    } catch (error) {
-      this.fail(error)
-    }
-    this.calling--
-  }
-
-  private rebalanced(change: PartitionsChange): void {
-    const { memberId, epoch: generation } = this.member.committer
-    const event = { ...change, memberId, generation }
-    this.cluster.options.telemetry.rebalanced({ group: this.rules.group, ...event })
-    void this.call(() => this.options.onRebalance?.(event))
-  }
+    knownLag(this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
 
   /** The offsets of the deleted topic do not apply to the new one. */
-  private recreated(owner: Ownership): void {
+  private recreated(owner: OwnedPartition): void {
     const { topic, partition } = owner
     owner.committed = -1
-    owner.unsettled = null
-    owner.mustCommitStart = this.rules.from === 'latest'
-    void this.call(() => this.options.onRecreated?.({ topic, partition }))
+    owner.firstUncommitted = null
+    owner.mustCommitStart = this.groupStart.mustCommit(topic)
+    this.callbacks.onRecreated({ topic, partition })
   }
 
   private closed(): void {
     this.leaving.abort()
-    this.reading.close()
-    for (const pool of [this.fetches, this.requests, this.joins]) pool.close()
+    this.fetchLoop.close()
+    for (const pool of [this.fetchPool, this.coordinatorPool, this.joinPool]) pool.close()
     this.cluster.options.telemetry.lags.delete(this.knownLag)
     this.whenClosed()
   }
 
-  private async finishAndLeave(late: AbortSignal): Promise<void> {
-    await this.partitions.handOver(this.reading.all)
-    if (this.ending.hasDeadline && this.rules.commit === 'handled')
-      await this.committer.commitUntil(late, this.reading.all)
-    if (!late.aborted) this.member.handedOver()
+  private async finishAndLeave(timedOut: AbortSignal): Promise<void> {
+    await this.partitions.revoke(this.fetchLoop.owned)
+    if (this.partitions.hasLostBatches) await this.fetchLoop.until(() => !this.partitions.hasLostBatches)
+    if (this.shutdown.hasDeadline && this.settings.commit === 'handled')
+      await this.committer.commitUntil(timedOut, this.fetchLoop.owned)
+    if (!timedOut.aborted) this.member.markAllRevoked()
     this.leaving.abort()
     // A JoinGroup that waits for the other members is aborted.
-    this.joins.close()
+    this.joinPool.close()
     await this.member.leave()
   }
 }

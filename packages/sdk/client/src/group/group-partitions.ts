@@ -1,14 +1,14 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
-import { CloseLimit } from '../closing.ts'
+import { CloseDeadline } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommittedOffset } from '../cluster/committed-offsets.ts'
-import { FOLLOWING, type Ownership } from '../consumer/lease.ts'
-import type { Reading } from '../consumer/reading.ts'
+import { WHOLE_LOG, type OwnedPartition } from '../consumer/cursor.ts'
+import type { FetchLoop } from '../consumer/fetch-loop.ts'
 import { KafkaError, mayContinue } from '../errors.ts'
-import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
 import { isAccessError, needing } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
-import type { PartitionReading } from './membership/assignment-reconciler.ts'
+import type { RebalanceListener } from './membership/assignment-reconciler.ts'
 import type { Committer } from './offsets/committer.ts'
 import type { GroupStart } from './offsets/group-start.ts'
 import type { GroupOffsets } from './offsets/group-offsets.ts'
@@ -20,182 +20,215 @@ const FRESH_MS = 1_000
 /** Before a partition is revoked, records that later ones have overtaken are dispatched for at most this time. */
 const DRAIN_MS = 15_000
 
-export interface GroupPartitionsParts {
+export interface GroupPartitionsDeps {
   readonly cluster: Cluster
-  readonly reading: Reading
+  readonly fetchLoop: FetchLoop
   readonly offsets: GroupOffsets
-  readonly beginning: GroupStart
+  readonly groupStart: GroupStart
   readonly committer: Committer
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
   /** Lets the application store and commit what it has buffered for revoked partitions. Never rejects. */
-  readonly revoking: (partitions: readonly TopicPartition[]) => Promise<unknown>
+  readonly onRevoke: (partitions: readonly TopicPartition[]) => Promise<unknown>
   readonly fail: (error: unknown) => void
 }
 
 /** Starts partitions at the group's committed offsets, and releases them once their records are handled and committed. */
-export class GroupPartitions implements PartitionReading {
+export class GroupPartitions implements RebalanceListener {
   /** Whether a partition with records dispatched since the last transaction was revoked or lost. */
   hasLostProgress = false
-  private readonly parts: GroupPartitionsParts
-  private readonly rules: GroupSettings
+  private readonly deps: GroupPartitionsDeps
+  private readonly settings: GroupSettings
   /** The partitions that this member has owned before, by name, with `lostAt` for their next ownership. */
-  private readonly earlier = new Map<string, number>()
+  private readonly previouslyOwned = new Map<string, number>()
   /** The application is called once per partition, even if the consumer is closed meanwhile: it would otherwise store its buffered records twice. */
-  private readonly revoking = new WeakMap<Ownership, Promise<unknown>>()
+  private readonly onRevokeCalls = new WeakMap<OwnedPartition, Promise<unknown>>()
+  /** Partitions that were lost while a batch handler had their records. */
+  private lostInBatch: readonly OwnedPartition[] = []
 
-  constructor(parts: GroupPartitionsParts, rules: GroupSettings) {
-    this.parts = parts
-    this.rules = rules
+  constructor(deps: GroupPartitionsDeps, settings: GroupSettings) {
+    this.deps = deps
+    this.settings = settings
+  }
+
+  /** Whether a handler of `runBatches` still runs for a lost partition. */
+  get hasLostBatches(): boolean {
+    return this.lostInBatch.some(({ running }) => running > 0)
   }
 
   /** Waits only for the group's first response: one partition must not keep the others from being read or revoked. */
-  async start(partitions: readonly TopicPartition[]): Promise<void> {
-    const { cluster, reading, signal } = this.parts
-    const owners = partitions.map((place) => {
-      const owner = reading.add(place, { ...FOLLOWING, topicId: ZERO_UUID, search: 'committed' })
-      if (this.earlier.has(nameOf(place))) owner.lowest = Number.POSITIVE_INFINITY
-      owner.lostAt = this.earlier.get(nameOf(place)) ?? 0
-      return owner
+  async onPartitionsAssigned(partitions: readonly TopicPartition[]): Promise<void> {
+    const { cluster, fetchLoop, signal } = this.deps
+    const ownedPartitions = partitions.map((topicPartition) => {
+      const owned = fetchLoop.add(topicPartition, { ...WHOLE_LOG, topicId: ZERO_UUID, unresolvedStart: 'committed' })
+      if (this.previouslyOwned.has(partitionName(topicPartition))) owned.lowest = Number.POSITIVE_INFINITY
+      owned.lostAt = this.previouslyOwned.get(partitionName(topicPartition)) ?? 0
+      return owned
     })
-    const resume = async (): Promise<void> => {
-      for (let left = owners.filter(isStarting); left.length > 0; left = left.filter(isStarting)) {
+    const retryRemaining = async (): Promise<void> => {
+      for (let left = ownedPartitions.filter(isInitializing); left.length > 0; left = left.filter(isInitializing)) {
         await sleep(cluster.world, RETRY_MS, signal)
-        if (!signal.aborted) await this.tryToStart(left, topicsOf(left))
+        if (!signal.aborted) await this.initWithCommittedOffsets(left, topicNames(left))
       }
     }
     const oldest = cluster.world.now() - FRESH_MS
-    const stale = topicsOf(owners).filter((topic) => (cluster.known(topic)?.fetchedAt ?? oldest) <= oldest)
-    await Promise.race([this.tryToStart(owners, stale), reading.until(() => !owners.some(isStarting))])
-    void resume()
+    const stale = topicNames(ownedPartitions).filter(
+      (topic) => (cluster.cachedTopic(topic)?.fetchedAt ?? oldest) <= oldest,
+    )
+    await Promise.race([
+      this.initWithCommittedOffsets(ownedPartitions, stale),
+      fetchLoop.until(() => !ownedPartitions.some(isInitializing)),
+    ])
+    void retryRemaining()
   }
 
-  async stop(partitions: readonly TopicPartition[]): Promise<void> {
-    const owners = this.ownersOf(partitions)
-    const limit = new CloseLimit(this.parts.cluster.world, () => this.halt(owners))
-    limit.add(Math.min(DRAIN_MS, this.rules.rebalanceTimeoutMs / 2))
-    await this.handOver(owners)
+  async onPartitionsRevoked(partitions: readonly TopicPartition[]): Promise<void> {
+    const ownedPartitions = this.findOwned(partitions)
+    const limit = new CloseDeadline(this.deps.cluster.world, () => this.stopDispatching(ownedPartitions))
+    limit.add(Math.min(DRAIN_MS, this.settings.rebalanceTimeoutMs / 2))
+    await this.revoke(ownedPartitions)
     limit.end()
-    for (const owner of owners) this.remove(owner, 'released')
+    for (const owned of ownedPartitions) this.remove(owned, 'released')
   }
 
-  drop(partitions: readonly TopicPartition[]): void {
-    for (const owner of this.ownersOf(partitions)) this.remove(owner, 'lost')
+  onPartitionsLost(partitions: readonly TopicPartition[]): void {
+    const lost = this.findOwned(partitions)
+    if (this.deps.fetchLoop.scheduler.mode.merges === true)
+      this.lostInBatch = [...this.lostInBatch, ...lost].filter(({ running }) => running > 0)
+    for (const owned of lost) this.remove(owned, 'lost')
   }
 
   /** Stops dispatching records of these partitions, even those that later ones have overtaken. */
-  halt(owners: readonly Ownership[]): void {
-    for (const owner of owners) if (owner.isHeld) owner.state = 'stopped'
-    this.parts.reading.changed()
+  stopDispatching(ownedPartitions: readonly OwnedPartition[]): void {
+    for (const owned of ownedPartitions) if (owned.isHeld) owned.state = 'stopped'
+    this.deps.fetchLoop.changed()
   }
 
   /** Resolves when the in-progress records are handled and committed, and the application's revoke callback has completed. */
-  async handOver(owners: readonly Ownership[]): Promise<void> {
-    const { reading, committer } = this.parts
-    const isDrained = (owner: Ownership): boolean => reading.scheduler.isDrained(owner)
-    const held = (): readonly Ownership[] => owners.filter(({ isHeld }) => isHeld)
-    for (const owner of owners) if (owner.state === 'reading') owner.state = 'draining'
-    reading.changed()
+  async revoke(ownedPartitions: readonly OwnedPartition[]): Promise<void> {
+    const { fetchLoop, committer } = this.deps
+    const isDrained = (owned: OwnedPartition): boolean => fetchLoop.scheduler.isDrained(owned)
+    const held = (): readonly OwnedPartition[] => ownedPartitions.filter(({ isHeld }) => isHeld)
+    for (const owned of ownedPartitions) if (owned.state === 'reading') owned.state = 'draining'
+    fetchLoop.changed()
     // A handler that hangs does not keep the other partitions from being committed.
-    for (let busy = owners; !reading.isClosed; await reading.until(() => busy.some(isDrained))) {
-      this.halt(busy.filter(isDrained))
-      busy = busy.filter((owner) => !isDrained(owner))
+    let busy = ownedPartitions
+    while (!fetchLoop.isClosed) {
+      this.stopDispatching(busy.filter(isDrained))
+      busy = busy.filter((owned) => !isDrained(owned))
       // What was not committed is read again by the next owner.
-      if (this.rules.commit === 'handled')
+      if (this.settings.commit === 'handled')
         await committer.commit(held()).catch((error: unknown) => {
-          if (isAccessError(error)) this.parts.fail(error)
+          if (isAccessError(error)) this.deps.fail(error)
         })
       if (busy.length === 0) break
+      await fetchLoop.until(() => busy.some(isDrained))
     }
-    const open = held().filter((owner) => owner.lease.terms.search === null && !this.revoking.has(owner))
-    const places = open.map(({ topic, partition }) => ({ topic, partition }))
-    // Only after they are recorded: the application may throw or close the consumer, which revokes again.
-    const asked = open.length === 0 ? null : Promise.resolve(places).then(this.parts.revoking)
-    for (const owner of open) this.revoking.set(owner, asked as Promise<unknown>)
-    await Promise.all(held().map(async (owner) => this.revoking.get(owner)))
+    this.callOnRevoke(held())
+    await Promise.all(held().map(async (owned) => this.onRevokeCalls.get(owned)))
     // A commit that is retried after the partition was assigned to another member would overwrite that member's commits.
     await committer.ended
   }
 
   /** Commits the group's start offsets in new partitions, until the consumer closes. Otherwise a restart would begin at a later end offset. */
-  async commitStarts(): Promise<void> {
-    const { cluster, reading, committer, signal } = this.parts
-    const open = (): readonly Ownership[] =>
-      reading.all.filter(({ mustCommitStart, lease }) => mustCommitStart && lease.terms.search === null)
+  async commitStartOffsets(): Promise<void> {
+    const { cluster, fetchLoop, committer, signal } = this.deps
+    const uncommitted = (): readonly OwnedPartition[] =>
+      fetchLoop.owned.filter(({ mustCommitStart, cursor }) => mustCommitStart && cursor.range.unresolvedStart === null)
     for (;;) {
-      await reading.until(() => signal.aborted || open().length > 0)
+      await fetchLoop.until(() => signal.aborted || uncommitted().length > 0)
       if (signal.aborted) return
-      const owners = open()
-      await committer.commitStarts(owners).catch((error: unknown) => this.failUnlessPassing(error))
-      reading.changed()
-      if (owners.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
+      const ownedPartitions = uncommitted()
+      await committer.commitStartOffsets(ownedPartitions).catch((error: unknown) => this.failUnlessTransient(error))
+      fetchLoop.changed()
+      if (ownedPartitions.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
       // Another commit may have succeeded meanwhile.
-      reading.changed()
+      fetchLoop.changed()
     }
   }
 
-  private ownersOf(partitions: readonly TopicPartition[]): readonly Ownership[] {
-    return partitions.flatMap((place) => this.parts.reading.find(place) ?? [])
+  private callOnRevoke(ownedPartitions: readonly OwnedPartition[]): void {
+    const pending = ownedPartitions.filter(
+      (owned) => owned.cursor.range.unresolvedStart === null && !this.onRevokeCalls.has(owned),
+    )
+    if (pending.length === 0) return
+    const partitions = pending.map(({ topic, partition }) => ({ topic, partition }))
+    // The callback runs only after it is recorded: the application may throw or close the consumer, which revokes again.
+    const call = Promise.resolve(partitions).then(this.deps.onRevoke)
+    for (const owned of pending) this.onRevokeCalls.set(owned, call)
   }
 
-  private remove(owner: Ownership, state: 'released' | 'lost'): void {
-    if (owner.isHeld && owner.unsettled !== null) this.hasLostProgress = true
-    if (owner.isHeld) this.earlier.set(nameOf(owner), Math.max(owner.lostAt, state === 'lost' ? owner.reached : 0))
-    this.parts.reading.remove(owner, state)
+  private findOwned(partitions: readonly TopicPartition[]): readonly OwnedPartition[] {
+    return partitions.flatMap((topicPartition) => this.deps.fetchLoop.find(topicPartition) ?? [])
+  }
+
+  private remove(owned: OwnedPartition, state: 'released' | 'lost'): void {
+    if (owned.isHeld && owned.firstUncommitted !== null) this.hasLostProgress = true
+    if (owned.isHeld)
+      this.previouslyOwned.set(partitionName(owned), Math.max(owned.lostAt, state === 'lost' ? owned.reached : 0))
+    this.deps.fetchLoop.remove(owned, state)
   }
 
   /**
    * Starts the partitions whose committed offset is known. For the others, a broker does not know the topic yet, or a transactional offset commit is pending.
    * Never rejects.
    */
-  private async tryToStart(owners: readonly Ownership[], refreshed: readonly string[]): Promise<void> {
-    const { cluster, offsets, beginning, reading } = this.parts
+  private async initWithCommittedOffsets(
+    ownedPartitions: readonly OwnedPartition[],
+    refreshed: readonly string[],
+  ): Promise<void> {
+    const { cluster, offsets, groupStart, fetchLoop } = this.deps
     try {
       if (refreshed.length > 0) await cluster.refresh(refreshed)
       // An offset belongs to a topic, not to a name, so the topic's id has to be known first.
-      const known = owners.filter(isStarting).flatMap((owner) => {
-        const { topic, partition } = owner
-        const topicId = cluster.known(topic)?.topicId
-        return topicId === undefined ? [] : [{ topic, partition, topicId, owner }]
+      const known = ownedPartitions.filter(isInitializing).flatMap((owned) => {
+        const { topic, partition } = owned
+        const topicId = cluster.cachedTopic(topic)?.topicId
+        return topicId === undefined ? [] : [{ topic, partition, topicId, owned }]
       })
       if (known.length === 0) return
       const responses = await offsets.fetch(known)
-      if ([...responses.values()].some((found) => 'offset' in found && found.offset < 0)) await beginning.ask()
-      for (const { owner, topicId } of known.filter((one) => isStarting(one.owner))) {
-        const found = responses.get(nameOf(owner)) as CommittedOffset | KafkaError
-        if (found instanceof KafkaError) this.failUnlessPassing(found)
-        else this.begin(owner, topicId, found)
+      if ([...responses.values()].some((found) => 'offset' in found && found.offset < 0)) await groupStart.loadMarks()
+      for (const { owned, topicId } of known.filter((one) => isInitializing(one.owned))) {
+        const found = responses.get(partitionName(owned)) as CommittedOffset | KafkaError
+        if (found instanceof KafkaError) this.failUnlessTransient(found)
+        else this.seekToCommitted(owned, topicId, found)
       }
-      reading.responded()
+      fetchLoop.responded()
     } catch (error) {
-      this.failUnlessPassing(error)
+      this.failUnlessTransient(error)
     }
   }
 
-  private begin(owner: Ownership, topicId: string, found: CommittedOffset): void {
-    const { cluster, beginning } = this.parts
+  private seekToCommitted(owned: OwnedPartition, topicId: string, found: CommittedOffset): void {
+    const { cluster, groupStart } = this.deps
     const { topic, partition, offset, leaderEpoch } = found
-    beginning.learn({ topic, partition, topicId }, found)
-    owner.committed = offset
-    owner.mustCommitStart = offset < 0 && this.rules.from === 'latest'
-    if (offset < 0) return owner.renew({ topicId, search: beginning.startIn({ topic, partition, topicId }) })
+    groupStart.readMark({ topic, partition, topicId }, found)
+    owned.committed = offset
+    owned.mustCommitStart = offset < 0 && groupStart.mustCommit(topic)
+    if (offset < 0)
+      return owned.replaceCursor({ topicId, unresolvedStart: groupStart.startPosition({ topic, partition, topicId }) })
     // An epoch that the partition has not reached comes from another cluster, from which the offset was copied.
-    const isOwn = leaderEpoch <= (cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1)
-    owner.renew({ topicId, search: null, start: { offset, epoch: isOwn ? Math.max(-1, leaderEpoch) : -1 } })
+    const isOwn = leaderEpoch <= (cluster.cachedTopic(topic)?.partitions[partition]?.leaderEpoch ?? -1)
+    owned.replaceCursor({
+      topicId,
+      unresolvedStart: null,
+      start: { offset, epoch: isOwn ? Math.max(-1, leaderEpoch) : -1 },
+    })
   }
 
   /** The partitions of a deleted topic are revoked soon, unless it reappears. */
-  private failUnlessPassing(error: unknown): void {
+  private failUnlessTransient(error: unknown): void {
     const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    if (!isUnknown && !mayContinue(error) && !this.parts.signal.aborted) this.parts.fail(needing('read', error))
+    if (!isUnknown && !mayContinue(error) && !this.deps.signal.aborted) this.deps.fail(needing('read', error))
   }
 }
 
 /** Whether the partition waits for its committed offset. */
-export function isStarting({ state, lease }: Ownership): boolean {
-  return state === 'reading' && lease.terms.search === 'committed'
+export function isInitializing({ state, cursor }: OwnedPartition): boolean {
+  return state === 'reading' && cursor.range.unresolvedStart === 'committed'
 }
 
-function topicsOf(partitions: readonly TopicPartition[]): readonly string[] {
+function topicNames(partitions: readonly TopicPartition[]): readonly string[] {
   return [...new Set(partitions.map(({ topic }) => topic))]
 }

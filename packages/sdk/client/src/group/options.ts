@@ -1,20 +1,21 @@
-import { argument } from '@millrace/base'
+import { argument, MillraceError } from '@millrace/base'
+import type { FetchEvent, PerTopic } from '../consumer/fetch-requests.ts'
 import { type ConsumerOptions, FETCHING, FETCHING_DEFAULTS, FETCHING_ELSEWHERE } from '../consumer/options.ts'
 import { abortSignal, callback, check, topicName, withDefaults } from '../options.ts'
 import { DECODING, type DecodingOptions } from '../records/decoder.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { RebalanceEvent } from '../telemetry/telemetry.ts'
+import type { AssignorName } from './membership/assignors.ts'
+import { type Assignor, ASSIGNOR, roundRobinAssignor } from './membership/custom-assignors.ts'
+import type { MembershipEvent } from './membership/membership.ts'
 
-const { listOf, numberFrom, objectOf, oneOf, optional, text } = argument
+const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, text } = argument
 
 /** Options of a consumer that is a member of a group. */
 export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   extends
     DecodingOptions<K, V>,
-    Pick<
-      ConsumerOptions,
-      'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'prefetchBytes' | 'committedOnly' | 'onOutOfRange'
-    > {
+    Pick<ConsumerOptions, 'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'prefetchBytes' | 'committedOnly'> {
   /** The group's name. Its members share the partitions of the topics. */
   readonly group: string
   /** Names, or patterns that match whole names, except that of `deadLetter`. Topics that are created later are found within seconds. */
@@ -23,7 +24,14 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    * Where to start in a partition for which the group has committed no offset. Default `earliest`. With `latest`, partitions that are added after the group has
    * started are still read from their first record.
    */
-  readonly from?: 'earliest' | 'latest'
+  readonly from?: PerTopic<'earliest' | 'latest'>
+  /** What to do if the position is out of range, or the topic was deleted and recreated. Default `earliest`. */
+  readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>
+  /**
+   * With false, a partition gets its first committed offset only once its position has moved. With `from: 'latest'`, a restart or rebalance before
+   * then skips to the new end. Default true.
+   */
+  readonly commitStart?: boolean
   /**
    * `handled`, the default, commits the offsets of records that were handled: every `commitIntervalMs`, before a partition is revoked, and
    * at close. `manual` leaves it to `commit()`.
@@ -35,13 +43,22 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   readonly instanceId?: string
   /** The group protocol. `auto`, the default, uses KIP-848 if the broker supports it, and the classic protocol otherwise. */
   readonly protocol?: 'auto' | 'consumer' | 'classic'
-  /** The partition assignor of a classic group. All members need a common one. Default `cooperative-sticky`. */
-  readonly assignor?: 'cooperative-sticky' | 'range'
+  /**
+   * The partition assignor of a classic group, or a list of custom ones in order of preference. All members need a common one. `round-robin` and
+   * lists select the classic protocol. Default `cooperative-sticky`.
+   */
+  readonly assignor?: 'cooperative-sticky' | 'range' | 'round-robin' | readonly Assignor[]
+  /** The interval of a classic member's heartbeats, at most a third of its session. (With KIP-848 the broker decides.) Default 3 s. */
+  readonly heartbeatIntervalMs?: number
   /** A classic member that sends no heartbeat for this long is removed. (With KIP-848 the broker decides.) Default 45 s. */
   readonly sessionTimeoutMs?: number
   /** How long the group waits for this member to finish its in-progress records and revoke partitions. Default 5 minutes. */
   readonly rebalanceTimeoutMs?: number
-  /** Called after each assignment change. A returned promise is not awaited, but an error stops the consumer. */
+  /** Called for each join, start of a rebalance and successful heartbeat. It selects the classic protocol. It is not awaited, but an error stops the consumer. */
+  readonly onMembership?: (event: MembershipEvent) => unknown
+  /** Called for each fetch request and response. It is not awaited, but an error stops the consumer. */
+  readonly onFetch?: (event: FetchEvent) => unknown
+  /** Called after each assignment change, before the first record of new partitions. A returned promise is not awaited, but an error stops the consumer. */
   readonly onRebalance?: (event: RebalanceEvent) => unknown
   /**
    * Called before partitions are revoked, including at close, once none of their records is being handled. The group waits for the returned promise, so
@@ -65,6 +82,10 @@ export type GroupSettings = Required<
     | 'instanceId'
     | 'onRebalance'
     | 'onRevoke'
+    | 'onMembership'
+    | 'onFetch'
+    | 'assignor'
+    | 'heartbeatIntervalMs'
     | 'onRecreated'
     | 'signal'
     | 'key'
@@ -75,36 +96,51 @@ export type GroupSettings = Required<
 > & {
   readonly rack?: string | undefined
   readonly instanceId: string | null
+  readonly assignor: AssignorName | readonly Assignor[]
+  readonly heartbeatIntervalMs?: number
   /** Becomes `manual` when transactions commit the offsets. */
   commit: 'handled' | 'manual'
 }
 
-const topicOrPattern: argument.Kind = {
+const topicOrPattern: argument.Validator = {
   expected: 'a topic name or a regular expression',
   fits: (value) => topicName.fits(value) || value instanceof RegExp,
 }
 
 export const TOPICS = listOf(topicOrPattern, 'a list of topics, such as ["orders"]')
 
+/** Also accepts the advanced form of an option. Messages name only the usual one. */
+function orElse(usual: argument.Validator, isAdvanced: (value: unknown) => boolean): argument.Validator {
+  return optional({ ...usual, fits: (value) => isAdvanced(value) || usual.fits(value) })
+}
+
 const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
   "options, as in client.consumer({ group: 'billing', topics: ['orders'] })",
   {
     group: text,
     topics: TOPICS,
-    from: optional(oneOf('earliest', 'latest')),
+    from: orElse(oneOf('earliest', 'latest'), callback.fits),
+    commitStart: optional(flag),
     commit: optional(oneOf('handled', 'manual')),
-    commitIntervalMs: optional(numberFrom(1)),
+    commitIntervalMs: optional(numberAtLeast(1)),
     instanceId: optional(text),
     protocol: optional(oneOf('auto', 'consumer', 'classic')),
-    assignor: optional(oneOf('cooperative-sticky', 'range')),
-    sessionTimeoutMs: optional(numberFrom(1)),
-    rebalanceTimeoutMs: optional(numberFrom(1)),
+    assignor: orElse(
+      oneOf('cooperative-sticky', 'range', 'round-robin'),
+      (list) => Array.isArray(list) && list.length > 0,
+    ),
+    heartbeatIntervalMs: optional(numberAtLeast(1)),
+    onMembership: optional(callback),
+    onFetch: optional(callback),
+    sessionTimeoutMs: optional(numberAtLeast(1)),
+    rebalanceTimeoutMs: optional(numberAtLeast(1)),
     onRebalance: optional(callback),
     onRevoke: optional(callback),
     onRecreated: optional(callback),
     signal: optional(abortSignal),
     ...DECODING,
     ...FETCHING,
+    onOutOfRange: orElse(oneOf('earliest', 'latest', 'fail'), callback.fits),
   },
   {
     instead: {
@@ -127,6 +163,7 @@ const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
 const DEFAULTS = {
   from: 'earliest' as const,
   commit: 'handled' as const,
+  commitStart: true,
   commitIntervalMs: 1_000,
   protocol: 'auto' as const,
   assignor: 'cooperative-sticky' as const,
@@ -140,5 +177,13 @@ const DEFAULTS = {
 /** Throws `MillraceError` CONFIG_INVALID for invalid options. */
 export function groupSettings<K, V>(options: GroupConsumerOptions<K, V>): GroupSettings {
   check('client.consumer', GROUP_CONSUMER_OPTIONS, options)
-  return withDefaults(DEFAULTS, options)
+  const settings: GroupSettings = withDefaults(DEFAULTS, options)
+  const assignor = options.assignor === 'round-robin' ? [roundRobinAssignor] : (options.assignor ?? DEFAULTS.assignor)
+  if (typeof assignor !== 'string') for (const one of assignor) check('client.consumer: assignor', ASSIGNOR, one)
+  else if (options.onMembership === undefined) return settings
+  if (options.protocol !== 'consumer') return { ...settings, assignor, protocol: 'classic' }
+  const option = typeof assignor === 'string' ? 'onMembership' : 'this assignor'
+  throw new MillraceError('CONFIG_INVALID', `client.consumer: ${option} needs the classic protocol`, {
+    fix: "Remove protocol: 'consumer'.",
+  })
 }

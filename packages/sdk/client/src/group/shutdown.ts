@@ -1,14 +1,14 @@
-import { CloseLimit, closeOnAbort, closingSignal } from '../closing.ts'
+import { CloseDeadline, closeOnAbort, closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 
 const CLOSE_MS = 30_000
 
 /** The steps of a consumer's shutdown. */
 export interface ShutdownSteps {
-  /** Finishes in-progress work, and leaves the group. `late` is aborted when the close timeout expires. */
-  readonly finish: (late: AbortSignal) => Promise<void>
+  /** Finishes in-progress work, and leaves the group. `timedOut` is aborted when the close timeout expires. */
+  readonly finish: (timedOut: AbortSignal) => Promise<void>
   /** No more records may start, not even those that later ones have overtaken. */
-  readonly halt: () => void
+  readonly stopDispatching: () => void
   /** The timeout has expired: records that are still being handled will be redelivered. */
   readonly abandon: () => void
   /** Called last. */
@@ -21,9 +21,9 @@ export class Shutdown {
   readonly stopped: AbortSignal
   private readonly steps: ShutdownSteps
   private readonly stopping = new AbortController()
-  private readonly late = new AbortController()
-  private readonly limit: CloseLimit
-  private readonly drainLimit: CloseLimit
+  private readonly timedOut = new AbortController()
+  private readonly limit: CloseDeadline
+  private readonly drainLimit: CloseDeadline
   private readonly forgetSignals: (() => void)[] = []
   private closing: Promise<void> | null = null
   private failure: { readonly error: unknown } | null = null
@@ -31,9 +31,9 @@ export class Shutdown {
   constructor({ world, signal }: Cluster, steps: ShutdownSteps) {
     this.steps = steps
     this.stopped = closingSignal(this.stopping, signal)
-    this.drainLimit = new CloseLimit(world, () => steps.halt())
-    this.limit = new CloseLimit(world, () => {
-      this.late.abort()
+    this.drainLimit = new CloseDeadline(world, () => steps.stopDispatching())
+    this.limit = new CloseDeadline(world, () => {
+      this.timedOut.abort()
       steps.abandon()
     })
   }
@@ -64,7 +64,7 @@ export class Shutdown {
   /** Closes the consumer because of an error. */
   fail(error: unknown): void {
     this.failure ??= { error }
-    this.steps.halt()
+    this.steps.stopDispatching()
     void this.close()
   }
 
@@ -78,9 +78,9 @@ export class Shutdown {
     this.stopping.abort()
     for (const forget of this.forgetSignals) forget()
     const inTime = new Promise<void>((resolve) =>
-      this.late.signal.addEventListener('abort', () => resolve(), { once: true }),
+      this.timedOut.signal.addEventListener('abort', () => resolve(), { once: true }),
     )
-    await Promise.race([this.steps.finish(this.late.signal), inTime])
+    await Promise.race([this.steps.finish(this.timedOut.signal), inTime])
     this.drainLimit.end()
     this.limit.end()
     this.steps.closed()

@@ -1,7 +1,7 @@
 import { argument } from '@millrace/base'
 import { callback, check, nonEmpty, withDefaults } from '../options.ts'
 
-const { listOf, numberFrom, objectOf, optional, text } = argument
+const { listOf, numberAtLeast, objectOf, optional, text } = argument
 
 /** A part of the work: `work` is its name, like a topic name, and `part` counts from 0, like a partition number. */
 export interface WorkPart {
@@ -65,8 +65,8 @@ const WORK_GROUP_OPTIONS = objectOf<WorkGroupOptions>("options, as in client.wor
   onAssigned: optional(callback),
   onFailed: optional(callback),
   onClosed: optional(callback),
-  sessionTimeoutMs: optional(numberFrom(1)),
-  rebalanceTimeoutMs: optional(numberFrom(1)),
+  sessionTimeoutMs: optional(numberAtLeast(1)),
+  rebalanceTimeoutMs: optional(numberAtLeast(1)),
 })
 
 export const NEW_WORK = listOf(text, 'a list of names')

@@ -1,8 +1,8 @@
 import { ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
 import { HeartbeatApi, type HeartbeatRequest } from '@millrace/protocol'
-import { CLOSE_OPTIONS, CloseLimit, type CloseOptions, closingSignal } from '../closing.ts'
+import { CLOSE_OPTIONS, CloseDeadline, type CloseOptions, closingSignal } from '../closing.ts'
 import { responseError } from '../cluster/check-response.ts'
-import { type Cluster, needsCluster } from '../cluster/cluster.ts'
+import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import type { NewOffset } from '../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
@@ -10,8 +10,8 @@ import { KafkaError } from '../errors.ts'
 import { check, validOrDefaults } from '../options.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { AssignmentReconciler } from './membership/assignment-reconciler.ts'
-import type { Assignments, AssignorMember } from './membership/assignors.ts'
-import { ClassicMember, type SharedWork } from './membership/classic-protocol.ts'
+import type { Assignments, AssignorMember, SharedWork } from './membership/assignors.ts'
+import { ClassicProtocolMember } from './membership/classic-protocol.ts'
 import { HeartbeatWatch } from './membership/heartbeat-watch.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import {
@@ -39,7 +39,7 @@ export class WorkGroup implements AsyncDisposable {
   private readonly ending = new AbortController()
   private readonly closing = new AbortController()
   private readonly reconciler: AssignmentReconciler
-  private readonly member: ClassicMember
+  private readonly member: ClassicProtocolMember
   private readonly offsets: GroupOffsets
   private readonly watch: HeartbeatWatch
   private readonly whenClosed: () => void
@@ -50,31 +50,31 @@ export class WorkGroup implements AsyncDisposable {
   private closed: Promise<void> | null = null
   /** Settles when the close timeout expires. */
   private readonly late = Promise.withResolvers<void>()
-  private readonly closeLimit: CloseLimit
+  private readonly closeLimit: CloseDeadline
 
   constructor(cluster: Cluster, options: WorkGroupOptions, whenClosed: () => void = () => undefined) {
-    needsCluster(cluster, 'client.workGroup()')
+    requireCluster(cluster, 'client.workGroup()')
     const given = workGroupSettings(options)
     this.options = given
     this.whenClosed = whenClosed
-    this.closeLimit = new CloseLimit(cluster.world, () => this.late.resolve())
+    this.closeLimit = new CloseDeadline(cluster.world, () => this.late.resolve())
     this.requests = new ConnectionPool(cluster.options)
     this.joins = new ConnectionPool(cluster.options)
     this.commits = new ConnectionPool(cluster.options)
     this.coordinators = new Coordinators(cluster, this.requests)
     this.reconciler = new AssignmentReconciler({
       signal: closingSignal(this.ending, cluster.signal),
-      reading: {
-        start: async (parts) => {
-          given.start(parts.map(partOf))
+      listener: {
+        onPartitionsAssigned: async (parts) => {
+          given.start(parts.map(toWorkPart))
           // This process may have been paused before it read its assignment.
           this.watch.check()
         },
-        stop: (parts) => this.stop(parts),
-        drop: (parts) => given.drop(parts.map(partOf)),
+        onPartitionsRevoked: (parts) => this.stop(parts),
+        onPartitionsLost: (parts) => given.drop(parts.map(toWorkPart)),
       },
       onRebalance: () => undefined,
-      changed: (isSettled) => this.member.changed(isSettled),
+      onStep: (step) => this.member.onReconcileStep(step),
       fail: (error) => {
         this.hasFailed = true
         given.onFailed(error)
@@ -89,28 +89,28 @@ export class WorkGroup implements AsyncDisposable {
       expired: () => this.expire(),
     })
     this.offsets = new GroupOffsets(cluster, group, new Coordinators(cluster, this.commits))
-    const place = {
+    const deps = {
       cluster,
       coordinators: this.coordinators,
       signal: closingSignal(this.closing, cluster.signal),
-      target: this.reconciler,
+      reconciler: this.reconciler,
       session: this.watch,
-      waiting: new Coordinators(cluster, this.joins),
+      joinCoordinators: new Coordinators(cluster, this.joins),
       work: this.sharedWork(),
     }
-    const rules = {
+    const settings = {
       group,
       sessionTimeoutMs,
       rebalanceTimeoutMs,
       assignor: 'cooperative-sticky',
       instanceId: null,
     } as const
-    this.member = new ClassicMember(place, rules, [])
+    this.member = new ClassicProtocolMember(deps, settings, [])
   }
 
   /** The parts of this member, including those being stopped. */
   get parts(): readonly WorkPart[] {
-    return this.reconciler.owned.map(partOf)
+    return this.reconciler.owned.map(toWorkPart)
   }
 
   /** Joins the group, or notifies it that the work or the number of parts has changed. */
@@ -172,7 +172,7 @@ export class WorkGroup implements AsyncDisposable {
     await Promise.race([this.leave(), this.late.promise])
     this.closeLimit.end()
     // The timeout expired before the parts had stopped. Others get them soon.
-    if (!this.closing.signal.aborted) this.reconciler.lose()
+    if (!this.closing.signal.aborted) this.reconciler.loseAll()
     this.endMembership()
     this.requests.close()
     this.commits.close()
@@ -192,7 +192,7 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   private async stop(parts: readonly TopicPartition[]): Promise<void> {
-    const end = this.options.stop(parts.map(partOf))
+    const end = this.options.stop(parts.map(toWorkPart))
     for (const part of parts) this.stopping.set(part, end)
     try {
       await end
@@ -214,7 +214,7 @@ export class WorkGroup implements AsyncDisposable {
     let sentMs = 0
     const request = (): HeartbeatRequest => {
       const { memberId, epoch: generationId } = this.member.identity
-      sentMs = this.watch.look()
+      sentMs = this.watch.now()
       return { groupId, generationId, memberId, groupInstanceId: null }
     }
     const { errorCode } = await this.coordinators.send(groupId, HeartbeatApi, request, {
@@ -225,9 +225,9 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   private expire(): void {
-    this.reconciler.lose()
+    this.reconciler.loseAll()
     this.lost()
-    this.member.changed(false)
+    this.member.onReconcileStep('revoked')
   }
 
   private lost(): void {
@@ -240,13 +240,13 @@ export class WorkGroup implements AsyncDisposable {
     return {
       protocolType,
       refresh: async () => undefined,
-      isOld: () => false,
-      partsOf: (work) => Array.from({ length: countOf(work) }, (_, part) => part),
+      isStale: () => false,
+      listPartitions: (work) => Array.from({ length: countOf(work) }, (_, part) => part),
       costOf: (part, { userData }, members) =>
         costOf(
-          partOf(part),
-          dataOf(userData),
-          members.map((member) => dataOf(member.userData)),
+          toWorkPart(part),
+          decodeUserData(userData),
+          members.map((member) => decodeUserData(member.userData)),
         ),
       lost: () => this.lost(),
       memberData: () => Buffer.from(memberData()),
@@ -260,11 +260,11 @@ export class WorkGroup implements AsyncDisposable {
   }
 }
 
-function partOf({ topic, partition }: { readonly topic: string; readonly partition: number }): WorkPart {
+function toWorkPart({ topic, partition }: { readonly topic: string; readonly partition: number }): WorkPart {
   return { work: topic, part: partition }
 }
 
-function dataOf(userData: Uint8Array | null | undefined): string {
+function decodeUserData(userData: Uint8Array | null | undefined): string {
   return Buffer.from(userData ?? []).toString()
 }
 
@@ -272,8 +272,8 @@ function encodeMembers(members: readonly AssignorMember[], assignments: Assignme
   const found: readonly WorkGroupMember[] = members.map(({ memberId, userData }) => ({
     memberId,
     isLeader: memberId === leader,
-    data: dataOf(userData),
-    parts: (assignments.get(memberId) ?? []).map(partOf),
+    data: decodeUserData(userData),
+    parts: (assignments.get(memberId) ?? []).map(toWorkPart),
   }))
   return Buffer.from(JSON.stringify(found))
 }

@@ -1,16 +1,16 @@
-import type { Accepted } from './batch.ts'
+import type { PendingRecord } from './batch.ts'
 
 /** The records that abort signals can withdraw. There is one listener per signal, because applications often share one among many records. */
 export class AbortableRecords {
-  private readonly withdraw: (record: Accepted, signal: AbortSignal) => void
-  private readonly bySignal = new Map<AbortSignal, Set<Accepted>>()
+  private readonly withdraw: (record: PendingRecord, signal: AbortSignal) => void
+  private readonly bySignal = new Map<AbortSignal, Set<PendingRecord>>()
 
-  constructor(withdraw: (record: Accepted, signal: AbortSignal) => void) {
+  constructor(withdraw: (record: PendingRecord, signal: AbortSignal) => void) {
     this.withdraw = withdraw
   }
 
   /** Withdraws the records when the signal is aborted before `ended` settles. */
-  follow(signal: AbortSignal, records: readonly Accepted[], ended: Promise<unknown>): void {
+  follow(signal: AbortSignal, records: readonly PendingRecord[], ended: Promise<unknown>): void {
     let followed = this.bySignal.get(signal)
     if (followed === undefined) {
       followed = new Set()
@@ -27,7 +27,7 @@ export class AbortableRecords {
     for (const record of this.bySignal.get(signal) ?? []) this.withdraw(record, signal)
   }
 
-  private forget(signal: AbortSignal, records: readonly Accepted[]): void {
+  private forget(signal: AbortSignal, records: readonly PendingRecord[]): void {
     const followed = this.bySignal.get(signal)
     for (const record of records) followed?.delete(record)
     if (followed?.size !== 0) return

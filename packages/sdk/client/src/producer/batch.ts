@@ -1,32 +1,35 @@
 import type { Codec } from '@millrace/base'
 import { compress, readRecords } from '@millrace/records'
 import { sendError } from '../errors.ts'
-import { type BatchNumbers, RecordBuffer, type RecordContent } from '../records/batch-writer.ts'
+import { type BatchSequence, RecordBuffer, type RecordContent } from '../records/batch-writer.ts'
 import type { ProducerRecord, SentRecord } from '../records/record.ts'
 import type { ClientWorld } from '../world.ts'
+import type { Delivery } from './delivery.ts'
 
-/** Receives the result of a record. `place` is the number that was passed with the record. */
+/** Receives the result of a record. `index` is the number that was passed with the record. */
 export interface Waiter {
-  sent(place: number, record: SentRecord): void
-  failed(place: number, error: Error): void
+  sent(index: number, record: SentRecord): void
+  failed(index: number, error: Error): void
 }
 
 /** A record that `send` has accepted. Times are milliseconds of the client's clock. */
-export interface Accepted {
+export interface PendingRecord {
   readonly record: ProducerRecord
   readonly waiter: Waiter
-  readonly place: number
+  readonly index: number
   /** When it was accepted, in milliseconds since the Unix epoch. */
   readonly date: number
   readonly deadline: number
   /** See `Flushes`. */
   readonly epoch: number
   /** Null unless an `AbortSignal` can withdraw the record. */
-  readonly track: Track | null
+  readonly track: RecordHandle | null
+  /** Set if its `send` overrides settings of the producer. */
+  readonly delivery?: Delivery | undefined
 }
 
 /** The location of a record that can be withdrawn. */
-export interface Track {
+export interface RecordHandle {
   /** Null while the record waits to be added to a batch. */
   batch: ProducerBatch | null
   /** Whether its result was reported before it joined a batch. */
@@ -36,7 +39,7 @@ export interface Track {
 /** A record to withdraw, and the error for it. */
 export interface Withdrawal {
   readonly waiter: Waiter
-  readonly place: number
+  readonly index: number
   readonly error: Error
 }
 
@@ -57,18 +60,24 @@ export class ProducerBatch {
   readonly deadline: number
   /** The epoch of its first record, which is the lowest. */
   readonly epoch: number
+  /** Undefined for the settings of the producer. */
+  readonly delivery: Delivery | undefined
+  /** How many times it was passed to a connection. */
+  sendCount = 0
+  /** Whether that happened since the last failure. */
+  wasSent = false
   /** Its size in the producer's buffer. */
   bufferedBytes = 0
   /** The number of failed attempts. */
   failures = 0
   lastError: Error | null = null
   /** The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence. */
-  numbers: BatchNumbers | null = null
-  /** Whether it waits for the response to a later batch, which reveals whether it was written: see `PartitionQueue.askLater`. */
-  isInDoubt = false
+  numbers: BatchSequence | null = null
+  /** Whether it waits for the response to a later batch, which reveals whether it was written: see `PartitionQueue.markUnresolved`. */
+  isUnresolved = false
   private buffer: RecordBuffer
   private waiters: Waiter[] = []
-  private places: number[] = []
+  private indexes: number[] = []
   private timestamps: number[] = []
   private encoded: Uint8Array | null = null
   /** Records to withdraw as soon as it is certain that they were not written. */
@@ -81,10 +90,11 @@ export class ProducerBatch {
   /** Attempts after which it is unknown whether the broker has written the batch. */
   private unclearAttempts = 0
 
-  constructor(first: { readonly deadline: number; readonly epoch: number }, openedAt: number, capacity: number) {
+  constructor(first: Pick<PendingRecord, 'deadline' | 'epoch' | 'delivery'>, openedAt: number, capacity: number) {
     this.openedAt = openedAt
     this.deadline = first.deadline
     this.epoch = first.epoch
+    this.delivery = first.delivery
     this.buffer = new RecordBuffer(capacity)
   }
 
@@ -109,6 +119,8 @@ export class ProducerBatch {
   /** Called when the batch is passed to a connection. */
   attempted(): void {
     this.unclearAttempts++
+    this.sendCount++
+    this.wasSent = true
   }
 
   /** Called when the broker has confirmed that the last attempt wrote nothing. */
@@ -117,11 +129,11 @@ export class ProducerBatch {
   }
 
   /** Adds a record; returns the number of additional bytes in the producer's buffer. */
-  add(content: RecordContent, timestamp: number, caller: { readonly waiter: Waiter; readonly place: number }): number {
+  add(content: RecordContent, timestamp: number, caller: { readonly waiter: Waiter; readonly index: number }): number {
     const before = this.buffer.size
     this.buffer.append(content, timestamp)
     this.waiters.push(caller.waiter)
-    this.places.push(caller.place)
+    this.indexes.push(caller.index)
     this.timestamps.push(timestamp)
     const grown = this.buffer.size - before + RECORD_OVERHEAD_BYTES
     this.bufferedBytes += grown
@@ -135,7 +147,7 @@ export class ProducerBatch {
   }
 
   /** Removes the sequence numbers. With new ones the broker treats it as another batch. */
-  renumber(): void {
+  resetSequence(): void {
     this.numbers = null
     this.encoded = null
   }
@@ -146,21 +158,22 @@ export class ProducerBatch {
     level: number | undefined,
   ): Promise<Uint8Array> {
     const { numbers } = this
-    if (codec === 'none') return this.buffer.plainBatch(numbers)
+    if (codec === 'none') return this.buffer.uncompressedBatch(numbers)
     const { section } = this.buffer
-    if (codec === 'lz4' || codec === 'snappy') return this.buffer.packedBatch(codec, compress(codec, section), numbers)
-    return this.buffer.packedBatch(codec, await world.compress(codec, section, level), numbers)
+    if (codec === 'lz4' || codec === 'snappy')
+      return this.buffer.compressedBatch(codec, compress(codec, section), numbers)
+    return this.buffer.compressedBatch(codec, await world.compress(codec, section, level), numbers)
   }
 
   /** Reports the offset of each record. */
-  settle(
+  complete(
     topic: string,
     partition: number,
     response: { readonly baseOffset: number; readonly logAppendTimeMs: number },
   ): void {
     const { baseOffset, logAppendTimeMs } = response
     for (let at = 0; at < this.waiters.length; at++)
-      this.waiters[at]?.sent(this.places[at] as number, {
+      this.waiters[at]?.sent(this.indexes[at] as number, {
         topic,
         partition,
         offset: baseOffset < 0 ? -1 : baseOffset + at,
@@ -173,7 +186,7 @@ export class ProducerBatch {
   }
 
   failOne(at: number, error: Error): void {
-    this.waiters[at]?.failed(this.places[at] as number, sendError(error, this.maybeWritten))
+    this.waiters[at]?.failed(this.indexes[at] as number, sendError(error, this.maybeWritten))
   }
 
   /** The number of its records that were not withdrawn. */
@@ -185,12 +198,12 @@ export class ProducerBatch {
   withdrawRecords(): boolean {
     if (this.withdrawals.length === 0) return false
     for (const withdrawal of this.withdrawals.splice(0)) {
-      const { waiter, place, error } = withdrawal
+      const { waiter, index, error } = withdrawal
       const at = this.indexOf(withdrawal)
       if (at < 0) continue
       this.waiters[at] = NO_WAITER
       this.withdrawn++
-      waiter.failed(place, sendError(error, false))
+      waiter.failed(index, sendError(error, false))
     }
     return true
   }
@@ -198,15 +211,15 @@ export class ProducerBatch {
   /** Removes the bytes of withdrawn records. Called before the batch is sent. */
   compact(): void {
     if (this.withdrawn === 0) return
-    const { waiters, places, bufferedBytes } = this
-    const contents = readRecords(this.buffer.plainBatch(), 0)
+    const { waiters, indexes, bufferedBytes } = this
+    const contents = readRecords(this.buffer.uncompressedBatch(), 0)
     this.buffer = new RecordBuffer(this.size)
     this.waiters = []
-    this.places = []
+    this.indexes = []
     this.timestamps = []
     for (const [at, content] of contents.entries()) {
       const waiter = waiters[at] as Waiter
-      if (waiter !== NO_WAITER) this.add(content, content.timestamp, { waiter, place: places[at] as number })
+      if (waiter !== NO_WAITER) this.add(content, content.timestamp, { waiter, index: indexes[at] as number })
     }
     this.withdrawn = 0
     this.encoded = null
@@ -215,8 +228,8 @@ export class ProducerBatch {
   }
 
   /** Creates new batches from its records, one for each group of indexes. */
-  regrouped(groups: readonly (readonly number[])[]): ProducerBatch[] {
-    const contents = readRecords(this.buffer.plainBatch(), 0)
+  split(groups: readonly (readonly number[])[]): ProducerBatch[] {
+    const contents = readRecords(this.buffer.uncompressedBatch(), 0)
     const parts = groups
       .filter((group) => group.length > 0)
       .map((group) => {
@@ -225,7 +238,7 @@ export class ProducerBatch {
           const content = contents[at] as (typeof contents)[number]
           batch.add(content, content.timestamp, {
             waiter: this.waiters[at] as Waiter,
-            place: this.places[at] as number,
+            index: this.indexes[at] as number,
           })
         }
         batch.unclearAttempts = this.unclearAttempts
@@ -233,24 +246,24 @@ export class ProducerBatch {
       })
     this.parts = parts
     for (const withdrawal of this.withdrawals) {
-      const part = this.holderOf(withdrawal)
+      const part = this.findBatch(withdrawal)
       if (part !== this) part.withdrawals.push(withdrawal)
     }
     return parts
   }
 
   /** The batch that has this record now. */
-  holderOf(record: Withdrawal): ProducerBatch {
+  findBatch(record: Withdrawal): ProducerBatch {
     const part = this.parts.find((one) => one.indexOf(record) >= 0)
-    return part?.holderOf(record) ?? this
+    return part?.findBatch(record) ?? this
   }
 
   /** Starts after the record that was found last: a signal withdraws thousands in order. */
-  private indexOf({ waiter, place }: Withdrawal): number {
+  private indexOf({ waiter, index }: Withdrawal): number {
     const { length } = this.waiters
     for (let step = 0; step < length; step++) {
       const at = (this.found + step) % length
-      if (this.waiters[at] === waiter && this.places[at] === place) return (this.found = at)
+      if (this.waiters[at] === waiter && this.indexes[at] === index) return (this.found = at)
     }
     return -1
   }

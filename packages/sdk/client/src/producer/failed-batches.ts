@@ -6,13 +6,15 @@ import { KafkaError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
 import type { ProducerBatch } from './batch.ts'
+import type { ProducerSettings } from './options.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { MAYBE_WRITTEN, type PartitionResponse, type SentBatch, WRONG_SEQUENCE } from './requests.ts'
 
 /** What the sender shares. */
-export interface FailureParts {
+export interface FailureDeps {
   readonly cluster: Cluster
   readonly refresher: MetadataRefresher
+  readonly retryDelay: ProducerSettings['retryDelay']
   /** Whether a batch can get the sequence numbers of a new epoch, which it cannot in a transaction. */
   readonly canRenumber: boolean
   /** Counts a batch that was made from another one. */
@@ -25,10 +27,10 @@ export interface FailureParts {
 
 /** Handles batches that a broker has rejected, or whose response is missing: they are retried, split, resequenced or failed. */
 export class FailedBatches {
-  private readonly parts: FailureParts
+  private readonly deps: FailureDeps
 
-  constructor(parts: FailureParts) {
-    this.parts = parts
+  constructor(deps: FailureDeps) {
+    this.deps = deps
   }
 
   notWritten({ queue, batch }: SentBatch, outcome: PartitionResponse | Error): void {
@@ -46,11 +48,24 @@ export class FailedBatches {
     if (failed === null || first === undefined) return
     const others = failed.slice(1).map(({ batch }) => batch)
     for (const batch of others) batch.failures++
-    queue.putBack(others)
+    queue.reenqueue(others)
     const sent = { queue, batch: first.batch }
-    if (first.outcome instanceof Error) this.handleError(sent, forTopic(queue.topic, first.outcome, this.parts.cluster))
+    if (first.outcome instanceof Error) this.handleError(sent, forTopic(queue.topic, first.outcome, this.deps.cluster))
     else this.handleRejection(sent, first.outcome)
     for (const { batch } of failed) if (queue.has(batch)) this.withdrawRecords(queue, batch)
+  }
+
+  /** Called for the first batch of a queue whose partition has no leader. */
+  leaderless({ queue, batch }: SentBatch, now: number): void {
+    const error = new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${queue.topic} partition ${queue.partition}`)
+    batch.lastError = error
+    const delay = this.delay({ queue, batch }, error, queue.leaderless++)
+    if (typeof delay === 'number') queue.notBefore = now + delay
+    else {
+      queue.remove(batch)
+      this.giveUp({ queue, batch }, delay)
+    }
+    this.deps.refresher.requestUpdate(queue.topic)
   }
 
   /** Removes the records marked for withdrawal from a waiting batch. */
@@ -59,11 +74,11 @@ export class FailedBatches {
     if (batch.numbers !== null) {
       // With fewer records its sequence numbers would leave a gap.
       queue.sequence?.beginEpoch()
-      queue.renumber(batch)
+      queue.resetSequences(batch)
     }
     if (batch.remaining > 0) return
     queue.remove(batch)
-    this.parts.finish(batch, () => undefined)
+    this.deps.finish(batch, () => undefined)
   }
 
   private handleRejection(sent: SentBatch, response: PartitionResponse): void {
@@ -72,13 +87,14 @@ export class FailedBatches {
     const code = response.errorCode as ErrorCode
     const error = responseError(response, `topic ${topic} partition ${partition}`)
     const isTooLarge = code === ErrorCode.MESSAGE_TOO_LARGE || code === ErrorCode.RECORD_LIST_TOO_LARGE
-    if (this.parts.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code)) return this.renumber(sent, error)
+    if (this.deps.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code))
+      return this.resetSequences(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
     // Timestamps are checked before sequence numbers, so an earlier attempt may have passed. The other records would then be written twice.
     const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
     if (response.recordErrors.length > 0 && !mayHavePassed)
       return this.removeRejectedRecords(sent, response.recordErrors, error)
-    const isNewLeader = this.parts.cluster.updateLeader(queue, response.currentLeader)
+    const isNewLeader = this.deps.cluster.updateLeader(queue, response.currentLeader)
     this.handleError(sent, error)
     if (isNewLeader && batch.failures === 1) queue.notBefore = 0
   }
@@ -86,11 +102,11 @@ export class FailedBatches {
   /** Replaces a batch that is too large for the broker by two halves, and makes later ones smaller. */
   private splitBatch({ queue, batch }: SentBatch): void {
     // A new epoch would fail a transaction, although all its records may fit.
-    if (this.parts.canRenumber || !queue.reclaimNumbers(batch)) queue.abandonNumbers(batch)
+    if (this.deps.canRenumber || !queue.reclaimSequences(batch)) queue.abandonSequences(batch)
     const indices = Array.from({ length: batch.count }, (_, at) => at)
     const half = Math.ceil(batch.count / 2)
     queue.reduceLimit(batch.size)
-    this.replace(queue, batch, batch.regrouped([indices.slice(0, half), indices.slice(half)]))
+    this.replace(queue, batch, batch.split([indices.slice(0, half), indices.slice(half)]))
   }
 
   /** The broker rejected the whole batch because of some records: these fail, and the others are sent again without them. */
@@ -102,7 +118,7 @@ export class FailedBatches {
     const reasons = new Map(
       refused.map(({ batchIndex, batchIndexErrorMessage }) => [batchIndex, batchIndexErrorMessage]),
     )
-    queue.abandonNumbers(batch)
+    queue.abandonSequences(batch)
     const kept: number[] = []
     for (let at = 0; at < batch.count; at++) {
       const reason = reasons.get(at)
@@ -115,49 +131,78 @@ export class FailedBatches {
             : new KafkaError(error.code, `topic ${queue.topic} partition ${queue.partition}`, reason),
         )
     }
-    this.parts.cluster.options.telemetry.counts.produceErrors += batch.count - kept.length
-    if (kept.length === batch.count) return this.parts.finish(batch, () => batch.fail(error))
-    this.replace(queue, batch, batch.regrouped([kept]))
+    this.deps.cluster.options.telemetry.counts.produceErrors += batch.count - kept.length
+    if (kept.length === batch.count) return this.deps.finish(batch, () => batch.fail(error))
+    this.replace(queue, batch, batch.split([kept]))
   }
 
   private replace(queue: PartitionQueue, batch: ProducerBatch, parts: readonly ProducerBatch[]): void {
     for (const part of parts) {
-      this.parts.begin(part)
+      this.deps.begin(part)
       part.failures = 1
     }
-    queue.putBack(parts)
+    queue.reenqueue(parts)
     queue.notBefore = 0
-    this.parts.finish(batch, () => undefined)
+    this.deps.finish(batch, () => undefined)
     for (const part of parts) this.withdrawRecords(queue, part)
   }
 
   private handleError({ queue, batch }: SentBatch, error: Error): void {
     if (isRetriable(error)) return this.retry({ queue, batch }, error)
-    if (error instanceof KafkaError) queue.abandonNumbers(batch)
+    if (error instanceof KafkaError) queue.abandonSequences(batch)
     else queue.sequence?.beginEpoch()
-    this.parts.report({ queue, batch }, error)
-    this.parts.finish(batch, () => batch.fail(error))
+    this.deps.report({ queue, batch }, error)
+    this.deps.finish(batch, () => batch.fail(error))
   }
 
   /** The broker has lost earlier batches, or another producer uses the id. The batch was not written, and is sent again with new sequence numbers. */
-  private renumber(sent: SentBatch, error: KafkaError): void {
-    if (error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && sent.queue.askLater(sent.batch)) return
+  private resetSequences(sent: SentBatch, error: KafkaError): void {
+    if (error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && sent.queue.markUnresolved(sent.batch)) return
     const { sequence } = sent.queue
     if (error.code === ErrorCode.INVALID_PRODUCER_EPOCH) sequence?.discardProducerId()
     else sequence?.beginEpoch()
-    sent.batch.renumber()
+    sent.batch.resetSequence()
     // The batches after it were not written either.
-    sent.queue.renumber()
+    sent.queue.resetSequences()
     this.retry(sent, error)
   }
 
   private retry({ queue, batch }: SentBatch, error: Error): void {
-    const { cluster, refresher } = this.parts
-    queue.notBefore = cluster.world.now() + backoff(cluster.retryPolicy(), batch.failures++)
-    cluster.options.telemetry.counts.produceRetries++
-    batch.lastError = error
-    queue.putBack([batch])
-    refresher.ask(queue.topic)
+    const { cluster, refresher } = this.deps
+    const delay = this.delay({ queue, batch }, error, batch.failures++)
+    if (typeof delay === 'number') {
+      queue.notBefore = cluster.world.now() + delay
+      cluster.options.telemetry.counts.produceRetries++
+      batch.lastError = error
+      queue.reenqueue([batch])
+    } else this.giveUp({ queue, batch }, delay)
+    refresher.requestUpdate(queue.topic)
+  }
+
+  /** The milliseconds until the next attempt, or the error with which the batch fails. */
+  private delay({ queue, batch }: SentBatch, error: Error, tries: number): number | Error {
+    const { cluster, retryDelay } = this.deps
+    if (retryDelay === undefined) return backoff(cluster.retryPolicy(), tries)
+    const { wasSent, sendCount } = batch
+    batch.wasSent = false
+    try {
+      const delayMs = retryDelay({
+        topic: queue.topic,
+        error,
+        wasSent,
+        sendCount,
+        unreachableMs: cluster.world.now() - Math.max(batch.openedAt, queue.reachedAt),
+      })
+      return delayMs !== null && delayMs >= 0 ? delayMs : error
+    } catch (cause) {
+      return new Error(`retryDelay threw ${String(cause)}`, { cause })
+    }
+  }
+
+  private giveUp({ queue, batch }: SentBatch, error: Error): void {
+    queue.abandonSequences(batch)
+    this.deps.report({ queue, batch }, error)
+    this.deps.finish(batch, () => batch.fail(error))
   }
 }
 

@@ -3,9 +3,9 @@ import { InitProducerIdApi, ProduceApi } from '@millrace/protocol'
 import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { KafkaError } from '../errors.ts'
-import type { BatchNumbers, ProducerEpoch } from '../records/batch-writer.ts'
+import type { BatchSequence, ProducerEpoch } from '../records/batch-writer.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
-import { retrying } from '../retry.ts'
+import { withRetries } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
 
 /** The maximum epoch of a producer id. */
@@ -35,7 +35,7 @@ export class ProducerIdentity implements ProducerIds {
     this.cluster = cluster
   }
 
-  /** Rejects as `retrying` does, and with `KafkaError` if the broker assigns no id. The next call then retries. */
+  /** Rejects as `withRetries` does, and with `KafkaError` if the broker assigns no id. The next call then retries. */
   prepare(): Promise<ProducerEpoch> | ProducerEpoch {
     const known = this.present ?? this.requested
     if (known !== null) return known
@@ -58,11 +58,11 @@ export class ProducerIdentity implements ProducerIds {
 
   private request(): Promise<ProducerEpoch> {
     const { cluster } = this
-    return retrying('producer id', cluster.retryPolicy(), async () => {
+    return withRetries('producer id', cluster.retryPolicy(), async () => {
       const response = await cluster
         .sendToAny(InitProducerIdApi, NO_IDENTITY)
-        .catch((error: Error) => Promise.reject(explained(error)))
-      if (response.errorCode !== ErrorCode.NONE) throw explained(responseError(response, 'producer id'))
+        .catch((error: Error) => Promise.reject(explainError(error)))
+      if (response.errorCode !== ErrorCode.NONE) throw explainError(responseError(response, 'producer id'))
       return { producerId: response.producerId, producerEpoch: 0 }
     })
   }
@@ -70,7 +70,7 @@ export class ProducerIdentity implements ProducerIds {
 
 const NO_IDENTITY = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
 
-function explained(error: Error): Error {
+function explainError(error: Error): Error {
   if (!(error instanceof KafkaError) || error.retriable || isAccessError(error)) return error
   const detail = `${error.message}; without it (idempotent: false) a retry may write a record twice`
   return new KafkaError(error.code, 'the producer cannot be idempotent', detail)
@@ -116,19 +116,19 @@ export class PartitionSequence {
   }
 
   /** Called when a batch with these numbers was written. */
-  confirm({ producerId, producerEpoch }: BatchNumbers): void {
+  confirm({ producerId, producerEpoch }: BatchSequence): void {
     this.confirmed ||= producerId === this.producerId && producerEpoch === this.epoch
   }
 
   /** The numbers for the next batch, which has this number of records. */
-  take(records: number): BatchNumbers {
+  take(records: number): BatchSequence {
     const { producerId, epoch: producerEpoch, next: baseSequence } = this
     this.next = (baseSequence + records) & LAST_SEQUENCE
     return { producerId, producerEpoch, baseSequence, transactional: this.ids.transactionalId !== null }
   }
 
   /** Reclaims these numbers and all later ones, if no batch was written with them or will be sent with them again. */
-  giveBack({ producerId, producerEpoch, baseSequence }: BatchNumbers): void {
+  giveBack({ producerId, producerEpoch, baseSequence }: BatchSequence): void {
     if (producerId === this.producerId && producerEpoch === this.epoch) this.next = baseSequence
   }
 

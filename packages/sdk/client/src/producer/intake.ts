@@ -1,18 +1,18 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { TopicMetadata } from '../cluster/known-topics.ts'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { AbortError, KafkaError, sendError, TimeoutError } from '../errors.ts'
 import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
-import { before } from '../retry.ts'
+import { withDeadline } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
 import { type ClientTimer, sleep } from '../world.ts'
-import { type Accepted, RECORD_OVERHEAD_BYTES } from './batch.ts'
+import { type PendingRecord, RECORD_OVERHEAD_BYTES } from './batch.ts'
 import type { Flushes } from './flushes.ts'
 import type { ProducerSender } from './sender.ts'
 
 /** What the intake needs from its producer. */
-export interface IntakeParts {
+export interface IntakeDeps {
   readonly cluster: Cluster
   readonly sender: ProducerSender
   readonly flushes: Flushes
@@ -25,8 +25,8 @@ export interface IntakeParts {
 }
 
 /** A record that cannot be added to a batch yet. */
-interface Held {
-  readonly accepted: Accepted
+interface WaitingRecord {
+  readonly accepted: PendingRecord
   /** The encoded record, or an error, when its formats have loaded what they need; null if it is encoded. */
   readonly encoding: Promise<ProducerRecord | Error> | null
   readonly bytes: number
@@ -39,77 +39,81 @@ interface Held {
  * its formats load something, and while the buffer is full. Later records of the topic wait behind it.
  */
 export class ProducerIntake {
-  private readonly parts: IntakeParts
+  private readonly deps: IntakeDeps
   /** Records that wait for the metadata of their topic or for their formats, by topic. */
-  private readonly waitingForTopic = new Map<string, Fifo<Held>>()
+  private readonly waitingForTopic = new Map<string, Fifo<WaitingRecord>>()
   /** Records that wait for free buffer space. */
-  private readonly waitingForRoom = new Fifo<Held>()
+  private readonly waitingForMemory = new Fifo<WaitingRecord>()
   /** The size of all waiting records. */
   private heldBytes = 0
   private draining: (() => void)[] = []
   /** Set while records wait for buffer space. */
   private watching: ClientTimer | null = null
 
-  constructor(parts: IntakeParts) {
-    this.parts = parts
+  constructor(deps: IntakeDeps) {
+    this.deps = deps
   }
 
   /** The memory of all records without a result. */
   get bufferedBytes(): number {
-    return this.parts.sender.bufferedBytes + this.heldBytes
+    return this.deps.sender.bufferedBytes + this.heldBytes
   }
 
   get heldRecords(): number {
-    let count = this.waitingForRoom.length
+    let count = this.waitingForMemory.length
     for (const { length } of this.waitingForTopic.values()) count += length
     return count
   }
 
   get isWritable(): boolean {
-    return this.bufferedBytes < this.parts.bufferBytes
+    return this.bufferedBytes < this.deps.bufferBytes
   }
 
   /** Resolves when the buffer has free space, or when the producer is closed. */
   drained(): Promise<void> {
-    if (this.isWritable || this.parts.signal.aborted) return Promise.resolve()
+    if (this.isWritable || this.deps.signal.aborted) return Promise.resolve()
     return new Promise((resolve) => this.draining.push(resolve))
   }
 
   /** `encoding` is given for a record whose formats have to load something first. */
-  add(accepted: Accepted, now: number, encoding: Held['encoding'] = null): void {
+  add(accepted: PendingRecord, now: number, encoding: WaitingRecord['encoding'] = null): void {
     const { topic: name } = accepted.record
     const topic = this.usableMetadata(accepted.record, now)
-    const isNext = topic !== null && this.waitingForRoom.length === 0 && !this.waitingForTopic.has(name)
+    const isNext = topic !== null && this.waitingForMemory.length === 0 && !this.waitingForTopic.has(name)
     const isNew = topic !== null && (accepted.record.partition ?? 0) >= topic.partitions.length
-    if (isNext && encoding === null && this.hasRoom && !isNew) return this.place(accepted, topic, now)
+    if (isNext && encoding === null && this.hasCapacity && !isNew) return this.appendToBatch(accepted, topic, now)
     const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record) } : accepted
     this.hold(own, isNew ? this.withPartition(own.record, encoding) : encoding, topic)
   }
 
   /** Adds waiting records to their batches while the buffer has space. */
   admit(): void {
-    const now = this.parts.cluster.world.now()
-    while (this.waitingForRoom.length > 0 && this.hasRoom) {
-      const { accepted, topic } = this.release(this.waitingForRoom)
+    const now = this.deps.cluster.world.now()
+    while (this.waitingForMemory.length > 0 && this.hasCapacity) {
+      const { accepted, topic } = this.release(this.waitingForMemory)
       if (accepted.track?.ended === true) continue
       // A broker that has just started may not know the topic for a moment. If it was deleted, the sender fails the batch.
-      this.place(accepted, this.parts.cluster.known(accepted.record.topic) ?? (topic as TopicMetadata), now)
-      this.parts.flushes.end(accepted.epoch)
+      this.appendToBatch(
+        accepted,
+        this.deps.cluster.cachedTopic(accepted.record.topic) ?? (topic as TopicMetadata),
+        now,
+      )
+      this.deps.flushes.end(accepted.epoch)
     }
     if (this.draining.length > 0 && this.isWritable) this.endDraining()
   }
 
   /** Fails a record unless it may have been written: then its result follows. */
-  withdraw(accepted: Accepted, error: Error): void {
-    const { track, record, waiter, place } = accepted
+  withdraw(accepted: PendingRecord, error: Error): void {
+    const { track, record, waiter, index } = accepted
     if (track === null || track.ended) return
     if (track.batch === null) this.refuse(accepted, error)
-    else this.parts.sender.withdraw(record.topic, track.batch, { waiter, place, error })
+    else this.deps.sender.withdraw(record.topic, track.batch, { waiter, index, error })
   }
 
   /** Fails all waiting records. */
   abandon(error: () => Error): void {
-    for (const waiting of [this.waitingForRoom, ...this.waitingForTopic.values()])
+    for (const waiting of [this.waitingForMemory, ...this.waitingForTopic.values()])
       while (waiting.length > 0) {
         const { accepted } = this.release(waiting)
         if (accepted.track?.ended !== true) this.refuse(accepted, error())
@@ -125,16 +129,16 @@ export class ProducerIntake {
 
   /** Null if it must be requested first. With an old partition count, a key would go to another partition than from other producers. */
   private usableMetadata({ topic, partition, key = null }: ProducerRecord, now: number): TopicMetadata | null {
-    const { cluster } = this.parts
-    const known = cluster.known(topic)
+    const { cluster } = this.deps
+    const known = cluster.cachedTopic(topic)
     if (known === null || now - known.fetchedAt < cluster.options.metadataMaxAgeMs) return known
-    const needsCount = typeof partition !== 'number' && (key !== null || this.parts.hasCustomPartitioner)
+    const needsCount = typeof partition !== 'number' && (key !== null || this.deps.hasCustomPartitioner)
     return needsCount ? null : known
   }
 
   /** The partition may have been added since the last metadata request. */
-  private withPartition(record: ProducerRecord, encoding: Held['encoding']): Promise<ProducerRecord | Error> {
-    const { cluster, signal } = this.parts
+  private withPartition(record: ProducerRecord, encoding: WaitingRecord['encoding']): Promise<ProducerRecord | Error> {
+    const { cluster, signal } = this.deps
     return cluster.topicWith(record.partition ?? 0, record.topic, signal).then(
       () => encoding ?? record,
       (error: Error) => needing('write', error),
@@ -145,60 +149,60 @@ export class ProducerIntake {
     for (const resolve of this.draining.splice(0)) resolve()
   }
 
-  private get hasRoom(): boolean {
-    return this.parts.sender.bufferedBytes < this.parts.bufferBytes
+  private get hasCapacity(): boolean {
+    return this.deps.sender.bufferedBytes < this.deps.bufferBytes
   }
 
-  private hold(accepted: Accepted, encoding: Held['encoding'], known: TopicMetadata | null): void {
-    this.parts.flushes.begin(accepted.epoch)
+  private hold(accepted: PendingRecord, encoding: WaitingRecord['encoding'], known: TopicMetadata | null): void {
+    this.deps.flushes.begin(accepted.epoch)
     const { topic } = accepted.record
     const waiting = this.waitingForTopic.get(topic)
     if (waiting !== undefined) return this.append(waiting, accepted, { encoding })
-    if (encoding === null && known !== null) return this.append(this.waitingForRoom, accepted, { topic: known })
-    const first = new Fifo<Held>()
+    if (encoding === null && known !== null) return this.append(this.waitingForMemory, accepted, { topic: known })
+    const first = new Fifo<WaitingRecord>()
     this.append(first, accepted, { encoding })
     this.waitingForTopic.set(topic, first)
     void this.prepare(topic, first)
   }
 
   private append(
-    waiting: Fifo<Held>,
-    accepted: Accepted,
-    { encoding = null, topic = null }: Partial<Pick<Held, 'encoding' | 'topic'>>,
+    waiting: Fifo<WaitingRecord>,
+    accepted: PendingRecord,
+    { encoding = null, topic = null }: Partial<Pick<WaitingRecord, 'encoding' | 'topic'>>,
   ): void {
     const { key, value } = accepted.record
     const bytes = RECORD_OVERHEAD_BYTES + approximateBytes(key) + approximateBytes(value)
     this.heldBytes += bytes
     waiting.push({ accepted, encoding, bytes, topic })
-    if (waiting === this.waitingForRoom) this.watch()
+    if (waiting === this.waitingForMemory) this.watch()
   }
 
   /** Removes the first record of a list. */
-  private release(waiting: Fifo<Held>): Held {
-    const held = waiting.shift() as Held
+  private release(waiting: Fifo<WaitingRecord>): WaitingRecord {
+    const held = waiting.shift() as WaitingRecord
     this.heldBytes -= held.bytes
     return held
   }
 
   /** Waits until the records of a topic can be added to their batches. Never rejects: an error is passed to the records. */
-  private async prepare(name: string, waiting: Fifo<Held>): Promise<void> {
+  private async prepare(name: string, waiting: Fifo<WaitingRecord>): Promise<void> {
     const topic = await this.lookUp(name, waiting)
     if (topic === null) return
     const failure = topic instanceof Error ? topic : null
     while (waiting.length > 0) {
-      const { accepted, encoding } = waiting.first as Held
+      const { accepted, encoding } = waiting.first as WaitingRecord
       let record: ProducerRecord | Error = failure ?? accepted.record
       if (failure === null && encoding !== null && accepted.track?.ended !== true) {
         // The records before this one need not wait for its formats.
         this.admit()
-        record = await inTime(accepted, encoding, this.parts)
+        record = await inTime(accepted, encoding, this.deps)
         // `abandon` has removed the record.
         if (waiting.length === 0) return
       }
       this.release(waiting)
       if (accepted.track?.ended === true) continue
       if (record instanceof Error) this.refuse(accepted, record)
-      else this.append(this.waitingForRoom, { ...accepted, record }, { topic: topic as TopicMetadata })
+      else this.append(this.waitingForMemory, { ...accepted, record }, { topic: topic as TopicMetadata })
     }
     // After `abandon` there may be another list.
     if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
@@ -207,20 +211,20 @@ export class ProducerIntake {
 
   /** The buffer may be full for longer than a record can wait, for example while a broker does not respond. */
   private watch(): void {
-    const first = this.waitingForRoom.first?.accepted
+    const first = this.waitingForMemory.first?.accepted
     if (first === undefined || this.watching !== null) return
     const expire = (): void => {
       this.watching = null
-      this.expire(this.waitingForRoom, `topic ${first.record.topic}: the buffer was full for deliveryTimeoutMs`)
+      this.expire(this.waitingForMemory, `topic ${first.record.topic}: the buffer was full for deliveryTimeoutMs`)
       this.watch()
     }
-    const { world } = this.parts.cluster
+    const { world } = this.deps.cluster
     this.watching = world.after(Math.max(0, first.deadline - world.now()), expire).unref()
   }
 
   /** Fails the first records of a list that have expired. */
-  private expire(waiting: Fifo<Held>, problem: string): void {
-    while ((waiting.first?.accepted.deadline ?? Number.POSITIVE_INFINITY) <= this.parts.cluster.world.now()) {
+  private expire(waiting: Fifo<WaitingRecord>, problem: string): void {
+    while ((waiting.first?.accepted.deadline ?? Number.POSITIVE_INFINITY) <= this.deps.cluster.world.now()) {
       const { accepted } = this.release(waiting)
       if (accepted.track?.ended !== true) this.refuse(accepted, new TimeoutError(problem))
     }
@@ -229,16 +233,16 @@ export class ProducerIntake {
   }
 
   /** Resolves with the topic, or an error for all its records. Expired records fail first; null when none is left. */
-  private async lookUp(name: string, waiting: Fifo<Held>): Promise<TopicMetadata | Error | null> {
-    const { cluster, signal } = this.parts
-    const looking = this.requestMetadata(name, waiting)
+  private async lookUp(name: string, waiting: Fifo<WaitingRecord>): Promise<TopicMetadata | Error | null> {
+    const { cluster, signal } = this.deps
+    const lookup = this.requestMetadata(name, waiting)
     for (;;) {
-      const { deadline } = (waiting.first as Held).accepted
+      const { deadline } = (waiting.first as WaitingRecord).accepted
       const problem = `topic ${name}: no broker returned its metadata within deliveryTimeoutMs`
-      const found = await before(looking, { world: cluster.world, deadline, signal, problem }).catch(
+      const found = await withDeadline(lookup, { world: cluster.world, deadline, signal, problem }).catch(
         (error: Error) => error,
       )
-      if (!(found instanceof TimeoutError) || this.parts.cluster.world.now() < deadline) return found
+      if (!(found instanceof TimeoutError) || this.deps.cluster.world.now() < deadline) return found
       this.expire(waiting, problem)
       if (waiting.length > 0) continue
       if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
@@ -247,32 +251,32 @@ export class ProducerIntake {
   }
 
   /** For a topic that was in use, an outage fails records only at their delivery timeout, as it does those in batches. */
-  private async requestMetadata(name: string, waiting: Fifo<Held>): Promise<TopicMetadata | Error> {
-    const { cluster, signal } = this.parts
+  private async requestMetadata(name: string, waiting: Fifo<WaitingRecord>): Promise<TopicMetadata | Error> {
+    const { cluster, signal } = this.deps
     for (;;) {
       const found = await cluster.topic(name, signal).catch((error: Error) => needing('write', error))
-      if (!isRetriable(found) || cluster.known(name) === null || waiting.length === 0) return found
+      if (!isRetriable(found) || cluster.cachedTopic(name) === null || waiting.length === 0) return found
       await sleep(cluster.world, cluster.options.retryBackoffMs, signal)
     }
   }
 
-  private refuse(accepted: Accepted, error: Error): void {
+  private refuse(accepted: PendingRecord, error: Error): void {
     this.fail(accepted, error)
-    this.parts.flushes.end(accepted.epoch)
+    this.deps.flushes.end(accepted.epoch)
   }
 
-  private fail({ waiter, place, track }: Accepted, error: Error): void {
+  private fail({ waiter, index, track }: PendingRecord, error: Error): void {
     if (track !== null) track.ended = true
-    if (!(error instanceof AbortError)) this.parts.cluster.options.telemetry.counts.produceErrors++
-    waiter.failed(place, sendError(error, false))
+    if (!(error instanceof AbortError)) this.deps.cluster.options.telemetry.counts.produceErrors++
+    waiter.failed(index, sendError(error, false))
   }
 
-  private place(accepted: Accepted, topic: TopicMetadata, now: number): void {
+  private appendToBatch(accepted: PendingRecord, topic: TopicMetadata, now: number): void {
     const { record } = accepted
     const count = topic.partitions.length
     let partition: number
     try {
-      partition = record.partition ?? this.parts.chooser.choose(record, topic)
+      partition = record.partition ?? this.deps.chooser.choose(record, topic)
     } catch (error) {
       return this.fail(accepted, error as Error)
     }
@@ -285,21 +289,21 @@ export class ProducerIntake {
           `it has partitions 0 to ${count - 1}`,
         ),
       )
-    this.parts.sender.add(record.topic, partition, accepted, now)
+    this.deps.sender.add(record.topic, partition, accepted, now)
   }
 }
 
 /** Resolves with an error if the record is not encoded within its delivery timeout, or when the producer is closed. */
 function inTime(
-  { record, deadline }: Accepted,
+  { record, deadline }: PendingRecord,
   encoding: Promise<ProducerRecord | Error>,
-  { cluster: { world }, signal }: IntakeParts,
+  { cluster: { world }, signal }: IntakeDeps,
 ): Promise<ProducerRecord | Error> {
   const problem = `topic ${record.topic}: a format could not prepare the record within deliveryTimeoutMs`
-  return before(encoding, { world, deadline, signal, problem }).catch((error: Error) => error)
+  return withDeadline(encoding, { world, deadline, signal, problem }).catch((error: Error) => error)
 }
 
-const REMOVED_AT_ONCE = 1_024
+const COMPACT_THRESHOLD = 1_024
 
 /** A FIFO queue that removes its first item without shifting the others each time. */
 class Fifo<T> {
@@ -321,7 +325,7 @@ class Fifo<T> {
   shift(): T | undefined {
     const item = this.items[this.from]
     this.items[this.from++] = undefined
-    if (this.from >= REMOVED_AT_ONCE || this.from === this.items.length) {
+    if (this.from >= COMPACT_THRESHOLD || this.from === this.items.length) {
       this.items.splice(0, this.from)
       this.from = 0
     }

@@ -26,9 +26,9 @@ export function murmur2(bytes: Uint8Array, from = 0, to: number = bytes.length):
   return hash ^ (hash >>> 15)
 }
 
-/** The partition of a key, the same as in Kafka's default partitioner. */
-export function partitionOfKey(key: Uint8Array, partitions: number): number {
-  return (murmur2(key) & 0x7fffffff) % partitions
+/** The partition of a key, by default the same as in Kafka's default partitioner. */
+export function partitionOfKey(key: Uint8Array, partitions: number, hash: keyof typeof KEY_HASHES = 'murmur2'): number {
+  return KEY_HASHES[hash](key, key.length) % partitions
 }
 
 /**

@@ -2,10 +2,23 @@ import { argument, type Codec, MillraceError, timerMs } from '@millrace/base'
 import { abortSignal, callback, check, nonEmpty, withDefaults } from '../options.ts'
 import { ENCODER, type RecordFormats } from '../records/formats.ts'
 import type { Data } from '../records/record.ts'
+import { type Delivery, isSameDelivery } from './delivery.ts'
 import type { DeliveryReport } from './outcomes.ts'
 import { PARTITIONER, type Partitioner } from './partitioner.ts'
 
-const { flag, numberFrom, objectOf, oneOf, optional, whole, wholeFrom } = argument
+const { flag, numberAtLeast, objectOf, oneOf, optional, whole, integerAtLeast } = argument
+
+/** What `retryDelay` learns about a batch. */
+export interface FailedAttempt {
+  readonly topic: string
+  readonly error: Error
+  /** False if this attempt found no leader or no connection. */
+  readonly wasSent: boolean
+  /** How many times the batch was sent. */
+  readonly sendCount: number
+  /** For how long the batch has waited for a leader or a connection. Time spent waiting for responses does not count. */
+  readonly unreachableMs: number
+}
 
 /** How batches are formed and sent. */
 interface SendingOptions {
@@ -38,8 +51,17 @@ interface SendingOptions {
    * point, the producer still waits for its response or for `requestTimeoutMs`. Default 120 s.
    */
   readonly deliveryTimeoutMs?: number
-  /** How long the broker may wait for the replicas. If it has not responded 5 s later, the connection is closed. Default 30 s. */
+  /** How long the broker may wait for the replicas. Default 30 s. */
   readonly requestTimeoutMs?: number
+  /** How long the producer waits for a response before it closes the connection. Default: 5 s more than `requestTimeoutMs`. */
+  readonly responseTimeoutMs?: number
+  /** The maximum number of requests in flight to each broker. The order is kept with any number. Default 5. */
+  readonly maxInFlight?: number
+  /**
+   * Decides about a batch after a retriable error: returns the milliseconds until the next attempt, or null to fail its records with that error.
+   * `deliveryTimeoutMs` still applies. Default: exponential backoff from 50 ms to 1 s.
+   */
+  readonly retryDelay?: (attempt: FailedAttempt) => number | null
   /**
    * Enables transactions; the producer can then write only in transactions. The id must be stable across restarts, and each running instance needs
    * its own: a new producer aborts the open transaction of the previous one, and fences it.
@@ -61,20 +83,27 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
   readonly injectTraceContext?: boolean
 }
 
+const DELIVERY_FIELDS = {
+  acks: optional(oneOf('all', 1, 0)),
+  compression: optional(oneOf('none', 'gzip', 'snappy', 'lz4', 'zstd')),
+  requestTimeoutMs: optional(numberAtLeast(1)),
+}
+
 const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
   'an options object',
   {
-    acks: optional(oneOf('all', 1, 0)),
+    ...DELIVERY_FIELDS,
     idempotent: optional(flag),
-    compression: optional(oneOf('none', 'gzip', 'snappy', 'lz4', 'zstd')),
     compressionLevel: optional(whole),
-    lingerMs: optional(numberFrom(0)),
-    batchBytes: optional(numberFrom(1)),
-    maxBatchBytes: optional(numberFrom(1)),
-    maxRequestBytes: optional(numberFrom(1)),
-    bufferBytes: optional(numberFrom(1)),
-    deliveryTimeoutMs: optional(numberFrom(0)),
-    requestTimeoutMs: optional(numberFrom(1)),
+    lingerMs: optional(numberAtLeast(0)),
+    batchBytes: optional(numberAtLeast(1)),
+    maxBatchBytes: optional(numberAtLeast(1)),
+    maxRequestBytes: optional(numberAtLeast(1)),
+    bufferBytes: optional(numberAtLeast(1)),
+    deliveryTimeoutMs: optional(numberAtLeast(0)),
+    responseTimeoutMs: optional(numberAtLeast(1)),
+    maxInFlight: optional(integerAtLeast(1)),
+    retryDelay: optional(callback),
     key: optional(ENCODER),
     value: optional(ENCODER),
     partitioner: optional(PARTITIONER),
@@ -82,7 +111,7 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
     mayWrite: optional(callback),
     injectTraceContext: optional(flag),
     transactionalId: optional(nonEmpty),
-    transactionTimeoutMs: optional(wholeFrom(1)),
+    transactionTimeoutMs: optional(integerAtLeast(1)),
   },
   {
     instead: {
@@ -107,24 +136,40 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
   },
 )
 
-/** Options of `send` and `sendAll`. */
-export interface SendOptions {
+/** Options of `send` and `sendAll`. `acks`, `compression` and `requestTimeoutMs` override those of the producer, and the order of records is kept. */
+export interface SendOptions extends Partial<Delivery> {
   /** Withdraws the records that were not sent yet; they fail with `AbortError`. For those that may have been written, the call waits for the result. */
   readonly signal?: AbortSignal
 }
 
-export const SEND_OPTIONS = objectOf<SendOptions>('an options object', { signal: optional(abortSignal) })
+export const SEND_OPTIONS = objectOf<SendOptions>('an options object', {
+  ...DELIVERY_FIELDS,
+  signal: optional(abortSignal),
+})
+
+/** The settings of one call; undefined if they are those of the producer. Throws `MillraceError` CONFIG_INVALID if the producer cannot use them. */
+export function deliveryOverride(settings: ProducerSettings, options: SendOptions): Delivery | undefined {
+  const {
+    acks = settings.acks,
+    compression = settings.compression,
+    requestTimeoutMs = settings.requestTimeoutMs,
+  } = options
+  if (settings.idempotent && acks !== 'all')
+    throw invalid(`idempotent requires acks "all", not ${acks}`, 'Create the producer with idempotent: false.')
+  const delivery = { acks, compression, requestTimeoutMs: timerMs(requestTimeoutMs) }
+  return isSameDelivery(delivery, settings) ? undefined : delivery
+}
+
+type WithoutDefault = 'compressionLevel' | 'transactionalId' | 'maxRequestBytes' | 'responseTimeoutMs' | 'retryDelay'
 
 /** The options for sending with their defaults. */
-export type ProducerSettings = Required<
-  Omit<SendingOptions, 'compressionLevel' | 'transactionalId' | 'maxRequestBytes'>
-> &
-  Pick<SendingOptions, 'compressionLevel' | 'transactionalId' | 'maxRequestBytes'>
+export type ProducerSettings = Required<Omit<SendingOptions, WithoutDefault>> & Pick<SendingOptions, WithoutDefault>
 
 const DEFAULTS: Omit<ProducerSettings, 'idempotent'> = {
   acks: 'all',
   compression: 'none',
   lingerMs: 5,
+  maxInFlight: 5,
   batchBytes: 65_536,
   maxBatchBytes: 900_000,
   bufferBytes: 32 << 20,

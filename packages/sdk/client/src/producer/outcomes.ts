@@ -17,11 +17,11 @@ export class OneOutcome implements Waiter {
     this.reject = reject
   }
 
-  sent(_place: number, record: SentRecord): void {
+  sent(_index: number, record: SentRecord): void {
     this.resolve(record)
   }
 
-  failed(_place: number, error: Error): void {
+  failed(_index: number, error: Error): void {
     this.reject(error)
   }
 }
@@ -42,13 +42,13 @@ export class AllOutcomes implements Waiter {
     this.reject = reject
   }
 
-  sent(place: number, record: SentRecord): void {
-    this.outcomes[place] = record
+  sent(index: number, record: SentRecord): void {
+    this.outcomes[index] = record
     this.settleOne()
   }
 
-  failed(place: number, error: Error): void {
-    this.outcomes[place] = error
+  failed(index: number, error: Error): void {
+    this.outcomes[index] = error
     this.failures++
     this.settleOne()
   }
@@ -70,11 +70,11 @@ export class ReportedOutcome<K, V> implements Waiter {
     this.report = report
   }
 
-  sent(_place: number, sent: SentRecord): void {
+  sent(_index: number, sent: SentRecord): void {
     this.deliver({ record: this.record, sent, error: null })
   }
 
-  failed(_place: number, error: Error): void {
+  failed(_index: number, error: Error): void {
     // `write` may still be running: the application does not expect a call before it returns.
     void Promise.resolve().then(() => this.deliver({ record: this.record, sent: null, error: error as SendError }))
   }

@@ -1,6 +1,15 @@
 import { ZERO_UUID } from '@millrace/base'
-import { type Accepted, ProducerBatch } from './batch.ts'
+import { type PendingRecord, ProducerBatch } from './batch.ts'
+import { isSameDelivery } from './delivery.ts'
 import type { PartitionSequence } from './idempotence.ts'
+
+/** What an acknowledgement reveals about the log of a partition. */
+export interface PartitionLog {
+  /** The first offset; -1 with acks 0. */
+  readonly startOffset: number
+  /** Whether the broker replaces the timestamps of records. */
+  readonly usesAppendTime: boolean
+}
 
 export interface BatchSettings {
   readonly lingerMs: number
@@ -35,15 +44,19 @@ export class PartitionQueue {
   notBefore = 0
   /** The number of consecutive attempts without a known leader. */
   leaderless = 0
+  /** When the last attempt that reached a broker ended. */
+  reachedAt = Number.NEGATIVE_INFINITY
   /** The leader at the last attempt; -1 for none. */
   lastLeader = -1
   /** `ZERO_UUID` while the topic has no id. It is kept while the topic is deleted. */
   topicId = ZERO_UUID
   /** Since when the partition has been missing from the topic; null if it exists. */
   missingSince: number | null = null
+  /** From the last acknowledgement. */
+  log: PartitionLog | null = null
   /** Null without idempotence. */
   readonly sequence: PartitionSequence | null
-  private readonly rules: BatchSettings
+  private readonly settings: BatchSettings
   private batches: ProducerBatch[] = []
   /** In the order in which they were sent. */
   private inFlight: ProducerBatch[] = []
@@ -57,12 +70,12 @@ export class PartitionQueue {
   private limit: number
 
   // oxlint-disable-next-line max-params -- called only by `ProducerSender`
-  constructor(topic: string, partition: number, rules: BatchSettings, sequence: PartitionSequence | null) {
+  constructor(topic: string, partition: number, settings: BatchSettings, sequence: PartitionSequence | null) {
     this.topic = topic
     this.sequence = sequence
     this.partition = partition
-    this.rules = rules
-    this.limit = rules.maxBatchBytes
+    this.settings = settings
+    this.limit = settings.maxBatchBytes
   }
 
   /** Whether no batch may be sent now. */
@@ -86,7 +99,7 @@ export class PartitionQueue {
    * Called before each attempt. A new leader may not know the producer, and after an idle period the old one may have expired it. The next batch is then sent
    * alone, as a retry always is.
    */
-  turnTo(leader: number, now: number): void {
+  switchLeader(leader: number, now: number): void {
     const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > PRODUCER_STATE_MS
     if (mayBeUnknown && !this.hasInFlight && this.head?.numbers === null) this.sequence?.beginLog()
     this.lastLeader = leader
@@ -107,7 +120,7 @@ export class PartitionQueue {
 
   /** The size of the batch that `take` returns next, at most. */
   get nextBytes(): number {
-    return Math.max(this.head?.size ?? 0, this.batches[this.inDoubt]?.size ?? 0)
+    return Math.max(this.head?.size ?? 0, this.batches[this.unresolvedCount]?.size ?? 0)
   }
 
   /** Whether there is a batch to which records can be added. */
@@ -118,16 +131,16 @@ export class PartitionQueue {
   /** Whether a batch has reached `batchBytes`. */
   get full(): boolean {
     const { head } = this
-    return head !== null && (this.batches.length > 1 || head.size >= Math.min(this.rules.batchBytes, this.limit))
+    return head !== null && (this.batches.length > 1 || head.size >= Math.min(this.settings.batchBytes, this.limit))
   }
 
   /** The batch for the next record, which may be a new one. */
-  open(record: Accepted, now: number): ProducerBatch {
+  open(record: PendingRecord, now: number): ProducerBatch {
     const last = this.batches.at(-1)
     const size = contentBytes(record)
     if (last !== undefined && !last.sealed && last.failures === 0) {
-      const isYoung = now - last.openedAt <= this.rules.lingerMs + MAX_BATCH_AGE_MS
-      if (isYoung && last.size + size <= this.limit) return last
+      const isYoung = now - last.openedAt <= this.settings.lingerMs + MAX_BATCH_AGE_MS
+      if (isYoung && last.size + size <= this.limit && isSameDelivery(last.delivery, record.delivery)) return last
     }
     const batch = new ProducerBatch(record, now, Math.max(this.capacity, Math.min(size + 128, this.limit)))
     this.batches.push(batch)
@@ -141,50 +154,50 @@ export class PartitionQueue {
     const isUrgent = this.full || head.failures > 0 || head.epoch <= flushedEpoch
     // A batch that is not full waits while others are in flight: a larger batch is cheaper than an additional small one.
     if (!isUrgent && this.inFlight.length > 0) return Number.POSITIVE_INFINITY
-    return Math.max(this.notBefore, isUrgent ? 0 : head.openedAt + this.rules.lingerMs)
+    return Math.max(this.notBefore, isUrgent ? 0 : head.openedAt + this.settings.lingerMs)
   }
 
   /** Removes the next batch and counts it as in flight until `written` or `notWritten` is called. The queue must not be empty. */
   take(): ProducerBatch {
-    if (this.inDoubt > 0 && !this.hasWitness) for (const waiting of this.batches) waiting.isInDoubt = false
-    const batch = this.batches.splice(this.inDoubt, 1)[0] as ProducerBatch
+    if (this.unresolvedCount > 0 && !this.hasWitness) for (const waiting of this.batches) waiting.isUnresolved = false
+    const batch = this.batches.splice(this.unresolvedCount, 1)[0] as ProducerBatch
     batch.compact()
     this.inFlight.push(batch)
     this.sentBefore.set(batch, this.sentCount++)
     if (this.sequence?.isConfirmed === true) batch.numbers ??= this.sequence.take(batch.count)
-    this.capacity = Math.min(Math.max(batch.size, FIRST_CAPACITY_BYTES), this.rules.maxBatchBytes)
+    this.capacity = Math.min(Math.max(batch.size, FIRST_CAPACITY_BYTES), this.settings.maxBatchBytes)
     return batch
   }
 
-  /** Removes and returns the in-doubt batches: the broker wrote this one, so it must have written them first. */
+  /** Removes and returns the unresolved batches: the broker wrote this one, so it must have written them first. */
   written(batch: ProducerBatch): readonly ProducerBatch[] {
     if (batch.numbers !== null) this.sequence?.confirm(batch.numbers)
     this.inFlight.splice(this.inFlight.indexOf(batch), 1)
     this.sentBefore.delete(batch)
-    return this.batches.splice(0, this.inDoubt)
+    return this.batches.splice(0, this.unresolvedCount)
   }
 
   /**
    * Called for a batch that was rejected as out of order. It may still have been written: after a restart Apache Kafka recognises only the last batch of a
-   * producer. So it waits while the later ones are retried. Returns false if none of them can resolve the doubt.
+   * producer. So it waits while the later ones are retried. Returns false if none of them can reveal its outcome.
    */
-  askLater(batch: ProducerBatch): boolean {
+  markUnresolved(batch: ProducerBatch): boolean {
     if (!batch.maybeWritten || !this.hasWitness) return false
-    this.putBack([batch])
-    batch.isInDoubt = true
+    this.reenqueue([batch])
+    batch.isUnresolved = true
     return true
   }
 
-  /** The number of batches in doubt. They are the first ones. */
-  private get inDoubt(): number {
+  /** The number of unresolved batches. They are the first ones. */
+  private get unresolvedCount(): number {
     let count = 0
-    while (this.batches[count]?.isInDoubt === true) count++
+    while (this.batches[count]?.isUnresolved === true) count++
     return count
   }
 
-  /** Whether the batch after those in doubt may be the last one of this epoch in the log. */
+  /** Whether the batch after the unresolved ones may be the last one of this epoch in the log. */
   private get hasWitness(): boolean {
-    const next = this.batches[this.inDoubt]
+    const next = this.batches[this.unresolvedCount]
     return this.sequence?.isConfirmed === true && next !== undefined && next.numbers !== null && next.maybeWritten
   }
 
@@ -207,23 +220,23 @@ export class PartitionQueue {
    * begins. If it was certainly not written, the next batch can use its numbers. But if later batches were already sent with
    * numbers after these, they need new ones, and a new epoch because they may still be in flight.
    */
-  abandonNumbers({ numbers, failures, maybeWritten }: ProducerBatch): void {
+  abandonSequences({ numbers, failures, maybeWritten }: ProducerBatch): void {
     const { sequence } = this
     if (numbers === null || sequence === null) return
     if (failures > 0 || maybeWritten) return sequence.beginEpoch()
     if (this.batches.every((waiting) => waiting.numbers === null)) return sequence.giveBack(numbers)
     sequence.beginEpoch()
-    this.renumber()
+    this.resetSequences()
   }
 
   /**
    * Frees the sequence numbers of a rejected batch and of all later ones, within the same epoch. Nothing may be in flight. Returns false, and has no
    * effect, if one of these batches may have been written.
    */
-  reclaimNumbers({ numbers, maybeWritten }: ProducerBatch): boolean {
+  reclaimSequences({ numbers, maybeWritten }: ProducerBatch): boolean {
     if (numbers === null || maybeWritten || this.batches.some((later) => later.maybeWritten)) return false
     this.sequence?.giveBack(numbers)
-    this.renumber()
+    this.resetSequences()
     return true
   }
 
@@ -231,14 +244,14 @@ export class PartitionQueue {
    * Removes the sequence numbers of the waiting batches, so that they get new ones: all, or from one on. Those before it may be written, and the broker
    * detects their duplicates only by the old numbers.
    */
-  renumber(from: ProducerBatch | null = null): void {
+  resetSequences(from: ProducerBatch | null = null): void {
     const first = from === null ? 0 : this.batches.indexOf(from)
-    for (const batch of this.batches.slice(first)) if (batch.numbers !== null) batch.renumber()
+    for (const batch of this.batches.slice(first)) if (batch.numbers !== null) batch.resetSequence()
   }
 
-  /** Inserts batches before all others, except those in doubt. */
-  putBack(batches: readonly ProducerBatch[]): void {
-    this.batches.splice(this.inDoubt, 0, ...batches)
+  /** Inserts batches before all others, except the unresolved ones. */
+  reenqueue(batches: readonly ProducerBatch[]): void {
+    this.batches.splice(this.unresolvedCount, 0, ...batches)
   }
 
   /** Called when the broker rejected a batch of this size as too large: later ones have at most half of it. */
@@ -296,6 +309,6 @@ function isUnsent({ numbers, failures }: ProducerBatch): boolean {
 }
 
 /** The approximate size of a record. An error of a few bytes only shifts the end of a batch. */
-function contentBytes({ record: { key, value } }: Accepted): number {
+function contentBytes({ record: { key, value } }: PendingRecord): number {
   return 16 + (key?.length ?? 0) + (value?.length ?? 0)
 }

@@ -1,7 +1,7 @@
-import { argument, MillraceError } from '@millrace/base'
-import type { TopicMetadata } from '../cluster/known-topics.ts'
+import { argument, errorMessage, MillraceError } from '@millrace/base'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { callback } from '../options.ts'
-import { originalOf } from '../records/encoder.ts'
+import { originalRecord } from '../records/encoder.ts'
 import type { Data, ProducerRecord } from '../records/record.ts'
 import type { ClientWorld } from '../world.ts'
 import { KEY_HASHES, type KeyHash } from './key-hashes.ts'
@@ -20,7 +20,7 @@ export type Partitioner<K = Data, V = Data> =
   | ((record: ProducerRecord<K, V>, partitions: number) => number)
 
 const PARTITIONERS = oneOf(...Object.keys(KEY_HASHES), 'round-robin')
-export const PARTITIONER: argument.Kind = {
+export const PARTITIONER: argument.Validator = {
   expected: `a function, ${PARTITIONERS.expected}`,
   fits: (value) => callback.fits(value) || PARTITIONERS.fits(value),
 }
@@ -58,10 +58,10 @@ export class PartitionChooser<K, V> {
     if (partitioner === 'round-robin') return this.next(topic)
     // librdkafka treats an empty key as no key, but only with this hash.
     if (key === undefined || key === null || (key.length === 0 && partitioner === 'crc32')) return this.sticky(topic)
-    return this.hashOf(key) % topic.partitions.length
+    return this.hashKey(key) % topic.partitions.length
   }
 
-  private hashOf(key: Data): number {
+  private hashKey(key: Data): number {
     if (typeof key !== 'string') return this.hash(key, key.length)
     if (key.length <= MAX_SCRATCH_TEXT) return this.hash(this.scratch, this.scratch.write(key, 'utf8'))
     const bytes = Buffer.from(key)
@@ -91,9 +91,9 @@ export class PartitionChooser<K, V> {
 
   private call(own: Exclude<Partitioner<K, V>, string>, record: ProducerRecord, topic: TopicMetadata): number {
     try {
-      return own(originalOf(record), topic.partitions.length)
+      return own(originalRecord(record), topic.partitions.length)
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause)
+      const reason = errorMessage(cause)
       throw new MillraceError('CONFIG_INVALID', `topic ${topic.name}: the partitioner failed: ${reason}`, {
         cause,
         fix: 'Fix the function passed as `partitioner`.',

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { Writable } from 'node:stream'
-import { CLOSE_OPTIONS, CloseLimit, type CloseOptions, closingSignal } from '../closing.ts'
-import { type Cluster, needsCluster } from '../cluster/cluster.ts'
+import { CLOSE_OPTIONS, CloseDeadline, type CloseOptions, closingSignal } from '../closing.ts'
+import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { AbortError, ClosedError, sendError } from '../errors.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordEncoder } from '../records/encoder.ts'
@@ -10,10 +10,11 @@ import type { Data, ProducerRecord, SentRecord } from '../records/record.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { ClientWorld } from '../world.ts'
 import { AbortableRecords } from './abortable-records.ts'
-import type { Accepted, Track, Waiter } from './batch.ts'
+import type { PendingRecord, Waiter } from './batch.ts'
 import { Flushes } from './flushes.ts'
 import { ProducerIntake } from './intake.ts'
 import {
+  deliveryOverride,
   type ProducerOptions,
   type ProducerSettings,
   producerSettings,
@@ -21,6 +22,7 @@ import {
   type SendOptions,
 } from './options.ts'
 import { AllOutcomes, type DeliveryReport, OneOutcome, ReportedOutcome } from './outcomes.ts'
+import type { PartitionLog } from './partition-queue.ts'
 import { PartitionChooser } from './partitioner.ts'
 import { ProducerSender } from './sender.ts'
 import { ProducerStream, type ProducerStreamOptions, STREAM_OPTIONS } from './stream.ts'
@@ -38,7 +40,9 @@ export interface ProducerStats {
   readonly recordsInFlight: number
 }
 
-type Accept<K, V> = (record: ProducerRecord<K, V>, waiter: Waiter, place: number) => unknown
+const WITHOUT_OPTIONS: Pick<PendingRecord, 'track' | 'delivery'> = { track: null, delivery: undefined }
+
+type Accept<K, V> = (record: ProducerRecord<K, V>, waiter: Waiter, index: number) => unknown
 
 /**
  * Sends records in batches. Records of a partition are written in the order of `send`, also after
@@ -63,7 +67,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private readonly injectsContext: boolean
   private readonly closing = new AbortController()
   private readonly whenClosed: () => void
-  private readonly closeLimit: CloseLimit
+  private readonly closeLimit: CloseDeadline
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
@@ -73,9 +77,9 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private moment: { readonly now: number; readonly date: number } | null = null
 
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}, whenClosed: () => void = () => undefined) {
-    needsCluster(cluster, 'client.producer()')
+    requireCluster(cluster, 'client.producer()')
     this.world = cluster.world
-    this.closeLimit = new CloseLimit(this.world, (timeoutMs) => this.abandon(closeTimeoutText(timeoutMs)))
+    this.closeLimit = new CloseDeadline(this.world, (timeoutMs) => this.abandon(closeTimeoutText(timeoutMs)))
     this.settings = producerSettings(options)
     const { flushes, settings } = this
     const { key, value, partitioner = 'murmur2', onDelivery = null, mayWrite = () => true } = options
@@ -96,7 +100,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       released: () => this.intake.admit(),
       transactional,
       signal,
-      beforeRequest: () => this.askToWrite(mayWrite),
+      beforeRequest: () => this.checkMayWrite(mayWrite),
     })
     const chooser = new PartitionChooser(cluster.world, partitioner, (topic, partition) =>
       sender.hasOpenBatch(topic, partition),
@@ -111,7 +115,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       bufferBytes: settings.bufferBytes,
       signal,
     })
-    this.transactions = transactional === null ? null : this.transactionsOf(transactional)
+    this.transactions = transactional === null ? null : this.createTransactions(transactional)
   }
 
   /**
@@ -187,6 +191,11 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     }
   }
 
+  /** The log of a partition according to its last acknowledgement; null if there was none. */
+  partitionLog(topic: string, partition: number): PartitionLog | null {
+    return this.sender.partitionLog(topic, partition)
+  }
+
   /**
    * A stream in object mode that sends what is written to it: records, or strings and bytes as their values. It emits `finish` when
    * all records are acknowledged. A record that fails destroys it. Closing the producer is left to the application.
@@ -215,7 +224,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const { timeoutMs } = validOrDefaults('producer.close', CLOSE_OPTIONS, options)
     // With a timeout of 0 nothing more is sent.
     if (timeoutMs === 0) this.abandon(closeTimeoutText(timeoutMs))
-    this.closed ??= this.shut()
+    this.closed ??= this.shutDown()
     if (timeoutMs !== undefined) this.closeLimit.add(timeoutMs)
     return this.closed
   }
@@ -224,7 +233,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     await this.close()
   }
 
-  private transactionsOf(id: TransactionalId): Transactions<K, V> {
+  private createTransactions(id: TransactionalId): Transactions<K, V> {
     const { sender, intake } = this
     return new Transactions({
       world: this.world,
@@ -265,10 +274,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
         }
       })
     if (typeof options === 'object') return this.sendWith({ call: 'producer.sendAll', options }, start)
-    return start((record, waiter, place) => this.accept(record, waiter, place))
+    return start((record, waiter, index) => this.accept(record, waiter, index))
   }
 
-  private async shut(): Promise<void> {
+  private async shutDown(): Promise<void> {
     await this.transactions?.close()
     await this.flush()
     this.closeLimit.end()
@@ -279,7 +288,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /** Closes the producer and throws, unless `mayWrite` allows writing. */
-  private askToWrite(mayWrite: () => boolean): void {
+  private checkMayWrite(mayWrite: () => boolean): void {
     let outcome = 'returned false'
     try {
       if (mayWrite()) return
@@ -288,7 +297,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     }
     const problem = `the producer was closed, because its mayWrite ${outcome}`
     this.abandon(problem)
-    this.closed ??= this.shut()
+    this.closed ??= this.shutDown()
     throw new ClosedError(problem)
   }
 
@@ -307,12 +316,14 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   ): Promise<T> {
     check(call, SEND_OPTIONS, options)
     const { signal } = options
-    if (signal === undefined) return start((record, waiter, place) => this.accept(record, waiter, place))
-    const all: Accepted[] = []
-    const sent = start((record, waiter, place) => {
+    const delivery = deliveryOverride(this.settings, options)
+    if (signal === undefined)
+      return start((record, waiter, index) => this.accept(record, waiter, index, { track: null, delivery }))
+    const all: PendingRecord[] = []
+    const sent = start((record, waiter, index) => {
       if (signal.aborted)
-        return waiter.failed(place, sendError(new AbortError('the record was not sent', signal), false))
-      const accepted = this.accept(record, waiter, place, { batch: null, ended: false })
+        return waiter.failed(index, sendError(new AbortError('the record was not sent', signal), false))
+      const accepted = this.accept(record, waiter, index, { track: { batch: null, ended: false }, delivery })
       if (accepted !== null) all.push(accepted)
     })
     this.abortable.follow(signal, all, sent)
@@ -323,9 +334,9 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private accept(
     record: ProducerRecord<K, V>,
     waiter: Waiter,
-    place: number,
-    track: Track | null = null,
-  ): Accepted | null {
+    index: number,
+    { track, delivery } = WITHOUT_OPTIONS,
+  ): PendingRecord | null {
     let encoded: ProducerRecord | Promise<ProducerRecord | Error>
     try {
       if (this.closed !== null || this.ended) throw new ClosedError('the producer was closed')
@@ -334,7 +345,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       if (this.tracing !== null) [record, waiter] = this.tracing.send(record, waiter, { injects: this.injectsContext })
       encoded = this.encode(record)
     } catch (error) {
-      waiter.failed(place, sendError(error as Error, false))
+      waiter.failed(index, sendError(error as Error, false))
       return null
     }
     const now = this.moment?.now ?? this.world.now()
@@ -343,7 +354,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const { epoch } = this.flushes
     const encoding = this.encoder !== null && encoded instanceof Promise ? encoded : null
     const known = (encoding === null ? encoded : record) as ProducerRecord
-    const accepted = { record: known, waiter, place, epoch, date, deadline, track }
+    const accepted = { record: known, waiter, index, epoch, date, deadline, track, delivery }
     this.intake.add(accepted, now, encoding)
     return accepted
   }

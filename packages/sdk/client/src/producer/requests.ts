@@ -1,11 +1,12 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { NO_LEADER, ProduceApi, type ProduceRequest, type ProduceResponse } from '@millrace/protocol'
+import { withMaxVersion } from '../cluster/api-versions.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
-import { type Connection, upTo } from '../cluster/connection.ts'
+import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors.ts'
 import type { ProducerEpoch } from '../records/batch-writer.ts'
-import { before } from '../retry.ts'
+import { withDeadline } from '../retry.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { ProducerIds } from './idempotence.ts'
 import type { ProducerSettings } from './options.ts'
@@ -45,12 +46,12 @@ export const WRONG_SEQUENCE: ReadonlySet<ErrorCode> = new Set([
 ])
 
 /** Later versions identify topics only by id. */
-const ProduceByNameApi = upTo(12, ProduceApi)
+const ProduceByNameApi = withMaxVersion(12, ProduceApi)
 /** How much later than the broker's own timeout the response may arrive. */
 const RESPONSE_SLACK_MS = 5_000
 
 /** What the requests need from their producer. */
-export interface RequestParts {
+export interface RequestDeps {
   readonly cluster: Cluster
   readonly options: ProducerSettings
   readonly size: RequestSize
@@ -79,7 +80,7 @@ export class ProduceRequests {
   /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
   private readonly lastSent = new Map<number, Promise<void>>()
 
-  constructor({ cluster, options, size, ids, signal, beforeRequest }: RequestParts) {
+  constructor({ cluster, options, size, ids, signal, beforeRequest }: RequestDeps) {
     this.cluster = cluster
     this.options = options
     this.size = size
@@ -100,7 +101,7 @@ export class ProduceRequests {
   async send(leader: number, batches: readonly SentBatch[]): Promise<readonly (PartitionResponse | Error)[]> {
     try {
       const byPartition = await this.request(leader, batches)
-      return batches.map(({ queue }) => byPartition.get(keyOf(queue.topic, queue.partition)) ?? leftOut())
+      return batches.map(({ queue }) => byPartition.get(partitionKey(queue.topic, queue.partition)) ?? leftOut())
     } catch (error) {
       return batches.map(() => error as Error)
     }
@@ -141,7 +142,7 @@ export class ProduceRequests {
     if (!this.size.refuses(name, bytes)) return null
     const errorMessage = `a batch of ${bytes} bytes does not fit into a request (maxRequestBytes)`
     return new Map([
-      [keyOf(name, index), { ...UNKNOWN_OFFSET, index, errorCode: ErrorCode.MESSAGE_TOO_LARGE, errorMessage }],
+      [partitionKey(name, index), { ...UNKNOWN_OFFSET, index, errorCode: ErrorCode.MESSAGE_TOO_LARGE, errorMessage }],
     ])
   }
 
@@ -159,7 +160,7 @@ export class ProduceRequests {
     const prepared = this.ids.prepare(batches.map(({ queue }) => queue))
     if (!(prepared instanceof Promise)) return prepared
     const deadline = Math.min(...batches.map(({ batch }) => batch.deadline))
-    return before(prepared, {
+    return withDeadline(prepared, {
       world: this.cluster.world,
       deadline,
       signal: this.signal,
@@ -168,7 +169,8 @@ export class ProduceRequests {
   }
 
   private async encode(batches: readonly SentBatch[]): Promise<ProduceRequest> {
-    const { acks, compression, compressionLevel, requestTimeoutMs } = this.options
+    const { options } = this
+    const { acks, requestTimeoutMs } = batches[0]?.batch.delivery ?? options
     const topics = new Map<string, ProduceRequest['topicData'][number] & { partitionData: PartitionRecords[] }>()
     const producer = await this.prepare(batches)
     for (const { queue, batch } of batches) {
@@ -177,6 +179,8 @@ export class ProduceRequests {
       const { topic: name, topicId } = queue
       const topic = topics.get(name) ?? { name, topicId, partitionData: [] }
       topics.set(name, topic)
+      const { compression } = batch.delivery ?? options
+      const compressionLevel = compression === options.compression ? options.compressionLevel : undefined
       topic.partitionData.push({
         index: queue.partition,
         records: await batch.seal(this.cluster.world, compression, compressionLevel),
@@ -190,12 +194,16 @@ export class ProduceRequests {
     }
   }
 
+  private responseTimeoutMs({ timeoutMs }: ProduceRequest): number {
+    return this.options.responseTimeoutMs ?? timeoutMs + RESPONSE_SLACK_MS
+  }
+
   private async sendWithResponse(
     leader: number,
     connection: Connection,
     request: ProduceRequest,
   ): Promise<ReadonlyMap<string, PartitionResponse>> {
-    const timeoutMs = this.options.requestTimeoutMs + RESPONSE_SLACK_MS
+    const timeoutMs = this.responseTimeoutMs(request)
     const { responses } = await connection.send(
       this.apiFor(request),
       { ...request, acks: request.acks || 1 },
@@ -221,7 +229,7 @@ export class ProduceRequests {
       this.suspected.add(leader)
       throw new ConnectionError(`broker ${leader} closed the connection after requests with acks 0`)
     }
-    await connection.sendOnly(this.apiFor(request), request, this.options.requestTimeoutMs + RESPONSE_SLACK_MS)
+    await connection.sendOnly(this.apiFor(request), request, this.responseTimeoutMs(request))
     const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
       name,
       topicId,
@@ -255,10 +263,10 @@ function byPartition(
   const byPartition = new Map<string, PartitionResponse>()
   for (const { name, topicId, partitionResponses } of responses)
     for (const partition of partitionResponses)
-      byPartition.set(keyOf(name === '' ? (names.get(topicId) ?? '') : name, partition.index), partition)
+      byPartition.set(partitionKey(name === '' ? (names.get(topicId) ?? '') : name, partition.index), partition)
   return byPartition
 }
 
-function keyOf(topic: string, partition: number): string {
+function partitionKey(topic: string, partition: number): string {
   return `${topic}/${partition}`
 }

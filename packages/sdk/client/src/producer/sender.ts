@@ -2,14 +2,14 @@ import { ErrorCode } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, TimeoutError } from '../errors.ts'
-import { backoff } from '../retry.ts'
 import type { ClientTimer } from '../world.ts'
-import type { Accepted, ProducerBatch, Withdrawal } from './batch.ts'
+import type { PendingRecord, ProducerBatch, Withdrawal } from './batch.ts'
+import { canShareRequest } from './delivery.ts'
 import { FailedBatches } from './failed-batches.ts'
 import type { Flushes } from './flushes.ts'
 import { PartitionSequence, ProducerIdentity, type ProducerIds } from './idempotence.ts'
 import type { ProducerSettings } from './options.ts'
-import { PartitionQueue } from './partition-queue.ts'
+import { type PartitionLog, PartitionQueue } from './partition-queue.ts'
 import { RequestSize } from './request-size.ts'
 import { type PartitionResponse, ProduceRequests, type SentBatch, WRITTEN } from './requests.ts'
 
@@ -31,7 +31,6 @@ export interface SenderHooks {
   readonly beforeRequest: () => void
 }
 
-const MAX_IN_FLIGHT_PER_BROKER = 5
 /** Metadata is refreshed at this share of its maximum age, so that the records of a busy producer never wait for it. */
 const REFRESH_AGE = 0.9
 
@@ -75,10 +74,11 @@ export class ProducerSender {
       signal: hooks.signal,
       beforeRequest: hooks.beforeRequest,
     })
-    this.refresher = new MetadataRefresher(cluster, (denials) => this.refreshed(denials))
+    this.refresher = new MetadataRefresher(cluster, (denials) => this.onMetadataUpdate(denials))
     this.failed = new FailedBatches({
       cluster,
       refresher: this.refresher,
+      retryDelay: options.retryDelay,
       canRenumber: hooks.transactional === null,
       begin: (batch) => {
         hooks.flushes.begin(batch.epoch)
@@ -99,7 +99,11 @@ export class ProducerSender {
     return queue !== undefined && queue.hasOpenBatch && !queue.full
   }
 
-  add(topic: string, partition: number, record: Accepted, now: number): void {
+  partitionLog(topic: string, partition: number): PartitionLog | null {
+    return this.queues.get(topic)?.[partition]?.log ?? null
+  }
+
+  add(topic: string, partition: number, record: PendingRecord, now: number): void {
     const queue = this.queue(topic, partition)
     const batch = queue.open(record, now)
     const isNew = batch.count === 0
@@ -123,7 +127,7 @@ export class ProducerSender {
 
   /** Takes a record out of its batch, unless the batch is written or may have been written. While it is in flight, the response decides. */
   withdraw(topic: string, first: ProducerBatch, withdrawal: Withdrawal): void {
-    const batch = first.holderOf(withdrawal)
+    const batch = first.findBatch(withdrawal)
     batch.withdrawals.push(withdrawal)
     for (const queue of this.queues.get(topic) ?? []) if (queue?.has(batch)) this.failed.withdrawRecords(queue, batch)
   }
@@ -239,13 +243,13 @@ export class ProducerSender {
 
   /** Adds the next batch of a queue to the request for its leader. Returns false if it cannot be sent now. */
   private addToRequest(queue: PartitionQueue, requests: Map<number, NextRequest>, now: number): boolean {
-    if (this.cluster.stale(queue.topic, REFRESH_AGE)) this.refresher.ask(queue.topic)
+    if (this.cluster.isStale(queue.topic, REFRESH_AGE)) this.refresher.requestUpdate(queue.topic)
     const leader = this.cluster.leader(queue.topic, queue.partition)
-    const topicId = this.cluster.known(queue.topic)?.topicId ?? queue.topicId
+    const topicId = this.cluster.cachedTopic(queue.topic)?.topicId ?? queue.topicId
     // After a leader change, the batches in flight to the old leader must complete first. The new leader could
     // otherwise write a later batch before them, and would then reject them as out of order. The same is true when the topic was recreated.
     if (queue.hasInFlight && (leader !== queue.lastLeader || topicId !== queue.topicId)) return false
-    queue.turnTo(leader, now)
+    queue.switchLeader(leader, now)
     if (topicId !== queue.topicId) queue.beginTopic(topicId)
     if (leader < 0) {
       this.waitForLeader(queue, now)
@@ -254,9 +258,10 @@ export class ProducerSender {
     queue.leaderless = 0
     queue.missingSince = null
     const request = requests.get(leader) ?? { batches: [], bytes: 0 }
-    if ((this.inFlight.get(leader) ?? 0) >= MAX_IN_FLIGHT_PER_BROKER) return false
+    if ((this.inFlight.get(leader) ?? 0) >= this.options.maxInFlight) return false
     const bytes = this.size.estimate(queue.topic, queue.nextBytes)
-    if (request.bytes > 0 && request.bytes + bytes > this.size.capacity) {
+    const isCompatible = canShareRequest(request.batches[0]?.batch.delivery, queue.head?.delivery)
+    if (request.bytes > 0 && (request.bytes + bytes > this.size.capacity || !isCompatible)) {
       // The batch is sent with the next request.
       this.schedule()
       return false
@@ -271,7 +276,7 @@ export class ProducerSender {
   /** Called if the partition has no leader or does not exist any more. */
   private waitForLeader(queue: PartitionQueue, now: number): void {
     const { topic, partition } = queue
-    const known = this.cluster.known(topic)
+    const known = this.cluster.cachedTopic(topic)
     if (known !== null && partition >= known.partitions.length) queue.missingSince ??= now
     const missingForMs = queue.missingSince === null ? this.cluster.missingForMs(topic) : now - queue.missingSince
     if (missingForMs > UNKNOWN_TOPIC_TIMEOUT_MS) {
@@ -280,11 +285,9 @@ export class ProducerSender {
       queue.missingSince = null
       return this.failWaiting(queue, error)
     }
-    const { head } = queue
-    if (head !== null)
-      head.lastError = new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic} partition ${partition}`)
-    queue.notBefore = now + backoff(this.cluster.retryPolicy(), queue.leaderless++)
-    this.refresher.ask(topic)
+    this.failed.leaderless({ queue, batch: queue.head as ProducerBatch }, now)
+    // No response is pending that would trigger the next attempt.
+    if (queue.notBefore <= now) this.schedule()
   }
 
   private failWaiting(queue: PartitionQueue, error: Error): void {
@@ -314,14 +317,18 @@ export class ProducerSender {
   }
 
   private handleOutcome({ queue, batch }: SentBatch, outcome: PartitionResponse | Error): void {
+    if (batch.wasSent) queue.reachedAt = this.cluster.world.now()
     if (outcome instanceof Error || !WRITTEN.has(outcome.errorCode as ErrorCode))
       return this.failed.notWritten({ queue, batch }, outcome)
     for (const earlier of queue.written(batch)) {
       this.report({ queue, batch: earlier }, null)
-      this.finish(earlier, () => earlier.settle(queue.topic, queue.partition, { baseOffset: -1, logAppendTimeMs: -1 }))
+      this.finish(earlier, () =>
+        earlier.complete(queue.topic, queue.partition, { baseOffset: -1, logAppendTimeMs: -1 }),
+      )
     }
+    queue.log = { startOffset: outcome.logStartOffset, usesAppendTime: outcome.logAppendTimeMs >= 0 }
     this.report({ queue, batch }, null)
-    this.finish(batch, () => batch.settle(queue.topic, queue.partition, outcome))
+    this.finish(batch, () => batch.complete(queue.topic, queue.partition, outcome))
   }
 
   private block(queue: PartitionQueue, now: number): void {
@@ -341,7 +348,7 @@ export class ProducerSender {
 
   private expire(queue: PartitionQueue, expired: readonly ProducerBatch[]): void {
     for (const batch of expired) {
-      queue.abandonNumbers(batch)
+      queue.abandonSequences(batch)
       const last = batch.lastError === null ? '' : `; last error: ${batch.lastError.message}`
       const where = `topic ${queue.topic} partition ${queue.partition}`
       const error = new TimeoutError(
@@ -367,7 +374,7 @@ export class ProducerSender {
   }
 
   /** Cancels long backoffs of partitions whose leader has changed, and fails the waiting batches of denied topics. */
-  private refreshed(denials: Denials): void {
+  private onMetadataUpdate(denials: Denials): void {
     for (const queue of this.active) {
       const denial = denials.get(queue.topic)
       if (denial !== undefined && !queue.hasInFlight) this.failWaiting(queue, denial.needing('write'))

@@ -45,7 +45,7 @@ export class ProducerStream<K, V> extends Writable implements Waiter {
 
   override _write(chunk: StreamedRecord<K, V>, _encoding: BufferEncoding, done: () => void): void {
     this.pending++
-    this.target.accept(this.recordOf(chunk), this)
+    this.target.accept(this.toRecord(chunk), this)
     if (this.target.isWritable()) done()
     else void this.target.drained().then(done)
   }
@@ -60,12 +60,12 @@ export class ProducerStream<K, V> extends Writable implements Waiter {
     if (--this.pending === 0) this.whenAcknowledged?.()
   }
 
-  failed(_place: number, error: Error): void {
+  failed(_index: number, error: Error): void {
     this.pending--
     this.destroy(error)
   }
 
-  private recordOf(chunk: StreamedRecord<K, V>): ProducerRecord<K, V> {
+  private toRecord(chunk: StreamedRecord<K, V>): ProducerRecord<K, V> {
     const { topic } = this
     const record = (isData(chunk) ? { value: chunk } : chunk) as RecordInStream<K, V>
     // A chunk of another type gets its error from record validation.

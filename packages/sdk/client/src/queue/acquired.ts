@@ -1,5 +1,5 @@
 import type { ShareFetchResponse } from '@millrace/protocol'
-import { BatchReader, extentOf } from '../records/batch-reader.ts'
+import { BatchReader, measureBatches } from '../records/batch-reader.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { Job } from './job.ts'
 
@@ -23,13 +23,13 @@ export interface Acquired {
 }
 
 /** Picks the acquired records out of the batches, which also hold those of other workers. Throws `ProtocolError` for a corrupt batch. */
-export function acquiredOf(
+export function readAcquired(
   { topic, partition }: TopicPartition,
   data: Pick<PartitionData, 'records' | 'acquiredRecords'>,
 ): Acquired {
   const ranges = data.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)
   const bytes = data.records ?? new Uint8Array()
-  const extent = extentOf(bytes)
+  const extent = measureBatches(bytes)
   const range = { from: ranges[0]?.firstOffset ?? 0, below: (ranges.at(-1)?.lastOffset ?? -1) + 1 }
   const reader = new BatchReader(bytes.subarray(0, extent.bytes), { topic, partition, ...range, aborted: [] })
   const jobs: Job[] = []
@@ -40,11 +40,11 @@ export function acquiredOf(
       const own = ranges[at]
       if (own !== undefined && own.firstOffset <= record.offset) jobs.push(new Job(record, own.deliveryCount))
     }
-  return { jobs, gaps: gapsOf(ranges, jobs, extent.next) }
+  return { jobs, gaps: findGaps(ranges, jobs, extent.next) }
 }
 
 /** An offset from `end` on is beyond the batches of the response. It may have a record, so it is released. */
-function gapsOf(ranges: PartitionData['acquiredRecords'], jobs: readonly Job[], end: number): OffsetRange[] {
+function findGaps(ranges: PartitionData['acquiredRecords'], jobs: readonly Job[], end: number): OffsetRange[] {
   const gaps: OffsetRange[] = []
   const add = (firstOffset: number, lastOffset: number, type: number): void => {
     if (firstOffset <= lastOffset) gaps.push({ firstOffset, lastOffset, acknowledgeTypes: [type] })

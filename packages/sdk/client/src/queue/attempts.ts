@@ -1,7 +1,7 @@
 import { isFinal } from '../errors.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
-import { observedHandler, type RunContext } from '../group/handling/run-handler.ts'
+import { observedHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
@@ -11,7 +11,7 @@ import type { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
 import type { Acknowledgement, QueueRunOptions } from './options.ts'
 
-export interface AttemptContext<K, V> extends Pick<RunContext<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
+export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
   readonly config: Pick<ShareGroupConfig, 'deliveryLimit' | 'isLimitKnown' | 'deadLetterTopic'>
 }
 
@@ -29,7 +29,7 @@ const MAX_WARNINGS = 100
  * its last deliveries: it makes the remaining attempts itself. They are left for a record whose workers died, and the very last takes it to `deadLetter`.
  */
 export class Attempts<K, V> {
-  private readonly context: AttemptContext<K, V>
+  private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
   private readonly handler: RecordHandler
   private readonly deadLetters: DeadLetterWriter | null
@@ -37,12 +37,12 @@ export class Attempts<K, V> {
   /** The denials that were reported since a job last recovered from one. */
   private readonly warned = new Set<string>()
 
-  constructor(context: AttemptContext<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
+  constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
     const { deadLetter: topic, retry = {} } = options
-    this.context = context
+    this.deps = deps
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
-    this.handler = observedHandler(context, handler)
-    this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...context, topic })
+    this.handler = observedHandler(deps, handler)
+    this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
 
   /** See `DeadLetterWriter.check`. */
@@ -52,15 +52,15 @@ export class Attempts<K, V> {
 
   /** Whether the record goes to `deadLetter` without a call of the handler. */
   isDeadLetter({ failure, deliveryCount, attempt }: Job): boolean {
-    const isLast = deliveryCount >= this.context.config.deliveryLimit && attempt === deliveryCount
+    const isLast = deliveryCount >= this.deps.config.deliveryLimit && attempt === deliveryCount
     return failure !== null || (this.deadLetters !== null && isLast)
   }
 
-  async make(job: Job): Promise<Verdict> {
-    const { cluster, decoder } = this.context
+  async run(job: Job): Promise<Verdict> {
+    const { cluster, decoder } = this.deps
     if (this.isDeadLetter(job)) return this.giveUp(job, job.failure ?? exhausted(job))
     const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
-    if (loading !== undefined && !(await this.loaded(job, loading))) return 'release'
+    if (loading !== undefined && !(await this.awaitFormats(job, loading))) return 'release'
     const { counts } = cluster.options.telemetry
     for (let denials = 0; ; denials++)
       try {
@@ -83,7 +83,7 @@ export class Attempts<K, V> {
 
   /** Whether the next delivery is known not to be the last. */
   mayRelease(job: Job): boolean {
-    const { deliveryLimit, isLimitKnown } = this.context.config
+    const { deliveryLimit, isLimitKnown } = this.deps.config
     return isLimitKnown && job.deliveryCount + 1 < deliveryLimit
   }
 
@@ -103,7 +103,7 @@ export class Attempts<K, V> {
 
   /** A record is a suspect at the last two deliveries that reach the handler, but never at its first. */
   private get firstSuspectDelivery(): number {
-    const lastHandled = this.context.config.deliveryLimit - (this.deadLetters === null ? 0 : 1)
+    const lastHandled = this.deps.config.deliveryLimit - (this.deadLetters === null ? 0 : 1)
     return Math.max(2, lastHandled - 1)
   }
 
@@ -112,7 +112,7 @@ export class Attempts<K, V> {
    * and its slot, so that the worker does not take every other job, too. False if the job is no longer to be handled.
    */
   private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
-    const { cluster, group, signal } = this.context
+    const { cluster, group, signal } = this.deps
     const { world } = cluster
     const { message } = findAuthorizationError(error) ?? (error as Error)
     if (!this.warned.has(message) && this.warned.size < MAX_WARNINGS) {
@@ -127,7 +127,7 @@ export class Attempts<K, V> {
   }
 
   private afterFailure(job: Job, error: unknown): Verdict | Promise<Verdict> {
-    const { cluster, signal } = this.context
+    const { cluster, signal } = this.deps
     const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
     // The failure may be caused by the shutdown.
     if (signal.aborted && this.mayRelease(job)) return 'release'
@@ -149,7 +149,7 @@ export class Attempts<K, V> {
 
   /** A worker that stopped instead would use up a delivery with each restart, until the broker drops the record. */
   private keep(job: Job, failure: HandlerFailure, error: unknown): Verdict {
-    const { cluster, group, signal } = this.context
+    const { cluster, group, signal } = this.deps
     if (job.failure === null && job.loss === null && !signal.aborted)
       cluster.world.warn(
         'MILLRACE_DEAD_LETTER_WAITS',
@@ -160,7 +160,7 @@ export class Attempts<K, V> {
   }
 
   private reject(job: Job, { error, attempts }: HandlerFailure): Verdict {
-    const { cluster, config, group } = this.context
+    const { cluster, config, group } = this.deps
     const { name, message } = describeThrown(error)
     const advice =
       config.deadLetterTopic === null
@@ -177,8 +177,8 @@ export class Attempts<K, V> {
    * Waits for what the formats need, after any error: a worker that stopped instead would use up a delivery with each restart. False if the record is no
    * longer to be handled.
    */
-  private async loaded(job: Job, first: Promise<void>): Promise<boolean> {
-    const { cluster, decoder, signal } = this.context
+  private async awaitFormats(job: Job, first: Promise<void>): Promise<boolean> {
+    const { cluster, decoder, signal } = this.deps
     let denials = 0
     for (let loading: Promise<void> | undefined = first; loading !== undefined;) {
       try {
@@ -198,7 +198,7 @@ export class Attempts<K, V> {
   }
 
   private async waitForFormat(job: Job, { message }: Error): Promise<void> {
-    const { cluster, signal } = this.context
+    const { cluster, signal } = this.deps
     const problem = `${job.name} waits, because its format cannot load what it needs: ${message}`
     if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
     this.isFormatWaiting = true

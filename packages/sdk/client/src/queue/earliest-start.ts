@@ -4,31 +4,31 @@ import { ShareGroupAdmin } from '../admin/share-groups.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { KafkaError } from '../errors.ts'
 import type { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
-import { nameOf } from '../records/topic-partition.ts'
+import { partitionName } from '../records/topic-partition.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
-import { type ConfigContext, isRefusal, type ShareGroupConfig } from './group-config.ts'
-import { keyOf, type SharePartition } from './job.ts'
+import { type ConfigDeps, isRefusal, type ShareGroupConfig } from './group-config.ts'
+import { sharePartitionKey, type SharePartition } from './job.ts'
 
 /**
  * Enforces `from: 'earliest'`. The first fetch from a partition fixes the group's start there for good, by the leader's own copy of
  * `share.auto.offset.reset`. So a worker fetches only from a leader that is known to have that config, or from partitions that the group has started.
  */
 export class EarliestStart {
-  private readonly context: ConfigContext
+  private readonly deps: ConfigDeps
   private readonly config: ShareGroupConfig
   /** The brokers that are known to have the config. */
   private readonly confirmed = new Set<number>()
-  /** Set if the brokers refuse to read or to set the config. `started` has the partitions, by `keyOf`, to which it no longer matters. */
+  /** Set if the brokers refuse to read or to set the config. `started` has the partitions, by `sharePartitionKey`, to which it no longer matters. */
   private refusal: { readonly error: KafkaError; readonly started: ReadonlySet<string> } | null = null
 
-  constructor(context: ConfigContext, config: ShareGroupConfig) {
-    this.context = context
+  constructor(deps: ConfigDeps, config: ShareGroupConfig) {
+    this.deps = deps
     this.config = config
   }
 
   /** Called before the worker joins. Rejects if the group could skip records of these topics. */
   async prepare(topics: SubscribedTopics): Promise<void> {
-    const { cluster, group } = this.context
+    const { cluster, group } = this.deps
     try {
       return await this.config.setEarliest()
     } catch (thrown) {
@@ -46,7 +46,10 @@ export class EarliestStart {
   beforeFetch(leader: number, connection: Connection, partitions: Iterable<SharePartition>): Promise<void> | null {
     const { refusal } = this
     if (this.confirmed.has(leader)) return null
-    if (refusal !== null && [...partitions].every((one) => refusal.started.has(keyOf(one.topicId, one.partition))))
+    if (
+      refusal !== null &&
+      [...partitions].every((one) => refusal.started.has(sharePartitionKey(one.topicId, one.partition)))
+    )
       return null
     return this.confirm(leader, connection).catch((error: unknown) => {
       throw isRefusal(error) ? this.explain(error) : error
@@ -58,25 +61,25 @@ export class EarliestStart {
     // The leader is usually behind with its metadata, but the config may also have been removed.
     await this.config.setEarliest()
     const problem = `broker ${leader} does not know share.auto.offset.reset of the group yet`
-    throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `group ${this.context.group}`, problem)
+    throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `group ${this.deps.group}`, problem)
   }
 
   /** The keys of all partitions of these topics; null if there are none, or if the group has not started in all of them. */
   private async startedPartitions(topics: readonly string[]): Promise<ReadonlySet<string> | null> {
-    const { cluster, pool, group, signal } = this.context
+    const { cluster, pool, group, signal } = this.deps
     const offsets = await new ShareGroupAdmin(new AdminCalls(cluster, pool)).offsets(group, { signal })
-    const started = new Set(offsets.map(nameOf))
+    const started = new Set(offsets.map(partitionName))
     const keys = new Set<string>()
     for (const topic of topics) {
       const { topicId, partitions } = await cluster.topic(topic, signal)
-      if (!partitions.every(({ partition }) => started.has(nameOf({ topic, partition })))) return null
-      for (const { partition } of partitions) keys.add(keyOf(topicId, partition))
+      if (!partitions.every(({ partition }) => started.has(partitionName({ topic, partition })))) return null
+      for (const { partition } of partitions) keys.add(sharePartitionKey(topicId, partition))
     }
     return keys.size === 0 ? null : keys
   }
 
   private explain(error: KafkaError): KafkaError {
-    const what = `group ${this.context.group} would skip the waiting jobs, because from: 'earliest' cannot be applied`
+    const what = `group ${this.deps.group} would skip the waiting jobs, because from: 'earliest' cannot be applied`
     // It implies `describe-configs`, so one command suffices.
     if (error instanceof AuthorizationError) return error.with({ what, operation: 'alter-configs' })
     const fix =

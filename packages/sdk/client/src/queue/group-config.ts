@@ -2,13 +2,13 @@ import { ErrorCode } from '@millrace/base'
 import { DescribeConfigsApi, type DescribeConfigsRequest } from '@millrace/protocol'
 import { AdminCall, AdminCalls } from '../admin/calls.ts'
 import { alterConfigs } from '../admin/configs.ts'
-import { only } from '../admin/outcomes.ts'
+import { unwrapOne } from '../admin/outcomes.ts'
 import { checkResponse } from '../cluster/check-response.ts'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { KafkaError } from '../errors.ts'
-import { before } from '../retry.ts'
+import { withDeadline } from '../retry.ts'
 import { sleep } from '../world.ts'
 
 const OFFSET_RESET = 'share.auto.offset.reset'
@@ -25,7 +25,7 @@ const REFRESH_MS = 30_000
 /** A decision that depends on a config accepts a value of this age, and waits as long for a newer one. */
 const FRESH_MS = 1_000
 
-export interface ConfigContext {
+export interface ConfigDeps {
   readonly cluster: Cluster
   readonly pool: ConnectionPool
   readonly group: string
@@ -37,7 +37,7 @@ export class ShareGroupConfig {
   mayRenew = true
   /** Where the broker writes rejected records; null if it drops them. */
   deadLetterTopic: string | null = null
-  private readonly context: ConfigContext
+  private readonly deps: ConfigDeps
   private readonly call: AdminCall
   /** Null if the brokers report none for the group. In Apache Kafka 4.2 only brokers have a limit. */
   private groupLimit: number | null = null
@@ -46,9 +46,9 @@ export class ShareGroupConfig {
   private isUnreadable = false
   private lastRefresh = { sentMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() }
 
-  constructor(context: ConfigContext) {
-    const { cluster, pool, signal } = context
-    this.context = context
+  constructor(deps: ConfigDeps) {
+    const { cluster, pool, signal } = deps
+    this.deps = deps
     this.call = new AdminCall(new AdminCalls(cluster, pool), cluster.retryPolicy(signal))
   }
 
@@ -64,19 +64,19 @@ export class ShareGroupConfig {
 
   /** Reads the configs. Warns if the brokers refuse, and rejects if they do not respond. */
   async start(): Promise<void> {
-    await this.call.retrying(`group ${this.context.group}`, () => this.readAll())
+    await this.call.retry(`group ${this.deps.group}`, () => this.readAll())
   }
 
   /** Sets `share.auto.offset.reset=earliest`, unless the group has a value of its own. Rejects if the brokers refuse to read or to set it. */
   async setEarliest(): Promise<void> {
-    const { group } = this.context
-    if (await this.call.retrying(`group ${group}`, () => this.read())) return
-    only(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [OFFSET_RESET]: 'earliest' } }]))
+    const { group } = this.deps
+    if (await this.call.retry(`group ${group}`, () => this.read())) return
+    unwrapOne(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [OFFSET_RESET]: 'earliest' } }]))
   }
 
   /** Whether the broker of this connection knows that the group has its own `share.auto.offset.reset`. */
   async hasOffsetReset(connection: Connection): Promise<boolean> {
-    const { group } = this.context
+    const { group } = this.deps
     const { results } = await connection.send(DescribeConfigsApi, requestFor(GROUP_RESOURCE, group, [OFFSET_RESET]))
     checkResponse(results[0], `group ${group}`)
     return results[0]?.configs.find(({ name }) => name === OFFSET_RESET)?.configSource === GROUP_SOURCE
@@ -84,7 +84,7 @@ export class ShareGroupConfig {
 
   /** Follows changes until the signal is aborted. Never rejects. */
   async follow(): Promise<void> {
-    const { cluster, signal } = this.context
+    const { cluster, signal } = this.deps
     for (;;) {
       await sleep(cluster.world, REFRESH_MS, signal)
       if (signal.aborted) return
@@ -94,7 +94,7 @@ export class ShareGroupConfig {
 
   /** Reads the configs again, unless that was done within `maxAgeMs`. Never rejects: without a prompt response, the known values stay. */
   refresh(maxAgeMs = FRESH_MS): Promise<void> {
-    const sentMs = this.context.cluster.world.now()
+    const sentMs = this.deps.cluster.world.now()
     if (sentMs - this.lastRefresh.sentMs >= maxAgeMs)
       this.lastRefresh = { sentMs, done: this.wait(this.read(), FRESH_MS) }
     return this.lastRefresh.done
@@ -102,7 +102,7 @@ export class ShareGroupConfig {
 
   /** Warns once about a refusal, until a read succeeds again. */
   private async readAll(): Promise<void> {
-    const { cluster, group } = this.context
+    const { cluster, group } = this.deps
     try {
       await this.read()
       await this.readBrokerLimit()
@@ -120,9 +120,9 @@ export class ShareGroupConfig {
 
   /** Resolves with whether the group has its own `share.auto.offset.reset`. */
   private async read(): Promise<boolean> {
-    const { group } = this.context
+    const { group } = this.deps
     const request = requestFor(GROUP_RESOURCE, group, [OFFSET_RESET, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC])
-    const { results } = await this.call.toAny(DescribeConfigsApi, request)
+    const { results } = await this.call.sendToAny(DescribeConfigsApi, request)
     checkResponse(results[0], `group ${group}`)
     const configs = new Map(results[0]?.configs.map((config) => [config.name, config]))
     this.groupLimit = Number(configs.get(DELIVERY_LIMIT)?.value) || null
@@ -133,14 +133,14 @@ export class ShareGroupConfig {
 
   /** Takes the lowest limit, because the brokers differ during the rolling restart that changes it. Rejects if a broker refuses to tell. */
   private async readBrokerLimit(): Promise<void> {
-    const { cluster } = this.context
+    const { cluster } = this.deps
     if (this.groupLimit !== null) return
-    if (cluster.brokerIds.length === 0) await this.call.retrying('brokers', () => cluster.refreshBrokers())
+    if (cluster.brokerIds.length === 0) await this.call.retry('brokers', () => cluster.refreshBrokers())
     const limits: number[] = []
     const errors: unknown[] = []
     const ask = async (broker: number): Promise<void> => {
       const request = requestFor(BROKER_RESOURCE, `${broker}`, [BROKER_LIMIT])
-      const { results } = await this.call.toBroker(broker, DescribeConfigsApi, request)
+      const { results } = await this.call.sendToBroker(broker, DescribeConfigsApi, request)
       checkResponse(results[0], `broker ${broker}`)
       limits.push(Number(results[0]?.configs[0]?.value) || DEFAULT_DELIVERY_LIMIT)
     }
@@ -153,10 +153,10 @@ export class ShareGroupConfig {
 
   /** Resolves when the work has ended in any way, after `timeoutMs`, or when the signal is aborted. */
   private async wait(work: Promise<unknown>, timeoutMs: number): Promise<void> {
-    const { cluster, signal } = this.context
+    const { cluster, signal } = this.deps
     const { world } = cluster
     const limit = { world, deadline: world.now() + timeoutMs, signal, problem: 'a broker did not respond' }
-    await before(work, limit).catch(() => undefined)
+    await withDeadline(work, limit).catch(() => undefined)
   }
 }
 

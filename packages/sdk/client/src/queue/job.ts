@@ -9,7 +9,7 @@ export interface SharePartition extends TopicPartition {
 }
 
 /** A key for maps. */
-export function keyOf(topicId: string, partition: number): string {
+export function sharePartitionKey(topicId: string, partition: number): string {
   return `${topicId}/${partition}`
 }
 
@@ -25,10 +25,10 @@ export class Job {
   /** Exceeds the delivery count if the worker retries the record without releasing it. */
   attempt: number
   /** When the response with the record arrived. */
-  takenMs = 0
+  acquiredMs = 0
   /** The broker keeps the lock at least until then. */
   lockedUntilMs = 0
-  /** What the broker is to be told; null while the worker has the record. */
+  /** The acknowledgement to send; null while the worker has the record. */
   outcome: Acknowledgement['type'] | null = null
   /** What its dead letter says, once an attempt to write that has failed. */
   failure: HandlerFailure | null = null
@@ -38,8 +38,8 @@ export class Job {
 
   /** Copies the record, because a view would keep its whole batch in memory, of which other workers have the rest. */
   constructor(record: ConsumedRecord, deliveryCount: number) {
-    const headers = record.headers.length === 0 ? record.headers : record.headers.map(copyOfHeader)
-    this.record = { ...record, key: copyOf(record.key), value: copyOf(record.value), headers }
+    const headers = record.headers.length === 0 ? record.headers : record.headers.map(copyHeader)
+    this.record = { ...record, key: copyBytes(record.key), value: copyBytes(record.value), headers }
     this.bytes = OVERHEAD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
     for (const { key, value } of headers) this.bytes += key.length + (value?.length ?? 0)
     this.deliveryCount = deliveryCount
@@ -65,10 +65,10 @@ export class Job {
   }
 }
 
-function copyOf(bytes: Uint8Array | null): Uint8Array | null {
+function copyBytes(bytes: Uint8Array | null): Uint8Array | null {
   return bytes === null ? null : Buffer.from(bytes)
 }
 
-function copyOfHeader({ key, value }: RecordHeader): RecordHeader {
-  return { key, value: copyOf(value) }
+function copyHeader({ key, value }: RecordHeader): RecordHeader {
+  return { key, value: copyBytes(value) }
 }

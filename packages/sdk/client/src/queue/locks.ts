@@ -1,11 +1,11 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
 import { type Acquired, type OffsetRange, TYPES } from './acquired.ts'
-import { type Job, keyOf, type SharePartition } from './job.ts'
+import { type Job, sharePartitionKey, type SharePartition } from './job.ts'
 
 /** What a request acknowledges in one partition. The broker applies all of it or nothing. */
 export interface PartitionAcknowledgements {
-  readonly place: SharePartition
+  readonly sharePartition: SharePartition
   readonly ranges: readonly OffsetRange[]
   readonly finished: readonly Job[]
   readonly renewed: readonly Job[]
@@ -14,7 +14,7 @@ export interface PartitionAcknowledgements {
 
 /** The records of one partition that are locked, and whose outcome has not been sent. */
 interface Held {
-  readonly place: SharePartition
+  readonly sharePartition: SharePartition
   readonly jobs: Map<number, Job>
   readonly gaps: OffsetRange[]
 }
@@ -31,12 +31,12 @@ export class Locks {
     this.ended = ended
   }
 
-  get places(): readonly SharePartition[] {
-    return Array.from(this.partitions.values(), ({ place }) => place)
+  get sharePartitions(): readonly SharePartition[] {
+    return Array.from(this.partitions.values(), ({ sharePartition }) => sharePartition)
   }
 
   /** When the first lock expires, when the last record without an outcome arrived, and whether there is something to acknowledge. */
-  survey(): { readonly expiresMs: number; readonly takenMs: number; readonly hasOutcomes: boolean } {
+  summarize(): { readonly expiresMs: number; readonly takenMs: number; readonly hasOutcomes: boolean } {
     let expiresMs = Number.POSITIVE_INFINITY
     let takenMs = Number.NEGATIVE_INFINITY
     let hasOutcomes = false
@@ -44,17 +44,16 @@ export class Locks {
       hasOutcomes ||= gaps.length > 0
       for (const job of jobs.values()) {
         expiresMs = Math.min(expiresMs, job.lockedUntilMs)
-        if (job.outcome === null) takenMs = Math.max(takenMs, job.takenMs)
+        if (job.outcome === null) takenMs = Math.max(takenMs, job.acquiredMs)
         else hasOutcomes = true
       }
     }
     return { expiresMs, takenMs, hasOutcomes }
   }
 
-  add(place: SharePartition, { jobs, gaps }: Acquired): void {
-    const key = keyOf(place.topicId, place.partition)
-    const held = this.partitions.get(key) ?? { place, jobs: new Map<number, Job>(), gaps: [] }
-    this.partitions.set(key, held)
+  add(sharePartition: SharePartition, { jobs, gaps }: Acquired): void {
+    const key = sharePartitionKey(sharePartition.topicId, sharePartition.partition)
+    const held = getOrInsert(this.partitions, key, () => ({ sharePartition, jobs: new Map<number, Job>(), gaps: [] }))
     for (const gap of gaps) held.gaps.push(gap)
     for (const job of jobs) {
       const earlier = held.jobs.get(job.record.offset)
@@ -66,15 +65,15 @@ export class Locks {
   /** Removes the outcomes, for a request. With `renews`, the request also renews all other locks. */
   take({ renews }: { readonly renews: boolean }): readonly PartitionAcknowledgements[] {
     const taken: PartitionAcknowledgements[] = []
-    for (const [key, { place, jobs, gaps }] of this.partitions) {
+    for (const [key, { sharePartition, jobs, gaps }] of this.partitions) {
       const finished: Job[] = []
       const renewed: Job[] = []
       for (const job of jobs.values())
         if (job.outcome !== null) finished.push(job)
         else if (renews) renewed.push(job)
       for (const job of finished) jobs.delete(job.record.offset)
-      const ranges = rangesOf([...finished, ...renewed], gaps)
-      if (ranges.length > 0) taken.push({ place, ranges, finished, renewed, gaps: gaps.splice(0) })
+      const ranges = toAckRanges([...finished, ...renewed], gaps)
+      if (ranges.length > 0) taken.push({ sharePartition, ranges, finished, renewed, gaps: gaps.splice(0) })
       if (jobs.size === 0) this.partitions.delete(key)
     }
     return taken
@@ -87,8 +86,8 @@ export class Locks {
   }
 
   /** The broker has refused the acknowledgements, or has not responded. */
-  failed({ place, finished, renewed }: PartitionAcknowledgements, error: Error): void {
-    const held = this.partitions.get(keyOf(place.topicId, place.partition))
+  failed({ sharePartition, finished, renewed }: PartitionAcknowledgements, error: Error): void {
+    const held = this.partitions.get(sharePartitionKey(sharePartition.topicId, sharePartition.partition))
     for (const job of renewed) if (held !== undefined && job.loss === null) this.drop(held, job, error)
     for (const job of finished) this.ended(job, error)
   }
@@ -101,9 +100,10 @@ export class Locks {
   }
 
   /** Gives up the locks of a partition, or all of them. */
-  lose(error: Error, place?: SharePartition): void {
+  lose(error: Error, sharePartition?: SharePartition): void {
     for (const [key, held] of this.partitions) {
-      if (place !== undefined && key !== keyOf(place.topicId, place.partition)) continue
+      if (sharePartition !== undefined && key !== sharePartitionKey(sharePartition.topicId, sharePartition.partition))
+        continue
       this.partitions.delete(key)
       for (const job of held.jobs.values()) this.drop(held, job, error)
     }
@@ -121,7 +121,7 @@ function lockError(job: Job, why: string): KafkaError {
 }
 
 /** In ascending order, as the protocol requires. */
-function rangesOf(jobs: Job[], gaps: readonly OffsetRange[]): readonly OffsetRange[] {
+function toAckRanges(jobs: Job[], gaps: readonly OffsetRange[]): readonly OffsetRange[] {
   const ranges: OffsetRange[] = []
   for (const { record, outcome } of jobs.sort((a, b) => a.record.offset - b.record.offset)) {
     const type = TYPES[outcome ?? 'renew']

@@ -5,15 +5,14 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { Coordinators } from '../cluster/coordinators.ts'
 import { reactionTo } from '../error-reactions.ts'
 import { isUnsupported, KafkaError, mayContinue } from '../errors.ts'
-import { leaveSoon } from '../group/membership/leaving.ts'
-import { responseTimeoutMs } from '../group/membership/membership.ts'
+import { responseTimeoutMs, leaveWithTimeout } from '../group/membership/membership.ts'
 import { withTopicNames } from '../group/membership/subscribed-topics.ts'
 import { WakeUp } from '../group/membership/wake-up.ts'
 import { backoff } from '../retry.ts'
 import { FETCH } from './requests.ts'
 import type { ShareAssignment } from './sessions.ts'
 
-interface MemberContext {
+interface MemberDeps {
   readonly cluster: Cluster
   readonly coordinators: Coordinators
   readonly identity: { readonly groupId: string; readonly memberId: string }
@@ -33,46 +32,46 @@ const UNASSIGNED_MS = 50
 
 /** A worker as a member of its share group. Membership decides only where it fetches: its locks do not depend on it. */
 export class ShareMember {
-  private readonly context: MemberContext
+  private readonly deps: MemberDeps
   private readonly wakeUp: WakeUp
   private epoch = JOIN
   private topics: readonly string[] = []
   /** The subscription that the coordinator is known to have. */
-  private told: readonly string[] | null = null
+  private lastSent: readonly string[] | null = null
   private assignment: ShareAssignment = []
   private unassignedHeartbeats = 0
-  private hasAsked = false
+  private hasSent = false
   /** Until the group has accepted this member, an error is probably a misconfiguration, and stops the worker. */
   private hasJoined = false
   private isRefused = false
 
-  constructor(context: MemberContext) {
-    this.context = context
-    this.wakeUp = new WakeUp(context.cluster.world)
+  constructor(deps: MemberDeps) {
+    this.deps = deps
+    this.wakeUp = new WakeUp(deps.cluster.world)
   }
 
   /** Rejects if the coordinator cannot be reached, or does not support share groups. */
   async check(): Promise<void> {
-    const { cluster, coordinators, identity, signal } = this.context
+    const { cluster, coordinators, identity, signal } = this.deps
     const policy = cluster.retryPolicy(signal)
-    if (await coordinators.askOne(identity.groupId, async (connection) => connection.supports(FETCH), policy)) return
+    if (await coordinators.queryOne(identity.groupId, async (connection) => connection.supports(FETCH), policy)) return
     throw unsupported(identity.groupId)
   }
 
   subscribe(topics: readonly string[]): void {
     this.topics = topics
     this.unassignedHeartbeats = 0
-    if (this.hasAsked) this.wakeUp.ring()
+    if (this.hasSent) this.wakeUp.wake()
   }
 
   /** Sends heartbeats until the signal is aborted. Rejects with an error that retries cannot fix. */
   async run(): Promise<void> {
-    const { identity, signal } = this.context
+    const { identity, signal } = this.deps
     while (!signal.aborted) {
       const intervalMs = await this.heartbeat().catch(async (error: unknown) => {
         if (signal.aborted || (this.hasJoined ? mayContinue(error) : isRetriable(error))) return RETRY_MS
         if (isUnsupported(error)) return this.refused(unsupported(identity.groupId), 'the cluster supports them again')
-        throw await withTopicNames(this.context.cluster, this.topics, error)
+        throw await withTopicNames(this.deps.cluster, this.topics, error)
       })
       await this.wakeUp.wait(intervalMs, signal)
     }
@@ -80,16 +79,17 @@ export class ShareMember {
 
   /** Never rejects. */
   async leave(): Promise<void> {
-    if (this.hasAsked) await leaveSoon(this.context.cluster, async (signal) => void (await this.ask(LEAVE, signal)))
+    if (this.hasSent)
+      await leaveWithTimeout(this.deps.cluster, async (signal) => void (await this.sendHeartbeat(LEAVE, signal)))
   }
 
   /** Resolves with the time until the next one. */
   private async heartbeat(): Promise<number> {
-    const { cluster, identity, signal, assign } = this.context
+    const { cluster, identity, signal, assign } = this.deps
     const { topics } = this
     // A coordinator refuses a join without topics. A pattern may match one later.
     if (this.epoch === JOIN && topics.length === 0) return RETRY_MS
-    const response = await this.ask(this.epoch, signal)
+    const response = await this.sendHeartbeat(this.epoch, signal)
     if (response.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && this.epoch === JOIN)
       return this.refused(ofOtherType(identity.groupId), 'that group is deleted')
     if (this.epoch !== JOIN && reactionTo(response.errorCode) === 'join') {
@@ -100,7 +100,7 @@ export class ShareMember {
     this.epoch = response.memberEpoch
     this.hasJoined = true
     this.isRefused = false
-    this.told = topics
+    this.lastSent = topics
     this.assignment = response.assignment?.topicPartitions ?? this.assignment
     assign(topics, this.assignment)
     if (this.assignment.some(({ partitions }) => partitions.length > 0)) return response.heartbeatIntervalMs
@@ -110,7 +110,7 @@ export class ShareMember {
 
   /** A worker that was a member before waits: its group was replaced while it was away, or its coordinator has moved to an older broker. */
   private refused(error: KafkaError, until: string): number {
-    const { cluster, assign } = this.context
+    const { cluster, assign } = this.deps
     if (!this.hasJoined) throw error
     const problem = `${error.message}. This worker takes no records until ${until}.`
     if (!this.isRefused) cluster.world.warn('MILLRACE_GROUP_REFUSES', problem)
@@ -123,17 +123,17 @@ export class ShareMember {
   }
 
   /** Repeats the subscription if the last response was lost: it may have carried an assignment, which the coordinator resends only then. */
-  private ask(memberEpoch: number, signal: AbortSignal): Promise<ShareGroupHeartbeatResponse> {
-    const { cluster, coordinators, identity } = this.context
+  private sendHeartbeat(memberEpoch: number, signal: AbortSignal): Promise<ShareGroupHeartbeatResponse> {
+    const { cluster, coordinators, identity } = this.deps
     const { topics } = this
     const request = () => {
-      const isKnown = memberEpoch === LEAVE || (memberEpoch !== JOIN && this.told === topics)
-      this.told = null
-      this.hasAsked = true
+      const isKnown = memberEpoch === LEAVE || (memberEpoch !== JOIN && this.lastSent === topics)
+      this.lastSent = null
+      this.hasSent = true
       return { ...identity, memberEpoch, rackId: null, subscribedTopicNames: isKnown ? null : [...topics] }
     }
-    const rules = { timeoutMs: responseTimeoutMs(cluster), signal }
-    return coordinators.send(identity.groupId, ShareGroupHeartbeatApi, request, rules)
+    const options = { timeoutMs: responseTimeoutMs(cluster), signal }
+    return coordinators.send(identity.groupId, ShareGroupHeartbeatApi, request, options)
   }
 }
 

@@ -5,9 +5,9 @@ import { abortSignal, callback, nonEmpty } from '../options.ts'
 import { DECODING, type DecodingOptions } from '../records/decoder.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 
-const { numberFrom, objectOf, oneOf, optional } = argument
+const { numberAtLeast, objectOf, oneOf, optional } = argument
 
-/** What a worker told the broker about a record, and whether the broker confirmed it. */
+/** What a worker reported to the broker about a record, and whether the broker confirmed it. */
 export interface Acknowledgement extends TopicPartition {
   readonly offset: number
   /** The last `attempt` of this delivery. */
@@ -58,7 +58,7 @@ export const QUEUE_OPTIONS = objectOf<QueueOptions>(
     group: nonEmpty,
     topics: TOPICS,
     from: optional(oneOf('earliest', 'latest')),
-    prefetchBytes: optional(numberFrom(1)),
+    prefetchBytes: optional(numberAtLeast(1)),
     onAcknowledged: optional(callback),
     signal: optional(abortSignal),
     ...DECODING,

@@ -49,7 +49,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     this.pool = new ConnectionPool(cluster.options)
     this.ending = new Shutdown(cluster, {
       finish: () => this.finishAndLeave(),
-      halt: () => this.worker?.halt(),
+      stopDispatching: () => this.worker?.halt(),
       abandon: () => this.sessions.close(),
       closed: () => {
         this.closed()
@@ -138,7 +138,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
       group: this.options.group,
       concurrency,
       prefetchBytes: this.options.prefetchBytes ?? FETCHING_DEFAULTS.prefetchBytes,
-      attempt: (job) => attempts.make(job),
+      attempt: (job) => attempts.run(job),
       isDeadLetter: (job) => attempts.isDeadLetter(job),
       mayRelease: (job) => attempts.mayRelease(job),
       retriesElsewhere: (job) => attempts.retriesElsewhere(job),

@@ -1,39 +1,39 @@
 import { ZERO_UUID } from '@millrace/base'
 import { MetadataApi } from '@millrace/protocol'
-import { operationsIn } from '../admin/acls.ts'
+import { decodeOperations } from '../admin/acls.ts'
 import { AdminCall, AdminCalls } from '../admin/calls.ts'
 import { UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
-import { before } from '../retry.ts'
+import { withDeadline } from '../retry.ts'
 import { AuthorizationError, DENIAL_CODES } from '../security/authorization-error.ts'
 import { principal } from '../security/principal.ts'
-import type { ConfigContext } from './group-config.ts'
+import type { ConfigDeps } from './group-config.ts'
 
 /**
  * Rejects if a leader of these topics would deny a fetch. A worker that learned that from the fetch would have taken jobs from the other leaders by then, so
  * each of its restarts would use up one of their deliveries. The leaders are asked, because one that is behind with its metadata has other ACLs than the rest.
  * Those that do not respond promptly are passed over.
  */
-export async function checkReadAccess(context: ConfigContext, topics: readonly string[]): Promise<void> {
-  const { cluster, pool, group, signal } = context
+export async function checkReadAccess(deps: ConfigDeps, topics: readonly string[]): Promise<void> {
+  const { cluster, pool, group, signal } = deps
   const { world } = cluster
   const call = new AdminCall(new AdminCalls(cluster, pool), cluster.retryPolicy(signal))
   const denied = new Set<string>()
-  const askLeaders = async (): Promise<void> => {
-    const stale = topics.filter((topic) => cluster.stale(topic))
+  const queryLeaders = async (): Promise<void> => {
+    const stale = topics.filter((topic) => cluster.isStale(topic))
     if (stale.length > 0) await cluster.update(stale)
     const led = topics.flatMap((topic) =>
-      (cluster.known(topic)?.partitions ?? []).map(({ leader }) => ({ topic, leader })),
+      (cluster.cachedTopic(topic)?.partitions ?? []).map(({ leader }) => ({ topic, leader })),
     )
     const byLeader = Map.groupBy(led, ({ leader }) => leader)
     byLeader.delete(-1)
     await Promise.allSettled(
       Array.from(byLeader, async ([leader, own]) => {
-        for (const topic of await unreadable(call, leader, new Set(own.map((one) => one.topic)))) denied.add(topic)
+        for (const topic of await findUnreadable(call, leader, new Set(own.map((one) => one.topic)))) denied.add(topic)
       }),
     )
   }
   const limit = { world, signal, deadline: world.now() + UNKNOWN_TOPIC_TIMEOUT_MS, problem: 'a broker did not respond' }
-  await before(askLeaders(), limit).catch(() => undefined)
+  await withDeadline(queryLeaders(), limit).catch(() => undefined)
   if (denied.size === 0) return
   throw new AuthorizationError(`group ${group}`, {
     principal: principal(cluster.options),
@@ -43,8 +43,8 @@ export async function checkReadAccess(context: ConfigContext, topics: readonly s
   })
 }
 
-async function unreadable(call: AdminCall, broker: number, names: ReadonlySet<string>): Promise<readonly string[]> {
-  const { topics } = await call.toBroker(broker, MetadataApi, {
+async function findUnreadable(call: AdminCall, broker: number, names: ReadonlySet<string>): Promise<readonly string[]> {
+  const { topics } = await call.sendToBroker(broker, MetadataApi, {
     topics: Array.from(names, (name) => ({ name, topicId: ZERO_UUID })),
     allowAutoTopicCreation: false,
     includeClusterAuthorizedOperations: false,
@@ -52,7 +52,7 @@ async function unreadable(call: AdminCall, broker: number, names: ReadonlySet<st
   })
   return topics.flatMap(({ name, errorCode, topicAuthorizedOperations }) => {
     // The request itself needs `describe`, so a list without it is from a broker that does not report operations.
-    const operations = operationsIn(topicAuthorizedOperations) ?? []
+    const operations = decodeOperations(topicAuthorizedOperations) ?? []
     const isDenied =
       errorCode === DENIAL_CODES.topic || (operations.includes('describe') && !operations.includes('read'))
     return isDenied && name !== null ? [name] : []

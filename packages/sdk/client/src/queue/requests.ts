@@ -3,7 +3,7 @@ import { ShareAcknowledgeApi, ShareFetchApi, type ShareFetchRequest } from '@mil
 import { type ErrorFields, responseError } from '../cluster/check-response.ts'
 import type { KafkaError } from '../errors.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
-import { keyOf, type SharePartition } from './job.ts'
+import { sharePartitionKey, type SharePartition } from './job.ts'
 import type { PartitionAcknowledgements } from './locks.ts'
 
 /** Version 2 (Apache Kafka 4.2) is the first that renews locks and limits the number of records. */
@@ -21,49 +21,56 @@ export interface Demand {
 const RECORD_LIMIT_MODE = 1
 
 /** The fields of a ShareFetch request that limit its response. */
-export function limitsOf({ maxRecords, maxBytes }: Demand, maxWaitMs: number) {
+export function fetchLimits({ maxRecords, maxBytes }: Demand, maxWaitMs: number) {
   const batchSize = maxRecords
   return { maxWaitMs, minBytes: 1, maxBytes, maxRecords, batchSize, shareAcquireMode: RECORD_LIMIT_MODE }
 }
 
 /** The `topics` of a request: the partitions that have acknowledgements, and those that are fetched. */
-export function topicsOf(
+export function buildTopics(
   acknowledgements: readonly PartitionAcknowledgements[],
   fetched: Iterable<SharePartition> = [],
 ): ShareFetchRequest['topics'] {
-  const all = new Map<string, Pick<PartitionAcknowledgements, 'place' | 'ranges'>>()
-  for (const place of fetched) all.set(keyOf(place.topicId, place.partition), { place, ranges: [] })
-  for (const one of acknowledgements) all.set(keyOf(one.place.topicId, one.place.partition), one)
+  const all = new Map<string, Pick<PartitionAcknowledgements, 'sharePartition' | 'ranges'>>()
+  for (const sharePartition of fetched)
+    all.set(sharePartitionKey(sharePartition.topicId, sharePartition.partition), { sharePartition, ranges: [] })
+  for (const one of acknowledgements)
+    all.set(sharePartitionKey(one.sharePartition.topicId, one.sharePartition.partition), one)
   return Array.from(
-    Map.groupBy(all.values(), ({ place }) => place.topicId),
+    Map.groupBy(all.values(), ({ sharePartition }) => sharePartition.topicId),
     ([topicId, own]) => ({
       topicId,
-      partitions: own.map(({ place, ranges }) => ({
-        partitionIndex: place.partition,
+      partitions: own.map(({ sharePartition, ranges }) => ({
+        partitionIndex: sharePartition.partition,
         acknowledgementBatches: [...ranges],
       })),
     }),
   )
 }
 
-export function forgottenOf(places: readonly SharePartition[]): ShareFetchRequest['forgottenTopicsData'] {
+export function buildForgottenTopics(partitions: readonly SharePartition[]): ShareFetchRequest['forgottenTopicsData'] {
   return Array.from(
-    Map.groupBy(places, ({ topicId }) => topicId),
+    Map.groupBy(partitions, ({ topicId }) => topicId),
     ([topicId, own]) => ({ topicId, partitions: own.map(({ partition }) => partition) }),
   )
 }
 
-/** The partitions of a response, by `keyOf`. */
-export function partitionsOf<P extends { readonly partitionIndex: number }>(
+/** The partitions of a response, by `sharePartitionKey`. */
+export function indexPartitions<P extends { readonly partitionIndex: number }>(
   responses: readonly { readonly topicId: string; readonly partitions: readonly P[] }[],
 ): ReadonlyMap<string, P> {
   return new Map(
-    responses.flatMap(({ topicId, partitions }) => partitions.map((one) => [keyOf(topicId, one.partitionIndex), one])),
+    responses.flatMap(({ topicId, partitions }) =>
+      partitions.map((one) => [sharePartitionKey(topicId, one.partitionIndex), one]),
+    ),
   )
 }
 
 /** The error of a partition in a response. It is an error, too, if the broker omitted the partition. */
-export function errorOf({ topic, partition }: SharePartition, result: ErrorFields | undefined): KafkaError | null {
+export function partitionError(
+  { topic, partition }: SharePartition,
+  result: ErrorFields | undefined,
+): KafkaError | null {
   if (result?.errorCode === ErrorCode.NONE) return null
   const error = responseError(result, `topic ${topic} partition ${partition}`)
   // Requests of share groups have only the ids of topics.

@@ -5,20 +5,29 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { COORDINATOR_ERRORS } from '../cluster/coordinators.ts'
-import { askLeader } from '../cluster/moved-work.ts'
+import { sendToLeader } from '../cluster/leader-watch.ts'
 import { reactionTo } from '../error-reactions.ts'
 import { isUnsupported, type KafkaError, mayContinue } from '../errors.ts'
 import { backoff } from '../retry.ts'
-import { acquiredOf } from './acquired.ts'
+import { readAcquired } from './acquired.ts'
 import type { EarliestStart } from './earliest-start.ts'
-import { type Job, keyOf, type SharePartition } from './job.ts'
+import { type Job, sharePartitionKey, type SharePartition } from './job.ts'
 import { Locks, type PartitionAcknowledgements } from './locks.ts'
-import { ACKNOWLEDGE, type Demand, errorOf, FETCH, forgottenOf, limitsOf, partitionsOf, topicsOf } from './requests.ts'
+import {
+  ACKNOWLEDGE,
+  type Demand,
+  partitionError,
+  FETCH,
+  buildForgottenTopics,
+  fetchLimits,
+  indexPartitions,
+  buildTopics,
+} from './requests.ts'
 
 type PartitionData = ShareFetchResponse['responses'][number]['partitions'][number]
 
 /** What the sessions of a queue share. */
-export interface SessionContext {
+export interface SessionDeps {
   readonly cluster: Cluster
   readonly identity: { readonly groupId: string; readonly memberId: string }
   readonly config: { readonly mayRenew: boolean; refresh(maxAgeMs: number): Promise<void> }
@@ -31,7 +40,7 @@ export interface SessionContext {
   /** The session may have something to send. */
   readonly changed: () => void
   /** The leaders of this topic may have changed. */
-  readonly doubted: (topic: string) => void
+  readonly refreshTopic: (topic: string) => void
   readonly fail: (error: unknown) => void
 }
 
@@ -55,10 +64,10 @@ const SILENCE_MS = 60_000
  * session when its connection closes, so the session and its locks end with the connection, and any error of a whole request closes that.
  */
 export class ShareSession {
-  /** The assigned partitions that this broker leads, by `keyOf`. */
+  /** The assigned partitions that this broker leads, by `sharePartitionKey`. */
   wanted: ReadonlyMap<string, SharePartition> = new Map()
   readonly locks: Locks
-  private readonly context: SessionContext
+  private readonly deps: SessionDeps
   private readonly leader: number
   private readonly pool: ConnectionPool
   private connection: Connection | null = null
@@ -74,30 +83,30 @@ export class ShareSession {
   private notBeforeMs = 0
   private renewNotBeforeMs = 0
 
-  constructor(context: SessionContext, leader: number) {
-    this.context = context
+  constructor(deps: SessionDeps, leader: number) {
+    this.deps = deps
     this.leader = leader
-    this.pool = new ConnectionPool(context.cluster.options)
-    this.locks = new Locks(context.ended)
+    this.pool = new ConnectionPool(deps.cluster.options)
+    this.locks = new Locks(deps.ended)
   }
 
   /** Whether it holds no locks and awaits no response. */
   get isIdle(): boolean {
-    return !this.isBusy && this.locks.survey().expiresMs === Number.POSITIVE_INFINITY
+    return !this.isBusy && this.locks.summarize().expiresMs === Number.POSITIVE_INFINITY
   }
 
   /** Whether it awaits no response, and has no outcome to send. */
   get isSettled(): boolean {
-    return !this.isBusy && !this.locks.survey().hasOutcomes
+    return !this.isBusy && !this.locks.summarize().hasOutcomes
   }
 
   /** Sends the request that is due, if there is one. Returns the time at which something is due without another change. */
   step(demand: Demand | null, nowMs: number): number {
     this.locks.expire(nowMs)
-    const { expiresMs, takenMs, hasOutcomes } = this.locks.survey()
+    const { expiresMs, takenMs, hasOutcomes } = this.locks.summarize()
     if (this.isBusy) return expiresMs
     const hasLocks = expiresMs !== Number.POSITIVE_INFINITY
-    const dueMs = hasLocks && this.context.config.mayRenew ? expiresMs - RENEW_AT * this.lockMs : expiresMs
+    const dueMs = hasLocks && this.deps.config.mayRenew ? expiresMs - RENEW_AT * this.lockMs : expiresMs
     const renewMs = Math.min(Math.max(dueMs, this.renewNotBeforeMs), expiresMs)
     const keepAliveMs = hasLocks ? this.lastSentMs + SILENCE_MS : Number.POSITIVE_INFINITY
     const isWanted = demand !== null && this.wanted.size > 0
@@ -114,7 +123,7 @@ export class ShareSession {
   /** Ends an idle session at the broker. Never rejects: the broker also ends it when the connection closes. */
   async end(): Promise<void> {
     if (this.epoch === OPEN) return
-    const request = { ...this.context.identity, shareSessionEpoch: CLOSE, isRenewAck: false, topics: [] }
+    const request = { ...this.deps.identity, shareSessionEpoch: CLOSE, isRenewAck: false, topics: [] }
     await this.connection?.send(ACKNOWLEDGE, request, this.connection.promptMs).catch(() => undefined)
   }
 
@@ -127,32 +136,34 @@ export class ShareSession {
   /** Acknowledgements travel with the fetch, unless that would add their partition to the session. */
   private fetchOrAcknowledge(demand: Demand, waitMs: number): void {
     const sent = this.locks.take({ renews: false })
-    const fits = sent.every(({ place }) => this.wanted.has(keyOf(place.topicId, place.partition)))
+    const fits = sent.every(({ sharePartition }) =>
+      this.wanted.has(sharePartitionKey(sharePartition.topicId, sharePartition.partition)),
+    )
     void (fits ? this.fetch(sent, demand, waitMs) : this.acknowledge(sent))
   }
 
   private fetch(sent: readonly PartitionAcknowledgements[], demand: Demand, waitMs: number): Promise<void> {
-    const { cluster, identity, earliest } = this.context
+    const { cluster, identity, earliest } = this.deps
     const { wanted } = this
     return this.exchange(sent, waitMs, {
       send: async (connection) => {
         const confirming = earliest?.beforeFetch(this.leader, connection, wanted.values())
         if (confirming) await confirming
-        const forgotten = [...this.joined].flatMap(([key, place]) => (wanted.has(key) ? [] : [place]))
+        const forgotten = [...this.joined].flatMap(([key, sharePartition]) => (wanted.has(key) ? [] : [sharePartition]))
         const request = {
           ...identity,
-          ...limitsOf(demand, waitMs),
+          ...fetchLimits(demand, waitMs),
           shareSessionEpoch: this.epoch,
           isRenewAck: false,
-          topics: topicsOf(sent, wanted.values()),
-          forgottenTopicsData: forgottenOf(forgotten),
+          topics: buildTopics(sent, wanted.values()),
+          forgottenTopicsData: buildForgottenTopics(forgotten),
         }
         return connection.send(FETCH, request, cluster.options.requestTimeoutMs + waitMs)
       },
       take: (response, sentMs) => {
-        const results = partitionsOf(response.responses)
+        const results = indexPartitions(response.responses)
         this.joined = wanted
-        this.settle(sent, sentMs, (key) => acknowledgementResult(results.get(key)))
+        this.completeAcks(sent, sentMs, (key) => acknowledgementResult(results.get(key)))
         this.takeRecords(results, sentMs)
       },
     })
@@ -160,7 +171,7 @@ export class ShareSession {
 
   private acknowledge(sent: readonly PartitionAcknowledgements[]): Promise<void> {
     const isRenewAck = sent.some(({ renewed }) => renewed.length > 0)
-    const request = { ...this.context.identity, shareSessionEpoch: this.epoch, isRenewAck, topics: topicsOf(sent) }
+    const request = { ...this.deps.identity, shareSessionEpoch: this.epoch, isRenewAck, topics: buildTopics(sent) }
     return this.exchange(sent, 0, {
       send: async (connection) => {
         const response = await connection.send(ACKNOWLEDGE, request)
@@ -168,12 +179,12 @@ export class ShareSession {
         const isRefused = response.responses.some(({ partitions }) =>
           partitions.some(({ errorCode }) => errorCode === ErrorCode.INVALID_RECORD_STATE),
         )
-        if (isRenewAck && isRefused) await this.context.config.refresh(0)
+        if (isRenewAck && isRefused) await this.deps.config.refresh(0)
         return response
       },
       take: (response, sentMs) => {
-        const results = partitionsOf(response.responses)
-        this.settle(sent, sentMs, (key) => results.get(key))
+        const results = indexPartitions(response.responses)
+        this.completeAcks(sent, sentMs, (key) => results.get(key))
       },
     })
   }
@@ -184,11 +195,11 @@ export class ShareSession {
     holdsMs: number,
     { send, take }: { send: (connection: Connection) => Promise<R>; take: (response: R, sentMs: number) => void },
   ): Promise<void> {
-    const { cluster, changed, fail } = this.context
+    const { cluster, changed, fail } = this.deps
     const sentMs = cluster.world.now()
     this.lastSentMs = sentMs
     this.isBusy = true
-    const response = await this.ask(send, holdsMs, sent).catch((error: Error) => this.failed(sent, error))
+    const response = await this.request(send, holdsMs, sent).catch((error: Error) => this.failed(sent, error))
     this.isBusy = false
     if (response !== undefined) {
       this.epoch = (this.epoch % 0x7fffffff) + 1
@@ -204,15 +215,15 @@ export class ShareSession {
     changed()
   }
 
-  private async ask<R extends ErrorFields>(
+  private async request<R extends ErrorFields>(
     send: (connection: Connection) => Promise<R>,
     holdsMs: number,
     sent: readonly PartitionAcknowledgements[],
   ): Promise<R> {
-    const { cluster, identity } = this.context
-    const partitions = [...this.wanted.values(), ...sent.map(({ place }) => place)]
+    const { cluster, identity } = this.deps
+    const partitions = [...this.wanted.values(), ...sent.map(({ sharePartition }) => sharePartition)]
     const request = { pool: this.pool, leader: this.leader, partitions, holdsMs }
-    const response = await askLeader(cluster, request, async (connection) => {
+    const response = await sendToLeader(cluster, request, async (connection) => {
       if (this.connection === null) this.use(connection)
       else if (this.connection !== connection) this.connection.close()
       // An earlier connection fails the request with its own error.
@@ -227,21 +238,24 @@ export class ShareSession {
     void connection.ended.then((error) => {
       if (this.connection !== connection || this.isBusy) return
       this.reset(error)
-      this.context.changed()
+      this.deps.changed()
     })
   }
 
-  private settle(
+  private completeAcks(
     sent: readonly PartitionAcknowledgements[],
     sentMs: number,
     resultOf: (key: string) => ErrorFields | undefined,
   ): void {
-    const { world, telemetry } = this.context.cluster.options
+    const { world, telemetry } = this.deps.cluster.options
     for (const one of sent) {
-      const error = errorOf(one.place, resultOf(keyOf(one.place.topicId, one.place.partition)))
+      const error = partitionError(
+        one.sharePartition,
+        resultOf(sharePartitionKey(one.sharePartition.topicId, one.sharePartition.partition)),
+      )
       if (one.finished.length > 0) telemetry.counts[error === null ? 'commits' : 'commitErrors']++
       if (error === null) this.locks.confirmed(one, sentMs + this.lockMs)
-      else if (this.isForbidden(one, error)) this.locks.add(one.place, { jobs: one.finished, gaps: one.gaps })
+      else if (this.isForbidden(one, error)) this.locks.add(one.sharePartition, { jobs: one.finished, gaps: one.gaps })
       else if (!keepsLocks(error)) this.locks.failed(one, error)
       else {
         this.locks.failed({ ...one, renewed: [] }, error)
@@ -252,9 +266,7 @@ export class ShareSession {
 
   /** Whether the broker applied nothing because renewal was switched off. The locks last as before, and the outcomes can be sent again. */
   private isForbidden({ renewed }: PartitionAcknowledgements, { code }: KafkaError): boolean {
-    return (
-      code === ErrorCode.INVALID_RECORD_STATE && renewed.length > 0 && !this.context.config.mayRenew && !this.isClosed
-    )
+    return code === ErrorCode.INVALID_RECORD_STATE && renewed.length > 0 && !this.deps.config.mayRenew && !this.isClosed
   }
 
   private takeRecords(results: ReadonlyMap<string, PartitionData>, sentMs: number): void {
@@ -263,49 +275,49 @@ export class ShareSession {
     let jobs: readonly Job[] = []
     try {
       for (const [key, data] of results) {
-        const place = this.joined.get(key)
-        if (place === undefined || this.isClosed) continue
-        const error = errorOf(place, data)
-        if (error !== null) this.partitionFailed(place, data, error)
-        else if (data.acquiredRecords.length > 0) jobs = jobs.concat(this.keep(place, data, sentMs))
+        const sharePartition = this.joined.get(key)
+        if (sharePartition === undefined || this.isClosed) continue
+        const error = partitionError(sharePartition, data)
+        if (error !== null) this.partitionFailed(sharePartition, data, error)
+        else if (data.acquiredRecords.length > 0) jobs = jobs.concat(this.keep(sharePartition, data, sentMs))
         failure ??= error
         hasRecords ||= data.acquiredRecords.length > 0
       }
     } finally {
       // Together, so that none starts ahead of a suspect. Also before a corrupt batch, because each lock needs an outcome.
-      if (jobs.length > 0) this.context.acquired(jobs)
+      if (jobs.length > 0) this.deps.acquired(jobs)
     }
     if (failure !== null && !hasRecords) this.backOff(failure)
     else this.failures = 0
   }
 
-  private keep(place: SharePartition, data: PartitionData, sentMs: number): readonly Job[] {
-    const { world, options } = this.context.cluster
-    const acquired = acquiredOf(place, data)
+  private keep(sharePartition: SharePartition, data: PartitionData, sentMs: number): readonly Job[] {
+    const { world, options } = this.deps.cluster
+    const acquired = readAcquired(sharePartition, data)
     const nowMs = world.now()
     for (const job of acquired.jobs) {
-      job.takenMs = nowMs
+      job.acquiredMs = nowMs
       job.lockedUntilMs = sentMs + this.lockMs
     }
     options.telemetry.counts.bytesRead += data.records?.length ?? 0
     options.telemetry.counts.recordsRead += acquired.jobs.length
-    options.tracing?.received({ ...place, group: this.context.identity.groupId }, acquired.jobs.length)
-    this.locks.add(place, acquired)
+    options.tracing?.received({ ...sharePartition, group: this.deps.identity.groupId }, acquired.jobs.length)
+    this.locks.add(sharePartition, acquired)
     return acquired.jobs
   }
 
-  private partitionFailed(place: SharePartition, data: PartitionData, error: KafkaError): void {
-    const { cluster, doubted, fail } = this.context
+  private partitionFailed(sharePartition: SharePartition, data: PartitionData, error: KafkaError): void {
+    const { cluster, refreshTopic, fail } = this.deps
     // The group's offsets were reset, and the leader loads the new state.
     const isReset = data.errorCode === ErrorCode.FENCED_STATE_EPOCH
-    if (isReset || isMoved(data.errorCode)) this.locks.lose(error, place)
+    if (isReset || isMoved(data.errorCode)) this.locks.lose(error, sharePartition)
     if (!isReset && !mayContinue(error)) return fail(error)
-    cluster.updateLeader(place, data.currentLeader)
-    doubted(place.topic)
+    cluster.updateLeader(sharePartition, data.currentLeader)
+    refreshTopic(sharePartition.topic)
   }
 
   private failed(sent: readonly PartitionAcknowledgements[], error: Error): undefined {
-    const { cluster, doubted, fail } = this.context
+    const { cluster, refreshTopic, fail } = this.deps
     cluster.options.telemetry.counts.commitErrors += sent.filter(({ finished }) => finished.length > 0).length
     for (const one of sent) this.locks.failed(one, error)
     this.reset(error)
@@ -316,11 +328,12 @@ export class ShareSession {
       return
     }
     this.backOff(error)
-    for (const topic of new Set(Array.from(this.wanted.values(), (place) => place.topic))) doubted(topic)
+    for (const topic of new Set(Array.from(this.wanted.values(), (sharePartition) => sharePartition.topic)))
+      refreshTopic(topic)
   }
 
   private backOff({ message }: Error): void {
-    const { cluster, identity } = this.context
+    const { cluster, identity } = this.deps
     this.notBeforeMs = cluster.world.now() + backoff(cluster.retryPolicy(), this.failures++)
     if (this.failures === WARN_AT_FAILURES)
       cluster.world.warn(

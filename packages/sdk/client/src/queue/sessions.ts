@@ -1,14 +1,14 @@
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { ClosedError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
-import { keyOf, type SharePartition } from './job.ts'
+import { sharePartitionKey, type SharePartition } from './job.ts'
 import type { Demand } from './requests.ts'
-import { type SessionContext, ShareSession } from './session.ts'
+import { type SessionDeps, ShareSession } from './session.ts'
 
 /** What the group has assigned to a worker. Other workers may have the same partitions. */
 export type ShareAssignment = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
 
-interface SessionsContext extends Omit<SessionContext, 'changed' | 'doubted'> {
+interface SessionsDeps extends Omit<SessionDeps, 'changed' | 'refreshTopic'> {
   /** How much the worker wants to take now; null for nothing. */
   readonly demand: () => Demand | null
   /** Called after each round of requests. */
@@ -16,11 +16,11 @@ interface SessionsContext extends Omit<SessionContext, 'changed' | 'doubted'> {
 }
 
 /** The interval of metadata requests while an assigned partition has no known leader. */
-const LOOK_AGAIN_MS = 250
+const REFRESH_DELAY_MS = 250
 
 /** A worker's sessions, one with each leader of its partitions. What changes in one turn of the event loop is sent together. */
 export class ShareSessions {
-  private readonly context: SessionsContext
+  private readonly deps: SessionsDeps
   private readonly sessions = new Map<number, ShareSession>()
   private readonly refresher: MetadataRefresher
   private topics: readonly string[] = []
@@ -28,13 +28,13 @@ export class ShareSessions {
   private turn: ClientTimer | null = null
   private timer: ClientTimer | null = null
   private timerMs = Number.POSITIVE_INFINITY
-  private looking: ClientTimer | null = null
+  private refreshTimer: ClientTimer | null = null
   private isClosed = false
 
-  constructor(context: SessionsContext) {
-    this.context = context
-    this.refresher = new MetadataRefresher(context.cluster, (denials) => {
-      for (const [topic, error] of denials) if (this.topics.includes(topic)) context.fail(error.needing('read'))
+  constructor(deps: SessionsDeps) {
+    this.deps = deps
+    this.refresher = new MetadataRefresher(deps.cluster, (denials) => {
+      for (const [topic, error] of denials) if (this.topics.includes(topic)) deps.fail(error.needing('read'))
       this.route()
     })
   }
@@ -49,16 +49,16 @@ export class ShareSessions {
 
   /** Records of partitions that are no longer assigned keep their locks, and are still acknowledged. */
   assign(topics: readonly string[], assignment: ShareAssignment): void {
-    const { cluster } = this.context
+    const { cluster } = this.deps
     this.topics = topics
     this.assignment = assignment
-    for (const topic of topics) if (cluster.stale(topic)) this.refresher.ask(topic)
+    for (const topic of topics) if (cluster.isStale(topic)) this.refresher.requestUpdate(topic)
     this.route()
   }
 
   /** Called after anything that can make a request due. */
   readonly changed = (): void => {
-    if (!this.isClosed) this.turn ??= this.context.cluster.world.afterReading(() => this.step())
+    if (!this.isClosed) this.turn ??= this.deps.cluster.world.afterReading(() => this.step())
   }
 
   /** Gives up the locks that may have expired. */
@@ -74,13 +74,13 @@ export class ShareSessions {
   /** Closes the connections, and with them the locks that are left. */
   close(): void {
     this.isClosed = true
-    for (const timer of [this.turn, this.timer, this.looking]) timer?.cancel()
+    for (const timer of [this.turn, this.timer, this.refreshTimer]) timer?.cancel()
     for (const session of this.sessions.values()) session.close(new ClosedError('the queue was closed'))
   }
 
   /** Divides the demand among the brokers, because any of them may have records. */
   private step(): void {
-    const { cluster, demand, stepped } = this.context
+    const { cluster, demand, stepped } = this.deps
     const nowMs = cluster.world.now()
     this.turn = null
     const all = demand()
@@ -95,7 +95,7 @@ export class ShareSessions {
     if (dueMs >= this.timerMs || this.isClosed) return
     this.timer?.cancel()
     this.timerMs = dueMs
-    this.timer = this.context.cluster.world.after(Math.max(1, Math.ceil(dueMs - nowMs)), () => {
+    this.timer = this.deps.cluster.world.after(Math.max(1, Math.ceil(dueMs - nowMs)), () => {
       this.timerMs = Number.POSITIVE_INFINITY
       this.changed()
     })
@@ -103,27 +103,34 @@ export class ShareSessions {
 
   /** Gives each assigned partition to the session of its leader. */
   private route(): void {
-    const { cluster } = this.context
+    const { cluster } = this.deps
     if (this.isClosed) return
-    const names = new Map(this.topics.map((topic) => [cluster.known(topic)?.topicId, topic]))
-    const places = this.assignment.flatMap(({ topicId, partitions }) =>
+    const names = new Map(this.topics.map((topic) => [cluster.cachedTopic(topic)?.topicId, topic]))
+    const partitions = this.assignment.flatMap(({ topicId, partitions }) =>
       partitions.map((partition): SharePartition => ({ topic: names.get(topicId) ?? '', topicId, partition })),
     )
-    const byLeader = Map.groupBy(places, ({ topic, partition }) => cluster.leader(topic, partition))
-    if (byLeader.delete(-1)) this.looking ??= cluster.world.after(LOOK_AGAIN_MS, () => this.lookAgain())
+    const byLeader = Map.groupBy(partitions, ({ topic, partition }) => cluster.leader(topic, partition))
+    if (byLeader.delete(-1)) this.refreshTimer ??= cluster.world.after(REFRESH_DELAY_MS, () => this.refreshMetadata())
     for (const leader of byLeader.keys()) if (!this.sessions.has(leader)) this.open(leader)
     for (const [leader, session] of this.sessions)
-      session.wanted = new Map(byLeader.get(leader)?.map((place) => [keyOf(place.topicId, place.partition), place]))
+      session.wanted = new Map(
+        byLeader
+          .get(leader)
+          ?.map((sharePartition) => [
+            sharePartitionKey(sharePartition.topicId, sharePartition.partition),
+            sharePartition,
+          ]),
+      )
     this.changed()
   }
 
-  private lookAgain(): void {
-    this.looking = null
-    for (const topic of this.topics) this.refresher.ask(topic)
+  private refreshMetadata(): void {
+    this.refreshTimer = null
+    for (const topic of this.topics) this.refresher.requestUpdate(topic)
   }
 
   private open(leader: number): void {
-    const doubted = (topic: string): void => this.refresher.ask(topic)
-    this.sessions.set(leader, new ShareSession({ ...this.context, changed: this.changed, doubted }, leader))
+    const refreshTopic = (topic: string): void => this.refresher.requestUpdate(topic)
+    this.sessions.set(leader, new ShareSession({ ...this.deps, changed: this.changed, refreshTopic }, leader))
   }
 }

@@ -5,7 +5,7 @@ import type { Job } from './job.ts'
 import type { Acknowledgement } from './options.ts'
 import type { Demand } from './requests.ts'
 
-interface WorkerContext extends IsolationDeps {
+interface WorkerDeps extends IsolationDeps {
   readonly concurrency: number
   readonly prefetchBytes: number
   /** Rejects if the worker cannot continue. */
@@ -31,7 +31,7 @@ interface WorkerContext extends IsolationDeps {
 const AHEAD_MS = 100
 const MAX_AHEAD = 1_000
 /** If jobs turn slow, the records that were taken ahead go back to the other workers after this time. */
-const HOARD_MS = 10_000
+const BACKLOG_MS = 10_000
 /** As many records may wait merely because several brokers responded at once. */
 const KEPT = 8
 /** Those go back after this time, because the handlers before them may never return. */
@@ -41,7 +41,7 @@ const SLICE_MS = 20
 
 /** Runs the jobs that were acquired, at most `concurrency` at a time, and decides how many more to take. A job that waits for a retry has no slot. */
 export class Worker {
-  private readonly context: WorkerContext
+  private readonly deps: WorkerDeps
   private readonly isolation: Isolation
   /** For a slot. Suspects wait in `isolation` instead. */
   private readonly waiting = new Set<Job>()
@@ -49,20 +49,20 @@ export class Worker {
   private running = 0
   private bytes = 0
   /** The number of short jobs that have finished recently. It decays exponentially from `countedMs` on. */
-  private pace = 0
+  private rate = 0
   private countedMs = 0
   /** `draining`: no more records are taken. `halted`: no more jobs are started. */
   private state: 'working' | 'draining' | 'halted' = 'working'
   private slice: { readonly timer: ClientTimer; readonly sinceMs: number } | null = null
-  private readonly hoardCheck: ClientTimer
+  private readonly backlogCheck: ClientTimer
 
-  constructor(context: WorkerContext) {
-    this.context = context
-    this.isolation = new Isolation(context, () => {
+  constructor(deps: WorkerDeps) {
+    this.deps = deps
+    this.isolation = new Isolation(deps, () => {
       this.dispatch()
-      context.changed()
+      deps.changed()
     })
-    this.hoardCheck = context.world.every(HOARD_MS / 4, () => this.releaseHoard()).unref()
+    this.backlogCheck = deps.world.every(BACKLOG_MS / 4, () => this.releaseBacklog()).unref()
   }
 
   get isIdle(): boolean {
@@ -71,17 +71,17 @@ export class Worker {
 
   /** How much to take now; null for nothing. */
   demand(): Demand | null {
-    const { world, concurrency, prefetchBytes } = this.context
+    const { world, concurrency, prefetchBytes } = this.deps
     const nowMs = world.now()
-    const ahead = Math.min(MAX_AHEAD, Math.floor(this.paceAt(nowMs)))
+    const ahead = Math.min(MAX_AHEAD, Math.floor(this.rateAt(nowMs)))
     const maxRecords = Math.min(concurrency + ahead - this.running - this.waiting.size, 0x7fffffff)
     const maxBytes = prefetchBytes - this.bytes
-    const hasRoom = this.state === 'working' && maxRecords > 0 && maxBytes > 0
-    return hasRoom ? this.isolation.limit({ maxRecords, maxBytes }, nowMs) : null
+    const hasCapacity = this.state === 'working' && maxRecords > 0 && maxBytes > 0
+    return hasCapacity ? this.isolation.limit({ maxRecords, maxBytes }, nowMs) : null
   }
 
   add(jobs: readonly Job[]): void {
-    const { world, isDeadLetter } = this.context
+    const { world, isDeadLetter } = this.deps
     const toHandle: Job[] = []
     for (const job of jobs) {
       this.bytes += job.bytes
@@ -111,7 +111,7 @@ export class Worker {
 
   /** Fills the free slots with the suspects that still wait, because a release costs them as much as a crash. Then halts. */
   endDrain(): void {
-    const { world, concurrency, expire } = this.context
+    const { world, concurrency, expire } = this.deps
     expire(world.now())
     for (const job of this.isolation.end())
       if (this.running < concurrency) void this.run(job, world.now())
@@ -122,7 +122,7 @@ export class Worker {
   /** Also releases the records that have not started. */
   halt(): void {
     this.state = 'halted'
-    this.hoardCheck.cancel()
+    this.backlogCheck.cancel()
     this.slice?.timer.cancel()
     this.drain()
     for (const job of [...this.isolation.end(), ...this.waiting]) this.releaseWaiting(job)
@@ -130,7 +130,7 @@ export class Worker {
 
   /** Starts the jobs that may start now. */
   dispatch(): void {
-    const { world, concurrency, expire } = this.context
+    const { world, concurrency, expire } = this.deps
     this.dispatchSuspects()
     if (this.isolation.isActive) return
     for (const job of this.waiting) {
@@ -144,7 +144,7 @@ export class Worker {
   }
 
   private dispatchSuspects(): void {
-    const { world, concurrency, expire } = this.context
+    const { world, concurrency, expire } = this.deps
     while (this.isolation.isActive && this.running < concurrency) {
       expire(world.now())
       const job = this.isolation.next(this.running)
@@ -158,12 +158,12 @@ export class Worker {
       this.slice = null
       this.dispatch()
     }
-    this.slice ??= { timer: this.context.world.afterReading(resume), sinceMs: nowMs }
+    this.slice ??= { timer: this.deps.world.afterReading(resume), sinceMs: nowMs }
     return nowMs - this.slice.sinceMs < SLICE_MS
   }
 
   private async run(job: Job, startMs: number): Promise<void> {
-    const { attempt, changed, fail } = this.context
+    const { attempt, changed, fail } = this.deps
     let verdict: Verdict = 'release'
     this.running++
     try {
@@ -183,7 +183,7 @@ export class Worker {
 
   /** Decides about a release only when it is due, because the broker drops the record if its delivery limit was lowered meanwhile. */
   private delay(job: Job, { delayMs, next }: Exclude<Verdict, string>): void {
-    const { world, refresh, retriesElsewhere } = this.context
+    const { world, refresh, retriesElsewhere } = this.deps
     const due = async (): Promise<void> => {
       if (next === 'retry') await refresh()
       if (!this.delayed.delete(job)) return
@@ -200,12 +200,12 @@ export class Worker {
   }
 
   /** A release uses up a delivery, so only records at their first one are released. */
-  private releaseHoard(): void {
-    const { world, concurrency, mayRelease } = this.context
+  private releaseBacklog(): void {
+    const { world, concurrency, mayRelease } = this.deps
     const nowMs = world.now()
     for (const [at, job] of [...this.waiting].entries()) {
-      const limitMs = at < Math.max(concurrency, KEPT) ? KEPT_MS : HOARD_MS
-      if (job.attempt === 1 && nowMs - job.takenMs >= limitMs && mayRelease(job)) this.releaseWaiting(job)
+      const limitMs = at < Math.max(concurrency, KEPT) ? KEPT_MS : BACKLOG_MS
+      if (job.attempt === 1 && nowMs - job.acquiredMs >= limitMs && mayRelease(job)) this.releaseWaiting(job)
     }
   }
 
@@ -217,17 +217,17 @@ export class Worker {
   private finish(job: Job, outcome: Acknowledgement['type']): void {
     this.bytes -= job.bytes
     job.outcome = outcome
-    this.context.finished(job)
+    this.deps.finished(job)
   }
 
   private count(startMs: number): void {
-    const nowMs = this.context.world.now()
+    const nowMs = this.deps.world.now()
     if (nowMs - startMs > AHEAD_MS) return
-    this.pace = this.paceAt(nowMs) + 1
+    this.rate = this.rateAt(nowMs) + 1
     this.countedMs = nowMs
   }
 
-  private paceAt(nowMs: number): number {
-    return this.pace === 0 ? 0 : this.pace * Math.exp((this.countedMs - nowMs) / AHEAD_MS)
+  private rateAt(nowMs: number): number {
+    return this.rate === 0 ? 0 : this.rate * Math.exp((this.countedMs - nowMs) / AHEAD_MS)
   }
 }

@@ -29,6 +29,8 @@ export interface ReadRange {
   readonly below: number
   /** The aborted transactions with records in the range. */
   readonly aborted: readonly { readonly producerId: number; readonly firstOffset: number }[]
+  /** Whether keys and values must be instances of `Buffer`. */
+  readonly asBuffers?: boolean | undefined
 }
 
 const CORRUPT_LOG_FIX =
@@ -36,6 +38,12 @@ const CORRUPT_LOG_FIX =
 
 /** The maximum size of a decompressed batch. */
 const MAX_INFLATED_BYTES = 256 * 1024 * 1024
+/** The class with which Node derives one buffer from another. It skips the argument checks of `Buffer.from`. */
+const BufferView = Reflect.get(Buffer, Symbol.species) as new (
+  memory: ArrayBufferLike,
+  at: number,
+  length: number,
+) => Buffer
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
 /** The extent of the complete batches in fetched bytes, which may end in the middle of a batch. */
@@ -50,7 +58,7 @@ export interface FetchedExtent {
 }
 
 /** Finds the end of the complete batches. Reads only their headers. */
-export function extentOf(records: Uint8Array): FetchedExtent {
+export function measureBatches(records: Uint8Array): FetchedExtent {
   let next = -1
   let epoch = -1
   for (let at = 0; ;) {
@@ -128,7 +136,10 @@ export class BatchReader {
     if (name === null) throw new Error('unknown compression codec')
     const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
     this.recordBytes = (section ?? batch).length
-    const reader = new RecordReader(batch, 0, section, { roundsTimes: true })
+    const reader =
+      this.range.asBuffers === true
+        ? new BufferRecordReader(batch, section)
+        : new RecordReader(batch, 0, section, { roundsTimes: true })
     while (reader.next()) {
       const { offset } = reader
       if (offset < from || offset >= below) continue
@@ -143,6 +154,22 @@ export class BatchReader {
         headers: reader.headerCount === 0 ? NO_HEADERS : reader.headers,
       })
     }
+  }
+}
+
+/** Creates each view as a `Buffer`. Converting it later would double the main cost of reading a small record. */
+class BufferRecordReader extends RecordReader {
+  private readonly memory: ArrayBufferLike
+  private readonly start: number
+
+  constructor(batch: Uint8Array, section: Uint8Array | undefined) {
+    super(batch, 0, section, { roundsTimes: true })
+    this.memory = (section ?? batch).buffer
+    this.start = (section ?? batch).byteOffset
+  }
+
+  protected override view(at: number, length: number): Buffer {
+    return new BufferView(this.memory, this.start + at, length)
   }
 }
 

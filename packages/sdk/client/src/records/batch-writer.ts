@@ -8,7 +8,7 @@ export interface ProducerEpoch {
 }
 
 /** The producer id, epoch and first sequence number of a batch, by which the broker detects duplicates. */
-export interface BatchNumbers extends ProducerEpoch {
+export interface BatchSequence extends ProducerEpoch {
   readonly baseSequence: number
   readonly transactional?: boolean
 }
@@ -84,21 +84,21 @@ export class RecordBuffer {
   }
 
   /** The uncompressed batch. It shares the buffer, so nothing may be appended afterwards. */
-  plainBatch(numbers: BatchNumbers | null = null): Uint8Array {
+  uncompressedBatch(numbers: BatchSequence | null = null): Uint8Array {
     const batch = this.bytes.subarray(0, this.at)
     writeBatchHeader(batch, this.header('none', numbers))
     return batch
   }
 
   /** A batch with compressed records. */
-  packedBatch(codec: Codec, packed: Uint8Array, numbers: BatchNumbers | null): Uint8Array {
-    const batch = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES + packed.length)
-    batch.set(packed, BATCH_HEADER_BYTES)
+  compressedBatch(codec: Codec, compressed: Uint8Array, numbers: BatchSequence | null): Uint8Array {
+    const batch = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES + compressed.length)
+    batch.set(compressed, BATCH_HEADER_BYTES)
     writeBatchHeader(batch, this.header(codec, numbers))
     return batch
   }
 
-  private header(codec: Codec, numbers: BatchNumbers | null): Parameters<typeof writeBatchHeader>[1] {
+  private header(codec: Codec, numbers: BatchSequence | null): Parameters<typeof writeBatchHeader>[1] {
     return {
       ...numbers,
       codec,

@@ -1,7 +1,7 @@
-import { argument } from '@millrace/base'
+import { argument, errorMessage } from '@millrace/base'
 import { isFinal } from '../errors.ts'
 import { callback } from '../options.ts'
-import { before, type RetryPolicy, retrying } from '../retry.ts'
+import { withDeadline, type RetryPolicy, withRetries } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
 import { DECODER, DecodingError, type Format, type FormatContext, type RecordFormats } from './formats.ts'
 import type { ConsumedRecord } from './record.ts'
@@ -35,16 +35,16 @@ const RESPONDED = new WeakSet<object>()
 /** Decodes the records of one consumer, and first loads what its formats lack. */
 export class RecordDecoder<K, V> {
   private readonly options: DecodingOptions<K, V>
-  private readonly rules: RetryPolicy
+  private readonly retryPolicy: RetryPolicy
   private readonly isPlain: boolean
   /** The parts whose formats may have to load something. */
   private readonly loadingParts: readonly Part[]
   /** Records that a format rejected before it decoded them. */
   private readonly refused = new WeakMap<ConsumedRecord, DecodingError>()
 
-  constructor(options: DecodingOptions<K, V>, rules: RetryPolicy) {
+  constructor(options: DecodingOptions<K, V>, retryPolicy: RetryPolicy) {
     this.options = options
-    this.rules = rules
+    this.retryPolicy = retryPolicy
     this.isPlain = options.key === undefined && options.value === undefined
     this.loadingParts = (['key', 'value'] as const).filter((part) => options[part]?.prepareDecode !== undefined)
   }
@@ -110,7 +110,7 @@ export class RecordDecoder<K, V> {
     const bytes = record[part]
     if (bytes === null) return undefined
     try {
-      return this.options[part]?.prepareDecode?.(bytes, contextOf(record, part))
+      return this.options[part]?.prepareDecode?.(bytes, formatContext(record, part))
     } catch (error) {
       this.refused.set(record, new DecodingError(record, part, error))
       return undefined
@@ -119,20 +119,20 @@ export class RecordDecoder<K, V> {
 
   /** Sequentially, because most records need the same schema. */
   private async load(first: Loading, others: Iterable<Loading>, timeoutMs: number): Promise<void> {
-    const rules = { ...this.rules, timeoutMs }
-    await this.loaded(first, rules)
-    for (const loading of others) await this.loaded(loading, rules)
+    const options = { ...this.retryPolicy, timeoutMs }
+    await this.awaitLoad(first, options)
+    for (const loading of others) await this.awaitLoad(loading, options)
   }
 
-  private async loaded({ record, part, done }: Loading, rules: RetryPolicy): Promise<void> {
+  private async awaitLoad({ record, part, done }: Loading, retryPolicy: RetryPolicy): Promise<void> {
     const what = `what the format needs for the ${part} of topic ${record.topic} partition ${record.partition} offset ${record.offset}`
-    const { world, signal, timeoutMs } = this.rules
-    const denial = await retrying(what, rules, async (tries) => {
+    const { world, signal, timeoutMs } = this.retryPolicy
+    const denial = await withRetries(what, retryPolicy, async (tries) => {
       try {
         const loading = tries === 0 ? done : this.begin(record, part)
         const deadline = world.now() + timeoutMs
         if (loading !== undefined)
-          await before(loading, { world, deadline, signal, problem: 'the format did not respond' })
+          await withDeadline(loading, { world, deadline, signal, problem: 'the format did not respond' })
       } catch (error) {
         if (isAccessError(error)) return error as Error
         if (!isFinal(error)) throw retriable(error)
@@ -149,11 +149,11 @@ export class RecordDecoder<K, V> {
 /** Foreign errors, such as those of `fetch`, have no `retriable` flag and are assumed to be retriable. */
 function retriable(error: unknown): unknown {
   if (error instanceof Error && 'retriable' in error) return error
-  const message = error instanceof Error ? error.message : String(error)
+  const message = errorMessage(error)
   return Object.assign(new Error(message, { cause: error }), { retriable: true })
 }
 
-function contextOf({ topic, headers }: ConsumedRecord, part: Part): FormatContext {
+function formatContext({ topic, headers }: ConsumedRecord, part: Part): FormatContext {
   return headers.length === 0 ? { topic, part } : { topic, part, headers }
 }
 
@@ -161,7 +161,7 @@ function decodePart<T>(record: ConsumedRecord, part: Part, format: Format<T> | u
   const bytes = record[part]
   if (bytes === null || format === undefined) return bytes as T | null
   try {
-    return format.decode(bytes, contextOf(record, part))
+    return format.decode(bytes, formatContext(record, part))
   } catch (error) {
     throw new DecodingError(record, part, error)
   }

@@ -1,4 +1,4 @@
-import { argument, isRetriable } from '@millrace/base'
+import { argument, errorMessage, isRetriable } from '@millrace/base'
 import type { Format, FormatContext, RecordFormats } from './formats.ts'
 import { checkLimits } from './record-checks.ts'
 import { type Data, headerEntries, isData, type ProducerHeaders, type ProducerRecord } from './record.ts'
@@ -13,7 +13,7 @@ export class EncodingError extends Error {
   readonly fix: string
 
   constructor({ topic, part }: FormatContext, cause: unknown) {
-    super(`topic ${topic}: the ${part} cannot be encoded: ${cause instanceof Error ? cause.message : String(cause)}`, {
+    super(`topic ${topic}: the ${part} cannot be encoded: ${errorMessage(cause)}`, {
       cause,
     })
     this.topic = topic
@@ -52,23 +52,26 @@ class EncodedRecord<K, V> implements ProducerRecord {
 }
 
 /** The record as the application has sent it. */
-export function originalOf<K, V>(record: ProducerRecord): ProducerRecord<K, V> {
+export function originalRecord<K, V>(record: ProducerRecord): ProducerRecord<K, V> {
   return record instanceof EncodedRecord ? record.original : (record as ProducerRecord<K, V>)
 }
 
 /** A copy for a record that has to wait: the application may change what it has passed to `send`. */
 export function ownRecord<K, V>(record: ProducerRecord<K, V>): ProducerRecord<K, V> {
-  if (!(record instanceof EncodedRecord)) return copyOf({ ...record })
+  if (!(record instanceof EncodedRecord)) return deepCopy({ ...record })
   const { original, key, value, headers } = record
-  return new EncodedRecord(copyOf(original), copyOf(key), copyOf(value), copyOf(headers)) as ProducerRecord<K, V>
+  return new EncodedRecord(deepCopy(original), deepCopy(key), deepCopy(value), deepCopy(headers)) as ProducerRecord<
+    K,
+    V
+  >
 }
 
 /** Copies bytes, arrays and plain objects. Other values, such as strings and dates, are not copied. */
-function copyOf<T>(value: T): T {
+function deepCopy<T>(value: T): T {
   if (value instanceof Uint8Array) return (Buffer.isBuffer(value) ? Buffer.from(value) : Uint8Array.from(value)) as T
-  if (Array.isArray(value)) return value.map(copyOf) as T
+  if (Array.isArray(value)) return value.map(deepCopy) as T
   if (!isPlainObject(value)) return value
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copyOf(part)])) as T
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, deepCopy(part)])) as T
 }
 
 /** The approximate encoded size of a value. */
@@ -162,7 +165,7 @@ function encodePart<T>(
     const bytes = format === undefined ? value : format.encode(value as T, context)
     if (isData(bytes)) return bytes
     throw new TypeError(
-      `${format === undefined ? 'it' : 'the result of the format'} must be a string or bytes, not ${argument.shown(bytes)}`,
+      `${format === undefined ? 'it' : 'the result of the format'} must be a string or bytes, not ${argument.describeValue(bytes)}`,
     )
   } catch (error) {
     throw new EncodingError(context, error)

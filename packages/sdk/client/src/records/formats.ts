@@ -1,4 +1,4 @@
-import type { argument } from '@millrace/base'
+import { type argument, errorMessage } from '@millrace/base'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 /** The context of a key or a value, from which a schema registry derives its subject. */
@@ -25,12 +25,12 @@ export interface Format<T> {
   readonly describedBy?: { readonly key: string; readonly value: string }
 }
 
-export const ENCODER: argument.Kind = {
+export const ENCODER: argument.Validator = {
   expected: 'a format, such as json() or text',
   fits: (value) => typeof (value as Partial<Format<unknown>> | null)?.encode === 'function',
 }
 
-export const DECODER: argument.Kind = {
+export const DECODER: argument.Validator = {
   expected: 'a format, such as json() or text',
   fits: (value) => typeof (value as Partial<Format<unknown>> | null)?.decode === 'function',
 }
@@ -76,7 +76,7 @@ export class DecodingError extends Error {
   constructor(record: ConsumedRecord, part: 'key' | 'value', cause: unknown) {
     const { topic, partition, offset } = record
     super(
-      `topic ${topic} partition ${partition} offset ${offset}: the ${part} cannot be decoded: ${cause instanceof Error ? cause.message : String(cause)}`,
+      `topic ${topic} partition ${partition} offset ${offset}: the ${part} cannot be decoded: ${errorMessage(cause)}`,
       { cause },
     )
     this.record = record

@@ -3,7 +3,7 @@ import { KafkaError } from '../errors.ts'
 import { topicName } from '../options.ts'
 import { isData, type ProducerHeaders, type ProducerRecord, type RecordHeader } from './record.ts'
 
-const { listOf, objectOf, optional, orNull, text, valuesOf } = argument
+const { listOf, objectOf, optional, orNull, text, recordOf } = argument
 
 /** Larger than the default request size limit. A broker closes the connection on such a request. */
 const MAX_RECORD_BYTES = 100 * 1024 * 1024
@@ -51,21 +51,21 @@ export function checkLimits({ topic, timestamp, key, value }: ProducerRecord): v
 }
 
 const dataOrNull = orNull({ expected: 'a string or bytes', fits: isData }, 'a string, bytes or null')
-const headers: argument.Kind = {
+const headers: argument.Validator = {
   expected: 'an object of names and values, or a list of { key, value }',
   fits: (value) => typeof value === 'object' && value !== null && (Array.isArray(value) || !(Symbol.iterator in value)),
   parts: (value, at) =>
     (Array.isArray(value)
       ? listOf(objectOf('a header, { key, value }', { key: text, value: dataOrNull }, { open: true }))
-      : valuesOf(dataOrNull, 'headers')
+      : recordOf(dataOrNull, 'headers')
     ).parts?.(value, at),
 }
 
-const anything: argument.Kind = { expected: 'a value', fits: () => true }
-const anythingGiven: argument.Kind = { expected: 'a value or null', fits: (value) => value !== undefined }
+const anything: argument.Validator = { expected: 'a value', fits: () => true }
+const anythingGiven: argument.Validator = { expected: 'a value or null', fits: (value) => value !== undefined }
 
 /** The records of a producer with these formats. A part with a format can have any type, which the format checks. */
-export function recordKind(formats: { readonly key?: unknown; readonly value?: unknown }): argument.Kind {
+export function recordKind(formats: { readonly key?: unknown; readonly value?: unknown }): argument.Validator {
   return objectOf<ProducerRecord>(
     "a record, as in { topic: 'orders', value: 'x' }",
     {
@@ -90,4 +90,4 @@ export function recordKind(formats: { readonly key?: unknown; readonly value?: u
 }
 
 /** The records themselves are checked one by one. */
-export const RECORDS: argument.Kind = { expected: 'a list of records', fits: (value) => Array.isArray(value) }
+export const RECORDS: argument.Validator = { expected: 'a list of records', fits: (value) => Array.isArray(value) }

@@ -15,7 +15,7 @@ export const PARTITION = objectOf<TopicPartition>(
 )
 
 /** Sorts by topic and partition. */
-export function sorted<T extends TopicPartition>(partitions: readonly T[]): readonly T[] {
+export function sortPartitions<T extends TopicPartition>(partitions: readonly T[]): readonly T[] {
   return partitions.toSorted((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1))
 }
 
@@ -27,6 +27,6 @@ export function byTopic<T extends TopicPartition>(
 }
 
 /** A key for maps and sets. */
-export function nameOf({ topic, partition }: TopicPartition): string {
+export function partitionName({ topic, partition }: TopicPartition): string {
   return `${topic}/${partition}`
 }

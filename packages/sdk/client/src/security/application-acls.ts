@@ -195,7 +195,7 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
 }
 
 const names = optional(listOf(nonEmpty, 'a list of topic names'))
-const PARAMETERS: Readonly<Record<Parameter, argument.Kind>> = {
+const PARAMETERS: Readonly<Record<Parameter, argument.Validator>> = {
   topics: names,
   tables: names,
   outputs: names,

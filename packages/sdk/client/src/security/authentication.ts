@@ -1,7 +1,9 @@
-import { type Address, addressText, ErrorCode, MillraceError } from '@millrace/base'
+import { type Address, formatAddress, ErrorCode, MillraceError } from '@millrace/base'
 import { type Api, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { ConnectionError, isFinal, KafkaError } from '../errors.ts'
-import type { Authenticator, SaslExchange } from './sasl.ts'
+import type { ClientWorld } from '../world.ts'
+import type { SaslExchange } from './mechanism.ts'
+import type { Authenticator } from './sasl.ts'
 
 /** Sends a SASL request over a connection, ahead of all other requests. */
 export type SendFirst = <Q, R>(api: Api<Q, R>, request: Q) => Promise<R>
@@ -18,9 +20,12 @@ export async function authenticate(
   authenticator: Authenticator,
   broker: Address,
   send: SendFirst,
-  random: () => number,
+  {
+    world,
+    reauthenticationMarginMs = 0,
+  }: { readonly world: Pick<ClientWorld, 'random'>; readonly reauthenticationMarginMs?: number },
 ): Promise<number> {
-  const what = `authentication to ${addressText(broker)} ${authenticator.name}`
+  const what = `authentication to ${formatAddress(broker)} ${authenticator.name}`
   const { errorCode, mechanisms } = await send(SaslHandshakeApi, { mechanism: authenticator.mechanism })
   if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorCode as ErrorCode, what, refusal(errorCode, mechanisms))
   const exchange = authenticator.begin(broker)
@@ -34,12 +39,8 @@ export async function authenticate(
     step = await next(what, exchange, response.authBytes)
   }
   if (lifetimeMs <= 0) return Number.POSITIVE_INFINITY
-  return lifetimeMs * (EARLIEST_RENEWAL + (LATEST_RENEWAL - EARLIEST_RENEWAL) * random())
-}
-
-/** The error for a callback that does not return a string. Unlike an error that it throws, this is not retried. */
-export function noText(option: 'password' | 'token'): Error {
-  return Object.assign(new TypeError(`the function sasl.${option} did not return a string`), { retriable: false })
+  const usualMs = lifetimeMs * (EARLIEST_RENEWAL + (LATEST_RENEWAL - EARLIEST_RENEWAL) * world.random())
+  return Math.max(lifetimeMs / 2, Math.min(usualMs, lifetimeMs - reauthenticationMarginMs))
 }
 
 function refusal(code: number, mechanisms: readonly string[]): string | null {

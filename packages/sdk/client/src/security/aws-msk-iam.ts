@@ -3,9 +3,9 @@ import { check, nonEmpty } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
 import { loadCloudPackage, tokenFailure } from './cloud-packages.ts'
 import { type CustomSasl, customSasl } from './custom-sasl.ts'
+import type { SaslMechanism } from './mechanism.ts'
 import { oauthbearer } from './oauthbearer.ts'
 import { refuseUnknown } from './options.ts'
-import type { SaslMechanism } from './sasl.ts'
 
 const { objectOf, optional } = argument
 

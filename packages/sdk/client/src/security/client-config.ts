@@ -3,19 +3,12 @@ import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions } from '../connection-options.ts'
 import { saslFrom } from './config-sasl.ts'
 import { tlsFrom } from './config-tls.ts'
+import type { ClientSettings } from './options.ts'
 
 /** The connection options that a properties file has. */
 export type ClientConfig = Partial<
   Pick<ConnectionOptions, 'bootstrap' | 'clientId' | 'rack' | 'maxRequestBytes' | 'metadataMaxAgeMs' | 'tls' | 'sasl'>
 >
-
-/** What a reader of settings needs. An empty value is treated as unset. */
-export interface ClientSettings {
-  get(key: string): string | null
-  has(key: string): boolean
-  /** An error that names the setting, and the file if there is one. The problem must not contain a secret. */
-  invalid(key: string, problem: string, fix: string): MillraceError
-}
 
 const PROTOCOL = 'security.protocol'
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
@@ -56,7 +49,7 @@ const KNOWN = new Set([
  */
 export async function clientConfig(source: string | Readonly<Record<string, string>>): Promise<ClientConfig> {
   const settings =
-    typeof source === 'string' ? settingsOf(await readSettings(source), source) : settingsOf(source, null)
+    typeof source === 'string' ? toSettings(await readSettings(source), source) : toSettings(source, null)
   const protocol = settings.get('security.protocol')?.toUpperCase() ?? null
   checkKeys(settings, protocol)
   const bootstrap = settings.get('bootstrap.servers')
@@ -102,14 +95,14 @@ async function readSettings(path: string): Promise<Readonly<Record<string, strin
   }
 }
 
-function settingsOf(values: Readonly<Record<string, string>>, path: string | null): AllSettings {
+function toSettings(values: Readonly<Record<string, string>>, path: string | null): AllSettings {
   const get = (key: string): string | null => (Object.hasOwn(values, key) ? values[key] : undefined)?.trim() || null
-  const place = path === null ? '' : `${path}: `
+  const prefix = path === null ? '' : `${path}: `
   return {
     keys: Object.keys(values),
     get,
     has: (key) => Object.hasOwn(values, key),
-    invalid: (key, problem, fix) => new MillraceError('CONFIG_INVALID', `${place}${key} ${problem}`, { fix }),
+    invalid: (key, problem, fix) => new MillraceError('CONFIG_INVALID', `${prefix}${key} ${problem}`, { fix }),
   }
 }
 

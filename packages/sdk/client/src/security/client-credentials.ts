@@ -60,11 +60,11 @@ function warnOfPlainUrl(url: string): void {
 
 async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
   const { url, clientId, clientSecret, scope } = options
-  const [asked, askedWallMs] = [PROCESS.now(), PROCESS.wallMs()]
+  const [requested, askedWallMs] = [PROCESS.now(), PROCESS.wallMs()]
   // The monotonic clock stops while the machine is suspended.
-  const age = (): number => Math.max(PROCESS.now() - asked, PROCESS.wallMs() - askedWallMs)
+  const age = (): number => Math.max(PROCESS.now() - requested, PROCESS.wallMs() - askedWallMs)
   const unreachable = (error: Error): never => {
-    throw new TokenError(options, `cannot be reached: ${causeOf(error)}`, true)
+    throw new TokenError(options, `cannot be reached: ${describeCause(error)}`, true)
   }
   const response = await fetch(url, {
     method: 'POST',
@@ -76,15 +76,15 @@ async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
     redirect: 'error',
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).catch(unreachable)
-  const body = parsed(await response.text().catch(unreachable))
+  const body = parseBody(await response.text().catch(unreachable))
   const value = body?.['access_token']
   if (!response.ok || typeof value !== 'string')
-    throw new TokenError(options, rejectionOf(response.status, body), isTemporary(response.status))
+    throw new TokenError(options, describeRejection(response.status, body), isTemporary(response.status))
   const lastsMs = lifetimeMs(value, body?.['expires_in'])
   return { value, age, renewAge: USED_PART * lastsMs, lastAge: lastsMs - Math.min(lastsMs / 10, MARGIN_MS) }
 }
 
-function parsed(body: string): Readonly<Record<string, unknown>> | null {
+function parseBody(body: string): Readonly<Record<string, unknown>> | null {
   try {
     return JSON.parse(body) as Readonly<Record<string, unknown>> | null
   } catch {
@@ -108,13 +108,13 @@ class TokenError extends ConnectionError {
   }
 }
 
-function rejectionOf(status: number, body: Readonly<Record<string, unknown>> | null): string {
+function describeRejection(status: number, body: Readonly<Record<string, unknown>> | null): string {
   const { error, error_description: description } = body ?? {}
   const reason = [error, description].filter((part) => typeof part === 'string').join(', ')
   return `responded with status ${status}${reason === '' ? ' and no access_token' : ` (${reason})`}`
 }
 
-function causeOf(error: Error): string {
+function describeCause(error: Error): string {
   const { code, message } = (error.cause ?? error) as { readonly code?: string; readonly message?: string }
   return code ?? message ?? error.message
 }

@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { errorMessage, MillraceError } from '@millrace/base'
 import { createRequire } from 'node:module'
 import { ConnectionError } from '../errors.ts'
 
@@ -18,7 +18,7 @@ export function loadCloudPackage(name: string): unknown {
 
 /** The error for a provider that returned no token. It is retriable, because credential services have outages too. */
 export function tokenFailure(provider: string, cause: unknown, fix: string): ConnectionError {
-  const reason = cause instanceof Error ? cause.message : String(cause)
+  const reason = errorMessage(cause)
   // Without `cause`, whose request may contain the credentials.
   return Object.assign(new ConnectionError(`could not get a token from ${provider}: ${reason}`), { fix })
 }

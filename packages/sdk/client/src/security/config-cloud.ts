@@ -1,8 +1,8 @@
 // The settings are those of the providers' Java libraries, so that an existing file works. Their class names only select the provider.
 import type { LoginModule } from '@millrace/security'
 import { awsMskIam } from './aws-msk-iam.ts'
-import type { ClientSettings } from './client-config.ts'
 import { googleManagedKafka } from './google-managed-kafka.ts'
+import type { ClientSettings } from './options.ts'
 import type { SaslOptions } from './sasl.ts'
 
 const JAAS = 'sasl.jaas.config'

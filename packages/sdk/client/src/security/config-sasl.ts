@@ -1,10 +1,10 @@
 import { type LoginModule, parseJaas } from '@millrace/security'
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
-import type { ClientSettings } from './client-config.ts'
 import { clientCredentials } from './client-credentials.ts'
 import { cloudMechanism } from './config-cloud.ts'
-import type { TokenOptions } from './oauthbearer.ts'
+import type { TokenOptions } from './mechanism.ts'
+import type { ClientSettings } from './options.ts'
 import type { SaslOptions } from './sasl.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const

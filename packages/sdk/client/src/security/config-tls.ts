@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { getCiphers } from 'node:tls'
 import { commandText, pemText } from '@millrace/base'
 import { derCertificate, readPkcs12 } from '@millrace/certificates'
-import type { ClientSettings } from './client-config.ts'
+import type { ClientSettings } from './options.ts'
 import { hasCertificate, NO_CERTIFICATE, type TlsOptions } from './tls.ts'
 
 /** The magic bytes of a Java keystore (JKS). */
@@ -12,8 +12,8 @@ const JKS = Buffer.from('feedfeed', 'hex')
 export async function tlsFrom(settings: ClientSettings): Promise<TlsOptions> {
   const checksName = !settings.has('ssl.endpoint.identification.algorithm')
   return {
-    ...(await trusted(settings)),
-    ...(await own(settings)),
+    ...(await readTruststore(settings)),
+    ...(await readKeystore(settings)),
     ...versions(settings),
     ...ciphers(settings),
     // Only an empty value disables hostname verification.
@@ -26,7 +26,7 @@ interface Store {
   readonly certificates: string
 }
 
-async function trusted(settings: ClientSettings): Promise<TlsOptions> {
+async function readTruststore(settings: ClientSettings): Promise<TlsOptions> {
   const inline = settings.get('ssl.truststore.certificates')
   const ca = inline === null ? (await readStore(settings, 'truststore'))?.certificates : pemText(inline)
   if (ca === undefined) return {}
@@ -35,7 +35,7 @@ async function trusted(settings: ClientSettings): Promise<TlsOptions> {
   throw settings.invalid(name, ...NO_CERTIFICATE)
 }
 
-async function own(settings: ClientSettings): Promise<TlsOptions> {
+async function readKeystore(settings: ClientSettings): Promise<TlsOptions> {
   const key = settings.get('ssl.keystore.key')
   const chain = settings.get('ssl.keystore.certificate.chain')
   const passphrase = settings.get('ssl.key.password')
@@ -90,7 +90,7 @@ async function readStore(settings: ClientSettings, kind: 'truststore' | 'keystor
 const VERSIONS = ['TLSv1.2', 'TLSv1.3'] as const
 
 function versions(settings: ClientSettings): TlsOptions {
-  const names = listOf(settings.get('ssl.enabled.protocols'))
+  const names = parseList(settings.get('ssl.enabled.protocols'))
   if (names.length === 0) return {}
   const enabled = VERSIONS.filter((version) => names.includes(version))
   const [minVersion, maxVersion] = [enabled[0], enabled.at(-1)]
@@ -99,7 +99,7 @@ function versions(settings: ClientSettings): TlsOptions {
 }
 
 function ciphers(settings: ClientSettings): TlsOptions {
-  const names = listOf(settings.get('ssl.cipher.suites'))
+  const names = parseList(settings.get('ssl.cipher.suites'))
   const known = new Set(getCiphers().map((name) => name.toUpperCase()))
   const found = names.map((name) => {
     const ours = known.has(name) ? name : openSslName(name)
@@ -120,7 +120,7 @@ function openSslName(name: string): string {
     .replaceAll('_', '-')
 }
 
-function listOf(text: string | null): readonly string[] {
+function parseList(text: string | null): readonly string[] {
   return (text ?? '')
     .split(',')
     .map((name) => name.trim())

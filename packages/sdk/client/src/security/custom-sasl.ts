@@ -1,8 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { check } from '../options.ts'
-import type { TokenOptions } from './oauthbearer.ts'
+import type { TokenOptions, SaslMechanism } from './mechanism.ts'
 import { CUSTOM_MECHANISM } from './options.ts'
-import type { SaslMechanism } from './sasl.ts'
 
 /**
  * A value for the option `sasl` that authenticates with `custom`. Applications that read the option expect a password or a token, so it has the form

@@ -1,18 +1,4 @@
-import { noText } from './authentication.ts'
-import type { SaslExchange } from './sasl.ts'
-
-/** Authentication with a token from an identity provider. */
-export interface TokenOptions {
-  readonly mechanism: 'OAUTHBEARER'
-  /** Called for each authentication, so it should cache a token while that is valid. `clientCredentials` creates such a function. */
-  readonly token: () => string | Promise<string>
-  /** SASL extensions for the broker (KIP-342). */
-  readonly extensions?: Readonly<Record<string, string>>
-  /** The SASL authorization ID. Brokers reject the token unless this is the name of its principal. */
-  readonly authorizationId?: string
-  /** The claim from which the brokers take the user name, so that errors name the right principal. Default `sub`. */
-  readonly userClaim?: string
-}
+import { type TokenOptions, type SaslExchange, notAStringError } from './mechanism.ts'
 
 const SEPARATOR = '\u0001'
 
@@ -23,7 +9,7 @@ export async function* oauthbearer({
   authorizationId,
 }: Omit<TokenOptions, 'mechanism'>): SaslExchange {
   const value = await token()
-  if (typeof value !== 'string' || value === '') throw noText('token')
+  if (typeof value !== 'string' || value === '') throw notAStringError('token')
   const pairs = Object.entries({ auth: `Bearer ${value}`, ...extensions }).map((pair) => pair.join('='))
   const name = authorizationId?.replaceAll('=', '=3D').replaceAll(',', '=2C')
   const problem = yield Buffer.from([name === undefined ? 'n,,' : `n,a=${name},`, ...pairs, '', ''].join(SEPARATOR))

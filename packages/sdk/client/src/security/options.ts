@@ -1,9 +1,17 @@
-import { argument } from '@millrace/base'
-import type { TokenOptions } from './oauthbearer.ts'
-import type { PasswordOptions, SaslMechanism } from './sasl.ts'
+import { argument, MillraceError } from '@millrace/base'
+import { isData } from '../records/record.ts'
+import type { PasswordOptions, TokenOptions, SaslMechanism } from './mechanism.ts'
 import type { TlsOptions } from './tls.ts'
 
-const { flag, objectOf, oneOf, optional, secret, text, valuesOf } = argument
+const { flag, objectOf, oneOf, optional, secret, text, recordOf } = argument
+
+/** What a reader of settings needs. An empty value is treated as unset. */
+export interface ClientSettings {
+  get(key: string): string | null
+  has(key: string): boolean
+  /** An error that names the setting, and the file if there is one. The problem must not contain a secret. */
+  invalid(key: string, problem: string, fix: string): MillraceError
+}
 
 /** Values with which applications disable TLS and SASL. */
 export const NONE: ReadonlySet<unknown> = new Set([undefined, null, false, '', 'PLAINTEXT', 'plaintext'])
@@ -27,11 +35,10 @@ export function refuseUnknown(fix: string): { refusal: (name: string, value: unk
   return { refusal: (_name, value) => (value === null ? null : { why: 'it would be ignored.', fix }) }
 }
 
-const isText = (value: unknown): boolean => typeof value === 'string' || value instanceof Uint8Array
 /** Its content is validated when it is used, because there are many formats. */
-const certificate: argument.Kind = {
+const certificate: argument.Validator = {
   expected: 'the content of a PEM file, or a list of them',
-  fits: (value) => isText(value) || Array.isArray(value),
+  fits: (value) => isData(value) || Array.isArray(value),
   secret: true,
 }
 const version = oneOf('TLSv1.2', 'TLSv1.3')
@@ -61,7 +68,7 @@ const tlsOptions = objectOf<TlsOptions>(
   ),
 )
 
-export const TLS_OPTION: argument.Kind = {
+export const TLS_OPTION: argument.Validator = {
   expected: 'true, or an object such as { ca }',
   fits: (value) => NONE.has(value) || value === true || tlsOptions.fits(value),
   parts: (value, at) => {
@@ -89,7 +96,7 @@ const tokenOptions = objectOf<TokenOptions>(
   {
     mechanism: text,
     token: { expected: 'a function that returns a token', fits: callback, secret: true },
-    extensions: optional(valuesOf(text, 'an object with string values')),
+    extensions: optional(recordOf(text, 'an object with string values')),
     userClaim: optional(text),
     authorizationId: optional({
       expected: 'a user name',
@@ -113,7 +120,7 @@ const mechanism = objectOf<{ readonly mechanism: unknown }>(
   { open: true },
 )
 
-export const SASL_OPTION: argument.Kind = {
+export const SASL_OPTION: argument.Validator = {
   expected: "an object such as { mechanism: 'SCRAM-SHA-512', username, password }",
   fits: (value) => NONE.has(value) || mechanism.fits(value),
   parts: (value, at) => {

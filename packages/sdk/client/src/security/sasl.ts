@@ -1,35 +1,42 @@
-import type { Address } from '@millrace/base'
-import { noText } from './authentication.ts'
+import { type Address, ErrorCode } from '@millrace/base'
+import { ConnectionError, KafkaError } from '../errors.ts'
 import type { CustomSasl } from './custom-sasl.ts'
-import { oauthbearer, type TokenOptions, tokenSubject } from './oauthbearer.ts'
-import { Rejections } from './rejections.ts'
+import { type PasswordOptions, type TokenOptions, type SaslExchange, notAStringError } from './mechanism.ts'
+import { oauthbearer, tokenSubject } from './oauthbearer.ts'
 import { scram } from './scram.ts'
-
-/** Authentication with a user name and a password. */
-export interface PasswordOptions {
-  readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
-  readonly username: string
-  /** A function is called for each authentication, so that a changed password needs no restart. */
-  readonly password: string | (() => string | Promise<string>)
-}
 
 /** How the client authenticates. PLAIN and OAUTHBEARER send their secret in the clear, so use them only with `tls`. */
 export type SaslOptions = PasswordOptions | TokenOptions
 
-/** One SASL exchange: yields the client's messages and receives the broker's. Throws if the broker's are invalid. */
-export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
-
-/** A SASL mechanism of your own, or that of a cloud provider. Its credentials are never sent to HTTP servers, such as the schema registry. */
-export interface SaslMechanism {
-  /** The name in the SASL handshake. */
-  readonly mechanism: string
-  /** Called for each authentication. An error before the first message is retried, unless it has `retriable: false`. */
-  readonly exchange: (broker: { readonly host: string; readonly port: number }) => SaslExchange
-}
-
 /** The password or token in the option `sasl`, which HTTP servers can check too; null if it has neither. */
 export function passwordOrToken(sasl: SaslOptions | null | undefined): SaslOptions | null {
   return typeof sasl !== 'object' || sasl === null || 'custom' in sasl ? null : sasl
+}
+
+/** For this long after a rejected re-authentication, new connections may be rejected too. */
+const GRACE_MS = 5_000
+
+/** Amazon MSK reports its limit on new connections as an authentication failure. */
+const RATE_LIMITED = /too many connects/i
+
+/**
+ * Decides which authentication failures of a client are final. A broker may reject a re-authentication whose credentials are valid on a new
+ * connection, for example because the session name of a role has changed. So the client reconnects. Only a connection that was once accepted starts a
+ * grace period, so revoked credentials always end in a final error.
+ */
+class Rejections {
+  private graceUntil = Number.NEGATIVE_INFINITY
+
+  /** The error with which the connection fails: a retriable one, or the given one. */
+  classify(error: unknown, { nowMs, isRenewal }: { readonly nowMs: number; readonly isRenewal: boolean }): unknown {
+    if (!(error instanceof KafkaError)) return error
+    if (!isRenewal && error.code !== ErrorCode.SASL_AUTHENTICATION_FAILED) return error
+    if (isRenewal) this.graceUntil = nowMs + GRACE_MS
+    const isRateLimited = RATE_LIMITED.test(error.message)
+    if (!isRateLimited && nowMs >= this.graceUntil) return error
+    const fix = isRateLimited ? 'Share one client within a process, and start fewer processes at once.' : error.fix
+    return Object.assign(new ConnectionError(error.message), fix === null ? {} : { fix })
+  }
 }
 
 /** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
@@ -43,7 +50,7 @@ export interface Authenticator {
   begin(broker: Address): SaslExchange
 }
 
-export function authenticatorOf(options: SaslOptions | CustomSasl): Authenticator {
+export function createAuthenticator(options: SaslOptions | CustomSasl): Authenticator {
   const rejections = new Rejections()
   if ('custom' in options) {
     const { custom } = options
@@ -80,7 +87,7 @@ export function authenticatorOf(options: SaslOptions | CustomSasl): Authenticato
 
 async function* withPassword({ mechanism, username, password: given }: PasswordOptions): SaslExchange {
   const password = typeof given === 'function' ? await given() : given
-  if (typeof password !== 'string') throw noText('password')
+  if (typeof password !== 'string') throw notAStringError('password')
   if (mechanism === 'PLAIN') yield Buffer.from(`\0${username}\0${password}`)
   else yield* scram({ mechanism, username, password })
 }

@@ -1,5 +1,5 @@
 import { type Address, MillraceError, pemText } from '@millrace/base'
-import { subjectOf } from '@millrace/certificates'
+import { formatSubject } from '@millrace/certificates'
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { PassThrough } from 'node:stream'
@@ -49,7 +49,7 @@ export interface TlsConnector {
 /** Reads the certificates once for all connections. Throws `MillraceError` CONFIG_INVALID if they cannot be used. */
 export function tlsConnector(options: TlsOptions): TlsConnector {
   const { servername, checkName = true, rejectUnauthorized = true, ...certificates } = options
-  const secureContext = contextOf(certificates)
+  const secureContext = buildSecureContext(certificates)
   let subject: string | null | undefined
   return {
     subject: () => (subject ??= ownSubject(secureContext)),
@@ -72,10 +72,10 @@ function ownSubject(secureContext: SecureContext): string | null {
   const socket = new TLSSocket(new PassThrough(), { secureContext })
   const certificate = socket.getX509Certificate()
   socket.destroy()
-  return certificate === undefined ? null : subjectOf(certificate)
+  return certificate === undefined ? null : formatSubject(certificate)
 }
 
-function contextOf(options: SecureContextOptions): ReturnType<typeof createSecureContext> {
+function buildSecureContext(options: SecureContextOptions): ReturnType<typeof createSecureContext> {
   if (options.cert !== undefined && options.key === undefined)
     throw new MillraceError('CONFIG_INVALID', 'createClient: tls.cert needs its private key in tls.key')
   for (const one of [options.ca ?? []].flat()) {

@@ -14,7 +14,7 @@ export interface ClientLogger {
 
 const LEVELS = ['debug', 'info', 'warn', 'error'] as const
 
-export const LOGGER: argument.Kind = {
+export const LOGGER: argument.Validator = {
   expected: 'an object with the methods debug, info, warn and error, such as a pino logger or console',
   fits: (value) => LEVELS.every((level) => typeof (value as Partial<ClientLogger> | null)?.[level] === 'function'),
 }

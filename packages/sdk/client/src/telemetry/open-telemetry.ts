@@ -20,7 +20,7 @@ export interface OpenTelemetryApi {
   readonly metrics?: { getMeter(name: string): Meter }
 }
 
-export const OPEN_TELEMETRY: argument.Kind = {
+export const OPEN_TELEMETRY: argument.Validator = {
   expected: 'the module @opentelemetry/api',
   fits: (value) => typeof (value as Partial<OpenTelemetryApi> | null)?.propagation?.inject === 'function',
 }

@@ -9,7 +9,11 @@ export interface RequestEvent {
   readonly broker: string
   /** Kafka's name of the API, such as `Produce`. */
   readonly api: string
+  readonly apiKey: number
   readonly version: number
+  readonly correlationId: number
+  /** 0 without a response. */
+  readonly responseBytes: number
   readonly durationMs: number
   /** Why there is no valid response. An error code within a response is not reported here. */
   readonly error: Error | null
@@ -122,9 +126,11 @@ export class Telemetry {
   /** Null without a logger. */
   readonly log: Log | null
   private readonly histograms = new Map<string, RequestHistogram>()
+  private readonly onRequest: ((event: RequestEvent) => void) | undefined
 
-  constructor(log: Log | null = null) {
+  constructor(log: Log | null = null, onRequest?: (event: RequestEvent) => void) {
     this.log = log
+    this.onRequest = onRequest
   }
 
   get lag(): readonly MemberLag[] {
@@ -141,6 +147,8 @@ export class Telemetry {
     histogram.add(event.durationMs, event.error !== null)
     if (event.error !== null) this.log?.('debug', 'request failed', { ...event })
     if (REQUESTS.hasSubscribers) REQUESTS.publish(event)
+    // The connection is in the middle of a state change, which the application must not interrupt.
+    if (this.onRequest !== undefined) void Promise.resolve(event).then(this.onRequest)
   }
 
   connection(event: ConnectionEvent): void {

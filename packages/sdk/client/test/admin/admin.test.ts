@@ -315,10 +315,12 @@ describe('the admin', () => {
     cluster.script(
       ListOffsetsApi,
       ({ request }) => {
-        const asked = request.topics[0]?.partitions ?? []
-        counts.push(asked.length)
+        const requested = request.topics[0]?.partitions ?? []
+        counts.push(requested.length)
         const code = counts.length < 3 ? ErrorCode.OFFSET_NOT_AVAILABLE : 0
-        const partitions = asked.map(({ partitionIndex }) => answer(partitionIndex, partitionIndex === 1 ? code : 0))
+        const partitions = requested.map(({ partitionIndex }) =>
+          answer(partitionIndex, partitionIndex === 1 ? code : 0),
+        )
         return { throttleTimeMs: 0, topics: [{ name: TOPIC, partitions }] }
       },
       10,

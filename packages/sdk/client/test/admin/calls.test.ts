@@ -56,19 +56,19 @@ function codes({ outcomes }: BatchError): readonly (string | null)[] {
 describe('a call with several items', () => {
   it('is repeated for those with temporary errors, and has a result for each', async () => {
     await using cluster = await FakeCluster.start()
-    const asked: string[][] = []
+    const requested: string[][] = []
     const answers = [{ a: 0, b: ErrorCode.NOT_CONTROLLER, c: ErrorCode.INVALID_CONFIG }, { b: 0 }]
     cluster.script(
       CreateTopicsApi,
       ({ request }) => {
-        asked.push(request.topics.map(({ name }) => name))
-        return created(answers[asked.length - 1] ?? {})
+        requested.push(request.topics.map(({ name }) => name))
+        return created(answers[requested.length - 1] ?? {})
       },
       2,
     )
     for (const name of ['a', 'b']) cluster.topic(name)
     const error = await batchError(cluster.client().admin.createTopics([{ name: 'a' }, { name: 'b' }, { name: 'c' }]))
-    expect(asked).toEqual([['a', 'b', 'c'], ['b']])
+    expect(requested).toEqual([['a', 'b', 'c'], ['b']])
     expect(codes(error)).toEqual([null, null, 'INVALID_CONFIG'])
     expect(error.message).toBe('1 of 3 topics failed; first error: topic c: invalid config')
     expect(error.fix).toContain('Correct the setting')
@@ -209,11 +209,11 @@ describe('the limits of a call', () => {
 describe('the admin', () => {
   it('sends settings of a broker to it, and others to the controller', async () => {
     await using cluster = await FakeCluster.start(2)
-    const asked: string[] = []
+    const requested: string[] = []
     cluster.script(
       IncrementalAlterConfigsApi,
       ({ request, broker }) => {
-        for (const { resourceName } of request.resources) asked.push(`${resourceName} at ${broker}`)
+        for (const { resourceName } of request.resources) requested.push(`${resourceName} at ${broker}`)
         const responses = request.resources.map((one) => ({ ...one, errorCode: 0, errorMessage: null }))
         return { throttleTimeMs: 0, responses }
       },
@@ -224,7 +224,7 @@ describe('the admin', () => {
       { type: 'topic', name: 'orders', changes: { a: { append: '1' } } },
       { type: 'broker', changes: { a: null } },
     ])
-    expect(asked.toSorted()).toEqual([' at 1', '2 at 2', 'orders at 1'])
+    expect(requested.toSorted()).toEqual([' at 1', '2 at 2', 'orders at 1'])
   })
 
   it('does not wait for a preferred leader that is not running', async () => {

@@ -1,4 +1,4 @@
-import { COPIED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
+import { MIRRORED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   APIS,
   ApiVersionsApi,
@@ -27,7 +27,7 @@ function coordinate(cluster: FakeCluster, of: (groupId: string) => number): void
     ({ request }) => {
       const groupId = request.coordinatorKeys[0] ?? request.key
       const nodeId = of(groupId)
-      const place = {
+      const address = {
         nodeId,
         host: '127.0.0.1',
         port: cluster.ports[nodeId - 1] ?? 0,
@@ -35,9 +35,9 @@ function coordinate(cluster: FakeCluster, of: (groupId: string) => number): void
         errorMessage: null,
       }
       const isNewer = request.coordinatorKeys.length > 0
-      if (!isNewer) return { throttleTimeMs: 0, ...place, coordinators: [] }
+      if (!isNewer) return { throttleTimeMs: 0, ...address, coordinators: [] }
       const none = { nodeId: 0, host: '', port: 0, errorCode: 0, errorMessage: null }
-      return { throttleTimeMs: 0, ...none, coordinators: [{ key: groupId, ...place }] }
+      return { throttleTimeMs: 0, ...none, coordinators: [{ key: groupId, ...address }] }
     },
     ALWAYS,
   )
@@ -201,7 +201,7 @@ describe('the group admin', () => {
     coordinate(cluster, () => 1)
     const partitions = [
       { committedOffset: 5, committedLeaderEpoch: 3, errorCode: 0 },
-      { committedOffset: 6, committedLeaderEpoch: COPIED_OFFSET_EPOCH - 1, errorCode: 0 },
+      { committedOffset: 6, committedLeaderEpoch: MIRRORED_OFFSET_EPOCH - 1, errorCode: 0 },
       { committedOffset: -1, committedLeaderEpoch: -1, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT },
     ].map((one, partitionIndex) => ({ ...one, partitionIndex, metadata: '' }))
     const groups = [{ groupId: GROUP, errorCode: 0, topics: [{ name: TOPIC, topicId: ZERO_UUID, partitions }] }]
@@ -392,16 +392,16 @@ describe('the group admin', () => {
     expect(await cluster.client().admin.groups.describe([GROUP])).toMatchObject([{ state: 'Dead' }])
   })
 
-  it('asks again only for the groups that had no room in an answer', async () => {
+  it('retries only the groups that did not fit in a response', async () => {
     await using cluster = await FakeCluster.start()
     older(cluster, { [ConsumerGroupDescribeApi.key]: -1, [DescribeGroupsApi.key]: 5 })
     coordinate(cluster, () => 1)
-    const asked: string[] = []
+    const requested: string[] = []
     const dead = { errorMessage: null, groupState: 'Dead', protocolType: '', protocolData: '', members: [] }
     cluster.script(
       DescribeGroupsApi,
       ({ request }) => {
-        asked.push(request.groups.join())
+        requested.push(request.groups.join())
         const errorCode = (at: number): number => (at < 2 ? 0 : ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         const groups = request.groups.map((groupId, at) => ({ ...dead, errorCode: errorCode(at), groupId }))
         return { throttleTimeMs: 0, groups: groups.map((one) => ({ ...one, authorizedOperations: 0 })) }
@@ -410,7 +410,7 @@ describe('the group admin', () => {
     )
     const described = await cluster.client().admin.groups.describe(['a', 'b', 'c', 'd', 'e'])
     expect(described.map(({ groupId }) => groupId)).toEqual(['a', 'b', 'c', 'd', 'e'])
-    expect(asked).toEqual(['a,b,c,d,e', 'c,d,e', 'e'])
+    expect(requested).toEqual(['a,b,c,d,e', 'c,d,e', 'e'])
   })
 
   it('commits offsets without a member id, and reports which partition was refused and what to do', async () => {
@@ -475,15 +475,15 @@ describe('offsets of many partitions', () => {
   it('are null at once if the topic, the partition or its leader is missing', async () => {
     await using cluster = await FakeCluster.start()
     cluster.topic(TOPIC, 2).partitions[1] = { leader: -1, epoch: 0, start: 0, batches: [] }
-    const places = [
+    const partitions = [
       { topic: TOPIC, partition: 0 },
       { topic: TOPIC, partition: 1 },
       { topic: TOPIC, partition: 9 },
       { topic: 'nowhere', partition: 0 },
     ]
     const { admin } = cluster.client({ retryTimeoutMs: 60_000 })
-    expect(await admin.partitionOffsets(places, 'latest')).toEqual([0, null, null, null])
-    expect(await admin.partitionOffsets(places, { timestamp: 5 })).toEqual([null, null, null, null])
+    expect(await admin.partitionOffsets(partitions, 'latest')).toEqual([0, null, null, null])
+    expect(await admin.partitionOffsets(partitions, { timestamp: 5 })).toEqual([null, null, null, null])
     expect(await admin.partitionOffsets([], 'earliest')).toEqual([])
     expect(cluster.count(MetadataApi)).toBe(2)
   })

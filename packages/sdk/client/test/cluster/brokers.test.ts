@@ -16,11 +16,11 @@ const ROUNDS = 4
 
 /** Work for the leader and for the coordinator, each of which ends when the right broker has answered. */
 function workOf(client: Cluster): { readonly atLeader: () => Promise<unknown>; atCoordinator: () => Promise<unknown> } {
-  const rules = { pool: new ConnectionPool(client.options), committedOnly: false, signal: client.signal }
+  const options = { pool: new ConnectionPool(client.options), committedOnly: false, signal: client.signal }
   const coordinators = new Coordinators(client, new ConnectionPool(client.options))
   const heartbeat = { groupId: 'billing', generationId: 1, memberId: 'me', groupInstanceId: null }
   return {
-    atLeader: () => listOffsets(client, [{ topic: TOPIC, partition: 0, timestamp: LATEST }], rules),
+    atLeader: () => listOffsets(client, [{ topic: TOPIC, partition: 0, timestamp: LATEST }], options),
     atCoordinator: () => coordinators.send('billing', HeartbeatApi, heartbeat, { timeoutMs: 600_000 }),
   }
 }
@@ -29,7 +29,7 @@ function workOf(client: Cluster): { readonly atLeader: () => Promise<unknown>; a
 function forbidOlderMetadata(model: ModelCluster, client: Cluster): void {
   let seen = { generation: 0, epoch: 0 }
   model.check = () => {
-    const known = client.known(TOPIC)
+    const known = client.cachedTopic(TOPIC)
     if (known === null) {
       if (seen.generation === model.view.generation) throw new Error('the client has dropped the present topic')
       return
@@ -69,7 +69,7 @@ async function runSeed(seed: number): Promise<void> {
     // Without any error, too, the client does not stay with the metadata of one broker.
     await model.within(SOON_MS, sleep(model.world, SESSION_MS))
     for (let time = 0; time < brokers.length; time++) await model.within(SOON_MS, client.refresh([TOPIC]))
-    expect(client.known(TOPIC)?.topicId).toBe(topicIdOf(model.view.generation))
+    expect(client.cachedTopic(TOPIC)?.topicId).toBe(topicIdOf(model.view.generation))
   }
 }
 
@@ -127,7 +127,7 @@ describe('a client', () => {
       model.change({ generation })
       await model.within(ms, sleep(model.world, ms))
       await model.within(SOON_MS, client.refresh([TOPIC]))
-      return client.known(TOPIC)?.topicId
+      return client.cachedTopic(TOPIC)?.topicId
     }
     await idAfter(2, 0)
     await idAfter(1, 0)
@@ -150,18 +150,18 @@ describe('a client', () => {
     const model = new ModelCluster([1])
     const client = model.client([1])
     const pool = new ConnectionPool(client.options)
-    const connection = await model.within(SOON_MS, pool.to({ host: 'model', port: 1 }))
+    const connection = await model.within(SOON_MS, pool.connect({ host: 'model', port: 1 }))
     model.faults.set(1, { delayMs: 8_000 })
     const slow = connection.send(HeartbeatApi, { groupId: 'g', generationId: 1, memberId: 'me', groupInstanceId: null })
     model.faults.clear()
-    const found = new Coordinators(client, pool).askOne('billing', async () => 'found')
+    const found = new Coordinators(client, pool).queryOne('billing', async () => 'found')
     await expect(model.within(SOON_MS, Promise.all([slow, found]))).resolves.toMatchObject([{ errorCode: 0 }, 'found'])
   })
 
   it('gives a request without an answer up when the broker does not read it', async () => {
     const model = new ModelCluster([1])
     const pool = new ConnectionPool(model.client([1], { requestTimeoutMs: 2_000 }).options)
-    const connection = await model.within(SOON_MS, pool.to({ host: 'model', port: 1 }))
+    const connection = await model.within(SOON_MS, pool.connect({ host: 'model', port: 1 }))
     model.faults.set(1, SILENT)
     const sent = connection.sendOnly(ProduceApi, { transactionalId: null, acks: 0, timeoutMs: 0, topicData: [] })
     await expect(model.within(2_000, sent)).rejects.toThrow('did not read the Produce request within 2000 ms')

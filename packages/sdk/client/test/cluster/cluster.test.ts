@@ -18,8 +18,8 @@ describe('a record', () => {
     const hidden = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, partitions: [] }
     cluster.alterTopics(({ name }) => (name === 'secret' ? hidden : {}), ALWAYS)
     const client = cluster.client()
-    const places = ['secret', TOPIC].map((topic) => ({ topic, partition: 0 }))
-    const refused = client.admin.partitionOffsets(places, 'latest').catch((error: Error) => error)
+    const partitions = ['secret', TOPIC].map((topic) => ({ topic, partition: 0 }))
+    const refused = client.admin.partitionOffsets(partitions, 'latest').catch((error: Error) => error)
     await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(0)
     const sent = client.producer().send({ topic: TOPIC, value: 'x' })
     mayAnswer.resolve('pass')

@@ -32,13 +32,13 @@ describe('the frame assembler', () => {
     const found: Uint8Array[] = []
     const assembler = new FrameAssembler(1_000_000, (body) => found.push(body))
     for (let at = 0; at < stream.length;) {
-      const room = assembler.room()
-      const bytes = stream.copy(room, 0, at)
-      assembler.push(room.subarray(0, bytes))
+      const readBuffer = assembler.readBuffer()
+      const bytes = stream.copy(readBuffer, 0, at)
+      assembler.push(readBuffer.subarray(0, bytes))
       at += bytes
     }
     // Frames stay as they are when the memory for the stream is used again.
-    assembler.room().fill(0)
+    assembler.readBuffer().fill(0)
     expect(found.map((body) => Buffer.from(body).toString())).toEqual(texts)
   })
 

@@ -1,22 +1,22 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { expect, it } from 'vitest'
 import { IdleNames } from '../../src/cluster/idle-names.ts'
-import { KnownTopics, type MetadataTopic } from '../../src/cluster/known-topics.ts'
+import { MetadataCache, type MetadataTopic } from '../../src/cluster/metadata-cache.ts'
 
 it('a name is forgotten once when it has been idle, and never while it is used', () => {
   const forgotten: string[] = []
   const names = new IdleNames(100, (name) => forgotten.push(name))
-  names.used('gone', 0)
-  for (let nowMs = 0; nowMs < 1_000; nowMs += 90) names.used('busy', nowMs)
-  names.used('busy', 5_000)
+  names.touch('gone', 0)
+  for (let nowMs = 0; nowMs < 1_000; nowMs += 90) names.touch('busy', nowMs)
+  names.touch('busy', 5_000)
   expect(forgotten).toEqual(['gone'])
 })
 
 it('a client keeps nothing of a topic for which it has not asked for days', () => {
   let nowMs = 0
-  const topics = new KnownTopics({ now: () => nowMs })
+  const topics = new MetadataCache({ now: () => nowMs })
   const learn = (name: string, errorCode: number = ErrorCode.NONE): unknown =>
-    topics.learn({ name, errorCode, topicId: ZERO_UUID, partitions: [] } as unknown as MetadataTopic)
+    topics.apply({ name, errorCode, topicId: ZERO_UUID, partitions: [] } as unknown as MetadataTopic)
   learn('old')
   learn('deleted', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   nowMs = 2 * 86_400_000

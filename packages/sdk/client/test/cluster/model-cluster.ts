@@ -133,8 +133,8 @@ export class ModelCluster {
     let lastMs = 0
     let isClosed = false
     const send = (bytes: Buffer): void => {
-      const room = handler.room()
-      handler.take(room.subarray(0, bytes.copy(room)))
+      const readBuffer = handler.room()
+      handler.take(readBuffer.subarray(0, bytes.copy(readBuffer)))
     }
     const unread: Parameters<ClientSocket['write']>[] = []
     const write: ClientSocket['write'] = (parts, written) => {
@@ -171,11 +171,11 @@ export class ModelCluster {
     if (api.key === HeartbeatApi.key)
       return { throttleTimeMs, errorCode: id === this.view.coordinator ? 0 : ErrorCode.COORDINATOR_NOT_AVAILABLE }
     if (api.key === FindCoordinatorApi.key) {
-      const place = { nodeId: view.coordinator, host: 'model', port: view.coordinator }
+      const address = { nodeId: view.coordinator, host: 'model', port: view.coordinator }
       const none = { errorCode: 0, errorMessage: null }
       const coordinators = (request as FindCoordinatorRequest).coordinatorKeys.map((key) => ({
         key,
-        ...place,
+        ...address,
         ...none,
       }))
       return { throttleTimeMs, ...none, nodeId: 0, host: '', port: 0, coordinators }

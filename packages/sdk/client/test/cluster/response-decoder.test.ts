@@ -1,7 +1,7 @@
 import { decodeResponse, encodeResponse, MetadataApi } from '@millrace/protocol'
 import { ZERO_UUID } from '@millrace/base'
 import { expect, test } from 'vitest'
-import { listedTopics } from '../../src/cluster/known-topics.ts'
+import { listedTopics } from '../../src/cluster/metadata-cache.ts'
 import { ResponseDecoder } from '../../src/cluster/response-decoder.ts'
 import { PROCESS } from '../../src/process-world.ts'
 

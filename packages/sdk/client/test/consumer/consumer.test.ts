@@ -139,7 +139,7 @@ describe('a consumer', () => {
     expect((await readAll(client.consumer(END))).map(text)).toEqual(['kept', 'plain', 'later'])
     const all = await readAll(client.consumer({ ...END, committedOnly: false }))
     expect(all.map(text)).toEqual(['aborted', 'kept', 'plain', 'later'])
-    // The records of the aborted transaction are before this place, and its marker after it.
+    // The records of the aborted transaction are before this offset, and its marker after it.
     const behind = client.consumer({ assign: [{ topic: TOPIC, partition: 0, from: { offset: 3 } }], until: 'end' })
     expect((await readAll(behind)).map(text)).toEqual(['later'])
   })
@@ -296,10 +296,10 @@ describe('a consumer without an end', () => {
       await iterator.next()
       await new Promise((resolve) => setTimeout(resolve, 1))
     }
-    const asked = cluster.count(MetadataApi) - before
-    expect(asked).toBeGreaterThan(0)
+    const requested = cluster.count(MetadataApi) - before
+    expect(requested).toBeGreaterThan(0)
     // Every 20 ms is right. A tight loop asks for each record.
-    expect(asked).toBeLessThan((performance.now() - began) / 5)
+    expect(requested).toBeLessThan((performance.now() - began) / 5)
   })
 
   it('reads partitions that are added to its topic', async () => {
@@ -324,16 +324,16 @@ describe('a consumer without an end', () => {
     const consumer = cluster.client().consumer({ assign: [{ topic: TOPIC, partition: 0 }], maxWaitMs: 20 })
     const iterator = consumer[Symbol.asyncIterator]()
     const next = async (): Promise<string> => text((await iterator.next()).value as ConsumedRecord)
-    const place = { topic: TOPIC, partition: 0 }
+    const topicPartition = { topic: TOPIC, partition: 0 }
     expect([await next(), await next()]).toEqual(['r0', 'r1'])
-    expect(await consumer.seek(place, { offset: 33 })).toBe(33)
+    expect(await consumer.seek(topicPartition, { offset: 33 })).toBe(33)
     expect(consumer.position[0]?.offset).toBe(33)
     expect([await next(), await next()]).toEqual(['r33', 'r34'])
-    expect(await consumer.seek(place, 'earliest')).toBe(0)
+    expect(await consumer.seek(topicPartition, 'earliest')).toBe(0)
     expect(await next()).toBe('r0')
-    expect(await consumer.seek(place, { timestamp: 2_005 })).toBe(25)
+    expect(await consumer.seek(topicPartition, { timestamp: 2_005 })).toBe(25)
     expect(await next()).toBe('r25')
-    expect(await consumer.seek(place, 'latest')).toBe(50)
+    expect(await consumer.seek(topicPartition, 'latest')).toBe(50)
     const waiting = next()
     cluster.write(TOPIC, 0, 'new')
     expect(await waiting).toBe('new')

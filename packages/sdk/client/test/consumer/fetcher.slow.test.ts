@@ -22,8 +22,8 @@ describe('a consumer goes on', () => {
     leaderless!.leader = -1
     for (const partition of [0, 1]) cluster.write(TOPIC, partition, 'a', 'b')
     const seen: string[] = []
-    const rules = { assign: [{ topic: TOPIC, from: { offset: 1 } }], until: 'end' } as const
-    for await (const { partition, offset } of cluster.client().consumer(rules)) {
+    const options = { assign: [{ topic: TOPIC, from: { offset: 1 } }], until: 'end' } as const
+    for await (const { partition, offset } of cluster.client().consumer(options)) {
       seen.push(`${partition}/${offset}`)
       leaderless!.leader = 1
     }
@@ -65,8 +65,8 @@ describe('a consumer goes on', () => {
     for (const partition of [0, 1, 3]) for (let at = 0; at < 100; at++) cluster.append(TOPIC, partition, small)
     cluster.write(TOPIC, 2, 'x'.repeat(5_000))
     const seen: number[] = []
-    const rules = { assign: [{ topic: TOPIC }], maxPartitionBytes: 1_000, until: 'end' } as const
-    for await (const { partition } of cluster.client().consumer(rules)) seen.push(partition)
+    const options = { assign: [{ topic: TOPIC }], maxPartitionBytes: 1_000, until: 'end' } as const
+    for await (const { partition } of cluster.client().consumer(options)) seen.push(partition)
     expect(seen.indexOf(2)).toBeLessThan(100)
   })
 

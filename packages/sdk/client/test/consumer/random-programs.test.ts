@@ -1,5 +1,5 @@
 import { expect, inject, it } from 'vitest'
-import type { Ownership } from '../../src/consumer/lease.ts'
+import type { OwnedPartition } from '../../src/consumer/cursor.ts'
 import type { DispatchMode } from '../../src/consumer/scheduler.ts'
 import { type Running, SchedulerModel } from './scheduler-model.ts'
 
@@ -24,7 +24,7 @@ function seeded(seed: number): Below {
 }
 
 function step(model: SchedulerModel, below: Below): void {
-  const owner = model.owners[below(model.owners.length)] as Ownership
+  const owner = model.owners[below(model.owners.length)] as OwnedPartition
   const task = model.running[below(model.running.length)]
   const choice = below(100)
   if (choice < 36) model.take()
@@ -34,18 +34,18 @@ function step(model: SchedulerModel, below: Below): void {
   else if (choice < 84) model.answer()
   else if (choice < 90) model.nowMs += below(1_500)
   else if (choice < 94) owner.isPaused = below(3) === 0
-  else if (choice < 95) owner.lease.queue.trim()
-  else if (choice < 97) model.seek(task?.lease.owner ?? owner)
+  else if (choice < 95) owner.cursor.queue.trim()
+  else if (choice < 97) model.seek(task?.cursor.owner ?? owner)
   else if (choice < 99 && owner.state === 'reading') owner.state = 'draining'
   else if (below(2) === 0) model.replace(owner, 'lost')
-  // The next lease often has records before the tasks of the last one end.
+  // The next cursor often has records before the tasks of the last one end.
   if (choice >= 95 && below(2) === 0) model.fetch()
   for (const one of model.owners)
     if (one.state === 'draining' && model.scheduler.isDrained(one)) model.replace(one, 'released')
 }
 
 /** Runs without further changes until these partitions are read. `ends` says what becomes of a task. */
-function readAll(model: SchedulerModel, owners: readonly Ownership[], ends: (task: Running) => void): void {
+function readAll(model: SchedulerModel, owners: readonly OwnedPartition[], ends: (task: Running) => void): void {
   for (let round = 0; !owners.every((owner) => model.isRead(owner)); round++) {
     if (round > 1_000) throw new Error('a healthy partition makes no progress')
     // A few, because a record that always fails may come at once.
@@ -59,13 +59,13 @@ function readAll(model: SchedulerModel, owners: readonly Ownership[], ends: (tas
 /** One partition fills the memory. Then one of its records fails again and again, or its handler hangs. */
 function readBesideStuckRecord(model: SchedulerModel, way: 'fails' | 'hangs'): void {
   const [sick, ...healthy] = model.owners
-  for (const owner of model.owners) owner.renew({ start: { offset: 0, epoch: -1 } })
+  for (const owner of model.owners) owner.replaceCursor({ start: { offset: 0, epoch: -1 } })
   for (const owner of healthy) owner.isPaused = true
   for (let left = 3; left > 0; left--) model.fetch()
   for (const owner of healthy) owner.isPaused = false
   let stuck: Running['entry'] | null = null
   readAll(model, healthy, (task) => {
-    if (task.lease.owner === sick) stuck ??= task.entry
+    if (task.cursor.owner === sick) stuck ??= task.entry
     if (task.entry !== stuck) model.end(task)
     else if (way === 'fails') model.end(task, model.nowMs + 1_000)
   })
@@ -87,8 +87,8 @@ function run(mode: DispatchMode, below: Below): void {
     if (owner.state === 'draining') model.replace(owner, 'lost')
   }
   // What a stuck task holds cannot be freed, and with `key` that may be a whole batch.
-  const hasRoom = prefetchBytes >= 8_000 || mode.order === 'partition'
-  if (hasRoom) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
+  const hasCapacity = prefetchBytes >= 8_000 || mode.order === 'partition'
+  if (hasCapacity) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()
   readAll(model, model.owners, (task) => model.end(task))
   expect(model.scheduler.budget).toEqual({ bytes: 0, openBytes: 0, entryBytes: 0 })

@@ -21,8 +21,8 @@ async function startRacks() {
     FetchApi,
     async ({ request, broker }) => {
       const honest = await cluster.fetch({ ...request, maxWaitMs: 0 }, LEADER)
-      const referral = request.rackId === '' ? null : { ...EMPTY, preferredReadReplica: FOLLOWER }
-      const answer = broker === LEADER ? referral : state.fault
+      const redirect = request.rackId === '' ? null : { ...EMPTY, preferredReadReplica: FOLLOWER }
+      const answer = broker === LEADER ? redirect : state.fault
       if (typeof answer === 'string') return answer
       if (answer !== null)
         return { ...honest, responses: honest.responses.map((topic) => ({ ...topic, partitions: [answer] })) }

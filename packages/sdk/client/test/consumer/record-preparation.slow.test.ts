@@ -125,14 +125,14 @@ interface FormatReports extends Disposable {
 function formatReports(): FormatReports {
   const events: FormatEvent[] = []
   const warnings: unknown[] = []
-  const hear = (event: unknown): void => void events.push(event as FormatEvent)
-  subscribe('millrace:client:format', hear)
+  const listen = (event: unknown): void => void events.push(event as FormatEvent)
+  subscribe('millrace:client:format', listen)
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation((message) => void warnings.push(message))
   return {
     events,
     warnings,
     [Symbol.dispose]: () => {
-      unsubscribe('millrace:client:format', hear)
+      unsubscribe('millrace:client:format', listen)
       warn.mockRestore()
     },
   }

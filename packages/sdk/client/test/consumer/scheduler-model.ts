@@ -1,8 +1,8 @@
 import { assert } from '@millrace/base'
 import { encodeBatch, setBaseOffset, setLeaderEpoch } from '@millrace/records'
-import { FOLLOWING, type Lease, Ownership } from '../../src/consumer/lease.ts'
+import { WHOLE_LOG, type Cursor, OwnedPartition } from '../../src/consumer/cursor.ts'
 import { type DispatchMode, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
-import { BatchReader, extentOf } from '../../src/records/batch-reader.ts'
+import { BatchReader, measureBatches } from '../../src/records/batch-reader.ts'
 
 const TOPIC = 'orders'
 const KEYS = [null, 'a', 'a', 'b', 'c', 'd']
@@ -18,7 +18,7 @@ interface Log {
   readonly keys: Map<number, string | null>
 }
 
-/** What the program knows about a lease. */
+/** What the program knows about a cursor. */
 interface Known {
   /** The offsets of the records that are not done, in order. */
   readonly open: Set<number>
@@ -41,14 +41,14 @@ export interface ModelShape {
 /** Plays the broker and the program for a scheduler, and throws as soon as that violates an invariant. */
 export class SchedulerModel {
   readonly scheduler: Scheduler
-  readonly owners: Ownership[]
+  readonly owners: OwnedPartition[]
   readonly running: Running[] = []
   nowMs = 0
   private readonly shape: ModelShape
   private readonly below: (count: number) => number
   private readonly logs: readonly Log[]
-  private readonly known = new Map<Lease, Known>()
-  private underWay: { readonly lease: Lease; readonly from: number; readonly bytes: Uint8Array }[] = []
+  private readonly known = new Map<Cursor, Known>()
+  private underWay: { readonly cursor: Cursor; readonly from: number; readonly bytes: Uint8Array }[] = []
 
   constructor(shape: ModelShape, below: (count: number) => number) {
     this.shape = shape
@@ -60,39 +60,39 @@ export class SchedulerModel {
   }
 
   /** Whether all records of a partition are done. */
-  isRead({ lease }: Ownership): boolean {
-    return this.of(lease).open.size === 0 && lease.queue.handled === this.logOf(lease).batches.at(-1)?.next
+  isRead({ cursor }: OwnedPartition): boolean {
+    return this.of(cursor).open.size === 0 && cursor.queue.handled === this.logOf(cursor).batches.at(-1)?.next
   }
 
   /** Sends a request if none is under way. The broker fills it in order, with at least one batch. */
   ask(): void {
     const { scheduler, nowMs } = this
-    const all = this.owners.map(({ lease }) => lease)
+    const all = this.owners.map(({ cursor }) => cursor)
     scheduler.review(all, nowMs)
     if (this.underWay.length > 0) return
-    const wanted = all.filter((lease) => scheduler.wants(lease, nowMs))
+    const wanted = all.filter((cursor) => scheduler.wants(cursor, nowMs))
     const plan = scheduler.plan(wanted, all)
     let total = 0
-    for (const lease of plan.leases) {
-      const from = lease.queue.fetched.offset
-      const most = Math.min(plan.bytes, total + plan.partitionBytes)
+    for (const cursor of plan.cursors) {
+      const from = cursor.queue.fetched.offset
+      const max = Math.min(plan.bytes, total + plan.partitionBytes)
       const parts: Uint8Array[] = []
-      for (const { bytes } of this.logOf(lease).batches.filter(({ next }) => next > from)) {
-        if (total > 0 && total + bytes.length > most) break
+      for (const { bytes } of this.logOf(cursor).batches.filter(({ next }) => next > from)) {
+        if (total > 0 && total + bytes.length > max) break
         total += bytes.length
         parts.push(bytes)
       }
-      if (parts.length > 0) this.underWay.push({ lease, from, bytes: Buffer.concat(parts) })
+      if (parts.length > 0) this.underWay.push({ cursor, from, bytes: Buffer.concat(parts) })
     }
   }
 
   answer(): void {
-    for (const { lease, from, bytes } of this.underWay.splice(0)) {
-      if (!lease.isLive || lease.queue.fetched.offset !== from) continue
-      const { next: offset, epoch } = extentOf(bytes)
-      const range = { topic: TOPIC, partition: lease.partition, from, below: lease.terms.end, aborted: [] }
-      lease.queue.add(new BatchReader(bytes, range), { offset, epoch })
-      this.scheduler.filled(lease)
+    for (const { cursor, from, bytes } of this.underWay.splice(0)) {
+      if (!cursor.isLive || cursor.queue.fetched.offset !== from) continue
+      const { next: offset, epoch } = measureBatches(bytes)
+      const range = { topic: TOPIC, partition: cursor.partition, from, below: cursor.range.end, aborted: [] }
+      cursor.queue.add(new BatchReader(bytes, range), { offset, epoch })
+      this.scheduler.onRecords(cursor)
     }
   }
 
@@ -113,29 +113,31 @@ export class SchedulerModel {
   advance(task: Running): void {
     const { order, records } = this.shape.mode
     if (order !== 'loop' || records > 1 || !this.scheduler.advance(task)) return this.end(task)
-    this.of(task.lease).open.delete(task.offsets[0] as number)
+    this.of(task.cursor).open.delete(task.offsets[0] as number)
     this.running.pop()
     this.begin(task)
   }
 
   /** With `dueMs` the task has failed. */
   end(task: Running, dueMs: number | null = null): void {
-    const known = this.of(task.lease)
+    const known = this.of(task.cursor)
     for (const offset of task.offsets)
       if (dueMs === null) known.open.delete(offset)
       else known.dueMs.set(offset, dueMs)
     this.running.splice(this.running.indexOf(task), 1)
-    if (dueMs === null) task.lease.queue.done(task.entry)
+    if (dueMs === null) task.cursor.queue.done(task.entry)
     this.scheduler.end(task, dueMs)
   }
 
-  seek(owner: Ownership): void {
-    owner.renew({ start: { offset: this.below(this.logOf(owner.lease).batches.at(-1)?.next ?? 0), epoch: -1 } })
+  seek(owner: OwnedPartition): void {
+    owner.replaceCursor({
+      start: { offset: this.below(this.logOf(owner.cursor).batches.at(-1)?.next ?? 0), epoch: -1 },
+    })
   }
 
   /** The partition goes, and comes back as a new one. */
-  replace(owner: Ownership, state: 'released' | 'lost'): void {
-    if (state === 'released' && !owner.isPaused) this.checkDrained(owner.lease)
+  replace(owner: OwnedPartition, state: 'released' | 'lost'): void {
+    if (state === 'released' && !owner.isPaused) this.checkDrained(owner.cursor)
     owner.end(state)
     this.owners[owner.partition] = this.newOwner(owner.partition)
   }
@@ -143,84 +145,87 @@ export class SchedulerModel {
   check(): void {
     const { bytes, openBytes } = this.scheduler.budget
     const { prefetchBytes } = this.shape
-    const queues = this.owners.map(({ lease }) => lease.queue)
+    const queues = this.owners.map(({ cursor }) => cursor.queue)
     assert(bytes === queues.reduce((sum, queue) => sum + queue.bytes, 0), 'the budget is the sum of the live queues')
     assert(openBytes >= 0 && openBytes <= bytes, 'open records are a part of the budget')
     assert(openBytes <= 0.75 * prefetchBytes + RECORD_BYTES + BATCH_BYTES, 'open records stay within their limit')
     // Records take a little more memory than their batches.
     assert(bytes <= 1.15 * prefetchBytes + RECORD_BYTES + BATCH_BYTES, 'the memory stays within prefetchBytes')
-    for (const { lease } of this.owners) this.checkPosition(lease)
+    for (const { cursor } of this.owners) this.checkPosition(cursor)
   }
 
   private begin(task: Task): void {
     const offsets = task.entry.records.map(({ offset }) => offset)
-    const begun = { ...task, offsets, key: this.logOf(task.lease).keys.get(offsets[0] as number) ?? null }
+    const begun = { ...task, offsets, key: this.logOf(task.cursor).keys.get(offsets[0] as number) ?? null }
     this.checkAllowed(begun)
     this.checkOrder(begun)
-    for (const offset of offsets) this.of(task.lease).dueMs.set(offset, Number.POSITIVE_INFINITY)
+    for (const offset of offsets) this.of(task.cursor).dueMs.set(offset, Number.POSITIVE_INFINITY)
     this.running.push(begun)
   }
 
-  private checkPosition(lease: Lease): void {
-    const known = this.of(lease)
-    const { offset, epoch } = lease.queue.position
+  private checkPosition(cursor: Cursor): void {
+    const known = this.of(cursor)
+    const { offset, epoch } = cursor.queue.position
     const [firstOpen = Number.POSITIVE_INFINITY] = known.open
     assert(offset <= firstOpen, 'handled passes no record that is not done')
     assert(offset >= known.handled, 'handled never goes back')
-    assert(!lease.queue.isEmpty || lease.queue.bytes === 0, 'an empty queue has no memory')
+    assert(!cursor.queue.isEmpty || cursor.queue.bytes === 0, 'an empty queue has no memory')
     if (offset === known.handled) return
-    assert(epoch === this.logOf(lease).batches.find(({ next }) => next >= offset)?.epoch, 'the epoch is that before it')
+    assert(
+      epoch === this.logOf(cursor).batches.find(({ next }) => next >= offset)?.epoch,
+      'the epoch is that before it',
+    )
     known.handled = offset
   }
 
-  private checkAllowed({ lease, offsets }: Running): void {
-    const { open, dueMs } = this.of(lease)
-    assert(lease.isLive && !lease.owner.isPaused, 'only live leases that are not paused hand out records')
+  private checkAllowed({ cursor, offsets }: Running): void {
+    const { open, dueMs } = this.of(cursor)
+    assert(cursor.isLive && !cursor.owner.isPaused, 'only live leases that are not paused hand out records')
     assert(offsets.length > 0 && offsets.length <= this.shape.mode.records, 'a task has the wanted size')
     for (const offset of offsets) {
       assert(open.has(offset), 'a record that is done does not come again')
       assert((dueMs.get(offset) ?? 0) <= this.nowMs, 'a record comes again only after its failure and its delay')
-      assert(lease.owner.state === 'reading' || offset < Math.max(...dueMs.keys()), 'only overtaken records drain')
+      assert(cursor.owner.state === 'reading' || offset < Math.max(...dueMs.keys()), 'only overtaken records drain')
     }
   }
 
-  /** Tasks of earlier leases count, too. */
-  private checkOrder({ lease, offsets, key }: Running): void {
+  /** Tasks of earlier cursors count, too. */
+  private checkOrder({ cursor, offsets, key }: Running): void {
     const isByKey = this.shape.mode.order === 'key'
     if (isByKey && key === null) return
-    const { keys } = this.logOf(lease)
-    const line = [...this.of(lease).open].filter((offset) => !isByKey || keys.get(offset) === key)
+    const { keys } = this.logOf(cursor)
+    const line = [...this.of(cursor).open].filter((offset) => !isByKey || keys.get(offset) === key)
     const isInOrder = offsets.every((offset, at) => line[at] === offset)
-    const isBusy = this.running.some((other) => other.lease.owner === lease.owner && (!isByKey || other.key === key))
+    const isBusy = this.running.some((other) => other.cursor.owner === cursor.owner && (!isByKey || other.key === key))
     assert(isInOrder && !isBusy, 'a record begins when those before it in its line have ended')
   }
 
-  private checkDrained(lease: Lease): void {
-    const { open, dueMs } = this.of(lease)
+  private checkDrained(cursor: Cursor): void {
+    const { open, dueMs } = this.of(cursor)
     const begun = [...dueMs.keys()]
     if (begun.some((offset) => open.has(offset))) return
-    assert(Math.max(-1, ...begun) < lease.queue.handled, 'without a failure, no record of a drained lease comes again')
+    assert(Math.max(-1, ...begun) < cursor.queue.handled, 'without a failure, no record of a drained lease comes again')
   }
 
-  private of(lease: Lease): Known {
-    let known = this.known.get(lease)
+  private of(cursor: Cursor): Known {
+    let known = this.known.get(cursor)
     if (known === undefined) {
-      const { offset: start } = lease.terms.start
-      const open = new Set([...this.logOf(lease).keys.keys()].filter((offset) => offset >= start))
+      const { offset: start } = cursor.range.start
+      const open = new Set([...this.logOf(cursor).keys.keys()].filter((offset) => offset >= start))
       known = { open, dueMs: new Map(), handled: start }
-      this.known.set(lease, known)
+      this.known.set(cursor, known)
     }
     return known
   }
 
-  private logOf({ partition }: Lease): Log {
+  private logOf({ partition }: Cursor): Log {
     return this.logs[partition] as Log
   }
 
-  private newOwner(partition: number): Ownership {
-    return new Ownership(
+  private newOwner(partition: number): OwnedPartition {
+    return new OwnedPartition(
       { topic: TOPIC, partition },
-      { ...FOLLOWING, topicId: 'id', search: null },
+      { ...WHOLE_LOG, topicId: 'id', unresolvedStart: null },
       this.scheduler.budget,
     )
   }

@@ -1,6 +1,6 @@
 import { encodeBatch, setBaseOffset } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
-import { FOLLOWING, type Lease, Ownership } from '../../src/consumer/lease.ts'
+import { WHOLE_LOG, type Cursor, OwnedPartition } from '../../src/consumer/cursor.ts'
 import { type DispatchMode, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
 import { BatchReader } from '../../src/records/batch-reader.ts'
 
@@ -9,20 +9,20 @@ const PREFETCH_BYTES = 100_000
 function schedulerOf(
   order: DispatchMode['order'],
   partitions: number,
-): { scheduler: Scheduler; leases: readonly Lease[] } {
+): { scheduler: Scheduler; cursors: readonly Cursor[] } {
   const scheduler = new Scheduler(PREFETCH_BYTES, () => undefined)
   scheduler.mode = { records: 1, order }
-  const terms = { ...FOLLOWING, topicId: 'id', search: null }
-  const leases = Array.from(
+  const range = { ...WHOLE_LOG, topicId: 'id', unresolvedStart: null }
+  const cursors = Array.from(
     { length: partitions },
-    (_, partition) => new Ownership({ topic: 'orders', partition }, terms, scheduler.budget).lease,
+    (_, partition) => new OwnedPartition({ topic: 'orders', partition }, range, scheduler.budget).cursor,
   )
-  return { scheduler, leases }
+  return { scheduler, cursors }
 }
 
 /** Adds batches of about 1 kB, whose ten records have the same key. */
-function fill(scheduler: Scheduler, lease: Lease, batches: number): void {
-  const { topic, partition, queue } = lease
+function fill(scheduler: Scheduler, cursor: Cursor, batches: number): void {
+  const { topic, partition, queue } = cursor
   const record = { timestamp: 7, key: Buffer.from('key'), value: Buffer.alloc(85) }
   for (let at = 0; at < batches; at++) {
     const from = queue.fetched.offset
@@ -31,7 +31,7 @@ function fill(scheduler: Scheduler, lease: Lease, batches: number): void {
     const range = { topic, partition, from, below: Number.POSITIVE_INFINITY, aborted: [] }
     queue.add(new BatchReader(batch, range), { offset: from + 10, epoch: 0 })
   }
-  scheduler.filled(lease)
+  scheduler.onRecords(cursor)
 }
 
 function takeAll(scheduler: Scheduler, nowMs: number): readonly Task[] {
@@ -42,33 +42,33 @@ function takeAll(scheduler: Scheduler, nowMs: number): readonly Task[] {
 
 describe('the scheduler', () => {
   it('does not repeat a failed record after its partition has gone on elsewhere', () => {
-    const { scheduler, leases } = schedulerOf('partition', 1)
-    const [lease] = leases as [Lease]
-    fill(scheduler, lease, 1)
+    const { scheduler, cursors } = schedulerOf('partition', 1)
+    const [cursor] = cursors as [Cursor]
+    fill(scheduler, cursor, 1)
     const task = scheduler.take(0) as Task
-    lease.owner.renew({ start: { offset: 100, epoch: -1 } })
+    cursor.owner.replaceCursor({ start: { offset: 100, epoch: -1 } })
     scheduler.end(task, 0)
     expect(scheduler.take(0)).toBeNull()
   })
 
   it('has nothing due while records wait for a program that is busy elsewhere', () => {
-    const { scheduler, leases } = schedulerOf('loop', 1)
+    const { scheduler, cursors } = schedulerOf('loop', 1)
     expect(scheduler.take(0)).toBeNull()
-    fill(scheduler, leases[0] as Lease, 1)
-    expect(scheduler.review(leases, 0)).toBe(Number.POSITIVE_INFINITY)
+    fill(scheduler, cursors[0] as Cursor, 1)
+    expect(scheduler.review(cursors, 0)).toBe(Number.POSITIVE_INFINITY)
   })
 
-  it('makes room for a partition while others are handled slowly and handlers are idle', () => {
-    const { scheduler, leases } = schedulerOf('partition', 5)
-    const [empty, ...slow] = leases as [Lease, ...Lease[]]
-    for (const lease of slow) fill(scheduler, lease, 24)
+  it('frees memory for a partition while others are handled slowly and handlers are idle', () => {
+    const { scheduler, cursors } = schedulerOf('partition', 5)
+    const [empty, ...slow] = cursors as [Cursor, ...Cursor[]]
+    for (const cursor of slow) fill(scheduler, cursor, 24)
     const fetchedAt: number[] = []
     for (let nowMs = 0; nowMs <= 3_000; nowMs += 500) {
       const tasks = takeAll(scheduler, nowMs)
-      scheduler.review(leases, nowMs)
-      if (scheduler.plan(leases, leases).leases.includes(empty)) fetchedAt.push(nowMs)
+      scheduler.review(cursors, nowMs)
+      if (scheduler.plan(cursors, cursors).cursors.includes(empty)) fetchedAt.push(nowMs)
       for (const task of tasks) {
-        task.lease.queue.done(task.entry)
+        task.cursor.queue.done(task.entry)
         scheduler.end(task, null)
       }
     }
@@ -77,16 +77,16 @@ describe('the scheduler', () => {
   })
 
   it('goes on with a partition while the records of failing keys wait in several others', () => {
-    const { scheduler, leases } = schedulerOf('key', 4)
-    const [healthy, ...failing] = leases as [Lease, ...Lease[]]
-    for (const lease of failing) {
-      fill(scheduler, lease, 45)
+    const { scheduler, cursors } = schedulerOf('key', 4)
+    const [healthy, ...failing] = cursors as [Cursor, ...Cursor[]]
+    for (const cursor of failing) {
+      fill(scheduler, cursor, 45)
       for (const task of takeAll(scheduler, 0)) scheduler.end(task, 600_000)
     }
     expect(takeAll(scheduler, 0)).toEqual([])
-    for (const nowMs of [0, 5_000]) scheduler.review(leases, nowMs)
-    expect(scheduler.plan(leases, leases).leases).toContain(healthy)
+    for (const nowMs of [0, 5_000]) scheduler.review(cursors, nowMs)
+    expect(scheduler.plan(cursors, cursors).cursors).toContain(healthy)
     fill(scheduler, healthy, 1)
-    expect(scheduler.take(5_000)?.lease).toBe(healthy)
+    expect(scheduler.take(5_000)?.cursor).toBe(healthy)
   })
 })

@@ -8,7 +8,7 @@ import { FakeCluster, type FakePartition } from '../fake-cluster.ts'
 import { ScriptedGroup } from '../group/scripted-group.ts'
 import { batch, TOPIC } from './reading.ts'
 
-const PLACE = `${TOPIC}/0`
+const PARTITION_KEY = `${TOPIC}/0`
 const READER = { value: text, maxWaitMs: 20 }
 
 /** The only partition of a fake cluster, with a record in each batch. Its leader compares the epoch of a fetch with its log (KIP-320). */
@@ -34,8 +34,8 @@ class EpochLog {
     return this
   }
 
-  private diverging({ topics: [asked] }: FetchRequest): FetchResponse | null {
-    const { topic = '', topicId = '', partitions: [first] = [] } = asked ?? {}
+  private diverging({ topics: [requested] }: FetchRequest): FetchResponse | null {
+    const { topic = '', topicId = '', partitions: [first] = [] } = requested ?? {}
     if (first === undefined || first.lastFetchedEpoch < 0 || first.currentLeaderEpoch !== this.log.epoch) return null
     const epochs = this.log.batches.map((one) => leaderEpoch(one, 0)).filter((one) => one <= first.lastFetchedEpoch)
     const divergingEpoch = { epoch: epochs.at(-1) ?? first.lastFetchedEpoch, endOffset: epochs.length }
@@ -108,10 +108,10 @@ describe('a group', () => {
     const group = ScriptedGroup.on(cluster)
     await readInGroup(cluster.client(), 'lost 2')
     // That of the last record, not that of the present leader.
-    expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([3, 1])
+    expect([group.committed.get(PARTITION_KEY), group.leaderEpochs.get(PARTITION_KEY)]).toEqual([3, 1])
     log.elect(1, 'new 1', 'new 2', 'new 3')
     expect(await readInGroup(cluster.client(), 'new 3')).toEqual(['new 1', 'new 2', 'new 3'])
-    expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([4, 3])
+    expect([group.committed.get(PARTITION_KEY), group.leaderEpochs.get(PARTITION_KEY)]).toEqual([4, 3])
   })
 
   it('commits explicit offsets with the epoch of their own records', async () => {
@@ -124,7 +124,7 @@ describe('a group', () => {
       if (value !== 'c') continue
       for (const offset of [2, 3, 9]) {
         await consumer.commit([{ topic, partition, offset }])
-        epochs.push(group.leaderEpochs.get(PLACE))
+        epochs.push(group.leaderEpochs.get(PARTITION_KEY))
       }
       break
     }
@@ -141,21 +141,21 @@ describe('a group', () => {
     await expect.poll(() => seen).toHaveLength(4)
     cluster.partition(TOPIC, 0).epoch += 100_000
     log.elect(2)
-    group.committed.set(PLACE, 1)
+    group.committed.set(PARTITION_KEY, 1)
     group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
     await expect.poll(() => seen.slice(4)).toEqual(['b'])
     await consumer.commit([{ topic: TOPIC, partition: 0, offset: 4 }])
-    expect(group.committed.get(PLACE)).toBe(1)
+    expect(group.committed.get(PARTITION_KEY)).toBe(1)
     await consumer.commit([{ topic: TOPIC, partition: 0, offset: 2 }])
-    expect(group.committed.get(PLACE)).toBe(2)
+    expect(group.committed.get(PARTITION_KEY)).toBe(2)
   })
 
   it('goes on at an offset that was copied from another cluster with a higher epoch', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     new EpochLog(cluster).elect(0, 'a', 'b', 'c', 'd')
     const group = ScriptedGroup.on(cluster)
-    group.committed.set(PLACE, 2)
-    group.leaderEpochs.set(PLACE, 9)
+    group.committed.set(PARTITION_KEY, 2)
+    group.leaderEpochs.set(PARTITION_KEY, 9)
     expect(await readInGroup(cluster.client(), 'd')).toEqual(['c', 'd'])
     const [fetch] = cluster.seen.filter(({ api }) => api === FetchApi.name)
     expect(fetch?.request).toMatchObject({ topics: [{ partitions: [{ fetchOffset: 2, lastFetchedEpoch: -1 }] }] })
@@ -186,15 +186,15 @@ describe('a group', () => {
       await consumer.commit()
       break
     }
-    expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([2, 2])
+    expect([group.committed.get(PARTITION_KEY), group.leaderEpochs.get(PARTITION_KEY)]).toEqual([2, 2])
   })
 
   it('sees no truncation in an offset that was committed with an epoch without records', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     new EpochLog(cluster).elect(0, 'a').elect(1).elect(1, 'b')
     const group = ScriptedGroup.on(cluster)
-    group.committed.set(PLACE, 1)
-    group.leaderEpochs.set(PLACE, 2)
+    group.committed.set(PARTITION_KEY, 1)
+    group.leaderEpochs.set(PARTITION_KEY, 2)
     expect(await readInGroup(cluster.client(), 'b', { onOutOfRange: 'fail' })).toEqual(['b'])
   })
 })

@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { Causes } from '../../src/dead-letters/causes.ts'
-import { deadLetterOf, headersToSend } from '../../src/dead-letters/headers.ts'
+import { parseDeadLetter, headersToSend } from '../../src/dead-letters/headers.ts'
 import type { DeadLetter } from '../../src/dead-letters/types.ts'
 
 type Pairs = readonly (readonly [string, string | null])[]
@@ -27,7 +27,7 @@ const FROM_ORDERS = { origin: 'orders', originPartition: 1, originOffset: 1 }
 const bytes = (text: string | null): Buffer | null => (text === null ? null : Buffer.from(text, 'latin1'))
 const headersOf = (pairs: Pairs) => pairs.map(([key, value]) => ({ key, value: bytes(value) }))
 const read = ({ key = null, value = 'v', headers = [] }: Partial<Stored>): DeadLetter =>
-  deadLetterOf({
+  parseDeadLetter({
     topic: 'dead',
     partition: 0,
     offset: 0,

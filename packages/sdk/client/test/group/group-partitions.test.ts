@@ -43,15 +43,15 @@ describe('a partition whose offset a transaction is about to commit', () => {
     const group = ScriptedGroup.on(cluster)
     cluster.write(TOPIC, 0, 'a', 'b')
     const seen: (string | null)[] = []
-    const rules = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 20 }
-    const consumer = cluster.client().consumer(rules)
+    const options = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 20 }
+    const consumer = cluster.client().consumer(options)
     cluster.time.hurry()
     const running = consumer.run(({ value }) => void seen.push(value))
     await expect.poll(() => cluster.count(OffsetFetchApi)).toBeGreaterThan(0)
     group.refusal = ErrorCode.FENCED_MEMBER_EPOCH
     await expect.poll(() => group.refusal).toBe(ErrorCode.NONE)
-    const asked = cluster.count(OffsetFetchApi)
-    await expect.poll(() => cluster.count(OffsetFetchApi)).toBeGreaterThan(asked + 1)
+    const requested = cluster.count(OffsetFetchApi)
+    await expect.poll(() => cluster.count(OffsetFetchApi)).toBeGreaterThan(requested + 1)
     isOpen = false
     await expect.poll(() => seen.length).toBe(2)
     // Two starts of the same partition do not end at the same time.
@@ -149,7 +149,7 @@ describe('a member that is closed while the program gives a partition up', () =>
 })
 
 describe('records of paused partitions', () => {
-  it('leave room for those of others, and come when the partition goes on', async () => {
+  it('leave memory for those of others, and come when the partition goes on', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 3)
     ScriptedGroup.on(cluster)
     const names = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -174,7 +174,7 @@ describe('records of paused partitions', () => {
   })
 })
 
-describe('a program that is told of its partitions', () => {
+describe('a program that is notified of its partitions', () => {
   it('can commit an offset for each', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     const group = ScriptedGroup.on(cluster)
@@ -184,7 +184,8 @@ describe('a program that is told of its partitions', () => {
       topics: [TOPIC],
       commit: 'manual',
       onRebalance: ({ assigned }) => {
-        if (assigned.length > 0) committed.push(consumer.commit(assigned.map((place) => ({ ...place, offset: 7 }))))
+        if (assigned.length > 0)
+          committed.push(consumer.commit(assigned.map((topicPartition) => ({ ...topicPartition, offset: 7 }))))
       },
     })
     const running = consumer.run(() => undefined)
@@ -206,9 +207,9 @@ describe('a program that is told of its partitions', () => {
       topics: [TOPIC],
       value: text,
       onRebalance: async ({ assigned }) => {
-        for (const place of assigned)
-          if (place.partition < 2) await consumer.seek(place, { offset: 1 })
-          else consumer.pause(place)
+        for (const topicPartition of assigned)
+          if (topicPartition.partition < 2) await consumer.seek(topicPartition, { offset: 1 })
+          else consumer.pause(topicPartition)
       },
     })
     const running = consumer.run(({ value }) => void seen.push(value ?? ''))

@@ -31,8 +31,8 @@ export class ScriptedGroup {
   /** The next heartbeat is handled, and its answer is lost. */
   losesAnswer = false
   private readonly cluster: FakeCluster
-  /** The epoch whose assignment a member was told. */
-  private readonly told = new Map<string, number>()
+  /** The epoch whose assignment was sent to a member. */
+  private readonly reported = new Map<string, number>()
   private readonly awaited = new Map<() => void, number>()
   private beats = 0
   private epoch = 1
@@ -63,11 +63,11 @@ export class ScriptedGroup {
         answerOffsets(request, (topic, partition) => {
           const name = this.nameOf(topic)
           if (name === null) return { committedOffset: -1, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
-          const place = `${name}/${partition}`
-          const metadata = this.metadata.get(place) ?? ''
-          const committedLeaderEpoch = this.leaderEpochs.get(place) ?? -1
+          const key = `${name}/${partition}`
+          const metadata = this.metadata.get(key) ?? ''
+          const committedLeaderEpoch = this.leaderEpochs.get(key) ?? -1
           return {
-            committedOffset: this.committed.get(place) ?? -1,
+            committedOffset: this.committed.get(key) ?? -1,
             committedLeaderEpoch,
             metadata,
             errorCode: ErrorCode.NONE,
@@ -121,10 +121,11 @@ export class ScriptedGroup {
     if (memberEpoch === 0) this.refusal = ErrorCode.NONE
     const { refusal } = this
     this.topics = subscribedTopicNames ?? this.topics
-    // As Kafka does: an assignment is told once, and to a member that sends everything.
+    // As Kafka does: an assignment is sent once, and to a member that sends everything.
     const isFull = subscribedTopicNames !== null && topicPartitions !== null && rebalanceTimeoutMs !== -1
-    const isNew = (isFull || this.told.get(memberId) !== this.epoch) && memberEpoch >= 0 && refusal === ErrorCode.NONE
-    if (isNew) this.told.set(memberId, this.epoch)
+    const isNew =
+      (isFull || this.reported.get(memberId) !== this.epoch) && memberEpoch >= 0 && refusal === ErrorCode.NONE
+    if (isNew) this.reported.set(memberId, this.epoch)
     return {
       throttleTimeMs: 0,
       errorCode: refusal,

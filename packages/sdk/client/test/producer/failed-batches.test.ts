@@ -35,8 +35,8 @@ describe('a producer whose batch is refused', () => {
     await sendNumbered(producer, 1, 1)
     expect(cluster.values(TOPIC)).toEqual(numbered(2))
     // The old leader is asked again if the backoff ends before the metadata has arrived.
-    const asked = cluster.seen.filter(({ api }) => api === ProduceApi.name).map(({ broker }) => broker)
-    expect(asked.join('')).toMatch(/^11+2$/)
+    const requested = cluster.seen.filter(({ api }) => api === ProduceApi.name).map(({ broker }) => broker)
+    expect(requested.join('')).toMatch(/^11+2$/)
   })
 
   it('uses the new leader in the error response without another look-up', async () => {
@@ -226,7 +226,7 @@ describe('a producer whose answers were lost', () => {
       await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest')
       const logs = new SequencedLogs(cluster)
       // The broker begins to lead between two requests.
-      cluster.script(ProduceApi, (asked) => sleep(20, refusing(ErrorCode.NOT_LEADER_OR_FOLLOWER)(asked)))
+      cluster.script(ProduceApi, (requested) => sleep(20, refusing(ErrorCode.NOT_LEADER_OR_FOLLOWER)(requested)))
       cluster.script(ProduceApi, ({ request }) => {
         logs.produce(request)
         return 'close'
@@ -237,7 +237,7 @@ describe('a producer whose answers were lost', () => {
     },
   )
 
-  it.each(['expires', 'is closed'])('fails a batch in doubt as maybe written when it %s', async (end) => {
+  it.each(['expires', 'is closed'])('fails an unresolved batch as maybe written when it %s', async (end) => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer({ lingerMs: 0, batchBytes: 1, maxBatchBytes: 1 })
     await producer.send({ topic: TOPIC, value: 'a' })

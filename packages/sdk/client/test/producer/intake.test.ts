@@ -76,9 +76,9 @@ describe('a record that waits for buffer space', () => {
     const waiting = [2, 3].map((at) => producer.send({ topic: TOPIC, value: `${at}` }))
     // A broker that has just started answers a request for metadata.
     cluster.topics.delete(TOPIC)
-    const asked = cluster.count(MetadataApi)
+    const requested = cluster.count(MetadataApi)
     await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest').catch(() => undefined)
-    expect(cluster.count(MetadataApi)).toBeGreaterThan(asked)
+    expect(cluster.count(MetadataApi)).toBeGreaterThan(requested)
     cluster.topics.set(TOPIC, orders)
     answered.resolve('pass')
     await large
@@ -162,7 +162,7 @@ it('a producer whose buffer was full leaves no timer behind', async () => {
   expect(world.timers.size).toBe(0)
 })
 
-it('a producer has room again when the time of its records is over before a broker has told where they belong', async () => {
+it('a producer has buffer space again when the time of its records is over before a broker has reported where they belong', async () => {
   await using cluster = await FakeCluster.start()
   cluster.script(MetadataApi, () => 'silence', Number.POSITIVE_INFINITY)
   const producer = cluster.client().producer({ bufferBytes: 200, deliveryTimeoutMs: 100 })
@@ -181,10 +181,10 @@ it('a producer ends in time although the partition of its records has lost its l
   const sent = [send('a')]
   await expect.poll(() => cluster.count(ProduceApi)).toBe(2)
   cluster.partition(TOPIC, 0).leader = -1
-  const asked = cluster.count(MetadataApi)
+  const requested = cluster.count(MetadataApi)
   sent.push(send('b'))
   await expect.poll(() => cluster.count(ProduceApi)).toBe(3)
-  await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(asked + 1)
+  await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(requested + 1)
   await within(5_000, producer.close({ timeoutMs: 10 }))
   expect((await Promise.allSettled(sent)).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
 })

@@ -9,16 +9,16 @@ import { PartitionQueue } from '../../src/producer/partition-queue.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { SequencedLogs } from '../sequenced-log.ts'
 
-const RULES = { lingerMs: 0, batchBytes: 1, maxBatchBytes: 40 }
+const SETTINGS = { lingerMs: 0, batchBytes: 1, maxBatchBytes: 40 }
 const { NONE, NOT_ENOUGH_REPLICAS, NOT_LEADER_OR_FOLLOWER, MESSAGE_TOO_LARGE } = ErrorCode
 
 /** A queue with this number of batches, each with one record. */
 function queueOf(count: number, sequence: PartitionSequence | null): PartitionQueue {
-  const queue = new PartitionQueue('t', 0, RULES, sequence)
+  const queue = new PartitionQueue('t', 0, SETTINGS, sequence)
   for (let at = 0; at < count; at++) {
     const waiter = { sent: () => undefined, failed: () => undefined }
     const record = { topic: 't', value: 'x'.repeat(30) }
-    const accepted = { record, waiter, place: 0, date: 0, deadline: 1e9, epoch: 0, track: null }
+    const accepted = { record, waiter, index: 0, date: 0, deadline: 1e9, epoch: 0, track: null }
     queue.open(accepted, 0).add(accepted.record, 0, accepted)
   }
   return queue

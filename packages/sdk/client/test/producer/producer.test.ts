@@ -157,13 +157,13 @@ describe('a producer', () => {
   it('has one batch of a partition in flight without idempotence, and serves all partitions', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 40)
     let under = 0
-    let most = 0
+    let max = 0
     cluster.script(
       ProduceApi,
       async ({ request }) => {
         const indices = request.topicData.flatMap(({ partitionData }) => partitionData.map(({ index }) => index))
         expect(new Set(indices).size).toBe(indices.length)
-        most = Math.max(most, ++under)
+        max = Math.max(max, ++under)
         await new Promise((resolve) => setTimeout(resolve, 1))
         under--
         return 'pass' as const
@@ -178,7 +178,7 @@ describe('a producer', () => {
       ),
     )
     for (let partition = 0; partition < 40; partition++) expect(cluster.values(TOPIC, partition)).toEqual(numbered(100))
-    expect(most).toBe(1)
+    expect(max).toBe(1)
   })
 
   it('spreads records without a key over the partitions that have a leader', async () => {

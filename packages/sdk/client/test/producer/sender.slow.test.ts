@@ -92,8 +92,8 @@ describe('a producer', () => {
     await producer.send({ topic: TOPIC, value: 'first' })
     // The second broker joins, and the first one leaves much later.
     cluster.hidden.clear()
-    const asked = cluster.count(MetadataApi)
-    await expect.poll(() => cluster.count(MetadataApi), { timeout: LATE_MS }).toBeGreaterThan(asked + 1)
+    const requested = cluster.count(MetadataApi)
+    await expect.poll(() => cluster.count(MetadataApi), { timeout: LATE_MS }).toBeGreaterThan(requested + 1)
     cluster.hidden.add(1)
     log!.leader = 2
     cluster.script(ApiVersionsApi, ({ broker }) => (broker === 1 ? 'close' : 'pass'), ALWAYS)

@@ -66,15 +66,15 @@ test.each([{}, { deadLetter: TOPIC }])(
     const model = new ShareModel()
     model.append(numbered(10))
     let running = 0
-    const most: number[] = []
+    const max: number[] = []
     start(model, { concurrency: 10, retry: { delayMs: 0 }, ...options }, async (_, { attempt }) => {
-      most[attempt - 1] = Math.max(most[attempt - 1] ?? 0, ++running)
+      max[attempt - 1] = Math.max(max[attempt - 1] ?? 0, ++running)
       await model.sleep(2_000)
       running--
       throw new Error('no mail server')
     })
     await model.until(() => isDrained(model))
-    expect(most).toEqual([10, 10, 10, 10, 10])
+    expect(max).toEqual([10, 10, 10, 10, 10])
   },
 )
 

@@ -22,9 +22,9 @@ function start(model: ShareModel, run: QueueRunOptions, handler: RecordHandler<U
   const queue = client.queue({ group: 'workers', topics: [TOPIC], value: text, onAcknowledged, ...more })
   const running = queue.run(run, handler)
   running.catch(() => undefined)
-  const told = (): string[] =>
+  const reported = (): string[] =>
     acknowledgements.map(({ type, attempt, error }) => `${type} ${attempt}${error ? '?' : ''}`)
-  return { client, queue, running, acknowledgements, told }
+  return { client, queue, running, acknowledgements, told: reported }
 }
 
 const states = (model: ShareModel): string[] => model.slots.map(({ state }) => state)
@@ -90,8 +90,8 @@ test.each([
   ['the connection closes', {}, (model: ShareModel) => model.links.forEach((link) => model.disconnect(link)), 10],
   ['the leader changes', { brokers: 2 }, (model: ShareModel) => model.logs[0]?.elect(2), 11_000],
   ['the group forbids renewal', { mayRenew: false }, () => undefined, 30_000],
-])('the signal is aborted when %s, and the result is reported as not confirmed', async (_, rules, lose, withinMs) => {
-  const model = new ShareModel(rules)
+])('the signal is aborted when %s, and the result is reported as not confirmed', async (_, options, lose, withinMs) => {
+  const model = new ShareModel(options)
   model.append(['slow'])
   const signals: AbortSignal[] = []
   const { told } = start(model, {}, (_record, { signal }) =>
@@ -118,9 +118,9 @@ test('a worker with slow jobs takes as many records as it has slots', async () =
   const model = new ShareModel()
   model.append(numbered(40))
   const { told } = start(model, { concurrency: 4 }, () => model.sleep(1_000))
-  let most = 0
-  await model.until(() => (most = Math.max(most, held(model))) > 4 || told().length === 40)
-  expect(most).toBe(4)
+  let max = 0
+  await model.until(() => (max = Math.max(max, held(model))) > 4 || told().length === 40)
+  expect(max).toBe(4)
 })
 
 test('a worker with short jobs needs few requests, and gives back what it took ahead when they turn slow', async () => {

@@ -17,7 +17,7 @@ export interface Slot {
   untilMs: number
 }
 
-interface Rules {
+interface ShareSettings {
   readonly lockMs: number
   readonly deliveryLimit: number
   readonly mayRenew: boolean
@@ -28,14 +28,14 @@ export class ShareLog {
   readonly slots: Slot[] = []
   leader: number
   leaderEpoch = 0
-  private readonly rules: Rules
+  private readonly options: ShareSettings
   /** A worker knows the rules that applied at its start. Only later ones can surprise it. */
   private readonly mayRenewAtFirst: boolean
 
-  constructor(leader: number, rules: Rules) {
+  constructor(leader: number, options: ShareSettings) {
     this.leader = leader
-    this.rules = rules
-    this.mayRenewAtFirst = rules.mayRenew
+    this.options = options
+    this.mayRenewAtFirst = options.mayRenew
   }
 
   append(values: readonly (string | null)[]): void {
@@ -45,7 +45,7 @@ export class ShareLog {
   release(isReleased: (slot: Slot) => boolean): void {
     for (const slot of this.slots)
       if (slot.state === 'acquired' && isReleased(slot))
-        slot.state = slot.deliveries >= this.rules.deliveryLimit ? 'exhausted' : 'available'
+        slot.state = slot.deliveries >= this.options.deliveryLimit ? 'exhausted' : 'available'
   }
 
   /** A new leader knows nothing of the locks, nor of the deliveries that they were for. */
@@ -61,7 +61,7 @@ export class ShareLog {
   acquire(owner: unknown, maxRecords: number, nowMs: number) {
     const offsets = [...this.slots.keys()].filter((at) => this.slots[at]?.state === 'available').slice(0, maxRecords)
     const acquiredRecords = offsets.map((offset) => {
-      const slot = Object.assign(this.slots[offset] as Slot, { owner, untilMs: nowMs + this.rules.lockMs })
+      const slot = Object.assign(this.slots[offset] as Slot, { owner, untilMs: nowMs + this.options.lockMs })
       slot.state = 'acquired'
       return { firstOffset: offset, lastOffset: offset, deliveryCount: ++slot.deliveries }
     })
@@ -76,13 +76,13 @@ export class ShareLog {
       return this.slots.slice(firstOffset, lastOffset + 1).map((slot) => ({ slot, type }))
     })
     if (typed.some(({ slot, type }) => (type === 0) !== (slot.value === null))) throw new Error('a wrong gap')
-    const isForbidden = !this.rules.mayRenew && typed.some(({ type }) => type === RENEW)
+    const isForbidden = !this.options.mayRenew && typed.some(({ type }) => type === RENEW)
     if (isForbidden && !this.mayRenewAtFirst) throw new Error('a forbidden renewal')
     if (isForbidden || typed.some(({ slot }) => slot.state !== 'acquired' || slot.owner !== owner))
       return ErrorCode.INVALID_RECORD_STATE
     for (const { slot, type } of typed) {
       const state = FINAL_STATES[type]
-      if (type === RENEW) slot.untilMs = nowMs + this.rules.lockMs
+      if (type === RENEW) slot.untilMs = nowMs + this.options.lockMs
       else if (state) slot.state = state
       else this.release((one) => one === slot)
     }

@@ -57,17 +57,17 @@ export class ShareModel {
   assigned: readonly number[]
   /** As in Apache Kafka 4.2, where only brokers have a delivery limit. */
   hasBrokerWideLimit = false
-  readonly rules: typeof DEFAULTS
+  readonly options: typeof DEFAULTS
   /** The highest version of the share group APIs, for brokers of older releases. */
   private readonly maxVersions = new Map<number, number>()
   private readonly world: ClientWorld
   private members = 0
 
-  constructor(rules: Partial<typeof DEFAULTS> = {}) {
-    this.rules = { ...DEFAULTS, ...rules }
-    const brokers = Array.from({ length: this.rules.brokers }, (_, at) => at + 1)
-    this.time = new ModelCluster(brokers, this.rules.seed)
-    this.logs = brokers.map((leader) => new ShareLog(leader, this.rules))
+  constructor(options: Partial<typeof DEFAULTS> = {}) {
+    this.options = { ...DEFAULTS, ...options }
+    const brokers = Array.from({ length: this.options.brokers }, (_, at) => at + 1)
+    this.time = new ModelCluster(brokers, this.options.seed)
+    this.logs = brokers.map((leader) => new ShareLog(leader, this.options))
     this.assigned = [...brokers.keys()]
     this.world = {
       ...this.time.world,
@@ -134,7 +134,7 @@ export class ShareModel {
   /** Whether the record was dropped because the response with its last delivery never arrived. */
   wasCutOff({ state, owner, untilMs }: Slot): boolean {
     const { closedMs = Number.POSITIVE_INFINITY } = owner as Link
-    return state === 'exhausted' && closedMs <= untilMs - this.rules.lockMs + 1
+    return state === 'exhausted' && closedMs <= untilMs - this.options.lockMs + 1
   }
 
   private every(ms: number, run: () => void): ClientTimer {
@@ -180,7 +180,7 @@ export class ShareModel {
     const named = topics.flatMap(({ partitions }) => partitions)
     const types = named.flatMap((one) => one.acknowledgementBatches.flatMap((range) => range.acknowledgeTypes))
     const errorCode = this.errors.get(maxRecords > 0 ? 'ShareFetch' : 'ShareAcknowledge') ?? 0
-    const top = { ...FINE, errorCode, acquisitionLockTimeoutMs: this.rules.lockMs, nodeEndpoints: [] }
+    const top = { ...FINE, errorCode, acquisitionLockTimeoutMs: this.options.lockMs, nodeEndpoints: [] }
     if (link.isBusy || (epoch !== -1 && epoch !== link.epoch++)) throw new Error(`a wrong session epoch ${epoch}`)
     if (epoch === 0 && (types.length > 0 || maxRecords === 0)) throw new Error('an acknowledgement without a session')
     if (types.includes(4) !== isRenewAck || (isRenewAck && maxRecords > 0)) throw new Error('a wrong renewal')
@@ -264,14 +264,14 @@ export class ShareModel {
 
   private brokerConfigs(broker: number): object {
     const errorCode = this.errors.get('DescribeConfigs of a broker') ?? 0
-    const limit = { name: 'group.share.delivery.count.limit', value: `${this.rules.deliveryLimit}`, configSource: 4 }
+    const limit = { name: 'group.share.delivery.count.limit', value: `${this.options.deliveryLimit}`, configSource: 4 }
     const configs = errorCode === 0 ? [{ ...limit, ...CONFIG }] : []
     return { ...FINE, errorCode, resourceType: BROKER_RESOURCE, resourceName: `${broker}`, configs }
   }
 
   private configs(broker: number): readonly object[] {
     const offsetReset = this.lagging.has(broker) ? null : this.offsetReset
-    const { deliveryLimit, mayRenew, deadLetterTopic } = this.rules
+    const { deliveryLimit, mayRenew, deadLetterTopic } = this.options
     return [
       { name: 'share.auto.offset.reset', value: offsetReset ?? 'latest', configSource: offsetReset ? 8 : 5 },
       ...(this.hasBrokerWideLimit

@@ -23,7 +23,7 @@ test.each([
 ])('a job reaches deadLetter although the delivery limit is lowered %s', async (_, delayMs) => {
   const model = new ShareModel()
   start(model, { retry: { delayMs, maxDelayMs: delayMs }, deadLetter: TOPIC }, (_record, { attempt }) => {
-    if (attempt === 2) model.rules.deliveryLimit = 2
+    if (attempt === 2) model.options.deliveryLimit = 2
     return model.sleep(2_000).then(fail)
   })
   model.append(['bad'])
@@ -109,7 +109,7 @@ test('outcomes that are refused together with a forbidden renewal are sent again
   model.append(['slow', null, ...Array.from({ length: 40 }, (_, at) => `${9_980 + at}`)])
   start(model, { concurrency: 42 }, ({ value }) => model.sleep(Number(value) || 20_000))
   await model.pass(1_000)
-  model.rules.mayRenew = false
+  model.options.mayRenew = false
   await model.until(() => isOver(model))
   expect(new Set(model.slots.map(({ deliveries }) => deliveries))).toEqual(new Set([1]))
 })
@@ -119,7 +119,7 @@ test('a job that ends within its lock runs once, although renewal is switched of
   model.append(['slow'])
   start(model, {}, () => model.sleep(20_000))
   await model.pass(1_000)
-  model.rules.mayRenew = false
+  model.options.mayRenew = false
   await model.until(() => isOver(model))
   expect(model.slots).toMatchObject([{ state: 'accepted', deliveries: 1 }])
   expect(model.count('ShareAcknowledge')).toBeLessThan(3)

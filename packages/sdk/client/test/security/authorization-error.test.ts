@@ -12,7 +12,7 @@ import {
 } from '../../src/index.ts'
 import { clientConfig } from '../../src/security/client-config.ts'
 import { principal } from '../../src/security/principal.ts'
-import { authenticatorOf } from '../../src/security/sasl.ts'
+import { createAuthenticator } from '../../src/security/sasl.ts'
 import { tlsConnector } from '../../src/security/tls.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 
@@ -55,11 +55,11 @@ test('the principal is the SASL user, the subject of the token or of the certifi
   const { certificate: cert, key } = createCa({ name: 'billing service' })
   const tls = tlsConnector({ cert, key })
   const withToken = async (token: string): Promise<string | null> => {
-    const authenticator = authenticatorOf({ mechanism: 'OAUTHBEARER', token: () => token })
+    const authenticator = createAuthenticator({ mechanism: 'OAUTHBEARER', token: () => token })
     await authenticator.begin({ host: 'broker', port: 9092 }).next()
     return principal({ authenticator, tls })
   }
-  const authenticator = authenticatorOf({ mechanism: 'PLAIN', username: 'ann', password: 'p' })
+  const authenticator = createAuthenticator({ mechanism: 'PLAIN', username: 'ann', password: 'p' })
   expect(principal({ authenticator, tls })).toBe('User:ann')
   expect(await withToken(`e30.${Buffer.from('{"sub":"bob"}').toString('base64url')}.`)).toBe('User:bob')
   expect(await withToken('opaque')).toBeNull()
@@ -75,7 +75,7 @@ test('the principal of a token is in the claim that the properties name', async 
     'sasl.oauthbearer.sub.claim.name': 'azp',
   })
   const token = (): string => `e30.${Buffer.from('{"sub":"5f0c","azp":"desk"}').toString('base64url')}.`
-  const authenticator = authenticatorOf({ ...sasl, mechanism: 'OAUTHBEARER', token })
+  const authenticator = createAuthenticator({ ...sasl, mechanism: 'OAUTHBEARER', token })
   await authenticator.begin({ host: 'broker', port: 9092 }).next()
   expect(principal({ authenticator, tls: null })).toBe('User:desk')
 })

@@ -6,16 +6,16 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { clientConfig, connectionOptions, createClient } from '../../src/index.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'millrace-config-'))
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+const directory = mkdtempSync(join(tmpdir(), 'millrace-config-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-const authority = createCa({ name: 'Test authority' })
-const alice = authority.issue({ name: 'alice' })
+const ca = createCa({ name: 'Test authority' })
+const alice = ca.issue({ name: 'alice' })
 /** As many tools write a certificate into one line. */
 const oneLine = (pem: string): string => pem.trim().replaceAll('\n', ' ')
 
 it('a properties file has all that a client needs', async () => {
-  const path = join(folder, 'client.properties')
+  const path = join(directory, 'client.properties')
   writeFileSync(
     path,
     [
@@ -24,7 +24,7 @@ it('a properties file has all that a client needs', async () => {
       'sasl.mechanism=SCRAM-SHA-512',
       String.raw`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" \ `.trimEnd(),
       '  password="a b";',
-      `ssl.truststore.certificates=${oneLine(authority.certificate)}`,
+      `ssl.truststore.certificates=${oneLine(ca.certificate)}`,
       'ssl.endpoint.identification.algorithm=',
       'acks=all',
     ].join('\n'),
@@ -32,14 +32,14 @@ it('a properties file has all that a client needs', async () => {
   const config = await clientConfig(path)
   expect(config).toEqual({
     bootstrap: ['kafka-1:9092', 'kafka-2:9092'],
-    tls: { ca: authority.certificate, checkName: false },
+    tls: { ca: ca.certificate, checkName: false },
     sasl: { mechanism: 'SCRAM-SHA-512', username: 'alice', password: 'a b' },
   })
   expect(() => createClient({ bootstrap: ['127.0.0.1:1'], ...config })).not.toThrow()
 })
 
 it('a client certificate can be in a PEM file or in the settings', async () => {
-  const path = join(folder, 'alice.pem')
+  const path = join(directory, 'alice.pem')
   writeFileSync(path, alice.key + alice.certificate)
   const common = { 'security.protocol': 'SSL' }
   const inFile = await clientConfig({ ...common, 'ssl.keystore.location': path })
@@ -67,7 +67,7 @@ it('versions and cipher suites have the names of Java', async () => {
 })
 
 it('a token can be in a file', async () => {
-  const path = join(folder, 'token')
+  const path = join(directory, 'token')
   writeFileSync(path, 'abc\n')
   const { sasl } = await clientConfig({
     'security.protocol': 'SASL_SSL',
@@ -96,7 +96,7 @@ it.each([
 })
 
 it('a JKS file is refused with the command that converts it', async () => {
-  const path = join(folder, 'trust.jks')
+  const path = join(directory, 'trust.jks')
   writeFileSync(path, Buffer.from('feedfeed00000002', 'hex'))
   await expect(clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })).rejects.toMatchObject({
     fix: expect.stringContaining(`keytool -importkeystore -srckeystore ${path}`) as string,
@@ -114,7 +114,7 @@ it('a PKCS12 file is read with its password, and refused with another one', asyn
 })
 
 it('a properties file is read as editors save it', async () => {
-  const path = join(folder, 'saved.properties')
+  const path = join(directory, 'saved.properties')
   const login = 'required username="eva" password="Grün";'
   const text = [
     'client.id=shop',
@@ -140,10 +140,10 @@ it('settings of servers mean nothing in the file of a client', async () => {
 })
 
 it('certificates are used however their file was saved', async () => {
-  const path = join(folder, 'authorities.pem')
+  const path = join(directory, 'authorities.pem')
   const other = createCa({ name: 'Other authority' })
-  const both = authority.certificate + other.certificate
-  const saved = [`\uFEFF${both}`, oneLine(both), authority.certificate.trim() + other.certificate]
+  const both = ca.certificate + other.certificate
+  const saved = [`\uFEFF${both}`, oneLine(both), ca.certificate.trim() + other.certificate]
   for (const text of saved) {
     writeFileSync(path, text)
     const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })

@@ -27,16 +27,16 @@ async function provider(
 const client = { clientId: 'billing', clientSecret: 'top-secret', scope: 'kafka' }
 
 it('a token is asked for once and used again', async () => {
-  const asked: string[] = []
+  const requested: string[] = []
   const url = await provider((request, body) => {
-    asked.push(`${request.headers.authorization} ${body}`)
-    return [200, { access_token: `token-${asked.length}`, expires_in: 3600 }]
+    requested.push(`${request.headers.authorization} ${body}`)
+    return [200, { access_token: `token-${requested.length}`, expires_in: 3600 }]
   })
   const token = clientCredentials({ url, ...client })
   expect(await Promise.all([token(), token()])).toEqual(['token-1', 'token-1'])
   expect(await token()).toBe('token-1')
   const basic = Buffer.from('billing:top-secret').toString('base64')
-  expect(asked).toEqual([`Basic ${basic} grant_type=client_credentials&scope=kafka`])
+  expect(requested).toEqual([`Basic ${basic} grant_type=client_credentials&scope=kafka`])
 })
 
 it('a token whose lifetime is over is replaced', async () => {

@@ -12,9 +12,9 @@ import { failureOf } from '../promises.ts'
 
 const PASSWORD = 'correct-horse-battery'
 const sasl = { mechanism: 'PLAIN', username: 'alice', password: PASSWORD } as const
-const authority = createCa({ name: 'Test authority' })
-const node = authority.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
-const tls = { ca: authority.certificate }
+const testCa = createCa({ name: 'Test authority' })
+const node = testCa.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
+const tls = { ca: testCa.certificate }
 
 /** Accepts alice's password. `lifetimeMs` is that of each session. */
 async function clusterWithLogin(lifetimeMs = 0): Promise<FakeCluster> {
@@ -63,7 +63,7 @@ describe('a client with TLS and a login', () => {
   it('trusts a CA whose file begins with a byte order mark', async () => {
     await using cluster = await clusterWithLogin()
     cluster.topic('t')
-    const ca = Buffer.from(`\uFEFF${authority.certificate}`)
+    const ca = Buffer.from(`\uFEFF${testCa.certificate}`)
     expect((await cluster.client({ tls: { ca }, sasl }).admin.describeTopic('t')).name).toBe('t')
   })
 
@@ -151,8 +151,8 @@ describe('a client with TLS and a login', () => {
 })
 
 describe('a certificate that is not accepted is explained', () => {
-  const issued = (subject: Parameters<typeof authority.issue>[0]) => {
-    const { certificate: cert, key } = authority.issue(subject)
+  const issued = (subject: Parameters<typeof testCa.issue>[0]) => {
+    const { certificate: cert, key } = testCa.issue(subject)
     return { cert, key }
   }
   const DAY_MS = 86_400_000
@@ -177,11 +177,11 @@ describe('a certificate that is not accepted is explained', () => {
   })
 
   it('missing on the side of the client', async () => {
-    const options = { cert: node.certificate, key: node.key, ca: authority.certificate, requestCert: true }
+    const options = { cert: node.certificate, key: node.key, ca: testCa.certificate, requestCert: true }
     await using cluster = await FakeCluster.start(1, options)
     expect(await failure(cluster, { tls })).toMatchObject({ name: 'CertificateError', problem: 'missing' })
     cluster.topic('t')
-    const { certificate: cert, key } = authority.issue({ name: 'alice' })
+    const { certificate: cert, key } = testCa.issue({ name: 'alice' })
     await cluster.client({ tls: { ...tls, cert, key } }).admin.describeTopic('t')
   })
 })
@@ -208,9 +208,9 @@ describe('a client with other settings than the listener', () => {
     [{ ca: '/etc/ca.pem' }, 'tls.ca is not in PEM format'],
     [{ ca: node.key }, 'tls.ca has no readable certificate'],
     [{ cert: node.certificate }, 'tls.cert needs its private key'],
-    [{ cert: node.certificate, key: authority.key }, 'tls.key does not match tls.cert'],
+    [{ cert: node.certificate, key: testCa.key }, 'tls.key does not match tls.cert'],
     [{ cert: node.certificate, key: 'secret nonsense' }, 'tls.cert or tls.key is not in PEM format'],
-  ])('is told before it connects that %o cannot be used', (wrong, problem) => {
+  ])('reports before it connects that %o cannot be used', (wrong, problem) => {
     expect(() => createClient({ bootstrap: ['127.0.0.1:1'], tls: wrong })).toThrow(problem)
   })
 

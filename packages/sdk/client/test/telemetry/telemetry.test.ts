@@ -23,9 +23,9 @@ describe('the lag of a member', () => {
     const consumer = client.consumer({ group: 'billing', topics: [TOPIC] })
     for await (const { offset } of consumer) {
       // The record that the loop is handling is not handled yet.
-      const place = { topic: TOPIC, partition: 0, handled: offset, end: 5, lag: 5 - offset }
-      expect(await consumer.lag()).toEqual([place])
-      expect(client.metrics().lag).toEqual([{ group: 'billing', ...place }])
+      const topicPartition = { topic: TOPIC, partition: 0, handled: offset, end: 5, lag: 5 - offset }
+      expect(await consumer.lag()).toEqual([topicPartition])
+      expect(client.metrics().lag).toEqual([{ group: 'billing', ...topicPartition }])
       if (offset === 3) break
     }
     expect(cluster.count(ListOffsetsApi)).toBe(0)
@@ -59,7 +59,7 @@ describe('the counter of produce errors', () => {
 })
 
 describe('the channels', () => {
-  it('tell each answer, and each connection that was opened or lost', async () => {
+  it('report each response, and each connection that was opened or lost', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const requests: RequestEvent[] = []
     const connections: ConnectionEvent[] = []

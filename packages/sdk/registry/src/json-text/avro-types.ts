@@ -1,14 +1,8 @@
 import type * as Avsc from 'avsc'
 import { isUtf8 } from 'node:buffer'
-import {
-  type AvroTypes,
-  avroTypes,
-  decimalType,
-  type Library,
-  type LogicalClass,
-  NUMBERS,
-  type Tap,
-} from '../avro-types.ts'
+import type { LogicalClass } from '../avro-compiler.ts'
+import type { Library } from '../avro-records.ts'
+import { type AvroTypes, avroTypes, decimalType, NUMBERS, type Tap } from '../avro-types.ts'
 import { Decimal } from '../values/decimal.ts'
 import { Instant } from '../values/instant.ts'
 import { shortestFloat } from '../values/numbers.ts'

@@ -1,10 +1,10 @@
 import { nearestName } from '@millrace/base'
 import type { Type, types as Types } from 'avsc'
-import { described } from '../avro.ts'
+import { describeType } from '../avro.ts'
 import { SchemaMismatch, mismatch, writeAt } from '../mismatch.ts'
-import { floatIn, wholeIn } from '../values/numbers.ts'
+import { toFloat, toInteger } from '../values/numbers.ts'
 import { hasFields, type RecordValue, valueText } from '../values/record-value.ts'
-import { bytesIn } from './bytes.ts'
+import { parseBytes } from './bytes.ts'
 
 /**
  * Converts a JSON value to a value of an Avro type. A union branch may be named, as in Avro's JSON encoding, but need not be if the value is unambiguous.
@@ -14,24 +14,24 @@ export function avroValue(type: Type, json: unknown): unknown {
   const { typeName } = type
   if (typeName === 'record' || typeName === 'error') return recordValue(type as Types.RecordType, json)
   if (typeName === 'array') {
-    if (!Array.isArray(json)) throw mismatch(described(type), json)
+    if (!Array.isArray(json)) throw mismatch(describeType(type), json)
     const { itemsType } = type as Types.ArrayType
     return json.map((one, at) => valueAt(itemsType, one, at))
   }
   if (typeName === 'map') {
-    if (!hasFields(json)) throw mismatch(described(type), json)
+    if (!hasFields(json)) throw mismatch(describeType(type), json)
     const { valuesType } = type as Types.MapType
     return Object.fromEntries(Object.entries(json).map(([key, one]) => [key, valueAt(valuesType, one, key)]))
   }
   if (typeName.startsWith('union:')) return unionValue(type as Types.UnwrappedUnionType, json)
   const value = plainValue(typeName, json)
-  if (!type.isValid(value)) throw mismatch(described(type), json)
+  if (!type.isValid(value)) throw mismatch(describeType(type), json)
   return value
 }
 
 function plainValue(typeName: string, json: unknown): unknown {
-  if (typeName === 'bytes' || typeName === 'fixed') return bytesIn(json, 'latin1')
-  return typeName === 'float' || typeName === 'double' ? floatIn(json, typeName) : wholeIn(json)
+  if (typeName === 'bytes' || typeName === 'fixed') return parseBytes(json, 'latin1')
+  return typeName === 'float' || typeName === 'double' ? toFloat(json, typeName) : toInteger(json)
 }
 
 function valueAt(type: Type, json: unknown, at: string | number): unknown {
@@ -39,7 +39,7 @@ function valueAt(type: Type, json: unknown, at: string | number): unknown {
 }
 
 function recordValue(type: Types.RecordType, json: unknown): object {
-  if (!hasFields(json)) throw mismatch(described(type), json)
+  if (!hasFields(json)) throw mismatch(describeType(type), json)
   const names = type.fields.map(({ name }) => name)
   const unknown = Object.keys(json).find((name) => !names.includes(name))
   if (unknown !== undefined) {
@@ -60,7 +60,7 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   const branches = (union.types as readonly Type[]).filter(({ typeName }) => typeName !== 'null')
   if (json === null) {
     if (branches.length < union.types.length) return null
-    throw mismatch(described(union), json)
+    throw mismatch(describeType(union), json)
   }
   // A string is treated as bytes only where it cannot be a string.
   const isText = typeof json === 'string' && branches.some(({ typeName }) => typeName === 'string')
@@ -69,23 +69,23 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   // A displayed value must round-trip. Values of a wrapped union are displayed with the name of their branch.
   const isWrapped = union.typeName === 'union:wrapped'
   const shown = isWrapped && named !== undefined ? branchValue(named, Object.values(json as object)[0]) : null
-  if (shown !== null) return valueOf(union, shown.branch, shown.value)
+  if (shown !== null) return wrapBranch(union, shown.branch, shown.value)
   const fitting = possible.flatMap((branch) => branchValue(branch, json) ?? [])
   const same = isWrapped || fitting.length < 2 ? [] : fitting.filter((one) => isShownAs(one.branch, one.value, json))
   const found = same.length > 0 ? same : fitting
   const [first] = found
   if (first === undefined) {
     if (named !== undefined)
-      return valueOf(union, named, valueAt(named, Object.values(json as object)[0], nameOf(named)))
+      return wrapBranch(union, named, valueAt(named, Object.values(json as object)[0], branchName(named)))
     // With a single branch, that branch's error is more specific.
     if (branches.length === 1) return avroValue(branches[0] as Type, json)
-    throw mismatch(described(union), json)
+    throw mismatch(describeType(union), json)
   }
   if (found.length > 1 && hasFields(json))
     throw new SchemaMismatch(
-      `matches ${found.map(({ branch }) => nameOf(branch)).join(' and ')}; specify the branch, as in {"${nameOf(first.branch)}": …}`,
+      `matches ${found.map(({ branch }) => branchName(branch)).join(' and ')}; specify the branch, as in {"${branchName(first.branch)}": …}`,
     )
-  return valueOf(union, first.branch, first.value)
+  return wrapBranch(union, first.branch, first.value)
 }
 
 function isShownAs(type: Type, value: unknown, json: unknown): boolean {
@@ -102,17 +102,17 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
 }
 
 /** If branches are ambiguous, avsc requires their names. Otherwise it selects the branch by value, so a time or decimal must not stay a number or string. */
-function valueOf(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
-  if (union.typeName === 'union:wrapped') return { [nameOf(branch)]: value }
+function wrapBranch(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
+  if (union.typeName === 'union:wrapped') return { [branchName(branch)]: value }
   return branch.typeName.startsWith('logical:') ? branch.clone(value) : value
 }
 
-function nameOf(branch: Type): string {
+function branchName(branch: Type): string {
   return branch.branchName ?? branch.typeName
 }
 
 /** Whether this is a value with the name of its branch, such as `{"string": "a"}`. */
 function isNamed(json: Readonly<Record<string, unknown>>, branch: Type): boolean {
   const keys = Object.keys(json)
-  return keys.length === 1 && keys[0] === nameOf(branch)
+  return keys.length === 1 && keys[0] === branchName(branch)
 }

@@ -1,7 +1,7 @@
-import { argument } from '@millrace/base'
+import { argument, errorMessage } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
 import { avroLanguage, type AvroOptions, compileAvro } from '../avro.ts'
-import { reason, SchemaError } from '../errors.ts'
+import { SchemaError } from '../errors.ts'
 import { loadJsonSchema } from '../json-schema.ts'
 import { SchemaMismatch } from '../mismatch.ts'
 import { loadProtobuf, type ProtobufOptions } from '../protobuf.ts'
@@ -63,10 +63,10 @@ async function exactAvro({ bytesWithLength = false }: AvroOptions): Promise<Exac
       const type = compileAvro(types, schema)
       return (text) => {
         try {
-          return encode(avroValue(type, parsedForUtf8(text)) as RecordValue)
+          return encode(avroValue(type, parseForUtf8(text)) as RecordValue)
         } catch (error) {
           if (!(error instanceof SchemaMismatch)) throw error
-          const problem = `the value does not match the Avro schema: ${error.place} ${error.message}`
+          const problem = `the value does not match the Avro schema: ${error.location} ${error.message}`
           throw new SchemaError(problem, 'Correct the value, or change the schema.', error)
         }
       }
@@ -80,7 +80,7 @@ async function exactMessages(options: ProtobufOptions): Promise<ExactLanguage> {
     ...language,
     encoder: (schema, id) => {
       const encode = language.encoder(schema, id)
-      return (text) => encode(parsedForUtf8(text))
+      return (text) => encode(parseForUtf8(text))
     },
   }
 }
@@ -93,7 +93,7 @@ async function exactJson(): Promise<ExactLanguage> {
     encoder: (schema, id) => {
       const check = language.encoder(schema, id)
       return (text) => {
-        const exact = Buffer.from(valueText(parsed(text)))
+        const exact = Buffer.from(valueText(parseText(text)))
         return Buffer.concat([check(JSON.parse(text)).subarray(0, PREFIX_BYTES), exact])
       }
     },
@@ -109,12 +109,12 @@ async function exactJson(): Promise<ExactLanguage> {
   }
 }
 
-function parsed(text: string): RecordValue {
+function parseText(text: string): RecordValue {
   try {
     return parseValue(text)
   } catch (error) {
     throw new SchemaError(
-      `${argument.shown(text)} is not JSON: ${reason(error)}`,
+      `${argument.describeValue(text)} is not JSON: ${errorMessage(error)}`,
       'Write each value as JSON, with strings in double quotes.',
       error,
     )
@@ -122,8 +122,8 @@ function parsed(text: string): RecordValue {
 }
 
 /** JSON can contain a lone surrogate, which UTF-8 would store as U+FFFD. `valueText` escapes only those. */
-function parsedForUtf8(text: string): RecordValue {
-  const value = parsed(text)
+function parseForUtf8(text: string): RecordValue {
+  const value = parseText(text)
   if (text.isWellFormed() && !/\\ud/i.test(text)) return value
   const half = valueText(value)
     .match(/\\(?:ud...|.)/g)

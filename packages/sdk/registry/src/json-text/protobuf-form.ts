@@ -1,24 +1,24 @@
 import type { Field, NamespaceBase, Type } from 'protobufjs'
 import { SchemaMismatch, mismatch } from '../mismatch.ts'
-import { type Mapping, scalar } from '../protobuf-parts.ts'
+import { type Mapping, scalar } from '../protobuf-mappings.ts'
 import { holdsNull, type MessageMappings, type ProtobufForm } from '../protobuf-values.ts'
 import { JSON_MESSAGES } from '../protobuf-well-known.ts'
 import { Decimal } from '../values/decimal.ts'
 import { Instant } from '../values/instant.ts'
-import { floatIn, shortestFloat, wholeIn } from '../values/numbers.ts'
+import { toFloat, shortestFloat, toInteger } from '../values/numbers.ts'
 import { hasFields, type RecordFields } from '../values/record-value.ts'
 import { shownNamesOf, withShownNames } from '../values/shown-names.ts'
 import { instantText, instantUnits } from '../values/times.ts'
-import { bytesIn } from './bytes.ts'
+import { parseBytes } from './bytes.ts'
 
 /** Messages as `RecordValue`. Fields have their ProtoJSON names. ProtoJSON is also accepted as input: declared names, numbers as strings, and Base64. */
 export const exactProtobuf: ProtobufForm = {
   exact: true,
   scalar: exactScalar,
-  namesOf,
+  fieldNames,
   message: (type, plain, mappings) => {
     const json = JSON_MESSAGES[type.fullName]
-    if (json !== undefined) return { read: (value) => json.read(value), write: (value) => json.write(doublesIn(value)) }
+    if (json !== undefined) return { read: (value) => json.read(value), write: (value) => json.write(toDoubles(value)) }
     if (type.fullName === '.google.protobuf.Timestamp') return timestamp(plain)
     if (type.fullName === '.google.protobuf.Duration') return duration(plain)
     return type.fullName === '.google.protobuf.Any' ? any(type, plain, mappings) : wholeMessage(type, plain)
@@ -29,17 +29,17 @@ function exactScalar(type: string): Mapping {
   const plain = scalar(type)
   if (type === 'string' || type === 'bool') return plain
   const { read, write } = plain
-  if (type === 'bytes') return { read, write: (json) => write(bytesIn(json, 'base64')) }
+  if (type === 'bytes') return { read, write: (json) => write(parseBytes(json, 'base64')) }
   const number = (json: unknown): unknown => (typeof json === 'string' ? (Decimal.parse(json) ?? json) : json)
-  if (type !== 'float' && type !== 'double') return { read, write: (json) => write(wholeIn(number(json))) }
+  if (type !== 'float' && type !== 'double') return { read, write: (json) => write(toInteger(number(json))) }
   return {
     read: type === 'float' ? (value) => shortestFloat(value as number) : read,
-    write: (json) => write(floatIn(number(json), type)),
+    write: (json) => write(toFloat(number(json), type)),
   }
 }
 
 /** Where two fields have the same name in JSON, as `line_1` and `line1` do, both keep the declared one. */
-function namesOf(field: Field): readonly [string, ...string[]] {
+function fieldNames(field: Field): readonly [string, ...string[]] {
   const { name, protoName, jsonName } = field
   const isShared = (field.parent as Type).fieldsArray.some((other) => other !== field && other.jsonName === jsonName)
   return isShared ? [protoName] : [jsonName, protoName, name]
@@ -47,7 +47,7 @@ function namesOf(field: Field): readonly [string, ...string[]] {
 
 /** Rejects what encoding would lose: all but one field of a `oneof`. Null is a value only for `google.protobuf.Value`. */
 function wholeMessage(type: Type, plain: Mapping): Mapping {
-  const pairs = type.fieldsArray.map((field) => [field.protoName, namesOf(field)[0]] as const)
+  const pairs = type.fieldsArray.map((field) => [field.protoName, fieldNames(field)[0]] as const)
   const names = new Map(pairs.filter(([declared, shown]) => declared !== shown))
   return {
     read: (message) => withShownNames(plain.read(message) as RecordFields, names),
@@ -55,11 +55,11 @@ function wholeMessage(type: Type, plain: Mapping): Mapping {
       const message = plain.write(value) as Record<string, unknown>
       for (const field of type.fieldsArray) {
         if (!holdsNull(field)) continue
-        if (namesOf(field).some((name) => (value as RecordFields)[name] === null))
+        if (fieldNames(field).some((name) => (value as RecordFields)[name] === null))
           message[field.name] = { nullValue: 0 }
       }
       for (const { name, fieldsArray } of type.oneofsArray) {
-        const given = fieldsArray.filter((field) => Object.hasOwn(message, field.name)).map((one) => namesOf(one)[0])
+        const given = fieldsArray.filter((field) => Object.hasOwn(message, field.name)).map((one) => fieldNames(one)[0])
         if (given.length > 1)
           throw new SchemaMismatch(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
       }
@@ -69,10 +69,10 @@ function wholeMessage(type: Type, plain: Mapping): Mapping {
 }
 
 /** The numbers of a `Struct` are doubles. */
-function doublesIn(json: unknown): unknown {
-  if (Array.isArray(json)) return json.map(doublesIn)
-  if (hasFields(json)) return Object.fromEntries(Object.entries(json).map(([name, part]) => [name, doublesIn(part)]))
-  return typeof json === 'string' ? json : floatIn(json, 'double')
+function toDoubles(json: unknown): unknown {
+  if (Array.isArray(json)) return json.map(toDoubles)
+  if (hasFields(json)) return Object.fromEntries(Object.entries(json).map(([name, part]) => [name, toDoubles(part)]))
+  return typeof json === 'string' ? json : toFloat(json, 'double')
 }
 
 const SECOND_NANOS = 10n ** 9n
@@ -114,9 +114,9 @@ function duration(plain: Mapping): Mapping {
  * be decoded, remains `type_url` and the bytes in `value`.
  */
 function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
-  const known = new Map(messagesIn(type.root).map((one) => [one.fullName.slice(1), one]))
+  const known = new Map(listMessages(type.root).map((one) => [one.fullName.slice(1), one]))
   const typeAt = (url: string): Type | undefined => known.get(url.slice(url.lastIndexOf('/') + 1))
-  const isGoogles = ({ fullName }: Type): boolean => fullName.startsWith('.google.protobuf.')
+  const isWellKnown = ({ fullName }: Type): boolean => fullName.startsWith('.google.protobuf.')
   return {
     read: (message) => {
       const { typeUrl, value } = plain.read(message) as { readonly typeUrl: string; readonly value: Uint8Array }
@@ -124,7 +124,7 @@ function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
       try {
         if (inner !== undefined) {
           const content = mappings.of(inner).read(inner.decode(value)) as RecordFields
-          if (isGoogles(inner)) return { '@type': typeUrl, value: content }
+          if (isWellKnown(inner)) return { '@type': typeUrl, value: content }
           return withShownNames({ '@type': typeUrl, ...content }, shownNamesOf(content))
         }
       } catch {
@@ -137,15 +137,15 @@ function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
       const { '@type': typeUrl, ...fields } = json
       const inner = typeof typeUrl === 'string' ? typeAt(typeUrl) : undefined
       if (inner === undefined) throw mismatch('an Any whose @type is a message of the schema', typeUrl)
-      const content = isGoogles(inner) && Object.keys(fields).join() === 'value' ? fields['value'] : fields
+      const content = isWellKnown(inner) && Object.keys(fields).join() === 'value' ? fields['value'] : fields
       return plain.write({ typeUrl, value: inner.encode(mappings.of(inner).write(content) as object).finish() })
     },
   }
 }
 
-function messagesIn({ nestedArray }: NamespaceBase): readonly Type[] {
+function listMessages({ nestedArray }: NamespaceBase): readonly Type[] {
   return nestedArray.flatMap((nested) => [
     ...('fieldsById' in nested ? [nested as Type] : []),
-    ...('nestedArray' in nested ? messagesIn(nested as NamespaceBase) : []),
+    ...('nestedArray' in nested ? listMessages(nested as NamespaceBase) : []),
   ])
 }

@@ -38,7 +38,7 @@ export function objectType(properties: readonly Property[]): TypeText {
   if (properties.length === 0) return '{}'
   const lines = properties.map(({ name, type, optional = false, doc }) => {
     const shown = IDENTIFIER.test(name) ? name : literal(name)
-    return indented(`${docText(doc)}${shown}${optional ? '?' : ''}: ${type}`)
+    return indent(`${docText(doc)}${shown}${optional ? '?' : ''}: ${type}`)
   })
   return `{\n${lines.join('\n')}\n}`
 }
@@ -66,7 +66,7 @@ export function docText(doc: string | undefined): string {
     : `/**\n${lines.map((line) => ` * ${line}`.trimEnd()).join('\n')}\n */\n`
 }
 
-function indented(text: string): string {
+function indent(text: string): string {
   return text.replaceAll(/^(?=.)/gm, '  ')
 }
 
@@ -79,7 +79,7 @@ interface Known extends Declaration {
 }
 
 /** Writes declarations under names that do not collide, and returns the types of the descriptions with these names. */
-export function named(descriptions: ReadonlyMap<string, Description>): {
+export function nameDeclarations(descriptions: ReadonlyMap<string, Description>): {
   readonly source: string
   readonly types: ReadonlyMap<string, string>
 } {
@@ -88,14 +88,14 @@ export function named(descriptions: ReadonlyMap<string, Description>): {
       ...declaration,
       key,
       subject,
-      identity: identityOf(key, description),
+      identity: fingerprint(key, description),
     })),
   )
-  const names = namesOf(known)
+  const names = assignNames(known)
   const written = (subject: string, text: TypeText): string =>
     text.replaceAll(REFERENCE, (_, key: string) => {
       const description = descriptions.get(subject)
-      return description === undefined ? 'unknown' : (names.get(identityOf(key, description)) ?? 'unknown')
+      return description === undefined ? 'unknown' : (names.get(fingerprint(key, description)) ?? 'unknown')
     })
   const seen = new Set<string>()
   const declarations = known.flatMap(({ identity, subject, text, doc }) => {
@@ -112,7 +112,7 @@ export function named(descriptions: ReadonlyMap<string, Description>): {
 }
 
 /** The text of a declaration and of all that it uses. */
-function identityOf(key: string, { declarations }: Description): string {
+function fingerprint(key: string, { declarations }: Description): string {
   const texts = new Map<string, string>()
   const add = (key: string): void => {
     if (texts.has(key)) return
@@ -132,7 +132,7 @@ const TAKEN = new Set(
 )
 
 /** Every type gets the shortest name that no other one has: `Order`, `ShopOrder`, `OrdersValueShopOrder`. */
-function namesOf(known: readonly Known[]): ReadonlyMap<string, string> {
+function assignNames(known: readonly Known[]): ReadonlyMap<string, string> {
   const types = new Map(known.toReversed().map((one) => [one.identity, one]))
   const longest = Math.max(0, ...known.map(({ words }) => words.length)) + 1
   const names = new Map<string, string>()

@@ -35,7 +35,7 @@ const PLAIN: Readonly<Record<string, TypeText>> = {
 export function describeJsonSchema(schema: Schema, subject: string): Description {
   const describer = new JsonDescriber(subject)
   const root = { path: '', root: parseJson(schema), schema }
-  return { type: describer.declared(root, ''), declarations: describer.declarations }
+  return { type: describer.declare(root, ''), declarations: describer.declarations }
 }
 
 class JsonDescriber {
@@ -47,7 +47,7 @@ class JsonDescriber {
   }
 
   /** The part at a JSON pointer, under a name; `unknown` if there is none. */
-  declared(document: Document, pointer: string): TypeText {
+  declare(document: Document, pointer: string): TypeText {
     const part = partAt(document.root, pointer)
     if (part === undefined) return 'unknown'
     const key = `${document.path}#${pointer}`
@@ -56,7 +56,7 @@ class JsonDescriber {
       const own = typeof title === 'string' && pointer === '' ? title : (pointer.split('/').at(-1) ?? '')
       const around = document.path === '' ? this.subject : document.path.replace(/\.json$/, '')
       const isSame = pascalCase([around]) === pascalCase([own])
-      const words = isSame || own === '' ? [around] : [around, unescaped(own)]
+      const words = isSame || own === '' ? [around] : [around, unescapePointer(own)]
       const doc = typeof description === 'string' ? description : undefined
       // Schemas may be recursive.
       this.declarations.set(key, { words, text: '', doc })
@@ -70,8 +70,8 @@ class JsonDescriber {
     if (typeof part !== 'object' || part === null) return 'unknown'
     const schema = part as Part
     const all = [this.ownType(schema, document)]
-    if (typeof schema['$ref'] === 'string') all.push(this.referred(schema['$ref'], document))
-    for (const one of listOf(schema['allOf'])) all.push(this.typeOf(one, document))
+    if (typeof schema['$ref'] === 'string') all.push(this.resolveRef(schema['$ref'], document))
+    for (const one of toArray(schema['allOf'])) all.push(this.typeOf(one, document))
     for (const choice of [schema['anyOf'], schema['oneOf']])
       if (Array.isArray(choice)) all.push(unionType(choice.map((one) => this.typeOf(one, document))))
     return intersection(all)
@@ -81,19 +81,19 @@ class JsonDescriber {
     if ('const' in schema) return valueType(schema['const'])
     if (Array.isArray(schema['enum'])) return unionType(schema['enum'].map(valueType))
     const { type } = schema
-    const names = type === undefined && ('properties' in schema || 'required' in schema) ? ['object'] : listOf(type)
+    const names = type === undefined && ('properties' in schema || 'required' in schema) ? ['object'] : toArray(type)
     if (names.length === 0) return 'unknown'
     const types = names.map((name) => {
-      if (name === 'object') return this.objectOf(schema, document)
-      if (name === 'array') return this.arrayOf(schema, document)
+      if (name === 'object') return this.describeObject(schema, document)
+      if (name === 'array') return this.describeArray(schema, document)
       return PLAIN[name as string] ?? 'unknown'
     })
     return unionType(schema['nullable'] === true ? [...types, 'null'] : types)
   }
 
-  private objectOf(schema: Part, document: Document): TypeText {
+  private describeObject(schema: Part, document: Document): TypeText {
     const { properties, additionalProperties: others } = schema
-    const required = new Set(listOf(schema['required']))
+    const required = new Set(toArray(schema['required']))
     const known = Object.entries(Object(properties) as object) as [string, unknown][]
     const missing = [...required].filter((name) => !known.some(([one]) => one === name))
     if (known.length + missing.length === 0) {
@@ -112,30 +112,30 @@ class JsonDescriber {
     ])
   }
 
-  private arrayOf({ items, prefixItems }: Part, document: Document): TypeText {
+  private describeArray({ items, prefixItems }: Part, document: Document): TypeText {
     // The elements of tuples may be missing, and others may follow.
     const isList = typeof items === 'object' && !Array.isArray(items) && prefixItems === undefined
     return arrayType(isList ? this.typeOf(items, document) : 'unknown')
   }
 
-  private referred(uri: string, document: Document): TypeText {
+  private resolveRef(uri: string, document: Document): TypeText {
     const [name = '', pointer = ''] = uri.split('#')
     if (!/^(?:\/|$)/.test(pointer)) return 'unknown'
     const { $id } = Object(document.root) as { readonly $id?: unknown }
-    if (name === '' || name === $id) return this.declared(document, pointer)
+    if (name === '' || name === $id) return this.declare(document, pointer)
     const target = document.schema.references.find((one) => one.name === name)
     if (target === undefined) return 'unknown'
-    return this.declared({ path: name, root: parseJson(target.schema), schema: target.schema }, pointer)
+    return this.declare({ path: name, root: parseJson(target.schema), schema: target.schema }, pointer)
   }
 }
 
 function partAt(root: unknown, pointer: string): unknown {
   let part = root
-  for (const name of pointer.split('/').slice(1)) part = (Object(part) as Part)[unescaped(name)]
+  for (const name of pointer.split('/').slice(1)) part = (Object(part) as Part)[unescapePointer(name)]
   return part
 }
 
-function unescaped(name: string): string {
+function unescapePointer(name: string): string {
   const text = name.replaceAll('~1', '/').replaceAll('~0', '~')
   try {
     return decodeURIComponent(text)
@@ -144,7 +144,7 @@ function unescaped(name: string): string {
   }
 }
 
-function listOf(value: unknown): readonly unknown[] {
+function toArray(value: unknown): readonly unknown[] {
   return value === undefined ? [] : Array.isArray(value) ? value : [value]
 }
 

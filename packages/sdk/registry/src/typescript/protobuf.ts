@@ -1,5 +1,6 @@
 import type { Enum, Field, Type } from 'protobufjs'
-import { type Library, parseFile } from '../protobuf-files.ts'
+import type { Library } from '../protobuf-compiler.ts'
+import { parseFile } from '../protobuf-files.ts'
 import type { Schema } from '../schemas.ts'
 import {
   arrayType,
@@ -51,7 +52,7 @@ function describer(
   const declare = (type: Type | Enum, body: () => TypeText): TypeText => {
     const key = type.fullName
     if (!declarations.has(key)) {
-      const words = wordsOf(type)
+      const words = nameWords(type)
       const doc = type.comment ?? undefined
       // Messages may be recursive.
       declarations.set(key, { words, text: '', doc })
@@ -86,7 +87,7 @@ function describer(
 }
 
 /** The package as one word, and each enclosing message: `OrderItem` is more descriptive than `Item`. */
-function wordsOf(type: Type | Enum): readonly string[] {
+function nameWords(type: Type | Enum): readonly string[] {
   const names = [type.name]
   let { parent } = type
   for (; parent !== null && 'fields' in parent; parent = parent.parent) names.unshift(parent.name)

@@ -1,6 +1,6 @@
 import type { Schema } from '../schemas.ts'
 import { describeAvro } from './avro.ts'
-import { type Description, docText, named, objectType } from './declarations.ts'
+import { type Description, docText, nameDeclarations, objectType } from './declarations.ts'
 import { describeJsonSchema } from './json-schema.ts'
 import { describeProtobuf } from './protobuf.ts'
 
@@ -19,7 +19,7 @@ const HEADER = '// Values as the formats of @millrace/registry decode them. Writ
 export async function typeScriptOf(schemas: readonly SubjectSchema[]): Promise<string> {
   const descriptions = new Map<string, Description>()
   for (const { subject, schema } of schemas) descriptions.set(subject, await describe(schema, subject))
-  const { source, types } = named(descriptions)
+  const { source, types } = nameDeclarations(descriptions)
   const subjects = objectType([...types].map(([name, type]) => ({ name, type })))
   const map = `${docText('The values of each subject.')}export interface Subjects ${subjects}\n`
   return [HEADER, source, map].filter((part) => part !== '').join('\n')

@@ -5,7 +5,7 @@ const NUMBER = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/
 const MAX_ZEROS = 20_000
 
 /** `sign` × 0.`digits` × 10^`point`. The digits neither begin nor end with a zero; zero has none. */
-interface Parts {
+interface NormalizedDecimal {
   readonly sign: -1 | 0 | 1
   readonly digits: string
   readonly point: number
@@ -44,7 +44,7 @@ export class Decimal {
   compare(other: Decimal | number | bigint): number {
     const exact = Decimal.of(other)
     if (exact === null) return -Math.sign(other as number)
-    const [a, b] = [partsOf(this), partsOf(exact)]
+    const [a, b] = [normalize(this), normalize(exact)]
     if (a.sign !== b.sign) return Math.sign(a.sign - b.sign)
     if (a.point !== b.point) return a.sign * Math.sign(a.point - b.point)
     return a.digits === b.digits ? 0 : a.digits < b.digits ? -a.sign : a.sign
@@ -52,12 +52,12 @@ export class Decimal {
 
   /** The number of significant digits, without leading and trailing zeros. */
   get precision(): number {
-    return partsOf(this).digits.length
+    return normalize(this).digits.length
   }
 
   /** The same text for all equal values, without an exponent: `1.5` for 1.50 and 15e-1. Null if it would have more than 20,000 zeros. */
   get plainText(): string | null {
-    const { sign, digits, point } = partsOf(this)
+    const { sign, digits, point } = normalize(this)
     if (sign === 0) return '0'
     if (Math.max(-point, point - digits.length) > MAX_ZEROS) return null
     const whole = point <= 0 ? '0' : digits.slice(0, point).padEnd(point, '0')
@@ -67,7 +67,7 @@ export class Decimal {
 
   /** Whether dividing by `step` gives an integer: 19.99 is a multiple of 0.01. */
   isMultipleOf(step: Decimal): boolean {
-    const [a, b] = [partsOf(this), partsOf(step)]
+    const [a, b] = [normalize(this), normalize(step)]
     if (a.sign === 0 || b.sign === 0) return a.sign === 0
     const zeros = a.point - a.digits.length - (b.point - b.digits.length)
     // Zeros add the factors 2 and 5, of which each digit of the step has less than four.
@@ -90,7 +90,7 @@ export class Decimal {
   }
 }
 
-function partsOf({ text }: Decimal): Parts {
+function normalize({ text }: Decimal): NormalizedDecimal {
   const [, sign, whole = '', fraction = '', exponent = '0'] = NUMBER.exec(text) ?? []
   const all = whole + fraction
   const start = all.search(/[1-9]/)

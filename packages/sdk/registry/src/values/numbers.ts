@@ -12,14 +12,14 @@ export function shortestFloat(float: number): number {
 }
 
 /** Converts an integer in another notation, such as `1.0` or `1e3`, to a number or bigint. Other values are unchanged. */
-export function wholeIn(json: unknown): unknown {
+export function toInteger(json: unknown): unknown {
   const text = json instanceof Decimal ? json.plainText : null
   if (text === null || !/^-?\d{1,20}$/.test(text)) return json
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text)
 }
 
 /** The number for a field of a floating-point type; non-numeric values are unchanged. Throws a `SchemaMismatch` if one of the given digits would change. */
-export function floatIn(json: unknown, type: 'float' | 'double'): unknown {
+export function toFloat(json: unknown, type: 'float' | 'double'): unknown {
   if (typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json)) return Number(json)
   const given = Decimal.of(json)
   if (given === null) return json

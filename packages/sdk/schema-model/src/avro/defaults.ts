@@ -1,5 +1,5 @@
 // The one rule for whether a default is valid. Readers and the compatibility check both use it.
-import { integerOf } from '../json-text.ts'
+import { unwrapNumber } from '../json-text.ts'
 import type { AvroType, Field as AvroField } from './types.ts'
 
 /** The default of a record uses those of its fields, so a small schema can describe a huge one. */
@@ -12,12 +12,12 @@ const END = Buffer.of(0)
  * first branch that it matches, as in Avro 1.12. `floatsAs` is the type in which floats are written.
  */
 export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Buffer | null {
-  return new DefaultWriter(floatsAs).defaultOf(field)
+  return new DefaultWriter(floatsAs).encodeDefault(field)
 }
 
 /** Whether a reader can fill the field when the writer lacks it. `onStep` is called for each value, and may throw to limit the work. */
 export function hasValidDefault(field: AvroField, onStep?: () => void): boolean {
-  return new DefaultWriter('float', onStep).defaultOf(field) !== null
+  return new DefaultWriter('float', onStep).encodeDefault(field) !== null
 }
 
 /** Encodes a number or a length as Avro does. */
@@ -42,7 +42,7 @@ class DefaultWriter {
     this.floatsAs = floatsAs
   }
 
-  defaultOf(field: AvroField): Buffer | null {
+  encodeDefault(field: AvroField): Buffer | null {
     if (field.default === undefined || this.open.has(field)) return null
     this.open.add(field)
     const bytes = this.bytes(field.type, declaredDefault(field))
@@ -53,16 +53,16 @@ class DefaultWriter {
   private bytes(type: AvroType, json: unknown): Buffer | null {
     this.onStep?.()
     if (++this.steps > MAX_STEPS) return null
-    if (type.type === 'float') return floating(json, this.floatsAs)
+    if (type.type === 'float') return encodeFloat(json, this.floatsAs)
     if (type.type === 'union') return this.branch(type.branches, json)
     if (type.type === 'array') return Array.isArray(json) ? block(json.map((one) => this.bytes(type.items, one))) : null
     if (type.type !== 'map' && !('fields' in type)) return simple(type, json)
     if (!isObject(json)) return null
     if (type.type === 'map')
-      return block(Object.entries(json).map(([key, one]) => joined([text(key, 'utf8'), this.bytes(type.values, one)])))
-    return joined(
+      return block(Object.entries(json).map(([key, one]) => concat([text(key, 'utf8'), this.bytes(type.values, one)])))
+    return concat(
       type.fields.map((field) =>
-        Object.hasOwn(json, field.name) ? this.bytes(field.type, json[field.name]) : this.defaultOf(field),
+        Object.hasOwn(json, field.name) ? this.bytes(field.type, json[field.name]) : this.encodeDefault(field),
       ),
     )
   }
@@ -70,7 +70,7 @@ class DefaultWriter {
   private branch(branches: readonly AvroType[], json: unknown): Buffer | null {
     for (const [index, branch] of branches.entries()) {
       const bytes = this.bytes(branch, json)
-      if (bytes !== null) return joined([writeLong(index), bytes])
+      if (bytes !== null) return concat([writeLong(index), bytes])
     }
     return null
   }
@@ -85,23 +85,23 @@ function declaredDefault({ type: { type }, default: json }: AvroField): unknown 
 function simple(type: AvroType, json: unknown): Buffer | null {
   if (type.type === 'null') return json === null ? Buffer.alloc(0) : null
   if (type.type === 'boolean') return typeof json === 'boolean' ? Buffer.of(Number(json)) : null
-  if (type.type === 'int' || type.type === 'long') return whole(json, type.type === 'int' ? 32 : 64)
-  if (type.type === 'double') return floating(json, type.type)
+  if (type.type === 'int' || type.type === 'long') return encodeInteger(json, type.type === 'int' ? 32 : 64)
+  if (type.type === 'double') return encodeFloat(json, type.type)
   if (typeof json !== 'string') return null
   if (type.type === 'enum') return type.symbols.includes(json) ? writeLong(type.symbols.indexOf(json)) : null
   if (type.type === 'fixed') return json.length === type.size ? Buffer.from(json, 'latin1') : null
   return text(json, type.type === 'bytes' ? 'latin1' : 'utf8')
 }
 
-function whole(json: unknown, bits: number): Buffer | null {
-  const number = numberOf(json)
+function encodeInteger(json: unknown, bits: number): Buffer | null {
+  const number = toNumber(json)
   if (number === null || (typeof number === 'number' && !Number.isInteger(number))) return null
   return BigInt.asIntN(bits, BigInt(number)) === BigInt(number) ? writeLong(number) : null
 }
 
 /** JSON has no number for these three, so Avro for Java writes them as strings. */
-function floating(json: unknown, type: 'float' | 'double'): Buffer | null {
-  const number = json === 'NaN' || json === 'Infinity' || json === '-Infinity' ? json : numberOf(json)
+function encodeFloat(json: unknown, type: 'float' | 'double'): Buffer | null {
+  const number = json === 'NaN' || json === 'Infinity' || json === '-Infinity' ? json : toNumber(json)
   if (number === null) return null
   const bytes = Buffer.alloc(type === 'float' ? 4 : 8)
   if (type === 'float') bytes.writeFloatLE(Number(number))
@@ -109,8 +109,8 @@ function floating(json: unknown, type: 'float' | 'double'): Buffer | null {
   return bytes
 }
 
-function numberOf(json: unknown): number | bigint | null {
-  const number = integerOf(json)
+function toNumber(json: unknown): number | bigint | null {
+  const number = unwrapNumber(json)
   return typeof number === 'number' || typeof number === 'bigint' ? number : null
 }
 
@@ -120,13 +120,13 @@ function text(value: string, encoding: BufferEncoding): Buffer {
 }
 
 function block(elements: readonly (Buffer | null)[]): Buffer | null {
-  return elements.length === 0 ? END : joined([writeLong(elements.length), ...elements, END])
+  return elements.length === 0 ? END : concat([writeLong(elements.length), ...elements, END])
 }
 
-function joined(parts: readonly (Buffer | null)[]): Buffer | null {
+function concat(parts: readonly (Buffer | null)[]): Buffer | null {
   return parts.every((part) => part !== null) ? Buffer.concat(parts) : null
 }
 
 function isObject(json: unknown): json is Readonly<Record<string, unknown>> {
-  return typeof json === 'object' && json !== null && !Array.isArray(json) && numberOf(json) === null
+  return typeof json === 'object' && json !== null && !Array.isArray(json) && toNumber(json) === null
 }

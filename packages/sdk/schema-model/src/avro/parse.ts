@@ -16,9 +16,9 @@ type NamedType = Extract<AvroType, Name>
 /** The types that are known so far, by full name. */
 export type KnownTypes = Map<string, NamedType>
 
-const OF_TYPES = ['type', 'name', 'namespace', 'doc', 'fields', 'items', 'values', 'symbols', 'size', 'aliases']
-const OF_ENUMS = [...OF_TYPES, 'default']
-const OF_FIELDS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
+const TYPE_KEYS = ['type', 'name', 'namespace', 'doc', 'fields', 'items', 'values', 'symbols', 'size', 'aliases']
+const ENUM_KEYS = [...TYPE_KEYS, 'default']
+const FIELD_KEYS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 const ORDERS = ['ascending', 'descending', 'ignore']
 /** Letters of all languages, as in Avro for Java. */
 const NAME = /^[\p{L}_][\p{L}\p{Nd}_]*$/u
@@ -50,7 +50,7 @@ class Parser {
     if (type === 'record' || type === 'error') return this.record(type, schema, namespace, at)
     if (type === 'enum') return this.enumeration(schema, namespace, at)
     if (type === 'fixed') return this.fixed(schema, namespace, at)
-    const extras = extrasOf(schema, OF_TYPES)
+    const extras = extraProperties(schema, TYPE_KEYS)
     if (isPrimitive(type)) return { type, extras }
     if (type === 'array')
       return { type, items: this.type(required(schema, 'items', at), namespace, `the items of ${at}`), extras }
@@ -61,7 +61,7 @@ class Parser {
 
   private reference(text: string, namespace: string, at: string): AvroType {
     if (isPrimitive(text)) return { type: text, extras: {} }
-    const known = this.known.get(fullName(nameOf(text, namespace))) ?? this.known.get(text)
+    const known = this.known.get(fullName(parseName(text, namespace))) ?? this.known.get(text)
     if (known === undefined)
       throw new InvalidSchema(
         `${at} has the unknown type ${text}: declare it before it is used, or pass its schema in "references"`,
@@ -84,7 +84,7 @@ class Parser {
   private record(type: 'record' | 'error', schema: Json, namespace: string, at: string): AvroType {
     const named = this.named(schema, namespace, at)
     const where = `record ${fullName(named)}`
-    const record: RecordType = { type, ...named, fields: [], extras: extrasOf(schema, OF_TYPES) }
+    const record: RecordType = { type, ...named, fields: [], extras: extraProperties(schema, TYPE_KEYS) }
     const before = this.add(record)
     const { fields } = schema
     if (!Array.isArray(fields)) throw new InvalidSchema(`${where} has no list of "fields"`)
@@ -95,7 +95,7 @@ class Parser {
       names.add(read.name)
       record.fields.push(read)
     }
-    return this.same(record, before)
+    return this.checkRedeclaration(record, before)
   }
 
   private field(field: unknown, namespace: string, at: string): Field {
@@ -108,11 +108,11 @@ class Parser {
     return {
       name,
       type: this.type(required(field as Json, 'type', at), namespace, `${at}, ${name},`),
-      doc: textOf(doc),
+      doc: toText(doc),
       default: value,
       order: order.toLowerCase(),
       aliases: texts(aliases, `the "aliases" of ${at}`),
-      extras: extrasOf(field as Json, OF_FIELDS),
+      extras: extraProperties(field as Json, FIELD_KEYS),
     }
   }
 
@@ -122,11 +122,17 @@ class Parser {
     const symbols = texts(required(schema, 'symbols', where), `the "symbols" of ${where}`)
     for (const symbol of symbols) checkName(symbol, `a symbol of ${where}`)
     if (new Set(symbols).size < symbols.length) throw new InvalidSchema(`${where} has a symbol twice`)
-    const value = textOf(schema['default'])
+    const value = toText(schema['default'])
     if (value !== null && !symbols.includes(value))
       throw new InvalidSchema(`the default of ${where}, ${value}, is not one of its symbols`)
-    const type = { type: 'enum', ...named, symbols, default: value, extras: extrasOf(schema, OF_ENUMS) } as const
-    return this.same(type, this.add(type))
+    const type = {
+      type: 'enum',
+      ...named,
+      symbols,
+      default: value,
+      extras: extraProperties(schema, ENUM_KEYS),
+    } as const
+    return this.checkRedeclaration(type, this.add(type))
   }
 
   private fixed(schema: Json, namespace: string, at: string): AvroType {
@@ -134,18 +140,18 @@ class Parser {
     const { size } = schema
     if (!Number.isInteger(size) || (size as number) < 0)
       throw new InvalidSchema(`fixed ${fullName(named)} must have an integer as "size"`)
-    const type = { type: 'fixed', ...named, size: size as number, extras: extrasOf(schema, OF_TYPES) } as const
-    return this.same(type, this.add(type))
+    const type = { type: 'fixed', ...named, size: size as number, extras: extraProperties(schema, TYPE_KEYS) } as const
+    return this.checkRedeclaration(type, this.add(type))
   }
 
-  private named(schema: Json, around: string, at: string): Name & Pick<NamedType, 'doc' | 'aliases'> {
+  private named(schema: Json, enclosing: string, at: string): Name & Pick<NamedType, 'doc' | 'aliases'> {
     const { name, namespace, doc, aliases = [] } = schema
     if (typeof name !== 'string') throw new InvalidSchema(`${at} has no "name"`)
-    const own = nameOf(name, typeof namespace === 'string' ? namespace : around)
+    const own = parseName(name, typeof namespace === 'string' ? namespace : enclosing)
     checkName(own.name, at)
     checkNameLength(fullName(own))
     const others = texts(aliases, `the "aliases" of ${fullName(own)}`)
-    return { ...own, doc: textOf(doc), aliases: others.map((alias) => nameOf(alias, own.namespace)) }
+    return { ...own, doc: toText(doc), aliases: others.map((alias) => parseName(alias, own.namespace)) }
   }
 
   /** Returns the type that had this name before. */
@@ -157,7 +163,7 @@ class Parser {
   }
 
   /** A type may be declared again, for example in a schema and in one that it refers to, if both declarations are identical. */
-  private same(type: NamedType, before: NamedType | undefined): AvroType {
+  private checkRedeclaration(type: NamedType, before: NamedType | undefined): AvroType {
     if (before === undefined) return type
     const shallow = true
     if (JSON.stringify(writeType(type, { shallow })) !== JSON.stringify(writeType(before, { shallow })))
@@ -167,7 +173,7 @@ class Parser {
   }
 }
 
-function nameOf(text: string, namespace: string): Name {
+function parseName(text: string, namespace: string): Name {
   const dot = text.lastIndexOf('.')
   return dot < 0 ? { name: text, namespace } : { name: text.slice(dot + 1), namespace: text.slice(0, dot) }
 }
@@ -185,7 +191,7 @@ function required(schema: Json, key: string, at: string): unknown {
   return value
 }
 
-function textOf(value: unknown): string | null {
+function toText(value: unknown): string | null {
   return typeof value === 'string' ? value : null
 }
 
@@ -194,6 +200,6 @@ function texts(value: unknown, at: string): readonly string[] {
   throw new InvalidSchema(`${at} must be a list of strings`)
 }
 
-function extrasOf(schema: Json, known: readonly string[]): Extras {
+function extraProperties(schema: Json, known: readonly string[]): Extras {
   return Object.fromEntries(Object.entries(schema).filter(([key]) => !known.includes(key)))
 }

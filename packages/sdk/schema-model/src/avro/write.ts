@@ -1,4 +1,4 @@
-import { sorted } from '../json-text.ts'
+import { sortKeys } from '../json-text.ts'
 import { checkNesting } from '../limits.ts'
 import { type AvroType, type Extras, type Field, fullName, isNamed, isPrimitive, type Name } from './types.ts'
 
@@ -83,7 +83,7 @@ class Writer {
   }
 
   private extras(extras: Extras): Extras {
-    return this.options.sorted === true ? (sorted(extras) as Extras) : extras
+    return this.options.sorted === true ? (sortKeys(extras) as Extras) : extras
   }
 }
 

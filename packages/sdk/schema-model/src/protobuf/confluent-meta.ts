@@ -26,7 +26,7 @@ const WRITTEN = /^\(\.?confluent\.(\w+_meta)\)(?:\.(\w+))?$/
 export function compiledMeta(options: readonly Option[]): Readonly<Record<string, Meta>> {
   const found = options.flatMap((option) => {
     const [, name, member] = WRITTEN.exec(option.name) ?? []
-    return name === undefined ? [] : [{ name, members: membersOf(option.value, member) }]
+    return name === undefined ? [] : [{ name, members: findMembers(option.value, member) }]
   })
   const [first] = found
   if (first === undefined) return {}
@@ -36,14 +36,14 @@ export function compiledMeta(options: readonly Option[]): Readonly<Record<string
       .flatMap(({ value }) => (value.kind === 'list' ? value.values : [value]))
   const doc = valuesOf('doc').at(-1)
   const params = valuesOf('params').map((entry) => {
-    const members = membersOf(entry)
-    return ['key', 'value'].map((name) => textOf(members.find((member) => member.name === name)?.value))
+    const members = findMembers(entry)
+    return ['key', 'value'].map((name) => toText(members.find((member) => member.name === name)?.value))
   })
   return {
     [first.name]: {
-      ...(doc !== undefined && { doc: textOf(doc) }),
+      ...(doc !== undefined && { doc: toText(doc) }),
       params: Object.fromEntries(params) as Readonly<Record<string, string>>,
-      tags: valuesOf('tags').map(textOf),
+      tags: valuesOf('tags').map(toText),
     },
   }
 }
@@ -55,11 +55,11 @@ export function writtenMeta(name: string, value: unknown): Option | null {
   const entries = Object.entries(params).toSorted(([a], [b]) => (a < b ? -1 : 1))
   const members = [
     ...(doc === undefined ? [] : [{ name: 'doc', value: text(doc) }]),
-    ...listOf(
+    ...listOption(
       'params',
       entries.map(([key, value]) => message({ name: 'key', value: text(key) }, { name: 'value', value: text(value) })),
     ),
-    ...listOf('tags', tags.map(text)),
+    ...listOption('tags', tags.map(text)),
   ]
   return { name: `(confluent.${name})`, value: message(...members) }
 }
@@ -70,12 +70,12 @@ export function withPlainMeta(options: readonly Option[]): readonly Option[] {
   return plain.length === 0 ? options : [...options.filter(({ name }) => !WRITTEN.test(name)), ...plain]
 }
 
-function membersOf(value: OptionValue, name?: string): readonly Option[] {
+function findMembers(value: OptionValue, name?: string): readonly Option[] {
   if (name !== undefined) return [{ name, value }]
   return value.kind === 'message' ? value.members : []
 }
 
-function textOf(value: OptionValue | undefined): string {
+function toText(value: OptionValue | undefined): string {
   return value?.kind === 'text' || value?.kind === 'word' ? value.text : ''
 }
 
@@ -87,6 +87,6 @@ function message(...members: readonly Option[]): OptionValue {
   return { kind: 'message', members }
 }
 
-function listOf(name: string, values: readonly OptionValue[]): readonly Option[] {
+function listOption(name: string, values: readonly OptionValue[]): readonly Option[] {
   return values.length === 0 ? [] : [{ name, value: { kind: 'list', values } }]
 }

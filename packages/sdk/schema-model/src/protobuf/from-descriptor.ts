@@ -36,13 +36,13 @@ export function fromBase64(text: string, descriptor: () => Type): ProtoFile | nu
       longs: String,
     }) as IFileDescriptorProto
     const { messageType, enumType, extension, service, dependency } = file
-    return (messageType ?? enumType ?? extension ?? service ?? dependency) === undefined ? null : fileOf(file)
+    return (messageType ?? enumType ?? extension ?? service ?? dependency) === undefined ? null : toProtoFile(file)
   } catch {
     return null
   }
 }
 
-function fileOf(file: IFileDescriptorProto): ProtoFile {
+function toProtoFile(file: IFileDescriptorProto): ProtoFile {
   const { syntax } = file
   // `toObject` is configured to return enums as names.
   const edition = file.edition as unknown as string | undefined
@@ -55,10 +55,10 @@ function fileOf(file: IFileDescriptorProto): ProtoFile {
     edition: edition === undefined ? null : edition.replace('EDITION_', ''),
     package: file.package ?? '',
     imports: ((file.dependency ?? []) as string[]).map((path, index) => ({ path, kind: kindOf(index) })),
-    options: optionsOf(file.options),
+    options: toOptions(file.options),
     types: reader.types(file.messageType, file.enumType, 1),
     extensions: reader.extensions(file.extension),
-    services: (file.service ?? []).map(serviceOf),
+    services: (file.service ?? []).map(toService),
   }
 }
 
@@ -78,7 +78,7 @@ class Reader {
     depth: number,
   ): readonly (Message | Enum)[] {
     checkNesting(depth, MAX_MESSAGES_INSIDE)
-    return [...(messages ?? []).map((message) => this.message(message, depth)), ...(enums ?? []).map(enumOf)]
+    return [...(messages ?? []).map((message) => this.message(message, depth)), ...(enums ?? []).map(toEnum)]
   }
 
   extensions(fields: Some<IFieldDescriptorProto>): readonly Extension[] {
@@ -114,7 +114,7 @@ class Reader {
     const oneofs = (message.oneofDecl ?? []).map(({ name, options }, index) => ({
       name: name ?? '',
       comment: '',
-      options: optionsOf(options),
+      options: toOptions(options),
       fields: (inOneofs.get(index) ?? []).map(read),
       after: after.get(index) ?? 0,
     }))
@@ -122,9 +122,9 @@ class Reader {
       kind: 'message',
       name: message.name ?? '',
       comment: '',
-      options: optionsOf(message.options),
-      reserved: [...rangesOf(message.reservedRange, 1, LAST_FIELD), ...quoted(message.reservedName)],
-      ranges: rangesOf(message.extensionRange, 1, LAST_FIELD),
+      options: toOptions(message.options),
+      reserved: [...formatRanges(message.reservedRange, 1, LAST_FIELD), ...quote(message.reservedName)],
+      ranges: formatRanges(message.extensionRange, 1, LAST_FIELD),
       fields: (inOneofs.get(null) ?? []).map(read),
       oneofs: oneofs.filter(({ fields }) => fields.length > 0),
       types: types.filter((type) => !groups.has(type)),
@@ -146,7 +146,7 @@ class Reader {
       label: hasLabel ? label : null,
       type: isScalar(scalar) ? scalar : (group?.name ?? typeName ?? ''),
       number,
-      options: [...ownOptions(field, scalar), ...optionsOf(field.options)],
+      options: [...ownOptions(field, scalar), ...toOptions(field.options)],
       group,
       ...(typeof jsonName === 'string' && jsonName !== '' && { compiledName: jsonName }),
     }
@@ -165,21 +165,21 @@ function ownOptions({ name, defaultValue, jsonName }: IFieldDescriptorProto, sca
   return options
 }
 
-function quoted(names: Some<string>): readonly string[] {
+function quote(names: Some<string>): readonly string[] {
   return (names ?? []).map((name) => JSON.stringify(name))
 }
 
-function enumOf(type: IEnumDescriptorProto & ReservedInEnum): Enum {
+function toEnum(type: IEnumDescriptorProto & ReservedInEnum): Enum {
   return {
     kind: 'enum',
     name: type.name ?? '',
     comment: '',
-    options: optionsOf(type.options),
-    reserved: [...rangesOf(type.reservedRange, 0, LAST_VALUE), ...quoted(type.reservedName)],
+    options: toOptions(type.options),
+    reserved: [...formatRanges(type.reservedRange, 0, LAST_VALUE), ...quote(type.reservedName)],
     values: (type.value ?? []).map(({ name, number, options }) => ({
       name: name ?? '',
       comment: '',
-      options: optionsOf(options),
+      options: toOptions(options),
       number: number ?? 0,
     })),
   }
@@ -197,22 +197,22 @@ interface Range {
 }
 
 /** `excess` is 1 where `end` is the first number after the range, and 0 where it is the last one in it. */
-function rangesOf(ranges: Some<Range>, excess: number, max: number): readonly string[] {
+function formatRanges(ranges: Some<Range>, excess: number, max: number): readonly string[] {
   return (ranges ?? []).map(({ start, end }) => {
     const [first, last] = [start ?? 0, (end ?? 0) - excess]
     return first === last ? String(first) : `${first} to ${last === max ? 'max' : last}`
   })
 }
 
-function serviceOf({ name, options, method }: IServiceDescriptorProto): Service {
+function toService({ name, options, method }: IServiceDescriptorProto): Service {
   return {
     name: name ?? '',
     comment: '',
-    options: optionsOf(options),
+    options: toOptions(options),
     methods: (method ?? []).map((one) => ({
       name: one.name ?? '',
       comment: '',
-      options: optionsOf(one.options),
+      options: toOptions(one.options),
       input: one.inputType ?? '',
       output: one.outputType ?? '',
       isInputStream: one.clientStreaming === true,
@@ -224,21 +224,21 @@ function serviceOf({ name, options, method }: IServiceDescriptorProto): Service 
 /** Options whose values are identifiers, not strings. */
 const WITH_NAMES = new Set(['optimizeFor', 'ctype', 'jstype', 'retention', 'targets', 'idempotencyLevel', 'features'])
 
-function optionsOf(options: object | undefined | null, around = '', areNames = false): readonly Option[] {
+function toOptions(options: object | undefined | null, around = '', areNames = false): readonly Option[] {
   return Object.entries(options ?? {}).flatMap(([key, value]: [string, unknown]) => {
     const meta = writtenMeta(key, value)
     if (meta !== null) return [meta]
     const name = `${around}${snakeCase(key)}`
     const isName = areNames || WITH_NAMES.has(key)
     // An option for a list is given once for each value.
-    if (Array.isArray(value)) return value.map((one) => ({ name, value: valueOf(one, isName) }))
-    if (typeof value === 'object' && value !== null) return optionsOf(value, `${name}.`, isName)
-    return [{ name, value: valueOf(value, isName) }]
+    if (Array.isArray(value)) return value.map((one) => ({ name, value: toOptionValue(one, isName) }))
+    if (typeof value === 'object' && value !== null) return toOptions(value, `${name}.`, isName)
+    return [{ name, value: toOptionValue(value, isName) }]
   })
 }
 
-function valueOf(value: unknown, isName: boolean): OptionValue {
-  if (typeof value === 'object' && value !== null) return { kind: 'message', members: optionsOf(value, '', isName) }
+function toOptionValue(value: unknown, isName: boolean): OptionValue {
+  if (typeof value === 'object' && value !== null) return { kind: 'message', members: toOptions(value, '', isName) }
   return { kind: typeof value === 'string' && !isName ? 'text' : 'word', text: String(value) }
 }
 

@@ -1,5 +1,5 @@
 import { withIndexes, withNeededIndexes } from './message-indexes.ts'
-import { camelCase, type Enum, type Field, type Message, optionOf, type ProtoFile } from './syntax.ts'
+import { camelCase, type Enum, type Field, type Message, findOption, type ProtoFile } from './syntax.ts'
 
 /**
  * The file with its maps written as `map<…>`. Compiled files have a list of messages for each, and so has the text that older registries generated from them. Some
@@ -32,7 +32,7 @@ function messageWithMaps(message: Message): Message {
 
 function isMapOf({ name, options }: Message, { label, type }: Field): boolean {
   const isList = label === 'repeated' && type.slice(type.lastIndexOf('.') + 1) === name
-  return isList && optionOf(options, 'map_entry') === 'true'
+  return isList && findOption(options, 'map_entry') === 'true'
 }
 
 /** The message that the compiler makes for a map. */

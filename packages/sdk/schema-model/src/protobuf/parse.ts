@@ -24,7 +24,7 @@ export function parseProto(source: string): ProtoFile {
   return new Parser(new Tokens(source)).file()
 }
 
-type Changeable<T> = { -readonly [K in keyof T]: T[K] extends readonly (infer E)[] ? E[] : T[K] }
+type Mutable<T> = { -readonly [K in keyof T]: T[K] extends readonly (infer E)[] ? E[] : T[K] }
 
 class Parser {
   private readonly tokens: Tokens
@@ -37,7 +37,7 @@ class Parser {
 
   file(): ProtoFile {
     const { tokens } = this
-    const file: Changeable<ProtoFile> = {
+    const file: Mutable<ProtoFile> = {
       syntax: null,
       edition: null,
       package: '',
@@ -95,7 +95,7 @@ class Parser {
   }
 
   private content(name: string, comment: string): Message {
-    const message: Changeable<Message> = {
+    const message: Mutable<Message> = {
       kind: 'message',
       name,
       comment,
@@ -111,7 +111,7 @@ class Parser {
     return message
   }
 
-  private member(message: Changeable<Message>): void {
+  private member(message: Mutable<Message>): void {
     const { tokens } = this
     const { comment, peek } = tokens
     const first = tokens.word('a field or a declaration')
@@ -154,16 +154,16 @@ class Parser {
 
   private type(start: string): string {
     const { tokens } = this
-    if (start !== 'map' || !tokens.skip('<')) return this.wholeName(start)
+    if (start !== 'map' || !tokens.skip('<')) return this.qualifiedName(start)
     const key = tokens.word('the type of the keys')
     tokens.expect(',')
-    const value = this.wholeName(tokens.word('the type of the values'))
+    const value = this.qualifiedName(tokens.word('the type of the values'))
     tokens.expect('>')
     return `map<${key}, ${value}>`
   }
 
   /** Formatters break a long name of a type at a dot. */
-  private wholeName(start: string): string {
+  private qualifiedName(start: string): string {
     let name = start
     let part = start
     while (part.endsWith('.') || this.tokens.peek.startsWith('.')) {

@@ -1,7 +1,7 @@
 import { checkNameLength } from '../limits.ts'
-import { type Enum, type Extension, fieldsOf, type Message, type ProtoFile } from './syntax.ts'
+import { type Enum, type Extension, allFields, type Message, type ProtoFile } from './syntax.ts'
 
-/** A message or an enum with the place where it was found. */
+/** A message or an enum with the location where it was found. */
 export interface Declared {
   readonly type: Message | Enum
   /** With its package: `shop.Order.Item`. */
@@ -43,21 +43,21 @@ export class ProtoSchema {
   /** Resolves a type name within the message `scope`, from the innermost scope outward. Null if it is unknown. */
   resolve(name: string, scope: string): Declared | null {
     if (name.startsWith('.')) return this.declared.get(name.slice(1)) ?? null
-    for (const around of this.around(scope)) {
-      const found = this.declared.get(join(around, name))
+    for (const enclosing of this.enclosing(scope)) {
+      const found = this.declared.get(join(enclosing, name))
       if (found !== undefined) return found
     }
     return null
   }
 
   /** The packages and messages around a scope that have types, from the inside to the outside, and the scope itself. */
-  private around(scope: string): readonly string[] {
+  private enclosing(scope: string): readonly string[] {
     const known = this.scopes.get(scope)
     if (known !== undefined) return known
     const found: string[] = []
     for (let end = scope.length; end > 0; end = scope.lastIndexOf('.', end - 1)) {
-      const around = scope.slice(0, end)
-      if (this.withTypes.has(around)) found.push(around)
+      const enclosing = scope.slice(0, end)
+      if (this.withTypes.has(enclosing)) found.push(enclosing)
     }
     found.push('')
     this.scopes.set(scope, found)
@@ -82,23 +82,23 @@ export class ProtoSchema {
   }
 
   private addFile(file: ProtoFile, isImported: boolean): void {
-    const add = (type: Message | Enum, around: string): void => {
-      const name = join(around, type.name)
+    const add = (type: Message | Enum, enclosing: string): void => {
+      const name = join(enclosing, type.name)
       const fullName = join(file.package, name)
       checkNameLength(fullName)
       this.declared.delete(fullName)
-      this.withTypes.add(around === '' ? file.package : join(file.package, around))
+      this.withTypes.add(enclosing === '' ? file.package : join(file.package, enclosing))
       this.declared.set(fullName, { type, fullName, name, isImported, file, schema: this })
       if (type.kind === 'enum') return
       addContent(type, name)
-      for (const { group } of fieldsOf(type)) if (group !== null) add(group, name)
+      for (const { group } of allFields(type)) if (group !== null) add(group, name)
     }
-    const addContent = ({ types, extensions }: Message | ProtoFile, around: string): void => {
-      for (const type of types) add(type, around)
-      const scope = around === '' ? file.package : join(file.package, around)
+    const addContent = ({ types, extensions }: Message | ProtoFile, enclosing: string): void => {
+      for (const type of types) add(type, enclosing)
+      const scope = enclosing === '' ? file.package : join(file.package, enclosing)
       for (const extension of extensions) {
         this.extended.set(join(scope, extension.fields[0]?.name ?? ''), { extension, scope })
-        for (const { group } of extension.fields) if (group !== null) add(group, around)
+        for (const { group } of extension.fields) if (group !== null) add(group, enclosing)
       }
     }
     addContent(file, '')
@@ -108,6 +108,6 @@ export class ProtoSchema {
   }
 }
 
-export function join(around: string, name: string): string {
-  return around === '' ? name : `${around}.${name}`
+export function join(enclosing: string, name: string): string {
+  return enclosing === '' ? name : `${enclosing}.${name}`
 }

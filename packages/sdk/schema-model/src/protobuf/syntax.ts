@@ -110,7 +110,7 @@ export function isScalar(type: string): boolean {
   return SCALARS.has(type)
 }
 
-export function optionOf(options: readonly Option[], name: string): string | null {
+export function findOption(options: readonly Option[], name: string): string | null {
   const value = options.find((option) => option.name === name)?.value
   return value?.kind === 'word' || value?.kind === 'text' ? value.text : null
 }
@@ -118,14 +118,14 @@ export function optionOf(options: readonly Option[], name: string): string | nul
 /** Null without one. That of bytes has a character for each byte, which is also how registries have stored it. */
 export function defaultText({ type, options }: Pick<Field, 'type' | 'options'>): string | null {
   const value = options.find(({ name }) => name === 'default')?.value
-  if (type !== 'string' || value?.kind !== 'text' || value.bytes === undefined) return optionOf(options, 'default')
+  if (type !== 'string' || value?.kind !== 'text' || value.bytes === undefined) return findOption(options, 'default')
   return new TextDecoder('utf-8', { ignoreBOM: true }).decode(
     Uint8Array.from(value.bytes, (byte) => byte.charCodeAt(0)),
   )
 }
 
 /** All fields of a message, with those of its oneofs. */
-export function fieldsOf({ fields, oneofs }: Message): readonly Field[] {
+export function allFields({ fields, oneofs }: Message): readonly Field[] {
   return [...fields, ...oneofs.flatMap((oneof) => oneof.fields)]
 }
 
@@ -136,7 +136,7 @@ export function mapTypes(type: string): readonly [key: string, value: string] | 
 }
 
 /** The ranges of `reserved` or `extensions`, each with its last number. `last` is what `max` means. */
-export function numbersOf(
+export function parseRanges(
   statements: readonly string[],
   last: number,
 ): { readonly start: number; readonly end: number }[] {

@@ -87,7 +87,7 @@ export class Tokens {
 
   /** A string literal. Adjacent literals are concatenated. */
   text(what: string): string {
-    return this.parts(what).map(unescaped).join('')
+    return this.parts(what).map(unescapeText).join('')
   }
 
   /** Adjacent string literals, with their escapes. */
@@ -122,9 +122,9 @@ export class Tokens {
       const [whole, ignored = ''] = found
       if (ignored === '') {
         this.lengthOfNext = whole.length
-        return { ...contentOf(found), at, comment: comments.join('\n'), trailing: trailing.join('\n') }
+        return { ...tokenContent(found), at, comment: comments.join('\n'), trailing: trailing.join('\n') }
       }
-      if (ignored.startsWith('/')) (isSameLine ? trailing : comments).push(commentOf(ignored))
+      if (ignored.startsWith('/')) (isSameLine ? trailing : comments).push(commentText(ignored))
       else if (ignored.includes('\n')) isSameLine = false
     }
     this.lengthOfNext = 0
@@ -140,13 +140,13 @@ export class Tokens {
   }
 }
 
-function contentOf([, , word, number, double, single, symbol]: RegExpExecArray): Pick<Token, 'kind' | 'text'> {
+function tokenContent([, , word, number, double, single, symbol]: RegExpExecArray): Pick<Token, 'kind' | 'text'> {
   if (word !== undefined) return { kind: 'word', text: word }
   if (number !== undefined) return { kind: 'number', text: number }
   return symbol === undefined ? { kind: 'text', text: double ?? single ?? '' } : { kind: 'symbol', text: symbol }
 }
 
-function commentOf(comment: string): string {
+function commentText(comment: string): string {
   if (comment.startsWith('//')) return comment.slice(2).trim()
   const lines = comment.slice(2, -2).split('\n')
   return lines
@@ -158,7 +158,7 @@ function commentOf(comment: string): string {
 const UNESCAPED: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 
 /** Decodes C escapes. */
-export function unescaped(text: string): string {
+function unescapeText(text: string): string {
   if (!text.includes('\\')) return text
   return text.replaceAll(
     /\\(?:(x[\da-fA-F]{1,2}|u[\da-fA-F]{4}|U00(?:0[\da-fA-F]|10)[\da-fA-F]{4})|([0-7]{1,3})|([^]))/g,
@@ -171,11 +171,11 @@ export function unescaped(text: string): string {
 }
 
 /** The bytes that a text with escapes means, one character for each: letters in UTF-8, and `\xff` and `\377` as they are. */
-function bytesOf(text: string): string {
+function unescapeBytes(text: string): string {
   return text.replaceAll(/\\(?:x[\da-fA-F]{1,2}|[0-7]{1,3})|(?:[^\\]+|\\(?!x[\da-fA-F]|[0-7])[^])+/g, (part) =>
     /^\\(?:x[\da-fA-F]|[0-7])/.test(part)
-      ? String.fromCharCode(unescaped(part).charCodeAt(0) & 0xff)
-      : utf8(unescaped(part)),
+      ? String.fromCharCode(unescapeText(part).charCodeAt(0) & 0xff)
+      : utf8(unescapeText(part)),
   )
 }
 
@@ -185,9 +185,9 @@ function utf8(text: string): string {
 
 /** A value in quotes, from its parts with their escapes. */
 export function textValue(parts: readonly string[]): OptionValue {
-  const text = parts.map(unescaped).join('')
+  const text = parts.map(unescapeText).join('')
   if (!/[\x80-\u01ff]/.test(text)) return { kind: 'text', text }
-  const bytes = parts.map(bytesOf).join('')
+  const bytes = parts.map(unescapeBytes).join('')
   return { kind: 'text', text, ...(bytes !== utf8(text) && { bytes }) }
 }
 
@@ -208,7 +208,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
 }
 
 /** Applies C escapes to the characters that match `pattern`. */
-export function escaped(text: string, pattern: RegExp): string {
+export function escapeText(text: string, pattern: RegExp): string {
   return text.replaceAll(
     pattern,
     (character) => ESCAPED[character] ?? `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`,

@@ -30,22 +30,18 @@ export function sum<V>(of: (value: V) => number | null | undefined): Reversible<
   return {
     kind: 'sum',
     start: () => 0,
-    add: (total, value) => total + (known('sum', of(value)) ?? 0),
-    remove: (total, value) => total - (known('sum', of(value)) ?? 0),
+    add: (total, value) => total + (checkValue('sum', of(value)) ?? 0),
+    remove: (total, value) => total - (checkValue('sum', of(value)) ?? 0),
     merge: (a, b) => a + b,
   }
 }
 
+type Mean = { readonly sum: number; readonly n: number }
+
 /** The mean; null without values. */
-export function avg<V>(
-  of: (value: V) => number | null | undefined,
-): Reversible<V, number | null, { readonly sum: number; readonly n: number }> {
-  const change = (
-    { sum, n }: { readonly sum: number; readonly n: number },
-    value: V,
-    by: 1 | -1,
-  ): { readonly sum: number; readonly n: number } => {
-    const found = known('avg', of(value))
+export function avg<V>(of: (value: V) => number | null | undefined): Reversible<V, number | null, Mean> {
+  const change = ({ sum, n }: Mean, value: V, by: 1 | -1): Mean => {
+    const found = checkValue('avg', of(value))
     return found === null ? { sum, n } : { sum: sum + by * found, n: n + by }
   }
   return {
@@ -84,13 +80,13 @@ function extreme<V, T>(
   return {
     kind,
     start: () => null,
-    add: (best, value) => better(best, known(kind, of(value), 'string')),
+    add: (best, value) => better(best, checkValue(kind, of(value), 'string')),
     merge: better,
   }
 }
 
 /** Null for a missing value. A value that is not a number would corrupt the result permanently, so its record fails. */
-function known<T>(aggregate: string, value: T | null | undefined, other = 'number'): T | null {
+function checkValue<T>(aggregate: string, value: T | null | undefined, other = 'number'): T | null {
   if (value === null || value === undefined) return null
   if (typeof value === 'number' ? Number.isFinite(value) : typeof value === other) return value
   const expected = other === 'number' ? 'a number' : `a number or a ${other}`
@@ -130,7 +126,7 @@ export type AnyAggregates = Readonly<Record<string, Aggregate<unknown, unknown>>
 export type States = Readonly<Record<string, unknown>>
 
 /** Named aggregates, combined into one. */
-export interface Combined<V> {
+export interface CombinedAggregate<V> {
   readonly names: readonly string[]
   /** The kind of each aggregate. Custom aggregates have none unless they declare one. */
   readonly kinds: readonly string[]
@@ -148,7 +144,7 @@ export function combine<V>(
   step: string,
   aggregates: Readonly<Record<string, Aggregate<V, unknown>>>,
   needs: readonly ('merge' | 'remove')[] = [],
-): Combined<V> {
+): CombinedAggregate<V> {
   const entries = Object.entries(aggregates)
   for (const [name, aggregate] of entries)
     for (const need of needs)

@@ -1,22 +1,19 @@
 import type { Format, PlainFormat, RecordHeader } from '@millrace/client'
 import { text } from '@millrace/client'
-import { any, checkOptions, optionsOf } from '../arguments.ts'
+import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
 import { describe, describeAsText, type Description } from '../graph/describe.ts'
 import { diagram } from '../graph/diagram.ts'
 import { buildTopology, type Topology } from '../graph/topology.ts'
-import type { TimeOf } from '../graph/node.ts'
+import type { TimestampExtractor, Input, SourceNode } from '../graph/node.ts'
 import { checkApp, type VersionCheck } from '../run/check-version.ts'
 import type { CheckOptions, RunOptions } from '../run/options.ts'
 import { startWorker, type Worker } from '../run/worker.ts'
 import { merge } from '../steps/stateless.ts'
 import { readStore, storeTable } from '../steps/tables.ts'
-import { plainKeys } from '../task/keys.ts'
-import { forState } from '../task/state-format.ts'
 import { Builder } from './builder.ts'
-import { Stream } from './stream.ts'
-import { GlobalTable, Table } from './table.ts'
-import { storedTable } from './table-steps.ts'
+import { Stream, GlobalTable, Table } from './stream.ts'
+import { storedTable, tableStore } from './table-steps.ts'
 
 /** The format for raw keys or values. */
 export const bytes: PlainFormat<Uint8Array> = { encode: (value) => value, decode: (value) => value }
@@ -41,9 +38,11 @@ export interface StreamOptions<K, V> extends TableOptions<K, V> {
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
 }
 
-const APP = optionsOf<AppOptions>({ idle: any })
-const TABLE = optionsOf<TableOptions<unknown, unknown>>({ key: any, value: any })
-const STREAM = optionsOf<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any })
+/** The records of a topic are in the partitions of their keys. */
+const AS_READ = { isRekeyed: false, hasKeyFormat: true }
+const APP = optionNames<AppOptions>({ idle: any })
+const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
+const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any })
 
 /** Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not change. */
 export function streams(name: string, options: AppOptions = {}): App {
@@ -62,11 +61,7 @@ export class App {
   constructor(name: string, { idle = '10s' }: AppOptions) {
     this.name = name
     this.idleMs = positiveMs(idle, 'idle')
-    const builder: Builder = new Builder(name, {
-      stream: (origin) => new Stream(builder, origin),
-      table: (origin) => new Table(builder, origin),
-    })
-    this.builder = builder
+    this.builder = new Builder(name)
   }
 
   /** The records of a topic, or of several with the same formats. Tombstones are skipped: only a table can delete a key. */
@@ -75,61 +70,33 @@ export class App {
     options: StreamOptions<K, V> = {},
   ): Stream<K | null, V> {
     checkOptions('app.stream', STREAM, options)
-    const { key, value } = formatsOf(options)
-    const at = (options.at ?? 'timestamp') as TimeOf
+    const { key, value } = resolveFormats(options)
+    const at = (options.at ?? 'timestamp') as TimestampExtractor
     const inputs = [topic].flat().map((one) => this.source(one, 'stream', { key, value, at }))
     const [first] = inputs
     const [keyTopic] = [topic].flat()
     const input =
       inputs.length === 1 && first !== undefined ? first : this.builder.step({ type: 'merge', inputs, create: merge() })
-    return new Stream<K | null, V>(this.builder, {
-      input,
-      key,
-      value,
-      isRekeyed: false,
-      hasKeyFormat: true,
-      keyTopic,
-    })
+    return new Stream<K | null, V>(this.builder, { ...AS_READ, input, key, value, keyTopic })
   }
 
   /** The latest value of each key of a topic. Its state store is named after the topic. A tombstone deletes its key. */
   table<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): Table<K, V> {
     checkOptions('app.table', TABLE, options)
-    const formats = formatsOf(options)
+    const formats = resolveFormats(options)
     const input = this.source(topic, 'table', { ...formats, at: 'timestamp' })
-    const origin = { ...formats, input, isRekeyed: false, hasKeyFormat: true, keyTopic: topic }
+    const origin = { ...AS_READ, ...formats, input, keyTopic: topic }
     return new Table(this.builder, storedTable(this.builder, origin, { name: topic, topic }))
   }
 
   /** A table of which every worker has all partitions. Use it for small tables that are joined by any key. */
   globalTable<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): GlobalTable<K, V> {
     checkOptions('app.globalTable', TABLE, options)
-    const formats = formatsOf(options)
-    const source = this.source(topic, 'global', { ...formats, at: 'timestamp' })
-    const stores = [
-      {
-        name: topic,
-        keys: plainKeys(formats.key),
-        value: forState(formats.value),
-        source: topic,
-        role: 'table',
-      } as const,
-    ]
-    const input = this.builder.step({
-      type: 'globalTable',
-      name: topic,
-      inputs: [source],
-      stores,
-      create: storeTable(topic),
-    })
-    return new GlobalTable({
-      ...formats,
-      input,
-      isRekeyed: false,
-      hasKeyFormat: true,
-      read: readStore(topic),
-      reads: [topic],
-    })
+    const formats = resolveFormats(options)
+    const inputs = [this.source(topic, 'global', { ...formats, at: 'timestamp' })]
+    const stores = [{ ...tableStore(topic, formats), source: topic }]
+    const input = this.builder.step({ type: 'globalTable', name: topic, inputs, stores, create: storeTable(topic) })
+    return new GlobalTable({ ...AS_READ, ...formats, input, read: readStore(topic), reads: [topic] })
   }
 
   /**
@@ -159,23 +126,17 @@ export class App {
     return as === 'json' ? description : as === 'svg' ? diagram(description) : describeAsText(description)
   }
 
-  private source<K, V>(
-    topic: string,
-    role: 'stream' | 'table' | 'global',
-    { key, value, at }: { readonly key: Format<K>; readonly value: Format<V>; readonly at: TimeOf },
-  ): { readonly node: string } {
-    const formats = { key: key as Format<unknown>, value: value as Format<unknown> }
+  private source(topic: string, role: SourceNode['role'], decoding: Pick<SourceNode, 'key' | 'value' | 'at'>): Input {
     return this.builder.add({
       kind: 'source',
-      name: this.builder.freeName(`read ${topic}`),
+      name: this.builder.uniqueName(`read ${topic}`),
       topic,
       role,
-      ...formats,
-      at,
+      ...decoding,
     })
   }
 }
 
-function formatsOf<K, V>({ key, value }: TableOptions<K, V>): { readonly key: Format<K>; readonly value: Format<V> } {
+function resolveFormats<K, V>({ key, value }: TableOptions<K, V>): Required<TableOptions<K, V>> {
   return { key: key ?? (text as unknown as Format<K>), value: value ?? (bytes as unknown as Format<V>) }
 }

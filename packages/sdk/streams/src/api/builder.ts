@@ -1,12 +1,10 @@
 import { MillraceError } from '@millrace/base'
-import type { Format } from '@millrace/client'
-import type { Input, Node, Settings, SinkNode, StepNode } from '../graph/node.ts'
+import { type Format, text } from '@millrace/client'
+import type { Input, Node, Settings, SinkNode, StepNode, OperatorFactory } from '../graph/node.ts'
 import { repartitionTopic, storesOf } from '../graph/topology.ts'
 import type { TableReader } from '../steps/tables.ts'
 import { forRepartition, keysOfTopic } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
-import type { Stream } from './stream.ts'
-import type { Table } from './table.ts'
 
 /** Where the rows of a stream come from, and how to write them. */
 export interface Origin<K, V> {
@@ -27,6 +25,8 @@ export interface TableOrigin<K, V> extends Origin<K, V> {
   readonly reads: readonly string[]
 }
 
+export type KeyOption<K> = { readonly key: Format<K> }
+
 /** A step as the API describes it. Omitted fields default to empty. */
 export interface StepDescription extends Pick<
   StepNode,
@@ -45,20 +45,15 @@ const ASYNCHRONOUS: ReadonlySet<string> = new Set(['mapAsync', 'predict'])
 /** Collects the nodes that an application declares. */
 export class Builder {
   readonly name: string
-  /** Streams and tables create each other, so they get these functions instead of the classes. */
-  readonly stream: <K, V>(origin: Origin<K, V>) => Stream<K, V>
-  readonly table: <K, V>(origin: TableOrigin<K, V>) => Table<K, V>
   readonly nodes: Node[] = []
   private readonly names = new Set<string>()
   private readonly stores = new Set<string>()
   private readonly delays = new Map<string, number | undefined>()
   private readonly numbers = new Map<string, number>()
 
-  constructor(name: string, create: Pick<Builder, 'stream' | 'table'>) {
+  constructor(name: string) {
     checkName('the application', name)
     this.name = name
-    this.stream = create.stream
-    this.table = create.table
   }
 
   add(node: Node): Input {
@@ -67,22 +62,15 @@ export class Builder {
         fix: 'Give each step its own name: its topics and state stores are named after it.',
       })
     this.names.add(node.name)
-    for (const { name } of storesOf(node)) this.addStore(name, node)
+    for (const { name } of storesOf(node)) {
+      // Stores are named after their step, so a name can collide with that of another step's store.
+      const problem = `step ${node.name} needs the state store ${name}, which belongs to another step`
+      if (this.stores.has(name))
+        throw new MillraceError('CONFIG_INVALID', problem, { fix: 'Rename one of the two steps.' })
+      this.stores.add(name)
+    }
     this.nodes.push(node)
     return { node: node.name }
-  }
-
-  /** Stores are named after their step, so a name can collide with that of another step's store. */
-  private addStore(name: string, { name: step }: Node): void {
-    if (this.stores.has(name))
-      throw new MillraceError(
-        'CONFIG_INVALID',
-        `step ${step} needs the state store ${name}, which belongs to another step`,
-        {
-          fix: 'Rename one of the two steps.',
-        },
-      )
-    this.stores.add(name)
   }
 
   step(step: StepDescription): Input {
@@ -91,7 +79,7 @@ export class Builder {
     if (name !== undefined) checkName(type, name)
     const node: StepNode = {
       kind: 'step',
-      name: name ?? this.freeName(type),
+      name: name ?? this.uniqueName(type),
       ...given,
       stores,
       reads,
@@ -110,7 +98,7 @@ export class Builder {
   }
 
   /** A name for a stateless node. It contains a space, which user-defined names cannot. */
-  freeName(type: string): string {
+  uniqueName(type: string): string {
     const number = (this.numbers.get(type) ?? 0) + 1
     this.numbers.set(type, number)
     return number === 1 && type.includes(' ') ? type : `${type} ${number}`
@@ -127,8 +115,15 @@ export class Builder {
     return (node.kind === 'step' && ASYNCHRONOUS.has(node.type)) || node.inputs.some((input) => this.comesLater(input))
   }
 
+  /** A step that changes the keys. They are strings unless `options` has a format. */
+  rekey<R, V>(type: string, origin: Origin<unknown, V>, create: OperatorFactory, options?: KeyOption<R>): Origin<R, V> {
+    const input = this.step({ type, inputs: [origin.input], create })
+    const key = options?.key ?? (text as unknown as Format<R>)
+    return { input, key, value: origin.value, isRekeyed: true, hasKeyFormat: options !== undefined }
+  }
+
   /** Repartitions the rows if they may be in the wrong partition. `name` is the step that requires it. */
-  partitioned<K, V>(origin: Origin<K, V>, name: string): Origin<K, V> {
+  ensurePartitioned<K, V>(origin: Origin<K, V>, name: string): Origin<K, V> {
     return origin.isRekeyed ? this.repartition(origin, name) : origin
   }
 
@@ -169,12 +164,9 @@ export class Builder {
   }
 }
 
-export interface RepartitionOptions<K> {
+interface RepartitionOptions<K> extends Pick<SinkNode, 'partitions' | 'partitionOf' | 'fallback'> {
   /** The format with which keys are written, if it is not the one with which they are read. */
   readonly key?: Format<K>
-  readonly partitions?: number
-  readonly partitionOf?: SinkNode['partitionOf']
-  readonly fallback?: SinkNode['fallback']
 }
 
 /** Gives both sides of a join the same key format, unless the application has set them. */

@@ -1,7 +1,7 @@
 import { type Format, json } from '@millrace/client'
 import { repartitionTopic } from '../graph/topology.ts'
 import {
-  answer,
+  respond,
   asText,
   resolve,
   subscribe,
@@ -11,10 +11,10 @@ import {
   withoutValue,
 } from '../steps/foreign-key.ts'
 import { readStore } from '../steps/tables.ts'
-import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { Builder, TableOrigin } from './builder.ts'
 import type { Join } from '../steps/stream-join.ts'
+import { tableStore } from './table-steps.ts'
 
 type AnyTable = TableOrigin<unknown, unknown>
 
@@ -47,14 +47,14 @@ export function joinForeignKey(
     inputs: [subscriptions.input, right.input],
     stores: [subscribers],
     reads: right.reads,
-    create: answer(subscribers.name, { table: right.read, keys: rightKeys, values: rightValues }),
+    create: respond(subscribers.name, { table: right.read, keys: rightKeys, values: rightValues }),
   })
   const answers = builder.repartition({ ...messages, input: answering, key: forState(left.key) }, `${name}-answers`, {
     key: subscriberKey,
     partitionOf: (subscriber) => (subscriber as Subscriber).partition,
     fallback: withoutValue,
   })
-  const stores = [{ name, keys: plainKeys(left.key), value: json(), role: 'table' } as const]
+  const stores = [tableStore(name, { key: left.key, value: json() })]
   const input = builder.step({
     type: 'join',
     name,

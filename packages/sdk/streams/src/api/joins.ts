@@ -1,15 +1,15 @@
-import { durationLiteral } from '@millrace/base'
+import { type argument, durationLiteral } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
-import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
+import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs } from '../duration.ts'
 import { hasTtl } from '../graph/topology.ts'
 import type { StreamRecord } from '../row.ts'
 import { asOf, type Versions } from '../steps/as-of.ts'
 import { heldStore } from '../steps/held-rows.ts'
-import { lookupJoin } from '../steps/lookup-join.ts'
-import { type JoinKind, streamJoin } from '../steps/stream-join.ts'
+import { lookupJoin, readJoined, tableJoin } from '../steps/lookup-join.ts'
+import { type JoinKind, StreamJoinOperator } from '../steps/stream-join.ts'
 import { plainKeys } from '../task/keys.ts'
-import { listStore, partFormat } from '../task/lists.ts'
+import { listStore, chunkFormat } from '../task/lists.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys } from './builder.ts'
@@ -40,18 +40,26 @@ export interface GlobalJoinOptions<K, V, L, Kind extends LookupKind> extends Tab
   readonly key: (value: V, record: StreamRecord<K, V>) => L | null
 }
 
+export interface ForeignKeyOptions<V, L, Kind extends LookupKind> extends TableJoinOptions<Kind> {
+  /** Returns the key in the other table that a value refers to, or null. */
+  readonly key: (value: V) => L | null
+}
+
 export interface AsOfOptions<Kind extends LookupKind> extends TableJoinOptions<Kind> {
   /** How long a version is retained after the next one has become valid. */
   readonly keep: Duration
 }
 
-const STREAM_JOIN = optionsOf<StreamJoinOptions<JoinKind>>({
-  within: anyOr(optionsOf<{ readonly before?: Duration; readonly after?: Duration }>({ before: any, after: any })),
+const STREAM_JOIN = optionNames<StreamJoinOptions<JoinKind>>({
+  within: anyOr(optionNames<{ readonly before?: Duration; readonly after?: Duration }>({ before: any, after: any })),
   late: any,
   kind: any,
 })
-const TABLE_JOIN = optionsOf<GlobalJoinOptions<unknown, unknown, unknown, LookupKind>>({ key: any, kind: any })
-const AS_OF = optionsOf<AsOfOptions<LookupKind>>({ keep: any, kind: any })
+export const TABLE_JOIN: argument.Validator = optionNames<GlobalJoinOptions<unknown, unknown, unknown, LookupKind>>({
+  key: any,
+  kind: any,
+})
+const AS_OF = optionNames<AsOfOptions<LookupKind>>({ keep: any, kind: any })
 
 export type Merge = (left: unknown, right: unknown) => unknown
 
@@ -100,7 +108,7 @@ export function joinStreams<K, V, W>(
     // An unmatched record is emitted when no match can arrive any more.
     delayMs:
       kind === 'inner' ? undefined : lateMs + (kind === 'left' ? span.afterMs : Math.max(span.beforeMs, span.afterMs)),
-    create: streamJoin({ stores, timers, ...span, kind, merge }),
+    create: (context) => new StreamJoinOperator(context, { stores, timers, ...span, kind, merge }).receive,
   })
   return { ...left, input, value: json() }
 }
@@ -112,10 +120,10 @@ export function joinLookup<K, V>(
   { name, options, merge }: LookupJoinCall,
 ): Origin<K, unknown> {
   checkOptions('stream.join', TABLE_JOIN, options)
-  const { kind = 'inner', key: keyOf = null } = options
+  const { kind = 'inner', key: selectKey = null } = options
   const source =
-    keyOf === null ? builder.partitioned(withSameKeys(stream as Origin<unknown, V>, table)[0], name) : stream
-  const create = lookupJoin(table.read, { kind, merge, keyOf })
+    selectKey === null ? builder.ensurePartitioned(withSameKeys(stream as Origin<unknown, V>, table)[0], name) : stream
+  const create = lookupJoin(table.read, { kind, merge, selectKey })
   const input = builder.step({
     type: 'lookup',
     name,
@@ -125,6 +133,18 @@ export function joinLookup<K, V>(
     create,
   })
   return { ...stream, ...source, key: source.key as Format<K>, input, value: json() }
+}
+
+export function joinTables(
+  builder: Builder,
+  [left, right]: readonly [TableOrigin<unknown, unknown>, TableOrigin<unknown, unknown>],
+  { name, kind, merge }: { readonly name: string; readonly kind: JoinKind; readonly merge: Merge },
+): TableOrigin<unknown, unknown> {
+  const pair = { left: left.read, right: right.read, kind, merge }
+  const reads = [...new Set([...left.reads, ...right.reads])]
+  const inputs = [left.input, right.input]
+  const input = builder.step({ type: 'join', name, inputs, reads, settings: { kind }, create: tableJoin(pair) })
+  return { ...left, input, value: json(), read: readJoined(pair), reads }
 }
 
 export function joinAsOf<K, V, W>(
@@ -139,7 +159,7 @@ export function joinAsOf<K, V, W>(
   const store: StoreSpec<K, Versions> = {
     name,
     keys: plainKeys(right.key),
-    value: partFormat(right.value as Format<unknown>),
+    value: chunkFormat(right.value as Format<unknown>),
     role: 'internal',
   }
   const timers = { ...timerStore(`${name}-ends`, right.key), isAdded: true }
@@ -162,14 +182,14 @@ export function joinAsOf<K, V, W>(
 }
 
 /** Co-partitions both sides, so that equal keys are in the same task. */
-export function partitionedSides<K, A extends Origin<K, unknown>, B extends Origin<K, unknown>>(
+function partitionedSides<K, A extends Origin<K, unknown>, B extends Origin<K, unknown>>(
   builder: Builder,
   sides: readonly [A, B],
   name: string,
 ): [A, B] {
   const [left, right] = withSameKeys<K, A, B>(...sides)
   return [
-    { ...left, ...builder.partitioned(left, `${name}-left`) },
-    { ...right, ...builder.partitioned(right, `${name}-right`) },
+    { ...left, ...builder.ensurePartitioned(left, `${name}-left`) },
+    { ...right, ...builder.ensurePartitioned(right, `${name}-right`) },
   ]
 }

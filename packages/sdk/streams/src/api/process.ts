@@ -1,15 +1,15 @@
 import { type Format, json } from '@millrace/client'
-import { any, checkOptions, optionsOf } from '../arguments.ts'
+import { any, checkOptions, optionNames } from '../arguments.ts'
 import type { Duration } from '../duration.ts'
-import { type Expiry, expiryStores } from '../steps/expiry.ts'
+import type { OperatorFactory } from '../graph/node.ts'
+import { expiryStores } from '../steps/expiry.ts'
 import { heldStore } from '../steps/held-rows.ts'
-import { type ProcessContext, processRecords, type ProcessStep, type TimerTimes } from '../steps/process.ts'
+import { type ProcessContext, type ProcessStep, type TimerTimes, ProcessOperator } from '../steps/process.ts'
 import { plainKeys } from '../task/keys.ts'
-import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import type { Builder, Origin } from './builder.ts'
-import { expiryOf } from './table-steps.ts'
+import { createExpiry, tableStore } from './table-steps.ts'
 
 /** State whose entries expire. `ttl` is measured in event time from the last `set`. */
 export interface ExpiringState<T> {
@@ -37,7 +37,10 @@ export interface AnyProcessOptions {
 }
 
 /** The options may be an instance of a class, which has fields of its own. */
-const PROCESS = optionsOf<AnyProcessOptions>({ state: any, outputs: any, onRecord: any, onTimer: any }, { open: true })
+const PROCESS = optionNames<AnyProcessOptions>(
+  { state: any, outputs: any, onRecord: any, onTimer: any },
+  { open: true },
+)
 
 export function processStep<K, V>(
   builder: Builder,
@@ -45,12 +48,13 @@ export function processStep<K, V>(
   { name, options }: { readonly name: string; readonly options: AnyProcessOptions },
 ): { readonly origin: Origin<K, unknown>; readonly outputs: Readonly<Record<string, Origin<K, unknown>>> } {
   checkOptions('stream.process', PROCESS, options)
-  const source = builder.partitioned(origin, name)
+  const source = builder.ensurePartitioned(origin, name)
   const keys = plainKeys(source.key)
-  const states = Object.entries(options.state ?? {}).map(([state, given]) => ({
-    state,
-    ...stateOf(given, `${name}-${state}`),
-  }))
+  const states = Object.entries(options.state ?? {}).map(([state, given]) => {
+    const store = `${name}-${state}`
+    const { format, ttl } = 'ttl' in given ? given : { format: given, ttl: undefined }
+    return { state, store, format, expiry: createExpiry(store, ttl) }
+  })
   const timerTimes: StoreSpec<K, TimerTimes> = { name: `${name}-timer-times`, keys, value: json(), role: 'internal' }
   const step: ProcessStep = {
     state: Object.fromEntries(states.map(({ state, store, expiry }) => [state, { store, expiry }])),
@@ -63,26 +67,18 @@ export function processStep<K, V>(
     onTimer: (timer, context) => options.onTimer?.(timer, context),
   }
   const stores: StoreSpec[] = [
-    ...states.map(({ store, format }): StoreSpec => ({ name: store, keys, value: forState(format), role: 'table' })),
+    ...states.map(({ store, format }) => tableStore(store, { key: source.key, value: format })),
     ...states.flatMap(({ expiry }) => expiryStores(expiry, source.key)),
     timerTimes,
     timerStore(step.timers, source.key),
     heldStore(step.held, source.key, source.value),
   ]
   const delayMs = options.onTimer === undefined ? undefined : 0
-  const create = processRecords(step)
+  const create: OperatorFactory = (context) => new ProcessOperator(context, step).receive
   const input = builder.step({ type: 'process', name, inputs: [source.input], stores, delayMs, create })
   const outputs = Object.entries(options.outputs ?? {}).map(([output, value]) => [
     output,
     { ...source, value, input: { ...input, output } },
   ])
   return { origin: { ...source, input, value: json() }, outputs: Object.fromEntries(outputs) }
-}
-
-function stateOf(
-  given: Format<unknown> | ExpiringState<unknown>,
-  store: string,
-): { store: string; format: Format<unknown>; expiry: Expiry | null } {
-  if (!('ttl' in given)) return { store, format: given, expiry: null }
-  return { store, format: given.format, expiry: expiryOf(store, given.ttl) }
 }

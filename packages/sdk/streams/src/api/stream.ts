@@ -1,14 +1,17 @@
+// Streams, windowed streams and tables return each other, so they share a file. The other files of this directory build their steps.
 import { MillraceError } from '@millrace/base'
-import { type Format, json, text } from '@millrace/client'
-import { any, checkOptions, KEY, optionsOf } from '../arguments.ts'
-import { type Duration, durationMs, positiveMs } from '../duration.ts'
+import { type Format, json } from '@millrace/client'
+import { any, checkOptions, KEY, optionNames } from '../arguments.ts'
 import type { StepNode } from '../graph/node.ts'
-import type { StreamRecord } from '../row.ts'
-import { type AsyncCalls, asyncCalls } from '../steps/async-calls.ts'
+import type { StreamRecord, RecordFunction } from '../row.ts'
+import type { Emit } from '../steps/fixed-windows.ts'
 import type { JoinKind } from '../steps/stream-join.ts'
-import { branch, filter, flatMap, keyBy, map, merge, peek } from '../steps/stateless.ts'
-import { type Aggregates, type AnyAggregates, combine } from './aggregates.ts'
-import { type Builder, type Origin, type TableOrigin, withSameKeys } from './builder.ts'
+import { branch, filter, flatMap, keyBy, map, merge, peek, isTrue } from '../steps/stateless.ts'
+import { changes, mapTable, readMapped, rekeyTable } from '../steps/tables.ts'
+import { type Aggregates, type AnyAggregates, combine, type ReversibleAggregates } from './aggregates.ts'
+import { type AsyncOptions, type PredictOptions, mapAsync, predict } from './async.ts'
+import { type Builder, type Origin, type TableOrigin, withSameKeys, type KeyOption } from './builder.ts'
+import { joinForeignKey } from './foreign-key.ts'
 import {
   type AsOfOptions,
   type GlobalJoinOptions,
@@ -23,37 +26,25 @@ import {
   type StreamJoinCall,
   type StreamJoinOptions,
   type TableJoinOptions,
+  joinTables,
+  type ForeignKeyOptions,
+  TABLE_JOIN,
 } from './joins.ts'
 import { type AnyProcessOptions, type ProcessOptions, processStep } from './process.ts'
-import type { GlobalTable, Table } from './table.ts'
 import { aggregatedTable, STATE, type StateOptions, storedTable, writeTo } from './table-steps.ts'
-import { Windowed, type WindowOptions, withLate, type WithLate } from './window.ts'
+import {
+  type WindowOptions,
+  WINDOW,
+  type EmitOptions,
+  type WindowResult,
+  type IfGrowing,
+  windowStep,
+} from './window.ts'
 
 /** A stream with the same key type. Records of a topic may have no key. */
 type WithKeys<K, V> = Stream<NonNullable<K>, V> | Stream<NonNullable<K> | null, V>
 
-type Look<K, V, R> = (value: V, record: StreamRecord<K, V>) => R
-
-export interface AsyncOptions {
-  /** The maximum number of concurrent calls per task. Default: 16. */
-  readonly concurrency?: number
-  /** Whether results are emitted in the order of their records. Default: true. */
-  readonly ordered?: boolean
-  /** The timeout of each call. Without it, a call fails when a commit has waited an hour for it. */
-  readonly timeout?: Duration
-}
-
-export interface PredictOptions extends AsyncOptions {
-  /** Default: 64. */
-  readonly maxBatch?: number
-  /** How long a record may wait for its batch to fill. Default: 10 ms. */
-  readonly maxWait?: Duration
-}
-
-const ASYNC = { concurrency: any, ordered: any, timeout: any }
-const MAP_ASYNC = optionsOf<AsyncOptions>(ASYNC)
-const PREDICT = optionsOf<PredictOptions>({ ...ASYNC, maxBatch: any, maxWait: any })
-const REPARTITION = optionsOf<{ readonly partitions?: number }>({ partitions: any })
+const REPARTITION = optionNames<{ readonly partitions?: number }>({ partitions: any })
 
 /** Records that are processed one by one. A stream is immutable: each step returns a new one. */
 export class Stream<K, V> {
@@ -69,80 +60,69 @@ export class Stream<K, V> {
   }
 
   /** Transforms each value. */
-  map<R>(change: Look<K, V, R>): Stream<K, R> {
+  map<R>(change: RecordFunction<K, V, R>): Stream<K, R> {
     return this.next('map', map(change), { value: json<R>() })
   }
 
   /** Keeps the records for which `keep` returns true. */
   filter<S extends V>(keep: (value: V, record: StreamRecord<K, V>) => value is S): Stream<K, S>
-  filter(keep: Look<K, V, boolean>): Stream<K, V>
-  filter(keep: Look<K, V, boolean>): Stream<K, V> {
+  filter(keep: RecordFunction<K, V, boolean>): Stream<K, V>
+  filter(keep: RecordFunction<K, V, boolean>): Stream<K, V> {
     return this.next('filter', filter(keep), {})
   }
 
   /** Transforms each value into any number of values. */
-  flatMap<R>(change: Look<K, V, Iterable<R>>): Stream<K, R> {
+  flatMap<R>(change: RecordFunction<K, V, Iterable<R>>): Stream<K, R> {
     return this.next('flatMap', flatMap(change), { value: json<R>() })
   }
 
-  /** Calls `look` with each value and forwards the record. */
-  peek(look: Look<K, V, void>): Stream<K, V> {
-    return this.next('peek', peek(look), {})
+  /** Calls `action` with each value and forwards the record. */
+  peek(action: RecordFunction<K, V, void>): Stream<K, V> {
+    return this.next('peek', peek(action), {})
   }
 
   /** Splits the stream: each record goes to the first branch whose condition holds, or to `rest`. */
-  branch<C extends Readonly<Record<string, Look<K, V, boolean>>>>(conditions: C): Branches<K, V, C> {
+  branch<C extends Readonly<Record<string, RecordFunction<K, V, boolean>>>>(conditions: C): Branches<K, V, C> {
     if ('rest' in conditions)
       throw new MillraceError('CONFIG_INVALID', 'a branch cannot be named rest', {
         fix: 'Choose another name: rest receives the records that match no branch.',
       })
     const input = this.builder.step({ type: 'branch', inputs: [this.origin.input], create: branch(conditions) })
     const names = [...Object.keys(conditions), 'rest']
-    const streams = names.map((name) => [
-      name,
-      this.builder.stream({ ...this.origin, input: { ...input, output: name } }),
-    ])
-    return Object.fromEntries(streams) as Branches<K, V, C>
+    const side = (output: string) => new Stream(this.builder, { ...this.origin, input: { ...input, output } })
+    return Object.fromEntries(names.map((name) => [name, side(name)])) as Branches<K, V, C>
   }
 
   /** Merges two streams. The order within each of them is preserved. */
-  merge<W>(other: Stream<K, W>): Stream<K, V | W> {
+  merge<W>(other: Stream<K, W> | Stream<NonNullable<K>, W>): Stream<K, V | W> {
     const [left, right] = withSameKeys<K, Origin<K, V>, Origin<K, W>>(this.origin, other.origin)
     const input = this.builder.step({ type: 'merge', inputs: [left.input, right.input], create: merge() })
     const value = (left.value as Format<unknown>) === right.value ? (left.value as Format<V | W>) : json<V | W>()
-    return this.builder.stream({ ...left, input, value, isRekeyed: left.isRekeyed || right.isRekeyed })
+    return new Stream(this.builder, { ...left, input, value, isRekeyed: left.isRekeyed || right.isRekeyed })
   }
 
   /**
    * Changes the keys of the records. Steps that need all records of a key in one task then read them through a repartition topic. Keys are strings unless
    * a format is given.
    */
-  keyBy(keyOf: Look<K, V, string>): Stream<string, V>
-  keyBy<R>(keyOf: Look<K, V, R>, options: { readonly key: Format<R> }): Stream<R, V>
-  keyBy<R>(keyOf: Look<K, V, R>, options?: { readonly key: Format<R> }): Stream<R, V> {
+  keyBy(keyOf: RecordFunction<K, V, string>): Stream<string, V>
+  keyBy<R>(keyOf: RecordFunction<K, V, R>, options: KeyOption<R>): Stream<R, V>
+  keyBy<R>(keyOf: RecordFunction<K, V, R>, options?: KeyOption<R>): Stream<R, V> {
     checkOptions('stream.keyBy', KEY, options ?? {})
-    const input = this.builder.step({ type: 'keyBy', inputs: [this.origin.input], create: keyBy(keyOf) })
-    const key = options?.key ?? (text as unknown as Format<R>)
-    return this.builder.stream({
-      input,
-      key,
-      value: this.origin.value,
-      isRekeyed: true,
-      hasKeyFormat: options !== undefined,
-    })
+    return new Stream(this.builder, this.builder.rekey('keyBy', this.origin, keyBy(keyOf), options))
   }
 
   /** Sends the records through a repartition topic, to share that topic between steps or to set the number of partitions. */
   repartition(name: string, options: { readonly partitions?: number } = {}): Stream<K, V> {
     checkOptions('stream.repartition', REPARTITION, options)
-    return this.builder.stream(this.builder.repartition(this.origin, name, options))
+    return new Stream(this.builder, this.builder.repartition(this.origin, name, options))
   }
 
   /** Converts the stream to a table with the latest value of each key. */
   toTable(name: string, options: StateOptions = {}): Table<NonNullable<K>, V> {
     checkOptions('stream.toTable', STATE, options)
     const { ttl } = options
-    return this.builder.table(storedTable(this.builder, this.origin, { name, ttl })) as Table<NonNullable<K>, V>
+    return new Table(this.builder, storedTable(this.builder, this.origin, { name, ttl })) as Table<NonNullable<K>, V>
   }
 
   /** Aggregates all values of each key into a table: `{ n: count(), total: sum((order) => order.total) }`. */
@@ -150,10 +130,8 @@ export class Stream<K, V> {
     checkOptions('stream.aggregate', STATE, options)
     const { ttl } = options
     const combined = combine(name, aggregates as AnyAggregates)
-    return this.builder.table(aggregatedTable<K, R>(this.builder, this.origin, { name, combined, ttl })) as Table<
-      NonNullable<K>,
-      R
-    >
+    const origin = aggregatedTable<K, R>(this.builder, this.origin, { name, combined, ttl })
+    return new Table(this.builder, origin) as Table<NonNullable<K>, R>
   }
 
   /** Groups the values of each key into time windows, for an aggregation. */
@@ -191,10 +169,10 @@ export class Stream<K, V> {
     const call = { name, options, merge: merge as Merge }
     if (!(other instanceof Stream)) {
       const table = other.origin as TableOrigin<unknown, unknown>
-      return this.builder.stream(joinLookup(this.builder, [this.origin, table], call as LookupJoinCall))
+      return new Stream(this.builder, joinLookup(this.builder, [this.origin, table], call as LookupJoinCall))
     }
     const joined = joinStreams(this.builder, [this.origin, other.origin as Origin<K, unknown>], call as StreamJoinCall)
-    return withLate(this.builder.stream(joined), { ...joined, value: json() })
+    return withLate(new Stream(this.builder, joined), { ...joined, value: json() })
   }
 
   /**
@@ -209,7 +187,7 @@ export class Stream<K, V> {
   ): Stream<K, R> {
     const table = 'changes' in versions ? (versions.origin as TableOrigin<unknown, unknown>) : undefined
     const call = { name, options, merge: merge as Merge, table }
-    return this.builder.stream(joinAsOf(this.builder, [this.origin, versions.origin], call) as Origin<K, R>)
+    return new Stream(this.builder, joinAsOf(this.builder, [this.origin, versions.origin], call) as Origin<K, R>)
   }
 
   /** Runs custom functions with per-key state and timers. */
@@ -218,19 +196,15 @@ export class Stream<K, V> {
     options: ProcessOptions<NonNullable<K>, V, R, S, O>,
   ): Stream<K, R> & { readonly outputs: { readonly [Name in keyof O]: Stream<K, O[Name]> } } {
     const { origin, outputs } = processStep(this.builder, this.origin, { name, options: options as AnyProcessOptions })
-    const streams = Object.entries(outputs).map(([output, side]) => [output, this.builder.stream(side)])
-    return Object.assign(this.builder.stream<K, R>(origin as Origin<K, R>), { outputs: Object.fromEntries(streams) })
+    const streams = Object.entries(outputs).map(([output, side]) => [output, new Stream(this.builder, side)])
+    return Object.assign(new Stream<K, R>(this.builder, origin as Origin<K, R>), {
+      outputs: Object.fromEntries(streams),
+    })
   }
 
   /** Transforms each value with an asynchronous function, such as a request. A record's offset is committed after its call has completed. */
-  mapAsync<R>(change: Look<K, V, Promise<R>>, options: AsyncOptions = {}): Stream<K, R> {
-    checkOptions('stream.mapAsync', MAP_ASYNC, options)
-    const call = async ([row]: readonly StreamRecord[]): Promise<readonly R[]> => [
-      await change(row?.value as V, row as StreamRecord<K, V>),
-    ]
-    return this.next('mapAsync', asyncCalls({ ...asyncSettings(options), call, maxBatch: 1, maxWaitMs: 0 }), {
-      value: json<R>(),
-    })
+  mapAsync<R>(change: RecordFunction<K, V, Promise<R>>, options: AsyncOptions = {}): Stream<K, R> {
+    return this.next('mapAsync', mapAsync(change, options), { value: json<R>() })
   }
 
   /**
@@ -242,17 +216,7 @@ export class Stream<K, V> {
     options: PredictOptions = {},
     merge: (value: V, prediction: P) => R = (_, prediction) => prediction as unknown as R,
   ): Stream<K, R> {
-    checkOptions('stream.predict', PREDICT, options)
-    const { maxBatch = 64, maxWait = 10 } = options
-    const call = async (rows: readonly StreamRecord[]): Promise<readonly R[]> => {
-      const values = rows.map((row) => row.value as V)
-      const predictions = await model(values)
-      if (predictions.length !== values.length)
-        throw new TypeError(`the model returned ${predictions.length} results for ${values.length} values`)
-      return predictions.map((prediction, index) => merge(values[index] as V, prediction))
-    }
-    const batches = { maxBatch: atLeastOne(maxBatch, 'maxBatch'), maxWaitMs: durationMs(maxWait, 'maxWait') }
-    return this.next('predict', asyncCalls({ ...asyncSettings(options), ...batches, call }), { value: json<R>() })
+    return this.next('predict', predict(model, options, merge), { value: json<R>() })
   }
 
   /** Writes the records to a topic. Without formats they are written as they were read, and transformed values as JSON. */
@@ -264,24 +228,8 @@ export class Stream<K, V> {
 
   private next<R>(type: string, create: StepNode['create'], change: Partial<Origin<K, R>>): Stream<K, R> {
     const input = this.builder.step({ type, inputs: [this.origin.input], create })
-    return this.builder.stream({ ...this.origin, ...change, input } as Origin<K, R>)
+    return new Stream(this.builder, { ...this.origin, ...change, input } as Origin<K, R>)
   }
-}
-
-function asyncSettings({
-  concurrency = 16,
-  ordered = true,
-  timeout,
-}: AsyncOptions): Pick<AsyncCalls, 'concurrency' | 'isOrdered' | 'timeoutMs'> {
-  const timeoutMs = timeout === undefined ? Infinity : positiveMs(timeout, 'timeout')
-  return { concurrency: atLeastOne(concurrency, 'concurrency'), isOrdered: ordered, timeoutMs }
-}
-
-function atLeastOne(value: number, what: string): number {
-  if (Number.isSafeInteger(value) && value > 0) return value
-  throw new MillraceError('CONFIG_INVALID', `${what} must be an integer of at least 1, not ${value}`, {
-    fix: 'Give 1 or more.',
-  })
 }
 
 /** A branch has the type to which its condition narrows. */
@@ -290,3 +238,155 @@ type Branches<K, V, C> = {
     ? Stream<K, S>
     : Stream<K, V>
 } & { readonly rest: Stream<K, V> }
+
+/** A stream whose values are grouped into time windows. */
+export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
+  private readonly builder: Builder
+  private readonly origin: Origin<K, V>
+  private readonly options: W
+
+  /** @internal */
+  constructor(builder: Builder, origin: Origin<K, V>, options: W) {
+    this.builder = builder
+    this.origin = origin
+    checkOptions('stream.window', WINDOW, options)
+    this.options = options
+  }
+
+  /**
+   * Aggregates the values of each key and window: `{ n: count() }` makes `{ key, start, end, n }`. Results of sessions that are emitted on change also have
+   * `replaces`.
+   */
+  aggregate<R, E extends Emit>(
+    name: string,
+    aggregates: Aggregates<V, R>,
+    options: EmitOptions<E>,
+  ): Stream<NonNullable<K>, WindowResult<NonNullable<K>, R & IfGrowing<W, E>>> & WithLate<K, V> {
+    const call = { name, window: this.options, aggregates: aggregates as AnyAggregates, options }
+    const source = windowStep(this.builder, this.origin, call)
+    const key = source.key as Format<NonNullable<K>>
+    const value = json<WindowResult<NonNullable<K>, R & IfGrowing<W, E>>>()
+    return withLate(new Stream(this.builder, { ...source, key, value }), source)
+  }
+}
+
+/** The late records. They are counted, and dropped unless this stream is read. */
+export interface WithLate<K, V> {
+  readonly late: Stream<K, V>
+}
+
+/** Adds the `late` output of a step to the stream of its results. */
+function withLate<K, R, L, V>(results: Stream<K, R>, origin: Origin<L, V>): Stream<K, R> & WithLate<L, V> {
+  const input = { node: origin.input.node, output: 'late' }
+  return Object.assign(results, { late: new Stream(results.builder, { ...origin, input }) })
+}
+
+/** The current value of each key, and its changes. */
+export class Table<K, V> {
+  /** @internal */
+  readonly builder: Builder
+  /** @internal */
+  readonly origin: TableOrigin<K, V>
+
+  /** @internal */
+  constructor(builder: Builder, origin: TableOrigin<K, V>) {
+    this.builder = builder
+    this.origin = origin
+  }
+
+  map<R>(change: RecordFunction<K, V, R>): Table<K, R> {
+    return this.changed('map', change, json<R>())
+  }
+
+  /** A value for which `keep` returns false is treated as deleted. */
+  filter(keep: RecordFunction<K, V, boolean>): Table<K, V> {
+    return this.changed('filter', (value, record) => (isTrue(keep(value, record)) ? value : null), this.origin.value)
+  }
+
+  /**
+   * Groups the values by a new key, for `aggregate`. When a value changes, the old one is first subtracted from its group.
+   */
+  groupBy(selectKey: RecordFunction<K, V, string>): GroupedTable<string, V>
+  groupBy<R>(selectKey: RecordFunction<K, V, R>, options: KeyOption<R>): GroupedTable<R, V>
+  groupBy<R>(selectKey: RecordFunction<K, V, R>, options?: KeyOption<R>): GroupedTable<R, V> {
+    checkOptions('table.groupBy', KEY, options ?? {})
+    return new GroupedTable(this.builder, this.builder.rekey('groupBy', this.origin, rekeyTable(selectKey), options))
+  }
+
+  /** Joins the values of two tables with the same key. A change on either side updates the result. */
+  join<W, R, Kind extends JoinKind = 'inner'>(
+    name: string,
+    other: Table<K, W>,
+    options: TableJoinOptions<Kind> & { readonly key?: undefined },
+    merge: (left: Left<V, Kind>, right: Right<W, Kind>) => R,
+  ): Table<K, R>
+  /** A foreign-key join: joins each value with the value that it refers to in another table. */
+  join<L, W, R, Kind extends LookupKind = 'inner'>(
+    name: string,
+    other: Table<L, W>,
+    options: ForeignKeyOptions<V, L, Kind>,
+    merge: (left: V, right: Right<W, Kind>) => R,
+  ): Table<K, R>
+  join(
+    name: string,
+    other: { readonly origin: unknown },
+    options: TableJoinOptions<JoinKind> & { readonly key?: ((value: never) => unknown) | undefined },
+    merge: (left: never, right: never) => unknown,
+  ): unknown {
+    checkOptions('table.join', TABLE_JOIN, options)
+    const { kind = 'inner', key } = options
+    const sides = [this.origin, other.origin] as [TableOrigin<unknown, unknown>, TableOrigin<unknown, unknown>]
+    const call = { name, kind, merge: merge as Merge }
+    if (key === undefined) return new Table(this.builder, joinTables(this.builder, sides, call))
+    const keyOf = key as (value: unknown) => unknown
+    return new Table(this.builder, joinForeignKey(this.builder, sides, { ...call, keyOf }))
+  }
+
+  /** The changes as a stream. The value of a deleted key is null. */
+  changes(): Stream<K, V | null> {
+    const input = this.builder.step({ type: 'changes', inputs: [this.origin.input], create: changes() })
+    const { key, value, hasKeyFormat, keyTopic } = this.origin
+    return new Stream<K, V | null>(this.builder, { input, key, value, isRekeyed: false, hasKeyFormat, keyTopic })
+  }
+
+  /** Writes the changes to a topic, which can be compacted. */
+  to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
+    checkOptions('table.to', KEY, options)
+    const { key = this.origin.key } = options
+    writeTo(this.builder, { ...this.origin, key, value }, topic)
+  }
+
+  private changed<R>(type: string, change: RecordFunction<K, V, R | null>, value: Format<R>): Table<K, R> {
+    const input = this.builder.step({ type, inputs: [this.origin.input], create: mapTable(change) })
+    return new Table(this.builder, { ...this.origin, input, value, read: readMapped(this.origin.read, change) })
+  }
+}
+
+/** The values of a table, grouped by a new key. */
+export class GroupedTable<K, V> {
+  private readonly builder: Builder
+  private readonly origin: Origin<K, V>
+
+  /** @internal */
+  constructor(builder: Builder, origin: Origin<K, V>) {
+    this.builder = builder
+    this.origin = origin
+  }
+
+  /** Aggregates the current values of each group. A group that has lost all of its values remains, with a count of 0. */
+  aggregate<R>(name: string, aggregates: ReversibleAggregates<V, R>): Table<K, R> {
+    const combined = combine(name, aggregates as AnyAggregates, ['remove'])
+    return new Table(this.builder, aggregatedTable<K, R>(this.builder, this.origin, { name, combined }))
+  }
+}
+
+/** A table that is fully replicated to every worker, so that any record can be joined with any key. For small tables. */
+export class GlobalTable<K, V> {
+  /** @internal */
+  readonly origin: TableOrigin<K, V>
+
+  /** @internal */
+  constructor(origin: TableOrigin<K, V>) {
+    this.origin = origin
+  }
+}

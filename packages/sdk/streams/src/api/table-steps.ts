@@ -1,14 +1,14 @@
 import { type argument, MillraceError } from '@millrace/base'
-import { type Format, json } from '@millrace/client'
-import { any, optionsOf } from '../arguments.ts'
+import { json } from '@millrace/client'
+import { any, optionNames } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
-import { aggregate } from '../steps/aggregate.ts'
+import { AggregateOperator } from '../steps/aggregate.ts'
 import { type Expiry, expiryStores } from '../steps/expiry.ts'
 import { readMapped, readStore, storeTable } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
-import type { Combined, States } from './aggregates.ts'
+import type { CombinedAggregate, States } from './aggregates.ts'
 import type { Builder, Origin, TableOrigin } from './builder.ts'
 
 /** The options of a table with its own state store. */
@@ -17,7 +17,7 @@ export interface StateOptions {
   readonly ttl?: Duration
 }
 
-export const STATE: argument.Kind = optionsOf<StateOptions>({ ttl: any })
+export const STATE: argument.Validator = optionNames<StateOptions>({ ttl: any })
 
 /** `topic` is the source topic of a table, if its records are the changes of the table. */
 interface Stored {
@@ -26,8 +26,12 @@ interface Stored {
   readonly ttl?: Duration | undefined
 }
 
-export function expiryOf(store: string, ttl: Duration | undefined): Expiry | null {
+export function createExpiry(store: string, ttl: Duration | undefined): Expiry | null {
   return ttl === undefined ? null : { timers: `${store}-expiry`, ttlMs: positiveMs(ttl, 'ttl') }
+}
+
+export function tableStore<K, V>(name: string, { key, value }: Pick<Origin<K, V>, 'key' | 'value'>): StoreSpec<K, V> {
+  return { name, keys: plainKeys(key), value: forState(value), role: 'table' }
 }
 
 /** A table with the latest value of each key. */
@@ -36,15 +40,9 @@ export function storedTable<K, V>(
   origin: Origin<K, V>,
   { name, topic, ttl }: Stored,
 ): TableOrigin<K, V> {
-  const source = builder.partitioned(origin, name)
-  const expiry = expiryOf(name, ttl)
-  const spec: StoreSpec<K, V> = {
-    name,
-    keys: plainKeys(source.key),
-    value: forState(source.value),
-    role: 'table',
-    ...(topic === undefined ? {} : { topic }),
-  }
+  const source = builder.ensurePartitioned(origin, name)
+  const expiry = createExpiry(name, ttl)
+  const spec = { ...tableStore(name, source), ...(topic === undefined ? {} : { topic }) }
   // Earlier versions had no changelog for a table that stores the bytes of its source topic.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
   const input = builder.step({
@@ -62,10 +60,10 @@ export function storedTable<K, V>(
 export function aggregatedTable<K, R>(
   builder: Builder,
   origin: Origin<K, unknown>,
-  { name, combined, ttl }: Stored & { readonly combined: Combined<unknown> },
+  { name, combined, ttl }: Stored & { readonly combined: CombinedAggregate<unknown> },
 ): TableOrigin<K, R> {
-  const { key, ...source } = builder.partitioned(origin, name)
-  const expiry = expiryOf(name, ttl)
+  const { key, ...source } = builder.ensurePartitioned(origin, name)
+  const expiry = createExpiry(name, ttl)
   const result = combined.result as (states: States) => R
   const spec: StoreSpec<K, States> = { name, keys: plainKeys(key), value: json<States>(), shown: result, role: 'table' }
   const input = builder.step({
@@ -75,7 +73,7 @@ export function aggregatedTable<K, R>(
     stores: [spec, ...expiryStores(expiry, key)],
     settings: { aggregates: combined.names.join(', '), ...(ttl === undefined ? {} : { ttl }) },
     kinds: combined.kinds,
-    create: aggregate(name, combined, expiry),
+    create: (context) => new AggregateOperator(context, name, combined, expiry).receive,
   })
   const read = readMapped(readStore<K, States>(name, expiry), (states) => result(states))
   return { ...source, key, value: json<R>(), input, read, reads: [name] }
@@ -83,19 +81,12 @@ export function aggregatedTable<K, R>(
 
 /** Writes rows to an output topic. */
 export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K, V>, topic: string): void {
-  const formats = { key: key as Format<unknown>, value: value as Format<unknown> }
   // Every result would fail, and `onError` could skip them all.
-  for (const [part, format] of Object.entries(formats))
+  for (const [part, format] of Object.entries({ key, value }))
     if (!['encode', 'decode'].some((method) => method in Object(format)))
       throw new MillraceError('CONFIG_INVALID', `to: what is given for the ${part}s of ${topic} is not a format`, {
         fix: 'Write to(topic, valueFormat, { key: keyFormat }), with formats such as json().',
       })
-  builder.add({
-    kind: 'sink',
-    name: builder.freeName(`write ${topic}`),
-    topic,
-    role: 'topic',
-    inputs: [input],
-    ...formats,
-  })
+  const name = builder.uniqueName(`write ${topic}`)
+  builder.add({ kind: 'sink', name, topic, role: 'topic', inputs: [input], key, value })
 }

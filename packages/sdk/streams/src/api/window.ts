@@ -1,19 +1,18 @@
-import { durationLiteral, MillraceError } from '@millrace/base'
-import { type Format, json } from '@millrace/client'
-import { any, checkOptions, optionsOf } from '../arguments.ts'
+import { type argument, durationLiteral, MillraceError } from '@millrace/base'
+import { json } from '@millrace/client'
+import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import type { Settings, StepNode } from '../graph/node.ts'
-import { type Emit, fixedWindows, shownWindow, type WindowStep } from '../steps/fixed-windows.ts'
+import { type Emit, fixedWindows, windowQueryResult, type WindowStep } from '../steps/fixed-windows.ts'
 import { DAY_MS } from '../steps/local-days.ts'
-import { type Session, sessionWindows } from '../steps/session-windows.ts'
-import { type Slide, slidingWindows } from '../steps/sliding-windows.ts'
-import { DayWindows, EvenWindows } from '../steps/window-bounds.ts'
+import { type Session, SessionOperator } from '../steps/session-windows.ts'
+import { type Slide, SlidingOperator } from '../steps/sliding-windows.ts'
+import { DayWindows, evenWindows } from '../steps/window-bounds.ts'
 import { plainKeys, windowKeys } from '../task/keys.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
-import { type Aggregates, type AnyAggregates, combine, type States } from './aggregates.ts'
+import { type AnyAggregates, combine, type States } from './aggregates.ts'
 import type { Builder, Origin } from './builder.ts'
-import type { Stream } from './stream.ts'
 
 interface Lateness {
   /** The grace period: how long after its end a window still accepts records. Default: 0. */
@@ -41,7 +40,7 @@ export type WindowOptions =
 type FixedOptions = Exclude<WindowOptions, { readonly sliding: Duration } | { readonly session: Duration }>
 
 type WindowNames = 'tumbling' | 'hopping' | 'every' | 'sliding' | 'session' | 'late' | 'align' | 'zone'
-const WINDOW = optionsOf<Record<WindowNames, unknown>>({
+export const WINDOW: argument.Validator = optionNames<Record<WindowNames, unknown>>({
   tumbling: any,
   hopping: any,
   every: any,
@@ -60,7 +59,7 @@ export interface EmitOptions<E extends Emit = Emit> {
   readonly emit: E
 }
 
-const EMIT = optionsOf<EmitOptions>({ emit: any })
+const EMIT = optionNames<EmitOptions>({ emit: any })
 
 /** Displays an intersection as a single type. */
 type Flat<T> = { [Name in keyof T]: T[Name] }
@@ -73,76 +72,46 @@ export interface Replaces {
   readonly replaces: readonly { readonly start: number; readonly end: number }[]
 }
 
-type IfGrowing<W, E> = [W, E] extends [{ readonly session: Duration }, 'onChange'] ? Replaces : unknown
+export type IfGrowing<W, E> = [W, E] extends [{ readonly session: Duration }, 'onChange'] ? Replaces : unknown
 
-/** The late records. They are counted, and dropped unless this stream is read. */
-export interface WithLate<K, V> {
-  readonly late: Stream<K, V>
-}
-
-/** A stream whose values are grouped into time windows. */
-export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
-  private readonly builder: Builder
-  private readonly origin: Origin<K, V>
-  private readonly options: W
-
-  /** @internal */
-  constructor(builder: Builder, origin: Origin<K, V>, options: W) {
-    this.builder = builder
-    this.origin = origin
-    checkOptions('stream.window', WINDOW, options)
-    this.options = options
-  }
-
-  /**
-   * Aggregates the values of each key and window: `{ n: count() }` makes `{ key, start, end, n }`. Results of sessions that are emitted on change also have
-   * `replaces`.
-   */
-  aggregate<R, E extends Emit>(
-    name: string,
-    aggregates: Aggregates<V, R>,
-    options: EmitOptions<E>,
-  ): Stream<NonNullable<K>, WindowResult<NonNullable<K>, R & IfGrowing<W, E>>> & WithLate<K, V> {
-    checkOptions('window.aggregate', EMIT, options)
-    const { emit } = options
-    checkEmit(name, emit)
-    const kind = kindOf(name, this.options)
-    const combined = combine(name, aggregates as AnyAggregates, kind.needs)
-    for (const taken of ['key', 'start', 'end', 'replaces'])
-      if (combined.names.includes(taken))
-        throw invalid(
-          `step ${name}: an aggregate cannot be named ${taken}`,
-          'Results have a field of this name. Choose another one.',
-        )
-    const source = this.builder.partitioned(this.origin, name)
-    const lateMs = durationMs(this.options.late ?? 0, 'late')
-    const step: WindowStep = { store: name, timers: `${name}-timers`, combined, lateMs, emit }
-    const input = this.builder.step({
-      type: 'aggregate',
-      name,
-      inputs: [source.input],
-      stores: [kind.store(source, step), timerStore(step.timers, source.key)],
-      settings: { ...kind.settings, late: durationLiteral(lateMs), emit, aggregates: combined.names.join(', ') },
-      kinds: combined.kinds,
-      lateMs,
-      // Final results are emitted when the grace period is over.
-      delayMs: emit === 'onClose' ? lateMs + kind.gapMs : undefined,
-      create: kind.create(step),
-    })
-    const key = source.key as Format<NonNullable<K>>
-    const value = json<WindowResult<NonNullable<K>, R & IfGrowing<W, E>>>()
-    return withLate(this.builder.stream({ ...source, key, input, value }), { ...source, input })
-  }
-}
-
-/** Adds the `late` output of a step to the stream of its results. */
-export function withLate<K, R, L, V>(results: Stream<K, R>, origin: Origin<L, V>): Stream<K, R> & WithLate<L, V> {
-  const input = { node: origin.input.node, output: 'late' }
-  return Object.assign(results, { late: results.builder.stream({ ...origin, input }) })
+/** Adds a windowed aggregation. The result has the formats of its input. */
+export function windowStep<K, V>(
+  builder: Builder,
+  origin: Origin<K, V>,
+  call: { name: string; window: WindowOptions; aggregates: AnyAggregates; options: EmitOptions },
+): Origin<K, V> {
+  const { name, window, aggregates, options } = call
+  checkOptions('window.aggregate', EMIT, options)
+  const { emit } = options
+  checkEmit(name, emit)
+  const kind = windowKind(name, window)
+  const combined = combine(name, aggregates, kind.needs)
+  for (const taken of ['key', 'start', 'end', 'replaces'])
+    if (combined.names.includes(taken))
+      throw invalid(
+        `step ${name}: an aggregate cannot be named ${taken}`,
+        'Results have a field of this name. Choose another one.',
+      )
+  const source = builder.ensurePartitioned(origin, name)
+  const lateMs = durationMs(window.late ?? 0, 'late')
+  const step: WindowStep = { store: name, timers: `${name}-timers`, combined, lateMs, emit }
+  const input = builder.step({
+    type: 'aggregate',
+    name,
+    inputs: [source.input],
+    stores: [kind.store(source, step), timerStore(step.timers, source.key)],
+    settings: { ...kind.settings, late: durationLiteral(lateMs), emit, aggregates: combined.names.join(', ') },
+    kinds: combined.kinds,
+    lateMs,
+    // Final results are emitted when the grace period is over.
+    delayMs: emit === 'onClose' ? lateMs + kind.gapMs : undefined,
+    create: kind.create(step),
+  })
+  return { ...source, input }
 }
 
 /** What differs between the window types. */
-interface Kind {
+interface WindowKind {
   readonly settings: Settings
   readonly needs: readonly 'merge'[]
   /** How long after its last record a window of this kind may still grow. */
@@ -151,7 +120,7 @@ interface Kind {
   readonly create: (step: WindowStep) => StepNode['create']
 }
 
-function kindOf(name: string, options: WindowOptions): Kind {
+function windowKind(name: string, options: WindowOptions): WindowKind {
   const found = (['tumbling', 'hopping', 'sliding', 'session'] as const).filter((kind) => kind in options)
   if (found.length !== 1)
     throw invalid(
@@ -170,7 +139,7 @@ function kindOf(name: string, options: WindowOptions): Kind {
       needs: ['merge'],
       gapMs: 0,
       store: slideStore,
-      create: (step) => slidingWindows(step, sizeMs),
+      create: (step) => (context) => new SlidingOperator(context, step, sizeMs).receive,
     }
   }
   if ('session' in options) {
@@ -180,13 +149,13 @@ function kindOf(name: string, options: WindowOptions): Kind {
       needs: ['merge'],
       gapMs,
       store: sessionStore,
-      create: (step) => sessionWindows(step, gapMs),
+      create: (step) => (context) => new SessionOperator(context, step, gapMs).receive,
     }
   }
   return { ...fixedKind(name, options), needs: [], gapMs: 0, store: fixedStore }
 }
 
-function fixedKind(name: string, options: FixedOptions): Pick<Kind, 'settings' | 'create'> {
+function fixedKind(name: string, options: FixedOptions): Pick<WindowKind, 'settings' | 'create'> {
   const sizeMs =
     'tumbling' in options ? positiveMs(options.tumbling, 'tumbling') : positiveMs(options.hopping, 'hopping')
   const everyMs = 'every' in options ? positiveMs(options.every, 'every') : sizeMs
@@ -208,7 +177,7 @@ function fixedKind(name: string, options: FixedOptions): Pick<Kind, 'settings' |
   }
   return {
     settings: alignMs % everyMs === 0 ? lengths : { ...lengths, align: alignMs },
-    create: (step) => fixedWindows(step, new EvenWindows(sizeMs, everyMs, alignMs)),
+    create: (step) => fixedWindows(step, evenWindows(sizeMs, everyMs, alignMs)),
   }
 }
 
@@ -233,7 +202,13 @@ function dayWindows(
 }
 
 function fixedStore({ key }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
-  return { name: store, keys: windowKeys(key), value: json<States>(), shown: shownWindow(combined), role: 'windows' }
+  return {
+    name: store,
+    keys: windowKeys(key),
+    value: json<States>(),
+    shown: windowQueryResult(combined),
+    role: 'windows',
+  }
 }
 
 function sessionStore({ key }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {

@@ -1,6 +1,8 @@
+import { getOrInsert } from '@millrace/base'
 import { type ConsumedRecord, partitionOfKey } from '@millrace/client'
-import { type Part, type Topology, writerTasks } from '../graph/topology.ts'
+import { type SubTopology, type Topology, writerTasks, readsTopic } from '../graph/topology.ts'
 import { markerHeaders } from '../task/event-time.ts'
+import { latin1 } from '../task/keys.ts'
 import type { StepError } from '../task/step-error.ts'
 import type { StoredValue } from '../task/store.ts'
 import type { OutputRecord, TaskCommit, TaskHost } from '../task/task-options.ts'
@@ -23,7 +25,7 @@ interface Delivery {
 
 /** A task with the data that its database would hold. */
 interface RunningTask {
-  readonly part: Part
+  readonly subTopology: SubTopology
   readonly partition: number
   task: Task
   readonly database: Map<string, Map<string, StoredValue>>
@@ -35,7 +37,6 @@ export class MemoryWorker {
   now: number
   private readonly options: MemoryWorkerOptions
   private readonly topics = new Map<string, ConsumedRecord[][]>()
-  private readonly readers = new Map<string, readonly RunningTask[]>()
   private readonly tasks: readonly RunningTask[]
   private readonly globals: RunningTask
   private queue: Delivery[] = []
@@ -45,25 +46,13 @@ export class MemoryWorker {
     this.options = options
     this.now = now
     this.globals = this.start(topology.globals, 0)
-    const tasks = topology.parts.map((part) => ({
-      part,
-      tasks: numbers(partitions).map((partition) => this.start(part, partition)),
-    }))
-    this.tasks = [this.globals, ...tasks.flatMap((each) => each.tasks)]
-    for (const { topic } of topology.globals.sources)
-      this.readers.set(
-        topic,
-        numbers(partitions).map(() => this.globals),
-      )
-    for (const { part, tasks: readers } of tasks) for (const { topic } of part.sources) this.readers.set(topic, readers)
+    this.tasks = [this.globals, ...topology.parts.flatMap((one) => range(partitions).map((at) => this.start(one, at)))]
     this.begin()
   }
 
   /** The records of a topic, by partition. */
   records(topic: string): ConsumedRecord[][] {
-    let log = this.topics.get(topic)
-    if (log === undefined) this.topics.set(topic, (log = Array.from({ length: this.options.partitions }, () => [])))
-    return log
+    return getOrInsert(this.topics, topic, () => Array.from({ length: this.options.partitions }, () => []))
   }
 
   /** Writes a record and processes it through the whole topology. */
@@ -85,8 +74,8 @@ export class MemoryWorker {
 
   /** Resolves when no asynchronous step has a pending record. */
   async settled(): Promise<void> {
-    while (this.tasks.some(({ task }) => task.pendingRows > 0)) {
-      await Promise.all(this.tasks.map(({ task }) => task.settled()))
+    while (this.tasks.some(({ task }) => task.pending.count > 0)) {
+      await Promise.all(this.tasks.map(({ task }) => task.pending.settled()))
       this.run()
     }
   }
@@ -95,14 +84,14 @@ export class MemoryWorker {
   restart(): void {
     for (const running of this.tasks) {
       running.task.end()
-      running.task = this.taskOf(running)
+      running.task = this.createTask(running)
     }
     this.begin()
   }
 
-  /** The committed entries of a store, by partition. */
-  entries(store: string): readonly (ReadonlyMap<string, StoredValue> | undefined)[] {
-    return this.tasks.map(({ database }) => database.get(store)).filter((entries) => entries !== undefined)
+  /** The committed entries of a store in all partitions. */
+  entries(store: string): (readonly [key: string, StoredValue])[] {
+    return this.tasks.flatMap(({ database }) => [...(database.get(store) ?? [])])
   }
 
   /** The sums of the counters of a step. */
@@ -121,12 +110,12 @@ export class MemoryWorker {
     this.run()
   }
 
-  private start(part: Part, partition: number): RunningTask {
-    const running = { part, partition, database: new Map(), times: {} }
-    return Object.assign(running, { task: this.taskOf(running) })
+  private start(subTopology: SubTopology, partition: number): RunningTask {
+    const running = { subTopology, partition, database: new Map(), times: {} }
+    return Object.assign(running, { task: this.createTask(running) })
   }
 
-  private taskOf({ part, partition, database, times }: Omit<RunningTask, 'task'>): Task {
+  private createTask({ subTopology, partition, database, times }: Omit<RunningTask, 'task'>): Task {
     const { topology, idleMs, cachedEntries, partitions, failed } = this.options
     const host: TaskHost = {
       read: (store, key) => database.get(store)?.get(latin1(key)),
@@ -137,7 +126,7 @@ export class MemoryWorker {
     }
     return new Task({
       application: topology.name,
-      part,
+      subTopology,
       partition,
       hasSortedKeys: topology.hasSortedKeys,
       host,
@@ -146,21 +135,22 @@ export class MemoryWorker {
       cachedEntries,
       freezes: true,
       checksState: true,
-      writers: writerTasks(topology, part, () => partitions),
+      writers: writerTasks(topology, subTopology, () => partitions),
       times,
     })
   }
 
-  private append(record: OutputRecord, partition = record.partition ?? this.partitionOf(record)): void {
+  private append(record: OutputRecord, partition = record.partition ?? this.choosePartition(record)): void {
     const log = this.records(record.topic)[partition]
     if (log === undefined) throw new RangeError(`topic ${record.topic} has no partition ${partition}`)
     const written = { ...record, partition, offset: log.length }
     log.push(written)
-    const task = this.readers.get(record.topic)?.[partition]
+    const hasPartition = (one: RunningTask): boolean => one.partition === partition || one === this.globals
+    const task = this.tasks.findLast((one) => hasPartition(one) && readsTopic(one.subTopology, record.topic))
     if (task !== undefined) this.queue.push({ task, record: written })
   }
 
-  private partitionOf({ key, partitionKey }: OutputRecord): number {
+  private choosePartition({ key, partitionKey }: OutputRecord): number {
     const bytes = partitionKey ?? key
     return bytes === null ? 0 : partitionOfKey(bytes, this.options.partitions)
   }
@@ -175,19 +165,19 @@ export class MemoryWorker {
       }
       for (const running of this.tasks) this.sendMarkers(running)
     } while (this.queue.length > 0)
-    for (const running of this.tasks) if (running.task.pendingRows === 0) commit(running)
+    for (const running of this.tasks) if (running.task.pending.count === 0) commit(running)
   }
 
   private sendMarkers({ task }: RunningTask): void {
     for (const { topic, marker } of task.takeMarkers()) {
       const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: this.now }
-      for (const partition of numbers(this.options.partitions)) this.append(record, partition)
+      for (const partition of range(this.options.partitions)) this.append(record, partition)
     }
   }
 }
 
 /** From 0 to `count` - 1. */
-function numbers(count: number): number[] {
+function range(count: number): number[] {
   return Array.from({ length: count }, (_, number) => number)
 }
 
@@ -195,14 +185,9 @@ function commit(running: RunningTask): void {
   const { changes, times } = running.task.commit()
   running.times = times
   for (const { store, key, value, timestamp } of changes) {
-    let entries = running.database.get(store)
-    if (entries === undefined) running.database.set(store, (entries = new Map()))
+    const entries = getOrInsert(running.database, store, () => new Map())
     if (value === null) entries.delete(latin1(key))
     else entries.set(latin1(key), { value, timestamp })
   }
   running.task.written()
-}
-
-function latin1(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 }

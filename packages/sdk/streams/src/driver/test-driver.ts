@@ -1,11 +1,12 @@
-import { MillraceError } from '@millrace/base'
-import { type ConsumedRecord, type Format, type RecordHeader } from '@millrace/client'
+import { getOrInsert, MillraceError } from '@millrace/base'
+import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import type { App } from '../api/app.ts'
-import { any, checkOptions, optionsOf } from '../arguments.ts'
+import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs } from '../duration.ts'
-import type { Node } from '../graph/node.ts'
+import type { Node, SourceNode } from '../graph/node.ts'
+import type { StoredEntry } from '../run/worker-store.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
-import { buildTopology, type Topology } from '../graph/topology.ts'
+import { buildTopology, type Topology, queryableStores, storesOf } from '../graph/topology.ts'
 import { NO_HEADERS, type StreamRecord } from '../row.ts'
 import { keyText, withSortedFields } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
@@ -22,7 +23,7 @@ export interface TestDriverOptions {
   readonly onError?: (error: StepError) => void
 }
 
-const TEST_DRIVER = optionsOf<TestDriverOptions>({ partitions: any, now: any, onError: any })
+const TEST_DRIVER = optionNames<TestDriverOptions>({ partitions: any, now: any, onError: any })
 
 /** A record for a topic. */
 export interface TestRecord<K, V> {
@@ -65,23 +66,15 @@ export class TestDriver {
 
   /** A topic that the application reads or writes. Keys and values have the formats that it uses. */
   topic<V = unknown, K = unknown>(name: string): TestTopic<K, V> {
-    let topic = this.topics.get(name)
-    if (topic === undefined) this.topics.set(name, (topic = new TestTopic(this.worker, name, this.formatsOf(name))))
+    const topic = getOrInsert(this.topics, name, () => new TestTopic(this.worker, name, this.resolveFormats(name)))
     return topic as TestTopic<K, V>
   }
 
   /** The state store of a step or a table. */
   store<V = unknown, K = unknown>(name: string): TestStore<K, V> {
-    const parts = [...this.topology.parts, this.topology.globals]
-    const specs = parts.flatMap(({ stores }) => stores)
-    const spec = specs.find((store) => store.name === name)
-    if (spec === undefined)
-      throw unknown(
-        'store',
-        name,
-        specs.filter(({ role }) => role !== 'internal').map((store) => store.name),
-      )
-    return new TestStore<K, V>(this.worker, spec)
+    const spec = this.topology.nodes.flatMap(storesOf).find((store) => store.name === name)
+    if (spec !== undefined) return new TestStore<K, V>(this.worker, spec)
+    throw unknown('store', name, queryableStores(this.topology))
   }
 
   /** The time of the clock, in milliseconds since 1970. */
@@ -109,15 +102,12 @@ export class TestDriver {
     return this.worker.counters(step)
   }
 
-  private formatsOf(name: string): { readonly key: Format<unknown>; readonly value: Format<unknown> } {
-    const nodes: readonly Node[] = this.topology.nodes
-    const found = nodes.find((node) => node.kind !== 'step' && node.topic === name)
-    if (found !== undefined && found.kind !== 'step') return found
-    throw unknown(
-      'topic',
-      name,
-      nodes.flatMap((node) => (node.kind === 'step' ? [] : [node.topic])),
-    )
+  private resolveFormats(name: string): Pick<SourceNode, 'key' | 'value'> {
+    const nodes = this.topology.nodes.filter((node) => node.kind !== 'step')
+    const topics = nodes.map(({ topic }) => topic)
+    const found = nodes[topics.indexOf(name)]
+    if (found === undefined) throw unknown('topic', name, topics)
+    return found
   }
 }
 
@@ -137,16 +127,12 @@ function unknown(what: string, name: string, known: readonly string[]): Millrace
 export class TestTopic<K, V> {
   private readonly worker: MemoryWorker
   private readonly name: string
-  private readonly formats: { readonly key: Format<unknown>; readonly value: Format<unknown> }
+  private readonly formats: Pick<SourceNode, 'key' | 'value'>
   /** How many records of each partition were read. */
   private readonly positions: number[] = []
 
   /** @internal */
-  constructor(
-    worker: MemoryWorker,
-    name: string,
-    formats: { readonly key: Format<unknown>; readonly value: Format<unknown> },
-  ) {
+  constructor(worker: MemoryWorker, name: string, formats: Pick<SourceNode, 'key' | 'value'>) {
     this.worker = worker
     this.name = name
     this.formats = formats
@@ -171,7 +157,7 @@ export class TestTopic<K, V> {
     return this.worker.records(this.name).flatMap((records, partition) => {
       const fresh = records.slice(this.positions[partition] ?? 0)
       this.positions[partition] = records.length
-      return fresh.map((record) => this.decoded(record))
+      return fresh.map((record) => this.decodeRecord(record))
     })
   }
 
@@ -180,7 +166,7 @@ export class TestTopic<K, V> {
     return this.read().map(({ value }) => value)
   }
 
-  private decoded(record: ConsumedRecord): StreamRecord<K | null, V | null> {
+  private decodeRecord(record: ConsumedRecord): StreamRecord<K | null, V | null> {
     const decode = (part: 'key' | 'value'): unknown =>
       record[part] === null ? null : this.formats[part].decode(record[part], { topic: this.name, part })
     const { timestamp, headers } = record
@@ -208,19 +194,16 @@ export class TestStore<K, V> {
   }
 
   /** All entries. Window entries include their start, and are sorted by it. */
-  entries(): { readonly key: K; readonly value: V; readonly start?: number }[] {
+  entries(): StoredEntry<K, V>[] {
     const { keys, value, shown = (stored: unknown) => stored, role, name: topic } = this.spec
-    const entries = this.worker.entries(this.spec.name).flatMap((stored) => [...(stored ?? [])])
-    const decoded = entries.flatMap(
-      ([key, entry]): { readonly key: K; readonly value: V; readonly start?: number }[] => {
-        const found: unknown = keys.decode(Buffer.from(key, 'latin1'), { topic, part: 'key' })
-        const result = shown(value.decode(entry.value, { topic, part: 'value' })) as V
-        if (result === undefined) return []
-        return role === 'windows'
-          ? [{ ...(found as { key: K; start: number }), value: result }]
-          : [{ key: found as K, value: result }]
-      },
-    )
+    const decoded = this.worker.entries(topic).flatMap(([key, entry]): StoredEntry<K, V>[] => {
+      const found: unknown = keys.decode(Buffer.from(key, 'latin1'), { topic, part: 'key' })
+      const result = shown(value.decode(entry.value, { topic, part: 'value' })) as V
+      if (result === undefined) return []
+      return role === 'windows'
+        ? [{ ...(found as { key: K; start: number }), value: result }]
+        : [{ key: found as K, value: result }]
+    })
     return decoded.sort((a, b) => (a.start ?? 0) - (b.start ?? 0))
   }
 }

@@ -1,5 +1,5 @@
 import type { Input, Node, Settings } from './node.ts'
-import { changelogOf, inputsOf, type Part, storesOf, type Topology } from './topology.ts'
+import { changelogTopic, inputsOf, type SubTopology, storesOf, type Topology } from './topology.ts'
 
 /** A topology as JSON data: to read, and to compare with that of the next version. */
 export interface Description {
@@ -9,12 +9,12 @@ export interface Description {
   readonly earlier?: Readonly<Record<string, number>>
   /** Whether object keys are equal regardless of field order. Missing if the application was first started by a release without this feature. */
   readonly hasSortedKeys?: boolean
-  readonly parts: readonly PartDescription[]
+  readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]
 }
 
-export interface PartDescription {
+export interface SubTopologyDescription {
   readonly id: number
   /** The name that identifies its tasks. Only in the description that a running application stores. */
   readonly name?: string
@@ -30,7 +30,7 @@ export interface NodeDescription {
   readonly settings: Settings
   /** The kinds of its aggregates. Missing in descriptions of earlier versions. */
   readonly kinds?: string
-  /** All values that `late` has had, oldest first. Only in the description that a running application stores, and only if it has changed. */
+  /** All grace periods (`late`) that it has had, oldest first, under their stored name. Only in the description that a running application stores, and only if it has changed. */
   readonly lates?: readonly string[]
   readonly stores: readonly string[]
   /** The stores of other steps that it reads. */
@@ -69,10 +69,10 @@ const REPARTITION = {
   ...LARGE,
 }
 /** How long a changelog retains a tombstone. Local state that is older is restored from scratch. */
-export const DELETIONS_KEPT_MS = 86_400_000
+export const DELETE_RETENTION_MS = 86_400_000
 const CHANGELOG = {
   'cleanup.policy': 'compact',
-  'delete.retention.ms': String(DELETIONS_KEPT_MS),
+  'delete.retention.ms': String(DELETE_RETENTION_MS),
   ...ANY_TIME,
   ...LARGE,
 }
@@ -88,27 +88,18 @@ export function describe(topology: Topology): Description {
       nodes: nodes.map(describeNode),
     })),
     globalTables: globals.sources.map(({ topic }) => topic),
-    internalTopics: parts.flatMap((part) => internalTopics(name, part)),
+    internalTopics: parts.flatMap((subTopology) => internalTopics(name, subTopology)),
   }
 }
 
-function internalTopics(application: string, { sinks, stores }: Part): InternalTopic[] {
-  const repartition = sinks.flatMap(({ role, topic, partitions }): InternalTopic[] =>
-    role === 'topic'
-      ? []
-      : [
-          {
-            name: topic,
-            kind: 'repartition',
-            config: REPARTITION,
-            ...(partitions === undefined ? {} : { partitions }),
-          },
-        ],
-  )
-  const changelogs = stores.flatMap((store): InternalTopic[] =>
-    store.source === undefined ? [{ name: changelogOf(application, store), kind: 'changelog', config: CHANGELOG }] : [],
-  )
-  return [...repartition, ...changelogs]
+function internalTopics(application: string, { sinks, stores }: SubTopology): InternalTopic[] {
+  const topics: InternalTopic[] = []
+  for (const { role, topic: name, partitions } of sinks)
+    if (role === 'repartition')
+      topics.push({ name, kind: role, config: REPARTITION, ...(partitions === undefined ? {} : { partitions }) })
+  for (const store of stores)
+    topics.push({ name: changelogTopic(application, store), kind: 'changelog', config: CHANGELOG })
+  return topics
 }
 
 function describeNode(node: Node): NodeDescription {
@@ -136,14 +127,14 @@ export function describeAsText({ application, parts, globalTables, internalTopic
   for (const { id, nodes } of parts) {
     lines.push('', `part ${id}`)
     const width = Math.max(...nodes.map(({ name }) => name.length))
-    for (const node of nodes) lines.push(`  ${node.name.padEnd(width)}  ${aboutNode(node)}`.trimEnd())
+    for (const node of nodes) lines.push(`  ${node.name.padEnd(width)}  ${formatNode(node)}`.trimEnd())
   }
   if (globalTables.length > 0) lines.push('', 'global tables', ...globalTables.map((name) => `  ${name}`))
   if (internalTopics.length > 0) lines.push('', 'internal topics', ...internalTopics.map(({ name }) => `  ${name}`))
   return `${lines.join('\n')}\n`
 }
 
-function aboutNode({ name, type, inputs, settings, reads }: NodeDescription): string {
+function formatNode({ name, type, inputs, settings, reads }: NodeDescription): string {
   const from = inputs.map(({ node, output }) => (output === undefined ? node : `${node} (${output})`)).join(', ')
   const given = Object.entries(settings).map(([key, value]) => `${key} ${value}`)
   const read = reads.length === 0 ? [] : [`reads ${reads.join(' and ')}`]

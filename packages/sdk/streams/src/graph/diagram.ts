@@ -1,4 +1,4 @@
-import type { Description, NodeDescription, PartDescription } from './describe.ts'
+import type { Description, NodeDescription, SubTopologyDescription } from './describe.ts'
 import type { Input } from './node.ts'
 
 const BOX = { width: 200, height: 40 }
@@ -15,7 +15,7 @@ interface Box {
   readonly y: number
 }
 
-interface Laid {
+interface Layout {
   readonly boxes: readonly Box[]
   readonly height: number
   readonly width: number
@@ -25,29 +25,29 @@ interface Laid {
 export function diagram({ application, parts }: Description): string {
   let top = MARGIN + TITLE
   let width = 0
-  const groups = parts.map((part) => {
-    const laid = layOut(part, top + TITLE)
-    const group = drawPart(part, laid, top)
-    top = laid.height + 2 * MARGIN
-    width = Math.max(width, laid.width)
+  const groups = parts.map((subTopology) => {
+    const layout = layOut(subTopology, top + TITLE)
+    const group = drawSubTopology(subTopology, layout, top)
+    top = layout.height + 2 * MARGIN
+    width = Math.max(width, layout.width)
     return group
   })
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width + MARGIN}" height="${top}" font-family="sans-serif" font-size="12">`,
     '<defs><marker id="arrow" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="7" markerHeight="7" orient="auto"><path d="M0 0L8 4L0 8z" fill="#555"/></marker></defs>',
     '<rect width="100%" height="100%" fill="#fff"/>',
-    `<text x="${MARGIN}" y="${MARGIN + 10}" font-size="16" font-weight="bold">${escaped(application)}</text>`,
+    `<text x="${MARGIN}" y="${MARGIN + 10}" font-size="16" font-weight="bold">${escapeXml(application)}</text>`,
     ...groups,
     '</svg>',
   ].join('\n')
 }
 
 /** A column for each step on the longest path from a topic. */
-function layOut({ nodes }: PartDescription, top: number): Laid {
+function layOut({ nodes }: SubTopologyDescription, top: number): Layout {
   const columns = new Map<string, number>()
   const rows: number[] = []
   const boxes = nodes.map((node): Box => {
-    const before = [...node.inputs, ...tablesOf(node, nodes)]
+    const before = [...node.inputs, ...joinedTables(node, nodes)]
     const column = Math.max(0, ...before.map((input) => (columns.get(input.node) ?? 0) + 1))
     columns.set(node.name, column)
     const row = rows[column] ?? 0
@@ -55,7 +55,7 @@ function layOut({ nodes }: PartDescription, top: number): Laid {
     return {
       id: node.name,
       label: node.topic ?? node.name,
-      note: noteOf(node),
+      note: formatNote(node),
       kind: node.topic !== undefined ? 'topic' : node.stores.length > 0 ? 'state' : 'step',
       x: MARGIN + column * (BOX.width + GAP.x),
       y: top + row * (BOX.height + GAP.y),
@@ -68,15 +68,15 @@ function layOut({ nodes }: PartDescription, top: number): Laid {
   }
 }
 
-function noteOf({ name, type, settings }: NodeDescription): string {
+function formatNote({ name, type, settings }: NodeDescription): string {
   const given = Object.entries(settings).map(([key, value]) => `${key} ${value}`)
   return (name.startsWith(`${type} `) ? given : [type, ...given]).join(', ')
 }
 
-function drawPart({ id, nodes }: PartDescription, { boxes }: Laid, top: number): string {
+function drawSubTopology({ id, nodes }: SubTopologyDescription, { boxes }: Layout, top: number): string {
   const at = new Map(boxes.map((box) => [box.id, box]))
   const arrows = nodes.flatMap((node) =>
-    [...node.inputs, ...tablesOf(node, nodes)].flatMap((input) => {
+    [...node.inputs, ...joinedTables(node, nodes)].flatMap((input) => {
       const [from, to] = [at.get(input.node), at.get(node.name)]
       return from === undefined || to === undefined ? [] : [drawArrow(from, to, input.output)]
     }),
@@ -87,7 +87,7 @@ function drawPart({ id, nodes }: PartDescription, { boxes }: Laid, top: number):
 }
 
 /** The steps whose state a step reads without receiving their rows. */
-function tablesOf({ inputs, reads }: NodeDescription, nodes: readonly NodeDescription[]): Input[] {
+function joinedTables({ inputs, reads }: NodeDescription, nodes: readonly NodeDescription[]): Input[] {
   const owners = nodes.filter(({ stores }) => reads.some((store) => stores.includes(store)))
   return owners
     .filter(({ name }) => !inputs.some(({ node }) => node === name))
@@ -99,10 +99,10 @@ const COLOURS = { topic: '#fff3d6', state: '#cfe3fa', step: '#f2f2f2' }
 function drawBox({ x, y, label, note, kind }: Box): string {
   const middle = x + BOX.width / 2
   const hasNote = kind === 'state'
-  const text = `<text x="${middle}" y="${y + (hasNote ? 17 : 24)}" text-anchor="middle">${escaped(shortened(label, 32))}</text>`
-  const small = `<text x="${middle}" y="${y + 32}" text-anchor="middle" font-size="10" fill="#555">${escaped(shortened(note, 38))}</text>`
+  const text = `<text x="${middle}" y="${y + (hasNote ? 17 : 24)}" text-anchor="middle">${escapeXml(truncate(label, 32))}</text>`
+  const small = `<text x="${middle}" y="${y + 32}" text-anchor="middle" font-size="10" fill="#555">${escapeXml(truncate(note, 38))}</text>`
   const radius = kind === 'topic' ? BOX.height / 2 : 4
-  return `<g><title>${escaped(`${label}: ${note}`)}</title><rect x="${x}" y="${y}" width="${BOX.width}" height="${BOX.height}" rx="${radius}" fill="${COLOURS[kind]}" stroke="#888"/>${text}${hasNote ? small : ''}</g>`
+  return `<g><title>${escapeXml(`${label}: ${note}`)}</title><rect x="${x}" y="${y}" width="${BOX.width}" height="${BOX.height}" rx="${radius}" fill="${COLOURS[kind]}" stroke="#888"/>${text}${hasNote ? small : ''}</g>`
 }
 
 function drawArrow(from: Box, to: Box, output: string | undefined): string {
@@ -112,14 +112,14 @@ function drawArrow(from: Box, to: Box, output: string | undefined): string {
   const label =
     output === undefined
       ? ''
-      : `<text x="${x2 - 6}" y="${y2 - 6}" text-anchor="end" font-size="10">${escaped(output)}</text>`
+      : `<text x="${x2 - 6}" y="${y2 - 6}" text-anchor="end" font-size="10">${escapeXml(output)}</text>`
   return line + label
 }
 
-function shortened(text: string, length: number): string {
+function truncate(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1)}…`
 }
 
-function escaped(text: string): string {
+function escapeXml(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 }

@@ -20,7 +20,7 @@ export interface LostState {
 const STRUCTURE = ['tumbling', 'hopping', 'every', 'align', 'sliding', 'session', 'before', 'after', 'aggregates']
 
 /** A string that two steps share only if one can use the state of the other. */
-export function structureOf({
+export function stateSignature({
   type,
   settings,
   kinds = '',
@@ -44,18 +44,18 @@ export function compareTopologies(before: Description, after: Description): Topo
     else {
       const why = otherStructure(step, kept) ?? otherInput([old, step], [next, kept])
       if (why !== null) losesState.push({ step: name, why })
-      else if (workOf(old, step) !== workOf(next, kept)) changed.push(name)
+      else if (stepSignature(old, step) !== stepSignature(next, kept)) changed.push(name)
     }
   }
   return { added: [...next.steps.keys()].filter((name) => !old.steps.has(name)), losesState, changed }
 }
 
-function workOf(lineage: Lineage, step: NodeDescription): string {
-  return JSON.stringify([step.settings, lineage.originsOf(step).map((topics) => topics.toSorted())])
+function stepSignature(lineage: Lineage, step: NodeDescription): string {
+  return JSON.stringify([step.settings, lineage.originTopics(step).map((topics) => topics.toSorted())])
 }
 
 /** A string that identifies a topology, whichever version of this library wrote its description. */
-export function fingerprintOf({ parts }: Description): string {
+export function topologyFingerprint({ parts }: Description): string {
   const steps = parts.map(({ nodes }) =>
     nodes.map(({ name, type, topic = '', inputs, settings, stores }) => [name, type, topic, inputs, settings, stores]),
   )
@@ -79,19 +79,19 @@ type StepIn = readonly [Lineage, NodeDescription]
 /** State belongs to the partitions of the topics that its task reads. So each input of a step must keep one of them. */
 function otherInput([old, before]: StepIn, [next, after]: StepIn): string | null {
   const shares = (a: readonly string[] = [], b: readonly string[] = []): boolean => a.some((one) => b.includes(one))
-  const sides = next.sidesOf(after)
-  for (const [at, topics] of old.sidesOf(before).entries())
-    if (!shares(topics, sides[at])) return `it read ${listed(topics)} and reads ${listed(sides[at] ?? [])} now`
+  const sides = next.sourceTopics(after)
+  for (const [at, topics] of old.sourceTopics(before).entries())
+    if (!shares(topics, sides[at])) return `it read ${formatList(topics)} and reads ${formatList(sides[at] ?? [])} now`
   // Internal topics are named after the side of a join, whatever is written to them.
-  const [[left, right], [nextLeft, nextRight]] = [old.originsOf(before), next.originsOf(after)]
+  const [[left, right], [nextLeft, nextRight]] = [old.originTopics(before), next.originTopics(after)]
   if (!shares(left, nextLeft) && shares(left, nextRight) && shares(right, nextLeft)) return 'its sides were swapped'
-  const [tables, nextTables] = [old.groupedTablesOf(before), next.groupedTablesOf(after)].map((all) =>
-    all.length === 0 ? 'a stream' : `the table ${listed(all.map(({ name }) => name))}`,
+  const [tables, nextTables] = [old.groupedTables(before), next.groupedTables(after)].map((all) =>
+    all.length === 0 ? 'a stream' : `the table ${formatList(all.map(({ name }) => name))}`,
   )
   return tables === nextTables ? null : `it aggregated ${tables} and aggregates ${nextTables} now`
 }
 
-export function listed(names: readonly string[]): string {
+export function formatList(names: readonly string[]): string {
   return names.toSorted().join(' and ')
 }
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { Description, NodeDescription } from './describe.ts'
-import { fingerprintOf } from './difference.ts'
-import { Lineage, topicsIn } from './lineage.ts'
-import { nameOfPart, type Part, type Topology } from './topology.ts'
+import { topologyFingerprint } from './difference.ts'
+import { Lineage, topicsReadBy } from './lineage.ts'
+import { subTopologyName, type SubTopology, type Topology } from './topology.ts'
 
 /** The version history of an application, stored beside the description of the latest version. */
 export interface History {
@@ -35,19 +35,19 @@ export interface StoredVersion {
 }
 
 /** The newest version that may have processed records of these topics. */
-export type LastAtWork = (topics: readonly string[]) => number
+export type LastActiveVersion = (topics: readonly string[]) => number
 
 const MAX_EARLIER = 20
 /** Limits the history of former steps and topics. */
 const MAX_HISTORY = 1000
 
-export function versionOf({ description }: StoredVersion): number {
+export function versionNumber({ description }: StoredVersion): number {
   return description.version ?? 1
 }
 
 /** The version number that a topology had before it was replaced, if it has run. */
-export function earlierVersionOf(program: Description, { description }: StoredVersion): number | undefined {
-  return idOf(program) === idOf(description) ? undefined : description.earlier?.[idOf(program)]
+export function findEarlierVersion(program: Description, { description }: StoredVersion): number | undefined {
+  return topologyId(program) === topologyId(description) ? undefined : description.earlier?.[topologyId(program)]
 }
 
 /** The history for a worker of an earlier version that restarts. */
@@ -60,17 +60,21 @@ export function historyUntil(version: number, history: History): History {
 }
 
 /** What is stored when a version replaces another one. */
-export function nextVersion(program: Description, stored: StoredVersion | null, lastAtWork: LastAtWork): StoredVersion {
+export function nextVersion(
+  program: Description,
+  stored: StoredVersion | null,
+  lastActiveVersion: LastActiveVersion,
+): StoredVersion {
   if (stored === null) return { description: { ...program, version: 1, earlier: {} }, history: NO_HISTORY }
   const { description: before, history } = stored
-  const version = versionOf(stored) + 1
-  const known = [...Object.entries(before.earlier ?? {}), [idOf(before), version - 1] as const]
-  const [old, next] = [{ ...history.readers, ...readersOf(before) }, readersOf(program)]
+  const version = versionNumber(stored) + 1
+  const known = [...Object.entries(before.earlier ?? {}), [topologyId(before), version - 1] as const]
+  const [old, next] = [{ ...history.readers, ...readersByTopic(before) }, readersByTopic(program)]
   const moved = Object.entries(old).filter(([topic, part]) => (next[topic] ?? part) !== part)
   return {
     description: { ...program, version, earlier: Object.fromEntries(known.slice(-MAX_EARLIER)) },
     history: {
-      ...nextSteps(program, stored, lastAtWork),
+      ...nextSteps(program, stored, lastActiveVersion),
       readers: latest(Object.entries(old)),
       formerReaders: latest([...Object.entries(history.formerReaders), ...moved]),
       sharesTasksFrom: moved.length > 0 ? version : history.sharesTasksFrom,
@@ -81,24 +85,24 @@ export function nextVersion(program: Description, stored: StoredVersion | null, 
 function nextSteps(
   program: Description,
   stored: StoredVersion,
-  lastAtWork: LastAtWork,
+  lastActiveVersion: LastActiveVersion,
 ): Pick<History, 'since' | 'dropped'> {
   const { since, dropped } = stored.history
-  const version = versionOf(stored) + 1
+  const version = versionNumber(stored) + 1
   const [old, next] = [new Lineage(stored.description), new Lineage(program)]
   const sinceOf = (step: NodeDescription): number => {
     if (old.steps.has(step.name)) return since[step.name] ?? 0
     const last = dropped[step.name]
-    const topics = [next.sidesOf(step), next.originsOf(step)].flat(2)
+    const topics = [next.sourceTopics(step), next.originTopics(step)].flat(2)
     // No version without the step has processed a record of its inputs, for example because that version was rolled back in time.
     const isIntact =
-      last !== undefined && last.sides === String(next.sidesOf(step)) && lastAtWork(topics) < last.version
+      last !== undefined && last.sides === String(next.sourceTopics(step)) && lastActiveVersion(topics) < last.version
     return isIntact ? last.since : version
   }
   const begun = Array.from(next.steps.values(), (step) => [step.name, sinceOf(step)] as const)
   const had = Array.from(old.steps.values(), (step) => {
     const { name } = step
-    return [name, { version, since: since[name] ?? 0, sides: String(old.sidesOf(step)) }] as const
+    return [name, { version, since: since[name] ?? 0, sides: String(old.sourceTopics(step)) }] as const
   })
   return {
     since: Object.fromEntries(begun.filter(([, first]) => first > 0)),
@@ -111,14 +115,14 @@ function latest<T>(entries: readonly (readonly [string, T])[]): Record<string, T
 }
 
 /** By topic: the name of the sub-topology that reads it. */
-export function readersOf(description: Description): Record<string, string> {
+export function readersByTopic(description: Description): Record<string, string> {
   return Object.fromEntries(
     namedTopics(description).flatMap(({ name, topics }) => topics.map((topic) => [topic, name] as const)),
   )
 }
 
-function idOf(description: Description): string {
-  return createHash('sha256').update(fingerprintOf(description)).digest('base64url').slice(0, 12)
+function topologyId(description: Description): string {
+  return createHash('sha256').update(topologyFingerprint(description)).digest('base64url').slice(0, 12)
 }
 
 interface NamedTopics {
@@ -128,7 +132,7 @@ interface NamedTopics {
 
 function namedTopics({ parts }: Description): NamedTopics[] {
   return parts.map(({ name, nodes }) => {
-    const topics = topicsIn(nodes)
+    const topics = topicsReadBy(nodes)
     return { name: name ?? topics[0] ?? '', topics }
   })
 }
@@ -139,16 +143,20 @@ export function withNames(topology: Topology, stored: Description | undefined): 
   const inherited = namesFrom(before, topology.parts, new Set())
   // If a new version splits a sub-topology, one half can inherit the default name of the other half, and only one would run. That half then keeps its name.
   const isUnique = new Set(inherited).size === inherited.length
-  const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(nameOfPart)))
-  return { ...topology, parts: topology.parts.map((part, at) => ({ ...part, name: names[at] })) }
+  const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(subTopologyName)))
+  return { ...topology, parts: topology.parts.map((subTopology, at) => ({ ...subTopology, name: names[at] })) }
 }
 
 /** The name of each sub-topology: that of an earlier one with a common topic, or else its own. A name in `reserved` is only used by the one that owns it. */
-function namesFrom(before: readonly NamedTopics[], parts: readonly Part[], reserved: ReadonlySet<string>): string[] {
+function namesFrom(
+  before: readonly NamedTopics[],
+  parts: readonly SubTopology[],
+  reserved: ReadonlySet<string>,
+): string[] {
   const taken = new Set<string>()
-  return parts.map((part) => {
-    const topics = new Set(part.sources.map((source) => source.topic))
-    const own = nameOfPart(part)
+  return parts.map((subTopology) => {
+    const topics = new Set(subTopology.sources.map((source) => source.topic))
+    const own = subTopologyName(subTopology)
     const same = before.filter(({ name, topics: earlier }) => {
       const isFree = !taken.has(name) && (name === own || !reserved.has(name))
       return isFree && earlier.some((one) => topics.has(one))
@@ -160,13 +168,13 @@ function namesFrom(before: readonly NamedTopics[], parts: readonly Part[], reser
 }
 
 /** Adds the values of `late` with which stored timers may have been set. */
-export function withLates(present: Description, stored: Description | undefined): Description {
+export function withGracePeriods(present: Description, stored: Description | undefined): Description {
   const before = new Map((stored?.parts ?? []).flatMap(({ nodes }) => nodes.map((node) => [node.name, node] as const)))
-  const parts = present.parts.map((part) => ({
-    ...part,
-    nodes: part.nodes.map((node) => {
-      const { settings, lates = [settings['late']] } = before.get(node.name) ?? node
-      const all = [...new Set([...lates, node.settings['late']])].filter((late) => typeof late === 'string')
+  const parts = present.parts.map((subTopology) => ({
+    ...subTopology,
+    nodes: subTopology.nodes.map((node) => {
+      const { settings, lates: earlier = [settings['late']] } = before.get(node.name) ?? node
+      const all = [...new Set([...earlier, node.settings['late']])].filter((late) => typeof late === 'string')
       return all.length > 1 ? { ...node, lates: all } : node
     }),
   }))

@@ -16,57 +16,65 @@ export class Lineage {
 
   /** All topics that are read, apart from those of global tables. */
   get topics(): string[] {
-    return topicsIn([...this.nodes.values()])
+    return topicsReadBy([...this.nodes.values()])
   }
 
   /** For each input of a step: the topics from which its task reads the rows. Their partitions are those of its state. */
-  sidesOf(step: NodeDescription): string[][] {
-    return step.inputs.map(({ node }) => topicsIn(this.upFrom([node], ({ type }) => type !== 'read')))
+  sourceTopics(step: NodeDescription): string[][] {
+    return step.inputs.map(({ node }) => topicsReadBy(this.upstream([node], ({ type }) => type !== 'read')))
   }
 
   /** For each input of a step: the application's input topics from which its rows originate, also through internal topics. */
-  originsOf(step: NodeDescription): string[][] {
-    return step.inputs.map(({ node }) => topicsIn(this.upFrom([node])).filter((topic) => !this.repartitions.has(topic)))
+  originTopics(step: NodeDescription): string[][] {
+    return step.inputs.map(({ node }) =>
+      topicsReadBy(this.upstream([node])).filter((topic) => !this.repartitions.has(topic)),
+    )
   }
 
   /** The tables whose old values a step subtracts, because it aggregates their groups. Empty for other steps. */
-  groupedTablesOf(step: NodeDescription): NodeDescription[] {
-    const way = this.upFrom(this.before(step), ({ type }) => type === 'read' || type === 'write')
+  groupedTables(step: NodeDescription): NodeDescription[] {
+    const way = this.upstream(this.predecessors(step), ({ type }) => type === 'read' || type === 'write')
     const grouping = way.filter(({ type }) => type === 'groupBy').map(({ name }) => name)
-    return this.upFrom(grouping, ({ stores }) => stores.length === 0).filter(({ stores }) => stores.length > 0)
+    return this.upstream(grouping, ({ stores }) => stores.length === 0).filter(({ stores }) => stores.length > 0)
   }
 
   /** The stateful steps that the records of these topics reach, also through internal topics. */
   fedBy(topics: readonly string[]): NodeDescription[] {
-    return this.downFrom(topics).filter(({ stores }) => stores.length > 0)
+    return this.downstream(topics).filter(({ stores }) => stores.length > 0)
   }
 
   /** The steps whose state is wrong if records of a topic are replayed. A table converges to the same values, and so do the steps downstream of it. */
   countingFrom(topic: string): NodeDescription[] {
     const isTable = ({ type }: NodeDescription): boolean => type === 'table'
-    const asStreams = this.downFrom([topic], (node) => !isTable(node))
-    const changes = this.downFrom([topic]).filter(({ type }) => type === 'changes')
-    const reached = new Set([...asStreams, ...this.walk(changes, (node) => (isTable(node) ? [] : this.after(node)))])
+    const asStreams = this.downstream([topic], (node) => !isTable(node))
+    const changes = this.downstream([topic]).filter(({ type }) => type === 'changes')
+    const reached = new Set([
+      ...asStreams,
+      ...this.walk(changes, (node) => (isTable(node) ? [] : this.successors(node))),
+    ])
     return [...reached].filter((node) => node.stores.length > 0 && !isTable(node))
   }
 
   /** The nodes that the records of these topics reach. The search stops at a node that does not forward them. */
-  downFrom(topics: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
+  downstream(topics: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
     const sources = [...this.nodes.values()].filter(({ type, topic = '' }) => type === 'read' && topics.includes(topic))
-    return this.walk(sources, (node) => (passes(node) ? this.after(node) : []))
+    return this.walk(sources, (node) => (passes(node) ? this.successors(node) : []))
   }
 
-  private upFrom(names: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
+  private upstream(
+    names: readonly string[],
+    passes: (node: NodeDescription) => boolean = () => true,
+  ): NodeDescription[] {
     const named = (all: readonly string[]): NodeDescription[] => all.flatMap((name) => this.nodes.get(name) ?? [])
-    return this.walk(named(names), (node) => (passes(node) ? named(this.before(node)) : []))
+    return this.walk(named(names), (node) => (passes(node) ? named(this.predecessors(node)) : []))
   }
 
-  private before({ type, topic = '', inputs }: NodeDescription): string[] {
+  private predecessors({ type, topic = '', inputs }: NodeDescription): string[] {
     return type === 'read' && this.repartitions.has(topic) ? [`write ${topic}`] : inputs.map(({ node }) => node)
   }
 
-  private after({ name }: NodeDescription): NodeDescription[] {
-    return [...this.nodes.values()].filter((node) => this.before(node).includes(name))
+  private successors({ name }: NodeDescription): NodeDescription[] {
+    return [...this.nodes.values()].filter((node) => this.predecessors(node).includes(name))
   }
 
   private walk(
@@ -80,6 +88,6 @@ export class Lineage {
 }
 
 /** The topics that these nodes read. */
-export function topicsIn(nodes: readonly NodeDescription[]): string[] {
+export function topicsReadBy(nodes: readonly NodeDescription[]): string[] {
   return [...new Set(nodes.flatMap(({ type, topic }) => (type === 'read' ? (topic ?? []) : [])))]
 }

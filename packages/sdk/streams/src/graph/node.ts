@@ -1,5 +1,4 @@
-import type { Format } from '@millrace/client'
-import type { RecordHeader } from '@millrace/client'
+import type { Format, RecordHeader } from '@millrace/client'
 import type { Row } from '../row.ts'
 import type { StoreSpec } from '../task/store.ts'
 import type { StepContext } from '../task/step-context.ts'
@@ -20,7 +19,10 @@ export interface Input {
 export type Settings = Readonly<Record<string, string | number | boolean>>
 
 /** The source of event time: the record's timestamp, its content, or processing time. */
-export type TimeOf = 'timestamp' | 'arrival' | ((value: unknown, headers: readonly RecordHeader[]) => number | Date)
+export type TimestampExtractor =
+  | 'timestamp'
+  | 'arrival'
+  | ((value: unknown, headers: readonly RecordHeader[]) => number | Date)
 
 export interface SourceNode {
   readonly kind: 'source'
@@ -34,7 +36,7 @@ export interface SourceNode {
   readonly role: 'stream' | 'table' | 'global' | 'repartition'
   readonly key: Format<unknown>
   readonly value: Format<unknown>
-  readonly at: TimeOf
+  readonly at: TimestampExtractor
   /** For a repartition topic: how long the steps upstream of it delay their results. */
   readonly delayMs?: number | undefined
 }
@@ -61,7 +63,7 @@ export interface SinkNode {
 export type Receive = (row: Row, input: number) => void
 
 /** Creates the operator of a step for one task. */
-export type Create = (context: StepContext) => Receive
+export type OperatorFactory = (context: StepContext) => Receive
 
 export interface StepNode {
   readonly kind: 'step'
@@ -82,5 +84,5 @@ export interface StepNode {
   readonly delayMs?: number | undefined
   /** For `asOf`: how long it keeps the versions of its second input. */
   readonly keepMs?: number
-  readonly create: Create
+  readonly create: OperatorFactory
 }

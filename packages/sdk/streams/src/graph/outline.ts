@@ -8,10 +8,10 @@ import { buildTopology, type Topology } from './topology.ts'
 const FORMATS = { key: text, value: text } as Pick<SourceNode, 'key' | 'value'>
 
 /** Rebuilds a topology from its description, without functions and formats. It can be checked, but not run. */
-export function outlineOf({ application, parts, globalTables, internalTopics }: Description): Topology {
+export function buildOutline({ application, parts, globalTables, internalTopics }: Description): Topology {
   const internal = new Map(internalTopics.map((topic) => [topic.name, topic]))
-  const nodeOf = ({ topic, stores, ...node }: NodeDescription): Node => {
-    if (topic === undefined) return { ...node, kind: 'step', stores: stores.map(storeOf), create: () => () => {} }
+  const toNode = ({ topic, stores, ...node }: NodeDescription): Node => {
+    if (topic === undefined) return { ...node, kind: 'step', stores: stores.map(toStoreSpec), create: () => () => {} }
     const { kind, partitions } = internal.get(topic) ?? {}
     const role = kind === 'repartition' ? kind : undefined
     const common = { name: node.name, topic, ...FORMATS }
@@ -33,9 +33,9 @@ export function outlineOf({ application, parts, globalTables, internalTopics }: 
     at: 'timestamp',
     ...FORMATS,
   }))
-  return buildTopology(application, [...globals, ...parts.flatMap(({ nodes }) => nodes.map(nodeOf))])
+  return buildTopology(application, [...globals, ...parts.flatMap(({ nodes }) => nodes.map(toNode))])
 }
 
-function storeOf(name: string): StoreSpec {
+function toStoreSpec(name: string): StoreSpec {
   return { name, keys: plainKeys(text), value: text, role: 'internal' }
 }

@@ -5,7 +5,7 @@ import type { Input, Node, SinkNode, SourceNode, StepNode } from './node.ts'
  * A sub-topology, as in Kafka Streams: a part of the topology that runs as one task per partition of its topics. Sub-topologies are connected only by
  * topics.
  */
-export interface Part {
+export interface SubTopology {
   /** The first number of a task's id: task `1_3` is partition 3 of sub-topology 1. */
   readonly id: number
   /** The name that it had in an earlier version of the application. */
@@ -23,9 +23,9 @@ export interface Topology {
   readonly name: string
   /** In topological order. */
   readonly nodes: readonly Node[]
-  readonly parts: readonly Part[]
+  readonly parts: readonly SubTopology[]
   /** The global tables. Every worker runs this sub-topology once, for all partitions. */
-  readonly globals: Part
+  readonly globals: SubTopology
   /** Whether object keys are equal regardless of field order. */
   readonly hasSortedKeys?: boolean
 }
@@ -34,8 +34,12 @@ export interface Topology {
  * Names a sub-topology after the first topic that it reads, which no other one reads. The name is stable across versions, so workers of both versions share
  * the tasks, cannot write a result twice, and a task finds its state.
  */
-export function nameOfPart({ id, name, sources }: Part): string {
+export function subTopologyName({ id, name, sources }: SubTopology): string {
   return name ?? sources[0]?.topic ?? String(id)
+}
+
+export function taskId(subTopology: SubTopology, partition: number): string {
+  return `${subTopologyName(subTopology)}-${partition}`
 }
 
 export function inputsOf(node: Node): readonly Input[] {
@@ -46,8 +50,18 @@ export function storesOf(node: Node): readonly StoreSpec[] {
   return node.kind === 'step' ? node.stores : []
 }
 
+export function readsTopic({ sources }: SubTopology, topic: string): boolean {
+  return sources.some((source) => source.topic === topic)
+}
+
+/** The names of the stores that interactive queries can read. */
+export function queryableStores({ parts, globals }: Topology): string[] {
+  const stores = [...parts, globals].flatMap((subTopology) => subTopology.stores)
+  return stores.filter(({ role }) => role !== 'internal').map(({ name }) => name)
+}
+
 /** The changelog of a store: an internal topic, named as in Kafka Streams, or the source topic of a table. */
-export function changelogOf(application: string, { name, source }: StoreSpec): string {
+export function changelogTopic(application: string, { name, source }: StoreSpec): string {
   return source ?? `${application}-${name}-changelog`
 }
 
@@ -58,23 +72,28 @@ export function repartitionTopic(application: string, name: string): string {
 const GLOBALS = -1
 
 /** The sub-topologies that write to a repartition topic. All of their tasks send markers. */
-export function writersOf({ parts }: Topology, topic: string): Part[] {
+export function writersOf({ parts }: Topology, topic: string): SubTopology[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }
 
 /** For each topic that a sub-topology reads, the IDs of these tasks. */
-export function writerTasks(topology: Topology, part: Part, count: (writer: Part) => number): Record<string, string[]> {
-  const tasks = (writer: Part): string[] => Array.from({ length: count(writer) }, (_, at) => `${writer.id}_${at}`)
-  return Object.fromEntries(part.sources.map(({ topic }) => [topic, writersOf(topology, topic).flatMap(tasks)]))
+export function writerTasks(
+  topology: Topology,
+  subTopology: SubTopology,
+  count: (writer: SubTopology) => number,
+): Record<string, string[]> {
+  const tasks = (writer: SubTopology): string[] =>
+    Array.from({ length: count(writer) }, (_, at) => `${writer.id}_${at}`)
+  return Object.fromEntries(subTopology.sources.map(({ topic }) => [topic, writersOf(topology, topic).flatMap(tasks)]))
 }
 
-/** The groups of `copartitioned` in all sub-topologies. Topics that are joined with a common one belong together, too. */
-export function joinedTopics(parts: readonly Part[]): string[][] {
-  return connected(parts.flatMap(copartitioned))
+/** The groups of `copartitionGroups` in all sub-topologies. Topics that are joined with a common one belong together, too. */
+export function joinedTopics(parts: readonly SubTopology[]): string[][] {
+  return connectedComponents(parts.flatMap(copartitionGroups))
 }
 
 /** Merges the groups that share a member. */
-function connected(groups: readonly (readonly string[])[]): string[][] {
+function connectedComponents(groups: readonly (readonly string[])[]): string[][] {
   let joined: string[][] = []
   for (const group of groups) {
     const others = joined.filter((other) => !other.some((member) => group.includes(member)))
@@ -87,7 +106,7 @@ function connected(groups: readonly (readonly string[])[]): string[][] {
 /**
  * Topics that must be co-partitioned, because a step needs the records with equal keys from all of them. Internal topics can be created to match.
  */
-export function copartitioned({ nodes }: Part): string[][] {
+export function copartitionGroups({ nodes }: SubTopology): string[][] {
   const topics = new Map<string, ReadonlySet<string>>()
   const groups: string[][] = []
   for (const node of nodes) {
@@ -104,7 +123,7 @@ export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   const globals = globalNodes(nodes)
   const local = nodes.filter((node) => !globals.has(node.name))
   const sources = local.filter((node) => node.kind === 'source')
-  const groups = connected([
+  const groups = connectedComponents([
     ...local.map((node) => [node.name, ...dependencies(node, local)]),
     // A consumer group has one offset per partition, so one task reads it for all.
     ...sources.map(({ topic }) => sources.filter((other) => other.topic === topic).map((other) => other.name)),
@@ -113,8 +132,8 @@ export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   return {
     name,
     nodes,
-    parts: Array.from(parts.values(), (members, id) => partOf(id, members)),
-    globals: partOf(
+    parts: Array.from(parts.values(), (members, id) => buildSubTopology(id, members)),
+    globals: buildSubTopology(
       GLOBALS,
       nodes.filter((node) => globals.has(node.name)),
     ),
@@ -144,7 +163,7 @@ function globalNodes(nodes: readonly Node[]): ReadonlySet<string> {
   return found
 }
 
-function partOf(id: number, nodes: readonly Node[]): Part {
+function buildSubTopology(id: number, nodes: readonly Node[]): SubTopology {
   return {
     id,
     nodes,

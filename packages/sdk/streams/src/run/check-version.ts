@@ -1,14 +1,20 @@
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { Description } from '../graph/describe.ts'
-import { compareTopologies, differenceAsText, fingerprintOf } from '../graph/difference.ts'
-import { versionOf } from '../graph/history.ts'
-import { outlineOf } from '../graph/outline.ts'
-import type { Refusal } from '../graph/refusals.ts'
+import { compareTopologies, differenceAsText, topologyFingerprint } from '../graph/difference.ts'
+import { versionNumber } from '../graph/history.ts'
+import { buildOutline } from '../graph/outline.ts'
+import type { Incompatibility } from '../graph/incompatibilities.ts'
 import type { Topology } from '../graph/topology.ts'
 import { openClient } from './connection.ts'
 import { type CheckOptions, checkSettings } from './options.ts'
-import { checkNames, type Comparison, compareWithStored, refusalsAtStart, successorOf } from './stored-topology.ts'
+import {
+  checkNames,
+  type Comparison,
+  compareWithStored,
+  startupIncompatibilities,
+  buildSuccessor,
+} from './stored-topology.ts'
 import { checkTopics } from './topics.ts'
 import { WarningLog } from './worker-log.ts'
 
@@ -25,7 +31,7 @@ export interface VersionCheck {
   readonly storedVersion: number | null
   /** One sentence for each step that is added, changed or dropped, and one if the inputs are divided into different tasks. */
   readonly changes: readonly string[]
-  readonly refusals: readonly Refusal[]
+  readonly refusals: readonly Incompatibility[]
 }
 
 /**
@@ -37,16 +43,16 @@ export async function checkVersion(
   program: Description,
   { dropState = [] }: Pick<CheckOptions, 'dropState'> = {},
 ): Promise<VersionCheck> {
-  const topology = outlineOf(program)
+  const topology = buildOutline(program)
   const comparison = await compareWithStored(client, topology)
   const { stored } = comparison
-  const ofSteps = await refusalsAtStart(client, comparison, dropState)
-  const refusals = ofSteps.length > 0 ? ofSteps : await refusalsOfTopics(client, topology)
-  const changes = refusals.length > 0 ? [] : await changesOf(client, comparison)
+  const ofSteps = await startupIncompatibilities(client, comparison, dropState)
+  const refusals = ofSteps.length > 0 ? ofSteps : await topicIncompatibilities(client, topology)
+  const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
   return {
     application: program.application,
     outcome: refusals.length > 0 ? 'refuse' : changes.length > 0 ? 'migrate' : 'go-on',
-    storedVersion: stored === null ? null : versionOf(stored),
+    storedVersion: stored === null ? null : versionNumber(stored),
     changes,
     refusals,
   }
@@ -63,7 +69,7 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
   }
 }
 
-async function refusalsOfTopics(client: Client, topology: Topology): Promise<Refusal[]> {
+async function topicIncompatibilities(client: Client, topology: Topology): Promise<Incompatibility[]> {
   try {
     await checkNames(client, topology, new WarningLog(topology.name))
     await checkTopics(client, topology)
@@ -74,16 +80,16 @@ async function refusalsOfTopics(client: Client, topology: Topology): Promise<Ref
   }
 }
 
-async function changesOf(client: Client, comparison: Comparison): Promise<string[]> {
+async function describeChanges(client: Client, comparison: Comparison): Promise<string[]> {
   const { stored, description } = comparison
-  if (stored === null || fingerprintOf(stored.description) === fingerprintOf(description)) return []
-  const next = await successorOf(client, comparison)
+  if (stored === null || topologyFingerprint(stored.description) === topologyFingerprint(description)) return []
+  const next = await buildSuccessor(client, comparison)
   const difference = compareTopologies(stored.description, description)
-  const added = difference.added.filter((step) => next.history.since[step] === versionOf(next))
+  const added = difference.added.filter((step) => next.history.since[step] === versionNumber(next))
   const lines = differenceAsText({ ...difference, added }).split('\n')
   for (const step of difference.added)
     if (!added.includes(step)) lines.push(`${step} was added again, and resumes with its state`)
-  if (next.history.sharesTasksFrom === versionOf(next))
+  if (next.history.sharesTasksFrom === versionNumber(next))
     lines.push('the inputs are divided into different tasks, so all of them move to the new version at once')
   return lines.filter((line) => line !== '')
 }

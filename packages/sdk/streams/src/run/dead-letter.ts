@@ -2,7 +2,13 @@ import { MillraceError } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 import { extendedJson } from '../task/state-format.ts'
 import type { StepError } from '../task/step-error.ts'
-import { refusal, timeRefusal, timestampOf, type TopicLimits, type Written } from '../task/topic-limits.ts'
+import {
+  rejectionReason,
+  timeRefusal,
+  toTimestamp,
+  type TopicLimits,
+  type RecordContent,
+} from '../task/topic-limits.ts'
 
 export interface DeadLetterTopic {
   readonly topic: string
@@ -20,32 +26,34 @@ const MESSAGE_LENGTHS = [2000, 200, 0]
 export function deadLetter(
   error: StepError,
   { topic, limits, now }: DeadLetterTopic,
-): { readonly record: Written; readonly isChanged: boolean } {
+): { readonly record: RecordContent; readonly isChanged: boolean } {
   const { step, message, input } = error
-  const { key, value, headers, timestamp: time } = input ?? contentOf(error, now)
+  const { key, value, headers, timestamp: time } = input ?? buildContent(error, now)
   const hasTime = timeRefusal(limits, time, now) === null
-  const timestamp = hasTime ? timestampOf(time) : now
-  const place = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
-  const about = (text: string): RecordHeader[] =>
-    headersOf({ step, error: text, ...place, ...(hasTime ? {} : { timestamp: time }) })
+  const timestamp = hasTime ? toTimestamp(time) : now
+  const position = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
+  const details = (text: string): RecordHeader[] =>
+    buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
   // Compaction keeps one record of each key.
-  const ownKey = limits.isCompacted ? Buffer.from(Object.values(input === null ? [step, time] : place).join('-')) : null
-  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...about(message)] }
-  const problem = refusal(limits, whole, now)
+  const ownKey = limits.isCompacted
+    ? Buffer.from(Object.values(input === null ? [step, time] : position).join('-'))
+    : null
+  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...details(message)] }
+  const problem = rejectionReason(limits, whole, now)
   if (problem === null) return { record: whole, isChanged: !hasTime || whole.key !== key }
-  const missing = headersOf({ missing: `the record ${problem}` })
+  const missing = buildHeaders({ missing: `the record ${problem}` })
   const record = [
     ...MESSAGE_LENGTHS.slice(0, -1).map((maxLength) => ({
       ...whole,
-      headers: [...headers, ...about(message.slice(0, maxLength))],
+      headers: [...headers, ...details(message.slice(0, maxLength))],
     })),
     ...MESSAGE_LENGTHS.map((maxLength) => ({
       key: ownKey,
       value: null,
       timestamp,
-      headers: [...about(message.slice(0, maxLength)), ...missing],
+      headers: [...details(message.slice(0, maxLength)), ...missing],
     })),
-  ].find((one) => refusal(limits, one, now) === null)
+  ].find((one) => rejectionReason(limits, one, now) === null)
   if (record !== undefined) return { record, isChanged: true }
   throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} accepts no records: this one ${problem}.`, {
     fix: 'Change that setting of the topic.',
@@ -54,7 +62,7 @@ export function deadLetter(
 }
 
 /** The output of a window or a timer was never read from a topic. */
-function contentOf({ record }: StepError, now: number): Written {
+function buildContent({ record }: StepError, now: number): RecordContent {
   const { key = null, value = null, headers = [], timestamp = now } = record ?? {}
   return { key: typeof key === 'string' ? Buffer.from(key) : asJson(key), value: asJson(value), headers, timestamp }
 }
@@ -68,6 +76,6 @@ function asJson(value: unknown): Uint8Array | null {
   }
 }
 
-function headersOf(about: Readonly<Record<string, string | number>>): RecordHeader[] {
-  return Object.entries(about).map(([name, text]) => ({ key: `millrace-${name}`, value: Buffer.from(`${text}`) }))
+function buildHeaders(details: Readonly<Record<string, string | number>>): RecordHeader[] {
+  return Object.entries(details).map(([name, text]) => ({ key: `millrace-${name}`, value: Buffer.from(`${text}`) }))
 }

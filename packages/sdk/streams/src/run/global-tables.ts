@@ -7,22 +7,22 @@ import { preparation } from '../task/source.ts'
 import type { Store } from '../task/store.ts'
 import { Task } from '../task/task.ts'
 import { restoreCounts, predatesRestore } from './restore-counts.ts'
-import { isOld } from './restore.ts'
-import { BESIDE, State } from './state.ts'
-import type { TaskSurroundings } from './task-loop.ts'
-import { pauseAfter } from './task-runner.ts'
-import { stateDirOf } from './task-state.ts'
+import { isTooOld } from './restore.ts'
+import { SUFFIX_SEPARATOR, State } from './state.ts'
+import type { TaskDeps } from './task-loop.ts'
+import { backoffMs } from './task-runner.ts'
+import { resolveStateDir } from './task-state.ts'
 
 const CACHED_ENTRIES = 10_000
 
-interface GlobalTablesDeps extends Omit<TaskSurroundings, 'global'> {
+interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
   /** Resolves when no task processes records. They continue when the tables are `loaded`. */
   readonly pauseTasks: () => Promise<unknown>
 }
 
 /** The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is loaded or rebuilt. */
 export class GlobalTables {
-  private readonly parts: GlobalTablesDeps
+  private readonly deps: GlobalTablesDeps
   private readonly state: State
   private readonly task: Task
   private readonly prepare: ReturnType<typeof preparation>
@@ -32,14 +32,14 @@ export class GlobalTables {
   private readonly closing = new AbortController()
   private following: Promise<void> = Promise.resolve()
 
-  private constructor(parts: GlobalTablesDeps, state: State) {
-    const { topology, idleMs, settings } = parts
-    this.parts = parts
+  private constructor(deps: GlobalTablesDeps, state: State) {
+    const { topology, idleMs, settings } = deps
+    this.deps = deps
     this.state = state
     this.prepare = preparation(topology.globals.sources)
     this.task = new Task({
       application: topology.name,
-      part: topology.globals,
+      subTopology: topology.globals,
       partition: 0,
       hasSortedKeys: topology.hasSortedKeys,
       now: Date.now(),
@@ -64,9 +64,9 @@ export class GlobalTables {
   }
 
   /** Resolves when the tables have caught up with their topics. `failed` is called if one cannot be read later. */
-  static async open(parts: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
-    const tables = new GlobalTables(parts, await openFree(stateDirOf(parts.settings, parts.topology.name)))
-    const { sources } = parts.topology.globals
+  static async open(deps: GlobalTablesDeps, failed: (error: Error) => void): Promise<GlobalTables> {
+    const tables = new GlobalTables(deps, await openFree(resolveStateDir(deps.settings, deps.topology.name)))
+    const { sources } = deps.topology.globals
     if (sources.length === 0) return tables
     tables.isLoaded = false
     await tables.read().catch(async (error: unknown) => {
@@ -93,7 +93,7 @@ export class GlobalTables {
 
   /** Compares the tables with their topics again, and loads what they lack. */
   restart(): void {
-    this.isLoaded = this.parts.topology.globals.sources.length === 0
+    this.isLoaded = this.deps.topology.globals.sources.length === 0
     this.restarting.abort()
   }
 
@@ -114,8 +114,8 @@ export class GlobalTables {
         if (signal.aborted) return
         // For example, a schema registry does not respond, or a topic is recreated. What was read since the last write is read again.
         if (!isRetriable(error) && !isReplaced(error)) throw error
-        this.parts.settings.log.warn({ error }, 'cannot update the global tables')
-        await sleep(pauseAfter(failures++), undefined, { signal }).catch(() => undefined)
+        this.deps.settings.log.warn({ error }, 'cannot update the global tables')
+        await sleep(backoffMs(failures++), undefined, { signal }).catch(() => undefined)
       }
   }
 
@@ -126,7 +126,7 @@ export class GlobalTables {
     const assign = await this.positions(startedAt)
     if (signal.aborted) return
     const isLoading = !this.isLoaded
-    const consumer = this.parts.client.consumer({ assign, ...(isLoading && { until: 'end' as const }) })
+    const consumer = this.deps.client.consumer({ assign, ...(isLoading && { until: 'end' as const }) })
     signal.addEventListener('abort', () => consumer.close())
     for await (const records of consumer.batches()) await this.add(records)
     if (isLoading ? signal.aborted : this.closing.signal.aborted) return
@@ -140,26 +140,26 @@ export class GlobalTables {
   private async positions(now: number): Promise<Assignment[]> {
     const { state } = this
     const { signal } = this.closing
-    const { topology, client } = this.parts
+    const { topology, client } = this.deps
     const topics = topology.globals.sources.map(({ topic }) => topic)
     const found: Assignment[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
       const { name: topic, topicId, partitions } = described
       const restores = restoreCounts([described])
-      const places = partitions.map((_, partition) => ({ topic, partition }))
-      const earliest = await client.admin.partitionOffsets(places, 'earliest', { signal })
-      const ends = await client.admin.partitionOffsets(places, 'last-stable', { signal })
+      const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
+      const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
+      const ends = await client.admin.partitionOffsets(topicPartitions, 'last-stable', { signal })
       const { offsets, changelogs, topicIds, completeAt } = state.position
-      const isUsable = places.every((place, at) => {
-        const [offset, end] = [offsets[nameOf(place)], ends[at] ?? Infinity]
+      const isUsable = topicPartitions.every((topicPartition, at) => {
+        const [offset, end] = [offsets[partitionName(topicPartition)], ends[at] ?? Infinity]
         // A new partition is read from the beginning.
         if (offset === undefined) return true
-        return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isOld(completeAt, now))
+        return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
       })
       const isSame = topicIds[topic] === topicId && !predatesRestore(state.position, restores)
       if (!isUsable || !isSame || changelogs[topic] === undefined) {
         this.isLoaded = false
-        await this.parts.pauseTasks()
+        await this.deps.pauseTasks()
         await state.clear(topic)
         this.task.forget()
         // The topic may have had more partitions, whose offsets must go, too.
@@ -168,8 +168,11 @@ export class GlobalTables {
       }
       // It has no changelog, so a changelog position marks that the table was cleared completely.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: { [topic]: topicId }, restores })
-      for (const [at, place] of places.entries())
-        found.push({ ...place, from: { offset: state.position.offsets[nameOf(place)] ?? earliest[at] ?? 0 } })
+      for (const [at, topicPartition] of topicPartitions.entries())
+        found.push({
+          ...topicPartition,
+          from: { offset: state.position.offsets[partitionName(topicPartition)] ?? earliest[at] ?? 0 },
+        })
     }
     return found
   }
@@ -182,7 +185,7 @@ export class GlobalTables {
     const last = records.at(-1)
     if (last === undefined) return
     await this.state.write(this.task.commit().changes, {
-      offsets: { [nameOf(last)]: last.offset + 1 },
+      offsets: { [partitionName(last)]: last.offset + 1 },
       // Afterwards it follows the topics closely.
       ...(this.isLoaded ? { completeAt: Date.now() } : {}),
     })
@@ -201,15 +204,15 @@ function isReplaced(error: unknown): boolean {
   return [error, (error as Error).cause].some((one) => one instanceof KafkaError && REPLACED.has(one.code))
 }
 
-function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
+function partitionName({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
   return `${topic}/${partition}`
 }
 
 /** Each worker needs its own copy. Workers on one machine take the first unused directory. */
-async function openFree(folder: string): Promise<State> {
+async function openFree(directory: string): Promise<State> {
   for (let number = 0; ; number++)
     try {
-      return await State.open(join(folder, `global${BESIDE}${number}`))
+      return await State.open(join(directory, `global${SUFFIX_SEPARATOR}${number}`))
     } catch (error) {
       if ((error as { readonly code?: string }).code !== 'DIRECTORY_LOCKED') throw error
     }

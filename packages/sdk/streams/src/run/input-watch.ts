@@ -3,7 +3,7 @@ import type { Client } from '@millrace/client'
 import { type RestoreCounts, restoreCounts, predatesRestore } from './restore-counts.ts'
 import { findTopics, type PartitionCounts } from './topics.ts'
 
-const LOOK_MS = 10_000
+const POLL_INTERVAL_MS = 10_000
 
 export interface InputWatchDeps {
   readonly client: Client
@@ -20,10 +20,10 @@ export class InputWatch {
   /** The cluster has none of the topics, like one that has replaced a lost cluster and awaits its restore. */
   isClusterEmpty = false
   private readonly deps: InputWatchDeps
-  private readonly timer = setInterval(() => void this.look(), LOOK_MS).unref()
+  private readonly timer = setInterval(() => void this.look(), POLL_INTERVAL_MS).unref()
   private readonly closing = new AbortController()
-  private looking: Promise<void> | null = null
-  private lookedAt = -Infinity
+  private polling: Promise<void> | null = null
+  private polledAt = -Infinity
   private restores: RestoreCounts = {}
 
   constructor(deps: InputWatchDeps) {
@@ -32,12 +32,12 @@ export class InputWatch {
 
   /** Checks now, unless the last check is younger than `maxAgeMs`. Never rejects. */
   async look(maxAgeMs = 0): Promise<void> {
-    if (performance.now() - this.lookedAt < maxAgeMs) return
-    await (this.looking ??= this.compare()
+    if (performance.now() - this.polledAt < maxAgeMs) return
+    await (this.polling ??= this.compare()
       .catch((error: unknown) => {
         if (!this.closing.signal.aborted) this.deps.log.warn({ error }, 'cannot check the inputs for new partitions')
       })
-      .finally(() => (this.looking = null)))
+      .finally(() => (this.polling = null)))
   }
 
   /** As `look`, but rejects while the cluster is empty: a write could create a topic there, which would prevent the restore. */
@@ -64,6 +64,6 @@ export class InputWatch {
     else if (hasGrown) await changed('grown')
     this.isClusterEmpty = present.length === 0
     this.restores = { ...this.restores, ...restores }
-    this.lookedAt = performance.now()
+    this.polledAt = performance.now()
   }
 }

@@ -1,6 +1,6 @@
 import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
 
-export interface InputPlace {
+export interface InputPosition {
   readonly topic: string
   readonly partition: number
   /** The start offset. */
@@ -20,7 +20,7 @@ export class Input {
   private at = 0
   private failure: { readonly error: unknown } | null = null
 
-  constructor(client: Client, { topic, partition, offset }: InputPlace, changed: () => void) {
+  constructor(client: Client, { topic, partition, offset }: InputPosition, changed: () => void) {
     this.topic = topic
     this.partition = partition
     this.offset = offset
@@ -38,7 +38,7 @@ export class Input {
   }
 
   /** Consumes the head. */
-  pass(): void {
+  consume(): void {
     this.offset = (this.records[this.at++] as ConsumedRecord).offset + 1
     if (this.at === this.records.length) this.read()
   }
@@ -47,7 +47,7 @@ export class Input {
    * The offset of the next record that can arrive, which may be after transaction markers. Call it only at the start of a timer callback:
    * then no batch is in flight between the consumer and this input.
    */
-  passMarkers(): number {
+  skipMarkers(): number {
     const [position] = this.consumer.position
     if (this.head === undefined && position !== undefined) this.offset = Math.max(this.offset, position.offset)
     return this.offset

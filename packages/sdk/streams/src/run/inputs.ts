@@ -1,6 +1,6 @@
 import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
-import { Input, type InputPlace } from './input.ts'
+import { Input, type InputPosition } from './input.ts'
 
 /** For how long a partition is assumed to be caught up. */
 const CHECKED_MS = 100
@@ -19,7 +19,7 @@ export class Inputs {
   private readonly startedAt = Date.now() - this.createdAt
   /** By input without a buffered record: since when its partition has more records, which an open transaction may hold back. */
   private readonly heldSince = new Map<Input, number>()
-  private isLooking = false
+  private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
   private failure: { readonly error: unknown } | null = null
@@ -27,14 +27,14 @@ export class Inputs {
   /** A partition is treated as idle for up to `idleMs` after it was last seen to have no more records. */
   constructor(
     client: Client,
-    places: readonly InputPlace[],
+    positions: readonly InputPosition[],
     idleMs: number,
     testClock: { now(): number } | null = null,
   ) {
     this.testClock = testClock
     this.client = client
     this.idleMs = idleMs
-    this.all = places.map((place) => new Input(client, place, () => this.changed()))
+    this.all = positions.map((position) => new Input(client, position, () => this.changed()))
   }
 
   /**
@@ -46,7 +46,7 @@ export class Inputs {
     const limit = now - this.idleMs
     const seen = (input: Input): number => this.atEnd.get(input) ?? this.createdAt
     const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
-    if (unsure.length > 0 && !this.isLooking) void this.look(unsure)
+    if (unsure.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unsure)
     const standsStillMs = unsure.length === 0 ? 0 : limit - Math.min(...unsure.map(seen))
     // Record timestamps are integers.
     return Math.floor((this.testClock?.now() ?? this.startedAt + now) - standsStillMs)
@@ -67,21 +67,21 @@ export class Inputs {
   }
 
   /** Consumes one of the `heads`. */
-  pass(record: ConsumedRecord): void {
+  consume(record: ConsumedRecord): void {
     const input = this.all.find(({ topic }) => topic === record.topic) as Input
-    input.pass()
+    input.consume()
     this.heldSince.delete(input)
   }
 
   /** Topics with buffered records, or that may have records from before the start. */
   get unread(): string[] {
     const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
-    if (unseen.length > 0 && !this.isLooking) void this.look(unseen)
+    if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)
     return this.all.filter((input) => input.head !== undefined || unseen.includes(input)).map(({ topic }) => topic)
   }
 
   /** The offsets after the records that were consumed. */
-  get offsets(): readonly InputPlace[] {
+  get offsets(): readonly InputPosition[] {
     return this.all.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
   }
 
@@ -109,7 +109,7 @@ export class Inputs {
         resolve()
       }
       const timer = setTimeout(() => {
-        for (const input of this.all) if (this.failure === null) this.guard(() => input.passMarkers())
+        for (const input of this.all) if (this.failure === null) this.guard(() => input.skipMarkers())
         end()
       }, ms)
       this.wake = end
@@ -120,13 +120,13 @@ export class Inputs {
     const limit = performance.now() - CHECKED_MS
     const unsure = empty.filter((input) => (this.atEnd.get(input) ?? -Infinity) < limit)
     if (unsure.length === 0) return true
-    if (!this.isLooking) void this.look(unsure)
+    if (!this.isFetchingEnds) void this.fetchEndOffsets(unsure)
     return false
   }
 
   /** Fetches the end offsets of partitions without a buffered record. */
-  private async look(inputs: readonly Input[]): Promise<void> {
-    this.isLooking = true
+  private async fetchEndOffsets(inputs: readonly Input[]): Promise<void> {
+    this.isFetchingEnds = true
     try {
       const { admin } = this.client
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
@@ -139,16 +139,16 @@ export class Inputs {
         this.guard(() => {
           const now = performance.now()
           for (const [at, input] of inputs.entries()) {
-            if (input.passMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
+            if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
             else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
             if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) this.atEnd.set(input, now)
           }
         })
-        this.isLooking = false
+        this.isFetchingEnds = false
         this.changed()
       }, RETRY_MS)
     } catch (error) {
-      this.isLooking = false
+      this.isFetchingEnds = false
       if (!isRetriable(error)) this.failure = { error }
       this.changed()
     }

@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import type { Client, TopicMetadata } from '@millrace/client'
-import { changelogOf, type Part, type Topology } from '../graph/topology.ts'
+import { changelogTopic, type SubTopology, type Topology } from '../graph/topology.ts'
 
 /** A partition that a task reads or restores from, as it is now. */
 export interface Log {
@@ -18,18 +18,21 @@ export type Logs = ReadonlyMap<string, Log>
 
 export interface TaskScope {
   readonly topology: Topology
-  readonly part: Part
+  readonly subTopology: SubTopology
   readonly partition: number
 }
 
-export function inputTopics({ sources }: Part): string[] {
+export function inputTopics({ sources }: SubTopology): string[] {
   return [...new Set(sources.map(({ topic }) => topic))]
 }
 
 /** The inputs and changelogs of a task. */
-export function describeLogs({ admin }: Client, { topology, part }: TaskScope): Promise<readonly TopicMetadata[]> {
-  const changelogs = part.stores.map((store) => changelogOf(topology.name, store))
-  return admin.describeTopics([...new Set([...inputTopics(part), ...changelogs])])
+export function describeLogs(
+  { admin }: Client,
+  { topology, subTopology }: TaskScope,
+): Promise<readonly TopicMetadata[]> {
+  const changelogs = subTopology.stores.map((store) => changelogTopic(topology.name, store))
+  return admin.describeTopics([...new Set([...inputTopics(subTopology), ...changelogs])])
 }
 
 /** Omits inputs that lack the task's partition: those that are not joined can have different partition counts. */

@@ -2,21 +2,23 @@ import { realpathSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { randomUUID } from 'node:crypto'
 import type { WorkGroupMember, WorkPart } from '@millrace/client'
-import { costOfMove, type Member, type MemberData, placeStandbys } from './placement.ts'
-import type { RolloutData } from './rollout.ts'
+import { costOfMove, type Member, type MemberData, assignStandbys, type RolloutData } from './placement.ts'
 
 export interface MembersOptions {
   readonly address: string
   /** The application version. */
   readonly version: number
   readonly rollout: () => RolloutData
-  readonly folder: string
+  readonly directory: string
   readonly standbys: number
   /** The stateful tasks. */
   readonly stateful: () => readonly string[]
   /** How many changes the copies on this worker have applied. */
   readonly copies: () => Readonly<Record<string, number>>
 }
+
+/** The form in which workers exchange their data. It names the directory `folder`. */
+type SentData = Omit<MemberData, 'directory'> & { readonly folder: string }
 
 /** The name of a task: the first topic that it reads, and the partition. */
 export function taskName({ work, part }: WorkPart): string {
@@ -26,7 +28,7 @@ export function taskName({ work, part }: WorkPart): string {
 /** What this worker knows about the others, and reports to them. */
 export class Members {
   private readonly options: MembersOptions
-  private readonly folder: string
+  private readonly directory: string
   private readonly start = randomUUID()
   private all: readonly Member[] = []
   private ownId = ''
@@ -37,14 +39,21 @@ export class Members {
 
   constructor(options: MembersOptions) {
     this.options = options
-    this.folder = `${hostname()}:${realpathSync(options.folder)}`
+    this.directory = `${hostname()}:${realpathSync(options.directory)}`
   }
 
   /** What this worker reports to the others. */
   data(): string {
     const { address, version, copies, rollout } = this.options
-    const { folder, start } = this
-    return JSON.stringify({ address, version, folder, start, copies: copies(), ...rollout() } satisfies MemberData)
+    const data: SentData = {
+      address,
+      version,
+      folder: this.directory,
+      start: this.start,
+      copies: copies(),
+      ...rollout(),
+    }
+    return JSON.stringify(data)
   }
 
   /** For the group leader. */
@@ -54,7 +63,7 @@ export class Members {
     const last = this.ownerOf(task) ?? this.moving.get(task)
     // A restarted worker is a new member: its version may have been replaced in the meantime.
     const isHere = members.some(
-      ({ folder, address, start }) => folder === last?.folder && address === last.address && start === last.start,
+      (one) => one.directory === last?.directory && one.address === last.address && one.start === last.start,
     )
     const owner = isHere ? last : undefined
     return costOfMove(task, this.decode(data), { members, owner, standbys: this.options.standbys })
@@ -78,9 +87,9 @@ export class Members {
     const stateful = this.options.stateful()
     const known = new Set(stateful)
     const members = this.all.map((member) => ({ ...member, tasks: member.tasks.filter((task) => known.has(task)) }))
-    const placed = placeStandbys(stateful, members, this.options.standbys).get(this.ownId) ?? []
+    const standbyAssignment = assignStandbys(stateful, members, this.options.standbys).get(this.ownId) ?? []
     const moving = present.filter((task) => this.ownerOf(task) === undefined)
-    return new Set([...placed, ...moving])
+    return new Set([...standbyAssignment, ...moving])
   }
 
   /** Whether another worker has so many more tasks that this one should get a task for which it is a standby. */
@@ -112,13 +121,8 @@ export class Members {
     let found = this.decoded.get(data)
     // Workers of the first release send no data.
     if (found === undefined) {
-      found = {
-        address: '',
-        version: 0,
-        folder: data,
-        copies: {},
-        ...(JSON.parse(data || '{}') as Partial<MemberData>),
-      }
+      const { folder: directory = data, ...sent } = JSON.parse(data || '{}') as Partial<SentData>
+      found = { address: '', version: 0, directory, copies: {}, ...sent }
       this.decoded.set(data, found)
     }
     return found

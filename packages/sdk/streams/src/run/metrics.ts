@@ -1,5 +1,6 @@
 import { Exposition, type MetricSample } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { finite } from '../task/event-time.ts'
 import type { Standby } from './standby.ts'
 import type { TaskRunner, TaskStatus } from './task-runner.ts'
 
@@ -42,8 +43,8 @@ export async function workerMetrics(
   runners: readonly TaskRunner[],
   standbys: readonly Standby[],
 ): Promise<StreamsMetrics> {
-  const places = runners.flatMap(({ running }) => running?.loop.positions ?? [])
-  const partitions = places.map(({ topic, partition }) => ({ topic, partition }))
+  const positions = runners.flatMap(({ running }) => running?.loop.positions ?? [])
+  const partitions = positions.map(({ topic, partition }) => ({ topic, partition }))
   const ends = await client.admin
     .partitionOffsets(partitions, 'last-stable', { timeoutMs: TIMEOUT_MS })
     .catch(() => partitions.map(() => null))
@@ -56,14 +57,14 @@ export async function workerMetrics(
 }
 
 async function taskMetrics(
-  { status: { id, state: phase, recordsToRestore }, running, part }: TaskRunner,
+  { status: { id, state: phase, recordsToRestore }, running, subTopology }: TaskRunner,
   endOf: ReadonlyMap<string, number | null>,
 ): Promise<TaskMetrics> {
   const status = { id, state: phase, recordsToRestore }
   if (running === null)
     return { ...status, records: 0, commits: 0, failedRecords: 0, inputs: [], dropped: [], stores: [] }
   const { loop, state } = running
-  const names = part.stores.map(({ name }) => name)
+  const names = subTopology.stores.map(({ name }) => name)
   // The task may stop at this moment.
   const sizes = await state.sizes(names).catch(() => [])
   return {
@@ -71,12 +72,7 @@ async function taskMetrics(
     ...loop.counts,
     inputs: loop.positions.map(({ topic, partition, offset, eventTime }) => {
       const end = endOf.get(`${topic}/${partition}`) ?? null
-      return {
-        topic,
-        partition,
-        lag: end === null ? null : Math.max(0, end - offset),
-        eventTime: eventTime === -Infinity ? null : eventTime,
-      }
+      return { topic, partition, lag: end === null ? null : Math.max(0, end - offset), eventTime: finite(eventTime) }
     }),
     dropped: Object.entries(loop.stepCounts).flatMap(([step, counts]) =>
       Object.entries(counts).map(([reason, records]) => ({ step, reason, records })),
@@ -88,24 +84,20 @@ async function taskMetrics(
 /** The metrics in the text format of Prometheus. */
 export function metricsAsText({ application, tasks, standbys }: StreamsMetrics): string {
   const metrics = new Exposition()
-  const add = (name: string, help: string, samples: readonly MetricSample[]): void =>
-    metrics.addAll(
-      `millrace_streams_${name}`,
-      help,
-      samples.map(([labels, value]) => [{ application, ...labels }, value]),
-    )
+  const add = (name: string, help: string, samples: readonly MetricSample[]): void => {
+    const labelled = samples.map(([labels, value]): MetricSample => [{ application, ...labels }, value])
+    metrics.addAll(`millrace_streams_${name}`, help, labelled)
+  }
+  const ofTasks = (name: string, help: string, samples: (task: TaskMetrics) => MetricSample[]): void => {
+    const labelled = (task: TaskMetrics) =>
+      samples(task).map(([labels, value]): MetricSample => [{ task: task.id, ...labels }, value])
+    add(name, help, tasks.flatMap(labelled))
+  }
   const perTask = (name: string, help: string, value: (task: TaskMetrics) => number): void =>
-    add(
-      name,
-      help,
-      tasks.map((task) => [{ task: task.id }, value(task)]),
-    )
-  const inputs = tasks.flatMap(({ id, inputs: all }) => all.map((input) => ({ ...input, task: id })))
+    ofTasks(name, help, (task) => [[{}, value(task)]])
   const perInput = (name: string, help: string, value: (input: InputMetrics) => number | null): void =>
-    add(
-      name,
-      help,
-      inputs.map((input) => [{ task: input.task, topic: input.topic, partition: input.partition }, value(input)]),
+    ofTasks(name, help, ({ inputs }) =>
+      inputs.map((one) => [{ topic: one.topic, partition: one.partition }, value(one)]),
     )
   add('tasks', 'Tasks assigned to this worker.', [[{}, tasks.length]])
   perTask('task_running', 'Whether the task is running.', ({ state }) => (state === 'running' ? 1 : 0))
@@ -117,17 +109,11 @@ export function metricsAsText({ application, tasks, standbys }: StreamsMetrics):
   perInput('input_event_time_seconds', 'Watermark of the input.', ({ eventTime }) =>
     eventTime === null ? null : eventTime / 1000,
   )
-  add(
-    'step_dropped_records_total',
-    'Records that a step has dropped.',
-    tasks.flatMap(({ id, dropped }) =>
-      dropped.map(({ step, reason, records }): MetricSample => [{ task: id, step, reason }, records]),
-    ),
+  ofTasks('step_dropped_records_total', 'Records that a step has dropped.', ({ dropped }) =>
+    dropped.map(({ step, reason, records }) => [{ step, reason }, records]),
   )
-  add(
-    'store_bytes',
-    'Size of the state on disk.',
-    tasks.flatMap(({ id, stores }) => stores.map(({ store, bytes }): MetricSample => [{ task: id, store }, bytes])),
+  ofTasks('store_bytes', 'Size of the state on disk.', ({ stores }) =>
+    stores.map(({ store, bytes }) => [{ store }, bytes]),
   )
   add(
     'standby_lag_records',

@@ -1,6 +1,6 @@
 import { type Logger, MillraceError } from '@millrace/base'
 import { refusedSecurity } from '@millrace/client'
-import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
+import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'
 import { DirectoryStorage, type SnapshotStorage } from './snapshot-storage.ts'
@@ -73,17 +73,17 @@ export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly queryTimeoutMs: number
 }
 
-const RUN = optionsOf<RunOptions>(
+const RUN = optionNames<RunOptions>(
   {
     ...STREAMS_CONNECTION_FIELDS,
     stateDir: any,
     guarantee: any,
     commitInterval: any,
-    onError: anyOr(optionsOf<{ readonly deadLetter: string }>({ deadLetter: any })),
+    onError: anyOr(optionNames<{ readonly deadLetter: string }>({ deadLetter: any })),
     onOutOfRange: any,
     dropState: any,
     standbys: any,
-    snapshots: anyOr(optionsOf<SnapshotOptions>({ to: any, every: any })),
+    snapshots: anyOr(optionNames<SnapshotOptions>({ to: any, every: any })),
     address: any,
     queryTimeout: any,
     sessionTimeout: any,

@@ -2,10 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode } from '@millrace/base'
 import type { Client, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
 import { KafkaError, SendAllError, type SendError } from '@millrace/client'
-import type { Written } from '../task/topic-limits.ts'
+import type { RecordContent } from '../task/topic-limits.ts'
 
 /** A record of a commit. */
-export type CommitRecord = Omit<Written, 'headers'> & Partial<Written> & Pick<ProducerRecord, 'topic' | 'partition'>
+export type CommitRecord = Omit<RecordContent, 'headers'> &
+  Partial<RecordContent> &
+  Pick<ProducerRecord, 'topic' | 'partition'>
 
 /** What a task commits at a time. */
 export interface Commit {
@@ -26,7 +28,7 @@ export interface Outputs {
 
 /** A record that violates the limits of its topic. */
 export interface Refused {
-  readonly record: Written & Pick<ProducerRecord, 'topic'>
+  readonly record: RecordContent & Pick<ProducerRecord, 'topic'>
   readonly code: ErrorCode
 }
 
@@ -52,7 +54,7 @@ const REJECTION_CODES: ReadonlySet<number> = new Set([
 ])
 
 /** The error of sending these records, as a `RefusedCommit` if it is one. */
-function explained(error: unknown, records: readonly CommitRecord[]): unknown {
+function explainError(error: unknown, records: readonly CommitRecord[]): unknown {
   if (!(error instanceof SendAllError)) return error
   const found = records.flatMap((record, at) => {
     const outcome = error.outcomes[at]
@@ -99,7 +101,7 @@ export class ExactlyOnce implements Outputs {
         return transaction.sendAll(all)
       })
     } catch (error) {
-      throw explained(error, all)
+      throw explainError(error, all)
     }
   }
 
@@ -109,10 +111,9 @@ export class ExactlyOnce implements Outputs {
 }
 
 /** The group is rebalancing, so the commit must wait for the next generation. */
-const IS_DIVIDING: ReadonlySet<number> = new Set([ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION])
-const TRIES = 20
+const REBALANCE_ERRORS: ReadonlySet<number> = new Set([ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION])
 const PAUSE_MS = 50
-/** Afterwards the task restarts, or stops if the worker is closing. */
+/** For the records of a commit, and for its offsets. Afterwards the task restarts, or stops if the worker is closing. */
 const DELIVERY_MS = 30_000
 
 export class AtLeastOnce implements Outputs {
@@ -136,22 +137,28 @@ export class AtLeastOnce implements Outputs {
     // Nothing is left open without transactions.
   }
 
+  /**
+   * Results are acknowledged before the changes are sent, and those before the offsets. If they were sent together:
+   *
+   * 1. A window closes. The change that marks it as closed reaches the changelog, and the worker crashes before the result is written.
+   * 2. The next owner restores that mark and processes the records again. They are late now, so the result is never emitted.
+   */
   async commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
-    // The state that marks a window as closed must not be written before its result, or a crash would lose the result.
     let sent: readonly SentRecord[] = []
     for (const group of [records, ...changes])
       try {
         if (group.length > 0) sent = sent.concat(await this.producer.sendAll(group))
       } catch (error) {
-        throw explained(error, group)
+        throw explainError(error, group)
       }
-    for (let tries = 1; ; tries++)
+    for (const deadline = performance.now() + DELIVERY_MS; ;)
       try {
         if (!this.mayWrite()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, 'commit of a task that was lost')
         await this.group.commitOffsets(offsets)
         return sent
       } catch (error) {
-        if (!(error instanceof KafkaError && IS_DIVIDING.has(error.code)) || tries === TRIES) throw error
+        const isRebalancing = error instanceof KafkaError && REBALANCE_ERRORS.has(error.code)
+        if (!isRebalancing || performance.now() >= deadline) throw error
         await sleep(PAUSE_MS)
       }
   }

@@ -24,7 +24,7 @@ export function processedRecord(application: string, offset: ProcessedOffset): C
 /** By input. All tasks share one partition, so an open transaction of another task can hide the last commit. This then rejects with a retriable error. */
 export async function readProcessed(client: Client, task: TaskScope): Promise<Map<string, ProcessedOffset>> {
   const topic = processedTopic(task.topology.name).name
-  const keys = inputTopics(task.part).map((input) => `${input}-${task.partition}`)
+  const keys = inputTopics(task.subTopology).map((input) => `${input}-${task.partition}`)
   const isOwn = (key: Uint8Array | null): boolean => key !== null && keys.includes(Buffer.from(key).toString())
   const [stable] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'last-stable')
   if (typeof stable !== 'number') throw leaderless(topic, 0)

@@ -1,15 +1,21 @@
 import type { NewOffset } from '@millrace/client'
 import type { History } from '../graph/history.ts'
-import type { Part } from '../graph/topology.ts'
+import { type SubTopology, readsTopic } from '../graph/topology.ts'
 import type { ChannelTimes } from '../task/event-time.ts'
 import type { TaskCommit } from '../task/task-options.ts'
-import type { InputPlace } from './input.ts'
-import { type Committed, type CommittedLives, committedLives } from './lives.ts'
-import { aboutIn, type ChangelogHashes, metadataOf, timesIn, wasSet } from './offset-metadata.ts'
+import type { InputPosition } from './input.ts'
+import { type CommitOrigin, type CommittedStartOffsets, committedStartOffsets } from './changelog-start-offsets.ts'
+import {
+  readCommitMetadata,
+  type ChangelogHashes,
+  encodeMetadata,
+  readWatermarks,
+  wasSetManually,
+} from './offset-metadata.ts'
 
 /** Where a task resumes. */
-export interface Progress extends CommittedLives {
-  readonly offsets: readonly InputPlace[]
+export interface Progress extends CommittedStartOffsets {
+  readonly offsets: readonly InputPosition[]
   readonly times: TaskCommit['times']
   /** The IDs of its input topics. */
   readonly topicIds: Readonly<Record<string, string>>
@@ -17,9 +23,9 @@ export interface Progress extends CommittedLives {
   readonly changelogs?: Readonly<Record<string, ChangelogHashes | undefined>>
   /** The application version that runs the task. */
   readonly version?: number
-  readonly committed: Committed
+  readonly committed: CommitOrigin
   /** Whether the group lacks a commit of the task for one of its inputs, or the processed offsets lack its copy. */
-  readonly lacksCommit?: boolean
+  readonly isCommitMissing?: boolean
   /** The time of the last commit, in milliseconds since 1970; null if an earlier version made it. */
   readonly committedAt: number | null
   /**
@@ -30,22 +36,22 @@ export interface Progress extends CommittedLives {
 }
 
 /** The offsets to commit. Their metadata has the watermark of each source, so that a late record is late for the next worker, too. */
-export function committable(
-  { sources }: Part,
+export function offsetsToCommit(
+  { sources }: SubTopology,
   progress: Pick<Progress, 'offsets' | 'times'> &
-    Partial<Pick<Progress, 'topicIds' | 'lives' | 'unchecked' | 'version' | 'changelogs'>>,
+    Partial<Pick<Progress, 'topicIds' | 'startOffsets' | 'unchecked' | 'version' | 'changelogs'>>,
 ): NewOffset[] {
-  const { offsets, times, topicIds = {}, lives, unchecked = [], version } = progress
+  const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
   const at = Date.now()
   return offsets.map(({ topic, partition, offset }) => {
     const own = sources.filter((source) => source.topic === topic).map(({ name }) => [name, times[name] ?? {}] as const)
-    const metadata = metadataOf(own, {
+    const metadata = encodeMetadata(own, {
       id: topicIds[topic],
       version,
       offset,
       changelogs: progress.changelogs?.[topic],
       // Stored with each topic, because the next application version may read only one of them.
-      ...(lives ? { at, lives } : {}),
+      ...(startOffsets ? { at, startOffsets } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
     })
     return { topic, partition, offset, metadata }
@@ -54,25 +60,25 @@ export function committable(
 
 /** What the offsets of a group record about a task, apart from where it resumes. */
 export function committedState(
-  part: Part,
+  subTopology: SubTopology,
   partition: number,
   committed: readonly NewOffset[],
   since: History['since'] = {},
-): Pick<Progress, 'times' | 'committed' | 'committedAt'> & CommittedLives {
+): Pick<Progress, 'times' | 'committed' | 'committedAt'> & CommittedStartOffsets {
   const here = committed.filter((one) => one.partition === partition)
-  const own = here.filter((one) => part.sources.some(({ topic }) => topic === one.topic))
-  const ats = own.flatMap((one) => aboutIn(one).at ?? [])
+  const own = here.filter((one) => readsTopic(subTopology, one.topic))
+  const ats = own.flatMap((one) => readCommitMetadata(one).at ?? [])
   return {
-    ...committedLives(part, here, since),
-    times: Object.fromEntries(own.flatMap((one) => timesOfSources(part, one))),
+    ...committedStartOffsets(subTopology, here, since),
+    times: Object.fromEntries(own.flatMap((one) => timesOfSources(subTopology, one))),
     committedAt: ats.length === 0 ? null : Math.max(...ats),
-    committed: own.length > 0 ? (own.every(wasSet) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
+    committed: own.length > 0 ? (own.every(wasSetManually) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
   }
 }
 
 /** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the lowest watermark of the topic. */
-function timesOfSources({ sources }: Part, committed: NewOffset): (readonly [string, ChannelTimes])[] {
-  const all = new Map(timesIn(committed))
+function timesOfSources({ sources }: SubTopology, committed: NewOffset): (readonly [string, ChannelTimes])[] {
+  const all = new Map(readWatermarks(committed))
   const watermark = (times: ChannelTimes): number => times['']?.[0] ?? Number.MAX_SAFE_INTEGER
   const [earliest] = [...all.values()].toSorted((a, b) => watermark(a) - watermark(b))
   if (earliest === undefined) return []

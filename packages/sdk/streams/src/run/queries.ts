@@ -1,13 +1,18 @@
+import { partitionOfKey } from '@millrace/client'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { durationLiteral, MillraceError } from '@millrace/base'
+import type { SourceNode } from '../graph/node.ts'
+import { inputsOf, type SubTopology, storesOf, queryableStores, type Topology, taskId } from '../graph/topology.ts'
+import type { StoreSpec } from '../task/store.ts'
 import type { Members } from './members.ts'
 import type { KeyRange, State, StateEntry } from './state.ts'
-import type { StorePlaces } from './store-places.ts'
 import type { TaskRunner } from './task-runner.ts'
+import { type PartitionCounts, taskIds } from './topics.ts'
 import { type ReadPage, WorkerStore } from './worker-store.ts'
 
-export interface QueriesParts {
-  readonly places: StorePlaces
+export interface QueriesDeps {
+  readonly topology: Topology
+  readonly counts: PartitionCounts
   readonly members: Members
   /** The tasks of this worker, by name. */
   readonly runners: ReadonlyMap<string, TaskRunner>
@@ -19,13 +24,13 @@ export interface QueriesParts {
   readonly timeoutMs: number
 }
 
-/** The error for a task that the worker at `place` owns. */
-type Refusal = (store: string, place: string) => MillraceError
+/** The error for a task that the worker at `address` owns. */
+type NotOwnerError = (store: string, address: string) => MillraceError
 
-interface Reading {
+interface ReadContext {
   readonly store: string
   readonly task: string | null
-  readonly elsewhere: Refusal
+  readonly elsewhere: NotOwnerError
 }
 
 const TICK_MS = 20
@@ -35,39 +40,36 @@ const TICK_MS = 20
  * never reads state that is still being restored. A null task stands for the global tables.
  */
 export class Queries {
-  private readonly parts: QueriesParts
+  private readonly deps: QueriesDeps
   /** Shared by all queries that wait. */
   private tick: Promise<void> | null = null
   /** Once the worker has stopped: the error that stopped it, if any. */
   private end: { readonly cause: Error | undefined } | null = null
 
-  constructor(parts: QueriesParts) {
-    this.parts = parts
+  constructor(deps: QueriesDeps) {
+    this.deps = deps
   }
 
   store<K, V>(name: string): WorkerStore<K, V> {
-    const { places } = this.parts
-    const { spec, part } = places.find(name)
-    const reader =
-      (task: string | null, elsewhere: Refusal): ReadPage =>
-      (range) =>
-        this.read({ store: name, task, elsewhere }, range)
+    const { spec, subTopology } = this.findStore(name)
+    const reader = (task: string | null, elsewhere: NotOwnerError): ReadPage =>
+      this.read.bind(this, { store: name, task, elsewhere })
     return new WorkerStore<K, V>(spec, {
       all: async () => {
-        const tasks = part === null ? [null] : await this.ownTasks(name, places.tasksOf(part))
+        const tasks = subTopology === null ? [null] : await this.ownTasks(name, taskIds(subTopology, this.deps.counts))
         return tasks.map((task) => reader(task, movedAway))
       },
-      of: async (key) => reader(await places.taskOf(name, key), keyElsewhere),
+      of: async (key) => reader(await this.findTask(name, key), keyElsewhere),
     })
   }
 
   async locate(store: string, key: unknown): Promise<string | null> {
-    const { places, members, address } = this.parts
+    const { members, address } = this.deps
     if (address === '')
       throw new MillraceError('CONFIG_INVALID', 'The workers have no address configured.', {
         fix: "Pass each worker its own URL, as in app.run({ address: 'http://10.0.0.5:8080' }).",
       })
-    const task = await places.taskOf(store, key)
+    const task = await this.findTask(store, key)
     if (task === null) return address
     for await (const _ of this.attempts()) if (members.addressOf(task) !== null) break
     return members.addressOf(task)
@@ -78,9 +80,33 @@ export class Queries {
     this.end ??= { cause }
   }
 
+  /** The sub-topology is null for a global table. Throws if there is no such store, or if it is not queryable. */
+  private findStore(name: string): { readonly spec: StoreSpec; readonly subTopology: SubTopology | null } {
+    const { topology } = this.deps
+    const known = queryableStores(topology)
+    const spec = topology.nodes.flatMap(storesOf).find((store) => store.name === name)
+    if (spec !== undefined && known.includes(name))
+      return { spec, subTopology: topology.parts.find(({ stores }) => stores.includes(spec)) ?? null }
+    throw new MillraceError('CONFIG_INVALID', `The application has no store ${name}.`, {
+      fix: known.length === 0 ? 'It has none.' : `It has ${known.join(', ')}.`,
+    })
+  }
+
+  /** The task that owns a key. */
+  private async findTask(store: string, wanted: unknown): Promise<string | null> {
+    const { subTopology } = this.findStore(store)
+    if (subTopology === null) return null
+    const { topic, key } = findSource(subTopology, store)
+    const sink = this.deps.topology.nodes.find((node) => node.kind === 'sink' && node.topic === topic)
+    const format = (sink?.kind === 'sink' ? sink.partitionKey : undefined) ?? key
+    const context = { topic, part: 'key' } as const
+    await format.prepareEncode?.(wanted, context)
+    return taskId(subTopology, partitionOfKey(format.encode(wanted, context), this.deps.counts.get(topic) ?? 1))
+  }
+
   /** The subset of these tasks that this worker owns, once all of them are running. */
   private async ownTasks(store: string, tasks: readonly string[]): Promise<readonly string[]> {
-    const { members } = this.parts
+    const { members } = this.deps
     // A worker that was closed has handed its tasks over.
     if (this.end !== null && this.end.cause === undefined) return []
     let starting: string | null = null
@@ -94,8 +120,8 @@ export class Queries {
   }
 
   /** Each page looks up the state again, because a restarted task has a new instance. */
-  private async read({ store, task, elsewhere }: Reading, range: KeyRange): Promise<readonly StateEntry[]> {
-    const { members } = this.parts
+  private async read({ store, task, elsewhere }: ReadContext, range: KeyRange): Promise<readonly StateEntry[]> {
+    const { members } = this.deps
     for await (const _ of this.attempts()) {
       const state = this.stateOf(task)
       try {
@@ -113,13 +139,13 @@ export class Queries {
   private async *attempts(): AsyncGenerator<void, void> {
     for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
       yield
-      if (waitedMs >= this.parts.timeoutMs) return
+      if (waitedMs >= this.deps.timeoutMs) return
       await (this.tick ??= sleep(TICK_MS).then(() => void (this.tick = null)))
     }
   }
 
   private stateOf(task: string | null): State | null {
-    const { globals, runners } = this.parts
+    const { globals, runners } = this.deps
     return task === null ? globals() : (runners.get(task)?.running?.state ?? null)
   }
 
@@ -133,16 +159,16 @@ export class Queries {
         fix: 'Query another worker.',
       })
     }
-    const waited = `The query has waited for ${durationLiteral(this.parts.timeoutMs)}`
-    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is starting. ${waited}; ${this.delayOf(task)}`
+    const waited = `The query has waited for ${durationLiteral(this.deps.timeoutMs)}`
+    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is starting. ${waited}; ${this.describeDelay(task)}`
     return new MillraceError('REQUEST_REFUSED', message, {
       retriable: true,
       fix: 'Retry later, or increase queryTimeout in app.run.',
     })
   }
 
-  private delayOf(task: string | null): string {
-    const { runners, members } = this.parts
+  private describeDelay(task: string | null): string {
+    const { runners, members } = this.deps
     if (!members.isJoined) return 'this worker has lost contact with its group.'
     const status = task === null ? undefined : runners.get(task)?.status
     if (status === undefined) return 'the workers are still rebalancing.'
@@ -151,19 +177,31 @@ export class Queries {
   }
 }
 
-function keyElsewhere(store: string, place: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `The key is in a partition of ${store} that ${place} owns.`, {
+function keyElsewhere(store: string, address: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `The key is in a partition of ${store} that ${address} owns.`, {
     fix: 'Find the owner with `worker.locate`, and query that worker.',
   })
 }
 
-function movedAway(store: string, place: string): MillraceError {
+function movedAway(store: string, address: string): MillraceError {
   return new MillraceError(
     'REQUEST_REFUSED',
-    `A partition of ${store} moved to ${place} while its entries were being read.`,
+    `A partition of ${store} moved to ${address} while its entries were being read.`,
     {
       retriable: true,
       fix: 'Read the entries again.',
     },
   )
+}
+
+/** The source whose partitions the keys of a store follow. */
+function findSource({ nodes }: SubTopology, store: string): SourceNode {
+  let node = nodes.find((one) => storesOf(one).some(({ name }) => name === store))
+  while (node !== undefined && node.kind !== 'source') {
+    // The first input of a foreign-key join has the responses, which are sent to the partitions of the second.
+    const input = inputsOf(node)[node.kind === 'step' && node.settings['by'] === 'foreign key' ? 1 : 0]
+    node = nodes.find(({ name }) => name === input?.node)
+  }
+  if (node === undefined) throw new Error(`nothing feeds the store ${store}`)
+  return node
 }

@@ -1,29 +1,29 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
-import { DELETIONS_KEPT_MS } from '../graph/describe.ts'
-import { changelogOf, type Part } from '../graph/topology.ts'
+import { DELETE_RETENTION_MS } from '../graph/describe.ts'
+import { changelogTopic, type SubTopology } from '../graph/topology.ts'
 import { prepareRecord, readRow } from '../task/source.ts'
 import type { StoreChange, StoreSpec } from '../task/store.ts'
 import { ownTime } from '../task/topic-limits.ts'
-import { type Begins, FROM_TOPIC } from './lives.ts'
+import { type StoreStartOffsets, FROM_SOURCE_TOPIC } from './changelog-start-offsets.ts'
 import { leaderless, type Logs, readLogs, type TaskScope } from './logs.ts'
 import type { State, StatePosition } from './state.ts'
 
 /** State that misses a tombstone before compaction removes it would keep the entry for ever. */
-const DELETIONS_KNOWN_MS = DELETIONS_KEPT_MS - 3_600_000
+const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
 
 /** Whether compaction may have removed tombstones that the state has not seen. */
-export function isOld(completeAt: number, now: number): boolean {
-  return now - completeAt > DELETIONS_KNOWN_MS
+export function isTooOld(completeAt: number, now: number): boolean {
+  return now - completeAt > TOMBSTONES_KEPT_MS
 }
 
-export interface Restoring extends TaskScope {
+export interface RestoreContext extends TaskScope {
   readonly client: Client
   readonly logs: Logs
   readonly state: State
   /** By topic: the offsets up to which the task has processed tables without a changelog. */
   readonly offsets: ReadonlyMap<string, number>
-  readonly begins: Begins
+  readonly storeStarts: StoreStartOffsets
   /** Whether the changelogs are written in transactions, each of which ends with a marker. */
   readonly isTransactional: boolean
   readonly signal: AbortSignal
@@ -33,8 +33,8 @@ export interface Restoring extends TaskScope {
 
 /** The changelog of a store, as it is now. */
 interface Changelog {
-  /** Where the changes start, as in `Begins`. */
-  readonly begin: number
+  /** Where the changes start, as in `StoreStartOffsets`. */
+  readonly start: number
   readonly store: StoreSpec
   readonly topic: string
   readonly topicId: string
@@ -48,15 +48,15 @@ interface Missing extends Changelog {
 }
 
 /** Restores the state of a task to its last commit, by replaying the changelog records that it lacks. */
-export async function restore(restoring: Restoring): Promise<void> {
-  const { part, state, progress } = restoring
-  if (part.stores.length === 0) return
+export async function restore(context: RestoreContext): Promise<void> {
+  const { subTopology, state, progress } = context
+  if (subTopology.stores.length === 0) return
   const startedAt = Date.now()
-  const missing = await prepare(restoring, startedAt)
+  const missing = await prepare(context, startedAt)
   let left = missing.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0)
   progress(left)
   for (const changelog of missing)
-    if (changelog.from < changelog.end) await read(restoring, changelog, (count) => progress((left -= count)))
+    if (changelog.from < changelog.end) await read(context, changelog, (count) => progress((left -= count)))
   await state.write([], {
     changelogs: Object.fromEntries(missing.map(({ store, end }) => [store.name, end])),
     completeAt: startedAt,
@@ -64,22 +64,22 @@ export async function restore(restoring: Restoring): Promise<void> {
 }
 
 /** Whether the state is caught up with the changelogs. */
-export async function isComplete(restoring: Omit<Restoring, 'signal' | 'progress'>): Promise<boolean> {
-  const { position } = restoring.state
-  const logs = await readLogs(restoring.client, restoring)
-  return changelogsOf({ ...restoring, logs }).every((changelog) => lackOf(restoring, changelog, position) === 0)
+export async function isComplete(context: Omit<RestoreContext, 'signal' | 'progress'>): Promise<boolean> {
+  const { position } = context.state
+  const logs = await readLogs(context.client, context)
+  return describeChangelogs({ ...context, logs }).every((changelog) => restoreLag(context, changelog, position) === 0)
 }
 
 /** Clears the stores whose state is inconsistent with what the changelogs still have. */
-async function prepare(restoring: Restoring, now: number): Promise<Missing[]> {
-  const { state } = restoring
+async function prepare(context: RestoreContext, now: number): Promise<Missing[]> {
+  const { state } = context
   const { position } = state
-  const lacksDeletions = isOld(position.completeAt, now)
+  const mayMissTombstones = isTooOld(position.completeAt, now)
   const missing: Missing[] = []
   let hasCleared = false
-  for (const changelog of changelogsOf(restoring)) {
-    const lack = lackOf(restoring, changelog, position)
-    const isUsable = lack !== null && (lack === 0 || !lacksDeletions)
+  for (const changelog of describeChangelogs(context)) {
+    const lag = restoreLag(context, changelog, position)
+    const isUsable = lag !== null && (lag === 0 || !mayMissTombstones)
     if (!isUsable) await state.clear(changelog.store.name)
     hasCleared ||= !isUsable
     const from = isUsable ? position.changelogs[changelog.store.name] : undefined
@@ -87,48 +87,49 @@ async function prepare(restoring: Restoring, now: number): Promise<Missing[]> {
   }
   await state.write([], {
     topicIds: Object.fromEntries(missing.map(({ topic, topicId }) => [topic, topicId])),
-    begins: restoring.begins,
+    begins: context.storeStarts,
     ...(hasCleared ? { offsets: null } : {}),
     // What remains of the old state is complete, and the rest is replayed from the beginning.
-    ...(lacksDeletions ? { completeAt: now } : {}),
+    ...(mayMissTombstones ? { completeAt: now } : {}),
   })
   return missing
 }
 
 /** How many changes a store lacks at most; null if it must be read from the beginning. */
-function lackOf(
-  { isTransactional }: Pick<Restoring, 'isTransactional'>,
-  { store, topic, topicId, begin, earliest, end }: Changelog,
-  { changelogs, topicIds, begins = {} }: StatePosition,
+function restoreLag(
+  { isTransactional }: Pick<RestoreContext, 'isTransactional'>,
+  { store, topic, topicId, start, earliest, end }: Changelog,
+  { changelogs, topicIds, begins: storeStarts = {} }: StatePosition,
 ): number | null {
   const from = changelogs[store.name]
   // The state belongs to something else that had the same name.
-  if ((begins[store.name] ?? (store.seed === undefined ? 0 : FROM_TOPIC)) !== begin) return null
+  if ((storeStarts[store.name] ?? (store.seed === undefined ? 0 : FROM_SOURCE_TOPIC)) !== start) return null
   if (from === undefined || from < earliest || from > end || (topicIds[topic] ?? topicId) !== topicId) return null
-  const isMarker = isTransactional && begin !== FROM_TOPIC && end - from === 1
+  const isMarker = isTransactional && start !== FROM_SOURCE_TOPIC && end - from === 1
   return isMarker ? 0 : end - from
 }
 
-function changelogsOf(restoring: Omit<Restoring, 'signal' | 'progress'>): Changelog[] {
-  const { topology, part, partition, logs, offsets, begins } = restoring
-  return part.stores.map((store) => {
-    const begin = begins[store.name] ?? 0
-    const topic = begin === FROM_TOPIC && store.topic !== undefined ? store.topic : changelogOf(topology.name, store)
+function describeChangelogs(context: Omit<RestoreContext, 'signal' | 'progress'>): Changelog[] {
+  const { topology, subTopology, partition, logs, offsets, storeStarts } = context
+  return subTopology.stores.map((store) => {
+    const start = storeStarts[store.name] ?? 0
+    const topic =
+      start === FROM_SOURCE_TOPIC && store.topic !== undefined ? store.topic : changelogTopic(topology.name, store)
     const log = logs.get(topic)
     if (log === undefined) throw leaderless(topic, partition)
     const { topicId, earliest, stable } = log
-    const end = begin === FROM_TOPIC ? Math.min(stable, offsets.get(topic) ?? earliest) : Math.max(stable, begin)
-    return { store, topic, topicId, begin, earliest: Math.max(earliest, begin), end }
+    const end = start === FROM_SOURCE_TOPIC ? Math.min(stable, offsets.get(topic) ?? earliest) : Math.max(stable, start)
+    return { store, topic, topicId, start, earliest: Math.max(earliest, start), end }
   })
 }
 
 async function read(
-  restoring: Restoring,
-  { store, topic, begin, from, end }: Missing,
+  context: RestoreContext,
+  { store, topic, start, from, end }: Missing,
   done: (count: number) => void,
 ): Promise<void> {
-  const { client, partition, state, signal } = restoring
-  const change = begin === FROM_TOPIC ? tableChange(restoring.part, store) : changeOf(store)
+  const { client, partition, state, signal } = context
+  const change = start === FROM_SOURCE_TOPIC ? tableChange(context.subTopology, store) : toChange(store)
   const consumer = client.consumer({ assign: [{ topic, partition, from: { offset: from } }], until: 'end', signal })
   let next = from
   for await (const records of consumer.batches()) {
@@ -147,7 +148,7 @@ async function read(
 
 type ReadChange = (record: ConsumedRecord) => readonly StoreChange[] | Promise<readonly StoreChange[]>
 
-function changeOf({ name: store }: StoreSpec): ReadChange {
+function toChange({ name: store }: StoreSpec): ReadChange {
   return (record) => {
     const { key, value } = record
     return key === null ? [] : [{ store, key, value, timestamp: ownTime(record).timestamp }]
@@ -155,7 +156,10 @@ function changeOf({ name: store }: StoreSpec): ReadChange {
 }
 
 /** The records of a table's source topic. Those that the task has skipped are skipped again. */
-function tableChange({ sources }: Part, { name: store, topic = '', keys, value: format }: StoreSpec): ReadChange {
+function tableChange(
+  { sources }: SubTopology,
+  { name: store, topic = '', keys, value: format }: StoreSpec,
+): ReadChange {
   const source = sources.find((one) => one.topic === topic)
   if (source === undefined) throw new Error(`no source reads the table ${topic}`)
   return async (record) => {

@@ -1,28 +1,29 @@
 import { type Client, type NewOffset, type TopicOrigin, topicOrigin } from '@millrace/client'
 import { describe } from '../graph/describe.ts'
 import { Lineage } from '../graph/lineage.ts'
-import { changelogOf } from '../graph/topology.ts'
+import { changelogTopic } from '../graph/topology.ts'
 import { inputTopics, type Logs, readLogs, type TaskScope } from './logs.ts'
-import { aboutIn, wasSet } from './offset-metadata.ts'
+import { readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { type ProcessedOffset, readProcessed } from './processed-offsets.ts'
 import { firstChangelog, ownTopics, type ResumeFacts } from './resume.ts'
 
 type Known = TaskScope & Pick<ResumeFacts, 'since' | 'onOutOfRange' | 'committed' | 'position'>
 
-/** Reads the facts for `decideResumption`. Those that are expensive or need more ACLs are read only if the group's offsets leave doubt. */
+/** Reads the facts for `decideResumption`. Those that are expensive or need more ACLs are read only if the group's offsets are inconclusive. */
 export async function readResumeFacts(client: Client, task: Known): Promise<ResumeFacts> {
   const lineage = new Lineage(describe(task.topology))
   const logs = await readLogs(client, task)
-  const inputs = inputTopics(task.part).filter((topic) => logs.has(topic))
+  const inputs = inputTopics(task.subTopology).filter((topic) => logs.has(topic))
   const fed = lineage.fedBy(inputs).map((step) => firstChangelog(task, step))
   const others = [...new Set([...ownTopics(task), ...fed])].filter((topic) => !logs.has(topic))
   const ids = new Map(Array.from(logs, ([topic, { topicId }]) => [topic, topicId]))
   if (others.length > 0) for (const one of await client.admin.describeTopics(others)) ids.set(one.name, one.topicId)
 
   const own = task.committed.filter(({ topic, partition }) => partition === task.partition && inputs.includes(topic))
-  const hasOtherId = (commit: NewOffset): boolean => ![undefined, ids.get(commit.topic)].includes(aboutIn(commit).id)
-  const isInDoubt = fed.length > 0 && (own.length < inputs.length || own.some(wasSet) || own.some(hasOtherId))
-  const processed = isInDoubt ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
+  const hasOtherId = (commit: NewOffset): boolean =>
+    ![undefined, ids.get(commit.topic)].includes(readCommitMetadata(commit).id)
+  const isUncertain = fed.length > 0 && (own.length < inputs.length || own.some(wasSetManually) || own.some(hasOtherId))
+  const processed = isUncertain ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
   const origins = new Map<string, TopicOrigin | null>()
   if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, `${task.topology.name}-topology`)))
     for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))
@@ -35,10 +36,10 @@ async function readOrigin({ admin }: Client, topic: string): Promise<TopicOrigin
 }
 
 async function findUnapplied(client: Client, task: Known, logs: Logs): Promise<string | null> {
-  const { topology, part, partition, position } = task
-  const hasOffsets = part.sources.some(({ topic }) => position.offsets[topic] !== undefined)
-  for (const store of part.stores) {
-    const topic = changelogOf(topology.name, store)
+  const { topology, subTopology, partition, position } = task
+  const hasOffsets = subTopology.sources.some(({ topic }) => position.offsets[topic] !== undefined)
+  for (const store of subTopology.stores) {
+    const topic = changelogTopic(topology.name, store)
     const { topicId, earliest = 0, latest = 0 } = logs.get(topic) ?? {}
     const isApplied = hasOffsets && (position.topicIds[topic] ?? topicId) === topicId
     const offset = Math.max(earliest, isApplied ? (position.changelogs[store.name] ?? 0) : 0)

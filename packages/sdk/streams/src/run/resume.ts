@@ -10,13 +10,13 @@ import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import type { NewOffset, TopicOrigin } from '@millrace/client'
 import type { NodeDescription } from '../graph/describe.ts'
-import { listed } from '../graph/difference.ts'
+import { formatList } from '../graph/difference.ts'
 import type { History } from '../graph/history.ts'
 import type { Lineage } from '../graph/lineage.ts'
-import { changelogOf } from '../graph/topology.ts'
-import { type Begins, beginsOf } from './lives.ts'
+import { changelogTopic } from '../graph/topology.ts'
+import { type StoreStartOffsets, resolveStartOffsets } from './changelog-start-offsets.ts'
 import { inputTopics, type Log, type Logs, type TaskScope } from './logs.ts'
-import { aboutIn, type ChangelogHashes, metadataOf, wasSet } from './offset-metadata.ts'
+import { readCommitMetadata, type ChangelogHashes, encodeMetadata, wasSetManually } from './offset-metadata.ts'
 import type { ProcessedOffset } from './processed-offsets.ts'
 import { committedState, type Progress } from './progress.ts'
 import type { StatePosition } from './state.ts'
@@ -40,7 +40,7 @@ export interface ResumeFacts extends TaskScope {
 }
 
 export interface Resumption extends Progress {
-  readonly begins: Begins
+  readonly storeStarts: StoreStartOffsets
   /** By input: the IDs of the changelogs that its records reach. Null if no input reaches one. */
   readonly states: ReadonlyMap<string, readonly string[]> | null
 }
@@ -62,8 +62,8 @@ const START_OVER = 'the group and all internal topics of the application: it the
 
 /** Throws if the task would count records twice, or would lack records or state. */
 export function decideResumption(facts: ResumeFacts): Resumption {
-  const { part, partition, committed, since, ids } = facts
-  const inputs = inputTopics(part).flatMap((topic) => describeInput(facts, topic) ?? [])
+  const { subTopology, partition, committed, since, ids } = facts
+  const inputs = inputTopics(subTopology).flatMap((topic) => describeInput(facts, topic) ?? [])
   const migrated = inputs.filter((input) => isMigrated(facts, input))
   for (const input of migrated) checkMigration(facts, input)
   const local = localOffsets(facts, inputs)
@@ -72,29 +72,29 @@ export function decideResumption(facts: ResumeFacts): Resumption {
   const recalled = starts.flatMap((start) => (start.isLost ? (recallCommit(facts, start) ?? []) : []))
   const kept = committed.filter((one) => one.partition !== partition || !recalled.some((to) => to.topic === one.topic))
   const found = {
-    ...committedState(part, partition, [...kept, ...recalled], since),
-    committed: committedState(part, partition, committed).committed,
+    ...committedState(subTopology, partition, [...kept, ...recalled], since),
+    committed: committedState(subTopology, partition, committed).committed,
   }
   const feedsState = inputs.some(({ steps }) => steps.length > 0)
-  const isOfEarlierRelease = inputs.some(({ commit }) => commit && aboutIn(commit).offset === undefined)
+  const isOfEarlierRelease = inputs.some(({ commit }) => commit && readCommitMetadata(commit).offset === undefined)
   const topics = [...ownTopics(facts), ...inputs.map(({ topic }) => topic)]
   return {
     ...found,
     offsets: starts.map(({ topic, offset }) => ({ topic, partition, offset })),
-    begins: beginsOf({ ...facts, ...found }),
+    storeStarts: resolveStartOffsets({ ...facts, ...found }),
     unchecked: starts.filter(({ isUnchecked }) => isUnchecked).map(({ topic }) => topic),
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
     changelogs: Object.fromEntries(inputs.map(({ topic, steps }) => [topic, changelogHashes(facts, steps)])),
     states: feedsState ? new Map(inputs.map(({ topic, steps }) => [topic, changelogIds(facts, steps)])) : null,
     // The next migration knows only the IDs of this cluster.
-    lacksCommit: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
+    isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
   }
 }
 
 /** The internal topics that a task reads or writes. */
-export function ownTopics({ topology, part }: TaskScope): string[] {
-  const repartitions = [...part.sources, ...part.sinks].filter(({ role }) => role === 'repartition')
-  const changelogs = part.stores.map((store) => changelogOf(topology.name, store))
+export function ownTopics({ topology, subTopology }: TaskScope): string[] {
+  const repartitions = [...subTopology.sources, ...subTopology.sinks].filter(({ role }) => role === 'repartition')
+  const changelogs = subTopology.stores.map((store) => changelogTopic(topology.name, store))
   return [...new Set([...changelogs, ...repartitions.map(({ topic }) => topic)])]
 }
 
@@ -107,21 +107,21 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
   const log = facts.logs.get(topic)
   const commit = facts.committed.find((one) => one.topic === topic && one.partition === facts.partition)
   const steps = facts.lineage.fedBy([topic])
-  const own = steps.filter(({ name }) => facts.part.steps.some((step) => step.name === name))
+  const own = steps.filter(({ name }) => facts.subTopology.steps.some((step) => step.name === name))
   const copy = facts.processed.get(topic)
   // The copy is void once its changelogs are deleted: those of the task, or if it has none, those downstream.
   const last = (own.length > 0 ? own : steps).some((step) => hasReached(facts, copy?.states, step)) ? copy : undefined
-  return log && { ...log, topic, commit, steps, last, isLost: commit === undefined || wasSet(commit) }
+  return log && { ...log, topic, commit, steps, last, isLost: commit === undefined || wasSetManually(commit) }
 }
 
 /** The offsets of the local state. A user who has deleted the group and all internal topics wants to start over, and gets none. */
 function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
-  const { topology, part, partition, position, since, ids, unapplied } = facts
+  const { topology, subTopology, partition, position, since, ids, unapplied } = facts
   // Other tasks may have committed already. Only the changelog of an added step can hold the state of another step.
   const mayHaveRun =
     facts.committed.every((one) => one.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||
-    part.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
+    subTopology.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
   if (!mayHaveRun || inputs.some(({ commit }) => commit !== undefined)) return position.offsets
   const expired = `The group ${topology.name} has no offsets for partition ${partition} any more`
   const fix = `${SET_OFFSETS} Or delete ${START_OVER}`
@@ -143,17 +143,17 @@ function findStart(
   input: Input,
   local: StatePosition['offsets'],
 ): { readonly offset: number; readonly isUnchecked: boolean } {
-  const { topology, part, position, ids } = facts
+  const { topology, subTopology, position, ids } = facts
   const { topic, topicId, commit, isLost, last } = input
   // Deleting a topic deletes its offsets. The local state then has its previous ID, unless that state belongs to another cluster.
-  const changelog = part.stores[0] && changelogOf(topology.name, part.stores[0])
+  const changelog = subTopology.stores[0] && changelogTopic(topology.name, subTopology.stores[0])
   const isOfCluster = changelog !== undefined && position.topicIds[changelog] === ids.get(changelog)
   const localId = commit === undefined && isOfCluster ? position.topicIds[topic] : undefined
   const isRecreated = localId === undefined ? isOfDeletedTopic(facts, commit ?? last) : localId !== topicId
   if (commit !== undefined && !isLost && !isRecreated) checkChangelogs(facts, commit, input.steps)
   const stored = (position.topicIds[topic] ?? topicId) === topicId ? local[topic] : undefined
   const wanted = commit?.offset ?? (isRecreated ? (position.offsets[topic] ?? last?.offset ?? 0) : stored)
-  const wasUnchecked = commit !== undefined && aboutIn(commit).isUnchecked === true
+  const wasUnchecked = commit !== undefined && readCommitMetadata(commit).isUnchecked === true
   return {
     offset: withinLog(facts, input, wanted ?? input.earliest, isRecreated),
     isUnchecked: isRecreated || wasUnchecked || (isLost && isOfDeletedTopic(facts, last)),
@@ -180,7 +180,8 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   const { partition, position, since } = facts
   const { topic, topicId, offset, last } = start
   const copy = facts.processed.get(topic)
-  const bounds = copy && !isOfDeletedTopic(facts, copy) ? [{ ...copy, version: aboutIn(copy).version ?? 0 }] : []
+  const bounds =
+    copy && !isOfDeletedTopic(facts, copy) ? [{ ...copy, version: readCommitMetadata(copy).version ?? 0 }] : []
   // After a worker of an earlier release, the local state is ahead of the copy.
   const states = Object.values(position.topicIds)
   if (position.topicIds[topic] === topicId)
@@ -191,18 +192,18 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
       .filter((step) => hasReached(facts, bound.states, step) && (since[step.name] ?? 0) <= bound.version)
     if (counting.length > 0)
       refuse(
-        `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${listed(counting.map(({ name }) => name))} contains the records before offset ${bound.offset}. They would be counted twice.`,
+        `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${formatList(counting.map(({ name }) => name))} contains the records before offset ${bound.offset}. They would be counted twice.`,
         `Set the offset of the group to ${bound.offset} or more. To recompute a step from earlier records, rename it and add the old name to dropState.`,
       )
   }
   if (last === undefined || (offset >= last.offset && !isOfDeletedTopic(facts, last))) return last
   // With the stored watermark, the replayed records would be late.
-  return { ...last, metadata: metadataOf([], aboutIn(last)) }
+  return { ...last, metadata: encodeMetadata([], readCommitMetadata(last)) }
 }
 
 /** Throws if a commit had the same steps with other changelogs. A worker recreates missing ones, so their state would be empty. */
 function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly NodeDescription[]): void {
-  const { changelogs: before, version = 0 } = aboutIn(commit)
+  const { changelogs: before, version = 0 } = readCommitMetadata(commit)
   const present = changelogHashes(facts, steps)
   if (before === undefined || before[0] !== present?.[0] || before[1] === present[1]) return
   if (before[1] === shortHash(steps.map((step) => formerId(facts, firstChangelog(facts, step))))) return
@@ -227,7 +228,9 @@ function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly
 }
 
 function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {
-  return commit !== undefined && (aboutIn(commit).id ?? topicId) !== topicId && !isOfDeletedTopic(facts, commit)
+  return (
+    commit !== undefined && (readCommitMetadata(commit).id ?? topicId) !== topicId && !isOfDeletedTopic(facts, commit)
+  )
 }
 
 /** Only its promotion shows that a mirror topic lacks no record. A failover leaves offsets and changelogs that end at different moments. */
@@ -247,7 +250,9 @@ function checkMigration(facts: ResumeFacts, { topic, commit, isLost, last }: Inp
 
 function isOfDeletedTopic(facts: ResumeFacts, commit: NewOffset | undefined): boolean {
   if (commit === undefined) return false
-  return ![undefined, facts.ids.get(commit.topic), formerId(facts, commit.topic)].includes(aboutIn(commit).id)
+  return ![undefined, facts.ids.get(commit.topic), formerId(facts, commit.topic)].includes(
+    readCommitMetadata(commit).id,
+  )
 }
 
 /** Whether the present changelog of a step is among those that a commit has reached. */

@@ -1,28 +1,18 @@
 import { EventEmitter, once } from 'node:events'
 import type { Logger } from '@millrace/base'
-import { nameOfPart } from '../graph/topology.ts'
-import type { Member } from './placement.ts'
+import { subTopologyName } from '../graph/topology.ts'
+import type { Member, RolloutData } from './placement.ts'
 import type { Versions } from './stored-topology.ts'
-import { type PartitionCounts, tasksOf } from './topics.ts'
+import { type PartitionCounts, countTasks } from './topics.ts'
 
-/** What a worker reports to workers of other application versions. Earlier versions of this library do not send it. */
-export interface RolloutData {
-  /** As in `History`. */
-  readonly sharesTasksFrom: number
-  /** By sub-topology: the number of its tasks. */
-  readonly tasksOf: Readonly<Record<string, number>>
-  /** Whether it has stopped all of its tasks for a newer version, and accepts no more. */
-  readonly hasYielded: boolean
-}
-
-export interface RolloutParts extends Versions {
+export interface RolloutDeps extends Versions {
   readonly counts: PartitionCounts
   readonly log: Logger
   /** Includes tasks that are stopping. */
   readonly hasTasks: () => boolean
   /** Notifies the group that `works` has changed. */
   readonly share: () => void
-  /** Lets all tasks commit, and wait for their `turn` again. */
+  /** Lets all tasks commit, and wait for their `awaitTurn` again. */
   readonly pause: () => void
 }
 
@@ -33,7 +23,7 @@ export interface RolloutParts extends Versions {
  * has stopped, the old ones take the tasks back.
  */
 export class Rollout {
-  private readonly parts: RolloutParts
+  private readonly deps: RolloutDeps
   private readonly changes = new EventEmitter().setMaxListeners(0)
   /** The worker of the newest version to which this one yields. */
   private successor: Member | undefined
@@ -41,8 +31,8 @@ export class Rollout {
   private predecessors: readonly Member[] = []
   private isWaiting = false
 
-  constructor(parts: RolloutParts) {
-    this.parts = parts
+  constructor(deps: RolloutDeps) {
+    this.deps = deps
   }
 
   /** The sub-topologies whose tasks this worker accepts. */
@@ -51,7 +41,7 @@ export class Rollout {
   }
 
   data(): RolloutData {
-    const { history, hasTasks } = this.parts
+    const { history, hasTasks } = this.deps
     const hasYielded = this.successor !== undefined && !hasTasks()
     return { sharesTasksFrom: history.sharesTasksFrom, tasksOf: this.tasksOf, hasYielded }
   }
@@ -60,14 +50,14 @@ export class Rollout {
    * For the group leader. Sub-topologies that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. Those of
    * an older version keep theirs until it has yielded, or their topics would not be read.
    */
-  countOf(work: string): number {
+  taskCount(work: string): number {
     const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((one) => one.tasksOf)]
     return versions.find((counts) => counts?.[work] !== undefined)?.[work] ?? 0
   }
 
   /** The group has assigned the tasks, and none of them has been started yet. */
   assigned(members: readonly Member[]): void {
-    const { version, history, log, share, pause } = this.parts
+    const { version, history, log, share, pause } = this.deps
     const [before, wasWaiting] = [this.successor, this.isWaiting]
     const newer = members
       .filter(({ sharesTasksFrom = 0 }) => sharesTasksFrom > version)
@@ -87,12 +77,14 @@ export class Rollout {
   }
 
   /** Resolves when the tasks of this worker may run, or when the signal is aborted. */
-  async turn(signal: AbortSignal): Promise<void> {
+  async awaitTurn(signal: AbortSignal): Promise<void> {
     while (this.isWaiting && !signal.aborted) await once(this.changes, 'change', { signal }).catch(() => undefined)
   }
 
   private get tasksOf(): Record<string, number> {
-    const { topology, counts } = this.parts
-    return Object.fromEntries(topology.parts.map((part) => [nameOfPart(part), tasksOf(part, counts)]))
+    const { topology, counts } = this.deps
+    return Object.fromEntries(
+      topology.parts.map((subTopology) => [subTopologyName(subTopology), countTasks(subTopology, counts)]),
+    )
   }
 }

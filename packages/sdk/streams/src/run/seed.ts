@@ -1,18 +1,18 @@
-import { changelogOf } from '../graph/topology.ts'
-import { type Begins, FROM_TOPIC, livesOf } from './lives.ts'
+import { changelogTopic } from '../graph/topology.ts'
+import { type StoreStartOffsets, FROM_SOURCE_TOPIC, startOffsetsById } from './changelog-start-offsets.ts'
 import type { Logs, TaskScope } from './logs.ts'
 import type { Outputs } from './outputs.ts'
-import { committable, type Progress } from './progress.ts'
+import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 
-const AT_ONCE = 5_000
+const PAGE_SIZE = 5_000
 
-export interface Seeding extends TaskScope {
+export interface SeedContext extends TaskScope {
   readonly logs: Logs
   readonly state: State
   readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
-  readonly begins: Begins
+  readonly storeStarts: StoreStartOffsets
   readonly signal: AbortSignal
 }
 
@@ -20,18 +20,18 @@ export interface Seeding extends TaskScope {
  * Seeds the changelogs of tables that were loaded from their source topics: new tables, and those of earlier versions, which had no changelog. Until the
  * last commit records where they start there, a task that crashes resumes from the source topic.
  */
-export async function seedTables(seeding: Seeding): Promise<Begins> {
-  const { topology, part, partition, state, outputs, progress, begins, logs, signal } = seeding
-  const stores = part.stores.filter(({ name }) => begins[name] === FROM_TOPIC)
-  if (stores.length === 0) return begins
-  const next: Record<string, number> = { ...begins }
+export async function seedTables(context: SeedContext): Promise<StoreStartOffsets> {
+  const { topology, subTopology, partition, state, outputs, progress, storeStarts, logs, signal } = context
+  const stores = subTopology.stores.filter(({ name }) => storeStarts[name] === FROM_SOURCE_TOPIC)
+  if (stores.length === 0) return storeStarts
+  const next: Record<string, number> = { ...storeStarts }
   const changelogs: Record<string, number> = {}
-  const unchanged = committable(part, progress)
+  const unchanged = offsetsToCommit(subTopology, progress)
   for (const store of stores) {
-    const topic = changelogOf(topology.name, store)
+    const topic = changelogTopic(topology.name, store)
     next[store.name] = logs.get(topic)?.latest ?? 0
     let end = next[store.name] ?? 0
-    for await (const entries of state.pages(store.name, { limit: AT_ONCE })) {
+    for await (const entries of state.pages(store.name, { limit: PAGE_SIZE })) {
       signal.throwIfAborted()
       const records = entries.map(({ timestamp, ...entry }) => ({
         ...entry,
@@ -48,7 +48,7 @@ export async function seedTables(seeding: Seeding): Promise<Begins> {
   await outputs.commit({
     records: [],
     changes: [],
-    offsets: committable(part, { ...progress, lives: livesOf(part, next) }),
+    offsets: offsetsToCommit(subTopology, { ...progress, startOffsets: startOffsetsById(subTopology, next) }),
   })
   await state.write([], { changelogs, begins: next })
   return next

@@ -12,7 +12,7 @@ export interface SnapshotStorage {
   /** Null if there is no such object. */
   get(name: string): Promise<Uint8Array | null>
   /** The names of all objects in a directory. */
-  list(folder: string): Promise<readonly string[]>
+  list(directory: string): Promise<readonly string[]>
   /** Deletes objects, if they exist. */
   delete(names: readonly string[]): Promise<void>
 }
@@ -40,12 +40,12 @@ export class DirectoryStorage implements SnapshotStorage {
   }
 
   get(name: string): Promise<Uint8Array | null> {
-    return readFile(join(this.path, name)).catch(nothing(null))
+    return readFile(join(this.path, name)).catch(ifMissing(null))
   }
 
-  async list(folder: string): Promise<readonly string[]> {
-    const names = await readdir(join(this.path, folder)).catch(nothing<string[]>([]))
-    return names.map((name) => `${folder}/${name}`)
+  async list(directory: string): Promise<readonly string[]> {
+    const names = await readdir(join(this.path, directory)).catch(ifMissing<string[]>([]))
+    return names.map((name) => `${directory}/${name}`)
   }
 
   async delete(names: readonly string[]): Promise<void> {
@@ -53,7 +53,7 @@ export class DirectoryStorage implements SnapshotStorage {
   }
 }
 
-function nothing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
+function ifMissing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
   return (error) => {
     if (error.code === 'ENOENT') return instead
     throw error

@@ -3,9 +3,9 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '@millrace/base'
-import { RestoreLog } from './restore-log.ts'
 import type { SnapshotStorage } from './snapshot-storage.ts'
-import { BESIDE, type State, type StatePosition } from './state.ts'
+import { SUFFIX_SEPARATOR, type State, type StatePosition } from './state.ts'
+import { restoreLogger } from './worker-log.ts'
 
 /** A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all snapshots. */
 interface SnapshotFile {
@@ -25,7 +25,7 @@ interface Manifest {
 export interface SnapshotsOptions {
   readonly storage: SnapshotStorage
   /** The directory of the task in the storage. */
-  readonly folder: string
+  readonly directory: string
   readonly everyMs: number
   readonly log: Logger
   /** Aborts uploads and downloads. */
@@ -34,7 +34,7 @@ export interface SnapshotsOptions {
 
 /** The previous snapshot is a fallback in case objects of the newest one are missing. */
 const KEPT = 2
-const AT_ONCE = 8
+const CONCURRENCY = 8
 /** The backoff after a failure. */
 const RETRY_MS = 60_000
 const ENDING_MS = 500
@@ -64,7 +64,7 @@ export class Snapshots {
     try {
       const [last] = await this.manifests()
       // The clock of the worker that took it may have been wrong.
-      this.dueAt = last === undefined ? 0 : Math.min(timeOf(last), Date.now()) + this.options.everyMs
+      this.dueAt = last === undefined ? 0 : Math.min(manifestTime(last), Date.now()) + this.options.everyMs
     } catch (error) {
       this.dueAt = Date.now() + RETRY_MS
       this.warn(error, 'cannot list the snapshots')
@@ -76,8 +76,8 @@ export class Snapshots {
    * checks with the cluster, so that a zombie worker takes no snapshot.
    */
   async take(state: State, isComplete: () => Promise<boolean>): Promise<void> {
-    const { log, folder: task, everyMs } = this.options
-    const copy = `${state.path}${BESIDE}snapshot-${randomUUID()}`
+    const { log, directory: task, everyMs } = this.options
+    const copy = `${state.path}${SUFFIX_SEPARATOR}snapshot-${randomUUID()}`
     const failed = (error: unknown): void => {
       this.dueAt = Date.now() + Math.min(everyMs, RETRY_MS)
       if (!this.signal.aborted) this.warn(error, 'cannot take a snapshot')
@@ -128,33 +128,33 @@ export class Snapshots {
   }
 
   private async upload(copy: string, position: StatePosition): Promise<void> {
-    const { storage, folder, log } = this.options
-    const stored = new Set(await storage.list(`${folder}/files`))
+    const { storage, directory, log } = this.options
+    const stored = new Set(await storage.list(`${directory}/files`))
     const files: SnapshotFile[] = []
     let uploadedBytes = 0
     await this.each(await readdir(copy), async (name) => {
       const known = this.tables.get(name)
-      const isStored = known !== undefined && stored.has(`${folder}/files/${known.hash}`)
+      const isStored = known !== undefined && stored.has(`${directory}/files/${known.hash}`)
       const file = isStored ? known : await this.uploadFile(join(copy, name), stored)
       files.push(file)
-      if (file !== known && !stored.has(`${folder}/files/${file.hash}`)) uploadedBytes += file.size
+      if (file !== known && !stored.has(`${directory}/files/${file.hash}`)) uploadedBytes += file.size
     })
     const createdAt = Date.now()
     const manifest: Manifest = { format: 1, createdAt, position, files }
     // The name of the newest one sorts last, even if the clock was ahead when the previous one was taken.
     const [last] = await this.manifests()
-    const order = Math.max(createdAt, last === undefined ? 0 : timeOf(last) + 1)
-    const name = `${folder}/manifests/${String(order).padStart(15, '0')}-${randomUUID()}.json`
+    const order = Math.max(createdAt, last === undefined ? 0 : manifestTime(last) + 1)
+    const name = `${directory}/manifests/${String(order).padStart(15, '0')}-${randomUUID()}.json`
     await storage.put(name, Buffer.from(JSON.stringify(manifest)))
-    log.info({ task: folder, uploadedBytes, files: files.length }, 'snapshot made')
+    log.info({ task: directory, uploadedBytes, files: files.length }, 'snapshot made')
     await this.deleteOld(stored)
   }
 
   private async uploadFile(path: string, stored: ReadonlySet<string>): Promise<SnapshotFile> {
-    const { storage, folder } = this.options
+    const { storage, directory } = this.options
     const content = await readFile(path)
     const file = { name: basename(path), size: content.length, hash: sha256(content) }
-    const object = `${folder}/files/${file.hash}`
+    const object = `${directory}/files/${file.hash}`
     if (!stored.has(object)) await storage.put(object, content)
     if (file.name.endsWith('.ldb')) this.tables.set(file.name, file)
     return file
@@ -162,11 +162,11 @@ export class Snapshots {
 
   /** Deletes older snapshots, and the objects that predate this one and that no snapshot references any more. */
   private async deleteOld(stored: ReadonlySet<string>): Promise<void> {
-    const { storage, folder } = this.options
+    const { storage, directory } = this.options
     const names = await this.manifests()
     const kept = await Promise.all(names.slice(0, KEPT).map((name) => this.manifest(name)))
     if (kept.includes(null)) return
-    const used = new Set(kept.flatMap((one) => (one?.files ?? []).map(({ hash }) => `${folder}/files/${hash}`)))
+    const used = new Set(kept.flatMap((one) => (one?.files ?? []).map(({ hash }) => `${directory}/files/${hash}`)))
     this.signal.throwIfAborted()
     await storage.delete(names.slice(KEPT))
     await storage.delete([...stored].filter((name) => !used.has(name)))
@@ -174,18 +174,18 @@ export class Snapshots {
 
   /** Downloads into a sibling directory, reusing the files of an earlier attempt. */
   private async download(path: string, { files, createdAt }: Manifest): Promise<void> {
-    const { log, folder: task } = this.options
-    const part = `${path}${BESIDE}download`
+    const { log, directory: task } = this.options
+    const part = `${path}${SUFFIX_SEPARATOR}download`
     await mkdir(part, { recursive: true })
     const wanted = new Set(files.map(({ name }) => name))
     for (const name of await readdir(part)) if (!wanted.has(name)) await rm(join(part, name), { force: true })
     log.info({ task, snapshot: new Date(createdAt).toISOString() }, 'downloading state from a snapshot')
-    const restoreLog = new RestoreLog(log, { task, unit: 'bytes' })
+    const logProgress = restoreLogger(log, task, 'bytes')
     let left = files.reduce((sum, { size }) => sum + size, 0)
-    restoreLog.left(left)
+    logProgress(left)
     await this.each(files, async (file) => {
       await this.downloadFile(join(part, file.name), file)
-      restoreLog.left((left -= file.size))
+      logProgress((left -= file.size))
     })
     await rm(path, { recursive: true, force: true })
     await rename(part, path)
@@ -194,7 +194,7 @@ export class Snapshots {
   private async downloadFile(path: string, { hash }: SnapshotFile): Promise<void> {
     const present = await readFile(path).catch(() => null)
     if (present !== null && sha256(present) === hash) return
-    const content = await this.options.storage.get(`${this.options.folder}/files/${hash}`)
+    const content = await this.options.storage.get(`${this.options.directory}/files/${hash}`)
     if (content === null) throw new Error(`the object ${hash} is missing`)
     if (sha256(content) !== hash) throw new Error(`the object ${hash} is damaged`)
     // The database trusts its SSTables, so they must also be complete after a power failure.
@@ -203,7 +203,7 @@ export class Snapshots {
 
   /** The newest one first. */
   private async manifests(): Promise<string[]> {
-    const names = await this.options.storage.list(`${this.options.folder}/manifests`)
+    const names = await this.options.storage.list(`${this.options.directory}/manifests`)
     return names.toSorted().toReversed()
   }
 
@@ -219,26 +219,20 @@ export class Snapshots {
   /** Runs a few concurrently, and starts no more after the first error. */
   private async each<T>(items: readonly T[], run: (item: T) => Promise<void>): Promise<void> {
     const left = items.values()
-    const failure = new AbortController()
+    const errors: unknown[] = []
     const worker = async (): Promise<void> => {
       for (const item of left) {
         this.signal.throwIfAborted()
-        if (failure.signal.aborted) return
+        if (errors.length > 0) return
         await run(item)
       }
     }
-    const workers = Array.from({ length: AT_ONCE }, () =>
-      worker().catch((error: unknown) => {
-        failure.abort()
-        throw error
-      }),
-    )
-    const outcomes = await Promise.allSettled(workers)
-    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+    await Promise.all(Array.from({ length: CONCURRENCY }, () => worker().catch((error: unknown) => errors.push(error))))
+    if (errors.length > 0) throw errors[0]
   }
 
   private warn(error: unknown, what: string): void {
-    this.options.log.warn({ task: this.options.folder, error }, what)
+    this.options.log.warn({ task: this.options.directory, error }, what)
   }
 }
 
@@ -251,6 +245,6 @@ function sha256(content: Uint8Array): string {
   return createHash('sha256').update(content).digest('hex')
 }
 
-function timeOf(manifest: string): number {
+function manifestTime(manifest: string): number {
   return Number(basename(manifest).split('-')[0])
 }

@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { beginsOf } from './lives.ts'
+import { resolveStartOffsets } from './changelog-start-offsets.ts'
 import { readLogs } from './logs.ts'
 import { committedState } from './progress.ts'
 import { restore } from './restore.ts'
+import type { StateCleaner } from './state-cleaner.ts'
 import type { State } from './state.ts'
-import { openTaskState, type TaskStateParts } from './task-state.ts'
+import { openTaskState, type TaskStateDeps } from './task-state.ts'
 
-export interface StandbyParts extends Omit<TaskStateParts, 'signal'> {
+export interface StandbyDeps extends Omit<TaskStateDeps, 'signal'> {
   /** Called once the standby has caught up with the changelogs. */
   readonly completed: () => void
 }
@@ -22,13 +23,13 @@ export class Standby {
   /** How many changes the standby has applied. */
   changes = 0
   readonly id: string
-  private readonly parts: StandbyParts
+  private readonly deps: StandbyDeps
   private readonly ending = new AbortController()
   private readonly ended: Promise<void>
 
-  constructor(parts: StandbyParts) {
-    this.parts = parts
-    this.id = parts.id
+  constructor(deps: StandbyDeps) {
+    this.deps = deps
+    this.id = deps.id
     this.ended = this.run()
   }
 
@@ -45,28 +46,32 @@ export class Standby {
         await this.follow()
       } catch (error) {
         if (signal.aborted) return
-        this.parts.settings.log.warn({ task: this.id, error }, 'cannot update the standby replica')
+        this.deps.settings.log.warn({ task: this.id, error }, 'cannot update the standby replica')
         await this.pause(RETRY_MS)
       }
   }
 
   private async follow(): Promise<void> {
     const { signal } = this.ending
-    await using opened = await openTaskState({ ...this.parts, signal })
+    await using opened = await openTaskState({ ...this.deps, signal })
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       await this.catchUp(opened.state)
-      if (isFirst) this.parts.completed()
+      if (isFirst) this.deps.completed()
       await this.pause(INTERVAL_MS)
     }
   }
 
   private async catchUp(state: State): Promise<void> {
-    const { client, topology, part, partition, settings } = this.parts
+    const { client, topology, subTopology, partition, settings } = this.deps
     const committed = await client.admin.groups.offsets(topology.name)
-    const task = { client, topology, part, partition, state, logs: await readLogs(client, this.parts) }
+    const task = { client, topology, subTopology, partition, state, logs: await readLogs(client, this.deps) }
     await restore({
       ...task,
-      begins: beginsOf({ ...task, position: state.position, ...committedState(part, partition, committed) }),
+      storeStarts: resolveStartOffsets({
+        ...task,
+        position: state.position,
+        ...committedState(subTopology, partition, committed),
+      }),
       // A table must not be ahead of the task that may resume here.
       offsets: new Map(
         committed.filter((one) => one.partition === partition).map(({ topic, offset }) => [topic, offset]),
@@ -82,5 +87,53 @@ export class Standby {
 
   private pause(ms: number): Promise<void> {
     return sleep(ms, undefined, { signal: this.ending.signal }).catch(() => undefined)
+  }
+}
+
+export interface StandbysDeps {
+  readonly copies: StateCleaner
+  readonly create: (task: string) => Standby
+}
+
+/** The standby replicas on this worker. */
+export class Standbys {
+  private readonly deps: StandbysDeps
+  private readonly running = new Map<string, Standby>()
+  private readonly ending = new Map<string, Promise<void>>()
+
+  constructor(deps: StandbysDeps) {
+    this.deps = deps
+  }
+
+  get all(): readonly Standby[] {
+    return [...this.running.values()]
+  }
+
+  /** Keeps standbys of exactly these tasks from now on. */
+  assign(wanted: ReadonlySet<string>): void {
+    for (const task of this.running.keys()) if (!wanted.has(task)) void this.end(task)
+    for (const task of wanted) {
+      if (this.running.has(task)) continue
+      this.deps.copies.use(task)
+      this.running.set(task, this.deps.create(task))
+    }
+  }
+
+  /** Stops a standby, for example because the task starts here. The state stays on disk. */
+  end(task: string): Promise<void> {
+    const standby = this.running.get(task)
+    if (standby === undefined) return this.ending.get(task) ?? Promise.resolve()
+    this.running.delete(task)
+    this.deps.copies.release(task, standby.changes)
+    const ended = standby.stop().then(() => {
+      if (this.ending.get(task) === ended) this.ending.delete(task)
+    })
+    this.ending.set(task, ended)
+    return ended
+  }
+
+  async close(): Promise<void> {
+    this.assign(new Set())
+    await Promise.all(this.ending.values())
   }
 }

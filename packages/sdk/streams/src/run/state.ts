@@ -1,11 +1,10 @@
-import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
-import { basename } from 'node:path'
+import { existsSync, constants } from 'node:fs'
+import { rm, copyFile, link, mkdir, readdir } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import { ClassicLevel } from 'classic-level'
 import type { StoreChange, StoredValue } from '../task/store.ts'
-import { copyClosed } from './checkpoint.ts'
 import type { RestoreCounts } from './restore-counts.ts'
 
 /** The position of a task's state. It is written in the same batch as the data. */
@@ -16,7 +15,7 @@ export interface StatePosition {
   readonly changelogs: Readonly<Record<string, number>>
   /** The IDs of these topics. Offsets are meaningless in a recreated topic. */
   readonly topicIds: Readonly<Record<string, string>>
-  /** By store: where its changes begin in the changelog. Missing where that is the beginning, and in states of earlier versions. */
+  /** `StoreStartOffsets`, under their stored name. Missing where that is the beginning, and in states of earlier versions. */
   readonly begins?: Readonly<Record<string, number>>
   /** The restore counts when the state was last opened. Missing in states of earlier versions. */
   readonly restores?: RestoreCounts
@@ -35,7 +34,7 @@ const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
 /** Marks directories that do not belong to a task. Tasks are named after topics, whose names cannot contain it. */
-export const BESIDE = '@'
+export const SUFFIX_SEPARATOR = '@'
 
 /** Entries of a store between two keys, at most `limit`. */
 export interface KeyRange {
@@ -83,7 +82,7 @@ export class State implements AsyncDisposable {
     try {
       return await State.read(path)
     } catch (error) {
-      if (codeOf(error) !== 'LEVEL_CORRUPTION') throw notOpened(path, error)
+      if (errorCode(error) !== 'LEVEL_CORRUPTION') throw openError(path, error)
     }
     await rm(path, { recursive: true, force: true })
     await fill(path)
@@ -99,11 +98,8 @@ export class State implements AsyncDisposable {
     const level = new ClassicLevel<Buffer, Buffer>(path, ENCODINGS)
     await level.open()
     const position = await level.get(POSITION)
-    return new State(
-      path,
-      level,
-      position === undefined ? NOTHING : { ...NOTHING, ...(JSON.parse(position.toString()) as Partial<StatePosition>) },
-    )
+    const stored = JSON.parse(position?.toString() ?? '{}') as Partial<StatePosition>
+    return new State(path, level, { ...NOTHING, ...stored })
   }
 
   /** False after a checkpoint that could not reopen the database. */
@@ -119,36 +115,36 @@ export class State implements AsyncDisposable {
   /** Synchronous, because an awaited read for each record is ten times slower. */
   get(store: string, key: Uint8Array): StoredValue | undefined {
     try {
-      const found = this.level.getSync(this.keyOf(store, key))
+      const found = this.level.getSync(this.encodeKey(store, key))
       return found && decodeValue(found)
     } catch (error) {
-      this.isDamaged = codeOf(error) === 'LEVEL_CORRUPTION'
-      throw failed(this.path, 'read', error, this.isDamaged)
+      this.isDamaged = errorCode(error) === 'LEVEL_CORRUPTION'
+      throw stateError(this.path, 'read', error, this.isDamaged)
     }
   }
 
   /** All keys of a store. */
   async keys(store: string): Promise<Uint8Array[]> {
-    const { length } = this.prefixOf(store)
+    const { length } = this.storePrefix(store)
     return (await this.level.keys(this.range(store)).all()).map((key) => key.subarray(length))
   }
 
   /** Committed entries of a store in the order of their keys, for queries. */
   async entries(store: string, { limit, reverse = false, ...bounds }: KeyRange): Promise<StateEntry[]> {
-    const { length } = this.prefixOf(store)
+    const { length } = this.storePrefix(store)
     const { gte, lt } = this.range(store)
     const range = {
       ...(bounds.gte === undefined && bounds.gt === undefined ? { gte } : {}),
       ...(bounds.lte === undefined && bounds.lt === undefined ? { lt } : {}),
-      ...Object.fromEntries(Object.entries(bounds).map(([name, key]) => [name, this.keyOf(store, key)])),
+      ...Object.fromEntries(Object.entries(bounds).map(([name, key]) => [name, this.encodeKey(store, key)])),
     }
     const found = await this.query(() => this.level.iterator({ ...range, limit, reverse }).all())
     return found.map(([key, value]) => ({ key: key.subarray(length), ...decodeValue(value) }))
   }
 
-  /** All entries of a range of a store. See `pagesOf`. */
+  /** All entries of a range of a store. See `paginate`. */
   pages(store: string, range: KeyRange): AsyncGenerator<readonly StateEntry[], void> {
-    return pagesOf((rest) => this.entries(store, rest), range)
+    return paginate((rest) => this.entries(store, rest), range)
   }
 
   /** The approximate size of each store on disk. */
@@ -176,13 +172,13 @@ export class State implements AsyncDisposable {
     }
     const batch = changes.map(({ store, key, value, timestamp }) =>
       value === null
-        ? ({ type: 'del', key: this.keyOf(store, key) } as const)
-        : ({ type: 'put', key: this.keyOf(store, key), value: encodeValue(value, timestamp) } as const),
+        ? ({ type: 'del', key: this.encodeKey(store, key) } as const)
+        : ({ type: 'put', key: this.encodeKey(store, key), value: encodeValue(value, timestamp) } as const),
     )
     try {
       await this.level.batch([...batch, { type: 'put', key: POSITION, value: Buffer.from(JSON.stringify(next)) }])
     } catch (error) {
-      throw failed(this.path, 'written', error)
+      throw stateError(this.path, 'written', error)
     }
     this.position = next
   }
@@ -199,8 +195,8 @@ export class State implements AsyncDisposable {
    * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. LevelDB has a consistent set of files only while it is closed,
    * so nothing may read or write meanwhile, apart from queries, which wait.
    */
-  async checkpoint(folder: string): Promise<void> {
-    this.pause = this.copyTo(folder)
+  async checkpoint(directory: string): Promise<void> {
+    this.pause = this.copyTo(directory)
     try {
       await this.pause
     } finally {
@@ -224,11 +220,11 @@ export class State implements AsyncDisposable {
     await this.close()
   }
 
-  private async copyTo(folder: string): Promise<void> {
+  private async copyTo(directory: string): Promise<void> {
     await Promise.allSettled(this.queries)
     await this.level.close()
     try {
-      await copyClosed(this.path, folder)
+      await copyClosed(this.path, directory)
     } finally {
       await this.reopen()
     }
@@ -240,7 +236,7 @@ export class State implements AsyncDisposable {
       try {
         return await this.level.open()
       } catch (error) {
-        if (codeOf(error) !== 'LEVEL_LOCKED' || tries === REOPEN_TRIES) throw notOpened(this.path, error)
+        if (errorCode(error) !== 'LEVEL_LOCKED' || tries === REOPEN_TRIES) throw openError(this.path, error)
         await sleep(REOPEN_MS)
       }
   }
@@ -258,14 +254,14 @@ export class State implements AsyncDisposable {
   }
 
   private range(store: string): { readonly gte: Buffer; readonly lt: Buffer } {
-    return { gte: this.prefixOf(store), lt: Buffer.from(`${store}\u0001`) }
+    return { gte: this.storePrefix(store), lt: Buffer.from(`${store}\u0001`) }
   }
 
-  private keyOf(store: string, key: Uint8Array): Buffer {
-    return Buffer.concat([this.prefixOf(store), key])
+  private encodeKey(store: string, key: Uint8Array): Buffer {
+    return Buffer.concat([this.storePrefix(store), key])
   }
 
-  private prefixOf(store: string): Buffer {
+  private storePrefix(store: string): Buffer {
     let prefix = this.prefixes.get(store)
     if (prefix === undefined) this.prefixes.set(store, (prefix = Buffer.from(`${store}\0`)))
     return prefix
@@ -273,7 +269,7 @@ export class State implements AsyncDisposable {
 }
 
 /** All entries of a range, in pages of `limit`. The last page is shorter, and can be empty. */
-export async function* pagesOf(
+export async function* paginate(
   read: (range: KeyRange) => Promise<readonly StateEntry[]>,
   range: KeyRange,
 ): AsyncGenerator<readonly StateEntry[], void> {
@@ -301,13 +297,13 @@ function decodeValue(bytes: Buffer): StoredValue {
   return { value: bytes.subarray(TIMESTAMP_BYTES), timestamp: bytes.readDoubleBE() }
 }
 
-function codeOf(error: unknown): string | undefined {
+function errorCode(error: unknown): string | undefined {
   const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException
   return code
 }
 
-function notOpened(path: string, cause: unknown): MillraceError {
-  if (codeOf(cause) !== 'LEVEL_LOCKED') return failed(path, 'opened', cause)
+function openError(path: string, cause: unknown): MillraceError {
+  if (errorCode(cause) !== 'LEVEL_LOCKED') return stateError(path, 'opened', cause)
   return new MillraceError('DIRECTORY_LOCKED', `${path} is in use by another worker.`, {
     cause,
     retriable: true,
@@ -315,11 +311,27 @@ function notOpened(path: string, cause: unknown): MillraceError {
   })
 }
 
-function failed(path: string, what: string, cause: unknown, retriable = false): MillraceError {
+function stateError(path: string, what: string, cause: unknown, retriable = false): MillraceError {
   const reason = ((cause as Error).cause ?? cause) as Error
   return new MillraceError('IO_FAILED', `The state in ${path} cannot be ${what}: ${reason.message}`, {
     cause,
     retriable,
     fix: 'Check that the disk has free space and that this process can write to the directory. Then restart the worker: it resumes from the last commit.',
   })
+}
+
+/** The info logs of the current and the previous run, and the lock file. */
+const LEFT_OUT = /^(LOG|LOG\.old|LOCK)$/
+
+/** Copies a closed database into a new directory. SSTables are immutable and are hard-linked, so gigabytes take milliseconds. */
+async function copyClosed(from: string, to: string): Promise<void> {
+  await rm(to, { recursive: true, force: true })
+  await mkdir(to, { recursive: true })
+  const names = (await readdir(from)).filter((name) => !LEFT_OUT.test(name))
+  const transfer = (name: string): Promise<void> => {
+    const copy = (): Promise<void> => copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE)
+    // Not all file systems support hard links.
+    return name.endsWith('.ldb') ? link(join(from, name), join(to, name)).catch(copy) : copy()
+  }
+  await Promise.all(names.map(transfer))
 }

@@ -3,22 +3,27 @@ import { AuthorizationError, type Client } from '@millrace/client'
 import { describe, type Description } from '../graph/describe.ts'
 import { compareTopologies, differenceAsText } from '../graph/difference.ts'
 import {
-  earlierVersionOf,
+  findEarlierVersion,
   type History,
   historyUntil,
   nextVersion,
   NO_HISTORY,
   type StoredVersion,
-  versionOf,
-  withLates,
+  versionNumber,
+  withGracePeriods,
   withNames,
 } from '../graph/history.ts'
-import { topicsIn } from '../graph/lineage.ts'
-import { abandonedTopics, type Refusal, refusalsOf, refused } from '../graph/refusals.ts'
+import { topicsReadBy } from '../graph/lineage.ts'
+import {
+  abandonedTopics,
+  type Incompatibility,
+  findIncompatibilities,
+  incompatibleError,
+} from '../graph/incompatibilities.ts'
 import type { Topology } from '../graph/topology.ts'
 import { readMarker } from '../task/event-time.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
-import { lastVersionAtWork } from './offset-metadata.ts'
+import { findLastActiveVersion } from './offset-metadata.ts'
 import { createTopics, findTopics } from './topics.ts'
 
 const KEY = 'topology'
@@ -63,32 +68,32 @@ export async function checkTopology(client: Client, given: Topology, options: St
   if (stored !== null && own !== undefined) {
     if (!isSame)
       log.info(
-        { version: own, newest: versionOf(stored) },
+        { version: own, newest: versionNumber(stored) },
         'a newer version of the application is running, and keeps its tasks',
       )
     await prepare?.()
     return { topology, version: own, history: historyUntil(own, stored.history) }
   }
-  const refusals = await refusalsAtStart(client, comparison, dropState)
-  if (refusals.length > 0) throw refused(`This version of ${given.name} would lose state`, refusals)
+  const refusals = await startupIncompatibilities(client, comparison, dropState)
+  if (refusals.length > 0) throw incompatibleError(`This version of ${given.name} would lose state`, refusals)
   await prepare?.()
-  const next = await successorOf(client, comparison)
+  const next = await buildSuccessor(client, comparison)
   await store(client, next)
   const changes = stored === null ? '' : differenceAsText(compareTopologies(stored.description, description))
-  log.info({ version: versionOf(next), changes }, 'starting a new version of the application')
-  return { topology, version: versionOf(next), history: next.history }
+  log.info({ version: versionNumber(next), changes }, 'starting a new version of the application')
+  return { topology, version: versionNumber(next), history: next.history }
 }
 
 /** Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore has lost its state. */
 export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
   const { stored, description } = await compareWithStored(client, topology)
   const refusals = stored === null ? await lostInRestore(client, description) : []
-  if (refusals.length > 0) throw refused(`${topology.name} cannot continue`, refusals)
-  if (stored === null || versionOf(stored) < version) await store(client, { description, history })
+  if (refusals.length > 0) throw incompatibleError(`${topology.name} cannot continue`, refusals)
+  if (stored === null || versionNumber(stored) < version) await store(client, { description, history })
 }
 
 /** For an application without a stored version. Topics that a backup does not cover come back empty with their IDs, so a task would not miss its state. */
-async function lostInRestore(client: Client, { application, internalTopics }: Description): Promise<Refusal[]> {
+async function lostInRestore(client: Client, { application, internalTopics }: Description): Promise<Incompatibility[]> {
   const [topic] = await findTopics(client, [`${application}${SUFFIX}`])
   if (topic === undefined || restoreCount(topic) === 0 || internalTopics.length === 0) return []
   if ((await client.admin.groups.offsets(application)).every(({ offset }) => offset === 0)) return []
@@ -104,8 +109,8 @@ async function knownVersion(
   dropState: readonly string[],
 ): Promise<number | undefined> {
   if (stored === null) return undefined
-  if (isSame) return versionOf(stored)
-  const own = earlierVersionOf(description, stored)
+  if (isSame) return versionNumber(stored)
+  const own = findEarlierVersion(description, stored)
   const goesBack = compareTopologies(stored.description, description).losesState.some(({ step }) =>
     dropState.includes(step),
   )
@@ -117,7 +122,7 @@ export async function compareWithStored(client: Client, given: Topology): Promis
   const before = stored?.description
   const isSorted = before === undefined || before.hasSortedKeys === true
   const topology = withNames(isSorted ? withSortedKeys(given) : given, before)
-  const description = withLates(describe(topology), before)
+  const description = withGracePeriods(describe(topology), before)
   const isSame = JSON.stringify(before?.parts) === JSON.stringify(description.parts)
   if (before !== undefined && !isSame) await checkOffsetsVisible(client, before)
   return { stored, topology, description, isSame }
@@ -129,43 +134,43 @@ export async function compareWithStored(client: Client, given: Topology): Promis
  */
 async function checkOffsetsVisible(client: Client, { parts, internalTopics }: Description): Promise<void> {
   if (internalTopics.length === 0) return
-  const topics = parts.flatMap(({ nodes }) => topicsIn(nodes))
+  const topics = parts.flatMap(({ nodes }) => topicsReadBy(nodes))
   await findTopics(client, topics)
 }
 
 /** What is stored if the version starts. */
-export async function successorOf(client: Client, { stored, description }: Comparison): Promise<StoredVersion> {
+export async function buildSuccessor(client: Client, { stored, description }: Comparison): Promise<StoredVersion> {
   const offsets = stored === null ? [] : await client.admin.groups.offsets(description.application)
-  return nextVersion(description, stored, (topics) => lastVersionAtWork(offsets, topics))
+  return nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
 }
 
 /** Why the version cannot replace the stored one. */
-export async function refusalsAtStart(
+export async function startupIncompatibilities(
   client: Client,
   { stored, description }: Comparison,
   dropState: readonly string[],
-): Promise<Refusal[]> {
+): Promise<Incompatibility[]> {
   if (stored === null) return lostInRestore(client, description)
   const { application } = description
   const offsets = await client.admin.groups.offsets(application)
-  const next = nextVersion(description, stored, (topics) => lastVersionAtWork(offsets, topics))
+  const next = nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
   const misses = (step: string, topic: string): boolean =>
-    next.history.since[step] === versionOf(next) && offsets.some((one) => one.topic === topic && one.offset > 0)
-  const refusals = refusalsOf(stored.description, description, dropState, misses)
+    next.history.since[step] === versionNumber(next) && offsets.some((one) => one.topic === topic && one.offset > 0)
+  const refusals = findIncompatibilities(stored.description, description, dropState, misses)
   if (refusals.length > 0) return refusals
   const topics = abandonedTopics(stored.description, description)
   const mayGetMore = topics.length > 0 && (await isRunning(client, application))
-  return lostOnTheWay(client, application, { topics, dropState, mayGetMore })
+  return findUndrainedTopics(client, application, { topics, dropState, mayGetMore })
 }
 
 /** A refusal for each of these internal topics that has records left, or may get more. */
-export async function lostOnTheWay(
+export async function findUndrainedTopics(
   client: Client,
   application: string,
   options: { readonly topics: readonly string[]; readonly dropState: readonly string[]; readonly mayGetMore: boolean },
-): Promise<Refusal[]> {
+): Promise<Incompatibility[]> {
   const { topics, dropState, mayGetMore } = options
-  const refusals: Refusal[] = []
+  const refusals: Incompatibility[] = []
   for (const topic of topics) {
     const step = topic.slice(`${application}-`.length, -'-repartition'.length)
     if (dropState.includes(step) || !(mayGetMore || (await hasUnread(client, application, topic)))) continue
@@ -198,7 +203,7 @@ async function hasUnread(client: Client, group: string, topic: string): Promise<
 export async function checkNames(client: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
   const isNew = !topics.includes(`${topology.name}${SUFFIX}`)
-  const own = new Set(namesOf(describe(topology), isNew))
+  const own = new Set(reservedNames(describe(topology), isNew))
   if (isNew) await checkHiddenOwner(client, topology, log)
   for (const topic of topics) {
     const other = topic.slice(0, -SUFFIX.length)
@@ -211,7 +216,7 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
       return null
     })
     const found = stored?.description
-    const shared = found?.application === other ? namesOf(found, isNew).find((name) => own.has(name)) : undefined
+    const shared = found?.application === other ? reservedNames(found, isNew).find((name) => own.has(name)) : undefined
     if (shared === undefined) continue
     throw new MillraceError(
       'CONFIG_INVALID',
@@ -231,7 +236,7 @@ async function checkHiddenOwner(client: Client, topology: Topology, log: Logger)
   const { name } = topology
   const owners = Array.from(name.matchAll(/(?<=.)-/g), ({ index }) => `${name.slice(0, index)}${SUFFIX}`)
   if (owners.length === 0) return
-  const existing = await findTopics(client, namesOf(describe(topology), false))
+  const existing = await findTopics(client, reservedNames(describe(topology), false))
   if (existing.length === 0) return
   try {
     await findTopics(client, owners)
@@ -259,8 +264,8 @@ async function checkHiddenOwner(client: Client, topology: Topology, log: Logger)
 }
 
 /** The internal topics, and the prefixes of the tasks' transactional IDs. */
-function namesOf({ application, parts, internalTopics }: Description, hasIds: boolean): string[] {
-  const ids = parts.map(({ name, nodes }) => name ?? topicsIn(nodes)[0])
+function reservedNames({ application, parts, internalTopics }: Description, hasIds: boolean): string[] {
+  const ids = parts.map(({ name, nodes }) => name ?? topicsReadBy(nodes)[0])
   return [...internalTopics.map(({ name }) => name), ...(hasIds ? ids.map((id) => `${application}-${id}`) : [])]
 }
 

@@ -1,26 +1,26 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
-import { changelogOf, type Part, type Topology, writerTasks } from '../graph/topology.ts'
+import { changelogTopic, type SubTopology, type Topology, writerTasks } from '../graph/topology.ts'
 import { NO_HEADERS } from '../row.ts'
 import { markerHeaders } from '../task/event-time.ts'
 import { preparation } from '../task/source.ts'
 import { inOrder, type Store, type StoreChange } from '../task/store.ts'
-import type { Lates, OutputRecord, TaskHost } from '../task/task-options.ts'
+import type { GracePeriodHistory, OutputRecord, TaskHost } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
-import { refusal, timestampOf, withAnyTime } from '../task/topic-limits.ts'
+import { rejectionReason, toTimestamp, withAnyTime } from '../task/topic-limits.ts'
 import { Failures } from './failures.ts'
-import type { InputPlace } from './input.ts'
+import type { InputPosition } from './input.ts'
 import { Inputs } from './inputs.ts'
 import type { RunSettings } from './options.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
-import { committable, type Progress } from './progress.ts'
+import { offsetsToCommit, type Progress } from './progress.ts'
 import type { State } from './state.ts'
-import { type PartitionCounts, tasksOf } from './topics.ts'
+import { type PartitionCounts, countTasks } from './topics.ts'
 import { WrittenTopics } from './written-topics.ts'
 
 /** What the tasks of a worker share. */
-export interface TaskSurroundings {
+export interface TaskDeps {
   readonly client: Client
   readonly topology: Topology
   readonly counts: PartitionCounts
@@ -30,13 +30,13 @@ export interface TaskSurroundings {
   readonly global: (store: string) => Store<unknown, unknown>
 }
 
-export interface LoopParts extends TaskSurroundings {
-  readonly part: Part
+export interface LoopDeps extends TaskDeps {
+  readonly subTopology: SubTopology
   readonly partition: number
   readonly state: State
   readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
-  readonly lates: Lates
+  readonly gracePeriods: GracePeriodHistory
   /** Default: the topics accept everything. */
   readonly written?: WrittenTopics
   /** Takes a snapshot of the state if one is due. */
@@ -58,14 +58,14 @@ export interface LoopCounts {
 /** How many clean entries of each store are cached. */
 const CACHED_ENTRIES = 10_000
 /** The maximum number of records, and of milliseconds, before yielding to sockets and other tasks. Otherwise the worker's session would time out. */
-const AT_ONCE = 500
+const RECORDS_PER_TURN = 500
 const TURN_MS = 50
 /** The approximate maximum size of a transaction. */
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
 /** How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it. */
-const LOOK_MS = 1_000
-const LOOK_FOR_OTHERS_MS = 200
+const POLL_INTERVAL_MS = 1_000
+const REPARTITION_POLL_MS = 200
 const MIN_PAUSE_MS = 5
 /** How often the clock advances while a commit waits for asynchronous steps. */
 const CLOCK_MS = 50
@@ -74,7 +74,7 @@ const PURGE_MS = 20_000
 /** Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit. */
 export class TaskLoop implements Disposable {
   readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
-  private readonly parts: LoopParts
+  private readonly deps: LoopDeps
   private readonly task: Task
   private readonly inputs: Inputs
   private readonly written: WrittenTopics
@@ -82,7 +82,7 @@ export class TaskLoop implements Disposable {
   /** By topic: the store whose changelog it is. */
   private readonly changelogs: ReadonlyMap<string, string>
   private readonly prepare: ReturnType<typeof preparation>
-  private readonly lookMs: number
+  private readonly pollMs: number
   private records: CommitRecord[] = []
   /** The size of the values in `records`. */
   private bytes = 0
@@ -96,17 +96,17 @@ export class TaskLoop implements Disposable {
   /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
   private purgedAt = -Infinity
 
-  private constructor(parts: LoopParts, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
-    const { client, topology, part, partition, progress, idleMs, settings } = parts
-    this.parts = parts
-    const written = (this.written = parts.written ?? new WrittenTopics(client, [], settings.log))
-    this.failures = new Failures({ part, settings, written, send: (record) => this.send(record) })
-    this.changelogs = new Map(part.stores.map((store) => [changelogOf(topology.name, store), store.name]))
-    this.prepare = preparation(part.sources)
-    this.lookMs = part.sinks.some(({ role }) => role === 'repartition') ? LOOK_FOR_OTHERS_MS : LOOK_MS
+  private constructor(deps: LoopDeps, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
+    const { client, topology, subTopology, partition, progress, idleMs, settings } = deps
+    this.deps = deps
+    const written = (this.written = deps.written ?? new WrittenTopics(client, [], settings.log))
+    this.failures = new Failures({ subTopology, settings, written, send: (record) => this.send(record) })
+    this.changelogs = new Map(subTopology.stores.map((store) => [changelogTopic(topology.name, store), store.name]))
+    this.prepare = preparation(subTopology.sources)
+    this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
     this.task = new Task({
       application: topology.name,
-      part,
+      subTopology,
       partition,
       hasSortedKeys: topology.hasSortedKeys,
       mayRepeat: settings.guarantee === 'atLeastOnce',
@@ -115,8 +115,8 @@ export class TaskLoop implements Disposable {
       idleMs,
       commitMs: settings.commitMs,
       cachedEntries: CACHED_ENTRIES,
-      writers: writerTasks(topology, part, (writer) => tasksOf(writer, parts.counts)),
-      lates: parts.lates,
+      writers: writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts)),
+      gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
       times: progress.times,
     })
@@ -125,10 +125,10 @@ export class TaskLoop implements Disposable {
     this.unchecked = progress.unchecked
   }
 
-  static async create(parts: LoopParts): Promise<TaskLoop> {
-    const timers = parts.part.stores.filter(({ hasTimers }) => hasTimers === true)
-    const keys = await Promise.all(timers.map(async ({ name }) => [name, await parts.state.keys(name)] as const))
-    return new TaskLoop(parts, new Map(keys))
+  static async create(deps: LoopDeps): Promise<TaskLoop> {
+    const timers = deps.subTopology.stores.filter(({ hasTimers }) => hasTimers === true)
+    const keys = await Promise.all(timers.map(async ({ name }) => [name, await deps.state.keys(name)] as const))
+    return new TaskLoop(deps, new Map(keys))
   }
 
   /**
@@ -137,11 +137,11 @@ export class TaskLoop implements Disposable {
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
-      if (this.parts.ending.aborted) return false
+      if (this.deps.ending.aborted) return false
       this.advance()
       this.task.process(record)
       this.hasProcessed = true
-      if (this.isDue || this.task.isFull) await this.commit()
+      if (this.isDue || this.task.pending.isFull) await this.commit()
     }
     this.unchecked = []
     return true
@@ -150,7 +150,7 @@ export class TaskLoop implements Disposable {
   /** Finishes with a commit, unless the task was lost. */
   async run(): Promise<void> {
     const { inputs, task } = this
-    const { ending, dropped } = this.parts
+    const { ending, dropped } = this.deps
     const stop = (): void => inputs.changed()
     ending.addEventListener('abort', stop, { once: true })
     try {
@@ -158,7 +158,7 @@ export class TaskLoop implements Disposable {
         this.advance()
         const isBusy = await this.process()
         if (this.isDue) await this.commit()
-        if ((isBusy || task.hasDue) && !task.isFull) await nextTurn()
+        if ((isBusy || task.hasDue) && !task.pending.isFull) await nextTurn()
         else await inputs.wait(this.pauseMs)
       }
       if (!dropped.aborted) await this.commit()
@@ -174,9 +174,9 @@ export class TaskLoop implements Disposable {
   }
 
   /** The offsets after the records that were processed, with the watermarks of their topics. */
-  get positions(): readonly (InputPlace & { readonly eventTime: number })[] {
+  get positions(): readonly (InputPosition & { readonly eventTime: number })[] {
     const times = this.task.eventTimes()
-    return this.inputs.offsets.map((place) => ({ ...place, eventTime: times.get(place.topic) ?? -Infinity }))
+    return this.inputs.offsets.map((position) => ({ ...position, eventTime: times.get(position.topic) ?? -Infinity }))
   }
 
   /** Counters of the steps, such as `late`, by step. */
@@ -192,7 +192,7 @@ export class TaskLoop implements Disposable {
   }
 
   private get wallClock(): number {
-    return (this.parts.settings.clock ?? Date).now()
+    return (this.deps.settings.clock ?? Date).now()
   }
 
   private get isDue(): boolean {
@@ -206,8 +206,8 @@ export class TaskLoop implements Disposable {
   /** With nothing to write, commits are rare: they only check whether the watermark has advanced. */
   private get commitMs(): number {
     const { records, task, hasProcessed } = this
-    const hasWork = hasProcessed || records.length > 0 || task.pendingRows > 0
-    return hasWork ? this.parts.settings.commitMs : this.lookMs
+    const hasWork = hasProcessed || records.length > 0 || task.pending.count > 0
+    return hasWork ? this.deps.settings.commitMs : this.pollMs
   }
 
   private get pauseMs(): number {
@@ -217,16 +217,16 @@ export class TaskLoop implements Disposable {
 
   /** Returns whether there may be more records at once. */
   private async process(): Promise<boolean> {
-    const { client, topology } = this.parts
+    const { client, topology } = this.deps
     // Timers that have used up the turn must not starve the records.
     this.turnEndsAt = performance.now() + TURN_MS
-    for (let count = 0; count < AT_ONCE && performance.now() < this.turnEndsAt; count++) {
-      if (this.task.hasDue || this.task.isFull) return true
+    for (let count = 0; count < RECORDS_PER_TURN && performance.now() < this.turnEndsAt; count++) {
+      if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
       const record = this.task.first(heads)
       if (record === undefined) return this.task.hasDue
-      this.inputs.pass(record)
+      this.inputs.consume(record)
       if (!client.isTracing) this.task.process(record)
       else
         client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
@@ -237,7 +237,7 @@ export class TaskLoop implements Disposable {
   }
 
   private async commit(): Promise<void> {
-    const { parts, task, inputs } = this
+    const { deps, task, inputs } = this
     this.isSettling = true
     await this.settled()
     await this.failures.confirm()
@@ -250,20 +250,20 @@ export class TaskLoop implements Disposable {
     this.hasProcessed = false
     if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
       task.written()
-      return parts.saveState()
+      return deps.saveState()
     }
     const completeAt = Date.now()
     const { records } = this
     this.records = []
     this.bytes = 0
-    const sent = await parts.outputs.commit({
+    const sent = await deps.outputs.commit({
       records,
       changes: this.changelogRecords(changes),
-      offsets: committable(parts.part, { ...parts.progress, unchecked: this.unchecked, offsets, times }),
+      offsets: offsetsToCommit(deps.subTopology, { ...deps.progress, unchecked: this.unchecked, offsets, times }),
     })
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
     const changelogs = this.changelogPositions(sent)
-    await parts.state.write(changes, { offsets: byTopic, changelogs, completeAt })
+    await deps.state.write(changes, { offsets: byTopic, changelogs, completeAt })
     task.written()
     this.written.committed()
     this.committed = position
@@ -271,7 +271,7 @@ export class TaskLoop implements Disposable {
     this.committedAt = performance.now()
     this.counts.commits++
     this.purge(offsets)
-    await parts.saveState()
+    await deps.saveState()
   }
 
   /**
@@ -280,15 +280,15 @@ export class TaskLoop implements Disposable {
    */
   private async settled(): Promise<void> {
     const { task } = this
-    const { ending, dropped, settings } = this.parts
-    const settled = task.settled().then(() => true)
+    const { ending, dropped, settings } = this.deps
+    const settled = task.pending.settled().then(() => true)
     const ended = new AbortController()
-    let answered = { rows: task.pendingRows, at: performance.now(), isEnding: ending.aborted }
+    let answered = { rows: task.pending.count, at: performance.now(), isEnding: ending.aborted }
     try {
       while (!(await Promise.race([settled, sleep(CLOCK_MS, false, { signal: ended.signal })]))) {
         this.advance()
-        task.waited(CLOCK_MS)
-        const [rows, now] = [task.pendingRows, performance.now()]
+        task.pending.waited(CLOCK_MS)
+        const [rows, now] = [task.pending.count, performance.now()]
         if (rows !== answered.rows || ending.aborted !== answered.isEnding)
           answered = { rows, at: now, isEnding: ending.aborted }
         if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
@@ -307,15 +307,15 @@ export class TaskLoop implements Disposable {
   /** In groups, as in `Commit`. */
   private changelogRecords(changes: readonly StoreChange[]): CommitRecord[][] {
     const topics = new Map(Array.from(this.changelogs, ([topic, store]) => [store, topic]))
-    const { part, partition } = this.parts
+    const { subTopology, partition } = this.deps
     const now = this.wallClock
     const recordsOf = ({ store, key, value, timestamp }: StoreChange): CommitRecord[] => {
       const topic = topics.get(store)
       if (topic === undefined) return []
-      const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: timestampOf(timestamp) }
+      const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: toTimestamp(timestamp) }
       return [withAnyTime(record, this.written.limits(topic), now)]
     }
-    return inOrder(part.stores, changes).map((group) => group.flatMap(recordsOf))
+    return inOrder(subTopology.stores, changes).map((group) => group.flatMap(recordsOf))
   }
 
   private changelogPositions(sent: readonly SentRecord[]): Record<string, number> {
@@ -330,19 +330,19 @@ export class TaskLoop implements Disposable {
   private addMarkers(): void {
     for (const { topic, marker } of this.task.takeMarkers()) {
       const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: Date.now() }
-      const problem = refusal(this.written.limits(topic), record, record.timestamp)
+      const problem = rejectionReason(this.written.limits(topic), record, record.timestamp)
       if (problem !== null) throw unusable(topic, problem)
-      for (let partition = 0; partition < (this.parts.counts.get(topic) ?? 0); partition++)
+      for (let partition = 0; partition < (this.deps.counts.get(topic) ?? 0); partition++)
         this.records.push({ ...record, partition })
     }
   }
 
   /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
-  private purge(committed: readonly InputPlace[]): void {
+  private purge(committed: readonly InputPosition[]): void {
     if (performance.now() - this.purgedAt < PURGE_MS) return
     this.purgedAt = performance.now()
-    const { client, part, settings } = this.parts
-    const topics = new Set(part.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
+    const { client, subTopology, settings } = this.deps
+    const topics = new Set(subTopology.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
     const deletions = committed
       .filter(({ topic }) => topics.has(topic))
       .map(({ topic, partition, offset }) => ({ topic, partition, before: offset }))
@@ -353,7 +353,7 @@ export class TaskLoop implements Disposable {
   }
 
   private host(timerKeys: ReadonlyMap<string, readonly Uint8Array[]>): TaskHost {
-    const { state, global } = this.parts
+    const { state, global } = this.deps
     return {
       read: (store, key) => state.get(store, key),
       timerKeys: (store) => timerKeys.get(store) ?? [],
@@ -362,9 +362,9 @@ export class TaskLoop implements Disposable {
       limits: (topic) => this.written.limits(topic),
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
-      mustPause: () => performance.now() >= this.turnEndsAt || this.task.isFull,
-      holdsTimers: () => this.isSettling || this.task.isFull,
-      warn: (message) => this.parts.settings.log.warn({ task: this.task.id }, message),
+      mustPause: () => performance.now() >= this.turnEndsAt || this.task.pending.isFull,
+      holdsTimers: () => this.isSettling || this.task.pending.isFull,
+      warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
       failed: (error) => {
         this.failures.handle(error)
         this.counts.failedRecords++
@@ -373,8 +373,8 @@ export class TaskLoop implements Disposable {
   }
 
   private send({ timestamp, partitionKey, ...record }: OutputRecord): void {
-    const chosen = partitionKey && { partition: partitionOfKey(partitionKey, this.parts.counts.get(record.topic) ?? 1) }
-    this.records.push({ ...record, ...chosen, timestamp: timestampOf(timestamp) })
+    const chosen = partitionKey && { partition: partitionOfKey(partitionKey, this.deps.counts.get(record.topic) ?? 1) }
+    this.records.push({ ...record, ...chosen, timestamp: toTimestamp(timestamp) })
     this.bytes += record.value?.length ?? 0
   }
 }

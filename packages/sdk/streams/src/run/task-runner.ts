@@ -1,24 +1,24 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
 import { findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
-import { nameOfPart, type Part } from '../graph/topology.ts'
+import { type SubTopology, taskId } from '../graph/topology.ts'
 import type { InputWatch } from './input-watch.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
-import { livesOf } from './lives.ts'
+import { startOffsetsById } from './changelog-start-offsets.ts'
 import type { TaskScope } from './logs.ts'
-import { lostDeletions, uncheckedTopics } from './lost-deletions.ts'
+import { lostTombstones, uncheckedTopics } from './lost-tombstones.ts'
 import { processedRecord } from './processed-offsets.ts'
-import { committable } from './progress.ts'
+import { offsetsToCommit } from './progress.ts'
 import { isComplete, restore } from './restore.ts'
-import { RestoreLog } from './restore-log.ts'
 import { decideResumption, type Resumption } from './resume.ts'
 import { readResumeFacts } from './resume-facts.ts'
 import { seedTables } from './seed.ts'
 import type { State } from './state.ts'
 import type { Versions } from './stored-topology.ts'
-import { TaskLoop, type TaskSurroundings } from './task-loop.ts'
+import { TaskLoop, type TaskDeps } from './task-loop.ts'
 import { openTaskState, type TaskState } from './task-state.ts'
 import { checkTask } from './task-version.ts'
+import { restoreLogger } from './worker-log.ts'
 import { writtenBy, WrittenTopics } from './written-topics.ts'
 
 /** A task of this worker. */
@@ -32,7 +32,7 @@ export interface TaskStatus {
   readonly error: Error | null
 }
 
-export interface RunnerParts extends TaskSurroundings, Versions, TaskScope {
+export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
   readonly group: WorkGroup
   readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
@@ -48,20 +48,20 @@ const PAUSE_MS = { first: 100, max: 5_000 }
 const CHECKED_MS = 1_000
 
 /** The backoff before the next attempt, by the number of failures before the last one. */
-export function pauseAfter(failures: number): number {
+export function backoffMs(failures: number): number {
   return exponentialBackoff(PAUSE_MS, failures)
 }
 
 /** Keeps a task running while this worker owns it. After a retriable error it restarts from the last commit. */
 export class TaskRunner {
   status: TaskStatus
-  readonly part: Part
+  readonly subTopology: SubTopology
   /** While the task runs. */
   running: { readonly state: State; readonly loop: TaskLoop } | null = null
   /** How many changes the state has applied. */
   private lastChanges = 0
   private state: State | null = null
-  private readonly parts: RunnerParts
+  private readonly deps: RunnerDeps
   private readonly written: WrittenTopics
   private readonly ending = new AbortController()
   private dropping = new AbortController()
@@ -69,15 +69,12 @@ export class TaskRunner {
   private attempting: Promise<void> = Promise.resolve()
   private readonly ended: Promise<void>
 
-  constructor(parts: RunnerParts) {
-    this.parts = parts
-    this.part = parts.part
-    this.written = new WrittenTopics(
-      parts.client,
-      writtenBy(parts.part, parts.topology.name, parts.settings),
-      parts.settings.log,
-    )
-    const id = `${nameOfPart(parts.part)}-${parts.partition}`
+  constructor(deps: RunnerDeps) {
+    const { client, topology, subTopology, partition, settings } = deps
+    this.deps = deps
+    this.subTopology = subTopology
+    this.written = new WrittenTopics(client, writtenBy(subTopology, topology.name, settings), settings.log)
+    const id = taskId(subTopology, partition)
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
     this.ended = this.run()
   }
@@ -111,9 +108,9 @@ export class TaskRunner {
 
   private async run(): Promise<void> {
     const { signal } = this.ending
-    const { log } = this.parts.settings
+    const { log } = this.deps.settings
     const { id } = this.status
-    await this.parts.ready
+    await this.deps.ready
     for (let failures = 0; !signal.aborted; failures++)
       try {
         await (this.attempting = this.attempt())
@@ -122,29 +119,29 @@ export class TaskRunner {
         const error = denial ?? (thrown as Error)
         if (signal.aborted)
           return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
-        if (await this.isFatal(error)) return this.parts.failed(error)
+        if (await this.isFatal(error)) return this.deps.failed(error)
         log.warn({ task: id, error }, 'restarting task')
         // A task that the registry denies reaches the state `running` in each attempt.
         if (this.status.state === 'running' && denial === null) failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
-        await sleep(pauseAfter(failures), undefined, { signal }).catch(() => undefined)
+        await sleep(backoffMs(failures), undefined, { signal }).catch(() => undefined)
       }
   }
 
   private async isFatal(error: Error): Promise<boolean> {
-    if ((await this.written.learnFrom(error)) || isPassing(error)) return false
+    if ((await this.written.learnFrom(error)) || isTransient(error)) return false
     // A restored cluster may know neither the producer nor the topics of the task.
-    await this.parts.watch.look()
-    return !this.dropping.signal.aborted && !this.parts.watch.isClusterEmpty
+    await this.deps.watch.look()
+    return !this.dropping.signal.aborted && !this.deps.watch.isClusterEmpty
   }
 
   private async attempt(): Promise<void> {
-    const { settings, topology, client, group, watch } = this.parts
+    const { settings, topology, client, group, watch } = this.deps
     const { id } = this.status
     this.restarting = new AbortController()
     this.dropping = new AbortController()
     await watch.verify()
-    await this.parts.turn(this.ending.signal)
+    await this.deps.turn(this.ending.signal)
     if (this.restarting.signal.aborted) return
     await this.written.read()
     // Another worker may own the task by now, and must not be fenced.
@@ -157,7 +154,7 @@ export class TaskRunner {
     try {
       // Fence first, so that no other worker changes what is read next.
       await outputs.begin()
-      await using opened = await openTaskState({ ...this.parts, id, signal: this.ending.signal })
+      await using opened = await openTaskState({ ...this.deps, id, signal: this.ending.signal })
       this.state = opened.state
       await this.runWith(opened, outputs, batching.maxBatchBytes)
     } finally {
@@ -170,8 +167,8 @@ export class TaskRunner {
   }
 
   /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
-  private committing(outputs: Outputs, { states }: Resumption): Pick<Outputs, 'commit'> {
-    const { topology, watch } = this.parts
+  private withProcessedOffsets(outputs: Outputs, { states }: Resumption): Pick<Outputs, 'commit'> {
+    const { topology, watch } = this.deps
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
@@ -183,7 +180,7 @@ export class TaskRunner {
   }
 
   private async fence(task: string): Promise<void> {
-    const { client, topology, settings } = this.parts
+    const { client, topology, settings } = this.deps
     if (settings.guarantee !== 'exactlyOnce') return
     const outputs = new ExactlyOnce(client, topology.name, task)
     try {
@@ -194,37 +191,37 @@ export class TaskRunner {
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
-    const { client, topology, part, partition, settings, version, history } = this.parts
+    const { client, topology, subTopology, partition, settings, version, history } = this.deps
     const { signal } = this.ending
-    const { log, dropState, onOutOfRange } = settings
+    const { log, onOutOfRange } = settings
     const isTransactional = settings.guarantee === 'exactlyOnce'
-    const task = { client, topology, part, partition, state }
-    const { lates, committed } = await checkTask({ ...this.parts, dropState, fence: (other) => this.fence(other) })
+    const task = { client, topology, subTopology, partition, state }
+    const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
     const { position } = state
     const facts = await readResumeFacts(client, { ...task, committed, position, since: history.since, onOutOfRange })
     const decided = decideResumption(facts)
     const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
-    const outputs = this.committing(given, found)
+    const outputs = this.withProcessedOffsets(given, found)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
-    const restoring = { ...task, logs: facts.logs, isTransactional, offsets, begins: found.begins }
-    const restoreLog = new RestoreLog(log, { task: this.status.id, unit: 'records' })
+    const restoreContext = { ...task, logs: facts.logs, isTransactional, offsets, storeStarts: found.storeStarts }
+    const logProgress = restoreLogger(log, this.status.id, 'records')
     await restore({
-      ...restoring,
+      ...restoreContext,
       signal,
       progress: (recordsToRestore) => {
         this.status = { ...this.status, state: 'restoring', recordsToRestore }
-        restoreLog.left(recordsToRestore)
+        logProgress(recordsToRestore)
       },
     })
-    const begins = await seedTables({ ...restoring, outputs, progress: found, signal })
-    const progress = { ...found, lives: livesOf(part, begins) }
+    const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
+    const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
     // Without transactions, the first changes can be written without offsets. That must not look like a group whose offsets have expired.
     // And if they have expired, the next owner of the task must not depend on this disk. Nor must the next version, which may read only a new input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
-    if (mustCommit && found.lacksCommit === true)
-      await outputs.commit({ records: [], changes: [], offsets: committable(part, progress) })
+    if (mustCommit && found.isCommitMissing === true)
+      await outputs.commit({ records: [], changes: [], offsets: offsetsToCommit(subTopology, progress) })
     void snapshots?.begin()
-    const hasAll = (): Promise<boolean> => isComplete({ ...restoring, begins })
+    const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
     const saveState = async (): Promise<void> => {
       if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
       // A producer keeps the batch size with which it was created.
@@ -233,9 +230,9 @@ export class TaskRunner {
     const ending = AbortSignal.any([signal, this.restarting.signal])
     const dropped = this.dropping.signal
     using loop = await TaskLoop.create({
-      ...this.parts,
+      ...this.deps,
       written: this.written,
-      lates,
+      gracePeriods,
       state,
       saveState,
       outputs,
@@ -245,19 +242,21 @@ export class TaskRunner {
     })
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
-    const isChecked = await loop.add(lostDeletions({ ...task, progress }))
+    const isChecked = await loop.add(lostTombstones({ ...task, progress }))
     // Up to here, a recreated topic must be detected again after a crash.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()
   }
 }
 
-/** Errors after which the task can resume from the last commit: another worker has owned it for a while, or the topic has changed. */
-const MAY_PASS: ReadonlySet<number> = new Set([
+/** Errors after which the task can resume from the last commit: another worker has owned it for a while, or the group or the topic has changed. */
+const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.ILLEGAL_GENERATION,
   ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.REBALANCE_IN_PROGRESS,
+  ErrorCode.GROUP_ID_NOT_FOUND,
   ErrorCode.OFFSET_OUT_OF_RANGE,
 ])
 
@@ -270,11 +269,12 @@ const AFTER_THE_END: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_PRODUCER_ID,
 ])
 
-function isPassing(error: Error & { readonly maybeCommitted?: boolean }): boolean {
+function isTransient(error: Error & { readonly maybeCommitted?: boolean }): boolean {
   if (isRetriable(error) || error.maybeCommitted === true) return true
   if (error instanceof SendAllError)
     return error.outcomes.every(
-      (one) => !(one instanceof Error) || isPassing(one) || (one instanceof KafkaError && AFTER_THE_END.has(one.code)),
+      (one) =>
+        !(one instanceof Error) || isTransient(one) || (one instanceof KafkaError && AFTER_THE_END.has(one.code)),
     )
-  return error instanceof KafkaError && MAY_PASS.has(error.code)
+  return error instanceof KafkaError && TRANSIENT_ERRORS.has(error.code)
 }

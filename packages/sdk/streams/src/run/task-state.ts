@@ -3,11 +3,11 @@ import type { Client } from '@millrace/client'
 import { restoreCounts, predatesRestore } from './restore-counts.ts'
 import { describeLogs, inputTopics, type TaskScope } from './logs.ts'
 import type { RunSettings } from './options.ts'
-import { isOld } from './restore.ts'
+import { isTooOld } from './restore.ts'
 import { Snapshots } from './snapshots.ts'
 import { State, type StatePosition } from './state.ts'
 
-export interface TaskStateParts extends TaskScope {
+export interface TaskStateDeps extends TaskScope {
   readonly client: Client
   readonly settings: RunSettings
   /** The name of the task. */
@@ -22,28 +22,28 @@ export interface TaskState extends AsyncDisposable {
 }
 
 /** The state directory of an application. */
-export function stateDirOf({ stateDir }: RunSettings, application: string): string {
+export function resolveStateDir({ stateDir }: RunSettings, application: string): string {
   return join(stateDir, application)
 }
 
 /** Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the latest snapshot. */
-export async function openTaskState(parts: TaskStateParts): Promise<TaskState> {
-  const { topology, settings, id, signal, part } = parts
+export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
+  const { topology, settings, id, signal, subTopology } = deps
   const { log } = settings
-  const hasSnapshots = settings.snapshots !== null && part.stores.length > 0
+  const hasSnapshots = settings.snapshots !== null && subTopology.stores.length > 0
   const snapshots = hasSnapshots
-    ? new Snapshots({ ...settings.snapshots, folder: `${topology.name}/${id}`, log, signal })
+    ? new Snapshots({ ...settings.snapshots, directory: `${topology.name}/${id}`, log, signal })
     : null
-  const topics = await describeLogs(parts.client, parts)
+  const topics = await describeLogs(deps.client, deps)
   const restores = restoreCounts(topics)
-  const changelogs = topics.filter(({ name }) => !inputTopics(part).includes(name))
+  const changelogs = topics.filter(({ name }) => !inputTopics(subTopology).includes(name))
   // The changelogs must still have all changes that came after a snapshot.
   const isUsable = (position: StatePosition): boolean =>
     changelogs.every(({ name, topicId }) => (position.topicIds[name] ?? topicId) === topicId) &&
-    !isOld(position.completeAt, Date.now()) &&
+    !isTooOld(position.completeAt, Date.now()) &&
     !predatesRestore(position, restores)
   const open = (): Promise<State> =>
-    State.open(join(stateDirOf(settings, topology.name), id), async (path) => snapshots?.restore(path, isUsable))
+    State.open(join(resolveStateDir(settings, topology.name), id), async (path) => snapshots?.restore(path, isUsable))
   let state = await open()
   if (predatesRestore(state.position, restores)) {
     log.warn({ task: id }, 'the cluster was restored from a backup, so the local state is rebuilt')

@@ -11,7 +11,7 @@ import {
 import { ANY_TIME, describe, LARGE } from '../graph/describe.ts'
 import type { RunSettings } from './options.ts'
 import { processedTopic } from './processed-offsets.ts'
-import { changelogOf, joinedTopics, type Part, type Topology, writersOf } from '../graph/topology.ts'
+import { changelogTopic, joinedTopics, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
 
 /** How many partitions each topic of the application has. */
 export type PartitionCounts = ReadonlyMap<string, number>
@@ -57,11 +57,11 @@ export async function checkTopics(
   others: readonly string[] = [],
 ): Promise<TopicCounts> {
   const sources = topology.nodes.flatMap((node) => (node.kind === 'source' ? [node.topic] : []))
-  const changelogs = topology.parts.flatMap(({ stores }) => stores.map((store) => changelogOf(topology.name, store)))
+  const changelogs = topology.parts.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
   const found = await findTopics(client, [...sources, ...changelogs, ...others])
   const existing = new Map(found.map(({ name, partitions }) => [name, partitions.length]))
   const counts = partitionCounts(topology, existing)
-  for (const part of topology.parts) checkState(topology, part, { existing, counts })
+  for (const subTopology of topology.parts) checkState(topology, subTopology, { existing, counts })
   return { existing, counts }
 }
 
@@ -117,16 +117,20 @@ export async function checkTableAccess({ admin }: Client, { parts }: Topology, l
 }
 
 /** A sub-topology has a task for each partition of its largest input. */
-export function tasksOf({ sources }: Part, counts: PartitionCounts): number {
+export function countTasks({ sources }: SubTopology, counts: PartitionCounts): number {
   return Math.max(...sources.map(({ topic }) => counts.get(topic) ?? 0))
 }
 
+/** In the order of their partitions. */
+export function taskIds(subTopology: SubTopology, counts: PartitionCounts): string[] {
+  return Array.from({ length: countTasks(subTopology, counts) }, (_, partition) => taskId(subTopology, partition))
+}
+
 function internalTopics(topology: Topology, counts: PartitionCounts): NewTopic[] {
-  const changelogs = new Map(
-    topology.parts.flatMap((part) =>
-      part.stores.map((store) => [changelogOf(topology.name, store), tasksOf(part, counts)] as const),
-    ),
-  )
+  const changelogs = new Map<string, number>()
+  for (const subTopology of topology.parts)
+    for (const store of subTopology.stores)
+      changelogs.set(changelogTopic(topology.name, store), countTasks(subTopology, counts))
   const described = describe(topology).internalTopics.map(({ name, config }) => ({
     name,
     partitions: counts.get(name) ?? changelogs.get(name) ?? 1,
@@ -179,13 +183,15 @@ function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<
 }
 
 /** With more partitions a key maps to a different one, which lacks its state. */
-function checkState({ name }: Topology, part: Part, { existing, counts }: TopicCounts): void {
-  const tasks = tasksOf(part, counts)
-  for (const store of part.stores) {
-    const topic = changelogOf(name, store)
+function checkState({ name }: Topology, subTopology: SubTopology, { existing, counts }: TopicCounts): void {
+  const tasks = countTasks(subTopology, counts)
+  for (const store of subTopology.stores) {
+    const topic = changelogTopic(name, store)
     const before = existing.get(topic) ?? tasks
     if (before >= tasks) continue
-    const grown = part.sources.filter((source) => counts.get(source.topic) === tasks).map((source) => source.topic)
+    const grown = subTopology.sources
+      .filter((source) => counts.get(source.topic) === tasks)
+      .map((source) => source.topic)
     throw new MillraceError(
       'CONFIG_INVALID',
       `${name} has state for ${before} of the ${tasks} partitions of ${grown.join(' and ')}: since partitions were added, most keys are no longer in the partition that has their state.`,

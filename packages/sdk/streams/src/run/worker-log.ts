@@ -77,3 +77,25 @@ export function withReasons(log: Logger): Logger {
     child: (fields) => withReasons(log.child(fields)),
   }
 }
+
+const PROGRESS_INTERVAL_MS = 10_000
+
+/** Logs the completion of a restore, and its progress if it takes long. Returns the function that reports how much is left to read. */
+export function restoreLogger(log: Logger, task: string, unit: 'records' | 'bytes'): (left: number) => void {
+  const startedAt = performance.now()
+  let loggedAt = startedAt
+  let total = 0
+  return (left) => {
+    total = Math.max(total, left)
+    const now = performance.now()
+    const seconds = Math.round((now - startedAt) / 1000)
+    if (left === 0 && total > 0) {
+      log.info({ task, [unit]: total, seconds }, 'state restored')
+      total = 0
+    } else if (now - loggedAt >= PROGRESS_INTERVAL_MS) {
+      loggedAt = now
+      const secondsLeft = left === total ? null : Math.round((seconds / (total - left)) * left)
+      log.info({ task, [unit]: total, left, seconds, secondsLeft }, 'state is being restored')
+    }
+  }
+}

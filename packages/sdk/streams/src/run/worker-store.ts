@@ -1,5 +1,5 @@
 import type { StoreSpec } from '../task/store.ts'
-import { type KeyRange, pagesOf, type StateEntry } from './state.ts'
+import { type KeyRange, paginate, type StateEntry } from './state.ts'
 
 /** The range of a query. All bounds are inclusive and optional. */
 export interface StoreRange<K> {
@@ -62,16 +62,16 @@ export class WorkerStore<K, V> {
 
   private async *scan(read: ReadPage, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
     const { name, value: format, shown = (value: unknown) => value } = this.spec
-    for await (const page of pagesOf(read, { ...this.boundsOf(range), limit: PAGE, reverse }))
+    for await (const page of paginate(read, { ...this.toKeyRange(range), limit: PAGE, reverse }))
       for (const { key, value } of page) {
-        const found = this.keyOf(key, range)
+        const found = this.decodeKey(key, range)
         const result = found === null ? undefined : shown(format.decode(value, { topic: name, part: 'value' }))
         if (found !== null && result !== undefined) yield { ...found, value: result as V }
       }
   }
 
   /** A byte range that contains the requested entries, and possibly others. */
-  private boundsOf({ from, to, since }: StoreRange<K>): Omit<KeyRange, 'limit'> {
+  private toKeyRange({ from, to, since }: StoreRange<K>): Omit<KeyRange, 'limit'> {
     const isWindow = this.spec.role === 'windows'
     const context = { topic: this.spec.name, part: 'key' } as const
     const bytes = (key: K, start: number): Buffer =>
@@ -89,7 +89,10 @@ export class WorkerStore<K, V> {
   }
 
   /** Null for an entry outside of the range: keys of different lengths are interleaved with the starts of their windows. */
-  private keyOf(bytes: Uint8Array, { from, to, since, until }: StoreRange<K>): Pick<StoredEntry<K, V>, 'key'> | null {
+  private decodeKey(
+    bytes: Uint8Array,
+    { from, to, since, until }: StoreRange<K>,
+  ): Pick<StoredEntry<K, V>, 'key'> | null {
     const { keys, name, role } = this.spec
     const context = { topic: name, part: 'key' } as const
     const found: unknown = keys.decode(bytes, context)

@@ -1,29 +1,26 @@
 import { mkdir } from 'node:fs/promises'
 import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
-import { KafkaError, type WorkGroup, type WorkPart } from '@millrace/client'
-import { nameOfPart, type Part, type Topology } from '../graph/topology.ts'
+import { KafkaError, type WorkGroup, type WorkPart, AuthorizationError, findAuthorizationError } from '@millrace/client'
+import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
 import { type ClientHandle, openClient } from './connection.ts'
-import { unwrapDenial } from './denial.ts'
 import { GlobalTables } from './global-tables.ts'
 import { InputWatch } from './input-watch.ts'
-import { LocalCopies } from './local-copies.ts'
+import { StateCleaner } from './state-cleaner.ts'
 import { inputTopics } from './logs.ts'
 import { Members, taskName } from './members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
 import { Queries } from './queries.ts'
 import { Rollout } from './rollout.ts'
-import { Standby } from './standby.ts'
-import { Standbys } from './standbys.ts'
+import { Standby, Standbys } from './standby.ts'
 import { checkNames, checkTopology, storeAgain, type Versions } from './stored-topology.ts'
-import { StorePlaces } from './store-places.ts'
-import type { TaskSurroundings } from './task-loop.ts'
+import type { TaskDeps } from './task-loop.ts'
 import { TaskRunner, type TaskStatus } from './task-runner.ts'
-import { stateDirOf } from './task-state.ts'
-import { checkTableAccess, completeConfigs, prepareTopics, tasksOf } from './topics.ts'
+import { resolveStateDir } from './task-state.ts'
+import { checkTableAccess, completeConfigs, prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './worker-store.ts'
 
-type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> &
+type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
   Versions &
   ClientHandle & { readonly counts: Map<string, number> }
 
@@ -39,9 +36,9 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
     const versions = await checkTopology(client, given, { ...settings, prepare })
     await completeConfigs(client, given, settings.log)
     await checkTableAccess(client, given, settings.log)
-    const folder = stateDirOf(settings, given.name)
-    await mkdir(folder, { recursive: true })
-    const copies = await LocalCopies.open(folder, settings.log)
+    const directory = resolveStateDir(settings, given.name)
+    await mkdir(directory, { recursive: true })
+    const copies = await StateCleaner.open(directory, settings.log)
     worker = new Worker({ ...versions, client, release, counts, settings, idleMs }, copies)
     await worker.join()
     return worker
@@ -53,11 +50,11 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
 
 /** A running worker of an application. It shares the tasks with the other workers of the same application. */
 export class Worker implements AsyncDisposable {
-  private readonly parts: WorkerParts
+  private readonly deps: WorkerDeps
   private readonly group: WorkGroup
   private readonly members: Members
   private readonly rollout: Rollout
-  private readonly copies: LocalCopies
+  private readonly copies: StateCleaner
   private readonly standbys: Standbys
   private readonly queries: Queries
   private readonly watch: InputWatch
@@ -71,14 +68,17 @@ export class Worker implements AsyncDisposable {
   private closing: Promise<void> | null = null
 
   /** @internal */
-  constructor(parts: WorkerParts, copies: LocalCopies) {
-    this.parts = parts
-    const { topology, version, counts, settings } = parts
+  constructor(deps: WorkerDeps, copies: StateCleaner) {
+    this.deps = deps
+    const { client, topology, version, history, counts, settings } = deps
     const { address, standbys } = settings
     this.copies = copies
-    this.standbys = new Standbys({ copies, create: (task) => this.follow(task) })
+    this.standbys = new Standbys({ copies, create: (task) => this.createStandby(task) })
     this.rollout = new Rollout({
-      ...parts,
+      topology,
+      version,
+      history,
+      counts,
       log: settings.log,
       hasTasks: () => this.group.parts.length > 0,
       share: () => this.group.share(this.rollout.works),
@@ -88,13 +88,14 @@ export class Worker implements AsyncDisposable {
       address,
       version,
       rollout: () => this.rollout.data(),
-      folder: stateDirOf(settings, topology.name),
+      directory: resolveStateDir(settings, topology.name),
       standbys,
       stateful: () => [...this.stateful.keys()],
       copies: () => this.changes,
     })
     this.queries = new Queries({
-      places: new StorePlaces(topology, counts),
+      topology,
+      counts,
       members: this.members,
       runners: this.runners,
       globals: () => this.globals?.loadedState ?? null,
@@ -102,7 +103,8 @@ export class Worker implements AsyncDisposable {
       timeoutMs: settings.queryTimeoutMs,
     })
     this.watch = new InputWatch({
-      ...parts,
+      client,
+      counts,
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),
@@ -134,7 +136,7 @@ export class Worker implements AsyncDisposable {
 
   /** The current metrics of this worker, as plain numbers. It fetches the end offsets from the cluster. */
   metrics(): Promise<StreamsMetrics> {
-    const { client, topology } = this.parts
+    const { client, topology } = this.deps
     return workerMetrics({ client, application: topology.name }, [...this.runners.values()], this.standbys.all)
   }
 
@@ -147,7 +149,7 @@ export class Worker implements AsyncDisposable {
   async join(): Promise<void> {
     await this.watch.look()
     const pauseTasks = (): Promise<unknown> => this.restartTasks()
-    this.globals = await GlobalTables.open({ ...this.parts, pauseTasks }, (error) => this.fail(error))
+    this.globals = await GlobalTables.open({ ...this.deps, pauseTasks }, (error) => this.fail(error))
     this.group.share(this.rollout.works)
     await Promise.race([this.assigned.promise, this.end.promise])
     // From here on an error must not be lost, so this is a promise that nobody has handled yet.
@@ -156,7 +158,7 @@ export class Worker implements AsyncDisposable {
 
   /** Commits what was processed, and hands the tasks over to the other workers. */
   async close(): Promise<void> {
-    await this.shut()
+    await this.shutDown()
     this.end.resolve()
   }
 
@@ -165,13 +167,13 @@ export class Worker implements AsyncDisposable {
   }
 
   private createGroup(): WorkGroup {
-    const { client, topology, settings } = this.parts
+    const { client, topology, settings } = this.deps
     const { members } = this
     return client.workGroup({
       group: topology.name,
       protocolType: 'streams',
       sessionTimeoutMs: settings.sessionTimeoutMs,
-      countOf: (work) => this.rollout.countOf(work),
+      countOf: (work) => this.rollout.taskCount(work),
       costOf: (task, data, all) => members.costOf(task, data, all),
       memberData: () => members.data(),
       start: (tasks) => tasks.forEach((task) => this.start(task)),
@@ -186,11 +188,11 @@ export class Worker implements AsyncDisposable {
         const workers = members.assigned(all, memberId)
         if (all.length === 0 || this.closing !== null) return
         this.rollout.assigned(workers)
-        this.standbys.place(members.standbys(this.standbys.all.map(({ id }) => id)))
+        this.standbys.assign(members.standbys(this.standbys.all.map(({ id }) => id)))
         this.assigned.resolve()
         void this.watch.look()
       },
-      onFailed: (error) => this.fail(explained(topology.name, error)),
+      onFailed: (error) => this.fail(explainError(topology.name, error)),
       // The owner of the client has closed it.
       onClosed: () => void (this.closing ?? this.close()),
     })
@@ -203,35 +205,28 @@ export class Worker implements AsyncDisposable {
   }
 
   /** The stateful tasks, by name. */
-  private get stateful(): ReadonlyMap<string, { readonly part: Part; readonly partition: number }> {
-    const { topology, counts } = this.parts
-    return new Map(
-      topology.parts
-        .filter(({ stores }) => stores.length > 0)
-        .flatMap((part) =>
-          Array.from(
-            { length: tasksOf(part, counts) },
-            (_, partition) => [taskName({ work: nameOfPart(part), part: partition }), { part, partition }] as const,
-          ),
-        ),
-    )
+  private get stateful(): ReadonlyMap<string, { readonly subTopology: SubTopology; readonly partition: number }> {
+    const { topology, counts } = this.deps
+    const tasks = (subTopology: SubTopology) =>
+      taskIds(subTopology, counts).map((id, partition) => [id, { subTopology, partition }] as const)
+    return new Map(topology.parts.filter(({ stores }) => stores.length > 0).flatMap(tasks))
   }
 
   private fail(thrown: Error): void {
-    const { topology, settings } = this.parts
+    const { topology, settings } = this.deps
     const error = unwrapDenial(thrown, topology, settings.deadLetterTopic)
     settings.log.error({ error }, 'stopping the worker')
     this.queries.close(error)
-    void this.shut().then(() => this.end.reject(error))
+    void this.shutDown().then(() => this.end.reject(error))
   }
 
-  private shut(): Promise<void> {
+  private shutDown(): Promise<void> {
     this.watch.close()
     this.queries.close()
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())
-      .then(async () => void (await Promise.all([this.parts.release(), ...this.stopping])))
+      .then(async () => void (await Promise.all([this.deps.release(), ...this.stopping])))
     return this.closing
   }
 
@@ -242,7 +237,7 @@ export class Worker implements AsyncDisposable {
 
   /** Partitions were added to an input, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
-    const { client, topology, counts, settings } = this.parts
+    const { client, topology, counts, settings } = this.deps
     const failed = (error: Error): never => {
       if (!isRetriable(error) && this.closing === null) this.fail(error)
       throw error
@@ -251,8 +246,8 @@ export class Worker implements AsyncDisposable {
     if (change === 'restored') {
       settings.log.warn({}, 'the cluster was restored from a backup, so all tasks resume from the restore point')
       void this.restartTasks({ commit: false })
-      this.standbys.place(new Set())
-      await storeAgain(client, this.parts).catch(failed)
+      this.standbys.assign(new Set())
+      await storeAgain(client, this.deps).catch(failed)
     }
     const next = await prepareTopics(client, topology, settings).catch(failed)
     if (this.closing !== null) return
@@ -272,13 +267,13 @@ export class Worker implements AsyncDisposable {
     this.runners.set(
       name,
       new TaskRunner({
-        ...this.parts,
-        part: this.partOf(task.work),
+        ...this.deps,
+        subTopology: this.findSubTopology(task.work),
         partition: task.part,
         group: this.group,
         ready,
         watch: this.watch,
-        turn: (signal) => this.rollout.turn(signal).then(() => globals.loaded(signal)),
+        turn: (signal) => this.rollout.awaitTurn(signal).then(() => globals.loaded(signal)),
         global: (store) => globals.store(store),
         failed: (error) => this.fail(error),
       }),
@@ -295,15 +290,15 @@ export class Worker implements AsyncDisposable {
     await ended
     this.stopping.delete(ended)
     // It may have restarted in the meantime.
-    if (!this.runners.has(name)) this.copies.leave(name, runner.changes)
+    if (!this.runners.has(name)) this.copies.release(name, runner.changes)
   }
 
   /** Keeps a standby replica of a task that another worker runs. */
-  private follow(task: string): Standby {
+  private createStandby(task: string): Standby {
     const found = this.stateful.get(task)
     if (found === undefined) throw new Error(`the topology has no task ${task}`)
     return new Standby({
-      ...this.parts,
+      ...this.deps,
       ...found,
       id: task,
       completed: () => {
@@ -312,17 +307,34 @@ export class Worker implements AsyncDisposable {
     })
   }
 
-  private partOf(work: string): Part {
-    const part = this.parts.topology.parts.find((one) => nameOfPart(one) === work)
-    if (part === undefined) throw new Error(`the topology has no part ${work}`)
-    return part
+  private findSubTopology(work: string): SubTopology {
+    const subTopology = this.deps.topology.parts.find((one) => subTopologyName(one) === work)
+    if (subTopology === undefined) throw new Error(`the topology has no part ${work}`)
+    return subTopology
   }
 }
 
-function explained(group: string, error: Error): Error {
+function explainError(group: string, error: Error): Error {
   if (!(error instanceof KafkaError && error.code === ErrorCode.INCONSISTENT_GROUP_PROTOCOL)) return error
   return new MillraceError('REQUEST_REFUSED', `The group ${group} has members that are not workers of this library.`, {
     cause: error,
     fix: 'Stop them first if they are an earlier version of the application, or rename the application.',
   })
+}
+
+/**
+ * The denial behind an error, or else the error itself. A lookup is denied as `describe`, but the result names the operation that the application needs
+ * on the resource, so that one command suffices.
+ */
+function unwrapDenial(error: Error, { name, nodes }: Topology, deadLetterTopic: string | null): Error {
+  const denial = findAuthorizationError(error)
+  if (!(denial instanceof AuthorizationError)) return denial ?? error
+  const { resourceType, resourceName = '' } = denial.missing[0] ?? {}
+  if (resourceType === 'group') return resourceName === name ? denial.needing('read') : denial
+  if (resourceType !== 'topic') return denial
+  const uses = (kind: 'source' | 'sink'): boolean =>
+    nodes.some((node) => node.kind === kind && node.topic === resourceName)
+  if (uses('source')) return denial.needing('read')
+  if (uses('sink') || resourceName === deadLetterTopic) return denial.needing('write')
+  return resourceName.startsWith(`${name}-`) ? denial.needing('read') : denial
 }

@@ -8,7 +8,7 @@ import {
   KafkaError,
   SendAllError,
 } from '@millrace/client'
-import { changelogOf, type Part } from '../graph/topology.ts'
+import { changelogTopic, type SubTopology } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
 import { UnstorableError } from '../task/store.ts'
 import { batchBytes, NO_LIMITS, RefusedError, type TopicLimits } from '../task/topic-limits.ts'
@@ -20,17 +20,17 @@ const BATCH_BYTES = 900_000
 /** Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by then. */
 const LEARNED_MS = 60_000
 /** How long a record may be in flight to the broker. */
-const WAY_MS = 60_000
+const TRANSIT_MARGIN_MS = 60_000
 
 /** The topics that the tasks of a sub-topology write to. */
 export function writtenBy(
-  part: Part,
+  subTopology: SubTopology,
   application: string,
   { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
 ): string[] {
   const deadLetters = deadLetterTopic === null ? [] : [deadLetterTopic]
-  const changelogs = part.stores.map((store) => changelogOf(application, store))
-  return [...new Set([...part.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters])]
+  const changelogs = subTopology.stores.map((store) => changelogTopic(application, store))
+  return [...new Set([...subTopology.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters])]
 }
 
 /**
@@ -61,8 +61,8 @@ export class WrittenTopics {
 
   /** A size that all topics accept: a transaction cannot split a rejected batch. The producer only estimates the last record of a batch. */
   get maxBatchBytes(): number {
-    const least = Math.min(...this.topics.map((topic) => this.limits(topic).maxBytes))
-    return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * least)))
+    const min = Math.min(...this.topics.map((topic) => this.limits(topic).maxBytes))
+    return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * min)))
   }
 
   /** Reads the settings. Resolves with whether they have changed. */
@@ -87,7 +87,7 @@ export class WrittenTopics {
         if (this.settings.delete(topic)) hasChanged = true
       }
       if (outcome instanceof Error) continue
-      const limits = limitsOf(outcome as readonly ConfigEntry[])
+      const limits = parseLimits(outcome as readonly ConfigEntry[])
       if (isDeepStrictEqual(limits, this.settings.get(topic))) continue
       this.settings.set(topic, limits)
       this.learned.delete(topic)
@@ -130,7 +130,8 @@ export class WrittenTopics {
     else if (known.refusedTimes?.has(timestamp) !== true) {
       const { beforeMs } = this.settings.get(topic) ?? NO_LIMITS
       // It became too old in flight, and so would the next records of a backlog in each attempt.
-      const margin = timestamp < Date.now() - beforeMs ? { beforeMs: beforeMs - Math.min(WAY_MS, beforeMs / 2) } : {}
+      const margin =
+        timestamp < Date.now() - beforeMs ? { beforeMs: beforeMs - Math.min(TRANSIT_MARGIN_MS, beforeMs / 2) } : {}
       change = { ...margin, refusedTimes: new Set(known.refusedTimes).add(timestamp) }
     }
     if (change === null) return false
@@ -149,16 +150,16 @@ function endsTransaction(outcome: unknown): boolean {
   return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
 }
 
-export function limitsOf(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
+export function parseLimits(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
   const text = (name: string): string | null => configs.find((one) => one.name === name)?.value ?? null
-  const least = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
+  const min = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
   // Before Kafka 3.6 there was one limit for both directions.
   const limitMs = (name: string): number =>
     text('message.timestamp.type') === 'LogAppendTime'
       ? Infinity
-      : least(text(name) === null ? 'message.timestamp.difference.max.ms' : name)
+      : min(text(name) === null ? 'message.timestamp.difference.max.ms' : name)
   return {
-    maxBytes: Math.min(NO_LIMITS.maxBytes, least('max.message.bytes', 'segment.bytes')),
+    maxBytes: Math.min(NO_LIMITS.maxBytes, min('max.message.bytes', 'segment.bytes')),
     isCompacted: text('cleanup.policy')?.includes('compact') === true,
     beforeMs: limitMs('message.timestamp.before.max.ms'),
     afterMs: limitMs('message.timestamp.after.max.ms'),

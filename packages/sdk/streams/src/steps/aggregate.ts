@@ -1,12 +1,13 @@
 import { hash } from 'node:crypto'
-import type { Combined, States } from '../api/aggregates.ts'
-import type { Create } from '../graph/node.ts'
+import type { CombinedAggregate, States } from '../api/aggregates.ts'
 import type { Row } from '../row.ts'
 import { keyText } from '../task/keys.ts'
-import type { StepContext } from '../task/step-context.ts'
+import { type StepContext, isIncomplete } from '../task/step-context.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
-import { isIncomplete } from './incomplete.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
+
+/** Stored with the states of a group: hashes of the values that could not be added, unless `remove` rejects them anyway. */
+const UNCOUNTED = '$uncounted'
 
 /**
  * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are subtracted first. The output is a
@@ -14,24 +15,14 @@ import { emitComputed, emitDeletion, orNothing } from './tables.ts'
  *
  * A value that cannot be added is treated as missing: the old one is still subtracted, and it is not itself subtracted later.
  */
-export function aggregate(store: string, combined: Combined<unknown>, expiry: Expiry | null): Create {
-  return (context) => {
-    const operator = new AggregateOperator(context, store, combined, expiry)
-    return (row) => operator.receive(row)
-  }
-}
-
-/** Stored with the states of a group: hashes of the values that could not be added, unless `remove` rejects them anyway. */
-const UNCOUNTED = '$uncounted'
-
-class AggregateOperator {
+export class AggregateOperator {
   private readonly context: StepContext
   private readonly store: string
-  private readonly combined: Combined<unknown>
+  private readonly combined: CombinedAggregate<unknown>
   private readonly totals: ExpiringStore<unknown, States>
   private readonly emit: (row: Row) => void
 
-  constructor(context: StepContext, store: string, combined: Combined<unknown>, expiry: Expiry | null) {
+  constructor(context: StepContext, store: string, combined: CombinedAggregate<unknown>, expiry: Expiry | null) {
     this.context = context
     this.store = store
     this.combined = combined
@@ -40,7 +31,7 @@ class AggregateOperator {
     this.totals = expiringStore(context, store, expiry, onExpired)
   }
 
-  receive(row: Row): void {
+  readonly receive = (row: Row): void => {
     const { context, combined, totals, store } = this
     const { key, value, old } = row
     // The deletion of a value in a table has an old value.
@@ -51,7 +42,7 @@ class AggregateOperator {
     const left = old === null || before === undefined ? before : this.without(before, row)
     let after = left
     try {
-      if (value !== null) after = withUncounted(combined.add(left, value), uncountedIn(left))
+      if (value !== null) after = withUncounted(combined.add(left, value), readUncounted(left))
       if (after === undefined) return
       totals.set(key, after, timestamp)
     } catch (error) {
@@ -79,8 +70,8 @@ class AggregateOperator {
   /** The states without the old value of a row. */
   private without(states: States, row: Row): States {
     const { combined } = this
-    const uncounted = uncountedIn(states)
-    const at = uncounted.length === 0 ? -1 : uncounted.indexOf(hashOf(row.old))
+    const uncounted = readUncounted(states)
+    const at = uncounted.length === 0 ? -1 : uncounted.indexOf(hashValue(row.old))
     if (at >= 0) return withUncounted(states, uncounted.toSpliced(at, 1))
     try {
       return withUncounted(combined.remove(states, row.old), uncounted)
@@ -98,13 +89,13 @@ class AggregateOperator {
     // `remove` may reject it only in combination with the group's current values.
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
-    return withUncounted(states, [...uncountedIn(states), hashOf(value)])
+    return withUncounted(states, [...readUncounted(states), hashValue(value)])
   }
 }
 
 const NONE: readonly string[] = []
 
-function uncountedIn(states: States | undefined): readonly string[] {
+function readUncounted(states: States | undefined): readonly string[] {
   return (states?.[UNCOUNTED] as readonly string[] | undefined) ?? NONE
 }
 
@@ -115,6 +106,6 @@ function withUncounted(states: States, uncounted: readonly string[]): States {
   return others
 }
 
-function hashOf(value: unknown): string {
+function hashValue(value: unknown): string {
   return hash('sha1', keyText(value), 'base64').slice(0, 10)
 }

@@ -1,12 +1,12 @@
-import type { Create } from '../graph/node.ts'
+import type { OperatorFactory } from '../graph/node.ts'
 import { Row } from '../row.ts'
-import type { Part } from '../task/lists.ts'
+import type { Chunk } from '../task/lists.ts'
 import { HeldRows } from './held-rows.ts'
 import type { Join } from './stream-join.ts'
 import type { TableReader } from './tables.ts'
 
 /** The versions of a key in timestamp order. The value of a version is null if the key was deleted then. */
-export type Versions = Part<unknown>
+export type Versions = Chunk<unknown>
 
 export interface AsOfJoin extends Join {
   readonly stores: { readonly versions: string; readonly timers: string; readonly held: string }
@@ -21,7 +21,7 @@ export interface AsOfJoin extends Join {
  * Joins each record of input 0 with the version of its key that was valid at the time of the record. Input 1 has the versions. They are kept for `keepMs`
  * after the next one; the latest one stays.
  */
-export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): Create {
+export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): OperatorFactory {
   return (context) => {
     const versions = context.store<unknown, Versions>(stores.versions)
     const lookup = table?.(context)

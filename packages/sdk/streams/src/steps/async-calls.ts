@@ -1,4 +1,3 @@
-import type { Create } from '../graph/node.ts'
 import { Row } from '../row.ts'
 import type { PendingWork, StepContext } from '../task/step-context.ts'
 
@@ -27,14 +26,7 @@ interface Batch {
 }
 
 /** Calls an asynchronous function for each row, or for batches of them. */
-export function asyncCalls(calls: AsyncCalls): Create {
-  return (context) => {
-    const operator = new AsyncOperator(context, calls)
-    return (row) => operator.receive(row)
-  }
-}
-
-class AsyncOperator {
+export class AsyncOperator {
   private readonly calls: AsyncCalls
   private readonly pending: PendingWork
   private readonly emit: (row: Row) => void
@@ -55,7 +47,7 @@ class AsyncOperator {
     this.pending.limit(() => this.ready.length >= MAX_ROUNDS * calls.concurrency)
   }
 
-  receive(row: Row): void {
+  readonly receive = (row: Row): void => {
     const batch = this.filling ?? this.open()
     batch.rows.push(row)
     batch.done.push(this.pending.begin(row))

@@ -1,4 +1,5 @@
-import type { OnTimer, StepContext } from '../task/step-context.ts'
+import type { StepContext } from '../task/step-context.ts'
+import type { OnTimer } from '../task/timers.ts'
 
 export interface Closing {
   readonly timers: string
@@ -18,10 +19,10 @@ export function closingTimers(
   context: StepContext,
   { timers: store, onEnd, onPast }: Closing,
 ): (end: number, key: unknown) => void {
-  const longestMs = Math.max(...context.lates)
-  const longest = context.lates.indexOf(longestMs)
+  const longestMs = Math.max(...context.gracePeriods)
+  const longest = context.gracePeriods.indexOf(longestMs)
   const close: OnTimer = (time, key, mark) => {
-    const end = time + (longestMs - (context.lates[mark] ?? longestMs))
+    const end = time + (longestMs - (context.gracePeriods[mark] ?? longestMs))
     if (end > time) return ending.set(end, key, longest)
     const isPast = context.safeWatermark() >= end
     try {

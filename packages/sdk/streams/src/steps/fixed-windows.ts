@@ -1,11 +1,10 @@
-import type { Combined, States } from '../api/aggregates.ts'
-import type { Create } from '../graph/node.ts'
+import type { CombinedAggregate, States } from '../api/aggregates.ts'
+import type { OperatorFactory } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import type { WindowKey } from '../task/keys.ts'
-import type { StepContext } from '../task/step-context.ts'
+import { isIncomplete, forwardLate } from '../task/step-context.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import { closingTimers } from './closing-timers.ts'
-import { isIncomplete } from './incomplete.ts'
 import type { WindowBounds } from './window-bounds.ts'
 
 /** When a window's result is emitted: at each change, or once, when no record can change it any more. */
@@ -15,7 +14,7 @@ export type Emit = 'onChange' | 'onClose'
 export interface WindowStep {
   readonly store: string
   readonly timers: string
-  readonly combined: Combined<unknown>
+  readonly combined: CombinedAggregate<unknown>
   readonly lateMs: number
   readonly emit: Emit
 }
@@ -27,7 +26,7 @@ export interface WindowStep {
 const CLOSED = 'end'
 
 /** The result of a window, for queries. One that is closed has none any more. */
-export function shownWindow({ result }: Combined<unknown>): (state: States) => unknown {
+export function windowQueryResult({ result }: CombinedAggregate<unknown>): (state: States) => unknown {
   return (state) => (CLOSED in state ? undefined : result(state))
 }
 
@@ -35,7 +34,7 @@ export function shownWindow({ result }: Combined<unknown>): (state: States) => u
  * Tumbling and hopping windows [start, end). A window accepts records until the step's watermark reaches its end, or its final result is emitted. A
  * record whose windows are all closed goes to the output `late`.
  */
-export function fixedWindows(step: WindowStep, bounds: WindowBounds): Create {
+export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFactory {
   const { combined } = step
   return (context) => {
     const states = context.store<WindowKey, States>(step.store)
@@ -89,13 +88,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): Create {
         }
       }
       if (failure !== null) throw failure.error
-      if (isLate) passLate(context, late, row)
+      if (isLate) forwardLate(context, late, row)
     }
   }
-}
-
-/** A late record is counted, whether or not the application uses the output. */
-export function passLate(context: StepContext, late: (row: Row) => void, row: Row): void {
-  context.count('late')
-  late(row)
 }

@@ -1,4 +1,4 @@
-import type { Create } from '../graph/node.ts'
+import type { OperatorFactory } from '../graph/node.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
@@ -11,7 +11,7 @@ import { emitChange, orNothing, type TableReader } from './tables.ts'
 // A foreign-key join takes three steps, because the rows of both sides are in different partitions:
 //
 // 1. The left side subscribes to the key that it refers to: `subscribe` writes to a repartition topic.
-// 2. `answer`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value changes.
+// 2. `respond`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value changes.
 // 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another key by now.
 
 /**
@@ -40,14 +40,14 @@ export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pic
 }
 
 /** The value of the right key `of`, both as bytes in Base64. The value is null if there is none. */
-export interface Answer {
+export interface SubscriptionResponse {
   readonly of: string
   readonly value: string | null
 }
 
 /** A right value that cannot be sent is treated as missing, or the result would keep the previous one. */
 export function withoutValue({ key, value }: Row): Pick<Row, 'key' | 'value'> {
-  return { key, value: { of: (value as Answer).of, value: null } satisfies Answer }
+  return { key, value: { of: (value as SubscriptionResponse).of, value: null } satisfies SubscriptionResponse }
 }
 
 /** Converts keys and values to strings and back, so that messages of any type fit into JSON. */
@@ -67,12 +67,12 @@ export function asText<T>(given: Format<T>, context: FormatContext): TextFormat<
 /** Stands for zero bytes in Base64. The subscriber list uses the empty string for its head. */
 const EMPTY_KEY = '='
 
-type KeyOf = (value: unknown) => unknown
+type ForeignKeyExtractor = (value: unknown) => unknown
 
 /** Finds the right key of a left value, also as a string. Throws if it cannot be encoded: its subscription would get no response. */
 function references(
   context: StepContext,
-  keyOf: KeyOf,
+  keyOf: ForeignKeyExtractor,
   keys: TextFormat<unknown>,
 ): (left: unknown) => { readonly key: unknown; readonly of: string } | null {
   return (left) => {
@@ -82,7 +82,11 @@ function references(
   }
 }
 
-export function subscribe(keyOf: KeyOf, keys: TextFormat<unknown>, rightKeys: TextFormat<unknown>): Create {
+export function subscribe(
+  keyOf: ForeignKeyExtractor,
+  keys: TextFormat<unknown>,
+  rightKeys: TextFormat<unknown>,
+): OperatorFactory {
   return (context) => {
     const emit = context.output()
     const { partition } = context
@@ -164,14 +168,14 @@ interface Side {
 }
 
 /** Input 0 has the subscriptions, input 1 the changes of the right table. */
-export function answer(store: string, { table, keys, values }: Side): Create {
+export function respond(store: string, { table, keys, values }: Side): OperatorFactory {
   return (context) => {
     const subscribers = new Subscribers(context.store(store))
     const lookup = table(context)
     const emit = context.output()
     const send = (to: Subscriber, of: string, { value, row }: { readonly value: unknown; readonly row: Row }): void => {
       const { value: text, error } = orNothing(() => (value === null ? null : values.encode(value)))
-      emit(new Row(to, { of, value: text } satisfies Answer, row))
+      emit(new Row(to, { of, value: text } satisfies SubscriptionResponse, row))
       if (error !== undefined) context.failed(error.cause, row)
     }
     return (row, input) => {
@@ -195,8 +199,8 @@ export function answer(store: string, { table, keys, values }: Side): Create {
 /** Input 0 has the responses, input 1 the changes of the left table. The results are stored, because they are made of two messages. */
 export function resolve(
   store: string,
-  { table, keyOf, keys, values, kind, merge }: Side & Join & { readonly keyOf: KeyOf },
-): Create {
+  { table, keyOf, keys, values, kind, merge }: Side & Join & { readonly keyOf: ForeignKeyExtractor },
+): OperatorFactory {
   return (context) => {
     const results = context.store<unknown, unknown>(store)
     const lookup = table(context)
@@ -223,7 +227,7 @@ export function resolve(
       // Without a reference there will be no response.
       if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))
       if (input === 1) return
-      const { of, value } = row.value as Answer
+      const { of, value } = row.value as SubscriptionResponse
       if (refersTo.of !== of) return
       // A change of the right side can be older than the result that it replaces, which `asOf` would then keep as the latest version.
       const source = { timestamp: Math.max(row.timestamp, timestamp), headers: row.headers }

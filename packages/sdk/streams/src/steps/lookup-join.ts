@@ -1,19 +1,19 @@
-import type { Create } from '../graph/node.ts'
+import type { OperatorFactory } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Change } from '../task/changes.ts'
 import type { Join } from './stream-join.ts'
 import { emitComputed, orNothing, type TableReader } from './tables.ts'
 
-/** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `keyOf` finds in it. */
+/** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `selectKey` finds in it. */
 export function lookupJoin(
   table: TableReader<unknown, unknown>,
-  { kind, merge, keyOf }: Join & { readonly keyOf: ((value: unknown, record: StreamRecord) => unknown) | null },
-): Create {
+  { kind, merge, selectKey }: Join & { readonly selectKey: ((value: unknown, record: StreamRecord) => unknown) | null },
+): OperatorFactory {
   return (context) => {
     const lookup = table(context)
     const emit = context.output()
     return (row) => {
-      const key = keyOf === null ? row.key : keyOf(row.value, row)
+      const key = selectKey === null ? row.key : selectKey(row.value, row)
       const found = key === null || key === undefined ? undefined : lookup(key, undefined, row.timestamp).value
       if (found !== undefined || kind === 'left') emit(new Row(row.key, merge(row.value, found ?? null), row))
       else context.count('withoutPartner')
@@ -28,7 +28,7 @@ export interface TablePair extends Join {
 }
 
 /** Joins two tables by their keys. A change on either side changes the result. */
-export function tableJoin({ left, right, kind, merge }: TablePair): Create {
+export function tableJoin({ left, right, kind, merge }: TablePair): OperatorFactory {
   return (context) => {
     const [readLeft, readRight] = [left(context), right(context)]
     const emit = context.output()
@@ -38,19 +38,19 @@ export function tableJoin({ left, right, kind, merge }: TablePair): Create {
       return { left: a.value ?? null, right: b.value ?? null, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
     // Both sides can be derived from one table. Then a change arrives from both, and the first row has already emitted all of it.
-    let told: { readonly changes: readonly Change[]; readonly count: number } | null = null
+    let lastSeen: { readonly changes: readonly Change[]; readonly count: number } | null = null
     return (row) => {
       const changes = context.changes.all
-      const since = told?.changes === changes ? told.count : 0
+      const since = lastSeen?.changes === changes ? lastSeen.count : 0
       if (since === changes.length && since > 0) return
-      told = { changes, count: changes.length }
+      lastSeen = { changes, count: changes.length }
       const [now, before] = [pair(row.key), pair(row.key, since)]
       emitComputed(emit, {
         row,
         timestamp: now.timestamp,
         oldTimestamp: before.timestamp,
-        compute: () => joined(now.left, now.right, { kind, merge }),
-        computeOld: () => joined(before.left, before.right, { kind, merge }),
+        compute: () => joinValues(now.left, now.right, { kind, merge }),
+        computeOld: () => joinValues(before.left, before.right, { kind, merge }),
       })
     }
   }
@@ -69,14 +69,14 @@ export function readJoined({ left, right, kind, merge }: TablePair): TableReader
     const [readLeft, readRight] = [left(context), right(context)]
     return (key, since, at) => {
       const [a, b] = [readLeft(key, since, at), readRight(key, since, at)]
-      const { value } = orNothing(() => joined(a.value ?? null, b.value ?? null, { kind, merge }))
+      const { value } = orNothing(() => joinValues(a.value ?? null, b.value ?? null, { kind, merge }))
       return { value: value ?? undefined, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
   }
 }
 
 /** Null where this kind of join has no result. */
-function joined(left: unknown, right: unknown, { kind, merge }: Join): unknown {
+function joinValues(left: unknown, right: unknown, { kind, merge }: Join): unknown {
   const isMissing =
     kind === 'outer' ? left === null && right === null : left === null || (kind === 'inner' && right === null)
   return isMissing ? null : merge(left, right)

@@ -1,5 +1,4 @@
 import type { RecordHeader } from '@millrace/client'
-import type { Create } from '../graph/node.ts'
 import {
   isTime,
   LAST_TIME,
@@ -10,8 +9,9 @@ import {
   type StreamRecord,
   timerRow,
 } from '../row.ts'
-import type { StepContext, Timers } from '../task/step-context.ts'
+import type { StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
+import type { Timers } from '../task/timers.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { HeldRows } from './held-rows.ts'
 
@@ -65,14 +65,7 @@ export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly
 const MAX_AT_ONE_TIME = 10_000
 
 /** Runs user functions with per-key state and timers. */
-export function processRecords(step: ProcessStep): Create {
-  return (context) => {
-    const operator = new ProcessOperator(context, step)
-    return (row) => operator.receive(row)
-  }
-}
-
-class ProcessOperator implements ProcessContext {
+export class ProcessOperator implements ProcessContext {
   key: unknown = null
   timestamp = 0
   headers: readonly RecordHeader[] = NO_HEADERS
@@ -142,7 +135,7 @@ class ProcessOperator implements ProcessContext {
     return Math.max(this.fired, this.context.watermark())
   }
 
-  receive(row: Row): void {
+  readonly receive = (row: Row): void => {
     if (row.key === null) return this.context.count('withoutKey')
     if (this.held.isBehind(row) || this.hasTimerBefore(row)) this.queues.event.set(this.held.add(row), row.key)
     else this.handle(row)

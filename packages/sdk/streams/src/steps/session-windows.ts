@@ -1,11 +1,10 @@
 import type { States } from '../api/aggregates.ts'
-import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
-import type { OnTimer, StepContext, Timers } from '../task/step-context.ts'
+import { type StepContext, isIncomplete, forwardLate } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
+import type { OnTimer, Timers } from '../task/timers.ts'
 import { RefusedError } from '../task/topic-limits.ts'
-import { passLate, type WindowStep } from './fixed-windows.ts'
-import { isIncomplete } from './incomplete.ts'
+import type { WindowStep } from './fixed-windows.ts'
 
 /** `end` is the time of the last record. */
 export interface Session {
@@ -16,24 +15,17 @@ export interface Session {
   readonly isClosed?: true
 }
 
-/**
- * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the result then names those that it
- * `replaces`. A session closes when the step's watermark has passed its end by more than `gapMs`.
- */
-export function sessionWindows(step: WindowStep, gapMs: number): Create {
-  return (context) => {
-    const operator = new SessionOperator(context, step, gapMs)
-    return (row) => operator.receive(row)
-  }
-}
-
 /** A record beyond `late` still belongs to an open session that it touches, and can merge it with one that has ended. Sessions are kept for this many more grace periods. */
 const KEPT_LATE = 3
 
 /** Marks a timer that was set with `onChange`. If `emit` has changed since, its sessions still need their final results. */
 const NOT_EMITTED = 1
 
-class SessionOperator {
+/**
+ * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the result then names those that it
+ * `replaces`. A session closes when the step's watermark has passed its end by more than `gapMs`.
+ */
+export class SessionOperator {
   private readonly context: StepContext
   private readonly step: WindowStep
   private readonly gapMs: number
@@ -59,18 +51,18 @@ class SessionOperator {
     this.late = context.output('late')
   }
 
-  receive(row: Row): void {
+  readonly receive = (row: Row): void => {
     const { key, timestamp } = row
     if (isIncomplete(row, this.context)) return
     const { value: all = [], timestamp: time } = this.sessions.entry(key)
     if (all.some(({ isClosed, start, end }) => isClosed && start <= timestamp && end >= timestamp))
-      return passLate(this.context, this.late, row)
+      return forwardLate(this.context, this.late, row)
     const merged = all.filter(
       ({ isClosed, start, end }) => !isClosed && start <= timestamp + this.gapMs && end >= timestamp - this.gapMs,
     )
     const start = Math.min(timestamp, ...merged.map((session) => session.start))
     const end = Math.max(timestamp, ...merged.map((session) => session.end))
-    if (end + this.gapMs < this.context.watermark()) return passLate(this.context, this.late, row)
+    if (end + this.gapMs < this.context.watermark()) return forwardLate(this.context, this.late, row)
     const session = { start, end, states: this.states(merged, row.value) }
     const next = [...all.filter((other) => !merged.includes(other)), session].sort((a, b) => a.start - b.start)
     // A session that grows keeps its timer, which sets the next one.

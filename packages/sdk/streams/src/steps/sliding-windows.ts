@@ -1,11 +1,9 @@
-import type { Combined, States } from '../api/aggregates.ts'
-import type { Create } from '../graph/node.ts'
+import type { CombinedAggregate, States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
-import type { StepContext } from '../task/step-context.ts'
+import { type StepContext, isIncomplete, forwardLate } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { closingTimers } from './closing-timers.ts'
-import { passLate, type WindowStep } from './fixed-windows.ts'
-import { isIncomplete } from './incomplete.ts'
+import type { WindowStep } from './fixed-windows.ts'
 
 /** The records of a key with the same timestamp. */
 export interface Instant {
@@ -28,14 +26,7 @@ const EMPTY: Slide = { instants: [], closed: null }
  *
  * Only per-timestamp aggregates are stored. Window aggregates are merged from them, because a record is in many windows.
  */
-export function slidingWindows(step: WindowStep, sizeMs: number): Create {
-  return (context) => {
-    const operator = new SlidingOperator(context, step, sizeMs)
-    return (row) => operator.receive(row)
-  }
-}
-
-class SlidingOperator {
+export class SlidingOperator {
   private readonly context: StepContext
   private readonly step: WindowStep
   private readonly sizeMs: number
@@ -60,11 +51,11 @@ class SlidingOperator {
     this.late = context.output('late')
   }
 
-  receive(row: Row): void {
+  readonly receive = (row: Row): void => {
     const { key, timestamp: time, value } = row
     if (isIncomplete(row, this.context)) return
     const closed = this.context.watermark()
-    if (time + this.sizeMs < closed) return passLate(this.context, this.late, row)
+    if (time + this.sizeMs < closed) return forwardLate(this.context, this.late, row)
     // The record counts only in its open windows. The closed ones have lost their other records.
     if (time < closed && this.step.emit === 'onClose') {
       this.close(closed - 1, key)
@@ -72,8 +63,8 @@ class SlidingOperator {
     }
     const { value: before = EMPTY, timestamp } = this.slides.entry(key)
     const firstOpenEnd = Math.max(closed, (before.closed ?? -Infinity) + 1)
-    if (time + this.sizeMs < firstOpenEnd) return passLate(this.context, this.late, row)
-    const { instants, isNew } = this.added(before.instants, time, value)
+    if (time + this.sizeMs < firstOpenEnd) return forwardLate(this.context, this.late, row)
+    const { instants, isNew } = this.addValue(before.instants, time, value)
     if (isNew) {
       this.setTimer(time + 1, key)
       this.setTimer(time + 1 + this.sizeMs + 1, key)
@@ -85,7 +76,7 @@ class SlidingOperator {
       this.emitResult(key, start, states, row)
   }
 
-  private added(
+  private addValue(
     before: readonly Instant[],
     time: number,
     value: unknown,
@@ -163,7 +154,7 @@ function* windowStates(
   instants: readonly Instant[],
   starts: readonly number[],
   sizeMs: number,
-  combined: Combined<unknown>,
+  combined: CombinedAggregate<unknown>,
 ): Generator<readonly [start: number, states: Merged]> {
   const merge = (a: Merged | undefined, b: Merged | undefined): Merged | undefined => {
     if (a === undefined || b instanceof FailedMerge) return b

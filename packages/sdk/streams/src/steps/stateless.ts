@@ -1,7 +1,5 @@
-import type { Create } from '../graph/node.ts'
-import { refusePromise, Row, type StreamRecord } from '../row.ts'
-
-// User functions get the value first, because most need nothing else, and then the whole record.
+import type { OperatorFactory } from '../graph/node.ts'
+import { refusePromise, Row, type RecordFunction } from '../row.ts'
 
 /** The result of a condition. A promise would always be truthy. */
 export function isTrue(answer: boolean): boolean {
@@ -9,14 +7,14 @@ export function isTrue(answer: boolean): boolean {
   return answer
 }
 
-export function map<K, V>(change: (value: V, record: StreamRecord<K, V>) => unknown): Create {
+export function map<K, V>(change: RecordFunction<K, V, unknown>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     return (row) => emit(new Row(row.key, change(row.value as V, row as Row<K, V>), row))
   }
 }
 
-export function filter<K, V>(keep: (value: V, record: StreamRecord<K, V>) => boolean): Create {
+export function filter<K, V>(keep: RecordFunction<K, V, boolean>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     return (row) => {
@@ -25,7 +23,7 @@ export function filter<K, V>(keep: (value: V, record: StreamRecord<K, V>) => boo
   }
 }
 
-export function flatMap<K, V, R>(change: (value: V, record: StreamRecord<K, V>) => Iterable<R>): Create {
+export function flatMap<K, V, R>(change: RecordFunction<K, V, Iterable<R>>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     return (row) => {
@@ -36,12 +34,12 @@ export function flatMap<K, V, R>(change: (value: V, record: StreamRecord<K, V>) 
   }
 }
 
-export function peek<K, V>(look: (value: V, record: StreamRecord<K, V>) => unknown): Create {
+export function peek<K, V>(action: RecordFunction<K, V, unknown>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     let hasWarned = false
     return (row) => {
-      const result = look(row.value as V, row as Row<K, V>)
+      const result = action(row.value as V, row as Row<K, V>)
       if (context.warn === undefined) refusePromise(result, 'the result')
       else if (result instanceof Promise && !hasWarned) {
         hasWarned = true
@@ -52,17 +50,15 @@ export function peek<K, V>(look: (value: V, record: StreamRecord<K, V>) => unkno
   }
 }
 
-export function keyBy<K, V>(keyOf: (value: V, record: StreamRecord<K, V>) => unknown): Create {
+export function keyBy<K, V>(selectKey: RecordFunction<K, V, unknown>): OperatorFactory {
   return (context) => {
     const emit = context.output()
-    return (row) => emit(new Row(keyOf(row.value as V, row as Row<K, V>), row.value, row))
+    return (row) => emit(new Row(selectKey(row.value as V, row as Row<K, V>), row.value, row))
   }
 }
 
 /** Each row goes to the output with the first condition that holds, otherwise to `rest`. */
-export function branch<K, V>(
-  conditions: Readonly<Record<string, (value: V, record: StreamRecord<K, V>) => boolean>>,
-): Create {
+export function branch<K, V>(conditions: Readonly<Record<string, RecordFunction<K, V, boolean>>>): OperatorFactory {
   return (context) => {
     const branches = Object.entries(conditions).map(([name, holds]) => ({ holds, emit: context.output(name) }))
     const rest = context.output('rest')
@@ -74,6 +70,6 @@ export function branch<K, V>(
 }
 
 /** Several inputs, one output. */
-export function merge(): Create {
+export function merge(): OperatorFactory {
   return (context) => context.output()
 }

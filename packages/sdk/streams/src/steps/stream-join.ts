@@ -1,10 +1,7 @@
-import type { Create } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import { type Item, Lists } from '../task/lists.ts'
-import type { StepContext } from '../task/step-context.ts'
+import { type StepContext, isIncomplete, forwardLate } from '../task/step-context.ts'
 import { closingTimers } from './closing-timers.ts'
-import { passLate } from './fixed-windows.ts'
-import { isIncomplete } from './incomplete.ts'
 
 export type JoinKind = 'inner' | 'left' | 'outer'
 
@@ -29,14 +26,6 @@ const DONE = 1
 /** The clock has emitted it as unmatched, so it can no longer match. */
 const ALONE = 2
 
-/** Joins the records of two streams that have the same key and are within the join window. */
-export function streamJoin(join: StreamJoin): Create {
-  return (context) => {
-    const operator = new StreamJoinOperator(context, join)
-    return (row, input) => operator.receive(row, input === 0 ? 'left' : 'right')
-  }
-}
-
 type SideName = 'left' | 'right'
 
 interface Side {
@@ -48,7 +37,8 @@ interface Side {
   readonly isOuter: boolean
 }
 
-class StreamJoinOperator {
+/** Joins the records of two streams that have the same key and are within the join window. */
+export class StreamJoinOperator {
   private readonly context: StepContext
   private readonly join: StreamJoin
   private readonly sides: Readonly<Record<SideName, Side>>
@@ -77,45 +67,46 @@ class StreamJoinOperator {
     this.late = context.output('late')
   }
 
-  receive(row: Row, side: SideName): void {
+  readonly receive = (row: Row, input: number): void => {
+    const side = input === 0 ? 'left' : 'right'
     const { key, value, timestamp: time } = row
     const { records, beforeMs, afterMs, isOuter } = this.sides[side]
     // Nothing equals a missing key, so the record has no match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
     const isLate = time + afterMs < this.context.watermark()
-    const hasPartner = this.visitPartners(row, side, time - beforeMs, time + afterMs)
+    const hasMatch = this.visitMatches(row, side, time - beforeMs, time + afterMs)
     if (isLate) {
-      if (!hasPartner && isOuter) this.emitPair(row, side, null)
-      return hasPartner || isOuter ? undefined : passLate(this.context, this.late, row)
+      if (!hasMatch && isOuter) this.emitPair(row, side, null)
+      return hasMatch || isOuter ? undefined : forwardLate(this.context, this.late, row)
     }
     const start = this.startOf(time)
-    if (records.add(key, start, { time, value, mark: hasPartner ? DONE : WAITING }))
+    if (records.add(key, start, { time, value, mark: hasMatch ? DONE : WAITING }))
       this.setTimer(this.expiry(start, side), key)
-    if (isOuter && !hasPartner) this.setTimer(time + afterMs + 1, key)
+    if (isOuter && !hasMatch) this.setTimer(time + afterMs + 1, key)
   }
 
-  private visitPartners(row: Row, side: SideName, from: number, to: number): boolean {
+  private visitMatches(row: Row, side: SideName, from: number, to: number): boolean {
     const other = this.sides[side === 'left' ? 'right' : 'left']
     // An older record is treated as expired, though its list may still exist: it was emitted as unmatched.
     const oldest = Math.max(from, this.context.watermark() - other.afterMs)
-    const partners: Item<unknown>[] = []
+    const matches: Item<unknown>[] = []
     const visit = (item: Item<unknown>): Item<unknown> | void => {
       if (item.time < oldest || item.time > to || item.mark === ALONE) return undefined
-      partners.push(item)
+      matches.push(item)
       return other.isOuter && item.mark === WAITING ? { ...item, mark: DONE } : undefined
     }
     for (let start = this.startOf(from); start <= to; start += this.spanMs) other.records.visit(row.key, start, visit)
-    if (partners.length > 1) partners.sort((a, b) => a.time - b.time)
-    for (const partner of partners) this.emitPair(row, side, partner)
-    return partners.length > 0
+    if (matches.length > 1) matches.sort((a, b) => a.time - b.time)
+    for (const match of matches) this.emitPair(row, side, match)
+    return matches.length > 0
   }
 
   /** A pair that fails does not affect the record or its other pairs. */
-  private emitPair(row: Row, side: SideName, partner: Item<unknown> | null): void {
-    const other = partner === null ? null : partner.value
+  private emitPair(row: Row, side: SideName, match: Item<unknown> | null): void {
+    const other = match === null ? null : match.value
     const { merge } = this.join
-    const timestamp = Math.max(row.timestamp, partner?.time ?? row.timestamp)
+    const timestamp = Math.max(row.timestamp, match?.time ?? row.timestamp)
     try {
       const value = side === 'left' ? merge(row.value, other) : merge(other, row.value)
       this.emit(new Row(row.key, value, { timestamp, headers: row.headers, value: row.value, bytes: row.bytes }))

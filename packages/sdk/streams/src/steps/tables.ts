@@ -1,5 +1,5 @@
-import type { Create } from '../graph/node.ts'
-import { NO_HEADERS, OldValue, refusePromise, Row, type StreamRecord } from '../row.ts'
+import type { OperatorFactory } from '../graph/node.ts'
+import { NO_HEADERS, OldValue, refusePromise, Row, type RecordFunction } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
@@ -58,7 +58,7 @@ export function orNothing<T>(compute: () => T): {
 }
 
 /** Stores the latest value of each key. */
-export function storeTable(store: string, expiry: Expiry | null = null): Create {
+export function storeTable(store: string, expiry: Expiry | null = null): OperatorFactory {
   return (context) => {
     const emit = context.output()
     const values = expiringStore(context, store, expiry, emitDeletion(emit))
@@ -93,7 +93,7 @@ export function readStore<K, V>(store: string, expiry: Expiry | null = null): Ta
 }
 
 /** Maps or filters the values of a table: `change` returns null for those that are filtered out. */
-export function mapTable<K, V>(change: (value: V, record: StreamRecord<K, V>) => unknown): Create {
+export function mapTable<K, V>(change: RecordFunction<K, V, unknown>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     const apply = (value: unknown, { key, headers }: Row, timestamp: number): unknown =>
@@ -109,7 +109,7 @@ export function mapTable<K, V>(change: (value: V, record: StreamRecord<K, V>) =>
 
 export function readMapped<K, V, R>(
   read: TableReader<K, V>,
-  change: (value: V, record: StreamRecord<K, V>) => R | null,
+  change: RecordFunction<K, V, R | null>,
 ): TableReader<K, R> {
   return (context) => {
     const lookup = read(context)
@@ -123,7 +123,7 @@ export function readMapped<K, V, R>(
 }
 
 /** Converts changes to records: without the old value, a later step adds each value instead of replacing the one before. */
-export function changes(): Create {
+export function changes(): OperatorFactory {
   return (context) => {
     const emit = context.output()
     return (row) => emit(new Row(row.key, row.value, row))
@@ -131,11 +131,11 @@ export function changes(): Create {
 }
 
 /** Rekeys the values of a table: a change is subtracted from the old key and added to the new one. */
-export function rekeyTable<K, V>(keyOf: (value: V, record: StreamRecord<K, V>) => unknown): Create {
+export function rekeyTable<K, V>(selectKey: RecordFunction<K, V, unknown>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     const key = (value: unknown, row: Row, timestamp: number): unknown =>
-      keyOf(value as V, new Row(row.key as K, value as V, { timestamp, headers: row.headers }))
+      selectKey(value as V, new Row(row.key as K, value as V, { timestamp, headers: row.headers }))
     return (row) => {
       const { old } = row
       const from = orNothing(() => (old === null ? null : key(old, row, row.oldTimestamp))).value

@@ -11,32 +11,15 @@ export interface WindowBounds {
 }
 
 /** Windows of one length that begin every `everyMs`. `alignMs` is the start of one of them. */
-export class EvenWindows implements WindowBounds {
-  private readonly sizeMs: number
-  private readonly everyMs: number
-  private readonly alignMs: number
-
-  constructor(sizeMs: number, everyMs: number, alignMs: number) {
-    this.sizeMs = sizeMs
-    this.everyMs = everyMs
-    this.alignMs = alignMs
-  }
-
-  lastStart(time: number): number {
-    const since = (time - this.alignMs) % this.everyMs
-    return time - (since < 0 ? since + this.everyMs : since)
-  }
-
-  startBefore(start: number): number {
-    return start - this.everyMs
-  }
-
-  endOf(start: number): number {
-    return start + this.sizeMs
-  }
-
-  startOf(end: number): number {
-    return end - this.sizeMs
+export function evenWindows(sizeMs: number, everyMs: number, alignMs: number): WindowBounds {
+  return {
+    lastStart(time) {
+      const since = (time - alignMs) % everyMs
+      return time - (since < 0 ? since + everyMs : since)
+    },
+    startBefore: (start) => start - everyMs,
+    endOf: (start) => start + sizeMs,
+    startOf: (end) => end - sizeMs,
   }
 }
 

@@ -13,11 +13,8 @@ export function encodeAsRead(
   { read, context }: { readonly read: Uint8Array | null; readonly context: FormatContext },
 ): Uint8Array {
   const bytes = format.encode(value, context)
-  if (read === null || format !== JSON_FORMAT || isEqual(bytes, read)) return bytes
+  if (read === null || format !== JSON_FORMAT || Buffer.compare(bytes, read) === 0) return bytes
+  const unchanged = format.encode(format.decode(read, context), context)
   // A copy, because the record is a part of a batch, which would stay in memory with it.
-  return isEqual(bytes, format.encode(format.decode(read, context), context)) ? Buffer.from(read) : bytes
-}
-
-function isEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && Buffer.compare(a, b) === 0
+  return Buffer.compare(bytes, unchanged) === 0 ? Buffer.from(read) : bytes
 }

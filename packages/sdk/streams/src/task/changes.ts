@@ -1,4 +1,3 @@
-import type { StepContext } from './step-context.ts'
 import type { StoreEntry } from './store.ts'
 
 /** A change of a table, with the key's previous value. */
@@ -14,9 +13,9 @@ export interface Change extends StoreEntry<unknown> {
 export class Changes {
   private changes: Change[] = []
   private depth = 0
-  private readonly keyId: StepContext['keyId']
+  private readonly keyId: (key: unknown) => string
 
-  constructor(keyId: StepContext['keyId']) {
+  constructor(keyId: (key: unknown) => string) {
     this.keyId = keyId
   }
 

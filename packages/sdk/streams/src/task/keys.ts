@@ -27,7 +27,7 @@ export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
   const format = forState(given)
   return {
     group: () => 0,
-    id: (key) => idOf(key, format),
+    id: (key) => toKeyId(key, format),
     encode: (key, context) => format.encode(key, context),
     decode: (bytes, context) => format.decode(bytes, context),
     sorted: () => plainKeys(sortedFormat(format)),
@@ -38,7 +38,7 @@ export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
   const format = forState(given)
   return {
     group: ({ start }) => start,
-    id: ({ key }) => idOf(key, format),
+    id: ({ key }) => toKeyId(key, format),
     encode: ({ key, start }, context) => withNumbers(format.encode(key, context), start),
     decode: (bytes, context) => {
       const at = bytes.length - 8
@@ -52,7 +52,7 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
   const format = forState(given)
   return {
     group: ({ start, part }) => (part === 0 ? start : `${start} ${part}`),
-    id: ({ key }) => idOf(key, format),
+    id: ({ key }) => toKeyId(key, format),
     encode: ({ key, start, part }, context) => withNumbers(format.encode(key, context), start, part),
     decode: (bytes, context) => {
       const at = bytes.length - 12
@@ -85,10 +85,15 @@ export function sortedFormat<K>(format: Format<K>): Format<K> {
   }
 }
 
+/** Bytes as the key of a map. */
+export function latin1(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+}
+
 const NO_TOPIC: FormatContext = { topic: '', part: 'key' }
 
 /** Strings and numbers are their own ID; other keys are identified by their bytes. The first character distinguishes the two kinds. */
-function idOf<K>(key: K, format: Format<K>): string | number {
+function toKeyId<K>(key: K, format: Format<K>): string | number {
   if (typeof key === 'number') return key
   if (typeof key === 'string') return key.charCodeAt(0) <= 1 ? `\u0001${key}` : key
   return `\u0000${Buffer.from(format.encode(key, NO_TOPIC)).toString('latin1')}`

@@ -12,19 +12,19 @@ export interface Item<T> {
 }
 
 /** One part of a list. Part 0 also has the number of the last part. */
-export interface Part<T> {
+export interface Chunk<T> {
   readonly items: readonly Item<T>[]
   readonly last: number
 }
 
 /** A longer list continues in another part, so that records of the changelog stay small and adding an item does not write the whole list. */
-const ITEMS_IN_PART = 64
+const ITEMS_PER_CHUNK = 64
 
 /** Lists of items with a time. Each list has a key and a start. */
 export class Lists<K, T> {
-  private readonly store: Store<PartKey<K>, Part<T>>
+  private readonly store: Store<PartKey<K>, Chunk<T>>
 
-  constructor(store: Store<PartKey<K>, Part<T>>) {
+  constructor(store: Store<PartKey<K>, Chunk<T>>) {
     this.store = store
   }
 
@@ -34,7 +34,7 @@ export class Lists<K, T> {
     const { last = 0 } = head ?? {}
     const end = last === 0 ? head : this.store.get({ key, start, part: last })
     const items = end?.items ?? []
-    if (items.length < ITEMS_IN_PART)
+    if (items.length < ITEMS_PER_CHUNK)
       try {
         this.store.set({ key, start, part: last }, { items: [...items, item], last }, item.time)
         return head === undefined
@@ -61,15 +61,15 @@ export class Lists<K, T> {
   visit(key: K, start: number, visit: (item: Item<T>) => Item<T> | void): void {
     const head = this.store.get({ key, start, part: 0 })
     if (head === undefined) return
-    this.visitPart({ key, start, part: 0 }, head, visit)
+    this.visitChunk({ key, start, part: 0 }, head, visit)
     for (let part = 1; part <= head.last; part++) {
       const at = { key, start, part }
       const found = this.store.get(at)
-      if (found !== undefined) this.visitPart(at, found, visit)
+      if (found !== undefined) this.visitChunk(at, found, visit)
     }
   }
 
-  private visitPart(at: PartKey<K>, { items, last }: Part<T>, visit: (item: Item<T>) => Item<T> | void): void {
+  private visitChunk(at: PartKey<K>, { items, last }: Chunk<T>, visit: (item: Item<T>) => Item<T> | void): void {
     let changed: Item<T>[] | null = null
     for (const [index, item] of items.entries()) {
       const replacement = visit(item)
@@ -85,15 +85,15 @@ export class Lists<K, T> {
 }
 
 /** The store of `Lists`. */
-export function listStore<K, T>(name: string, key: Format<K>, value: Format<T>): StoreSpec<PartKey<K>, Part<T>> {
-  return { name, keys: partKeys(key), value: partFormat(value), role: 'internal' }
+export function listStore<K, T>(name: string, key: Format<K>, value: Format<T>): StoreSpec<PartKey<K>, Chunk<T>> {
+  return { name, keys: partKeys(key), value: chunkFormat(value), role: 'internal' }
 }
 
 /** Bytes before the value of an item: its time (float64), its mark (uint8) and the length of the value (int32), which is -1 for null. */
 const ITEM_HEADER = 13
 
 /** The number of the last part (int32), then the items. */
-export function partFormat<T>(given: Format<T>): Format<Part<T>> {
+export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> {
   const format = forState(given)
   return {
     encode({ items, last }, context) {
@@ -109,11 +109,11 @@ export function partFormat<T>(given: Format<T>): Format<Part<T>> {
       }
       return bytes
     },
-    decode: (bytes, context) => decodePart(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), format, context),
+    decode: (bytes, context) => decodeChunk(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), format, context),
   }
 }
 
-function decodePart<T>(bytes: Buffer, format: Format<T>, context: FormatContext): Part<T> {
+function decodeChunk<T>(bytes: Buffer, format: Format<T>, context: FormatContext): Chunk<T> {
   const items: Item<T>[] = []
   for (let at = 4; at < bytes.length;) {
     const from = at + ITEM_HEADER

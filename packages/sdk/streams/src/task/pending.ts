@@ -22,6 +22,7 @@ export class Pending {
     return [...this.timeouts].reduce((next, { time }) => Math.min(next, time), Infinity)
   }
 
+  /** While it is full, the task should get no records, and its timers should wait. */
   get isFull(): boolean {
     return this.count > 0 && (this.count >= MAX_ROWS || this.limits.some((isFull) => isFull()))
   }
@@ -51,6 +52,7 @@ export class Pending {
     this.drains.push(run)
   }
 
+  /** Resolves when no row is left. Rejects with what `failed` of the host has thrown for one of them. */
   settled(): Promise<void> {
     this.drain()
     if (this.failure !== null) return Promise.reject(this.failure.error)
@@ -76,6 +78,7 @@ export class Pending {
     return () => void this.watched.delete(call)
   }
 
+  /** A commit has waited this much longer for `settled`. Calls without a timeout fail when the total is too long. */
   waited(ms: number): void {
     this.waitedMs += ms
     for (const call of this.watched) {

@@ -2,13 +2,13 @@ import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
-import { OLD_VALUE, oldValueIn, withoutDescriptions } from './source.ts'
+import { OLD_VALUE, readOldValue, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
 import {
   asBytes,
   INTERNAL_BYTES,
-  refusal,
+  rejectionReason,
   RefusedError,
   sizeRefusal,
   type TopicLimits,
@@ -57,7 +57,7 @@ export function sinkOperator(node: SinkNode, to: Destination, pending: PendingWo
 function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   return (row) => {
     const record = encode(node, row)
-    refuse(node, refusal(limits(), record, now()))
+    refuse(node, rejectionReason(limits(), record, now()))
     send(record)
   }
 }
@@ -69,9 +69,9 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {
     const record = withAnyTime(encode(node, row), limits(), now())
-    const old = oldValueIn(record.headers)
+    const old = readOldValue(record.headers)
     const bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + (old?.length ?? 0) + INTERNAL_BYTES
-    refuse(node, sizeRefusal(limits(), bytes) ?? refusal(limits(), record, now()))
+    refuse(node, sizeRefusal(limits(), bytes) ?? rejectionReason(limits(), record, now()))
     send(record)
   }
   const isWritten = (row: Row): boolean => {
@@ -112,13 +112,13 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
   const partition = partitionOf?.(row.key)
   const old = role === 'repartition' ? row.old : null
   let headers = withoutDescriptions(row.headers, { key, value })
-  if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encoded(old, value, { topic, part: 'value' }) }]
+  if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encodeField(old, value, { topic, part: 'value' }) }]
   return {
     topic,
-    key: encoded(row.key, key, { topic, part: 'key' }),
+    key: encodeField(row.key, key, { topic, part: 'key' }),
     value:
       row.value === null || row.bytes === null
-        ? encoded(row.value, value, { topic, part: 'value' })
+        ? encodeField(row.value, value, { topic, part: 'value' })
         : asBytes(encodeAsRead(row.value, value, { read: row.bytes, context: { topic, part: 'value' } })),
     headers,
     timestamp,
@@ -129,7 +129,7 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
   }
 }
 
-function encoded(value: unknown, format: Format<unknown>, context: FormatContext): Uint8Array | null {
+function encodeField(value: unknown, format: Format<unknown>, context: FormatContext): Uint8Array | null {
   if (value === null) return null
   if (value === undefined) throw new TypeError(`the ${context.part} for topic ${context.topic} is undefined`)
   return asBytes(format.encode(value, context))

@@ -1,7 +1,7 @@
 import type { ConsumedRecord, Format } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
-import type { Part } from '../graph/topology.ts'
+import type { SubTopology } from '../graph/topology.ts'
 import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
@@ -24,12 +24,12 @@ export class Source {
   /** The record that `eventTime` has decoded, until it is read. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, { part, now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
+  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
     // Downstream of a repartition topic, the clock must not overtake the next record, which waits for a commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
     this.node = node
-    this.keepMs = node.role === 'repartition' ? -Infinity : longestKeep(node, part)
+    this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
     this.watermark =
       node.role === 'repartition'
         ? new RepartitionWatermark(writers[node.topic] ?? [], node.delayMs ?? 0, options)
@@ -75,7 +75,7 @@ export class Source {
     const { node, watermark, head } = this
     let row: Row | null = null
     if (watermark instanceof RepartitionWatermark) {
-      const marker = markerIn(record)
+      const marker = findMarker(record)
       if (marker === null) return readRow(node, record, now)
       const { from, time, isIdle } = marker
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
@@ -89,11 +89,11 @@ export class Source {
   }
 }
 
-function markerIn({ value, headers }: ConsumedRecord): Marker | null {
+function findMarker({ value, headers }: ConsumedRecord): Marker | null {
   return value === null ? readMarker(headers) : null
 }
 
-function longestKeep(source: SourceNode, { steps }: Part): number {
+function maxRetention(source: SourceNode, { steps }: SubTopology): number {
   const fed = new Set([source.name])
   for (const { name, inputs } of steps) if (inputs.some(({ node }) => fed.has(node))) fed.add(name)
   const joins = steps.filter(({ inputs: [, versions] }) => versions !== undefined && fed.has(versions.node))
@@ -101,7 +101,7 @@ function longestKeep(source: SourceNode, { steps }: Part): number {
 }
 
 /** The source whose event times order a topic comes first. A topic can have several, and the order matters most to those that feed a join. */
-export function joinedFirst(sources: readonly Source[], { steps }: Part): Source[] {
+export function joinedFirst(sources: readonly Source[], { steps }: SubTopology): Source[] {
   const joined = new Set<string>()
   for (const { name, inputs, stores, reads } of steps.toReversed())
     if (joined.has(name) || reads.length > 0 || (inputs.length > 1 && stores.length > 0))
@@ -117,7 +117,7 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
   let version: { readonly record: ConsumedRecord; readonly from: number } | null = null
   for (const head of heads) {
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
-    if (source.node.role === 'repartition' && markerIn(head) !== null) return head
+    if (source.node.role === 'repartition' && findMarker(head) !== null) return head
     const time = source.eventTime(head, now)
     // The records of a repartition topic come from tasks at different event times.
     if (source.node.role !== 'repartition') source.watermark.upcoming = time
@@ -146,7 +146,8 @@ export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRe
   const bytes = value === JSON_FORMAT ? record.value : null
   if (role === 'repartition') return repartitionedRow({ ...decoded, bytes }, value, record)
   const headers = withoutDescriptions(all, { key, value })
-  const timestamp = at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : timeIn(at(decoded.value, headers))
+  const timestamp =
+    at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(decoded.value, headers))
   return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
 }
 
@@ -165,18 +166,18 @@ function repartitionedRow(
   record: ConsumedRecord,
 ): Row {
   const { timestamp, headers } = ownTime(record)
-  const before = oldValueIn(headers)
+  const before = readOldValue(headers)
   if (before === null) return new Row(key, value, { timestamp, headers, value, bytes })
   const old = format.decode(before, { topic: record.topic, part: 'value' })
   return new Row(key, value, { timestamp, headers: headers.slice(0, -1), value, bytes }, old)
 }
 
-export function oldValueIn(headers: ConsumedRecord['headers']): Uint8Array | null {
+export function readOldValue(headers: ConsumedRecord['headers']): Uint8Array | null {
   const last = headers.at(-1)
   return last?.key === OLD_VALUE ? last.value : null
 }
 
-function timeIn(time: number | Date): number {
+function toEventTime(time: number | Date): number {
   const ms = typeof time === 'number' ? time : time instanceof Date ? time.getTime() : Number.NaN
   if (isTime(ms)) return Math.floor(ms)
   throw new TypeError(`\`at\` must return a Date or milliseconds since 1970, not ${String(time)}`)
@@ -188,7 +189,7 @@ function timeIn(time: number | Date): number {
  */
 export function prepareRecord({ role, key, value }: SourceNode, record: ConsumedRecord): Promise<unknown> | undefined {
   const { topic, headers } = record
-  const old = role === 'repartition' ? oldValueIn(headers) : null
+  const old = role === 'repartition' ? readOldValue(headers) : null
   const missing = [
     record.key === null ? undefined : key.prepareDecode?.(record.key, { topic, part: 'key', headers }),
     record.value === null ? undefined : value.prepareDecode?.(record.value, { topic, part: 'value', headers }),

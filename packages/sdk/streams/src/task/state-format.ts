@@ -111,13 +111,13 @@ function fromJson(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (Array.isArray(value)) return value.map(fromJson)
   const [name, content] = standsForOther(value) ?? []
-  if (name === BYTES) return bytesIn(String(content))
+  if (name === BYTES) return decodeBytes(String(content))
   if (name === BIGINT) return BigInt(String(content))
   if (name === DATE) return new Date(Number(content))
   return eachValue((name === OBJECT ? content : value) as object, fromJson)
 }
 
-function bytesIn(text: string): Uint8Array {
+function decodeBytes(text: string): Uint8Array {
   if (!text.startsWith(NO_BUFFER)) return Buffer.from(text, 'base64')
   return Uint8Array.from(Buffer.from(text.slice(NO_BUFFER.length), 'base64'))
 }

@@ -1,22 +1,8 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Row, StreamRecord } from '../row.ts'
+import { Row, type StreamRecord } from '../row.ts'
 import type { Changes } from './changes.ts'
 import type { Store } from './store.ts'
-import type { TimerClock } from './timers.ts'
-
-/** Called when event time or the wall clock has reached `time`. */
-export type OnTimer = (time: number, key: unknown, mark: number) => void
-
-/**
- * Timers are state: they are stored with the data and survive a restart. A timer may fire twice after a restart, or after it was cancelled, so its
- * step checks its own state to see whether anything is due.
- */
-export interface Timers {
-  /** `mark` is for the step: an integer below 256, by default 0. */
-  set(time: number, key: unknown, mark?: number): void
-  /** The timer is not needed any more. It may fire nevertheless. */
-  forget(time: number, key: unknown): void
-}
+import type { TimerClock, OnTimer, Timers } from './timers.ts'
 
 /** What the operator of a step gets from its task. Everything in it is synchronous. */
 export interface StepContext {
@@ -41,7 +27,7 @@ export interface StepContext {
   /** Passes a buffered row to `receive`. An error is attributed to the record that it came from: null for a timer that fires ahead of a record. */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
   /** All values in milliseconds that the step's `late` setting has had in this state, by index. It is `[0]` for a step without one. */
-  readonly lates: readonly number[]
+  readonly gracePeriods: readonly number[]
   /** Milliseconds since 1970. */
   wallClock(): number
   readonly changes: Changes
@@ -82,4 +68,17 @@ export interface PendingWork {
   onDrain(run: () => void): void
   /** Backpressure: while `isFull` holds, the task accepts no records, and its timers wait. */
   limit(isFull: () => boolean): void
+}
+
+/** Whether a row lacks a key or a value, so that a keyed step must drop it. Such rows are counted, as in Kafka Streams. */
+export function isIncomplete({ key, value }: Row, context: StepContext): boolean {
+  if (key !== null && value !== null) return false
+  context.count(key === null ? 'withoutKey' : 'withoutValue')
+  return true
+}
+
+/** A late record is counted, whether or not the application uses the output. */
+export function forwardLate(context: StepContext, late: (row: Row) => void, row: Row): void {
+  context.count('late')
+  late(row)
 }

@@ -20,8 +20,8 @@ export class StepError extends Error {
     { record, input }: { record: StreamRecord | null; input: ConsumedRecord | null },
     cause: unknown,
   ) {
-    const place = input === null ? '' : `, topic ${input.topic} partition ${input.partition} offset ${input.offset}`
-    super(`step ${step}${place}: ${textOf(cause)}`, { cause })
+    const location = input === null ? '' : `, topic ${input.topic} partition ${input.partition} offset ${input.offset}`
+    super(`step ${step}${location}: ${describeCause(cause)}`, { cause })
     this.step = step
     this.record = record
     this.input = input
@@ -29,7 +29,7 @@ export class StepError extends Error {
 }
 
 /** A function can throw anything. */
-function textOf(cause: unknown): string {
+function describeCause(cause: unknown): string {
   if (cause instanceof Error) return cause.message
   return typeof cause === 'string' ? cause : inspect(cause)
 }
@@ -57,7 +57,7 @@ export class StepErrors {
   }
 
   /** An error belongs to the step that throws it. The upstream steps continue as if it had accepted the row. */
-  guarded(step: string, receive: Receive): Receive {
+  guard(step: string, receive: Receive): Receive {
     return (row, input) => {
       try {
         receive(row, input)

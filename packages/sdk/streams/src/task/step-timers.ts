@@ -2,20 +2,20 @@ import type { StepNode } from '../graph/node.ts'
 import { timerRow } from '../row.ts'
 import { restoredTime, type StepWatermark } from './event-time.ts'
 import type { PartKey } from './keys.ts'
-import type { Part } from './lists.ts'
-import type { OnTimer, StepContext, Timers } from './step-context.ts'
+import type { Chunk } from './lists.ts'
+import type { StepContext } from './step-context.ts'
 import type { Store } from './store.ts'
 import type { TaskOptions } from './task-options.ts'
-import { type TimerClock, TimerQueue } from './timers.ts'
+import { type TimerClock, TimerQueue, type OnTimer, type Timers } from './timers.ts'
 
-type TimerStore = Store<PartKey<string>, Part<unknown>>
+type TimerStore = Store<PartKey<string>, Chunk<unknown>>
 
 /** The entry of a step's first timer store that holds its watermark. Earlier releases ignore it. */
 const WATERMARK: PartKey<string> = { key: 'watermark', start: 0, part: 0 }
 
 export interface StepTimersDeps {
   readonly watermark: StepWatermark
-  readonly context: Pick<StepContext, 'store' | 'storedKeys' | 'keyId' | 'failed' | 'lates'>
+  readonly context: Pick<StepContext, 'store' | 'storedKeys' | 'keyId' | 'failed' | 'gracePeriods'>
   readonly options: Pick<TaskOptions, 'host' | 'now' | 'mayRepeat'>
 }
 
@@ -36,7 +36,7 @@ export class StepTimers {
     this.node = node
     this.deps = deps
     this.watermark = deps.watermark
-    this.shiftMs = Math.max(...deps.context.lates)
+    this.shiftMs = Math.max(...deps.context.gracePeriods)
   }
 
   get isUsed(): boolean {
@@ -123,6 +123,6 @@ export class StepTimers {
     if (stored !== undefined || lists.length === 0 || 'session' in this.node.settings) return
     // An earlier release has written this state. Except in sessions, its last timer tells with which grace period it has closed windows.
     const last = store.get(lists.reduce((a, b) => (a.start > b.start ? a : b)))?.items.at(-1)
-    this.watermark.close(this.watermark.reached - (this.deps.context.lates[last?.mark ?? 0] ?? Infinity))
+    this.watermark.close(this.watermark.reached - (this.deps.context.gracePeriods[last?.mark ?? 0] ?? Infinity))
   }
 }

@@ -1,3 +1,4 @@
+import { errorMessage } from '@millrace/base'
 import type { Format, FormatContext } from '@millrace/client'
 import type { KeyCodec } from './keys.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
@@ -101,7 +102,7 @@ export class UnstorableError extends Error {
   override readonly name = 'UnstorableError'
 
   constructor(cause: unknown) {
-    super(`a value cannot be stored: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+    super(`a value cannot be stored: ${errorMessage(cause)}`, { cause })
   }
 }
 

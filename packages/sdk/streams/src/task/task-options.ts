@@ -1,11 +1,11 @@
-import type { Part } from '../graph/topology.ts'
+import type { SubTopology } from '../graph/topology.ts'
 import type { ChannelTimes } from './event-time.ts'
 import type { StepError } from './step-error.ts'
 import type { Store, StoreChange, StoredValue } from './store.ts'
-import type { TopicLimits, Written } from './topic-limits.ts'
+import type { TopicLimits, RecordContent } from './topic-limits.ts'
 
 /** A record to write. Without `partition` the key determines it. */
-export interface OutputRecord extends Written {
+export interface OutputRecord extends RecordContent {
   readonly topic: string
   readonly partition?: number
   /** The bytes to partition by, if they are not those of the key. */
@@ -41,11 +41,11 @@ export interface TaskHost {
 }
 
 /** By step: all values in milliseconds that its setting `late` has had, if it has changed. */
-export type Lates = Readonly<Record<string, readonly number[]>>
+export type GracePeriodHistory = Readonly<Record<string, readonly number[]>>
 
 export interface TaskOptions {
   readonly application: string
-  readonly part: Part
+  readonly subTopology: SubTopology
   readonly partition: number
   readonly host: TaskHost
   /** The clock, in milliseconds since 1970. */
@@ -66,8 +66,8 @@ export interface TaskOptions {
   readonly hasSortedKeys?: boolean | undefined
   /** Whether a crash can come after results and state were written, and before the offsets. Then the records are processed again. */
   readonly mayRepeat?: boolean
-  /** By step: `lates` of its context. */
-  readonly lates?: Lates
+  /** By step: `gracePeriods` of its context. */
+  readonly gracePeriods?: GracePeriodHistory
   /** `times` of the last commit. */
   readonly times?: TaskCommit['times']
 }

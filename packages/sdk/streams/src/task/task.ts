@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
-import { changelogOf, hasTtl } from '../graph/topology.ts'
+import type { Receive, SinkNode, StepNode, Input } from '../graph/node.ts'
+import { changelogTopic, hasTtl, inputsOf, type SubTopology } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import {
@@ -13,7 +13,6 @@ import {
   StepWatermark,
   type Watermark,
 } from './event-time.ts'
-import { forwarder, type Receivers } from './forwarder.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
@@ -25,6 +24,8 @@ import { type ReadCommitted, type Store, type StoreSpec, TaskStore } from './sto
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
 
+type Receivers = ReadonlyMap<string, Receive>
+
 /** The suffix of a step's name among the committed watermarks of a source. */
 const STEP_SUFFIX = ' @'
 
@@ -32,11 +33,12 @@ const STEP_SUFFIX = ' @'
  * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
  * `advance`, and outputs leave through the host before these return, apart from those of asynchronous steps.
  *
- * The cycle of a worker: `process` records; `await settled()`; `commit()`; write outputs, changelog and offsets in a transaction; write the changes to
+ * The cycle of a worker: `process` records; `await pending.settled()`; `commit()`; write outputs, changelog and offsets in a transaction; write the changes to
  * the database; `written()`. After a failure the task is discarded, and a new one starts from the database.
  */
 export class Task {
   readonly id: string
+  readonly pending = new Pending()
   private readonly host: TaskHost
   private readonly errors: StepErrors
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
@@ -54,7 +56,6 @@ export class Task {
   private readonly hasRun: boolean
   /** The last marker sent to each topic. */
   private readonly markers = new Map<string, string>()
-  private readonly pending = new Pending()
   private readonly changes: Changes
   /** By table with a TTL. */
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
@@ -73,18 +74,18 @@ export class Task {
   private isNew = true
 
   constructor(options: TaskOptions) {
-    const { application, part, partition, host } = options
+    const { application, subTopology, partition, host } = options
     const { cachedEntries: capacity, freezes = false, checksState: checks = false } = options
-    this.id = `${part.id}_${partition}`
+    this.id = `${subTopology.id}_${partition}`
     this.host = host
     this.errors = new StepErrors((error) => host.failed(error))
     this.hasRun = Object.keys(options.times ?? {}).length > 0
     this.clock = { now: options.now, realTime: options.now }
     this.wallClock = options.now
     this.stores = new Map(
-      part.stores.map((spec) => {
+      subTopology.stores.map((spec) => {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
-        const topic = changelogOf(application, spec)
+        const topic = changelogTopic(application, spec)
         const limits = (): TopicLimits => this.limits(topic)
         return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, limits, checks })]
       }),
@@ -92,12 +93,14 @@ export class Task {
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
-    this.sinks = part.sinks
-    this.sources = part.sources.map((node) => new Source(node, options))
-    this.ordering = joinedFirst(this.sources, part)
+    this.sinks = subTopology.sinks
+    this.sources = subTopology.sources.map((node) => new Source(node, options))
+    this.ordering = joinedFirst(this.sources, subTopology)
     this.watermarks = stepWatermarks(this.sources, options)
     const receivers = this.operators(options)
-    this.forwarders = new Map(this.sources.map((one) => [one, forwarder(part, { node: one.node.name }, receivers)]))
+    this.forwarders = new Map(
+      this.sources.map((one) => [one, forwarder(subTopology, { node: one.node.name }, receivers)]),
+    )
   }
 
   /** Which record to process next, given the next one of each topic that has any. */
@@ -179,26 +182,6 @@ export class Task {
     return false
   }
 
-  /** Rows that are in asynchronous steps. */
-  get pendingRows(): number {
-    return this.pending.count
-  }
-
-  /** Whether the asynchronous steps have all the rows that a commit should wait for. Then the task should get no records, and its timers should wait. */
-  get isFull(): boolean {
-    return this.pending.isFull
-  }
-
-  /** Resolves when no row is in an asynchronous step. Rejects with what `failed` of the host has thrown for one of them. */
-  settled(): Promise<void> {
-    return this.pending.settled()
-  }
-
-  /** A commit has waited this much longer for `settled`. Calls without a timeout fail when the total is too long. */
-  waited(ms: number): void {
-    this.pending.waited(ms)
-  }
-
   /** Abandons the task. Asynchronous steps start no more calls, because another task resumes from the last commit. */
   end(): void {
     this.hasEnded = true
@@ -246,12 +229,12 @@ export class Task {
   private operators(options: TaskOptions): Receivers {
     const receivers = new Map<string, Receive>()
     const { errors, host } = this
-    for (const { name } of options.part.steps) this.stepCounters[name] = {}
-    for (const node of options.part.nodes.toReversed())
-      if (node.kind === 'step') receivers.set(node.name, errors.guarded(node.name, this.step(node, receivers, options)))
+    for (const { name } of options.subTopology.steps) this.stepCounters[name] = {}
+    for (const node of options.subTopology.nodes.toReversed())
+      if (node.kind === 'step') receivers.set(node.name, errors.guard(node.name, this.step(node, receivers, options)))
       else if (node.kind === 'sink') {
         const to = { send: host.send.bind(host), limits: () => this.limits(node.topic), now: () => this.wallClock }
-        receivers.set(node.name, errors.guarded(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
+        receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
       }
     return receivers
   }
@@ -260,13 +243,15 @@ export class Task {
     const { errors, host } = this
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
-    const lates = Object.hasOwn(options.lates ?? {}, node.name) ? options.lates?.[node.name] : undefined
-    const joined = new Set(options.part.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
+    const gracePeriods = Object.hasOwn(options.gracePeriods ?? {}, node.name)
+      ? options.gracePeriods?.[node.name]
+      : undefined
+    const joined = new Set(options.subTopology.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
     joined.delete(node.name)
     const context: StepContext = {
       partition: options.partition,
       pending: this.pendingWork(node.name),
-      output: (output) => forwarder(options.part, { node: node.name, output }, receivers),
+      output: (output) => forwarder(options.subTopology, { node: node.name, output }, receivers),
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
       storedKeys: <K>(store: string) => {
         const { keys } = node.stores.find(({ name }) => name === store) as StoreSpec<K>
@@ -277,9 +262,9 @@ export class Task {
       safeWatermark: () => timers.safeWatermark,
       isPlausible: (time) => isPlausible(time, this.clock.realTime),
       wallClock: () => this.wallClock,
-      lates: lates ?? [node.lateMs ?? 0],
+      gracePeriods: gracePeriods ?? [node.lateMs ?? 0],
       input: () => errors.input,
-      resume: (row, input, receive) => errors.within(input, () => errors.guarded(node.name, receive)(row, 0)),
+      resume: (row, input, receive) => errors.within(input, () => errors.guard(node.name, receive)(row, 0)),
       changes: this.changes,
       expireJoined: (key, time) => joined.forEach((table) => this.expirers.get(table)?.(key, time)),
       onJoinedChange: (expire) =>
@@ -353,7 +338,7 @@ export class Task {
         }
       },
       resume: (row, run) => {
-        this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guarded(step, run)(row, 0)))
+        this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guard(step, run)(row, 0)))
       },
       after: (ms, run) => this.pending.at(Math.max(this.clock.now, this.host.now?.() ?? 0) + ms, run),
       watch: (giveUp) => this.pending.watch(giveUp),
@@ -374,14 +359,14 @@ export class Task {
 
 function stepWatermarks(
   sources: readonly Source[],
-  { part, times = {}, now }: TaskOptions,
+  { subTopology, times = {}, now }: TaskOptions,
 ): Map<string, StepWatermark> {
   const partitions = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
   // The clock must not expire a value that the backlog of another input still has to look up.
   const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
-  for (const node of part.nodes) {
+  for (const node of subTopology.nodes) {
     if (node.kind === 'source') continue
     const { lateMs = 0, delayMs = 0 } = node.kind === 'step' ? node : {}
     const inputs = node.inputs.flatMap((input) => partitions.get(input.node) ?? steps.get(input.node) ?? [])
@@ -390,4 +375,21 @@ function stepWatermarks(
     steps.set(node.name, new StepWatermark(inputs, { lateMs, delayMs, clockLimit }, reached))
   }
   return steps
+}
+
+/** The function that emits a row to all nodes downstream of an output. */
+function forwarder({ nodes }: SubTopology, from: Input, receivers: Receivers): (row: Row) => void {
+  const targets = nodes.flatMap((target) =>
+    inputsOf(target).flatMap(({ node, output }, input) =>
+      node === from.node && output === from.output ? [{ receive: receivers.get(target.name) as Receive, input }] : [],
+    ),
+  )
+  const [first] = targets
+  if (first === undefined) return () => {}
+  if (targets.length === 1) return (row) => first.receive(row, first.input)
+  const last = targets.length - 1
+  return (row) => {
+    // A function may mutate its value, which the other steps share.
+    for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
+  }
 }

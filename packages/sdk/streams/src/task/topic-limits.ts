@@ -22,7 +22,7 @@ const LAST_TIMESTAMP = 2 ** 52
 export class RefusedError extends RangeError {}
 
 /** The content of a record. */
-export interface Written {
+export interface RecordContent {
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: readonly RecordHeader[]
@@ -30,18 +30,18 @@ export interface Written {
 }
 
 /** Record timestamps are integers, and not before 1970. */
-export function timestampOf(time: number): number {
+export function toTimestamp(time: number): number {
   return Math.max(0, Math.floor(time))
 }
 
 /** Why a topic would reject a record now; null if it accepts it. */
-export function refusal(limits: TopicLimits, record: Written, now: number): string | null {
+export function rejectionReason(limits: TopicLimits, record: RecordContent, now: number): string | null {
   if (limits.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
   return timeRefusal(limits, record.timestamp, now) ?? sizeRefusal(limits, batchBytes(record))
 }
 
 export function timeRefusal(limits: TopicLimits, time: number, now: number): string | null {
-  const timestamp = timestampOf(time)
+  const timestamp = toTimestamp(time)
   if (timestamp > LAST_TIMESTAMP) return `has the timestamp ${timestamp}, which is too far ahead for a record`
   if (timestamp > now + limits.afterMs)
     return `has the timestamp ${timestamp}, more than ${limits.afterMs} ms after the clock of this machine (message.timestamp.after.max.ms)`
@@ -61,7 +61,7 @@ export const INTERNAL_BYTES = 150
 const BATCH_HEADER_BYTES = 61
 
 /** The size of a batch that has only this record. */
-export function batchBytes({ key, value, headers }: Omit<Written, 'timestamp'>): number {
+export function batchBytes({ key, value, headers }: Omit<RecordContent, 'timestamp'>): number {
   // The attributes, the timestamp and the offset have a byte each.
   let bytes = 3 + withLength(key?.length ?? 0) + withLength(value?.length ?? 0) + lengthBytes(headers.length)
   for (const header of headers)
@@ -82,7 +82,7 @@ function lengthBytes(length: number): number {
 const OWN_TIME = 'millrace-early'
 
 /** The record for an internal topic, which must preserve any event time, whatever timestamps it accepts. */
-export function withAnyTime<R extends Written>(record: R, limits: TopicLimits, now: number): R {
+export function withAnyTime<R extends RecordContent>(record: R, limits: TopicLimits, now: number): R {
   const { timestamp: time, headers } = record
   const isRefused = timeRefusal(limits, time, now) !== null
   if (!isRefused && time >= 0) return record
@@ -91,7 +91,9 @@ export function withAnyTime<R extends Written>(record: R, limits: TopicLimits, n
 }
 
 /** The event time and the headers that a record had before `withAnyTime`. */
-export function ownTime(record: Pick<Written, 'timestamp' | 'headers'>): Pick<Written, 'timestamp' | 'headers'> {
+export function ownTime(
+  record: Pick<RecordContent, 'timestamp' | 'headers'>,
+): Pick<RecordContent, 'timestamp' | 'headers'> {
   const [first] = record.headers
   if (first?.key !== OWN_TIME) return record
   return { timestamp: Number(Buffer.from(first.value ?? '0').toString()), headers: record.headers.slice(1) }

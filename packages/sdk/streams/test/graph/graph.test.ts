@@ -9,7 +9,7 @@ import {
   streams,
 } from '@millrace/streams'
 import { expect, it } from 'vitest'
-import { copartitioned } from '../../src/graph/topology.ts'
+import { copartitionGroups } from '../../src/graph/topology.ts'
 
 interface Order {
   readonly user: string
@@ -61,7 +61,7 @@ it('draws a picture with all topics and steps', () => {
   expect(picture).not.toMatch(/NaN|undefined/)
 })
 
-it('tells which steps would lose their state', () => {
+it('reports which steps would lose their state', () => {
   const before = revenue().describe('json')
   const difference = (after: App): string =>
     differenceAsText(compareTopologies(JSON.parse(JSON.stringify(before)) as typeof before, after.describe('json')))
@@ -83,7 +83,7 @@ it('parts are connected by topics only, and a topic is read by one part', () => 
   a.join('with-user', table, {}, (x, y) => x + y).to('e')
   const { parts } = app.topology()
   expect(parts.map(({ sources }) => sources.map(({ topic }) => topic))).toEqual([['a', 'a', 'users'], ['b']])
-  expect(parts.map(copartitioned)).toEqual([[['a', 'users']], []])
+  expect(parts.map(copartitionGroups)).toEqual([[['a', 'users']], []])
 })
 
 it.each([

@@ -103,12 +103,12 @@ function timesBy(
   return new Map(Array.from(groups, ([name, group]) => [name, group.map(([, , , time]) => time).sort((a, b) => a - b)]))
 }
 
-/** The index of the first number that is not below `least`. */
-function firstFrom(sorted: readonly number[], least: number): number {
+/** The index of the first number that is not below `min`. */
+function firstFrom(sorted: readonly number[], min: number): number {
   let [low, high] = [0, sorted.length]
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((sorted[middle] as number) < least) low = middle + 1
+    if ((sorted[middle] as number) < min) low = middle + 1
     else high = middle
   }
   return low

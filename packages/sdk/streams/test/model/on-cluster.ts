@@ -1,4 +1,4 @@
-// A real worker on a real cluster, whose topics refuse some records. It writes exactly the others, tells of each that has failed, and never stops.
+// A real worker on a real cluster, whose topics refuse some records. It writes exactly the others, reports each that has failed, and never stops.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -133,9 +133,9 @@ export async function faultsOnCluster(cluster: TestCluster, seed: number, timeou
   const worker = await app.run({ ...(await connectionFor(cluster, app, { onError })), ...options, guarantee, onError })
   let stopped: string | null = null
   worker.finished.catch((error: Error) => (stopped = `the worker has stopped: ${error.message}`))
-  const until = async (look: () => string | null | Promise<string | null>): Promise<void> => {
+  const until = async (poll: () => string | null | Promise<string | null>): Promise<void> => {
     for (const end = performance.now() + timeoutMs; ; await sleep(50)) {
-      const problem = stopped ?? (await look())
+      const problem = stopped ?? (await poll())
       if (problem === null) return
       if (stopped !== null || performance.now() > end) throw new Error(problem)
     }

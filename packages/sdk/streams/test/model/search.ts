@@ -31,12 +31,12 @@ do {
   }
   for (const [kind, one] of Object.entries(cases)) {
     if (faultsOf(one, seed).length === 0) continue
-    const least = shrunk(one, seed)
-    report(seed, `${kind}: ${least.program.text}`, [
-      ...least.arrivals.map(({ at, ...arrival }) => `${new Date(at).toISOString()} ${JSON.stringify(arrival)}`),
-      ...least.disturbances.map((disturbance) => JSON.stringify(disturbance)),
-      ...(least.deployments ?? []).map(({ at }) => `${new Date(at).toISOString()} a new version`),
-      ...faultsOf(least, seed),
+    const min = shrunk(one, seed)
+    report(seed, `${kind}: ${min.program.text}`, [
+      ...min.arrivals.map(({ at, ...arrival }) => `${new Date(at).toISOString()} ${JSON.stringify(arrival)}`),
+      ...min.disturbances.map((disturbance) => JSON.stringify(disturbance)),
+      ...(min.deployments ?? []).map(({ at }) => `${new Date(at).toISOString()} a new version`),
+      ...faultsOf(min, seed),
     ])
   }
   if (seed === first || seed % ON_CLUSTER_EVERY === 0) {

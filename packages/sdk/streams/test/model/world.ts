@@ -3,7 +3,7 @@
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { json, partitionOfKey, text } from '@millrace/client'
 import { type Duration, durationMs } from '../../src/duration.ts'
-import { changelogOf, type Part, type Topology, writersOf } from '../../src/graph/topology.ts'
+import { changelogTopic, type SubTopology, type Topology, writersOf } from '../../src/graph/topology.ts'
 import { markerHeaders } from '../../src/task/event-time.ts'
 import { inOrder, type StoreChange, type StoredValue } from '../../src/task/store.ts'
 import type { OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
@@ -50,7 +50,7 @@ export interface Disturbance {
 }
 
 interface Running {
-  readonly part: Part
+  readonly subTopology: SubTopology
   readonly partition: number
   readonly worker: number
   readonly database: Map<string, Map<string, StoredValue>>
@@ -102,7 +102,7 @@ export class World {
   private deployed: Deployment
   /** The tasks of earlier versions, the latest first. */
   private readonly former: Running[] = []
-  private readonly lates: Record<string, number[]> = {}
+  private readonly gracePeriods: Record<string, number[]> = {}
   private readonly failed: string[] = []
 
   constructor(run: Run) {
@@ -119,26 +119,30 @@ export class World {
     const { parts } = deployment.topology
     for (const { name, settings } of parts.flatMap(({ steps }) => steps))
       if ('late' in settings)
-        this.lates[name] = [...new Set([...(this.lates[name] ?? []), durationMs(settings['late'] as Duration, 'late')])]
-    this.tasks = parts.flatMap((part) => this.taskNumbers(part).map((partition) => this.assign(part, partition)))
+        this.gracePeriods[name] = [
+          ...new Set([...(this.gracePeriods[name] ?? []), durationMs(settings['late'] as Duration, 'late')]),
+        ]
+    this.tasks = parts.flatMap((subTopology) =>
+      this.taskNumbers(subTopology).map((partition) => this.assign(subTopology, partition)),
+    )
   }
 
   /** State belongs to its store, and an offset and its watermarks to their topic, whichever sub-topology had them. */
-  private assign(part: Part, partition: number): Running {
+  private assign(subTopology: SubTopology, partition: number): Running {
     const former = this.former.filter((one) => one.partition === partition)
     const reader = (topic: string): Running | undefined => former.find(({ offsets }) => topic in offsets)
     const offsets = Object.fromEntries(
-      part.sources.map(({ topic }) => [topic, reader(topic)?.committedOffsets[topic] ?? 0]),
+      subTopology.sources.map(({ topic }) => [topic, reader(topic)?.committedOffsets[topic] ?? 0]),
     )
     const times = Object.fromEntries(
-      part.sources.flatMap(({ name, topic }) =>
+      subTopology.sources.flatMap(({ name, topic }) =>
         Object.entries(reader(topic)?.times ?? {}).filter(([source]) => source === name),
       ),
     )
     return {
-      part,
+      subTopology,
       partition,
-      worker: (part.id + partition) % 2,
+      worker: (subTopology.id + partition) % 2,
       database: new Map(former.flatMap(({ database }) => [...database])),
       offsets,
       committedOffsets: { ...offsets },
@@ -156,7 +160,7 @@ export class World {
     return topic.endsWith('-repartition') ? PARTITIONS : (this.deployed.inputPartitions ?? PARTITIONS)
   }
 
-  private taskNumbers({ sources }: Part): number[] {
+  private taskNumbers({ sources }: SubTopology): number[] {
     return Array.from({ length: Math.max(...sources.map(({ topic }) => this.partitions(topic))) }, (_, at) => at)
   }
 
@@ -256,8 +260,8 @@ export class World {
     return this.commit(running, task) || processed > 0
   }
 
-  private heads({ part, partition, offsets }: Running): ConsumedRecord[] {
-    const topics = [...new Set(part.sources.map(({ topic }) => topic))]
+  private heads({ subTopology, partition, offsets }: Running): ConsumedRecord[] {
+    const topics = [...new Set(subTopology.sources.map(({ topic }) => topic))]
     return topics.flatMap((topic) => this.log(topic)[partition]?.[offsets[topic] ?? 0] ?? [])
   }
 
@@ -282,7 +286,7 @@ export class World {
     running.before = { offsets: running.committedOffsets, times: running.times }
     running.committedOffsets = { ...running.offsets }
     running.times = JSON.parse(JSON.stringify(times)) as TaskCommit['times']
-    const old = inOrder(running.part.stores, changes).map((group) =>
+    const old = inOrder(running.subTopology.stores, changes).map((group) =>
       group.map(({ store, key }) => ({
         store,
         key: latin1(key),
@@ -305,10 +309,10 @@ export class World {
   }
 
   /** As a broker does. The loop of a task sees to the timestamps of changelogs. */
-  private checkRules({ sent, part }: Running, changes: readonly StoreChange[]): void {
+  private checkRules({ sent, subTopology }: Running, changes: readonly StoreChange[]): void {
     const { limits, topology } = this.run
     if (limits === undefined) return
-    const topics = new Map(part.stores.map((store) => [store.name, changelogOf(topology.name, store)]))
+    const topics = new Map(subTopology.stores.map((store) => [store.name, changelogTopic(topology.name, store)]))
     const stored = changes.map((change) => ({ ...change, topic: topics.get(change.store) ?? '', timestamp: this.now }))
     for (const { topic, key, value, timestamp } of [...sent, ...stored]) {
       const { maxBytes, isCompacted, beforeMs, afterMs } = limits(topic)
@@ -324,12 +328,12 @@ export class World {
   }
 
   private start(running: Running): Task {
-    const { part, partition, database, times } = running
+    const { subTopology, partition, database, times } = running
     const { topology } = this.deployed
     const { idleMs, mayRepeat = false, limits } = this.run
     return new Task({
       application: topology.name,
-      part,
+      subTopology,
       partition,
       host: {
         read: (store, key) => database.get(store)?.get(latin1(key)),
@@ -346,10 +350,10 @@ export class World {
       idleMs,
       commitMs: COMMIT_MS,
       mayRepeat,
-      lates: this.lates,
+      gracePeriods: this.gracePeriods,
       cachedEntries: 10_000,
       writers: Object.fromEntries(
-        part.sources.map(({ topic }) => [
+        subTopology.sources.map(({ topic }) => [
           topic,
           writersOf(topology, topic).flatMap((writer) =>
             this.taskNumbers(writer).map((number) => `${writer.id}_${number}`),

@@ -6,7 +6,7 @@ import { applicationOf, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
-const PATIENT = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 
 let cluster: TestCluster
 beforeAll(async () => void (cluster = await startCluster({ acls: [], timeoutMs: 60_000 })))
@@ -107,7 +107,7 @@ async function expectDenial(
 ): Promise<void> {
   const resource = `--${resourceType} ${resourceName}${patternType === 'prefixed' ? '\\S+' : ''}`
   const command = `User:${deployment.name} .*millrace acl add --user ${deployment.name} ${resource} --allow ${operation}( |$)`
-  await expect.poll(() => deployment.denials, PATIENT).toContainEqual(expect.stringMatching(command))
+  await expect.poll(() => deployment.denials, LONG_WAIT).toContainEqual(expect.stringMatching(command))
 }
 
 const revoke = (...acls: NewAcl[]): Promise<unknown> => cluster.client.admin.acls.delete(acls)

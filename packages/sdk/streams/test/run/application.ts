@@ -30,7 +30,7 @@ export async function connectionFor(
   app: App,
   options: Pick<RunOptions, 'onError'> = {},
 ): Promise<ConnectionOptions> {
-  if (cluster.authority === null) return cluster.connection
+  if (cluster.ca === null) return cluster.connection
   const application = applicationOf(app, options)
   const { outputs = [], deadLetterTopic = [] } = application
   const grant = { resourceType: 'topic', principal: `User:${app.name}`, operation: 'create' } as const

@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { json } from '@millrace/client'
+import { ErrorCode } from '@millrace/base'
+import { json, KafkaError } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
 import { expect, it, onTestFinished } from 'vitest'
 import { visitCounts } from './stopping-program.ts'
@@ -54,4 +55,19 @@ it('a worker that stood still writes no older results after those of the next on
   frozen.kill('SIGCONT')
   await expect.poll(members).toBe(2)
   expect(await results()).toEqual(before)
+})
+
+it('a commit waits for a slow rebalance, so that the worker neither stops nor repeats records', async () => {
+  await using cluster = await startCluster({ topics: { visits: {} } })
+  const options = { stateDir: await stateFolder(), guarantee: 'atLeastOnce' } as const
+  await using worker = await startWorker(cluster, visitCounts(), options)
+  await expect.poll(() => worker.tasks[0]?.state, { timeout: 60_000 }).toBe('running')
+  const group = worker['group']
+  const commit = group.commitOffsets.bind(group)
+  let refusals = 25
+  group.commitOffsets = (offsets) =>
+    refusals-- > 0 ? Promise.reject(new KafkaError(ErrorCode.REBALANCE_IN_PROGRESS, 'commit')) : commit(offsets)
+  await cluster.send('visits', [{ key: 'ada', value: 'home' }])
+  await Promise.race([cluster.caughtUp('visits', { timeoutMs: 60_000 }), worker.finished])
+  expect(await cluster.records('counts', { value: json() })).toMatchObject([{ value: { n: 1 } }])
 })

@@ -6,7 +6,7 @@ import { ExactlyOnce } from '../../src/run/outputs.ts'
 import { WrittenTopics } from '../../src/run/written-topics.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
-const PATIENT = { timeoutMs: 60_000 }
+const LONG_WAIT = { timeoutMs: 60_000 }
 const timeout = new TimeoutError('not acknowledged in time')
 const refusal = (code: ErrorCode): Error => new KafkaError(code, 'topic out partition 0')
 const aborted = refusal(ErrorCode.TRANSACTION_ABORTABLE)
@@ -24,7 +24,7 @@ async function batchSizesAfter(errors: readonly Error[]): Promise<unknown[]> {
   app.stream('in', { value: json() }).to('out')
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
   const written = (count: number): Promise<unknown> =>
-    Promise.race([worker.finished, cluster.records('out', { count, ...PATIENT })])
+    Promise.race([worker.finished, cluster.records('out', { count, ...LONG_WAIT })])
   await written(1)
   await cluster.send('in', [{ value: '2' }])
   expect(await written(2)).toHaveLength(2)

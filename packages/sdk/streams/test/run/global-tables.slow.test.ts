@@ -26,7 +26,7 @@ it('tasks and queries wait while a global table is rebuilt', async () => {
   using _ = { [Symbol.dispose]: released.resolve }
   await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }])
   // The worker must find the new topic with its record.
-  const { admin } = worker['parts'].client
+  const { admin } = worker['deps'].client
   const hidden = vi
     .spyOn(admin, 'describeTopics')
     .mockRejectedValue(Object.assign(new Error('busy'), { retriable: true }))

@@ -7,6 +7,6 @@ import type { Worker } from '@millrace/streams'
 export function quickenHeartbeats(worker: Worker): Worker {
   const member = worker['group']['member']
   Object.assign(member, { heartbeatMs: 100 })
-  member['wakeUp'].ring()
+  member['wakeUp'].wake()
   return worker
 }

@@ -11,7 +11,7 @@ it('keeps reading when a task consumes a batch in the microtask after it has arr
   // A task that awaits the schema of another input's record resumes like this.
   for (let turn = 0; turn < 1000; turn++) {
     await Promise.resolve()
-    if (input.head !== undefined) input.pass()
+    if (input.head !== undefined) input.consume()
   }
   expect(input.offset).toBe(10)
 })

@@ -3,7 +3,7 @@ import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
-interface Place {
+interface Location {
   readonly shop: string
   readonly shelf: string
 }
@@ -11,13 +11,13 @@ interface Place {
 const tea = { shop: 'north', shelf: 'tea' }
 const turned = { shelf: 'tea', shop: 'north' }
 /** One sale with each order of the fields. */
-const SALES = [tea, turned].map((place) => ({ value: JSON.stringify(place) }))
+const SALES = [tea, turned].map((location) => ({ value: JSON.stringify(location) }))
 
 function counting(): App {
   const app = streams('shop')
   app
-    .stream('sales', { value: json<Place>() })
-    .keyBy((place) => place, { key: json<Place>() })
+    .stream('sales', { value: json<Location>() })
+    .keyBy((location) => location, { key: json<Location>() })
     .aggregate('counted', { n: count() })
     .to('counts')
   return app
@@ -29,7 +29,7 @@ it('counts objects with the same fields in another order together, in whichever 
   await using worker = await startWorker(cluster, counting(), { stateDir: await stateFolder(), address })
   const counts = await cluster.records('counts', { count: 2, timeoutMs: 60_000 })
   expect(counts.map(({ value }) => value)).toEqual(['{"n":1}', '{"n":2}'])
-  const store = worker.store<unknown, Place>('counted')
+  const store = worker.store<unknown, Location>('counted')
   for (const key of [tea, turned]) {
     await expect.poll(() => store.get(key)).toEqual({ n: 2 })
     expect(await worker.locate('counted', key)).toBe(address)
@@ -51,7 +51,7 @@ it('an application that began with an earlier version finds its state', async ()
   await cluster.send('sales', SALES)
   await using _ = await startWorker(cluster, counting(), { stateDir: await stateFolder() })
   const counts = await cluster.records('counts', { count: 4, timeoutMs: 60_000 })
-  const keys = [tea, turned].map((place) => JSON.stringify(place))
+  const keys = [tea, turned].map((location) => JSON.stringify(location))
   expect(counts.map(({ key, value }) => [key, value])).toEqual(
     ['{"n":1}', '{"n":2}'].flatMap((value) => keys.map((key) => [key, value])),
   )

@@ -82,8 +82,8 @@ it('counts each record once while workers are killed', async () => {
 it('counts each record once while workers are killed during uploads, downloads and takeovers', async () => {
   await using cluster = await salesCluster()
   const options = { standbys: 1, snapshots: { to: await stateFolder(), every: '200ms' } } as const
-  const folders = [await stateFolder(), await stateFolder()]
-  const workers = folders.map((folder) => startProcess(cluster, folder, options))
+  const directories = [await stateFolder(), await stateFolder()]
+  const workers = directories.map((directory) => startProcess(cluster, directory, options))
   const all: Sale[] = []
   const delaysMs = [2500, 800, 1600, 1200, 2000, 3000]
   for (let round = 0; round < 4 * inject('depth'); round++) {
@@ -94,13 +94,13 @@ it('counts each record once while workers are killed during uploads, downloads a
       next.map((value) => ({ value })),
     )
     await sleep(delaysMs[round % delaysMs.length])
-    const [worker, folder = ''] = [workers[round % 2], folders[round % 2]]
+    const [worker, directory = ''] = [workers[round % 2], directories[round % 2]]
     worker?.kill('SIGKILL')
     if (worker?.signalCode === null) await once(worker, 'exit')
     // Every other time the disk is lost, too.
-    if (round % 4 < 2) await rm(folder, { recursive: true, force: true })
+    if (round % 4 < 2) await rm(directory, { recursive: true, force: true })
     await cluster.client.admin.groups.removeMembers('sales')
-    workers[round % 2] = startProcess(cluster, folder, options)
+    workers[round % 2] = startProcess(cluster, directory, options)
   }
   expect(await results(cluster, all.length)).toEqual(expected(all))
 })

@@ -2,7 +2,7 @@ import { json, type NewOffset } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { aboutIn, metadataOf, timesIn } from '../../src/run/offset-metadata.ts'
+import { readCommitMetadata, encodeMetadata, readWatermarks } from '../../src/run/offset-metadata.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 // An operator sets the offsets of the group while no worker runs.
@@ -169,8 +169,10 @@ it.each(['the disk', 'a start without records'])(
     // As if that release had made the last commit.
     await cluster.send(copies, stale)
     const last = (await groups.offsets('shop'))[0] as NewOffset
-    const { id, at = 0, lives } = aboutIn(last)
-    await groups.alterOffsets('shop', [{ ...last, metadata: metadataOf(timesIn(last), { id, at, lives }) }])
+    const { id, at = 0, startOffsets } = readCommitMetadata(last)
+    await groups.alterOffsets('shop', [
+      { ...last, metadata: encodeMetadata(readWatermarks(last), { id, at, startOffsets }) },
+    ])
     if (source !== 'the disk') await startOnce(cluster, stateDir)
     await groups.alterOffsets('shop', [{ topic: 'orders', partition: 0, offset: 1 }])
     const disk = source === 'the disk' ? stateDir : await stateFolder()

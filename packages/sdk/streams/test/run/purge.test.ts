@@ -19,8 +19,8 @@ it('deletes records between two parts only as far as the group has passed them',
   const app = streams('app')
   app.stream('in').repartition('between').to('out')
   const topology = app.topology()
-  const part = topology.parts.find(({ sources }) => sources.some(({ topic }) => topic === TOPIC))
-  if (part === undefined) throw new Error(`no part reads ${TOPIC}`)
+  const subTopology = topology.parts.find(({ sources }) => sources.some(({ topic }) => topic === TOPIC))
+  if (subTopology === undefined) throw new Error(`no part reads ${TOPIC}`)
   const stateDir = await stateFolder()
   await using state = await State.open(join(stateDir, 'task'))
   const ending = new AbortController()
@@ -28,10 +28,10 @@ it('deletes records between two parts only as far as the group has passed them',
   using loop: TaskLoop = await TaskLoop.create({
     client,
     topology,
-    part,
+    subTopology,
     partition: 0,
     counts: new Map([['in', 1]]),
-    lates: {},
+    gracePeriods: {},
     settings: runSettings({ client, stateDir, commitInterval: 1 }, 'app'),
     idleMs: app.idleMs,
     state,
@@ -39,7 +39,7 @@ it('deletes records between two parts only as far as the group has passed them',
       offsets: [{ topic: TOPIC, partition: 0, offset: 0 }],
       times: {},
       topicIds: {},
-      lives: null,
+      startOffsets: null,
       committed: 'none',
       committedAt: null,
       unchecked: [],

@@ -28,7 +28,7 @@ async function all<T>(entries: AsyncIterable<T>): Promise<T[]> {
   return found
 }
 
-it('answers queries by key and range, also for windows, and tells which worker has a key', async () => {
+it('answers queries by key and range, also for windows, and reports which worker has a key', async () => {
   // Keys that begin alike, and one whose next bytes look like the start of a window.
   const keys = ['a', 'ab', 'a\0', 'b', 'c', 'd', 'e', 'f']
   await using cluster = await startCluster({
@@ -102,7 +102,7 @@ it('reports lag, event time and the size of the state, also for Prometheus', asy
 })
 
 /** A timeout that does not expire on a busy machine. */
-const PATIENT = { queryTimeout: '4m' } as const
+const LONG_WAIT = { queryTimeout: '4m' } as const
 
 function counts(): App {
   const app = streams('counts')
@@ -127,16 +127,16 @@ it('a query right after the start waits for the state, also of a task that comes
   const keys = ['a', 'b', 'c', 'd', 'e', 'f']
   await using cluster = await counted(keys, 2)
   const start = async (address: string) =>
-    startWorker(cluster, counts(), { stateDir: await stateFolder(), address, ...PATIENT })
+    startWorker(cluster, counts(), { stateDir: await stateFolder(), address, ...LONG_WAIT })
   await using first = await start('first')
   const [entries, value] = await Promise.all([all(first.store('counts').entries()), first.store('counts').get('a')])
   expect(entries.map(({ key }) => key).toSorted()).toEqual(keys)
   expect(value).toEqual({ n: 1 })
 
   await using second = await start('second')
-  const places = await Promise.all(keys.map((key) => second.locate('counts', key)))
-  expect(new Set(places)).toEqual(new Set(['first', 'second']))
-  const values = keys.map((key, at) => (places[at] === 'first' ? first : second).store('counts').get(key))
+  const addresses = await Promise.all(keys.map((key) => second.locate('counts', key)))
+  expect(new Set(addresses)).toEqual(new Set(['first', 'second']))
+  const values = keys.map((key, at) => (addresses[at] === 'first' ? first : second).store('counts').get(key))
   expect(await Promise.all(values)).toEqual(keys.map(() => ({ n: 1 })))
 })
 
@@ -144,7 +144,7 @@ it('entries go on when their task starts again, and reject when it has moved awa
   // Each partition has more than a page.
   const keys = Array.from({ length: 1_200 }, (_, at) => `key ${at}`)
   await using cluster = await counted(keys, 2)
-  await using first = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...PATIENT })
+  await using first = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...LONG_WAIT })
   const found: string[] = []
   for await (const { key } of first.store('counts').entries()) {
     if (found.push(key) > 1) continue
@@ -176,7 +176,7 @@ it('a query for a task that cannot start ends after its timeout, or with the wor
   await expect(all(hasty.store('counts').entries())).rejects.toMatchObject(late)
   await hasty.close()
 
-  await using worker = await startWorker(cluster, counts(), { stateDir, ...PATIENT })
+  await using worker = await startWorker(cluster, counts(), { stateDir, ...LONG_WAIT })
   const store = worker.store('counts')
   const waiting = [store.get('a'), all(store.entries())].map((query) => query.catch(String))
   await worker.close()
@@ -187,7 +187,7 @@ it('a query for a task that cannot start ends after its timeout, or with the wor
 it('a query that waits for a task gets the error with which it stops the worker', async () => {
   await using cluster = await counted(['a'], 1)
   await cluster.client.admin.groups.delete('counts')
-  await using worker = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...PATIENT })
+  await using worker = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...LONG_WAIT })
   const stopped = worker.finished.catch(String)
   await expect(all(worker.store('counts').entries())).rejects.toThrow(/the worker has stopped: .* counted twice/)
   expect(await stopped).toContain('counted twice')

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const HOUR = 3_600_000
-const PATIENT = { timeoutMs: 60_000 }
+const LONG_WAIT = { timeoutMs: 60_000 }
 const SMALL = { 'max.message.bytes': '10000' }
 
 function numbers(app: App, topic: string, at?: (value: number) => number): Stream<string, number> {
@@ -42,9 +42,9 @@ it.each([
     .to('out')
   const onError = { deadLetter: 'failed' }
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder(), guarantee, onError })
-  await Promise.race([worker.finished, cluster.caughtUp('pages', PATIENT)])
-  const keys = async (topic: string, least: number): Promise<Set<unknown>> =>
-    new Set((await cluster.records(topic, { count: least, ...PATIENT })).map(({ key }) => key))
+  await Promise.race([worker.finished, cluster.caughtUp('pages', LONG_WAIT)])
+  const keys = async (topic: string, min: number): Promise<Set<unknown>> =>
+    new Set((await cluster.records(topic, { count: min, ...LONG_WAIT })).map(({ key }) => key))
   expect(await keys('out', good.length)).toEqual(new Set(good.map(({ key }) => key)))
   expect(await keys('failed', bad.length)).toEqual(new Set([null, 'ahead', 'large']))
 })
@@ -58,12 +58,12 @@ it('names the record that a topic refuses, and does not stop for a limit that wa
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
   const stopped = worker.finished.catch((error: Error) => error.message)
   await cluster.send('in', [{ value: '1' }])
-  await cluster.records('out', { count: 1, ...PATIENT })
+  await cluster.records('out', { count: 1, ...LONG_WAIT })
   const { admin } = cluster.client
   await admin.alterTopicConfigs('out', { 'max.message.bytes': '30000' })
   await expect.poll(() => admin.topicConfigs('out')).toContainEqual(expect.objectContaining({ value: '30000' }))
   await cluster.send('in', [{ value: '20000' }])
-  await cluster.records('out', { count: 2, ...PATIENT })
+  await cluster.records('out', { count: 2, ...LONG_WAIT })
   await cluster.send('in', [{ value: '40000' }])
   expect(await stopped).toMatch(/offset 2: the record for out has \d+ bytes, and its topic accepts at most 30000/)
 })
@@ -80,7 +80,7 @@ it('restores a time that the changelog does not take as a timestamp', async () =
     // The settings of the changelog are completed, which the row for streams does not allow.
     await using _ = await startWorker(cluster, app, { ...cluster.connection, stateDir: await stateFolder() })
     await cluster.send('in', [{ key: 'a', value: `${time}` }])
-    expect((await cluster.records('out', { count: at + 1, ...PATIENT }))[at]).toMatchObject({ timestamp: ahead })
+    expect((await cluster.records('out', { count: at + 1, ...LONG_WAIT }))[at]).toMatchObject({ timestamp: ahead })
   }
 })
 
@@ -94,8 +94,8 @@ it('writes the result of a window that has failed to the dead letter topic', asy
     .mapAsync(({ key }) => (key === 'bad' ? Promise.reject(new Error('404')) : Promise.resolve(key)))
     .to('out')
   await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), onError: { deadLetter: 'failed' } })
-  expect(await cluster.records('out', { count: 1, ...PATIENT })).toMatchObject([{ key: 'good' }])
-  const failed = await cluster.records('failed', { count: 1, value: json(), ...PATIENT })
+  expect(await cluster.records('out', { count: 1, ...LONG_WAIT })).toMatchObject([{ key: 'good' }])
+  const failed = await cluster.records('failed', { count: 1, value: json(), ...LONG_WAIT })
   expect(failed).toMatchObject([{ key: 'bad', value: { key: 'bad', n: 1 } }])
 })
 
@@ -108,8 +108,8 @@ it('commits a backlog for slow calls in parts', async () => {
     .mapAsync((at) => (at < 100 ? sleep(5, at) : seen.promise.then(() => at)), { concurrency: 1 })
     .to('out')
   await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
-  await cluster.records('out', { count: 1, ...PATIENT }).finally(() => seen.resolve())
-  expect(await cluster.records('out', { count: 200, ...PATIENT })).toHaveLength(200)
+  await cluster.records('out', { count: 1, ...LONG_WAIT }).finally(() => seen.resolve())
+  expect(await cluster.records('out', { count: 200, ...LONG_WAIT })).toHaveLength(200)
 })
 
 it('gives a call its whole timeout after the record has waited for its schema', async () => {
@@ -144,5 +144,5 @@ it('reads its input beside timers that are always due', async () => {
   await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
   await expect.poll(() => fired).toBeGreaterThan(3)
   await cluster.send('in', [{ value: '2' }])
-  expect(await cluster.records('out', { count: 4, ...PATIENT })).toHaveLength(4)
+  expect(await cluster.records('out', { count: 4, ...LONG_WAIT })).toHaveLength(4)
 })

@@ -96,7 +96,7 @@ it('an open transaction in one input does not hold back the others for ever', as
   expect(await totals(cluster, 2)).toEqual({ a: 1, 1: 1 })
 })
 
-it('has a folder for each task, whatever the name of the topic', async () => {
+it('has a directory for each task, whatever the name of the topic', async () => {
   await using cluster = await startCluster({ topics: { global: { records: letters('a') } } })
   await using _ = await startWorker(cluster, counts('global'), { stateDir: await stateFolder() })
   expect(await totals(cluster, 1)).toEqual({ a: 1 })

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest'
 import { LOG } from './application.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
-const PATIENT = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 const START = Date.now() - 3_600_000
 
 /** Adds up the prices of orders, and reminds of the first order after ten minutes. */
@@ -34,7 +34,7 @@ async function startShop(settings = {}): Promise<{ cluster: TestCluster; url: st
   const url = pathToFileURL(await stateFolder()).href
   const properties = { 'remote.log.storage.url': url, 'remote.log.owner.lease.ms': '600', ...settings }
   const topics = { orders: {}, prices: { records: [{ key: 'tea', value: '1' }] } }
-  return { url, cluster: await startCluster({ properties, topics, secured: false, timeoutMs: PATIENT.timeout }) }
+  return { url, cluster: await startCluster({ properties, topics, secured: false, timeoutMs: LONG_WAIT.timeout }) }
 }
 
 /** Sends an order, and returns the new total. */
@@ -50,7 +50,7 @@ async function passRestorePoint(cluster: TestCluster, workers: readonly Worker[]
   await cluster.client.admin.backUpCluster()
   const at = Date.now()
   await cluster.send('prices', [{ key: 'tea', value: '100' }])
-  for (const worker of workers) await expect.poll(() => worker.store('prices').get('tea'), PATIENT).toBe(100)
+  for (const worker of workers) await expect.poll(() => worker.store('prices').get('tea'), LONG_WAIT).toBe(100)
   expect(await order(cluster, 20)).toBe(101)
   await cluster.records('reminders', { count: 1 })
   return at
@@ -67,6 +67,22 @@ async function expectRestoredState(cluster: TestCluster): Promise<void> {
   expect(await cluster.records('reminders', { count: 1 })).toHaveLength(1)
 }
 
+/** Whether all workers have noticed the restore, and are the members of a stable group. */
+async function haveRejoined(
+  cluster: TestCluster,
+  workers: readonly Worker[],
+  events: readonly string[],
+): Promise<boolean> {
+  if (events.filter((one) => one.includes('all tasks resume')).length < workers.length) return false
+  const [group] = await cluster.client.admin.groups.describe(['shop'])
+  const ids = workers.map((worker) => worker['group']['member'].identity.memberId)
+  return (
+    group?.state === 'Stable' &&
+    group.members.length === ids.length &&
+    group.members.every(({ memberId }) => ids.includes(memberId))
+  )
+}
+
 function logTo(events: string[]): Logger {
   const add: Logger['info'] = ({ reason }, event) => void events.push(`${event} ${String(reason)}`)
   return { ...LOG, info: add, warn: add }
@@ -81,7 +97,7 @@ it('uses neither local state nor snapshots from before a restore, although the l
   await using first = await startWorker(cluster, shop(), options)
   const at = await passRestorePoint(cluster, [first])
   events.length = 0
-  await expect.poll(() => events.filter((one) => one.startsWith('snapshot made')).length, PATIENT).toBeGreaterThan(1)
+  await expect.poll(() => events.filter((one) => one.startsWith('snapshot made')).length, LONG_WAIT).toBeGreaterThan(1)
   await first.close()
   await loseCluster(cluster)
   await cluster.client.admin.restoreCluster(started.url, { at })
@@ -104,10 +120,14 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
     await using second = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
     const at = await passRestorePoint(cluster, [first, second])
     await loseCluster(cluster)
-    await expect.poll(() => events.join(), PATIENT).toContain('has none of the topics')
+    await expect.poll(() => events.join(), LONG_WAIT).toContain('has none of the topics')
     await cluster.client.admin.restoreCluster(started.url, { at })
+    // A worker that has not rejoined yet cannot commit, so with `atLeastOnce` its orders would count twice.
+    const isReady = async (): Promise<boolean> =>
+      guarantee === 'exactlyOnce' || haveRejoined(cluster, [first, second], events)
+    await expect.poll(isReady, LONG_WAIT).toBe(true)
     await expectRestoredState(cluster)
-    await expect.poll(() => events.filter((one) => one.includes('local state is rebuilt')), PATIENT).toHaveLength(2)
+    await expect.poll(() => events.filter((one) => one.includes('local state is rebuilt')), LONG_WAIT).toHaveLength(2)
     await (first.tasks.length > 0 ? first : second).close()
     expect(await order(cluster, 31)).toBe(3)
   },

@@ -31,7 +31,7 @@ it('a worker of the old version can start again, and leaves the tasks to the new
   await expect(startWorker(cluster, version(false), { stateDir })).rejects.toThrow('latest loses its state')
 })
 
-it('an old version does not take the place of a newer one while nobody can tell whether that runs', async () => {
+it('an old version does not replace a newer one while nobody can tell whether that runs', async () => {
   await using cluster = await startCluster({ topics: { orders: {} } })
   const { client } = cluster
   const version = (topic: string): Topology => {

@@ -10,14 +10,14 @@ import { storageContract } from './storage-contract.ts'
 import { LOG } from './application.ts'
 import { stateFolder } from './workers.ts'
 
-describe('snapshots in a folder', () => {
+describe('snapshots in a directory', () => {
   storageContract(async () => new DirectoryStorage(await stateFolder()))
 })
 
 const complete = async (): Promise<boolean> => true
 
 function snapshotsIn(storage: SnapshotStorage, signal = new AbortController().signal): Snapshots {
-  return new Snapshots({ storage, folder: 'app/task', everyMs: 1_000, log: LOG, signal })
+  return new Snapshots({ storage, directory: 'app/task', everyMs: 1_000, log: LOG, signal })
 }
 
 const VALUE_BYTES = 4000
@@ -55,9 +55,9 @@ async function save(storage: SnapshotStorage, state: State): Promise<void> {
 }
 
 it('a state on another disk begins with the newest snapshot, and a table is uploaded once', async () => {
-  const [folder, other] = [await stateFolder(), await stateFolder()]
+  const [directory, other] = [await stateFolder(), await stateFolder()]
   const storage = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(folder, 'task'))
+  await using state = await State.open(join(directory, 'task'))
   await fill(state, 0, 3000)
   await save(storage, state)
   const first = await storage.list('app/task/files')
@@ -71,29 +71,29 @@ it('a state on another disk begins with the newest snapshot, and a table is uplo
   await using copy = await State.open(join(other, 'task'), (path) => snapshotsIn(storage).restore(path, () => true))
   expect(await contentOf(copy)).toEqual([3100, 3100, 3099])
   expect(await contentOf(state)).toEqual([3200, 3200, 3199])
-  expect((await readdir(folder)).toSorted()).toEqual(['task'])
+  expect((await readdir(directory)).toSorted()).toEqual(['task'])
 })
 
 it('takes an older snapshot if an object of the newest is missing, and none if all are useless', async () => {
-  const folder = await stateFolder()
+  const directory = await stateFolder()
   const storage = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(folder, 'task'))
+  await using state = await State.open(join(directory, 'task'))
   await fill(state, 0, 1000)
   await save(storage, state)
   const old = await storage.list('app/task/files')
   await fill(state, 1000, 2000)
   await save(storage, state)
   await storage.delete((await storage.list('app/task/files')).filter((name) => !old.includes(name)))
-  await using copy = await State.open(join(folder, 'copy'), (path) => snapshotsIn(storage).restore(path, () => true))
+  await using copy = await State.open(join(directory, 'copy'), (path) => snapshotsIn(storage).restore(path, () => true))
   expect(await contentOf(copy)).toEqual([1000, 1000, 999])
-  await snapshotsIn(storage).restore(join(folder, 'none'), () => false)
-  expect(existsSync(join(folder, 'none'))).toBe(false)
+  await snapshotsIn(storage).restore(join(directory, 'none'), () => false)
+  expect(existsSync(join(directory, 'none'))).toBe(false)
 })
 
 it('an upload or a download that ends in the middle leaves nothing that looks whole', async () => {
-  const folder = await stateFolder()
+  const directory = await stateFolder()
   const inner = new DirectoryStorage(await stateFolder())
-  await using state = await State.open(join(folder, 'task'))
+  await using state = await State.open(join(directory, 'task'))
   await fill(state, 0, 3000)
   let calls = 0
   const failing = (call: 'get' | 'put', after: number): SnapshotStorage => {
@@ -111,7 +111,7 @@ it('an upload or a download that ends in the middle leaves nothing that looks wh
   await save(failing('put', 2), state)
   expect(await inner.list('app/task/manifests')).toEqual([])
   await save(inner, state)
-  const path = join(folder, 'copy')
+  const path = join(directory, 'copy')
   await snapshotsIn(failing('get', 3)).restore(path, () => true)
   expect(existsSync(path)).toBe(false)
   await using copy = await State.open(path, (wanted) => snapshotsIn(inner).restore(wanted, () => true))
@@ -119,9 +119,9 @@ it('an upload or a download that ends in the middle leaves nothing that looks wh
 })
 
 it('old snapshots are deleted with the objects that only they have', async () => {
-  const folder = await stateFolder()
+  const directory = await stateFolder()
   const storage = new DirectoryStorage(await stateFolder())
-  const path = join(folder, 'task')
+  const path = join(directory, 'task')
   for (let round = 1; round <= 4; round++) {
     // Another database has other tables.
     await rm(path, { recursive: true, force: true })
@@ -130,11 +130,11 @@ it('old snapshots are deleted with the objects that only they have', async () =>
     await save(storage, state)
   }
   expect(await storage.list('app/task/manifests')).toHaveLength(2)
-  await using copy = await State.open(join(folder, 'copy'), (wanted) =>
+  await using copy = await State.open(join(directory, 'copy'), (wanted) =>
     snapshotsIn(storage).restore(wanted, () => true),
   )
   expect(await contentOf(copy)).toEqual([4000, 4000, 3999])
-  const tables = (await readdir(join(folder, 'copy'))).filter((name) => name.endsWith('.ldb'))
+  const tables = (await readdir(join(directory, 'copy'))).filter((name) => name.endsWith('.ldb'))
   expect((await storage.list('app/task/files')).length).toBeLessThan(2 * tables.length + 6)
 })
 
@@ -148,10 +148,10 @@ it('a worker that lacks changes makes no snapshot', async () => {
 })
 
 it('queries wait while the state is copied', async () => {
-  const folder = await stateFolder()
-  await using state = await State.open(join(folder, 'task'))
+  const directory = await stateFolder()
+  await using state = await State.open(join(directory, 'task'))
   await fill(state, 0, 1000)
-  const copying = state.checkpoint(join(folder, 'copy'))
+  const copying = state.checkpoint(join(directory, 'copy'))
   const reads = Promise.all([state.entries('values', { limit: 2000 }), state.sizes(['values'])])
   await copying
   const [entries, [bytes = 0]] = await reads

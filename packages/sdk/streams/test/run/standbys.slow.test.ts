@@ -68,16 +68,16 @@ it('a worker that lost its disk reads only the changes after the last snapshot',
   await rm(stateDir, { recursive: true })
   await mkdir(stateDir)
   made.length = 0
-  let mostToRestore = 0
+  let maxToRestore = 0
   await using last = await startWorker(cluster, counts(), { ...options, log })
   await expect
     .poll(() => {
-      mostToRestore = Math.max(mostToRestore, ...last.tasks.map(({ recordsToRestore }) => recordsToRestore))
+      maxToRestore = Math.max(maxToRestore, ...last.tasks.map(({ recordsToRestore }) => recordsToRestore))
       return running(last).length
     })
     .toBe(1)
   expect(made.join('\n')).toContain('downloading state from a snapshot')
-  expect(mostToRestore).toBeLessThan(100)
+  expect(maxToRestore).toBeLessThan(100)
   await cluster.send('events', [{ key: 'key 7', value: '1' }])
   const totals = await cluster.records('totals', { count: KEYS + 1, timeoutMs: 60_000 })
   expect(totals.at(-1)).toMatchObject({ key: 'key 7', value: '{"n":2}' })

@@ -13,11 +13,11 @@ export function startCluster(options: TestClusterOptions = {}): Promise<TestClus
   return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
 }
 
-/** A folder for the state, which is deleted after the test. */
+/** A directory for the state, which is deleted after the test. */
 export async function stateFolder(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'millrace-streams-'))
-  onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  return folder
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-streams-'))
+  onTestFinished(() => rm(directory, { recursive: true, force: true }))
+  return directory
 }
 
 /**

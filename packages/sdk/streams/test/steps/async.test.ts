@@ -7,12 +7,12 @@ import { expect, it } from 'vitest'
 function calls(): {
   readonly begin: (value: number) => Promise<string>
   readonly open: Map<number, (error?: Error) => void>
-  most: number
+  max: number
 } {
   const open = new Map<number, (error?: Error) => void>()
   const state = {
     open,
-    most: 0,
+    max: 0,
     begin: (value: number) =>
       new Promise<string>((resolve, reject) => {
         open.set(value, (error) => {
@@ -20,7 +20,7 @@ function calls(): {
           if (error === undefined) resolve(`${value}!`)
           else reject(error)
         })
-        state.most = Math.max(state.most, open.size)
+        state.max = Math.max(state.max, open.size)
       }),
   }
   return state
@@ -46,7 +46,7 @@ it.each([
   open.get(3)?.()
   await driver.settled()
   expect(driver.topic('out').readValues()).toEqual(results)
-  expect(tracker.most).toBe(3)
+  expect(tracker.max).toBe(3)
 })
 
 it('event time waits for the results, so that none is late for a window', async () => {
@@ -154,10 +154,10 @@ it('a record that the model cannot take does not fail the others of its batch', 
 })
 
 it('a model that takes one call at a time gets no more after a batch has failed', async () => {
-  const [running, most] = [new Set<object>(), { calls: 0 }]
+  const [running, max] = [new Set<object>(), { calls: 0 }]
   const model = async (values: readonly number[]): Promise<readonly number[]> => {
     running.add(values)
-    most.calls = Math.max(most.calls, running.size)
+    max.calls = Math.max(max.calls, running.size)
     await Promise.resolve()
     running.delete(values)
     if (values.includes(3)) throw new Error('bad value')
@@ -169,7 +169,7 @@ it('a model that takes one call at a time gets no more after a batch has failed'
   for (let value = 0; value < 16; value++) driver.topic('in').send({ value })
   await driver.settled()
   expect(driver.topic('out').read()).toHaveLength(15)
-  expect(most.calls).toBe(1)
+  expect(max.calls).toBe(1)
 })
 
 it('a timeout keeps no record after its call has completed', async () => {

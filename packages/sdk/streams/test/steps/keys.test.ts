@@ -4,25 +4,25 @@ import { expect, it } from 'vitest'
 
 // Objects with the same fields in another order are the same key, in whatever partition their records were.
 
-interface Place {
+interface Location {
   readonly shop: string
   readonly shelf: string
 }
 
-interface Sale extends Place {
+interface Sale extends Location {
   /** In which order the program makes the key. */
   readonly isTurned?: boolean
 }
 
-const key = json<Place>()
-const placeOf = ({ shop, shelf, isTurned = false }: Sale): Place => (isTurned ? { shelf, shop } : { shop, shelf })
+const key = json<Location>()
+const toLocation = ({ shop, shelf, isTurned = false }: Sale): Location => (isTurned ? { shelf, shop } : { shop, shelf })
 const [tea, turned] = [
   { shop: 'north', shelf: 'tea' },
   { shelf: 'tea', shop: 'north' },
 ]
 
-function sales(app: App, topic = 'sales'): Stream<Place, Sale> {
-  return app.stream(topic, { value: json<Sale>() }).keyBy(placeOf, { key })
+function sales(app: App, topic = 'sales'): Stream<Location, Sale> {
+  return app.stream(topic, { value: json<Sale>() }).keyBy(toLocation, { key })
 }
 
 /** Sends a sale from each partition, every other one with the fields of its key turned. */
@@ -67,13 +67,13 @@ it('gives them one window and one timer', () => {
 it('moves no value from one to the other, and finds what refers to them', () => {
   const app = streams('shop')
   const placed = app.table('sales', { value: json<Sale>() })
-  placed.groupBy(placeOf, { key }).aggregate('counted', { n: count() }).to('counts')
-  const names: Table<Place, string> = app
+  placed.groupBy(toLocation, { key }).aggregate('counted', { n: count() }).to('counts')
+  const names: Table<Location, string> = app
     .stream('names', { value: json<Sale & { readonly name: string }>() })
-    .keyBy(placeOf, { key })
+    .keyBy(toLocation, { key })
     .toTable('named')
     .map(({ name }) => name)
-  placed.join('with-name', names, { key: placeOf, kind: 'left' }, (_, name) => name).to('named-sales')
+  placed.join('with-name', names, { key: toLocation, kind: 'left' }, (_, name) => name).to('named-sales')
   const driver = testDriver(app, { partitions: 4 })
   for (const isTurned of [false, true]) driver.topic('sales').send({ key: '1', value: { ...tea, isTurned } })
   driver.topic('names').send({ value: { ...tea, name: 'green' } })

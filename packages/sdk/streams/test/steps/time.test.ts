@@ -1,7 +1,7 @@
 import { json } from '@millrace/client'
 import { count, type Stream, streams, testDriver, type TestDriver, type WindowResult } from '@millrace/streams'
 import { expect, it } from 'vitest'
-import type { Part } from '../../src/graph/topology.ts'
+import type { SubTopology } from '../../src/graph/topology.ts'
 import { Task } from '../../src/task/task.ts'
 import type { TaskHost } from '../../src/task/task-options.ts'
 import { START } from './events.ts'
@@ -140,7 +140,7 @@ it('event time can be the time of arrival', () => {
 })
 
 it('a task with a backlog of old records sleeps when it has processed them', () => {
-  const part = counting().topology().parts[0] as Part
+  const subTopology = counting().topology().parts[0] as SubTopology
   const host: TaskHost = {
     read: () => undefined,
     timerKeys: () => [],
@@ -154,7 +154,7 @@ it('a task with a backlog of old records sleeps when it has processed them', () 
   }
   const task = new Task({
     application: 'counting',
-    part,
+    subTopology,
     partition: 0,
     host,
     now: START,

@@ -1,7 +1,7 @@
 import { json } from '@millrace/client'
 import { count, type Stream, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
-import type { Part } from '../../src/graph/topology.ts'
+import type { SubTopology } from '../../src/graph/topology.ts'
 import { markerHeaders } from '../../src/task/event-time.ts'
 import type { OutputRecord, TaskHost } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
@@ -12,8 +12,8 @@ const COMMIT_MS = 100
 const WAY_MS = 50
 const TOPIC = 'counting-counts-repartition'
 
-function taskOf(part: Part | undefined, send: (record: OutputRecord) => void): Task {
-  if (part === undefined) throw new Error('the topology lacks a part')
+function taskOf(subTopology: SubTopology | undefined, send: (record: OutputRecord) => void): Task {
+  if (subTopology === undefined) throw new Error('the topology lacks a part')
   const host: TaskHost = {
     read: () => undefined,
     timerKeys: () => [],
@@ -24,7 +24,7 @@ function taskOf(part: Part | undefined, send: (record: OutputRecord) => void): T
     },
   }
   const options = { application: 'counting', partition: 0, idleMs: 10_000, cachedEntries: 1000, commitMs: COMMIT_MS }
-  return new Task({ ...options, part, host, now: START, writers: { [TOPIC]: ['0_0'] } })
+  return new Task({ ...options, subTopology, host, now: START, writers: { [TOPIC]: ['0_0'] } })
 }
 
 it('records that take a while to the next part are not late by the time of their arrival', () => {

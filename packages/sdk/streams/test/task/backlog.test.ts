@@ -1,7 +1,7 @@
 import { type ConsumedRecord, json } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
-import type { Part } from '../../src/graph/topology.ts'
+import type { SubTopology } from '../../src/graph/topology.ts'
 import { markerHeaders } from '../../src/task/event-time.ts'
 import type { StoreChange } from '../../src/task/store.ts'
 import type { TaskOptions } from '../../src/task/task-options.ts'
@@ -21,7 +21,7 @@ function start(
   const stored = state.flatMap(({ value, ...entry }) => (value === null ? [] : { ...entry, value }))
   const task = new Task({
     application: 'app',
-    part: app.topology().parts.find(({ sinks }) => sinks.some(({ topic }) => topic === 'out')) as Part,
+    subTopology: app.topology().parts.find(({ sinks }) => sinks.some(({ topic }) => topic === 'out')) as SubTopology,
     partition: 0,
     host: {
       read: (store, key) => stored.find((one) => one.store === store && Buffer.compare(one.key, key) === 0),

@@ -23,7 +23,7 @@ function loading(): Format<Date> & { readonly loaded: Set<string> } {
   }
 }
 
-it('tells what to load before a record can be processed', async () => {
+it('reports what to load before a record can be processed', async () => {
   const value = loading()
   const app = streams('formats')
   app.stream('in', { value }).to('out')

@@ -5,7 +5,6 @@ import { partKeys, plainKeys, windowKeys } from '../../src/task/keys.ts'
 import { Lists, listStore } from '../../src/task/lists.ts'
 import { TaskStore } from '../../src/task/store.ts'
 import { TimerQueue, timerStore } from '../../src/task/timers.ts'
-import { TimeHeap } from '../../src/task/heap.ts'
 
 const NONE = { read: () => undefined, capacity: 1000 }
 const CONTEXT = { topic: 'any', part: 'key' } as const
@@ -64,13 +63,20 @@ it('timers fire in the order of their times, each once, with many more than are 
   expect(queue.next).toBe(Infinity)
 })
 
-it('a heap returns values by time, and equal times in the order in which they were added', () => {
+it('timers of equal times fire in the order in which they were set', () => {
   assert(
     property(array(nat(10)), (times) => {
-      const heap = new TimeHeap<number>()
-      for (const [index, time] of times.entries()) heap.add(time, index)
+      const fired: unknown[] = []
+      const store = new TaskStore(timerStore('timers', json()), 'topic', NONE)
+      const timers = new TimerQueue('event', {
+        store: store as never,
+        onTimer: (_, key) => void fired.push(key),
+        buckets: [],
+      })
+      for (const [index, time] of times.entries()) timers.set(time, index)
+      timers.fire(10)
       const sorted = Array.from(times.entries()).sort(([a, x], [b, y]) => x - y || a - b)
-      expect(times.map(() => heap.take())).toEqual(sorted.map(([index]) => index))
+      expect(fired).toEqual(sorted.map(([index]) => index))
     }),
   )
 })

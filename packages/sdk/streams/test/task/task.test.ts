@@ -3,10 +3,10 @@ import { json, text } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, sum } from '@millrace/streams'
 import { describe, expect, it } from 'vitest'
 import type { StoredValue } from '../../src/task/store.ts'
-import type { Lates, OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
+import type { GracePeriodHistory, OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
 
-/** A worker's part in the life of a task: what the database has, and what was sent. */
+/** The worker's side of a task: what the database has, and what was sent. */
 class Worker {
   readonly sent: OutputRecord[] = []
   task: Task
@@ -25,19 +25,19 @@ class Worker {
   }
 
   /** Begins with what was committed, maybe as another version of the program. */
-  start(app: App = this.app, lates: Lates = {}): Task {
+  start(app: App = this.app, gracePeriods: GracePeriodHistory = {}): Task {
     this.app = app
-    const [part] = this.app.topology().parts
-    if (part === undefined) throw new Error('the topology is empty')
+    const [subTopology] = this.app.topology().parts
+    if (subTopology === undefined) throw new Error('the topology is empty')
     this.task = new Task({
       application: this.app.name,
-      part,
+      subTopology,
       partition: 0,
       now: 0,
       idleMs: 10_000,
       cachedEntries: 2,
       writers: {},
-      lates,
+      gracePeriods,
       mayRepeat: this.mayRepeat,
       times: this.times,
       host: {
@@ -187,10 +187,10 @@ it.each(Object.entries(STEPS_THAT_WAIT))(
       step(app.stream('in', { value: json<number>() }) as Stream<string, number>, late).to('out')
       return app
     }
-    const results = (lates: readonly number[]): string[] => {
-      const worker = new Worker(version(lates[0] ?? 0))
-      for (const [index, late] of lates.entries()) {
-        worker.start(version(late), { step: lates.slice(0, index + 1) })
+    const results = (gracePeriods: readonly number[]): string[] => {
+      const worker = new Worker(version(gracePeriods[0] ?? 0))
+      for (const [index, late] of gracePeriods.entries()) {
+        worker.start(version(late), { step: gracePeriods.slice(0, index + 1) })
         for (const time of [0, 400, 1700]) worker.process('ada', index, 100_000 + 2000 * index + time)
         worker.commit()
       }
@@ -199,11 +199,11 @@ it.each(Object.entries(STEPS_THAT_WAIT))(
     }
     const expected = results([10_000, 10_000, 10_000])
     expect(expected.length).toBeGreaterThan(2)
-    for (const lates of [
+    for (const gracePeriods of [
       [10_000, 25_000, 12_000],
       [10_000, 3000, 0],
     ])
-      expect(results(lates)).toEqual(expected)
+      expect(results(gracePeriods)).toEqual(expected)
   },
 )
 
@@ -294,9 +294,9 @@ it('refuses to commit while a row is in an asynchronous step', async () => {
     .to('out')
   const worker = new Worker(app)
   worker.process('ada', 1)
-  expect(worker.task.pendingRows).toBe(1)
+  expect(worker.task.pending.count).toBe(1)
   expect(() => worker.task.commit()).toThrow('1 rows in asynchronous steps')
-  await worker.task.settled()
+  await worker.task.pending.settled()
   expect(worker.commit().changes).toEqual([])
   expect(worker.results).toEqual([1])
 })
@@ -315,7 +315,7 @@ it('formats that load something first keep the order of the records', async () =
   const worker = new Worker(app)
   for (const value of [1, 2, 1, 3]) worker.process('ada', value)
   expect(worker.sent).toEqual([])
-  await worker.task.settled()
+  await worker.task.pending.settled()
   expect(worker.results).toEqual([1, 2, 1, 3])
 })
 
@@ -376,12 +376,12 @@ it('a call without a timeout fails when commits have waited an hour for it', asy
   const worker = new Worker(app)
   worker.process('a', 1)
   let failure: unknown = null
-  const settled = worker.task.settled().catch((error: unknown) => void (failure = error))
+  const settled = worker.task.pending.settled().catch((error: unknown) => void (failure = error))
   worker.task.advance(86_400_000)
-  worker.task.waited(3_599_999)
+  worker.task.pending.waited(3_599_999)
   await nextTurn()
   expect(failure).toBeNull()
-  worker.task.waited(1)
+  worker.task.pending.waited(1)
   await settled
   expect(failure).toMatchObject({ input: { offset: 0 }, message: expect.stringContaining('`timeout`') as string })
 })

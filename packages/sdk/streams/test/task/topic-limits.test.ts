@@ -1,9 +1,16 @@
 import { expect, it } from 'vitest'
 import { RecordBuffer } from '../../../client/src/records/batch-writer.ts'
 import { deadLetter } from '../../src/run/dead-letter.ts'
-import { limitsOf } from '../../src/run/written-topics.ts'
+import { parseLimits } from '../../src/run/written-topics.ts'
 import { StepError } from '../../src/task/step-error.ts'
-import { batchBytes, NO_LIMITS, ownTime, refusal, type TopicLimits, withAnyTime } from '../../src/task/topic-limits.ts'
+import {
+  batchBytes,
+  NO_LIMITS,
+  ownTime,
+  rejectionReason,
+  type TopicLimits,
+  withAnyTime,
+} from '../../src/task/topic-limits.ts'
 
 it('knows the size of a batch to the byte', () => {
   for (const length of [0, 1, 50, 57, 63, 64, 8185, 8191, 8192, 1 << 20]) {
@@ -21,7 +28,7 @@ it('knows the size of a batch to the byte', () => {
 
 it('reads the limits from the settings of a topic, also from those of old brokers', () => {
   const read = (configs: Record<string, string>): TopicLimits =>
-    limitsOf(Object.entries(configs).map(([name, value]) => ({ name, value })))
+    parseLimits(Object.entries(configs).map(([name, value]) => ({ name, value })))
   expect(read({})).toEqual(NO_LIMITS)
   expect(read({ 'cleanup.policy': 'delete,compact' }).isCompacted).toBe(true)
   expect(read({ 'max.message.bytes': '9000000', 'segment.bytes': '2000000' }).maxBytes).toBe(2_000_000)
@@ -44,7 +51,7 @@ function letter(overrides: Partial<TopicLimits>, message = 'wrong'): Record<stri
   const limits = { ...NO_LIMITS, ...overrides }
   const error = new StepError('map 1', { record: null, input: INPUT }, new Error(message))
   const { record } = deadLetter(error, { topic: 'failed', limits, now: NOW })
-  expect(refusal(limits, record, NOW)).toBeNull()
+  expect(rejectionReason(limits, record, NOW)).toBeNull()
   const headers = record.headers.map(({ key, value }) => [key, String(value)])
   return { ...record, key: record.key && String(record.key), ...Object.fromEntries(headers) }
 }

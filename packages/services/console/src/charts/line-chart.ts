@@ -47,7 +47,7 @@ export interface Mark {
 /** Lines over time, each with its name and last value at its end. */
 export function lineChart(chart: LineChart): Markup {
   const { says, fromMs, toMs, nowMs, scale, marks = [] } = chart
-  const { x, y } = placesOf(chart)
+  const { x, y } = projection(chart)
   const lines = drawnLines(chart)
   const grid = [0, ...scale.levels.map(({ value }) => value)].map((value) => `M0 ${y(value)}H${WIDTH}`).join('')
   return html`<figure class="c">
@@ -60,7 +60,7 @@ export function lineChart(chart: LineChart): Markup {
       </svg>
       ${scale.levels.map(({ value, text }) => html`<text class="y" y="${y(value)}%" dx="-6" dy="4">${text}</text>`)}
       ${timeTicks({ fromMs, toMs, nowMs }).map(
-        ({ atMs, text }) => html`<text class="x" x="${percentOf(x(atMs))}" y="100%" dy="16">${text}</text>`,
+        ({ atMs, text }) => html`<text class="x" x="${toPercent(x(atMs))}" y="100%" dy="16">${text}</text>`,
       )}
       ${marks.map(({ atMs, text }) => text !== null && markText(x(atMs), text))}
       ${lines.map(
@@ -73,7 +73,7 @@ export function lineChart(chart: LineChart): Markup {
 /** On the side of the mark that has more room. */
 function markText(x: number, text: string): Markup {
   const isLate = x > WIDTH / 2
-  return html`<text class="${isLate ? 'y' : ''}" x="${percentOf(x)}" dx="${isLate ? -5 : 5}" dy="12">${text}</text>`
+  return html`<text class="${isLate ? 'y' : ''}" x="${toPercent(x)}" dx="${isLate ? -5 : 5}" dy="12">${text}</text>`
 }
 
 interface DrawnLine extends Pick<ChartLine, 'text' | 'tone'> {
@@ -84,21 +84,21 @@ interface DrawnLine extends Pick<ChartLine, 'text' | 'tone'> {
 }
 
 function drawnLines(chart: LineChart): readonly DrawnLine[] {
-  const { x, y } = placesOf(chart)
+  const { x, y } = projection(chart)
   const path = (points: readonly Point[]): string => lineThrough(points.map(([ms, value]) => [x(ms), y(value)]))
   const drawn = chart.lines.flatMap(({ series, text, tone, forecast = null }) => {
-    const points = pointsOf(series).filter(([ms]) => ms >= chart.fromMs && ms <= chart.toMs)
+    const points = downsample(series).filter(([ms]) => ms >= chart.fromMs && ms <= chart.toMs)
     const last = points.findLast(([, value]) => !Number.isNaN(value))
     if (last === undefined) return []
     const ahead = forecast === null ? null : path([last, [forecast.atMs, forecast.value]])
     return [{ text, tone, path: path(points), ahead, endY: y(forecast?.value ?? last[1]) }]
   })
-  const labels = apart(drawn.map(({ endY }) => endY))
+  const labels = spreadLabels(drawn.map(({ endY }) => endY))
   return drawn.map((line, at) => ({ ...line, labelY: labels[at] ?? 0 }))
 }
 
 /** Where times and values are in the chart. */
-function placesOf({ fromMs, toMs, scale }: LineChart): { x(ms: number): number; y(value: number): number } {
+function projection({ fromMs, toMs, scale }: LineChart): { x(ms: number): number; y(value: number): number } {
   return {
     x: (ms) => (WIDTH * (ms - fromMs)) / (toMs - fromMs),
     y: (value) => HEIGHT * (1 - Math.min(1, value / scale.top)),
@@ -107,12 +107,12 @@ function placesOf({ fromMs, toMs, scale }: LineChart): { x(ms: number): number; 
 
 type Point = readonly [ms: number, value: number]
 
-function percentOf(x: number): string {
+function toPercent(x: number): string {
   return `${Number(((100 * x) / WIDTH).toFixed(1))}%`
 }
 
 /** Downsamples to the visible resolution, keeping the max of each bucket so that peaks stay. */
-function pointsOf({ startMs, stepMs, values }: Series): readonly Point[] {
+function downsample({ startMs, stepMs, values }: Series): readonly Point[] {
   const size = Math.max(1, Math.ceil(values.length / MAX_POINTS))
   return Array.from({ length: Math.ceil(values.length / size) }, (_, at) => {
     const some = values.slice(at * size, (at + 1) * size)
@@ -122,7 +122,7 @@ function pointsOf({ startMs, stepMs, values }: Series): readonly Point[] {
 }
 
 /** Moves labels up and down until none covers another. */
-function apart(wanted: readonly number[]): readonly number[] {
+function spreadLabels(wanted: readonly number[]): readonly number[] {
   const order = wanted.map((y, at) => ({ y, at })).toSorted((a, b) => a.y - b.y)
   for (const [at, one] of order.entries()) one.y = Math.max(one.y, (order[at - 1]?.y ?? -Infinity) + LABEL)
   let below = HEIGHT + LABEL

@@ -17,7 +17,10 @@ export interface Span {
 const SHORT_PASTS = [5, 15]
 
 /** Where a chart of the last hour begins, and the words for it. A console that has just started shows less, so that its lines fill the chart. */
-export function pastOf(lines: readonly Series[], nowMs: number): { readonly fromMs: number; readonly text: string } {
+export function historyWindow(
+  lines: readonly Series[],
+  nowMs: number,
+): { readonly fromMs: number; readonly text: string } {
   const starts = lines.flatMap(({ startMs, stepMs, values }) => {
     const first = Array.from(values).findIndex((value) => !Number.isNaN(value))
     return first < 0 ? [] : [startMs + first * stepMs]

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
 import { type Finding, type Gap, taskFailed } from '@millrace/diagnostics'
-import { askWorker, type WorkerQuestion } from './ask-worker.ts'
-import { causeIn, type ConnectorState, connectorsIn, failedTasks } from './connector-state.ts'
+import { requestWorker, type WorkerRequest } from './worker-request.ts'
+import { rootCause, type ConnectorState, parseConnectors, failedTasks } from './connector-state.ts'
 import type { Topologies } from './topologies.ts'
-import { addressesIn, givenAddress, type WorkerAddress } from './worker-addresses.ts'
+import { discoverWorkers, givenAddress, type WorkerAddress } from './worker-addresses.ts'
 import { SourceTopics } from './source-topics.ts'
 
 const EVERY_MS = 10_000
@@ -30,7 +30,7 @@ export interface ConnectCluster {
   readonly connectors: readonly ConnectorState[]
 }
 
-export interface ConnectWatchParts {
+export interface ConnectWatchDeps {
   readonly client: Client
   /** The names of all groups of workers. */
   readonly groups: () => readonly string[]
@@ -44,7 +44,7 @@ export class ConnectWatch {
   clusters: readonly ConnectCluster[] = []
   /** Workers that could not be asked. */
   gaps: readonly Gap[] = []
-  private readonly parts: ConnectWatchParts
+  private readonly deps: ConnectWatchDeps
   private readonly given: readonly WorkerAddress[]
   /** By group. Workers advertise no URL during a rebalance. */
   private readonly known = new Map<string, readonly WorkerAddress[]>()
@@ -55,9 +55,9 @@ export class ConnectWatch {
   private refreshedMs = -Infinity
   private timer: NodeJS.Timeout | null = null
 
-  constructor(parts: ConnectWatchParts) {
-    this.parts = parts
-    this.given = parts.urls.map(givenAddress)
+  constructor(deps: ConnectWatchDeps) {
+    this.deps = deps
+    this.given = deps.urls.map(givenAddress)
   }
 
   start(): void {
@@ -90,25 +90,25 @@ export class ConnectWatch {
   }
 
   /** Asks the workers of a connector for a change, and reads its new state. */
-  async change({ address }: ConnectCluster, question: WorkerQuestion): Promise<void> {
-    await askWorker(address, { ...question, timeoutMs: 30_000 })
+  async change({ address }: ConnectCluster, workerRequest: WorkerRequest): Promise<void> {
+    await requestWorker(address, { ...workerRequest, timeoutMs: 30_000 })
     await this.refresh()
   }
 
   private async readAll(): Promise<void> {
     const gaps: Gap[] = []
-    const groups = this.given.length > 0 ? [] : this.parts.groups()
+    const groups = this.given.length > 0 ? [] : this.deps.groups()
     if (groups.length > MAX_GROUPS) {
       const why = `The console polls at most ${MAX_GROUPS} worker groups. Specify the ones you need: millrace console --connect URL`
       gaps.push({ what: `Connectors of ${groups.length - MAX_GROUPS} groups`, why })
     }
-    const places = [
+    const targets = [
       ...this.given.map((address) => ({ group: null, addresses: async () => [address] })),
       ...groups.slice(0, MAX_GROUPS).map((group) => ({ group, addresses: () => this.addressesOf(group) })),
     ]
     for (const group of this.known.keys()) if (!groups.includes(group)) this.known.delete(group)
     const found = await Promise.all(
-      places.map(({ group, addresses }) =>
+      targets.map(({ group, addresses }) =>
         addresses()
           .then((all) => this.readCluster(group, all))
           .catch((error: Error) => {
@@ -120,12 +120,12 @@ export class ConnectWatch {
     )
     this.clusters = found.filter((one) => one !== null)
     this.gaps = gaps
-    this.parts.report(this.findings(groups))
+    this.deps.report(this.findings(groups))
     this.refreshedMs = performance.now()
   }
 
   private async addressesOf(group: string): Promise<readonly WorkerAddress[]> {
-    const found = await addressesIn(this.parts.client, group)
+    const found = await discoverWorkers(this.deps.client, group)
     if (found.length > 0) this.known.set(group, found)
     return this.known.get(group) ?? []
   }
@@ -135,7 +135,9 @@ export class ConnectWatch {
     let problem: unknown = null
     for (const address of addresses.slice(0, MAX_ADDRESSES)) {
       try {
-        const connectors = connectorsIn(await askWorker(address, { path: '/connectors?expand=status&expand=info' }))
+        const connectors = parseConnectors(
+          await requestWorker(address, { path: '/connectors?expand=status&expand=info' }),
+        )
         return { group, address, connectors: await this.sources.complete(address, connectors) }
       } catch (error) {
         problem = error
@@ -162,7 +164,7 @@ export class ConnectWatch {
           const known = before === undefined ? null : before.get(key)
           const sinceMs = known === undefined ? Date.now() : known
           failures.set(key, sinceMs)
-          const task = { connector: name, task: id, error: causeIn(trace ?? '') || 'it reported no error' }
+          const task = { connector: name, task: id, error: rootCause(trace ?? '') || 'it reported no error' }
           return taskFailed(sinceMs === null ? task : { ...task, sinceMs })
         })
       })

@@ -1,11 +1,11 @@
-import { outsideOf } from './outside.ts'
+import { describeExternalSystem } from './external-system.ts'
 
 const MAX_CONNECTORS = 5_000
 const MAX_TASKS = 10_000
 const MAX_TRACE = 64 << 10
 
 /** The state of a connector or a task. */
-export interface PartState {
+export interface RunStatus {
   /** `RUNNING`, `PAUSED`, `STOPPED`, `FAILED`, `UNASSIGNED` or `RESTARTING`. */
   readonly state: string
   /** `host:port` of the worker that runs it. */
@@ -16,12 +16,12 @@ export interface PartState {
   readonly detail: string | null
 }
 
-export interface TaskState extends PartState {
+export interface TaskState extends RunStatus {
   /** Zero-based, as in Kafka Connect. */
   readonly id: number
 }
 
-export interface ConnectorState extends PartState {
+export interface ConnectorState extends RunStatus {
   readonly name: string
   readonly kind: 'source' | 'sink' | 'unknown'
   /** What it connects with Kafka, such as `PostgreSQL, shop`. */
@@ -36,54 +36,54 @@ export interface ConnectorState extends PartState {
 }
 
 /** Parses the response to `/connectors?expand=status&expand=info`, ignoring anything not in Kafka Connect's format. Sorted by name. */
-export function connectorsIn(answer: unknown): readonly ConnectorState[] {
-  return Object.entries(objectOf(answer))
+export function parseConnectors(answer: unknown): readonly ConnectorState[] {
+  return Object.entries(asObject(answer))
     .slice(0, MAX_CONNECTORS)
-    .map(([name, parts]) => connectorOf(name, objectOf(parts)))
+    .map(([name, parts]) => parseConnector(name, asObject(parts)))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-function connectorOf(name: string, { status, info }: Fields): ConnectorState {
-  const { connector, tasks, type } = objectOf(status)
+function parseConnector(name: string, { status, info }: Fields): ConnectorState {
+  const { connector, tasks, type } = asObject(status)
   // The configuration can have passwords. Nothing else of it is kept.
-  const config = objectOf(objectOf(info)['config'])
+  const config = asObject(asObject(info)['config'])
   const kind = type === 'source' || type === 'sink' ? type : 'unknown'
-  const listed = textOf(config['topics'] ?? config['kafka.topic'] ?? config['topic'])
+  const listed = asString(config['topics'] ?? config['kafka.topic'] ?? config['topic'])
   return {
     name,
     kind,
-    outside: outsideOf(config),
-    ...partOf(connector),
+    outside: describeExternalSystem(config),
+    ...parseStatus(connector),
     tasks: (Array.isArray(tasks) ? tasks : [])
       .slice(0, MAX_TASKS)
-      .map((task) => ({ id: Number(objectOf(task)['id']), ...partOf(task) })),
+      .map((task) => ({ id: Number(asObject(task)['id']), ...parseStatus(task) })),
     topics: listed
       .split(',')
       .map((topic) => topic.trim())
       .filter((topic) => topic !== ''),
-    group: kind === 'sink' ? textOf(config['consumer.override.group.id']) || `connect-${name}` : null,
-    deadLetters: textOf(config['errors.deadletterqueue.topic.name']) || null,
+    group: kind === 'sink' ? asString(config['consumer.override.group.id']) || `connect-${name}` : null,
+    deadLetters: asString(config['errors.deadletterqueue.topic.name']) || null,
   }
 }
 
-function partOf(given: unknown): PartState {
-  const { state, worker_id: worker, trace, detail } = objectOf(given)
+function parseStatus(given: unknown): RunStatus {
+  const { state, worker_id: worker, trace, detail } = asObject(given)
   return {
-    state: textOf(state) || 'UNASSIGNED',
-    worker: textOf(worker),
-    trace: textOf(trace).slice(0, MAX_TRACE) || null,
-    detail: textOf(detail) || null,
+    state: asString(state) || 'UNASSIGNED',
+    worker: asString(worker),
+    trace: asString(trace).slice(0, MAX_TRACE) || null,
+    detail: asString(detail) || null,
   }
 }
 
 type Fields = Readonly<Record<string, unknown>>
 
 /** A worker's response is untrusted, so it is validated field by field. */
-export function objectOf(value: unknown): Fields {
+export function asObject(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
 
-function textOf(value: unknown): string {
+function asString(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
@@ -93,7 +93,7 @@ export function failedTasks({ tasks }: Pick<ConnectorState, 'tasks'>): readonly 
 }
 
 /** The most informative line of an error: the root cause, without its class name. */
-export function causeIn(trace: string): string {
+export function rootCause(trace: string): string {
   const lines = trace.split('\n').filter((line) => !/^\s+at |^\s*\.\.\. \d+ more/.test(line) && line.trim() !== '')
   const last = lines.findLast((line) => line.startsWith('Caused by: ')) ?? lines[0] ?? ''
   return last

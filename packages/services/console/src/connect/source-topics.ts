@@ -1,9 +1,9 @@
-import { askWorker } from './ask-worker.ts'
-import { type ConnectorState, objectOf } from './connector-state.ts'
+import { requestWorker } from './worker-request.ts'
+import { type ConnectorState, asObject } from './connector-state.ts'
 import type { WorkerAddress } from './worker-addresses.ts'
 
 const VALID_MS = 60_000
-const AT_ONCE = 8
+const CONCURRENCY = 8
 /** Further sources show only the topics of their configuration. */
 const MAX_SOURCES = 300
 
@@ -14,15 +14,17 @@ export class SourceTopics {
   /** Adds the topics to the sources. */
   async complete(address: WorkerAddress, connectors: readonly ConnectorState[]): Promise<readonly ConnectorState[]> {
     const sources = connectors.filter(({ kind }) => kind === 'source').slice(0, MAX_SOURCES)
-    const open = sources.filter(({ name }) => (this.known.get(keyOf(address, name))?.untilMs ?? 0) < performance.now())
+    const open = sources.filter(
+      ({ name }) => (this.known.get(cacheKey(address, name))?.untilMs ?? 0) < performance.now(),
+    )
     const next = open.values()
     await Promise.all(
-      Array.from({ length: AT_ONCE }, async () => {
+      Array.from({ length: CONCURRENCY }, async () => {
         for (const { name } of next) await this.read(address, name)
       }),
     )
     return connectors.map((connector) => {
-      const written = this.known.get(keyOf(address, connector.name))?.topics ?? []
+      const written = this.known.get(cacheKey(address, connector.name))?.topics ?? []
       return connector.kind === 'source'
         ? { ...connector, topics: [...new Set([...connector.topics, ...written])] }
         : connector
@@ -31,15 +33,15 @@ export class SourceTopics {
 
   /** Operators can disable this (`topic.tracking.enable`). Then only the configuration is used. */
   private async read(address: WorkerAddress, name: string): Promise<void> {
-    const answer = await askWorker(address, { path: `/connectors/${encodeURIComponent(name)}/topics` }).catch(
+    const answer = await requestWorker(address, { path: `/connectors/${encodeURIComponent(name)}/topics` }).catch(
       () => null,
     )
-    const { topics } = objectOf(objectOf(answer)[name])
+    const { topics } = asObject(asObject(answer)[name])
     const written = Array.isArray(topics) ? topics.filter((topic) => typeof topic === 'string') : []
-    this.known.set(keyOf(address, name), { topics: written, untilMs: performance.now() + VALID_MS })
+    this.known.set(cacheKey(address, name), { topics: written, untilMs: performance.now() + VALID_MS })
   }
 }
 
-function keyOf({ url }: WorkerAddress, name: string): string {
+function cacheKey({ url }: WorkerAddress, name: string): string {
   return `${url.origin} ${name}`
 }

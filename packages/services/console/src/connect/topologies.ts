@@ -1,11 +1,11 @@
 import { AuthorizationError, type Client, findAuthorizationError } from '@millrace/client'
-import { objectOf } from './connector-state.ts'
+import { asObject } from './connector-state.ts'
 
 const VALID_MS = 60_000
 /** So soon a granted ACL applies. */
 const DENIED_MS = 10_000
 const READ_MS = 3_000
-const AT_ONCE = 8
+const CONCURRENCY = 8
 const MAX_APPLICATIONS = 500
 
 /** The topics of a streams application, without its internal topics. */
@@ -15,7 +15,7 @@ export interface ApplicationTopics {
 }
 
 /** The topic in which an application of `@millrace/streams` stores its topology. */
-export function topologyTopicOf(application: string): string {
+export function topologyTopic(application: string): string {
   return `${application}-topology`
 }
 
@@ -42,8 +42,8 @@ export class Topologies {
     const wanted = applications.slice(0, MAX_APPLICATIONS)
     const next = wanted.filter((name) => (known.get(name)?.untilMs ?? 0) < performance.now()).values()
     await Promise.all(
-      Array.from({ length: AT_ONCE }, async () => {
-        for (const name of next) known.set(name, await this.refreshed(client, name, known.get(name)))
+      Array.from({ length: CONCURRENCY }, async () => {
+        for (const name of next) known.set(name, await this.refresh(client, name, known.get(name)))
       }),
     )
     const [topics, denied] = [new Map<string, ApplicationTopics>(), new Map<string, Error>()]
@@ -55,7 +55,7 @@ export class Topologies {
     return { topics, denied }
   }
 
-  private async refreshed(client: Client, application: string, before: Entry | undefined): Promise<Entry> {
+  private async refresh(client: Client, application: string, before: Entry | undefined): Promise<Entry> {
     try {
       return { topics: await this.read(client, application), denial: null, untilMs: performance.now() + VALID_MS }
     } catch (error) {
@@ -68,31 +68,31 @@ export class Topologies {
 
   /** The last record has the present topology. */
   private async read(client: Client, application: string): Promise<ApplicationTopics | null> {
-    const topic = topologyTopicOf(application)
+    const topic = topologyTopic(application)
     const signal = AbortSignal.timeout(READ_MS)
     const [end] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest', { signal })
     if (end === null || end === undefined || end === 0) return null
     const assign = [{ topic, partition: 0, from: { offset: end - 1 } }]
     let found: ApplicationTopics | null = null
     for await (const { value } of client.consumer({ assign, until: 'end', signal }))
-      if (value !== null) found = topicsIn(JSON.parse(Buffer.from(value).toString()))
+      if (value !== null) found = parseTopics(JSON.parse(Buffer.from(value).toString()))
     return found
   }
 }
 
 /** Reads the description of a topology. */
-export function topicsIn(description: unknown): ApplicationTopics {
-  const { parts, globalTables, internalTopics } = objectOf(description)
-  const internal = new Set(listOf(internalTopics).map((one) => objectOf(one)['name']))
-  const nodes = listOf(parts).flatMap((part) => listOf(objectOf(part)['nodes']).map(objectOf))
+export function parseTopics(description: unknown): ApplicationTopics {
+  const { parts, globalTables, internalTopics } = asObject(description)
+  const internal = new Set(asArray(internalTopics).map((one) => asObject(one)['name']))
+  const nodes = asArray(parts).flatMap((part) => asArray(asObject(part)['nodes']).map(asObject))
   const topicsOf = (wanted: string): readonly string[] =>
     nodes.flatMap(({ type, topic }) =>
       type === wanted && typeof topic === 'string' && !internal.has(topic) ? [topic] : [],
     )
-  const tables = listOf(globalTables).filter((topic) => typeof topic === 'string')
+  const tables = asArray(globalTables).filter((topic) => typeof topic === 'string')
   return { reads: [...new Set([...topicsOf('read'), ...tables])], writes: [...new Set(topicsOf('write'))] }
 }
 
-function listOf(value: unknown): readonly unknown[] {
+function asArray(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : []
 }

@@ -22,13 +22,13 @@ export function givenAddress(text: string): WorkerAddress {
 }
 
 /** The URLs that the workers of a group advertise. Empty during a rebalance. */
-export async function addressesIn(client: Client, group: string): Promise<readonly WorkerAddress[]> {
+export async function discoverWorkers(client: Client, group: string): Promise<readonly WorkerAddress[]> {
   const { groups } = client.admin
   const [[description], metadata] = await Promise.all([groups.describe([group]), groups.memberMetadata(group)])
   if (description === undefined) return []
   return description.members.flatMap((member) => {
-    const url = workerUrlIn(metadata.get(member.memberId) ?? new Uint8Array())
-    return url === null ? [] : [{ url, host: machineOf(member, description.coordinator), login: null }]
+    const url = parseWorkerUrl(metadata.get(member.memberId) ?? new Uint8Array())
+    return url === null ? [] : [{ url, host: workerHost(member, description.coordinator), login: null }]
   })
 }
 
@@ -36,7 +36,7 @@ export async function addressesIn(client: Client, group: string): Promise<readon
  * The machine from which a worker has joined its group. Only this one is asked, so that nobody who can join a group can point the console at other machines.
  * A worker on the machine of its coordinator may have joined through the loopback interface.
  */
-export function machineOf({ host }: Pick<GroupMember, 'host'>, coordinator: Pick<Coordinator, 'host'>): string {
+export function workerHost({ host }: Pick<GroupMember, 'host'>, coordinator: Pick<Coordinator, 'host'>): string {
   const address = host.replace(/^\//, '').replace(/^::ffff:/, '')
   return address === '::1' || (isIP(address) === 4 && address.startsWith('127.')) ? coordinator.host : address
 }
@@ -45,11 +45,11 @@ export function machineOf({ host }: Pick<GroupMember, 'host'>, coordinator: Pick
  * The URL in a worker's member metadata. Kafka Connect starts with a version and the URL; Millrace workers put JSON in the user data of a
  * consumer's subscription. Null if there is none.
  */
-export function workerUrlIn(metadata: Uint8Array): URL | null {
+export function parseWorkerUrl(metadata: Uint8Array): URL | null {
   const bytes = Buffer.from(metadata)
   try {
     const own = textAt(bytes, 2, bytes.readInt16BE(2))
-    const text = own.startsWith('http') ? own : (JSON.parse(userDataIn(bytes)) as { readonly url?: unknown }).url
+    const text = own.startsWith('http') ? own : (JSON.parse(parseUserData(bytes)) as { readonly url?: unknown }).url
     const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : null
     return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null
   } catch (error) {
@@ -65,7 +65,7 @@ function textAt(bytes: Buffer, at: number, length: number): string {
 }
 
 /** A subscription has a version, the topics, and then the user data. */
-function userDataIn(bytes: Buffer): string {
+function parseUserData(bytes: Buffer): string {
   let at = 6
   for (let left = bytes.readInt32BE(2); left > 0; left--) at += 2 + Math.max(0, bytes.readInt16BE(at))
   return bytes.toString('utf8', at + 4, at + 4 + Math.max(0, bytes.readInt32BE(at)))

@@ -7,7 +7,7 @@ export interface PageAssets {
 }
 
 /** A whole HTML page. */
-export function documentOf(title: string, body: Markup, { style, script }: PageAssets): string {
+export function renderDocument(title: string, body: Markup, { style, script }: PageAssets): string {
   return `<!doctype html>\n${
     html`<html lang="en">
       <head>

@@ -1,8 +1,8 @@
 import { html, type Markup, timeText, VERSION } from '@millrace/base'
 import type { ClusterSnapshot, ClusterView } from '@millrace/diagnostics'
-import type { MenuPlace, PageView } from '../pages/page.ts'
+import type { MenuItem, PageView } from '../pages/page.ts'
 import { fixText } from '../pages/overview/finding-line.ts'
-import { documentOf, type PageAssets } from './document.ts'
+import { renderDocument, type PageAssets } from './document.ts'
 import { SHORTCUTS } from './shortcuts.ts'
 import { menu } from './menu.ts'
 
@@ -10,9 +10,9 @@ import { menu } from './menu.ts'
 const OLD_MS = 30_000
 const REFRESH_MS = 10_000
 
-export interface FrameParts {
+export interface FrameOptions {
   readonly view: PageView
-  readonly place: MenuPlace | null
+  readonly menuItem: MenuItem | null
   /** Null if the cluster is known by its id. */
   readonly clusterName: string | null
   /** Null until the cluster has been read, and for users who have not logged in. */
@@ -26,15 +26,15 @@ export interface FrameParts {
 }
 
 /** Puts the menu around a page. */
-export function frame({ view, place, clusterName, snapshot, problem, user, notice, assets }: FrameParts): string {
+export function frame({ view, menuItem, clusterName, snapshot, problem, user, notice, assets }: FrameOptions): string {
   const name = clusterName ?? snapshot?.clusterId ?? 'Millrace'
-  const { title, path = html`${title}`, facts = ageOf(snapshot), main, refreshMs = REFRESH_MS } = view
+  const { title, path = html`${title}`, facts = renderAge(snapshot), main, refreshMs = REFRESH_MS } = view
   const body = html`<header class="side">
       <a class="skip" href="#main">Skip to content</a>
       <div>
         <a class="cluster" href="/">${name} <small>Millrace ${VERSION}</small></a>
         <button class="menu" popovertarget="nav">Menu</button>
-        ${menu(place, snapshot)}
+        ${menu(menuItem, snapshot)}
         ${user !== null && html`<form class="user" method="post" action="/logout">${user} <button class="link">Log out</button></form>`}
       </div>
     </header>
@@ -42,13 +42,13 @@ export function frame({ view, place, clusterName, snapshot, problem, user, notic
       <p class="top"><span>${path}</span><span>${facts}</span></p>
       ${notice !== null && html`<p class="note done" role="status">${notice}</p>`}
       ${problem !== null && snapshot !== null && unreachable(problem, snapshot)}
-      ${snapshot !== null && place !== 'overview' && missingAcls(snapshot)} ${main}
+      ${snapshot !== null && menuItem !== 'overview' && missingAcls(snapshot)} ${main}
     </main>
     ${SHORTCUTS}`
-  return documentOf(`${title} · ${name}`, body, assets)
+  return renderDocument(`${title} · ${name}`, body, assets)
 }
 
-function ageOf(snapshot: ClusterSnapshot | null): Markup | string {
+function renderAge(snapshot: ClusterSnapshot | null): Markup | string {
   if (snapshot === null) return ''
   const isOld = Date.now() - snapshot.takenMs > OLD_MS
   return html`<span class="${isOld ? 'warn' : ''}">As of ${timeText(snapshot.takenMs)} UTC</span>`

@@ -1,10 +1,10 @@
 import { countText, html, type Markup } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { isCopy } from '../pages/migration/migration-page.ts'
-import type { MenuPlace } from '../pages/page.ts'
+import type { MenuItem } from '../pages/page.ts'
 
 interface Entry {
-  readonly place: MenuPlace
+  readonly menuItem: MenuItem
   readonly address: string
   readonly name: string
   /** The shortcut: G, then this key. */
@@ -12,34 +12,37 @@ interface Entry {
 }
 
 const MAIN: readonly Entry[] = [
-  { place: 'overview', address: '/', name: 'Overview', key: 'O' },
-  { place: 'topics', address: '/topics', name: 'Topics', key: 'T' },
-  { place: 'groups', address: '/groups', name: 'Consumer groups', key: 'G' },
-  { place: 'pipeline', address: '/pipeline', name: 'Pipeline', key: 'P' },
-  { place: 'dead-letters', address: '/dead-letters', name: 'Dead letters', key: 'D' },
-  { place: 'schemas', address: '/schemas', name: 'Schemas', key: 'S' },
-  { place: 'query', address: '/query', name: 'Query', key: 'Q' },
+  { menuItem: 'overview', address: '/', name: 'Overview', key: 'O' },
+  { menuItem: 'topics', address: '/topics', name: 'Topics', key: 'T' },
+  { menuItem: 'groups', address: '/groups', name: 'Consumer groups', key: 'G' },
+  { menuItem: 'pipeline', address: '/pipeline', name: 'Pipeline', key: 'P' },
+  { menuItem: 'dead-letters', address: '/dead-letters', name: 'Dead letters', key: 'D' },
+  { menuItem: 'schemas', address: '/schemas', name: 'Schemas', key: 'S' },
+  { menuItem: 'query', address: '/query', name: 'Query', key: 'Q' },
 ]
 const CLUSTER: readonly Entry[] = [
-  { place: 'brokers', address: '/brokers', name: 'Brokers', key: 'B' },
-  { place: 'clients', address: '/clients', name: 'Clients', key: 'C' },
-  { place: 'changes', address: '/changes', name: 'Audit log', key: 'H' },
-  { place: 'access', address: '/access', name: 'ACLs', key: 'A' },
+  { menuItem: 'brokers', address: '/brokers', name: 'Brokers', key: 'B' },
+  { menuItem: 'clients', address: '/clients', name: 'Clients', key: 'C' },
+  { menuItem: 'changes', address: '/changes', name: 'Audit log', key: 'H' },
+  { menuItem: 'access', address: '/access', name: 'ACLs', key: 'A' },
 ]
 
 /** Only clusters that copy topics have it. */
-const MIGRATION: Entry = { place: 'migration', address: '/migration', name: 'Migration', key: 'M' }
+const MIGRATION: Entry = { menuItem: 'migration', address: '/migration', name: 'Migration', key: 'M' }
 
-/** The menu, with the number of problems beside the places that show them. */
-export function menu(place: MenuPlace | null, snapshot: ClusterSnapshot | null): Markup {
+/** The menu, with the number of problems beside the items that show them. */
+export function menu(menuItem: MenuItem | null, snapshot: ClusterSnapshot | null): Markup {
   const problems = problemsAt(snapshot)
   const list = (entries: readonly Entry[]): Markup =>
     html`<ul>
       ${entries.map(
         (entry) =>
           html`<li>
-            <a href="${entry.address}" data-key="${entry.key}" ${entry.place === place && html`aria-current="page"`}
-              >${entry.name} ${problems.get(entry.place) ?? null}<kbd aria-hidden="true">${entry.key}</kbd></a
+            <a
+              href="${entry.address}"
+              data-key="${entry.key}"
+              ${entry.menuItem === menuItem && html`aria-current="page"`}
+              >${entry.name} ${problems.get(entry.menuItem) ?? null}<kbd aria-hidden="true">${entry.key}</kbd></a
             >
           </li>`,
       )}
@@ -51,7 +54,7 @@ export function menu(place: MenuPlace | null, snapshot: ClusterSnapshot | null):
     </form>
     ${list(MAIN)}
     <h2>Cluster</h2>
-    ${list(hasCopies(snapshot) || place === 'migration' ? [...CLUSTER, MIGRATION] : CLUSTER)}
+    ${list(hasCopies(snapshot) || menuItem === 'migration' ? [...CLUSTER, MIGRATION] : CLUSTER)}
     <p class="wide">
       <small><kbd>G</kbd> <kbd>T</kbd> go to Topics<br /></small
       ><button class="link" popovertarget="keys"><kbd>?</kbd> Keyboard shortcuts</button>
@@ -63,7 +66,7 @@ function hasCopies(snapshot: ClusterSnapshot | null): boolean {
   return snapshot !== null && [...snapshot.topics.values()].some(isCopy)
 }
 
-function problemsAt(snapshot: ClusterSnapshot | null): ReadonlyMap<MenuPlace, Markup> {
+function problemsAt(snapshot: ClusterSnapshot | null): ReadonlyMap<MenuItem, Markup> {
   const shown = (count: number, words: string): Markup | null =>
     count === 0 ? null : html`<small class="err">${countText(count)}<span class="sr"> ${words}</span></small>`
   const countOf = (type: 'connector' | 'broker'): number => {
@@ -71,10 +74,10 @@ function problemsAt(snapshot: ClusterSnapshot | null): ReadonlyMap<MenuPlace, Ma
     return new Set(found?.map(({ subject }) => subject?.name)).size
   }
   const groups = [...(snapshot?.groups.values() ?? [])].filter(({ risk }) => risk?.severity === 'problem').length
-  const places = [
+  const menuItems = [
     ['groups', shown(groups, 'behind')],
     ['pipeline', shown(countOf('connector'), 'failed')],
     ['brokers', shown(countOf('broker'), 'with problems')],
   ] as const
-  return new Map(places.flatMap(([place, mark]) => (mark === null ? [] : [[place, mark]])))
+  return new Map(menuItems.flatMap(([menuItem, mark]) => (mark === null ? [] : [[menuItem, mark]])))
 }

@@ -44,7 +44,7 @@ export function changePanel(panel: ChangePanel, { mayChange }: Pick<Visitor, 'ma
     </div>
     ${
       refusal === null
-        ? formOf(panel)
+        ? renderForm(panel)
         : html`<p class="note">${refusal}</p>
             <p class="bar"><a class="b" data-close href="${cancel}">Close</a></p>`
     }
@@ -73,7 +73,7 @@ function comparison(rows: NonNullable<ChangePanel['rows']>): Markup {
   </table>`
 }
 
-function formOf({ action: { address, text, fields, asks = null }, cancel }: ChangePanel): Markup {
+function renderForm({ action: { address, text, fields, asks = null }, cancel }: ChangePanel): Markup {
   return html`<form method="post" action="${address}">
     ${Object.entries(fields).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}" />`)}
     ${asks}

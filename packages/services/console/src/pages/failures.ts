@@ -9,12 +9,12 @@ export function isFailure(error: unknown): error is Failure {
 }
 
 /** What a page shows about the failure of a background job. */
-export function problemIn(error: unknown): Pick<Failure, 'message' | 'fix'> {
+export function toProblem(error: unknown): Pick<Failure, 'message' | 'fix'> {
   return { message: error instanceof Error ? error.message : String(error), fix: isFailure(error) ? error.fix : null }
 }
 
 /** Why the cluster rejects a change in validate-only mode; null if it accepts it. */
-export async function refusalOf(checked: Promise<void>): Promise<string | null> {
+export async function rejectionReason(checked: Promise<void>): Promise<string | null> {
   try {
     await checked
     return null

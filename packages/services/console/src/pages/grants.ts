@@ -8,12 +8,12 @@ export function grantText(
   topic?: string,
 ): string {
   const resourceType = topic === undefined ? 'cluster' : 'topic'
-  return grantOf(visitor, { resourceType, resourceName: topic ?? 'kafka-cluster', operation })
+  return formatGrant(visitor, { resourceType, resourceName: topic ?? 'kafka-cluster', operation })
 }
 
 /** The same for a group that the user cannot see, and whose name the page must therefore not reveal. */
 export function groupGrantText({ visitor }: Pick<PageRequest, 'visitor'>): string {
-  return grantOf(visitor, { resourceType: 'group', resourceName: 'GROUP', operation: 'describe' })
+  return formatGrant(visitor, { resourceType: 'group', resourceName: 'GROUP', operation: 'describe' })
 }
 
 /** The heading of an empty list. A user who has signed in sees only a part of the cluster, so it must not claim that there is nothing. */
@@ -21,6 +21,6 @@ export function noneText({ visitor }: Pick<PageRequest, 'visitor'>, things: stri
   return `There are no ${things} ${visitor.name === null ? 'yet' : 'that you may see'}.`
 }
 
-function grantOf({ name }: PageRequest['visitor'], permission: MissingPermission): string {
+function formatGrant({ name }: PageRequest['visitor'], permission: MissingPermission): string {
   return `An administrator can grant access: ${grantCommand(name === null ? null : `User:${name}`, permission)}`
 }

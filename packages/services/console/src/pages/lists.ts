@@ -1,16 +1,16 @@
 import { countText, html, type Markup } from '@millrace/base'
-import { addressOf, type PageRequest } from './page.ts'
+import { buildUrl, type PageRequest } from './page.ts'
 
 const ROWS = 100
 const MAX_ROWS = 2_000
 
 /** The number of rows that the URL requests. Lists start with a hundred, and grow on scrolling. */
-export function rowsIn({ rows }: PageRequest['query']): number {
+export function parseRowLimit({ rows }: PageRequest['query']): number {
   return Math.min(MAX_ROWS, Math.max(ROWS, Math.floor(Number(rows)) || ROWS))
 }
 
 /** The footer of a list: how much of it is shown, and a link to more rows. `query` is that of the page. */
-export function footOf(
+export function renderFooter(
   path: string | readonly string[],
   query: PageRequest['query'],
   { found, shown }: { readonly found: number; readonly shown: number },
@@ -18,21 +18,21 @@ export function footOf(
   const next = shown < found && shown < MAX_ROWS
   return html`<p class="foot end">
     ${found === 0 ? 'No rows' : `Rows 1 to ${countText(shown)} of ${countText(found)}`}
-    ${next && html` <a data-more href="${addressOf([path].flat(), { ...query, rows: shown + ROWS })}">More</a>`}
+    ${next && html` <a data-more href="${buildUrl([path].flat(), { ...query, rows: shown + ROWS })}">More</a>`}
     ${shown === MAX_ROWS && shown < found && ' Filter by name to see the others.'}
   </p>`
 }
 
 /** A part of the name, or with `*` a pattern for the whole name. */
-export function matching(text: string): (one: { readonly name: string }) => boolean {
+export function nameFilter(text: string): (one: { readonly name: string }) => boolean {
   const wanted = text.trim().toLowerCase()
   if (!wanted.includes('*')) return ({ name }) => name.toLowerCase().includes(wanted)
   const [first = '', ...parts] = wanted.split('*')
-  return ({ name }) => fits(name.toLowerCase(), first, parts)
+  return ({ name }) => matchesGlob(name.toLowerCase(), first, parts)
 }
 
 /** In linear time, whatever the pattern is. */
-function fits(name: string, first: string, parts: readonly string[]): boolean {
+function matchesGlob(name: string, first: string, parts: readonly string[]): boolean {
   if (!name.startsWith(first)) return false
   let at = first.length
   for (const [index, part] of parts.entries()) {
@@ -45,6 +45,6 @@ function fits(name: string, first: string, parts: readonly string[]): boolean {
 }
 
 /** What was chosen in the URL, or the first choice, whose name is empty. */
-export function choiceOf<T extends object>(choices: T, given: string | undefined): keyof T {
+export function parseChoice<T extends object>(choices: T, given: string | undefined): keyof T {
   return (given !== undefined && Object.hasOwn(choices, given) ? given : '') as keyof T
 }

@@ -5,7 +5,7 @@ import type { ProgramWatches } from '../connect/connect-watch.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 
 /** The entries of the menu. */
-export type MenuPlace =
+export type MenuItem =
   | 'overview'
   | 'topics'
   | 'groups'
@@ -24,7 +24,7 @@ export interface Page {
   /** Such as `/topics/:topic`. */
   readonly path: string
   /** Null for pages that the menu does not have. */
-  readonly place: MenuPlace | null
+  readonly menuItem: MenuItem | null
   show(request: PageRequest): Promise<PageView>
 }
 
@@ -34,7 +34,7 @@ export interface PageRequest {
   /** The query string. For a repeated name, the last value wins. */
   readonly query: Readonly<Record<string, string | undefined>>
   readonly visitor: Visitor
-  /** What this visitor may see of the cluster. */
+  /** What this user may see of the cluster. */
   readonly snapshot: ClusterSnapshot
   readonly history: History
   readonly cluster: ConsoleCluster
@@ -68,15 +68,15 @@ export interface Change {
   readonly path: string
   /** Allowed for read-only users too, because it does not change the cluster. */
   readonly changesNothing?: boolean
-  /** Rejects with `Refusal`, or with the error of the cluster. */
-  make(request: ChangeRequest): Promise<Changed>
+  /** Rejects with `PageError`, or with the error of the cluster. */
+  make(request: ChangeRequest): Promise<ChangeResult>
 }
 
 export interface ChangeRequest extends PageRequest {
   readonly form: Readonly<Record<string, string | undefined>>
 }
 
-export interface Changed {
+export interface ChangeResult {
   /** A sentence that says what was done; null if the next page shows it. */
   readonly message: string | null
   /** The URL to redirect to. */
@@ -84,7 +84,7 @@ export interface Changed {
 }
 
 /** Why a page cannot be shown or a change cannot be made, worded for the user. */
-export class Refusal extends Error {
+export class PageError extends Error {
   readonly status: number
   /** What to do. */
   readonly fix: string | null
@@ -97,7 +97,7 @@ export class Refusal extends Error {
 }
 
 /** A URL in the console. Parts of the path and parameters are encoded; parameters without a value are left out. */
-export function addressOf(
+export function buildUrl(
   path: readonly string[],
   query: Readonly<Record<string, string | number | null | undefined>> = {},
 ): string {

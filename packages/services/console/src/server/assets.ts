@@ -27,11 +27,11 @@ export class Assets {
         fix: 'A bundled application cannot start a console: install the package, and run "millrace console".',
       })
     this.styleText = readFileSync(style, 'utf8')
-    this.style = `/assets/${hashOf(this.styleText)}/console.css`
+    this.style = `/assets/${contentHash(this.styleText)}/console.css`
   }
 
   async scriptUrl(): Promise<string> {
-    return `/assets/${hashOf(await this.scriptText())}/console.js`
+    return `/assets/${contentHash(await this.scriptText())}/console.js`
   }
 
   serve(server: FastifyInstance): void {
@@ -54,7 +54,7 @@ export class Assets {
 }
 
 function found(name: string): string | null {
-  const paths = DIRECTORIES.map((folder) => fileURLToPath(new URL(`${folder}${name}`, import.meta.url)))
+  const paths = DIRECTORIES.map((directory) => fileURLToPath(new URL(`${directory}${name}`, import.meta.url)))
   return paths.find(existsSync) ?? null
 }
 
@@ -68,6 +68,6 @@ async function scriptFrom(built: string | null): Promise<string> {
   return output[0].code
 }
 
-function hashOf(text: string): string {
+function contentHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 12)
 }

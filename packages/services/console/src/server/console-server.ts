@@ -9,15 +9,15 @@ import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
 import { frame } from '../frame/frame.ts'
 import { CHANGES, PAGES } from '../pages/pages.ts'
-import { type Change, type Page, type PageRequest, type PageView, Refusal } from '../pages/page.ts'
+import { type Change, type Page, type PageRequest, type PageView, PageError } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 import { Assets } from './assets.ts'
-import { secretIn } from './cookies.ts'
+import { readSecret } from './cookies.ts'
 import { addForwarding, type ConsolePeers } from './forwarding.ts'
 import { addLogin, loginUrl } from './login-routes.ts'
 import { Notices } from './notices.ts'
-import { problemOf, waitingView } from './problems.ts'
+import { errorView, waitingView } from './problems.ts'
 
 /** How often and how long a request right after startup waits for the first snapshot. */
 const FIRST_WAITS = 60
@@ -34,7 +34,7 @@ const ADVICE = {
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-export interface ConsoleParts {
+export interface ConsoleDeps {
   readonly cluster: ConsoleCluster
   readonly watch: ClusterView
   readonly programs: ProgramWatches
@@ -44,7 +44,7 @@ export interface ConsoleParts {
 }
 
 /** Serves the pages of the console, as HTML or JSON. */
-export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
+export function createConsoleServer(deps: ConsoleDeps): FastifyInstance {
   const server = fastify({
     bodyLimit: MAX_BODY_BYTES,
     forceCloseConnections: true,
@@ -54,13 +54,13 @@ export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
   server.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_, body, done) =>
     done(null, Object.fromEntries(new URLSearchParams(body.toString()))),
   )
-  const { sessions, peers } = parts
+  const { sessions, peers } = deps
   protect(server, sessions)
   if (peers !== undefined) addForwarding(server, peers, sessions)
-  const answers = new PageResponder(parts)
+  const answers = new PageResponder(deps)
   server.setErrorHandler((error, request, reply) => answers.problem(error, request, reply))
   server.setNotFoundHandler(async ({ url }) => {
-    throw new Refusal(404, `The console has no page ${url.split('?')[0] ?? ''}.`)
+    throw new PageError(404, `The console has no page ${url.split('?')[0] ?? ''}.`)
   })
   // The plugin compresses only for routes that are added after it has loaded.
   void server.register(compress, COMPRESSION).after(() => {
@@ -87,24 +87,24 @@ function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
       .header('cache-control', 'no-store')
     const isForm = method !== 'GET' && method !== 'HEAD'
     const problem = isForm || isFromBrowser(headers) ? originProblem(headers, names) : null
-    if (problem !== null) throw new Refusal(403, problem)
+    if (problem !== null) throw new PageError(403, problem)
   })
 }
 
 class PageResponder {
   readonly assets = new Assets()
-  private readonly parts: ConsoleParts
+  private readonly deps: ConsoleDeps
   private readonly notices = new Notices()
 
-  constructor(parts: ConsoleParts) {
-    this.parts = parts
+  constructor(deps: ConsoleDeps) {
+    this.deps = deps
   }
 
   async page(page: Page, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const visitor = this.visitorOf(request)
     if (visitor === null) return wantsJson(request) ? loginNeeded() : reply.redirect(loginUrl(request.url), 303)
-    const asked = await this.requestOf(request, visitor)
-    return this.answer(page, asked === null ? waitingView(this.parts.watch) : await page.show(asked), request, reply)
+    const asked = await this.toPageRequest(request, visitor)
+    return this.answer(page, asked === null ? waitingView(this.deps.watch) : await page.show(asked), request, reply)
   }
 
   async change(change: Change, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
@@ -112,13 +112,13 @@ class PageResponder {
     if (visitor === null)
       return wantsJson(request) ? loginNeeded() : reply.redirect(loginUrl(pageOfForm(request), { isChange: true }), 303)
     if (!visitor.mayChange && change.changesNothing !== true)
-      throw new Refusal(
+      throw new PageError(
         403,
         'This console is read-only, because login is not enabled.',
         'Use the command that the page shows, or enable login.',
       )
-    const asked = await this.requestOf(request, visitor)
-    if (asked === null) throw new Refusal(503, 'The cluster has not been read yet.', 'Try again in a few seconds.')
+    const asked = await this.toPageRequest(request, visitor)
+    if (asked === null) throw new PageError(503, 'The cluster has not been read yet.', 'Try again in a few seconds.')
     const form = (request.body ?? {}) as Readonly<Record<string, string>>
     const { message, to } = await change.make({ ...asked, form })
     return wantsJson(request)
@@ -127,20 +127,20 @@ class PageResponder {
   }
 
   async problem(error: unknown, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
-    const view = problemOf(error)
-    if ((view.status ?? 500) >= 500) this.parts.log.warn({ error, url: request.url }, 'a console page failed')
+    const view = errorView(error)
+    if ((view.status ?? 500) >= 500) this.deps.log.warn({ error, url: request.url }, 'a console page failed')
     // A missing or denied resource can become available, so the page refreshes. A form's URL has no page to refresh.
     return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
   }
 
   private visitorOf(request: FastifyRequest): Visitor | null {
-    return this.parts.sessions.visitorOf(secretIn(request))
+    return this.deps.sessions.visitorOf(readSecret(request))
   }
 
   /** Null if the cluster has not been read yet. */
-  private async requestOf(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
-    const { cluster, programs, watch, log } = this.parts
-    watch.lookedAt()
+  private async toPageRequest(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
+    const { cluster, programs, watch, log } = this.deps
+    watch.markViewed()
     for (let waits = 0; waits < FIRST_WAITS && watch.snapshot === null && watch.problem === null; waits++)
       await sleep(FIRST_WAIT_MS)
     if (watch.snapshot === null) return null
@@ -150,7 +150,7 @@ class PageResponder {
       params: request.params as Readonly<Record<string, string>>,
       query: lastOfEach(request.query as Readonly<Record<string, string | readonly string[]>>),
       visitor,
-      snapshot: await visitor.partOf(watch.snapshot),
+      snapshot: await visitor.visibleSnapshot(watch.snapshot),
       history: watch.history,
       cluster,
       programs,
@@ -174,15 +174,17 @@ class PageResponder {
         .header('content-disposition', `attachment; filename="${view.file.name}"`)
         .send(view.file.text)
     if (view.to !== undefined) return reply.redirect(view.to, 303)
-    const { watch } = this.parts
+    const { watch } = this.deps
     const visitor = this.visitorOf(request)
     // The cluster may fail to report this user's permissions, which can be the very error that the page shows.
     const snapshot =
-      watch.snapshot === null || visitor === null ? null : await visitor.partOf(watch.snapshot).catch(() => null)
+      watch.snapshot === null || visitor === null
+        ? null
+        : await visitor.visibleSnapshot(watch.snapshot).catch(() => null)
     const text = frame({
       view,
-      place: page?.place ?? null,
-      clusterName: this.parts.cluster.name ?? null,
+      menuItem: page?.menuItem ?? null,
+      clusterName: this.deps.cluster.name ?? null,
       snapshot,
       problem: watch.problem,
       user: visitor?.name ?? null,
@@ -204,7 +206,7 @@ function wantsJson({ headers: { accept = '' } }: FastifyRequest): boolean {
 }
 
 function loginNeeded(): never {
-  throw new Refusal(401, 'Log in first.', 'Open the console in a browser.')
+  throw new PageError(401, 'Log in first.', 'Open the console in a browser.')
 }
 
 /** The URL of the page with the form that was sent. */

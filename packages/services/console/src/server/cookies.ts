@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify'
 const NAME = 'millrace-console'
 const ATTRIBUTES = 'Path=/; HttpOnly; SameSite=Strict'
 
-type Asked = Pick<FastifyRequest, 'headers' | 'protocol' | 'socket'>
+type CookieRequest = Pick<FastifyRequest, 'headers' | 'protocol' | 'socket'>
 
 interface SessionCookie {
   readonly secret: string
@@ -12,17 +12,17 @@ interface SessionCookie {
   readonly nodeId: number | undefined
 }
 
-export function secretIn(request: Asked): string | undefined {
-  return valueIn(request)?.split('.')[0]
+export function readSecret(request: CookieRequest): string | undefined {
+  return readCookie(request)?.split('.')[0]
 }
 
 /** The node that has the session of this request; null if the cookie names none. */
-export function nodeIn(request: Asked): number | null {
-  const id = /\.(\d{1,10})$/.exec(valueIn(request) ?? '')?.[1]
+export function readNodeId(request: CookieRequest): number | null {
+  const id = /\.(\d{1,10})$/.exec(readCookie(request) ?? '')?.[1]
   return id === undefined ? null : Number(id)
 }
 
-function valueIn(request: Asked): string | undefined {
+function readCookie(request: CookieRequest): string | undefined {
   const name = nameFor(request)
   return (request.headers.cookie ?? '')
     .split(';')
@@ -31,16 +31,16 @@ function valueIn(request: Asked): string | undefined {
 }
 
 /** Over HTTPS the cookie must never go over anything else. */
-export function cookieWith({ secret, nodeId }: SessionCookie, request: Asked): string {
+export function cookieWith({ secret, nodeId }: SessionCookie, request: CookieRequest): string {
   const value = nodeId === undefined ? secret : `${secret}.${nodeId}`
   return `${nameFor(request)}=${value}; ${ATTRIBUTES}${request.protocol === 'https' ? '; Secure' : ''}`
 }
 
-export function clearedCookie(request: Asked): string {
+export function clearedCookie(request: CookieRequest): string {
   return `${nameFor(request)}=; ${ATTRIBUTES}; Max-Age=0`
 }
 
 /** Browsers send a cookie to all ports of a machine, and there can be a console at several of them. */
-function nameFor({ socket }: Asked): string {
+function nameFor({ socket }: CookieRequest): string {
   return `${NAME}-${socket.localPort ?? 0}`
 }

@@ -2,9 +2,9 @@ import { type IncomingMessage, request as send } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { Refusal } from '../pages/page.ts'
+import { PageError } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
-import { clearedCookie, cookieWith, nodeIn, secretIn } from './cookies.ts'
+import { clearedCookie, cookieWith, readNodeId, readSecret } from './cookies.ts'
 
 /** The consoles of the other nodes of a cluster. */
 export interface ConsolePeers {
@@ -31,14 +31,14 @@ export function addForwarding(
     // Nodes differ while security is rolled out, and a console with a login must not show the pages of an open one.
     if ((request.headers[FORWARDED] ?? mode) !== mode)
       return void (await reply.header('set-cookie', clearedCookie(request)).redirect('/', 303))
-    const owner = nodeIn(request)
+    const owner = readNodeId(request)
     // Authentication needs the address and the certificate of the browser's own connection.
     const isLogin = request.routeOptions.url === '/login'
     if (owner === peers.nodeId || isLogin || FORWARDED in request.headers) return
     const socket = owner === null ? null : await peers.connect(owner)
     if (socket !== null) return forward(request, reply, socket, mode).finally(() => socket.destroy())
     // Browsers send a cookie to all ports of a host, so one with a secret can be the session of another cluster.
-    if (!hasLogin && (secretIn(request) ?? '') === '')
+    if (!hasLogin && (readSecret(request) ?? '') === '')
       reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
   })
 }
@@ -66,8 +66,8 @@ async function forward(
   await pipeline(response, reply.raw).catch(() => undefined)
 }
 
-function connectionLost(): Refusal {
-  return new Refusal(
+function connectionLost(): PageError {
+  return new PageError(
     502,
     'The connection to the node with your session was lost.',
     'Reload the page. If you submitted a change, check whether it was made.',

@@ -1,10 +1,10 @@
 import { html, type Markup } from '@millrace/base'
 import type { FastifyInstance } from 'fastify'
-import { documentOf } from '../frame/document.ts'
-import { addressOf } from '../pages/page.ts'
+import { renderDocument } from '../frame/document.ts'
+import { buildUrl } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
 import type { Assets } from './assets.ts'
-import { clearedCookie, cookieWith, secretIn } from './cookies.ts'
+import { clearedCookie, cookieWith, readSecret } from './cookies.ts'
 
 interface LoginForm {
   readonly user?: string
@@ -21,7 +21,7 @@ const ENDED = 'Your session has expired, so nothing was changed. Log in and try 
 /** The login for a user who was at this URL. */
 export function loginUrl(to: string, { isChange = false } = {}): string {
   const isKept = to !== '/' && encodeURIComponent(to).length <= MAX_CHARACTERS
-  return addressOf(['login'], { ended: isChange ? 1 : null, to: isKept ? to : null })
+  return buildUrl(['login'], { ended: isChange ? 1 : null, to: isKept ? to : null })
 }
 
 interface LoginDeps {
@@ -33,7 +33,7 @@ interface LoginDeps {
 /** The login routes. Users authenticate with their cluster credentials. */
 export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: LoginDeps): void {
   const page = async (form: LoginForm, refusal: string | null): Promise<string> =>
-    documentOf('Log in', loginForm(form, refusal), {
+    renderDocument('Log in', loginForm(form, refusal), {
       style: assets.style,
       script: await assets.scriptUrl(),
     })
@@ -44,7 +44,7 @@ export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: 
     const { body, ip: host, socket } = request
     const { user = '', password = '', to = '/' } = body ?? {}
     const { certificateSubject } = socket as { readonly certificateSubject?: string }
-    const entered = await sessions.enter({ user, password, host, certificateSubject })
+    const entered = await sessions.logIn({ user, password, host, certificateSubject })
     if ('refusal' in entered)
       return reply
         .code(401)
@@ -53,7 +53,7 @@ export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: 
     return reply.header('set-cookie', cookieWith({ secret: entered.secret, nodeId }, request)).redirect(ownUrl(to), 303)
   })
   server.post('/logout', async (request, reply) => {
-    await sessions.leave(secretIn(request))
+    await sessions.logOut(readSecret(request))
     return reply.header('set-cookie', clearedCookie(request)).redirect('/login', 303)
   })
 }

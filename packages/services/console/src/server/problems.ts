@@ -1,7 +1,7 @@
 import { ErrorCode, html, isRetriable, MillraceError } from '@millrace/base'
 import { BatchError, isAuthorizationError, KafkaError } from '@millrace/client'
 import type { ClusterView } from '@millrace/diagnostics'
-import { type PageView, Refusal } from '../pages/page.ts'
+import { type PageView, PageError } from '../pages/page.ts'
 
 interface Problem {
   readonly status: number
@@ -10,8 +10,8 @@ interface Problem {
 }
 
 /** The page for an error. */
-export function problemOf(error: unknown): PageView {
-  const { status, message, fix } = described(error)
+export function errorView(error: unknown): PageView {
+  const { status, message, fix } = describeError(error)
   return {
     title: TITLES[status] ?? 'Error',
     status,
@@ -29,12 +29,12 @@ const TITLES: Readonly<Record<number, string>> = {
   503: 'Unavailable',
 }
 
-function described(error: unknown): Problem {
-  if (error instanceof Refusal) return error
+function describeError(error: unknown): Problem {
+  if (error instanceof PageError) return error
   const { message = String(error), fix = null, statusCode } = error as Partial<Problem> & { statusCode?: number }
   // If all items were rejected, the first error is more useful than their number.
   if (error instanceof BatchError && error.outcomes.every((outcome) => outcome instanceof Error))
-    return described(error.cause)
+    return describeError(error.cause)
   if (error instanceof BatchError) return { status: 409, message, fix }
   if (isAuthorizationError(error) && !(error instanceof MillraceError && error.code === 'UNREACHABLE'))
     return { status: 403, message, fix: error instanceof KafkaError ? fix : null }

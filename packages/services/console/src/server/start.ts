@@ -1,5 +1,5 @@
 import type { Server } from 'node:http'
-import { addressText, type Logger, MillraceError } from '@millrace/base'
+import { formatAddress, type Logger, MillraceError } from '@millrace/base'
 import type { ClusterView, Finding } from '@millrace/diagnostics'
 import type { ConsoleCluster } from '../cluster.ts'
 import { ConnectWatch } from '../connect/connect-watch.ts'
@@ -87,7 +87,7 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
 }
 
 function portTaken(address: { readonly host: string; readonly port: number }, cause: unknown): MillraceError {
-  const message = `The console cannot listen on ${addressText(address)}, because the port is in use.`
+  const message = `The console cannot listen on ${formatAddress(address)}, because the port is in use.`
   return new MillraceError('PORT_TAKEN', message, {
     cause,
     fix: 'Stop the process that uses it, or choose another port.',

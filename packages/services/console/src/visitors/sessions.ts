@@ -26,11 +26,11 @@ export class Sessions {
   private readonly cleaning: NodeJS.Timeout
 
   constructor(cluster: ConsoleCluster, nowMs: () => number = () => performance.now()) {
-    const { client, entrance } = cluster
+    const { client, authenticator } = cluster
     this.cluster = cluster
     this.nowMs = nowMs
     this.everybody =
-      entrance.kind === 'open' ? new Visitor({ name: null, client, mayChange: entrance.mayChange }) : null
+      authenticator.kind === 'open' ? new Visitor({ name: null, client, mayChange: authenticator.mayChange }) : null
     this.cleaning = setInterval(() => void this.clean(), CLEANING_MS).unref()
   }
 
@@ -43,7 +43,7 @@ export class Sessions {
   visitorOf(secret: string | undefined): Visitor | null {
     if (this.everybody !== null) return this.everybody
     const session = this.sessions.get(secret ?? '')
-    if (session === undefined || this.isOver(session)) return null
+    if (session === undefined || this.isExpired(session)) return null
     session.usedMs = this.nowMs()
     this.sessions.delete(secret as string)
     this.sessions.set(secret as string, session)
@@ -51,10 +51,10 @@ export class Sessions {
   }
 
   /** The secret for the cookie, or why authentication failed. */
-  async enter(login: ConsoleLogin): Promise<{ readonly secret: string } | { readonly refusal: string }> {
-    const { entrance } = this.cluster
-    if (entrance.kind === 'open') return { refusal: 'Login is not enabled on this console.' }
-    const entered = await entrance.enter(login)
+  async logIn(login: ConsoleLogin): Promise<{ readonly secret: string } | { readonly refusal: string }> {
+    const { authenticator } = this.cluster
+    if (authenticator.kind === 'open') return { refusal: 'Login is not enabled on this console.' }
+    const entered = await authenticator.logIn(login)
     if ('refusal' in entered) return entered
     const { user: name, client, schemas = null } = entered
     const now = this.nowMs()
@@ -66,14 +66,14 @@ export class Sessions {
     })
     const own = [...this.sessions].filter(([, { visitor }]) => visitor.name === name)
     const surplus = [...own.slice(0, -MAX_OF_A_USER), ...[...this.sessions].slice(0, -MAX_SESSIONS)]
-    await Promise.all(surplus.map(([one]) => this.leave(one)))
+    await Promise.all(surplus.map(([one]) => this.logOut(one)))
     return { secret }
   }
 
-  async leave(secret: string | undefined): Promise<void> {
+  async logOut(secret: string | undefined): Promise<void> {
     const session = this.sessions.get(secret ?? '')
     this.sessions.delete(secret ?? '')
-    await session?.visitor.leave()
+    await session?.visitor.logOut()
   }
 
   async close(): Promise<void> {
@@ -84,11 +84,11 @@ export class Sessions {
   }
 
   private async clean(): Promise<void> {
-    const over = [...this.sessions].filter(([, session]) => this.isOver(session))
-    await Promise.all(over.map(([secret]) => this.leave(secret)))
+    const over = [...this.sessions].filter(([, session]) => this.isExpired(session))
+    await Promise.all(over.map(([secret]) => this.logOut(secret)))
   }
 
-  private isOver({ startedMs, usedMs }: Session): boolean {
+  private isExpired({ startedMs, usedMs }: Session): boolean {
     const now = this.nowMs()
     return now - usedMs > IDLE_MS || now - startedMs > LONGEST_MS
   }

@@ -11,7 +11,7 @@ const WAIT_MS = 1_000
 /** Permissions that cannot be read again apply only to snapshots that were taken at most this long after them. */
 const MAX_AGE_MS = 30_000
 
-interface VisitorParts {
+interface VisitorOptions {
   /** Null if users do not log in. */
   readonly name: string | null
   readonly client: Client
@@ -35,14 +35,14 @@ export class Visitor {
   readonly host: string
   /** How much work still needs the client. */
   private uses = 0
-  private hasLeft = false
+  private isLoggedOut = false
   private permissions: Promise<DatedPermissions> | null = null
   private reading: Promise<DatedPermissions> | null = null
   private readUntilMs = 0
   private seen: { readonly of: ClusterSnapshot; readonly by: Permissions; readonly snapshot: ClusterSnapshot } | null =
     null
 
-  constructor({ name, client, mayChange, schemas = null, host = '' }: VisitorParts) {
+  constructor({ name, client, mayChange, schemas = null, host = '' }: VisitorOptions) {
     this.name = name
     this.client = client
     this.mayChange = mayChange
@@ -51,7 +51,7 @@ export class Visitor {
   }
 
   /** The part of the snapshot that the cluster would show to this user. */
-  async partOf(snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
+  async visibleSnapshot(snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
     if (this.name === null) return snapshot
     const by = await this.permissionsAt(snapshot.takenMs)
     if (this.seen?.of !== snapshot || this.seen.by !== by)
@@ -65,17 +65,17 @@ export class Visitor {
   }
 
   /** Keeps the client open for work that continues after logout. Returns a function that releases it. */
-  keep(): () => Promise<void> {
+  retain(): () => Promise<void> {
     this.uses++
     return async () => {
       this.uses--
-      if (this.hasLeft && this.uses === 0) await this.close()
+      if (this.isLoggedOut && this.uses === 0) await this.close()
     }
   }
 
   /** The user has logged out. */
-  async leave(): Promise<void> {
-    this.hasLeft = true
+  async logOut(): Promise<void> {
+    this.isLoggedOut = true
     if (this.uses === 0) await this.close()
   }
 

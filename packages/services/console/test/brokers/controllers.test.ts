@@ -6,7 +6,7 @@ import { textOf } from '../pages.ts'
 /** The time of the active controller, which is not that of this machine. */
 const NOW_MS = 1e12
 
-/** Voter 1 leads. The others were last heard so many milliseconds ago; null: not yet. */
+/** Voter 1 leads. The others last fetched so many milliseconds ago; null: not yet. */
 function read(...silentMs: readonly (number | null)[]): string {
   const voters = [0, ...silentMs].map((ms, at) => {
     const lastFetch = ms === null ? -1 : NOW_MS - ms
@@ -23,7 +23,7 @@ function read(...silentMs: readonly (number | null)[]): string {
   return textOf({ main: controllersTable(quorum) })
 }
 
-it('tells by the clock of the active controller who was last seen when', () => {
+it('shows when each member was last seen, by the clock of the active controller', () => {
   expect(read(100, 200)).toMatch(/1 of 3 may fail .* 2 voter 0 now 3 voter 0 now$/)
 })
 

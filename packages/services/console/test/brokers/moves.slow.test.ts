@@ -4,7 +4,7 @@ import { type Client, createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { type Console, startConsole } from '../../src/index.ts'
 import { MoveJob } from '../../src/pages/brokers/moves/move-job.ts'
-import { type MadePlan, planFor } from '../../src/pages/brokers/moves/plans.ts'
+import { type ProposedPlan, planFor } from '../../src/pages/brokers/moves/plans.ts'
 import { progressPart } from '../../src/pages/brokers/moves/progress.ts'
 import type { Visitor } from '../../src/visitors/visitor.ts'
 import { broker, snapshot, topic, view } from '../snapshot.ts'
@@ -23,7 +23,7 @@ beforeAll(async () => {
     cluster: {
       client: createClient(cluster.connection),
       nodes: null,
-      entrance: { kind: 'open', mayChange: true },
+      authenticator: { kind: 'open', mayChange: true },
     },
     watch: {
       ...view(snapshot({ brokers: [broker(1), broker(2), broker(3)], topics: [topic('orders')] })),
@@ -128,7 +128,7 @@ it('empties a broker that has got its first partition since the plan', async () 
 it('does not report a broker as uncordoned if its file keeps it closed', async () => {
   await using closed = await createTestCluster({ nodes: 1, properties: { 'cordoned.log.dirs': '*' } })
   const other = await startConsole({
-    cluster: { client: createClient(closed.connection), nodes: null, entrance: { kind: 'open', mayChange: true } },
+    cluster: { client: createClient(closed.connection), nodes: null, authenticator: { kind: 'open', mayChange: true } },
     watch: { ...view(snapshot({ brokers: [broker(1)] })), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
     host: '127.0.0.1',
@@ -183,7 +183,7 @@ it('shows moves of others that cannot end, and cancels them', async () => {
 it('shows how far its moves are, and estimates the rest once something is copied', () => {
   // The job runs for as long as the cluster does not answer.
   const client = { admin: { describeCluster: () => new Promise(() => undefined) } } as unknown as Client
-  const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as MadePlan
+  const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as ProposedPlan
   const now = vi.spyOn(performance, 'now').mockReturnValue(0)
   onTestFinished(() => now.mockRestore())
   const job = new MoveJob(client, { made, bytesPerSecond: null, by: 'ada' })

@@ -5,7 +5,7 @@ import type { Visitor } from '../../src/visitors/visitor.ts'
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'] }))
 afterEach(() => void vi.useRealTimers())
 
-it('keeps only a plan that somebody can begin, and looks again after all other answers', async () => {
+it('keeps only a plan that somebody can begin, and plans again after any other result', async () => {
   const partitions = Array.from({ length: 4 }, (_, partition) => ({ partition, replicas: [1] }))
   let ids: readonly number[] | null = null
   const admin = {
@@ -18,17 +18,17 @@ it('keeps only a plan that somebody can begin, and looks again after all other a
     logDirs: { describe: async () => [] },
   }
   const visitor = { client: { admin } } as unknown as Visitor
-  const look = async (): Promise<Planning> => {
+  const poll = async (): Promise<Planning> => {
     vi.advanceTimersByTime(30_000)
     let planning = await planFor(visitor, { kind: 'balance' })
     while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })
     return planning
   }
-  expect(await look()).toMatchObject({ state: 'refused' })
+  expect(await poll()).toMatchObject({ state: 'refused' })
   ids = [1]
-  expect(await look()).toMatchObject({ made: { plan: { moves: [] } } })
+  expect(await poll()).toMatchObject({ made: { plan: { moves: [] } } })
   ids = [1, 2]
-  const shown = await look()
+  const shown = await poll()
   expect(shown).toMatchObject({ made: { plan: { moves: [{}, {}] } } })
-  expect(await look()).toBe(shown)
+  expect(await poll()).toBe(shown)
 })

@@ -15,7 +15,7 @@ const hasBrowser = (() => {
 })()
 
 /** A page that the browser asks for again all the time, with the number of answers so far. */
-const pageOf = (count: number, script: string, end: string): string => `<!doctype html>
+const pageUrl = (count: number, script: string, end: string): string => `<!doctype html>
   <html><body>
     <nav id="nav"></nav>
     <main id="main" data-refresh="20">
@@ -49,7 +49,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     if (tookMs > 0) await sleep(tookMs)
     answeredMs = performance.now()
     if (isStarting) return reply.code(502).send('<h1>Bad gateway</h1>')
-    return reply.send(pageOf(++count, await assets.scriptUrl(), url === '/?more' ? '' : end))
+    return reply.send(pageUrl(++count, await assets.scriptUrl(), url === '/?more' ? '' : end))
   })
 
   beforeAll(async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type ChartLine, lineChart } from '../../src/charts/line-chart.ts'
 import { byteScale } from '../../src/charts/scales.ts'
-import { pastOf, timeTicks } from '../../src/charts/time-ticks.ts'
+import { historyWindow, timeTicks } from '../../src/charts/time-ticks.ts'
 
 const HOUR_MS = 3_600_000
 const NOW_MS = Date.UTC(2026, 11, 23, 14, 32)
@@ -34,14 +34,15 @@ test('a line without any value is not drawn', () => {
   expect(chart([line([Number.NaN, Number.NaN], 'nothing')])).not.toContain('nothing')
 })
 
-test('the names of lines that end at the same place do not cover each other', () => {
+test('the names of lines that end at the same position do not cover each other', () => {
   const text = chart(['a', 'b', 'c', 'd'].map((name) => line([0, 0], name)))
-  const places = Array.from(text.matchAll(/class="s\s*"[^>]*y="([\d.]+)%"/g), ([, y]) => Number(y)).toSorted(
+  const positions = Array.from(text.matchAll(/class="s\s*"[^>]*y="([\d.]+)%"/g), ([, y]) => Number(y)).toSorted(
     (a, b) => a - b,
   )
-  expect(places).toHaveLength(4)
-  for (const [at, place] of places.entries()) expect(place - (places[at - 1] ?? -100)).toBeGreaterThanOrEqual(10.9)
-  expect(places.at(-1)).toBeLessThanOrEqual(100)
+  expect(positions).toHaveLength(4)
+  for (const [at, position] of positions.entries())
+    expect(position - (positions[at - 1] ?? -100)).toBeGreaterThanOrEqual(10.9)
+  expect(positions.at(-1)).toBeLessThanOrEqual(100)
 })
 
 test('a peak stays visible when there are more values than points', () => {
@@ -61,8 +62,8 @@ test.each([
   [0, 'B', ['1', '2', '3'], 3],
   [2_500, 'kB', ['1', '2', '3'], 3_000],
   [999, 'kB', ['0.4', '0.8', '1.2'], 1_200],
-])('a scale for %d bytes has round numbers', (most, unit, texts, top) => {
-  const scale = byteScale(most)
+])('a scale for %d bytes has round numbers', (max, unit, texts, top) => {
+  const scale = byteScale(max)
   expect(scale.unit).toBe(unit)
   expect(scale.levels.map(({ text }) => text)).toEqual(texts)
   expect(scale.top).toBe(top)
@@ -82,8 +83,8 @@ test('a chart is as long as what the console has seen, up to an hour', () => {
     stepMs: 60_000,
     values: Array.from({ length: minutes }, (_, at) => (at < unknown ? Number.NaN : 1)),
   })
-  expect(pastOf([since(2)], nowMs)).toEqual({ fromMs: nowMs - 300_000, text: 'last 5 minutes' })
-  expect(pastOf([since(2), since(6)], nowMs).text).toBe('last 15 minutes')
-  expect(pastOf([since(60, 56)], nowMs).text).toBe('last 5 minutes')
-  expect(pastOf([since(16)], nowMs)).toEqual({ fromMs: nowMs - 3_600_000, text: 'last hour' })
+  expect(historyWindow([since(2)], nowMs)).toEqual({ fromMs: nowMs - 300_000, text: 'last 5 minutes' })
+  expect(historyWindow([since(2), since(6)], nowMs).text).toBe('last 15 minutes')
+  expect(historyWindow([since(60, 56)], nowMs).text).toBe('last 5 minutes')
+  expect(historyWindow([since(16)], nowMs)).toEqual({ fromMs: nowMs - 3_600_000, text: 'last hour' })
 })

@@ -33,7 +33,7 @@ beforeAll(async () => {
   const { bootstrap, authority } = cluster
   site = await consoleOf(cluster, {
     kind: 'login',
-    enter: async ({ user, password }) => {
+    logIn: async ({ user, password }) => {
       const sasl = { mechanism: 'PLAIN', username: user, password } as const
       return { user, client: createClient({ bootstrap, tls: { ca: authority ?? '' }, sasl }) }
     },

@@ -3,7 +3,7 @@ import type { SchemaRegistry } from '@millrace/registry'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
 import { expect, vi } from 'vitest'
-import { type Console, type Entrance, startConsole } from '../../src/index.ts'
+import { type Console, type ConsoleAuth, startConsole } from '../../src/index.ts'
 import { snapshot, view } from '../snapshot.ts'
 
 type Fields = Readonly<Record<string, string>>
@@ -16,9 +16,18 @@ export interface Shown {
 }
 
 /** A console whose snapshot is empty, so that everything on its pages comes from the cluster. */
-export function consoleOf({ connection }: TestCluster, entrance: Entrance, schemas?: SchemaRegistry): Promise<Console> {
+export function consoleOf(
+  { connection }: TestCluster,
+  authenticator: ConsoleAuth,
+  schemas?: SchemaRegistry,
+): Promise<Console> {
   return startConsole({
-    cluster: { client: createClient(connection), nodes: null, entrance, ...(schemas !== undefined && { schemas }) },
+    cluster: {
+      client: createClient(connection),
+      nodes: null,
+      authenticator,
+      ...(schemas !== undefined && { schemas }),
+    },
     watch: { ...view(snapshot()), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
     host: '127.0.0.1',

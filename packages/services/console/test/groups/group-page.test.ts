@@ -21,7 +21,7 @@ beforeAll(async () => {
     cluster: {
       client: createClient(shop.cluster.connection),
       nodes: shop.nodes,
-      entrance: { kind: 'open', mayChange: true },
+      authenticator: { kind: 'open', mayChange: true },
     },
     watch: { ...view(snapshot({ groups, findings: [stands] })), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
@@ -111,10 +111,10 @@ it('deletes a group without members', async () => {
   expect(wordsIn(await read('/groups/archive'))).toContain('There is no group archive.')
 })
 
-it('tells what it knows of a group whose members it cannot read', async () => {
+it('shows what it knows of a group whose members it cannot read', async () => {
   expect(wordsIn(await read('/groups/devices'))).toContain('devices is stable, with 4 members.')
 })
 
-it('says what is wrong with a place that it does not understand', async () => {
+it('says what is wrong with a reset target that it cannot parse', async () => {
   expect(wordsIn(await read('/groups/billing?rewind=yesterday'))).toContain('“yesterday” is not a valid position.')
 })

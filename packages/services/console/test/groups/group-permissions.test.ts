@@ -37,7 +37,10 @@ beforeAll(async () => {
     cluster: {
       client: clientOf('ada', 'a'),
       nodes: null,
-      entrance: { kind: 'login', enter: async ({ user, password }) => ({ user, client: clientOf(user, password) }) },
+      authenticator: {
+        kind: 'login',
+        logIn: async ({ user, password }) => ({ user, client: clientOf(user, password) }),
+      },
     },
     watch: { ...view(snapshot({ groups, topics: [topic('orders')] })), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
@@ -54,7 +57,10 @@ afterAll(async () => {
   await cluster.close()
 })
 
-async function ask(path: string, form?: Readonly<Record<string, string>>): Promise<{ status: number; body: unknown }> {
+async function request(
+  path: string,
+  form?: Readonly<Record<string, string>>,
+): Promise<{ status: number; body: unknown }> {
   const headers = { accept: 'application/json', cookie }
   const change = form === undefined ? {} : { method: 'POST', body: new URLSearchParams(form) }
   const answer = await fetch(`${console.url}${path}`, { headers, ...change })
@@ -65,23 +71,23 @@ const offsetOf = async (name: string): Promise<number | undefined> =>
   (await cluster.client.admin.groups.offsets(name))[0]?.offset
 
 it('shows and moves only the groups on which people have permissions', async () => {
-  expect(await ask('/groups')).toMatchObject({ body: { total: 1, groups: [{ name: 'search-index' }] } })
-  expect(await ask('/groups/search-index?rewind=start')).toMatchObject({
+  expect(await request('/groups')).toMatchObject({ body: { total: 1, groups: [{ name: 'search-index' }] } })
+  expect(await request('/groups/search-index?rewind=start')).toMatchObject({
     body: { rewind: [{ from: 2, to: 0, again: 2 }] },
   })
-  expect(await ask('/groups/search-index/offsets', { plan: 'orders:0:2:0' })).toMatchObject({ status: 200 })
+  expect(await request('/groups/search-index/offsets', { plan: 'orders:0:2:0' })).toMatchObject({ status: 200 })
   expect(await offsetOf('search-index')).toBe(0)
 })
 
 it('refuses others, and says who can help', async () => {
   const refusal = { status: 403, body: { error: expect.stringContaining('billing') as string } }
-  expect(await ask('/groups/billing')).toMatchObject(refusal)
-  expect(await ask('/groups/billing/offsets', { plan: 'orders:0:2:0' })).toMatchObject(refusal)
-  expect(await ask('/groups/billing/delete', { offsets: '1' })).toMatchObject(refusal)
+  expect(await request('/groups/billing')).toMatchObject(refusal)
+  expect(await request('/groups/billing/offsets', { plan: 'orders:0:2:0' })).toMatchObject(refusal)
+  expect(await request('/groups/billing/delete', { offsets: '1' })).toMatchObject(refusal)
   expect(await offsetOf('billing')).toBe(2)
 })
 
 it('does not delete a group for people who may only read it', async () => {
-  expect(await ask('/groups/search-index/delete', { offsets: '1' })).toMatchObject({ status: 403 })
+  expect(await request('/groups/search-index/delete', { offsets: '1' })).toMatchObject({ status: 403 })
   expect(await offsetOf('search-index')).toBe(0)
 })

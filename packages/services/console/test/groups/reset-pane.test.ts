@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { GroupDetails } from '../../src/pages/groups/group-reading.ts'
 import { resetPane } from '../../src/pages/groups/reset-pane.ts'
-import { commandOf, type OffsetReset } from '../../src/pages/groups/reset.ts'
-import { planOf } from '../../src/pages/groups/reset-plan.ts'
+import { formatCommand, type OffsetReset } from '../../src/pages/groups/reset.ts'
+import { planReset } from '../../src/pages/groups/reset-plan.ts'
 import { requestFor, textOf } from '../pages.ts'
 import { snapshot, topic } from '../snapshot.ts'
 
@@ -27,7 +27,7 @@ const GROUP: GroupDetails = {
 
 /** Each partition to another offset. */
 function rewindTo(...wanted: readonly number[]): OffsetReset {
-  const places = PARTITIONS.map(({ topic: name, partition, offset: from, end }, at) => ({
+  const topicPartitions = PARTITIONS.map(({ topic: name, partition, offset: from, end }, at) => ({
     topic: name,
     partition,
     from,
@@ -41,7 +41,7 @@ function rewindTo(...wanted: readonly number[]): OffsetReset {
     target,
     of: '',
     keepsUnread: true,
-    plan: planOf(places, true),
+    plan: planReset(topicPartitions, true),
     topicIds: [],
     left: 0,
     isTooLarge: false,
@@ -50,8 +50,8 @@ function rewindTo(...wanted: readonly number[]): OffsetReset {
 
 test('the command moves the same partitions', () => {
   const time = '--to-datetime 2026-12-23T14:00:00Z'
-  expect(commandOf(GROUP, rewindTo(1, 2, 3))).toBe(`millrace group reset-offsets fraud --all-topics ${time}`)
-  expect(commandOf(GROUP, rewindTo(1, 99, 3))).toBe(`millrace group reset-offsets fraud --topic orders:0,2 ${time}`)
+  expect(formatCommand(GROUP, rewindTo(1, 2, 3))).toBe(`millrace group reset-offsets fraud --all-topics ${time}`)
+  expect(formatCommand(GROUP, rewindTo(1, 99, 3))).toBe(`millrace group reset-offsets fraud --topic orders:0,2 ${time}`)
 })
 
 test('the sum says what is read again, and which partitions stay', () => {
@@ -60,7 +60,7 @@ test('the sum says what is read again, and which partitions stay', () => {
   expect(textOf({ main })).toContain('Reset 2 partitions')
 })
 
-test('a streams application is told that records would count twice in its state', () => {
+test('a streams application gets a warning that records would count twice in its state', () => {
   const request = requestFor(snapshot({ topics: [topic('fraud-totals-changelog')] }))
   expect(textOf({ main: resetPane(GROUP, rewindTo(40), request) })).toContain('counted twice')
   expect(textOf({ main: resetPane(GROUP, rewindTo(), request) })).not.toContain('counted twice')

@@ -17,9 +17,12 @@ const GROUP: GroupDetails = {
 
 test.each([0, 1, 2, 3])('a partition without a leader at call %i is rewound to its time or left out', async (lost) => {
   let calls = 0
-  const partitionOffsets = async (places: readonly object[], at: unknown): Promise<readonly (number | null)[]> => {
+  const partitionOffsets = async (
+    topicPartitions: readonly object[],
+    at: unknown,
+  ): Promise<readonly (number | null)[]> => {
     const isLed = calls++ !== lost
-    return places.map(() => (isLed ? (at === 'earliest' ? 0 : at === 'latest' ? 100 : 20) : null))
+    return topicPartitions.map(() => (isLed ? (at === 'earliest' ? 0 : at === 'latest' ? 100 : 20) : null))
   }
   const client = { admin: { describeTopics: async () => [], partitionOffsets } } as unknown as Client
   const visitor = new Visitor({ name: null, client, mayChange: true })

@@ -2,7 +2,7 @@ import type { GroupMember } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { countScale, groupCharts, timeScale } from '../../src/pages/groups/group-charts.ts'
 import type { GroupDetails, GroupPartition } from '../../src/pages/groups/group-reading.ts'
-import { explanationOf, sentenceOf } from '../../src/pages/groups/sentence.ts'
+import { renderExplanation, headline } from '../../src/pages/groups/sentence.ts'
 import { finding, group, NO_HISTORY, NOW_MS, series, snapshot } from '../snapshot.ts'
 
 const MEMBER: GroupMember = {
@@ -17,7 +17,7 @@ const MEMBER: GroupMember = {
   newer: null,
 }
 
-const place = (partition: number, lag: number, behindMs: number | null = null): GroupPartition => ({
+const topicPartition = (partition: number, lag: number, behindMs: number | null = null): GroupPartition => ({
   topic: 'orders',
   partition,
   offset: 100 - lag,
@@ -33,7 +33,7 @@ const details = (change: Partial<GroupDetails>): GroupDetails => ({
   state: 'Stable',
   coordinator: null,
   members: [MEMBER],
-  partitions: [place(0, 0)],
+  partitions: [topicPartition(0, 0)],
   rebalances: null,
   ...change,
 })
@@ -41,17 +41,19 @@ const details = (change: Partial<GroupDetails>): GroupDetails => ({
 const NOTHING = { finding: null, state: null }
 
 test('the sentence says whether a group has work left, and whether somebody does it', () => {
-  expect(sentenceOf(details({}), NOTHING)).toBe('billing has read all records.')
-  expect(sentenceOf(details({ partitions: [place(0, 1)] }), NOTHING)).toBe('billing is keeping up. 1 record is unread.')
-  expect(sentenceOf(details({ members: [], partitions: [place(0, 2)] }), NOTHING)).toBe(
+  expect(headline(details({}), NOTHING)).toBe('billing has read all records.')
+  expect(headline(details({ partitions: [topicPartition(0, 1)] }), NOTHING)).toBe(
+    'billing is keeping up. 1 record is unread.',
+  )
+  expect(headline(details({ members: [], partitions: [topicPartition(0, 2)] }), NOTHING)).toBe(
     'billing has no members, and 2 records wait for it.',
   )
-  expect(sentenceOf(details({ members: [], partitions: [] }), NOTHING)).toBe('billing has neither members nor offsets.')
+  expect(headline(details({ members: [], partitions: [] }), NOTHING)).toBe('billing has neither members nor offsets.')
   const late = { finding: null, state: group('billing', { behindMs: 48_000, because: 'is catching up' }) }
-  expect(sentenceOf(details({ partitions: [place(0, 20)] }), late)).toBe(
+  expect(headline(details({ partitions: [topicPartition(0, 20)] }), late)).toBe(
     'billing is 48 s behind: it has not read 20 records.',
   )
-  expect(explanationOf(details({}), late, NOW_MS).text.trim()).toBe('It is catching up.')
+  expect(renderExplanation(details({}), late, NOW_MS).text.trim()).toBe('It is catching up.')
 })
 
 test('a finding is the sentence, and what explains it follows', () => {
@@ -61,12 +63,12 @@ test('a finding is the sentence, and what explains it follows', () => {
     causes: [{ reason: 'session-timeout', memberId: 'a', clientId: 'a', detail: '' }],
   }
   const stuck = details({
-    partitions: [place(0, 90, 2_000_000), place(1, 2, 1_000), place(2, 3, 2_000)],
+    partitions: [topicPartition(0, 90, 2_000_000), topicPartition(1, 2, 1_000), topicPartition(2, 3, 2_000)],
     rebalances: [timeout, { ...timeout, startedMs: NOW_MS - 34 * 60_000 }],
   })
   const judgement = { finding: finding({ message: 'Group billing stands still. Its log says why.' }), state: null }
-  expect(sentenceOf(stuck, judgement)).toBe('Group billing stands still.')
-  expect(explanationOf(stuck, judgement, NOW_MS).text.trim()).toBe(
+  expect(headline(stuck, judgement)).toBe('Group billing stands still.')
+  expect(renderExplanation(stuck, judgement, NOW_MS).text.trim()).toBe(
     'Its log says why. Since 13:58 members have timed out 2 times. The other 2 partitions are at most 2 s behind.',
   )
 })
@@ -80,24 +82,24 @@ test('scales have two round levels above the highest value', () => {
 })
 
 test('a chart says in words what it shows, and a group without a past has none', () => {
-  const request = { history: { ...NO_HISTORY, behindOf: () => series(0, 2_009_000) }, snapshot: snapshot() }
+  const request = { history: { ...NO_HISTORY, timeLag: () => series(0, 2_009_000) }, snapshot: snapshot() }
   expect(groupCharts(details({}), request).text).toContain('now 33 min 29 s, at most 33 min 29 s')
   const none = { startMs: 0, stepMs: 60_000, values: [] }
-  const unknown = { ...NO_HISTORY, behindOf: () => none, unreadOf: () => none }
+  const unknown = { ...NO_HISTORY, timeLag: () => none, offsetLag: () => none }
   expect(groupCharts(details({}), { ...request, history: unknown }).text).toContain('No history yet')
 })
 
 test('a group has not read all records of a partition whose end is unknown', () => {
-  const lost = { ...place(1, 50), end: null, lag: null }
+  const lost = { ...topicPartition(1, 50), end: null, lag: null }
   for (const members of [[], [MEMBER]])
-    for (const partitions of [[lost], [place(0, 0), lost]])
+    for (const partitions of [[lost], [topicPartition(0, 0), lost]])
       expect
-        .soft(sentenceOf(details({ members, partitions }), NOTHING))
+        .soft(headline(details({ members, partitions }), NOTHING))
         .toBe('The lag of billing is unknown: 1 partition is deleted or without a leader.')
 })
 
 test('a chart does not take the last known value for the present one', () => {
   const old = () => ({ startMs: NOW_MS - 120_000, stepMs: 60_000, values: [0, 0, Number.NaN] })
-  const history = { ...NO_HISTORY, behindOf: old, unreadOf: old }
+  const history = { ...NO_HISTORY, timeLag: old, offsetLag: old }
   expect(groupCharts(details({}), { history, snapshot: snapshot() }).text).not.toContain('now 0')
 })

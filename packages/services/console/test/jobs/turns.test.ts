@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { Turns } from '../../src/pages/jobs/turns.ts'
+import { Semaphore } from '../../src/pages/jobs/semaphore.ts'
 
 it('tasks wait for their turn in order, and one that fails or gives up takes no turn with it', async () => {
-  const turns = new Turns(() => 1)
+  const turns = new Semaphore(() => 1)
   const begun: string[] = []
   const first = Promise.withResolvers<void>()
   const leaving = new AbortController()

@@ -26,33 +26,33 @@ test('a job stops when nobody looks, and is forgotten later', () => {
   jobs.add(ann, 'a', work)
   for (let times = 0; times < 5; times++) {
     vi.advanceTimersByTime(9)
-    expect(jobs.look(ann, 'a')?.isRunning).toBe(true)
+    expect(jobs.touch(ann, 'a')?.isRunning).toBe(true)
   }
   vi.advanceTimersByTime(10)
   expect(work.isRunning).toBe(false)
-  expect(jobs.look(ann, 'a')).toBe(work)
+  expect(jobs.touch(ann, 'a')).toBe(work)
   vi.advanceTimersByTime(110)
-  expect(jobs.look(ann, 'a')).toBeNull()
+  expect(jobs.touch(ann, 'a')).toBeNull()
 })
 
-test('where nobody logs in, all have the same room', () => {
+test('without login, all users share one job limit', () => {
   const jobs = new VisitorJobs<Work>(LIMITS)
   const everybody = new Visitor({ name: null, client: {} as Client, mayChange: true })
   jobs.add(everybody, 'a', new Work())
-  expect(jobs.hasRoomFor(everybody)).toBe(true)
+  expect(jobs.canStart(everybody)).toBe(true)
   jobs.add(everybody, 'b', new Work())
-  expect(jobs.hasRoomFor(everybody)).toBe(false)
+  expect(jobs.canStart(everybody)).toBe(false)
 })
 
 test('people only see their own jobs', () => {
   const jobs = new VisitorJobs<Work>(LIMITS)
   jobs.add(ann, 'a', new Work())
-  expect(jobs.look(bob, 'a')).toBeNull()
+  expect(jobs.touch(bob, 'a')).toBeNull()
   expect(jobs.allOf(bob)).toEqual([])
   expect(jobs.allOf(ann)).toHaveLength(1)
 })
 
-test('the oldest jobs of a person, and of all, make room for new ones', () => {
+test('the oldest jobs of a user, and of all users, are evicted for new ones', () => {
   const jobs = new VisitorJobs<Work>(LIMITS)
   const first = new Work()
   jobs.add(ann, '0', first)
@@ -67,11 +67,11 @@ test('only so many run at the same time', () => {
   const jobs = new VisitorJobs<Work>(LIMITS)
   const work = new Work()
   jobs.add(ann, 'a', work)
-  // One place is for others, also if she logs in once more.
+  // One slot is for others, also if she logs in once more.
   const again = new Visitor({ name: 'ann', client: {} as Client, mayChange: true })
-  expect([jobs.hasRoomFor(ann), jobs.hasRoomFor(again), jobs.hasRoomFor(bob)]).toEqual([false, false, true])
+  expect([jobs.canStart(ann), jobs.canStart(again), jobs.canStart(bob)]).toEqual([false, false, true])
   jobs.add(bob, 'b', new Work())
-  expect(jobs.hasRoomFor(bob)).toBe(false)
+  expect(jobs.canStart(bob)).toBe(false)
   work.stop()
-  expect(jobs.hasRoomFor(ann)).toBe(true)
+  expect(jobs.canStart(ann)).toBe(true)
 })

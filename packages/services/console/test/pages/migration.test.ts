@@ -12,7 +12,7 @@ const copied = (name: string, promoted = false) =>
     ]),
   })
 
-function ask(answers: readonly object[], names: readonly string[], promoted = false): Promise<string> {
+function request(answers: readonly object[], names: readonly string[], promoted = false): Promise<string> {
   const copies = answers.map((one, at) => ({
     topic: names[at],
     partition: 0,
@@ -31,34 +31,34 @@ function ask(answers: readonly object[], names: readonly string[], promoted = fa
 it('says how far the copies are, the worst first, and what comes next', async () => {
   const stopped = { state: 'stopped', endOffset: 90, sourceEnd: 80, problem: 'the source has lost records' }
   const inStep = { state: 'in step', endOffset: 70, sourceEnd: 70 }
-  const text = await ask([inStep, stopped], ['orders', 'prices'])
+  const text = await request([inStep, stopped], ['orders', 'prices'])
   expect(text).toMatch(
     /^1 copy of 2 stopped\. .*prices old-prices stopped prices-0: the source has lost records 0 .*orders old-orders in step 0/,
   )
   expect(text).toContain('Delete the copies that have stopped')
-  expect(await ask([inStep], ['orders'])).toContain('All copies are in step. Move the groups')
-  expect(await ask([{ ...inStep, state: 'copying', sourceEnd: 1_070 }], ['orders'])).toMatch(
+  expect(await request([inStep], ['orders'])).toContain('All copies are in step. Move the groups')
+  expect(await request([{ ...inStep, state: 'copying', sourceEnd: 1_070 }], ['orders'])).toMatch(
     /^1 of 1 copies are not in step yet.*copying 1,000/,
   )
-  expect(await ask([], ['orders'], true)).toContain('All copies are promoted.')
-  expect(await ask([], [])).toContain('No topic is copied from another cluster.')
+  expect(await request([], ['orders'], true)).toContain('All copies are promoted.')
+  expect(await request([], [])).toContain('No topic is copied from another cluster.')
 })
 
 it('names the records that the source deleted before they were copied', async () => {
   const warning = 'the source deleted offset 7 before it was copied'
-  const text = await ask([{ state: 'in step', endOffset: 70, sourceEnd: 70, warning }], ['orders'])
+  const text = await request([{ state: 'in step', endOffset: 70, sourceEnd: 70, warning }], ['orders'])
   expect(text).toContain(`in step orders-0: ${warning}`)
 })
 
 it('counts a partition once while its former leader still reports it', async () => {
   const leader = { state: 'in step', endOffset: 70, sourceEnd: 70 }
   const former = { state: 'copying', endOffset: 20, sourceEnd: 60 }
-  expect(await ask([leader, former], ['orders', 'orders'])).toContain('orders old-orders in step 0')
+  expect(await request([leader, former], ['orders', 'orders'])).toContain('orders old-orders in step 0')
 })
 
-it('does not call a copy behind if its leader has told nothing', async () => {
+it('does not call a copy behind if its leader has reported nothing', async () => {
   const inStep = { state: 'in step', endOffset: 70, sourceEnd: 70 }
-  expect(await ask([inStep], ['orders', 'prices'])).toMatch(/^The state of 1 copy of 2 is unknown\./)
+  expect(await request([inStep], ['orders', 'prices'])).toMatch(/^The state of 1 copy of 2 is unknown\./)
 })
 
 it('does not know the copies of a node that is starting', async () => {

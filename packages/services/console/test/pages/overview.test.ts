@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { expect, test } from 'vitest'
 import type { Newest } from '../../src/pages/overview/newest.ts'
-import { viewOf } from '../../src/pages/overview/overview-page.ts'
+import { buildView } from '../../src/pages/overview/overview-page.ts'
 import type { PageRequest } from '../../src/pages/page.ts'
 import { shop } from '../shop.ts'
 import { broker, finding, group, NO_HISTORY, NOW_MS, series, snapshot, topic } from '../snapshot.ts'
@@ -10,11 +10,11 @@ import { requestFor, textOf } from '../pages.ts'
 const NOTHING_NEW: Newest = { changes: { changes: [], hasEarlier: false, unreadable: 0 }, traffic: 'unknown' }
 
 function shown(of: ClusterSnapshot, change: Partial<PageRequest> = {}): string {
-  return viewOf(NOTHING_NEW, requestFor(of, change)).main.text
+  return buildView(NOTHING_NEW, requestFor(of, change)).main.text
 }
 
 function read(of: ClusterSnapshot, change: Partial<PageRequest> = {}): string {
-  return textOf(viewOf(NOTHING_NEW, requestFor(of, change)))
+  return textOf(buildView(NOTHING_NEW, requestFor(of, change)))
 }
 
 test('the worst finding is the heading, with its remedy and the way there', () => {
@@ -53,13 +53,13 @@ test('only the brokers that need somebody are on the overview of a large cluster
 
 test('a disk that fills up is drawn until it is full', () => {
   const brokers = [broker(3, { usedBytes: 900e9, growthBytesPerHour: 10e9, fullAtMs: NOW_MS + 10 * 3_600_000 })]
-  const page = shown(snapshot({ brokers }), { history: { ...NO_HISTORY, diskOf: () => series(890e9, 900e9) } })
+  const page = shown(snapshot({ brokers }), { history: { ...NO_HISTORY, diskUsage: () => series(890e9, 900e9) } })
   expect(page).toContain('aria-label="Disk usage: broker 3 full Thu 00:32"')
   // Ten hours after now, which is one hour after the left edge of 25 hours.
   expect(page).toMatch(/class="e dash"\s+d="M\S+ \S+L440 0"/)
 })
 
-test('what a cluster does not tell is said instead of drawn', () => {
+test('what a cluster does not report is said instead of drawn', () => {
   const none = { startMs: NOW_MS, stepMs: 10_000, values: [] }
   const brokers = [broker(1, { usedBytes: null, totalBytes: null, growthBytesPerHour: null, writtenPerSecond: null })]
   const text = read(snapshot({ brokers }), { history: { ...NO_HISTORY, written: none, read: none } })
@@ -87,7 +87,7 @@ test('the newest changes stand beside the busiest clients, and the last change o
     changes: { changes: [record], hasEarlier: false, unreadable: 0 },
     traffic: { spanMs: 60_000, silent: [], clients: [{ ...client, written: 0, read: 120e6 }] },
   }
-  const view = viewOf(newest, requestFor(shop(10)))
+  const view = buildView(newest, requestFor(shop(10)))
   expect(textOf(view)).toMatch(/14:22 mara deleted topic page-views All changes/)
   expect(textOf(view)).toMatch(/Busiest clients last 1 min .* notebook-7 ann 0 B\/s 2 MB\/s 3 min 34 s/)
   expect(view.main.text).toContain('>page-views deleted</text>')
@@ -96,7 +96,9 @@ test('the newest changes stand beside the busiest clients, and the last change o
 test('what could not be read is not called quiet', () => {
   const gaps = [{ what: 'Groups', why: 'Broker 2 does not answer.' }]
   const traffic = { spanMs: 60_000, clients: [], silent: [{ node: 2, why: 'refused' }] }
-  const text = textOf(viewOf({ ...NOTHING_NEW, traffic }, requestFor(snapshot({ gaps, groups: [group('billing')] }))))
+  const text = textOf(
+    buildView({ ...NOTHING_NEW, traffic }, requestFor(snapshot({ gaps, groups: [group('billing')] }))),
+  )
   expect.soft(text).toContain('Consumer lag is currently unknown. Broker 2 does not answer.')
   expect.soft(text).not.toContain('less than 10 s behind')
   expect.soft(text).toContain('Some nodes do not report client metrics.')

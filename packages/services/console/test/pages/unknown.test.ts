@@ -1,11 +1,11 @@
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { expect, test, vi } from 'vitest'
-import { connectorsIn } from '../../src/connect/connector-state.ts'
+import { parseConnectors } from '../../src/connect/connector-state.ts'
 import { brokerPage } from '../../src/pages/brokers/broker-page.ts'
-import { effectOf } from '../../src/pages/brokers/moves/plan-pane.ts'
-import type { MadePlan } from '../../src/pages/brokers/moves/plans.ts'
+import { describeEffect } from '../../src/pages/brokers/moves/plan-pane.ts'
+import type { ProposedPlan } from '../../src/pages/brokers/moves/plans.ts'
 import { groupsPage } from '../../src/pages/groups/groups-page.ts'
-import { viewOf } from '../../src/pages/overview/overview-page.ts'
+import { buildView } from '../../src/pages/overview/overview-page.ts'
 import type { PageRequest } from '../../src/pages/page.ts'
 import { connectorPane } from '../../src/pages/pipeline/connector-pane.ts'
 import type { Chosen } from '../../src/pages/pipeline/connectors.ts'
@@ -21,7 +21,7 @@ const UNREAD = snapshot({
   groups: [group('billing', { unread: null, behindMs: null, topics: [] })],
 })
 
-const overview = (request: PageRequest): string => textOf(viewOf({ changes: null, traffic: 'unknown' }, request))
+const overview = (request: PageRequest): string => textOf(buildView({ changes: null, traffic: 'unknown' }, request))
 
 test.each([UNLISTED, UNREAD])('groups that cannot be read are not well, absent or up to date, case %#', async (of) => {
   expect.soft(overview(requestFor(of))).toMatch(/^The state of some groups is unknown\./)
@@ -55,10 +55,10 @@ test('sizes and counts that are unknown are not 0', async () => {
   const request = requestFor(snapshot({ topics: [topic('rejected', { partitions })] }), { params: { broker: '1' } })
   expect.soft(textOf(await brokerPage.show(request))).toContain('rejected 0 leader unknown')
   const config = { 'errors.deadletterqueue.topic.name': 'rejected' }
-  const [connector] = connectorsIn({ archive: { info: { config } } })
+  const [connector] = parseConnectors({ archive: { info: { config } } })
   const pane = connectorPane({ cluster: { group: 'workers' }, connector, task: null } as Chosen, request)
   expect.soft(textOf({ main: pane })).toContain('An unknown number of records in the dead letter queue')
   const moves = [{ topic: 'rejected', partition: 0, replicas: [1], to: [2], bytes: null, copiedBytes: 0 }]
-  const made = { plan: { moves, copiedBytes: 0 }, purpose: { kind: 'balance' } } as unknown as MadePlan
-  expect.soft(effectOf(made, 1e6)).toContain('The size of 1 partition is unknown and not counted.')
+  const made = { plan: { moves, copiedBytes: 0 }, purpose: { kind: 'balance' } } as unknown as ProposedPlan
+  expect.soft(describeEffect(made, 1e6)).toContain('The size of 1 partition is unknown and not counted.')
 })

@@ -1,7 +1,7 @@
 import { type Application, aclsFor } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { withAclWrites } from '../../src/pages/pipeline/acl-programs.ts'
-import type { Program } from '../../src/pages/pipeline/programs.ts'
+import type { Program } from '../../src/pages/pipeline/program.ts'
 
 function group(name: string, topic: string): Program {
   const texts = { tone: '', tasks: '', about: '', address: '' } as const

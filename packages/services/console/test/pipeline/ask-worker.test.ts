@@ -1,7 +1,7 @@
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { askWorker } from '../../src/connect/ask-worker.ts'
+import { requestWorker } from '../../src/connect/worker-request.ts'
 import { givenAddress } from '../../src/connect/worker-addresses.ts'
 
 /** What a program at the address of a worker may answer. */
@@ -33,13 +33,13 @@ afterAll(() => {
   server.close()
 })
 
-const ask = (path: string, login = ''): Promise<unknown> =>
-  askWorker(givenAddress(`http://${login}${base}`), { path, ...(path === '/silent' && { timeoutMs: 50 }) })
+const request = (path: string, login = ''): Promise<unknown> =>
+  requestWorker(givenAddress(`http://${login}${base}`), { path, ...(path === '/silent' && { timeoutMs: 50 }) })
 
 test('an answer is JSON or empty, and the login is that of the address', async () => {
-  expect(await ask('/well')).toEqual({ a: 1 })
-  expect(await ask('/empty')).toBeNull()
-  expect(await ask('/login', 'ada:p%40ss@')).toBe('ada:p@ss')
+  expect(await request('/well')).toEqual({ a: 1 })
+  expect(await request('/empty')).toBeNull()
+  expect(await request('/login', 'ada:p%40ss@')).toBe('ada:p@ss')
 })
 
 test.each([
@@ -50,6 +50,6 @@ test.each([
   ['/silent', /does not respond within 0.05 s/],
   ['/endless', /its response is larger than 8 MB/],
 ])('a worker that answers as in %s has a reason that people understand', async (path, reason) => {
-  await expect(ask(path, 'ada:secret@')).rejects.toThrow(reason)
-  await expect(ask(path, 'ada:secret@')).rejects.not.toThrow(/secret/)
+  await expect(request(path, 'ada:secret@')).rejects.toThrow(reason)
+  await expect(request(path, 'ada:secret@')).rejects.not.toThrow(/secret/)
 })

@@ -31,18 +31,18 @@ async function watching(): Promise<(states: readonly string[] | null) => Promise
 }
 
 it('says since when a task has failed only if it has seen it run, whatever its workers answer in between', async () => {
-  const look = await watching()
-  expect(await look(null)).toEqual([])
-  const [first] = await look(['FAILED', 'RUNNING'])
+  const poll = await watching()
+  expect(await poll(null)).toEqual([])
+  const [first] = await poll(['FAILED', 'RUNNING'])
   expect(first).toMatchObject({ brief: 'task 0 has failed', sinceMs: null })
-  expect(await look(null)).toEqual([])
-  const later = await look(['FAILED', 'FAILED'])
+  expect(await poll(null)).toEqual([])
+  const later = await poll(['FAILED', 'FAILED'])
   expect(later).toMatchObject([{ sinceMs: null }, { sinceMs: expect.any(Number) as number }])
-  await look(null)
-  expect(await look(['FAILED', 'FAILED'])).toEqual(later)
-  const again = await look(['RUNNING', 'FAILED'])
+  await poll(null)
+  expect(await poll(['FAILED', 'FAILED'])).toEqual(later)
+  const again = await poll(['RUNNING', 'FAILED'])
   expect(again).toEqual([later[1]])
-  expect(await look(['FAILED', 'FAILED'])).toMatchObject([{ sinceMs: expect.any(Number) as number }, {}])
+  expect(await poll(['FAILED', 'FAILED'])).toMatchObject([{ sinceMs: expect.any(Number) as number }, {}])
 })
 
 it('asks only so many groups of workers, because whoever may join groups can make any number', async () => {

@@ -41,7 +41,7 @@ afterAll(async () => {
 function requestOf(user: string, password: string): PageRequest {
   const client = createClient({
     bootstrap: cluster.bootstrap,
-    tls: { ca: cluster.authority ?? '' },
+    tls: { ca: cluster.ca ?? '' },
     sasl: { mechanism: 'PLAIN', username: user, password },
   })
   clients.push(client)

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { causeIn, type ConnectorState, connectorsIn } from '../../src/connect/connector-state.ts'
-import { topicsIn } from '../../src/connect/topologies.ts'
-import { machineOf, workerUrlIn } from '../../src/connect/worker-addresses.ts'
+import { rootCause, type ConnectorState, parseConnectors } from '../../src/connect/connector-state.ts'
+import { parseTopics } from '../../src/connect/topologies.ts'
+import { workerHost, parseWorkerUrl } from '../../src/connect/worker-addresses.ts'
 import { actionPanel } from '../../src/pages/pipeline/connector-actions.ts'
-import { messagesIn } from '../../src/pages/pipeline/connector-pane.ts'
+import { extractMessages } from '../../src/pages/pipeline/connector-pane.ts'
 import { requestFor } from '../pages.ts'
 import { snapshot } from '../snapshot.ts'
 
@@ -35,7 +35,7 @@ const sink = {
 }
 
 test('what a worker answers becomes the state of its connectors, without their passwords', () => {
-  const [found] = connectorsIn({ 'search-index': sink })
+  const [found] = parseConnectors({ 'search-index': sink })
   expect(found).toMatchObject({
     name: 'search-index',
     kind: 'sink',
@@ -49,14 +49,17 @@ test('what a worker answers becomes the state of its connectors, without their p
 
 test('an answer in another form is no error', () => {
   for (const answer of [null, [], 'text', { a: null }, { a: { status: { tasks: {} }, info: { config: 7 } } }])
-    expect(connectorsIn(answer).every(({ state, tasks }) => state === 'UNASSIGNED' && tasks.length === 0)).toBe(true)
+    expect(parseConnectors(answer).every(({ state, tasks }) => state === 'UNASSIGNED' && tasks.length === 0)).toBe(true)
 })
 
 test('the last cause says most', () => {
-  expect(causeIn(TRACE)).toBe('index is read-only')
-  expect(messagesIn(TRACE)).toEqual(['Exiting WorkerSinkTask due to unrecoverable exception.', 'index is read-only'])
-  expect(causeIn('Error: Cannot read it.\n    at run (file.ts:1:2)')).toBe('Cannot read it.')
-  expect(causeIn('')).toBe('')
+  expect(rootCause(TRACE)).toBe('index is read-only')
+  expect(extractMessages(TRACE)).toEqual([
+    'Exiting WorkerSinkTask due to unrecoverable exception.',
+    'index is read-only',
+  ])
+  expect(rootCause('Error: Cannot read it.\n    at run (file.ts:1:2)')).toBe('Cannot read it.')
+  expect(rootCause('')).toBe('')
 })
 
 /** As `ConnectProtocol` writes it: the version, the address after its length, and the offset of the configuration. */
@@ -67,22 +70,22 @@ function ofKafkaConnect(url: string): Uint8Array {
   return Buffer.concat([length, Buffer.from(url), Buffer.alloc(12)])
 }
 
-test('workers of Kafka Connect tell their address', () => {
-  expect(workerUrlIn(ofKafkaConnect('http://connect-1:8083/'))?.href).toBe('http://connect-1:8083/')
+test('workers of Kafka Connect advertise their address', () => {
+  expect(parseWorkerUrl(ofKafkaConnect('http://connect-1:8083/'))?.href).toBe('http://connect-1:8083/')
   for (const other of ['', 'file:///etc/passwd', 'http', 'gopher://x'])
-    expect(workerUrlIn(ofKafkaConnect(other))).toBeNull()
-  expect(workerUrlIn(new Uint8Array())).toBeNull()
-  expect(workerUrlIn(new Uint8Array(40).fill(255))).toBeNull()
+    expect(parseWorkerUrl(ofKafkaConnect(other))).toBeNull()
+  expect(parseWorkerUrl(new Uint8Array())).toBeNull()
+  expect(parseWorkerUrl(new Uint8Array(40).fill(255))).toBeNull()
 })
 
 test('a worker is asked on the machine from which it has joined, whatever it says', () => {
   const coordinator = { host: 'kafka-2' }
-  expect(machineOf({ host: '/10.4.1.21' }, coordinator)).toBe('10.4.1.21')
-  expect(machineOf({ host: '/::ffff:10.4.1.21' }, coordinator)).toBe('10.4.1.21')
-  expect(machineOf({ host: '/127.0.0.1' }, coordinator)).toBe('kafka-2')
+  expect(workerHost({ host: '/10.4.1.21' }, coordinator)).toBe('10.4.1.21')
+  expect(workerHost({ host: '/::ffff:10.4.1.21' }, coordinator)).toBe('10.4.1.21')
+  expect(workerHost({ host: '/127.0.0.1' }, coordinator)).toBe('kafka-2')
 })
 
-test('the topology of an application tells its topics, without those that only it uses', () => {
+test('the topology of an application lists its topics, without those that only it uses', () => {
   const nodes = [
     { name: 'a', type: 'read', topic: 'orders' },
     { name: 'b', type: 'write', topic: 'app-by-user' },
@@ -90,12 +93,12 @@ test('the topology of an application tells its topics, without those that only i
     { name: 'd', type: 'filter' },
   ]
   const description = { parts: [{ nodes }], globalTables: ['rates'], internalTopics: [{ name: 'app-by-user' }] }
-  expect(topicsIn(description)).toEqual({ reads: ['orders', 'rates'], writes: ['alerts'] })
-  expect(topicsIn(null)).toEqual({ reads: [], writes: [] })
+  expect(parseTopics(description)).toEqual({ reads: ['orders', 'rates'], writes: ['alerts'] })
+  expect(parseTopics(null)).toEqual({ reads: [], writes: [] })
 })
 
 test('the address of a worker stays text in the command to copy, whoever has said it', () => {
-  const [connector] = connectorsIn({ 'search-index': sink })
+  const [connector] = parseConnectors({ 'search-index': sink })
   const address = { url: new URL('http://connect$(id):8083'), host: null, login: null }
   const cluster = { group: 'connect', address, connectors: [] }
   const request = requestFor(snapshot(), { query: { change: 'pause' } })

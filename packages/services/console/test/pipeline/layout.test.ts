@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { BOX_HEIGHT, type Graph, type Layout, layoutOf } from '../../src/pages/pipeline/layout.ts'
+import type { Graph } from '../../src/pages/pipeline/layers.ts'
+import { BOX_HEIGHT, type Layout, computeLayout } from '../../src/pages/pipeline/layout.ts'
 
 /** A generator of numbers from 0 to 1 (mulberry32). */
 function randomFrom(seed: number): () => number {
@@ -15,7 +16,7 @@ function randomFrom(seed: number): () => number {
 const NOTHING: Layout = { columns: 0, height: 0, boxes: [], ways: [] }
 
 function randomGraph(random: () => number): Graph {
-  const count = (most: number): number => Math.floor(random() * most)
+  const count = (max: number): number => Math.floor(random() * max)
   const programs = Array.from({ length: 1 + count(30) }, (_, at) => ({ id: `p${at}`, isTopic: false }))
   const topics = Array.from({ length: 1 + count(30) }, (_, at) => ({ id: `t${at}`, isTopic: true }))
   const edges = Array.from({ length: count(60) }, () => {
@@ -28,7 +29,7 @@ function randomGraph(random: () => number): Graph {
 
 /** What is wrong with the picture of a graph. */
 function problemsOf(graph: Graph): readonly string[] {
-  const { boxes, ways, columns, height } = layoutOf(graph) ?? NOTHING
+  const { boxes, ways, columns, height } = computeLayout(graph) ?? NOTHING
   const half = BOX_HEIGHT / 2
   const topics = new Set(graph.nodes.filter(({ isTopic }) => isTopic).map(({ id }) => id))
   const byColumn = Map.groupBy(boxes, ({ column }) => column)
@@ -37,7 +38,7 @@ function problemsOf(graph: Graph): readonly string[] {
   const covered = boxes.filter((box) =>
     byColumn.get(box.column)?.some((other) => other !== box && Math.abs(other.y - box.y) <= BOX_HEIGHT),
   )
-  const bent = ways.filter(({ from, to, points }) => {
+  const curved = ways.filter(({ from, to, points }) => {
     const [start, end] = [points[0], points.at(-1)]
     const at = (id: string, point: typeof start): boolean =>
       boxes.some((box) => box.id === id && box.column === point?.column && box.y === point.y)
@@ -47,11 +48,11 @@ function problemsOf(graph: Graph): readonly string[] {
       .some(({ column, y }) => byColumn.get(column)?.some((box) => Math.abs(box.y - y) <= half))
     return points.length < 2 || !at(from, start) || !at(to, end) || !goesRight || crosses
   })
-  const shown = boxes.filter(({ isAgain }) => !isAgain).map(({ id }) => id)
+  const shown = boxes.filter(({ isRepeated }) => !isRepeated).map(({ id }) => id)
   const missing = graph.nodes.filter(({ id }) => shown.filter((one) => one === id).length !== 1)
   const edges = new Set(ways.map(({ from, to }) => `${from} ${to}`))
   const lost = graph.edges.filter(({ from, to }) => !edges.has(`${from} ${to}`))
-  return Object.entries({ outside, misplaced, covered, bent, missing, lost }).flatMap(([what, found]) =>
+  return Object.entries({ outside, misplaced, covered, bent: curved, missing, lost }).flatMap(([what, found]) =>
     found.length === 0 ? [] : [`${found.length} ${what}`],
   )
 }
@@ -72,7 +73,7 @@ test('a simple way is a straight line', () => {
     { from: 'shop-db', to: 'orders' },
     { from: 'orders', to: 'archive' },
   ]
-  const { boxes, columns, height } = layoutOf({ nodes, edges }) ?? NOTHING
+  const { boxes, columns, height } = computeLayout({ nodes, edges }) ?? NOTHING
   expect(boxes.map(({ column, y }) => [column, y])).toEqual([
     [0, 19],
     [1, 19],
@@ -81,7 +82,7 @@ test('a simple way is a straight line', () => {
   expect([columns, height]).toEqual([3, 38])
 })
 
-test('a topic in a circle stands there twice', () => {
+test('a topic in a cycle is drawn twice', () => {
   const nodes = [
     { id: 'retry', isTopic: true },
     { id: 'app', isTopic: false },
@@ -90,18 +91,18 @@ test('a topic in a circle stands there twice', () => {
     { from: 'retry', to: 'app' },
     { from: 'app', to: 'retry' },
   ]
-  expect(layoutOf({ nodes, edges })?.boxes).toMatchObject([
-    { id: 'retry', column: 1, isAgain: false },
+  expect(computeLayout({ nodes, edges })?.boxes).toMatchObject([
+    { id: 'retry', column: 1, isRepeated: false },
     { id: 'app', column: 2 },
-    { id: 'retry', column: 3, isAgain: true },
+    { id: 'retry', column: 3, isRepeated: true },
   ])
 })
 
 test('an empty picture has no size', () =>
-  expect(layoutOf({ nodes: [], edges: [] })).toMatchObject({ columns: 0, height: 0 }))
+  expect(computeLayout({ nodes: [], edges: [] })).toMatchObject({ columns: 0, height: 0 }))
 
 test('a graph with longer ways than anybody could follow is not drawn', () => {
   const nodes = Array.from({ length: 300 }, (_, at) => ({ id: String(at), isTopic: at % 2 === 1 }))
   const edges = nodes.slice(1).map(({ id }, at) => ({ from: String(at), to: id }))
-  expect(layoutOf({ nodes, edges })).toBeNull()
+  expect(computeLayout({ nodes, edges })).toBeNull()
 })

@@ -21,7 +21,7 @@ beforeAll(async () => {
   await cluster.addApplication({ user, kind: 'consumer', topics: ['delays-topology'] })
   const client = createClient(connection)
   console = await startConsole({
-    cluster: { client, nodes: null, entrance: { kind: 'open', mayChange: true } },
+    cluster: { client, nodes: null, authenticator: { kind: 'open', mayChange: true } },
     watch: new ClusterWatch({ client, nodes: null, everyMs: 200 }),
     log: new MemoryLogger(),
     host: '127.0.0.1',
@@ -43,11 +43,11 @@ async function read(address: string): Promise<string> {
 }
 
 /** The console finds the workers by their group, which it sees with the next snapshot. */
-const PATIENCE = { interval: 200 }
+const POLL_OPTIONS = { interval: 200 }
 
 it('finds connectors and applications by themselves, with their topics and their errors', async () => {
   await expect
-    .poll(() => read('/pipeline'), PATIENCE)
+    .poll(() => read('/pipeline'), POLL_OPTIONS)
     .toMatch(/reports.*: 1 of 1 task failed\. Nothing else has failed\./)
   const page = await read('/pipeline')
   expect(page).toMatch(/reports late-shipments file, .*out\.txt 1 of 1 failed/)
@@ -57,15 +57,15 @@ it('finds connectors and applications by themselves, with their topics and their
   expect(task).toMatch(/reports, task 0 .*Error ENOENT: no such file or directory, open .*out\.txt/)
 })
 
-it('tells on the first page that a task has failed', () =>
-  expect.poll(() => read('/'), PATIENCE).toContain('Task 0 of connector reports has failed: ENOENT'))
+it('reports on the overview page that a task has failed', () =>
+  expect.poll(() => read('/'), POLL_OPTIONS).toContain('Task 0 of connector reports has failed: ENOENT'))
 
 it('starts a failed task again when its cause is gone', async () => {
   await mkdir(pipeline.missing)
   const body = new URLSearchParams({ change: 'try', task: '0', workers: 'connect-workers', seen: 'RUNNING' })
   const answer = await fetch(`${console.url}/pipeline/reports/change`, { method: 'POST', body })
   expect(wordsIn(await answer.text())).toContain('Task 0 of reports is restarting.')
-  await expect.poll(() => read('/pipeline/reports/0'), PATIENCE).toContain('It is running.')
+  await expect.poll(() => read('/pipeline/reports/0'), POLL_OPTIONS).toContain('It is running.')
 })
 
 it('pauses a connector once, and lets it go on', async () => {
@@ -75,14 +75,14 @@ it('pauses a connector once, and lets it go on', async () => {
   }
   expect(await read('/pipeline/shop-file?change=pause')).toContain('1 task pauses and keeps its offsets.')
   expect((await change('pause', 'RUNNING')).status).toBe(200)
-  await expect.poll(() => read('/pipeline/shop-file'), PATIENCE).toContain('Resume…')
+  await expect.poll(() => read('/pipeline/shop-file'), POLL_OPTIONS).toContain('Resume…')
   const again = await change('pause', 'RUNNING')
   expect([again.status, wordsIn(await again.text())]).toEqual([
     409,
     expect.stringContaining('Connector shop-file is paused now.'),
   ])
   expect((await change('resume', 'PAUSED')).status).toBe(200)
-  await expect.poll(() => read('/pipeline/shop-file'), PATIENCE).toContain('Pause…')
+  await expect.poll(() => read('/pipeline/shop-file'), POLL_OPTIONS).toContain('Pause…')
 })
 
 it('says that a connector does not exist', async () =>

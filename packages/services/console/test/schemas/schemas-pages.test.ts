@@ -70,7 +70,7 @@ test('another scale of a decimal gets a warning, whichever of both versions is s
   expect(await open(subjectPage, { params: { subject: 'orders-value' } })).not.toContain('Warning')
 })
 
-test('the first look after a long time does not list subjects that were deleted since', async () => {
+test('the first visit after a long time does not list subjects that were deleted since', async () => {
   expect(await open(schemasPage)).toContain('secrets-value')
   await schemas.admin.deleteSubject('secrets-value')
   expect(await open(schemasPage, { nowMs: NOW_MS + 3_600_000 })).not.toContain('secrets-value')

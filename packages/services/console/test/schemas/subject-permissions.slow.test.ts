@@ -25,12 +25,12 @@ const ACLS: readonly NewAcl[] = [
   { ...rule('allow', 'shop.'), patternType: 'prefixed' },
 ]
 const ALLOWED = [':.test:orders-value', 'clicks-value', 'orders-value', 'shop.Order']
-const WITHOUT_RULES = ['free-value', 'orders-com.shop.Order', 'parts/item.proto']
+const WITHOUT_ACLS = ['free-value', 'orders-com.shop.Order', 'parts/item.proto']
 const DENIED = ['bills-value', 'notes-value', 'orders-key', 'salaries-value', ':.test:salaries-value']
 
 test.each([
   ['false', ALLOWED],
-  ['true', [...ALLOWED, ...WITHOUT_RULES]],
+  ['true', [...ALLOWED, ...WITHOUT_ACLS]],
 ])(
   'with an open registry, people see the subjects that their ACLs allow, if everyone is allowed without ACLs: %s',
   async (everyone, seen) => {
@@ -46,12 +46,12 @@ test.each([
     })
     await cluster.client.admin.acls.create(ACLS)
     const schemas = schemaRegistry({ url: cluster.registry })
-    const all = [...ALLOWED, ...WITHOUT_RULES, ...DENIED]
+    const all = [...ALLOWED, ...WITHOUT_ACLS, ...DENIED]
     for (const subject of all) await schemas.admin.register(subject, { schema: '"long"' })
     const alias = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"alias":"salaries-value"}' }
     expect((await fetch(`${cluster.registry}/config/shop.Alias`, alias)).status).toBe(200)
     const sasl = { mechanism: 'PLAIN', username: 'eve', password: 'e' } as const
-    await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
+    await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.ca ?? '' }, sasl })
     const request = (visitor: Visitor, subject = ''): PageRequest => {
       const plain = requestFor(snapshot({ topics: [topic('orders')] }), { visitor, params: { subject } })
       return { ...plain, cluster: { ...plain.cluster, client: cluster.client, schemas } }

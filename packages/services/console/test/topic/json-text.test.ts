@@ -24,7 +24,7 @@ test('fields that were searched for are marked with all that they contain', () =
   )
 })
 
-test('a deep value takes no more time and room than a flat one', () => {
+test('a deep value takes no more time and memory than a flat one', () => {
   let value: unknown = Array.from({ length: 300_000 }, () => 1)
   for (let level = 0; level < 180; level++) value = [value]
   expect(jsonMarkup(value, WHOLE).isCut).toBe(true)

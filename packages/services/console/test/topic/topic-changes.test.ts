@@ -1,6 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { Change, Changed, Page } from '../../src/pages/page.ts'
+import type { Change, ChangeResult, Page } from '../../src/pages/page.ts'
 import { createTopic, newTopicPage } from '../../src/pages/topic/create/new-topic-page.ts'
 import { deleteRecords } from '../../src/pages/topic/partitions/delete-records.ts'
 import { deleteTopic } from '../../src/pages/topic/partitions/delete-topic.ts'
@@ -25,52 +25,52 @@ function requestOf(topic: string, query: Fields, mayChange = true) {
   return requestFor(snapshot(), { params: { topic }, query, visitor, nowMs: Date.now() })
 }
 
-async function look(page: Page, topic: string, query: Fields = {}): Promise<{ text: string; fields: Fields }> {
+async function openPage(page: Page, topic: string, query: Fields = {}): Promise<{ text: string; fields: Fields }> {
   const view = await page.show(requestOf(topic, query))
   const fields = view.main.text.matchAll(/type="hidden" name="([^"]*)" value="([^"]*)"/g)
   return { text: textOf(view), fields: Object.fromEntries(Array.from(fields, ([, name, value]) => [name, value])) }
 }
 
-function make(change: Change, topic: string, form: Fields): Promise<Changed> {
+function make(change: Change, topic: string, form: Fields): Promise<ChangeResult> {
   return change.make({ ...requestOf(topic, {}), form })
 }
 
 describe('a setting', () => {
   it('is changed after its effect was shown, with the value that the person has seen', async () => {
     await cluster.client.admin.createTopic({ name: 'kept' })
-    const { text, fields } = await look(settingsPage, 'kept', { change: 'retention.ms', to: '3d' })
+    const { text, fields } = await openPage(settingsPage, 'kept', { change: 'retention.ms', to: '3d' })
     expect(text).toMatch(/retention.ms 7 days 3 days Records that are older than 3 days are deleted within minutes/)
     expect(text).toContain('millrace topic alter kept --config retention.ms=259200000')
     expect((await make(changeSetting, 'kept', fields)).message).toBe('retention.ms of kept is 3 days now.')
-    expect((await look(settingsPage, 'kept')).text).toMatch(/retention.ms 3 days 7 days Change/)
+    expect((await openPage(settingsPage, 'kept')).text).toMatch(/retention.ms 3 days 7 days Change/)
     await expect(make(changeSetting, 'kept', fields)).rejects.toThrow('it is 3 days now')
-    const { fields: reset } = await look(settingsPage, 'kept', { change: 'retention.ms', reset: '1' })
+    const { fields: reset } = await openPage(settingsPage, 'kept', { change: 'retention.ms', reset: '1' })
     await make(changeSetting, 'kept', reset)
-    expect((await look(settingsPage, 'kept')).text).toContain('This topic has no overrides')
+    expect((await openPage(settingsPage, 'kept')).text).toContain('This topic has no overrides')
   })
 
   it('of the topic can be removed although the default is the same', async () => {
     await cluster.client.admin.createTopic({ name: 'same', configs: { 'retention.ms': '604800000' } })
-    const { fields } = await look(settingsPage, 'same', { change: 'retention.ms', reset: '1' })
+    const { fields } = await openPage(settingsPage, 'same', { change: 'retention.ms', reset: '1' })
     expect((await make(changeSetting, 'same', fields)).message).toBe('retention.ms of same was reset to its default.')
-    const again = await look(settingsPage, 'same', { change: 'retention.ms', reset: '1' })
+    const again = await openPage(settingsPage, 'same', { change: 'retention.ms', reset: '1' })
     expect(again.text).toContain('It has this value already.')
   })
 
   it('that the cluster would refuse has the reason instead of a button', async () => {
     await cluster.client.admin.createTopic({ name: 'strict' })
-    const { text } = await look(settingsPage, 'strict', { change: 'cleanup.policy', to: 'sometimes' })
+    const { text } = await openPage(settingsPage, 'strict', { change: 'cleanup.policy', to: 'sometimes' })
     expect(text).toContain('Not possible:')
     expect(text).not.toContain('Set to sometimes')
-    const more = await look(settingsPage, 'strict', { change: 'min.insync.replicas', to: '3' })
+    const more = await openPage(settingsPage, 'strict', { change: 'min.insync.replicas', to: '3' })
     expect(more.text).toContain('the topic has 1 replica, so all writes with acks=all would be rejected')
   })
 })
 
 describe('partitions', () => {
-  it('are added after a look at the effect', async () => {
+  it('are added after a preview of the effect', async () => {
     await cluster.client.admin.createTopic({ name: 'small', partitions: 2 })
-    const { text, fields } = await look(partitionsPage, 'small', { change: 'partitions', to: '5' })
+    const { text, fields } = await openPage(partitionsPage, 'small', { change: 'partitions', to: '5' })
     expect(text).toContain('Partitions 2 5')
     expect((await make(raisePartitions, 'small', fields)).message).toBe('small has 5 partitions now.')
     await expect(make(raisePartitions, 'small', fields)).rejects.toThrow('small has 5 partitions now.')
@@ -83,7 +83,7 @@ describe('records', () => {
     await client.admin.createTopic({ name: 'old', partitions: 2 })
     const write = (partition: number, value: string) => client.producer().send({ topic: 'old', partition, value })
     for (const value of ['a', 'b', 'c']) await write(1, value)
-    const { text, fields } = await look(partitionsPage, 'old', { change: 'records', before: 'all' })
+    const { text, fields } = await openPage(partitionsPage, 'old', { change: 'records', before: 'all' })
     expect(text).toContain('Start offset of partition 1 0 3 3 records of 1 partition are deleted.')
     await write(1, 'new')
     await make(deleteRecords, 'old', fields)
@@ -97,7 +97,7 @@ describe('records', () => {
     for (const partition of [0, 1])
       for (const timestamp of partition === 0 ? times : times.slice(0, 1))
         await client.producer().send({ topic: 'dated', partition, value: 'v', timestamp })
-    const { fields } = await look(partitionsPage, 'dated', { change: 'records', before: '2026-01-02' })
+    const { fields } = await openPage(partitionsPage, 'dated', { change: 'records', before: '2026-01-02' })
     expect(fields['offsets']).toBe('0:1,1:1')
   })
 })
@@ -105,22 +105,22 @@ describe('records', () => {
 describe('a topic', () => {
   it('is created with what was typed', async () => {
     const typed = { name: 'orders.v2', partitions: '6', kept: '3 days', policy: 'compact,delete' }
-    const { text, fields } = await look(newTopicPage, '', typed)
+    const { text, fields } = await openPage(newTopicPage, '', typed)
     expect(text).toMatch(/millrace topic create orders.v2 --partitions 6 --config cleanup.policy=compact,delete/)
     expect((await make(createTopic, '', fields)).to).toBe('/topics/orders.v2')
     expect((await cluster.client.admin.describeTopic('orders.v2')).partitions).toHaveLength(6)
-    expect((await look(newTopicPage, '', typed)).text).toContain('Not possible:')
+    expect((await openPage(newTopicPage, '', typed)).text).toContain('Not possible:')
   })
 
   it('is deleted only with its name, and not if another one has it by now', async () => {
     const { admin } = cluster.client
     await admin.createTopic({ name: 'gone' })
-    const { fields } = await look(partitionsPage, 'gone', { change: 'topic' })
+    const { fields } = await openPage(partitionsPage, 'gone', { change: 'topic' })
     await expect(make(deleteTopic, 'gone', { ...fields, name: 'gon' })).rejects.toThrow('was not deleted')
     await admin.deleteTopic('gone')
     await admin.createTopic({ name: 'gone' })
     await expect(make(deleteTopic, 'gone', { ...fields, name: 'gone' })).rejects.toThrow('was recreated')
-    const { fields: current } = await look(partitionsPage, 'gone', { change: 'topic' })
+    const { fields: current } = await openPage(partitionsPage, 'gone', { change: 'topic' })
     await make(deleteTopic, 'gone', { ...current, name: 'gone' })
     await expect(admin.describeTopic('gone')).rejects.toThrow('gone')
   })
@@ -128,7 +128,7 @@ describe('a topic', () => {
   it('whose records have not been counted yet is not called empty before it is deleted', async () => {
     await cluster.client.admin.createTopic({ name: 'young' })
     await cluster.send('young', [{ value: 'v' }])
-    expect((await look(partitionsPage, 'young', { change: 'topic' })).text).toContain('Its records are deleted')
+    expect((await openPage(partitionsPage, 'young', { change: 'topic' })).text).toContain('Its records are deleted')
   })
 
   it('can only be looked at where nobody logs in', async () => {

@@ -25,7 +25,7 @@ beforeAll(async () => {
   const rule = { resourceType: 'topic', resourceName: 'ord', patternType: 'prefixed', principal: 'User:ann' } as const
   await cluster.client.admin.acls.create([{ ...rule, operation: 'describe' }])
   const sasl = { mechanism: 'PLAIN', username: 'ann', password: 'pass' } as const
-  ann = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
+  ann = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.ca ?? '' }, sasl })
 })
 afterAll(async () => {
   await ann.close()

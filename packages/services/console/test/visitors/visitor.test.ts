@@ -9,14 +9,14 @@ afterEach(() => void vi.useRealTimers())
 
 const CLUSTER = snapshot({ topics: ['a', 'b'].map((name) => topic(name)) })
 
-/** A person whose permissions the cluster tells when it is asked. */
+/** A user whose permissions the cluster reports on request. */
 function visitorWith(listTopics: () => Promise<readonly { readonly name: string }[]>) {
   const admin = { listTopics, groups: { list: async () => [] }, acls: { list: async () => [] } }
   const visitor = new Visitor({ name: 'ann', client: { admin } as unknown as Client, mayChange: true })
-  return async (takenMs = 0) => [...(await visitor.partOf({ ...CLUSTER, takenMs })).topics.keys()]
+  return async (takenMs = 0) => [...(await visitor.visibleSnapshot({ ...CLUSTER, takenMs })).topics.keys()]
 }
 
-test('pages do not wait for a cluster that has told the permissions before, and new ones count when it answers', async () => {
+test('pages do not wait for a cluster that has reported the permissions before, and new ones count when it answers', async () => {
   let answer: Promise<readonly { readonly name: string }[]> = Promise.resolve([{ name: 'a' }, { name: 'b' }])
   const seen = visitorWith(() => answer)
   expect(await seen()).toEqual(['a', 'b'])

@@ -1,4 +1,4 @@
-import { addressText } from '@millrace/base'
+import { formatAddress } from '@millrace/base'
 import { type BrokerDescription, type ConnectionOptions, createClient } from '@millrace/client'
 import { connect } from 'node:net'
 import { type CheckResult, orOk } from './check-result.ts'
@@ -13,14 +13,14 @@ export async function checkAddresses(
   connection: ConnectionOptions,
 ): Promise<readonly CheckResult[]> {
   const found = await Promise.all(brokers.map((broker) => checkAddress(broker, clusterId, connection)))
-  const shared = [...Map.groupBy(brokers, addressText)].filter(([, same]) => same.length > 1)
+  const shared = [...Map.groupBy(brokers, formatAddress)].filter(([, same]) => same.length > 1)
   const duplicates = shared.map(([address, same]) =>
-    wrong(
+    errorResult(
       `Brokers ${same.map(({ id }) => id).join(' and ')} all advertise ${address}, so clients reach only one of them.`,
       'Give every broker its own host or port in advertised.listeners.',
     ),
   )
-  const all = brokers.map(addressText).join(', ')
+  const all = brokers.map(formatAddress).join(', ')
   return orOk('addresses', [...duplicates, ...found.flat()], `All advertised addresses can be reached: ${all}.`)
 }
 
@@ -29,15 +29,15 @@ async function checkAddress(
   clusterId: string,
   connection: ConnectionOptions,
 ): Promise<readonly CheckResult[]> {
-  const address = addressText(broker)
+  const address = formatAddress(broker)
   const failure = await connectionFailure(broker)
-  if (failure !== null) return [unreachable(broker, failure, connection.bootstrap[0] ?? '')]
-  const there = await clusterAt(address, connection)
+  if (failure !== null) return [explainUnreachable(broker, failure, connection.bootstrap[0] ?? '')]
+  const there = await fetchClusterId(address, connection)
   if (there === clusterId) return []
   const what =
     there === null ? 'no Kafka broker responds there' : `a broker of another cluster (${there}) responds there`
   return [
-    wrong(
+    errorResult(
       `Broker ${broker.id} advertises ${address}, but ${what}.`,
       `Correct advertised.listeners of broker ${broker.id}, or the port mapping to it.`,
     ),
@@ -59,7 +59,7 @@ function connectionFailure({ host, port }: BrokerDescription): Promise<string | 
 }
 
 /** The cluster id of the broker at this address; null if none responds. */
-async function clusterAt(address: string, connection: ConnectionOptions): Promise<string | null> {
+async function fetchClusterId(address: string, connection: ConnectionOptions): Promise<string | null> {
   const options = { ...connection, bootstrap: [address], clientId: 'millrace-doctor', retryTimeoutMs: TIMEOUT_MS }
   const client = createClient(options)
   try {
@@ -72,7 +72,7 @@ async function clusterAt(address: string, connection: ConnectionOptions): Promis
 }
 
 /** Explains why clients on this machine cannot connect to a broker, and what to advertise instead. */
-export function unreachable(broker: BrokerDescription, failure: string, bootstrap: string): CheckResult {
+export function explainUnreachable(broker: BrokerDescription, failure: string, bootstrap: string): CheckResult {
   const { id, host, port } = broker
   const usable = bootstrap.replace(/:\d+$/, '')
   const isHere = LOCAL.includes(usable.replaceAll(/[[\]]/g, ''))
@@ -86,12 +86,12 @@ export function unreachable(broker: BrokerDescription, failure: string, bootstra
   const instead = isLocalTrap
     ? `Check that port ${port} is published to broker ${id}, or advertise the published port`
     : `Advertise an address that clients can reach, such as ${usable}:${port}`
-  return wrong(
-    `Broker ${id} advertises ${addressText(broker)}, but ${why}.`,
+  return errorResult(
+    `Broker ${id} advertises ${formatAddress(broker)}, but ${why}.`,
     `${instead}, in advertised.listeners of broker ${id}. Clients inside and outside a container network need separate listeners.`,
   )
 }
 
-function wrong(message: string, fix: string): CheckResult {
+function errorResult(message: string, fix: string): CheckResult {
   return { check: 'addresses', severity: 'problem', message, fix }
 }

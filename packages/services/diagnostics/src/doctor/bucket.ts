@@ -1,6 +1,6 @@
 import { listText } from '@millrace/base'
-import { backupStatusIn, backupText, judgeBackups } from '../judge/backups.ts'
-import { samplesOf } from '../watch/metrics-text.ts'
+import { parseBackupStatus, backupText, diagnoseBackups } from '../judge/backups.ts'
+import { parseSamples } from '../watch/metrics-text.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 import type { BrokerReports } from './cluster.ts'
 
@@ -46,7 +46,7 @@ export function checkBucket({ settings, metrics }: BrokerReports): readonly Chec
   const states = new Map<number, string>()
   // Earlier releases report the state only as a metric.
   for (const [id, text] of metrics ?? [])
-    for (const { labels, value } of samplesOf(text, 'millrace_tiered_ownership'))
+    for (const { labels, value } of parseSamples(text, 'millrace_tiered_ownership'))
       if (value === 1 && labels.length === 1) states.set(id, labels[0] as string)
   for (const [id, entries] of settings ?? [])
     for (const { name, value } of entries)
@@ -64,9 +64,9 @@ export function checkBucket({ settings, metrics }: BrokerReports): readonly Chec
 
 /** Reports the age of the newest restore point. A cluster without a bucket has no result. */
 export function checkBackups({ settings }: BrokerReports): readonly CheckResult[] {
-  const status = backupStatusIn(settings ?? new Map())
+  const status = parseBackupStatus(settings ?? new Map())
   if (status === null) return []
-  const finding = judgeBackups(status)
+  const finding = diagnoseBackups(status)
   if (finding !== null)
     return [{ check: 'backups', severity: finding.severity, message: finding.message, fix: finding.fix }]
   if (status.pointAt !== null) return orOk('backups', [], backupText(status))

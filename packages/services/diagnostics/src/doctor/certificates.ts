@@ -1,9 +1,9 @@
-import { addressText } from '@millrace/base'
+import { formatAddress } from '@millrace/base'
 import type { BrokerDescription, TlsOptions } from '@millrace/client'
 import { isIP } from 'node:net'
 import { connect, type PeerCertificate, type TLSSocket } from 'node:tls'
 import type { Finding } from '../finding.ts'
-import { expiring } from '../judge/reported.ts'
+import { expiryFinding } from '../judge/reported.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 
 const TIMEOUT_MS = 3_000
@@ -12,7 +12,7 @@ const SOON_DAYS = 30
 const NEW_CERTIFICATE = 'Issue a new certificate for the node, with millrace security init or your own CA.'
 
 /** The certificate that a server presented in the handshake. */
-export interface ShownCertificate {
+export interface PresentedCertificate {
   readonly address: string
   /** OpenSSL's or Node's reason not to trust it; null if a client accepts it. */
   readonly refusal: string | null
@@ -27,10 +27,10 @@ export async function checkCertificates(
   addresses: readonly string[],
   tls: TlsOptions,
 ): Promise<readonly CheckResult[]> {
-  const shown = await Promise.all(addresses.map((address) => certificateOf(address, tls)))
+  const shown = await Promise.all(addresses.map((address) => fetchCertificate(address, tls)))
   const known = shown.filter((one) => one !== null)
   if (known.length === 0) return []
-  const found = known.flatMap((one) => judgeCertificate(one, new Date()))
+  const found = known.flatMap((one) => diagnoseCertificate(one, new Date()))
   return orOk('certificates', found, `The certificates of ${known.length} addresses are valid.`)
 }
 
@@ -39,15 +39,15 @@ export async function expiringCertificates(
   brokers: readonly Pick<BrokerDescription, 'id' | 'host' | 'port'>[],
   tls: TlsOptions,
 ): Promise<readonly Finding[]> {
-  const shown = await Promise.all(brokers.map((broker) => certificateOf(addressText(broker), tls)))
+  const shown = await Promise.all(brokers.map((broker) => fetchCertificate(formatAddress(broker), tls)))
   return shown.flatMap((certificate, at) => {
     const id = brokers[at]?.id
-    return certificate === null || id === undefined ? [] : expiryOf(id, certificate.validTo.getTime(), Date.now())
+    return certificate === null || id === undefined ? [] : checkExpiry(id, certificate.validTo.getTime(), Date.now())
   })
 }
 
 /** The finding for a broker certificate that expires within 30 days or has expired. */
-export function expiryOf(broker: number, endsMs: number, nowMs: number): readonly Finding[] {
+export function checkExpiry(broker: number, endsMs: number, nowMs: number): readonly Finding[] {
   if (endsMs - nowMs >= SOON_DAYS * DAY_MS) return []
   const expiry = {
     what: `The certificate of broker ${broker}`,
@@ -56,22 +56,22 @@ export function expiryOf(broker: number, endsMs: number, nowMs: number): readonl
     afterwards: `Clients reject broker ${broker}`,
     fix: NEW_CERTIFICATE,
   } as const
-  return [expiring(expiry, nowMs)]
+  return [expiryFinding(expiry, nowMs)]
 }
 
 /** Explains why clients reject a certificate, or soon will. */
-export function judgeCertificate(
-  { address, refusal, ...certificate }: ShownCertificate,
+export function diagnoseCertificate(
+  { address, refusal, ...certificate }: PresentedCertificate,
   now: Date,
 ): readonly CheckResult[] {
   const { names, issuer, validFrom, validTo } = certificate
   const problem = (message: string, fix: string): readonly CheckResult[] => [
     { check: 'certificates', severity: 'problem', message: `The certificate of ${address} ${message}.`, fix },
   ]
-  if (validTo < now) return problem(`expired on ${dayOf(validTo)}`, NEW_CERTIFICATE)
+  if (validTo < now) return problem(`expired on ${formatDay(validTo)}`, NEW_CERTIFICATE)
   if (validFrom > now)
     return problem(
-      `is not valid before ${dayOf(validFrom)}`,
+      `is not valid before ${formatDay(validFrom)}`,
       'Check the clocks of this machine and of the one that issued it.',
     )
   if (refusal === 'ERR_TLS_CERT_ALTNAME_INVALID')
@@ -86,18 +86,21 @@ export function judgeCertificate(
     )
   const days = Math.floor((validTo.getTime() - now.getTime()) / DAY_MS)
   if (days >= SOON_DAYS) return []
-  const message = `The certificate of ${address} expires in ${days} days, on ${dayOf(validTo)}.`
+  const message = `The certificate of ${address} expires in ${days} days, on ${formatDay(validTo)}.`
   return [
     { check: 'certificates', severity: 'warning', message, fix: 'Renew it: clients reject an expired certificate.' },
   ]
 }
 
-function dayOf(time: Date): string {
+function formatDay(time: Date): string {
   return time.toISOString().slice(0, 10)
 }
 
 /** Null if the address does not respond, or not with TLS. */
-function certificateOf(address: string, { checkName = true, ...tls }: TlsOptions): Promise<ShownCertificate | null> {
+function fetchCertificate(
+  address: string,
+  { checkName = true, ...tls }: TlsOptions,
+): Promise<PresentedCertificate | null> {
   const { hostname, port } = new URL(`tls://${address}`)
   const host = hostname.replace(/^\[|\]$/g, '')
   return new Promise((resolve) => {
@@ -110,7 +113,7 @@ function certificateOf(address: string, { checkName = true, ...tls }: TlsOptions
       rejectUnauthorized: false,
       ...(checkName ? {} : { checkServerIdentity: () => undefined }),
     })
-    const end = (shown: ShownCertificate | null): void => {
+    const end = (shown: PresentedCertificate | null): void => {
       socket.destroy()
       resolve(shown)
     }
@@ -120,7 +123,7 @@ function certificateOf(address: string, { checkName = true, ...tls }: TlsOptions
   })
 }
 
-function describe(address: string, socket: TLSSocket): ShownCertificate {
+function describe(address: string, socket: TLSSocket): PresentedCertificate {
   const certificate: PeerCertificate = socket.getPeerCertificate()
   // Node's type is Error, but the value is the code.
   const reason = socket.authorizationError as unknown

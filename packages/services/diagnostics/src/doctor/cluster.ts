@@ -1,12 +1,13 @@
+import { getOrInsert, toChunks } from '@millrace/base'
 import type { Admin, BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
 import type { Finding } from '../finding.ts'
-import { judgeBroker } from '../judge/brokers.ts'
-import { gathered, ranked } from '../judge/ranking.ts'
-import { brokerRoll, judgeTopic } from '../judge/topics.ts'
-import { judgeUploads } from '../judge/uploads.ts'
-import { directoryState, fullPathsIn, minFreeBytesIn } from '../watch/broker-track.ts'
-import { chunksOf, partly } from '../watch/reading.ts'
-import { settingsIn } from '../watch/topic-details.ts'
+import { diagnoseBroker } from '../judge/brokers.ts'
+import { mergeFindings, rankFindings } from '../judge/ranking.ts'
+import { toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
+import { diagnoseUploads } from '../judge/uploads.ts'
+import { directoryState, parseFullPaths, parseMinFreeBytes } from '../watch/broker-tracker.ts'
+import { partialResults } from '../watch/refresh-context.ts'
+import { parseSettings } from '../watch/topic-details.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 
 const TOPICS_PER_REQUEST = 500
@@ -32,18 +33,18 @@ export async function checkPartitions(
   brokers: readonly BrokerDescription[],
 ): Promise<readonly CheckResult[]> {
   const topics = await admin.listTopics()
-  const minInSync = await minInSyncOf(admin, topics)
-  const roll = brokerRoll(brokers)
+  const minInSync = await readMinIsr(admin, topics)
+  const brokerSet = toBrokerSet(brokers)
   const ofBrokers = brokers.flatMap(({ id, fenced }) =>
-    judgeBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
+    diagnoseBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
   )
   const ofTopics = topics.flatMap(({ name, partitions: all }, at) => {
     const partitions = all.map((one) => ({ ...one, leader: one.leader < 0 ? null : one.leader }))
-    return judgeTopic({ name, partitions, minInSync: minInSync[at] ?? null }, roll) ?? []
+    return diagnoseTopic({ name, partitions, minInSync: minInSync[at] ?? null }, brokerSet) ?? []
   })
-  const found = [...ofBrokers, ...ranked(gathered(ofTopics))]
+  const found = [...ofBrokers, ...rankFindings(mergeFindings(ofTopics))]
   const results = (areRisks: boolean): readonly CheckResult[] =>
-    resultsOf(
+    toResults(
       'partitions',
       found.filter(({ kind }) => RISKS.has(kind) === areRisks),
     )
@@ -52,13 +53,13 @@ export async function checkPartitions(
 }
 
 /** `min.insync.replicas` of each topic; null where the settings cannot be read. */
-async function minInSyncOf(admin: Admin, topics: readonly TopicMetadata[]): Promise<readonly (number | null)[]> {
+async function readMinIsr(admin: Admin, topics: readonly TopicMetadata[]): Promise<readonly (number | null)[]> {
   const found: (number | null)[] = []
-  for (const chunk of chunksOf(topics, TOPICS_PER_REQUEST)) {
+  for (const chunk of toChunks(topics, TOPICS_PER_REQUEST)) {
     const resources = chunk.map(({ name }) => ({ type: 'topic', name }) as const)
     const described = admin.configs.describe(resources, { documentation: false })
-    const settings = await partly(described, () => undefined).catch(() => [])
-    found.push(...chunk.map((_, at) => settingsIn(settings[at] ?? []).minInSync))
+    const settings = await partialResults(described, () => undefined).catch(() => [])
+    found.push(...chunk.map((_, at) => parseSettings(settings[at] ?? []).minInSync))
   }
   return found
 }
@@ -77,10 +78,10 @@ export function checkDisks(
 ): readonly CheckResult[] {
   const found = [...Map.groupBy(logDirs, ({ broker }) => broker)].flatMap(([id, own]) => {
     const limits = {
-      minFreeBytes: minFreeBytesIn(settings?.get(id) ?? []),
-      fullPaths: fullPathsIn(metrics?.get(id) ?? ''),
+      minFreeBytes: parseMinFreeBytes(settings?.get(id) ?? []),
+      fullPaths: parseFullPaths(metrics?.get(id) ?? ''),
     }
-    return judgeBroker(
+    return diagnoseBroker(
       { id, isRunning: true, directories: own.map(directoryState), fullAtMs: null, ...limits },
       null,
       0,
@@ -90,8 +91,8 @@ export function checkDisks(
     logDirs.flatMap(({ replicas }) => replicas),
     ({ topic }) => topic,
   )
-  const uploads = gathered([...topics].flatMap(([name, replicas]) => judgeUploads(name, replicas) ?? []))
-  return orOk('disks', resultsOf('disks', [...found, ...uploads]), 'All log directories have free space.')
+  const uploads = mergeFindings([...topics].flatMap(([name, replicas]) => diagnoseUploads(name, replicas) ?? []))
+  return orOk('disks', toResults('disks', [...found, ...uploads]), 'All log directories have free space.')
 }
 
 /** Reports settings with different values on different brokers. */
@@ -100,9 +101,8 @@ export function checkSettings(configs: ReadonlyMap<number, readonly ConfigEntry[
   for (const [broker, entries] of configs)
     for (const { name, value } of entries) {
       if (value === null || OWN_SETTINGS.some((own) => own.test(name))) continue
-      const byValue = values.get(name) ?? new Map<string, number[]>()
+      const byValue = getOrInsert(values, name, () => new Map<string, number[]>())
       byValue.set(value, [...(byValue.get(value) ?? []), broker])
-      values.set(name, byValue)
     }
   const found = [...values]
     .filter(([, byValue]) => byValue.size > 1)
@@ -129,6 +129,6 @@ export function checkVersions(features: readonly Feature[]): readonly CheckResul
   return orOk('versions', found, `The brokers support the versions in use: ${levels.join(', ') || 'none'}.`)
 }
 
-function resultsOf(check: CheckResult['check'], findings: readonly Finding[]): readonly CheckResult[] {
+function toResults(check: CheckResult['check'], findings: readonly Finding[]): readonly CheckResult[] {
   return findings.map(({ severity, message, fix }) => ({ check, severity, message, fix }))
 }

@@ -1,13 +1,13 @@
 import { ErrorCode } from '@millrace/base'
 import { type Admin, KafkaError, TimeoutError } from '@millrace/client'
-import { sparesText, type Votes, votesOf } from '@millrace/operations'
+import { toleranceText, type QuorumStatus, readQuorumStatus } from '@millrace/operations'
 import { type CheckResult, orOk } from './check-result.ts'
 
 /** Reports a cluster without an active controller, and voters that do not respond. */
 export async function checkControllers(admin: Admin): Promise<readonly CheckResult[]> {
   try {
-    const votes = await votesOf(admin)
-    if (votes !== null) return judgeVotes(votes)
+    const votes = await readQuorumStatus(admin)
+    if (votes !== null) return diagnoseQuorum(votes)
     return orOk('controllers', [], 'There are no voters to check: the brokers report no quorum, as in ZooKeeper mode.')
   } catch (error) {
     if (!isWithoutController(error)) throw error
@@ -22,12 +22,12 @@ export async function checkControllers(admin: Admin): Promise<readonly CheckResu
   }
 }
 
-export function judgeVotes(votes: Votes): readonly CheckResult[] {
+export function diagnoseQuorum(votes: QuorumStatus): readonly CheckResult[] {
   const { activeId, voters, silent } = votes
   const found = silent.map((id): CheckResult => ({
     check: 'controllers',
     severity: 'problem',
-    message: `Controller ${id} is a voter, but does not respond. Of the ${voters.length} voters ${sparesText(votes)}.`,
+    message: `Controller ${id} is a voter, but does not respond. Of the ${voters.length} voters ${toleranceText(votes)}.`,
     fix: `Start it, and check its log. If it is permanently lost, start a replacement with the same node.id, or remove it: millrace quorum remove-controller ${id}`,
   }))
   if (voters.length % 2 === 0)
@@ -38,7 +38,7 @@ export function judgeVotes(votes: Votes): readonly CheckResult[] {
       fix: 'Add one or remove one: millrace quorum add-controller, remove-controller',
     })
   const all = voters.length === 1 ? 'It is the only voter' : `All ${voters.length} voters respond`
-  return orOk('controllers', found, `Controller ${activeId} is active. ${all}: ${sparesText(votes)}.`)
+  return orOk('controllers', found, `Controller ${activeId} is active. ${all}: ${toleranceText(votes)}.`)
 }
 
 /** Without an active controller, a broker waits for one before it responds. It has already responded to other requests. */

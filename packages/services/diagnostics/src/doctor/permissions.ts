@@ -22,8 +22,8 @@ export async function missingAcls(admin: Admin, { groups = false } = {}): Promis
     ...(groups ? [['The members and the lag of groups may be unknown', () => describeGroup(admin)] as const] : []),
   ]
   const found = await Promise.all(
-    probes.map(async ([effect, ask]): Promise<readonly AuthorizationError[]> => {
-      const error = await ask().then(() => null, findAuthorizationError)
+    probes.map(async ([effect, request]): Promise<readonly AuthorizationError[]> => {
+      const error = await request().then(() => null, findAuthorizationError)
       if (!(error instanceof AuthorizationError)) return []
       const isCluster = error.missing[0]?.resourceType === 'cluster'
       const { resourceType = 'topic', operation = 'describe' } = error.missing[0] ?? {}

@@ -1,4 +1,4 @@
-import { countOf, durationText } from '@millrace/base'
+import { pluralize, durationText } from '@millrace/base'
 import type { BackupStatus, ConfigEntry } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 
@@ -6,7 +6,7 @@ import type { Finding } from '../finding.ts'
 const MAX_DELAY_MS = 15 * 60_000
 
 /** The status in the settings of brokers, by ID. The lowest one takes the points, so it knows best. Null without a bucket. */
-export function backupStatusIn(settings: ReadonlyMap<number, readonly ConfigEntry[]>): BackupStatus | null {
+export function parseBackupStatus(settings: ReadonlyMap<number, readonly ConfigEntry[]>): BackupStatus | null {
   const entries = [...settings].toSorted(([a], [b]) => a - b).flatMap(([, ofBroker]) => ofBroker)
   return JSON.parse(entries.find(({ name }) => name === 'backup.status')?.value ?? 'null') as BackupStatus | null
 }
@@ -14,12 +14,12 @@ export function backupStatusIn(settings: ReadonlyMap<number, readonly ConfigEntr
 /** Says how much a restore would lose now. */
 export function backupText({ pointAt, ageMs, uncoveredTopics }: BackupStatus): string {
   if (pointAt === null) return `The cluster has taken no restore point in ${durationText(ageMs)}.`
-  const uncovered = uncoveredTopics === 0 ? '' : `, and does not cover ${countOf(uncoveredTopics, 'topic')}`
+  const uncovered = uncoveredTopics === 0 ? '' : `, and does not cover ${pluralize(uncoveredTopics, 'topic')}`
   return `The newest restore point has the state of ${durationText(ageMs)} ago${uncovered}.`
 }
 
 /** A finding if the next restore point is long overdue; otherwise null. */
-export function judgeBackups(status: BackupStatus | null): Finding | null {
+export function diagnoseBackups(status: BackupStatus | null): Finding | null {
   if (status === null || status.ageMs <= status.intervalMs + MAX_DELAY_MS) return null
   const failure = status.failure === null ? '' : ` The last attempt failed: ${status.failure.replace(/\.$/, '')}.`
   return {

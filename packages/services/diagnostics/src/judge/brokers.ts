@@ -6,8 +6,8 @@ import { futureText } from '../text.ts'
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** Below this fraction of free space, a disk needs attention. */
-const FREE_PART = 0.15
-const MAKE_ROOM = 'Free up disk space, or lower retention.ms or retention.bytes of large topics.'
+const MIN_FREE_RATIO = 0.15
+const FREE_SPACE_FIX = 'Free up disk space, or lower retention.ms or retention.bytes of large topics.'
 
 /** The conditions under which a broker rejects writes to its disks. */
 export interface DiskLimits {
@@ -18,49 +18,51 @@ export interface DiskLimits {
 }
 
 /** The part of a broker's state that the checks use. */
-export type JudgedBroker = Pick<BrokerState, 'id' | 'isRunning' | 'directories' | 'fullAtMs'> & Partial<DiskLimits>
+export type BrokerFacts = Pick<BrokerState, 'id' | 'isRunning' | 'directories' | 'fullAtMs'> & Partial<DiskLimits>
 
 /** The topic that grows most on the disks of a broker. */
-export interface Growing {
+export interface TopicGrowth {
   readonly topic: string
   readonly bytesPerHour: number
 }
 
 /** What is wrong with a broker and its disks. */
-export function judgeBroker(broker: JudgedBroker, growing: Growing | null, nowMs: number): readonly Finding[] {
+export function diagnoseBroker(broker: BrokerFacts, growing: TopicGrowth | null, nowMs: number): readonly Finding[] {
   if (!broker.isRunning)
     return [
       {
-        ...about(broker, 'broker-down'),
+        ...baseFinding(broker, 'broker-down'),
         message: `Broker ${broker.id} is registered, but it is down or cannot reach the controller.`,
         brief: 'is down',
         fix: 'Start it, and check its log.',
       },
     ]
-  const found = broker.directories.flatMap((directory) => failure(broker, directory) ?? space(broker, directory) ?? [])
-  const forecast = filling(broker, growing, nowMs)
+  const found = broker.directories.flatMap(
+    (directory) => checkDirFailure(broker, directory) ?? checkFreeSpace(broker, directory) ?? [],
+  )
+  const forecast = checkDiskForecast(broker, growing, nowMs)
   return forecast === null ? found : [...found.filter(({ kind }) => kind !== 'disk-low'), forecast]
 }
 
-function failure(broker: JudgedBroker, { path, error, isStalled }: DirectoryState): Finding | null {
+function checkDirFailure(broker: BrokerFacts, { path, error, isStalled }: DirectoryState): Finding | null {
   const where = `log directory ${path} of broker ${broker.id}`
   if (isStalled === true)
     return {
-      ...about(broker, 'disk-failed'),
+      ...baseFinding(broker, 'disk-failed'),
       message: `The disk of ${where} does not respond.`,
       brief: 'a disk does not respond',
       fix: 'Check the disk and its mount.',
     }
   if (error === null) return null
   return {
-    ...about(broker, 'disk-failed'),
+    ...baseFinding(broker, 'disk-failed'),
     message: `The ${where} cannot be used: ${error}`,
     brief: 'a log directory has failed',
     fix: 'Repair its disk and restart the broker.',
   }
 }
 
-function space(broker: JudgedBroker, { path, freeBytes, totalBytes }: DirectoryState): Finding | null {
+function checkFreeSpace(broker: BrokerFacts, { path, freeBytes, totalBytes }: DirectoryState): Finding | null {
   const { id, minFreeBytes = 0, fullPaths = [] } = broker
   const start = `The log directory ${path} of broker ${id}`
   const isShort = freeBytes !== null && freeBytes < minFreeBytes
@@ -69,36 +71,42 @@ function space(broker: JudgedBroker, { path, freeBytes, totalBytes }: DirectoryS
       ? ` It has ${sizeText(freeBytes)} left and needs ${sizeText(minFreeBytes)} (log.dir.min.free.bytes).`
       : ''
     const message = `${start} is full and rejects writes.${why}`
-    return { ...about(broker, 'disk-failed'), message, brief: 'disk full', fix: MAKE_ROOM }
+    return { ...baseFinding(broker, 'disk-failed'), message, brief: 'disk full', fix: FREE_SPACE_FIX }
   }
-  if (freeBytes === null || totalBytes === null || freeBytes >= totalBytes * FREE_PART) return null
+  if (freeBytes === null || totalBytes === null || freeBytes >= totalBytes * MIN_FREE_RATIO) return null
   const percent = Math.floor((100 * freeBytes) / totalBytes)
   const message = `${start} has only ${percent} % of its space left.`
-  return { ...about(broker, 'disk-low'), severity: 'warning', message, brief: `${percent} % free`, fix: MAKE_ROOM }
+  return {
+    ...baseFinding(broker, 'disk-low'),
+    severity: 'warning',
+    message,
+    brief: `${percent} % free`,
+    fix: FREE_SPACE_FIX,
+  }
 }
 
 /** A disk that will be full within a day. */
-function filling(broker: JudgedBroker, growing: Growing | null, nowMs: number): Finding | null {
+function checkDiskForecast(broker: BrokerFacts, growing: TopicGrowth | null, nowMs: number): Finding | null {
   const { id, fullAtMs } = broker
   if (fullAtMs === null || fullAtMs - nowMs >= DAY_MS) return null
   const when = futureText(fullAtMs, nowMs)
   const cause =
     growing === null ? '' : ` Topic ${growing.topic} grows fastest, by ${sizeText(growing.bytesPerHour)} an hour.`
   return {
-    ...about(broker, 'disk-fills'),
+    ...baseFinding(broker, 'disk-fills'),
     severity: 'warning',
     message: `The disk of broker ${id} will be full ${when}.${cause}`,
     brief: `full ${when}`,
     fix:
       growing === null
-        ? MAKE_ROOM
+        ? FREE_SPACE_FIX
         : `Free up disk space, or lower retention.ms or retention.bytes of ${growing.topic}.`,
     dueMs: fullAtMs,
   }
 }
 
-function about(
-  { id }: JudgedBroker,
+function baseFinding(
+  { id }: BrokerFacts,
   kind: Finding['kind'],
 ): Pick<Finding, 'kind' | 'severity' | 'subject' | 'sinceMs' | 'dueMs'> {
   return { kind, severity: 'problem', subject: { type: 'broker', name: String(id) }, sinceMs: null, dueMs: null }

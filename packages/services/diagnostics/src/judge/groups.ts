@@ -1,4 +1,4 @@
-import { commandText, countOf, roundedDurationText } from '@millrace/base'
+import { commandText, pluralize, roundedDurationText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { GroupState } from '../snapshot.ts'
 
@@ -20,7 +20,7 @@ export interface Position {
   readonly stillSinceMs: number | null
 }
 
-export interface JudgedGroup extends Pick<GroupState, 'name' | 'members' | 'unread' | 'behindMs'> {
+export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unread' | 'behindMs'> {
   /** The offset of a share group is that of its oldest unfinished record, and it goes on with later ones. */
   readonly isShare?: boolean
   readonly positions: readonly Position[]
@@ -39,19 +39,21 @@ export interface Timeouts {
   readonly rebalance: number
 }
 
-export interface JudgedAs {
+export interface Diagnosis {
   readonly finding: Finding | null
   /** A few words; null if the group is not behind. */
   readonly because: string | null
 }
 
 /** Whether a group falls behind, and why. */
-export function judgeGroup(group: JudgedGroup, nowMs: number): JudgedAs {
-  if (group.unread === null || group.unread === 0) return { finding: timingOut(group), because: null }
-  if (group.members === 0) return withoutMembers(group, nowMs)
-  const still = group.positions.filter(({ stillSinceMs }) => stillSinceMs !== null && nowMs - stillSinceMs >= STUCK_MS)
-  if (still.length > 0) return (group.isShare === true ? unfinishedFinding : stuckFinding)(group, still, nowMs)
-  const timeouts = timingOut(group)
+export function diagnoseGroup(group: GroupFacts, nowMs: number): Diagnosis {
+  if (group.unread === null || group.unread === 0) return { finding: timeoutFinding(group), because: null }
+  if (group.members === 0) return emptyGroupFinding(group, nowMs)
+  const stalled = group.positions.filter(
+    ({ stillSinceMs }) => stillSinceMs !== null && nowMs - stillSinceMs >= STUCK_MS,
+  )
+  if (stalled.length > 0) return (group.isShare === true ? unfinishedFinding : stuckFinding)(group, stalled, nowMs)
+  const timeouts = timeoutFinding(group)
   if (timeouts !== null) return { finding: timeouts, because: 'members time out' }
   const because =
     group.unreadGrowth === null
@@ -60,17 +62,17 @@ export function judgeGroup(group: JudgedGroup, nowMs: number): JudgedAs {
         ? 'consumes more slowly than records are produced'
         : 'is catching up'
   if (group.behindMs === null || group.behindMs < BEHIND_MS) return { finding: null, because }
-  return { because, finding: fallenBehind(group, because) }
+  return { because, finding: lagFinding(group, because) }
 }
 
-function withoutMembers(group: JudgedGroup, nowMs: number): JudgedAs {
+function emptyGroupFinding(group: GroupFacts, nowMs: number): Diagnosis {
   const because = 'has no members'
   const { name, unread, emptySinceMs } = group
   if (emptySinceMs === null || nowMs - emptySinceMs < RESTART_MS) return { finding: null, because }
   const finding: Finding = {
-    ...about(group, 'group-behind'),
+    ...baseFinding(group, 'group-behind'),
     severity: 'problem',
-    message: `Group ${name} has had no members for ${roundedDurationText(nowMs - emptySinceMs)}, and ${waiting(unread)}.`,
+    message: `Group ${name} has had no members for ${roundedDurationText(nowMs - emptySinceMs)}, and ${formatLag(unread)}.`,
     brief: because,
     fix: 'Start its consumers, and check their logs.',
     sinceMs: emptySinceMs,
@@ -78,30 +80,30 @@ function withoutMembers(group: JudgedGroup, nowMs: number): JudgedAs {
   return { finding, because }
 }
 
-function stuckFinding(group: JudgedGroup, still: readonly Position[], nowMs: number): JudgedAs {
-  const { topic, partition, offset, stillSinceMs } = longestStill(still)
+function stuckFinding(group: GroupFacts, stalled: readonly Position[], nowMs: number): Diagnosis {
+  const { topic, partition, offset, stillSinceMs } = longestStalled(stalled)
   const sinceMs = stillSinceMs ?? nowMs
-  const place = `partition ${partition} of topic ${topic}`
+  const location = `partition ${partition} of topic ${topic}`
   const start = `Group ${group.name} is ${roundedDurationText(Math.max(group.behindMs ?? 0, nowMs - sinceMs))} behind`
-  const others = still.length === 1 ? '' : ` It is stuck in ${countOf(still.length, 'partition')}.`
+  const others = stalled.length === 1 ? '' : ` It is stuck in ${pluralize(stalled.length, 'partition')}.`
   const finding: Finding = {
-    ...about(group, 'group-stands-still'),
+    ...baseFinding(group, 'group-stands-still'),
     severity: 'problem',
-    message: `${start}: the consumer of ${place} is stuck at offset ${offset}.${others}`,
+    message: `${start}: the consumer of ${location} is stuck at offset ${offset}.${others}`,
     brief: 'is stuck at one record',
     fix: `Inspect the record and the application log: millrace consume ${commandText(topic)} --partition ${partition} --from offset:${offset} --count 1`,
     subject: { type: 'group', name: group.name, topic, partition, offset },
     sinceMs,
   }
-  return { finding, because: still.length === 1 ? 'is stuck at one record' : 'is stuck' }
+  return { finding, because: stalled.length === 1 ? 'is stuck at one record' : 'is stuck' }
 }
 
 /** Only a warning, because a job may take that long. */
-function unfinishedFinding(group: JudgedGroup, still: readonly Position[], nowMs: number): JudgedAs {
-  const { topic, partition, offset, stillSinceMs } = longestStill(still)
+function unfinishedFinding(group: GroupFacts, stalled: readonly Position[], nowMs: number): Diagnosis {
+  const { topic, partition, offset, stillSinceMs } = longestStalled(stalled)
   const because = 'has an unfinished record'
   const finding: Finding = {
-    ...(stuckFinding(group, still, nowMs).finding as Finding),
+    ...(stuckFinding(group, stalled, nowMs).finding as Finding),
     severity: 'warning',
     message: `Share group ${group.name} has not finished offset ${offset} of partition ${partition} of topic ${topic} for ${roundedDurationText(nowMs - (stillSinceMs ?? nowMs))}.`,
     brief: because,
@@ -109,17 +111,17 @@ function unfinishedFinding(group: JudgedGroup, still: readonly Position[], nowMs
   return { finding, because }
 }
 
-function longestStill(still: readonly Position[]): Position {
-  return still.toSorted((a, b) => (a.stillSinceMs ?? 0) - (b.stillSinceMs ?? 0))[0] as Position
+function longestStalled(stalled: readonly Position[]): Position {
+  return stalled.toSorted((a, b) => (a.stillSinceMs ?? 0) - (b.stillSinceMs ?? 0))[0] as Position
 }
 
-function timingOut(group: JudgedGroup): Finding | null {
+function timeoutFinding(group: GroupFacts): Finding | null {
   const { name, timeouts } = group
   if (timeouts === null || timeouts.session + timeouts.rebalance === 0) return null
   const isSlow = timeouts.rebalance > timeouts.session
   return {
-    ...about(group, 'members-time-out'),
-    message: `Members of group ${name} time out: ${countOf(timeouts.session + timeouts.rebalance, 'time')} in the last hour. Each timeout causes a rebalance.`,
+    ...baseFinding(group, 'members-time-out'),
+    message: `Members of group ${name} time out: ${pluralize(timeouts.session + timeouts.rebalance, 'time')} in the last hour. Each timeout causes a rebalance.`,
     brief: 'members time out',
     fix: isSlow
       ? 'Process fewer records per poll (max.poll.records), or raise max.poll.interval.ms.'
@@ -127,23 +129,23 @@ function timingOut(group: JudgedGroup): Finding | null {
   }
 }
 
-function fallenBehind(group: JudgedGroup, because: string | null): Finding {
+function lagFinding(group: GroupFacts, because: string | null): Finding {
   const { name, behindMs, unread } = group
   const more = group.isShare === true ? 'Add consumers' : 'Add consumers, up to one per partition'
   return {
-    ...about(group, 'group-behind'),
-    message: `Group ${name} is ${roundedDurationText(behindMs ?? 0)} behind: ${waiting(unread)}${because === null ? '' : `, and it ${because}`}.`,
+    ...baseFinding(group, 'group-behind'),
+    message: `Group ${name} is ${roundedDurationText(behindMs ?? 0)} behind: ${formatLag(unread)}${because === null ? '' : `, and it ${because}`}.`,
     brief: `${roundedDurationText(behindMs ?? 0)} behind`,
     fix: because === 'is catching up' ? null : `${more}, or speed up processing.`,
   }
 }
 
-function waiting(unread: number | null): string {
-  return `${countOf(unread ?? 0, 'record')} ${unread === 1 ? 'is' : 'are'} unread`
+function formatLag(unread: number | null): string {
+  return `${pluralize(unread ?? 0, 'record')} ${unread === 1 ? 'is' : 'are'} unread`
 }
 
-function about(
-  { name }: JudgedGroup,
+function baseFinding(
+  { name }: GroupFacts,
   kind: Finding['kind'],
 ): Pick<Finding, 'kind' | 'severity' | 'subject' | 'sinceMs' | 'dueMs'> {
   return { kind, severity: 'warning', subject: { type: 'group', name }, sinceMs: null, dueMs: null }

@@ -1,12 +1,12 @@
-import { countOf } from '@millrace/base'
+import { pluralize } from '@millrace/base'
 import { type Finding, FINDING_KINDS, type FindingKind } from '../finding.ts'
 import type { ClusterSnapshot } from '../snapshot.ts'
-import { someOf } from '../text.ts'
+import { formatNames } from '../text.ts'
 
 const RANKS: ReadonlyMap<FindingKind, number> = new Map(FINDING_KINDS.map((kind, at) => [kind, at]))
 
 /** The worst first: by kind, then current problems, then by due time. */
-export function ranked(findings: readonly Finding[]): readonly Finding[] {
+export function rankFindings(findings: readonly Finding[]): readonly Finding[] {
   const rank = ({ kind }: Finding): number => RANKS.get(kind) ?? FINDING_KINDS.length
   return findings.toSorted((a, b) => rank(a) - rank(b) || (a.dueMs ?? 0) - (b.dueMs ?? 0))
 }
@@ -32,19 +32,19 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
 export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics' | 'groups'>): readonly Finding[] {
   const risks = [...groups.values(), ...topics.values()].flatMap(({ risk }) => risk ?? [])
   // A topic that fills a disk has the finding about the broker.
-  return ranked(gathered(risks.filter(({ subject }) => subject?.type !== 'broker')))
+  return rankFindings(mergeFindings(risks.filter(({ subject }) => subject?.type !== 'broker')))
 }
 
 /** Replaces many findings of one kind by one that names the first subjects. */
-export function gathered(findings: readonly Finding[]): readonly Finding[] {
+export function mergeFindings(findings: readonly Finding[]): readonly Finding[] {
   return [...Map.groupBy(findings, ({ kind }) => kind)].flatMap(([kind, same]): readonly Finding[] => {
     const [first] = same
     const words = TOGETHER[kind]
     if (first === undefined || words === undefined || same.length <= MAX_OF_A_KIND) return same
     const names = same.map(({ subject }) => subject?.name ?? '')
     const known = same.map(({ sinceMs }) => sinceMs).filter((since) => since !== null)
-    const message = `${countOf(same.length, words[0])} ${words[1]}: ${someOf(names)}.`
+    const message = `${pluralize(same.length, words[0])} ${words[1]}: ${formatNames(names)}.`
     const sinceMs = known.length === same.length ? Math.min(...known) : null
-    return [{ ...first, message, brief: countOf(same.length, words[0]), subject: null, sinceMs }]
+    return [{ ...first, message, brief: pluralize(same.length, words[0]), subject: null, sinceMs }]
   })
 }

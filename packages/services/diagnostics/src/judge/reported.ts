@@ -40,7 +40,7 @@ export interface Expiry {
 }
 
 /** For `ClusterWatch.report`. */
-export function expiring({ what, subject, endsMs, afterwards, fix }: Expiry, nowMs: number): Finding {
+export function expiryFinding({ what, subject, endsMs, afterwards, fix }: Expiry, nowMs: number): Finding {
   const hasExpired = endsMs <= nowMs
   const days = Math.floor((endsMs - nowMs) / DAY_MS)
   const left = days === 0 ? 'within a day' : days === 1 ? 'in 1 day' : `in ${days} days`

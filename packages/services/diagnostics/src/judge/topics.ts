@@ -1,11 +1,11 @@
-import { commandText, countOf, listText, ReplicaPlanner } from '@millrace/base'
+import { commandText, pluralize, listText, ReplicaPlanner } from '@millrace/base'
 import type { BrokerDescription } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
-import { judgeUploads } from './uploads.ts'
+import { diagnoseUploads } from './uploads.ts'
 
 /** What the topic checks need to know about the cluster. */
-export interface BrokerRoll {
+export interface BrokerSet {
   readonly running: ReadonlySet<number>
   /** Including those that are down. */
   readonly count: number
@@ -13,93 +13,93 @@ export interface BrokerRoll {
   readonly planner?: ReplicaPlanner
 }
 
-export function brokerRoll(brokers: readonly BrokerDescription[]): BrokerRoll {
+export function toBrokerSet(brokers: readonly BrokerDescription[]): BrokerSet {
   const running = brokers.filter(({ fenced }) => !fenced)
   const planner = brokers.some(({ rack }) => rack !== null) && { planner: new ReplicaPlanner(brokers, running) }
   return { running: new Set(running.map(({ id }) => id)), count: brokers.length, ...planner }
 }
 
-type JudgedPartition = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr' | 'remote'>
+type PartitionFacts = Pick<PartitionState, 'partition' | 'leader' | 'replicas' | 'isr' | 'remote'>
 
-export interface JudgedTopic {
+export interface TopicFacts {
   readonly name: string
-  readonly partitions: readonly JudgedPartition[]
+  readonly partitions: readonly PartitionFacts[]
   /** `min.insync.replicas`; null if unknown. */
   readonly minInSync: number | null
 }
 
 /** The worst finding about a topic; null if it is healthy. */
-export function judgeTopic(topic: JudgedTopic, brokers: BrokerRoll): Finding | null {
+export function diagnoseTopic(topic: TopicFacts, brokers: BrokerSet): Finding | null {
   return (
-    withoutLeader(topic, brokers) ??
-    rejectingWrites(topic, brokers) ??
-    behind(topic, brokers) ??
-    judgeUploads(topic.name, topic.partitions) ??
-    onOneBroker(topic, brokers) ??
-    sharingRack(topic, brokers) ??
-    withoutSpare(topic)
+    checkOffline(topic, brokers) ??
+    checkUnderMinIsr(topic, brokers) ??
+    checkUnderReplicated(topic, brokers) ??
+    diagnoseUploads(topic.name, topic.partitions) ??
+    checkSingleReplica(topic, brokers) ??
+    checkRackSpread(topic, brokers) ??
+    checkIsrHeadroom(topic)
   )
 }
 
-function withoutLeader({ name, partitions }: JudgedTopic, { running }: BrokerRoll): Finding | null {
+function checkOffline({ name, partitions }: TopicFacts, { running }: BrokerSet): Finding | null {
   const leaderless = partitions.filter(({ leader }) => leader === null)
   const [first] = leaderless
   if (first === undefined) return null
-  const down = stopped(leaderless, running)
+  const down = stoppedBrokers(leaderless, running)
   const cause = down.length === 0 ? '' : ` ${brokersText(down)} ${down.length === 1 ? 'is' : 'are'} down.`
   return {
     kind: 'no-leader',
     severity: 'problem',
-    message: `${partitionsOf(leaderless, name)} ${leaderless.length === 1 ? 'has' : 'have'} no leader and cannot be written or read.${cause}`,
-    brief: `${countOf(leaderless.length, 'partition')} without a leader`,
+    message: `${formatPartitions(leaderless, name)} ${leaderless.length === 1 ? 'has' : 'have'} no leader and cannot be written or read.${cause}`,
+    brief: `${pluralize(leaderless.length, 'partition')} without a leader`,
     fix:
       down.length === 0
         ? `Start the brokers of their replicas: millrace topic describe ${commandText(name)} --unavailable-partitions`
         : `Start ${brokersText(down).toLowerCase()}.`,
-    ...about(name, first),
+    ...baseFinding(name, first),
   }
 }
 
-function rejectingWrites({ name, partitions, minInSync }: JudgedTopic, { running }: BrokerRoll): Finding | null {
+function checkUnderMinIsr({ name, partitions, minInSync }: TopicFacts, { running }: BrokerSet): Finding | null {
   // A partition with fewer replicas than the setting needs all of them.
-  const neededOf = ({ replicas }: JudgedPartition): number => Math.min(minInSync ?? 0, replicas.length)
+  const neededOf = ({ replicas }: PartitionFacts): number => Math.min(minInSync ?? 0, replicas.length)
   const refusing = partitions.filter((partition) => partition.isr.length < neededOf(partition))
   const [first] = refusing
   if (first === undefined) return null
-  const start = `${partitionsOf(refusing, name)} ${refusing.length === 1 ? 'rejects' : 'reject'} writes with acks=all`
-  const down = stopped(refusing, running)
+  const start = `${formatPartitions(refusing, name)} ${refusing.length === 1 ? 'rejects' : 'reject'} writes with acks=all`
+  const down = stoppedBrokers(refusing, running)
   return {
     kind: 'writes-refused',
     severity: 'problem',
-    message: `${start}: ${countOf(first.isr.length, 'replica')} ${first.isr.length === 1 ? 'is' : 'are'} in sync, and ${neededOf(first)} must be (min.insync.replicas).`,
+    message: `${start}: ${pluralize(first.isr.length, 'replica')} ${first.isr.length === 1 ? 'is' : 'are'} in sync, and ${neededOf(first)} must be (min.insync.replicas).`,
     brief: 'rejects writes',
     fix:
       down.length === 0 ? 'Wait until the other replicas have caught up.' : `Start ${brokersText(down).toLowerCase()}.`,
-    ...about(name, first),
+    ...baseFinding(name, first),
   }
 }
 
-function behind({ name, partitions }: JudgedTopic, { running }: BrokerRoll): Finding | null {
+function checkUnderReplicated({ name, partitions }: TopicFacts, { running }: BrokerSet): Finding | null {
   const affected = partitions.filter(({ isr, replicas }) => isr.length < replicas.length)
   const [first] = affected
   if (first === undefined) return null
   const count = affected.reduce((sum, { isr, replicas }) => sum + replicas.length - isr.length, 0)
-  const down = stopped(affected, running)
+  const down = stoppedBrokers(affected, running)
   return {
     kind: 'replicas-behind',
     severity: 'warning',
-    message: `${countOf(count, 'replica')} of topic ${name} ${count === 1 ? 'is' : 'are'} not in sync.`,
-    brief: `${countOf(count, 'replica')} out of sync`,
+    message: `${pluralize(count, 'replica')} of topic ${name} ${count === 1 ? 'is' : 'are'} not in sync.`,
+    brief: `${pluralize(count, 'replica')} out of sync`,
     fix:
       down.length === 0
         ? 'Wait until they have caught up before you stop another broker.'
         : `Start ${brokersText(down).toLowerCase()}.`,
-    ...about(name, first),
+    ...baseFinding(name, first),
   }
 }
 
 /** With one broker there can be no other replica. */
-function onOneBroker({ name, partitions }: JudgedTopic, { count }: BrokerRoll): Finding | null {
+function checkSingleReplica({ name, partitions }: TopicFacts, { count }: BrokerSet): Finding | null {
   const single = partitions.filter(({ replicas }) => replicas.length === 1)
   const [first] = single
   if (first === undefined || count < 2) return null
@@ -111,12 +111,12 @@ function onOneBroker({ name, partitions }: JudgedTopic, { count }: BrokerRoll): 
     message: `Topic ${name} has only one replica: while ${where} is down its records cannot be read, and a disk failure loses them.`,
     brief: `one replica: lost with ${where}`,
     fix: `Add replicas: millrace topic alter ${commandText(name)} --replication-factor ${Math.min(3, count)}`,
-    ...about(name, first),
+    ...baseFinding(name, first),
   }
 }
 
 /** With fewer racks than replicas some must share one, so only what a move would improve is reported. */
-function sharingRack({ name, partitions }: JudgedTopic, { planner }: BrokerRoll): Finding | null {
+function checkRackSpread({ name, partitions }: TopicFacts, { planner }: BrokerSet): Finding | null {
   if (planner === undefined) return null
   const affected = partitions.filter(({ replicas }) => planner.spread(replicas) !== null)
   const [first] = affected
@@ -129,14 +129,14 @@ function sharingRack({ name, partitions }: JudgedTopic, { planner }: BrokerRoll)
   return {
     kind: 'shared-rack',
     severity: 'warning',
-    message: `${partitionsOf(affected, name)} ${which} on brokers ${listText(sharing)}. They fail together with that rack.`,
+    message: `${formatPartitions(affected, name)} ${which} on brokers ${listText(sharing)}. They fail together with that rack.`,
     brief: 'replicas share a rack',
     fix: 'Uncordon the brokers of the other racks if needed, and spread the replicas: millrace cluster balance',
-    ...about(name, first),
+    ...baseFinding(name, first),
   }
 }
 
-function withoutSpare({ name, partitions, minInSync }: JudgedTopic): Finding | null {
+function checkIsrHeadroom({ name, partitions, minInSync }: TopicFacts): Finding | null {
   const tight = partitions.find(({ replicas }) => replicas.length > 1 && replicas.length <= (minInSync ?? 0))
   if (tight === undefined) return null
   const count = tight.replicas.length
@@ -147,23 +147,23 @@ function withoutSpare({ name, partitions, minInSync }: JudgedTopic): Finding | n
     message: `Topic ${name} rejects writes with acks=all as soon as one of its brokers is down: it has ${count} replicas, and min.insync.replicas is ${minInSync}.`,
     brief: 'one broker down stops its writes',
     fix: `Add a replica, or lower min.insync.replicas: ${set}`,
-    ...about(name, tight),
+    ...baseFinding(name, tight),
   }
 }
 
-function about(name: string, { partition }: JudgedPartition): Pick<Finding, 'subject' | 'sinceMs' | 'dueMs'> {
+function baseFinding(name: string, { partition }: PartitionFacts): Pick<Finding, 'subject' | 'sinceMs' | 'dueMs'> {
   return { subject: { type: 'topic', name, partition }, sinceMs: null, dueMs: null }
 }
 
-function partitionsOf(partitions: readonly JudgedPartition[], topic: string): string {
+function formatPartitions(partitions: readonly PartitionFacts[], topic: string): string {
   const [first] = partitions
   return partitions.length === 1
     ? `Partition ${first?.partition} of topic ${topic}`
-    : `${countOf(partitions.length, 'partition')} of topic ${topic}`
+    : `${pluralize(partitions.length, 'partition')} of topic ${topic}`
 }
 
 /** The brokers that are down and host out-of-sync replicas. */
-function stopped(partitions: readonly JudgedPartition[], running: ReadonlySet<number>): readonly number[] {
+function stoppedBrokers(partitions: readonly PartitionFacts[], running: ReadonlySet<number>): readonly number[] {
   const missing = partitions.flatMap(({ replicas }) => replicas.filter((id) => !running.has(id)))
   return [...new Set(missing)].toSorted((a, b) => a - b)
 }

@@ -6,7 +6,7 @@ import type { PartitionState } from '../snapshot.ts'
 const MAX_WAIT_MS = 15 * 60_000
 
 /** A finding if sealed segments of a tiered topic have waited too long for their upload; otherwise null. */
-export function judgeUploads(
+export function diagnoseUploads(
   name: string,
   partitions: readonly Pick<PartitionState, 'partition' | 'remote'>[],
 ): Finding | null {

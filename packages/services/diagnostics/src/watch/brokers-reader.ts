@@ -1,8 +1,8 @@
 import { ErrorCode } from '@millrace/base'
 import { type BackupStatus, type BrokerDescription, KafkaError } from '@millrace/client'
-import { backupStatusIn } from '../judge/backups.ts'
-import { BrokerTrack, minFreeBytesIn } from './broker-track.ts'
-import { askBroker, Chore, type Reading } from './reading.ts'
+import { parseBackupStatus } from '../judge/backups.ts'
+import { BrokerTracker, parseMinFreeBytes } from './broker-tracker.ts'
+import { queryBroker, PeriodicTask, type RefreshContext } from './refresh-context.ts'
 
 const MINUTE_MS = 60_000
 /** Brokers serve the first request from memory, so after this timeout the cluster is considered unreachable. */
@@ -14,11 +14,11 @@ export class BrokersReader {
   controller: number | null = null
   /** By id, including those that are down. */
   brokers: readonly BrokerDescription[] = []
-  tracks: ReadonlyMap<number, BrokerTrack> = new Map()
+  trackers: ReadonlyMap<number, BrokerTracker> = new Map()
   backup: BackupStatus | null = null
   /** Whether a broker has reported restore points. Other clusters are spared the requests. */
   private hasBackups = false
-  private readonly disks = new Chore(MINUTE_MS)
+  private readonly disks = new PeriodicTask(MINUTE_MS)
 
   /** The ids of those that serve clients. */
   get running(): readonly number[] {
@@ -26,8 +26,8 @@ export class BrokersReader {
   }
 
   /** Rejects if the cluster does not respond. */
-  async refresh(reading: Reading): Promise<void> {
-    const { admin, limits, world } = reading
+  async refresh(context: RefreshContext): Promise<void> {
+    const { admin, limits, world } = context
     const { clusterId, brokers, controllerId } = await admin.describeCluster({
       ...limits,
       timeoutMs: FIRST_CALL_MS,
@@ -35,24 +35,24 @@ export class BrokersReader {
     })
     this.clusterId = clusterId
     this.brokers = brokers
-    this.tracks = new Map(brokers.map(({ id }) => [id, this.tracks.get(id) ?? new BrokerTrack()]))
-    this.controller = await reading.gaps.around('The active controller', () => activeController(reading, controllerId))
-    await this.disks.ifDue(world, () => this.readDisks(reading))
-    if (this.hasBackups) this.backup = await reading.gaps.around('Restore points', () => admin.backupStatus(limits))
+    this.trackers = new Map(brokers.map(({ id }) => [id, this.trackers.get(id) ?? new BrokerTracker()]))
+    this.controller = await context.gaps.capture('The active controller', () => activeController(context, controllerId))
+    await this.disks.runIfDue(world, () => this.readDisks(context))
+    if (this.hasBackups) this.backup = await context.gaps.capture('Restore points', () => admin.backupStatus(limits))
   }
 
-  private async readDisks(reading: Reading): Promise<void> {
-    const { admin, gaps, limits, world } = reading
+  private async readDisks(context: RefreshContext): Promise<void> {
+    const { admin, gaps, limits, world } = context
     await Promise.all(
       this.running.map((id) =>
-        askBroker(reading, { id, what: 'Disks' }, async () => {
+        queryBroker(context, { id, what: 'Disks' }, async () => {
           const directories = await admin.logDirs.describe([id], { ...limits, partitions: [] })
-          const track = this.tracks.get(id) ?? new BrokerTrack()
-          track.directoriesAt(directories, world.wallMs())
+          const tracker = this.trackers.get(id) ?? new BrokerTracker()
+          tracker.recordDirectories(directories, world.wallMs())
           // Without permission to describe configs, the free space is still known.
           const settings = await admin.brokerConfigs(id, limits).catch(() => null)
-          if (settings !== null) track.minFreeBytes = minFreeBytesIn(settings)
-          this.hasBackups ||= backupStatusIn(new Map([[id, settings ?? []]])) !== null
+          if (settings !== null) tracker.minFreeBytes = parseMinFreeBytes(settings)
+          this.hasBackups ||= parseBackupStatus(new Map([[id, settings ?? []]])) !== null
           const isReported = directories.every(({ totalBytes, error }) => error !== null || totalBytes !== null)
           const why = 'The brokers do not report it. Apache Kafka does from version 3.3 on.'
           gaps.set('Space on the disks', isReported ? null : why)
@@ -63,7 +63,7 @@ export class BrokersReader {
 }
 
 /** With KRaft, metadata names an arbitrary broker as the controller, because all brokers forward changes to the active one. */
-async function activeController({ admin, limits }: Reading, named: number): Promise<number | null> {
+async function activeController({ admin, limits }: RefreshContext, named: number): Promise<number | null> {
   try {
     const { leaderId } = await admin.quorum.describe(limits)
     return leaderId < 0 ? null : leaderId

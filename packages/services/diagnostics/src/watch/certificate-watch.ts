@@ -18,7 +18,7 @@ export interface CertificateWatchOptions {
 export function watchCertificates({ client, tls, report }: CertificateWatchOptions): () => void {
   let timer: NodeJS.Timeout | null = null
   let isStopped = false
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const { brokers } = await client.admin.describeCluster()
     const found = await expiringCertificates(brokers, tls)
     if (!isStopped) report('certificates', found)
@@ -27,7 +27,7 @@ export function watchCertificates({ client, tls, report }: CertificateWatchOptio
     const again = (afterMs: number): void => {
       if (!isStopped) timer = setTimeout(begin, afterMs).unref()
     }
-    void look().then(
+    void poll().then(
       () => again(EVERY_MS),
       () => again(AGAIN_MS),
     )

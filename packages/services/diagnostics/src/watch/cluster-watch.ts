@@ -3,18 +3,18 @@ import type { Finding } from '../finding.ts'
 import type { ClusterSnapshot } from '../snapshot.ts'
 import type { ClusterView, History } from '../view.ts'
 import { BrokersReader } from './brokers-reader.ts'
-import { FindingMemory } from './finding-memory.ts'
+import { FindingTracker } from './finding-tracker.ts'
 import { GroupsReader } from './groups-reader.ts'
-import { Gaps, type Reading, sentence } from './reading.ts'
+import { Gaps, type RefreshContext, sentence } from './refresh-context.ts'
 import { emptySeries, Samples } from './samples.ts'
 import { takeSnapshot } from './take-snapshot.ts'
 import { TopicsReader } from './topics-reader.ts'
 import { type NodeEndpoints, TrafficReader } from './traffic-reader.ts'
-import { PROCESS, Slices, type WatchWorld } from './watch-world.ts'
+import { PROCESS, timeSlicer, type WatchWorld } from './watch-world.ts'
 
 const MINUTE_MS = 60_000
 /** After this long without a page view, the watch slows down. */
-const SEEN_MS = 2 * MINUTE_MS
+const VIEWED_MS = 2 * MINUTE_MS
 /** The timeout of a call to the cluster. */
 const CALL_MS = 10_000
 /** Rates need two readings, so the first refreshes are closer together, until all rates are known. */
@@ -48,13 +48,13 @@ export class ClusterWatch implements ClusterView {
   private readonly groups: GroupsReader
   private readonly traffic: TrafficReader
   private readonly gaps = new Gaps()
-  private readonly memory = new FindingMemory()
+  private readonly memory = new FindingTracker()
   private readonly reports = new Map<string, readonly Finding[]>()
   private readonly written: Samples
   private readonly read: Samples
   private running: AbortController | null = null
   private wake: () => void = () => undefined
-  private seenMs: number
+  private viewedMs: number
 
   constructor({ client, nodes, world = PROCESS, everyMs = 10_000 }: ClusterWatchOptions) {
     this.client = client
@@ -64,8 +64,8 @@ export class ClusterWatch implements ClusterView {
     this.traffic = new TrafficReader(nodes)
     this.written = new Samples(10_000)
     this.read = new Samples(10_000)
-    this.seenMs = world.now()
-    this.history = this.historyOf()
+    this.viewedMs = world.now()
+    this.history = this.buildHistory()
   }
 
   /** Begins to read the cluster. */
@@ -83,9 +83,9 @@ export class ClusterWatch implements ClusterView {
   }
 
   /** Signals that a page is being viewed. An idle watch is refreshed once a minute, or less often if the cluster is large. */
-  lookedAt(): void {
-    const wasUnseen = !this.isSeen
-    this.seenMs = this.world.now()
+  markViewed(): void {
+    const wasUnseen = !this.isViewed
+    this.viewedMs = this.world.now()
     if (wasUnseen) this.wake()
   }
 
@@ -97,15 +97,15 @@ export class ClusterWatch implements ClusterView {
     this.reports.set(source, findings)
   }
 
-  private get isSeen(): boolean {
-    return this.world.now() - this.seenMs < SEEN_MS
+  private get isViewed(): boolean {
+    return this.world.now() - this.viewedMs < VIEWED_MS
   }
 
   /** Limits the load on a large cluster: the interval is at least one second per thousand partitions, and ten when idle. */
   private pauseMs(tookMs: number, everyMs: number): number {
     let sizeMs = 0
-    for (const { metadata } of this.topics.tracks.values()) sizeMs += metadata.partitions.length
-    if (!this.isSeen) return Math.max(MINUTE_MS, 10 * sizeMs)
+    for (const { metadata } of this.topics.trackers.values()) sizeMs += metadata.partitions.length
+    if (!this.isViewed) return Math.max(MINUTE_MS, 10 * sizeMs)
     return Math.max(everyMs - tookMs, Math.min(Math.max(tookMs, sizeMs), MINUTE_MS))
   }
 
@@ -118,8 +118,8 @@ export class ClusterWatch implements ClusterView {
         (error: Error) => this.failed(error, signal),
       )
       const tookMs = this.world.now() - begunMs
-      const hurries = refreshes <= FIRST_REFRESHES && (!hadSnapshot || this.traffic.lacksRates)
-      if (hurries) this.traffic.soon()
+      const hurries = refreshes <= FIRST_REFRESHES && (!hadSnapshot || this.traffic.isMissingRates)
+      if (hurries) this.traffic.markDue()
       const everyMs = hurries ? Math.min(this.everyMs, FIRST_EVERY_MS) : this.everyMs
       if (!signal.aborted) await this.sleep(this.problem === null ? this.pauseMs(tookMs, everyMs) : everyMs)
     }
@@ -130,21 +130,29 @@ export class ClusterWatch implements ClusterView {
     const limits = { signal, timeoutMs: CALL_MS }
     const { client } = this
     const { admin } = client
-    const reading: Reading = { client, admin, world, gaps, slices: new Slices(world), limits, silent: new Set() }
-    await cluster.refresh(reading)
-    await topics.refresh(reading, cluster.running)
-    await groups.refresh(reading, topics.tracks)
-    const tracks = { brokers: cluster.tracks, topics: topics.tracks, groups: groups.tracks }
-    await this.traffic.refresh(reading, { ...tracks, running: cluster.running })
+    const context: RefreshContext = {
+      client,
+      admin,
+      world,
+      gaps,
+      slices: timeSlicer(world),
+      limits,
+      silent: new Set(),
+    }
+    await cluster.refresh(context)
+    await topics.refresh(context, cluster.running)
+    await groups.refresh(context, topics.trackers)
+    const trackers = { brokers: cluster.trackers, topics: topics.trackers, groups: groups.trackers }
+    await this.traffic.refresh(context, { ...trackers, running: cluster.running })
     const { ending } = this.traffic
     const isNew = ({ kind, subject }: Finding): boolean =>
       !ending.some((one) => one.kind === kind && one.subject?.name === subject?.name)
     const reported = [...ending, ...[...this.reports.values()].flat().filter(isNew)]
-    const snapshot = await takeSnapshot({ cluster, topics, groups: groups.tracks, memory, reported }, reading)
+    const snapshot = await takeSnapshot({ cluster, topics, groups: groups.trackers, memory, reported }, context)
     if (signal.aborted) return
     this.snapshot = snapshot
-    this.written.add(snapshot.takenMs, trafficOf(snapshot, 'writtenPerSecond'))
-    this.read.add(snapshot.takenMs, trafficOf(snapshot, 'readPerSecond'))
+    this.written.add(snapshot.takenMs, totalTraffic(snapshot, 'writtenPerSecond'))
+    this.read.add(snapshot.takenMs, totalTraffic(snapshot, 'readPerSecond'))
   }
 
   private failed(error: Error, signal: AbortSignal): void {
@@ -164,7 +172,7 @@ export class ClusterWatch implements ClusterView {
     })
   }
 
-  private historyOf(): History {
+  private buildHistory(): History {
     const { written, read } = this
     const others = MINUTE_MS
     return {
@@ -174,20 +182,25 @@ export class ClusterWatch implements ClusterView {
       get read() {
         return read.series()
       },
-      diskOf: (broker) => this.cluster.tracks.get(broker)?.usedSamples.series() ?? emptySeries(others),
-      unreadOf: (group) => this.groups.tracks.get(group)?.unreadSamples.series() ?? emptySeries(others),
-      behindOf: (group) => this.groups.tracks.get(group)?.behindSamples.series() ?? emptySeries(others),
-      writtenTo: (topic) => this.topics.tracks.get(topic)?.writtenSamples?.series() ?? emptySeries(others),
+      diskUsage: (broker) => this.cluster.trackers.get(broker)?.usedSamples.series() ?? emptySeries(others),
+      offsetLag: (group) => this.groups.trackers.get(group)?.unreadSamples.series() ?? emptySeries(others),
+      timeLag: (group) => this.groups.trackers.get(group)?.behindSamples.series() ?? emptySeries(others),
+      writtenTo: (topic) => this.topics.trackers.get(topic)?.writtenSamples?.series() ?? emptySeries(others),
     }
   }
 }
 
 /** As the brokers count it, or else the sum of what is known of the topics. Null if nothing is known. */
-function trafficOf({ brokers, topics }: ClusterSnapshot, way: 'writtenPerSecond' | 'readPerSecond'): number | null {
+function totalTraffic(
+  { brokers, topics }: ClusterSnapshot,
+  direction: 'writtenPerSecond' | 'readPerSecond',
+): number | null {
   const sumOf = (values: Iterable<number | null>): number | null => {
     let sum: number | null = null
     for (const value of values) if (value !== null) sum = (sum ?? 0) + value
     return sum
   }
-  return sumOf(brokers.map((broker) => broker[way])) ?? sumOf(Array.from(topics.values(), (topic) => topic[way]))
+  return (
+    sumOf(brokers.map((broker) => broker[direction])) ?? sumOf(Array.from(topics.values(), (topic) => topic[direction]))
+  )
 }

@@ -1,9 +1,10 @@
+import { toChunks } from '@millrace/base'
 import type { GroupListing, TopicPartition } from '@millrace/client'
 import { findFirstRecords } from './first-records.ts'
-import { type GroupOffset, GroupTrack } from './group-track.ts'
-import type { Mark } from './offset-trail.ts'
-import { chunksOf, Chore, partly, type Reading, sentence } from './reading.ts'
-import type { TopicTrack } from './topic-track.ts'
+import { type GroupOffset, GroupTracker } from './group-tracker.ts'
+import type { OffsetSample } from './offset-history.ts'
+import { PeriodicTask, partialResults, type RefreshContext, sentence } from './refresh-context.ts'
+import type { TopicTracker } from './topic-tracker.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
 
 const MINUTE_MS = 60_000
@@ -16,12 +17,12 @@ const MAX_AGES = 1_000
 /** The group types whose members this client can describe. The type is empty if the broker does not report it. */
 const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer', 'share'])
 
-type Topics = ReadonlyMap<string, TopicTrack>
+type Topics = ReadonlyMap<string, TopicTracker>
 
 /** Keeps what is known of all groups. */
 export class GroupsReader {
-  tracks: ReadonlyMap<string, GroupTrack> = new Map()
-  private readonly rosters = new Chore(MINUTE_MS)
+  trackers: ReadonlyMap<string, GroupTracker> = new Map()
+  private readonly memberships = new PeriodicTask(MINUTE_MS)
   private readonly nodes: NodeEndpoints | null
   /** Shrinks after a failure, because searches in remote storage may not all fit into the timeout of one call. */
   private maxAges = MAX_AGES
@@ -30,118 +31,121 @@ export class GroupsReader {
     this.nodes = nodes
   }
 
-  async refresh(reading: Reading, topics: Topics): Promise<void> {
-    const listed = await reading.gaps.around('Groups', () => reading.admin.groups.list(reading.limits))
+  async refresh(context: RefreshContext, topics: Topics): Promise<void> {
+    const listed = await context.gaps.capture('Groups', () => context.admin.groups.list(context.limits))
     if (listed === null) return
-    this.learn(listed)
-    await this.rosters.ifDue(reading.world, async () => {
-      await reading.gaps.around('Members of groups', () => this.readRosters(reading))
+    this.updateGroups(listed)
+    await this.memberships.runIfDue(context.world, async () => {
+      await context.gaps.capture('Members of groups', () => this.readMemberships(context))
     })
-    await reading.gaps.around('Offsets of groups', () => this.readOffsets(reading, topics))
+    await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
   }
 
-  private learn(listed: readonly GroupListing[]): void {
-    const found = new Map<string, GroupTrack>()
+  private updateGroups(listed: readonly GroupListing[]): void {
+    const found = new Map<string, GroupTracker>()
     for (const listing of listed) {
-      const before = this.tracks.get(listing.groupId)
+      const before = this.trackers.get(listing.groupId)
       // A deleted group's name can be reused for a group of the other kind.
       const known = before?.isShare === (listing.type === 'share') ? before : undefined
-      const track = known ?? new GroupTrack(listing)
+      const tracker = known ?? new GroupTracker(listing)
       // Members have come or gone.
-      if (known === undefined || known.listing.state !== listing.state) this.rosters.soon()
-      track.listing = listing
-      found.set(listing.groupId, track)
+      if (known === undefined || known.listing.state !== listing.state) this.memberships.markDue()
+      tracker.listing = listing
+      found.set(listing.groupId, tracker)
     }
-    this.tracks = found
+    this.trackers = found
   }
 
-  private async readRosters({ admin, gaps, limits, slices, world }: Reading): Promise<void> {
+  private async readMemberships({ admin, gaps, limits, slices, world }: RefreshContext): Promise<void> {
     let refusal: string | null = null
-    const described = [...this.tracks.values()].filter(({ listing }) => DESCRIBED.has(listing.type))
-    for (const chunk of chunksOf(described, GROUPS)) {
+    const described = [...this.trackers.values()].filter(({ listing }) => DESCRIBED.has(listing.type))
+    for (const chunk of toChunks(described, GROUPS)) {
       const ids = chunk.map(({ listing }) => listing.groupId)
-      const found = await partly(admin.groups.describe(ids, limits), (error) => (refusal ??= sentence(error.message)))
-      for (const [at, track] of chunk.entries()) {
+      const found = await partialResults(
+        admin.groups.describe(ids, limits),
+        (error) => (refusal ??= sentence(error.message)),
+      )
+      for (const [at, tracker] of chunk.entries()) {
         const group = found[at] ?? null
         if (group !== null)
-          track.rosterAt({ members: group.members.length, coordinator: group.coordinator.id }, world.wallMs())
+          tracker.recordMembership({ members: group.members.length, coordinator: group.coordinator.id }, world.wallMs())
       }
-      await slices.rest()
+      await slices.yieldNow()
     }
     gaps.set('Members of some groups', refusal)
-    const others = this.tracks.size - described.length
+    const others = this.trackers.size - described.length
     const why = 'They are streams groups, whose members this client cannot describe.'
     gaps.set('Members of streams groups', others === 0 ? null : why)
   }
 
-  private async readOffsets(reading: Reading, topics: Topics): Promise<void> {
-    const { admin, gaps, limits, slices, world } = reading
+  private async readOffsets(context: RefreshContext, topics: Topics): Promise<void> {
+    const { admin, gaps, limits, slices, world } = context
     let refusal: string | null = null
-    const tracks = [...this.tracks.values()]
-    const byKind = Map.groupBy(tracks, ({ isShare }) => isShare)
-    for (const chunk of [...byKind.values()].flatMap((ofKind) => [...chunksOf(ofKind, GROUPS)])) {
+    const trackers = [...this.trackers.values()]
+    const byKind = Map.groupBy(trackers, ({ isShare }) => isShare)
+    for (const chunk of [...byKind.values()].flatMap((ofKind) => [...toChunks(ofKind, GROUPS)])) {
       const ids = chunk.map(({ listing }) => listing.groupId)
       const groups = chunk[0]?.isShare === true ? admin.shareGroups : admin.groups
-      const found = await partly<readonly GroupOffset[]>(
+      const found = await partialResults<readonly GroupOffset[]>(
         groups.offsetsOfAll(ids, limits),
         (error) => (refusal ??= sentence(error.message)),
       )
-      await slices.rest()
-      for (const [at, track] of chunk.entries()) {
-        track.offsetsAt(found[at] ?? null, topics, world.wallMs())
-        await slices.pause()
+      await slices.yieldNow()
+      for (const [at, tracker] of chunk.entries()) {
+        tracker.recordOffsets(found[at] ?? null, topics, world.wallMs())
+        await slices.maybeYield()
       }
     }
     gaps.set('Offsets of some groups', refusal)
-    await gaps.around('First unread records of groups', () => findFirstRecords(reading, tracks, this.nodes))
-    const hasFailed = (await gaps.around('Ages of old records', () => this.readAges(reading, topics))) === null
+    await gaps.capture('First unread records of groups', () => findFirstRecords(context, trackers, this.nodes))
+    const hasFailed = (await gaps.capture('Ages of old records', () => this.readAges(context, topics))) === null
     this.maxAges = Math.min(MAX_AGES, Math.ceil(this.maxAges * (hasFailed ? 0.25 : 1.5)))
-    for (const track of tracks) {
-      track.ageAt(topics, world.wallMs())
-      await slices.pause()
+    for (const tracker of trackers) {
+      tracker.updateTimeLag(topics, world.wallMs())
+      await slices.maybeYield()
     }
   }
 
   /** Offset trails start with this watch. For older lag, the brokers' time index gives the end offsets at some earlier times. */
-  private async readAges(reading: Reading, topics: Topics): Promise<void> {
-    const { slices, world } = reading
-    const asked = new Map<string, TopicPartition & { readonly marks: Mark[] }>()
-    for (const track of this.tracks.values()) {
-      for (const { topic, partition, offset } of track.waiting) {
-        const trail = topics.get(topic)?.trail(partition)
+  private async readAges(context: RefreshContext, topics: Topics): Promise<void> {
+    const { slices, world } = context
+    const asked = new Map<string, TopicPartition & { readonly marks: OffsetSample[] }>()
+    for (const tracker of this.trackers.values()) {
+      for (const { topic, partition, offset } of tracker.lagging) {
+        const trail = topics.get(topic)?.offsetHistory(partition)
         if (trail?.covers(offset) === false && !trail.hasOlder && asked.size < this.maxAges)
           asked.set(`${topic}/${partition}`, { topic, partition, marks: [] })
       }
-      await slices.pause()
+      await slices.maybeYield()
     }
     let partitions = [...asked.values()]
     for (const age of AGES_MS) {
       if (partitions.length === 0) return
       const timeMs = world.wallMs() - age
-      const offsets = await endsAt(reading, partitions, timeMs)
+      const offsets = await endsAt(context, partitions, timeMs)
       // One without a leader is asked again at the next refresh.
       partitions = partitions.filter((one, at) => {
         const offset = offsets[at] ?? null
         if (offset !== null) one.marks.push({ timeMs, offset })
         return offset !== null
       })
-      await slices.rest()
+      await slices.yieldNow()
     }
-    for (const { topic, partition, marks } of partitions) topics.get(topic)?.trail(partition).addOlder(marks)
+    for (const { topic, partition, marks } of partitions) topics.get(topic)?.offsetHistory(partition).addOlder(marks)
   }
 }
 
 /** The end offsets at a given time; null without a leader. */
 async function endsAt(
-  { admin, limits }: Reading,
+  { admin, limits }: RefreshContext,
   partitions: readonly TopicPartition[],
   timestamp: number,
 ): Promise<readonly (number | null)[]> {
-  const places = partitions.map(({ topic, partition }) => ({ topic, partition }))
-  const found = await admin.partitionOffsets(places, { timestamp }, limits)
+  const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partition }))
+  const found = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   if (!found.includes(null)) return found
   // Null means no record since then, or no leader. It is trusted only if it is returned both before and after a leader has responded.
-  const ends = await admin.partitionOffsets(places, 'latest', limits)
-  const again = await admin.partitionOffsets(places, { timestamp }, limits)
+  const ends = await admin.partitionOffsets(topicPartitions, 'latest', limits)
+  const again = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)
 }

@@ -12,14 +12,14 @@ export interface Sample {
  * The samples of one metric. Only its lines, which are adjacent, are parsed: a node with many groups and partitions reports a hundred
  * thousand others.
  */
-export function* samplesOf(text: string, name: string): Generator<Sample, void, undefined> {
+export function* parseSamples(text: string, name: string): Generator<Sample, void, undefined> {
   let at = text.indexOf(`\n# TYPE ${name} `)
   if (at === -1) return
   for (at = text.indexOf('\n', at + 1) + 1; at > 0 && text.startsWith(name, at); at = text.indexOf('\n', at) + 1) {
     const end = text.indexOf('\n', at)
     const line = text.slice(at, end === -1 ? undefined : end)
     const value = Number(line.slice(line.lastIndexOf(' ') + 1))
-    const labels = Array.from(line.matchAll(LABEL), ([, label = '']) => detachedText(unescaped(label)))
+    const labels = Array.from(line.matchAll(LABEL), ([, label = '']) => detachedText(unescapeLabel(label)))
     const suffix = /^\w*/.exec(line.slice(name.length))?.[0] ?? ''
     yield { labels, value, ...(suffix !== '' && { suffix }) }
   }
@@ -27,6 +27,6 @@ export function* samplesOf(text: string, name: string): Generator<Sample, void, 
 
 const LABEL = /="((?:[^"\\]|\\.)*)"/g
 
-function unescaped(label: string): string {
+function unescapeLabel(label: string): string {
   return label.includes('\\') ? label.replaceAll(/\\(.)/g, (_, sign: string) => (sign === 'n' ? '\n' : sign)) : label
 }

@@ -1,40 +1,44 @@
-import { judgeBackups } from '../judge/backups.ts'
+import { appendTo } from '@millrace/base'
+import { diagnoseBackups } from '../judge/backups.ts'
 import type { Finding } from '../finding.ts'
-import { type Growing, judgeBroker } from '../judge/brokers.ts'
-import { judgeGroup } from '../judge/groups.ts'
-import { gathered, ranked } from '../judge/ranking.ts'
-import { type BrokerRoll, brokerRoll, judgeTopic } from '../judge/topics.ts'
+import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
+import { diagnoseGroup } from '../judge/groups.ts'
+import { mergeFindings, rankFindings } from '../judge/ranking.ts'
+import { type BrokerSet, toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
 import type { BrokerState, ClusterSnapshot, GroupState, TopicState } from '../snapshot.ts'
-import { BrokerTrack } from './broker-track.ts'
+import { BrokerTracker } from './broker-tracker.ts'
 import type { BrokersReader } from './brokers-reader.ts'
-import type { FindingMemory } from './finding-memory.ts'
-import type { GroupTrack } from './group-track.ts'
-import type { Reading } from './reading.ts'
+import type { FindingTracker } from './finding-tracker.ts'
+import type { GroupTracker } from './group-tracker.ts'
+import type { RefreshContext } from './refresh-context.ts'
 import type { TopicsReader } from './topics-reader.ts'
-import type { TopicTrack } from './topic-track.ts'
+import type { TopicTracker } from './topic-tracker.ts'
 
 /** All that a snapshot is made from. */
-export interface Known {
+export interface SnapshotSources {
   readonly cluster: BrokersReader
   readonly topics: TopicsReader
-  readonly groups: ReadonlyMap<string, GroupTrack>
+  readonly groups: ReadonlyMap<string, GroupTracker>
   /** What others have found, such as failed tasks of connectors. */
   readonly reported: readonly Finding[]
-  readonly memory: FindingMemory
+  readonly memory: FindingTracker
 }
 
 /** Prepares what pages show. */
-export async function takeSnapshot(known: Known, { gaps, slices, world }: Reading): Promise<ClusterSnapshot> {
+export async function takeSnapshot(
+  known: SnapshotSources,
+  { gaps, slices, world }: RefreshContext,
+): Promise<ClusterSnapshot> {
   const { cluster, memory, reported } = known
   const takenMs = world.wallMs()
-  const roll = brokerRoll(cluster.brokers)
-  const topics = await topicStates(known, roll, slices)
+  const brokerSet = toBrokerSet(cluster.brokers)
+  const topics = await topicStates(known, brokerSet, slices)
   const brokers = await brokerStates(cluster, topics.values(), slices)
   const ofBrokers = brokers.flatMap((broker) => {
-    const growing = broker.fullAtMs === null ? null : growingOn(broker.id, known.topics.tracks.values())
-    const { minFreeBytes, fullPaths } = cluster.tracks.get(broker.id) ?? new BrokerTrack()
-    return judgeBroker({ ...broker, minFreeBytes, fullPaths }, growing, takenMs).map((finding) => {
-      if (finding.kind === 'disk-fills' && growing !== null) blame(topics, growing.topic, finding)
+    const growing = broker.fullAtMs === null ? null : fastestGrowingTopic(broker.id, known.topics.trackers.values())
+    const { minFreeBytes, fullPaths } = cluster.trackers.get(broker.id) ?? new BrokerTracker()
+    return diagnoseBroker({ ...broker, minFreeBytes, fullPaths }, growing, takenMs).map((finding) => {
+      if (finding.kind === 'disk-fills' && growing !== null) attachDiskRisk(topics, growing.topic, finding)
       return finding
     })
   })
@@ -42,11 +46,14 @@ export async function takeSnapshot(known: Known, { gaps, slices, world }: Readin
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
     (risk) => risk !== null && risk.kind !== 'disk-fills',
   )
-  const ofBackups = [judgeBackups(cluster.backup)].filter((finding) => finding !== null)
-  const found = memory.dated([...ofBrokers, ...ofBackups, ...ofGroups, ...(risks as readonly Finding[])], takenMs)
+  const ofBackups = [diagnoseBackups(cluster.backup)].filter((finding) => finding !== null)
+  const found = memory.withStartTimes(
+    [...ofBrokers, ...ofBackups, ...ofGroups, ...(risks as readonly Finding[])],
+    takenMs,
+  )
   for (const finding of found) {
-    tell(finding, topics, groups)
-    await slices.pause()
+    attachFinding(finding, topics, groups)
+    await slices.maybeYield()
   }
   return {
     takenMs,
@@ -56,37 +63,35 @@ export async function takeSnapshot(known: Known, { gaps, slices, world }: Readin
     topics,
     topicDefaults: known.topics.defaults,
     groups,
-    findings: ranked(gathered([...found, ...reported])),
+    findings: rankFindings(mergeFindings([...found, ...reported])),
     ...(cluster.backup !== null && { backup: cluster.backup }),
     gaps: gaps.list(cluster.running),
   }
 }
 
-type Slices = Reading['slices']
+type Slices = RefreshContext['slices']
 
 async function topicStates(
-  { topics, groups }: Known,
-  roll: BrokerRoll,
+  { topics, groups }: SnapshotSources,
+  brokerSet: BrokerSet,
   slices: Slices,
 ): Promise<Map<string, TopicState>> {
   const readers = new Map<string, string[]>()
-  for (const [group, track] of groups)
-    for (const topic of track.topics()) {
-      const ofTopic = readers.get(topic) ?? []
-      readers.set(topic, ofTopic)
-      ofTopic.push(group)
+  for (const [group, tracker] of groups)
+    for (const topic of tracker.topics()) {
+      appendTo(readers, topic, group)
     }
   const states = new Map<string, TopicState>()
-  for (const [name, track] of topics.tracks) {
-    const state = track.state(readers.get(name) ?? [])
-    states.set(name, { ...state, risk: judgeTopic(track.judged(state), roll) })
-    await slices.pause()
+  for (const [name, tracker] of topics.trackers) {
+    const state = tracker.state(readers.get(name) ?? [])
+    states.set(name, { ...state, risk: diagnoseTopic(tracker.toFacts(state), brokerSet) })
+    await slices.maybeYield()
   }
   return states
 }
 
 async function brokerStates(
-  { brokers, tracks }: BrokersReader,
+  { brokers, trackers }: BrokersReader,
   topics: Iterable<TopicState>,
   slices: Slices,
 ): Promise<readonly BrokerState[]> {
@@ -100,11 +105,11 @@ async function brokerStates(
         if (id === leader) count.leaders++
         if (!isr.includes(id)) count.replicasBehind++
       }
-    await slices.pause()
+    await slices.maybeYield()
   }
   return brokers.map(({ id, host, port, rack, fenced }) => {
     const { directories, usedBytes, totalBytes, growthBytesPerHour, fullAtMs, writtenPerSecond, readPerSecond } =
-      tracks.get(id) ?? new BrokerTrack()
+      trackers.get(id) ?? new BrokerTracker()
     return {
       id,
       rack,
@@ -124,7 +129,7 @@ async function brokerStates(
 }
 
 async function groupStates(
-  { groups, reported }: Known,
+  { groups, reported }: SnapshotSources,
   nowMs: number,
   slices: Slices,
 ): Promise<{ readonly states: Map<string, GroupState>; readonly findings: readonly Finding[] }> {
@@ -136,19 +141,19 @@ async function groupStates(
   )
   const states = new Map<string, GroupState>()
   const findings: Finding[] = []
-  for (const [name, track] of groups) {
-    const { finding, because } = judgeGroup(track.judged(), nowMs)
+  for (const [name, tracker] of groups) {
+    const { finding, because } = diagnoseGroup(tracker.toFacts(), nowMs)
     const task = failed.get(name)
     const risk = task === undefined ? finding : null
-    states.set(name, { ...track.state(because === null ? null : (task ?? because)), risk })
+    states.set(name, { ...tracker.state(because === null ? null : (task ?? because)), risk })
     if (risk !== null) findings.push(risk)
-    await slices.pause()
+    await slices.maybeYield()
   }
   return { states, findings }
 }
 
 /** Gives a topic or group its finding with the time at which it began. */
-function tell(finding: Finding, topics: Map<string, TopicState>, groups: Map<string, GroupState>): void {
+function attachFinding(finding: Finding, topics: Map<string, TopicState>, groups: Map<string, GroupState>): void {
   const { kind, subject } = finding
   const [topic, group] = [topics.get(subject?.name ?? ''), groups.get(subject?.name ?? '')]
   // A topic that fills a disk can have that as its risk instead.
@@ -157,22 +162,22 @@ function tell(finding: Finding, topics: Map<string, TopicState>, groups: Map<str
 }
 
 /** The topic that grows most on the disks of a broker; null if none does, as far as known. */
-function growingOn(broker: number, tracks: Iterable<TopicTrack>): Growing | null {
-  let most: Growing | null = null
-  for (const { growthPerHour, metadata } of tracks) {
+function fastestGrowingTopic(broker: number, trackers: Iterable<TopicTracker>): TopicGrowth | null {
+  let fastest: TopicGrowth | null = null
+  for (const { growthPerHour, metadata } of trackers) {
     const replicas = metadata.partitions.flatMap((partition) => partition.replicas)
     const here = replicas.filter((id) => id === broker).length
     const bytesPerHour = ((growthPerHour ?? 0) * here) / Math.max(1, replicas.length)
-    if (bytesPerHour > (most?.bytesPerHour ?? 0)) most = { topic: metadata.name, bytesPerHour }
+    if (bytesPerHour > (fastest?.bytesPerHour ?? 0)) fastest = { topic: metadata.name, bytesPerHour }
   }
-  return most
+  return fastest
 }
 
 /** The risk of a topic that fills a disk, unless it has a greater one. */
-function blame(topics: Map<string, TopicState>, name: string, finding: Finding): void {
+function attachDiskRisk(topics: Map<string, TopicState>, name: string, finding: Finding): void {
   const topic = topics.get(name)
   if (topic === undefined) return
   const risk = { ...finding, brief: `fills broker ${finding.subject?.name}: ${finding.brief}` }
-  const [worst = risk] = ranked(topic.risk === null ? [risk] : [risk, topic.risk])
+  const [worst = risk] = rankFindings(topic.risk === null ? [risk] : [risk, topic.risk])
   topics.set(name, { ...topic, risk: worst })
 }

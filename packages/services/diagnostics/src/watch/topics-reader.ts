@@ -1,7 +1,7 @@
-import { named, partitionChunks } from './partition-chunks.ts'
-import { askBroker, Chore, type Reading } from './reading.ts'
+import { toTopicPartition, partitionChunks } from './partition-chunks.ts'
+import { queryBroker, PeriodicTask, type RefreshContext } from './refresh-context.ts'
 import { readSettings, readSizes } from './topic-details.ts'
-import { TopicTrack } from './topic-track.ts'
+import { TopicTracker } from './topic-tracker.ts'
 
 const MINUTE_MS = 60_000
 /** A chunk of this size is processed in a few milliseconds. */
@@ -9,84 +9,84 @@ const PARTITIONS = 500
 
 /** Keeps what is known of all topics. */
 export class TopicsReader {
-  tracks: ReadonlyMap<string, TopicTrack> = new Map()
+  trackers: ReadonlyMap<string, TopicTracker> = new Map()
   defaults: ReadonlyMap<string, string> = new Map()
-  private readonly starts = new Chore(MINUTE_MS)
-  private readonly sizes = new Chore(MINUTE_MS)
-  private readonly settings = new Chore(MINUTE_MS)
+  private readonly starts = new PeriodicTask(MINUTE_MS)
+  private readonly sizes = new PeriodicTask(MINUTE_MS)
+  private readonly settings = new PeriodicTask(MINUTE_MS)
 
   /** `running`: the brokers that can be asked. */
-  async refresh(reading: Reading, running: readonly number[]): Promise<void> {
-    await this.readTopics(reading)
-    const { gaps, world } = reading
-    await this.starts.ifDue(world, async () => {
-      await gaps.around('First offsets of partitions', () => this.readStarts(reading))
+  async refresh(context: RefreshContext, running: readonly number[]): Promise<void> {
+    await this.readTopics(context)
+    const { gaps, world } = context
+    await this.starts.runIfDue(world, async () => {
+      await gaps.capture('First offsets of partitions', () => this.readStarts(context))
     })
-    await gaps.around('Ends of partitions', () => this.readEnds(reading))
-    await this.sizes.ifDue(world, () => readSizes(reading, this.tracks, running))
-    await this.settings.ifDue(world, async () => {
-      const defaults = await gaps.around('Settings of topics', () => readSettings(reading, this.tracks))
+    await gaps.capture('Ends of partitions', () => this.readEnds(context))
+    await this.sizes.runIfDue(world, () => readSizes(context, this.trackers, running))
+    await this.settings.runIfDue(world, async () => {
+      const defaults = await gaps.capture('Settings of topics', () => readSettings(context, this.trackers))
       this.defaults = defaults ?? this.defaults
     })
   }
 
   /** Rejects if the cluster does not respond. */
-  private async readTopics({ admin, limits, slices }: Reading): Promise<void> {
-    const found = new Map<string, TopicTrack>()
+  private async readTopics({ admin, limits, slices }: RefreshContext): Promise<void> {
+    const found = new Map<string, TopicTracker>()
     for await (const page of admin.topicPages(limits)) {
       for (const topic of page) {
-        const known = this.tracks.get(topic.name)
+        const known = this.trackers.get(topic.name)
         const isSame = known !== undefined && known.metadata.topicId === topic.topicId
-        const track = isSame ? known : new TopicTrack(topic)
-        track.metadata = topic
-        found.set(topic.name, track)
-        if (!isSame) for (const chore of [this.starts, this.sizes, this.settings]) chore.soon()
+        const tracker = isSame ? known : new TopicTracker(topic)
+        tracker.metadata = topic
+        found.set(topic.name, tracker)
+        if (!isSame) for (const periodicTask of [this.starts, this.sizes, this.settings]) periodicTask.markDue()
       }
-      await slices.rest()
+      await slices.yieldNow()
     }
-    this.tracks = found
+    this.trackers = found
   }
 
-  private async readEnds(reading: Reading): Promise<void> {
-    const ends = await this.offsetsAt(reading, 'latest')
-    for (const [track, offsets] of ends) {
-      track.endsAt(offsets, reading.world.wallMs())
-      await reading.slices.pause()
+  private async readEnds(context: RefreshContext): Promise<void> {
+    const ends = await this.offsetsAt(context, 'latest')
+    for (const [tracker, offsets] of ends) {
+      tracker.recordEnds(offsets, context.world.wallMs())
+      await context.slices.maybeYield()
     }
   }
 
-  private async readStarts(reading: Reading): Promise<void> {
-    for (const [track, offsets] of await this.offsetsAt(reading, 'earliest')) {
-      for (const [partition, offset] of offsets.entries()) track.starts[partition] = offset
-      await reading.slices.pause()
+  private async readStarts(context: RefreshContext): Promise<void> {
+    for (const [tracker, offsets] of await this.offsetsAt(context, 'earliest')) {
+      for (const [partition, offset] of offsets.entries()) tracker.starts[partition] = offset
+      await context.slices.maybeYield()
     }
   }
 
   /** Leaders are queried one at a time, so that an unresponsive one delays and hides only its own partitions. */
   private async offsetsAt(
-    reading: Reading,
-    place: 'earliest' | 'latest',
-  ): Promise<ReadonlyMap<TopicTrack, readonly (number | null)[]>> {
-    const { admin, limits, slices } = reading
-    const found = new Map<TopicTrack, (number | null)[]>()
+    context: RefreshContext,
+    offsetSpec: 'earliest' | 'latest',
+  ): Promise<ReadonlyMap<TopicTracker, readonly (number | null)[]>> {
+    const { admin, limits, slices } = context
+    const found = new Map<TopicTracker, (number | null)[]>()
     const leaders = new Set<number>()
-    for (const track of this.tracks.values()) {
+    for (const tracker of this.trackers.values()) {
       found.set(
-        track,
-        track.metadata.partitions.map(() => null),
+        tracker,
+        tracker.metadata.partitions.map(() => null),
       )
-      for (const { leader } of track.metadata.partitions) if (leader >= 0) leaders.add(leader)
-      await slices.pause()
+      for (const { leader } of tracker.metadata.partitions) if (leader >= 0) leaders.add(leader)
+      await slices.maybeYield()
     }
     for (const id of leaders)
-      await askBroker(reading, { id, what: 'Offsets in the partitions' }, async () => {
-        for (const chunk of partitionChunks(this.tracks.values(), PARTITIONS, ({ leader }) => leader === id)) {
-          const offsets = await admin.partitionOffsets(chunk.map(named), place, limits)
-          for (const [at, { track, partition }] of chunk.entries()) {
-            const ofTopic = found.get(track)
+      await queryBroker(context, { id, what: 'Offsets in the partitions' }, async () => {
+        for (const chunk of partitionChunks(this.trackers.values(), PARTITIONS, ({ leader }) => leader === id)) {
+          const offsets = await admin.partitionOffsets(chunk.map(toTopicPartition), offsetSpec, limits)
+          for (const [at, { tracker, partition }] of chunk.entries()) {
+            const ofTopic = found.get(tracker)
             if (ofTopic !== undefined) ofTopic[partition] = offsets[at] ?? null
           }
-          await slices.rest()
+          await slices.yieldNow()
         }
       })
     return found

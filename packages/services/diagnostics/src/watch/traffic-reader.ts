@@ -1,11 +1,11 @@
-import { expiryOf } from '../doctor/certificates.ts'
+import { checkExpiry } from '../doctor/certificates.ts'
 import type { Finding } from '../finding.ts'
-import { type BrokerTrack, fullPathsIn } from './broker-track.ts'
+import { type BrokerTracker, parseFullPaths } from './broker-tracker.ts'
 import type { Timeouts } from '../judge/groups.ts'
-import { samplesOf } from './metrics-text.ts'
-import type { GroupTrack } from './group-track.ts'
-import { Chore, type Reading } from './reading.ts'
-import type { TopicTrack, Traffic } from './topic-track.ts'
+import { parseSamples } from './metrics-text.ts'
+import type { GroupTracker } from './group-tracker.ts'
+import { PeriodicTask, type RefreshContext } from './refresh-context.ts'
+import type { TopicTracker, Traffic } from './topic-tracker.ts'
 
 const HOUR_MS = 3_600_000
 /** The resolution of the last hour's history. */
@@ -19,12 +19,12 @@ export interface NodeEndpoints {
   haveAny?(): Promise<boolean>
 }
 
-export interface Tracks {
+export interface Trackers {
   /** The ids of the brokers that can be asked. */
   readonly running: readonly number[]
-  readonly brokers: ReadonlyMap<number, BrokerTrack>
-  readonly topics: ReadonlyMap<string, TopicTrack>
-  readonly groups: ReadonlyMap<string, GroupTrack>
+  readonly brokers: ReadonlyMap<number, BrokerTracker>
+  readonly topics: ReadonlyMap<string, TopicTracker>
+  readonly groups: ReadonlyMap<string, GroupTracker>
 }
 
 const NO_TRAFFIC = 'The Kafka protocol does not report it. Millrace nodes do, at their HTTP endpoint (http.listener).'
@@ -35,9 +35,9 @@ export class TrafficReader {
   /** Node certificates that expire soon. */
   ending: readonly Finding[] = []
   /** Whether a broker that runs has not been read twice in a row. */
-  lacksRates = false
+  isMissingRates = false
   private readonly nodes: NodeEndpoints | null
-  private readonly chore = new Chore(0)
+  private readonly periodicTask = new PeriodicTask(0)
   /** The nodes whose counts are added up. */
   private counted = ''
   /** What the nodes had counted at some times of the last hour, the oldest first. */
@@ -47,8 +47,8 @@ export class TrafficReader {
     this.nodes = nodes
   }
 
-  async refresh(reading: Reading, tracks: Tracks): Promise<void> {
-    const { gaps, world } = reading
+  async refresh(context: RefreshContext, trackers: Trackers): Promise<void> {
+    const { gaps, world } = context
     const { nodes } = this
     if (nodes === null || (await nodes.haveAny?.()) === false) {
       gaps.set('Bytes that consumers read', NO_TRAFFIC)
@@ -56,74 +56,74 @@ export class TrafficReader {
       gaps.set('Exact bytes that producers write', ESTIMATED)
       return
     }
-    await this.chore.ifDue(world, () => this.read(reading, tracks, nodes))
-    this.lacksRates = tracks.running.some((id) => tracks.brokers.get(id)?.writtenPerSecond === null)
+    await this.periodicTask.runIfDue(world, () => this.read(context, trackers, nodes))
+    this.isMissingRates = trackers.running.some((id) => trackers.brokers.get(id)?.writtenPerSecond === null)
   }
 
   /** Reads at the next refresh, however long the last reading took. */
-  soon(): void {
-    this.chore.soon()
+  markDue(): void {
+    this.periodicTask.markDue()
   }
 
-  private async read({ gaps, slices, world }: Reading, tracks: Tracks, nodes: NodeEndpoints): Promise<void> {
+  private async read({ gaps, slices, world }: RefreshContext, trackers: Trackers, nodes: NodeEndpoints): Promise<void> {
     const topics = new Map<string, { written: number; read: number }>()
     const timeouts = new Map<string, { session: number; rebalance: number }>()
     const ending: Finding[] = []
     let reportsTopics = true
     let isComplete = true
-    for (const [id, broker] of tracks.brokers) {
-      if (!tracks.running.includes(id)) {
+    for (const [id, broker] of trackers.brokers) {
+      if (!trackers.running.includes(id)) {
         broker.trafficUnknown()
         continue
       }
-      const text = await gaps.aroundBroker(id, 'Traffic', () => nodes.get(id, '/metrics'))
-      await slices.rest()
+      const text = await gaps.captureForBroker(id, 'Traffic', () => nodes.get(id, '/metrics'))
+      await slices.yieldNow()
       isComplete &&= text !== null
       if (text === null) {
         broker.trafficUnknown()
         continue
       }
-      broker.trafficAt(brokerTraffic(text), world.wallMs())
-      broker.fullPaths = fullPathsIn(text)
-      const ends = Array.from(samplesOf(text, 'millrace_certificate_end_timestamp_seconds'), ({ value }) => value)
-      if (ends.length > 0) ending.push(...expiryOf(id, 1_000 * Math.min(...ends), world.wallMs()))
+      broker.recordTraffic(brokerTraffic(text), world.wallMs())
+      broker.fullPaths = parseFullPaths(text)
+      const ends = Array.from(parseSamples(text, 'millrace_certificate_end_timestamp_seconds'), ({ value }) => value)
+      if (ends.length > 0) ending.push(...checkExpiry(id, 1_000 * Math.min(...ends), world.wallMs()))
       reportsTopics &&= addTopics(topics, text)
       addTimeouts(timeouts, text)
-      await slices.rest()
+      await slices.yieldNow()
     }
     this.ending = ending
     const why = 'The nodes run a version that reports traffic only per broker.'
     gaps.set('Bytes written to and read from each topic', reportsTopics ? null : why)
     // The sums of fewer nodes would look like less traffic, and those of more nodes like a burst.
     if (!isComplete) return
-    this.countsOf(tracks)
+    this.resetIfNodesChanged(trackers)
     if (reportsTopics)
-      for (const [name, track] of tracks.topics) track.trafficAt(topics.get(name) ?? NOTHING, world.wallMs())
-    this.learnTimeouts(timeouts, tracks.groups, world.wallMs())
+      for (const [name, tracker] of trackers.topics) tracker.recordTraffic(topics.get(name) ?? NOTHING, world.wallMs())
+    this.recordTimeouts(timeouts, trackers.groups, world.wallMs())
   }
 
   /** Resets the counters if the set of nodes has changed. */
-  private countsOf({ running, topics }: Tracks): void {
+  private resetIfNodesChanged({ running, topics }: Trackers): void {
     const nodes = running.join()
     if (nodes === this.counted) return
     this.counted = nodes
     this.timeoutsBefore = []
-    for (const track of topics.values()) track.forgetCounts()
+    for (const tracker of topics.values()) tracker.forgetCounts()
   }
 
-  private learnTimeouts(
+  private recordTimeouts(
     counts: ReadonlyMap<string, Timeouts>,
-    groups: ReadonlyMap<string, GroupTrack>,
+    groups: ReadonlyMap<string, GroupTracker>,
     atMs: number,
   ): void {
     const isNew = atMs - (this.timeoutsBefore.at(-1)?.atMs ?? -Infinity) >= MARK_MS
     const marks = isNew ? [...this.timeoutsBefore, { atMs, counts }] : this.timeoutsBefore
     this.timeoutsBefore = marks.filter((mark) => atMs - mark.atMs <= HOUR_MS)
     const [before] = this.timeoutsBefore
-    for (const [name, track] of groups) {
+    for (const [name, tracker] of groups) {
       const now = counts.get(name) ?? NO_TIMEOUTS
       const then = (before?.counts ?? counts).get(name) ?? NO_TIMEOUTS
-      track.timeouts = {
+      tracker.timeouts = {
         session: Math.max(0, now.session - then.session),
         rebalance: Math.max(0, now.rebalance - then.rebalance),
       }
@@ -135,15 +135,15 @@ const NOTHING: Traffic = { written: 0, read: 0 }
 const NO_TIMEOUTS: Timeouts = { session: 0, rebalance: 0 }
 
 function brokerTraffic(text: string): Traffic {
-  const [written] = samplesOf(text, 'millrace_broker_produced_bytes_total')
-  const [read] = samplesOf(text, 'millrace_broker_fetched_bytes_total')
+  const [written] = parseSamples(text, 'millrace_broker_produced_bytes_total')
+  const [read] = parseSamples(text, 'millrace_broker_fetched_bytes_total')
   return { written: written?.value ?? 0, read: read?.value ?? 0 }
 }
 
 /** Returns whether the node reports traffic per topic. A node without any traffic is indistinguishable from an older version, and the result is the same. */
 function addTopics(topics: Map<string, { written: number; read: number }>, text: string): boolean {
   const add = (way: 'written' | 'read', name: string): void => {
-    for (const { labels, value } of samplesOf(text, name)) {
+    for (const { labels, value } of parseSamples(text, name)) {
       const counts = topics.get(labels[0] ?? '') ?? { written: 0, read: 0 }
       counts[way] += value
       topics.set(labels[0] ?? '', counts)
@@ -155,7 +155,7 @@ function addTopics(topics: Map<string, { written: number; read: number }>, text:
 }
 
 function addTimeouts(timeouts: Map<string, { session: number; rebalance: number }>, text: string): void {
-  for (const { labels, value } of samplesOf(text, 'millrace_consumergroup_rebalances_total')) {
+  for (const { labels, value } of parseSamples(text, 'millrace_consumergroup_rebalances_total')) {
     const [, group = '', reason] = labels
     if (reason !== 'session-timeout' && reason !== 'rebalance-timeout') continue
     const counts = timeouts.get(group) ?? { session: 0, rebalance: 0 }

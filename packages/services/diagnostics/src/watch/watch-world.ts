@@ -1,4 +1,4 @@
-import { MAX_TIMER_MS } from '@millrace/base'
+import { MAX_TIMER_MS, TimeSlicer } from '@millrace/base'
 
 /** The clocks and timers of a watch. */
 export interface WatchWorld {
@@ -23,23 +23,6 @@ export const PROCESS: WatchWorld = {
 const SLICE_MS = 8
 
 /** Divides long work, so that the event loop can do other things in between. */
-export class Slices {
-  private readonly world: WatchWorld
-  private begunMs: number
-
-  constructor(world: WatchWorld) {
-    this.world = world
-    this.begunMs = world.now()
-  }
-
-  /** Waits for the next turn of the event loop if this one has taken long enough. Call it after each piece of work. */
-  async pause(): Promise<void> {
-    if (this.world.now() - this.begunMs >= SLICE_MS) await this.rest()
-  }
-
-  /** Always yields to the event loop, for example after a large response was read. */
-  async rest(): Promise<void> {
-    await new Promise<void>((resolve) => void this.world.after(0, resolve))
-    this.begunMs = this.world.now()
-  }
+export function timeSlicer(world: WatchWorld): TimeSlicer {
+  return new TimeSlicer(world, SLICE_MS, () => new Promise((resolve) => void world.after(0, resolve)))
 }

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { judgeCertificate, type ShownCertificate } from '../../src/doctor/certificates.ts'
+import { diagnoseCertificate, type PresentedCertificate } from '../../src/doctor/certificates.ts'
 
 describe('the doctor explains a certificate that', () => {
   const now = new Date('2026-06-01T00:00:00Z')
-  const valid: ShownCertificate = {
+  const valid: PresentedCertificate = {
     address: 'kafka-1:9092',
     refusal: null,
     names: 'DNS:kafka-1',
@@ -22,7 +22,7 @@ describe('the doctor explains a certificate that', () => {
     ['has an untrusted CA', { refusal: 'SELF_SIGNED_CERT_IN_CHAIN' }, /CA "Example CA", which this client/],
     ['expires soon', { validTo: new Date('2026-06-15') }, /expires in 14 days, on 2026-06-15/],
   ])('%s', (_what, change, message) => {
-    expect(judgeCertificate({ ...valid, ...change }, now)[0]?.message).toMatch(message)
-    expect(judgeCertificate(valid, now)).toEqual([])
+    expect(diagnoseCertificate({ ...valid, ...change }, now)[0]?.message).toMatch(message)
+    expect(diagnoseCertificate(valid, now)).toEqual([])
   })
 })

@@ -1,10 +1,10 @@
 import { ErrorCode } from '@millrace/base'
 import { type Admin, type BrokerDescription, type ConfigEntry, KafkaError, type LogDir } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
-import { unreachable } from '../../src/doctor/addresses.ts'
+import { explainUnreachable } from '../../src/doctor/addresses.ts'
 import { checkClocks, clockDifferences } from '../../src/doctor/clocks.ts'
 import { checkDisks, checkPartitions, checkSettings } from '../../src/doctor/cluster.ts'
-import { checkControllers, judgeVotes } from '../../src/doctor/controllers.ts'
+import { checkControllers, diagnoseQuorum } from '../../src/doctor/controllers.ts'
 
 const broker = (id: number, host: string, port = 9092): BrokerDescription => ({
   id,
@@ -31,22 +31,22 @@ describe('the checks of a cluster', () => {
   })
 
   it('explain the addresses of containers', () => {
-    expect(unreachable(broker(1, 'n1'), 'ENOTFOUND', 'localhost:9092')).toMatchObject({
+    expect(explainUnreachable(broker(1, 'n1'), 'ENOTFOUND', 'localhost:9092')).toMatchObject({
       message: expect.stringContaining('cannot resolve the host name "n1"') as string,
       fix: expect.stringContaining('such as localhost:9092') as string,
     })
-    expect(unreachable(broker(1, '::1'), 'ECONNREFUSED', '[::1]:9092')).toMatchObject({
+    expect(explainUnreachable(broker(1, '::1'), 'ECONNREFUSED', '[::1]:9092')).toMatchObject({
       message: 'Broker 1 advertises [::1]:9092, but the connection fails (ECONNREFUSED).',
       fix: expect.stringContaining('Check that port 9092 is published') as string,
     })
-    expect(unreachable(broker(1, 'localhost'), 'ECONNREFUSED', 'kafka.example:9092').message).toContain(
+    expect(explainUnreachable(broker(1, 'localhost'), 'ECONNREFUSED', 'kafka.example:9092').message).toContain(
       '"localhost" is the client\'s own machine',
     )
   })
 
   it('report voters that do not answer, and how many more may fail', () => {
     const judge = (voters: number[], silent: number[]) =>
-      judgeVotes({ activeId: 1, voters, silent }).map(({ severity, message }) => `${severity}: ${message}`)
+      diagnoseQuorum({ activeId: 1, voters, silent }).map(({ severity, message }) => `${severity}: ${message}`)
     expect(judge([1], [])).toEqual(['ok: Controller 1 is active. It is the only voter: none may fail.'])
     expect(judge([1, 2, 3], [])).toEqual(['ok: Controller 1 is active. All 3 voters respond: 1 may fail.'])
     expect(judge([1, 2, 3, 4, 5], [4])).toEqual([
@@ -110,8 +110,8 @@ describe('the checks of a cluster', () => {
     const directory = { broker: 1, path: '/d', replicas: [], error: null, totalBytes: 100 } as unknown as LogDir
     expect(checkDisks([{ ...directory, usableBytes: 7 }])).toMatchObject([{ severity: 'warning' }])
     expect(checkDisks([{ ...directory, usableBytes: 50 }])).toMatchObject([{ severity: 'ok' }])
-    const rules = { settings: new Map([[1, [{ name: 'log.dir.min.free.bytes', value: '60' } as ConfigEntry]]]) }
-    expect(checkDisks([{ ...directory, usableBytes: 50 }], rules)).toMatchObject([{ severity: 'problem' }])
+    const reports = { settings: new Map([[1, [{ name: 'log.dir.min.free.bytes', value: '60' } as ConfigEntry]]]) }
+    expect(checkDisks([{ ...directory, usableBytes: 50 }], reports)).toMatchObject([{ severity: 'problem' }])
   })
 
   it('report a topic whose uploads are behind', () => {

@@ -1,7 +1,7 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { checkDisks, checkPartitions, type CheckResult, ClusterWatch, type Finding } from '../../src/index.ts'
-import { fullPathsIn } from '../../src/watch/broker-track.ts'
+import { parseFullPaths } from '../../src/watch/broker-tracker.ts'
 import { FAST } from '../watch/fast-world.ts'
 import { nodeEndpoints } from '../node-endpoints.ts'
 
@@ -78,5 +78,5 @@ it('the metrics of a node name its full log directory by the path that clients k
     properties: { 'log.dir.min.free.bytes': String(2 ** 52) },
   })
   const paths = (await cluster.client.admin.logDirs.describe()).map(({ path }) => path)
-  await expect.poll(async () => fullPathsIn(await nodeEndpoints(cluster).get(1, '/metrics'))).toEqual(paths)
+  await expect.poll(async () => parseFullPaths(await nodeEndpoints(cluster).get(1, '/metrics'))).toEqual(paths)
 })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { judgeGroup, type JudgedGroup } from '../../src/judge/groups.ts'
+import { diagnoseGroup, type GroupFacts } from '../../src/judge/groups.ts'
 
 const NOW = Date.UTC(2026, 11, 23, 14, 32)
 const MINUTE = 60_000
@@ -12,8 +12,8 @@ const position = (partition: number, stillMinutes: number | null) => ({
   stillSinceMs: stillMinutes === null ? null : NOW - stillMinutes * MINUTE,
 })
 
-function judge(change: Partial<JudgedGroup>) {
-  const group: JudgedGroup = {
+function judge(change: Partial<GroupFacts>) {
+  const group: GroupFacts = {
     name: 'billing',
     members: 3,
     unread: 6_060,
@@ -24,7 +24,7 @@ function judge(change: Partial<JudgedGroup>) {
     timeouts: null,
     ...change,
   }
-  return judgeGroup(group, NOW)
+  return diagnoseGroup(group, NOW)
 }
 
 describe('a group', () => {

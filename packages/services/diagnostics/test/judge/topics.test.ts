@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { PartitionState } from '../../src/index.ts'
-import { brokerRoll, judgeTopic } from '../../src/judge/topics.ts'
+import { toBrokerSet, diagnoseTopic } from '../../src/judge/topics.ts'
 
 const partition = (number: number, change: Partial<PartitionState> = {}): PartitionState => ({
   partition: number,
@@ -16,7 +16,7 @@ const partition = (number: number, change: Partial<PartitionState> = {}): Partit
 const brokers = (...running: number[]) => ({ running: new Set(running), count: 3 })
 
 function judge(partitions: readonly PartitionState[], minInSync = 1, running = [1, 2, 3]) {
-  return judgeTopic({ name: 'orders', partitions, minInSync }, brokers(...running))
+  return diagnoseTopic({ name: 'orders', partitions, minInSync }, brokers(...running))
 }
 
 describe('a topic', () => {
@@ -27,10 +27,10 @@ describe('a topic', () => {
     ['aaaa', undefined],
     ['abca', undefined],
   ])('on the first three brokers of the racks %s has the finding %s', (racks, kind) => {
-    const roll = brokerRoll(
+    const brokerSet = toBrokerSet(
       racks.split('').map((rack, at) => ({ id: at + 1, host: 'h', port: 1, rack, fenced: false })),
     )
-    expect(judgeTopic({ name: 'orders', partitions: [partition(0)], minInSync: 1 }, roll)?.kind).toBe(kind)
+    expect(diagnoseTopic({ name: 'orders', partitions: [partition(0)], minInSync: 1 }, brokerSet)?.kind).toBe(kind)
   })
 
   it('whose replicas are in sync has no risk', () => {
@@ -73,7 +73,7 @@ describe('a topic', () => {
       fix: 'Add replicas: millrace topic alter orders --replication-factor 3',
     })
     const alone = { running: new Set([2]), count: 1 }
-    expect(judgeTopic({ name: 'orders', partitions: single, minInSync: 1 }, alone)).toBeNull()
+    expect(diagnoseTopic({ name: 'orders', partitions: single, minInSync: 1 }, alone)).toBeNull()
   })
 
   it('that needs all its replicas stops with the first broker', () => {
@@ -99,7 +99,7 @@ describe('a topic', () => {
   })
 
   it('whose settings are unknown is judged by its replicas alone', () => {
-    const found = judgeTopic({ name: 'orders', partitions: [partition(0)], minInSync: null }, brokers(1, 2, 3))
+    const found = diagnoseTopic({ name: 'orders', partitions: [partition(0)], minInSync: null }, brokers(1, 2, 3))
     expect(found).toBeNull()
   })
 })

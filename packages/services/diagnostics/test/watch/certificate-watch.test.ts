@@ -9,9 +9,9 @@ import { watchCertificates } from '../../src/watch/certificate-watch.ts'
 it.each([
   [10, ['The certificate of broker 2 expires in 9 days']],
   [300, []],
-])('tells of a certificate that is valid for %d days: %s', async (days, messages) => {
-  const authority = createCa({ name: 'test' })
-  const { key, certificate } = authority.issue({ name: 'broker', hosts: ['127.0.0.1'], days })
+])('warns of a certificate that is valid for %d days: %s', async (days, messages) => {
+  const ca = createCa({ name: 'test' })
+  const { key, certificate } = ca.issue({ name: 'broker', hosts: ['127.0.0.1'], days })
   const server = createServer({ key, cert: certificate })
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
@@ -20,7 +20,7 @@ it.each([
   let stop = (): void => undefined
   const found = await new Promise<readonly Finding[]>((resolve) => {
     const report = (_source: string, findings: readonly Finding[]): void => resolve(findings)
-    stop = watchCertificates({ client, tls: { ca: authority.certificate }, report })
+    stop = watchCertificates({ client, tls: { ca: ca.certificate }, report })
   })
   stop()
   server.close()

@@ -1,8 +1,8 @@
 import type { TopicMetadata } from '@millrace/client'
 import { expect, it } from 'vitest'
 import { GroupsReader } from '../../src/watch/groups-reader.ts'
-import { Gaps, type Reading } from '../../src/watch/reading.ts'
-import { TopicTrack } from '../../src/watch/topic-track.ts'
+import { Gaps, type RefreshContext } from '../../src/watch/refresh-context.ts'
+import { TopicTracker } from '../../src/watch/topic-tracker.ts'
 
 const DAY = 86_400_000
 const NOW = 100 * DAY
@@ -23,27 +23,27 @@ it.each([1, 2, 3, Infinity])(
         return asked.map(() => (lost-- > 0 ? null : offset))
       },
     }
-    const slices = { pause: async () => undefined, rest: async () => undefined }
+    const slices = { maybeYield: async () => undefined, yieldNow: async () => undefined }
     const world = { now: () => 0, wallMs: () => NOW }
-    const reading = { admin, gaps: new Gaps(), slices, world } as unknown as Reading
-    const track = new TopicTrack({ name: 't', topicId: 'one', partitions: [{}] } as unknown as TopicMetadata)
-    track.endsAt([100], NOW)
+    const context = { admin, gaps: new Gaps(), slices, world } as unknown as RefreshContext
+    const tracker = new TopicTracker({ name: 't', topicId: 'one', partitions: [{}] } as unknown as TopicMetadata)
+    tracker.recordEnds([100], NOW)
     const reader = new GroupsReader(null)
-    await reader.refresh(reading, new Map([['t', track]]))
+    await reader.refresh(context, new Map([['t', tracker]]))
     lost = 0
-    await reader.refresh(reading, new Map([['t', track]]))
-    expect(Math.round((reader.tracks.get('g')?.state(null).behindMs ?? 0) / DAY)).toBe(3)
+    await reader.refresh(context, new Map([['t', tracker]]))
+    expect(Math.round((reader.trackers.get('g')?.state(null).behindMs ?? 0) / DAY)).toBe(3)
   },
 )
 
 it('a group that stays at remote offsets gets its age from a slow bucket, and its records are fetched once', async () => {
-  const places = Array.from({ length: 400 }, (_, partition) => ({ topic: 't', partition, offset: 5 }))
+  const partitions = Array.from({ length: 400 }, (_, partition) => ({ topic: 't', partition, offset: 5 }))
   let fetched = 0
   let nowMs = NOW
   const admin = {
     groups: {
       list: async () => [{ groupId: 'g', state: 'Empty', type: 'streams', protocolType: '' }],
-      offsetsOfAll: async () => [places],
+      offsetsOfAll: async () => [partitions],
     },
     firstRecords: async (asked: readonly unknown[]) => {
       fetched += asked.length
@@ -54,17 +54,17 @@ it('a group that stays at remote offsets gets its age from a slow bucket, and it
       return asked.map(() => 99)
     },
   }
-  const slices = { pause: async () => undefined, rest: async () => undefined }
+  const slices = { maybeYield: async () => undefined, yieldNow: async () => undefined }
   const world = { now: () => 0, wallMs: () => nowMs }
-  const reading = { admin, gaps: new Gaps(), slices, world } as unknown as Reading
-  const track = new TopicTrack({ name: 't', topicId: 'one', partitions: places } as unknown as TopicMetadata)
-  track.endsAt(
-    places.map(() => 100),
+  const context = { admin, gaps: new Gaps(), slices, world } as unknown as RefreshContext
+  const tracker = new TopicTracker({ name: 't', topicId: 'one', partitions } as unknown as TopicMetadata)
+  tracker.recordEnds(
+    partitions.map(() => 100),
     NOW,
   )
-  Object.assign(track, { sizes: { remote: new Map() } })
+  Object.assign(tracker, { sizes: { remote: new Map() } })
   const reader = new GroupsReader(null)
-  for (; nowMs < NOW + 3_600_000; nowMs += 300_000) await reader.refresh(reading, new Map([['t', track]]))
-  const aged = places.filter(({ partition }) => track.trail(partition).hasOlder)
+  for (; nowMs < NOW + 3_600_000; nowMs += 300_000) await reader.refresh(context, new Map([['t', tracker]]))
+  const aged = partitions.filter(({ partition }) => tracker.offsetHistory(partition).hasOlder)
   expect([aged.length, fetched]).toEqual([400, 400])
 })

@@ -34,8 +34,8 @@ async function change({ client, send }: TestCluster, draw: Draw): Promise<void> 
   else await changes.create()
 }
 
-/** What the admin tells, in the form of `seen`. */
-async function told({ client: { admin } }: TestCluster): Promise<object> {
+/** What the admin client reports, in the form of `seen`. */
+async function reported({ client: { admin } }: TestCluster): Promise<object> {
   const topics = await Promise.all(
     (await admin.listTopics()).map(async ({ name, topicId, partitions }) => {
       const named = partitions.map(({ partition }) => ({ topic: name, partition }))
@@ -70,7 +70,7 @@ it.each(SEEDS)('after any changes the snapshot says what the admin says, seed %i
   const watch = new ClusterWatch({ client: cluster.client, nodes: null, world: FAST })
   watch.start()
   for (let step = 0; step < STEPS; step++) await change(cluster, draw)
-  const expected = await told(cluster)
+  const expected = await reported(cluster)
   await expect.poll(() => watch.snapshot && seen(watch.snapshot)).toEqual(expected)
   watch.stop()
 })

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest'
-import { growthPerHour } from '../../src/watch/broker-track.ts'
-import { samplesOf } from '../../src/watch/metrics-text.ts'
-import { OffsetTrail } from '../../src/watch/offset-trail.ts'
+import { growthPerHour } from '../../src/watch/broker-tracker.ts'
+import { parseSamples } from '../../src/watch/metrics-text.ts'
+import { OffsetHistory } from '../../src/watch/offset-history.ts'
 import { Samples } from '../../src/watch/samples.ts'
 
 const MINUTE = 60_000
 
-describe('the trail of a partition', () => {
-  it('tells when a record was written, also after hours without records', () => {
-    const trail = new OffsetTrail()
+describe('the offset history of a partition', () => {
+  it('estimates when a record was written, also after hours without records', () => {
+    const trail = new OffsetHistory()
     const add = (minutes: number, offset: number) => trail.add({ timeMs: minutes * MINUTE, offset })
     for (let at = 0; at <= 10; at++) add(at, 100 * at)
     for (let at = 11; at <= 300; at++) add(at, 1_000)
@@ -19,7 +19,7 @@ describe('the trail of a partition', () => {
   })
 
   it('reaches back for days with few marks, to within a part of the age', () => {
-    const trail = new OffsetTrail()
+    const trail = new OffsetHistory()
     const minutes = 3 * 24 * 60
     for (let at = 0; at <= minutes; at++) trail.add({ timeMs: at * MINUTE, offset: at * at })
     for (const age of [5, 60, 600, 3_000]) {
@@ -29,7 +29,7 @@ describe('the trail of a partition', () => {
   })
 
   it('uses what the brokers know of the time before', () => {
-    const trail = new OffsetTrail()
+    const trail = new OffsetHistory()
     trail.add({ timeMs: 100 * MINUTE, offset: 500 })
     expect(trail.covers(100)).toBe(false)
     trail.addOlder([
@@ -41,7 +41,7 @@ describe('the trail of a partition', () => {
   })
 
   it('begins anew when the end goes back', () => {
-    const trail = new OffsetTrail()
+    const trail = new OffsetHistory()
     trail.add({ timeMs: 0, offset: 500 })
     trail.add({ timeMs: MINUTE, offset: 3 })
     expect(trail.covers(2)).toBe(false)
@@ -82,10 +82,10 @@ a_total_more{group="x\"y\\n",reason="left"} 2
 a_total_more{group="z",reason=""} 1e3`,
     '# HELP c C.\n# TYPE c gauge\nc 1\n',
   ].join('\n')
-  expect([...samplesOf(`\n${text}`, 'a_total')]).toEqual([{ labels: [], value: 7 }])
-  expect([...samplesOf(text, 'a_total_more')]).toEqual([
+  expect([...parseSamples(`\n${text}`, 'a_total')]).toEqual([{ labels: [], value: 7 }])
+  expect([...parseSamples(text, 'a_total_more')]).toEqual([
     { labels: ['x"y\\n', 'left'], value: 2 },
     { labels: ['z', ''], value: 1000 },
   ])
-  expect([...samplesOf(text, 'nothing')]).toEqual([])
+  expect([...parseSamples(text, 'nothing')]).toEqual([])
 })

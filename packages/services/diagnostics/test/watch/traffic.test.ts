@@ -1,11 +1,11 @@
 import type { GroupListing, TopicMetadata } from '@millrace/client'
 import { expect, it } from 'vitest'
-import { BrokerTrack } from '../../src/watch/broker-track.ts'
-import { GroupTrack } from '../../src/watch/group-track.ts'
-import { Gaps, type Reading } from '../../src/watch/reading.ts'
-import { TopicTrack } from '../../src/watch/topic-track.ts'
+import { BrokerTracker } from '../../src/watch/broker-tracker.ts'
+import { GroupTracker } from '../../src/watch/group-tracker.ts'
+import { Gaps, type RefreshContext } from '../../src/watch/refresh-context.ts'
+import { TopicTracker } from '../../src/watch/topic-tracker.ts'
 import { TrafficReader } from '../../src/watch/traffic-reader.ts'
-import { Slices } from '../../src/watch/watch-world.ts'
+import { timeSlicer } from '../../src/watch/watch-world.ts'
 
 /** Nodes that have counted this since their start. */
 const counted = new Map([
@@ -35,20 +35,20 @@ it('does not take what a node had counted before it came back for a burst', asyn
     wallMs: () => nowMs,
     after: (_: number, run: () => void) => (setImmediate(run), () => {}),
   }
-  const reading = { world, slices: new Slices(world), gaps: new Gaps() } as unknown as Reading
-  const topic = new TopicTrack({
+  const context = { world, slices: timeSlicer(world), gaps: new Gaps() } as unknown as RefreshContext
+  const topic = new TopicTracker({
     name: 't',
     topicId: 'id',
     internal: false,
     partitions: [],
   } as unknown as TopicMetadata)
-  const group = new GroupTrack({ groupId: 'g', state: 'Stable' } as GroupListing)
-  const brokers = new Map([1, 2].map((id) => [id, new BrokerTrack()]))
+  const group = new GroupTracker({ groupId: 'g', state: 'Stable' } as GroupListing)
+  const brokers = new Map([1, 2].map((id) => [id, new BrokerTracker()]))
   const traffic = new TrafficReader({ get: async (node) => metricsOf(node) })
-  const look = async (running: readonly number[]): Promise<(number | null | undefined)[]> => {
+  const poll = async (running: readonly number[]): Promise<(number | null | undefined)[]> => {
     nowMs += 10_000
     counted.set(1, { bytes: nowMs, timeouts: 0 })
-    await traffic.refresh(reading, {
+    await traffic.refresh(context, {
       running,
       brokers,
       topics: new Map([['t', topic]]),
@@ -56,29 +56,29 @@ it('does not take what a node had counted before it came back for a burst', asyn
     })
     return [topic.writtenPerSecond, group.timeouts?.session, brokers.get(2)?.writtenPerSecond]
   }
-  await look([1])
-  expect(await look([1])).toEqual([1_000, 0, null])
-  expect(await look([1, 2])).toEqual([1_000, 0, null])
+  await poll([1])
+  expect(await poll([1])).toEqual([1_000, 0, null])
+  expect(await poll([1, 2])).toEqual([1_000, 0, null])
   counted.set(2, { bytes: 5_020_000, timeouts: 73 })
-  expect(await look([1, 2])).toEqual([3_000, 3, 2_000])
-  // Members that timed out are told for about an hour, also when the hour since the first look is over.
+  expect(await poll([1, 2])).toEqual([3_000, 3, 2_000])
+  // Members that timed out are reported for about an hour, also when the hour since the first poll is over.
   nowMs += 300_000
-  await look([1, 2])
+  await poll([1, 2])
   nowMs += 2_700_000
   counted.set(2, { bytes: 5_020_000, timeouts: 75 })
-  expect((await look([1, 2]))[1]).toBe(5)
+  expect((await poll([1, 2]))[1]).toBe(5)
   nowMs += 590_000
-  expect((await look([1, 2]))[1]).toBe(2)
+  expect((await poll([1, 2]))[1]).toBe(2)
   nowMs += 3_600_000
-  expect((await look([1, 2]))[1]).toBe(0)
+  expect((await poll([1, 2]))[1]).toBe(0)
 })
 
-it('names once what no node can tell, such as those of Apache Kafka', async () => {
+it('names once what no node can report, such as those of Apache Kafka', async () => {
   const gaps = new Gaps()
   const get = (): Promise<string> => Promise.reject(new Error('no endpoint'))
   const traffic = new TrafficReader({ get, haveAny: async () => false })
-  const brokers = new Map([1, 2].map((id) => [id, new BrokerTrack()]))
-  await traffic.refresh({ gaps } as unknown as Reading, {
+  const brokers = new Map([1, 2].map((id) => [id, new BrokerTracker()]))
+  await traffic.refresh({ gaps } as unknown as RefreshContext, {
     running: [1, 2],
     brokers,
     topics: new Map(),

@@ -1,8 +1,8 @@
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterEach, describe, expect, it } from 'vitest'
-import { expiryOf } from '../../src/doctor/certificates.ts'
-import { type ClusterSnapshot, ClusterWatch, type NodeEndpoints, overviewOf } from '../../src/index.ts'
+import { checkExpiry } from '../../src/doctor/certificates.ts'
+import { type ClusterSnapshot, ClusterWatch, type NodeEndpoints, buildOverview } from '../../src/index.ts'
 import { nodeEndpoints } from '../node-endpoints.ts'
 import { FAST } from './fast-world.ts'
 
@@ -23,7 +23,7 @@ function watching({ client }: Pick<TestCluster, 'client'>, nodes: NodeEndpoints 
 const records = (count: number) => Array.from({ length: count }, () => ({ value: 'v' }))
 
 describe('a watch', () => {
-  it('tells what the admin tells, and that all is well', async () => {
+  it('reports what the admin client reports, and that all is well', async () => {
     await using cluster = await createTestCluster({ nodes: 3, http: true })
     const { admin } = cluster.client
     await admin.createTopic({ name: 'orders', partitions: 3, configs: { 'retention.ms': '86400000' } })
@@ -37,7 +37,7 @@ describe('a watch', () => {
         return watch.snapshot?.topics.get('more')?.writtenPerSecond
       })
       .toBeGreaterThan(0)
-    // The traffic of topics is estimated until the nodes have told theirs twice.
+    // The traffic of topics is estimated until the nodes have reported theirs twice.
     await expect.poll(() => watch.snapshot?.brokers.map(({ readPerSecond }) => readPerSecond)).toEqual([0, 0, 0])
     const snapshot = watch.snapshot as ClusterSnapshot
     const metadata = await admin.describeTopic('orders')
@@ -50,16 +50,16 @@ describe('a watch', () => {
     expect(snapshot.topicDefaults.get('cleanup.policy')).toBe('delete')
     expect(snapshot.groups.get('billing')).toMatchObject({ members: 0, topics: ['orders'] })
     expect(snapshot.gaps).toEqual([])
-    expect(overviewOf(snapshot).sentence).toBe('Healthy: 3 brokers, 3 topics, 1 group.')
+    expect(buildOverview(snapshot).sentence).toBe('Healthy: 3 brokers, 3 topics, 1 group.')
   })
 
-  it('tells once which certificates end soon, whoever else has seen them', async () => {
+  it('reports once which certificates expire soon, whoever else has seen them', async () => {
     await using cluster = await createTestCluster({ nodes: 1 })
     const endsMs = Date.now() + 10.5 * 24 * HOUR_MS
     const name = 'millrace_certificate_end_timestamp_seconds'
     const metrics = `\n# TYPE ${name} gauge\n${name}{listener="SASL_SSL"} ${endsMs / 1_000}\n`
     const watch = watching(cluster, { get: () => Promise.resolve(metrics) })
-    watch.report('certificates', expiryOf(1, endsMs + 1, Date.now()))
+    watch.report('certificates', checkExpiry(1, endsMs + 1, Date.now()))
     await expect
       .poll(() => watch.snapshot?.findings.filter(({ kind }) => kind === 'expires').map(({ brief }) => brief))
       .toEqual(['expires in 10 days'])
@@ -120,9 +120,9 @@ describe('a watch', () => {
     await cluster.send('t', records(3))
     await admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: 0 }])
     const sasl = { mechanism: 'PLAIN', username: 'eve', password: 'e' } as const
-    await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
-    const told = JSON.stringify({ partitions: [{ topic: 't', partition: 0, offset: 0, logEnd: 3, lag: 1 }] })
-    const watch = watching({ client }, { get: (_, path) => Promise.resolve(path === '/groups/g' ? told : '') })
+    await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.ca ?? '' }, sasl })
+    const reported = JSON.stringify({ partitions: [{ topic: 't', partition: 0, offset: 0, logEnd: 3, lag: 1 }] })
+    const watch = watching({ client }, { get: (_, path) => Promise.resolve(path === '/groups/g' ? reported : '') })
     await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(1)
   })
 
@@ -135,7 +135,7 @@ describe('a watch', () => {
     cluster.kill(3)
     await cluster.advance('20s')
     await expect
-      .poll(() => watch.snapshot && overviewOf(watch.snapshot))
+      .poll(() => watch.snapshot && buildOverview(watch.snapshot))
       .toMatchObject({
         sentence: 'Partition 0 of topic single has no leader and cannot be written or read. Broker 3 is down.',
         fix: 'Start broker 3.',

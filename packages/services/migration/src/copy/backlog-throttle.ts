@@ -3,7 +3,7 @@ import type { ClientWorld } from '@millrace/client'
 /** Roughly the most copied data that a client request waits behind. */
 const ROUND_BYTES = 1024 * 1024
 /** Copies pause for this multiple of a round's duration. Several nodes copy to the same followers, and most requests must still avoid all of them. */
-const REST_FACTOR = 5
+const BACKOFF_FACTOR = 5
 const POLL_MS = 2
 /** A partition whose followers are down must not stop the others. */
 const MAX_ROUND_MS = 200
@@ -33,14 +33,14 @@ export class BacklogThrottle {
     this.bytes = this.isNeeded() ? this.bytes + bytes : 0
     if (this.bytes < ROUND_BYTES) return
     this.bytes = 0
-    this.pause = this.rest(beganMs, isReplicated).then(() => void (this.pause = null))
+    this.pause = this.backOff(beganMs, isReplicated).then(() => void (this.pause = null))
   }
 
-  private async rest(beganMs: number, isReplicated: () => boolean): Promise<void> {
+  private async backOff(beganMs: number, isReplicated: () => boolean): Promise<void> {
     const tookMs = (): number => Math.min(this.clock.now() - beganMs, MAX_ROUND_MS)
     do await this.sleep(POLL_MS)
     while (!isReplicated() && tookMs() < MAX_ROUND_MS)
-    await this.sleep(Math.ceil(tookMs() * REST_FACTOR))
+    await this.sleep(Math.ceil(tookMs() * BACKOFF_FACTOR))
   }
 
   private sleep(ms: number): Promise<void> {

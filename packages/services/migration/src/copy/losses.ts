@@ -25,12 +25,12 @@ export class Losses {
     return all.length === 0 ? null : all.join('; ')
   }
 
-  sourceBeginsAt(offset: number): void {
+  setSourceStart(offset: number): void {
     this.countsFrom ??= offset
   }
 
   /** The copy has passed the offsets from `first` to the one before `to`, which are below the start of the source. */
-  passedDeleted(first: number, to: number): void {
+  recordDeleted(first: number, to: number): void {
     const from = Math.max(first, this.countsFrom ?? to)
     if (from >= to) return
     const count = to - from
@@ -39,7 +39,7 @@ export class Losses {
   }
 
   /** These batches came so late that compaction may have removed tombstones from them, whose keys were copied before. */
-  cameLate(batches: readonly Uint8Array[]): void {
+  recordLateBatches(batches: readonly Uint8Array[]): void {
     const isCompacted = (batch: Uint8Array): boolean =>
       recordCount(batch, 0) < nextOffset(batch, 0) - baseOffset(batch, 0)
     if (this.mayLackTombstones || !batches.some(isCompacted)) return

@@ -33,7 +33,7 @@ interface Source {
  */
 export class LostMarkers {
   private readonly local: Log
-  /** Below this offset another leader, or an earlier release, may have passed the place of a marker. */
+  /** Below this offset another leader, or an earlier release, may have passed the offset of a marker. */
   private readonly inheritedEnd: number
   /** The first offsets of the transactions for which the gaps were too short so far. */
   private waiting: readonly number[] = []
@@ -67,7 +67,7 @@ export class LostMarkers {
       ({ transaction }) => lastOffsetOf(transaction) >= source.logStart && !source.keepsMarker(transaction),
     )
     const overtaken = kept.find(({ before }) => before < batches.length)
-    if (overtaken !== undefined) throw new CopyStopped(noRoomText(overtaken.transaction))
+    if (overtaken !== undefined) throw new CopyStopped(noGapText(overtaken.transaction))
     const earlier = open.map(({ txnStartOffset }) => txnStartOffset).filter((first) => this.waiting.includes(first))
     // The earlier ones stay while they are open, because writing these batches may fail.
     this.waiting = [...new Set([...earlier, ...kept.map(({ transaction }) => transaction.txnStartOffset)])]
@@ -90,7 +90,7 @@ function lastOffsetOf({ batches, txnStartOffset }: OpenTransaction): number {
   return batches?.at(-1)?.lastOffset ?? txnStartOffset
 }
 
-function noRoomText({ txnStartOffset }: OpenTransaction): string {
+function noGapText({ txnStartOffset }: OpenTransaction): string {
   return `the source has removed the transaction at offset ${txnStartOffset} and no offset is left to abort it, so the next commit of its producer could commit aborted records: delete the copy and start again`
 }
 
@@ -102,7 +102,7 @@ interface Lost {
   readonly isCommit: boolean
 }
 
-/** A gap may be too short for all. Those that have no other place come first, and of them the one that cannot wait for the next gap. */
+/** A gap may be too short for all. Those that fit nowhere else come first, and of them the one that cannot wait for the next gap. */
 function withAborts(
   batches: readonly Uint8Array[],
   lost: readonly Lost[],
@@ -112,19 +112,25 @@ function withAborts(
   const whole = batches.flatMap((batch, at) => {
     const due = left.find(({ before }) => before === at)
     left = left.filter(({ before }) => before > at)
-    if (due?.isCommit === true) return [abortOf(due.transaction, baseOffset(batch, 0))]
+    if (due?.isCommit === true) return [buildAbortMarker(due.transaction, baseOffset(batch, 0))]
     if (due !== undefined) overtaken.push(due)
     if (left.length === 0 || !isGap(batch, 0)) return [batch]
     const end = nextOffset(batch, 0)
     const ended = left.splice(0, end - baseOffset(batch, 0))
     const first = end - ended.length
-    return [...gaps(baseOffset(batch, 0), first), ...ended.map((one, n) => abortOf(one.transaction, first + n))]
+    return [
+      ...gaps(baseOffset(batch, 0), first),
+      ...ended.map((one, n) => buildAbortMarker(one.transaction, first + n)),
+    ]
   })
   return { whole, unended: [...overtaken, ...left] }
 }
 
 /** It has the time of its records, so that searches by time find the same as at the source. */
-function abortOf({ producerId: id, producerEpoch, lastTimestamp }: OpenTransaction, offset: number): Uint8Array {
+function buildAbortMarker(
+  { producerId: id, producerEpoch, lastTimestamp }: OpenTransaction,
+  offset: number,
+): Uint8Array {
   const producer = { producerId: id, producerEpoch, coordinatorEpoch: NONE }
   return encodeMarker({ type: 'abort', offset, leaderEpoch: 0, timestamp: lastTimestamp, ...producer })
 }

@@ -4,7 +4,7 @@ import type { CopiedPartition, OpenTransaction } from './copied-partition.ts'
 type Log = Pick<CopiedPartition, 'deleteRetentionMs' | 'writtenMs' | 'openTransactions'>
 
 /** Which leader of the source has responded, and when it was asked. */
-interface Reading {
+interface FetchInfo {
   readonly leaderEpoch: number
   readonly askedMs: number
 }
@@ -16,9 +16,9 @@ interface Reading {
 export class MarkerAges {
   private readonly local: Log
   private readonly clock: ClientWorld
-  private last: Reading | null = null
+  private last: FetchInfo | null = null
   /** Where each open transaction was first read, by its first offset; null if another leader has copied it. */
-  private readings = new Map<number, Reading | null>()
+  private readings = new Map<number, FetchInfo | null>()
 
   constructor(local: Log, clock: ClientWorld) {
     this.local = local
@@ -26,7 +26,7 @@ export class MarkerAges {
   }
 
   /** Call for each response, before its batches are written. A new transaction therefore came with the previous response. */
-  answered(reading: Reading): void {
+  onResponse(reading: FetchInfo): void {
     const { readings, last } = this
     const open = this.local.openTransactions().map(({ txnStartOffset }) => txnStartOffset)
     this.readings = new Map(open.map((first) => [first, readings.has(first) ? (readings.get(first) ?? null) : last]))

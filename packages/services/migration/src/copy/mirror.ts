@@ -4,9 +4,9 @@ import type { CopiedPartition, CopyStatus } from './copied-partition.ts'
 import { BacklogThrottle } from './backlog-throttle.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { SourceOffsets } from './source-offsets.ts'
-import { SpeedLimit } from './speed-limit.ts'
+import { RateLimiter } from './rate-limiter.ts'
 
-export interface MirrorParts {
+export interface MirrorDeps {
   /** The cluster from which topics are copied. */
   readonly source: Client
   readonly clock: ClientWorld
@@ -24,24 +24,24 @@ const DENIAL_LOG_MS = 60_000
 
 /** Copies the partitions that a node leads. */
 export class Mirror {
-  private readonly parts: MirrorParts
+  private readonly deps: MirrorDeps
   private readonly reader: BatchReader
   private readonly offsets: SourceOffsets
-  private readonly limit: SpeedLimit
+  private readonly limit: RateLimiter
   private readonly backlogThrottle: BacklogThrottle
   private readonly copies = new Map<CopiedPartition, PartitionCopy>()
   /** When a denial was last logged, by topic. */
   private readonly denials = new Map<string, number>()
-  private readonly looking: ClientTimer
+  private readonly pollTimer: ClientTimer
 
-  constructor(parts: MirrorParts) {
-    this.parts = parts
-    this.reader = parts.source.batchReader()
-    this.offsets = new SourceOffsets(parts.source.admin, parts.clock)
-    this.limit = new SpeedLimit(parts.clock, parts.bytesPerSecond)
-    this.backlogThrottle = new BacklogThrottle(parts.clock, parts.isThrottled)
-    this.looking = parts.clock.every(POLL_MS, () => this.look())
-    this.look()
+  constructor(deps: MirrorDeps) {
+    this.deps = deps
+    this.reader = deps.source.batchReader()
+    this.offsets = new SourceOffsets(deps.source.admin, deps.clock)
+    this.limit = new RateLimiter(deps.clock, deps.bytesPerSecond)
+    this.backlogThrottle = new BacklogThrottle(deps.clock, deps.isThrottled)
+    this.pollTimer = deps.clock.every(POLL_MS, () => this.poll())
+    this.poll()
   }
 
   status(): readonly CopyStatus[] {
@@ -49,14 +49,14 @@ export class Mirror {
   }
 
   stop(): void {
-    this.looking.cancel()
+    this.pollTimer.cancel()
     for (const copy of this.copies.values()) copy.end()
     this.copies.clear()
     this.reader.close()
   }
 
-  private look(): void {
-    const led = new Set(this.parts.partitions())
+  private poll(): void {
+    const led = new Set(this.deps.partitions())
     for (const [partition, copy] of this.copies) {
       if (led.has(partition)) continue
       copy.end()
@@ -67,16 +67,16 @@ export class Mirror {
 
   /** Each partition retries by itself, so a topic is logged once a minute. */
   private logDenial(topic: string, problem: string): void {
-    const nowMs = this.parts.clock.now()
+    const nowMs = this.deps.clock.now()
     for (const [name, loggedMs] of this.denials) if (nowMs - loggedMs >= DENIAL_LOG_MS) this.denials.delete(name)
     if (this.denials.has(topic)) return
     this.denials.set(topic, nowMs)
-    this.parts.log.error({ topic, problem }, `cannot copy topic ${topic} from the source cluster; retrying`)
+    this.deps.log.error({ topic, problem }, `cannot copy topic ${topic} from the source cluster; retrying`)
   }
 
   private begin(local: CopiedPartition): void {
     const { reader, offsets, limit, backlogThrottle } = this
-    const { clock, log } = this.parts
+    const { clock, log } = this.deps
     const { topic, partition } = local
     const warn = (warning: string): void => log.warn({ topic, partition }, `copy of ${topic}-${partition}: ${warning}`)
     const denied = (problem: string): void => this.logDenial(topic, problem)
@@ -86,7 +86,7 @@ export class Mirror {
       const { state, endOffset, problem } = copy.status
       if (state !== 'stopped' || !this.copies.has(local)) return
       // After the promotion, records of clients make the copy longer than its source.
-      this.look()
+      this.poll()
       if (this.copies.has(local))
         log.error({ topic, partition, endOffset, problem }, `the copy of ${topic}-${partition} has stopped: ${problem}`)
     })

@@ -25,15 +25,15 @@ import { MarkerAges } from './marker-ages.ts'
 import { CopyStopped, otherRecordsAt } from './problems.ts'
 import { hasRecordsBefore, hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
 import type { SourceOffsets } from './source-offsets.ts'
-import type { SpeedLimit } from './speed-limit.ts'
+import type { RateLimiter } from './rate-limiter.ts'
 import { type CopiedEnd, copiedId, gaps, takeBatches } from './take-batches.ts'
 
-export interface CopyParts {
+export interface CopyDeps {
   readonly local: CopiedPartition
   readonly reader: Pick<BatchReader, 'read'>
   readonly clock: ClientWorld
   readonly offsets: Pick<SourceOffsets, 'range' | 'newestRecord'>
-  readonly limit: SpeedLimit
+  readonly limit: RateLimiter
   readonly backlogThrottle: BacklogThrottle
   readonly warn: (warning: string) => void
   /** Called each time the source denies a request or rejects the credentials. The copy retries. */
@@ -55,7 +55,7 @@ const UNKNOWN_TOPIC =
 /** Copies one partition as long as this node leads it. */
 export class PartitionCopy {
   readonly local: CopiedPartition
-  private readonly parts: CopyParts
+  private readonly deps: CopyDeps
   private readonly losses: Losses
   private readonly lostMarkers: LostMarkers
   private readonly markerAges: MarkerAges
@@ -65,7 +65,7 @@ export class PartitionCopy {
   private problem: string | null = null
   private failures = 0
   /** The source has shown that it has what was copied. */
-  private isProven = false
+  private isValidated = false
   /** The leader epoch that the next batch of the source may have without another proof; null for any. */
   private sourceEpoch: number | null = null
   /** The leader epoch of the batch that waits for the proof. */
@@ -74,29 +74,29 @@ export class PartitionCopy {
   private lastTaken: CopiedEnd = { endOffset: 0, sourceEpoch: null }
   private sourceStart = 0
   private sourceEnd: number | null = null
-  private inStepMs: number
+  private caughtUpMs: number
   /** The same as far as the log can tell, so also before this node led it. */
-  private knownInStepMs: number
+  private knownCaughtUpMs: number
   private uncommitted = { bytes: 0, end: 0 }
   private emptyResponses = { count: 0, highWatermark: -1 }
 
-  constructor(parts: CopyParts) {
-    this.parts = parts
-    this.local = parts.local
-    this.losses = new Losses(parts.local.endOffset, parts.warn)
-    this.lostMarkers = new LostMarkers(parts.local)
-    this.markerAges = new MarkerAges(parts.local, parts.clock)
-    this.inStepMs = parts.clock.now()
-    const isEmpty = parts.local.endOffset === parts.local.logStart
-    this.knownInStepMs = this.inStepMs - (isEmpty ? 0 : Math.max(0, parts.clock.wallMs() - parts.local.writtenMs))
+  constructor(deps: CopyDeps) {
+    this.deps = deps
+    this.local = deps.local
+    this.losses = new Losses(deps.local.endOffset, deps.warn)
+    this.lostMarkers = new LostMarkers(deps.local)
+    this.markerAges = new MarkerAges(deps.local, deps.clock)
+    this.caughtUpMs = deps.clock.now()
+    const isEmpty = deps.local.endOffset === deps.local.logStart
+    this.knownCaughtUpMs = this.caughtUpMs - (isEmpty ? 0 : Math.max(0, deps.clock.wallMs() - deps.local.writtenMs))
   }
 
   get status(): CopyStatus {
     const { topic, partition, source, endOffset } = this.local
     const { sourceEnd, problem } = this
-    const behindMs = Math.round(this.parts.clock.now() - this.inStepMs)
-    const isInStep = sourceEnd !== null && endOffset >= sourceEnd && behindMs < SILENT_MS
-    const state = this.isStopped ? 'stopped' : isInStep ? 'in step' : 'copying'
+    const behindMs = Math.round(this.deps.clock.now() - this.caughtUpMs)
+    const isCaughtUp = sourceEnd !== null && endOffset >= sourceEnd && behindMs < SILENT_MS
+    const state = this.isStopped ? 'stopped' : isCaughtUp ? 'in step' : 'copying'
     const { warning } = this.losses
     return { topic, partition, source: source.topic, state, endOffset, sourceEnd, behindMs, problem, warning }
   }
@@ -115,60 +115,60 @@ export class PartitionCopy {
       } catch (error) {
         const { message } = error as Error
         this.problem = message
-        if (isAccessError(error)) this.parts.denied(message)
+        if (isAccessError(error)) this.deps.denied(message)
         if (error instanceof CopyStopped) {
           this.isStopped = true
           return
         }
         // The source may have been replaced meanwhile.
-        this.isProven = false
-        this.backlog.failed(this.parts.clock.now())
-        await this.pause(jitteredBackoff(PAUSE, this.failures++, () => this.parts.clock.random()))
+        this.isValidated = false
+        this.backlog.failed(this.deps.clock.now())
+        await this.pause(jitteredBackoff(PAUSE, this.failures++, () => this.deps.clock.random()))
       }
     }
   }
 
   private async step(): Promise<void> {
-    const { local, parts } = this
-    const askedMs = parts.clock.now()
+    const { local, deps } = this
+    const requestedMs = deps.clock.now()
     // What follows in the response that proves the copy belongs to it, whatever happens at the source later.
-    const proof = this.isProven ? null : await this.prove()
-    // The source may have deleted what comes next. Then its first batch tells how large the hole is.
-    const from = proof === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
-    const response = proof ?? (await this.read(from))
-    const answeredMs = parts.clock.now()
+    const validation = this.isValidated ? null : await this.validateEnd()
+    // The source may have deleted what comes next. Then its first batch shows how large the hole is.
+    const from = validation === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
+    const response = validation ?? (await this.read(from))
+    const respondedMs = deps.clock.now()
     // Others have their turn between the responses for two partitions.
-    await new Promise<void>((resolve) => void parts.clock.afterReading(resolve))
+    await new Promise<void>((resolve) => void deps.clock.afterReading(resolve))
     if (response === null || this.isOver) return
     const { endOffset } = local
     // Another leader of the source may still have what the last one had deleted.
-    if (from > endOffset && response.logStart < from) return void (this.isProven = false)
+    if (from > endOffset && response.logStart < from) return void (this.isValidated = false)
     const { batches, sourceEpoch, nextEpoch } = takeBatches(response.bytes, {
       endOffset,
       sourceEpoch: this.sourceEpoch,
     })
     const taken = batches.length > 0 ? batches : await this.holeAtEnd(response)
     this.noteLateness(taken)
-    const whole = await this.withLostMarkers(taken, response, askedMs)
+    const whole = await this.withLostMarkers(taken, response, requestedMs)
     const last = whole.at(-1)
     const to = last === undefined ? endOffset : nextOffset(last, 0)
-    this.backlog.advance({ from: endOffset, to, sourceEnd: response.highWatermark }, answeredMs)
+    this.backlog.advance({ from: endOffset, to, sourceEnd: response.highWatermark }, respondedMs)
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
-    this.losses.passedDeleted(endOffset, Math.min(response.logStart, local.endOffset))
-    // A large batch may leave no room for the next one in the response with the proof. That one is known by its epoch.
+    this.losses.recordDeleted(endOffset, Math.min(response.logStart, local.endOffset))
+    // A large batch may leave no room for the next one in the validation response. That one is known by its epoch.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
-    if (nextEpoch !== null || response.highWatermark < endOffset) this.isProven = false
-    this.follow(response, answeredMs)
+    if (nextEpoch !== null || response.highWatermark < endOffset) this.isValidated = false
+    this.trackSource(response, respondedMs)
   }
 
   private withLostMarkers(
     batches: readonly Uint8Array[],
     response: StoredBatches,
-    askedMs: number,
+    requestedMs: number,
   ): Promise<readonly Uint8Array[]> {
-    this.markerAges.answered({ leaderEpoch: response.leaderEpoch, askedMs })
+    this.markerAges.onResponse({ leaderEpoch: response.leaderEpoch, askedMs: requestedMs })
     return this.lostMarkers.restore(batches, {
       logStart: response.logStart,
       hasRecords: (open) => this.hasRecordsOf(open, response),
@@ -178,25 +178,25 @@ export class PartitionCopy {
 
   /** Null if the source has no such offset. */
   private async read(offset: number): Promise<StoredBatches | null> {
-    const { reader, limit } = this.parts
+    const { reader, limit } = this.deps
     // A response would only sit in memory while the copy is throttled.
-    const wait = (): Promise<void> | null => limit.wait() ?? this.givingWay
+    const wait = (): Promise<void> | null => limit.wait() ?? this.backlogPause
     for (let pause = wait(); pause !== null && !this.isOver; pause = wait()) await pause
     if (this.isOver) return null
     const response = await reader
       .read({ ...this.local.source, partition: this.local.partition, offset })
-      .catch((error: unknown) => this.outside(error))
+      .catch((error: unknown) => this.onOffsetOutOfRange(error))
     if (response === null) return null
     limit.count(response.bytes.length)
-    this.sourceBeginsAt(response.logStart)
+    this.setSourceStart(response.logStart)
     return response
   }
 
   /** Compares the last batch with the source, which may have lost it in an election, or may be another cluster. */
-  private async prove(): Promise<StoredBatches | null> {
+  private async validateEnd(): Promise<StoredBatches | null> {
     const { local } = this
     // What a new leader has above its high watermark may still be replaced.
-    await this.replicated(local.endOffset)
+    await this.awaitReplication(local.endOffset)
     const copied = await this.lateRecords()
     const response = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
     if (copied !== null && response !== null) {
@@ -215,7 +215,7 @@ export class PartitionCopy {
       if (differing !== null) throw otherRecordsAt(differing)
     }
     this.sourceEpoch = null
-    this.isProven = true
+    this.isValidated = true
     return response
   }
 
@@ -266,8 +266,8 @@ export class PartitionCopy {
     return false
   }
 
-  private get givingWay(): Promise<void> | null {
-    return this.backlog.isAtWork ? this.parts.backlogThrottle.wait() : null
+  private get backlogPause(): Promise<void> | null {
+    return this.backlog.isAtWork ? this.deps.backlogThrottle.wait() : null
   }
 
   private async write(batches: readonly Uint8Array[]): Promise<void> {
@@ -276,31 +276,31 @@ export class PartitionCopy {
     this.emptyResponses.count = 0
     const bytes = batches.reduce((sum, { length }) => sum + length, 0)
     while (!this.isOver) {
-      const pause = this.givingWay ?? this.append(batches, bytes)
+      const pause = this.backlogPause ?? this.append(batches, bytes)
       if (pause === null) break
       await pause
     }
     uncommitted.bytes += bytes
     if (uncommitted.bytes < MAX_UNCOMMITTED_BYTES) return
-    await this.replicated(uncommitted.end)
+    await this.awaitReplication(uncommitted.end)
     this.uncommitted = { bytes: 0, end: local.endOffset }
   }
 
   /** Null if the batches are written; a pause if the disk does not keep up. */
   private append(batches: readonly Uint8Array[], bytes: number): Promise<void> | null {
-    const { local, parts } = this
-    const beganMs = parts.clock.now()
+    const { local, deps } = this
+    const beganMs = deps.clock.now()
     const error = local.append(batches)
     if (error === ErrorCode.REQUEST_TIMED_OUT) return this.pause(BUSY_MS)
     if (error !== ErrorCode.NONE) throw new KafkaError(error, 'writing the copy')
     const { endOffset } = local
-    if (this.backlog.isAtWork) parts.backlogThrottle.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
+    if (this.backlog.isAtWork) deps.backlogThrottle.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
     return null
   }
 
   /** Waits until the followers have the log up to this offset. */
-  private async replicated(offset: number): Promise<void> {
-    const { clock } = this.parts
+  private async awaitReplication(offset: number): Promise<void> {
+    const { clock } = this.deps
     const beganMs = clock.now()
     while (this.local.highWatermark < offset && !this.isOver) {
       const isLong = clock.now() - beganMs >= SILENT_MS
@@ -314,7 +314,7 @@ export class PartitionCopy {
     const { endOffset } = this.local
     const { bytes, logStart, highWatermark } = response
     if (bytes.length > 0 || highWatermark <= endOffset) return []
-    // A source that still has records may begin within a batch, so its start is no place for a copy to end.
+    // A source that still has records may begin within a batch, so a copy must not end at its log start offset.
     const isHole = logStart >= highWatermark || (await this.hasNothingFrom(endOffset, response))
     return isHole ? gaps(endOffset, highWatermark) : []
   }
@@ -328,62 +328,62 @@ export class PartitionCopy {
     if (this.emptyResponses.highWatermark !== highWatermark) this.emptyResponses = { count: 0, highWatermark }
     if (!wasFirst || ++this.emptyResponses.count < MAX_EMPTY_RESPONSES) return false
     this.emptyResponses.count = 0
-    return ((await this.parts.offsets.newestRecord(this.sourcePlace)) ?? -1) < offset
+    return ((await this.deps.offsets.newestRecord(this.sourcePartition)) ?? -1) < offset
   }
 
   private noteLateness(batches: readonly Uint8Array[]): void {
     const { isCompacted, deleteRetentionMs, logStart, endOffset } = this.local
-    const isLate = this.parts.clock.now() - this.knownInStepMs > deleteRetentionMs
-    if (isCompacted && isLate && endOffset > logStart) this.losses.cameLate(batches)
+    const isLate = this.deps.clock.now() - this.knownCaughtUpMs > deleteRetentionMs
+    if (isCompacted && isLate && endOffset > logStart) this.losses.recordLateBatches(batches)
   }
 
   /** Begins where the source begins, and remembers how far that is. */
-  private follow({ highWatermark, lastStableOffset, logStart }: StoredBatches, answeredMs: number): void {
+  private trackSource({ highWatermark, lastStableOffset, logStart }: StoredBatches, respondedMs: number): void {
     const { local } = this
     const start = Math.min(logStart, local.highWatermark)
     if (start > local.logStart) local.deleteBefore(start)
     this.sourceEnd = highWatermark
     if (local.endOffset < highWatermark) return
-    this.inStepMs = answeredMs
-    this.knownInStepMs = answeredMs
+    this.caughtUpMs = respondedMs
+    this.knownCaughtUpMs = respondedMs
     const isOver = ({ txnStartOffset: first }: OpenTransaction): boolean =>
       first >= logStart && first < lastStableOffset
     this.losses.withoutMarker = local.openTransactions().find(isOver)?.txnStartOffset ?? null
   }
 
   /** The source has no such offset. Records that it has deleted are missing here, too; but a log that has become shorter has lost some. */
-  private async outside(error: unknown): Promise<null> {
+  private async onOffsetOutOfRange(error: unknown): Promise<null> {
     if (!(error instanceof KafkaError)) throw error
     // A broker that has just started may not know its topics yet. Another topic with this name is never read, so it can be asked again.
     if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
       throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
     if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
     // It may have grown again before it reports its end.
-    this.isProven = false
+    this.isValidated = false
     await this.checkRange()
     return null
   }
 
   private async checkRange(): Promise<void> {
     const { endOffset } = this.local
-    const { earliest, latest } = await this.parts.offsets.range(this.sourcePlace)
+    const { earliest, latest } = await this.deps.offsets.range(this.sourcePartition)
     if (latest < endOffset)
       throw new CopyStopped(
         `the source ends at offset ${latest}, but was copied up to ${endOffset}: it has lost records`,
       )
-    this.sourceBeginsAt(earliest)
+    this.setSourceStart(earliest)
   }
 
-  private sourceBeginsAt(offset: number): void {
+  private setSourceStart(offset: number): void {
     this.sourceStart = offset
-    this.losses.sourceBeginsAt(offset)
+    this.losses.setSourceStart(offset)
   }
 
-  private get sourcePlace(): TopicPartition {
+  private get sourcePartition(): TopicPartition {
     return { topic: this.local.source.topic, partition: this.local.partition }
   }
 
   private pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.parts.clock.after(ms, resolve).unref())
+    return new Promise((resolve) => void this.deps.clock.after(ms, resolve).unref())
   }
 }

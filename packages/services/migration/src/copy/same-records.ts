@@ -29,8 +29,8 @@ export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
     checkCrc(batch)
     if (isGap(batch, 0) || lastOffset(batch, 0) < first || hasEqualBytes(batch, copied)) continue
     if (baseOffset(batch, 0) !== first || lastOffset(batch, 0) !== last) return false
-    const own = new Map(recordsOf(copied).map((record) => [record.offset, record]))
-    if (!recordsOf(batch).every((record) => isEqual(record, own.get(record.offset) ?? record))) return false
+    const own = new Map(decodeRecords(copied).map((record) => [record.offset, record]))
+    if (!decodeRecords(batch).every((record) => isEqual(record, own.get(record.offset) ?? record))) return false
   }
   return true
 }
@@ -69,7 +69,7 @@ function hasEqualBytes(one: Uint8Array, other: Uint8Array): boolean {
   )
 }
 
-export function recordsOf(batch: Uint8Array): readonly BatchRecord[] {
+export function decodeRecords(batch: Uint8Array): readonly BatchRecord[] {
   const name = codec(batch, 0)
   if (recordCount(batch, 0) === 0 || name === null) return []
   return readRecords(batch, 0, name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), LARGEST_BYTES))
@@ -79,7 +79,7 @@ function isEqual(one: BatchRecord, other: BatchRecord): boolean {
   return one.timestamp === other.timestamp && areEqual(one.key, other.key) && areEqual(one.value, other.value)
 }
 
-function areEqual(one: Uint8Array | null, other: Uint8Array | null): boolean {
+export function areEqual(one: Uint8Array | null, other: Uint8Array | null): boolean {
   if (one === null || other === null) return one === other
   return Buffer.compare(one, other) === 0
 }

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { type Client, type ClientWorld, KafkaError, type TopicPartition } from '@millrace/client'
 
-type Place = 'earliest' | 'latest' | 'max-timestamp'
+type OffsetSpec = 'earliest' | 'latest' | 'max-timestamp'
 
 interface Lookup {
   readonly partitions: TopicPartition[]
@@ -12,7 +12,7 @@ interface Lookup {
 export class SourceOffsets {
   private readonly admin: Pick<Client['admin'], 'partitionOffsets'>
   private readonly clock: ClientWorld
-  private readonly unsent = new Map<Place, Lookup>()
+  private readonly unsent = new Map<OffsetSpec, Lookup>()
 
   constructor(admin: Pick<Client['admin'], 'partitionOffsets'>, clock: ClientWorld) {
     this.admin = admin
@@ -20,28 +20,31 @@ export class SourceOffsets {
   }
 
   /** The first offset and the end. */
-  async range(place: TopicPartition): Promise<{ readonly earliest: number; readonly latest: number }> {
-    const [earliest, latest] = await Promise.all([this.ask(place, 'earliest'), this.ask(place, 'latest')])
+  async range(topicPartition: TopicPartition): Promise<{ readonly earliest: number; readonly latest: number }> {
+    const [earliest, latest] = await Promise.all([
+      this.listOffset(topicPartition, 'earliest'),
+      this.listOffset(topicPartition, 'latest'),
+    ])
     if (earliest === null || latest === null)
-      throw new Error(`topic ${place.topic} partition ${place.partition} has no leader at the source`)
+      throw new Error(`topic ${topicPartition.topic} partition ${topicPartition.partition} has no leader at the source`)
     return { earliest, latest }
   }
 
   /** The offset of the record with the highest timestamp; null if there is none, or if the source is too old to report it. */
-  async newestRecord(place: TopicPartition): Promise<number | null> {
-    return this.ask(place, 'max-timestamp').catch((error: unknown) => {
+  async newestRecord(topicPartition: TopicPartition): Promise<number | null> {
+    return this.listOffset(topicPartition, 'max-timestamp').catch((error: unknown) => {
       if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
       throw error
     })
   }
 
-  private async ask({ topic, partition }: TopicPartition, at: Place): Promise<number | null> {
+  private async listOffset({ topic, partition }: TopicPartition, at: OffsetSpec): Promise<number | null> {
     const { partitions, response } = this.unsent.get(at) ?? this.begin(at)
     const index = partitions.push({ topic, partition }) - 1
     return (await response)[index] ?? null
   }
 
-  private begin(at: Place): Lookup {
+  private begin(at: OffsetSpec): Lookup {
     const partitions: TopicPartition[] = []
     const response = new Promise<void>((resolve) => void this.clock.afterReading(resolve)).then(() => {
       this.unsent.delete(at)

@@ -1,4 +1,4 @@
-import { COPIED_IDS } from '@millrace/base'
+import { MIRRORED_PRODUCER_ID_BASE } from '@millrace/base'
 import {
   baseOffset,
   encodeGap,
@@ -80,7 +80,7 @@ export function gaps(from: number, to: number): readonly Uint8Array[] {
 
 /** The id that a producer of transactions at the source has in the copy. */
 export function copiedId(id: number): number {
-  return id < COPIED_IDS ? id + COPIED_IDS : id
+  return id < MIRRORED_PRODUCER_ID_BASE ? id + MIRRORED_PRODUCER_ID_BASE : id
 }
 
 /**
@@ -89,7 +89,7 @@ export function copiedId(id: number): number {
  */
 function withCopiedProducer(batch: Uint8Array): Uint8Array {
   const id = producerId(batch, 0)
-  if (id === NONE || id >= COPIED_IDS) return batch
+  if (id === NONE || id >= MIRRORED_PRODUCER_ID_BASE) return batch
   const producer = isTransactional(batch, 0)
     ? { producerId: copiedId(id), producerEpoch: producerEpoch(batch, 0), baseSequence: baseSequence(batch, 0) }
     : { producerId: NONE, producerEpoch: NONE, baseSequence: NONE }

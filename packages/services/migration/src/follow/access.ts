@@ -61,13 +61,13 @@ export async function copyAccess(clusters: AccessClusters, before: SeenAccess = 
     target,
     succeeds: (call) => call.then(() => true, failed(what)).then((isDone) => isDone === true),
   })
-  const theirAcls = await listAcls(source).catch(failed('ACLs'))
-  const theirQuotas = await source.admin.quotas.list().catch(failed('quotas'))
+  const sourceAcls = await listAcls(source).catch(failed('ACLs'))
+  const sourceQuotas = await source.admin.quotas.list().catch(failed('quotas'))
   await confirmSource?.()
   let { acls, quotas } = before
-  if (theirAcls !== undefined) acls = (await followAcls(pollOf('ACLs'), theirAcls, acls).catch(failed('ACLs'))) ?? acls
-  if (theirQuotas !== undefined)
-    quotas = (await followQuotas(pollOf('quotas'), theirQuotas, quotas).catch(failed('quotas'))) ?? quotas
+  if (sourceAcls !== undefined) acls = (await syncAcls(pollOf('ACLs'), sourceAcls, acls).catch(failed('ACLs'))) ?? acls
+  if (sourceQuotas !== undefined)
+    quotas = (await syncQuotas(pollOf('quotas'), sourceQuotas, quotas).catch(failed('quotas'))) ?? quotas
   return { acls, quotas, problems }
 }
 
@@ -105,7 +105,7 @@ interface Poll {
   readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
-async function followAcls(
+async function syncAcls(
   { target, succeeds }: Poll,
   wanted: readonly Acl[] | null,
   before: SeenAcls | undefined,
@@ -126,7 +126,7 @@ async function followAcls(
   }
 }
 
-async function followQuotas(
+async function syncQuotas(
   { target, succeeds }: Poll,
   wanted: readonly ClientQuotas[],
   before: SeenQuotas | undefined,
@@ -134,7 +134,7 @@ async function followQuotas(
   const own = await target.admin.quotas.list()
   const seen = new Map<string, SeenQuota>()
   const due: (readonly [string, Quota])[] = []
-  for (const [key, now] of sideBySide(wanted, own)) {
+  for (const [key, now] of pairQuotas(wanted, own)) {
     const last = before?.get(key) ?? { theirs: null, own: null, isWaiting: false }
     const isChanged = now.theirs !== last.theirs
     // What has changed here since the last poll stays, unless it has only followed the source, as through another node.
@@ -144,7 +144,7 @@ async function followQuotas(
     seen.set(key, { ...now, isWaiting })
     if (isWaiting && (before === undefined || !isChanged || now.theirs === null)) due.push([key, now])
   }
-  const changes = [...Map.groupBy(due, ([, { entity }]) => textOf(entity)).values()].map((all) => ({
+  const changes = [...Map.groupBy(due, ([, { entity }]) => canonicalText(entity)).values()].map((all) => ({
     entity: all[0]?.[1].entity ?? {},
     quotas: Object.fromEntries(all.map(([, { name, theirs }]) => [name, theirs])),
   }))
@@ -154,12 +154,12 @@ async function followQuotas(
 }
 
 /** Every quota that one of the two clusters has, by entity and name. */
-function sideBySide(theirs: readonly ClientQuotas[], own: readonly ClientQuotas[]): ReadonlyMap<string, Quota> {
+function pairQuotas(theirs: readonly ClientQuotas[], own: readonly ClientQuotas[]): ReadonlyMap<string, Quota> {
   const found = new Map<string, Quota>()
   for (const [side, all] of Object.entries({ theirs, own }))
     for (const { entity, quotas } of all)
       for (const [name, value] of Object.entries(quotas)) {
-        const key = textOf([entity, name])
+        const key = canonicalText([entity, name])
         found.set(key, { entity, name, theirs: null, own: null, ...found.get(key), [side]: value })
       }
   return found
@@ -167,12 +167,12 @@ function sideBySide(theirs: readonly ClientQuotas[], own: readonly ClientQuotas[
 
 /** What the first list has and the second one lacks. */
 function without<T>(all: readonly T[], present: readonly T[]): readonly T[] {
-  const known = new Set(present.map(textOf))
-  return all.filter((one) => !known.has(textOf(one)))
+  const known = new Set(present.map(canonicalText))
+  return all.filter((one) => !known.has(canonicalText(one)))
 }
 
 /** The members of an object can be in any order. */
-function textOf(value: unknown): string {
+function canonicalText(value: unknown): string {
   return JSON.stringify(value, (_name, member: unknown) =>
     typeof member === 'object' && member !== null && !Array.isArray(member)
       ? Object.fromEntries(Object.entries(member).toSorted(([one], [other]) => (one < other ? -1 : 1)))

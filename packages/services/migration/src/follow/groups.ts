@@ -12,7 +12,7 @@ import { type Clusters, outcomes } from '../clusters.ts'
 
 /** Offsets of these groups are committed by their members. Those of share groups are not positions. */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
-const AT_ONCE = 20
+const CHUNK_SIZE = 20
 /** The offsets of a group that still reads at the source change at every pass. */
 const LAST_PASSES = 3
 const TOO_EARLY =
@@ -47,25 +47,25 @@ export interface CopiedGroups {
 }
 
 /** The offsets that a group has in the new cluster. */
-export class OffsetsHere {
-  private readonly byPlace: ReadonlyMap<string, MarkedOffset>
+export class TargetOffsets {
+  private readonly byPartition: ReadonlyMap<string, MarkedOffset>
   /** The topics that its members have read here. */
   private readonly moved: ReadonlySet<string>
 
   constructor(offsets: readonly MarkedOffset[], listing: GroupListing | undefined) {
     const hasRun = listing !== undefined && hasHadMembers(listing)
-    this.byPlace = new Map(offsets.map((one) => [placeOf(one), one]))
+    this.byPartition = new Map(offsets.map((one) => [partitionKey(one), one]))
     this.moved = new Set(hasRun ? offsets.filter(isOwn).map(({ topic }) => topic) : [])
   }
 
-  get(place: Place): MarkedOffset | undefined {
-    return this.byPlace.get(placeOf(place))
+  get(topicPartition: PartitionId): MarkedOffset | undefined {
+    return this.byPartition.get(partitionKey(topicPartition))
   }
 
   /** What a client has committed here stays, whatever is committed at the source. Members take a whole topic with them. */
-  follows(place: Place): boolean {
-    const offset = this.get(place)
-    return !this.moved.has(place.topic) && (offset === undefined || !isOwn(offset))
+  follows(topicPartition: PartitionId): boolean {
+    const offset = this.get(topicPartition)
+    return !this.moved.has(topicPartition.topic) && (offset === undefined || !isOwn(offset))
   }
 }
 
@@ -79,16 +79,16 @@ export function isOwn({ copies }: MarkedOffset): boolean {
 }
 
 /** What these groups have in the new cluster, in their order. */
-export async function offsetsHere(
+export async function readTargetOffsets(
   { admin }: Client,
   ids: readonly string[],
-): Promise<readonly (OffsetsHere | Error)[]> {
+): Promise<readonly (TargetOffsets | Error)[]> {
   // Offsets before groups: a group that gets its first member in between must not look like one without members.
   const found = await outcomes(admin.groups.markedOffsets(ids))
   const listings = new Map((await admin.groups.list()).map((one) => [one.groupId, one]))
   return ids.map((id, at) => {
     const offsets = found[at] ?? []
-    return offsets instanceof Error ? offsets : new OffsetsHere(offsets, listings.get(id))
+    return offsets instanceof Error ? offsets : new TargetOffsets(offsets, listings.get(id))
   })
 }
 
@@ -114,28 +114,28 @@ async function copyOnce(
 ): Promise<{ readonly groups: CopiedGroups; readonly hasWritten: boolean }> {
   const ids = (await copyableGroups(source)).map(({ groupId }) => groupId)
   // In this order, so that a copy only replaces an offset that was read from the source before it.
-  const present = await offsetsHere(target, ids)
+  const present = await readTargetOffsets(target, ids)
   const wanted = await outcomes(source.admin.groups.offsetsOfAll(ids))
-  const offsets = wanted.map((all) => (all instanceof Error ? [] : all.flatMap((one) => renamed(one, topics))))
-  const ends = await endsAt(target, offsets.flat())
+  const offsets = wanted.map((all) => (all instanceof Error ? [] : all.flatMap((one) => toTargetOffsets(one, topics))))
+  const ends = await readEndOffsets(target, offsets.flat())
   const failed: CopiedGroups['failed'][number][] = []
   const changes = ids.flatMap((group, at) => {
-    const [there, here] = [wanted[at], present[at] as OffsetsHere | Error]
+    const [there, here] = [wanted[at], present[at] as TargetOffsets | Error]
     if (there instanceof Error) failed.push({ group, problem: there.message })
     else if (here instanceof Error && offsets[at]?.length !== 0) failed.push({ group, problem: here.message })
     if (here instanceof Error) return []
     const followed = (offsets[at] ?? []).filter((one) => here.follows(one))
-    const left = followed.find((one) => !ends.has(placeOf(one)))
+    const left = followed.find((one) => !ends.has(partitionKey(one)))
     if (left !== undefined)
       failed.push({ group, problem: `${left.topic}-${left.partition} has no leader here, or was not created yet` })
     const changed = followed
-      .flatMap((one) => nextCopy(one, ends.get(placeOf(one)), here.get(one)))
+      .flatMap((one) => nextCopy(one, ends.get(partitionKey(one)), here.get(one)))
       .filter((one) => isRenewal || here.get(one)?.offset !== one.offset || here.get(one)?.metadata !== one.metadata)
     return changed.length === 0 ? [] : [{ group, changed }]
   })
-  for (let from = 0; from < changes.length; from += AT_ONCE)
+  for (let from = 0; from < changes.length; from += CHUNK_SIZE)
     await Promise.all(
-      changes.slice(from, from + AT_ONCE).map(({ group, changed }) =>
+      changes.slice(from, from + CHUNK_SIZE).map(({ group, changed }) =>
         target.admin.groups.copyOffsets(group, changed).catch((error: Error) => {
           const isEarly = error instanceof KafkaError && error.code === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
           failed.push({ group, problem: isEarly ? TOO_EARLY : error.message })
@@ -148,7 +148,7 @@ async function copyOnce(
 }
 
 /** The share groups that read one of these topics, or whose offsets cannot be read. Their progress is never copied. */
-export async function shareGroupsOf({ admin }: Client, topics: readonly string[]): Promise<readonly string[]> {
+export async function findShareGroups({ admin }: Client, topics: readonly string[]): Promise<readonly string[]> {
   const names = new Set(topics)
   const ids = (await admin.groups.list({ types: ['share'] })).map(({ groupId }) => groupId)
   if (ids.length === 0) return []
@@ -176,7 +176,7 @@ const UNSEEN: ReadonlySet<number> = new Set([
   ErrorCode.TOPIC_AUTHORIZATION_FAILED,
 ])
 
-function renamed(
+function toTargetOffsets(
   { topic: source, partition, offset, metadata }: CommittedOffset,
   topics: Clusters['topics'],
 ): Required<NewOffset>[] {
@@ -184,10 +184,14 @@ function renamed(
 }
 
 /** Leaves out the partitions without a leader. */
-async function endsAt({ admin }: Client, all: readonly Place[]): Promise<ReadonlyMap<string, number>> {
-  const places = new Map(all.map((one) => [placeOf(one), one]))
-  const found = await admin.partitionOffsets([...places.values()], 'latest')
-  return new Map([...places.keys()].flatMap((place, at) => (typeof found[at] === 'number' ? [[place, found[at]]] : [])))
+async function readEndOffsets({ admin }: Client, all: readonly PartitionId[]): Promise<ReadonlyMap<string, number>> {
+  const topicPartitions = new Map(all.map((one) => [partitionKey(one), one]))
+  const found = await admin.partitionOffsets([...topicPartitions.values()], 'latest')
+  return new Map(
+    [...topicPartitions.keys()].flatMap((topicPartition, at) =>
+      typeof found[at] === 'number' ? [[topicPartition, found[at]]] : [],
+    ),
+  )
 }
 
 /** Nothing if the end is unknown. */
@@ -202,8 +206,8 @@ function nextCopy(
   return [{ ...wanted, offset, copies: (present?.copies ?? 0) + 1 }]
 }
 
-type Place = Pick<NewOffset, 'topic' | 'partition'>
+type PartitionId = Pick<NewOffset, 'topic' | 'partition'>
 
-function placeOf({ topic, partition }: Place): string {
+function partitionKey({ topic, partition }: PartitionId): string {
   return `${topic}/${partition}`
 }

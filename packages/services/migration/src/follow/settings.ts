@@ -3,7 +3,7 @@ import { type Clusters, outcomes } from '../clusters.ts'
 import { isOfTopic, translate } from './topic-settings.ts'
 
 /** Topics in one request. */
-const AT_ONCE = 500
+const CHUNK_SIZE = 500
 
 /** Gives copies the settings and the number of partitions that their topics have at the source. Returns what has failed: one topic does not hold up the others. */
 export async function copySettings({ source, target, topics }: Clusters): Promise<readonly string[]> {
@@ -14,8 +14,8 @@ export async function copySettings({ source, target, topics }: Clusters): Promis
     return copies.map((copy) => ({ name, copy, count: partitions.length }))
   })
   const problems: string[] = []
-  for (let from = 0; from < pairs.length; from += AT_ONCE)
-    problems.push(...(await alterSettings({ source, target }, pairs.slice(from, from + AT_ONCE))))
+  for (let from = 0; from < pairs.length; from += CHUNK_SIZE)
+    problems.push(...(await alterSettings({ source, target }, pairs.slice(from, from + CHUNK_SIZE))))
   for (const { copy, count } of pairs)
     if (count > (counts.get(copy) ?? 0))
       await target.admin

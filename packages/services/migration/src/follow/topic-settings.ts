@@ -1,5 +1,5 @@
 import type { ConfigEntry } from '@millrace/client'
-import { parseBoolean, parseWhole, TOPIC_KEYS, topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
+import { parseBoolean, parseInteger, TOPIC_KEYS, topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
 
 /** The settings of a topic of the source, as this cluster can have them. */
 export interface Translated {
@@ -38,7 +38,7 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
       // Tools that manage topics expect to find what they have set.
       if (key !== undefined && source === 'topic' && isAccepted(name, value)) settings.set(name, value)
     } else if (isAccepted(name, value)) settings.set(name, value)
-    else if (name === 'segment.bytes' && parseWhole(value) < SMALLEST_SEGMENT) {
+    else if (name === 'segment.bytes' && parseInteger(value) < SMALLEST_SEGMENT) {
       settings.set(name, String(SMALLEST_SEGMENT))
       replaced.push(`${name}=${value} becomes ${SMALLEST_SEGMENT}`)
     } else replaced.push(`${name}=${value} becomes the default of this cluster`)

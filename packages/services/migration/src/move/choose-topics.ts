@@ -29,7 +29,7 @@ const RESERVED = /^(__|_confluent)/
 export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<ChosenTopics> {
   const all = (await source.admin.listTopics()).filter(({ name, internal }) => !internal && !OF_BROKERS.test(name))
   const { topics: matching, unknown } = matchingTopics(all, patterns)
-  const explicit = patterns.filter((pattern) => RESERVED.test(pattern)).map(regExpOf)
+  const explicit = patterns.filter((pattern) => RESERVED.test(pattern)).map(toRegExp)
   const { chosen = [], left = [] } = Object.groupBy(matching, ({ name }) =>
     !RESERVED.test(name) || explicit.some((rule) => rule.test(name)) ? 'chosen' : 'left',
   )
@@ -46,7 +46,7 @@ export function matchingTopics<T extends { readonly name: string }>(
   patterns: readonly string[],
 ): Chosen<T> {
   if (patterns.length === 0) return { topics: all, unknown: [] }
-  const found = patterns.map(regExpOf).map((rule) => all.filter(({ name }) => rule.test(name)))
+  const found = patterns.map(toRegExp).map((rule) => all.filter(({ name }) => rule.test(name)))
   const chosen = new Set(found.flat())
   return {
     topics: all.filter((topic) => chosen.has(topic)),
@@ -54,7 +54,7 @@ export function matchingTopics<T extends { readonly name: string }>(
   }
 }
 
-function regExpOf(pattern: string): RegExp {
+function toRegExp(pattern: string): RegExp {
   const parts = pattern.split('*').map((part) => part.replaceAll(/[.+?^${}()|[\]\\]/g, String.raw`\$&`))
   return new RegExp(`^${parts.join('.*')}$`)
 }

@@ -1,7 +1,7 @@
 import { ZERO_UUID } from '@millrace/base'
 import type { Client, TopicMetadata, TopicPartition } from '@millrace/client'
 import { deniedTopics } from '../authorization.ts'
-import { clusterIdOf, otherCluster } from './identity.ts'
+import { readClusterId, otherCluster } from './identity.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
 /** A partition of a copy, or of its source. */
@@ -25,10 +25,10 @@ export interface Ends {
 }
 
 /** The ends of all partitions that the topics have here or at the source, which may have got more since. */
-export async function endsOf(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
-  const originOf = await origins(source, topics)
+export async function readEnds(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
+  const originOf = await findOrigins(source, topics)
   const orphans = new Map<MovedTopic, string>()
-  const places = topics.flatMap((topic) => {
+  const topicPartitions = topics.flatMap((topic) => {
     const found = originOf(topic)
     if (typeof found === 'string') {
       orphans.set(topic, found)
@@ -42,9 +42,9 @@ export async function endsOf(source: Client, target: Client, topics: readonly Mo
     }))
   })
   // The copy first: it can be further than the source was a moment ago, but not further than it is a moment later.
-  const own = await target.admin.partitionOffsets(places.map(ownPlace), 'latest')
-  const there = await source.admin.partitionOffsets(places.map(sourcePlace), 'latest')
-  const ends = places.map((one, at) => ({
+  const own = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'latest')
+  const there = await source.admin.partitionOffsets(topicPartitions.map(sourcePartition), 'latest')
+  const ends = topicPartitions.map((one, at) => ({
     ...one,
     own: own[at] ?? null,
     source: one.isOnlyHere ? 0 : (there[at] ?? null),
@@ -53,20 +53,20 @@ export async function endsOf(source: Client, target: Client, topics: readonly Mo
 }
 
 /** Finds for a copy its topic at the source, or the reason why the source does not have it. */
-export async function origins(
+export async function findOrigins(
   source: Client,
   topics: readonly MovedTopic[],
 ): Promise<(topic: MovedTopic) => TopicMetadata | string> {
-  const clusterId = await clusterIdOf(source)
+  const clusterId = await readClusterId(source)
   const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
   const unlisted = topics.filter((topic) => !theirs.has(topic.source) && otherCluster(topic, clusterId) === null)
   const denied = await deniedTopics(source, [...new Set(unlisted.map((topic) => topic.source))])
   return (topic) =>
-    otherCluster(topic, clusterId) ?? denied.get(topic.source) ?? identified(topic, theirs.get(topic.source))
+    otherCluster(topic, clusterId) ?? denied.get(topic.source) ?? verifyIdentity(topic, theirs.get(topic.source))
 }
 
 /** A name alone does not say that a topic is the one that was copied. Kafka gives topics no ids while its inter.broker.protocol.version is below 2.8. */
-function identified(topic: MovedTopic, found: TopicMetadata | undefined): TopicMetadata | string {
+function verifyIdentity(topic: MovedTopic, found: TopicMetadata | undefined): TopicMetadata | string {
   const { source, sourceId } = topic
   const otherwise = topic.sourceClusterId === null ? ', or --from names another cluster' : ''
   if (found === undefined) return `the source has no topic ${source}: it was deleted${otherwise}`
@@ -78,14 +78,14 @@ export function partitionsOf(topics: readonly MovedTopic[]): readonly MovedParti
   return topics.flatMap((topic) => Array.from({ length: topic.partitions }, (_, partition) => ({ topic, partition })))
 }
 
-export function ownPlace({ topic, partition }: MovedPartition): TopicPartition {
+export function targetPartition({ topic, partition }: MovedPartition): TopicPartition {
   return { topic: topic.name, partition }
 }
 
-export function sourcePlace({ topic, partition }: MovedPartition): TopicPartition {
+export function sourcePartition({ topic, partition }: MovedPartition): TopicPartition {
   return { topic: topic.source, partition }
 }
 
-export function nameOf({ topic, partition }: MovedPartition): string {
+export function partitionName({ topic, partition }: MovedPartition): string {
   return `${topic.name}-${partition}`
 }

@@ -1,6 +1,6 @@
 import { ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
-import { type MovedTopic, valuesOf } from './moved-topics.ts'
+import { type MovedTopic, toValueMap } from './moved-topics.ts'
 
 /** The first version with DescribeCluster and with topic ids. All other requests that a migration needs are older. */
 const OLDEST_KAFKA = '2.8'
@@ -16,7 +16,7 @@ export const SAME_CLUSTER = 'Point --from and migration.source.config at the sam
 const RESPONSE_MS = 5_000
 
 /** Throws `MillraceError` if the source is too old to report its cluster id. */
-export async function clusterIdOf({ admin }: Client): Promise<string> {
+export async function readClusterId({ admin }: Client): Promise<string> {
   try {
     return (await admin.describeCluster()).clusterId
   } catch (error) {
@@ -47,7 +47,7 @@ export async function brokerSettings({ admin }: Client): Promise<BrokerSettings>
       admin.configs
         .describe([{ type: 'broker', name: String(id) }], { documentation: false, timeoutMs: RESPONSE_MS })
         .then(
-          ([entries = []]) => [[id, valuesOf(entries)] as const],
+          ([entries = []]) => [[id, toValueMap(entries)] as const],
           () => [],
         ),
     ),

@@ -27,14 +27,14 @@ export interface TopicWithSettings extends TopicMetadata {
 export const SOURCE_CLUSTER = 'mirror.source.cluster.id'
 export const PROMOTED_OFFSETS = 'mirror.promoted.offsets'
 
-const AT_ONCE = 500
+const CHUNK_SIZE = 500
 const MAX_VALUE_LENGTH = 0x7fff
 
 /** All topics of the cluster that were or are copied, sorted by name. */
 export async function movedTopics(client: Client): Promise<readonly MovedTopic[]> {
   const topics = (await client.admin.listTopics()).filter(({ internal }) => !internal)
   return (await withSettings(client, topics)).flatMap(({ name, topicId, partitions, settings }) => {
-    const values = valuesOf(settings)
+    const values = toValueMap(settings)
     const origin = mirrorOrigin(values)
     if (origin === null) return []
     return {
@@ -45,7 +45,7 @@ export async function movedTopics(client: Client): Promise<readonly MovedTopic[]
       sourceClusterId: values.get(SOURCE_CLUSTER) || null,
       partitions: partitions.length,
       isPromoted: mirrorSource(values) === null,
-      promotedAt: offsetsIn(values.get(PROMOTED_OFFSETS) ?? '', partitions.length),
+      promotedAt: parseOffsets(values.get(PROMOTED_OFFSETS) ?? '', partitions.length),
       isCompacted: (values.get('cleanup.policy') ?? '').includes('compact'),
       maxBatchBytes: Number(values.get('max.message.bytes') ?? 0),
     }
@@ -58,7 +58,7 @@ export function offsetsText(offsets: readonly (number | null)[]): string {
   return text.length <= MAX_VALUE_LENGTH ? text : ''
 }
 
-function offsetsIn(text: string, partitions: number): readonly (number | null)[] {
+function parseOffsets(text: string, partitions: number): readonly (number | null)[] {
   const parts = text.trim().split(',')
   // A partition that was added after the promotion has nothing from the source.
   const added = text.trim() === '' ? '' : '0'
@@ -73,8 +73,8 @@ export async function withSettings(
   topics: readonly TopicMetadata[],
 ): Promise<readonly TopicWithSettings[]> {
   const found: TopicWithSettings[] = []
-  for (let from = 0; from < topics.length; from += AT_ONCE) {
-    const some = topics.slice(from, from + AT_ONCE)
+  for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
+    const some = topics.slice(from, from + CHUNK_SIZE)
     const resources = some.map(({ name }) => ({ type: 'topic' as const, name }))
     const answers = await outcomes(admin.configs.describe(resources, { documentation: false }))
     for (const [at, topic] of some.entries()) {
@@ -87,6 +87,6 @@ export async function withSettings(
   return found
 }
 
-export function valuesOf(entries: readonly ConfigEntry[]): ReadonlyMap<string, string> {
+export function toValueMap(entries: readonly ConfigEntry[]): ReadonlyMap<string, string> {
   return new Map(entries.flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const])))
 }

@@ -1,14 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { COPIED_IDS } from '@millrace/base'
+import { MIRRORED_PRODUCER_ID_BASE } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
 import { type AccessProblem, checkAccess, copyAccess } from '../follow/access.ts'
 import { copyLastOffsets, copyOffsets, skippedGroupsNote, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
-import { type Ends, endsOf, nameOf, ownPlace, type PartitionEnds, partitionsOf, sourcePlace } from './ends.ts'
+import {
+  type Ends,
+  readEnds,
+  partitionName,
+  targetPartition,
+  type PartitionEnds,
+  partitionsOf,
+  sourcePartition,
+} from './ends.ts'
 import { isUnknownSetting } from './identity.ts'
 import { type MovedTopic, movedTopics, offsetsText, PROMOTED_OFFSETS } from './moved-topics.ts'
-import { QUIET_MS, Sides, type Sleep } from './sides.ts'
+import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
 import { groupProgress } from './status.ts'
 
 export interface PromoteOptions {
@@ -39,11 +47,11 @@ export interface Promotion {
 const NOTHING: Promotion = { problems: [], promoted: [], groups: [], note: null }
 const OVERRIDE = 'If you manage ACLs and quotas on this cluster yourself, promote with --ignore-acl-errors.'
 /** Topics in one request. */
-const AT_ONCE = 2_000
+const CHUNK_SIZE = 2_000
 
 /** Promotes the copies, so that clients can write, if nothing is missing here. Idempotent. */
 export async function promote(source: Client, target: Client, options: PromoteOptions): Promise<Promotion> {
-  const all = await chosen(target, options.topics)
+  const all = await selectTopics(target, options.topics)
   const topics = all.filter(({ isPromoted }) => !isPromoted)
   const done = topics.length === 0 ? NOTHING : await promoteCopies({ source, target, topics }, options)
   if (done.problems.length > 0 || options.isDryRun === true) return done
@@ -64,7 +72,7 @@ function joinNotes(first: string | null, second: string | null): string | null {
 async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promotion> {
   const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false, ignoresAclErrors = false } = options
   const { source, target, topics } = move
-  const first = await endsOf(source, target, topics)
+  const first = await readEnds(source, target, topics)
   // Settings and offsets of a wrong source must not get here.
   if (first.orphans.size > 0) return { ...NOTHING, problems: orphanProblems(first) }
   const names = new Map<string, string[]>()
@@ -74,28 +82,28 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const [refused] = await Promise.all([isDryRun ? tryRest(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
     ...refused,
-    ...(await obstacles(move, first, wait)),
+    ...(await findBlockers(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
   ]
   const skipped = await skippedGroupsNote(source)
   if (problems.length > 0 || isDryRun) {
-    const { blocking, note } = sorted(await checkAccess(clusters), ignoresAclErrors)
+    const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
     return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
   }
   // After the checks, which a wrong source fails unless its topics are empty: its ACLs would stay here for ever.
-  const { blocking, note } = sorted((await copyAccess(clusters)).problems, ignoresAclErrors)
+  const { blocking, note } = classifyProblems((await copyAccess(clusters)).problems, ignoresAclErrors)
   if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.
-  const last = await endsOf(source, target, topics)
+  const last = await readEnds(source, target, topics)
   const late = [...failed.map(({ group, problem }) => `group ${group}: ${problem}`), ...endProblems(first, last)]
   if (late.length > 0) return { ...NOTHING, problems: late }
-  await end(target, topics, last.ends)
+  await markPromoted(target, topics, last.ends)
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note: joinNotes(skipped, note) }
 }
 
 /** Nothing copies ACLs and quotas after the last promotion. */
-function sorted(
+function classifyProblems(
   problems: readonly AccessProblem[],
   ignoresAclErrors: boolean,
 ): { readonly blocking: readonly string[]; readonly note: string | null } {
@@ -126,16 +134,16 @@ async function tryRest({ source, target, topics }: Move): Promise<readonly strin
 
 /** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */
 export async function promoteWithoutSource(target: Client, names: readonly string[]): Promise<readonly string[]> {
-  const places = partitionsOf((await chosen(target, names)).filter(({ isPromoted }) => !isPromoted))
+  const topicPartitions = partitionsOf((await selectTopics(target, names)).filter(({ isPromoted }) => !isPromoted))
   // Records above the high watermark came from the source, too.
-  const offsets = await target.admin.partitionOffsets(places.map(ownPlace), 'log-end')
+  const offsets = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'log-end')
   // Again, because the ends of a topic that another command has promoted meanwhile may be behind records of clients.
-  const topics = await chosen(target, names)
+  const topics = await selectTopics(target, names)
   const copied = topics.filter(({ isPromoted }) => !isPromoted)
-  await end(
+  await markPromoted(
     target,
     copied,
-    places.map((place, at) => ({ ...place, own: offsets[at] ?? null })),
+    topicPartitions.map((moved, at) => ({ ...moved, own: offsets[at] ?? null })),
   )
   await abortCopiedTransactions(target, topics)
   return copied.map(({ name }) => name)
@@ -143,26 +151,26 @@ export async function promoteWithoutSource(target: Client, names: readonly strin
 
 /** Also for topics that an earlier call has promoted, because that may have been interrupted. Transactions of local clients are not affected. */
 async function abortCopiedTransactions({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {
-  const open = await admin.transactions.openIn(partitionsOf(topics).map(ownPlace))
-  const left = open.filter(({ producerId }) => producerId >= COPIED_IDS)
+  const open = await admin.transactions.openIn(partitionsOf(topics).map(targetPartition))
+  const left = open.filter(({ producerId }) => producerId >= MIRRORED_PRODUCER_ID_BASE)
   if (left.length > 0) await admin.transactions.abort(left)
 }
 
-async function chosen(target: Client, names: readonly string[]): Promise<readonly MovedTopic[]> {
+async function selectTopics(target: Client, names: readonly string[]): Promise<readonly MovedTopic[]> {
   const moved = await movedTopics(target)
   return names.length === 0 ? moved : moved.filter(({ name }) => names.includes(name))
 }
 
 /** The offsets are stored in the same change, so no crash leaves a promoted topic without them. */
-async function end(
+async function markPromoted(
   { admin }: Client,
   topics: readonly MovedTopic[],
   ends: readonly Pick<PartitionEnds, 'topic' | 'own'>[],
 ): Promise<void> {
   const byTopic = Map.groupBy(ends, ({ topic }) => topic.topicId)
   const changes = { 'mirror.promoted': 'true' }
-  for (let from = 0; from < topics.length; from += AT_ONCE) {
-    const some = topics.slice(from, from + AT_ONCE)
+  for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
+    const some = topics.slice(from, from + CHUNK_SIZE)
     const withOffsets = some.map(({ name, topicId }) => {
       const offsets = offsetsText((byTopic.get(topicId) ?? []).map(({ own }) => own))
       return { type: 'topic' as const, name, changes: { ...changes, [PROMOTED_OFFSETS]: offsets } }
@@ -180,35 +188,35 @@ interface Move {
   readonly topics: readonly MovedTopic[]
 }
 
-async function obstacles({ source, target, topics }: Move, first: Ends, wait: Sleep): Promise<readonly string[]> {
-  const second = await endsOf(source, target, topics)
+async function findBlockers({ source, target, topics }: Move, first: Ends, wait: Sleep): Promise<readonly string[]> {
+  const second = await readEnds(source, target, topics)
   const { ends } = second
-  const stable = await source.admin.partitionOffsets(ends.map(sourcePlace), 'last-stable')
+  const stable = await source.admin.partitionOffsets(ends.map(sourcePartition), 'last-stable')
   const problems = endProblems(first, second, stable)
   if (problems.length > 0) return problems
-  const starts = await source.admin.partitionOffsets(ends.map(sourcePlace), 'earliest')
-  const ownStarts = await target.admin.partitionOffsets(ends.map(ownPlace), 'earliest')
-  using sides = new Sides(source, target, wait)
+  const starts = await source.admin.partitionOffsets(ends.map(sourcePartition), 'earliest')
+  const ownStarts = await target.admin.partitionOffsets(ends.map(targetPartition), 'earliest')
+  using readers = new PartitionReaders(source, target, wait)
   // A source that has lost records may have got as many new ones.
-  const agree = await Promise.all(ends.map((now) => sides.agreeBefore(now, Math.min(now.own ?? 0, now.source ?? 0))))
+  const agree = await Promise.all(ends.map((now) => readers.agreeBefore(now, Math.min(now.own ?? 0, now.source ?? 0))))
   return ends.flatMap((now, at) => {
     if (agree[at] === false)
-      return [`${nameOf(now)}: the source has other records than the copy: delete the copy, and start again`]
+      return [`${partitionName(now)}: the source has other records than the copy: delete the copy, and start again`]
     // After the promotion they would be here for ever.
     const hasDeleted = (ownStarts[at] ?? 0) < (starts[at] ?? 0)
     return hasDeleted
-      ? [`${nameOf(now)}: records that the source has deleted are still here; try again in a second`]
+      ? [`${partitionName(now)}: records that the source has deleted are still here; try again in a second`]
       : []
   })
 }
 
 /** What has changed between two polls, or is missing. Without `stable`, transactions are not looked at. */
 function endProblems(before: Ends, after: Ends, stable: readonly (number | null)[] = []): readonly string[] {
-  const seen = new Map(before.ends.map((one) => [nameOf(one), one.source]))
+  const seen = new Map(before.ends.map((one) => [partitionName(one), one.source]))
   const problems = after.ends.flatMap((now, at) =>
-    problemOf(
+    partitionProblems(
       now,
-      seen.get(nameOf(now)) ?? null,
+      seen.get(partitionName(now)) ?? null,
       now.isOnlyHere || stable.length === 0 ? now.source : (stable[at] ?? null),
     ),
   )
@@ -219,9 +227,9 @@ function orphanProblems({ orphans }: Ends): readonly string[] {
   return [...orphans].map(([{ name }, problem]) => `${name}: ${problem}`)
 }
 
-function problemOf(now: PartitionEnds, before: number | null, stable: number | null): readonly string[] {
+function partitionProblems(now: PartitionEnds, before: number | null, stable: number | null): readonly string[] {
   const { source, own } = now
-  const name = nameOf(now)
+  const name = partitionName(now)
   // Without the first poll nobody knows whether a producer still writes.
   if (source === null || before === null || stable === null) return [`${name} has no leader at the source`]
   if (own === null) return [`${name} has no leader here, or was not created yet`]

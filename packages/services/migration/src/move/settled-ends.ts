@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
-import { ownPlace, partitionsOf } from './ends.ts'
+import { targetPartition, partitionsOf } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
 /** Where the partitions of a copy end here; null without a leader. */
@@ -16,14 +16,14 @@ export interface CopyEnds {
 }
 
 /** Enough for a broker that has failed to leave the in-sync replicas. */
-const SETTLE_MS = 30_000
+const CONVERGE_TIMEOUT_MS = 30_000
 const POLL_MS = 250
 
 /** The ends of these copies, in their order, as soon as all are settled or on timeout. */
 export async function settledEnds(
   target: Client,
   topics: readonly MovedTopic[],
-  waitMs: number = SETTLE_MS,
+  waitMs: number = CONVERGE_TIMEOUT_MS,
 ): Promise<readonly CopyEnds[]> {
   const deadline = performance.now() + waitMs
   for (;;) {
@@ -34,11 +34,11 @@ export async function settledEnds(
 }
 
 async function copyEnds({ admin }: Client, topics: readonly MovedTopic[]): Promise<readonly CopyEnds[]> {
-  const places = partitionsOf(topics).map(ownPlace)
+  const topicPartitions = partitionsOf(topics).map(targetPartition)
   // In this order, so that a record that comes in between does not go unnoticed.
-  const watermarks = [...(await admin.partitionOffsets(places, 'latest'))]
-  const lastStable = [...(await admin.partitionOffsets(places, 'last-stable'))]
-  const ofLogs = [...(await admin.partitionOffsets(places, 'log-end'))]
+  const watermarks = [...(await admin.partitionOffsets(topicPartitions, 'latest'))]
+  const lastStable = [...(await admin.partitionOffsets(topicPartitions, 'last-stable'))]
+  const ofLogs = [...(await admin.partitionOffsets(topicPartitions, 'log-end'))]
   return topics.map(({ partitions }) => {
     const [ends, logEnds] = [watermarks.splice(0, partitions), ofLogs.splice(0, partitions)]
     const stableEnds = lastStable.splice(0, partitions)

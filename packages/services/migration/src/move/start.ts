@@ -4,8 +4,8 @@ import { firstProducerId, mirrorSourceText } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
 import { translate } from '../follow/topic-settings.ts'
 import { chooseTopics } from './choose-topics.ts'
-import { brokerSettings, clusterIdOf, isUnknownSetting, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
-import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, valuesOf } from './moved-topics.ts'
+import { brokerSettings, readClusterId, isUnknownSetting, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
+import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, toValueMap } from './moved-topics.ts'
 
 export interface StartOptions {
   /** Names or patterns such as `orders*`; none for all topics. */
@@ -15,7 +15,7 @@ export interface StartOptions {
 }
 
 /** What became of the topics, by their names here. */
-export interface Started {
+export interface StartResult {
   readonly created: readonly string[]
   /** They are copied already, or were promoted. */
   readonly known: readonly string[]
@@ -27,20 +27,20 @@ export interface Started {
 /** More producer ids than a cluster ever allocates. */
 const IDS_OF_A_CLUSTER = 2 ** 40
 /** The assumed first producer id of a source that does not report it. Each migration raises it by one cluster's range, and none has had this many migrations. */
-const UNTOLD_FIRST_ID = 32 * IDS_OF_A_CLUSTER
+const DEFAULT_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =
   'there is another topic with this name, or a copy of one that was deleted at the source: delete it, or give the copies a prefix'
 const UNKNOWN = 'the source has no such topic, or it holds the state of its brokers'
 /** Topics in one request. */
-const AT_ONCE = 200
+const CHUNK_SIZE = 200
 
 /** Creates a copy for each topic. The brokers then begin to copy records, ACLs and quotas. Idempotent: existing copies stay. Throws if the brokers copy from another cluster. */
 export async function startMove(
   source: Client,
   target: Client,
   { topics, prefix = '' }: StartOptions,
-): Promise<Started> {
-  const clusterId = await clusterIdOf(source)
+): Promise<StartResult> {
+  const clusterId = await readClusterId(source)
   const wrong = otherSource(await brokerSettings(target), clusterId)
   if (wrong !== null) throw new MillraceError('CONFIG_INVALID', wrong, { fix: SAME_CLUSTER })
   const { topics: chosen, unknown, denied, leftOut } = await chooseTopics(source, topics)
@@ -83,8 +83,8 @@ async function create(
   // A broker that is down at this moment must not cost the copies a replica for ever.
   const { brokers } = await admin.describeCluster({ includeFenced: true })
   const failures = new Map<string, string>()
-  for (let from = 0; from < topics.length; from += AT_ONCE) {
-    const some = topics.slice(from, from + AT_ONCE).map((topic) => copyOf(topic, origin, brokers.length))
+  for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
+    const some = topics.slice(from, from + CHUNK_SIZE).map((topic) => toMirrorTopic(topic, origin, brokers.length))
     const results = await outcomes(admin.createTopics(some).then(() => []))
     if (results.some((one) => isUnknownSetting(one, SOURCE_CLUSTER)))
       return new Map([...failures, ...(await create(target, topics.slice(from), { ...origin, clusterId: null }))])
@@ -96,7 +96,7 @@ async function create(
   return failures
 }
 
-function copyOf(topic: TopicWithSettings, { prefix, clusterId }: Origin, brokers: number): NewTopic {
+function toMirrorTopic(topic: TopicWithSettings, { prefix, clusterId }: Origin, brokers: number): NewTopic {
   const replicas = maxReplicas([topic])
   return {
     name: prefix + topic.name,
@@ -111,19 +111,22 @@ function copyOf(topic: TopicWithSettings, { prefix, clusterId }: Origin, brokers
 }
 
 export function maxReplicas(topics: readonly TopicWithSettings[]): number {
-  return topics.flatMap(({ partitions }) => partitions).reduce((most, one) => Math.max(most, one.replicas.length), 1)
+  return topics.flatMap(({ partitions }) => partitions).reduce((max, one) => Math.max(max, one.replicas.length), 1)
 }
 
 /** A producer that moves without a restart keeps its id. So the ids of this cluster must begin above those that the source may give. */
 async function raiseProducerIds(source: Client, target: Client): Promise<void> {
   // Managed services refuse to show the settings of their brokers.
-  const [theirs, own] = await Promise.all([firstIdOf(source).catch(() => UNTOLD_FIRST_ID), firstIdOf(target)])
+  const [theirs, own] = await Promise.all([
+    readFirstProducerId(source).catch(() => DEFAULT_FIRST_ID),
+    readFirstProducerId(target),
+  ])
   const first = theirs + IDS_OF_A_CLUSTER
   if (own < first)
     await target.admin.configs.alter([{ type: 'broker', changes: { 'producer.id.first': String(first) } }])
 }
 
-async function firstIdOf({ admin }: Client): Promise<number> {
+async function readFirstProducerId({ admin }: Client): Promise<number> {
   const [entries = []] = await admin.configs.describe([{ type: 'broker' }], { documentation: false })
-  return firstProducerId(valuesOf(entries))
+  return firstProducerId(toValueMap(entries))
 }

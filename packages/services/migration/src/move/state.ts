@@ -48,14 +48,14 @@ export function migrationState(
     ({ topic }) => topic,
   )
   return {
-    copies: topics.map((topic) => copyState(topic, latestOf(byTopic.get(topic.name) ?? []))),
+    copies: topics.map((topic) => copyState(topic, latestReports(byTopic.get(topic.name) ?? []))),
     groups: null,
     problems: nodes.flatMap(({ node, problem }) => (problem === null ? [] : `Node ${node}: ${problem}`)),
   }
 }
 
 /** One report for each partition, stopped ones first. For a moment the former leader reports a partition, too, with fewer records. */
-function latestOf(reported: readonly CopyStatus[]): readonly CopyStatus[] {
+function latestReports(reported: readonly CopyStatus[]): readonly CopyStatus[] {
   const latest = new Map(reported.toSorted((a, b) => a.endOffset - b.endOffset).map((one) => [one.partition, one]))
   return [...latest.values()].toSorted(
     (a, b) => Number(b.state === 'stopped') - Number(a.state === 'stopped') || a.partition - b.partition,
@@ -82,7 +82,7 @@ function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
 }
 
 /** Everything that is wrong, as sentences. */
-export function problemsIn({ copies, groups, problems }: MigrationState): readonly string[] {
+export function listProblems({ copies, groups, problems }: MigrationState): readonly string[] {
   const ofGroups = (groups ?? []).flatMap(({ group, problem }) =>
     problem === undefined ? [] : `Group ${group}: ${problem}`,
   )
@@ -96,7 +96,7 @@ export function nextStep(found: MigrationState): string {
   if (states.has('stopped')) return 'Delete the copies that have stopped, and start again: millrace migrate start'
   if (states.size === 1 && states.has('promoted'))
     return 'To compare the promoted copies with the source: millrace migrate verify'
-  if (problemsIn(found).length > 0) return 'Fix these problems first.'
+  if (listProblems(found).length > 0) return 'Fix these problems first.'
   if (states.has('unknown') && found.groups === null)
     return 'Not all nodes report their progress. To ask the source: millrace migrate status --from kafka.properties'
   if (states.has('copying') || states.has('unknown')) return 'Wait until all copies are in step.'

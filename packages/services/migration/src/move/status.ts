@@ -1,7 +1,7 @@
 import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
-import { copyableGroups, isOwn, offsetsHere, type OffsetsHere } from '../follow/groups.ts'
-import { endsOf, nameOf, origins, type PartitionEnds } from './ends.ts'
+import { copyableGroups, isOwn, readTargetOffsets, type TargetOffsets } from '../follow/groups.ts'
+import { readEnds, partitionName, findOrigins, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
 
 /** How far the copy of a topic is. */
@@ -16,21 +16,21 @@ export interface TopicProgress extends MovedTopic {
 export async function moveProgress(source: Client | null, target: Client): Promise<readonly TopicProgress[]> {
   const moved = await movedTopics(target)
   const copied = moved.filter(({ isPromoted }) => !isPromoted)
-  const found = source === null ? null : await endsOf(source, target, copied)
+  const found = source === null ? null : await readEnds(source, target, copied)
   const byTopic = Map.groupBy(found?.ends ?? [], ({ topic }) => topic)
   return moved.map((topic) => {
     const [ends, orphan] = [byTopic.get(topic), found?.orphans.get(topic)]
     const problems = orphan === undefined ? (ends ?? []).flatMap(lossAtSource) : [`${topic.name}: ${orphan}`]
-    return { ...topic, missing: topic.isPromoted ? 0 : missingIn(ends), problems }
+    return { ...topic, missing: topic.isPromoted ? 0 : countMissing(ends), problems }
   })
 }
 
 function lossAtSource(ends: PartitionEnds): readonly string[] {
   const lost = (ends.own ?? 0) - (ends.source ?? Infinity)
-  return lost > 0 ? [`${nameOf(ends)}: the source has lost ${lost} records that were copied`] : []
+  return lost > 0 ? [`${partitionName(ends)}: the source has lost ${lost} records that were copied`] : []
 }
 
-function missingIn(ends: readonly PartitionEnds[] | undefined): number | null {
+function countMissing(ends: readonly PartitionEnds[] | undefined): number | null {
   if (ends === undefined) return null
   let missing = 0
   for (const { source, own } of ends) {
@@ -75,18 +75,21 @@ export async function groupProgress(
   // Members first: the offsets that a group has after its last member has left are final.
   const groups = await groupsWithStates(source)
   const ids = groups.map(({ groupId }) => groupId)
-  const [theirs, own] = await Promise.all([outcomes(source.admin.groups.markedOffsets(ids)), offsetsHere(target, ids)])
-  const originOf = await origins(source, topics)
+  const [theirs, own] = await Promise.all([
+    outcomes(source.admin.groups.markedOffsets(ids)),
+    readTargetOffsets(target, ids),
+  ])
+  const originOf = await findOrigins(source, topics)
   const fromThere = topics.filter((topic) => typeof originOf(topic) !== 'string')
   const copies = Map.groupBy(fromThere, (topic) => topic.source)
   return groups.flatMap((listing, at): readonly GroupProgress[] => {
-    const [group, there, here] = [listing.groupId, theirs[at] ?? [], own[at] as OffsetsHere | Error]
+    const [group, there, here] = [listing.groupId, theirs[at] ?? [], own[at] as TargetOffsets | Error]
     if (there instanceof Error) return [{ group, state: 'unknown', problem: there.message }]
     const read = there.flatMap((offset) => (copies.get(offset.topic) ?? []).map((copy) => ({ offset, copy })))
     if (read.length === 0) return []
     if (here instanceof Error) return [{ group, state: 'unknown', problem: here.message }]
     if (hasMembers(listing)) return [{ group, state: 'at the source' }]
-    const states = new Set(read.map(({ offset, copy }) => stateOf(offset, copy, here)))
+    const states = new Set(read.map(({ offset, copy }) => groupState(offset, copy, here)))
     return [{ group, state: WORST_FIRST.find((state) => states.has(state)) ?? 'ready' }]
   })
 }
@@ -94,13 +97,17 @@ export async function groupProgress(
 const WORST_FIRST = ['set back at the source', 'further at the source', 'copying', 'moved'] as const
 
 /** The state of a group without members at the source in one partition. */
-function stateOf(there: MarkedOffset, { name, isPromoted }: MovedTopic, here: OffsetsHere): GroupProgress['state'] {
-  const place = { topic: name, partition: there.partition }
-  const own = here.get(place)
-  if (!isPromoted && here.follows(place)) return there.offset === own?.offset ? 'ready' : 'copying'
+function groupState(
+  there: MarkedOffset,
+  { name, isPromoted }: MovedTopic,
+  here: TargetOffsets,
+): GroupProgress['state'] {
+  const topicPartition = { topic: name, partition: there.partition }
+  const own = here.get(topicPartition)
+  if (!isPromoted && here.follows(topicPartition)) return there.offset === own?.offset ? 'ready' : 'copying'
   if (there.isPending || (own?.isPending !== true && there.offset > (own?.offset ?? -1))) return 'further at the source'
   if (own !== undefined && isOwn(own)) return 'moved'
-  return here.follows(place) && there.offset < (own?.offset ?? -1) ? 'set back at the source' : 'ready'
+  return here.follows(topicPartition) && there.offset < (own?.offset ?? -1) ? 'set back at the source' : 'ready'
 }
 
 /** Kafka before 2.6 lists groups without their states. */

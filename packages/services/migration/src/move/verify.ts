@@ -11,13 +11,13 @@ import {
   recordCount,
   recordsSection,
 } from '@millrace/records'
-import { endsOf, type MovedPartition, ownPlace, partitionsOf, sourcePlace } from './ends.ts'
+import { readEnds, type MovedPartition, targetPartition, partitionsOf, sourcePartition } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
-import { returningId } from './return-records.ts'
-import { isSameRecord, Sides, type Sleep, type StoredRecord, storedRecords } from './sides.ts'
+import { returningId } from './copy-back.ts'
+import { isSameRecord, PartitionReaders, type Sleep, type StoredRecord, storedRecords } from './partition-readers.ts'
 
 /** What the comparison of a partition has shown. */
-export interface Verified extends TopicPartition {
+export interface VerifyResult extends TopicPartition {
   /** What differs; null if nothing does. */
   readonly difference: string | null
   /** The compared offsets, from the first one to the one before `end`. */
@@ -33,7 +33,7 @@ export interface VerifyOptions {
   readonly sleep?: Sleep
 }
 
-const AT_ONCE = 4
+const CONCURRENCY = 4
 /** A copy of a topic that is being written to gets this many attempts to reach the end that its source had. */
 const MAX_POLLS = 20
 const POLL_MS = 250
@@ -46,63 +46,63 @@ export async function* verifyMove(
   { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
   { onRecords = () => undefined, sleep }: VerifyOptions = {},
-): AsyncGenerator<Verified, void, undefined> {
-  using sides = new Sides(source, target, sleep)
-  const { ends, orphans } = await endsOf(source, target, topics)
-  for (const [topic, problem] of orphans) yield* partitionsOf([topic]).map((place) => notCompared(place, problem))
-  const places = ends.filter(({ isOnlyHere }) => !isOnlyHere)
-  for (let from = 0; from < places.length; from += AT_ONCE)
+): AsyncGenerator<VerifyResult, void, undefined> {
+  using readers = new PartitionReaders(source, target, sleep)
+  const { ends, orphans } = await readEnds(source, target, topics)
+  for (const [topic, problem] of orphans) yield* partitionsOf([topic]).map((moved) => notCompared(moved, problem))
+  const topicPartitions = ends.filter(({ isOnlyHere }) => !isOnlyHere)
+  for (let from = 0; from < topicPartitions.length; from += CONCURRENCY)
     yield* await Promise.all(
-      places.slice(from, from + AT_ONCE).map(async (place) => {
-        if (place.partition >= place.topic.partitions) return notCompared(place, 'only the source has this partition')
-        const comparison = new Comparison({ source, target, sides, place, onRecords })
-        return comparison.run().catch(({ message }: Error) => notCompared(place, message))
+      topicPartitions.slice(from, from + CONCURRENCY).map(async (moved) => {
+        if (moved.partition >= moved.topic.partitions) return notCompared(moved, 'only the source has this partition')
+        const comparison = new Comparison({ source, target, readers, moved, onRecords })
+        return comparison.run().catch(({ message }: Error) => notCompared(moved, message))
       }),
     )
 }
 
-function notCompared(place: MovedPartition, reason: string): Verified {
-  return { ...ownPlace(place), start: 0, end: 0, records: 0, difference: `it cannot be compared: ${reason}` }
+function notCompared(moved: MovedPartition, reason: string): VerifyResult {
+  return { ...targetPartition(moved), start: 0, end: 0, records: 0, difference: `it cannot be compared: ${reason}` }
 }
 
-interface ComparisonParts {
+interface ComparisonDeps {
   readonly source: Client
   readonly target: Client
-  readonly sides: Sides
-  readonly place: MovedPartition
+  readonly readers: PartitionReaders
+  readonly moved: MovedPartition
   readonly onRecords: (records: number) => void
 }
 
 /** The comparison of one partition. Its steps return what differs, or null. */
 class Comparison {
-  private readonly parts: ComparisonParts
+  private readonly deps: ComparisonDeps
   private start = 0
   private end = 0
   private records = 0
 
-  constructor(parts: ComparisonParts) {
-    this.parts = parts
+  constructor(deps: ComparisonDeps) {
+    this.deps = deps
   }
 
-  async run(): Promise<Verified> {
-    const { place } = this.parts
+  async run(): Promise<VerifyResult> {
+    const { moved } = this.deps
     const difference =
-      (await this.compareRanges()) ?? (await (place.topic.isCompacted ? this.compareKeys() : this.compareRecords()))
-    return { ...ownPlace(place), start: this.start, end: this.end, records: this.records, difference }
+      (await this.compareRanges()) ?? (await (moved.topic.isCompacted ? this.compareKeys() : this.compareRecords()))
+    return { ...targetPartition(moved), start: this.start, end: this.end, records: this.records, difference }
   }
 
   private count(records: number): void {
     this.records += records
-    this.parts.onRecords(records)
+    this.deps.onRecords(records)
   }
 
   private async compareRanges(): Promise<string | null> {
-    const { source, target, sides, place } = this.parts
-    const { topic, partition } = place
+    const { source, target, readers, moved } = this.deps
+    const { topic, partition } = moved
     this.end = (await source.admin.offsets(topic.source, partition)).latest
     let own = await target.admin.offsets(topic.name, partition)
-    for (let looks = 0; own.latest < this.end && !topic.isPromoted && looks < MAX_POLLS; looks++) {
-      await sides.sleep(POLL_MS)
+    for (let polls = 0; own.latest < this.end && !topic.isPromoted && polls < MAX_POLLS; polls++) {
+      await readers.sleep(POLL_MS)
       own = await target.admin.offsets(topic.name, partition)
     }
     // Both ends of the source move before those of the copy do.
@@ -117,10 +117,10 @@ class Comparison {
 
   /** Equal batches need not be opened. Records that have gone back are in other batches at the source. */
   private async compareRecords(): Promise<string | null> {
-    const { sides, place } = this.parts
+    const { readers, moved } = this.deps
     const range = { start: this.start, end: this.end }
-    const theirs = new Cursor(sides.source(place).batches(this.start, this.end), range)
-    const ours = new Cursor(sides.own(place).batches(this.start, this.end), range)
+    const theirs = new Cursor(readers.source(moved).batches(this.start, this.end), range)
+    const ours = new Cursor(readers.own(moved).batches(this.start, this.end), range)
     for (;;) {
       const [batch, copy] = await Promise.all([theirs.wholeBatch(), ours.wholeBatch()])
       if (batch !== null && copy !== null && isSameBatch(batch, copy)) {
@@ -131,7 +131,7 @@ class Comparison {
       }
       const [record, own] = await Promise.all([theirs.record(), ours.record()])
       if (record === null && own === null) return null
-      if (record === null || own === null || !isSameRecord(record, own, place.topic))
+      if (record === null || own === null || !isSameRecord(record, own, moved.topic))
         return `the records at offset ${Math.min(record?.offset ?? Infinity, own?.offset ?? Infinity)} are not the same`
       this.count(1)
     }
@@ -139,8 +139,8 @@ class Comparison {
 
   /** Each side compacts when it likes, and removes aborted records and old deletions then. */
   private async compareKeys(): Promise<string | null> {
-    const { source, target, place } = this.parts
-    const [stable = null] = await source.admin.partitionOffsets([sourcePlace(place)], 'last-stable')
+    const { source, target, moved } = this.deps
+    const [stable = null] = await source.admin.partitionOffsets([sourcePartition(moved)], 'last-stable')
     this.end = Math.min(this.end, stable ?? this.end)
     const open = await this.openHere()
     if (open !== null) return `the transaction at offset ${open} is open here, but not at the source`
@@ -148,8 +148,8 @@ class Comparison {
     if (stray !== null)
       return `the source received the record at offset ${stray} after the promotion, and it is missing here`
     const [theirs, ours] = await Promise.all([
-      this.lastValues(source, sourcePlace(place)),
-      this.lastValues(target, ownPlace(place)),
+      this.lastValues(source, sourcePartition(moved)),
+      this.lastValues(target, targetPartition(moved)),
     ])
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
@@ -157,10 +157,10 @@ class Comparison {
     // A side that has a newer value of a key may have removed the compared one, also after an older one was read. But it cannot have another.
     const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
       Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
-    for await (const record of committed(source, sourcePlace(place), this.end))
-      if (isOlder(theirs, ours, keyOf(record))) differing.delete(keyOf(record))
-    for await (const record of committed(target, ownPlace(place), this.end))
-      if (isOlder(ours, theirs, keyOf(record))) differing.delete(keyOf(record))
+    for await (const record of readCommitted(source, sourcePartition(moved), this.end))
+      if (isOlder(theirs, ours, recordKey(record))) differing.delete(recordKey(record))
+    for await (const record of readCommitted(target, targetPartition(moved), this.end))
+      if (isOlder(ours, theirs, recordKey(record))) differing.delete(recordKey(record))
     const [key] = differing
     if (key === undefined) return null
     return `the last value of key ${JSON.stringify(Buffer.from(key, 'latin1').toString())} is not the same`
@@ -168,56 +168,61 @@ class Comparison {
 
   /** The last record that a producer wrote to the source after the promotion. By its key it can look like one that compaction has removed here. */
   private async strayAtSource(): Promise<number | null> {
-    const { sides, place } = this.parts
-    const promotedAt = place.topic.promotedAt[place.partition] ?? this.end
+    const { readers, moved } = this.deps
+    const promotedAt = moved.topic.promotedAt[moved.partition] ?? this.end
     let last: Uint8Array | null = null
-    for await (const batch of sides.source(place).batches(Math.max(this.start, promotedAt), this.end))
-      if (!isControl(batch, 0) && producerId(batch, 0) !== returningId(place)) last = batch
+    for await (const batch of readers.source(moved).batches(Math.max(this.start, promotedAt), this.end))
+      if (!isControl(batch, 0) && producerId(batch, 0) !== returningId(moved)) last = batch
     const theirs = last === null ? undefined : storedRecords(last).at(-1)
     if (theirs === undefined || theirs.offset < promotedAt) return null
     // A promotion without the source does not stop the copy before it reads the ends.
-    const ours = await sides.own(place).recordAt(theirs.offset)
-    return ours !== null && ours !== 'deleted' && isSameRecord(theirs, ours, place.topic) ? null : theirs.offset
+    const ours = await readers.own(moved).recordAt(theirs.offset)
+    return ours !== null && ours !== 'deleted' && isSameRecord(theirs, ours, moved.topic) ? null : theirs.offset
   }
 
   /** Where a transaction begins that hides compared records here. Its marker may be above the compared end, and still on its way. */
   private async openHere(): Promise<number | null> {
-    const { target, sides, place } = this.parts
-    for (let looks = 0; ; looks++) {
-      const [stable = null] = await target.admin.partitionOffsets([ownPlace(place)], 'last-stable')
+    const { target, readers, moved } = this.deps
+    for (let polls = 0; ; polls++) {
+      const [stable = null] = await target.admin.partitionOffsets([targetPartition(moved)], 'last-stable')
       if (stable === null || stable >= this.end) return null
-      if (place.topic.isPromoted || looks === MAX_POLLS) return stable
-      await sides.sleep(POLL_MS)
+      if (moved.topic.isPromoted || polls === MAX_POLLS) return stable
+      await readers.sleep(POLL_MS)
     }
   }
 
   /** The offset and a checksum for each key that is not deleted. */
-  private async lastValues(client: Client, place: TopicPartition): Promise<ReadonlyMap<string, string>> {
+  private async lastValues(client: Client, topicPartition: TopicPartition): Promise<ReadonlyMap<string, string>> {
     const last = new Map<string, string>()
     if (this.start >= this.end) return last
-    for await (const record of committed(client, place, this.start, this.end)) {
-      if (client === this.parts.target) this.count(1)
+    for await (const record of readCommitted(client, topicPartition, this.start, this.end)) {
+      if (client === this.deps.target) this.count(1)
       if (record.key === null) continue
-      if (record.value === null) last.delete(keyOf(record))
-      else last.set(keyOf(record), `${record.offset} ${checksumOf(record.value, record.headers)}`)
+      if (record.value === null) last.delete(recordKey(record))
+      else last.set(recordKey(record), `${record.offset} ${computeChecksum(record.value, record.headers)}`)
     }
     return last
   }
 }
 
 // oxlint-disable-next-line max-params -- a partition of a cluster, and a range in it.
-function committed(client: Client, place: TopicPartition, offset: number, to?: number): AsyncIterable<ConsumedRecord> {
+function readCommitted(
+  client: Client,
+  topicPartition: TopicPartition,
+  offset: number,
+  to?: number,
+): AsyncIterable<ConsumedRecord> {
   return client.consumer({
-    assign: [{ ...place, from: { offset }, ...(to === undefined ? {} : { to }) }],
+    assign: [{ ...topicPartition, from: { offset }, ...(to === undefined ? {} : { to }) }],
     until: 'end',
   })
 }
 
-function keyOf({ key }: ConsumedRecord): string {
+function recordKey({ key }: ConsumedRecord): string {
   return Buffer.from(key ?? []).toString('latin1')
 }
 
-function checksumOf(value: Uint8Array, headers: ConsumedRecord['headers']): string {
+function computeChecksum(value: Uint8Array, headers: ConsumedRecord['headers']): string {
   const texts = headers.map((one) => [one.key, one.value === null ? null : Buffer.from(one.value).toString('latin1')])
   return hash('sha256', Buffer.concat([Buffer.from(JSON.stringify(texts)), value]), 'base64').slice(0, 12)
 }

@@ -1,8 +1,8 @@
 import type { ConfigEntry } from '@millrace/client'
 import { AUTHORIZER_CLASSES, BROKER_KEYS, parseBoolean, parseList, type Properties } from '@millrace/settings'
 import { GROUPS_WITH_OFFSETS, isUnnamed, UNNAMED_GROUP } from '../follow/groups.ts'
-import { valuesOf } from '../move/moved-topics.ts'
-import { about, attend, type PlanNote } from './notes.ts'
+import { toValueMap } from '../move/moved-topics.ts'
+import { noteForNames, attentionNote, type PlanNote } from './notes.ts'
 import type { SourceView } from './source.ts'
 
 /** The source, and the settings of a broker of this cluster. */
@@ -45,18 +45,18 @@ const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration
 
 /** What the source has besides topics that is not migrated or behaves differently here. */
 export function differences(both: Compared): readonly PlanNote[] {
-  return [aboutAcls, aboutDefaultAccess, aboutUsers, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) => of(both))
+  return [checkAcls, checkDefaultAccess, checkUsers, checkBrokers, checkGroups, checkQuotas].flatMap((of) => of(both))
 }
 
 function hasAuthorizer(here: Properties): boolean {
   return (here.get('authorizer.class.name') ?? '') !== ''
 }
 
-function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
+function checkAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
   if (acls === null || acls === 'no authorizer' || here.size === 0) return []
   if (!hasAuthorizer(here))
     return [
-      attend(
+      attentionNote(
         `The source has access control (ACLs: ${acls.length}), but this cluster has none, so every client has full access.`,
         'Set authorizer.class.name on all nodes.',
       ),
@@ -64,7 +64,7 @@ function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
   const isByName = acls.some(({ resourceType, resourceName }) => resourceType === 'topic' && resourceName !== '*')
   if (prefix === '' || !isByName) return []
   return [
-    attend(
+    attentionNote(
       `ACLs keep the topic names of the source, so they do not apply to the copies with the prefix ${prefix}`,
       'Add ACLs for the copies: millrace acl add',
     ),
@@ -72,46 +72,50 @@ function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
 }
 
 /** Who has access without an ACL. Apache Kafka shows that the settings of its authorizer are set, but not their values. */
-function aboutDefaultAccess({ acls, settings, hosts, here }: Compared): readonly PlanNote[] {
+function checkDefaultAccess({ acls, settings, hosts, here }: Compared): readonly PlanNote[] {
   if (!hasAuthorizer(here)) return []
   const isOpenHere = parseBoolean(here.get(EVERYONE) ?? '')
   const fix = `Add ACLs for them, or set ${EVERYONE}=true on all nodes.`
   const refused = 'clients without an ACL would be denied here'
   if (acls === 'no authorizer')
-    return isOpenHere ? [] : [attend(`The source has no access control, so ${refused}.`, fix)]
+    return isOpenHere ? [] : [attentionNote(`The source has no access control, so ${refused}.`, fix)]
   const entry = settings?.find(({ name }) => name === EVERYONE)
   const isMsk = hosts.some((host) => MSK_HOST.test(host))
   const isUnknown = entry === undefined ? settings === null || isMsk : entry.value === null
-  const notes = aboutSuperUsers(settings ?? [], here)
+  const notes = checkSuperUsers(settings ?? [], here)
   if (isUnknown) {
     const risk = isOpenHere
       ? 'If it is false, clients have more access here'
       : `If it is true, as on Amazon MSK, ${refused}`
-    return [attend(`The source does not show its value of ${EVERYONE}. ${risk}.`, isOpenHere ? null : fix), ...notes]
+    return [
+      attentionNote(`The source does not show its value of ${EVERYONE}. ${risk}.`, isOpenHere ? null : fix),
+      ...notes,
+    ]
   }
   if (parseBoolean(entry?.value ?? '') === isOpenHere) return notes
   const note = isOpenHere
-    ? attend(
+    ? attentionNote(
         `Only this cluster has ${EVERYONE}=true, so any user can access resources that have no ACL.`,
         'Remove it on all nodes.',
       )
-    : attend(`The source has ${EVERYONE}=true, so ${refused}.`, fix)
+    : attentionNote(`The source has ${EVERYONE}=true, so ${refused}.`, fix)
   return [note, ...notes]
 }
 
-function aboutSuperUsers(settings: readonly ConfigEntry[], here: Properties): readonly PlanNote[] {
+function checkSuperUsers(settings: readonly ConfigEntry[], here: Properties): readonly PlanNote[] {
   const value = settings.find(({ name }) => name === 'super.users')?.value
   const fix = 'Add those that applications use to super.users on all nodes, or give them ACLs.'
-  if (value === null) return [attend('The source has super.users, which it does not show. They are not copied.', fix)]
+  if (value === null)
+    return [attentionNote('The source has super.users, which it does not show. They are not copied.', fix)]
   const usersIn = (text = ''): string[] => text.split(';').flatMap((one) => one.trim() || [])
   const own = usersIn(here.get('super.users'))
-  return about(
+  return noteForNames(
     usersIn(value).filter((user) => !own.includes(user)),
-    (list) => attend(`These super users of the source are not super users here: ${list}.`, fix),
+    (list) => attentionNote(`These super users of the source are not super users here: ${list}.`, fix),
   )
 }
 
-function aboutUsers({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
+function checkUsers({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
   const given = (settings ?? []).filter(({ source }) => source !== 'default')
   const has = (rule: RegExp): boolean => given.some(({ name, value }) => rule.test(`${name}=${value ?? ''}`))
   const isMsk = hosts.some((host) => MSK_HOST.test(host))
@@ -119,18 +123,18 @@ function aboutUsers({ settings, hosts, scramUsers }: Compared): readonly PlanNot
   const notes: PlanNote[] = []
   if (isMsk || has(IAM))
     notes.push(
-      attend(
+      attentionNote(
         'Clients that use IAM authentication (AWS_MSK_IAM) at the source cannot authenticate here, and IAM policies are not copied.',
         instead,
       ),
     )
   if (has(/sasl\.enabled\.mechanisms=.*GSSAPI/))
-    notes.push(attend('Clients that use Kerberos (GSSAPI) at the source cannot authenticate here.', instead))
+    notes.push(attentionNote('Clients that use Kerberos (GSSAPI) at the source cannot authenticate here.', instead))
   if (has(/^delegation\.token\.(secret|master)\.key=/))
-    notes.push(attend('The delegation tokens of the source are not valid here.', instead))
+    notes.push(attentionNote('The delegation tokens of the source are not valid here.', instead))
   if (has(/sasl\.enabled\.mechanisms=.*(PLAIN|OAUTHBEARER)/))
     notes.push(
-      attend(
+      attentionNote(
         'The users that the source accepts with PLAIN or OAUTHBEARER are not copied.',
         'Configure them here, too.',
       ),
@@ -141,13 +145,13 @@ function aboutUsers({ settings, hosts, scramUsers }: Compared): readonly PlanNot
     const fix = isMsk
       ? 'Set the passwords that AWS Secrets Manager has for them: millrace user add'
       : `Import them from ${dump}: millrace user import`
-    notes.push(attend(`The source has SCRAM users (${scramUsers}), whose passwords no client can read.`, fix))
+    notes.push(attentionNote(`The source has SCRAM users (${scramUsers}), whose passwords no client can read.`, fix))
   }
   return notes
 }
 
-function aboutBrokers({ settings, here }: Compared): readonly PlanNote[] {
-  const theirs = valuesOf(settings ?? [])
+function checkBrokers({ settings, here }: Compared): readonly PlanNote[] {
+  const theirs = toValueMap(settings ?? [])
   const different = NOTICED.flatMap((name) => {
     const [there, own] = [theirs.get(name), here.get(name)]
     const isSame = there === undefined || own === undefined || parseList(there).join() === parseList(own).join()
@@ -161,50 +165,54 @@ function aboutBrokers({ settings, here }: Compared): readonly PlanNote[] {
   const notes: PlanNote[] = []
   if (different.length > 0)
     notes.push(
-      attend(
+      attentionNote(
         `These settings of brokers are not copied: ${different.join('; ')}.`,
         'Set those on which applications rely on all nodes.',
       ),
     )
-  if (plugins.length > 0) notes.push(attend(`These plugins of the source do not apply here: ${plugins.join(', ')}.`))
+  if (plugins.length > 0)
+    notes.push(attentionNote(`These plugins of the source do not apply here: ${plugins.join(', ')}.`))
   return notes
 }
 
-function aboutGroups({ groups, configuredGroups }: Compared): readonly PlanNote[] {
+function checkGroups({ groups, configuredGroups }: Compared): readonly PlanNote[] {
   const idsOf = (test: (type: string) => boolean): string[] =>
     (groups ?? []).filter(({ type }) => test(type.toLowerCase())).map(({ groupId }) => groupId)
   return [
-    ...about(
+    ...noteForNames(
       idsOf((type) => type !== '' && !GROUPS_WITH_OFFSETS.includes(type)),
       (list) =>
-        attend(
+        attentionNote(
           `The progress of these share groups is not copied: ${list}.`,
           'Let them finish their records at the source. Then set their start offsets here: millrace group reset-offsets GROUP --share --topic TOPIC --to-offset OFFSET.',
         ),
     ),
-    ...about(
+    ...noteForNames(
       idsOf((type) => type === 'streams'),
       (list) =>
-        attend(
+        attentionNote(
           `The offsets of these streams groups are copied, but this cluster does not have their protocol: ${list}.`,
           'Start their applications here with group.protocol=classic.',
         ),
     ),
-    ...(groups?.some(isUnnamed) === true ? [attend(UNNAMED_GROUP.problem, UNNAMED_GROUP.fix)] : []),
-    ...about(configuredGroups, (list) =>
-      attend(`The settings of these groups are not copied: ${list}.`, 'Set them here with millrace group alter.'),
+    ...(groups?.some(isUnnamed) === true ? [attentionNote(UNNAMED_GROUP.problem, UNNAMED_GROUP.fix)] : []),
+    ...noteForNames(configuredGroups, (list) =>
+      attentionNote(
+        `The settings of these groups are not copied: ${list}.`,
+        'Set them here with millrace group alter.',
+      ),
     ),
   ]
 }
 
-function aboutQuotas({ quotas }: Compared): readonly PlanNote[] {
+function checkQuotas({ quotas }: Compared): readonly PlanNote[] {
   const rates = (quotas ?? []).flatMap(({ entity, quotas: limits }) =>
     OWN_CLIENT_IDS.includes(entity.clientId) ? (limits['consumer_byte_rate'] ?? []) : [],
   )
   if (rates.length === 0) return []
   const lowest = rates.reduce((one, other) => Math.min(one, other))
   return [
-    attend(
+    attentionNote(
       `The source has a consumer_byte_rate quota of ${lowest} bytes per second. If it applies to the migration user, the copy and verify take longer than this plan says.`,
       'Give that user a higher quota at the source.',
     ),

@@ -1,6 +1,6 @@
 /** What an operator should know before a migration. */
 export interface PlanNote {
-  /** `blocks`: this topic, or the whole migration, will not work. `attend`: it works, but needs attention. */
+  /** `blockingNote`: this topic, or the whole migration, will not work. `attentionNote`: it works, but needs attention. */
   readonly kind: 'blocks' | 'attend'
   readonly message: string
   readonly fix: string | null
@@ -10,16 +10,16 @@ export interface PlanNote {
 
 const MAX_NAMED = 5
 
-export function blocks(message: string, fix: string | null = null): PlanNote {
+export function blockingNote(message: string, fix: string | null = null): PlanNote {
   return { kind: 'blocks', message, fix }
 }
 
-export function attend(message: string, fix: string | null = null): PlanNote {
+export function attentionNote(message: string, fix: string | null = null): PlanNote {
   return { kind: 'attend', message, fix }
 }
 
 /** A note whose message lists these names; none if there are no names. */
-export function about(names: readonly string[], note: (list: string) => PlanNote): readonly PlanNote[] {
+export function noteForNames(names: readonly string[], note: (list: string) => PlanNote): readonly PlanNote[] {
   if (names.length === 0) return []
   const more = names.length - MAX_NAMED
   if (more <= 0) return [note(names.join(', '))]

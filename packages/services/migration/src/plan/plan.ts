@@ -4,7 +4,7 @@ import { chooseTopics } from '../move/choose-topics.ts'
 import {
   type BrokerSettings,
   brokerSettings,
-  clusterIdOf,
+  readClusterId,
   otherSource,
   SAME_CLUSTER,
   SOURCE_OF_BROKER,
@@ -12,9 +12,9 @@ import {
 import type { TopicWithSettings } from '../move/moved-topics.ts'
 import { maxReplicas, type StartOptions } from '../move/start.ts'
 import { differences } from './differences.ts'
-import { about, attend, blocks, type PlanNote } from './notes.ts'
-import { closedGroups, lookAt } from './source.ts'
-import { aboutChoice, aboutSettings, oldFormats, takenNames } from './topics.ts'
+import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
+import { closedGroups, inspectSource } from './source.ts'
+import { checkSelection, checkSettings, oldFormats, takenNames } from './topics.ts'
 
 export interface MovePlan {
   readonly topics: number
@@ -36,8 +36,8 @@ export async function planMove(
   target: Client,
   { topics: patterns, prefix = '' }: StartOptions,
 ): Promise<MovePlan> {
-  const clusterId = await clusterIdOf(source).catch((error: unknown) => {
-    if (error instanceof MillraceError) return blocks(error.message, error.fix)
+  const clusterId = await readClusterId(source).catch((error: unknown) => {
+    if (error instanceof MillraceError) return blockingNote(error.message, error.fix)
     throw error
   })
   if (typeof clusterId !== 'string') return { ...NOTHING, notes: [clusterId] }
@@ -46,17 +46,17 @@ export async function planMove(
   const ids = (await target.admin.describeCluster({ includeFenced: true })).brokers.map(({ id }) => id)
   const brokers = await brokerSettings(target)
   const [here = new Map<string, string>()] = brokers.values()
-  const bytes = await bytesOf(source, topics)
+  const bytes = await readTopicBytes(source, topics)
   const seconds = bytes === null ? null : Math.ceil(bytes / (BYTES_PER_SECOND * Math.max(1, ids.length)))
-  const view = await lookAt(source)
+  const view = await inspectSource(source)
   const notes = [
-    ...aboutChoice(chosen),
-    ...aboutBrokers(ids, brokers, clusterId),
+    ...checkSelection(chosen),
+    ...checkBrokers(ids, brokers, clusterId),
     ...(await takenNames(target, topics, { prefix, clusterId })),
     ...(await oldFormats(source, topics)),
-    ...withoutRoom(bytes, await roomOf(target), topics),
-    ...aboutReplicas(maxReplicas(topics), ids.length),
-    ...aboutSettings(topics, { seconds: seconds ?? 0, here }),
+    ...checkDiskSpace(bytes, await readFreeBytes(target), topics),
+    ...checkReplicas(maxReplicas(topics), ids.length),
+    ...checkSettings(topics, { seconds: seconds ?? 0, here }),
     ...view.notes,
     ...(await closedGroups(source, view)),
     ...differences({ ...view, here, prefix }),
@@ -65,44 +65,46 @@ export async function planMove(
   return { topics: topics.length, partitions, bytes, seconds, notes }
 }
 
-async function bytesOf({ admin }: Client, topics: readonly TopicWithSettings[]): Promise<number | null> {
+async function readTopicBytes({ admin }: Client, topics: readonly TopicWithSettings[]): Promise<number | null> {
   const dirs = await admin.logDirs.describe().catch(() => null)
   if (dirs === null) return null
   const names = new Set(topics.map(({ name }) => name))
   const largest = new Map<string, number>()
   for (const { topic, partition, bytes, remote } of dirs.flatMap(({ replicas }) => replicas)) {
-    const place = `${topic}/${partition}`
-    if (names.has(topic)) largest.set(place, Math.max(remote?.logBytes ?? bytes, largest.get(place) ?? 0))
+    const key = `${topic}/${partition}`
+    if (names.has(topic)) largest.set(key, Math.max(remote?.logBytes ?? bytes, largest.get(key) ?? 0))
   }
   return [...largest.values()].reduce((sum, one) => sum + one, 0)
 }
 
-async function roomOf({ admin }: Client): Promise<number | null> {
+async function readFreeBytes({ admin }: Client): Promise<number | null> {
   const dirs = await admin.logDirs.describe(undefined, { partitions: [] }).catch(() => [])
   const free = dirs.flatMap(({ usableBytes }) => usableBytes ?? [])
   return free.length === 0 ? null : free.reduce((sum, one) => sum + one, 0)
 }
 
-function withoutRoom(
+function checkDiskSpace(
   bytes: number | null,
-  room: number | null,
+  freeBytes: number | null,
   topics: readonly TopicWithSettings[],
 ): readonly PlanNote[] {
   const replicas = maxReplicas(topics)
   if (bytes === null)
-    return [attend('The source does not report the size of its topics, so the free disk space here was not checked.')]
-  if (room === null || bytes * replicas < room) return []
+    return [
+      attentionNote('The source does not report the size of its topics, so the free disk space here was not checked.'),
+    ]
+  if (freeBytes === null || bytes * replicas < freeBytes) return []
   const needed = Math.ceil((bytes * replicas) / 1e9)
   return [
-    blocks(
-      `The copies need about ${needed} GB, but the disks here have ${Math.floor(room / 1e9)} GB free.`,
+    blockingNote(
+      `The copies need about ${needed} GB, but the disks here have ${Math.floor(freeBytes / 1e9)} GB free.`,
       'Migrate fewer topics at a time, or add disks.',
     ),
   ]
 }
 
 /** Brokers that could not copy, or not from this source. */
-function aboutBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId: string): readonly PlanNote[] {
+function checkBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId: string): readonly PlanNote[] {
   const {
     silent = [],
     lacking = [],
@@ -118,29 +120,29 @@ function aboutBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId
   const wrong = otherSource(brokers, clusterId)
   return [
     ...silent.map((id) =>
-      attend(
+      attentionNote(
         `Broker ${id} is down or does not show its settings, so these and its disks were not checked.`,
         'Start it, or give this user DescribeConfigs on the cluster.',
       ),
     ),
-    ...about(lacking, (list) =>
-      blocks(
+    ...noteForNames(lacking, (list) =>
+      blockingNote(
         `${have(lacking, list)} no migration.source.config, so nothing would be copied there.`,
         'Set it to a file of client settings for the source, and restart these brokers.',
       ),
     ),
-    ...about(alone, (list) =>
-      attend(
+    ...noteForNames(alone, (list) =>
+      attentionNote(
         `${have(alone, list)} not reported a response from the cluster in migration.source.config.`,
         'Run this again in a few seconds. If this note persists, check that file and the network.',
       ),
     ),
-    ...(wrong === null ? [] : [blocks(wrong, SAME_CLUSTER)]),
+    ...(wrong === null ? [] : [blockingNote(wrong, SAME_CLUSTER)]),
   ]
 }
 
-function aboutReplicas(replicas: number, brokers: number): readonly PlanNote[] {
+function checkReplicas(replicas: number, brokers: number): readonly PlanNote[] {
   if (replicas <= brokers) return []
   const fewer = brokers === 1 ? '1 replica' : `${brokers} replicas`
-  return [attend(`Copies get ${fewer} instead of ${replicas}, because there are no more brokers here.`)]
+  return [attentionNote(`Copies get ${fewer} instead of ${replicas}, because there are no more brokers here.`)]
 }

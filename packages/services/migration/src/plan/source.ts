@@ -11,7 +11,7 @@ import { listAcls } from '../authorization.ts'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, isUnnamed } from '../follow/groups.ts'
 import { isUnsupported } from '../move/identity.ts'
-import { about, attend, blocks, type PlanNote } from './notes.ts'
+import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
 /** What the source has beside its topics. A part is null if it does not report it. */
 export interface SourceView {
@@ -29,21 +29,21 @@ export interface SourceView {
 }
 
 /** A request that a migration sends to the source, the first version of Apache Kafka that has it, and what follows without it. */
-type Need = readonly [api: string, since: string, note: typeof attend, consequence: string]
+type RequiredApi = readonly [api: string, since: string, note: typeof attentionNote, consequence: string]
 
-const NEEDS = {
-  settings: ['DescribeConfigs', '1.1', attend, 'the settings of its brokers were not compared'],
-  acls: ['DescribeAcls', '2.0', attend, 'its ACLs are not copied'],
-  quotas: ['DescribeClientQuotas', '2.6', attend, 'its quotas are not copied'],
-  groups: ['ListGroups', '0.9', blocks, 'the offsets of its groups cannot be copied'],
-  users: ['DescribeUserScramCredentials', '2.7', attend, 'it is unknown whether it has SCRAM users'],
-} satisfies Record<string, Need>
+const REQUIRED_APIS = {
+  settings: ['DescribeConfigs', '1.1', attentionNote, 'the settings of its brokers were not compared'],
+  acls: ['DescribeAcls', '2.0', attentionNote, 'its ACLs are not copied'],
+  quotas: ['DescribeClientQuotas', '2.6', attentionNote, 'its quotas are not copied'],
+  groups: ['ListGroups', '0.9', blockingNote, 'the offsets of its groups cannot be copied'],
+  users: ['DescribeUserScramCredentials', '2.7', attentionNote, 'it is unknown whether it has SCRAM users'],
+} satisfies Record<string, RequiredApi>
 
 /** Sends the requests themselves, because managed services lack or reject some whatever their version. */
-export async function lookAt(source: Client): Promise<SourceView> {
+export async function inspectSource(source: Client): Promise<SourceView> {
   const { admin } = source
   const notes: PlanNote[] = []
-  const ask = <T>(need: Need, call: Promise<T>): Promise<T | null> =>
+  const request = <T>(need: RequiredApi, call: Promise<T>): Promise<T | null> =>
     call.catch((error: Error) => {
       notes.push(withoutResponse(need, error))
       return null
@@ -51,14 +51,14 @@ export async function lookAt(source: Client): Promise<SourceView> {
   const { brokers } = await admin.describeCluster()
   return {
     hosts: brokers.map(({ host }) => host),
-    settings: await ask(NEEDS.settings, admin.brokerConfigs(brokers[0]?.id ?? 0)),
-    acls: await ask(
-      NEEDS.acls,
+    settings: await request(REQUIRED_APIS.settings, admin.brokerConfigs(brokers[0]?.id ?? 0)),
+    acls: await request(
+      REQUIRED_APIS.acls,
       listAcls(source).then((acls) => acls ?? ('no authorizer' as const)),
     ),
-    quotas: await ask(NEEDS.quotas, admin.quotas.list()),
-    groups: await ask(NEEDS.groups, admin.groups.list()),
-    scramUsers: (await ask(NEEDS.users, admin.scram.list()))?.length ?? null,
+    quotas: await request(REQUIRED_APIS.quotas, admin.quotas.list()),
+    groups: await request(REQUIRED_APIS.groups, admin.groups.list()),
+    scramUsers: (await request(REQUIRED_APIS.users, admin.scram.list()))?.length ?? null,
     // Before Kafka 4.1 nobody can list them.
     configuredGroups: (await admin.configs.resources(['group']).catch(() => [])).map(({ name }) => name),
     notes,
@@ -74,21 +74,21 @@ export async function closedGroups({ admin }: Client, { groups }: SourceView): P
   const offsets = await outcomes(admin.groups.offsetsOfAll(ids))
   const isDenied = (one: unknown): boolean =>
     one instanceof KafkaError && one.code === ErrorCode.GROUP_AUTHORIZATION_FAILED
-  return about(
+  return noteForNames(
     ids.filter((_, at) => isDenied(offsets[at])),
     (list) =>
-      blocks(
+      blockingNote(
         `The source does not show the offsets of these groups, so promote would fail: ${list}.`,
         'Give its user Describe on all groups.',
       ),
   )
 }
 
-function withoutResponse([api, since, note, consequence]: Need, error: Error): PlanNote {
+function withoutResponse([api, since, note, consequence]: RequiredApi, error: Error): PlanNote {
   if (isUnsupported(error))
     return note(`The source lacks the API ${api}, which Apache Kafka has since ${since}, so ${consequence}.`)
   const isDenied = error instanceof KafkaError && error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-  const stopsPromotion = api === NEEDS.acls[0] || (isDenied && api === NEEDS.quotas[0])
+  const stopsPromotion = api === REQUIRED_APIS.acls[0] || (isDenied && api === REQUIRED_APIS.quotas[0])
   return note(
     `The source did not respond to ${api}, so ${consequence}${stopsPromotion ? ' and promote would fail' : ''}: ${error.message}`,
     isDenied ? 'Give its user Describe and DescribeConfigs on the cluster.' : null,

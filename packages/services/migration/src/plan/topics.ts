@@ -1,12 +1,12 @@
 import { ZERO_UUID } from '@millrace/base'
-import type { BatchPlace, BatchReader, Client } from '@millrace/client'
+import type { BatchPosition, BatchReader, Client } from '@millrace/client'
 import { MALFORMED, wholeBatchBytes } from '@millrace/records'
 import { parseBoolean, type Properties } from '@millrace/settings'
 import { type Translated, translate } from '../follow/topic-settings.ts'
 import type { ChosenTopics } from '../move/choose-topics.ts'
-import { movedTopics, type TopicWithSettings, valuesOf } from '../move/moved-topics.ts'
+import { movedTopics, type TopicWithSettings, toValueMap } from '../move/moved-topics.ts'
 import { isCopyOf, type StartOptions } from '../move/start.ts'
-import { about, attend, blocks, type PlanNote } from './notes.ts'
+import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
 /** The default batch size of producers, plus its header. No more than that should be read from a large cluster. */
 const USUAL_BATCH_BYTES = 20_000
@@ -17,25 +17,25 @@ const TIERING = ['remote.storage.enable', 'confluent.tier.enable', 'redpanda.rem
 
 type Format = 'current' | 'old' | 'unknown'
 
-export function aboutChoice({ topics, unknown, denied, leftOut }: ChosenTopics): readonly PlanNote[] {
+export function checkSelection({ topics, unknown, denied, leftOut }: ChosenTopics): readonly PlanNote[] {
   const fix = 'Correct the names, or the file of --from.'
   return [
-    ...[...denied.values()].map((message) => blocks(`The source denies access: ${message}`)),
-    ...about(
+    ...[...denied.values()].map((message) => blockingNote(`The source denies access: ${message}`)),
+    ...noteForNames(
       unknown.filter((name) => !denied.has(name)),
-      (list) => blocks(`The source has no topic ${list}.`, fix),
+      (list) => blockingNote(`The source has no topic ${list}.`, fix),
     ),
-    ...(topics.length + unknown.length === 0 ? [blocks('The source has no topics.', fix)] : []),
-    ...about(leftOut, (list) =>
-      attend(
+    ...(topics.length + unknown.length === 0 ? [blockingNote('The source has no topics.', fix)] : []),
+    ...noteForNames(leftOut, (list) =>
+      attentionNote(
         `These topics are skipped, because their names begin with __ or _confluent: ${list}.`,
         "If applications such as MSK Connect or ksqlDB keep their state there, choose them by such a name: '*' '_confluent-ksql*'",
       ),
     ),
-    ...about(
+    ...noteForNames(
       topics.filter(({ topicId }) => topicId === ZERO_UUID).map(({ name }) => name),
       (list) =>
-        attend(
+        attentionNote(
           `These topics have no ids, so a copy may mistake another topic with the same name for its source: ${list}.`,
           'Do not delete them during the migration, or raise inter.broker.protocol.version of the source to 2.8.',
         ),
@@ -53,10 +53,13 @@ export async function takenNames(
   const taken = topics.filter(
     (one) => own.has(prefix + one.name) && !isCopyOf(copies.get(prefix + one.name), one, clusterId),
   )
-  return about(
+  return noteForNames(
     taken.map(({ name }) => prefix + name),
     (list) =>
-      blocks(`Other topics have these names here: ${list}.`, 'Delete them, or give the copies a prefix: --prefix old.'),
+      blockingNote(
+        `Other topics have these names here: ${list}.`,
+        'Delete them, or give the copies a prefix: --prefix old.',
+      ),
   )
 }
 
@@ -64,77 +67,81 @@ export async function takenNames(
 export async function oldFormats(source: Client, topics: readonly TopicWithSettings[]): Promise<readonly PlanNote[]> {
   const reader = source.batchReader(USUAL_BATCH_BYTES)
   try {
-    const places = topics.flatMap(({ name, topicId, partitions }) =>
+    const topicPartitions = topics.flatMap(({ name, topicId, partitions }) =>
       partitions.map(({ partition }) => ({ topic: name, topicId, partition })),
     )
-    const starts = await source.admin.partitionOffsets(places, 'earliest')
-    const compacted = new Set(topics.filter(({ settings }) => isCompacted(valuesOf(settings))).map(({ name }) => name))
+    const starts = await source.admin.partitionOffsets(topicPartitions, 'earliest')
+    const compacted = new Set(
+      topics.filter(({ settings }) => isCompacted(toValueMap(settings))).map(({ name }) => name),
+    )
     const formats = await Promise.all(
-      places.map((place, at) => formatAt(reader, { ...place, offset: starts[at] ?? 0 }, compacted.has(place.topic))),
+      topicPartitions.map((topicPartition, at) =>
+        formatAt(reader, { ...topicPartition, offset: starts[at] ?? 0 }, compacted.has(topicPartition.topic)),
+      ),
     )
     const having = (format: Format): string[] => [
-      ...new Set(places.filter((_, at) => formats[at] === format).map(({ topic }) => topic)),
+      ...new Set(topicPartitions.filter((_, at) => formats[at] === format).map(({ topic }) => topic)),
     ]
     return [
-      ...about(having('old'), (list) =>
-        blocks(
+      ...noteForNames(having('old'), (list) =>
+        blockingNote(
           `These topics have records from before Kafka 0.11, which cannot be copied as they are: ${list}.`,
           'Copy them with a consumer and a producer.',
         ),
       ),
-      ...about(having('unknown'), (list) =>
-        attend(
+      ...noteForNames(having('unknown'), (list) =>
+        attentionNote(
           `The source did not send the first records of these topics in time, so their format is unknown: ${list}.`,
           'Check the remote storage of the source, and repeat the plan.',
         ),
       ),
     ]
   } catch (error) {
-    return [attend(`The first records could not be read: ${(error as Error).message}`)]
+    return [attentionNote(`The first records could not be read: ${(error as Error).message}`)]
   } finally {
     reader.close()
   }
 }
 
 /** A response is also empty if it has no room for this partition, or while the source downloads remote records. */
-async function formatAt(reader: BatchReader, place: BatchPlace, mayBeEmptied: boolean): Promise<Format> {
+async function formatAt(reader: BatchReader, position: BatchPosition, mayBeEmptied: boolean): Promise<Format> {
   for (let empty = 0; empty < MAX_EMPTY_READS;) {
-    const { bytes, wasFirst, highWatermark } = await reader.read(place)
+    const { bytes, wasFirst, highWatermark } = await reader.read(position)
     if (bytes.length > 0) return wholeBatchBytes(bytes, 0) === MALFORMED ? 'old' : 'current'
-    if (highWatermark <= place.offset || (wasFirst && mayBeEmptied)) return 'current'
+    if (highWatermark <= position.offset || (wasFirst && mayBeEmptied)) return 'current'
     if (wasFirst) empty++
   }
   return 'unknown'
 }
 
 /** `seconds` is how long the copy takes, and `here` has the settings of a broker of this cluster. */
-export function aboutSettings(
+export function checkSettings(
   topics: readonly TopicWithSettings[],
   { seconds, here }: { readonly seconds: number; readonly here: Properties },
 ): readonly PlanNote[] {
-  const all = topics.map(({ name, settings }) => ({ name, values: valuesOf(settings), ...translate(settings) }))
+  const all = topics.map(({ name, settings }) => ({ name, values: toValueMap(settings), ...translate(settings) }))
   const having = (test: (values: Properties) => boolean): string[] =>
     all.filter(({ values }) => test(values)).map(({ name }) => name)
   return [
-    ...aboutUnaccepted(all),
-    ...about(having(isTiered), (list) =>
-      attend(
+    ...checkUnsupported(all),
+    ...noteForNames(having(isTiered), (list) =>
+      attentionNote(
         `These topics use tiered storage, which their copies cannot use before the promotion: ${list}. All their records are copied to the disks here, but unless the source is Millrace, the size and the time of this plan count only those on its disks.`,
         'Add the size of their remote data, and check that the disks here have room for their whole retention. After the promotion, set remote.storage.enable=true.',
       ),
     ),
-    ...about(
+    ...noteForNames(
       having((values) => losesDeletions(values, seconds)),
       (list) =>
-        attend(
+        attentionNote(
           `The copy may take longer than these compacted topics keep tombstones, so deleted keys could stay: ${list}.`,
           'Raise their delete.retention.ms at the source until the copy is in step.',
         ),
     ),
-    ...about(
+    ...noteForNames(
       having((values) => isLessSafe(values, here)),
       (list) =>
-        attend(
+        attentionNote(
           `These topics keep their min.insync.replicas and unclean.leader.election.enable, which are less safe than the defaults of this cluster: ${list}.`,
           'To change them, do so after the promotion.',
         ),
@@ -142,16 +149,16 @@ export function aboutSettings(
   ]
 }
 
-function aboutUnaccepted(all: readonly (Translated & { readonly name: string })[]): readonly PlanNote[] {
+function checkUnsupported(all: readonly (Translated & { readonly name: string })[]): readonly PlanNote[] {
   const ignored = new Set(all.flatMap((one) => one.ignored).filter((name) => !TIERING.includes(name)))
   const replaced = all.flatMap(({ name, replaced: texts }) => texts.map((text) => ({ name, text })))
   return [
     // There are few settings, and each may matter.
-    ...(ignored.size === 0 ? [] : [attend(`These settings have no effect here: ${[...ignored].join(', ')}.`)]),
+    ...(ignored.size === 0 ? [] : [attentionNote(`These settings have no effect here: ${[...ignored].join(', ')}.`)]),
     ...[...Map.groupBy(replaced, ({ text }) => text)].flatMap(([text, topics]) =>
-      about(
+      noteForNames(
         topics.map(({ name }) => name),
-        (list) => attend(`This cluster does not accept a value of ${list}: ${text}.`),
+        (list) => attentionNote(`This cluster does not accept a value of ${list}: ${text}.`),
       ),
     ),
   ]

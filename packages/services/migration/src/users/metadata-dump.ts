@@ -33,7 +33,7 @@ interface DumpedRecord {
 }
 
 /** The text of one file of the log. A snapshot stands for all records before its `end`. */
-interface Part {
+interface DumpFile {
   readonly isSnapshot: boolean
   readonly start: number
   end: number
@@ -44,22 +44,22 @@ interface Part {
 /** Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part of the log is missing. Also reads what `kafka-configs --zookeeper` has printed. */
 export async function readDump(file: string): Promise<DumpedUsers> {
   try {
-    const { parts, fromZooKeeper } = await contentsOf(file)
-    return parts.length === 0 ? { credentials: fromZooKeeper, removed: [] } : usersIn(parts)
+    const { parts, fromZooKeeper } = await readContents(file)
+    return parts.length === 0 ? { credentials: fromZooKeeper, removed: [] } : collectUsers(parts)
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${file} cannot be used: ${(error as Error).message}`, { fix: DUMP_FIX })
   }
 }
 
-async function contentsOf(file: string): Promise<{ parts: Part[]; fromZooKeeper: StoredScramCredential[] }> {
+async function readContents(file: string): Promise<{ parts: DumpFile[]; fromZooKeeper: StoredScramCredential[] }> {
   const fromZooKeeper: StoredScramCredential[] = []
-  const parts: Part[] = []
+  const parts: DumpFile[] = []
   let number = 0
-  for await (const line of linesOf(file)) {
+  for await (const line of readLines(file)) {
     number++
     fromZooKeeper.push(...zooKeeperCredentials(line))
     const [, kind, at] = /^(Log starting|Snapshot end) offset: (\d+)/.exec(line) ?? []
-    if (kind !== undefined) parts.push(partOf(kind === 'Snapshot end' ? 'snapshot' : 'segment', Number(at)))
+    if (kind !== undefined) parts.push(newDumpFile(kind === 'Snapshot end' ? 'snapshot' : 'segment', Number(at)))
     const [, offset] = /^\| offset: (\d+) /.exec(line) ?? []
     if (offset === undefined) continue
     const part = parts.at(-1)
@@ -67,18 +67,18 @@ async function contentsOf(file: string): Promise<{ parts: Part[]; fromZooKeeper:
     if (!part.isSnapshot) part.end = Number(offset) + 1
     else if (line.includes('] SnapshotFooter')) part.isWhole = true
     const [, json] = SCRAM_RECORD.exec(line) ?? []
-    if (json !== undefined) part.records.push({ ...parsed(json, number), offset: Number(offset) })
+    if (json !== undefined) part.records.push({ ...parseRecord(json, number), offset: Number(offset) })
   }
   return { parts, fromZooKeeper }
 }
 
-function partOf(kind: 'snapshot' | 'segment', offset: number): Part {
+function newDumpFile(kind: 'snapshot' | 'segment', offset: number): DumpFile {
   const isSnapshot = kind === 'snapshot'
   return { isSnapshot, start: isSnapshot ? 0 : offset, end: offset, isWhole: !isSnapshot, records: [] }
 }
 
 /** The message of the parser would show keys. */
-function parsed(json: string, line: number): DumpedRecord {
+function parseRecord(json: string, line: number): DumpedRecord {
   try {
     return JSON.parse(json) as DumpedRecord
   } catch {
@@ -87,7 +87,7 @@ function parsed(json: string, line: number): DumpedRecord {
 }
 
 /** PowerShell writes UTF-16 with a byte order mark, and editors on Windows end lines with CR LF. */
-async function* linesOf(file: string): AsyncGenerator<string, void, undefined> {
+async function* readLines(file: string): AsyncGenerator<string, void, undefined> {
   let decoder: InstanceType<typeof TextDecoder> | null = null
   let rest = ''
   for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
@@ -102,7 +102,7 @@ async function* linesOf(file: string): AsyncGenerator<string, void, undefined> {
   yield* textLines(rest)
 }
 
-function usersIn(parts: readonly Part[]): DumpedUsers {
+function collectUsers(parts: readonly DumpFile[]): DumpedUsers {
   const credentials = new Map<string, StoredScramCredential>()
   const seen = new Map<string, DumpedUsers['removed'][number]>()
   const current = new Set(currentRecords(parts))
@@ -114,14 +114,14 @@ function usersIn(parts: readonly Part[]): DumpedUsers {
     seen.set(key, { user: data.name, mechanism })
     if (!current.has(record)) continue
     if (type.startsWith('REMOVE')) credentials.delete(key)
-    else credentials.set(key, credentialOf(data, mechanism))
+    else credentials.set(key, toCredential(data, mechanism))
   }
   const removed = [...seen].flatMap(([key, one]) => (credentials.has(key) ? [] : one))
   return { credentials: [...credentials.values()], removed }
 }
 
 /** Those of the newest snapshot, and then those of the log after it, in their order. */
-function currentRecords(parts: readonly Part[]): readonly Part['records'][number][] {
+function currentRecords(parts: readonly DumpFile[]): readonly DumpFile['records'][number][] {
   const snapshot = parts
     .filter(({ isSnapshot }) => isSnapshot)
     .toSorted((one, other) => one.end - other.end)
@@ -140,7 +140,7 @@ function currentRecords(parts: readonly Part[]): readonly Part['records'][number
   return records
 }
 
-function credentialOf(
+function toCredential(
   { name, iterations, ...keys }: DumpedRecord['data'],
   mechanism: ScramMechanism,
 ): StoredScramCredential {

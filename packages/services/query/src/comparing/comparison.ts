@@ -1,6 +1,6 @@
 // The rules by which SQL and the search compare values. The process with SQLite loads this directory at each start, so it imports no other package.
 import { heldNumber, hexKey, numberKey } from './numbers.ts'
-import { timeIn, timeKey } from './times.ts'
+import { parseTime, timeKey } from './times.ts'
 
 /** A value in a condition. `true` and `false` are 1 and 0; objects and lists are their JSON. */
 export type Scalar = number | bigint | string
@@ -20,7 +20,7 @@ export const OPERATORS: Readonly<Record<string, Operator>> = {
 }
 
 /** Notified of a comparison that is probably not what its author meant. The message is built lazily. */
-export type OnDoubt = (
+export type OnWarning = (
   sentence: () => string,
   kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits' | 'not-json',
 ) => void
@@ -31,13 +31,14 @@ export type OnDoubt = (
  * - Compared with a number, numeric text is treated as its number, and a time as its milliseconds since 1970. Other text is neither less, equal nor greater.
  * - All other text is compared by its code points.
  */
-export function comparison(operator: Operator, onDoubt: OnDoubt = () => {}): (a: Scalar, b: Scalar) => boolean {
+export function comparison(operator: Operator, onWarning: OnWarning = () => {}): (a: Scalar, b: Scalar) => boolean {
   const holds = HOLDS[operator]
   const isEquality = operator === '=' || operator === '!='
-  const doubts = { onDoubt, isEquality }
+  const context = { onWarning, isEquality }
   return (a, b) => {
-    if (typeof a !== 'string') return holds(typeof b === 'string' ? -orderBeside(b, a, doubts) : orderOfNumbers(a, b))
-    return holds(typeof b === 'string' ? orderOfTexts(a, b, doubts) : orderBeside(a, b, doubts))
+    if (typeof a !== 'string')
+      return holds(typeof b === 'string' ? -compareTextToNumber(b, a, context) : compareNumbers(a, b))
+    return holds(typeof b === 'string' ? compareTexts(a, b, context) : compareTextToNumber(a, b, context))
   }
 }
 
@@ -50,57 +51,63 @@ const HOLDS: Readonly<Record<Operator, (order: number) => boolean>> = {
   '>=': (order) => order >= 0,
 }
 
-interface Doubts {
-  readonly onDoubt: OnDoubt
+interface CompareContext {
+  readonly onWarning: OnWarning
   /** It is no surprise that values of different kinds are not equal. */
   readonly isEquality: boolean
 }
 
-function orderOfNumbers(a: number | bigint, b: number | bigint): number {
+function compareNumbers(a: number | bigint, b: number | bigint): number {
   // A large double stands for its shortest form, whose last digits are not those of its bits.
   if (typeof a !== typeof b && Math.abs(Number(a)) > Number.MAX_SAFE_INTEGER)
-    return orderOfKeys(numberKey(a) as string, numberKey(b) as string)
+    return compareKeys(numberKey(a) as string, numberKey(b) as string)
   return a < b ? -1 : Number(a > b)
 }
 
 /** As milliseconds, all seconds since 1970 up to the year 5000 are before 1974. */
 const MAX_SECONDS = 1e11
 
-function orderBeside(text: string, number: number | bigint, { onDoubt, isEquality }: Doubts): number {
+function compareTextToNumber(text: string, number: number | bigint, { onWarning, isEquality }: CompareContext): number {
   const key = keyBesideNumber(text)
   if (key === null && !isEquality)
-    onDoubt(() => `${shown(text)} is not a number, so it is neither less nor greater than ${number}.`, 'no-number')
+    onWarning(
+      () => `${quoteForMessage(text)} is not a number, so it is neither less nor greater than ${number}.`,
+      'no-number',
+    )
   if (number > 0 && number < MAX_SECONDS && timeKey(text) !== null)
-    onDoubt(
+    onWarning(
       () => `A time was compared with ${number}, which is treated as milliseconds since 1970, not as seconds.`,
       'seconds',
     )
-  return key === null ? Number.NaN : orderOfKeys(key, numberKey(number) as string)
+  return key === null ? Number.NaN : compareKeys(key, numberKey(number) as string)
 }
 
 /** The `numberKey` that a value has when it is compared with a number; null for non-numeric text. */
 export function keyBesideNumber(value: Scalar): string | null {
   if (typeof value !== 'string') return numberKey(value)
   if (value === 'true' || value === 'false') return numberKey(Number(value === 'true'))
-  const ms = timeIn(value)
+  const ms = parseTime(value)
   return numberKey(Number.isNaN(ms) ? value : ms)
 }
 
-function orderOfTexts(a: string, b: string, { onDoubt, isEquality }: Doubts): number {
+function compareTexts(a: string, b: string, { onWarning, isEquality }: CompareContext): number {
   if (a === b) return 0
   const [first, second] = [timeKey(a), timeKey(b)]
-  if (first !== null && second !== null) return orderOfKeys(first, second)
+  if (first !== null && second !== null) return compareKeys(first, second)
   if (first !== null || second !== null) {
     const other = first === null ? a : b
     if (!isEquality || /^\d{4}-\d/.test(other))
-      onDoubt(() => `${shown(other)} is not a valid time, so it was compared with times as text.`, 'no-time')
+      onWarning(
+        () => `${quoteForMessage(other)} is not a valid time, so it was compared with times as text.`,
+        'no-time',
+      )
   }
   const left = spelledKey(a)
   const right = left === null ? null : spelledKey(b)
-  if (left !== null && right !== null) return orderOfKeys(left, right)
+  if (left !== null && right !== null) return compareKeys(left, right)
   // JavaScript compares UTF-16 code units, and SQLite compares UTF-8 bytes.
   if (!isEquality && /[\u{10000}-\u{10ffff}]/u.test(a + b)) return Buffer.compare(Buffer.from(a), Buffer.from(b))
-  return orderOfKeys(a, b)
+  return compareKeys(a, b)
 }
 
 /** The `numberKey` of a text, and its spelling where that is not the usual one. A number that is text because it is too long has none. */
@@ -109,7 +116,7 @@ function spelledKey(text: string): string | null {
   return key === null || (String(heldNumber(text)) === text && !/^-?0\d/.test(text)) ? key : `${key} ${text}`
 }
 
-function orderOfKeys(a: string, b: string): number {
+function compareKeys(a: string, b: string): number {
   return a < b ? -1 : Number(a > b)
 }
 
@@ -122,40 +129,40 @@ export function sortKey(value: Scalar): string {
 const MAX_SHOWN = 40
 
 /** Text as a message quotes it. */
-export function shown(text: string): string {
+export function quoteForMessage(text: string): string {
   return JSON.stringify(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text)
 }
 
 /** SQL's `like`, case-insensitive: % matches any text, and _ one character. Its time is at most the product of both lengths. */
 export function isLike(text: string, pattern: string, escape?: string): boolean {
   const [any, one] = escape === undefined ? ['%', '_'] : [WILDCARDS['%'], WILDCARDS['_']]
-  const [signs, wanted] = [folded(text), folded(escape === undefined ? pattern : withoutEscapes(pattern, escape))]
-  let [at, place] = [0, 0]
+  const [signs, wanted] = [foldCase(text), foldCase(escape === undefined ? pattern : withoutEscapes(pattern, escape))]
+  let [at, patternAt] = [0, 0]
   let [star, resumeAt] = [-1, 0]
   while (at < signs.length)
-    if (wanted[place] === any) {
-      star = place++
+    if (wanted[patternAt] === any) {
+      star = patternAt++
       resumeAt = at
-      if (place === wanted.length) return true
-    } else if (wanted[place] === one) {
+      if (patternAt === wanted.length) return true
+    } else if (wanted[patternAt] === one) {
       at += (signs.codePointAt(at) as number) > 0xffff ? 2 : 1
-      place++
-    } else if (wanted[place] === signs[at]) {
+      patternAt++
+    } else if (wanted[patternAt] === signs[at]) {
       at++
-      place++
+      patternAt++
     } else if (star >= 0) {
-      place = star + 1
-      const next = wanted[place] as string
+      patternAt = star + 1
+      const next = wanted[patternAt] as string
       resumeAt = next === one ? resumeAt + 1 : signs.indexOf(next, resumeAt + 1)
       if (resumeAt < 0) return false
       at = resumeAt
     } else return false
-  while (wanted[place] === any) place++
-  return place === wanted.length
+  while (wanted[patternAt] === any) patternAt++
+  return patternAt === wanted.length
 }
 
 /** `toLowerCase` alone makes two characters of İ, and another letter of a Σ that ends a word. */
-function folded(text: string): string {
+function foldCase(text: string): string {
   return text.replaceAll('İ', 'i').toLowerCase().replaceAll('ς', 'σ')
 }
 

@@ -1,5 +1,5 @@
 // The JSON that SQLite gets differs from the displayed JSON in some quotation marks. A decimal loses them, so that it is a number in every part of a
-// statement, and a number that SQLite would round gets them. These places are marked, so that a result can show the record as it is: a
+// statement, and a number that SQLite would round gets them. These values are marked, so that a result can show the record as it is: a
 // decimal by white space, and a long number by an escape for its first character, which SQLite keeps in the parts that it takes out of a value.
 import { heldNumber } from './numbers.ts'
 
@@ -28,7 +28,7 @@ export function withLongNumbersMarked(json: string): string {
 }
 
 /** The text as it is displayed. */
-export function unmarked(text: string): string {
+export function stripMarks(text: string): string {
   if (!hasMarks(text)) return text
   return text
     .replaceAll(MARK + MARK, '')

@@ -29,7 +29,7 @@ export function timeKey(text: string): string | null {
 }
 
 /** The milliseconds since 1970 of such a text; NaN for any other. A time between two milliseconds is treated as their midpoint. */
-export function timeIn(text: string): number {
+export function parseTime(text: string): number {
   const key = timeKey(text)
   if (key === null) return Number.NaN
   return Date.parse(`${key.slice(0, MS_LENGTH).replace(' ', 'T')}Z`) + (key.length > MS_LENGTH ? 0.5 : 0)

@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { parseValue, type RecordValue, type SchemaRegistry, type SchemaType, valueText } from '@millrace/registry'
-import { hexText, jsonIn, textOrBytes, utf8In } from './plain-values.ts'
+import { hexText, parseJson, textOrBytes, decodeUtf8 } from './plain-values.ts'
 import { SchemaDecoder, type SchemaResult } from './schema-decoder.ts'
 
 /** The ways to read a key or value. */
@@ -98,18 +98,18 @@ export class RecordDecoder {
 
   /** Reads a key or value. Its schema must have been loaded with `prepare`. */
   read(record: ConsumedRecord, part: RecordPart): PartValue {
-    return this.valueOf(record, part, this.bySchema(record, part))
+    return this.toPartValue(record, part, this.bySchema(record, part))
   }
 
   private bySchema(record: ConsumedRecord, part: RecordPart): SchemaResult | null {
     return this.schemas[part]?.decode(record) ?? null
   }
 
-  private valueOf(record: ConsumedRecord, part: RecordPart, result: SchemaResult | null): PartValue {
+  private toPartValue(record: ConsumedRecord, part: RecordPart, result: SchemaResult | null): PartValue {
     const bytes = record[part]
     const chosen = this.chosen[part]
     if (bytes === null) return NOTHING
-    if (result === null) return plain(bytes, chosen)
+    if (result === null) return decodePlain(bytes, chosen)
     if (result.error === null) return { value: result.value, form: 'schema', error: null, source: null }
     const { error } = result
     return part === 'key' && chosen === null
@@ -119,24 +119,24 @@ export class RecordDecoder {
 
   /** The text of what `read` returns, and how it was found. Null where the record has no such part. */
   decode(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
-    return record[part] === null ? null : this.partOf(record, part, this.bySchema(record, part))
+    return record[part] === null ? null : this.toDecodedPart(record, part, this.bySchema(record, part))
   }
 
   /** The same for a caller that leaves keys and values without a schema as they are: null for those. */
   decodeWithSchema(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
     const result = this.bySchema(record, part)
-    return result === null ? null : this.partOf(record, part, result)
+    return result === null ? null : this.toDecodedPart(record, part, result)
   }
 
-  private partOf(record: ConsumedRecord, part: RecordPart, result: SchemaResult | null): DecodedPart {
+  private toDecodedPart(record: ConsumedRecord, part: RecordPart, result: SchemaResult | null): DecodedPart {
     const chosen = this.chosen[part]
-    const found = this.valueOf(record, part, result)
+    const found = this.toPartValue(record, part, result)
     const { decoder, why } =
       found.form === 'schema' || found.form === 'none'
         ? { decoder: NAMES[result?.type ?? 'AVRO'], why: whySchema(result?.schema ?? null) }
         : PLAIN[found.form]
     const schemaId = typeof result?.schema === 'number' ? result.schema : null
-    return { decoder: chosen ?? decoder, why: chosen === null ? why : 'It was chosen.', schemaId, ...textOf(found) }
+    return { decoder: chosen ?? decoder, why: chosen === null ? why : 'It was chosen.', schemaId, ...toText(found) }
   }
 
   /** Decodes records as a whole. If the registry is unavailable, the error is in the parts that need it. */
@@ -150,11 +150,11 @@ export class RecordDecoder {
 }
 
 /** Reads bytes that need no schema. */
-function plain(bytes: Uint8Array, chosen: DecoderName | null): PartValue {
-  const source = chosen === 'hex' ? bytes : chosen === null ? textOrBytes(bytes) : utf8In(bytes)
+function decodePlain(bytes: Uint8Array, chosen: DecoderName | null): PartValue {
+  const source = chosen === 'hex' ? bytes : chosen === null ? textOrBytes(bytes) : decodeUtf8(bytes)
   if (source === null) return { ...NOTHING, error: 'it is not UTF-8 text' }
   if (typeof source !== 'string') return { value: bytes, form: 'bytes', error: null, source: null }
-  const json = chosen === 'text' ? null : jsonIn(source)
+  const json = chosen === 'text' ? null : parseJson(source)
   if (json !== null && 'value' in json) return { value: json.value, form: 'json', error: null, source }
   if (json !== null && chosen === 'json') return { ...NOTHING, error: `it is not JSON: ${json.problem}` }
   return { value: source, form: 'text', error: null, source }
@@ -166,7 +166,7 @@ function whySchema(schema: number | string | null): string {
     : `It begins with the id of schema ${schema}.`
 }
 
-function textOf({ value, form, error, source }: PartValue): Pick<DecodedPart, 'text' | 'error'> {
+function toText({ value, form, error, source }: PartValue): Pick<DecodedPart, 'text' | 'error'> {
   if (form !== 'schema') return { text: form === 'bytes' ? hexText(value as Uint8Array) : source, error }
   try {
     return { text: valueText(value), error }
@@ -176,7 +176,7 @@ function textOf({ value, form, error, source }: PartValue): Pick<DecodedPart, 't
 }
 
 /** The value of a part as it is displayed: parsed JSON with all digits of its numbers, or text. Undefined for a value that could not be decoded. */
-export function valueOf({ decoder, text }: DecodedPart): RecordValue | undefined {
+export function displayValue({ decoder, text }: DecodedPart): RecordValue | undefined {
   if (text === null) return undefined
   return decoder === 'text' || decoder === 'hex' ? text : parseValue(text)
 }

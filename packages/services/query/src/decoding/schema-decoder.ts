@@ -18,14 +18,14 @@ export type SchemaResult = {
 } & ({ readonly value: RecordValue; readonly error: null } | { readonly error: string })
 
 /** The registry's response for a schema. `isUnknown`: it has none with this id or GUID. */
-type Answer =
+type SchemaLookup =
   | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
   | { readonly missing: string; readonly isUnknown: boolean; readonly denial?: RegistryError }
 
 /** Binary data can look as if each record named another schema. After this many that do not exist, no further ones are requested. */
 const MAX_MISSING = 200
 /** A missing schema may be imported later, or permission to read it granted. */
-const ASK_AGAIN_MS = 60_000
+const REFETCH_MS = 60_000
 
 /** The sizes of a 64-bit integer and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
@@ -50,7 +50,7 @@ export class SchemaDecoder {
   private readonly options: SchemaDecoderOptions
   private readonly format: Format<RecordValue> | null
   /** By `cacheKey`. */
-  private readonly answers = new Map<string, Answer>()
+  private readonly lookups = new Map<string, SchemaLookup>()
   /** When the registry was last asked for each schema that is missing. */
   private readonly missing = new Map<string, number>()
   /** Why the last request to the registry failed. */
@@ -70,8 +70,9 @@ export class SchemaDecoder {
     const open = new Map<string, SchemaUse>()
     for (const record of records) {
       const bytes = record[part]
-      const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
-      if (key !== null && this.mustAsk(cacheKey(key, record))) open.set(cacheKey(key, record), { schema: key, record })
+      const key = bytes === null ? null : schemaKeyOf(bytes, this.formatContext(record))
+      if (key !== null && this.needsFetch(cacheKey(key, record)))
+        open.set(cacheKey(key, record), { schema: key, record })
     }
     if (open.size > 0) return this.load(registry, open).then(() => this.rejectDenied(records))
     return this.rejectDenied(records)
@@ -83,33 +84,33 @@ export class SchemaDecoder {
     if (onForbidden === 'report' || this.missing.size === 0) return undefined
     for (const record of records) {
       const bytes = record[part]
-      const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
-      const answer = key === null ? undefined : this.answers.get(cacheKey(key, record))
+      const key = bytes === null ? null : schemaKeyOf(bytes, this.formatContext(record))
+      const answer = key === null ? undefined : this.lookups.get(cacheKey(key, record))
       const denial = answer !== undefined && 'missing' in answer ? answer.denial : undefined
       if (denial !== undefined && this.decode(record) !== null) return Promise.reject(denial)
     }
     return undefined
   }
 
-  private mustAsk(key: string): boolean {
+  private needsFetch(key: string): boolean {
     const askedMs = this.missing.get(key)
-    if (askedMs !== undefined) return performance.now() - askedMs >= ASK_AGAIN_MS
-    return !this.answers.has(key) && this.missing.size < MAX_MISSING
+    if (askedMs !== undefined) return performance.now() - askedMs >= REFETCH_MS
+    return !this.lookups.has(key) && this.missing.size < MAX_MISSING
   }
 
   private async load(registry: SchemaRegistry, open: ReadonlyMap<string, SchemaUse>): Promise<void> {
     for (const [key, { schema, record }] of open) {
-      if (!this.mustAsk(key)) continue
+      if (!this.needsFetch(key)) continue
       try {
-        await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.contextOf(record))
-        const subject = topicSubject(this.contextOf(record))
+        await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.formatContext(record))
+        const subject = topicSubject(this.formatContext(record))
         const { type } = await registry.admin.schemaWithId(schema, subject)
-        this.answers.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, schema, subject) })
+        this.lookups.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, schema, subject) })
         this.missing.delete(key)
       } catch (error) {
         const { message } = error as Error
         if (isForbidden(error)) {
-          this.answers.set(key, { missing: message, isUnknown: false, denial: error })
+          this.lookups.set(key, { missing: message, isUnknown: false, denial: error })
           this.missing.set(key, performance.now())
           continue
         }
@@ -120,7 +121,7 @@ export class SchemaDecoder {
           for (const one of this.missing.keys()) this.missing.set(one, performance.now())
           continue
         }
-        this.answers.set(key, { missing: message, isUnknown: error instanceof RegistryError && error.status === 404 })
+        this.lookups.set(key, { missing: message, isUnknown: error instanceof RegistryError && error.status === 404 })
         this.missing.set(key, performance.now())
       }
     }
@@ -141,10 +142,10 @@ export class SchemaDecoder {
     const { part, type } = this.options
     const bytes = record[part]
     if (bytes === null) return null
-    const context = this.contextOf(record)
+    const context = this.formatContext(record)
     const key = schemaKeyOf(bytes, context)
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
-    const answer = this.answers.get(cacheKey(key, record)) ?? this.notAsked(key)
+    const answer = this.lookups.get(cacheKey(key, record)) ?? this.notFetched(key)
     const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
     // Keys are often binary. A value is more likely a corrupt record, unless the registry has no such schema.
     const isBinaryKey = mayBeBinary && part === 'key'
@@ -167,7 +168,7 @@ export class SchemaDecoder {
     return this.format === null ? 'no schema registry is configured' : 'it was not written with a schema registry'
   }
 
-  private notAsked(key: SchemaKey): Answer {
+  private notFetched(key: SchemaKey): SchemaLookup {
     if (this.format === null)
       return { missing: `it was written with schema ${key}, and no schema registry is configured`, isUnknown: false }
     if (this.missing.size < MAX_MISSING)
@@ -176,7 +177,7 @@ export class SchemaDecoder {
     return { missing, isUnknown: true }
   }
 
-  private contextOf({ topic, headers }: ConsumedRecord): FormatContext {
+  private formatContext({ topic, headers }: ConsumedRecord): FormatContext {
     return { topic, part: this.options.part, headers }
   }
 }

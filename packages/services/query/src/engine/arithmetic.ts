@@ -1,5 +1,5 @@
 // Arithmetic gives PostgreSQL's result or an error. SQLite's own takes any text for 0, divides by zero to null, and drops fractions before `%`.
-import { shown } from '../comparing/comparison.ts'
+import { quoteForMessage } from '../comparing/comparison.ts'
 import type { SqlValue } from './messages.ts'
 
 type SqlNumber = number | bigint
@@ -53,7 +53,7 @@ export function toNumber(value: SqlValue): SqlNumber | null {
   if (value === null || typeof value === 'number' || typeof value === 'bigint') return value
   const text = typeof value === 'string' ? value.trim() : `x'${Buffer.from(value).toString('hex')}'`
   if (!NUMERIC.test(text))
-    throw new Error(`${shown(text)} is not a number. Exclude such values with "where" or "case".`)
+    throw new Error(`${quoteForMessage(text)} is not a number. Exclude such values with "where" or "case".`)
   return /^[+-]?\d{1,40}$/.test(text) && isInt64(BigInt(text)) ? BigInt(text) : Number(text)
 }
 

@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { QueryLimitError } from '../limits.ts'
-import type { Answer, RequestName, Requests } from './messages.ts'
+import type { EngineResponse, RequestName, Requests } from './messages.ts'
 
 const PROGRAM = fileURLToPath(new URL('../query-engine.js', import.meta.url))
 
@@ -12,7 +12,7 @@ export interface EngineOptions {
   readonly signal: AbortSignal
 }
 
-interface Waiting {
+interface PendingRequest {
   readonly resolve: (answer: never) => void
   readonly reject: (error: Error) => void
 }
@@ -21,7 +21,7 @@ interface Waiting {
 export class Engine implements AsyncDisposable {
   private readonly child: ChildProcess
   private readonly options: EngineOptions
-  private readonly waiting: Waiting[] = []
+  private readonly waiting: PendingRequest[] = []
   private readonly ended: Promise<void>
   /** A process that could not be started has no pid, and a signal for it could reach others. */
   private readonly kill = (): void => {
@@ -41,7 +41,7 @@ export class Engine implements AsyncDisposable {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
     this.child.stderr?.on('data', (chunk: Buffer) => (this.output = `${this.output}${chunk.toString()}`.slice(-2_000)))
-    this.child.on('message', (answer: Answer) => this.take(answer))
+    this.child.on('message', (answer: EngineResponse) => this.onResponse(answer))
     this.ended = new Promise((resolve) => {
       this.child.once('error', (error) => this.end(error, resolve))
       this.child.once('close', () => this.end(null, resolve))
@@ -50,16 +50,16 @@ export class Engine implements AsyncDisposable {
   }
 
   /** Rejects with `MillraceError` REQUEST_REFUSED if SQLite reports an error. */
-  ask<N extends RequestName>(name: N, ask: Requests[N]['ask']): Promise<Requests[N]['answer']> {
+  request<N extends RequestName>(name: N, payload: Requests[N]['ask']): Promise<Requests[N]['answer']> {
     return new Promise((resolve, reject) => {
       if (this.failure !== null) return reject(this.failure)
       this.waiting.push({ resolve, reject })
       // If the process has exited or could not be started, an event reports why.
-      if (this.child.pid !== undefined) this.child.send({ name, ...ask }, () => {})
+      if (this.child.pid !== undefined) this.child.send({ name, ...payload }, () => {})
     })
   }
 
-  private take(answer: Answer): void {
+  private onResponse(answer: EngineResponse): void {
     const first = this.waiting.shift()
     if ('answer' in answer) first?.resolve(answer.answer as never)
     else first?.reject(new MillraceError('REQUEST_REFUSED', answer.problem))

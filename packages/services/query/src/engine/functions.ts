@@ -3,13 +3,13 @@ import {
   comparison,
   isLike,
   keyBesideNumber,
-  type OnDoubt,
+  type OnWarning,
   type Operator,
   type Scalar,
-  shown,
+  quoteForMessage,
   sortKey,
 } from '../comparing/comparison.ts'
-import { unmarked } from '../comparing/marked-json.ts'
+import { stripMarks } from '../comparing/marked-json.ts'
 import { type ArithmeticOperator, calculate, toInteger, toNumber } from './arithmetic.ts'
 import type { SqlValue } from './messages.ts'
 
@@ -44,51 +44,53 @@ const COMPARISONS: readonly Operator[] = ['=', '!=', '<', '<=', '>', '>=']
 type AddFunction = (name: string, compute: (...values: SqlValue[]) => SqlValue) => void
 
 /** Registers the rules of `comparing/` with a database. SQLite takes the number of arguments of a function from its parameters. */
-export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
+export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
   const add: AddFunction = (name, compute) =>
     db.function(name, { deterministic: true, useBigIntArguments: true }, compute)
   for (const operator of COMPARISONS) {
-    const holds = comparison(operator, onDoubt)
+    const holds = comparison(operator, onWarning)
     add(FUNCTIONS[operator], (a, b) => {
       if (a === null || b === null) return null
-      if (typeof a === 'object' || typeof b === 'object') return truth(holds(orderWithBytes(a, b), 0))
-      return truth(holds(seen(a), seen(b)))
+      if (typeof a === 'object' || typeof b === 'object') return toSqlBoolean(holds(orderWithBytes(a, b), 0))
+      return toSqlBoolean(holds(displayValue(a), displayValue(b)))
     })
   }
   add('like', (pattern, text) =>
-    pattern === null || text === null ? null : truth(isLike(textOf(text), textOf(pattern))),
+    pattern === null || text === null ? null : toSqlBoolean(isLike(toText(text), toText(pattern))),
   )
   add('like', (pattern, text, escape) =>
     pattern === null || text === null || escape === null
       ? null
-      : truth(isLike(textOf(text), textOf(pattern), textOf(escape))),
+      : toSqlBoolean(isLike(toText(text), toText(pattern), toText(escape))),
   )
-  addOperators(add, onDoubt)
+  addOperators(add, onWarning)
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   // Equal values have the same one, but "007" and "7" have, too.
-  add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${seen(value)}`)))
+  add(FUNCTIONS.joinKey, (value) =>
+    typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${displayValue(value)}`),
+  )
   add(FUNCTIONS.text, (value) =>
-    typeof value === 'string' ? unmarked(value) : isRoundedAsText(value) ? String(value) : value,
+    typeof value === 'string' ? stripMarks(value) : isRoundedAsText(value) ? String(value) : value,
   )
   add(FUNCTIONS.forJson, (value) => {
     if (isRoundedAsText(value))
-      onDoubt(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`, 'digits')
+      onWarning(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`, 'digits')
     return value
   })
-  add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : ranked(value)))
-  add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? unranked(value) : value))
+  add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : withSortKey(value)))
+  add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? stripSortKey(value) : value))
 }
 
 /** Where SQLite would silently give null or 0, these fail or add a note. */
-function addOperators(add: AddFunction, onDoubt: OnDoubt): void {
+function addOperators(add: AddFunction, onWarning: OnWarning): void {
   add(FUNCTIONS.number, toNumber)
   add(FUNCTIONS.integer, toInteger)
   add(FUNCTIONS.calculate, (a, operator, b) => calculate(a, operator as ArithmeticOperator, b))
   add(FUNCTIONS.divideFields, (left, right) => {
     const [a, b] = [toNumber(left), toNumber(right)]
     if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
-      onDoubt(
+      onWarning(
         () => `${a} / ${b} is ${a / b}, because both are integers. For the fraction write 1.0 * a / b.`,
         'division',
       )
@@ -97,30 +99,36 @@ function addOperators(add: AddFunction, onDoubt: OnDoubt): void {
   add(FUNCTIONS.condition, toCondition)
   add(FUNCTIONS.fieldText, fieldText)
   add(FUNCTIONS.notJson, (value) => {
-    if (value !== null) onDoubt(() => `${shown(textOf(value))} is not JSON, so its fields are null.`, 'not-json')
+    if (value !== null)
+      onWarning(() => `${quoteForMessage(toText(value))} is not JSON, so its fields are null.`, 'not-json')
     return null
   })
   add(FUNCTIONS.invalidTime, (name, given) => {
     if (given !== null)
-      onDoubt(() => `${String(name)} gives null for ${shown(textOf(given))}, which is not a valid time.`, 'no-time')
+      onWarning(
+        () => `${String(name)} gives null for ${quoteForMessage(toText(given))}, which is not a valid time.`,
+        'no-time',
+      )
     return null
   })
   add(FUNCTIONS.outOfDomain, (name, given) => {
     if (given === null) return null
-    throw new Error(`${String(name)}(${textOf(given)}) is undefined. Exclude such values with "where" or "case".`)
+    throw new Error(`${String(name)}(${toText(given)}) is undefined. Exclude such values with "where" or "case".`)
   })
 }
 
 /** What PostgreSQL's `->>` gives for the JSON of a field: `true` and `1.50`, where SQLite's gives 1 and 1.5. */
 function fieldText(json: SqlValue): string | null {
   if (typeof json !== 'string' || json === 'null') return null
-  return json.startsWith('"') ? (JSON.parse(json) as string) : unmarked(json)
+  return json.startsWith('"') ? (JSON.parse(json) as string) : stripMarks(json)
 }
 
 function toCondition(value: SqlValue): SqlValue {
   if (typeof value !== 'string') return value
-  if (/^(?:true|false|0|1)$/i.test(value)) return truth(/^[t1]/i.test(value))
-  throw new Error(`${shown(value)} is neither true nor false. Compare the field with a value, or use "is not null".`)
+  if (/^(?:true|false|0|1)$/i.test(value)) return toSqlBoolean(/^[t1]/i.test(value))
+  throw new Error(
+    `${quoteForMessage(value)} is neither true nor false. Compare the field with a value, or use "is not null".`,
+  )
 }
 
 /** A user who converts milliseconds since 1970 to seconds or minutes wants no fraction. */
@@ -134,16 +142,16 @@ function isRoundedAsText(value: SqlValue): boolean {
 }
 
 /** A JavaScript number would be a double for SQLite. */
-function truth(isTrue: boolean): bigint {
+function toSqlBoolean(isTrue: boolean): bigint {
   return isTrue ? 1n : 0n
 }
 
-function seen(value: Scalar): Scalar {
-  return typeof value === 'string' ? unmarked(value) : value
+function displayValue(value: Scalar): Scalar {
+  return typeof value === 'string' ? stripMarks(value) : value
 }
 
-function textOf(value: Scalar | Uint8Array): string {
-  return typeof value === 'object' ? Buffer.from(value).toString() : String(seen(value))
+function toText(value: Scalar | Uint8Array): string {
+  return typeof value === 'object' ? Buffer.from(value).toString() : String(displayValue(value))
 }
 
 /** Bytes come after all other values. */
@@ -162,13 +170,13 @@ function crossKey(value: Scalar, isLeft: boolean): string {
 const SEPARATOR = '\u0001'
 
 /** The sort key with the value itself appended, so that SQLite's own `min` and `max` choose the value, and with it the other columns of its row. */
-function ranked(value: Scalar): string {
+function withSortKey(value: Scalar): string {
   const key = sortKey(value)
   if (typeof value !== 'string') return `${key}${SEPARATOR}${typeof value === 'bigint' ? 'i' : 'r'}${value}`
   return `${key}${SEPARATOR}${key === `t${value}` ? '' : `t${value}`}`
 }
 
-function unranked(text: string): Scalar {
+function stripSortKey(text: string): Scalar {
   const at = text.lastIndexOf(SEPARATOR)
   const [type, value] = [text[at + 1], text.slice(at + 2)]
   if (type === undefined) return text.slice(1, at)

@@ -1,7 +1,7 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { COLUMNS, type ShownNames } from './messages.ts'
-import { quoted, type Rewritten, rewritten } from './rewriting/statement.ts'
-import { joinKeyOf } from './rewriting/terms.ts'
+import { quoteIdentifier, type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
+import { joinKeySql } from './rewriting/terms.ts'
 
 /** The columns of one index. */
 type Index = readonly string[]
@@ -10,18 +10,18 @@ type Index = readonly string[]
  * Rewrites a statement whose joins must not compare all pairs of records. Where SQLite would build an index of columns, the topics get one of the keys
  * that equal values share. A subquery can have no such index, so a join that needs one there stays as it is.
  */
-export function rewrittenWithIndexes(
+export function rewriteWithIndexes(
   db: DatabaseSync,
   sql: string,
   topics: readonly string[],
   names?: ShownNames,
-): Rewritten {
-  const plain = stepsOf(db, sql)
+): RewriteResult {
+  const plain = explainPlan(db, sql)
   const needed = plain.flatMap((step): readonly Index[] => {
     const terms = /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(step)?.[1]?.split(' AND ')
     return terms === undefined ? [] : [terms.map((term) => term.slice(0, -2).toLowerCase())]
   })
-  const native = rewritten(sql, new Set(needed.flat()), new Set(), names)
+  const native = rewriteStatement(sql, new Set(needed.flat()), new Set(), names)
   // SQLite builds none for a subquery that runs for each record, such as that for the last record of its key.
   const helpful = plain.some((step) => step.startsWith('CORRELATED')) && !needed.flat().includes('key') ? [['key']] : []
   if (native.inexactJoins.length === 0 && helpful.length === 0) return native
@@ -30,20 +30,27 @@ export function rewrittenWithIndexes(
   )
   for (const index of possible)
     for (const topic of topics) {
-      const keys = index.map((name) => joinKeyOf({ sql: quoted(name) }))
-      db.exec(`create index if not exists ${quoted(nameOf(index) + topic)} on ${quoted(topic)} (${keys.join()})`)
+      const keys = index.map((name) => joinKeySql({ sql: quoteIdentifier(name) }))
+      db.exec(
+        `create index if not exists ${quoteIdentifier(indexName(index) + topic)} on ${quoteIdentifier(topic)} (${keys.join()})`,
+      )
     }
-  const withKeys = (keyed: readonly Index[]): Rewritten =>
-    rewritten(sql, new Set(needed.filter((index) => !keyed.includes(index)).flat()), new Set(keyed.flat()), names)
-  const steps = [...stepsOf(db, withKeys(possible).sql)]
+  const withKeys = (keyed: readonly Index[]): RewriteResult =>
+    rewriteStatement(
+      sql,
+      new Set(needed.filter((index) => !keyed.includes(index)).flat()),
+      new Set(keyed.flat()),
+      names,
+    )
+  const steps = [...explainPlan(db, withKeys(possible).sql)]
   const used = possible.filter((index) => {
-    const at = steps.findIndex((step) => step.includes(nameOf(index)) && step.split('=?').length > index.length)
+    const at = steps.findIndex((step) => step.includes(indexName(index)) && step.split('=?').length > index.length)
     return at >= 0 && steps.splice(at, 1).length > 0
   })
   return withKeys(used)
 }
 
-function stepsOf(db: DatabaseSync, sql: string): readonly string[] {
+function explainPlan(db: DatabaseSync, sql: string): readonly string[] {
   return db
     .prepare(`explain query plan ${sql}`)
     .all()
@@ -51,6 +58,6 @@ function stepsOf(db: DatabaseSync, sql: string): readonly string[] {
 }
 
 /** The name of a topic follows. */
-function nameOf(index: Index): string {
+function indexName(index: Index): string {
   return `keys of ${index.join()} in `
 }

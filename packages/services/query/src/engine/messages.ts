@@ -23,7 +23,7 @@ export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 /** The requests to the SQLite process. It responds to each, in order. */
 export interface Requests {
   /** Compiles a statement without running it. */
-  check: { readonly ask: { readonly sql: string }; readonly answer: Checked }
+  check: { readonly ask: { readonly sql: string }; readonly answer: CheckResult }
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
   insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
@@ -40,7 +40,7 @@ export interface Requests {
   clear: { readonly ask: { readonly topic: string }; readonly answer: null }
 }
 
-export type Checked =
+export type CheckResult =
   | { readonly is: 'good' }
   /** A table that does not exist yet. */
   | { readonly is: 'missing'; readonly table: string }
@@ -48,6 +48,6 @@ export type Checked =
   | { readonly is: 'several' | 'no-query' }
 
 export type RequestName = keyof Requests
-type Ask<N extends RequestName> = { readonly name: N } & Requests[N]['ask']
-export type AnyAsk = { readonly [N in RequestName]: Ask<N> }[RequestName]
-export type Answer = { readonly answer: unknown } | { readonly problem: string }
+type EngineRequest<N extends RequestName> = { readonly name: N } & Requests[N]['ask']
+export type AnyRequest = { readonly [N in RequestName]: EngineRequest<N> }[RequestName]
+export type EngineResponse = { readonly answer: unknown } | { readonly problem: string }

@@ -3,15 +3,15 @@
 import { writeFileSync } from 'node:fs'
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { Worker } from 'node:worker_threads'
-import { unmarked } from '../comparing/marked-json.ts'
+import { stripMarks } from '../comparing/marked-json.ts'
 import type { ResultNote } from '../notes.ts'
-import { tokensOf } from '../tokens.ts'
+import { tokenize } from '../tokens.ts'
 import { addFunctions } from './functions.ts'
-import { rewrittenWithIndexes } from './joins.ts'
+import { rewriteWithIndexes } from './joins.ts'
 import {
-  type Answer,
-  type AnyAsk,
-  type Checked,
+  type EngineResponse,
+  type AnyRequest,
+  type CheckResult,
   COLUMNS,
   type RequestName,
   type Requests,
@@ -20,7 +20,7 @@ import {
   type SqlValue,
   type TopicRow,
 } from './messages.ts'
-import { quoted, rewritten } from './rewriting/statement.ts'
+import { quoteIdentifier, rewriteStatement } from './rewriting/statement.ts'
 import { RefusedExpression } from './rewriting/terms.ts'
 import { Spellings } from './spellings.ts'
 
@@ -31,7 +31,7 @@ const RESULT = 'the result'
 const MAX_RESPONSE_BYTES = 4e6
 const MAX_ROW_BYTES = 150e6
 /** Several rows in one statement take half the time. */
-const ROWS_AT_ONCE = 20
+const ROWS_PER_INSERT = 20
 /** With more records, a join must not compare all pairs. */
 const MAX_WITHOUT_INDEX = 1_000
 
@@ -39,12 +39,12 @@ const MAX_WITHOUT_INDEX = 1_000
 export function serve(): void {
   const [, , maxMemoryBytes] = process.argv
   watch(Number(maxMemoryBytes))
-  beKilledFirst()
+  raiseOomScore()
   const program = new Program()
-  process.on('message', (ask: AnyAsk) => {
-    let answer: Answer
+  process.on('message', (request: AnyRequest) => {
+    let answer: EngineResponse
     try {
-      answer = { answer: program.answer(ask) }
+      answer = { answer: program.handle(request) }
     } catch (error) {
       answer = { problem: (error as Error).message }
     }
@@ -68,7 +68,7 @@ function watch(maxMemoryBytes: number): void {
 }
 
 /** A statement can exhaust a container's memory between two checks. The OOM killer should then choose this process, and not the node. */
-function beKilledFirst(): void {
+function raiseOomScore(): void {
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
   } catch {
@@ -87,26 +87,26 @@ class Program {
   private maxRowBytes = MAX_ROW_BYTES
   private spellings: Spellings | null = null
   private notes: ResultNote[] = []
-  /** The kinds of doubt that have a note. A harmless one must not hide another. */
-  private readonly doubted = new Set<string>()
+  /** The kinds of warning that have a note. A harmless one must not hide another. */
+  private readonly warnedKinds = new Set<string>()
 
   constructor() {
     // Large sorts stay in memory, whose size is watched, and do not fill the disk.
     this.db.exec('pragma temp_store = memory; pragma journal_mode = off')
     addFunctions(this.db, (sentence, kind) => {
-      if (!this.doubted.has(kind)) this.inexact(sentence())
-      this.doubted.add(kind)
+      if (!this.warnedKinds.has(kind)) this.inexact(sentence())
+      this.warnedKinds.add(kind)
     })
   }
 
-  answer(ask: AnyAsk): unknown {
-    return (this.handlers[ask.name] as (ask: AnyAsk) => unknown)(ask)
+  handle(request: AnyRequest): unknown {
+    return (this.handlers[request.name] as (request: AnyRequest) => unknown)(request)
   }
 
-  private readonly handlers: { readonly [N in RequestName]: (ask: Requests[N]['ask']) => Requests[N]['answer'] } = {
+  private readonly handlers: { readonly [N in RequestName]: (request: Requests[N]['ask']) => Requests[N]['answer'] } = {
     check: ({ sql }) => this.check(sql),
     create: ({ topic }) => {
-      this.db.exec(`create table ${quoted(topic)} (${TABLE})`)
+      this.db.exec(`create table ${quoteIdentifier(topic)} (${TABLE})`)
       this.topics.push(topic)
       return null
     },
@@ -121,20 +121,20 @@ class Program {
     next: ({ max }) => this.next(max),
     notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
     clear: ({ topic }) => {
-      this.db.exec(`delete from ${quoted(topic)}`)
+      this.db.exec(`delete from ${quoteIdentifier(topic)}`)
       return null
     },
   }
 
   /** Only a query can define a view, so what passes here neither writes nor attaches anything. */
-  private check(sql: string): Checked {
+  private check(sql: string): CheckResult {
     const whole = asView(sql)
     try {
       const { sourceSQL } = this.db.prepare(whole)
-      const rest = tokensOf(whole.slice(sourceSQL.length))
+      const rest = tokenize(whole.slice(sourceSQL.length))
       if (rest.some(({ kind, text }) => kind !== 'end' && text !== ';')) return { is: 'several' }
     } catch (error) {
-      if (!/^(?:select|with|values)$/.test(tokensOf(sql)[0]?.text ?? '')) return { is: 'no-query' }
+      if (!/^(?:select|with|values)$/.test(tokenize(sql)[0]?.text ?? '')) return { is: 'no-query' }
       throw error
     }
     try {
@@ -149,9 +149,9 @@ class Program {
 
   private insert(topic: string, rows: readonly TopicRow[]): void {
     this.db.exec('begin')
-    const together = rows.length - (rows.length % ROWS_AT_ONCE)
-    for (let at = 0; at < together; at += ROWS_AT_ONCE)
-      this.insertion(topic, ROWS_AT_ONCE).run(...rows.slice(at, at + ROWS_AT_ONCE).flat())
+    const together = rows.length - (rows.length % ROWS_PER_INSERT)
+    for (let at = 0; at < together; at += ROWS_PER_INSERT)
+      this.insertion(topic, ROWS_PER_INSERT).run(...rows.slice(at, at + ROWS_PER_INSERT).flat())
     for (const row of rows.slice(together)) this.insertion(topic, 1).run(...row)
     this.db.exec('commit')
     this.inserted += rows.length
@@ -163,7 +163,7 @@ class Program {
     if (known !== undefined) return known
     const row = `(${COLUMNS.map(() => '?').join()})`
     const values = Array.from({ length: rows }, () => row).join()
-    const statement = this.db.prepare(`insert into ${quoted(topic)} values ${values}`)
+    const statement = this.db.prepare(`insert into ${quoteIdentifier(topic)} values ${values}`)
     this.insertions.set(name, statement)
     return statement
   }
@@ -173,12 +173,12 @@ class Program {
   }
 
   /** The statement with the rules of `comparing/`. */
-  private withRules(sql: string, names: ShownNames): string {
+  private rewrite(sql: string, names: ShownNames): string {
     try {
       const found =
         this.inserted > MAX_WITHOUT_INDEX
-          ? rewrittenWithIndexes(this.db, sql, this.topics, names)
-          : rewritten(sql, new Set(), new Set(), names)
+          ? rewriteWithIndexes(this.db, sql, this.topics, names)
+          : rewriteStatement(sql, new Set(), new Set(), names)
       this.db.prepare(found.sql)
       for (const column of found.inexactJoins)
         this.inexact(
@@ -202,13 +202,13 @@ class Program {
   private run(sql: string, names: ShownNames): readonly string[] {
     this.rows?.return?.()
     this.notes = []
-    this.doubted.clear()
+    this.warnedKinds.clear()
     this.spellings = Spellings.of(sql)
-    this.db.exec(`drop view if exists ${quoted(RESULT)}`)
-    this.db.prepare(asView(this.withRules(sql, names))).run()
-    const columns = this.db.prepare(`pragma table_info(${quoted(RESULT)})`).all()
+    this.db.exec(`drop view if exists ${quoteIdentifier(RESULT)}`)
+    this.db.prepare(asView(this.rewrite(sql, names))).run()
+    const columns = this.db.prepare(`pragma table_info(${quoteIdentifier(RESULT)})`).all()
     this.columns = columns.map(({ name }) => String(name))
-    this.statement = this.db.prepare(`select * from ${quoted(RESULT)}`)
+    this.statement = this.db.prepare(`select * from ${quoteIdentifier(RESULT)}`)
     this.statement.setReadBigInts(true)
     this.rows = this.statement.iterate() as Iterator<Record<string, SqlValue>>
     return this.columns
@@ -224,7 +224,7 @@ class Program {
         break
       }
       const row = value as Record<string, SqlValue>
-      const values = this.columns.map((name) => shownValue(row[name] ?? null))
+      const values = this.columns.map((name) => displayValue(row[name] ?? null))
       const bytes = sizeOfRow(values)
       // The caller must have room for it, too.
       if (bytes > MAX_ROW_BYTES) throw new Error(`A row of the result has more than ${MAX_ROW_BYTES / 1e6} MB.`)
@@ -246,11 +246,11 @@ class Program {
 const TABLE = COLUMNS.map((name) => `${name} ${name === 'partition' || name === 'offset' ? 'integer' : 'text'}`).join()
 
 function asView(sql: string): string {
-  return `create temp view ${quoted(RESULT)} as ${sql}`
+  return `create temp view ${quoteIdentifier(RESULT)} as ${sql}`
 }
 
-function shownValue(value: SqlValue): SqlValue {
-  if (typeof value === 'string') return unmarked(value)
+function displayValue(value: SqlValue): SqlValue {
+  if (typeof value === 'string') return stripMarks(value)
   if (typeof value !== 'bigint') return value
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value

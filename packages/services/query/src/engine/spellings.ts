@@ -1,7 +1,7 @@
 import { heldNumber, numberKey } from '../comparing/numbers.ts'
 import { timeKey } from '../comparing/times.ts'
 import type { ResultNote } from '../notes.ts'
-import { type Token, tokensOf } from '../tokens.ts'
+import { type Token, tokenize } from '../tokens.ts'
 import type { SqlValue } from './messages.ts'
 
 const WHOLE_ROWS = /^(?:distinct|union|intersect|except|using|natural)$/
@@ -27,14 +27,14 @@ export class Spellings {
 
   /** Null for a statement without these words. */
   static of(sql: string): Spellings | null {
-    const found = wordsIn(tokensOf(sql))
+    const found = findKeywords(tokenize(sql))
     const first = found.find(({ isHidden }) => isHidden) ?? found[0]
     return first === undefined ? null : new Spellings(first.word, first.isHidden)
   }
 
   add(row: readonly SqlValue[]): void {
     for (const [at, value] of row.entries()) {
-      const [kind, form] = formOf(value)
+      const [kind, form] = classifyValue(value)
       if (form === undefined) continue
       this.isMixed ||= (this.forms.get(`${at} ${kind}`) ?? form) !== form
       this.forms.set(`${at} ${kind}`, form)
@@ -51,7 +51,7 @@ export class Spellings {
   }
 }
 
-function wordsIn(tokens: readonly Token[]): readonly { readonly word: string; readonly isHidden: boolean }[] {
+function findKeywords(tokens: readonly Token[]): readonly { readonly word: string; readonly isHidden: boolean }[] {
   const words = tokens.map(({ kind, text }) => (kind === 'name' || kind === 'sign' ? text : ''))
   // The word before each open parenthesis.
   const around: (string | undefined)[] = []
@@ -67,7 +67,7 @@ function wordsIn(tokens: readonly Token[]): readonly { readonly word: string; re
 }
 
 /** Equal values of one form are written alike. */
-function formOf(value: SqlValue): readonly [kind: string, form: string] | readonly [] {
+function classifyValue(value: SqlValue): readonly [kind: string, form: string] | readonly [] {
   if (typeof value === 'object') return []
   if (typeof value !== 'string') return ['number', 'number']
   if (timeKey(value) !== null) return ['time', value.replaceAll(/([+-]\d\d:?\d\d$)|\d/g, '$1_')]

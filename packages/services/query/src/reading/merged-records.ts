@@ -1,12 +1,9 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
-import { type OffsetRange, offsetsIn, readRanges } from './ranges.ts'
-import { type Held, PartitionRecords, type Room } from './partition-records.ts'
-import { bytesOf, copyOf, withoutData } from './sizes.ts'
+import { type OffsetRange, countOffsets, readRanges, type Side } from './ranges.ts'
+import { type SizedRecord, PartitionRecords, type Budget } from './partition-records.ts'
+import { recordBytes, copyRecord, withoutData } from './sizes.ts'
 
-/** Which end of the ranges is read. */
-export type Side = 'newest' | 'oldest'
-
-interface Wanted {
+interface MergeOptions {
   readonly side: Side
   readonly count: number
   /** The result ends with the record that reaches this many bytes. Default: no limit. */
@@ -31,23 +28,23 @@ const KEPT_RESULTS = 3
 const MAX_WASTED_BYTES = 4e6
 
 /** The newest or oldest records of partitions together. Reads little more than these, also where compaction and transactions leave gaps. */
-export async function mergedRecords(
+export async function readMerged(
   client: Client,
   ranges: readonly OffsetRange[],
-  { side, count, maxBytes = Number.POSITIVE_INFINITY, signal, keep = (record) => record }: Wanted,
+  { side, count, maxBytes = Number.POSITIVE_INFINITY, signal, keep = (record) => record }: MergeOptions,
 ): Promise<MergedRecords> {
   const size = Math.ceil(count / Math.max(1, ranges.filter(({ start, end }) => end > start).length))
   const partitions = ranges.map((range) => new PartitionRecords(range, side, size))
   let keptBytes = 0
   const kept = (record: ConsumedRecord): ConsumedRecord => {
     if (maxBytes === Number.POSITIVE_INFINITY) return keep(record)
-    keptBytes += bytesOf(record)
-    return keep(keptBytes > KEPT_RESULTS * maxBytes ? withoutData(record) : copyOf(record))
+    keptBytes += recordBytes(record)
+    return keep(keptBytes > KEPT_RESULTS * maxBytes ? withoutData(record) : copyRecord(record))
   }
   let open = count === 0 ? [] : partitions.filter(({ isAtEnd }) => !isAtEnd)
-  let taken: readonly Held[] = []
+  let taken: readonly SizedRecord[] = []
   while (open.length > 0) {
-    await readWindows(client, open, { room: { count, bytes: maxBytes / open.length }, signal, keep: kept })
+    await readWindows(client, open, { budget: { count, bytes: maxBytes / open.length }, signal, keep: kept })
     const all = mergeOrder(
       partitions.map((one) => one.records),
       side,
@@ -63,17 +60,17 @@ export async function mergedRecords(
   const rest = partitions.map((one) => one.rest)
   const chosen = (side === 'newest' ? taken.toReversed() : taken).map(({ record }) => record)
   const records = keptBytes > KEPT_RESULTS * maxBytes ? await readAgain(client, chosen, signal) : chosen
-  return { records, rest, isFull: taken.length < count && offsetsIn(rest) > 0 }
+  return { records, rest, isFull: taken.length < count && countOffsets(rest) > 0 }
 }
 
-function withinBytes(records: readonly Held[], maxBytes: number): readonly Held[] {
+function withinBytes(records: readonly SizedRecord[], maxBytes: number): readonly SizedRecord[] {
   let sum = 0
   const last = records.findIndex(({ bytes }) => (sum += bytes) >= maxBytes)
   return last === -1 ? records : records.slice(0, last + 1)
 }
 
-interface Round extends Pick<Wanted, 'signal'> {
-  readonly room: Room
+interface Round extends Pick<MergeOptions, 'signal'> {
+  readonly budget: Budget
   readonly keep: (record: ConsumedRecord) => ConsumedRecord
 }
 
@@ -81,20 +78,20 @@ interface Round extends Pick<Wanted, 'signal'> {
 async function readWindows(
   client: Client,
   partitions: readonly PartitionRecords[],
-  { room, signal, keep }: Round,
+  { budget, signal, keep }: Round,
 ): Promise<void> {
   const byNumber = new Map(partitions.map((one) => [one.range.partition, one]))
   const reading = new Set(partitions)
-  for (const one of partitions) one.beginWindow(room)
+  for (const one of partitions) one.beginWindow(budget)
   while (reading.size > 0) {
     const windows = Array.from(reading, (one) => one.unread)
     let wastedBytes = 0
-    for await (const records of readRanges(client, windows, { signal, maxRecords: room.count + 1 })) {
+    for await (const records of readRanges(client, windows, { signal, maxRecords: budget.count + 1 })) {
       const own = byNumber.get((records[0] as ConsumedRecord).partition) as PartitionRecords
       for (const record of records)
         if (!own.add(record, keep)) {
           reading.delete(own)
-          wastedBytes += 1 + bytesOf(record)
+          wastedBytes += 1 + recordBytes(record)
         }
       if (reading.size === 0 || wastedBytes > MAX_WASTED_BYTES) break
     }
@@ -107,18 +104,18 @@ async function readWindows(
 /** The records with their data. Those that were deleted meanwhile are left out. */
 async function readAgain(
   client: Client,
-  places: readonly ConsumedRecord[],
+  records: readonly ConsumedRecord[],
   signal: AbortSignal | undefined,
 ): Promise<readonly ConsumedRecord[]> {
-  const ranges = Array.from(Map.groupBy(places, ({ partition }) => partition).values(), (own) => {
+  const ranges = Array.from(Map.groupBy(records, ({ partition }) => partition).values(), (own) => {
     const { topic, partition, offset } = own[0] as ConsumedRecord
     return { topic, partition, start: offset, end: (own.at(-1) as ConsumedRecord).offset + 1 }
   })
   const found = new Map<string, ConsumedRecord>()
   for await (const records of readRanges(client, ranges, { signal }))
-    for (const record of records) found.set(`${record.partition} ${record.offset}`, copyOf(record))
+    for (const record of records) found.set(`${record.partition} ${record.offset}`, copyRecord(record))
   signal?.throwIfAborted()
-  return places.flatMap(({ partition, offset }) => found.get(`${partition} ${offset}`) ?? [])
+  return records.flatMap(({ partition, offset }) => found.get(`${partition} ${offset}`) ?? [])
 }
 
 interface Timed {

@@ -1,17 +1,16 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Side } from './merged-records.ts'
-import type { OffsetRange } from './ranges.ts'
-import { bytesOf } from './sizes.ts'
+import type { OffsetRange, Side } from './ranges.ts'
+import { recordBytes } from './sizes.ts'
 
 /** A record with its size, which is also known after its data was dropped. */
-export interface Held {
+export interface SizedRecord {
   readonly record: ConsumedRecord
   readonly timestamp: number
   readonly bytes: number
 }
 
 /** How many records the result has, and how many bytes one window may add. */
-export interface Room {
+export interface Budget {
   readonly count: number
   readonly bytes: number
 }
@@ -28,16 +27,16 @@ const SPARE_RECORDS = 1_000
 export class PartitionRecords {
   readonly range: OffsetRange
   /** Beginning with those that are taken first. */
-  readonly records: Held[] = []
+  readonly records: SizedRecord[] = []
   taken = 0
   private readonly side: Side
   /** Where the next window begins: it lies before this offset for the newest records. */
   private cursor: number
   private size: number
   private window: OffsetRange
-  private found: Held[] = []
-  private room = { count: 0, bytes: 0 }
-  /** The first record of the window for which there was no room. */
+  private found: SizedRecord[] = []
+  private budget = { count: 0, bytes: 0 }
+  /** The first record of the window that exceeded the budget. */
   private refused: number | null = null
   /** The same of an earlier window. Later ones go at most half of the way to it, so that they do not grow over it again. */
   private crowded = Number.POSITIVE_INFINITY
@@ -54,18 +53,18 @@ export class PartitionRecords {
     return this.cursor === (this.side === 'newest' ? this.range.start : this.range.end)
   }
 
-  beginWindow({ count, bytes }: Room): void {
+  beginWindow({ count, bytes }: Budget): void {
     const { range, cursor, size, crowded } = this
     this.found = []
     this.refused = null
     if (this.side === 'oldest') {
       // One more shows whether anything is left.
-      this.room = { count: count - this.records.length + 1, bytes }
+      this.budget = { count: count - this.records.length + 1, bytes }
       this.window = { ...range, start: cursor, end: Math.min(range.end, cursor + size) }
       return
     }
     const half = crowded < cursor ? Math.floor((crowded + cursor) / 2) : 0
-    this.room = { count: GROWTH * count + SPARE_RECORDS, bytes }
+    this.budget = { count: GROWTH * count + SPARE_RECORDS, bytes }
     this.window = { ...range, start: Math.max(range.start, cursor - size, half), end: cursor }
   }
 
@@ -75,14 +74,14 @@ export class PartitionRecords {
     return last === undefined ? this.window : { ...this.window, start: last.record.offset + 1 }
   }
 
-  /** Returns whether there was room for it, as there always is for the first one. */
+  /** Returns whether it fits the budget. The first record always does. */
   add(record: ConsumedRecord, keep: (record: ConsumedRecord) => ConsumedRecord): boolean {
-    if (this.found.length >= this.room.count || (this.room.bytes <= 0 && this.found.length > 0)) {
+    if (this.found.length >= this.budget.count || (this.budget.bytes <= 0 && this.found.length > 0)) {
       this.refused ??= record.offset
       return false
     }
-    const bytes = bytesOf(record)
-    this.room.bytes -= bytes
+    const bytes = recordBytes(record)
+    this.budget.bytes -= bytes
     this.found.push({ record: keep(record), timestamp: record.timestamp, bytes })
     return true
   }
@@ -91,7 +90,7 @@ export class PartitionRecords {
     const { found, refused, window } = this
     if (this.side === 'newest' && refused !== null) {
       this.crowded = refused
-      this.size = refused - (found[0] as Held).record.offset
+      this.size = refused - (found[0] as SizedRecord).record.offset
       return
     }
     for (const one of this.side === 'newest' ? found.toReversed() : found) this.records.push(one)

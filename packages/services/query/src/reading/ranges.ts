@@ -1,6 +1,9 @@
 import { BUDGETS, ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, KafkaError, type StartPosition, type TopicPartition } from '@millrace/client'
 
+/** Which end of the ranges is read. */
+export type Side = 'newest' | 'oldest'
+
 /** The offsets of a partition from `start` to before `end`. Some of them may have no record. */
 export interface OffsetRange extends TopicPartition {
   readonly start: number
@@ -19,7 +22,7 @@ export interface TopicBounds {
 }
 
 /** Finds the offsets of a topic that are within bounds, for each partition. Throws for a topic or partition that does not exist. */
-export async function rangesOf(
+export async function resolveRanges(
   { admin }: Client,
   topic: string,
   { from = 'earliest', to = 'latest', partitions, onlyLed = false }: TopicBounds = {},
@@ -32,18 +35,20 @@ export async function rangesOf(
       `partition ${missing} of topic ${topic}`,
       `it has partitions 0 to ${known.length - 1}`,
     )
-  const places = known.filter((one) => partitions?.includes(one) ?? true).map((partition) => ({ topic, partition }))
+  const topicPartitions = known
+    .filter((one) => partitions?.includes(one) ?? true)
+    .map((partition) => ({ topic, partition }))
   const [first, last] = await Promise.all([
-    admin.partitionOffsets(places, 'earliest'),
-    admin.partitionOffsets(places, 'last-stable'),
+    admin.partitionOffsets(topicPartitions, 'earliest'),
+    admin.partitionOffsets(topicPartitions, 'last-stable'),
   ])
-  const whole = places.flatMap((place, at) => {
+  const whole = topicPartitions.flatMap((topicPartition, at) => {
     const [start, end] = [first[at] ?? null, last[at] ?? null]
-    if (start !== null && end !== null) return { ...place, start, end }
+    if (start !== null && end !== null) return { ...topicPartition, start, end }
     if (onlyLed) return []
-    throw withoutLeader(place)
+    throw withoutLeader(topicPartition)
   })
-  const [starts, ends] = [await offsetsOf(admin, whole, from), await offsetsOf(admin, whole, to)]
+  const [starts, ends] = [await listOffsets(admin, whole, from), await listOffsets(admin, whole, to)]
   return whole.flatMap((range, at) => {
     const [min, max] = [starts[at] ?? null, ends[at] ?? null]
     if (min === null || max === null) {
@@ -63,19 +68,19 @@ function withoutLeader({ topic, partition }: TopicPartition): MillraceError {
 }
 
 /** Null for a partition that has lost its leader. */
-async function offsetsOf(
+async function listOffsets(
   admin: Client['admin'],
   ranges: readonly OffsetRange[],
-  place: StartPosition,
+  position: StartPosition,
 ): Promise<readonly (number | null)[]> {
-  if (place === 'earliest') return ranges.map(({ start }) => start)
-  if (place === 'latest') return ranges.map(({ end }) => end)
-  if ('offset' in place) return ranges.map(() => place.offset)
-  const found = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
+  if (position === 'earliest') return ranges.map(({ start }) => start)
+  if (position === 'latest') return ranges.map(({ end }) => end)
+  if ('offset' in position) return ranges.map(() => position.offset)
+  const found = await admin.partitionOffsets(ranges, { timestamp: position.timestamp })
   if (!found.includes(null)) return found
   // No offset means that no record is that recent, or that there is no leader. The response is trusted once a leader was seen.
   const led = await admin.partitionOffsets(ranges, 'earliest')
-  const again = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
+  const again = await admin.partitionOffsets(ranges, { timestamp: position.timestamp })
   return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
 }
 
@@ -88,11 +93,11 @@ export async function checkSameTopic({ admin }: Client, topic: string, topicId: 
 }
 
 /** How many offsets the ranges have, which is at least the number of their records. */
-export function offsetsIn(ranges: readonly OffsetRange[]): number {
+export function countOffsets(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
 
-interface Reading {
+interface ReadOptions {
   readonly signal?: AbortSignal | undefined
   /** How many records of a partition will be used, if that is less than its range may have. */
   readonly maxRecords?: number
@@ -102,7 +107,7 @@ interface Reading {
 export async function* readRanges(
   client: Client,
   ranges: readonly OffsetRange[],
-  { signal, maxRecords = Number.POSITIVE_INFINITY }: Reading = {},
+  { signal, maxRecords = Number.POSITIVE_INFINITY }: ReadOptions = {},
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   const assign = ranges
     .filter(({ start, end }) => end > start)

@@ -1,8 +1,8 @@
 import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { type ResultNote, transactionNotes } from '../notes.ts'
-import { type MergedRecords, mergedRecords, type Side } from './merged-records.ts'
-import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf } from './ranges.ts'
+import { type MergedRecords, readMerged } from './merged-records.ts'
+import { checkSameTopic, type OffsetRange, countOffsets, resolveRanges, type Side } from './ranges.ts'
 
 /** An offset for each partition, by its number. */
 export type Offsets = Readonly<Record<number, number>>
@@ -54,10 +54,10 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
   const { topic, partitions } = request
   const description = await client.admin.describeTopic(topic)
   const { topicId } = description
-  const at = placeIn(topicId, request.at)
-  const whole = await rangesOf(client, topic, { partitions, onlyLed: true })
+  const at = resolvePosition(topicId, request.at)
+  const whole = await resolveRanges(client, topic, { partitions, onlyLed: true })
   const from = typeof at === 'object' && 'timeMs' in at ? { timestamp: at.timeMs } : null
-  const later = from === null ? whole : await rangesOf(client, topic, { partitions, onlyLed: true, from })
+  const later = from === null ? whole : await resolveRanges(client, topic, { partitions, onlyLed: true, from })
   const starts = Object.fromEntries(later.map(({ partition, start }) => [partition, start]))
   const all = whole.filter(({ partition }) => partition in starts)
   const wanted = partitions ?? description.partitions.map(({ partition }) => partition)
@@ -68,14 +68,14 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
     newer.filter(({ start, end }) => start === end),
   )
   await checkSameTopic(client, topic, topicId)
-  const left = placesWithoutLeader(withoutLeader, at)
+  const left = leaderlessOffsets(withoutLeader, at)
   return {
     topicId,
     records,
     before: { ...left, ...Object.fromEntries(older.map(({ partition, end }) => [partition, end])) },
     after: { ...left, ...Object.fromEntries(newer.map(({ partition, start }) => [partition, start])) },
-    hasOlder: offsetsIn(older) > 0,
-    hasNewer: offsetsIn(newer) > 0,
+    hasOlder: countOffsets(older) > 0,
+    hasNewer: countOffsets(newer) > 0,
     isFull,
     withoutLeader,
     notes,
@@ -89,19 +89,19 @@ async function heldNotes({ admin }: Client, ranges: readonly OffsetRange[]): Pro
 }
 
 /** The offsets of a deleted topic are meaningless in a recreated one. */
-function placeIn(topicId: string, at: PageRequest['at']): PageRequest['at'] {
+function resolvePosition(topicId: string, at: PageRequest['at']): PageRequest['at'] {
   const isOld = typeof at === 'object' && 'after' in at && (at.topicId ?? topicId) !== topicId
   return isOld ? 'oldest' : at
 }
 
 /** When they have a leader again, they resume where they were. */
-function placesWithoutLeader(partitions: readonly number[], at: PageRequest['at']): Offsets {
+function leaderlessOffsets(partitions: readonly number[], at: PageRequest['at']): Offsets {
   const given = typeof at === 'string' || 'timeMs' in at ? {} : 'after' in at ? at.after : at.before
   const otherwise = at === 'oldest' || (typeof at === 'object' && 'after' in at) ? 0 : UNKNOWN
   return Object.fromEntries(partitions.map((partition) => [partition, given[partition] ?? otherwise]))
 }
 
-interface Parts {
+interface PageSlice {
   readonly records: readonly ConsumedRecord[]
   readonly older: readonly OffsetRange[]
   readonly newer: readonly OffsetRange[]
@@ -113,10 +113,10 @@ async function readAt(
   client: Client,
   { at, count, maxBytes = BUDGETS.pageBytes, signal }: PageRequest,
   { all, starts }: { readonly all: readonly OffsetRange[]; readonly starts: Offsets },
-): Promise<Parts> {
+): Promise<PageSlice> {
   const share = typeof at === 'object' && 'timeMs' in at ? maxBytes / 2 : maxBytes
   const read = (ranges: readonly OffsetRange[], side: Side, max: number): Promise<MergedRecords> =>
-    mergedRecords(client, ranges, { side, count: max, maxBytes: share, signal })
+    readMerged(client, ranges, { side, count: max, maxBytes: share, signal })
   if (at === 'newest' || (typeof at === 'object' && 'before' in at)) {
     const [before, newer] = splitAt(all, at === 'newest' ? {} : at.before, 'end')
     const { records, rest, isFull } = await read(before, 'newest', count)
@@ -144,12 +144,12 @@ function splitAt(
   offsets: Offsets,
   otherwise: 'start' | 'end',
 ): readonly [readonly OffsetRange[], readonly OffsetRange[]] {
-  const places = ranges.map((range) => {
+  const splits = ranges.map((range) => {
     const given = offsets[range.partition] ?? range[otherwise]
     return given === UNKNOWN ? range.end : Math.min(range.end, Math.max(range.start, given))
   })
   return [
-    ranges.map((range, at) => ({ ...range, end: places[at] as number })),
-    ranges.map((range, at) => ({ ...range, start: places[at] as number })),
+    ranges.map((range, at) => ({ ...range, end: splits[at] as number })),
+    ranges.map((range, at) => ({ ...range, start: splits[at] as number })),
   ]
 }

@@ -2,7 +2,7 @@ import { BUDGETS } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 
 /** The bytes of the key, the value and the headers of a record. */
-export function bytesOf({ key, value, headers }: ConsumedRecord): number {
+export function recordBytes({ key, value, headers }: ConsumedRecord): number {
   let bytes = (key?.length ?? 0) + (value?.length ?? 0)
   for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
   return bytes
@@ -14,7 +14,7 @@ export function withoutData(record: ConsumedRecord): ConsumedRecord {
 }
 
 /** A record is a view of all the bytes with which it was fetched, which would stay in memory. */
-export function copyOf(record: ConsumedRecord): ConsumedRecord {
+export function copyRecord(record: ConsumedRecord): ConsumedRecord {
   // The `slice` of a Buffer copies nothing, and `Buffer.from` shares a pool.
   const copy = (bytes: Uint8Array | null): Uint8Array | null =>
     bytes === null ? null : Uint8Array.prototype.slice.call(bytes)
@@ -33,14 +33,14 @@ const PIECES_IN_BUDGET = 8
 type Batch = readonly ConsumedRecord[]
 
 /** The records of batches in pieces that are decoded together: neither many records nor many bytes. */
-export async function* piecesOf(batches: AsyncIterable<Batch> | Iterable<Batch>): AsyncGenerator<Batch> {
+export async function* chunkRecords(batches: AsyncIterable<Batch> | Iterable<Batch>): AsyncGenerator<Batch> {
   const maxBytes = BUDGETS.readAheadBytes / PIECES_IN_BUDGET
   let piece: ConsumedRecord[] = []
   let bytes = 0
   for await (const records of batches)
     for (const record of records) {
       piece.push(record)
-      bytes += bytesOf(record)
+      bytes += recordBytes(record)
       if (piece.length < PIECE_RECORDS && bytes < maxBytes) continue
       yield piece
       piece = []

@@ -4,9 +4,12 @@ import { heldNumber } from '../comparing/numbers.ts'
 import { sqlTime, timeKey } from '../comparing/times.ts'
 import type { RecordPart } from '../decoding/record-decoder.ts'
 import type { FieldPath, RecordView } from '../record-view.ts'
-import { type Token, tokensOf } from '../tokens.ts'
-import { pathIn } from './field-path.ts'
-import { allOf, anyOf, type Condition, inverse } from './verdict.ts'
+import { type Token, tokenize } from '../tokens.ts'
+import { parsePath } from './field-path.ts'
+
+/** Whether a condition is true of a record; null if it is unknown, as in SQL. Only records for which it is true match. */
+type Verdict = boolean | null
+type Condition = (record: RecordView) => Verdict
 
 /** Reads a value from a record; undefined if the record cannot have it. */
 type Read = (record: RecordView, form?: 'text') => Scalar | null | undefined
@@ -49,13 +52,13 @@ export class ConditionParser {
 
   constructor(text: string) {
     this.source = text
-    this.tokens = tokensOf(text)
+    this.tokens = tokenize(text)
     if (this.tokens.length > MAX_TOKENS) throw new FilterError('The condition is too long', 0, EXAMPLE)
   }
 
   parse(): Condition {
-    const condition = this.either()
-    if (this.next.kind !== 'end') throw this.wrong('"and", "or" or the end')
+    const condition = this.parseOr()
+    if (this.next.kind !== 'end') throw this.syntaxError('"and", "or" or the end')
     return condition
   }
 
@@ -63,41 +66,41 @@ export class ConditionParser {
     return this.tokens[this.at] as Token
   }
 
-  private wrong(expected: string): FilterError {
+  private syntaxError(expected: string): FilterError {
     const { kind, text, at } = this.next
     const found = kind === 'end' ? 'the end of the condition' : `"${text}"`
     return new FilterError(`Expected ${expected}, but found ${found}`, at, EXAMPLE)
   }
 
   /** Consumes the next token if it is one of these words or operators. */
-  private takes(...texts: readonly string[]): string | null {
+  private accept(...texts: readonly string[]): string | null {
     const { kind, text } = this.next
     if ((kind !== 'name' && kind !== 'sign') || !texts.includes(text)) return null
     this.at++
     return text
   }
 
-  private needs(text: string): void {
-    if (this.takes(text) === null) throw this.wrong(`"${text}"`)
+  private expect(text: string): void {
+    if (this.accept(text) === null) throw this.syntaxError(`"${text}"`)
   }
 
-  private either(): Condition {
-    const all = [this.both()]
-    while (this.takes('or', '||') !== null) all.push(this.both())
+  private parseOr(): Condition {
+    const all = [this.parseAnd()]
+    while (this.accept('or', '||') !== null) all.push(this.parseAnd())
     return all.length === 1 ? (all[0] as Condition) : anyOf(all)
   }
 
-  private both(): Condition {
-    const all = [this.single()]
-    while (this.takes('and', '&&') !== null) all.push(this.single())
+  private parseAnd(): Condition {
+    const all = [this.parseUnary()]
+    while (this.accept('and', '&&') !== null) all.push(this.parseUnary())
     return all.length === 1 ? (all[0] as Condition) : allOf(all)
   }
 
-  private single(): Condition {
-    if (this.takes('not', '!') !== null) return inverse(this.single())
-    if (this.takes('(') !== null) {
-      const condition = this.either()
-      this.needs(')')
+  private parseUnary(): Condition {
+    if (this.accept('not', '!') !== null) return negate(this.parseUnary())
+    if (this.accept('(') !== null) {
+      const condition = this.parseOr()
+      this.expect(')')
       return condition
     }
     return this.comparison()
@@ -105,24 +108,24 @@ export class ConditionParser {
 
   private comparison(): Condition {
     const left = this.operand()
-    const sign = this.takes(...Object.keys(OPERATORS))
+    const sign = this.accept(...Object.keys(OPERATORS))
     if (sign !== null) {
       const [operator, right] = [OPERATORS[sign] as Operator, this.operand()]
-      if (right.is !== 'null' || !/^!?=$/.test(operator)) return compared(left, operator, right)
-      return operator === '=' ? isNull(left) : inverse(isNull(left))
+      if (right.is !== 'null' || !/^!?=$/.test(operator)) return buildComparison(left, operator, right)
+      return operator === '=' ? isNull(left) : negate(isNull(left))
     }
-    if (this.takes('is') !== null) {
-      const condition = this.takes('not') === null ? isNull(left) : inverse(isNull(left))
-      this.needs('null')
+    if (this.accept('is') !== null) {
+      const condition = this.accept('not') === null ? isNull(left) : negate(isNull(left))
+      this.expect('null')
       return condition
     }
-    const isNegated = this.takes('not') !== null
+    const isNegated = this.accept('not') !== null
     const condition = this.wordComparison(left)
-    return isNegated ? inverse(condition) : condition
+    return isNegated ? negate(condition) : condition
   }
 
   private wordComparison(left: Operand): Condition {
-    if (this.takes('like') !== null) {
+    if (this.accept('like') !== null) {
       const { text: pattern, at } = this.operand()
       if (pattern === null || pattern.length > MAX_PATTERN)
         throw new FilterError(
@@ -135,25 +138,25 @@ export class ConditionParser {
         return text === undefined || text === null ? null : isLike(String(text), pattern)
       }
     }
-    if (this.takes('between') !== null) {
-      const min = compared(left, '>=', this.operand())
-      this.needs('and')
-      const max = compared(left, '<=', this.operand())
+    if (this.accept('between') !== null) {
+      const min = buildComparison(left, '>=', this.operand())
+      this.expect('and')
+      const max = buildComparison(left, '<=', this.operand())
       return allOf([min, max])
     }
-    if (this.takes('in') === null) throw this.wrong('a comparison such as =')
-    this.needs('(')
-    const any = [compared(left, '=', this.operand())]
-    while (this.takes(',') !== null) any.push(compared(left, '=', this.operand()))
-    this.needs(')')
+    if (this.accept('in') === null) throw this.syntaxError('a comparison such as =')
+    this.expect('(')
+    const any = [buildComparison(left, '=', this.operand())]
+    while (this.accept(',') !== null) any.push(buildComparison(left, '=', this.operand()))
+    this.expect(')')
     return anyOf(any)
   }
 
   private operand(): Operand {
-    const isNegative = this.takes('-') !== null
+    const isNegative = this.accept('-') !== null
     const { kind, text, at } = this.next
-    if (isNegative && kind !== 'number') throw this.wrong('a number')
-    if (kind === 'end' || kind === 'sign') throw this.wrong('a column or value')
+    if (isNegative && kind !== 'number') throw this.syntaxError('a number')
+    if (kind === 'end' || kind === 'sign') throw this.syntaxError('a column or value')
     this.at++
     const constant = (value: Scalar | null): Operand => ({
       read: () => value,
@@ -184,13 +187,14 @@ export class ConditionParser {
     }
     if (column === 'headers') {
       const [name, ...more] = path
-      if (typeof name !== 'string' || more.length > 0) throw this.wrong('the name of a header, as in headers.trace')
+      if (typeof name !== 'string' || more.length > 0)
+        throw this.syntaxError('the name of a header, as in headers.trace')
       return (record) => record.header(name)
     }
-    if (path.length > 0) throw this.wrong('a comparison')
+    if (path.length > 0) throw this.syntaxError('a comparison')
     if (column === 'error') {
       this.parts.add('key').add('value')
-      return errorOf
+      return decodeError
     }
     return column === 'time' ? ({ record }) => sqlTime(record.timestamp) : ({ record }) => record[column]
   }
@@ -205,22 +209,22 @@ export class ConditionParser {
         this.at++
         continue
       }
-      const sign = this.takes(...STEPS)
+      const sign = this.accept(...STEPS)
       if (sign === null) return path
       path.push(...this.steps(sign))
-      if (sign === '[') this.needs(']')
+      if (sign === '[') this.expect(']')
     }
   }
 
   private steps(sign: string): FieldPath {
-    const isFromEnd = sign !== '.' && this.takes('-') !== null
+    const isFromEnd = sign !== '.' && this.accept('-') !== null
     const { kind, text, at, end } = this.next
     const kinds = sign === '.' ? ['name', 'quoted'] : isFromEnd ? ['number'] : ['string', 'number']
-    if (!kinds.includes(kind)) throw this.wrong('the name of a field')
+    if (!kinds.includes(kind)) throw this.syntaxError('the name of a field')
     this.at++
     if (kind === 'number') return [isFromEnd ? -Number(text) : Number(text)]
     if (kind !== 'string') return [kind === 'name' ? this.source.slice(at, end) : text]
-    const path = sign === '[' && !text.startsWith('$.') ? [text] : pathIn(text)
+    const path = sign === '[' && !text.startsWith('$.') ? [text] : parsePath(text)
     if (path !== null) return path
     throw new FilterError(`"${text}" is not a valid path`, at, `Write a path such as '$.items[0]."first-name"'.`)
   }
@@ -228,7 +232,7 @@ export class ConditionParser {
 
 const STEPS = ['.', '[', '->', '->>'] as const
 
-function errorOf(record: RecordView): string | null {
+function decodeError(record: RecordView): string | null {
   record.read('key')
   record.read('value')
   return record.error
@@ -241,11 +245,11 @@ function isNull({ read }: Operand): Condition {
   }
 }
 
-function compared(left: Operand, operator: Operator, right: Operand): Condition {
+function buildComparison(left: Operand, operator: Operator, right: Operand): Condition {
   checkTime(left, right)
   checkTime(right, left)
   let current: RecordView | null = null
-  const holds = comparison(operator, (sentence) => current?.doubted(sentence))
+  const holds = comparison(operator, (sentence) => current?.warn(sentence))
   return (record) => {
     const [a = null, b = null] = [left.read(record), right.read(record)]
     if (a === null || b === null) return null
@@ -260,4 +264,29 @@ function compared(left: Operand, operator: Operator, right: Operand): Condition 
 function checkTime({ text, at }: Operand, other: Operand): void {
   if (other.is === 'time' && text !== null && timeKey(text) === null)
     throw new FilterError(`"${text}" is not a valid time`, at, 'Write a time such as 2026-01-31T12:00Z.')
+}
+
+function negate(condition: Condition): Condition {
+  return (record) => {
+    const verdict = condition(record)
+    return verdict === null ? null : !verdict
+  }
+}
+
+/** `or`: one condition that is true decides, whatever is not known of the others. */
+function anyOf(conditions: readonly Condition[]): Condition {
+  return (record) => {
+    let result: Verdict = false
+    for (const condition of conditions) {
+      const verdict = condition(record)
+      if (verdict === true) return true
+      if (verdict === null) result = null
+    }
+    return result
+  }
+}
+
+/** `and`: one condition that is false decides. */
+function allOf(conditions: readonly Condition[]): Condition {
+  return negate(anyOf(conditions.map(negate)))
 }

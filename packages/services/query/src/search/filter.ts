@@ -4,9 +4,9 @@ import { textOrBytes } from '../decoding/plain-values.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
 import type { Gap } from '../notes.ts'
 import { headerText, RecordView } from '../record-view.ts'
-import { type Token, tokensOf } from '../tokens.ts'
+import { type Token, tokenize } from '../tokens.ts'
 import { ConditionParser, FILTER_COLUMNS, FilterError } from './condition.ts'
-import { unescaped } from './field-path.ts'
+import { unescapeJson } from './field-path.ts'
 
 /** Decides which records are looked for. */
 export interface RecordFilter {
@@ -24,7 +24,7 @@ export interface RecordFilter {
  */
 export function compileFilter(text: string): RecordFilter {
   const wanted = text.trim()
-  const tokens = tokensOf(wanted)
+  const tokens = tokenize(wanted)
   const [first, second] = tokens
   if (first?.kind === 'quoted' && second?.kind === 'end') return textFilter(first.text)
   if (!isCondition(tokens)) return textFilter(wanted)
@@ -33,11 +33,11 @@ export function compileFilter(text: string): RecordFilter {
   return {
     kind: 'condition',
     parts: [...parser.parts],
-    matches: judging((view) => condition(view) === true),
+    matches: toMatcher((view) => condition(view) === true),
   }
 }
 
-function judging(isFound: (view: RecordView) => boolean): RecordFilter['matches'] {
+function toMatcher(isFound: (view: RecordView) => boolean): RecordFilter['matches'] {
   return (record, decode, onGap = () => {}) => {
     const view = new RecordView(record, decode)
     const matches = isFound(view)
@@ -79,7 +79,9 @@ function textFilter(text: string): RecordFilter {
   return {
     kind: 'text',
     parts: ['key', 'value'],
-    matches: judging((view) => contains(view, 'value', text) || contains(view, 'key', text) || inHeaders(view.record)),
+    matches: toMatcher(
+      (view) => contains(view, 'value', text) || contains(view, 'key', text) || inHeaders(view.record),
+    ),
   }
 }
 
@@ -95,7 +97,7 @@ function contains(view: RecordView, part: RecordPart, text: string): boolean {
   const { form, value } = view.read(part)
   const shown = view.text(part) ?? ''
   if (shown.includes(text) || (form !== 'schema' && has(bytes, text))) return true
-  return typeof value !== 'string' && unescaped(shown).includes(text)
+  return typeof value !== 'string' && unescapeJson(shown).includes(text)
 }
 
 function has(bytes: Uint8Array | null, text: string): boolean {

@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { mergeOrder } from '../reading/merged-records.ts'
-import { bytesOf, copyOf, withoutData } from '../reading/sizes.ts'
+import { recordBytes, copyRecord, withoutData } from '../reading/sizes.ts'
 
 export interface FoundLimits {
   readonly records: number
@@ -50,11 +50,11 @@ class PartitionFound {
 
   /** The newest record is kept, however large it is. */
   add(record: ConsumedRecord): void {
-    this.records.push(copyOf(record))
-    this.bytes += bytesOf(record)
+    this.records.push(copyRecord(record))
+    this.bytes += recordBytes(record)
     while (this.records.length > 1 && (this.records.length > this.limits.records || this.bytes > this.limits.bytes)) {
       const oldest = this.records.shift() as ConsumedRecord
-      this.bytes -= bytesOf(oldest)
+      this.bytes -= recordBytes(oldest)
       this.forgotten = withoutData(oldest)
     }
   }

@@ -1,9 +1,9 @@
-import { BUDGETS, MillraceError } from '@millrace/base'
+import { BUDGETS, MillraceError, TimeSlicer } from '@millrace/base'
 import type { Client, ConsumedRecord, StartPosition } from '@millrace/client'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { type Gap, Gaps, leaderNotes, type ResultNote, transactionNotes } from '../notes.ts'
-import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf, readRanges } from '../reading/ranges.ts'
+import { checkSameTopic, type OffsetRange, countOffsets, resolveRanges, readRanges } from '../reading/ranges.ts'
 import type { Offsets } from '../reading/read-page.ts'
 import type { RecordFilter } from './filter.ts'
 import { NewestFound } from './newest-found.ts'
@@ -51,13 +51,13 @@ export interface SearchState {
 }
 
 /** Offsets that were the newest ones at some time. */
-interface Stretch {
+interface SearchSpan {
   /** What has not been read yet. */
   left: readonly OffsetRange[]
   found: readonly ConsumedRecord[]
 }
 
-type PlacedGap = readonly [Gap, Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>]
+type PositionedGap = readonly [Gap, Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>]
 
 const FIRST_SLICE = 2_000
 const LARGEST_SLICE = 100_000
@@ -70,7 +70,7 @@ export class TopicSearch {
   private readonly options: SearchOptions
   private topicId = ''
   /** The newest first. Only the last one can have been read to its end; there is none before the first run. */
-  private stretches: Stretch[] = []
+  private spans: SearchSpan[] = []
   /** Up to where the stretches reach, by partition. */
   private readonly ends = new Map<number, number>()
   private withoutLeader: readonly number[] = []
@@ -87,19 +87,17 @@ export class TopicSearch {
   }
 
   get state(): SearchState {
-    const { stretches, total, readBytes, oldestMs, topicId, withoutLeader } = this
-    const [first] = stretches
-    const readRecords = total - offsetsIn(stretches.flatMap(({ left }) => left))
-    const ends = stretches
-      .toReversed()
-      .flatMap(({ left }) => left.map(({ partition, end }) => [partition, end] as const))
+    const { spans, total, readBytes, oldestMs, topicId, withoutLeader } = this
+    const [first] = spans
+    const readRecords = total - countOffsets(spans.flatMap(({ left }) => left))
+    const ends = spans.toReversed().flatMap(({ left }) => left.map(({ partition, end }) => [partition, end] as const))
     return {
       readBytes,
       totalBytes: this.bytesOf === 0 ? 0 : Math.round((readBytes / this.bytesOf) * total),
       readRecords,
       totalRecords: total,
       oldestMs,
-      found: stretches.flatMap(({ found }) => found),
+      found: spans.flatMap(({ found }) => found),
       foundInOrder: first?.found.length ?? 0,
       position: first === undefined ? null : { topicId, before: Object.fromEntries(ends) },
       isDone: first !== undefined && readRecords === total,
@@ -113,21 +111,21 @@ export class TopicSearch {
    * began. The next run resumes there.
    */
   async run(signal: AbortSignal): Promise<void> {
-    if (this.stretches.length === 0) await this.extend()
+    if (this.spans.length === 0) await this.extend()
     else await this.partitionsOfSameTopic()
-    const stretch = this.stretches[0] as Stretch
-    const max = stretch.found.length + this.options.maxFound
+    const span = this.spans[0] as SearchSpan
+    const max = span.found.length + this.options.maxFound
     let size = FIRST_SLICE
     let isFull = false
-    while (!signal.aborted && !isFull && stretch.found.length < max && offsetsIn(stretch.left) > 0) {
-      isFull = await this.searchSlice(stretch, { size, room: max - stretch.found.length, signal })
+    while (!signal.aborted && !isFull && span.found.length < max && countOffsets(span.left) > 0) {
+      isFull = await this.searchSlice(span, { size, budget: max - span.found.length, signal })
       size = Math.min(2 * size, LARGEST_SLICE)
     }
-    const at = this.stretches.indexOf(stretch)
-    const older = this.stretches[at + 1]
-    if (older === undefined || offsetsIn(stretch.left) > 0) return
-    older.found = [...stretch.found, ...older.found]
-    this.stretches.splice(at, 1)
+    const at = this.spans.indexOf(span)
+    const older = this.spans[at + 1]
+    if (older === undefined || countOffsets(span.left) > 0) return
+    older.found = [...span.found, ...older.found]
+    this.spans.splice(at, 1)
   }
 
   /**
@@ -137,7 +135,7 @@ export class TopicSearch {
   async extend(): Promise<boolean> {
     const { client, topic, from, to, partitions, position } = this.options
     const known = await this.partitionsOfSameTopic()
-    const all = await rangesOf(client, topic, { from, to, partitions, onlyLed: true })
+    const all = await resolveRanges(client, topic, { from, to, partitions, onlyLed: true })
     await this.forgetDeleted(all)
     const written = await client.admin.partitionOffsets(all, 'latest')
     this.held = transactionNotes(all, written, await client.admin.partitionOffsets(all, 'last-stable'))
@@ -146,24 +144,24 @@ export class TopicSearch {
       const start = Math.max(range.start, this.ends.get(range.partition) ?? 0)
       return { ...range, start, end: Math.max(start, range.end) }
     })
-    const isFirst = this.stretches.length === 0
-    if (!isFirst && offsetsIn(added) === 0) return false
+    const isFirst = this.spans.length === 0
+    if (!isFirst && countOffsets(added) === 0) return false
     for (const { partition, end } of added) this.ends.set(partition, end)
-    this.total += offsetsIn(added)
+    this.total += countOffsets(added)
     const left = added.map((range) => {
       const end = (isFirst ? position?.before[range.partition] : undefined) ?? range.end
       return { ...range, end: Math.max(range.start, Math.min(range.end, end)) }
     })
-    this.stretches = [{ left, found: [] }, ...this.stretches]
+    this.spans = [{ left, found: [] }, ...this.spans]
     return true
   }
 
   private async forgetDeleted(ranges: readonly OffsetRange[]): Promise<void> {
-    if (this.stretches.every(({ found }) => found.length === 0)) return
+    if (this.spans.every(({ found }) => found.length === 0)) return
     const firsts = await this.options.client.admin.partitionOffsets(ranges, 'earliest')
     const starts = new Map(ranges.map(({ partition }, at) => [partition, firsts[at]]))
-    for (const stretch of this.stretches)
-      stretch.found = stretch.found.filter(({ partition, offset }) => offset >= (starts.get(partition) ?? 0))
+    for (const span of this.spans)
+      span.found = span.found.filter(({ partition, offset }) => offset >= (starts.get(partition) ?? 0))
   }
 
   private async partitionsOfSameTopic(): Promise<readonly number[]> {
@@ -179,20 +177,20 @@ export class TopicSearch {
     return description.partitions.map(({ partition }) => partition)
   }
 
-  /** Returns whether it has found more than there is room for. */
+  /** Returns whether it has found more than the budget allows. */
   private async searchSlice(
-    stretch: Stretch,
-    { size, room, signal }: { readonly size: number; readonly room: number; readonly signal: AbortSignal },
+    span: SearchSpan,
+    { size, budget, signal }: { readonly size: number; readonly budget: number; readonly signal: AbortSignal },
   ): Promise<boolean> {
     const { client, topic, filter, decode } = this.options
-    const slices = slicesOf(stretch.left, size)
-    const gaps: PlacedGap[] = []
+    const slices = sliceRanges(span.left, size)
+    const gaps: PositionedGap[] = []
     const found = new NewestFound(
       slices.map(({ partition }) => partition),
-      { records: room, bytes: Math.min(MAX_FOUND_BYTES, BUDGETS.readAheadBytes) },
+      { records: budget, bytes: Math.min(MAX_FOUND_BYTES, BUDGETS.readAheadBytes) },
     )
     const read = { bytes: 0, oldestMs: this.oldestMs ?? Number.POSITIVE_INFINITY }
-    let since = performance.now()
+    const slicer = new TimeSlicer(performance, TURN_MS, nextTurn)
     for await (const records of readRanges(client, slices, { signal })) {
       const loading = decode.prepare(records, filter.parts)
       if (loading !== undefined) await loading
@@ -202,30 +200,29 @@ export class TopicSearch {
         const { partition, offset } = record
         if (filter.matches(record, decode, (gap) => gaps.push([gap, { topic, partition, offset }]))) found.add(record)
       }
-      if (performance.now() - since < TURN_MS) continue
-      await nextTurn()
-      since = performance.now()
+      await slicer.maybeYield()
     }
     // A slice that was not read to its end is read again.
     if (signal.aborted) return false
     await checkSameTopic(client, topic, this.topicId)
     const { records, leftOut } = found.take()
-    stretch.found = [...stretch.found, ...records]
-    for (const [gap, place] of gaps) if (place.offset > (leftOut.get(place.partition) ?? -1)) this.gaps.add(gap, place)
+    span.found = [...span.found, ...records]
+    for (const [gap, position] of gaps)
+      if (position.offset > (leftOut.get(position.partition) ?? -1)) this.gaps.add(gap, position)
     // The search resumes with the first record that was left out.
-    stretch.left = slices.map((slice, at) => {
+    span.left = slices.map((slice, at) => {
       const next = leftOut.get(slice.partition)
-      return { ...(stretch.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
+      return { ...(span.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
     })
     this.readBytes += read.bytes
-    this.bytesOf += offsetsIn(slices)
+    this.bytesOf += countOffsets(slices)
     if (read.oldestMs < Number.POSITIVE_INFINITY) this.oldestMs = read.oldestMs
     return leftOut.size > 0
   }
 }
 
 /** The ends of ranges, about `size` offsets together. Each range gives the same share. */
-function slicesOf(ranges: readonly OffsetRange[], size: number): readonly OffsetRange[] {
-  const share = Math.min(1, size / offsetsIn(ranges))
+function sliceRanges(ranges: readonly OffsetRange[], size: number): readonly OffsetRange[] {
+  const share = Math.min(1, size / countOffsets(ranges))
   return ranges.map((range) => ({ ...range, start: range.end - Math.ceil((range.end - range.start) * share) }))
 }

@@ -1,6 +1,6 @@
 import type { Client, TopicPartition } from '@millrace/client'
 import { Engine } from '../engine/engine.ts'
-import { offsetsIn } from '../reading/ranges.ts'
+import { countOffsets } from '../reading/ranges.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
 import { planQuery, type TopicPlan } from './plan.ts'
 
@@ -33,7 +33,7 @@ export async function estimateQuery(
   const { topics } = await planQuery(client, engine, sql, options)
   const bytesOf = options.bytesOf ?? (topics.length === 0 ? () => null : await storedBytes(client, topics))
   return topics.map(({ topic, ranges, maxRecords, ofRecords, ofPartitions }) => {
-    const records = Math.min(maxRecords, offsetsIn(ranges))
+    const records = Math.min(maxRecords, countOffsets(ranges))
     const stored = bytesOf(topic)
     // Like `ofRecords` it is only about the partitions that are read.
     const ofBytes = stored === null ? null : Math.round((stored * ranges.length) / ofPartitions)

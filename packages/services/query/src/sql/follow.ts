@@ -3,12 +3,12 @@ import type { Client, StartPosition } from '@millrace/client'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
 import type { ResultNote } from '../notes.ts'
-import { piecesOf } from '../reading/sizes.ts'
-import { type Token, tokensOf } from '../tokens.ts'
+import { chunkRecords } from '../reading/sizes.ts'
+import { type Token, tokenize } from '../tokens.ts'
 import { DEFAULTS } from './bounds.ts'
 import { Skips } from './missed.ts'
 import { planQuery, type QueryPlan, withAdvice } from './plan.ts'
-import { type QueryRow, rowsOf } from './query.ts'
+import { type QueryRow, readRows } from './query.ts'
 import { RowWriter } from './rows.ts'
 
 export interface FollowOptions {
@@ -21,8 +21,6 @@ export interface FollowOptions {
   readonly signal: AbortSignal
   /** Called first with the columns and no rows, then for each batch of records that has rows. */
   readonly onRows: (columns: readonly string[], rows: readonly QueryRow[]) => Promise<void>
-  /** Called for the first record that cannot be decoded, with its position and the reason. Filters do not find such records. */
-  readonly onUndecoded?: ((problem: string) => void) | undefined
   /** Called for the first note of each kind, that about records which cannot be decoded included. */
   readonly onNote?: ((note: ResultNote) => void) | undefined
 }
@@ -36,28 +34,27 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
     const topic = await topicToFollow(engine, plan)
     const names = new Map<string, Set<string>>()
     const writer = new RowWriter(decode, plan, names)
-    await onRows((await engine.ask('run', { sql: plan.sql })).columns, [])
-    const told = new Set<ResultNote['kind']>()
-    const tell = (notes: readonly ResultNote[]): void => {
+    await onRows((await engine.request('run', { sql: plan.sql })).columns, [])
+    const reported = new Set<ResultNote['kind']>()
+    const report = (notes: readonly ResultNote[]): void => {
       for (const note of notes) {
-        if (told.has(note.kind)) continue
-        told.add(note.kind)
-        if (note.kind === 'undecoded') options.onUndecoded?.(writer.gaps.undecoded.firstError as string)
+        if (reported.has(note.kind)) continue
+        reported.add(note.kind)
         options.onNote?.(note)
       }
     }
     const skips = new Skips(client)
-    for await (const records of recordsOf(client, topic, options)) {
-      if (!told.has('deleted')) tell(await skips.before(records))
-      for await (const piece of piecesOf([records])) {
+    for await (const records of consumeRecords(client, topic, options)) {
+      if (!reported.has('deleted')) report(await skips.before(records))
+      for await (const piece of chunkRecords([records])) {
         const rows = await writer.write(piece)
-        tell(writer.gaps.notes)
+        report(writer.gaps.notes)
         if (rows.length === 0) continue
-        await engine.ask('insert', { topic, rows })
-        const { columns } = await engine.ask('run', { sql, names })
-        for await (const found of rowsOf(engine)) await onRows(columns, found)
-        tell(await engine.ask('notes', {}))
-        await engine.ask('clear', { topic })
+        await engine.request('insert', { topic, rows })
+        const { columns } = await engine.request('run', { sql, names })
+        for await (const found of readRows(engine)) await onRows(columns, found)
+        report(await engine.request('notes', {}))
+        await engine.request('clear', { topic })
       }
     }
   } catch (error) {
@@ -65,7 +62,7 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
   }
 }
 
-function recordsOf(client: Client, topic: string, { from = 'latest', partitions, signal }: FollowOptions) {
+function consumeRecords(client: Client, topic: string, { from = 'latest', partitions, signal }: FollowOptions) {
   const assign = partitions?.map((partition) => ({ topic, partition, from })) ?? [{ topic, from }]
   return client.consumer({ assign, onOutOfRange: 'earliest', signal }).batches()
 }
@@ -76,14 +73,14 @@ const NEEDS_OTHERS: ReadonlySet<string> = new Set(
 
 /** Throws for statements whose result is about several records together. */
 async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promise<string> {
-  const words = tokensOf(sql).filter(({ kind }) => kind === 'name')
+  const words = tokenize(sql).filter(({ kind }) => kind === 'name')
   const word = words.find(({ text }) => NEEDS_OTHERS.has(text)) ?? secondSelect(words)
   if (word !== undefined) throw notPlain(`It has "${word.text}".`)
   const [first, second] = topics
   if (first === undefined || second !== undefined) throw notPlain('It must read one topic.')
   // Functions such as count have a result also where there is no record.
-  await engine.ask('run', { sql })
-  if ((await engine.ask('next', { max: 1 })).length > 0) throw notPlain('It aggregates over all records.')
+  await engine.request('run', { sql })
+  if ((await engine.request('next', { max: 1 })).length > 0) throw notPlain('It aggregates over all records.')
   return first.topic
 }
 

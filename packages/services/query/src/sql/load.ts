@@ -1,9 +1,9 @@
 import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { Engine } from '../engine/engine.ts'
-import { mergedRecords } from '../reading/merged-records.ts'
-import { type OffsetRange, offsetsIn, readRanges } from '../reading/ranges.ts'
-import { bytesOf, piecesOf, withoutData } from '../reading/sizes.ts'
+import { readMerged } from '../reading/merged-records.ts'
+import { type OffsetRange, countOffsets, readRanges } from '../reading/ranges.ts'
+import { recordBytes, chunkRecords, withoutData } from '../reading/sizes.ts'
 import { QueryLimitError } from '../limits.ts'
 import type { ResultNote } from '../notes.ts'
 import { missedNotes } from './missed.ts'
@@ -11,7 +11,7 @@ import type { TopicPlan } from './plan.ts'
 import type { RowWriter } from './rows.ts'
 
 /** What a query has read of a topic. */
-export interface TopicSeen {
+export interface ScanStats {
   readonly topic: string
   readonly records: number
   /** How many offsets the partitions have that are read, which is about the number of their records. */
@@ -28,13 +28,13 @@ export interface TopicSeen {
   readonly firstError: string | null
 }
 
-interface Loading {
+interface LoadContext {
   readonly client: Client
   readonly engine: Engine
   readonly writer: RowWriter
   readonly maxBytes: number
   readonly signal: AbortSignal
-  readonly onProgress: (seen: TopicSeen) => void
+  readonly onProgress: (seen: ScanStats) => void
 }
 
 /** This much stays in memory while the newest or oldest records of a topic are selected. Beyond it only positions are kept, and the records are fetched again. */
@@ -45,37 +45,37 @@ function maxKeptBytes(): number {
 /** Copies the records of a topic into its table. The notes are about those that could not be read. */
 export async function loadTopic(
   plan: TopicPlan,
-  loading: Loading,
-): Promise<{ readonly seen: TopicSeen; readonly notes: readonly ResultNote[] }> {
-  const counter = new SeenRecords(plan, loading)
+  context: LoadContext,
+): Promise<{ readonly seen: ScanStats; readonly notes: readonly ResultNote[] }> {
+  const counter = new TopicLoader(plan, context)
   let { ranges } = plan
-  if (offsetsIn(ranges) <= plan.maxRecords) await loadRanges(ranges, counter, loading)
-  else ranges = await loadSome(plan, counter, loading)
+  if (countOffsets(ranges) <= plan.maxRecords) await loadRanges(ranges, counter, context)
+  else ranges = await loadSome(plan, counter, context)
   const { seen } = counter
-  return { seen, notes: await missedNotes(loading.client, plan, { ranges, records: seen.records }) }
+  return { seen, notes: await missedNotes(context.client, plan, { ranges, records: seen.records }) }
 }
 
 /** Copies the first or last records, and returns their ranges. */
-async function loadSome(plan: TopicPlan, counter: SeenRecords, loading: Loading): Promise<readonly OffsetRange[]> {
-  const { client, signal } = loading
+async function loadSome(plan: TopicPlan, counter: TopicLoader, context: LoadContext): Promise<readonly OffsetRange[]> {
+  const { client, signal } = context
   const side = plan.isFromStart ? 'oldest' : 'newest'
   const count = plan.maxRecords
-  const { records, rest } = await mergedRecords(client, plan.ranges, { side, count, signal, keep: counter.keep })
-  counter.isCut = offsetsIn(rest) > 0
+  const { records, rest } = await readMerged(client, plan.ranges, { side, count, signal, keep: counter.keep })
+  counter.isCut = countOffsets(rest) > 0
   const chosen = plan.ranges.map((range, at) => {
     const left = rest[at] as OffsetRange
     return side === 'newest' ? { ...range, start: left.end } : { ...range, end: left.start }
   })
-  if (counter.keptBytes > maxKeptBytes()) await loadRanges(chosen, counter, loading)
-  else for await (const piece of piecesOf([records])) await counter.insert(piece)
+  if (counter.keptBytes > maxKeptBytes()) await loadRanges(chosen, counter, context)
+  else for await (const piece of chunkRecords([records])) await counter.insert(piece)
   return chosen
 }
 
-async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, loading: Loading): Promise<void> {
-  const { client, signal, onProgress } = loading
+async function loadRanges(ranges: readonly OffsetRange[], counter: TopicLoader, context: LoadContext): Promise<void> {
+  const { client, signal, onProgress } = context
   let inserting: Promise<void> = Promise.resolve()
   // The next records are read while SQLite inserts the last ones.
-  for await (const piece of piecesOf(readRanges(client, ranges, { signal }))) {
+  for await (const piece of chunkRecords(readRanges(client, ranges, { signal }))) {
     counter.checkBytes(piece)
     await inserting
     inserting = counter.insert(piece)
@@ -86,21 +86,21 @@ async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, 
   await inserting
 }
 
-class SeenRecords {
+class TopicLoader {
   private readonly plan: TopicPlan
-  private readonly loading: Loading
+  private readonly context: LoadContext
   isCut = false
   keptBytes = 0
   private readBytes = 0
   private counts = { records: 0, bytes: 0 }
   private times: readonly [number, number] | null = null
 
-  constructor(plan: TopicPlan, loading: Loading) {
+  constructor(plan: TopicPlan, context: LoadContext) {
     this.plan = plan
-    this.loading = loading
+    this.context = context
   }
 
-  get seen(): TopicSeen {
+  get seen(): ScanStats {
     const [firstMs, lastMs] = this.times ?? [null, null]
     const { topic, ofRecords } = this.plan
     return {
@@ -110,39 +110,39 @@ class SeenRecords {
       ...this.counts,
       firstMs,
       lastMs,
-      ...this.loading.writer.gaps.undecoded,
+      ...this.context.writer.gaps.undecoded,
     }
   }
 
-  /** What `mergedRecords` keeps. */
+  /** What `readMerged` keeps. */
   readonly keep = (record: ConsumedRecord): ConsumedRecord => {
-    this.keptBytes += bytesOf(record)
+    this.keptBytes += recordBytes(record)
     this.refuseAbove(this.keptBytes)
     return this.keptBytes <= maxKeptBytes() ? record : withoutData(record)
   }
 
   checkBytes(records: readonly ConsumedRecord[]): void {
-    for (const record of records) this.readBytes += bytesOf(record)
+    for (const record of records) this.readBytes += recordBytes(record)
     this.refuseAbove(this.readBytes)
   }
 
   private refuseAbove(bytes: number): void {
-    if (bytes <= this.loading.maxBytes) return
-    const max = Math.round(this.loading.maxBytes / 1e6)
+    if (bytes <= this.context.maxBytes) return
+    const max = Math.round(this.context.maxBytes / 1e6)
     throw new QueryLimitError('bytes', `The query reads more than ${max} MB of topic ${this.plan.topic}.`)
   }
 
   async insert(records: readonly ConsumedRecord[]): Promise<void> {
-    const { engine, writer } = this.loading
+    const { engine, writer } = this.context
     const rows = await writer.write(records)
     let [first, last] = this.times ?? [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
     for (const record of records) {
-      this.counts.bytes += bytesOf(record)
+      this.counts.bytes += recordBytes(record)
       first = Math.min(first, record.timestamp)
       last = Math.max(last, record.timestamp)
     }
     if (records.length > 0) this.times = [first, last]
     this.counts.records += records.length
-    if (rows.length > 0) await engine.ask('insert', { topic: this.plan.topic, rows })
+    if (rows.length > 0) await engine.request('insert', { topic: this.plan.topic, rows })
   }
 }

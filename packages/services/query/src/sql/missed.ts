@@ -1,6 +1,6 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { partitionNotes, type ResultNote, transactionNotes } from '../notes.ts'
-import { checkSameTopic, type OffsetRange, offsetsIn } from '../reading/ranges.ts'
+import { checkSameTopic, type OffsetRange, countOffsets } from '../reading/ranges.ts'
 import type { TopicPlan } from './plan.ts'
 
 const DELETED = 'records were deleted while the query ran, so some may be missing.'
@@ -26,7 +26,7 @@ export async function missedNotes(
     ({ start, end }, at) => end > start && ((firsts[at] ?? start) > start || (stables[at] ?? end) < end),
   )
   return [
-    ...partitionNotes('deleted', records < offsetsIn(ranges) ? shortened : [], DELETED),
+    ...partitionNotes('deleted', records < countOffsets(ranges) ? shortened : [], DELETED),
     // A transaction that has completed in the meantime is treated as written while the query ran.
     ...transactionNotes(ranges, written, stables),
   ]

@@ -1,11 +1,11 @@
-import { byLikeness, MillraceError, nearestName } from '@millrace/base'
+import { bySimilarity, MillraceError, nearestName } from '@millrace/base'
 import { AuthorizationError, type Client } from '@millrace/client'
-import { timeIn } from '../comparing/times.ts'
+import { parseTime } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
-import { type OffsetRange, offsetsIn, rangesOf } from '../reading/ranges.ts'
+import { type OffsetRange, countOffsets, resolveRanges } from '../reading/ranges.ts'
 import { type QueryBounds, DEFAULTS } from './bounds.ts'
-import { type Shortcuts, shortcutsOf } from './shortcuts.ts'
-import { type Uses, usesOf } from './uses.ts'
+import { type Pushdown, planPushdown } from './pushdown.ts'
+import { type Uses, analyzeUses } from './uses.ts'
 
 /** What is read of a topic. */
 export interface TopicPlan {
@@ -24,25 +24,25 @@ export interface TopicPlan {
 
 export interface QueryPlan {
   readonly sql: string
-  readonly shortcuts: Shortcuts
+  readonly pushdown: Pushdown
   readonly uses: Uses
   readonly topics: readonly TopicPlan[]
 }
 
 /** Finds out which topics a statement reads, and what of them. Creates their tables. Throws for a statement that cannot be run. */
 export async function planQuery(client: Client, engine: Engine, sql: string, bounds: QueryBounds): Promise<QueryPlan> {
-  const names = await topicsIn(client, engine, sql)
-  const shortcuts = shortcutsOf(sql)
-  const fromMs = Math.max(shortcuts.fromMs ?? 0, await timeOf(engine, shortcuts.fromSql))
-  const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, shortcuts, fromMs })))
-  return { sql, shortcuts, uses: usesOf(sql), topics }
+  const names = await findTopics(client, engine, sql)
+  const pushdown = planPushdown(sql)
+  const fromMs = Math.max(pushdown.fromMs ?? 0, await evaluateTime(engine, pushdown.fromSql))
+  const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, pushdown, fromMs })))
+  return { sql, pushdown, uses: analyzeUses(sql), topics }
 }
 
 /** SQLite names the tables that are missing one by one, and knows best which names are topics. */
-async function topicsIn(client: Client, engine: Engine, sql: string): Promise<readonly string[]> {
+async function findTopics(client: Client, engine: Engine, sql: string): Promise<readonly string[]> {
   const topics: string[] = []
   for (;;) {
-    const found = await engine.ask('check', { sql }).catch((error: Error) => {
+    const found = await engine.request('check', { sql }).catch((error: Error) => {
       throw withAdvice(error)
     })
     if (found.is === 'good') return topics
@@ -55,7 +55,7 @@ async function topicsIn(client: Client, engine: Engine, sql: string): Promise<re
         fix: `Write "${found.table}".`,
       })
     await checkTopic(client, found.table, sql)
-    await engine.ask('create', { topic: found.table })
+    await engine.request('create', { topic: found.table })
     topics.push(found.table)
   }
 }
@@ -86,7 +86,7 @@ async function checkTopic(client: Client, name: string, sql: string): Promise<vo
 
 function unknownTopic(name: string, names: readonly string[], denial: Error | null): Error {
   const nearest = nearestName(name, names)
-  const similar = [...new Set([...(nearest === null ? [] : [nearest]), ...byLikeness(name, names)])].slice(0, 3)
+  const similar = [...new Set([...(nearest === null ? [] : [nearest]), ...bySimilarity(name, names)])].slice(0, 3)
   const hidden = denial === null ? '.' : `, or you may not see it: ${denial.message}`
   return new MillraceError('REQUEST_REFUSED', `There is no topic ${name}${hidden}`, {
     ...(denial !== null && { cause: denial }),
@@ -102,40 +102,41 @@ function asTable(topic: string): string {
   return /^[a-z_]\w*$/i.test(topic) ? topic : `"${topic}"`
 }
 
-async function timeOf(engine: Engine, expression: string | null): Promise<number> {
+async function evaluateTime(engine: Engine, expression: string | null): Promise<number> {
   if (expression === null) return 0
-  await engine.ask('run', { sql: `select ${expression}` })
-  const [[time] = []] = await engine.ask('next', { max: 1 })
-  return timeIn(String(time)) || 0
+  await engine.request('run', { sql: `select ${expression}` })
+  const [[time] = []] = await engine.request('next', { max: 1 })
+  return parseTime(String(time)) || 0
 }
 
 interface Limits {
   readonly bounds: QueryBounds
-  readonly shortcuts: Shortcuts
+  readonly pushdown: Pushdown
   readonly fromMs: number
 }
 
-async function planTopic(client: Client, topic: string, { bounds, shortcuts, fromMs }: Limits): Promise<TopicPlan> {
+async function planTopic(client: Client, topic: string, { bounds, pushdown, fromMs }: Limits): Promise<TopicPlan> {
   const { to, sinceMs, maxRecords } = bounds
   const from = sinceMs === undefined ? bounds.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
   const { topicId, partitions: described } = await client.admin.describeTopic(topic)
   const known = described.map(({ partition }) => partition)
-  const partitions = partitionsToRead(known, { bounds, shortcuts })
-  const all = await rangesOf(client, topic, { partitions })
-  const given = from === undefined && to === undefined ? all : await rangesOf(client, topic, { from, to, partitions })
-  const later = fromMs === 0 ? all : await rangesOf(client, topic, { from: { timestamp: fromMs }, partitions })
+  const partitions = partitionsToRead(known, { bounds, pushdown })
+  const all = await resolveRanges(client, topic, { partitions })
+  const given =
+    from === undefined && to === undefined ? all : await resolveRanges(client, topic, { from, to, partitions })
+  const later = fromMs === 0 ? all : await resolveRanges(client, topic, { from: { timestamp: fromMs }, partitions })
   const ranges = given.map((range, at) => {
-    const start = Math.max(range.start, later[at]?.start ?? 0, shortcuts.startOffset)
-    return { ...range, start, end: Math.max(start, Math.min(range.end, shortcuts.endOffset)) }
+    const start = Math.max(range.start, later[at]?.start ?? 0, pushdown.startOffset)
+    return { ...range, start, end: Math.max(start, Math.min(range.end, pushdown.endOffset)) }
   })
   const isBounded =
-    from !== undefined || fromMs > 0 || shortcuts.startOffset > 0 || shortcuts.endOffset < Number.POSITIVE_INFINITY
+    from !== undefined || fromMs > 0 || pushdown.startOffset > 0 || pushdown.endOffset < Number.POSITIVE_INFINITY
   return {
     topic,
     topicId,
     ranges,
     written: await client.admin.partitionOffsets(ranges, 'latest'),
-    ofRecords: offsetsIn(all),
+    ofRecords: countOffsets(all),
     ofPartitions: known.length,
     maxRecords: maxRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.maxRecords),
     isFromStart: bounds.from !== undefined,
@@ -145,10 +146,10 @@ async function planTopic(client: Client, topic: string, { bounds, shortcuts, fro
 /** Only these need a leader. A partition of the options must exist; one of the statement has no records otherwise. */
 function partitionsToRead(
   known: readonly number[],
-  { bounds, shortcuts }: Omit<Limits, 'fromMs'>,
+  { bounds, pushdown }: Omit<Limits, 'fromMs'>,
 ): readonly number[] | undefined {
-  if (shortcuts.partitions === null) return bounds.partitions
-  const named = shortcuts.partitions.filter((one) => known.includes(one))
+  if (pushdown.partitions === null) return bounds.partitions
+  const named = pushdown.partitions.filter((one) => known.includes(one))
   return bounds.partitions === undefined
     ? named
     : bounds.partitions.filter((one) => !known.includes(one) || named.includes(one))

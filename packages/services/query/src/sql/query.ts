@@ -5,7 +5,7 @@ import { sizeOfRow, type SqlValue } from '../engine/messages.ts'
 import { QueryLimitError } from '../limits.ts'
 import type { ResultNote } from '../notes.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
-import { loadTopic, type TopicSeen } from './load.ts'
+import { loadTopic, type ScanStats } from './load.ts'
 import { planQuery, type TopicPlan, withAdvice } from './plan.ts'
 import { RowWriter } from './rows.ts'
 
@@ -13,7 +13,7 @@ export interface QueryOptions extends QueryBounds {
   readonly decode: RecordDecoder
   readonly signal?: AbortSignal | undefined
   /** Called while a topic is read. */
-  readonly onProgress?: ((seen: TopicSeen) => void) | undefined
+  readonly onProgress?: ((seen: ScanStats) => void) | undefined
   /** The result ends before a row that has more, and a note reports that. Default: a row of more than 150 MB is an error. */
   readonly maxRowBytes?: number | undefined
 }
@@ -24,7 +24,7 @@ export type QueryRow = readonly SqlValue[]
 export interface OpenQuery {
   /** Each has a name of its own: the second `key` is `key:1`. */
   readonly columns: readonly string[]
-  readonly seen: readonly TopicSeen[]
+  readonly seen: readonly ScanStats[]
   /** The rows in batches. SQLite computes them on demand. */
   readonly rows: AsyncIterable<readonly QueryRow[]>
   /** What the result has left out, and what may not be exact in it. Some of it is only known after the rows were read. */
@@ -48,18 +48,18 @@ export async function withQuery<T>(
     await using engine = new Engine({ maxMemoryBytes: options.maxMemoryBytes ?? DEFAULTS.maxMemoryBytes, signal })
     const plan = await planQuery(client, engine, sql, options)
     const { maxBytes = DEFAULTS.maxBytes, maxRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
-    const seen: TopicSeen[] = []
+    const seen: ScanStats[] = []
     const ofRecords: ResultNote[] = []
     const names = new Map<string, Set<string>>()
     for (const topic of plan.topics) {
       const writer = new RowWriter(options.decode, plan, names)
       const own = await loadTopic(topic, { client, engine, writer, maxBytes, signal, onProgress })
       seen.push(own.seen)
-      ofRecords.push(...(own.seen.isCut ? [cutNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
+      ofRecords.push(...(own.seen.isCut ? [truncationNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
-    const { columns } = await engine.ask('run', { sql, maxRowBytes, names })
-    const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.ask('notes', {}))]
-    return await use({ columns, seen, rows: rowsOf(engine), notes })
+    const { columns } = await engine.request('run', { sql, maxRowBytes, names })
+    const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.request('notes', {}))]
+    return await use({ columns, seen, rows: readRows(engine), notes })
   } catch (error) {
     signal.throwIfAborted()
     throw withAdvice(error as Error)
@@ -68,7 +68,7 @@ export async function withQuery<T>(
   }
 }
 
-function cutNote({ topic, maxRecords, isFromStart }: TopicPlan): ResultNote {
+function truncationNote({ topic, maxRecords, isFromStart }: TopicPlan): ResultNote {
   const message = `Only the ${isFromStart ? 'first' : 'last'} ${maxRecords} of the records of ${topic} were read.`
   return { kind: 'record-limit', message, topic, count: maxRecords }
 }
@@ -81,9 +81,9 @@ function tooLong(maxMs: number): QueryLimitError {
 }
 
 /** What is left of the result of the statement that runs. */
-export async function* rowsOf(engine: Engine): AsyncGenerator<readonly QueryRow[]> {
+export async function* readRows(engine: Engine): AsyncGenerator<readonly QueryRow[]> {
   for (;;) {
-    const rows = await engine.ask('next', { max: ROWS_PER_BATCH })
+    const rows = await engine.request('next', { max: ROWS_PER_BATCH })
     if (rows.length === 0) return
     yield rows
   }
@@ -94,7 +94,7 @@ export interface QueryResult {
   readonly rows: readonly QueryRow[]
   /** Whether there are more rows than these. */
   readonly isCut: boolean
-  readonly seen: readonly TopicSeen[]
+  readonly seen: readonly ScanStats[]
   /** What the result has left out, and what may not be exact in it. */
   readonly notes: readonly ResultNote[]
 }

@@ -4,11 +4,11 @@ import type { QueryRow } from './query.ts'
 /** Text that is an object or a list in JSON becomes one, so that other tools find its fields. */
 export function jsonRows(columns: readonly string[], rows: readonly QueryRow[]): string {
   return rows
-    .map((row) => `{${columns.map((name, at) => `${JSON.stringify(name)}:${jsonOf(row[at] ?? null)}`).join()}}\n`)
+    .map((row) => `{${columns.map((name, at) => `${JSON.stringify(name)}:${toJson(row[at] ?? null)}`).join()}}\n`)
     .join('')
 }
 
-function jsonOf(value: SqlValue): string {
+function toJson(value: SqlValue): string {
   return typeof value === 'string' && isJson(value)
     ? value.replaceAll(/[\r\n]/g, ' ')
     : JSON.stringify(jsonValue(value))

@@ -7,7 +7,7 @@ import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
 import type { TopicRow } from '../engine/messages.ts'
 import { Gaps } from '../notes.ts'
 import { headerText, RecordView } from '../record-view.ts'
-import type { FieldShortcut, Shortcuts } from './shortcuts.ts'
+import type { FieldPredicate, Pushdown } from './pushdown.ts'
 import type { Uses } from './uses.ts'
 
 const isEqual = comparison('=')
@@ -17,7 +17,7 @@ export class RowWriter {
   /** What is missing in the rows so far. */
   readonly gaps = new Gaps()
   private readonly decoder: RecordDecoder
-  private readonly shortcuts: Shortcuts
+  private readonly pushdown: Pushdown
   private readonly uses: Uses
   private readonly parts: readonly RecordPart[]
   private readonly names: Map<string, Set<string>>
@@ -28,13 +28,13 @@ export class RowWriter {
   /** `names` gets the `ShownNames` of the records. */
   constructor(
     decoder: RecordDecoder,
-    { shortcuts, uses }: { readonly shortcuts: Shortcuts; readonly uses: Uses },
+    { pushdown, uses }: { readonly pushdown: Pushdown; readonly uses: Uses },
     names: Map<string, Set<string>>,
   ) {
     this.names = names
-    const { columns } = shortcuts
+    const { columns } = pushdown
     this.decoder = decoder
-    this.shortcuts = shortcuts
+    this.pushdown = pushdown
     this.uses = uses
     this.parts = (['key', 'value'] as const).filter((part) => columns.has(part) || columns.has('error'))
   }
@@ -46,7 +46,7 @@ export class RowWriter {
     const rows: TopicRow[] = []
     for (const record of records) {
       const view = new RecordView(record, this.decoder)
-      const row = this.rowOf(view)
+      const row = this.toRow(view)
       if (row !== null) rows.push(row)
       view.report((gap) => this.gaps.add(gap, record))
     }
@@ -54,9 +54,9 @@ export class RowWriter {
   }
 
   /** Null for a record that certainly does not matter. */
-  private rowOf(view: RecordView): TopicRow | null {
+  private toRow(view: RecordView): TopicRow | null {
     const { record } = view
-    const { columns, key: wanted, fields } = this.shortcuts
+    const { columns, key: wanted, fields } = this.pushdown
     if (wanted !== null) {
       const found = view.text('key')
       if (found === null || !isEqual(found, wanted)) return null
@@ -64,7 +64,7 @@ export class RowWriter {
     if (fields.some((field) => isOther(view, field))) return null
     const [key, value] = [this.cell(view, 'key'), this.cell(view, 'value')]
     const time = columns.has('time') ? sqlTime(record.timestamp) : null
-    const headers = columns.has('headers') ? headersOf(record) : null
+    const headers = columns.has('headers') ? headersJson(record) : null
     return [record.partition, record.offset, time, key, value, headers, view.error]
   }
 
@@ -95,7 +95,7 @@ export class RowWriter {
     const name = markedFields(json).find((one) => this.uses.computesWith?.(one))
     if (name === undefined) return
     this.isRounding = true
-    view.doubted(
+    view.warn(
       () =>
         `The field ${name} has decimals or long numbers. They are compared exactly, but sums and other arithmetic keep about 15 digits.`,
     )
@@ -103,7 +103,7 @@ export class RowWriter {
 }
 
 /** Whether a field certainly has another value, so that SQLite need not see the record. Of a name that occurs several times, SQLite takes the first field. */
-function isOther(view: RecordView, { name, equals }: FieldShortcut): boolean {
+function isOther(view: RecordView, { name, equals }: FieldPredicate): boolean {
   const found = view.field('value', [name])
   if (found === undefined || (found !== null && isEqual(found, equals))) return false
   const { source } = view.read('value')
@@ -111,7 +111,7 @@ function isOther(view: RecordView, { name, equals }: FieldShortcut): boolean {
 }
 
 /** An object; a name that occurs several times has a list. */
-function headersOf({ headers }: ConsumedRecord): string {
+function headersJson({ headers }: ConsumedRecord): string {
   if (headers.length === 0) return '{}'
   const byName = Map.groupBy(headers, ({ key }) => key)
   return JSON.stringify(

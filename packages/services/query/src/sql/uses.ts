@@ -1,5 +1,5 @@
 import type { RecordPart } from '../decoding/record-decoder.ts'
-import { type Token, tokensOf } from '../tokens.ts'
+import { type Token, tokenize } from '../tokens.ts'
 
 /** What a statement may do with records, judging by its tokens. It decides only which notes its result gets. */
 export interface Uses {
@@ -9,8 +9,8 @@ export interface Uses {
   readonly computesWith: ((field: string) => boolean) | null
 }
 
-export function usesOf(sql: string): Uses {
-  const tokens = tokensOf(sql)
+export function analyzeUses(sql: string): Uses {
+  const tokens = tokenize(sql)
   const sources = tokens.flatMap((token, at) => {
     if (token.kind === 'sign' && token.text.startsWith('->')) return tokens[at - 1] ?? []
     if (token.kind !== 'name' || !/^jsonb?_(?:extract|each|tree|type|array_length)$/.test(token.text)) return []

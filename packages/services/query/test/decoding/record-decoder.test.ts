@@ -5,7 +5,7 @@ import type { ConsumedRecord } from '@millrace/client'
 import { Decimal, type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, freePorts } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { readPage, RecordDecoder, valueOf } from '../../src/index.ts'
+import { readPage, RecordDecoder, displayValue } from '../../src/index.ts'
 
 function record(value: string | Uint8Array | null, key: string | Uint8Array | null = null): ConsumedRecord {
   const bytes = (data: string | Uint8Array | null) => (typeof data === 'string' ? Buffer.from(data) : data)
@@ -23,7 +23,7 @@ it.each([
 ])('reads %j as %s', (bytes, decoder, value) => {
   const part = new RecordDecoder().decode(record(bytes), 'value')
   expect(part).toMatchObject({ decoder, error: null, schemaId: null })
-  expect(part === null ? null : valueOf(part)).toEqual(value)
+  expect(part === null ? null : displayValue(part)).toEqual(value)
 })
 
 it.each([

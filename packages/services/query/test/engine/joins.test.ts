@@ -1,8 +1,8 @@
 import { DatabaseSync } from 'node:sqlite'
 import { expect, it } from 'vitest'
 import { addFunctions } from '../../src/engine/functions.ts'
-import { rewrittenWithIndexes } from '../../src/engine/joins.ts'
-import { rewritten } from '../../src/engine/rewriting/statement.ts'
+import { rewriteWithIndexes } from '../../src/engine/joins.ts'
+import { rewriteStatement } from '../../src/engine/rewriting/statement.ts'
 
 const VALUES = [
   '007',
@@ -47,8 +47,8 @@ it.each([
       .all()
       .map((row) => JSON.stringify(row))
       .toSorted()
-  const expected = rows(rewritten(sql, new Set()).sql)
-  const found = rewrittenWithIndexes(db, sql, ['a', 'b'])
+  const expected = rows(rewriteStatement(sql, new Set()).sql)
+  const found = rewriteWithIndexes(db, sql, ['a', 'b'])
   expect([found.inexactJoins, rows(found.sql)]).toEqual([[], expected])
   expect(JSON.stringify(db.prepare(`explain query plan ${found.sql}`).all())).toContain('INDEX keys of')
 })
@@ -56,7 +56,7 @@ it.each([
 it('a join that needs an index of a subquery keeps that of SQLite, and says so', () => {
   using db = database()
   const sql = 'select 1 from a left join (select key, count(*) from b group by key) c on c.key = a.key'
-  const found = rewrittenWithIndexes(db, sql, ['a', 'b'])
+  const found = rewriteWithIndexes(db, sql, ['a', 'b'])
   expect(found.inexactJoins).toEqual(['key'])
   expect(JSON.stringify(db.prepare(`explain query plan ${found.sql}`).all())).toContain('AUTOMATIC')
 })
@@ -67,8 +67,8 @@ it.each([
 ])('a subquery that looks for the key of each record has an index: %s', (condition) => {
   using db = database()
   const sql = `select offset from a where ${condition}`
-  const expected = db.prepare(rewritten(sql, new Set()).sql).all()
-  const found = rewrittenWithIndexes(db, sql, ['a', 'b'])
+  const expected = db.prepare(rewriteStatement(sql, new Set()).sql).all()
+  const found = rewriteWithIndexes(db, sql, ['a', 'b'])
   expect([found.inexactJoins, db.prepare(found.sql).all()]).toEqual([[], expected])
   expect(JSON.stringify(db.prepare(`explain query plan ${found.sql}`).all())).toContain('INDEX keys of')
 })

@@ -1,14 +1,14 @@
 import { DatabaseSync } from 'node:sqlite'
 import { afterAll, describe, expect, it } from 'vitest'
-import { markedDecimal, unmarked, withLongNumbersMarked } from '../../src/comparing/marked-json.ts'
+import { markedDecimal, stripMarks, withLongNumbersMarked } from '../../src/comparing/marked-json.ts'
 import { addFunctions } from '../../src/engine/functions.ts'
-import { rewritten } from '../../src/engine/rewriting/statement.ts'
+import { rewriteStatement } from '../../src/engine/rewriting/statement.ts'
 import { Spellings } from '../../src/engine/spellings.ts'
 
-const doubts: string[] = []
+const warnings: string[] = []
 const db = new DatabaseSync(':memory:')
 const plain = new DatabaseSync(':memory:')
-addFunctions(db, (sentence) => doubts.push(sentence()))
+addFunctions(db, (sentence) => warnings.push(sentence()))
 for (const one of [db, plain])
   one.exec(`
     create table t (n integer, key text, value text, "a b" text);
@@ -20,7 +20,7 @@ for (const one of [db, plain])
 afterAll(() => [db, plain].forEach((one) => one.close()))
 
 function rows(sql: string): readonly Readonly<Record<string, unknown>>[] {
-  return db.prepare(rewritten(sql, new Set()).sql).all()
+  return db.prepare(rewriteStatement(sql, new Set()).sql).all()
 }
 
 describe('a rewritten statement', () => {
@@ -155,26 +155,29 @@ describe('a rewritten statement', () => {
   })
 
   it('says why a field of text and an invalid time are null', () => {
-    doubts.length = 0
+    warnings.length = 0
     expect(rows(`select coalesce(other->>'a', date(other), date(null)) as n from ${RECORD}`)).toEqual([{ n: null }])
-    expect(doubts).toEqual([expect.stringContaining('"text" is not JSON'), expect.stringContaining('date gives null')])
+    expect(warnings).toEqual([
+      expect.stringContaining('"text" is not JSON'),
+      expect.stringContaining('date gives null'),
+    ])
   })
 
-  it('doubts comparisons that cannot be meant', () => {
-    doubts.length = 0
+  it('warns of comparisons that are probably mistakes', () => {
+    warnings.length = 0
     rows("select at > 1769860800, at = '2026-02-30', at = 'other', 'n/a' = 1 from times where n = 1")
-    expect(doubts).toEqual([
+    expect(warnings).toEqual([
       expect.stringContaining('not as seconds'),
       expect.stringContaining('"2026-02-30" is not a valid time'),
     ])
   })
 
   it('says that the division of a field has dropped a remainder, because a double can look like an integer', () => {
-    doubts.length = 0
+    warnings.length = 0
     rows("select n / 2, value->>'a' / 3, value->>'a' / 2.0 from t")
-    expect(doubts).toEqual([])
+    expect(warnings).toEqual([])
     rows("select value->>'a' / 2 from t")
-    expect(doubts).toEqual([expect.stringContaining('3 / 2 is 1')])
+    expect(warnings).toEqual([expect.stringContaining('3 / 2 is 1')])
   })
 
   it.each([
@@ -184,24 +187,24 @@ describe('a rewritten statement', () => {
     ['with recursive c(x) as (select 1) select at from times union all select x from c order by at', ['at']],
     ['select at, *, random() from times order by 1, n', []],
   ])('names the keys that it leaves to SQLite: %s', (sql, keys) => {
-    expect(rewritten(sql, new Set()).inexactKeys).toEqual(keys)
+    expect(rewriteStatement(sql, new Set()).inexactKeys).toEqual(keys)
   })
 
   it('says that JSON has rounded a field', () => {
-    doubts.length = 0
+    warnings.length = 0
     rows("select json_array('[0.5]'->>0), json_array('[12345678901234.56]'->0), json_array('[12345678901234.56]'->>0)")
-    expect(doubts).toEqual([expect.stringContaining('keeps 15 digits')])
+    expect(warnings).toEqual([expect.stringContaining('keeps 15 digits')])
   })
 
   it('does not take a field that is called time for the time of a record', () => {
     const sql = (item: string) => `select 1 from (select ${item} as time from t group by 1) a join u on a.time = u.time`
-    expect(rewritten(sql("value->>'at'"), new Set(['time'])).inexactJoins).toEqual(['time'])
-    expect(rewritten(sql('t.time'), new Set(['time'])).inexactJoins).toEqual([])
+    expect(rewriteStatement(sql("value->>'at'"), new Set(['time'])).inexactJoins).toEqual(['time'])
+    expect(rewriteStatement(sql('t.time'), new Set(['time'])).inexactJoins).toEqual([])
   })
 
   it('leaves a join its index, and says where that is not exact', () => {
     const sql = "select 1 from a join b on a.offset = b.offset and a.id = b.id and a.id = 'x'"
-    const found = rewritten(sql, new Set(['offset', 'id']))
+    const found = rewriteStatement(sql, new Set(['offset', 'id']))
     expect([found.sql.match(/millrace_equal/g)?.length, found.inexactJoins]).toEqual([1, ['id']])
   })
 })
@@ -210,17 +213,18 @@ it('long numbers are text for SQLite, and numbers again for people', () => {
   const json = '{"a":[1.123456789012345678, 9223372036854775807,18446744073709551615],"b":"\\":1.123456789012345678"}'
   const marked = withLongNumbersMarked(json)
   expect(JSON.parse(marked)).toMatchObject({ a: ['1.123456789012345678', 2 ** 63, '18446744073709551615'] })
-  expect(unmarked(marked)).toBe(json)
+  expect(stripMarks(marked)).toBe(json)
 })
 
 it('long numbers stay numbers in the parts of a value, and functions for text see what people see', () => {
-  const place = '{"lon":-13.404954000000001,"id":18446744073709551615,"text":"18446744073709551615","zip":"\\u00312"}'
-  const json = withLongNumbersMarked(`{"total":${markedDecimal('12.50')},"place":${place}}`)
+  const position =
+    '{"lon":-13.404954000000001,"id":18446744073709551615,"text":"18446744073709551615","zip":"\\u00312"}'
+  const json = withLongNumbersMarked(`{"total":${markedDecimal('12.50')},"place":${position}}`)
   const [row = {}] = rows(
     `select value->'place', value->'place'->'id', substr(value, 1, 12), instr(value, '"12.50"') from (select '${json}' as value)`,
   )
-  expect(Object.values(row).map((one) => unmarked(String(one)))).toEqual([
-    place,
+  expect(Object.values(row).map((one) => stripMarks(String(one)))).toEqual([
+    position,
     '18446744073709551615',
     '{"total":"12',
     '10',

@@ -1,7 +1,7 @@
 import type { Client, ConsumedRecord, ConsumerOptions } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import { expect, inject, it } from 'vitest'
-import { mergedRecords, type OffsetRange } from '../../src/index.ts'
+import { readMerged, type OffsetRange } from '../../src/index.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const DATA = Buffer.alloc(1e6)
@@ -32,7 +32,7 @@ function logsOf(partitions: readonly (readonly ConsumedRecord[])[]) {
 it.each(['oldest', 'newest'] as const)('the %s records behind a large gap cost few others', async (side) => {
   const { client, read } = logsOf([Array.from({ length: 40_000 }, (_, at) => record(0, 1e6 + at, at, 1))])
   const ranges = [{ topic: 't', partition: 0, start: 0, end: 2e6 }]
-  const { records } = await mergedRecords(client, ranges, { side, count: 50 })
+  const { records } = await readMerged(client, ranges, { side, count: 50 })
   expect([records.length, records[0]?.timestamp]).toEqual([50, side === 'oldest' ? 0 : 39_950])
   expect(read.records).toBeLessThan(side === 'oldest' ? 100 : 10_000)
 })
@@ -60,7 +60,7 @@ it('pages end at their records or bytes, and have each record once in the order 
       start: 0,
       end: end + random.below(99),
     }))
-    const placesOf = (records: readonly ConsumedRecord[]) =>
+    const toPositions = (records: readonly ConsumedRecord[]) =>
       records.map(({ timestamp, value }) => [timestamp, value?.length])
     for (let at = 0; at < left.length;) {
       const page: ConsumedRecord[] = []
@@ -68,8 +68,10 @@ it('pages end at their records or bytes, and have each record once in the order 
         page.push(left[at] as ConsumedRecord)
         bytes += left[at]?.value?.length ?? 0
       }
-      const { records, rest } = await mergedRecords(client, ranges, wanted)
-      expect(placesOf(records), `seed ${seed}`).toEqual(placesOf(wanted.side === 'oldest' ? page : page.toReversed()))
+      const { records, rest } = await readMerged(client, ranges, wanted)
+      expect(toPositions(records), `seed ${seed}`).toEqual(
+        toPositions(wanted.side === 'oldest' ? page : page.toReversed()),
+      )
       ranges = rest
     }
   }

@@ -1,15 +1,15 @@
 import type { Client, TopicPartition } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
-import { rangesOf } from '../../src/reading/ranges.ts'
+import { resolveRanges } from '../../src/reading/ranges.ts'
 
 /** Two partitions with 10 records, of which 4 are before the time. Partition 1 has no leader for so many calls, from the first one about a time on. */
 function clientWithoutLeaderFor(calls: number): Client {
   let left: number | null = null
-  const partitionOffsets = (places: readonly TopicPartition[], at: unknown) => {
+  const partitionOffsets = (partitions: readonly TopicPartition[], at: unknown) => {
     if (typeof at === 'object') left ??= calls
     const isLed = left === null || left-- <= 0
     const offset = at === 'earliest' ? 0 : at === 'last-stable' ? 10 : 4
-    return Promise.resolve(places.map(({ partition }) => (partition === 0 || isLed ? offset : null)))
+    return Promise.resolve(partitions.map(({ partition }) => (partition === 0 || isLed ? offset : null)))
   }
   const describeTopic = () => Promise.resolve({ partitions: [{ partition: 0 }, { partition: 1 }] })
   return { admin: { describeTopic, partitionOffsets } } as unknown as Client
@@ -20,13 +20,13 @@ describe.each([
   [{ to: { timestamp: 1 } }, { start: 0, end: 4 }],
 ])('a partition that loses its leader while %j is looked up', (bounds, range) => {
   it('is an error, or is left out if that is allowed', async () => {
-    await expect(rangesOf(clientWithoutLeaderFor(9), 't', bounds)).rejects.toThrow(
+    await expect(resolveRanges(clientWithoutLeaderFor(9), 't', bounds)).rejects.toThrow(
       'Partition 1 of topic t has no leader',
     )
-    expect(await rangesOf(clientWithoutLeaderFor(9), 't', { ...bounds, onlyLed: true })).toMatchObject([range])
+    expect(await resolveRanges(clientWithoutLeaderFor(9), 't', { ...bounds, onlyLed: true })).toMatchObject([range])
   })
 
   it('has its range if it gets a leader again', async () => {
-    expect(await rangesOf(clientWithoutLeaderFor(1), 't', bounds)).toMatchObject([range, range])
+    expect(await resolveRanges(clientWithoutLeaderFor(1), 't', bounds)).toMatchObject([range, range])
   })
 })

@@ -64,7 +64,7 @@ async function rows(sql: string, options?: Partial<QueryOptions>): Promise<Query
 }
 
 describe('a query', () => {
-  it('has a note for each kind of doubt, and none for milliseconds that become seconds', async () => {
+  it('has a note for each kind of warning, and none for milliseconds that become seconds', async () => {
     const seconds = await query("select datetime((1769860800001 + (value->>'id')) / 1000, 'unixepoch') from orders")
     expect(seconds.notes).toEqual([])
     const { notes } = await query("select value->>'id' / 2, time > 1769860800 from orders")

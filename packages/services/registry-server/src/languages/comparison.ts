@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import { type Incompatibility, InvalidSchema } from './parsed-schema.ts'
 
 /** Enough for schemas with tens of thousands of fields. This many steps take less than half a second. */
@@ -29,8 +30,7 @@ export class Comparison<Part extends object> {
 
   problems(reader: Part, writer: Part, path: string): Problems {
     this.step()
-    let ofReader = this.known.get(reader)
-    if (ofReader === undefined) this.known.set(reader, (ofReader = new Map()))
+    const ofReader = getOrInsert(this.known, reader, () => new Map())
     const known = ofReader.get(writer)
     if (known !== undefined) return known ?? NONE
     ofReader.set(writer, null)
@@ -46,7 +46,7 @@ export class Comparison<Part extends object> {
   }
 
   /** To be called where many values are looked up, such as the symbols of an enum. Ten of them take the time of one step. */
-  lookUp(count: number): void {
+  countLookups(count: number): void {
     this.step(count / 10)
   }
 
@@ -64,7 +64,7 @@ function tooLarge(reason: string): InvalidSchema {
 }
 
 /** Concatenates lists of problems, without duplicates. */
-export function joined(...lists: readonly Problems[]): Problems {
+export function mergeProblems(...lists: readonly Problems[]): Problems {
   const filled = lists.filter((list) => list.length > 0)
   if (filled.length < 2) return filled[0] ?? NONE
   return [...new Set(filled.flat())].slice(0, MAX_PROBLEMS)

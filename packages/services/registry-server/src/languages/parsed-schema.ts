@@ -15,7 +15,7 @@ export interface ParsedSchema {
   /** Equivalent schemas have the same text: `normalize=true`. */
   readonly normalized: string
   /** The text that earlier releases stored for it. It may have lost details, but its id is the one that producers have. */
-  former(isNormalized: boolean): string
+  legacyText(isNormalized: boolean): string
   /** The record or message that it describes, if it has a name. */
   readonly name: string | null
   /** The fields of that record or message, or the properties of the object. */

@@ -12,7 +12,7 @@ import {
 } from '@millrace/security'
 import type { Draft } from '../subjects/draft.ts'
 import { parseSubject, subjectOfReference } from '../subjects/names.ts'
-import { RegistryRefusal } from '../subjects/refusal.ts'
+import { RestError } from '../subjects/rest-error.ts'
 import { withoutAlias } from '../subjects/settings.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
@@ -35,8 +35,8 @@ export interface RegistryUser {
 
 /** Authenticates and authorizes the users of a registry. */
 export interface RegistryAccess {
-  /** Throws a {@link RegistryRefusal} with the status 401, 403 or 429 if these credentials are not accepted. */
-  enter(source: RequestSource): Promise<RegistryUser>
+  /** Throws a {@link RestError} with the status 401, 403 or 429 if these credentials are not accepted. */
+  authenticate(source: RequestSource): Promise<RegistryUser>
 }
 
 /** The subjects `orders-key` and `orders-value` belong to the topic `orders`. */
@@ -93,7 +93,7 @@ const ANYBODY: RegistryUser = { name: 'ANONYMOUS', may: () => true }
 export function addAccess(server: FastifyInstance, state: RegistryState, access: RegistryAccess | null): void {
   server.decorateRequest(DECORATOR)
   server.addHook('onRequest', async (request) => {
-    const user = access === null || isProbe(request) ? ANYBODY : await access.enter(sourceOf(request))
+    const user = access === null || isProbe(request) ? ANYBODY : await access.authenticate(requestSource(request))
     request.setDecorator(DECORATOR, new Permissions(user, state))
   })
 }
@@ -107,12 +107,12 @@ function isProbe({ routeOptions }: FastifyRequest): boolean {
 }
 
 /** Sockets of a node know the certificate of the client. */
-function sourceOf({ headers, raw: { socket } }: FastifyRequest): RequestSource {
+function requestSource({ headers, raw: { socket } }: FastifyRequest): RequestSource {
   const { certificateSubject } = socket as { readonly certificateSubject?: string }
   return { host: socket.remoteAddress ?? '', certificateSubject, headers }
 }
 
-type Place = Pick<Version, 'subject' | 'version'>
+type SubjectVersion = Pick<Version, 'subject' | 'version'>
 type Permission = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS'
 
 /** The permissions of a request's user. Check them where the request is decided, because the relevant aliases and references can change until then. */
@@ -131,9 +131,9 @@ export class Permissions {
   }
 
   /** The subject that a request resolves to. If the request names an alias, the permission on this subject applies. */
-  checked(permission: Permission, asked: string): string {
-    const subject = withoutAlias(this.state, asked)
-    if (!this.has(permission, subject)) throw this.refusal(permission, subject, asked)
+  resolveAndCheck(permission: Permission, requested: string): string {
+    const subject = withoutAlias(this.state, requested)
+    if (!this.has(permission, subject)) throw this.refusal(permission, subject, requested)
     return subject
   }
 
@@ -159,10 +159,10 @@ export class Permissions {
    * Whether the user may read this version: also if a schema that the user may read references it, because no client could use that one otherwise. A deleted
    * schema may refer to an older version of this name and number.
    */
-  readonly reads = (asked: Place): boolean => {
+  readonly reads = (requested: SubjectVersion): boolean => {
     const { schemas } = this.state
     // Grows during the iteration.
-    const open = new Set<Place>([asked])
+    const open = new Set<SubjectVersion>([requested])
     for (const { subject, version } of open) {
       if (this.sees(subject)) return true
       const own = schemas.version(subject, version)
@@ -174,10 +174,10 @@ export class Permissions {
     return false
   }
 
-  /** `asked` is the name in the request, which may be an alias of `subject`. */
-  checkReading(subject: string, version: number | 'latest', asked = subject): void {
+  /** `requested` is the name in the request, which may be an alias of `subject`. */
+  checkReading(subject: string, version: number | 'latest', requested = subject): void {
     if (version === 'latest' ? !this.sees(subject) : !this.reads({ subject, version }))
-      throw this.refusal('DESCRIBE', subject, asked)
+      throw this.refusal('DESCRIBE', subject, requested)
   }
 
   /** A schema discloses what it references. */
@@ -190,14 +190,14 @@ export class Permissions {
    * The schemas that the user may read in some subject. Throws if there is none. The subject that the client asked for comes first, because thousands
    * can have the same schema for their keys.
    */
-  readable<T extends StoredSchema>(schemas: readonly T[], asked = ''): readonly [T, ...T[]] {
+  filterReadable<T extends StoredSchema>(schemas: readonly T[], requested = ''): readonly [T, ...T[]] {
     const index = this.state.schemas
     const isReadable = (schema: T): boolean =>
-      index.versionsOf(asked).some((version) => version.schema === schema && this.reads(version)) ||
+      index.versionsOf(requested).some((version) => version.schema === schema && this.reads(version)) ||
       index.usesOf(schema).some(this.reads)
     const [first, ...others] = schemas.filter(isReadable)
     if (first !== undefined) return [first, ...others]
-    if (parseSubject(asked).name !== '' && !this.sees(asked)) throw this.refusal('DESCRIBE', asked)
+    if (parseSubject(requested).name !== '' && !this.sees(requested)) throw this.refusal('DESCRIBE', requested)
     // The subjects of the schema are not named, because the user may not know that they exist.
     const { id } = schemas[0] ?? { id: 'ID' }
     throw this.forbidden(
@@ -211,8 +211,8 @@ export class Permissions {
   }
 
   /** The same whether or not the subject exists. Only a user with the permission on an alias learns which subject is behind it. */
-  private refusal(permission: Permission, resolved: string, asked = resolved): RegistryRefusal {
-    const subject = this.has(permission, asked) ? resolved : asked
+  private refusal(permission: Permission, resolved: string, requested = resolved): RestError {
+    const subject = this.has(permission, requested) ? resolved : requested
     const topic = topicOf(parseSubject(subject).name)
     const [operation, verb] = OPERATIONS[permission]
     return this.forbidden(`${verb} the topic ${topic}, which this request to the subject ${subject} requires`, {
@@ -222,10 +222,10 @@ export class Permissions {
     })
   }
 
-  private forbidden(action: string, missing: MissingPermission): RegistryRefusal {
+  private forbidden(action: string, missing: MissingPermission): RestError {
     const principal = `User:${this.user.name}`
     const message = `${principal} is not authorized to ${action}. Grant it with: ${grantCommand(principal, missing)}`
-    return new RegistryRefusal(40301, 403, message)
+    return new RestError(40301, 403, message)
   }
 }
 

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { type ConnectionOptions, isAuthorizationError } from '@millrace/client'
 import { ClusterAuthenticator } from '@millrace/http-auth'
-import { RegistryRefusal } from '../subjects/refusal.ts'
+import { RestError } from '../subjects/rest-error.ts'
 import type { RegistryAccess, RegistryUser, RequestSource } from './access.ts'
 import { ClusterAuthorizer, type ClusterAuthorizerDeps } from './cluster-authorizer.ts'
 
@@ -45,19 +45,15 @@ export class ClusterAccess implements RegistryAccess {
     return this.authorizer.isAvailable
   }
 
-  async enter({ headers, host }: RequestSource): Promise<RegistryUser> {
+  async authenticate({ headers, host }: RequestSource): Promise<RegistryUser> {
     const login = await this.authenticator.check(headers.authorization)
-    if ('problem' in login) throw refusalFor(login.problem)
+    if ('problem' in login) throw toRestError(login.problem)
     return this.authorizer.user(login.user, host)
   }
 }
 
-function refusalFor(problem: 'needs login' | 'busy'): RegistryRefusal {
+function toRestError(problem: 'needs login' | 'busy'): RestError {
   return problem === 'busy'
-    ? new RegistryRefusal(429, 429, 'Too many authentications are in progress. Retry in a second.')
-    : new RegistryRefusal(
-        401,
-        401,
-        'Authenticate as a user of the cluster: HTTP Basic with its password, or a bearer token.',
-      )
+    ? new RestError(429, 429, 'Too many authentications are in progress. Retry in a second.')
+    : new RestError(401, 401, 'Authenticate as a user of the cluster: HTTP Basic with its password, or a bearer token.')
 }

@@ -159,21 +159,21 @@ export class ClusterAuthorizer {
 function authorizerWith(listed: readonly ListedAcl[], settings: AuthorizerSettings): Authorizer {
   const acls = new AclTable()
   for (const one of listed) {
-    const acl = aclOf(one)
+    const acl = toAcl(one)
     if (acl !== null) acls.add(acl)
   }
   return new StandardAuthorizer(aclsForSubjects(acls), settings)
 }
 
 /** Null for what only newer brokers know. */
-function aclOf({ resourceType, patternType, operation, permission, ...rest }: ListedAcl): Acl | null {
-  const type = numberOf(ResourceType, resourceType)
-  const allowed = numberOf(Operation, operation)
+function toAcl({ resourceType, patternType, operation, permission, ...rest }: ListedAcl): Acl | null {
+  const type = toCode(ResourceType, resourceType)
+  const allowed = toCode(Operation, operation)
   if (type === null || allowed === null || patternType === 'unknown' || permission === 'unknown') return null
   return { ...rest, resourceType: type, operation: allowed, pattern: patternType, permission }
 }
 
 /** The client has the names of the protocol in lower case and with hyphens. */
-function numberOf<T extends number>(numbers: Readonly<Record<string, T>>, name: string): T | null {
+function toCode<T extends number>(numbers: Readonly<Record<string, T>>, name: string): T | null {
   return numbers[name.toUpperCase().replaceAll('-', '_')] ?? null
 }

@@ -3,24 +3,25 @@ import { DEFAULT_CONTEXT, plainContext, writeSubject } from '../subjects/names.t
 /** `/contexts/.test/subjects/orders` means the same as `/subjects/:.test:orders`. Clients put the prefix into the registry URL. */
 export function withoutContext(url: string): string {
   const [, written, path = '', query = ''] = /^\/contexts\/([^/?]+)\/([^?]+)(?:\?(.*))?$/.exec(url) ?? []
-  const context = written === undefined ? null : contextOf(written)
+  const context = written === undefined ? null : parseContext(written)
   if (context === null) return url
   const prefix = writeSubject({ context, name: '' })
   const [area = '', ...others] = path.replace(/\/+$/, '').split('/')
   const [first, ...rest] = area === 'compatibility' ? others.slice(1) : others
   const qualified = qualifiedSegment(first, prefix)
   if (area === 'compatibility' && first !== undefined)
-    return joined(['compatibility', 'subjects', qualified, ...rest], query)
-  if (area === 'config' || area === 'mode') return joined([area, qualified, ...rest], query)
-  if (area === 'subjects' && first !== undefined) return joined([area, qualified, ...rest], query)
+    return buildUrl(['compatibility', 'subjects', qualified, ...rest], query)
+  if (area === 'config' || area === 'mode') return buildUrl([area, qualified, ...rest], query)
+  if (area === 'subjects' && first !== undefined) return buildUrl([area, qualified, ...rest], query)
   if (area === 'subjects' || (area === 'schemas' && first === undefined))
-    return joined([area], qualifiedQuery(query, 'subjectPrefix', prefix))
-  if (area === 'schemas' && first === 'ids') return joined([area, ...others], qualifiedQuery(query, 'subject', prefix))
-  return joined([area, ...others], query)
+    return buildUrl([area], qualifiedQuery(query, 'subjectPrefix', prefix))
+  if (area === 'schemas' && first === 'ids')
+    return buildUrl([area, ...others], qualifiedQuery(query, 'subject', prefix))
+  return buildUrl([area, ...others], query)
 }
 
 /** Null if the URL can't be decoded; then no route matches it. */
-function contextOf(written: string): string | null {
+function parseContext(written: string): string | null {
   try {
     const context = plainContext(decodeURIComponent(written))
     if (context.includes(':')) return null
@@ -46,7 +47,7 @@ function qualifiedQuery(query: string, name: string, prefix: string): string {
   return parameters.toString()
 }
 
-function joined(segments: readonly string[], query: string): string {
+function buildUrl(segments: readonly string[], query: string): string {
   const path = `/${segments.filter((segment) => segment !== '').join('/')}`
   return query === '' ? path : `${path}?${query}`
 }

@@ -1,12 +1,12 @@
 import { ANONYMOUS, type Authorizer, type Caller } from '@millrace/security'
-import { RegistryRefusal } from '../subjects/refusal.ts'
+import { RestError } from '../subjects/rest-error.ts'
 import { type RegistryAccess, registryUser, type RequestSource } from './access.ts'
 
 type AuthenticationProblem = 'needs certificate' | 'needs login' | 'too many failures'
 
 /** Authenticates HTTP requests as a Kafka listener of a node does. */
 export interface ListenerAuthenticator {
-  callerOf(source: RequestSource): Promise<Caller | AuthenticationProblem>
+  authenticate(source: RequestSource): Promise<Caller | AuthenticationProblem>
 }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number, message: string]>> = {
@@ -25,11 +25,11 @@ export function listenerAccess(
   entered?: (user: string) => void,
 ): RegistryAccess {
   return {
-    enter: async (source) => {
-      const caller = await httpAuthenticator.callerOf(source)
+    authenticate: async (source) => {
+      const caller = await httpAuthenticator.authenticate(source)
       if (typeof caller === 'string') {
         const [status, message] = REFUSALS[caller]
-        throw new RegistryRefusal(status, status, message)
+        throw new RestError(status, status, message)
       }
       if (caller.principal !== ANONYMOUS) entered?.(caller.principal.name)
       return registryUser(caller, authorizer)

@@ -1,10 +1,10 @@
 import type { FastifyRequest } from 'fastify'
 import { LANGUAGES, type SchemaType } from '../languages/language.ts'
-import { checkedMetadata, checkedRuleSet } from '../subjects/contract.ts'
+import { validateMetadata, validateRuleSet } from '../subjects/contract.ts'
 import type { GivenSchema } from '../subjects/draft.ts'
 import { plainSubject } from '../subjects/names.ts'
-import { refusals, RegistryRefusal } from '../subjects/refusal.ts'
-import { checkedReferences, HIGHEST_ID } from '../subjects/stored-schema.ts'
+import { restErrors, RestError } from '../subjects/rest-error.ts'
+import { validateReferences, HIGHEST_ID } from '../subjects/stored-schema.ts'
 
 /** The maximum number of names, versions or ids in one response. */
 const MAX_LISTED = 20_000
@@ -29,13 +29,13 @@ export class Parameters {
   get version(): number | 'latest' {
     const text = this.path['version'] ?? ''
     if (text === 'latest' || text === '-1') return 'latest'
-    if (!isId(text)) throw refusals.invalidVersion(text)
+    if (!isId(text)) throw restErrors.invalidVersion(text)
     return Number(text)
   }
 
   get id(): number {
     const text = this.path['id'] ?? ''
-    if (!isId(text)) throw refusals.noSchema(text)
+    if (!isId(text)) throw restErrors.noSchema(text)
     return Number(text)
   }
 
@@ -64,7 +64,7 @@ export class Parameters {
 
   private integer(name: string): number {
     const text = this.text(name)
-    if (!/^-?\d{0,15}$/.test(text)) throw new RegistryRefusal(404, 404, `${name} must be a number, not '${text}'.`)
+    if (!/^-?\d{0,15}$/.test(text)) throw new RestError(404, 404, `${name} must be a number, not '${text}'.`)
     return Number(text)
   }
 }
@@ -73,28 +73,28 @@ function isId(text: string): boolean {
   return /^\d{1,10}$/.test(text) && Number(text) >= 1 && Number(text) <= HIGHEST_ID
 }
 
-export function bodyOf({ body }: FastifyRequest): Members {
+export function readBody({ body }: FastifyRequest): Members {
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body as Members
-  throw new RegistryRefusal(422, 422, 'The request body must be a JSON object.')
+  throw new RestError(422, 422, 'The request body must be a JSON object.')
 }
 
 export function givenSchema(body: Members): GivenSchema {
   const { schemaType, schema, references, metadata, ruleSet } = body
   for (const tags of ['schemaTagsToAdd', 'schemaTagsToRemove'])
     if (body[tags])
-      throw refusals.invalidSchema(`${tags} is not supported: write the tags into the schema or its metadata.`)
+      throw restErrors.invalidSchema(`${tags} is not supported: write the tags into the schema or its metadata.`)
   const type = schemaType || 'AVRO'
   if (typeof type !== 'string' || !Object.hasOwn(LANGUAGES, type))
-    throw refusals.invalidSchema(
+    throw restErrors.invalidSchema(
       `Invalid schema type ${String(schemaType)}. Use one of ${Object.keys(LANGUAGES).join(', ')}.`,
     )
-  if (typeof schema !== 'string') throw refusals.invalidSchema('Empty schema')
+  if (typeof schema !== 'string') throw restErrors.invalidSchema('Empty schema')
   return {
     schemaType: type as SchemaType,
     schema,
-    references: checkedReferences(references ?? []),
-    metadata: checkedMetadata(metadata),
-    ruleSet: checkedRuleSet(ruleSet),
+    references: validateReferences(references ?? []),
+    metadata: validateMetadata(metadata),
+    ruleSet: validateRuleSet(ruleSet),
     isImported: chosenNumber(body, 'id') !== null,
   }
 }
@@ -103,6 +103,6 @@ export function givenSchema(body: Members): GivenSchema {
 export function chosenNumber(body: Members, name: string): number | null {
   const value = body[name] ?? -1
   if (!Number.isSafeInteger(value) || (value as number) > HIGHEST_ID)
-    throw refusals.invalidSchema(`The ${name} ${JSON.stringify(value)} is not a number up to ${HIGHEST_ID}.`)
+    throw restErrors.invalidSchema(`The ${name} ${JSON.stringify(value)} is not a number up to ${HIGHEST_ID}.`)
   return (value as number) <= 0 ? null : (value as number)
 }

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Limits } from '../subjects/limits.ts'
 import { ParsedSchemas } from '../subjects/parsed-schemas.ts'
-import { RegistryRefusal } from '../subjects/refusal.ts'
+import { RestError } from '../subjects/rest-error.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { Work } from '../subjects/work.ts'
 import type { Decision, RegistryLog } from '../topic/registry-log.ts'
@@ -33,20 +33,20 @@ export class Requests {
   }
 
   /** For immutable data, such as the schema of an id. Catches up with the log only on a miss, because another instance may have just written it. */
-  async known<T>(look: () => T): Promise<T> {
-    if (!this.isRead) return this.latest(look)
+  async readImmutable<T>(read: () => T): Promise<T> {
+    if (!this.isRead) return this.readLatest(read)
     try {
-      return look()
+      return read()
     } catch (error) {
-      if (!(error instanceof RegistryRefusal) || ![403, 404].includes(error.status)) throw error
-      return this.latest(look)
+      if (!(error instanceof RestError) || ![403, 404].includes(error.status)) throw error
+      return this.readLatest(read)
     }
   }
 
   /** For mutable data: the response reflects everything that was written before the request. */
-  async latest<T>(look: () => T): Promise<T> {
+  async readLatest<T>(read: () => T): Promise<T> {
     await this.current()
-    return look()
+    return read()
   }
 
   change<T>(decide: () => Decision<T>): Promise<T> {
@@ -55,7 +55,7 @@ export class Requests {
 
   async latestWork<T>(client: Client, start: () => Work<T>): Promise<T> {
     await this.current()
-    return this.finished(client, start)
+    return this.runToCompletion(client, start)
   }
 
   /**
@@ -65,7 +65,7 @@ export class Requests {
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()
     for (;;) {
-      const prepared = await this.finished(client, start)
+      const prepared = await this.runToCompletion(client, start)
       if (prepared.records.length === 0) return prepared.answer
       const decided = await this.log.write<{ readonly answer: T } | null>(() => {
         const step = start().next()
@@ -82,7 +82,7 @@ export class Requests {
   }
 
   /** Starts over if the state restarts, because it has only some of the records then. */
-  private async finished<T>({ socket }: Client, start: () => Work<T>): Promise<T> {
+  private async runToCompletion<T>({ socket }: Client, start: () => Work<T>): Promise<T> {
     let work: Work<T> | null = null
     let { restarts } = this.state
     for (;;) {
@@ -92,7 +92,7 @@ export class Requests {
       const step: IteratorResult<unknown, T> = work.next()
       if (step.done === true) return step.value
       await this.nextTurn()
-      if (socket.destroyed) throw new RegistryRefusal(499, 499, 'The client has closed the connection.')
+      if (socket.destroyed) throw new RestError(499, 499, 'The client has closed the connection.')
     }
   }
 

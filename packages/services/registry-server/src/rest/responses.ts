@@ -1,4 +1,4 @@
-import { refusals } from '../subjects/refusal.ts'
+import { restErrors } from '../subjects/rest-error.ts'
 import { subjectOfReference } from '../subjects/names.ts'
 import type { ParsedSchemas } from '../subjects/parsed-schemas.ts'
 import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
@@ -6,29 +6,29 @@ import { InvalidSchema } from '../languages/language.ts'
 import type { Parameters } from './parameters.ts'
 
 /** The format in which the client wants a schema. */
-export interface Shown {
+export interface OutputFormat {
   readonly format: string
   readonly referenceFormat: string
 }
 
-export function shownAs(parameters: Parameters): Shown {
+export function parseOutputFormat(parameters: Parameters): OutputFormat {
   return { format: parameters.text('format'), referenceFormat: parameters.text('referenceFormat') }
 }
 
 /** The text in the form that `format` asks for, or as it was registered where the language doesn't have this form. */
-export function textOf(schemas: ParsedSchemas, schema: StoredSchema, format: string): string {
+export function formatSchema(schemas: ParsedSchemas, schema: StoredSchema, format: string): string {
   if (format === '' || format === 'default') return schema.schema
   try {
     return schemas.read(schema).formatted(format) ?? schema.schema
   } catch (error) {
-    throw error instanceof InvalidSchema ? refusals.invalidSchema(`Schema ${schema.id}: ${error.message}`) : error
+    throw error instanceof InvalidSchema ? restErrors.invalidSchema(`Schema ${schema.id}: ${error.message}`) : error
   }
 }
 
-export function schemaResponse(schemas: ParsedSchemas, schema: StoredSchema, shown: Shown): object {
+export function schemaResponse(schemas: ParsedSchemas, schema: StoredSchema, output: OutputFormat): object {
   const { guid, schemaType, metadata, ruleSet, context } = schema
   const references = schema.references.map((reference) =>
-    shown.referenceFormat.toLowerCase() === 'qualified'
+    output.referenceFormat.toLowerCase() === 'qualified'
       ? { ...reference, subject: subjectOfReference(reference.subject, context) }
       : reference,
   )
@@ -38,14 +38,14 @@ export function schemaResponse(schemas: ParsedSchemas, schema: StoredSchema, sho
     ...(references.length > 0 && { references }),
     ...(metadata !== null && { metadata }),
     ...(ruleSet !== null && { ruleSet }),
-    schema: textOf(schemas, schema, shown.format),
+    schema: formatSchema(schemas, schema, output.format),
   }
 }
 
 export function versionResponse(
   schemas: ParsedSchemas,
   { subject, version, schema, deleted }: Version,
-  shown: Shown,
+  output: OutputFormat,
 ): object {
-  return { subject, version, id: schema.id, ...schemaResponse(schemas, schema, shown), ...(deleted && { deleted }) }
+  return { subject, version, id: schema.id, ...schemaResponse(schemas, schema, output), ...(deleted && { deleted }) }
 }

@@ -4,7 +4,7 @@ import { isAccessError, isAuthorizationError } from '@millrace/client'
 import { handleBadUrl, handleUnknownPaths, isFromBrowser, localDomains, originProblem } from '@millrace/http-auth'
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { InvalidSchema } from '../languages/language.ts'
-import { RegistryRefusal } from '../subjects/refusal.ts'
+import { RestError } from '../subjects/rest-error.ts'
 import { addAccess, type RegistryAccess } from './access.ts'
 import { addCompatibilityRoutes } from './compatibility-routes.ts'
 import { withoutContext } from './context-path.ts'
@@ -31,7 +31,7 @@ const ADVICE = {
 
 const CLOCK = { monotonicUs: () => performance.now() * 1000, wallMs: () => Date.now() }
 
-export interface RestServerParts {
+export interface RestServerDeps {
   readonly info: ServerInfo
   readonly log: Logger
   readonly access: RegistryAccess | null
@@ -39,8 +39,8 @@ export interface RestServerParts {
 }
 
 /** Confluent's REST API. */
-export function createRestServer(requests: Requests, parts: RestServerParts): FastifyInstance {
-  const { info, log, access, hasClusterAccess } = parts
+export function createRestServer(requests: Requests, deps: RestServerDeps): FastifyInstance {
+  const { info, log, access, hasClusterAccess } = deps
   const server = fastify({
     bodyLimit: MAX_BODY_BYTES,
     forceCloseConnections: true,
@@ -54,7 +54,7 @@ export function createRestServer(requests: Requests, parts: RestServerParts): Fa
     try {
       done(null, body === '' ? undefined : JSON.parse(body.toString()))
     } catch (error) {
-      done(new RegistryRefusal(400, 400, `The request body is not valid JSON: ${(error as Error).message}`))
+      done(new RestError(400, 400, `The request body is not valid JSON: ${(error as Error).message}`))
     }
   })
   server.addHook('onRequest', async (request, reply) => {
@@ -65,8 +65,8 @@ export function createRestServer(requests: Requests, parts: RestServerParts): Fa
   // Clients retry their requests while the cluster cannot serve them.
   const failures = new RateLimitedLog(log, CLOCK)
   server.setErrorHandler(async (error, request, reply) => {
-    const { errorCode, status, message } = refusalFor(error)
-    if (status >= 500 && !(error instanceof RegistryRefusal))
+    const { errorCode, status, message } = toRestError(error)
+    if (status >= 500 && !(error instanceof RestError))
       failures.error(String(status), { error, url: request.url }, 'a request to the schema registry failed')
     if (status === 401) reply.header('www-authenticate', HTTP_CHALLENGE)
     if (status === 429) reply.header('retry-after', '1')
@@ -90,7 +90,7 @@ function checkOrigins(server: FastifyInstance): void {
   const names = { own: [hostname()], domains: localDomains(), further: [], origin: '', advice: ADVICE }
   server.addHook('onRequest', async ({ headers }) => {
     const problem = isFromBrowser(headers) ? originProblem(headers, names) : null
-    if (problem !== null) throw new RegistryRefusal(403, 403, problem)
+    if (problem !== null) throw new RestError(403, 403, problem)
   })
 }
 
@@ -98,19 +98,19 @@ function responseType({ headers: { accept = '' } }: FastifyRequest): string {
   return accept.includes('application/json') && !accept.includes('schemaregistry') ? 'application/json' : CONTENT_TYPE
 }
 
-function refusalFor(error: unknown): RegistryRefusal {
-  if (error instanceof RegistryRefusal) return error
-  if (error instanceof InvalidSchema) return new RegistryRefusal(42201, 422, error.message)
+function toRestError(error: unknown): RestError {
+  if (error instanceof RestError) return error
+  if (error instanceof InvalidSchema) return new RestError(42201, 422, error.message)
   const { statusCode, message, code } = error as { readonly [name: string]: unknown }
   // Fastify rejects some requests itself, such as one that is too large.
-  if (typeof statusCode === 'number') return new RegistryRefusal(statusCode, statusCode, String(message))
+  if (typeof statusCode === 'number') return new RestError(statusCode, statusCode, String(message))
   // A 403 would blame the user of the request.
   if (isAuthorizationError(error))
-    return new RegistryRefusal(50003, 503, `The schema registry itself lacks a permission: ${String(message)}`)
+    return new RestError(50003, 503, `The schema registry itself lacks a permission: ${String(message)}`)
   if (isAccessError(error))
-    return new RegistryRefusal(50003, 503, `The schema registry itself cannot authenticate: ${String(message)}`)
+    return new RestError(50003, 503, `The schema registry itself cannot authenticate: ${String(message)}`)
   // Clients retry a request after this status, perhaps at another instance.
   return code === 'TIMED_OUT' || isRetriable(error)
-    ? new RegistryRefusal(50002, 503, `Operation timed out: ${String(message)}`)
-    : new RegistryRefusal(50001, 500, `Error in the backend data store: ${String(message ?? error)}`)
+    ? new RestError(50002, 503, `Operation timed out: ${String(message)}`)
+    : new RestError(50001, 500, `Error in the backend data store: ${String(message ?? error)}`)
 }

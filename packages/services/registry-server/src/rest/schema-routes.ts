@@ -3,13 +3,13 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { LANGUAGES } from '../languages/language.ts'
 import { ruleTypes } from '../subjects/contract.ts'
 import { parseSubject, plainSubject, subjectFilter } from '../subjects/names.ts'
-import { isFallback, listed, mainUse, schemaWithId, usesOf } from '../subjects/queries.ts'
-import { refusals } from '../subjects/refusal.ts'
+import { isFallback, listVersions, mainUse, schemaWithId, usesOf } from '../subjects/queries.ts'
+import { restErrors } from '../subjects/rest-error.ts'
 import { withoutAlias } from '../subjects/settings.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
 import { permissionsOf } from './access.ts'
-import { schemaResponse, shownAs, textOf, versionResponse } from './responses.ts'
+import { schemaResponse, parseOutputFormat, formatSchema, versionResponse } from './responses.ts'
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
@@ -32,11 +32,11 @@ function addListRoute(server: FastifyInstance, requests: Requests): void {
   server.get('/schemas', async (request) => {
     const parameters = new Parameters(request)
     const { sees } = permissionsOf(request)
-    const [aliases, all] = await requests.latest(() => {
+    const [aliases, all] = await requests.readLatest(() => {
       const known = parameters.flag('aliases') ? aliasesBySubject(state) : NO_ALIASES
       return [known, versionsFor(state, parameters, known).filter(({ subject }) => sees(subject))]
     })
-    const shown = { ...shownAs(parameters), format: '' }
+    const shown = { ...parseOutputFormat(parameters), format: '' }
     // Streamed, because all schemas together can be large.
     return Readable.from(
       jsonList(parameters.page(all, MAX_SCHEMAS), (version) => {
@@ -62,7 +62,7 @@ function versionsFor(state: RegistryState, parameters: Parameters, aliases: Alia
   return state.schemas.names
     .filter((subject) => [subject, ...(aliases.get(subject) ?? [])].some((name) => isWanted(parseSubject(name))))
     .flatMap((subject) => {
-      const versions = listed(state, subject, listing)
+      const versions = listVersions(state, subject, listing)
       return parameters.flag('latestOnly') ? versions.slice(-1) : versions
     })
     .filter(({ schema }) => ruleType === '' || ruleTypes(schema.ruleSet).includes(ruleType))
@@ -78,18 +78,18 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
   const schemaFor = (request: FastifyRequest): StoredSchema => {
     const parameters = new Parameters(request)
     const subject = plainSubject(parameters.text('subject'))
-    return permissionsOf(request).readable([schemaWithId(state, parameters.id, subject)], subject)[0]
+    return permissionsOf(request).filterReadable([schemaWithId(state, parameters.id, subject)], subject)[0]
   }
   const find = async (request: FastifyRequest): Promise<StoredSchema> => {
-    const schema = await requests.known(() => schemaFor(request))
+    const schema = await requests.readImmutable(() => schemaFor(request))
     const subject = new Parameters(request).text('subject')
-    return isFallback(state, schema, subject) ? requests.latest(() => schemaFor(request)) : schema
+    return isFallback(state, schema, subject) ? requests.readLatest(() => schemaFor(request)) : schema
   }
   const findUses = async (request: FastifyRequest): Promise<readonly Version[]> => {
     const parameters = new Parameters(request)
     const wanted = { subject: parameters.text('subject'), deleted: parameters.flag('deleted') }
     const { sees } = permissionsOf(request)
-    return requests.latest(() => usesOf(state, schemaFor(request), wanted).filter(({ subject }) => sees(subject)))
+    return requests.readLatest(() => usesOf(state, schemaFor(request), wanted).filter(({ subject }) => sees(subject)))
   }
   server.get('/schemas/ids/:id', async (request) => {
     const parameters = new Parameters(request)
@@ -97,11 +97,11 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
     const maxId = parameters.flag('fetchMaxId') ? { maxId: state.schemas.highestId(schema.context) } : {}
     const { reads } = permissionsOf(request)
     const { subject, version } = mainUse(state, schema, { subject: parameters.text('subject'), reads }) ?? {}
-    return { subject, version, ...schemaResponse(schemas, schema, shownAs(parameters)), ...maxId }
+    return { subject, version, ...schemaResponse(schemas, schema, parseOutputFormat(parameters)), ...maxId }
   })
   server.get('/schemas/ids/:id/schema', async (request) => {
     const parameters = new Parameters(request)
-    return textOf(schemas, await find(request), parameters.text('format'))
+    return formatSchema(schemas, await find(request), parameters.text('format'))
   })
   server.get('/schemas/ids/:id/subjects', async (request) => {
     const parameters = new Parameters(request)
@@ -118,14 +118,14 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
 function addGuidRoutes(server: FastifyInstance, requests: Requests): void {
   const { state, schemas } = requests
   const find = (request: FastifyRequest): Promise<readonly [StoredSchema, ...StoredSchema[]]> =>
-    requests.known(() => {
+    requests.readImmutable(() => {
       const guid = new Parameters(request).inPath('guid')
-      const found = state.schemas.withGuid(guid.toLowerCase())
-      if (found.length === 0) throw refusals.noSchema(guid)
-      return permissionsOf(request).readable(found)
+      const found = state.schemas.findByGuid(guid.toLowerCase())
+      if (found.length === 0) throw restErrors.noSchema(guid)
+      return permissionsOf(request).filterReadable(found)
     })
   server.get('/schemas/guids/:guid', async (request) => {
-    return schemaResponse(schemas, (await find(request))[0], shownAs(new Parameters(request)))
+    return schemaResponse(schemas, (await find(request))[0], parseOutputFormat(new Parameters(request)))
   })
   server.get('/schemas/guids/:guid/ids', async (request) => {
     const all = await find(request)

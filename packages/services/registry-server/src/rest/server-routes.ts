@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
-import { contextsOf, deleteContext } from '../subjects/deletion.ts'
+import { listContexts, deleteContext } from '../subjects/deletion.ts'
 import { plainContext } from '../subjects/names.ts'
-import { RegistryRefusal } from '../subjects/refusal.ts'
+import { RestError } from '../subjects/rest-error.ts'
 import { permissionsOf } from './access.ts'
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
@@ -44,7 +44,7 @@ export function addServerRoutes(server: FastifyInstance, requests: Requests, inf
 
 /** Once is enough: a registry that has read its topic serves schemas even while the cluster is unavailable. */
 async function hasRead(requests: Requests): Promise<boolean> {
-  if (!requests.isRead) await requests.latest(() => null).catch(() => null)
+  if (!requests.isRead) await requests.readLatest(() => null).catch(() => null)
   return requests.isRead
 }
 
@@ -53,7 +53,9 @@ function addContextRoutes(server: FastifyInstance, requests: Requests): void {
   server.get('/contexts', async (request) => {
     const parameters = new Parameters(request)
     const prefix = parameters.text('contextPrefix')
-    return requests.latest(() => parameters.page(contextsOf(state).filter((context) => context.startsWith(prefix))))
+    return requests.readLatest(() =>
+      parameters.page(listContexts(state).filter((context) => context.startsWith(prefix))),
+    )
   })
   server.delete('/contexts/:context', async (request, reply) => {
     const context = plainContext(new Parameters(request).inPath('context'))
@@ -70,6 +72,6 @@ function addContextRoutes(server: FastifyInstance, requests: Requests): void {
 function addAssociationRoutes(server: FastifyInstance): void {
   for (const path of ['/associations', '/associations/*', '/associations:batch'])
     server.all(path.replace(':batch', '::batch'), async () => {
-      throw new RegistryRefusal(40410, 404, 'Association not found: this registry has no associations.')
+      throw new RestError(40410, 404, 'Association not found: this registry has no associations.')
     })
 }

@@ -1,9 +1,9 @@
 import type { FastifyInstance } from 'fastify'
 import type { Config } from '../subjects/config.ts'
-import { refusals } from '../subjects/refusal.ts'
+import { restErrors } from '../subjects/rest-error.ts'
 import { changeConfig, changeMode, configFor, deleteConfig, deleteMode, modeFor } from '../subjects/settings.ts'
 import { permissionsOf } from './access.ts'
-import { bodyOf, Parameters } from './parameters.ts'
+import { readBody, Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
 /** Each route also exists without a subject, for the default context. */
@@ -23,10 +23,10 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
     const parameters = new Parameters(request)
     const { subject } = parameters
     permissionsOf(request).checkSettings('DESCRIBE_CONFIGS', subject)
-    return requests.latest(() => {
+    return requests.readLatest(() => {
       if (parameters.flag('defaultToGlobal')) return configFor(state, subject)
       const own = state.configs.get(subject)
-      if (own === undefined && subject !== '') throw refusals.noConfig(subject)
+      if (own === undefined && subject !== '') throw restErrors.noConfig(subject)
       const { compatibilityLevel } = subject === '' ? { compatibilityLevel: 'BACKWARD' } : configFor(state, subject)
       return { compatibilityLevel, ...own }
     })
@@ -34,7 +34,7 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
   server.put(path, async (request) => {
     const { subject } = new Parameters(request)
     permissionsOf(request).checkSettings('ALTER_CONFIGS', subject)
-    const body = bodyOf(request)
+    const body = readBody(request)
     const config = await requests.change(() => changeConfig(state, { subject, request: body }, limits))
     return asRequested(config, body)
   })
@@ -57,16 +57,16 @@ function addModeRoutes(server: FastifyInstance, requests: Requests, path: string
     const parameters = new Parameters(request)
     const { subject } = parameters
     permissionsOf(request).checkSettings('DESCRIBE_CONFIGS', subject)
-    return requests.latest(() => {
+    return requests.readLatest(() => {
       if (parameters.flag('defaultToGlobal')) return { mode: modeFor(state, subject) }
       const own = state.modes.get(subject)
-      if (own === undefined && subject !== '') throw refusals.noMode(subject)
+      if (own === undefined && subject !== '') throw restErrors.noMode(subject)
       return { mode: own ?? 'READWRITE' }
     })
   })
   server.put(path, async (request) => {
     const parameters = new Parameters(request)
-    const change = { subject: parameters.subject, request: bodyOf(request), force: parameters.flag('force') }
+    const change = { subject: parameters.subject, request: readBody(request), force: parameters.flag('force') }
     permissionsOf(request).checkSettings('ALTER_CONFIGS', change.subject)
     return { mode: await requests.change(() => changeMode(state, change, limits)) }
   })

@@ -1,11 +1,10 @@
-import type { Server } from 'node:http'
-import { addressText, type Logger, MillraceError } from '@millrace/base'
+import type { Server, ServerResponse } from 'node:http'
+import { formatAddress, type Logger, MillraceError, isRetriable } from '@millrace/base'
 import { DEFAULT_LIMITS, type Limits } from '../subjects/limits.ts'
 import { type BrokenRecord, RegistryState } from '../subjects/state.ts'
-import type { OpenRegistryLog } from '../topic/registry-log.ts'
+import type { OpenRegistryLog, RegistryLog } from '../topic/registry-log.ts'
+import { unrecordedIdsRecords } from '../subjects/records.ts'
 import type { RegistryAccess } from './access.ts'
-import { reservingIds } from './id-reservation.ts'
-import { OpenRequests } from './open-requests.ts'
 import { Requests } from './requests.ts'
 import { createRestServer } from './rest-server.ts'
 import type { ServerInfo } from './server-routes.ts'
@@ -79,6 +78,67 @@ export async function startRegistry(options: RegistryOptions): Promise<Registry>
 }
 
 function portTaken(address: { readonly host: string; readonly port: number }, cause: unknown): MillraceError {
-  const message = `The schema registry cannot listen on ${addressText(address)}, because the port is in use.`
+  const message = `The schema registry cannot listen on ${formatAddress(address)}, because the port is in use.`
   return new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other process, or choose another port.' })
+}
+
+/** Wraps the log, to record the highest ids of another registry as soon as its topic has been read. No request waits for that. */
+function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
+  /** `state.restarts` when the ids were last checked. */
+  let checked: number | null = null
+  const keep = (): void => {
+    if (unrecordedIdsRecords(state).length === 0) return
+    records
+      .write(() => ({ records: unrecordedIdsRecords(state), answer: null }))
+      .catch((error: unknown) => {
+        if (isRetriable(error)) checked = null
+        log.warn(
+          { error },
+          'the highest schema ids cannot be recorded, so compaction may free those of deleted schemas',
+        )
+      })
+  }
+  keep()
+  return {
+    current: async () => {
+      await records.current()
+      if (checked === state.restarts) return
+      checked = state.restarts
+      keep()
+    },
+    write: (decide) => records.write(decide),
+    close: () => records.close(),
+  }
+}
+
+/** The in-flight requests of a server. */
+class OpenRequests {
+  private readonly responses = new Set<ServerResponse>()
+  private isEnding = false
+  private ended = (): void => {}
+
+  constructor(server: Server) {
+    server.prependListener('request', (_, response: ServerResponse) => {
+      this.responses.add(response)
+      if (this.isEnding) response.shouldKeepAlive = false
+      response.once('close', () => {
+        this.responses.delete(response)
+        if (this.responses.size === 0) this.ended()
+      })
+    })
+  }
+
+  /** Resolves when all have completed, or after this timeout. From now on, each response closes its connection. */
+  async end(timeoutMs: number): Promise<void> {
+    this.isEnding = true
+    for (const response of this.responses) response.shouldKeepAlive = false
+    if (this.responses.size === 0) return
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, timeoutMs)
+      this.ended = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
 }

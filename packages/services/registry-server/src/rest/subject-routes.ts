@@ -1,17 +1,17 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { deleteSubject, deleteVersion } from '../subjects/deletion.ts'
 import { Draft } from '../subjects/draft.ts'
-import { listed, listedSubjects, type Listing, lookUp, versionOf, withProperties } from '../subjects/queries.ts'
-import { refusals } from '../subjects/refusal.ts'
+import { listVersions, listSubjects, type Listing, lookUp, getVersion, withProperties } from '../subjects/queries.ts'
+import { restErrors } from '../subjects/rest-error.ts'
 import { register } from '../subjects/registration.ts'
 import { withoutAlias } from '../subjects/settings.ts'
 import type { Version } from '../subjects/stored-schema.ts'
 import { permissionsOf } from './access.ts'
-import { schemaResponse, shownAs, textOf, versionResponse } from './responses.ts'
-import { bodyOf, chosenNumber, givenSchema, Parameters } from './parameters.ts'
+import { schemaResponse, parseOutputFormat, formatSchema, versionResponse } from './responses.ts'
+import { readBody, chosenNumber, givenSchema, Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
-function listingOf(parameters: Parameters): Listing {
+function parseListing(parameters: Parameters): Listing {
   return { deleted: parameters.flag('deleted'), deletedOnly: parameters.flag('deletedOnly') }
 }
 
@@ -28,30 +28,32 @@ function addReadingRoutes(server: FastifyInstance, requests: Requests): void {
     const parameters = new Parameters(request)
     const prefix = parameters.texts('subjectPrefix')[0] ?? ':*:'
     const { sees } = permissionsOf(request)
-    return requests.latest(() => parameters.page(listedSubjects(state, prefix, listingOf(parameters)).filter(sees)))
+    return requests.readLatest(() =>
+      parameters.page(listSubjects(state, prefix, parseListing(parameters)).filter(sees)),
+    )
   })
   server.post('/subjects/:subject', async (request) => {
     const parameters = new Parameters(request)
-    const listing = listingOf(parameters)
-    const draft = draftOf(requests, request, { findsRetained: listing.deleted || listing.deletedOnly })
+    const listing = parseListing(parameters)
+    const draft = parseDraft(requests, request, { findsRetained: listing.deleted || listing.deletedOnly })
     const normalize = parameters.flag('normalize')
     const permissions = permissionsOf(request)
     const version = await requests.latestWork(request, () => {
-      const subject = permissions.checked('DESCRIBE', parameters.subject)
+      const subject = permissions.resolveAndCheck('DESCRIBE', parameters.subject)
       permissions.checkReferences(draft)
       return lookUp(state, schemas, { ...listing, subject, draft, normalize })
     })
-    return versionResponse(schemas, version, shownAs(parameters))
+    return versionResponse(schemas, version, parseOutputFormat(parameters))
   })
   server.get('/subjects/:subject/metadata', async (request) => {
     const parameters = new Parameters(request)
     const values = parameters.texts('value')
     const properties = parameters.texts('key').map((key, at) => [key, values[at] ?? ''] as const)
-    return requests.latest(() => {
-      const subject = permissionsOf(request).checked('DESCRIBE', parameters.subject)
-      const versions = listed(state, subject, listingOf(parameters))
-      if (versions.length === 0) throw refusals.noSubject(subject)
-      return versionResponse(schemas, withProperties(versions, properties), shownAs(parameters))
+    return requests.readLatest(() => {
+      const subject = permissionsOf(request).resolveAndCheck('DESCRIBE', parameters.subject)
+      const versions = listVersions(state, subject, parseListing(parameters))
+      if (versions.length === 0) throw restErrors.noSubject(subject)
+      return versionResponse(schemas, withProperties(versions, properties), parseOutputFormat(parameters))
     })
   })
 }
@@ -60,24 +62,24 @@ function addVersionRoutes(server: FastifyInstance, requests: Requests): void {
   const { state, schemas } = requests
   server.get('/subjects/:subject/versions', async (request) => {
     const parameters = new Parameters(request)
-    return requests.latest(() => {
-      const subject = permissionsOf(request).checked('DESCRIBE', parameters.subject)
-      const listing = listingOf(parameters)
-      const versions = listed(state, subject, listing)
+    return requests.readLatest(() => {
+      const subject = permissionsOf(request).resolveAndCheck('DESCRIBE', parameters.subject)
+      const listing = parseListing(parameters)
+      const versions = listVersions(state, subject, listing)
       const isKnown = listing.deletedOnly ? state.schemas.versionsOf(subject).length > 0 : versions.length > 0
-      if (!isKnown) throw refusals.noSubject(subject)
+      if (!isKnown) throw restErrors.noSubject(subject)
       return parameters.page(versions).map(({ version }) => version)
     })
   })
   const path = '/subjects/:subject/versions/:version'
   server.get(path, async (request) => {
     const parameters = new Parameters(request)
-    return versionResponse(schemas, await versionFor(requests, request), shownAs(parameters))
+    return versionResponse(schemas, await versionFor(requests, request), parseOutputFormat(parameters))
   })
   server.get(`${path}/schema`, async (request) => {
     const parameters = new Parameters(request)
     const { schema } = await versionFor(requests, request)
-    return textOf(schemas, schema, parameters.text('format'))
+    return formatSchema(schemas, schema, parameters.text('format'))
   })
   server.get(`${path}/referencedby`, async (request) => {
     const parameters = new Parameters(request)
@@ -97,27 +99,27 @@ function versionFor(requests: Requests, request: FastifyRequest): Promise<Versio
   const find = (): Version => {
     const subject = withoutAlias(requests.state, parameters.subject)
     permissionsOf(request).checkReading(subject, version, parameters.subject)
-    return versionOf(requests.state, { subject, version, deleted })
+    return getVersion(requests.state, { subject, version, deleted })
   }
-  return version === 'latest' ? requests.latest(find) : requests.known(find)
+  return version === 'latest' ? requests.readLatest(find) : requests.readImmutable(find)
 }
 
 function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
   const { state, schemas, limits } = requests
   server.post('/subjects/:subject/versions', async (request) => {
     const parameters = new Parameters(request)
-    const body = bodyOf(request)
-    const draft = draftOf(requests, request)
+    const body = readBody(request)
+    const draft = parseDraft(requests, request)
     const [id, version] = [chosenNumber(body, 'id'), chosenNumber(body, 'version')]
     const normalize = parameters.flag('normalize')
     const permissions = permissionsOf(request)
     const registered = await requests.changeAfterWork(request, () => {
-      const subject = permissions.checked('WRITE', parameters.subject)
+      const subject = permissions.resolveAndCheck('WRITE', parameters.subject)
       permissions.checkReferences(draft)
       return register({ state, schemas, limits }, { subject, draft, id, version, normalize })
     })
     const { schema } = registered
-    const shown = shownAs(parameters)
+    const shown = parseOutputFormat(parameters)
     // Clients cache this response in place of what they sent. The Python client sends compiled .proto files, and can read nothing else later.
     const text = shown.format === '' ? { schema: draft.given.schema } : {}
     return { id: schema.id, version: registered.version, ...schemaResponse(schemas, schema, shown), ...text }
@@ -137,7 +139,11 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
 }
 
 /** The schema in the body of a request, for the subject in its URL. */
-export function draftOf({ state, schemas }: Requests, request: FastifyRequest, { findsRetained = false } = {}): Draft {
+export function parseDraft(
+  { state, schemas }: Requests,
+  request: FastifyRequest,
+  { findsRetained = false } = {},
+): Draft {
   const { subject } = new Parameters(request)
-  return new Draft(subject, givenSchema(bodyOf(request)), { index: state.schemas, schemas, findsRetained })
+  return new Draft(subject, givenSchema(readBody(request)), { index: state.schemas, schemas, findsRetained })
 }

@@ -1,10 +1,10 @@
 import type { Incompatibility } from '../languages/language.ts'
 import type { Level } from './config.ts'
 import type { Metadata } from './contract.ts'
-import { type Draft, problemsBetween, type Question } from './draft.ts'
+import { type Draft, problemsBetween, type CompatibilityCheck } from './draft.ts'
 import type { Limits } from './limits.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
-import { refusals } from './refusal.ts'
+import { restErrors } from './rest-error.ts'
 import type { FullConfig } from './settings.ts'
 import type { Version } from './stored-schema.ts'
 import type { Work } from './work.ts'
@@ -34,7 +34,7 @@ export function* incompatibilities(versions: readonly Version[], comparison: Com
   yield* draft.read()
   if (level === 'NONE') return []
   if (versions.length > limits.comparedVersions)
-    throw refusals.notPermitted(
+    throw restErrors.notPermitted(
       `The schema would have to be compared with ${versions.length} versions, but at most ${limits.comparedVersions} are allowed. Delete old versions, or use a level without TRANSITIVE.`,
     )
   for (const version of versions) {
@@ -59,7 +59,7 @@ function* messagesAbout(other: Version, comparison: Comparison): Work<readonly s
 /** Compares in the directions that the level names. The version must be of the same language. */
 export function* compareWith(
   { schema }: Version,
-  about: Question['about'],
+  about: CompatibilityCheck['about'],
   { draft, schemas, config }: Comparison,
 ): Work<readonly Incompatibility[]> {
   const read = yield* draft.read()

@@ -1,5 +1,5 @@
-import { checkedMetadata, checkedRuleSet, type Metadata, type RuleSet } from './contract.ts'
-import { refusals } from './refusal.ts'
+import { validateMetadata, validateRuleSet, type Metadata, type RuleSet } from './contract.ts'
+import { restErrors } from './rest-error.ts'
 
 export const LEVELS = [
   'NONE',
@@ -40,12 +40,12 @@ type Check = (value: unknown, name: string) => unknown
 
 const text: Check = (value, name) => {
   if (typeof value !== 'string' || value.length > MAX_CHARACTERS)
-    throw refusals.invalidLevel(`${name} must be a string with up to ${MAX_CHARACTERS} characters.`)
+    throw restErrors.invalidLevel(`${name} must be a string with up to ${MAX_CHARACTERS} characters.`)
   // An empty string unsets a setting, like null.
   return value === '' ? null : value
 }
 const flag: Check = (value, name) => {
-  if (typeof value !== 'boolean') throw refusals.invalidLevel(`${name} must be true or false.`)
+  if (typeof value !== 'boolean') throw restErrors.invalidLevel(`${name} must be true or false.`)
   return value
 }
 
@@ -56,19 +56,19 @@ const CHECKS: Readonly<Record<keyof Config, Check>> = {
   validateFields: flag,
   validateNewSchemas: flag,
   validateRules: flag,
-  compatibilityLevel: levelOf,
+  compatibilityLevel: parseLevel,
   compatibilityPolicy: text,
   compatibilityGroup: text,
-  defaultMetadata: checkedMetadata,
-  overrideMetadata: checkedMetadata,
-  defaultRuleSet: checkedRuleSet,
-  overrideRuleSet: checkedRuleSet,
+  defaultMetadata: validateMetadata,
+  overrideMetadata: validateMetadata,
+  defaultRuleSet: validateRuleSet,
+  overrideRuleSet: validateRuleSet,
 }
 
-function levelOf(value: unknown): Level {
+function parseLevel(value: unknown): Level {
   const level = String(value).toUpperCase() as Level
   if (!LEVELS.includes(level))
-    throw refusals.invalidLevel(`Invalid compatibility level '${String(value)}'. Use one of ${LEVELS.join(', ')}.`)
+    throw restErrors.invalidLevel(`Invalid compatibility level '${String(value)}'. Use one of ${LEVELS.join(', ')}.`)
   return level
 }
 
@@ -77,7 +77,7 @@ const nameIn = (request: Readonly<Record<string, unknown>>, setting: string): st
   setting === 'compatibilityLevel' && !(setting in request) ? 'compatibility' : setting
 
 /** Changes what the request names. Null unsets a setting. */
-export function changedConfig(before: Config, request: Readonly<Record<string, unknown>>): Config {
+export function applyConfigChange(before: Config, request: Readonly<Record<string, unknown>>): Config {
   const config: Record<string, unknown> = { ...before }
   for (const [setting, check] of Object.entries(CHECKS)) {
     const name = nameIn(request, setting)
@@ -94,19 +94,19 @@ export function changedConfig(before: Config, request: Readonly<Record<string, u
 export function storedConfig(value: Readonly<Record<string, unknown>>): Config {
   const known = Object.keys(CHECKS).flatMap((setting) => {
     const stored = value[setting] ?? null
-    return stored === null ? [] : [[setting, setting === 'compatibilityLevel' ? levelOf(stored) : stored]]
+    return stored === null ? [] : [[setting, setting === 'compatibilityLevel' ? parseLevel(stored) : stored]]
   })
   return Object.fromEntries(known) as Config
 }
 
-export function modeOf(value: unknown): Mode {
+export function parseMode(value: unknown): Mode {
   const mode = String(value).toUpperCase() as Mode
   if (!MODES.includes(mode))
-    throw refusals.invalidMode(`Invalid mode '${String(value)}'. Use one of ${MODES.join(', ')}.`)
+    throw restErrors.invalidMode(`Invalid mode '${String(value)}'. Use one of ${MODES.join(', ')}.`)
   return mode
 }
 
 /** A context that Confluent's registry forwards to another registry accepts no schemas here. */
 export function storedMode(value: unknown): Mode {
-  return value === 'FORWARD' ? 'READONLY' : modeOf(value)
+  return value === 'FORWARD' ? 'READONLY' : parseMode(value)
 }

@@ -1,4 +1,5 @@
-import { refusals } from './refusal.ts'
+import { isObject } from '@millrace/base'
+import { restErrors } from './rest-error.ts'
 
 /** The metadata of a schema. The registry stores it for clients, which use it to encrypt fields. */
 export interface Metadata {
@@ -38,28 +39,25 @@ const MAX_CHARACTERS = 200_000
 
 type Members = Record<string, unknown>
 
-function isObject(value: unknown): value is Members {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function isTexts(value: unknown): boolean {
+function isStringArray(value: unknown): boolean {
   return Array.isArray(value) && value.every((item) => typeof item === 'string')
 }
 
 function checkSize(value: unknown, name: string): void {
   const { length } = JSON.stringify(value)
   if (length > MAX_CHARACTERS)
-    throw refusals.tooLarge(`${name} has ${length} characters, but at most ${MAX_CHARACTERS} are allowed.`)
+    throw restErrors.tooLarge(`${name} has ${length} characters, but at most ${MAX_CHARACTERS} are allowed.`)
 }
 
-export function checkedMetadata(value: unknown, name = 'metadata'): Metadata | null {
+export function validateMetadata(value: unknown, name = 'metadata'): Metadata | null {
   if (value === undefined || value === null) return null
   checkSize(value, name)
-  const wrong = (what: string): Error => refusals.invalidSchema(`${name} ${what}.`)
+  const wrong = (what: string): Error => restErrors.invalidSchema(`${name} ${what}.`)
   if (!isObject(value)) throw wrong('must be an object')
   const { tags, properties, sensitive } = value
-  if (tags && !(isObject(tags) && Object.values(tags).every(isTexts))) throw wrong('must have lists of strings as tags')
-  if (sensitive && !isTexts(sensitive)) throw wrong('must have a list of strings as sensitive')
+  if (tags && !(isObject(tags) && Object.values(tags).every(isStringArray)))
+    throw wrong('must have lists of strings as tags')
+  if (sensitive && !isStringArray(sensitive)) throw wrong('must have a list of strings as sensitive')
   if (!properties) return value
   if (!isObject(properties) || Object.values(properties).some((item) => typeof item === 'object'))
     throw wrong('must have strings as properties')
@@ -67,19 +65,20 @@ export function checkedMetadata(value: unknown, name = 'metadata'): Metadata | n
   return { ...value, properties: Object.fromEntries(texts) }
 }
 
-export function checkedRuleSet(value: unknown, name = 'ruleSet'): RuleSet | null {
+export function validateRuleSet(value: unknown, name = 'ruleSet'): RuleSet | null {
   if (value === undefined || value === null) return null
   checkSize(value, name)
-  if (!isObject(value)) throw refusals.invalidRules(`${name} must be an object.`)
+  if (!isObject(value)) throw restErrors.invalidRules(`${name} must be an object.`)
   const names = new Set<string>()
   for (const list of RULE_LISTS) {
     const rules = value[list] ?? []
-    if (!Array.isArray(rules)) throw refusals.invalidRules(`${name}.${list} must be a list.`)
+    if (!Array.isArray(rules)) throw restErrors.invalidRules(`${name}.${list} must be a list.`)
     for (const rule of rules) {
       const problem = isObject(rule) ? problemOfRule(rule, list) : 'it is not an object'
       const text = String((rule as Members | null)?.['name'])
-      if (problem !== null) throw refusals.invalidRules(`The rule ${text} of ${name}.${list} is not valid: ${problem}.`)
-      if (names.has(text)) throw refusals.invalidRules(`${name} has two rules with the name ${text}.`)
+      if (problem !== null)
+        throw restErrors.invalidRules(`The rule ${text} of ${name}.${list} is not valid: ${problem}.`)
+      if (names.has(text)) throw restErrors.invalidRules(`${name} has two rules with the name ${text}.`)
       names.add(text)
     }
   }

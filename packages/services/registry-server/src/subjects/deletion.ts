@@ -1,7 +1,7 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
 import { DEFAULT_CONTEXT, GLOBAL_CONTEXT, parseSubject, subjectOfReference } from './names.ts'
 import { formerIdsRecords, highestIdsRecord, meaningRecords, retainedRecord, schemaRecord } from './records.ts'
-import { refusals } from './refusal.ts'
+import { restErrors } from './rest-error.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import { checkWritable, settingDeletion } from './settings.ts'
 import type { RegistryState } from './state.ts'
@@ -24,9 +24,9 @@ export function deleteSubject(
 ): Decision<readonly number[]> {
   const all = state.schemas.versionsOf(subject)
   const live = state.schemas.live(subject)
-  if (all.length === 0) throw refusals.noSubject(subject)
-  if (permanent && live.length > 0) throw refusals.subjectNotDeleted(subject)
-  if (!permanent && live.length === 0) throw refusals.subjectDeleted(subject)
+  if (all.length === 0) throw restErrors.noSubject(subject)
+  if (permanent && live.length > 0) throw restErrors.subjectNotDeleted(subject)
+  if (!permanent && live.length === 0) throw restErrors.subjectDeleted(subject)
   checkWritable(state, subject)
   const versions = permanent ? all : live
   checkReferences(state, versions)
@@ -40,7 +40,9 @@ export function deleteSubject(
 
 /** Only the subject's last DELETE_SUBJECT record hides cleared versions, so they would reappear when compaction replaces it. */
 function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
-  const records = state.schemas.clearedOf(subject).flatMap((version) => versionDeletion(state, { subject, version }))
+  const records = state.schemas
+    .clearedVersions(subject)
+    .flatMap((version) => versionDeletion(state, { subject, version }))
   return records.length === 0 ? [] : [...records, highestIdsRecord(state.schemas)]
 }
 
@@ -54,13 +56,13 @@ function versionDeletion(
 export function deleteVersion(state: RegistryState, request: VersionDeletion): Decision<number> {
   const { subject, permanent } = request
   const all = state.schemas.versionsOf(subject)
-  if (all.length === 0) throw refusals.noSubject(subject)
+  if (all.length === 0) throw restErrors.noSubject(subject)
   const candidates = permanent ? all : state.schemas.live(subject)
   const version =
     request.version === 'latest' ? candidates.at(-1) : all.find((known) => known.version === request.version)
-  if (version === undefined) throw refusals.noVersion(request.version)
-  if (permanent && !version.deleted) throw refusals.versionNotDeleted(subject, version.version)
-  if (!permanent && version.deleted) throw refusals.versionDeleted(subject, version.version)
+  if (version === undefined) throw restErrors.noVersion(request.version)
+  if (permanent && !version.deleted) throw restErrors.versionNotDeleted(subject, version.version)
+  if (!permanent && version.deleted) throw restErrors.versionDeleted(subject, version.version)
   checkWritable(state, subject)
   checkReferences(state, [version])
   const referrers = state.schemas.referrersOf(subject, version.version)
@@ -73,8 +75,8 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
 
 /** A context is created with its first subject, and remains until it is deleted. */
 export function deleteContext(state: RegistryState, context: string): Decision<null> {
-  if (!contextsOf(state).includes(context) || context === DEFAULT_CONTEXT) throw refusals.noContext(context)
-  if (state.schemas.contextNames.includes(context)) throw refusals.contextNotEmpty(context)
+  if (!listContexts(state).includes(context) || context === DEFAULT_CONTEXT) throw restErrors.noContext(context)
+  if (state.schemas.contextNames.includes(context)) throw restErrors.contextNotEmpty(context)
   const inside = (settings: ReadonlyMap<string, unknown>): readonly string[] =>
     [...settings.keys()].filter((subject) => parseSubject(subject).context === context)
   const records = [
@@ -87,7 +89,7 @@ export function deleteContext(state: RegistryState, context: string): Decision<n
   return { records, answer: null }
 }
 
-export function contextsOf({ namedContexts, schemas, configs, modes }: RegistryState): readonly string[] {
+export function listContexts({ namedContexts, schemas, configs, modes }: RegistryState): readonly string[] {
   const settings = [...configs.keys(), ...modes.keys()].map((subject) => parseSubject(subject).context)
   const all = new Set([DEFAULT_CONTEXT, ...namedContexts, ...schemas.contextNames, ...settings])
   all.delete(GLOBAL_CONTEXT)
@@ -100,7 +102,7 @@ function checkReferences({ schemas }: RegistryState, versions: readonly Version[
       .referrersOf(subject, version)
       .filter((referrer) => !referrer.deleted && !versions.includes(referrer))
     if (referrers.length > 0)
-      throw refusals.referenced(
+      throw restErrors.referenced(
         subject,
         version,
         referrers.map(({ schema }) => schema.id),
@@ -127,7 +129,7 @@ function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): Readonl
 function permanentDeletion(state: RegistryState, versions: readonly Version[]): readonly NewRecord[] {
   const [{ subject } = { subject: '' }] = versions
   const isLast = versions.length === state.schemas.versionsOf(subject).length
-  const broken = isLast ? state.schemas.brokenOf(subject) : []
+  const broken = isLast ? state.schemas.brokenVersions(subject) : []
   const retained = state.schemas.retainedVersions
   const needed = stillNeeded(state.schemas, [...versions, ...retained])
   return [

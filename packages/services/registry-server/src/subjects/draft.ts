@@ -7,8 +7,8 @@ import {
 } from '../languages/language.ts'
 import type { Metadata, RuleSet } from './contract.ts'
 import { parseSubject, subjectOfReference } from './names.ts'
-import { type Form, hashOfForm, missing, type ParsedSchemas, targetOf } from './parsed-schemas.ts'
-import { refusals } from './refusal.ts'
+import { type Form, hashOfForm, missing, type ParsedSchemas, resolveTarget } from './parsed-schemas.ts'
+import { restErrors } from './rest-error.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import type { Reference, StoredSchema, Version } from './stored-schema.ts'
 import type { Work } from './work.ts'
@@ -51,13 +51,13 @@ export class Draft {
   constructor(
     subject: string,
     given: GivenSchema,
-    place: { readonly index: SchemaIndex; readonly schemas: ParsedSchemas; readonly findsRetained?: boolean },
+    deps: { readonly index: SchemaIndex; readonly schemas: ParsedSchemas; readonly findsRetained?: boolean },
   ) {
     this.given = given
     this.context = parseSubject(subject).context
-    this.index = place.index
-    this.schemas = place.schemas
-    this.findsRetained = place.findsRetained ?? false
+    this.index = deps.index
+    this.schemas = deps.schemas
+    this.findsRetained = deps.findsRetained ?? false
   }
 
   get isEmpty(): boolean {
@@ -66,25 +66,25 @@ export class Draft {
 
   *read(): Work<ReadSchema> {
     const { schemaType, schema, references: given } = this.given
-    if (this.isEmpty) throw refusals.invalidSchema('Empty schema')
+    if (this.isEmpty) throw restErrors.invalidSchema('Empty schema')
     try {
       const references = given.map((reference) => this.withVersion(reference))
-      const targets = references.map((reference) => targetOf(this.index, this.context, reference))
+      const targets = references.map((reference) => resolveTarget(this.index, this.context, reference))
       if (this.last !== null && targets.every((target, at) => target.schema === this.last?.targets[at]?.schema))
         return this.last
       yield
-      const parsed = LANGUAGES[schemaType].parse(schema, this.schemas.resolved(this.context, references))
+      const parsed = LANGUAGES[schemaType].parse(schema, this.schemas.resolveReferences(this.context, references))
       return (this.last = { parsed, references, targets, problems: new Map(), forms: new Map(), former: new Map() })
     } catch (error) {
-      throw error instanceof InvalidSchema ? refusals.invalidSchema(`Invalid schema: ${error.message}`) : error
+      throw error instanceof InvalidSchema ? restErrors.invalidSchema(`Invalid schema: ${error.message}`) : error
     }
   }
 
   /** New schemas may not reference what was deleted. Those that are registered already may, after an import. */
   checkReferences({ references }: ReadSchema): void {
     for (const reference of references)
-      if (targetOf(this.index, this.context, reference).deleted)
-        throw refusals.invalidSchema(`Invalid schema: ${missing(reference)}`)
+      if (resolveTarget(this.index, this.context, reference).deleted)
+        throw restErrors.invalidSchema(`Invalid schema: ${missing(reference)}`)
   }
 
   private withVersion(reference: Reference): Reference {
@@ -107,16 +107,16 @@ export function* formOfDraft(read: ReadSchema, form: Form): Work<string | null> 
   return hash
 }
 
-export function* formerText(read: ReadSchema, isNormalized: boolean): Work<string> {
+export function* legacyText(read: ReadSchema, isNormalized: boolean): Work<string> {
   const known = read.former.get(isNormalized)
   if (known !== undefined) return known
   yield
-  const text = read.parsed.former(isNormalized)
+  const text = read.parsed.legacyText(isNormalized)
   read.former.set(isNormalized, text)
   return text
 }
 
-export interface Question {
+export interface CompatibilityCheck {
   readonly schemas: ParsedSchemas
   /** Whether the new schema is the reader. */
   readonly isReader: boolean
@@ -127,21 +127,21 @@ export interface Question {
 export function* problemsBetween(
   read: ReadSchema,
   other: StoredSchema,
-  question: Question,
+  check: CompatibilityCheck,
 ): Work<readonly Incompatibility[]> {
-  const key = `${question.about} ${question.isReader} ${other.identity}`
+  const key = `${check.about} ${check.isReader} ${other.identity}`
   const known = read.problems.get(key)
   if (known !== undefined) return known
   yield
-  const found = compared(read.parsed, other, question)
+  const found = compareSchemas(read.parsed, other, check)
   read.problems.set(key, found)
   return found
 }
 
-function compared(
+function compareSchemas(
   parsed: ParsedSchema,
   other: StoredSchema,
-  { schemas, isReader, about }: Question,
+  { schemas, isReader, about }: CompatibilityCheck,
 ): readonly Incompatibility[] {
   try {
     const stored = schemas.read(other)

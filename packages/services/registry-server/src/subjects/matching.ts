@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
+import { getOrInsert } from '@millrace/base'
 import { type Contract, partsOfContract, VERSION_PROPERTY, withVersion } from './contract.ts'
-import { type Draft, formerText, formOfDraft, type ReadSchema } from './draft.ts'
+import { type Draft, legacyText, formOfDraft, type ReadSchema } from './draft.ts'
 import { subjectOfReference } from './names.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
 import type { Reference, StoredSchema, Version } from './stored-schema.ts'
@@ -19,17 +20,18 @@ export interface Search {
  */
 export function* knownVersion(versions: readonly Version[], contract: Contract, search: Search): Work<Version | null> {
   const { given } = search.draft
-  const [full, sent] = [idsOf(contract), idsOf(given)]
+  const [full, sent] = [computeContractIds(contract), computeContractIds(given)]
   const named = versions.filter(
     (version) => version.schema.schemaType === given.schemaType && isNamedBy(contract, version),
   )
-  const isExact = ({ schema }: Version): boolean => PARTS.every((part) => knownIdsOf(schema)[part] === full[part])
+  const isExact = ({ schema }: Version): boolean =>
+    PARTS.every((part) => cachedContractIds(schema)[part] === full[part])
   const hasSent = ({ schema }: Version): boolean =>
-    PARTS.every((part) => given[part] === null || [full[part], sent[part]].includes(knownIdsOf(schema)[part]))
-  const exact = yield* matching(named.filter(isExact), search)
+    PARTS.every((part) => given[part] === null || [full[part], sent[part]].includes(cachedContractIds(schema)[part]))
+  const exact = yield* findMatchingVersion(named.filter(isExact), search)
   return (
     exact ??
-    (yield* matching(
+    (yield* findMatchingVersion(
       named.filter((version) => !isExact(version) && hasSent(version)),
       search,
     ))
@@ -37,7 +39,7 @@ export function* knownVersion(versions: readonly Version[], contract: Contract, 
 }
 
 /** The latest of these versions that has the schema of the draft. */
-function* matching(versions: readonly Version[], search: Search): Work<Version | null> {
+function* findMatchingVersion(versions: readonly Version[], search: Search): Work<Version | null> {
   const { draft } = search
   const read = yield* draft.read()
   const candidates = versions.toReversed()
@@ -48,10 +50,10 @@ function* matching(versions: readonly Version[], search: Search): Work<Version |
   // First without parsing them, which is enough for most requests.
   const same = candidates.find(isSame)
   if (same !== undefined) return same
-  for (const version of candidates) if (yield* meansTheSame(version.schema, read, search)) return version
+  for (const version of candidates) if (yield* isEquivalent(version.schema, read, search)) return version
   for (const isNormalized of search.normalize ? [false, true] : [false])
     for (const version of candidates)
-      if (hasReferences(version) && version.schema.schema === (yield* formerText(read, isNormalized))) return version
+      if (hasReferences(version) && version.schema.schema === (yield* legacyText(read, isNormalized))) return version
   return null
 }
 
@@ -61,19 +63,19 @@ function isNamedBy(contract: Contract, { version, schema }: Version): boolean {
   return wanted === undefined || wanted === (schema.metadata?.properties?.[VERSION_PROPERTY] ?? String(version))
 }
 
-function* meansTheSame(schema: StoredSchema, read: ReadSchema, search: Search): Work<boolean> {
+function* isEquivalent(schema: StoredSchema, read: ReadSchema, search: Search): Work<boolean> {
   const { draft, schemas, normalize } = search
   if (sameReferences(read.references, schema.references, draft.context)) {
     // Another registry may have written it in another way.
-    if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formOf(schema, 'canonical'))) return true
+    if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formHash(schema, 'canonical'))) return true
     // Karapace stores JSON schemas with the members of objects sorted by name.
     const form = normalize ? 'normalized' : schema.schemaType === 'JSON' ? 'canonical' : null
-    return form !== null && (yield* formOfDraft(read, 'normalized')) === (yield* schemas.formOf(schema, form))
+    return form !== null && (yield* formOfDraft(read, 'normalized')) === (yield* schemas.formHash(schema, form))
   }
   // Serializers for Avro send a schema with all its types in it, also if it was registered with references.
   if (schema.schemaType !== 'AVRO' || read.references.length > 0) return false
   const resolved = yield* formOfDraft(read, 'resolved')
-  return resolved !== null && resolved === (yield* schemas.formOf(schema, 'resolved'))
+  return resolved !== null && resolved === (yield* schemas.formHash(schema, 'resolved'))
 }
 
 const PARTS = ['metadata', 'ruleSet'] as const
@@ -82,14 +84,12 @@ type ContractIds = Readonly<Record<keyof Contract, string>>
 
 const contractIds = new WeakMap<StoredSchema, ContractIds>()
 
-function knownIdsOf(schema: StoredSchema): ContractIds {
-  let ids = contractIds.get(schema)
-  if (ids === undefined) contractIds.set(schema, (ids = idsOf(schema)))
-  return ids
+function cachedContractIds(schema: StoredSchema): ContractIds {
+  return getOrInsert(contractIds, schema, () => computeContractIds(schema))
 }
 
 /** The same for the same metadata, except for the version that they name, and for the same rules. */
-function idsOf({ metadata, ruleSet }: Contract): ContractIds {
+function computeContractIds({ metadata, ruleSet }: Contract): ContractIds {
   const unnumbered = withVersion(metadata, null)
   const { tags, properties, sensitive } = unnumbered ?? {}
   const isEmpty = [tags, properties, sensitive].every((part) => Object.keys(part ?? {}).length === 0)

@@ -1,4 +1,4 @@
-import { refusals, type RegistryRefusal } from './refusal.ts'
+import { restErrors, type RestError } from './rest-error.ts'
 
 export const DEFAULT_CONTEXT = '.'
 /** Has settings for all contexts, and no subjects. */
@@ -60,8 +60,8 @@ export function checkSettingsSubject(subject: string): void {
   if (plainSubject(subject) !== subject) throw invalid(subject, 'it has more than one context')
 }
 
-function invalid(subject: string, problem: string): RegistryRefusal {
-  return refusals.invalidSubject(`The subject '${subject.slice(0, 100)}' is not valid: ${problem}.`)
+function invalid(subject: string, problem: string): RestError {
+  return restErrors.invalidSubject(`The subject '${subject.slice(0, 100)}' is not valid: ${problem}.`)
 }
 
 /** Which subjects a list has: `:*:orders` means those of all contexts that begin with `orders`. */

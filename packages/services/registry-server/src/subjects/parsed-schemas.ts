@@ -16,7 +16,7 @@ export class ParsedSchemas {
   private readonly recent = new Map<StoredSchema, { readonly parsed: ParsedSchema; readonly characters: number }>()
   private characters = 0
   private forms = noForms()
-  private meanings = 0
+  private referenceGeneration = 0
 
   constructor(index: SchemaIndex) {
     this.index = index
@@ -24,16 +24,16 @@ export class ParsedSchemas {
 
   /** Throws `InvalidSchema` if it can't be parsed, such as one of another registry. */
   read(schema: StoredSchema): ParsedSchema {
-    this.forgetOldMeanings()
+    this.dropStaleEntries()
     const known = this.recent.get(schema)
     if (known !== undefined) {
       this.recent.delete(schema)
       this.recent.set(schema, known)
       return known.parsed
     }
-    const references = this.resolved(schema.context, schema.references)
+    const references = this.resolveReferences(schema.context, schema.references)
     const parsed = LANGUAGES[schema.schemaType].parse(schema.schema, references)
-    const characters = schema.schema.length + charactersOf(references)
+    const characters = schema.schema.length + countCharacters(references)
     this.recent.set(schema, { parsed, characters })
     this.characters += characters
     for (const [oldest, { characters }] of this.recent) {
@@ -45,8 +45,8 @@ export class ParsedSchemas {
   }
 
   /** A hash that two schemas share if they have the same form. Null if the schema can't be parsed. */
-  *formOf(schema: StoredSchema, form: Form): Work<string | null> {
-    this.forgetOldMeanings()
+  *formHash(schema: StoredSchema, form: Form): Work<string | null> {
+    this.dropStaleEntries()
     const known = this.forms[form].get(schema)
     if (known !== undefined) return known
     yield
@@ -55,9 +55,9 @@ export class ParsedSchemas {
     return found
   }
 
-  private forgetOldMeanings(): void {
-    if (this.meanings === this.index.meanings) return
-    this.meanings = this.index.meanings
+  private dropStaleEntries(): void {
+    if (this.referenceGeneration === this.index.referenceGeneration) return
+    this.referenceGeneration = this.index.referenceGeneration
     this.recent.clear()
     this.characters = 0
     this.forms = noForms()
@@ -73,7 +73,7 @@ export class ParsedSchemas {
   }
 
   /** Resolves references to their current targets. Throws `InvalidSchema` if one is missing. */
-  resolved(context: string, references: readonly Reference[]): readonly ResolvedReference[] {
+  resolveReferences(context: string, references: readonly Reference[]): readonly ResolvedReference[] {
     return this.resolve(context, references, new Map())
   }
 
@@ -83,7 +83,7 @@ export class ParsedSchemas {
     known: Map<StoredSchema, readonly ResolvedReference[]>,
   ): readonly ResolvedReference[] {
     return references.map((reference) => {
-      const { schema } = targetOf(this.index, context, reference)
+      const { schema } = resolveTarget(this.index, context, reference)
       let further = known.get(schema)
       if (further === undefined) {
         if (known.size >= MAX_REFERENCES)
@@ -103,10 +103,10 @@ function noForms(): Readonly<Record<Form, WeakMap<StoredSchema, string | null>>>
 }
 
 /** Each list of references once, because several schemas may share it. */
-function charactersOf(references: readonly ResolvedReference[], seen = new Set<unknown>()): number {
+function countCharacters(references: readonly ResolvedReference[], seen = new Set<unknown>()): number {
   if (seen.has(references)) return 0
   seen.add(references)
-  return references.reduce((sum, { schema, references }) => sum + schema.length + charactersOf(references, seen), 0)
+  return references.reduce((sum, { schema, references }) => sum + schema.length + countCharacters(references, seen), 0)
 }
 
 /** Null if the language does not have this form. */
@@ -115,7 +115,7 @@ export function hashOfForm(schema: ParsedSchema, form: Form): string | null {
   return text === null ? null : hash('sha256', text, 'base64')
 }
 
-export function targetOf(index: SchemaIndex, context: string, reference: Reference): Version {
+export function resolveTarget(index: SchemaIndex, context: string, reference: Reference): Version {
   const target = index.referenced(subjectOfReference(reference.subject, context), reference.version)
   if (target === null) throw new InvalidSchema(missing(reference))
   return target

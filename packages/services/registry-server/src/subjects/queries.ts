@@ -3,7 +3,7 @@ import type { Draft } from './draft.ts'
 import { knownVersion } from './matching.ts'
 import { DEFAULT_CONTEXT, parseSubject, subjectFilter, writeSubject } from './names.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
-import { refusals } from './refusal.ts'
+import { restErrors } from './rest-error.ts'
 import { configFor } from './settings.ts'
 import type { RegistryState } from './state.ts'
 import type { StoredSchema, Version } from './stored-schema.ts'
@@ -15,7 +15,7 @@ export interface Listing {
 }
 
 /** The versions of a subject that a client wants to see. */
-export function listed(
+export function listVersions(
   { schemas }: RegistryState,
   subject: string,
   { deleted, deletedOnly }: Listing,
@@ -24,17 +24,17 @@ export function listed(
   return deleted ? schemas.versionsOf(subject) : schemas.live(subject)
 }
 
-export function listedSubjects(state: RegistryState, prefix: string, listing: Listing): readonly string[] {
+export function listSubjects(state: RegistryState, prefix: string, listing: Listing): readonly string[] {
   const isWanted = subjectFilter(prefix)
   return state.schemas.names.filter((subject) => {
     if (!isWanted(parseSubject(subject))) return false
     // A subject is treated as deleted when nothing of it is left.
     if (listing.deletedOnly) return state.schemas.live(subject).length === 0
-    return listed(state, subject, listing).length > 0
+    return listVersions(state, subject, listing).length > 0
   })
 }
 
-export function versionOf(
+export function getVersion(
   state: RegistryState,
   {
     subject,
@@ -45,10 +45,10 @@ export function versionOf(
   // Readers of old records ask for what their schemas refer to.
   const referenced = deleted && version !== 'latest' ? state.schemas.referenced(subject, version) : null
   if (referenced !== null) return referenced
-  const versions = listed(state, subject, { deleted, deletedOnly: false })
-  if (versions.length === 0) throw refusals.noSubject(subject)
+  const versions = listVersions(state, subject, { deleted, deletedOnly: false })
+  if (versions.length === 0) throw restErrors.noSubject(subject)
   const found = version === 'latest' ? versions.at(-1) : versions.find((known) => known.version === version)
-  if (found === undefined) throw refusals.noVersion(version)
+  if (found === undefined) throw restErrors.noVersion(version)
   return found
 }
 
@@ -58,17 +58,17 @@ export function versionOf(
  */
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
   const { context, name } = parseSubject(subject)
-  const own = schemas.byIdIn(context, id, subject)
+  const own = schemas.findById(context, id, subject)
   if (own !== null && schemas.usesOf(own).some((version) => version.subject === subject)) return own
   const others = context === DEFAULT_CONTEXT && name !== '' ? schemas.contextNames : []
   for (const other of others) {
     const wanted = writeSubject({ context: other, name })
-    const schema = schemas.byIdIn(other, id, wanted)
+    const schema = schemas.findById(other, id, wanted)
     if (schema !== null && schemas.usesOf(schema).some((version) => version.subject === wanted)) return schema
   }
   if (own !== null) return own
   const record = broken.find((one) => one.id === id && parseSubject(one.subject ?? '').context === context)
-  throw record === undefined ? refusals.noSchema(id) : refusals.brokenSchema(id, record)
+  throw record === undefined ? restErrors.noSchema(id) : restErrors.brokenSchema(id, record)
 }
 
 /** Whether a registration in another context could change the result of `schemaWithId`, because the subject does not have this schema. */
@@ -107,21 +107,21 @@ export function mainUse(
   return first === undefined ? null : latest(first.subject)
 }
 
-export interface LookUp extends Listing {
+export interface LookupRequest extends Listing {
   readonly subject: string
   readonly draft: Draft
   readonly normalize: boolean
 }
 
 /** The version that has the schema of a client. */
-export function* lookUp(state: RegistryState, schemas: ParsedSchemas, request: LookUp): Work<Version> {
+export function* lookUp(state: RegistryState, schemas: ParsedSchemas, request: LookupRequest): Work<Version> {
   const { subject, draft } = request
-  const versions = listed(state, subject, request)
-  if (versions.length === 0) throw refusals.noSubject(subject)
-  if (draft.isEmpty) throw refusals.noSchema()
+  const versions = listVersions(state, subject, request)
+  if (versions.length === 0) throw restErrors.noSubject(subject)
+  if (draft.isEmpty) throw restErrors.noSchema()
   const normalize = request.normalize || configFor(state, subject).normalize === true
   const found = yield* knownVersion(versions, draft.given, { draft, schemas, normalize })
-  if (found === null) throw refusals.noSchema()
+  if (found === null) throw restErrors.noSchema()
   return found
 }
 
@@ -133,6 +133,6 @@ export function withProperties(
   const has = (metadata: Metadata | null): boolean =>
     properties.every(([name, value]) => metadata?.properties?.[name] === value)
   const found = versions.findLast(({ schema }) => has(schema.metadata))
-  if (found === undefined) throw refusals.noSchema()
+  if (found === undefined) throw restErrors.noSchema()
   return found
 }

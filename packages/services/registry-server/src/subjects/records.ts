@@ -60,7 +60,7 @@ export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): r
 /** An id that several schemas share resolves to the one that was written last. These records follow those of a deletion, so that it stays the same one. */
 export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
   const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))
-  const meant = new Set(shared.flatMap(({ schema }) => schemas.byIdIn(schema.context, schema.id) ?? []))
+  const meant = new Set(shared.flatMap(({ schema }) => schemas.findById(schema.context, schema.id) ?? []))
   return [...meant].flatMap((schema) => {
     const kept = schemas.usesOf(schema).find((use) => !deleted.includes(use))
     if (kept === undefined) return []

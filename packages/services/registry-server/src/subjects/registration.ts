@@ -7,13 +7,13 @@ import { knownVersion } from './matching.ts'
 import { checkSubject, parseSubject } from './names.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
 import { contextRecords, highestIdsRecord, schemaRecord } from './records.ts'
-import { refusals } from './refusal.ts'
-import { configFor, type FullConfig, modeFor, placeOf } from './settings.ts'
+import { restErrors } from './rest-error.ts'
+import { configFor, type FullConfig, modeFor, describeScope } from './settings.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import type { RegistryState } from './state.ts'
 import {
   HIGHEST_ID,
-  identityOf,
+  computeIdentity,
   type NewVersion,
   type SchemaContent,
   storedSchema,
@@ -30,35 +30,35 @@ export interface Registration {
   readonly normalize: boolean
 }
 
-export interface Place {
+export interface RegistrationDeps {
   readonly state: RegistryState
   readonly schemas: ParsedSchemas
   readonly limits: Limits
 }
 
 /** Assigns the schema an id and a version, unless the subject already has it. */
-export function* register(place: Place, request: Registration): Work<Decision<NewVersion>> {
-  const { state } = place
+export function* register(deps: RegistrationDeps, request: Registration): Work<Decision<NewVersion>> {
+  const { state } = deps
   const { subject, draft, id } = request
   const config = configFor(state, subject)
   const live = state.schemas.live(subject)
   const read = yield* draft.read()
   // An import keeps the exact text, metadata and rules, because the other registry has them under this id.
   const { metadata, ruleSet } = draft.given
-  const contract = id === null ? contractOf(draft.given, config, live.at(-1)) : { metadata, ruleSet }
+  const contract = id === null ? resolveContract(draft.given, config, live.at(-1)) : { metadata, ruleSet }
   const normalize = id === null && (request.normalize || config.normalize === true)
-  const asked = live.filter((version) => isWhatIsAsked(version, request))
-  const found = yield* knownVersion(asked, contract, { draft, schemas: place.schemas, normalize })
+  const asked = live.filter((version) => matchesRequest(version, request))
+  const found = yield* knownVersion(asked, contract, { draft, schemas: deps.schemas, normalize })
   // Before all checks: producers register at each start, whatever has happened to the subject or its mode since.
   if (found !== null) return { records: [], answer: found }
   checkSubject(subject)
   checkMode(state, request)
-  if (id === null) yield* checkCompatible(place, request)
-  const content = contentOf(read, { draft, contract, normalize })
-  return decided(place, request, content)
+  if (id === null) yield* checkCompatible(deps, request)
+  const content = buildContent(read, { draft, contract, normalize })
+  return decideVersion(deps, request, content)
 }
 
-function isWhatIsAsked({ version, schema }: Version, request: Registration): boolean {
+function matchesRequest({ version, schema }: Version, request: Registration): boolean {
   return (request.id ?? schema.id) === schema.id && (request.version ?? version) === version
 }
 
@@ -70,11 +70,11 @@ function checkMode(state: RegistryState, { subject, id }: Registration): void {
     id !== null && mode === 'READWRITE'
       ? 'is not in IMPORT mode, so the registry assigns the ids'
       : `is in ${mode} mode${only}`
-  throw refusals.notPermitted(`${placeOf(subject)} ${cause}.`)
+  throw restErrors.notPermitted(`${describeScope(subject)} ${cause}.`)
 }
 
 /** What the client omits is inherited from the previous version; the settings add to it. */
-function contractOf(given: Contract, config: FullConfig, previous: Version | undefined): Contract {
+function resolveContract(given: Contract, config: FullConfig, previous: Version | undefined): Contract {
   const { defaultMetadata = null, overrideMetadata = null, defaultRuleSet = null, overrideRuleSet = null } = config
   const metadata = given.metadata ?? withVersion(previous?.schema.metadata ?? null, null)
   const ruleSet = given.ruleSet ?? previous?.schema.ruleSet ?? null
@@ -86,13 +86,13 @@ function contractOf(given: Contract, config: FullConfig, previous: Version | und
 
 /** Why the schema can't become the next version of the subject; empty if it can. */
 export function* problemsOfNext(
-  { state, schemas, limits }: Place,
+  { state, schemas, limits }: RegistrationDeps,
   subject: string,
   draft: Draft,
 ): Work<readonly string[]> {
   const config = configFor(state, subject)
   const live = state.schemas.live(subject)
-  const { metadata } = contractOf(draft.given, config, live.at(-1))
+  const { metadata } = resolveContract(draft.given, config, live.at(-1))
   const comparison: Comparison = { draft, metadata, config, schemas, limits }
   const read = yield* draft.read()
   draft.checkReferences(read)
@@ -101,15 +101,15 @@ export function* problemsOfNext(
   return [...reserved, ...(yield* incompatibilities(versionsToCompare(live, comparison), comparison))]
 }
 
-function* checkCompatible(place: Place, { subject, draft }: Registration): Work<void> {
-  const problems = yield* problemsOfNext(place, subject, draft)
+function* checkCompatible(deps: RegistrationDeps, { subject, draft }: Registration): Work<void> {
+  const problems = yield* problemsOfNext(deps, subject, draft)
   if (problems.length > 0)
-    throw refusals.incompatible(
+    throw restErrors.incompatible(
       `The schema is not compatible with the versions of subject '${subject}': [${problems.join(', ')}]`,
     )
 }
 
-function contentOf(
+function buildContent(
   { parsed, references }: ReadSchema,
   { draft, contract, normalize }: { readonly draft: Draft; readonly contract: Contract; readonly normalize: boolean },
 ): SchemaContent {
@@ -117,21 +117,21 @@ function contentOf(
   return { schemaType, schema: normalize ? parsed.normalized : parsed.canonical, references, ...contract }
 }
 
-function decided(place: Place, request: Registration, given: SchemaContent): Decision<NewVersion> {
-  const { schemas } = place.state
+function decideVersion(deps: RegistrationDeps, request: Registration, given: SchemaContent): Decision<NewVersion> {
+  const { schemas } = deps.state
   const { subject } = request
   const { context } = parseSubject(subject)
   const version = versionFor(schemas, request)
   const content = { ...given, metadata: withVersion(given.metadata, version) }
-  const assigned = assignId(place.state, context, { id: request.id, content })
+  const assigned = assignId(deps.state, context, { id: request.id, content })
   const schema = storedSchema(context, assigned.answer, content)
   const answer = { subject, version, deleted: false, schema }
   const replaced = schemas.version(subject, version)
   checkReplaceable(schemas, answer)
   const record = schemaRecord(answer)
-  checkRoom(place, request, record)
+  checkLimits(deps, request, record)
   const ids = replaced === null ? [] : [highestIdsRecord(schemas)]
-  return { records: [...contextRecords(place.state, context), record, ...ids, ...assigned.records], answer }
+  return { records: [...contextRecords(deps.state, context), record, ...ids, ...assigned.records], answer }
 }
 
 /** In a context the same content has the same id, and an id has the same content until all its versions are deleted permanently. */
@@ -140,14 +140,14 @@ function assignId(
   context: string,
   { id: chosen, content }: { readonly id: number | null; readonly content: SchemaContent },
 ): Decision<number> {
-  const identity = identityOf(content)
-  const given = chosen ?? schemas.sameAs(context, identity)?.id
+  const identity = computeIdentity(content)
+  const given = chosen ?? schemas.findByIdentity(context, identity)?.id
   const { gap, records } = restoreGaps.next(context)
   const id = given ?? schemas.highestId(context) + gap + 1
-  if (id > HIGHEST_ID) throw refusals.notPermitted(`Context '${context}' has no ids left.`)
-  const known = schemas.byIdIn(context, id)
+  if (id > HIGHEST_ID) throw restErrors.notPermitted(`Context '${context}' has no ids left.`)
+  const known = schemas.findById(context, id)
   if (known === null || known.identity === identity) return { records: given === undefined ? records : [], answer: id }
-  throw refusals.notPermitted(
+  throw restErrors.notPermitted(
     `The id ${id} of context '${context}' already belongs to another schema. Import into another context, or delete all versions with this id permanently first.`,
   )
 }
@@ -158,7 +158,7 @@ function checkReplaceable(schemas: SchemaIndex, { subject, version, schema }: Ne
   if (before === null || before.schema.identity === schema.identity) return
   const ids = schemas.referrersOf(subject, version).map((referrer) => referrer.schema.id)
   if (ids.length > 0)
-    throw refusals.notPermitted(
+    throw restErrors.notPermitted(
       `Version ${version} of subject '${subject}' can't be replaced, because the schemas with the ids ${ids.slice(0, 20).join(', ')} refer to it. Delete these permanently first.`,
     )
 }
@@ -168,15 +168,15 @@ function versionFor(schemas: SchemaIndex, { subject, id, version }: Registration
   // Soft deleted schemas can refer to versions that were deleted permanently. Another schema must not take their place.
   while (schemas.referrersOf(subject, next).length > 0) next++
   if (id === null && version !== null && version !== next)
-    throw refusals.invalidSchema(`The next version of the subject is ${next}, not ${version}.`)
+    throw restErrors.invalidSchema(`The next version of the subject is ${next}, not ${version}.`)
   return version ?? next
 }
 
-function checkRoom({ state, limits }: Place, { subject }: Registration, { value }: NewRecord): void {
+function checkLimits({ state, limits }: RegistrationDeps, { subject }: Registration, { value }: NewRecord): void {
   const { schemas } = state
   const bytes = Buffer.byteLength(JSON.stringify(value))
   if (bytes > limits.recordBytes)
-    throw refusals.tooLarge(
+    throw restErrors.tooLarge(
       `The schema needs ${bytes} bytes with its metadata, but at most ${limits.recordBytes} are allowed.`,
     )
   const { context } = parseSubject(subject)
@@ -190,5 +190,5 @@ function checkRoom({ state, limits }: Place, { subject }: Registration, { value 
           : contextRecords(state, context).length > 0 && state.namedContexts.size >= limits.contexts
             ? `The registry has ${limits.contexts} contexts`
             : null
-  if (full !== null) throw refusals.notPermitted(`${full}, and can't accept more. Delete some permanently first.`)
+  if (full !== null) throw restErrors.notPermitted(`${full}, and can't accept more. Delete some permanently first.`)
 }

@@ -1,11 +1,12 @@
-import { Groups } from './groups.ts'
+import { getOrInsert } from '@millrace/base'
+import { MultiMap } from './multi-map.ts'
 import { parseSubject, subjectOfReference, type SubjectName, writeSubject } from './names.ts'
 import { HIGHEST_ID, type SchemaContent, type StoredSchema, storedSchema, type Version } from './stored-schema.ts'
 
 /** The schemas of a context. Each context has its own id sequence. */
 interface ContextSchemas {
   /** An import can assign an id to another schema when only deleted versions have the old one. */
-  readonly byId: Groups<number, StoredSchema>
+  readonly byId: MultiMap<number, StoredSchema>
   /** With the lowest id, if several have the same content. */
   readonly byIdentity: Map<string, StoredSchema>
   highestId: number
@@ -24,11 +25,11 @@ export class SchemaIndex {
   private readonly formerIds = new Map<string, number>()
   /** Versions that another registry has cleared for an import without deleting their records. */
   private readonly cleared = new Map<string, Set<number>>()
-  private readonly byGuid = new Groups<string, StoredSchema>()
-  private readonly uses = new Groups<StoredSchema, Version>()
+  private readonly byGuid = new MultiMap<string, StoredSchema>()
+  private readonly uses = new MultiMap<StoredSchema, Version>()
   /** Thousands of topics may have the same schema for their keys, and clients ask for it all the time. */
   private readonly sortedUses = new Map<StoredSchema, readonly Version[]>()
-  private readonly referrers = new Groups<string, Version>()
+  private readonly referrers = new MultiMap<string, Version>()
   /** Versions that were deleted permanently while soft deleted ones refer to them. They are in no list and have no id; only references find them. */
   private readonly retained = new Map<string, Version>()
   private sorted: readonly string[] | null = null
@@ -36,7 +37,7 @@ export class SchemaIndex {
   characters = 0
   count = 0
   /** Incremented when a reference resolves to a different schema. Cached results about schemas with references are stale then. */
-  meanings = 0
+  referenceGeneration = 0
 
   clear(): void {
     const { subjects, broken, contexts, byGuid, uses, sortedUses, referrers } = this
@@ -45,7 +46,7 @@ export class SchemaIndex {
     this.sorted = null
     this.characters = 0
     this.count = 0
-    this.meanings++
+    this.referenceGeneration++
   }
 
   /** In alphabetical order. */
@@ -63,22 +64,21 @@ export class SchemaIndex {
   }
 
   /** Those whose records can't be used. */
-  brokenOf(subject: string): readonly number[] {
+  brokenVersions(subject: string): readonly number[] {
     return [...(this.broken.get(subject) ?? NONE)]
   }
 
-  clearedOf(subject: string): readonly number[] {
+  clearedVersions(subject: string): readonly number[] {
     return [...(this.cleared.get(subject) ?? NONE)]
   }
 
   /** The number of the latest version, usable or not; 0 without one. */
   latestNumber(subject: string): number {
-    return Math.max(this.versionsOf(subject).at(-1)?.version ?? 0, ...this.brokenOf(subject))
+    return Math.max(this.versionsOf(subject).at(-1)?.version ?? 0, ...this.brokenVersions(subject))
   }
 
   keepBroken(subject: string, version: number): void {
-    const versions = this.broken.get(subject) ?? new Set()
-    this.broken.set(subject, versions.add(version))
+    getOrInsert(this.broken, subject, () => new Set()).add(version)
   }
 
   version(subject: string, version: number): Version | null {
@@ -95,7 +95,7 @@ export class SchemaIndex {
   }
 
   /** Old topics can have several schemas with one id. Then that of the subject applies, if it has one. */
-  byIdIn(context: string, id: number, subject: string | null = null): StoredSchema | null {
+  findById(context: string, id: number, subject: string | null = null): StoredSchema | null {
     const all = this.contexts.get(context)?.byId.get(id) ?? NONE
     const own = all.length < 2 ? all : all.filter((one) => this.usesOf(one).some((use) => use.subject === subject))
     const schemas = own.length > 0 ? own : all
@@ -110,12 +110,12 @@ export class SchemaIndex {
   }
 
   /** The schema with this content, unless its id now resolves to another one. */
-  sameAs(context: string, identity: string): StoredSchema | null {
+  findByIdentity(context: string, identity: string): StoredSchema | null {
     const same = this.contexts.get(context)?.byIdentity.get(identity) ?? null
-    return same !== null && this.byIdIn(context, same.id) === same ? same : null
+    return same !== null && this.findById(context, same.id) === same ? same : null
   }
 
-  withGuid(guid: string): readonly StoredSchema[] {
+  findByGuid(guid: string): readonly StoredSchema[] {
     return this.byGuid.get(guid)
   }
 
@@ -146,7 +146,7 @@ export class SchemaIndex {
   /** The contexts, also deleted ones, whose highest id no version has. */
   get contextsAboveTheirIds(): readonly string[] {
     const all = new Set([...this.contexts.keys(), ...this.formerIds.keys()])
-    return [...all].filter((name) => this.byIdIn(name, this.highestId(name)) === null)
+    return [...all].filter((name) => this.findById(name, this.highestId(name)) === null)
   }
 
   /** The contexts that have subjects. */
@@ -173,16 +173,16 @@ export class SchemaIndex {
     this.contexts.delete(context)
   }
 
-  put(place: Omit<Version, 'schema'>, id: number, content: SchemaContent): void {
-    const { context } = parseSubject(place.subject)
-    this.set({ ...place, schema: this.stored(context, id, content) })
+  put(entry: Omit<Version, 'schema'>, id: number, content: SchemaContent): void {
+    const { context } = parseSubject(entry.subject)
+    this.set({ ...entry, schema: this.stored(context, id, content) })
   }
 
-  retain(place: Omit<Version, 'schema'>, id: number, content: SchemaContent): void {
-    const { subject } = place
-    this.remove(subject, place.version)
-    const version = { ...place, schema: storedSchema(parseSubject(subject).context, id, content) }
-    this.retained.set(`${place.version} ${subject}`, version)
+  retain(entry: Omit<Version, 'schema'>, id: number, content: SchemaContent): void {
+    const { subject } = entry
+    this.remove(subject, entry.version)
+    const version = { ...entry, schema: storedSchema(parseSubject(subject).context, id, content) }
+    this.retained.set(`${entry.version} ${subject}`, version)
     this.characters += content.schema.length
     for (const key of referencesOf(version.schema)) this.referrers.add(key, version)
     this.meansAnother(version)
@@ -246,7 +246,7 @@ export class SchemaIndex {
   }
 
   private meansAnother({ subject, version }: Version): void {
-    if (this.referrers.has(`${version} ${subject}`)) this.meanings++
+    if (this.referrers.has(`${version} ${subject}`)) this.referenceGeneration++
   }
 
   private link(version: Version): void {
@@ -288,7 +288,7 @@ export class SchemaIndex {
     if (byIdentity.get(schema.identity) !== schema) return
     byIdentity.delete(schema.identity)
     // Another id may have the same content, after an import.
-    const others = this.withGuid(schema.guid).filter(
+    const others = this.findByGuid(schema.guid).filter(
       ({ context, identity }) => context === schema.context && identity === schema.identity,
     )
     const [next] = others.sort((a, b) => a.id - b.id)
@@ -296,12 +296,7 @@ export class SchemaIndex {
   }
 
   private context(name: string): ContextSchemas {
-    let schemas = this.contexts.get(name)
-    if (schemas === undefined) {
-      schemas = { byId: new Groups(), byIdentity: new Map(), highestId: 0 }
-      this.contexts.set(name, schemas)
-    }
-    return schemas
+    return getOrInsert(this.contexts, name, () => ({ byId: new MultiMap(), byIdentity: new Map(), highestId: 0 }))
   }
 }
 

@@ -1,8 +1,8 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
-import { changedConfig, type Config, type Level, type Mode, modeOf } from './config.ts'
+import { applyConfigChange, type Config, type Level, type Mode, parseMode } from './config.ts'
 import type { Limits } from './limits.ts'
 import { checkSettingsSubject, GLOBAL_CONTEXT, parseSubject, subjectOfReference, writeSubject } from './names.ts'
-import { refusals } from './refusal.ts'
+import { restErrors } from './rest-error.ts'
 import type { RegistryState } from './state.ts'
 
 /** Settings that are complete, because there is a default. */
@@ -43,16 +43,16 @@ export function withoutAlias({ configs }: RegistryState, subject: string): strin
 function checkAlias(subject: string, { alias }: Config): void {
   const { context } = parseSubject(subject)
   if (alias !== undefined && parseSubject(subjectOfReference(alias, context)).context !== context)
-    throw refusals.invalidSubject(`The alias '${alias}' must be a subject of the context '${context}'.`)
+    throw restErrors.invalidSubject(`The alias '${alias}' must be a subject of the context '${context}'.`)
 }
 
 export function checkWritable(state: RegistryState, subject: string): void {
   const mode = modeFor(state, subject)
   if (mode === 'READONLY' || mode === 'READONLY_OVERRIDE')
-    throw refusals.notPermitted(`${placeOf(subject)} is in ${mode} mode.`)
+    throw restErrors.notPermitted(`${describeScope(subject)} is in ${mode} mode.`)
 }
 
-export function placeOf(subject: string): string {
+export function describeScope(subject: string): string {
   const { context, name } = parseSubject(subject)
   return name === '' ? `Context '${context}'` : `Subject '${name}' in context '${context}'`
 }
@@ -83,16 +83,16 @@ export function changeConfig(
   limits: Limits,
 ): Decision<Config> {
   checkSettingsSubject(subject)
-  const config = changedConfig(state.configs.get(subject) ?? {}, request)
+  const config = applyConfigChange(state.configs.get(subject) ?? {}, request)
   checkAlias(subject, config)
   checkWritable(state, subject)
-  checkRoom(state, state.configs.has(subject), limits)
+  checkLimits(state, state.configs.has(subject), limits)
   return { records: [settingRecord('CONFIG', subject, config)], answer: config }
 }
 
 export function deleteConfig(state: RegistryState, subject: string): Decision<FullConfig> {
   const own = state.configs.get(subject)
-  if (own === undefined && subject !== '') throw refusals.noSubject(subject)
+  if (own === undefined && subject !== '') throw restErrors.noSubject(subject)
   checkWritable(state, subject)
   const answer = configFor(state, subject)
   return { records: own === undefined ? [] : settingDeletion(state, 'CONFIG', subject), answer }
@@ -110,12 +110,12 @@ export function changeMode(
 ): Decision<Mode | null> {
   checkSettingsSubject(subject)
   if (request['mode'] === null) return { records: settingDeletion(state, 'MODE', subject), answer: null }
-  const mode = modeOf(request['mode'])
+  const mode = parseMode(request['mode'])
   if (mode === 'IMPORT' && !force && modeFor(state, subject) !== 'IMPORT' && hasSchemas(state, subject))
-    throw refusals.notPermitted(
-      `${placeOf(subject)} already has schemas, which an import could replace. Delete them first, or use force=true.`,
+    throw restErrors.notPermitted(
+      `${describeScope(subject)} already has schemas, which an import could replace. Delete them first, or use force=true.`,
     )
-  checkRoom(state, state.modes.has(subject), limits)
+  checkLimits(state, state.modes.has(subject), limits)
   return { records: [settingRecord('MODE', subject, { mode })], answer: mode }
 }
 
@@ -128,7 +128,7 @@ export interface ModeDeletion {
 export function deleteMode(state: RegistryState, { subject, recursive }: ModeDeletion): Decision<Mode | null> {
   const own = state.modes.get(subject) ?? null
   const isContext = parseSubject(subject).name === ''
-  if (own === null && subject !== '' && !(recursive && isContext)) throw refusals.noSubject(subject)
+  if (own === null && subject !== '' && !(recursive && isContext)) throw restErrors.noSubject(subject)
   const { context } = parseSubject(subject)
   const inside = [...state.modes.keys()].filter((other) => other !== subject && parseSubject(other).context === context)
   const subjects = [...(own === null ? [] : [subject]), ...(recursive && isContext ? inside : [])]
@@ -142,7 +142,7 @@ function hasSchemas({ schemas }: RegistryState, subject: string): boolean {
   return schemas.names.some((other) => parseSubject(other).context === context && schemas.live(other).length > 0)
 }
 
-function checkRoom({ configs, modes }: RegistryState, exists: boolean, { settings }: Limits): void {
+function checkLimits({ configs, modes }: RegistryState, exists: boolean, { settings }: Limits): void {
   if (!exists && configs.size + modes.size >= settings)
-    throw refusals.notPermitted(`The registry has levels and modes for ${settings} subjects. Delete some first.`)
+    throw restErrors.notPermitted(`The registry has levels and modes for ${settings} subjects. Delete some first.`)
 }

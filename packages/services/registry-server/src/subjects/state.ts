@@ -3,9 +3,14 @@ import type { LoggedRecord, NewRecord } from '../topic/registry-log.ts'
 import { encodeKey, type SchemaKey } from '../topic/schema-key.ts'
 import { type Config, type Mode, storedConfig, storedMode } from './config.ts'
 import { parseSubject, plainSubject } from './names.ts'
-import { RestoreGaps } from './restore-gaps.ts'
 import { SchemaIndex } from './schema-index.ts'
-import { checkedReferences, type SchemaContent, type Version } from './stored-schema.ts'
+import { validateReferences, type SchemaContent, type Version } from './stored-schema.ts'
+
+/** More IDs than a context issues between a restore point and the loss of its cluster. */
+const IDS_PER_RESTORE = 1_000_000
+
+/** Other registries ignore `NOOP` records. A key of its own keeps compaction from replacing this one with others. */
+const RESTORE_GAPS_KEY = { keytype: 'NOOP', restores: true, magic: 0 } as const
 
 /** A record that could not be used. */
 export interface BrokenRecord {
@@ -42,7 +47,7 @@ export class RegistryState {
   readonly apply = (record: LoggedRecord): void => {
     try {
       this.rememberKey(record)
-      this.use(record, record.value as Record<string, unknown> | null)
+      this.applyValue(record, record.value as Record<string, unknown> | null)
     } catch (error) {
       const { id, subject } = (record.value ?? {}) as Readonly<Record<string, unknown>>
       const schema = typeof id === 'number' && typeof subject === 'string' ? { id, subject } : {}
@@ -69,10 +74,10 @@ export class RegistryState {
     const subject = plainSubject(key.subject)
     if (value === null || version <= schemas.latestNumber(subject)) return null
     // What it replaced could not be restored.
-    if (schemas.referenced(subject, version) !== null || schemas.clearedOf(subject).includes(version)) return null
+    if (schemas.referenced(subject, version) !== null || schemas.clearedVersions(subject).includes(version)) return null
     const { context } = parseSubject(subject)
     const highestId = schemas.highestId(context)
-    this.useSchema({ subject, version, offset }, value as Record<string, unknown>)
+    this.applySchema({ subject, version, offset }, value as Record<string, unknown>)
     return () => {
       schemas.remove(subject, version)
       schemas.restoreHighestId(context, highestId)
@@ -113,10 +118,10 @@ export class RegistryState {
     else this.otherKeys.set(text, known)
   }
 
-  private use({ key, offset }: LoggedRecord, value: Record<string, unknown> | null): void {
+  private applyValue({ key, offset }: LoggedRecord, value: Record<string, unknown> | null): void {
     switch (key.keytype) {
       case 'SCHEMA':
-        return this.useSchema({ ...key, subject: plainSubject(key.subject), offset }, value)
+        return this.applySchema({ ...key, subject: plainSubject(key.subject), offset }, value)
       case 'DELETE_SUBJECT':
         if (value !== null) this.schemas.markDeleted(plainSubject(key.subject ?? ''), Number(value['version']))
         return
@@ -128,20 +133,20 @@ export class RegistryState {
       case 'MODE':
         return replace(this.modes, key.subject, value === null ? null : storedMode(value['mode']))
       case 'CONTEXT':
-        return this.useContext(key.context, value !== null)
+        return this.applyContext(key.context, value !== null)
       case 'NOOP':
         if (key.restores === true) return this.restoreGaps.apply(value)
-        return this.useIds(key.context ?? null, (value?.['highestIds'] ?? {}) as Record<string, unknown>)
+        return this.applyIds(key.context ?? null, (value?.['highestIds'] ?? {}) as Record<string, unknown>)
     }
   }
 
-  private useIds(owner: string | null, ids: Readonly<Record<string, unknown>>): void {
+  private applyIds(owner: string | null, ids: Readonly<Record<string, unknown>>): void {
     this.recordedIds.set(owner, ids)
     for (const [context, id] of Object.entries(ids)) this.schemas.raiseHighestId(context, Number(id))
     if (owner !== null) this.schemas.forgetContext(owner)
   }
 
-  private useContext(context: string, exists: boolean): void {
+  private applyContext(context: string, exists: boolean): void {
     if (exists) {
       this.namedContexts.add(context)
       return
@@ -150,7 +155,7 @@ export class RegistryState {
     this.schemas.forgetContext(context)
   }
 
-  private useSchema(
+  private applySchema(
     { subject, version, offset }: Pick<Version, 'subject' | 'version' | 'offset'>,
     value: Record<string, unknown> | null,
   ): void {
@@ -158,11 +163,11 @@ export class RegistryState {
     const { id, deleted, retained, meant } = value
     if (!Number.isSafeInteger(id)) throw new Error(`version ${version} of subject '${subject}' has no id`)
     if (retained === true)
-      return this.schemas.retain({ subject, version, offset, deleted: true }, id as number, contentOf(value))
+      return this.schemas.retain({ subject, version, offset, deleted: true }, id as number, parseContent(value))
     // Even if the rest can't be used, so that no other schema gets this id.
     this.schemas.raiseHighestId(parseSubject(subject).context, id as number)
-    const place = { subject, version, offset, deleted: deleted === true, ...(meant === true && { isMeant: true }) }
-    this.schemas.put(place, id as number, contentOf(value))
+    const entry = { subject, version, offset, deleted: deleted === true, ...(meant === true && { isMeant: true }) }
+    this.schemas.put(entry, id as number, parseContent(value))
   }
 }
 
@@ -179,7 +184,7 @@ function replace<T>(settings: Map<string, T>, subject: string | null, value: T |
 }
 
 /** Metadata and rules that another registry has accepted are not validated again. */
-function contentOf(value: Record<string, unknown>): SchemaContent {
+function parseContent(value: Record<string, unknown>): SchemaContent {
   const { schema, schemaType, references, metadata, ruleSet } = value
   if (typeof schema !== 'string') throw new Error('the record has no schema')
   const type = schemaType ?? 'AVRO'
@@ -187,8 +192,41 @@ function contentOf(value: Record<string, unknown>): SchemaContent {
   return {
     schemaType: type as SchemaType,
     schema,
-    references: checkedReferences(references ?? []),
+    references: validateReferences(references ?? []),
     metadata: metadata ?? null,
     ruleSet: ruleSet ?? null,
+  }
+}
+
+/**
+ * A restore loses the schemas after its point, but clients have cached their IDs. So the next ID of each context skips a gap for each restore. The gap is
+ * relative to the highest ID, which an import may have put anywhere, and a second restore of the same point skips two gaps.
+ */
+class RestoreGaps {
+  private restores = 0
+  /** How many gaps each context has skipped. */
+  private skipped = new Map<string, number>()
+
+  readonly opened = (restores: number): void => {
+    this.restores = restores
+  }
+
+  /** Applies the value of a record with `RESTORE_GAPS_KEY`. */
+  apply(value: Readonly<Record<string, unknown>> | null): void {
+    const counts = Object.entries(value ?? {})
+    this.skipped = new Map(counts.filter((entry): entry is [string, number] => Number.isSafeInteger(entry[1])))
+  }
+
+  clear(): void {
+    this.skipped.clear()
+  }
+
+  /** How many IDs the next new one skips, and the records that must be written together with it. */
+  next(context: string): { readonly gap: number; readonly records: readonly NewRecord[] } {
+    const pending = this.restores - (this.skipped.get(context) ?? 0)
+    if (pending === 0) return { gap: 0, records: [] }
+    const value = { ...Object.fromEntries(this.skipped), [context]: this.restores }
+    // A topic that was copied from another cluster can have a higher count in its records.
+    return { gap: Math.abs(pending) * IDS_PER_RESTORE, records: [{ key: RESTORE_GAPS_KEY, value }] }
   }
 }

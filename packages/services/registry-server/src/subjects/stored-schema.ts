@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import type { SchemaType } from '../languages/language.ts'
 import { type Contract, type Metadata, partsOfContract, type RuleSet } from './contract.ts'
-import { refusals } from './refusal.ts'
+import { restErrors } from './rest-error.ts'
 
 /** The maximum per schema, including transitive references. */
 export const MAX_REFERENCES = 1000
@@ -49,22 +49,24 @@ export interface Version extends NewVersion {
 }
 
 /** Throws if the value is not a valid list of references. */
-export function checkedReferences(value: unknown): readonly Reference[] {
-  if (!Array.isArray(value)) throw refusals.invalidSchema('The references must be a list.')
+export function validateReferences(value: unknown): readonly Reference[] {
+  if (!Array.isArray(value)) throw restErrors.invalidSchema('The references must be a list.')
   if (value.length > MAX_REFERENCES)
-    throw refusals.invalidSchema(
+    throw restErrors.invalidSchema(
       `The schema has ${value.length} references, but at most ${MAX_REFERENCES} are allowed.`,
     )
   return value.map((reference: Partial<Reference> | null) => {
     const { name, subject, version } = reference ?? {}
     if (typeof name !== 'string' || typeof subject !== 'string' || !Number.isSafeInteger(version))
-      throw refusals.invalidSchema(`The reference ${JSON.stringify(reference)} needs a name, a subject and a version.`)
+      throw restErrors.invalidSchema(
+        `The reference ${JSON.stringify(reference)} needs a name, a subject and a version.`,
+      )
     return { name, subject, version: version as number }
   })
 }
 
 /** Schemas with the same identity are the same. Unlike the guid it can't be forged, and it distinguishes the languages. */
-export function identityOf(content: SchemaContent): string {
+export function computeIdentity(content: SchemaContent): string {
   const { schemaType, schema } = content
   const references = content.references.map(({ name, subject, version }) => [name, subject, version])
   const parts = [schemaType, schema, references, partsOfContract(content)]
@@ -72,7 +74,7 @@ export function identityOf(content: SchemaContent): string {
 }
 
 /** As Confluent's clients compute it. */
-function guidOf(content: SchemaContent): string {
+function computeGuid(content: SchemaContent): string {
   const references = content.references.flatMap(({ name, subject, version }) => {
     const number = Buffer.alloc(4)
     number.writeInt32BE(version)
@@ -88,6 +90,6 @@ function guidOf(content: SchemaContent): string {
 
 export function storedSchema(context: string, id: number, content: SchemaContent): StoredSchema {
   const { schemaType, schema, references, metadata, ruleSet } = content
-  const [guid, identity] = [guidOf(content), identityOf(content)]
+  const [guid, identity] = [computeGuid(content), computeIdentity(content)]
   return { id, context, guid, identity, schemaType, schema, references, metadata, ruleSet }
 }

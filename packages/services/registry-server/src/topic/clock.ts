@@ -31,10 +31,10 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<vo
 }
 
 /** The backoff after this many consecutive failures. */
-export function pauseAfter(clock: Clock, rules: BackoffOptions, failures: number, signal: AbortSignal): Promise<void> {
+export function backOff(clock: Clock, options: BackoffOptions, failures: number, signal: AbortSignal): Promise<void> {
   return pause(
     clock,
-    jitteredBackoff(rules, failures, () => clock.random()),
+    jitteredBackoff(options, failures, () => clock.random()),
     signal,
   )
 }

@@ -11,7 +11,7 @@ export interface Decided {
 }
 
 /** Calls `decide`. Its error is an outcome, too: nothing is written then. */
-export function decided(decide: Decide): Decided {
+export function runDecision(decide: Decide): Decided {
   try {
     const { records, answer } = decide()
     return { records, outcome: () => answer }
@@ -27,7 +27,7 @@ export function decided(decide: Decide): Decided {
  * Decides each as if the records of the previous ones were written, the first at this offset. Stops early after records that the state can't preview.
  * Uncommitted changes are never visible, because the state is rolled back before this function returns.
  */
-export function decidedTogether(
+export function runDecisions(
   decides: readonly Decide[],
   { preview, offset }: { readonly preview: Preview; readonly offset: number },
 ): readonly Decided[] {
@@ -36,7 +36,7 @@ export function decidedTogether(
   let next = offset
   try {
     for (const decide of decides) {
-      const one = decided(decide)
+      const one = runDecision(decide)
       all.push(one)
       if (one.records.length === 0) continue
       const end = preview(one.records, next)

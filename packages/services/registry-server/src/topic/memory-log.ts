@@ -5,7 +5,7 @@ import {
   type OpenRegistryLog,
   type RegistryLog,
 } from './registry-log.ts'
-import { decodeKey, keyIn } from './schema-key.ts'
+import { decodeKey, tryDecodeKey } from './schema-key.ts'
 
 /** The records of a `_schemas` topic in memory, as bytes. Several registries may share them, one after the other or at the same time. */
 export class MemoryTopic {
@@ -33,8 +33,8 @@ export class MemoryTopic {
         const offset = next++
         const record = this.records[offset] ?? null
         if (record === null) continue
-        const logged = parsed(offset, record.key, record.value)
-        if (typeof logged === 'string') broken(offset, logged, keyIn(record.key))
+        const logged = parseRecord(offset, record.key, record.value)
+        if (typeof logged === 'string') broken(offset, logged, tryDecodeKey(record.key))
         else apply(logged)
       }
     }
@@ -45,7 +45,7 @@ export class MemoryTopic {
 }
 
 /** The record, or why it can't be read. */
-function parsed(offset: number, keyBytes: Uint8Array, value: string | null): LoggedRecord | string {
+function parseRecord(offset: number, keyBytes: Uint8Array, value: string | null): LoggedRecord | string {
   try {
     return { offset, keyBytes, key: decodeKey(keyBytes), value: value === null ? null : JSON.parse(value) }
   } catch (error) {

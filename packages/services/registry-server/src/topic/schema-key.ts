@@ -16,7 +16,7 @@ export function encodeKey(key: SchemaKey): Uint8Array {
 
 /** Accepts the members in any order, as old releases wrote them. Throws an `Error` that says what is wrong. */
 export function decodeKey(bytes: Uint8Array): SchemaKey {
-  const { keytype, subject = null, version, tenant = 'default', context, restores } = membersOf(bytes)
+  const { keytype, subject = null, version, tenant = 'default', context, restores } = parseObject(bytes)
   if (keytype === 'NOOP' && restores === true) return { keytype, restores, magic: 0 }
   if (keytype === 'NOOP') return { keytype, ...(typeof context === 'string' && { context }), magic: 0 }
   if (keytype === 'SCHEMA') {
@@ -35,7 +35,7 @@ export function decodeKey(bytes: Uint8Array): SchemaKey {
 }
 
 /** Null for an invalid key. */
-export function keyIn(bytes: Uint8Array): SchemaKey | null {
+export function tryDecodeKey(bytes: Uint8Array): SchemaKey | null {
   try {
     return decodeKey(bytes)
   } catch {
@@ -43,7 +43,7 @@ export function keyIn(bytes: Uint8Array): SchemaKey | null {
   }
 }
 
-function membersOf(bytes: Uint8Array): Record<string, unknown> {
+function parseObject(bytes: Uint8Array): Record<string, unknown> {
   const key: unknown = JSON.parse(new TextDecoder().decode(bytes))
   if (typeof key !== 'object' || key === null) throw new Error('the key is not a JSON object')
   return key as Record<string, unknown>

@@ -57,9 +57,9 @@ export class SchemasTopic {
   }
 
   async end(limits: CallOptions): Promise<LogEnd> {
-    const place = { topic: this.name, partition: 0 }
+    const topicPartition = { topic: this.name, partition: 0 }
     const [offsets, topicId] = await Promise.all([
-      this.admin.partitionOffsets([place], 'last-stable', limits),
+      this.admin.partitionOffsets([topicPartition], 'last-stable', limits),
       this.id(limits),
     ])
     const [offset = null] = offsets

@@ -95,7 +95,7 @@ class TopicLog implements RegistryLog {
   /** Resolves when the topic has been read. If the cluster does not respond in time, the log keeps retrying. Rejects if the topic can't be used. */
   async open(): Promise<void> {
     try {
-      await this.inTime(async (signal) => {
+      await this.withTimeout(async (signal) => {
         await this.reader.start(signal)
         await this.reader.readToEnd(signal)
       }, this.openTimeoutMs)
@@ -107,11 +107,11 @@ class TopicLog implements RegistryLog {
   }
 
   current(): Promise<void> {
-    return this.inTime((signal) => this.reader.readToEnd(signal))
+    return this.withTimeout((signal) => this.reader.readToEnd(signal))
   }
 
   write<T>(decide: () => Decision<T>): Promise<T> {
-    return this.inTime(async (signal) => {
+    return this.withTimeout(async (signal) => {
       // Most clients register schemas that already exist. A request that changes nothing needs no transaction, which would fence those of other instances.
       await this.reader.readToEnd(signal)
       const { records, answer } = decide()
@@ -125,7 +125,7 @@ class TopicLog implements RegistryLog {
     await this.reader.close()
   }
 
-  private async inTime<T>(work: (signal: AbortSignal) => Promise<T>, timeoutMs = this.timeoutMs): Promise<T> {
+  private async withTimeout<T>(work: (signal: AbortSignal) => Promise<T>, timeoutMs = this.timeoutMs): Promise<T> {
     const late = new AbortController()
     const wait = (waits: number): ReturnType<Clock['after']> => {
       const { position } = this.reader

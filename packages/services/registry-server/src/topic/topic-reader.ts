@@ -1,9 +1,17 @@
-import { exponentialBackoff, ErrorCode, isRetriable, type Logger, MillraceError, detachedBytes } from '@millrace/base'
+import {
+  errorMessage,
+  exponentialBackoff,
+  ErrorCode,
+  isRetriable,
+  type Logger,
+  MillraceError,
+  detachedBytes,
+} from '@millrace/base'
 import { type Client, type ConsumedRecord, type Consumer, KafkaError } from '@millrace/client'
-import { Absence } from './absence.ts'
-import { type Clock, pause, pauseAfter, unlessAborted } from './clock.ts'
+import { StalenessTimer } from './staleness-timer.ts'
+import { type Clock, pause, backOff, unlessAborted } from './clock.ts'
 import type { BrokenListener, LoggedRecord } from './registry-log.ts'
-import { decodeKey, keyIn } from './schema-key.ts'
+import { decodeKey, tryDecodeKey } from './schema-key.ts'
 import type { LogEnd, SchemasTopic } from './schemas-topic.ts'
 
 /** The callbacks of a reader; see `OpenRegistryLog`. */
@@ -18,7 +26,7 @@ export interface ReaderListener {
 /** `replaced`: the applied records are no longer those of the log. `compacted`: tombstones may have been removed before they were applied. */
 export type RestartCause = 'replaced' | 'compacted'
 
-export interface ReaderParts {
+export interface ReaderDeps {
   readonly client: Client
   readonly topic: SchemasTopic
   readonly clock: Clock
@@ -27,22 +35,22 @@ export interface ReaderParts {
 }
 
 /** The backoff after a failed read. The client itself retries retriable errors. */
-const PAUSES = { first: 100, max: 5_000 }
+const BACKOFF = { first: 100, max: 5_000 }
 /** The backoff after a failed request for the end offset, while a caller waits for it. */
-const SHORT_PAUSES = { first: 20, max: 1_000 }
+const SHORT_BACKOFF = { first: 20, max: 1_000 }
 /** How often the position is polled while a caller waits for it: the client skips transaction markers silently. */
-const LOOKS = { first: 5, max: 200 }
+const POLL_BACKOFF = { first: 5, max: 200 }
 /** How often the end offset is requested again while a caller waits for it. A response may come from a broker that has missed the latest changes. */
-const ASK_AGAIN_MS = 1_000
+const REFETCH_MS = 1_000
 /** After this timeout the request is retried, because its broker may have died. */
 const REQUEST_TIMEOUT_MS = 3_000
 
 /** How many records are applied before yielding. A node that opens a large registry must keep responding to its cluster. */
-const MAX_AT_ONCE = 500
+const MAX_POLL_RECORDS = 500
 
 /** Reads the topic as long as the registry runs, and passes its committed records on. */
 export class TopicReader {
-  private readonly parts: ReaderParts
+  private readonly deps: ReaderDeps
   private readonly closing = new AbortController()
   private reading: Promise<void> = Promise.resolve()
   private consumer: Consumer | null = null
@@ -50,7 +58,7 @@ export class TopicReader {
   private topicId: string | null = null
   /** Why the log must be read from its start. */
   private restartCause: RestartCause | null = null
-  private readonly absence: Absence
+  private readonly staleness: StalenessTimer
   private hasReachedEnd = false
   private next = 0
   private isApplying = false
@@ -64,9 +72,9 @@ export class TopicReader {
   private nextEndRequest: Promise<LogEnd> | null = null
   private readonly waiting = new Set<() => void>()
 
-  constructor(parts: ReaderParts) {
-    this.parts = parts
-    this.absence = new Absence(parts.clock)
+  constructor(deps: ReaderDeps) {
+    this.deps = deps
+    this.staleness = new StalenessTimer(deps.clock)
   }
 
   /** Everything before this offset was applied. */
@@ -94,7 +102,7 @@ export class TopicReader {
     this.closing.abort(new MillraceError('REQUEST_REFUSED', 'The schema registry was stopped.'))
     this.consumer?.close()
     await this.reading
-    this.absence.stop()
+    this.staleness.stop()
   }
 
   /** Resolves when everything that is committed now was applied. */
@@ -104,14 +112,14 @@ export class TopicReader {
       // The consumer detects a recreated topic only when a broker rejects its next request.
       if (this.topicId !== null && this.topicId !== end.topicId) this.consumer?.close()
       let isOutdated = false
-      const timer = this.parts.clock.after(ASK_AGAIN_MS, () => (isOutdated = true))
+      const timer = this.deps.clock.after(REFETCH_MS, () => (isOutdated = true))
       const isReached = (): boolean =>
         this.restartCause === null && this.topicId === end.topicId && this.next >= end.offset
       await this.until(() => isReached() || isOutdated, signal).finally(() => timer.cancel())
       if (isReached()) break
     }
     this.hasReachedEnd = true
-    if (!this.closing.signal.aborted) this.absence.caughtUp()
+    if (!this.closing.signal.aborted) this.staleness.caughtUp()
   }
 
   /**
@@ -119,10 +127,10 @@ export class TopicReader {
    * can't be read until an operator intervenes.
    */
   async until(isTrue: () => boolean, signal: AbortSignal): Promise<void> {
-    for (let looks = 0; !isTrue(); looks++) {
+    for (let polls = 0; !isTrue(); polls++) {
       signal.throwIfAborted()
       if (this.lastError !== null && !isRetriable(this.lastError)) throw this.lastError
-      await this.change(exponentialBackoff(LOOKS, looks), signal)
+      await this.awaitChange(exponentialBackoff(POLL_BACKOFF, polls), signal)
     }
   }
 
@@ -130,30 +138,30 @@ export class TopicReader {
   private async end(signal: AbortSignal): Promise<LogEnd> {
     for (let failures = 0; ; failures++) {
       try {
-        const end = await unlessAborted(this.askEnd(), signal)
+        const end = await unlessAborted(this.fetchEnd(), signal)
         this.lastRefusal = null
         return end
       } catch (error) {
         signal.throwIfAborted()
         if (!isRetriable(error)) throw error
         this.lastRefusal = error as Error
-        await pauseAfter(this.parts.clock, SHORT_PAUSES, failures, signal)
+        await backOff(this.deps.clock, SHORT_BACKOFF, failures, signal)
       }
     }
   }
 
   /** One request at a time. Callers that arrive during one share the next: its response covers everything that was written before they arrived. */
-  private askEnd(): Promise<LogEnd> {
+  private fetchEnd(): Promise<LogEnd> {
     this.nextEndRequest ??= this.endRequest.then(() => {
       this.nextEndRequest = null
-      const answer = this.parts.topic.end({ signal: this.closing.signal, timeoutMs: REQUEST_TIMEOUT_MS })
+      const answer = this.deps.topic.end({ signal: this.closing.signal, timeoutMs: REQUEST_TIMEOUT_MS })
       this.endRequest = answer.catch(() => undefined)
       return answer
     })
     return this.nextEndRequest
   }
 
-  private change(timeoutMs: number, signal: AbortSignal): Promise<void> {
+  private awaitChange(timeoutMs: number, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         timer.cancel()
@@ -161,8 +169,8 @@ export class TopicReader {
         signal.removeEventListener('abort', end)
         resolve()
       }
-      const timer = this.parts.clock.after(timeoutMs, () => {
-        this.look()
+      const timer = this.deps.clock.after(timeoutMs, () => {
+        this.syncPosition()
         end()
       })
       this.waiting.add(end)
@@ -172,7 +180,7 @@ export class TopicReader {
 
   private async read(): Promise<void> {
     const { signal } = this.closing
-    const { clock, log, topic } = this.parts
+    const { clock, log, topic } = this.deps
     while (!signal.aborted) {
       try {
         await this.open()
@@ -183,7 +191,7 @@ export class TopicReader {
         if (error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE) this.restartCause = 'replaced'
         else this.lastError = error as Error
         this.changed()
-        await pauseAfter(clock, PAUSES, this.failures++, signal)
+        await backOff(clock, BACKOFF, this.failures++, signal)
         // Meanwhile a registry that has just started stops if its topic can't be used.
         if (!signal.aborted) log?.warn({ topic: topic.name, error }, 'cannot read the schemas, retrying')
       }
@@ -191,7 +199,7 @@ export class TopicReader {
   }
 
   private async open(): Promise<void> {
-    const { listener, log, topic } = this.parts
+    const { listener, log, topic } = this.deps
     const limits = { signal: this.closing.signal }
     // A topic that was deleted while the registry runs is not replaced by an empty one: schema ids would be reused.
     if (this.topicId === null) await topic.create(limits)
@@ -205,8 +213,8 @@ export class TopicReader {
       this.hasReachedEnd = false
     }
     listener.opened(restores)
-    this.absence.retentionMs = deleteRetentionMs
-    if (this.next === 0) this.absence.rewound()
+    this.staleness.retentionMs = deleteRetentionMs
+    if (this.next === 0) this.staleness.rewound()
     this.restartCause = null
     this.topicId = topicId
     this.lastError = null
@@ -214,7 +222,7 @@ export class TopicReader {
   }
 
   private async follow(): Promise<void> {
-    const { client, clock, topic } = this.parts
+    const { client, clock, topic } = this.deps
     const from = this.next === 0 ? 'earliest' : { offset: this.next }
     const consumer = client.consumer({ assign: [{ topic: topic.name, partition: 0, from }], onOutOfRange: 'fail' })
     this.consumer = consumer
@@ -227,33 +235,29 @@ export class TopicReader {
       if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
       isChecked = true
       for (const [at, record] of records.entries()) {
-        if (at > 0 && at % MAX_AT_ONCE === 0) await pause(clock, 0, this.closing.signal)
+        if (at > 0 && at % MAX_POLL_RECORDS === 0) await pause(clock, 0, this.closing.signal)
         if (this.closing.signal.aborted || !this.mayPassTo(record.offset)) return
         this.apply(record)
       }
       this.isApplying = false
       this.failures = 0
       this.changed()
-      clock.after(0, () => this.look())
+      clock.after(0, () => this.syncPosition())
     }
   }
 
   /** A gap of more than one transaction marker has aborted or compacted records. After a long absence, tombstones may have been among them. */
   private mayPassTo(offset: number): boolean {
-    if (this.absence.isLong && this.next > 0 && offset > this.next + 1) this.restartCause ??= 'compacted'
+    if (this.staleness.isStale && this.next > 0 && offset > this.next + 1) this.restartCause ??= 'compacted'
     return this.restartCause === null
   }
 
   private apply(record: ConsumedRecord): void {
-    const { apply, broken } = this.parts.listener
+    const { apply, broken } = this.deps.listener
     try {
       apply(readRecord(record))
     } catch (error) {
-      broken(
-        record.offset,
-        error instanceof Error ? error.message : String(error),
-        keyIn(record.key ?? new Uint8Array()),
-      )
+      broken(record.offset, errorMessage(error), tryDecodeKey(record.key ?? new Uint8Array()))
     }
     this.next = record.offset + 1
   }
@@ -262,11 +266,11 @@ export class TopicReader {
    * Adopts the position of the consumer. Only timers may call this: while promises are being settled, the position is ahead of the records that were
    * applied.
    */
-  private look(): void {
-    const [place] = this.consumer?.position ?? []
-    if (this.isApplying || place === undefined || place.offset <= this.next) return
-    if (!this.mayPassTo(place.offset)) return this.consumer?.close()
-    this.next = place.offset
+  private syncPosition(): void {
+    const [position] = this.consumer?.position ?? []
+    if (this.isApplying || position === undefined || position.offset <= this.next) return
+    if (!this.mayPassTo(position.offset)) return this.consumer?.close()
+    this.next = position.offset
     this.changed()
   }
 

@@ -1,11 +1,11 @@
 import { ErrorCode, jitteredBackoff, isRetriable, MillraceError } from '@millrace/base'
 import { type Client, KafkaError, type Producer, type Transaction } from '@millrace/client'
 import { type Clock, unlessAborted } from './clock.ts'
-import { type Decide, decided, decidedTogether, type Outcome } from './decisions.ts'
+import { type Decide, runDecision, runDecisions, type Outcome } from './decisions.ts'
 import { type Decision, encodeRecord, type NewRecord, type Preview } from './registry-log.ts'
 import type { TopicReader } from './topic-reader.ts'
 
-export interface WriterParts {
+export interface WriterDeps {
   readonly client: Client
   readonly clock: Clock
   readonly reader: TopicReader
@@ -28,13 +28,13 @@ interface Call {
   readonly decide: Decide
   readonly signal: AbortSignal
   readonly settled: PromiseWithResolvers<unknown>
-  turn: Turn | null
+  batch: WriteBatch | null
   /** Whether it gets a transaction of its own, because one that it shared was rejected. */
   isAlone: boolean
 }
 
 /** Calls that share one transaction. An abandoned attempt may still run, so it must not touch the state of the next turn. */
-interface Turn {
+interface WriteBatch {
   calls: Call[]
   /** The outcome of each call once the transaction is committed. */
   outcomes: readonly Outcome[]
@@ -55,19 +55,19 @@ const PAUSES = { first: 200, max: 2_000, jitter: 2 }
  * applied when it was made, otherwise they are not committed. Calls that arrive during a transaction share the next one.
  */
 export class TopicWriter {
-  private readonly parts: WriterParts
+  private readonly deps: WriterDeps
   private producer: Producer | null = null
   /** Whether another instance has written since this one, so that the producer epoch is stale. */
   private isOutdated = false
   private waiting: Call[] = []
-  private turn: Turn | null = null
+  private batch: WriteBatch | null = null
   private lastError: Error | null = null
   /** The number of records that were applied. */
   private seen = 0
   private restarts = 0
 
-  constructor(parts: WriterParts) {
-    this.parts = parts
+  constructor(deps: WriterDeps) {
+    this.deps = deps
   }
 
   /** Why the last attempt to write has failed; null if it has not. */
@@ -77,23 +77,23 @@ export class TopicWriter {
 
   /** See `RegistryLog.write`. Rejects with the reason of the signal. */
   async write<T>(decide: () => Decision<T>, signal: AbortSignal): Promise<T> {
-    const call: Call = { decide, signal, settled: Promise.withResolvers(), turn: null, isAlone: false }
+    const call: Call = { decide, signal, settled: Promise.withResolvers(), batch: null, isAlone: false }
     this.waiting.push(call)
-    if (this.turn === null) void this.work()
+    if (this.batch === null) void this.work()
     try {
       return (await unlessAborted(call.settled.promise, signal)) as T
     } catch (error) {
       if (!signal.aborted) throw error
-      const { turn } = call
-      if (turn !== null && !turn.calls.some(isAwaited)) turn.abandoned.abort(signal.reason)
-      throw explained(call, signal.reason)
+      const { batch } = call
+      if (batch !== null && !batch.calls.some(isAwaited)) batch.abandoned.abort(signal.reason)
+      throw explainError(call, signal.reason)
     }
   }
 
   /** Called for each record of the log, in order. */
   applied(offset: number): void {
     this.seen++
-    const written = this.turn?.written ?? null
+    const written = this.batch?.written ?? null
     if (written === null || offset < written.first || offset > written.last) this.isOutdated = true
     else if (offset === written.last) {
       written.state = 'committed'
@@ -104,31 +104,31 @@ export class TopicWriter {
   /** Called when the records that were applied belong to another log. */
   restarted(): void {
     this.restarts++
-    const written = this.turn?.written ?? null
+    const written = this.batch?.written ?? null
     if (written !== null) written.state = 'lost'
   }
 
   close(): void {
-    this.renew()
+    this.resetProducer()
   }
 
   private async work(): Promise<void> {
     while (this.waiting.length > 0) {
-      const turn: Turn = { calls: [], outcomes: [], written: null, abandoned: new AbortController() }
-      this.turn = turn
+      const batch: WriteBatch = { calls: [], outcomes: [], written: null, abandoned: new AbortController() }
+      this.batch = batch
       try {
         let failures = 0
-        while (!(await this.tried(turn, failures))) failures++
-        for (const [at, call] of turn.calls.entries()) settle(call, turn.outcomes[at] as Outcome)
+        while (!(await this.tryWrite(batch, failures))) failures++
+        for (const [at, call] of batch.calls.entries()) settle(call, batch.outcomes[at] as Outcome)
       } catch (error) {
-        this.fail(turn, error)
+        this.fail(batch, error)
       }
     }
-    this.turn = null
+    this.batch = null
   }
 
   /** The records of one call must not keep the others from writing. */
-  private fail({ calls, abandoned }: Turn, error: unknown): void {
+  private fail({ calls, abandoned }: WriteBatch, error: unknown): void {
     if (abandoned.signal.aborted) return
     if (calls.length === 1) return calls[0]?.settled.reject(error)
     for (const call of calls) call.isAlone = true
@@ -136,41 +136,41 @@ export class TopicWriter {
   }
 
   /** Resolves with false if a retry may succeed, after a backoff. */
-  private async tried(turn: Turn, failures: number): Promise<boolean> {
-    const { signal } = turn.abandoned
+  private async tryWrite(batch: WriteBatch, failures: number): Promise<boolean> {
+    const { signal } = batch.abandoned
     signal.throwIfAborted()
     try {
-      if (turn.written === null) this.join(turn)
-      if (turn.calls.length > 0) await unlessAborted(this.attempt(turn), signal)
+      if (batch.written === null) this.join(batch)
+      if (batch.calls.length > 0) await unlessAborted(this.attempt(batch), signal)
       this.lastError = null
       return true
     } catch (error) {
-      this.renew()
+      this.resetProducer()
       // After a commit was requested, the next attempt determines its outcome, whatever the error was.
-      if (signal.aborted || !(turn.written !== null || isRetriable(error) || isFenced(error))) throw error
+      if (signal.aborted || !(batch.written !== null || isRetriable(error) || isFenced(error))) throw error
       this.lastError = isFenced(error) ? interrupted('other instances were writing') : (error as Error)
-      await this.giveWay(failures, signal)
+      await this.backOff(failures, signal)
       return false
     }
   }
 
   /** Admits the waiting calls, but completes the first ones at once if they need no records: others may have written the same in the meantime. */
-  private join(turn: Turn): void {
-    const calls = [...turn.calls, ...this.waiting].filter(isAwaited)
-    while (calls[0] !== undefined && this.parts.reader.isWhole) {
-      const { records, outcome } = decided(calls[0].decide)
+  private join(batch: WriteBatch): void {
+    const calls = [...batch.calls, ...this.waiting].filter(isAwaited)
+    while (calls[0] !== undefined && this.deps.reader.isWhole) {
+      const { records, outcome } = runDecision(calls[0].decide)
       if (records.length > 0) break
       settle(calls[0], outcome)
       calls.shift()
     }
-    turn.calls = calls.splice(0, calls[0]?.isAlone === true ? 1 : MAX_CALLS)
+    batch.calls = calls.splice(0, calls[0]?.isAlone === true ? 1 : MAX_CALLS)
     this.waiting = calls
-    for (const call of turn.calls) call.turn = turn
+    for (const call of batch.calls) call.batch = batch
   }
 
   /** An immediate retry would fence the other instance, which would do the same. */
-  private async giveWay(failures: number, signal: AbortSignal): Promise<void> {
-    const { clock, reader } = this.parts
+  private async backOff(failures: number, signal: AbortSignal): Promise<void> {
+    const { clock, reader } = this.deps
     const { seen } = this
     let isOver = false
     const timer = clock.after(
@@ -180,41 +180,41 @@ export class TopicWriter {
     await reader.until(() => isOver || this.seen > seen, signal).finally(() => timer.cancel())
   }
 
-  private async attempt(turn: Turn): Promise<void> {
-    const { signal } = turn.abandoned
-    if (this.isOutdated) this.renew()
+  private async attempt(batch: WriteBatch): Promise<void> {
+    const { signal } = batch.abandoned
+    if (this.isOutdated) this.resetProducer()
     this.producer ??= this.newProducer()
-    await this.producer.transaction((transaction) => this.inTransaction(transaction, turn), { signal })
-    const { written } = turn
+    await this.producer.transaction((transaction) => this.inTransaction(transaction, batch), { signal })
+    const { written } = batch
     if (written === null) return
-    await this.parts.reader.until(() => written.state !== 'unknown', signal)
+    await this.deps.reader.until(() => written.state !== 'unknown', signal)
     if (written.state === 'lost') throw interrupted('the topic was deleted')
   }
 
   /** Everything between the begin of a transaction and its commit. */
-  private async inTransaction(transaction: Transaction, turn: Turn): Promise<void> {
-    const { reader } = this.parts
-    await reader.readToEnd(turn.abandoned.signal)
-    const { written } = turn
+  private async inTransaction(transaction: Transaction, batch: WriteBatch): Promise<void> {
+    const { reader } = this.deps
+    await reader.readToEnd(batch.abandoned.signal)
+    const { written } = batch
     if (written?.state === 'committed') return
     // The producer of this transaction has completed the previous one, but its marker may not be in the log yet.
     if (written?.state === 'unknown' && reader.position <= written.last)
       throw interrupted('the previous transaction has not completed')
-    turn.written = null
-    const records = this.decide(turn)
-    if (records.length > 0) turn.written = { ...(await this.send(transaction, records)), state: 'unknown' }
+    batch.written = null
+    const records = this.decide(batch)
+    if (records.length > 0) batch.written = { ...(await this.send(transaction, records)), state: 'unknown' }
   }
 
   /** Calls after a change that can't be previewed wait for the next transaction. */
-  private decide(turn: Turn): readonly NewRecord[] {
-    const { preview, reader } = this.parts
-    turn.calls = turn.calls.filter(isAwaited)
-    const all = decidedTogether(
-      turn.calls.map(({ decide }) => decide),
+  private decide(batch: WriteBatch): readonly NewRecord[] {
+    const { preview, reader } = this.deps
+    batch.calls = batch.calls.filter(isAwaited)
+    const all = runDecisions(
+      batch.calls.map(({ decide }) => decide),
       { preview, offset: reader.position },
     )
-    this.waiting.unshift(...turn.calls.splice(all.length))
-    turn.outcomes = all.map(({ outcome }) => outcome)
+    this.waiting.unshift(...batch.calls.splice(all.length))
+    batch.outcomes = all.map(({ outcome }) => outcome)
     return all.flatMap(({ records }) => records)
   }
 
@@ -223,7 +223,7 @@ export class TopicWriter {
     transaction: Transaction,
     records: readonly NewRecord[],
   ): Promise<Pick<Written, 'first' | 'last'>> {
-    const { reader, topic } = this.parts
+    const { reader, topic } = this.deps
     const first = reader.position
     const { restarts } = this
     const sent = await transaction.sendAll(records.map((record) => ({ topic, partition: 0, ...encodeRecord(record) })))
@@ -234,14 +234,14 @@ export class TopicWriter {
   }
 
   /** Closes the producer without waiting for it. The next one aborts its transaction, or finds out that it was committed. */
-  private renew(): void {
+  private resetProducer(): void {
     void this.producer?.close({ timeoutMs: 0 })
     this.producer = null
     this.isOutdated = false
   }
 
   private newProducer(): Producer {
-    const { client, transactionalId, transactionTimeoutMs } = this.parts
+    const { client, transactionalId, transactionTimeoutMs } = this.deps
     return client.producer({ transactionalId, transactionTimeoutMs, lingerMs: 0 })
   }
 }
@@ -258,8 +258,8 @@ function settle({ settled }: Call, outcome: Outcome): void {
   }
 }
 
-function explained(call: Call, error: unknown): unknown {
-  const isSent = call.turn !== null && call.turn.written !== null && call.turn.calls.includes(call)
+function explainError(call: Call, error: unknown): unknown {
+  const isSent = call.batch !== null && call.batch.written !== null && call.batch.calls.includes(call)
   if (!isSent || !(error instanceof MillraceError)) return error
   return new MillraceError(error.code, `${error.message} It is not known whether the change was made.`, {
     cause: error.cause,

@@ -93,7 +93,7 @@ function drawnField(
   if (type.file !== undefined) files.add(type.file)
   const options = draw.subset(OPTIONS, 15)
   const end = `${type.name} my_field${number} = ${number}${options.length === 0 ? '' : ` [${options.join(', ')}]`};`
-  const at = (place: number): Buffer => Buffer.concat([tag(place, type.wire), type.bytes])
+  const at = (fieldNumber: number): Buffer => Buffer.concat([tag(fieldNumber, type.wire), type.bytes])
   const plain = { key: `myField${number}`, value: type.value, bytes: at(number), hidden: null }
   const shape = draw.pick(['plain', 'optional', 'repeated', 'oneof', 'map', syntax === 'proto2' ? 'group' : 'map'])
   if (shape === 'repeated') return { ...plain, text: `repeated ${end}`, value: [type.value] }

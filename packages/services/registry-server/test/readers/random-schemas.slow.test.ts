@@ -9,7 +9,7 @@ import { drawnAvro } from './drawn-avro.ts'
 import { drawnJson } from './drawn-json.ts'
 import { drawnProtobuf } from './drawn-protobuf.ts'
 import type { DrawnSchema } from './drawn-schema.ts'
-import { decode, encode, PLACE, withId } from './records.ts'
+import { decode, encode, CONTEXT, withId } from './records.ts'
 
 const FORMATS = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json' } as const
 
@@ -42,7 +42,7 @@ async function check(server: TestRegistry, drawn: DrawnSchema, subject: string):
     const record = withId(id, Buffer.concat([indexes, bytes]).toString('hex'))
     expect(plain(await decode(reader, record))).toEqual(expected)
     const headers = [{ key: '__value_schema_id', value: Buffer.concat([Buffer.from(`01${guid}`, 'hex'), indexes]) }]
-    expect(plain(await decode(reader, bytes, { ...PLACE, headers }))).toEqual(expected)
+    expect(plain(await decode(reader, bytes, { ...CONTEXT, headers }))).toEqual(expected)
     const text = await decode(asText, record)
     if (fault !== null) continue
     expect(plain(await decode(withSchema, record))).toEqual(expected)

@@ -2,7 +2,7 @@ import { schemaRegistry } from '@millrace/registry'
 import descriptor from 'protobufjs/ext/descriptor.js'
 import { expect, test } from 'vitest'
 import { record, TestRegistry } from '../rest/registry.ts'
-import { decode, encode, PLACE, withId } from './records.ts'
+import { decode, encode, CONTEXT, withId } from './records.ts'
 
 const PROTOBUF = { schemaType: 'PROTOBUF' }
 
@@ -50,8 +50,8 @@ test('a header names the schema of its own part, by id or GUID, whatever the byt
   const bytes = Buffer.from('0006616263', 'hex')
   for (const value of [withId(id, ''), Buffer.from(`01${guid.replaceAll('-', '')}`, 'hex')]) {
     const headers = [{ key: '__key_schema_id', value }]
-    expect(await decode(format, bytes, { ...PLACE, part: 'key', headers })).toStrictEqual({ a: '', b: 'abc' })
-    await expect(decode(format, bytes, { ...PLACE, headers })).rejects.toThrow('cannot read schema 107045475')
+    expect(await decode(format, bytes, { ...CONTEXT, part: 'key', headers })).toStrictEqual({ a: '', b: 'abc' })
+    await expect(decode(format, bytes, { ...CONTEXT, headers })).rejects.toThrow('cannot read schema 107045475')
   }
 })
 

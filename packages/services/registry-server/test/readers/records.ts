@@ -1,17 +1,17 @@
 import type { Format, FormatContext } from '@millrace/client'
 
-export const PLACE: FormatContext = { topic: 'orders', part: 'value' }
+export const CONTEXT: FormatContext = { topic: 'orders', part: 'value' }
 
 /** Decodes as a consumer does. */
-export async function decode<T>(format: Format<T>, bytes: Uint8Array, context = PLACE): Promise<T> {
+export async function decode<T>(format: Format<T>, bytes: Uint8Array, context = CONTEXT): Promise<T> {
   await format.prepareDecode?.(bytes, context)
   return format.decode(bytes, context)
 }
 
 /** Encodes as a producer does. */
 export async function encode<T>(format: Format<T>, value: T): Promise<Uint8Array> {
-  await format.prepareEncode?.(value, PLACE)
-  return format.encode(value, PLACE)
+  await format.prepareEncode?.(value, CONTEXT)
+  return format.encode(value, CONTEXT)
 }
 
 /** A record of another producer. */

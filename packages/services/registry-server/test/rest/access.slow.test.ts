@@ -6,7 +6,7 @@ import { type RegistryAccess, aclsForSubjects } from '../../src/rest/access.ts'
 import { Requests } from '../../src/rest/requests.ts'
 import { addRoutes } from '../../src/rest/rest-server.ts'
 import { DEFAULT_LIMITS } from '../../src/subjects/limits.ts'
-import { RegistryRefusal } from '../../src/subjects/refusal.ts'
+import { RestError } from '../../src/subjects/rest-error.ts'
 import { RegistryState } from '../../src/subjects/state.ts'
 import { MemoryTopic } from '../../src/topic/memory-log.ts'
 import { encodeKey } from '../../src/topic/schema-key.ts'
@@ -20,13 +20,13 @@ class Cluster implements RegistryAccess {
     allowWithoutAcls: false,
   })
 
-  allow(...rules: readonly string[]): void {
-    for (const rule of rules) this.acls.add(aclOf(rule))
+  allow(...acls: readonly string[]): void {
+    for (const rule of acls) this.acls.add(aclOf(rule))
   }
 
-  readonly enter: RegistryAccess['enter'] = async ({ headers, host }) => {
+  readonly authenticate: RegistryAccess['authenticate'] = async ({ headers, host }) => {
     const login = readHttpCredentials(headers.authorization, atob)
-    if (login?.scheme !== 'basic') throw new RegistryRefusal(401, 401, 'Log in.')
+    if (login?.scheme !== 'basic') throw new RestError(401, 401, 'Log in.')
     const caller = { principal: { ...ANONYMOUS, name: login.user }, host }
     return { name: login.user, may: (...asked) => this.authorizer.isAllowed(caller, ...asked) }
   }
@@ -47,9 +47,9 @@ function aclOf(rule: string): Acl {
   }
 }
 
-async function opened(...rules: readonly string[]) {
+async function opened(...acls: readonly string[]) {
   const cluster = new Cluster()
-  cluster.allow(...rules)
+  cluster.allow(...acls)
   const registry = await TestRegistry.start(new MemoryTopic(), {}, { access: cluster })
   const as = async (user: string, request: string, body?: unknown): Promise<unknown> => {
     const { status, body: answer } = await registry.send(request, body, { authorization: `Basic ${btoa(`${user}:x`)}` })
@@ -285,12 +285,12 @@ test.each([
 
 test('a refusal is the same for a missing subject, an existing one and an alias', async () => {
   await using cluster = await opened('eve READ a')
-  const refusals = (user: string) =>
+  const restErrors = (user: string) =>
     Promise.all(['versions', 'versions/1'].map((path) => cluster.refusal(user, `GET /subjects/a/${path}`)))
-  const whileMissing = await refusals('bob')
+  const whileMissing = await restErrors('bob')
   await cluster.register('a', record('A', 'x'))
-  expect(await refusals('bob')).toStrictEqual(whileMissing)
+  expect(await restErrors('bob')).toStrictEqual(whileMissing)
   await cluster.as('admin', 'PUT /config/a', { alias: 'secret' })
-  expect(await refusals('bob')).toStrictEqual(whileMissing)
-  for (const message of await refusals('eve')) expect(message).toContain('--user eve --topic secret --allow describe')
+  expect(await restErrors('bob')).toStrictEqual(whileMissing)
+  for (const message of await restErrors('eve')) expect(message).toContain('--user eve --topic secret --allow describe')
 })

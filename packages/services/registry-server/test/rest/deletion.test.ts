@@ -44,12 +44,12 @@ test('a version is deleted in two steps, too', async () => {
 
 test('what was deleted for good can be imported again with its id', async () => {
   await using registry = await TestRegistry.start()
-  const place = { id: 23, version: 5 }
+  const ids = { id: 23, version: 5 }
   await registry.call('PUT /mode', { mode: 'IMPORT' })
-  expect(await registry.register('a', record('A', 'x'), place)).toBe(23)
+  expect(await registry.register('a', record('A', 'x'), ids)).toBe(23)
   await registry.call('DELETE /subjects/a')
   await registry.call('DELETE /subjects/a?permanent=true')
-  expect(await registry.register('a', record('A', 'x'), place)).toBe(23)
+  expect(await registry.register('a', record('A', 'x'), ids)).toBe(23)
   expect(await registry.register('b', record('B', 'x'), { id: 23 })).toBe('422 42205')
   expect(await registry.register('a', record('A', 'x'), { id: 23, version: 6 })).toBe(23)
   expect(await registry.register('a', record('A', 'x'), { id: 22, version: 7 })).toBe(22)

@@ -8,7 +8,7 @@ import { MemoryTopic } from '../../src/topic/memory-log.ts'
 
 const INFO = { clusterId: 'test-cluster', version: '0.0.0' }
 
-/** A log that keeps what it is told about problems. */
+/** A log that records the problems that are logged. */
 export function noted(): { readonly log: Logger; readonly lines: string[] } {
   const lines: string[] = []
   const ignore = (): void => undefined

@@ -18,7 +18,7 @@ test('a registry that ends answers the requests that it has, and takes no others
     await allowed.promise
     return { name: 'alice', may: () => true }
   }
-  const registry = await TestRegistry.start(new MemoryTopic(), {}, { access: { enter } })
+  const registry = await TestRegistry.start(new MemoryTopic(), {}, { access: { authenticate: enter } })
   const answer = registry.send('GET /subjects')
   await entered.promise
   const end = registry.close()

@@ -52,9 +52,9 @@ const STORED: readonly Stored[] = [
 
 test.each(STORED)('a stored schema with $what keeps its id', async ({ schemaType, sent, stored, normalize }) => {
   const topic = new MemoryTopic()
-  const place = { subject: 's', version: 1 }
-  const value = { ...place, id: 7, schemaType, schema: stored, deleted: false }
-  topic.append(encodeKey({ keytype: 'SCHEMA', ...place, magic: 1 }), JSON.stringify(value))
+  const ids = { subject: 's', version: 1 }
+  const value = { ...ids, id: 7, schemaType, schema: stored, deleted: false }
+  topic.append(encodeKey({ keytype: 'SCHEMA', ...ids, magic: 1 }), JSON.stringify(value))
   await using registry = await TestRegistry.start(topic)
   for (const flag of normalize)
     for (const path of ['/subjects/s', '/subjects/s/versions'])

@@ -17,7 +17,7 @@ function requests(draw: Draw): readonly Sent[] {
     `/subjects/${subject}/versions/${draw.pick(['latest', '1', '2'])}`,
   ])
   const schema = { schema: JSON.stringify(record(draw.pick(['A', 'B']), ...draw.subset(['x', 'y', 'z'], 50))) }
-  const place = { id: draw.between(1, 9), version: draw.between(1, 4) }
+  const ids = { id: draw.between(1, 9), version: draw.between(1, 4) }
   const references = draw.chance(40) ? { references: [{ name: 'R', subject: draw.pick(['a', 'b']), version: -1 }] } : {}
   const mode = (name: string): Sent => [`PUT /mode/${subject}?force=true`, { mode: name }]
   const register = (further: object): Sent => [`POST /subjects/${subject}/versions`, { ...schema, ...further }]
@@ -26,7 +26,7 @@ function requests(draw: Draw): readonly Sent[] {
     [register({})],
     [register({ metadata: { properties: { owner: draw.pick(['ada', 'bob']) } } })],
     [[`POST /subjects/:.::.:${subject}/versions`, schema]],
-    [mode('IMPORT'), register(place), mode('READWRITE')],
+    [mode('IMPORT'), register(ids), mode('READWRITE')],
     [[`DELETE ${deleted}`]],
     [[`DELETE ${deleted}`], [`DELETE ${deleted}?permanent=true`]],
     [[`PUT /config/${subject}`, { compatibility: draw.pick(['NONE', 'FULL', 'BACKWARD']) }]],
@@ -37,8 +37,8 @@ function requests(draw: Draw): readonly Sent[] {
   ])
 }
 
-/** Everything that a registry tells about its state. */
-async function told(registry: TestRegistry): Promise<unknown> {
+/** Everything that a registry reports about its state. */
+async function dumpState(registry: TestRegistry): Promise<unknown> {
   const paths = ['/schemas?subjectPrefix=:*:&deleted=true', '/subjects?deletedOnly=true', '/contexts']
   for (const subject of SUBJECTS) paths.push(`/config/${subject}`, `/mode/${subject}`, `/subjects/${subject}/versions`)
   for (let id = 1; id < 10; id++)
@@ -71,7 +71,7 @@ test('a registry that reads the topic again knows the same, also after compactio
       for (let count = 0; count < 12; count++) for (const request of requests(draw)) await registry.call(...request)
       if (draw.chance(50)) topic.compact()
       await using other = await TestRegistry.start(topic)
-      expect(await told(other)).toStrictEqual(await told(registry))
+      expect(await dumpState(other)).toStrictEqual(await dumpState(registry))
     }
   })
 })
@@ -103,12 +103,14 @@ test('an id keeps its meaning until it is deleted permanently, and a known schem
       const sent = requests(draw)
       for (const request of sent) await registry.call(...request)
       const all = await listed()
-      const meanings = await Promise.all(all.map(async (one) => [one.id, await meaningOf(registry, one)] as const))
-      const now = new Map(meanings)
+      const referenceGeneration = await Promise.all(
+        all.map(async (one) => [one.id, await meaningOf(registry, one)] as const),
+      )
+      const now = new Map(referenceGeneration)
       const mayRemove = sent.some(([request]) => /permanent=true|^PUT \/mode/.test(request))
       const kept = [...before].filter(([id]) => now.has(id) || !mayRemove)
       expect(kept.map(([id]) => [id, now.get(id)])).toStrictEqual(kept)
-      expect(meanings.map(([id]) => [id, now.get(id)])).toStrictEqual(meanings)
+      expect(referenceGeneration.map(([id]) => [id, now.get(id)])).toStrictEqual(referenceGeneration)
       before = now
       const live = all.filter(({ deleted }) => deleted !== true)
       if (live.length === 0) continue

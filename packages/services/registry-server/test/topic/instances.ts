@@ -49,10 +49,10 @@ export class Instances {
 
   /** Runs so many instances until the cluster has healed, and then checks what they have done. */
   async run(count: number): Promise<void> {
-    const places = Array.from({ length: count }, () => this.keepRunning())
+    const runs = Array.from({ length: count }, () => this.keepRunning())
     await this.cluster.healed
     this.isHealed = true
-    await Promise.all(places)
+    await Promise.all(runs)
     const process = this.cluster.startProcess('registry-last')
     await process.run(async () => {
       const { log, state } = await this.open(process)
@@ -85,7 +85,7 @@ export class Instances {
     const write = async (at: number): Promise<void> => {
       for (let number = 1; !this.isOver; number++) {
         await process.sleep(this.draw.around(this.draw.pick([5, 200])))
-        if (this.draw.chance(30)) await this.look(log, state)
+        if (this.draw.chance(30)) await this.poll(log, state)
         else await this.change(log, state, `${process.name}/${at}.${number}`)
       }
     }
@@ -109,7 +109,7 @@ export class Instances {
   }
 
   /** What anybody was told to be written must be there, unless a leader that was replaced and does not know it yet has answered. */
-  private async look(log: RegistryLog, state: State): Promise<void> {
+  private async poll(log: RegistryLog, state: State): Promise<void> {
     const last = Math.max(0, ...this.changes.map(({ version }) => version ?? 0))
     try {
       await log.current()

@@ -3,7 +3,7 @@ import type { LoggedRecord, NewRecord, Preview, RegistryLog } from '../../src/to
 import { decodeKey, encodeKey, type SchemaKey } from '../../src/topic/schema-key.ts'
 import { topicLog, type TopicLogOptions } from '../../src/topic/topic-log.ts'
 
-/** A log with what it has told its state. */
+/** A log with what it has passed to its state. */
 export interface OpenedLog extends RegistryLog, AsyncDisposable {
   readonly applied: LoggedRecord[]
   readonly broken: { readonly offset: number; readonly reason: string }[]

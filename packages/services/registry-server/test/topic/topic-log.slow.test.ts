@@ -388,12 +388,12 @@ test('a user needs only rights for the topic and the transactional id', async ()
   const clientOf = (username: string): Client =>
     createClient({
       bootstrap: own.bootstrap,
-      tls: { ca: own.authority as string },
+      tls: { ca: own.ca as string },
       sasl: { mechanism: 'SCRAM-SHA-256', username, password: 'secret' },
     })
   await using admin = clientOf('admin')
   await using client = clientOf('registry')
-  const rules = [
+  const acls = [
     ...(['create', 'read', 'write'] as const).map((operation) => ({
       resourceType: 'topic' as const,
       resourceName: '_schemas',
@@ -401,7 +401,7 @@ test('a user needs only rights for the topic and the transactional id', async ()
     })),
     { resourceType: 'transactional-id', resourceName: 'schema-registry-_schemas', operation: 'write' } as const,
   ]
-  await admin.admin.acls.create(rules.map((rule) => ({ ...rule, principal: 'User:registry' })))
+  await admin.admin.acls.create(acls.map((rule) => ({ ...rule, principal: 'User:registry' })))
   await using log = await openLog({ client }, { topic: '_schemas' })
   await log.write(() => ({ records: [schema('orders', 1)], answer: null }))
   expect(log.applied).toHaveLength(1)
@@ -417,13 +417,13 @@ test('a large topic leaves time for others while it is read', async () => {
   )
   const seen = new Set<number>()
   let count = 0
-  const look = setInterval(() => seen.add(count), 0)
+  const poll = setInterval(() => seen.add(count), 0)
   const open = topicLog({ client: cluster.client, topic: 'long', group: 'long', timeoutMs: 60_000 })
   const log = await open(
     () => count++,
     () => undefined,
   )
-  clearInterval(look)
+  clearInterval(poll)
   expect(count).toBe(5_000)
   expect(seen.size).toBeGreaterThan(5)
   await log.close()

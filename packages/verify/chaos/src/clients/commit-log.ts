@@ -1,12 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { CommitEvent, DiagnosticsChannels } from '@millrace/client'
-import type { Role } from './role.ts'
+import type { ClientContext } from './client-context.ts'
 
 const CHANNEL: keyof DiagnosticsChannels = 'millrace:client:commit'
 
 interface Committing {
-  readonly role: Role
+  readonly context: ClientContext
   readonly group: string
   readonly invokedUs: number
 }
@@ -23,8 +23,8 @@ export class CommitLog implements Disposable {
   }
 
   /** Runs a function that commits offsets. */
-  async follow(role: Role, group: string, commit: () => Promise<void>): Promise<void> {
-    await this.committing.run({ role, group, invokedUs: role.recorder.nowUs() }, commit)
+  async follow(context: ClientContext, group: string, commit: () => Promise<void>): Promise<void> {
+    await this.committing.run({ context, group, invokedUs: context.recorder.nowUs() }, commit)
   }
 
   [Symbol.dispose](): void {
@@ -34,14 +34,14 @@ export class CommitLog implements Disposable {
   private readonly published = (message: unknown): void => {
     const committing = this.committing.getStore()
     if (committing === undefined) return
-    const { role, group, invokedUs } = committing
-    const { recorder, names, name: client } = role
+    const { context, group, invokedUs } = committing
+    const { recorder, names, name: client } = context
     const { offsets, error } = message as CommitEvent
     for (const { topic, partition, offset: from } of offsets) {
-      const place = { topic: names.plain(topic), partition }
+      const topicPartition = { topic: names.plain(topic), partition }
       // The client may have retried the request.
       const more = { values: [], group, from, invokedUs, copies: Number.POSITIVE_INFINITY }
-      const operation = recorder.begin({ client, kind: 'commit', ...place, ...more })
+      const operation = recorder.begin({ client, kind: 'commit', ...topicPartition, ...more })
       // The error may be that of another partition, or of a retried request, so the outcome is unknown.
       recorder.end(operation, error === null ? 'ok' : 'info')
     }

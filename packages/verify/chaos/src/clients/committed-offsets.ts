@@ -1,20 +1,20 @@
 import type { Client } from '@millrace/client'
-import { CLOSE, pause, type Role, untilStopped } from './role.ts'
-import { placesOf, WRITES_TOPIC } from './topics.ts'
+import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
+import { allPartitions, WRITES_TOPIC } from './topics.ts'
 
 const PAUSE_MS = 1_000
 
 /** Polls the committed offsets of a group, which must never decrease. */
-export async function watchCommitted(role: Role, group: string): Promise<void> {
-  const client = role.connect()
-  await untilStopped(role, async () => {
-    await readCommittedOffsets(role, { client, group, final: false })
-    await pause(role, PAUSE_MS)
+export async function watchCommitted(context: ClientContext, group: string): Promise<void> {
+  const client = context.connect()
+  await untilStopped(context, async () => {
+    await readCommittedOffsets(context, { client, group, final: false })
+    await pause(context, PAUSE_MS)
   })
   await client.close(CLOSE)
 }
 
-export interface CommittedQuestion {
+export interface OffsetQuery {
   readonly client: Client
   readonly group: string
   /** Whether this is the final read, by a new client. */
@@ -23,15 +23,15 @@ export interface CommittedQuestion {
 
 /** Adds the committed offset of each partition to the history; -1 if there is none. */
 export async function readCommittedOffsets(
-  { recorder, names, name }: Role,
-  { client, group, final }: CommittedQuestion,
+  { recorder, names, name }: ClientContext,
+  { client, group, final }: OffsetQuery,
 ): Promise<void> {
   const invokedUs = recorder.nowUs()
   const found = await client.admin.groups.offsets(names.real(group))
   const times = { invokedUs, endedUs: recorder.nowUs() }
   const answers = new Map(found.map(({ topic, partition, offset }) => [`${names.plain(topic)} ${partition}`, offset]))
-  for (const place of placesOf(WRITES_TOPIC)) {
-    const answer = answers.get(`${place.topic} ${place.partition}`) ?? -1
-    recorder.add({ ...place, ...times, client: name, kind: 'committed', values: [], group, answer, final })
+  for (const topicPartition of allPartitions(WRITES_TOPIC)) {
+    const answer = answers.get(`${topicPartition.topic} ${topicPartition.partition}`) ?? -1
+    recorder.add({ ...topicPartition, ...times, client: name, kind: 'committed', values: [], group, answer, final })
   }
 }

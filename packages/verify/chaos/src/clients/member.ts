@@ -1,27 +1,27 @@
 import type { RebalanceEvent } from '@millrace/client'
 import type { CommitLog } from './commit-log.ts'
 import type { ReadRanges } from './read-ranges.ts'
-import { pollsOf, take } from './reader.ts'
-import { CLOSE, type Role, untilStopped } from './role.ts'
+import { recordPolls, take } from './reader.ts'
+import { CLOSE, type ClientContext, untilStopped } from './client-context.ts'
 import { WRITES_TOPIC } from './topics.ts'
 
 /** The mean time until a member leaves its group and joins again. */
-const LIFE_MS = 60_000
+const LIFETIME_MS = 60_000
 const COMMIT_US = 500_000
 
-export interface MemberStyle {
+export interface MemberOptions {
   readonly group: string
   readonly protocol: 'auto' | 'classic'
   readonly commits: CommitLog
 }
 
 /** Reads as a member of a group, and commits what it has read. */
-export async function join(role: Role, style: MemberStyle): Promise<void> {
-  const ranges = pollsOf(role.recorder, role.name)
-  await untilStopped(role, async () => {
-    const client = role.connect()
+export async function join(context: ClientContext, style: MemberOptions): Promise<void> {
+  const ranges = recordPolls(context.recorder, context.name)
+  await untilStopped(context, async () => {
+    const client = context.connect()
     try {
-      await readAsMember(role, { ...style, ranges, client })
+      await readAsMember(context, { ...style, ranges, client })
     } finally {
       await client.close(CLOSE)
     }
@@ -29,13 +29,16 @@ export async function join(role: Role, style: MemberStyle): Promise<void> {
   ranges.end()
 }
 
-interface Membership extends MemberStyle {
+interface Membership extends MemberOptions {
   readonly ranges: ReadRanges
-  readonly client: ReturnType<Role['connect']>
+  readonly client: ReturnType<ClientContext['connect']>
 }
 
-async function readAsMember(role: Role, { group, protocol, commits, ranges, client }: Membership): Promise<void> {
-  const { names, draw, recorder } = role
+async function readAsMember(
+  context: ClientContext,
+  { group, protocol, commits, ranges, client }: Membership,
+): Promise<void> {
+  const { names, draw, recorder } = context
   const consumer = client.consumer({
     group: names.real(group),
     topics: [names.real(WRITES_TOPIC)],
@@ -43,18 +46,18 @@ async function readAsMember(role: Role, { group, protocol, commits, ranges, clie
     commit: 'manual',
     committedOnly: false,
     sessionTimeoutMs: 10_000,
-    onRebalance: (event) => claim(role, { group, ranges, event }),
-    signal: AbortSignal.any([role.signal, AbortSignal.timeout(draw.around(LIFE_MS))]),
+    onRebalance: (event) => claim(context, { group, ranges, event }),
+    signal: AbortSignal.any([context.signal, AbortSignal.timeout(draw.around(LIFETIME_MS))]),
   })
   let committedUs = recorder.nowUs()
   for await (const batch of consumer.batches()) {
-    take(role, ranges, batch)
+    take(context, ranges, batch)
     if (recorder.nowUs() - committedUs < COMMIT_US) continue
     committedUs = recorder.nowUs()
     // The member may have been removed from the group. It then rejoins automatically.
     await commits
-      .follow(role, group, () => consumer.commit())
-      .catch((error: unknown) => recorder.trouble(role.name, error))
+      .follow(context, group, () => consumer.commit())
+      .catch((error: unknown) => recorder.reportError(context.name, error))
   }
 }
 
@@ -65,13 +68,13 @@ interface Rebalance {
 }
 
 /** From now on the member considers the partitions its own. It reads them from the committed offset on. */
-function claim({ recorder, names, name: client }: Role, { group, ranges, event }: Rebalance): void {
+function claim({ recorder, names, name: client }: ClientContext, { group, ranges, event }: Rebalance): void {
   const nowUs = recorder.nowUs()
   for (const { topic, partition } of event.assigned) {
-    const place = { topic: names.plain(topic), partition }
-    ranges.moved(place)
+    const topicPartition = { topic: names.plain(topic), partition }
+    ranges.moved(topicPartition)
     recorder.history.push({
-      ...place,
+      ...topicPartition,
       client,
       kind: 'claim',
       invokedUs: nowUs,

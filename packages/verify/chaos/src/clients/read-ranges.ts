@@ -1,8 +1,8 @@
-import { nameOf, type Place } from '@millrace/history-checker'
+import { partitionName, type TopicPartition } from '@millrace/history-checker'
 import type { NamedValue } from './values.ts'
 
 /** Consecutive records of a partition that a client has read. */
-export interface ReadRange extends Place {
+export interface ReadRange extends TopicPartition {
   /** The previous position of the client; null if it was not known. */
   readonly from: number | null
   next: number
@@ -27,23 +27,23 @@ export class ReadRanges {
   }
 
   /** The offset after the last record that was read. */
-  position(place: Place): number | null {
-    return this.positions.get(nameOf(place)) ?? null
+  position(topicPartition: TopicPartition): number | null {
+    return this.positions.get(partitionName(topicPartition)) ?? null
   }
 
   /** The client resumes at another offset, or at an unknown one. */
-  moved(place: Place, to: number | null = null): void {
-    const name = nameOf(place)
+  moved(topicPartition: TopicPartition, to: number | null = null): void {
+    const name = partitionName(topicPartition)
     this.close(name)
     if (to === null) this.positions.delete(name)
     else this.positions.set(name, to)
   }
 
   /** Adds a batch, which must not be empty. */
-  add({ topic, partition }: Place, values: readonly NamedValue[]): void {
+  add({ topic, partition }: TopicPartition, values: readonly NamedValue[]): void {
     const nowUs = this.nowUs()
     for (const [name, { invokedUs }] of this.open) if (nowUs - invokedUs > MAX_RANGE_US) this.close(name)
-    const name = nameOf({ topic, partition })
+    const name = partitionName({ topic, partition })
     const next = (values.at(-1)?.offset ?? -1) + 1
     const range = this.open.get(name)
     if (range === undefined) {

@@ -1,9 +1,9 @@
 import { findAuthorizationError } from '@millrace/client'
-import { Ledger, type Operation, type Place } from '@millrace/history-checker'
+import { Ledger, type Operation, type TopicPartition } from '@millrace/history-checker'
 import { SentValues } from './values.ts'
 
 /** An error that a client received and recovered from. */
-export interface ClientTrouble {
+export interface ClientError {
   readonly client: string
   readonly atUs: number
   readonly message: string
@@ -16,12 +16,12 @@ export class Recorder {
   readonly values = new SentValues()
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
-  private readonly report: (trouble: ClientTrouble) => void
+  private readonly report: (reportError: ClientError) => void
   private readonly lastMessages = new Map<string, string>()
   private readonly denial = new AbortController()
   private successes = 0
 
-  constructor(nowUs: () => number, report: (trouble: ClientTrouble) => void = () => undefined) {
+  constructor(nowUs: () => number, report: (reportError: ClientError) => void = () => undefined) {
     this.nowUs = nowUs
     this.report = report
   }
@@ -37,7 +37,7 @@ export class Recorder {
   }
 
   /** Adds an operation that begins now. `end` must follow. */
-  begin(operation: Pick<Operation, 'client' | 'kind' | 'values'> & Place & Partial<Operation>): Operation {
+  begin(operation: Pick<Operation, 'client' | 'kind' | 'values'> & TopicPartition & Partial<Operation>): Operation {
     const begun: Operation = {
       invokedUs: this.nowUs(),
       endedUs: Number.POSITIVE_INFINITY,
@@ -66,7 +66,7 @@ export class Recorder {
   }
 
   /** Reports an error, unless the client had the same one before. */
-  trouble(client: string, error: unknown): void {
+  reportError(client: string, error: unknown): void {
     const denial = findAuthorizationError(error)
     if (denial !== null) this.denial.abort(denial)
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error)

@@ -1,5 +1,5 @@
 import type { Client, NewTopic } from '@millrace/client'
-import { COPIES_TOPIC, type Place, TRANSFERS_TOPIC } from '@millrace/history-checker'
+import { COPIES_TOPIC, type TopicPartition, TRANSFERS_TOPIC } from '@millrace/history-checker'
 
 /** Records that all in-sync replicas acknowledge. */
 export const WRITES_TOPIC = 'writes'
@@ -32,7 +32,7 @@ export class Names {
 }
 
 /** All partitions of these topics. */
-export function placesOf(...topics: readonly string[]): readonly Place[] {
+export function allPartitions(...topics: readonly string[]): readonly TopicPartition[] {
   return topics.flatMap((topic) =>
     Array.from({ length: PARTITIONS[topic] ?? 0 }, (_, partition) => ({ topic, partition })),
   )

@@ -5,8 +5,8 @@ import {
   type TransactionOutcome,
   TRANSFERS_TOPIC,
 } from '@millrace/history-checker'
-import { CLOSE, pause, type Role, untilStopped } from './role.ts'
-import { placesOf } from './topics.ts'
+import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
+import { allPartitions } from './topics.ts'
 import { encodeValue } from './values.ts'
 
 const PAUSE_MS = 200
@@ -18,22 +18,22 @@ export const TRANSACTION_MS = 10_000
 class Aborted extends Error {}
 
 /** Writes transfers between accounts, each in a transaction: the amounts add up to 0. */
-export async function transfer(role: Role): Promise<void> {
-  const client = role.connect()
-  const producer = client.producer(transactional(role))
+export async function transfer(context: ClientContext): Promise<void> {
+  const client = context.connect()
+  const producer = client.producer(transactional(context))
   let count = 0
-  await untilStopped(role, async () => {
-    const transaction = begin(role, count++)
-    await runInLedger(role, { producer, transaction, topic: TRANSFERS_TOPIC }, (open) =>
-      send(role, open, { transaction, writes: draw(role, transaction.name) }),
+  await untilStopped(context, async () => {
+    const transaction = begin(context, count++)
+    await runInLedger(context, { producer, transaction, topic: TRANSFERS_TOPIC }, (open) =>
+      send(context, open, { transaction, writes: draw(context, transaction.name) }),
     )
-    await pause(role, role.draw.around(PAUSE_MS))
+    await pause(context, context.draw.around(PAUSE_MS))
   })
   await client.close(CLOSE)
 }
 
 /** The options of a transactional producer. Its transactional id is that of the role, even after a restart. */
-export function transactional({ names, name }: Role) {
+export function transactional({ names, name }: ClientContext) {
   return {
     transactionalId: names.real(name),
     transactionTimeoutMs: TRANSACTION_MS,
@@ -43,7 +43,7 @@ export function transactional({ names, name }: Role) {
 }
 
 /** Begins the next transaction of the role in the ledger. */
-export function begin({ recorder, name }: Role, count: number): LedgerTransaction {
+export function begin({ recorder, name }: ClientContext, count: number): LedgerTransaction {
   return recorder.ledger.begin(name, `${name}:${count}`, recorder.nowUs())
 }
 
@@ -56,7 +56,7 @@ interface Running {
 
 /** Runs a transaction and records its outcome. Some are aborted on purpose. Rejects with every other error. */
 export async function runInLedger(
-  { recorder, draw, name: client }: Role,
+  { recorder, draw, name: client }: ClientContext,
   { producer, transaction, topic }: Running,
   work: (open: Transaction) => Promise<void>,
 ): Promise<void> {
@@ -69,14 +69,14 @@ export async function runInLedger(
     transaction.outcome = 'committed'
     recorder.end(operation, 'ok')
   } catch (error) {
-    transaction.outcome = outcomeOf(error)
+    transaction.outcome = toOutcome(error)
     recorder.end(operation, transaction.outcome === 'unknown' ? 'info' : 'fail')
     if (!(error instanceof Aborted)) throw error
   }
 }
 
 /** The outcome is unknown only if the error indicates that. */
-function outcomeOf(error: unknown): TransactionOutcome {
+function toOutcome(error: unknown): TransactionOutcome {
   return (error as { readonly maybeCommitted?: boolean }).maybeCommitted === true ? 'unknown' : 'aborted'
 }
 
@@ -86,7 +86,11 @@ interface Written {
 }
 
 /** Sends values in a transaction, and records their offsets. */
-export async function send({ names }: Role, open: Transaction, { transaction, writes }: Written): Promise<void> {
+export async function send(
+  { names }: ClientContext,
+  open: Transaction,
+  { transaction, writes }: Written,
+): Promise<void> {
   transaction.writes.push(...writes)
   const records = writes.map(({ topic, partition, value }) => ({
     topic: names.real(topic),
@@ -98,8 +102,8 @@ export async function send({ names }: Role, open: Transaction, { transaction, wr
 }
 
 /** Takes amounts from some accounts and gives them to another one. */
-function draw({ draw: random }: Role, name: string): readonly TransactionalWrite[] {
-  const accounts = placesOf(TRANSFERS_TOPIC)
+function draw({ draw: random }: ClientContext, name: string): readonly TransactionalWrite[] {
+  const accounts = allPartitions(TRANSFERS_TOPIC)
   const taken = Array.from({ length: random.between(1, 3) }, () => -random.between(1, 9))
   const amounts = [...taken, -taken.reduce((sum, amount) => sum + amount, 0)]
   return amounts.map((amount, at) => ({ ...random.pick(accounts), value: `${name}/${at}=${amount}`, offset: -1 }))

@@ -9,8 +9,8 @@ import { copy } from './copier.ts'
 import { readEverything } from './final-read.ts'
 import { join } from './member.ts'
 import { followLedger, followWrites } from './reader.ts'
-import { type ClientTrouble, Recorder } from './recorder.ts'
-import { CLOSE, type Role } from './role.ts'
+import { type ClientError, Recorder } from './recorder.ts'
+import { CLOSE, type ClientContext } from './client-context.ts'
 import { createTopics, deleteAll, Names, QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
 import { transfer } from './transfers.ts'
 import { write } from './writer.ts'
@@ -30,7 +30,7 @@ export interface WorkloadOptions {
   /** Deletes the topics and groups in `close`. */
   readonly deletesAll?: boolean
   /** Called with the errors that clients get. The clients continue. */
-  readonly onTrouble?: (trouble: ClientTrouble) => void
+  readonly onClientError?: (reportError: ClientError) => void
 }
 
 const GROUPS = ['readers', 'classic'] as const
@@ -54,7 +54,7 @@ export class ClientWorkload implements Workload {
   constructor(options: WorkloadOptions) {
     this.options = options
     this.random = new SeededRandom(`clients ${options.seed}`)
-    this.recorder = new Recorder(options.nowUs, options.onTrouble)
+    this.recorder = new Recorder(options.nowUs, options.onClientError)
     this.names = new Names(options.prefix ?? 'chaos-')
   }
 
@@ -77,18 +77,18 @@ export class ClientWorkload implements Workload {
   async start(): Promise<void> {
     await this.once((client) => createTopics(client, this.names))
     const { commits } = this
-    const member = (group: (typeof GROUPS)[number]) => (role: Role) =>
-      join(role, { group, protocol: group === 'classic' ? 'classic' : 'auto', commits })
+    const member = (group: (typeof GROUPS)[number]) => (context: ClientContext) =>
+      join(context, { group, protocol: group === 'classic' ? 'classic' : 'auto', commits })
     this.clients = [
-      this.run('w1', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all' })),
-      this.run('w2', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all' })),
-      this.run('w3', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all', isLarge: true })),
-      this.run('q1', (role) => write(role, { topic: QUICK_TOPIC, acks: 1 })),
+      this.run('w1', (context) => write(context, { topic: WRITES_TOPIC, acks: 'all' })),
+      this.run('w2', (context) => write(context, { topic: WRITES_TOPIC, acks: 'all' })),
+      this.run('w3', (context) => write(context, { topic: WRITES_TOPIC, acks: 'all', isLarge: true })),
+      this.run('q1', (context) => write(context, { topic: QUICK_TOPIC, acks: 1 })),
       this.run('r1', followWrites),
       this.run('r2', followWrites),
       ...['m1', 'm2', 'm3'].map((name) => this.run(name, member('readers'))),
       ...['m4', 'm5'].map((name) => this.run(name, member('classic'))),
-      ...GROUPS.map((group) => this.run(`${group}-offsets`, (role) => watchCommitted(role, group))),
+      ...GROUPS.map((group) => this.run(`${group}-offsets`, (context) => watchCommitted(context, group))),
       ...['t1', 't2'].map((name) => this.run(name, transfer)),
       ...['c1', 'c2'].map((name) => this.run(name, copy)),
       this.run('l1', followLedger),
@@ -102,7 +102,7 @@ export class ClientWorkload implements Workload {
 
   async readAll(timeoutMs: number): Promise<void> {
     const signal = AbortSignal.any([AbortSignal.timeout(Math.ceil(timeoutMs)), this.denied])
-    await readEverything(this.role('final', signal), GROUPS)
+    await readEverything(this.context('final', signal), GROUPS)
   }
 
   async close(): Promise<void> {
@@ -111,11 +111,11 @@ export class ClientWorkload implements Workload {
     if (this.options.deletesAll === true) await this.once((client) => deleteAll(client, this.names))
   }
 
-  private run(name: string, client: (role: Role) => Promise<void>): Promise<void> {
-    return client(this.role(name, this.stopping.signal))
+  private run(name: string, client: (context: ClientContext) => Promise<void>): Promise<void> {
+    return client(this.context(name, this.stopping.signal))
   }
 
-  private role(name: string, signal: AbortSignal): Role {
+  private context(name: string, signal: AbortSignal): ClientContext {
     const { recorder, names, random } = this
     return { name, recorder, names, draw: new Draw(random.fork(name)), signal, connect: () => this.connect(name) }
   }

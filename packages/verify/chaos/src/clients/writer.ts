@@ -1,7 +1,7 @@
 import { type Producer, SendAllError, type SendError } from '@millrace/client'
-import { nameOf, type Operation, type Place } from '@millrace/history-checker'
-import { CLOSE, pause, type Role, untilStopped } from './role.ts'
-import { placesOf } from './topics.ts'
+import { partitionName, type Operation, type TopicPartition } from '@millrace/history-checker'
+import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
+import { allPartitions } from './topics.ts'
 import { encodeValue, LARGE_PADDING, MAX_PADDING } from './values.ts'
 
 const MAX_RECORDS = 4
@@ -15,7 +15,7 @@ const REQUEST_MS = 5_000
 /** Without idempotence each retry may write the batch once more. This is more than the retries within the delivery timeout. */
 const MAX_COPIES = 1_000
 
-export interface WriterStyle {
+export interface WriterOptions {
   readonly topic: string
   readonly acks: 'all' | 1
   /** Each batch is so large that nodes sync it in its segment instead of their journal. */
@@ -23,30 +23,30 @@ export interface WriterStyle {
 }
 
 /** Writes batches to all partitions of a topic, one after the other in each. So a partition without a leader does not stop the others. */
-export async function write(role: Role, { topic, acks, isLarge = false }: WriterStyle): Promise<void> {
-  const client = role.connect()
+export async function write(context: ClientContext, { topic, acks, isLarge = false }: WriterOptions): Promise<void> {
+  const client = context.connect()
   const producer = client.producer({ acks, lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, requestTimeoutMs: REQUEST_MS })
   await Promise.all(
-    placesOf(topic).map((place) =>
-      untilStopped(role, async () => {
-        await writeBatch(role, producer, { ...place, acks: acks === 'all' ? -1 : 1, isLarge })
-        await pause(role, role.draw.around(isLarge ? LARGE_PAUSE_MS : PAUSE_MS))
+    allPartitions(topic).map((topicPartition) =>
+      untilStopped(context, async () => {
+        await writeBatch(context, producer, { ...topicPartition, acks: acks === 'all' ? -1 : 1, isLarge })
+        await pause(context, context.draw.around(isLarge ? LARGE_PAUSE_MS : PAUSE_MS))
       }),
     ),
   )
   await client.close(CLOSE)
 }
 
-interface Batch extends Place {
+interface Batch extends TopicPartition {
   readonly acks: 1 | -1
   readonly isLarge: boolean
 }
 
-async function writeBatch(role: Role, producer: Producer, place: Batch): Promise<void> {
-  const { recorder, names, draw, name } = role
-  const { topic, partition, acks, isLarge } = place
+async function writeBatch(context: ClientContext, producer: Producer, batch: Batch): Promise<void> {
+  const { recorder, names, draw, name } = context
+  const { topic, partition, acks, isLarge } = batch
   const client = `${name}/${partition}`
-  const values = recorder.values.next(`${name}/${nameOf(place)}`, draw.between(1, MAX_RECORDS))
+  const values = recorder.values.next(`${name}/${partitionName(batch)}`, draw.between(1, MAX_RECORDS))
   const copies = acks === -1 ? {} : { copies: MAX_COPIES }
   const operation = recorder.begin({ client, kind: 'send', topic, partition, acks, ...copies, values })
   const records = values.map(({ value }, at) => ({
@@ -60,13 +60,13 @@ async function writeBatch(role: Role, producer: Producer, place: Batch): Promise
     // A broker that detects a duplicate batch may no longer know its offsets.
     recorder.end(operation, values.every(({ offset }) => offset >= 0) ? 'ok' : 'info')
   } catch (error) {
-    recorder.end(operation, outcomeOf(error))
+    recorder.end(operation, toOutcome(error))
     throw error
   }
 }
 
 /** A batch has failed only if the client is certain that none of its records was written. */
-export function outcomeOf(error: unknown): Operation['outcome'] {
+export function toOutcome(error: unknown): Operation['outcome'] {
   const errors = error instanceof SendAllError ? error.outcomes : [error]
   return errors.every((one) => (one as Partial<SendError>).maybeWritten === false) ? 'fail' : 'info'
 }

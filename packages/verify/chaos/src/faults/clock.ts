@@ -35,19 +35,19 @@ function shiftDates(file: string): void {
 
 /** The wall clock of a node. It keeps its offset when the node restarts. */
 export class NodeClock {
-  /** The files that the node needs, in `folder`. */
+  /** The files that the node needs, in `directory`. */
   static readonly FILES = ['clock.mjs', 'clock-shift-ms'] as const
   /** For NODE_OPTIONS of the node. */
   readonly option: string
   private readonly file: string
   private shiftMs = 0
 
-  /** `seen` is the path of `folder` as the node sees it, if that differs. */
-  constructor(folder: string, seen = folder) {
+  /** `seen` is the path of `directory` as the node sees it, if that differs. */
+  constructor(directory: string, seen = directory) {
     const [module, shift] = NodeClock.FILES
-    this.file = join(folder, shift)
+    this.file = join(directory, shift)
     writeFileSync(this.file, '0')
-    writeFileSync(join(folder, module), `(${shiftDates.toString()})(${JSON.stringify(join(seen, shift))})\n`)
+    writeFileSync(join(directory, module), `(${shiftDates.toString()})(${JSON.stringify(join(seen, shift))})\n`)
     this.option = `--import=${pathToFileURL(join(seen, module)).href}`
   }
 

@@ -1,7 +1,7 @@
 import { assert } from '@millrace/base'
 import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { InOrder, run, tryNow } from '../nodes/commands.ts'
+import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
 import { Throttle, whyNoThrottle } from './throttle.ts'
 
 /** The image is a sparse file, so only written blocks take space. */
@@ -16,17 +16,17 @@ fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
 /** An ext4 file system in a file, mounted for one node. Needs root on Linux. */
 export class ImageDisk {
   private readonly image: string
-  private readonly folder: string
+  private readonly directory: string
   /** Faults may begin and end at the same time. */
-  private readonly changes = new InOrder()
+  private readonly changes = new SerialQueue()
   private mounted = false
   /** Ends the hang; null while the disk responds. */
   private release: (() => unknown) | null = null
 
-  /** `image` is the path of the file, `folder` where it is mounted. */
-  constructor(image: string, folder: string) {
+  /** `image` is the path of the file, `directory` where it is mounted. */
+  constructor(image: string, directory: string) {
     this.image = image
-    this.folder = folder
+    this.directory = directory
   }
 
   async create(): Promise<void> {
@@ -41,11 +41,11 @@ export class ImageDisk {
   fill(full: boolean): Promise<void> {
     return this.changes.run(async () => {
       // Otherwise the disk of this machine would be filled.
-      assert(this.mounted, `${this.folder} is not mounted`)
-      const ballast = join(this.folder, 'ballast')
+      assert(this.mounted, `${this.directory} is not mounted`)
+      const ballast = join(this.directory, 'ballast')
       rmSync(ballast, { force: true })
       if (!full) return
-      const free = (): number => statfsSync(this.folder).bavail * statfsSync(this.folder).bsize
+      const free = (): number => statfsSync(this.directory).bavail * statfsSync(this.directory).bsize
       await run(['fallocate', '--length', String(free() - SPARE_BYTES), ballast]).catch((error: unknown) => {
         // The node may have taken the spare space meanwhile. Then the ballast is shorter, and the disk is full all the same.
         if (free() > SPARE_BYTES) throw error
@@ -60,20 +60,20 @@ export class ImageDisk {
   hang(pid: number): Promise<void> {
     return this.changes.run(async () => {
       // Otherwise the disk of this machine would hang.
-      assert(this.mounted, `${this.folder} is not mounted`)
+      assert(this.mounted, `${this.directory} is not mounted`)
       if (this.release !== null) return
       if (whyNoThrottle() === null) {
-        const throttle = new Throttle(pid, this.folder, `${basename(this.image)}-${pid}`)
+        const throttle = new Throttle(pid, this.directory, `${basename(this.image)}-${pid}`)
         this.release = () => throttle.remove()
         return throttle.hang()
       }
-      await run(['fsfreeze', '--freeze', this.folder])
-      this.release = () => run(['fsfreeze', '--unfreeze', this.folder])
+      await run(['fsfreeze', '--freeze', this.directory])
+      this.release = () => run(['fsfreeze', '--unfreeze', this.directory])
     })
   }
 
   /** Ends a hang. It does not wait for other changes, because a power cut waits for the process to exit. */
-  async answer(): Promise<void> {
+  async resume(): Promise<void> {
     const { release } = this
     this.release = null
     await release?.()
@@ -82,16 +82,16 @@ export class ImageDisk {
   /** Loses what was not synced. `kill` kills the process that uses the disk. Afterwards the file system is mounted again, which replays its journal. */
   cutPower(kill: () => Promise<void>): Promise<void> {
     return this.changes.run(async () => {
-      await run(['python3', '-c', SHUT_DOWN, this.folder])
+      await run(['python3', '-c', SHUT_DOWN, this.directory])
       await kill()
-      await run(['umount', this.folder])
+      await run(['umount', this.directory])
       this.mounted = false
       await this.mount()
     })
   }
 
   private async mount(): Promise<void> {
-    await run(['mount', '-o', 'loop,discard,noinit_itable', this.image, this.folder])
+    await run(['mount', '-o', 'loop,discard,noinit_itable', this.image, this.directory])
     this.mounted = true
   }
 }
@@ -99,24 +99,24 @@ export class ImageDisk {
 /** Unmounts the images with the chosen names. With `remove` it also deletes them. */
 export function unmountImages(chosen: (name: string) => boolean, { remove }: { readonly remove: boolean }): void {
   for (const device of readdirSync('/sys/block')) {
-    const image = imageOf(device)
+    const image = findBackingFile(device)
     if (image === null || !chosen(basename(image))) continue
     // A frozen file system would block its processes forever.
-    for (const folder of mountPointsOf(device)) tryNow(['fsfreeze', '--unfreeze', folder])
+    for (const directory of findMountPoints(device)) tryRunSync(['fsfreeze', '--unfreeze', directory])
     // A process that was just killed may still have files open. The kernel then detaches the disk a moment later.
-    tryNow(['umount', '--lazy', `/dev/${device}`])
+    tryRunSync(['umount', '--lazy', `/dev/${device}`])
     if (remove) rmSync(image, { force: true })
   }
 }
 
-function mountPointsOf(device: string): readonly string[] {
+function findMountPoints(device: string): readonly string[] {
   const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n')
   const points = mounts.filter((line) => line.startsWith(`/dev/${device} `)).map((line) => line.split(' ')[1] ?? '')
   return points.map((point) => point.replaceAll('\\040', ' '))
 }
 
 /** The backing file of a loop device. */
-function imageOf(device: string): string | null {
+function findBackingFile(device: string): string | null {
   const file = `/sys/block/${device}/loop/backing_file`
   return existsSync(file) ? readFileSync(file, 'utf8').trim() : null
 }

@@ -5,7 +5,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync } from 'node:fs'
 import type { Link } from '../types.ts'
-import { InOrder, run, tryNow } from '../nodes/commands.ts'
+import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
 import type { LinkState } from '../nodes/machines.ts'
 import { freeSubnet } from '../nodes/subnet.ts'
 
@@ -42,7 +42,7 @@ export class Network {
   readonly name: string
   private readonly subnet: string
   /** Faults may begin and end at the same time. */
-  private readonly changes = new InOrder()
+  private readonly changes = new SerialQueue()
   private delay: ChildProcess | null = null
 
   private constructor(name: string, subnet: string) {
@@ -156,7 +156,7 @@ export function removeNamespaces(chosen: (name: string) => boolean): void {
   for (const name of names) {
     const { stdout } = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8' })
     const pids = stdout.split('\n').filter((pid) => pid !== '')
-    if (pids.length > 0) tryNow(['kill', '-KILL', ...pids])
+    if (pids.length > 0) tryRunSync(['kill', '-KILL', ...pids])
   }
-  for (const name of names) tryNow(['ip', 'netns', 'delete', name])
+  for (const name of names) tryRunSync(['ip', 'netns', 'delete', name])
 }

@@ -12,9 +12,9 @@ export class Throttle {
   private readonly group: string
   private readonly device: string
 
-  /** Applies to the disk that contains `folder`. */
-  constructor(pid: number, folder: string, name = `${newRunName()}-throttle`) {
-    const { dev } = statSync(folder)
+  /** Applies to the disk that contains `directory`. */
+  constructor(pid: number, directory: string, name = `${newRunName()}-throttle`) {
+    const { dev } = statSync(directory)
     this.device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`
     this.group = join(GROUPS, name)
     mkdirSync(this.group)
@@ -39,13 +39,13 @@ export class Throttle {
   }
 }
 
-function linesOf(path: string): readonly string[] {
+function readLines(path: string): readonly string[] {
   return readFileSync(path, 'utf8').split('\n').filter(Boolean)
 }
 
 function lift(group: string): void {
   for (const file of [WRITES, ...BYTES].map((name) => join(group, name)))
-    for (const limit of linesOf(file)) writeFileSync(file, limit.replace(/\d+$/, '0'))
+    for (const limit of readLines(file)) writeFileSync(file, limit.replace(/\d+$/, '0'))
 }
 
 /** Lifts the throttles with the chosen names, and removes their control groups. */
@@ -56,7 +56,7 @@ export function removeThrottles(chosen: (name: string) => boolean): void {
     .map((name) => join(GROUPS, name))) {
     lift(group)
     try {
-      for (const pid of linesOf(join(group, 'cgroup.procs'))) writeFileSync(join(GROUPS, 'cgroup.procs'), pid)
+      for (const pid of readLines(join(group, 'cgroup.procs'))) writeFileSync(join(GROUPS, 'cgroup.procs'), pid)
       rmdirSync(group)
     } catch {
       // An exiting process cannot be moved. Its group has no limits, and a later run removes it.

@@ -15,13 +15,13 @@ export function run(command: readonly string[], input = ''): Promise<string> {
 }
 
 /** Runs a command synchronously, so it also works while this process exits. Returns false if it fails. */
-export function tryNow(command: readonly string[]): boolean {
+export function tryRunSync(command: readonly string[]): boolean {
   const [program = '', ...args] = command
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0
 }
 
 /** Runs tasks one after the other. A failed one does not stop the next. */
-export class InOrder {
+export class SerialQueue {
   private last: Promise<void> = Promise.resolve()
 
   run(task: () => Promise<void>): Promise<void> {

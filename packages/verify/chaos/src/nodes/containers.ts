@@ -8,7 +8,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Link } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
-import { run, tryNow } from './commands.ts'
+import { run, tryRunSync } from './commands.ts'
 import {
   type ClusterSettings,
   fixedLinks,
@@ -54,7 +54,7 @@ class ContainerNode extends ProcessNode {
   /** Creates the container, but does not start it. */
   async create(): Promise<void> {
     await docker('volume', 'create', '--label', LABEL, this.name)
-    const place = ['--network', `container:${this.name}-network`, '--volume', `${this.name}:${DATA}`]
+    const attachArgs = ['--network', `container:${this.name}-network`, '--volume', `${this.name}:${DATA}`]
     const options = [
       '--name',
       this.name,
@@ -64,7 +64,7 @@ class ContainerNode extends ProcessNode {
       '--env',
       `NODE_OPTIONS=${this.nodeOptions()}`,
     ]
-    await docker('create', ...options, ...place, this.image)
+    await docker('create', ...options, ...attachArgs, this.image)
     for (const file of ['server.properties', ...NodeClock.FILES]) await this.copy(file)
   }
 
@@ -103,7 +103,7 @@ class ContainerNode extends ProcessNode {
   }
 
   private async copy(file: string): Promise<void> {
-    await docker('cp', join(this.files.folder, file), `${this.name}:${CONFIG}/${file}`)
+    await docker('cp', join(this.files.directory, file), `${this.name}:${CONFIG}/${file}`)
   }
 }
 
@@ -122,8 +122,8 @@ interface NetworkOwner {
 
 /** Why this machine cannot run containers; null if it can. */
 export function whyNoContainers(image: string): string | null {
-  if (!tryNow(['docker', 'info'])) return 'no container engine answers the command `docker info`'
-  return tryNow(['docker', 'image', 'inspect', image]) ? null : `there is no image ${image}`
+  if (!tryRunSync(['docker', 'info'])) return 'no container engine answers the command `docker info`'
+  return tryRunSync(['docker', 'image', 'inspect', image]) ? null : `there is no image ${image}`
 }
 
 /** Starts nothing yet. */
@@ -141,7 +141,7 @@ export async function createContainers(count: number, settings: NodeSettings, im
       return { host: '127.0.0.1', peerHost: address, port, peerPort: 9093, httpPort }
     })
     const overrides = [`log.dirs=${DATA}/data`, ...settings.overrides]
-    const inside = { ...settings, addresses, overrides, seenFolder: CONFIG }
+    const inside = { ...settings, addresses, overrides, seenDirectory: CONFIG }
     const nodes = addresses.map((_, at) => new ContainerNode(at + 1, inside, names))
     for (const node of nodes) await node.create()
     const machines = { nodes, addresses, remove }
@@ -200,6 +200,6 @@ function removeContainers(chosen: (name: string) => boolean): void {
   for (const { list, remove } of kinds) {
     const { stdout } = spawnSync('docker', [...list, '--filter', `label=${LABEL}`], { encoding: 'utf8' })
     const names = stdout.split('\n').filter(chosen)
-    if (names.length > 0) tryNow(['docker', ...remove, ...names])
+    if (names.length > 0) tryRunSync(['docker', ...remove, ...names])
   }
 }

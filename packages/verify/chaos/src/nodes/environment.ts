@@ -1,4 +1,4 @@
-import { MillraceError, addressText } from '@millrace/base'
+import { MillraceError, formatAddress } from '@millrace/base'
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -8,7 +8,7 @@ import { onExit } from './exit.ts'
 import type { LinkState, Machines, NodeSettings } from './machines.ts'
 import { createNamespaces, whyNoNamespaces } from './namespaces.ts'
 import { createProcesses } from './processes.ts'
-import { filesOf } from './properties.ts'
+import { nodeFiles } from './properties.ts'
 
 type Kind = Exclude<Environment['name'], 'own'>
 
@@ -18,7 +18,7 @@ export interface EnvironmentOptions {
   /** The number of nodes. Each is controller and broker. */
   readonly nodes: number
   /** For the files of the nodes, in directories `n1`, `n2` and so on. Default: a new temporary directory. */
-  readonly folder?: string
+  readonly directory?: string
   /** The image of containers. Default `millrace:local`. */
   readonly image?: string
   /** Lines for server.properties of every node. */
@@ -32,17 +32,17 @@ export interface EnvironmentOptions {
 /** Creates machines for a cluster. Its nodes are not started yet: start them together, because one alone has no controller. */
 export async function createEnvironment(options: EnvironmentOptions): Promise<Environment> {
   const kind = options.kind ?? (whyNoNamespaces() === null ? 'namespaces' : 'processes')
-  const folder = createFolder(options)
+  const directory = createDirectory(options)
   const settings: NodeSettings = {
-    folder,
+    directory,
     program: options.program ?? [process.execPath, process.argv[1] as string],
     nodeOptions: options.nodeOptions ?? [],
     overrides: options.overrides ?? [],
   }
   const removeFiles = (): void => {
-    const isOwn = options.folder === undefined
-    const folders = isOwn ? [folder] : ids(options.nodes).map((id) => filesOf(folder, id).folder)
-    for (const path of folders) rmSync(path, { recursive: true, force: true, maxRetries: 10 })
+    const isOwn = options.directory === undefined
+    const directories = isOwn ? [directory] : ids(options.nodes).map((id) => nodeFiles(directory, id).directory)
+    for (const path of directories) rmSync(path, { recursive: true, force: true, maxRetries: 10 })
   }
   try {
     return new OpenEnvironment(kind, await createMachines(kind, settings, options), removeFiles)
@@ -56,11 +56,11 @@ function ids(count: number): readonly number[] {
   return Array.from({ length: count }, (_, at) => at + 1)
 }
 
-function createFolder({ folder, nodes }: EnvironmentOptions): string {
-  if (folder === undefined) return mkdtempSync(join(tmpdir(), 'millrace-chaos-'))
-  const path = resolve(folder)
+function createDirectory({ directory, nodes }: EnvironmentOptions): string {
+  if (directory === undefined) return mkdtempSync(join(tmpdir(), 'millrace-chaos-'))
+  const path = resolve(directory)
   const used = ids(nodes)
-    .map((id) => filesOf(path, id).folder)
+    .map((id) => nodeFiles(path, id).directory)
     .find((node) => existsSync(node))
   if (used !== undefined)
     throw new MillraceError('CONFIG_INVALID', `${used} contains the files of an earlier run.`, {
@@ -89,7 +89,7 @@ class OpenEnvironment implements Environment {
   constructor(name: Kind, machines: Machines, removeFiles: () => void) {
     this.name = name
     this.nodes = machines.nodes
-    this.bootstrap = machines.addresses.map(addressText)
+    this.bootstrap = machines.addresses.map(formatAddress)
     this.machines = machines
     this.removeFiles = removeFiles
     this.closed = onExit(() => {
@@ -98,7 +98,7 @@ class OpenEnvironment implements Environment {
     })
   }
 
-  cannot(kind: FaultKind): string | null {
+  whyUnsupported(kind: FaultKind): string | null {
     return this.machines.impossible[kind] ?? null
   }
 

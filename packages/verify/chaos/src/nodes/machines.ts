@@ -5,7 +5,7 @@ import type { NodeAddress } from './properties.ts'
 /** What all nodes of an environment have in common. */
 export interface NodeSettings {
   /** The directory of the environment. */
-  readonly folder: string
+  readonly directory: string
   /** The command line of Millrace. */
   readonly program: readonly string[]
   /** For NODE_OPTIONS. */
@@ -13,7 +13,7 @@ export interface NodeSettings {
   /** Lines for server.properties. */
   readonly overrides: readonly string[]
   /** The path of a node's directory as the node sees it, if that differs. */
-  readonly seenFolder?: string
+  readonly seenDirectory?: string
 }
 
 export interface ClusterSettings extends NodeSettings {

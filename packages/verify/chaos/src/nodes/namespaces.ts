@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { FaultKind } from '../types.ts'
-import { tryNow } from './commands.ts'
+import { tryRunSync } from './commands.ts'
 import { ImageDisk, unmountImages } from '../faults/disk.ts'
 import type { ClusterSettings, Machines, NodeSettings } from './machines.ts'
 import { Network, removeNamespaces } from '../faults/network.ts'
@@ -23,7 +23,7 @@ class NamespaceNode extends ProcessNode {
   constructor(id: number, settings: ClusterSettings, network: Network) {
     super(id, settings)
     this.network = network
-    this.disk = new ImageDisk(join(this.files.folder, `${network.name}-n${id}.ext4`), this.files.disk)
+    this.disk = new ImageDisk(join(this.files.directory, `${network.name}-n${id}.ext4`), this.files.disk)
   }
 
   override async cutPower(): Promise<void> {
@@ -37,14 +37,13 @@ class NamespaceNode extends ProcessNode {
   }
 
   override hangDisk(hangs: boolean): Promise<void> {
-    const { pid } = this
-    return hangs && pid !== null ? this.disk.hang(pid) : this.disk.answer()
+    return hangs && this.running ? this.disk.hang(this.pid) : this.disk.resume()
   }
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {
     await super.signal(signal)
     // A process cannot exit while it waits for its disk.
-    if (signal === 'SIGKILL') await this.disk.answer()
+    if (signal === 'SIGKILL') await this.disk.resume()
   }
 
   protected override command(): readonly string[] {
@@ -57,9 +56,9 @@ export function whyNoNamespaces(): string | null {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'network namespaces need root on Linux'
   if (!ALL_USERS.test(readFileSync('/proc/self/uid_map', 'utf8')))
     return 'this process is root only in its own user namespace, and cannot mount disks'
-  const missing = TOOLS.filter((tool) => !tryNow(['which', tool]))
+  const missing = TOOLS.filter((tool) => !tryRunSync(['which', tool]))
   if (missing.length > 0) return `these commands are not installed: ${missing.join(', ')}`
-  if (!tryNow(['unshare', '--net', 'iptables', '-S']))
+  if (!tryRunSync(['unshare', '--net', 'iptables', '-S']))
     return 'this process is not permitted to create network namespaces'
   return existsSync('/dev/loop-control') ? null : 'there are no loop devices'
 }
@@ -94,6 +93,7 @@ function addressOf(network: Network, id: number): NodeAddress {
 }
 
 function impossible(): Partial<Record<FaultKind, string>> {
-  if (!tryNow(['python3', '--version'])) return { 'power-cut': 'it needs python3', 'slow-links': 'it needs python3' }
+  if (!tryRunSync(['python3', '--version']))
+    return { 'power-cut': 'it needs python3', 'slow-links': 'it needs python3' }
   return existsSync('/dev/net/tun') ? {} : { 'slow-links': 'it needs /dev/net/tun' }
 }

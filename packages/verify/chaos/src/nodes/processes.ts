@@ -1,4 +1,4 @@
-import { thisSystem } from '@millrace/runtime'
+import { currentSystem } from '@millrace/runtime'
 import { freePorts } from '@millrace/testing'
 import { fixedLinks, type Machines, type NodeSettings, withoutDrops } from './machines.ts'
 import { ProcessNode } from './process-node.ts'
@@ -13,7 +13,7 @@ const IMPOSSIBLE: Machines['impossible'] = {
   'full-disk': DISK,
   'hanging-disk': DISK,
   'power-cut': DISK,
-  ...(thisSystem().hasSignals ? {} : { pause: 'Windows cannot pause a process' }),
+  ...(currentSystem().hasSignals ? {} : { pause: 'Windows cannot pause a process' }),
 }
 
 /** Plain processes of this machine, each with its own ports. Works everywhere. Starts nothing yet. */

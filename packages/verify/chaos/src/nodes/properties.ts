@@ -21,7 +21,7 @@ interface Cluster {
 }
 
 /** The content of server.properties for node `id`, which is controller and broker. */
-export function propertiesOf(id: number, { addresses, overrides }: Cluster, data: string): string {
+export function formatProperties(id: number, { addresses, overrides }: Cluster, data: string): string {
   const { host, peerHost = host, port, peerPort, httpPort } = addresses[id - 1] as NodeAddress
   const voters = addresses.map((node, at) => `${at + 1}@${node.peerHost ?? node.host}:${node.peerPort}`)
   const lines = [
@@ -42,7 +42,7 @@ export function propertiesOf(id: number, { addresses, overrides }: Cluster, data
 
 /** The files of a node in the directory of the environment. */
 export interface NodeFiles {
-  readonly folder: string
+  readonly directory: string
   readonly properties: string
   /** The output of all processes of the node. */
   readonly log: string
@@ -53,14 +53,14 @@ export interface NodeFiles {
   readonly data: string
 }
 
-export function filesOf(environment: string, id: number): NodeFiles {
-  const folder = join(environment, `n${id}`)
-  const disk = join(folder, 'disk')
+export function nodeFiles(environment: string, id: number): NodeFiles {
+  const directory = join(environment, `n${id}`)
+  const disk = join(directory, 'disk')
   return {
-    folder,
-    properties: join(folder, 'server.properties'),
-    log: join(folder, 'node.log'),
-    errors: join(folder, 'node.err'),
+    directory,
+    properties: join(directory, 'server.properties'),
+    log: join(directory, 'node.log'),
+    errors: join(directory, 'node.err'),
     disk,
     data: join(disk, 'data'),
   }

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 let count = 0
 
 /** When a process started, or null if there is none. A process id alone is not enough, because ids are reused. */
-function startOf(pid: number): string | null {
+function readStartTime(pid: number): string | null {
   if (process.platform !== 'linux') {
     const { stdout } = spawnSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' })
     return stdout.trim() === '' ? null : String(Date.parse(stdout) / 1000)
@@ -21,11 +21,11 @@ function startOf(pid: number): string | null {
 
 /** A name for one environment of this process. What belongs to it is called `NAME-…`. */
 export function newRunName(): string {
-  return `millrace-chaos-${process.pid}-${startOf(process.pid)}-${++count}`
+  return `millrace-chaos-${process.pid}-${readStartTime(process.pid)}-${++count}`
 }
 
 /** Whether this is the name of something whose process has exited. */
 export function isLeftover(name: string): boolean {
   const [, pid, start] = /^millrace-chaos-(\d+)-(\d+)-/.exec(name) ?? []
-  return start !== undefined && startOf(Number(pid)) !== start
+  return start !== undefined && readStartTime(Number(pid)) !== start
 }

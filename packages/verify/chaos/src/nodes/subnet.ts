@@ -1,17 +1,17 @@
 /** The address range reserved for benchmarks (RFC 2544). No internet host has such an address. */
 const TEST_NETWORK = '198.18'
 
-function numberOf(address: string): number {
+function parseIpv4(address: string): number {
   return address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0)
 }
 
 /** Whether the routes, as `ip route` prints them, contain an address of 198.18.N.0/24. */
 function isUsed(third: number, routes: readonly string[]): boolean {
-  const first = numberOf(`${TEST_NETWORK}.${third}.0`)
+  const first = parseIpv4(`${TEST_NETWORK}.${third}.0`)
   return routes.some((route) => {
     const [, address, bits = '32'] = /(?:^|\s)(\d+\.\d+\.\d+\.\d+)(?:\/(\d+))?\s/.exec(`${route} `) ?? []
     if (address === undefined) return false
-    const from = numberOf(address)
+    const from = parseIpv4(address)
     return from < first + 256 && first < from + 2 ** (32 - Number(bits))
   })
 }

@@ -1,4 +1,4 @@
-import { nameOf, type Operation, describeDetails } from '@millrace/history-checker'
+import { partitionName, type Operation, describeDetails } from '@millrace/history-checker'
 import type { ChaosReport } from '../types.ts'
 
 const S = 1_000_000
@@ -14,7 +14,7 @@ export interface Row {
   readonly client: string
   readonly kind: string
   readonly outcome: string
-  readonly place: string
+  readonly partition: string
   readonly from: number
   /** Null if it never completed. */
   readonly to: number | null
@@ -31,7 +31,7 @@ export interface Excerpt {
 }
 
 /** Chooses the operations around the violations, and a sample of all. */
-export function excerptOf({ history, violations }: Pick<ChaosReport, 'history' | 'violations'>): Excerpt {
+export function buildExcerpt({ history, violations }: Pick<ChaosReport, 'history' | 'violations'>): Excerpt {
   const rows: Row[] = []
   const known = new Map<Operation, number>()
   const rowOf = (operation: Operation): number => {
@@ -39,24 +39,24 @@ export function excerptOf({ history, violations }: Pick<ChaosReport, 'history' |
     known.set(operation, at)
     return at
   }
-  const most = Math.min(MAX_AROUND_ONE, Math.ceil(MAX_AROUND / Math.max(1, violations.length)))
-  const near = nearOf(history, violations)
+  const max = Math.min(MAX_AROUND_ONE, Math.ceil(MAX_AROUND / Math.max(1, violations.length)))
+  const near = findNearby(history, violations)
   return {
     violations: violations.map(({ operations = [] }, at) => ({
       own: operations.map(rowOf),
-      around: nearest(near[at] ?? [], operations, most).map(rowOf),
+      around: nearest(near[at] ?? [], operations, max).map(rowOf),
     })),
-    sample: sampleOf(history).map(rowOf),
+    sample: sampleOperations(history).map(rowOf),
     rows,
   }
 }
 
 /** For each violation the operations of the same seconds. */
-function nearOf(history: readonly Operation[], violations: ChaosReport['violations']): readonly Operation[][] {
+function findNearby(history: readonly Operation[], violations: ChaosReport['violations']): readonly Operation[][] {
   const near = violations.map((): Operation[] => [])
   const bySecond = new Map<number, Set<number>>()
   for (const [at, { operations = [] }] of violations.entries())
-    for (const us of operations.flatMap(timesOf))
+    for (const us of operations.flatMap(operationTimes))
       for (const second of [us - AROUND_US, us, us + AROUND_US].map((time) => Math.floor(time / S)))
         bySecond.set(second, (bySecond.get(second) ?? new Set()).add(at))
   if (bySecond.size === 0) return near
@@ -69,21 +69,21 @@ function nearOf(history: readonly Operation[], violations: ChaosReport['violatio
 }
 
 /** Selects the conflicting operations, then those on the same partition, then the nearest in time. Sorted by start time. */
-function nearest(near: readonly Operation[], own: readonly Operation[], most: number): readonly Operation[] {
-  const times = own.flatMap(timesOf)
-  const places = new Set(own.map(nameOf))
+function nearest(near: readonly Operation[], own: readonly Operation[], max: number): readonly Operation[] {
+  const times = own.flatMap(operationTimes)
+  const partitions = new Set(own.map(partitionName))
   const distance = (one: Operation): number =>
-    Math.min(...timesOf(one).flatMap((time) => times.map((other) => Math.abs(time - other))))
+    Math.min(...operationTimes(one).flatMap((time) => times.map((other) => Math.abs(time - other))))
   const ranked = near
     .filter((one) => !own.includes(one))
-    .map((one) => ({ one, rank: distance(one) + (places.has(nameOf(one)) ? 0 : 10 * S) }))
+    .map((one) => ({ one, rank: distance(one) + (partitions.has(partitionName(one)) ? 0 : 10 * S) }))
     .sort((a, b) => a.rank - b.rank)
-  const chosen = [...own, ...ranked.slice(0, Math.max(0, most - own.length)).map(({ one }) => one)]
+  const chosen = [...own, ...ranked.slice(0, Math.max(0, max - own.length)).map(({ one }) => one)]
   return chosen.sort((a, b) => a.invokedUs - b.invokedUs)
 }
 
 /** An even sample of operations. Failed and indeterminate ones are rare, so they get as large a share as the successful ones. */
-function sampleOf(history: readonly Operation[]): readonly Operation[] {
+function sampleOperations(history: readonly Operation[]): readonly Operation[] {
   const groups = [...Map.groupBy(history, ({ outcome }) => outcome).values()]
   const each = Math.floor(MAX_SAMPLED / Math.max(1, groups.length))
   return groups
@@ -98,9 +98,9 @@ function toRow(operation: Operation): Row {
   const { client, kind, outcome, invokedUs, endedUs } = operation
   const to = Number.isFinite(endedUs) ? endedUs / S : null
   const details = describeDetails(operation)
-  return { client, kind, outcome, place: nameOf(operation), from: invokedUs / S, to, details }
+  return { client, kind, outcome, partition: partitionName(operation), from: invokedUs / S, to, details }
 }
 
-function timesOf({ invokedUs, endedUs }: Operation): readonly number[] {
+function operationTimes({ invokedUs, endedUs }: Operation): readonly number[] {
   return Number.isFinite(endedUs) ? [invokedUs, endedUs] : [invokedUs]
 }

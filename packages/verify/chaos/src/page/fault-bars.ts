@@ -15,9 +15,9 @@ export interface Bar {
 }
 
 /** Arranges faults in rows by what they hit. Where they overlap, a node has several rows. */
-export function barsOf(faults: readonly FaultRecord[]): readonly Bar[] {
+export function buildBars(faults: readonly FaultRecord[]): readonly Bar[] {
   const targets = Map.groupBy(
-    faults.flatMap((fault) => targetsOf(fault.detail).map((target) => ({ target, fault }))),
+    faults.flatMap((fault) => parseTargets(fault.detail).map((target) => ({ target, fault }))),
     ({ target }) => target,
   )
   const bars: Bar[] = []
@@ -38,7 +38,7 @@ export function barsOf(faults: readonly FaultRecord[]): readonly Bar[] {
 }
 
 /** `node 2`, or `links` for everything that concerns more than one node at a time. */
-function targetsOf(detail: string): readonly string[] {
+function parseTargets(detail: string): readonly string[] {
   const nodes = /^nodes? (\d+(?:, \d+)*)/.exec(detail)?.[1]
   return nodes === undefined ? ['links'] : nodes.split(', ').map((id) => `node ${id}`)
 }

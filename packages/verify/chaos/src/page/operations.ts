@@ -13,7 +13,7 @@ export class Operations {
   private readonly timeline: Timeline
   /** The selected violation; null shows the sample. */
   private selected: number | null = null
-  private readonly filters = ['client', 'place', 'kind', 'outcome'] as const
+  private readonly filters = ['client', 'partition', 'kind', 'outcome'] as const
 
   constructor(document: PageDocument, data: PageData, timeline: Timeline) {
     this.document = document
@@ -23,7 +23,7 @@ export class Operations {
     for (const button of document.querySelectorAll('[data-violation]'))
       button.addEventListener('click', () => this.select(Number(button.dataset['violation'])))
     document.getElementById('sample').addEventListener('click', () => this.select(null))
-    this.offer()
+    this.fillFilters()
     this.list()
   }
 
@@ -37,7 +37,7 @@ export class Operations {
     const times = own.flatMap(({ from, to }) => (to === null ? [from] : [from, to]))
     if (times.length === 0) timeline.show(0, data.seconds, [])
     else timeline.show(Math.min(...times) - 10, Math.max(...times) + 10, times)
-    this.offer()
+    this.fillFilters()
     this.list()
     if (violation !== null) document.getElementById('run').scrollIntoView()
   }
@@ -49,7 +49,7 @@ export class Operations {
   }
 
   /** Fills the filters with the values that occur. */
-  private offer(): void {
+  private fillFilters(): void {
     for (const name of this.filters) {
       const all = new Set(this.rows.map((at) => (this.data.rows[at] as Row)[name]))
       const select = this.document.getElementById(name)
@@ -83,7 +83,7 @@ export class Operations {
     document.getElementById('list').scrollTop = (first?.offsetTop ?? 0) - 120
   }
 
-  private row({ client, kind, outcome, place, from, to, details }: Row, isOwn: boolean): PageElement {
+  private row({ client, kind, outcome, partition, from, to, details }: Row, isOwn: boolean): PageElement {
     const row = this.document.createElement('tr')
     row.setAttribute('class', `${outcome}${isOwn ? ' own' : ''}`)
     const took = to === null ? 'incomplete' : `${((to - from) * 1_000).toFixed(1)} ms`
@@ -92,7 +92,7 @@ export class Operations {
       took,
       client,
       kind,
-      place,
+      partition,
       outcome === 'info' ? 'unknown' : outcome,
       details,
     ]) {

@@ -1,7 +1,7 @@
 import type { Operation, OperationKind } from '@millrace/history-checker'
 import type { ChaosReport } from '../types.ts'
-import { type Bar, barsOf } from './fault-bars.ts'
-import { type Excerpt, excerptOf } from './excerpt.ts'
+import { type Bar, buildBars } from './fault-bars.ts'
+import { type Excerpt, buildExcerpt } from './excerpt.ts'
 
 const S = 1_000_000
 /** A shorter gap between writes is normal: clients pause, and leaders change. */
@@ -39,8 +39,8 @@ const KINDS: Readonly<Partial<Record<OperationKind, string>>> = {
 }
 
 /** Summarises a report per second, so that the page stays small. */
-export function pageDataOf(report: ChaosReport): PageData {
-  const seconds = Math.max(1, Math.ceil(endOf(report) / S))
+export function buildPageData(report: ChaosReport): PageData {
+  const seconds = Math.max(1, Math.ceil(endTime(report) / S))
   const zeros = (): number[] => Array.from({ length: seconds }, () => 0)
   const counts = new Map<OperationKind, number[]>()
   const [failed, unknown] = [zeros(), zeros()]
@@ -63,13 +63,13 @@ export function pageDataOf(report: ChaosReport): PageData {
     }),
     failed,
     unknown,
-    bars: barsOf(report.faults),
-    gaps: gapsOf(report.history),
-    ...excerptOf(report),
+    bars: buildBars(report.faults),
+    gaps: findGaps(report.history),
+    ...buildExcerpt(report),
   }
 }
 
-function endOf({ readUs, healedUs, faults, history }: ChaosReport): number {
+function endTime({ readUs, healedUs, faults, history }: ChaosReport): number {
   let end = Math.max(readUs, healedUs)
   for (const { endedUs } of faults) end = Math.max(end, endedUs)
   for (const { endedUs } of history) if (endedUs > end && Number.isFinite(endedUs)) end = endedUs
@@ -77,7 +77,7 @@ function endOf({ readUs, healedUs, faults, history }: ChaosReport): number {
 }
 
 /** The gaps between two acknowledgements that are longer than normal, from the first write to the last one. */
-export function gapsOf(history: readonly Operation[]): readonly Gap[] {
+export function findGaps(history: readonly Operation[]): readonly Gap[] {
   const writes = history.filter(({ kind }) => kind === 'send')
   const [first] = writes
   if (first === undefined) return []

@@ -1,7 +1,7 @@
 import type { ChaosReport, FaultRecord } from '../types.ts'
-import { countOf, countText, html, Markup, scriptData, stopwatchText } from '@millrace/base'
+import { pluralize, countText, html, Markup, scriptData, stopwatchText } from '@millrace/base'
 import { Operations } from './operations.ts'
-import { type PageData, pageDataOf } from './page-data.ts'
+import { type PageData, buildPageData } from './page-data.ts'
 import { STYLE } from './style.ts'
 import { Timeline } from './timeline.ts'
 
@@ -12,20 +12,20 @@ const S = 1_000_000
  * sample, so it stays small. The whole history is expected beside it, as `history.jsonl` with {@link historyLines}.
  */
 export function renderPage(report: ChaosReport): string {
-  const data = pageDataOf(report)
+  const data = buildPageData(report)
   return `<!doctype html>\n${
     html`<html lang="en">
       <head>
         <meta charset="utf-8" />
         <meta name="viewport" content="width=device-width" />
-        <title>Chaos run ${report.seed}: ${verdictOf(report)}</title>
+        <title>Chaos run ${report.seed}: ${describeVerdict(report)}</title>
         <style>
           ${new Markup(STYLE)}
         </style>
       </head>
       <body>
-        ${headerOf(report, data)} ${violationsOf(report)} ${timelineOf(data)} ${operationsOf(report)}
-        ${faultsOf(report)}
+        ${renderHeader(report, data)} ${renderViolations(report)} ${renderTimeline(data)} ${renderOperations(report)}
+        ${renderFaults(report)}
         <script type="application/json" id="data">
           ${scriptData(data)}
         </script>
@@ -47,30 +47,30 @@ addEventListener('beforeprint', () => timeline.draw())
 `
 
 /** Summarises in one sentence what the run found. */
-export function verdictOf({ violations, history, faults }: ChaosReport): string {
+export function describeVerdict({ violations, history, faults }: ChaosReport): string {
   const succeeded = history.reduce((sum, { outcome }) => sum + (outcome === 'ok' ? 1 : 0), 0)
   if (violations.length > 0)
-    return `${countOf(violations.length, 'violation')} in ${countOf(history.length, 'operation')} under ${countOf(faults.length, 'fault')}`
+    return `${pluralize(violations.length, 'violation')} in ${pluralize(history.length, 'operation')} under ${pluralize(faults.length, 'fault')}`
   if (succeeded === 0) return 'No operation succeeded, so this run is inconclusive'
-  return `No violation in ${countOf(history.length, 'operation')} under ${countOf(faults.length, 'fault')}`
+  return `No violation in ${pluralize(history.length, 'operation')} under ${pluralize(faults.length, 'fault')}`
 }
 
-function headerOf(report: ChaosReport, { gaps }: PageData): Markup {
+function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
   const { violations, seed, environment, version, startedMs, readUs } = report
-  const longest = gaps.reduce((most, { from, to }) => Math.max(most, to - from), 0)
+  const longest = gaps.reduce((max, { from, to }) => Math.max(max, to - from), 0)
   const started = new Date(startedMs).toISOString().slice(0, 16).replace('T', ' ')
   return html`<header>
-    <h1 class="${violations.length > 0 ? 'bad' : 'good'}">${verdictOf(report)}.</h1>
+    <h1 class="${violations.length > 0 ? 'bad' : 'good'}">${describeVerdict(report)}.</h1>
     <p class="soft">
       Millrace ${version} in ${environment}, ${started} UTC, for ${stopwatchText(readUs / 1_000)}.
       ${longest > 0 ? `The longest time without a successful write was ${longest.toFixed(1)} s.` : ''}
     </p>
-    <p class="soft">Seed ${seed}. To replay the faults: <code>${commandOf(report)}</code></p>
+    <p class="soft">Seed ${seed}. To replay the faults: <code>${replayCommand(report)}</code></p>
   </header>`
 }
 
 /** The command that injects the same faults. Their effect also depends on timing. */
-function commandOf({ seed, environment, healedUs, schedule, faults }: ChaosReport): string {
+function replayCommand({ seed, environment, healedUs, schedule, faults }: ChaosReport): string {
   const lasted = healedUs / (60 * S)
   const { minutes = lasted < 1 ? lasted.toFixed(1) : Math.floor(lasted), nodes = 0 } = schedule ?? {}
   const kinds = schedule?.kinds ?? [...new Set(faults.map(({ kind }) => kind))]
@@ -81,7 +81,7 @@ function commandOf({ seed, environment, healedUs, schedule, faults }: ChaosRepor
   return `millrace chaos --seed ${seed} --minutes ${minutes} ${where}${which}`
 }
 
-function violationsOf({ violations }: ChaosReport): Markup {
+function renderViolations({ violations }: ChaosReport): Markup {
   if (violations.length === 0) return html``
   return html`<section>
     <h2>Violations</h2>
@@ -98,7 +98,7 @@ function violationsOf({ violations }: ChaosReport): Markup {
   </section>`
 }
 
-function timelineOf({ succeeded }: PageData): Markup {
+function renderTimeline({ succeeded }: PageData): Markup {
   const key = (color: string, name: string): Markup =>
     html`<span class="key" style="--dot: var(--${color})">${name}</span>`
   return html`<section id="run">
@@ -116,7 +116,7 @@ function timelineOf({ succeeded }: PageData): Markup {
   </section>`
 }
 
-function operationsOf({ history }: ChaosReport): Markup {
+function renderOperations({ history }: ChaosReport): Markup {
   const filter = (id: string, name: string): Markup =>
     html`<label class="soft"
       >${name}
@@ -125,11 +125,11 @@ function operationsOf({ history }: ChaosReport): Markup {
   return html`<section>
     <div class="head">
       <h2>Operations</h2>
-      ${filter('client', 'Client')} ${filter('place', 'Partition')} ${filter('kind', 'Kind')}
+      ${filter('client', 'Client')} ${filter('partition', 'Partition')} ${filter('kind', 'Kind')}
       ${filter('outcome', 'Outcome')}
       <button id="sample" hidden>Sample of the run</button>
     </div>
-    <p class="soft"><span id="shown"></span>. All ${countOf(history.length, 'operation')} are in history.jsonl.</p>
+    <p class="soft"><span id="shown"></span>. All ${pluralize(history.length, 'operation')} are in history.jsonl.</p>
     <div class="scroll" id="list">
       <table class="mono">
         <thead>
@@ -149,7 +149,7 @@ function operationsOf({ history }: ChaosReport): Markup {
   </section>`
 }
 
-function faultsOf({ faults, skipped }: ChaosReport): Markup {
+function renderFaults({ faults, skipped }: ChaosReport): Markup {
   return html`<section>
     <h2>Faults</h2>
     <div class="scroll">

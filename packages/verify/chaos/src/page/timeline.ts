@@ -72,7 +72,7 @@ export class Timeline {
   }
 
   private get barsHeight(): number {
-    return this.data.bars.reduce((most, { row }) => Math.max(most, row + 1), 0) * this.rowHeight
+    return this.data.bars.reduce((max, { row }) => Math.max(max, row + 1), 0) * this.rowHeight
   }
 
   private x(second: number): number {
@@ -103,9 +103,9 @@ export class Timeline {
       title.textContent = `${kind}, ${detail}${rest}: ${this.clock(from)} to ${this.clock(to)}`
       bar.append(title)
       svg.append(bar)
-      const room = (ends.get(row) ?? this.root.clientWidth) - start
+      const available = (ends.get(row) ?? this.root.clientWidth) - start
       ends.set(row, start)
-      if (room > kind.length * 6.4 + 8) this.text(svg, kind, { x: start + 5, y: y + 13, class: 'bar' })
+      if (available > kind.length * 6.4 + 8) this.text(svg, kind, { x: start + 5, y: y + 13, class: 'bar' })
     }
   }
 
@@ -115,8 +115,8 @@ export class Timeline {
       const start = this.x(Math.max(from, this.from))
       const width = this.x(Math.min(to, this.to)) - start
       svg.append(this.shape('rect', { x: start, y: top, width, height: this.chartHeight, class: 'gap' }))
-      const told = `${(to - from).toFixed(1)} s`
-      if (width > 40) this.text(svg, told, { x: start + width / 2, y: top + 12, class: 'gap-time' })
+      const label = `${(to - from).toFixed(1)} s`
+      if (width > 40) this.text(svg, label, { x: start + width / 2, y: top + 12, class: 'gap-time' })
     }
   }
 
@@ -133,13 +133,13 @@ export class Timeline {
         return part.reduce((sum, count) => sum + count, 0) / part.length
       })
     const layers = data.succeeded.map(({ counts }) => mean(counts))
-    const most = this.highest(layers)
+    const max = this.highest(layers)
     const base = top + chartHeight
-    this.stack(svg, layers, { columns, step, base, scale: -chartHeight / most, name: 'kind' })
+    this.stack(svg, layers, { columns, step, base, scale: -chartHeight / max, name: 'kind' })
     const lost = [mean(data.failed), mean(data.unknown)]
     const maxLost = this.highest(lost)
     this.stack(svg, lost, { columns, step, base: base + 1, scale: (lostHeight - 8) / maxLost, name: 'lost' })
-    this.text(svg, `${this.short(most)}/s`, { x: this.left - 8, y: top + 10, class: 'row' })
+    this.text(svg, `${this.short(max)}/s`, { x: this.left - 8, y: top + 10, class: 'row' })
     this.text(svg, 'succeeded', { x: this.left - 8, y: base - 4, class: 'row' })
     this.text(svg, 'did not', { x: this.left - 8, y: base + 14, class: 'row' })
     if (maxLost > 1)
@@ -148,7 +148,7 @@ export class Timeline {
 
   private highest(layers: readonly (readonly number[])[]): number {
     const sums = (layers[0] ?? []).map((_, at) => layers.reduce((sum, layer) => sum + (layer[at] ?? 0), 0))
-    return sums.reduce((most, sum) => Math.max(most, sum), 1)
+    return sums.reduce((max, sum) => Math.max(max, sum), 1)
   }
 
   /** Draws layers on top of each other, each as one path of steps. */

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '@millrace/base'
 import type { ChaosNode, Environment, FaultKind, FaultRecord } from '../types.ts'
-import { hasMajority, joined } from './links.ts'
+import { hasMajority, mergeStates } from './links.ts'
 import type { Mix, PlannedFault } from './schedule.ts'
 
-export interface FaultRunnerParts {
+export interface FaultRunnerDeps {
   readonly environment: Environment
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
@@ -42,11 +42,11 @@ const HARMLESS: ReadonlySet<FaultKind> = new Set(['clock-jump', 'rolling-restart
 /** Injects the faults of a schedule, and keeps a record of them. */
 export class FaultRunner {
   readonly records: FaultRecord[] = []
-  private readonly parts: FaultRunnerParts
+  private readonly deps: FaultRunnerDeps
   private readonly active = new Set<ActiveFault>()
 
-  constructor(parts: FaultRunnerParts) {
-    this.parts = parts
+  constructor(deps: FaultRunnerDeps) {
+    this.deps = deps
   }
 
   /** The faults that are active now. */
@@ -56,18 +56,18 @@ export class FaultRunner {
 
   /** Injects the faults of a mix at their times. Resolves when all have ended and its time is over, or soon after the signal is aborted. */
   async run({ faults, lengthMs }: Pick<Mix, 'faults' | 'lengthMs'>): Promise<void> {
-    const { signal } = this.parts
+    const { signal } = this.deps
     const all = faults.map(async (fault) => {
       await this.wait(fault.fromMs)
-      if (!signal.aborted) await this.cause(fault)
+      if (!signal.aborted) await this.inject(fault)
     })
     await Promise.all([...all, this.wait(lengthMs)])
   }
 
-  private async cause(fault: PlannedFault): Promise<void> {
-    const { nowUs, progress, onProblem } = this.parts
+  private async inject(fault: PlannedFault): Promise<void> {
+    const { nowUs, progress, onProblem } = this.deps
     const down = HARMLESS.has(fault.kind) ? [] : fault.nodes
-    const detail = detailOf(fault)
+    const detail = describeTargets(fault)
     const active = { fault, startedUs: nowUs(), progress: progress(), detail, down, majority: true }
     this.active.add(active)
     this.noteMajority()
@@ -114,12 +114,12 @@ export class FaultRunner {
     await node.kill()
     if (kind === 'wiped-node') await node.wipe()
     if (kind === 'damaged-files')
-      active.detail += `: ${(await node.damage(this.parts.random)).join(', ') || 'no file could be damaged'}`
+      active.detail += `: ${(await node.damage(this.deps.random)).join(', ') || 'no file could be damaged'}`
   }
 
   /** Performs a rolling restart: each node waits until the replicas of the previous one are in sync again. */
   private async restart(active: ActiveFault): Promise<void> {
-    const { signal, inSync } = this.parts
+    const { signal, inSync } = this.deps
     for (const id of active.fault.nodes) {
       if (signal.aborted) return
       active.down = [id]
@@ -132,10 +132,10 @@ export class FaultRunner {
   }
 
   private async disturbLinks({ forMs, network }: PlannedFault): Promise<void> {
-    const { environment } = this.parts
+    const { environment } = this.deps
     // Concurrent network faults share the network state.
     const apply = (but?: PlannedFault['network']): Promise<void> =>
-      environment.links(joined(this.networks.filter((one) => one !== but)))
+      environment.links(mergeStates(this.networks.filter((one) => one !== but)))
     try {
       await apply()
       await this.wait(forMs)
@@ -150,23 +150,23 @@ export class FaultRunner {
 
   /** Called when something gets worse. */
   private noteMajority(): void {
-    const nodes = this.parts.environment.nodes.map(({ id }) => id)
+    const nodes = this.deps.environment.nodes.map(({ id }) => id)
     const down = new Set([...this.active].flatMap((one) => one.down))
-    if (hasMajority(nodes, down, joined(this.networks).cut)) return
+    if (hasMajority(nodes, down, mergeStates(this.networks).cut)) return
     for (const one of this.active) one.majority = false
   }
 
   private node(id: number): ChaosNode {
-    return this.parts.environment.nodes.find((node) => node.id === id) as ChaosNode
+    return this.deps.environment.nodes.find((node) => node.id === id) as ChaosNode
   }
 
   private async wait(ms: number): Promise<void> {
-    await sleep(ms, undefined, { signal: this.parts.signal }).catch(() => undefined)
+    await sleep(ms, undefined, { signal: this.deps.signal }).catch(() => undefined)
   }
 }
 
 /** Describes the targets of a fault. */
-function detailOf({ nodes, network = {}, byMs }: PlannedFault): string {
+function describeTargets({ nodes, network = {}, byMs }: PlannedFault): string {
   const { cut = [], delayMs, loss } = network
   const hit = nodes.length === 1 ? `node ${nodes[0]}` : `nodes ${nodes.join(', ')}`
   if (byMs !== undefined) return `${hit} by ${byMs / 1_000} s`

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
 
-const LOOK_EVERY_MS = 250
+const POLL_INTERVAL_MS = 250
 const CALL_MS = 5_000
 /** A broker that was partitioned or paused briefly reports stale state. */
 const STEADY_MS = 2_000
@@ -34,13 +34,13 @@ export class Health implements AsyncDisposable {
   }
 
   /** Resolves with null when all brokers run and all replicas are in sync. If the signal is aborted first, it resolves with the problem. */
-  async whole(signal: AbortSignal): Promise<string | null> {
+  async waitUntilHealthy(signal: AbortSignal): Promise<string | null> {
     for (let sinceMs: number | null = null; ;) {
       const missing = await this.missing().catch((error: Error) => error.message)
       sinceMs = missing === null ? (sinceMs ?? performance.now()) : null
       if (sinceMs !== null && performance.now() - sinceMs >= STEADY_MS) return null
       if (signal.aborted) return missing ?? 'the replicas have not been in sync long enough'
-      await sleep(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined)
+      await sleep(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
     }
   }
 

@@ -17,7 +17,7 @@ export function drawNetwork(kind: NetworkKind, nodes: readonly number[], draw: D
     case 'cut-partly':
       return { cut: cutPair(nodes, draw) }
     case 'cut-ring':
-      return { cut: ring(shuffled(nodes, draw)) }
+      return { cut: ring(shuffle(nodes, draw)) }
     case 'slow-links':
       return { delayMs: draw.between(20, 300) }
     default:
@@ -26,7 +26,7 @@ export function drawNetwork(kind: NetworkKind, nodes: readonly number[], draw: D
 }
 
 /** Merges the states of all faults that are active. */
-export function joined(states: readonly NetworkState[]): NetworkState {
+export function mergeStates(states: readonly NetworkState[]): NetworkState {
   const cut = new Map(states.flatMap(({ cut: links = [] }) => links).map((link) => [`${link.from}>${link.to}`, link]))
   const delayMs = Math.max(0, ...states.map((state) => state.delayMs ?? 0))
   const loss = Math.max(0, ...states.map((state) => state.loss ?? 0))
@@ -49,11 +49,11 @@ export function hasMajority(nodes: readonly number[], down: ReadonlySet<number>,
 
 /** Fewer than half of the nodes, but at least one. */
 export function minority(nodes: readonly number[], draw: Draw): readonly number[] {
-  const most = Math.max(1, Math.ceil(nodes.length / 2) - 1)
-  return shuffled(nodes, draw).slice(0, draw.between(1, most))
+  const max = Math.max(1, Math.ceil(nodes.length / 2) - 1)
+  return shuffle(nodes, draw).slice(0, draw.between(1, max))
 }
 
-export function shuffled<T>(from: readonly T[], draw: Draw): T[] {
+export function shuffle<T>(from: readonly T[], draw: Draw): T[] {
   const rest = [...from]
   return from.map(() => rest.splice(draw.between(0, rest.length - 1), 1)[0] as T)
 }
@@ -77,7 +77,7 @@ function isolate(some: readonly number[], nodes: readonly number[]): readonly Li
 
 /** Two nodes do not reach each other, but both reach all others. */
 function cutPair(nodes: readonly number[], draw: Draw): readonly Link[] {
-  const [one = 0, other = 0] = shuffled(nodes, draw)
+  const [one = 0, other = 0] = shuffle(nodes, draw)
   return isolate([one], [one, other])
 }
 

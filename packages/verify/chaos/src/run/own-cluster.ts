@@ -33,7 +33,7 @@ export async function ownCluster({
     nodes,
     bootstrap,
     connection,
-    cannot: (kind) => (nodes.length > 0 && FOR_CONTAINERS.has(kind) ? null : NOT_OWN),
+    whyUnsupported: (kind) => (nodes.length > 0 && FOR_CONTAINERS.has(kind) ? null : NOT_OWN),
     links: () => Promise.resolve(),
     close: () => Promise.resolve(),
   }

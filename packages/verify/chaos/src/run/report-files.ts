@@ -17,12 +17,12 @@ export interface ReportFiles {
 }
 
 /** Writes `report.html`, `report.json` and `history.jsonl` into a directory. Resolves with the paths. */
-export async function writeReport(report: ChaosReport, folder: string): Promise<ReportFiles> {
-  mkdirSync(folder, { recursive: true })
+export async function writeReport(report: ChaosReport, directory: string): Promise<ReportFiles> {
+  mkdirSync(directory, { recursive: true })
   const files = {
-    page: join(folder, 'report.html'),
-    json: join(folder, 'report.json'),
-    history: join(folder, 'history.jsonl'),
+    page: join(directory, 'report.html'),
+    json: join(directory, 'report.json'),
+    history: join(directory, 'history.jsonl'),
   }
   await pipeline(Readable.from(historyLines(report)), createWriteStream(files.history))
   writeFileSync(files.json, `${JSON.stringify({ ...report, history: undefined }, null, 2)}\n`)

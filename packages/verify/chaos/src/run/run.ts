@@ -22,7 +22,7 @@ export interface ChaosOptions {
   readonly mixes?: Iterable<Mix>
   /** Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history repeatedly. */
   readonly untilViolation?: boolean
-  readonly clients?: Pick<WorkloadOptions, 'prefix' | 'deletesAll' | 'onTrouble'>
+  readonly clients?: Pick<WorkloadOptions, 'prefix' | 'deletesAll' | 'onClientError'>
   /** The version of Millrace, for the report. */
   readonly version: string
   /** Ends the faults early. Then everything is read and checked as after a complete run. */
@@ -64,7 +64,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
 }
 
 /** Aborted when the recovery timeout expires, or together with the other signal. */
-function soon(signal: AbortSignal): AbortSignal {
+function withRecoveryTimeout(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)])
 }
 
@@ -91,7 +91,7 @@ class ChaosRun {
       environment,
       nowUs: this.nowUs,
       progress: () => this.workload.progress,
-      inSync: (until) => this.health.whole(until),
+      inSync: (until) => this.health.waitUntilHealthy(until),
       onProblem: this.onProblem,
       signal: this.ending.signal,
       random: new SeededRandom(`damage ${seed}`),
@@ -105,7 +105,7 @@ class ChaosRun {
   async run(): Promise<ChaosReport> {
     await this.start()
     this.enter('faults')
-    await this.causeFaults()
+    await this.injectFaults()
     this.enter('healing')
     const healedUs = this.nowUs()
     const unhealed = await this.heal()
@@ -141,7 +141,7 @@ class ChaosRun {
     await this.workload
       .close()
       .catch(({ message }: Error) =>
-        this.options.clients?.onTrouble?.({ client: 'cleanup', atUs: this.nowUs(), message }),
+        this.options.clients?.onClientError?.({ client: 'cleanup', atUs: this.nowUs(), message }),
       )
     await this.health[Symbol.asyncDispose]()
   }
@@ -150,7 +150,7 @@ class ChaosRun {
     const { nodes } = this.options.environment
     const late = AbortSignal.timeout(START_MS)
     await Promise.all(nodes.filter(({ running }) => !running).map((node) => node.start()))
-    const missing = await this.health.whole(late)
+    const missing = await this.health.waitUntilHealthy(late)
     if (missing !== null)
       throw new MillraceError('UNREACHABLE', `The cluster did not start within ${START_MS / 1_000} s: ${missing}.`, {
         fix: 'See the logs of the nodes.',
@@ -159,7 +159,7 @@ class ChaosRun {
     while (this.workload.progress < FIRST_OPERATIONS && !late.aborted && !this.ending.signal.aborted) await sleep(100)
   }
 
-  private async causeFaults(): Promise<void> {
+  private async injectFaults(): Promise<void> {
     const { environment, minutes, seed, mixes, untilViolation = false } = this.options
     const { signal } = this.ending
     const timer = setTimeout(() => this.ending.abort(), minutes * 60_000)
@@ -167,7 +167,7 @@ class ChaosRun {
     for (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
       if (signal.aborted) break
       // No fault is active now, so the cluster must recover as at the end. If it does not, more faults would only hide why.
-      if (mix.needsSync && (await this.health.whole(soon(signal))) !== null) break
+      if (mix.needsSync && (await this.health.waitUntilHealthy(withRecoveryTimeout(signal))) !== null) break
       await this.runner.run(mix)
       if (untilViolation && checkClients(this.workload, false).length > 0) break
     }
@@ -182,7 +182,7 @@ class ChaosRun {
     const stopped = environment.nodes.filter(({ running }) => !running)
     const starts = await Promise.allSettled(stopped.map((node) => node.start()))
     const failures = starts.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))
-    const missing = failures[0] ?? (await this.health.whole(late))
+    const missing = failures[0] ?? (await this.health.waitUntilHealthy(late))
     return missing === null ? [] : [violation('not-whole', `${RECOVERED} the cluster has not recovered: ${missing}`)]
   }
 
@@ -199,7 +199,7 @@ class ChaosRun {
   }
 
   private get possible(): readonly FaultKind[] {
-    return this.wanted.filter((kind) => this.options.environment.cannot(kind) === null)
+    return this.wanted.filter((kind) => this.options.environment.whyUnsupported(kind) === null)
   }
 
   private get wanted(): readonly FaultKind[] {
@@ -208,7 +208,7 @@ class ChaosRun {
 
   private get skipped(): ChaosReport['skipped'] {
     return this.wanted.flatMap((kind) => {
-      const reason = this.options.environment.cannot(kind)
+      const reason = this.options.environment.whyUnsupported(kind)
       return reason === null ? [] : [{ kind, reason }]
     })
   }
@@ -227,5 +227,5 @@ class ChaosRun {
   private readonly nowUs = (): number => Math.round((performance.now() - this.since) * 1_000)
 
   private readonly onProblem = (message: string): void =>
-    this.options.clients?.onTrouble?.({ client: 'faults', atUs: this.nowUs(), message })
+    this.options.clients?.onClientError?.({ client: 'faults', atUs: this.nowUs(), message })
 }

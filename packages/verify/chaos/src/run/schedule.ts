@@ -1,7 +1,7 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import type { FaultKind } from '../types.ts'
-import { drawNetwork, type NetworkKind, type NetworkState, shuffled } from './links.ts'
+import { drawNetwork, type NetworkKind, type NetworkState, shuffle } from './links.ts'
 
 /** A fault of the schedule. */
 export interface PlannedFault {
@@ -89,44 +89,44 @@ export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
 function round({ kinds, nodes }: ScheduleOptions, draw: Draw): readonly Omit<Mix, 'needsSync'>[] {
   const mixes: Omit<Mix, 'needsSync'>[] = []
   while (kinds.length > 0 && mixes.length < QUIET_OF - 1)
-    mixes.push(...paired(shuffled(kinds, draw), draw).map((pair) => mixOf(pair, nodes, draw)))
+    mixes.push(...pairUp(shuffle(kinds, draw), draw).map((pair) => drawMix(pair, nodes, draw)))
   if (kinds.includes('pause') && kinds.includes('power-cut') && nodes.length >= 3) mixes.push(handOver(nodes, draw))
   const quiet = Math.max(1, Math.round(mixes.length / (QUIET_OF - 1)))
   for (let count = 0; count < quiet; count++) mixes.push({ lengthMs: draw.between(...LENGTH), faults: [] })
-  return shuffled(mixes, draw)
+  return shuffle(mixes, draw)
 }
 
 /** Puts most kinds into pairs, where they are compatible. */
-function paired(kinds: readonly FaultKind[], draw: Draw): readonly (readonly FaultKind[])[] {
+function pairUp(kinds: readonly FaultKind[], draw: Draw): readonly (readonly FaultKind[])[] {
   const rest = [...kinds]
   const all: (readonly FaultKind[])[] = []
   let pairs = Math.floor((kinds.length * PAIRS_PERCENT + draw.between(0, 99)) / 100)
   for (let one = rest.shift(); one !== undefined; one = rest.shift()) {
     const first = one
-    const at = pairs > 0 ? rest.findIndex((other) => goTogether(first, other)) : -1
+    const at = pairs > 0 ? rest.findIndex((other) => areCompatible(first, other)) : -1
     if (at >= 0) pairs--
     all.push(at < 0 ? [first] : [first, ...rest.splice(at, 1)])
   }
   return all
 }
 
-function goTogether(one: FaultKind, other: FaultKind): boolean {
+function areCompatible(one: FaultKind, other: FaultKind): boolean {
   return MILD.has(one) || MILD.has(other) || !(DEMANDING.has(one) || DEMANDING.has(other))
 }
 
 /** Faults of these kinds, one every few seconds. No kind is active twice at a time, and only one fault damages files. */
-function mixOf(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
+function drawMix(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const faults: PlannedFault[] = []
   const length = draw.between(...LENGTH)
   let count = 0
   for (let fromMs = 0; fromMs < length - 5 * S; fromMs += draw.between(...EVERY)) {
     const kind = kinds[count++ % kinds.length] as FaultKind
     const same = faults.filter((fault) => fault.kind === kind)
-    if (same.some((fault) => DEMANDING.has(kind) || endOf(fault) > fromMs)) continue
-    const busy = faults.filter((fault) => endOf(fault) > fromMs).flatMap((fault) => fault.nodes)
-    faults.push(faultOf(kind, { fromMs, nodes, busy }, draw))
+    if (same.some((fault) => DEMANDING.has(kind) || endTime(fault) > fromMs)) continue
+    const busy = faults.filter((fault) => endTime(fault) > fromMs).flatMap((fault) => fault.nodes)
+    faults.push(drawFault(kind, { fromMs, nodes, busy }, draw))
   }
-  const ends = Math.max(...faults.map(endOf))
+  const ends = Math.max(...faults.map(endTime))
   // Nothing else would happen after a fault that occurs only once.
   return {
     lengthMs: kinds.every((kind) => DEMANDING.has(kind)) ? ends + draw.between(...EVERY) : Math.max(length, ends),
@@ -134,17 +134,17 @@ function mixOf(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw
   }
 }
 
-interface Place {
+interface FaultSlot {
   readonly fromMs: number
   readonly nodes: readonly number[]
   /** The nodes that another fault hits at this time. */
   readonly busy: readonly number[]
 }
 
-function faultOf(kind: FaultKind, { fromMs, nodes, busy }: Place, draw: Draw): PlannedFault {
+function drawFault(kind: FaultKind, { fromMs, nodes, busy }: FaultSlot, draw: Draw): PlannedFault {
   const fault = { kind, fromMs, forMs: draw.between(...LASTS[kind]) }
-  if (isOfLinks(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
-  if (kind === 'rolling-restart') return { ...fault, nodes: shuffled(nodes, draw) }
+  if (isNetworkFault(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
+  if (kind === 'rolling-restart') return { ...fault, nodes: shuffle(nodes, draw) }
   const idle = nodes.filter((node) => !busy.includes(node))
   // A rolling restart involves all nodes, and clocks may jump meanwhile.
   const victim = [draw.pick(idle.length > 0 ? idle : nodes)]
@@ -157,7 +157,7 @@ function faultOf(kind: FaultKind, { fromMs, nodes, busy }: Place, draw: Draw): P
  * the minority resumes and that node starts. What was acknowledged meanwhile must survive.
  */
 function handOver(nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
-  const order = shuffled(nodes, draw)
+  const order = shuffle(nodes, draw)
   const stale = Math.ceil(nodes.length / 2) - 1
   return {
     lengthMs: 62 * S,
@@ -169,10 +169,10 @@ function handOver(nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> 
   }
 }
 
-function isOfLinks(kind: FaultKind): kind is NetworkKind {
+function isNetworkFault(kind: FaultKind): kind is NetworkKind {
   return kind.startsWith('cut-') || kind.endsWith('-links')
 }
 
-function endOf({ fromMs, forMs }: PlannedFault): number {
+function endTime({ fromMs, forMs }: PlannedFault): number {
   return fromMs + forMs
 }

@@ -13,7 +13,7 @@ export interface FaultSummary {
 }
 
 /** Summarises the faults of a run by kind, in the order in which they occurred first. */
-export function summaryOf({ faults, history }: Pick<ChaosReport, 'faults' | 'history'>): readonly FaultSummary[] {
+export function summarizeFaults({ faults, history }: Pick<ChaosReport, 'faults' | 'history'>): readonly FaultSummary[] {
   const written = history
     .filter(({ kind, outcome, acks }) => kind === 'send' && outcome === 'ok' && acks === -1)
     .map(({ endedUs }) => endedUs)

@@ -1,7 +1,7 @@
 import { BatchError, KafkaError, SendAllError, TimeoutError } from '@millrace/client'
 import { describe, expect, test } from 'vitest'
 import { DAMAGED, decodeValue, encodeValue, LARGE_PADDING, MAX_PADDING, SentValues } from '../../src/clients/values.ts'
-import { outcomeOf } from '../../src/clients/writer.ts'
+import { toOutcome } from '../../src/clients/writer.ts'
 
 describe('a value', () => {
   test.each([0, 1, MAX_PADDING, LARGE_PADDING])('with %i bytes of padding is read as it was sent', (padding) => {
@@ -36,14 +36,14 @@ describe('a batch whose send has failed', () => {
   const sent = { topic: 'a', partition: 0, offset: 1, timestamp: 2 }
 
   test('has certainly not been written only if the client says so of every record', () => {
-    expect(outcomeOf(new SendAllError([failure(false), failure(false)]))).toBe('fail')
-    expect(outcomeOf(new SendAllError([failure(false), failure(true)]))).toBe('info')
-    expect(outcomeOf(new SendAllError([sent, failure(false)]))).toBe('info')
+    expect(toOutcome(new SendAllError([failure(false), failure(false)]))).toBe('fail')
+    expect(toOutcome(new SendAllError([failure(false), failure(true)]))).toBe('info')
+    expect(toOutcome(new SendAllError([sent, failure(false)]))).toBe('info')
   })
 
   test('has an unknown outcome after all other errors', () => {
-    expect(outcomeOf(new TimeoutError('late'))).toBe('info')
-    expect(outcomeOf(new KafkaError(7, 'late'))).toBe('info')
-    expect(outcomeOf(new BatchError('records', [failure(false)]))).toBe('info')
+    expect(toOutcome(new TimeoutError('late'))).toBe('info')
+    expect(toOutcome(new KafkaError(7, 'late'))).toBe('info')
+    expect(toOutcome(new BatchError('records', [failure(false)]))).toBe('info')
   })
 })

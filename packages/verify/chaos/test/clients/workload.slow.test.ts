@@ -20,7 +20,7 @@ test('the clients of a healthy cluster see no contradiction, and find everything
     bootstrap: cluster.bootstrap,
     seed: 1,
     nowUs: clock(),
-    onTrouble: (trouble) => troubles.push(trouble),
+    onClientError: (reportError) => troubles.push(reportError),
   })
   await workload.start()
   await expect

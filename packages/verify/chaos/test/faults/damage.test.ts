@@ -16,23 +16,23 @@ const FILES = [
 const SIZE = 10_000
 
 it('damages one or two files in one place, and names them', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-damage-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-damage-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
   const seen = new Set<string>()
   for (let seed = 1; seed <= 40; seed++) {
     for (const name of FILES) {
-      mkdirSync(join(folder, name, '..'), { recursive: true })
-      writeFileSync(join(folder, name), Buffer.alloc(SIZE))
+      mkdirSync(join(directory, name, '..'), { recursive: true })
+      writeFileSync(join(directory, name), Buffer.alloc(SIZE))
     }
-    const damaged = damageFiles(folder, new SeededRandom(`seed ${seed}`))
-    const changed = FILES.filter((name) => !readFileSync(join(folder, name)).equals(Buffer.alloc(SIZE)))
+    const damaged = damageFiles(directory, new SeededRandom(`seed ${seed}`))
+    const changed = FILES.filter((name) => !readFileSync(join(directory, name)).equals(Buffer.alloc(SIZE)))
     expect(damaged.map((text) => text.slice(0, text.indexOf(' '))).toSorted()).toEqual(changed.toSorted())
     expect([1, 2]).toContain(changed.length)
     for (const name of changed) {
       seen.add(name)
-      const bytes = readFileSync(join(folder, name))
-      const places = Array.from(bytes.keys()).filter((at) => bytes[at] !== 0)
-      expect(places.length <= 2 || (places.at(-1) as number) - (places[0] as number) < 4_096).toBe(true)
+      const bytes = readFileSync(join(directory, name))
+      const positions = Array.from(bytes.keys()).filter((at) => bytes[at] !== 0)
+      expect(positions.length <= 2 || (positions.at(-1) as number) - (positions[0] as number) < 4_096).toBe(true)
     }
   }
   expect([...seen].toSorted()).toEqual(FILES.filter((name) => name !== 'meta.properties').toSorted())

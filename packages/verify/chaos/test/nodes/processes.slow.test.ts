@@ -9,27 +9,27 @@ const PROGRAM = [process.execPath, fileURLToPath(new URL('../../../../cli/src/ma
 const HOUR_MS = 3_600_000
 
 describe('a node that is a plain process', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
-  const log = join(folder, 'n1', 'node.log')
-  const data = join(folder, 'n1', 'disk', 'data')
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
+  const log = join(directory, 'n1', 'node.log')
+  const data = join(directory, 'n1', 'disk', 'data')
   let environment: Environment
   let node: ChaosNode
 
   beforeAll(async () => {
-    environment = await createEnvironment({ kind: 'processes', nodes: 1, folder, program: PROGRAM })
+    environment = await createEnvironment({ kind: 'processes', nodes: 1, directory, program: PROGRAM })
     node = environment.nodes[0] as ChaosNode
     await node.start()
   })
 
   afterAll(async () => {
     await environment?.close()
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   })
 
   /** Whether the node answers HTTP. */
   async function answers(): Promise<boolean> {
     const [, address] =
-      /^http\.listener=(.*)$/m.exec(readFileSync(join(folder, 'n1', 'server.properties'), 'utf8')) ?? []
+      /^http\.listener=(.*)$/m.exec(readFileSync(join(directory, 'n1', 'server.properties'), 'utf8')) ?? []
     const signal = AbortSignal.timeout(1_000)
     return fetch(`http://${address}/livez`, { signal }).then(
       ({ ok }) => ok,
@@ -69,15 +69,15 @@ describe('a node that is a plain process', () => {
   })
 
   it('cannot have faults of the network, and says why', async () => {
-    expect(environment.cannot('kill')).toBeNull()
-    expect(environment.cannot('cut-one-way')).toMatch(/127\.0\.0\.1/)
+    expect(environment.whyUnsupported('kill')).toBeNull()
+    expect(environment.whyUnsupported('cut-one-way')).toMatch(/127\.0\.0\.1/)
     await environment.links({})
     await expect(environment.links({ loss: 10 })).rejects.toThrow('The network cannot be changed')
     await expect(node.cutPower()).rejects.toThrow('its disk cannot lose writes')
   })
 
-  it('refuses a folder with the nodes of an earlier run', async () => {
-    const again = createEnvironment({ kind: 'processes', nodes: 1, folder, program: PROGRAM })
+  it('refuses a directory with the nodes of an earlier run', async () => {
+    const again = createEnvironment({ kind: 'processes', nodes: 1, directory, program: PROGRAM })
     await expect(again).rejects.toThrow('contains the files of an earlier run')
   })
 
@@ -85,6 +85,6 @@ describe('a node that is a plain process', () => {
     await environment.close({ keep: true })
     expect(readFileSync(log, 'utf8')).toContain('node stopping')
     await environment.close()
-    expect(readdirSync(folder)).toEqual([])
+    expect(readdirSync(directory)).toEqual([])
   })
 })

@@ -1,7 +1,7 @@
 import type { Operation } from '@millrace/history-checker'
 import { describe, expect, it } from 'vitest'
 import { historyLines } from '../../src/page/history-lines.ts'
-import { type PageData, pageDataOf } from '../../src/page/page-data.ts'
+import { type PageData, buildPageData } from '../../src/page/page-data.ts'
 import { renderPage } from '../../src/page/render-page.ts'
 import type { ChaosReport } from '../../src/types.ts'
 import { madeReport } from './made-report.ts'
@@ -89,7 +89,7 @@ describe('the page of a chaos run', () => {
 
 describe('the data of the timeline', () => {
   const report = madeReport({ seed: 2, seconds: 120, operationsPerSecond: 50, loses: true })
-  const data = pageDataOf(report)
+  const data = buildPageData(report)
 
   it('counts every request in the second of its end', () => {
     const sum = (counts: readonly number[]): number => counts.reduce((all, count) => all + count, 0)
@@ -118,7 +118,7 @@ describe('the data of the timeline', () => {
       outcome,
     })
     const gaps = (...history: readonly Operation[]): PageData['gaps'] =>
-      pageDataOf({ ...reportWith('text'), history, violations: [] }).gaps
+      buildPageData({ ...reportWith('text'), history, violations: [] }).gaps
     expect(gaps()).toEqual([])
     expect(gaps(write(1), write(2), write(3))).toEqual([])
     expect(gaps(write(1), write(3, 'fail'), write(6))).toEqual([{ from: 1.1, to: 6.1 }])
@@ -132,7 +132,7 @@ describe('the data of the timeline', () => {
       startedUs: at * S,
       endedUs: (at + 0.5) * S,
     }))
-    const { bars } = pageDataOf({ ...report, faults })
+    const { bars } = buildPageData({ ...report, faults })
     expect(bars.map(({ row, label = '', detail }) => `${row} ${label} ${detail}`)).toEqual([
       '0 node 1 nodes 1, 2',
       '1 node 2 nodes 1, 2',

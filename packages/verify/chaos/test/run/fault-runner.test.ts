@@ -13,7 +13,7 @@ class NotingMachines implements Environment {
   /** The step that fails. */
   failing = ''
 
-  cannot(): null {
+  whyUnsupported(): null {
     return null
   }
 

@@ -4,12 +4,12 @@ import { delimiter, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { ownCluster } from '../../src/run/own-cluster.ts'
 
-let folder = ''
+let directory = ''
 const path = process.env['PATH']
 
 /** A program in place of Docker: it notes its arguments, and knows the containers m1 and m2, of which m2 does not run. */
 const docker = (): string => `#!/bin/sh
-echo "$@" >> "${folder}/calls"
+echo "$@" >> "${directory}/calls"
 case "$*" in
   inspect*m1) echo running ;;
   inspect*m2) echo exited ;;
@@ -19,16 +19,16 @@ esac
 `
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'own-cluster-'))
-  writeFileSync(join(folder, 'docker'), docker())
-  chmodSync(join(folder, 'docker'), 0o755)
-  writeFileSync(join(folder, 'calls'), '')
-  process.env['PATH'] = `${folder}${delimiter}${path}`
+  directory = mkdtempSync(join(tmpdir(), 'own-cluster-'))
+  writeFileSync(join(directory, 'docker'), docker())
+  chmodSync(join(directory, 'docker'), 0o755)
+  writeFileSync(join(directory, 'calls'), '')
+  process.env['PATH'] = `${directory}${delimiter}${path}`
 })
 
 afterEach(() => {
   process.env['PATH'] = path
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(directory, { recursive: true, force: true })
 })
 
 test('the containers of a running cluster are killed, paused and restarted, and nothing else', async () => {
@@ -40,14 +40,14 @@ test('the containers of a running cluster are killed, paused and restarted, and 
   await node?.pause()
   await node?.resume()
   await cluster.close()
-  const calls = readFileSync(join(folder, 'calls'), 'utf8').trim().split('\n')
+  const calls = readFileSync(join(directory, 'calls'), 'utf8').trim().split('\n')
   expect(calls.slice(1)).toEqual(['kill m1', 'start m1', 'pause m1', 'unpause m1'])
-  expect([cluster.cannot('kill'), cluster.cannot('pause'), cluster.cannot('rolling-restart')]).toEqual([
-    null,
-    null,
-    null,
-  ])
-  expect(cluster.cannot('wiped-node')).toMatch('nodes that millrace chaos has started itself')
+  expect([
+    cluster.whyUnsupported('kill'),
+    cluster.whyUnsupported('pause'),
+    cluster.whyUnsupported('rolling-restart'),
+  ]).toEqual([null, null, null])
+  expect(cluster.whyUnsupported('wiped-node')).toMatch('nodes that millrace chaos has started itself')
 })
 
 test('a container that does not exist or does not run is refused', async () => {
@@ -59,5 +59,5 @@ test('a container that does not exist or does not run is refused', async () => {
 test('without containers its operator causes all faults', async () => {
   const cluster = await ownCluster({ bootstrap: ['127.0.0.1:9092'] })
   expect(cluster.nodes).toEqual([])
-  expect(cluster.cannot('kill')).not.toBeNull()
+  expect(cluster.whyUnsupported('kill')).not.toBeNull()
 })

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { hasMajority, joined } from '../../src/run/links.ts'
+import { hasMajority, mergeStates } from '../../src/run/links.ts'
 import { type Mix, type PlannedFault, schedule } from '../../src/run/schedule.ts'
 import { FAULTS, type FaultKind } from '../../src/types.ts'
 
@@ -159,10 +159,10 @@ test('two faults of the network are active together', () => {
     { from: 1, to: 2 },
     { from: 2, to: 1 },
   ]
-  expect(joined([{ cut: [one] }, { cut: [one, other] }, { delayMs: 20 }, { delayMs: 50, loss: 3 }])).toEqual({
+  expect(mergeStates([{ cut: [one] }, { cut: [one, other] }, { delayMs: 20 }, { delayMs: 50, loss: 3 }])).toEqual({
     cut: [one, other],
     delayMs: 50,
     loss: 3,
   })
-  expect(joined([])).toEqual({})
+  expect(mergeStates([])).toEqual({})
 })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { Ledger, type Operation } from '@millrace/history-checker'
-import { summaryOf } from '../../src/run/summary.ts'
+import { summarizeFaults } from '../../src/run/summary.ts'
 import { checkClients, checkProgress } from '../../src/run/verdict.ts'
 import type { FaultRecord, Workload } from '../../src/types.ts'
 
@@ -38,7 +38,7 @@ describe('clients that stall', () => {
       fault({ startedUs: 30 * S, endedUs: 36 * S }),
       fault({ kind: 'pause', startedUs: 3 * S, endedUs: 8 * S }),
     ]
-    const [kill, pause] = summaryOf({ faults, history })
+    const [kill, pause] = summarizeFaults({ faults, history })
     expect(kill).toMatchObject({ kind: 'kill', times: 2, seconds: 26, operations: 10_000 })
     expect(kill?.longestStopMs).toBeCloseTo(10_000, -1)
     expect(pause?.longestStopMs).toBeCloseTo(5_000, -1)

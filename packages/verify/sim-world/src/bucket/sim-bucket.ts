@@ -1,5 +1,5 @@
 import { Draw, IoError, type ObjectDone, type ObjectStore, type Random } from '@millrace/base'
-import type { Life, Schedule } from '../interfaces.ts'
+import type { Incarnation, Schedule } from '../interfaces.ts'
 import { type BucketRequest, SimObjectStore } from './sim-object-store.ts'
 
 /** The latency of a bucket, and its fault rates per 1,000 requests. */
@@ -17,7 +17,7 @@ export interface BucketFaults {
 }
 
 /** A bucket without faults. */
-export const CALM_BUCKET: BucketFaults = {
+export const FAULTLESS_BUCKET: BucketFaults = {
   delayMeanUs: 2_000,
   refusedPer1000: 0,
   hangsPer1000: 0,
@@ -30,73 +30,72 @@ export const CALM_BUCKET: BucketFaults = {
 export type BucketFault = 'refused' | 'hangs' | 'lost' | 'late'
 
 /** What a bucket is made of. */
-export interface BucketParts {
+export interface BucketDeps {
   readonly schedule: Schedule
   readonly random: Random
   /** The entries in a page of a listing. The default is 1,000. */
   readonly pageEntries?: number
-  /** Whether listings have an arbitrary order, as in S3 Express. By default they do in a third of the seeds. */
-  readonly isUnsorted?: boolean
   /** Called before a process's write or removal takes effect. `bytes` is null for a removal. */
-  readonly changing?: (key: string, bytes: Uint8Array | null, by: Life) => void
+  readonly changing?: (key: string, bytes: Uint8Array | null, by: Incarnation) => void
 }
 
 interface Outage {
   readonly fault: BucketFault
   readonly untilUs: number
-  readonly affects: (life: Life) => boolean
+  readonly affects: (incarnation: Incarnation) => boolean
 }
 
 /** One bucket that all processes share. A request that was sent takes effect even if it is cancelled, or its process dies. */
 export class SimBucket {
-  faults: BucketFaults = CALM_BUCKET
+  faults: BucketFaults = FAULTLESS_BUCKET
   readonly objects = new Map<string, Uint8Array>()
   /** How many requests have met each fault. */
   readonly counts: Record<BucketFault, number> = { refused: 0, hangs: 0, lost: 0, late: 0 }
   /** The time by which all requests that were sent so far have taken effect. */
   settledUs = 0
-  private readonly parts: BucketParts
+  private readonly deps: BucketDeps
   private readonly draw: Draw
-  private readonly life: Life
+  private readonly incarnation: Incarnation
+  /** Whether listings have an arbitrary order, as in S3 Express. They do in a third of the seeds. */
   private readonly isUnsorted: boolean
   private outages: readonly Outage[] = []
 
-  constructor(parts: BucketParts) {
-    this.parts = parts
-    this.draw = new Draw(parts.random)
-    this.isUnsorted = parts.isUnsorted ?? parts.random.fork('listing order').uint32() % 3 === 0
-    this.life = parts.schedule.newLife('bucket')
+  constructor(deps: BucketDeps) {
+    this.deps = deps
+    this.draw = new Draw(deps.random)
+    this.isUnsorted = deps.random.fork('listing order').uint32() % 3 === 0
+    this.incarnation = deps.schedule.newIncarnation('bucket')
   }
 
   /** Connects a process. */
-  store(life: Life): ObjectStore {
-    const { schedule, pageEntries = 1_000, changing } = this.parts
+  store(incarnation: Incarnation): ObjectStore {
+    const { schedule, pageEntries = 1_000, changing } = this.deps
     return new SimObjectStore({
       objects: this.objects,
       pageEntries,
       isUnsorted: this.isUnsorted,
-      changing: (key, bytes) => changing?.(key, bytes, life),
-      later: (run) => void schedule.post(this.delayUs(), life, run),
-      send: (request, done) => this.send(life, request, done),
+      changing: (key, bytes) => changing?.(key, bytes, incarnation),
+      later: (run) => void schedule.post(this.delayUs(), incarnation, run),
+      send: (request, done) => this.send(incarnation, request, done),
     })
   }
 
   /** For some time every request has this fault, or every request of some processes. */
   outage(fault: BucketFault, forUs: number, affects: Outage['affects'] = () => true): void {
-    this.outages = [...this.outages, { fault, untilUs: this.parts.schedule.nowUs + forUs, affects }]
+    this.outages = [...this.outages, { fault, untilUs: this.deps.schedule.nowUs + forUs, affects }]
   }
 
   /** Ends all faults. Requests that hang or are late stay so. */
   heal(): void {
-    this.faults = CALM_BUCKET
+    this.faults = FAULTLESS_BUCKET
     this.outages = []
   }
 
-  private send<T>(life: Life, { key, execute }: BucketRequest<T>, done: ObjectDone<T>): void {
-    const { schedule } = this.parts
-    const fault = this.faultOf(life)
+  private send<T>(incarnation: Incarnation, { key, execute }: BucketRequest<T>, done: ObjectDone<T>): void {
+    const { schedule } = this.deps
+    const fault = this.drawFault(incarnation)
     const respond = (result: T | IoError): void => {
-      schedule.post(this.delayUs(), life, () =>
+      schedule.post(this.delayUs(), incarnation, () =>
         result instanceof IoError ? done(result, undefined as T) : done(null, result),
       )
     }
@@ -107,15 +106,17 @@ export class SimBucket {
     if (breaks) respond(new IoError('EAGAIN', key, 'the connection to the bucket was reset'))
     const delayUs = fault === 'late' ? this.draw.around(this.faults.lateMeanUs) : this.delayUs()
     this.settledUs = Math.max(this.settledUs, schedule.nowUs + delayUs)
-    schedule.post(delayUs, this.life, () => {
+    schedule.post(delayUs, this.incarnation, () => {
       schedule.note(key)
       const result = execute()
       if (!breaks && fault !== 'hangs') respond(result)
     })
   }
 
-  private faultOf(life: Life): BucketFault | null {
-    const outage = this.outages.find(({ untilUs, affects }) => this.parts.schedule.nowUs < untilUs && affects(life))
+  private drawFault(incarnation: Incarnation): BucketFault | null {
+    const outage = this.outages.find(
+      ({ untilUs, affects }) => this.deps.schedule.nowUs < untilUs && affects(incarnation),
+    )
     if (outage !== undefined) return outage.fault
     const { refusedPer1000: refused, hangsPer1000: hangs, lostPer1000: lost, latePer1000: late } = this.faults
     const none = Math.max(0, 1_000 - refused - hangs - lost - late)

@@ -68,7 +68,7 @@ export class SimObjectStore implements ObjectStore {
     return this.send<Uint8Array>(this.begin(done), key, () => {
       const read = readObject(this.link.objects, key, range)
       // A small Buffer is a part of Node's pool, which would count as retained by the node.
-      return read instanceof IoError ? read : new Uint8Array(read)
+      return read instanceof IoError ? read : (range?.into ?? new Uint8Array(read))
     })
   }
 
@@ -120,14 +120,14 @@ export class SimObjectStore implements ObjectStore {
 /** Lists in the order of the keys' hashes. That order is stable, so the pages have each object once even while others change. */
 function listUnsorted(objects: Map<string, Uint8Array>, query: ObjectQuery, pageEntries: number): ObjectPage {
   const all = listObjects(objects, { ...query, cursor: null }, Infinity)
-  const rest = [...all.objects, ...all.folders.map((key) => ({ key, bytes: 0 }))]
+  const rest = [...all.objects, ...all.commonPrefixes.map((key) => ({ key, bytes: 0 }))]
     .map((entry) => ({ entry, position: `${hash(entry.key)} ${entry.key}` }))
     .filter(({ position }) => position > (query.cursor ?? ''))
     .toSorted((a, b) => (a.position < b.position ? -1 : 1))
   const page = rest.slice(0, pageEntries).map(({ entry }) => entry)
   return {
     objects: page.filter(({ key }) => !key.endsWith('/')),
-    folders: page.map(({ key }) => key).filter((key) => key.endsWith('/')),
+    commonPrefixes: page.map(({ key }) => key).filter((key) => key.endsWith('/')),
     cursor: rest.length > pageEntries ? (rest[pageEntries - 1]?.position ?? null) : null,
   }
 }

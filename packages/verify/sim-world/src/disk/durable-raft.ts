@@ -3,7 +3,7 @@ import { LogExtent } from '@millrace/runtime'
 import type { RaftMirror } from '../interfaces.ts'
 
 /** The damage that the next start will find. */
-interface Spoilt {
+interface PendingDamage {
   readonly reason: string
   readonly hardState: HardState | null
 }
@@ -20,8 +20,8 @@ export class DurableRaft implements RaftMirror {
   opening = 0
   private entries: Entry[] = []
   private former: HardState | null = null
-  private spoilt: Spoilt | null = null
-  private rotten: number | null = null
+  private pendingDamage: PendingDamage | null = null
+  private corrupt: number | null = null
 
   constructor(path: string) {
     this.path = path
@@ -41,7 +41,7 @@ export class DurableRaft implements RaftMirror {
 
   /** Whether there is damage that no node has repaired. */
   get broken(): boolean {
-    return this.damage !== null || this.spoilt !== null || this.rotten !== null
+    return this.damage !== null || this.pendingDamage !== null || this.corrupt !== null
   }
 
   entry(index: number): Entry | undefined {
@@ -62,7 +62,7 @@ export class DurableRaft implements RaftMirror {
     }
     if (change.healed === true) this.damage = null
     this.extent.cut(change)
-    this.cutEntries()
+    this.truncateEntries()
     for (const entry of change.append ?? []) {
       this.extent.add(entry.index, entry.term)
       this.entries.push(entry)
@@ -70,7 +70,7 @@ export class DurableRaft implements RaftMirror {
   }
 
   /** Copies the store. */
-  copied(): DurableRaft {
+  clone(): DurableRaft {
     const copy = new DurableRaft(this.path)
     copy.version = this.version
     copy.hardState = this.hardState
@@ -82,40 +82,42 @@ export class DurableRaft implements RaftMirror {
   }
 
   /** Damages an entry. The running node may find it, and the next start does, unless the entry is removed before. */
-  rot(index: number): void {
-    this.rotten = index
+  corruptEntry(index: number): void {
+    this.corrupt = index
   }
 
-  isRotten(from: number, to: number): boolean {
-    return this.rotten !== null && this.rotten >= from && this.rotten <= to
+  isCorrupt(from: number, to: number): boolean {
+    return this.corrupt !== null && this.corrupt >= from && this.corrupt <= to
   }
 
   /** Damages the log, so that the next start finds it unreadable. `vote` specifies what remains of the hard state. */
-  spoil(reason: string, vote: 'kept' | 'old' | 'lost'): void {
+  corruptLog(reason: string, vote: 'kept' | 'old' | 'lost'): void {
     let { hardState } = this
     if (vote !== 'kept') hardState = vote === 'old' ? this.former : null
-    this.spoilt = { reason, hardState }
+    this.pendingDamage = { reason, hardState }
   }
 
   /** Called when a node opens the store. It reads everything, and a damaged store starts empty. */
-  meet(): void {
-    if (this.rotten !== null) this.spoilt ??= { reason: `entry ${this.rotten} is corrupt`, hardState: this.hardState }
-    const { spoilt } = this
-    this.spoilt = null
-    this.rotten = null
-    if (spoilt === null) return
+  detectDamage(): void {
+    if (this.corrupt !== null)
+      this.pendingDamage ??= { reason: `entry ${this.corrupt} is corrupt`, hardState: this.hardState }
+    const { pendingDamage } = this
+    this.pendingDamage = null
+    this.corrupt = null
+    if (pendingDamage === null) return
     this.version++
-    this.hardState = spoilt.hardState
-    this.damage = spoilt.reason
+    this.hardState = pendingDamage.hardState
+    this.damage = pendingDamage.reason
     this.extent = new LogExtent()
     this.entries = []
   }
 
-  private cutEntries(): void {
+  private truncateEntries(): void {
     const { entries, extent } = this
     while (entries.length > 0 && (entries.at(-1) as Entry).index > extent.lastIndex) entries.pop()
     const first = entries[0]?.index ?? extent.firstIndex
     if (first < extent.firstIndex) entries.splice(0, extent.firstIndex - first)
-    if (this.rotten !== null && (this.rotten < extent.firstIndex || this.rotten > extent.lastIndex)) this.rotten = null
+    if (this.corrupt !== null && (this.corrupt < extent.firstIndex || this.corrupt > extent.lastIndex))
+      this.corrupt = null
   }
 }

@@ -15,12 +15,12 @@ export class Page {
   readonly version: number
   shared = false
   /** One bit for each sector of 512 bytes: the sector contains data that was never written there. */
-  rotten: number
+  corrupt: number
 
-  constructor(bytes: Uint8Array, version: number, rotten = 0) {
+  constructor(bytes: Uint8Array, version: number, corrupt = 0) {
     this.bytes = bytes
     this.version = version
-    this.rotten = rotten
+    this.corrupt = corrupt
   }
 }
 
@@ -37,7 +37,7 @@ function touchedSectors(from: number, to: number): number {
 }
 
 /** What a sync covers: the pages that were dirty when it was called, with their content at that time. */
-export interface Capture {
+export interface PendingSync {
   readonly order: number
   /** The highest page version at that time. */
   readonly version: number
@@ -49,7 +49,7 @@ export interface Capture {
 }
 
 /** What a power cut does to unsynced data. */
-export interface CutRules {
+export interface PowerCutOptions {
   readonly sectorBytes: number
   readonly survivesPercent: number
   readonly garbagePercent: number
@@ -81,7 +81,7 @@ export class FileContent {
   /** The smallest size since the last sync. Durable bytes below it are still durable. */
   private lowest = 0
   private readonly dirty = new Set<number>()
-  private captures: Capture[] = []
+  private captures: PendingSync[] = []
   private captured = 0
   /** The order of the last successful sync, and of the call that made the size durable last. */
   private promoted = 0
@@ -106,7 +106,7 @@ export class FileContent {
       const piece = count === bytes.length ? bytes : bytes.subarray(from, from + count)
       const page = this.writablePage((position - inPage) / PAGE_BYTES)
       page.bytes.set(piece, inPage)
-      page.rotten &= ~wholeSectors(inPage, inPage + count)
+      page.corrupt &= ~wholeSectors(inPage, inPage + count)
       from += count
     }
     if (at + bytes.length > this.size) this.size = at + bytes.length
@@ -133,7 +133,7 @@ export class FileContent {
   }
 
   /** Copies the file as processes see it. The copy is durable. */
-  copied(id: number): FileContent {
+  clone(id: number): FileContent {
     const copy = new FileContent(id)
     for (const page of this.cached) if (page !== undefined) page.shared = true
     copy.cached = [...this.cached]
@@ -150,7 +150,7 @@ export class FileContent {
     return readImage(this.durable, Math.min(this.durableSize, at + into.length), at, into)
   }
 
-  capture(): Capture {
+  capture(): PendingSync {
     const indexes = [...this.dirty]
     const pages = indexes.map((index) => {
       const page = this.cached[index] as Page
@@ -164,43 +164,43 @@ export class FileContent {
   }
 
   /** The sync succeeded. */
-  promote(capture: Capture): void {
-    this.dismiss(capture)
+  completeSync(capture: PendingSync): void {
+    this.cancelSync(capture)
     // A sync that was called later has completed earlier, and covered everything that this one covers.
     if (capture.order < this.promoted) return
     this.promoted = capture.order
     if (capture.order >= this.sized) {
-      this.settleSize(capture)
+      this.persistSize(capture)
       this.lowest = capture.lowest
     }
-    capture.indexes.forEach((index, at) => this.promotePage(index, capture.pages[at] as Page))
+    capture.indexes.forEach((index, at) => this.persistPage(index, capture.pages[at] as Page))
   }
 
   /** The sync failed. As on Linux its pages are marked clean, although a random part of them was not written. */
-  lose(capture: Capture, random: Random, survivesPercent: number): void {
-    this.dismiss(capture)
+  failSync(capture: PendingSync, random: Random, survivesPercent: number): void {
+    this.cancelSync(capture)
     const stale = capture.order < this.promoted
     capture.indexes.forEach((index, at) => {
       const page = capture.pages[at] as Page
-      if (!stale && random.below(100) < survivesPercent) this.promotePage(index, page)
+      if (!stale && random.below(100) < survivesPercent) this.persistPage(index, page)
       else if (this.cached[index] === page) this.dirty.delete(index)
     })
   }
 
   /** The sync had no effect: its pages stay dirty. */
-  dismiss(capture: Capture): void {
+  cancelSync(capture: PendingSync): void {
     this.captures = this.captures.filter((other) => other !== capture)
   }
 
   /** Writes durably, as with O_DSYNC. */
   writeThrough(at: number, bytes: Uint8Array): void {
     this.write(at, bytes)
-    this.settleSize({ size: this.size, order: ++this.captured, version: this.versions })
+    this.persistSize({ size: this.size, order: ++this.captured, version: this.versions })
     const last = Math.ceil((at + bytes.length) / PAGE_BYTES)
     for (let index = Math.floor(at / PAGE_BYTES); index < last; index++) {
       const page = this.cached[index] as Page
       page.shared = true
-      this.promotePage(index, page)
+      this.persistPage(index, page)
     }
     this.lowest = this.size
   }
@@ -213,14 +213,14 @@ export class FileContent {
       if (skip-- > 0) continue
       const page = this.cached[index] as Page
       page.shared = true
-      return this.promotePage(index, page)
+      return this.persistPage(index, page)
     }
   }
 
   /** Loses a random part of the unsynced sectors, and maybe the unsynced size. */
-  powerCut(random: Random, rules: CutRules): void {
-    const size = this.sizeAfterCut(random, rules)
-    for (const index of [...this.dirty].sort((a, b) => a - b)) this.tearPage(index, random, rules)
+  powerCut(random: Random, options: PowerCutOptions): void {
+    const size = this.sizeAfterCut(random, options)
+    for (const index of [...this.dirty].sort((a, b) => a - b)) this.tearPage(index, random, options)
     this.captures = []
     this.truncateDurable(size)
     const pages = Math.ceil(size / PAGE_BYTES)
@@ -242,9 +242,13 @@ export class FileContent {
     const inPage = at % PAGE_BYTES
     const index = (at - inPage) / PAGE_BYTES
     const old = this.durable[index]
-    const rotten = (old?.rotten ?? 0) | touchedSectors(inPage, inPage + bytes)
+    const corrupt = (old?.corrupt ?? 0) | touchedSectors(inPage, inPage + bytes)
     // The page keeps its version, so that a sync in progress replaces the damaged page.
-    const page = new Page(old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice(), old?.version ?? 0, rotten)
+    const page = new Page(
+      old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice(),
+      old?.version ?? 0,
+      corrupt,
+    )
     change(page.bytes.subarray(inPage, inPage + bytes))
     page.shared = true
     if (seen && this.cached[index] === old && index * PAGE_BYTES < this.size) this.cached[index] = page
@@ -252,20 +256,20 @@ export class FileContent {
   }
 
   /** Whether the sector at `at` is damaged on disk or in the cache. Writes to other sectors do not repair it. */
-  isRotten(at: number): boolean {
+  isCorrupt(at: number): boolean {
     const inPage = at % PAGE_BYTES
     const index = (at - inPage) / PAGE_BYTES
-    const rotten = (this.durable[index]?.rotten ?? 0) | (this.cached[index]?.rotten ?? 0)
-    return (rotten & touchedSectors(inPage, inPage + 1)) !== 0
+    const corrupt = (this.durable[index]?.corrupt ?? 0) | (this.cached[index]?.corrupt ?? 0)
+    return (corrupt & touchedSectors(inPage, inPage + 1)) !== 0
   }
 
   private clearBehind(index: number, inPage: number): void {
     const page = this.writablePage(index)
     page.bytes.fill(0, inPage)
-    page.rotten &= ~wholeSectors(inPage, PAGE_BYTES)
+    page.corrupt &= ~wholeSectors(inPage, PAGE_BYTES)
   }
 
-  private promotePage(index: number, page: Page): void {
+  private persistPage(index: number, page: Page): void {
     if (page.version < (this.durable[index]?.version ?? 0)) return
     while (this.durable.length < index) this.durable.push(undefined)
     this.durable[index] = page
@@ -273,7 +277,7 @@ export class FileContent {
   }
 
   /** Makes the size durable. Pages beyond it are removed, except those that the kernel has written back since. */
-  private settleSize({ size, order, version }: Pick<Capture, 'size' | 'order' | 'version'>): void {
+  private persistSize({ size, order, version }: Pick<PendingSync, 'size' | 'order' | 'version'>): void {
     this.sized = order
     this.durableSize = size
     const pages = Math.ceil(size / PAGE_BYTES)
@@ -288,40 +292,40 @@ export class FileContent {
     const last = Math.floor(size / PAGE_BYTES)
     const page = inPage === 0 ? undefined : this.durable[last]
     if (page?.bytes.subarray(inPage).some((byte) => byte !== 0) !== true) return
-    const rotten = page.rotten & ~wholeSectors(inPage, PAGE_BYTES)
-    this.durable[last] = new Page(page.bytes.slice().fill(0, inPage), ++this.versions, rotten)
+    const corrupt = page.corrupt & ~wholeSectors(inPage, PAGE_BYTES)
+    this.durable[last] = new Page(page.bytes.slice().fill(0, inPage), ++this.versions, corrupt)
   }
 
-  private sizeAfterCut(random: Random, rules: CutRules): number {
+  private sizeAfterCut(random: Random, options: PowerCutOptions): number {
     if (this.size === this.durableSize && this.lowest === this.size) return this.size
-    if (random.below(100) >= rules.survivesPercent) return this.durableSize
+    if (random.below(100) >= options.survivesPercent) return this.durableSize
     if (random.below(2) === 0) return this.size
     const low = Math.min(this.lowest, this.durableSize)
     return low + random.below(this.size - low + 1)
   }
 
   /** Each sector of a dirty page gets its old durable content, its current content, or that of a sync in progress. */
-  private tearPage(index: number, random: Random, rules: CutRules): void {
+  private tearPage(index: number, random: Random, options: PowerCutOptions): void {
     const old = this.durable[index]
     const bytes = old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice()
     const versions = [this.cached[index] as Page, ...this.capturedVersions(index)]
-    let rotten = old?.rotten ?? 0
-    for (let at = 0; at < PAGE_BYTES; at += rules.sectorBytes) {
-      if (random.below(100) < rules.survivesPercent) {
+    let corrupt = old?.corrupt ?? 0
+    for (let at = 0; at < PAGE_BYTES; at += options.sectorBytes) {
+      if (random.below(100) < options.survivesPercent) {
         const page = (versions.length === 1 ? versions[0] : versions[random.below(versions.length)]) as Page
-        bytes.set(page.bytes.subarray(at, at + rules.sectorBytes), at)
-        const sectors = wholeSectors(at, at + rules.sectorBytes)
-        rotten = (rotten & ~sectors) | (page.rotten & sectors)
-      } else if (random.below(100) < rules.garbagePercent) {
-        this.spoilFresh(index * PAGE_BYTES, bytes.subarray(at, at + rules.sectorBytes), at, random)
+        bytes.set(page.bytes.subarray(at, at + options.sectorBytes), at)
+        const sectors = wholeSectors(at, at + options.sectorBytes)
+        corrupt = (corrupt & ~sectors) | (page.corrupt & sectors)
+      } else if (random.below(100) < options.garbagePercent) {
+        this.corruptNewSector(index * PAGE_BYTES, bytes.subarray(at, at + options.sectorBytes), at, random)
       }
     }
     while (this.durable.length < index) this.durable.push(undefined)
-    this.durable[index] = new Page(bytes, ++this.versions, rotten)
+    this.durable[index] = new Page(bytes, ++this.versions, corrupt)
   }
 
   /** Fills the new part of a sector with garbage: a new block contains what was there before the file got it. Synced bytes stay. */
-  private spoilFresh(pageAt: number, sector: Uint8Array, inPage: number, random: Random): void {
+  private corruptNewSector(pageAt: number, sector: Uint8Array, inPage: number, random: Random): void {
     const from = Math.max(0, this.durableSize - pageAt - inPage)
     if (from < sector.length) random.fill(sector.subarray(from))
   }
@@ -340,7 +344,7 @@ export class FileContent {
     this.dirty.add(index)
     if (page !== undefined && !page.shared) return page
     const bytes = page === undefined ? new Uint8Array(PAGE_BYTES) : page.bytes.slice()
-    const own = new Page(bytes, ++this.versions, page?.rotten ?? 0)
+    const own = new Page(bytes, ++this.versions, page?.corrupt ?? 0)
     this.cached[index] = own
     return own
   }

@@ -1,13 +1,13 @@
 import { IoError } from '@millrace/base'
 import type { Done, Random } from '@millrace/base'
 import { completeWith, type System } from '@millrace/runtime'
-import { CHANCES, FaultyDisk, type FaultyDiskParts } from '../faults/disk.ts'
-import type { PersistentFault, DiskFaults, Life } from '../interfaces.ts'
+import { CHANCES, FaultyDisk, type FaultyDiskDeps } from '../faults/disk.ts'
+import type { PersistentFault, DiskFaults, Incarnation } from '../interfaces.ts'
 import type { FileContent } from './file-content.ts'
-import { filesWithin, Directory, Names } from './names.ts'
+import { filesWithin, Directory, FileTree } from './file-tree.ts'
 
 /** What the storage of a machine needs. */
-export interface MachineParts extends FaultyDiskParts {
+export interface MachineDeps extends FaultyDiskDeps {
   readonly capacityBytes: number
   readonly system: System
   readonly ignoresCase: boolean
@@ -19,7 +19,7 @@ export interface MachineParts extends FaultyDiskParts {
 
 /** A call whose effect may be complete, partial or absent if the process dies before it completes. */
 interface InFlight {
-  readonly life: Life
+  readonly incarnation: Incarnation
   /** Called if the process dies: decides how much of the call takes effect. */
   readonly abandon: (random: Random) => void
 }
@@ -32,7 +32,7 @@ export interface Call<T> {
 
 /** The process that makes a call, and the path that it is for; null if it completes without disk I/O. */
 export interface Caller {
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly path: string | null
 }
 
@@ -41,31 +41,31 @@ const FULL_MAX_US = 20_000_000
 
 /** The storage of one machine for all its processes: file names and space. */
 export class Machine extends FaultyDisk {
-  readonly names: Names
+  readonly names: FileTree
   /** What processes have done to the files of other programs. */
-  readonly harm: string[] = []
+  readonly foreignChanges: string[] = []
   /** Random numbers for what the machine does by itself. */
-  readonly fate: Random
+  readonly backgroundRandom: Random
   readonly sectorBytes: number
   /** The open files of all processes, if they can prevent a rename. */
-  readonly handles = new Set<{ readonly life: Life; readonly content: FileContent }>()
+  readonly handles = new Set<{ readonly incarnation: Incarnation; readonly content: FileContent }>()
   usedBytes = 0
   openedStores = 0
-  private readonly parts: MachineParts
+  private readonly deps: MachineDeps
   private readonly inFlight = new Set<InFlight>()
-  private readonly watched = new Set<Life>()
+  private readonly watched = new Set<Incarnation>()
   /** Resumes the hanging calls. */
   private hanging: (() => void)[] = []
   private fullUntilUs = 0
-  private roomWhenFull = 0
+  private freeBytesWhenFull = 0
   private untilWriteBack = 1
 
-  constructor(parts: MachineParts, faults: DiskFaults) {
-    super(parts, faults)
-    this.parts = parts
-    this.names = new Names(parts)
-    this.fate = parts.random.fork('fate')
-    this.sectorBytes = this.fate.below(2) === 0 ? 512 : 4096
+  constructor(deps: MachineDeps, faults: DiskFaults) {
+    super(deps, faults)
+    this.deps = deps
+    this.names = new FileTree(deps)
+    this.backgroundRandom = deps.random.fork('fate')
+    this.sectorBytes = this.backgroundRandom.below(2) === 0 ? 512 : 4096
   }
 
   get faults(): DiskFaults {
@@ -79,14 +79,14 @@ export class Machine extends FaultyDisk {
   }
 
   get wallMs(): number {
-    return this.parts.wallMs()
+    return this.deps.wallMs()
   }
 
   /** Does `work` and calls back after a random delay, so that a later call may complete before an earlier one. */
-  answer<T>(caller: Caller, done: Done<T>, work: () => T): void {
+  runAsync<T>(caller: Caller, done: Done<T>, work: () => T): void {
     const extraUs = this.persistentFaultOf(caller.path)?.extraUs ?? 0
-    if (extraUs === Infinity) this.hanging.push(() => this.answer(caller, done, work))
-    else this.schedule.post(this.delayUs() + extraUs, caller.life, () => completeWith(done, work))
+    if (extraUs === Infinity) this.hanging.push(() => this.runAsync(caller, done, work))
+    else this.schedule.post(this.delayUs() + extraUs, caller.incarnation, () => completeWith(done, work))
   }
 
   /** Replaces the persistent fault of the disk. Calls that hang start again. */
@@ -95,15 +95,15 @@ export class Machine extends FaultyDisk {
     for (const again of this.hanging.splice(0)) again()
   }
 
-  /** Like `answer`, for calls that may take effect even if the process dies before they complete. */
+  /** Like `runAsync`, for calls that may take effect even if the process dies before they complete. */
   begin<T>(caller: Caller, done: Done<T>, call: Call<T>): void {
-    this.answer(caller, done, this.underWay(caller.life, call))
+    this.runAsync(caller, done, this.trackInFlight(caller.incarnation, call))
   }
 
   /** Returns a function that completes the call. Until then the death of the process abandons it. */
-  private underWay<T>(life: Life, call: Call<T>): () => T {
-    this.watch(life)
-    const inFlight = { life, abandon: call.abandon }
+  private trackInFlight<T>(incarnation: Incarnation, call: Call<T>): () => T {
+    this.watch(incarnation)
+    const inFlight = { incarnation, abandon: call.abandon }
     this.inFlight.add(inFlight)
     return () => {
       this.inFlight.delete(inFlight)
@@ -112,7 +112,7 @@ export class Machine extends FaultyDisk {
   }
 
   /** Takes `bytes` of space, or frees them if negative. Throws ENOSPC if the disk is full. */
-  take(bytes: number, path: string): void {
+  allocate(bytes: number, path: string): void {
     if (bytes > 0) {
       const drawn = this.chance.below(CHANCES) < this.rates.fullPer100k
       if (drawn && !this.full) this.fillUp()
@@ -122,7 +122,7 @@ export class Machine extends FaultyDisk {
   }
 
   get system(): System {
-    return this.parts.system
+    return this.deps.system
   }
 
   /** Throws EBUSY if the system rejects the rename because the file at `to`, or one in the directory `from`, is open. */
@@ -136,20 +136,20 @@ export class Machine extends FaultyDisk {
   }
 
   get mounts(): Set<string> | null {
-    return this.parts.mounts
+    return this.deps.mounts
   }
 
   get capacityBytes(): number {
-    return this.parts.capacityBytes
+    return this.deps.capacityBytes
   }
 
   get freeBytes(): number {
-    const free = this.full ? this.roomWhenFull : this.capacityBytes
+    const free = this.full ? this.freeBytesWhenFull : this.capacityBytes
     return Math.max(0, free - this.usedBytes)
   }
 
   /** Frees the space of removed files. */
-  unnamed(contents: readonly FileContent[]): void {
+  freeUnlinked(contents: readonly FileContent[]): void {
     for (const content of contents) {
       if (content.named) this.usedBytes -= content.size
       content.named = false
@@ -157,38 +157,38 @@ export class Machine extends FaultyDisk {
   }
 
   /** Called after a write. Sometimes the kernel then writes back a page. */
-  wrote(content: FileContent): void {
+  afterWrite(content: FileContent): void {
     if (--this.untilWriteBack > 0) return
-    this.untilWriteBack = 1 + this.fate.below(64)
-    if (this.fate.below(100) < this.rates.survivesPercent) content.writeBackOne(this.fate)
+    this.untilWriteBack = 1 + this.backgroundRandom.below(64)
+    if (this.backgroundRandom.below(100) < this.rates.survivesPercent) content.writeBackOne(this.backgroundRandom)
   }
 
   /** Decides the effect of the pending calls of a process when it exits. */
-  watch(life: Life): void {
-    if (this.watched.has(life)) return
-    this.watched.add(life)
-    life.atEnd(() => {
-      this.watched.delete(life)
-      for (const handle of this.handles) if (handle.life === life) this.handles.delete(handle)
+  watch(incarnation: Incarnation): void {
+    if (this.watched.has(incarnation)) return
+    this.watched.add(incarnation)
+    incarnation.atEnd(() => {
+      this.watched.delete(incarnation)
+      for (const handle of this.handles) if (handle.incarnation === incarnation) this.handles.delete(handle)
       for (const call of this.inFlight) {
-        if (call.life !== life) continue
+        if (call.incarnation !== incarnation) continue
         this.inFlight.delete(call)
-        call.abandon(this.fate)
+        call.abandon(this.backgroundRandom)
       }
     })
   }
 
   /** Whether no process runs on this machine. */
   get idle(): boolean {
-    for (const life of this.watched) if (!life.over) return false
+    for (const incarnation of this.watched) if (!incarnation.over) return false
     return true
   }
 
   powerCut(): void {
     const { survivesPercent, garbagePercent } = this.rates
-    const rules = { sectorBytes: this.sectorBytes, survivesPercent, garbagePercent }
-    this.names.powerCut(this.fate, survivesPercent)
-    for (const { content } of this.names.allFiles()) content.powerCut(this.fate, rules)
+    const options = { sectorBytes: this.sectorBytes, survivesPercent, garbagePercent }
+    this.names.powerCut(this.backgroundRandom, survivesPercent)
+    for (const { content } of this.names.allFiles()) content.powerCut(this.backgroundRandom, options)
     this.measure()
   }
 
@@ -196,7 +196,7 @@ export class Machine extends FaultyDisk {
   restore(copy: Directory): void {
     this.names.restore(copy)
     this.measure()
-    this.ordered = []
+    this.scripted = []
   }
 
   private measure(): void {
@@ -213,8 +213,8 @@ export class Machine extends FaultyDisk {
     if (names.find(path) !== undefined)
       for (const { name } of names.list(path)) {
         const inner = `${path}/${name}`
-        this.unnamed(names.remove(inner, this.wallMs))
-        names.drop(names.place(inner))
+        this.freeUnlinked(names.remove(inner, this.wallMs))
+        names.drop(names.resolve(inner))
       }
     if (by === null) return
     names.fill(path, by, this.wallMs)
@@ -224,7 +224,7 @@ export class Machine extends FaultyDisk {
   wipe(): void {
     this.names.wipe()
     this.usedBytes = 0
-    this.ordered = []
+    this.scripted = []
   }
 
   /** Whether the disk is full: permanently by its fault rates, or until a random time. */
@@ -234,7 +234,8 @@ export class Machine extends FaultyDisk {
   }
 
   private fillUp(): void {
-    this.fullUntilUs = this.schedule.nowUs + 1 + this.fate.below(FULL_MAX_US)
-    this.roomWhenFull = this.usedBytes + (this.fate.below(2) === 0 ? 0 : this.fate.below(64 * 1024))
+    this.fullUntilUs = this.schedule.nowUs + 1 + this.backgroundRandom.below(FULL_MAX_US)
+    this.freeBytesWhenFull =
+      this.usedBytes + (this.backgroundRandom.below(2) === 0 ? 0 : this.backgroundRandom.below(64 * 1024))
   }
 }

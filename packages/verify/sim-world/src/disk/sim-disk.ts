@@ -1,9 +1,9 @@
 import { IoError, type Volume } from '@millrace/base'
-import type { DirEntry, Disk, Done, File, OpenHow, Random } from '@millrace/base'
-import type { Life } from '../interfaces.ts'
+import type { DirEntry, Disk, Done, File, OpenMode, Random } from '@millrace/base'
+import type { Incarnation } from '../interfaces.ts'
 import { FileContent } from './file-content.ts'
 import type { Caller, Machine } from './machine.ts'
-import { Directory } from './names.ts'
+import { Directory } from './file-tree.ts'
 import { SimFile } from './sim-file.ts'
 
 /** The disk of a machine, for one process. */
@@ -11,45 +11,45 @@ export class SimDisk implements Disk {
   /** Absent if nodes cannot see where disks are mounted. */
   readonly mountPoint?: (path: string, done: Done<string>) => void
   private readonly machine: Machine
-  private readonly life: Life
+  private readonly incarnation: Incarnation
 
-  constructor(machine: Machine, life: Life) {
+  constructor(machine: Machine, incarnation: Incarnation) {
     this.machine = machine
-    this.life = life
-    machine.watch(life)
+    this.incarnation = incarnation
+    machine.watch(incarnation)
     const { mounts } = machine
     if (mounts !== null)
       this.mountPoint = (path, done) =>
-        machine.answer(
-          { life, path: null },
+        machine.runAsync(
+          { incarnation, path: null },
           done,
           () => [...mounts].find((mount) => `${path}/`.startsWith(`${mount}/`)) ?? '/',
         )
   }
 
-  open(path: string, how: OpenHow, done: Done<File>): void {
-    this.machine.answer(this.at(path), done, () => this.openNow(path, how))
+  open(path: string, how: OpenMode, done: Done<File>): void {
+    this.machine.runAsync(this.at(path), done, () => this.openBlocking(path, how))
   }
 
-  openNow(path: string, how: OpenHow): File {
+  openBlocking(path: string, how: OpenMode): File {
     this.checkAlive(path)
     const { machine } = this
     machine.check('open', path)
-    const place = machine.names.place(path)
-    let content = place.folder.entries.get(place.name)
+    const location = machine.names.resolve(path)
+    let content = location.directory.entries.get(location.name)
     if (content instanceof Directory) throw new IoError('EIO', path, 'it is not a file')
     if (content === undefined && how === 'read') throw new IoError('ENOENT', path, 'no such file')
     if (content === undefined) {
       machine.schedule.note(`create ${path}`)
-      content = machine.names.create(place, machine.wallMs)
+      content = machine.names.create(location, machine.wallMs)
     }
-    if (how !== 'read' && content.isForeign) machine.harm.push(`has opened ${path} to write`)
+    if (how !== 'read' && content.isForeign) machine.foreignChanges.push(`has opened ${path} to write`)
     if (how === 'create') this.empty(content)
-    return new SimFile(machine, this.life, { path, content, how })
+    return new SimFile(machine, this.incarnation, { path, content, how })
   }
 
   list(path: string, done: Done<readonly DirEntry[]>): void {
-    this.machine.answer(this.at(path), done, () => {
+    this.machine.runAsync(this.at(path), done, () => {
       this.machine.check('read', path)
       return this.machine.names.list(path)
     })
@@ -57,7 +57,7 @@ export class SimDisk implements Disk {
 
   mkdir(path: string, done: Done<void>): void {
     const { machine } = this
-    machine.answer(this.at(path), done, () => {
+    machine.runAsync(this.at(path), done, () => {
       machine.check('append', path)
       machine.schedule.note(`mkdir ${path}`)
       machine.names.makeDirectories(path, machine.wallMs)
@@ -65,10 +65,10 @@ export class SimDisk implements Disk {
   }
 
   rename(from: string, to: string, done: Done<void>): void {
-    this.machine.answer(this.at(from), done, () => this.renameNow(from, to))
+    this.machine.runAsync(this.at(from), done, () => this.renameBlocking(from, to))
   }
 
-  renameNow(from: string, to: string): void {
+  renameBlocking(from: string, to: string): void {
     this.checkAlive(from)
     const { machine } = this
     machine.check('append', from)
@@ -97,15 +97,15 @@ export class SimDisk implements Disk {
 
   syncDir(path: string, done: Done<void>): void {
     const { machine } = this
-    machine.answer(this.at(path), done, () => {
+    machine.runAsync(this.at(path), done, () => {
       machine.check('sync', path)
       machine.schedule.note(`sync ${path}`)
-      machine.names.sync(machine.names.folder(path))
+      machine.names.sync(machine.names.directory(path))
     })
   }
 
   volume(path: string, done: Done<Volume>): void {
-    this.machine.answer(this.at(path), done, () => {
+    this.machine.runAsync(this.at(path), done, () => {
       this.machine.broken.check(path)
       if (this.machine.names.find(path) === undefined) throw new IoError('ENOENT', path, 'no such file')
       const { freeBytes, capacityBytes: totalBytes } = this.machine
@@ -114,12 +114,12 @@ export class SimDisk implements Disk {
   }
 
   private at(path: string): Caller {
-    return { life: this.life, path }
+    return { incarnation: this.incarnation, path }
   }
 
   private destroy(contents: readonly FileContent[], path: string): void {
-    if (contents.some(({ isForeign }) => isForeign)) this.machine.harm.push(`has deleted ${path}`)
-    this.machine.unnamed(contents)
+    if (contents.some(({ isForeign }) => isForeign)) this.machine.foreignChanges.push(`has deleted ${path}`)
+    this.machine.freeUnlinked(contents)
   }
 
   private empty(content: FileContent): void {
@@ -131,6 +131,6 @@ export class SimDisk implements Disk {
   }
 
   private checkAlive(path: string): void {
-    if (this.life.over) throw new IoError('ECLOSED', path, 'the process is gone')
+    if (this.incarnation.over) throw new IoError('ECLOSED', path, 'the process is gone')
   }
 }

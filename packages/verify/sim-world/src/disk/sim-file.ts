@@ -1,7 +1,7 @@
-import { gathered, IoError } from '@millrace/base'
-import type { Done, File, OpenHow, Random } from '@millrace/base'
+import { concatBytes, IoError } from '@millrace/base'
+import type { Done, File, OpenMode, Random } from '@millrace/base'
 import { closedError } from '@millrace/runtime'
-import type { Life } from '../interfaces.ts'
+import type { Incarnation } from '../interfaces.ts'
 import { type FileContent, PAGE_BYTES } from './file-content.ts'
 import type { Call, Caller, Machine } from './machine.ts'
 
@@ -9,7 +9,7 @@ import type { Call, Caller, Machine } from './machine.ts'
 export interface Opened {
   readonly path: string
   readonly content: FileContent
-  readonly how: OpenHow
+  readonly how: OpenMode
 }
 
 /**
@@ -18,20 +18,20 @@ export interface Opened {
 export class SimFile implements File {
   readonly path: string
   private readonly machine: Machine
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly content: FileContent
   private readonly caller: Caller
-  private readonly how: OpenHow
+  private readonly how: OpenMode
   private length: number
   private poison: IoError | null = null
   private inFlight = 0
   private closing: Done<void> | null = null
 
-  constructor(machine: Machine, life: Life, opened: Opened) {
+  constructor(machine: Machine, incarnation: Incarnation, opened: Opened) {
     this.machine = machine
-    this.life = life
+    this.incarnation = incarnation
     this.path = opened.path
-    this.caller = { life, path: opened.path }
+    this.caller = { incarnation, path: opened.path }
     this.content = opened.content
     this.how = opened.how
     this.length = opened.content.size
@@ -42,17 +42,17 @@ export class SimFile implements File {
     return this.length
   }
 
-  sizeNow(): number {
+  sizeBlocking(): number {
     return this.content.size
   }
 
-  appendNow(parts: readonly Uint8Array[]): void {
+  appendBlocking(parts: readonly Uint8Array[]): void {
     this.checkWritable()
     let total = 0
     for (const part of parts) total += part.length
     if (total === 0) return
     this.failWrite(parts)
-    this.takeRoom(this.length + total)
+    this.allocate(this.length + total)
     const { content, machine } = this
     machine.schedule.note('append', content.id)
     let at = this.length
@@ -63,7 +63,7 @@ export class SimFile implements File {
     }
     this.length = at
     content.modifiedMs = machine.wallMs
-    machine.wrote(content)
+    machine.afterWrite(content)
   }
 
   read(at: number, into: Uint8Array, done: Done<number>): void {
@@ -71,15 +71,15 @@ export class SimFile implements File {
     this.start(done, () => this.readContent(at, into))
   }
 
-  readNow(at: number, into: Uint8Array): number {
-    if (this.closing !== null || this.life.over) throw closedError(this.path)
+  readBlocking(at: number, into: Uint8Array): number {
+    if (this.closing !== null || this.incarnation.over) throw closedError(this.path)
     return this.readContent(at, into)
   }
 
-  truncateNow(size: number): void {
+  truncateBlocking(size: number): void {
     this.checkWritable()
     this.machine.check('append', this.path)
-    this.takeRoom(size)
+    this.allocate(size)
     this.machine.schedule.note('truncate', this.content.id)
     this.machine.schedule.note('size', size)
     this.content.resize(size)
@@ -90,31 +90,32 @@ export class SimFile implements File {
   /** Reads the buffers only when the write completes. A caller that reuses them too early therefore writes wrong data. */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteError()
-    if (refusal !== null) return this.machine.answer({ life: this.life, path: null }, done, () => throwing(refusal))
+    if (refusal !== null)
+      return this.machine.runAsync({ incarnation: this.incarnation, path: null }, done, () => throwError(refusal))
     this.inFlight++
     const { machine, caller } = this
     const ended = this.ending(done)
     const written: Done<void> = (error) =>
-      error !== null || machine.system.syncsOnWrite ? ended(error) : machine.begin(caller, ended, this.syncing())
-    machine.begin(caller, written, this.writing(at, parts))
+      error !== null || machine.system.syncsOnWrite ? ended(error) : machine.begin(caller, ended, this.syncCall())
+    machine.begin(caller, written, this.writeCall(at, parts))
   }
 
   sync(done: Done<void>): void {
     if (this.closing !== null) return this.refuse(done)
     if (this.poison !== null) {
       const { poison } = this
-      return this.start(done, () => throwing(poison))
+      return this.start(done, () => throwError(poison))
     }
     this.inFlight++
-    this.machine.begin(this.caller, this.ending(done), this.syncing())
+    this.machine.begin(this.caller, this.ending(done), this.syncCall())
   }
 
-  private syncing(): Call<void> {
+  private syncCall(): Call<void> {
     const { content, machine } = this
     const capture = content.capture()
     const work = (): void => {
       if (this.poison !== null) {
-        content.dismiss(capture)
+        content.cancelSync(capture)
         throw this.poison
       }
       try {
@@ -122,16 +123,16 @@ export class SimFile implements File {
       } catch (error) {
         // A durable write that ran out of space is retried as a whole.
         if (this.how !== 'overwrite' || (error as IoError).code !== 'ENOSPC') this.poison = error as IoError
-        content.lose(capture, machine.fate, machine.faults.survivesPercent)
+        content.failSync(capture, machine.backgroundRandom, machine.faults.survivesPercent)
         throw error
       }
       machine.schedule.note('synced', content.id)
-      content.promote(capture)
+      content.completeSync(capture)
     }
     // After the death of the process the kernel may still complete the sync.
     const abandon = (random: Random): void => {
-      if (random.below(2) === 0) content.promote(capture)
-      else content.dismiss(capture)
+      if (random.below(2) === 0) content.completeSync(capture)
+      else content.cancelSync(capture)
     }
     return { work, abandon }
   }
@@ -148,10 +149,10 @@ export class SimFile implements File {
     return this.content.read(at, into)
   }
 
-  private writing(at: number, parts: readonly Uint8Array[]): Call<void> {
+  private writeCall(at: number, parts: readonly Uint8Array[]): Call<void> {
     return {
-      work: () => this.overwrite(at, gathered(parts)),
-      abandon: (random) => this.writeSome(at, gathered(parts), random),
+      work: () => this.overwrite(at, concatBytes(parts)),
+      abandon: (random) => this.writeSome(at, concatBytes(parts), random),
     }
   }
 
@@ -159,9 +160,9 @@ export class SimFile implements File {
     const { content, machine } = this
     try {
       machine.check('append', this.path)
-      this.takeRoom(at + bytes.length)
+      this.allocate(at + bytes.length)
     } catch (error) {
-      this.writeSome(at, bytes, machine.fate)
+      this.writeSome(at, bytes, machine.backgroundRandom)
       // A full disk loses no pages; after any other failure earlier pages may be lost, so the file accepts no more writes.
       if ((error as IoError).code !== 'ENOSPC') this.poison ??= error as IoError
       throw error
@@ -194,10 +195,10 @@ export class SimFile implements File {
     try {
       machine.check('append', this.path)
     } catch (error) {
-      if (machine.fate.below(4) === 0) {
+      if (machine.backgroundRandom.below(4) === 0) {
         this.poison = error as IoError
-        const some = gathered(parts)
-        const left = some.subarray(0, machine.fate.below(some.length + 1))
+        const some = concatBytes(parts)
+        const left = some.subarray(0, machine.backgroundRandom.below(some.length + 1))
         if (content.named) machine.usedBytes += Math.max(0, this.length + left.length - content.size)
         content.write(this.length, left)
       }
@@ -205,19 +206,19 @@ export class SimFile implements File {
     }
   }
 
-  private takeRoom(size: number): void {
-    if (this.content.named) this.machine.take(size - this.content.size, this.path)
+  private allocate(size: number): void {
+    if (this.content.named) this.machine.allocate(size - this.content.size, this.path)
   }
 
   private refusal(): IoError | null {
-    if (this.closing !== null || this.life.over) return closedError(this.path)
+    if (this.closing !== null || this.incarnation.over) return closedError(this.path)
     if (this.how === 'read' || this.how === 'overwrite')
       return new IoError('EACCES', this.path, `it is open to ${this.how} only`)
     return this.poison
   }
 
   private overwriteError(): IoError | null {
-    if (this.closing !== null || this.life.over) return closedError(this.path)
+    if (this.closing !== null || this.incarnation.over) return closedError(this.path)
     return this.how === 'overwrite' ? this.poison : new IoError('EACCES', this.path, 'it is not open to overwrite')
   }
 
@@ -227,12 +228,12 @@ export class SimFile implements File {
   }
 
   private refuse<T>(done: Done<T>): void {
-    this.machine.answer({ life: this.life, path: null }, done, () => throwing(closedError(this.path)))
+    this.machine.runAsync({ incarnation: this.incarnation, path: null }, done, () => throwError(closedError(this.path)))
   }
 
   private start<T>(done: Done<T>, work: () => T): void {
     this.inFlight++
-    this.machine.answer(this.caller, this.ending(done), work)
+    this.machine.runAsync(this.caller, this.ending(done), work)
   }
 
   /** Counts the call as completed before its callback runs. */
@@ -245,10 +246,10 @@ export class SimFile implements File {
   }
 
   private closed(): void {
-    this.machine.answer(this.caller, this.closing as Done<void>, () => void this.machine.handles.delete(this))
+    this.machine.runAsync(this.caller, this.closing as Done<void>, () => void this.machine.handles.delete(this))
   }
 }
 
-function throwing(error: IoError): never {
+function throwError(error: IoError): never {
   throw error
 }

@@ -2,66 +2,67 @@ import { assert, IoError } from '@millrace/base'
 import type { Done, Entry, HardState, RaftStore, RaftStoreFactory, RaftStoreState, RaftWrite } from '@millrace/base'
 import { closedError } from '@millrace/runtime'
 import type { LogExtent } from '@millrace/runtime'
-import type { Life } from '../interfaces.ts'
+import type { Incarnation } from '../interfaces.ts'
 import { DurableRaft } from './durable-raft.ts'
 import type { Caller, Machine } from './machine.ts'
-import { Directory } from './names.ts'
+import { Directory } from './file-tree.ts'
 
 /** On a full disk a write is retried after this time. */
-const AGAIN_US = 1_000_000
+const RETRY_US = 1_000_000
 /** The size of a write without its entries. */
 const WRITE_BYTES = 256
 
 /** The file beside the log in the directory of a store. Its content is in `DurableRaft`. A store without this file is damaged. */
-const WITNESS = 'quorum-state'
+const STATE_FILE = 'quorum-state'
 
 /** The Raft stores of a machine, for one process. Each is in a directory on the disk, and is lost with it. */
 export class SimRaftStores implements RaftStoreFactory {
   private readonly machine: Machine
-  private readonly life: Life
+  private readonly incarnation: Incarnation
 
-  constructor(machine: Machine, life: Life) {
+  constructor(machine: Machine, incarnation: Incarnation) {
     this.machine = machine
-    this.life = life
-    machine.watch(life)
+    this.incarnation = incarnation
+    machine.watch(incarnation)
   }
 
   open(path: string, done: Done<RaftStore>): void {
-    this.machine.answer({ life: this.life, path }, done, () => {
+    this.machine.runAsync({ incarnation: this.incarnation, path }, done, () => {
       if (this.machine.freeBytes < WRITE_BYTES) throw new IoError('ENOSPC', path, 'the disk is full')
-      const durable = this.found(path) ?? this.create(path)
+      const durable = this.findStore(path) ?? this.create(path)
       if (durable.openIn?.over === false) throw new IoError('EACCES', path, 'another process has the raft store open')
       this.readAll(durable)
-      durable.openIn = this.life
+      durable.openIn = this.incarnation
       durable.opening = ++this.machine.openedStores
-      return new SimRaftStore(this.machine, this.life, durable)
+      return new SimRaftStore(this.machine, this.incarnation, durable)
     })
   }
 
-  private found(path: string): DurableRaft | null {
-    const folder = this.machine.names.find(path)
-    if (!(folder instanceof Directory) || folder.raft === null) return null
-    if (!folder.entries.has(WITNESS) && folder.raft.written) folder.raft.spoil(`${WITNESS} is missing`, 'kept')
-    this.makeWitness(folder)
-    return folder.raft
+  private findStore(path: string): DurableRaft | null {
+    const directory = this.machine.names.find(path)
+    if (!(directory instanceof Directory) || directory.raft === null) return null
+    if (!directory.entries.has(STATE_FILE) && directory.raft.written)
+      directory.raft.corruptLog(`${STATE_FILE} is missing`, 'kept')
+    this.createStateFile(directory)
+    return directory.raft
   }
 
   private create(path: string): DurableRaft {
     const { names, wallMs, schedule } = this.machine
     schedule.note(`raft store ${path}`)
     names.makeDirectories(path, wallMs)
-    names.sync(names.place(path).folder)
-    const folder = names.folder(path)
-    folder.raft = new DurableRaft(path)
-    this.makeWitness(folder)
-    return folder.raft
+    names.sync(names.resolve(path).directory)
+    const directory = names.directory(path)
+    directory.raft = new DurableRaft(path)
+    this.createStateFile(directory)
+    return directory.raft
   }
 
-  private makeWitness(folder: Directory): void {
+  private createStateFile(directory: Directory): void {
     const { names, wallMs } = this.machine
-    if (folder.entries.has(WITNESS)) return
-    names.create({ folder, name: WITNESS }, wallMs)
-    names.sync(folder)
+    if (directory.entries.has(STATE_FILE)) return
+    names.create({ directory, name: STATE_FILE }, wallMs)
+    names.sync(directory)
   }
 
   /** A read error is treated as damage to the log. Other errors are reported. */
@@ -70,9 +71,9 @@ export class SimRaftStores implements RaftStoreFactory {
       this.machine.check('open', durable.path)
     } catch (error) {
       if (!(error instanceof IoError) || error.code !== 'EIO') throw error
-      if (durable.written) durable.spoil('the log cannot be read', 'kept')
+      if (durable.written) durable.corruptLog('the log cannot be read', 'kept')
     }
-    durable.meet()
+    durable.detectDamage()
   }
 }
 
@@ -82,7 +83,7 @@ export class SimRaftStores implements RaftStoreFactory {
  */
 class SimRaftStore implements RaftStore {
   private readonly machine: Machine
-  private readonly life: Life
+  private readonly incarnation: Incarnation
   private readonly caller: Caller
   private readonly durable: DurableRaft
   /** The extent of the log after all pending changes. */
@@ -94,12 +95,12 @@ class SimRaftStore implements RaftStore {
   private scheduled = false
   private failed: IoError | null = null
   private closing: Done<void> | null = null
-  waitsForRoom = false
+  waitsForSpace = false
 
-  constructor(machine: Machine, life: Life, durable: DurableRaft) {
+  constructor(machine: Machine, incarnation: Incarnation, durable: DurableRaft) {
     this.machine = machine
-    this.life = life
-    this.caller = { life, path: durable.path }
+    this.incarnation = incarnation
+    this.caller = { incarnation, path: durable.path }
     this.durable = durable
     this.extent = durable.extent.copy()
     this.hardState = durable.hardState
@@ -110,7 +111,7 @@ class SimRaftStore implements RaftStore {
   }
 
   write(change: RaftWrite, done: Done<void>): void {
-    if (this.closing === null && this.failed === null && !this.life.over) this.collect(change)
+    if (this.closing === null && this.failed === null && !this.incarnation.over) this.collect(change)
     this.whenWritten((error) => done(error))
   }
 
@@ -118,7 +119,7 @@ class SimRaftStore implements RaftStore {
     const last = Math.min(to, this.extent.lastIndex)
     this.whenWritten((error) => {
       if (error !== null) return done(error, [])
-      this.machine.answer(this.caller, done, () => this.entries(from, last, maxBytes))
+      this.machine.runAsync(this.caller, done, () => this.entries(from, last, maxBytes))
     })
   }
 
@@ -144,15 +145,15 @@ class SimRaftStore implements RaftStore {
   private whenWritten(run: (error: IoError | null) => void): void {
     if (this.closing !== null) {
       const refusal = closedError(this.durable.path)
-      return this.machine.answer<void>(
-        { life: this.life, path: null },
+      return this.machine.runAsync<void>(
+        { incarnation: this.incarnation, path: null },
         () => run(refusal),
         () => {},
       )
     }
     if (this.changes.length === 0 && !this.running)
-      return this.machine.answer<void>(
-        { life: this.life, path: null },
+      return this.machine.runAsync<void>(
+        { incarnation: this.incarnation, path: null },
         () => run(this.failed),
         () => {},
       )
@@ -163,7 +164,7 @@ class SimRaftStore implements RaftStore {
   private schedule(): void {
     if (this.running || this.scheduled) return
     this.scheduled = true
-    this.machine.schedule.endOfTurn(this.life, () => {
+    this.machine.schedule.endOfTurn(this.incarnation, () => {
       this.scheduled = false
       this.round()
     })
@@ -175,21 +176,22 @@ class SimRaftStore implements RaftStore {
     this.changes = []
     this.waiting = []
     const ended: Done<void> = (error) => {
-      this.waitsForRoom = error?.code === 'ENOSPC' && this.closing === null
-      if (this.waitsForRoom) this.machine.schedule.post(AGAIN_US, this.life, () => this.attempt(changes, ended))
+      this.waitsForSpace = error?.code === 'ENOSPC' && this.closing === null
+      if (this.waitsForSpace) this.machine.schedule.post(RETRY_US, this.incarnation, () => this.attempt(changes, ended))
       else this.ended(error, waiting)
     }
     this.attempt(changes, ended)
   }
 
   private attempt(changes: readonly RaftWrite[], ended: Done<void>): void {
-    if (changes.length === 0) return this.machine.answer<void>({ life: this.life, path: null }, ended, () => {})
-    const work = (): void => this.carryOut(changes)
+    if (changes.length === 0)
+      return this.machine.runAsync<void>({ incarnation: this.incarnation, path: null }, ended, () => {})
+    const work = (): void => this.execute(changes)
     // If the process dies, the batch is written completely or not at all.
     this.machine.begin(this.caller, ended, { work, abandon: () => this.maybeApply(changes) })
   }
 
-  private carryOut(changes: readonly RaftWrite[]): void {
+  private execute(changes: readonly RaftWrite[]): void {
     const { machine, durable } = this
     if (this.failed !== null) throw this.failed
     let bytes = WRITE_BYTES
@@ -207,7 +209,7 @@ class SimRaftStore implements RaftStore {
 
   /** After a failure the batch may be on disk or not. */
   private maybeApply(changes: readonly RaftWrite[]): void {
-    if (this.failed === null && this.machine.fate.below(2) === 0) this.apply(changes)
+    if (this.failed === null && this.machine.backgroundRandom.below(2) === 0) this.apply(changes)
   }
 
   private apply(changes: readonly RaftWrite[]): void {
@@ -225,12 +227,12 @@ class SimRaftStore implements RaftStore {
     this.running = false
     if (error !== null) this.failed ??= error
     if (this.changes.length > 0 || this.waiting.length > 0) this.schedule()
-    for (const run of waiting) if (!this.life.over) run()
+    for (const run of waiting) if (!this.incarnation.over) run()
     if (this.closing !== null && !this.running && !this.scheduled) this.closed(this.closing)
   }
 
   private closed(done: Done<void>): void {
-    this.machine.answer(this.caller, done, () => {
+    this.machine.runAsync(this.caller, done, () => {
       this.durable.openIn = null
     })
   }
@@ -240,16 +242,16 @@ class SimRaftStore implements RaftStore {
     if (from < durable.firstIndex || from > to)
       throw new IoError('ENOENT', durable.path, `the log does not hold entry ${from}`)
     machine.check('read', durable.path)
-    const found: Entry[] = []
+    const findStore: Entry[] = []
     let bytes = 0
     for (let index = from; index <= to; index++) {
       const entry = durable.entry(index)
       if (entry === undefined) throw new IoError('EIO', durable.path, `entry ${index} is missing`)
       bytes += entry.payload.length
-      if (bytes > maxBytes && found.length > 0) break
-      if (durable.isRotten(index, index)) throw new IoError('EIO', durable.path, `entry ${index} is corrupt`)
-      found.push({ ...entry, payload: entry.payload.slice() })
+      if (bytes > maxBytes && findStore.length > 0) break
+      if (durable.isCorrupt(index, index)) throw new IoError('EIO', durable.path, `entry ${index} is corrupt`)
+      findStore.push({ ...entry, payload: entry.payload.slice() })
     }
-    return found
+    return findStore
   }
 }

@@ -6,17 +6,17 @@ import type {
   DiskCopy,
   DiskFaults,
   FaultBudget,
-  Life,
+  Incarnation,
   RaftMirror,
   Schedule,
   SimStorage,
-  Spoiling,
+  Corruption,
 } from '../interfaces.ts'
 import { Damager, type DamageKind } from '../faults/damage.ts'
 import { FileContent } from './file-content.ts'
 import type { Operation } from '../faults/disk.ts'
 import { Machine } from './machine.ts'
-import { type Entry, filesWithin, Directory, mixWithEarlier } from './names.ts'
+import { type Entry, filesWithin, Directory, mixWithEarlier } from './file-tree.ts'
 import { SimDisk } from './sim-disk.ts'
 import { SimRaftStores } from './sim-raft-store.ts'
 
@@ -93,12 +93,12 @@ class MachineStorage implements SimStorage {
     return last === undefined ? [] : [last.raft]
   }
 
-  disk(life: Life): Disk {
-    return new SimDisk(this.machine, life)
+  disk(incarnation: Incarnation): Disk {
+    return new SimDisk(this.machine, incarnation)
   }
 
-  raftStores(life: Life): RaftStoreFactory {
-    return new SimRaftStores(this.machine, life)
+  raftStores(incarnation: Incarnation): RaftStoreFactory {
+    return new SimRaftStores(this.machine, incarnation)
   }
 
   killed(): void {
@@ -124,25 +124,25 @@ class MachineStorage implements SimStorage {
     // A backup with damaged files would be a second fault. Backups are about old data only.
     if (!this.intact || !this.machine.broken.none) return null
     const { names } = this.machine
-    let files = names.copied()
+    let files = names.clone()
     const peek = (path: string, at: number, into: Uint8Array): number => {
       const found = names.find(path, files)
       return found instanceof FileContent ? found.read(at, into) : -1
     }
-    const prolong = (): void => {
+    const recopySome = (): void => {
       if (!this.intact || !this.machine.broken.none) return
-      const later = names.copied()
+      const later = names.clone()
       mixWithEarlier(later, files, this.random.fork('backup'))
       files = later
     }
-    return { peek, prolong, restore: (onto = this) => (onto as MachineStorage).restore(files) }
+    return { peek, recopySome, restore: (onto = this) => (onto as MachineStorage).restore(files) }
   }
 
   addForeign(path: string, original?: string): boolean {
     const { names, wallMs, schedule } = this.machine
-    const folder = original === undefined ? null : names.find(original)
-    if (folder !== null && !(folder instanceof Directory)) return false
-    const entry = folder === null ? textFile('not written by a node') : names.copied(folder)
+    const directory = original === undefined ? null : names.find(original)
+    if (directory !== null && !(directory instanceof Directory)) return false
+    const entry = directory === null ? textFile('not written by a node') : names.clone(directory)
     if (!names.put(path, entry, wallMs)) return false
     schedule.note(`foreign ${path}`)
     for (const file of filesWithin(entry)) {
@@ -157,17 +157,17 @@ class MachineStorage implements SimStorage {
     return own.map(({ path }) => path).sort()
   }
 
-  get harm(): readonly string[] {
-    return this.machine.harm
+  get foreignChanges(): readonly string[] {
+    return this.machine.foreignChanges
   }
 
   unmount(path: string): (() => void) | null {
     const { machine } = this
     const { schedule, node, faultBudget, names } = machine
-    const folder = names.find(path)
-    if (!this.intact || !machine.broken.none || !(folder instanceof Directory)) return null
+    const directory = names.find(path)
+    if (!this.intact || !machine.broken.none || !(directory instanceof Directory)) return null
     this.checkIdle()
-    const content = names.copied(folder)
+    const content = names.clone(directory)
     const isMount = machine.mounts?.delete(path) === true
     const replace = (what: string, by: Directory | null): void => {
       this.checkIdle()
@@ -202,9 +202,9 @@ class MachineStorage implements SimStorage {
     return what
   }
 
-  spoil(path: string, how: Spoiling): boolean {
+  corrupt(path: string, how: Corruption): boolean {
     const { faultBudget, node, schedule } = this.machine
-    if (!this.damager.spoil(path, how)) return false
+    if (!this.damager.corruptFile(path, how)) return false
     schedule.note(`${how} ${path}`, node)
     faultBudget.damaged(node)
     return true
@@ -235,13 +235,13 @@ class MachineStorage implements SimStorage {
     return found instanceof FileContent ? found.read(at, into) : -1
   }
 
-  folders(path: string): readonly string[] {
+  directories(path: string): readonly string[] {
     const { names } = this.machine
-    const folder = names.find(path)
-    if (!(folder instanceof Directory)) return []
+    const directory = names.find(path)
+    if (!(directory instanceof Directory)) return []
     const isOwn = (entry: Entry): boolean =>
       entry instanceof Directory && !filesWithin(entry).some(({ isForeign }) => isForeign)
-    return [...folder.entries].flatMap(([name, entry]) => (isOwn(entry) ? [name] : [])).sort()
+    return [...directory.entries].flatMap(([name, entry]) => (isOwn(entry) ? [name] : [])).sort()
   }
 
   isEmpty(path: string): boolean {
@@ -249,7 +249,7 @@ class MachineStorage implements SimStorage {
   }
 
   failNext(operation: Operation, code: IoErrorCode, within = ''): void {
-    this.machine.order(operation, code, within)
+    this.machine.failNext(operation, code, within)
   }
 
   private newDamager(): Damager {

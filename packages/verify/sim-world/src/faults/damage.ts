@@ -1,20 +1,20 @@
 import type { Random } from '@millrace/base'
-import type { SimStorage, Spoiling } from '../interfaces.ts'
+import type { SimStorage, Corruption } from '../interfaces.ts'
 import type { DurableRaft } from '../disk/durable-raft.ts'
 import { FileContent } from '../disk/file-content.ts'
 import type { Machine } from '../disk/machine.ts'
-import type { Place } from '../disk/names.ts'
+import type { EntryLocation } from '../disk/file-tree.ts'
 
 export type DamageKind = Parameters<SimStorage['damage']>[0]
 
 interface StoreAt {
-  readonly at: Place
+  readonly at: EntryLocation
   readonly raft: DurableRaft
 }
 
 interface FileAt {
   readonly path: string
-  readonly at: Place
+  readonly at: EntryLocation
   readonly content: FileContent
 }
 
@@ -32,7 +32,7 @@ export class Damager {
   private readonly machine: Machine
   private readonly random: Random
   /** One function for each damage: whether it is still there. */
-  private wounds: (() => boolean)[] = []
+  private damages: (() => boolean)[] = []
 
   constructor(machine: Machine, random: Random) {
     this.machine = machine
@@ -40,8 +40,8 @@ export class Damager {
   }
 
   get intact(): boolean {
-    this.wounds = this.wounds.filter((open) => open())
-    return this.wounds.length === 0
+    this.damages = this.damages.filter((open) => open())
+    return this.damages.length === 0
   }
 
   damage(kind: DamageKind): string | null {
@@ -54,30 +54,32 @@ export class Damager {
     const file = this.pick(files)
     if (file === undefined) return null
     if (kind === 'lost-file') return this.lose(file)
-    return kind === 'bit-rot' ? this.rot(file) : this.misdirect(file, files[this.random.below(files.length)] as FileAt)
+    return kind === 'bit-rot'
+      ? this.flipBit(file)
+      : this.misdirect(file, files[this.random.below(files.length)] as FileAt)
   }
 
   /** Returns false if there is no such file. */
-  spoil(path: string, how: Spoiling): boolean {
+  corruptFile(path: string, how: Corruption): boolean {
     const { names } = this.machine
     const content = names.find(path)
     if (!(content instanceof FileContent)) return false
     const { size } = content
-    const ways: Record<Spoiling, () => unknown> = {
+    const ways: Record<Corruption, () => unknown> = {
       unreadable: () => (content.isUnreadable = true),
       shortened: () => this.resize(content, this.random.below(2) * this.random.below(1 + Math.floor(size / 2))),
       garbled: () => content.writeThrough(0, Uint8Array.of(0xff)),
       torn: () => this.resize(content, size + 1 + this.random.below(TORN_BYTES)),
     }
     ways[how]()
-    this.wounds.push(() => names.find(path) === content)
+    this.damages.push(() => names.find(path) === content)
     return true
   }
 
   private resize(content: FileContent, size: number): void {
     this.machine.usedBytes += size - content.size
     content.resize(size)
-    content.promote(content.capture())
+    content.completeSync(content.capture())
   }
 
   private pick(files: readonly FileAt[]): FileAt | undefined {
@@ -86,7 +88,7 @@ export class Damager {
     return among.length === 0 ? undefined : among[this.random.below(among.length)]
   }
 
-  private rot({ path, content }: FileAt): string {
+  private flipBit({ path, content }: FileAt): string {
     const { durableBytes } = content
     const end = this.random.below(2) === 0 ? Math.max(0, durableBytes - END_BYTES) : 0
     const at = end + this.random.below(durableBytes - end)
@@ -112,9 +114,9 @@ export class Damager {
   private lose({ path, at, content }: FileAt): string {
     const { names } = this.machine
     names.drop(at)
-    this.machine.unnamed([content])
-    const folder = path.slice(0, path.lastIndexOf('/'))
-    this.wounds.push(() => names.find(folder) === at.folder && !at.folder.entries.has(at.name))
+    this.machine.freeUnlinked([content])
+    const directory = path.slice(0, path.lastIndexOf('/'))
+    this.damages.push(() => names.find(directory) === at.directory && !at.directory.entries.has(at.name))
     return `${path} is lost`
   }
 
@@ -124,29 +126,29 @@ export class Damager {
     change: (bytes: Uint8Array) => void,
   ): void {
     content.corrupt(where, change, this.random.below(2) === 0)
-    this.wounds.push(() => this.machine.names.find(path) === content && content.isRotten(where.at))
+    this.damages.push(() => this.machine.names.find(path) === content && content.isCorrupt(where.at))
   }
 
   private damageStore({ at, raft: store }: StoreAt, kind: DamageKind): string {
     const { firstIndex, lastIndex } = store
     if (kind === 'lost-file' && this.random.below(3) === 0) return this.loseStore(at, store)
-    this.wounds.push(() => store.broken && !this.hasOther(store))
+    this.damages.push(() => store.broken && !this.hasOther(store))
     if (kind === 'bit-rot' && lastIndex >= firstIndex) {
       const index = firstIndex + this.random.below(lastIndex - firstIndex + 1)
-      store.rot(index)
+      store.corruptEntry(index)
       return `bit rot in entry ${index} of ${store.path}`
     }
     // If the write of quorum-state went to the wrong place, the vote before it is left.
     const vote = kind === 'misdirected-write' && this.random.below(2) === 0 ? 'old' : 'kept'
     const reason =
       kind === 'lost-file' ? 'LevelDB cannot read the log: no MANIFEST' : 'the log is not as quorum-state says'
-    store.spoil(reason, vote)
+    store.corruptLog(reason, vote)
     return `${store.path}: ${reason}, its vote is ${vote}`
   }
 
-  private loseStore(at: Place, store: DurableRaft): string {
+  private loseStore(at: EntryLocation, store: DurableRaft): string {
     this.machine.names.drop(at)
-    this.wounds.push(() => !this.hasOther(store))
+    this.damages.push(() => !this.hasOther(store))
     return `${store.path} is lost with all that is in it`
   }
 
@@ -157,8 +159,8 @@ export class Damager {
 
   private loseVote({ raft: store }: StoreAt): string {
     const vote = this.random.below(2) === 0 ? 'old' : 'lost'
-    this.wounds.push(() => store.broken && !this.hasOther(store))
-    store.spoil('the log and quorum-state are corrupt', vote)
+    this.damages.push(() => store.broken && !this.hasOther(store))
+    store.corruptLog('the log and quorum-state are corrupt', vote)
     return `${store.path}: the log is corrupt and the vote ${vote}`
   }
 }

@@ -7,13 +7,13 @@ export const DISK_FAILED = 'the disk has failed'
 /** The kinds of calls that have separate fault rates. */
 export type Operation = 'read' | 'append' | 'sync' | 'open'
 
-interface Ordered {
+interface ScriptedFailure {
   readonly operation: Operation
   readonly code: IoErrorCode
   readonly within: string
 }
 
-export interface FaultyDiskParts {
+export interface FaultyDiskDeps {
   readonly schedule: Schedule
   readonly random: Random
   readonly node: number
@@ -33,10 +33,10 @@ export abstract class FaultyDisk {
   /** Random numbers for the delays and faults of calls. */
   readonly chance: Random
   protected rates: DiskFaults
-  protected ordered: Ordered[] = []
+  protected scripted: ScriptedFailure[] = []
   protected persistentFault: PersistentFault | null = null
 
-  constructor({ schedule, random, node, faultBudget }: FaultyDiskParts, faults: DiskFaults) {
+  constructor({ schedule, random, node, faultBudget }: FaultyDiskDeps, faults: DiskFaults) {
     this.schedule = schedule
     this.faultBudget = faultBudget
     this.node = node
@@ -54,18 +54,20 @@ export abstract class FaultyDisk {
   check(operation: Operation, path: string): void {
     this.broken.check(path)
     if (this.persistentFaultOf(path)?.fails === operation) this.fail(operation, path, 'EIO')
-    if (this.ordered.length > 0) {
-      const at = this.ordered.findIndex((order) => order.operation === operation && path.includes(order.within))
+    if (this.scripted.length > 0) {
+      const at = this.scripted.findIndex(
+        (failNext) => failNext.operation === operation && path.includes(failNext.within),
+      )
       if (at >= 0 && this.permits(operation)) {
-        const [{ code }] = this.ordered.splice(at, 1) as [Ordered]
+        const [{ code }] = this.scripted.splice(at, 1) as [ScriptedFailure]
         this.fail(operation, path, code)
       }
     }
     if (this.chance.below(CHANCES) < this.rate(operation) && this.permits(operation)) this.fail(operation, path, 'EIO')
   }
 
-  order(operation: Operation, code: IoErrorCode, within: string): void {
-    this.ordered.push({ operation, code, within })
+  failNext(operation: Operation, code: IoErrorCode, within: string): void {
+    this.scripted.push({ operation, code, within })
   }
 
   protected persistentFaultOf(path: string | null): PersistentFault | null {
@@ -94,7 +96,7 @@ function costsCopy(operation: Operation): boolean {
   return operation === 'read' || operation === 'open'
 }
 
-/** Folders whose disks have failed. Every call for something in them fails. */
+/** Directories whose disks have failed. Every call for something in them fails. */
 class FailedDirectories {
   private readonly paths = new Set<string>()
 
@@ -111,7 +113,7 @@ class FailedDirectories {
   }
 
   check(path: string): void {
-    for (const folder of this.paths)
-      if (path === folder || path.startsWith(`${folder}/`)) throw new IoError('EIO', path, DISK_FAILED)
+    for (const directory of this.paths)
+      if (path === directory || path.startsWith(`${directory}/`)) throw new IoError('EIO', path, DISK_FAILED)
   }
 }

@@ -23,7 +23,7 @@ export function createFaultBudget(options: FaultBudgetOptions): FaultBudget {
 class DiskFaultBudget implements FaultBudget {
   private readonly options: FaultBudgetOptions
   private readonly suspects = new Set<number>()
-  private readonly rotten = new Set<number>()
+  private readonly corrupt = new Set<number>()
   private readonly wipes = new Map<number, number>()
   private halt = false
 
@@ -49,25 +49,25 @@ class DiskFaultBudget implements FaultBudget {
 
   damaged(node: number): void {
     this.suspect(node)
-    this.rotten.add(node)
+    this.corrupt.add(node)
   }
 
   wiped(node: number): void {
     this.suspect(node)
-    this.rotten.delete(node)
-    this.wipes.set(node, this.wipesOf(node) + 1)
+    this.corrupt.delete(node)
+    this.wipes.set(node, this.wipeCount(node) + 1)
   }
 
   recovered(node: number): void {
     this.suspects.delete(node)
-    this.rotten.delete(node)
+    this.corrupt.delete(node)
   }
 
-  isRotten(node: number): boolean {
-    return this.rotten.has(node)
+  isCorrupt(node: number): boolean {
+    return this.corrupt.has(node)
   }
 
-  wipesOf(node: number): number {
+  wipeCount(node: number): number {
     return this.wipes.get(node) ?? 0
   }
 

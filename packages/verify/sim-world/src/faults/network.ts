@@ -1,5 +1,5 @@
 import type { Random } from '@millrace/base'
-import type { Life, NetworkFaults, Schedule } from '../interfaces.ts'
+import type { Incarnation, NetworkFaults, Schedule } from '../interfaces.ts'
 
 /** Bytes per microsecond: 1 Gbit/s. */
 const BYTES_PER_US = 125
@@ -28,14 +28,14 @@ export class Link {
   /** The maximum time after a partition heals until lost packets are retransmitted. */
   private backoffUs = 0
   /** Packets that belong to no stream and wait for the partition to heal. */
-  private parked: { readonly life: Life; readonly run: () => void }[] = []
+  private parked: { readonly incarnation: Incarnation; readonly run: () => void }[] = []
 
-  constructor(from: string, to: string, parts: { schedule: Schedule; random: Random; faults: () => NetworkFaults }) {
+  constructor(from: string, to: string, deps: { schedule: Schedule; random: Random; faults: () => NetworkFaults }) {
     this.from = from
     this.to = to
-    this.schedule = parts.schedule
-    this.random = parts.random
-    this.faultsOfNetwork = from === to ? () => LOOPBACK : parts.faults
+    this.schedule = deps.schedule
+    this.random = deps.random
+    this.faultsOfNetwork = from === to ? () => LOOPBACK : deps.faults
   }
 
   get faults(): NetworkFaults {
@@ -43,7 +43,7 @@ export class Link {
   }
 
   /** The link is partitioned. */
-  get holds(): boolean {
+  get isPartitioned(): boolean {
     return this.cutSinceUs !== null
   }
 
@@ -61,20 +61,20 @@ export class Link {
   }
 
   /** The same, but the packet may be lost: it arrives later after a retransmission, or never, which is null. */
-  fateUs(bytes: number): number | null {
+  lossyDelayUs(bytes: number): number | null {
     const { breakPer10k, retransmitPer10k, retransmitMeanUs } = this.faults
     const delayUs = this.delayUs(bytes)
     if (breakPer10k + retransmitPer10k === 0) return delayUs
-    const fate = this.random.below(10_000)
-    if (fate < breakPer10k) return null
-    if (fate >= breakPer10k + retransmitPer10k) return delayUs
+    const outcome = this.random.below(10_000)
+    if (outcome < breakPer10k) return null
+    if (outcome >= breakPer10k + retransmitPer10k) return delayUs
     return delayUs + (retransmitMeanUs >> 1) + this.random.below(retransmitMeanUs + 1)
   }
 
-  /** Carries a packet that belongs to no stream. `run` is called when it arrives, in an event of `life`. */
-  carry(life: Life, run: () => void, delayUs = this.delayUs()): void {
-    this.schedule.post(delayUs, life, () => {
-      if (this.holds) this.parked.push({ life, run })
+  /** Carries a packet that belongs to no stream. `run` is called when it arrives, in an event of `incarnation`. */
+  carry(incarnation: Incarnation, run: () => void, delayUs = this.delayUs()): void {
+    this.schedule.post(delayUs, incarnation, () => {
+      if (this.isPartitioned) this.parked.push({ incarnation, run })
       else run()
     })
   }
@@ -89,7 +89,7 @@ export class Link {
     if (cutSinceUs === null) return false
     this.backoffUs = Math.min(this.schedule.nowUs - cutSinceUs, MAX_BACKOFF_US)
     this.cutSinceUs = null
-    for (const { life, run } of this.parked.splice(0)) this.carry(life, run, this.resendUs())
+    for (const { incarnation, run } of this.parked.splice(0)) this.carry(incarnation, run, this.resendUs())
     return true
   }
 

@@ -1,8 +1,8 @@
 import type { ByteHandler, ByteStream } from '@millrace/base'
-import type { Life, Schedule } from '../interfaces.ts'
+import type { Incarnation, Schedule } from '../interfaces.ts'
 import type { Connection, ConnectionEnd } from './connection.ts'
 import type { Listening } from './host.ts'
-import type { StreamEnd } from './parcel.ts'
+import type { StreamEnd } from './packet.ts'
 import type { Pipe } from './pipe.ts'
 
 // As in production.
@@ -12,19 +12,19 @@ const ENDED: StreamEnd = { why: 'remote', detail: 'the other side closed the con
 const CUT_SHORT: StreamEnd = { why: 'broken', detail: 'the connection is gone (ECONNRESET)' }
 
 /** What both ends of a TCP connection need. */
-export interface ByteEndParts {
+export interface ByteEndDeps {
   readonly schedule: Schedule
   readonly connection: Connection
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly out: Pipe
   readonly remote: string
 }
 
 /** One end of a TCP connection. */
 abstract class ByteEnd implements ByteStream, ConnectionEnd {
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly remote: string
-  over = false
+  ended = false
   protected isOpen = false
   protected handler: ByteHandler | null = null
   protected readonly schedule: Schedule
@@ -33,23 +33,23 @@ abstract class ByteEnd implements ByteStream, ConnectionEnd {
   private paused = false
   private full = false
 
-  constructor({ schedule, connection, life, out, remote }: ByteEndParts) {
+  constructor({ schedule, connection, incarnation, out, remote }: ByteEndDeps) {
     this.schedule = schedule
     this.connection = connection
-    this.life = life
+    this.incarnation = incarnation
     this.out = out
     this.remote = remote
   }
 
   /** After a close this end still reads what arrives, and drops it. */
   get ready(): boolean {
-    return this.over || !this.paused
+    return this.ended || !this.paused
   }
 
   write(parts: readonly Uint8Array[], written?: () => void): boolean {
-    if (!this.over && parts.some(({ length }) => length > 0)) this.out.send(parts, written)
-    else if (written !== undefined) this.schedule.post(1, this.life, written)
-    if (this.over) return false
+    if (!this.ended && parts.some(({ length }) => length > 0)) this.out.send(parts, written)
+    else if (written !== undefined) this.schedule.post(1, this.incarnation, written)
+    if (this.ended) return false
     if (this.out.queuedBytes > HIGH_WATER_BYTES) this.full = true
     return !this.full
   }
@@ -71,40 +71,40 @@ abstract class ByteEnd implements ByteStream, ConnectionEnd {
   abstract connected(): void
   abstract take(bytes: Uint8Array): void
 
-  told({ why, detail }: StreamEnd): void {
-    if (this.over) return
+  onEnd({ why, detail }: StreamEnd): void {
+    if (this.ended) return
     if (why === 'remote') return this.finish(detail)
     this.end()
-    this.out.silence()
+    this.out.stopSending()
     this.handler?.closed(detail)
   }
 
   sent(): void {
-    if (!this.full || this.over || this.out.queuedBytes > 0) return
+    if (!this.full || this.ended || this.out.queuedBytes > 0) return
     this.full = false
     this.handler?.drained()
   }
 
   /** Sends what was written before, for a limited time. Data that still arrives is dropped. */
   protected finish(why: string): void {
-    if (this.over) return
-    this.schedule.post(1, this.life, () => this.handler?.closed(why))
+    if (this.ended) return
+    this.schedule.post(1, this.incarnation, () => this.handler?.closed(why))
     this.end()
     if (!this.isOpen) return this.connection.abort(this)
     this.out.sendEnd(ENDED)
-    this.schedule.post(LINGER_US, this.life, () => this.out.giveUp(CUT_SHORT))
+    this.schedule.post(LINGER_US, this.incarnation, () => this.out.giveUp(CUT_SHORT))
   }
 
   protected end(): void {
-    this.over = true
-    this.connection.over(this)
+    this.ended = true
+    this.connection.onEndClosed(this)
   }
 }
 
 /** The connecting end. */
 export class ConnectorEnd extends ByteEnd {
-  constructor(parts: ByteEndParts, handler: ByteHandler) {
-    super(parts)
+  constructor(deps: ByteEndDeps, handler: ByteHandler) {
+    super(deps)
     this.handler = handler
     // The last packet of the handshake arrives before any data.
     this.out.send([])
@@ -116,7 +116,7 @@ export class ConnectorEnd extends ByteEnd {
   }
 
   take(bytes: Uint8Array): void {
-    if (!this.over) this.handler?.data(bytes)
+    if (!this.ended) this.handler?.data(bytes)
   }
 }
 
@@ -124,9 +124,10 @@ export class ConnectorEnd extends ByteEnd {
 export class ListenerEnd extends ByteEnd {
   private readonly listening: Listening
   private readonly accept: (stream: ByteStream) => ByteHandler
+  private readTarget: Uint8Array | null = null
 
-  constructor(parts: ByteEndParts, listening: Listening, accept: ListenerEnd['accept']) {
-    super(parts)
+  constructor(deps: ByteEndDeps, listening: Listening, accept: ListenerEnd['accept']) {
+    super(deps)
     this.listening = listening
     this.accept = accept
   }
@@ -139,15 +140,24 @@ export class ListenerEnd extends ByteEnd {
   }
 
   take(bytes: Uint8Array): void {
-    if (this.over) return
-    if (this.handler !== null) return this.handler.data(bytes)
+    if (this.ended) return
+    if (this.handler !== null) return this.deliver(this.handler, bytes)
     if (!this.listening.open) return this.connection.abort(this)
     this.handler = this.accept(this)
-    this.schedule.post(1, this.life, () => this.opened())
+    this.schedule.post(1, this.incarnation, () => this.opened())
+  }
+
+  /** Like a socket, it reads into the memory that the handler offered after the previous chunk. */
+  private deliver(handler: ByteHandler, bytes: Uint8Array): void {
+    const target = this.readTarget?.subarray(0, bytes.length)
+    const fits = target?.length === bytes.length
+    if (fits) target.set(bytes)
+    handler.data(fits ? target : bytes)
+    this.readTarget = handler.readTarget?.() ?? null
   }
 
   private opened(): void {
-    if (this.over) return
+    if (this.ended) return
     this.isOpen = true
     this.handler?.opened()
     this.connection.ready(this)

@@ -1,25 +1,25 @@
 import type { Address, Lane } from '@millrace/base'
-import type { Life, Schedule } from '../interfaces.ts'
+import type { Incarnation, Schedule } from '../interfaces.ts'
 import type { Host, Kind, Process } from './host.ts'
 import type { Link } from '../faults/network.ts'
 import { Pipe } from './pipe.ts'
-import type { StreamEnd } from './parcel.ts'
+import type { StreamEnd } from './packet.ts'
 import type { PipeEnd } from './pipe.ts'
 import type { Slab } from './slab.ts'
 
 /** One end of a stream. */
 export interface ConnectionEnd extends PipeEnd {
   /** True if the handler is not called any more. */
-  readonly over: boolean
+  readonly ended: boolean
   /** Called at the connecting end when the handshake is complete. */
   connected(): void
 }
 
 /** What a connection needs from the network. */
-export interface Wires {
+export interface ConnectionDeps {
   readonly schedule: Schedule
   /** The owner of events that belong to no process, such as packets in flight. */
-  readonly wire: Life
+  readonly wire: Incarnation
   readonly slab: Slab
   link(from: string, to: string): Link
   host(name: string): Host
@@ -67,22 +67,22 @@ export class Connection {
   private readonly near: Side
   private far: Side | null = null
   private readonly name: string
-  private readonly wires: Wires
+  private readonly deps: ConnectionDeps
   private broken = false
   /** One machine was restarted and does not know the connection any more. It responds to the next packet with a reset. */
   private resets = false
   private silentS = 0
   private readonly keepaliveS: number
 
-  constructor(name: string, wires: Wires, process: Process, dial: Dial) {
+  constructor(name: string, deps: ConnectionDeps, process: Process, dial: Dial) {
     const own = process.host.name
     const target = OWN_NAMES.includes(dial.to.host) ? own : dial.to.host
     this.name = name
-    this.wires = wires
+    this.deps = deps
     this.dial = dial
     this.remote = `${own}:${process.host.freePort()}`
-    this.there = wires.link(own, target)
-    this.back = wires.link(target, own)
+    this.there = deps.link(own, target)
+    this.back = deps.link(target, own)
     this.keepaliveS = KEEPALIVE_MIN_S + this.there.random.below(KEEPALIVE_MAX_S - KEEPALIVE_MIN_S + 1)
     this.near = this.side(process, '>', (out) => dial.near(this, out))
   }
@@ -105,20 +105,20 @@ export class Connection {
 
   /** Sends the first packet of the handshake. */
   begin(): void {
-    this.there.carry(this.wires.wire, this.synArrives)
+    this.there.carry(this.deps.wire, this.synArrives)
   }
 
   /** An end is closed. What it sent before still arrives. */
-  over(end: ConnectionEnd): void {
+  onEndClosed(end: ConnectionEnd): void {
     const side = this.near.end === end ? this.near : this.far
     if (side === null || side.gone) return
     side.gone = true
-    if (this.near.gone && this.far?.gone !== false) this.wires.forget(this)
+    if (this.near.gone && this.far?.gone !== false) this.deps.forget(this)
   }
 
   /** A process closes its socket at once. Data that it has not sent yet is lost. */
   abort(end: ConnectionEnd): void {
-    this.letGo(this.near.end === end ? this.near : this.far, GONE)
+    this.closeSide(this.near.end === end ? this.near : this.far, GONE)
   }
 
   /** Breaks the connection for both ends. The first part of the data that is in flight may still arrive. */
@@ -126,9 +126,9 @@ export class Connection {
     if (this.broken) return
     this.broken = true
     const survives = this.there.faults.deliverAfterBreakPercent
-    this.near.out.snap(BROKEN, survives)
-    if (this.far !== null) this.far.out.snap(BROKEN, survives)
-    else this.there.carry(this.near.process.life, () => this.near.end.told(BROKEN))
+    this.near.out.sever(BROKEN, survives)
+    if (this.far !== null) this.far.out.sever(BROKEN, survives)
+    else this.there.carry(this.near.process.incarnation, () => this.near.end.onEnd(BROKEN))
   }
 
   /** A process has died. Its machine closes the sockets, unless it has lost its power, too. */
@@ -137,21 +137,21 @@ export class Connection {
       if (side?.process !== process) continue
       const { out, gone } = side
       this.other(side)?.out.discard()
-      if (!process.host.on) out.silence()
+      if (!process.host.on) out.stopSending()
       else if (gone) out.giveUp(GONE)
       // If the dead process had not read everything, its machine sends a reset, which may arrive before earlier data.
-      else if (this.there.random.below(2) === 0) out.snap(GONE, this.there.faults.deliverAfterBreakPercent)
+      else if (this.there.random.below(2) === 0) out.sever(GONE, this.there.faults.deliverAfterBreakPercent)
       else out.hangUp(GONE)
-      this.over(side.end)
+      this.onEndClosed(side.end)
     }
   }
 
   /** A machine that lost its power has it again. */
   rebooted(host: Host): void {
     for (const side of [this.near, this.far]) {
-      if (side === null || side.process.host !== host || !side.process.life.over) continue
+      if (side === null || side.process.host !== host || !side.process.incarnation.over) continue
       this.resets = true
-      if (this.other(side)?.out.isWaiting === true) this.unheard()
+      if (this.other(side)?.out.isWaiting === true) this.onUndeliverable()
     }
   }
 
@@ -167,40 +167,41 @@ export class Connection {
   keepAlive(): void {
     const { near, far } = this
     if (far === null) return
-    const silent = this.there.isSilent || this.back.isSilent || !speaks(near) || !speaks(far)
+    const silent = this.there.isSilent || this.back.isSilent || !isResponsive(near) || !isResponsive(far)
     this.silentS = silent ? this.silentS + 1 : 0
-    if (this.silentS >= this.keepaliveS) for (const side of [near, far]) this.forsake(side)
+    if (this.silentS >= this.keepaliveS) for (const side of [near, far]) this.timeOut(side)
   }
 
-  private forsake(side: Side): void {
-    if (side.gone || side.timedOut || !speaks(side)) return
+  private timeOut(side: Side): void {
+    if (side.gone || side.timedOut || !isResponsive(side)) return
     side.timedOut = true
-    this.wires.schedule.post(this.there.random.below(1_000_000), side.process.life, () => {
-      if (side.end.over) return
-      this.letGo(side, GONE)
-      side.end.told(SILENT)
+    this.deps.schedule.post(this.there.random.below(1_000_000), side.process.incarnation, () => {
+      if (side.end.ended) return
+      this.closeSide(side, GONE)
+      side.end.onEnd(SILENT)
     })
   }
 
-  private letGo(side: Side | null, farewell: StreamEnd): void {
+  private closeSide(side: Side | null, streamEnd: StreamEnd): void {
     if (side === null) return
-    side.out.hangUp(farewell)
+    side.out.hangUp(streamEnd)
     this.other(side)?.out.discard()
-    this.over(side.end)
+    this.onEndClosed(side.end)
   }
 
   private readonly synArrives = (): void => {
     const { there, back, dial, near } = this
-    const host = this.wires.host(there.to)
+    const host = this.deps.host(there.to)
     if (near.gone || this.broken) return
-    if (!host.on) return void host.dialling.push(() => there.carry(this.wires.wire, this.synArrives, there.resendUs()))
+    if (!host.on) return void host.dialling.push(() => there.carry(this.deps.wire, this.synArrives, there.resendUs()))
     const listening = host.ports.get(dial.to.port)
-    if (listening === undefined || listening.kind !== dial.kind) return back.carry(near.process.life, this.refused)
+    if (listening === undefined || listening.kind !== dial.kind)
+      return back.carry(near.process.incarnation, this.refused)
     this.far = this.side(listening.process, '<', (out) => listening.answer(listening, this, out))
     this.far.out.to = near.end
     near.out.to = this.far.end
     this.far.out.connect()
-    back.carry(near.process.life, this.established)
+    back.carry(near.process.incarnation, this.established)
   }
 
   private readonly established = (): void => {
@@ -211,28 +212,28 @@ export class Connection {
 
   private readonly refused = (): void => {
     const { host, port } = this.dial.to
-    this.near.end.told({ why: 'broken', detail: `nobody listens at ${host}:${port} (ECONNREFUSED)` })
+    this.near.end.onEnd({ why: 'broken', detail: `nobody listens at ${host}:${port} (ECONNREFUSED)` })
   }
 
   /** Data was sent to an end that does not exist any more. */
-  private unheard(): void {
+  private onUndeliverable(): void {
     if (!this.resets || this.broken) return
     this.broken = true
-    const side = this.near.process.life.over ? this.near : this.far
+    const side = this.near.process.incarnation.over ? this.near : this.far
     side?.out.hangUp(RESET)
   }
 
   private side(process: Process, way: '>' | '<', make: (out: Pipe) => ConnectionEnd): Side {
     const [link, back] = way === '>' ? [this.there, this.back] : [this.back, this.there]
     const out = new Pipe({
-      schedule: this.wires.schedule,
+      schedule: this.deps.schedule,
       link,
       back,
       lane: this.name + way,
-      slab: this.wires.slab,
+      slab: this.deps.slab,
       chunked: this.dial.kind === 'bytes',
       lost: () => this.break(),
-      unheard: () => this.unheard(),
+      onUndeliverable: () => this.onUndeliverable(),
     })
     const end = make(out)
     out.from = end
@@ -246,6 +247,6 @@ export class Connection {
 }
 
 /** Whether the process at this end runs, and so can answer a keepalive. */
-function speaks({ process: { life } }: Side): boolean {
-  return !life.over && !life.paused
+function isResponsive({ process: { incarnation } }: Side): boolean {
+  return !incarnation.over && !incarnation.paused
 }

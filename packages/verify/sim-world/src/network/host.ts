@@ -1,4 +1,4 @@
-import type { Life } from '../interfaces.ts'
+import type { Incarnation } from '../interfaces.ts'
 import type { Connection, ConnectionEnd } from './connection.ts'
 import type { Pipe } from './pipe.ts'
 
@@ -39,11 +39,11 @@ export class Host {
 /** A process on a machine, with its sockets. */
 export class Process {
   readonly host: Host
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly connections = new Set<Connection>()
 
-  constructor(host: Host, life: Life) {
+  constructor(host: Host, incarnation: Incarnation) {
     this.host = host
-    this.life = life
+    this.incarnation = incarnation
   }
 }

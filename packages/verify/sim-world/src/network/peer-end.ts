@@ -1,10 +1,10 @@
-import { assert } from '@millrace/base'
+import { assert, onRecycle } from '@millrace/base'
 import type { Accepted, Lane, PeerHandler, PeerStream, Refusal, Timer } from '@millrace/base'
 import { MAX_FRAME_BYTES } from '@millrace/runtime'
-import type { Life, Schedule } from '../interfaces.ts'
+import type { Incarnation, Schedule } from '../interfaces.ts'
 import type { Connection, ConnectionEnd } from './connection.ts'
 import type { Listening } from './host.ts'
-import type { StreamEnd } from './parcel.ts'
+import type { StreamEnd } from './packet.ts'
 import type { Pipe } from './pipe.ts'
 
 // As in production.
@@ -15,28 +15,28 @@ const LINGER_US = 1_000_000
 const CANCELLED: StreamEnd = { why: 'broken', detail: 'the connection to the peer is gone' }
 
 /** What both ends of a stream between nodes need. */
-export interface PeerEndParts {
+export interface PeerEndDeps {
   readonly schedule: Schedule
   readonly connection: Connection
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly out: Pipe
 }
 
 /** One end of a stream between nodes. */
 abstract class PeerEnd implements PeerStream, ConnectionEnd {
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly ready = true
-  over = false
+  ended = false
   protected handler: PeerHandler | null = null
   protected readonly schedule: Schedule
   protected readonly connection: Connection
   protected readonly out: Pipe
   private full = false
 
-  constructor({ schedule, connection, life, out }: PeerEndParts) {
+  constructor({ schedule, connection, incarnation, out }: PeerEndDeps) {
     this.schedule = schedule
     this.connection = connection
-    this.life = life
+    this.incarnation = incarnation
     this.out = out
   }
 
@@ -46,7 +46,7 @@ abstract class PeerEnd implements PeerStream, ConnectionEnd {
 
   send(frame: Uint8Array): boolean {
     assert(frame.length <= MAX_FRAME_BYTES, `a frame has ${frame.length} bytes; the limit is ${MAX_FRAME_BYTES}`)
-    if (this.over) return false
+    if (this.ended) return false
     this.out.send([frame])
     if (this.out.queuedBytes >= HIGH_WATER_BYTES) this.full = true
     return !this.full
@@ -60,27 +60,27 @@ abstract class PeerEnd implements PeerStream, ConnectionEnd {
   abstract connected(): void
   abstract take(bytes: Uint8Array): void
 
-  told({ why, detail }: StreamEnd): void {
-    if (this.over) return
+  onEnd({ why, detail }: StreamEnd): void {
+    if (this.ended) return
     this.end()
-    this.out.silence()
+    this.out.stopSending()
     this.handler?.closed(why, detail)
   }
 
   sent(): void {
-    if (!this.full || this.over || this.out.queuedBytes > LOW_WATER_BYTES) return
+    if (!this.full || this.ended || this.out.queuedBytes > LOW_WATER_BYTES) return
     this.full = false
     this.handler?.drained()
   }
 
   protected end(): void {
-    this.over = true
-    this.connection.over(this)
+    this.ended = true
+    this.connection.onEndClosed(this)
   }
 
   /** Calls the handler in a later event, also if the handler's own process closed the stream. */
   protected closedHere(reason: string): void {
-    this.schedule.post(1, this.life, () => this.handler?.closed('local', reason))
+    this.schedule.post(1, this.incarnation, () => this.handler?.closed('local', reason))
   }
 }
 
@@ -89,17 +89,19 @@ export class OpenerEnd extends PeerEnd {
   private opened = false
   private readonly timeout: Timer
 
-  constructor(parts: PeerEndParts, hello: Uint8Array, handler: PeerHandler) {
-    super(parts)
+  constructor(deps: PeerEndDeps, hello: Uint8Array, handler: PeerHandler) {
+    super(deps)
     this.handler = handler
-    this.timeout = this.schedule.post(OPEN_TIMEOUT_US, this.life, () => this.giveUp())
+    this.timeout = this.schedule.post(OPEN_TIMEOUT_US, this.incarnation, () => this.giveUp())
     this.send(hello)
   }
 
   connected(): void {}
 
   take(bytes: Uint8Array): void {
-    if (this.over) return
+    if (this.ended) return
+    // Production recycles only large frames. Here any use of a recycled frame shows.
+    if (this.connection.dial.lane === 'replication') onRecycle(bytes, () => bytes.fill(0xdd))
     if (this.opened) return this.handler?.frame(bytes)
     this.opened = true
     this.timeout.cancel()
@@ -108,11 +110,11 @@ export class OpenerEnd extends PeerEnd {
 
   /** Sends the rest of the data after a close, for a limited time. */
   close(reason: string): void {
-    if (this.over) return
+    if (this.ended) return
     this.closedHere(reason)
     if (!this.opened) return this.cancel()
     this.out.sendEnd({ why: 'remote', detail: 'the peer closed the stream' })
-    this.schedule.post(LINGER_US, this.life, () => this.out.giveUp(CANCELLED))
+    this.schedule.post(LINGER_US, this.incarnation, () => this.out.giveUp(CANCELLED))
     this.end()
   }
 
@@ -139,8 +141,8 @@ export class AcceptorEnd extends PeerEnd {
   /** Frames that were sent inside of `accept`. They follow the hello. */
   private early: Uint8Array[] | null = []
 
-  constructor(parts: PeerEndParts, listening: Listening, accept: AcceptorEnd['accept']) {
-    super(parts)
+  constructor(deps: PeerEndDeps, listening: Listening, accept: AcceptorEnd['accept']) {
+    super(deps)
     this.listening = listening
     this.accept = accept
   }
@@ -152,19 +154,19 @@ export class AcceptorEnd extends PeerEnd {
   }
 
   override send(frame: Uint8Array): boolean {
-    if (this.early === null || this.over) return super.send(frame)
+    if (this.early === null || this.ended) return super.send(frame)
     this.early.push(frame)
     return true
   }
 
   take(bytes: Uint8Array): void {
-    if (this.over) return
+    if (this.ended) return
     if (this.handler === null) this.greet(bytes)
     else this.handler.frame(bytes)
   }
 
   close(reason: string): void {
-    if (this.over) return
+    if (this.ended) return
     this.closedHere(reason)
     this.out.sendEnd({ why: 'remote', detail: reason })
     this.end()
@@ -175,7 +177,7 @@ export class AcceptorEnd extends PeerEnd {
     const answer = this.accept(hello, this.connection.dial.lane, this)
     if ('refused' in answer) return this.refuse(answer.refused)
     this.handler = answer.handler
-    if (this.over) return
+    if (this.ended) return
     const early = this.early ?? []
     this.early = null
     this.out.send([answer.hello])
@@ -183,7 +185,7 @@ export class AcceptorEnd extends PeerEnd {
   }
 
   private refuse(detail: string): void {
-    if (this.over) return
+    if (this.ended) return
     this.out.sendEnd({ why: 'refused', detail })
     this.end()
   }

@@ -1,4 +1,4 @@
-import { addressText } from '@millrace/base'
+import { formatAddress } from '@millrace/base'
 import type {
   Accepted,
   Address,
@@ -52,13 +52,17 @@ export class SimPeers implements Peers {
   ): void {
     const { sockets, process } = this
     const answer: Answer = (listening, connection, out) =>
-      new AcceptorEnd({ schedule: sockets.schedule, life: process.life, connection, out }, listening, accept)
+      new AcceptorEnd(
+        { schedule: sockets.schedule, incarnation: process.incarnation, connection, out },
+        listening,
+        accept,
+      )
     sockets.listen(process, at, { kind: 'peer', answer }, done)
   }
 
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream {
     const { schedule } = this.sockets
-    const { life } = this.process
+    const { incarnation } = this.process
     const problem = addressProblem(to)
     if (problem !== null) return this.broken(problem, handler)
     let opener: OpenerEnd | null = null
@@ -66,25 +70,25 @@ export class SimPeers implements Peers {
       kind: 'peer',
       to,
       lane,
-      near: (connection, out) => (opener = new OpenerEnd({ schedule, connection, life, out }, hello, handler)),
+      near: (connection, out) => (opener = new OpenerEnd({ schedule, connection, incarnation, out }, hello, handler)),
     })
     return opener as unknown as OpenerEnd
   }
 
   probe(to: Address, done: (seen: Seen) => void): void {
     if (addressProblem(to) === null) this.sockets.probe(this.process, to, done)
-    else this.sockets.schedule.post(1, this.process.life, () => done('unknown'))
+    else this.sockets.schedule.post(1, this.process.incarnation, () => done('unknown'))
   }
 
   /** The stream to an invalid address: it closes without ever opening. */
   private broken(detail: string, handler: PeerHandler): PeerStream {
-    let over = false
+    let ended = false
     const end = (why: 'local' | 'broken', text: string): void => {
-      if (over) return
-      over = true
-      this.sockets.schedule.post(1, this.process.life, () => handler.closed(why, text))
+      if (ended) return
+      ended = true
+      this.sockets.schedule.post(1, this.process.incarnation, () => handler.closed(why, text))
     }
-    this.sockets.schedule.post(1, this.process.life, () => end('broken', detail))
+    this.sockets.schedule.post(1, this.process.incarnation, () => end('broken', detail))
     return { send: () => false, sendParts: () => false, queuedBytes: 0, close: (reason) => end('local', reason) }
   }
 }
@@ -103,7 +107,7 @@ export class SimStreams implements ByteStreams {
     const { sockets, process } = this
     const answer: Answer = (listening, connection, out) =>
       new ListenerEnd(
-        { schedule: sockets.schedule, life: process.life, connection, out, remote: connection.remote },
+        { schedule: sockets.schedule, incarnation: process.incarnation, connection, out, remote: connection.remote },
         listening,
         accept,
       )
@@ -112,8 +116,8 @@ export class SimStreams implements ByteStreams {
 
   connect(to: Address, handler: ByteHandler): ByteStream {
     const { schedule } = this.sockets
-    const { life } = this.process
-    const remote = addressText(to)
+    const { incarnation } = this.process
+    const remote = formatAddress(to)
     const problem = addressProblem(to)
     if (problem !== null) return this.unconnected(remote, problem, handler)
     let connector: ConnectorEnd | null = null
@@ -121,14 +125,15 @@ export class SimStreams implements ByteStreams {
       kind: 'bytes',
       to,
       lane: 'control',
-      near: (connection, out) => (connector = new ConnectorEnd({ schedule, connection, life, out, remote }, handler)),
+      near: (connection, out) =>
+        (connector = new ConnectorEnd({ schedule, connection, incarnation, out, remote }, handler)),
     })
     return connector as unknown as ConnectorEnd
   }
 
   /** The stream to an invalid address: it closes without ever opening. */
   private unconnected(remote: string, problem: string, handler: ByteHandler): ByteStream {
-    const later = (run: () => void): void => void this.sockets.schedule.post(1, this.process.life, run)
+    const later = (run: () => void): void => void this.sockets.schedule.post(1, this.process.incarnation, run)
     later(() => handler.closed(problem))
     const nothing = (): void => {}
     const write: ByteStream['write'] = (_parts, written) => {

@@ -1,8 +1,8 @@
-import { addressText, IoError } from '@millrace/base'
+import { formatAddress, getOrInsert, IoError } from '@millrace/base'
 import type { Address, ByteStreams, Done, Listener, Peers, Random } from '@millrace/base'
-import type { Life, Network, NetworkFaults, Schedule } from '../interfaces.ts'
+import type { Incarnation, Network, NetworkFaults, Schedule } from '../interfaces.ts'
 import { Connection, OWN_NAMES } from './connection.ts'
-import type { Dial, Wires } from './connection.ts'
+import type { Dial, ConnectionDeps } from './connection.ts'
 import { Host, Process } from './host.ts'
 import type { Answer, Kind, Listening } from './host.ts'
 import { Link } from '../faults/network.ts'
@@ -11,13 +11,13 @@ import type { Seen, Sockets } from './process-streams.ts'
 import { Slab } from './slab.ts'
 
 /** What a network needs. */
-export interface NetworkParts {
+export interface NetworkDeps {
   readonly schedule: Schedule
   readonly random: Random
 }
 
 /** A network without faults. */
-export const CALM: NetworkFaults = {
+export const FAULTLESS: NetworkFaults = {
   delayMinUs: 100,
   delayMeanUs: 300,
   breakPer10k: 0,
@@ -31,36 +31,36 @@ const SECOND_US = 1_000_000
 const NO_LISTENER = undefined as unknown as Listener
 
 /** Creates a {@link Network}. Every host name is valid; a host on which no process listens refuses connections. */
-export function createNetwork(parts: NetworkParts, faults: NetworkFaults = CALM): SimNetwork {
-  return new SimNetwork(parts, faults)
+export function createNetwork(deps: NetworkDeps, faults: NetworkFaults = FAULTLESS): SimNetwork {
+  return new SimNetwork(deps, faults)
 }
 
-export class SimNetwork implements Network, Wires, Sockets {
+export class SimNetwork implements Network, ConnectionDeps, Sockets {
   faults: NetworkFaults
   readonly schedule: Schedule
-  readonly wire: Life
+  readonly wire: Incarnation
   readonly slab = new Slab()
   private readonly random: Random
   private readonly hosts = new Map<string, Host>()
   private readonly links = new Map<string, Map<string, Link>>()
-  private readonly processes = new Map<Life, Process>()
+  private readonly processes = new Map<Incarnation, Process>()
   private readonly connections = new Set<Connection>()
   private dials = 0
   private watching = false
 
-  constructor({ schedule, random }: NetworkParts, faults: NetworkFaults) {
+  constructor({ schedule, random }: NetworkDeps, faults: NetworkFaults) {
     this.schedule = schedule
     this.random = random
     this.faults = faults
-    this.wire = schedule.newLife('network')
+    this.wire = schedule.newIncarnation('network')
   }
 
-  peers(host: string, life: Life): Peers {
-    return new SimPeers(this, this.process(host, life))
+  peers(host: string, incarnation: Incarnation): Peers {
+    return new SimPeers(this, this.process(host, incarnation))
   }
 
-  streams(host: string, life: Life): ByteStreams {
-    return new SimStreams(this, this.process(host, life))
+  streams(host: string, incarnation: Incarnation): ByteStreams {
+    return new SimStreams(this, this.process(host, incarnation))
   }
 
   cut(from: string, to: string): void {
@@ -101,14 +101,11 @@ export class SimNetwork implements Network, Wires, Sockets {
   // Called by connections and processes.
 
   host(name: string): Host {
-    let host = this.hosts.get(name)
-    if (host === undefined) this.hosts.set(name, (host = new Host(name)))
-    return host
+    return getOrInsert(this.hosts, name, () => new Host(name))
   }
 
   link(from: string, to: string): Link {
-    let links = this.links.get(from)
-    if (links === undefined) this.links.set(from, (links = new Map()))
+    const links = getOrInsert(this.links, from, () => new Map())
     let link = links.get(to)
     if (link !== undefined) return link
     const random = this.random.fork(`${from}>${to}`)
@@ -125,34 +122,34 @@ export class SimNetwork implements Network, Wires, Sockets {
   dial(process: Process, dial: Dial): void {
     const connection = new Connection(`s${++this.dials}`, this, process, dial)
     // A process may exit in the middle of an event. Code that runs in the rest of that event must not send anything.
-    if (process.life.over) return
+    if (process.incarnation.over) return
     this.connections.add(connection)
     connection.begin()
     if (dial.kind === 'peer') this.watch()
   }
 
   listen(process: Process, at: Address, what: { kind: Kind; answer: Answer }, done: Done<Listener>): void {
-    const { host, life } = process
-    if (life.over) return
+    const { host, incarnation } = process
+    if (incarnation.over) return
     const later = (error: IoError | null, listener: Listener): void =>
-      void this.schedule.post(1, life, () => done(error, listener))
-    const place = addressText(at)
+      void this.schedule.post(1, incarnation, () => done(error, listener))
+    const address = formatAddress(at)
     if (at.host !== host.name && at.host !== '' && !OWN_NAMES.includes(at.host))
-      return later(new IoError('EIO', place, `${at.host} is not an address of ${host.name}`), NO_LISTENER)
+      return later(new IoError('EIO', address, `${at.host} is not an address of ${host.name}`), NO_LISTENER)
     const port = at.port === 0 ? host.freePort() : at.port
-    if (host.ports.has(port)) return later(new IoError('EADDRINUSE', place, 'the address is in use'), NO_LISTENER)
+    if (host.ports.has(port)) return later(new IoError('EADDRINUSE', address, 'the address is in use'), NO_LISTENER)
     const listening: Listening = { ...what, process, open: true }
     host.ports.set(port, listening)
     const close = (closed: Done<void>): void => {
       if (listening.open) host.ports.delete(port)
       listening.open = false
-      this.schedule.post(1, life, () => closed(null))
+      this.schedule.post(1, incarnation, () => closed(null))
     }
     later(null, { address: { host: at.host, port }, close })
   }
 
   probe(process: Process, to: Address, done: (seen: Seen) => void): void {
-    const { host, life } = process
+    const { host, incarnation } = process
     const name = OWN_NAMES.includes(to.host) ? host.name : to.host
     const [there, back] = [this.link(host.name, name), this.link(name, host.name)]
     let answered = false
@@ -162,24 +159,24 @@ export class SimNetwork implements Network, Wires, Sockets {
       timeout.cancel()
       done(seen)
     }
-    const timeout = this.schedule.post(PROBE_TIMEOUT_US, life, () => answer('unknown'))
+    const timeout = this.schedule.post(PROBE_TIMEOUT_US, incarnation, () => answer('unknown'))
     there.carry(this.wire, () => {
       const found = this.host(name)
-      if (found.on) back.carry(life, () => answer(found.ports.has(to.port) ? 'alive' : 'refused'))
+      if (found.on) back.carry(incarnation, () => answer(found.ports.has(to.port) ? 'alive' : 'refused'))
     })
   }
 
-  private process(name: string, life: Life): Process {
-    let process = this.processes.get(life)
+  private process(name: string, incarnation: Incarnation): Process {
+    let process = this.processes.get(incarnation)
     if (process !== undefined) return process
-    process = new Process(this.host(name), life)
-    this.processes.set(life, process)
-    life.atEnd(() => this.died(process))
+    process = new Process(this.host(name), incarnation)
+    this.processes.set(incarnation, process)
+    incarnation.atEnd(() => this.died(process))
     return process
   }
 
   private died(process: Process): void {
-    this.processes.delete(process.life)
+    this.processes.delete(process.incarnation)
     const { ports } = process.host
     for (const [port, listening] of ports) {
       if (listening.process !== process) continue

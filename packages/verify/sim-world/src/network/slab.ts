@@ -1,4 +1,4 @@
-import { gatherInto } from '@millrace/base'
+import { concatInto } from '@millrace/base'
 
 const SLAB_BYTES = 64 * 1024
 /** Larger chunks get an ArrayBuffer of their own. */
@@ -13,7 +13,7 @@ export class Slab {
 
   /** Copies all parts into one buffer, which belongs to the receiver. */
   copy(parts: readonly Uint8Array[], length: number): Uint8Array {
-    return gatherInto(this.take(length), parts)
+    return concatInto(this.take(length), parts)
   }
 
   private take(length: number): Buffer {

@@ -32,7 +32,7 @@ export class Digest {
   text(text: string): void {
     let hash = this.words.get(text)
     if (hash === undefined) {
-      hash = hashOf(text)
+      hash = fnv1a(text)
       if (this.words.size < KNOWN_WORDS) this.words.set(text, hash)
     }
     this.word(hash)
@@ -54,14 +54,14 @@ export class Digest {
 }
 
 /** FNV-1a over the characters of a string. */
-export function hashOf(text: string): number {
+export function fnv1a(text: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
   return hash >>> 0
 }
 
 /** The finaliser of MurmurHash3. */
-export function mixed(word: number): number {
+export function finalize(word: number): number {
   let mix = word ^ (word >>> 16)
   mix = Math.imul(mix, 0x85ebca6b)
   mix ^= mix >>> 13

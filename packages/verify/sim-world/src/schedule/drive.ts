@@ -1,9 +1,9 @@
-import { guarded } from './guard.ts'
+import { withGuard } from './guard.ts'
 import type { Guard } from './guard.ts'
 import type { SimSchedule } from './schedule.ts'
 
 /** Yields to the real event loop after this many events. */
-const EVENTS_PER_BREATH = 20_000
+const EVENTS_PER_YIELD = 20_000
 
 /** When `drive` stops: at the first of these conditions. */
 export interface DriveOptions {
@@ -26,7 +26,7 @@ export type DriveEnd = 'until' | 'time' | 'events' | 'idle'
  * driven further after that.
  */
 export function drive(schedule: SimSchedule, options: DriveOptions = {}): Promise<DriveEnd> {
-  return guarded(async (guard) => {
+  return withGuard(async (guard) => {
     if (guard.driving) throw new Error('another simulation runs in this process')
     guard.driving = true
     guard.caught = null
@@ -41,9 +41,9 @@ export function drive(schedule: SimSchedule, options: DriveOptions = {}): Promis
 async function run(schedule: SimSchedule, guard: Guard, options: DriveOptions): Promise<DriveEnd> {
   const { untilUs = Number.POSITIVE_INFINITY, until, afterEvent, maxEvents = Number.POSITIVE_INFINITY } = options
   const lastEvent = schedule.events + maxEvents
-  let breath = schedule.events + EVENTS_PER_BREATH
+  let nextYield = schedule.events + EVENTS_PER_YIELD
   // Code that ran before `drive` may have left microtasks.
-  await settle(guard)
+  await drainMicrotasks(guard)
   for (;;) {
     if (until?.() === true) return 'until'
     if (schedule.events >= lastEvent) return 'events'
@@ -55,13 +55,13 @@ async function run(schedule: SimSchedule, guard: Guard, options: DriveOptions): 
     } finally {
       guard.armed = false
     }
-    if (guard.promises !== before) await settle(guard)
+    if (guard.promises !== before) await drainMicrotasks(guard)
     if (guard.caught !== null) throw guard.caught
     if (!ran) break
     afterEvent?.()
-    if (schedule.events >= breath) {
-      breath = schedule.events + EVENTS_PER_BREATH
-      await guard.breathe()
+    if (schedule.events >= nextYield) {
+      nextYield = schedule.events + EVENTS_PER_YIELD
+      await guard.yieldToEventLoop()
     }
   }
   schedule.pass(untilUs)
@@ -69,7 +69,7 @@ async function run(schedule: SimSchedule, guard: Guard, options: DriveOptions): 
 }
 
 /** Runs all microtasks, with the guard active. */
-async function settle(guard: Guard): Promise<void> {
+async function drainMicrotasks(guard: Guard): Promise<void> {
   guard.armed = true
   await guard.microtasks()
   guard.armed = false

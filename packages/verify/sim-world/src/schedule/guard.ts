@@ -5,7 +5,7 @@ import { promiseHooks } from 'node:v8'
 const require = createRequire(import.meta.url)
 
 /** The property of `process` that holds the guard. There is only one, because it replaces global functions. */
-const STANDS = 'millraceSimulationGuard'
+const GUARD_PROPERTY = 'millraceSimulationGuard'
 
 /** A global function that the guard has replaced. */
 interface Replaced {
@@ -17,7 +17,7 @@ interface Replaced {
 type AnyFunction = (...parameters: unknown[]) => unknown
 
 /** The functions that give real time, real randomness or real I/O: a prefix for messages, the object, and the names. */
-function waysOut(): [string, object, readonly string[]][] {
+function forbiddenGlobals(): [string, object, readonly string[]][] {
   const crypto = require('node:crypto') as object
   const timers = require('node:timers') as object
   const sources = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID']
@@ -34,9 +34,9 @@ function waysOut(): [string, object, readonly string[]][] {
 }
 
 /** Installs the guard while `run` lasts. A call inside of another one uses the same guard. */
-export async function guarded<T>(run: (guard: Guard) => Promise<T>): Promise<T> {
-  const standing = (process as unknown as Record<string, Guard | undefined>)[STANDS]
-  if (standing !== undefined) return run(standing)
+export async function withGuard<T>(run: (guard: Guard) => Promise<T>): Promise<T> {
+  const installed = (process as unknown as Record<string, Guard | undefined>)[GUARD_PROPERTY]
+  if (installed !== undefined) return run(installed)
   const guard = new Guard()
   try {
     guard.install()
@@ -65,8 +65,9 @@ export class Guard {
   private unhook: Function | null = null
 
   install(): void {
-    this.replace(process, STANDS, this)
-    for (const [prefix, owner, names] of waysOut()) for (const name of names) this.close(owner, name, prefix + name)
+    this.replace(process, GUARD_PROPERTY, this)
+    for (const [prefix, owner, names] of forbiddenGlobals())
+      for (const name of names) this.forbid(owner, name, prefix + name)
     this.replaceDate()
     syncBuiltinESMExports()
     const count = (): void => void this.promises++
@@ -90,15 +91,15 @@ export class Guard {
   }
 
   /** Lets the event loop of the real process run once. */
-  breathe(): Promise<void> {
+  yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => void this.immediate(resolve))
   }
 
-  private close(owner: object, name: string, told: string): void {
+  private forbid(owner: object, name: string, label: string): void {
     const held = (owner as Record<string, unknown>)[name] as AnyFunction
     const { check } = this
     this.replace(owner, name, function (this: unknown, ...parameters: unknown[]) {
-      check(told)
+      check(label)
       return Reflect.apply(held, this, parameters)
     })
   }
@@ -132,13 +133,13 @@ export class Guard {
     // The frames are this function, the replaced function and its caller. The stack of an error cannot be used, because test runners rewrite it.
     const caller = getCallSites(3)[2]
     if (caller?.scriptName.startsWith('node:')) return
-    const error = new Error(`${what} was called while a simulation ran, ${told(caller)}`)
+    const error = new Error(`${what} was called while a simulation ran, ${formatCallSite(caller)}`)
     this.caught ??= error
     throw error
   }
 }
 
-function told(caller: CallSiteObject | undefined): string {
+function formatCallSite(caller: CallSiteObject | undefined): string {
   if (caller === undefined) return 'at somewhere'
   const { functionName, scriptName, lineNumber, columnNumber } = caller
   return `at ${functionName} (${scriptName}:${lineNumber}:${columnNumber})`

@@ -1,9 +1,9 @@
 import { assert, type Random } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
-import type { Life, Schedule } from '../interfaces.ts'
-import { Digest, hashOf, mixed } from './digest.ts'
-import { SimEvent, EventQueue } from './event-queue.ts'
-import { LifeEnded, type LifeKeeper, SimLife, UncaughtError } from './life.ts'
+import type { Incarnation, Schedule } from '../interfaces.ts'
+import { Digest, fnv1a, finalize } from './digest.ts'
+import { SimEvent, IncarnationEnded, type IncarnationOwner, SimIncarnation, UncaughtError } from './incarnation.ts'
+import { EventQueue } from './event-queue.ts'
 
 /** A callback at the end of a turn may register another one. After this many rounds the rest waits for the next turn, as in production. */
 const ROUNDS_PER_TURN = 16
@@ -28,10 +28,10 @@ export function createSchedule(random: Random, options: ScheduleOptions = {}): S
   return new SimSchedule(random, options)
 }
 
-export class SimSchedule implements Schedule, LifeKeeper {
+export class SimSchedule implements Schedule, IncarnationOwner {
   nowUs = 0
   events = 0
-  lastLife: Life | null = null
+  lastIncarnation: Incarnation | null = null
   private readonly queue = new EventQueue()
   private readonly hash = new Digest()
   private readonly laneHashes = new Map<string, number>()
@@ -39,8 +39,8 @@ export class SimSchedule implements Schedule, LifeKeeper {
   private readonly salt: number
   private readonly longTurnPercent: number
   private readonly trace: ((line: string) => void) | undefined
-  /** The lives that registered callbacks for the end of this turn. */
-  private ending: SimLife[] = []
+  /** The incarnations that registered callbacks for the end of this turn. */
+  private ending: SimIncarnation[] = []
   private running = false
   private order = 0
   private turns = 0
@@ -58,23 +58,23 @@ export class SimSchedule implements Schedule, LifeKeeper {
     return this.hash.toString()
   }
 
-  /** Whether no event is left, except those of paused lives. */
+  /** Whether no event is left, except those of paused incarnations. */
   get idle(): boolean {
     return this.queue.size === 0
   }
 
-  post(delayUs: number, life: Life, run: () => void, lane?: string): SimEvent {
+  post(delayUs: number, incarnation: Incarnation, run: () => void, lane?: string): SimEvent {
     assert(delayUs < Number.MAX_SAFE_INTEGER, `${delayUs} is not a valid delay`)
     const atUs = delayUs > 0 ? this.nowUs + Math.ceil(delayUs) : this.nowUs
     const order = this.order++
-    const event = new SimEvent(atUs, this.tie(atUs, order, lane), order, life as SimLife, run, lane)
-    if (life.over) event.run = null
+    const event = new SimEvent(atUs, this.tie(atUs, order, lane), order, incarnation as SimIncarnation, run, lane)
+    if (incarnation.over) event.run = null
     else this.queue.push(event)
     return event
   }
 
-  endOfTurn(life: Life, run: () => void): void {
-    const own = life as SimLife
+  endOfTurn(incarnation: Incarnation, run: () => void): void {
+    const own = incarnation as SimIncarnation
     if (own.over) return
     own.ends.push(run)
     if (own.endsTurn) return
@@ -87,31 +87,31 @@ export class SimSchedule implements Schedule, LifeKeeper {
     this.hash.text(what)
     if (typeof value === 'number') this.hash.number(value)
     else if (value !== undefined) this.hash.bytes(value)
-    this.trace?.(`${this.nowUs} ${what} ${traced(value)}`)
+    this.trace?.(`${this.nowUs} ${what} ${formatForTrace(value)}`)
   }
 
-  newLife(name: string): Life {
+  newIncarnation(name: string): Incarnation {
     this.note(name)
-    return new SimLife(name, this)
+    return new SimIncarnation(name, this)
   }
 
-  end(life: Life): void {
-    if (life.over) return
+  end(incarnation: Incarnation): void {
+    if (incarnation.over) return
     this.note('ends')
-    ;(life as SimLife).end()
+    ;(incarnation as SimIncarnation).end()
     this.sweep()
   }
 
-  pause(life: Life): void {
-    if (!life.over) (life as SimLife).paused = true
+  pause(incarnation: Incarnation): void {
+    if (!incarnation.over) (incarnation as SimIncarnation).paused = true
   }
 
   /**
    * All events that waited are due now. Events of one lane keep their order; otherwise the order is random. In half of the cases the events without a
    * lane, mostly timers, run first, as in an event loop that continues after a pause.
    */
-  resume(life: Life): void {
-    const own = life as SimLife
+  resume(incarnation: Incarnation): void {
+    const own = incarnation as SimIncarnation
     if (!own.paused) return
     own.paused = false
     const events = own.waiting.filter((event) => event.run !== null)
@@ -132,24 +132,24 @@ export class SimSchedule implements Schedule, LifeKeeper {
       const event = this.queue.peek()
       if (event === undefined || event.atUs > untilUs) return false
       this.queue.pop()
-      const { life, run } = event
+      const { incarnation, run } = event
       if (run === null) this.dead = Math.max(0, this.dead - 1)
-      else if (life.paused) life.waiting.push(event)
-      else if (!life.over) {
+      else if (incarnation.paused) incarnation.waiting.push(event)
+      else if (!incarnation.over) {
         event.run = null
         // `pass` may have skipped the time of an event.
         this.nowUs = Math.max(this.nowUs, event.atUs)
-        this.turn(life, run)
+        this.turn(incarnation, run)
         return true
       }
     }
   }
 
-  /** Runs code of a life at once, as an event of its own. Called inside of an event it is a part of that event. */
-  runNow(life: Life, run: () => void): void {
-    if (life.over) return
+  /** Runs code of an incarnation at once, as an event of its own. Called inside of an event it is a part of that event. */
+  runNow(incarnation: Incarnation, run: () => void): void {
+    if (incarnation.over) return
     if (this.running) run()
-    else this.turn(life as SimLife, run)
+    else this.turn(incarnation as SimIncarnation, run)
   }
 
   /** Advances the time without running events. */
@@ -163,68 +163,71 @@ export class SimSchedule implements Schedule, LifeKeeper {
     if (this.dead > SWEEP_FROM && this.dead * 2 > this.queue.size) this.sweep()
   }
 
-  private turn(life: SimLife, run: () => void): void {
+  private turn(incarnation: SimIncarnation, run: () => void): void {
     this.events++
-    this.lastLife = life
+    this.lastIncarnation = incarnation
     this.hash.number(this.nowUs)
-    this.hash.word(life.mark)
-    this.trace?.(`${this.nowUs} ${life.name}`)
+    this.hash.word(incarnation.nameHash)
+    this.trace?.(`${this.nowUs} ${incarnation.name}`)
     this.running = true
-    this.call(life, run)
-    // The callbacks of one life may register callbacks of another one.
-    for (let at = 0; at < this.ending.length; at++) this.endTurn(this.ending[at] as SimLife)
+    this.call(incarnation, run)
+    // The callbacks of one incarnation may register callbacks of another one.
+    for (let at = 0; at < this.ending.length; at++) this.endTurn(this.ending[at] as SimIncarnation)
     this.ending.length = 0
     this.running = false
   }
 
-  private endTurn(life: SimLife): void {
-    if (life.over) return
-    const drawn = mixed(this.salt ^ this.turns++)
-    if (life.paused || drawn % 100 < this.longTurnPercent) this.postEnd(life, 1 + ((drawn >>> 7) % LONG_TURN_US))
-    else this.runEnds(life)
+  private endTurn(incarnation: SimIncarnation): void {
+    if (incarnation.over) return
+    const drawn = finalize(this.salt ^ this.turns++)
+    if (incarnation.paused || drawn % 100 < this.longTurnPercent)
+      this.postEnd(incarnation, 1 + ((drawn >>> 7) % LONG_TURN_US))
+    else this.runEnds(incarnation)
   }
 
-  private postEnd(life: SimLife, delayUs: number): void {
-    this.post(delayUs, life, () => this.runEnds(life))
+  private postEnd(incarnation: SimIncarnation, delayUs: number): void {
+    this.post(delayUs, incarnation, () => this.runEnds(incarnation))
   }
 
-  private runEnds(life: SimLife): void {
-    for (let round = 0; round < ROUNDS_PER_TURN && life.ends.length > 0; round++) {
-      const { ends } = life
-      life.ends = []
-      for (const end of ends) if (!life.over) this.call(life, end)
+  private runEnds(incarnation: SimIncarnation): void {
+    for (let round = 0; round < ROUNDS_PER_TURN && incarnation.ends.length > 0; round++) {
+      const { ends } = incarnation
+      incarnation.ends = []
+      for (const end of ends) if (!incarnation.over) this.call(incarnation, end)
     }
-    life.endsTurn = life.ends.length > 0
-    if (life.endsTurn) this.postEnd(life, 1)
+    incarnation.endsTurn = incarnation.ends.length > 0
+    if (incarnation.endsTurn) this.postEnd(incarnation, 1)
   }
 
-  private call(life: SimLife, run: () => void): void {
+  private call(incarnation: SimIncarnation, run: () => void): void {
     try {
       run()
     } catch (error) {
-      if (error instanceof LifeEnded) return
+      if (error instanceof IncarnationEnded) return
       this.running = false
       for (const other of this.ending.splice(0)) if (other.endsTurn) this.postEnd(other, 0)
-      throw error instanceof Violation ? error : new UncaughtError(life, error)
+      throw error instanceof Violation ? error : new UncaughtError(incarnation, error)
     }
   }
 
   private tie(atUs: number, order: number, lane: string | undefined): number {
-    return mixed(this.salt ^ (lane === undefined ? Math.imul(order, 0x9e3779b1) : this.laneHash(lane) ^ (atUs >>> 0)))
+    return finalize(
+      this.salt ^ (lane === undefined ? Math.imul(order, 0x9e3779b1) : this.laneHash(lane) ^ (atUs >>> 0)),
+    )
   }
 
   private laneHash(lane: string): number {
     let hash = this.laneHashes.get(lane)
-    if (hash === undefined) this.laneHashes.set(lane, (hash = hashOf(lane)))
+    if (hash === undefined) this.laneHashes.set(lane, (hash = fnv1a(lane)))
     return hash
   }
 
   private sweep(): void {
-    this.queue.keep(({ run, life }) => run !== null && !life.over)
+    this.queue.retain(({ run, incarnation }) => run !== null && !incarnation.over)
     this.dead = 0
   }
 }
 
-function traced(value: number | Uint8Array | undefined): string {
+function formatForTrace(value: number | Uint8Array | undefined): string {
   return value instanceof Uint8Array ? Buffer.from(value).toString('hex') : String(value ?? '')
 }

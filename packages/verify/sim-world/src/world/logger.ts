@@ -33,12 +33,12 @@ export class SimLogger implements Logger {
 
   private text(fields: LogFields, event: string): string {
     let text = event
-    for (const [name, value] of Object.entries({ ...this.fields, ...fields })) text += ` ${name}=${told(value)}`
+    for (const [name, value] of Object.entries({ ...this.fields, ...fields })) text += ` ${name}=${formatValue(value)}`
     return text
   }
 }
 
-function told(value: unknown): string {
+function formatValue(value: unknown): string {
   if (value instanceof Error) return JSON.stringify(value.message)
   if (typeof value === 'string' && !value.includes(' ')) return value
   return (

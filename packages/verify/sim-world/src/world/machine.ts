@@ -1,13 +1,13 @@
 import type { FatalCode, Logger, Random, World } from '@millrace/base'
 import { createSimStorage } from '../disk/sim-storage.ts'
 import { createFaultBudget } from '../faults/fault-budget.ts'
-import type { DiskFaults, FaultBudget, Life, Network, SimStorage } from '../interfaces.ts'
+import type { DiskFaults, FaultBudget, Incarnation, Network, SimStorage } from '../interfaces.ts'
 import type { SimSchedule } from '../schedule/schedule.ts'
 import { SimClock } from './clock.ts'
 import { simWorld } from './world.ts'
 
 /** A disk that never fails by itself. Of what was not synced, a power cut leaves a part. */
-const CALM_DISK: DiskFaults = {
+const FAULTLESS_DISK: DiskFaults = {
   delayMinUs: 50,
   delayMeanUs: 400,
   slowPer100k: 0,
@@ -19,7 +19,7 @@ const CALM_DISK: DiskFaults = {
   garbagePercent: 10,
 }
 
-export interface VirtualMachineParts {
+export interface VirtualMachineDeps {
   readonly schedule: SimSchedule
   readonly network: Network
   /** For its disk. */
@@ -31,7 +31,7 @@ export interface VirtualMachineParts {
   readonly faultBudget?: FaultBudget
 }
 
-export interface ProcessParts {
+export interface ProcessDeps {
   /** The name of the machine on the network. */
   readonly host: string
   readonly random: Random
@@ -44,42 +44,42 @@ export class VirtualMachine {
   readonly storage: SimStorage
   readonly clock: SimClock
   /** The process that runs; null if there is none. */
-  life: Life | null = null
-  protected readonly parts: VirtualMachineParts
+  incarnation: Incarnation | null = null
+  protected readonly deps: VirtualMachineDeps
 
-  constructor(parts: VirtualMachineParts) {
-    const { schedule, random, node = 0, faults = {} } = parts
+  constructor(deps: VirtualMachineDeps) {
+    const { schedule, random, node = 0, faults = {} } = deps
     const anything = { brokers: [], voters: [], minInsyncReplicas: 1, failures: false, beyondRepair: true }
-    const faultBudget = parts.faultBudget ?? createFaultBudget(anything)
-    this.parts = parts
-    this.storage = createSimStorage({ schedule, random, node, faults: { ...CALM_DISK, ...faults }, faultBudget })
+    const faultBudget = deps.faultBudget ?? createFaultBudget(anything)
+    this.deps = deps
+    this.storage = createSimStorage({ schedule, random, node, faults: { ...FAULTLESS_DISK, ...faults }, faultBudget })
     this.clock = new SimClock(schedule)
   }
 
   /** Starts a process. Returns its world. */
-  start(process: ProcessParts): World {
-    const { schedule, network } = this.parts
+  start(process: ProcessDeps): World {
+    const { schedule, network } = this.deps
     const { clock, storage } = this
-    const life = schedule.newLife(process.host)
-    this.life = life
-    return simWorld({ ...process, schedule, network, life, clock, storage })
+    const incarnation = schedule.newIncarnation(process.host)
+    this.incarnation = incarnation
+    return simWorld({ ...process, schedule, network, incarnation, clock, storage })
   }
 
   /** Kills the process. After a power cut only a part of what was not synced is left. */
   kill(power = false): void {
-    if (this.life === null) return
-    this.parts.schedule.end(this.life)
-    this.life = null
+    if (this.incarnation === null) return
+    this.deps.schedule.end(this.incarnation)
+    this.incarnation = null
     if (power) this.storage.powerCut()
     else this.storage.killed()
   }
 
   /** Pauses the process for this time. Events that become due wait. */
   stall(us: number): void {
-    const { schedule } = this.parts
-    const { life } = this
-    if (life === null) return
-    schedule.pause(life)
-    schedule.post(us, schedule.newLife('stall'), () => schedule.resume(life))
+    const { schedule } = this.deps
+    const { incarnation } = this
+    if (incarnation === null) return
+    schedule.pause(incarnation)
+    schedule.post(us, schedule.newIncarnation('stall'), () => schedule.resume(incarnation))
   }
 }

@@ -14,10 +14,10 @@ export interface TestWorld extends World {
 }
 
 /**
- * A world whose time the test moves. It has neither disk, peers nor Raft stores: a class that uses one throws, unless `parts` provides it.
+ * A world whose time the test moves. It has neither disk, peers nor Raft stores: a class that uses one throws, unless `overrides` provides it.
  */
 export function testWorld(
-  parts: Partial<Pick<World, 'disk' | 'peers' | 'raftStore' | 'random'>> = {},
+  overrides: Partial<Pick<World, 'disk' | 'peers' | 'raftStore' | 'random'>> = {},
   time = new VirtualTime(),
 ): TestWorld {
   const random = new SeededRandom('test world')
@@ -28,14 +28,14 @@ export function testWorld(
     random,
     streams: new VirtualStreams(time),
     log: new MemoryLogger(),
-    compute: new SimCompute(time.schedule, time.life, random.fork('compute')),
+    compute: new SimCompute(time.schedule, time.incarnation, random.fork('compute')),
     disk: missing('disk'),
     peers: missing('peers'),
     raftStore: missing('raftStore'),
     fatal: (code, cause) => {
       throw new BrokenInvariant(`${code}: ${String(cause)}`)
     },
-    ...parts,
+    ...overrides,
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Random, Timer, Timers } from '@millrace/base'
-import type { Life, Schedule } from '../interfaces.ts'
+import type { Incarnation, Schedule } from '../interfaces.ts'
 import type { ProcessClock } from './clock.ts'
 
 /** A busy event loop runs a timer up to this much late. */
@@ -8,32 +8,32 @@ const LATE_US = 1000
 /** The timers of one process. They follow its own monotonic clock. */
 export class SimTimers implements Timers {
   private readonly schedule: Schedule
-  private readonly life: Life
+  private readonly incarnation: Incarnation
   private readonly clock: ProcessClock
   private readonly random: Random
 
   // oxlint-disable-next-line max-params -- what a process has.
-  constructor(schedule: Schedule, life: Life, clock: ProcessClock, random: Random) {
+  constructor(schedule: Schedule, incarnation: Incarnation, clock: ProcessClock, random: Random) {
     this.schedule = schedule
-    this.life = life
+    this.incarnation = incarnation
     this.clock = clock
     this.random = random
   }
 
   /** A delay of 0 means the next turn of the event loop, in the order of the calls. It takes 1 µs, so that time advances even if a callback sets the next one. */
   after(delayUs: number, run: () => void): Timer {
-    if (delayUs <= 0) return this.schedule.post(1, this.life, run, this.life.name)
+    if (delayUs <= 0) return this.schedule.post(1, this.incarnation, run, this.incarnation.name)
     return new SimTimer(this, this.clock.monotonicUs() + Math.ceil(delayUs), run)
   }
 
   endOfTurn(run: () => void): void {
-    this.schedule.endOfTurn(this.life, run)
+    this.schedule.endOfTurn(this.incarnation, run)
   }
 
   /** Calls `wake` when the clock shows `dueUs`, or a little later. */
   arm(dueUs: number, wake: () => void): Timer {
     const delayUs = this.clock.trueUs(dueUs - this.clock.monotonicUs())
-    return this.schedule.post(delayUs + this.random.below(LATE_US), this.life, wake)
+    return this.schedule.post(delayUs + this.random.below(LATE_US), this.incarnation, wake)
   }
 
   isDue(dueUs: number): boolean {

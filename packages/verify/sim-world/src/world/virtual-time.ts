@@ -1,6 +1,6 @@
 import type { Clock, Timer, Timers } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import type { Life } from '../interfaces.ts'
+import type { Incarnation } from '../interfaces.ts'
 import { createSchedule, type SimSchedule } from '../schedule/schedule.ts'
 import { EPOCH_MS, SimClock } from './clock.ts'
 
@@ -12,7 +12,7 @@ const MAX_ROUNDS = 10_000
 /** A clock that a test moves by hand. Simulated networks and disks can run on its schedule. */
 export class VirtualTime implements Clock, Timers {
   readonly schedule: SimSchedule
-  readonly life: Life
+  readonly incarnation: Incarnation
   /** Timers that are set and have neither run nor been cancelled. */
   pendingTimers = 0
   private readonly clock: SimClock
@@ -21,7 +21,7 @@ export class VirtualTime implements Clock, Timers {
 
   constructor({ startMs = 0 }: { readonly startMs?: number } = {}) {
     this.schedule = createSchedule(new SeededRandom(LANE))
-    this.life = this.schedule.newLife('test')
+    this.incarnation = this.schedule.newIncarnation('test')
     this.clock = new SimClock(this.schedule, { wallOffsetMs: WALL_START_MS - EPOCH_MS })
     this.schedule.pass(startMs * 1000)
   }
@@ -40,23 +40,23 @@ export class VirtualTime implements Clock, Timers {
 
   after(delayUs: number, run: () => void): Timer {
     let pending = true
-    const settle = (): void => {
+    const complete = (): void => {
       if (pending) this.pendingTimers--
       pending = false
     }
     this.pendingTimers++
     const posted = this.schedule.post(
       delayUs,
-      this.life,
+      this.incarnation,
       () => {
-        settle()
+        complete()
         run()
       },
       LANE,
     )
     return {
       cancel: () => {
-        settle()
+        complete()
         posted.cancel()
       },
     }

@@ -1,14 +1,14 @@
 import type { FatalCode, Logger, Random, World } from '@millrace/base'
-import type { Life, Network, Schedule, SimStorage } from '../interfaces.ts'
+import type { Incarnation, Network, Schedule, SimStorage } from '../interfaces.ts'
 import type { SimClock } from './clock.ts'
 import { SimCompute } from './compute.ts'
-import { LifeEnded } from '../schedule/life.ts'
+import { IncarnationEnded } from '../schedule/incarnation.ts'
 import { SimTimers } from './timers.ts'
 
 /** What the world of one process is made of. */
-export interface SimWorldParts {
+export interface SimWorldDeps {
   readonly schedule: Schedule
-  readonly life: Life
+  readonly incarnation: Incarnation
   /** The machine's name on the network. */
   readonly host: string
   readonly clock: SimClock
@@ -22,24 +22,24 @@ export interface SimWorldParts {
 }
 
 /** The outside world of one process. Once the process has exited, none of its pending calls completes. */
-export function simWorld(parts: SimWorldParts): World {
-  const { schedule, life, host, storage, network, random, log } = parts
-  const clock = parts.clock.ofProcess()
+export function simWorld(deps: SimWorldDeps): World {
+  const { schedule, incarnation, host, storage, network, random, log } = deps
+  const clock = deps.clock.ofProcess()
   return {
     clock,
-    timers: new SimTimers(schedule, life, clock, random.fork('timers')),
+    timers: new SimTimers(schedule, incarnation, clock, random.fork('timers')),
     random: random.fork('node'),
-    disk: storage.disk(life),
-    peers: network.peers(host, life),
-    streams: network.streams(host, life),
-    raftStore: storage.raftStores(life),
-    compute: new SimCompute(schedule, life, random.fork('compute')),
+    disk: storage.disk(incarnation),
+    peers: network.peers(host, incarnation),
+    streams: network.streams(host, incarnation),
+    raftStore: storage.raftStores(incarnation),
+    compute: new SimCompute(schedule, incarnation, random.fork('compute')),
     log,
     fatal: (code, cause) => {
       log.error({ code, cause }, 'the node stops because of a fatal error')
-      if (!life.over) parts.fatal?.(code, cause)
-      schedule.end(life)
-      throw new LifeEnded(life, cause)
+      if (!incarnation.over) deps.fatal?.(code, cause)
+      schedule.end(incarnation)
+      throw new IncarnationEnded(incarnation, cause)
     },
   }
 }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { objectStoreContract, SeededRandom } from '@millrace/runtime'
-import { type BucketFault, CALM_BUCKET, createSchedule, SimBucket } from '../../src/index.ts'
+import { SeededRandom } from '@millrace/runtime'
+import { objectStoreContract } from '@millrace/runtime/contract'
+import { type BucketFault, FAULTLESS_BUCKET, createSchedule, SimBucket } from '../../src/index.ts'
 
 const S = 1_000_000
 
@@ -8,15 +9,15 @@ function bench() {
   const random = new SeededRandom('bucket')
   const schedule = createSchedule(random.fork('schedule'))
   const bucket = new SimBucket({ schedule, random, pageEntries: 2 })
-  const life = schedule.newLife('node')
+  const incarnation = schedule.newIncarnation('node')
   const run = (untilUs = Infinity): void => {
     while (schedule.step(untilUs));
   }
   const until = async (condition: () => boolean, what: string): Promise<void> => {
     while (!condition()) if (!schedule.step(Infinity)) throw new Error(`${what} does not come`)
   }
-  bucket.faults = { ...CALM_BUCKET, lateMeanUs: 100 * S }
-  return { schedule, bucket, life, run, until, store: bucket.store(life), end: async () => {} }
+  bucket.faults = { ...FAULTLESS_BUCKET, lateMeanUs: 100 * S }
+  return { schedule, bucket, incarnation, run, until, store: bucket.store(incarnation), end: async () => {} }
 }
 
 describe('The contract of the simulated bucket', () => {
@@ -41,12 +42,12 @@ test.for<[BucketFault, string[]]>([
 })
 
 test('a late write or removal takes effect after it was cancelled and its process has died', () => {
-  const { schedule, bucket, life, store, run } = bench()
+  const { schedule, bucket, incarnation, store, run } = bench()
   bucket.objects.set('old', Buffer.of(1))
   bucket.outage('late', S)
   store.put('new', Buffer.of(2), () => expect.unreachable()).cancel()
   store.remove('old', () => expect.unreachable())
-  schedule.end(life)
+  schedule.end(incarnation)
   run(S)
   expect([...bucket.objects.keys()]).toEqual(['old'])
   run(bucket.settledUs)

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { diskContract, raftStoreContract } from '@millrace/runtime'
-import type { ContractCase, DiskEnv, RaftStoreEnv, System } from '@millrace/runtime'
+import { diskContract, raftStoreContract } from '@millrace/runtime/contract'
+import type { System } from '@millrace/runtime'
+import type { ContractCase, DiskEnv, RaftStoreEnv } from '@millrace/runtime/contract'
 import { Bench, SYSTEM_NAMES } from './fixture.ts'
 
 function holdTo(what: string, cases: readonly ContractCase[]): void {
@@ -20,10 +21,10 @@ async function diskEnv(system: System['name']): Promise<DiskEnv> {
 async function raftEnv(): Promise<RaftStoreEnv> {
   const bench = new Bench('raft')
   const until = async (condition: () => boolean, what: string): Promise<void> => bench.until(condition, what)
-  const spoil = (): void => {
+  const corrupt = (): void => {
     while (bench.storage.damage('bit-rot') === null);
   }
-  return { stores: bench.storage.raftStores(bench.life), path: '/raft', spoil, until, end: async () => {} }
+  return { stores: bench.storage.raftStores(bench.incarnation), path: '/raft', corrupt, until, end: async () => {} }
 }
 
 for (const system of SYSTEM_NAMES)

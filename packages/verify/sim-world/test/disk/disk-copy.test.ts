@@ -11,18 +11,18 @@ function read(bench: Bench, path: string): string | null {
   return bytes === null ? null : new TextDecoder().decode(bytes)
 }
 
-it('a folder is empty while its disk is not mounted, and has its old content afterwards', () => {
+it('a directory is empty while its disk is not mounted, and has its old content afterwards', () => {
   const bench = new Bench('unmount')
   write(bench, '/a/file', 'old')
   write(bench, '/b/file', 'kept')
   bench.restart('killed')
-  bench.schedule.end(bench.life)
+  bench.schedule.end(bench.incarnation)
   const mount = bench.storage.unmount('/a')
   expect(bench.storage.unmount('/none')).toBeNull()
   bench.restart('power-cut')
   expect([read(bench, '/a/file'), read(bench, '/b/file')]).toEqual([null, 'kept'])
   write(bench, '/a/other', 'new')
-  bench.schedule.end(bench.life)
+  bench.schedule.end(bench.incarnation)
   mount?.()
   bench.restart('power-cut')
   expect([read(bench, '/a/file'), read(bench, '/a/other'), read(bench, '/b/file')]).toEqual(['old', null, 'kept'])
@@ -32,7 +32,7 @@ it('a folder is empty while its disk is not mounted, and has its old content aft
 it('a backup can be put on the disk of another machine', () => {
   const [one, other] = [new Bench('one'), new Bench('other')]
   write(one, '/a/file', 'text')
-  other.schedule.end(other.life)
+  other.schedule.end(other.incarnation)
   one.storage.copy()?.restore(other.storage)
   other.restart('killed')
   expect(read(other, '/a/file')).toBe('text')
@@ -55,7 +55,7 @@ it('a restored disk has the content of the backup, and counts as damaged', () =>
   expect(copy?.peek('/a', 0, into)).toBe(3)
   expect(new TextDecoder().decode(into)).toBe('old')
   expect(copy?.peek('/b', 0, into)).toBe(-1)
-  bench.schedule.end(bench.life)
+  bench.schedule.end(bench.incarnation)
   copy?.restore()
   bench.restart('power-cut')
   expect([read('a'), read('b')]).toEqual(['old', null])
@@ -68,8 +68,8 @@ it('a backup that is made file by file has old and new files', () => {
   for (const path of paths) write(bench, path, 'old')
   const backup = bench.storage.copy()
   for (const path of paths) write(bench, path, 'new')
-  backup?.prolong()
-  bench.schedule.end(bench.life)
+  backup?.recopySome()
+  bench.schedule.end(bench.incarnation)
   backup?.restore()
   bench.restart('power-cut')
   expect(new Set(paths.map((path) => read(bench, path)))).toEqual(new Set(['old', 'new']))

@@ -1,11 +1,11 @@
 import { IoError } from '@millrace/base'
-import type { Disk, Done, File, OpenHow, RaftStore, RaftWrite } from '@millrace/base'
+import type { Disk, Done, File, OpenMode, RaftStore, RaftWrite } from '@millrace/base'
 import { SeededRandom, type System, SYSTEMS } from '@millrace/runtime'
 import { createSchedule, type SimSchedule } from '../../src/schedule/schedule.ts'
-import type { DiskFaults, FaultBudget, Life, SimStorage } from '../../src/interfaces.ts'
+import type { DiskFaults, FaultBudget, Incarnation, SimStorage } from '../../src/interfaces.ts'
 import { createSimStorage } from '../../src/disk/sim-storage.ts'
 
-export const CALM: DiskFaults = {
+export const FAULTLESS: DiskFaults = {
   delayMinUs: 20,
   delayMeanUs: 100,
   slowPer100k: 0,
@@ -35,10 +35,10 @@ export class UnlimitedFaultBudget implements FaultBudget {
   wiped(node: number): void {
     this.damagedNodes.push(node)
   }
-  isRotten(node: number): boolean {
+  isCorrupt(node: number): boolean {
     return this.damagedNodes.includes(node)
   }
-  wipesOf(): number {
+  wipeCount(): number {
     return 0
   }
   recovered(): void {}
@@ -58,7 +58,7 @@ export class Bench {
   readonly schedule: SimSchedule
   readonly storage: SimStorage
   readonly faultBudget = new UnlimitedFaultBudget()
-  life: Life
+  incarnation: Incarnation
 
   constructor(seed: string, options: BenchOptions = {}) {
     const random = new SeededRandom(seed)
@@ -69,27 +69,27 @@ export class Bench {
       schedule: this.schedule,
       random: random.fork('storage'),
       node: 1,
-      faults: { ...CALM, ...options.faults },
+      faults: { ...FAULTLESS, ...options.faults },
       faultBudget: this.faultBudget,
       ...(options.capacityBytes === undefined ? {} : { capacityBytes: options.capacityBytes }),
     })
-    this.life = this.schedule.newLife('n1#1')
+    this.incarnation = this.schedule.newIncarnation('n1#1')
   }
 
   get disk(): Disk {
-    return this.storage.disk(this.life)
+    return this.storage.disk(this.incarnation)
   }
 
   set faults(faults: Partial<DiskFaults>) {
-    this.storage.faults = { ...CALM, ...faults }
+    this.storage.faults = { ...FAULTLESS, ...faults }
   }
 
   /** The process dies, with the machine or without it, and another one begins. */
   restart(how: 'killed' | 'power-cut'): void {
-    this.schedule.end(this.life)
+    this.schedule.end(this.incarnation)
     if (how === 'killed') this.storage.killed()
     else this.storage.powerCut()
-    this.life = this.schedule.newLife('n1')
+    this.incarnation = this.schedule.newIncarnation('n1')
   }
 
   /** Runs events until the condition holds. */
@@ -115,19 +115,19 @@ export class Bench {
     return value
   }
 
-  file(path: string, how: OpenHow): File {
-    return this.disk.openNow(path, how)
+  file(path: string, how: OpenMode): File {
+    return this.disk.openBlocking(path, how)
   }
 
   /** A file as if it had always been there. */
   put(path: string, content: Uint8Array): void {
-    const folder = path.slice(0, path.lastIndexOf('/'))
-    this.ask<void>((done) => this.disk.mkdir(folder, done))
+    const directory = path.slice(0, path.lastIndexOf('/'))
+    this.ask<void>((done) => this.disk.mkdir(directory, done))
     const file = this.file(path, 'create')
-    file.appendNow([content])
+    file.appendBlocking([content])
     this.sync(file)
     this.ask<void>((done) => file.close(done))
-    for (let above = folder; ; above = above.slice(0, above.lastIndexOf('/'))) {
+    for (let above = directory; ; above = above.slice(0, above.lastIndexOf('/'))) {
       this.ask<void>((done) => this.disk.syncDir(above, done))
       if (above === '') return
     }
@@ -147,7 +147,7 @@ export class Bench {
       throw error
     }
     const into = new Uint8Array(file.size)
-    file.readNow(0, into)
+    file.readBlocking(0, into)
     return into
   }
 
@@ -157,7 +157,7 @@ export class Bench {
   }
 
   store(path = '/raft'): RaftStore {
-    return this.ask<RaftStore>((done) => this.storage.raftStores(this.life).open(path, done))
+    return this.ask<RaftStore>((done) => this.storage.raftStores(this.incarnation).open(path, done))
   }
 
   write(store: RaftStore, change: Omit<RaftWrite, 'token'>): void {

@@ -7,7 +7,7 @@ import { Bench, bytes, failure, outcomes, SYSTEM_NAMES } from './fixture.ts'
 function halfSynced(system: System['name'], seed: string, faults = {}): Bench {
   const bench = new Bench(seed, { system, faults })
   bench.put('/d/f', bytes('aaaa'))
-  bench.file('/d/f', 'append').appendNow([bytes('bbbb')])
+  bench.file('/d/f', 'append').appendBlocking([bytes('bbbb')])
   return bench
 }
 
@@ -72,7 +72,7 @@ describe.each(SYSTEM_NAMES)('A power cut on %s', (system) => {
       const bench = new Bench(seed, { system, faults: { garbagePercent: 0 } })
       bench.put('/d/f', bytes('0123456789'))
       const file = bench.file('/d/f', 'append')
-      file.truncateNow(4)
+      file.truncateBlocking(4)
       bench.restart('power-cut')
       return bench.text('/d/f')
     })
@@ -81,25 +81,25 @@ describe.each(SYSTEM_NAMES)('A power cut on %s', (system) => {
     const bench = new Bench('synced', { system })
     bench.put('/d/f', bytes('0123456789'))
     const file = bench.file('/d/f', 'append')
-    file.truncateNow(4)
+    file.truncateBlocking(4)
     bench.sync(file)
     bench.restart('power-cut')
     expect(bench.text('/d/f')).toBe('0123')
   })
 
-  test('loses the names of new files unless their folder was synced', () => {
+  test('loses the names of new files unless their directory was synced', () => {
     const seen = outcomes(60, (seed) => {
       const bench = new Bench(seed, { system })
       bench.put('/d/old', bytes('old'))
       bench.sync(bench.file('/d/new', 'create'))
-      bench.disk.renameNow('/d/old', '/d/moved')
+      bench.disk.renameBlocking('/d/old', '/d/moved')
       bench.restart('power-cut')
       return ['old', 'new', 'moved'].filter((name) => bench.text(`/d/${name}`) !== null).join(' ')
     })
     expect(seen).toEqual(new Set(['moved', 'new moved', 'old', 'old new']))
   })
 
-  test('brings back a removed file if the folder was not synced', () => {
+  test('brings back a removed file if the directory was not synced', () => {
     const seen = outcomes(60, (seed) => {
       const bench = new Bench(seed, { system })
       bench.put('/d/f', bytes('still'))
@@ -113,7 +113,7 @@ describe.each(SYSTEM_NAMES)('A power cut on %s', (system) => {
   test('a file with a durable name may be empty if its content was not synced', () => {
     const bench = new Bench('empty', { system, faults: { survivesPercent: 0 } })
     bench.put('/d/other', bytes('x'))
-    bench.file('/d/f', 'create').appendNow([bytes('never synced')])
+    bench.file('/d/f', 'create').appendBlocking([bytes('never synced')])
     bench.ask<void>((done) => bench.disk.syncDir('/d', done))
     bench.restart('power-cut')
     expect(bench.text('/d/f')).toBe('')
@@ -123,10 +123,10 @@ describe.each(SYSTEM_NAMES)('A power cut on %s', (system) => {
     const bench = new Bench('covers', { system, faults: { survivesPercent: 0 } })
     bench.put('/d/f', new Uint8Array(0))
     const file = bench.file('/d/f', 'append')
-    file.appendNow([bytes('before')])
+    file.appendBlocking([bytes('before')])
     let synced = false
     file.sync(() => void (synced = true))
-    file.appendNow([bytes('after')])
+    file.appendBlocking([bytes('after')])
     bench.until(() => synced)
     bench.restart('power-cut')
     expect(bench.text('/d/f')).toBe('before')
@@ -138,9 +138,9 @@ describe.each(SYSTEM_NAMES)('A power cut on %s', (system) => {
       bench.put('/d/f', new Uint8Array(0))
       const file = bench.file('/d/f', 'append')
       const order: string[] = []
-      file.appendNow([bytes('one')])
+      file.appendBlocking([bytes('one')])
       file.sync(() => void order.push('first'))
-      file.appendNow([bytes('two')])
+      file.appendBlocking([bytes('two')])
       file.sync(() => void order.push('second'))
       bench.until(() => order.includes('second'))
       bench.restart('power-cut')
@@ -188,11 +188,11 @@ describe.each(SYSTEM_NAMES)('A process that is killed on %s', (system) => {
     file.sync(() => {
       throw new Error('the process is gone')
     })
-    bench.file('/d/g', 'create').appendNow([bytes('g')])
+    bench.file('/d/g', 'create').appendBlocking([bytes('g')])
     bench.restart('killed')
     expect(bench.text('/d/f')).toBe('aaaabbbb')
     expect(bench.text('/d/g')).toBe('g')
-    expect(failure(() => file.appendNow([bytes('x')]))).toBe('ECLOSED')
+    expect(failure(() => file.appendBlocking([bytes('x')]))).toBe('ECLOSED')
     bench.ask<Volume>((done) => bench.disk.volume('/', done))
   })
 
@@ -207,7 +207,7 @@ describe.each(SYSTEM_NAMES)('A process that is killed on %s', (system) => {
     expect(seen).toEqual(new Set(['aaaa', 'aaaabbbb']))
   })
 
-  test('a pending removal of a folder may leave some of its files', () => {
+  test('a pending removal of a directory may leave some of its files', () => {
     const seen = outcomes(60, (seed) => {
       const bench = new Bench(seed, { system })
       for (const name of ['a', 'b', 'c']) bench.put(`/d/${name}`, bytes(name))

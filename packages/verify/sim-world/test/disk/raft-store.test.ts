@@ -96,11 +96,11 @@ describe('A Raft store that fails', () => {
     store.write({ token: 1, append: [{ ...entry(1), payload: new Uint8Array(100_000) }] }, (error) => {
       written = error === null
     })
-    bench.until(() => store.waitsForRoom)
+    bench.until(() => store.waitsForSpace)
     expect(written).toBe(false)
     bench.faults = {}
     bench.until(() => written)
-    expect(store.waitsForRoom).toBe(false)
+    expect(store.waitsForSpace).toBe(false)
     bench.restart('killed')
     expect(load(bench, bench.store()).lastIndex).toBe(1)
   })
@@ -192,7 +192,7 @@ describe('Damage of a Raft store', () => {
   })
 })
 
-describe('The folder of a Raft store', () => {
+describe('The directory of a Raft store', () => {
   function filled(seed: string): Bench {
     const bench = new Bench(seed)
     const store = bench.store('/data/raft')

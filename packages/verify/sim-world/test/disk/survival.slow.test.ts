@@ -87,7 +87,7 @@ class NaiveFile {
 class NaiveDisk {
   /** As programs see it. */
   names = new Map<Name, NaiveFile>()
-  /** As the last sync of the folder left it. */
+  /** As the last sync of the directory left it. */
   platter = new Map<Name, NaiveFile>()
   /** As the platter must have it: absent names are uncertain. */
   certain = new Map<Name, NaiveFile | null>(NAMES.map((each) => [each, null]))
@@ -96,7 +96,7 @@ class NaiveDisk {
     for (const each of names) this.certain.delete(each)
   }
 
-  folderSynced(): void {
+  directorySynced(): void {
     this.platter = new Map(this.names)
     this.certain = new Map(NAMES.map((each) => [each, this.names.get(each) ?? null]))
   }
@@ -106,7 +106,7 @@ class NaiveDisk {
 class Program {
   readonly bench: Bench
   readonly naive = new NaiveDisk()
-  private readonly open = new Map<NaiveFile, { file: File; over: File }>()
+  private readonly open = new Map<NaiveFile, { file: File; ended: File }>()
   private waiting = 0
   private value = 0
 
@@ -134,7 +134,7 @@ class Program {
       case 'sync-folder':
         // A sync does not cover names that change while it runs, so no other call may run.
         bench.ask<void>((done) => bench.disk.syncDir('/d', done))
-        return naive.folderSynced()
+        return naive.directorySynced()
       case 'create':
         return void this.handle(each.name, true)
       case 'rename':
@@ -153,10 +153,10 @@ class Program {
     const [file, handles] = this.handle(each.name, false)
     if (each.kind === 'append') {
       const part = this.fresh(each.size)
-      handles.file.appendNow([part.subarray(0, 1), part.subarray(1)])
+      handles.file.appendBlocking([part.subarray(0, 1), part.subarray(1)])
       file.write(file.bytes.length, part)
     } else if (each.kind === 'truncate') {
-      handles.file.truncateNow(each.size)
+      handles.file.truncateBlocking(each.size)
       file.truncate(each.size)
     } else if (each.kind === 'sync') {
       const covered = file.cover()
@@ -168,7 +168,7 @@ class Program {
     } else if (each.kind === 'write-at') {
       const at = file.bytes.length >> 1
       const part = this.fresh(each.size)
-      this.bench.ask<void>((done) => handles.over.writeAt(at, [part], done))
+      this.bench.ask<void>((done) => handles.ended.writeAt(at, [part], done))
       file.write(at, part)
       for (const byte of file.bytes.slice(at, at + part.length)) byte.synced = byte.now
       file.certainSize = file.bytes.length
@@ -181,13 +181,13 @@ class Program {
     const { bench, naive } = this
     const file = naive.names.get(from)
     if (file === undefined || from === to) return
-    bench.disk.renameNow(`/d/${from}`, `/d/${to}`)
+    bench.disk.renameBlocking(`/d/${from}`, `/d/${to}`)
     naive.names.delete(from)
     naive.names.set(to, file)
     naive.changed(from, to)
   }
 
-  private handle(called: Name, empty: boolean): [NaiveFile, { file: File; over: File }] {
+  private handle(called: Name, empty: boolean): [NaiveFile, { file: File; ended: File }] {
     const { bench, naive } = this
     const path = `/d/${called}`
     let file = naive.names.get(called)
@@ -195,15 +195,15 @@ class Program {
       file = new NaiveFile()
       naive.names.set(called, file)
       naive.changed(called)
-      bench.disk.openNow(path, 'create')
+      bench.disk.openBlocking(path, 'create')
     } else if (empty) {
-      bench.disk.openNow(path, 'create')
+      bench.disk.openBlocking(path, 'create')
       file.truncate(0)
       this.open.delete(file)
     }
     let handles = this.open.get(file)
     if (handles === undefined) {
-      handles = { file: bench.disk.openNow(path, 'append'), over: bench.disk.openNow(path, 'overwrite') }
+      handles = { file: bench.disk.openBlocking(path, 'append'), ended: bench.disk.openBlocking(path, 'overwrite') }
       this.open.set(file, handles)
     }
     return [file, handles]

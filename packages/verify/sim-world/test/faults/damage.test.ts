@@ -5,7 +5,7 @@ import { FileContent } from '../../src/disk/file-content.ts'
 const SECTOR = 512
 
 /** A synced file of two pages, of which the first sector rotted; `seen`: its readers meet it at once. */
-function rotten(seen: boolean): FileContent {
+function corrupt(seen: boolean): FileContent {
   const content = new FileContent(1)
   content.write(0, new Uint8Array(8192).fill(7))
   sync(content)
@@ -14,7 +14,7 @@ function rotten(seen: boolean): FileContent {
 }
 
 function sync(content: FileContent): void {
-  content.promote(content.capture())
+  content.completeSync(content.capture())
 }
 
 function cut(content: FileContent, survivesPercent: number): void {
@@ -23,39 +23,39 @@ function cut(content: FileContent, survivesPercent: number): void {
 
 describe('a sector that rotted', () => {
   it('stays damaged after an append to another sector of the same page', () => {
-    const content = rotten(true)
+    const content = corrupt(true)
     content.write(600, new Uint8Array(100))
     sync(content)
-    expect(content.isRotten(0)).toBe(true)
-    expect(content.isRotten(SECTOR)).toBe(false)
+    expect(content.isCorrupt(0)).toBe(true)
+    expect(content.isCorrupt(SECTOR)).toBe(false)
   })
 
   it('is repaired by a sync of the page from the cache', () => {
-    const content = rotten(false)
+    const content = corrupt(false)
     content.write(600, new Uint8Array(100))
-    expect(content.isRotten(0)).toBe(true)
+    expect(content.isCorrupt(0)).toBe(true)
     sync(content)
-    expect(content.isRotten(0)).toBe(false)
+    expect(content.isCorrupt(0)).toBe(false)
   })
 
   it.each([
     [0, true],
     [100, false],
   ])('counts after a power cut that %i of 100 sectors of the page from before survive: %j', (survives, left) => {
-    const content = rotten(false)
+    const content = corrupt(false)
     content.write(600, new Uint8Array(100))
     cut(content, survives)
-    expect(content.isRotten(0)).toBe(left)
+    expect(content.isCorrupt(0)).toBe(left)
   })
 
   it('is repaired when it is completely overwritten, and removed by a truncation', () => {
-    const written = rotten(true)
+    const written = corrupt(true)
     written.write(0, new Uint8Array(SECTOR))
     sync(written)
-    expect(written.isRotten(0)).toBe(false)
-    const shortened = rotten(true)
+    expect(written.isCorrupt(0)).toBe(false)
+    const shortened = corrupt(true)
     shortened.resize(0)
     sync(shortened)
-    expect(shortened.isRotten(0)).toBe(false)
+    expect(shortened.isCorrupt(0)).toBe(false)
   })
 })

@@ -6,11 +6,11 @@ describe('A disk that fails', () => {
   test('after a failed sync all later syncs and appends fail, and reads still return the data', () => {
     const bench = new Bench('poison')
     const file = bench.file('/f', 'append')
-    file.appendNow([bytes('data')])
+    file.appendBlocking([bytes('data')])
     bench.storage.failNext('sync', 'EIO')
     expect(failure(() => bench.sync(file))).toBe('EIO')
     expect(failure(() => bench.sync(file))).toBe('EIO')
-    expect(failure(() => file.appendNow([bytes('x')]))).toBe('EIO')
+    expect(failure(() => file.appendBlocking([bytes('x')]))).toBe('EIO')
     expect(bench.text('/f')).toBe('data')
   })
 
@@ -19,7 +19,7 @@ describe('A disk that fails', () => {
       const bench = new Bench(seed)
       bench.put('/d/f', bytes('a'))
       const file = bench.file('/d/f', 'append')
-      file.appendNow([bytes('b')])
+      file.appendBlocking([bytes('b')])
       bench.storage.failNext('sync', 'EIO')
       expect(failure(() => bench.sync(file))).toBe('EIO')
       bench.restart('killed')
@@ -36,12 +36,12 @@ describe('A disk that fails', () => {
     const bench = new Bench('again', { faults: { survivesPercent: 0 } })
     bench.put('/d/f', bytes('a'))
     const file = bench.file('/d/f', 'append')
-    file.appendNow([bytes('b')])
+    file.appendBlocking([bytes('b')])
     bench.storage.failNext('sync', 'EIO')
     expect(failure(() => bench.sync(file))).toBe('EIO')
     const again = bench.file('/d/f', 'append')
-    again.truncateNow(1)
-    again.appendNow([bytes('b')])
+    again.truncateBlocking(1)
+    again.appendBlocking([bytes('b')])
     bench.sync(again)
     bench.restart('power-cut')
     expect(bench.text('/d/f')).toBe('ab')
@@ -51,11 +51,11 @@ describe('A disk that fails', () => {
     const seen = outcomes(60, (seed) => {
       const bench = new Bench(seed)
       const file = bench.file('/f', 'append')
-      file.appendNow([bytes('a')])
+      file.appendBlocking([bytes('a')])
       bench.storage.failNext('append', 'EIO')
-      expect(failure(() => file.appendNow([bytes('bb')]))).toBe('EIO')
+      expect(failure(() => file.appendBlocking([bytes('bb')]))).toBe('EIO')
       expect(file.size).toBe(1)
-      const next = failure(() => file.appendNow([bytes('c')]))
+      const next = failure(() => file.appendBlocking([bytes('c')]))
       return `${next} ${bench.text('/f')}`
     })
     expect(seen).toEqual(new Set(['EIO a', 'EIO ab', 'EIO abb', 'null ac']))
@@ -80,11 +80,11 @@ describe('A disk that fails', () => {
     const bench = new Bench('rates', { faults: { writeErrorPer100k: 20_000 } })
     let failed = 0
     for (let at = 0; at < 500; at++)
-      if (failure(() => bench.file('/f', 'append').appendNow([bytes('x')])) !== null) failed++
+      if (failure(() => bench.file('/f', 'append').appendBlocking([bytes('x')])) !== null) failed++
     expect(failed).toBeGreaterThan(50)
     expect(failed).toBeLessThan(150)
     bench.faultBudget.mayFail = () => false
-    for (let at = 0; at < 200; at++) bench.file('/g', 'append').appendNow([bytes('x')])
+    for (let at = 0; at < 200; at++) bench.file('/g', 'append').appendBlocking([bytes('x')])
   })
 
   test('a failed read counts as damage, so it needs the permission of the fault budget', () => {
@@ -101,8 +101,8 @@ describe('A disk that fails', () => {
   test('a failure can be limited to one path', () => {
     const bench = new Bench('path')
     bench.storage.failNext('append', 'EIO', 'second')
-    bench.file('/first', 'append').appendNow([bytes('x')])
-    expect(failure(() => bench.file('/second', 'append').appendNow([bytes('x')]))).toBe('EIO')
+    bench.file('/first', 'append').appendBlocking([bytes('x')])
+    expect(failure(() => bench.file('/second', 'append').appendBlocking([bytes('x')]))).toBe('EIO')
   })
 
   test('slow calls take a thousand times longer', () => {
@@ -116,27 +116,27 @@ describe('A disk that is full', () => {
   test('refuses writes that do not fit and reports its free bytes; removing a file frees space', () => {
     const bench = new Bench('full', { capacityBytes: 10_000 })
     const free = (): number => bench.ask<Volume>((done) => bench.disk.volume('/', done)).freeBytes
-    bench.file('/a', 'append').appendNow([new Uint8Array(6000)])
+    bench.file('/a', 'append').appendBlocking([new Uint8Array(6000)])
     const file = bench.file('/b', 'append')
-    expect(failure(() => file.appendNow([new Uint8Array(4001)]))).toBe('ENOSPC')
+    expect(failure(() => file.appendBlocking([new Uint8Array(4001)]))).toBe('ENOSPC')
     expect(file.size).toBe(0)
     expect(free()).toBe(4000)
     bench.ask<void>((done) => bench.disk.remove('/a', done))
-    file.appendNow([new Uint8Array(9000)])
-    file.truncateNow(500)
+    file.appendBlocking([new Uint8Array(9000)])
+    file.truncateBlocking(500)
     expect(free()).toBe(9500)
     const other = bench.file('/c', 'overwrite')
     const write = (at: number): void => bench.ask<void>((done) => other.writeAt(at, [new Uint8Array(100)], done))
     expect(failure(() => write(9500))).toBe('ENOSPC')
     write(0)
-    bench.disk.renameNow('/c', '/b')
+    bench.disk.renameBlocking('/c', '/b')
     expect(free()).toBe(9900)
   })
 
   test('recalculates its free space after a power cut', () => {
     const bench = new Bench('anew', { capacityBytes: 10_000, faults: { survivesPercent: 0 } })
     bench.put('/d/a', new Uint8Array(1000))
-    bench.file('/d/b', 'append').appendNow([new Uint8Array(5000)])
+    bench.file('/d/b', 'append').appendBlocking([new Uint8Array(5000)])
     bench.restart('power-cut')
     expect(bench.ask<Volume>((done) => bench.disk.volume('/', done)).freeBytes).toBe(9000)
   })
@@ -144,14 +144,14 @@ describe('A disk that is full', () => {
   test('may become full at any write, and has space again after some time', () => {
     const bench = new Bench('drawn', { faults: { fullPer100k: 2000 } })
     const file = bench.file('/f', 'append')
-    const append = (): string | null => failure(() => file.appendNow([new Uint8Array(1000)]))
+    const append = (): string | null => failure(() => file.appendBlocking([new Uint8Array(1000)]))
     while (append() === null);
     expect(append()).toBe('ENOSPC')
     expect(bench.ask<Volume>((done) => bench.disk.volume('/', done)).freeBytes).toBeLessThan(1000)
-    file.truncateNow(0)
+    file.truncateBlocking(0)
     expect(append()).toBe(null)
     while (append() === null);
-    bench.schedule.post(20_000_001, bench.life, () => {})
+    bench.schedule.post(20_000_001, bench.incarnation, () => {})
     while (bench.step());
     expect(append()).toBe(null)
   })
@@ -159,13 +159,13 @@ describe('A disk that is full', () => {
   test('stays full as long as its fault rates require it', () => {
     const bench = new Bench('always')
     const file = bench.file('/f', 'append')
-    file.appendNow([new Uint8Array(1_000_000)])
+    file.appendBlocking([new Uint8Array(1_000_000)])
     bench.faults = { fullPer100k: 100_000 }
-    expect(failure(() => file.appendNow([new Uint8Array(100_000)]))).toBe('ENOSPC')
-    file.truncateNow(0)
-    file.appendNow([new Uint8Array(100_000)])
+    expect(failure(() => file.appendBlocking([new Uint8Array(100_000)]))).toBe('ENOSPC')
+    file.truncateBlocking(0)
+    file.appendBlocking([new Uint8Array(100_000)])
     bench.faults = {}
-    file.appendNow([new Uint8Array(2_000_000)])
+    file.appendBlocking([new Uint8Array(2_000_000)])
   })
 })
 
@@ -193,7 +193,7 @@ describe('Damage', () => {
     bench.restart('power-cut')
     expect(bench.storage.intact).toBe(false)
     const file = bench.file('/d/f', 'create')
-    file.appendNow([new Uint8Array(100)])
+    file.appendBlocking([new Uint8Array(100)])
     bench.sync(file)
     expect(bench.storage.intact).toBe(true)
     bench.storage.damage('bit-rot')
@@ -238,23 +238,23 @@ describe('Damage', () => {
     const bench = new Bench('wipe')
     bench.put('/d/f', bytes('x'))
     bench.write(bench.store(), { hardState: { term: 3, votedFor: null } })
-    bench.schedule.end(bench.life)
+    bench.schedule.end(bench.incarnation)
     bench.storage.wipe()
-    bench.life = bench.schedule.newLife('n1#2')
+    bench.incarnation = bench.schedule.newIncarnation('n1#2')
     expect(bench.text('/d/f')).toBe(null)
     expect(bench.storage.raftMirrors).toEqual([])
     expect(bench.faultBudget.damagedNodes).toEqual([1])
   })
 
-  test('a folder can be replaced by an empty one, also if a power cut has removed it', () => {
+  test('a directory can be replaced by an empty one, also if a power cut has removed it', () => {
     const bench = new Bench('replaced')
     bench.put('/d/f', bytes('x'))
-    bench.schedule.end(bench.life)
+    bench.schedule.end(bench.incarnation)
     for (const path of ['/d', '/missing']) {
       bench.storage.failDirectory(path)
       bench.storage.repairDirectory(path, 'empty')
     }
-    bench.life = bench.schedule.newLife('n1#2')
+    bench.incarnation = bench.schedule.newIncarnation('n1#2')
     expect(bench.text('/d/f')).toBe(null)
     expect(bench.faultBudget.damagedNodes).toEqual([1, 1])
   })

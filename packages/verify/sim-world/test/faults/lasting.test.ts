@@ -23,8 +23,8 @@ describe('a damaged file', () => {
   it('cannot be read until it is replaced', () => {
     const bench = new Bench('sector')
     bench.put('/a/file', bytes('text'))
-    const read = (): string | null => failure(() => bench.file('/a/file', 'read').readNow(0, new Uint8Array(4)))
-    bench.storage.spoil('/a/file', 'unreadable')
+    const read = (): string | null => failure(() => bench.file('/a/file', 'read').readBlocking(0, new Uint8Array(4)))
+    bench.storage.corrupt('/a/file', 'unreadable')
     expect([read(), read(), bench.storage.intact]).toEqual(['EIO', 'EIO', false])
     bench.ask<void>((done) => bench.disk.remove('/a/file', done))
     bench.put('/a/file', bytes('text'))
@@ -34,7 +34,7 @@ describe('a damaged file', () => {
   it('stays short after a power cut', () => {
     const bench = new Bench('short')
     bench.put('/a/file', bytes('12345678'))
-    bench.storage.spoil('/a/file', 'shortened')
+    bench.storage.corrupt('/a/file', 'shortened')
     bench.restart('power-cut')
     expect(bench.text('/a/file')?.length).toBeLessThan(5)
   })

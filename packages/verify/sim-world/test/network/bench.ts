@@ -11,9 +11,9 @@ import type {
 import { SeededRandom } from '@millrace/runtime'
 import { createSchedule } from '../../src/schedule/schedule.ts'
 import type { SimSchedule } from '../../src/schedule/schedule.ts'
-import { CALM, createNetwork } from '../../src/network/sim-network.ts'
+import { FAULTLESS, createNetwork } from '../../src/network/sim-network.ts'
 import type { SimNetwork } from '../../src/network/sim-network.ts'
-import type { Life, NetworkFaults } from '../../src/interfaces.ts'
+import type { Incarnation, NetworkFaults } from '../../src/interfaces.ts'
 
 export const SECOND = 1_000_000
 
@@ -27,7 +27,10 @@ export interface Bench {
 
 export function bench(seed = 'a', faults: Partial<NetworkFaults> = {}): Bench {
   const run = createSchedule(new SeededRandom(seed), { longTurnPercent: 0 })
-  const network = createNetwork({ schedule: run, random: new SeededRandom(`${seed} network`) }, { ...CALM, ...faults })
+  const network = createNetwork(
+    { schedule: run, random: new SeededRandom(`${seed} network`) },
+    { ...FAULTLESS, ...faults },
+  )
   const pass = (us: number): void => {
     const until = run.nowUs + us
     while (run.step(until)) continue
@@ -36,9 +39,9 @@ export function bench(seed = 'a', faults: Partial<NetworkFaults> = {}): Bench {
   return { run, network, pass }
 }
 
-/** What one end of a stream between nodes was told. */
+/** The events at one end of a stream between nodes. */
 export class PeerNotes implements PeerHandler {
-  readonly told: string[] = []
+  readonly events: string[] = []
   stream: PeerStream | null = null
   private readonly now: () => number
   lastUs = 0
@@ -48,36 +51,36 @@ export class PeerNotes implements PeerHandler {
   }
 
   opened(hello: Uint8Array): void {
-    this.tell(`opened ${text(hello)}`)
+    this.record(`opened ${text(hello)}`)
   }
 
   frame(bytes: Uint8Array): void {
-    this.tell(bytes.length > 100 ? `${bytes.length} bytes` : text(bytes))
+    this.record(bytes.length > 100 ? `${bytes.length} bytes` : text(bytes))
   }
 
   drained(): void {
-    this.tell('drained')
+    this.record('drained')
   }
 
   closed(why: string): void {
-    this.tell(`closed ${why}`)
+    this.record(`closed ${why}`)
   }
 
-  private tell(what: string): void {
+  private record(what: string): void {
     this.lastUs = this.now()
-    this.told.push(what)
+    this.events.push(what)
   }
 }
 
-/** What one end of a byte stream was told. */
+/** The events at one end of a byte stream. */
 export class ByteNotes implements ByteHandler {
-  readonly told: string[] = []
+  readonly events: string[] = []
   readonly chunks: number[] = []
   text = ''
   stream: ByteStream | null = null
 
   opened(): void {
-    this.told.push('opened')
+    this.events.push('opened')
   }
 
   data(chunk: Uint8Array): void {
@@ -86,18 +89,18 @@ export class ByteNotes implements ByteHandler {
   }
 
   drained(): void {
-    this.told.push('drained')
+    this.events.push('drained')
   }
 
   closed(why: string): void {
-    this.told.push(`closed ${why}`)
+    this.events.push(`closed ${why}`)
   }
 }
 
 /** Two nodes, `a` listens and `b` has opened a stream to it. */
 export interface PeerPair extends Bench {
-  readonly a: Life
-  readonly b: Life
+  readonly a: Incarnation
+  readonly b: Incarnation
   readonly peersOfB: Peers
   readonly near: PeerNotes
   readonly far: PeerNotes
@@ -107,7 +110,7 @@ export interface PeerPair extends Bench {
 export function peerPair(seed = 'a', faults: Partial<NetworkFaults> = {}): PeerPair {
   const made = bench(seed, faults)
   const { run, network, pass } = made
-  const [a, b] = [run.newLife('a#1'), run.newLife('b#1')]
+  const [a, b] = [run.newIncarnation('a#1'), run.newIncarnation('b#1')]
   const now = (): number => run.nowUs
   const [near, far] = [new PeerNotes(now), new PeerNotes(now)]
   const at = { host: 'a', port: 9093 }
@@ -128,8 +131,8 @@ export function accepting(far: PeerNotes): Parameters<Peers['listen']>[1] {
 
 /** A broker `a` that listens and a client `b` that is connected to it. */
 export interface BytePair extends Bench {
-  readonly a: Life
-  readonly b: Life
+  readonly a: Incarnation
+  readonly b: Incarnation
   readonly streamsOfB: ByteStreams
   readonly near: ByteNotes
   readonly far: ByteNotes
@@ -140,7 +143,7 @@ export interface BytePair extends Bench {
 export function bytePair(seed = 'a', faults: Partial<NetworkFaults> = {}): BytePair {
   const made = bench(seed, faults)
   const { run, network, pass } = made
-  const [a, b] = [run.newLife('a#1'), run.newLife('b#1')]
+  const [a, b] = [run.newIncarnation('a#1'), run.newIncarnation('b#1')]
   const [near, far] = [new ByteNotes(), new ByteNotes()]
   const at = { host: 'a', port: 9092 }
   let listener: Listener | null = null

@@ -1,5 +1,5 @@
-import { peersContract, streamsContract } from '@millrace/runtime'
-import type { ContractCase } from '@millrace/runtime'
+import { peersContract, streamsContract } from '@millrace/runtime/contract'
+import type { ContractCase } from '@millrace/runtime/contract'
 import { describe, expect, inject, test } from 'vitest'
 import { drive } from '../../src/schedule/drive.ts'
 import type { SimSchedule } from '../../src/schedule/schedule.ts'
@@ -7,7 +7,7 @@ import { bench } from './bench.ts'
 
 /** What contract suites ask of a host, on virtual time. Something always happens: some rules count turns in which nothing else does. */
 function virtually(run: SimSchedule) {
-  const heart = run.newLife('heart')
+  const heart = run.newIncarnation('heart')
   const beat = (): void => void run.post(1000, heart, beat)
   beat()
   return {
@@ -34,7 +34,10 @@ for (const seed of ['one', 'two', 'three'].slice(0, inject('depth'))) {
     `simulated peers, seed ${seed}`,
     peersContract(async () => {
       const { run, network } = bench(seed)
-      const [acceptor, opener] = [network.peers('a', run.newLife('a')), network.peers('b', run.newLife('b'))]
+      const [acceptor, opener] = [
+        network.peers('a', run.newIncarnation('a')),
+        network.peers('b', run.newIncarnation('b')),
+      ]
       return { acceptor, opener, at, ...virtually(run) }
     }),
   )
@@ -42,7 +45,10 @@ for (const seed of ['one', 'two', 'three'].slice(0, inject('depth'))) {
     `simulated byte streams, seed ${seed}`,
     streamsContract(async () => {
       const { run, network } = bench(seed)
-      const [acceptor, connector] = [network.streams('a', run.newLife('a')), network.streams('b', run.newLife('b'))]
+      const [acceptor, connector] = [
+        network.streams('a', run.newIncarnation('a')),
+        network.streams('b', run.newIncarnation('b')),
+      ]
       return { acceptor, connector, at, ...virtually(run) }
     }),
   )
@@ -52,7 +58,7 @@ holdTo(
   'simulated peers of one process',
   peersContract(async () => {
     const { run, network } = bench()
-    const peers = network.peers('a', run.newLife('a'))
+    const peers = network.peers('a', run.newIncarnation('a'))
     return { acceptor: peers, opener: peers, at, ...virtually(run) }
   }),
 )

@@ -20,12 +20,12 @@ describe('A link that is cut', () => {
     for (const frame of ['one', 'two', 'three']) pair.near.stream?.send(bytes(frame))
     pair.far.stream?.send(bytes('back'))
     pair.pass(2 * SECOND)
-    expect(pair.far.told).toEqual([])
-    expect(pair.near.told).toEqual(['opened welcome', 'back'])
+    expect(pair.far.events).toEqual([])
+    expect(pair.near.events).toEqual(['opened welcome', 'back'])
     pair.network.heal('b', 'a')
     pair.pass(4 * SECOND)
-    expect(pair.far.told).toEqual(['one', 'two', 'three'])
-    expect(pair.near.told.length).toBe(2)
+    expect(pair.far.events).toEqual(['one', 'two', 'three'])
+    expect(pair.near.events.length).toBe(2)
   })
 
   test('also holds back frames that were on their way, and delivers later ones after them', () => {
@@ -36,11 +36,11 @@ describe('A link that is cut', () => {
       pair.network.cut('b', 'a')
       pair.near.stream?.send(bytes('two'))
       pair.pass(SECOND)
-      expect(pair.far.told).toEqual([])
+      expect(pair.far.events).toEqual([])
       pair.network.healAll()
       pair.near.stream?.send(bytes('three'))
       pair.pass(4 * SECOND)
-      expect(pair.far.told).toEqual(['one', 'two', 'three'])
+      expect(pair.far.events).toEqual(['one', 'two', 'three'])
     }
   })
 
@@ -54,8 +54,8 @@ describe('A link that is cut', () => {
         const cutUs = pair.run.nowUs
         pair.network.cut(from, to)
         pair.pass(15 * SECOND)
-        expect(pair.near.told).toEqual(['opened welcome', 'closed broken'])
-        expect(pair.far.told).toEqual(['closed broken'])
+        expect(pair.near.events).toEqual(['opened welcome', 'closed broken'])
+        expect(pair.far.events).toEqual(['closed broken'])
         for (const { lastUs } of [pair.near, pair.far]) {
           expect(lastUs - cutUs).toBeGreaterThan(2 * SECOND)
           expect(lastUs - cutUs).toBeLessThan(9 * SECOND)
@@ -71,7 +71,7 @@ describe('A link that is cut', () => {
       pair.network.heal('a', 'b')
       pair.pass(1.5 * SECOND)
     }
-    expect(pair.near.told).toEqual(['opened welcome'])
+    expect(pair.near.events).toEqual(['opened welcome'])
   })
 
   test('stops a sender without acknowledgements until the cut has ended', () => {
@@ -80,14 +80,14 @@ describe('A link that is cut', () => {
     let frames = 0
     while (frames < 100 && pair.near.stream?.send(new Uint8Array(100_000)) === true) frames++
     pair.pass(SECOND)
-    const arrived = pair.far.told.length
+    const arrived = pair.far.events.length
     expect(frames).toBeLessThan(100)
     expect(arrived).toBeGreaterThan(0)
     expect(arrived).toBeLessThan(10)
     pair.network.heal('a', 'b')
     pair.pass(SECOND)
-    expect(pair.far.told.length).toBe(frames + 1)
-    expect(pair.near.told).toEqual(['opened welcome', 'drained'])
+    expect(pair.far.events.length).toBe(frames + 1)
+    expect(pair.near.events).toEqual(['opened welcome', 'drained'])
     expect(pair.near.stream?.queuedBytes).toBe(0)
   })
 
@@ -97,14 +97,14 @@ describe('A link that is cut', () => {
     const [late, early] = [new PeerNotes(() => pair.run.nowUs), new PeerNotes(() => pair.run.nowUs)]
     late.stream = pair.peersOfB.open(pair.at, 'control', bytes('hello'), late)
     pair.pass(5.1 * SECOND)
-    expect(late.told).toEqual(['closed broken'])
+    expect(late.events).toEqual(['closed broken'])
     early.stream = pair.peersOfB.open(pair.at, 'control', bytes('hello'), early)
     early.stream.send(bytes('queued'))
     pair.pass(SECOND)
     pair.network.heal('b', 'a')
     pair.pass(3 * SECOND)
-    expect(early.told).toEqual(['opened welcome'])
-    expect(pair.far.told).toContain('queued')
+    expect(early.events).toEqual(['opened welcome'])
+    expect(pair.far.events).toContain('queued')
   })
 
   test('leaves byte streams open and silent until one end closes them', () => {
@@ -117,7 +117,7 @@ describe('A link that is cut', () => {
     pair.network.heal('b', 'a')
     pair.pass(5 * SECOND)
     expect(pair.far.text).toBe('request')
-    expect([pair.near.told, pair.far.told]).toEqual([['opened'], ['opened']])
+    expect([pair.near.events, pair.far.events]).toEqual([['opened'], ['opened']])
   })
 
   test('holds back a close until the cut has ended', () => {
@@ -125,11 +125,11 @@ describe('A link that is cut', () => {
     pair.network.cut('b', 'a')
     pair.near.stream?.close()
     pair.pass(60 * SECOND)
-    expect(pair.near.told).toEqual(['opened', 'closed closed here'])
-    expect(pair.far.told).toEqual(['opened'])
+    expect(pair.near.events).toEqual(['opened', 'closed closed here'])
+    expect(pair.far.events).toEqual(['opened'])
     pair.network.heal('b', 'a')
     pair.pass(5 * SECOND)
-    expect(pair.far.told).toEqual(['opened', 'closed the other side closed the connection'])
+    expect(pair.far.events).toEqual(['opened', 'closed the other side closed the connection'])
   })
 })
 
@@ -142,10 +142,10 @@ describe('A process that dies', () => {
       pair.run.end(pair.b)
       pair.far.stream?.send(bytes('never heard'))
       pair.pass(SECOND)
-      expect(pair.far.told.at(-1)).toBe('closed broken')
-      expect(['one', 'two', 'three'].slice(0, pair.far.told.length - 1)).toEqual(pair.far.told.slice(0, -1))
-      expect(pair.near.told).toEqual(['opened welcome'])
-      seen.add(pair.far.told.join())
+      expect(pair.far.events.at(-1)).toBe('closed broken')
+      expect(['one', 'two', 'three'].slice(0, pair.far.events.length - 1)).toEqual(pair.far.events.slice(0, -1))
+      expect(pair.near.events).toEqual(['opened welcome'])
+      seen.add(pair.far.events.join())
     }
     expect(seen.size).toBeGreaterThan(1)
   })
@@ -155,15 +155,15 @@ describe('A process that dies', () => {
     expect(probed(pair)[0]).toBe('alive')
     pair.run.end(pair.a)
     pair.pass(SECOND)
-    expect(pair.near.told).toEqual(['opened welcome', 'closed broken'])
+    expect(pair.near.events).toEqual(['opened welcome', 'closed broken'])
     expect(probed(pair)[0]).toBe('refused')
     const again = new PeerNotes(() => pair.run.nowUs)
     const dialledUs = pair.run.nowUs
     pair.peersOfB.open(pair.at, 'control', bytes('hello'), again)
     pair.pass(SECOND)
-    expect(again.told).toEqual(['closed broken'])
+    expect(again.events).toEqual(['closed broken'])
     expect(again.lastUs - dialledUs).toBeLessThan(10_000)
-    const second = pair.run.newLife('a#2')
+    const second = pair.run.newIncarnation('a#2')
     pair.network.peers('a', second).listen(pair.at, accepting(new PeerNotes(() => pair.run.nowUs)), () => {})
     expect(probed(pair)[0]).toBe('alive')
   })
@@ -172,7 +172,7 @@ describe('A process that dies', () => {
     const ends: (string | undefined)[] = []
     for (let at = 0; at < 40; at++) {
       const made = bench(`seed ${at}`)
-      const [a, b] = [made.run.newLife('a'), made.run.newLife('b')]
+      const [a, b] = [made.run.newIncarnation('a'), made.run.newIncarnation('b')]
       const [near, far] = [new PeerNotes(() => made.run.nowUs), new PeerNotes(() => made.run.nowUs)]
       made.network.peers('a', a).listen({ host: 'a', port: 1 }, accepting(far), () => {})
       made.network.peers('b', b).open({ host: 'a', port: 1 }, 'control', bytes('hello'), near)
@@ -181,7 +181,7 @@ describe('A process that dies', () => {
       made.pass(20 * SECOND)
       const survivor = at % 2 === 0 ? near : far
       const met = at % 2 === 0 || survivor.stream !== null
-      if (met) ends.push(survivor.told.at(-1))
+      if (met) ends.push(survivor.events.at(-1))
     }
     expect(new Set(ends)).toEqual(new Set(['closed broken']))
     expect(ends.length).toBeGreaterThan(25)
@@ -201,8 +201,8 @@ describe('A process that dies', () => {
       )
     })
     pair.pass(10 * SECOND)
-    expect(pair.far.told).toEqual(['closed broken'])
-    expect(ghost.told).toEqual([])
+    expect(pair.far.events).toEqual(['closed broken'])
+    expect(ghost.events).toEqual([])
     expect(pair.network.host('b').ports.size).toBe(0)
   })
 
@@ -213,7 +213,7 @@ describe('A process that dies', () => {
     pair.run.end(pair.a)
     pair.pass(SECOND)
     expect(pair.near.text).toBe('last words')
-    expect(pair.near.told.at(-1)).toMatch(/^closed /)
+    expect(pair.near.events.at(-1)).toMatch(/^closed /)
   })
 
   test('does not stop a close that was on its way to another process', () => {
@@ -225,7 +225,7 @@ describe('A process that dies', () => {
     pair.run.end(pair.b)
     pair.far.stream?.resume()
     pair.pass(SECOND)
-    expect(pair.far.told.at(-1)).toMatch(/^closed /)
+    expect(pair.far.events.at(-1)).toMatch(/^closed /)
     expect(pair.far.text.length).toBeLessThan(2_000_000)
   })
 })
@@ -237,9 +237,9 @@ describe('A machine that loses its power', () => {
     pair.run.end(pair.a)
     const offUs = pair.run.nowUs
     expect(probed(pair)).toEqual(['unknown', 500_000])
-    expect(pair.near.told).toEqual(['opened welcome'])
+    expect(pair.near.events).toEqual(['opened welcome'])
     pair.pass(10 * SECOND)
-    expect(pair.near.told).toEqual(['opened welcome', 'closed broken'])
+    expect(pair.near.events).toEqual(['opened welcome', 'closed broken'])
     expect(pair.near.lastUs - offUs).toBeGreaterThan(2 * SECOND)
     pair.network.power('a', true)
     expect(probed(pair)[0]).toBe('refused')
@@ -252,11 +252,11 @@ describe('A machine that loses its power', () => {
     pair.pass(30 * SECOND)
     pair.network.power('a', true)
     pair.pass(30 * SECOND)
-    expect(pair.near.told).toEqual(['opened'])
+    expect(pair.near.events).toEqual(['opened'])
     pair.near.stream?.write([bytes('is anybody there')])
     pair.pass(SECOND)
-    expect(pair.near.told.length).toBe(2)
-    expect(pair.near.told[1]).toMatch(/ECONNRESET/)
+    expect(pair.near.events.length).toBe(2)
+    expect(pair.near.events[1]).toMatch(/ECONNRESET/)
   })
 
   test('answers data that was sent without power with a reset', () => {
@@ -265,10 +265,10 @@ describe('A machine that loses its power', () => {
     pair.run.end(pair.a)
     pair.near.stream?.write([bytes('is anybody there')])
     pair.pass(30 * SECOND)
-    expect(pair.near.told).toEqual(['opened'])
+    expect(pair.near.events).toEqual(['opened'])
     pair.network.power('a', true)
     pair.pass(SECOND)
-    expect(pair.near.told[1]).toMatch(/ECONNRESET/)
+    expect(pair.near.events[1]).toMatch(/ECONNRESET/)
   })
 
   test('accepts a connection attempt that is repeated until it has power again', () => {
@@ -280,9 +280,9 @@ describe('A machine that loses its power', () => {
     pair.pass(SECOND)
     pair.network.power('a', true)
     const far = new PeerNotes(() => pair.run.nowUs)
-    pair.network.peers('a', pair.run.newLife('a#2')).listen(pair.at, accepting(far), () => {})
+    pair.network.peers('a', pair.run.newIncarnation('a#2')).listen(pair.at, accepting(far), () => {})
     pair.pass(SECOND)
-    expect(late.told).toEqual(['opened welcome'])
+    expect(late.events).toEqual(['opened welcome'])
   })
 })
 
@@ -292,11 +292,11 @@ describe('A process that is stopped for a while', () => {
     pair.run.pause(pair.a)
     for (const frame of ['one', 'two', 'three']) pair.near.stream?.send(bytes(frame))
     pair.pass(2 * SECOND)
-    expect(pair.far.told).toEqual([])
+    expect(pair.far.events).toEqual([])
     expect(probed(pair)[0]).toBe('alive')
     pair.run.resume(pair.a)
     pair.pass(1000)
-    expect(pair.far.told).toEqual(['one', 'two', 'three'])
+    expect(pair.far.events).toEqual(['one', 'two', 'three'])
   })
 
   test('is considered dead by its peers, and finds its streams closed when it continues', () => {
@@ -304,11 +304,11 @@ describe('A process that is stopped for a while', () => {
     pair.run.pause(pair.a)
     pair.near.stream?.send(bytes('one'))
     pair.pass(12 * SECOND)
-    expect(pair.near.told).toEqual(['opened welcome', 'closed broken'])
-    expect(pair.far.told).toEqual([])
+    expect(pair.near.events).toEqual(['opened welcome', 'closed broken'])
+    expect(pair.far.events).toEqual([])
     pair.run.resume(pair.a)
     pair.pass(SECOND)
-    expect(pair.far.told).toEqual(['one', 'closed broken'])
+    expect(pair.far.events).toEqual(['one', 'closed broken'])
   })
 
   test('accepts no connections meanwhile', () => {
@@ -317,7 +317,7 @@ describe('A process that is stopped for a while', () => {
     const late = new PeerNotes(() => pair.run.nowUs)
     pair.peersOfB.open(pair.at, 'control', bytes('hello'), late)
     pair.pass(6 * SECOND)
-    expect(late.told).toEqual(['closed broken'])
+    expect(late.events).toEqual(['closed broken'])
   })
 })
 
@@ -329,9 +329,9 @@ describe('A message that is lost', () => {
       pair.network.faults = { ...pair.network.faults, breakPer10k: 200, deliverAfterBreakPercent: 95 }
       for (let frame = 0; frame < 200; frame++) pair.near.stream?.send(bytes(`${frame}`))
       pair.pass(SECOND)
-      const frames = pair.far.told.slice(0, -1)
-      expect(pair.far.told.at(-1)).toBe('closed broken')
-      expect(pair.near.told.at(-1)).toBe('closed broken')
+      const frames = pair.far.events.slice(0, -1)
+      expect(pair.far.events.at(-1)).toBe('closed broken')
+      expect(pair.near.events.at(-1)).toBe('closed broken')
       expect(frames).toEqual(frames.map((_, at) => `${at}`))
       expect(pair.near.stream?.send(bytes('late'))).toBe(false)
       lengths.add(frames.length)
@@ -345,9 +345,9 @@ describe('A message that is lost', () => {
       pair.near.stream?.send(bytes(`${frame}`))
       pair.pass(100)
     }
-    expect(pair.far.told.length).toBeLessThan(100)
+    expect(pair.far.events.length).toBeLessThan(100)
     pair.pass(SECOND)
-    expect(pair.far.told).toEqual(Array.from({ length: 100 }, (_, at) => `${at}`))
+    expect(pair.far.events).toEqual(Array.from({ length: 100 }, (_, at) => `${at}`))
   })
 })
 
@@ -355,12 +355,12 @@ describe('Between two hosts', () => {
   test('all streams can be broken at once without affecting other hosts', () => {
     const pair = peerPair()
     const other = new PeerNotes(() => pair.run.nowUs)
-    pair.network.peers('c', pair.run.newLife('c')).open(pair.at, 'control', bytes('hello'), other)
+    pair.network.peers('c', pair.run.newIncarnation('c')).open(pair.at, 'control', bytes('hello'), other)
     pair.pass(SECOND)
     pair.network.breakStreams('a', 'b')
     pair.pass(SECOND)
-    expect(pair.near.told).toEqual(['opened welcome', 'closed broken'])
-    expect(other.told).toEqual(['opened welcome'])
+    expect(pair.near.events).toEqual(['opened welcome', 'closed broken'])
+    expect(other.events).toEqual(['opened welcome'])
   })
 
   test('a clog delays messages until its end', () => {
@@ -369,9 +369,9 @@ describe('Between two hosts', () => {
     pair.near.stream?.send(bytes('one'))
     pair.far.stream?.send(bytes('back'))
     pair.pass(1.9 * SECOND)
-    expect([pair.far.told, pair.near.told]).toEqual([[], ['opened welcome', 'back']])
+    expect([pair.far.events, pair.near.events]).toEqual([[], ['opened welcome', 'back']])
     pair.pass(SECOND)
-    expect(pair.far.told).toEqual(['one'])
+    expect(pair.far.events).toEqual(['one'])
   })
 })
 
@@ -411,9 +411,9 @@ describe('Byte streams', () => {
 
 test('different hosts can listen on the same port', () => {
   const { run, network, pass } = bench()
-  const life = run.newLife('a')
+  const incarnation = run.newIncarnation('a')
   const errors: string[] = []
-  const streams = network.streams('a', life)
+  const streams = network.streams('a', incarnation)
   const listen = (host: string, port: number): void =>
     streams.listen(
       { host, port },
@@ -426,7 +426,7 @@ test('different hosts can listen on the same port', () => {
   listen('elsewhere', 9093)
   listen('', 9093)
   pass(10)
-  network.peers('a', life).listen(
+  network.peers('a', incarnation).listen(
     { host: 'a', port: 9092 },
     () => ({ refused: '' }),
     (error) => errors.push(error?.code ?? ''),

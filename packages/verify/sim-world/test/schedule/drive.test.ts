@@ -14,9 +14,9 @@ function schedule(): SimSchedule {
 describe('A drive', () => {
   test('ends at the predicate, the time, the number of events, or when nothing is left', async () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     let ran = 0
-    for (let at = 1; at <= 10; at++) run.post(at * 10, life, () => ran++)
+    for (let at = 1; at <= 10; at++) run.post(at * 10, incarnation, () => ran++)
     expect(await drive(run, { until: () => ran === 3 })).toBe('until')
     expect([ran, run.nowUs]).toEqual([3, 30])
     expect(await drive(run, { untilUs: 55 })).toBe('time')
@@ -25,14 +25,14 @@ describe('A drive', () => {
     expect(ran).toBe(7)
     let looks = 0
     expect(await drive(run, { afterEvent: () => looks++ })).toBe('idle')
-    expect([ran, looks, run.lastLife]).toEqual([10, 3, life])
+    expect([ran, looks, run.lastIncarnation]).toEqual([10, 3, incarnation])
     expect(await drive(run, { untilUs: 500 })).toBe('idle')
     expect(run.nowUs).toBe(500)
   })
 
   test('runs all microtasks between two events', async () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     const order: string[] = []
     let settle: () => void = () => {}
     const pending = new Promise<void>((resolve) => (settle = resolve))
@@ -40,14 +40,14 @@ describe('A drive', () => {
       await pending
       for (let at = 0; at < 20; at++) await Promise.resolve()
       order.push('microtasks')
-      run.post(1, life, () => order.push('posted'))
+      run.post(1, incarnation, () => order.push('posted'))
     }
     void wait()
-    run.post(10, life, () => {
+    run.post(10, incarnation, () => {
       order.push('first')
       settle()
     })
-    run.post(11, life, () => order.push('second'))
+    run.post(11, incarnation, () => order.push('second'))
     await drive(run)
     expect(order.slice(0, 2)).toEqual(['first', 'microtasks'])
     expect(order.slice(2).sort()).toEqual(['posted', 'second'])
@@ -55,11 +55,11 @@ describe('A drive', () => {
 
   test('rejects with the exception of an event, and can continue after it', async () => {
     const run = schedule()
-    const life = run.newLife('n1')
-    run.post(1, life, () => {
+    const incarnation = run.newIncarnation('n1')
+    run.post(1, incarnation, () => {
       throw new Error('a bug')
     })
-    run.post(2, life, () => {})
+    run.post(2, incarnation, () => {})
     await expect(drive(run)).rejects.toThrow(/n1 threw Error: a bug/)
     expect(await drive(run)).toBe('idle')
   })
@@ -86,8 +86,8 @@ describe('While a simulation runs', () => {
 
   test.for(Object.entries(waysOut))('%s throws and names its caller', async ([name, call]) => {
     const run = schedule()
-    const life = run.newLife('n1')
-    run.post(1, life, function theCulprit() {
+    const incarnation = run.newIncarnation('n1')
+    run.post(1, incarnation, function theCulprit() {
       call()
     })
     await expect(drive(run)).rejects.toThrow(new RegExp(`${name} was called while a simulation ran, at .*drive\\.test`))
@@ -101,16 +101,16 @@ describe('While a simulation runs', () => {
       } catch {}
     }
     const run = schedule()
-    run.post(1, run.newLife('n1'), swallow)
+    run.post(1, run.newIncarnation('n1'), swallow)
     await expect(drive(run)).rejects.toThrow('Math.random was called')
-    run.post(1, run.newLife('n1'), () => void Promise.resolve().then(swallow))
+    run.post(1, run.newIncarnation('n1'), () => void Promise.resolve().then(swallow))
     await expect(drive(run)).rejects.toThrow('Math.random was called')
   })
 
   test('pure computation is allowed', async () => {
     const run = schedule()
     const seen: unknown[] = []
-    run.post(1, run.newLife('n1'), () => {
+    run.post(1, run.newIncarnation('n1'), () => {
       const date = new Date(86_400_000)
       seen.push(date.toISOString(), date instanceof Date, Date.UTC(1970, 0, 2))
       seen.push(gunzipSync(gzipSync('x'.repeat(1000))).length)
@@ -121,7 +121,7 @@ describe('While a simulation runs', () => {
 
   test('a second one in the same process is refused', async () => {
     const run = schedule()
-    run.post(1, run.newLife('n1'), () => {})
+    run.post(1, run.newIncarnation('n1'), () => {})
     const first = drive(run)
     await expect(drive(schedule())).rejects.toThrow('another simulation runs in this process')
     await first

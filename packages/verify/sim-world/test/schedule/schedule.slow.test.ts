@@ -2,26 +2,26 @@ import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, test } from 'vitest'
 import { Violation } from '@millrace/history-checker'
 import { drive } from '../../src/schedule/drive.ts'
-import { LifeEnded, UncaughtError } from '../../src/schedule/life.ts'
+import { IncarnationEnded, UncaughtError } from '../../src/schedule/incarnation.ts'
 import { createSchedule, type SimSchedule } from '../../src/schedule/schedule.ts'
 
 function schedule(seed = 'a', longTurnPercent = 0): SimSchedule {
   return createSchedule(new SeededRandom(seed), { longTurnPercent })
 }
 
-/** Two lives that post to each other, so many events in all. */
+/** Two incarnations that post to each other, so many events in all. */
 async function pingPong(seed: string, count: number): Promise<{ digest: string; events: number }> {
   const run = createSchedule(new SeededRandom(seed))
   const random = new SeededRandom(seed)
-  const lives = Array.from({ length: 10 }, (_, at) => run.newLife(`n${at}`))
-  let left = count - lives.length
+  const incarnations = Array.from({ length: 10 }, (_, at) => run.newIncarnation(`n${at}`))
+  let left = count - incarnations.length
   const play = (at: number): void => {
     if (left-- <= 0) return
-    const next = (at + 1) % lives.length
-    run.post(1 + random.below(1000), lives[next]!, plays[next]!)
+    const next = (at + 1) % incarnations.length
+    run.post(1 + random.below(1000), incarnations[next]!, plays[next]!)
   }
-  const plays = lives.map((_, at) => () => play(at))
-  lives.forEach((life, at) => run.post(0, life, plays[at]!))
+  const plays = incarnations.map((_, at) => () => play(at))
+  incarnations.forEach((incarnation, at) => run.post(0, incarnation, plays[at]!))
   await drive(run)
   return { digest: run.digest, events: run.events }
 }
@@ -38,9 +38,9 @@ describe('The queue of a run', () => {
 
   test('time never goes back', () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     const times: number[] = []
-    for (const delay of [30, 10.2, 20, -5, 0]) run.post(delay, life, () => times.push(run.nowUs))
+    for (const delay of [30, 10.2, 20, -5, 0]) run.post(delay, incarnation, () => times.push(run.nowUs))
     while (run.step()) continue
     expect(times).toEqual([0, 0, 11, 20, 30])
   })
@@ -49,10 +49,10 @@ describe('The queue of a run', () => {
     const orders = new Set<string>()
     for (let seed = 0; seed < 20; seed++) {
       const run = schedule(`seed ${seed}`)
-      const life = run.newLife('n1')
+      const incarnation = run.newIncarnation('n1')
       const order: string[] = []
       for (const name of ['a1', 'b1', 'c', 'a2', 'd', 'b2', 'a3'])
-        run.post(5, life, () => order.push(name), name.length > 1 ? name[0] : undefined)
+        run.post(5, incarnation, () => order.push(name), name.length > 1 ? name[0] : undefined)
       while (run.step()) continue
       expect(order.filter((name) => name[0] === 'a')).toEqual(['a1', 'a2', 'a3'])
       expect(order.filter((name) => name[0] === 'b')).toEqual(['b1', 'b2'])
@@ -63,10 +63,10 @@ describe('The queue of a run', () => {
 
   test('cancelled events do not run', () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     let ran = 0
     for (let at = 0; at < 10_000; at++) {
-      const timer = run.post(1 + (at % 100), life, () => ran++)
+      const timer = run.post(1 + (at % 100), incarnation, () => ran++)
       if (at % 10 !== 0) timer.cancel()
       if (at % 20 === 1) timer.cancel()
     }
@@ -74,18 +74,18 @@ describe('The queue of a run', () => {
     expect(ran).toBe(1000)
   })
 
-  test('no event of an ended life runs, and atEnd callbacks run once', () => {
+  test('no event of an ended incarnation runs, and atEnd callbacks run once', () => {
     const run = schedule()
-    const [life, other] = [run.newLife('n1'), run.newLife('n2')]
+    const [incarnation, other] = [run.newIncarnation('n1'), run.newIncarnation('n2')]
     const seen: string[] = []
-    life.atEnd(() => seen.push('ended'))
-    run.post(10, life, () => seen.push('never'))
+    incarnation.atEnd(() => seen.push('ended'))
+    run.post(10, incarnation, () => seen.push('never'))
     run.post(5, other, () => {
-      run.endOfTurn(life, () => seen.push('never'))
-      run.end(life)
-      run.end(life)
-      run.post(1, life, () => seen.push('never'))
-      run.endOfTurn(life, () => seen.push('never'))
+      run.endOfTurn(incarnation, () => seen.push('never'))
+      run.end(incarnation)
+      run.end(incarnation)
+      run.post(1, incarnation, () => seen.push('never'))
+      run.endOfTurn(incarnation, () => seen.push('never'))
     })
     while (run.step()) continue
     expect(seen).toEqual(['ended'])
@@ -93,22 +93,22 @@ describe('The queue of a run', () => {
   })
 })
 
-describe('A paused life', () => {
+describe('A paused incarnation', () => {
   test('gets all events in order when it is resumed', () => {
     for (let seed = 0; seed < 20; seed++) {
       const run = schedule(`seed ${seed}`)
-      const [life, other] = [run.newLife('n1'), run.newLife('n2')]
+      const [incarnation, other] = [run.newIncarnation('n1'), run.newIncarnation('n2')]
       const order: string[] = []
-      run.pause(life)
+      run.pause(incarnation)
       for (const at of [30, 10, 20]) {
-        run.post(at, life, () => order.push(`timer ${at}`))
-        run.post(at, life, () => order.push(`frame ${at}`), 'lane')
+        run.post(at, incarnation, () => order.push(`timer ${at}`))
+        run.post(at, incarnation, () => order.push(`frame ${at}`), 'lane')
       }
-      run.post(25, life, () => order.push('cancelled')).cancel()
+      run.post(25, incarnation, () => order.push('cancelled')).cancel()
       run.post(100, other, () => {
         expect(order).toEqual([])
-        run.resume(life)
-        run.post(0, life, () => order.push('frame 99'), 'lane')
+        run.resume(incarnation)
+        run.post(0, incarnation, () => order.push('frame 99'), 'lane')
       })
       while (run.step()) continue
       expect(order.filter((name) => name.startsWith('timer'))).toEqual(['timer 10', 'timer 20', 'timer 30'])
@@ -119,38 +119,38 @@ describe('A paused life', () => {
 
   test('that ends while it is paused runs nothing', () => {
     const run = schedule()
-    const life = run.newLife('n1')
-    run.pause(life)
-    run.post(1, life, () => expect.unreachable())
+    const incarnation = run.newIncarnation('n1')
+    run.pause(incarnation)
+    run.post(1, incarnation, () => expect.unreachable())
     run.step()
-    run.end(life)
-    run.resume(life)
+    run.end(incarnation)
+    run.resume(incarnation)
     expect(run.step()).toBe(false)
-    expect(life.over).toBe(true)
+    expect(incarnation.over).toBe(true)
   })
 })
 
 describe('The end of a turn', () => {
   test('comes after its event and before the next one', () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     const order: string[] = []
-    run.post(0, life, () => {
-      run.endOfTurn(life, () => {
+    run.post(0, incarnation, () => {
+      run.endOfTurn(incarnation, () => {
         order.push('end')
-        run.endOfTurn(life, () => order.push('nested'))
+        run.endOfTurn(incarnation, () => order.push('nested'))
       })
-      run.endOfTurn(life, () => order.push('second'))
+      run.endOfTurn(incarnation, () => order.push('second'))
       order.push('event')
     })
     run.step()
     expect(order).toEqual(['event', 'end', 'second', 'nested'])
   })
 
-  test('may come later, once for several events of the life', () => {
+  test('may come later, once for several events of the incarnation', () => {
     let batches = 0
     const run = schedule('a', 50)
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     let waiting = 0
     let largest = 0
     const flush = (): void => {
@@ -159,8 +159,8 @@ describe('The end of a turn', () => {
       batches++
     }
     for (let at = 0; at < 1000; at++)
-      run.post(at * 200, life, () => {
-        if (waiting++ === 0) run.endOfTurn(life, flush)
+      run.post(at * 200, incarnation, () => {
+        if (waiting++ === 0) run.endOfTurn(incarnation, flush)
       })
     while (run.step()) continue
     expect(waiting).toBe(0)
@@ -170,9 +170,9 @@ describe('The end of a turn', () => {
 
   test('is an event of its own if a callback is registered outside of an event', () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     let ended = false
-    run.endOfTurn(life, () => (ended = true))
+    run.endOfTurn(incarnation, () => (ended = true))
     expect(ended).toBe(false)
     run.step()
     expect(ended).toBe(true)
@@ -180,26 +180,26 @@ describe('The end of a turn', () => {
 })
 
 describe('What an event throws', () => {
-  test('is reported with the name of the life, except for violations and the end of a life', () => {
+  test('is reported with the name of the incarnation, except for violations and the end of an incarnation', () => {
     const run = schedule()
-    const life = run.newLife('n1')
+    const incarnation = run.newIncarnation('n1')
     const post = (error: Error): void =>
-      void run.post(0, life, () => {
+      void run.post(0, incarnation, () => {
         throw error
       })
     post(new TypeError('x is not a function'))
     expect(() => run.step()).toThrow(UncaughtError)
     post(new Violation('OneLeader', 'two'))
     expect(() => run.step()).toThrow(Violation)
-    post(new LifeEnded(life, 'disk-failed'))
+    post(new IncarnationEnded(incarnation, 'disk-failed'))
     expect(run.step()).toBe(true)
   })
 
-  test('does not prevent the end of the turn for other lives', () => {
+  test('does not prevent the end of the turn for other incarnations', () => {
     const run = schedule()
-    const [life, other] = [run.newLife('n1'), run.newLife('n2')]
+    const [incarnation, other] = [run.newIncarnation('n1'), run.newIncarnation('n2')]
     let ended = false
-    run.post(0, life, () => {
+    run.post(0, incarnation, () => {
       run.endOfTurn(other, () => (ended = true))
       throw new Error('a bug')
     })
@@ -212,9 +212,9 @@ describe('What an event throws', () => {
 describe('The digest', () => {
   test('depends on every bit and on the order', () => {
     const digests = new Set<string>()
-    const tell = (...told: [string, (number | Uint8Array)?][]): void => {
+    const addDigest = (...notes: [string, (number | Uint8Array)?][]): void => {
       const run = schedule()
-      for (const [what, value] of told) run.note(what, value)
+      for (const [what, value] of notes) run.note(what, value)
       digests.add(run.digest)
     }
     let count = 0
@@ -222,13 +222,13 @@ describe('The digest', () => {
       for (let at = 0; at < size; at += 9) {
         const bytes = new Uint8Array(size)
         bytes[at] = 1
-        tell(['frame', bytes])
+        addDigest(['frame', bytes])
         count++
       }
-    for (const value of [0, 1, -1, 0.5, 2 ** 40, 2 ** 40 + 1]) tell(['number', value])
-    tell(['a'], ['b'])
-    tell(['b'], ['a'])
-    tell(['a'])
+    for (const value of [0, 1, -1, 0.5, 2 ** 40, 2 ** 40 + 1]) addDigest(['number', value])
+    addDigest(['a'], ['b'])
+    addDigest(['b'], ['a'])
+    addDigest(['a'])
     expect(digests.size).toBe(count + 9)
   })
 })

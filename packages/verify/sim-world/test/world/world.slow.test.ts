@@ -1,5 +1,6 @@
-import { computeContract, randomContract, SeededRandom, timersContract } from '@millrace/runtime'
-import type { ContractCase } from '@millrace/runtime'
+import { SeededRandom } from '@millrace/runtime'
+import { computeContract, randomContract, timersContract } from '@millrace/runtime/contract'
+import type { ContractCase } from '@millrace/runtime/contract'
 import { describe, expect, test } from 'vitest'
 import { SimClock } from '../../src/world/clock.ts'
 import { SimCompute } from '../../src/world/compute.ts'
@@ -9,7 +10,7 @@ import { createSchedule } from '../../src/schedule/schedule.ts'
 import type { SimSchedule } from '../../src/schedule/schedule.ts'
 import { SimTimers } from '../../src/world/timers.ts'
 import { simWorld } from '../../src/world/world.ts'
-import type { SimWorldParts } from '../../src/world/world.ts'
+import type { SimWorldDeps } from '../../src/world/world.ts'
 import type { Network, SimStorage } from '../../src/interfaces.ts'
 
 function schedule(): SimSchedule {
@@ -41,7 +42,11 @@ for (const driftPpm of [0, -500, 100_000])
     timersContract(async () => {
       const run = schedule()
       const clock = new SimClock(run, { driftPpm }).ofProcess()
-      return { clock, timers: new SimTimers(run, run.newLife('n1'), clock, new SeededRandom('t')), ...virtually(run) }
+      return {
+        clock,
+        timers: new SimTimers(run, run.newIncarnation('n1'), clock, new SeededRandom('t')),
+        ...virtually(run),
+      }
     }),
   )
 
@@ -49,7 +54,7 @@ holdTo(
   'simulated codecs',
   computeContract(async () => {
     const run = schedule()
-    return { compute: new SimCompute(run, run.newLife('n1'), new SeededRandom('c')), ...virtually(run) }
+    return { compute: new SimCompute(run, run.newIncarnation('n1'), new SeededRandom('c')), ...virtually(run) }
   }),
 )
 
@@ -101,7 +106,7 @@ describe('The clocks of a machine', () => {
     const run = schedule()
     const machine = new SimClock(run)
     const clock = machine.ofProcess()
-    const timers = new SimTimers(run, run.newLife('n1'), clock, new SeededRandom('t'))
+    const timers = new SimTimers(run, run.newIncarnation('n1'), clock, new SeededRandom('t'))
     let firedUs = -1
     timers.after(1_000_000, () => (firedUs = clock.monotonicUs()))
     machine.skew(-100_000)
@@ -112,14 +117,14 @@ describe('The clocks of a machine', () => {
 })
 
 describe('The world of a process', () => {
-  function world(run: SimSchedule, lines: string[], fatal?: SimWorldParts['fatal']) {
-    const life = run.newLife('n1#1')
+  function world(run: SimSchedule, lines: string[], fatal?: SimWorldDeps['fatal']) {
+    const incarnation = run.newIncarnation('n1#1')
     const storage = { disk: () => ({}), raftStores: () => ({}) } as unknown as SimStorage
     const network = { peers: () => ({}), streams: () => ({}) } as unknown as Network
     const log = new SimLogger((level, text) => lines.push(`${level} ${text}`))
     const parts = {
       schedule: run,
-      life,
+      incarnation,
       host: 'n1',
       clock: new SimClock(run),
       random: new SeededRandom('w'),
@@ -127,22 +132,22 @@ describe('The world of a process', () => {
       network,
       log,
     }
-    return { life, world: simWorld(fatal === undefined ? parts : { ...parts, fatal }) }
+    return { incarnation, world: simWorld(fatal === undefined ? parts : { ...parts, fatal }) }
   }
 
   test('after a fatal error the rest of the turn and all pending calls are dropped', () => {
     const run = schedule()
     const lines: string[] = []
-    const told: string[] = []
-    const made = world(run, lines, (code) => told.push(`${code} ${made.life.over}`))
-    made.world.timers.after(10, () => told.push('a timer'))
-    run.post(1, made.life, () => {
-      made.world.timers.endOfTurn(() => told.push('the end of the turn'))
+    const events: string[] = []
+    const made = world(run, lines, (code) => events.push(`${code} ${made.incarnation.over}`))
+    made.world.timers.after(10, () => events.push('a timer'))
+    run.post(1, made.incarnation, () => {
+      made.world.timers.endOfTurn(() => events.push('the end of the turn'))
       made.world.fatal('disk-failed', new Error('EIO'))
     })
     while (run.step()) continue
-    expect(told).toEqual(['disk-failed false'])
-    expect(made.life.over).toBe(true)
+    expect(events).toEqual(['disk-failed false'])
+    expect(made.incarnation.over).toBe(true)
     expect(lines).toEqual(['error the node stops because of a fatal error code=disk-failed cause="EIO"'])
   })
 

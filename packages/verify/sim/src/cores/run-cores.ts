@@ -1,5 +1,6 @@
-import { seedsOf } from '../run/many.ts'
-import { Storm } from './raft/storm.ts'
+import { errorMessage } from '@millrace/base'
+import { seedSequence } from '../run/many.ts'
+import { RaftSimulation } from './raft/raft-simulation.ts'
 import { runGroup } from './replication/run.ts'
 
 /** Which seeds to run, and for how long. */
@@ -32,21 +33,21 @@ interface CoreSummary {
 }
 
 export const CORES: Readonly<Record<string, Core>> = {
-  raft: (seed, trace) => new Storm({ seed, ...(trace && { trace }) }).run().events,
-  replication: (seed, trace) => runGroup({ ...kindOf(seed), seed, ...(trace && { trace }) }).events,
+  raft: (seed, trace) => new RaftSimulation({ seed, ...(trace && { trace }) }).run().events,
+  replication: (seed, trace) => runGroup({ ...optionsForSeed(seed), seed, ...(trace && { trace }) }).events,
 }
 
 /** Stops a kind of state machine after this many failures. */
 const MANY_FAILURES = 10
 
 /** The flush mode, and whether unclean elections are allowed, depend on the seed. */
-function kindOf(seed: number): { flushMode: 'fsync' | 'pagecache'; unclean: boolean } {
+function optionsForSeed(seed: number): { flushMode: 'fsync' | 'pagecache'; unclean: boolean } {
   return { flushMode: seed % 2 === 0 ? 'fsync' : 'pagecache', unclean: seed % 5 === 0 }
 }
 
 /** `npm run sim -- --cores`: runs each seed with each state machine, and prints the results. Returns true if no invariant was violated. */
 export function runCores(options: CoresOptions, say: (line: string) => void = print, cores = CORES): boolean {
-  const next = seedsOf({ ...options, jobs: 1 })
+  const next = seedSequence({ ...options, jobs: 1 })
   if (!options.json) say(`Raft and replication state machines, first seed ${next.first}, Node ${process.version}`)
   const summaries = Object.keys(cores).map((core): CoreSummary => {
     return { core, seeds: 0, events: 0, cpuSeconds: 0, failures: [] }
@@ -62,8 +63,9 @@ export function runCores(options: CoresOptions, say: (line: string) => void = pr
           : `\n${summary.core}, seed ${seed}: ${failure.violation}\n  npm run sim -- --cores --seed ${seed}`,
       )
     }
-  if (options.json) say(JSON.stringify(summaries.map((summary) => ({ ...summary, eventsPerSecond: rateOf(summary) }))))
-  else summaries.forEach((summary) => say(lineOf(summary)))
+  if (options.json)
+    say(JSON.stringify(summaries.map((summary) => ({ ...summary, eventsPerSecond: computeRate(summary) }))))
+  else summaries.forEach((summary) => say(formatSummary(summary)))
   return summaries.every(({ failures }) => failures.length === 0)
 }
 
@@ -73,7 +75,7 @@ function run(core: Core, seed: number, summary: CoreSummary): CoreFailure | null
     summary.events += core(seed)
     return null
   } catch (error) {
-    return { core: summary.core, seed, violation: messageOf(error) }
+    return { core: summary.core, seed, violation: errorMessage(error) }
   } finally {
     const { user, system } = process.cpuUsage(before)
     summary.cpuSeconds += (user + system) / 1e6
@@ -85,33 +87,29 @@ function run(core: Core, seed: number, summary: CoreSummary): CoreFailure | null
 export function traceCores(seed: number, lines: number, say: (line: string) => void = print, cores = CORES): boolean {
   let good = true
   for (const [name, core] of Object.entries(cores)) {
-    let story: string[] = []
+    let trace: string[] = []
     try {
       const events = core(seed, (line) => {
-        if (story.push(line) > 2 * lines) story = story.slice(lines)
+        if (trace.push(line) > 2 * lines) trace = trace.slice(lines)
       })
       say(`${name}, seed ${seed}: ${events} events, no violation`)
     } catch (error) {
       good = false
-      story.slice(Math.max(0, story.length - lines)).forEach(say)
-      say(`${name}, seed ${seed}: ${messageOf(error)}`)
+      trace.slice(Math.max(0, trace.length - lines)).forEach(say)
+      say(`${name}, seed ${seed}: ${errorMessage(error)}`)
     }
   }
   return good
 }
 
-function rateOf({ events, cpuSeconds }: CoreSummary): number {
+function computeRate({ events, cpuSeconds }: CoreSummary): number {
   return cpuSeconds === 0 ? 0 : Math.round(events / cpuSeconds)
 }
 
-function lineOf(summary: CoreSummary): string {
+function formatSummary(summary: CoreSummary): string {
   const { core, seeds, events, failures } = summary
-  const [many, all, rate] = [seeds, events, rateOf(summary)].map((value) => value.toLocaleString('en'))
+  const [many, all, rate] = [seeds, events, computeRate(summary)].map((value) => value.toLocaleString('en'))
   return `${core}: ${many} seeds, ${all} events, ${rate} events per second of one processor, ${failures.length} violations`
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }
 
 function print(line: string): void {

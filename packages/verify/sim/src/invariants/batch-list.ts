@@ -69,7 +69,7 @@ export class BatchList {
   }
 
   /** The offset up to which this list is the same as another one. */
-  agreement(other: BatchList): number {
+  commonPrefixEnd(other: BatchList): number {
     for (let at = 0; at < this.length; at++) {
       const base = this.bases[at] as number
       const found = other.find(base)

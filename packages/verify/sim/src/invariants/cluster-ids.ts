@@ -1,6 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import type { SimStorage } from '@millrace/sim-world'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 
 /** A machine with log directories. */
 export interface MachineDirectories {
@@ -15,22 +15,26 @@ const MAX_BYTES = 4096
 export class ClusterIds {
   private known: Uuid | null = null
 
-  /** Before `isFounded` a cluster may vanish with the only disk that knew of it. */
-  check(machines: readonly MachineDirectories[], isFounded: boolean): void {
+  /** Before `isBootstrapped` a cluster may vanish with the only disk that knew of it. */
+  check(machines: readonly MachineDirectories[], isBootstrapped: boolean): void {
     let first = this.known
     for (const { host, storage, config } of machines)
       for (const path of config.logDirs) {
-        const id = clusterIdIn(storage, path)
+        const id = readClusterId(storage, path)
         if (id === null) continue
         first ??= id
-        demand(id === first, 'OneCluster', () => `${path} of ${host} belongs to cluster ${id}, others to ${first}`)
+        assertInvariant(
+          id === first,
+          'OneCluster',
+          () => `${path} of ${host} belongs to cluster ${id}, others to ${first}`,
+        )
       }
-    if (isFounded) this.known = first
+    if (isBootstrapped) this.known = first
   }
 }
 
 /** From Kafka's file with the ids of a log directory. */
-function clusterIdIn(storage: Pick<SimStorage, 'peek'>, path: string): Uuid | null {
+function readClusterId(storage: Pick<SimStorage, 'peek'>, path: string): Uuid | null {
   const bytes = new Uint8Array(MAX_BYTES)
   const length = storage.peek(`${path}/meta.properties`, 0, bytes)
   const text = new TextDecoder().decode(bytes.subarray(0, Math.max(0, length)))

@@ -1,34 +1,34 @@
 import { TRANSACTION_STATE_TOPIC, type Uuid, type World } from '@millrace/base'
-import type { TopicLife } from '@millrace/history-checker'
+import type { TopicIncarnation } from '@millrace/history-checker'
 import type { BrokerInspection, ReplicaInspection } from '@millrace/broker'
-import { type ClusterImage, hasDividedDecisions, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
+import { type ClusterImage, hasSplitDecisions, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
 import { DISK_FAILED } from '@millrace/sim-world'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { CoordinatedTransactions, type EndedTransaction } from './coordinated-transactions.ts'
-import type { Denial } from './denials.ts'
-import { demand } from './demand.ts'
+import type { MissingOffsetReport } from './missing-offset-checks.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import { MetadataChecks, partitionKey } from './metadata-checks.ts'
 import { PartitionModel } from './partition-model.ts'
 import {
   allowsUncleanElection,
   hasRetention,
   type InvariantCounts,
-  type PartitionRules,
+  type PartitionCheckDeps,
   zeroCounts,
-} from './partition-rules.ts'
+} from './partition-check-deps.ts'
 import { checkQuiet } from './quiet-checks.ts'
 import { RaftChecks } from './raft-checks.ts'
 import type { RaftWatch } from './raft-watch.ts'
 import { ReplicaMirror } from './replica-mirror.ts'
 import { ReplicaWatch } from './replica-watch.ts'
-import { TopicLives } from './topic-lives.ts'
+import { TopicIncarnations } from './topic-incarnations.ts'
 import { tapPeers, tapRaftStores } from './taps.ts'
 import type { InvariantsOptions, Invariants } from './invariants.ts'
 
 /** One process of a node. */
 interface NodeWatch {
-  readonly life: string
+  readonly incarnation: string
   readonly raft: RaftWatch
   view: NodeView | null
   committedIndex: number
@@ -46,10 +46,10 @@ export class ClusterInvariants implements Invariants {
   private readonly fsync: boolean
   private readonly raft: RaftChecks
   private readonly metadata: MetadataChecks
-  private readonly topics: TopicLives
+  private readonly topics: TopicIncarnations
   /** Also those of deleted topics, because brokers that do not know of the deletion yet keep serving them, and may even create their replicas. */
   private readonly partitions = new Map<string, PartitionModel>()
-  private readonly rules: PartitionRules
+  private readonly deps: PartitionCheckDeps
   private readonly nodes = new Map<number, NodeWatch>()
   private readonly brokerEpochs = new Map<number, number>()
   private readonly wipes = new Map<number, number>()
@@ -61,7 +61,7 @@ export class ClusterInvariants implements Invariants {
     const { fsync = true, uncleanElection = false } = options
     this.options = options
     this.fsync = fsync
-    this.topics = new TopicLives(options.nowUs ?? (() => 0))
+    this.topics = new TopicIncarnations(options.nowUs ?? (() => 0))
     this.raft = new RaftChecks({
       entryCommitted: (index, kind, payload) => {
         if (kind === 'data') this.topics.entryCommitted(payload)
@@ -71,13 +71,13 @@ export class ClusterInvariants implements Invariants {
       mayForget: (node) => this.mayForget(node),
     })
     this.metadata = new MetadataChecks((now, old) => this.decided(now, old))
-    this.rules = {
+    this.deps = {
       fsync,
       counts: zeroCounts(),
       uncleanElection: (topic) => allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection,
       minInsyncReplicas: (topic) => minInsyncReplicas(this.metadata.image, topic),
       nextMinimums: (topic) =>
-        hasDividedDecisions(this.metadata.image) ? (options.requestedMinimums?.(topic) ?? []) : [],
+        hasSplitDecisions(this.metadata.image) ? (options.requestedMinimums?.(topic) ?? []) : [],
       limited: (topic) => hasRetention(this.metadata.image, topic),
       deletedEnd: ({ topicId, partition }) => this.metadata.image.deletedEnd(topicId, partition),
       tierHead: ({ topicId, partition }) => this.metadata.image.tierHead(topicId, partition),
@@ -92,10 +92,9 @@ export class ClusterInvariants implements Invariants {
   get counts(): InvariantCounts {
     const { commits, elections, snapshots, transfers } = this.raft.counts
     const { images, ruledEntries, interruptedDecisions } = this.metadata.counts
-    const { events } = this
     return {
-      ...this.rules.counts,
-      events,
+      ...this.deps.counts,
+      events: this.events,
       raftCommits: commits,
       raftElections: elections,
       raftSnapshots: snapshots,
@@ -109,10 +108,10 @@ export class ClusterInvariants implements Invariants {
 
   // Processes.
 
-  nodeSpawned(node: number, life: string, world: World): World {
+  nodeSpawned(node: number, incarnation: string, world: World): World {
     const raft = this.raft.started(node)
     this.nodes.set(node, {
-      life,
+      incarnation,
       raft,
       view: null,
       committedIndex: 0,
@@ -124,6 +123,7 @@ export class ClusterInvariants implements Invariants {
     })
     return {
       ...world,
+      stepped: (machine) => machine.checkInvariants?.(),
       peers: tapPeers(world.peers, 'raft', (from, to, frame) => this.raft.sent(raft, from, to, frame)),
       raftStore: tapRaftStores(world.raftStore, () => this.raft.storeTap(raft)),
     }
@@ -152,16 +152,16 @@ export class ClusterInvariants implements Invariants {
     return this.metadata.image
   }
 
-  get topicLives(): readonly TopicLife[] {
-    return this.topics.lives
+  get topicIncarnations(): readonly TopicIncarnation[] {
+    return this.topics.incarnations
   }
 
   /** In the event in which a process stopped itself it may have written and acknowledged records, or have been in the middle of a truncation. */
   private lastEvent(watch: ReplicaWatch): void {
     const { mirror, model, replica } = watch
     if (mirror.next(replica.log) === 'on') mirror.follow(replica.log)
-    if (replica.machine.role !== 'leader') model.promises.followed(watch)
-    mirror.mayBeCut(mirror.list.agreement(model.committed))
+    if (replica.machine.role !== 'leader') model.followerAcks.followed(watch)
+    mirror.mayBeTruncated(mirror.list.commonPrefixEnd(model.committed))
   }
 
   /** Whether the disk has lost data since the last call. */
@@ -182,7 +182,7 @@ export class ClusterInvariants implements Invariants {
     const { raft, committed, broker } = view
     if (raft !== null) this.raft.ran(watch.raft, raft)
     if (committed !== null && committed.index !== watch.committedIndex) {
-      this.metadata.imageMoved(`controller ${watch.life}`, committed, watch.committedIndex)
+      this.metadata.imageMoved(`controller ${watch.incarnation}`, committed, watch.committedIndex)
       watch.committedIndex = committed.index
     }
     if (broker !== null) this.brokerRan(node, watch, broker)
@@ -191,7 +191,7 @@ export class ClusterInvariants implements Invariants {
   private brokerRan(node: number, watch: NodeWatch, broker: BrokerInspection): void {
     const { image, counters } = broker
     if (image.index !== watch.imageIndex) {
-      this.metadata.imageMoved(`broker ${watch.life}`, image, watch.imageIndex)
+      this.metadata.imageMoved(`broker ${watch.incarnation}`, image, watch.imageIndex)
       watch.imageIndex = image.index
       this.brokerEpoch(node, broker.brokerEpoch)
     }
@@ -211,10 +211,10 @@ export class ClusterInvariants implements Invariants {
     }
     if (seen < watch.replicas.size) this.detach(watch)
     const { quarantined = null } = watch.compacted?.log ?? {}
-    demand(
+    assertInvariant(
       compacted !== null || quarantined === null || this.options.damaged(node) || metFailedDisk(quarantined),
       'QuarantineHasCause',
-      () => `${watch.life} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
+      () => `${watch.incarnation} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
     )
     watch.compacted = compacted
     // The coordinator may lead the partitions, too. So this comes when all replicas have been looked at.
@@ -229,8 +229,8 @@ export class ClusterInvariants implements Invariants {
   private hasMarkers(ended: EndedTransaction): void {
     for (const { topic, partitions } of ended.partitions)
       for (const partition of partitions) {
-        const model = this.named(topic, partition)
-        demand(
+        const model = this.findModel(topic, partition)
+        assertInvariant(
           model === null || model.hasMarkerOf(ended),
           'CompleteHasMarkers',
           () =>
@@ -242,7 +242,7 @@ export class ClusterInvariants implements Invariants {
   private brokerEpoch(node: number, epoch: number): void {
     const known = this.brokerEpochs.get(node) ?? -1
     if (epoch === -1) return
-    demand(
+    assertInvariant(
       epoch >= known,
       'BrokerEpochMonotonic',
       () => `the broker epoch of node ${node} went back from ${known} to ${epoch}`,
@@ -250,13 +250,13 @@ export class ClusterInvariants implements Invariants {
     this.brokerEpochs.set(node, epoch)
   }
 
-  private attach(node: number, { life, replicas }: NodeWatch, replica: ReplicaInspection): ReplicaWatch {
+  private attach(node: number, { incarnation, replicas }: NodeWatch, replica: ReplicaInspection): ReplicaWatch {
     const model = this.partitions.get(partitionKey(replica.topicId, replica.partition))
-    demand(
+    assertInvariant(
       model !== undefined,
       'ImageIsCommitted',
       () =>
-        `${life} serves ${replica.topic}-${replica.partition} of topic id ${replica.topicId}, which is not in the committed metadata`,
+        `${incarnation} serves ${replica.topic}-${replica.partition} of topic id ${replica.topicId}, which is not in the committed metadata`,
     )
     const { directoryId } = replica.directory
     let mirror = model.mirrors.get(node)
@@ -265,7 +265,7 @@ export class ClusterInvariants implements Invariants {
       if (this.observer !== null) mirror.onBatch = (batch) => this.observer?.wrote(model, batch)
       if (replica.topic === TRANSACTION_STATE_TOPIC) mirror.coordinated = new CoordinatedTransactions()
     }
-    const watch = new ReplicaWatch({ replica, model, mirror, life })
+    const watch = new ReplicaWatch({ replica, model, mirror, incarnation })
     replicas.set(replica, watch)
     model.watches.add(watch)
     return watch
@@ -276,19 +276,19 @@ export class ClusterInvariants implements Invariants {
     for (const [replica, known] of watch.replicas) {
       if (known.pass === watch.pass) continue
       // In its last event it may have sent an acknowledgement, or have committed records.
-      if (replica.machine.role !== 'leader') known.model.promises.followed(known)
+      if (replica.machine.role !== 'leader') known.model.followerAcks.followed(known)
       else if (known.mirror.next(replica.log) === 'on') {
         known.mirror.follow(replica.log)
-        known.model.led(known)
+        known.model.checkLeader(known)
       }
       watch.replicas.delete(replica)
       known.model.watches.delete(known)
       const { mirror } = known
-      const doubt = replica.log.quarantined !== null || replica.machine.inspection.quarantined
-      mirror.state = doubt ? 'doubt' : 'down'
-      if (!doubt) continue
-      this.rules.counts.quarantines++
-      demand(
+      const isQuarantined = replica.log.quarantined !== null || replica.machine.inspection.quarantined
+      mirror.state = isQuarantined ? 'doubt' : 'down'
+      if (!isQuarantined) continue
+      this.deps.counts.quarantines++
+      assertInvariant(
         mirror.damaged || known.model.uncleanEpoch >= 0 || metFailedDisk(replica.log.quarantined),
         'QuarantineHasCause',
         () => `${known.name} was quarantined: ${replica.log.quarantined ?? 'its state machine asked for it'}`,
@@ -302,17 +302,17 @@ export class ClusterInvariants implements Invariants {
     watch.steps = replica.steps
     watch.followLog()
     const isBehind = watch.leaderEpoch < model.uncleanEpoch || watch.generation !== log.generation
-    if (model.uncleanEpoch >= 0 && isBehind && this.rules.uncleanElection(replica.topic))
+    if (model.uncleanEpoch >= 0 && isBehind && this.deps.uncleanElection(replica.topic))
       this.options.allowedLoss?.(model.name)
     watch.check()
     const completed = mirror.coordinated?.takeCompleted() ?? []
     if (machine.role === 'leader') {
       this.completed.push(...completed)
-      model.led(watch)
-      model.promises.counted(watch)
+      model.checkLeader(watch)
+      model.followerAcks.counted(watch)
     } else {
-      model.promises.followed(watch)
-      if (machine.highWatermark !== watch.highWatermark) model.followed(watch, watch.highWatermark)
+      model.followerAcks.followed(watch)
+      if (machine.highWatermark !== watch.highWatermark) model.checkFollower(watch, watch.highWatermark)
     }
     this.observer?.replicaRan(watch)
     watch.leads = machine.role === 'leader' ? machine.leaderEpoch : -1
@@ -330,16 +330,16 @@ export class ClusterInvariants implements Invariants {
     if (this.isCompacted(now.topic)) return
     const key = partitionKey(now.topicId, now.partition)
     const model = this.partitions.get(key)
-    if (model === undefined || old === null) this.partitions.set(key, new PartitionModel(now, this.rules))
+    if (model === undefined || old === null) this.partitions.set(key, new PartitionModel(now, this.deps))
     else model.decided(now, old)
   }
 
   // Responses to clients.
 
   acked(topic: string, partition: number, end: number): void {
-    const model = this.named(topic, partition)
+    const model = this.findModel(topic, partition)
     if (model === null || model.uncleanEpoch >= 0) return
-    demand(
+    assertInvariant(
       end <= model.end,
       'AckedIsCommitted',
       () =>
@@ -348,9 +348,9 @@ export class ClusterInvariants implements Invariants {
   }
 
   read(topic: string, partition: number, offset: number): void {
-    const model = this.named(topic, partition)
+    const model = this.findModel(topic, partition)
     if (model === null || model.uncleanEpoch >= 0) return
-    demand(
+    assertInvariant(
       offset < model.end,
       'ReadIsCommitted',
       () =>
@@ -358,11 +358,11 @@ export class ClusterInvariants implements Invariants {
     )
   }
 
-  denied(denial: Denial): void {
-    this.named(denial.topic, denial.partition)?.denials.check(denial)
+  denied(denial: MissingOffsetReport): void {
+    this.findModel(denial.topic, denial.partition)?.denials.check(denial)
   }
 
-  private named(topic: string, partition: number): PartitionModel | null {
+  private findModel(topic: string, partition: number): PartitionModel | null {
     if (this.metadata.reused.has(topic)) return null
     const found = this.metadata.image.topicByName(topic)
     return found === null ? null : (this.partitions.get(partitionKey(found.id, partition)) ?? null)
@@ -370,7 +370,7 @@ export class ClusterInvariants implements Invariants {
 
   needsOperator(topicId: string, partition: number): boolean {
     const model = this.partitions.get(partitionKey(topicId, partition))
-    return model === undefined || model.blank || (this.fsync && model.hasLostAllComplete)
+    return model === undefined || model.isEmpty || (this.fsync && model.hasLostAllComplete)
   }
 
   cleanedEnd(node: number, topic: string): number {
@@ -390,7 +390,7 @@ export class ClusterInvariants implements Invariants {
 
   quiet(): void {
     for (const model of this.partitions.values())
-      if (!this.topics.isOver(model.state.topicId)) checkQuiet(model, this.rules.limited(model.state.topic))
+      if (!this.topics.isDeleted(model.state.topicId)) checkQuiet(model, this.deps.limited(model.state.topic))
   }
 }
 

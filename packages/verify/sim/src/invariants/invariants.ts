@@ -1,13 +1,12 @@
 import type { World } from '@millrace/base'
-import type { TopicLife } from '@millrace/history-checker'
+import type { TopicIncarnation } from '@millrace/history-checker'
 import type { ClusterImage } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
-import type { Denial } from './denials.ts'
-import type { InvariantCounts } from './partition-rules.ts'
+import type { MissingOffsetReport } from './missing-offset-checks.ts'
+import type { InvariantCounts } from './partition-check-deps.ts'
 import type { PartitionModel } from './partition-model.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 import type { Files } from './replica-mirror.ts'
-import { ClusterInvariants } from './cluster-invariants.ts'
 
 /** The settings of the cluster, and access to its simulated disks. */
 export interface InvariantsOptions extends Files {
@@ -45,7 +44,7 @@ export interface Invariants {
   /** Set it before the first node starts. */
   observer: PartitionObserver | null
   /** A process starts. Give it the returned world, which records what it writes to its Raft store and sends to its peers. */
-  nodeSpawned(node: number, life: string, world: World): World
+  nodeSpawned(node: number, incarnation: string, world: World): World
   /** `startNode` has returned the node. */
   nodeStarted(node: number, view: NodeView): void
   /** An event of the node has ended, with the end of its turn and its microtasks. */
@@ -57,13 +56,13 @@ export interface Invariants {
   /** The metadata as of the newest committed entry. */
   readonly image: ClusterImage
   /** All topics that ever existed, in the order of their creation. */
-  readonly topicLives: readonly TopicLife[]
+  readonly topicIncarnations: readonly TopicIncarnation[]
   /** A producer has got the acknowledgement that the records below `end` are committed. */
   acked(topic: string, partition: number, end: number): void
   /** A consumer has read the record at `offset`. */
   read(topic: string, partition: number, offset: number): void
   /** A broker has reported to a client that it lacks records. */
-  denied(denial: Denial): void
+  denied(denial: MissingOffsetReport): void
   /** Whether a partition without ISR and ELR may wait for an operator: no record was ever committed, or all replicas that they had have lost data. */
   needsOperator(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */
@@ -73,9 +72,4 @@ export interface Invariants {
   /** Call it when nothing has happened for some time. Checks that the in-sync replicas are equal. */
   quiet(): void
   readonly counts: InvariantCounts
-}
-
-/** Creates the invariants of Raft, of the metadata and of the partitions for one cluster. */
-export function createInvariants(options: InvariantsOptions): Invariants {
-  return new ClusterInvariants(options)
 }

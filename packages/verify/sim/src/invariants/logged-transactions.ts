@@ -1,3 +1,4 @@
+import { appendTo } from '@millrace/base'
 import {
   baseOffset,
   InvalidBatch,
@@ -55,18 +56,16 @@ export class LoggedTransactions {
   }
 
   private addMarker(producer: number, marker: LoggedMarker): void {
-    const known = this.markers.get(producer)
-    if (known === undefined) this.markers.set(producer, [marker])
-    else known.push(marker)
+    appendTo(this.markers, producer, marker)
   }
 
   toString(): string {
-    return tell([...this.open], this.aborted)
+    return formatTransactions([...this.open], this.aborted)
   }
 }
 
 /** The same from the producer state of a replica. */
-export function transactionsOf(snapshot: Uint8Array): string {
+export function describeSnapshot(snapshot: Uint8Array): string {
   const view = new DataView(snapshot.buffer, snapshot.byteOffset, snapshot.byteLength)
   const end = HEADER_BYTES + view.getInt32(COUNT_AT) * ENTRY_BYTES
   const open = new Map<number, number>()
@@ -79,7 +78,7 @@ export function transactionsOf(snapshot: Uint8Array): string {
     const [producer = 0, first = 0, last = 0] = [0, 8, 16].map((field) => Number(view.getBigInt64(at + field)))
     aborted.push(abortedText(producer, first, last))
   }
-  return tell([...open], aborted)
+  return formatTransactions([...open], aborted)
 }
 
 function isAbort(bytes: Uint8Array, at: number): boolean {
@@ -95,7 +94,10 @@ function abortedText(producer: number, first: number, last: number): string {
   return `${producer} from ${first} to ${last}`
 }
 
-function tell(open: readonly (readonly [producer: number, first: number])[], aborted: readonly string[]): string {
+function formatTransactions(
+  open: readonly (readonly [producer: number, first: number])[],
+  aborted: readonly string[],
+): string {
   const opened = open.toSorted(([, a], [, b]) => a - b).map(([producer, first]) => `${producer} from ${first}`)
   return `open: ${opened.join(', ') || 'none'}; aborted: ${aborted.join(', ') || 'none'}`
 }

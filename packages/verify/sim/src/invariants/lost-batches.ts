@@ -1,8 +1,8 @@
 import { type BatchList, batchText } from './batch-list.ts'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import { partitionText } from './metadata-checks.ts'
 import type { PartitionModel } from './partition-model.ts'
-import type { PartitionRules } from './partition-rules.ts'
+import type { PartitionCheckDeps } from './partition-check-deps.ts'
 import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
@@ -12,7 +12,7 @@ export function lostToLeader({ model, mirror, replica, name }: ReplicaWatch, bef
   if (committed === -1 || !before.same(at, model.committed, committed)) return
   const { leaderEpoch } = replica.machine
   const by = model.by[committed] as number
-  demand(
+  assertInvariant(
     by > leaderEpoch || model.uncleanEpoch >= 0,
     'NoTruncationOfCommitted',
     () =>
@@ -23,7 +23,7 @@ export function lostToLeader({ model, mirror, replica, name }: ReplicaWatch, bef
 /** A power cut may lose unsynced batches, but no durable ones. */
 export function lostToCrash({ mirror, name }: ReplicaWatch, before: BatchList, at: number): void {
   const { durableBefore, logStart, list } = mirror
-  demand(
+  assertInvariant(
     (before.nexts[at] as number) > durableBefore,
     'DurableSurvives',
     () =>
@@ -50,14 +50,14 @@ export function isLost(
  * A new leader lacks the committed batch `at`. If an intact replica has it, the topic must allow unclean elections. A restored copy is not exempt, and nor
  * is an election by an operator, who waits until all brokers run.
  */
-export function checkNoBetterCopy(model: PartitionModel, at: number, rules: PartitionRules): void {
+export function checkNoBetterCopy(model: PartitionModel, at: number, deps: PartitionCheckDeps): void {
   const { name, state, committed, mirrors } = model
-  if (!rules.fsync || rules.uncleanElection(state.topic)) return
+  if (!deps.fsync || deps.uncleanElection(state.topic)) return
   const intact = state.replicas.find((id) => {
     const mirror = mirrors.get(id)
     return mirror?.counts === true && !mirror.damaged && mirror.missing(committed, at) === null
   })
-  demand(
+  assertInvariant(
     intact === undefined,
     'BetterCopyWins',
     () => `${name}: the leader lacks ${batchText(committed, at)}, which n${intact} has; ${partitionText(state)}`,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { EntryKind, Uuid } from '@millrace/base'
+import { appendTo, type EntryKind, type Uuid } from '@millrace/base'
 import {
   type BrokerImage,
   type ClusterImage,
@@ -8,7 +8,7 @@ import {
   type ImageChanges,
   type PartitionImage,
 } from '@millrace/metadata'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 
 /** Is called for every partition that a committed entry created or changed. `old` is null for a new one. */
 export type PartitionDecided = (now: PartitionImage, old: PartitionImage | null) => void
@@ -56,13 +56,16 @@ export class MetadataChecks {
       deleted.push(topic.id)
       for (const { partition } of topic.partitions) this.partitions.set(partitionKey(topic.id, partition), index, null)
     }
-    this.changes.push({ index, partitions: changes.partitions, deleted, brokers: changes.brokers })
+    const partitions = changes.partitions.map(
+      (one) => this.image.partition(one.topicId, one.partition) as PartitionImage,
+    )
+    this.changes.push({ index, partitions, deleted, brokers: changes.brokers })
     this.takeBrokers(index, changes)
-    for (const partition of changes.partitions) this.takePartition(index, partition)
+    for (const partition of partitions) this.takePartition(index, partition)
     for (const id of changes.brokers)
       for (const partition of this.image.partitionsOf(id)) {
-        this.isrIsActive(partition)
-        this.leaderHasRoom(partition)
+        this.checkIsrActive(partition)
+        this.checkLeaderHasSpace(partition)
       }
   }
 
@@ -79,7 +82,7 @@ export class MetadataChecks {
       const epoch = this.epochs.get(id) ?? -1
       this.brokers.set(id, index, broker)
       if (broker === undefined) continue
-      demand(
+      assertInvariant(
         broker.epoch >= epoch,
         'BrokerEpochMonotonic',
         () => `the controller gave broker ${id} the epoch ${broker.epoch} after ${epoch}`,
@@ -96,52 +99,52 @@ export class MetadataChecks {
     const hasHead = this.image.tierHead(topicId, partition) !== null || this.image.deletedEnd(topicId, partition) > 0
     if (hasHead && isDeepStrictEqual(now, old)) return
     this.partitions.set(key, index, now)
-    const name = (): string => nameOf(now)
-    this.isrIsActive(now)
-    this.leaderHasRoom(now)
+    const name = (): string => partitionName(now)
+    this.checkIsrActive(now)
+    this.checkLeaderHasSpace(now)
     const { replicas, isr, elr, leader } = now
-    demand(
+    assertInvariant(
       isr.every((id) => replicas.includes(id)),
       'IsrWithinReplicas',
       name,
     )
-    demand(
+    assertInvariant(
       elr.every((id) => replicas.includes(id) && !isr.includes(id)),
       'ElrApartFromIsr',
       name,
     )
-    demand(leader === -1 || isr.includes(leader), 'LeaderInIsr', name)
-    demand(leader === -1 || isr.length > 0, 'LeaderInIsr', name)
+    assertInvariant(leader === -1 || isr.includes(leader), 'LeaderInIsr', name)
+    assertInvariant(leader === -1 || isr.length > 0, 'LeaderInIsr', name)
     if (old !== null) {
       const moved = leader !== old.leader
       const rises = now.leaderEpoch >= old.leaderEpoch + (moved ? 1 : 0) && now.partitionEpoch > old.partitionEpoch
-      demand(rises, 'EpochMonotonic', () => `${name()}; before: ${partitionText(old)}`)
+      assertInvariant(rises, 'EpochMonotonic', () => `${name()}; before: ${partitionText(old)}`)
     }
     this.decided(now, old)
   }
 
   /** A broker that is fenced or shuts down leaves the ISR, and so its leaderships, in the same entry or before. */
-  private isrIsActive(partition: PartitionImage): void {
+  private checkIsrActive(partition: PartitionImage): void {
     for (const id of partition.isr) {
       const broker = this.image.brokers.get(id)
-      demand(
+      assertInvariant(
         broker === undefined || (!broker.fenced && !broker.shuttingDown),
         'IsrIsActive',
         () =>
-          `broker ${id} is ${broker?.fenced === true ? 'fenced' : 'shutting down'}, but still in the ISR of ${nameOf(partition)}`,
+          `broker ${id} is ${broker?.fenced === true ? 'fenced' : 'shutting down'}, but still in the ISR of ${partitionName(partition)}`,
       )
     }
   }
 
   /** A replica in a full directory may lead only if no in-sync replica has space. */
-  private leaderHasRoom({ leader, isr, replicas, directories, ...partition }: PartitionImage): void {
-    const hasRoom = (id: number): boolean =>
+  private checkLeaderHasSpace({ leader, isr, replicas, directories, ...partition }: PartitionImage): void {
+    const hasSpace = (id: number): boolean =>
       this.image.brokers.get(id)?.fullDirectories.includes(directories[replicas.indexOf(id)] as Uuid) !== true
-    demand(
-      leader === -1 || hasRoom(leader) || !isr.some(hasRoom),
+    assertInvariant(
+      leader === -1 || hasSpace(leader) || !isr.some(hasSpace),
       'LeaderHasRoom',
       () =>
-        `broker ${leader} leads although its disk is full and another in-sync replica has free space: ${nameOf({ ...partition, leader, isr, replicas, directories })}`,
+        `broker ${leader} leads although its disk is full and another in-sync replica has free space: ${partitionName({ ...partition, leader, isr, replicas, directories })}`,
     )
   }
 
@@ -149,12 +152,12 @@ export class MetadataChecks {
   imageMoved(name: string, image: ClusterImage, from: number): void {
     this.counts.images++
     const { index } = image
-    demand(
+    assertInvariant(
       index > from,
       'ImageMonotonic',
       () => `the metadata image of ${name} went back from entry ${from} to ${index}`,
     )
-    demand(
+    assertInvariant(
       index <= this.committed,
       'ImageIsCommitted',
       () => `${name} has applied entry ${index}, but only the entries up to ${this.committed} are committed`,
@@ -162,18 +165,22 @@ export class MetadataChecks {
     for (let at = this.after(from); at < this.changes.length; at++) {
       const change = this.changes[at] as Change
       if (change.index > index) return
-      for (const { topicId, partition } of change.partitions) this.samePartition(name, image, topicId, partition)
+      for (const { topicId, partition } of change.partitions) this.checkPartition(name, image, topicId, partition)
       for (const topicId of change.deleted)
-        demand(!image.topics.has(topicId), 'ImageIsCommitted', () => `${name} still has the deleted topic ${topicId}`)
-      for (const id of change.brokers) this.sameBroker(name, image, id)
+        assertInvariant(
+          !image.topics.has(topicId),
+          'ImageIsCommitted',
+          () => `${name} still has the deleted topic ${topicId}`,
+        )
+      for (const id of change.brokers) this.checkBroker(name, image, id)
     }
   }
 
-  private samePartition(name: string, image: ClusterImage, topicId: Uuid, partition: number): void {
+  private checkPartition(name: string, image: ClusterImage, topicId: Uuid, partition: number): void {
     const has = image.partition(topicId, partition)
     const due = this.partitions.asOf(partitionKey(topicId, partition), image.index) ?? null
     const same = has === null || due === null ? has === due : partitionText(has) === partitionText(due)
-    demand(
+    assertInvariant(
       same,
       'ImageIsCommitted',
       () =>
@@ -181,10 +188,10 @@ export class MetadataChecks {
     )
   }
 
-  private sameBroker(name: string, image: ClusterImage, id: number): void {
+  private checkBroker(name: string, image: ClusterImage, id: number): void {
     const has = image.brokers.get(id)
     const due = this.brokers.asOf(id, image.index)
-    demand(
+    assertInvariant(
       has?.epoch === due?.epoch && has?.fenced === due?.fenced && has?.shuttingDown === due?.shuttingDown,
       'ImageIsCommitted',
       () => `${name} has broker ${id} with epoch ${has?.epoch}, but the committed epoch is ${due?.epoch}`,
@@ -208,7 +215,7 @@ export function partitionKey(topicId: Uuid, partition: number): string {
   return `${topicId}-${partition}`
 }
 
-function nameOf(partition: PartitionImage): string {
+function partitionName(partition: PartitionImage): string {
   return `${partition.topic}-${partition.partition}: ${partitionText(partition)}`
 }
 
@@ -218,27 +225,21 @@ export function partitionText(partition: PartitionImage): string {
   return `leader ${leader}, leader epoch ${leaderEpoch}, partition epoch ${partitionEpoch}, replicas ${replicas.join()} in directories ${directories.join()}, ISR ${isr.join()}, ELR ${elr.join()}, leader recovery state ${leaderRecovery}`
 }
 
-interface Moment<T> {
+interface Version<T> {
   readonly index: number
   readonly value: T
 }
 
 /** The values of something after each committed entry. Values must not be changed later. */
 class Timeline<K, T> {
-  private readonly moments = new Map<K, Moment<T>[]>()
+  private readonly moments = new Map<K, Version<T>[]>()
 
   set(key: K, index: number, value: T): void {
-    const known = this.moments.get(key)
-    if (known === undefined) this.moments.set(key, [{ index, value }])
-    else known.push({ index, value })
+    appendTo(this.moments, key, { index, value })
   }
 
   /** The value after the entry `index`; undefined if there was none yet. */
   asOf(key: K, index: number): T | undefined {
     return this.moments.get(key)?.findLast((moment) => moment.index <= index)?.value
-  }
-
-  keys(): Iterable<K> {
-    return this.moments.keys()
   }
 }

@@ -1,6 +1,6 @@
 import { type ClusterImage, isCordoned, isReassigning } from '@millrace/metadata'
 import type { MoveTarget } from '@millrace/operations'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import type { PartitionObserver } from './invariants.ts'
 
 /** Compares what operators are told about moves with the committed metadata. Times are indexes of the metadata log. */
@@ -26,7 +26,11 @@ export class MoveChecks implements PartitionObserver {
         const { topicId, topic, partition, replicas } = one
         const before = this.replicas.get(`${topicId}-${partition}`) ?? []
         const closed = replicas.find((id) => !before.includes(id) && this.cordoned.has(id))
-        demand(closed === undefined, 'cordon-holds', () => `cordoned broker ${closed} got ${topic}-${partition}`)
+        assertInvariant(
+          closed === undefined,
+          'cordon-holds',
+          () => `cordoned broker ${closed} got ${topic}-${partition}`,
+        )
         this.replicas.set(`${topicId}-${partition}`, replicas)
         if (!isReassigning(one)) this.settledAt.set(targetText({ topic, partition, to: replicas }), this.now)
       }
@@ -43,13 +47,17 @@ export class MoveChecks implements PartitionObserver {
   drained(id: number, since: number): void {
     if ((this.uncordonedAt.get(id) ?? -1) > since) return
     const [left] = this.image.partitionsOf(id)
-    demand(left === undefined, 'drained-is-empty', () => `broker ${id} still has ${left?.topic}-${left?.partition}`)
+    assertInvariant(
+      left === undefined,
+      'drained-is-empty',
+      () => `broker ${id} still has ${left?.topic}-${left?.partition}`,
+    )
   }
 
   /** A move was reported as done. */
   moved(move: MoveTarget, since: number): void {
     const text = targetText(move)
-    demand((this.settledAt.get(text) ?? -1) >= since, 'moved-has-arrived', () => `there was no ${text}`)
+    assertInvariant((this.settledAt.get(text) ?? -1) >= since, 'moved-has-arrived', () => `there was no ${text}`)
   }
 
   /** The throttle settings of all brokers and topics. */

@@ -1,31 +1,31 @@
 import { isReassigning, neededInSync, type PartitionImage } from '@millrace/metadata'
 import { BatchList, batchText } from './batch-list.ts'
 import type { EndedTransaction } from './coordinated-transactions.ts'
-import { demand } from './demand.ts'
-import { Denials } from './denials.ts'
+import { assertInvariant } from './assert-invariant.ts'
+import { MissingOffsetChecks } from './missing-offset-checks.ts'
 import { checkNoBetterCopy, isLost, lostToCrash, lostToLeader } from './lost-batches.ts'
 import { partitionText } from './metadata-checks.ts'
-import { Promises } from './promises.ts'
-import { countChange, type PartitionRules } from './partition-rules.ts'
+import { FollowerAcks } from './follower-acks.ts'
+import { countChange, type PartitionCheckDeps } from './partition-check-deps.ts'
 import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 import { WrittenBatches } from './written-batches.ts'
 
 /** One leadership. */
 interface Leadership {
-  readonly life: string
+  readonly incarnation: string
   highWatermark: number
   /** The end of the committed log when the leadership began. */
   readonly committedBefore: number
 }
 
 /** The offsets from `from` up to `to`, without `to`. */
-interface Part {
+interface OffsetRange {
   readonly from: number
   readonly to: number
 }
 
-export const ALL: Part = { from: 0, to: Number.POSITIVE_INFINITY }
+export const ALL: OffsetRange = { from: 0, to: Number.POSITIVE_INFINITY }
 
 /**
  * The committed log of one partition, and which replicas must have it. A record is committed when the high watermark of a leader has passed it. From then
@@ -40,27 +40,27 @@ export class PartitionModel {
   readonly by: number[] = []
   readonly mirrors = new Map<number, ReplicaMirror>()
   readonly watches = new Set<ReplicaWatch>()
-  readonly promises: Promises
+  readonly followerAcks: FollowerAcks
   readonly written = new WrittenBatches()
-  readonly denials = new Denials(this)
+  readonly denials = new MissingOffsetChecks(this)
   /** The epoch after the last unclean election; -1 if there was none. */
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
   private readonly elected = new Map<number, number>()
   /** By leader epoch: the offset below which the records were deleted before its election. */
   private readonly deletedBefore = new Map<number, number>()
-  private readonly rules: PartitionRules
+  private readonly deps: PartitionCheckDeps
   /** Nodes that were removed from the replicas and have not been in sync since. They may have deleted their log. */
   private readonly left = new Set<number>()
   /** The end of the remote tier at the last unclean election. The records below it stay committed, even if no replica has them. */
   private uploadedAtLoss = 0
   private lastComplete: readonly number[] = []
 
-  constructor(state: PartitionImage, rules: PartitionRules) {
+  constructor(state: PartitionImage, deps: PartitionCheckDeps) {
     this.state = state
-    this.rules = rules
+    this.deps = deps
     this.name = `${state.topic}-${state.partition}`
-    this.promises = new Promises(this.name)
+    this.followerAcks = new FollowerAcks(this.name)
     this.elected.set(state.leaderEpoch, state.leader)
   }
 
@@ -68,7 +68,7 @@ export class PartitionModel {
   end = 0
 
   /** Whether nothing was ever committed. */
-  get blank(): boolean {
+  get isEmpty(): boolean {
     return this.committed.length === 0 && this.uncleanEpoch < 0
   }
 
@@ -82,22 +82,22 @@ export class PartitionModel {
   decided(now: PartitionImage, old: PartitionImage): void {
     this.state = now
     this.elected.set(now.leaderEpoch, now.leader)
-    if (now.leaderEpoch > old.leaderEpoch) this.deletedBefore.set(now.leaderEpoch, this.rules.deletedEnd(now))
-    countChange(this.rules, now, old)
+    if (now.leaderEpoch > old.leaderEpoch) this.deletedBefore.set(now.leaderEpoch, this.deps.deletedEnd(now))
+    countChange(this.deps, now, old)
     if (old.leader !== -1) this.lastComplete = now.elr.length > 0 ? now.elr : [...old.isr, ...old.elr]
     // If all replicas are empty, any of them may lead.
     const begins = now.leaderRecovery === 'recovered' && this.committed.length === 0
     // An entry may contain several decisions. Only the state after the last one is visible here.
     const several = now.partitionEpoch > old.partitionEpoch + 1
-    const told = several && now.leaderRecovery === 'recovered'
+    const hasRecovered = several && now.leaderRecovery === 'recovered'
     // The change that completes a reassignment may elect the replica that it adds to the ISR. The code below checks that this replica has everything.
     const arrives = isReassigning(old) && !isReassigning(now) && now.leaderRecovery === 'recovered'
     // The same is true for a change that adds a replica to the ISR while the disk of the leader is full.
-    const handsOver = now.leaderRecovery === 'recovered' && old.leader !== -1 && this.rules.isFull(old, old.leader)
+    const handsOver = now.leaderRecovery === 'recovered' && old.leader !== -1 && this.deps.isFull(old, old.leader)
     const known = old.isr.includes(now.leader) || old.elr.includes(now.leader)
-    const clean = known || begins || told || arrives || handsOver
+    const clean = known || begins || hasRecovered || arrives || handsOver
     if (now.leader !== -1 && now.leaderEpoch !== old.leaderEpoch && !clean) this.electedUncleanly(now, old)
-    else if (!several) this.keepsEligible(now, old)
+    else if (!several) this.checkElr(now, old)
     for (const id of [...now.isr, ...now.elr]) {
       if (old.isr.includes(id) || old.elr.includes(id)) continue
       this.left.delete(id)
@@ -105,24 +105,24 @@ export class PartitionModel {
     }
     for (const id of old.replicas) if (!now.replicas.includes(id)) this.left.add(id)
     const leader = [...this.watches].find(({ leads }) => leads === now.leaderEpoch)
-    this.promises.decided(now, old, { leader, brokerEpoch: (id) => this.rules.brokerEpoch(id) })
+    this.followerAcks.decided(now, old, { leader, brokerEpoch: (id) => this.deps.brokerEpoch(id) })
   }
 
   /**
    * A replica that leaves the ISR while it is smaller than `min.insync.replicas`, or becomes so, has everything that is committed. It must stay in the ELR,
    * unless its data may be lost (KIP-966).
    */
-  private keepsEligible(now: PartitionImage, old: PartitionImage): void {
-    const enough = neededInSync(now, this.rules.minInsyncReplicas(now.topic))
-    if (now.isr.length >= enough || this.committed.length === 0 || !this.rules.fsync) return
+  private checkElr(now: PartitionImage, old: PartitionImage): void {
+    const enough = neededInSync(now, this.deps.minInsyncReplicas(now.topic))
+    if (now.isr.length >= enough || this.committed.length === 0 || !this.deps.fsync) return
     // A divided decision empties the ELR before it lowers the minimum.
     const isSameIsr = now.leader !== -1 && now.isr.join() === old.isr.join()
     const isMet = (minimum: number): boolean => now.isr.length >= minimum
-    if (isSameIsr && now.elr.length === 0 && this.rules.nextMinimums(now.topic).some(isMet)) return
+    if (isSameIsr && now.elr.length === 0 && this.deps.nextMinimums(now.topic).some(isMet)) return
     for (const id of [...old.isr, ...old.elr]) {
       if (now.isr.includes(id) || now.elr.includes(id) || !now.replicas.includes(id)) continue
       const mirror = this.mirrors.get(id)
-      demand(
+      assertInvariant(
         mirror === undefined || !mirror.counts || mirror.damaged,
         'ElrIsKept',
         () => `${this.name}: n${id} is missing in the ELR: ${partitionText(now)} after ${partitionText(old)}`,
@@ -132,12 +132,12 @@ export class PartitionModel {
 
   /** Accepts the loss of the records that the new leader lacks. They are known only when it leads. */
   private electedUncleanly(now: PartitionImage, old: PartitionImage): void {
-    this.rules.counts.uncleanElections++
+    this.deps.counts.uncleanElections++
     const excused =
-      this.rules.uncleanElection(now.topic) ||
+      this.deps.uncleanElection(now.topic) ||
       [...this.mirrors.values()].some((mirror) => mirror.damaged || !mirror.counts)
-    demand(
-      excused || !this.rules.fsync || this.committed.length === 0,
+    assertInvariant(
+      excused || !this.deps.fsync || this.committed.length === 0,
       'NoUncleanElection',
       () =>
         `the new leader of ${this.name} was in neither ISR nor ELR: ${partitionText(now)}; before: ${partitionText(old)}`,
@@ -151,10 +151,10 @@ export class PartitionModel {
   private acceptLoss(survivor: ReplicaMirror | undefined, end: number): void {
     let kept = 0
     if (survivor !== undefined) while (kept < this.committed.length && !isLost(this, kept, survivor, end)) kept++
-    this.uploadedAtLoss = this.rules.tierHead(this.state)?.endOffset ?? 0
+    this.uploadedAtLoss = this.deps.tierHead(this.state)?.endOffset ?? 0
     kept = Math.max(kept, this.committed.above(this.uploadedAtLoss))
-    if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.rules)
-    if (kept < this.committed.length && survivor?.damaged === true) this.rules.damageCost(this.name)
+    if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.deps)
+    if (kept < this.committed.length && survivor?.damaged === true) this.deps.damageCost(this.name)
     this.committed.keep(kept)
     this.by.length = kept
     this.end = this.committed.end
@@ -164,7 +164,7 @@ export class PartitionModel {
 
   /** Checks the batches that a replica has written since the last check. */
   wrote(watch: ReplicaWatch): void {
-    this.rules.counts.batches += this.written.check(watch)
+    this.deps.counts.batches += this.written.check(watch)
   }
 
   /** Checks a log that was truncated, reopened by a new process, created in another directory, or replaced. `before` is its former content. */
@@ -181,7 +181,7 @@ export class PartitionModel {
       if (how === 'cut') lostToLeader(watch, before, at)
       else if (how === 'opened') lostToCrash(watch, before, at)
     }
-    if (lost > 0) this.rules.counts.truncations++
+    if (lost > 0) this.deps.counts.truncations++
     const { isr, elr } = this.state
     if (isr.includes(mirror.node) || elr.includes(mirror.node))
       this.mustHold(
@@ -211,37 +211,38 @@ export class PartitionModel {
   // Leaders and followers.
 
   /** Checks a leader. All responses to producers and consumers depend on it. */
-  led(watch: ReplicaWatch): void {
+  checkLeader(watch: ReplicaWatch): void {
     const { machine } = watch.replica
     const { leaderEpoch: epoch, highWatermark } = machine
-    const led = this.leaderships.get(epoch) ?? this.begins(watch, epoch)
-    demand(
-      led.life === watch.life,
+    const checkLeader = this.leaderships.get(epoch) ?? this.begins(watch, epoch)
+    assertInvariant(
+      checkLeader.incarnation === watch.incarnation,
       'OneLeaderPerEpoch',
-      () => `epoch ${epoch} of ${this.name} has two leaders, ${led.life} and ${watch.life}`,
+      () => `epoch ${epoch} of ${this.name} has two leaders, ${checkLeader.incarnation} and ${watch.incarnation}`,
     )
-    demand(
-      highWatermark >= led.highWatermark,
+    assertInvariant(
+      highWatermark >= checkLeader.highWatermark,
       'HighWatermarkMonotonic',
-      () => `the high watermark of leader ${watch.name} went back from ${led.highWatermark} to ${highWatermark}`,
+      () =>
+        `the high watermark of leader ${watch.name} went back from ${checkLeader.highWatermark} to ${highWatermark}`,
     )
-    demand(
-      !machine.latestKnown || highWatermark >= led.committedBefore || epoch <= this.uncleanEpoch,
+    assertInvariant(
+      !machine.canServeLatest || highWatermark >= checkLeader.committedBefore || epoch <= this.uncleanEpoch,
       'LatestIsCommitted',
       () =>
-        `${watch.name} returns ${highWatermark} as the latest offset, but ${led.committedBefore} was committed before its epoch`,
+        `${watch.name} returns ${highWatermark} as the latest offset, but ${checkLeader.committedBefore} was committed before its epoch`,
     )
-    if (highWatermark > led.highWatermark) {
-      if (epoch >= this.uncleanEpoch) this.advanced(watch, led.highWatermark)
-      led.highWatermark = highWatermark
+    if (highWatermark > checkLeader.highWatermark) {
+      if (epoch >= this.uncleanEpoch) this.checkAdvance(watch, checkLeader.highWatermark)
+      checkLeader.highWatermark = highWatermark
     }
     watch.hadMinInSync = watch.hasMinInSync
   }
 
   private begins(watch: ReplicaWatch, epoch: number): Leadership {
     const { mirror, replica, name } = watch
-    this.rules.counts.elections++
-    demand(
+    this.deps.counts.elections++
+    assertInvariant(
       this.elected.get(epoch) === mirror.node,
       'LeaderIsElected',
       () => `${name} leads epoch ${epoch}, but the controller has elected ${this.elected.get(epoch) ?? 'no replica'}`,
@@ -255,14 +256,14 @@ export class PartitionModel {
     if (epoch >= this.uncleanEpoch)
       for (let at = this.committed.above(mirror.logStart); at < this.committed.length; at++)
         if ((this.by[at] as number) < epoch) this.holds(watch, at, 'LeaderCompleteness')
-    const led: Leadership = {
-      life: watch.life,
+    const checkLeader: Leadership = {
+      incarnation: watch.incarnation,
       highWatermark: Math.min(replica.machine.highWatermark, Math.max(this.end, mirror.logStart)),
       committedBefore,
     }
-    this.leaderships.set(epoch, led)
+    this.leaderships.set(epoch, checkLeader)
     watch.hadMinInSync = watch.hasMinInSync
-    return led
+    return checkLeader
   }
 
   /** After an accepted loss a leader may know that more records were committed. They are treated as committed again. */
@@ -274,25 +275,25 @@ export class PartitionModel {
     }
   }
 
-  private advanced(watch: ReplicaWatch, from: number): void {
+  private checkAdvance(watch: ReplicaWatch, from: number): void {
     const { mirror, replica, name } = watch
     const { highWatermark: to, leaderEpoch: epoch, inspection } = replica.machine
     // The high watermark follows the log start in the metadata, which commits nothing new.
-    const isDeleted = to <= Math.min(this.end, this.rules.deletedEnd(this.state))
-    demand(
+    const isDeleted = to <= Math.min(this.end, this.deps.deletedEnd(this.state))
+    assertInvariant(
       watch.hadMinInSync || watch.hasMinInSync || isDeleted,
       'MinIsr',
       () =>
         `${name} commits up to ${to} although only ${inspection.confirmedIsr.join()} are in sync and min.insync.replicas is ${inspection.minInsyncReplicas}`,
     )
     const source = this.sourceOf(watch)
-    demand(
-      !this.rules.fsync || mirror.durableEnd >= to,
+    assertInvariant(
+      !this.deps.fsync || mirror.durableEnd >= to,
       'CommittedIsDurable',
       () => `${name} commits up to ${to}, but its log is durable only up to ${mirror.durableEnd}`,
     )
     const { list } = source
-    demand(
+    assertInvariant(
       list.end >= to || source.damaged,
       'CommittedIsHeld',
       () => `${name} commits up to ${to}, but its log ends at ${list.end}`,
@@ -304,7 +305,7 @@ export class PartitionModel {
         continue
       }
       const known = this.committed.find(base)
-      demand(
+      assertInvariant(
         (known !== -1 && list.same(at, this.committed, known)) || base < source.logStart || source.damaged,
         'CommittedIsFinal',
         () => `${name} commits ${batchText(list, at)}, but ${batchText(this.committed, known)} was committed there`,
@@ -334,17 +335,17 @@ export class PartitionModel {
   }
 
   private commit(list: BatchList, at: number, epoch: number): void {
-    this.rules.counts.commits++
+    this.deps.counts.commits++
     this.committed.push(list.at(at))
     this.by.push(epoch)
   }
 
   /** A follower must have everything below its high watermark. */
-  followed(watch: ReplicaWatch, from: number): void {
+  checkFollower(watch: ReplicaWatch, from: number): void {
     if (this.uncleanEpoch >= 0) return
     const { mirror, replica, name } = watch
     const { highWatermark } = replica.machine
-    demand(
+    assertInvariant(
       highWatermark <= Math.max(this.end, mirror.logStart),
       'FollowerKnowsCommitted',
       () => `the high watermark of ${name} is ${highWatermark}, but only the records up to ${this.end} are committed`,
@@ -362,7 +363,7 @@ export class PartitionModel {
     if (missing === null) return
     const { role, leaderEpoch, highWatermark } = replica.machine
     const as = `as ${role} in leader epoch ${leaderEpoch} with high watermark ${highWatermark}`
-    demand(mirror.damaged, invariant, () => `${name} has ${missing}, ${as}`)
+    assertInvariant(mirror.damaged, invariant, () => `${name} has ${missing}, ${as}`)
   }
 
   /** Whether the replica lost its disk after it had acknowledged records. The controller knows that and will not elect it, but the leader may still count it. */
@@ -372,11 +373,11 @@ export class PartitionModel {
   }
 
   /** StrongIsr: every replica that may be elected cleanly has all committed records of [from, to), on disk if brokers sync. */
-  mustHold(id: number, { from, to }: Part, why: () => string): void {
+  mustHold(id: number, { from, to }: OffsetRange, why: () => string): void {
     const { committed } = this
     if (committed.length === 0 || committed.end <= Math.max(from, this.uploadedAtLoss)) return
     const mirror = this.mirrors.get(id)
-    demand(
+    assertInvariant(
       mirror !== undefined,
       'StrongIsr',
       () => `${this.name}: n${id} has no log, but [0,${this.end}) is committed; ${why()}`,
@@ -385,13 +386,13 @@ export class PartitionModel {
     let at = committed.above(Math.max(from, mirror.logStart, this.uploadedAtLoss))
     for (; at < committed.length && (committed.bases[at] as number) < to; at++) {
       const missing = mirror.missing(this.committed, at)
-      demand(
+      assertInvariant(
         missing === null || mirror.damaged,
         'StrongIsr',
         () => `${this.name}: n${id} has ${missing ?? ''}; ${why()}`,
       )
-      demand(
-        !this.rules.fsync || (committed.nexts[at] as number) <= mirror.durableEnd || mirror.damaged,
+      assertInvariant(
+        !this.deps.fsync || (committed.nexts[at] as number) <= mirror.durableEnd || mirror.damaged,
         'StrongIsr',
         () => `${this.name}: n${id} has only [${mirror.logStart},${mirror.durableEnd}) on disk; ${why()}`,
       )

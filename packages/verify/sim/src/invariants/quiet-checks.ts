@@ -1,9 +1,9 @@
 import { OFFSETS_TOPIC } from '@millrace/base'
 import { batchText } from './batch-list.ts'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import { partitionText } from './metadata-checks.ts'
 import { ALL, type PartitionModel } from './partition-model.ts'
-import { transactionsOf } from './logged-transactions.ts'
+import { describeSnapshot } from './logged-transactions.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
 // The entries of a producer snapshot file, in Kafka's format: producer id int64, epoch int16, last sequence int32, last offset int64, and more.
@@ -18,30 +18,30 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
   for (const watch of model.watches) {
     if (!model.state.isr.includes(watch.mirror.node) || watch.mirror.damaged) continue
     const { highWatermark, logStart } = watch.replica.machine
-    demand(
+    assertInvariant(
       leader === undefined || logStart >= leader.replica.machine.logStart || limited,
       'QuietIsEqual',
       () =>
         `the cluster is idle, but the log start of ${watch.name} is ${logStart} and that of its leader is ${leader?.replica.machine.logStart}`,
     )
     // Coordinators write whenever the session of a member expires.
-    demand(
+    assertInvariant(
       highWatermark === Math.max(model.end, watch.mirror.logStart) || model.state.topic === OFFSETS_TOPIC,
       'QuietIsEqual',
       () =>
         `the cluster is idle, but the high watermark of ${watch.name} is ${highWatermark} and ${model.end} is committed`,
     )
-    epochTable(watch)
-    if (!limited) sameTransactions(watch)
-    if (leader !== undefined) sameProducers(watch, leader)
+    checkEpochCache(watch)
+    if (!limited) checkTransactions(watch)
+    if (leader !== undefined) checkProducers(watch, leader)
   }
 }
 
 /** The producer state of a replica depends on its log only. Batches before the log start may be missing in it. */
-function sameProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
+function checkProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
   const start = Math.max(watch.mirror.logStart, leader.mirror.logStart)
   const [known, leaders] = [watch, leader].map(({ replica }) => producersFrom(replica.log.observer?.snapshot(), start))
-  demand(
+  assertInvariant(
     known === leaders,
     'ProducersFollowLog',
     () =>
@@ -50,29 +50,30 @@ function sameProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
 }
 
 /** A replica knows the open and aborted transactions that are in its log. */
-function sameTransactions({ replica, mirror, name }: ReplicaWatch): void {
+function checkTransactions({ replica, mirror, name }: ReplicaWatch): void {
   const { logStart, observer } = replica.log
   const snapshot = observer?.snapshot()
   if (logStart > 0 || snapshot === undefined) return
-  const known = transactionsOf(snapshot)
+  const known = describeSnapshot(snapshot)
   const logged = mirror.transactions.toString()
-  demand(
+  assertInvariant(
     known === logged,
     'TransactionsFollowLog',
     () => `${name} has the transactions ${known}, but its log has ${logged}`,
   )
 }
 
-function epochTable({ replica, mirror, name }: ReplicaWatch): void {
+function checkEpochCache({ replica, mirror, name }: ReplicaWatch): void {
   const { entries } = replica.log.inspection.epochs
   const { list } = mirror
   for (let at = list.above(mirror.logStart); at < list.length; at++) {
     const base = Math.max(list.bases[at] as number, mirror.logStart)
-    const told = entries.findLast(({ startOffset }) => startOffset <= base)?.epoch ?? -1
-    demand(
-      told === list.epochs[at],
+    const cachedEpoch = entries.findLast(({ startOffset }) => startOffset <= base)?.epoch ?? -1
+    assertInvariant(
+      cachedEpoch === list.epochs[at],
       'EpochTableIsTrue',
-      () => `the epoch table of ${name} has epoch ${told} for offset ${base}, where it has ${batchText(list, at)}`,
+      () =>
+        `the epoch table of ${name} has epoch ${cachedEpoch} for offset ${base}, where it has ${batchText(list, at)}`,
     )
   }
 }

@@ -1,8 +1,8 @@
-import type { Entry, RaftStoreState, RaftWrite } from '@millrace/base'
+import { type Entry, getOrInsert, type RaftStoreState, type RaftWrite } from '@millrace/base'
 import type { RaftView } from '@millrace/raft'
 import { crc32c } from '@millrace/records'
 import type { Hello } from '@millrace/rpc'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import { RaftPromises } from './raft-promises.ts'
 import { type HeldEntry, isVoterOf, keyOfVoter, RaftStoreMirror } from './raft-store-mirror.ts'
 import { RaftWatch } from './raft-watch.ts'
@@ -21,7 +21,7 @@ interface Written {
   readonly term: number
   /** The term of the entry before it; -1 if it is unknown. */
   readonly before: number
-  readonly seal: number
+  readonly checksum: number
   /** Whether it was durable in a store. */
   answered: boolean
   /** Kept until the entry is committed. */
@@ -32,7 +32,7 @@ interface Written {
 
 interface Committed {
   readonly term: number
-  readonly seal: number
+  readonly checksum: number
   /** The term of the member that committed it first. */
   readonly by: number
 }
@@ -112,57 +112,60 @@ export class RaftChecks {
     const leads = view !== null && view.role === 'leader'
     if (restartAt !== undefined && view !== null) this.counts.transfers++
     if (truncateFrom !== undefined) {
-      demand(
+      assertInvariant(
         truncateFrom > watch.commitIndex,
         'NoTruncationBelowCommit',
         () =>
           `${name} truncates its log from entry ${truncateFrom}, but the entries up to ${watch.commitIndex} are committed`,
       )
-      demand(!leads, 'LeaderAppendOnly', () => `${name} truncates its log from entry ${truncateFrom} while it leads`)
+      assertInvariant(
+        !leads,
+        'LeaderAppendOnly',
+        () => `${name} truncates its log from entry ${truncateFrom} while it leads`,
+      )
     }
-    demand(
+    assertInvariant(
       restartAt === undefined || !leads,
       'LeaderLoadsNoSnapshot',
       () => `${name} replaces its log by a snapshot at ${restartAt} while it leads`,
     )
     store.cut(change)
     for (const entry of append ?? []) {
-      demand(
+      assertInvariant(
         entry.index === store.lastIndex + 1,
         'LogHasNoGap',
         () => `${name} writes entry ${entry.index}, but its log ends at entry ${store.lastIndex}`,
       )
       store.lastIndex = entry.index
       this.hold(watch, store, entry)
-      if (entry.kind === 'voters' && leads) this.oneChange(watch, store, entry.index)
+      if (entry.kind === 'voters' && leads) this.checkSingleVoterChange(watch, store, entry.index)
     }
   }
 
   private hold(watch: RaftWatch, store: RaftStoreMirror, entry: Entry): void {
     const { index, term, kind } = entry
-    const seal = sealOf(entry)
-    store.hold(index, { term, kind, seal })
+    const checksum = entryChecksum(entry)
+    store.hold(index, { term, kind, checksum })
     const before = index === 1 ? 0 : (store.term(index - 1) ?? -1)
-    let all = this.written.get(index)
-    if (all === undefined) this.written.set(index, (all = []))
+    const all = getOrInsert(this.written, index, () => [])
     const known = all.find((other) => other.term === term)
     const kept = index > this.committed.length ? entry : null
     const holders = new Map(index === 1 ? [[watch.node, store]] : [])
-    const written = { term, before, seal, answered: false, entry: kept, holders }
+    const written = { term, before, checksum, answered: false, entry: kept, holders }
     if (known === undefined) {
       this.counts.entries++
       all.push(written)
       return
     }
-    if (index === 1 && known.seal !== seal && this.isVoid(known, watch))
+    if (index === 1 && known.checksum !== checksum && this.isVoid(known, watch))
       return void all.splice(all.indexOf(known), 1, written)
     if (index === 1) known.holders.set(watch.node, store)
-    const agree = known.seal === seal && (before === -1 || known.before === -1 || known.before === before)
-    demand(
+    const agree = known.checksum === checksum && (before === -1 || known.before === -1 || known.before === before)
+    assertInvariant(
       agree,
       'LogMatching',
       () =>
-        `${watch.name} has entry ${index} of term ${term} with checksum ${seal.toString(16)} after an entry of term ${before}, but another member has it with checksum ${known.seal.toString(16)} after an entry of term ${known.before}`,
+        `${watch.name} has entry ${index} of term ${term} with checksum ${checksum.toString(16)} after an entry of term ${before}, but another member has it with checksum ${known.checksum.toString(16)} after an entry of term ${known.before}`,
     )
   }
 
@@ -176,10 +179,10 @@ export class RaftChecks {
     })
   }
 
-  private oneChange(watch: RaftWatch, store: RaftStoreMirror, index: number): void {
+  private checkSingleVoterChange(watch: RaftWatch, store: RaftStoreMirror, index: number): void {
     const committed = Math.max(watch.commitIndex, watch.view?.commitIndex ?? 0)
     for (let at = committed + 1; at < index; at++)
-      demand(
+      assertInvariant(
         store.entry(at)?.kind !== 'voters',
         'OneVoterChange',
         () =>
@@ -197,20 +200,20 @@ export class RaftChecks {
     if (watch.view === null) this.begins(watch, view)
     const { term, commitIndex, lastIndex } = view
     if (term !== watch.term) {
-      demand(
+      assertInvariant(
         term > watch.term,
         'TermMonotonic',
         () => `the term of ${watch.name} went back from ${watch.term} to ${term}`,
       )
       watch.term = term
     }
-    demand(
+    assertInvariant(
       view.durableIndex <= Math.max(watch.store.durableLast, view.snapshotIndex),
       'DurableIsOnDisk',
       () =>
         `${watch.name} considers the entries up to ${view.durableIndex} durable, but its store has written only those up to ${watch.store.durableLast}`,
     )
-    demand(
+    assertInvariant(
       view.snapshotIndex <= commitIndex && view.firstIndex - 1 <= view.snapshotIndex,
       'SnapshotCovers',
       () =>
@@ -220,7 +223,7 @@ export class RaftChecks {
     if (leads !== -1) {
       if (watch.leads !== leads) this.leads(watch, term)
       else
-        demand(
+        assertInvariant(
           lastIndex >= watch.lastIndex,
           'LeaderAppendOnly',
           () => `the log of leader ${watch.name} was truncated from ${watch.lastIndex} to ${lastIndex}`,
@@ -235,23 +238,23 @@ export class RaftChecks {
     watch.view = view
     watch.key = keyOfVoter(view.self)
     watch.commitIndex = view.snapshotIndex
-    this.staysItself(watch)
+    this.checkIdentityKept(watch)
     this.stores.set(watch.key, watch.store)
     const term = this.terms.get(watch.key) ?? 0
-    demand(
+    assertInvariant(
       view.term >= term,
       'TermMonotonic',
       () => `${watch.key} restarts with term ${view.term}, but it had term ${term}`,
     )
-    this.snapshotIsCommitted(watch, view)
+    this.checkSnapshotCommitted(watch, view)
   }
 
   /** A node may become a new voter only if it has lost data. If a majority did that without a reason, the quorum would be lost. */
-  private staysItself({ node, key, name }: RaftWatch): void {
+  private checkIdentityKept({ node, key, name }: RaftWatch): void {
     const before = this.keys.get(node) ?? key
     this.keys.set(node, key)
     const excused = this.host.mayForget(node)
-    demand(
+    assertInvariant(
       before === key || excused,
       'VoterIsKept',
       () => `${name} was voter ${before} and restarts as ${key}, although its disk has lost nothing`,
@@ -261,16 +264,20 @@ export class RaftChecks {
   private leads(watch: RaftWatch, term: number): void {
     this.counts.elections++
     const known = this.leaders.get(term) ?? watch.key
-    demand(known === watch.key, 'ElectionSafety', () => `term ${term} has two leaders, ${known} and ${watch.key}`)
+    assertInvariant(
+      known === watch.key,
+      'ElectionSafety',
+      () => `term ${term} has two leaders, ${known} and ${watch.key}`,
+    )
     this.leaders.set(term, known)
     const { store } = watch
     for (let index = store.firstIndex; index <= this.committed.length; index++) {
-      const { by, term: wrote, seal } = this.committed[index - 1] as Committed
+      const { by, term: wrote, checksum } = this.committed[index - 1] as Committed
       // A late vote may elect a leader of an old term. It may lack entries of newer terms, and it cannot commit anything.
       if (by >= term) continue
       const held = store.entry(index)
-      demand(
-        held !== null && held.term === wrote && held.seal === seal,
+      assertInvariant(
+        held !== null && held.term === wrote && held.checksum === checksum,
         'LeaderCompleteness',
         () => `${watch.name} leads in term ${term}, but lacks the committed entry ${index} of term ${wrote}`,
       )
@@ -280,12 +287,12 @@ export class RaftChecks {
   private commits(watch: RaftWatch, view: RaftView): void {
     const { commitIndex, snapshotIndex } = view
     const { name } = watch
-    demand(
+    assertInvariant(
       commitIndex > watch.commitIndex,
       'CommitMonotonic',
       () => `the commit index of ${name} went back from ${watch.commitIndex} to ${commitIndex}`,
     )
-    demand(
+    assertInvariant(
       commitIndex <= view.durableIndex,
       'CommittedIsDurable',
       () => `${name} commits the entries up to ${commitIndex}, but only those up to ${view.durableIndex} are durable`,
@@ -293,21 +300,21 @@ export class RaftChecks {
     const from = Math.max(watch.commitIndex, snapshotIndex)
     if (snapshotIndex > watch.commitIndex) {
       this.counts.snapshots++
-      this.snapshotIsCommitted(watch, view)
+      this.checkSnapshotCommitted(watch, view)
     }
     const before = this.committed.length
     for (let index = from + 1; index <= commitIndex; index++) this.commit(watch, view, index)
     watch.commitIndex = commitIndex
-    if (this.committed.length > before && view.role === 'leader') this.ownTerm(watch, view)
+    if (this.committed.length > before && view.role === 'leader') this.checkCommitsOwnTerm(watch, view)
   }
 
   /** Section 5.4.2 of the Raft paper: a leader commits an entry of an earlier term only together with one of its own term. */
-  private ownTerm({ store, name }: RaftWatch, { term, commitIndex, voters }: RaftView): void {
+  private checkCommitsOwnTerm({ store, name }: RaftWatch, { term, commitIndex, voters }: RaftView): void {
     if (store.term(commitIndex) === term) return
     // The leader's own disk may be behind those of the others.
     const ends = voters.map((voter) => this.stores.get(keyOfVoter(voter))?.durableLast ?? 0).sort((a, b) => b - a)
     const reached = Math.min(ends[Math.floor(voters.length / 2)] ?? 0, store.lastIndex)
-    demand(
+    assertInvariant(
       store.term(reached) === term,
       'CommitOfOwnTerm',
       () => `${name} leads term ${term}, but commits entry ${commitIndex} of term ${store.term(commitIndex)} alone`,
@@ -316,11 +323,15 @@ export class RaftChecks {
 
   private commit(watch: RaftWatch, view: RaftView, index: number): void {
     const held = watch.store.entry(index)
-    demand(held !== null, 'CommittedIsHeld', () => `${watch.name} commits entry ${index}, which it does not have`)
+    assertInvariant(
+      held !== null,
+      'CommittedIsHeld',
+      () => `${watch.name} commits entry ${index}, which it does not have`,
+    )
     const known = this.committed[index - 1]
     if (known === undefined) return this.firstCommit(watch, view, index)
-    demand(
-      known.term === held.term && known.seal === held.seal,
+    assertInvariant(
+      known.term === held.term && known.checksum === held.checksum,
       'StateMachineSafety',
       () =>
         `${watch.name} commits entry ${index} of term ${held.term}, but the one of term ${known.term} was committed`,
@@ -328,18 +339,18 @@ export class RaftChecks {
   }
 
   private firstCommit(watch: RaftWatch, view: RaftView, index: number): void {
-    const { term, seal } = watch.store.entry(index) as HeldEntry
-    demand(
+    const { term, checksum } = watch.store.entry(index) as HeldEntry
+    assertInvariant(
       index === this.committed.length + 1,
       'StateMachineSafety',
       () => `${watch.name} commits entry ${index}, but the last committed entry is ${this.committed.length}`,
     )
-    this.quorumHolds(watch, view, index, term)
+    this.checkQuorumHas(watch, view, index, term)
     this.counts.commits++
-    this.committed.push({ term, seal, by: view.term })
+    this.committed.push({ term, checksum, by: view.term })
     for (const other of this.watches.values()) {
       if (other.leads <= view.term || other === watch) continue
-      demand(
+      assertInvariant(
         other.store.term(index) === term || other.store.firstIndex > index,
         'LeaderCompleteness',
         () =>
@@ -353,23 +364,23 @@ export class RaftChecks {
     this.host.entryCommitted(index, kind, payload)
   }
 
-  private quorumHolds(watch: RaftWatch, view: RaftView, index: number, term: number): void {
+  private checkQuorumHas(watch: RaftWatch, view: RaftView, index: number, term: number): void {
     let holding = 0
     for (const voter of view.voters) {
       const store = this.stores.get(keyOfVoter(voter))
       if (store === undefined || store.durableLast < index) continue
       if (store.firstIndex > index || store.term(index) === term) holding++
     }
-    demand(
+    assertInvariant(
       holding * 2 > view.voters.length,
       'QuorumLog',
       () => `${watch.name} commits entry ${index}, but only ${holding} of ${view.voters.length} voters have it on disk`,
     )
   }
 
-  private snapshotIsCommitted(watch: RaftWatch, { snapshotIndex, snapshotTerm }: RaftView): void {
+  private checkSnapshotCommitted(watch: RaftWatch, { snapshotIndex, snapshotTerm }: RaftView): void {
     if (snapshotIndex === 0) return
-    demand(
+    assertInvariant(
       this.committed[snapshotIndex - 1]?.term === snapshotTerm,
       'SnapshotIsCommitted',
       () => `${watch.name} has a snapshot at entry ${snapshotIndex} of term ${snapshotTerm}, which was never committed`,
@@ -379,6 +390,6 @@ export class RaftChecks {
 
 const KINDS: Readonly<Record<Entry['kind'], number>> = { data: 1, noop: 2, voters: 3 }
 
-function sealOf({ kind, payload }: Entry): number {
+function entryChecksum({ kind, payload }: Entry): number {
   return (crc32c(payload) ^ KINDS[kind]) >>> 0
 }

@@ -1,5 +1,5 @@
 import { type Hello, RaftFrame, RpcDecodeError } from '@millrace/rpc'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import { isVoterOf, keyOfVoter } from './raft-store-mirror.ts'
 import type { RaftWatch } from './raft-watch.ts'
 
@@ -28,7 +28,7 @@ export class RaftPromises {
     const { store, name } = watch
     const { hardState } = store
     const term = hardState?.term ?? 0
-    demand(
+    assertInvariant(
       frame.term <= term,
       'PromiseIsDurable',
       () => `${name} sends ${frame.kind} of term ${frame.term}, but the term on its disk is ${term}`,
@@ -39,7 +39,7 @@ export class RaftPromises {
       const candidate = to === null ? '?' : keyOfVoter({ id: to.nodeId, directoryId: to.incarnationId })
       this.recordVote(self, frame.term, candidate)
       const durable = hardState?.votedFor ?? null
-      demand(
+      assertInvariant(
         term > frame.term || (durable !== null && keyOfVoter(durable) === candidate),
         'PromiseIsDurable',
         () =>
@@ -48,7 +48,7 @@ export class RaftPromises {
     }
     if (frame.kind === 'appendReply' && frame.success && !frame.forgetful) {
       const durable = Math.max(store.durableLast, watch.view?.snapshotIndex ?? 0)
-      demand(
+      assertInvariant(
         frame.index <= durable,
         'PromiseIsDurable',
         () => `${name} acknowledges entry ${frame.index}, but only the entries up to ${durable} are on its disk`,
@@ -60,6 +60,11 @@ export class RaftPromises {
     const key = `${voter} in term ${term}`
     const known = this.votes.get(key)
     if (known === undefined) this.votes.set(key, candidate)
-    else demand(known === candidate, 'OneVotePerTerm', () => `voter ${key} votes for both ${known} and ${candidate}`)
+    else
+      assertInvariant(
+        known === candidate,
+        'OneVotePerTerm',
+        () => `voter ${key} votes for both ${known} and ${candidate}`,
+      )
   }
 }

@@ -1,10 +1,10 @@
 import type { Entry, HardState, RaftWrite, VoterId } from '@millrace/base'
 
-/** An entry in a log. `seal` is a checksum of its kind and payload. */
+/** An entry in a log. `checksum` is a checksum of its kind and payload. */
 export interface HeldEntry {
   readonly term: number
   readonly kind: Entry['kind']
-  readonly seal: number
+  readonly checksum: number
 }
 
 /** The content of an open Raft store, and how much of it is durable. */

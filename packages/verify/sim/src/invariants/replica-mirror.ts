@@ -40,7 +40,7 @@ export class ReplicaMirror {
   logStart = 0
   durableEnd = 0
   /** The last process may have truncated its log from here on when it stopped itself. */
-  private cutAbove = Number.POSITIVE_INFINITY
+  private truncatedAbove = Number.POSITIVE_INFINITY
   /** The durable end before the log was reopened. Everything below must still be there. */
   durableBefore = 0
   /**
@@ -106,8 +106,8 @@ export class ReplicaMirror {
     let before: BatchList | null = null
     if (how !== 'on') {
       if (how === 'opened') {
-        this.durableBefore = Math.min(this.durableEnd, this.cutAbove)
-        this.cutAbove = Number.POSITIVE_INFINITY
+        this.durableBefore = Math.min(this.durableEnd, this.truncatedAbove)
+        this.truncatedAbove = Number.POSITIVE_INFINITY
         this.wipes = this.files.wipes(this.node)
       }
       before = this.list
@@ -126,8 +126,8 @@ export class ReplicaMirror {
   }
 
   /** A process that stopped itself may have been in the middle of a truncation. Then only the records up to `committed` must still be there. */
-  mayBeCut(committed: number): void {
-    this.cutAbove = committed
+  mayBeTruncated(committed: number): void {
+    this.truncatedAbove = committed
   }
 
   /** The process has ended. A power cut loses what was not durable. */
@@ -168,7 +168,7 @@ export class ReplicaMirror {
     if (length <= 0) return null
     if (this.scratch.length < length) this.scratch = new Uint8Array(length * 2)
     const bytes = this.scratch.subarray(0, length)
-    const written = Math.max(0, size - this.position - lengthOf(delayed))
+    const written = Math.max(0, size - this.position - totalLength(delayed))
     const read = written === 0 ? 0 : this.files.peek(this.node, path, this.position, bytes.subarray(0, written))
     if (read < written)
       return `${path} has only ${read} bytes after position ${this.position}, but ${written} were written`
@@ -204,7 +204,7 @@ export class ReplicaMirror {
   }
 }
 
-function lengthOf(parts: readonly Uint8Array[]): number {
+function totalLength(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0)
 }
 

@@ -1,5 +1,5 @@
 import type { ReplicaInspection } from '@millrace/broker'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import type { PartitionModel } from './partition-model.ts'
 import type { ReplicaMirror } from './replica-mirror.ts'
 
@@ -9,7 +9,7 @@ export class ReplicaWatch {
   readonly model: PartitionModel
   readonly mirror: ReplicaMirror
   /** The name of the process. */
-  readonly life: string
+  readonly incarnation: string
   /** The broker epoch of the process. */
   brokerEpoch = -1
   steps = -1
@@ -24,15 +24,15 @@ export class ReplicaWatch {
   leads = -1
   checked = 0
 
-  constructor(parts: Pick<ReplicaWatch, 'replica' | 'model' | 'mirror' | 'life'>) {
-    this.replica = parts.replica
-    this.model = parts.model
-    this.mirror = parts.mirror
-    this.life = parts.life
+  constructor(deps: Pick<ReplicaWatch, 'replica' | 'model' | 'mirror' | 'incarnation'>) {
+    this.replica = deps.replica
+    this.model = deps.model
+    this.mirror = deps.mirror
+    this.incarnation = deps.incarnation
   }
 
   get name(): string {
-    return `${this.life} ${this.model.name}`
+    return `${this.incarnation} ${this.model.name}`
   }
 
   /** Whether the leader knows enough replicas in sync to commit records. */
@@ -50,7 +50,11 @@ export class ReplicaWatch {
     const isElsewhere = mirror.directoryId !== replica.directory.directoryId
     mirror.state = 'live'
     mirror.directoryId = replica.directory.directoryId
-    demand(mirror.problem === null || mirror.damaged, 'LogIsWhole', () => `${this.name}: ${mirror.problem ?? ''}`)
+    assertInvariant(
+      mirror.problem === null || mirror.damaged,
+      'LogIsWhole',
+      () => `${this.name}: ${mirror.problem ?? ''}`,
+    )
     if (before === null) return
     // A replica that was quarantined, or has lost its data, starts with a new log.
     const anew = how === 'recovered' || (how === 'opened' && (wiped || state === 'doubt' || state === 'lost'))
@@ -62,7 +66,7 @@ export class ReplicaWatch {
   /** A new leader neither serves nor reuses the offsets that were deleted before its election. */
   checkDeleted(deletedEnd: number): void {
     const { logStart } = this.replica.log
-    demand(
+    assertInvariant(
       logStart >= deletedEnd,
       'DeletedStaysDeleted',
       () => `${this.name} leads with log start ${logStart}, but the records below ${deletedEnd} were deleted`,
@@ -71,32 +75,34 @@ export class ReplicaWatch {
 
   /** Checks that need only this replica. */
   check(): void {
+    this.replica.checkInvariants()
+    this.replica.log.inspection.checkInvariants()
     const { name, mirror, replica } = this
     const { machine, log } = replica
     const openFrom = log.observer?.firstOpenOffset ?? Infinity
-    demand(
+    assertInvariant(
       openFrom === mirror.transactions.firstOpenOffset || log.logStart > 0 || mirror.damaged,
       'TransactionsFollowLog',
       () =>
         `the oldest open transaction of ${name} begins at ${openFrom}, but in its log at ${mirror.transactions.firstOpenOffset}`,
     )
     const { highWatermark, leaderEpoch } = machine
-    demand(
+    assertInvariant(
       leaderEpoch >= this.leaderEpoch,
       'EpochMonotonic',
       () => `the leader epoch of ${name} went back from ${this.leaderEpoch} to ${leaderEpoch}`,
     )
-    demand(
+    assertInvariant(
       log.logStart <= highWatermark && highWatermark <= log.endOffset,
       'HighWatermarkInLog',
       () => `the high watermark of ${name} is ${highWatermark}, but its log is [${log.logStart},${log.endOffset})`,
     )
-    demand(
+    assertInvariant(
       log.durableEnd <= log.endOffset,
       'DurableInLog',
       () => `${name} is durable up to ${log.durableEnd}, but its log ends at ${log.endOffset}`,
     )
-    demand(
+    assertInvariant(
       log.generation !== this.generation || log.logStart >= this.logStart,
       'LogStartMonotonic',
       () => `the log start of ${name} went back from ${this.logStart} to ${log.logStart}`,

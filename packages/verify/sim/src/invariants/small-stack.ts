@@ -2,31 +2,31 @@ import type { Disk, World } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 
 /** Capturing the stack is expensive, so only one in this many clock and timer calls is sampled. A prime, so that no periodic pattern escapes. */
-const CALLS_PER_LOOK = 17
+const CALLS_PER_CHECK = 17
 const FRAMES_SHOWN = 12
 
 /**
- * Gives a node a small stack: `broken` is called if it opens a file or uses its clock or timers with more than `maxFrames` calls on the stack. So a recursion
+ * Gives a node a small stack: `fail` is called if it opens a file or uses its clock or timers with more than `maxFrames` calls on the stack. So a recursion
  * over a list shows with dozens of items instead of thousands. A real stack of few bytes would not do, because the size of a frame depends
  * on what the compiler has optimized so far, and the seed would not reproduce the overflow.
  */
-export function withSmallStack(world: World, maxFrames: number, broken: (violation: Violation) => void): World {
+export function withSmallStack(world: World, maxFrames: number, fail: (violation: Violation) => void): World {
   const { clock, timers, disk } = world
-  const look = (): void => {
+  const check = (): void => {
     const frames = callSites()
     if (frames.length <= maxFrames) return
     // The frames of Node and of those who await the run differ between processes.
     const own = frames.filter((frame) => !frame.isAsync() && frame.getFileName()?.startsWith('node:') !== true)
-    if (own.length > maxFrames) broken(overflow(own))
+    if (own.length > maxFrames) fail(overflow(own))
   }
   let calls = 0
   const looked = <T>(result: T): T => {
-    if (++calls % CALLS_PER_LOOK === 0) look()
+    if (++calls % CALLS_PER_CHECK === 0) check()
     return result
   }
   return {
     ...world,
-    disk: beforeOpen(disk, look),
+    disk: beforeOpen(disk, check),
     clock: { monotonicUs: () => looked(clock.monotonicUs()), wallMs: () => looked(clock.wallMs()) },
     timers: {
       after: (delayUs, run) => looked(timers.after(delayUs, run)),
@@ -35,9 +35,9 @@ export function withSmallStack(world: World, maxFrames: number, broken: (violati
   }
 }
 
-function beforeOpen(disk: Disk, look: () => void): Disk {
+function beforeOpen(disk: Disk, check: () => void): Disk {
   const open: Disk['open'] = (path, how, done) => {
-    look()
+    check()
     disk.open(path, how, done)
   }
   return new Proxy(disk, {
@@ -63,7 +63,7 @@ function callSites(): readonly NodeJS.CallSite[] {
 
 function overflow(frames: readonly NodeJS.CallSite[]): Violation {
   const times = Map.groupBy(frames, (frame) => `${frame.getFunctionName()} (${frame.getFileName()})`)
-  const most = [...times].sort(([, a], [, b]) => b.length - a.length).slice(0, FRAMES_SHOWN)
-  const lines = most.map(([place, { length }]) => `\n    ${length} times ${place}`)
+  const topFrames = [...times].sort(([, a], [, b]) => b.length - a.length).slice(0, FRAMES_SHOWN)
+  const lines = topFrames.map(([callSite, { length }]) => `\n    ${length} times ${callSite}`)
   return new Violation('small-stack', `a node has ${frames.length} calls on its stack:${lines.join('')}`)
 }

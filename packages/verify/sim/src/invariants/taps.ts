@@ -10,13 +10,13 @@ export interface RaftStoreTap {
   written(change: RaftWrite): void
 }
 
-/** Wraps Raft stores, so that `tapOf` sees all calls. */
-export function tapRaftStores(stores: RaftStoreFactory, tapOf: () => RaftStoreTap): RaftStoreFactory {
+/** Wraps Raft stores, so that `createTap` sees all calls. */
+export function tapRaftStores(stores: RaftStoreFactory, createTap: () => RaftStoreTap): RaftStoreFactory {
   return {
     open: (path, done) =>
       stores.open(path, (error, store) => {
         if (error !== null) return done(error, store)
-        const tap = tapOf()
+        const tap = createTap()
         tap.opened()
         done(null, tapStore(store, tap))
       }),
@@ -25,8 +25,8 @@ export function tapRaftStores(stores: RaftStoreFactory, tapOf: () => RaftStoreTa
 
 function tapStore(store: RaftStore, tap: RaftStoreTap): RaftStore {
   return {
-    get waitsForRoom() {
-      return store.waitsForRoom
+    get waitsForSpace() {
+      return store.waitsForSpace
     },
     load: (done) =>
       store.load((error, state) => {
@@ -61,7 +61,7 @@ export function tapPeers(peers: Peers, purpose: Hello['purpose'], sent: SentFram
       peers.listen(
         at,
         (bytes, lane, stream) => {
-          const to = decoded(bytes)
+          const to = tryDecodeHello(bytes)
           if (to?.purpose !== purpose) return accept(bytes, lane, stream)
           // The hello of this node is known only after it has accepted the stream.
           const own: { hello: Hello | null } = { hello: null }
@@ -70,18 +70,18 @@ export function tapPeers(peers: Peers, purpose: Hello['purpose'], sent: SentFram
             lane,
             tapStream(stream, (frame) => own.hello && sent(own.hello, to, frame)),
           )
-          if ('hello' in answer) own.hello = decoded(answer.hello)
+          if ('hello' in answer) own.hello = tryDecodeHello(answer.hello)
           return answer
         },
         done,
       ),
     open: (to, lane, bytes, handler) => {
-      const from = decoded(bytes)
+      const from = tryDecodeHello(bytes)
       if (from?.purpose !== purpose) return peers.open(to, lane, bytes, handler)
       let other: Hello | null = null
       const stream = peers.open(to, lane, bytes, {
         opened: (hello) => {
-          other = decoded(hello)
+          other = tryDecodeHello(hello)
           handler.opened(hello)
         },
         frame: (frame) => handler.frame(frame),
@@ -111,7 +111,7 @@ function tapStream(stream: PeerStream, sent: (frame: Uint8Array) => void): PeerS
   }
 }
 
-function decoded(bytes: Uint8Array): Hello | null {
+function tryDecodeHello(bytes: Uint8Array): Hello | null {
   try {
     return Hello.decode(bytes)
   } catch {

@@ -1,5 +1,5 @@
 import { batchText } from './batch-list.ts'
-import { demand } from './demand.ts'
+import { assertInvariant } from './assert-invariant.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
 /** All batches that any replica of a partition ever wrote. */
@@ -20,14 +20,14 @@ export class WrittenBatches {
       if (at > 0) {
         const before = list.at(at - 1)
         const follows = base === before.next && epoch >= before.epoch
-        demand(
+        assertInvariant(
           follows || mirror.damaged,
           'OffsetsDense',
           () => `${watch.name} has ${batchText(list, at)} after ${batchText(list, at - 1)}`,
         )
       }
       // A damaged disk may contain batches that were never written there.
-      if (base >= logStart && !mirror.damaged) this.oneWriter(watch, { base, epoch, crc })
+      if (base >= logStart && !mirror.damaged) this.checkSingleWriter(watch, { base, epoch, crc })
     }
     const count = list.length - watch.checked
     watch.checked = list.length
@@ -35,13 +35,16 @@ export class WrittenBatches {
   }
 
   /** A leader epoch has one leader, which writes each offset once. So two logs with the same epoch at an offset must have the same batch there. */
-  private oneWriter(watch: ReplicaWatch, { base, epoch, crc }: { base: number; epoch: number; crc: number }): void {
+  private checkSingleWriter(
+    watch: ReplicaWatch,
+    { base, epoch, crc }: { base: number; epoch: number; crc: number },
+  ): void {
     const known = this.batches.get(base)
     if (known === undefined) return void this.batches.set(base, [{ epoch, crc }])
     const other = known.find((one) => one.epoch === epoch)
     if (other === undefined) known.push({ epoch, crc })
     else
-      demand(
+      assertInvariant(
         other.crc === crc,
         'EpochHasOneWriter',
         () =>

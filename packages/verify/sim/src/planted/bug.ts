@@ -1,6 +1,6 @@
 import type { ScenarioName } from '../run/scenarios.ts'
 
-/** A replacement in a source file. `find` must occur exactly once. */
+/** A replacement in a source file. `matching.ts` has the rules for `find`. */
 export interface Patch {
   /** The path below `packages/`. */
   readonly file: string

@@ -15,7 +15,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   bug('a batch is repeated with new sequence numbers', [
     'sdk/client/src/producer/failed-batches.ts',
     'if (isRetriable(error)) return this.retry({ queue, batch }, error)',
-    'if (isRetriable(error)) return queue.sequence?.beginEpoch(), batch.renumber(), this.retry({ queue, batch }, error)',
+    'if (isRetriable(error)) return queue.sequence?.beginEpoch(), batch.resetSequences(), this.retry({ queue, batch }, error)',
   ]),
   bug('a record waits for its leader for ever', [
     'sdk/client/src/producer/sender.ts',
@@ -24,14 +24,14 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a producer accepts any number of records', [
     'sdk/client/src/producer/intake.ts',
-    'return this.bufferedBytes < this.parts.bufferBytes',
+    'return this.bufferedBytes < this.deps.bufferBytes',
     'return this.bufferedBytes >= 0',
   ]),
   bug('a closed producer keeps a timer', ['sdk/client/src/producer/intake.ts', 'this.watching?.cancel()', '']),
   bug('nobody hears of the room that expired records leave', [
     'sdk/client/src/producer/intake.ts',
-    '    // The application may be waiting for buffer space.\n    this.admit()\n',
-    '',
+    'new TimeoutError(problem)) } this.admit()',
+    'new TimeoutError(problem)) }',
   ]),
   bug('an unknown error of a broker ends a consumer', [
     'sdk/client/src/error-reactions.ts',
@@ -45,12 +45,12 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a closed consumer keeps its connections', [
     'sdk/client/src/group/group-consumer.ts',
-    'for (const pool of [this.fetches, this.requests, this.joins]) pool.close()',
-    'for (const pool of [this.requests, this.joins]) pool.close()',
+    'for (const pool of [this.fetchPool, this.coordinatorPool, this.joinPool]) pool.close()',
+    'for (const pool of [this.coordinatorPool, this.joinPool]) pool.close()',
   ]),
   bug('a consumer skips records whose schema is missing', [
     'sdk/client/src/consumer/record-preparation.ts',
-    '    lease.queue.trim()\n',
-    '    lease.queue.done(lease.queue.cut(Number.POSITIVE_INFINITY))\n',
+    '    cursor.queue.trim()\n',
+    '    cursor.queue.done(cursor.queue.takeEntry(Number.POSITIVE_INFINITY))\n',
   ]),
 ].map((one) => rare('real-clients', one))

@@ -11,11 +11,6 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
       'const next = batch.next',
     ]),
     bug('a paused partition hands out what it has fetched', [SCHEDULER, '&& !isPaused && ', '&& ']),
-    bug('a member hands out records after its session', [
-      'sdk/client/src/consumer/reading.ts',
-      'group === null ? null : group.doubtAt(wallMs)',
-      'null',
-    ]),
     bug('a consumer fetches although its memory is full', [
       SCHEDULER,
       'if (this.budget.bytes < this.half)\n',
@@ -23,8 +18,8 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
     ]),
     bug('a partition that does not move keeps the others from being fetched', [
       SCHEDULER,
-      'const hasRoom = this.isStarving && ',
-      'const hasRoom = false && ',
+      'const hasCapacity = this.isStarving && ',
+      'const hasCapacity = false && ',
     ]),
   ].map((one) => rare('consumers', one)),
   rare(
@@ -33,6 +28,14 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
       SCHEDULER,
       'return retries.length > 0 ? -1',
       'return true ? -1',
+    ]),
+  ),
+  rare(
+    'stalled-consumers',
+    bug('a member hands out records after its session', [
+      'sdk/client/src/consumer/fetch-loop.ts',
+      'group === null ? null : group.awaitConfirmation(wallMs)',
+      'null',
     ]),
   ),
 ]

@@ -1,7 +1,7 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
 const NO_STAMP_IS_OLD = [
-  'cluster/metadata/src/directory-stamps.ts',
+  'cluster/metadata/src/directory-generations.ts',
   'return stamp < known ||',
   'return stamp < 0 ||',
 ] as const
@@ -28,8 +28,8 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
 const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
   bug('a broker is fenced before it has left the ISRs', [
     'cluster/metadata/src/brokers.ts',
-    '  const changes = yield* departures(context, dead.map(fenced))',
-    '  if (context.divider.divides) yield dead.map((old) => brokerChange(old, fenced(old)))\n  const changes = yield* departures(context, dead.map(fenced))',
+    '  const changes = yield* removeFromIsrs(context, dead.map(fenced))',
+    '  if (context.splitter.splits) yield dead.map((old) => brokerChange(old, fenced(old)))\n  const changes = yield* removeFromIsrs(context, dead.map(fenced))',
   ]),
   bug('rule 1 is applied to its exceptions', [
     'cluster/metadata/src/leave-rule.ts',
@@ -42,8 +42,8 @@ const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
 export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   bug('any replica that is alive may lead', [
     'cluster/metadata/src/partition-change.ts',
-    'const [newLeader] = withRoom(complete.filter(alive))',
-    'const [newLeader] = withRoom(partition.replicas.filter(alive))',
+    'const [newLeader] = withSpace(complete.filter(alive))',
+    'const [newLeader] = withSpace(partition.replicas.filter(alive))',
   ]),
   bug('a new leader gets the epoch of the old one', [
     'cluster/metadata/src/partition-change.ts',
@@ -52,13 +52,13 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a fenced broker stays in sync', [
     'cluster/metadata/src/partition-change.ts',
-    'const isr = withRoom((requested.isr ?? partition.isr).filter(alive))',
-    'const isr = withRoom(requested.isr ?? partition.isr)',
+    'const isr = withSpace((requested.isr ?? partition.isr).filter(alive))',
+    'const isr = withSpace(requested.isr ?? partition.isr)',
   ]),
   bug('a broker with a full disk keeps its leaderships', [
     'cluster/metadata/src/partition-change.ts',
-    'return roomy.length > 0 ? roomy : brokers',
-    'return roomy.length < 0 ? roomy : brokers',
+    'return withFreeSpace.length > 0 ? withFreeSpace : brokers',
+    'return withFreeSpace.length < 0 ? withFreeSpace : brokers',
   ]),
   bug('a new incarnation keeps the leaderships of the old one', [
     'cluster/metadata/src/brokers.ts',
@@ -74,7 +74,7 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ...DIVIDED_DECISION_BUGS,
   bug('a fenced broker is elected', [
     'cluster/metadata/src/partition-change.ts',
-    'const [newLeader] = withRoom(complete.filter(alive))',
+    'const [newLeader] = withSpace(complete.filter(alive))',
     'const [newLeader] = complete',
   ]),
 ]

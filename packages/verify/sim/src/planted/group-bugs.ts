@@ -7,11 +7,14 @@ export const GROUP_BUGS: readonly PlantedBug[] = [
     'replay: ({ key, value, headers }, producerId) => machine.replay(key, value, producerId, headers),',
     'replay: () => {},',
   ]),
-  bug('a new coordinator reads its log up to the watermark that it knows', [
-    'cluster/broker/src/coordinators/runtime/log-replay.ts',
-    'if (this.next >= log.endOffset) return this.finish(null)',
-    'if (this.next >= this.parts.replica.machine.highWatermark) return this.finish(null)',
-  ]),
+  rare(
+    'offsets',
+    bug('a new coordinator reads its log up to the watermark that it knows', [
+      'cluster/broker/src/coordinators/runtime/log-replay.ts',
+      'if (this.next >= log.endOffset) return this.finish(null)',
+      'if (this.next >= this.deps.replica.machine.highWatermark) return this.finish(null)',
+    ]),
+  ),
   bug('what is committed of one partition is told of another', [
     'cluster/groups/src/offsets/requests.ts',
     '?.get(name, partition) ?? NOTHING',
@@ -48,13 +51,23 @@ export const GROUP_BUGS: readonly PlantedBug[] = [
     ),
   ),
   rare(
-    'busy-topics',
+    'offsets',
     bug('a transaction that commits an offset removes a newer one of an open transaction', [
       'cluster/groups/src/offsets/pending-offsets.ts',
       '(commit ? one.order > own.order : one !== own)',
       '(commit ? one.order < 0 : one !== own)',
     ]),
   ),
+  bug('a classic group waits for SyncGroup without a deadline', [
+    'cluster/groups/src/classic/group.ts',
+    'this.syncDueMs = nowMs + this.members.rebalanceTimeoutMs',
+    'this.syncDueMs = Infinity',
+  ]),
+  bug('a consumer may revoke its partitions without a deadline', [
+    'cluster/groups/src/consumer/group-reconciler.ts',
+    'member.revokeDueMs = nowMs + member.metadata.rebalanceTimeoutMs',
+    'member.revokeDueMs = Infinity',
+  ]),
   bug('two generations have one number', [
     'cluster/groups/src/classic/group.ts',
     'this.generation++',

@@ -21,7 +21,7 @@ export const IDENTITY_BUGS: readonly PlantedBug[] = [
   rare(
     'operations',
     bug('a node with an empty disk creates a second cluster', [
-      'cluster/controller/src/quorum/founding.ts',
+      'cluster/controller/src/quorum/bootstrap.ts',
       'config.isNew === true ? 1 : 2',
       '1',
     ]),

@@ -4,7 +4,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 export const MIGRATION_BUGS: readonly PlantedBug[] = [
   bug('copied batches keep their producers', [
     'services/migration/src/copy/take-batches.ts',
-    'if (id === NONE || id >= COPIED_IDS) return batch',
+    'if (id === NONE || id >= MIRRORED_PRODUCER_ID_BASE) return batch',
     'if (id !== Infinity) return batch',
   ]),
   bug(
@@ -23,14 +23,14 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('offsets are copied for a group that has moved', [
     'services/migration/src/follow/groups.ts',
-    'return !this.moved.has(place.topic) && (',
+    'return !this.moved.has(topicPartition.topic) && (',
     'return (',
   ]),
   bug(
     'a copied offset replaces that of a consumer without membership',
     ['services/migration/src/follow/groups.ts', '(offset === undefined || !isOwn(offset))', '(offset !== null)'],
     [
-      'cluster/groups/src/offsets/copied-offsets.ts',
+      'cluster/groups/src/offsets/mirrored-offsets.ts',
       'return present === undefined || (',
       'return present !== null || (',
     ],
@@ -40,11 +40,14 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     'if ((stable ?? 0) < source)',
     'if ((stable ?? 0) < 0)',
   ]),
-  bug('a copy is promoted while a producer writes to the source', [
-    'services/migration/src/move/promote.ts',
-    'if (source > before)',
-    'if (source < 0)',
-  ]),
+  rare(
+    ['migration', 'producer is left behind'],
+    bug('a copy is promoted while a producer writes to the source', [
+      'services/migration/src/move/promote.ts',
+      'if (source > before)',
+      'if (source < 0)',
+    ]),
+  ),
   bug('a copy is promoted before it has all records', [
     'services/migration/src/move/promote.ts',
     'if (own < source) return',
@@ -52,13 +55,13 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a new leader does not compare its copy with the source', [
     'services/migration/src/copy/partition-copy.ts',
-    'const proof = this.isProven ? null : await this.prove()',
-    'const proof = null',
+    'const validation = this.isValidated ? null : await this.validateEnd()',
+    'const validation = null',
   ]),
   bug('two copies of a topic get the answers of each other', [
     'sdk/client/src/batches/batch-reader.ts',
-    'lane.asked.has(leader) || together.has(place)) left.push(pending)\n      else requests.get(lane)?.set(leader, together.set(place, pending))',
-    'lane.asked.has(leader)) left.push(pending)\n      else requests.get(lane)?.set(leader, together.set(place + together.size, pending))',
+    'lane.requested.has(leader) || together.has(key)) left.push(pending)\n      else requests.get(lane)?.set(leader, together.set(key, pending))',
+    'lane.requested.has(leader)) left.push(pending)\n      else requests.get(lane)?.set(leader, together.set(key + together.size, pending))',
   ]),
   bug('a copy stops when a less compacted replica leads its source', [
     'services/migration/src/copy/same-records.ts',
@@ -90,7 +93,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a new leader does not know for how long its copy has stood', [
     'services/migration/src/copy/partition-copy.ts',
-    'parts.clock.wallMs() - parts.local.writtenMs',
+    'deps.clock.wallMs() - deps.local.writtenMs',
     '0',
   ]),
 ].map((one) => rare('migration', { ...one, name: `migration: ${one.name}` }))

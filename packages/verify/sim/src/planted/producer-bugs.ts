@@ -3,12 +3,12 @@ import { bug, type PlantedBug } from './bug.ts'
 /** Bugs in the producer state of replicas. */
 export const PRODUCER_BUGS: readonly PlantedBug[] = [
   bug('a repeated batch is written again', [
-    'cluster/transactions/src/verdict.ts',
+    'cluster/transactions/src/producer-checks.ts',
     'if (slot >= 0) return duplicate(rows, row, slot)',
     'if (slot >= 0) return ACCEPTED',
   ]),
   bug('a repeated batch is answered with the offset of its end', [
-    'cluster/transactions/src/verdict.ts',
+    'cluster/transactions/src/producer-checks.ts',
     'baseOffset: lastOffset - rows.deltaAt(row, slot)',
     'baseOffset: lastOffset',
   ]),

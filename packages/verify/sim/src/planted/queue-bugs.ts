@@ -8,16 +8,12 @@ const SLICES = 'cluster/broker/src/share/log-slices.ts'
 /** Bugs in share groups, for the invariants of the scenario `queues`. */
 export const QUEUE_BUGS: readonly PlantedBug[] = [
   ...[
-    bug('an acknowledgement is confirmed before its state is committed', [
-      DISPATCHER,
-      'if (machine.revision === revision) committed(',
-      'if (machine.revision >= revision) committed(',
-    ]),
     bug('a new leader forgets accepted records above the start offset', [
       SNAPSHOT,
       "if (deliveryState === STORED.acknowledged) return 'acknowledged'",
       '',
     ]),
+    bug('a record is locked without a deadline', [MACHINE, 'this.dueMs = Math.min(this.dueMs, run.expiresMs) }', '}']),
     bug('a locked record is stored as accepted', [SNAPSHOT, '  acquired: 0,', '  acquired: 2,']),
     bug('a new leader forgets delivery counts', [
       SNAPSHOT,
@@ -30,15 +26,10 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       "run.state === 'acquired' && run.holder === member",
       "run.state === 'acquired'",
     ]),
-    bug('a member may acknowledge a record that another one holds', [
-      'cluster/share/src/partition/runs.ts',
-      "run.state !== 'acquired' || run.holder !== member",
-      "run.state !== 'acquired'",
-    ]),
     bug('a record is exhausted one delivery early', [
       MACHINE,
-      'run.deliveryCount < this.rules.deliveryCountLimit',
-      'run.deliveryCount < this.rules.deliveryCountLimit - 1',
+      'run.deliveryCount < this.options.deliveryCountLimit',
+      'run.deliveryCount < this.options.deliveryCountLimit - 1',
     ]),
     bug(
       'deleted records stay available',
@@ -54,8 +45,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     ['queues', 'dead letters: copies'],
     bug('an exhausted record gets no dead letter', [
       MACHINE,
-      'this.rules.hasDeadLetters ? cause',
-      "this.rules.hasDeadLetters && cause === 'rejected' ? cause",
+      'this.options.hasDeadLetters ? cause',
+      "this.options.hasDeadLetters && cause === 'rejected' ? cause",
     ]),
   ),
   rare(
@@ -64,6 +55,22 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       'cluster/share/src/state/state-shard.ts',
       'if (stateEpoch !== before.stateEpoch) return ErrorCode.FENCED_STATE_EPOCH',
       '',
+    ]),
+  ),
+  rare(
+    'queue-races',
+    bug('an acknowledgement is confirmed before its state is committed', [
+      DISPATCHER,
+      'if (machine.revision === revision) committed(',
+      'if (machine.revision >= revision) committed(',
+    ]),
+  ),
+  rare(
+    'queue-races',
+    bug('a member may acknowledge a record that another one holds', [
+      'cluster/share/src/partition/runs.ts',
+      "run.state !== 'acquired' || run.holder !== member",
+      "run.state !== 'acquired'",
     ]),
   ),
 ]

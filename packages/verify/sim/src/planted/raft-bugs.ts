@@ -9,12 +9,12 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('messages do not wait for the write that they vouch for', [
     'cluster/controller/src/quorum/raft-driver.ts',
-    'if (send.after === 0) this.#parts.send',
-    'if (send.after >= 0) this.#parts.send',
+    'if (send.after === 0) this.#deps.send',
+    'if (send.after >= 0) this.#deps.send',
   ]),
   bug('a failed write of the log counts as done', [
     'cluster/controller/src/quorum/raft-driver.ts',
-    'if (error !== null) return this.#parts.failed(error)\n      const free',
+    'if (error !== null) return this.#deps.failed(error)\n      const free',
     'const free',
   ]),
   bug('an entry of an earlier term is committed by counting', [
@@ -64,8 +64,8 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a leader counts itself before its own disk', [
     'cluster/raft/src/leader.ts',
-    'return node.isSelf(voter) ? log.durableIndex : (progress?.counted ?? 0)',
-    'return node.isSelf(voter) ? log.lastIndex : (progress?.counted ?? 0)',
+    'return node.isSelf(voter) ? log.durableIndex : (progress?.effectiveMatch ?? 0)',
+    'return node.isSelf(voter) ? log.lastIndex : (progress?.effectiveMatch ?? 0)',
   ]),
   bug('entries are applied before they are committed', [
     'cluster/controller/src/quorum/applier.ts',

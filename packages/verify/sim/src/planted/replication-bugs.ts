@@ -11,8 +11,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     'what followers acknowledged to an earlier leadership counts on',
     [
       'cluster/replication/src/followers.ts',
-      '(id) => this.get(id) ?? new FollowerSession(id, isr.committed.includes(id) ? nowUs : -Infinity),',
-      '(id) =>\n        this.get(id) ??\n        Object.assign(new FollowerSession(id, isr.committed.includes(id) ? nowUs : -Infinity), (this.replica as any).kept?.get(id)),',
+      '(id) => this.get(id) ?? new FollowerSession(id, isr.latest.includes(id) ? nowUs : -Infinity),',
+      '(id) =>\n        this.get(id) ??\n        Object.assign(new FollowerSession(id, isr.latest.includes(id) ? nowUs : -Infinity), (this.replica as any).kept?.get(id)),',
     ],
     [
       'cluster/replication/src/leader.ts',
@@ -27,8 +27,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('the watermark counts the proposed in-sync set as if it were decided', [
     'cluster/replication/src/followers.ts',
-    'follower.counted = isr.maximal.includes(follower.brokerId)',
-    'follower.counted = (isr.pending?.isr ?? isr.maximal).includes(follower.brokerId)',
+    'follower.inMaximalIsr = isr.maximal.includes(follower.brokerId)',
+    'follower.inMaximalIsr = (isr.pending?.isr ?? isr.maximal).includes(follower.brokerId)',
   ]),
   bug('the watermark rises below min.insync.replicas', [
     'cluster/replication/src/leader.ts',
@@ -74,7 +74,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   bug('a deposed leader tells its producers that all is well', [
     'cluster/broker/src/replicas/replica.ts',
     'if (failWaitersOfEpoch !== null) this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)',
-    "if (failWaitersOfEpoch !== null) this.produced['queue'].passed(log.endOffset, true, machine.logStart)",
+    "if (failWaitersOfEpoch !== null) this.produced['queue'].completeUpTo(log.endOffset, true, machine.logStart)",
   ]),
   bug(
     'consumers read above the watermark',
@@ -96,8 +96,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a leader accepts a follower whose log is another', [
     'cluster/replication/src/leader.ts',
-    'const parts = divergence(log, input.endOffset, input.lastEpoch)',
-    'const parts = input.endOffset <= log.endOffset ? null : divergence(log, input.endOffset, input.lastEpoch)',
+    'const diverging = findDivergence(log, input.endOffset, input.lastEpoch)',
+    'const diverging = input.endOffset <= log.endOffset ? null : findDivergence(log, input.endOffset, input.lastEpoch)',
   ]),
   bug('a follower forgets where the log begins', [
     'cluster/replication/src/follower.ts',

@@ -30,15 +30,15 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     ['odd-names', 'names that differ only in case'],
     bug('topics that differ only in case share a folder', [
       'cluster/storage/src/directory/dir-claims.ts',
-      'if (!isUsableDirName(name) || this.held.has(plain.toLowerCase())) return marked()',
-      'if (this.held.has(plain.toLowerCase())) return done(null, plain)\n    if (!isUsableDirName(name)) return marked()',
+      'if (!isUsableDirName(name) || this.reserved.has(plain.toLowerCase())) return claimSuffixed()',
+      'if (this.reserved.has(plain.toLowerCase())) return done(null, plain)\n    if (!isUsableDirName(name)) return claimSuffixed()',
     ]),
   ),
   rare(
     'odd-names',
     bug('a start deletes a folder that it does not know', [
-      'cluster/storage/src/directory/log-opening.ts',
-      "this.foreign('it has no partition.metadata')",
+      'cluster/storage/src/directory/log-loader.ts',
+      "this.skipForeign('it has no partition.metadata')",
       "this.done(null, { kind: 'unfinished' })",
     ]),
   ),
@@ -65,8 +65,8 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   rare(
     'new-topics',
     bug('the second batch of a new producer overtakes its refused first one', [
-      'cluster/transactions/src/verdict.ts',
-      '(first?.lowestOf(batch) ?? baseSequence)',
+      'cluster/transactions/src/producer-checks.ts',
+      '(unknownProducers?.lowestSequence(batch) ?? baseSequence)',
       'baseSequence',
     ]),
   ),

@@ -1,9 +1,6 @@
-import { readFileSync } from 'node:fs'
-import { runOneAfterAnother } from '../run/jobs.ts'
+import { runOneAfterAnother, SeedWorker } from '../run/jobs.ts'
 import type { ScenarioName } from '../run/scenarios.ts'
-import type { PlantedBug } from './bug.ts'
-import { PLANTED_BUGS } from './bugs.ts'
-import { patched } from './patched.ts'
+import type { Mutant } from './mutant.ts'
 import { SeedSearch } from './seed-search.ts'
 
 /** The result for one bug. */
@@ -18,54 +15,25 @@ export interface Finding {
   /** The number of seeds, including the one that found it. */
   readonly seeds: number
   readonly realMs: number
+  /** The error that a stale replacement threw. Such a bug does not count as found. */
+  readonly broken: string | null
 }
 
 export interface SearchOptions {
-  readonly bugs: readonly PlantedBug[]
+  readonly bugs: readonly Mutant[]
+  /** The seed to try first, by the name of the bug. */
+  readonly knownSeeds: Readonly<Record<string, number>>
   readonly first: number
-  readonly mostSeeds: number
+  readonly maxSeeds: number
   readonly jobs: number
   /** Called for each bug when it was found, or not found by any seed. */
-  readonly tell: (finding: Finding) => void
+  readonly onFinding: (finding: Finding) => void
   /** Called regularly for a bug that needs many seeds. */
   readonly progress: (bug: string, seeds: number) => void
 }
 
 /** `progress` is called after each of these numbers of seeds. */
 const WORD_SEEDS = 50
-
-/** Returns the bugs with `only` in their names. Throws if a patch does not apply to the current source. */
-export function applicableBugs(only: string, among = PLANTED_BUGS): readonly PlantedBug[] {
-  const bugs = among.filter(({ name }) => name.includes(only))
-  const problems = bugs.flatMap((bug) => problemsOf(bug))
-  if (problems.length > 0) throw new Error(problems.join('\n'))
-  return bugs
-}
-
-/** Returns the patched files of a bug, by path below `packages/`. */
-export function patchedFiles({ patches }: PlantedBug): ReadonlyMap<string, string> {
-  const files = new Map<string, string>()
-  for (const { file } of patches) {
-    const source = readFileSync(new URL(`../../../../${file}`, import.meta.url), 'utf8')
-    files.set(
-      file,
-      patched(
-        source,
-        patches.filter((patch) => patch.file === file),
-      ),
-    )
-  }
-  return files
-}
-
-function problemsOf(bug: PlantedBug): string[] {
-  try {
-    patchedFiles(bug)
-    return []
-  } catch (error) {
-    return [`${bug.name}: ${(error as Error).message}`]
-  }
-}
 
 /** Searches for all bugs with the same seeds, in order. When no new bug is left, processes help with the remaining ones. */
 export async function searchPlanted(options: SearchOptions): Promise<readonly Finding[]> {
@@ -81,8 +49,8 @@ class Search {
 
   constructor(options: SearchOptions) {
     this.options = options
-    const range = { first: options.first, most: options.mostSeeds }
-    this.searches = options.bugs.map((bug) => new SeedSearch(bug, range))
+    const range = { first: options.first, max: options.maxSeeds }
+    this.searches = options.bugs.map((bug) => new SeedSearch(bug, { ...range, known: options.knownSeeds[bug.name] }))
   }
 
   async run(): Promise<readonly Finding[]> {
@@ -91,9 +59,11 @@ class Search {
   }
 
   private async work(): Promise<void> {
+    // The runs without a bug share a process, whose code is loaded and optimized only once.
+    using baseline = new SeedWorker()
     for (let search = this.pick(); search !== null; search = this.pick()) {
-      await this.lookFor(search)
-      if (search.idle && !search.over && !search.settling) await this.settle(search)
+      await this.runSearch(search)
+      if (search.idle && !search.over && !search.concluding) await this.conclude(search, baseline)
     }
   }
 
@@ -104,51 +74,40 @@ class Search {
     return fresh ?? open.toSorted((a, b) => b.seeds - a.seeds)[0] ?? null
   }
 
-  private async lookFor(search: SeedSearch): Promise<void> {
-    const { name, scenario } = search.bug
+  private async runSearch(search: SeedSearch): Promise<void> {
+    const { name, edits, scenario } = search.bug
     const next = (): number | null => {
       const seed = search.take()
       if (seed !== null && search.seeds > 1 && search.seeds % WORD_SEEDS === 1)
         this.options.progress(name, search.seeds - 1)
       return seed
     }
-    await runOneAfterAnother({ bug: name, scenario }, next, search.ran)
+    await runOneAfterAnother({ bug: edits, scenario }, next, search.ran)
   }
 
-  private async settle(search: SeedSearch): Promise<void> {
+  private async conclude(search: SeedSearch, baseline: SeedWorker): Promise<void> {
     const { lowest } = search
-    search.settling = true
-    if (lowest !== null && !(await this.isClean(lowest.seed, search.bug.scenario))) search.drop(lowest.seed)
+    search.concluding = true
+    if (lowest !== null && !(await this.isClean(baseline, lowest.seed, search.bug.scenario))) search.drop(lowest.seed)
     else if (lowest !== null) this.end(search, { ...lowest, seeds: search.countTo(lowest.seed) })
-    search.settling = false
+    search.concluding = false
     if (search.over || search.hasNext) return
-    if (search.lowest !== null) return this.settle(search)
+    if (search.lowest !== null) return this.conclude(search, baseline)
     this.end(search, { invariant: null, seed: -1, seeds: search.seeds })
   }
 
   private end(search: SeedSearch, how: Pick<Finding, 'invariant' | 'seed' | 'seeds'>): void {
     search.over = true
     const { name, scenario = null } = search.bug
-    const finding = { bug: name, scenario, ...how, realMs: search.realMs }
+    const finding = { bug: name, scenario, ...how, realMs: search.realMs, broken: search.broken }
     this.findings.push(finding)
-    this.options.tell(finding)
+    this.options.onFinding(finding)
   }
 
-  private isClean(seed: number, scenario?: ScenarioName): Promise<boolean> {
+  private isClean(baseline: SeedWorker, seed: number, scenario?: ScenarioName): Promise<boolean> {
     const key = `${seed} ${scenario}`
-    const known = this.clean.get(key) ?? passes(seed, scenario)
+    const known = this.clean.get(key) ?? baseline.run({ seed, scenario }).then(({ violation }) => violation === null)
     this.clean.set(key, known)
     return known
   }
-}
-
-async function passes(seed: number, scenario?: ScenarioName): Promise<boolean> {
-  const seeds = [seed]
-  let violated = true
-  await runOneAfterAnother(
-    { scenario },
-    () => seeds.pop() ?? null,
-    (report) => void (violated = report.violation !== null),
-  )
-  return !violated
 }

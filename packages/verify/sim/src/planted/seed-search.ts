@@ -1,9 +1,9 @@
 import { seedAfter } from '../run/many.ts'
 import type { RunReport } from '../run/report.ts'
-import type { PlantedBug } from './bug.ts'
+import { type Mutant, staleError } from './mutant.ts'
 
 /** The violation that a seed found. */
-export interface Catch {
+export interface Detection {
   readonly seed: number
   readonly invariant: string
 }
@@ -11,7 +11,9 @@ export interface Catch {
 /** Which seeds. */
 export interface SeedRange {
   readonly first: number
-  readonly most: number
+  readonly max: number
+  /** The seed that found the bug last time. It runs first and alone, if it is in the range. */
+  readonly known?: number | undefined
 }
 
 /**
@@ -19,20 +21,25 @@ export interface SeedRange {
  * result does not depend on the number of processes.
  */
 export class SeedSearch {
-  readonly bug: PlantedBug
+  readonly bug: Mutant
   realMs = 0
   /** The search has ended. */
   over = false
   /** A process checks whether the lowest seed also fails without the bug. */
-  settling = false
+  concluding = false
+  /** The error that shows that the replacement is stale. */
+  broken: string | null = null
+  private readonly known: number | null
   private readonly range: SeedRange
   private readonly given: number[] = []
   private readonly open = new Set<number>()
   private readonly caught = new Map<number, string>()
 
-  constructor(bug: PlantedBug, range: SeedRange) {
+  constructor(bug: Mutant, range: SeedRange) {
     this.bug = bug
     this.range = range
+    const { known = -1 } = range
+    this.known = this.countTo(known) > 0 ? known : null
   }
 
   get seeds(): number {
@@ -40,7 +47,8 @@ export class SeedSearch {
   }
 
   get hasNext(): boolean {
-    return this.seeds < this.range.most && this.caught.size === 0 && !this.over && !this.settling
+    if (this.broken !== null || (this.known !== null && this.open.has(this.known))) return false
+    return this.seeds < this.range.max && this.caught.size === 0 && !this.over && !this.concluding
   }
 
   /** Whether no seed runs. */
@@ -51,21 +59,24 @@ export class SeedSearch {
   /** Returns the next seed, or null. */
   readonly take = (): number | null => {
     if (!this.hasNext) return null
-    const seed = seedAfter(this.given.at(-1) ?? this.range.first - 1, this.bug)
+    const seed = this.nextSeed()
     this.given.push(seed)
     this.open.add(seed)
     return seed
   }
 
   /** Takes the report of a seed. A run that hung or died does not count as a find. */
-  readonly ran = ({ seed, violation, realMs }: RunReport): void => {
+  readonly ran = ({ seed, violation, trace, realMs }: RunReport): void => {
     this.open.delete(seed)
     this.realMs += realMs
-    if (violation !== null && violation.invariant !== 'run-ended') this.caught.set(seed, violation.invariant)
+    if (violation === null) return
+    this.broken ??= staleError(this.bug, [violation.detail, ...trace.map(({ text }) => text)].join('\n'))
+    if (this.broken !== null) this.caught.clear()
+    else if (violation.invariant !== 'run-ended') this.caught.set(seed, violation.invariant)
   }
 
   /** The lowest seed that found a violation. */
-  get lowest(): Catch | null {
+  get lowest(): Detection | null {
     const seed = Math.min(...this.caught.keys())
     const invariant = this.caught.get(seed)
     return invariant === undefined ? null : { seed, invariant }
@@ -76,8 +87,18 @@ export class SeedSearch {
     this.caught.delete(seed)
   }
 
-  /** The number of seeds up to this one. */
+  /** The number of seeds of the range up to this one, whether they ran or not; 0 if it is not one of them. */
   countTo(seed: number): number {
-    return this.given.indexOf(seed) + 1
+    for (let count = 1, next = this.range.first - 1; count <= this.range.max && next < seed; count++) {
+      next = seedAfter(next, this.bug)
+      if (next === seed) return count
+    }
+    return 0
+  }
+
+  private nextSeed(): number {
+    if (this.known !== null && this.seeds === 0) return this.known
+    const seed = seedAfter(this.given.findLast((one) => one !== this.known) ?? this.range.first - 1, this.bug)
+    return seed === this.known ? seedAfter(seed, this.bug) : seed
   }
 }

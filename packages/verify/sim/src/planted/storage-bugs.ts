@@ -4,17 +4,17 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
   bug('a large append is not synced', [
     'cluster/storage/src/log/append-sync.ts',
-    'syncAppends(services.files.now(active), (error) => {',
-    'services.world.timers.after(0, (error = null) => {',
+    'syncAppends(deps.files.getBlocking(active), (error) => {',
+    'deps.world.timers.after(0, (error = null) => {',
   ]),
   bug('a large append is synced before it is written to its segment', [
     'cluster/storage/src/log/append-sync.ts',
-    'log.writer.writeOut()',
+    'log.store.writeBuffered()',
     '',
   ]),
   bug('a replay takes a large append for a hole in the journal', [
     'cluster/storage/src/journal/changes.ts',
-    '    this.pieces.length = 0\n    this.syncedEnd = end\n',
+    '    this.extents.length = 0\n    this.syncedEnd = end\n',
     '    this.syncedEnd = end\n',
   ]),
 ].map((one) => rare('large-appends', one))
@@ -23,7 +23,7 @@ const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   bug('a small file counts as named before its folder is synced', [
     'core/base/src/disk/small-file.ts',
-    'disk.syncDir(parentOf(path), done)',
+    'disk.syncDir(parentPath(path), done)',
     'done(null)',
   ]),
   bug('the checkpoint promises what is not on disk', [
@@ -32,9 +32,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     'log.endOffset',
   ]),
   bug('an append counts as durable before its write of the journal has ended', [
-    'cluster/storage/src/log/writer.ts',
-    'journal.appended(log, from, batches, copy)',
-    'journal.appended(log, from, batches, copy)\n      log.services.world.timers.endOfTurn(() => log.becameDurable(log.endOffset))',
+    'cluster/storage/src/log/partition-log.ts',
+    'journal.addAppend(this, from, batches, copy)',
+    'journal.addAppend(this, from, batches, copy)\n      deps.world.timers.endOfTurn((log = this) => log.markDurable(log.endOffset))',
   ]),
   rare(
     'power-cut-of-all',
@@ -58,18 +58,18 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   bug('the mark of a clean stop outlives the start', [
-    'cluster/storage/src/directory/opening.ts',
+    'cluster/storage/src/directory/directory-loader.ts',
     'if (!this.clean) return done(null)\n    const { disk }',
     'if (this.clean || !this.clean) return done(null)\n    const { disk }',
   ]),
   bug('the journal is not replayed after a crash', [
-    'cluster/storage/src/directory/opening.ts',
+    'cluster/storage/src/directory/directory-loader.ts',
     'this.journal = found\n',
     'this.journal = null\n',
   ]),
   bug('readers of the tail get what compaction removed', [
     'cluster/storage/src/compaction/swap.ts',
-    'log.tail.forgetBelow(log.segments[at + 1]?.baseOffset ?? log.endOffset)',
+    'log.tail.evictBelow(log.segments[at + 1]?.baseOffset ?? log.endOffset)',
     '',
   ]),
   bug('a journal counts the groups of the one before', [

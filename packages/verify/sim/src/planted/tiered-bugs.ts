@@ -1,7 +1,7 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
 const COMMITS = 'cluster/metadata/src/tier-commits.ts'
-const LED_TIER = 'cluster/broker/src/tiering/led-tier.ts'
+const LED_TIER = 'cluster/broker/src/tiering/leader-tier.ts'
 const SWEEPER = 'cluster/tiering/src/upload/sweeper.ts'
 const PUBLISHER = 'cluster/tiering/src/upload/publisher.ts'
 const SLICES = 'cluster/tiering/src/read/slices.ts'
@@ -21,11 +21,6 @@ export const TIERED_BUGS: readonly PlantedBug[] = [
         'deletableEnd(this.tierHead)',
         'this.log.uploadedEnd ?? deletableEnd(this.tierHead)',
       ],
-    ),
-    bug(
-      "a former leader's upload counts",
-      [COMMITS, 'partition.leaderEpoch !== commit.leaderEpoch', 'false'],
-      [COMMITS, 'partition.leader !== brokerId', 'false'],
     ),
     bug('a sweep removes an upload that is not committed yet', [SWEEPER, 'origin.version <= current.version', 'true']),
     bug('a sweep removes the segments of pages', [SWEEPER, 'used.add(name)', 'void name']),
@@ -67,7 +62,7 @@ export const TIERED_BUGS: readonly PlantedBug[] = [
       ['cluster/broker/src/replicas/replica-reads.ts', 'hit !== null && hit.offset < replica.logStart', 'false'],
     ),
     bug('a duty gives up after a failed request', [
-      'cluster/tiering/src/upload/duty-runner.ts',
+      'cluster/tiering/src/upload/job-runner.ts',
       '() => this.resume()',
       '() => {}',
     ]),
@@ -108,5 +103,13 @@ export const TIERED_BUGS: readonly PlantedBug[] = [
       "head === null || slot.found === null ? 'aligned'",
       "true ? 'aligned'",
     ]),
+  ),
+  rare(
+    'tier-handovers',
+    bug(
+      "a former leader's upload counts",
+      [COMMITS, 'partition.leaderEpoch !== commit.leaderEpoch', 'false'],
+      [COMMITS, 'partition.leader !== brokerId', 'false'],
+    ),
   ),
 ]

@@ -1,4 +1,4 @@
-import { bug, type PlantedBug } from './bug.ts'
+import { bug, type PlantedBug, rare } from './bug.ts'
 
 /** Bugs in transactions. */
 export const TRANSACTION_BUGS: readonly PlantedBug[] = [
@@ -11,6 +11,11 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     'cluster/broker/src/replicas/transactional-appends.ts',
     'if (replica.producers.isInTransaction(producer)) return done(ErrorCode.NONE)',
     'if (replica.producers.size >= 0) return done(ErrorCode.NONE)',
+  ]),
+  bug('a transaction stays open without a deadline', [
+    'cluster/transactions/src/coordinator/transaction-shard.ts',
+    'if (transaction.isOpen) this.open.add(transaction)',
+    'if (transaction.isEnding) this.open.add(transaction)',
   ]),
   bug('aborted transactions are forgotten at a restart', [
     'cluster/transactions/src/producer-snapshot.ts',
@@ -42,11 +47,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     '    if (!aborts) return\n',
     '    if (!aborts || baseOffset >= 0) return\n',
   ]),
-  bug('the last stable offset forgets transactions that began before a truncation', [
-    'cluster/transactions/src/producer-states.ts',
-    'this.open.update(this.table, reopened)\n    this.isRestored',
-    'this.open.clear()\n    this.isRestored',
-  ]),
+  rare(
+    'offsets',
+    bug('the last stable offset forgets transactions that began before a truncation', [
+      'cluster/transactions/src/producer-states.ts',
+      'this.open.update(this.table, reopened)\n    this.isRestored',
+      'this.open.clear()\n    this.isRestored',
+    ]),
+  ),
   bug('a commit succeeds although the transaction has timed out', [
     'cluster/transactions/src/coordinator/transaction-shard.ts',
     'const isSameEnd = status === (commit ? CompleteCommit : CompleteAbort)',

@@ -30,7 +30,7 @@ export class AcceptedLosses {
 
   /** Whether the cluster may wait for an operator, although a replica has everything. */
   trustsNone(replicas: readonly number[], budget: FaultBudget): boolean {
-    return this.inPageCache && replicas.some((id) => budget.wipesOf(id) > 0 || budget.isRotten(id))
+    return this.inPageCache && replicas.some((id) => budget.wipeCount(id) > 0 || budget.isCorrupt(id))
   }
 }
 
@@ -54,7 +54,7 @@ export function withoutAcceptedLoss(
     if (operation.invokedUs > lostUs) return [operation]
     switch (operation.kind) {
       case 'send':
-        return [forgotten(operation)]
+        return [toIndeterminate(operation)]
       case 'poll':
       case 'lookup':
         return []
@@ -79,7 +79,7 @@ function ofItsTime(claim: Operation, offsetsLostUs: readonly number[]): Operatio
  * An acknowledged batch may be missing now, or be at another offset. A rejected batch must still be missing. Sequence numbers are not checked across the
  * loss, because a log that has lost all batches of a producer accepts any next number.
  */
-function forgotten(send: Operation): Operation {
+function toIndeterminate(send: Operation): Operation {
   const values = send.values.map(({ value }) => ({ value, offset: -1 }))
   const unsure: Operation = { ...send, outcome: send.outcome === 'ok' ? 'info' : send.outcome, values }
   delete unsure.numbered

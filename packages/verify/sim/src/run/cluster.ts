@@ -1,13 +1,13 @@
-import type { FaultBudget, Life, Network, Schedule } from '@millrace/sim-world'
-import { refusedStart } from './ends.ts'
-import type { NodeEnd, SimNode } from './sim-node.ts'
+import type { FaultBudget, Incarnation, Network, Schedule } from '@millrace/sim-world'
+import { refusedStart } from './exits.ts'
+import type { NodeExit, SimNode } from './sim-node.ts'
 
 /** How long it takes to restart a process that stopped itself. */
 const SUPERVISOR_US = 1_000_000
 /** After this many consecutive failed starts the operator replaces the disk. */
 const MAX_FAILED_STARTS = 4
 
-export interface ClusterParts {
+export interface ClusterDeps {
   readonly schedule: Schedule
   readonly network: Network
   readonly faultBudget: FaultBudget
@@ -22,17 +22,17 @@ export class Cluster {
   private readonly schedule: Schedule
   private readonly network: Network
   private readonly faultBudget: FaultBudget
-  private readonly life: Life
+  private readonly incarnation: Incarnation
   private readonly downUntilUs = new Map<number, number>()
   private readonly asleepUntilUs = new Map<number, number>()
   private readonly refused = new Map<number, number>()
 
-  constructor(nodes: readonly SimNode[], { schedule, network, faultBudget }: ClusterParts) {
+  constructor(nodes: readonly SimNode[], { schedule, network, faultBudget }: ClusterDeps) {
     this.nodes = nodes
     this.schedule = schedule
     this.network = network
     this.faultBudget = faultBudget
-    this.life = schedule.newLife('operator')
+    this.incarnation = schedule.newIncarnation('operator')
   }
 
   node(id: number): SimNode {
@@ -60,28 +60,28 @@ export class Cluster {
 
   stop(id: number, forUs: number): boolean {
     const node = this.node(id)
-    if (node.life === null || node.stopping) return false
+    if (node.incarnation === null || node.stopping) return false
     this.wake(node)
     this.downUntilUs.set(id, this.schedule.nowUs + forUs)
     node.stop()
     // A supervisor kills a process that does not stop in time.
-    const { life } = node
-    this.schedule.post(20_000_000, this.life, () => {
-      if (node.life === life && node.stopping) node.end({ how: 'killed' })
+    const { incarnation } = node
+    this.schedule.post(20_000_000, this.incarnation, () => {
+      if (node.incarnation === incarnation && node.stopping) node.end({ how: 'killed' })
     })
     return true
   }
 
   pause(id: number, forUs: number): boolean {
-    const { life } = this.node(id)
-    if (life === null) return false
+    const { incarnation } = this.node(id)
+    if (incarnation === null) return false
     const until = this.schedule.nowUs + forUs
     if (until <= (this.asleepUntilUs.get(id) ?? 0)) return false
     this.asleepUntilUs.set(id, until)
-    if (!life.paused) this.schedule.pause(life)
-    this.schedule.post(forUs, this.life, () => {
-      if (!life.over && life.paused && this.schedule.nowUs >= (this.asleepUntilUs.get(id) ?? 0))
-        this.schedule.resume(life)
+    if (!incarnation.paused) this.schedule.pause(incarnation)
+    this.schedule.post(forUs, this.incarnation, () => {
+      if (!incarnation.over && incarnation.paused && this.schedule.nowUs >= (this.asleepUntilUs.get(id) ?? 0))
+        this.schedule.resume(incarnation)
     })
     return true
   }
@@ -91,13 +91,14 @@ export class Cluster {
     const until = Math.max(this.downUntilUs.get(id) ?? 0, this.schedule.nowUs + delayUs)
     this.downUntilUs.set(id, until)
     if (!Number.isFinite(until)) return
-    this.schedule.post(until - this.schedule.nowUs, this.life, () => {
-      if (this.node(id).life === null && this.schedule.nowUs >= (this.downUntilUs.get(id) ?? 0)) this.node(id).spawn()
+    this.schedule.post(until - this.schedule.nowUs, this.incarnation, () => {
+      if (this.node(id).incarnation === null && this.schedule.nowUs >= (this.downUntilUs.get(id) ?? 0))
+        this.node(id).spawn()
     })
   }
 
   /** Restarts an exited process. If a node repeatedly refuses to start, the operator wipes its disk, provided that the other nodes have all data. */
-  ended(node: SimNode, end: NodeEnd): void {
+  ended(node: SimNode, end: NodeExit): void {
     this.asleepUntilUs.delete(node.id)
     const refused = refusedStart(end) ? (this.refused.get(node.id) ?? 0) + 1 : 0
     this.refused.set(node.id, refused)
@@ -115,11 +116,11 @@ export class Cluster {
       node.machine.clock.setRight()
       this.asleepUntilUs.delete(node.id)
       if (!lost.includes(node.id)) {
-        if (node.life === null) this.startIn(node.id, 0)
+        if (node.incarnation === null) this.startIn(node.id, 0)
         continue
       }
       this.downUntilUs.set(node.id, Number.POSITIVE_INFINITY)
-      if (node.life !== null) node.end({ how: 'killed' })
+      if (node.incarnation !== null) node.end({ how: 'killed' })
     }
   }
 
@@ -138,7 +139,7 @@ export class Cluster {
     const node = this.node(id)
     const until = this.schedule.nowUs + forUs
     this.downUntilUs.set(id, Math.max(this.downUntilUs.get(id) ?? 0, until))
-    if (node.life === null) {
+    if (node.incarnation === null) {
       this.startIn(id, 0)
       return false
     }
@@ -147,6 +148,6 @@ export class Cluster {
   }
 
   private wake(node: SimNode): void {
-    if (node.life?.paused === true) this.schedule.resume(node.life)
+    if (node.incarnation?.paused === true) this.schedule.resume(node.incarnation)
   }
 }

@@ -11,23 +11,23 @@ import {
   type SourcePlan,
   type Step,
 } from '../workload/consumers/plan.ts'
-import type { Stage } from '../workload/consumers/stage.ts'
+import type { ConsumersContext } from '../workload/consumers/context.ts'
 import { Writer } from '../workload/consumers/writer.ts'
-import type { Bench } from '../workload/types.ts'
+import type { SimEnv } from '../workload/client.ts'
 import type { Cluster } from './cluster.ts'
-import { unsettled } from './convergence.ts'
-import { asViolation } from './ends.ts'
-import type { Judge } from './judge.ts'
+import { whyNotConverged } from './convergence.ts'
+import { asViolation } from './exits.ts'
+import type { RunDriver } from './run-driver.ts'
 import { LastingFault } from './lasting-fault.ts'
 import type { RunCounts } from './report.ts'
-import type { Story } from './story.ts'
+import type { Trace } from './trace.ts'
 
 const S = 1_000_000
 /** After the steps a stalled member may have to time out, and then a transaction and a rebalance. */
 const CATCH_UP_US = 45 * S
-/** Despite an obstacle on other partitions, a record is handled within this time: a session, a rebalance, and some requests that time out. */
+/** Despite a blocker on other partitions, a record is handled within this time: a session, a rebalance, and some requests that time out. */
 const PROGRESS_US = 20 * S
-/** The backlog that an obstacle blocks, from the second partition on. The records are many times the small values of `prefetchBytes`. */
+/** The backlog that a blocker holds up, from the second partition on. The records are many times the small values of `prefetchBytes`. */
 const OBSTRUCTED = {
   busy: { partitions: Number.POSITIVE_INFINITY, records: 300 },
   retried: { partitions: 2, records: 120 },
@@ -36,57 +36,57 @@ const OBSTRUCTED = {
   schema: { partitions: 1, records: 80 },
 }
 
-export interface ConsumersParts {
+export interface ConsumersDeps {
   readonly plan: ConsumersPlan
-  readonly bench: Bench & { readonly network: Network }
+  readonly env: SimEnv & { readonly network: Network }
   readonly cluster: Cluster
-  readonly judge: Judge
-  readonly story: Story
+  readonly driver: RunDriver
+  readonly trace: Trace
 }
 
 /**
- * Runs a group of random consumer programs. First they misbehave and fail, following the steps of the plan, and then they must catch up. Next an obstacle holds
+ * Runs a group of random consumer programs. First they misbehave and fail, following the steps of the plan, and then they must catch up. Next a blocker holds
  * up some partitions, and the others must make progress. A node may be faulty all that time. In the end everything is handled and committed.
  */
 export class ConsumersRun {
   /** How often rare situations arose. */
   readonly paths: Record<string, number> = {}
-  private readonly parts: ConsumersParts
+  private readonly deps: ConsumersDeps
   private readonly draw: Draw
-  private readonly stage: Stage
+  private readonly context: ConsumersContext
   private readonly writer: Writer
   private readonly members: Member[] = []
-  private lives = 0
+  private incarnations = 0
   private fault: LastingFault | null = null
   /** Until when processes that start may meet a fault. */
   private faultyUntilUs = 0
   private isOver = false
 
-  constructor(parts: ConsumersParts) {
-    const { plan, bench, cluster, judge, story } = parts
+  constructor(deps: ConsumersDeps) {
+    const { plan, env, cluster, driver, trace } = deps
     const { name: topic, partitions } = plan.topics[0] as SourcePlan
-    const { partitions: most } = OBSTRUCTED[plan.obstacle]
-    const obstructed = Array.from({ length: Math.min(most, partitions - 1) }, (_, at) => at + 1)
-    const broken: Stage['broken'] = (invariant, detail) => judge.broken(new Violation(invariant, detail))
-    this.parts = parts
-    this.draw = new Draw(bench.random.fork('steps'))
-    this.stage = {
+    const { partitions: max } = OBSTRUCTED[plan.blocker]
+    const obstructed = Array.from({ length: Math.min(max, partitions - 1) }, (_, at) => at + 1)
+    const fail: ConsumersContext['fail'] = (invariant, detail) => driver.fail(new Violation(invariant, detail))
+    this.deps = deps
+    this.draw = new Draw(env.random.fork('steps'))
+    this.context = {
       plan,
-      bench,
+      env,
       bootstrap: cluster.nodes.map(({ machine }) => ({ host: machine.host, port: 9092 })),
       epochMs: new SimClock({ nowUs: 0 }).wallMs(),
-      logs: new Logs((detail) => broken('committed-means-handled', detail)),
+      logs: new Logs((detail) => fail('committed-means-handled', detail)),
       phase: 'steps',
       obstructed: new Set(obstructed.map((partition) => nameOf({ topic, partition }))),
-      tell: (who, text) => story.tell(who, text),
+      trace: (who, text) => trace.add(who, text),
       count: (what) => void (this.paths[what] = (this.paths[what] ?? 0) + 1),
-      broken,
+      fail,
     }
-    this.writer = new Writer(this.stage)
+    this.writer = new Writer(this.context)
   }
 
   get counts(): Pick<RunCounts, 'acked' | 'valuesRead'> {
-    const { records } = this.stage.logs
+    const { records } = this.context.logs
     return {
       acked: records.filter(({ offset }) => offset !== null).length,
       valuesRead: records.filter(({ outcome }) => outcome === 'handled').length,
@@ -94,17 +94,17 @@ export class ConsumersRun {
   }
 
   async run(): Promise<void> {
-    const { plan, cluster, judge } = this.parts
-    await judge.waitUntil('liveness', () => unsettled(cluster.nodes, []))
+    const { plan, cluster, driver } = this.deps
+    await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
     await this.write(() => this.writer.prepare())
-    await judge.waitUntil('liveness', () => unsettled(cluster.nodes, []))
+    await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
     if (plan.fault?.isEarly === true) await this.act(() => this.inject())
     for (const at of plan.members.keys()) this.start(at, this.draw.pick([0, 0, 2 * S]))
     for (const step of plan.steps) await this.act(() => this.step(step), step.waitMs * 1_000)
     await this.enter('calm')
     await this.write(async () => undefined)
     await this.handled(() => true, CATCH_UP_US)
-    await this.obstruct()
+    await this.blockPartitions()
     await this.enter('calm')
     await this.act(() => this.fault?.repair())
     await this.handled(() => true, CATCH_UP_US)
@@ -112,59 +112,59 @@ export class ConsumersRun {
   }
 
   private step({ do: what, on }: Step): void {
-    const { plan, bench, cluster, judge, story } = this.parts
+    const { plan, env, cluster, driver, trace } = this.deps
     const { writer, draw } = this
     const topic = plan.topics[on % plan.topics.length] as SourcePlan
     const { id, machine } = draw.pick(cluster.nodes)
     const member = this.members[on % plan.members.length]
-    if (what === 'write') return void writer.inTurn(() => writer.writeSome(topic))
-    if (what === 'recreate') return void writer.inTurn(() => writer.recreate(topic))
-    if (what === 'expel') return void writer.inTurn(() => writer.expel())
+    if (what === 'write') return void writer.enqueue(() => writer.writeSome(topic))
+    if (what === 'recreate') return void writer.enqueue(() => writer.recreate(topic))
+    if (what === 'expel') return void writer.enqueue(() => writer.removeMembers())
     if (what === 'restart-node') {
       if (plan.fault !== null) return
       this.disturbAll(5 * S)
       return void cluster.kill(id, S / 2)
     }
-    if (member === undefined || member.process.life.over) return
+    if (member === undefined || member.process.incarnation.over) return
     const { process } = member
     if (what === 'close' || what === 'commit' || what === 'pause' || what === 'seek')
       return void process.run(() => member.call(what))
     const forMs = draw.pick([1_000, 4_000, 9_000])
-    story.tell(process.name, what === 'cut' || what === 'stall' ? `${what} for ${forMs} ms` : what)
+    trace.add(process.name, what === 'cut' || what === 'stall' ? `${what} for ${forMs} ms` : what)
     member.isDisturbed = true
     if (what === 'kill') process.kill()
     else if (what === 'disconnect') process.disconnect()
     else if (what === 'stall') process.stall(forMs)
     else {
       const { name } = plan.members[on % plan.members.length] as MemberPlan
-      this.faultyUntilUs = Math.max(this.faultyUntilUs, bench.schedule.nowUs + forMs * 1_000)
-      bench.network.cut(name, machine.host)
-      judge.after(forMs * 1_000, () => bench.network.heal(name, machine.host))
+      this.faultyUntilUs = Math.max(this.faultyUntilUs, env.schedule.nowUs + forMs * 1_000)
+      env.network.cut(name, machine.host)
+      driver.after(forMs * 1_000, () => env.network.heal(name, machine.host))
     }
   }
 
   /** Starts the process of a member, and another one whenever it exits. */
   private start(at: number, delayUs: number): void {
-    const { plan, bench, judge } = this.parts
+    const { plan, env, driver } = this.deps
     const own = plan.members[at] as MemberPlan
-    judge.after(delayUs, () => {
+    driver.after(delayUs, () => {
       if (this.isOver) return
-      const member = (this.members[at] = new Member(this.stage, own, `${own.name}.${++this.lives}`))
-      member.isDisturbed ||= bench.schedule.nowUs < this.faultyUntilUs
-      member.process.life.atEnd(() => this.start(at, this.draw.pick([S / 100, S / 2])))
+      const member = (this.members[at] = new Member(this.context, own, `${own.name}.${++this.incarnations}`))
+      member.isDisturbed ||= env.schedule.nowUs < this.faultyUntilUs
+      member.process.incarnation.atEnd(() => this.start(at, this.draw.pick([S / 100, S / 2])))
     })
   }
 
-  /** Fills the partitions of the obstacle. Then a new record of each other partition must be handled. */
-  private async obstruct(): Promise<void> {
-    const { plan } = this.parts
-    const { writer, stage } = this
-    const isHealthy = ({ name }: Log): boolean => !stage.obstructed.has(name)
-    const obstructed = stage.logs.living.filter((log) => !isHealthy(log))
-    const schema = plan.obstacle === 'schema' ? 'withheld' : 'cached'
+  /** Fills the partitions of the blocker. Then a new record of each other partition must be handled. */
+  private async blockPartitions(): Promise<void> {
+    const { plan } = this.deps
+    const { writer, context } = this
+    const isHealthy = ({ name }: Log): boolean => !context.obstructed.has(name)
+    const obstructed = context.logs.living.filter((log) => !isHealthy(log))
+    const schema = plan.blocker === 'schema' ? 'withheld' : 'cached'
     if (plan.fault?.kind === 'unclean-election') await this.loseRecords(obstructed[0] as Log, plan.fault)
     else await this.enter('obstacle')
-    await this.write(() => writer.write(obstructed, OBSTRUCTED[plan.obstacle].records, schema))
+    await this.write(() => writer.write(obstructed, OBSTRUCTED[plan.blocker].records, schema))
     await this.act(() => this.fault === null && this.inject(), S)
     for (const topic of plan.topics) {
       const healthy = writer.logsOf(topic).filter(isHealthy)
@@ -173,9 +173,9 @@ export class ConsumersRun {
     await this.handled(isHealthy, PROGRESS_US)
   }
 
-  /** The group handles records that only the leader has. Then the obstacle begins, the leader dies, and its follower comes back. */
+  /** The group handles records that only the leader has. Then the blocker begins, the leader dies, and its follower comes back. */
   private async loseRecords(log: Log, fault: NodeFault): Promise<void> {
-    const { cluster } = this.parts
+    const { cluster } = this.deps
     const [, follower] = replicasOf(fault)
     const kept = log.records.length
     this.disturbAll(Number.POSITIVE_INFINITY)
@@ -191,44 +191,44 @@ export class ConsumersRun {
 
   /** Waits for the commits, closes the members, and compares what they have written with what they have read. */
   private async finish(): Promise<void> {
-    const { plan, judge } = this.parts
-    const { writer, stage } = this
+    const { plan, driver } = this.deps
+    const { writer, context } = this
     const uncommitted = async (): Promise<string | null> => {
       const committed = await writer.committed()
-      const log = stage.logs.living.find((one) => (one.due.at(-1)?.offset ?? -1) >= committed(one))
+      const log = context.logs.living.find((one) => (one.due.at(-1)?.offset ?? -1) >= committed(one))
       return log === undefined ? null : `the group has committed only ${committed(log)} for ${log.name}`
     }
     const untilUs = this.nowUs + CATCH_UP_US
     for (let why = await this.write(uncommitted); why !== null; why = await this.write(uncommitted)) {
       if (this.nowUs > untilUs) throw new Violation('partition-progress', why)
-      await judge.drive(this.nowUs + S / 2)
+      await driver.drive(this.nowUs + S / 2)
     }
     this.isOver = true
-    await this.tellMembers((member) => member.close())
-    const open = (): Member | undefined => this.members.find((member) => !member.process.life.over)
-    await judge.waitUntil('clean-close', () => (open() ? `${open()?.process.name} is not closed` : null), 35 * S)
+    await this.forEachMember((member) => member.close())
+    const open = (): Member | undefined => this.members.find((member) => !member.process.incarnation.over)
+    await driver.waitUntil('clean-close', () => (open() ? `${open()?.process.name} is not closed` : null), 35 * S)
     const results = await this.write(() => writer.results())
     await this.act(() => writer.process.kill())
     const inTransactions = plan.members[0]?.reads === 'transactions'
-    for (const log of stage.logs.living)
+    for (const log of context.logs.living)
       for (const record of log.due) {
         const count = results.filter((one) => one === record).length
         const what = `${log.name}@${record.offset} is committed, and is ${count} times in the results`
         const isSkipped = record.schema === 'unknown' && plan.members.some(({ loadsFormat }) => loadsFormat)
         if (count === 0 && (inTransactions ? !isSkipped : record.outcome === 'given-up'))
           throw new Violation('committed-means-handled', what)
-        if (count > 1 && inTransactions && !stage.logs.sought.has(log.name)) throw new Violation('exactly-once', what)
+        if (count > 1 && inTransactions && !context.logs.sought.has(log.name)) throw new Violation('exactly-once', what)
       }
   }
 
   private inject(): void {
-    const { plan, bench, cluster, judge, story } = this.parts
+    const { plan, env, cluster, driver, trace } = this.deps
     if (plan.fault === null) return
     const { node } = plan.fault
     const kind = plan.fault.kind === 'unclean-election' ? 'dead' : plan.fault.kind
-    story.tell('nemesis', `node ${node}: ${kind}`)
-    const parts = { plan: { kind, restarts: false, sparesController: false }, cluster, judge, draw: this.draw }
-    this.fault = new LastingFault({ ...parts, network: bench.network }, cluster.node(node), undefined)
+    trace.add('nemesis', `node ${node}: ${kind}`)
+    const deps = { plan: { kind, restarts: false, sparesController: false }, cluster, driver, draw: this.draw }
+    this.fault = new LastingFault({ ...deps, network: env.network }, cluster.node(node), undefined)
     this.fault.inject()
     this.disturbAll(Number.POSITIVE_INFINITY)
   }
@@ -238,41 +238,43 @@ export class ConsumersRun {
     this.members.forEach((member) => (member.isDisturbed = true))
   }
 
-  private enter(phase: Stage['phase']): Promise<void> {
-    this.parts.story.tell('programs', `the phase "${phase}" begins`)
-    this.stage.phase = phase
-    return this.tellMembers((member) => member.followObstacle())
+  private enter(phase: ConsumersContext['phase']): Promise<void> {
+    this.deps.trace.add('programs', `the phase "${phase}" begins`)
+    this.context.phase = phase
+    return this.forEachMember((member) => member.followBlocker())
   }
 
-  private tellMembers(work: (member: Member) => void): Promise<void> {
+  private forEachMember(work: (member: Member) => void): Promise<void> {
     return this.act(() => this.members.forEach((member) => void member.process.run(async () => work(member))), 10)
   }
 
   private handled(counts: (log: Log) => boolean, limitUs: number): Promise<void> {
     const why = (): string | null => {
-      const log = this.stage.logs.living.find((one) => counts(one) && Number.isFinite(one.firstOpen))
-      return log === undefined ? null : `${log.name}@${log.firstOpen} is not handled in the phase "${this.stage.phase}"`
+      const log = this.context.logs.living.find((one) => counts(one) && Number.isFinite(one.firstOpen))
+      return log === undefined
+        ? null
+        : `${log.name}@${log.firstOpen} is not handled in the phase "${this.context.phase}"`
     }
-    return this.parts.judge.waitUntil('partition-progress', why, limitUs)
+    return this.deps.driver.waitUntil('partition-progress', why, limitUs)
   }
 
   /** Lets the writer do something, and waits for it. */
   private async write<T>(work: () => Promise<T>): Promise<T> {
-    const { judge } = this.parts
+    const { driver } = this.deps
     const results: T[] = []
-    const failed = (error: unknown): void => judge.broken(asViolation(error))
-    judge.after(0, () => void this.writer.inTurn(work).then((result) => results.push(result), failed))
-    await judge.waitUntil('liveness', () => (results.length > 0 ? null : 'the writer does not finish'))
+    const failed = (error: unknown): void => driver.fail(asViolation(error))
+    driver.after(0, () => void this.writer.enqueue(work).then((result) => results.push(result), failed))
+    await driver.waitUntil('liveness', () => (results.length > 0 ? null : 'the writer does not finish'))
     return results[0] as T
   }
 
   /** Runs `work` as an event, and lets some time pass. */
   private act(work: () => unknown, forUs = 1): Promise<void> {
-    this.parts.judge.after(0, work)
-    return this.parts.judge.drive(this.nowUs + forUs)
+    this.deps.driver.after(0, work)
+    return this.deps.driver.drive(this.nowUs + forUs)
   }
 
   private get nowUs(): number {
-    return this.parts.bench.schedule.nowUs
+    return this.deps.env.schedule.nowUs
   }
 }

@@ -21,7 +21,7 @@ export function activeController(nodes: readonly SimNode[]): Controller | null {
  * Describes why the cluster has not recovered yet, or returns null if it has: every running node serves, has the newest metadata and is not fenced, and every
  * partition has a leader and all its running replicas in sync. A partition whose last in-sync replicas are on lost nodes may have no leader.
  */
-export function unsettled(nodes: readonly SimNode[], lost: readonly number[]): string | null {
+export function whyNotConverged(nodes: readonly SimNode[], lost: readonly number[]): string | null {
   const living = nodes.filter(({ id }) => !lost.includes(id))
   const idle = living.find(({ isReady }) => !isReady)
   if (idle !== undefined) return `node ${idle.id} is not ready`
@@ -36,10 +36,10 @@ export function unsettled(nodes: readonly SimNode[], lost: readonly number[]): s
     if (broker !== null && image.brokers.get(node.id)?.fenced !== false) return `broker ${node.id} is fenced`
     if (broker !== null && !broker.status().serving) return `broker ${node.id} does not serve`
   }
-  return unsettledPartition(image, lost) ?? unsettledVoters(living, active)
+  return findPartitionProblem(image, lost) ?? findVoterProblem(living, active)
 }
 
-function unsettledPartition(image: ClusterImage, lost: readonly number[]): string | null {
+function findPartitionProblem(image: ClusterImage, lost: readonly number[]): string | null {
   for (const topic of image.topics.values())
     for (const partition of topic.partitions) {
       const living = partition.replicas.filter((id) => !lost.includes(id))
@@ -60,7 +60,7 @@ function waitsForLost({ leader, isr, elr }: PartitionImage, lost: readonly numbe
 }
 
 /** Every controller votes with its present disk, and the log has its address, unless it is the only one. */
-function unsettledVoters(living: readonly SimNode[], { status, controllers }: Controller): string | null {
+function findVoterProblem(living: readonly SimNode[], { status, controllers }: Controller): string | null {
   for (const { id, machine, running } of living) {
     if (!machine.config.controller) continue
     const ownDirectoryId = running?.controller?.raft?.self.directoryId
@@ -74,7 +74,7 @@ function unsettledVoters(living: readonly SimNode[], { status, controllers }: Co
 }
 
 /** What clients must have achieved. */
-export interface Demand {
+export interface ProgressGoal {
   /** The topics in which they work. The default is all that are not internal. */
   readonly isTheirs?: (topic: string) => boolean
   /** Topics that must exist. */
@@ -84,10 +84,10 @@ export interface Demand {
 }
 
 /** Describes which partition has not acknowledged a produce with acks=all since then, or returns null if all have. */
-export function unproductive(
+export function whyNoProgress(
   nodes: readonly SimNode[],
   lost: readonly number[],
-  { isTheirs = (topic) => !topic.startsWith(INTERNAL), topics, history, sinceUs }: Demand,
+  { isTheirs = (topic) => !topic.startsWith(INTERNAL), topics, history, sinceUs }: ProgressGoal,
 ): string | null {
   const image = activeController(nodes)?.image ?? null
   if (image === null) return 'no controller is active'

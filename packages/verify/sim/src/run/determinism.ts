@@ -1,4 +1,4 @@
-import { HOW_TO_UPDATE, keptDigests } from './golden.ts'
+import { HOW_TO_UPDATE, readGoldenDigests } from './golden.ts'
 import type { RunReport } from './report.ts'
 
 type NextSeed = () => number | null
@@ -16,7 +16,7 @@ export class DeterminismCheck {
   /** The first `repeat` seeds run twice. golden.json has no digests of scenarios. */
   constructor(repeat: number, scenario?: string) {
     this.repeat = repeat
-    this.kept = scenario === undefined ? keptDigests() : new Map()
+    this.kept = scenario === undefined ? readGoldenDigests() : new Map()
   }
 
   get good(): boolean {

@@ -3,7 +3,7 @@ import type { ClusterImage } from '@millrace/metadata'
 import { AlterReplicaLogDirsApi, IncrementalAlterConfigsApi } from '@millrace/protocol'
 import { SeededRandom } from '@millrace/runtime'
 import { type AdminRequest, adminRequest } from '../workload/administrator.ts'
-import { hostOf } from './act.ts'
+import { hostOf } from './action.ts'
 import type { Plan } from './plan.ts'
 import type { SimNode } from './sim-node.ts'
 

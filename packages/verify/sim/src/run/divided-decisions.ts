@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import type { Act } from './act.ts'
+import type { Action } from './action.ts'
 import type { Plan } from './plan.ts'
 import { LOG_MESSAGES } from './rare-paths.ts'
 
@@ -18,7 +18,7 @@ export function withDividedDecisions(plan: Plan): Plan {
 }
 
 /** Chooses when to kill a controller that has begun a divided decision. */
-export class KillsBetweenParts {
+export class MidDecisionKiller {
   private readonly draw: Draw
   private readonly isOn: boolean
   private readonly kills = new Map<boolean, number>()
@@ -29,7 +29,7 @@ export class KillsBetweenParts {
   }
 
   /** The kill that follows this line of a node's log, with `atUs` counted from now; null for none. */
-  after(node: number, line: string): Act | null {
+  after(node: number, line: string): Action | null {
     if (!this.isOn || LOG_MESSAGES['decision divided']?.test(line) !== true) return null
     const { draw } = this
     const isUnfencing = line.includes(UNFENCING)

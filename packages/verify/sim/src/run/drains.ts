@@ -59,7 +59,7 @@ export class Drains {
     const next = partitions.find(({ removingReplicas }) => !removingReplicas.includes(id))
     if (next !== undefined) return this.move(next, id, image)
     if (partitions.length > 0) return null
-    const isStopped = this.cluster.node(id).life === null
+    const isStopped = this.cluster.node(id).incarnation === null
     if (!isStopped) this.cluster.stop(id, Number.POSITIVE_INFINITY)
     return isStopped && broker.fenced ? adminRequest(UnregisterBrokerApi, { brokerId: id }) : null
   }

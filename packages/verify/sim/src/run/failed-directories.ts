@@ -1,11 +1,11 @@
-import type { FaultBudget, Life, Schedule } from '@millrace/sim-world'
-import type { Act } from './act.ts'
+import type { FaultBudget, Incarnation, Schedule } from '@millrace/sim-world'
+import type { Action } from './action.ts'
 import type { Cluster } from './cluster.ts'
 
 /** How long a node is down while its disk is replaced. */
 const REPLACING_US = 500_000
 
-export interface FailedDirectoriesParts {
+export interface FailedDirectoriesDeps {
   readonly cluster: Cluster
   readonly schedule: Schedule
   readonly faultBudget: FaultBudget
@@ -16,19 +16,19 @@ export interface FailedDirectoriesParts {
  * restarted then.
  */
 export class FailedDirectories {
-  private readonly parts: FailedDirectoriesParts
+  private readonly deps: FailedDirectoriesDeps
   /** The failed directory of each node. */
   private readonly broken = new Map<number, string>()
   /** Nodes that were restarted because a directory was offline. */
   private readonly restarted = new Set<number>()
 
-  constructor(parts: FailedDirectoriesParts) {
-    this.parts = parts
+  constructor(deps: FailedDirectoriesDeps) {
+    this.deps = deps
   }
 
   /** Returns false if the node has only one directory, or if one has already failed. */
-  break({ node, forUs, comesBack }: Act & { kind: 'dead-directory' }, nemesis: Life): boolean {
-    const { cluster, schedule } = this.parts
+  break({ node, forUs, comesBack }: Action & { kind: 'dead-directory' }, nemesis: Incarnation): boolean {
+    const { cluster, schedule } = this.deps
     const { config, storage } = cluster.node(node).machine
     // `/data` also has the metadata log. If it fails the whole node stops, which other faults cover.
     const path = config.logDirs.at(-1) as string
@@ -48,7 +48,7 @@ export class FailedDirectories {
    * damaged, and the disk is replaced.
    */
   restartIncomplete(): void {
-    const { cluster, faultBudget } = this.parts
+    const { cluster, faultBudget } = this.deps
     for (const node of cluster.nodes) {
       const { id, running, isReady } = node
       const directories = running?.broker?.context.replicas.directories() ?? []
@@ -60,7 +60,7 @@ export class FailedDirectories {
   }
 
   private repair(id: number, how: 'whole' | 'empty'): void {
-    const { cluster, faultBudget } = this.parts
+    const { cluster, faultBudget } = this.deps
     const path = this.broken.get(id)
     if (path === undefined) return
     this.broken.delete(id)

@@ -1,5 +1,5 @@
 import type { Draw } from '@millrace/base'
-import { type Act, type ActKind, type DamageKind, FAULT_KINDS, type FaultKind, hostOf } from './act.ts'
+import { type Action, type ActionKind, type DamageKind, FAULT_KINDS, type FaultKind, hostOf } from './action.ts'
 import { drawScenario, type ScenarioName } from './scenarios.ts'
 
 /** Options of a random sequence of faults. */
@@ -10,7 +10,7 @@ export interface FaultSequenceOptions {
   readonly fromUs: number
   readonly toUs: number
   /** Kinds that this run does not have. */
-  readonly without: readonly ActKind[]
+  readonly without: readonly ActionKind[]
   /** The only scenario of this run, run repeatedly. */
   readonly scenario?: ScenarioName | undefined
 }
@@ -41,8 +41,8 @@ const WEIGHTS: Readonly<Record<FaultKind, number>> = {
 }
 
 /** Chooses the faults of a run, in order of time. Each window of time has its own mix of faults. */
-export function drawFaultSequence(draw: Draw, shape: FaultSequenceOptions): readonly Act[] {
-  const acts: Act[] = []
+export function drawFaultSequence(draw: Draw, shape: FaultSequenceOptions): readonly Action[] {
+  const acts: Action[] = []
   for (let at = shape.fromUs; at < shape.toUs; at += WINDOW_US) {
     if (shape.scenario !== undefined) {
       acts.push(...drawScenario(draw, shape.nodes, at, shape.scenario))
@@ -55,19 +55,19 @@ export function drawFaultSequence(draw: Draw, shape: FaultSequenceOptions): read
   return acts.filter(({ kind }) => !shape.without.includes(kind)).sort((a, b) => a.atUs - b.atUs)
 }
 
-function drawWindow(draw: Draw, shape: FaultSequenceOptions, fromUs: number, toUs: number): Act[] {
+function drawWindow(draw: Draw, shape: FaultSequenceOptions, fromUs: number, toUs: number): Action[] {
   const kinds = draw.subset(FAULT_KINDS, draw.pick([15, 30, 60]))
   if (kinds.length === 0) return []
   const weights = Object.fromEntries(kinds.map((kind) => [kind, WEIGHTS[kind]])) as Partial<Record<FaultKind, number>>
   const gapUs = draw.pick([1, 2, 4, 6]) * S
-  const acts: Act[] = []
+  const acts: Action[] = []
   for (let at = fromUs + draw.between(0, gapUs); at < toUs; at += draw.around(gapUs))
-    acts.push(drawAct(draw, shape, draw.weighted(weights), at))
+    acts.push(drawAction(draw, shape, draw.weighted(weights), at))
   return acts
 }
 
 /** Creates a fault of this kind with random details. */
-export function drawAct(draw: Draw, shape: FaultSequenceOptions, kind: FaultKind, atUs: number): Act {
+export function drawAction(draw: Draw, shape: FaultSequenceOptions, kind: FaultKind, atUs: number): Action {
   const node = draw.pick(shape.nodes)
   switch (kind) {
     case 'kill':
@@ -121,7 +121,7 @@ function drawLink(draw: Draw, shape: FaultSequenceOptions): { from: string; to: 
 }
 
 /** A network partition: into two halves, of one node, between two nodes, or between a node and the clients; in both directions or one. */
-function drawCut(draw: Draw, shape: FaultSequenceOptions, atUs: number): Act {
+function drawCut(draw: Draw, shape: FaultSequenceOptions, atUs: number): Action {
   const hosts = shape.nodes.map(hostOf)
   const forUs = draw.around(draw.pick([1, 5, 10]) * S)
   const one = draw.pick(hosts)

@@ -1,19 +1,9 @@
 import { Draw } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
-import type { Plan } from './plan.ts'
+import type { Plan, ForeignFile } from './plan.ts'
 import type { Machine, SimNode } from './sim-node.ts'
-import type { Story } from './story.ts'
-
-/** What an operator or another program puts into a log directory. */
-export interface ForeignFile {
-  readonly atUs: number
-  readonly node: number
-  /** The path in the log directory. `*` stands for the name of a partition's directory. */
-  readonly name: string
-  /** Whether it is a copy of that directory. Otherwise it is a small file. */
-  readonly isCopy: boolean
-}
+import type { Trace } from './trace.ts'
 
 const COPIES = ['*.bak', '*-20261226', '*.old-delete', 'backup-20261226', 'backup/*', 'stray/saved']
 const FILES = [
@@ -42,21 +32,21 @@ export function withForeignFiles(plan: Plan): Plan {
 export function addForeignFile(
   { atUs, name, isCopy }: ForeignFile,
   { config, storage, host }: Machine,
-  story: Story,
+  trace: Trace,
 ): void {
   const directory = config.logDirs[atUs % config.logDirs.length] as string
-  const partitions = storage.folders(directory).filter((folder) => /^.{1,200}-\d+$/.test(folder))
+  const partitions = storage.directories(directory).filter((directory) => /^.{1,200}-\d+$/.test(directory))
   const partition = partitions[atUs % partitions.length]
   if (partition === undefined) return
   const path = `${directory}/${name.replace('*', partition)}`
   if (storage.addForeign(path, isCopy ? `${directory}/${partition}` : undefined))
-    story.tell('operator', `creates ${path} on ${host}${isCopy ? `, a copy of ${partition}` : ''}`)
+    trace.add('operator', `creates ${path} on ${host}${isCopy ? `, a copy of ${partition}` : ''}`)
 }
 
 /** A node may move what it has not written, but not change or delete it. */
 export function checkForeignFiles(nodes: readonly SimNode[]): void {
   for (const { machine } of nodes) {
-    const [harm] = machine.storage.harm
+    const [harm] = machine.storage.foreignChanges
     if (harm !== undefined)
       throw new Violation('foreign-file', `${machine.host} ${harm}, which another program has written`)
   }

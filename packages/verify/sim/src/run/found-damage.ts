@@ -1,4 +1,4 @@
-import { nameOf, type Operation } from '@millrace/history-checker'
+import { partitionName, type Operation } from '@millrace/history-checker'
 import { DAMAGED } from '../workload/values.ts'
 
 interface Origin {
@@ -13,17 +13,19 @@ interface Origin {
  */
 export function withoutDamage(history: readonly Operation[], damageWasDone: boolean): readonly Operation[] {
   if (!damageWasDone) return history
-  const origins = originsOf(history)
+  const origins = findOrigins(history)
   const astray = new Set<string>()
   return history
     .filter(({ group }) => group === undefined)
     .map((operation) => {
       if (operation.kind !== 'poll') return operation
-      const reader = `${operation.client} ${nameOf(operation)}`
+      const reader = `${operation.client} ${partitionName(operation)}`
       const moved = astray.delete(reader) || operation.moved === true
       const bad = operation.values.findIndex(({ value, offset }) => {
         const origin = origins.get(value)
-        return value.startsWith(DAMAGED) || (origin !== undefined && isMisplaced(origin, nameOf(operation), offset))
+        return (
+          value.startsWith(DAMAGED) || (origin !== undefined && isMisplaced(origin, partitionName(operation), offset))
+        )
       })
       if (bad >= 0) astray.add(reader)
       const values = bad < 0 ? operation.values : operation.values.slice(0, bad)
@@ -32,11 +34,11 @@ export function withoutDamage(history: readonly Operation[], damageWasDone: bool
 }
 
 /** The partition to which each value was sent. */
-function originsOf(history: readonly Operation[]): ReadonlyMap<string, Origin> {
+function findOrigins(history: readonly Operation[]): ReadonlyMap<string, Origin> {
   const origins = new Map<string, Origin>()
   for (const operation of history)
     if (operation.kind === 'send')
-      for (const { value, offset } of operation.values) origins.set(value, { log: nameOf(operation), offset })
+      for (const { value, offset } of operation.values) origins.set(value, { log: partitionName(operation), offset })
   return origins
 }
 

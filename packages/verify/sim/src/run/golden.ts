@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { runSeed } from './run.ts'
 
-interface KeptDigests {
+interface GoldenDigests {
   /** The exact Node version that the digests were made with. Another version may schedule promises or sort differently. */
   readonly node: string
   readonly digests: Readonly<Record<string, string>>
@@ -14,8 +14,8 @@ export const HOW_TO_UPDATE =
   'If nodes behave differently on purpose, write the new digests with: npm run sim -- --golden --write'
 
 /** The digests in golden.json, by seed. Empty if this is another version of Node. */
-export function keptDigests(): ReadonlyMap<number, string> {
-  const { node, digests } = JSON.parse(readFileSync(FILE, 'utf8')) as KeptDigests
+export function readGoldenDigests(): ReadonlyMap<number, string> {
+  const { node, digests } = JSON.parse(readFileSync(FILE, 'utf8')) as GoldenDigests
   if (node === process.version) return new Map(Object.entries(digests).map(([seed, digest]) => [Number(seed), digest]))
   process.stdout.write(
     `golden.json was written with Node ${node}; this is ${process.version}. Its digests are not compared.\n`,
@@ -26,7 +26,7 @@ export function keptDigests(): ReadonlyMap<number, string> {
 /** Runs the seeds in golden.json and compares their digests. */
 export async function checkGolden(): Promise<boolean> {
   let good = true
-  for (const [seed, expected] of keptDigests()) {
+  for (const [seed, expected] of readGoldenDigests()) {
     const { digest } = await runSeed(seed)
     const equal = digest === expected
     good = equal && good

@@ -1,5 +1,5 @@
 import type { ReplicaInspection } from '@millrace/broker'
-import { nameOf } from '@millrace/history-checker'
+import { partitionName } from '@millrace/history-checker'
 import { inspectNode } from '@millrace/server'
 import type { SimNode } from './sim-node.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
@@ -10,32 +10,32 @@ import { EXPIRING_TOPIC } from './lasting-programs.ts'
  * then, or returns null.
  */
 export function watchHousekeeping(nodes: readonly SimNode[]): () => string | null {
-  const chores = nodes.flatMap((node) => [...logChores(node), ...snapshotChores(node)])
-  return () => chores.find(({ isDone }) => !isDone())?.missing ?? null
+  const tasks = nodes.flatMap((node) => [...logTasks(node), ...snapshotTasks(node)])
+  return () => tasks.find(({ isDone }) => !isDone())?.missing ?? null
 }
 
-interface Chore {
+interface Task {
   readonly missing: string
   readonly isDone: () => boolean
 }
 
-function logChores(node: SimNode): readonly Chore[] {
+function logTasks(node: SimNode): readonly Task[] {
   const replicas = (): readonly ReplicaInspection[] => [...(node.running?.broker?.inspection.replicas() ?? [])]
   return replicas().flatMap((replica) => {
     const isCompacted = replica.topic === COMPACTED_TOPIC
     if (!isCompacted && replica.topic !== EXPIRING_TOPIC) return []
-    const name = nameOf(replica)
+    const name = partitionName(replica)
     const end = replica.log.endOffset
     const isDone = (): boolean =>
       replicas().some(
-        (one) => nameOf(one) === name && (isCompacted ? one.log.inspection.cleanedEnd : one.log.logStart) >= end,
+        (one) => partitionName(one) === name && (isCompacted ? one.log.inspection.cleanedEnd : one.log.logStart) >= end,
       )
     const missing = `node ${node.id} has not ${isCompacted ? 'compacted' : 'deleted'} ${name} up to offset ${end}`
     return [{ missing, isDone }]
   })
 }
 
-function snapshotChores(node: SimNode): readonly Chore[] {
+function snapshotTasks(node: SimNode): readonly Task[] {
   const raft = node.running && inspectNode(node.running).raft
   if (raft === null) return []
   const { commitIndex } = raft

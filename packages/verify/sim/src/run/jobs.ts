@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { BUG_VARIABLE, plantArguments } from '../planted/variable.ts'
+import { BUG_VARIABLE, type Edit, PLANT_ARGUMENTS } from '../planted/edits.ts'
 import type { RunReport } from './report.ts'
 import type { ScenarioName } from './scenarios.ts'
 
@@ -21,8 +21,8 @@ export interface WorkerKind extends RunKind {
   readonly hangMs: number
   /** A run also hangs if it uses more processor time than this. The default is no limit. */
   readonly maxCpuMs?: number
-  /** The name of a planted bug. */
-  readonly bug?: string | undefined
+  /** The edits of a planted bug. */
+  readonly bug?: readonly Edit[] | undefined
 }
 
 /** A run allocates many objects that live for one event only. With more room for them the garbage collector runs less often. */
@@ -42,7 +42,7 @@ export async function runJobs(
   await Promise.all(Array.from({ length: jobs }, () => runOneAfterAnother({ scenario }, next, done)))
 }
 
-/** Runs seeds in one worker process, one after the other. If it dies or hangs it is replaced. `bug` is the name of a planted bug. */
+/** Runs seeds in one worker process, one after the other. */
 export async function runOneAfterAnother(
   kind: Pick<WorkerKind, 'scenario' | 'bug'>,
   next: () => number | null,
@@ -57,26 +57,39 @@ export async function runInWorker(
   next: () => number | null,
   done: (report: RunReport) => void,
 ): Promise<void> {
-  let child: ChildProcess | null = null
-  for (let seed = next(); seed !== null; seed = next()) {
-    if (child?.connected !== true) child = startWorker(kind)
-    const answer = await ask(child, { seed, scenario: kind.scenario }, kind)
-    if (answer.alive) done(answer.report)
-    else {
-      child.kill('SIGKILL')
-      child = null
-      done(deadReport(seed, answer.why))
-    }
+  using worker = new SeedWorker(kind)
+  for (let seed = next(); seed !== null; seed = next()) done(await worker.run({ seed, scenario: kind.scenario }))
+}
+
+/** A process that runs one seed at a time. It starts with the first one, and is replaced if it dies or hangs. */
+export class SeedWorker {
+  private readonly kind: WorkerKind
+  private child: ChildProcess | null = null
+
+  constructor(kind = WORKER) {
+    this.kind = kind
   }
-  child?.disconnect()
+
+  async run(job: Job): Promise<RunReport> {
+    if (this.child?.connected !== true) this.child = startWorker(this.kind)
+    const answer = await request(this.child, job, this.kind)
+    if (answer.alive) return answer.report
+    this.child.kill('SIGKILL')
+    this.child = null
+    return deadReport(job.seed, answer.why)
+  }
+
+  [Symbol.dispose](): void {
+    if (this.child?.connected === true) this.child.disconnect()
+  }
 }
 
 function startWorker({ script, bug }: WorkerKind): ChildProcess {
   return fork(fileURLToPath(script), {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     serialization: 'advanced',
-    execArgv: [...process.execArgv, ...YOUNG_GENERATION, ...(bug === undefined ? [] : plantArguments())],
-    ...(bug === undefined ? {} : { env: { ...process.env, [BUG_VARIABLE]: bug } }),
+    execArgv: [...process.execArgv, ...YOUNG_GENERATION, ...(bug === undefined ? [] : PLANT_ARGUMENTS)],
+    ...(bug === undefined ? {} : { env: { ...process.env, [BUG_VARIABLE]: JSON.stringify(bug) } }),
   })
 }
 
@@ -86,7 +99,7 @@ type Answer = { readonly alive: true; readonly report: RunReport } | { readonly 
  * Runs a seed in the worker. While events run, the worker sends the processor time that it has used every few seconds. A slow worker on a busy machine
  * therefore is not treated as hanging.
  */
-function ask(child: ChildProcess, job: Job, { hangMs, maxCpuMs = Infinity }: WorkerKind): Promise<Answer> {
+function request(child: ChildProcess, job: Job, { hangMs, maxCpuMs = Infinity }: WorkerKind): Promise<Answer> {
   return new Promise((resolve) => {
     const answer = (value: Answer): void => {
       clearTimeout(timer)
@@ -120,6 +133,6 @@ export function deadReport(seed: number, why: string): RunReport {
     faults: {},
     paths: {},
     counts: { acked: 0, failed: 0, unknown: 0, valuesRead: 0, incarnations: 0 },
-    story: [],
+    trace: [],
   }
 }

@@ -1,9 +1,10 @@
 import { assert, type Draw } from '@millrace/base'
 import type { PersistentFault, Network } from '@millrace/sim-world'
 import type { Cluster } from './cluster.ts'
-import type { Judge } from './judge.ts'
+import type { RunDriver } from './run-driver.ts'
 import type { SimNode } from './sim-node.ts'
-import { type LastingKind, type LastingPlan, ORDERS } from './lasting-plan.ts'
+import type { LastingKind, LastingPlan } from './plan.ts'
+import { ORDERS } from './lasting-plan.ts'
 
 const S = 1_000_000
 const FOR_EVER_US = 86_400 * S
@@ -11,11 +12,11 @@ const FOR_EVER_US = 86_400 * S
 /** The kinds after which a node may stop itself. */
 const OF_FAILED_CALLS: readonly LastingKind[] = ['syncs-fail', 'disk-full']
 
-export interface FaultParts {
+export interface FaultDeps {
   readonly plan: Pick<LastingPlan, 'kind' | 'restarts' | 'sparesController'>
   readonly cluster: Cluster
   readonly network: Network
-  readonly judge: Judge
+  readonly driver: RunDriver
   readonly draw: Draw
 }
 
@@ -24,28 +25,28 @@ export class LastingFault {
   readonly victim: SimNode
   /** The nodes that the fault does not touch. */
   readonly healthy: readonly SimNode[]
-  private readonly parts: FaultParts
+  private readonly deps: FaultDeps
   /** The nodes from which a network partition separates the victim. */
   private readonly beyond: readonly SimNode[]
   private isOver = false
 
-  constructor(parts: FaultParts, victim: SimNode, active: SimNode | undefined) {
-    const others = parts.cluster.nodes.filter((node) => node !== victim)
-    const { kind, sparesController } = parts.plan
+  constructor(deps: FaultDeps, victim: SimNode, active: SimNode | undefined) {
+    const others = deps.cluster.nodes.filter((node) => node !== victim)
+    const { kind, sparesController } = deps.plan
     const isOneLink = kind === 'cut-from-one-node'
-    this.parts = parts
+    this.deps = deps
     this.victim = victim
-    this.beyond = isOneLink ? [parts.draw.pick(others)] : others.filter((node) => !sparesController || node !== active)
+    this.beyond = isOneLink ? [deps.draw.pick(others)] : others.filter((node) => !sparesController || node !== active)
     this.healthy = isOneLink || sparesController ? others.filter((node) => !this.beyond.includes(node)) : others
   }
 
   /** Whether the fault is a reason for this node to stop itself. */
   mayEnd(node: SimNode): boolean {
-    return node === this.victim && OF_FAILED_CALLS.includes(this.parts.plan.kind)
+    return node === this.victim && OF_FAILED_CALLS.includes(this.deps.plan.kind)
   }
 
   inject(): void {
-    const { plan, cluster, draw } = this.parts
+    const { plan, cluster, draw } = this.deps
     const { id, machine } = this.victim
     const { storage } = machine
     const hang = (affects: PersistentFault['affects']): void =>
@@ -67,15 +68,15 @@ export class LastingFault {
       'disk-full': () => (storage.faults = { ...storage.faults, fullPer100k: 100_000 }),
       'syncs-fail': () => storage.setPersistentFault({ affects: () => true, fails: 'sync' }),
       'last-disk-fails': () => storage.failDirectory('/more'),
-      'bad-sector': () => this.spoil('unreadable'),
-      'shortened-file': () => this.spoil('shortened'),
+      'bad-sector': () => this.corruptSegment('unreadable'),
+      'shortened-file': () => this.corruptSegment('shortened'),
     }
     faults[plan.kind]()
   }
 
   /** A damaged file stays as it is: the node must replace it. */
   repair(): void {
-    const { plan, cluster } = this.parts
+    const { plan, cluster } = this.deps
     const { id, machine } = this.victim
     const { storage } = machine
     this.isOver = true
@@ -87,7 +88,7 @@ export class LastingFault {
   }
 
   private cut(ways: 'in' | 'out' | 'both'): void {
-    const { network } = this.parts
+    const { network } = this.deps
     const { host } = this.victim.machine
     for (const { machine: other } of this.beyond) {
       if (ways !== 'in') network.cut(host, other.host)
@@ -96,27 +97,27 @@ export class LastingFault {
   }
 
   private crash(): void {
-    const { cluster, judge, draw } = this.parts
+    const { cluster, driver, draw } = this.deps
     if (this.isOver) return
     cluster.kill(this.victim.id, S / 2)
-    judge.after(draw.between(S, 4 * S), () => this.crash())
+    driver.after(draw.between(S, 4 * S), () => this.crash())
   }
 
   private flap(): void {
-    const { network, judge, draw } = this.parts
+    const { network, driver, draw } = this.deps
     if (this.isOver) return
     const forUs = draw.between(S, 6 * S)
     this.cut('both')
-    judge.after(forUs, () => network.healAll())
-    judge.after(forUs + draw.between(S / 2, 2 * S), () => this.flap())
+    driver.after(forUs, () => network.healAll())
+    driver.after(forUs + draw.between(S / 2, 2 * S), () => this.flap())
   }
 
   /** Damages the first segment of a partition that the victim leads. */
-  private spoil(how: 'unreadable' | 'shortened'): void {
+  private corruptSegment(how: 'unreadable' | 'shortened'): void {
     const { running, machine } = this.victim
     const replicas = [...(running?.broker?.inspection.replicas() ?? [])]
     const led = replicas.find((one) => one.topic === ORDERS.name && one.machine.role === 'leader')
     const path = led?.log.inspection.segments[0]?.logPath ?? ''
-    assert(machine.storage.spoil(path, how), `${machine.host} has no file ${path}`)
+    assert(machine.storage.corrupt(path, how), `${machine.host} has no file ${path}`)
   }
 }

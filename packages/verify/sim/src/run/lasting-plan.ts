@@ -1,51 +1,12 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import { CALM_DISK, CALM_NETWORK } from './calm.ts'
-import type { Plan } from './plan.ts'
-
-/** Faults of a whole node. They hit the active controller, or a broker that is not. */
-export const OF_NODE = [
-  'dead',
-  'frozen',
-  'crash-loop',
-  'cut-from-nodes',
-  'hears-no-node',
-  'reaches-no-node',
-  'cut-from-one-node',
-  'link-flaps',
-  'disk-hangs',
-  'first-disk-hangs',
-  'raft-store-hangs',
-  'disk-crawls',
-  'disk-full',
-  'syncs-fail',
-] as const
-
-/** Faults that concern only the logs of a broker. */
-const OF_LOGS = ['last-disk-hangs', 'last-disk-fails', 'bad-sector', 'shortened-file'] as const
-
-export type LastingKind = (typeof OF_NODE)[number] | (typeof OF_LOGS)[number]
-
-export interface LastingPlan {
-  readonly kind: LastingKind
-  /** Whether the faulty node is the active controller. Otherwise it is a broker that is not. */
-  readonly isActive: boolean
-  /** Whether the node is restarted before the fault, so that the first records are no longer in its memory. */
-  readonly isCold: boolean
-  /** Whether the journals of all nodes are slower than the load, so that they are never idle. */
-  readonly isBusy: boolean
-  /** Whether new clients have the faulty node first in their bootstrap list. Otherwise they do not know it. */
-  readonly isKnown: boolean
-  /** Whether the repair includes a restart. Otherwise the node must notice that the fault is gone. */
-  readonly restarts: boolean
-  /** Whether a partition from all nodes spares the link to the active controller, which then considers the broker healthy. */
-  readonly sparesController: boolean
-}
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
+import { type Plan, type LastingKind, type LastingPlan, NODE_FAULTS, LOG_FAULTS } from './plan.ts'
 
 /** Seeds cycle through these. */
 const CASES: readonly Pick<LastingPlan, 'kind' | 'isActive'>[] = [
-  ...OF_NODE.flatMap((kind) => [true, false].map((isActive) => ({ kind, isActive }))),
-  ...OF_LOGS.map((kind) => ({ kind, isActive: false })),
+  ...NODE_FAULTS.flatMap((kind) => [true, false].map((isActive) => ({ kind, isActive }))),
+  ...LOG_FAULTS.map((kind) => ({ kind, isActive: false })),
 ]
 
 /** A node does not use a disk again that has returned errors. */
@@ -95,8 +56,8 @@ export function withLastingFault(plan: Plan): Plan {
   }
   return {
     ...plan,
-    network: CALM_NETWORK,
-    disk: CALM_DISK,
+    network: FAULTLESS_NETWORK,
+    disk: FAULTLESS_DISK,
     horizonUs: 0,
     acts: [],
     lost: [],

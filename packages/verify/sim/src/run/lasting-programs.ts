@@ -1,11 +1,12 @@
 import { type Client, type Producer, text } from '@millrace/client'
 import { type Operation, Violation } from '@millrace/history-checker'
 import { SimClock } from '@millrace/sim-world'
-import type { SimNode } from './sim-node.ts'
-import type { Story } from './story.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { ClientProcess } from '../workload/programs/client-process.ts'
-import type { Bench, Workload } from '../workload/types.ts'
+import type { SimEnv } from '../workload/client.ts'
+import type { Workload } from '../workload/types.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Trace } from './trace.ts'
 import { ORDERS } from './lasting-plan.ts'
 
 /** A topic whose records are deleted after a second. */
@@ -22,10 +23,10 @@ export const STEADY_MS = 100
 const DELETED_KEY = 'deleted'
 const KEPT_KEY = 'kept'
 
-export interface ProgramsParts {
-  readonly bench: Bench
+export interface ProgramsDeps {
+  readonly env: SimEnv
   readonly workload: Pick<Workload, 'begun' | 'ended'>
-  readonly story: Story
+  readonly trace: Trace
   readonly brokers: readonly SimNode[]
 }
 
@@ -34,7 +35,7 @@ export interface ProgramsParts {
  * programs, which also use a group, a transaction and the controller.
  */
 export class LastingPrograms {
-  private readonly parts: ProgramsParts
+  private readonly deps: ProgramsDeps
   /** What the programs have not achieved in this round, with the last error. */
   private readonly open = new Map<string, string>()
   private readonly processes: ClientProcess[] = []
@@ -43,9 +44,9 @@ export class LastingPrograms {
   private round = 0
   private count = 0
 
-  constructor(parts: ProgramsParts) {
-    this.parts = parts
-    this.keyed = parts.brokers.map((_, at) => at)
+  constructor(deps: ProgramsDeps) {
+    this.deps = deps
+    this.keyed = deps.brokers.map((_, at) => at)
   }
 
   /** Describes what has not been achieved, or returns null. */
@@ -57,7 +58,7 @@ export class LastingPrograms {
 
   /** Creates the topics, and writes their first records. */
   prepare(): void {
-    this.attempt('first records', this.parts.brokers, async (client) => {
+    this.attempt('first records', this.deps.brokers, async (client) => {
       await this.createTopics(client)
       const producer = client.producer(PRODUCER)
       await Promise.all([
@@ -122,8 +123,8 @@ export class LastingPrograms {
   }
 
   /** Reads everything. The orders are checked with the history. */
-  readAll(broken: (violation: Violation) => void): void {
-    this.attempt('last reads', this.parts.brokers, async (client) => {
+  readAll(fail: (violation: Violation) => void): void {
+    this.attempt('last reads', this.deps.brokers, async (client) => {
       await this.readOrders(client)
       const values = new Map<string, string | null>()
       const options = { assign: [{ topic: COMPACTED_TOPIC }], until: 'end', key: text, value: text } as const
@@ -131,14 +132,14 @@ export class LastingPrograms {
       for (const at of this.keyed) {
         const [deleted = null, kept = null] = [DELETED_KEY, KEPT_KEY].map((key) => values.get(`${key} ${at}`))
         if (deleted !== null)
-          broken(new Violation('deleted-key-returned', `${COMPACTED_TOPIC}-${at} has a value for a deleted key`))
-        if (kept === null) broken(new Violation('wrong-last-value', `${COMPACTED_TOPIC}-${at} has lost a key`))
+          fail(new Violation('deleted-key-returned', `${COMPACTED_TOPIC}-${at} has a value for a deleted key`))
+        if (kept === null) fail(new Violation('wrong-last-value', `${COMPACTED_TOPIC}-${at} has lost a key`))
       }
     })
   }
 
   private async createTopics({ admin }: Client): Promise<void> {
-    const ids = this.parts.brokers.map(({ id }) => id)
+    const ids = this.deps.brokers.map(({ id }) => id)
     const spread = (partitions: readonly number[]): readonly (readonly number[])[] =>
       partitions.map((first) => [0, 1, 2].map((next) => ids[(first + next) % ids.length] as number))
     const compacted = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'delete.retention.ms': '500' }
@@ -165,23 +166,23 @@ export class LastingPrograms {
 
   /** Writes a value that names its round, and resolves with it. */
   private async order(producer: Producer, partition: number): Promise<string> {
-    const { bench, workload } = this.parts
+    const { env, workload } = this.deps
     const sent = { value: `${this.round}:${++this.count}`, offset: -1 }
-    const place = { topic: ORDERS.name, partition }
-    const times = { invokedUs: bench.schedule.nowUs, endedUs: Infinity }
+    const topicPartition = { topic: ORDERS.name, partition }
+    const times = { invokedUs: env.schedule.nowUs, endedUs: Infinity }
     const operation: Operation = {
       client: sent.value,
       kind: 'send',
       ...times,
       outcome: 'info',
-      ...place,
+      ...topicPartition,
       values: [sent],
       acks: -1,
       copies: 1,
     }
     workload.begun(operation)
-    sent.offset = (await producer.send({ ...place, value: sent.value })).offset
-    operation.endedUs = bench.schedule.nowUs
+    sent.offset = (await producer.send({ ...topicPartition, value: sent.value })).offset
+    operation.endedUs = env.schedule.nowUs
     // A broker that detects a duplicate batch need not know its offset any more.
     if (sent.offset >= 0) operation.outcome = 'ok'
     workload.ended(operation)
@@ -193,12 +194,12 @@ export class LastingPrograms {
   }
 
   private async readOrders(client: Client): Promise<void> {
-    const { bench, workload } = this.parts
+    const { env, workload } = this.deps
     const read = PARTITIONS.map((): Operation['values'] => [])
-    const invokedUs = bench.schedule.nowUs
+    const invokedUs = env.schedule.nowUs
     const consumer = client.consumer({ assign: [{ topic: ORDERS.name }], until: 'end', value: text })
     for await (const { partition, value, offset } of consumer) read[partition]?.push({ value: value ?? '', offset })
-    const poll = { kind: 'poll', outcome: 'ok', topic: ORDERS.name, invokedUs, endedUs: bench.schedule.nowUs } as const
+    const poll = { kind: 'poll', outcome: 'ok', topic: ORDERS.name, invokedUs, endedUs: env.schedule.nowUs } as const
     const reader = `reader-${++this.count}`
     read.forEach((values, partition) => workload.begun({ ...poll, client: reader, partition, values, final: true }))
   }
@@ -237,24 +238,24 @@ export class LastingPrograms {
   }
 
   private achieved(goal: string): void {
-    if (this.open.delete(goal)) this.parts.story.tell('programs', `achieved: ${goal}`)
+    if (this.open.delete(goal)) this.deps.trace.add('programs', `achieved: ${goal}`)
   }
 
   private failed(goal: string, error: unknown): void {
     if (this.open.has(goal)) this.open.set(goal, String(error))
-    this.parts.story.tell('programs', `${goal}: ${String(error)}`)
+    this.deps.trace.add('programs', `${goal}: ${String(error)}`)
   }
 
   private newProcess(name: string, brokers: readonly SimNode[]): ClientProcess {
-    const { bench, story } = this.parts
+    const { env, trace } = this.deps
     const process = new ClientProcess({
-      bench,
+      env,
       bootstrap: brokers.map(({ machine }) => ({ host: machine.host, port: 9092 })),
       epochMs: new SimClock({ nowUs: 0 }).wallMs(),
       host: name,
       name,
       errorsPer1000: () => 0,
-      tell: (line) => story.tell(name, line),
+      trace: (line) => trace.add(name, line),
       connecting: () => undefined,
     })
     this.processes.push(process)

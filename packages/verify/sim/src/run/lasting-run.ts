@@ -1,14 +1,16 @@
 import { Draw } from '@millrace/base'
 import type { Network } from '@millrace/sim-world'
+import type { SimEnv } from '../workload/client.ts'
+import type { Workload } from '../workload/types.ts'
 import type { Cluster } from './cluster.ts'
-import { activeController, unsettled } from './convergence.ts'
-import type { Judge } from './judge.ts'
+import { activeController, whyNotConverged } from './convergence.ts'
+import type { RunDriver } from './run-driver.ts'
 import type { SimNode } from './sim-node.ts'
-import type { Story } from './story.ts'
-import type { Bench, Workload } from '../workload/types.ts'
+import type { Trace } from './trace.ts'
 import { LastingFault } from './lasting-fault.ts'
 import { watchHousekeeping } from './housekeeping.ts'
-import { type LastingPlan, ORDERS, describeLasting } from './lasting-plan.ts'
+import type { LastingPlan } from './plan.ts'
+import { ORDERS, describeLasting } from './lasting-plan.ts'
 import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
 
 const S = 1_000_000
@@ -17,13 +19,13 @@ const BOUND_US = 60 * S
 /** The fault has had its effect after this time, so what succeeds later is not luck. */
 const ONSET_US = 2 * S
 
-export interface LastingParts {
+export interface LastingDeps {
   readonly plan: LastingPlan
-  readonly bench: Bench & { readonly network: Network }
+  readonly env: SimEnv & { readonly network: Network }
   readonly cluster: Cluster
-  readonly judge: Judge
+  readonly driver: RunDriver
   readonly workload: Workload
-  readonly story: Story
+  readonly trace: Trace
 }
 
 /**
@@ -31,17 +33,17 @@ export interface LastingParts {
  * because the cluster may have given work back to the faulty node. Only then is the node repaired. It must take its partitions back, and have their records.
  */
 export class LastingRun {
-  private readonly parts: LastingParts
+  private readonly deps: LastingDeps
   private readonly draw: Draw
   private readonly brokers: readonly SimNode[]
   private readonly programs: LastingPrograms
   private fault: LastingFault | null = null
 
-  constructor(parts: LastingParts) {
-    this.parts = parts
-    this.draw = new Draw(parts.bench.random.fork('fault'))
-    this.brokers = parts.cluster.nodes.filter(({ machine }) => machine.config.broker)
-    this.programs = new LastingPrograms({ ...parts, brokers: this.brokers })
+  constructor(deps: LastingDeps) {
+    this.deps = deps
+    this.draw = new Draw(deps.env.random.fork('fault'))
+    this.brokers = deps.cluster.nodes.filter(({ machine }) => machine.config.broker)
+    this.programs = new LastingPrograms({ ...deps, brokers: this.brokers })
   }
 
   /** Whether the fault is a reason for this node to stop itself. */
@@ -50,29 +52,29 @@ export class LastingRun {
   }
 
   async run(): Promise<void> {
-    const { plan, judge, story } = this.parts
+    const { plan, driver, trace } = this.deps
     const fault = (this.fault = await this.prepare())
     const others = this.brokers.filter((node) => node !== fault.victim)
     const all = [...this.brokers.filter((node) => node === fault.victim), ...others]
     await this.act(() => this.programs.startOld(all, plan), this.draw.between(S, 2 * S))
-    story.tell('nemesis', `node ${fault.victim.id}: ${describeLasting(plan)}`)
+    trace.add('nemesis', `node ${fault.victim.id}: ${describeLasting(plan)}`)
     await this.act(() => fault.inject(), ONSET_US)
     await this.round('lasting-liveness', plan.isKnown ? all : others)
     // The first pass after the deletion of a key keeps its tombstone, and the second one may remove it.
     for (let pass = 0; pass < 2; pass++) await this.wait('lasting-housekeeping', watchHousekeeping(fault.healthy))
     await this.round('lasting-liveness', plan.isKnown ? all : others)
-    story.tell('nemesis', `node ${fault.victim.id} is repaired`)
+    trace.add('nemesis', `node ${fault.victim.id} is repaired`)
     await this.act(() => fault.repair(), S)
     await this.wait('takes-jobs-back', () => this.unbalanced())
     await this.round('liveness', all)
     await this.act(() => this.programs.stop())
-    await this.act(() => this.programs.readAll((violation) => judge.broken(violation)))
+    await this.act(() => this.programs.readAll((violation) => driver.fail(violation)))
     await this.wait('final-reads-come-to-an-end', () => this.programs.missing)
   }
 
   /** Writes the first records, and chooses the node. */
   private async prepare(): Promise<LastingFault> {
-    const { plan, bench, cluster, judge } = this.parts
+    const { plan, env, cluster, driver } = this.deps
     await this.wait('liveness', () => this.unbalanced())
     await this.act(() => this.programs.prepare())
     await this.wait('liveness', () => this.programs.missing ?? this.unbalanced())
@@ -84,44 +86,44 @@ export class LastingRun {
     if (plan.isBusy)
       for (const { machine } of this.brokers)
         machine.storage.setPersistentFault({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
-    return new LastingFault({ plan, cluster, network: bench.network, judge, draw: this.draw }, victim, this.active())
+    return new LastingFault({ plan, cluster, network: env.network, driver, draw: this.draw }, victim, this.active())
   }
 
   private choose(): SimNode {
-    const { cluster, plan } = this.parts
+    const { cluster, plan } = this.deps
     const active = this.active()
     if (plan.isActive && active !== undefined) return active
     return this.draw.pick(cluster.nodes.filter((node) => node !== active && this.brokers.includes(node)))
   }
 
   private active(): SimNode | undefined {
-    const { nodes } = this.parts.cluster
+    const { nodes } = this.deps.cluster
     const active = activeController(nodes)
     return nodes.find(({ running }) => active !== null && running?.controller === active)
   }
 
   /** Describes why the cluster has not recovered, or which preferred leader does not lead. */
   private unbalanced(): string | null {
-    const { nodes } = this.parts.cluster
+    const { nodes } = this.deps.cluster
     const topics = [...(activeController(nodes)?.image.topics.values() ?? [])]
     const astray = topics.flatMap(({ partitions }) => partitions).find(({ leader, replicas }) => leader !== replicas[0])
     const why = astray && `broker ${astray.replicas[0]} does not lead ${astray.topic}-${astray.partition}`
-    return unsettled(nodes, []) ?? why ?? null
+    return whyNotConverged(nodes, []) ?? why ?? null
   }
 
   private async round(invariant: string, bootstrap: readonly SimNode[]): Promise<void> {
-    const { bench, story } = this.parts
-    const sinceUs = bench.schedule.nowUs
+    const { env, trace } = this.deps
+    const sinceUs = env.schedule.nowUs
     await this.act(() => this.programs.beginRound(bootstrap))
     await this.wait(invariant, () => this.programs.missing)
-    story.tell('programs', `the round took ${(bench.schedule.nowUs - sinceUs) / S} s`)
+    trace.add('programs', `the round took ${(env.schedule.nowUs - sinceUs) / S} s`)
   }
 
   /** Runs `work` as an event, and lets some time pass. */
   private act(work: () => unknown, forUs = 1): Promise<void> {
-    const { judge, bench } = this.parts
-    judge.after(0, work)
-    return judge.drive(bench.schedule.nowUs + forUs)
+    const { driver, env } = this.deps
+    driver.after(0, work)
+    return driver.drive(env.schedule.nowUs + forUs)
   }
 
   private wait(invariant: string, missing: () => string | null): Promise<void> {
@@ -129,7 +131,7 @@ export class LastingRun {
       const what = missing()
       return what === null ? null : `${this.describe()}\n${what}`
     }
-    return this.parts.judge.waitUntil(invariant, why, BOUND_US)
+    return this.deps.driver.waitUntil(invariant, why, BOUND_US)
   }
 
   /** The fault, and what the controller knows. */
@@ -137,6 +139,6 @@ export class LastingRun {
     const active = this.active()
     const partitions = active?.running?.controller?.image.topicByName(ORDERS.name)?.partitions ?? []
     const states = partitions.map(({ leader, isr }) => `${leader}/${isr.join('')}`).join(' ')
-    return `node ${this.fault?.victim.id ?? 'none'}: ${describeLasting(this.parts.plan)}\nactive controller: ${active?.id ?? 'none'}; leader/ISR: ${states}`
+    return `node ${this.fault?.victim.id ?? 'none'}: ${describeLasting(this.deps.plan)}\nactive controller: ${active?.id ?? 'none'}; leader/ISR: ${states}`
   }
 }

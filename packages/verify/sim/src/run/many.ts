@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto'
 import { DeterminismCheck } from './determinism.ts'
 import { type RunKind, runJobs } from './jobs.ts'
 import { describePlan } from './one.ts'
-import { drawPlan } from './plan.ts'
+import { drawPlan } from './draw-plan.ts'
 import { addReport, missedPaths, newSummary, printSummary, type RunReport, type Summary } from './report.ts'
 
 /** Which seeds to run, for how long, and in how many processes. */
@@ -35,7 +35,7 @@ const MANY_FAILURES = 25
 export async function runMany(options: ManyOptions): Promise<boolean> {
   const summary = newSummary()
   const started = Date.now()
-  const next = seedsOf(options)
+  const next = seedSequence(options)
   if (options.json !== true) process.stdout.write(`first seed ${next.first}, Node ${process.version}\n`)
   const repeat = (seed: number): string => repeatCommand(seed, options.scenario)
   const determinism = options.repeat === undefined ? null : new DeterminismCheck(options.repeat, options.scenario)
@@ -44,8 +44,8 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
   await runJobs(options, draw, (report) => {
     addReport(summary, report)
     const problem = determinism?.check(report) ?? null
-    if (options.json === true) process.stdout.write(`${JSON.stringify({ ...report, story: undefined })}\n`)
-    else tell(report, summary, { started, repeat })
+    if (options.json === true) process.stdout.write(`${JSON.stringify({ ...report, trace: undefined })}\n`)
+    else printProgress(report, summary, { started, repeat })
     if (problem !== null) process.stderr.write(`${problem}\n`)
   })
   const idle = summary.idle * 100 > summary.runs * IDLE_PERCENT && summary.runs >= 10
@@ -65,7 +65,7 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
 }
 
 /** Returns the first seed, and a function that gives one seed after the other. */
-export function seedsOf(options: ManyOptions): { first: number; seed: () => number | null } {
+export function seedSequence(options: ManyOptions): { first: number; seed: () => number | null } {
   const { first, count, seconds } = options
   const from = first ?? randomInt(1, 2 ** 40)
   const until = seconds === null ? Infinity : Date.now() + seconds * 1000
@@ -86,7 +86,7 @@ function repeatCommand(seed: number, scenario?: string): string {
   return `npm run sim -- --seed ${seed}${scenario === undefined ? '' : ` --scenario ${scenario}`}`
 }
 
-function tell(
+function printProgress(
   report: RunReport,
   summary: Summary,
   { started, repeat }: { readonly started: number; readonly repeat: (seed: number) => string },

@@ -2,7 +2,7 @@ import type { Uuid, VoterId } from '@millrace/base'
 import type { Controller } from '@millrace/controller'
 import { AddRaftVoterApi, RemoveRaftVoterApi } from '@millrace/protocol'
 import { type AdminRequest, adminRequest } from '../workload/administrator.ts'
-import { hostOf } from './act.ts'
+import { hostOf } from './action.ts'
 import type { Cluster } from './cluster.ts'
 import { activeController } from './convergence.ts'
 import { Drains } from './drains.ts'
@@ -10,11 +10,11 @@ import type { ServerFiles } from './server-files.ts'
 
 const TIMEOUT_MS = 5_000
 
-export interface MembershipParts {
+export interface MembershipDeps {
   readonly cluster: Cluster
   readonly files: ServerFiles
   /** The controllers that create the cluster. */
-  readonly founders: readonly number[]
+  readonly initialVoters: readonly number[]
   /** The nodes whose disks may lack committed data. */
   readonly damagedNodes: () => readonly number[]
 }
@@ -24,16 +24,16 @@ export interface MembershipParts {
  * `millrace cluster drain --remove`.
  */
 export class Membership {
-  private readonly parts: MembershipParts
+  private readonly deps: MembershipDeps
   private readonly drains: Drains
   /** The controllers that surely vote: they have been added, and nobody removes them. */
   private readonly sure: Set<number>
   private readonly removed = new Set<number>()
 
-  constructor(parts: MembershipParts) {
-    this.parts = parts
-    this.drains = new Drains(parts.cluster)
-    this.sure = new Set(parts.founders)
+  constructor(deps: MembershipDeps) {
+    this.deps = deps
+    this.drains = new Drains(deps.cluster)
+    this.sure = new Set(deps.initialVoters)
   }
 
   /** A majority of these must keep its disks. */
@@ -43,13 +43,13 @@ export class Membership {
 
   /** Whether all controllers vote. */
   get isWhole(): boolean {
-    return this.parts.cluster.nodes.every(({ id, machine }) => !machine.config.controller || this.sure.has(id))
+    return this.deps.cluster.nodes.every(({ id, machine }) => !machine.config.controller || this.sure.has(id))
   }
 
   /** Removes the vote of a controller. Returns false if the others could not continue without it. */
   removeVote(id: number): boolean {
     const others = this.voters.filter((voter) => voter !== id)
-    const damaged = this.parts.damagedNodes().filter((voter) => others.includes(voter)).length
+    const damaged = this.deps.damagedNodes().filter((voter) => others.includes(voter)).length
     if (!this.sure.has(id) || others.length < 2 || damaged * 2 >= others.length) return false
     this.sure.delete(id)
     this.removed.add(id)
@@ -62,7 +62,7 @@ export class Membership {
 
   /** Removes a broker, with its vote if it has one. Returns false if the others are too few. */
   removeBroker(id: number): boolean {
-    const active = activeController(this.parts.cluster.nodes)
+    const active = activeController(this.deps.cluster.nodes)
     if (active === null || !this.drains.mayLeave(id, active.image)) return false
     if (this.sure.has(id) && !this.removeVote(id)) return false
     this.drains.begin(id)
@@ -81,12 +81,12 @@ export class Membership {
 
   /** The next request of the operator; null if there is nothing to do. */
   next(): AdminRequest | null {
-    const active = activeController(this.parts.cluster.nodes)
+    const active = activeController(this.deps.cluster.nodes)
     return active === null ? null : (this.nextChange(active) ?? this.drains.next(active.image))
   }
 
   private nextChange({ status: { voters } }: Controller): AdminRequest | null {
-    for (const { id, machine, running } of this.parts.cluster.nodes) {
+    for (const { id, machine, running } of this.deps.cluster.nodes) {
       if (!machine.config.controller) continue
       const voter = voters.find((one) => one.id === id)
       const self = running?.controller?.raft?.self
@@ -99,7 +99,7 @@ export class Membership {
   }
 
   private addition(id: number, voterDirectoryId: Uuid): AdminRequest {
-    const listeners = [{ name: 'CONTROLLER', host: hostOf(id), port: this.parts.files.controllerPort(id) }]
+    const listeners = [{ name: 'CONTROLLER', host: hostOf(id), port: this.deps.files.controllerPort(id) }]
     const voter = { clusterId: null, voterId: id, voterDirectoryId, listeners }
     return adminRequest(AddRaftVoterApi, { ...voter, timeoutMs: TIMEOUT_MS, ackWhenCommitted: true })
   }

@@ -1,19 +1,20 @@
-import type { FaultBudget, Life, Network, Schedule } from '@millrace/sim-world'
-import { type Act, type ActKind, hostOf, isOfOperator, describeAct } from './act.ts'
+import type { FaultBudget, Incarnation, Network, Schedule } from '@millrace/sim-world'
+import { type Action, type ActionKind, hostOf, isOperatorAction, describeAction } from './action.ts'
 import type { Backups } from './backups.ts'
 import type { Cluster } from './cluster.ts'
-import { damageAimed, isAimed } from './damaged-files.ts'
-import { KillsBetweenParts } from './divided-decisions.ts'
+import { damageTargets, isTargeted } from './damaged-files.ts'
+import { MidDecisionKiller } from './divided-decisions.ts'
 import { FailedDirectories } from './failed-directories.ts'
 import type { Operations } from './operations.ts'
-import { CALM_DISK, CALM_NETWORK, type Plan } from './plan.ts'
-import { gaveUpOnDisk } from './ends.ts'
-import type { NodeEnd } from './sim-node.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
+import type { Plan } from './plan.ts'
+import { gaveUpOnDisk } from './exits.ts'
+import type { NodeExit } from './sim-node.ts'
 
 /** The number of steps in which a clock is slewed. */
 const CLOCK_STEPS = 50
 
-export interface NemesisParts {
+export interface NemesisDeps {
   readonly plan: Plan
   readonly schedule: Schedule
   readonly network: Network
@@ -21,54 +22,54 @@ export interface NemesisParts {
   readonly faultBudget: FaultBudget
   readonly backups: Backups
   readonly operations: Operations
-  readonly tell: (text: string) => void
+  readonly trace: (text: string) => void
 }
 
 /** Injects the faults of a plan at their times, and counts those that had an effect. */
 export class Nemesis {
-  readonly done = new Map<ActKind, number>()
-  private readonly parts: NemesisParts
-  private readonly life: Life
+  readonly done = new Map<ActionKind, number>()
+  private readonly deps: NemesisDeps
+  private readonly incarnation: Incarnation
   private readonly directories: FailedDirectories
-  private readonly kills: KillsBetweenParts
+  private readonly kills: MidDecisionKiller
   private isFrozen = false
   /** The nodes into whose disk a fault was injected. */
   private readonly touched = new Set<number>()
   private readonly fullUntilUs = new Map<number, number>()
   private readonly slowUntilUs = new Map<number, number>()
 
-  constructor(parts: NemesisParts) {
-    this.parts = parts
-    this.life = parts.schedule.newLife('nemesis')
-    this.directories = new FailedDirectories(parts)
-    this.kills = new KillsBetweenParts(parts.plan)
+  constructor(deps: NemesisDeps) {
+    this.deps = deps
+    this.incarnation = deps.schedule.newIncarnation('nemesis')
+    this.directories = new FailedDirectories(deps)
+    this.kills = new MidDecisionKiller(deps.plan)
   }
 
   start(): void {
-    const { plan, schedule, network, cluster } = this.parts
+    const { plan, schedule, network, cluster } = this.deps
     network.faults = plan.network
     for (const node of cluster.nodes) node.machine.storage.faults = plan.disk
-    for (const act of plan.acts) {
-      if (act.kind === 'restore') this.parts.backups.plan(act, this.life)
-      schedule.post(act.atUs, this.life, () => this.perform(act))
+    for (const action of plan.acts) {
+      if (action.kind === 'restore') this.deps.backups.plan(action, this.incarnation)
+      schedule.post(action.atUs, this.incarnation, () => this.perform(action))
     }
   }
 
   /** Call it with each line of a node's log. Some faults follow what a node does. */
   line(node: number, text: string): void {
-    const act = this.isFrozen ? null : this.kills.after(node, text)
-    if (act !== null) this.parts.schedule.post(act.atUs, this.life, () => this.perform(act))
+    const action = this.isFrozen ? null : this.kills.after(node, text)
+    if (action !== null) this.deps.schedule.post(action.atUs, this.incarnation, () => this.perform(action))
   }
 
   /** Stops injecting faults. Damage that is already there stays. */
   freeze(): void {
-    const { schedule, network, cluster } = this.parts
-    schedule.end(this.life)
+    const { schedule, network, cluster } = this.deps
+    schedule.end(this.incarnation)
     this.isFrozen = true
-    network.faults = CALM_NETWORK
-    for (const node of cluster.nodes) node.machine.storage.faults = CALM_DISK
+    network.faults = FAULTLESS_NETWORK
+    for (const node of cluster.nodes) node.machine.storage.faults = FAULTLESS_DISK
     this.directories.repairAll()
-    this.parts.operations.end()
+    this.deps.operations.end()
   }
 
   /** Call it regularly after the faults have ended. It repairs failed directories. */
@@ -77,120 +78,120 @@ export class Nemesis {
   }
 
   /** Whether an injected fault of this node's disk can have terminated its process like this. */
-  mayHaveFailed(id: number, end: NodeEnd): boolean {
-    const { disk } = this.parts.plan
+  mayHaveFailed(id: number, end: NodeExit): boolean {
+    const { disk } = this.deps.plan
     const errorsPer100k = disk.readErrorPer100k + disk.writeErrorPer100k + disk.syncErrorPer100k + disk.fullPer100k
     const hasSlowCalls = disk.slowPer100k > 0 || this.slowUntilUs.has(id)
     const mayHang = hasSlowCalls && disk.delayMeanUs >= HANGING_MEAN_US
     return this.touched.has(id) || errorsPer100k > 0 || (mayHang && gaveUpOnDisk(end))
   }
 
-  private perform(act: Act): void {
-    const { schedule, tell, plan } = this.parts
-    const did = this.attempt(act)
-    schedule.note(did ? act.kind : 'in vain')
+  private perform(action: Action): void {
+    const { schedule, trace, plan } = this.deps
+    const did = this.attempt(action)
+    schedule.note(did ? action.kind : 'in vain')
     if (!did) return
-    const isMissed = act.kind === 'unmount' && plan.mounts !== undefined
+    const isMissed = action.kind === 'unmount' && plan.mounts !== undefined
     // The files of the journal may be inconsistent in a backup that was made file by file.
-    const isMixed = act.kind === 'restore' && act.copyUs !== undefined
-    if ((OF_THE_DISK.includes(act.kind) || isMissed || isMixed) && 'node' in act) this.touched.add(act.node)
-    this.done.set(act.kind, (this.done.get(act.kind) ?? 0) + 1)
-    tell(describeAct(act))
+    const isMixed = action.kind === 'restore' && action.copyUs !== undefined
+    if ((OF_THE_DISK.includes(action.kind) || isMissed || isMixed) && 'node' in action) this.touched.add(action.node)
+    this.done.set(action.kind, (this.done.get(action.kind) ?? 0) + 1)
+    trace(describeAction(action))
   }
 
-  private attempt(act: Act): boolean {
-    const { cluster, network, schedule, faultBudget, operations } = this.parts
+  private attempt(action: Action): boolean {
+    const { cluster, network, schedule, faultBudget, operations } = this.deps
     if (operations.isWaiting) return false
     operations.beforeFault()
-    if (isOfOperator(act)) return operations.attempt(act, this.life)
-    switch (act.kind) {
+    if (isOperatorAction(action)) return operations.attempt(action, this.incarnation)
+    switch (action.kind) {
       case 'kill':
-        return some(act.nodes, (id) => cluster.kill(id, act.forUs))
+        return some(action.nodes, (id) => cluster.kill(id, action.forUs))
       case 'power-cut':
-        return some(act.nodes, (id) => cluster.powerCut(id, act.forUs))
+        return some(action.nodes, (id) => cluster.powerCut(id, action.forUs))
       case 'pause':
-        return some(act.nodes, (id) => cluster.pause(id, act.forUs))
+        return some(action.nodes, (id) => cluster.pause(id, action.forUs))
       case 'stop':
-        return cluster.stop(act.node, act.forUs)
+        return cluster.stop(action.node, action.forUs)
       case 'wipe':
-        return this.wipe(act.node, act.forUs)
+        return this.wipe(action.node, action.forUs)
       case 'damage':
-        return this.damage(act)
+        return this.damage(action)
       case 'restore':
-        return this.parts.backups.restore(act)
+        return this.deps.backups.restore(action)
       case 'disk-full':
       case 'slow-disk':
-        return this.setPersistentFault(act)
+        return this.setPersistentFault(action)
       case 'cut':
-        return this.cut(act)
+        return this.cut(action)
       case 'clog':
-        network.clog(act.from, act.to, schedule.nowUs + act.forUs)
+        network.clog(action.from, action.to, schedule.nowUs + action.forUs)
         return true
       case 'break':
-        network.breakStreams(act.from, act.to)
+        network.breakStreams(action.from, action.to)
         return true
       case 'dead-directory':
-        return this.directories.break(act, this.life)
+        return this.directories.break(action, this.incarnation)
       case 'clock-jump':
-        return this.setClock(act)
+        return this.setClock(action)
       default:
-        if (!faultBudget.mayFail(act.node) || cluster.node(act.node).life === null) return false
-        cluster.node(act.node).machine.storage.failNext(act.operation, act.code)
+        if (!faultBudget.mayFail(action.node) || cluster.node(action.node).incarnation === null) return false
+        cluster.node(action.node).machine.storage.failNext(action.operation, action.code)
         return true
     }
   }
 
   /** Changes the wall clock of a machine at once, or in many steps. */
-  private setClock({ node, byMs, forUs = 0 }: Act & { kind: 'clock-jump' }): boolean {
-    const { clock } = this.parts.cluster.node(node).machine
+  private setClock({ node, byMs, forUs = 0 }: Action & { kind: 'clock-jump' }): boolean {
+    const { clock } = this.deps.cluster.node(node).machine
     const steps = forUs === 0 ? 1 : CLOCK_STEPS
     for (let step = 0; step < steps; step++)
-      this.parts.schedule.post((forUs * step) / steps, this.life, () => clock.jump(byMs / steps))
+      this.deps.schedule.post((forUs * step) / steps, this.incarnation, () => clock.jump(byMs / steps))
     return true
   }
 
   private wipe(id: number, forUs: number): boolean {
-    const { cluster, faultBudget, operations } = this.parts
+    const { cluster, faultBudget, operations } = this.deps
     if (!faultBudget.mayDamage(id) || !operations.mayEmpty(id)) return false
     cluster.kill(id, forUs)
     cluster.wipe(cluster.node(id))
     return true
   }
 
-  private damage(act: Act & { kind: 'damage' }): boolean {
-    const { cluster, faultBudget, tell } = this.parts
-    if (!faultBudget.mayDamage(act.node)) return false
-    if (act.forUs > 0) cluster.kill(act.node, act.forUs)
-    const { storage } = cluster.node(act.node).machine
-    const what = isAimed(act.damage) ? damageAimed(storage, act.damage) : storage.damage(act.damage)
-    if (what !== null) tell(`${hostOf(act.node)}: ${what}`)
+  private damage(action: Action & { kind: 'damage' }): boolean {
+    const { cluster, faultBudget, trace } = this.deps
+    if (!faultBudget.mayDamage(action.node)) return false
+    if (action.forUs > 0) cluster.kill(action.node, action.forUs)
+    const { storage } = cluster.node(action.node).machine
+    const what = isTargeted(action.damage) ? damageTargets(storage, action.damage) : storage.damage(action.damage)
+    if (what !== null) trace(`${hostOf(action.node)}: ${what}`)
     return what !== null
   }
 
-  private cut(act: Act & { kind: 'cut' }): boolean {
-    const { network, schedule } = this.parts
-    const links = act.from.flatMap((from) => act.to.map((to) => [from, to] as const))
+  private cut(action: Action & { kind: 'cut' }): boolean {
+    const { network, schedule } = this.deps
+    const links = action.from.flatMap((from) => action.to.map((to) => [from, to] as const))
     if (links.length === 0) return false
-    const both = act.bothWays ? [...links, ...links.map(([from, to]) => [to, from] as const)] : links
+    const both = action.bothWays ? [...links, ...links.map(([from, to]) => [to, from] as const)] : links
     for (const [from, to] of both) network.cut(from, to)
-    schedule.post(act.forUs, this.life, () => {
+    schedule.post(action.forUs, this.incarnation, () => {
       for (const [from, to] of both) network.heal(from, to)
     })
     return true
   }
 
   /** Makes a disk full or slow for some time. */
-  private setPersistentFault(act: Act & { kind: 'disk-full' | 'slow-disk' }): boolean {
-    const { schedule } = this.parts
-    const until = act.kind === 'disk-full' ? this.fullUntilUs : this.slowUntilUs
-    until.set(act.node, Math.max(until.get(act.node) ?? 0, schedule.nowUs + act.forUs))
-    this.setDisk(act.node)
-    schedule.post(act.forUs, this.life, () => this.setDisk(act.node))
+  private setPersistentFault(action: Action & { kind: 'disk-full' | 'slow-disk' }): boolean {
+    const { schedule } = this.deps
+    const until = action.kind === 'disk-full' ? this.fullUntilUs : this.slowUntilUs
+    until.set(action.node, Math.max(until.get(action.node) ?? 0, schedule.nowUs + action.forUs))
+    this.setDisk(action.node)
+    schedule.post(action.forUs, this.incarnation, () => this.setDisk(action.node))
     return true
   }
 
   private setDisk(id: number): void {
-    const { cluster, plan, schedule } = this.parts
+    const { cluster, plan, schedule } = this.deps
     const full = schedule.nowUs < (this.fullUntilUs.get(id) ?? 0)
     const slow = schedule.nowUs < (this.slowUntilUs.get(id) ?? 0)
     cluster.node(id).machine.storage.faults = {
@@ -205,7 +206,7 @@ export class Nemesis {
 const HANGING_MEAN_US = 4_000
 
 /** Faults after which a node may take its disk out of service. */
-const OF_THE_DISK: readonly ActKind[] = ['wipe', 'damage', 'io-error', 'disk-full', 'dead-directory']
+const OF_THE_DISK: readonly ActionKind[] = ['wipe', 'damage', 'io-error', 'disk-full', 'dead-directory']
 
 /** Calls all functions. Returns true if one of them had an effect. */
 function some(nodes: readonly number[], act: (id: number) => boolean): boolean {

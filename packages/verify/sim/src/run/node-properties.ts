@@ -1,4 +1,4 @@
-import { hostOf } from './act.ts'
+import { hostOf } from './action.ts'
 import { type NodePlan, type Plan, defaultReplication } from './plan.ts'
 
 /** What operators have changed in the files of all nodes since the start. */
@@ -13,7 +13,7 @@ export interface FileChanges {
 const UNCHANGED: FileChanges = { areComplete: false, controllerPort: () => 9093, logDirs: () => null }
 
 /** The settings of a node, as in its server.properties. With another host it is a copy of that file on another machine. */
-export function propertiesOf(
+export function formatProperties(
   plan: Plan,
   id: number,
   { changes = UNCHANGED, host = hostOf(id) }: { readonly changes?: FileChanges; readonly host?: string } = {},
@@ -30,7 +30,7 @@ export function propertiesOf(
     'process.roles': roles.join(','),
     'node.id': String(id),
     'controller.quorum.voters': plan.nodes
-      .filter((one) => one.controller && (changes.areComplete || (plan.founders?.includes(one.id) ?? true)))
+      .filter((one) => one.controller && (changes.areComplete || (plan.initialVoters?.includes(one.id) ?? true)))
       .map((voter) => `${voter.id}@${hostOf(voter.id)}:${changes.controllerPort(voter.id)}`)
       .join(','),
     listeners: listeners.join(','),

@@ -3,15 +3,17 @@ import { describeConsumers } from '../workload/consumers/plan.ts'
 import { describeQueues } from '../workload/queues/plan.ts'
 import { describeTiered } from '../workload/tiered/plan.ts'
 import { describeLasting } from './lasting-plan.ts'
+import { drawMigrationPlan } from './migration-plan.ts'
 import { hasCaseTwins } from './names.ts'
-import { describeAct } from './act.ts'
-import { drawPlan, type Plan } from './plan.ts'
+import { describeAction } from './action.ts'
+import { drawPlan } from './draw-plan.ts'
+import type { Plan } from './plan.ts'
 import type { RunReport } from './report.ts'
 import { runPlan } from './run.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { shrink } from './shrink.ts'
 import { describeLimits } from './small-limits.ts'
-import { printLine } from './story.ts'
+import { printLine } from './trace.ts'
 
 /** Runs a seed and prints its plan, what happened, and the result. Returns true if no invariant was violated. */
 export async function traceSeed(seed: number, lines: number, scenario?: ScenarioName): Promise<boolean> {
@@ -25,7 +27,7 @@ export async function tracePlanFile(path: string, lines: number): Promise<boolea
 
 async function tracePlan(plan: Plan, lines: number): Promise<boolean> {
   process.stdout.write(`${describePlan(plan)}\n\n`)
-  const report = await runPlan(plan, { storyLines: lines })
+  const report = await runPlan(plan, { traceLines: lines })
   process.stdout.write(`${describeReport(report)}\n`)
   return report.violation === null
 }
@@ -48,7 +50,7 @@ export async function shrinkSeed(seed: number, scenario?: ScenarioName): Promise
   })
   const file = `sim-${seed}.json`
   writeFileSync(file, `${JSON.stringify(smallest, null, 2)}\n`)
-  const report = await runPlan(smallest, { storyLines: 60 })
+  const report = await runPlan(smallest, { traceLines: 60 })
   process.stdout.write(
     `\n${describePlan(smallest)}\n\n${describeReport(report)}\n\nwrote the plan to ${file}; run it with npm run sim -- --plan ${file}\n`,
   )
@@ -71,11 +73,12 @@ export function describePlan(plan: Plan): string {
     ...(plan.queues === undefined ? [] : [describeQueues(plan.queues)]),
     ...(plan.queues?.lasting ? [`lasting ${plan.queues.lasting}`] : []),
     ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),
+    ...(plan.isMoving === true ? [`migration: ${drawMigrationPlan(plan.seed).trap}`] : []),
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,
-    ...plan.acts.map((act) => `${(act.atUs / 1e6).toFixed(6).padStart(11)}  ${describeAct(act)}`),
+    ...plan.acts.map((action) => `${(action.atUs / 1e6).toFixed(6).padStart(11)}  ${describeAction(action)}`),
   ].join('\n')
 }
 
@@ -86,7 +89,7 @@ function describeReport(report: RunReport): string {
       ? 'No invariant was violated.'
       : `${violation.invariant} at ${(violation.atUs / 1e6).toFixed(6)} s, event ${violation.event}:\n${violation.detail}`
   return [
-    ...report.story.map(printLine),
+    ...report.trace.map(printLine),
     '',
     `${report.events} events in ${(report.virtualUs / 1e6).toFixed(1)} virtual and ${(report.realMs / 1000).toFixed(1)} real seconds, digest ${report.digest}`,
     `sends: ${counts.acked} acknowledged, ${counts.failed} failed, ${counts.unknown} without a response; ${counts.valuesRead} values read; ${counts.incarnations} process starts`,

@@ -6,7 +6,7 @@ import type { SimNode } from './sim-node.ts'
 const ELECT_AFTER_US = 10_000_000
 
 /** What the operator needs. */
-export interface OperatorParts {
+export interface OperatorDeps {
   readonly nodes: readonly SimNode[]
   /** Whether no better replica than the current ones can come back. */
   mayForce(partition: PartitionImage): boolean
@@ -21,20 +21,20 @@ export interface OperatorParts {
  * If a better replica may come back, the operator waits, too.
  */
 export class Operator {
-  private readonly parts: OperatorParts
+  private readonly deps: OperatorDeps
   /** When each partition lost its leader. */
   private waiting = new Map<string, number>()
 
-  constructor(parts: OperatorParts) {
-    this.parts = parts
+  constructor(deps: OperatorDeps) {
+    this.deps = deps
   }
 
-  look(nowUs: number): void {
-    const { nodes, mayForce, elect } = this.parts
+  poll(nowUs: number): void {
+    const { nodes, mayForce, elect } = this.deps
     const still = new Map<string, number>()
     for (const topic of activeController(nodes)?.image.topics.values() ?? [])
       for (const one of topic.partitions) {
-        if (!orphaned(one) || !mayForce(one)) continue
+        if (!needsUncleanElection(one) || !mayForce(one)) continue
         const key = `${one.topicId}-${one.partition}`
         const sinceUs = this.waiting.get(key) ?? nowUs
         const due = nowUs - sinceUs >= ELECT_AFTER_US
@@ -46,6 +46,6 @@ export class Operator {
 }
 
 /** Whether there is no leader, and no replica that could lead without loss. */
-function orphaned({ leader, isr, elr }: PartitionImage): boolean {
+function needsUncleanElection({ leader, isr, elr }: PartitionImage): boolean {
   return leader === -1 && isr.length === 0 && elr.length === 0
 }

@@ -1,14 +1,14 @@
 import { Draw, MillraceError } from '@millrace/base'
 import { BatchError, ConnectionError, KafkaError, TimeoutError } from '@millrace/client'
 import { SimClock } from '@millrace/sim-world'
-import { demand } from '../invariants/demand.ts'
+import { assertInvariant } from '../invariants/assert-invariant.ts'
 import { MoveChecks } from '../invariants/move-checks.ts'
 import { type Command, MovingOperator, type OperatorDeps } from '../workload/moving-operator.ts'
 import { ClientProcess } from '../workload/programs/client-process.ts'
-import { hostOf } from './act.ts'
-import { unsettled } from './convergence.ts'
-import type { Course, CourseParts } from './course.ts'
-import { asViolation } from './ends.ts'
+import { hostOf } from './action.ts'
+import { whyNotConverged } from './convergence.ts'
+import type { ScenarioRun, ScenarioDeps } from './scenario-run.ts'
+import { asViolation } from './exits.ts'
 import type { Plan, TopicPlan } from './plan.ts'
 
 const S = 1_000_000
@@ -20,42 +20,44 @@ const WEIGHTS: Record<Command, number> = { drain: 6, reassign: 8, balance: 2, ca
  * Two operators run random commands at once, while clients work and nodes fail. Some commands are killed. After the faults, a balance and
  * a drain must succeed, and leave exactly the throttles that were set by hand at the start.
  */
-export class OperatorsRun implements Course {
+export class OperatorsRun implements ScenarioRun {
   readonly hasOperator = true
   readonly paths: Record<string, number> = {}
-  private readonly parts: CourseParts
+  private readonly ownDeps: ScenarioDeps
   private readonly deps: OperatorDeps
   private ownThrottles = ''
   private processes = 0
   private isCalm = false
   private hasEnded = false
 
-  constructor({ nodes, clients }: Plan, parts: CourseParts) {
-    const { random, invariants, story, judge } = parts
+  constructor({ nodes, clients }: Plan, deps: ScenarioDeps) {
+    const { random, invariants, trace, driver } = deps
     const checks = new MoveChecks(invariants.image)
     invariants.observer = checks
-    this.parts = parts
+    this.ownDeps = deps
     this.deps = {
       draw: new Draw(random.fork('operators')),
       brokers: nodes.map(({ id }) => id),
       topics: clients.topics,
       checks,
-      tell: (who, text) => story.tell(who, text),
+      // A move ends only if its throttle exceeds the rate of writes, and the last balance moves many partitions at once.
+      lowRate: () => (this.hasEnded ? 100_000 : 20_000),
+      trace: (who, text) => trace.add(who, text),
     }
-    judge.after(2 * S, () => void this.work().catch((error: unknown) => judge.broken(asViolation(error))))
+    driver.after(2 * S, () => void this.work().catch((error: unknown) => driver.fail(asViolation(error))))
   }
 
   async run(): Promise<void> {
-    const { judge, cluster, invariants } = this.parts
+    const { driver, cluster, invariants } = this.ownDeps
     this.isCalm = true
-    await judge.waitUntil('moves-end', () => (this.hasEnded ? null : 'a command is still running'))
-    await judge.waitUntil('liveness', () => unsettled(cluster.nodes, []))
+    await driver.waitUntil('moves-end', () => (this.hasEnded ? null : 'a command is still running'))
+    await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
     await this.mustSucceed('uncordon')
     await this.mustSucceed('balance')
     const { brokers, topics } = invariants.image
     for (const { topic, partition, replicas } of [...topics.values()].flatMap(({ partitions }) => partitions)) {
       const racks = new Set(replicas.map((id) => brokers.get(id)?.rack))
-      demand(
+      assertInvariant(
         racks.size === replicas.length,
         'racks-are-spread',
         () => `${topic}-${partition} is on ${replicas.join(', ')}`,
@@ -64,7 +66,11 @@ export class OperatorsRun implements Course {
     await this.mustSucceed('drain')
     await this.mustSucceed('uncordon')
     const left = this.deps.checks.throttles()
-    demand(left === this.ownThrottles, 'own-throttles-survive', () => `expected ${this.ownThrottles}, found ${left}`)
+    assertInvariant(
+      left === this.ownThrottles,
+      'own-throttles-survive',
+      () => `expected ${this.ownThrottles}, found ${left}`,
+    )
   }
 
   private async work(): Promise<void> {
@@ -94,12 +100,14 @@ export class OperatorsRun implements Course {
   }
 
   private async mustSucceed(command: Command): Promise<void> {
-    const { judge, schedule } = this.parts
-    await judge.drive(schedule.nowUs + S)
-    await judge.until('moves-end', (done) => {
+    const { driver, schedule } = this.ownDeps
+    await driver.drive(schedule.nowUs + S)
+    await driver.until('moves-end', (done) => {
       this.attempt(command, (operator) => operator[command]())
-        .then((hasSucceeded) => demand(hasSucceeded, 'moves-end', () => `${command} fails in a healthy cluster`))
-        .then(done, (error: unknown) => judge.broken(asViolation(error)))
+        .then((hasSucceeded) =>
+          assertInvariant(hasSucceeded, 'moves-end', () => `${command} fails in a healthy cluster`),
+        )
+        .then(done, (error: unknown) => driver.fail(asViolation(error)))
     })
   }
 
@@ -116,12 +124,12 @@ export class OperatorsRun implements Course {
         () => 'succeeds',
         (error: unknown) => {
           if (!FAILURES.some((type) => error instanceof type)) throw error
-          this.deps.tell(process.name, String(error))
+          this.deps.trace(process.name, String(error))
           return 'fails'
         },
       )
     const outcome = await (killed === undefined ? ended : Promise.race([ended, killed.then(() => 'is killed')]))
-    this.deps.tell(process.name, outcome)
+    this.deps.trace(process.name, outcome)
     this.paths[`${name} ${outcome}`] = (this.paths[`${name} ${outcome}`] ?? 0) + 1
     await this.pause(0)
     process.kill()
@@ -129,20 +137,20 @@ export class OperatorsRun implements Course {
   }
 
   private startProcess(name: string): ClientProcess {
-    const { schedule, network, random } = this.parts
+    const { schedule, network, random } = this.ownDeps
     return new ClientProcess({
-      bench: { schedule, network, random },
+      env: { schedule, network, random },
       bootstrap: this.deps.brokers.map((id) => ({ host: hostOf(id), port: 9092 })),
       epochMs: new SimClock({ nowUs: 0 }).wallMs(),
       host: 'operator',
       name,
       errorsPer1000: () => 0,
-      tell: (text) => this.deps.tell(name, text),
+      trace: (text) => this.deps.trace(name, text),
       connecting: () => undefined,
     })
   }
 
   private pause(us: number): Promise<void> {
-    return new Promise((resolve) => this.parts.judge.after(us, resolve))
+    return new Promise((resolve) => this.ownDeps.driver.after(us, resolve))
   }
 }

@@ -1,10 +1,9 @@
 import { Draw, SHARE_STATE_TOPIC } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { drawQueues, type QueuesPlan, SESSION_MS } from '../workload/queues/plan.ts'
-import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { drawFaultSequence } from './fault-sequence.ts'
-import { type LastingKind, OF_NODE } from './lasting-plan.ts'
-import type { Plan } from './plan.ts'
+import { type LastingKind, type Plan, type QueuesRunPlan, NODE_FAULTS } from './plan.ts'
 
 const S = 1_000_000
 const HORIZON_US = 22 * S
@@ -15,27 +14,21 @@ const BOUND_US = 120 * S
  */
 const FOR_CRAWLING_DISK = { lockMs: 15_000, requestTimeoutMs: 15_000, boundUs: 600 * S }
 
-/** The plan of a share group, and the fault that a node has during all its steps. */
-export interface QueuesRunPlan extends QueuesPlan {
-  readonly lasting: LastingKind | null
-  /** The timeout for each part of a run, once the faults have ended or only a lasting one is left. */
-  readonly boundUs: number
-}
-
 /** Every fourth seed has a lasting fault. They cycle through the kinds. */
-export function lastingKindOf(seed: number): LastingKind | null {
-  return seed % 4 === 0 ? (OF_NODE[(seed / 4) % OF_NODE.length] as LastingKind) : null
+export function lastingKindForSeed(seed: number): LastingKind | null {
+  return seed % 4 === 0 ? (NODE_FAULTS[(seed / 4) % NODE_FAULTS.length] as LastingKind) : null
 }
 
 /** Turns a plan into one whose clients are the members of a share group. */
 export function withQueues(plan: Plan): Plan {
   const random = new SeededRandom(`queues/${plan.seed}`)
-  const lasting = lastingKindOf(plan.seed)
+  const lasting = lastingKindForSeed(plan.seed)
   const usual = { ...drawQueues(new Draw(random.fork('group'))), lasting, boundUs: BOUND_US }
   const queues = lasting === 'disk-crawls' ? { ...usual, ...FOR_CRAWLING_DISK } : usual
-  const properties = { ...plan.properties, ...propertiesOf(plan, queues) }
+  const properties = { ...plan.properties, ...buildProperties(plan, queues) }
   const calm = { ...plan, properties, queues, clients: { count: 0, topics: [] }, lost: [] }
-  if (queues.lasting !== null) return { ...calm, network: CALM_NETWORK, disk: CALM_DISK, horizonUs: 0, acts: [] }
+  if (queues.lasting !== null)
+    return { ...calm, network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK, horizonUs: 0, acts: [] }
   const acts = drawFaultSequence(new Draw(random.fork('acts')), {
     nodes: plan.nodes.map(({ id }) => id),
     clients: queues.workers.map(({ name }) => name),
@@ -47,13 +40,29 @@ export function withQueues(plan: Plan): Plan {
   return { ...calm, horizonUs: HORIZON_US, acts: acts.filter(({ atUs }) => atUs < HORIZON_US) }
 }
 
+/** A share group whose members often acknowledge records that others hold by then, and whose nodes lose their power as they confirm an accept. */
+export function withQueueRaces(plan: Plan): Plan {
+  const usual = drawQueues(new Draw(new SeededRandom(`queue-races/${plan.seed}`)))
+  const queues: QueuesRunPlan = {
+    ...usual,
+    // `client.queue` renews its locks.
+    workers: usual.workers.map((worker) => ({ ...worker, kind: 'wire' })),
+    steps: usual.steps.map((step, at) => ({ ...step, do: at % 4 === 3 ? 'power-cut' : 'disconnect' })),
+    lockMs: 1_000,
+    slowPercent: 50,
+    lasting: null,
+    boundUs: BOUND_US,
+  }
+  return { ...plan, queues, properties: { ...plan.properties, ...buildProperties(plan, queues) } }
+}
+
 /** The topics whose replicas compact their logs. The state of the group is compacted if any of its topics is. */
 export function compactedQueueTopics(plan: QueuesPlan | undefined): readonly string[] {
   const names = plan?.topics.filter(({ isCompacted }) => isCompacted).map(({ name }) => name) ?? []
   return names.length === 0 ? [] : [...names, SHARE_STATE_TOPIC]
 }
 
-function propertiesOf({ nodes }: Plan, queues: QueuesRunPlan): Plan['properties'] {
+function buildProperties({ nodes }: Plan, queues: QueuesRunPlan): Plan['properties'] {
   const replicas = Math.min(3, nodes.filter(({ broker }) => broker).length)
   const internal = (prefix: string, partitions: number): Plan['properties'] => ({
     [`${prefix}.num.partitions`]: String(partitions),

@@ -1,5 +1,5 @@
 import type { Operation } from '@millrace/history-checker'
-import type { InvariantCounts } from '../invariants/partition-rules.ts'
+import type { InvariantCounts } from '../invariants/partition-check-deps.ts'
 
 /** Rare code paths of the product, and the log messages that show that one was taken. A test checks that these messages exist. */
 export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
@@ -46,11 +46,11 @@ export class RarePaths {
   }
 
   /** All paths with their counts, including those that were not taken. */
-  tell(counts: InvariantCounts, history: readonly Operation[]): Readonly<Record<string, number>> {
-    const told: Record<string, number> = {}
-    for (const path of Object.keys(LOG_MESSAGES)) told[path] = this.lines.get(path) ?? 0
+  summarize(counts: InvariantCounts, history: readonly Operation[]): Readonly<Record<string, number>> {
+    const totals: Record<string, number> = {}
+    for (const path of Object.keys(LOG_MESSAGES)) totals[path] = this.lines.get(path) ?? 0
     return {
-      ...told,
+      ...totals,
       'election out of the ELR': counts.elrElections,
       'unclean election': counts.uncleanElections,
       'partition without a leader': counts.leaderless,
@@ -60,14 +60,14 @@ export class RarePaths {
       'replica quarantined': counts.quarantines,
       'metadata log continued from a snapshot': counts.raftSnapshots,
       'metadata snapshot fetched from another controller': counts.raftTransfers,
-      'records deleted by request': doneOf(history, 'delete-records'),
-      'retention limited': doneOf(history, 'retention'),
-      'leader election requested': doneOf(history, 'elect-leaders'),
-      'reassignment requested': doneOf(history, 'reassign'),
-      'reassignment cancelled': doneOf(history, 'cancel-reassignment'),
-      'idempotent batch repeated': repeatedOf(history),
-      'producer started new sequence numbers': renumberedOf(history),
-      'partitions added': doneOf(history, 'create-partitions'),
+      'records deleted by request': countDone(history, 'delete-records'),
+      'retention limited': countDone(history, 'retention'),
+      'leader election requested': countDone(history, 'elect-leaders'),
+      'reassignment requested': countDone(history, 'reassign'),
+      'reassignment cancelled': countDone(history, 'cancel-reassignment'),
+      'idempotent batch repeated': countRetried(history),
+      'producer started new sequence numbers': countRenumbered(history),
+      'partitions added': countDone(history, 'create-partitions'),
     }
   }
 
@@ -76,16 +76,16 @@ export class RarePaths {
   }
 }
 
-function doneOf(history: readonly Operation[], what: string): number {
+function countDone(history: readonly Operation[], what: string): number {
   return history.filter(({ kind, asked, outcome }) => kind === 'admin' && asked === what && outcome === 'ok').length
 }
 
 /** The number of acknowledged batches that were sent more than once. */
-function repeatedOf(history: readonly Operation[]): number {
+function countRetried(history: readonly Operation[]): number {
   return history.filter(({ numbered, outcome, connection }) => numbered && outcome === 'ok' && connection === -1).length
 }
 
-function renumberedOf(history: readonly Operation[]): number {
+function countRenumbered(history: readonly Operation[]): number {
   return history.filter(({ kind, numbered }) => kind === 'send' && numbered?.sequence === 0 && numbered.epoch > 0)
     .length
 }

@@ -1,9 +1,9 @@
 import { Draw, LIMIT_TABLE } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import { movePlanOf } from './move-plan.ts'
+import { drawMigrationPlan } from './migration-plan.ts'
 import { drawConsumers, SESSION_MS } from '../workload/consumers/plan.ts'
 import { drawPrograms } from '../workload/programs/plan.ts'
-import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import type { Plan } from './plan.ts'
 
 const S = 1_000_000
@@ -52,8 +52,11 @@ export function withPrograms(plan: Plan): Plan {
 }
 
 /** Turns a plan into one of random consumer programs. The nodes do as little as they can, so that a run is short. */
-export function withConsumers({ seed, nodes, properties }: Plan): Plan {
-  const consumers = drawConsumers(new Draw(new SeededRandom(`consumers/${seed}`)), nodes.length)
+export function withConsumers(
+  { seed, nodes, properties }: Plan,
+  drawGroup: typeof drawConsumers = drawConsumers,
+): Plan {
+  const consumers = drawGroup(new Draw(new SeededRandom(`consumers/${seed}`)), nodes.length)
   const [replicas, minInSync] = [String(nodes.length), String(Math.max(1, nodes.length - 1))]
   return {
     seed,
@@ -82,8 +85,8 @@ export function withConsumers({ seed, nodes, properties }: Plan): Plan {
       'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
     },
     clients: { count: 0, topics: [] },
-    network: CALM_NETWORK,
-    disk: CALM_DISK,
+    network: FAULTLESS_NETWORK,
+    disk: FAULTLESS_DISK,
     horizonUs: 0,
     acts: [],
     lost: [],
@@ -92,10 +95,10 @@ export function withConsumers({ seed, nodes, properties }: Plan): Plan {
 }
 
 /** Turns a plan into one in which the cluster copies a topic of its own. Everything that was acknowledged must be found in the copy. */
-export function withMove(plan: Plan): Plan {
+export function withMigration(plan: Plan): Plan {
   return {
     ...plan,
-    ...(losesElection(plan.seed) ? uncleanElection(brokersOf(plan)) : {}),
+    ...(losesElection(plan.seed) ? uncleanElection(brokerIds(plan)) : {}),
     isMoving: true,
     // With a small budget no response has room for the settings of two topics.
     limits: { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value },
@@ -114,10 +117,10 @@ export function withMove(plan: Plan): Plan {
 
 /** Whether the source of this seed's migration loses records in an election, which needs three brokers. */
 export function losesElection(seed: number): boolean {
-  return movePlanOf(seed).trap === 'source loses an election'
+  return drawMigrationPlan(seed).trap === 'source loses an election'
 }
 
-export function brokersOf({ nodes }: Plan): readonly number[] {
+export function brokerIds({ nodes }: Plan): readonly number[] {
   return nodes.filter(({ broker }) => broker).map(({ id }) => id)
 }
 

@@ -16,7 +16,7 @@ export class Recovery {
   }
 
   /** Returns the nodes that have recovered since the last call. */
-  look(): readonly number[] {
+  poll(): readonly number[] {
     const back = this.faultBudget.damagedNodes.filter((id) => this.hasEverything(this.cluster.node(id)))
     for (const id of back) this.faultBudget.recovered(id)
     return back
@@ -24,7 +24,7 @@ export class Recovery {
 
   /** Whether this node was damaged and does not have everything yet. */
   missing(id: number): boolean {
-    this.look()
+    this.poll()
     return this.faultBudget.damagedNodes.includes(id)
   }
 

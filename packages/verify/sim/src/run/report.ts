@@ -1,6 +1,6 @@
 import { countText } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
-import type { StoryLine } from './story.ts'
+import type { TraceLine } from './trace.ts'
 
 /** A violated invariant, and when it was violated. */
 export interface ViolationReport {
@@ -26,7 +26,7 @@ export interface RunReport {
   readonly paths: Readonly<Record<string, number>>
   readonly counts: RunCounts
   /** The last things that happened. Empty unless it was asked for or an invariant was violated. */
-  readonly story: readonly StoryLine[]
+  readonly trace: readonly TraceLine[]
 }
 
 /** What clients and nodes did. */

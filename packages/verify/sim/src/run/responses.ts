@@ -1,20 +1,20 @@
-import { checkHistory, checkLives, checkTransactions, type TopicLife } from '@millrace/history-checker'
+import { checkHistory, checkIncarnations, checkTransactions, type TopicIncarnation } from '@millrace/history-checker'
 import type { Workload } from '../workload/types.ts'
 import { withoutAcceptedLoss } from './accepted-loss.ts'
 import { withoutDamage } from './found-damage.ts'
 
 /** What has happened in a run that clients cannot know. */
-export interface Background {
+export interface GroundTruth {
   /** The times of accepted losses, by `topic-partition`. */
   readonly losses: ReadonlyMap<string, number>
   readonly isDamaged: boolean
-  readonly lives: readonly TopicLife[]
+  readonly incarnations: readonly TopicIncarnation[]
 }
 
 /** Checks all responses to clients in a run, and throws the first violation. */
 export function checkResponses(
   { history, ledger, recurring }: Workload,
-  { losses, isDamaged, lives }: Background,
+  { losses, isDamaged, incarnations }: GroundTruth,
 ): void {
   const [first] = checkHistory(withoutDamage(withoutAcceptedLoss(history, losses), isDamaged))
   if (first !== undefined) throw first
@@ -22,7 +22,7 @@ export function checkResponses(
   if (losses.size > 0 || isDamaged) return
   if (ledger !== null) checkTransactions(ledger)
   if (recurring === null) return
-  const isRecurring = ({ name }: TopicLife): boolean => recurring.names.includes(name)
-  const [contradiction] = checkLives(recurring.history, lives.filter(isRecurring))
+  const isRecurring = ({ name }: TopicIncarnation): boolean => recurring.names.includes(name)
+  const [contradiction] = checkIncarnations(recurring.history, incarnations.filter(isRecurring))
   if (contradiction !== undefined) throw contradiction
 }

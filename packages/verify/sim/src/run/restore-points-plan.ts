@@ -1,25 +1,13 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import type { BucketFaults } from '@millrace/sim-world'
 import { BUCKET_URL } from '../workload/restores/site-operator.ts'
 import { drawBucket } from '../workload/tiered/plan.ts'
-import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { drawFaultSequence } from './fault-sequence.ts'
 import type { Plan } from './plan.ts'
 
 const S = 1_000_000
 const HORIZON_US = 12 * S
-
-/** How a cluster is lost and restored. */
-export interface RestoresPlan {
-  readonly bucket: BucketFaults
-  /** The restore gets the bucket as it is at this time, or after the first backup if that is later. */
-  readonly lossUs: number
-  /** Instead, topics are deleted by mistake after the faults, and an earlier point is restored. */
-  readonly isMistake: boolean
-  /** The number of faults during each restore. With two entries, the restored cluster is lost too. */
-  readonly interruptions: readonly number[]
-}
 
 /** Turns a plan into one whose cluster takes restore points, and is then restored on other machines. */
 export function withRestorePoints(plan: Plan): Plan {
@@ -33,7 +21,7 @@ export function withRestorePoints(plan: Plan): Plan {
   return {
     ...plan,
     // Only a fast cluster commits several steps while a cut is taken.
-    ...(draw.chance(50) && { network: CALM_NETWORK, disk: CALM_DISK }),
+    ...(draw.chance(50) && { network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK }),
     restores: {
       bucket: drawBucket(draw),
       lossUs: draw.between(5 * S, HORIZON_US + 2 * S),

@@ -1,9 +1,12 @@
 import { overrideLimits } from '@millrace/base'
-import { loadInside } from '@millrace/server'
+import { preloadModules } from '@millrace/server'
 import { heldBackWork } from '../user/held-back.ts'
-import { movingTopics } from '../user/moving-topics.ts'
-import { drawPlan, type Plan } from './plan.ts'
-import { brokersOf } from './real-clients.ts'
+import { migrationWorkload } from '../user/moving-topics.ts'
+import { INPUT_TOPIC } from '../workload/groups/offset-committer.ts'
+import { drawPlan } from './draw-plan.ts'
+import { OffsetsRun } from './offsets-run.ts'
+import type { Plan } from './plan.ts'
+import { brokerIds } from './real-clients.ts'
 import type { RunReport } from './report.ts'
 import { RestoresRun } from './restores-run.ts'
 import type { ScenarioName } from './scenarios.ts'
@@ -12,8 +15,8 @@ import { tableValues } from './small-limits.ts'
 
 /** Options of a run. */
 export interface RunOptions {
-  /** How many lines of the story the report contains. The default is 0, and 60 if an invariant is violated. */
-  readonly storyLines?: number
+  /** How many lines of the trace the report contains. The default is 0, and 60 if an invariant is violated. */
+  readonly traceLines?: number
 }
 
 /** Runs a seed. Equal seeds give equal reports, except for the real time. */
@@ -25,26 +28,32 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   using _ = overrideLimits(tableValues(plan.limits))
   const simulation = await simulationOf(plan)
-  return await simulation.run(options.storyLines ?? 0)
+  return await simulation.run(options.traceLines ?? 0)
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
   const { restores } = plan
-  if ((plan.tiered ?? restores) !== undefined) await loadInside()
+  if ((plan.tiered ?? restores) !== undefined) await preloadModules()
   if (restores !== undefined)
     return new Simulation(
       plan,
       async () => undefined,
-      (_, parts) => new RestoresRun(plan, restores, parts),
+      (_, deps) => new RestoresRun(plan, restores, deps),
     )
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
   if (plan.hasOperators === true) {
     const { OperatorsRun } = await import('./operators-run.ts')
-    return new Simulation(plan, null, (_, parts) => new OperatorsRun(plan, parts))
+    return new Simulation(plan, null, (_, deps) => new OperatorsRun(plan, deps))
   }
+  if (plan.commitsOffsets === true)
+    return new Simulation(
+      plan,
+      (cluster) => cluster.createTopic(INPUT_TOPIC.name, INPUT_TOPIC),
+      (_, deps) => new OffsetsRun(deps),
+    )
   if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
   if (plan.isMoving !== true) return new Simulation(plan)
-  await loadInside()
-  return new Simulation(plan, movingTopics(plan.seed, brokersOf(plan)))
+  await preloadModules()
+  return new Simulation(plan, migrationWorkload(plan.seed, brokerIds(plan)))
 }

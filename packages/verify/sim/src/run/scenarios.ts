@@ -1,17 +1,17 @@
 import type { Draw } from '@millrace/base'
-import { type Act, hostOf } from './act.ts'
+import { type Action, hostOf } from './action.ts'
 import { PROGRAM_HOSTS } from '../workload/programs/plan.ts'
 import { drawCorrection, drawLargeError } from './wrong-clocks.ts'
 
 const S = 1_000_000
 
 /** A sequence of faults that has broken other systems, with random times and nodes. Without a name any of them. */
-export function drawScenario(draw: Draw, nodes: readonly number[], atUs: number, name?: ScenarioName): Act[] {
+export function drawScenario(draw: Draw, nodes: readonly number[], atUs: number, name?: ScenarioName): Action[] {
   return (name === undefined ? draw.pick(Object.values(FAULTS)) : SCENARIOS[name])(draw, nodes, atUs)
 }
 
 /** A rolling restart: one node after the other is stopped or killed, and comes back. */
-function rollingRestart(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function rollingRestart(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const kind = draw.pick(['stop', 'stop', 'kill'] as const)
   const gapUs = draw.between(1, 4) * S
   return nodes.map((node, at) => {
@@ -21,7 +21,7 @@ function rollingRestart(draw: Draw, nodes: readonly number[], atUs: number): Act
 }
 
 /** Failovers that follow each other faster than followers catch up (KIP-279). */
-function rapidFailovers(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function rapidFailovers(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const gapUs = draw.pick([100_000, 400_000, S])
   return Array.from({ length: draw.between(3, 8) }, (_, at) => ({
     kind: draw.pick(['kill', 'pause'] as const),
@@ -32,19 +32,19 @@ function rapidFailovers(draw: Draw, nodes: readonly number[], atUs: number): Act
 }
 
 /** All machines lose their power at once, perhaps twice. */
-function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
-  const once: Act = { kind: 'power-cut', atUs, forUs: draw.between(S / 10, 2 * S), nodes }
+function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const once: Action = { kind: 'power-cut', atUs, forUs: draw.between(S / 10, 2 * S), nodes }
   return draw.chance(50) ? [once] : [once, { ...once, atUs: atUs + once.forUs + draw.between(0, 2 * S) }]
 }
 
 /** One node is paused while records are written. Then another one loses its power, the rest is paused, and the first two must continue alone. This lost data in NATS. */
-function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)
   const others = nodes.filter((node) => node !== first)
   if (others.length === 0) return []
   const second = draw.pick(others)
   const rest = others.filter((node) => node !== second)
-  const acts: Act[] = [
+  const acts: Action[] = [
     { kind: 'pause', atUs, forUs: 5 * S, nodes: [first] },
     { kind: 'power-cut', atUs: atUs + 4 * S, forUs: S, nodes: [second] },
   ]
@@ -52,7 +52,7 @@ function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[]
 }
 
 /** A network partition in one direction, then in the other. */
-function oneWayPartitions(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function oneWayPartitions(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const hosts = nodes.map(hostOf)
   const one = draw.pick(hosts)
   const rest = hosts.filter((host) => host !== one)
@@ -65,7 +65,7 @@ function oneWayPartitions(draw: Draw, nodes: readonly number[], atUs: number): A
 }
 
 /** A node crashes repeatedly, mostly during its recovery. */
-function crashLoop(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function crashLoop(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const kind = draw.pick(['kill', 'power-cut'] as const)
   return Array.from({ length: draw.between(3, 6) }, (_, at) => ({
@@ -77,10 +77,10 @@ function crashLoop(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
 }
 
 /** One node after the other is separated from the rest but not from the clients, faster than elections end. Old leaders come back with uncommitted entries (figure 8 of the Raft paper). */
-function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const hosts = nodes.map(hostOf)
   const gapUs = draw.pick([S, 2 * S, 4 * S])
-  return Array.from({ length: draw.between(3, 6) }, (_, at): Act => {
+  return Array.from({ length: draw.between(3, 6) }, (_, at): Action => {
     const one = draw.pick(hosts)
     const forUs = draw.between(gapUs, 2 * gapUs)
     const to = hosts.filter((host) => host !== one)
@@ -89,9 +89,9 @@ function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Ac
 }
 
 /** Syncs fail, and the restarted process reads pages from the cache that are not on disk. Then the power fails ("Can Applications Recover from fsync Failures?", ATC '20). */
-function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
-  const failures = Array.from({ length: 3 }, (_, at): Act => ({
+  const failures = Array.from({ length: 3 }, (_, at): Action => ({
     kind: 'io-error',
     atUs: atUs + at * 300_000,
     node,
@@ -103,7 +103,7 @@ function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Act[] 
 }
 
 /** A node loses its power and comes back while it is separated from one other node (KIP-903). */
-function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const others = nodes.filter((other) => other !== node)
   if (others.length === 0) return []
@@ -116,7 +116,7 @@ function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number):
 }
 
 /** A full disk leaves two replicas in sync. One of them is restored from a backup, and the other one dies, so that only the outdated replica could lead. */
-function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const [full, last] = nodes.filter((other) => other !== node).sort(() => (draw.chance(50) ? 1 : -1))
   if (full === undefined || last === undefined) return []
@@ -129,16 +129,16 @@ function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Ac
 }
 
 /** The clock of a machine is wrong by days or years. Meanwhile its node may start again. */
-function wrongClock(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function wrongClock(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const jump = { kind: 'clock-jump', atUs, node, byMs: drawLargeError(draw) } as const
-  const restart: Act = { kind: 'kill', atUs: atUs + draw.between(0, S), forUs: draw.around(S / 2), nodes: [node] }
+  const restart: Action = { kind: 'kill', atUs: atUs + draw.between(0, S), forUs: draw.around(S / 2), nodes: [node] }
   return [jump, ...(draw.chance(70) ? [restart] : []), drawCorrection(draw, jump)]
 }
 
 /** Clients delete topics and create others with their names all the time (`BUSY_CLIENTS`), while disks are slow and controllers and coordinators move. */
-function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
-  const slow = nodes.map((node): Act => {
+function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
+  const slow = nodes.map((node): Action => {
     return { kind: 'slow-disk', atUs: atUs + draw.between(0, 6 * S), forUs: draw.between(S, 5 * S), node }
   })
   return [...slow, ...draw.pick([rollingRestart, isolatedLeaders])(draw, nodes, atUs + draw.between(0, 3 * S))]
@@ -148,9 +148,9 @@ function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
  * Routine operations (`operations.ts`), while nodes fail now and then. The first controller, whose file was the first, is chosen often. Its disk may
  * be replaced right after the cluster was created.
  */
-function operations(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function operations(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const anyNode = (): number => (draw.chance(35) ? (nodes[0] as number) : draw.pick(nodes))
-  const acts: Act[] = []
+  const acts: Action[] = []
   if (atUs === 0 && draw.chance(50))
     acts.push({ kind: 'wipe', atUs: draw.between(S / 10, 2 * S), forUs: draw.between(S / 10, S), node: anyNode() })
   for (let at = atUs + draw.between(2 * S, 4 * S); at < atUs + 12 * S; at += draw.between(S, 5 * S)) {
@@ -171,7 +171,7 @@ export function drawOperation(
   draw: Draw,
   nodes: readonly number[],
   on: { readonly atUs: number; readonly node: number },
-): Act {
+): Action {
   const { atUs, node } = on
   const lasting = { atUs, forUs: draw.between(S / 2, 6 * S) }
   const kind = draw.weighted({
@@ -185,7 +185,7 @@ export function drawOperation(
   })
   switch (kind) {
     case 'unmount':
-      return { kind, ...lasting, node, folder: draw.between(0, 2) }
+      return { kind, ...lasting, node, directory: draw.between(0, 2) }
     case 'second-node':
       return { kind, ...lasting, node, disk: draw.pick(['empty', 'copy']) }
     case 'new-address':
@@ -201,7 +201,7 @@ export function drawOperation(
 }
 
 /** Faults of any kind that the real client notices, also on its way to the brokers. */
-function realClients(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function realClients(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const forUs = draw.between(S, 8 * S)
   const kind = draw.weighted({ none: 20, known: 35, cut: 20, 'slow-disk': 10, 'disk-full': 15 })
@@ -223,12 +223,12 @@ function realClients(draw: Draw, nodes: readonly number[], atUs: number): Act[] 
 }
 
 /** Nodes start again, and look at what is in their log directories. */
-function restarts(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function restarts(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   return draw.pick([rollingRestart, powerCutOfAll])(draw, nodes, atUs + 3 * S)
 }
 
 /** A node is down until it has left the ISR. When it comes back, another one goes. */
-function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)
   const second = draw.pick(nodes.filter((node) => node !== first))
   const forUs = draw.between(2 * S, 5 * S)
@@ -239,22 +239,22 @@ function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[
 }
 
 /** Machines lose their power while syncs fail or logs are truncated. */
-function powerCuts(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function powerCuts(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const before = draw.pick([none, none, failedSyncs, rapidFailovers, isolatedLeaders])(draw, nodes, atUs)
   return [...before, ...powerCutOfAll(draw, nodes, atUs + draw.between(S, 5 * S))]
 }
 
 /** Brokers are fenced, register and return, some of them with restored disks. */
-function brokersComeAndGo(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function brokersComeAndGo(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const faults =
     nodes.length === 1 ? rollingRestart : draw.pick([rollingRestart, outagesInTurn, powerCutOfAll, restoredReplica])
   return faults(draw, nodes, atUs + draw.between(S, 3 * S))
 }
 
 /** Crashes and truncations while replicas move between disks, of which some are slow, full or broken. */
-function diskFaults(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+function diskFaults(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const on = { atUs: atUs + draw.between(0, 5 * S), forUs: draw.between(S, 3 * S), node: draw.pick(nodes) }
-  const fault = draw.pick<Act>([
+  const fault = draw.pick<Action>([
     { kind: 'slow-disk', ...on },
     { kind: 'disk-full', ...on },
     { kind: 'dead-directory', ...on, comesBack: 'whole' },
@@ -263,7 +263,7 @@ function diskFaults(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
   return [...(draw.chance(50) ? [fault] : []), ...crashes(draw, nodes, atUs + draw.between(2 * S, 5 * S))]
 }
 
-function none(): Act[] {
+function none(): Action[] {
   return []
 }
 
@@ -303,9 +303,13 @@ const SCENARIOS = {
   'damaged-files': none,
   'lasting-fault': none,
   'held-back': none,
+  offsets: none,
   consumers: none,
+  'stalled-consumers': none,
   queues: none,
+  'queue-races': none,
   tiered: none,
+  'tier-handovers': none,
   restores: none,
   clocks: none,
   mixed: none,

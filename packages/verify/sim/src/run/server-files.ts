@@ -1,6 +1,7 @@
+import { getOrInsert } from '@millrace/base'
 import { type NodeConfig, readNodeConfig } from '@millrace/server'
-import { hostOf } from './act.ts'
-import { type FileChanges, propertiesOf } from './node-properties.ts'
+import { hostOf } from './action.ts'
+import { type FileChanges, formatProperties } from './node-properties.ts'
 import type { Plan } from './plan.ts'
 
 const FIRST_PORT = 9093
@@ -10,7 +11,7 @@ export class ServerFiles implements FileChanges {
   areComplete = false
   private readonly plan: Plan
   private readonly ports = new Map<number, number>()
-  private readonly folders = new Map<number, string>()
+  private readonly directories = new Map<number, string>()
   private readonly configs = new Map<number, NodeConfig>()
 
   constructor(plan: Plan) {
@@ -19,9 +20,7 @@ export class ServerFiles implements FileChanges {
 
   /** What the node reads if it starts now. */
   configOf(id: number): NodeConfig {
-    let config = this.configs.get(id)
-    if (config === undefined) this.configs.set(id, (config = this.read(id, hostOf(id))))
-    return config
+    return getOrInsert(this.configs, id, () => this.read(id, hostOf(id)))
   }
 
   /** What another machine reads if it has a copy of the file. */
@@ -34,7 +33,7 @@ export class ServerFiles implements FileChanges {
   }
 
   logDirs(id: number): string | null {
-    return this.folders.get(id) ?? null
+    return this.directories.get(id) ?? null
   }
 
   /** The nodes that the file of a node names as controllers. */
@@ -44,21 +43,21 @@ export class ServerFiles implements FileChanges {
 
   /** Gives a controller another address. Files that name it are changed, and name all controllers from now on. */
   move(id: number): void {
-    if (this.plan.founders?.includes(id) === true) this.areComplete = true
+    if (this.plan.initialVoters?.includes(id) === true) this.areComplete = true
     this.ports.set(id, this.controllerPort(id) + 10)
     this.configs.clear()
   }
 
   /** Prepends a directory to `log.dirs`. Returns false if there is one already. */
-  addFolder(id: number): boolean {
-    if (this.folders.has(id)) return false
-    this.folders.set(id, ['/first', ...this.configOf(id).logDirs].join())
+  addDirectory(id: number): boolean {
+    if (this.directories.has(id)) return false
+    this.directories.set(id, ['/first', ...this.configOf(id).logDirs].join())
     this.configs.delete(id)
     return true
   }
 
   private read(id: number, host: string): NodeConfig {
-    const { config, problems } = readNodeConfig(propertiesOf(this.plan, id, { changes: this, host }), host)
+    const { config, problems } = readNodeConfig(formatProperties(this.plan, id, { changes: this, host }), host)
     if (config === null) throw new Error(problems.map(({ message }) => message).join('\n'))
     return config
   }

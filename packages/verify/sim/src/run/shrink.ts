@@ -1,5 +1,6 @@
 import type { ProgramPlan } from '../workload/programs/plan.ts'
-import { CALM_DISK, CALM_NETWORK, type Plan } from './plan.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
+import type { Plan } from './plan.ts'
 
 /** Resolves with true if a reduced plan still violates the same invariant. */
 export type StillFails = (plan: Plan) => Promise<boolean>
@@ -16,11 +17,11 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
     return true
   }
   if (atUs < best.horizonUs) await attempt(until(best, atUs))
-  for (const kind of new Set(best.acts.map((act) => act.kind)))
-    await attempt({ ...best, acts: best.acts.filter((act) => act.kind !== kind) })
+  for (const kind of new Set(best.acts.map((action) => action.kind)))
+    await attempt({ ...best, acts: best.acts.filter((action) => action.kind !== kind) })
   await attempt({ ...best, lost: [] })
-  await attempt({ ...best, network: CALM_NETWORK })
-  await attempt({ ...best, disk: CALM_DISK })
+  await attempt({ ...best, network: FAULTLESS_NETWORK })
+  await attempt({ ...best, disk: FAULTLESS_DISK })
   await attempt({ ...best, nodes: best.nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: 0 })) })
   await ddmin(Object.entries(best.limits ?? {}), (kept) => attempt({ ...best, limits: Object.fromEntries(kept) }))
   await reduceClients(() => best, attempt)
@@ -37,7 +38,11 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
 
 /** Removes the faults after the violation. The faults must end after the violation, because the phase without faults starts then. */
 function until(plan: Plan, atUs: number): Plan {
-  return { ...plan, horizonUs: Math.min(plan.horizonUs, atUs + 1), acts: plan.acts.filter((act) => act.atUs <= atUs) }
+  return {
+    ...plan,
+    horizonUs: Math.min(plan.horizonUs, atUs + 1),
+    acts: plan.acts.filter((action) => action.atUs <= atUs),
+  }
 }
 
 async function reduceClients(current: () => Plan, attempt: (plan: Plan) => Promise<boolean>): Promise<void> {

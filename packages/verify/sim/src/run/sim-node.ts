@@ -2,7 +2,7 @@ import type { FatalCode, Random, World } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import {
-  type Life,
+  type Incarnation,
   type Network,
   type Schedule,
   type SimClock,
@@ -25,13 +25,13 @@ export interface Machine {
 }
 
 /** What the machines of a run share. */
-export interface Surroundings {
+export interface SimNodeDeps {
   readonly schedule: Schedule
   readonly network: Network
 }
 
 /** How a process exited. */
-export type NodeEnd =
+export type NodeExit =
   | { readonly how: 'killed' | 'power-cut' | 'stopped' }
   /** The node called `World.fatal`. */
   | { readonly how: 'fatal'; readonly code: FatalCode; readonly cause: unknown }
@@ -41,28 +41,28 @@ export type NodeEnd =
 /** Is called when something happens to a node. */
 export interface NodeWatcher {
   /** A process starts. It gets the returned world. */
-  spawned(node: SimNode, life: Life, world: World): World
+  spawned(node: SimNode, incarnation: Incarnation, world: World): World
   started(node: SimNode, running: Node): void
   ready(node: SimNode): void
-  ended(node: SimNode, life: Life, end: NodeEnd): void
+  ended(node: SimNode, incarnation: Incarnation, end: NodeExit): void
   line(node: SimNode, level: string, text: string): void
 }
 
 /** One node of the cluster: a machine, and the process that runs on it, if there is one. */
 export class SimNode {
   readonly machine: Machine
-  life: Life | null = null
+  incarnation: Incarnation | null = null
   /** Null until `startNode` has returned. */
   running: Node | null = null
   isReady = false
   stopping = false
   incarnations = 0
-  private readonly around: Surroundings
+  private readonly deps: SimNodeDeps
   private readonly watcher: NodeWatcher
 
-  constructor(machine: Machine, around: Surroundings, watcher: NodeWatcher) {
+  constructor(machine: Machine, deps: SimNodeDeps, watcher: NodeWatcher) {
     this.machine = machine
-    this.around = around
+    this.deps = deps
     this.watcher = watcher
   }
 
@@ -71,85 +71,85 @@ export class SimNode {
   }
 
   get paused(): boolean {
-    return this.life?.paused === true
+    return this.incarnation?.paused === true
   }
 
-  /** Starts a process. Call it in an event of another life. */
+  /** Starts a process. Call it in an event of another incarnation. */
   spawn(): void {
-    const { schedule, network } = this.around
+    const { schedule, network } = this.deps
     const { host, storage, clock, random, config } = this.machine
     this.incarnations++
     network.power(host, true)
-    const life = schedule.newLife(`n${this.id}#${this.incarnations}`)
-    this.life = life
+    const incarnation = schedule.newIncarnation(`n${this.id}#${this.incarnations}`)
+    this.incarnation = incarnation
     const world = simWorld({
       schedule,
-      life,
+      incarnation,
       host,
       clock,
       storage,
       network,
       random: random.fork('incarnation'),
       log: new SimLogger((level, text) => this.watcher.line(this, level, text)),
-      fatal: (code, cause) => this.died(life, { how: 'fatal', code, cause }),
+      fatal: (code, cause) => this.died(incarnation, { how: 'fatal', code, cause }),
     })
     let node: Node | null = null
     // A simulated cluster that copies topics copies its own, as a user to whom quotas apply.
     const openSource = async (): Promise<Client> =>
       (await (node as Node).openCluster()).clientAs({ principal: READER, host })
     const isCopying = config.properties.has('migration.source.config')
-    startNode(this.watcher.spawned(this, life, world), config, isCopying ? { openSource } : {}).then(
+    startNode(this.watcher.spawned(this, incarnation, world), config, isCopying ? { openSource } : {}).then(
       (running) => {
         node = running
-        this.serves(life, running)
+        this.serves(incarnation, running)
       },
-      (cause: unknown) => this.died(life, { how: 'refused', cause }),
+      (cause: unknown) => this.died(incarnation, { how: 'refused', cause }),
     )
   }
 
-  private serves(life: Life, running: Node): void {
-    if (life.over) return
+  private serves(incarnation: Incarnation, running: Node): void {
+    if (incarnation.over) return
     this.running = running
     this.watcher.started(this, running)
     running.ready.then(
       () => {
-        if (life.over) return
+        if (incarnation.over) return
         this.isReady = true
         this.watcher.ready(this)
       },
-      (cause: unknown) => this.died(life, { how: 'refused', cause }),
+      (cause: unknown) => this.died(incarnation, { how: 'refused', cause }),
     )
   }
 
-  private died(life: Life, end: NodeEnd): void {
-    if (!life.over) this.end(end)
+  private died(incarnation: Incarnation, end: NodeExit): void {
+    if (!incarnation.over) this.end(end)
   }
 
   /** Kills the process. A power cut also loses the memory of the machine. */
-  end(end: NodeEnd): void {
-    const { life } = this
-    if (life === null) return
-    this.life = null
+  end(end: NodeExit): void {
+    const { incarnation } = this
+    if (incarnation === null) return
+    this.incarnation = null
     this.running = null
     this.isReady = false
     this.stopping = false
     // A machine without power does not close its connections.
-    if (end.how === 'power-cut') this.around.network.power(this.machine.host, false)
-    this.around.schedule.end(life)
+    if (end.how === 'power-cut') this.deps.network.power(this.machine.host, false)
+    this.deps.schedule.end(incarnation)
     if (end.how === 'power-cut') this.machine.storage.powerCut()
     else this.machine.storage.killed()
-    this.watcher.ended(this, life, end)
+    this.watcher.ended(this, incarnation, end)
   }
 
   /** Stops the process cleanly. A process that is still starting is killed, as a supervisor would do. */
   stop(): void {
-    const { life, running } = this
-    if (life === null || this.stopping) return
+    const { incarnation, running } = this
+    if (incarnation === null || this.stopping) return
     if (running === null) return this.end({ how: 'killed' })
     this.stopping = true
     running.stop().then(
-      () => this.died(life, { how: 'stopped' }),
-      (cause: unknown) => this.died(life, { how: 'refused', cause }),
+      () => this.died(incarnation, { how: 'stopped' }),
+      (cause: unknown) => this.died(incarnation, { how: 'refused', cause }),
     )
   }
 }

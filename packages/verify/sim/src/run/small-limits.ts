@@ -1,14 +1,6 @@
 import { Draw, LIMIT_TABLE, type LimitName, type LimitValues } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import type { Plan } from './plan.ts'
-
-/** The limits that are smaller in a run than in production. */
-export type SmallLimits = LimitValues & {
-  /** `queued.max.request.bytes`. */
-  readonly requestBudgetBytes?: number
-  /** The maximum stack depth of a node. */
-  readonly stackFrames?: number
-}
+import type { Plan, SmallLimits } from './plan.ts'
 
 const SMALL_PERCENT = 50
 /** The shares of the table that a plan shrinks. With few small limits the others do not hide their effects. */
@@ -43,7 +35,7 @@ export function withSmallLimits(plan: Plan): Plan {
   const values = Object.entries(rows).flatMap(([name, { value, min }]) => {
     if (plan.lasting?.isBusy === true && FOR_STEADY_LOAD.has(name)) return []
     const own = drawOf(name)
-    return own.chance(percent) ? [[name, drawSmall(own, min, Math.min(value / 2, largestOf(name)))]] : []
+    return own.chance(percent) ? [[name, drawSmall(own, min, Math.min(value / 2, maxReachable(name)))]] : []
   })
   const limits = { ...(Object.fromEntries(values) as SmallLimits), ...plan.limits }
   if (!draw.chance(SMALL_STACK_PERCENT)) return { ...plan, limits }
@@ -53,7 +45,7 @@ export function withSmallLimits(plan: Plan): Plan {
 }
 
 /** A run does not reach a limit above this. */
-function largestOf(name: string): number {
+function maxReachable(name: string): number {
   if (name.endsWith('Us')) return 30_000_000
   return /Bytes(PerLog)?$/.test(name) ? 65_536 : 8
 }

@@ -1,11 +1,11 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import { drawTiered } from '../workload/tiered/plan.ts'
-import type { Act } from './act.ts'
-import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
-import type { Plan } from './plan.ts'
+import { drawTiered, type TieredPlan } from '../workload/tiered/plan.ts'
+import type { Action } from './action.ts'
+import { drawAction, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
+import type { Plan, SmallLimits } from './plan.ts'
 import { drawScenario } from './scenarios.ts'
-import type { SmallLimits } from './small-limits.ts'
 
 const S = 1_000_000
 const HORIZON_US = 18 * S
@@ -18,7 +18,7 @@ export function electsUncleanly(seed: number): boolean {
 }
 
 /** Turns a plan into one whose topics are tiered. */
-export function withTiers(plan: Plan): Plan {
+export function withTiers(plan: Plan): Plan & { readonly tiered: TieredPlan } {
   const random = new SeededRandom(`tiered/${plan.seed}`)
   const replicas = Math.min(3, plan.nodes.filter(({ broker }) => broker).length)
   const usual = { replicas, minInSync: Math.max(1, replicas - 1) }
@@ -37,8 +37,22 @@ export function withTiers(plan: Plan): Plan {
     clients: { count: 0, topics: tiered.topics.map(({ name, partitions }) => ({ name, partitions, ...shape })) },
     limits: drawLimits(new Draw(random.fork('limits'))),
     horizonUs: HORIZON_US,
-    acts: drawActs(new Draw(random.fork('acts')), plan),
+    acts: drawActions(new Draw(random.fork('acts')), plan),
     lost: [],
+  }
+}
+
+/** Leaders change all the time, on links so slow that the commit of an upload is often on its way meanwhile. No node fails. */
+export function withTierHandovers(plan: Plan): Plan {
+  const usual = withTiers(plan)
+  const steps = Array.from({ length: 24 }, (_, at) => ({ do: 'reassign', atUs: 6 * S + (at * S) / 2 }) as const)
+  return {
+    ...usual,
+    tiered: { ...usual.tiered, steps },
+    properties: { ...usual.properties, 'remote.log.roll.ms': '500', 'remote.log.manager.task.interval.ms': '200' },
+    network: { ...FAULTLESS_NETWORK, delayMinUs: 20_000, delayMeanUs: 10_000 },
+    disk: FAULTLESS_DISK,
+    acts: [],
   }
 }
 
@@ -49,7 +63,7 @@ const QUICK_FENCING = {
   'replica.lag.time.max.ms': '1500',
 }
 
-function drawActs(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
+function drawActions(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
   const options: FaultSequenceOptions = {
     nodes: nodes.map(({ id }) => id),
     clients: ['writer', 'reader'],
@@ -59,19 +73,19 @@ function drawActs(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
     without: ['damage'],
     scenario: electsUncleanly(seed) ? 'unclean-elections' : undefined,
   }
-  const wipes = draw.chance(30) ? [drawAct(draw, options, 'wipe', draw.between(8 * S, options.toUs))] : []
+  const wipes = draw.chance(30) ? [drawAction(draw, options, 'wipe', draw.between(8 * S, options.toUs))] : []
   const isLayered = !electsUncleanly(seed) && draw.chance(60)
   const failovers = isLayered
     ? drawScenario(draw, options.nodes, draw.between(5 * S, 10 * S), draw.pick(FAILOVERS))
     : []
   return [...drawFaultSequence(draw, options), ...wipes, ...failovers]
-    .filter((act) => act.atUs < HORIZON_US && !delaysRetention(act))
+    .filter((action) => action.atUs < HORIZON_US && !delaysRetention(action))
     .toSorted((a, b) => a.atUs - b.atUs)
 }
 
 /** After a large jump of its clock a broker holds retention back for longer than a run takes. */
-function delaysRetention(act: Act): boolean {
-  return act.kind === 'clock-jump' && Math.abs(act.byMs) > 2_000
+function delaysRetention(action: Action): boolean {
+  return action.kind === 'clock-jump' && Math.abs(action.byMs) > 2_000
 }
 
 function drawProperties(draw: Draw): Plan['properties'] {

@@ -1,7 +1,8 @@
 import { Draw, LIMIT_TABLE } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
+import { drawStalledConsumers } from '../workload/consumers/plan.ts'
 import { withLastingFault } from './lasting-plan.ts'
-import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from './faultless.ts'
 import { withWrongClocks } from './clocks-plan.ts'
 import { withDamagedFiles } from './damaged-files.ts'
 import { withDiskMoves } from './disk-moves.ts'
@@ -9,12 +10,12 @@ import { withDividedDecisions } from './divided-decisions.ts'
 import { withForeignFiles } from './foreign-files.ts'
 import { withDrawnNames } from './names.ts'
 import type { Plan, TopicPlan } from './plan.ts'
-import { withQueues } from './queues-plan.ts'
-import { withConsumers, withMove, withPrograms } from './real-clients.ts'
+import { withQueueRaces, withQueues } from './queues-plan.ts'
+import { withConsumers, withMigration, withPrograms } from './real-clients.ts'
 import { withRestores, withSlowBackups } from './restore-plans.ts'
 import { withRestorePoints } from './restore-points-plan.ts'
 import type { ScenarioName } from './scenarios.ts'
-import { withTiers } from './tiered-plan.ts'
+import { withTierHandovers, withTiers } from './tiered-plan.ts'
 
 type Variation = (plan: Plan) => Plan
 
@@ -40,12 +41,15 @@ const DISK_BASES: readonly Variation[] = [
 
 /** What scenarios change besides the faults. */
 const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
-  migration: withMove,
+  migration: withMigration,
   'real-clients': withPrograms,
   consumers: withConsumers,
+  'stalled-consumers': (plan) => withConsumers(plan, drawStalledConsumers),
   operators: withOperators,
   queues: withQueues,
+  'queue-races': (plan) => withQueueRaces(withoutFaultsAndClients(plan)),
   tiered: withTiers,
+  'tier-handovers': withTierHandovers,
   restores: withRestorePoints,
   clocks: withWrongClocks,
   'lasting-fault': withLastingFault,
@@ -64,12 +68,11 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   windows: (plan) => onSystem(plan, 'windows'),
   'damaged-files': withDamagedFiles,
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
-  'held-back': (plan) => ({
-    ...until(plan, 0),
-    network: CALM_NETWORK,
-    disk: CALM_DISK,
-    clients: { count: 0, topics: [] },
-    holdsBack: true,
+  'held-back': (plan) => ({ ...withoutFaultsAndClients(plan), holdsBack: true }),
+  offsets: (plan) => ({
+    ...withoutFaultsAndClients(plan),
+    properties: { ...plan.properties, 'flush.mode': 'fsync', 'transaction.state.log.num.partitions': '2' },
+    commitsOffsets: true,
   }),
 }
 
@@ -94,7 +97,7 @@ export function scenarioOfMixed(seed: number): ScenarioName | undefined {
 }
 
 /** Completes a plan. Each variation has random numbers of its own, so a new one leaves the rest of the plan as it is. */
-export function varied(plan: Plan, scenario?: ScenarioName): Plan {
+export function applyVariations(plan: Plan, scenario?: ScenarioName): Plan {
   if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
   const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
   return OF_RANDOM_PLANS.reduce((before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before), plan)
@@ -108,10 +111,10 @@ function withNewTopics(plan: Plan): Plan {
   const first = plan.clients.topics[0] as TopicPlan
   const topics = Array.from({ length: 8 }, (_, at) => ({ ...first, name: `topic-${at + 1}`, partitions: 3 }))
   return {
-    ...until({ ...plan, acts: plan.acts.map((act) => ({ ...act, atUs: act.atUs + 5 * S })) }, 10 * S),
+    ...until({ ...plan, acts: plan.acts.map((action) => ({ ...action, atUs: action.atUs + 5 * S })) }, 10 * S),
     clients: { ...plan.clients, topics },
-    network: { ...CALM_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
-    disk: { ...CALM_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
+    network: { ...FAULTLESS_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
+    disk: { ...FAULTLESS_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
   }
 }
 
@@ -137,7 +140,7 @@ function withOperators(plan: Plan): Plan {
   const clients = { count: 2, topics, rates: { thinkMeanUs: 200_000, adminMeanUs: 0, groups: 0 } }
   // With a small budget no response has room for the settings of several topics.
   const limits = { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value }
-  return { ...until(plan, 25 * S), clients, limits, disk: CALM_DISK, hasOperators: true }
+  return { ...until(plan, 25 * S), clients, limits, disk: FAULTLESS_DISK, hasOperators: true }
 }
 
 /** The balancer reacts within the length of a fault, so that it starts and cancels moves while nodes fail. */
@@ -158,6 +161,10 @@ function withBalancer(plan: Plan): Plan {
 function onSystem(plan: Plan, system: NonNullable<Plan['system']>): Plan {
   const properties = { ...plan.properties, 'flush.mode': 'fsync' }
   return { ...withDrawnNames(until(plan, 25 * S)), properties, system, ignoresCase: true }
+}
+
+function withoutFaultsAndClients(plan: Plan): Plan {
+  return { ...until(plan, 0), network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK, clients: { count: 0, topics: [] } }
 }
 
 function withTopics(plan: Plan, changes: Partial<TopicPlan>): Plan {

@@ -4,7 +4,7 @@ import { runSeed } from './run.ts'
 
 process.on('message', ({ seed, scenario }: Job) => {
   runSeed(seed, scenario).then(
-    (report) => tell(report),
+    (report) => sendToParent(report),
     (error: unknown) => {
       process.stderr.write(`seed ${seed}: ${error instanceof Error ? error.stack : String(error)}\n`)
       process.exit(1)
@@ -15,10 +15,10 @@ process.on('message', ({ seed, scenario }: Job) => {
 // The simulation lets the event loop run after some thousand events, so this also runs during a seed. It shows that the process does not hang.
 setInterval(() => {
   const { user, system } = process.cpuUsage()
-  tell((user + system) / 1000)
+  sendToParent((user + system) / 1000)
 }, 5_000).unref()
 
 /** The command line may exit while this process still runs a seed. */
-function tell(message: object | number): void {
+function sendToParent(message: object | number): void {
   process.send?.(message, undefined, undefined, (error) => error !== null && process.exit(1))
 }

@@ -1,16 +1,16 @@
 import type { Draw } from '@millrace/base'
-import type { Act } from './act.ts'
+import type { Action } from './action.ts'
 
 const S = 1_000_000
 const DAY_MS = 86_400_000
 const PERCENT = 25
 
 /** Whether no clock in the plan is ever wrong by a day. */
-export function hasGoodClocks({ acts }: { readonly acts: readonly Act[] }): boolean {
-  return !acts.some((act) => act.kind === 'clock-jump' && Math.abs(act.byMs) >= DAY_MS)
+export function hasGoodClocks({ acts }: { readonly acts: readonly Action[] }): boolean {
+  return !acts.some((action) => action.kind === 'clock-jump' && Math.abs(action.byMs) >= DAY_MS)
 }
 
-type ClockJump = Act & { readonly kind: 'clock-jump' }
+type ClockJump = Action & { readonly kind: 'clock-jump' }
 
 /** An error of days or years. */
 export function drawLargeError(draw: Draw): number {

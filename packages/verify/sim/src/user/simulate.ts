@@ -1,4 +1,6 @@
-import { CALM_DISK, CALM_NETWORK, drawPlan, type Plan } from '../run/plan.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../run/faultless.ts'
+import type { Plan } from '../run/plan.ts'
+import { drawPlan } from '../run/draw-plan.ts'
 import type { RunReport } from '../run/report.ts'
 import { Simulation } from '../run/simulation.ts'
 import type { SimulatedCluster } from './user-workload.ts'
@@ -41,6 +43,6 @@ function planFor(seed: number, nodes: number, faults: boolean): Plan {
     const clients = { count: 0, topics: [] }
     return faults
       ? { ...plan, clients }
-      : { ...plan, clients, network: CALM_NETWORK, disk: CALM_DISK, acts: [], lost: [] }
+      : { ...plan, clients, network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK, acts: [], lost: [] }
   }
 }

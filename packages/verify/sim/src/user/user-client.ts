@@ -6,7 +6,7 @@ import { fetchFrom } from '../workload/fetch-request.ts'
 import { readFetched } from '../workload/fetched.ts'
 import { encodeValues } from '../workload/produce-batch.ts'
 
-const AGAIN_US = 100_000
+const RETRY_US = 100_000
 const TIMEOUT_MS = 5_000
 /** The first version that returns the high watermark to every client and supports all codecs. */
 const FETCH_SINCE = 10
@@ -35,10 +35,10 @@ export class UserClient {
     const topic = { name, numPartitions: partitions, replicationFactor: replicas, assignments: [], configs }
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS, validateOnly: false }
     for (;;) {
-      const response = await this.ask(CreateTopicsApi, -1, request)
+      const response = await this.request(CreateTopicsApi, -1, request)
       const error = response?.topics[0]?.errorCode
       if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
-      await this.again()
+      await this.backOff()
     }
   }
 
@@ -55,13 +55,13 @@ export class UserClient {
     }
     for (;;) {
       operation.copies = (operation.copies ?? 0) + 1
-      const response = await this.ask(ProduceApi, this.leaderOf(topic, partition), request)
+      const response = await this.request(ProduceApi, this.leaderOf(topic, partition), request)
       const answer = response?.responses[0]?.partitionResponses[0]
       if (answer?.errorCode === ErrorCode.NONE) {
         this.end(operation, answer.baseOffset)
         return answer.baseOffset
       }
-      await this.again()
+      await this.backOff()
     }
   }
 
@@ -70,10 +70,10 @@ export class UserClient {
     const values: string[] = []
     for (let at = from; ;) {
       const request = fetchFrom({ topic, partition }, at)
-      const response = await this.ask(FetchApi, this.leaderOf(topic, partition), request, FETCH_SINCE)
+      const response = await this.request(FetchApi, this.leaderOf(topic, partition), request, FETCH_SINCE)
       const answer = response?.responses[0]?.partitions[0]
       if (answer?.errorCode !== ErrorCode.NONE) {
-        await this.again()
+        await this.backOff()
         continue
       }
       const fetched = readFetched(answer.records, at)
@@ -99,7 +99,7 @@ export class UserClient {
       connection: -1,
       timestampMs: this.client.nowMs,
     }
-    this.client.crowd.begun(operation)
+    this.client.context.begun(operation)
     return operation
   }
 
@@ -107,7 +107,7 @@ export class UserClient {
     for (const value of operation.values) value.offset = offset
     operation.outcome = 'ok'
     operation.endedUs = this.client.nowUs
-    this.client.crowd.ended(operation)
+    this.client.context.ended(operation)
   }
 
   private leaderOf(topic: string, partition: number): number | null {
@@ -115,16 +115,16 @@ export class UserClient {
   }
 
   /** Asks one broker, or any if `broker` is -1. Resolves with null if there is no connection or no response. */
-  private ask<Q, R>(api: Api<Q, R>, broker: number | null, request: Q, floor = 0): Promise<R | null> {
+  private request<Q, R>(api: Api<Q, R>, broker: number | null, request: Q, floor = 0): Promise<R | null> {
     const { view, connections } = this.client
     const address = broker === -1 ? view.anyAddress() : broker === null ? null : view.addressOf(broker)
     const connection = address === null ? null : connections.to(address)
     if (connection === null) return Promise.resolve(null)
-    return new Promise((resolve) => connection.ask(api, connection.version(api, floor), request, resolve))
+    return new Promise((resolve) => connection.request(api, connection.version(api, floor), request, resolve))
   }
 
-  private again(): Promise<void> {
-    this.client.view.doubt()
-    return new Promise((resolve) => this.client.after(AGAIN_US, resolve))
+  private backOff(): Promise<void> {
+    this.client.view.invalidate()
+    return new Promise((resolve) => this.client.after(RETRY_US, resolve))
   }
 }

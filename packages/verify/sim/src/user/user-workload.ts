@@ -1,8 +1,8 @@
 import { Draw } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
 import { SimClock } from '@millrace/sim-world'
-import type { Bench, Workload } from '../workload/types.ts'
-import { type Crowd, SimClient } from '../workload/client.ts'
+import { type SimEnv, type WorkloadContext, SimClient } from '../workload/client.ts'
+import type { Workload } from '../workload/types.ts'
 import { Administrator, type AdminRequest } from '../workload/administrator.ts'
 import { Elector } from '../workload/elector.ts'
 import { drawRates, type WorkloadOptions } from '../workload/shape.ts'
@@ -36,17 +36,17 @@ export interface SimulatedCluster {
 const CONNECTIONS_OF_A_CLIENT = 100_000
 
 /** What a user's workload needs. */
-export interface UserLoadParts {
-  readonly bench: Bench
-  readonly options: Pick<WorkloadOptions, 'bootstrap' | 'told'>
+export interface UserLoadDeps {
+  readonly env: SimEnv
+  readonly options: Pick<WorkloadOptions, 'bootstrap' | 'onOperationEnded'>
   readonly brokers: number
   readonly run: (cluster: SimulatedCluster) => Promise<void>
   readonly failed: (cause: unknown) => void
 }
 
 /** Runs a user's workload instead of the simulator's clients. Its operations are checked in the same way. */
-export class UserWorkload implements Workload, Crowd, SimulatedCluster {
-  readonly bench: Bench
+export class UserWorkload implements Workload, WorkloadContext, SimulatedCluster {
+  readonly env: SimEnv
   readonly bootstrap
   readonly epochMs = new SimClock({ nowUs: 0 }).wallMs()
   readonly rates
@@ -58,29 +58,29 @@ export class UserWorkload implements Workload, Crowd, SimulatedCluster {
   readonly healed: Promise<void>
   readonly warnings = new Set<string>()
   progress = 0
-  private readonly parts: UserLoadParts
+  private readonly deps: UserLoadDeps
   private readonly client: UserClient
   private operators = 0
   private over = false
   private waiting: (() => void) | null = null
   private heal: () => void = () => undefined
 
-  constructor(parts: UserLoadParts) {
-    const { bench, options } = parts
-    this.parts = parts
-    this.bench = bench
+  constructor(deps: UserLoadDeps) {
+    const { env, options } = deps
+    this.deps = deps
+    this.env = env
     this.bootstrap = options.bootstrap
-    const random = bench.random.fork('user')
+    const random = env.random.fork('user')
     this.rates = { ...drawRates(new Draw(random.fork('rates'))), requestTimeoutUs: 3_000_000 }
     this.healed = new Promise((resolve) => (this.heal = resolve))
     this.client = new UserClient(new SimClient(this, { host: 'user', name: 'user', random, firstConnection: 0 }))
   }
 
   start(): void {
-    this.parts.run(this).then(
+    this.deps.run(this).then(
       () => this.finish(),
       (cause: unknown) => {
-        this.parts.failed(cause)
+        this.deps.failed(cause)
         this.finish()
       },
     )
@@ -116,7 +116,7 @@ export class UserWorkload implements Workload, Crowd, SimulatedCluster {
 
   private newOperator(): SimClient {
     const name = `operator.${++this.operators}`
-    const random = this.bench.random.fork(name)
+    const random = this.env.random.fork(name)
     const firstConnection = this.operators * CONNECTIONS_OF_A_CLIENT
     return new SimClient(this, { host: 'operator', name, random, firstConnection })
   }
@@ -127,11 +127,11 @@ export class UserWorkload implements Workload, Crowd, SimulatedCluster {
 
   ended(operation: Operation): void {
     this.progress++
-    this.parts.options.told?.(operation)
+    this.deps.options.onOperationEnded?.(operation)
   }
 
   createTopic(name: string, options: Partial<TopicOptions> = {}): Promise<void> {
-    const { partitions = 1, replicas = Math.min(3, this.parts.brokers) } = options
+    const { partitions = 1, replicas = Math.min(3, this.deps.brokers) } = options
     return this.client.createTopic(name, {
       partitions,
       replicas,
@@ -152,16 +152,16 @@ export class UserWorkload implements Workload, Crowd, SimulatedCluster {
   }
 
   startProcess(name: string): SimulatedProcess {
-    const { bench, bootstrap, epochMs } = this
+    const { env, bootstrap, epochMs } = this
     const ignore = (): void => undefined
     return new ClientProcess({
-      bench,
+      env,
       bootstrap,
       epochMs,
       host: name,
       name,
       errorsPer1000: () => 0,
-      tell: ignore,
+      trace: ignore,
       connecting: ignore,
     })
   }

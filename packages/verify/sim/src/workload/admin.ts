@@ -19,7 +19,7 @@ const TOPIC_RESOURCE = 2
 const SET = 0
 const MAX_PARTITIONS = 6
 const MAX_TOPICS = 5
-const AGAIN_US = 300_000
+const RETRY_US = 300_000
 
 /** An admin request, and how its response is read. */
 interface Request<Q, R> {
@@ -33,18 +33,18 @@ interface Request<Q, R> {
 export class Admin implements Role {
   private readonly client: SimClient
   private readonly uncreated: PlannedTopic[]
-  private underWay: Operation | null = null
+  private inFlight: Operation | null = null
 
   constructor(client: SimClient) {
     this.client = client
-    this.uncreated = client.crowd.topics.slice()
+    this.uncreated = client.context.topics.slice()
     client.after(0, () => this.createNext())
-    const { adminMeanUs } = client.crowd.rates
+    const { adminMeanUs } = client.context.rates
     if (adminMeanUs > 0) client.after(client.draw.around(adminMeanUs), () => this.change(adminMeanUs))
   }
 
   get busy(): boolean {
-    return this.underWay !== null
+    return this.inFlight !== null
   }
 
   wake(): void {
@@ -52,15 +52,15 @@ export class Admin implements Role {
   }
 
   died(): void {
-    if (this.underWay !== null) this.end(this.underWay, 'info')
+    if (this.inFlight !== null) this.end(this.inFlight, 'info')
   }
 
   private createNext(): void {
     const { client, uncreated } = this
     const topic = uncreated[0]
-    if (topic === undefined || client.crowd.quiet) return
-    const again = (): void => client.after(AGAIN_US, () => this.createNext())
-    const connection = this.underWay === null ? this.anyConnection() : null
+    if (topic === undefined || client.context.quiet) return
+    const again = (): void => client.after(RETRY_US, () => this.createNext())
+    const connection = this.inFlight === null ? this.anyConnection() : null
     if (connection === null) return again()
     this.create(topic, connection, (created) => {
       if (created) uncreated.shift()
@@ -74,7 +74,7 @@ export class Admin implements Role {
     if (topic.isUnclean === true) configs.push({ name: 'unclean.leader.election.enable', value: 'true' })
     const wanted = { name, numPartitions: partitions, replicationFactor: replicas, assignments: [], configs }
     const operation = this.begin({ kind: 'create-topic', topic: name })
-    this.ask(connection, operation, {
+    this.request(connection, operation, {
       api: CreateTopicsApi,
       request: { topics: [wanted], timeoutMs: TIMEOUT_MS, validateOnly: false },
       // A retried request may fail because the first one was executed.
@@ -86,13 +86,13 @@ export class Admin implements Role {
 
   private change(meanUs: number): void {
     const { client } = this
-    const { draw, crowd } = client
+    const { draw, context } = client
     client.after(draw.around(meanUs), () => this.change(meanUs))
-    if (crowd.quiet || this.underWay !== null || this.uncreated.length > 0) return
+    if (context.quiet || this.inFlight !== null || this.uncreated.length > 0) return
     const connection = this.anyConnection()
     if (connection === null) return
-    const topic = draw.pick(crowd.topics)
-    const reassign = crowd.rates.reassigns ? 40 : 0
+    const topic = draw.pick(context.topics)
+    const reassign = context.rates.reassigns ? 40 : 0
     const kind = draw.weighted({ configs: 35, 'delete-records': 30, elect: 15, partitions: 10, topic: 10, reassign })
     if (kind === 'configs') this.changeConfig(topic, connection)
     else if (kind === 'delete-records') this.deleteRecords(topic)
@@ -103,13 +103,13 @@ export class Admin implements Role {
   }
 
   private changeConfig(topic: PlannedTopic, connection: WireConnection): void {
-    const { draw, crowd } = this.client
+    const { draw, context } = this.client
     // Never below the value in the plan, because the fault budget depends on it.
-    const least = Math.min(topic.replicas, ...crowd.topics.map(({ minInSync }) => minInSync))
+    const min = Math.min(topic.replicas, ...context.topics.map(({ minInSync }) => minInSync))
     const configs: Record<string, string> = {
       ...drawSettings(draw),
       'segment.ms': String(draw.pick([200, 2_000, 60_000])),
-      'min.insync.replicas': String(draw.between(least, Math.max(least, topic.replicas - 1))),
+      'min.insync.replicas': String(draw.between(min, Math.max(min, topic.replicas - 1))),
       'max.message.bytes': String(draw.pick([1_048_588, 50_000])),
       ...(topic.deleting
         ? {
@@ -126,7 +126,7 @@ export class Admin implements Role {
       configs: [{ name, configOperation: SET, value: configs[name] as string }],
     }
     const value = name === 'min.insync.replicas' && { minInSync: Number(configs[name]) }
-    this.ask(connection, this.begin({ kind: 'admin', topic: topic.name, asked, ...value }), {
+    this.request(connection, this.begin({ kind: 'admin', topic: topic.name, asked, ...value }), {
       api: IncrementalAlterConfigsApi,
       request: { resources: [resource], validateOnly: false },
       error: ({ responses }) => responses[0]?.errorCode ?? -1,
@@ -144,7 +144,7 @@ export class Admin implements Role {
     const offset = draw.chance(20) ? -1 : draw.between(0, draw.pick([10, 200, 2_000]))
     const operation = this.begin({ kind: 'admin', topic: topic.name, partition, asked: 'delete-records', from: offset })
     const topics = [{ name: topic.name, partitions: [{ partitionIndex: partition, offset }] }]
-    this.ask(connection, operation, {
+    this.request(connection, operation, {
       api: DeleteRecordsApi,
       request: { topics, timeoutMs: TIMEOUT_MS },
       error: (response) => response.topics[0]?.partitions[0]?.errorCode ?? -1,
@@ -152,7 +152,7 @@ export class Admin implements Role {
   }
 
   private electLeaders(connection: WireConnection): void {
-    this.ask(connection, this.begin({ kind: 'admin', topic: '', asked: 'elect-leaders' }), {
+    this.request(connection, this.begin({ kind: 'admin', topic: '', asked: 'elect-leaders' }), {
       api: ElectLeadersApi,
       request: { electionType: 0, topicPartitions: null, timeoutMs: TIMEOUT_MS },
       error: ({ errorCode }) => errorCode,
@@ -165,7 +165,7 @@ export class Admin implements Role {
     const name = draw.chance(70) ? topic.name : draw.pick([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC])
     const count = view.partitionsOf(name).length + 1
     if (count === 1 || count > MAX_PARTITIONS) return
-    this.ask(connection, this.begin({ kind: 'admin', topic: name, asked: 'create-partitions' }), {
+    this.request(connection, this.begin({ kind: 'admin', topic: name, asked: 'create-partitions' }), {
       api: CreatePartitionsApi,
       request: {
         topics: [{ name, count, assignments: null }],
@@ -187,28 +187,28 @@ export class Admin implements Role {
       target.push(...brokers.splice(draw.between(0, brokers.length - 1), 1))
     if (target.length < topic.replicas) return
     const { partition } = draw.pick(partitions)
-    const place = { topic: topic.name, partition }
-    if (draw.chance(10)) return this.move(connection, place, null)
+    const topicPartition = { topic: topic.name, partition }
+    if (draw.chance(10)) return this.move(connection, topicPartition, null)
     // Most reassignments complete so soon that only a cancellation right behind them finds them in progress.
-    this.move(connection, place, target, (isBegun) => {
-      if (isBegun && draw.chance(40) && !this.client.crowd.quiet) this.move(connection, place, null)
+    this.move(connection, topicPartition, target, (isBegun) => {
+      if (isBegun && draw.chance(40) && !this.client.context.quiet) this.move(connection, topicPartition, null)
     })
   }
 
   // oxlint-disable-next-line max-params -- a request, and what follows it.
   private move(
     connection: WireConnection,
-    place: { readonly topic: string; readonly partition: number },
+    topicPartition: { readonly topic: string; readonly partition: number },
     replicas: number[] | null,
     done: (isBegun: boolean) => void = () => {},
   ): void {
     const asked = replicas === null ? 'cancel-reassignment' : 'reassign'
-    this.ask(connection, this.begin({ kind: 'admin', ...place, asked }), {
+    this.request(connection, this.begin({ kind: 'admin', ...topicPartition, asked }), {
       api: AlterPartitionReassignmentsApi,
       request: {
         timeoutMs: TIMEOUT_MS,
         allowReplicationFactorChange: true,
-        topics: [{ name: place.topic, partitions: [{ partitionIndex: place.partition, replicas }] }],
+        topics: [{ name: topicPartition.topic, partitions: [{ partitionIndex: topicPartition.partition, replicas }] }],
       },
       error: ({ errorCode, responses }) => errorCode || (responses[0]?.partitions[0]?.errorCode ?? -1),
       done,
@@ -216,11 +216,11 @@ export class Admin implements Role {
   }
 
   private addTopic(): void {
-    const { draw, crowd } = this.client
-    if (crowd.topics.length >= MAX_TOPICS) return
-    const like = draw.pick(crowd.topics)
-    const topic = { ...like, name: `extra-${crowd.topics.length + 1}`, partitions: draw.between(1, 3) }
-    crowd.topics.push(topic)
+    const { draw, context } = this.client
+    if (context.topics.length >= MAX_TOPICS) return
+    const like = draw.pick(context.topics)
+    const topic = { ...like, name: `extra-${context.topics.length + 1}`, partitions: draw.between(1, 3) }
+    context.topics.push(topic)
     this.uncreated.push(topic)
     this.createNext()
   }
@@ -231,7 +231,7 @@ export class Admin implements Role {
   }
 
   private begin(
-    told: Pick<Operation, 'kind' | 'topic' | 'asked' | 'from' | 'minInSync'> & { readonly partition?: number },
+    fields: Pick<Operation, 'kind' | 'topic' | 'asked' | 'from' | 'minInSync'> & { readonly partition?: number },
   ): Operation {
     const { client } = this
     const operation: Operation = {
@@ -241,33 +241,33 @@ export class Admin implements Role {
       outcome: 'info',
       partition: -1,
       values: [],
-      ...told,
+      ...fields,
     }
-    client.crowd.begun(operation)
-    this.underWay = operation
+    client.context.begun(operation)
+    this.inFlight = operation
     return operation
   }
 
-  private ask<Q, R>(
+  private request<Q, R>(
     connection: WireConnection,
     operation: Operation,
     { api, request, error, done }: Request<Q, R> & { done?(created: boolean): void },
   ): void {
     const { view } = this.client
-    connection.ask(api, connection.version(api), request, (response) => {
+    connection.request(api, connection.version(api), request, (response) => {
       const code = response === null ? null : error(response)
       if (code !== null) operation.error = code
-      if (code !== ErrorCode.NONE) view.doubt()
-      this.end(operation, outcomeOf(code))
+      if (code !== ErrorCode.NONE) view.invalidate()
+      this.end(operation, toOutcome(code))
       done?.(code === ErrorCode.NONE)
     })
   }
 
   private end(operation: Operation, outcome: Operation['outcome']): void {
-    this.underWay = null
+    this.inFlight = null
     operation.outcome = outcome
     operation.endedUs = this.client.nowUs
-    this.client.crowd.ended(operation)
+    this.client.context.ended(operation)
   }
 }
 
@@ -282,7 +282,7 @@ const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.POLICY_VIOLATION,
 ])
 
-function outcomeOf(code: number | null): Operation['outcome'] {
+function toOutcome(code: number | null): Operation['outcome'] {
   if (code === ErrorCode.NONE) return 'ok'
   return code !== null && REFUSED.has(code) ? 'fail' : 'info'
 }

@@ -9,10 +9,10 @@ export interface AdminRequest {
 }
 
 export function adminRequest<Q, R>(api: Api<Q, R>, request: Q): AdminRequest {
-  return { send: (connection, ended) => connection.ask(api, connection.version(api), request, ended) }
+  return { send: (connection, ended) => connection.request(api, connection.version(api), request, ended) }
 }
 
-const LOOK_US = 300_000
+const POLL_INTERVAL_US = 300_000
 
 /** Sends what an operator wants next, one request after the other. */
 export class Administrator implements Role {
@@ -22,17 +22,17 @@ export class Administrator implements Role {
   constructor(client: SimClient, next: () => AdminRequest | null) {
     this.client = client
     this.next = next
-    this.look()
+    this.poll()
   }
 
   wake(): void {
     // It has a timer of its own.
   }
 
-  private look(): void {
+  private poll(): void {
     const { client } = this
-    const again = (): void => this.look()
-    client.after(LOOK_US, () => {
+    const again = (): void => this.poll()
+    client.after(POLL_INTERVAL_US, () => {
       const connection = client.connections.to(client.view.anyAddress())
       const request = connection === null ? null : this.next()
       if (connection === null || request === null) again()

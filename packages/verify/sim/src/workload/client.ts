@@ -1,15 +1,21 @@
 import { type Address, Draw, type Random } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
-import type { Life, Schedule } from '@millrace/sim-world'
-import type { Bench } from './types.ts'
+import type { Incarnation, Schedule, Network } from '@millrace/sim-world'
 import { ClusterView } from './cluster-view.ts'
 import { Connections } from './connections.ts'
 import type { PlannedTopic, WorkloadOptions, WorkloadRates } from './shape.ts'
 import type { WireConnection } from './wire.ts'
 
+/** What clients run on. */
+export interface SimEnv {
+  readonly schedule: Schedule
+  readonly network: Pick<Network, 'streams' | 'breakStreams'>
+  readonly random: Random
+}
+
 /** What the clients of a workload share. */
-export interface Crowd {
-  readonly bench: Bench
+export interface WorkloadContext {
+  readonly env: SimEnv
   readonly bootstrap: readonly Address[]
   readonly epochMs: number
   readonly rates: WorkloadRates
@@ -46,39 +52,39 @@ export interface ClientOptions {
 /** One process of a client: its connections, its metadata and its role. */
 export class SimClient {
   readonly name: string
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly schedule: Schedule
   readonly draw: Draw
-  readonly crowd: Crowd
+  readonly context: WorkloadContext
   readonly connections: Connections
   readonly view: ClusterView
   private role: Role | null = null
   private readonly dial: () => Connections
 
-  constructor(crowd: Crowd, options: ClientOptions) {
-    const { schedule, network } = crowd.bench
-    this.crowd = crowd
+  constructor(context: WorkloadContext, options: ClientOptions) {
+    const { schedule, network } = context.env
+    this.context = context
     this.name = options.name
     this.schedule = schedule
     this.draw = new Draw(options.random)
-    this.life = schedule.newLife(options.name)
-    const parts = {
+    this.incarnation = schedule.newIncarnation(options.name)
+    const deps = {
       schedule,
-      streams: network.streams(options.host, this.life),
-      life: this.life,
+      streams: network.streams(options.host, this.incarnation),
+      incarnation: this.incarnation,
       draw: new Draw(options.random.fork('wire')),
       clientId: options.name,
-      requestTimeoutUs: crowd.rates.requestTimeoutUs,
+      requestTimeoutUs: context.rates.requestTimeoutUs,
     }
     const wake = (): void => this.wake()
-    this.connections = new Connections(parts, options.firstConnection, { wake, lost: () => this.view.doubt() })
+    this.connections = new Connections(deps, options.firstConnection, { wake, lost: () => this.view.invalidate() })
     let next = options.firstConnection + OTHER_CONNECTIONS
     this.dial = () => {
       const first = next
       next += CONNECTIONS_OF_A_SET
-      return new Connections(parts, first, { wake, lost: wake })
+      return new Connections(deps, first, { wake, lost: wake })
     }
-    this.view = new ClusterView(parts, this.connections, crowd.bootstrap, wake)
+    this.view = new ClusterView(deps, this.connections, context.bootstrap, wake)
   }
 
   get nowUs(): number {
@@ -86,7 +92,7 @@ export class SimClient {
   }
 
   get nowMs(): number {
-    return this.crowd.epochMs + Math.floor(this.schedule.nowUs / 1000)
+    return this.context.epochMs + Math.floor(this.schedule.nowUs / 1000)
   }
 
   /** Creates separate connections for requests with long waits, which would block other requests on the same connection. */
@@ -102,16 +108,16 @@ export class SimClient {
 
   begin(role: Role): void {
     this.role = role
-    this.life.atEnd(() => role.died?.())
+    this.incarnation.atEnd(() => role.died?.())
     this.after(0, () => this.refreshRegularly())
   }
 
   after(delayUs: number, run: () => void): void {
-    this.schedule.post(delayUs, this.life, run)
+    this.schedule.post(delayUs, this.incarnation, run)
   }
 
   private wake(): void {
-    if (this.life.over) return
+    if (this.incarnation.over) return
     this.view.refresh()
     this.role?.wake()
   }

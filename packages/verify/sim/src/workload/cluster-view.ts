@@ -1,7 +1,7 @@
 import { type Address, ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import { MetadataApi, type MetadataRequest, type MetadataResponse } from '@millrace/protocol'
 import type { Connections } from './connections.ts'
-import type { WireParts } from './wire.ts'
+import type { WireDeps } from './wire.ts'
 
 /** The metadata of a partition in a client. */
 export interface PartitionView {
@@ -31,7 +31,7 @@ const LED: ReadonlySet<number> = new Set([ErrorCode.NONE, ErrorCode.REPLICA_NOT_
 /** The cluster metadata of a client. A response with an older leader epoch does not replace what is known about a partition. */
 export class ClusterView {
   readonly partitions: PartitionView[] = []
-  private readonly parts: WireParts
+  private readonly deps: WireDeps
   private readonly connections: Connections
   private readonly bootstrap: readonly Address[]
   private readonly updated: () => void
@@ -41,12 +41,12 @@ export class ClusterView {
   private readonly idsByName = new Map<string, Uuid>()
   /** The lowest version of Metadata that has everything the client needs. */
   private minVersion = 0
-  private asking = false
-  private askedAtUs = Number.NEGATIVE_INFINITY
+  private inFlight = false
+  private sentAtUs = Number.NEGATIVE_INFINITY
   private wanted = false
 
-  constructor(parts: WireParts, connections: Connections, bootstrap: readonly Address[], updated: () => void) {
-    this.parts = parts
+  constructor(deps: WireDeps, connections: Connections, bootstrap: readonly Address[], updated: () => void) {
+    this.deps = deps
     this.connections = connections
     this.bootstrap = bootstrap
     this.updated = updated
@@ -95,46 +95,46 @@ export class ClusterView {
 
   /** A random broker: mostly a known one, sometimes a bootstrap server. */
   anyAddress(): Address {
-    const { draw } = this.parts
+    const { draw } = this.deps
     const known = this.brokers.size > 0 && draw.chance(70) ? [...this.brokers.values()] : this.bootstrap
     return draw.pick(known)
   }
 
   /** The metadata was wrong, and must be refreshed. */
-  doubt(): void {
+  invalidate(): void {
     this.wanted = true
     this.refresh()
   }
 
   /** Sends a Metadata request if one is needed, as soon as there is a connection. */
   refresh(): void {
-    const sinceUs = this.parts.schedule.nowUs - this.askedAtUs
-    if (this.asking || sinceUs < (this.wanted ? PAUSE_US : EVERY_US)) return
+    const sinceUs = this.deps.schedule.nowUs - this.sentAtUs
+    if (this.inFlight || sinceUs < (this.wanted ? PAUSE_US : EVERY_US)) return
     const connection = this.connections.to(this.anyAddress())
     if (connection === null) return
-    this.asking = true
+    this.inFlight = true
     this.wanted = false
-    this.askedAtUs = this.parts.schedule.nowUs
+    this.sentAtUs = this.deps.schedule.nowUs
     const version = connection.version(MetadataApi, this.minVersion)
-    connection.ask(MetadataApi, version, requestFor(version), (response) => {
-      this.asking = false
+    connection.request(MetadataApi, version, buildRequest(version), (response) => {
+      this.inFlight = false
       if (response === null) this.wanted = true
-      else this.take(response)
+      else this.update(response)
     })
   }
 
-  private take(response: MetadataResponse): void {
+  private update(response: MetadataResponse): void {
     for (const { nodeId, host, port } of response.brokers) this.brokers.set(nodeId, { host, port })
     for (const { name, topicId, partitions } of response.topics) {
       if (name === null) continue
-      if (topicId !== ZERO_UUID) this.takeId(name, topicId)
-      for (const partition of partitions) this.takePartition(name, topicId, partition)
+      if (topicId !== ZERO_UUID) this.updateId(name, topicId)
+      for (const partition of partitions) this.updatePartition(name, topicId, partition)
     }
     this.updated()
   }
 
   /** Forgets the partitions of an earlier topic of that name, because the leader epochs of another topic start again. */
-  private takeId(name: string, topicId: Uuid): void {
+  private updateId(name: string, topicId: Uuid): void {
     const known = this.idsByName.get(name)
     if (known === topicId) return
     this.idsByName.set(name, topicId)
@@ -142,13 +142,13 @@ export class ClusterView {
     if (known !== undefined) this.byName.delete(name)
   }
 
-  private takePartition(
+  private updatePartition(
     topic: string,
     topicId: Uuid,
-    told: MetadataResponse['topics'][number]['partitions'][number],
+    metadata: MetadataResponse['topics'][number]['partitions'][number],
   ): void {
-    const { partitionIndex: partition, leaderEpoch: epoch, errorCode } = told
-    const leader = LED.has(errorCode) ? told.leaderId : -1
+    const { partitionIndex: partition, leaderEpoch: epoch, errorCode } = metadata
+    const leader = LED.has(errorCode) ? metadata.leaderId : -1
     const known = this.byName.get(topic)
     if (known === undefined) this.byName.set(topic, [])
     const view = known?.[partition]
@@ -165,7 +165,7 @@ export class ClusterView {
 }
 
 /** Old versions cannot disable auto-creation, so it is always enabled. A request without topic names creates no topic. */
-function requestFor(version: number): MetadataRequest {
+function buildRequest(version: number): MetadataRequest {
   return {
     topics: version < NULL_MEANS_ALL_SINCE ? [] : null,
     allowAutoTopicCreation: true,

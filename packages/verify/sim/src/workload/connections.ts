@@ -1,5 +1,5 @@
-import { addressText, type Address } from '@millrace/base'
-import { WireConnection, type WireParts } from './wire.ts'
+import { type Address, exponentialBackoff, formatAddress, getOrInsert } from '@millrace/base'
+import { WireConnection, type WireDeps } from './wire.ts'
 
 interface Slot {
   connection: WireConnection | null
@@ -21,47 +21,39 @@ export interface ConnectionsOwner {
 
 /** The connections of a client, at most one to each broker. */
 export class Connections {
-  private readonly parts: WireParts
+  private readonly deps: WireDeps
   private readonly owner: ConnectionsOwner
   private readonly slots = new Map<string, Slot>()
   private nextId: number
 
   /** `firstId` is the number of the first connection. It must be different for each client. */
-  constructor(parts: WireParts, firstId: number, owner: ConnectionsOwner) {
-    this.parts = parts
+  constructor(deps: WireDeps, firstId: number, owner: ConnectionsOwner) {
+    this.deps = deps
     this.nextId = firstId
     this.owner = owner
   }
 
   /** The connection to this broker, or null if it is not ready. It is opened then. */
   to(address: Address): WireConnection | null {
-    const key = addressText(address)
-    let slot = this.slots.get(key)
-    if (slot === undefined) {
-      slot = { connection: null, retryAtUs: 0, failures: 0 }
-      this.slots.set(key, slot)
-    }
-    if (slot.connection === null && slot.retryAtUs <= this.parts.schedule.nowUs) this.open(address, slot)
+    const key = formatAddress(address)
+    const slot = getOrInsert(this.slots, key, () => ({ connection: null, retryAtUs: 0, failures: 0 }))
+    if (slot.connection === null && slot.retryAtUs <= this.deps.schedule.nowUs) this.open(address, slot)
     return slot.connection?.ready === true ? slot.connection : null
   }
 
-  closeAll(): void {
-    for (const { connection } of this.slots.values()) connection?.close()
-  }
-
   private open(address: Address, slot: Slot): void {
-    const { schedule, life, draw } = this.parts
-    slot.connection = new WireConnection(this.nextId++, address, this.parts, {
+    const { schedule, incarnation, draw } = this.deps
+    slot.connection = new WireConnection(this.nextId++, address, this.deps, {
       ready: () => {
         slot.failures = 0
         this.owner.wake()
       },
       closed: () => {
         slot.connection = null
-        const longest = Math.min(MAX_BACKOFF_US, FIRST_BACKOFF_US * 2 ** slot.failures++)
+        const longest = exponentialBackoff({ first: FIRST_BACKOFF_US, max: MAX_BACKOFF_US }, slot.failures++)
         const waitUs = draw.between(Math.ceil(longest / 2), longest)
         slot.retryAtUs = schedule.nowUs + waitUs
-        schedule.post(waitUs, life, () => this.owner.wake())
+        schedule.post(waitUs, incarnation, () => this.owner.wake())
         this.owner.lost()
       },
     })

@@ -1,12 +1,12 @@
 import { type Operation, Violation } from '@millrace/history-checker'
-import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
+import { appendTo, ErrorCode, getOrInsert, type Uuid, ZERO_UUID } from '@millrace/base'
 import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/protocol'
 import type { Role, SimClient } from './client.ts'
 import { ClientFetchSession, IDS_SINCE, SESSIONS_SINCE, type Step } from './fetch-session.ts'
 import { partitionToFetch, PLAIN_FETCH } from './fetch-request.ts'
 import { readFetched } from './fetched.ts'
 import { Lookups } from './lookups.ts'
-import { Reading } from './reading.ts'
+import { Cursor } from './cursor.ts'
 import type { WireConnection } from './wire.ts'
 
 /** In earlier versions a broker does not return batches that are compressed with zstd. */
@@ -16,30 +16,30 @@ const LOG_START_SINCE = 5
 const BACKOFF_US = 100_000
 
 /** The percentage of requests in a session with a wrong epoch. As many end the session, and as many switch between topic names and ids. */
-const STUMBLE_PERCENT = 1
+const SESSION_FAULT_PERCENT = 1
 
 type Topic = { topic: string; topicId: Uuid; partitions: FetchRequest['topics'][number]['partitions'][number][] }
-type Answered = FetchResponse['responses'][number]['partitions'][number]
+type PartitionResponse = FetchResponse['responses'][number]['partitions'][number]
 
-interface Asked {
-  readonly reading: Reading
+interface RequestedPartition {
+  readonly cursor: Cursor
   readonly topicId: Uuid
   readonly from: number
   readonly epoch: number
 }
 
 /** An in-flight Fetch request. */
-interface Polling {
+interface InFlightFetch {
   readonly broker: number
   readonly invokedUs: number
   readonly version: number
   /** The fetch session; null if the consumer uses none. */
   readonly session: ClientFetchSession | null
-  readonly asked: readonly Asked[]
+  readonly asked: readonly RequestedPartition[]
 }
 
 /** How a consumer reads. It is random for most consumers. */
-export interface ReadingStyle {
+export interface ConsumerOptions {
   readonly final: boolean
   readonly maxBytes: number
   readonly partitionMaxBytes: number
@@ -55,8 +55,8 @@ export interface ReadingStyle {
 }
 
 /** Chooses whether a consumer uses sessions and topic ids. */
-export function drawNaming({ draw, crowd }: SimClient): Pick<ReadingStyle, 'sessions' | 'topicIds'> {
-  const { sessionPercent, topicIdPercent } = crowd.rates
+export function drawNaming({ draw, context }: SimClient): Pick<ConsumerOptions, 'sessions' | 'topicIds'> {
+  const { sessionPercent, topicIdPercent } = context.rates
   return { sessions: draw.chance(sessionPercent), topicIds: draw.chance(topicIdPercent) }
 }
 
@@ -65,118 +65,114 @@ export function drawNaming({ draw, crowd }: SimClient): Pick<ReadingStyle, 'sess
  * it has none or if its position is out of range.
  */
 export class Consumer implements Role {
-  readonly readings: Reading[] = []
+  readonly cursors: Cursor[] = []
   private readonly client: SimClient
-  private readonly style: ReadingStyle
+  private readonly options: ConsumerOptions
   private readonly lookups: Lookups
   private readonly polling = new Set<number>()
   /** The in-flight requests, by broker. */
   private readonly sessions = new Map<number, ClientFetchSession>()
   private polls = 0
 
-  constructor(client: SimClient, style: ReadingStyle) {
+  constructor(client: SimClient, options: ConsumerOptions) {
     this.client = client
-    this.style = style
-    this.lookups = new Lookups(client, style, () => this.wake())
-    if (style.topicIds) client.view.wantIds()
+    this.options = options
+    this.lookups = new Lookups(client, options, () => this.wake())
+    if (options.topicIds) client.view.wantIds()
   }
 
   get busy(): boolean {
-    return this.polling.size > 0 || this.lookups.underWay > 0
+    return this.polling.size > 0 || this.lookups.inFlight > 0
   }
 
   wake(): void {
-    const { client, style } = this
-    if (client.crowd.quiet && !style.final) return
-    for (const [broker, readings] of this.dueByLeader()) {
+    const { client, options } = this
+    if (client.context.quiet && !options.final) return
+    for (const [broker, cursors] of this.dueByLeader()) {
       const connection = client.connectionTo(broker)
       if (connection === null) continue
-      for (const reading of readings) this.lookups.lookIfDue(reading, connection)
-      const ready = readings.filter(({ busy, offset }) => !busy && offset !== null)
+      for (const cursor of cursors) this.lookups.lookUpIfDue(cursor, connection)
+      const ready = cursors.filter(({ busy, offset }) => !busy && offset !== null)
       if (ready.length > 0 && !this.polling.has(broker)) this.poll(broker, connection, ready)
     }
   }
 
-  private dueByLeader(): Map<number, Reading[]> {
+  private dueByLeader(): Map<number, Cursor[]> {
     const { view, nowUs } = this.client
-    const due = new Map<number, Reading[]>()
-    for (const reading of this.readings) {
-      if (reading.busy || reading.notBeforeUs > nowUs) continue
-      const { leader, epoch } = reading.view
-      if (leader < 0 || epoch < reading.minEpoch) {
-        view.doubt()
+    const due = new Map<number, Cursor[]>()
+    for (const cursor of this.cursors) {
+      if (cursor.busy || cursor.notBeforeUs > nowUs) continue
+      const { leader, epoch } = cursor.view
+      if (leader < 0 || epoch < cursor.minEpoch) {
+        view.invalidate()
         continue
       }
-      const known = due.get(leader)
-      if (known === undefined) due.set(leader, [reading])
-      else known.push(reading)
+      appendTo(due, leader, cursor)
     }
     return due
   }
 
-  private poll(broker: number, connection: WireConnection, readings: readonly Reading[]): void {
-    const { client, style } = this
-    const version = this.versionOver(connection, readings)
+  private poll(broker: number, connection: WireConnection, cursors: readonly Cursor[]): void {
+    const { client, options } = this
+    const version = this.versionOver(connection, cursors)
     const session = this.sessionWith(broker)
-    const asked = this.inTurn(readings).map((reading) => {
-      reading.busy = true
-      const fenced = version >= EPOCH_SINCE && client.draw.chance(style.fencedPercent)
-      const topicId = this.idOf(reading.view.topic)
-      return { reading, topicId, from: reading.offset as number, epoch: fenced ? reading.view.epoch : -1 }
+    const asked = this.rotate(cursors).map((cursor) => {
+      cursor.busy = true
+      const fenced = version >= EPOCH_SINCE && client.draw.chance(options.fencedPercent)
+      const topicId = this.idOf(cursor.view.topic)
+      return { cursor, topicId, from: cursor.offset as number, epoch: fenced ? cursor.view.epoch : -1 }
     })
     const polling = { broker, invokedUs: client.nowUs, version, session, asked }
     this.polling.add(broker)
     const request = this.request(asked)
-    const sent = session?.narrow(request, version, this.drawStep()) ?? request
-    connection.ask(FetchApi, version, sent, (response) => {
+    const sent = session?.buildRequest(request, version, this.drawStep()) ?? request
+    connection.request(FetchApi, version, sent, (response) => {
       this.polling.delete(broker)
-      for (const { reading } of asked) reading.busy = false
-      const counts = session?.answered(response) ?? 'all'
-      if (response === null) this.retryLater(asked.map(({ reading }) => reading))
-      else if (counts !== 'none') this.take(polling, response, counts)
-      if (client.draw.chance(1) && !style.final) connection.rest(client.draw.between(100_000, 2_000_000))
-      if (style.thinkUs > 0) client.after(style.thinkUs, () => this.wake())
+      for (const { cursor } of asked) cursor.busy = false
+      const counts = session?.handleResponse(response) ?? 'all'
+      if (response === null) this.retryLater(asked.map(({ cursor }) => cursor))
+      else if (counts !== 'none') this.handleResponse(polling, response, counts)
+      if (client.draw.chance(1) && !options.final) connection.pauseReading(client.draw.between(100_000, 2_000_000))
+      if (options.thinkUs > 0) client.after(options.thinkUs, () => this.wake())
       else this.wake()
     })
   }
 
-  private versionOver(connection: WireConnection, readings: readonly Reading[]): number {
-    const { client, style } = this
+  private versionOver(connection: WireConnection, cursors: readonly Cursor[]): number {
+    const { client, options } = this
     const floors = [
-      client.crowd.rates.codecs.includes('zstd') ? ZSTD_SINCE : 0,
-      style.fencedPercent === 100 ? EPOCH_SINCE : 0,
-      style.sessions ? SESSIONS_SINCE : 0,
+      client.context.rates.codecs.includes('zstd') ? ZSTD_SINCE : 0,
+      options.fencedPercent === 100 ? EPOCH_SINCE : 0,
+      options.sessions ? SESSIONS_SINCE : 0,
     ]
-    const known = style.topicIds && readings.every(({ view }) => client.view.idOf(view.topic) !== null)
+    const known = options.topicIds && cursors.every(({ view }) => client.view.idOf(view.topic) !== null)
     // A client that does not know the id of a topic uses names again, even within a session.
-    const byId = known && !client.draw.chance(STUMBLE_PERCENT)
+    const byId = known && !client.draw.chance(SESSION_FAULT_PERCENT)
     return connection.version(FetchApi, Math.max(...floors), byId ? FetchApi.versions[1] : IDS_SINCE - 1)
   }
 
   private sessionWith(broker: number): ClientFetchSession | null {
-    if (!this.style.sessions) return null
-    let session = this.sessions.get(broker)
-    if (session === undefined) this.sessions.set(broker, (session = new ClientFetchSession()))
-    return session
+    if (!this.options.sessions) return null
+    return getOrInsert(this.sessions, broker, () => new ClientFetchSession())
   }
 
   private drawStep(): Step {
-    const { client, style } = this
-    if (style.final || !client.draw.chance(2 * STUMBLE_PERCENT)) return 'goes on'
+    const { client, options } = this
+    if (options.final || !client.draw.chance(2 * SESSION_FAULT_PERCENT)) return 'goes on'
     return client.draw.pick(['ends', 'ends', 'repeats', 'skips'])
   }
 
   /** Puts another partition first in each request, because a response may be full before the last one. */
-  private inTurn(readings: readonly Reading[]): readonly Reading[] {
-    const first = this.polls++ % readings.length
-    return [...readings.slice(first), ...readings.slice(0, first)]
+  private rotate(cursors: readonly Cursor[]): readonly Cursor[] {
+    const first = this.polls++ % cursors.length
+    return [...cursors.slice(first), ...cursors.slice(0, first)]
   }
 
-  private request(asked: readonly Asked[]): FetchRequest {
-    const { maxWaitMs, minBytes, maxBytes, partitionMaxBytes, isolationLevel } = this.style
+  private request(asked: readonly RequestedPartition[]): FetchRequest {
+    const { maxWaitMs, minBytes, maxBytes, partitionMaxBytes, isolationLevel } = this.options
     const topics: Topic[] = []
-    for (const { reading, topicId, from, epoch } of asked) {
-      const { topic: name, partition } = reading.view
+    for (const { cursor, topicId, from, epoch } of asked) {
+      const { topic: name, partition } = cursor.view
       let topic = topics.find((each) => each.topic === name)
       if (topic === undefined) topics.push((topic = { topic: name, topicId, partitions: [] }))
       topic.partitions.push(
@@ -187,84 +183,88 @@ export class Consumer implements Role {
   }
 
   private idOf(topic: string): Uuid {
-    return (this.style.topicIds ? this.client.view.idOf(topic) : null) ?? ZERO_UUID
+    return (this.options.topicIds ? this.client.view.idOf(topic) : null) ?? ZERO_UUID
   }
 
-  private take(polling: Polling, response: FetchResponse, counts: 'all' | 'news'): void {
+  private handleResponse(polling: InFlightFetch, response: FetchResponse, counts: 'all' | 'news'): void {
     for (const one of polling.asked) {
-      const { topic, partition } = one.reading.view
-      const answer = answerTo(one, polling.version, response)
+      const { topic, partition } = one.cursor.view
+      const answer = findPartitionResponse(one, polling.version, response)
       if (answer === undefined && counts === 'all')
         throw new Violation('wire-format', `the Fetch response does not contain ${topic}-${partition}`)
       // The position may have been changed, or the partition removed, since the request was sent.
-      if (!this.readings.includes(one.reading) || one.reading.offset !== one.from) continue
-      if (answer === undefined) one.reading.atEnd = polling.session?.highWatermarkOf(topic, partition) === one.from
-      else this.takePartition(polling, one, answer)
+      if (!this.cursors.includes(one.cursor) || one.cursor.offset !== one.from) continue
+      if (answer === undefined) one.cursor.atEnd = polling.session?.highWatermarkOf(topic, partition) === one.from
+      else this.handlePartition(polling, one, answer)
     }
   }
 
-  private takePartition(polling: Polling, one: Asked, answer: Answered): void {
-    const { reading, from } = one
+  private handlePartition(polling: InFlightFetch, one: RequestedPartition, answer: PartitionResponse): void {
+    const { cursor, from } = one
     const { errorCode } = answer
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-      const { topic, partition } = reading.view
+      const { topic, partition } = cursor.view
       const { broker, invokedUs } = polling
-      this.client.crowd.denied?.({ kind: 'out-of-range', topic, partition, offset: from, broker, invokedUs })
+      this.client.context.denied?.({ kind: 'out-of-range', topic, partition, offset: from, broker, invokedUs })
       this.record(polling, one, answer, [])
-      return reading.moveTo('earliest')
+      return cursor.moveTo('earliest')
     }
-    if (errorCode !== ErrorCode.NONE) return this.retryLater([reading])
+    if (errorCode !== ErrorCode.NONE) return this.retryLater([cursor])
     const fetched = readFetched(answer.records, from)
-    reading.atEnd = fetched.batches === 0 && answer.highWatermark === from
+    cursor.atEnd = fetched.batches === 0 && answer.highWatermark === from
     if (fetched.batches === 0) return
     if (fetched.values.length === 0)
       throw new Violation(
         'useless-fetch',
-        `a fetch from offset ${from} of ${reading.view.topic}-${reading.view.partition} returned only earlier records`,
+        `a fetch from offset ${from} of ${cursor.view.topic}-${cursor.view.partition} returned only earlier records`,
       )
     this.record(polling, one, answer, [...fetched.values])
-    reading.offset = fetched.next
-    reading.batchEpoch = fetched.leaderEpoch
-    reading.moved = false
+    cursor.offset = fetched.next
+    cursor.batchEpoch = fetched.leaderEpoch
+    cursor.moved = false
   }
 
   private record(
-    { invokedUs, version }: Polling,
-    { reading, from, epoch }: Asked,
-    { errorCode, highWatermark, logStartOffset }: Answered,
+    { invokedUs, version }: InFlightFetch,
+    { cursor, from, epoch }: RequestedPartition,
+    { errorCode, highWatermark, logStartOffset }: PartitionResponse,
     values: Operation['values'],
   ): void {
-    const { client, style } = this
-    client.crowd.ended({
+    const { client, options } = this
+    client.context.ended({
       client: client.name,
       kind: 'poll',
       invokedUs,
       endedUs: client.nowUs,
       outcome: errorCode === ErrorCode.NONE ? 'ok' : 'fail',
-      topic: reading.view.topic,
-      partition: reading.view.partition,
+      topic: cursor.view.topic,
+      partition: cursor.view.partition,
       values,
       from,
       epoch,
-      moved: reading.moved,
+      moved: cursor.moved,
       error: errorCode,
       highWatermark,
       logStart: version >= LOG_START_SINCE ? logStartOffset : -1,
-      final: style.final,
+      final: options.final,
     })
   }
 
-  private retryLater(readings: readonly Reading[]): void {
+  private retryLater(cursors: readonly Cursor[]): void {
     const { client } = this
-    client.view.doubt()
+    client.view.invalidate()
     const waitUs = client.draw.between(BACKOFF_US / 4, BACKOFF_US)
-    for (const reading of readings) reading.notBeforeUs = client.nowUs + waitUs
+    for (const cursor of cursors) cursor.notBeforeUs = client.nowUs + waitUs
     client.after(waitUs, () => this.wake())
   }
 }
 
-function answerTo({ reading, topicId }: Asked, version: number, { responses }: FetchResponse): Answered | undefined {
-  const { topic, partition } = reading.view
+function findPartitionResponse(
+  { cursor, topicId }: RequestedPartition,
+  version: number,
+  { responses }: FetchResponse,
+): PartitionResponse | undefined {
+  const { topic, partition } = cursor.view
   return responses
     .find((each) => (version >= IDS_SINCE ? each.topicId === topicId : each.topic === topic))
     ?.partitions.find(({ partitionIndex }) => partitionIndex === partition)

@@ -4,7 +4,7 @@ import type { Role, SimClient } from './client.ts'
 
 const UNCLEAN = 1
 const TIMEOUT_MS = 5_000
-const AGAIN_US = 500_000
+const RETRY_US = 500_000
 
 /** Requests an unclean leader election until it succeeds, and then ends. */
 export class Elector implements Role {
@@ -16,16 +16,16 @@ export class Elector implements Role {
     this.client = client
     this.topic = topic
     this.partition = partition
-    client.after(0, () => this.ask())
+    client.after(0, () => this.request())
   }
 
   wake(): void {
     // It has a timer of its own.
   }
 
-  private ask(): void {
+  private request(): void {
     const { client, topic, partition } = this
-    const again = (): void => client.after(AGAIN_US, () => this.ask())
+    const again = (): void => client.after(RETRY_US, () => this.request())
     const connection = client.connections.to(client.view.anyAddress())
     if (connection === null) return again()
     const request = {
@@ -33,10 +33,10 @@ export class Elector implements Role {
       topicPartitions: [{ topic, partitions: [partition] }],
       timeoutMs: TIMEOUT_MS,
     }
-    connection.ask(ElectLeadersApi, connection.version(ElectLeadersApi, UNCLEAN), request, (response) => {
+    connection.request(ElectLeadersApi, connection.version(ElectLeadersApi, UNCLEAN), request, (response) => {
       const error = response?.replicaElectionResults[0]?.partitionResult[0]?.errorCode
       if (error !== ErrorCode.NONE && error !== ErrorCode.ELECTION_NOT_NEEDED) return again()
-      client.schedule.post(0, client.life, () => client.schedule.end(client.life))
+      client.schedule.post(0, client.incarnation, () => client.schedule.end(client.incarnation))
     })
   }
 }

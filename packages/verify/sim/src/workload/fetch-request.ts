@@ -1,5 +1,5 @@
 import { LONG_MAX, type Uuid, ZERO_UUID } from '@millrace/base'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import type { FetchRequest } from '@millrace/protocol'
 
 /** The fields that only replicas and fetch sessions use. A consumer has this replica id. */
@@ -21,7 +21,7 @@ export function partitionToFetch(fields: Pick<FetchedPartition, ConsumerFields>)
   return { ...fields, lastFetchedEpoch: -1, logStartOffset: -1, replicaDirectoryId: ZERO_UUID, highWatermark: LONG_MAX }
 }
 
-interface FetchStyle {
+interface FetchOptions {
   readonly epoch?: number
   readonly maxBytes?: number
   readonly isolationLevel?: number
@@ -29,9 +29,9 @@ interface FetchStyle {
 
 /** A request for one partition without a session. */
 export function fetchFrom(
-  { topic, partition, topicId = ZERO_UUID }: Place & { readonly topicId?: Uuid },
+  { topic, partition, topicId = ZERO_UUID }: TopicPartition & { readonly topicId?: Uuid },
   fetchOffset: number,
-  { epoch = -1, maxBytes = 1_000_000, isolationLevel = 0 }: FetchStyle = {},
+  { epoch = -1, maxBytes = 1_000_000, isolationLevel = 0 }: FetchOptions = {},
 ): FetchRequest {
   const asked = partitionToFetch({ partition, fetchOffset, currentLeaderEpoch: epoch, partitionMaxBytes: maxBytes })
   const topics = [{ topic, topicId, partitions: [asked] }]

@@ -2,10 +2,10 @@ import { Violation } from '@millrace/history-checker'
 import { ErrorCode, type Uuid } from '@millrace/base'
 import type { FetchRequest, FetchResponse } from '@millrace/protocol'
 
-type AskedTopic = FetchRequest['topics'][number]
-type AskedPartition = AskedTopic['partitions'][number]
+type RequestedTopic = FetchRequest['topics'][number]
+type RequestedPartition = RequestedTopic['partitions'][number]
 type ForgottenTopic = FetchRequest['forgottenTopicsData'][number]
-type AnsweredTopic = FetchResponse['responses'][number]
+type ResponseTopic = FetchResponse['responses'][number]
 
 /** The first versions of Fetch with sessions and with topic ids. */
 export const SESSIONS_SINCE = 7
@@ -19,10 +19,10 @@ const FINAL = -1
 export type Step = 'goes on' | 'ends' | 'repeats' | 'skips'
 
 /** A partition in a session. */
-interface Asked {
+interface SessionPartition {
   readonly topic: string
   readonly topicId: Uuid
-  readonly partition: AskedPartition
+  readonly partition: RequestedPartition
   /** The last value from the broker in this session; -1 if there is none, or after an error. */
   highWatermark: number
 }
@@ -36,15 +36,15 @@ export class ClientFetchSession {
   private id = NO_SESSION
   private epoch = INITIAL
   /** The partitions in the session after the last request, by name. */
-  private asked: ReadonlyMap<string, Asked> = new Map()
+  private requested: ReadonlyMap<string, SessionPartition> = new Map()
   private byId = false
   private step: Step = 'goes on'
 
   /** Creates the request for these partitions. */
-  narrow(request: FetchRequest, version: number, step: Step = 'goes on'): FetchRequest {
-    const before = this.asked
+  buildRequest(request: FetchRequest, version: number, step: Step = 'goes on'): FetchRequest {
+    const before = this.requested
     this.byId = version >= IDS_SINCE
-    this.asked = this.askedOf(request)
+    this.requested = this.indexPartitions(request)
     this.step = this.id === NO_SESSION || this.epoch === INITIAL ? 'goes on' : step
     const sessionId = this.id
     if (this.step === 'ends') return { ...request, sessionId, sessionEpoch: FINAL }
@@ -52,11 +52,17 @@ export class ClientFetchSession {
     // At the start of a session the repeated epoch would be 0, which means a new session.
     const wrong = this.step === 'repeats' && this.epoch > 1 ? this.epoch - 1 : this.epoch + 1
     const sessionEpoch = this.step === 'goes on' ? this.epoch : wrong
-    return { ...request, sessionId, sessionEpoch, topics: this.news(request, before), ...this.forgotten(before) }
+    return {
+      ...request,
+      sessionId,
+      sessionEpoch,
+      topics: this.changedTopics(request, before),
+      ...this.forgotten(before),
+    }
   }
 
   /** Reads the response; null means that there was none. Throws if the broker has violated the protocol. */
-  answered(response: FetchResponse | null): 'none' | 'all' | 'news' {
+  handleResponse(response: FetchResponse | null): 'none' | 'all' | 'news' {
     const { step } = this
     this.step = 'goes on'
     if (response !== null && (step === 'repeats' || step === 'skips')) checkRejected(response)
@@ -75,38 +81,38 @@ export class ClientFetchSession {
 
   /** The last known high watermark of a partition; -1 if it is unknown. */
   highWatermarkOf(topic: string, partition: number): number {
-    return this.asked.get(nameOf(topic, partition))?.highWatermark ?? -1
+    return this.requested.get(nameOf(topic, partition))?.highWatermark ?? -1
   }
 
-  private askedOf({ topics }: FetchRequest): ReadonlyMap<string, Asked> {
-    const asked = new Map<string, Asked>()
+  private indexPartitions({ topics }: FetchRequest): ReadonlyMap<string, SessionPartition> {
+    const requested = new Map<string, SessionPartition>()
     for (const { topic, topicId, partitions } of topics)
       for (const partition of partitions) {
         const name = nameOf(topic, partition.partition)
-        const known = this.epoch === INITIAL ? null : (this.asked.get(name) ?? null)
+        const known = this.epoch === INITIAL ? null : (this.requested.get(name) ?? null)
         const isSame = known !== null && (!this.byId || known.topicId === topicId)
-        asked.set(name, { topic, topicId, partition, highWatermark: isSame ? known.highWatermark : -1 })
+        requested.set(name, { topic, topicId, partition, highWatermark: isSame ? known.highWatermark : -1 })
       }
-    return asked
+    return requested
   }
 
-  private news({ topics }: FetchRequest, before: ReadonlyMap<string, Asked>): AskedTopic[] {
-    const isNews = ({ topic, topicId }: AskedTopic, one: AskedPartition): boolean => {
+  private changedTopics({ topics }: FetchRequest, before: ReadonlyMap<string, SessionPartition>): RequestedTopic[] {
+    const hasChanged = ({ topic, topicId }: RequestedTopic, one: RequestedPartition): boolean => {
       const known = before.get(nameOf(topic, one.partition))
       if (known === undefined || (this.byId && known.topicId !== topicId)) return true
       const { fetchOffset, currentLeaderEpoch } = known.partition
       return fetchOffset !== one.fetchOffset || currentLeaderEpoch !== one.currentLeaderEpoch
     }
     return topics
-      .map((topic) => ({ ...topic, partitions: topic.partitions.filter((one) => isNews(topic, one)) }))
+      .map((topic) => ({ ...topic, partitions: topic.partitions.filter((one) => hasChanged(topic, one)) }))
       .filter(({ partitions }) => partitions.length > 0)
   }
 
   /** Partitions that are not read any more, or whose topic has a new id. */
-  private forgotten(before: ReadonlyMap<string, Asked>): { forgottenTopicsData: ForgottenTopic[] } {
+  private forgotten(before: ReadonlyMap<string, SessionPartition>): { forgottenTopicsData: ForgottenTopic[] } {
     const forgottenTopicsData: ForgottenTopic[] = []
     for (const [name, { topic, topicId, partition }] of before) {
-      const now = this.asked.get(name)
+      const now = this.requested.get(name)
       if (now === undefined || (this.byId && now.topicId !== topicId))
         forgottenTopicsData.push({ topic, topicId, partitions: [partition.partition] })
     }
@@ -126,22 +132,22 @@ export class ClientFetchSession {
       )
   }
 
-  private note(responses: readonly AnsweredTopic[]): void {
+  private note(responses: readonly ResponseTopic[]): void {
     for (const { topic, topicId, partitions } of responses)
       for (const { partitionIndex, errorCode, highWatermark } of partitions) {
-        const asked = this.find(topic, topicId, partitionIndex)
-        if (asked === null)
+        const requested = this.find(topic, topicId, partitionIndex)
+        if (requested === null)
           throw new Violation(
             'fetch-session',
             `the Fetch response contains ${topic || topicId}-${partitionIndex}, which was not requested`,
           )
-        asked.highWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
+        requested.highWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
       }
   }
 
-  private find(topic: string, topicId: Uuid, partition: number): Asked | null {
-    if (!this.byId) return this.asked.get(nameOf(topic, partition)) ?? null
-    for (const one of this.asked.values())
+  private find(topic: string, topicId: Uuid, partition: number): SessionPartition | null {
+    if (!this.byId) return this.requested.get(nameOf(topic, partition)) ?? null
+    for (const one of this.requested.values())
       if (one.topicId === topicId && one.partition.partition === partition) return one
     return null
   }

@@ -62,7 +62,7 @@ function readBatch(batch: Uint8Array, from: number, values: FetchedValue[]): str
   try {
     while (reader.next()) {
       const { offset } = reader
-      if (offset >= from) values.push({ value: nameOf(reader), offset })
+      if (offset >= from) values.push({ value: readValueName(reader), offset })
     }
     return null
   } catch (error) {
@@ -71,7 +71,7 @@ function readBatch(batch: Uint8Array, from: number, values: FetchedValue[]): str
 }
 
 /** Keys and headers contain the name of the value, so that they can be checked. */
-function nameOf(reader: RecordReader): string {
+function readValueName(reader: RecordReader): string {
   const name = decodeValue(reader.value)
   if (reader.hasKey && decodeValue(reader.key) !== name) return `${DAMAGED}: ${name} has a wrong key`
   return name

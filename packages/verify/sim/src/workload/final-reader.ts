@@ -1,6 +1,6 @@
 import type { SimClient, Role } from './client.ts'
-import { Consumer, drawNaming, type ReadingStyle } from './consumer.ts'
-import { Reading } from './reading.ts'
+import { Consumer, drawNaming, type ConsumerOptions } from './consumer.ts'
+import { Cursor } from './cursor.ts'
 
 /** How long the high watermark may be below the last acknowledged record after a change of leaders. */
 const ELECT_AFTER_US = 20_000_000
@@ -26,42 +26,42 @@ export class FinalReader implements Role {
 
   constructor(client: SimClient, ends: readonly Ends[], done: () => void) {
     this.client = client
-    this.consumer = new Consumer(client, drawStyle(client))
+    this.consumer = new Consumer(client, drawOptions(client))
     this.ends = ends
     this.done = done
     this.sinceUs = client.nowUs
-    this.look()
+    this.poll()
   }
 
   wake(): void {
     if (this.over) return
-    const { readings } = this.consumer
-    for (const partition of this.client.view.partitions.slice(readings.length)) readings.push(new Reading(partition))
+    const { cursors } = this.consumer
+    for (const partition of this.client.view.partitions.slice(cursors.length)) cursors.push(new Cursor(partition))
     this.consumer.wake()
   }
 
-  private look(): void {
+  private poll(): void {
     if (this.finished()) {
       this.over = true
       this.done()
-    } else this.client.after(LOOK_EVERY_US, () => this.look())
+    } else this.client.after(POLL_INTERVAL_US, () => this.poll())
   }
 
   private finished(): boolean {
-    const { readings } = this.consumer
-    if (this.consumer.busy && readings.some(({ atEnd }) => !atEnd)) return false
+    const { cursors } = this.consumer
+    if (this.consumer.busy && cursors.some(({ atEnd }) => !atEnd)) return false
     const isWaiting = this.client.nowUs - this.sinceUs < ELECT_AFTER_US
     const allThere = this.ends.every(({ topic, partition, end }) => {
-      const reading = readings.find(({ view }) => view.topic === topic && view.partition === partition)
-      return reading !== undefined && (!isWaiting || (reading.offset ?? 0) >= end)
+      const cursor = cursors.find(({ view }) => view.topic === topic && view.partition === partition)
+      return cursor !== undefined && (!isWaiting || (cursor.offset ?? 0) >= end)
     })
-    return allThere && readings.every(({ atEnd }) => atEnd)
+    return allThere && cursors.every(({ atEnd }) => atEnd)
   }
 }
 
-const LOOK_EVERY_US = 20_000
+const POLL_INTERVAL_US = 20_000
 
-function drawStyle(client: SimClient): ReadingStyle {
+function drawOptions(client: SimClient): ConsumerOptions {
   return {
     final: true,
     maxBytes: 50_000_000,

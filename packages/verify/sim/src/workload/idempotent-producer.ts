@@ -1,20 +1,20 @@
-import { type Operation, type ProducerNumbers, Violation } from '@millrace/history-checker'
+import { type Operation, type ProducerSequence, Violation } from '@millrace/history-checker'
 import { ErrorCode } from '@millrace/base'
 import { InitProducerIdApi, type InitProducerIdResponse, ProduceApi, type ProduceResponse } from '@millrace/protocol'
 import type { Role, SimClient } from './client.ts'
 import type { PartitionView } from './cluster-view.ts'
 import { excludesWrite, isRetriable } from './outcomes.ts'
-import { Lane, type NumberedBatch } from './producer-lane.ts'
+import { Lane, type SequencedBatch } from './producer-lane.ts'
 import {
-  answerTo,
+  findPartitionResponse,
   beginBatch,
   drawDestination,
   drawValues,
   endBatch,
-  placeValues,
+  assignOffsets,
   type Produced,
   produceRequest,
-  type ProduceStyle,
+  type ProduceOptions,
   produceVersion,
 } from './produce-request.ts'
 import type { WireConnection } from './wire.ts'
@@ -25,7 +25,7 @@ const MAX_IN_FLIGHT = 5
 const FRESH_ID_PERCENT = 25
 /** The first batches for a partition follow each other within about this time, as those of a producer that has waited for a new topic. */
 const BURST_US = 20_000
-const AGAIN_US = 200_000
+const RETRY_US = 200_000
 const S = 1_000_000
 
 /**
@@ -34,20 +34,20 @@ const S = 1_000_000
  */
 export class IdempotentProducer implements Role {
   private readonly client: SimClient
-  private readonly style: ProduceStyle
+  private readonly options: ProduceOptions
   private readonly inFlight: number
   /** How long a batch is retried. */
   private readonly deliveryTimeoutUs: number
   private readonly lanes = new Map<PartitionView, Lane>()
   /** Null until a broker has returned an id. */
-  private identity: Pick<ProducerNumbers, 'producerId' | 'epoch'> | null = null
+  private identity: Pick<ProducerSequence, 'producerId' | 'epoch'> | null = null
   private asking: Operation | null = null
   private nextValue = 0
 
   constructor(client: SimClient) {
-    const { draw, crowd } = client
+    const { draw, context } = client
     this.client = client
-    this.style = { acks: -1, codecs: crowd.rates.codecs, timeoutMs: draw.pick([300, 1_500, 30_000]) }
+    this.options = { acks: -1, codecs: context.rates.codecs, timeoutMs: draw.pick([300, 1_500, 30_000]) }
     this.inFlight = draw.pick([1, 3, MAX_IN_FLIGHT, MAX_IN_FLIGHT])
     this.deliveryTimeoutUs = draw.pick([1, 120, 120]) * S
     client.after(0, () => this.tick())
@@ -62,27 +62,27 @@ export class IdempotentProducer implements Role {
   }
 
   died(): void {
-    if (this.asking !== null) this.endAsking(this.asking, 'info')
+    if (this.asking !== null) this.endInit(this.asking, 'info')
     for (const { queue } of this.lanes.values()) for (const batch of queue) endBatch(this.client, batch, 'info')
     this.lanes.clear()
   }
 
   private tick(): void {
     const { client } = this
-    const { draw, crowd } = client
-    if (!crowd.quiet) {
-      if (crowd.rates.watchesTopics) client.view.doubt()
-      if (this.identity === null) this.askForId()
+    const { draw, context } = client
+    if (!context.quiet) {
+      if (context.rates.watchesTopics) client.view.invalidate()
+      if (this.identity === null) this.initProducerId()
       else this.send(this.identity)
     }
-    client.after(draw.chance(2) ? crowd.rates.thinkMeanUs * 20 : draw.around(crowd.rates.thinkMeanUs), () =>
+    client.after(draw.chance(2) ? context.rates.thinkMeanUs * 20 : draw.around(context.rates.thinkMeanUs), () =>
       this.tick(),
     )
   }
 
   // Producer id and epoch.
 
-  private askForId(): void {
+  private initProducerId(): void {
     const { client } = this
     const connection = this.asking === null ? client.connections.to(client.view.anyAddress()) : null
     if (connection === null) return
@@ -96,34 +96,34 @@ export class IdempotentProducer implements Role {
       partition: -1,
       values: [],
     }
-    client.crowd.begun(operation)
+    client.context.begun(operation)
     this.asking = operation
     const request = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
     const version = connection.version(InitProducerIdApi)
-    connection.ask(InitProducerIdApi, version, request, (response) => this.gotId(operation, response))
+    connection.request(InitProducerIdApi, version, request, (response) => this.onProducerId(operation, response))
   }
 
-  private gotId(operation: Operation, response: InitProducerIdResponse | null): void {
+  private onProducerId(operation: Operation, response: InitProducerIdResponse | null): void {
     if (response !== null && response.errorCode === ErrorCode.NONE) {
       const { producerId, producerEpoch: epoch } = response
       this.identity = { producerId, epoch }
       operation.numbered = { producerId, epoch, sequence: 0 }
-      return this.endAsking(operation, 'ok')
+      return this.endInit(operation, 'ok')
     }
     if (response !== null) operation.error = response.errorCode
     // The broker has returned no id. The next attempt follows a little later.
-    this.client.after(AGAIN_US, () => this.endAsking(operation, 'info'))
+    this.client.after(RETRY_US, () => this.endInit(operation, 'info'))
   }
 
-  private endAsking(operation: Operation, outcome: Operation['outcome']): void {
+  private endInit(operation: Operation, outcome: Operation['outcome']): void {
     this.asking = null
     operation.outcome = outcome
     operation.endedUs = this.client.nowUs
-    this.client.crowd.ended(operation)
+    this.client.context.ended(operation)
   }
 
   /** A batch that was given up may still be written. So the sequence numbers after it are not used any more. */
-  private leaveNumbers(): void {
+  private resetSequences(): void {
     const { identity, client } = this
     if (identity === null) return
     const { producerId, epoch } = identity
@@ -132,7 +132,7 @@ export class IdempotentProducer implements Role {
 
   // New batches.
 
-  private send(identity: Pick<ProducerNumbers, 'producerId' | 'epoch'>): void {
+  private send(identity: Pick<ProducerSequence, 'producerId' | 'epoch'>): void {
     const destination = drawDestination(this.client)
     if (destination === null) return
     const { connection, partitions } = destination
@@ -153,17 +153,17 @@ export class IdempotentProducer implements Role {
   private sendTo(lane: Lane): void {
     const { client, identity } = this
     const connection = client.connectionTo(lane.view.leader)
-    if (identity !== null && connection !== null && !client.crowd.quiet && lane.mayTake(this.inFlight))
+    if (identity !== null && connection !== null && !client.context.quiet && lane.mayTake(this.inFlight))
       this.request(connection, [this.newBatch(lane, identity)])
   }
 
-  private newBatch(lane: Lane, identity: Pick<ProducerNumbers, 'producerId' | 'epoch'>): NumberedBatch {
-    const { client, style } = this
+  private newBatch(lane: Lane, identity: Pick<ProducerSequence, 'producerId' | 'epoch'>): SequencedBatch {
+    const { client, options } = this
     const values = drawValues(client, this.nextValue)
     this.nextValue += values.length
     const numbered = lane.number(values.length, identity)
     return lane.add(
-      beginBatch(client, lane.view, values, { ...style, numbered }),
+      beginBatch(client, lane.view, values, { ...options, numbered }),
       client.nowUs + this.deliveryTimeoutUs,
     )
   }
@@ -174,69 +174,70 @@ export class IdempotentProducer implements Role {
 
   // In-flight batches.
 
-  private request(connection: WireConnection, batches: readonly NumberedBatch[]): void {
-    const version = produceVersion(connection, this.style)
+  private request(connection: WireConnection, batches: readonly SequencedBatch[]): void {
+    const version = produceVersion(connection, this.options)
     for (const batch of batches) {
       const { operation, repeated } = batch
       batch.waiting = false
-      batch.inLine = batch.lane.isNext(batch)
+      batch.wasInOrder = batch.lane.isNext(batch)
       batch.sent = { broker: batch.lane.view.leader, invokedUs: this.client.nowUs }
-      batch.perhaps++
+      batch.possibleWrites++
       operation.copies = 1
       operation.connection = repeated ? -1 : connection.id
     }
-    connection.ask(ProduceApi, version, produceRequest(batches, this.style), (response) =>
-      this.answered(batches, response, version),
+    connection.request(ProduceApi, version, produceRequest(batches, this.options), (response) =>
+      this.handleResponse(batches, response, version),
     )
   }
 
-  private answered(batches: readonly NumberedBatch[], response: ProduceResponse | null, version: number): void {
-    if (response === null) this.client.view.doubt()
+  private handleResponse(batches: readonly SequencedBatch[], response: ProduceResponse | null, version: number): void {
+    if (response === null) this.client.view.invalidate()
     for (const batch of batches) {
-      if (response === null) this.again(batch)
-      else this.settle(batch, answerTo(batch, response), version)
+      if (response === null) this.reenqueue(batch)
+      else this.completeBatch(batch, findPartitionResponse(batch, response), version)
     }
   }
 
-  private settle(batch: NumberedBatch, answer: Produced, version: number): void {
+  private completeBatch(batch: SequencedBatch, answer: Produced, version: number): void {
     const { operation, lane } = batch
     const { errorCode } = answer
     if (errorCode === ErrorCode.NONE) {
-      placeValues(batch, answer)
+      assignOffsets(batch, answer)
       lane.ackedEnd = Math.max(lane.ackedEnd, answer.baseOffset + operation.values.length)
       return this.finish(batch, 'ok')
     }
     operation.error = errorCode
-    this.mustNotBe(batch, errorCode)
-    if (errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER || excludesWrite(errorCode, -1, version)) batch.perhaps--
+    this.checkErrorAllowed(batch, errorCode)
+    if (errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER || excludesWrite(errorCode, -1, version))
+      batch.possibleWrites--
     if (errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER || isRetriable(errorCode)) {
-      this.client.view.doubt()
-      this.again(batch)
+      this.client.view.invalidate()
+      this.reenqueue(batch)
     } else this.giveUp(batch)
   }
 
   /** Checks for errors that a correct producer must never get. */
-  private mustNotBe(batch: NumberedBatch, error: number): void {
+  private checkErrorAllowed(batch: SequencedBatch, error: number): void {
     const { operation, lane } = batch
-    const place = `${operation.topic}-${operation.partition}`
+    const topicPartition = `${operation.topic}-${operation.partition}`
     if (NEVER.has(error))
       throw new Violation(
         'producer-refused',
-        `a batch to ${place} was rejected with error ${error}, although the producer has followed the protocol`,
+        `a batch to ${topicPartition} was rejected with error ${error}, although the producer has followed the protocol`,
       )
-    const isDenied = error === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && batch.inLine
-    batch.outOfLine = isDenied ? batch.outOfLine + 1 : 0
+    const isDenied = error === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && batch.wasInOrder
+    batch.falseRejections = isDenied ? batch.falseRejections + 1 : 0
     const { topic, partition } = operation
     if (isDenied)
-      this.client.crowd.denied?.({ kind: 'out-of-order', topic, partition, offset: lane.ackedEnd, ...batch.sent })
+      this.client.context.denied?.({ kind: 'out-of-order', topic, partition, offset: lane.ackedEnd, ...batch.sent })
   }
 
   /** Retries the batch with the same sequence number. */
-  private again(batch: NumberedBatch): void {
+  private reenqueue(batch: SequencedBatch): void {
     const { client } = this
     const { lane } = batch
-    const isOver = client.nowUs >= batch.untilUs || batch.outOfLine >= MAX_DENIALS
-    if (lane.broken || isOver || client.crowd.quiet) return this.giveUp(batch)
+    const isOver = client.nowUs >= batch.untilUs || batch.falseRejections >= MAX_DENIALS
+    if (lane.broken || isOver || client.context.quiet) return this.giveUp(batch)
     batch.repeated = true
     batch.waiting = true
     client.after(client.draw.between(20_000, 200_000), () => this.retry(lane))
@@ -247,22 +248,22 @@ export class IdempotentProducer implements Role {
     const { client } = this
     const [head] = lane.queue
     if (head === undefined || !head.waiting) return
-    if (client.crowd.quiet) return this.giveUp(head)
+    if (client.context.quiet) return this.giveUp(head)
     const connection = client.connectionTo(lane.view.leader)
-    if (connection === null) this.again(head)
+    if (connection === null) this.reenqueue(head)
     else this.request(connection, [head])
   }
 
   /** Gives up a batch and all after it, because those cannot be written before it. */
-  private giveUp(batch: NumberedBatch): void {
+  private giveUp(batch: SequencedBatch): void {
     const { lane } = batch
-    if (!lane.broken) this.leaveNumbers()
+    if (!lane.broken) this.resetSequences()
     lane.broken = true
     const ends = [batch, ...lane.queue.filter((other) => other !== batch && other.waiting)]
-    for (const one of ends) this.finish(one, one.perhaps === 0 ? 'fail' : 'info')
+    for (const one of ends) this.finish(one, one.possibleWrites === 0 ? 'fail' : 'info')
   }
 
-  private finish(batch: NumberedBatch, outcome: Operation['outcome']): void {
+  private finish(batch: SequencedBatch, outcome: Operation['outcome']): void {
     const { lane } = batch
     lane.remove(batch)
     endBatch(this.client, batch, outcome)

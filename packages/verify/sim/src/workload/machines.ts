@@ -1,27 +1,27 @@
 import { Draw } from '@millrace/base'
-import { type Crowd, SimClient } from './client.ts'
+import { type WorkloadContext, SimClient } from './client.ts'
 import { ClientProcess } from './programs/client-process.ts'
 import { drawRates } from './shape.ts'
 
 /** What the clients of a scenario run on. */
-interface Stage extends Pick<Crowd, 'bench' | 'bootstrap' | 'epochMs'> {
-  readonly tell: (who: string, text: string) => void
+interface MachinesDeps extends Pick<WorkloadContext, 'env' | 'bootstrap' | 'epochMs'> {
+  readonly trace: (who: string, text: string) => void
 }
 
 /** Creates the processes of clients. */
 export class Machines {
-  private readonly stage: Stage
-  private readonly crowd: Crowd
+  private readonly deps: MachinesDeps
+  private readonly context: WorkloadContext
 
-  constructor(stage: Stage, requestTimeoutMs: number) {
-    const { bench, bootstrap, epochMs } = stage
+  constructor(deps: MachinesDeps, requestTimeoutMs: number) {
+    const { env, bootstrap, epochMs } = deps
     // Unlike the real client, a wire client does not add the time for which a broker may hold a fetch.
     const requestTimeoutUs = (requestTimeoutMs + 1_000) * 1_000
-    const rates = { ...drawRates(new Draw(bench.random.fork('rates'))), requestTimeoutUs }
+    const rates = { ...drawRates(new Draw(env.random.fork('rates'))), requestTimeoutUs }
     const ignore = (): void => undefined
-    this.stage = stage
-    this.crowd = {
-      bench,
+    this.deps = deps
+    this.context = {
+      env,
       bootstrap,
       epochMs,
       rates,
@@ -35,21 +35,21 @@ export class Machines {
 
   /** A process that sends its own requests. */
   wire(host: string, name: string): SimClient {
-    return new SimClient(this.crowd, { host, name, random: this.stage.bench.random.fork(name), firstConnection: 0 })
+    return new SimClient(this.context, { host, name, random: this.deps.env.random.fork(name), firstConnection: 0 })
   }
 
   /** A process for the real client. */
   process(host: string, name: string): ClientProcess {
-    const { bench, bootstrap, epochMs } = this.stage
-    const tell = (text: string): void => this.stage.tell(name, text)
+    const { env, bootstrap, epochMs } = this.deps
+    const trace = (text: string): void => this.deps.trace(name, text)
     return new ClientProcess({
-      bench,
+      env,
       bootstrap,
       epochMs,
       host,
       name,
       errorsPer1000: () => 0,
-      tell,
+      trace,
       connecting: () => undefined,
     })
   }

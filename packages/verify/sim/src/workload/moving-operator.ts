@@ -24,19 +24,21 @@ export interface OperatorDeps {
   readonly brokers: readonly number[]
   readonly topics: readonly TopicPlan[]
   readonly checks: MoveChecks
-  readonly tell: (who: string, text: string) => void
+  /** The lowest throttle for a command that starts now, in bytes per second. */
+  readonly lowRate: () => number
+  readonly trace: (who: string, text: string) => void
 }
 
 /** Runs the commands that move partitions, with the code of the CLI and the console, and has their results checked. */
 export class MovingOperator {
   readonly client: AdminClient
   private readonly deps: OperatorDeps
-  private readonly tell: (text: string) => void
+  private readonly trace: (text: string) => void
   private readonly stop = new AbortController().signal
 
   constructor(process: ClientProcess, deps: OperatorDeps) {
     this.deps = deps
-    this.tell = (text) => deps.tell(process.name, text)
+    this.trace = (text) => deps.trace(process.name, text)
     const { admin } = process.client({ requestTimeoutMs: 2_000, retryTimeoutMs: 4_000 })
     this.client = { admin, sleep: (ms) => process.sleep(ms) }
   }
@@ -45,7 +47,7 @@ export class MovingOperator {
     const { draw, brokers, checks } = this.deps
     const id = draw.pick(brokers)
     const since = checks.now
-    this.tell(`drains broker ${id}`)
+    this.trace(`drains broker ${id}`)
     await this.withMover(async (mover) => {
       await emptyBroker(this.client, { id, mover, stop: this.stop })
       checks.drained(id, since)
@@ -70,7 +72,7 @@ export class MovingOperator {
     while (to.length < replicas) to.push(draw.pick(brokers.filter((id) => !to.includes(id))))
     const move = { topic, partition: draw.between(0, partitions - 1), to }
     const since = checks.now
-    this.tell(`moves ${topic}-${move.partition} to ${to.join(', ')}`)
+    this.trace(`moves ${topic}-${move.partition} to ${to.join(', ')}`)
     await this.client.admin.reassign(topic, [{ partition: move.partition, replicas: to }])
     if ((await awaitMoves(this.client, [move])).length === 0) checks.moved(move, since)
   }
@@ -88,8 +90,8 @@ export class MovingOperator {
   }
 
   private withMover(work: (mover: Mover) => Promise<void>): Promise<void> {
-    const { client, stop, tell } = this
-    const bytesPerSecond = this.deps.draw.pick([null, 20_000, 1_000_000])
-    return withMover({ client, bytesPerSecond, progress: NO_PROGRESS, stop, warn: tell }, work)
+    const { client, stop, trace } = this
+    const bytesPerSecond = this.deps.draw.pick([null, this.deps.lowRate(), 1_000_000])
+    return withMover({ client, bytesPerSecond, progress: NO_PROGRESS, stop, warn: trace }, work)
   }
 }

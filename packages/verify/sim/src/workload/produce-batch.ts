@@ -1,4 +1,4 @@
-import type { ProducerNumbers } from '@millrace/history-checker'
+import type { ProducerSequence } from '@millrace/history-checker'
 import type { Codec } from '@millrace/base'
 import { encodeBatch, type NewRecord } from '@millrace/records'
 import { encodeValue } from './values.ts'
@@ -10,22 +10,22 @@ export interface NewValue {
 }
 
 /** How a batch is encoded. All its records have the same timestamp. Only idempotent producers have sequence numbers. */
-export interface BatchStyle {
+export interface BatchOptions {
   readonly timestampMs: number
   readonly codec: Codec
-  readonly numbered?: ProducerNumbers | undefined
+  readonly numbered?: ProducerSequence | undefined
 }
 
 /** Encodes a batch of these values. */
-export function encodeValues(values: readonly NewValue[], { timestampMs, codec, numbered }: BatchStyle): Uint8Array {
-  const records = recordsOf(values, timestampMs)
+export function encodeValues(values: readonly NewValue[], { timestampMs, codec, numbered }: BatchOptions): Uint8Array {
+  const records = toRecords(values, timestampMs)
   if (numbered === undefined) return encodeBatch(records, { codec })
   const { producerId, epoch, sequence } = numbered
   return encodeBatch(records, { codec, producerId, producerEpoch: epoch, baseSequence: sequence })
 }
 
 /** Every third record has a key and every fifth a header; both depend on the value. */
-export function recordsOf(values: readonly NewValue[], timestampMs: number): readonly NewRecord[] {
+export function toRecords(values: readonly NewValue[], timestampMs: number): readonly NewRecord[] {
   return values.map(({ name, padding }): NewRecord => {
     const value = encodeValue(name, padding)
     const last = name.charCodeAt(name.length - 1)

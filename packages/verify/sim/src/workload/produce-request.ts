@@ -1,4 +1,4 @@
-import { type Operation, type ProducerNumbers, Violation } from '@millrace/history-checker'
+import { type Operation, type ProducerSequence, Violation } from '@millrace/history-checker'
 import { type Codec, ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import { ProduceApi, type ProduceRequest, type ProduceResponse } from '@millrace/protocol'
 import type { SimClient } from './client.ts'
@@ -16,7 +16,7 @@ export interface Batch {
 }
 
 /** The settings of a producer. */
-export interface ProduceStyle {
+export interface ProduceOptions {
   readonly acks: 0 | 1 | -1
   readonly codecs: readonly Codec[]
   readonly timeoutMs: number
@@ -26,8 +26,8 @@ export interface ProduceStyle {
 export type Produced = ProduceResponse['responses'][number]['partitionResponses'][number]
 
 /** Creates values that no other producer sends. `first` is the number of the first one. */
-export function drawValues({ name, draw, crowd }: SimClient, first: number): readonly NewValue[] {
-  const { batchRecords, paddedPercent, paddedBytes } = crowd.rates
+export function drawValues({ name, draw, context }: SimClient, first: number): readonly NewValue[] {
+  const { batchRecords, paddedPercent, paddedBytes } = context.rates
   return Array.from({ length: draw.between(1, batchRecords) }, (_, at) => ({
     name: `${name}:${first + at}`,
     padding: draw.chance(paddedPercent) ? draw.between(1, paddedBytes) : 0,
@@ -39,7 +39,7 @@ export function beginBatch(
   client: SimClient,
   { topic, partition }: PartitionView,
   values: readonly NewValue[],
-  { acks, codecs, numbered }: ProduceStyle & { readonly numbered?: ProducerNumbers },
+  { acks, codecs, numbered }: ProduceOptions & { readonly numbered?: ProducerSequence },
 ): Batch {
   const timestampMs = client.nowMs
   const operation: Operation = {
@@ -56,7 +56,7 @@ export function beginBatch(
     timestampMs,
     ...(numbered === undefined ? {} : { numbered }),
   }
-  client.crowd.begun(operation)
+  client.context.begun(operation)
   return { operation, bytes: encodeValues(values, { timestampMs, codec: client.draw.pick(codecs), numbered }) }
 }
 
@@ -66,7 +66,7 @@ export function drawDestination(
 ): { readonly connection: WireConnection; readonly partitions: readonly PartitionView[] } | null {
   const { view, draw } = client
   if (view.partitions.length === 0) {
-    view.doubt()
+    view.invalidate()
     return null
   }
   const first = draw.pick(view.partitions)
@@ -82,12 +82,12 @@ export function drawDestination(
 }
 
 /** Chooses a version of Produce that allows these codecs. */
-export function produceVersion(connection: WireConnection, { codecs }: ProduceStyle): number {
+export function produceVersion(connection: WireConnection, { codecs }: ProduceOptions): number {
   return connection.version(ProduceApi, codecs.includes('zstd') ? ZSTD_SINCE : 0)
 }
 
 /** Creates a request with these batches. Each is for another partition. */
-export function produceRequest(batches: readonly Batch[], { acks, timeoutMs }: ProduceStyle): ProduceRequest {
+export function produceRequest(batches: readonly Batch[], { acks, timeoutMs }: ProduceOptions): ProduceRequest {
   const topicData: ProducedTopic[] = []
   for (const { operation, bytes } of batches) {
     let topic = topicData.find(({ name }) => name === operation.topic)
@@ -104,7 +104,7 @@ interface ProducedTopic {
 }
 
 /** Finds the response for this batch. */
-export function answerTo({ operation }: Batch, { responses }: ProduceResponse): Produced {
+export function findPartitionResponse({ operation }: Batch, { responses }: ProduceResponse): Produced {
   const { topic, partition } = operation
   const answer = responses
     .find(({ name }) => name === topic)
@@ -115,7 +115,7 @@ export function answerTo({ operation }: Batch, { responses }: ProduceResponse): 
 }
 
 /** Sets the offsets of the values after a successful send. */
-export function placeValues({ operation }: Batch, { errorCode, baseOffset }: Produced): void {
+export function assignOffsets({ operation }: Batch, { errorCode, baseOffset }: Produced): void {
   const { topic, partition, values } = operation
   if (errorCode !== ErrorCode.NONE) return
   if (baseOffset < 0)
@@ -132,5 +132,5 @@ export function placeValues({ operation }: Batch, { errorCode, baseOffset }: Pro
 export function endBatch(client: SimClient, { operation }: Batch, outcome: Operation['outcome']): void {
   operation.outcome = outcome
   operation.endedUs = client.nowUs
-  client.crowd.ended(operation)
+  client.context.ended(operation)
 }

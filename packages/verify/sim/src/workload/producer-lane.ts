@@ -1,9 +1,9 @@
-import type { ProducerNumbers } from '@millrace/history-checker'
+import type { ProducerSequence } from '@millrace/history-checker'
 import type { PartitionView } from './cluster-view.ts'
 import type { Batch } from './produce-request.ts'
 
 /** A batch with a sequence number that is neither acknowledged nor given up. */
-export interface NumberedBatch extends Batch {
+export interface SequencedBatch extends Batch {
   readonly lane: Lane
   /** It is given up after this time. */
   readonly untilUs: number
@@ -12,13 +12,13 @@ export interface NumberedBatch extends Batch {
   /** Whether it must be sent again. */
   waiting: boolean
   /** The number of batches that were created before it. */
-  readonly place: number
+  readonly index: number
   /** The number of requests that may have written it. */
-  perhaps: number
+  possibleWrites: number
   /** Whether all batches before it were acknowledged when it was sent last. */
-  inLine: boolean
+  wasInOrder: boolean
   /** How often in a row it was rejected as out of order although it was not. */
-  outOfLine: number
+  falseRejections: number
   /** To which broker it was sent last, and when. */
   sent: { readonly broker: number; readonly invokedUs: number }
 }
@@ -27,7 +27,7 @@ export interface NumberedBatch extends Batch {
 export class Lane {
   readonly view: PartitionView
   /** In the order of their sequence numbers. */
-  readonly queue: NumberedBatch[] = []
+  readonly queue: SequencedBatch[] = []
   /** A batch was given up. New batches wait until all others have completed and new sequence numbers start. */
   broken = false
   /** The offset after the last acknowledged batch. */
@@ -45,14 +45,14 @@ export class Lane {
    * Whether another batch may be sent. Brokers remember only the last five batches of a producer, so the count starts at the oldest in-flight batch. Later ones
    * may already have completed at another leader.
    */
-  mayTake(most: number): boolean {
+  mayTake(max: number): boolean {
     if (this.broken || this.queue.some(({ waiting }) => waiting)) return false
-    const oldest = this.queue[0]?.place ?? this.added
-    return this.added - oldest < most
+    const oldest = this.queue[0]?.index ?? this.added
+    return this.added - oldest < max
   }
 
   /** The sequence number of the next batch. After a change of the producer id or epoch it starts at 0, when all earlier batches have completed. */
-  number(records: number, { producerId, epoch }: Pick<ProducerNumbers, 'producerId' | 'epoch'>): ProducerNumbers {
+  number(records: number, { producerId, epoch }: Pick<ProducerSequence, 'producerId' | 'epoch'>): ProducerSequence {
     if (this.queue.length === 0 && (producerId !== this.producerId || epoch !== this.epoch)) {
       this.producerId = producerId
       this.epoch = epoch
@@ -63,28 +63,28 @@ export class Lane {
     return { producerId: this.producerId, epoch: this.epoch, sequence }
   }
 
-  add(batch: Batch, untilUs: number): NumberedBatch {
+  add(batch: Batch, untilUs: number): SequencedBatch {
     const numbered = {
       ...batch,
       lane: this,
       untilUs,
       repeated: false,
       waiting: false,
-      place: this.added++,
-      perhaps: 0,
-      inLine: false,
-      outOfLine: 0,
+      index: this.added++,
+      possibleWrites: 0,
+      wasInOrder: false,
+      falseRejections: 0,
       sent: { broker: -1, invokedUs: 0 },
     }
     this.queue.push(numbered)
     return numbered
   }
 
-  isNext(batch: NumberedBatch): boolean {
+  isNext(batch: SequencedBatch): boolean {
     return this.queue[0] === batch && !this.broken
   }
 
-  remove(batch: NumberedBatch): void {
+  remove(batch: SequencedBatch): void {
     this.queue.splice(this.queue.indexOf(batch), 1)
     if (this.queue.length === 0) this.broken = false
   }

@@ -5,16 +5,16 @@ import type { PartitionView } from './cluster-view.ts'
 import type { Role, SimClient } from './client.ts'
 import { excludesWrite, isRetriable } from './outcomes.ts'
 import {
-  answerTo,
+  findPartitionResponse,
   type Batch,
   beginBatch,
   drawDestination,
   drawValues,
   endBatch,
-  placeValues,
+  assignOffsets,
   type Produced,
   produceRequest,
-  type ProduceStyle,
+  type ProduceOptions,
   produceVersion,
 } from './produce-request.ts'
 import type { WireConnection } from './wire.ts'
@@ -33,7 +33,7 @@ interface Sending extends Batch {
  */
 export class Producer implements Role {
   private readonly client: SimClient
-  private readonly style: ProduceStyle
+  private readonly options: ProduceOptions
   private readonly inFlight: number
   private readonly retries: boolean
   private readonly sending = new Set<Sending>()
@@ -41,13 +41,13 @@ export class Producer implements Role {
 
   /** Whether it always uses acks=all. */
   constructor(client: SimClient, { careful }: { readonly careful: boolean } = { careful: false }) {
-    const { draw, crowd } = client
-    const { rates } = crowd
+    const { draw, context } = client
+    const { rates } = context
     const acks = careful || draw.chance(rates.acksAllPercent) ? -1 : draw.pick([1, 1, 0] as const)
     this.client = client
     this.inFlight = draw.pick([1, 1, 3, 8])
     this.retries = acks !== 0 && draw.chance(rates.retryPercent)
-    this.style = { acks, codecs: rates.codecs, timeoutMs: draw.pick([300, 1_500, 30_000]) }
+    this.options = { acks, codecs: rates.codecs, timeoutMs: draw.pick([300, 1_500, 30_000]) }
     client.after(0, () => this.tick())
   }
 
@@ -66,9 +66,9 @@ export class Producer implements Role {
 
   private tick(): void {
     const { client } = this
-    const { draw, crowd } = client
-    if (!crowd.quiet && this.sending.size < this.inFlight) this.send()
-    client.after(draw.chance(2) ? crowd.rates.thinkMeanUs * 20 : draw.around(crowd.rates.thinkMeanUs), () =>
+    const { draw, context } = client
+    if (!context.quiet && this.sending.size < this.inFlight) this.send()
+    client.after(draw.chance(2) ? context.rates.thinkMeanUs * 20 : draw.around(context.rates.thinkMeanUs), () =>
       this.tick(),
     )
   }
@@ -84,55 +84,56 @@ export class Producer implements Role {
   }
 
   private newBatch(partition: PartitionView): Sending {
-    const { client, style } = this
+    const { client, options } = this
     const values = drawValues(client, this.nextValue)
     this.nextValue += values.length
-    const batch = beginBatch(client, partition, values, style)
+    const batch = beginBatch(client, partition, values, options)
     const sending = { ...batch, triesLeft: this.retries ? RETRIES : 0, repeated: false }
     this.sending.add(sending)
     return sending
   }
 
   private request(connection: WireConnection, batches: readonly Sending[]): void {
-    const { style } = this
-    const version = produceVersion(connection, style)
+    const { options } = this
+    const version = produceVersion(connection, options)
     for (const { operation, repeated } of batches) {
       operation.copies = (operation.copies ?? 0) + 1
       operation.connection = repeated ? -1 : connection.id
     }
-    const request = produceRequest(batches, style)
-    if (style.acks === 0) {
-      connection.tell(ProduceApi, version, request)
+    const request = produceRequest(batches, options)
+    if (options.acks === 0) {
+      connection.sendOneWay(ProduceApi, version, request)
       for (const batch of batches) this.finish(batch, 'info')
-    } else connection.ask(ProduceApi, version, request, (response) => this.answered(batches, response, version))
+    } else
+      connection.request(ProduceApi, version, request, (response) => this.handleResponse(batches, response, version))
   }
 
-  private answered(batches: readonly Sending[], response: ProduceResponse | null, version: number): void {
-    if (response === null) this.client.view.doubt()
+  private handleResponse(batches: readonly Sending[], response: ProduceResponse | null, version: number): void {
+    if (response === null) this.client.view.invalidate()
     for (const batch of batches) {
       if (response === null) this.unknown(batch)
-      else this.settle(batch, answerTo(batch, response), version)
+      else this.completeBatch(batch, findPartitionResponse(batch, response), version)
     }
   }
 
-  private settle(batch: Sending, answer: Produced, version: number): void {
+  private completeBatch(batch: Sending, answer: Produced, version: number): void {
     const { operation } = batch
     const { errorCode } = answer
     if (errorCode === ErrorCode.NONE) {
-      placeValues(batch, answer)
+      assignOffsets(batch, answer)
       return this.finish(batch, 'ok')
     }
     operation.error = errorCode
-    if (excludesWrite(errorCode, this.style.acks, version)) operation.copies = (operation.copies ?? 1) - 1
+    if (excludesWrite(errorCode, this.options.acks, version)) operation.copies = (operation.copies ?? 1) - 1
     if (!isRetriable(errorCode)) return this.finish(batch, operation.copies === 0 ? 'fail' : 'info')
-    this.client.view.doubt()
+    this.client.view.invalidate()
     this.unknown(batch)
   }
 
   /** Retries the batch, or completes the operation with an unknown result. */
   private unknown(batch: Sending): void {
     const { client } = this
-    if (batch.triesLeft === 0 || client.crowd.quiet)
+    if (batch.triesLeft === 0 || client.context.quiet)
       return this.finish(batch, batch.operation.copies === 0 ? 'fail' : 'info')
     batch.triesLeft--
     batch.repeated = true

@@ -1,6 +1,6 @@
 import type { Role, SimClient } from './client.ts'
-import { Consumer, drawNaming, type ReadingStyle } from './consumer.ts'
-import { Reading } from './reading.ts'
+import { Consumer, drawNaming, type ConsumerOptions } from './consumer.ts'
+import { Cursor } from './cursor.ts'
 
 /** A consumer that sometimes changes its partitions or its positions. */
 export class RoamingConsumer implements Role {
@@ -9,8 +9,8 @@ export class RoamingConsumer implements Role {
 
   constructor(client: SimClient) {
     this.client = client
-    this.consumer = new Consumer(client, drawStyle(client))
-    const { moveMeanUs } = client.crowd.rates
+    this.consumer = new Consumer(client, drawOptions(client))
+    const { moveMeanUs } = client.context.rates
     if (moveMeanUs > 0) client.after(client.draw.around(moveMeanUs), () => this.move(moveMeanUs))
   }
 
@@ -19,24 +19,24 @@ export class RoamingConsumer implements Role {
   }
 
   wake(): void {
-    if (this.consumer.readings.length === 0) this.assign()
+    if (this.consumer.cursors.length === 0) this.assign()
     this.consumer.wake()
   }
 
   private assign(): void {
     const { view, draw } = this.client
-    if (view.partitions.length === 0) return view.doubt()
+    if (view.partitions.length === 0) return view.invalidate()
     const some = draw.chance(40) ? view.partitions : draw.subset(view.partitions, 60)
-    const { readings } = this.consumer
-    readings.length = 0
+    const { cursors } = this.consumer
+    cursors.length = 0
     for (const partition of some.length > 0 ? some : [draw.pick(view.partitions)]) {
-      const reading = new Reading(partition)
-      reading.moveTo(this.drawStart())
-      readings.push(reading)
+      const cursor = new Cursor(partition)
+      cursor.moveTo(this.drawStart())
+      cursors.push(cursor)
     }
   }
 
-  private drawStart(): Reading['start'] {
+  private drawStart(): Cursor['start'] {
     const { draw, nowMs } = this.client
     if (draw.chance(50)) return 'earliest'
     return draw.chance(50) ? 'latest' : nowMs - draw.between(-1_000, 20_000)
@@ -46,22 +46,22 @@ export class RoamingConsumer implements Role {
     const { client, consumer } = this
     const { draw } = client
     client.after(draw.around(moveMeanUs), () => this.move(moveMeanUs))
-    if (client.crowd.quiet || consumer.readings.length === 0) return
+    if (client.context.quiet || consumer.cursors.length === 0) return
     if (draw.chance(25)) {
       if (!consumer.busy) this.assign()
-    } else this.jump(draw.pick(consumer.readings))
+    } else this.jump(draw.pick(consumer.cursors))
     consumer.wake()
   }
 
-  private jump(reading: Reading): void {
+  private jump(cursor: Cursor): void {
     const { draw } = this.client
-    if (reading.busy) return
-    if (reading.offset !== null && reading.offset > 0 && draw.chance(50)) reading.seek(draw.between(0, reading.offset))
-    else reading.moveTo(this.drawStart())
+    if (cursor.busy) return
+    if (cursor.offset !== null && cursor.offset > 0 && draw.chance(50)) cursor.seek(draw.between(0, cursor.offset))
+    else cursor.moveTo(this.drawStart())
   }
 }
 
-function drawStyle(client: SimClient): ReadingStyle {
+function drawOptions(client: SimClient): ConsumerOptions {
   const { draw } = client
   return {
     final: false,

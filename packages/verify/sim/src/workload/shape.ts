@@ -1,10 +1,10 @@
 import type { Address, Codec, Draw } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
-import type { Denial } from '../invariants/denials.ts'
+import type { MissingOffsetReport } from '../invariants/missing-offset-checks.ts'
 import type { ProgramPlan } from './programs/plan.ts'
 
 /** A topic that the workload creates at the start. */
-export interface TopicShape {
+export interface TopicSpec {
   readonly name: string
   readonly partitions: number
   readonly replicas: number
@@ -14,7 +14,7 @@ export interface TopicShape {
 }
 
 /** The transactional clients of a run. */
-export interface TransactionsShape {
+export interface TransactionsSpec {
   /** For each producer of transfers, whether its epoch rises with each transaction (KIP-890). */
   readonly producers: readonly boolean[]
   /** Whether each transactional id has a second instance, so that both fence each other repeatedly. */
@@ -37,9 +37,9 @@ export interface WorkloadOptions {
   readonly bootstrap: readonly Address[]
   /** The number of producers and consumers. There is also an admin client. The hosts are `client-1` to `client-N`, `admin` and `client-final`. */
   readonly clients: number
-  readonly topics: readonly TopicShape[]
+  readonly topics: readonly TopicSpec[]
   /** The transactional clients. The default is none. */
-  readonly transactions?: TransactionsShape
+  readonly transactions?: TransactionsSpec
   /** The number of topics that are deleted and created again, and one more that stays. The default is none. */
   readonly recurring?: number
   /** The wall clock at virtual time 0, for record timestamps. The default is that of the simulator. */
@@ -47,15 +47,15 @@ export interface WorkloadOptions {
   /** After this time group members do not stall any more, and no topics are deleted. The default is never. */
   readonly calmFromUs?: number
   /** Called for each operation when it ends. */
-  readonly told?: (operation: Operation) => void
+  readonly onOperationEnded?: (operation: Operation) => void
   /** Called when a broker reports that it lacks records. */
-  readonly denied?: (denial: Denial) => void
+  readonly denied?: (denial: MissingOffsetReport) => void
   /** For runs with compaction: what the client of `COMPACTED_TOPIC` can learn of the cluster. */
   readonly compacted?: CompactedView
   /** Programs that use the real client. The default is none. */
   readonly programs?: readonly ProgramPlan[]
   /** Receives what these programs do. */
-  readonly tell?: (who: string, text: string) => void
+  readonly trace?: (who: string, text: string) => void
   /** Rates that are absent are random. */
   readonly rates?: Partial<WorkloadRates>
 }
@@ -148,7 +148,7 @@ function drawCodecs(draw: Draw): readonly Codec[] {
 }
 
 /** A topic of the run. It may not exist yet. */
-export interface PlannedTopic extends TopicShape {
+export interface PlannedTopic extends TopicSpec {
   /** Whether its oldest records may be deleted. */
   readonly deleting: boolean
 }

@@ -1,7 +1,5 @@
 import type { Ledger, Operation } from '@millrace/history-checker'
-import type { Random } from '@millrace/base'
 import type { AdminRequest } from './administrator.ts'
-import type { Network, Schedule } from '@millrace/sim-world'
 
 /** The clients of a run, each on a host of its own, and the history of their operations. */
 export interface Workload {
@@ -32,11 +30,4 @@ export interface Workload {
   } | null
   /** The number of successful operations. */
   readonly progress: number
-}
-
-/** What clients run on. */
-export interface Bench {
-  readonly schedule: Schedule
-  readonly network: Pick<Network, 'streams' | 'breakStreams'>
-  readonly random: Random
 }

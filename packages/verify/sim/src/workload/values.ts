@@ -16,7 +16,7 @@ export const DAMAGED = '!damaged'
 export function encodeValue(name: string, padding: number): Uint8Array {
   if (padding === 0) return Buffer.from(name, 'latin1')
   assert(padding <= MAX_PADDING, `${padding} bytes of padding, the maximum is ${MAX_PADDING}`)
-  return Buffer.concat([Buffer.from(`${name}~${padding}~`, 'latin1'), paddingOf(name, padding)])
+  return Buffer.concat([Buffer.from(`${name}~${padding}~`, 'latin1'), buildPadding(name, padding)])
 }
 
 /** Returns the name of a value, or a text that starts with {@link DAMAGED} if its bytes are wrong. */
@@ -29,12 +29,12 @@ export function decodeValue(bytes: Uint8Array | null): string {
   const padding = bytes.length - sizeEnd - 1
   if (sizeEnd < 0 || Number(latin1(bytes, nameEnd + 1, sizeEnd)) !== padding || padding > MAX_PADDING)
     return `${DAMAGED}: the padding of ${name} has the wrong length`
-  return paddingOf(name, padding).equals(bytes.subarray(sizeEnd + 1))
+  return buildPadding(name, padding).equals(bytes.subarray(sizeEnd + 1))
     ? name
     : `${DAMAGED}: the padding of ${name} has wrong bytes`
 }
 
-function paddingOf(name: string, length: number): Buffer {
+function buildPadding(name: string, length: number): Buffer {
   const from = name.charCodeAt(name.length - 1) & 0x3f
   return PATTERN.subarray(from, from + length)
 }

@@ -18,14 +18,14 @@ import {
   OffsetFetchApi,
   ProduceApi,
 } from '@millrace/protocol'
-import type { Life, Schedule } from '@millrace/sim-world'
+import type { Incarnation, Schedule } from '@millrace/sim-world'
 import { FrameReader } from './frame-reader.ts'
 
 /** What the connections of a client share. */
-export interface WireParts {
+export interface WireDeps {
   readonly schedule: Schedule
   readonly streams: ByteStreams
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly draw: Draw
   readonly clientId: string
   /** After this time without a response the connection is closed, as in Kafka's clients. */
@@ -64,10 +64,10 @@ const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
 export class WireConnection implements ByteHandler {
   readonly id: number
   readonly address: Address
-  private readonly parts: WireParts
+  private readonly deps: WireDeps
   private readonly owner: WireOwner
   private readonly stream: ByteStream
-  private readonly frames = new FrameReader((frame) => this.take(frame))
+  private readonly frames = new FrameReader((frame) => this.onFrame(frame))
   private readonly ranges = new Map<number, readonly [number, number]>()
   private readonly chosen = new Map<number, number>()
   private pending: Pending[] = []
@@ -77,13 +77,13 @@ export class WireConnection implements ByteHandler {
   private over = false
   private watch: Timer | null = null
 
-  constructor(id: number, address: Address, parts: WireParts, owner: WireOwner) {
+  constructor(id: number, address: Address, deps: WireDeps, owner: WireOwner) {
     this.id = id
     this.address = address
-    this.parts = parts
+    this.deps = deps
     this.owner = owner
-    this.stream = parts.streams.connect(address, this)
-    this.askVersions()
+    this.stream = deps.streams.connect(address, this)
+    this.requestVersions()
   }
 
   get ready(): boolean {
@@ -97,15 +97,15 @@ export class WireConnection implements ByteHandler {
   version(api: Api, floor = 0, ceiling = NAMES_TOPICS_UNTIL.get(api.key) ?? api.versions[1]): number {
     const chosen = this.chosen.get(api.key)
     if (chosen !== undefined && chosen >= floor && chosen <= ceiling) return chosen
-    const [least, most] = this.ranges.get(api.key) ?? [0, -1]
-    const from = Math.max(api.versions[0], least, floor)
-    const to = Math.min(ceiling, most)
+    const [min, max] = this.ranges.get(api.key) ?? [0, -1]
+    const from = Math.max(api.versions[0], min, floor)
+    const to = Math.min(ceiling, max)
     if (from > to)
       throw new Violation(
         'wire-versions',
-        `the client needs ${api.name} version ${floor} to ${ceiling}, but the broker supports only ${least} to ${most}`,
+        `the client needs ${api.name} version ${floor} to ${ceiling}, but the broker supports only ${min} to ${max}`,
       )
-    const { draw } = this.parts
+    const { draw } = this.deps
     const version = draw.chance(50) ? to : draw.between(from, to)
     this.chosen.set(api.key, version)
     return version
@@ -116,26 +116,26 @@ export class WireConnection implements ByteHandler {
    * the client.
    */
   // oxlint-disable-next-line max-params -- a request, its response, and how long that may take.
-  ask<Q, R>(api: Api<Q, R>, version: number, request: Q, answer: (response: R | null) => void, moreUs = 0): void {
-    const { schedule, clientId, requestTimeoutUs } = this.parts
+  request<Q, R>(api: Api<Q, R>, version: number, request: Q, answer: (response: R | null) => void, moreUs = 0): void {
+    const { schedule, clientId, requestTimeoutUs } = this.deps
     const correlationId = this.nextCorrelationId++
     const dueUs = schedule.nowUs + requestTimeoutUs + moreUs
     this.pending.push({ correlationId, api, version, dueUs, answer: answer as (response: unknown) => void })
-    if (this.over) schedule.post(0, this.parts.life, () => this.failAll())
+    if (this.over) schedule.post(0, this.deps.incarnation, () => this.failAll())
     else this.write(encodeRequest(api, version, correlationId, clientId, request))
     this.watchFrom(dueUs)
   }
 
   /** Sends a request without a response, which is a Produce request with acks=0. */
-  tell<Q>(api: Api<Q>, version: number, request: Q): void {
-    if (!this.over) this.write(encodeRequest(api, version, this.nextCorrelationId++, this.parts.clientId, request))
+  sendOneWay<Q>(api: Api<Q>, version: number, request: Q): void {
+    if (!this.over) this.write(encodeRequest(api, version, this.nextCorrelationId++, this.deps.clientId, request))
   }
 
   /** Stops reading for some time, like a slow client. */
-  rest(forUs: number): void {
+  pauseReading(forUs: number): void {
     if (this.over) return
     this.stream.pause()
-    this.parts.schedule.post(forUs, this.parts.life, () => {
+    this.deps.schedule.post(forUs, this.deps.incarnation, () => {
       if (!this.over) this.stream.resume()
     })
   }
@@ -167,10 +167,10 @@ export class WireConnection implements ByteHandler {
     if (!this.stream.write(parts)) this.blocked = true
   }
 
-  private askVersions(): void {
-    const version = this.parts.draw.between(ApiVersionsApi.versions[0], ApiVersionsApi.versions[1])
+  private requestVersions(): void {
+    const version = this.deps.draw.between(ApiVersionsApi.versions[0], ApiVersionsApi.versions[1])
     const request = { clientSoftwareName: 'simulator', clientSoftwareVersion: '1' }
-    this.ask(ApiVersionsApi, version, request, (response) => {
+    this.request(ApiVersionsApi, version, request, (response) => {
       if (response === null) return
       if (response.errorCode !== ErrorCode.NONE)
         throw new Violation('wire-versions', `the response to ApiVersions ${version} has error ${response.errorCode}`)
@@ -181,7 +181,7 @@ export class WireConnection implements ByteHandler {
     })
   }
 
-  private take(frame: Uint8Array): void {
+  private onFrame(frame: Uint8Array): void {
     if (this.over) return
     const first = this.pending.shift()
     if (first === undefined) throw new Violation('wire-order', `a broker sent a response without a request`)
@@ -211,8 +211,8 @@ export class WireConnection implements ByteHandler {
   /** There is one timer for each connection. It runs when the oldest request times out. */
   private watchFrom(dueUs: number): void {
     if (this.watch !== null || this.over) return
-    const { schedule, life } = this.parts
-    this.watch = schedule.post(Math.max(0, dueUs - schedule.nowUs), life, () => {
+    const { schedule, incarnation } = this.deps
+    this.watch = schedule.post(Math.max(0, dueUs - schedule.nowUs), incarnation, () => {
       this.watch = null
       const oldest = this.pending[0]
       if (oldest === undefined) return

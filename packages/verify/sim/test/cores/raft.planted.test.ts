@@ -1,21 +1,23 @@
 import { describe, expect, it } from 'vitest'
-import { PLANTED, PROVOKED } from '../../src/cores/raft/planted.ts'
-import { Storm, type StormOptions } from '../../src/cores/raft/storm.ts'
+import { PLANTED, FAULT_WEIGHTS } from '../../src/cores/raft/planted.ts'
+import { RaftSimulation, type RaftSimulationOptions } from '../../src/cores/raft/raft-simulation.ts'
 
 describe('the simulation finds the planted bug', () => {
   it.each(Object.keys(PLANTED).map((name) => ({ name })))('in which $name', ({ name }) => {
-    expect(firstCaught(PLANTED[name] as Required<StormOptions>['create'], PROVOKED[name] ?? {})).not.toBeNull()
+    expect(
+      firstCaught(PLANTED[name] as Required<RaftSimulationOptions>['create'], FAULT_WEIGHTS[name] ?? {}),
+    ).not.toBeNull()
   })
 })
 
 /** The first seed that finds a planted bug; null when none of 400 seeds does. */
 function firstCaught(
-  create: Required<StormOptions>['create'],
-  faults: Required<StormOptions>['faults'],
+  create: Required<RaftSimulationOptions>['create'],
+  faults: Required<RaftSimulationOptions>['faults'],
 ): number | null {
   for (let seed = 1; seed <= 400; seed++)
     try {
-      new Storm({ seed, create, faults }).run()
+      new RaftSimulation({ seed, create, faults }).run()
     } catch {
       return seed
     }

@@ -1,5 +1,5 @@
 import { describe, expect, inject, it } from 'vitest'
-import { Storm, type StormOptions } from '../../src/cores/raft/storm.ts'
+import { RaftSimulation, type RaftSimulationOptions } from '../../src/cores/raft/raft-simulation.ts'
 
 /** Together they have every kind of fault. Only they count for the thresholds, which other seeds may miss by chance. */
 const VARIED = [1, 2, 3, 4, 5, 6]
@@ -26,22 +26,22 @@ describe('the simulation of a Raft group', () => {
   })
 
   it('repeats the same events for the same seed', () => {
-    const first = told(3)
-    expect(told(3)).toEqual(first)
-    expect(told(4)).not.toEqual(first)
+    const first = runTraced(3)
+    expect(runTraced(3)).toEqual(first)
+    expect(runTraced(4)).not.toEqual(first)
   })
 })
 
-function run(options: StormOptions): ReturnType<Storm['run']> {
+function run(options: RaftSimulationOptions): ReturnType<RaftSimulation['run']> {
   try {
-    return new Storm(options).run()
+    return new RaftSimulation(options).run()
   } catch (error) {
     throw new Error(`seed ${options.seed}: ${error instanceof Error ? error.message : String(error)}`, { cause: error })
   }
 }
 
-function told(seed: number): readonly string[] {
+function runTraced(seed: number): readonly string[] {
   const lines: string[] = []
-  new Storm({ seed, trace: (line) => lines.push(line) }).run()
+  new RaftSimulation({ seed, trace: (line) => lines.push(line) }).run()
   return lines
 }

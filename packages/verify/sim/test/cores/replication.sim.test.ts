@@ -73,11 +73,11 @@ describe('the simulation of the replicas of a partition', () => {
   )
 
   it('repeats the same events for the same seed', () => {
-    const tell = (): string[] => {
+    const runTraced = (): string[] => {
       const lines: string[] = []
       runGroup({ seed: FIRST_SEED, flushMode: 'fsync', trace: (line) => lines.push(line) })
       return lines
     }
-    expect(tell()).toEqual(tell())
+    expect(runTraced()).toEqual(runTraced())
   })
 })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { PLANTED } from '../../src/cores/raft/planted.ts'
-import { Storm } from '../../src/cores/raft/storm.ts'
+import { RaftSimulation } from '../../src/cores/raft/raft-simulation.ts'
 import { CORES, runCores, traceCores, type Core } from '../../src/cores/run-cores.ts'
 
 const create = PLANTED['messages are sent before the write that they confirm is durable'] as NonNullable<
@@ -8,7 +8,7 @@ const create = PLANTED['messages are sent before the write that they confirm is 
 >
 const BROKEN: Readonly<Record<string, Core>> = {
   ...CORES,
-  raft: (seed, trace) => new Storm({ seed, create, ...(trace && { trace }) }).run().events,
+  raft: (seed, trace) => new RaftSimulation({ seed, create, ...(trace && { trace }) }).run().events,
 }
 
 describe('the simulation of the state machines alone', () => {

@@ -5,7 +5,8 @@ import type { RaftRole, RaftView } from '@millrace/raft'
 import { encodeBatch, setBaseOffset, setLeaderEpoch } from '@millrace/records'
 import { Hello, RaftFrame } from '@millrace/rpc'
 import type { NodeView } from '@millrace/server'
-import { createInvariants, type Invariants, type InvariantsOptions } from '../../src/invariants/invariants.ts'
+import { ClusterInvariants } from '../../src/invariants/cluster-invariants.ts'
+import type { Invariants, InvariantsOptions } from '../../src/invariants/invariants.ts'
 import { helloOf as anyHello } from '../../../../cluster/rpc/test/hello-of.ts'
 import { UNCHANGED } from '../../../../cluster/metadata/test/unchanged.ts'
 
@@ -33,7 +34,7 @@ export class FakeMember {
 
   constructor(node: number, world: (inner: World) => World, hardState: HardState | null, entries: readonly Entry[]) {
     const inner: RaftStore = {
-      waitsForRoom: false,
+      waitsForSpace: false,
       load: (done) =>
         done(null, {
           hardState,
@@ -153,19 +154,24 @@ export class FakeReplica {
       quarantined: null,
       bytes,
       epochs,
-      inspection: { segments: [this.segment], delayed: [], epochs: { entries: epochs } },
+      inspection: {
+        segments: [this.segment],
+        delayed: [],
+        epochs: { entries: epochs },
+        checkInvariants: () => undefined,
+      },
     } as unknown as FakeReplica['log']
     this.machine = {
       role: 'follower',
       leaderEpoch: -1,
       highWatermark: from?.machine.highWatermark ?? 0,
-      latestKnown: false,
+      canServeLatest: false,
       logStart: from?.log.logStart ?? 0,
       inspection: {
         confirmedIsr: [],
         maximalIsr: [],
         minInsyncReplicas: 2,
-        promises: [],
+        followerAcks: [],
         acknowledged: -1,
         quarantined: false,
       },
@@ -221,8 +227,8 @@ export class FakeReplica {
   }
 
   /** Sets the acknowledgements that this leader counts. */
-  count(promises: ReplicaInspection['machine']['inspection']['promises']): void {
-    this.machine.inspection.promises = promises
+  count(promises: ReplicaInspection['machine']['inspection']['followerAcks']): void {
+    this.machine.inspection.followerAcks = promises
     this.steps++
   }
 
@@ -237,6 +243,8 @@ export class FakeReplica {
     this.segment.size = bytes.length
     this.steps++
   }
+
+  checkInvariants(): void {}
 }
 
 function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
@@ -265,11 +273,11 @@ export class FakeCluster {
   private index = 0
   private readonly entries: Entry[] = []
   private readonly registered = new Map<number, number>()
-  private lives = 0
+  private incarnations = 0
   private partitionEpoch = 0
 
   constructor(options: Pick<InvariantsOptions, 'fsync' | 'uncleanElection' | 'damageCost' | 'requestedMinimums'> = {}) {
-    this.invariants = createInvariants({
+    this.invariants = new ClusterInvariants({
       peek: (node, _path, at, into) => {
         const bytes = this.node(node).replica.log.bytes.subarray(at, at + into.length)
         into.set(bytes)
@@ -298,7 +306,7 @@ export class FakeCluster {
     const old = this.nodes.get(id)
     const member = new FakeMember(
       id,
-      (world) => this.invariants.nodeSpawned(id, `n${id}#${++this.lives}`, world),
+      (world) => this.invariants.nodeSpawned(id, `n${id}#${++this.incarnations}`, world),
       hardState,
       entries,
     )
@@ -393,7 +401,7 @@ export class FakeCluster {
           lostFromEpoch: 0,
           lostToEpoch: 0,
           keptEpochs: [],
-          doubtEpoch: 0,
+          suspectEpoch: 0,
           uncompared: [],
           rebuilding: [],
         },
@@ -425,7 +433,7 @@ export class FakeCluster {
     isr?: number[]
     elr?: number[]
     leaderRecovery?: 0 | 1
-    doubtEpoch?: number
+    quarantineEpoch?: number
   }): void {
     this.partitionEpoch++
     this.commit([
@@ -441,7 +449,7 @@ export class FakeCluster {
           ...UNCHANGED,
           isr: change.isr ?? null,
           elr: change.elr ?? null,
-          doubtEpoch: change.doubtEpoch ?? 0,
+          suspectEpoch: change.quarantineEpoch ?? 0,
         },
       },
     ])

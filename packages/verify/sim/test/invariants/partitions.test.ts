@@ -269,7 +269,7 @@ describe('the invariants of partitions', () => {
     cluster.raise(1, 2)
     cluster.decide({ leader: 2, leaderEpoch: 1 })
     cluster.replica(2).lead(1)
-    cluster.replica(2).machine.latestKnown = true
+    cluster.replica(2).machine.canServeLatest = true
     expect(() => cluster.ran(2)).toThrow('LatestIsCommitted: ')
   })
 
@@ -424,14 +424,14 @@ describe('an unclean election', () => {
 
   it.each([0, 1])(
     'BetterCopyWins: a restored copy leads while an intact one has more (doubt epoch %i)',
-    (doubtEpoch) => {
+    (quarantineEpoch) => {
       const cluster = withRecord()
       cluster.decide({ isr: [1, 2] })
       cluster.replica(1).lead(0, [1, 2])
       cluster.produce(1, 0, [2])
       cluster.raise(1, 2)
       cluster.damaged.add(3)
-      expect(() => cluster.decide({ leader: 3, leaderEpoch: 1, isr: [3], doubtEpoch })).toThrow('BetterCopyWins: ')
+      expect(() => cluster.decide({ leader: 3, leaderEpoch: 1, isr: [3], quarantineEpoch })).toThrow('BetterCopyWins: ')
     },
   )
 

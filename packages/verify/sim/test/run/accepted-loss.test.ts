@@ -14,7 +14,7 @@ function operation(kind: 'send' | 'poll', value: string, { partition = 0, endedU
   return { client: 'c', kind, invokedUs, endedUs, outcome: 'ok', topic: 't', partition, values, acks: -1, moved: true }
 }
 
-function broken(history: readonly Operation[], losses: ReadonlyMap<string, number>): readonly string[] {
+function fail(history: readonly Operation[], losses: ReadonlyMap<string, number>): readonly string[] {
   return checkHistory(withoutAcceptedLoss(history, losses)).map(({ invariant }) => invariant)
 }
 
@@ -31,15 +31,15 @@ function replaced(partition: number): Operation[] {
 describe('a loss that the operator accepted', () => {
   it('excuses missing records from before, only in its partition', () => {
     const losses = new Map([['t-0', 50]])
-    expect(broken(replaced(0), losses)).toEqual([])
-    expect(broken(replaced(1), losses)).toContain('inconsistent-offsets')
-    expect(broken(replaced(0), new Map())).toContain('inconsistent-offsets')
+    expect(fail(replaced(0), losses)).toEqual([])
+    expect(fail(replaced(1), losses)).toContain('inconsistent-offsets')
+    expect(fail(replaced(0), new Map())).toContain('inconsistent-offsets')
   })
 
   it('excuses no later loss', () => {
-    expect(broken(replaced(0), new Map([['t-0', 5]]))).toContain('inconsistent-offsets')
+    expect(fail(replaced(0), new Map([['t-0', 5]]))).toContain('inconsistent-offsets')
     const lost = operation('send', 'after', { endedUs: 130, offset: 1 })
-    expect(broken([...replaced(0), lost], new Map([['t-0', 50]]))).toContain('unseen')
+    expect(fail([...replaced(0), lost], new Map([['t-0', 50]]))).toContain('unseen')
   })
 
   it('allows any sequence number in a log that has lost the producer', () => {
@@ -49,8 +49,8 @@ describe('a loss that the operator accepted', () => {
       { ...operation('send', 'next', { endedUs: 110, offset: 3 }), numbered: numbered(1) },
       { ...operation('poll', 'next', { endedUs: 120, offset: 3 }), final: true },
     ]
-    expect(broken(history, new Map([['t-0', 50]]))).toEqual([])
-    expect(broken(history, new Map())).toContain('producer-gap')
+    expect(fail(history, new Map([['t-0', 50]]))).toEqual([])
+    expect(fail(history, new Map())).toContain('producer-gap')
   })
 
   it('allows groups to start again if the partition or the committed offsets were lost', () => {
@@ -59,33 +59,33 @@ describe('a loss that the operator accepted', () => {
       return { ...sent, kind: 'commit', values: [], group: 'g', generation: 1, from: offset }
     }
     const history = [at(9, 10), at(9, 60), at(3, 110)]
-    expect(broken(history, new Map([['t-0', 50]]))).toEqual([])
-    expect(broken(history, new Map([['__consumer_offsets-0', 50]]))).toEqual([])
-    expect(broken(history, new Map([['t-1', 50]]))).toEqual(['commit-moved-back'])
+    expect(fail(history, new Map([['t-0', 50]]))).toEqual([])
+    expect(fail(history, new Map([['__consumer_offsets-0', 50]]))).toEqual([])
+    expect(fail(history, new Map([['t-1', 50]]))).toEqual(['commit-moved-back'])
   })
 
   it('allows a lost group to start again with generation 1, in which a partition still has one owner', () => {
     const claim = (owner: string, endedUs: number): Operation => {
-      const told = operation('poll', '', { endedUs, offset: 0 })
-      return { ...told, kind: 'claim', values: [], group: 'g', generation: 1, owner }
+      const polled = operation('poll', '', { endedUs, offset: 0 })
+      return { ...polled, kind: 'claim', values: [], group: 'g', generation: 1, owner }
     }
     const offsets = new Map([['__consumer_offsets-0', 50]])
-    expect(broken([claim('a', 10), claim('b', 110)], offsets)).toEqual([])
-    expect(broken([claim('a', 10), claim('b', 20)], offsets)).toEqual(['two-owners'])
-    expect(broken([claim('a', 110), claim('b', 120)], offsets)).toEqual(['two-owners'])
-    expect(broken([claim('a', 10), claim('b', 110)], new Map([['t-0', 50]]))).toEqual(['two-owners'])
+    expect(fail([claim('a', 10), claim('b', 110)], offsets)).toEqual([])
+    expect(fail([claim('a', 10), claim('b', 20)], offsets)).toEqual(['two-owners'])
+    expect(fail([claim('a', 110), claim('b', 120)], offsets)).toEqual(['two-owners'])
+    expect(fail([claim('a', 10), claim('b', 110)], new Map([['t-0', 50]]))).toEqual(['two-owners'])
   })
 
   it('allows an end of the epoch below the position of a client', () => {
-    const told = operation('poll', '', { endedUs: 110, offset: 0 })
-    const lookup: Operation = { ...told, kind: 'lookup', values: [], asked: 'epoch-end', from: 9, answer: 3 }
-    expect(broken([lookup], new Map([['t-0', 50]]))).toEqual([])
-    expect(broken([lookup], new Map([['t-1', 50]]))).toEqual(['position-lost'])
+    const polled = operation('poll', '', { endedUs: 110, offset: 0 })
+    const lookup: Operation = { ...polled, kind: 'lookup', values: [], asked: 'epoch-end', from: 9, answer: 3 }
+    expect(fail([lookup], new Map([['t-0', 50]]))).toEqual([])
+    expect(fail([lookup], new Map([['t-1', 50]]))).toEqual(['position-lost'])
   })
 
   it('keeps the records that were not lost', () => {
     const survivor = { ...operation('poll', 'old-0', { endedUs: 120, offset: 7 }), final: true }
     const history = [operation('send', 'old-0', { endedUs: 10, offset: 7 }), survivor]
-    expect(broken(history, new Map([['t-0', 50]]))).toEqual([])
+    expect(fail(history, new Map([['t-0', 50]]))).toEqual([])
   })
 })

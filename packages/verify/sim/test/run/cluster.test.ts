@@ -3,16 +3,16 @@ import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
 import { createSchedule, type FaultBudget, type Network } from '@millrace/sim-world'
 import { Cluster } from '../../src/run/cluster.ts'
-import type { NodeEnd, SimNode } from '../../src/run/sim-node.ts'
+import type { NodeExit, SimNode } from '../../src/run/sim-node.ts'
 
 const FOREIGN = new MillraceError('DIRECTORY_FOREIGN', 'the directory holds files of several clusters', { fix: '-' })
 const UNREADABLE = new MillraceError('STORE_DAMAGED', 'its cluster is unknown', { fix: '-' })
 const FAILED = new IoError('EIO', '/data', 'a read failed')
 
 /** An operator with one node, and how often its disk was emptied. */
-function oneNode(): { readonly end: (end: NodeEnd) => void; readonly wipes: () => number } {
+function oneNode(): { readonly end: (end: NodeExit) => void; readonly wipes: () => number } {
   let wipes = 0
-  const node = { id: 1, life: null, machine: { storage: { wipe: () => wipes++ } }, spawn: () => {} }
+  const node = { id: 1, incarnation: null, machine: { storage: { wipe: () => wipes++ } }, spawn: () => {} }
   const cluster = new Cluster([node as unknown as SimNode], {
     schedule: createSchedule(new SeededRandom('cluster')),
     network: {} as Network,
@@ -22,7 +22,7 @@ function oneNode(): { readonly end: (end: NodeEnd) => void; readonly wipes: () =
 }
 
 describe('the operator', () => {
-  it.each<[string, NodeEnd]>([
+  it.each<[string, NodeExit]>([
     ['refuse the start', { how: 'refused', cause: FAILED }],
     ['are of another cluster, as the quorum finds', { how: 'fatal', code: 'store-failed', cause: FOREIGN }],
     ['cannot be read any more', { how: 'fatal', code: 'store-failed', cause: UNREADABLE }],
@@ -42,7 +42,7 @@ describe('the operator', () => {
 
   it('begins to count anew when a start went well in between', () => {
     const node = oneNode()
-    const refused: NodeEnd = { how: 'fatal', code: 'store-failed', cause: FOREIGN }
+    const refused: NodeExit = { how: 'fatal', code: 'store-failed', cause: FOREIGN }
     for (let times = 0; times < 3; times++) node.end(refused)
     node.end({ how: 'killed' })
     for (let times = 0; times < 3; times++) node.end(refused)

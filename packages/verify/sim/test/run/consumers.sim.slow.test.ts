@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, inject, it } from 'vitest'
-import { drawPlan } from '../../src/run/plan.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
 import { runSeed } from '../../src/run/run.ts'
 
 const SEEDS = 3 * inject('depth')
@@ -22,10 +22,10 @@ describe('random consumer programs', () => {
     expect(stdout).toContain('1 seeds ran twice, 0 of them with different digests')
   })
 
-  it('read in every way, and meet every obstacle and every fault, within the seeds of CI', () => {
+  it('read in every way, and meet every blocker and every fault, within the seeds of CI', () => {
     const plans = Array.from({ length: 40 }, (_, at) => drawPlan(at + 1, 'consumers').consumers ?? []).flat()
     expect(new Set(plans.flatMap(({ members }) => members.map(({ reads }) => reads))).size).toBe(4)
-    expect(new Set(plans.map(({ obstacle }) => obstacle)).size).toBe(5)
+    expect(new Set(plans.map(({ blocker }) => blocker)).size).toBe(5)
     expect(new Set(plans.flatMap(({ fault }) => fault?.kind ?? [])).size).toBe(4)
   })
 })

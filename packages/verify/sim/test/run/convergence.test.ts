@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { activeController, unproductive } from '../../src/run/convergence.ts'
+import { activeController, whyNoProgress } from '../../src/run/convergence.ts'
 import type { SimNode } from '../../src/run/sim-node.ts'
 
 /** A cluster without a topic, in which so many brokers ever registered. */
@@ -12,17 +12,17 @@ function registered(brokers: number): readonly SimNode[] {
   return [{ running: { controller: { active: true, status: { term: 1 }, image } } } as unknown as SimNode]
 }
 
-const demand = { topics: [{ name: 'topic-1', replicas: 3 }], history: [], sinceUs: 0 }
+const assertInvariant = { topics: [{ name: 'topic-1', replicas: 3 }], history: [], sinceUs: 0 }
 
 describe('a healed cluster', () => {
   it('must have the topics of its plan', () => {
-    expect(unproductive(registered(3), [], demand)).toBe('topic-1 does not exist')
-    expect(unproductive(registered(3), [1], demand)).toBe('topic-1 does not exist')
-    expect(unproductive(registered(2), [], demand)).toBe('topic-1 does not exist')
+    expect(whyNoProgress(registered(3), [], assertInvariant)).toBe('topic-1 does not exist')
+    expect(whyNoProgress(registered(3), [1], assertInvariant)).toBe('topic-1 does not exist')
+    expect(whyNoProgress(registered(2), [], assertInvariant)).toBe('topic-1 does not exist')
   })
 
   it('may lack a topic that needs the broker which was lost before it had registered', () => {
-    expect(unproductive(registered(2), [1], demand)).toBeNull()
+    expect(whyNoProgress(registered(2), [1], assertInvariant)).toBeNull()
   })
 })
 

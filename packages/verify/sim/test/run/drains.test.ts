@@ -28,20 +28,20 @@ function image({ brokers, replicas, removing = [], isCordoned = false, fenced = 
 /** The name of the request, and the request as text. */
 function sent(request: AdminRequest | null): string | null {
   let text: string | null = null
-  const ask = (api: { readonly name: string }, _version: number, value: unknown): void =>
+  const sendRequest = (api: { readonly name: string }, _version: number, value: unknown): void =>
     void (text = `${api.name} ${JSON.stringify(value)}`)
-  request?.send({ version: () => 0, ask } as unknown as WireConnection, () => undefined)
+  request?.send({ version: () => 0, request: sendRequest } as unknown as WireConnection, () => undefined)
   return text
 }
 
 it('a broker is emptied, stopped and unregistered, and comes back', () => {
-  const told: string[] = []
-  const nodes = [1, 2, 3].map((id) => ({ id, life: id === 1 ? {} : null }))
+  const events: string[] = []
+  const nodes = [1, 2, 3].map((id) => ({ id, incarnation: id === 1 ? {} : null }))
   const cluster = {
     nodes,
     node: (id: number) => nodes[id - 1],
-    stop: (id: number) => told.push(`stop ${id}`),
-    bringBack: (id: number) => told.push(`start ${id}`),
+    stop: (id: number) => events.push(`stop ${id}`),
+    bringBack: (id: number) => events.push(`start ${id}`),
   }
   const drains = new Drains(cluster as unknown as Cluster)
   const before = { brokers: [1, 2, 3], replicas: [1, 2] }
@@ -52,12 +52,12 @@ it('a broker is emptied, stopped and unregistered, and comes back', () => {
   expect(sent(drains.next(image({ ...before, isCordoned: true })))).toContain('"replicas":[3,2]')
   expect(drains.next(image({ ...before, isCordoned: true, removing: [1] }))).toBeNull()
   const empty = { brokers: [1, 2, 3], replicas: [3, 2], isCordoned: true }
-  expect([drains.next(image(empty)), told]).toEqual([null, ['stop 1']])
-  Object.assign(nodes[0] as object, { life: null })
+  expect([drains.next(image(empty)), events]).toEqual([null, ['stop 1']])
+  Object.assign(nodes[0] as object, { incarnation: null })
   expect(sent(drains.next(image({ ...empty, fenced: true })))).toContain('{"brokerId":1}')
   const gone = { ...empty, brokers: [2, 3] }
   expect(drains.next(image(gone))).toBeNull()
   drains.end(1)
-  expect(told).toEqual(['stop 1', 'start 1'])
+  expect(events).toEqual(['stop 1', 'start 1'])
   expect(sent(drains.next(image(gone)))).toContain('"configOperation":1')
 })

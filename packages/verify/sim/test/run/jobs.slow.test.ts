@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { runInWorker, runJobs } from '../../src/run/jobs.ts'
-import { seedsOf } from '../../src/run/many.ts'
+import { seedSequence } from '../../src/run/many.ts'
 import { addReport, newSummary, printSummary, type RunReport } from '../../src/run/report.ts'
 
 const report: RunReport = {
@@ -13,14 +13,14 @@ const report: RunReport = {
   faults: { kill: 2 },
   paths: { 'unclean election': 2, 'old segments deleted': 0 },
   counts: { acked: 3, failed: 0, unknown: 1, valuesRead: 9, incarnations: 5 },
-  story: [],
+  trace: [],
 }
 
 describe('many runs', () => {
   it('start at the first seed, and stop after the given number or time', () => {
-    const { seed } = seedsOf({ first: 5, count: 2, seconds: null, jobs: 1 })
+    const { seed } = seedSequence({ first: 5, count: 2, seconds: null, jobs: 1 })
     expect([seed(), seed(), seed()]).toEqual([5, 6, null])
-    expect(seedsOf({ first: 5, count: 2, seconds: 0, jobs: 1 }).seed()).toBeNull()
+    expect(seedSequence({ first: 5, count: 2, seconds: 0, jobs: 1 }).seed()).toBeNull()
   })
 
   it('are summed up, with the numbers of violations and of runs without acknowledged sends', () => {

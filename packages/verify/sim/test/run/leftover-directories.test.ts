@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { leftoverDirectory } from '../../src/run/leftover-directories.ts'
 import type { SimNode } from '../../src/run/sim-node.ts'
 
-/** A node with these folders in its log directory, of a cluster with one topic whose only partition it has. */
-function leftover(...folders: readonly (readonly [name: string, topicId: string])[]): string | null {
+/** A node with these directories in its log directory, of a cluster with one topic whose only partition it has. */
+function leftover(...directories: readonly (readonly [name: string, topicId: string])[]): string | null {
   const storage = {
-    folders: () => folders.map(([name]) => name),
+    directories: () => directories.map(([name]) => name),
     isEmpty: () => false,
     peek: (path: string, _: number, into: Uint8Array) => {
-      const [, topicId] = folders.find(([name]) => path === `/data/${name}/partition.metadata`) ?? []
+      const [, topicId] = directories.find(([name]) => path === `/data/${name}/partition.metadata`) ?? []
       return Buffer.from(`version: 0\ntopic_id: ${topicId}`).copy(into)
     },
   }
@@ -18,7 +18,7 @@ function leftover(...folders: readonly (readonly [name: string, topicId: string]
   return leftoverDirectory([node], { partition } as unknown as ClusterImage)
 }
 
-describe('a folder in a log directory', () => {
+describe('a directory in a log directory', () => {
   it('belongs to a partition that the node has, or to none', () => {
     expect(leftover(['orders-0', 'new'], ['stray', ''], ['metadata', ''])).toBe(null)
   })

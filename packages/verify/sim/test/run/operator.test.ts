@@ -19,7 +19,7 @@ function elections(
     mayForce: () => mayForce,
     elect: (topic, at) => void done.push(`${topic}-${at}`),
   })
-  for (let at = 0; at < seconds; at++) operator.look(at * S)
+  for (let at = 0; at < seconds; at++) operator.poll(at * S)
   return done
 }
 

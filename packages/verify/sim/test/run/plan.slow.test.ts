@@ -1,8 +1,9 @@
 import { readNodeConfig } from '@millrace/server'
 import { describe, expect, it } from 'vitest'
-import { FAULT_KINDS, OPERATION_KINDS, describeAct } from '../../src/run/act.ts'
-import { drawPlan, lowestMinInSync } from '../../src/run/plan.ts'
-import { propertiesOf } from '../../src/run/node-properties.ts'
+import { FAULT_KINDS, OPERATION_KINDS, describeAction } from '../../src/run/action.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
+import { lowestMinInSync } from '../../src/run/plan.ts'
+import { formatProperties } from '../../src/run/node-properties.ts'
 import { SCENARIO_NAMES } from '../../src/run/scenarios.ts'
 
 const plans = Array.from({ length: 300 }, (_, seed) => drawPlan(seed))
@@ -19,7 +20,8 @@ describe('a plan', () => {
 
   it('gives every node a configuration without problems', () => {
     for (const plan of plans)
-      for (const { id } of plan.nodes) expect(readNodeConfig(propertiesOf(plan, id), `node${id}`).problems).toEqual([])
+      for (const { id } of plan.nodes)
+        expect(readNodeConfig(formatProperties(plan, id), `node${id}`).problems).toEqual([])
   })
 
   it('has faults in order of time, before its end, for existing nodes', () => {
@@ -28,9 +30,9 @@ describe('a plan', () => {
       const times = acts.map(({ atUs }) => atUs)
       expect(times).toEqual(times.toSorted((a, b) => a - b))
       expect(times.every((atUs) => Number.isSafeInteger(atUs) && atUs >= 0 && atUs < horizonUs + 20_000_000)).toBe(true)
-      const named = acts.flatMap((act) => ('nodes' in act ? act.nodes : 'node' in act ? [act.node] : []))
+      const named = acts.flatMap((action) => ('nodes' in action ? action.nodes : 'node' in action ? [action.node] : []))
       expect(named.filter((id) => !ids.includes(id))).toEqual([])
-      expect(acts.map(describeAct).filter((text) => text.includes('undefined'))).toEqual([])
+      expect(acts.map(describeAction).filter((text) => text.includes('undefined'))).toEqual([])
     }
   })
 
@@ -72,7 +74,9 @@ describe('a plan', () => {
     for (const scenario of SCENARIO_NAMES) {
       const { nodes, clients, ...plan } = drawPlan(1, scenario)
       expect(clients.rates !== undefined && clients.transactions !== undefined).toBe(scenario === 'busy-topics')
-      expect(readNodeConfig(propertiesOf({ ...plan, nodes, clients }, nodes[0]?.id ?? 0), 'node').problems).toEqual([])
+      expect(readNodeConfig(formatProperties({ ...plan, nodes, clients }, nodes[0]?.id ?? 0), 'node').problems).toEqual(
+        [],
+      )
     }
   })
 

@@ -1,5 +1,6 @@
 import { describe, expect, inject, it } from 'vitest'
-import { drawPlan, type Plan } from '../../src/run/plan.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
+import type { Plan } from '../../src/run/plan.ts'
 import { runPlan } from '../../src/run/run.ts'
 import type { ProducerPlan, ProgramPlan } from '../../src/workload/programs/plan.ts'
 import { small } from './small-plan.ts'
@@ -49,12 +50,12 @@ describe('programs that use the real client', () => {
       steps: [{ waitMs: 3_000, do: 'kill' }],
     }
     const plan = planned([producer, reader])
-    const [first, again] = [await runPlan(plan, { storyLines: 10_000 }), await runPlan(plan)]
+    const [first, again] = [await runPlan(plan, { traceLines: 10_000 }), await runPlan(plan)]
     expect(first.violation).toBeNull()
     expect(again.digest).toBe(first.digest)
-    const story = first.story.map(({ who, text }) => `${who}: ${text}`)
-    expect(story.filter((line) => /^producer-1.1: send .* ok$/.test(line)).length).toBeGreaterThan(100)
-    expect(story.some((line) => line.startsWith('reader-1.2: rebalance: gets'))).toBe(true)
+    const trace = first.trace.map(({ who, text }) => `${who}: ${text}`)
+    expect(trace.filter((line) => /^producer-1.1: send .* ok$/.test(line)).length).toBeGreaterThan(100)
+    expect(trace.some((line) => line.startsWith('reader-1.2: rebalance: gets'))).toBe(true)
   })
 
   it('find a record that nobody handles', async () => {

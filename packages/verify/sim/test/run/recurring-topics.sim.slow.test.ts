@@ -1,13 +1,15 @@
 import { describe, expect, test } from 'vitest'
-import type { Act } from '../../src/run/act.ts'
-import { CALM_DISK, CALM_NETWORK, drawPlan, type Plan } from '../../src/run/plan.ts'
+import type { Action } from '../../src/run/action.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../../src/run/faultless.ts'
+import type { Plan } from '../../src/run/plan.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
 import { runPlan } from '../../src/run/run.ts'
 
 const S = 1_000_000
 const YEAR_MS = 365 * 86_400_000
 
 /** Three nodes, two topics that are deleted and created again, and nothing but the given faults. The first clock may be wrong at the start. */
-function planned(acts: readonly Act[], wallOffsetMs = 0): Plan {
+function planned(acts: readonly Action[], wallOffsetMs = 0): Plan {
   const drawn = drawPlan(1)
   const node = { broker: true, controller: true, driftPpm: 0 }
   return {
@@ -25,8 +27,8 @@ function planned(acts: readonly Act[], wallOffsetMs = 0): Plan {
       recurring: 2,
       rates: { groups: 2, changeMeanUs: 400_000 },
     },
-    network: CALM_NETWORK,
-    disk: CALM_DISK,
+    network: FAULTLESS_NETWORK,
+    disk: FAULTLESS_DISK,
     horizonUs: 14 * S,
     acts,
     lost: [],
@@ -34,7 +36,7 @@ function planned(acts: readonly Act[], wallOffsetMs = 0): Plan {
 }
 
 /** Each node is down for a while, so that topics change their ids without it, and coordinators and controllers move. */
-const IN_TURN: readonly Act[] = [1, 2, 3].map((id, at) => ({
+const IN_TURN: readonly Action[] = [1, 2, 3].map((id, at) => ({
   kind: 'kill',
   atUs: (3 + at * 3) * S,
   forUs: 2 * S,

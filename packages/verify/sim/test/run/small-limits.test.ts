@@ -1,10 +1,11 @@
 import { LIMIT_TABLE, type LimitName, type World } from '@millrace/base'
 import type { Violation } from '@millrace/history-checker'
 import { describe, expect, it } from 'vitest'
-import { excessOf } from '../../src/invariants/limit-checks.ts'
+import { describeExcess } from '../../src/invariants/limit-checks.ts'
 import { withSmallStack } from '../../src/invariants/small-stack.ts'
 import { describePlan } from '../../src/run/one.ts'
-import { drawPlan, type Plan } from '../../src/run/plan.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
+import type { Plan } from '../../src/run/plan.ts'
 import { shrink } from '../../src/run/shrink.ts'
 import { tableValues, withSmallLimits } from '../../src/run/small-limits.ts'
 
@@ -36,12 +37,12 @@ describe('what a part retains', () => {
   const views = Array.from({ length: 4 }, () => new Uint8Array(1000).subarray(0, 10))
 
   it('is the whole buffers behind its views', () => {
-    expect(excessOf({ views, limitBytes: 100, spareBuffers: 1 })).toMatch('keeps 4000 bytes in 4 buffers')
-    expect(excessOf({ views: views.map((view) => view.slice()), limitBytes: 100, spareBuffers: 0 })).toBeNull()
+    expect(describeExcess({ views, limitBytes: 100, spareBuffers: 1 })).toMatch('keeps 4000 bytes in 4 buffers')
+    expect(describeExcess({ views: views.map((view) => view.slice()), limitBytes: 100, spareBuffers: 0 })).toBeNull()
   })
 
   it('counts a shared buffer once, and the spare ones not at all', () => {
-    expect(excessOf({ views: [...views, ...views], limitBytes: 0, spareBuffers: 4 })).toBeNull()
+    expect(describeExcess({ views: [...views, ...views], limitBytes: 0, spareBuffers: 4 })).toBeNull()
   })
 })
 

@@ -1,4 +1,6 @@
-import { CALM_DISK, CALM_NETWORK, drawPlan, type Plan } from '../../src/run/plan.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../../src/run/faultless.ts'
+import type { Plan } from '../../src/run/plan.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
 
 const S = 1_000_000
 
@@ -9,8 +11,8 @@ export function small(changes: Partial<Plan> = {}): Plan {
     ...drawn,
     nodes: [1, 2, 3].map((id) => ({ id, broker: true, controller: true, driftPpm: 0, wallOffsetMs: 0 })),
     clients: { count: 2, topics: [{ name: 'topic-1', partitions: 2, replicas: 3, minInSync: 2 }] },
-    network: CALM_NETWORK,
-    disk: CALM_DISK,
+    network: FAULTLESS_NETWORK,
+    disk: FAULTLESS_DISK,
     horizonUs: 5 * S,
     acts: [],
     lost: [],

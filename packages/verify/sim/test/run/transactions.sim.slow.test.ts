@@ -1,16 +1,18 @@
 import { describe, expect, test } from 'vitest'
-import type { Act } from '../../src/run/act.ts'
-import { CALM_DISK, CALM_NETWORK, drawPlan, type Plan } from '../../src/run/plan.ts'
+import type { Action } from '../../src/run/action.ts'
+import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../../src/run/faultless.ts'
+import type { Plan } from '../../src/run/plan.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
 import type { RunReport } from '../../src/run/report.ts'
 import { runPlan } from '../../src/run/run.ts'
-import type { TransactionsShape } from '../../src/workload/shape.ts'
+import type { TransactionsSpec } from '../../src/workload/shape.ts'
 
 const S = 1_000_000
-const SHAPE: TransactionsShape = { producers: [true, false], rivals: false, copies: true, timeoutMs: 2_000 }
+const SHAPE: TransactionsSpec = { producers: [true, false], rivals: false, copies: true, timeoutMs: 2_000 }
 
 interface Scripted {
-  readonly acts?: readonly Act[]
-  readonly transactions?: Partial<TransactionsShape>
+  readonly acts?: readonly Action[]
+  readonly transactions?: Partial<TransactionsSpec>
   readonly network?: Partial<Plan['network']>
 }
 
@@ -31,8 +33,8 @@ function run({ acts = [], transactions = {}, network = {} }: Scripted): Promise<
       topics: [{ name: 'topic-1', partitions: 1, replicas: 3, minInSync: 2 }],
       transactions: { ...SHAPE, ...transactions },
     },
-    network: { ...CALM_NETWORK, ...network },
-    disk: CALM_DISK,
+    network: { ...FAULTLESS_NETWORK, ...network },
+    disk: FAULTLESS_DISK,
     horizonUs: 14 * S,
     acts,
     lost: [],
@@ -40,7 +42,7 @@ function run({ acts = [], transactions = {}, network = {} }: Scripted): Promise<
 }
 
 /** Each node fails once, so that every coordinator and partition leader does. */
-function inTurn(kind: 'kill' | 'power-cut' | 'pause'): readonly Act[] {
+function inTurn(kind: 'kill' | 'power-cut' | 'pause'): readonly Action[] {
   return [1, 2, 3].map((node, at) => ({ kind, atUs: (4 + at * 3) * S, forUs: 1.5 * S, nodes: [node] }))
 }
 

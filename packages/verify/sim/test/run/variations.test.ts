@@ -1,7 +1,7 @@
 import { topicNameProblem } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { seedsOf } from '../../src/run/many.ts'
-import { drawPlan } from '../../src/run/plan.ts'
+import { seedSequence } from '../../src/run/many.ts'
+import { drawPlan } from '../../src/run/draw-plan.ts'
 import { missedPaths, newSummary } from '../../src/run/report.ts'
 import { scenarioOfMixed } from '../../src/run/variations.ts'
 
@@ -25,7 +25,7 @@ describe('the plans of scenarios', () => {
 
   it('can be selected by their description', () => {
     const options = { first: 0, count: 2, seconds: null, jobs: 1, scenario: 'lasting-fault' } as const
-    const { seed } = seedsOf({ ...options, with: 'lasting frozen of a broker' })
+    const { seed } = seedSequence({ ...options, with: 'lasting frozen of a broker' })
     expect([seed(), seed(), seed()]).toEqual([3, 35, null])
   })
 })

@@ -2,7 +2,7 @@ import { baseOffset } from '@millrace/records'
 import { expect, it } from 'vitest'
 import { simulate } from '../../src/user/simulate.ts'
 
-interface Reading {
+interface Cursor {
   /** Reads from an offset, and tells where the batches begin; null without any. */
   readonly read: (partition: number, offset: number) => Promise<number | null>
   readonly write: (partition: number) => Promise<unknown>
@@ -10,7 +10,7 @@ interface Reading {
 }
 
 /** Runs a program with a reader on virtual time, against one broker. */
-async function withReader(partitions: number, program: (reading: Reading) => Promise<void>): Promise<void> {
+async function withReader(partitions: number, program: (cursor: Cursor) => Promise<void>): Promise<void> {
   const { violation } = await simulate({
     seed: 1,
     faults: false,

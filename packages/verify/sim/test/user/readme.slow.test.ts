@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
 
-const folder = fileURLToPath(new URL('.', import.meta.url))
-/** Imports resolve in this folder, but the type check, the linter and the test runner do not look into it. */
-const CACHE = join(folder, '../../.cache')
+const directory = fileURLToPath(new URL('.', import.meta.url))
+/** Imports resolve in this directory, but the type check, the linter and the test runner do not look into it. */
+const CACHE = join(directory, '../../.cache')
 
 it('the program of the README runs, within faults, and loses nothing', async () => {
-  const readme = readFileSync(join(folder, '../../README.md'), 'utf8')
+  const readme = readFileSync(join(directory, '../../README.md'), 'utf8')
   const program = /```ts\n([\s\S]*?)```/.exec(readme)?.[1] as string
   mkdirSync(CACHE, { recursive: true })
   const scratch = mkdtempSync(join(CACHE, 'readme-'))

@@ -1,12 +1,12 @@
 import { MemoryLogger, SeededRandom } from '@millrace/runtime'
 import { type Node, type NodeConfig, readNodeConfig, startNode } from '@millrace/server'
 import {
-  CALM,
+  FAULTLESS,
   createFaultBudget,
   createNetwork,
   createSchedule,
   drive,
-  type Life,
+  type Incarnation,
   type SimSchedule,
   VirtualMachine,
 } from '@millrace/sim-world'
@@ -30,7 +30,7 @@ export class CalmCluster {
     this.random = new SeededRandom(seed)
     const { random } = this
     const schedule = createSchedule(random)
-    const network = createNetwork({ schedule, random: random.fork('network') }, CALM)
+    const network = createNetwork({ schedule, random: random.fork('network') }, FAULTLESS)
     const faultBudget = createFaultBudget({
       brokers: IDS,
       voters: IDS,
@@ -39,8 +39,8 @@ export class CalmCluster {
       beyondRepair: false,
     })
     for (const node of IDS) {
-      const parts = { schedule, network, random: random.fork(`disk ${node}`), node, faultBudget }
-      this.machines.set(node, new VirtualMachine(parts))
+      const deps = { schedule, network, random: random.fork(`disk ${node}`), node, faultBudget }
+      this.machines.set(node, new VirtualMachine(deps))
     }
     this.schedule = schedule
     this.workload = createWorkload(
@@ -48,7 +48,7 @@ export class CalmCluster {
       { bootstrap: IDS.map((id) => ({ host: `node${id}`, port: 9092 })), ...options },
     )
     for (const id of IDS) this.start(id)
-    schedule.post(0, schedule.newLife('judge'), () => this.workload.start())
+    schedule.post(0, schedule.newIncarnation('judge'), () => this.workload.start())
   }
 
   start(id: number): void {
@@ -56,7 +56,7 @@ export class CalmCluster {
     const random = this.random.fork(`node ${id}`)
     const world = machine.start({ host: `node${id}`, random, log: new MemoryLogger() })
     const start = (): void => void startNode(world, configOf(id)).then((node) => this.nodes.set(id, node))
-    this.schedule.post(0, machine.life as Life, start)
+    this.schedule.post(0, machine.incarnation as Incarnation, start)
   }
 
   kill(id: number): void {

@@ -5,41 +5,43 @@ import { describe, expect, it } from 'vitest'
 import { createSchedule } from '@millrace/sim-world'
 import { ClusterView } from '../../src/workload/cluster-view.ts'
 import type { Connections } from '../../src/workload/connections.ts'
-import type { WireParts } from '../../src/workload/wire.ts'
+import type { WireDeps } from '../../src/workload/wire.ts'
 
 type Partition = MetadataResponse['topics'][number]['partitions'][number]
 
 /** The leader in a client's metadata after each of these answers with one partition. */
-function leadersAfter(told: readonly (Partial<Partition> & { readonly topicId?: string })[]): (number | undefined)[] {
+function leadersAfter(
+  updates: readonly (Partial<Partition> & { readonly topicId?: string })[],
+): (number | undefined)[] {
   const schedule = createSchedule(new SeededRandom('view'))
   const usual = { errorCode: ErrorCode.NONE, partitionIndex: 0, leaderId: 2, leaderEpoch: -1 }
-  const answers = told.map(({ topicId = ZERO_UUID, ...partition }) => ({
+  const answers = updates.map(({ topicId = ZERO_UUID, ...partition }) => ({
     brokers: [],
     topics: [{ name: 'topic', topicId, partitions: [{ ...usual, ...partition }] }],
   }))
   const connection = {
     version: () => 0,
-    ask: (_api: unknown, _version: number, _request: unknown, answer: (response: unknown) => void) =>
+    request: (_api: unknown, _version: number, _request: unknown, answer: (response: unknown) => void) =>
       answer(answers.shift()),
   }
-  const parts = { schedule, draw: new Draw(new SeededRandom('draws')) } as unknown as WireParts
+  const deps = { schedule, draw: new Draw(new SeededRandom('draws')) } as unknown as WireDeps
   const connections = { to: () => connection } as unknown as Connections
-  const view = new ClusterView(parts, connections, [{ host: 'node1', port: 9092 }], () => undefined)
-  return told.map(() => {
+  const view = new ClusterView(deps, connections, [{ host: 'node1', port: 9092 }], () => undefined)
+  return updates.map(() => {
     schedule.pass(schedule.nowUs + 1_000_000)
-    view.doubt()
+    view.invalidate()
     return view.find('topic', 0)?.leader
   })
 }
 
 describe('the metadata of a client', () => {
   it('begins anew when another topic has the name, because its leader epochs do', () => {
-    const told = [
+    const updates = [
       { topicId: 'old', leaderId: 2, leaderEpoch: 7 },
       { topicId: 'new', leaderId: 3, leaderEpoch: 0 },
     ]
-    expect(leadersAfter(told)).toEqual([2, 3])
-    expect(leadersAfter(told.map((one) => ({ ...one, topicId: 'old' })))).toEqual([2, 2])
+    expect(leadersAfter(updates)).toEqual([2, 3])
+    expect(leadersAfter(updates.map((one) => ({ ...one, topicId: 'old' })))).toEqual([2, 2])
   })
 
   it('contains the leader, also if version 0 returns an error because a replica is offline', () => {

@@ -4,12 +4,12 @@ import { SeededRandom } from '@millrace/runtime'
 import type { FetchRequest, FetchResponse } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import type { SimClient } from '../../src/workload/client.ts'
-import { Consumer, type ReadingStyle } from '../../src/workload/consumer.ts'
+import { Consumer, type ConsumerOptions } from '../../src/workload/consumer.ts'
 import { encodeValues } from '../../src/workload/produce-batch.ts'
-import { Reading } from '../../src/workload/reading.ts'
+import { Cursor } from '../../src/workload/cursor.ts'
 import { answered, type Answered } from './fetch-responses.ts'
 
-const STYLE: ReadingStyle = {
+const OPTIONS: ConsumerOptions = {
   final: true,
   maxBytes: 1_000,
   partitionMaxBytes: 1_000,
@@ -30,10 +30,10 @@ class Reader {
   private answer: (response: FetchResponse | null) => void = () => undefined
   private readonly later: (() => void)[] = []
 
-  constructor(style: Partial<ReadingStyle> = {}) {
+  constructor(options: Partial<ConsumerOptions> = {}) {
     const connection = {
       version: () => 12,
-      ask: (_api: unknown, _version: number, request: FetchRequest, answer: typeof this.answer) => {
+      request: (_api: unknown, _version: number, request: FetchRequest, answer: typeof this.answer) => {
         this.requests.push(request)
         this.answer = answer
       },
@@ -42,16 +42,20 @@ class Reader {
       name: 'client',
       nowUs: 0,
       draw: new Draw(new SeededRandom('consumer')),
-      view: { doubt: () => undefined },
+      view: { invalidate: () => undefined },
       connectionTo: () => connection,
-      crowd: { quiet: false, rates: { codecs: ['none'] }, ended: (operation: Operation) => this.polls.push(operation) },
+      context: {
+        quiet: false,
+        rates: { codecs: ['none'] },
+        ended: (operation: Operation) => this.polls.push(operation),
+      },
       after: (_us: number, run: () => void) => this.later.push(run),
     }
-    this.consumer = new Consumer(client as unknown as SimClient, { ...STYLE, ...style })
+    this.consumer = new Consumer(client as unknown as SimClient, { ...OPTIONS, ...options })
     for (const partition of [0, 1, 2]) {
-      const reading = new Reading({ topic: 'topic', topicId: ZERO_UUID, partition, leader: 1, epoch: -1 })
-      reading.seek(0)
-      this.consumer.readings.push(reading)
+      const cursor = new Cursor({ topic: 'topic', topicId: ZERO_UUID, partition, leader: 1, epoch: -1 })
+      cursor.seek(0)
+      this.consumer.cursors.push(cursor)
     }
     this.consumer.wake()
   }
@@ -66,7 +70,7 @@ class Reader {
     const responses = [{ topic: 'topic', topicId: ZERO_UUID, partitions: of }]
     const before = this.requests.length
     this.answer({ throttleTimeMs: 0, errorCode, sessionId, responses, nodeEndpoints: [] })
-    for (const reading of this.consumer.readings) reading.notBeforeUs = 0
+    for (const cursor of this.consumer.cursors) cursor.notBeforeUs = 0
     for (const run of this.later.splice(0)) run()
     if (this.requests.length !== before + 1) throw new Error('it does not go on')
     return this.asked
@@ -77,7 +81,7 @@ class Reader {
   }
 
   get atEnd(): boolean[] {
-    return this.consumer.readings.map(({ atEnd }) => atEnd)
+    return this.consumer.cursors.map(({ atEnd }) => atEnd)
   }
 }
 
@@ -113,7 +117,7 @@ describe('a simulated consumer', () => {
 
   it('does not ask a former leader for records that its group has already read', () => {
     const reader = new Reader({ sessions: false })
-    const [first, second] = reader.consumer.readings as [Reading, Reading]
+    const [first, second] = reader.consumer.cursors as [Cursor, Cursor]
     first.minEpoch = 3
     first.view.epoch = 2
     second.minEpoch = 3
@@ -136,7 +140,7 @@ describe('a simulated consumer', () => {
     for (const errorCode of [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH]) {
       expect(reader.next({ errorCode, sessionId: 0 })).toHaveLength(3)
       expect(reader.requests.at(-1)?.sessionEpoch).toBe(0)
-      expect(reader.consumer.readings.map(({ offset }) => offset)).toEqual([0, 0, 0])
+      expect(reader.consumer.cursors.map(({ offset }) => offset)).toEqual([0, 0, 0])
       expect(reader.next({ of: ALL })).toEqual([])
     }
   })
@@ -144,7 +148,7 @@ describe('a simulated consumer', () => {
   it('removes a partition from its session when it is not assigned any more', () => {
     const reader = new Reader()
     reader.next({ of: ALL })
-    reader.consumer.readings.splice(1, 1)
+    reader.consumer.cursors.splice(1, 1)
     reader.next({})
     expect(reader.requests.at(-1)?.forgottenTopicsData.flatMap(({ partitions }) => partitions)).toEqual([1])
     expect(() => reader.next({ of: [answered(1)] })).toThrow('fetch-session')

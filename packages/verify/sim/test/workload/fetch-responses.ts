@@ -4,7 +4,7 @@ import type { FetchResponse } from '@millrace/protocol'
 export type Answered = FetchResponse['responses'][number]['partitions'][number]
 
 /** The part of a Fetch response for one partition. Fields that are not given are those of an empty partition. */
-export function answered(partitionIndex: number, told: Partial<Answered> = {}): Answered {
+export function answered(partitionIndex: number, overrides: Partial<Answered> = {}): Answered {
   return {
     partitionIndex,
     errorCode: ErrorCode.NONE,
@@ -17,6 +17,6 @@ export function answered(partitionIndex: number, told: Partial<Answered> = {}): 
     abortedTransactions: null,
     preferredReadReplica: -1,
     records: null,
-    ...told,
+    ...overrides,
   }
 }

@@ -64,32 +64,32 @@ function said({ sessionId, sessionEpoch, topics, forgottenTopicsData }: FetchReq
 /** A client with session 7 for some partitions. */
 function granted(offsets: Readonly<Record<number, number>>, version = NAMES): ClientFetchSession {
   const session = new ClientFetchSession()
-  session.narrow(request(offsets), version)
-  expect(session.answered(response(7))).toBe('all')
+  session.buildRequest(request(offsets), version)
+  expect(session.handleResponse(response(7))).toBe('all')
   return session
 }
 
 describe('a simulated consumer with a fetch session', () => {
   it('sends only changed and removed partitions', () => {
     const session = new ClientFetchSession()
-    expect(said(session.narrow(request({ 0: 5, 1: 5, 2: 5 }), NAMES))).toEqual([0, 0, [0, 1, 2], []])
-    expect(session.answered(response(7))).toBe('all')
-    expect(said(session.narrow(request({ 0: 5, 1: 6 }), NAMES))).toEqual([7, 1, [1], [2]])
-    expect(session.answered(response(7))).toBe('news')
-    expect(said(session.narrow(request({ 0: 5, 1: 6, 2: 5 }), NAMES))).toEqual([7, 2, [2], []])
-    session.answered(response(7))
-    expect(said(session.narrow(request({ 0: 5, 1: 6, 2: 5 }, ID, 4), NAMES))).toEqual([7, 3, [0, 1, 2], []])
+    expect(said(session.buildRequest(request({ 0: 5, 1: 5, 2: 5 }), NAMES))).toEqual([0, 0, [0, 1, 2], []])
+    expect(session.handleResponse(response(7))).toBe('all')
+    expect(said(session.buildRequest(request({ 0: 5, 1: 6 }), NAMES))).toEqual([7, 1, [1], [2]])
+    expect(session.handleResponse(response(7))).toBe('news')
+    expect(said(session.buildRequest(request({ 0: 5, 1: 6, 2: 5 }), NAMES))).toEqual([7, 2, [2], []])
+    session.handleResponse(response(7))
+    expect(said(session.buildRequest(request({ 0: 5, 1: 6, 2: 5 }, ID, 4), NAMES))).toEqual([7, 3, [0, 1, 2], []])
   })
 
   it('sends full requests until it gets a session, and after the broker has lost it', () => {
     const session = new ClientFetchSession()
-    session.narrow(request({ 0: 5 }), NAMES)
-    expect(session.answered(response(0))).toBe('all')
-    expect(said(session.narrow(request({ 0: 5 }), NAMES))).toEqual([0, 0, [0], []])
-    session.answered(response(7))
-    session.narrow(request({ 0: 5 }), NAMES)
-    expect(session.answered(response(0))).toBe('news')
-    expect(said(session.narrow(request({ 0: 5 }), NAMES))).toEqual([0, 0, [0], []])
+    session.buildRequest(request({ 0: 5 }), NAMES)
+    expect(session.handleResponse(response(0))).toBe('all')
+    expect(said(session.buildRequest(request({ 0: 5 }), NAMES))).toEqual([0, 0, [0], []])
+    session.handleResponse(response(7))
+    session.buildRequest(request({ 0: 5 }), NAMES)
+    expect(session.handleResponse(response(0))).toBe('news')
+    expect(said(session.buildRequest(request({ 0: 5 }), NAMES))).toEqual([0, 0, [0], []])
   })
 
   it('ends a session with a full request after an error or a missing response', () => {
@@ -99,65 +99,65 @@ describe('a simulated consumer with a fetch session', () => {
       refusal(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR),
     ]) {
       const session = granted({ 0: 5, 1: 5 })
-      session.narrow(request({ 0: 6 }), NAMES)
-      expect(session.answered(lost)).toBe('none')
-      expect(said(session.narrow(request({ 0: 6 }), NAMES))).toEqual([7, 0, [0], []])
-      expect(session.answered(response(8))).toBe('all')
-      expect(said(session.narrow(request({ 0: 6 }), NAMES))).toEqual([8, 1, [], []])
+      session.buildRequest(request({ 0: 6 }), NAMES)
+      expect(session.handleResponse(lost)).toBe('none')
+      expect(said(session.buildRequest(request({ 0: 6 }), NAMES))).toEqual([7, 0, [0], []])
+      expect(session.handleResponse(response(8))).toBe('all')
+      expect(said(session.buildRequest(request({ 0: 6 }), NAMES))).toEqual([8, 1, [], []])
     }
   })
 
   it('does not end a session that the broker does not know', () => {
     const session = granted({ 0: 5 })
-    session.narrow(request({ 0: 6 }), NAMES)
-    expect(session.answered(refusal(ErrorCode.FETCH_SESSION_ID_NOT_FOUND))).toBe('none')
-    expect(said(session.narrow(request({ 0: 6 }), NAMES))).toEqual([0, 0, [0], []])
+    session.buildRequest(request({ 0: 6 }), NAMES)
+    expect(session.handleResponse(refusal(ErrorCode.FETCH_SESSION_ID_NOT_FOUND))).toBe('none')
+    expect(said(session.buildRequest(request({ 0: 6 }), NAMES))).toEqual([0, 0, [0], []])
   })
 
   it('removes a topic with its old id after it was recreated, and adds it with the new one', () => {
     const byId = granted({ 0: 5 }, IDS)
-    const sent = byId.narrow(request({ 0: 5 }, OTHER_ID), IDS)
+    const sent = byId.buildRequest(request({ 0: 5 }, OTHER_ID), IDS)
     expect(said(sent)).toEqual([7, 1, [0], [0]])
     expect([sent.topics[0]?.topicId, sent.forgottenTopicsData[0]?.topicId]).toEqual([OTHER_ID, ID])
-    expect(said(granted({ 0: 5 }).narrow(request({ 0: 5 }, OTHER_ID), NAMES))).toEqual([7, 1, [], []])
+    expect(said(granted({ 0: 5 }).buildRequest(request({ 0: 5 }, OTHER_ID), NAMES))).toEqual([7, 1, [], []])
   })
 
   it('knows the high watermarks of the session until there is an error', () => {
     const session = new ClientFetchSession()
-    session.narrow(request({ 0: 5, 1: 5 }), NAMES)
-    session.answered(response(7, { 0: 9, 1: 8 }))
-    session.narrow(request({ 0: 9, 1: 5 }), NAMES)
-    session.answered(response(7, { 1: -1 }))
+    session.buildRequest(request({ 0: 5, 1: 5 }), NAMES)
+    session.handleResponse(response(7, { 0: 9, 1: 8 }))
+    session.buildRequest(request({ 0: 9, 1: 5 }), NAMES)
+    session.handleResponse(response(7, { 1: -1 }))
     // In versions with topic names, an id that becomes known does not make it another topic.
-    session.narrow(request({ 0: 9, 1: 5 }, OTHER_ID), NAMES)
-    session.answered(response(7))
+    session.buildRequest(request({ 0: 9, 1: 5 }, OTHER_ID), NAMES)
+    session.handleResponse(response(7))
     expect([0, 1, 2].map((partition) => session.highWatermarkOf('topic', partition))).toEqual([9, -1, -1])
-    session.narrow(request({ 0: 9 }), NAMES)
-    session.answered(null)
-    session.narrow(request({ 0: 9 }), NAMES)
+    session.buildRequest(request({ 0: 9 }), NAMES)
+    session.handleResponse(null)
+    session.buildRequest(request({ 0: 9 }), NAMES)
     expect(session.highWatermarkOf('topic', 0)).toBe(-1)
   })
 
   it('finds topics by id in versions that use ids', () => {
     const session = new ClientFetchSession()
     const named = (topicId: Uuid): FetchResponse => {
-      const told = response(7, { 0: 9 })
-      return { ...told, responses: told.responses.map((topic) => ({ ...topic, topic: '', topicId })) }
+      const reply = response(7, { 0: 9 })
+      return { ...reply, responses: reply.responses.map((topic) => ({ ...topic, topic: '', topicId })) }
     }
-    session.narrow(request({ 0: 5 }), IDS)
-    session.answered(named(ID))
+    session.buildRequest(request({ 0: 5 }), IDS)
+    session.handleResponse(named(ID))
     expect(session.highWatermarkOf('topic', 0)).toBe(9)
-    session.narrow(request({ 0: 5 }), IDS)
-    expect(() => session.answered(named(OTHER_ID))).toThrow('was not requested')
+    session.buildRequest(request({ 0: 5 }), IDS)
+    expect(() => session.handleResponse(named(OTHER_ID))).toThrow('was not requested')
   })
 
   it('reports a violation if the response has a removed partition or another session id', () => {
     const stranger = granted({ 0: 5, 1: 5 })
-    stranger.narrow(request({ 0: 5 }), NAMES)
-    expect(() => stranger.answered(response(7, { 1: 9 }))).toThrow('fetch-session')
+    stranger.buildRequest(request({ 0: 5 }), NAMES)
+    expect(() => stranger.handleResponse(response(7, { 1: 9 }))).toThrow('fetch-session')
     const other = granted({ 0: 5 })
-    other.narrow(request({ 0: 5 }), NAMES)
-    expect(() => other.answered(response(8))).toThrow('fetch-session')
+    other.buildRequest(request({ 0: 5 }), NAMES)
+    expect(() => other.handleResponse(response(8))).toThrow('fetch-session')
   })
 
   it('must be refused with any epoch except the next one', () => {
@@ -166,32 +166,32 @@ describe('a simulated consumer with a fetch session', () => {
       ['skips', 3],
     ] as const) {
       const session = granted({ 0: 5 })
-      session.narrow(request({ 0: 5 }), NAMES)
-      session.answered(response(7))
-      expect(said(session.narrow(request({ 0: 6 }), NAMES, step))).toEqual([7, epoch, [0], []])
-      expect(session.answered(refusal(ErrorCode.INVALID_FETCH_SESSION_EPOCH))).toBe('none')
-      session.narrow(request({ 0: 6 }), NAMES)
-      session.answered(response(9))
-      session.narrow(request({ 0: 6 }), NAMES, step)
-      expect(() => session.answered(response(9))).toThrow('fetch-session')
+      session.buildRequest(request({ 0: 5 }), NAMES)
+      session.handleResponse(response(7))
+      expect(said(session.buildRequest(request({ 0: 6 }), NAMES, step))).toEqual([7, epoch, [0], []])
+      expect(session.handleResponse(refusal(ErrorCode.INVALID_FETCH_SESSION_EPOCH))).toBe('none')
+      session.buildRequest(request({ 0: 6 }), NAMES)
+      session.handleResponse(response(9))
+      session.buildRequest(request({ 0: 6 }), NAMES, step)
+      expect(() => session.handleResponse(response(9))).toThrow('fetch-session')
     }
   })
 
   it('ends with a full request that gets no new session', () => {
     const session = granted({ 0: 5, 1: 5 })
-    expect(said(session.narrow(request({ 0: 5, 1: 5 }), NAMES, 'ends'))).toEqual([7, -1, [0, 1], []])
-    expect(session.answered(response(0, { 0: 9, 1: 9 }))).toBe('all')
-    expect(said(session.narrow(request({ 0: 5, 1: 5 }), NAMES))).toEqual([0, 0, [0, 1], []])
-    session.answered(response(8))
-    session.narrow(request({ 0: 5 }), NAMES, 'ends')
-    expect(() => session.answered(response(8))).toThrow('fetch-session')
+    expect(said(session.buildRequest(request({ 0: 5, 1: 5 }), NAMES, 'ends'))).toEqual([7, -1, [0, 1], []])
+    expect(session.handleResponse(response(0, { 0: 9, 1: 9 }))).toBe('all')
+    expect(said(session.buildRequest(request({ 0: 5, 1: 5 }), NAMES))).toEqual([0, 0, [0, 1], []])
+    session.handleResponse(response(8))
+    session.buildRequest(request({ 0: 5 }), NAMES, 'ends')
+    expect(() => session.handleResponse(response(8))).toThrow('fetch-session')
   })
 
   it('works normally before there is a session', () => {
     for (const step of ['ends', 'repeats', 'skips'] as const) {
       const session = new ClientFetchSession()
-      expect(said(session.narrow(request({ 0: 5 }), NAMES, step))).toEqual([0, 0, [0], []])
-      expect(session.answered(response(7))).toBe('all')
+      expect(said(session.buildRequest(request({ 0: 5 }), NAMES, step))).toEqual([0, 0, [0], []])
+      expect(session.handleResponse(response(7))).toBe('all')
     }
   })
 })

@@ -1,6 +1,6 @@
 import { ZERO_UUID } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { Lane, type NumberedBatch } from '../../src/workload/producer-lane.ts'
+import { Lane, type SequencedBatch } from '../../src/workload/producer-lane.ts'
 import type { Batch } from '../../src/workload/produce-request.ts'
 
 const ID = { producerId: 4, epoch: 0 }
@@ -9,7 +9,7 @@ function newLane(): Lane {
   return new Lane({ topic: 'topic', topicId: ZERO_UUID, partition: 0, leader: 1, epoch: 0 })
 }
 
-function add(lane: Lane): NumberedBatch {
+function add(lane: Lane): SequencedBatch {
   return lane.add({} as Batch, 1_000)
 }
 

@@ -1,7 +1,14 @@
 import { type ByteStream, Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { type Api, ApiVersionsApi, APIS, decodeRequest, type DecodedRequest, encodeResponse } from '@millrace/protocol'
-import { CALM, createNetwork, createSchedule, type Life, type SimNetwork, type SimSchedule } from '@millrace/sim-world'
+import {
+  FAULTLESS,
+  createNetwork,
+  createSchedule,
+  type Incarnation,
+  type SimNetwork,
+  type SimSchedule,
+} from '@millrace/sim-world'
 import { FrameReader } from '../../src/workload/frame-reader.ts'
 import { WireConnection } from '../../src/workload/wire.ts'
 
@@ -11,19 +18,19 @@ const AT = { host: 'broker', port: 9092 }
 export class ScriptedBroker {
   readonly schedule: SimSchedule = createSchedule(new SeededRandom('wire'), { longTurnPercent: 0 })
   readonly network: SimNetwork
-  readonly life: Life
-  readonly client: Life
+  readonly incarnation: Incarnation
+  readonly client: Incarnation
   readonly connection: WireConnection
   readonly requests: DecodedRequest[] = []
-  readonly told: string[] = []
+  readonly events: string[] = []
   stream: ByteStream | null = null
 
   constructor() {
     const { schedule } = this
-    this.network = createNetwork({ schedule, random: new SeededRandom('wire network') }, CALM)
-    this.life = schedule.newLife('broker#1')
-    this.client = schedule.newLife('client-1')
-    this.network.streams('broker', this.life).listen(
+    this.network = createNetwork({ schedule, random: new SeededRandom('wire network') }, FAULTLESS)
+    this.incarnation = schedule.newIncarnation('broker#1')
+    this.client = schedule.newIncarnation('client-1')
+    this.network.streams('broker', this.incarnation).listen(
       AT,
       (stream) => this.accept(stream),
       () => undefined,
@@ -35,12 +42,12 @@ export class ScriptedBroker {
       {
         schedule,
         streams: this.network.streams('client-1', this.client),
-        life: this.client,
+        incarnation: this.client,
         draw: new Draw(new SeededRandom('wire draws')),
         clientId: 'client-1',
         requestTimeoutUs: 1_000_000,
       },
-      { ready: () => this.told.push('ready'), closed: () => this.told.push('closed') },
+      { ready: () => this.events.push('ready'), closed: () => this.events.push('closed') },
     )
     this.pass(100_000)
   }
@@ -65,7 +72,7 @@ export class ScriptedBroker {
       opened: () => undefined,
       data: (chunk) => frames.push(chunk),
       drained: () => undefined,
-      closed: (why) => this.told.push(`broker: ${why}`),
+      closed: (why) => this.events.push(`broker: ${why}`),
     }
   }
 

@@ -6,17 +6,17 @@ import { ScriptedBroker } from './scripted-broker.ts'
 
 const NOTHING: ListOffsetsResponse = { throttleTimeMs: 0, topics: [] }
 
-function ask(broker: ScriptedBroker, name: string): void {
+function request(broker: ScriptedBroker, name: string): void {
   const request = { replicaId: -1, isolationLevel: 0, topics: [], timeoutMs: 0 }
-  broker.connection.ask(ListOffsetsApi, 4, request, (response) =>
-    broker.told.push(`${name}: ${response === null ? 'nobody knows' : 'answered'}`),
+  broker.connection.request(ListOffsetsApi, 4, request, (response) =>
+    broker.events.push(`${name}: ${response === null ? 'nobody knows' : 'answered'}`),
   )
 }
 
 describe('a connection of a client', () => {
   it('is ready when it knows the API versions, and uses only versions that both sides support', () => {
-    const { connection, told } = new ScriptedBroker()
-    expect(told).toEqual(['ready'])
+    const { connection, events } = new ScriptedBroker()
+    expect(events).toEqual(['ready'])
     expect(connection.ready).toBe(true)
     for (const api of [FetchApi, ListOffsetsApi, MetadataApi]) {
       const version = connection.version(api)
@@ -33,33 +33,33 @@ describe('a connection of a client', () => {
 
   it('matches responses to requests, in order', () => {
     const broker = new ScriptedBroker()
-    ask(broker, 'first')
-    ask(broker, 'second')
+    request(broker, 'first')
+    request(broker, 'second')
     broker.pass(10_000)
     expect(broker.requests).toHaveLength(3)
     broker.answer(1, ListOffsetsApi, NOTHING)
     broker.answer(2, ListOffsetsApi, NOTHING)
     broker.pass(10_000)
-    expect(broker.told).toEqual(['ready', 'first: answered', 'second: answered'])
+    expect(broker.events).toEqual(['ready', 'first: answered', 'second: answered'])
   })
 
   it('reports a violation for a response that is out of order, has no request or cannot be decoded', () => {
     const wrong = new ScriptedBroker()
-    ask(wrong, 'first')
-    ask(wrong, 'second')
+    request(wrong, 'first')
+    request(wrong, 'second')
     wrong.pass(10_000)
     wrong.answer(2, ListOffsetsApi, NOTHING)
     expect(() => wrong.pass(10_000)).toThrow(Violation)
 
     const extra = new ScriptedBroker()
-    ask(extra, 'first')
+    request(extra, 'first')
     extra.pass(10_000)
     extra.answer(1, ListOffsetsApi, NOTHING)
     extra.answer(1, ListOffsetsApi, NOTHING)
     expect(() => extra.pass(10_000)).toThrow('wire-order')
 
     const garbage = new ScriptedBroker()
-    ask(garbage, 'first')
+    request(garbage, 'first')
     garbage.pass(10_000)
     garbage.stream?.write([Uint8Array.of(0, 0, 0, 6, 0, 0, 0, 1, 9, 9)])
     expect(() => garbage.pass(10_000)).toThrow('wire-format')
@@ -67,37 +67,37 @@ describe('a connection of a client', () => {
 
   it('closes after a request timeout, and all open requests end without a response', () => {
     const broker = new ScriptedBroker()
-    ask(broker, 'first')
+    request(broker, 'first')
     broker.pass(600_000)
-    ask(broker, 'second')
+    request(broker, 'second')
     broker.pass(300_000)
-    expect(broker.told).toEqual(['ready'])
+    expect(broker.events).toEqual(['ready'])
     broker.pass(300_000)
-    expect(broker.told.slice(0, 4)).toEqual(['ready', 'first: nobody knows', 'second: nobody knows', 'closed'])
+    expect(broker.events.slice(0, 4)).toEqual(['ready', 'first: nobody knows', 'second: nobody knows', 'closed'])
     expect(broker.connection.ready).toBe(false)
-    ask(broker, 'third')
-    expect(broker.told).not.toContain('third: nobody knows')
+    request(broker, 'third')
+    expect(broker.events).not.toContain('third: nobody knows')
     broker.pass(10_000)
-    expect(broker.told).toContain('third: nobody knows')
+    expect(broker.events).toContain('third: nobody knows')
   })
 
   it('reports a broken stream to its owner', () => {
     const broker = new ScriptedBroker()
-    ask(broker, 'first')
+    request(broker, 'first')
     broker.network.breakStreams('client-1', 'broker')
     broker.pass(500_000)
-    expect(broker.told).toContain('first: nobody knows')
-    expect(broker.told).toContain('closed')
+    expect(broker.events).toContain('first: nobody knows')
+    expect(broker.events).toContain('closed')
   })
 
   it('calls nothing after its client has ended', () => {
     const broker = new ScriptedBroker()
-    ask(broker, 'first')
+    request(broker, 'first')
     broker.pass(10_000)
     broker.schedule.end(broker.client)
     broker.answer(1, ListOffsetsApi, NOTHING)
     broker.pass(5_000_000)
-    expect(broker.told.filter((each) => !each.startsWith('broker'))).toEqual(['ready'])
+    expect(broker.events.filter((each) => !each.startsWith('broker'))).toEqual(['ready'])
   })
 })
 

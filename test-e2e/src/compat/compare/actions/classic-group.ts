@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { HeartbeatApi, JoinGroupApi, LeaveGroupApi, SyncGroupApi } from '@millrace/protocol'
 import { action, type Action, waitingAction } from '../action.ts'
-import type { ClassicMember, Scene } from '../scene.ts'
+import type { ClassicMember, Fixture } from '../scene.ts'
 import { subscription } from './subscription.ts'
 
 const SLOT = [0, 1, 2, 3] as const
@@ -27,12 +27,12 @@ const join = waitingAction(
     topics: ['t', 't', 't', 't,u'],
     protocols: ['range', 'range', 'range', 'range,other', 'other'],
   },
-  async (scene, { slot, id, version, topics, protocols }) => {
-    const member = scene.members[slot] as ClassicMember
+  async (fixture, { slot, id, version, topics, protocols }) => {
+    const member = fixture.members[slot] as ClassicMember
     if (member.isWaiting) return 'is waiting'
-    const metadata = subscription(topics.split(',').map((name) => scene.nameOf(name)))
+    const metadata = subscription(topics.split(',').map((name) => fixture.nameOf(name)))
     const request = {
-      groupId: scene.group,
+      groupId: fixture.group,
       sessionTimeoutMs: MINUTE_MS,
       rebalanceTimeoutMs: MINUTE_MS,
       memberId: memberId(member, id),
@@ -41,8 +41,8 @@ const join = waitingAction(
       protocols: protocols.split(',').map((name) => ({ name, metadata })),
       reason: null,
     }
-    const answer = await whileWaiting(member, scene.ask(JoinGroupApi, version, request, lane(scene, member)))
-    learn(scene, member, answer)
+    const answer = await whileWaiting(member, fixture.ask(JoinGroupApi, version, request, lane(fixture, member)))
+    learn(fixture, member, answer)
     return answer
   },
 )
@@ -51,51 +51,52 @@ const PROTOCOL = ['present', 'present', 'present', 'present', 'present', 'unknow
 
 const sync = waitingAction(
   { slot: SLOT, generation: GENERATION, id: IDENTITY, protocol: PROTOCOL },
-  async (scene, chosen) => {
-    const member = scene.members[chosen.slot] as ClassicMember
+  async (fixture, chosen) => {
+    const member = fixture.members[chosen.slot] as ClassicMember
     if (member.isWaiting) return 'is waiting'
-    const isLeader = member.id !== '' && member.id === scene.leader
+    const isLeader = member.id !== '' && member.id === fixture.leader
     const request = {
-      groupId: scene.group,
+      groupId: fixture.group,
       generationId: generationOf(member, chosen.generation),
       memberId: memberId(member, chosen.id),
       groupInstanceId: member.instance,
       protocolType: 'consumer',
-      protocolName: chosen.protocol === 'present' ? scene.protocol : chosen.protocol,
+      protocolName: chosen.protocol === 'present' ? fixture.protocol : chosen.protocol,
       assignments: isLeader
-        ? scene.joined.map((one) => ({ memberId: one, assignment: assignmentFor(scene, one) }))
+        ? fixture.joined.map((one) => ({ memberId: one, assignment: assignmentFor(fixture, one) }))
         : [],
     }
-    return whileWaiting(member, scene.ask(SyncGroupApi, 5, request, lane(scene, member)))
+    return whileWaiting(member, fixture.ask(SyncGroupApi, 5, request, lane(fixture, member)))
   },
 )
 
-const heartbeat = action({ slot: SLOT, generation: GENERATION, id: IDENTITY }, (scene, { slot, generation, id }) => {
-  const member = scene.members[slot] as ClassicMember
-  return scene.ask(HeartbeatApi, 4, {
-    groupId: scene.group,
+const heartbeat = action({ slot: SLOT, generation: GENERATION, id: IDENTITY }, (fixture, { slot, generation, id }) => {
+  const member = fixture.members[slot] as ClassicMember
+  return fixture.ask(HeartbeatApi, 4, {
+    groupId: fixture.group,
     generationId: generationOf(member, generation),
     memberId: memberId(member, id),
     groupInstanceId: member.instance,
   })
 })
 
-const leave = action({ slot: SLOT, id: IDENTITY, version: [5, 5, 2] }, async (scene, { slot, id, version }) => {
-  const member = scene.members[slot] as ClassicMember
-  const others = scene.members.filter((one) => one !== member && one.id !== '')
-  if (others.length > 1 && !others.some((one) => one.id === scene.leader)) return 'chance would choose the next leader'
+const leave = action({ slot: SLOT, id: IDENTITY, version: [5, 5, 2] }, async (fixture, { slot, id, version }) => {
+  const member = fixture.members[slot] as ClassicMember
+  const others = fixture.members.filter((one) => one !== member && one.id !== '')
+  if (others.length > 1 && !others.some((one) => one.id === fixture.leader))
+    return 'chance would choose the next leader'
   const leaving = memberId(member, id)
   const members = [{ memberId: leaving, groupInstanceId: member.instance, reason: null }]
   const request = version < 3 ? { memberId: leaving, members: [] } : { memberId: '', members }
-  const answer = await scene.ask(LeaveGroupApi, version, { groupId: scene.group, ...request })
+  const answer = await fixture.ask(LeaveGroupApi, version, { groupId: fixture.group, ...request })
   const isGone = answer.errorCode === 0 && answer.members.every(({ errorCode }) => errorCode === 0)
-  if (isGone && member.id === scene.leader) scene.leader = others[0]?.id ?? ''
+  if (isGone && member.id === fixture.leader) fixture.leader = others[0]?.id ?? ''
   return answer
 })
 
 export const CLASSIC_GROUP: Readonly<Record<string, Action>> = { join, sync, heartbeat, leave }
 
-function lane({ group }: Scene, { slot }: ClassicMember) {
+function lane({ group }: Fixture, { slot }: ClassicMember) {
   return { to: { group }, lane: `member ${slot}` }
 }
 
@@ -117,23 +118,23 @@ interface Joined {
   readonly members: readonly { readonly memberId: string }[]
 }
 
-function learn(scene: Scene, member: ClassicMember, answer: Joined): void {
+function learn(fixture: Fixture, member: ClassicMember, answer: Joined): void {
   const { errorCode, memberId: id } = answer
   const hasId = errorCode === ErrorCode.NONE || errorCode === ErrorCode.MEMBER_ID_REQUIRED
   const isLost = errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.FENCED_INSTANCE_ID
   if ((hasId || isLost) && id !== member.id) {
     member.before = member.id
     member.id = hasId ? id : ''
-    scene.labels.name(member.id, `m${member.slot}`)
+    fixture.labels.name(member.id, `m${member.slot}`)
   }
   if (errorCode !== ErrorCode.NONE) return
   member.generation = answer.generationId
-  scene.leader = answer.leader
-  scene.protocol = answer.protocolName ?? ''
-  if (answer.members.length > 0) scene.joined = answer.members.map((one) => one.memberId)
+  fixture.leader = answer.leader
+  fixture.protocol = answer.protocolName ?? ''
+  if (answer.members.length > 0) fixture.joined = answer.members.map((one) => one.memberId)
 }
 
 /** Any bytes do: the coordinator does not read them. */
-function assignmentFor(scene: Scene, id: string): Uint8Array {
-  return Buffer.from(`for:${scene.members.find((one) => one.id === id)?.slot ?? 'another'}`)
+function assignmentFor(fixture: Fixture, id: string): Uint8Array {
+  return Buffer.from(`for:${fixture.members.find((one) => one.id === id)?.slot ?? 'another'}`)
 }

@@ -1,6 +1,6 @@
 import { ConsumerGroupHeartbeatApi, type ConsumerGroupHeartbeatRequest } from '@millrace/protocol'
 import { action, type Action } from '../action.ts'
-import type { ConsumerMember, Scene } from '../scene.ts'
+import type { ConsumerMember, Fixture } from '../scene.ts'
 
 const SLOT = [0, 1, 2, 3] as const
 const NOTHING_NEW = {
@@ -14,31 +14,31 @@ const NOTHING_NEW = {
 
 const join = action(
   { slot: SLOT, topics: ['t', 't', 't,u', 'missing', ''], assignor: [null, null, 'uniform', 'range', 'unknown'] },
-  (scene, { slot, topics, assignor }) => {
-    const subscribedTopicNames = topics === '' ? [] : topics.split(',').map((name) => scene.nameOf(name))
+  (fixture, { slot, topics, assignor }) => {
+    const subscribedTopicNames = topics === '' ? [] : topics.split(',').map((name) => fixture.nameOf(name))
     const whole = { rebalanceTimeoutMs: 60_000, subscribedTopicNames, serverAssignor: assignor, topicPartitions: [] }
-    return beat(scene, slot, { memberEpoch: 0, ...whole })
+    return beat(fixture, slot, { memberEpoch: 0, ...whole })
   },
 )
 
 const report = action(
   { slot: SLOT, epoch: ['present', 'present', 'present', 'present', 'before', 'next'] },
-  (scene, chosen) => {
-    const { epoch, owned } = scene.consumers[chosen.slot] as ConsumerMember
+  (fixture, chosen) => {
+    const { epoch, owned } = fixture.consumers[chosen.slot] as ConsumerMember
     const memberEpoch = epoch + { present: 0, before: -1, next: 1 }[chosen.epoch]
     // -1 and -2 are other requests.
-    return beat(scene, chosen.slot, { memberEpoch: Math.max(memberEpoch, 0), topicPartitions: owned })
+    return beat(fixture, chosen.slot, { memberEpoch: Math.max(memberEpoch, 0), topicPartitions: owned })
   },
 )
 
-const resubscribe = action({ slot: SLOT, topics: ['t', 'u', 't,u', 'missing'] }, (scene, { slot, topics }) => {
-  const { epoch } = scene.consumers[slot] as ConsumerMember
-  const subscribedTopicNames = topics.split(',').map((name) => scene.nameOf(name))
-  return beat(scene, slot, { memberEpoch: epoch, subscribedTopicNames })
+const resubscribe = action({ slot: SLOT, topics: ['t', 'u', 't,u', 'missing'] }, (fixture, { slot, topics }) => {
+  const { epoch } = fixture.consumers[slot] as ConsumerMember
+  const subscribedTopicNames = topics.split(',').map((name) => fixture.nameOf(name))
+  return beat(fixture, slot, { memberEpoch: epoch, subscribedTopicNames })
 })
 
-const leave = action({ slot: SLOT, epoch: [-1, -1, -2] }, (scene, { slot, epoch }) =>
-  beat(scene, slot, { memberEpoch: epoch }),
+const leave = action({ slot: SLOT, epoch: [-1, -1, -2] }, (fixture, { slot, epoch }) =>
+  beat(fixture, slot, { memberEpoch: epoch }),
 )
 
 export const CONSUMER_GROUP: Readonly<Record<string, Action>> = {
@@ -48,10 +48,15 @@ export const CONSUMER_GROUP: Readonly<Record<string, Action>> = {
   consumerLeave: leave,
 }
 
-async function beat(scene: Scene, slot: number, fields: Partial<ConsumerGroupHeartbeatRequest>): Promise<unknown> {
-  const member = scene.consumers[slot] as ConsumerMember
-  const identity = { groupId: scene.group, memberId: member.id, memberEpoch: member.epoch, instanceId: member.instance }
-  const answer = await scene.ask(ConsumerGroupHeartbeatApi, 1, { ...identity, ...NOTHING_NEW, ...fields })
+async function beat(fixture: Fixture, slot: number, fields: Partial<ConsumerGroupHeartbeatRequest>): Promise<unknown> {
+  const member = fixture.consumers[slot] as ConsumerMember
+  const identity = {
+    groupId: fixture.group,
+    memberId: member.id,
+    memberEpoch: member.epoch,
+    instanceId: member.instance,
+  }
+  const answer = await fixture.ask(ConsumerGroupHeartbeatApi, 1, { ...identity, ...NOTHING_NEW, ...fields })
   const isMember = answer.errorCode === 0 && answer.memberEpoch > 0
   member.epoch = isMember ? answer.memberEpoch : 0
   if (!isMember || fields.memberEpoch === 0) member.owned = []

@@ -2,18 +2,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { AlterPartitionReassignmentsApi, ElectLeadersApi } from '@millrace/protocol'
 import { action, type Action } from '../action.ts'
 import { javaHash } from '../prefixes.ts'
-import type { Scene } from '../scene.ts'
+import type { Fixture } from '../scene.ts'
 import { PROPERTIES } from '../settings.ts'
 
 const TIMEOUT_MS = 30_000
 
 /** Other brokers become the coordinators of the group and of the transactional id. Nothing is lost, except for what a coordinator has only in memory. */
-const moveCoordinators = action({}, async (scene) => {
-  await moveLeader(scene, '__consumer_offsets', partitionOf(scene.group, 'offsets.topic.num.partitions'))
+const moveCoordinators = action({}, async (fixture) => {
+  await moveLeader(fixture, '__consumer_offsets', partitionOf(fixture.group, 'offsets.topic.num.partitions'))
   await moveLeader(
-    scene,
+    fixture,
     '__transaction_state',
-    partitionOf(scene.transactionalId, 'transaction.state.log.num.partitions'),
+    partitionOf(fixture.transactionalId, 'transaction.state.log.num.partitions'),
   )
   return 'moved'
 })
@@ -28,22 +28,22 @@ function partitionOf(
 }
 
 /** Makes the next replica the preferred one, and elects it. */
-async function moveLeader(scene: Scene, topic: string, partitionIndex: number): Promise<void> {
-  const [first, ...others] = await scene.replicasOf(topic, partitionIndex)
+async function moveLeader(fixture: Fixture, topic: string, partitionIndex: number): Promise<void> {
+  const [first, ...others] = await fixture.replicasOf(topic, partitionIndex)
   const replicas = [...others, first as number]
-  const anyone = { to: { port: scene.ports[0] as number } }
+  const anyone = { to: { port: fixture.ports[0] as number } }
   const topics = [{ name: topic, partitions: [{ partitionIndex, replicas }] }]
   const move = { timeoutMs: TIMEOUT_MS, allowReplicationFactorChange: true, topics }
-  await scene.ask(AlterPartitionReassignmentsApi, 0, move, anyone)
+  await fixture.ask(AlterPartitionReassignmentsApi, 0, move, anyone)
   const election = {
     electionType: 0,
     topicPartitions: [{ topic, partitions: [partitionIndex] }],
     timeoutMs: TIMEOUT_MS,
   }
   const deadline = Date.now() + TIMEOUT_MS
-  while (!(await scene.isLed(topic, partitionIndex, replicas[0] as number))) {
+  while (!(await fixture.isLed(topic, partitionIndex, replicas[0] as number))) {
     if (Date.now() > deadline) throw new Error(`partition ${partitionIndex} of ${topic} has not moved`)
-    await scene.ask(ElectLeadersApi, 2, election, anyone)
+    await fixture.ask(ElectLeadersApi, 2, election, anyone)
     await sleep(20)
   }
 }

@@ -1,7 +1,7 @@
 import { ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi, OffsetDeleteApi, OffsetFetchApi } from '@millrace/protocol'
 import { action, type Action } from '../action.ts'
-import type { ClassicMember, ConsumerMember, Scene, TopicName } from '../scene.ts'
+import type { ClassicMember, ConsumerMember, Fixture, TopicName } from '../scene.ts'
 
 const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
@@ -23,9 +23,9 @@ export interface Committer {
   readonly groupInstanceId: string | null
 }
 
-export function committerOf(scene: Scene, who: (typeof COMMITTER)[number], slot: number): Committer {
-  const member = scene.members[slot] as ClassicMember
-  const consumer = scene.consumers[slot] as ConsumerMember
+export function committerOf(fixture: Fixture, who: (typeof COMMITTER)[number], slot: number): Committer {
+  const member = fixture.members[slot] as ClassicMember
+  const consumer = fixture.consumers[slot] as ConsumerMember
   if (who === 'member') return { memberId: member.id, generation: member.generation, groupInstanceId: member.instance }
   if (who === 'nobody') return { memberId: '', generation: -1, groupInstanceId: null }
   if (who === 'stranger') return { memberId: 'stranger', generation: 1, groupInstanceId: null }
@@ -37,10 +37,10 @@ export function committerOf(scene: Scene, who: (typeof COMMITTER)[number], slot:
 export const NAMED = ['t', 't', 'u', 't,u', 'missing', 't,missing'] as const
 export const WHICH_ID = ['present', 'present', 'present', 'before'] as const
 
-function topicsOf(scene: Scene, names: string, which: (typeof WHICH_ID)[number]) {
+function topicsOf(fixture: Fixture, names: string, which: (typeof WHICH_ID)[number]) {
   return names.split(',').map((name) => ({
-    name: scene.nameOf(name),
-    topicId: scene.topics.get(name as TopicName)?.[which] ?? UNKNOWN_ID,
+    name: fixture.nameOf(name),
+    topicId: fixture.topics.get(name as TopicName)?.[which] ?? UNKNOWN_ID,
   }))
 }
 
@@ -55,17 +55,17 @@ const commit = action(
     offset: [0, 7, 42],
     metadata: ['', '', 'a note', null, 'too long'],
   },
-  (scene, { who, slot, version, topics, id, partitions, offset, metadata }) => {
-    const { memberId, generation, groupInstanceId } = committerOf(scene, who, slot)
+  (fixture, { who, slot, version, topics, id, partitions, offset, metadata }) => {
+    const { memberId, generation, groupInstanceId } = committerOf(fixture, who, slot)
     const committedMetadata = metadata === 'too long' ? 'x'.repeat(5000) : metadata
     const committed = { committedOffset: offset, committedLeaderEpoch: -1, committedMetadata }
-    return scene.ask(OffsetCommitApi, version, {
-      groupId: scene.group,
+    return fixture.ask(OffsetCommitApi, version, {
+      groupId: fixture.group,
       generationIdOrMemberEpoch: generation,
       memberId,
       groupInstanceId: version >= 7 ? groupInstanceId : null,
       retentionTimeMs: -1,
-      topics: topicsOf(scene, topics, id).map((topic) => ({
+      topics: topicsOf(fixture, topics, id).map((topic) => ({
         ...topic,
         partitions: partitions.split(',').map((one) => ({ partitionIndex: Number(one), ...committed })),
       })),
@@ -82,36 +82,36 @@ const fetch = action(
     id: WHICH_ID,
     stable: [false, true],
   },
-  (scene, { who, slot, version, topics, id, stable }) => {
-    const member = committerOf(scene, who, slot)
+  (fixture, { who, slot, version, topics, id, stable }) => {
+    const member = committerOf(fixture, who, slot)
     const asked =
-      topics === 'all' ? null : topicsOf(scene, topics, id).map((one) => ({ ...one, partitionIndexes: [0, 1] }))
+      topics === 'all' ? null : topicsOf(fixture, topics, id).map((one) => ({ ...one, partitionIndexes: [0, 1] }))
     const [memberId, memberEpoch] = who === 'nobody' || version < 9 ? [null, -1] : [member.memberId, member.generation]
-    const { group: groupId } = scene
+    const { group: groupId } = fixture
     const requireStable = version >= 7 && stable
     return version >= 8
-      ? scene.ask(OffsetFetchApi, version, {
+      ? fixture.ask(OffsetFetchApi, version, {
           groupId: '',
           topics: [],
           groups: [{ groupId, memberId, memberEpoch, topics: asked }],
           requireStable,
         })
-      : scene.ask(OffsetFetchApi, version, { groupId, topics: asked, groups: [], requireStable })
+      : fixture.ask(OffsetFetchApi, version, { groupId, topics: asked, groups: [], requireStable })
   },
 )
 
-const remove = action({ topics: NAMED, partitions: ['0', '0,1', '5'] }, (scene, { topics, partitions }) =>
-  scene.ask(OffsetDeleteApi, 0, {
-    groupId: scene.group,
-    topics: topicsOf(scene, topics, 'present').map(({ name }) => ({
+const remove = action({ topics: NAMED, partitions: ['0', '0,1', '5'] }, (fixture, { topics, partitions }) =>
+  fixture.ask(OffsetDeleteApi, 0, {
+    groupId: fixture.group,
+    topics: topicsOf(fixture, topics, 'present').map(({ name }) => ({
       name,
       partitions: partitions.split(',').map((one) => ({ partitionIndex: Number(one) })),
     })),
   }),
 )
 
-const replaceTopic = action({ topic: ['t', 'u'] }, async (scene, { topic }) => {
-  await scene.replaceTopic(topic)
+const replaceTopic = action({ topic: ['t', 'u'] }, async (fixture, { topic }) => {
+  await fixture.replaceTopic(topic)
   return 'replaced'
 })
 

@@ -12,7 +12,7 @@ import {
 } from '@millrace/protocol'
 import { encodeBatch } from '@millrace/records'
 import { action, type Action } from '../action.ts'
-import type { Producer, Scene, TopicName } from '../scene.ts'
+import type { Producer, Fixture, TopicName } from '../scene.ts'
 import { COMMITTER, committerOf } from './offsets.ts'
 
 const LONG_MS = 600_000
@@ -23,7 +23,7 @@ const SHORT_MS = 400
 const IDENTITY = ['present', 'present', 'present', 'present', 'present', 'present', 'before', 'first'] as const
 const NOBODY: Producer = { producerId: -1, producerEpoch: -1, sequences: new Map() }
 
-function producerOf({ producers }: Scene, which: (typeof IDENTITY)[number]): Producer {
+function producerOf({ producers }: Fixture, which: (typeof IDENTITY)[number]): Producer {
   return producers.at({ present: -1, before: -2, first: 0 }[which]) ?? producers[0] ?? NOBODY
 }
 
@@ -31,45 +31,45 @@ function identityOf({ producerId, producerEpoch }: Producer) {
   return { producerId, producerEpoch }
 }
 
-function learn({ producers }: Scene, answer: { errorCode: number; producerId: number; producerEpoch: number }): void {
+function learn({ producers }: Fixture, answer: { errorCode: number; producerId: number; producerEpoch: number }): void {
   const { errorCode, producerId, producerEpoch } = answer
   const isKnown = producers.some((one) => one.producerId === producerId && one.producerEpoch === producerEpoch)
   if (errorCode === 0 && producerId >= 0 && !isKnown)
     producers.push({ producerId, producerEpoch, sequences: new Map() })
 }
 
-async function initProducer(scene: Scene, producer: Producer, transactionTimeoutMs = LONG_MS) {
-  const { transactionalId } = scene
+async function initProducer(fixture: Fixture, producer: Producer, transactionTimeoutMs = LONG_MS) {
+  const { transactionalId } = fixture
   const request = { transactionalId, transactionTimeoutMs, ...identityOf(producer) }
-  const answer = await scene.ask(InitProducerIdApi, 5, request, { to: { transactionalId } })
-  learn(scene, answer)
-  if (answer.errorCode === 0) scene.timesOutSoon = transactionTimeoutMs === SHORT_MS
+  const answer = await fixture.ask(InitProducerIdApi, 5, request, { to: { transactionalId } })
+  learn(fixture, answer)
+  if (answer.errorCode === 0) fixture.timesOutSoon = transactionTimeoutMs === SHORT_MS
   return answer
 }
 
 /** A new instance of the application, or one that asks for another epoch. */
-const init = action({ id: ['none', 'none', ...IDENTITY] }, async (scene, { id }) => {
-  const isLate = id !== 'none' && producerOf(scene, id) !== producerOf(scene, 'present')
+const init = action({ id: ['none', 'none', ...IDENTITY] }, async (fixture, { id }) => {
+  const isLate = id !== 'none' && producerOf(fixture, id) !== producerOf(fixture, 'present')
   // Both reject it, but Kafka aborts the open transaction first.
-  if (isLate && (await stateOf(scene)) === 'Ongoing') return 'not sent during a transaction'
-  return initProducer(scene, id === 'none' ? NOBODY : producerOf(scene, id))
+  if (isLate && (await stateOf(fixture)) === 'Ongoing') return 'not sent during a transaction'
+  return initProducer(fixture, id === 'none' ? NOBODY : producerOf(fixture, id))
 })
 
 const PARTITIONS = ['t/0', 't/0', 't/1', 'u/0'] as const
 
 const addPartitions = action(
   { id: IDENTITY, partition: [...PARTITIONS, 'missing/0'], version: [3, 3, 1] },
-  (scene, { id, partition, version }) => {
-    const { transactionalId } = scene
+  (fixture, { id, partition, version }) => {
+    const { transactionalId } = fixture
     const [topic = '', index] = partition.split('/')
     const request = {
       transactions: [],
       v3AndBelowTransactionalId: transactionalId,
-      v3AndBelowProducerId: producerOf(scene, id).producerId,
-      v3AndBelowProducerEpoch: producerOf(scene, id).producerEpoch,
-      v3AndBelowTopics: [{ name: scene.nameOf(topic), partitions: [Number(index)] }],
+      v3AndBelowProducerId: producerOf(fixture, id).producerId,
+      v3AndBelowProducerEpoch: producerOf(fixture, id).producerEpoch,
+      v3AndBelowTopics: [{ name: fixture.nameOf(topic), partitions: [Number(index)] }],
     }
-    return scene.ask(AddPartitionsToTxnApi, version, request, { to: { transactionalId } })
+    return fixture.ask(AddPartitionsToTxnApi, version, request, { to: { transactionalId } })
   },
 )
 
@@ -81,20 +81,20 @@ const produce = action(
     version: [13, 12, 12, 12, 11, 9],
     sequence: ['next', 'next', 'next', 'next', 'next', 'last', 'skips one'],
   },
-  async (scene, { id, partition, version, sequence }) => {
-    const producer = producerOf(scene, id)
+  async (fixture, { id, partition, version, sequence }) => {
+    const producer = producerOf(fixture, id)
     if (producer === NOBODY) return 'has no id'
     const [topic, index] = partition.split('/') as [TopicName, string]
-    const topicId = scene.topics.get(topic)?.present ?? ''
+    const topicId = fixture.topics.get(topic)?.present ?? ''
     const key = `${topicId}/${index}`
     const next = producer.sequences.get(key) ?? 0
     const baseSequence = Math.max(next + { next: 0, last: -1, 'skips one': 1 }[sequence], 0)
     const record = { timestamp: Date.now(), key: null, value: Buffer.from('x') }
     const records = encodeBatch([record], { ...identityOf(producer), baseSequence, transactional: true })
-    const topicData = [{ name: scene.nameOf(topic), topicId, partitionData: [{ index: Number(index), records }] }]
-    const request = { transactionalId: scene.transactionalId, acks: -1, timeoutMs: 5000, topicData }
-    const to = { topic: scene.nameOf(topic), partition: Number(index) }
-    const answer = await scene.ask(ProduceApi, version, request, { to })
+    const topicData = [{ name: fixture.nameOf(topic), topicId, partitionData: [{ index: Number(index), records }] }]
+    const request = { transactionalId: fixture.transactionalId, acks: -1, timeoutMs: 5000, topicData }
+    const to = { topic: fixture.nameOf(topic), partition: Number(index) }
+    const answer = await fixture.ask(ProduceApi, version, request, { to })
     if (answer.responses[0]?.partitionResponses[0]?.errorCode === 0 && baseSequence === next)
       producer.sequences.set(key, next + 1)
     return answer
@@ -102,12 +102,12 @@ const produce = action(
 )
 
 /** Since version 5 each transaction has its own epoch. */
-const end = action({ id: IDENTITY, version: [5, 5, 4, 1], commit: [true, false] }, async (scene, chosen) => {
-  const { transactionalId } = scene
-  const request = { transactionalId, ...identityOf(producerOf(scene, chosen.id)), committed: chosen.commit }
-  const answer = await scene.ask(EndTxnApi, chosen.version, request, { to: { transactionalId } })
-  learn(scene, answer)
-  if (answer.errorCode === 0) await endOfTransaction(scene)
+const end = action({ id: IDENTITY, version: [5, 5, 4, 1], commit: [true, false] }, async (fixture, chosen) => {
+  const { transactionalId } = fixture
+  const request = { transactionalId, ...identityOf(producerOf(fixture, chosen.id)), committed: chosen.commit }
+  const answer = await fixture.ask(EndTxnApi, chosen.version, request, { to: { transactionalId } })
+  learn(fixture, answer)
+  if (answer.errorCode === 0) await endOfTransaction(fixture)
   return answer
 })
 
@@ -120,32 +120,32 @@ const commitOffsets = action(
     slot: [0, 1],
     offset: [3, 9],
   },
-  async (scene, { id, version, adds, who, slot, offset }) => {
-    const { transactionalId, group: groupId } = scene
-    const producer = identityOf(producerOf(scene, id))
+  async (fixture, { id, version, adds, who, slot, offset }) => {
+    const { transactionalId, group: groupId } = fixture
+    const producer = identityOf(producerOf(fixture, id))
     const transaction = { transactionalId, ...producer, groupId }
     const added =
       version < 5 && adds
-        ? await scene.ask(AddOffsetsToTxnApi, version, transaction, { to: { transactionalId } })
+        ? await fixture.ask(AddOffsetsToTxnApi, version, transaction, { to: { transactionalId } })
         : null
-    const committer = committerOf(scene, who, slot)
+    const committer = committerOf(fixture, who, slot)
     const partition = { partitionIndex: 0, committedOffset: offset, committedLeaderEpoch: -1, committedMetadata: '' }
-    const committed = await scene.ask(TxnOffsetCommitApi, version, {
+    const committed = await fixture.ask(TxnOffsetCommitApi, version, {
       ...transaction,
       generationId: committer.generation,
       memberId: committer.memberId,
       groupInstanceId: committer.groupInstanceId,
-      topics: [{ name: scene.nameOf('t'), partitions: [partition] }],
+      topics: [{ name: fixture.nameOf('t'), partitions: [partition] }],
     })
     return { added, committed }
   },
 )
 
 /** A transaction that nobody ends in time. */
-const timeOut = action({ id: ['none', 'present'] }, async (scene, { id }) => {
-  const begun = await initProducer(scene, id === 'none' ? NOBODY : producerOf(scene, id), SHORT_MS)
-  const { transactionalId } = scene
-  const added = await scene.ask(
+const timeOut = action({ id: ['none', 'present'] }, async (fixture, { id }) => {
+  const begun = await initProducer(fixture, id === 'none' ? NOBODY : producerOf(fixture, id), SHORT_MS)
+  const { transactionalId } = fixture
+  const added = await fixture.ask(
     AddPartitionsToTxnApi,
     3,
     {
@@ -153,7 +153,7 @@ const timeOut = action({ id: ['none', 'present'] }, async (scene, { id }) => {
       v3AndBelowTransactionalId: transactionalId,
       v3AndBelowProducerId: begun.producerId,
       v3AndBelowProducerEpoch: begun.producerEpoch,
-      v3AndBelowTopics: [{ name: scene.nameOf('t'), partitions: [0] }],
+      v3AndBelowTopics: [{ name: fixture.nameOf('t'), partitions: [0] }],
     },
     { to: { transactionalId } },
   )
@@ -161,15 +161,15 @@ const timeOut = action({ id: ['none', 'present'] }, async (scene, { id }) => {
 })
 
 /** Where readers of all records and of committed records end. */
-const readEnds = action({}, async (scene) => {
+const readEnds = action({}, async (fixture) => {
   const ends: Record<string, number> = {}
   for (const isolationLevel of [0, 1])
     for (const topic of ['t', 'u'] as const)
       for (const partitionIndex of topic === 't' ? [0, 1] : [0]) {
-        const name = scene.nameOf(topic)
+        const name = fixture.nameOf(topic)
         const partitions = [{ partitionIndex, currentLeaderEpoch: -1, timestamp: -1 }]
         const request = { replicaId: -1, isolationLevel, topics: [{ name, partitions }], timeoutMs: 0 }
-        const answer = await scene.ask(ListOffsetsApi, 5, request, { to: { topic: name, partition: partitionIndex } })
+        const answer = await fixture.ask(ListOffsetsApi, 5, request, { to: { topic: name, partition: partitionIndex } })
         const found = answer.topics[0]?.partitions[0]
         const key = `${topic}/${partitionIndex}${isolationLevel === 1 ? ' committed' : ''}`
         ends[key] = found?.errorCode === 0 ? found.offset : -(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
@@ -189,26 +189,26 @@ export const TRANSACTIONS: Readonly<Record<string, Action>> = {
 
 /** A transaction that is aborted soon is over before the next request, so that the response does not depend on the time. */
 function untilTimeout({ choices, waits, play }: Action): Action {
-  const playToEnd: Action['play'] = async (scene, chosen) => {
-    const answer = await play(scene, chosen)
-    if (scene.timesOutSoon) await endOfTransaction(scene, ['Ongoing'])
+  const playToEnd: Action['play'] = async (fixture, chosen) => {
+    const answer = await play(fixture, chosen)
+    if (fixture.timesOutSoon) await endOfTransaction(fixture, ['Ongoing'])
     return answer
   }
   return { choices, waits, play: playToEnd }
 }
 
 /** Waits until the markers are written. Until then the system responds to many requests with CONCURRENT_TRANSACTIONS. */
-async function endOfTransaction(scene: Scene, open: readonly string[] = []): Promise<void> {
+async function endOfTransaction(fixture: Fixture, open: readonly string[] = []): Promise<void> {
   for (;;) {
-    const state = await stateOf(scene)
+    const state = await stateOf(fixture)
     if (!state.startsWith('Prepare') && !open.includes(state)) return
     await sleep(5)
   }
 }
 
-async function stateOf(scene: Scene): Promise<string> {
-  const { transactionalId } = scene
+async function stateOf(fixture: Fixture): Promise<string> {
+  const { transactionalId } = fixture
   const request = { transactionalIds: [transactionalId] }
-  const answer = await scene.ask(DescribeTransactionsApi, 0, request, { to: { transactionalId } })
+  const answer = await fixture.ask(DescribeTransactionsApi, 0, request, { to: { transactionalId } })
   return answer.transactionStates[0]?.transactionState ?? ''
 }

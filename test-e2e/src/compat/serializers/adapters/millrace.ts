@@ -24,15 +24,15 @@ function withTypes(value: Request['value']): unknown {
 }
 
 async function answer(request: Request): Promise<object> {
-  const [format, place] = [formatOf(request), { topic: request.topic, part: 'value' } as const]
+  const [format, context] = [formatOf(request), { topic: request.topic, part: 'value' } as const]
   if (request.record !== undefined) {
     const record = Buffer.from(request.record, 'hex')
-    await format.prepareDecode?.(record, place)
-    return { value: format.decode(record, place) }
+    await format.prepareDecode?.(record, context)
+    return { value: format.decode(record, context) }
   }
   const given = request.format === 'protobuf' ? withTypes(request.value) : request.value
-  await format.prepareEncode?.(given, place)
-  return { record: Buffer.from(format.encode(given, place)).toString('hex') }
+  await format.prepareEncode?.(given, context)
+  return { record: Buffer.from(format.encode(given, context)).toString('hex') }
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { createFolder } from '../bundle.ts'
+import { createDirectory } from '../bundle.ts'
 import { SHORT_JVM } from '../node-program.ts'
 
 const TOOLS = 'org.apache.kafka.tools'
@@ -61,13 +61,13 @@ export async function kafkaTool(name: KafkaTool, args: readonly string[], input 
 async function compileServer(): Promise<string | null> {
   const source = join(import.meta.dirname, 'tool-server.java')
   const hash = createHash('sha256').update(readFileSync(source)).digest('hex').slice(0, 16)
-  const folder = join(import.meta.dirname, '../../../../../.cache', `tool-server-${hash}`)
-  if (existsSync(folder)) return folder
+  const directory = join(import.meta.dirname, '../../../../../.cache', `tool-server-${hash}`)
+  if (existsSync(directory)) return directory
   if (spawnSync('javac', ['-version']).status !== 0) return null
-  await createFolder(folder, (fresh) => {
+  await createDirectory(directory, (fresh) => {
     execFileSync('javac', [...SHORT_JVM.map((option) => `-J${option}`), '-proc:none', '-cp', JARS, '-d', fresh, source])
   })
-  return folder
+  return directory
 }
 
 async function runAlone(name: KafkaTool, args: readonly string[], input: string): Promise<ToolRun> {

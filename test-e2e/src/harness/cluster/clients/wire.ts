@@ -22,12 +22,12 @@ export interface ProduceOptions {
   readonly timeoutMs?: number
 }
 
-export interface ProduceAnswer {
+export interface ProduceResult {
   readonly error: number
   readonly offset: number
 }
 
-export interface FetchAnswer {
+export interface FetchResult {
   readonly error: number
   readonly highWatermark: number
   readonly values: readonly string[]
@@ -131,7 +131,7 @@ export class Wire {
   }
 
   /** Writes a record. With acks=0 there is no response, and the result is always a success. */
-  async produce(topic: string, value: string, options: ProduceOptions = {}): Promise<ProduceAnswer> {
+  async produce(topic: string, value: string, options: ProduceOptions = {}): Promise<ProduceResult> {
     const { acks = -1, partition = 0, timeoutMs = 5_000 } = options
     const records = encodeBatch([{ timestamp: Date.now(), key: null, value: Buffer.from(value) }])
     const request = {
@@ -153,7 +153,7 @@ export class Wire {
     topic: string,
     offset: number,
     options: { partition?: number; waitMs?: number } = {},
-  ): Promise<FetchAnswer> {
+  ): Promise<FetchResult> {
     const partition = {
       partition: options.partition ?? 0,
       currentLeaderEpoch: -1,

@@ -11,12 +11,12 @@ const DECODERS = {
 }
 
 /** The directory of a partition, and its topic. */
-interface Folder {
+interface PartitionDirectory {
   readonly topic: string
   readonly path: string
 }
 
-export interface Dumped {
+export interface DumpResult {
   /** The problems that the tool reports; empty if it accepts every file. */
   readonly complaints: readonly string[]
   /** The number of files it has read, by type. */
@@ -30,10 +30,13 @@ const KINDS: readonly FileKind[] = ['log', 'index', 'timeindex', 'snapshot']
  * Reads every segment, index and producer snapshot in these log directories, which no process may use meanwhile. Only topics in `compacted` may have
  * missing offsets. Takes all directories at once, because the tool needs more time to start than to read them.
  */
-export async function dumpDirectories(paths: readonly string[], compacted: ReadonlySet<string>): Promise<Dumped> {
+export async function dumpDirectories(paths: readonly string[], compacted: ReadonlySet<string>): Promise<DumpResult> {
   // A kill between the renames of a swap leaves files of a segment without the others. The mark is there, and the next start finishes the swap.
-  const folders = paths.flatMap(partitionFolders).filter(({ path }) => !readdirSync(path).some(isSwapMark))
-  const files = Object.fromEntries(KINDS.map((kind) => [kind, filesOf(folders, kind)])) as Record<FileKind, string[]>
+  const directories = paths.flatMap(partitionDirectories).filter(({ path }) => !readdirSync(path).some(isSwapMark))
+  const files = Object.fromEntries(KINDS.map((kind) => [kind, filesOf(directories, kind)])) as Record<
+    FileKind,
+    string[]
+  >
   const logsOf = (topic: string): string[] => files.log.filter((path) => path.includes(`/${topic}-`))
   const internal = Object.keys(DECODERS).flatMap(logsOf)
   const others = files.log.filter((path) => !internal.includes(path))
@@ -61,16 +64,16 @@ function countsOf(files: Readonly<Record<FileKind, readonly string[]>>): Record<
   return Object.fromEntries(KINDS.map((kind) => [kind, files[kind].length])) as Record<FileKind, number>
 }
 
-function partitionFolders(data: string): Folder[] {
+function partitionDirectories(data: string): PartitionDirectory[] {
   return readdirSync(data, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && /-\d+$/.test(entry.name))
     .map(({ name }) => ({ topic: name.replace(/-\d+$/, ''), path: join(data, name) }))
 }
 
 /** A kill while a segment is deleted may leave its indexes: its log is then renamed already, and the next start removes them. */
-function filesOf(folders: readonly Folder[], kind: FileKind): string[] {
+function filesOf(directories: readonly PartitionDirectory[], kind: FileKind): string[] {
   const pattern = new RegExp(`^\\d{20}\\.${kind}$`)
-  return folders.flatMap(({ path }) => {
+  return directories.flatMap(({ path }) => {
     const names = new Set(readdirSync(path))
     const isDeleted = (name: string): boolean => {
       const log = name.replace(/\.[a-z]+$/, '.log')
@@ -115,10 +118,10 @@ function logComplaints(run: ToolRun, compacted: ReadonlySet<string>): string[] {
 function withoutGaps(lines: readonly string[], compacted: ReadonlySet<string>): string[] {
   let mayHaveGaps = false
   return lines.filter((line) => {
-    const folder = /^Non-consecutive offsets in .*\/([^/]+)-\d+\/\d+\.log$/.exec(line)?.[1]
-    if (folder !== undefined) mayHaveGaps = compacted.has(folder)
+    const directory = /^Non-consecutive offsets in .*\/([^/]+)-\d+\/\d+\.log$/.exec(line)?.[1]
+    if (directory !== undefined) mayHaveGaps = compacted.has(directory)
     const previous = /^ {2}(-?\d+) is followed by \d+$/.exec(line)?.[1]
-    return folder === undefined && (previous === undefined || (previous !== '-1' && !mayHaveGaps))
+    return directory === undefined && (previous === undefined || (previous !== '-1' && !mayHaveGaps))
   })
 }
 

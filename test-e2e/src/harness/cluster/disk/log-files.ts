@@ -5,12 +5,12 @@ import { baseOffset, lastOffset, splitBatches } from '@millrace/records'
 
 /** The files of a partition with this ending, ordered by base offset. */
 export function segmentFiles(data: string, topic: string, partition: number, ending: string): string[] {
-  const folder = join(data, `${topic}-${partition}`)
-  if (!existsSync(folder)) return []
-  return readdirSync(folder)
+  const directory = join(data, `${topic}-${partition}`)
+  if (!existsSync(directory)) return []
+  return readdirSync(directory)
     .filter((name) => name.endsWith(ending))
     .sort()
-    .map((name) => join(folder, name))
+    .map((name) => join(directory, name))
 }
 
 /** Returns every batch with an offset in [from, to) from all segments, as its base offset and its bytes in hex. */
@@ -27,10 +27,10 @@ export function batchesOnDisk(
   return found
 }
 
-/** Inverts all bits of a byte. A negative place counts from the end of the file. */
+/** Inverts all bits of a byte. A negative position counts from the end of the file. */
 export function flip(path: string, at: number): void {
   const bytes = readFileSync(path)
-  const place = at < 0 ? bytes.length + at : at
-  bytes[place] = (bytes[place] as number) ^ 0xff
+  const position = at < 0 ? bytes.length + at : at
+  bytes[position] = (bytes[position] as number) ^ 0xff
   writeFileSync(path, bytes)
 }

@@ -16,16 +16,16 @@ function run(command: string, ...args: readonly string[]): void {
 
 export class MountedDisk {
   /** The mount point. */
-  readonly folder: string
+  readonly directory: string
   private readonly image: string
   private readonly root: string
   private mounted = false
 
   constructor(megabytes: number) {
     this.root = mkdtempSync(join(tmpdir(), 'millrace-disk-'))
-    this.folder = join(this.root, 'disk')
+    this.directory = join(this.root, 'disk')
     this.image = join(this.root, 'image')
-    mkdirSync(this.folder)
+    mkdirSync(this.directory)
     writeFileSync(this.image, '')
     run('truncate', '-s', `${megabytes}M`, this.image)
     run('mkfs.ext4', '-q', '-F', this.image)
@@ -33,18 +33,18 @@ export class MountedDisk {
   }
 
   mount(): void {
-    run('mount', '-o', 'loop', this.image, this.folder)
+    run('mount', '-o', 'loop', this.image, this.directory)
     this.mounted = true
   }
 
   unmount(): void {
-    if (this.mounted) run('umount', this.folder)
+    if (this.mounted) run('umount', this.directory)
     this.mounted = false
   }
 
   /** Makes all operations fail, as if the disk was removed. */
   die(): void {
-    run('python3', '-c', SHUT_DOWN, this.folder)
+    run('python3', '-c', SHUT_DOWN, this.directory)
   }
 
   remove(): void {

@@ -5,9 +5,9 @@ import { waitFor } from '../cluster-view.ts'
 import type { ProcessCluster } from '../process-cluster.ts'
 import { CommitMonitor } from './commit-monitor.ts'
 import { MemberProcesses } from './member-processes.ts'
-import type { MemberClient } from './member.ts'
+import type { MemberClient, MemberOptions } from './member.ts'
 import { PacedWriter } from './paced-writer.ts'
-import { type Pause, pausesOf, type Span } from './pauses.ts'
+import { type Pause, findPauses, type Span } from './pauses.ts'
 import { checkReadings, type ReadingsCheck } from './check-readings.ts'
 
 export interface ScenarioOptions {
@@ -16,6 +16,7 @@ export interface ScenarioOptions {
   /** Written records per second. */
   readonly rate: number
   readonly members: number
+  readonly retries?: MemberOptions['retries']
 }
 
 /** The result of a run. */
@@ -48,10 +49,11 @@ export class GroupScenario {
     this.client = createClient({ bootstrap: cluster.bootstrap })
     this.processes = new MemberProcesses({
       client: options.client,
+      retries: options.retries,
       bootstrap: cluster.bootstrap,
       group: this.group,
       topic: this.topic,
-      folder: join(cluster.folder, this.group),
+      directory: join(cluster.directory, this.group),
     })
   }
 
@@ -94,7 +96,7 @@ export class GroupScenario {
     return this.processes.members
       .map(({ readings: { all } }) => all)
       .filter((all) => (all[0]?.atMs ?? Infinity) < startedMs && (all.at(-1)?.atMs ?? 0) > endedMs)
-      .map(pausesOf)
+      .map(findPauses)
   }
 
   /** Returns the longest time between append and first read, for records that were first read within the span. */

@@ -1,10 +1,13 @@
-import kafkajs from 'kafkajs'
-import { CLASSIC_TIMES, FETCH_WAIT_MS, type Join } from './member.ts'
+import type kafkajs from 'kafkajs'
+import { CLASSIC_TIMES, FETCH_WAIT_MS, type Leave, type MemberCallbacks, type MemberOptions } from './member.ts'
 
-const { Kafka, logLevel } = kafkajs
-
-/** Uses kafkajs like most applications: with `eachMessage` and automatic commits. */
-export const joinByKafkaJs: Join = async ({ bootstrap, group, topic, clientId }, { read, failed }) => {
+/** Uses kafkajs, or its replacement, like most applications: with `eachMessage` and automatic commits. */
+export async function joinByKafkaJs(
+  library: 'kafkajs' | '@millrace/kafkajs',
+  { bootstrap, group, topic, clientId, retries = 1_000 }: MemberOptions,
+  { read, send, failed }: MemberCallbacks,
+): Promise<Leave> {
+  const { Kafka, logLevel } = (await import(library)) as typeof kafkajs
   const retry = { initialRetryTime: 50, maxRetryTime: 500, retries: 1_000 }
   const kafka = new Kafka({
     brokers: [...bootstrap],
@@ -13,10 +16,16 @@ export const joinByKafkaJs: Join = async ({ bootstrap, group, topic, clientId },
     connectionTimeout: 500,
     retry,
   })
-  const consumer = kafka.consumer({ groupId: group, ...CLASSIC_TIMES, maxWaitTimeInMs: FETCH_WAIT_MS, retry })
+  const consumer = kafka.consumer({
+    groupId: group,
+    ...CLASSIC_TIMES,
+    maxWaitTimeInMs: FETCH_WAIT_MS,
+    retry: { ...retry, retries },
+  })
   consumer.on(consumer.events.CRASH, ({ payload }) => {
     if (!payload.restart) failed(payload.error)
   })
+  consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => send({ kind: 'joined', isLeader: payload.isLeader }))
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({

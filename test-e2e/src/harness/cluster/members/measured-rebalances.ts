@@ -1,7 +1,7 @@
 // Combines the logged rebalances of a group with the pauses of its members.
 import type { ProcessCluster } from '../process-cluster.ts'
 import { longestWithin, median, type Span } from './pauses.ts'
-import { causesText, type LoggedRebalance, rebalancesOf } from './rebalance-lines.ts'
+import { causesText, type LoggedRebalance, readRebalances } from './rebalance-lines.ts'
 import type { GroupScenario } from './group-scenario.ts'
 
 export interface MeasuredRebalance extends LoggedRebalance {
@@ -22,7 +22,7 @@ export function measuredRebalances(
   scenario: GroupScenario,
   { startedMs, endedMs }: Span,
 ): MeasuredRebalance[] {
-  return rebalancesOf(cluster, scenario.group)
+  return readRebalances(cluster, scenario.group)
     .filter((rebalance) => rebalance.endedMs >= startedMs && rebalance.endedMs <= endedMs)
     .map((rebalance) => ({
       ...rebalance,

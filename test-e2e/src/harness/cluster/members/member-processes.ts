@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { KillableProcess } from '../killable-process.ts'
+import { KillableProcess } from '@millrace/chaos/process'
 import type { MemberClient, MemberOptions, MemberReport } from './member.ts'
 import { ReadingsFile } from './readings.ts'
 
@@ -13,6 +13,7 @@ const LEAVE_MS = 20_000
 
 /** A member of the group. Its readings remain when its process ends. */
 export class Member extends KillableProcess {
+  readonly client: MemberClient
   readonly clientId: string
   readonly readings: ReadingsFile
   /** Wall clock time. */
@@ -21,9 +22,12 @@ export class Member extends KillableProcess {
   readonly reopened: string[] = []
   /** The fatal error of its client. */
   failure: string | null = null
+  /** Whether it led the last generation that it has reported. */
+  isLeader = false
 
   constructor(options: MemberOptions) {
     super()
+    this.client = options.client
     this.clientId = options.clientId
     this.readings = new ReadingsFile(options.file)
     // Hides Node's warnings about negative timeouts of kafkajs.
@@ -31,6 +35,7 @@ export class Member extends KillableProcess {
     const child = this.spawn(command, ['ignore', 'ignore', 'inherit', 'ipc'])
     child.on('message', (report: MemberReport) => {
       if (report.kind === 'reopened') this.reopened.push(report.error)
+      else if (report.kind === 'joined') this.isLeader = report.isLeader
       else if (report.kind === 'failed') this.failure ??= report.error
     })
     child.on('error', (error) => (this.failure ??= error.message))
@@ -56,8 +61,9 @@ export interface MemberProcessesOptions {
   readonly bootstrap: readonly string[]
   readonly group: string
   readonly topic: string
+  readonly retries?: MemberOptions['retries']
   /** The directory for the readings. */
-  readonly folder: string
+  readonly directory: string
 }
 
 export class MemberProcesses {
@@ -67,7 +73,7 @@ export class MemberProcesses {
 
   constructor(options: MemberProcessesOptions) {
     this.options = options
-    mkdirSync(options.folder, { recursive: true })
+    mkdirSync(options.directory, { recursive: true })
   }
 
   get running(): readonly Member[] {
@@ -75,10 +81,10 @@ export class MemberProcesses {
   }
 
   /** Starts another member. */
-  join(): Member {
+  join(client: MemberClient = this.options.client): Member {
     const clientId = `member-${this.members.length + 1}`
-    const { folder, ...options } = this.options
-    const member = new Member({ ...options, clientId, file: join(folder, clientId) })
+    const { directory, ...options } = this.options
+    const member = new Member({ ...options, client, clientId, file: join(directory, clientId) })
     this.members.push(member)
     return member
   }

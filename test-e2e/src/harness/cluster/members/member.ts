@@ -1,7 +1,7 @@
 import type { Reading } from './readings.ts'
 
-/** `platformatic` and `millrace` use the newer group protocol (KIP-848), `kafkajs` and `millrace-classic` the classic one. */
-export const MEMBER_CLIENTS = ['kafkajs', 'platformatic', 'millrace', 'millrace-classic'] as const
+/** `platformatic` and `millrace` use the newer group protocol (KIP-848), and the others the classic one. */
+export const MEMBER_CLIENTS = ['kafkajs', 'platformatic', 'millrace', 'millrace-classic', 'millrace-kafkajs'] as const
 export type MemberClient = (typeof MEMBER_CLIENTS)[number]
 
 export interface MemberOptions {
@@ -10,6 +10,8 @@ export interface MemberOptions {
   readonly group: string
   readonly topic: string
   readonly clientId: string
+  /** After how many retries a consumer with the API of kafkajs restarts. Default 1,000. */
+  readonly retries?: number | undefined
   /** The file for the readings. */
   readonly file: string
 }
@@ -17,13 +19,15 @@ export interface MemberOptions {
 /** A message from the process of a member to the test. */
 export type MemberReport =
   | { readonly kind: 'started' }
+  /** The member has joined a generation. Only clients with the API of kafkajs report this. */
+  | { readonly kind: 'joined'; readonly isLeader: boolean }
   /** The client closed its stream, and the member opened a new one. */
   | { readonly kind: 'reopened'; readonly error: string }
   /** The client had a fatal or unexpected error. */
   | { readonly kind: 'failed'; readonly error: string }
 
 /** Callbacks of a client. */
-export interface MemberEnds {
+export interface MemberCallbacks {
   /** Reports a record as read. Must be called before its offset is committed. */
   read(reading: Reading): void
   send(report: MemberReport): void
@@ -33,7 +37,7 @@ export interface MemberEnds {
 /** Commits the offsets and leaves the group. */
 export type Leave = () => Promise<void>
 /** Starts a client, which then joins the group. */
-export type Join = (options: MemberOptions, ends: MemberEnds) => Promise<Leave>
+export type Join = (options: MemberOptions, ends: MemberCallbacks) => Promise<Leave>
 
 /** Timeouts of the classic protocol. The session timeout is the minimum that Kafka allows by default. */
 export const CLASSIC_TIMES = { sessionTimeout: 6_000, rebalanceTimeout: 10_000, heartbeatInterval: 300 }

@@ -27,7 +27,7 @@ export class PacedWriter {
   private readonly client: Client
   private readonly producer: Producer
   private readonly pace: Pace
-  private readonly underWay = new Set<Promise<void>>()
+  private readonly inFlight = new Set<Promise<void>>()
   private stopped = false
   private running: Promise<void> = Promise.resolve()
 
@@ -45,7 +45,7 @@ export class PacedWriter {
   /** Resolves when `count` records were acknowledged or have failed. */
   async finished(): Promise<void> {
     await this.running
-    await Promise.all(this.underWay)
+    await Promise.all(this.inFlight)
   }
 
   /** Stops writing. Resolves when all records were acknowledged or have failed. */
@@ -74,7 +74,7 @@ export class PacedWriter {
       () => void this.acknowledged.push(number),
       (error: unknown) => void this.failures.push(`${number}: ${String(error)}`),
     )
-    this.underWay.add(sending)
-    void sending.finally(() => this.underWay.delete(sending))
+    this.inFlight.add(sending)
+    void sending.finally(() => this.inFlight.delete(sending))
   }
 }

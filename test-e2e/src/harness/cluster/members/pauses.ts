@@ -21,7 +21,7 @@ const BURST_MS = 50
  * Returns the times in which a member read nothing although there were records to read. A pause begins with the previous record, or with
  * the first append of the records read after it, if that is later.
  */
-export function pausesOf(readings: readonly Reading[]): Pause[] {
+export function findPauses(readings: readonly Reading[]): Pause[] {
   const pauses: Pause[] = []
   for (let at = 1; at < readings.length; at++) {
     const beforeMs = (readings[at - 1] as Reading).atMs

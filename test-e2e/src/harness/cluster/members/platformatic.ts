@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer, type Message } from '@platformatic/kafka'
-import { COMMIT_MS, FETCH_WAIT_MS, type Join, type MemberEnds, type MemberOptions } from './member.ts'
+import { COMMIT_MS, FETCH_WAIT_MS, type Join, type MemberCallbacks, type MemberOptions } from './member.ts'
 
 const RETRY_MS = 50
 
@@ -18,13 +18,13 @@ export const joinByPlatformatic: Join = async (options, ends) => {
  */
 class PlatformaticMember {
   private readonly topic: string
-  private readonly ends: MemberEnds
+  private readonly ends: MemberCallbacks
   private readonly consumer: Consumer
   private readonly next = new Map<number, Message>()
   private readonly leaving = new AbortController()
   private committing: Promise<void> = Promise.resolve()
 
-  constructor({ bootstrap, group, topic, clientId }: MemberOptions, ends: MemberEnds) {
+  constructor({ bootstrap, group, topic, clientId }: MemberOptions, ends: MemberCallbacks) {
     this.topic = topic
     this.ends = ends
     this.consumer = new Consumer({

@@ -28,7 +28,8 @@ process.on('unhandledRejection', failed)
 
 /** A member loads only its own client, so that it starts quickly. */
 const JOINS: Readonly<Record<MemberClient, () => Promise<Join>>> = {
-  kafkajs: async () => (await import('./kafkajs.ts')).joinByKafkaJs,
+  kafkajs: async () => (await import('./kafkajs.ts')).joinByKafkaJs.bind(null, 'kafkajs'),
+  'millrace-kafkajs': async () => (await import('./kafkajs.ts')).joinByKafkaJs.bind(null, '@millrace/kafkajs'),
   platformatic: async () => (await import('./platformatic.ts')).joinByPlatformatic,
   millrace: async () => (await import('./millrace.ts')).joinByMillrace,
   'millrace-classic': async () => (await import('./millrace.ts')).joinByMillraceClassic,

@@ -22,15 +22,15 @@ export interface LoggedRebalance {
 }
 
 /** Returns the logged rebalances, ordered by their end; empty if the nodes run Apache Kafka. */
-export function rebalancesOf(cluster: ProcessCluster, group: string): LoggedRebalance[] {
+export function readRebalances(cluster: ProcessCluster, group: string): LoggedRebalance[] {
   return cluster.nodes
     .flatMap((node) => (node.program === MILLRACE ? node.lines() : []))
     .filter((line) => line.event === 'group rebalanced' && line['group'] === group)
-    .map(rebalanceOf)
+    .map(parseRebalance)
     .toSorted((a, b) => a.endedMs - b.endedMs)
 }
 
-function rebalanceOf(line: LogLine): LoggedRebalance {
+function parseRebalance(line: LogLine): LoggedRebalance {
   const endedMs = Date.parse(line.time)
   return {
     node: line.node,
@@ -55,7 +55,7 @@ export async function unloggedRebalances(
   const answer = await fetch(`http://127.0.0.1:${cluster.node(coordinator).httpPort}${path}`)
   if (!answer.ok) return [`${path} of node ${coordinator} returned status ${answer.status}`]
   const { rebalances } = (await answer.json()) as { readonly rebalances: readonly ReportedRebalance[] }
-  const logged = rebalancesOf(cluster, group).filter(({ node }) => node === coordinator)
+  const logged = readRebalances(cluster, group).filter(({ node }) => node === coordinator)
   return rebalances
     .filter((reported) => !logged.some((line) => describe(line) === describe(reported)))
     .map((reported) => `node ${coordinator} reports a rebalance that it did not log: ${describe(reported)}`)

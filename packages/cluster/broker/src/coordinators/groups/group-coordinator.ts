@@ -1,4 +1,13 @@
-import { ErrorCode, OFFSETS_TOPIC, type Random, type Uuid, ZERO_UUID } from '@millrace/base'
+import {
+  ErrorCode,
+  getOrInsert,
+  OFFSETS_TOPIC,
+  type Random,
+  type Uuid,
+  ZERO_UUID,
+  BUDGETS,
+  type Clock,
+} from '@millrace/base'
 import {
   createGroupShard,
   type GroupDecision,
@@ -14,17 +23,15 @@ import {
 } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import type { ProducerIdentity } from '@millrace/transactions'
-import type { CollectedChanges } from '../../controller-link/image-changes.ts'
+import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 import type { SharePartitionKey, ShareStates } from '../../share/types.ts'
 import type { ProducedTransaction, TransactionMarker } from '../../transactions/types.ts'
 import type { GroupCall, Groups, ListedGroups } from '../../types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
-import { Coordinator, type CoordinatorBroker } from '../runtime/coordinator.ts'
+import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
 import type { Shard } from '../runtime/shard.ts'
 import type { SteadyTime } from '../runtime/steady-time.ts'
-import { MemberMemory } from './member-memory.ts'
 import { commitTimeoutMs, groupsConfig, offsetsTopicSettings } from './settings.ts'
-import { applyRound } from './share-rounds.ts'
 import { ImageTopics } from './topics.ts'
 
 export interface GroupCoordinatorHost extends CoordinatorBroker {
@@ -51,7 +58,7 @@ type LoadedShard = Shard<GroupRequest, GroupShard>
 export class GroupCoordinator implements Groups {
   private readonly host: GroupCoordinatorHost
   private readonly topics: ImageTopics
-  private readonly runtime: Coordinator<GroupRequest, GroupShard>
+  private readonly runtime: CoordinatorRuntime<GroupRequest, GroupShard>
   private readonly memory: MemberMemory
   /**
    * The missing partitions whose offsets are not removed from the log yet, for example because the shard is loading. Offsets of older versions have no topic id, and would
@@ -77,7 +84,7 @@ export class GroupCoordinator implements Groups {
       for (const { memberBytes } of this.views()) bytes += memberBytes
       return bytes
     })
-    this.runtime = new Coordinator(host, {
+    this.runtime = new CoordinatorRuntime(host, {
       topic: offsetsTopicSettings(file),
       commitTimeoutMs: commitTimeoutMs(file),
       createMachine: () => machines.createShard(config, this.topics, host.world.random),
@@ -93,29 +100,29 @@ export class GroupCoordinator implements Groups {
 
   // Requests
 
-  ask<R>(call: GroupCall<R>): () => void {
-    const shard = this.runtime.shardOf(call.groupId)
+  submit<R>(call: GroupCall<R>): () => void {
+    const shard = this.runtime.shardFor(call.groupId)
     if (typeof shard === 'number') call.failed(shard)
-    else if (this.memory.hasRoomFor(call.keptBytes ?? 0)) return shard.ask(call.groupId, call)
+    else if (this.memory.hasCapacityFor(call.retainedBytes ?? 0)) return shard.submit(call.groupId, call)
     else call.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     return () => {}
   }
 
-  askInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void {
+  submitInTransaction<R>(call: GroupCall<R>, producer: ProducerIdentity, transaction: ProducedTransaction): () => void {
     const { clock, timers } = this.host.world
     const untilUs = clock.monotonicUs() + NEW_SHARD_US
     let isDropped = false
     let drop = (): void => void (isDropped = true)
     const attempt = (): void => {
       if (isDropped) return
-      const shard = this.runtime.shardOf(call.groupId)
+      const shard = this.runtime.shardFor(call.groupId)
       const isNew = shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && clock.monotonicUs() < untilUs
       if (isNew) timers.after(RETRY_US, attempt)
       else if (typeof shard === 'number') call.failed(shard)
       else
         shard.replica.transactions.confirm(producer, transaction, (error) => {
           if (isDropped) return
-          if (error === ErrorCode.NONE) drop = this.ask(call)
+          if (error === ErrorCode.NONE) drop = this.submit(call)
           else call.failed(error)
         })
     }
@@ -134,8 +141,8 @@ export class GroupCoordinator implements Groups {
     return this.runtime.partitionOf(groupId)
   }
 
-  homeOf(groupId: string): PartitionImage | null {
-    return this.runtime.homeOf(groupId)
+  coordinatorPartition(groupId: string): PartitionImage | null {
+    return this.runtime.coordinatorPartition(groupId)
   }
 
   /** The current groups, even if their records are not committed yet. */
@@ -154,7 +161,7 @@ export class GroupCoordinator implements Groups {
   }
 
   view(groupId: string): GroupView | ErrorCode {
-    const shard = this.runtime.shardOf(groupId)
+    const shard = this.runtime.shardFor(groupId)
     if (typeof shard === 'number') return shard
     if (shard.machine === null) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     return shard.machine.group(groupId) ?? ErrorCode.GROUP_ID_NOT_FOUND
@@ -204,9 +211,9 @@ export class GroupCoordinator implements Groups {
       if (shard.replica === replica) this.removeOffsets(shard, this.lastDeleted)
   }
 
-  imageChanged(changes: CollectedChanges): void {
+  imageChanged(changes: MetadataDelta): void {
     this.lastDeleted = Array.from(changes.deletedTopics, ([topicId, topic]) => ({ topic, topicId, from: 0 }))
-    if (!this.topics.follow(changes)) return
+    if (!this.topics.applyChanges(changes)) return
     for (const shard of this.runtime.shards()) {
       this.topicsChanged(shard, this.lastDeleted)
       if (changes.all) this.removeOffsetsOfMissing(shard)
@@ -223,8 +230,7 @@ export class GroupCoordinator implements Groups {
   }
 
   private removeOffsets(shard: LoadedShard, missing: readonly MissingPartitions[]): void {
-    const deleted = this.deleted.get(shard) ?? new Map<string, MissingPartitions>()
-    this.deleted.set(shard, deleted)
+    const deleted = getOrInsert(this.deleted, shard, () => new Map<string, MissingPartitions>())
     for (const one of missing) deleted.set(`${one.topic}/${one.topicId ?? ''}`, one)
     // A shard that is loading drops this call, and gets the next one when it is loaded.
     shard.schedule((machine) => {
@@ -274,5 +280,61 @@ export class GroupCoordinator implements Groups {
       this.host.world.log.info(fields, 'group rebalanced')
       this.host.rebalanced(rebalance)
     }
+  }
+}
+
+/** Applies a round of changes to the delivery state of a share group. `done` gets an error for each topic with a change that failed. */
+function applyRound(
+  states: ShareStates,
+  { groupId, changes }: ShareStateRound,
+  done: (failed: ReadonlyMap<Uuid, ErrorCode>) => void,
+): void {
+  const failed = new Map<Uuid, ErrorCode>()
+  let open = changes.length + 1
+  const countDown = (): void => {
+    if (--open === 0) done(failed)
+  }
+  for (const { action, topicId, partition, startOffset } of changes) {
+    const key = { groupId, topicId, partition }
+    const ended = (error: ErrorCode): void => {
+      if (error !== ErrorCode.NONE) failed.set(topicId, error)
+      countDown()
+    }
+    if (action === 'delete') states.delete(key, ended)
+    else states[action](key, startOffset, ended)
+  }
+  countDown()
+}
+
+/** Smaller requests are always accepted, so that one client cannot lock others out. */
+const SMALL_BYTES = 16 * 1024
+const COUNT_INTERVAL_US = 1_000_000
+
+/**
+ * Limits the memory for the members of groups. The coordinator keeps their subscriptions and assignments as they are, and a client can name any number of members
+ * and groups.
+ */
+class MemberMemory {
+  private readonly clock: Clock
+  private readonly count: () => number
+  private countedUs = -Infinity
+  private bytes = 0
+
+  /** `count` returns the bytes in use. It visits every member, so it is called at most once per second. */
+  constructor(clock: Clock, count: () => number) {
+    this.clock = clock
+    this.count = count
+  }
+
+  hasCapacityFor(bytes: number): boolean {
+    if (bytes <= SMALL_BYTES) return true
+    const nowUs = this.clock.monotonicUs()
+    if (nowUs - this.countedUs >= COUNT_INTERVAL_US) {
+      this.bytes = this.count()
+      this.countedUs = nowUs
+    }
+    if (this.bytes + bytes > BUDGETS.groupMemberBytes) return false
+    this.bytes += bytes
+    return true
   }
 }

@@ -4,12 +4,12 @@ import {
   effectiveGroupTimes,
   effectiveShareSettings,
   parseList,
-  parseWhole,
+  parseInteger,
   type Properties,
 } from '@millrace/settings'
 import type { GroupsConfig, MigrationPolicy, ShareStateStore } from '@millrace/groups'
 import type { InternalTopicSettings } from '../runtime/internal-topic.ts'
-import { type GroupSettingsSource, CurrentGroupTimes } from './group-times.ts'
+import { type GroupSettingsSource, GroupTimingCache } from './group-timing-cache.ts'
 
 const MINUTE_MS = 60_000
 const NOTHING: Properties = new Map()
@@ -19,9 +19,9 @@ const MIN_SEGMENT_BYTES = 1024 * 1024
 /** The group settings of server.properties. The timing of consumer groups can also be changed dynamically, for all groups or for one. */
 export function groupsConfig(source: GroupSettingsSource, states: ShareStateStore): GroupsConfig {
   const { file: properties } = source
-  const times = new CurrentGroupTimes(source, effectiveGroupTimes)
-  const shareTimes = new CurrentGroupTimes(source, effectiveShareSettings)
-  const number = (name: string): number => parseWhole(brokerConfigValue(properties, name))
+  const times = new GroupTimingCache(source, effectiveGroupTimes)
+  const shareTimes = new GroupTimingCache(source, effectiveShareSettings)
+  const number = (name: string): number => parseInteger(brokerConfigValue(properties, name))
   const minSessionTimeoutMs = number('group.min.session.timeout.ms')
   return {
     minSessionTimeoutMs,
@@ -45,16 +45,19 @@ export function groupsConfig(source: GroupSettingsSource, states: ShareStateStor
 
 /** `offsets.commit.timeout.ms` */
 export function commitTimeoutMs(properties: Properties): number {
-  return parseWhole(brokerConfigValue(properties, 'offsets.commit.timeout.ms'))
+  return parseInteger(brokerConfigValue(properties, 'offsets.commit.timeout.ms'))
 }
 
 /** How `__consumer_offsets` is created. */
 export function offsetsTopicSettings(properties: Properties): InternalTopicSettings {
   return {
     name: OFFSETS_TOPIC,
-    partitions: parseWhole(brokerConfigValue(properties, 'offsets.topic.num.partitions')),
-    replicas: parseWhole(brokerConfigValue(properties, 'offsets.topic.replication.factor')),
-    segmentBytes: Math.max(MIN_SEGMENT_BYTES, parseWhole(brokerConfigValue(properties, 'offsets.topic.segment.bytes'))),
+    partitions: parseInteger(brokerConfigValue(properties, 'offsets.topic.num.partitions')),
+    replicas: parseInteger(brokerConfigValue(properties, 'offsets.topic.replication.factor')),
+    segmentBytes: Math.max(
+      MIN_SEGMENT_BYTES,
+      parseInteger(brokerConfigValue(properties, 'offsets.topic.segment.bytes')),
+    ),
   }
 }
 

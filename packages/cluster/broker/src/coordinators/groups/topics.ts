@@ -1,7 +1,7 @@
 import { LIMITS, type Uuid } from '@millrace/base'
-import type { TopicFacts, TopicsView } from '@millrace/groups'
+import type { TopicInfo, TopicsView } from '@millrace/groups'
 import type { ClusterImage, TopicImage } from '@millrace/metadata'
-import type { CollectedChanges } from '../../controller-link/image-changes.ts'
+import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 
 /** The topics that groups see. Changes of leaders and replicas are ignored, because no assignor looks at them. */
 export class ImageTopics implements TopicsView {
@@ -18,14 +18,14 @@ export class ImageTopics implements TopicsView {
     this.image = image
   }
 
-  byName(name: string): TopicFacts | null {
+  byName(name: string): TopicInfo | null {
     const topic = this.image().topicByName(name)
-    return topic === null ? null : factsOf(topic)
+    return topic === null ? null : toTopicInfo(topic)
   }
 
-  byId(id: Uuid): TopicFacts | null {
+  byId(id: Uuid): TopicInfo | null {
     const topic = this.image().topics.get(id)
-    return topic === undefined ? null : factsOf(topic)
+    return topic === undefined ? null : toTopicInfo(topic)
   }
 
   *names(): Iterable<string> {
@@ -40,7 +40,7 @@ export class ImageTopics implements TopicsView {
   }
 
   /** Call this when the image has changed. Returns true when the change matters to groups. */
-  follow(changes: CollectedChanges): boolean {
+  applyChanges(changes: MetadataDelta): boolean {
     const before = this.version
     if (changes.all) this.restart()
     for (const [id, name] of changes.deletedTopics) {
@@ -48,8 +48,10 @@ export class ImageTopics implements TopicsView {
       this.changed(name)
     }
     for (const id of changes.touchedTopics) {
+      // Only a topic that has grown is read, because the image copies a topic that was read at its next change.
+      if (this.image().partition(id, this.counts.get(id) ?? 0) === null) continue
       const topic = this.image().topics.get(id)
-      if (topic === undefined || this.counts.get(id) === topic.partitions.length) continue
+      if (topic === undefined) continue
       this.counts.set(id, topic.partitions.length)
       this.changed(topic.name)
     }
@@ -72,6 +74,6 @@ export class ImageTopics implements TopicsView {
   }
 }
 
-function factsOf({ id, name, partitions }: TopicImage): TopicFacts {
+function toTopicInfo({ id, name, partitions }: TopicImage): TopicInfo {
   return { id, name, partitions: partitions.length }
 }

@@ -1,17 +1,24 @@
-import { addressText, type Accepted, type PeerHandler, type PeerStream, type Refusal, type World } from '@millrace/base'
+import {
+  formatAddress,
+  type Accepted,
+  type PeerHandler,
+  type PeerStream,
+  type Refusal,
+  type World,
+} from '@millrace/base'
 import type { Api } from '@millrace/protocol'
 import { BrokerRequest, BrokerResponse, Hello, RpcDecodeError } from '@millrace/rpc'
 import { decode, DecodeError, encodeToBytes } from '@millrace/codec'
-import { peerAddressOf } from '../../controller-link/listener-names.ts'
+import { findPeerAddress } from '../../controller-link/listener-names.ts'
 import type { Membership } from '../../controller-link/membership.ts'
-import { TimeoutQueue, WaitingIn } from './timeout-queue.ts'
+import { TimeoutQueue, KeyedWaiter } from './timeout-queue.ts'
 import { RoutedStream } from '../../relay/routed-stream.ts'
 
 const TIMEOUT_MS = 10_000
 
 type Handler = (version: number, body: Uint8Array, respond: (body: Uint8Array) => void) => void
 
-interface OpenRequest {
+interface InFlightRequest {
   /** Null: the request failed, and may have been executed. */
   readonly done: (body: Uint8Array | null) => void
 }
@@ -20,7 +27,7 @@ interface Connection {
   readonly stream: PeerStream
   /** The epoch and address of the broker that it was opened to. */
   readonly target: string
-  readonly open: Map<number, OpenRequest>
+  readonly open: Map<number, InFlightRequest>
 }
 
 /**
@@ -71,14 +78,14 @@ export class BrokerRequests {
     const [, version] = api.versions
     const body = encodeToBytes(api.request, version, request)
     const finish = (reply: Uint8Array | null): void =>
-      done(reply === null || reply.length === 0 ? null : this.decoded(api, version, reply))
+      done(reply === null || reply.length === 0 ? null : this.tryDecode(api, version, reply))
     const connection = brokerId === this.brokerId ? null : this.connect(brokerId)
     if (connection === null && brokerId !== this.brokerId) return void this.world.timers.after(0, () => done(null))
     const requestId = this.nextId++
     const open = connection?.open ?? this.own
     open.set(requestId, { done: finish })
-    this.timeouts.add(new WaitingIn(open, requestId, () => done(null)))
-    if (connection === null) this.serveOwn(api.key, version, body, (reply) => this.finish(open, requestId, reply))
+    this.timeouts.add(new KeyedWaiter(open, requestId, () => done(null)))
+    if (connection === null) this.serveLocally(api.key, version, body, (reply) => this.finish(open, requestId, reply))
     else
       connection.stream.send(
         BrokerRequest.encode({ requestId, apiKey: api.key, apiVersion: version, body, topics: this.identify(topics) }),
@@ -87,16 +94,16 @@ export class BrokerRequests {
 
   private identify(names: readonly string[]): BrokerRequest['topics'] {
     return [...new Set(names)].flatMap((name) => {
-      const id = this.idOf(name)
+      const id = this.findTopicId(name)
       return id === null ? [] : [{ name, id }]
     })
   }
 
-  private idOf(topic: string): string | null {
+  private findTopicId(topic: string): string | null {
     return this.membership.image.topicByName(topic)?.id ?? null
   }
 
-  private decoded<Q, R>(api: Api<Q, R>, version: number, body: Uint8Array): R | null {
+  private tryDecode<Q, R>(api: Api<Q, R>, version: number, body: Uint8Array): R | null {
     try {
       return decode(api.response, version, body)
     } catch (error) {
@@ -120,8 +127,8 @@ export class BrokerRequests {
             if (isOpen) stream.send(BrokerResponse.encode({ requestId, body: reply }))
           }
           const serve = this.handlers.get(apiKey)
-          const isOfOtherTopic = topics.some(({ name, id }) => (this.idOf(name) ?? id) !== id)
-          if (!this.admit(hello, requestId) || serve === undefined || isOfOtherTopic) respond(NOTHING)
+          const hasTopicIdMismatch = topics.some(({ name, id }) => (this.findTopicId(name) ?? id) !== id)
+          if (!this.admit(hello, requestId) || serve === undefined || hasTopicIdMismatch) respond(NOTHING)
           else serve(apiVersion, body, respond)
         } catch (error) {
           if (!(error instanceof RpcDecodeError || error instanceof DecodeError)) throw error
@@ -159,23 +166,23 @@ export class BrokerRequests {
     this.timeouts.clear()
   }
 
-  private serveOwn(apiKey: number, version: number, body: Uint8Array, respond: (body: Uint8Array) => void): void {
+  private serveLocally(apiKey: number, version: number, body: Uint8Array, respond: (body: Uint8Array) => void): void {
     this.world.timers.after(0, () => this.handlers.get(apiKey)?.(version, body, respond))
   }
 
   private connect(brokerId: number): Connection | null {
     const { image } = this.membership
-    const address = peerAddressOf(image, brokerId)
+    const address = findPeerAddress(image, brokerId)
     const hello = this.membership.replicationHello()
     if (address === null || hello === null) return null
-    const target = `${image.brokers.get(brokerId)?.epoch} ${addressText(address)}`
+    const target = `${image.brokers.get(brokerId)?.epoch} ${formatAddress(address)}`
     const known = this.connections.get(brokerId)
     if (known?.target === target) return known
     if (known !== undefined) {
       known.stream.close('another incarnation is registered')
       this.lost(brokerId, known)
     }
-    const open = new Map<number, OpenRequest>()
+    const open = new Map<number, InFlightRequest>()
     const handler: PeerHandler = {
       opened: () => {},
       frame: (bytes) => {

@@ -17,9 +17,11 @@ export interface CoordinatedReplica {
   readonly settings: { readonly config: { readonly maxMessageBytes: number }; readonly isLoading?: boolean }
   /** Why the replica cannot be used; NONE when it can. */
   readonly outOfService: ErrorCode
-  /** Why an append would be rejected now; NONE when it would be accepted. */
-  appendRejection(acks: 0 | 1 | -1): ErrorCode
-  append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void
+  readonly produced: {
+    /** Why an append would be rejected now; NONE when it would be accepted. */
+    appendRejection(acks: 0 | 1 | -1): ErrorCode
+    append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void
+  }
   readonly transactions: CoordinatedTransactions
   /** Calls `moved` when the high watermark rises. Returns a function that unsubscribes. */
   watch(moved: () => void): () => void

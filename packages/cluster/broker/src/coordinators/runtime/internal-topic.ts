@@ -59,7 +59,7 @@ export class InternalTopic {
     }
     this.broker.controller.forward(request, (error, body) => {
       this.isRequested = false
-      const outcome = body === null ? { errorCode: error, errorMessage: null } : outcomeOf(body)
+      const outcome = body === null ? { errorCode: error, errorMessage: null } : decodeResult(body)
       if (outcome.errorCode === ErrorCode.NONE || outcome.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return
       const { name } = this.settings
       this.broker.world.log.warn(
@@ -103,7 +103,7 @@ export class InternalTopic {
   }
 }
 
-function outcomeOf(body: Uint8Array): { readonly errorCode: ErrorCode; readonly errorMessage: string | null } {
+function decodeResult(body: Uint8Array): { readonly errorCode: ErrorCode; readonly errorMessage: string | null } {
   const [topic] = decode(CreateTopicsApi.response, VERSION, body).topics
   if (topic === undefined) return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null }
   return { errorCode: topic.errorCode as ErrorCode, errorMessage: topic.errorMessage }

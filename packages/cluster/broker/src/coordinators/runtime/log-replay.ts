@@ -1,4 +1,4 @@
-import { type Compute, type CoordinatorRecord, ErrorCode, IoError, LIMITS } from '@millrace/base'
+import { type Compute, type CoordinatorRecord, ErrorCode, errorMessage, IoError, LIMITS } from '@millrace/base'
 import {
   InvalidBatch,
   RecordReader,
@@ -23,7 +23,7 @@ const MAX_INFLATED_BYTES = 512 * 1024 * 1024
  */
 const MAX_EMPTY_READS = 100
 
-export interface ReplayParts {
+export interface ReplayDeps {
   readonly replica: CoordinatedReplica
   readonly compute: Compute
   readonly queue: WorkQueue
@@ -45,67 +45,67 @@ export class LogReplay {
   skipped = 0
   /** The first skipped record. */
   firstSkipped: { readonly offset: number; readonly reason: string } | null = null
-  private readonly parts: ReplayParts
+  private readonly deps: ReplayDeps
   private next: number
   private emptyReads = 0
   private isDone = false
 
-  constructor(parts: ReplayParts) {
-    this.parts = parts
-    this.next = parts.replica.log.logStart
+  constructor(deps: ReplayDeps) {
+    this.deps = deps
+    this.next = deps.replica.log.logStart
   }
 
   start(): void {
-    this.later(() => this.read())
+    this.defer(() => this.read())
   }
 
   cancel(): void {
     this.isDone = true
   }
 
-  private later(work: () => number): void {
-    this.parts.queue.add(() => (this.isDone ? 0 : work()))
+  private defer(work: () => number): void {
+    this.deps.queue.add(() => (this.isDone ? 0 : work()))
   }
 
   private read(): number {
-    const { log } = this.parts.replica
+    const { log } = this.deps.replica
     // The log start may have moved since the last read.
     this.next = Math.max(this.next, log.logStart)
     if (this.next >= log.endOffset) return this.finish(null)
     const slice = log.read(this.next, LIMITS.coordinatorTurnBytes, log.endOffset, (error, late) =>
-      this.later(() => (error === null ? this.takeSlice(late) : this.finish(error))),
+      this.defer(() => (error === null ? this.replaySlice(late) : this.finish(error))),
     )
-    return slice === null ? 0 : this.takeSlice(slice)
+    return slice === null ? 0 : this.replaySlice(slice)
   }
 
-  private takeSlice(slice: LogSlice): number {
+  private replaySlice(slice: LogSlice): number {
     this.emptyReads = slice.bytes === 0 ? this.emptyReads + 1 : 0
-    if (this.emptyReads > MAX_EMPTY_READS) return this.finish(this.unreadable())
+    if (this.emptyReads > MAX_EMPTY_READS) return this.finish(this.unreadableError())
     const batches = slice.parts.flatMap(splitBatches)
-    this.takeBatches(batches, 0, () => {
+    this.replayBatches(batches, 0, () => {
       this.next = Math.max(this.next, slice.nextOffset)
-      this.later(() => this.read())
+      this.defer(() => this.read())
     })
     return slice.bytes
   }
 
-  private takeBatches(batches: readonly Uint8Array[], from: number, then: () => void): void {
+  private replayBatches(batches: readonly Uint8Array[], from: number, then: () => void): void {
     for (let at = from; at < batches.length; at++) {
       const batch = batches[at] as Uint8Array
       if (isControl(batch, 0)) {
-        this.takeMarker(batch)
+        this.replayMarker(batch)
         continue
       }
       const kind = codec(batch, 0)
       if (kind === null)
         this.skip(baseOffset(batch, 0), new InvalidBatch(ErrorCode.CORRUPT_MESSAGE, 'unknown compression codec'))
-      else if (kind === 'none') this.takeRecords(batch)
+      else if (kind === 'none') this.replayRecords(batch)
       else {
-        this.parts.compute.inflate(kind, recordsSection(batch, 0), MAX_INFLATED_BYTES, (error, section) =>
-          this.later(() => {
+        this.deps.compute.inflate(kind, recordsSection(batch, 0), MAX_INFLATED_BYTES, (error, section) =>
+          this.defer(() => {
             if (error !== null) this.skip(baseOffset(batch, 0), error)
-            else this.takeRecords(batch, section)
-            this.takeBatches(batches, at + 1, then)
+            else this.replayRecords(batch, section)
+            this.replayBatches(batches, at + 1, then)
             return section.length
           }),
         )
@@ -115,29 +115,29 @@ export class LogReplay {
     then()
   }
 
-  private takeMarker(batch: Uint8Array): void {
+  private replayMarker(batch: Uint8Array): void {
     try {
       const { type } = readControl(batch, 0)
-      if (type === 'commit' || type === 'abort') this.parts.transactionEnded(producerId(batch, 0), type === 'commit')
+      if (type === 'commit' || type === 'abort') this.deps.transactionEnded(producerId(batch, 0), type === 'commit')
     } catch (error) {
       this.skip(baseOffset(batch, 0), error)
     }
   }
 
-  private takeRecords(batch: Uint8Array, section?: Uint8Array): void {
+  private replayRecords(batch: Uint8Array, section?: Uint8Array): void {
     try {
       const reader = new RecordReader(batch, 0, section)
       const producer = isTransactional(batch, 0) ? producerId(batch, 0) : -1
-      while (reader.next()) if (reader.key !== null) this.takeRecord(reader, producer)
+      while (reader.next()) if (reader.key !== null) this.replayRecord(reader, producer)
     } catch (error) {
       this.skip(baseOffset(batch, 0), error)
     }
   }
 
-  private takeRecord({ offset, key, value, headers }: RecordReader, producer: number): void {
+  private replayRecord({ offset, key, value, headers }: RecordReader, producer: number): void {
     try {
       // The state machine keeps parts of the value, which must not keep the whole read buffer in memory.
-      this.parts.replay(
+      this.deps.replay(
         { key: key as Uint8Array, value: value === null ? null : new Uint8Array(value), headers },
         producer,
       )
@@ -150,11 +150,11 @@ export class LogReplay {
 
   private skip(offset: number, error: unknown): void {
     this.skipped++
-    this.firstSkipped ??= { offset, reason: error instanceof Error ? error.message : String(error) }
+    this.firstSkipped ??= { offset, reason: errorMessage(error) }
   }
 
-  private unreadable(): IoError {
-    const { topic, partition, log } = this.parts.replica
+  private unreadableError(): IoError {
+    const { topic, partition, log } = this.deps.replica
     return new IoError(
       'EOTHER',
       `${topic}-${partition}`,
@@ -164,7 +164,7 @@ export class LogReplay {
 
   private finish(error: Error | null): number {
     this.isDone = true
-    this.parts.done(error, this.next)
+    this.deps.done(error, this.next)
     return 0
   }
 }

@@ -11,7 +11,7 @@ export interface ShardFields {
   readonly epoch: number
 }
 
-export interface LoaderParts<Machine> {
+export interface LoaderDeps<Machine> {
   readonly world: World
   readonly replica: CoordinatedReplica
   readonly fields: ShardFields
@@ -22,21 +22,21 @@ export interface LoaderParts<Machine> {
 
 /** Loads new state machines from the log of a shard. If this fails, it is retried with exponential backoff. */
 export class ShardLoader<Machine extends CoordinatorMachine<never>> {
-  private readonly parts: LoaderParts<Machine>
+  private readonly deps: LoaderDeps<Machine>
   private readonly backoff: Backoff
   private replay: LogReplay | null = null
   private retry: Timer | null = null
   private unwatch: (() => void) | null = null
 
-  constructor(parts: LoaderParts<Machine>) {
-    this.parts = parts
-    this.backoff = new Backoff(parts.world.random)
+  constructor(deps: LoaderDeps<Machine>) {
+    this.deps = deps
+    this.backoff = new Backoff(deps.world.random)
   }
 
   load(): void {
-    const { world, replica, replays } = this.parts
+    const { world, replica, replays } = this.deps
     const startedUs = world.clock.monotonicUs()
-    const machine = this.parts.createMachine()
+    const machine = this.deps.createMachine()
     const replay = new LogReplay({
       replica,
       compute: world.compute,
@@ -48,7 +48,7 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
         this.whenCommitted(end, () => {
           this.replay = null
           this.log(replay, startedUs)
-          this.parts.loaded(machine)
+          this.deps.loaded(machine)
         })
       },
     })
@@ -58,7 +58,7 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
 
   /** Loads after a delay, which grows with each call. */
   loadLater(): void {
-    this.retry ??= this.parts.world.timers.after(this.backoff.nextUs(), () => {
+    this.retry ??= this.deps.world.timers.after(this.backoff.nextUs(), () => {
       this.retry = null
       this.load()
     })
@@ -79,21 +79,23 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
 
   /** Uncommitted records may still be lost, so the state must not be used until they are committed. */
   private whenCommitted(end: number, run: () => void): void {
-    const { replica } = this.parts
+    const { replica } = this.deps
     const check = (): void => {
-      if (replica.machine.highWatermark < end) return
-      this.unwatch?.()
+      // A replica notifies a copy of its watchers, so this can still be called after `cancel`.
+      if (this.unwatch !== unwatch || replica.machine.highWatermark < end) return
+      unwatch()
       this.unwatch = null
       run()
     }
-    this.unwatch = replica.watch(check)
+    const unwatch = replica.watch(check)
+    this.unwatch = unwatch
     check()
   }
 
   private log({ records, skipped, firstSkipped }: LogReplay, startedUs: number): void {
-    const { log, clock } = this.parts.world
+    const { log, clock } = this.deps.world
     const durationMs = Math.round((clock.monotonicUs() - startedUs) / 1000)
-    const fields = { ...this.parts.fields, records, durationMs }
+    const fields = { ...this.deps.fields, records, durationMs }
     if (skipped > 0)
       log.error({ ...fields, skipped, firstSkipped }, 'coordinator state loaded without records that cannot be read')
     else if (records > 0) log.info(fields, 'coordinator state loaded')
@@ -101,7 +103,7 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
 
   private failed(error: Error): void {
     this.replay = null
-    this.parts.world.log.error({ ...this.parts.fields, error }, 'cannot load the coordinator state; retrying')
+    this.deps.world.log.error({ ...this.deps.fields, error }, 'cannot load the coordinator state; retrying')
     this.loadLater()
   }
 }

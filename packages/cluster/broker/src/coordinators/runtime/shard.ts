@@ -6,14 +6,14 @@ import {
   type Reply,
   type TransactionalRecords,
   type World,
+  assert,
 } from '@millrace/base'
+import { BATCH_HEADER_BYTES, type BatchOptions, encodeBatch, type NewRecord, recordBytes } from '@millrace/records'
 import type { TransactionMarker } from '../../transactions/types.ts'
 import { coordinatorError } from './append-errors.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
-import { EarlyRequests } from './early-requests.ts'
-import { OpenRequests, type Requester } from './open-requests.ts'
-import type { PendingAppend } from './pending-appends.ts'
-import { recordBatches } from './record-batches.ts'
+import { DeferredRequests } from './deferred-requests.ts'
+import { InFlightRequests, type Requester, type PendingAppend } from './in-flight-requests.ts'
 import { type ShardFields, ShardLoader } from './shard-loader.ts'
 import { ShardTimer, type TimedShard } from './shard-timer.ts'
 import type { SteadyTime } from './steady-time.ts'
@@ -58,7 +58,11 @@ type Call<Machine> = (machine: Machine, ...times: [nowMs: number, wallMs: number
  * | ended   | another broker is leader, or none                                  | NOT_COORDINATOR                                |
  *
  * The state machine already contains the effect of the records that it returns. If they cannot be appended, the shard therefore discards it, fails
- * all open requests, and loads a new one from the log. It waits for all other appends first, because they may still reach the log.
+ * all open requests, and loads a new one from the log. It waits for all other appends first. Otherwise:
+ *
+ * 1. An offset commit is staged, and waits for a slow disk.
+ * 2. A later append is rejected. The shard loads the log, which lacks the commit.
+ * 3. The commit is written. This shard serves the old offset, and the next coordinator the new one.
  */
 export class Shard<Request, Machine extends CoordinatorMachine<Request>> implements TimedShard {
   readonly replica: CoordinatedReplica
@@ -66,8 +70,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   private readonly host: ShardHost<Request, Machine>
   private readonly fields: ShardFields
   private readonly loader: ShardLoader<Machine>
-  private readonly requests: OpenRequests
-  private readonly early: EarlyRequests
+  private readonly requests: InFlightRequests
+  private readonly deferred: DeferredRequests
   private readonly timer: ShardTimer
   private phase: 'loading' | 'active' | 'ended' = 'loading'
   /** Set while the shard is active. */
@@ -92,8 +96,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
       createMachine: () => host.createMachine(),
       loaded: (machine) => this.loaded(machine),
     })
-    this.requests = new OpenRequests(world, host.commitTimeoutMs)
-    this.early = new EarlyRequests(world)
+    this.requests = new InFlightRequests(world, host.commitTimeoutMs)
+    this.deferred = new DeferredRequests(world)
     this.timer = new ShardTimer(world.timers, this)
     this.loader.load()
   }
@@ -104,11 +108,11 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 
   /** Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then ignored. */
-  ask<R>(id: string, call: ShardRequest<Request, R>): () => void {
+  submit<R>(id: string, call: ShardRequest<Request, R>): () => void {
     // Scheduled calls come first. For example, offsets of a deleted topic must be removed before a new topic with the same name gets some.
     this.runScheduled()
     if (this.phase === 'loading' && call.waitsForLoading === true)
-      return this.early.add({ send: () => this.ask(id, call), failed: (error) => call.failed(error) })
+      return this.deferred.add({ send: () => this.submit(id, call), failed: (error) => call.failed(error) })
     const { current, requests } = this
     if (current === null) {
       call.failed(this.phase === 'loading' ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR)
@@ -144,7 +148,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     const rejection = replica.transactions.markerError(marker)
     if (rejection !== ErrorCode.NONE) return done(rejection)
     // Responses that follow wait for the marker, because the state contains its effect already.
-    const append = this.requests.appending(null, 1)
+    const append = this.requests.beginAppend(null, 1)
     this.batchesInFlight++
     current.transactionEnded?.(marker.producerId, marker.commit)
     replica.transactions.end(marker, (error) => {
@@ -158,7 +162,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     if (this.phase === 'ended') return
     this.phase = 'ended'
     this.discard(ErrorCode.NOT_COORDINATOR, null)
-    this.early.failAll(ErrorCode.NOT_COORDINATOR)
+    this.deferred.failAll(ErrorCode.NOT_COORDINATOR)
   }
 
   private runScheduled(): void {
@@ -166,12 +170,14 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 
   private loaded(machine: Machine): void {
+    assert(this.phase === 'loading', 'a shard that is not loading gets a state machine')
+    assert(this.batchesInFlight === 0, 'a shard was loaded while its earlier appends could still reach the log')
     this.current = machine
     this.phase = 'active'
     this.activeSinceUs = this.host.world.clock.monotonicUs()
     this.scheduled.push(
       () => this.decide(null, (loaded, nowMs, wallMs) => loaded.loaded(nowMs, wallMs)),
-      () => this.early.sendAll(),
+      () => this.deferred.sendAll(),
     )
     this.host.loaded(this)
     this.timer.runNow()
@@ -184,7 +190,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
    * would have to be discarded, and the members of its groups would have to join again.
    */
   private get appendRejection(): ErrorCode {
-    return this.replica.appendRejection(-1)
+    return this.replica.produced.appendRejection(-1)
   }
 
   /** `id` is the one that all records belong to; null when they may belong to any. */
@@ -198,6 +204,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     } catch (error) {
       return this.machineFailed(error)
     }
+    host.world.stepped?.(current)
     host.decided(decision as ReturnType<Machine['handle']>)
     const { records, transactional } = decision
     if (records.length > 0 && !this.append(id, records, null)) return
@@ -214,7 +221,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   ): boolean {
     const { replica, host } = this
     const { maxMessageBytes } = replica.settings.config
-    const options = producer === null ? {} : { ...identityOf(producer), transactional: true }
+    const options = producer === null ? {} : { ...producerIdentity(producer), transactional: true }
     const batches = recordBatches(records, host.world.clock.wallMs(), maxMessageBytes, options)
     if (batches === null) {
       host.world.log.error(
@@ -224,17 +231,18 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
       this.reload(ErrorCode.UNKNOWN_SERVER_ERROR, id)
       return false
     }
-    const append = this.requests.appending(id, batches.length)
+    const append = this.requests.beginAppend(id, batches.length)
     for (const batch of batches) {
       this.batchesInFlight++
       const callback = (error: ErrorCode): void => this.appended(append, error)
-      if (producer === null) replica.append(batch, -1, callback)
+      if (producer === null) replica.produced.append(batch, -1, callback)
       else replica.transactions.appendOffsets(batch, callback)
     }
     return true
   }
 
   private appended(append: PendingAppend, error: ErrorCode): void {
+    assert(this.batchesInFlight > 0, 'an append of a coordinator completes twice')
     this.batchesInFlight--
     // While the shard is active, all appends belong to the current state machine.
     if (this.phase === 'active') {
@@ -298,8 +306,44 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   }
 }
 
-function identityOf({ producerId, producerEpoch }: TransactionalRecords): Omit<TransactionalRecords, 'records'> {
+function producerIdentity({ producerId, producerEpoch }: TransactionalRecords): Omit<TransactionalRecords, 'records'> {
   return { producerId, producerEpoch }
 }
 
 const NOTHING = (): void => {}
+
+/** The limit for a single record, whatever the topic allows: see {@link recordBatches}. */
+const MAX_BATCH_BYTES = 16 * 1024 * 1024
+
+const NO_HEADERS = [] as const
+
+/**
+ * Encodes the records of one decision as batches of at most `maxBytes` (`max.message.bytes` of the topic). Usually this is one batch. All of them
+ * are appended in one write. A larger record gets its own batch up to {@link MAX_BATCH_BYTES}: Kafka rejects it, and a group whose members send
+ * that much can then never complete a rebalance. Followers and readers accept such a batch. Returns null if a record is even larger.
+ * `options` name the producer if the records are part of its transaction.
+ */
+function recordBatches(
+  records: readonly CoordinatorRecord[],
+  timestamp: number,
+  maxBytes: number,
+  options: Partial<BatchOptions> = {},
+): Uint8Array[] | null {
+  const batches: Uint8Array[] = []
+  let batch: NewRecord[] = []
+  let bytes = BATCH_HEADER_BYTES
+  for (const { key, value, headers = NO_HEADERS } of records) {
+    const record: NewRecord = { timestamp, key, value, headers }
+    const size = recordBytes(record, 0, batch.length)
+    if (BATCH_HEADER_BYTES + size > Math.max(maxBytes, MAX_BATCH_BYTES)) return null
+    if (batch.length > 0 && bytes + size > maxBytes) {
+      batches.push(encodeBatch(batch, options))
+      batch = []
+      bytes = BATCH_HEADER_BYTES
+    }
+    batch.push(record)
+    bytes += size
+  }
+  if (batch.length > 0) batches.push(encodeBatch(batch, options))
+  return batches
+}

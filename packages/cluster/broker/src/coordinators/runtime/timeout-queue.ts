@@ -1,14 +1,14 @@
 import { type Clock, LIMITS, type Timer, type Timers } from '@millrace/base'
 
 /** An entry of a timeout queue. */
-export interface Waiting {
+export interface Waiter {
   /** The entry is no longer waiting. */
   readonly isDone: boolean
   timedOut(): void
 }
 
 /** Waits as long as a set or map has its key. A timeout removes the key. */
-export class WaitingIn<Key> implements Waiting {
+export class KeyedWaiter<Key> implements Waiter {
   private readonly open: Set<Key> | Map<Key, unknown>
   private readonly key: Key
   private readonly onTimeout: () => void
@@ -30,7 +30,7 @@ export class WaitingIn<Key> implements Waiting {
 }
 
 interface Entry {
-  readonly waiting: Waiting
+  readonly waiting: Waiter
   readonly untilUs: number
 }
 
@@ -50,7 +50,7 @@ export class TimeoutQueue {
     this.timeoutUs = timeoutMs * 1000
   }
 
-  add(waiting: Waiting): void {
+  add(waiting: Waiter): void {
     this.entries.push({ waiting, untilUs: this.clock.monotonicUs() + this.timeoutUs })
     this.startTimer()
   }

@@ -1,12 +1,12 @@
 import { SHARE_STATE_TOPIC } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
 import { SHARE_GROUPS_SINCE } from '@millrace/rpc'
-import { brokerConfigValue, parseWhole } from '@millrace/settings'
+import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { statePartition, type StateRequest, type StateResult, StateShard } from '@millrace/share'
-import type { CollectedChanges } from '../../controller-link/image-changes.ts'
+import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
 import type { BrokerRequests } from '../runtime/broker-requests.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
-import { Coordinator, type CoordinatorBroker } from '../runtime/coordinator.ts'
+import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
 import { ShareStateApi, type ShareStateRequest, type ShareStateResponse } from './state-api.ts'
 
 /** The smallest segment size that a topic can have. */
@@ -18,15 +18,15 @@ const WARNING_INTERVAL_US = 60_000_000
 /** The share coordinator of this broker: the states in the partitions of `__share_group_state` that it leads. */
 export class ShareCoordinator {
   private readonly broker: CoordinatorBroker
-  private readonly runtime: Coordinator<StateRequest, StateShard>
+  private readonly runtime: CoordinatorRuntime<StateRequest, StateShard>
   private warnedUs = -Infinity
 
   constructor(broker: CoordinatorBroker, requests: Pick<BrokerRequests, 'serve'>) {
     const { config, world, image } = broker
     const number = (name: string): number =>
-      parseWhole(brokerConfigValue(config.properties, `share.coordinator.${name}`))
+      parseInteger(brokerConfigValue(config.properties, `share.coordinator.${name}`))
     this.broker = broker
-    this.runtime = new Coordinator(broker, {
+    this.runtime = new CoordinatorRuntime(broker, {
       topic: {
         name: SHARE_STATE_TOPIC,
         partitions: number('state.topic.num.partitions'),
@@ -46,9 +46,9 @@ export class ShareCoordinator {
   }
 
   /** The partition that stores the state with this coordinator key. Null while the topic does not exist; it is then created, if all brokers can serve it. */
-  homeOf(key: string): PartitionImage | null {
+  coordinatorPartition(key: string): PartitionImage | null {
     const mayExist = this.broker.image.topicByName(SHARE_STATE_TOPIC) !== null || this.isUpgraded()
-    return mayExist ? this.runtime.homeOf(key) : null
+    return mayExist ? this.runtime.coordinatorPartition(key) : null
   }
 
   /**
@@ -59,7 +59,7 @@ export class ShareCoordinator {
     const { partition, coordinatorEpoch, operations } = request
     const shard = this.runtime.shardAt(partition)
     if (shard?.leaderEpoch !== coordinatorEpoch) return respond({ results: [] })
-    shard.ask<readonly StateResult[]>(ANY_STATE, {
+    shard.submit<readonly StateResult[]>(ANY_STATE, {
       waitsForLoading: true,
       request: (reply) => ({ id: ANY_STATE, operations, reply }),
       completed: (results) => respond({ results }),
@@ -67,7 +67,7 @@ export class ShareCoordinator {
     })
   }
 
-  imageChanged(changes: CollectedChanges): void {
+  imageChanged(changes: MetadataDelta): void {
     if (!changes.all && changes.deletedTopics.size === 0) return
     for (const shard of this.runtime.shards()) shard.schedule((machine) => machine.removeDeletedTopics())
   }

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import { groupPartition } from '@millrace/groups'
 import type { PartitionImage } from '@millrace/metadata'
 import {
@@ -7,15 +7,17 @@ import {
   type TransactionRequest,
   type TransactionShard,
   type TransactionView,
+  type TransactionsConfig,
 } from '@millrace/transactions'
+import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import type { ProducerIdBlocks } from '../../controller-link/producer-id-blocks.ts'
 import type { MarkerWriter } from '../../transactions/marker-writer.ts'
 import type { TransactionCall, Transactions } from '../../transactions/types.ts'
 import type { CoordinatedReplica } from '../runtime/coordinated-replica.ts'
-import { Coordinator, type CoordinatorBroker } from '../runtime/coordinator.ts'
-import { transactionsConfig, transactionTopicSettings } from './settings.ts'
+import { CoordinatorRuntime, type CoordinatorBroker } from '../runtime/coordinator-runtime.ts'
+import type { InternalTopicSettings } from '../runtime/internal-topic.ts'
 
-export interface TransactionCoordinatorParts {
+export interface TransactionCoordinatorDeps {
   readonly broker: CoordinatorBroker
   readonly producerIds: ProducerIdBlocks
   readonly markers: MarkerWriter
@@ -30,14 +32,14 @@ const COMMIT_TIMEOUT_MS = 5_000
 export class TransactionCoordinator implements Transactions {
   readonly writeMarkers: Transactions['writeMarkers']
   private readonly markers: MarkerWriter
-  private readonly runtime: Coordinator<TransactionRequest, TransactionShard>
+  private readonly runtime: CoordinatorRuntime<TransactionRequest, TransactionShard>
 
-  constructor({ broker, producerIds, markers, endTransactions }: TransactionCoordinatorParts) {
+  constructor({ broker, producerIds, markers, endTransactions }: TransactionCoordinatorDeps) {
     const { properties } = broker.config
     const config = transactionsConfig(properties)
     this.markers = markers
     this.writeMarkers = endTransactions
-    this.runtime = new Coordinator(broker, {
+    this.runtime = new CoordinatorRuntime(broker, {
       topic: transactionTopicSettings(properties),
       commitTimeoutMs: COMMIT_TIMEOUT_MS,
       // The hash of group ids and of transactional ids is the same.
@@ -50,15 +52,15 @@ export class TransactionCoordinator implements Transactions {
     })
   }
 
-  ask<R>(call: TransactionCall<R>): () => void {
-    const shard = this.runtime.shardOf(call.transactionalId)
-    if (typeof shard !== 'number') return shard.ask(call.transactionalId, call)
+  submit<R>(call: TransactionCall<R>): () => void {
+    const shard = this.runtime.shardFor(call.transactionalId)
+    if (typeof shard !== 'number') return shard.submit(call.transactionalId, call)
     call.failed(shard)
     return () => {}
   }
 
-  homeOf(transactionalId: string): PartitionImage | null {
-    return this.runtime.homeOf(transactionalId)
+  coordinatorPartition(transactionalId: string): PartitionImage | null {
+    return this.runtime.coordinatorPartition(transactionalId)
   }
 
   list(): readonly TransactionView[] | ErrorCode {
@@ -72,7 +74,7 @@ export class TransactionCoordinator implements Transactions {
   }
 
   view(transactionalId: string): TransactionView | ErrorCode {
-    const shard = this.runtime.shardOf(transactionalId)
+    const shard = this.runtime.shardFor(transactionalId)
     if (typeof shard === 'number') return shard
     if (shard.machine === null) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     return shard.machine.transaction(transactionalId) ?? ErrorCode.TRANSACTIONAL_ID_NOT_FOUND
@@ -88,19 +90,44 @@ export class TransactionCoordinator implements Transactions {
 
   private endEverywhere(ended: TransactionMarkers): void {
     const { transactionalId, producerId, producerEpoch } = ended
-    const shard = this.runtime.shardOf(transactionalId)
+    const shard = this.runtime.shardFor(transactionalId)
     if (typeof shard === 'number') return
     this.markers.write({
       ...ended,
       coordinatorEpoch: shard.leaderEpoch,
-      isWanted: () => this.runtime.shardOf(transactionalId) === shard,
+      isWanted: () => this.runtime.shardFor(transactionalId) === shard,
       // If the request fails, the state machine asks for the markers again.
       done: () =>
-        shard.ask<null>(transactionalId, {
+        shard.submit<null>(transactionalId, {
           request: (reply) => ({ kind: 'markersWritten', transactionalId, producerId, producerEpoch, reply }),
           completed: () => {},
           failed: () => {},
         }),
     })
+  }
+}
+
+/** The smallest segment size that a topic can have. */
+const MIN_SEGMENT_BYTES = 1024 * 1024
+
+function transactionsConfig(properties: Properties): TransactionsConfig {
+  const number = (name: string): number => parseInteger(brokerConfigValue(properties, name))
+  return {
+    maxTimeoutMs: number('transaction.max.timeout.ms'),
+    timeoutCheckMs: number('transaction.abort.timed.out.transaction.cleanup.interval.ms'),
+    expirationMs: number('transactional.id.expiration.ms'),
+    expirationCheckMs: number('transaction.remove.expired.transaction.cleanup.interval.ms'),
+  }
+}
+
+/** How `__transaction_state` is created. */
+function transactionTopicSettings(properties: Properties): InternalTopicSettings {
+  const number = (name: string): number => parseInteger(brokerConfigValue(properties, name))
+  return {
+    name: TRANSACTION_STATE_TOPIC,
+    partitions: number('transaction.state.log.num.partitions'),
+    replicas: number('transaction.state.log.replication.factor'),
+    minInSyncReplicas: number('transaction.state.log.min.isr'),
+    segmentBytes: Math.max(MIN_SEGMENT_BYTES, number('transaction.state.log.segment.bytes')),
   }
 }

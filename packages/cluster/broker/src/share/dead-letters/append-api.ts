@@ -23,5 +23,5 @@ export function appendDeadLetters(
   const replica = replicas.findById(topicId, partition)
   if (typeof replica === 'number') return respond({ errorCode: replica })
   // The batch is a view of the frame, and the log keeps it.
-  replica.append(new Uint8Array(batch), -1, (errorCode) => respond({ errorCode }))
+  replica.produced.append(new Uint8Array(batch), -1, (errorCode) => respond({ errorCode }))
 }

@@ -5,14 +5,14 @@ import type { BrokerContext, Replica } from '../../types.ts'
 import type { ShareDeadLetters } from '../types.ts'
 import { appendDeadLetters, AppendDeadLettersApi } from './append-api.ts'
 import { type Destination, Destinations, type DestinationsBroker } from './destinations.ts'
-import { LetterBatch } from './letter-batch.ts'
+import { DeadLetterBatch } from './dead-letter-batch.ts'
 import { readSourceRecords, type SourceRecords } from './source-records.ts'
-import { Warnings } from './warnings.ts'
+import { RateLimitedWarnings } from './warnings.ts'
 
 /** No batch is begun while this many bytes wait for their commit. */
 const MAX_BYTES_IN_FLIGHT = 32 * 1024 * 1024
 
-export interface DeadLetterWriterParts extends DestinationsBroker, Pick<BrokerContext, 'world' | 'replicas'> {
+export interface DeadLetterWriterDeps extends DestinationsBroker, Pick<BrokerContext, 'world' | 'replicas'> {
   readonly requests: Pick<BrokerRequests, 'send' | 'serve'>
   /** False once the broker stops, when no request may be sent any more. */
   serving(): boolean
@@ -45,8 +45,8 @@ interface Queue {
  * others. The queues take turns to fill their batches, which keeps only one batch of original records in memory.
  */
 export class DeadLetterWriter implements ShareDeadLetters {
-  private readonly parts: DeadLetterWriterParts
-  private readonly warnings: Warnings
+  private readonly deps: DeadLetterWriterDeps
+  private readonly warnings: RateLimitedWarnings
   private readonly destinations: Destinations
   private readonly queues = new Map<string, Queue>()
   /** The queues that wait for their turn. */
@@ -55,31 +55,29 @@ export class DeadLetterWriter implements ShareDeadLetters {
   private bytesInFlight = 0
   private originals: SourceRecords | null = null
 
-  constructor(parts: DeadLetterWriterParts) {
-    this.parts = parts
-    this.warnings = new Warnings(parts.world)
-    this.destinations = new Destinations(parts, this.warnings)
-    parts.requests.serve(AppendDeadLettersApi, (request, respond) =>
-      appendDeadLetters(parts.replicas, request, respond),
-    )
+  constructor(deps: DeadLetterWriterDeps) {
+    this.deps = deps
+    this.warnings = new RateLimitedWarnings(deps.world)
+    this.destinations = new Destinations(deps, this.warnings)
+    deps.requests.serve(AppendDeadLettersApi, (request, respond) => appendDeadLetters(deps.replicas, request, respond))
   }
 
   isEnabled(groupId: string): boolean {
-    return this.destinations.settingsOf(groupId) !== null
+    return this.destinations.settingsFor(groupId) !== null
   }
 
   write(key: SharePartitionKey, records: UndeliverableRecords, done: Job['done']): void {
-    const source = this.parts.replicas.findById(key.topicId, key.partition)
+    const source = this.deps.replicas.findById(key.topicId, key.partition)
     if (typeof source === 'number') return this.callLater(done, source)
     const destination = this.destinations.of(key)
     if (typeof destination === 'number') return this.callLater(done, destination)
     const { copiesRecords } = destination
     const progress = { next: records.firstOffset, written: 0, readError: ErrorCode.NONE }
-    this.queueOf(destination).jobs.add({ key, source, records, copiesRecords, done, ...progress })
-    this.giveTurn()
+    this.queueFor(destination).jobs.add({ key, source, records, copiesRecords, done, ...progress })
+    this.serveNextQueue()
   }
 
-  private queueOf(destination: Destination): Queue {
+  private queueFor(destination: Destination): Queue {
     const name = `${destination.partition.topicId}-${destination.partition.partition}`
     let queue = this.queues.get(name)
     if (queue === undefined) {
@@ -91,19 +89,19 @@ export class DeadLetterWriter implements ShareDeadLetters {
     return queue
   }
 
-  private giveTurn(): void {
+  private serveNextQueue(): void {
     if (this.queues.size === 0) this.originals = null
     const [queue] = this.ready
     if (queue === undefined || this.isFilling || this.bytesInFlight >= MAX_BYTES_IN_FLIGHT) return
     this.ready.delete(queue)
     this.isFilling = true
-    const { timers, clock } = this.parts.world
+    const { timers, clock } = this.deps.world
     timers.after(0, () =>
-      this.fill(queue, new LetterBatch(Math.floor(clock.wallMs()), queue.destination.maxBatchBytes)),
+      this.fill(queue, new DeadLetterBatch(Math.floor(clock.wallMs()), queue.destination.maxBatchBytes)),
     )
   }
 
-  private fill(queue: Queue, batch: LetterBatch): void {
+  private fill(queue: Queue, batch: DeadLetterBatch): void {
     for (const job of queue.jobs)
       for (; hasMore(job); job.next++) {
         if (job.copiesRecords && !this.hasRead(job)) return this.read(job, () => this.fill(queue, batch))
@@ -117,17 +115,17 @@ export class DeadLetterWriter implements ShareDeadLetters {
     return originals?.replica === source && next >= originals.firstOffset && next < originals.endOffset
   }
 
-  private read(job: Job, goOn: () => void): void {
-    const { compute, timers } = this.parts.world
+  private read(job: Job, proceed: () => void): void {
+    const { compute, timers } = this.deps.world
     readSourceRecords(compute, job.source, job.next, (result) => {
       if (typeof result === 'number') job.readError = result
       else this.originals = result
-      timers.endOfTurn(goOn)
+      timers.endOfTurn(proceed)
     })
   }
 
   /** Returns false if the batch is full. */
-  private add({ key, source, records, copiesRecords, next: offset }: Job, batch: LetterBatch): boolean {
+  private add({ key, source, records, copiesRecords, next: offset }: Job, batch: DeadLetterBatch): boolean {
     const origin = { group: key.groupId, topic: source.topic, partition: key.partition, offset }
     const original = copiesRecords ? this.originals?.byOffset.get(offset) : undefined
     const added = batch.add({ ...records, ...origin }, original)
@@ -141,20 +139,20 @@ export class DeadLetterWriter implements ShareDeadLetters {
     return added !== 'full'
   }
 
-  private send(queue: Queue, letters: LetterBatch): void {
+  private send(queue: Queue, letters: DeadLetterBatch): void {
     this.isFilling = false
     if (letters.isEmpty) return this.sent(queue, ErrorCode.NONE)
     const { topicId, partition } = queue.destination.partition
-    const leader = this.parts.image.topics.get(topicId)?.partitions[partition]?.leader ?? -1
-    if (leader < 0 || !this.parts.serving()) return this.sent(queue, ErrorCode.LEADER_NOT_AVAILABLE)
+    const leader = this.deps.image.topics.get(topicId)?.partitions[partition]?.leader ?? -1
+    if (leader < 0 || !this.deps.serving()) return this.sent(queue, ErrorCode.LEADER_NOT_AVAILABLE)
     const batch = letters.encode()
     const bytes = batch.length
     this.bytesInFlight += bytes
-    this.parts.requests.send(leader, AppendDeadLettersApi, { topicId, partition, batch }, (response) => {
+    this.deps.requests.send(leader, AppendDeadLettersApi, { topicId, partition, batch }, (response) => {
       this.bytesInFlight -= bytes
       this.sent(queue, (response?.errorCode ?? ErrorCode.REQUEST_TIMED_OUT) as ErrorCode)
     })
-    this.giveTurn()
+    this.serveNextQueue()
   }
 
   /** After an error the waiting jobs fail too, so that none waits for a chain of timeouts. */
@@ -166,7 +164,7 @@ export class DeadLetterWriter implements ShareDeadLetters {
     }
     if (queue.jobs.size > 0) this.ready.add(queue)
     else this.queues.delete(queue.name)
-    this.giveTurn()
+    this.serveNextQueue()
   }
 
   private finish(queue: Queue, job: Job, error: ErrorCode): void {
@@ -181,7 +179,7 @@ export class DeadLetterWriter implements ShareDeadLetters {
   }
 
   private callLater(done: Job['done'], error: ErrorCode, written = 0): void {
-    this.parts.world.timers.after(0, () => done(error, written))
+    this.deps.world.timers.after(0, () => done(error, written))
   }
 }
 

@@ -6,7 +6,7 @@ import { effectiveShareSettings, effectiveTopicConfig, type Properties, type Sha
 import type { SharePartitionKey } from '@millrace/share'
 import { brokerProperties } from '../../replicas/topic-settings.ts'
 import type { BrokerContext } from '../../types.ts'
-import type { Warnings } from './warnings.ts'
+import type { RateLimitedWarnings } from './warnings.ts'
 
 const CREATE_VERSION = CreateTopicsApi.versions[1]
 const CREATE_TIMEOUT_MS = 10_000
@@ -25,16 +25,16 @@ export type DestinationsBroker = Pick<BrokerContext, 'config' | 'image' | 'contr
 /** Finds the dead letter topics of share groups, and creates them if the broker's settings allow it. */
 export class Destinations {
   private readonly broker: DestinationsBroker
-  private readonly warnings: Warnings
+  private readonly warnings: RateLimitedWarnings
   private readonly creating = new Set<string>()
 
-  constructor(broker: DestinationsBroker, warnings: Warnings) {
+  constructor(broker: DestinationsBroker, warnings: RateLimitedWarnings) {
     this.broker = broker
     this.warnings = warnings
   }
 
   /** Null if the group has no dead letters. */
-  settingsOf(groupId: string): (ShareSettings & { readonly deadLetterTopic: string }) | null {
+  settingsFor(groupId: string): (ShareSettings & { readonly deadLetterTopic: string }) | null {
     const { image } = this.broker
     if (shareVersion(image) < DEAD_LETTERS_LEVEL) return null
     const settings = effectiveShareSettings(image.configs({ kind: 'group', name: groupId }), this.properties())
@@ -44,7 +44,7 @@ export class Destinations {
 
   /** NONE if the group has no dead letters, and another error code if its topic cannot be used now. */
   of({ groupId: group, partition }: SharePartitionKey): Destination | ErrorCode {
-    const settings = this.settingsOf(group)
+    const settings = this.settingsFor(group)
     if (settings === null) return ErrorCode.NONE
     const { deadLetterTopic: topic, copiesRecords } = settings
     const { image } = this.broker
@@ -76,7 +76,7 @@ export class Destinations {
       apiKey: CreateTopicsApi.key,
       apiVersion: CREATE_VERSION,
       clientId: `broker-${this.broker.config.nodeId}`,
-      body: creationOf(topic),
+      body: encodeCreateRequest(topic),
       timeoutMs: CREATE_TIMEOUT_MS,
     }
     this.broker.controller.forward(request, (failure, body) => {
@@ -90,7 +90,7 @@ export class Destinations {
   }
 }
 
-function creationOf(name: string): Uint8Array {
+function encodeCreateRequest(name: string): Uint8Array {
   const configs = [
     { name: 'errors.deadletterqueue.group.enable', value: 'true' },
     { name: 'cleanup.policy', value: 'delete' },

@@ -25,7 +25,7 @@ export interface SourceRecords {
 }
 
 /** Reads the batch with `offset`, from there on. Calls `done` once, possibly at once. */
-// oxlint-disable-next-line max-params -- the decompressor, the place and the callback.
+// oxlint-disable-next-line max-params -- the decompressor, the log position and the callback.
 export function readSourceRecords(
   compute: Compute,
   replica: Replica,

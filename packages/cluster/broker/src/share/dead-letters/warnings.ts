@@ -3,7 +3,7 @@ import type { World } from '@millrace/base'
 const INTERVAL_US = 60_000_000
 
 /** Logs each warning at most once a minute for each group, because failed dead letters are retried all the time. */
-export class Warnings {
+export class RateLimitedWarnings {
   private readonly world: Pick<World, 'clock' | 'log'>
   private readonly logged = new Set<string>()
   private sinceUs = -Infinity

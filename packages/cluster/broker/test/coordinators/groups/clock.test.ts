@@ -40,7 +40,7 @@ class Coordinated {
   private ask<R>(request: GroupCall<R>['request']): R | ErrorCode | undefined {
     const outcomes: (R | ErrorCode)[] = []
     const end = (outcome: R | ErrorCode): void => void outcomes.push(outcome)
-    this.coordinator?.ask<R>({ groupId, request, completed: end, failed: end })
+    this.coordinator?.submit<R>({ groupId, request, completed: end, failed: end })
     this.world.time.pass(10)
     return outcomes[0]
   }

@@ -76,7 +76,7 @@ describe('a response', () => {
     const fixture = replicated()
     const order: string[] = []
     for (const name of ['a', 'b', 'c'])
-      fixture.coordinator.ask({
+      fixture.coordinator.submit({
         groupId: 'g',
         request: (reply) => ({
           kind: 'heartbeat',
@@ -183,7 +183,7 @@ describe('a failed append', () => {
     [ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.UNKNOWN_SERVER_ERROR],
     [ErrorCode.RECORD_LIST_TOO_LARGE, ErrorCode.UNKNOWN_SERVER_ERROR],
     [ErrorCode.INVALID_FETCH_SIZE, ErrorCode.UNKNOWN_SERVER_ERROR],
-  ])('with error %i is reported as error %i, and the state is loaded again from the log', (error, told) => {
+  ])('with error %i is reported as error %i, and the state is loaded again from the log', (error, spy) => {
     const fixture = new GroupFixture().lead()
     fixture.commit('g', 1)
     fixture.world.time.turn()
@@ -191,8 +191,8 @@ describe('a failed append', () => {
     const commit = fixture.commit('g', 2)
     const parked = fixture.join('g')
     fixture.world.time.turn()
-    expect(commit.outcome).toBe(told)
-    expect(parked.outcome).toBe(told)
+    expect(commit.outcome).toBe(spy)
+    expect(parked.outcome).toBe(spy)
     expect(fixture.heartbeat('g').outcome).toBe(inLoad)
     fixture.replica.appendError = ErrorCode.NONE
     fixture.world.time.pass(1000)
@@ -259,12 +259,12 @@ describe('while the log accepts no records', () => {
     fixture.image.addTopic('again', [{}])
     fixture.changes((changes) => changes.deletedTopics.set(id, 'again'))
     fixture.replica.refusal = ErrorCode.NONE
-    const told = vi.spyOn(fixture.shard, 'partitionsDeleted')
+    const spy = vi.spyOn(fixture.shard, 'partitionsDeleted')
     const committed = vi.spyOn(fixture.shard, 'handle')
     fixture.commit('g', 1)
     fixture.world.time.pass(500)
-    expect(told).toHaveBeenCalledOnce()
-    expect(told).toHaveBeenCalledBefore(committed)
+    expect(spy).toHaveBeenCalledOnce()
+    expect(spy).toHaveBeenCalledBefore(committed)
   })
 
   test('a loaded shard answers requests that only read, and starts its timeouts later', () => {
@@ -372,10 +372,10 @@ describe('the timer', () => {
     const fixture = new GroupFixture().lead()
     fixture.shard.nextDueMs = fixture.world.clock.wallMs() + 1000
     fixture.heartbeat('g')
-    fixture.awake = false
+    fixture.isServing = false
     fixture.world.time.pass(5000)
     expect(fixture.shard.ticks).toEqual([])
-    fixture.awake = true
+    fixture.isServing = true
     fixture.world.time.pass(500)
     expect(fixture.shard.ticks).toHaveLength(1)
   })

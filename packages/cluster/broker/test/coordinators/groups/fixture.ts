@@ -6,7 +6,7 @@ import {
   type GroupCoordinatorHost,
   type GroupMachines,
 } from '../../../src/coordinators/groups/group-coordinator.ts'
-import { CollectedChanges } from '../../../src/controller-link/image-changes.ts'
+import { MetadataDelta } from '../../../src/controller-link/metadata-delta.ts'
 import type { ShareStates } from '../../../src/share/types.ts'
 import type { GroupCall } from '../../../src/types.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
@@ -152,7 +152,7 @@ function viewOf(groupId: string, memberBytes = 0): GroupView {
     memberBytes,
     offsets: () => [{ topic: groupId, partition: 0, offset: 0, leaderEpoch: -1, metadata: '', commitMs: 0 }],
     offset: () => null,
-    roster: () => [],
+    describeMembers: () => [],
     sharePartitions: () => [],
     rebalances: [],
   }
@@ -194,7 +194,7 @@ export class GroupFixture implements GroupCoordinatorHost {
   readonly shareStates: ShareStates
   readonly coordinator: GroupCoordinator
   replica: TestReplica
-  awake = true
+  isServing = true
   readonly rebalances: Rebalance[] = []
 
   constructor() {
@@ -226,7 +226,7 @@ export class GroupFixture implements GroupCoordinatorHost {
   }
 
   serving(): boolean {
-    return this.awake
+    return this.isServing
   }
 
   rebalanced(rebalance: Rebalance): void {
@@ -248,7 +248,7 @@ export class GroupFixture implements GroupCoordinatorHost {
 
   ask<R>(question: Omit<GroupCall<R>, 'completed' | 'failed'>): Asked<R> {
     const asked = new Asked<R>()
-    asked.drop = this.coordinator.ask<R>({
+    asked.drop = this.coordinator.submit<R>({
       ...question,
       completed: (response) => asked.outcomes.push(response),
       failed: (error) => asked.outcomes.push(error),
@@ -298,8 +298,8 @@ export class GroupFixture implements GroupCoordinatorHost {
     })
   }
 
-  changes(fill: (changes: CollectedChanges) => void): void {
-    const changes = new CollectedChanges()
+  changes(fill: (changes: MetadataDelta) => void): void {
+    const changes = new MetadataDelta()
     fill(changes)
     this.coordinator.imageChanged(changes)
   }

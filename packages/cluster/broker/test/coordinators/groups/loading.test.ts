@@ -166,6 +166,18 @@ describe('while a partition is loading', () => {
     expect(fixture.replica.watchers.size).toBe(0)
   })
 
+  test('a cancelled load ignores a notification that was already under way', () => {
+    const fixture = new GroupFixture()
+    leave(fixture.replica, [['g', '5']])
+    fixture.replica.highWatermark = 0
+    fixture.lead()
+    const watchers = [...fixture.replica.watchers]
+    expect(watchers).toHaveLength(1)
+    fixture.coordinator.end()
+    fixture.replica.replicate()
+    for (const watcher of watchers) expect(watcher).not.toThrow()
+  })
+
   test('a failed read is repeated', () => {
     const fixture = new GroupFixture()
     leave(fixture.replica, [['g', '5']])
@@ -297,9 +309,9 @@ describe('a broker that cannot answer', () => {
 
   test('returns COORDINATOR_NOT_AVAILABLE while it is suspended or not registered', () => {
     const fixture = new GroupFixture().lead()
-    fixture.awake = false
+    fixture.isServing = false
     expect(fixture.heartbeat('g').outcome).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    expect(fixture.coordinator.homeOf('g')).toBe(null)
+    expect(fixture.coordinator.coordinatorPartition('g')).toBe(null)
     expect(fixture.controller.requests).toHaveLength(0)
   })
 })
@@ -336,11 +348,11 @@ describe('__consumer_offsets', () => {
 
   test('is requested once at a time, and again after a failure', () => {
     const fixture = without(1)
-    fixture.coordinator.homeOf('g')
-    fixture.coordinator.homeOf('h')
+    fixture.coordinator.coordinatorPartition('g')
+    fixture.coordinator.coordinatorPartition('h')
     expect(made(fixture)).toHaveLength(1)
     fixture.world.time.pass(10)
-    fixture.coordinator.homeOf('g')
+    fixture.coordinator.coordinatorPartition('g')
     expect(made(fixture)).toHaveLength(2)
     expect(
       fixture.world.log.lines.some(
@@ -351,10 +363,10 @@ describe('__consumer_offsets', () => {
 
   test('is not created before the brokers of a new cluster have started, but after a while in any case', () => {
     const fixture = without(1, 3)
-    fixture.coordinator.homeOf('g')
+    fixture.coordinator.coordinatorPartition('g')
     expect(made(fixture)).toHaveLength(0)
     fixture.world.time.pass(11_000)
-    fixture.coordinator.homeOf('g')
+    fixture.coordinator.coordinatorPartition('g')
     expect(made(fixture)).toMatchObject([{ replicationFactor: 1 }])
   })
 })

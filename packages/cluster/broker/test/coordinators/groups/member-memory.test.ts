@@ -4,11 +4,11 @@ import { GroupFixture } from './fixture.ts'
 
 const MIB = 1024 * 1024
 
-const heartbeat = (fixture: GroupFixture, keptBytes: number): ErrorCode | null => {
+const heartbeat = (fixture: GroupFixture, retainedBytes: number): ErrorCode | null => {
   const groupId = 'h'
   const { outcome } = fixture.ask<{ readonly error: ErrorCode }>({
     groupId,
-    keptBytes,
+    retainedBytes,
     request: (reply) => ({ kind: 'heartbeat', groupId, memberId: 'm', groupInstanceId: null, generation: 1, reply }),
   })
   return typeof outcome === 'number' ? outcome : (outcome?.error ?? null)
@@ -17,7 +17,7 @@ const heartbeat = (fixture: GroupFixture, keptBytes: number): ErrorCode | null =
 test('a client cannot fill the memory with members: beyond 256 MiB large ones have to come again', () => {
   const fixture = new GroupFixture().lead()
   fixture.commit('g', 1)
-  const errorOf = (keptBytes: number): ErrorCode | null => heartbeat(fixture, keptBytes)
+  const errorOf = (retainedBytes: number): ErrorCode | null => heartbeat(fixture, retainedBytes)
   const again = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
   fixture.shard.memberBytes = 250 * MIB
   expect([4 * MIB, 4 * MIB, 2 * MIB, 1000].map(errorOf)).toEqual([0, again, 0, 0])

@@ -18,7 +18,7 @@ import {
 import { readRecords } from '@millrace/records'
 import { describe, expect, test } from 'vitest'
 import { GroupCoordinator } from '../../../src/coordinators/groups/group-coordinator.ts'
-import { CollectedChanges } from '../../../src/controller-link/image-changes.ts'
+import { MetadataDelta } from '../../../src/controller-link/metadata-delta.ts'
 import { type Harness, harness, type TestClient } from '../../../../kafka-api/test/harness.ts'
 import { TestReplica } from '../runtime/test-replica.ts'
 import { commitByHand } from './questions.ts'
@@ -45,7 +45,7 @@ function setup(properties: Readonly<Record<string, string>> = {}): Setup {
   broker.groups = coordinator
   const replica = new TestReplica(world, broker.image.addTopic(OFFSETS_TOPIC, [{}]), 0)
   broker.topic('t', 4)
-  const everything = new CollectedChanges()
+  const everything = new MetadataDelta()
   everything.all = true
   coordinator.imageChanged(everything)
   coordinator.replicaChanged(replica)
@@ -101,14 +101,14 @@ function committed(client: TestClient): number | undefined {
 
 /** Adds the only member of a classic group, with its assignment. */
 function oneMember(client: TestClient): string {
-  const told = client.ask(JoinGroupApi, 9, join(''))
-  expect(told.errorCode).toBe(ErrorCode.MEMBER_ID_REQUIRED)
-  const joined = client.ask(JoinGroupApi, 9, join(told.memberId))
-  expect(joined).toMatchObject({ errorCode: 0, generationId: 1, leader: told.memberId, protocolName: 'range' })
+  const firstJoin = client.ask(JoinGroupApi, 9, join(''))
+  expect(firstJoin.errorCode).toBe(ErrorCode.MEMBER_ID_REQUIRED)
+  const joined = client.ask(JoinGroupApi, 9, join(firstJoin.memberId))
+  expect(joined).toMatchObject({ errorCode: 0, generationId: 1, leader: firstJoin.memberId, protocolName: 'range' })
   expect(joined.members).toHaveLength(1)
-  const synced = client.ask(SyncGroupApi, 5, sync(told.memberId, 1, [told.memberId]))
-  expect(synced).toMatchObject({ errorCode: 0, assignment: text(`for ${told.memberId}`) })
-  return told.memberId
+  const synced = client.ask(SyncGroupApi, 5, sync(firstJoin.memberId, 1, [firstJoin.memberId]))
+  expect(synced).toMatchObject({ errorCode: 0, assignment: text(`for ${firstJoin.memberId}`) })
+  return firstJoin.memberId
 }
 
 /** Starts a new leader epoch on the same broker, so that the state is loaded from the log. */
@@ -167,7 +167,7 @@ describe("a classic group over Kafka's protocol", () => {
     const { client, coordinator, broker, world } = parts
     const topicId = broker.image.topicByName('t')?.id ?? ''
     for (const partition of [3, 4, 7])
-      coordinator.ask({
+      coordinator.submit({
         groupId: 'g',
         request: (reply) => commitByHand({ groupId: 'g', topicId, partition, offset: 5 }, reply),
         completed: () => {},
@@ -186,14 +186,14 @@ describe("a classic group over Kafka's protocol", () => {
     const { client, connect, world } = setup()
     const first = oneMember(client)
     const other = connect()
-    const told = other.ask(JoinGroupApi, 9, join(''))
-    other.send(JoinGroupApi, 9, join(told.memberId))
+    const firstJoin = other.ask(JoinGroupApi, 9, join(''))
+    other.send(JoinGroupApi, 9, join(firstJoin.memberId))
     expect(other.receive()).toEqual([])
     expect(client.ask(HeartbeatApi, 4, heartbeat(first, 1)).errorCode).toBe(ErrorCode.REBALANCE_IN_PROGRESS)
     world.time.pass(11_000)
-    expect(other.receive()[0]?.value).toMatchObject({ errorCode: 0, generationId: 2, leader: told.memberId })
+    expect(other.receive()[0]?.value).toMatchObject({ errorCode: 0, generationId: 2, leader: firstJoin.memberId })
     expect(client.ask(HeartbeatApi, 4, heartbeat(first, 1)).errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
-    const sent = other.ask(SyncGroupApi, 5, sync(told.memberId, 2, [told.memberId]))
+    const sent = other.ask(SyncGroupApi, 5, sync(firstJoin.memberId, 2, [firstJoin.memberId]))
     expect(sent.errorCode).toBe(0)
     const lines = world.log.lines.filter(({ event }) => event === 'group rebalanced')
     expect(lines.at(-1)?.fields).toMatchObject({ group: 'g', generation: 2, members: 1 })
@@ -327,7 +327,7 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
     const more = { ...before.partitions[0]!, partition: 4 }
     const topic = { ...before, partitions: [...before.partitions, more] }
     broker.image.topics.set(topic.id, topic)
-    const changes = new CollectedChanges()
+    const changes = new MetadataDelta()
     changes.add({ all: false, partitions: [more], createdTopics: [], deletedTopics: [], brokers: [], configs: [] })
     coordinator.imageChanged(changes)
     // There is at most one assignment per second.

@@ -13,7 +13,7 @@ export function ask<R>(broker: TestBroker, question: Pick<GroupCall<R>, 'groupId
       if (++called > 1) throw new Error('more than one response')
       resolve(outcome)
     }
-    broker.running.context.groups.ask<R>({ ...question, completed: end, failed: end })
+    broker.running.context.groups.submit<R>({ ...question, completed: end, failed: end })
   })
 }
 

@@ -1,7 +1,7 @@
 import { overrideLimits } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { ImageTopics } from '../../../src/coordinators/groups/topics.ts'
-import { CollectedChanges } from '../../../src/controller-link/image-changes.ts'
+import { MetadataDelta } from '../../../src/controller-link/metadata-delta.ts'
 import { FakeImage } from '../../../../kafka-api/test/fake-image.ts'
 
 function view() {
@@ -11,13 +11,13 @@ function view() {
   image.addBroker(3, { rack: null })
   const topic = image.addTopic('t', [{ replicas: [1, 2] }, { replicas: [3] }])
   const topics = new ImageTopics(() => image)
-  const follow = (fill: (changes: CollectedChanges) => void): boolean => {
-    const changes = new CollectedChanges()
+  const follow = (fill: (changes: MetadataDelta) => void): boolean => {
+    const changes = new MetadataDelta()
     fill(changes)
-    return topics.follow(changes)
+    return topics.applyChanges(changes)
   }
   follow((changes) => (changes.all = true))
-  const touched = (changes: CollectedChanges): void => {
+  const touched = (changes: MetadataDelta): void => {
     const now = image.topics.get(topic.id)!
     changes.add({
       all: false,

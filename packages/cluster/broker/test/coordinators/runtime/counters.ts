@@ -8,7 +8,7 @@ import {
   type Reply,
   type Uuid,
 } from '@millrace/base'
-import { Coordinator } from '../../../src/coordinators/runtime/coordinator.ts'
+import { CoordinatorRuntime } from '../../../src/coordinators/runtime/coordinator-runtime.ts'
 import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
 import { type TestWorld, testWorld } from '@millrace/sim-world'
 import { logRecord, TestReplica } from './test-replica.ts'
@@ -65,10 +65,10 @@ export class Counters implements CoordinatorMachine<CounterRequest> {
       const sum = (this.values.get(id) ?? 0) + by
       this.dueMs.set(id, nowMs + LIFETIME_MS)
       decision.record({ id, value: sum === 0 ? null : sum })
-      for (const other of waiting) decision.answer(id, other, sum)
+      for (const other of waiting) decision.respond(id, other, sum)
       this.waiting.delete(id)
     }
-    decision.answer(id, reply, this.values.get(id) ?? 0)
+    decision.respond(id, reply, this.values.get(id) ?? 0)
     return decision
   }
 
@@ -81,7 +81,7 @@ export class Counters implements CoordinatorMachine<CounterRequest> {
     for (const [id, dueMs] of this.dueMs) {
       if (dueMs > nowMs) continue
       decision.record({ id, value: null })
-      decision.answer(id, this.expired, id)
+      decision.respond(id, this.expired, id)
     }
     return decision
   }
@@ -114,7 +114,7 @@ export type Outcomes = (number | string)[]
 export class CounterFixture {
   readonly world: TestWorld = testWorld()
   readonly broker = new FakeBroker(this.world)
-  readonly coordinator: Coordinator<CounterRequest, Counters>
+  readonly coordinator: CoordinatorRuntime<CounterRequest, Counters>
   readonly replica: TestReplica
   /** All state machines so far. */
   readonly machines: Counters[] = []
@@ -126,7 +126,7 @@ export class CounterFixture {
     const { world, broker } = this
     const { config, image, controller } = broker
     this.replica = this.newReplica()
-    this.coordinator = new Coordinator(
+    this.coordinator = new CoordinatorRuntime(
       { world, config, image, controller, serving: () => this.isServing },
       {
         topic: { name: TOPIC, partitions: 1, replicas: 1, segmentBytes: 1024 * 1024 },
@@ -167,10 +167,10 @@ export class CounterFixture {
   send(kind: CounterRequest['kind'], id: string, { by = 1, waitsForLoading = false } = {}): Outcomes {
     const outcomes: Outcomes = []
     const failed = (error: ErrorCode): void => void outcomes.push(errorName(error))
-    const shard = this.coordinator.shardOf(id)
+    const shard = this.coordinator.shardFor(id)
     if (typeof shard === 'number') failed(shard)
     else
-      shard.ask<number>(id, {
+      shard.submit<number>(id, {
         waitsForLoading,
         request: (reply) => ({ kind, id, by, reply }),
         completed: (value) => void outcomes.push(value),

@@ -10,7 +10,7 @@ import {
 import { CreateTopicsApi } from '@millrace/protocol'
 import { decode } from '@millrace/codec'
 import { expect, test } from 'vitest'
-import type { CoordinatorBroker } from '../../../src/coordinators/runtime/coordinator.ts'
+import type { CoordinatorBroker } from '../../../src/coordinators/runtime/coordinator-runtime.ts'
 import { InternalTopic } from '../../../src/coordinators/runtime/internal-topic.ts'
 import type { ForwardRequest } from '../../../src/types.ts'
 

@@ -301,7 +301,7 @@ describe('the coordinator', () => {
 })
 
 test('the runtime does not depend on any kind of coordinator', () => {
-  const folder = join(import.meta.dirname, '../../../src/coordinators/runtime')
-  const sources = readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))
+  const directory = join(import.meta.dirname, '../../../src/coordinators/runtime')
+  const sources = readdirSync(directory).map((name) => readFileSync(join(directory, name), 'utf8'))
   expect(sources.join('\n')).not.toMatch(/from '(@millrace\/(groups|transactions)|\.\.\/[a-z])/)
 })

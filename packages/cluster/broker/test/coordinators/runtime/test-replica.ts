@@ -12,7 +12,7 @@ export class TestReplica extends FakeReplica implements CoordinatedReplica {
   emptyReads = 0
   readonly log: CoordinatedReplica['log'] = logOf(this)
   readonly machine: CoordinatedReplica['machine'] = machineOf(this)
-  readonly settings = settingsOf(this)
+  readonly settings = settingsFor(this)
 
   /** The reason why appends are refused beforehand. `appendError` lets them fail later. */
   refusal: ErrorCode = ErrorCode.NONE
@@ -57,7 +57,7 @@ function machineOf(replica: TestReplica): CoordinatedReplica['machine'] {
   }
 }
 
-function settingsOf(replica: TestReplica): CoordinatedReplica['settings'] {
+function settingsFor(replica: TestReplica): CoordinatedReplica['settings'] {
   return {
     config: {
       get maxMessageBytes() {

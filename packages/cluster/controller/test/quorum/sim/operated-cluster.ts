@@ -76,7 +76,7 @@ export class OperatedCluster {
       move: () => this.#move([this.#any()]),
       moveAll: () => this.#move(this.#ids),
       replaceDisk: () => this.#replaceDisk(this.#any()),
-      loseFolder: () => this.#loseFolder(this.#any()),
+      loseFolder: () => this.#loseDirectory(this.#any()),
       restore: () => this.#restore(),
       startSecond: () => this.#startSecond(this.#any()),
       stopSecond: () => this.#stopSecond(),
@@ -92,7 +92,7 @@ export class OperatedCluster {
   /** Makes everything whole, and starts all nodes with the present files. Then all vote, and have everything that was committed. */
   end(): void {
     this.#stopSecond()
-    this.#returnFolder()
+    this.#returnDirectory()
     for (const id of this.#ids) this.#kill(id)
     for (const id of this.#ids) this.#start(id)
     this.#until('all votes', () => this.#isWhole)
@@ -147,9 +147,9 @@ export class OperatedCluster {
     return true
   }
 
-  /** The folder of the metadata log is empty for a while. The other folders have the id of the cluster and the addresses of its controllers. */
-  #loseFolder(id: number): boolean {
-    if (this.#missing !== null) return this.#returnFolder()
+  /** The directory of the metadata log is empty for a while. The other directories have the id of the cluster and the addresses of its controllers. */
+  #loseDirectory(id: number): boolean {
+    if (this.#missing !== null) return this.#returnDirectory()
     if (!this.#isWhole) return false
     this.#kill(id)
     this.#missing = { id, disk: this.#machine(id) }
@@ -159,7 +159,7 @@ export class OperatedCluster {
     return true
   }
 
-  #returnFolder(): boolean {
+  #returnDirectory(): boolean {
     if (this.#missing === null) return false
     const { id, disk } = this.#missing
     this.#missing = null

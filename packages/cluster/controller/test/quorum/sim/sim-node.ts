@@ -27,7 +27,7 @@ export interface SimState {
   readonly hash: number
 }
 
-export interface SimParts {
+export interface SimDeps {
   readonly machine: SimMachine
   readonly hooks: SimHooks
   readonly log: MemoryLogger
@@ -46,7 +46,7 @@ export class SimNode {
   readonly id: number
   readonly machine: SimMachine
   readonly quorum: Quorum
-  readonly #parts: SimParts
+  readonly #deps: SimDeps
   readonly #host: string
   state: SimState = { count: 0, hash: 0 }
   index = 0
@@ -54,11 +54,11 @@ export class SimNode {
   fatal: { readonly code: FatalCode; readonly cause: unknown } | null = null
   stopping = false
 
-  constructor(id: number, parts: SimParts) {
+  constructor(id: number, deps: SimDeps) {
     this.id = id
-    this.#parts = parts
-    this.machine = parts.machine
-    this.#host = parts.host ?? hostOf(id)
+    this.#deps = deps
+    this.machine = deps.machine
+    this.#host = deps.host ?? hostOf(id)
     const world = this.#world()
     this.quorum = createQuorum(world, this.#config(), {
       clusterId: (clusterId) => (this.machine.clusterId = clusterId),
@@ -71,7 +71,7 @@ export class SimNode {
       takeSnapshot: () => halves(encoder.encode(JSON.stringify(this.state))),
       leadership: (state) => {
         this.leadership = state
-        parts.hooks.leadership(this, state)
+        deps.hooks.leadership(this, state)
       },
     })
     world.peers.listen(
@@ -116,7 +116,7 @@ export class SimNode {
         return stream.queuedBytes
       },
       send: (frame) => {
-        this.#parts.hooks.sent(this, as.directoryId, RaftFrame.decode(frame))
+        this.#deps.hooks.sent(this, as.directoryId, RaftFrame.decode(frame))
         return stream.send(frame)
       },
       close: (reason) => stream.close(reason),
@@ -139,18 +139,18 @@ export class SimNode {
     if (index <= this.index) throw new Error(`node ${this.id} applies entry ${index} after entry ${this.index}`)
     this.index = index
     this.state = { count: this.state.count + 1, hash: hashOf(this.state.hash, index, text) }
-    this.#parts.hooks.committed(this, index, term, text)
+    this.#deps.hooks.committed(this, index, term, text)
   }
 
   #restore(state: SimState, index: number): void {
     if (index <= this.index) throw new Error(`node ${this.id} loads a snapshot at ${index} after entry ${this.index}`)
     this.index = index
     this.state = state
-    this.#parts.hooks.restored(this, index, state)
+    this.#deps.hooks.restored(this, index, state)
   }
 
   #config(): QuorumConfig {
-    const { configured, snapshotMaxBytes, known = [] } = this.#parts
+    const { configured, snapshotMaxBytes, known = [] } = this.#deps
     const first = (count: number): QuorumConfig['voters'] =>
       Array.from({ length: count }, (_, at) => ({ id: at + 1, address: addressOf(at + 1) }))
     return {
@@ -168,7 +168,7 @@ export class SimNode {
   }
 
   #world(): World {
-    const { machine, log, random } = this.#parts
+    const { machine, log, random } = this.#deps
     const world = machine.start({
       host: this.#host,
       random,

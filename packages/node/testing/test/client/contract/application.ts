@@ -10,7 +10,15 @@ import {
 } from '@millrace/client'
 
 /** The columns of the contract. */
-export const MODES = ['for await', 'run', 'batches()', 'runInTransactions', 'Queue'] as const
+export const MODES = [
+  'for await',
+  'run',
+  'runBatches by record',
+  'batches()',
+  'runBatches',
+  'runInTransactions',
+  'Queue',
+] as const
 export type Mode = (typeof MODES)[number]
 
 export const UNDECODABLE = 'no JSON'
@@ -121,9 +129,21 @@ export class Application {
   }
 
   private async consume(consumer: GroupConsumer<Uint8Array, number>, handle: Handler, run: RunOptions): Promise<void> {
+    const { orderBy: _, ...batchOptions } = run
     if (this.mode === 'for await') for await (const record of consumer) await handle([record])
     else if (this.mode === 'batches()') for await (const records of consumer.batches()) await handle(records)
     else if (this.mode === 'run') await consumer.run(run, (record, { signal }) => handle([record], signal))
+    else if (this.mode === 'runBatches')
+      await consumer.runBatches(batchOptions, ({ records }, { signal }) => handle(records, signal))
+    else if (this.mode === 'runBatches by record')
+      await consumer.runBatches({ ...batchOptions, mark: 'manual' }, async (batch, { signal }) => {
+        for (const record of batch.records) {
+          await batch.yieldIfNeeded()
+          if (batch.interruption !== null) return
+          await handle([record], signal)
+          batch.markHandled(record.offset)
+        }
+      })
     else {
       await using producer = this.client.producer({ transactionalId: `${this.name}-${this.started++}` })
       await consumer.runInTransactions(producer, (records, transaction, { signal }) => {

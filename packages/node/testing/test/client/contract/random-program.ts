@@ -101,7 +101,7 @@ export class RandomProgram {
     const draw = (this.draw = new Draw(new SeededRandom(`contract/${mode}/${seed}`)))
     const client = createClientIn(this.world(), connection)
     this.application = new Application(client, mode, `contract-${seed}-${crypto.randomUUID()}`)
-    this.options = drawOptions(draw)
+    this.options = { ...drawOptions(draw), ...(mode.startsWith('runBatches') && drawBatchOptions(draw)) }
     this.logs = drawLogs(draw, mode === 'Queue' ? events.filter((event) => !NOT_IN_QUEUES.includes(event)) : events)
     this.trace.push(`${mode}, seed ${seed}: ${JSON.stringify(this.options)}`)
   }
@@ -297,6 +297,15 @@ function drawOptions(draw: Draw): InstanceOptions {
       retry: { attempts: 10, delayMs: 50, maxDelayMs: 50 },
     },
     ...(draw.chance(40) && { onUndecodable: () => sleep(5) }),
+  }
+}
+
+function drawBatchOptions(draw: Draw): InstanceOptions {
+  return {
+    maxPartitionBytes: draw.pick([1, 400, 1 << 20]),
+    commitStart: draw.chance(50),
+    heartbeatIntervalMs: 100,
+    ...(draw.chance(50) && { assignor: 'round-robin' }),
   }
 }
 

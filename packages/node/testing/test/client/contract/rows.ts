@@ -24,11 +24,16 @@ async function begin(
   options: InstanceOptions = {},
 ): Promise<Trial> {
   const delivered: unknown[] = []
+  // Otherwise it would depend on timing which of the written batches are merged.
+  const unmerged = application.mode === 'runBatches' && { maxPartitionBytes: 1 }
   await application.write([[0, 1]])
-  const instance = application.start(async (records, signal) => {
-    delivered.push(...records.map(({ value }) => value))
-    if (records.some(({ value }) => value === 3)) await event(signal)
-  }, options)
+  const instance = application.start(
+    async (records, signal) => {
+      delivered.push(...records.map(({ value }) => value))
+      if (records.some(({ value }) => value === 3)) await event(signal)
+    },
+    { ...options, ...unmerged },
+  )
   await application.untilCommitted(2)
   return { ...instance, delivered }
 }
@@ -283,6 +288,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
       "Aborts the handler's `signal`, and resolves without committing the record.": {
         isAborted: true,
         committed: 3,
+        error: null,
+      },
+      "Aborts the handler's `signal`, and resolves without committing the batch.": {
+        isAborted: true,
+        committed: 2,
         error: null,
       },
       "Aborts the handler's `signal` and the transaction, and resolves.": {

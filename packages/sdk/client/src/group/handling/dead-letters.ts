@@ -28,18 +28,18 @@ export interface DeadLetterTarget {
 
 /** Writes records that could not be handled to another topic, with their key, value and headers, and the error context. */
 export class DeadLetterWriter {
-  private readonly place: DeadLetterTarget
+  private readonly target: DeadLetterTarget
   private readonly producer: Producer
 
-  constructor(place: DeadLetterTarget) {
-    this.place = place
+  constructor(target: DeadLetterTarget) {
+    this.target = target
     // A record may have fitted into its own topic only with compression. Every client can read gzip.
-    this.producer = new Producer(place.cluster, { compression: 'gzip', injectTraceContext: false })
+    this.producer = new Producer(target.cluster, { compression: 'gzip', injectTraceContext: false })
   }
 
   /** Rejects with `KafkaError` when the topic neither exists nor can be created: better at the start than at the first record. */
   async check(): Promise<void> {
-    const { cluster, topic, signal } = this.place
+    const { cluster, topic, signal } = this.target
     await cluster.topicOrNew(topic, signal).catch(rethrowNeeding('write'))
   }
 
@@ -47,7 +47,7 @@ export class DeadLetterWriter {
   async write(record: ConsumedRecord, why: HandlerFailure): Promise<void> {
     const { key, value } = record
     const own = record.headers.filter((header) => !header.key.startsWith(PREFIX))
-    const { cluster, group, topic } = this.place
+    const { cluster, group, topic } = this.target
     await this.producer.send({ topic, key, value, headers: [...own, ...this.headers(record, why)] })
     const { counts, log } = cluster.options.telemetry
     counts.deadLetters++
@@ -68,7 +68,7 @@ export class DeadLetterWriter {
       partition,
       offset,
       timestamp,
-      'consumer.group': this.place.group,
+      'consumer.group': this.target.group,
       attempts,
       'exception.class.name': type.slice(0, MAX_MESSAGE),
       'exception.message': message.slice(0, MAX_MESSAGE),

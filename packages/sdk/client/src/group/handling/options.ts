@@ -1,8 +1,9 @@
 import { argument } from '@millrace/base'
-import { abortSignal, topicName } from '../../options.ts'
+import { abortSignal, callback, topicName } from '../../options.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
+import type { TopicPartition } from '../../records/topic-partition.ts'
 
-const { numberFrom, objectOf, oneOf, optional, wholeFrom } = argument
+const { numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = argument
 
 /** The context that a handler receives with each record. */
 export interface HandlerContext {
@@ -59,11 +60,15 @@ export const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 
 
 /** The options of `run` that group consumers and queues share. */
 export const RUN_FIELDS = {
-  concurrency: optional(wholeFrom(1)),
+  concurrency: optional(integerAtLeast(1)),
   retry: optional(
     objectOf<RetryOptions>(
       'an object such as { attempts: 5 }',
-      { attempts: optional(numberFrom(1)), delayMs: optional(numberFrom(0)), maxDelayMs: optional(numberFrom(0)) },
+      {
+        attempts: optional(numberAtLeast(1)),
+        delayMs: optional(numberAtLeast(0)),
+        maxDelayMs: optional(numberAtLeast(0)),
+      },
       {
         instead: {
           retries: 'use attempts, which includes the first attempt',
@@ -81,3 +86,37 @@ export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {
   ...RUN_FIELDS,
   orderBy: optional(oneOf('partition', 'key')),
 })
+
+/** The milliseconds until a failed record is delivered again, or null to stop the consumer with the error. `attempt` is 1 after its first failure. */
+export type RetryDelay = (error: unknown, attempt: number) => number | null
+
+/** Offsets that have only transaction markers and aborted records. */
+export interface SkippedOffsets extends TopicPartition {
+  readonly firstOffset: number
+  readonly nextOffset: number
+  readonly highWatermark: number
+}
+
+/** Options of `consumer.runBatches`. */
+export interface RunBatchesOptions extends Pick<RunOptions, 'signal'> {
+  /** The number of partitions that are handled concurrently. Default 1. */
+  readonly concurrency?: number
+  /** With `auto`, the default, a handler that returns has handled its whole batch. With `manual`, records that it has not marked are delivered again. */
+  readonly mark?: 'auto' | 'manual'
+  /** Delivers the unmarked records again when the handler fails. Other partitions continue meanwhile. Default: one attempt. */
+  readonly retry?: RetryOptions | RetryDelay
+  /** Called when the position has advanced without a batch, which may be how it reaches the end. It is not awaited, but an error stops the consumer. */
+  readonly onSkipped?: (skipped: SkippedOffsets) => unknown
+}
+
+export const RUN_BATCHES_OPTIONS = objectOf<RunBatchesOptions>(
+  'an options object',
+  {
+    concurrency: RUN_FIELDS.concurrency,
+    mark: optional(oneOf('auto', 'manual')),
+    retry: RUN_FIELDS.retry,
+    onSkipped: optional(callback),
+    signal: RUN_FIELDS.signal,
+  },
+  { instead: { deadLetter: 'use consumer.run', orderBy: 'use consumer.run' } },
+)

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Reading } from '../../consumer/reading.ts'
+import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { isFinal } from '../../errors.ts'
 import { withDefaults } from '../../options.ts'
@@ -13,10 +13,10 @@ import { DeadLetterWriter } from './dead-letters.ts'
 import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
 
 /** What a run shares with its consumer. */
-export interface RunContext<K, V> {
+export interface RunDeps<K, V> {
   readonly cluster: Cluster
   readonly group: string
-  readonly reading: Reading
+  readonly fetchLoop: FetchLoop
   readonly decoder: RecordDecoder<K, V>
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
@@ -28,30 +28,30 @@ export interface RunContext<K, V> {
 /** How often an undecodable record checks whether the earlier ones are handled. */
 const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
 
-/** Calls a handler for the tasks of a reading, concurrently, until the consumer stops; see `GroupConsumer.run`. */
+/** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
-  place: RunContext<K, V>,
+  deps: RunDeps<K, V>,
   { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
-  const { cluster, group, reading, signal } = place
+  const { cluster, group, fetchLoop, signal } = deps
   const { world } = cluster
   const { counts } = cluster.options.telemetry
   const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
   const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
-  const observed = observedHandler(place, handler)
+  const observed = observedHandler(deps, handler)
   let running = 0
 
   /** Resolves with the time of the next attempt, or with null when the record is in the dead-letter topic. Rejects when there is neither. */
-  const afterFailure = async ({ lease, entry }: Task, error: unknown): Promise<number | null> => {
+  const afterFailure = async ({ cursor, entry }: Task, error: unknown): Promise<number | null> => {
     const { failures, records } = entry
     // Operators skip to the offset after a `DecodingError`. With key order, records before it may not be handled yet.
     const isUndecodable = error instanceof DecodingError && error.record === records[0]
-    if (isUndecodable && deadLetters === null && lease.queue.entries[0] !== entry)
+    if (isUndecodable && deadLetters === null && cursor.queue.entries[0] !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, failures)
     counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
-    if (!lease.owner.isHeld || isAccessError(error)) throw error
+    if (!cursor.owner.isHeld || isAccessError(error)) throw error
     if (failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     if (deadLetters === null) throw error
@@ -61,37 +61,37 @@ export async function runHandler<K, V>(
     return null
   }
   const handle = async (task: Task): Promise<void> => {
-    const { lease, entry } = task
+    const { cursor, entry } = task
     let dueMs: number | null = null
     try {
       try {
-        await observed(entry.records[0] as ConsumedRecord, { attempt: entry.failures + 1, signal: lease.owner.signal })
+        await observed(entry.records[0] as ConsumedRecord, { attempt: entry.failures + 1, signal: cursor.owner.signal })
         counts.recordsHandled++
       } catch (error) {
         dueMs = await afterFailure(task, error)
       }
-      if (dueMs === null) reading.pass(task)
-      reading.end(task, dueMs)
+      if (dueMs === null) fetchLoop.markHandled(task)
+      fetchLoop.end(task, dueMs)
     } catch (error) {
-      reading.failed(task, error)
+      fetchLoop.failed(task, error)
     }
     running--
     begin()
   }
   const begin = (): boolean => {
-    for (let task; running < concurrency && (task = reading.take()) !== null; void handle(task)) running++
+    for (let task; running < concurrency && (task = fetchLoop.take()) !== null; void handle(task)) running++
     return false
   }
 
-  reading.scheduler.mode = { records: 1, order: orderBy }
+  fetchLoop.scheduler.mode = { records: 1, order: orderBy }
   await deadLetters?.check().catch((error: unknown) => {
-    if (!signal.aborted) place.fail(error)
+    if (!signal.aborted) deps.fail(error)
   })
   // Also while the consumer closes, because it may have records to drain.
-  void reading.until(begin)
-  await reading.until(() => reading.isStopped)
+  void fetchLoop.until(begin)
+  await fetchLoop.until(() => fetchLoop.isStopped)
   try {
-    await place.close()
+    await deps.close()
   } finally {
     await deadLetters?.close()
   }
@@ -99,7 +99,7 @@ export async function runHandler<K, V>(
 
 /** A handler of raw records: it decodes them for the application's handler, in a span if tracing is enabled, and reports each attempt. */
 export function observedHandler<K, V>(
-  { cluster, group, decoder }: Pick<RunContext<K, V>, 'cluster' | 'group' | 'decoder'>,
+  { cluster, group, decoder }: Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder'>,
   handler: RecordHandler<K, V>,
 ): RecordHandler {
   const { world, tracing } = cluster.options

@@ -1,5 +1,5 @@
 import { isRetriable } from '@millrace/base'
-import type { Lease, Ownership } from '../../consumer/lease.ts'
+import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
 import type { RecordLoop } from '../../consumer/record-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { reactionTo } from '../../error-reactions.ts'
@@ -20,7 +20,7 @@ export type TransactionHandler<K, V, OutK, OutV> = (
   context: HandlerContext,
 ) => unknown
 
-export interface TransactionContext<K, V> {
+export interface TransactionDeps<K, V> {
   readonly world: ClientWorld
   readonly loop: RecordLoop<K, V>
   readonly progress: GroupProgress
@@ -40,7 +40,7 @@ const ISOLATION_MS = 10_000
 
 /** Handles batches in transactions. After a retriable error, or when partitions are revoked, the records since the last commit are redelivered. */
 export async function handleInTransactions<K, V, OutK, OutV>(
-  { world, loop, progress, signal, closed }: TransactionContext<K, V>,
+  { world, loop, progress, signal, closed }: TransactionDeps<K, V>,
   producer: Producer<OutK, OutV>,
   handler: TransactionHandler<K, V, OutK, OutV>,
 ): Promise<void> {
@@ -49,10 +49,10 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   // A handler that awaits its sends needs a round trip per call, however few records it gets. So calls grow while they cannot keep up.
   let wanted = 1
   // By partition, because batches of other partitions come between two attempts.
-  const attempts = new WeakMap<Ownership, Map<number, number>>()
+  const attempts = new WeakMap<OwnedPartition, Map<number, number>>()
   for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true }) }) {
-    const begun: (readonly [Ownership, number])[] = []
-    const begin = (owner: Ownership, batch: typeof first): number => {
+    const begun: (readonly [OwnedPartition, number])[] = []
+    const begin = (owner: OwnedPartition, batch: typeof first): number => {
       const { offset } = batch[0] as ConsumedRecord<K, V>
       const tried = attempts.get(owner) ?? new Map<number, number>()
       const attempt = (tried.get(offset) ?? 0) + 1
@@ -67,21 +67,21 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       for (let records: typeof first | null = first; records !== null; records = await loop.joinBatch()) {
         if (records.length === 0 && (world.now() >= untilMs || transaction.signal.aborted)) return
         if (records.length === 0) continue
-        const { lease } = loop.current as Task
-        const attempt = begin(lease.owner, records)
+        const { cursor } = loop.current as Task
+        const attempt = begin(cursor.owner, records)
         // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
         const size = attempt === 1 ? wanted : 1
         while (records.length < size) {
-          const next = await loop.joinBatch(lease)
+          const next = await loop.joinBatch(cursor)
           if (next === null) break
-          begin(lease.owner, next)
+          begin(cursor.owner, next)
           records = records.concat(next)
         }
         const calledMs = world.now()
         try {
-          await handler(records, transaction, { attempt, signal: lease.owner.signal })
+          await handler(records, transaction, { attempt, signal: cursor.owner.signal })
         } catch (error) {
-          if (!transaction.signal.aborted) keepSeek(lease)
+          if (!transaction.signal.aborted) keepSeek(cursor)
           throw error
         }
         if (isIsolated || transaction.signal.aborted) return
@@ -100,7 +100,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       wanted = 1
       if (isUndecided(error)) {
-        await settled(producer, error, { world, signal: closed })
+        await awaitOutcome(producer, error, { world, signal: closed })
         continue
       }
       // Even if the transaction could not begin.
@@ -113,15 +113,15 @@ export async function handleInTransactions<K, V, OutK, OutV>(
 }
 
 /** A handler that seeks and then throws skips its batch. The abort still undoes the seek if it must redeliver earlier batches of the partition. */
-function keepSeek({ owner, queue, isLive }: Lease): void {
-  if (!isLive && owner.unsettled?.offset === queue.handled) owner.unsettled = null
+function keepSeek({ owner, queue, isLive }: Cursor): void {
+  if (!isLive && owner.firstUncommitted?.offset === queue.handled) owner.firstUncommitted = null
 }
 
 /**
  * Retries until the coordinator reports the outcome of the last transaction. The producer passes it to the consumer, whose records are redelivered if it was
  * aborted. Rejects with `undecided` if the outcome cannot be determined: the consumer or the producer was closed, or the producer was fenced.
  */
-async function settled<K, V>(
+async function awaitOutcome<K, V>(
   producer: Producer<K, V>,
   undecided: Error,
   { world, signal }: { readonly world: ClientWorld; readonly signal: AbortSignal },

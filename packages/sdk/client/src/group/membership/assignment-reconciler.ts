@@ -1,23 +1,28 @@
-import { nameOf, type TopicPartition } from '../../records/topic-partition.ts'
-import type { AssignmentTarget, PartitionsChange } from './membership.ts'
+import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
+import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
 
-/** Starts and stops reading partitions. */
-export interface PartitionReading {
+/** An assignment change, without the member's identity. */
+export type PartitionsChange = Omit<RebalanceEvent, 'memberId' | 'generation'>
+
+/** `revoked`: some partitions were revoked. `reconciled`: the owned partitions match the target. */
+export type ReconcileStep = 'revoked' | 'reconciled'
+
+/** Starts and stops reading partitions, like Java's `ConsumerRebalanceListener`. */
+export interface RebalanceListener {
   /** Resolves once the partitions are read from the group's committed offsets. */
-  start(partitions: readonly TopicPartition[]): Promise<void>
+  onPartitionsAssigned(partitions: readonly TopicPartition[]): Promise<void>
   /** Stops dispatching records, waits for those in progress, and commits them. */
-  stop(partitions: readonly TopicPartition[]): Promise<void>
+  onPartitionsRevoked(partitions: readonly TopicPartition[]): Promise<void>
   /** Stops immediately and commits nothing. */
-  drop(partitions: readonly TopicPartition[]): void
+  onPartitionsLost(partitions: readonly TopicPartition[]): void
 }
 
-export interface ReconcilerContext {
-  readonly reading: PartitionReading
+export interface ReconcilerDeps {
+  readonly listener: RebalanceListener
   readonly signal: AbortSignal
   /** Never throws. */
   readonly onRebalance: (change: PartitionsChange) => void
-  /** The owned partitions have changed; `isSettled` when they match the group's assignment. */
-  readonly changed: (isSettled: boolean) => void
+  readonly onStep: (step: ReconcileStep) => void
   readonly fail: (error: Error) => void
 }
 
@@ -25,86 +30,95 @@ export interface ReconcilerContext {
  * Reconciles the partitions that a member owns with its assignment: it revokes partitions before it starts new ones. A newer
  * assignment that arrives meanwhile replaces the target.
  */
-export class AssignmentReconciler implements AssignmentTarget {
-  private readonly place: ReconcilerContext
+export class AssignmentReconciler {
+  private readonly deps: ReconcilerDeps
   private readonly held = new Map<string, TopicPartition>()
   private target: ReadonlyMap<string, TopicPartition> = new Map()
   /** Incremented when all partitions are lost, which invalidates the steps in progress. */
-  private life = 0
+  private losses = 0
   private running = false
   /** An assignment has arrived since the last step began. */
-  private isNew = false
+  private hasNewTarget = false
 
-  constructor(place: ReconcilerContext) {
-    this.place = place
+  constructor(deps: ReconcilerDeps) {
+    this.deps = deps
   }
 
+  /** Includes the partitions that are being revoked. */
   get owned(): readonly TopicPartition[] {
     return [...this.held.values()]
   }
 
   /** Returns a function that is true until all partitions are lost. */
   lease(): () => boolean {
-    const { life } = this
-    return () => life === this.life
+    const { losses } = this
+    return () => losses === this.losses
   }
 
-  assign(partitions: readonly TopicPartition[]): void {
-    this.target = new Map(partitions.map((one) => [nameOf(one), one]))
-    this.isNew = true
+  setTarget(partitions: readonly TopicPartition[]): void {
+    this.target = new Map(partitions.map((one) => [partitionName(one), one]))
+    this.hasNewTarget = true
     if (!this.running) void this.run()
   }
 
-  beginNoMore(): void {
+  /**
+   * Removes from the target what has not started yet. A classic member calls this before it rejoins. Otherwise:
+   *
+   * 1. The member owns partition 0 and is assigned partition 1 instead. It waits for a slow handler of partition 0.
+   * 2. Another rebalance begins. Its JoinGroup lists only partition 0 as owned, so the leader gives partition 1 to another member at once.
+   * 3. The handler ends before the SyncGroup response arrives, and this member starts partition 1, too.
+   */
+  cancelPendingStarts(): void {
     this.target = new Map([...this.target].filter(([name]) => this.held.has(name)))
   }
 
-  lose(): void {
+  /** Another member may already read these partitions, so nothing is committed. */
+  loseAll(): void {
     const lost = this.owned
-    this.life++
+    this.losses++
     this.target = new Map()
     this.held.clear()
     if (lost.length === 0) return
-    this.place.reading.drop(lost)
-    this.place.onRebalance({ assigned: [], revoked: lost, reason: 'fenced' })
+    this.deps.listener.onPartitionsLost(lost)
+    this.deps.onRebalance({ assigned: [], revoked: lost, reason: 'fenced' })
   }
 
   fail(error: Error): void {
-    this.place.fail(error)
+    this.deps.fail(error)
   }
 
   private async run(): Promise<void> {
     this.running = true
     try {
-      while (!this.place.signal.aborted && ((await this.step()) || this.isNew));
+      while (!this.deps.signal.aborted && ((await this.step()) || this.hasNewTarget));
     } catch (error) {
-      if (!this.place.signal.aborted) this.place.fail(error as Error)
+      if (!this.deps.signal.aborted) this.deps.fail(error as Error)
     }
     this.running = false
   }
 
   /** False when there is nothing left to change. */
   private async step(): Promise<boolean> {
-    const { life } = this
-    this.isNew = false
-    const { reading, changed, onRebalance } = this.place
-    const revoked = this.owned.filter((one) => !this.target.has(nameOf(one)))
+    const { losses } = this
+    this.hasNewTarget = false
+    const { listener, onStep, onRebalance } = this.deps
+    const revoked = this.owned.filter((one) => !this.target.has(partitionName(one)))
     if (revoked.length > 0) {
-      await reading.stop(revoked)
-      if (life !== this.life) return true
-      for (const one of revoked) this.held.delete(nameOf(one))
+      await listener.onPartitionsRevoked(revoked)
+      if (losses !== this.losses) return true
+      for (const one of revoked) this.held.delete(partitionName(one))
       onRebalance({ assigned: [], revoked, reason: 'rebalance' })
-      changed(false)
+      onStep('revoked')
       return true
     }
-    const assigned = [...this.target.values()].filter((one) => !this.held.has(nameOf(one)))
+    const assigned = [...this.target.values()].filter((one) => !this.held.has(partitionName(one)))
     if (assigned.length > 0) {
-      for (const one of assigned) this.held.set(nameOf(one), one)
-      await reading.start(assigned)
-      if (life === this.life) onRebalance({ assigned, revoked: [], reason: 'rebalance' })
+      for (const one of assigned) this.held.set(partitionName(one), one)
+      await listener.onPartitionsAssigned(assigned)
+      if (losses === this.losses) onRebalance({ assigned, revoked: [], reason: 'rebalance' })
       return true
     }
-    changed(true)
+    onStep('reconciled')
     return false
   }
 }

@@ -1,4 +1,4 @@
-import { nameOf, type TopicPartition } from '../../records/topic-partition.ts'
+import { partitionName, type TopicPartition } from '../../records/topic-partition.ts'
 import type { Subscription } from './subscription-messages.ts'
 
 export interface AssignorMember extends Subscription {
@@ -11,13 +11,17 @@ export interface AssignorMember extends Subscription {
 export type Assignments = Map<string, TopicPartition[]>
 export type AssignorName = 'cooperative-sticky' | 'range'
 /** The cost for a member to take over a partition. At 1 or more it gets the partition only if it is unowned. */
-export type CostOf = (partition: TopicPartition, member: AssignorMember, all: readonly AssignorMember[]) => number
+export type CostFunction = (partition: TopicPartition, member: AssignorMember, all: readonly AssignorMember[]) => number
 /** The partitions of a topic, in order. */
-type PartitionsOf = (topic: string) => readonly number[]
-type Assignor = (members: readonly AssignorMember[], partitionsOf: PartitionsOf, costOf?: CostOf) => Assignments
+type PartitionLookup = (topic: string) => readonly number[]
+type AssignFunction = (
+  members: readonly AssignorMember[],
+  partitionsOf: PartitionLookup,
+  costOf?: CostFunction,
+) => Assignments
 
 /** How the leader of a classic group assigns the partitions. */
-export const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = {
+export const ASSIGNORS: Readonly<Record<AssignorName, AssignFunction>> = {
   range: assignRange,
   'cooperative-sticky': assignCooperatively,
 }
@@ -26,9 +30,9 @@ export const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = {
  * Gives each member of a topic a range of consecutive partitions; the first members get one more where the number does not divide evenly. Topics
  * with the same members and numbers of partitions are assigned identically.
  */
-function assignRange(members: readonly AssignorMember[], partitionsOf: PartitionsOf): Assignments {
+function assignRange(members: readonly AssignorMember[], partitionsOf: PartitionLookup): Assignments {
   const assignments: Assignments = new Map(members.map(({ memberId }) => [memberId, []]))
-  for (const [topic, subscribed] of subscribersOf(members)) {
+  for (const [topic, subscribed] of subscribersByTopic(members)) {
     const partitions = partitionsOf(topic)
     const { length: count } = partitions
     let next = 0
@@ -47,26 +51,26 @@ function assignRange(members: readonly AssignorMember[], partitionsOf: Partition
  */
 function assignCooperatively(
   members: readonly AssignorMember[],
-  partitionsOf: PartitionsOf,
-  costOf: CostOf = () => 0,
+  partitionsOf: PartitionLookup,
+  costOf: CostFunction = () => 0,
 ): Assignments {
-  const owners = ownersOf(members)
+  const owners = currentOwners(members)
   const assignments = assignSticky(members, partitionsOf, { owners, costOf })
   for (const [memberId, partitions] of assignments)
     assignments.set(
       memberId,
-      partitions.filter((partition) => (owners.get(nameOf(partition)) ?? memberId) === memberId),
+      partitions.filter((partition) => (owners.get(partitionName(partition)) ?? memberId) === memberId),
     )
   return assignments
 }
 
 function assignSticky(
   members: readonly AssignorMember[],
-  partitionsOf: PartitionsOf,
-  { owners, costOf }: { readonly owners: ReadonlyMap<string, string>; readonly costOf: CostOf },
+  partitionsOf: PartitionLookup,
+  { owners, costOf }: { readonly owners: ReadonlyMap<string, string>; readonly costOf: CostFunction },
 ): Assignments {
-  const assignments: Assignments = new Map(inOrder(members).map(({ memberId }) => [memberId, []]))
-  const subscribers = subscribersOf(members)
+  const assignments: Assignments = new Map(sortMembers(members).map(({ memberId }) => [memberId, []]))
+  const subscribers = subscribersByTopic(members)
   const candidatesOf = (partition: TopicPartition): readonly Candidate[] =>
     (subscribers.get(partition.topic) ?? []).map((member) => ({
       partitions: assignments.get(member.memberId) ?? [],
@@ -76,7 +80,7 @@ function assignSticky(
   for (const [topic, own] of subscribers) {
     const readers = new Set(own.map(({ memberId }) => memberId))
     for (const partition of partitionsOf(topic)) {
-      const owner = owners.get(nameOf({ topic, partition }))
+      const owner = owners.get(partitionName({ topic, partition }))
       if (owner === undefined || !readers.has(owner)) free.push({ topic, partition })
       else assignments.get(owner)?.push({ topic, partition })
     }
@@ -85,8 +89,8 @@ function assignSticky(
   free.sort((a, b) => (subscribers.get(a.topic)?.length ?? 0) - (subscribers.get(b.topic)?.length ?? 0))
   for (const partition of free) {
     const candidates = candidatesOf(partition)
-    const least = Math.min(...candidates.map(({ cost }) => cost))
-    leastLoaded(candidates.filter(({ cost }) => cost === least))?.partitions.push(partition)
+    const minCost = Math.min(...candidates.map(({ cost }) => cost))
+    leastLoaded(candidates.filter(({ cost }) => cost === minCost))?.partitions.push(partition)
   }
   while (moveOne(assignments, candidatesOf));
   return assignments
@@ -119,30 +123,52 @@ function moveOne(assignments: Assignments, candidatesOf: (partition: TopicPartit
  * The current owner of each partition, even if the member no longer subscribes to the topic: it has yet to revoke the partition. If two members claim one, the
  * one with the later generation wins.
  */
-function ownersOf(members: readonly AssignorMember[]): ReadonlyMap<string, string> {
+function currentOwners(members: readonly AssignorMember[]): ReadonlyMap<string, string> {
   const owners = new Map<string, string>()
-  for (const { memberId, owned } of inOrder(members).toSorted((a, b) => a.generation - b.generation))
-    for (const partition of owned) owners.set(nameOf(partition), memberId)
+  for (const { memberId, owned } of sortMembers(members).toSorted((a, b) => a.generation - b.generation))
+    for (const partition of owned) owners.set(partitionName(partition), memberId)
   return owners
 }
 
 function leastLoaded(candidates: readonly Candidate[]): Candidate | undefined {
-  let least: Candidate | undefined
+  let best: Candidate | undefined
   for (const candidate of candidates)
-    if (least === undefined || candidate.partitions.length < least.partitions.length) least = candidate
-  return least
+    if (best === undefined || candidate.partitions.length < best.partitions.length) best = candidate
+  return best
 }
 
 /** The members that read each topic. Topics and members are sorted. */
-function subscribersOf(members: readonly AssignorMember[]): ReadonlyMap<string, readonly AssignorMember[]> {
+function subscribersByTopic(members: readonly AssignorMember[]): ReadonlyMap<string, readonly AssignorMember[]> {
   const topics = new Set(members.flatMap((member) => member.topics))
   const subscribers = new Map<string, AssignorMember[]>([...topics].toSorted().map((topic) => [topic, []]))
-  for (const member of inOrder(members))
+  for (const member of sortMembers(members))
     for (const topic of new Set(member.topics)) subscribers.get(topic)?.push(member)
   return subscribers
 }
 
-function inOrder(members: readonly AssignorMember[]): readonly AssignorMember[] {
-  const key = ({ instanceId, memberId }: AssignorMember): string => instanceId ?? memberId
+export function sortMembers<M extends Pick<AssignorMember, 'memberId' | 'instanceId'>>(
+  members: readonly M[],
+): readonly M[] {
+  const key = ({ instanceId, memberId }: M): string => instanceId ?? memberId
   return members.toSorted((a, b) => (key(a) < key(b) ? -1 : 1))
+}
+
+/** What a group assigns to its members: named resources with numbered parts, like topics with partitions. */
+export interface SharedWork {
+  readonly protocolType: string
+  /** Refreshes the list of parts. `owned` are those that members currently own. */
+  refresh(names: readonly string[], owned?: readonly TopicPartition[]): Promise<void>
+  /** Whether the list of parts is unknown or stale. */
+  isStale(name: string): boolean
+  /** Sorted. */
+  listPartitions(name: string): readonly number[]
+  readonly costOf: CostFunction
+  /** The user data that this member sends to the leader. */
+  memberData(): Uint8Array | null
+  /** The user data that the leader sends to all members. */
+  groupData(members: readonly AssignorMember[], assignments: Assignments): Uint8Array | null
+  /** Called with the leader's user data, before the new parts are started. */
+  assigned(groupData: Uint8Array | null): void
+  /** The group no longer knows this member. */
+  lost(): void
 }

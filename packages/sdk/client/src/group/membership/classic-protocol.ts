@@ -15,10 +15,17 @@ import { mayContinue } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import { sleep } from '../../world.ts'
 import type { GroupSettings } from '../options.ts'
-import { type Assignments, type AssignorMember, ASSIGNORS, type CostOf } from './assignors.ts'
-import type { MembershipContext } from './consumer-protocol.ts'
-import { leaveSoon } from './leaving.ts'
-import { responseTimeoutMs, type MemberIdentity, type Membership } from './membership.ts'
+import type { ReconcileStep } from './assignment-reconciler.ts'
+import { ASSIGNORS, type SharedWork } from './assignors.ts'
+import { runAssignor } from './custom-assignors.ts'
+import {
+  responseTimeoutMs,
+  type MemberIdentity,
+  type Membership,
+  type MembershipDeps,
+  type MembershipEvent,
+  leaveWithTimeout,
+} from './membership.ts'
 import { withTopicNames } from './subscribed-topics.ts'
 import { decodeAssignment, encodeAssignment, encodeSubscription } from './subscription-messages.ts'
 import { Subscriptions } from './subscriptions.ts'
@@ -28,51 +35,41 @@ import { WakeUp } from './wake-up.ts'
 const NO_GENERATION = -1
 const RETRY_MS = 500
 
-export interface ClassicContext extends MembershipContext {
+export interface ClassicDeps extends MembershipDeps {
   /** For requests that wait for other members, and so block later requests on their connection. */
-  readonly waiting: Pick<Coordinators, 'send'>
+  readonly joinCoordinators: Pick<Coordinators, 'send'>
   /** Default: the partitions of topics. */
   readonly work?: SharedWork
-}
-
-/** What a group assigns to its members: named resources with numbered parts, like topics with partitions. */
-export interface SharedWork {
-  readonly protocolType: string
-  /** Refreshes the list of parts. `owned` are those that members currently own. */
-  refresh(names: readonly string[], owned?: readonly TopicPartition[]): Promise<void>
-  /** Whether the list of parts is unknown or stale. */
-  isOld(name: string): boolean
-  /** Sorted. */
-  partsOf(name: string): readonly number[]
-  readonly costOf: CostOf
-  /** The user data that this member sends to the leader. */
-  memberData(): Uint8Array | null
-  /** The user data that the leader sends to all members. */
-  groupData(members: readonly AssignorMember[], assignments: Assignments): Uint8Array | null
-  /** Called with the leader's user data, before the new parts are started. */
-  assigned(groupData: Uint8Array | null): void
-  /** The group no longer knows this member. */
-  lost(): void
+  /** While false, a member that the group has removed stays out of it. */
+  readonly mayJoin?: () => boolean
+  /** Never throws. */
+  readonly onMembership?: ((event: MembershipEvent) => void) | undefined
 }
 
 /** The topics of all members, which need not be those of the leader. */
-interface DividedTopics {
+interface AssignmentSnapshot {
   readonly topics: readonly string[]
   readonly partitions: string
+  /** The partition counts in the cached metadata. A custom assignor may go by these, and so leave out a topic that is missing for a moment. */
+  readonly cachedCounts: readonly (readonly [topic: string, count: number])[]
 }
 
 export type ClassicSettings = Pick<
   GroupSettings,
-  'group' | 'assignor' | 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'instanceId'
+  'group' | 'assignor' | 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'instanceId' | 'heartbeatIntervalMs'
 >
 
 /**
  * A member of a classic group, in which a member, the leader, assigns the partitions. With the cooperative assignor a member keeps consuming while
- * the group rebalances, and rejoins after it has revoked partitions.
+ * the group rebalances, and rejoins after it has revoked partitions (KIP-429):
+ *
+ * 1. A owns partitions 0 and 1, and B joins. A's heartbeat returns REBALANCE_IN_PROGRESS, so A sends JoinGroup, too.
+ * 2. The leader assigns 0 to A and nothing to B, because A still owns 1.
+ * 3. A finishes and commits its records of 1, and rejoins. The next generation assigns 1 to B.
  */
-export class ClassicMember implements Membership {
-  private readonly place: ClassicContext
-  private readonly rules: ClassicSettings
+export class ClassicProtocolMember implements Membership {
+  private readonly deps: ClassicDeps
+  private readonly settings: ClassicSettings
   private readonly work: SharedWork
   private readonly wakeUp: WakeUp
   /** How long the group keeps a member that sends no heartbeats, even during a rebalance. */
@@ -81,27 +78,29 @@ export class ClassicMember implements Membership {
   private topics: readonly string[]
   private memberId = ''
   private generation = NO_GENERATION
-  private mustJoin = true
+  private rejoinNeeded = true
+  /** From a completed join until the next rebalance begins. */
+  private isStable = false
   /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
   private hasJoined = false
   /** Why this member rejoins, for the broker logs (KIP-800); null if the group requested it. */
   private reason: string | null = null
   /** What this member assigned as the leader: the group rebalances when partition counts change. Null for the other members. */
-  private divided: DividedTopics | null = null
+  private assignmentSnapshot: AssignmentSnapshot | null = null
   private readonly subscriptions: Subscriptions
   private loop: Promise<void> = Promise.resolve()
   /** Settles when the group has responded to the request for a member id. */
   private idRequest: Promise<unknown> = Promise.resolve()
 
-  constructor(place: ClassicContext, rules: ClassicSettings, topics: readonly string[]) {
-    this.place = place
-    this.wakeUp = new WakeUp(place.cluster.world)
-    this.work = place.work ?? new TopicPartitions(place.cluster)
-    this.rules = rules
-    this.subscriptions = new Subscriptions(place.cluster.world, rules.group)
+  constructor(deps: ClassicDeps, settings: ClassicSettings, topics: readonly string[]) {
+    this.deps = deps
+    this.wakeUp = new WakeUp(deps.cluster.world)
+    this.work = deps.work ?? new TopicPartitions(deps.cluster)
+    this.settings = settings
+    this.subscriptions = new Subscriptions(deps.cluster.world, settings.group)
     this.topics = topics
-    this.sessionMs = Math.min(rules.sessionTimeoutMs, rules.rebalanceTimeoutMs)
-    this.heartbeatMs = Math.min(3_000, this.sessionMs / 3)
+    this.sessionMs = Math.min(settings.sessionTimeoutMs, settings.rebalanceTimeoutMs)
+    this.heartbeatMs = Math.min(settings.heartbeatIntervalMs ?? 3_000, this.sessionMs / 3)
   }
 
   get identity(): MemberIdentity {
@@ -114,147 +113,190 @@ export class ClassicMember implements Membership {
 
   subscribe(topics: readonly string[]): void {
     this.topics = topics
-    this.joinAgain('the subscription changed')
+    this.requestRejoin('the subscription changed')
   }
 
   /** Revoked partitions can be assigned only in the next generation. */
-  changed(isSettled: boolean): void {
-    if (!isSettled) this.joinAgain('the member revoked partitions')
+  onReconcileStep(step: ReconcileStep): void {
+    if (step === 'revoked') this.requestRejoin('the member revoked partitions')
   }
 
   fenced(): void {
-    this.place.target.lose()
+    this.beginRebalance()
+    this.deps.reconciler.loseAll()
     this.work.lost()
     this.memberId = ''
     this.generation = NO_GENERATION
-    this.joinAgain('the group no longer knew the member')
+    this.requestRejoin('the group no longer knew the member')
   }
 
   leave(): Promise<void> {
-    return leaveSoon(this.place.cluster, (signal) => this.leaveGroup(signal))
+    return leaveWithTimeout(this.deps.cluster, (signal) => this.leaveGroup(signal))
   }
 
   private async leaveGroup(signal: AbortSignal): Promise<void> {
     await this.loop
     await this.idRequest
     // A static member keeps its partitions until its session expires.
-    if (this.memberId === '' || this.rules.instanceId !== null) return
-    const { group: groupId } = this.rules
+    if (this.memberId === '' || this.settings.instanceId !== null) return
+    const { group: groupId } = this.settings
     const { memberId } = this
     const members = [{ memberId, groupInstanceId: null, reason: 'the consumer is closing' }]
     const request = (version: number): LeaveGroupRequest =>
       version < 3 ? { groupId, memberId, members: [] } : { groupId, memberId: '', members }
-    await this.place.coordinators.send(groupId, LeaveGroupApi, request, {
-      timeoutMs: responseTimeoutMs(this.place.cluster),
+    await this.deps.coordinators.send(groupId, LeaveGroupApi, request, {
+      timeoutMs: responseTimeoutMs(this.deps.cluster),
       signal,
     })
   }
 
-  private joinAgain(reason: string): void {
+  private requestRejoin(reason: string): void {
     this.reason = reason
-    this.mustJoin = true
-    this.wakeUp.ring()
+    this.rejoinNeeded = true
+    this.wakeUp.wake()
+  }
+
+  private beginRebalance(): void {
+    if (this.isStable) this.notify('rebalancing')
+    this.isStable = false
+  }
+
+  private notify(type: 'heartbeat' | 'rebalancing'): void {
+    this.deps.onMembership?.({ type, memberId: this.memberId, generation: this.generation })
   }
 
   private async run(): Promise<void> {
-    const { signal, target } = this.place
+    const { signal, reconciler } = this.deps
     while (!signal.aborted) {
       try {
-        if (this.mustJoin) await this.join()
+        if (this.deps.mayJoin?.() === false) await this.stayOut()
+        else if (this.rejoinNeeded) await this.join()
         else await this.heartbeat()
-        if (!this.mustJoin) await this.wakeUp.wait(this.heartbeatMs, signal)
+        if (!this.rejoinNeeded) await this.wakeUp.wait(this.heartbeatMs, signal)
       } catch (error) {
-        const continues = this.hasJoined ? mayContinue(error) : isRetriable(error)
-        if (!continues && !signal.aborted)
-          return target.fail(await withTopicNames(this.place.cluster, this.topics, error as Error))
+        const mayRetry = this.hasJoined ? mayContinue(error) : isRetriable(error)
+        if (!mayRetry && !signal.aborted)
+          return reconciler.fail(await withTopicNames(this.deps.cluster, this.topics, error as Error))
         await this.wakeUp.wait(RETRY_MS, signal)
       }
     }
   }
 
-  private async heartbeat(): Promise<void> {
-    const response = await this.beat()
-    this.joinsAgainAfter(response)
-    if (reactionTo(response.errorCode) !== 'join') this.place.session.confirmed(response.sentMs, this.sessionMs)
-    if (this.divided !== null) this.lookForPartitions(this.divided)
+  private async stayOut(): Promise<void> {
+    const { session, signal } = this.deps
+    // There is nothing left to lose, and the handler may be waiting for this answer.
+    session.confirmed(session.now(), Number.POSITIVE_INFINITY)
+    await this.wakeUp.wait(RETRY_MS, signal)
   }
 
-  private async beat(): Promise<ErrorFields & { readonly sentMs: number }> {
+  private async heartbeat(): Promise<void> {
+    const response = await this.sendHeartbeat()
+    if (!this.rejoinOnError(response)) this.notify('heartbeat')
+    if (reactionTo(response.errorCode) !== 'join') this.deps.session.confirmed(response.sentMs, this.sessionMs)
+    if (this.assignmentSnapshot !== null) this.checkPartitions(this.assignmentSnapshot)
+  }
+
+  private async sendHeartbeat(): Promise<ErrorFields & { readonly sentMs: number }> {
     const { memberId, generation: generationId } = this
-    const { group: groupId, instanceId: groupInstanceId } = this.rules
-    const { coordinators, signal, session } = this.place
+    const { group: groupId, instanceId: groupInstanceId } = this.settings
+    const { coordinators, signal, session } = this.deps
     const request = { groupId, generationId, memberId, groupInstanceId }
-    const sentMs = session.look()
+    const sentMs = session.now()
     const response = await coordinators.send(groupId, HeartbeatApi, request, {
-      timeoutMs: responseTimeoutMs(this.place.cluster),
+      timeoutMs: responseTimeoutMs(this.deps.cluster),
       signal,
     })
     return { ...response, sentMs }
   }
 
   /** A member keeps consuming while it waits for the others, so it must confirm that it is still in the group. Never rejects. */
-  private async beatUntil(joined: AbortSignal): Promise<void> {
-    const { cluster, target, session } = this.place
+  private async heartbeatUntil(joined: AbortSignal): Promise<void> {
+    const { cluster, reconciler, session } = this.deps
     for (;;) {
       await sleep(cluster.world, this.heartbeatMs, joined)
-      if (joined.aborted || target.owned.length === 0) return
-      const response = await this.beat().catch(() => null)
+      if (joined.aborted || reconciler.owned.length === 0) return
+      const response = await this.sendHeartbeat().catch(() => null)
       if (response?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS) session.confirmed(response.sentMs, this.sessionMs)
     }
   }
 
   /** The leader discovers new partitions and topics. The result takes effect at the next heartbeat. */
-  private lookForPartitions({ topics, partitions }: DividedTopics): void {
-    if (partitions !== this.partitionsOf(topics))
-      return this.joinAgain('the number of partitions of a topic has changed')
-    const old = topics.filter((topic) => this.work.isOld(topic))
+  private checkPartitions({ topics, partitions, cachedCounts }: AssignmentSnapshot): void {
+    const hasGrown = cachedCounts.some(([topic, count]) => this.cachedCount(topic) > count)
+    if (hasGrown || partitions !== this.partitionsFingerprint(topics))
+      return this.requestRejoin('the number of partitions of a topic has changed')
+    const old = topics.filter((topic) => this.work.isStale(topic))
     if (old.length > 0) this.work.refresh(old).catch(() => undefined)
   }
 
+  private cachedCount(topic: string): number {
+    return this.deps.cluster.cachedTopic(topic)?.partitions.length ?? 0
+  }
+
   private async join(): Promise<void> {
-    this.mustJoin = false
-    const { target } = this.place
-    const { assignor } = this.rules
-    // The range assignor is eager: every member revokes all its partitions first.
-    if (assignor === 'range' && target.owned.length > 0) return target.assign([])
+    this.rejoinNeeded = false
+    const { reconciler } = this.deps
+    const { assignor } = this.settings
+    this.beginRebalance()
+    // The other assignors are eager: every member revokes all its partitions first. `onReconcileStep` then requests the join again.
+    if (assignor !== 'cooperative-sticky' && reconciler.owned.length > 0) return reconciler.setTarget([])
     // The leader may immediately reassign what this member does not list as owned.
-    target.beginNoMore()
-    const waiting = new AbortController()
-    void this.beatUntil(waiting.signal)
+    reconciler.cancelPendingStarts()
+    const joining = new AbortController()
+    void this.heartbeatUntil(joining.signal)
     try {
-      const joined = await this.askToJoin()
-      if (this.joinsAgainAfter(joined)) return
-      const sentMs = this.place.session.look()
-      const synced = await this.sync(joined)
-      if (this.joinsAgainAfter(synced)) return
+      const joined = await this.sendJoinGroup()
+      if (this.rejoinOnError(joined)) return
+      const sentMs = this.deps.session.now()
+      const synced = await this.sendSyncGroup(joined)
+      if (this.rejoinOnError(synced)) return
       this.reason = null
       const { partitions, userData } = decodeAssignment(synced.assignment)
-      this.place.session.confirmed(sentMs, this.sessionMs)
+      this.deps.session.confirmed(sentMs, this.sessionMs)
       this.hasJoined = true
       this.work.assigned(userData)
-      target.assign(partitions)
+      this.completeJoin(joined, partitions)
     } catch (error) {
-      this.mustJoin = true
+      this.rejoinNeeded = true
       throw error
     } finally {
-      waiting.abort()
+      joining.abort()
     }
   }
 
+  private completeJoin(
+    { leader: leaderId, protocolName }: JoinGroupResponse,
+    assignment: readonly TopicPartition[],
+  ): void {
+    const { memberId, generation } = this
+    // The assignors of kafkajs deal the leader's topics to all members, whatever these subscribe to.
+    const subscribed = typeof this.settings.assignor === 'string' ? null : new Set(this.topics)
+    this.isStable = true
+    this.deps.reconciler.setTarget(assignment.filter(({ topic }) => subscribed?.has(topic) ?? true))
+    this.deps.onMembership?.({
+      type: 'joined',
+      memberId,
+      generation,
+      leaderId,
+      assignor: protocolName ?? '',
+      assignment,
+    })
+  }
+
   /** Whether an error requires this member to rejoin, which it then does. Throws other errors. */
-  private joinsAgainAfter(response: ErrorFields): boolean {
+  private rejoinOnError(response: ErrorFields): boolean {
     const { errorCode } = response
     if (reactionTo(errorCode) === 'join') this.fenced()
-    else if (JOINS_AGAIN.has(errorCode)) this.mustJoin = true
-    else checkResponse(response, `group ${this.rules.group}`)
+    else if (REJOIN_ERRORS.has(errorCode)) this.rejoinNeeded = true
+    else checkResponse(response, `group ${this.settings.group}`)
     return errorCode !== ErrorCode.NONE
   }
 
-  private askToJoin(): Promise<JoinGroupResponse> {
-    const { group: groupId, assignor, sessionTimeoutMs, rebalanceTimeoutMs, instanceId } = this.rules
+  private sendJoinGroup(): Promise<JoinGroupResponse> {
+    const { group: groupId, assignor, sessionTimeoutMs, rebalanceTimeoutMs, instanceId } = this.settings
     const metadata = encodeSubscription({
       topics: this.topics,
-      owned: this.place.target.owned,
+      owned: this.deps.reconciler.owned,
       generation: this.generation,
       userData: this.work.memberData(),
     })
@@ -265,59 +307,72 @@ export class ClassicMember implements Membership {
       memberId: this.memberId,
       groupInstanceId: instanceId,
       protocolType: this.work.protocolType,
-      protocols: [{ name: assignor, metadata }],
+      protocols:
+        typeof assignor === 'string'
+          ? [{ name: assignor, metadata }]
+          : assignor.map((one) => ({ name: one.name, metadata: one.metadata?.(this.topics) ?? metadata })),
       reason: this.reason,
     }
-    const { coordinators, waiting, signal } = this.place
-    const rules = { timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.place.cluster), signal }
+    const { coordinators, joinCoordinators, signal } = this.deps
+    const options = { timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.deps.cluster), signal }
     const isNew = this.memberId === '' && instanceId === null
-    if (!isNew) return waiting.send(groupId, JoinGroupApi, request, rules)
+    if (!isNew) return joinCoordinators.send(groupId, JoinGroupApi, request, options)
     // A new member gets its id first. It needs the id to leave, even if it closes before the response: otherwise the group would wait for it.
     const sent = (response: Promise<JoinGroupResponse>): void => {
       const learn = ({ memberId }: JoinGroupResponse): void => void (this.memberId = memberId)
       this.idRequest = response.then(learn, () => undefined)
     }
-    return coordinators.send(groupId, JoinGroupApi, request, { ...rules, sent })
+    return coordinators.send(groupId, JoinGroupApi, request, { ...options, sent })
   }
 
-  private async sync(joined: JoinGroupResponse): Promise<SyncGroupResponse> {
-    const { group: groupId, assignor, rebalanceTimeoutMs, instanceId } = this.rules
+  private async sendSyncGroup(joined: JoinGroupResponse): Promise<SyncGroupResponse> {
+    const { group: groupId, assignor, rebalanceTimeoutMs, instanceId } = this.settings
     this.memberId = joined.memberId
     this.generation = joined.generationId
     const isLeader = joined.leader === joined.memberId
-    if (!isLeader) this.divided = null
-    const assignments = isLeader ? await this.divide(joined) : []
+    if (!isLeader) this.assignmentSnapshot = null
+    const assignments = isLeader ? await this.performAssignment(joined) : []
     const request = {
       groupId,
       generationId: this.generation,
       memberId: this.memberId,
       groupInstanceId: instanceId,
       protocolType: this.work.protocolType,
-      protocolName: assignor,
+      protocolName: typeof assignor === 'string' ? assignor : joined.protocolName,
       assignments,
     }
-    const { waiting, signal } = this.place
-    return waiting.send(groupId, SyncGroupApi, request, {
-      timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.place.cluster),
+    const { joinCoordinators, signal } = this.deps
+    return joinCoordinators.send(groupId, SyncGroupApi, request, {
+      timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.deps.cluster),
       signal,
     })
   }
 
   /** The leader assigns the partitions of all topics to the members. A leader that has restarted as a static member keeps the current assignment. */
-  private async divide({
+  private async performAssignment({
     members,
     skipAssignment,
+    protocolName,
   }: JoinGroupResponse): Promise<{ memberId: string; assignment: Uint8Array }[]> {
     const { work } = this
-    const subscribed = this.subscriptions.read(members)
-    const topics = [...new Set(subscribed.flatMap((member) => member.topics))]
+    const { assignor } = this.settings
+    const isCustom = typeof assignor !== 'string'
+    // Custom assignors write version numbers of their own before the fields of version 0, or an entirely different format.
+    const subscribed = this.subscriptions.read(members, isCustom ? 0 : undefined)
+    const topics = [...new Set([...subscribed.flatMap((member) => member.topics), ...(isCustom ? this.topics : [])])]
     await work.refresh(
       topics,
       subscribed.flatMap(({ owned }) => owned),
     )
-    this.divided = { topics, partitions: this.partitionsOf(topics) }
+    const cachedCounts = isCustom ? topics.map((topic) => [topic, this.cachedCount(topic)] as const) : []
+    this.assignmentSnapshot = { topics, partitions: this.partitionsFingerprint(topics), cachedCounts }
     if (skipAssignment) return []
-    const assignments = ASSIGNORS[this.rules.assignor](subscribed, (topic) => work.partsOf(topic), work.costOf)
+    if (isCustom)
+      return runAssignor(assignor, protocolName, {
+        members: subscribed,
+        partitions: new Map(topics.toSorted().map((topic) => [topic, work.listPartitions(topic)])),
+      })
+    const assignments = ASSIGNORS[assignor](subscribed, (topic) => work.listPartitions(topic), work.costOf)
     const userData = work.groupData(subscribed, assignments)
     return Array.from(assignments, ([memberId, partitions]) => ({
       memberId,
@@ -329,12 +384,12 @@ export class ClassicMember implements Membership {
    * A fingerprint of the partitions of these topics. The count and the last one of each are enough: partitions are numbered from 0 on without gaps, apart
    * from some that only their members know.
    */
-  private partitionsOf(topics: readonly string[]): string {
+  private partitionsFingerprint(topics: readonly string[]): string {
     return topics
-      .map((topic) => this.work.partsOf(topic))
+      .map((topic) => this.work.listPartitions(topic))
       .map((parts) => `${parts.length}/${parts.at(-1)}`)
       .join()
   }
 }
 
-const JOINS_AGAIN: ReadonlySet<number> = new Set([ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.MEMBER_ID_REQUIRED])
+const REJOIN_ERRORS: ReadonlySet<number> = new Set([ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.MEMBER_ID_REQUIRED])

@@ -5,15 +5,17 @@ import {
   type ConsumerGroupHeartbeatResponse,
 } from '@millrace/protocol'
 import { checkResponse } from '../../cluster/check-response.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
-import type { Coordinators } from '../../cluster/coordinators.ts'
 import { reactionTo } from '../../error-reactions.ts'
 import { mayContinue } from '../../errors.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { GroupSettings } from '../options.ts'
-import { leaveSoon } from './leaving.ts'
-import { responseTimeoutMs, type AssignmentTarget, type MemberIdentity, type Membership } from './membership.ts'
-import type { Session } from './session.ts'
+import {
+  responseTimeoutMs,
+  type MemberIdentity,
+  type Membership,
+  type MembershipDeps,
+  leaveWithTimeout,
+} from './membership.ts'
 import { withTopicNames } from './subscribed-topics.ts'
 import { WakeUp } from './wake-up.ts'
 
@@ -28,18 +30,10 @@ const FIRST_INTERVAL_MS = 1_000
 
 type AssignedById = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
 
-export interface MembershipContext {
-  readonly cluster: Cluster
-  readonly coordinators: Coordinators
-  readonly signal: AbortSignal
-  readonly target: AssignmentTarget
-  readonly session: Pick<Session, 'look' | 'confirmed'>
-}
-
 /** A member of a group in which the coordinator assigns the partitions (KIP-848). It uses only heartbeat requests. */
 export class ConsumerProtocolMember implements Membership {
-  private readonly place: MembershipContext
-  private readonly rules: GroupSettings
+  private readonly deps: MembershipDeps
+  private readonly settings: GroupSettings
   private readonly memberId: string
   private readonly wakeUp: WakeUp
   private epoch = JOIN
@@ -47,23 +41,23 @@ export class ConsumerProtocolMember implements Membership {
   private hasJoined = false
   private topics: readonly string[]
   /** The content of the last heartbeat, as a string. */
-  private told = { topics: '', owned: '' }
+  private lastSent = { topics: '', owned: '' }
   private hasResponse = false
   /** Join requests that may have added this member to the group, although no response confirms it. */
-  private openJoins = 0
+  private unconfirmedJoins = 0
   /** The code of the last warning about why this member cannot join. */
   private warned = ''
   /** An assignment that names a topic which this client does not know yet: the coordinator sends it only once. */
-  private unnamed: AssignedById | null = null
+  private unresolved: AssignedById | null = null
   /** Of the topics that were assigned, which may have been deleted since. */
   private readonly topicIds = new Map<string, string>()
   private loop: Promise<void> = Promise.resolve()
 
-  constructor(place: MembershipContext, rules: GroupSettings, topics: readonly string[]) {
-    this.place = place
-    this.memberId = place.cluster.world.uuid()
-    this.wakeUp = new WakeUp(place.cluster.world)
-    this.rules = rules
+  constructor(deps: MembershipDeps, settings: GroupSettings, topics: readonly string[]) {
+    this.deps = deps
+    this.memberId = deps.cluster.world.uuid()
+    this.wakeUp = new WakeUp(deps.cluster.world)
+    this.settings = settings
     this.topics = topics
   }
 
@@ -77,39 +71,39 @@ export class ConsumerProtocolMember implements Membership {
 
   subscribe(topics: readonly string[]): void {
     this.topics = topics
-    this.wakeUp.ring()
+    this.wakeUp.wake()
   }
 
   /** The owned partitions have changed. The coordinator waits for this acknowledgement before it reassigns them. */
-  changed(): void {
-    this.wakeUp.ring()
+  onReconcileStep(): void {
+    this.wakeUp.wake()
   }
 
   fenced(): void {
-    this.place.target.lose()
+    this.deps.reconciler.loseAll()
     this.epoch = JOIN
-    this.unnamed = null
-    this.wakeUp.ring()
+    this.unresolved = null
+    this.wakeUp.wake()
   }
 
   leave(): Promise<void> {
-    return leaveSoon(this.place.cluster, async (signal) => {
+    return leaveWithTimeout(this.deps.cluster, async (signal) => {
       await this.loop
-      if (this.epoch === JOIN && this.openJoins === 0) return
-      await this.ask(this.rules.instanceId === null ? LEAVE : LEAVE_STATIC, signal)
+      if (this.epoch === JOIN && this.unconfirmedJoins === 0) return
+      await this.sendHeartbeat(this.settings.instanceId === null ? LEAVE : LEAVE_STATIC, signal)
     })
   }
 
   private async run(): Promise<void> {
-    const { signal, target } = this.place
+    const { signal, reconciler } = this.deps
     while (!signal.aborted) {
       let intervalMs = FIRST_INTERVAL_MS
       try {
         intervalMs = await this.heartbeat()
       } catch (error) {
-        const continues = this.hasJoined ? mayContinue(error) : isRetriable(error)
-        if (!continues && !signal.aborted)
-          return target.fail(await withTopicNames(this.place.cluster, this.topics, error as Error))
+        const mayRetry = this.hasJoined ? mayContinue(error) : isRetriable(error)
+        if (!mayRetry && !signal.aborted)
+          return reconciler.fail(await withTopicNames(this.deps.cluster, this.topics, error as Error))
       }
       await this.wakeUp.wait(intervalMs, signal)
     }
@@ -117,9 +111,9 @@ export class ConsumerProtocolMember implements Membership {
 
   /** Resolves with the time until the next one. */
   private async heartbeat(): Promise<number> {
-    const sentMs = this.place.session.look()
+    const sentMs = this.deps.session.now()
     const { epoch } = this
-    const response = await this.ask(epoch, this.place.signal)
+    const response = await this.sendHeartbeat(epoch, this.deps.signal)
     // A commit was rejected meanwhile, because the group no longer knows this member. The response belongs to its earlier membership.
     if (this.epoch !== epoch) return 0
     const { errorCode, memberEpoch, heartbeatIntervalMs, assignment } = response
@@ -129,19 +123,19 @@ export class ConsumerProtocolMember implements Membership {
       this.fenced()
       return 0
     }
-    checkResponse(response, `group ${this.rules.group}`)
+    checkResponse(response, `group ${this.settings.group}`)
     this.epoch = memberEpoch
     this.hasJoined = true
-    const shortestMs = Math.min(MIN_SESSION_MS, this.rules.sessionTimeoutMs)
-    this.place.session.confirmed(sentMs, Math.max(shortestMs, 3 * heartbeatIntervalMs))
-    this.unnamed = assignment?.topicPartitions ?? this.unnamed
-    if (this.unnamed !== null) await this.take(this.unnamed)
-    return this.unnamed === null ? heartbeatIntervalMs : Math.min(FIRST_INTERVAL_MS, heartbeatIntervalMs)
+    const shortestMs = Math.min(MIN_SESSION_MS, this.settings.sessionTimeoutMs)
+    this.deps.session.confirmed(sentMs, Math.max(shortestMs, 3 * heartbeatIntervalMs))
+    this.unresolved = assignment?.topicPartitions ?? this.unresolved
+    if (this.unresolved !== null) await this.applyAssignment(this.unresolved)
+    return this.unresolved === null ? heartbeatIntervalMs : Math.min(FIRST_INTERVAL_MS, heartbeatIntervalMs)
   }
 
   /** The session of a killed process expires soon. But if a running member has the same id, this one waits for as long as that one runs. */
   private waitForInstanceId(): number {
-    const problem = `another member with the instanceId "${this.rules.instanceId}" has not left. This consumer gets no partitions until that one leaves or its session expires. Give each running consumer its own instanceId.`
+    const problem = `another member with the instanceId "${this.settings.instanceId}" has not left. This consumer gets no partitions until that one leaves or its session expires. Give each running consumer its own instanceId.`
     return this.waitWithWarning('MILLRACE_INSTANCE_ID_IN_USE', problem)
   }
 
@@ -153,28 +147,28 @@ export class ConsumerProtocolMember implements Membership {
 
   /** Returns the time until the next attempt to join. */
   private waitWithWarning(code: string, problem: string): number {
-    if (this.warned !== code) this.place.cluster.world.warn(code, `group ${this.rules.group}: ${problem}`)
+    if (this.warned !== code) this.deps.cluster.world.warn(code, `group ${this.settings.group}: ${problem}`)
     this.warned = code
     return FIRST_INTERVAL_MS
   }
 
-  private async ask(epoch: number, signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {
+  private async sendHeartbeat(epoch: number, signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {
     const request = (): ConsumerGroupHeartbeatRequest => this.request(epoch)
     const sent = (pending: Promise<ConsumerGroupHeartbeatResponse>): void => {
       if (epoch === JOIN) void this.joining(pending)
     }
-    const rules = { timeoutMs: responseTimeoutMs(this.place.cluster), signal, sent }
-    const response = await this.place.coordinators.send(this.rules.group, ConsumerGroupHeartbeatApi, request, rules)
-    this.openJoins = 0
+    const options = { timeoutMs: responseTimeoutMs(this.deps.cluster), signal, sent }
+    const response = await this.deps.coordinators.send(this.settings.group, ConsumerGroupHeartbeatApi, request, options)
+    this.unconfirmedJoins = 0
     this.hasResponse = response.errorCode === ErrorCode.NONE
     return response
   }
 
   private async joining(pending: Promise<ConsumerGroupHeartbeatResponse>): Promise<void> {
-    this.openJoins++
+    this.unconfirmedJoins++
     const errorCode = await pending.then((response) => response.errorCode).catch(() => null)
     // The coordinator can return its other errors after it has persisted the new member.
-    if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) this.openJoins--
+    if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) this.unconfirmedJoins--
   }
 
   /**
@@ -182,12 +176,12 @@ export class ConsumerProtocolMember implements Membership {
    * a full request.
    */
   private request(epoch: number): ConsumerGroupHeartbeatRequest {
-    const { group: groupId, instanceId, rebalanceTimeoutMs } = this.rules
-    const { owned } = this.place.target
-    const told = { topics: JSON.stringify(this.topics), owned: JSON.stringify(this.byId(owned)) }
-    const isComplete = epoch === JOIN || (epoch > JOIN && !this.hasResponse)
-    const before = isComplete ? null : epoch < JOIN ? told : this.told
-    this.told = told
+    const { group: groupId, instanceId, rebalanceTimeoutMs } = this.settings
+    const { owned } = this.deps.reconciler
+    const current = { topics: JSON.stringify(this.topics), owned: JSON.stringify(this.byId(owned)) }
+    const isFullRequest = epoch === JOIN || (epoch > JOIN && !this.hasResponse)
+    const before = isFullRequest ? null : epoch < JOIN ? current : this.lastSent
+    this.lastSent = current
     this.hasResponse = false
     return {
       groupId,
@@ -195,11 +189,11 @@ export class ConsumerProtocolMember implements Membership {
       memberEpoch: epoch,
       instanceId,
       rackId: null,
-      rebalanceTimeoutMs: isComplete ? timerMs(rebalanceTimeoutMs) : -1,
-      subscribedTopicNames: before?.topics === told.topics ? null : [...this.topics],
+      rebalanceTimeoutMs: isFullRequest ? timerMs(rebalanceTimeoutMs) : -1,
+      subscribedTopicNames: before?.topics === current.topics ? null : [...this.topics],
       subscribedTopicRegex: null,
       serverAssignor: null,
-      topicPartitions: before?.owned === told.owned ? null : this.byId(owned),
+      topicPartitions: before?.owned === current.owned ? null : this.byId(owned),
     }
   }
 
@@ -214,8 +208,8 @@ export class ConsumerProtocolMember implements Membership {
    * Assignments identify topics by id. The coordinator may know a new or recreated topic before this client does: its partitions are added later, and
    * the others are read meanwhile.
    */
-  private async take(assigned: AssignedById): Promise<void> {
-    const { cluster, target } = this.place
+  private async applyAssignment(assigned: AssignedById): Promise<void> {
+    const { cluster, reconciler } = this.deps
     let names = this.namesById()
     if (assigned.some(({ topicId }) => !names.has(topicId))) {
       // An authorization failure for one topic does not affect the others.
@@ -228,14 +222,16 @@ export class ConsumerProtocolMember implements Membership {
       return topic === undefined ? [] : [{ topic, topicId, partitions }]
     })
     for (const { topic, topicId } of known) this.topicIds.set(topic, topicId)
-    target.assign(known.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))))
-    this.unnamed = known.length < assigned.length ? assigned : null
+    reconciler.setTarget(
+      known.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),
+    )
+    this.unresolved = known.length < assigned.length ? assigned : null
   }
 
   /** Includes topics that are temporarily unknown to a broker. */
   private namesById(): ReadonlyMap<string, string> {
-    const { cluster } = this.place
-    const present = this.topics.map((topic) => [cluster.known(topic)?.topicId ?? '', topic] as const)
+    const { cluster } = this.deps
+    const present = this.topics.map((topic) => [cluster.cachedTopic(topic)?.topicId ?? '', topic] as const)
     return new Map([...Array.from(this.topicIds, ([topic, topicId]) => [topicId, topic] as const), ...present])
   }
 }

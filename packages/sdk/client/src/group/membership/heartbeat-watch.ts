@@ -33,13 +33,13 @@ export class HeartbeatWatch {
     this.member = member
     const { world } = member
     this.timers = [
-      world.every(member.sessionTimeoutMs / HEARTBEATS, () => void this.ask()).unref(),
+      world.every(member.sessionTimeoutMs / HEARTBEATS, () => void this.sendHeartbeat()).unref(),
       world.every(member.sessionTimeoutMs / CHECKS_PER_SESSION, () => this.watch()).unref(),
     ]
   }
 
   /** Returns the current time, for `confirmed`. */
-  look(): number {
+  now(): number {
     return this.member.world.wallMs()
   }
 
@@ -84,7 +84,7 @@ export class HeartbeatWatch {
     this.member.world.afterReading(() => this.check())
   }
 
-  private async ask(): Promise<void> {
+  private async sendHeartbeat(): Promise<void> {
     if (this.open === MAX_OPEN) return
     this.open++
     // An error is treated like a missing response.

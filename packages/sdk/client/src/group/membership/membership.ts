@@ -1,27 +1,50 @@
+import { closingSignal } from '../../closing.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Committer } from '../../cluster/committed-offsets.ts'
+import type { ConsumerGroupMetadata } from '../../cluster/committed-offsets.ts'
+import type { Coordinators } from '../../cluster/coordinators.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
-import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
+import { withDeadline } from '../../retry.ts'
+import type { AssignmentReconciler, ReconcileStep } from './assignment-reconciler.ts'
+import type { Session } from './session.ts'
 
 const RESPONSE_TIMEOUT_MS = 10_000
+const LEAVE_MS = 2_000
 
-/** How long a member waits for a response. A coordinator responds from memory: one that takes longer is gone, and the session timeout keeps running. */
+/** How long a member waits for a response. A coordinator waits only for replication: one that takes longer is gone, and the session timeout keeps running. */
 export function responseTimeoutMs({ options }: Cluster): number {
   return Math.min(RESPONSE_TIMEOUT_MS, options.requestTimeoutMs)
 }
 
-/** An assignment change, without the member's identity. */
-export type PartitionsChange = Omit<RebalanceEvent, 'memberId' | 'generation'>
-
 /** The identity of the member in a commit. */
-export type MemberIdentity = Omit<Committer, 'instanceId'>
+export type MemberIdentity = Omit<ConsumerGroupMetadata, 'instanceId'>
+
+/** What happens to a member of a classic group. `rebalancing` comes once between two joins, before partitions are released. */
+export type MembershipEvent = { readonly memberId: string; readonly generation: number } & (
+  | { readonly type: 'heartbeat' }
+  | { readonly type: 'rebalancing' }
+  | {
+      readonly type: 'joined'
+      readonly leaderId: string
+      /** The name of the assignor that the group has chosen. */
+      readonly assignor: string
+      /** All that the leader has assigned. With a custom assignor, topics that this member does not subscribe to are listed, but not read. */
+      readonly assignment: readonly TopicPartition[]
+    }
+)
+
+export interface MembershipDeps {
+  readonly cluster: Cluster
+  readonly coordinators: Coordinators
+  readonly signal: AbortSignal
+  readonly reconciler: AssignmentReconciler
+  readonly session: Pick<Session, 'now' | 'confirmed'>
+}
 
 /** A member of the group, in one of the two protocols. */
 export interface Membership {
   readonly identity: MemberIdentity
   start(): void
-  /** The partitions of this member have changed; `isSettled` when they match the group's assignment. */
-  changed(isSettled: boolean): void
+  onReconcileStep(step: ReconcileStep): void
   /** The topics to read have changed. */
   subscribe(topics: readonly string[]): void
   /** The coordinator rejected this member as unknown: it rejoins. */
@@ -30,16 +53,14 @@ export interface Membership {
   leave(): Promise<void>
 }
 
-/** What a membership changes. */
-export interface AssignmentTarget {
-  /** This member's target assignment. It revokes its other partitions first. */
-  assign(partitions: readonly TopicPartition[]): void
-  /** Partitions that the member has not started yet are omitted until the next assignment. */
-  beginNoMore(): void
-  /** All partitions are lost: another member may read them already. */
-  lose(): void
-  /** The partitions that this member still owns, including those being revoked. */
-  readonly owned: readonly TopicPartition[]
-  /** Stops the consumer. */
-  fail(error: Error): void
+/**
+ * Sends a closing member's leave request, but does not wait long for a loading or unresponsive coordinator. Others then get the partitions when the session
+ * expires. Never rejects.
+ */
+export async function leaveWithTimeout(cluster: Cluster, leave: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  const { world, signal } = cluster
+  const late = new AbortController()
+  const limit = { world, signal, deadline: world.now() + LEAVE_MS, problem: 'the coordinator did not respond in time' }
+  await withDeadline(leave(closingSignal(late, signal)), limit).catch(() => undefined)
+  late.abort()
 }

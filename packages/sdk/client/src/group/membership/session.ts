@@ -5,10 +5,16 @@ const CHECK_INTERVAL_MS = 500
 /**
  * The period in which a member is certain to own its partitions. After it, the group may have reassigned them: this process was paused, or it cannot reach
  * the coordinator. It uses the wall clock, because monotonic clocks stop while the machine is suspended.
+ *
+ * It counts from the time at which a heartbeat was sent, not from the response. With a session timeout of 45 s:
+ *
+ * 1. The member sends a heartbeat, and its process is paused for 60 s. The successful response waits in the socket.
+ * 2. The coordinator removes the member, and another one takes over its partitions.
+ * 3. The process resumes and reads the response. If that renewed the session, both members would handle the same records.
  */
 export class Session {
   private readonly world: Pick<ClientWorld, 'wallMs' | 'every'>
-  private readonly looking: ClientTimer
+  private readonly checkTimer: ClientTimer
   /** The send time of the last request that the coordinator responded to. */
   private confirmedMs = Number.NEGATIVE_INFINITY
   /** Infinite before the first response and after the session has ended, because there is nothing to lose. */
@@ -16,13 +22,13 @@ export class Session {
   private current: PromiseWithResolvers<void> | null = null
   private isClosed = false
 
-  /** `closedInDoubt` is called if the signal is aborted while the session is in doubt, before `doubt` resolves. */
-  constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, closedInDoubt: () => void) {
+  /** `onClosedUnconfirmed` is called if the signal is aborted while the session is unconfirmed, before `awaitConfirmation` resolves. */
+  constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, onClosedUnconfirmed: () => void) {
     this.world = world
-    this.looking = world.every(CHECK_INTERVAL_MS, () => this.look()).unref()
+    this.checkTimer = world.every(CHECK_INTERVAL_MS, () => this.now()).unref()
     const close = (): void => {
-      this.looking.cancel()
-      if (this.doubtAt(this.look()) !== null) closedInDoubt()
+      this.checkTimer.cancel()
+      if (this.awaitConfirmation(this.now()) !== null) onClosedUnconfirmed()
       this.isClosed = true
       this.current?.resolve()
     }
@@ -31,14 +37,14 @@ export class Session {
   }
 
   /** Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded. */
-  doubtAt(wallMs: number): Promise<void> | null {
+  awaitConfirmation(wallMs: number): Promise<void> | null {
     if (this.isClosed || (this.current === null && wallMs - this.confirmedMs <= this.lengthMs)) return null
     this.current ??= Promise.withResolvers()
     return this.current.promise
   }
 
   /** Returns the current time, for `confirmed`. */
-  look(): number {
+  now(): number {
     const nowMs = this.world.wallMs()
     // The clock was set back.
     this.confirmedMs = Math.min(this.confirmedMs, nowMs)
@@ -49,7 +55,7 @@ export class Session {
   confirmed(sentMs: number, lengthMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, sentMs)
     this.lengthMs = lengthMs
-    if (this.look() - this.confirmedMs > lengthMs) return
+    if (this.now() - this.confirmedMs > lengthMs) return
     this.current?.resolve()
     this.current = null
   }

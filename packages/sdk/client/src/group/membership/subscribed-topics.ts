@@ -1,7 +1,7 @@
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { denialsAmong } from '../../cluster/metadata-refresher.ts'
 import { withoutProgressSuffix } from '../../dead-letters/progress-topic.ts'
-import { retrying } from '../../retry.ts'
+import { withRetries } from '../../retry.ts'
 import { AuthorizationError } from '../../security/authorization-error.ts'
 import { sleep } from '../../world.ts'
 
@@ -50,7 +50,7 @@ export class SubscribedTopics {
   async checkAccess(group: string, signal: AbortSignal): Promise<void> {
     const names = this.given.filter((topic) => typeof topic === 'string')
     if (names.length === 0) return
-    const denial = await retrying(`group ${group}`, this.cluster.retryPolicy(signal), () =>
+    const denial = await withRetries(`group ${group}`, this.cluster.retryPolicy(signal), () =>
       deniedTopics(this.cluster, names),
     )
     if (denial !== null) throw denial
@@ -64,12 +64,12 @@ export class SubscribedTopics {
   ): Promise<void> {
     const { world } = this.cluster
     let known = first
-    let lookInMs = this.pauseAfter(0)
+    let refreshDelayMs = this.pauseAfter(0)
     while (this.hasPattern && !signal.aborted) {
-      await sleep(world, lookInMs, signal)
-      const askedAt = world.now()
+      await sleep(world, refreshDelayMs, signal)
+      const requestedAt = world.now()
       const names = signal.aborted ? known : await this.names().catch(() => known)
-      lookInMs = this.pauseAfter(world.now() - askedAt)
+      refreshDelayMs = this.pauseAfter(world.now() - requestedAt)
       if (names.join() !== known.join()) changed(names)
       known = names
     }
@@ -80,7 +80,7 @@ export class SubscribedTopics {
     const now = this.cluster.world.now()
     const listed = new Set<string>()
     const dropped: string[] = []
-    const patterns = this.given.filter((topic) => topic instanceof RegExp).map(forWholeNames)
+    const patterns = this.given.filter((topic) => topic instanceof RegExp).map(anchorPattern)
     for (const { name, internal } of await this.cluster.allTopics())
       if (!internal && !this.isExcluded(withoutProgressSuffix(name)) && patterns.some((pattern) => pattern.test(name)))
         listed.add(name)
@@ -114,6 +114,6 @@ async function deniedTopics(cluster: Cluster, names: readonly string[]): Promise
   return first?.with({ what: 'subscription', resourceNames: [...denials.keys()], operation: 'read' }) ?? null
 }
 
-function forWholeNames(pattern: RegExp): RegExp {
+function anchorPattern(pattern: RegExp): RegExp {
   return new RegExp(`^(?:${pattern.source})$`, pattern.flags.replace(/[gy]/g, ''))
 }

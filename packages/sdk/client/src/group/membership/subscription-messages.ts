@@ -1,7 +1,7 @@
 import {
   array,
   decodeFrom,
-  encodeTo,
+  encodeVersioned,
   int32,
   message,
   nullableBytes,
@@ -9,7 +9,6 @@ import {
   since,
   string,
   struct,
-  Writer,
 } from '@millrace/codec'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 
@@ -46,13 +45,18 @@ export interface Subscription {
 }
 
 export function encodeSubscription({ topics, owned, generation, userData = null }: Subscription): Uint8Array {
-  return encode(SubscriptionMessage, 2, { topics: [...topics], userData, owned: grouped(owned), generation })
+  return encodeVersioned(SubscriptionMessage, 2, {
+    topics: [...topics],
+    userData,
+    owned: groupByTopic(owned),
+    generation,
+  })
 }
 
-export function decodeSubscription(bytes: Uint8Array): Subscription {
+export function decodeSubscription(bytes: Uint8Array, maxVersion = 2): Subscription {
   const reader = new Reader(bytes)
-  const { topics, owned, ...rest } = decodeFrom(SubscriptionMessage, Math.min(reader.int16(), 2), reader)
-  return { topics, owned: flat(owned), ...rest }
+  const { topics, owned, ...rest } = decodeFrom(SubscriptionMessage, Math.min(reader.int16(), maxVersion), reader)
+  return { topics, owned: flatten(owned), ...rest }
 }
 
 export interface Assignment {
@@ -62,7 +66,7 @@ export interface Assignment {
 }
 
 export function encodeAssignment({ partitions, userData }: Assignment): Uint8Array {
-  return encode(AssignmentMessage, 0, { topics: grouped(partitions), userData })
+  return encodeVersioned(AssignmentMessage, 0, { topics: groupByTopic(partitions), userData })
 }
 
 /** No partitions for an empty assignment. */
@@ -71,28 +75,21 @@ export function decodeAssignment(bytes: Uint8Array): Assignment {
   const reader = new Reader(bytes)
   reader.int16()
   const { topics, userData } = decodeFrom(AssignmentMessage, 0, reader)
-  return { partitions: flat(topics), userData }
+  return { partitions: flatten(topics), userData }
 }
 
-function encode<T>(schema: Parameters<typeof encodeTo<T>>[0], version: number, value: T): Uint8Array {
-  const writer = new Writer()
-  writer.int16(version)
-  encodeTo(schema, version, value, writer)
-  return writer.bytes()
-}
-
-interface OfTopic {
+interface TopicEntry {
   readonly topic: string
   readonly partitions: readonly number[]
 }
 
-function grouped(partitions: readonly TopicPartition[]): { topic: string; partitions: number[] }[] {
+function groupByTopic(partitions: readonly TopicPartition[]): { topic: string; partitions: number[] }[] {
   return byTopic(partitions).map(([topic, own]) => ({
     topic,
     partitions: own.map(({ partition }) => partition),
   }))
 }
 
-function flat(topics: readonly OfTopic[]): readonly TopicPartition[] {
+function flatten(topics: readonly TopicEntry[]): readonly TopicPartition[] {
   return topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
 }

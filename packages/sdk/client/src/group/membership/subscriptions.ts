@@ -18,15 +18,18 @@ export class Subscriptions {
     this.group = group
   }
 
-  read(members: JoinGroupResponse['members']): readonly AssignorMember[] {
+  read(
+    members: JoinGroupResponse['members'],
+    maxVersion?: number,
+  ): readonly (AssignorMember & { readonly metadata: Uint8Array })[] {
     const unreadable = new Set<string>()
     const read = members.map(({ memberId, groupInstanceId: instanceId, metadata }) => {
       try {
-        return { memberId, instanceId, ...decodeSubscription(metadata) }
+        return { memberId, instanceId, metadata, ...decodeSubscription(metadata, maxVersion) }
       } catch (error) {
         unreadable.add(memberId)
         if (!this.unreadable.has(memberId)) this.warn(memberId, error as Error)
-        return { memberId, instanceId, ...NOTHING }
+        return { memberId, instanceId, metadata, ...NOTHING }
       }
     })
     this.unreadable = unreadable

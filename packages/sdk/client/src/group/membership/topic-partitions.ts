@@ -1,7 +1,8 @@
+import { getOrInsert } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
 import { denialsAmong } from '../../cluster/metadata-refresher.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
-import type { SharedWork } from './classic-protocol.ts'
+import type { SharedWork } from './assignors.ts'
 import { CONSUMER_PROTOCOL } from './subscription-messages.ts'
 
 interface Topic {
@@ -49,13 +50,13 @@ export class TopicPartitions implements SharedWork {
     for (const name of denials.keys()) this.denied.add(name)
   }
 
-  isOld(topic: string): boolean {
-    return this.cluster.stale(topic) || this.topic(topic).missingSince !== null
+  isStale(topic: string): boolean {
+    return this.cluster.isStale(topic) || this.topic(topic).missingSince !== null
   }
 
-  partsOf(name: string): readonly number[] {
+  listPartitions(name: string): readonly number[] {
     const topic = this.topic(name)
-    const known = this.cluster.known(name)?.partitions.length ?? 0
+    const known = this.cluster.cachedTopic(name)?.partitions.length ?? 0
     const all = [...Array(Math.max(known, topic.known)).keys()]
     topic.missing = [...all.slice(known), ...topic.missing.filter((partition) => partition >= all.length)]
     topic.known = known
@@ -90,8 +91,6 @@ export class TopicPartitions implements SharedWork {
   }
 
   private topic(name: string): Topic {
-    const topic = this.topics.get(name) ?? { known: 0, missing: [], missingSince: null, refuted: new Set() }
-    this.topics.set(name, topic)
-    return topic
+    return getOrInsert(this.topics, name, () => ({ known: 0, missing: [], missingSince: null, refuted: new Set() }))
   }
 }

@@ -11,7 +11,7 @@ export class WakeUp {
   }
 
   /** Interrupts the wait, or the next one if none is in progress. */
-  ring(): void {
+  wake(): void {
     if (this.waiting === null) this.isPending = true
     this.waiting?.abort()
   }

@@ -3,10 +3,10 @@ import { OffsetCommitApi } from '@millrace/protocol'
 import { checkResponse, type ErrorFields, responseError } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import {
-  askCommittedOffsets,
+  sendOffsetFetch,
   commitRequest,
   type CommittedOffset,
-  type Committer,
+  type ConsumerGroupMetadata,
   type IdentifiedPartition,
   OffsetCommitByNameApi,
   type ReadOffset,
@@ -14,7 +14,7 @@ import {
 import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
 import type { KafkaError } from '../../errors.ts'
-import { nameOf } from '../../records/topic-partition.ts'
+import { partitionName } from '../../records/topic-partition.ts'
 import { needing } from '../../security/authorization-error.ts'
 
 /** An offset in a specific topic. */
@@ -43,17 +43,18 @@ export class GroupOffsets {
     { requireStable = true } = {},
   ): Promise<ReadonlyMap<string, CommittedOffset | KafkaError>> {
     const { groupId } = this
-    const found = await this.coordinators.askOne(groupId, (connection) =>
-      askCommittedOffsets(connection, groupId, { partitions, requireStable }),
+    const found = await this.coordinators.queryOne(groupId, (connection) =>
+      sendOffsetFetch(connection, groupId, { partitions, requireStable }),
     )
-    const what = (place: string): string => `offset of group ${groupId} for ${place}`
+    const what = (key: string): string => `offset of group ${groupId} for ${key}`
     const responses = new Map<string, CommittedOffset | KafkaError>(
       found.map(({ result, ...offset }) => {
-        const name = nameOf(offset)
+        const name = partitionName(offset)
         return [name, result.errorCode === ErrorCode.NONE ? offset : needing('read', responseError(result, what(name)))]
       }),
     )
-    for (const place of partitions) if (!responses.has(nameOf(place))) checkResponse(undefined, what(nameOf(place)))
+    for (const topicPartition of partitions)
+      if (!responses.has(partitionName(topicPartition))) checkResponse(undefined, what(partitionName(topicPartition)))
     return responses
   }
 
@@ -63,13 +64,13 @@ export class GroupOffsets {
    */
   async commit(
     open: () => readonly OffsetInTopic[],
-    member: () => Committer,
+    member: () => ConsumerGroupMetadata,
   ): Promise<ReadonlyMap<string, ErrorFields>> {
     const { telemetry } = this.cluster.options
     let offsets = open()
     const report = (error: Error | null): void => telemetry.committed({ group: this.groupId, offsets, error })
     try {
-      const refused = await this.coordinators.askOne(this.groupId, (connection) => {
+      const refused = await this.coordinators.queryOne(this.groupId, (connection) => {
         offsets = open()
         return this.send(connection, offsets, member)
       })
@@ -85,15 +86,16 @@ export class GroupOffsets {
   private async send(
     connection: Connection,
     offsets: readonly OffsetInTopic[],
-    member: () => Committer,
+    member: () => ConsumerGroupMetadata,
   ): Promise<Refused> {
     const refused: Refused = new Map()
     const hasIds = offsets.every(({ topicId }) => topicId !== ZERO_UUID)
     const api = hasIds ? OffsetCommitApi : OffsetCommitByNameApi
     if (connection.version(api) <= OffsetCommitByNameApi.versions[1])
       for (const offset of offsets)
-        if (this.cluster.isReplaced(offset)) refused.set(nameOf(offset), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
-    const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(nameOf(offset)))
+        if (this.cluster.isRecreated(offset))
+          refused.set(partitionName(offset), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+    const own = refused.size === 0 ? offsets : offsets.filter((offset) => !refused.has(partitionName(offset)))
     if (own.length === 0) return refused
     const names = new Map(own.map(({ topicId, topic }) => [topicId, topic]))
     const response = await connection.send(api, commitRequest(this.groupId, member(), own))
@@ -102,7 +104,7 @@ export class GroupOffsets {
         const { partitionIndex, errorCode } = result
         if (COORDINATOR_ERRORS.has(errorCode)) checkResponse(result, `commit of group ${this.groupId}`)
         const topic = name === '' ? (names.get(topicId) ?? '') : name
-        if (errorCode !== ErrorCode.NONE) refused.set(nameOf({ topic, partition: partitionIndex }), result)
+        if (errorCode !== ErrorCode.NONE) refused.set(partitionName({ topic, partition: partitionIndex }), result)
       }
     return refused
   }

@@ -3,16 +3,18 @@ import { crc32c } from '@millrace/records'
 import { areOfDifferentTopics, type Cluster } from '../../cluster/cluster.ts'
 import type { CommittedOffset, IdentifiedPartition } from '../../cluster/committed-offsets.ts'
 import type { StartPosition } from '../../cluster/list-offsets.ts'
+import type { OwnedPartition } from '../../consumer/cursor.ts'
+import { forTopic } from '../../consumer/fetch-requests.ts'
 import { KafkaError } from '../../errors.ts'
-import { nameOf } from '../../records/topic-partition.ts'
-import { retrying } from '../../retry.ts'
+import { partitionName } from '../../records/topic-partition.ts'
+import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 /** The metadata that is committed with the offsets. */
 const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
 
-interface Beginning {
+interface InitialTopic {
   readonly topicId: string
   /** How many partitions the topic had when the group began to read it. */
   readonly partitions: number
@@ -26,66 +28,84 @@ interface Beginning {
 export class GroupStart {
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
-  private readonly rules: Pick<GroupSettings, 'from' | 'topics'>
+  private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
   /** By topic. Those that are missing were created after this member had begun. */
-  private readonly beginnings = new Map<string, Beginning>()
+  private readonly initialTopics = new Map<string, InitialTopic>()
   /** When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added. */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
   /** A checksum of the names and patterns. The group's start time applies only to these: a topic that the application adds later is not a new one. */
   private readonly subscription: string
 
-  constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupStart['rules']) {
+  constructor(cluster: Cluster, offsets: GroupOffsets, settings: GroupStart['settings']) {
     this.cluster = cluster
     this.offsets = offsets
-    this.rules = rules
-    this.subscription = crc32c(Buffer.from(rules.topics.map(String).toSorted().join())).toString(16)
+    this.settings = settings
+    this.subscription = crc32c(Buffer.from(settings.topics.map(String).toSorted().join())).toString(16)
   }
 
   /** Records which partitions exist. Called before the member joins its group. */
-  async look(topics: readonly string[], signal: AbortSignal): Promise<void> {
-    if (this.rules.from !== 'latest') return
+  async recordPartitions(topics: readonly string[], signal: AbortSignal): Promise<void> {
+    if (this.settings.from === 'earliest') return
     const beganMs = Math.floor(this.cluster.world.wallMs())
-    const errors = await retrying('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
+    const errors = await withRetries('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
-      const { topicId = ZERO_UUID, partitions = null } = this.cluster.known(topic) ?? {}
+      const { topicId = ZERO_UUID, partitions = null } = this.cluster.cachedTopic(topic) ?? {}
       // A topic that this client is not yet authorized to describe can be an old one.
       const unknown = errors.has(topic) ? Number.POSITIVE_INFINITY : 0
-      this.beginnings.set(topic, { topicId, partitions: partitions?.length ?? unknown })
+      this.initialTopics.set(topic, { topicId, partitions: partitions?.length ?? unknown })
     }
-    if (this.rules.topics.some((topic) => topic instanceof RegExp || this.cluster.known(topic) === null))
+    if (this.settings.topics.some((topic) => topic instanceof RegExp || this.cluster.cachedTopic(topic) === null))
       this.since.member = beganMs
   }
 
-  /** Loads what earlier members have recorded. Called before `startIn`. */
-  async ask(): Promise<void> {
-    const places = [...this.beginnings.keys()].flatMap((topic) => {
-      const { topicId = ZERO_UUID, partitions = [] } = this.cluster.known(topic) ?? {}
+  /** Loads what earlier members have recorded. Called before `startPosition`. */
+  async loadMarks(): Promise<void> {
+    const partitions = [...this.initialTopics.keys()].flatMap((topic) => {
+      const { topicId = ZERO_UUID, partitions = [] } = this.cluster.cachedTopic(topic) ?? {}
       return partitions.map(({ partition }) => ({ topic, partition, topicId }))
     })
-    if (places.length === 0) return
-    const committed = await this.offsets.fetch(places, { requireStable: false })
-    for (const place of places) {
-      const response = committed.get(nameOf(place)) as CommittedOffset | KafkaError
-      if (!(response instanceof KafkaError)) this.learn(place, response)
+    if (partitions.length === 0) return
+    const committed = await this.offsets.fetch(partitions, { requireStable: false })
+    for (const topicPartition of partitions) {
+      const response = committed.get(partitionName(topicPartition)) as CommittedOffset | KafkaError
+      if (!(response instanceof KafkaError)) this.readMark(topicPartition, response)
     }
   }
 
-  startIn(place: IdentifiedPartition): StartPosition {
-    if (this.rules.from === 'earliest' || place.partition >= this.countOf(place)) return 'earliest'
+  startPosition(topicPartition: IdentifiedPartition): StartPosition {
+    if (
+      forTopic(this.settings.from, topicPartition.topic) === 'earliest' ||
+      topicPartition.partition >= this.initialPartitionCount(topicPartition)
+    )
+      return 'earliest'
     // The topic may have been created while no member ran.
     const { group: timestamp, member } = this.since
     if (timestamp < member) return { timestamp }
     // Producers may find the next leader before this member does.
-    const hasLeader = this.cluster.leader(place.topic, place.partition) >= 0
+    const hasLeader = this.cluster.leader(topicPartition.topic, topicPartition.partition) >= 0
     return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
 
+  /** Whether the start offset in a topic is committed before the first record. */
+  mustCommit(topic: string): boolean {
+    return this.settings.commitStart && forTopic(this.settings.from, topic) === 'latest'
+  }
+
+  /** False while a partition is at a start offset that the application does not want committed. */
+  mayCommit({ startOffset, committed, reached, cursor }: OwnedPartition): boolean {
+    return (
+      this.settings.commitStart ||
+      cursor.queue.handled !== startOffset ||
+      (committed !== -1 && reached > cursor.queue.handled)
+    )
+  }
+
   /** Reads what earlier members have recorded from a committed offset. */
-  learn(place: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
-    const { topic, topicId } = place
+  readMark(topicPartition: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
+    const { topic, topicId } = topicPartition
     const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []
-    if (Number(partitions) < this.countOf(place))
-      this.beginnings.set(topic, { topicId, partitions: Number(partitions) })
+    if (Number(partitions) < this.initialPartitionCount(topicPartition))
+      this.initialTopics.set(topic, { topicId, partitions: Number(partitions) })
     if (subscription === this.subscription) this.since.group = Math.min(this.since.group, Number(since))
   }
 
@@ -93,8 +113,10 @@ export class GroupStart {
    * The metadata to commit with an offset, for members that start later. An application's own metadata replaces it, but one offset per topic that has it is
    * enough.
    */
-  mark(place: IdentifiedPartition): { readonly metadata?: string } {
-    const partitions = this.rules.from === 'latest' ? this.countOf(place) : Number.POSITIVE_INFINITY
+  mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
+    const partitions = this.mustCommit(topicPartition.topic)
+      ? this.initialPartitionCount(topicPartition)
+      : Number.POSITIVE_INFINITY
     if (partitions === Number.POSITIVE_INFINITY) return {}
     const since = Math.min(this.since.member, this.since.group)
     const time = since === Number.POSITIVE_INFINITY ? '' : ` since=${since} topics=${this.subscription}`
@@ -102,8 +124,8 @@ export class GroupStart {
   }
 
   /** A recreated topic has none of the partitions of the previous one. */
-  private countOf({ topic, topicId }: IdentifiedPartition): number {
-    const known = this.beginnings.get(topic)
+  private initialPartitionCount({ topic, topicId }: IdentifiedPartition): number {
+    const known = this.initialTopics.get(topic)
     if (known === undefined) return 0
     return areOfDifferentTopics(known.topicId, topicId) ? 0 : known.partitions
   }

@@ -1,6 +1,6 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { LATEST, listOffsets, type OffsetOptions } from '../../cluster/list-offsets.ts'
-import type { Ownership } from '../../consumer/lease.ts'
+import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { ConsumerLag } from '../../telemetry/metrics.ts'
 import { sleep } from '../../world.ts'
 
@@ -10,10 +10,10 @@ const MAX_AGE_MS = 5_000
 type LagOptions = OffsetOptions & { readonly maxWaitMs: number }
 
 /** The lag according to the last responses. Partitions without one are omitted. */
-export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
+export function knownLag(owners: readonly OwnedPartition[]): readonly ConsumerLag[] {
   return owners
-    .filter(({ lease }) => lease.logEnd >= 0)
-    .map(({ topic, partition, lease: { logEnd: end, queue } }) => {
+    .filter(({ cursor }) => cursor.logEnd >= 0)
+    .map(({ topic, partition, cursor: { logEnd: end, queue } }) => {
       return { topic, partition, handled: queue.handled, end, lag: Math.max(0, end - queue.handled) }
     })
 }
@@ -21,14 +21,14 @@ export function knownLag(owners: readonly Ownership[]): readonly ConsumerLag[] {
 /** Keeps `knownLag` current for partitions that are paused, stuck or short of memory, until the signal is aborted. Never rejects. */
 export async function followLag(
   cluster: Cluster,
-  owners: () => readonly Ownership[],
+  owners: () => readonly OwnedPartition[],
   options: LagOptions,
 ): Promise<void> {
   for (;;) {
     await sleep(cluster.world, MAX_AGE_MS, options.signal)
     if (options.signal.aborted) return
     // A leader that does not respond must not freeze the lag of the others. Fetches report the errors.
-    const idle = owners().filter(({ lease }) => !lease.isAsking)
+    const idle = owners().filter(({ cursor }) => !cursor.inFlight)
     const byLeader = Map.groupBy(idle, ({ topic, partition }) => cluster.leader(topic, partition))
     await Promise.allSettled(
       Array.from(byLeader.values(), (own) => currentLag(cluster, own, { ...options, timeoutMs: MAX_AGE_MS })),
@@ -39,19 +39,19 @@ export async function followLag(
 /** Rejects with `KafkaError` or `TimeoutError` when a broker has to be queried and does not respond. */
 export async function currentLag(
   cluster: Cluster,
-  owners: readonly Ownership[],
-  rules: LagOptions,
+  owners: readonly OwnedPartition[],
+  options: LagOptions,
 ): Promise<readonly ConsumerLag[]> {
-  const oldest = cluster.world.now() - rules.maxWaitMs - MAX_AGE_MS
+  const oldest = cluster.world.now() - options.maxWaitMs - MAX_AGE_MS
   const old = owners
-    .map(({ lease }) => lease)
-    .filter(({ terms, logEndAt }) => terms.search === null && logEndAt < oldest)
+    .map(({ cursor }) => cursor)
+    .filter(({ range, logEndAt }) => range.unresolvedStart === null && logEndAt < oldest)
   if (old.length > 0) {
     const queries = old.map(({ topic, partition }) => ({ topic, partition, timestamp: LATEST }))
-    const ends = await listOffsets(cluster, queries, rules)
-    for (const [at, lease] of old.entries()) {
-      lease.logEnd = ends[at]?.offset ?? lease.logEnd
-      lease.logEndAt = cluster.world.now()
+    const ends = await listOffsets(cluster, queries, options)
+    for (const [at, cursor] of old.entries()) {
+      cursor.logEnd = ends[at]?.offset ?? cursor.logEnd
+      cursor.logEndAt = cluster.world.now()
     }
   }
   return knownLag(owners)

@@ -23,7 +23,7 @@ export type OffsetSource =
   | { readonly progress: GroupProgress }
   | { readonly group: string; readonly offsets: readonly NewOffset[] }
 
-const TRANSACTION_OFFSETS: argument.Kind = {
+const TRANSACTION_OFFSETS: argument.Validator = {
   expected: 'a group consumer, or { group, offsets }',
   fits: (value) => typeof value === 'object' && value !== null && ('progress' in value || 'group' in value),
   parts: (value, at) => {
@@ -98,8 +98,8 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
 
   commitOffsets(from: OffsetSource): void {
     check('transaction.commitOffsets', TRANSACTION_OFFSETS, from)
-    if (this.isSealed) throw hasEnded()
-    this.consumers.add('progress' in from ? from.progress : progressOf(from))
+    if (this.isSealed) throw endedError()
+    this.consumers.add('progress' in from ? from.progress : toGroupProgress(from))
   }
 
   fail(error: Error): void {
@@ -121,7 +121,7 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   /** The returned promise is the tracked one, so the application may ignore it. */
   private follow<T>(send: () => Promise<T>): Promise<T> {
     const failure = this.isOpen ? null : this.failure
-    if (failure === null && this.isSealed) return Promise.reject(hasEnded())
+    if (failure === null && this.isSealed) return Promise.reject(endedError())
     const sent = failure === null ? send() : Promise.reject(failure)
     sent.catch((error: Error) => this.fail(error))
     return sent
@@ -130,7 +130,7 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
 
 const NO_MEMBER = { memberId: '', epoch: -1, instanceId: null }
 
-function progressOf({
+function toGroupProgress({
   group,
   offsets,
 }: {
@@ -146,7 +146,7 @@ function progressOf({
   }
 }
 
-function hasEnded(): MillraceError {
+function endedError(): MillraceError {
   return new MillraceError('REQUEST_REFUSED', 'The transaction is no longer open.', {
     fix: 'Await everything that uses the transaction before its function returns.',
   })

@@ -8,16 +8,17 @@ import {
   ProduceApi,
   TxnOffsetCommitApi,
 } from '@millrace/protocol'
+import { withMaxVersion } from '../../cluster/api-versions.ts'
 import { checkResponse, responseError } from '../../cluster/check-response.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { type Committer, type NewOffset, offsetsByTopic } from '../../cluster/committed-offsets.ts'
+import { type ConsumerGroupMetadata, type NewOffset, offsetsByTopic } from '../../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
-import { type Connection, upTo } from '../../cluster/connection.ts'
+import type { Connection } from '../../cluster/connection.ts'
 import { Coordinators } from '../../cluster/coordinators.ts'
 import { isRetriableCode } from '../../error-reactions.ts'
 import { KafkaError, TimeoutError } from '../../errors.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
-import { byTopic, nameOf, type TopicPartition } from '../../records/topic-partition.ts'
+import { byTopic, partitionName, type TopicPartition } from '../../records/topic-partition.ts'
 import type { RetryPolicy } from '../../retry.ts'
 import { DENIAL_CODES } from '../../security/authorization-error.ts'
 import type { ProducerIds } from '../idempotence.ts'
@@ -42,11 +43,11 @@ const PRESENT: TransactionProtocol = {
 /** A broker infers the client's transaction protocol from the request versions. */
 const OLD: TransactionProtocol = {
   raisesEpoch: false,
-  produce: upTo(11, ProduceApi),
-  endTxn: upTo(4, EndTxnApi),
-  txnOffsetCommit: upTo(4, TxnOffsetCommitApi),
+  produce: withMaxVersion(11, ProduceApi),
+  endTxn: withMaxVersion(4, EndTxnApi),
+  txnOffsetCommit: withMaxVersion(4, TxnOffsetCommitApi),
 }
-const AddPartitionsApi = upTo(3, AddPartitionsToTxnApi)
+const AddPartitionsApi = withMaxVersion(3, AddPartitionsToTxnApi)
 
 const NO_PRODUCER: ProducerEpoch = { producerId: -1, producerEpoch: -1 }
 /** The coordinator takes a few milliseconds to complete the previous transaction. */
@@ -64,7 +65,7 @@ const NOT_OPEN: ReadonlySet<number> = new Set([
 /** Errors of an offset commit with a stale member epoch. */
 const STALE: ReadonlySet<number> = new Set([ErrorCode.ILLEGAL_GENERATION, ErrorCode.STALE_MEMBER_EPOCH])
 
-export interface TransactionalIdContext {
+export interface TransactionalIdDeps {
   readonly cluster: Cluster
   readonly transactionalId: string
   readonly timeoutMs: number
@@ -78,7 +79,7 @@ export interface TransactionOffsets {
   /** Read for each attempt, because partitions may have gone to other members meanwhile. */
   readonly offsets: readonly NewOffset[]
   /** The member that commits them now. Throws if some of the partitions were revoked. */
-  readonly member: () => Committer
+  readonly member: () => ConsumerGroupMetadata
   /** Called when the coordinator has the offsets. If it rejects, the transaction is aborted. */
   readonly confirm?: () => Promise<void>
 }
@@ -90,7 +91,7 @@ export interface TransactionOffsets {
 export class TransactionalId implements ProducerIds {
   readonly transactionalId: string
   readonly state = new TransactionState()
-  private readonly place: TransactionalIdContext
+  private readonly deps: TransactionalIdDeps
   private readonly pool: ConnectionPool
   private readonly coordinators: Coordinators
   private readonly groups: Coordinators
@@ -99,15 +100,15 @@ export class TransactionalId implements ProducerIds {
   /** Partitions and groups that were added to the open transaction. */
   private readonly added = new Set<string>()
   /** Requests that must complete before the transaction ends. */
-  private readonly asked = new Set<Promise<void>>()
+  private readonly requested = new Set<Promise<void>>()
   private readonly first: Promise<unknown>
 
-  constructor(place: TransactionalIdContext) {
-    this.place = place
-    this.transactionalId = place.transactionalId
-    this.pool = new ConnectionPool(place.cluster.options)
-    this.coordinators = new Coordinators(place.cluster, this.pool, { kind: 'transactional id', operation: 'write' })
-    this.groups = new Coordinators(place.cluster, this.pool)
+  constructor(deps: TransactionalIdDeps) {
+    this.deps = deps
+    this.transactionalId = deps.transactionalId
+    this.pool = new ConnectionPool(deps.cluster.options)
+    this.coordinators = new Coordinators(deps.cluster, this.pool, { kind: 'transactional id', operation: 'write' })
+    this.groups = new Coordinators(deps.cluster, this.pool)
     // Immediately, because an open transaction of an earlier instance blocks consumers. `acquireEpoch` retries it after an error.
     this.first = this.init().catch(() => undefined)
   }
@@ -144,8 +145,8 @@ export class TransactionalId implements ProducerIds {
   /** Commits offsets of a group together with the transaction. */
   commitOffsets(committed: TransactionOffsets): Promise<void> {
     this.state.count('writes')
-    const asking = this.sendOffsets(committed).finally(() => this.asked.delete(asking))
-    this.asked.add(asking)
+    const asking = this.sendOffsets(committed).finally(() => this.requested.delete(asking))
+    this.requested.add(asking)
     return asking
   }
 
@@ -165,7 +166,7 @@ export class TransactionalId implements ProducerIds {
 
   /** The error for a transaction that the cluster aborted on its own. */
   timedOut(cause?: unknown): TimeoutError {
-    const { timeoutMs } = this.place
+    const { timeoutMs } = this.deps
     const why = `the cluster has aborted the transaction, which was open for longer than transactionTimeoutMs (${timeoutMs} ms)`
     return Object.assign(new TimeoutError(`${this.name}: ${why}`), { cause })
   }
@@ -178,18 +179,21 @@ export class TransactionalId implements ProducerIds {
     return `transactionalId ${this.transactionalId}`
   }
 
-  private rules(timeoutMs = this.place.cluster.options.retryTimeoutMs): RetryPolicy {
-    return { ...this.place.cluster.retryPolicy(this.place.signal), backoffMs: FIRST_BACKOFF_MS, timeoutMs }
+  private retryPolicy(timeoutMs = this.deps.cluster.options.retryTimeoutMs): RetryPolicy {
+    return { ...this.deps.cluster.retryPolicy(this.deps.signal), backoffMs: FIRST_BACKOFF_MS, timeoutMs }
   }
 
-  private ask<T>(query: (connection: Connection) => Promise<T>, rules = this.rules()): Promise<T> {
-    return this.coordinators.askOne(this.transactionalId, query, rules)
+  private sendToCoordinator<T>(
+    query: (connection: Connection) => Promise<T>,
+    retryPolicy = this.retryPolicy(),
+  ): Promise<T> {
+    return this.coordinators.queryOne(this.transactionalId, query, retryPolicy)
   }
 
   /** Resolves with false if the cluster had aborted the transaction. */
   private async commit(): Promise<boolean> {
     const { state } = this
-    const response = await this.askToEnd(true)
+    const response = await this.sendEndTxn(true)
     const { errorCode } = response
     if (errorCode === ErrorCode.NONE) {
       this.ended(response)
@@ -206,8 +210,8 @@ export class TransactionalId implements ProducerIds {
   }
 
   private async abort(): Promise<void> {
-    await Promise.allSettled(this.asked)
-    const response = await this.askToEnd(false)
+    await Promise.allSettled(this.requested)
+    const response = await this.sendEndTxn(false)
     const { errorCode } = response
     this.ended(response)
     if (errorCode !== ErrorCode.NONE && !NOT_OPEN.has(errorCode)) throw responseError(response, this.name)
@@ -223,8 +227,8 @@ export class TransactionalId implements ProducerIds {
 
   /** Gets a new epoch. The first one fences all producers that had the transactional id before. */
   private async init(): Promise<void> {
-    const { transactionalId, timeoutMs: transactionTimeoutMs } = this.place
-    const response = await this.ask(async (connection) => {
+    const { transactionalId, timeoutMs: transactionTimeoutMs } = this.deps
+    const response = await this.sendToCoordinator(async (connection) => {
       const found = await connection.send(InitProducerIdApi, {
         transactionalId,
         transactionTimeoutMs,
@@ -244,12 +248,12 @@ export class TransactionalId implements ProducerIds {
     return new KafkaError(ErrorCode.PRODUCER_FENCED, this.name, why)
   }
 
-  private askToEnd(committed: boolean): Promise<EndTxnResponse> {
+  private sendEndTxn(committed: boolean): Promise<EndTxnResponse> {
     const { transactionalId, protocol, producer } = this
-    const { retryTimeoutMs } = this.place.cluster.options
+    const { retryTimeoutMs } = this.deps.cluster.options
     // After the transaction timeout the cluster decides on its own.
-    const timeoutMs = committed ? Math.max(retryTimeoutMs, this.place.timeoutMs) : retryTimeoutMs
-    return this.ask(async (connection) => {
+    const timeoutMs = committed ? Math.max(retryTimeoutMs, this.deps.timeoutMs) : retryTimeoutMs
+    return this.sendToCoordinator(async (connection) => {
       if (committed) this.state.count('commits')
       const response = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
       // It may have been executed, which only a retry can reveal.
@@ -257,11 +261,11 @@ export class TransactionalId implements ProducerIds {
         throw Object.assign(new KafkaError(response.errorCode, this.name), { retriable: true })
       if (isRetriableCode(response.errorCode)) checkResponse(response, this.name)
       return response
-    }, this.rules(timeoutMs))
+    }, this.retryPolicy(timeoutMs))
   }
 
   private async addPartitions(partitions: readonly TopicPartition[]): Promise<void> {
-    const missing = partitions.filter((one) => !this.added.has(nameOf(one)))
+    const missing = partitions.filter((one) => !this.added.has(partitionName(one)))
     if (missing.length === 0) return
     const request = {
       transactions: [],
@@ -270,7 +274,7 @@ export class TransactionalId implements ProducerIds {
       v3AndBelowProducerEpoch: this.producer.producerEpoch,
       v3AndBelowTopics: byTopic(missing).map(([name, own]) => ({ name, partitions: own.map((one) => one.partition) })),
     }
-    await this.ask(async (connection) => {
+    await this.sendToCoordinator(async (connection) => {
       const { resultsByTopicV3AndBelow: topics } = await connection.send(AddPartitionsApi, request)
       const errors = topics.flatMap(({ name, resultsByPartition }) =>
         resultsByPartition.map((one) => ({ ...one, name, errorCode: one.partitionErrorCode })),
@@ -279,7 +283,7 @@ export class TransactionalId implements ProducerIds {
       const failed = errors.filter(({ errorCode }) => errorCode !== ErrorCode.OPERATION_NOT_ATTEMPTED)
       for (const one of failed) checkResponse(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
     })
-    for (const one of missing) this.added.add(nameOf(one))
+    for (const one of missing) this.added.add(partitionName(one))
   }
 
   private async sendOffsets(committed: TransactionOffsets): Promise<void> {
@@ -287,11 +291,11 @@ export class TransactionalId implements ProducerIds {
     const { transactionalId, producer, protocol } = this
     const what = `${this.name}: offsets of group ${group}`
     if (!protocol.raisesEpoch)
-      await this.ask(async (connection) => {
+      await this.sendToCoordinator(async (connection) => {
         const request = { transactionalId, ...producer, groupId: group }
         checkResponse(await connection.send(AddOffsetsToTxnApi, request), what)
       })
-    await this.groups.askOne(
+    await this.groups.queryOne(
       group,
       async (connection) => {
         const { memberId, epoch, instanceId } = member()
@@ -312,7 +316,7 @@ export class TransactionalId implements ProducerIds {
           throw STALE.has(errorCode) && member().epoch > epoch ? Object.assign(error, { retriable: true }) : error
         }
       },
-      this.rules(),
+      this.retryPolicy(),
     )
     await committed.confirm?.()
   }

@@ -8,7 +8,7 @@ import { type ClientWorld, sleep } from '../../world.ts'
 import { type GroupProgress, OpenTransaction, type Transaction, type TransactionRecords } from './transaction.ts'
 import type { TransactionalId } from './transactional-id.ts'
 
-const { objectOf, optional, wholeFrom } = argument
+const { objectOf, optional, integerAtLeast } = argument
 
 /** Options of `producer.transaction`. */
 export interface TransactionOptions {
@@ -20,11 +20,11 @@ export interface TransactionOptions {
 
 export const TRANSACTION_OPTIONS = objectOf<TransactionOptions>('an options object', {
   signal: optional(abortSignal),
-  retries: optional(wholeFrom(0)),
+  retries: optional(integerAtLeast(0)),
 })
 
 /** What the transactions of a producer need from it. */
-export interface TransactionParts<K, V> {
+export interface TransactionDeps<K, V> {
   readonly world: ClientWorld
   readonly id: TransactionalId
   readonly records: TransactionRecords<K, V>
@@ -55,7 +55,7 @@ type Work<K, V, T> = (transaction: Transaction<K, V>) => T | Promise<T>
 
 /** Runs the transactions of a producer sequentially. */
 export class Transactions<K, V> {
-  private readonly parts: TransactionParts<K, V>
+  private readonly deps: TransactionDeps<K, V>
   /** Resolves when the last transaction has completed. */
   private last: Promise<void> = Promise.resolve()
   private readonly inside = new AsyncLocalStorage<OpenTransaction<K, V>>()
@@ -64,8 +64,8 @@ export class Transactions<K, V> {
   /** Consumers whose offsets may be committed, because the coordinator has not responded. */
   private undecided: readonly GroupProgress[] = []
 
-  constructor(parts: TransactionParts<K, V>) {
-    this.parts = parts
+  constructor(deps: TransactionDeps<K, V>) {
+    this.deps = deps
   }
 
   /** See `producer.transaction`. */
@@ -79,7 +79,7 @@ export class Transactions<K, V> {
     this.last = before.then(() => promise)
     try {
       await unlessAborted(before, signal)
-      return await this.repeat(work, retries, signal)
+      return await this.runWithRetries(work, retries, signal)
     } finally {
       resolve()
     }
@@ -90,11 +90,13 @@ export class Transactions<K, V> {
     this.closed = true
     this.current?.break(new ClosedError('the producer was closed during the transaction'))
     await this.last
-    this.parts.id.close()
+    this.deps.id.close()
+    // Node 22 keeps every enabled storage, and updates each of them for every promise of the process.
+    this.inside.disable()
   }
 
-  private async repeat<T>(work: Work<K, V, T>, retries: number, signal: AbortSignal | undefined): Promise<T> {
-    const { world } = this.parts
+  private async runWithRetries<T>(work: Work<K, V, T>, retries: number, signal: AbortSignal | undefined): Promise<T> {
+    const { world } = this.deps
     const consumers = new Set<GroupProgress>()
     for (let tries = 0; ; tries++) {
       try {
@@ -102,7 +104,7 @@ export class Transactions<K, V> {
       } catch (error) {
         const isFinal = !isRetriable(error) || isAccessError(error) || isUndecided(error)
         if (tries >= retries || isFinal || this.closed || signal?.aborted === true) {
-          if (isUndecided(error) && this.parts.id.state.isUndecided) this.undecided = [...consumers]
+          if (isUndecided(error) && this.deps.id.state.isUndecided) this.undecided = [...consumers]
           else for (const consumer of consumers) consumer.aborted()
           throw error
         }
@@ -118,10 +120,10 @@ export class Transactions<K, V> {
     signal: AbortSignal | undefined,
   ): Promise<T> {
     if (this.closed) throw new ClosedError('the producer was closed')
-    const { id, records } = this.parts
-    this.settle(await id.end())
+    const { id, records } = this.deps
+    this.notifyOutcome(await id.end())
     await id.acquireEpoch()
-    this.parts.begin()
+    this.deps.begin()
     const transaction = new OpenTransaction(id.state, records)
     const stop = (): void => transaction.break(new AbortError('the transaction', signal as AbortSignal))
     this.current = transaction
@@ -144,14 +146,14 @@ export class Transactions<K, V> {
   }
 
   /** Notifies the consumers of the previous transaction's outcome, if that was undecided. */
-  private settle(isCommitted: boolean): void {
+  private notifyOutcome(isCommitted: boolean): void {
     const consumers = this.undecided
     this.undecided = []
     if (isCommitted) for (const consumer of consumers) consumer.committed()
     else if (consumers.length > 0) {
       for (const consumer of consumers) consumer.aborted()
       // The records of this transaction are redelivered, too, after those of the previous one.
-      throw Object.assign(this.parts.id.timedOut(), { retriable: false })
+      throw Object.assign(this.deps.id.timedOut(), { retriable: false })
     }
   }
 
@@ -161,22 +163,22 @@ export class Transactions<K, V> {
     // It may have been aborted long ago: another one can be open now.
     transaction.signal.throwIfAborted()
     // A batch has failed, but its error has not arrived yet, because `sendAll` waits for other records.
-    if (!transaction.isOpen) await this.parts.flush()
+    if (!transaction.isOpen) await this.deps.flush()
     this.checkIntact(transaction)
-    this.parts.id.state.moveTo('flushing')
+    this.deps.id.state.moveTo('flushing')
     const offsets = [...transaction.consumers].map((consumer) => consumer.offsets())
-    const committing = offsets.filter((one) => one.offsets.length > 0).map((one) => this.parts.id.commitOffsets(one))
-    await Promise.all([this.parts.flush(), ...committing])
+    const committing = offsets.filter((one) => one.offsets.length > 0).map((one) => this.deps.id.commitOffsets(one))
+    await Promise.all([this.deps.flush(), ...committing])
     return result
   }
 
   private checkIntact(transaction: OpenTransaction<K, V>): void {
     transaction.signal.throwIfAborted()
-    this.parts.id.checkWritable()
+    this.deps.id.checkWritable()
   }
 
   private async commit(): Promise<void> {
-    const { id } = this.parts
+    const { id } = this.deps
     try {
       if (await id.end()) return
     } catch (error) {
@@ -189,7 +191,7 @@ export class Transactions<K, V> {
 
   /** Resolves with the error to report. An abort that could not be delivered is retried before the next transaction. */
   private async abort(transaction: OpenTransaction<K, V>, thrown: unknown): Promise<unknown> {
-    const { id, discard, flush } = this.parts
+    const { id, discard, flush } = this.deps
     transaction.fail(thrown as Error)
     discard(() => new MillraceError('REQUEST_REFUSED', 'the record was not sent, because its transaction was aborted'))
     await flush()

@@ -77,7 +77,7 @@ describe('a record whose handler fails', () => {
     expect(at.group.committed.get(`${TOPIC}/0`)).toBe(3)
   })
 
-  it('is told the number of the attempt', async () => {
+  it('receives the number of the attempt', async () => {
     await using at = await scene()
     fill(at.cluster, ['a1', 'a2'])
     const attempts: unknown[] = []

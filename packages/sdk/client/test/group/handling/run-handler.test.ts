@@ -42,8 +42,8 @@ describe('a handler', () => {
       Array.from({ length: 10_001 }, () => 'slow'),
     )
     ScriptedGroup.on(cluster)
-    const rules = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 20 }
-    const consumer = cluster.client().consumer(rules)
+    const settings = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 20 }
+    const consumer = cluster.client().consumer(settings)
     const begun = Promise.withResolvers<void>()
     const other = Promise.withResolvers<string | null>()
     const mayEnd = Promise.withResolvers<void>()
@@ -95,7 +95,7 @@ describe('a handler', () => {
     const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], value })
     const seen: unknown[] = []
     await consumer.run((_, { attempt }) => {
-      seen.push([attempt, consumer.doubt])
+      seen.push([attempt, consumer.membershipConfirmed()])
       void consumer.close()
     })
     expect(seen).toEqual([[1, null]])

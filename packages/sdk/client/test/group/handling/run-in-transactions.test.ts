@@ -248,7 +248,7 @@ describe('an aborted transaction', () => {
     expect(seen).toEqual(['old 2', 'new 0'])
   })
 
-  it("leaves the place where a group with 'latest' began, so that its records come after a restart", async () => {
+  it("leaves the offset where a group with 'latest' began, so that its records come after a restart", async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'old')
     const group = ScriptedGroup.on(cluster)
@@ -307,13 +307,13 @@ it('stops asking for the outcome of a commit at the deadline of the close', asyn
   await using cluster = await FakeCluster.with(TOPIC)
   cluster.write(TOPIC, 0, 'a')
   ScriptedGroup.on(cluster)
-  const [asked, released] = [Promise.withResolvers<void>(), Promise.withResolvers<'close'>()]
+  const [requested, released] = [Promise.withResolvers<void>(), Promise.withResolvers<'close'>()]
   cluster.script(EndTxnApi, () => {
     cluster.time.skip(3_000)
     return 'close'
   })
   cluster.script(EndTxnApi, () => {
-    asked.resolve()
+    requested.resolve()
     return released.promise
   })
   coordinateTransactions(cluster)
@@ -321,7 +321,7 @@ it('stops asking for the outcome of a commit at the deadline of the close', asyn
   const consumer = client.consumer(MEMBER)
   const producer = client.producer({ ...PRODUCER, transactionTimeoutMs: 2_000 })
   const running = consumer.runInTransactions(producer, () => undefined).catch((error: unknown) => error)
-  await asked.promise
+  await requested.promise
   await consumer.close({ timeoutMs: 0 })
   const outcome = await Promise.race([running, nextTurn('still running')])
   released.resolve('close')

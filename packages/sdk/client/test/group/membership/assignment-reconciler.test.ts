@@ -8,17 +8,21 @@ describe('an assignment', () => {
   it('counts also when it arrives at the moment at which the one before is done', async () => {
     let isNew = true
     const reconciler: AssignmentReconciler = new AssignmentReconciler({
-      reading: { start: async () => undefined, stop: async () => undefined, drop: () => undefined },
+      listener: {
+        onPartitionsAssigned: async () => undefined,
+        onPartitionsRevoked: async () => undefined,
+        onPartitionsLost: () => undefined,
+      },
       signal: new AbortController().signal,
       onRebalance: () => undefined,
-      changed: (isSettled) => {
+      onStep: (step) => {
         // As when the answers to OffsetFetch and to a heartbeat come in one packet.
-        if (isSettled && isNew) queueMicrotask(() => reconciler.assign([FIRST, SECOND]))
-        if (isSettled) isNew = false
+        if (step === 'reconciled' && isNew) queueMicrotask(() => reconciler.setTarget([FIRST, SECOND]))
+        if (step === 'reconciled') isNew = false
       },
       fail: () => undefined,
     })
-    reconciler.assign([FIRST])
+    reconciler.setTarget([FIRST])
     await expect.poll(() => reconciler.owned).toEqual([FIRST, SECOND])
   })
 })

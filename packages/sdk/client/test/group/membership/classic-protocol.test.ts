@@ -14,7 +14,7 @@ import {
   encodeAssignment,
   encodeSubscription,
 } from '../../../src/group/membership/subscription-messages.ts'
-import { type ClientOptions, type GroupConsumer, text } from '../../../src/index.ts'
+import { type Assignor, type ClientOptions, type GroupConsumer, text } from '../../../src/index.ts'
 import type { RebalanceEvent } from '../../../src/telemetry/telemetry.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { within } from '../../promises.ts'
@@ -89,7 +89,7 @@ describe('a member of a classic group', () => {
     cluster.time.hurry()
     await within(1_000, consumer.close())
     await running
-    // The group has never heard of it.
+    // The group has never seen it.
     expect(cluster.count(LeaveGroupApi)).toBe(0)
   })
 
@@ -137,7 +137,34 @@ describe('a member of a classic group', () => {
   })
 })
 
-/** What a broker says that has not heard of a topic yet, or not of its last partition. */
+it('a leader assigns again when a topic returns that its custom assignor found missing', async () => {
+  await using cluster = await FakeCluster.with(TOPIC, 2)
+  const group = ClassicGroup.on(cluster)
+  const missing = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
+  const counts: number[] = []
+  cluster.alterTopics(() => (group.generation === 2 && counts.length === 1 ? missing : {}), Number.POSITIVE_INFINITY)
+  const client = cluster.client()
+  const assignor: Assignor = {
+    name: 'by-metadata',
+    assign({ members }) {
+      const all = client.cachedMetadata(TOPIC)?.partitions.map(({ partition }) => ({ topic: TOPIC, partition })) ?? []
+      counts.push(all.length)
+      return new Map(members.map(({ memberId }) => [memberId, all]))
+    },
+  }
+  await using consumer = client.consumer({
+    group: 'billing',
+    topics: [TOPIC],
+    sessionTimeoutMs: SESSION_MS,
+    assignor: [assignor],
+  })
+  void consumer.run(() => undefined)
+  await expect.poll(() => consumer.assignment).toHaveLength(2)
+  group.isRebalancing = true
+  await expect.poll(() => counts).toEqual([2, 0, 2])
+})
+
+/** What a broker says that does not know of a topic yet, or not of its last partition. */
 const BEHIND: readonly [string, (topic: MetadataTopic) => Partial<MetadataTopic>][] = [
   ['a topic', () => ({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] })],
   ['a new partition', ({ partitions }) => ({ partitions: partitions.slice(0, -1) })],
@@ -156,8 +183,8 @@ describe.each(BEHIND)('the leader of a classic group whose broker does not know 
     await expect.poll(() => consumer.assignment).toHaveLength(2)
     const { generation } = group
     isBehind = true
-    const asked = cluster.count(MetadataApi)
-    await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(asked + 5)
+    const requested = cluster.count(MetadataApi)
+    await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(requested + 5)
     isBehind = false
     const beats = cluster.count(HeartbeatApi)
     await expect.poll(() => cluster.count(HeartbeatApi)).toBeGreaterThan(beats + 2)
@@ -201,7 +228,7 @@ describe('the leader of a classic group', () => {
       await expect.poll(() => group.assigned.size).toBe(2)
       const given = (id: string): number[] =>
         decodeAssignment(group.assigned.get(id) as Uint8Array).partitions.map((one) => one.partition)
-      // A broker may not have heard of it yet, so its member keeps it for a moment.
+      // A broker may not know of it yet, so its member keeps it for a moment.
       expect(given('other')).toEqual([partition])
       expect(given('only')).toEqual([0, 1])
       await consumer.close()

@@ -38,7 +38,7 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     await running
   })
 
-  it('reads what it knows while a broker has not heard of another topic', async () => {
+  it('reads what it knows while a broker does not know of another topic', async () => {
     await using cluster = await FakeCluster.start()
     for (const topic of ['orders', 'returns']) {
       cluster.topic(topic)
@@ -82,8 +82,8 @@ describe('a member of a group in which the coordinator assigns the partitions', 
         .at(-1)
     await expect.poll(last).toBe(2)
     cluster.topics.delete('returns')
-    const asked = cluster.count(MetadataApi)
-    await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(asked + 2)
+    const requested = cluster.count(MetadataApi)
+    await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(requested + 2)
     handled.resolve()
     await expect.poll(() => consumer.assignment).toHaveLength(2)
     await consumer.close()

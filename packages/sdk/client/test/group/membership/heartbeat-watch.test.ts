@@ -6,7 +6,7 @@ import { HeartbeatWatch } from '../../../src/group/membership/heartbeat-watch.ts
 import { PROCESS } from '../../../src/process-world.ts'
 
 const SESSION_MS = 1_000
-const LOOK_MS = SESSION_MS / 20
+const CHECK_INTERVAL_MS = SESSION_MS / 20
 
 const closing: (() => void)[] = []
 afterEach(() => closing.splice(0).forEach((close) => close()))
@@ -42,12 +42,12 @@ describe('the watch over the heartbeats of a member', () => {
     const { watch, seen, clock } = watched()
     watch.confirmed(0)
     clock.nowMs = 600
-    await sleep(3 * LOOK_MS)
+    await sleep(3 * CHECK_INTERVAL_MS)
     expect(seen.expired).toBe(0)
     clock.nowMs = 601
     await expect.poll(() => seen.expired).toBe(1)
     clock.nowMs = 5_000
-    await sleep(3 * LOOK_MS)
+    await sleep(3 * CHECK_INTERVAL_MS)
     expect(seen.expired).toBe(1)
   })
 
@@ -66,7 +66,7 @@ describe('the watch over the heartbeats of a member', () => {
   it('ends the member also when the clock was set back', () => {
     const { watch, seen, clock } = watched()
     clock.nowMs = 3_600_000
-    watch.confirmed(watch.look())
+    watch.confirmed(watch.now())
     clock.nowMs = 0
     watch.check()
     expect(seen.expired).toBe(0)
@@ -84,8 +84,8 @@ describe('the watch over the heartbeats of a member', () => {
     await turn()
     far.write('an answer')
     clock.nowMs = 700
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3 * LOOK_MS)
-    await sleep(3 * LOOK_MS)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3 * CHECK_INTERVAL_MS)
+    await sleep(3 * CHECK_INTERVAL_MS)
     expect(seen.expired).toBe(0)
   })
 
@@ -99,7 +99,7 @@ describe('the watch over the heartbeats of a member', () => {
     await turn()
     far.write('more work')
     clock.nowMs = SESSION_MS
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3 * LOOK_MS)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3 * CHECK_INTERVAL_MS)
     await expect.poll(() => near.bytesRead).toBeGreaterThan(0)
     expect(expiredBefore).toBe(1)
   })
@@ -112,7 +112,7 @@ describe('the watch over the heartbeats of a member', () => {
       return answer.promise
     })
     await expect.poll(() => sent).toBe(5)
-    await sleep(3 * LOOK_MS)
+    await sleep(3 * CHECK_INTERVAL_MS)
     expect(sent).toBe(5)
     answer.reject(new Error('the coordinator is gone'))
     await expect.poll(() => sent).toBeGreaterThan(5)

@@ -16,7 +16,7 @@ const MEMBER = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 5, s
 /** A session with a clock that the test moves. */
 class Scene {
   wallMs = 1_000_000
-  closesInDoubt = 0
+  unconfirmedCloses = 0
   readonly closing = new AbortController()
   readonly session: Session
   /** Runs the periodic timer of the session. */
@@ -27,73 +27,77 @@ class Scene {
       this.tick = run
       return PROCESS.every(ms, () => undefined)
     }
-    this.session = new Session(this.closing.signal, { wallMs: () => this.wallMs, every }, () => this.closesInDoubt++)
+    this.session = new Session(
+      this.closing.signal,
+      { wallMs: () => this.wallMs, every },
+      () => this.unconfirmedCloses++,
+    )
     onTestFinished(() => this.closing.abort())
   }
 
-  get doubt(): Promise<void> | null {
-    return this.session.doubtAt(this.wallMs)
+  get confirmation(): Promise<void> | null {
+    return this.session.awaitConfirmation(this.wallMs)
   }
 
   /** The coordinator answers a request at once. */
   confirm(): this {
-    this.session.confirmed(this.session.look(), LENGTH_MS)
+    this.session.confirmed(this.session.now(), LENGTH_MS)
     return this
   }
 }
 
 describe('a session', () => {
-  it('is not in doubt before the first answer', () => {
+  it('needs no confirmation before the first response', () => {
     const at = new Scene()
     at.wallMs += 100 * LENGTH_MS
-    expect(at.doubt).toBeNull()
+    expect(at.confirmation).toBeNull()
   })
 
   it('counts from the time at which the answered request was sent', () => {
     const at = new Scene()
-    const sentMs = at.session.look()
+    const sentMs = at.session.now()
     at.wallMs += LENGTH_MS
     at.session.confirmed(sentMs, LENGTH_MS)
-    expect(at.doubt).toBeNull()
+    expect(at.confirmation).toBeNull()
     at.wallMs++
-    expect(at.doubt).not.toBeNull()
+    expect(at.confirmation).not.toBeNull()
   })
 
   it('is certain again after the answer to a recent request, not to an old one', async () => {
     const at = new Scene().confirm()
     at.wallMs++
-    const earlierMs = at.session.look()
+    const earlierMs = at.session.now()
     at.wallMs += 2 * LENGTH_MS
-    const { doubt } = at
+    const { confirmation } = at
     at.session.confirmed(earlierMs, LENGTH_MS)
-    expect(at.doubt).toBe(doubt)
+    expect(at.confirmation).toBe(confirmation)
     at.confirm()
-    await expect(doubt).resolves.toBeUndefined()
-    expect(at.doubt).toBeNull()
+    await expect(confirmation).resolves.toBeUndefined()
+    expect(at.confirmation).toBeNull()
   })
 
   it('does not last longer because the clock is set back, also while a request is under way', () => {
     const at = new Scene().confirm()
-    const sentMs = at.session.look()
+    const sentMs = at.session.now()
     at.wallMs -= 100_000
     at.tick()
-    expect(at.doubt).toBeNull()
+    expect(at.confirmation).toBeNull()
     at.wallMs += LENGTH_MS + 1
-    expect(at.doubt).not.toBeNull()
+    expect(at.confirmation).not.toBeNull()
     at.session.confirmed(sentMs, LENGTH_MS)
     at.wallMs += LENGTH_MS + 1
-    expect(at.doubt).not.toBeNull()
+    expect(at.confirmation).not.toBeNull()
   })
 
-  it('ends the wait when its consumer closes, and reports the doubt', async () => {
+  it('ends the wait when its consumer closes, and reports the unconfirmed session', async () => {
     const certain = new Scene().confirm()
     const over = new Scene().confirm()
     over.wallMs += 2 * LENGTH_MS
-    const { doubt } = over
+    const { confirmation } = over
     for (const { closing } of [certain, over]) closing.abort()
-    await expect(doubt).resolves.toBeUndefined()
-    expect(over.doubt).toBeNull()
-    expect([certain.closesInDoubt, over.closesInDoubt]).toEqual([0, 1])
+    await expect(confirmation).resolves.toBeUndefined()
+    expect(over.confirmation).toBeNull()
+    expect([certain.unconfirmedCloses, over.unconfirmedCloses]).toEqual([0, 1])
   })
 })
 
@@ -120,7 +124,8 @@ describe('a member', () => {
       const fetches = cluster.count(FetchApi)
       await expect.poll(() => cluster.count(FetchApi)).toBeGreaterThan(fetches + 2)
       expect(seen).toEqual(['before'])
-      expect(consumer.doubt).not.toBeNull()
+      expect(consumer.membershipConfirmed()).not.toBeNull()
+      expect(consumer.doubt, 'the deprecated alias').toBe(consumer.membershipConfirmed())
       isCut = false
       await expect.poll(() => seen).toEqual(['before', 'after'])
       await consumer.close()

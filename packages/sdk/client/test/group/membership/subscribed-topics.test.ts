@@ -5,7 +5,7 @@ import { SubscribedTopics } from '../../../src/group/membership/subscribed-topic
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../scripted-group.ts'
 
-/** What the members have told the group so far. */
+/** What the members have sent to the group so far. */
 function subscriptionsOf(cluster: FakeCluster): readonly string[] {
   return cluster.seen.flatMap(({ request }) => {
     const { subscribedTopicNames = null } = request as Partial<ConsumerGroupHeartbeatRequest>

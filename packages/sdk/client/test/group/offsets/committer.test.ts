@@ -63,7 +63,7 @@ describe('a commit of offsets that the program has kept', () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c', 'd')
     const group = ScriptedGroup.on(cluster)
-    const place = { topic: TOPIC, partition: 0 }
+    const topicPartition = { topic: TOPIC, partition: 0 }
     const name = `${TOPIC}/0`
     group.committed.set(name, 2)
     const reasons: string[] = []
@@ -80,17 +80,17 @@ describe('a commit of offsets that the program has kept', () => {
     const running = consumer.run(() => undefined)
     await expect.poll(() => reasons).toEqual(['rebalance'])
     // Kafka lets a member commit any offset of its partitions.
-    await consumer.commit([{ ...place, offset: 1 }])
+    await consumer.commit([{ ...topicPartition, offset: 1 }])
     expect(group.committed.get(name)).toBe(1)
     group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
     await expect.poll(() => reasons).toEqual(['rebalance', 'fenced', 'rebalance'])
-    await consumer.commit([{ ...place, offset: 2 }])
+    await consumer.commit([{ ...topicPartition, offset: 2 }])
     expect(group.committed.get(name)).toBe(3)
-    await consumer.commit([{ ...place, offset: 4 }])
-    await consumer.commit([{ ...place, offset: 3 }])
+    await consumer.commit([{ ...topicPartition, offset: 4 }])
+    await consumer.commit([{ ...topicPartition, offset: 3 }])
     expect(group.committed.get(name)).toBe(3)
-    await consumer.seek(place, { offset: 2 })
-    await consumer.commit([{ ...place, offset: 2 }])
+    await consumer.seek(topicPartition, { offset: 2 })
+    await consumer.commit([{ ...topicPartition, offset: 2 }])
     expect(group.committed.get(name)).toBe(2)
     await consumer.close()
     await running
@@ -111,17 +111,17 @@ describe('a commit whose answer is missing', () => {
       Number.POSITIVE_INFINITY,
     )
     const group = ScriptedGroup.on(cluster)
-    const place = { topic: TOPIC, partition: 0 }
+    const topicPartition = { topic: TOPIC, partition: 0 }
     const consumer = cluster
       .client({ retryTimeoutMs: 100 })
       .consumer({ group: 'billing', topics: [TOPIC], commit: 'manual', value: text })
     for await (const { value } of consumer) {
-      await consumer.commit([{ ...place, offset: 1 }])
+      await consumer.commit([{ ...topicPartition, offset: 1 }])
       if (value === 'a') continue
       isLost = true
-      await expect(consumer.commit([{ ...place, offset: 2 }])).rejects.toThrow('closed by the broker')
+      await expect(consumer.commit([{ ...topicPartition, offset: 2 }])).rejects.toThrow('closed by the broker')
       isLost = false
-      await consumer.commit([{ ...place, offset: 1 }])
+      await consumer.commit([{ ...topicPartition, offset: 1 }])
       break
     }
     expect(group.committed.get(`${TOPIC}/0`)).toBe(1)

@@ -72,8 +72,7 @@ function producerOf(cluster: FakeCluster): Producer {
     .producer({ transactionalId: 'x', transactionTimeoutMs: 500, lingerMs: 0 })
 }
 
-const patientProducer = (cluster: FakeCluster): Producer =>
-  cluster.client().producer({ transactionalId: 'x', lingerMs: 0 })
+const newProducer = (cluster: FakeCluster): Producer => cluster.client().producer({ transactionalId: 'x', lingerMs: 0 })
 const refusal = (errorCode: number) => ({ throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 })
 const requests = <Q>(cluster: FakeCluster, api: { readonly name: string }): Q[] =>
   cluster.seen.filter((one) => one.api === api.name).map(({ request }) => request as Q)
@@ -101,8 +100,8 @@ describe('a transaction', () => {
       expect(requests<ProduceRequest>(cluster, ProduceApi).map((one) => one.transactionalId)).toEqual(['x', 'x'])
       expect(ends(cluster)).toEqual(['commit 0', 'commit 1'])
       expect(cluster.count(AddPartitionsToTxnApi)).toBe(version === 2 ? 0 : 2)
-      const asked = requests<InitProducerIdRequest>(cluster, InitProducerIdApi).map((one) => one.producerEpoch)
-      expect(asked).toEqual(version === 2 ? [-1] : [-1, 0])
+      const requested = requests<InitProducerIdRequest>(cluster, InitProducerIdApi).map((one) => one.producerEpoch)
+      expect(requested).toEqual(version === 2 ? [-1] : [-1, 0])
     }
   })
 
@@ -129,16 +128,16 @@ describe('a transaction', () => {
     expect(new Set(ends(cluster))).toEqual(new Set(['commit 0', 'commit 1']))
   })
 
-  it('asks again when the answer to the commit does not tell what has happened', async () => {
+  it('retries when the response to the commit is inconclusive', async () => {
     await using cluster = await coordinating(2)
     first(cluster, () => cluster.script(EndTxnApi, () => refusal(ErrorCode.UNKNOWN_SERVER_ERROR)))
-    await patientProducer(cluster).transaction((tx) => tx.send({ topic: 't', value: 'a' }))
+    await newProducer(cluster).transaction((tx) => tx.send({ topic: 't', value: 'a' }))
     expect(ends(cluster)).toEqual(['commit 0', 'commit 0'])
   })
 
   it.each([true, false])('may be committed when its producer is fenced, if an answer was lost (%s)', async (isLost) => {
     await using cluster = await coordinating(2)
-    const producer = patientProducer(cluster)
+    const producer = newProducer(cluster)
     await producer.transaction(() => undefined)
     for (const api of [EndTxnApi, InitProducerIdApi] as Api[])
       first(cluster, () => cluster.script(api, () => refusal(ErrorCode.PRODUCER_FENCED), ALWAYS))
@@ -151,7 +150,7 @@ describe('a transaction', () => {
 
   it('is aborted when its function fails because a transaction of another producer may be committed', async () => {
     await using cluster = await coordinating(2)
-    const producer = patientProducer(cluster)
+    const producer = newProducer(cluster)
     const failed = producer.transaction(async (tx) => {
       await tx.send({ topic: 't', value: 'a' })
       throw Object.assign(new Error('no answer to the other commit'), { maybeCommitted: true })
@@ -165,41 +164,41 @@ describe('a transaction', () => {
   async function withoutAnswer(cluster: FakeCluster, producer: Producer): Promise<readonly string[]> {
     let isLost = true
     first(cluster, () => cluster.script(EndTxnApi, () => (isLost ? 'close' : 'pass'), ALWAYS))
-    const told: string[] = []
+    const reported: string[] = []
     const progress = {
       offsets: () => ({ group: 'g', offsets: [], member: () => ({ memberId: '', epoch: -1, instanceId: null }) }),
-      committed: () => void told.push('committed'),
-      aborted: () => void told.push('aborted'),
+      committed: () => void reported.push('committed'),
+      aborted: () => void reported.push('aborted'),
     }
     const unclear = producer.transaction((tx) => {
       tx.commitOffsets({ progress })
       return tx.send({ topic: 't', value: 'a' })
     })
     await expect(unclear).rejects.toMatchObject({ maybeCommitted: true, retriable: false })
-    expect(told).toEqual([])
+    expect(reported).toEqual([])
     isLost = false
-    return told
+    return reported
   }
 
-  it('tells its consumers nothing while it may be committed, and then what has become of it', async () => {
+  it('notifies its consumers only once its outcome is known', async () => {
     await using cluster = await coordinating(2)
     const producer = producerOf(cluster)
-    const told = await withoutAnswer(cluster, producer)
+    const reported = await withoutAnswer(cluster, producer)
     await producer.transaction((tx) => tx.send({ topic: 't', value: 'b' }))
-    expect(told).toEqual(['committed'])
+    expect(reported).toEqual(['committed'])
   })
 
-  it('tells its consumers what has become of it also if the next one cannot begin', async () => {
+  it('notifies its consumers of its outcome also if the next one cannot begin', async () => {
     await using cluster = await coordinating(1)
     const producer = producerOf(cluster)
-    const told = await withoutAnswer(cluster, producer)
+    const reported = await withoutAnswer(cluster, producer)
     let isAway = true
     first(cluster, () => cluster.script(InitProducerIdApi, () => (isAway ? 'close' : 'pass'), ALWAYS))
     const next = (): Promise<unknown> => producer.transaction((tx) => tx.send({ topic: 't', value: 'b' }))
     await expect(next()).rejects.toThrow('closed')
     isAway = false
     await next()
-    expect(told).toEqual(['committed'])
+    expect(reported).toEqual(['committed'])
   })
 
   it('is aborted when a record fails, also one that nobody awaits, and runs again only if it may', async () => {
@@ -237,7 +236,7 @@ describe('a transaction', () => {
 
   it('cannot be used during the next one', async () => {
     await using cluster = await coordinating(2)
-    const producer = patientProducer(cluster)
+    const producer = newProducer(cluster)
     const earlier = await producer.transaction((tx) => tx)
     await producer.transaction(async (tx) => {
       await expect(earlier.send({ topic: 't', value: 'late' })).rejects.toThrow('no longer open')
@@ -410,7 +409,7 @@ describe('a transaction with batches that are too large for the topic', () => {
   it('fails with the error of the record that does not fit', async () => {
     await using cluster = await withSizeLimit()
     let sent: Promise<unknown>[] = []
-    const failed = patientProducer(cluster).transaction((tx) => {
+    const failed = newProducer(cluster).transaction((tx) => {
       sent = values.with(20, 'x'.repeat(500)).map((value) => tx.send({ topic: 't', value }))
     })
     await expect(failed).rejects.toMatchObject({ codeName: 'MESSAGE_TOO_LARGE', retriable: false })
@@ -422,9 +421,7 @@ describe('a transaction with batches that are too large for the topic', () => {
     await using cluster = await coordinating(2)
     cluster.script(ProduceApi, () => 'close')
     cluster.script(ProduceApi, ({ request }) => answerAll(request, () => produced(0, ErrorCode.MESSAGE_TOO_LARGE)))
-    const failed = patientProducer(cluster).transaction((tx) =>
-      tx.sendAll(values.map((value) => ({ topic: 't', value }))),
-    )
+    const failed = newProducer(cluster).transaction((tx) => tx.sendAll(values.map((value) => ({ topic: 't', value }))))
     await expect(failed).rejects.toMatchObject({ retriable: true })
     expect(cluster.values('t')).toEqual([])
   })

@@ -11,9 +11,9 @@ import { appOf, INPUTS, type Program, type Result } from './programs.ts'
 
 /** One for each of the two partitions. */
 export const KEYS = ['a', 'd'] as const
-const LOOK_MS = 30
+const POLL_INTERVAL_MS = 30
 /** Only looks count, so a busy machine has as long as it needs. */
-const MAX_LOOKS = 2000
+const MAX_POLLS = 2000
 
 export interface Running {
   readonly worker: Worker
@@ -26,12 +26,12 @@ export class Deployment implements AsyncDisposable {
   running: readonly Running[] = []
   private readonly cluster: TestCluster
   private readonly name: string
-  private readonly folder: string
+  private readonly directory: string
 
-  constructor(cluster: TestCluster, name: string, folder: string) {
+  constructor(cluster: TestCluster, name: string, directory: string) {
     this.cluster = cluster
     this.name = name
-    this.folder = folder
+    this.directory = directory
   }
 
   async create(): Promise<void> {
@@ -55,8 +55,13 @@ export class Deployment implements AsyncDisposable {
     program: Program,
     { disk, dropState }: { readonly disk: number; readonly dropState: readonly string[] },
   ): Promise<Running> {
-    const { cluster, name, folder } = this
-    const options = { stateDir: join(folder, `${disk}`), dropState, sessionTimeout: '5m', commitInterval: 5 } as const
+    const { cluster, name, directory } = this
+    const options = {
+      stateDir: join(directory, `${disk}`),
+      dropState,
+      sessionTimeout: '5m',
+      commitInterval: 5,
+    } as const
     const app = appOf(name, program)
     const worker = quickenHeartbeats(await app.run({ ...(await connectionFor(cluster, app)), log: LOG, ...options }))
     const running: Running = { worker, program, error: null }
@@ -98,11 +103,11 @@ export class Deployment implements AsyncDisposable {
 
   /** Waits until all tasks run and have processed their inputs. Returns the error of a worker that stops instead. */
   async settle(): Promise<Error | null> {
-    for (let looks = 0; looks < MAX_LOOKS; looks++) {
+    for (let polls = 0; polls < MAX_POLLS; polls++) {
       const error = this.running.find((one) => one.error !== null)?.error
       if (error) return error
       if (await this.isSettled()) return null
-      await sleep(LOOK_MS)
+      await sleep(POLL_INTERVAL_MS)
     }
     return new Error(`the tasks do not go on: ${JSON.stringify(this.running.map(({ worker }) => worker.tasks))}`)
   }
@@ -143,12 +148,12 @@ export class Deployment implements AsyncDisposable {
   private async isRead(topics: readonly string[], slack: number, partitions = 2): Promise<boolean> {
     if (topics.length === 0) return true
     const { admin } = this.cluster.client
-    const places = topics.flatMap((topic) =>
+    const topicPartitions = topics.flatMap((topic) =>
       Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
     )
-    const stable = await admin.partitionOffsets(places, 'last-stable')
-    const [ends, committed] = await Promise.all([admin.partitionOffsets(places, 'latest'), this.offsets()])
-    return places.every(({ topic, partition }, at) => {
+    const stable = await admin.partitionOffsets(topicPartitions, 'last-stable')
+    const [ends, committed] = await Promise.all([admin.partitionOffsets(topicPartitions, 'latest'), this.offsets()])
+    return topicPartitions.every(({ topic, partition }, at) => {
       const offset = committed.find((one) => one.topic === topic && one.partition === partition)?.offset ?? 0
       return stable[at] === ends[at] && offset + slack >= (ends[at] ?? Infinity)
     })

@@ -35,16 +35,16 @@ export function clusterForChanges(): Promise<TestCluster> {
 }
 
 export async function lifetimeOf(cluster: TestCluster, seed: number): Promise<Report> {
-  const folder = await mkdtemp(join(tmpdir(), 'millrace-changes-'))
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-changes-'))
   try {
-    await using deployment = new Deployment(cluster, `app${seed}`, folder)
+    await using deployment = new Deployment(cluster, `app${seed}`, directory)
     return await new Lifetime(deployment, new Random(seed)).live()
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
 }
 
-/** Something has happened after which the story cannot go on. */
+/** Something has happened after which the scenario cannot go on. */
 class Fault extends Error {}
 
 class Lifetime {

@@ -87,7 +87,7 @@ export const NAMES = ['p', 'q', 'r', 's', 't']
 /** Draws programs and their next versions. */
 export class Changes {
   private readonly random: Random
-  private lives = 0
+  private incarnations = 0
 
   constructor(random: Random) {
     this.random = random
@@ -116,7 +116,7 @@ export class Changes {
       none: () => program,
       add: () => program.toSpliced(random.int(0, program.length), 0, this.step(program)),
       remove: () => program.filter((one) => one !== step),
-      rename: () => changed({ name: this.freeName(program), life: ++this.lives }),
+      rename: () => changed({ name: this.freeName(program), life: ++this.incarnations }),
       reorder: () => program.toReversed(),
       move: () =>
         changed({ via: random.pick((['direct', 'keyBy', 'repartition'] as const).filter((via) => via !== step.via)) }),
@@ -142,7 +142,7 @@ export class Changes {
     const { random } = this
     return {
       name: this.freeName(others),
-      life: ++this.lives,
+      life: ++this.incarnations,
       kind: random.pick(['total', 'total', 'window', 'window', 'lookup', 'copy']),
       inputs: random.pick(SETS),
       via: random.pick(['direct', 'direct', 'direct', 'keyBy', 'repartition']),

@@ -1,4 +1,4 @@
-// Looks for changes of a program after which results are silently wrong: `node search.ts --seconds 60`, or `--seed 17` for one story. `--seed 1 --seeds 20` tells
+// Looks for changes of a program after which results are silently wrong: `node search.ts --seconds 60`, or `--seed 17` for one trace. `--seed 1 --seeds 20` tells
 // all faults of twenty.
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'

@@ -1,13 +1,13 @@
-import { countOf, html, type Markup, momentText } from '@millrace/base'
+import { pluralize, html, type Markup, momentText } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import type { Finding } from '@millrace/diagnostics'
-import { isKnown } from '../known.ts'
-import { footOf, rowsIn } from '../lists.ts'
-import { linked } from '../overview/finding-line.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { isKnown } from '../read-result.ts'
+import { renderFooter, parseRowLimit } from '../lists.ts'
+import { linkSubject } from '../overview/finding-line.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { type AccessState, readAccess } from './access-reading.ts'
 import { addPanel, removePanel } from './acl-panels.ts'
-import { concerns, grouped, isFor, operationsText, resourceText, type AclGroup, userText } from './acls.ts'
+import { matchesResource, groupAcls, appliesTo, operationsText, resourceText, type AclGroup, userText } from './acls.ts'
 import { usersPart } from './users-part.ts'
 
 const NO_AUTHORIZER = 'This cluster has no authorizer'
@@ -17,29 +17,29 @@ const DEFAULT_DENY =
 /** ACLs, SCRAM users and expiring certificates. */
 export const accessPage: Page = {
   path: '/access',
-  place: 'access',
-  show: async (request) => viewOf(await readAccess(request.visitor), request),
+  menuItem: 'access',
+  show: async (request) => buildView(await readAccess(request.visitor), request),
 }
 
 /** The page for what was read. */
-export function viewOf(state: AccessState, request: PageRequest): PageView {
+export function buildView(state: AccessState, request: PageRequest): PageView {
   const { snapshot, query, nowMs } = request
-  const rules = isKnown(state.rules) ? state.rules : []
+  const acls = isKnown(state.rules) ? state.rules : []
   const { user = '', on = '' } = query
   const isAdding = query['change'] === 'add'
   // While an ACL is being entered, its user does not filter the list.
-  const found = rules.filter(
-    (rule) => (user === '' || isAdding || isFor(rule, user)) && (on === '' || concerns(rule, on)),
+  const found = acls.filter(
+    (rule) => (user === '' || isAdding || appliesTo(rule, user)) && (on === '' || matchesResource(rule, on)),
   )
-  const groups = grouped(found)
+  const groups = groupAcls(found)
   const ends = snapshot.findings.filter(({ kind }) => kind === 'expires')
   return {
     title: 'ACLs',
-    main: html`<h1>${headingOf(state, groups, isAdding ? {} : query)}</h1>
+    main: html`<h1>${renderHeading(state, groups, isAdding ? {} : query)}</h1>
       ${
         isKnown(state.rules)
-          ? html`${isAdding ? html`<div class="gap">${addPanel(rules, request)}</div>` : filterForm(query)}
-            ${query['change'] === 'remove' && html`<div class="gap">${removePanel(rules, request)}</div>`}
+          ? html`${isAdding ? html`<div class="gap">${addPanel(acls, request)}</div>` : filterForm(query)}
+            ${query['change'] === 'remove' && html`<div class="gap">${removePanel(acls, request)}</div>`}
             ${aclsTable(groups, request)}`
           : html`<p class="foot">
               ${state.rules.why.startsWith(NO_AUTHORIZER) ? html`To enforce ACLs, set <code>authorizer.class.name</code> on its nodes.` : state.rules.why}
@@ -47,13 +47,13 @@ export function viewOf(state: AccessState, request: PageRequest): PageView {
       }
       <div class="cols">
         <section>${usersPart(state, request)}</section>
-        <section>${endsPart(ends, nowMs)}</section>
+        <section>${expiriesPart(ends, nowMs)}</section>
       </div>`,
     data: { ...state, rules: isKnown(state.rules) ? found : state.rules, expires: ends },
   }
 }
 
-function headingOf(
+function renderHeading(
   { rules, users }: AccessState,
   found: readonly AclGroup[],
   { user = '', on = '' }: PageRequest['query'],
@@ -62,10 +62,10 @@ function headingOf(
   if (user !== '') {
     const what = on === '' ? '' : ` on ${on}`
     if (found.length === 0) return `No ACL applies to ${user}${what}.`
-    return `${countOf(found.length, 'ACL')} ${found.length === 1 ? 'applies' : 'apply'} to ${user}${what}.`
+    return `${pluralize(found.length, 'ACL')} ${found.length === 1 ? 'applies' : 'apply'} to ${user}${what}.`
   }
-  const logins = isKnown(users) && users.length > 0 ? `${countOf(users.length, 'SCRAM user')}, ` : ''
-  return `${logins}${countOf(rules.length, 'ACL')}.`
+  const logins = isKnown(users) && users.length > 0 ? `${pluralize(users.length, 'SCRAM user')}, ` : ''
+  return `${logins}${pluralize(rules.length, 'ACL')}.`
 }
 
 function filterForm({ user = '', on = '' }: PageRequest['query']): Markup {
@@ -81,7 +81,7 @@ function filterForm({ user = '', on = '' }: PageRequest['query']): Markup {
 
 function aclsTable(groups: readonly AclGroup[], { query, visitor }: PageRequest): Markup {
   if (groups.length === 0) return html`<p class="none">No ACL matches. ${DEFAULT_DENY}</p>`
-  const shown = groups.slice(0, rowsIn(query))
+  const shown = groups.slice(0, parseRowLimit(query))
   return html`<table class="list gap">
       <thead>
         <tr>
@@ -93,35 +93,35 @@ function aclsTable(groups: readonly AclGroup[], { query, visitor }: PageRequest)
         </tr>
       </thead>
       <tbody>
-        ${shown.map((rule) => rowOf(rule, query['user'], visitor.mayChange))}
+        ${shown.map((acl) => renderRow(acl, query['user'], visitor.mayChange))}
       </tbody>
     </table>
-    ${footOf('access', query, { found: groups.length, shown: shown.length })}
+    ${renderFooter('access', query, { found: groups.length, shown: shown.length })}
     <p class="foot">${DEFAULT_DENY}</p>`
 }
 
-function rowOf(rule: AclGroup, user: string | undefined, mayChange: boolean): Markup {
-  const { principal, permission, operations, host } = rule
+function renderRow(acl: AclGroup, user: string | undefined, mayChange: boolean): Markup {
+  const { principal, permission, operations, host } = acl
   const isUnknown = (value: string): boolean => value === 'unknown'
-  const isRemovable = mayChange && ![rule.resourceType, rule.patternType, permission, ...operations].some(isUnknown)
-  const remove = addressOf(['access'], { user, change: 'remove', rule: JSON.stringify(rule) })
-  const may = wordsOf(operations)
+  const isRemovable = mayChange && ![acl.resourceType, acl.patternType, permission, ...operations].some(isUnknown)
+  const remove = buildUrl(['access'], { user, change: 'remove', rule: JSON.stringify(acl) })
+  const may = formatOperations(operations)
   return html`<tr>
-    <th scope="row"><a href="${addressOf(['access'], { user: userText(principal) })}">${userText(principal)}</a></th>
+    <th scope="row"><a href="${buildUrl(['access'], { user: userText(principal) })}">${userText(principal)}</a></th>
     <td>${permission === 'deny' ? html`<span class="err is">deny</span> ${may}` : may}</td>
-    <td>${resourceText(rule)}</td>
+    <td>${resourceText(acl)}</td>
     <td class="wide">${host === '*' ? 'any' : host}</td>
     <td class="r">${isRemovable && html`<a class="do" href="${remove}">Remove…</a>`}</td>
   </tr>`
 }
 
 /** Drops the preposition of a phrase such as `describe configs of`, which only a sentence needs. */
-export function wordsOf(operations: readonly Acl['operation'][]): string {
+export function formatOperations(operations: readonly Acl['operation'][]): string {
   return operationsText(operations).replaceAll(/ (?:of|with|for|on)(?=,| and |$)/g, '')
 }
 
 /** What expires soon, such as certificates. */
-export function endsPart(findings: readonly Finding[], nowMs: number): Markup {
+export function expiriesPart(findings: readonly Finding[], nowMs: number): Markup {
   if (findings.length === 0)
     return html`<h2>Expiring certificates</h2>
       <p class="foot">No known certificate expires within 30 days.</p>`
@@ -140,7 +140,9 @@ export function endsPart(findings: readonly Finding[], nowMs: number): Markup {
         const { dueMs, sinceMs, severity, message, fix, subject } = finding
         return html`<tr>
           <td class="nb ${severity === 'problem' ? 'err' : 'warn'}">${momentText(dueMs ?? sinceMs ?? nowMs, nowMs)}</td>
-          <th scope="row">${linked(message, subject)} ${fix !== null && html`<span class="soft">${fix}</span>`}</th>
+          <th scope="row">
+            ${linkSubject(message, subject)} ${fix !== null && html`<span class="soft">${fix}</span>`}
+          </th>
         </tr>`
       })}
     </tbody>

@@ -1,20 +1,20 @@
 import type { Acl, ClientQuotas, ScramUser } from '@millrace/client'
 import { listAcls } from '@millrace/http-auth'
 import type { Visitor } from '../../visitors/visitor.ts'
-import { type Known, known } from '../known.ts'
+import { type ReadResult, tryRead } from '../read-result.ts'
 
 export interface AccessState {
-  readonly rules: Known<Acl>
+  readonly rules: ReadResult<Acl>
   /** Those who log in with SCRAM. */
-  readonly users: Known<ScramUser>
-  readonly quotas: Known<ClientQuotas>
+  readonly users: ReadResult<ScramUser>
+  readonly quotas: ReadResult<ClientQuotas>
 }
 
 export async function readAccess({ client: { admin } }: Visitor): Promise<AccessState> {
   const [rules, users, quotas] = await Promise.all([
-    known(listAcls(admin)),
-    known(admin.scram.list()),
-    known(admin.quotas.list()),
+    tryRead(listAcls(admin)),
+    tryRead(admin.scram.list()),
+    tryRead(admin.quotas.list()),
   ])
   return { rules, users, quotas }
 }

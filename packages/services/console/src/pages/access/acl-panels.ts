@@ -1,12 +1,12 @@
 import { html, type Markup } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import { changePanel } from '../change-panel.ts'
-import { addressOf, type PageRequest } from '../page.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import {
-  aclsOf,
-  concerns,
+  expandAcls,
+  matchesResource,
   OPERATIONS_OF,
-  principalOf,
+  toPrincipal,
   resourceText,
   type AclGroup,
   aclCommand,
@@ -26,17 +26,17 @@ const TYPES: Readonly<Record<Type, string>> = {
 const CLUSTER_NAME = 'kafka-cluster'
 
 /** The form for a new ACL, with a preview once it is complete. */
-export function addPanel(rules: readonly Acl[], { query, visitor }: PageRequest): Markup {
-  const rule = aclIn(query)
-  return html`${formOf(query)}
+export function addPanel(acls: readonly Acl[], { query, visitor }: PageRequest): Markup {
+  const acl = parseAcl(query)
+  return html`${renderForm(query)}
   ${
-    rule !== null &&
+    acl !== null &&
     changePanel(
       {
-        title: `${aclText(rule)}.`,
-        effect: effectOf(rule, rules),
-        command: aclCommand('add', rule) ?? '',
-        action: { address: '/access/add', text: 'Create ACL', fields: { rule: JSON.stringify(rule) } },
+        title: `${aclText(acl)}.`,
+        effect: describeEffect(acl, acls),
+        command: aclCommand('add', acl) ?? '',
+        action: { address: '/access/add', text: 'Create ACL', fields: { rule: JSON.stringify(acl) } },
         cancel: '/access',
       },
       visitor,
@@ -45,40 +45,40 @@ export function addPanel(rules: readonly Acl[], { query, visitor }: PageRequest)
 }
 
 /** Previews the effect of removing an ACL. */
-export function removePanel(rules: readonly Acl[], request: PageRequest): Markup {
+export function removePanel(acls: readonly Acl[], request: PageRequest): Markup {
   const { query, visitor } = request
-  const rule = decodeAcl(query['rule'])
-  const exists = rule !== null && aclsOf(rule).every((one) => rules.some((other) => isSame(one, other)))
+  const acl = decodeAcl(query['rule'])
+  const exists = acl !== null && expandAcls(acl).every((one) => acls.some((other) => isSame(one, other)))
   if (!exists) return html`<p class="note">This ACL no longer exists.</p>`
-  const isOwn = visitor.name !== null && rule.principal === `User:${visitor.name}` && rule.permission === 'allow'
-  const who = userText(rule.principal)
+  const isOwn = visitor.name !== null && acl.principal === `User:${visitor.name}` && acl.permission === 'allow'
+  const who = userText(acl.principal)
   const effect =
-    rule.permission === 'deny'
+    acl.permission === 'deny'
       ? `Afterwards ${who} has access if another ACL allows it.`
       : `Afterwards ${who} is denied access, unless another ACL allows it.`
   return changePanel(
     {
-      title: `Remove ACL: ${aclText(rule)}.`,
+      title: `Remove ACL: ${aclText(acl)}.`,
       effect: isOwn ? `${effect} This ACL applies to you: you may lose the permission to restore it.` : effect,
-      command: aclCommand('remove', rule) ?? 'kafka-acls.sh --remove',
-      action: { address: '/access/remove', text: 'Remove ACL', fields: { rule: JSON.stringify(rule) } },
-      cancel: addressOf(['access'], { user: query['user'] }),
+      command: aclCommand('remove', acl) ?? 'kafka-acls.sh --remove',
+      action: { address: '/access/remove', text: 'Remove ACL', fields: { rule: JSON.stringify(acl) } },
+      cancel: buildUrl(['access'], { user: query['user'] }),
     },
     visitor,
   )
 }
 
 /** The side effects of adding an ACL. */
-function effectOf(rule: AclGroup, rules: readonly Acl[]): string {
-  const same = rules.filter((one) => one.resourceType === rule.resourceType && concerns(one, rule.resourceName))
-  if (rule.permission === 'deny') return 'A deny ACL takes precedence over all allow ACLs.'
-  if (aclsOf(rule).every((one) => rules.some((other) => isSame(one, other)))) return 'This ACL already exists.'
+function describeEffect(acl: AclGroup, acls: readonly Acl[]): string {
+  const same = acls.filter((one) => one.resourceType === acl.resourceType && matchesResource(one, acl.resourceName))
+  if (acl.permission === 'deny') return 'A deny ACL takes precedence over all allow ACLs.'
+  if (expandAcls(acl).every((one) => acls.some((other) => isSame(one, other)))) return 'This ACL already exists.'
   if (same.length > 0) return 'It takes effect immediately, also for connected clients.'
-  return `This is the first ACL for ${resourceText(rule)}. If resources without ACLs are open to everyone (allow.everyone.if.no.acl.found), all other users lose access.`
+  return `This is the first ACL for ${resourceText(acl)}. If resources without ACLs are open to everyone (allow.everyone.if.no.acl.found), all other users lose access.`
 }
 
-function formOf(query: Query): Markup {
-  const type = typeIn(query)
+function renderForm(query: Query): Markup {
+  const type = parseType(query)
   const { user = '', name = '', host = '' } = query
   const option = (value: string, text: string, isChosen: boolean): Markup =>
     html`<option value="${value}" ${isChosen && html`selected`}>${text}</option>`
@@ -128,19 +128,19 @@ function formOf(query: Query): Markup {
   </form>`
 }
 
-function typeIn({ type }: Query): Type {
+function parseType({ type }: Query): Type {
   return type !== undefined && Object.hasOwn(TYPES, type) ? (type as Type) : 'topic'
 }
 
 /** Null until a user, an operation and a name are given. */
-function aclIn(query: Query): AclGroup | null {
-  const type = typeIn(query)
+function parseAcl(query: Query): AclGroup | null {
+  const type = parseType(query)
   const { user = '', name = '', host = '' } = query
   const operations = OPERATIONS_OF[type].filter((one) => query[`op-${one}`] === '1')
   const resourceName = type === 'cluster' ? CLUSTER_NAME : name.trim()
   if (user.trim() === '' || resourceName === '' || operations.length === 0) return null
   return {
-    principal: principalOf(user.trim()),
+    principal: toPrincipal(user.trim()),
     permission: query['may'] === 'deny' ? 'deny' : 'allow',
     operations,
     resourceType: type,
@@ -157,8 +157,8 @@ export function isSame(one: Acl, other: Acl): boolean {
 /** The ACL in a form or URL; null if it is invalid. The client validates its values. */
 export function decodeAcl(text: string | undefined): AclGroup | null {
   try {
-    const rule = JSON.parse(text ?? '') as AclGroup
-    const { resourceType, resourceName, patternType, principal, host, permission, operations } = rule
+    const acl = JSON.parse(text ?? '') as AclGroup
+    const { resourceType, resourceName, patternType, principal, host, permission, operations } = acl
     const texts = [resourceType, resourceName, patternType, principal, host, permission, ...operations]
     if (operations.length === 0 || !texts.every((one) => typeof one === 'string')) return null
     return { resourceType, resourceName, patternType, principal, host, permission, operations }

@@ -71,26 +71,26 @@ export function userText(principal: string): string {
   return principal === 'User:*' ? 'everybody' : typedUser(principal)
 }
 
-/** A principal as typed in forms and commands, such that `principalOf` restores it. So `User:spiffe://shop/web` keeps its type. */
+/** A principal as typed in forms and commands, such that `toPrincipal` restores it. So `User:spiffe://shop/web` keeps its type. */
 export function typedUser(principal: string): string {
   const name = principal.replace(/^User:/, '')
-  return principalOf(name) === principal ? name : principal
+  return toPrincipal(name) === principal ? name : principal
 }
 
 /** A whole sentence about an ACL. */
-export function aclText(rule: AclGroup): string {
-  const may = rule.permission === 'deny' ? 'may not' : 'may'
-  const from = rule.host === '*' ? '' : ` from ${rule.host}`
-  const isAny = rule.permission === 'deny' && rule.resourceName === '*'
-  const what = isAny ? `any ${RESOURCES[rule.resourceType][0]}` : resourceText(rule)
-  return `${userText(rule.principal)} ${may} ${operationsText(rule.operations)} ${what}${from}`
+export function aclText(acl: AclGroup): string {
+  const may = acl.permission === 'deny' ? 'may not' : 'may'
+  const from = acl.host === '*' ? '' : ` from ${acl.host}`
+  const isAny = acl.permission === 'deny' && acl.resourceName === '*'
+  const what = isAny ? `any ${RESOURCES[acl.resourceType][0]}` : resourceText(acl)
+  return `${userText(acl.principal)} ${may} ${operationsText(acl.operations)} ${what}${from}`
 }
 
 /** Sorted by user. Deny ACLs come first, because they take precedence. */
-export function grouped(rules: readonly Acl[]): readonly AclGroup[] {
-  const keyOf = ({ principal, permission, resourceType, resourceName, patternType, host }: Acl): string =>
+export function groupAcls(acls: readonly Acl[]): readonly AclGroup[] {
+  const groupKey = ({ principal, permission, resourceType, resourceName, patternType, host }: Acl): string =>
     JSON.stringify([principal, permission !== 'deny', resourceType, resourceName, patternType, host])
-  return [...Map.groupBy(rules, keyOf)]
+  return [...Map.groupBy(acls, groupKey)]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([, same]) => {
       const { operation: _, ...first } = same[0] as Acl
@@ -99,8 +99,8 @@ export function grouped(rules: readonly Acl[]): readonly AclGroup[] {
 }
 
 /** The command that adds or removes these ACLs; null for resources that the command does not know. */
-export function aclCommand(verb: 'add' | 'remove', rule: AclGroup): string | null {
-  const { resourceType, resourceName, patternType, principal, host, permission, operations } = rule
+export function aclCommand(verb: 'add' | 'remove', acl: AclGroup): string | null {
+  const { resourceType, resourceName, patternType, principal, host, permission, operations } = acl
   if (resourceType !== 'cluster' && !['topic', 'group', 'transactional-id'].includes(resourceType)) return null
   return [
     `millrace acl ${verb} --${resourceType}`,
@@ -113,22 +113,22 @@ export function aclCommand(verb: 'add' | 'remove', rule: AclGroup): string | nul
 }
 
 /** The individual ACLs, as the cluster stores them. */
-export function aclsOf({ operations, ...rule }: AclGroup): readonly Acl[] {
+export function expandAcls({ operations, ...rule }: AclGroup): readonly Acl[] {
   return operations.map((operation) => ({ ...rule, operation }))
 }
 
 /** Whether an ACL matches a resource with this name. */
-export function concerns({ resourceName, patternType }: Resource, name: string): boolean {
+export function matchesResource({ resourceName, patternType }: Resource, name: string): boolean {
   if (resourceName === '*') return true
   return patternType === 'prefixed' ? name.startsWith(resourceName) : resourceName === name
 }
 
 /** Whether an ACL applies to this user, by name or by wildcard. */
-export function isFor({ principal }: Pick<Acl, 'principal'>, user: string): boolean {
-  return principal === 'User:*' || principal === principalOf(user)
+export function appliesTo({ principal }: Pick<Acl, 'principal'>, user: string): boolean {
+  return principal === 'User:*' || principal === toPrincipal(user)
 }
 
 /** A name with a type, such as `Group:x`, is used as it is. */
-export function principalOf(user: string): string {
+export function toPrincipal(user: string): string {
   return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }

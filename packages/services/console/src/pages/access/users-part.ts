@@ -1,8 +1,8 @@
 import { countText, html, type Markup } from '@millrace/base'
 import type { ClientQuotas } from '@millrace/client'
 import { quotaText } from '../clients/quotas.ts'
-import { isKnown } from '../known.ts'
-import { addressOf, type PageRequest } from '../page.ts'
+import { isKnown } from '../read-result.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import type { AccessState } from './access-reading.ts'
 import { typedUser } from './acls.ts'
 
@@ -38,11 +38,11 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
         ${found.slice(0, MAX_ROWS).map(
           ({ user: name, credentials }) =>
             html`<tr>
-              <th scope="row"><a href="${addressOf(['access'], { user: typedUser(`User:${name}`) })}">${name}</a></th>
+              <th scope="row"><a href="${buildUrl(['access'], { user: typedUser(`User:${name}`) })}">${name}</a></th>
               <td class="wide">${credentials.map(({ mechanism }) => mechanism).join(', ')}</td>
               <td>
-                <a href="${addressOf(['clients'], { change: 'quota', user: name })}"
-                  >${isKnown(quotas) ? quotaOf(quotas, name) : 'unknown'}</a
+                <a href="${buildUrl(['clients'], { change: 'quota', user: name })}"
+                  >${isKnown(quotas) ? formatUserQuota(quotas, name) : 'unknown'}</a
                 >
               </td>
             </tr>`,
@@ -53,7 +53,7 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
 }
 
 /** The user's own quota, or the default quota. */
-function quotaOf(quotas: readonly ClientQuotas[], user: string): string {
+function formatUserQuota(quotas: readonly ClientQuotas[], user: string): string {
   const of = (name: string | null): ClientQuotas | undefined =>
     quotas.find(({ entity }) => entity.user === name && entity.clientId === undefined && entity.ip === undefined)
   const own = of(user) ?? of(null)

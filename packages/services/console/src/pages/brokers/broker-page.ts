@@ -1,11 +1,11 @@
-import { addressText, countText, html, type Markup, sizeText, speedText } from '@millrace/base'
+import { formatAddress, countText, html, type Markup, sizeText, speedText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { BrokerState, ClusterSnapshot, DirectoryState, TopicState } from '@millrace/diagnostics'
 import { parseList } from '@millrace/settings'
 import { shareBar } from '../../charts/share-bar.ts'
-import { linked } from '../overview/finding-line.ts'
+import { linkSubject } from '../overview/finding-line.ts'
 import { diskChart } from '../overview/charts.ts'
-import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { fullText, growthText } from './broker-table.ts'
 import { needsCluster } from './brokers-page.ts'
 import { jobOf } from './moves/move-changes.ts'
@@ -19,20 +19,20 @@ const WORKING_MS = 2_000
 /** A broker: its replicas and disks, and the form to drain it. */
 export const brokerPage: Page = {
   path: '/brokers/:broker',
-  place: 'brokers',
+  menuItem: 'brokers',
   show: async (request) => {
     await needsCluster(request)
     const { params, snapshot, visitor, query } = request
     const broker = snapshot.brokers.find(({ id }) => String(id) === params['broker'])
     if (broker === undefined)
-      throw new Refusal(
+      throw new PageError(
         404,
         `There is no broker ${params['broker']}.`,
         'The list of brokers has those that are registered.',
       )
     const purpose = { kind: 'drain', broker: broker.id } as const
     const [settings, planning] = await Promise.all([
-      broker.isRunning ? settingsOf(visitor.client, broker.id) : NO_SETTINGS,
+      broker.isRunning ? readSettings(visitor.client, broker.id) : NO_SETTINGS,
       query['change'] === 'drain' ? planFor(visitor, purpose) : null,
     ])
     const partitions = largestOn(snapshot, broker.id)
@@ -40,13 +40,13 @@ export const brokerPage: Page = {
       title: `Broker ${broker.id}`,
       path: html`<a href="/brokers">Brokers</a> / ${broker.id}`,
       main: html`<section class="say">
-          <h1>${headingOf(broker, request)}</h1>
+          <h1>${renderHeading(broker, request)}</h1>
           ${settings.isCordoned && html`<p>It is cordoned after a drain, and receives no new partitions.</p>`}
-          ${barOf(broker, settings, request)}
+          ${renderBar(broker, settings, request)}
         </section>
         ${planning !== null && planPane(purpose, planning, request)}
         <div class="cols">
-          <section>${factsOf(broker, settings, request)}</section>
+          <section>${renderFacts(broker, settings, request)}</section>
           <section>${diskChart([broker], request)}</section>
           <section>${directoriesTable(broker.directories)}</section>
           <section>${partitionsTable(partitions, broker.id)}</section>
@@ -71,7 +71,7 @@ interface BrokerSettings {
 const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
 
 /** What only the broker itself reports. */
-async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings> {
+async function readSettings({ admin }: Client, id: number): Promise<BrokerSettings> {
   const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
   const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
   return {
@@ -81,31 +81,31 @@ async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings
 }
 
 /** The worst finding about the broker, or that it runs. */
-function headingOf({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
+function renderHeading({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
   const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
-  if (finding !== undefined) return linked(finding.message, null)
+  if (finding !== undefined) return linkSubject(finding.message, null)
   return html`Broker ${id} ${isRunning ? 'is running' : 'is down'}.`
 }
 
-function barOf({ id }: BrokerState, { isCordoned }: BrokerSettings, { visitor, cluster }: PageRequest): Markup {
+function renderBar({ id }: BrokerState, { isCordoned }: BrokerSettings, { visitor, cluster }: PageRequest): Markup {
   const job = jobOf(cluster)
   if (job !== null && job.endedMs === null)
     return html`<p class="bar"><a class="b" href="/brokers">Reassignment in progress</a></p>`
   return html`<div class="bar">
-    <a class="b" href="${addressOf(['brokers', String(id)], { change: 'drain' })}">Drain…</a>
+    <a class="b" href="${buildUrl(['brokers', String(id)], { change: 'drain' })}">Drain…</a>
     ${
       isCordoned &&
-      html`<form method="post" action="${addressOf(['brokers', String(id), 'open'])}">
+      html`<form method="post" action="${buildUrl(['brokers', String(id), 'open'])}">
         <button ${!visitor.mayChange && html`disabled`} title="millrace cluster drain ${id} --cancel">Uncordon</button>
       </form>`
     }
   </div>`
 }
 
-function factsOf(broker: BrokerState, { version }: BrokerSettings, { snapshot, nowMs }: PageRequest): Markup {
+function renderFacts(broker: BrokerState, { version }: BrokerSettings, { snapshot, nowMs }: PageRequest): Markup {
   const { id, host, port, rack, leaders, replicas, replicasBehind, writtenPerSecond, readPerSecond } = broker
   const facts: readonly (readonly [string, Markup | string | null])[] = [
-    ['Address', addressText({ host, port })],
+    ['Address', formatAddress({ host, port })],
     ['Rack', rack],
     ['Version', version],
     ['Role', id === snapshot.controller ? 'broker and active controller' : null],
@@ -196,7 +196,7 @@ function partitionsTable(partitions: readonly Stored[], broker: number): Markup 
       ${partitions.map(
         ({ topic, partition, bytes, isLed }) =>
           html`<tr>
-            <th scope="row"><a href="${addressOf(['topics', topic])}">${topic}</a> ${partition}</th>
+            <th scope="row"><a href="${buildUrl(['topics', topic])}">${topic}</a> ${partition}</th>
             <td>${isLed ? 'leader' : 'follower'}</td>
             <td class="r">${bytes === null ? 'unknown' : sizeText(bytes)}</td>
           </tr>`,

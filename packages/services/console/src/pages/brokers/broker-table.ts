@@ -1,7 +1,7 @@
 import { countText, html, type Markup, momentText, sizeText, speedText } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
 import { shareBar } from '../../charts/share-bar.ts'
-import { addressOf } from '../page.ts'
+import { buildUrl } from '../page.ts'
 
 const DAY_MS = 86_400_000
 
@@ -37,7 +37,7 @@ function row(broker: BrokerState, isController: boolean, nowMs: number): Markup 
   const { id, rack, isRunning, leaders, replicas, replicasBehind, writtenPerSecond, readPerSecond } = broker
   return html`<tr>
     <th scope="row">
-      <a href="${addressOf(['brokers', String(id)])}">${id}</a>
+      <a href="${buildUrl(['brokers', String(id)])}">${id}</a>
       ${!isRunning && html`<span class="err is">stopped</span>`}
       ${isController && html`<small class="wide">controller</small>`}
     </th>
@@ -47,13 +47,13 @@ function row(broker: BrokerState, isController: boolean, nowMs: number): Markup 
     <td class="r">${replicasBehind === 0 ? '0' : html`<span class="warn">${countText(replicasBehind)}</span>`}</td>
     <td class="r wide">${writtenPerSecond === null ? '' : speedText(writtenPerSecond)}</td>
     <td class="r wide">${readPerSecond === null ? '' : speedText(readPerSecond)}</td>
-    <td class="nb">${diskOf(broker, nowMs)}</td>
+    <td class="nb">${renderDisk(broker, nowMs)}</td>
     <td class="r wide">${growthText(broker)}</td>
     <td class="r">${fullText(broker, nowMs)}</td>
   </tr>`
 }
 
-function diskOf({ usedBytes, totalBytes, fullAtMs }: BrokerState, nowMs: number): Markup {
+function renderDisk({ usedBytes, totalBytes, fullAtMs }: BrokerState, nowMs: number): Markup {
   if (usedBytes === null) return html`<span class="soft">unknown</span>`
   const isUrgent = fullAtMs !== null && fullAtMs - nowMs < DAY_MS
   return html`${totalBytes !== null && shareBar(usedBytes / totalBytes, isUrgent ? 'e' : '')}${sizeText(usedBytes)}`

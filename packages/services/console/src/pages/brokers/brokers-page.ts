@@ -1,11 +1,11 @@
-import { countOf, countText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, html, type Markup } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
-import { footOf, rowsIn } from '../lists.ts'
-import { type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { renderFooter, parseRowLimit } from '../lists.ts'
+import { type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { brokerTable } from './broker-table.ts'
 import { controllersTable, readControllers } from './controllers.ts'
 import { jobOf } from './moves/move-changes.ts'
-import { effectOf, limitIn, planPane } from './moves/plan-pane.ts'
+import { describeEffect, parseThrottle, planPane } from './moves/plan-pane.ts'
 import { planFor, type Planning } from './moves/plans.ts'
 import { progressPart } from './moves/progress.ts'
 
@@ -16,7 +16,7 @@ const WORKING_MS = 2_000
 /** All brokers and controllers, and how partitions are spread over them. */
 export const brokersPage: Page = {
   path: '/brokers',
-  place: 'brokers',
+  menuItem: 'brokers',
   show: async (request) => {
     const { visitor, snapshot, cluster, query } = request
     await needsCluster(request)
@@ -28,15 +28,15 @@ export const brokersPage: Page = {
     ])
     const job = jobOf(cluster)
     const { brokers } = snapshot
-    const shown = brokers.slice(0, rowsIn(query))
+    const shown = brokers.slice(0, parseRowLimit(query))
     const isMoving = job !== null && job.endedMs === null
     return {
       title: 'Brokers',
-      main: html`<h1>${headingOf(brokers)}</h1>
+      main: html`<h1>${renderHeading(brokers)}</h1>
         ${progressPart(job, moving, request)}
         <section class="gap">
           ${brokerTable(shown, snapshot)}
-          ${shown.length < brokers.length && footOf('brokers', query, { found: brokers.length, shown: shown.length })}
+          ${shown.length < brokers.length && renderFooter('brokers', query, { found: brokers.length, shown: shown.length })}
           ${!isMoving && !isAsked && balanceLine(planning, request)}
         </section>
         ${isAsked && planning !== null && planPane({ kind: 'balance' }, planning, request)}
@@ -51,14 +51,14 @@ export const brokersPage: Page = {
 /** Rejects users who may not describe the cluster, and explains how to get access. */
 export async function needsCluster({ visitor }: Pick<PageRequest, 'visitor'>): Promise<void> {
   if (await visitor.seesCluster()) return
-  throw new Refusal(
+  throw new PageError(
     403,
     `${visitor.name ?? 'You'} may not view the cluster: this requires the describe permission on it.`,
     `An administrator can grant access: millrace acl add --cluster --user ${visitor.name ?? 'NAME'} --allow describe`,
   )
 }
 
-function headingOf(brokers: readonly BrokerState[]): string {
+function renderHeading(brokers: readonly BrokerState[]): string {
   const stopped = brokers.filter(({ isRunning }) => !isRunning)
   const behind = brokers.reduce((sum, { replicasBehind }) => sum + replicasBehind, 0)
   if (stopped.length > 0) {
@@ -71,7 +71,7 @@ function headingOf(brokers: readonly BrokerState[]): string {
     brokers.length === 1 ? 'The only broker is running' : `All ${countText(brokers.length)} brokers are running`
   return behind === 0
     ? `${run}.`
-    : `${run}, but ${countOf(behind, 'replica')} ${behind === 1 ? 'is' : 'are'} out of sync.`
+    : `${run}, but ${pluralize(behind, 'replica')} ${behind === 1 ? 'is' : 'are'} out of sync.`
 }
 
 function isSmall({ topics }: ClusterSnapshot): boolean {
@@ -88,7 +88,7 @@ function balanceLine(planning: Planning | null, { query }: PageRequest): Markup 
   const { made } = planning
   return made.plan.moves.length === 0
     ? html`<p class="foot">Replicas, leaders and data are balanced.</p>`
-    : html`<p class="bar foot">${button} ${effectOf(made, limitIn(query))}</p>`
+    : html`<p class="bar foot">${button} ${describeEffect(made, parseThrottle(query))}</p>`
 }
 
 function gapsPart({ gaps }: ClusterSnapshot): Markup {

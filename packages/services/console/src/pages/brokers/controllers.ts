@@ -1,6 +1,13 @@
 import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { Client, QuorumDescription } from '@millrace/client'
-import { isSilent, type QuorumMember, quorumMembers, sparesOf, type Votes, votesIn } from '@millrace/operations'
+import {
+  isUnresponsive,
+  type QuorumMember,
+  quorumMembers,
+  toleratedFailures,
+  type QuorumStatus,
+  toQuorumStatus,
+} from '@millrace/operations'
 
 const ANSWER_MS = 3_000
 const ROLES = { leader: 'leader', voter: 'voter', observer: 'observer' } as const
@@ -23,7 +30,7 @@ export function controllersTable(controllers: Controllers): Markup {
   return html`<table>
     <caption>
       Controllers
-      <small>${sparesText(votesIn(controllers))}</small>
+      <small>${sparesText(toQuorumStatus(controllers))}</small>
     </caption>
     <thead>
       <tr>
@@ -35,14 +42,14 @@ export function controllersTable(controllers: Controllers): Markup {
       </tr>
     </thead>
     <tbody>
-      ${members.map(rowOf)}
+      ${members.map(renderRow)}
     </tbody>
   </table>`
 }
 
-function rowOf(member: QuorumMember): Markup {
+function renderRow(member: QuorumMember): Markup {
   const { id, role, address, lag, idleMs } = member
-  const lastSeen = isSilent(member)
+  const lastSeen = isUnresponsive(member)
     ? html`<span class="err is">${idleMs === Infinity ? 'not yet' : `${durationText(idleMs ?? 0)} ago`}</span>`
     : role !== 'leader' && idleMs !== null && 'now'
   return html`<tr>
@@ -54,9 +61,9 @@ function rowOf(member: QuorumMember): Markup {
   </tr>`
 }
 
-function sparesText(votes: Votes): string {
+function sparesText(votes: QuorumStatus): string {
   const { voters, silent } = votes
-  const spares = sparesOf(votes)
+  const spares = toleratedFailures(votes)
   if (spares < 0) return 'no quorum'
   if (silent.length > 0) return spares === 0 ? 'no further failure tolerated' : `${spares} more may fail`
   return spares === 0 ? 'no failure tolerated' : `${spares} of ${voters.length} may fail`

@@ -55,32 +55,34 @@ async function read(
   { max, beforeMs, ends, signal }: ReadOptions,
 ): Promise<ReadChanges | { readonly why: string }> {
   const { partitions } = await client.admin.describeTopic(TOPIC)
-  const places = partitions.map(({ partition }) => ({ topic: TOPIC, partition }))
+  const topicPartitions = partitions.map(({ partition }) => ({ topic: TOPIC, partition }))
   const [first, last, before] = await Promise.all([
-    client.admin.partitionOffsets(places, 'earliest'),
-    client.admin.partitionOffsets(places, 'latest'),
+    client.admin.partitionOffsets(topicPartitions, 'earliest'),
+    client.admin.partitionOffsets(topicPartitions, 'latest'),
     beforeMs === null || ends !== undefined ? [] : client.admin.offsetsAt(TOPIC, Math.max(0, beforeMs)),
   ])
   if ([...first, ...last].includes(null))
     return { why: `A partition of ${TOPIC} has no leader. Check which brokers are down.` }
-  const share = Math.ceil(max / places.length)
-  const parts = places.flatMap((place, at) => {
+  const share = Math.ceil(max / topicPartitions.length)
+  const parts = topicPartitions.flatMap((topicPartition, at) => {
     const [start, end] = [first[at] ?? 0, Math.min(last[at] ?? 0, ends?.[at] ?? before[at]?.offset ?? Infinity)]
     if (start >= end) return []
-    return [{ ...place, start, from: { offset: Math.max(start, end - share) }, to: end }]
+    return [{ ...topicPartition, start, from: { offset: Math.max(start, end - share) }, to: end }]
   })
   const assign = parts.map(({ topic, partition, from, to }) => ({ topic, partition, from, to }))
   const { records = [], unreadable = 0 } =
     parts.length === 0 ? {} : await readChangeRecords(client.consumer({ assign, until: 'end', signal }))
   return {
-    changes: records.flatMap(rowsOf).toSorted((a, b) => b.atMs - a.atMs),
+    changes: records.flatMap(toRows).toSorted((a, b) => b.atMs - a.atMs),
     hasEarlier: parts.some(({ start, from }) => from.offset > start),
-    earlierEnds: places.map(({ partition }) => parts.find((one) => one.partition === partition)?.from.offset ?? 0),
+    earlierEnds: topicPartitions.map(
+      ({ partition }) => parts.find((one) => one.partition === partition)?.from.offset ?? 0,
+    ),
     unreadable,
   }
 }
 
-function rowsOf({ time, user, host, clientId, changes }: ChangeRecord): readonly ChangeRow[] {
+function toRows({ time, user, host, clientId, changes }: ChangeRecord): readonly ChangeRow[] {
   const textOf = (given: unknown): string | null => (typeof given === 'string' && given !== '' ? given : null)
   const who = {
     atMs: Date.parse(time),

@@ -1,4 +1,4 @@
-import { countOf } from '@millrace/base'
+import { pluralize } from '@millrace/base'
 import type { Subject } from '@millrace/diagnostics'
 import type { Change } from '@millrace/operations'
 import type { ChangeRow } from './change-reading.ts'
@@ -10,7 +10,7 @@ const MAX_DETAILS = 4
 export function changeText(change: Change): string {
   const { type, action } = change
   const text = TEXTS[`${type} ${action}`]?.(change)
-  return text ?? `${action} ${type} ${change.name}${detailsOf(change)}`
+  return text ?? `${action} ${type} ${change.name}${formatDetails(change)}`
 }
 
 /** Who made the change. Without authentication, only the client id and host identify it. */
@@ -26,31 +26,33 @@ export function subjectOf({ type, name }: Change): Subject | null {
 
 type Text = (change: Change) => string
 
-const partitionsOf = ({ partitions = [] }: Change): string => countOf(partitions.length, 'partition')
+const partitionsOf = ({ partitions = [] }: Change): string => pluralize(partitions.length, 'partition')
 const settingOf = ({ settings = [] }: Change, wanted: string): { from: string | null; to: string | null } =>
   settings.find(({ name }) => name === wanted) ?? { from: null, to: null }
 
 const TEXTS: Readonly<Record<string, Text>> = {
-  'topic create': (one) => `created topic ${one.name}${detailsOf(one)}`,
+  'topic create': (one) => `created topic ${one.name}${formatDetails(one)}`,
   'topic delete': ({ name }) => `deleted topic ${name}`,
-  'topic alter': (one) => `changed topic ${one.name}${detailsOf(one)}`,
-  'topic reassign': (one) => `reassigned ${partitionsOf(one)} of topic ${one.name} to other brokers${reasonOf(one)}`,
+  'topic alter': (one) => `changed topic ${one.name}${formatDetails(one)}`,
+  'topic reassign': (one) =>
+    `reassigned ${partitionsOf(one)} of topic ${one.name} to other brokers${formatReason(one)}`,
   'topic move': (one) => `moved ${partitionsOf(one)} of topic ${one.name} to other directories`,
   'topic elect': (one) => `elected leaders for ${partitionsOf(one)} of topic ${one.name}`,
   'topic delete-records': (one) => `deleted records in ${partitionsOf(one)} of topic ${one.name}`,
-  'group alter': (one) => `changed group ${one.name}${detailsOf(one)}`,
+  'group alter': (one) => `changed group ${one.name}${formatDetails(one)}`,
   'group delete': ({ name }) => `deleted group ${name}`,
-  'group reset-offsets': (one) => `reset the offsets of group ${one.name} in ${partitionsOf(one)}${placesOf(one)}`,
+  'group reset-offsets': (one) =>
+    `reset the offsets of group ${one.name} in ${partitionsOf(one)}${formatPartitions(one)}`,
   'group delete-offsets': (one) => `deleted the offsets of group ${one.name} in ${partitionsOf(one)}`,
   'acl create': (one) => aclText(one, 'to'),
   'acl delete': (one) => `removed the ACL: ${aclText(one, 'from')}`,
   'user create': ({ name }) => `added user ${name}`,
   'user alter': ({ name }) => `changed the password of user ${name}`,
   'user delete': ({ name }) => `removed user ${name}`,
-  'quota create': (one) => `set a quota for ${entityOf(one)}${detailsOf(one)}`,
-  'quota alter': (one) => `changed the quota of ${entityOf(one)}${detailsOf(one)}`,
-  'quota delete': (one) => `removed the quota of ${entityOf(one)}`,
-  'broker alter': (one) => `changed broker ${one.name}${detailsOf(one)}`,
+  'quota create': (one) => `set a quota for ${formatEntity(one)}${formatDetails(one)}`,
+  'quota alter': (one) => `changed the quota of ${formatEntity(one)}${formatDetails(one)}`,
+  'quota delete': (one) => `removed the quota of ${formatEntity(one)}`,
+  'broker alter': (one) => `changed broker ${one.name}${formatDetails(one)}`,
   'broker delete': ({ name }) => `removed broker ${name} from the cluster`,
   'controller create': ({ name }) => `added node ${name} to the controller quorum`,
   'controller delete': ({ name }) => `removed node ${name} from the controller quorum`,
@@ -59,25 +61,25 @@ const TEXTS: Readonly<Record<string, Text>> = {
     const { from } = settingOf(one, 'version')
     return `deleted ${from === null ? '' : `version ${from} of `}schema ${one.name}`
   },
-  'schema alter': (one) => `changed schema ${one.name}${detailsOf(one)}`,
+  'schema alter': (one) => `changed schema ${one.name}${formatDetails(one)}`,
   'transaction commit': (one) => `committed a transaction of ${one.name}`,
   'transaction abort': (one) => `aborted a transaction of ${one.name}`,
 }
 
 /** Why automatic balancing moved the first of the partitions. */
-function reasonOf({ partitions: [first] = [] }: Change): string {
+function formatReason({ partitions: [first] = [] }: Change): string {
   return typeof first?.reason === 'string' ? `: ${first.reason}` : ''
 }
 
 /** Quotas have the parts of their entity as their name: `user=ann,client-id=<default>`. */
-function entityOf({ name }: Change): string {
+function formatEntity({ name }: Change): string {
   return name
     .replaceAll('=<default>', ' without a quota of its own')
     .replaceAll(/(^|,)(user|client-id|ip)=/g, (_, before, kind) => `${before === '' ? '' : ' with '}${kind} `)
 }
 
 /** `: compression.type zstd → uncompressed`. */
-function detailsOf({ settings = [], action }: Change): string {
+function formatDetails({ settings = [], action }: Change): string {
   const texts = settings.slice(0, MAX_DETAILS).map(({ name, from, to, isHidden }) => {
     if (isHidden === true) return `${name} (secret)`
     return action === 'create' ? `${name} ${to ?? 'default'}` : `${name} ${from ?? 'default'} → ${to ?? 'default'}`
@@ -87,7 +89,7 @@ function detailsOf({ settings = [], action }: Change): string {
 }
 
 /** `: orders 9 from 48,211,906 to 48,211,907`. */
-function placesOf({ partitions = [] }: Change): string {
+function formatPartitions({ partitions = [] }: Change): string {
   const [first] = partitions
   if (first === undefined || partitions.length > 1) return ''
   // The former start offset of a share group is not recorded.

@@ -1,7 +1,7 @@
-import { countOf, countText, html, type Markup, momentText, timeIn } from '@millrace/base'
-import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
-import { linked } from '../overview/finding-line.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { pluralize, countText, html, type Markup, momentText, parseDateTime } from '@millrace/base'
+import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
+import { linkSubject } from '../overview/finding-line.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { type ChangeRow, readChanges, type ReadChanges } from './change-reading.ts'
 import { changeText, subjectOf, whoText } from './change-text.ts'
 
@@ -22,19 +22,19 @@ const KINDS = {
 /** The audit log of the cluster. */
 export const changesPage: Page = {
   path: '/changes',
-  place: 'changes',
+  menuItem: 'changes',
   show: async (request) => {
-    const before = timeIn(request.query['before'] ?? '')
+    const before = parseDateTime(request.query['before'] ?? '')
     const beforeMs = Number.isNaN(before) ? null : before
     const { ends: given = '' } = request.query
     const ends = /^\d+(?:,\d+)*$/.test(given) ? given.split(',').map(Number) : undefined
     const read = await readChanges(request.visitor.client, { max: MAX_CHANGES, beforeMs, ends, signal: request.signal })
-    return viewOf(read, request)
+    return buildView(read, request)
   },
 }
 
 /** The page for what was read. */
-export function viewOf(read: ReadChanges | { readonly why: string }, request: PageRequest): PageView {
+export function buildView(read: ReadChanges | { readonly why: string }, request: PageRequest): PageView {
   if ('why' in read)
     return {
       title: 'Audit log',
@@ -43,28 +43,28 @@ export function viewOf(read: ReadChanges | { readonly why: string }, request: Pa
       data: read,
     }
   const { query } = request
-  const found = read.changes.filter(fitting(query))
-  const shown = found.slice(0, rowsIn(query))
+  const found = read.changes.filter(buildFilter(query))
+  const shown = found.slice(0, parseRowLimit(query))
   return {
     title: 'Audit log',
-    main: html`<h1>${headingOf(read, found, request)}</h1>
+    main: html`<h1>${renderHeading(read, found, request)}</h1>
       ${filterForm(query)}
       ${found.length === 0 ? html`<p class="none">No change matches.</p>` : changesTable(shown, request)}
-      ${shown.length < found.length && footOf('changes', query, { found: found.length, shown: shown.length })}
+      ${shown.length < found.length && renderFooter('changes', query, { found: found.length, shown: shown.length })}
       ${earlierPart(read, found, query)}`,
     data: { ...read, changes: found },
   }
 }
 
-function headingOf({ changes }: ReadChanges, found: readonly ChangeRow[], { nowMs }: PageRequest): string {
+function renderHeading({ changes }: ReadChanges, found: readonly ChangeRow[], { nowMs }: PageRequest): string {
   const [newest] = found
   if (changes.length === 0 || newest === undefined) return 'No changes are recorded.'
   return `The latest change was made ${newest.atMs > nowMs - 86_400_000 ? 'at' : 'on'} ${momentText(newest.atMs, nowMs)} by ${whoText(newest)}.`
 }
 
-function fitting(query: PageRequest['query']): (record: ChangeRow) => boolean {
-  const kind = choiceOf(KINDS, query['kind'])
-  const [isNamed, isWho] = [matching(query['q'] ?? ''), matching(query['user'] ?? '')]
+function buildFilter(query: PageRequest['query']): (record: ChangeRow) => boolean {
+  const kind = parseChoice(KINDS, query['kind'])
+  const [isNamed, isWho] = [nameFilter(query['q'] ?? ''), nameFilter(query['user'] ?? '')]
   return (record) => {
     const { name, type, partitions = [] } = record.change
     const names = [name, ...partitions.flatMap(({ topic }) => topic ?? [])]
@@ -76,7 +76,7 @@ function fitting(query: PageRequest['query']): (record: ChangeRow) => boolean {
 
 function filterForm(query: PageRequest['query']): Markup {
   const { q = '', user = '', before = '' } = query
-  const kind = choiceOf(KINDS, query['kind'])
+  const kind = parseChoice(KINDS, query['kind'])
   return html`<form class="bar gap" action="/changes" data-live-form>
     <label class="sr" for="q">Filter by name</label>
     <input class="grow" id="q" name="q" type="search" value="${q}" placeholder="Name of a topic, group, …" />
@@ -115,7 +115,7 @@ export function changesTable(
           html`<tr>
             <td class="nb">${momentText(record.atMs, nowMs)}</td>
             <td>${whoText(record)}</td>
-            <td class="words">${linked(changeText(record.change), subjectOf(record.change))}</td>
+            <td class="words">${linkSubject(changeText(record.change), subjectOf(record.change))}</td>
           </tr>`,
       )}
     </tbody>
@@ -131,8 +131,8 @@ function earlierPart(
   // The time is for the form. Others may have the same one.
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
-    ${countText(found.length)} of ${countOf(changes.length, 'change')}
-    ${hasEarlier && html`<a href="${addressOf(['changes'], { ...query, before, ends: earlierEnds?.join(), rows: null })}">Older changes</a>`}
-    ${unreadable > 0 && ` ${countOf(unreadable, 'record')} could not be read.`}
+    ${countText(found.length)} of ${pluralize(changes.length, 'change')}
+    ${hasEarlier && html`<a href="${buildUrl(['changes'], { ...query, before, ends: earlierEnds?.join(), rows: null })}">Older changes</a>`}
+    ${unreadable > 0 && ` ${pluralize(unreadable, 'record')} could not be read.`}
   </p>`
 }

@@ -1,12 +1,12 @@
-import { countText, durationText, html, type Markup, speedText } from '@millrace/base'
+import { countText, durationText, html, type Markup, NODE_USER, speedText } from '@millrace/base'
 import type { ClientQuotas } from '@millrace/client'
 import { needsCluster } from '../brokers/brokers-page.ts'
-import { isKnown, type Known, known } from '../known.ts'
-import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { isKnown, type ReadResult, tryRead } from '../read-result.ts'
+import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { quotaPanel, typedEntity } from './quota-panel.ts'
 import { entityText, quotaText } from './quotas.ts'
-import { type ClientTraffic, type Traffic, trafficOf } from './traffic.ts'
+import { type ClientTraffic, type Traffic, readTraffic } from './traffic.ts'
 
 const FIRST_RATES_MS = 2_500
 const NO_TRAFFIC = 'The Kafka protocol does not report it. Millrace nodes do, at their HTTP endpoint (http.listener).'
@@ -21,16 +21,16 @@ const SORTED = {
 /** The traffic of clients and users, and their quotas. */
 export const clientsPage: Page = {
   path: '/clients',
-  place: 'clients',
+  menuItem: 'clients',
   show: async (request) => {
     await needsCluster(request)
     const { cluster, snapshot, visitor } = request
     const running = snapshot.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id)
     const [traffic, quotas] = await Promise.all([
-      trafficOf(cluster, running),
-      known(visitor.client.admin.quotas.list()),
+      readTraffic(cluster, running),
+      tryRead(visitor.client.admin.quotas.list()),
     ])
-    return viewOf({ traffic, quotas }, request)
+    return buildView({ traffic, quotas }, request)
   },
 }
 
@@ -38,31 +38,31 @@ export interface ClientsState {
   /** Null if the nodes do not report it. */
   readonly traffic: Traffic | null
   /** They need one more permission than the rest of the page. */
-  readonly quotas: Known<ClientQuotas>
+  readonly quotas: ReadResult<ClientQuotas>
 }
 
 /** The page for what was read. */
-export function viewOf({ traffic, quotas }: ClientsState, request: PageRequest): PageView {
+export function buildView({ traffic, quotas }: ClientsState, request: PageRequest): PageView {
   const { query } = request
-  const sort = choiceOf(SORTED, query['sort'])
-  const fits = matching(query['q'] ?? '')
+  const sort = parseChoice(SORTED, query['sort'])
+  const fits = nameFilter(query['q'] ?? '')
   const found = (traffic?.clients ?? [])
     .filter(({ clientId, user }) => fits({ name: clientId }) || fits({ name: user }))
     .toSorted((a, b) => SORTED[sort].of(b) - SORTED[sort].of(a) || (a.clientId < b.clientId ? -1 : 1))
   const isChanging = query['change'] === 'quota' && isKnown(quotas)
   return {
     title: 'Clients',
-    main: html`<h1>${headingOf(traffic)}</h1>
+    main: html`<h1>${renderHeading(traffic)}</h1>
       ${isChanging && html`<div class="gap">${quotaPanel(quotas, request)}</div>`}
       ${!isChanging && traffic !== null && filterForm(query['q'] ?? '', sort)}
       ${traffic === null ? html`<p>${NO_TRAFFIC}</p>` : clientsTable(traffic, found, request)}
       ${quotasTable(quotas, request)}`,
-    data: { traffic: traffic === null ? null : { ...traffic, clients: found.slice(0, rowsIn(query)) }, quotas },
+    data: { traffic: traffic === null ? null : { ...traffic, clients: found.slice(0, parseRowLimit(query)) }, quotas },
     ...(traffic?.spanMs === 0 ? { refreshMs: FIRST_RATES_MS } : {}),
   }
 }
 
-function headingOf(traffic: Traffic | null): string {
+function renderHeading(traffic: Traffic | null): string {
   if (traffic === null) return 'This cluster does not report client metrics.'
   if (traffic.silent.length > 0 && traffic.clients.every((one) => SORTED[''].of(one) === 0))
     return 'Some nodes do not report client metrics.'
@@ -94,7 +94,7 @@ function filterForm(q: string, sort: keyof typeof SORTED): Markup {
 }
 
 function clientsTable({ spanMs, silent }: Traffic, found: readonly ClientTraffic[], { query }: PageRequest): Markup {
-  const shown = found.slice(0, rowsIn(query))
+  const shown = found.slice(0, parseRowLimit(query))
   const span = spanMs === 0 ? 'since the nodes started; rates follow in a few seconds' : `last ${durationText(spanMs)}`
   return html`<table class="list gap">
       <caption>
@@ -116,7 +116,7 @@ function clientsTable({ spanMs, silent }: Traffic, found: readonly ClientTraffic
         ${shown.map((client) => clientRow(client, spanMs))}
       </tbody>
     </table>
-    ${footOf('clients', query, { found: found.length, shown: shown.length })}
+    ${renderFooter('clients', query, { found: found.length, shown: shown.length })}
     ${silent.map(({ node, why }) => html`<p class="foot warn">Node ${node} is missing: ${why}</p>`)}`
 }
 
@@ -124,10 +124,10 @@ function clientRow(client: ClientTraffic, spanMs: number): Markup {
   const { user, clientId, written, read, requests, throttledSeconds, timed } = client
   const rate = (count: number, text: (value: number) => string): string =>
     spanMs === 0 ? '' : text((1_000 * count) / spanMs)
-  const quota = addressOf(['clients'], { change: 'quota', ...typedEntity({ user, clientId }) })
-  const isNamed = user !== '' || clientId !== ''
+  const quota = buildUrl(['clients'], { change: 'quota', ...typedEntity({ user, clientId }) })
+  const canHaveQuota = user !== NODE_USER && (user !== '' || clientId !== '')
   return html`<tr>
-    <th scope="row">${isNamed ? html`<a href="${quota}">${clientName(client)}</a>` : clientName(client)}</th>
+    <th scope="row">${canHaveQuota ? html`<a href="${quota}">${clientName(client)}</a>` : clientName(client)}</th>
     <td class="wide">${user}</td>
     <td class="r">${rate(written, speedText)}</td>
     <td class="r">${rate(read, speedText)}</td>
@@ -145,14 +145,14 @@ function latencyMs({ busySeconds, timed }: ClientTraffic): number {
   return timed === 0 ? 0 : (1_000 * busySeconds) / timed
 }
 
-function quotasTable(quotas: Known<ClientQuotas>, { query }: PageRequest): Markup {
+function quotasTable(quotas: ReadResult<ClientQuotas>, { query }: PageRequest): Markup {
   if (!isKnown(quotas))
     return html`<section class="gap">
       <h2>Quotas</h2>
       <p class="foot">${quotas.why}</p>
     </section>`
   const add = html`<p class="bar foot"><a class="b" href="/clients?change=quota">Set a quota…</a></p>`
-  const shown = quotas.slice(0, rowsIn(query))
+  const shown = quotas.slice(0, parseRowLimit(query))
   if (shown.length === 0)
     return html`<section class="gap">
       <h2>Quotas</h2>
@@ -169,7 +169,7 @@ function quotasTable(quotas: Known<ClientQuotas>, { query }: PageRequest): Marku
       </caption>
       <tbody>
         ${shown.map(({ entity, quotas: limits }) => {
-          const address = addressOf(['clients'], { change: 'quota', ...typedEntity(entity) })
+          const address = buildUrl(['clients'], { change: 'quota', ...typedEntity(entity) })
           return html`<tr>
             <th scope="row">${entityText(entity)}</th>
             <td>${quotaText(limits)}</td>

@@ -1,7 +1,7 @@
 import { html, type Markup } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
 import { changePanel } from '../change-panel.ts'
-import { addressOf, type Change, type PageRequest, Refusal } from '../page.ts'
+import { buildUrl, type Change, type PageRequest, PageError } from '../page.ts'
 import { entityOptions, entityText, LIMITS, limitText, quotaText } from './quotas.ts'
 
 const MB = 1e6
@@ -29,13 +29,13 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
 
 /** The quota form, with a preview of the change. */
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
-  const entity = entityIn(query)
+  const entity = parseEntity(query)
   const now = all.find((one) => isSame(one.entity, entity))?.quotas ?? {}
   // The form sends no empty fields. Until it was sent, it has the present limits.
   const wanted = query['set'] === '1' ? typedQuotas(query) : null
-  const difference = wanted === null ? {} : differenceOf(now, wanted)
+  const difference = wanted === null ? {} : diffQuotas(now, wanted)
   const isWhole = Object.keys(entity).length > 0 && Object.keys(difference).length > 0
-  return html`${formOf(query, wanted ?? now)}
+  return html`${renderForm(query, wanted ?? now)}
   ${
     isWhole &&
     changePanel(
@@ -47,7 +47,7 @@ export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: Pag
           to: value === null ? 'no limit' : limitText(name, value),
         })),
         effect: 'Quotas apply per broker. A client that exceeds its quota is throttled; no data is lost.',
-        command: commandOf(entity, difference),
+        command: formatCommand(entity, difference),
         action: {
           address: '/clients/quota',
           text: 'Set the quota',
@@ -60,7 +60,7 @@ export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: Pag
   }`
 }
 
-function formOf({ user = '', client = '' }: PageRequest['query'], quotas: Quotas): Markup {
+function renderForm({ user = '', client = '' }: PageRequest['query'], quotas: Quotas): Markup {
   return html`<form class="ask here" action="/clients" data-live-form aria-labelledby="quota-title">
     <h2 id="quota-title">Quota</h2>
     <input type="hidden" name="change" value="quota" />
@@ -90,7 +90,7 @@ function formOf({ user = '', client = '' }: PageRequest['query'], quotas: Quotas
   </form>`
 }
 
-function entityIn({ user = '', client = '' }: PageRequest['query']): QuotaEntity {
+function parseEntity({ user = '', client = '' }: PageRequest['query']): QuotaEntity {
   const part = (text: string): string | null => (text === OTHERS ? null : text)
   return {
     ...(user.trim() !== '' && { user: part(user.trim()) }),
@@ -106,12 +106,12 @@ function typedQuotas(query: PageRequest['query']): Quotas {
 }
 
 /** Of the limits that the form knows. Others stay as they are. */
-function differenceOf(now: Quotas, wanted: Quotas): Difference {
+function diffQuotas(now: Quotas, wanted: Quotas): Difference {
   const changed = FIELDS.filter(({ name }) => now[name] !== wanted[name])
   return Object.fromEntries(changed.map(({ name }) => [name, wanted[name] ?? null]))
 }
 
-function commandOf(entity: QuotaEntity, difference: Difference): string {
+function formatCommand(entity: QuotaEntity, difference: Difference): string {
   const set = Object.entries(difference).filter(([, value]) => value !== null)
   const removed = Object.keys(difference).filter((name) => difference[name] === null)
   const options = entityOptions(entity)
@@ -135,14 +135,14 @@ export const setQuota: Change = {
     const { quotas } = visitor.client.admin
     const [present] = (await quotas.list({ ...entity, strict: true })).filter((one) => isSame(one.entity, entity))
     if (!isEqual(present?.quotas ?? {}, seen))
-      throw new Refusal(
+      throw new PageError(
         409,
         `This quota was changed concurrently: ${entityText(entity)} ${quotaText(present?.quotas ?? {})}.`,
         'Nothing was changed. Preview the change again.',
       )
     await quotas.alter([{ entity, quotas: difference }])
     const then = Object.entries({ ...seen, ...difference }).filter((one): one is [string, number] => one[1] !== null)
-    return { message: `${entityText(entity)}: ${quotaText(Object.fromEntries(then))}.`, to: addressOf(['clients']) }
+    return { message: `${entityText(entity)}: ${quotaText(Object.fromEntries(then))}.`, to: buildUrl(['clients']) }
   },
 }
 
@@ -163,7 +163,7 @@ function formValues(form: PageRequest['query']): QuotaForm {
   } catch {
     // The message below says it.
   }
-  throw new Refusal(400, 'The form has no quota.', 'Reload the Clients page.')
+  throw new PageError(400, 'The form has no quota.', 'Reload the Clients page.')
 }
 
 function isEqual(one: Quotas, other: Quotas): boolean {

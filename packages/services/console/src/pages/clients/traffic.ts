@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type ClusterView, type NodeEndpoints, samplesOf } from '@millrace/diagnostics'
+import { type ClusterView, type NodeEndpoints, parseSamples } from '@millrace/diagnostics'
 import type { ConsoleCluster } from '../../cluster.ts'
 
 const PREFIX = 'millrace_traffic_client'
@@ -15,11 +15,11 @@ const FIRST_PAUSE_MS = 2_000
 const FIRST_TRIES = 60
 const TRY_MS = 500
 /** A page waits no longer for nodes with many metrics. The next refresh shows them. */
-const PATIENCE_MS = 400
+const MAX_WAIT_MS = 400
 /** Reading takes at most the reciprocal of this as its share of the time. */
 const REST = 10
 /** How many nodes are queried concurrently. */
-const AT_ONCE = 8
+const CONCURRENCY = 8
 
 /** What a client has done since some time. Bytes are those of records. */
 export interface ClientCounts {
@@ -49,7 +49,7 @@ export interface Traffic {
 
 type Counts = ReadonlyMap<string, ClientTraffic>
 
-interface Reading {
+interface Sample {
   readonly atMs: number
   readonly nodes: ReadonlyMap<number, Counts>
   readonly silent: Traffic['silent']
@@ -58,15 +58,15 @@ interface Reading {
 const meters = new WeakMap<ConsoleCluster, TrafficMeter>()
 
 /** Client traffic in the last minutes, as far as it was sampled; null if the nodes do not report it. */
-export async function trafficOf(cluster: ConsoleCluster, nodes: readonly number[]): Promise<Traffic | null> {
+export async function readTraffic(cluster: ConsoleCluster, nodes: readonly number[]): Promise<Traffic | null> {
   if (cluster.nodes === null || (await cluster.nodes.haveAny?.()) === false) return null
   const meter = meters.get(cluster) ?? new TrafficMeter(cluster.nodes)
   meters.set(cluster, meter)
   return meter.read(nodes)
 }
 
-/** What `trafficOf` has found so far, for a page that cannot wait. */
-export function knownTrafficOf(cluster: ConsoleCluster): Traffic | null {
+/** What `readTraffic` has found so far, for a page that cannot wait. */
+export function cachedTraffic(cluster: ConsoleCluster): Traffic | null {
   return meters.get(cluster)?.traffic() ?? null
 }
 
@@ -78,7 +78,7 @@ export async function startCounting(
 ): Promise<void> {
   for (let tries = 0; tries < FIRST_TRIES && !signal.aborted; tries++) {
     const running = watch.snapshot?.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id) ?? []
-    const traffic = running.length === 0 ? undefined : await trafficOf(cluster, running).catch(() => undefined)
+    const traffic = running.length === 0 ? undefined : await readTraffic(cluster, running).catch(() => undefined)
     if (traffic === null || (traffic !== undefined && traffic.spanMs > 0 && traffic.silent.length === 0)) return
     await sleep(TRY_MS, undefined, { ref: false })
   }
@@ -88,7 +88,7 @@ export async function startCounting(
 export class TrafficMeter {
   private readonly endpoints: NodeEndpoints
   private readonly nowMs: () => number
-  private readonly readings: Reading[] = []
+  private readonly readings: Sample[] = []
   private running: Promise<void> | null = null
   private dueMs = Number.NEGATIVE_INFINITY
 
@@ -99,7 +99,7 @@ export class TrafficMeter {
 
   async read(nodes: readonly number[]): Promise<Traffic> {
     if (this.nowMs() >= this.dueMs) this.running ??= this.refresh(nodes).finally(() => (this.running = null))
-    await Promise.race([this.running, sleep(PATIENCE_MS, undefined, { ref: false })])
+    await Promise.race([this.running, sleep(MAX_WAIT_MS, undefined, { ref: false })])
     return this.traffic()
   }
 
@@ -108,15 +108,15 @@ export class TrafficMeter {
     const found = new Map<number, Counts>()
     const silent: { node: number; why: string }[] = []
     const open = [...nodes]
-    const ask = async (): Promise<void> => {
+    const request = async (): Promise<void> => {
       for (let node = open.shift(); node !== undefined; node = open.shift())
         try {
-          found.set(node, countsIn(await this.endpoints.get(node, '/metrics')))
+          found.set(node, parseCounts(await this.endpoints.get(node, '/metrics')))
         } catch (error) {
           silent.push({ node, why: (error as Error).message })
         }
     }
-    await Promise.all(Array.from({ length: AT_ONCE }, ask))
+    await Promise.all(Array.from({ length: CONCURRENCY }, request))
     if (!this.needsLast()) this.readings.pop()
     this.readings.push({ atMs, nodes: found, silent })
     this.dueMs = atMs + (this.readings.length === 1 ? FIRST_PAUSE_MS : Math.max(PAUSE_MS, REST * (this.nowMs() - atMs)))
@@ -151,15 +151,15 @@ const FIELDS = ['written', 'read', 'requests', 'busySeconds', 'timed', 'throttle
 
 /** The counters start from 0 on a node that restarted, or that had aggregated the client with others. */
 function addDifference(sum: ClientTraffic, now: ClientTraffic, before: ClientTraffic | undefined): void {
-  const isAnew = before === undefined || before.requests > now.requests
-  for (const field of FIELDS) sum[field] += now[field] - (isAnew ? 0 : before[field])
+  const isReset = before === undefined || before.requests > now.requests
+  for (const field of FIELDS) sum[field] += now[field] - (isReset ? 0 : before[field])
 }
 
 function emptyTraffic({ user, clientId }: Pick<ClientTraffic, 'user' | 'clientId'>): ClientTraffic {
   return { user, clientId, written: 0, read: 0, requests: 0, busySeconds: 0, timed: 0, throttledSeconds: 0 }
 }
 
-function countsIn(text: string): Counts {
+function parseCounts(text: string): Counts {
   const counts = new Map<string, ClientTraffic>()
   const of = ([user = '', clientId = '']: readonly string[]): ClientTraffic => {
     const key = JSON.stringify([user, clientId])
@@ -167,11 +167,11 @@ function countsIn(text: string): Counts {
     counts.set(key, known)
     return known
   }
-  for (const { labels, value } of samplesOf(text, `${PREFIX}_bytes_in_total`)) of(labels).written = value
-  for (const { labels, value } of samplesOf(text, `${PREFIX}_bytes_out_total`)) of(labels).read = value
-  for (const { labels, value } of samplesOf(text, `${PREFIX}_throttled_seconds_total`))
+  for (const { labels, value } of parseSamples(text, `${PREFIX}_bytes_in_total`)) of(labels).written = value
+  for (const { labels, value } of parseSamples(text, `${PREFIX}_bytes_out_total`)) of(labels).read = value
+  for (const { labels, value } of parseSamples(text, `${PREFIX}_throttled_seconds_total`))
     of(labels).throttledSeconds = value
-  for (const { labels, value, suffix } of samplesOf(text, `${PREFIX}_request_seconds`)) {
+  for (const { labels, value, suffix } of parseSamples(text, `${PREFIX}_request_seconds`)) {
     const client = of(labels)
     const isTimed = labels[2] === 'produce' || labels[2] === 'fetch'
     if (suffix === '_count') client.requests += value

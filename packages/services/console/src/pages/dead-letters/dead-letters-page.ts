@@ -1,24 +1,24 @@
-import { commandText, countOf, countText, html, type Markup, momentText, timeText } from '@millrace/base'
+import { commandText, pluralize, countText, html, type Markup, momentText, timeText } from '@millrace/base'
 import type { DeadLetter, DeadLetterCause, DeadLetterList, DeadLetterPosition } from '@millrace/client'
-import { problemIn } from '../failures.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { toProblem } from '../failures.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { recordData } from '../topic/messages/record-rows.ts'
 import { problemNote } from '../topic/problem-note.ts'
-import { messagesPath, topicOf } from '../topic/topic-frame.ts'
+import { messagesPath, resolveTopic } from '../topic/topic-frame.ts'
 import { failureChart } from './failure-chart.ts'
 import type { DeadLetterJob } from './job.ts'
 import { letterPart, readLetter } from './opened-letter.ts'
-import { positionIn } from './positions.ts'
+import { parsePosition } from './positions.ts'
 import { type Sample, scanCauses, scanRecords, type Source } from './scans.ts'
-import { choices, dryRunPart, progressOf, runNote } from './send-back-pane.ts'
-import { dryRunOf, runOf, type SendBackJob } from './send-back.ts'
+import { choices, dryRunPart, renderProgress, runNote } from './send-back-pane.ts'
+import { findDryRun, findRun, type SendBackJob } from './send-back.ts'
 import { causesTable, recordsTable } from './tables.ts'
 
 const RUNNING_MS = 1_000
 const REFRESH_MS = 10_000
 
 /** The dead letters of a topic by cause, the records of one cause, and a pane that sends them back. */
-export const deadLettersPage: Page = { path: '/dead-letters/:topic', place: 'dead-letters', show: view }
+export const deadLettersPage: Page = { path: '/dead-letters/:topic', menuItem: 'dead-letters', show: view }
 
 /** What was read about the chosen cause. */
 interface Chosen {
@@ -31,10 +31,10 @@ interface Chosen {
 }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const { name } = await topicOf(request)
+  const { name } = await resolveTopic(request)
   // The snapshot may still have a deleted topic of the same name.
   const { topicId, partitions } = await request.visitor.client.admin.describeTopic(name)
-  const run = runOf(request, topicId)
+  const run = findRun(request, topicId)
   const source = { name, topicId, partitions: partitions.length, sentMs: run?.endedMs ?? null }
   const { shown: causes } = await scanCauses(request, source)
   const list = causes.result
@@ -42,7 +42,7 @@ async function view(request: PageRequest): Promise<PageView> {
   const isRunning = [causes, run, chosen?.records, chosen?.dryRun].some((job) => job?.isRunning === true)
   return {
     title: `Dead letters · ${name}`,
-    path: html`<a href="/dead-letters">Dead letters</a> / <a href="${addressOf(messagesPath(name))}">${name}</a>`,
+    path: html`<a href="/dead-letters">Dead letters</a> / <a href="${buildUrl(messagesPath(name))}">${name}</a>`,
     facts: list === null ? '' : `As of ${timeText(causes.startedMs)} UTC`,
     main: html`${
       list === null
@@ -56,7 +56,7 @@ async function view(request: PageRequest): Promise<PageView> {
       topicId,
       isRunning,
       ...list,
-      problem: problemOf(causes),
+      problem: problemData(causes),
       run: runData(run),
       ...(chosen && chosenData(chosen)),
     },
@@ -68,27 +68,27 @@ async function view(request: PageRequest): Promise<PageView> {
 /** The cause in the URL, or else the most frequent one. Null if the topic has no dead letters. */
 async function readChosen(request: PageRequest, source: Source, { causes }: DeadLetterList): Promise<Chosen | null> {
   const { cause: id, open: position = '', run = '' } = request.query
-  const open = position === '' ? null : positionIn(position)
+  const open = position === '' ? null : parsePosition(position)
   const cause = causes.find((one) => one.id === id) ?? causes[0]
   if (cause === undefined) return null
   const [{ shown: records }, opened] = await Promise.all([
     scanRecords(request, source, cause.id),
     open === null || open.partition >= source.partitions ? null : readLetter(request, source.name, open),
   ])
-  const dryRun = dryRunOf(request, source.topicId, run)
+  const dryRun = findDryRun(request, source.topicId, run)
   return { source, cause, records, open, opened, dryRun: dryRun?.selection.cause === cause.id ? dryRun : null }
 }
 
 /** Stands in for a scan that has no result. */
 function pending(job: DeadLetterJob<unknown>, request: PageRequest): Markup {
   if (job.error !== null) return html`<div class="gap">${problemNote(job.error, 'read', request)}</div>`
-  return html`<p class="gap" role="status">Reading dead letters. ${progressOf(job)}</p>`
+  return html`<p class="gap" role="status">Reading dead letters. ${renderProgress(job)}</p>`
 }
 
 function summary(list: DeadLetterList, { nowMs, query }: PageRequest): Markup {
   const { topic, total, waiting, sent, noOrigin, noPayload, unread, sentUnknown, causes } = list
   const lastMs = Math.max(...causes.map(({ lastTimestamp }) => lastTimestamp))
-  const heading = `${countOf(total, 'record')} failed. ${waiting === 0 ? 'None' : countText(waiting)} can be sent back.`
+  const heading = `${pluralize(total, 'record')} failed. ${waiting === 0 ? 'None' : countText(waiting)} can be sent back.`
   const isUnknown = query['cause'] !== undefined && !causes.some(({ id }) => id === query['cause'])
   return html`<section class="say">
       <h1>${total === 0 ? `No dead letters found in ${topic}.` : heading}</h1>
@@ -102,7 +102,7 @@ function summary(list: DeadLetterList, { nowMs, query }: PageRequest): Markup {
     ${
       unread > 0 &&
       html`<p class="note below">
-        The counts omit ${countOf(unread, 'older offset')}; dry runs and sending back include them. To count all:
+        The counts omit ${pluralize(unread, 'older offset')}; dry runs and sending back include them. To count all:
         <code>millrace dead-letters list ${commandText(topic)}</code>
       </p>`
     }
@@ -127,7 +127,7 @@ function pane(
   { source, cause, open, opened, dryRun }: Chosen,
   request: PageRequest,
 ): Markup {
-  const close = addressOf(['dead-letters', source.name], { cause: cause.id })
+  const close = buildUrl(['dead-letters', source.name], { cause: cause.id })
   return html`<aside class="pane ${open !== null && 'record'}" aria-label="Send back">
     <div class="bar">
       <h2>Send back</h2>
@@ -146,7 +146,7 @@ function pane(
 function chosenData({ cause, records, opened, dryRun }: Chosen): object {
   return {
     cause: cause.id,
-    problem: problemOf(records),
+    problem: problemData(records),
     records: records.result?.rows.map((row) => ({
       ...recordData(row),
       headers: undefined,
@@ -159,9 +159,9 @@ function chosenData({ cause, records, opened, dryRun }: Chosen): object {
 }
 
 function runData(job: SendBackJob | null): object | null {
-  return job && { isRunning: job.isRunning, progress: job.progress, result: job.result, problem: problemOf(job) }
+  return job && { isRunning: job.isRunning, progress: job.progress, result: job.result, problem: problemData(job) }
 }
 
-function problemOf({ error }: DeadLetterJob<unknown>): object | null {
-  return error === null ? null : problemIn(error)
+function problemData({ error }: DeadLetterJob<unknown>): object | null {
+  return error === null ? null : toProblem(error)
 }

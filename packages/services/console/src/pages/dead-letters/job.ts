@@ -46,7 +46,7 @@ export class DeadLetterJob<T> implements Job {
   }
 
   /** Resolves when the job has ended, or has turned out to be a long one. */
-  async brieflyAwaited(): Promise<void> {
+  async awaitBriefly(): Promise<void> {
     const leftMs = WAIT_MS - this.tookMs
     if (leftMs > 0) await Promise.race([this.ended, sleep(leftMs, undefined, { ref: false })])
   }

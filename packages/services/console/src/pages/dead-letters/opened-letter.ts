@@ -1,6 +1,6 @@
-import { countOf, countText, html, isoTime, type Markup, type MarkupPart } from '@millrace/base'
+import { pluralize, countText, html, isoTime, type Markup, type MarkupPart } from '@millrace/base'
 import type { DeadLetter, DeadLetterPosition } from '@millrace/client'
-import { addressOf, type PageRequest } from '../page.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import { beginning } from '../topic/messages/json-text.ts'
 import { headersPart } from '../topic/messages/record-pane.ts'
 import { messagesPath } from '../topic/topic-frame.ts'
@@ -27,14 +27,14 @@ export function letterPart(letter: DeadLetter | null, request: PageRequest): Mar
   const { topic, timestamp, attempts, state, timesSentBack, stack } = letter
   return html`<dl class="facts">
       <dt>Origin</dt>
-      <dd>${originOf(letter, request)}</dd>
+      <dd>${renderOrigin(letter, request)}</dd>
       <dt>Failed in</dt>
-      <dd>${writerText(letter)}${attempts !== null && `, after ${countOf(attempts, 'attempt')}`}</dd>
+      <dd>${writerText(letter)}${attempts !== null && `, after ${pluralize(attempts, 'attempt')}`}</dd>
       <dt>Timestamp</dt>
       <dd>${isoTime(timestamp) ?? 'unknown'}</dd>
       <dt>State</dt>
       <dd>
-        ${STATES[state]}${timesSentBack > 0 && `; failed again after being sent back ${countOf(timesSentBack, 'time')}`}
+        ${STATES[state]}${timesSentBack > 0 && `; failed again after being sent back ${pluralize(timesSentBack, 'time')}`}
       </dd>
       <dt>Error</dt>
       <dd>${errorText(letter, MAX_ERROR)}</dd>
@@ -42,19 +42,19 @@ export function letterPart(letter: DeadLetter | null, request: PageRequest): Mar
     ${stack !== null && html`<pre class="box below" tabindex="0" role="region" aria-label="Stack trace">${beginning(stack, MAX_STACK)}</pre>`}
     ${headersPart(letter)}
     <p class="below">
-      <a href="${addressOf(messagesPath(topic), { open: positionText(letter) })}">Show the full record</a>
+      <a href="${buildUrl(messagesPath(topic), { open: positionText(letter) })}">Show the full record</a>
     </p>`
 }
 
 /** Headers can name anything, so only a topic that the user can see becomes a link. */
-function originOf(
+function renderOrigin(
   { origin, originPartition: partition, originOffset: offset }: DeadLetter,
   { snapshot }: PageRequest,
 ): MarkupPart {
   if (origin === null) return 'unknown'
   const isPlaced = partition !== null && offset !== null
   const to = (): string =>
-    addressOf(messagesPath(origin), { open: isPlaced ? positionText({ partition, offset }) : null })
+    buildUrl(messagesPath(origin), { open: isPlaced ? positionText({ partition, offset }) : null })
   return [
     snapshot.topics.has(origin) ? html`<a href="${to()}">${origin}</a>` : beginning(origin, MAX_NAME),
     isPlaced && `, partition ${partition}, offset ${countText(offset)}`,

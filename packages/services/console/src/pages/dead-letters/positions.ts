@@ -1,15 +1,15 @@
 import type { DeadLetterPosition } from '@millrace/client'
-import { Refusal } from '../page.ts'
+import { PageError } from '../page.ts'
 
 /** `3:1207`, as URLs, forms and commands write a position. */
 export function positionText({ partition, offset }: DeadLetterPosition): string {
   return `${partition}:${offset}`
 }
 
-/** Parses `positionText`, or throws `Refusal`. */
-export function positionIn(text: string): DeadLetterPosition {
+/** Parses `positionText`, or throws `PageError`. */
+export function parsePosition(text: string): DeadLetterPosition {
   const [, partition, offset] = /^(\d{1,9}):(\d{1,15})$/.exec(text) ?? []
   if (partition === undefined)
-    throw new Refusal(400, 'The position of the record is invalid.', 'Use PARTITION:OFFSET, such as 3:1207.')
+    throw new PageError(400, 'The position of the record is invalid.', 'Use PARTITION:OFFSET, such as 3:1207.')
   return { partition: Number(partition), offset: Number(offset) }
 }

@@ -1,8 +1,8 @@
 import type { Client, DeadLetter, DeadLetterList, DeadLetterOptions, DeadLetterState } from '@millrace/client'
-import { bytesOf, copyOf, type DecodedRecord, RecordDecoder } from '@millrace/query'
+import { recordBytes, copyRecord, type DecodedRecord, RecordDecoder } from '@millrace/query'
 import { SCHEMA_HEADERS } from '@millrace/registry'
 import { type Job, VisitorJobs } from '../jobs/visitor-jobs.ts'
-import { type PageRequest, Refusal } from '../page.ts'
+import { type PageRequest, PageError } from '../page.ts'
 import { type Call, DeadLetterJob } from './job.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
 
@@ -43,8 +43,10 @@ export class Scan<T> implements Job {
   job: DeadLetterJob<T>
   private previous: DeadLetterJob<T> | null = null
   private readonly call: Call<T>
+  private readonly freshMs: number
 
-  constructor(call: Call<T>) {
+  constructor(call: Call<T>, freshMs = FRESH_MS) {
+    this.freshMs = freshMs
     this.call = call
     this.job = new DeadLetterJob(call)
   }
@@ -60,7 +62,7 @@ export class Scan<T> implements Job {
 
   get isStale(): boolean {
     const { isRunning, result, ageMs, tookMs } = this.job
-    return !isRunning && (result === null || ageMs > Math.max(FRESH_MS, PAUSE * tookMs))
+    return !isRunning && (result === null || ageMs > Math.max(this.freshMs, PAUSE * tookMs))
   }
 
   repeat(): void {
@@ -73,14 +75,14 @@ export class Scan<T> implements Job {
   }
 }
 
-const LIMITS = { maxPerVisitor: 8, maxKept: 32, maxRunning: 4, stoppedAfterMs: 60_000, keptMs: 60_000 }
-const lists = new VisitorJobs<Scan<DeadLetterList>>(LIMITS)
-const samples = new VisitorJobs<Scan<Sample>>(LIMITS)
+export const SCAN_LIMITS = { maxPerVisitor: 8, maxKept: 32, maxRunning: 4, stoppedAfterMs: 60_000, keptMs: 60_000 }
+const lists = new VisitorJobs<Scan<DeadLetterList>>(SCAN_LIMITS)
+const samples = new VisitorJobs<Scan<Sample>>(SCAN_LIMITS)
 
 /** Counts the newest dead letters of a topic by cause, with the user's own client. */
 export function scanCauses(request: PageRequest, source: Source): Promise<Scan<DeadLetterList>> {
   const { deadLetters } = request.visitor.client
-  return cached(lists, request, {
+  return getOrStart(lists, request, {
     key: [source.name, source.topicId, source.sentMs],
     call: (options) => deadLetters.list(source.name, { ...options, last: lastOf(source) }),
   })
@@ -90,9 +92,9 @@ export function scanCauses(request: PageRequest, source: Source): Promise<Scan<D
 export function scanRecords(request: PageRequest, source: Source, cause: string): Promise<Scan<Sample>> {
   const { client } = request.visitor
   const decoder = new RecordDecoder({ registry: userRegistry(request), onForbidden: 'report' })
-  return cached(samples, request, {
+  return getOrStart(samples, request, {
     key: [source.name, source.topicId, source.sentMs, cause],
-    call: (options) => sampleOf(client, source.name, { ...options, last: lastOf(source), cause, decoder }),
+    call: (options) => readSample(client, source.name, { ...options, last: lastOf(source), cause, decoder }),
   })
 }
 
@@ -100,26 +102,27 @@ function lastOf({ partitions }: Source): number {
   return Math.ceil(MAX_OFFSETS / partitions)
 }
 
-async function cached<T>(
+export async function getOrStart<T>(
   scans: VisitorJobs<Scan<T>>,
   { visitor }: PageRequest,
-  { key, call }: { readonly key: readonly unknown[]; readonly call: Call<T> },
+  { key, call, freshMs }: { readonly key: readonly unknown[]; readonly call: Call<T>; readonly freshMs?: number },
 ): Promise<Scan<T>> {
   const name = JSON.stringify(key)
-  let scan = scans.look(visitor, name)
+  let scan = scans.touch(visitor, name)
   if (scan === null) {
-    if (!scans.hasRoomFor(visitor))
-      throw new Refusal(503, 'Too many dead letter topics are being read.', 'Try again in a minute.')
-    scan = new Scan(call)
+    if (!scans.canStart(visitor))
+      throw new PageError(503, 'Too many dead letter topics are being read.', 'Try again in a minute.')
+    scan = new Scan(call, freshMs)
     scans.add(visitor, name, scan)
-  } else if (scan.isStale && scans.hasRoomFor(visitor)) scan.repeat()
-  await scan.job.brieflyAwaited()
+  } else if (scan.isStale && scans.canStart(visitor)) scan.repeat()
+  // A caller that accepts older results does not wait for a repeated scan.
+  await (freshMs === undefined ? scan.job : scan.shown).awaitBriefly()
   return scan
 }
 
 type KeptRow = Omit<Row, 'decoded'>
 
-async function sampleOf(
+async function readSample(
   { deadLetters }: Client,
   topic: string,
   { cause, decoder, ...options }: DeadLetterOptions & { readonly decoder: RecordDecoder },
@@ -129,24 +132,24 @@ async function sampleOf(
   for await (const letter of deadLetters.read(topic, options)) {
     const minute = Math.floor(letter.timestamp / 60_000)
     perMinute.set(minute, (perMinute.get(minute) ?? 0) + 1)
-    if (letter.cause === cause) kept.push(rowOf(letter))
-    if (kept.length === 2 * MAX_ROWS) kept = newestOf(kept)
+    if (letter.cause === cause) kept.push(toRow(letter))
+    if (kept.length === 2 * MAX_ROWS) kept = newestRows(kept)
   }
-  const rows = newestOf(kept)
+  const rows = newestRows(kept)
   const decoded = await decoder.decodeAll(rows)
   return { perMinute, rows: rows.map((row, at) => ({ ...row, ...(decoded[at] as DecodedRecord), topic })) }
 }
 
-function newestOf(rows: readonly KeptRow[]): KeptRow[] {
+function newestRows(rows: readonly KeptRow[]): KeptRow[] {
   return rows.toSorted((a, b) => b.timestamp - a.timestamp || b.offset - a.offset).slice(0, MAX_ROWS)
 }
 
 /** Until it is decoded, a row has the topic of its origin, whose subjects have its schemas. */
-function rowOf({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
+function toRow({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
   const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic
   const schemaHeaders = headers.filter((one) => one.key === SCHEMA_HEADERS.key || one.key === SCHEMA_HEADERS.value)
   const record = { topic: owner, partition, offset, timestamp, key, value, headers: schemaHeaders }
-  const bytes = bytesOf(record)
-  if (bytes <= MAX_ROW_BYTES) return { ...copyOf(record), state, omittedBytes: null }
+  const bytes = recordBytes(record)
+  if (bytes <= MAX_ROW_BYTES) return { ...copyRecord(record), state, omittedBytes: null }
   return { ...record, key: null, value: null, headers: [], state, omittedBytes: bytes }
 }

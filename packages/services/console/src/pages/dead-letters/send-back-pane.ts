@@ -1,6 +1,6 @@
 import {
   commandText,
-  countOf,
+  pluralize,
   countText,
   html,
   isoTime,
@@ -11,8 +11,8 @@ import {
 } from '@millrace/base'
 import type { DeadLetter, DeadLetterCause, SendBackResult } from '@millrace/client'
 import { changePanel } from '../change-panel.ts'
-import { problemIn } from '../failures.ts'
-import { addressOf, type PageRequest } from '../page.ts'
+import { toProblem } from '../failures.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import { beginning } from '../topic/messages/json-text.ts'
 import type { DeadLetterJob } from './job.ts'
 import { positionText } from './positions.ts'
@@ -44,7 +44,7 @@ export function choices({ name: topic, topicId }: Source, { cause, opened, isCom
   const form = (selection: Partial<Selection>, text: string): Markup =>
     dryRunForm({ topic, topicId }, { origin, cause: id, ...selection }, text)
   return html`<p>
-      ${countOf(waiting, 'record')} of this cause can be sent back to ${beginning(origin, MAX_NAME)}.
+      ${pluralize(waiting, 'record')} of this cause can be sent back to ${beginning(origin, MAX_NAME)}.
       ${noPayload > 0 && `${countText(noPayload)} cannot, because their writer did not copy the key and the value.`}
     </p>
     <div class="bar below">
@@ -66,7 +66,7 @@ function dryRunForm(
     at: at && positionText(at),
     except: except.map(positionText).join(','),
   }
-  return html`<form method="post" action="${addressOf(['dead-letters', topic, 'dry-run'])}" data-changes-nothing>
+  return html`<form method="post" action="${buildUrl(['dead-letters', topic, 'dry-run'])}" data-changes-nothing>
     ${Object.entries(fields).map(([name, value = '']) => html`<input type="hidden" name="${name}" value="${value}" />`)}
     <button>${text}</button>
   </form>`
@@ -74,7 +74,7 @@ function dryRunForm(
 
 /** The progress of a dry run, or its result with the button that sends the records. */
 export function dryRunPart(job: SendBackJob | null, { visitor }: PageRequest): Markup {
-  if (job?.isRunning === true) return html`<p class="below" role="status">Dry run: ${progressOf(job)}</p>`
+  if (job?.isRunning === true) return html`<p class="below" role="status">Dry run: ${renderProgress(job)}</p>`
   if (job !== null && job.error !== null)
     return html`<p class="note err below" role="alert">${problemText(job.error)}</p>`
   if (job === null || job.result === null)
@@ -82,19 +82,19 @@ export function dryRunPart(job: SendBackJob | null, { visitor }: PageRequest): M
   const { topic, topicId, selection, result } = job
   const panel = {
     title: `Send ${selection.at === undefined ? 'this cause' : 'this record'} back to ${result.origin}`,
-    effect: effectOf(result),
-    command: commandOf(job),
+    effect: describeEffect(result),
+    command: formatCommand(job),
     refusal: result.sent === 0 ? 'There is nothing to send back.' : null,
     action: {
-      address: addressOf(['dead-letters', topic, 'send-back']),
-      text: `Send ${countOf(result.sent, 'record')} back`,
+      address: buildUrl(['dead-letters', topic, 'send-back']),
+      text: `Send ${pluralize(result.sent, 'record')} back`,
       fields: { id: topicId, run: job.id },
       asks: html`<p class="bar">
         <label for="rate">Records per second</label>
         <input id="rate" name="rate" type="number" min="1" max="999999999" placeholder="No limit" />
       </p>`,
     },
-    cancel: addressOf(['dead-letters', topic], { cause: selection.cause }),
+    cancel: buildUrl(['dead-letters', topic], { cause: selection.cause }),
   }
   return html`${dryRunTable(job, result)} ${rejection(job)} ${changePanel(panel, visitor)}`
 }
@@ -124,7 +124,7 @@ function dryRunTable({ startedMs, selection }: SendBackJob, { sent, skipped }: S
   </table>`
 }
 
-function effectOf({ origin, groups, uncheckedGroups, compacted }: SendBackResult): MarkupPart {
+function describeEffect({ origin, groups, uncheckedGroups, compacted }: SendBackResult): MarkupPart {
   const more = groups.length - MAX_GROUPS
   const names = [
     ...groups.slice(0, MAX_GROUPS).map((name) => beginning(name, MAX_NAME)),
@@ -132,12 +132,12 @@ function effectOf({ origin, groups, uncheckedGroups, compacted }: SendBackResult
   ]
   return html`Every consumer of ${origin} receives the records
   again${names.length > 0 && `, including ${listText(names)}`}.
-  ${uncheckedGroups > 0 && `${countOf(uncheckedGroups, 'group')} could not be checked.`}
+  ${uncheckedGroups > 0 && `${pluralize(uncheckedGroups, 'group')} could not be checked.`}
   ${compacted === true && html`<span class="warn is">The topic is compacted: each record replaces any newer value of its key.</span>`}
   ${compacted === null && 'If the topic is compacted, each record replaces any newer value of its key.'}`
 }
 
-function commandOf({ topic, selection: { origin, cause, until, at, except = [] } }: SendBackJob): string {
+function formatCommand({ topic, selection: { origin, cause, until, at, except = [] } }: SendBackJob): string {
   return [
     `millrace dead-letters send-back ${commandText(topic)} --origin ${commandText(origin)} --cause ${cause}`,
     ...(until === undefined ? [] : [`--until ${isoTime(until)}`]),
@@ -149,10 +149,10 @@ function commandOf({ topic, selection: { origin, cause, until, at, except = [] }
 /** The progress or the outcome of a real run. */
 export function runNote(job: SendBackJob): Markup {
   const { topic, topicId, selection, progress, result, error } = job
-  const sent = `${countOf(result?.sent ?? progress.sent, 'record')} back to ${selection.origin}`
+  const sent = `${pluralize(result?.sent ?? progress.sent, 'record')} back to ${selection.origin}`
   if (job.isRunning)
-    return html`<form class="note bar below" method="post" action="${addressOf(['dead-letters', topic, 'stop'])}">
-      <span role="status">Sent ${sent} so far. ${progressOf(job)}</span>
+    return html`<form class="note bar below" method="post" action="${buildUrl(['dead-letters', topic, 'stop'])}">
+      <span role="status">Sent ${sent} so far. ${renderProgress(job)}</span>
       <input type="hidden" name="id" value="${topicId}" /><button>Stop</button>
     </form>`
   if (result !== null)
@@ -169,7 +169,7 @@ function rejection(job: SendBackJob): Markup | null {
   const { topic, selection, result } = job
   if (!result?.rejected) return null
   const { rejected } = result
-  const record = addressOf(['dead-letters', topic], { cause: selection.cause, open: positionText(rejected) })
+  const record = buildUrl(['dead-letters', topic], { cause: selection.cause, open: positionText(rejected) })
   const others = { ...selection, except: [...(selection.except ?? []), rejected] }
   return html`<div class="note err below" role="alert">
     <p>
@@ -182,13 +182,13 @@ function rejection(job: SendBackJob): Markup | null {
 }
 
 function problemText(error: unknown): string {
-  const { message, fix } = problemIn(error)
+  const { message, fix } = toProblem(error)
   return beginning(`${message} ${fix ?? ''}`, MAX_PROBLEM)
 }
 
 /** A progress bar, with a link for browsers that do not refresh the page. */
-export function progressOf({ progress: { read, total } }: DeadLetterJob<unknown>): Markup {
+export function renderProgress({ progress: { read, total } }: DeadLetterJob<unknown>): Markup {
   return html`<progress aria-label="Read" value="${read}" max="${Math.max(1, total)}"></progress>
-    ${total > 0 && `${countText(read)} of ${countOf(total, 'offset')} read.`}
+    ${total > 0 && `${countText(read)} of ${pluralize(total, 'offset')} read.`}
     <noscript><a href="">Refresh</a></noscript>`
 }

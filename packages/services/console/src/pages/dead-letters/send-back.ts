@@ -4,10 +4,10 @@ import type { SendBackOptions, SendBackResult } from '@millrace/client'
 import type { ConsoleCluster } from '../../cluster.ts'
 import type { Visitor } from '../../visitors/visitor.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
-import { addressOf, type Change, type ChangeRequest, type PageRequest, Refusal } from '../page.ts'
+import { buildUrl, type Change, type ChangeRequest, type PageRequest, PageError } from '../page.ts'
 import { sameTopic } from '../topic/same-topic.ts'
 import { DeadLetterJob } from './job.ts'
-import { positionIn } from './positions.ts'
+import { parsePosition } from './positions.ts'
 
 /** A dry run can be confirmed for this long, and the outcome of a real run is shown for this long. */
 const VALID_MS = 600_000
@@ -58,13 +58,13 @@ const dryRuns = new VisitorJobs<SendBackJob>({
 const runs = new WeakMap<ConsoleCluster, readonly SendBackJob[]>()
 
 /** The user's dry run on this topic with this id; null if it has expired. */
-export function dryRunOf({ visitor }: PageRequest, topicId: string, id: string): SendBackJob | null {
-  const job = dryRuns.look(visitor, id)
+export function findDryRun({ visitor }: PageRequest, topicId: string, id: string): SendBackJob | null {
+  const job = dryRuns.touch(visitor, id)
   return job?.topicId === topicId && !job.isExpired ? job : null
 }
 
 /** The user's current or recent real run on this topic. */
-export function runOf({ cluster, visitor }: PageRequest, topicId: string): SendBackJob | null {
+export function findRun({ cluster, visitor }: PageRequest, topicId: string): SendBackJob | null {
   const job = runs.get(cluster)?.findLast((one) => one.topicId === topicId && one.by === visitor.name)
   return job === undefined || job.isExpired ? null : job
 }
@@ -74,15 +74,15 @@ const startDryRun: Change = {
   changesNothing: true,
   make: async (request) => {
     const { visitor, form } = request
-    const selection = selectionIn(form)
+    const selection = parseSelection(form)
     const { name: topic, id: topicId } = await sameTopic(request)
-    if (!dryRuns.hasRoomFor(visitor)) throw new Refusal(503, 'Too many dry runs are in progress.', 'Try again later.')
+    if (!dryRuns.canStart(visitor)) throw new PageError(503, 'Too many dry runs are in progress.', 'Try again later.')
     const job = new SendBackJob(visitor, { topic, topicId, selection, dryRun: true })
     dryRuns.add(visitor, job.id, job)
-    await job.brieflyAwaited()
+    await job.awaitBriefly()
     return {
       message: null,
-      to: addressOf(['dead-letters', topic], { cause: selection.cause, open: form['at'], run: job.id }),
+      to: buildUrl(['dead-letters', topic], { cause: selection.cause, open: form['at'], run: job.id }),
     }
   },
 }
@@ -92,53 +92,59 @@ const sendBack: Change = {
   path: '/dead-letters/:topic/send-back',
   make: async (request) => {
     const { cluster, visitor, form } = request
-    const rate = rateIn(form)
+    const rate = parseRate(form)
     const { name: topic, id: topicId } = await sameTopic(request)
-    const dryRun = dryRunOf(request, topicId, form['run'] ?? '')
+    const dryRun = findDryRun(request, topicId, form['run'] ?? '')
     if (dryRun === null || dryRun.result === null)
-      throw new Refusal(409, 'The dry run has expired or did not complete.', 'Nothing was sent. Start a new dry run.')
+      throw new PageError(409, 'The dry run has expired or did not complete.', 'Nothing was sent. Start a new dry run.')
     const { running = [], ended = [] } = Object.groupBy(runs.get(cluster) ?? [], ({ isRunning }) =>
       isRunning ? 'running' : 'ended',
     )
     if (running.some((one) => one.topicId === topicId))
-      throw new Refusal(409, `Records of ${topic} are already being sent back.`, 'Wait until that run completes.')
-    if (running.length >= MAX_RUNNING) throw new Refusal(503, 'Too many runs are in progress.', 'Try again later.')
+      throw new PageError(409, `Records of ${topic} are already being sent back.`, 'Wait until that run completes.')
+    if (running.length >= MAX_RUNNING) throw new PageError(503, 'Too many runs are in progress.', 'Try again later.')
     const { endOffsets } = dryRun.result
     const job = new SendBackJob(visitor, { topic, topicId, selection: dryRun.selection, rate, endOffsets })
     runs.set(cluster, [...ended.slice(-MAX_ENDED), ...running, job])
-    void job.ended.then(visitor.keep())
-    await job.brieflyAwaited()
-    return { message: null, to: addressOf(['dead-letters', topic], { cause: job.selection.cause }) }
+    void job.ended.then(visitor.retain())
+    await job.awaitBriefly()
+    return { message: null, to: buildUrl(['dead-letters', topic], { cause: job.selection.cause }) }
   },
 }
 
 const stop: Change = {
   path: '/dead-letters/:topic/stop',
   make: async (request) => {
-    const job = runOf(request, request.form['id'] ?? '')
-    if (job === null) throw new Refusal(409, 'You have no run in progress on this topic.')
+    const job = findRun(request, request.form['id'] ?? '')
+    if (job === null) throw new PageError(409, 'You have no run in progress on this topic.')
     job.stop()
-    return { message: null, to: addressOf(['dead-letters', job.topic], { cause: job.selection.cause }) }
+    return { message: null, to: buildUrl(['dead-letters', job.topic], { cause: job.selection.cause }) }
   },
 }
 
 /** What users can do with dead letters. */
 export const DEAD_LETTER_CHANGES: readonly Change[] = [startDryRun, sendBack, stop]
 
-function selectionIn({ origin = '', cause = '', until = '', at = '', except = '' }: ChangeRequest['form']): Selection {
+function parseSelection({
+  origin = '',
+  cause = '',
+  until = '',
+  at = '',
+  except = '',
+}: ChangeRequest['form']): Selection {
   if (origin === '' || !/^[\da-f]{8}$/.test(cause) || !/^\d*$/.test(until) || isoTime(Number(until)) === null)
-    throw new Refusal(400, 'The form does not select any dead letters.', 'Reload the page.')
+    throw new PageError(400, 'The form does not select any dead letters.', 'Reload the page.')
   return {
     origin,
     cause,
     until: until === '' ? undefined : Number(until),
-    at: at === '' ? undefined : positionIn(at),
-    except: except === '' ? undefined : except.split(',').map(positionIn),
+    at: at === '' ? undefined : parsePosition(at),
+    except: except === '' ? undefined : except.split(',').map(parsePosition),
   }
 }
 
-function rateIn({ rate = '' }: ChangeRequest['form']): number | undefined {
+function parseRate({ rate = '' }: ChangeRequest['form']): number | undefined {
   if (rate === '') return undefined
   if (/^[1-9]\d{0,8}$/.test(rate)) return Number(rate)
-  throw new Refusal(400, 'The rate must be a positive integer.', 'Enter records per second, or nothing for no limit.')
+  throw new PageError(400, 'The rate must be a positive integer.', 'Enter records per second, or nothing for no limit.')
 }

@@ -1,4 +1,4 @@
-import { countOf, countText, html, type Markup, momentText, sizeText, timeText } from '@millrace/base'
+import { pluralize, countText, html, type Markup, momentText, sizeText, timeText } from '@millrace/base'
 import type {
   DeadLetterCause,
   DeadLetterFailure,
@@ -6,7 +6,7 @@ import type {
   DeadLetterPosition,
   DeadLetterState,
 } from '@millrace/client'
-import { addressOf, type PageRequest } from '../page.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import { beginning } from '../topic/messages/json-text.ts'
 import { keyText, valueCell } from '../topic/messages/record-rows.ts'
 import { positionText } from './positions.ts'
@@ -49,7 +49,7 @@ export function causesTable(list: DeadLetterList, chosen: DeadLetterCause, { que
   const { topic, causes, ungrouped } = list
   const shown = causes.filter((cause, at) => at < FEW_CAUSES || cause === chosen || query['causes'] === 'all')
   const link = (cause: string, all = query['causes']): string =>
-    addressOf(['dead-letters', topic], { cause, causes: all })
+    buildUrl(['dead-letters', topic], { cause, causes: all })
   const row = (cause: DeadLetterCause): Markup =>
     html`<tr id="cause-${cause.id}" class="${cause === chosen ? 'on' : ''}">
       <th scope="row">
@@ -78,7 +78,7 @@ export function causesTable(list: DeadLetterList, chosen: DeadLetterCause, { que
       </tbody>
     </table>
     ${shown.length < causes.length && html`<p class="foot"><a href="${link(chosen.id, 'all')}">Show all ${countText(causes.length)} causes</a></p>`}
-    ${ungrouped > 0 && html`<p class="foot">Not listed: ${countOf(ungrouped, 'record')} with other causes.</p>`}`
+    ${ungrouped > 0 && html`<p class="foot">Not listed: ${pluralize(ungrouped, 'record')} with other causes.</p>`}`
 }
 
 interface RecordsOptions {
@@ -94,7 +94,7 @@ export function recordsTable(rows: readonly Row[], options: RecordsOptions): Mar
   return html`<table class="list fixed records gap">
       <caption>
         ${errorText(cause)}
-        <small>${countOf(cause.total, 'record')}${origin}</small>
+        <small>${pluralize(cause.total, 'record')}${origin}</small>
       </caption>
       <thead>
         <tr>
@@ -117,7 +117,7 @@ export function recordsTable(rows: readonly Row[], options: RecordsOptions): Mar
 function recordRow(row: Row, { cause, open, nowMs }: RecordsOptions): Markup {
   const { topic, partition, offset, timestamp, state, omittedBytes } = row
   const isOpen = open?.partition === partition && open.offset === offset
-  const to = addressOf(['dead-letters', topic], { cause: cause.id, open: positionText(row) })
+  const to = buildUrl(['dead-letters', topic], { cause: cause.id, open: positionText(row) })
   const isToday = Math.floor(timestamp / DAY_MS) === Math.floor(nowMs / DAY_MS)
   const time = isToday ? timeText(timestamp) : momentText(timestamp, nowMs)
   const content =

@@ -1,8 +1,8 @@
-import { countOf, countText, html, type Markup } from '@millrace/base'
-import { footOf, rowsIn } from '../lists.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { pluralize, countText, html, type Markup } from '@millrace/base'
+import { renderFooter, parseRowLimit } from '../lists.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { connectorsFor } from '../pipeline/connectors.ts'
-import { recordCountOf } from '../topic/record-count.ts'
+import { countRecords } from '../topic/record-count.ts'
 
 /** `orders.dead`, `dlq.billing`, `orders-dlt`, `ordersDLQ`, `deadletter-queue`, but not `deadlines`. */
 const USUAL_NAME = /(?:^|[._-])(?:dead|dlt)(?:$|[._-])|dlq|dead-?letter/i
@@ -17,17 +17,17 @@ interface Row {
 }
 
 /** Lists dead letter topics. It reads no records, so it recognizes them by their names and by the connectors that write to them. */
-export const deadLetterTopicsPage: Page = { path: '/dead-letters', place: 'dead-letters', show: view }
+export const deadLetterTopicsPage: Page = { path: '/dead-letters', menuItem: 'dead-letters', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const { query } = request
   const wanted = query['topic']?.trim() ?? ''
   const rows = await findTopics(request)
-  const shown = rows.slice(0, rowsIn(query))
+  const shown = rows.slice(0, parseRowLimit(query))
   return {
     title: 'Dead letters',
     main: html`<section class="say">
-        <h1>${rows.length === 0 ? 'No dead letter topics found' : countOf(rows.length, 'dead letter topic')}</h1>
+        <h1>${rows.length === 0 ? 'No dead letter topics found' : pluralize(rows.length, 'dead letter topic')}</h1>
         <p>Listed are the dead letter queues of connectors, and topics with dead, dlq or dlt in their names.</p>
         <form class="bar" action="/dead-letters">
           <label for="topic">Open another topic</label>
@@ -35,20 +35,21 @@ async function view(request: PageRequest): Promise<PageView> {
           <button>Open</button>
         </form>
       </section>
-      ${rows.length > 0 && [table(shown), footOf('dead-letters', query, { found: rows.length, shown: shown.length })]}`,
+      ${rows.length > 0 && [table(shown), renderFooter('dead-letters', query, { found: rows.length, shown: shown.length })]}`,
     data: { found: rows.length, topics: shown },
-    ...(wanted !== '' && { to: addressOf(['dead-letters', wanted]) }),
+    ...(wanted !== '' && { to: buildUrl(['dead-letters', wanted]) }),
   }
 }
 
-async function findTopics(request: PageRequest): Promise<readonly Row[]> {
+/** The largest first. */
+export async function findTopics(request: PageRequest): Promise<readonly Row[]> {
   const writers = Map.groupBy(await connectorsFor(request), ({ connector }) => connector.deadLetters)
   return [...request.snapshot.topics.values()]
     .filter(({ name }) => writers.has(name) || (USUAL_NAME.test(name) && !name.endsWith(PROGRESS_SUFFIX)))
     .map((topic) => ({
       name: topic.name,
       connectors: writers.get(topic.name)?.map(({ connector }) => connector.name) ?? [],
-      records: recordCountOf(topic),
+      records: countRecords(topic),
     }))
     .toSorted((a, b) => (b.records ?? 0) - (a.records ?? 0) || a.name.localeCompare(b.name))
 }
@@ -66,7 +67,7 @@ function table(rows: readonly Row[]): Markup {
       ${rows.map(
         ({ name, connectors, records }) =>
           html`<tr>
-            <th scope="row"><a href="${addressOf(['dead-letters', name])}">${name}</a></th>
+            <th scope="row"><a href="${buildUrl(['dead-letters', name])}">${name}</a></th>
             <td class="wide">${connectors.join(', ')}</td>
             <td class="r">${records === null ? 'unknown' : countText(records)}</td>
           </tr>`,

@@ -1,22 +1,22 @@
 import { countText, html, type Markup } from '@millrace/base'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { settingText } from '../topic/settings/setting-text.ts'
-import { exactMatch, type Found, matchesOf } from './matches.ts'
+import { exactMatch, type Found, findMatches } from './matches.ts'
 import { type FoundSetting, settingsWith } from './settings.ts'
 
 const ROWS = 100
 
 /** Finds topics, groups, brokers and settings by their names. The only thing with exactly the name is opened at once. */
-export const findPage: Page = { path: '/find', place: null, show: view }
+export const findPage: Page = { path: '/find', menuItem: null, show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const text = (request.query['q'] ?? '').trim()
-  const found = matchesOf(request.snapshot, text)
+  const found = findMatches(request.snapshot, text)
   const exact = exactMatch(found, text)
   const settings = text === '' ? [] : await settingsWith(text, request)
   return {
     title: text === '' ? 'Search' : `${text} · Search`,
-    main: html`<h1>${headingOf(text, found, settings)}</h1>
+    main: html`<h1>${renderHeading(text, found, settings)}</h1>
       ${!(found.isSimilar && settings.length > 0) && matchTable(found)} ${settings.length > 0 && settingTable(settings)}`,
     data: { text, matches: found.matches.slice(0, ROWS), isSimilar: found.isSimilar, settings },
     refreshMs: Infinity,
@@ -24,7 +24,7 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
-function headingOf(text: string, { matches, isSimilar }: Found, settings: readonly FoundSetting[]): string {
+function renderHeading(text: string, { matches, isSimilar }: Found, settings: readonly FoundSetting[]): string {
   if (text === '') return 'Type the name of a topic, group, broker or setting.'
   if (!isSimilar && matches.length > 0)
     return `${countText(matches.length)} ${matches.length === 1 ? 'name has' : 'names have'} “${text}”`
@@ -77,7 +77,7 @@ function settingTable(settings: readonly FoundSetting[]): Markup {
             <td>
               ${topics.map(
                 (topic) =>
-                  html`<a href="${addressOf(['topics', topic.name, 'settings'])}">${topic.name}</a>
+                  html`<a href="${buildUrl(['topics', topic.name, 'settings'])}">${topic.name}</a>
                     ${topic.value}<br />`,
               )}
               ${topicCount > topics.length && `and ${countText(topicCount - topics.length)} others`}

@@ -1,6 +1,6 @@
 import { nearestName } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { addressOf } from '../page.ts'
+import { buildUrl } from '../page.ts'
 
 /** Something that a user may look for. */
 export interface Match {
@@ -26,12 +26,12 @@ export interface Found {
 }
 
 /** The topics, groups and brokers with a text in their names, those that fit best first. */
-export function matchesOf(snapshot: ClusterSnapshot, text: string): Found {
+export function findMatches(snapshot: ClusterSnapshot, text: string): Found {
   const wanted = text.trim().toLowerCase()
-  const all = everythingIn(snapshot)
+  const all = allCandidates(snapshot)
   if (wanted === '') return { matches: [], isSimilar: false }
   const ranked = all
-    .map((match) => ({ match, rank: rankOf(match, wanted) }))
+    .map((match) => ({ match, rank: matchRank(match, wanted) }))
     .filter(({ rank }) => rank >= 0)
     .toSorted(
       (a, b) => a.rank - b.rank || a.match.name.length - b.match.name.length || (a.match.name < b.match.name ? -1 : 1),
@@ -47,21 +47,21 @@ export function exactMatch({ matches, isSimilar }: Found, text: string): Match |
   return exact.length === 1 ? (exact[0] as Match) : null
 }
 
-function rankOf({ kind, name }: Match, wanted: string): number {
+function matchRank({ kind, name }: Match, wanted: string): number {
   const lower = name.toLowerCase()
   // `3`, `broker 3` and the name of the machine.
   if (kind === 'Broker' && wanted === lower.split(',')[0]) return 0
   return FITS.findIndex((fits) => fits(lower, wanted))
 }
 
-function everythingIn({ topics, groups, brokers }: ClusterSnapshot): readonly Match[] {
+function allCandidates({ topics, groups, brokers }: ClusterSnapshot): readonly Match[] {
   return [
-    ...[...topics.keys()].map((name): Match => ({ kind: 'Topic', name, address: addressOf(['topics', name]) })),
-    ...[...groups.keys()].map((name): Match => ({ kind: 'Group', name, address: addressOf(['groups', name]) })),
+    ...[...topics.keys()].map((name): Match => ({ kind: 'Topic', name, address: buildUrl(['topics', name]) })),
+    ...[...groups.keys()].map((name): Match => ({ kind: 'Group', name, address: buildUrl(['groups', name]) })),
     ...brokers.map(({ id, host }): Match => ({
       kind: 'Broker',
       name: `broker ${id}, ${host}`,
-      address: addressOf(['brokers', String(id)]),
+      address: buildUrl(['brokers', String(id)]),
     })),
   ]
 }

@@ -22,7 +22,7 @@ export async function settingsWith(text: string, { snapshot, visitor }: PageRequ
   // If no setting name matches, no broker is queried.
   if (!/^[a-z][a-z.]{2,}$/.test(wanted)) return []
   const broker = snapshot.brokers.find(({ isRunning }) => isRunning)
-  const ofBroker = broker === undefined ? [] : await settingsOf(visitor.client.admin.brokerConfigs(broker.id))
+  const ofBroker = broker === undefined ? [] : await readSettings(visitor.client.admin.brokerConfigs(broker.id))
   const found = new Map(ofBroker.map((entry) => [entry.name, entry]))
   const ofTopics = new Map<string, { readonly name: string; readonly value: string }[]>()
   for (const topic of snapshot.topics.values())
@@ -43,7 +43,7 @@ export async function settingsWith(text: string, { snapshot, visitor }: PageRequ
 }
 
 /** Empty if the user may not see them, or if the broker does not respond. */
-function settingsOf(asked: Promise<readonly ConfigEntry[]>): Promise<readonly ConfigEntry[]> {
+function readSettings(asked: Promise<readonly ConfigEntry[]>): Promise<readonly ConfigEntry[]> {
   return asked.catch((error: unknown) => {
     if (isFailure(error)) return []
     throw error

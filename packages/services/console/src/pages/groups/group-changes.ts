@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
-import { countOf } from '@millrace/base'
+import { pluralize } from '@millrace/base'
 import type { GroupAdmin, PartitionLag, ShareGroupAdmin, TopicPartition } from '@millrace/client'
-import { addressOf, type Change, type ChangeRequest, Refusal } from '../page.ts'
-import { placeText } from './group-reading.ts'
-import { hostOf, nameOf } from './members.ts'
+import { buildUrl, type Change, type ChangeRequest, PageError } from '../page.ts'
+import { partitionLabel } from './group-reading.ts'
+import { memberHost, memberName } from './members.ts'
 import { decodePlan } from './reset-plan.ts'
 
-const LOOK_AGAIN = 'Nothing was changed. Go back to the group to see its current offsets.'
+const RELOAD_FIX = 'Nothing was changed. Go back to the group to see its current offsets.'
 
 /** Resets the offsets of an empty group to those that the user previewed. */
 export const moveGroup: Change = {
@@ -15,22 +15,22 @@ export const moveGroup: Change = {
     const { params, form } = request
     const name = params['group'] ?? ''
     const plan = decodePlan(form['plan'] ?? '')
-    if (plan === null) throw new Refusal(400, 'The form has no offsets.', 'Reload the group page.')
+    if (plan === null) throw new PageError(400, 'The form has no offsets.', 'Reload the group page.')
     const groups = await offsetsOfEmpty(request, name)
     const committed = await groups.offsets(name)
-    const now = new Map(committed.map((one) => [placeText(one), one.offset]))
-    const other = plan.find((one) => now.get(placeText(one)) !== one.from)
+    const now = new Map(committed.map((one) => [partitionLabel(one), one.offset]))
+    const other = plan.find((one) => now.get(partitionLabel(one)) !== one.from)
     if (other !== undefined)
-      throw new Refusal(
+      throw new PageError(
         409,
         `Group ${name} is no longer at offset ${other.from} of partition ${other.partition} of ${other.topic}.`,
-        LOOK_AGAIN,
+        RELOAD_FIX,
       )
     const offsets = plan.map(({ topic, partition, to: offset }) => ({ topic, partition, offset }))
     await refuseOutdated(request, offsets)
     await groups.alterOffsets(name, offsets)
-    const message = `The offsets of ${name} were reset in ${countOf(plan.length, 'partition')}. Its consumers resume from there.`
-    return { message, to: addressOf(['groups', name]) }
+    const message = `The offsets of ${name} were reset in ${pluralize(plan.length, 'partition')}. Its consumers resume from there.`
+    return { message, to: buildUrl(['groups', name]) }
   },
 }
 
@@ -43,7 +43,7 @@ export const deleteGroup: Change = {
     const committed = await (await offsetsOfEmpty(request, name)).offsets(name)
     const { seen } = form
     if (String(committed.length) !== form['offsets'] || (seen !== undefined && seen !== offsetsDigest(committed)))
-      throw new Refusal(409, `The offsets of group ${name} have changed.`, LOOK_AGAIN)
+      throw new PageError(409, `The offsets of group ${name} have changed.`, RELOAD_FIX)
     await visitor.client.admin.groups.delete(name)
     return { message: `Group ${name} was deleted.`, to: '/groups' }
   },
@@ -51,8 +51,10 @@ export const deleteGroup: Change = {
 
 /** A fixed-size digest of the committed offsets, for a form. */
 export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 'partition' | 'offset'>[]): string {
-  const places = partitions.flatMap((one) => (one.offset === null ? [] : `${placeText(one)}:${one.offset}`))
-  return createHash('sha256').update(places.toSorted().join()).digest('hex')
+  const topicPartitions = partitions.flatMap((one) =>
+    one.offset === null ? [] : `${partitionLabel(one)}:${one.offset}`,
+  )
+  return createHash('sha256').update(topicPartitions.toSorted().join()).digest('hex')
 }
 
 /** The offsets must still refer to the same records. From a deleted offset, many consumers would reset to the end. */
@@ -68,11 +70,11 @@ async function refuseOutdated(
   const seen = form['topics']?.split(',')
   const other = topics.find(({ topicId }) => seen?.includes(topicId) === false)
   if (other !== undefined)
-    throw new Refusal(409, `Topic ${other.name} was recreated since you opened the page.`, LOOK_AGAIN)
+    throw new PageError(409, `Topic ${other.name} was recreated since you opened the page.`, RELOAD_FIX)
   for (const [at, { topic, partition, offset }] of offsets.entries()) {
     const start = starts[at] ?? 0
     if (offset < start)
-      throw new Refusal(409, `Partition ${partition} of ${topic} begins at offset ${start} now.`, LOOK_AGAIN)
+      throw new PageError(409, `Partition ${partition} of ${topic} begins at offset ${start} now.`, RELOAD_FIX)
   }
 }
 
@@ -80,12 +82,12 @@ async function refuseOutdated(
 async function offsetsOfEmpty({ visitor }: ChangeRequest, name: string): Promise<GroupAdmin | ShareGroupAdmin> {
   const { groups, shareGroups } = visitor.client.admin
   const [group] = await groups.describe([name])
-  if (group === undefined || group.state === 'Dead') throw new Refusal(404, `Group ${name} no longer exists.`)
+  if (group === undefined || group.state === 'Dead') throw new PageError(404, `Group ${name} no longer exists.`)
   const [first] = group.members
   if (first !== undefined)
-    throw new Refusal(
+    throw new PageError(
       409,
-      `Group ${name} has ${countOf(group.members.length, 'member')}, such as ${nameOf(first, group.members)} on ${hostOf(first)}.`,
+      `Group ${name} has ${pluralize(group.members.length, 'member')}, such as ${memberName(first, group.members)} on ${memberHost(first)}.`,
       'Stop its consumers, then try again.',
     )
   return group.type === 'share' ? shareGroups : groups

@@ -1,7 +1,7 @@
-import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
 import type { Series } from '@millrace/diagnostics'
 import { lineChart, type Mark, type Scale } from '../../charts/line-chart.ts'
-import { pastOf } from '../../charts/time-ticks.ts'
+import { historyWindow } from '../../charts/time-ticks.ts'
 import type { PageRequest } from '../page.ts'
 import type { GroupDetails } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
@@ -23,13 +23,13 @@ export function groupCharts(
   { name, rebalances }: Pick<GroupDetails, 'name' | 'rebalances'>,
   { history, snapshot }: Pick<PageRequest, 'history' | 'snapshot'>,
 ): Markup {
-  const [behind, unread] = [history.behindOf(name), history.unreadOf(name)]
-  const [behindMs, count] = [lastOf(behind), lastOf(unread)]
+  const [behind, unread] = [history.timeLag(name), history.offsetLag(name)]
+  const [behindMs, count] = [lastValue(behind), lastValue(unread)]
   if (behindMs === null && count === null)
     return html`<h2>Consumer lag</h2>
       <p class="foot">No history yet: the console has only just started to monitor this group.</p>`
   const { takenMs: toMs } = snapshot
-  const { fromMs, text: past } = pastOf([behind, unread], toMs)
+  const { fromMs, text: past } = historyWindow([behind, unread], toMs)
   const marks: readonly Mark[] = (rebalances ?? [])
     .filter(({ startedMs, causes }) => startedMs > fromMs && startedMs < toMs && causes.some(isTimeout))
     .map(({ startedMs }) => ({ atMs: startedMs, text: '' }))
@@ -44,8 +44,8 @@ export function groupCharts(
       behindMs !== null &&
       lineChart({
         ...range,
-        says: `Age of the oldest unread record in the ${past}: now ${now(durationText(behindMs))}, at most ${durationText(maxOf(behind))}`,
-        scale: timeScale(maxOf(behind)),
+        says: `Age of the oldest unread record in the ${past}: now ${now(durationText(behindMs))}, at most ${durationText(maxValue(behind))}`,
+        scale: timeScale(maxValue(behind)),
         lines: [{ series: behind, text: now(durationText(behindMs)), tone }],
       })
     }
@@ -53,20 +53,20 @@ export function groupCharts(
       count !== null &&
       lineChart({
         ...range,
-        says: `Unread records in the ${past}: now ${now(countText(count))}, at most ${countText(maxOf(unread))}`,
-        scale: countScale(maxOf(unread)),
-        lines: [{ series: unread, text: now(countOf(count, 'record')), tone }],
+        says: `Unread records in the ${past}: now ${now(countText(count))}, at most ${countText(maxValue(unread))}`,
+        scale: countScale(maxValue(unread)),
+        lines: [{ series: unread, text: now(pluralize(count, 'record')), tone }],
       })
     }`
 }
 
 /** Null if there are too few values for a line. */
-function lastOf({ values }: Series): number | null {
+function lastValue({ values }: Series): number | null {
   const known = Array.from(values).filter((value) => !Number.isNaN(value))
   return known.length < 2 ? null : (known.at(-1) ?? null)
 }
 
-function maxOf({ values }: Series): number {
+function maxValue({ values }: Series): number {
   return Math.max(0, ...Array.from(values).filter((value) => !Number.isNaN(value)))
 }
 

@@ -1,9 +1,15 @@
-import { commandText, countOf, html, type Markup } from '@millrace/base'
+import { commandText, pluralize, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { changePanel } from '../change-panel.ts'
-import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { offsetsDigest } from './group-changes.ts'
-import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText, readGroup } from './group-reading.ts'
+import {
+  firstUnreadOffset,
+  type GroupDetails,
+  type GroupPartition,
+  partitionLabel,
+  readGroup,
+} from './group-reading.ts'
 import { groupCharts } from './group-charts.ts'
 import { kindOf, stateText } from './groups-page.ts'
 import { membersTable } from './members.ts'
@@ -11,24 +17,30 @@ import { partitionsTable, recordUrl } from './partitions.ts'
 import { rebalancesTable } from './rebalances.ts'
 import { readReset, type OffsetReset } from './reset.ts'
 import { resetPane } from './reset-pane.ts'
-import { explanationOf, type GroupJudgement, sentenceOf } from './sentence.ts'
+import { renderExplanation, type GroupDiagnosis, headline } from './sentence.ts'
+import { readShareDetails, type ShareDetails, shareSections } from './share-group.ts'
 
 /** A consumer group or share group: its lag and the cause, its members, and the form to reset its offsets. */
 export const groupPage: Page = {
   path: '/groups/:group',
-  place: 'groups',
+  menuItem: 'groups',
   show: async (request) => {
     const { params, cluster, visitor, snapshot } = request
     const name = params['group'] ?? ''
     const group = await readGroup(visitor.client, cluster.nodes, name)
     if (group !== null) {
       const visible = (await visitor.seesCluster()) ? group : withoutCauseDetails(group)
-      return viewOf(visible, await readReset(request, group), request)
+      const details = group.isShare ? { ...visible, share: await readShareDetails(group, request) } : visible
+      return buildView(details, await readReset(request, group), request)
     }
     const known = snapshot.groups.get(name)
     // The group may have been deleted since the snapshot. Only of this type the client cannot know more.
     if (known?.type === 'streams') return shortView(known, request)
-    throw new Refusal(404, `There is no group ${name}.`, 'A group disappears when it has neither members nor offsets.')
+    throw new PageError(
+      404,
+      `There is no group ${name}.`,
+      'A group disappears when it has neither members nor offsets.',
+    )
   },
 }
 
@@ -42,71 +54,82 @@ function withoutCauseDetails(group: GroupDetails): GroupDetails {
 }
 
 /** The page for what was read. */
-export function viewOf(group: GroupDetails, rewind: OffsetReset, request: PageRequest): PageView {
+export function buildView(
+  group: GroupDetails & { readonly share?: ShareDetails },
+  rewind: OffsetReset,
+  request: PageRequest,
+): PageView {
   const { nowMs, query } = request
-  const { name } = group
-  const judgement = judgementOf(request, name)
-  const stuck = stuckOf(group, judgement)
+  const { name, share } = group
+  const diagnosis = findDiagnosis(request, name)
+  const stuck = findStuck(group, diagnosis)
   return {
     title: name,
     path: html`<a href="/groups">Consumer groups</a> / ${name}`,
     main: html`<section class="say">
-        <h1>${sentenceOf(group, judgement)}</h1>
-        <p>${explanationOf(group, judgement, nowMs)}</p>
-        ${barOf(group, stuck)}
+        <h1>${headline(group, diagnosis)}</h1>
+        <p>
+          ${renderExplanation(group, diagnosis, nowMs)}
+          ${group.isShare && 'This is a share group: its members take single records as jobs from a queue.'}
+        </p>
+        ${renderBar(group, stuck)}
       </section>
       ${query['change'] === 'delete' && html`<div class="gap">${deletePanel(group, request)}</div>`}
       <div class="with gap">
         <div>
-          <section>${groupCharts(group, request)}</section>
+          ${share !== undefined && shareSections(share)}
+          <section class="${group.isShare && 'gap'}">${groupCharts(group, request)}</section>
           ${!group.isShare && html`<section class="gap">${rebalancesTable(group, request)}</section>`}
           <section class="gap">${membersTable(group)}</section>
         </div>
         ${resetPane(group, rewind, request)}
       </div>
-      <section class="gap">${partitionsTable(group, stuck?.place ?? null)}</section>`,
+      <section class="gap">${partitionsTable(group, stuck?.topicPartition ?? null)}</section>`,
     data: {
       ...group,
-      findings: judgement.finding === null ? [] : [judgement.finding],
+      findings: diagnosis.finding === null ? [] : [diagnosis.finding],
       rewind: rewind.target === null ? null : rewind.plan,
     },
   }
 }
 
-function judgementOf({ snapshot }: PageRequest, name: string): GroupJudgement {
+function findDiagnosis({ snapshot }: PageRequest, name: string): GroupDiagnosis {
   const state = snapshot.groups.get(name) ?? null
   return { finding: state?.risk ?? null, state }
 }
 
 interface Stuck {
-  readonly place: GroupPartition
+  readonly topicPartition: GroupPartition
   readonly offset: number
 }
 
 /** The record at which the group is stuck, if it still is. */
-function stuckOf({ partitions }: GroupDetails, { finding }: GroupJudgement): Stuck | null {
+function findStuck({ partitions }: GroupDetails, { finding }: GroupDiagnosis): Stuck | null {
   const { topic, partition, offset } = finding?.subject ?? {}
-  const place = partitions.find(
+  const topicPartition = partitions.find(
     (one) =>
-      one.topic === topic && one.partition === partition && (one.offset === offset || firstUnreadOf(one) === offset),
+      one.topic === topic &&
+      one.partition === partition &&
+      (one.offset === offset || firstUnreadOffset(one) === offset),
   )
-  return place === undefined || offset === undefined ? null : { place, offset }
+  return topicPartition === undefined || offset === undefined ? null : { topicPartition, offset }
 }
 
-function barOf({ name, members, isShare }: GroupDetails, stuck: Stuck | null): Markup {
+function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null): Markup {
   // A share group would get the finished records after it again.
   const skip =
     stuck !== null &&
     !isShare &&
     html`<a
       class="b"
-      href="${addressOf(['groups', name], { rewind: stuck.offset + 1, of: placeText(stuck.place), unread: 'skip' })}"
+      href="${buildUrl(['groups', name], { rewind: stuck.offset + 1, of: partitionLabel(stuck.topicPartition), unread: 'skip' })}"
       >Skip it…</a
     >`
   const record =
-    stuck !== null && html`<a class="b go" href="${recordUrl(stuck.place, stuck.offset)}">View record</a> ${skip}`
+    stuck !== null &&
+    html`<a class="b go" href="${recordUrl(stuck.topicPartition, stuck.offset)}">View record</a> ${skip}`
   const remove =
-    members.length === 0 && html`<a class="b" href="${addressOf(['groups', name], { change: 'delete' })}">Delete…</a>`
+    members.length === 0 && html`<a class="b" href="${buildUrl(['groups', name], { change: 'delete' })}">Delete…</a>`
   return record === false && remove === false ? html`` : html`<p class="bar">${record} ${remove}</p>`
 }
 
@@ -116,16 +139,16 @@ function deletePanel(group: GroupDetails, { visitor }: PageRequest): Markup {
   return changePanel(
     {
       title: `Delete ${name}`,
-      effect: html`Its offsets of ${countOf(offsets, 'partition')} are deleted. Consumers that use this group ID again
+      effect: html`Its offsets of ${pluralize(offsets, 'partition')} are deleted. Consumers that use this group ID again
         start according to <code>${group.isShare && 'share.'}auto.offset.reset</code>.`,
       command: `millrace group delete ${commandText(name)}`,
-      refusal: members.length === 0 ? null : `${name} has ${countOf(members.length, 'member')}. Stop them first.`,
+      refusal: members.length === 0 ? null : `${name} has ${pluralize(members.length, 'member')}. Stop them first.`,
       action: {
-        address: addressOf(['groups', name, 'delete']),
+        address: buildUrl(['groups', name, 'delete']),
         text: `Delete ${name}`,
         fields: { offsets, seen: offsetsDigest(partitions) },
       },
-      cancel: addressOf(['groups', name]),
+      cancel: buildUrl(['groups', name]),
     },
     visitor,
   )
@@ -138,7 +161,7 @@ function shortView(state: GroupState, request: PageRequest): PageView {
     title: name,
     path: html`<a href="/groups">Consumer groups</a> / ${name}`,
     main: html`<section class="say">
-        <h1>${name} is ${stateText(state.state)}${members !== null && `, with ${countOf(members, 'member')}`}.</h1>
+        <h1>${name} is ${stateText(state.state)}${members !== null && `, with ${pluralize(members, 'member')}`}.</h1>
         <p>The console cannot read the members and offsets of a ${kindOf(state)} group. Kafka’s own tools show them.</p>
       </section>
       <section class="gap">${groupCharts({ name, rebalances: null }, request)}</section>`,

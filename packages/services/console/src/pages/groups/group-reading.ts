@@ -37,38 +37,38 @@ export async function readGroup(
   const [group] = await groups.describe([name])
   if (group === undefined || group.state === 'Dead') return null
   const { coordinator, state, members } = group
-  const ask = (path: string): Promise<unknown> =>
-    askNode(nodes, coordinator.id, `/groups/${encodeURIComponent(name)}${path}`)
+  const request = (path: string): Promise<unknown> =>
+    requestNode(nodes, coordinator.id, `/groups/${encodeURIComponent(name)}${path}`)
   const [lag, lags, history] = await Promise.all([
     groups.lag(name).catch(deletedMeanwhile),
-    ask('') as Promise<GroupLag | null>,
-    ask('/rebalances') as Promise<GroupRebalances | null>,
+    request('') as Promise<GroupLag | null>,
+    request('/rebalances') as Promise<GroupRebalances | null>,
   ])
   if (lag === null) return null
-  const reported = new Map(lags?.partitions.map((one) => [placeText(one), one]))
+  const reported = new Map(lags?.partitions.map((one) => [partitionLabel(one), one]))
   return {
     name,
     isShare: group.type === 'share',
     state,
     coordinator,
     members,
-    partitions: lag.partitions.map((one) => withReported(one, reported.get(placeText(one)))),
-    rebalances: history === null ? null : history.rebalances.map(rebalanceOf).toReversed(),
+    partitions: lag.partitions.map((one) => withReported(one, reported.get(partitionLabel(one)))),
+    rebalances: history === null ? null : history.rebalances.map(toRebalance).toReversed(),
   }
 }
 
 /** `orders:9`: a partition in a URL or a form. Names of topics have no colon. */
-export function placeText({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
+export function partitionLabel({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
   return `${topic}:${partition}`
 }
 
 /** The offset of the first unread record. It is past the committed offset if transaction markers or aborted records follow. */
-export function firstUnreadOf({ offset, end, lag }: PartitionLag): number | null {
+export function firstUnreadOffset({ offset, end, lag }: PartitionLag): number | null {
   return end === null || lag === null ? offset : end - lag
 }
 
 /** Millrace nodes report more than the Kafka protocol can. Without a response, the page shows the rest. */
-async function askNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
+export async function requestNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
   if (nodes === null) return null
   return nodes.get(node, path).then(
     (body) => JSON.parse(body) as unknown,
@@ -84,7 +84,7 @@ function withReported(one: PartitionLag, reported: GroupLag['partitions'][number
   return { ...one, lag, behindMs: typeof seconds === 'number' ? seconds * 1_000 : null }
 }
 
-function rebalanceOf({ startedAt, durationMs, causes }: GroupRebalances['rebalances'][number]): Rebalance {
+function toRebalance({ startedAt, durationMs, causes }: GroupRebalances['rebalances'][number]): Rebalance {
   return { startedMs: Date.parse(startedAt), durationMs, causes }
 }
 

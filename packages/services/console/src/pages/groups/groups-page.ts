@@ -1,9 +1,9 @@
-import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { noneText } from '../grants.ts'
-import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
 
 /** Consumers commit every few seconds, so all groups are a little behind. */
@@ -37,28 +37,28 @@ const SORTED = {
 } as const
 
 /** The list of all groups of all types: those that are furthest behind first. */
-export const groupsPage: Page = { path: '/groups', place: 'groups', show: async (request) => view(request) }
+export const groupsPage: Page = { path: '/groups', menuItem: 'groups', show: async (request) => view(request) }
 
 function view(request: PageRequest): PageView {
   const { snapshot, query } = request
   const all = [...snapshot.groups.values()]
   const given: Given = {
     q: query['q'] ?? '',
-    show: choiceOf(SHOWN, query['show']),
-    kind: choiceOf(KINDS, query['type']),
-    sort: choiceOf(SORTED, query['sort']),
+    show: parseChoice(SHOWN, query['show']),
+    kind: parseChoice(KINDS, query['type']),
+    sort: parseChoice(SORTED, query['sort']),
   }
   const found = all
     .filter(SHOWN[given.show].has)
     .filter((group) => given.kind === '' || kindOf(group) === given.kind)
-    .filter(matching(given.q))
+    .filter(nameFilter(given.q))
     .toSorted(SORTED[given.sort].compare)
-  const rows = found.slice(0, rowsIn(query))
+  const rows = found.slice(0, parseRowLimit(query))
   return {
     title: 'Consumer groups',
-    main: html`<h1>${headingOf(all, request)}</h1>
-      ${filterForm(all, given)} ${tableOf(rows, request)}
-      ${footOf('groups', query, { found: found.length, shown: rows.length })}`,
+    main: html`<h1>${renderHeading(all, request)}</h1>
+      ${filterForm(all, given)} ${renderTable(rows, request)}
+      ${renderFooter('groups', query, { found: found.length, shown: rows.length })}`,
     data: { total: all.length, found: found.length, groups: rows },
   }
 }
@@ -69,12 +69,12 @@ export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protoc
   return protocolType === 'consumer' || protocolType === '' || type !== 'classic' ? type : 'work'
 }
 
-function headingOf(all: readonly GroupState[], request: PageRequest): string {
+function renderHeading(all: readonly GroupState[], request: PageRequest): string {
   const behind = all.filter(SHOWN.behind.has).length
   if (behind === 0 && !knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
   if (all.length === 0) return noneText(request, 'consumer groups')
   if (behind > 0)
-    return `${countText(behind)} of ${countOf(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`
+    return `${countText(behind)} of ${pluralize(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`
   return all.length === 1 ? 'The only group is not behind.' : `None of ${countText(all.length)} groups is behind.`
 }
 
@@ -104,22 +104,25 @@ function filterForm(all: readonly GroupState[], { q, show, kind, sort }: Given):
     </fieldset>
     <label for="type" class="sr">Type</label
     ><select id="type" name="type" class="wide">
-      ${optionsOf(kinds, kind)}
+      ${renderOptions(kinds, kind)}
     </select>
     <label for="sort" class="wide">Sort by</label
     ><select id="sort" name="sort" class="wide">
-      ${optionsOf(orders, sort)}
+      ${renderOptions(orders, sort)}
     </select>
   </form>`
 }
 
-function optionsOf(choices: readonly (readonly [value: string, name: string])[], chosen: string): readonly Markup[] {
+function renderOptions(
+  choices: readonly (readonly [value: string, name: string])[],
+  chosen: string,
+): readonly Markup[] {
   return choices.map(
     ([value, name]) => html`<option value="${value}" ${value === chosen && html`selected`}>${name}</option>`,
   )
 }
 
-function tableOf(groups: readonly GroupState[], { history, snapshot }: PageRequest): Markup {
+function renderTable(groups: readonly GroupState[], { history, snapshot }: PageRequest): Markup {
   if (snapshot.groups.size === 0)
     return html`<p class="none">
       A group appears here when its first consumer joins, or when its offsets are set, for example: millrace group
@@ -145,10 +148,10 @@ function tableOf(groups: readonly GroupState[], { history, snapshot }: PageReque
         const { name, behindMs, unread, because, state, members, risk } = group
         const isBad = risk?.severity === 'problem'
         return html`<tr>
-          <th scope="row"><a href="${addressOf(['groups', name])}">${name}</a></th>
+          <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
           <td class="r ${isBad ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>
           <td class="r wide">${unread !== null && countText(unread)}</td>
-          <td class="wide">${spark(history.behindOf(name), isBad ? 'e' : '')}</td>
+          <td class="wide">${spark(history.timeLag(name), isBad ? 'e' : '')}</td>
           <td>${because}</td>
           <td>${stateText(state)}</td>
           <td class="r wide">${members}</td>

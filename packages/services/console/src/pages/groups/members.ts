@@ -1,36 +1,36 @@
-import { countOf, countText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, html, type Markup } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
 import type { GroupDetails } from './group-reading.ts'
 
 const MAX_ROWS = 100
 const MAX_NAMES = 5
-const MAX_PLACES = 20
+const MAX_PARTITIONS = 20
 
 /** The shortest name that distinguishes members: applications often give all members the same client id. */
-export function nameOf({ instanceId, clientId, memberId }: GroupMember, members: readonly GroupMember[]): string {
+export function memberName({ instanceId, clientId, memberId }: GroupMember, members: readonly GroupMember[]): string {
   if (instanceId !== null) return instanceId
   const isOnly = clientId !== '' && members.filter((other) => other.clientId === clientId).length === 1
   return isOnly ? clientId : memberId
 }
 
 /** Kafka writes a slash before the address. */
-export function hostOf({ host }: GroupMember): string {
+export function memberHost({ host }: GroupMember): string {
   return host.replace(/^\//, '')
 }
 
 /** Why the offsets cannot be reset now, and which members to stop. Null if the group is empty. */
-export function membersInTheWay({ name, members }: GroupDetails): Markup | null {
+export function blockingMembers({ name, members }: GroupDetails): Markup | null {
   if (members.length === 0) return null
-  return html`Not yet: ${name} has ${countOf(members.length, 'member')}, and offsets can be reset only for an empty
-  group. Stop ${namesOf(members)}.`
+  return html`Not yet: ${name} has ${pluralize(members.length, 'member')}, and offsets can be reset only for an empty
+  group. Stop ${renderNames(members)}.`
 }
 
 /** `billing-1 on 10.4.1.21 and billing-2 on 10.4.1.22`. */
-function namesOf(members: readonly GroupMember[]): Markup {
+function renderNames(members: readonly GroupMember[]): Markup {
   const shown = members.slice(0, MAX_NAMES)
   const rest = members.length - shown.length
   const parts = [
-    ...shown.map((member) => html`<b>${nameOf(member, members)}</b> on ${hostOf(member)}`),
+    ...shown.map((member) => html`<b>${memberName(member, members)}</b> on ${memberHost(member)}`),
     ...(rest > 0 ? [html`${countText(rest)} more`] : []),
   ]
   return html`${parts.map((part, at) => [at === 0 ? null : at === parts.length - 1 ? ' and ' : ', ', part])}`
@@ -58,8 +58,8 @@ export function membersTable({ members, partitions }: GroupDetails): Markup {
         ${members.slice(0, MAX_ROWS).map(
           (member) =>
             html`<tr>
-              <th scope="row">${nameOf(member, members)}</th>
-              <td>${hostOf(member)}</td>
+              <th scope="row">${memberName(member, members)}</th>
+              <td>${memberHost(member)}</td>
               <td>${assignmentText(member, hasSeveralTopics)}</td>
             </tr>`,
         )}
@@ -71,10 +71,10 @@ export function membersTable({ members, partitions }: GroupDetails): Markup {
 /** `1, 3, 5`, or with several topics `orders 1, 3 and payments 0`. */
 function assignmentText({ assignment }: GroupMember, hasSeveralTopics: boolean): string {
   if (assignment.length === 0) return 'none'
-  const shown = assignment.slice(0, MAX_PLACES)
+  const shown = assignment.slice(0, MAX_PARTITIONS)
   const byTopic = Map.groupBy(shown, ({ topic }) => topic)
-  const texts = Array.from(byTopic, ([topic, places]) => {
-    const numbers = places.map(({ partition }) => partition).join(', ')
+  const texts = Array.from(byTopic, ([topic, topicPartitions]) => {
+    const numbers = topicPartitions.map(({ partition }) => partition).join(', ')
     return hasSeveralTopics ? `${topic} ${numbers}` : numbers
   })
   const rest = assignment.length - shown.length

@@ -1,13 +1,14 @@
 import { countText, durationText, html, type Markup } from '@millrace/base'
-import { addressOf } from '../page.ts'
-import { type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
-import { hostOf, nameOf } from './members.ts'
+import type { TopicPartition } from '@millrace/client'
+import { buildUrl } from '../page.ts'
+import { type GroupDetails, type GroupPartition, partitionLabel } from './group-reading.ts'
+import { memberHost, memberName } from './members.ts'
 
 const MAX_ROWS = 100
 
 /** The URL of the record that a group reads next in a partition. */
-export function recordUrl({ topic, partition }: GroupPartition, offset: number): string {
-  return addressOf(['topics', topic], { open: `${partition}:${offset}` })
+export function recordUrl({ topic, partition }: TopicPartition, offset: number): string {
+  return buildUrl(['topics', topic], { open: `${partition}:${offset}` })
 }
 
 /** How far the group is in each partition. Of many partitions those with the most unread records are shown. `stuck` is the one that needs attention. */
@@ -45,9 +46,9 @@ export function partitionsTable(group: GroupDetails, stuck: GroupPartition | nul
     <tbody>
       ${shown.map((one) => {
         const { topic, partition, offset, end, lag, behindMs } = one
-        const isStuck = stuck !== null && placeText(stuck) === placeText(one)
+        const isStuck = stuck !== null && partitionLabel(stuck) === partitionLabel(one)
         return html`<tr class="${isStuck ? 'on' : ''}">
-          ${topics.size > 1 && html`<td><a href="${addressOf(['topics', topic])}">${topic}</a></td>`}
+          ${topics.size > 1 && html`<td><a href="${buildUrl(['topics', topic])}">${topic}</a></td>`}
           <th scope="row">${partition}</th>
           ${hasAges && html`<td class="r ${isStuck ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>`}
           <td class="r">
@@ -67,11 +68,11 @@ export function partitionsTable(group: GroupDetails, stuck: GroupPartition | nul
 function readerCells({ members, isShare }: GroupDetails): (partition: GroupPartition) => Markup {
   if (!isShare)
     return ({ member }) =>
-      html`<td>${member === null ? html`<span class="soft">unassigned</span>` : nameOf(member, members)}</td>
-        <td class="wide">${member !== null && hostOf(member)}</td>`
+      html`<td>${member === null ? html`<span class="soft">unassigned</span>` : memberName(member, members)}</td>
+        <td class="wide">${member !== null && memberHost(member)}</td>`
   const assigned = Map.groupBy(
     members.flatMap(({ assignment }) => assignment),
-    placeText,
+    partitionLabel,
   )
-  return (one) => html`<td class="r">${countText(assigned.get(placeText(one))?.length ?? 0)}</td>`
+  return (one) => html`<td class="r">${countText(assigned.get(partitionLabel(one))?.length ?? 0)}</td>`
 }

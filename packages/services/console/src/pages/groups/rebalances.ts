@@ -1,8 +1,8 @@
 import { countText, durationText, html, type Markup, momentText, timeText } from '@millrace/base'
-import { addressOf, type PageRequest } from '../page.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import type { RebalanceCause } from '@millrace/diagnostics'
 import type { GroupDetails } from './group-reading.ts'
-import { hostOf, nameOf } from './members.ts'
+import { memberHost, memberName } from './members.ts'
 
 const FEW = 4
 const DAY_MS = 86_400_000
@@ -62,14 +62,14 @@ export function rebalancesTable(group: GroupDetails, { query, nowMs }: Pick<Page
           return html`<tr>
             <td>${nowMs - startedMs < DAY_MS ? timeText(startedMs) : momentText(startedMs, nowMs)}</td>
             <td>${first !== undefined && causeText(first)}${causes.length > 1 && ` and ${causes.length - 1} more`}</td>
-            <td>${first !== undefined && whoOf(first, group).name}</td>
-            <td class="wide">${first !== undefined && whoOf(first, group).host}</td>
+            <td>${first !== undefined && identifyMember(first, group).name}</td>
+            <td class="wide">${first !== undefined && identifyMember(first, group).host}</td>
             <td class="r">${durationText(durationMs)}</td>
           </tr>`
         })}
       </tbody>
     </table>
-    ${rest > 0 && html`<p class="foot"><a href="${addressOf(['groups', group.name], { ...query, rebalances: 'all' })}">${countText(rest)} more</a></p>`}`
+    ${rest > 0 && html`<p class="foot"><a href="${buildUrl(['groups', group.name], { ...query, rebalances: 'all' })}">${countText(rest)} more</a></p>`}`
 }
 
 function causeText(cause: RebalanceCause): Markup {
@@ -77,9 +77,12 @@ function causeText(cause: RebalanceCause): Markup {
 }
 
 /** The host of a member that is gone is unknown. */
-function whoOf({ memberId, clientId }: RebalanceCause, { members }: GroupDetails): { name: string; host: string } {
+function identifyMember(
+  { memberId, clientId }: RebalanceCause,
+  { members }: GroupDetails,
+): { name: string; host: string } {
   const member = members.find((one) => one.memberId === memberId)
   return member === undefined
     ? { name: clientId === '' ? memberId : clientId, host: '' }
-    : { name: nameOf(member, members), host: hostOf(member) }
+    : { name: memberName(member, members), host: memberHost(member) }
 }

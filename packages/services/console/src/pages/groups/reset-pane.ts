@@ -1,8 +1,8 @@
-import { commandText, countOf, countText, html, type Markup, type MarkupPart, typedTime } from '@millrace/base'
-import { addressOf, type PageRequest } from '../page.ts'
-import { type GroupDetails, placeText } from './group-reading.ts'
-import { membersInTheWay } from './members.ts'
-import { commandOf, MAX_PARTITIONS, type OffsetReset } from './reset.ts'
+import { commandText, pluralize, countText, html, type Markup, type MarkupPart, formatTimeInput } from '@millrace/base'
+import { buildUrl, type PageRequest } from '../page.ts'
+import { type GroupDetails, partitionLabel } from './group-reading.ts'
+import { blockingMembers } from './members.ts'
+import { formatCommand, MAX_PARTITIONS, type OffsetReset } from './reset.ts'
 import { encodePlan, type Move } from './reset-plan.ts'
 
 const HOUR_MS = 3_600_000
@@ -13,7 +13,7 @@ export function resetPane(group: GroupDetails, rewind: OffsetReset, request: Pag
   const { given, of, keepsUnread } = rewind
   return html`<aside class="pane" aria-labelledby="rewind-title">
     <h2 id="rewind-title">Reset offsets</h2>
-    <form action="${addressOf(['groups', group.name])}" data-live-form>
+    <form action="${buildUrl(['groups', group.name])}" data-live-form>
       <p class="bar">
         <label for="rewind">to</label>
         <input
@@ -31,7 +31,7 @@ export function resetPane(group: GroupDetails, rewind: OffsetReset, request: Pag
         </datalist>
         <label for="of">of</label>
         <select id="of" name="of">
-          ${choicesOf(group, of)}
+          ${renderChoices(group, of)}
         </select>
       </p>
       <p class="foot">
@@ -43,16 +43,16 @@ export function resetPane(group: GroupDetails, rewind: OffsetReset, request: Pag
       </p>
       <noscript><button>Show</button></noscript>
     </form>
-    ${resultOf(group, rewind, request)}
+    ${renderResult(group, rewind, request)}
   </aside>`
 }
 
 function exampleTime({ nowMs }: PageRequest): string {
-  return typedTime(nowMs - HOUR_MS).slice(0, 16)
+  return formatTimeInput(nowMs - HOUR_MS).slice(0, 16)
 }
 
 /** The preview of the reset, or why there is none. */
-function resultOf(group: GroupDetails, rewind: OffsetReset, request: PageRequest): MarkupPart {
+function renderResult(group: GroupDetails, rewind: OffsetReset, request: PageRequest): MarkupPart {
   const { given, target, plan, isTooLarge } = rewind
   if (given === '')
     return html`<p class="foot">
@@ -65,20 +65,28 @@ function resultOf(group: GroupDetails, rewind: OffsetReset, request: PageRequest
   if (isTooLarge)
     return html`<p class="note">
       The selection has more than ${countText(MAX_PARTITIONS)} partitions. Choose a topic, or use the command:
-      <code>${commandOf(group, rewind)}</code>
+      <code>${formatCommand(group, rewind)}</code>
     </p>`
   const { mayChange } = request.visitor
-  return [planTable(plan, group), effectOf(rewind), remarksOf(group, rewind, request), doPart(group, rewind, mayChange)]
+  return [
+    planTable(plan, group),
+    describeEffect(rewind),
+    renderRemarks(group, rewind, request),
+    submitPart(group, rewind, mayChange),
+  ]
 }
 
-function choicesOf({ partitions }: GroupDetails, of: string): readonly Markup[] {
+function renderChoices({ partitions }: GroupDetails, of: string): readonly Markup[] {
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
-  const places = partitions.length > MAX_CHOICES ? [] : partitions
+  const topicPartitions = partitions.length > MAX_CHOICES ? [] : partitions
   const isOne = topics.length === 1
   const choices = [
     ['', 'all partitions'],
     ...(isOne ? [] : topics.slice(0, MAX_CHOICES).map((topic) => [topic, topic])),
-    ...places.map((place) => [placeText(place), `${isOne ? '' : `${place.topic}, `}partition ${place.partition}`]),
+    ...topicPartitions.map((topicPartition) => [
+      partitionLabel(topicPartition),
+      `${isOne ? '' : `${topicPartition.topic}, `}partition ${topicPartition.partition}`,
+    ]),
   ]
   if (!choices.some(([value]) => value === of)) choices.push([of, of])
   return choices.map(
@@ -114,7 +122,7 @@ function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup 
 }
 
 /** The sum of the plan in words. */
-function effectOf({ plan, left }: OffsetReset): Markup {
+function describeEffect({ plan, left }: OffsetReset): Markup {
   const moved = plan.filter(({ stays }) => !stays)
   const again = moved.reduce((sum, one) => sum + one.again, 0)
   const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
@@ -122,16 +130,16 @@ function effectOf({ plan, left }: OffsetReset): Markup {
   const [first] = kept
   const unread = kept.reduce((sum, one) => sum + one.skipped, 0)
   return html`<p class="foot">
-    ${again > 0 && html`<b>${countOf(again, 'record')} ${again === 1 ? 'is' : 'are'} replayed.</b>`}
-    ${skipped > 0 && html` <b class="warn">${countOf(skipped, 'record')} ${skipped === 1 ? 'is' : 'are'} skipped.</b>`}
+    ${again > 0 && html`<b>${pluralize(again, 'record')} ${again === 1 ? 'is' : 'are'} replayed.</b>`}
+    ${skipped > 0 && html` <b class="warn">${pluralize(skipped, 'record')} ${skipped === 1 ? 'is' : 'are'} skipped.</b>`}
     ${moved.length === 0 && html`<b>Nothing changes.</b>`}
-    ${first !== undefined && ` ${kept.length === 1 ? `Partition ${first.partition} stays` : `${countText(kept.length)} partitions stay`}: ${countOf(unread, 'unread record')} would be skipped.`}
-    ${left > 0 && ` ${countOf(left, 'partition')} without a leader or a committed offset ${left === 1 ? 'is' : 'are'} left out.`}
+    ${first !== undefined && ` ${kept.length === 1 ? `Partition ${first.partition} stays` : `${countText(kept.length)} partitions stay`}: ${pluralize(unread, 'unread record')} would be skipped.`}
+    ${left > 0 && ` ${pluralize(left, 'partition')} without a leader or a committed offset ${left === 1 ? 'is' : 'are'} left out.`}
   </p>`
 }
 
 /** Notes for share groups, streams applications and connectors. */
-function remarksOf(
+function renderRemarks(
   { name, members, isShare }: GroupDetails,
   { plan }: OffsetReset,
   { snapshot, programs }: PageRequest,
@@ -153,16 +161,16 @@ function remarksOf(
 }
 
 /** The button, or why there is none. */
-function doPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean): Markup {
+function submitPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean): Markup {
   const moved = rewind.plan.filter(({ stays }) => !stays)
   if (moved.length === 0) return html``
-  const what = whatOf(moved)
-  const obstacle = mayChange ? membersInTheWay(group) : html`This console is read-only. Use the command.`
-  const copy = html`<button type="button" data-copy="${commandOf(group, rewind)}">Copy as command</button>`
-  if (obstacle !== null)
-    return html`<p class="note" id="why">${obstacle}</p>
+  const what = actionLabel(moved)
+  const blocker = mayChange ? blockingMembers(group) : html`This console is read-only. Use the command.`
+  const copy = html`<button type="button" data-copy="${formatCommand(group, rewind)}">Copy as command</button>`
+  if (blocker !== null)
+    return html`<p class="note" id="why">${blocker}</p>
       <p class="bar foot"><button disabled aria-describedby="why">${what}</button>${copy}</p>`
-  return html`<form method="post" action="${addressOf(['groups', group.name, 'offsets'])}" class="bar foot">
+  return html`<form method="post" action="${buildUrl(['groups', group.name, 'offsets'])}" class="bar foot">
     <input type="hidden" name="plan" value="${encodePlan(rewind.plan)}" />
     <input type="hidden" name="topics" value="${rewind.topicIds.join()}" />
     <button class="go">${what}</button>${copy}
@@ -170,9 +178,9 @@ function doPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean): M
 }
 
 /** `Reset 11 partitions`, `Skip 1 record`. */
-function whatOf(moved: readonly Move[]): string {
+function actionLabel(moved: readonly Move[]): string {
   const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
   return moved.every((one) => one.skipped > 0)
-    ? `Skip ${countOf(skipped, 'record')}`
-    : `Reset ${countOf(moved.length, 'partition')}`
+    ? `Skip ${pluralize(skipped, 'record')}`
+    : `Reset ${pluralize(moved.length, 'partition')}`
 }

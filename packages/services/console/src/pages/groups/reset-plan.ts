@@ -1,4 +1,4 @@
-import { momentIn } from '@millrace/base'
+import { parseTimeInput } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
 import type { PlannedOffset } from '@millrace/operations'
 
@@ -9,19 +9,19 @@ export type Target =
   | { readonly kind: 'time'; readonly ms: number }
 
 /** What a user may write: `start`, `end`, `48211906`, `2026-12-23 14:00`, `14:00` or `2 h ago`. Null for anything else. */
-export function targetIn(text: string, nowMs: number): Target | null {
+export function parseTarget(text: string, nowMs: number): Target | null {
   const given = text.trim().toLowerCase()
   if (given === 'start' || given === 'end') return { kind: given }
   if (/^\d[\d,]{0,18}$/.test(given)) {
     const offset = Number(given.replaceAll(',', ''))
     return Number.isSafeInteger(offset) ? { kind: 'offset', offset } : null
   }
-  const ms = momentIn(text, nowMs)
+  const ms = parseTimeInput(text, nowMs)
   return ms >= 0 ? { kind: 'time', ms } : null
 }
 
 /** A partition of a group, with the requested offset. */
-export interface Place extends Omit<PlannedOffset, 'wanted'> {
+export interface ResetPartition extends Omit<PlannedOffset, 'wanted'> {
   /** The committed offset. */
   readonly from: number
   /** The first record from there on. Default: `from`. */
@@ -39,8 +39,8 @@ export interface Move extends TopicPartition {
 }
 
 /** What becomes of each partition. With `keepsUnread` one stays where it is if it would skip records that the group has not read. */
-export function planOf(places: readonly Place[], keepsUnread: boolean): readonly Move[] {
-  return places.map(({ topic, partition, from, firstUnread = from, start, end, offset: target }) => {
+export function planReset(topicPartitions: readonly ResetPartition[], keepsUnread: boolean): readonly Move[] {
+  return topicPartitions.map(({ topic, partition, from, firstUnread = from, start, end, offset: target }) => {
     // Records before the start are deleted, so nobody can read or skip them.
     const next = Math.min(end, Math.max(start, from))
     const skipped = Math.max(0, target - Math.max(next, firstUnread))

@@ -2,8 +2,8 @@ import { commandText } from '@millrace/base'
 import type { Admin, StartPosition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import type { PageRequest } from '../page.ts'
-import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
-import { type Move, type Place, planOf, type Target, targetIn } from './reset-plan.ts'
+import { firstUnreadOffset, type GroupDetails, type GroupPartition, partitionLabel } from './group-reading.ts'
+import { type Move, type ResetPartition, planReset, type Target, parseTarget } from './reset-plan.ts'
 
 /** Larger resets need the command. */
 export const MAX_PARTITIONS = 1_000
@@ -31,9 +31,9 @@ export async function readReset(
   group: GroupDetails,
 ): Promise<OffsetReset> {
   const { rewind: given = '', of = '', unread } = query
-  const target = targetIn(given, nowMs)
+  const target = parseTarget(given, nowMs)
   const chosen = group.partitions.filter(
-    ({ topic, partition }) => of === '' || of === topic || of === placeText({ topic, partition }),
+    ({ topic, partition }) => of === '' || of === topic || of === partitionLabel({ topic, partition }),
   )
   const movable = chosen.filter(isMovable)
   const isTooLarge = movable.length > MAX_PARTITIONS
@@ -41,17 +41,19 @@ export async function readReset(
   const isPlanned = target !== null && !isTooLarge && movable.length > 0
   const names = [...new Set(movable.map(({ topic }) => topic))]
   const topics = isPlanned ? await visitor.client.admin.describeTopics(names) : []
-  const places = isPlanned ? await placesAt(visitor.client.admin, movable, target) : []
+  const topicPartitions = isPlanned ? await resolveOffsets(visitor.client.admin, movable, target) : []
   // The lag of a share group does not say where its first unfinished record is.
-  const known = group.isShare ? places.map((place) => ({ ...place, firstUnread: place.from })) : places
+  const known = group.isShare
+    ? topicPartitions.map((topicPartition) => ({ ...topicPartition, firstUnread: topicPartition.from }))
+    : topicPartitions
   return {
     given,
     target,
     of,
     keepsUnread,
-    plan: planOf(known, keepsUnread),
+    plan: planReset(known, keepsUnread),
     topicIds: topics.map(({ topicId }) => topicId),
-    left: chosen.length - (isPlanned ? places : movable).length,
+    left: chosen.length - (isPlanned ? topicPartitions : movable).length,
     isTooLarge,
   }
 }
@@ -62,23 +64,29 @@ function isMovable(partition: GroupPartition): partition is Movable {
   return partition.offset !== null && partition.end !== null
 }
 
-async function placesAt(admin: Admin, partitions: readonly Movable[], target: Target): Promise<readonly Place[]> {
-  const planned = await planOffsets(admin, partitions, positionOf(target))
+async function resolveOffsets(
+  admin: Admin,
+  partitions: readonly Movable[],
+  target: Target,
+): Promise<readonly ResetPartition[]> {
+  const planned = await planOffsets(admin, partitions, toStartPosition(target))
   return partitions.flatMap((one, at) => {
-    const place = planned[at] ?? null
+    const topicPartition = planned[at] ?? null
     // It has lost its leader in between.
-    return place === null ? [] : { ...place, from: one.offset, firstUnread: firstUnreadOf(one) ?? one.offset }
+    return topicPartition === null
+      ? []
+      : { ...topicPartition, from: one.offset, firstUnread: firstUnreadOffset(one) ?? one.offset }
   })
 }
 
-function positionOf(target: Target): StartPosition {
+function toStartPosition(target: Target): StartPosition {
   if (target.kind === 'offset') return { offset: target.offset }
   if (target.kind === 'time') return { timestamp: target.ms }
   return target.kind === 'start' ? 'earliest' : 'latest'
 }
 
 /** The command that does the same. */
-export function commandOf({ name, partitions }: GroupDetails, { target, plan, of }: OffsetReset): string {
+export function formatCommand({ name, partitions }: GroupDetails, { target, plan, of }: OffsetReset): string {
   const moved = plan.filter(({ stays }) => !stays)
   const committed = partitions.filter(({ offset }) => offset !== null)
   const scope =
@@ -88,15 +96,15 @@ export function commandOf({ name, partitions }: GroupDetails, { target, plan, of
         ? [`--topic ${commandText(of)}`]
         : Array.from(
             Map.groupBy(moved, ({ topic }) => topic),
-            ([topic, places]) =>
-              `--topic ${commandText(`${topic}:${places.map(({ partition }) => partition).join()}`)}`,
+            ([topic, topicPartitions]) =>
+              `--topic ${commandText(`${topic}:${topicPartitions.map(({ partition }) => partition).join()}`)}`,
           )
-  return ['millrace group reset-offsets', commandText(name), ...scope, target === null ? '' : optionOf(target)].join(
+  return ['millrace group reset-offsets', commandText(name), ...scope, target === null ? '' : toCliOption(target)].join(
     ' ',
   )
 }
 
-function optionOf(target: Target): string {
+function toCliOption(target: Target): string {
   if (target.kind === 'offset') return `--to-offset ${target.offset}`
   if (target.kind === 'time') return `--to-datetime ${new Date(target.ms).toISOString().replace('.000', '')}`
   return target.kind === 'start' ? '--to-earliest' : '--to-latest'

@@ -1,4 +1,4 @@
-import { countOf, countText, durationText, html, type Markup, momentText } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup, momentText } from '@millrace/base'
 import type { Finding, GroupState } from '@millrace/diagnostics'
 import type { GroupDetails, GroupPartition } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
@@ -6,7 +6,7 @@ import { isTimeout } from './rebalances.ts'
 const BEHIND_MS = 10_000
 
 /** What is known about a group from the last snapshot. */
-export interface GroupJudgement {
+export interface GroupDiagnosis {
   /** The worst that was found about it. */
   readonly finding: Finding | null
   /** Null for a group that is new. */
@@ -14,32 +14,32 @@ export interface GroupJudgement {
 }
 
 /** Who is behind, since when and why. */
-export function sentenceOf(group: GroupDetails, { finding, state }: GroupJudgement): string {
+export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis): string {
   const { name, members, partitions } = group
   const [read, notRead] = group.isShare ? ['finished', 'unfinished'] : ['read', 'unread']
   if (finding !== null) return finding.message.split(/(?<=[.!?]) (?=[A-Z])/)[0] ?? finding.message
   const behindMs = state?.behindMs ?? 0
   const lost = partitions.filter(({ offset, end }) => offset !== null && end === null).length
   if (lost > 0 && behindMs < BEHIND_MS)
-    return `The lag of ${name} is unknown: ${countOf(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
+    return `The lag of ${name} is unknown: ${pluralize(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
   const known = partitions.flatMap(({ lag }) => lag ?? [])
   const unread = known.reduce((sum, lag) => sum + lag, 0)
   if (known.length === 0)
     return members.length === 0
       ? `${name} has neither members nor offsets.`
-      : `${name} has ${countOf(members.length, 'member')}.`
+      : `${name} has ${pluralize(members.length, 'member')}.`
   if (members.length === 0)
     return unread === 0
       ? `${name} has no members. It has ${read} all records.`
-      : `${name} has no members, and ${countOf(unread, 'record')} ${unread === 1 ? 'waits' : 'wait'} for it.`
+      : `${name} has no members, and ${pluralize(unread, 'record')} ${unread === 1 ? 'waits' : 'wait'} for it.`
   if (unread === 0) return `${name} has ${read} all records.`
   return behindMs >= BEHIND_MS
-    ? `${name} is ${durationText(behindMs)} behind: it has not ${read} ${countOf(unread, 'record')}.`
-    : `${name} is keeping up. ${countOf(unread, 'record')} ${unread === 1 ? 'is' : 'are'} ${notRead}.`
+    ? `${name} is ${durationText(behindMs)} behind: it has not ${read} ${pluralize(unread, 'record')}.`
+    : `${name} is keeping up. ${pluralize(unread, 'record')} ${unread === 1 ? 'is' : 'are'} ${notRead}.`
 }
 
 /** What explains the sentence: the rest of what was found, members that time out, and how the other partitions are. */
-export function explanationOf(group: GroupDetails, { finding, state }: GroupJudgement, nowMs: number): Markup {
+export function renderExplanation(group: GroupDetails, { finding, state }: GroupDiagnosis, nowMs: number): Markup {
   const more =
     finding?.message
       .split(/(?<=[.!?]) (?=[A-Z])/)

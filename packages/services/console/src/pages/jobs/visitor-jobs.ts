@@ -40,7 +40,7 @@ export class VisitorJobs<J extends Job> {
   }
 
   /** Whether this user can start another job. One slot is reserved for others, however many sessions the user has. */
-  hasRoomFor({ name }: Pick<Visitor, 'name'>): boolean {
+  canStart({ name }: Pick<Visitor, 'name'>): boolean {
     const { maxRunning } = this.limits
     const running = [...this.entries].filter(({ job }) => job.isRunning)
     const own = running.filter(({ visitor }) => visitor.name === name)
@@ -49,21 +49,21 @@ export class VisitorJobs<J extends Job> {
 
   add(visitor: Visitor, name: string, job: J): void {
     const { maxPerVisitor, maxKept } = this.limits
-    const entry: Entry<J> = { visitor, name, job, ...this.timersOf(job, () => this.remove(entry)) }
+    const entry: Entry<J> = { visitor, name, job, ...this.startTimers(job, () => this.remove(entry)) }
     this.entries.add(entry)
     const own = [...this.entries].filter((one) => one.visitor === visitor)
     for (const oldest of [...own.slice(0, -maxPerVisitor), ...[...this.entries].slice(0, -maxKept)]) this.remove(oldest)
   }
 
   /** Returns the job and resets its timeouts. */
-  look(visitor: Visitor, name: string): J | null {
+  touch(visitor: Visitor, name: string): J | null {
     const entry = [...this.entries].find((one) => one.visitor === visitor && one.name === name)
     if (entry === undefined) return null
     clearTimeout(entry.stopping)
     clearTimeout(entry.forgetting)
     Object.assign(
       entry,
-      this.timersOf(entry.job, () => this.remove(entry)),
+      this.startTimers(entry.job, () => this.remove(entry)),
     )
     this.entries.delete(entry)
     this.entries.add(entry)
@@ -76,7 +76,7 @@ export class VisitorJobs<J extends Job> {
     return own.map(({ name, job }) => [name, job] as const).toReversed()
   }
 
-  private timersOf(job: J, forget: () => void): Pick<Entry<J>, 'stopping' | 'forgetting'> {
+  private startTimers(job: J, forget: () => void): Pick<Entry<J>, 'stopping' | 'forgetting'> {
     const { stoppedAfterMs, keptMs } = this.limits
     return {
       stopping: setTimeout(() => job.stop(), stoppedAfterMs).unref(),

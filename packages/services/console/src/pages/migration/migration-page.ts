@@ -1,10 +1,10 @@
-import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { type CopyState, migrationState, nextStep, type NodeCopies } from '@millrace/migration'
 import { mirrorOrigin, mirrorSource } from '@millrace/settings'
-import { footOf, matching, rowsIn } from '../lists.ts'
+import { renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { fixText } from '../overview/finding-line.ts'
-import { addressOf, type Page, type PageRequest } from '../page.ts'
+import { buildUrl, type Page, type PageRequest } from '../page.ts'
 
 /** Worst first. */
 const ORDER: readonly CopyState['state'][] = ['stopped', 'unknown', 'copying', 'in step', 'promoted']
@@ -12,27 +12,27 @@ const ORDER: readonly CopyState['state'][] = ['stopped', 'unknown', 'copying', '
 /** How far the topics are that are copied from another cluster, and what comes next. */
 export const migrationPage: Page = {
   path: '/migration',
-  place: 'migration',
+  menuItem: 'migration',
   show: async (request) => {
     const { snapshot, query } = request
     const topics = [...snapshot.topics.values()].filter(isCopy).map(({ name, partitions, settings }) => {
       const source = mirrorOrigin(settings)?.topic ?? ''
       return { name, source, partitions: partitions.length, isPromoted: mirrorSource(settings) === null }
     })
-    const state = migrationState(topics, await askNodes(request))
+    const state = migrationState(topics, await queryNodes(request))
     const copies = state.copies.toSorted(
       (one, other) => ORDER.indexOf(one.state) - ORDER.indexOf(other.state) || (one.name < other.name ? -1 : 1),
     )
-    const found = copies.filter(matching(query['q'] ?? ''))
-    const shown = found.slice(0, rowsIn(query))
+    const found = copies.filter(nameFilter(query['q'] ?? ''))
+    const shown = found.slice(0, parseRowLimit(query))
     const { problems } = state
     return {
       title: 'Migration',
-      main: html`<h1>${headingOf(copies)}</h1>
+      main: html`<h1>${renderHeading(copies)}</h1>
         ${problems.map((problem) => html`<p class="gap err is">${problem}</p>`)}
         <p class="gap">${fixText(nextStep(state))}</p>
         ${copies.length > 0 && filterForm(query)} ${shown.length > 0 && table(shown)}
-        ${copies.length > 0 && footOf('migration', query, { found: found.length, shown: shown.length })}`,
+        ${copies.length > 0 && renderFooter('migration', query, { found: found.length, shown: shown.length })}`,
       data: { copies: found, problems },
     }
   },
@@ -43,7 +43,7 @@ export function isCopy({ settings }: Pick<TopicState, 'settings'>): boolean {
   return settings.has('mirror.source') && mirrorOrigin(settings) !== null
 }
 
-async function askNodes({ cluster, snapshot }: PageRequest): Promise<readonly (NodeCopies | null)[]> {
+async function queryNodes({ cluster, snapshot }: PageRequest): Promise<readonly (NodeCopies | null)[]> {
   const { nodes } = cluster
   if (nodes === null) return []
   return Promise.all(
@@ -58,15 +58,15 @@ async function askNodes({ cluster, snapshot }: PageRequest): Promise<readonly (N
   )
 }
 
-function headingOf(copies: readonly CopyState[]): string {
+function renderHeading(copies: readonly CopyState[]): string {
   if (copies.length === 0) return 'No topic is copied from another cluster.'
   const countIn = (state: CopyState['state']): number => copies.filter((one) => one.state === state).length
   const [stopped, promoted, inStep] = [countIn('stopped'), countIn('promoted'), countIn('in step')]
-  if (stopped > 0) return `${countOf(stopped, 'copy', 'copies')} of ${countText(copies.length)} stopped.`
+  if (stopped > 0) return `${pluralize(stopped, 'copy', 'copies')} of ${countText(copies.length)} stopped.`
   if (promoted === copies.length) return 'All copies are promoted.'
   const unknown = countIn('unknown')
   if (unknown > 0)
-    return `The state of ${countOf(unknown, 'copy', 'copies')} of ${countText(copies.length)} is unknown.`
+    return `The state of ${pluralize(unknown, 'copy', 'copies')} of ${countText(copies.length)} is unknown.`
   const left = copies.length - promoted
   return inStep === left
     ? 'All copies are in step.'
@@ -103,7 +103,7 @@ function table(copies: readonly CopyState[]): Markup {
       ${copies.map(
         ({ name, source, state, missing, behindMs, problems: [problem], warnings: [warning] }) =>
           html`<tr>
-            <th scope="row"><a href="${addressOf(['topics', name])}">${name}</a></th>
+            <th scope="row"><a href="${buildUrl(['topics', name])}">${name}</a></th>
             <td class="wide">${source}</td>
             <td>
               ${state === 'stopped' ? html`<span class="err is">stopped</span>` : state}

@@ -3,7 +3,7 @@ import type { BrokerState, Series } from '@millrace/diagnostics'
 import { type ChartLine, lineChart, type Mark } from '../../charts/line-chart.ts'
 import { byteScale, SHARE_SCALE } from '../../charts/scales.ts'
 import { shareText } from '../../charts/share-bar.ts'
-import { pastOf } from '../../charts/time-ticks.ts'
+import { historyWindow } from '../../charts/time-ticks.ts'
 import type { PageRequest } from '../page.ts'
 
 const HOUR_MS = 3_600_000
@@ -16,13 +16,13 @@ const MAX_LINES = 4
 /** What producers wrote and consumers read in the last hour. */
 export function throughput({ history: { written, read }, snapshot }: PageRequest, marks: readonly Mark[]): Markup {
   const nowMs = snapshot.takenMs
-  const scale = byteScale(Math.max(maxOf(written), maxOf(read)))
+  const scale = byteScale(Math.max(maxValue(written), maxValue(read)))
   const lines = [
     { name: 'out', series: read, tone: '' },
     { name: 'in', series: written, tone: 'a' },
   ] as const
   const shown = lines.flatMap(({ name, series, tone }) => {
-    const last = lastOf(series)
+    const last = lastPoint(series)
     if (last === null) return []
     const text = `${name} ${nowMs - last.atMs > READ_MS ? 'unknown' : speedText(last.value)}`
     return [{ series: joined(series), tone, text }]
@@ -30,7 +30,7 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
   if (shown.length === 0)
     return html`<h2>Throughput</h2>
       <p class="none">${unknown('This cluster has not reported any throughput yet.')}</p>`
-  const past = pastOf([read, written], nowMs)
+  const past = historyWindow([read, written], nowMs)
   const span = { fromMs: past.fromMs, toMs: nowMs }
   const says = `Throughput of the ${past.text}, now: ${shown.map(({ text }) => text).join(', ')}`
   return html`<h2>Throughput <small>${scale.unit}/s, ${past.text}</small></h2>
@@ -45,10 +45,10 @@ export function diskChart(brokers: readonly BrokerState[], { history, snapshot }
   if (known.length === 0)
     return html`<h2>Disk usage</h2>
       <p class="none">${unknown('This cluster does not report disk usage.')}</p>`
-  const shown = known.toSorted((a, b) => urgencyOf(a) - urgencyOf(b) || shareOf(b) - shareOf(a)).slice(0, MAX_LINES)
-  const lines = shown.map((broker) => diskLine(broker, history.diskOf(broker.id), { nowMs, toMs }))
+  const shown = known.toSorted((a, b) => urgencyOf(a) - urgencyOf(b) || usedRatio(b) - usedRatio(a)).slice(0, MAX_LINES)
+  const lines = shown.map((broker) => diskLine(broker, history.diskUsage(broker.id), { nowMs, toMs }))
   const which = shown.length < known.length ? `the fullest ${shown.length} of ${known.length} brokers, ` : ''
-  const past = pastOf(
+  const past = historyWindow(
     lines.map(({ series }) => series),
     nowMs,
   )
@@ -74,7 +74,7 @@ interface Times {
 function diskLine(broker: BrokerState, used: Series, { nowMs, toMs }: Times): ChartLine {
   const { id, totalBytes, fullAtMs, growthBytesPerHour } = broker
   const total = totalBytes ?? 1
-  const share = shareOf(broker)
+  const share = usedRatio(broker)
   const isFull = fullAtMs !== null && fullAtMs <= toMs
   const growth = growthBytesPerHour === null ? null : growthBytesPerHour / total
   // Before the second reading there is only the present value.
@@ -83,12 +83,12 @@ function diskLine(broker: BrokerState, used: Series, { nowMs, toMs }: Times): Ch
     series: used.values.length === 0 ? { startMs: nowMs, stepMs: 1, values } : { ...used, values },
     text: isFull ? `${id} full ${momentText(fullAtMs, nowMs)}` : `${id} at ${shareText(share)}`,
     tone: isFull ? 'e' : '',
-    forecast: growth === null ? null : forecastOf(share, growth, { nowMs, toMs }),
+    forecast: growth === null ? null : buildForecast(share, growth, { nowMs, toMs }),
   }
 }
 
 /** The line ends where the disk is full. */
-function forecastOf(share: number, growth: number, { nowMs, toMs }: Times): NonNullable<ChartLine['forecast']> {
+function buildForecast(share: number, growth: number, { nowMs, toMs }: Times): NonNullable<ChartLine['forecast']> {
   const fullMs = growth > 0 ? nowMs + ((1 - share) / growth) * HOUR_MS : Infinity
   if (fullMs <= toMs) return { atMs: fullMs, value: 1 }
   return { atMs: toMs, value: Math.max(0, share + (growth * (toMs - nowMs)) / HOUR_MS) }
@@ -98,7 +98,7 @@ function unknown(text: string): Markup {
   return html`${text} <a href="/brokers#gaps">Why?</a>`
 }
 
-function shareOf({ usedBytes, totalBytes }: BrokerState): number {
+function usedRatio({ usedBytes, totalBytes }: BrokerState): number {
   return (usedBytes ?? 0) / (totalBytes ?? 1)
 }
 
@@ -106,11 +106,11 @@ function urgencyOf({ fullAtMs }: BrokerState): number {
   return fullAtMs ?? Number.MAX_SAFE_INTEGER
 }
 
-function maxOf({ values }: Series): number {
+function maxValue({ values }: Series): number {
   return Array.from(values).reduce((max, value) => (value > max ? value : max), 0)
 }
 
-function lastOf({ startMs, stepMs, values }: Series): { readonly atMs: number; readonly value: number } | null {
+function lastPoint({ startMs, stepMs, values }: Series): { readonly atMs: number; readonly value: number } | null {
   const at = Array.from(values).findLastIndex((value) => !Number.isNaN(value))
   return at < 0 ? null : { atMs: startMs + at * stepMs, value: values[at] as number }
 }

@@ -1,16 +1,16 @@
-import { countOf, html, type Markup, momentText } from '@millrace/base'
+import { pluralize, html, type Markup, momentText } from '@millrace/base'
 import type { Finding, Subject } from '@millrace/diagnostics'
-import { addressOf } from '../page.ts'
+import { buildUrl } from '../page.ts'
 
 const DAY_MS = 86_400_000
 
 /** Text in which the name of the subject is a link to its page. */
-export function linked(text: string, subject: Subject | null): Markup {
+export function linkSubject(text: string, subject: Subject | null): Markup {
   const name = subject === null ? '' : subject.type === 'broker' ? `broker ${subject.name}` : subject.name
   const at = name === '' ? -1 : wholeWord(text, name)
   if (subject === null || at === -1) return html`${text}`
   const end = at + name.length
-  return html`${text.slice(0, at)}<a href="${pageOf(subject)}">${text.slice(at, end)}</a>${text.slice(end)}`
+  return html`${text.slice(0, at)}<a href="${pageUrl(subject)}">${text.slice(at, end)}</a>${text.slice(end)}`
 }
 
 /** What to do, with its command set apart. */
@@ -20,26 +20,27 @@ export function fixText(fix: string): Markup {
 }
 
 /** Where the console shows more about a finding or can do something about it. */
-export function remedyOf({ kind, subject }: Finding): { readonly text: string; readonly address: string } | null {
+export function remedyLink({ kind, subject }: Finding): { readonly text: string; readonly address: string } | null {
   if (subject === null) return kind === 'expires' ? { text: 'View certificates', address: '/access' } : null
-  if (subject.offset !== undefined && subject.type === 'topic') return { text: 'View record', address: pageOf(subject) }
-  if (kind === 'disk-fills' && subject.type === 'broker') return { text: 'View disk', address: pageOf(subject) }
-  if (kind === 'task-failed') return { text: 'View error', address: pageOf(subject) }
-  return { text: `View ${subject.type}`, address: pageOf(subject) }
+  if (subject.offset !== undefined && subject.type === 'topic')
+    return { text: 'View record', address: pageUrl(subject) }
+  if (kind === 'disk-fills' && subject.type === 'broker') return { text: 'View disk', address: pageUrl(subject) }
+  if (kind === 'task-failed') return { text: 'View error', address: pageUrl(subject) }
+  return { text: `View ${subject.type}`, address: pageUrl(subject) }
 }
 
 /** `now`, or how long there is still time. */
 export function whenText({ severity, dueMs }: Finding, nowMs: number): string {
   if (dueMs === null || dueMs <= nowMs) return severity === 'problem' ? 'now' : 'at risk'
-  return dueMs - nowMs < 2 * DAY_MS ? momentText(dueMs, nowMs) : countOf(Math.floor((dueMs - nowMs) / DAY_MS), 'day')
+  return dueMs - nowMs < 2 * DAY_MS ? momentText(dueMs, nowMs) : pluralize(Math.floor((dueMs - nowMs) / DAY_MS), 'day')
 }
 
-function pageOf({ type, name, partition, offset }: Subject): string {
+function pageUrl({ type, name, partition, offset }: Subject): string {
   const record = partition === undefined || offset === undefined ? null : `${partition}:${offset}`
-  if (type === 'topic') return addressOf(['topics', name], { open: record })
-  if (type === 'group') return addressOf(['groups', name])
-  if (type === 'connector') return addressOf(['pipeline', name])
-  return type === 'broker' ? addressOf(['brokers', name]) : addressOf(['access'], { user: name })
+  if (type === 'topic') return buildUrl(['topics', name], { open: record })
+  if (type === 'group') return buildUrl(['groups', name])
+  if (type === 'connector') return buildUrl(['pipeline', name])
+  return type === 'broker' ? buildUrl(['brokers', name]) : buildUrl(['access'], { user: name })
 }
 
 /** The index of a name as a whole word: `orders`, but not in `orders-old`. */

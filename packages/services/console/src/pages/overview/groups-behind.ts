@@ -1,9 +1,9 @@
-import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { noneText } from '../grants.ts'
 import { groupsGap } from '../groups/unknown-groups.ts'
-import { addressOf, type PageRequest } from '../page.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 
 const ROWS = 5
 const BEHIND_MS = 10_000
@@ -48,10 +48,10 @@ export function groupsPart(request: PageRequest): Markup {
         ${behind.slice(0, ROWS).map(({ name, behindMs, unread, because }) => {
           const isLate = (behindMs ?? 0) >= LATE_MS
           return html`<tr>
-            <th scope="row"><a href="${addressOf(['groups', name])}">${name}</a></th>
+            <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
             <td class="r ${isLate && 'err'}">${durationText(behindMs ?? 0)}</td>
             <td class="r wide">${unread === null ? '' : countText(unread)}</td>
-            <td>${spark(history.behindOf(name), isLate ? 'e' : '')}</td>
+            <td>${spark(history.timeLag(name), isLate ? 'e' : '')}</td>
             <td>${because}</td>
           </tr>`
         })}
@@ -65,6 +65,6 @@ export function groupsPart(request: PageRequest): Markup {
 /** States only what is known. */
 function restText(count: number, unknown: number, who = 'All others'): string {
   if (count === 0) return ''
-  if (unknown > 0) return `The lag of ${countOf(unknown, 'group')} is unknown.`
+  if (unknown > 0) return `The lag of ${pluralize(unknown, 'group')} is unknown.`
   return `${who} are less than 10 s behind.`
 }

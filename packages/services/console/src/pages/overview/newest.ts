@@ -5,35 +5,39 @@ import type { Mark } from '../../charts/line-chart.ts'
 import { readChanges, type ReadChanges } from '../changes/change-reading.ts'
 import { changesTable } from '../changes/changes-page.ts'
 import { clientName } from '../clients/clients-page.ts'
-import { type ClientTraffic, knownTrafficOf, type Traffic, trafficOf } from '../clients/traffic.ts'
+import { type ClientTraffic, cachedTraffic, type Traffic, readTraffic } from '../clients/traffic.ts'
+import { type DeadLetterSummary, summarize } from '../dead-letters/summaries.ts'
 import type { PageRequest } from '../page.ts'
 
 const ROWS = 5
 const MAX_CHANGES = 50
 /** The overview does not wait longer for what is not in the snapshot. */
-const PATIENCE_MS = 400
+const MAX_WAIT_MS = 400
 
 /** What the overview shows beside the snapshot. Null: it was not there in time, and comes with the next refresh. */
 export interface Newest {
   readonly changes: ReadChanges | { readonly why: string } | null
   /** `unknown` if the nodes do not count what clients do. */
   readonly traffic: Traffic | 'unknown' | null
+  readonly deadLetters?: readonly DeadLetterSummary[] | null
 }
 
-export async function readNewest({ visitor, cluster, snapshot, signal }: PageRequest): Promise<Newest> {
+export async function readNewest(request: PageRequest): Promise<Newest> {
+  const { visitor, cluster, snapshot, signal } = request
   const running = snapshot.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id)
-  const [changes, traffic] = await Promise.all([
-    soon(readChanges(visitor.client, { max: MAX_CHANGES, beforeMs: null, signal })),
+  const [changes, traffic, deadLetters] = await Promise.all([
+    withDeadline(readChanges(visitor.client, { max: MAX_CHANGES, beforeMs: null, signal })),
     running.length === 0
       ? ('unknown' as const)
-      : soon(trafficOf(cluster, running).then((traffic) => traffic ?? ('unknown' as const))),
+      : withDeadline(readTraffic(cluster, running).then((traffic) => traffic ?? ('unknown' as const))),
+    withDeadline(summarize(request)),
   ])
-  return { changes, traffic: traffic ?? knownTrafficOf(cluster) }
+  return { changes, traffic: traffic ?? cachedTraffic(cluster), deadLetters }
 }
 
 /** Whether something is missing that will be known in a moment. */
-export function isIncomplete({ changes, traffic }: Newest, { brokers }: ClusterSnapshot): boolean {
-  if (changes === null || traffic === null) return true
+export function isIncomplete({ changes, traffic, deadLetters }: Newest, { brokers }: ClusterSnapshot): boolean {
+  if (changes === null || traffic === null || deadLetters === null) return true
   if (traffic === 'unknown') return false
   const answers = ({ id, isRunning }: BrokerState): boolean =>
     isRunning && !traffic.silent.some(({ node }) => node === id)
@@ -41,8 +45,8 @@ export function isIncomplete({ changes, traffic }: Newest, { brokers }: ClusterS
 }
 
 /** Null if it takes too long or fails. Its own page says why. */
-function soon<T>(reading: Promise<T>): Promise<T | null> {
-  return Promise.race([reading.catch(() => null), sleep(PATIENCE_MS, null, { ref: false })])
+function withDeadline<T>(reading: Promise<T>): Promise<T | null> {
+  return Promise.race([reading.catch(() => null), sleep(MAX_WAIT_MS, null, { ref: false })])
 }
 
 export function changesPart({ changes }: Newest, request: PageRequest): Markup {
@@ -121,7 +125,7 @@ export function clientsPart({ traffic }: Newest): Markup {
 const MARKED: ReadonlySet<string> = new Set(['create', 'delete', 'alter'])
 
 /** The newest change of a topic, for the chart that may show its effect. */
-export function markOf({ changes }: Newest): readonly Mark[] {
+export function changeMarks({ changes }: Newest): readonly Mark[] {
   if (changes === null || 'why' in changes) return []
   const found = changes.changes.find(({ change }) => change.type === 'topic' && MARKED.has(change.action))
   if (found === undefined) return []

@@ -1,21 +1,22 @@
-import { countOf, countText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, html, type Markup } from '@millrace/base'
 import {
   backupText,
   type BrokerState,
   type ClusterSnapshot,
   type Finding,
   type Overview,
-  overviewOf,
+  buildOverview,
 } from '@millrace/diagnostics'
-import { endsPart } from '../access/access-page.ts'
+import { expiriesPart } from '../access/access-page.ts'
 import { brokerTable } from '../brokers/broker-table.ts'
+import { waitingNote } from '../dead-letters/summaries.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { knowsAllConnectors, UNKNOWN_CONNECTORS } from '../pipeline/connectors.ts'
 import { diskChart, throughput } from './charts.ts'
-import { fixText, linked, remedyOf, whenText } from './finding-line.ts'
+import { fixText, linkSubject, remedyLink, whenText } from './finding-line.ts'
 import { groupsBehind, groupsPart } from './groups-behind.ts'
-import { changesPart, clientsPart, isIncomplete, markOf, type Newest, readNewest } from './newest.ts'
+import { changesPart, clientsPart, isIncomplete, changeMarks, type Newest, readNewest } from './newest.ts'
 
 const MAX_FINDINGS = 6
 const MAX_BROKERS = 5
@@ -24,14 +25,14 @@ const INCOMPLETE_MS = 2_000
 /** The health of the cluster: the worst finding first, with a link to its fix. */
 export const overviewPage: Page = {
   path: '/',
-  place: 'overview',
-  show: async (request) => viewOf(await readNewest(request), request),
+  menuItem: 'overview',
+  show: async (request) => buildView(await readNewest(request), request),
 }
 
 /** The page for what was read. */
-export function viewOf(newest: Newest, request: PageRequest): PageView {
+export function buildView(newest: Newest, request: PageRequest): PageView {
   const { snapshot, nowMs } = request
-  const overview = overviewOf(snapshot)
+  const overview = buildOverview(snapshot)
   const { finding, others } = overview
   const headline = finding === null ? allClear(overview, request) : firstSentence(overview.sentence)
   const ends = snapshot.findings.filter(({ kind }) => kind === 'expires')
@@ -40,14 +41,15 @@ export function viewOf(newest: Newest, request: PageRequest): PageView {
     path: html`${dayText(nowMs)}`,
     main: html`<section class="say">
         <h1>${headline}</h1>
-        ${finding !== null && explained(overview, finding)}
+        ${finding !== null && renderExplanation(overview, finding)}
       </section>
-      ${others.length > 0 && alsoPart(others, nowMs)} ${snapshot.brokers.length > 0 && clusterPart(newest, request)}
+      ${others.length > 0 && alsoPart(others, nowMs)} ${waitingNote(newest.deadLetters ?? [])}
+      ${snapshot.brokers.length > 0 && clusterPart(newest, request)}
       <div class="cols">
         <section>${groupsPart(request)}</section>
         <section>${changesPart(newest, request)}</section>
         ${snapshot.brokers.length > 0 && html`<section>${clientsPart(newest)}</section>`}
-        ${ends.length > 0 && html`<section>${endsPart(ends, nowMs)}</section>`}
+        ${ends.length > 0 && html`<section>${expiriesPart(ends, nowMs)}</section>`}
       </div>`,
     data: {
       headline,
@@ -70,13 +72,13 @@ function allClear({ sentence }: Overview, request: PageRequest): string {
 }
 
 /** What the first sentence leaves out: the rest of the message, and what to do. */
-function explained({ sentence, fix }: Overview, finding: Finding): Markup {
+function renderExplanation({ sentence, fix }: Overview, finding: Finding): Markup {
   const { subject } = finding
   const rest = sentence.slice(firstSentence(sentence).length).trim()
-  const remedy = remedyOf(finding)
-  // Other brokers may have room for what fills this one.
+  const remedy = remedyLink(finding)
+  // Other brokers may have disk space for what fills this one.
   const canBalance = finding.kind === 'disk-fills' || finding.kind === 'disk-low'
-  return html`${(rest !== '' || fix !== null) && html`<p>${linked(rest, subject)} ${fix !== null && fixText(fix)}</p>`}
+  return html`${(rest !== '' || fix !== null) && html`<p>${linkSubject(rest, subject)} ${fix !== null && fixText(fix)}</p>`}
   ${remedy !== null && html`<p class="bar"><a class="b go" href="${remedy.address}">${remedy.text}</a>${canBalance && html`<a class="b" href="/brokers?change=balance">Balance…</a>`}</p>`}`
 }
 
@@ -89,11 +91,11 @@ function alsoPart(findings: readonly Finding[], nowMs: number): Markup {
       </caption>
       <tbody>
         ${shown.map((finding) => {
-          const remedy = remedyOf(finding)
+          const remedy = remedyLink(finding)
           const tone = finding.severity === 'problem' ? 'err' : 'warn'
           return html`<tr>
             <td class="when"><span class="${tone} is">${whenText(finding, nowMs)}</span></td>
-            <th scope="row">${linked(finding.message, finding.subject)}</th>
+            <th scope="row">${linkSubject(finding.message, finding.subject)}</th>
             <td class="r wide">
               ${remedy !== null && html`<a class="do" href="${remedy.address}">${remedy.text}</a>`}
             </td>
@@ -114,7 +116,7 @@ function clusterPart(newest: Newest, request: PageRequest): Markup {
     <small>${partitionsText(snapshot)}</small>
   </caption>`
   return html`<div class="cols">
-      <section>${throughput(request, markOf(newest))}</section>
+      <section>${throughput(request, changeMarks(newest))}</section>
       <section>${diskChart(snapshot.brokers, request)}</section>
     </div>
     <section class="gap">
@@ -128,7 +130,7 @@ function partitionsText({ topics }: ClusterSnapshot): string {
   const partitions = [...topics.values()].flatMap((topic) => topic.partitions)
   const without = partitions.filter(({ leader }) => leader === null).length
   if (partitions.length === 0) return 'no partitions yet'
-  const total = countOf(partitions.length, 'partition')
+  const total = pluralize(partitions.length, 'partition')
   return without === 0 ? `${total}, each with a leader` : `${total}, ${countText(without)} without a leader`
 }
 

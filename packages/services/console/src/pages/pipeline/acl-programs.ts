@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Acl, Client } from '@millrace/client'
 import { listAcls } from '@millrace/http-auth'
-import { addressOf, type PageRequest } from '../page.ts'
-import type { Program } from './programs.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
+import type { Program } from './program.ts'
 
 const FRESH_MS = 10_000
 const WAIT_MS = 1_000
@@ -78,7 +78,7 @@ function producer(principal: string, reads: readonly string[], writes: readonly 
     tone: '',
     tasks: '',
     about: 'producer',
-    address: addressOf(['access'], { user: name }),
+    address: buildUrl(['access'], { user: name }),
     reads: reads.filter((topic) => !writes.includes(topic)),
     writes: results.length > 0 ? results : writes,
     behindMs: null,

@@ -1,10 +1,10 @@
-import { commandText, countOf, ErrorCode, html, type Markup } from '@millrace/base'
+import { commandText, pluralize, ErrorCode, html, type Markup } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import type { ConnectorState } from '../../connect/connector-state.ts'
 import { changePanel } from '../change-panel.ts'
 import { grantText } from '../grants.ts'
-import { addressOf, type Change, type ChangeRequest, type PageRequest, Refusal } from '../page.ts'
-import { type Chosen, chosenIn, connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
+import { buildUrl, type Change, type ChangeRequest, type PageRequest, PageError } from '../page.ts'
+import { type Chosen, findChosen, connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 
 interface Action {
   readonly name: string
@@ -22,7 +22,7 @@ const ACTIONS = {
     name: 'Restart',
     fits: ({ state }) => state !== 'PAUSED' && state !== 'STOPPED',
     effect: ({ tasks }) =>
-      `The connector and its ${countOf(tasks.length, 'task')} restart, and resume from their committed offsets.`,
+      `The connector and its ${pluralize(tasks.length, 'task')} restart, and resume from their committed offsets.`,
     done: 'is restarting',
     method: 'POST',
     path: '/restart?includeTasks=true&onlyFailed=false',
@@ -31,7 +31,7 @@ const ACTIONS = {
     name: 'Pause',
     fits: ({ state }) => state !== 'PAUSED' && state !== 'STOPPED',
     effect: ({ tasks }) =>
-      `${countOf(tasks.length, 'task')} ${tasks.length === 1 ? 'pauses and keeps its' : 'pause and keep their'} offsets. New records wait until the connector is resumed.`,
+      `${pluralize(tasks.length, 'task')} ${tasks.length === 1 ? 'pauses and keeps its' : 'pause and keep their'} offsets. New records wait until the connector is resumed.`,
     done: 'is paused',
     method: 'PUT',
     path: '/pause',
@@ -48,7 +48,7 @@ const ACTIONS = {
 
 type ActionName = keyof typeof ACTIONS
 
-function actionIn(text: string | undefined): ActionName | null {
+function parseAction(text: string | undefined): ActionName | null {
   return text !== undefined && Object.hasOwn(ACTIONS, text) ? (text as ActionName) : null
 }
 
@@ -65,7 +65,7 @@ export function actionButtons(chosen: Chosen, { query }: PageRequest): Markup {
 export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Markup | null {
   const { connector } = chosen
   const workers = query['workers'] !== undefined
-  const name = actionIn(query['change'])
+  const name = parseAction(query['change'])
   if (name === null || !ACTIONS[name].fits(connector)) return null
   const action = ACTIONS[name]
   return changePanel(
@@ -74,9 +74,9 @@ export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Ma
       effect: action.effect(connector),
       command: `millrace connector ${name} ${commandText(connector.name)} --url ${commandText(chosen.cluster.address.url.origin)}`,
       action: {
-        address: addressOf(['pipeline', connector.name, 'change']),
+        address: buildUrl(['pipeline', connector.name, 'change']),
         text: action.name,
-        fields: { ...fieldsOf(chosen), change: name },
+        fields: { ...formFields(chosen), change: name },
       },
       cancel: connectorUrl(chosen, { workers }),
     },
@@ -88,14 +88,14 @@ export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Ma
 export function restartForm(chosen: Chosen, { visitor }: PageRequest): Markup {
   const { connector, task } = chosen
   if (!visitor.mayChange) return html``
-  return html`<form method="post" action="${addressOf(['pipeline', connector.name, 'change'])}">
-    ${Object.entries({ ...fieldsOf(chosen), change: 'try', task: task?.id ?? '' }).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}" />`)}
+  return html`<form method="post" action="${buildUrl(['pipeline', connector.name, 'change'])}">
+    ${Object.entries({ ...formFields(chosen), change: 'try', task: task?.id ?? '' }).map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}" />`)}
     <button class="go">Restart now</button>
   </form>`
 }
 
 /** With the state that the user has seen. */
-function fieldsOf({ cluster, connector }: FoundConnector): Readonly<Record<string, string>> {
+function formFields({ cluster, connector }: FoundConnector): Readonly<Record<string, string>> {
   return { workers: cluster.group ?? cluster.address.url.origin, seen: connector.state }
 }
 
@@ -108,7 +108,7 @@ export const changeConnector: Change = {
     const all = await connectorsFor(request)
     const query = { workers: form['workers'] }
     const { task = '' } = form
-    const chosen = chosenIn(
+    const chosen = findChosen(
       { params: { connector: params['connector'] ?? '', ...(task !== '' && { task }) }, query },
       all,
     )
@@ -127,10 +127,10 @@ export const changeConnector: Change = {
         to,
       }
     }
-    const name = actionIn(form['change'])
-    if (name === null) throw new Refusal(400, 'The form names no change.', 'Reload the connector page.')
+    const name = parseAction(form['change'])
+    if (name === null) throw new PageError(400, 'The form names no change.', 'Reload the connector page.')
     if (connector.state !== form['seen'] || !ACTIONS[name].fits(connector))
-      throw new Refusal(
+      throw new PageError(
         409,
         `Connector ${connector.name} is ${connector.state.toLowerCase()} now.`,
         'Nothing was changed. Reload the page.',
@@ -151,7 +151,7 @@ async function requirePermission(request: ChangeRequest): Promise<void> {
   const nothing = [{ type: 'broker', name: '', changes: {} }] as const
   await visitor.client.admin.configs.alter(nothing, { validateOnly: true }).catch((error: Error) => {
     if (error.cause instanceof KafkaError && error.cause.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-      throw new Refusal(
+      throw new PageError(
         403,
         `${visitor.name} may not change connectors.`,
         `This requires the alter-configs permission on the cluster. ${grantText(request, 'alter-configs')}`,

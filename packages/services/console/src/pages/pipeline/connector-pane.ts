@@ -1,7 +1,7 @@
-import { countOf, html, type Markup, momentText, timeText } from '@millrace/base'
-import { causeIn, type ConnectorState, failedTasks, type TaskState } from '../../connect/connector-state.ts'
-import { addressOf, type PageRequest } from '../page.ts'
-import { recordCountOf } from '../topic/record-count.ts'
+import { pluralize, html, type Markup, momentText, timeText } from '@millrace/base'
+import { rootCause, type ConnectorState, failedTasks, type TaskState } from '../../connect/connector-state.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
+import { countRecords } from '../topic/record-count.ts'
 import { actionButtons, restartForm } from './connector-actions.ts'
 import { type Chosen, connectorUrl } from './connectors.ts'
 
@@ -32,7 +32,7 @@ function errorPart(
   if (state !== 'FAILED') return html`<p class="foot">${stateSentence(state)}${detail !== null && ` ${detail}.`}</p>`
   const { connector, task } = chosen
   const text = trace ?? 'Its worker reported no error.'
-  const messages = messagesIn(text)
+  const messages = extractMessages(text)
   const since =
     request.snapshot.findings.find(
       ({ brief, subject }) =>
@@ -61,11 +61,11 @@ ${messages.map((message, at) => [at === 0 ? null : '\n\n', at === messages.lengt
 }
 
 /** The messages of the error and its causes, without stack frames. */
-export function messagesIn(trace: string): readonly string[] {
+export function extractMessages(trace: string): readonly string[] {
   const messages: string[] = []
   for (const line of trace.split('\n')) {
     if (/^\s+at |^\s*\.\.\. \d+ more/.test(line) || line.trim() === '') continue
-    if (line.startsWith('Caused by: ') || messages.length === 0) messages.push(causeIn(line))
+    if (line.startsWith('Caused by: ') || messages.length === 0) messages.push(rootCause(line))
     else messages.push(`${messages.pop()}\n${line.trimEnd()}`)
   }
   // Java repeats the message of a cause in the error that it has caused.
@@ -90,7 +90,7 @@ function adviceFor({ tasks }: ConnectorState, task: TaskState | null): string {
     tasks.some(({ state, worker }) => state === 'RUNNING' && worker === task.worker)
   )
     return start
-  return `${start} ${countOf(others.length, 'other task')} ${others.length === 1 ? 'runs' : 'run'} on ${workers.join(', ')}: look for what ${task.worker} lacks.`
+  return `${start} ${pluralize(others.length, 'other task')} ${others.length === 1 ? 'runs' : 'run'} on ${workers.join(', ')}: look for what ${task.worker} lacks.`
 }
 
 function stateSentence(state: string): string {
@@ -137,16 +137,16 @@ function tasksTable(chosen: Chosen, { query }: PageRequest): Markup {
         )}
       </tbody>
     </table>
-    ${shown.length < tasks.length && html`<p class="foot">${MAX_TASKS} of ${countOf(tasks.length, 'task')}.</p>`}`
+    ${shown.length < tasks.length && html`<p class="foot">${MAX_TASKS} of ${pluralize(tasks.length, 'task')}.</p>`}`
 }
 
 /** The dead letter queue of a sink. */
 function deadLetters({ deadLetters: name }: ConnectorState, { snapshot }: PageRequest): Markup {
   const topic = snapshot.topics.get(name ?? '')
   if (topic === undefined) return html``
-  const count = recordCountOf(topic)
-  const records = count === null ? 'An unknown number of records' : countOf(count, 'record')
+  const count = countRecords(topic)
+  const records = count === null ? 'An unknown number of records' : pluralize(count, 'record')
   return html`<p class="foot">
-    <a href="${addressOf(['dead-letters', topic.name])}">${records} in the dead letter queue</a>
+    <a href="${buildUrl(['dead-letters', topic.name])}">${records} in the dead letter queue</a>
   </p>`
 }

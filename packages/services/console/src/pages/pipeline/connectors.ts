@@ -1,6 +1,6 @@
 import type { ConnectCluster } from '../../connect/connect-watch.ts'
 import type { ConnectorState, TaskState } from '../../connect/connector-state.ts'
-import { addressOf, type PageRequest, Refusal } from '../page.ts'
+import { buildUrl, type PageRequest, PageError } from '../page.ts'
 
 /** A connector with the workers that have it. */
 export interface FoundConnector {
@@ -50,7 +50,7 @@ export interface Chosen extends FoundConnector {
 }
 
 /** The connector that the URL names. */
-export function chosenIn(
+export function findChosen(
   { params, query }: Pick<PageRequest, 'params' | 'query'>,
   all: readonly FoundConnector[],
 ): Chosen {
@@ -60,9 +60,13 @@ export function chosenIn(
       connector.name === name && [undefined, cluster.group, cluster.address.url.origin].includes(query['workers']),
   )
   if (found === undefined)
-    throw new Refusal(404, `There is no connector ${name}.`, 'It may have been deleted, or its workers do not respond.')
+    throw new PageError(
+      404,
+      `There is no connector ${name}.`,
+      'It may have been deleted, or its workers do not respond.',
+    )
   const task = found.connector.tasks.find(({ id }) => String(id) === number) ?? null
-  if (number !== undefined && task === null) throw new Refusal(404, `Connector ${name} has no task ${number}.`)
+  if (number !== undefined && task === null) throw new PageError(404, `Connector ${name} has no task ${number}.`)
   return { ...found, task }
 }
 
@@ -76,5 +80,5 @@ export function connectorUrl(
   }: { readonly task?: number | null; readonly workers?: boolean; readonly change?: string } = {},
 ): string {
   const path = ['pipeline', connector.name, ...(task === null ? [] : [String(task)])]
-  return addressOf(path, { workers: workers ? (cluster.group ?? cluster.address.url.origin) : null, ...query })
+  return buildUrl(path, { workers: workers ? (cluster.group ?? cluster.address.url.origin) : null, ...query })
 }

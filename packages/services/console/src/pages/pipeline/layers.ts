@@ -1,13 +1,28 @@
-import type { Graph, GraphEdge } from './layout.ts'
+/** A program or a topic in the picture. */
+export interface GraphNode {
+  readonly id: string
+  readonly isTopic: boolean
+}
 
-/** A box, or a place where a line passes a column. */
+/** Records go from a program to a topic, or from a topic to a program. */
+export interface GraphEdge {
+  readonly from: string
+  readonly to: string
+}
+
+export interface Graph {
+  readonly nodes: readonly GraphNode[]
+  readonly edges: readonly GraphEdge[]
+}
+
+/** A box, or a point where an edge crosses a column. */
 export interface Point {
   readonly id: string
   /** The node that it shows. */
   readonly node: string
   readonly column: number
   readonly isLine: boolean
-  readonly isAgain: boolean
+  readonly isRepeated: boolean
 }
 
 export interface Layers {
@@ -17,28 +32,28 @@ export interface Layers {
   readonly links: ReadonlyMap<string, readonly string[]>
 }
 
-const AGAIN = 'again:'
+const REPEATED = 'again:'
 const MAX_COLUMNS = 25
-/** Places where lines pass columns. */
+/** Points where edges cross columns. */
 const MAX_LINES = 2_000
 
 /** Assigns each node a column so that all edges point right. Null if the graph is too tangled to read, and would also be slow to lay out. */
-export function layersOf({ nodes, edges }: Graph): Layers | null {
+export function assignLayers({ nodes, edges }: Graph): Layers | null {
   const isTopic = new Map(nodes.map((node) => [node.id, node.isTopic]))
-  const open = withoutCircles(
+  const open = breakCycles(
     nodes.map(({ id }) => id),
     edges.filter(({ from, to }) => isTopic.has(from) && isTopic.has(to)),
   )
   const ids = [...new Set([...isTopic.keys(), ...open.map(({ to }) => to)])]
-  const original = (id: string): string => (id.startsWith(AGAIN) ? id.slice(AGAIN.length) : id)
-  const columns = columnsOf(ids, open, (id) => isTopic.get(original(id)) === true)
+  const original = (id: string): string => (id.startsWith(REPEATED) ? id.slice(REPEATED.length) : id)
+  const columns = assignColumns(ids, open, (id) => isTopic.get(original(id)) === true)
   const spans = open.map(({ from, to }) => (columns.get(to) ?? 0) - (columns.get(from) ?? 0) - 1)
   const isEntangled = spans.reduce((sum, span) => sum + span, 0) > MAX_LINES
   if (isEntangled || Math.max(0, ...columns.values()) >= MAX_COLUMNS) return null
   const boxes = new Map(
     ids.map((id) => [
       id,
-      { id, node: original(id), column: columns.get(id) ?? 0, isLine: false, isAgain: id !== original(id) },
+      { id, node: original(id), column: columns.get(id) ?? 0, isLine: false, isRepeated: id !== original(id) },
     ]),
   )
   const lines: Point[] = []
@@ -47,7 +62,7 @@ export function layersOf({ nodes, edges }: Graph): Layers | null {
     const [start, end] = [boxes.get(from) as Point, boxes.get(to) as Point]
     const between = Array.from({ length: end.column - start.column - 1 }, (_, at) => {
       const column = start.column + at + 1
-      return { id: `line:${column}:${from}>${to}`, node: from, column, isLine: true, isAgain: false }
+      return { id: `line:${column}:${from}>${to}`, node: from, column, isLine: true, isRepeated: false }
     })
     lines.push(...between)
     const through = [start, ...between, end]
@@ -61,7 +76,7 @@ export function layersOf({ nodes, edges }: Graph): Layers | null {
 }
 
 /** An edge that closes a cycle ends at a second box of its node, further right. */
-function withoutCircles(ids: readonly string[], edges: readonly GraphEdge[]): readonly GraphEdge[] {
+function breakCycles(ids: readonly string[], edges: readonly GraphEdge[]): readonly GraphEdge[] {
   const after = Map.groupBy(edges, ({ from }) => from)
   const state = new Map<string, 'open' | 'done'>()
   const found: GraphEdge[] = []
@@ -78,7 +93,7 @@ function withoutCircles(ids: readonly string[], edges: readonly GraphEdge[]): re
         continue
       }
       const seen = state.get(edge.to)
-      found.push(seen === 'open' ? { from: edge.from, to: `${AGAIN}${edge.to}` } : edge)
+      found.push(seen === 'open' ? { from: edge.from, to: `${REPEATED}${edge.to}` } : edge)
       if (seen !== undefined) continue
       state.set(edge.to, 'open')
       stack.push({ id: edge.to, next: (after.get(edge.to) ?? []).values() })
@@ -88,7 +103,7 @@ function withoutCircles(ids: readonly string[], edges: readonly GraphEdge[]): re
 }
 
 /** Each node is placed right of its predecessors. Programs that write nothing go in the last program column. */
-function columnsOf(
+function assignColumns(
   ids: readonly string[],
   edges: readonly GraphEdge[],
   isTopic: (id: string) => boolean,

@@ -1,35 +1,18 @@
-import { layersOf } from './layers.ts'
+import { assignLayers, type Graph } from './layers.ts'
 import { orderedColumns } from './order.ts'
 
-/** A program or a topic in the picture. */
-export interface GraphNode {
-  readonly id: string
-  readonly isTopic: boolean
-}
-
-/** Records go from a program to a topic, or from a topic to a program. */
-export interface GraphEdge {
-  readonly from: string
-  readonly to: string
-}
-
-export interface Graph {
-  readonly nodes: readonly GraphNode[]
-  readonly edges: readonly GraphEdge[]
-}
-
-/** The place of a node. `column` counts from 0: programs are in even columns, topics in odd ones. */
+/** The position of a node. `column` counts from 0: programs are in even columns, topics in odd ones. */
 export interface Box {
   readonly id: string
   readonly column: number
   /** The middle, in pixels from the top. */
   readonly y: number
   /** The graph has a cycle, and this topic already appears further left. */
-  readonly isAgain: boolean
+  readonly isRepeated: boolean
 }
 
 /** The middle of an edge in each column that it passes, from its beginning to its end. */
-export interface Way {
+export interface EdgeRoute {
   readonly from: string
   readonly to: string
   readonly points: readonly { readonly column: number; readonly y: number }[]
@@ -39,7 +22,7 @@ export interface Layout {
   readonly columns: number
   readonly height: number
   readonly boxes: readonly Box[]
-  readonly ways: readonly Way[]
+  readonly ways: readonly EdgeRoute[]
 }
 
 export const BOX_HEIGHT = 38
@@ -47,15 +30,15 @@ export const BOX_HEIGHT = 38
 const STEP = 16
 
 /** Arranges a graph so that all records go from left to right. Neither boxes nor lines cover a box. Null if it is too entangled for a picture. */
-export function layoutOf(graph: Graph): Layout | null {
-  const layered = layersOf(graph)
+export function computeLayout(graph: Graph): Layout | null {
+  const layered = assignLayers(graph)
   if (layered === null) return null
   const columns = orderedColumns(layered)
-  const ys = placed(columns, layered.links)
+  const ys = assignPositions(columns, layered.links)
   const y = (id: string): number => ys.get(id) ?? 0
   const boxes = layered.points
     .filter(({ isLine }) => !isLine)
-    .map(({ id, node, column, isAgain }) => ({ id: node, column, y: y(id), isAgain }))
+    .map(({ id, node, column, isRepeated }) => ({ id: node, column, y: y(id), isRepeated }))
   const ways = layered.ways.map(({ from, to, through }) => ({
     from,
     to,
@@ -77,7 +60,7 @@ interface Placed {
 const ROUNDS = 6
 
 /** Moves everything as near to its neighbours as the order of each column allows. */
-function placed(
+function assignPositions(
   columns: readonly (readonly Placed[])[],
   links: ReadonlyMap<string, readonly string[]>,
 ): ReadonlyMap<string, number> {
@@ -100,7 +83,7 @@ function placed(
 }
 
 interface Block {
-  /** The sum of the places that its points want for the first one. */
+  /** The sum of the positions that its points want for the first one. */
   sum: number
   readonly points: { readonly id: string; readonly offset: number }[]
 }
@@ -133,12 +116,12 @@ function startOf({ sum, points }: Block): number {
 }
 
 function snap(column: readonly Placed[], ys: Map<string, number>): void {
-  let least = -Infinity
+  let min = -Infinity
   for (const [at, point] of column.entries()) {
-    const y = Math.max(least, Math.round((ys.get(point.id) ?? 0) / STEP) * STEP)
+    const y = Math.max(min, Math.round((ys.get(point.id) ?? 0) / STEP) * STEP)
     ys.set(point.id, y)
     const next = column[at + 1]
-    if (next !== undefined) least = y + distance(point, next)
+    if (next !== undefined) min = y + distance(point, next)
   }
 }
 

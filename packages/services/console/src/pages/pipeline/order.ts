@@ -7,16 +7,16 @@ export function orderedColumns({ points, links }: Layers): readonly (readonly Po
   const count = Math.max(0, ...points.map(({ column }) => column + 1))
   const columns = Array.from({ length: count }, (): Point[] => [])
   for (const point of points) columns[point.column]?.push(point)
-  const places = new Map<string, number>()
+  const positions = new Map<string, number>()
   const byId = new Map(points.map((point) => [point.id, point]))
   const remember = (column: readonly Point[]): void => {
-    for (const [at, { id }] of column.entries()) places.set(id, (at + 0.5) / column.length)
+    for (const [at, { id }] of column.entries()) positions.set(id, (at + 0.5) / column.length)
   }
   for (const column of columns) remember(column)
   for (let sweep = 0; sweep < SWEEPS; sweep++) {
     const side = sweep % 2 === 0 ? -1 : 1
     for (const column of side === -1 ? columns : columns.toReversed()) {
-      const wanted = new Map(column.map((point) => [point.id, wishOf(point, side)]))
+      const wanted = new Map(column.map((point) => [point.id, barycenter(point, side)]))
       column.sort((a, b) => (wanted.get(a.id) ?? 0) - (wanted.get(b.id) ?? 0))
       remember(column)
     }
@@ -24,9 +24,9 @@ export function orderedColumns({ points, links }: Layers): readonly (readonly Po
   return columns
 
   /** The mean of its neighbours on one side. */
-  function wishOf({ id, column }: Point, side: -1 | 1): number {
+  function barycenter({ id, column }: Point, side: -1 | 1): number {
     const beside = (links.get(id) ?? []).filter((other) => byId.get(other)?.column === column + side)
-    if (beside.length === 0) return places.get(id) ?? 0
-    return beside.reduce((sum, other) => sum + (places.get(other) ?? 0), 0) / beside.length
+    if (beside.length === 0) return positions.get(id) ?? 0
+    return beside.reduce((sum, other) => sum + (positions.get(other) ?? 0), 0) / beside.length
   }
 }

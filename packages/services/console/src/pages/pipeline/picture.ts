@@ -1,8 +1,8 @@
 import { countText, html, type Markup, speedText } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { addressOf } from '../page.ts'
-import { type Box, BOX_HEIGHT, layoutOf, type Way } from './layout.ts'
-import type { Program } from './programs.ts'
+import { buildUrl } from '../page.ts'
+import { type Box, BOX_HEIGHT, computeLayout, type EdgeRoute } from './layout.ts'
+import type { Program } from './program.ts'
 
 /** A graph with more boxes is unreadable. */
 export const MAX_BOXES = 300
@@ -14,8 +14,9 @@ const TONES = ['', 'warn', 'err']
 const MAX_CHARACTERS = 17
 const MAX_OF_TOPIC = 21
 const MAX_SMALL = 21
-const CHARACTER_WIDTH = 7
-const SPEED_CHARACTERS = 11
+const PADDING = 9
+/** Fits a longer name of a topic into its box, in any font. */
+const CONDENSED = html`textLength="${BOX_WIDTH - 2 * PADDING}" lengthAdjust="spacingAndGlyphs"`
 
 /** The part of the pipeline that is drawn. */
 export interface Part {
@@ -25,12 +26,12 @@ export interface Part {
 }
 
 /** Limits the graph to a readable size: everything, or without plain consumer groups, or only the paths to failures. */
-export function partOf(programs: readonly Program[]): Part {
+export function selectSubgraph(programs: readonly Program[]): Part {
   const fits = (some: readonly Program[]): boolean => some.length + topicsOf(some).size <= MAX_BOXES
   if (fits(programs)) return { programs, left: null }
   const main = programs.filter(({ kind, tone }) => kind !== 'readers' || tone !== '')
   if (main.length > 0 && fits(main)) return { programs: main, left: 'readers' }
-  const ways = waysTo(
+  const ways = withUpstream(
     programs.filter(({ tone }) => tone === 'err'),
     programs,
   )
@@ -51,7 +52,7 @@ function topicsOf(programs: readonly Program[]): ReadonlySet<string> {
 }
 
 /** These programs, and all from which their records come. */
-function waysTo(ends: readonly Program[], all: readonly Program[]): readonly Program[] {
+function withUpstream(ends: readonly Program[], all: readonly Program[]): readonly Program[] {
   const writers = new Map<string, Program[]>()
   for (const program of all)
     for (const topic of program.writes) writers.set(topic, [...(writers.get(topic) ?? []), program])
@@ -63,7 +64,7 @@ function waysTo(ends: readonly Program[], all: readonly Program[]): readonly Pro
 }
 
 /** Draws programs and topics from the sources on the left to the sinks on the right. */
-export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapshot): Markup {
+export function renderPicture(programs: readonly Program[], snapshot: ClusterSnapshot): Markup {
   const byId = new Map(programs.map((program) => [program.id, program]))
   const topics = [...topicsOf(programs)]
   const edges = programs.flatMap(({ id, reads, writes }) => [
@@ -74,11 +75,11 @@ export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapsho
     ...programs.map(({ id }) => ({ id, isTopic: false })),
     ...topics.map((topic) => ({ id: topicId(topic), isTopic: true })),
   ]
-  const layout = layoutOf({ nodes, edges })
+  const layout = computeLayout({ nodes, edges })
   if (layout === null)
     return html`<p class="note">The graph has too many edges to draw. The table lists everything.</p>`
   const { boxes, ways, columns, height } = layout
-  const toneOf = ({ from, to }: Way): string => (byId.get(to) ?? byId.get(from))?.tone ?? ''
+  const toneOf = ({ from, to }: EdgeRoute): string => (byId.get(to) ?? byId.get(from))?.tone ?? ''
   // What needs attention is drawn over the rest.
   const sorted = ways.toSorted((a, b) => TONES.indexOf(toneOf(a)) - TONES.indexOf(toneOf(b)))
   return html`<div class="pic" tabindex="0" role="region" aria-label="Pipeline">
@@ -89,8 +90,8 @@ export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapsho
       role="group"
       aria-label="From sources to sinks. The table below has the same information."
     >
-      ${Array.from({ length: columns }, (_, at) => html`<text class="head" x="${left(at)}" y="10">${headOf(at, columns)}</text>`)}
-      ${sorted.map((way) => html`<path class="${toneOf(way)}" d="${lineOf(way, byId.has(way.from) ? BOX_WIDTH : labelWidth(way.from))}" />`)}
+      ${Array.from({ length: columns }, (_, at) => html`<text class="head" x="${left(at)}" y="10">${columnHeading(at, columns)}</text>`)}
+      ${sorted.map((way) => html`<path class="${toneOf(way)}" d="${edgePath(way)}" />`)}
       ${boxes.map((box) => {
         const program = byId.get(box.id)
         return program === undefined ? topicBox(box, snapshot) : programBox(box, program)
@@ -103,28 +104,22 @@ function topicId(topic: string): string {
   return `topic ${topic}`
 }
 
-/** A topic has no frame, so its lines begin where its name and its speed end. */
-function labelWidth(id: string): number {
-  return Math.min(BOX_WIDTH, 10 + CHARACTER_WIDTH * Math.max(id.length - topicId('').length, SPEED_CHARACTERS))
-}
-
 function left(column: number): number {
   return 1 + column * COLUMN_WIDTH
 }
 
-function headOf(column: number, columns: number): string {
+function columnHeading(column: number, columns: number): string {
   if (column % 2 === 1) return 'Topics'
   if (column === 0) return 'Sources'
   return column === columns - 1 ? 'Sinks' : 'Applications'
 }
 
 /** A line goes straight through a column, and bends in the space between two. */
-function lineOf({ points }: Way, startWidth: number): string {
+function edgePath({ points }: EdgeRoute): string {
   const [first, ...rest] = points
   if (first === undefined) return ''
   let y = first.y + TOP
-  let path = `M${left(first.column) + startWidth} ${y}`
-  if (startWidth < BOX_WIDTH) path += `H${left(first.column) + BOX_WIDTH}`
+  let path = `M${left(first.column) + BOX_WIDTH} ${y}`
   for (const [at, point] of rest.entries()) {
     const [from, to] = [left(point.column - 1) + BOX_WIDTH, left(point.column)]
     const next = point.y + TOP
@@ -142,13 +137,13 @@ function programBox({ column, y }: Box, { name, kind, tone, tasks, about, addres
     ><g class="${tone} ${kind === 'readers' ? 'prog' : ''}">
       <title>${name}: ${about}, ${tasks}</title>
       <rect rx="3" x="${left(column)}" y="${y + TOP - BOX_HEIGHT / 2}" width="${BOX_WIDTH}" height="${BOX_HEIGHT}" />
-      <text x="${left(column) + 9}" y="${y + TOP - 3}">${short(name, MAX_CHARACTERS)}</text>
-      <text class="sub" x="${left(column) + 9}" y="${y + TOP + 12}">${short(text, MAX_SMALL)}</text>
+      <text x="${left(column) + PADDING}" y="${y + TOP - 3}">${short(name, MAX_CHARACTERS)}</text>
+      <text class="sub" x="${left(column) + PADDING}" y="${y + TOP + 12}">${short(text, MAX_SMALL)}</text>
     </g></a
   >`
 }
 
-function topicBox({ id, column, y, isAgain }: Box, { topics }: ClusterSnapshot): Markup {
+function topicBox({ id, column, y, isRepeated }: Box, { topics }: ClusterSnapshot): Markup {
   const name = id.slice(topicId('').length)
   const { writtenPerSecond = null, recordsPerSecond = null } = topics.get(name) ?? {}
   const speed =
@@ -157,18 +152,16 @@ function topicBox({ id, column, y, isAgain }: Box, { topics }: ClusterSnapshot):
         ? ''
         : `${countText(Math.round(recordsPerSecond))} records/s`
       : speedText(writtenPerSecond)
-  return html`<a href="${addressOf(['topics', name])}"
+  return html`<a href="${buildUrl(['topics', name])}"
     ><g class="topic">
       <title>${name}</title>
-      <rect
-        class="gap"
-        x="${left(column)}"
-        y="${y + TOP - BOX_HEIGHT / 2}"
-        width="${labelWidth(id)}"
-        height="${BOX_HEIGHT}"
-      />
-      <text x="${left(column) + 5}" y="${y + TOP - 3}">${short(name, MAX_OF_TOPIC)}</text>
-      <text class="sub" x="${left(column) + 5}" y="${y + TOP + 12}">${isAgain ? 'cycle, see left' : speed}</text>
+      <rect rx="12" x="${left(column)}" y="${y + TOP - BOX_HEIGHT / 2}" width="${BOX_WIDTH}" height="${BOX_HEIGHT}" />
+      <text x="${left(column) + PADDING}" y="${y + TOP - 3}" ${name.length > MAX_CHARACTERS && CONDENSED}
+        >${short(name, MAX_OF_TOPIC)}</text
+      >
+      <text class="sub" x="${left(column) + PADDING}" y="${y + TOP + 12}"
+        >${isRepeated ? 'cycle, see left' : speed}</text
+      >
     </g></a
   >`
 }

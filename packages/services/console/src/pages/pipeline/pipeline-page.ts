@@ -1,24 +1,25 @@
-import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
 import type { ClusterSnapshot, Gap } from '@millrace/diagnostics'
 import { groupGrantText, noneText } from '../grants.ts'
-import { footOf, rowsIn } from '../lists.ts'
+import { renderFooter, parseRowLimit } from '../lists.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { actionPanel } from './connector-actions.ts'
 import { connectorPane } from './connector-pane.ts'
-import { type Chosen, chosenIn, connectorsFor, knowsAllConnectors, UNKNOWN_CONNECTORS } from './connectors.ts'
-import { MAX_BOXES, type Part, partOf, pictureOf } from './picture.ts'
-import { type Program, programsFor } from './programs.ts'
+import { type Chosen, findChosen, connectorsFor, knowsAllConnectors, UNKNOWN_CONNECTORS } from './connectors.ts'
+import { MAX_BOXES, type Part, selectSubgraph, renderPicture } from './picture.ts'
+import type { Program } from './program.ts'
+import { programsFor } from './programs.ts'
 
 const REFRESH_MS = 5_000
 
 /** From sources to sinks: which programs write and read which topics, and which of them have failed. */
-export const pipelinePage: Page = { path: '/pipeline', place: 'pipeline', show: (request) => view(request, null) }
+export const pipelinePage: Page = { path: '/pipeline', menuItem: 'pipeline', show: (request) => view(request, null) }
 
 /** The same with a connector beside it. */
 export const connectorPage: Page = {
   path: '/pipeline/:connector',
-  place: 'pipeline',
-  show: async (request) => view(request, chosenIn(request, await connectorsFor(request))),
+  menuItem: 'pipeline',
+  show: async (request) => view(request, findChosen(request, await connectorsFor(request))),
 }
 
 /** The same with a task and its whole error. */
@@ -28,16 +29,16 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   const { snapshot, query, programs: watches } = request
   const { programs, gaps: denied } = await programsFor(request)
   const main = programs.filter(({ kind }) => kind !== 'readers')
-  const rows = main.slice(0, rowsIn(query))
-  const part = partOf(programs)
+  const rows = main.slice(0, parseRowLimit(query))
+  const part = selectSubgraph(programs)
   const seesAll = await request.visitor.seesCluster()
   const gaps = [...(seesAll ? watches.connect.gaps : [hiddenGroups(request)]), ...denied]
   const isWhole = knowsAllConnectors(request, seesAll)
   const isHidden = !seesAll && isWhole && main.length === 0
-  const heading = isHidden ? noneText(request, 'connectors or streams applications') : sentenceOf(programs, isWhole)
-  const content = html`${part.programs.length > 0 && pictureOf(part.programs, snapshot)} ${leftOut(part, programs)}
-  ${tableOf(rows, { snapshot, chosen })}
-  ${main.length > rows.length && footOf('pipeline', query, { found: main.length, shown: rows.length })}
+  const heading = isHidden ? noneText(request, 'connectors or streams applications') : headline(programs, isWhole)
+  const content = html`${part.programs.length > 0 && renderPicture(part.programs, snapshot)} ${leftOut(part, programs)}
+  ${renderTable(rows, { snapshot, chosen })}
+  ${main.length > rows.length && renderFooter('pipeline', query, { found: main.length, shown: rows.length })}
   ${gaps.map(({ what, why }) => html`<p class="note foot">${what} are unknown. ${why}</p>`)}`
   const panel = chosen === null ? null : actionPanel(chosen, request)
   return {
@@ -67,7 +68,7 @@ function hiddenGroups(request: PageRequest): Gap {
 }
 
 /** What has failed, and whether all else works. Without `isWhole` some workers could not be asked. */
-export function sentenceOf(all: readonly Program[], isWhole = true): string {
+export function headline(all: readonly Program[], isWhole = true): string {
   const programs = all.filter(({ kind }) => kind !== 'readers')
   const failed = programs.filter(({ tone }) => tone === 'err')
   const [first] = failed
@@ -75,13 +76,13 @@ export function sentenceOf(all: readonly Program[], isWhole = true): string {
   if (programs.length === 0) return 'There are no connectors or streams applications.'
   if (first === undefined) {
     const resting = programs.filter(({ tone }) => tone === 'warn').length
-    const total = totalOf(programs)
+    const total = formatTotals(programs)
     return resting === 0
       ? `Healthy: ${total}.`
       : `Nothing has failed: ${total}. ${countText(resting)} ${resting === 1 ? 'is' : 'are'} not fully running.`
   }
   if (failed.length > 1)
-    return `${countText(failed.length)} of ${countText(programs.length)} have failed: ${listOf(failed)}.`
+    return `${countText(failed.length)} of ${countText(programs.length)} have failed: ${formatList(failed)}.`
   const late =
     first.behindMs !== null && first.behindMs >= 10_000 && !first.tasks.includes('behind')
       ? ` is ${durationText(first.behindMs)} behind`
@@ -90,16 +91,16 @@ export function sentenceOf(all: readonly Program[], isWhole = true): string {
 }
 
 /** `5 connectors, 2 stream applications`. */
-function totalOf(programs: readonly Program[]): string {
+function formatTotals(programs: readonly Program[]): string {
   const applications = programs.filter(({ kind }) => kind === 'application').length
   const connectors = programs.length - applications
   return [
-    ...(connectors > 0 ? [countOf(connectors, 'connector')] : []),
-    ...(applications > 0 ? [countOf(applications, 'streams application')] : []),
+    ...(connectors > 0 ? [pluralize(connectors, 'connector')] : []),
+    ...(applications > 0 ? [pluralize(applications, 'streams application')] : []),
   ].join(', ')
 }
 
-function listOf(programs: readonly Program[]): string {
+function formatList(programs: readonly Program[]): string {
   const names = programs.slice(0, 3).map(({ name }) => name)
   const rest = programs.length - names.length
   return rest > 0
@@ -121,7 +122,7 @@ function leftOut({ left, programs }: Part, all: readonly Program[]): Markup {
   </p>`
 }
 
-function tableOf(
+function renderTable(
   programs: readonly Program[],
   { snapshot, chosen }: { readonly snapshot: ClusterSnapshot; readonly chosen: Chosen | null },
 ): Markup {
@@ -149,7 +150,7 @@ function tableOf(
     <tbody>
       ${programs.map((program) => {
         const { name, kind, tone, tasks, about, address, reads, writes, behindMs } = program
-        const speed = speedOf(kind === 'source' ? writes : reads, snapshot)
+        const speed = formatRate(kind === 'source' ? writes : reads, snapshot)
         return html`<tr class="${name === chosen?.connector.name && kind !== 'application' ? 'on' : ''}">
           <th scope="row"><a href="${address}">${name}</a></th>
           <td class="wide">${kind === 'source' ? about : topicsText(reads)}</td>
@@ -172,7 +173,7 @@ function topicsText([first, ...others]: readonly string[]): string {
 }
 
 /** The records that are written to these topics. */
-function speedOf(names: readonly string[], { topics }: ClusterSnapshot): string {
+function formatRate(names: readonly string[], { topics }: ClusterSnapshot): string {
   const known = names.flatMap((name) => topics.get(name)?.recordsPerSecond ?? [])
   if (known.length === 0) return ''
   const sum = known.reduce((all, one) => all + one, 0)

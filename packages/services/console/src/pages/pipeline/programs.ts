@@ -1,27 +1,11 @@
-import { countOf, countText, durationText } from '@millrace/base'
+import { pluralize, countText, durationText } from '@millrace/base'
 import type { ClusterSnapshot, Gap, GroupState } from '@millrace/diagnostics'
 import { type ConnectorState, failedTasks } from '../../connect/connector-state.ts'
-import { type ApplicationTopics, topologyTopicOf } from '../../connect/topologies.ts'
-import { addressOf, type PageRequest } from '../page.ts'
+import { type ApplicationTopics, topologyTopic } from '../../connect/topologies.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import { recentAcls, withAclWrites } from './acl-programs.ts'
 import { connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
-
-/** A program that writes or reads topics: a connector, a stream application, or a group of consumers or a producer (`readers`). */
-export interface Program {
-  readonly id: string
-  readonly name: string
-  readonly kind: 'source' | 'sink' | 'application' | 'readers'
-  /** The worst of its tasks. */
-  readonly tone: 'err' | 'warn' | ''
-  /** How its tasks are, in a few words. */
-  readonly tasks: string
-  /** What it is: `PostgreSQL`, `stream`, `program`. */
-  readonly about: string
-  readonly address: string
-  readonly reads: readonly string[]
-  readonly writes: readonly string[]
-  readonly behindMs: number | null
-}
+import type { Program } from './program.ts'
 
 /** All programs that are known, the worst first, and what a missing permission hides of them. */
 export async function programsFor(
@@ -31,14 +15,14 @@ export async function programsFor(
   const connectors = await connectorsFor(request)
   const groups = [...snapshot.groups.values()]
   const stored = groups.filter(
-    ({ name, protocolType }) => protocolType === 'streams' && snapshot.topics.has(topologyTopicOf(name)),
+    ({ name, protocolType }) => protocolType === 'streams' && snapshot.topics.has(topologyTopic(name)),
   )
   const names = stored.map(({ name }) => name)
   const { topics, denied } = await programs.topologies.of(visitor.client, names)
-  const found = programsOf(snapshot, connectors, topics)
+  const found = buildPrograms(snapshot, connectors, topics)
   const isShown = (topic: string): boolean => snapshot.topics.get(topic)?.isInternal === false
   const sorted = withAclWrites(found, await recentAcls(request), isShown).toSorted(
-    (a, b) => weightOf(b) - weightOf(a) || (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1),
+    (a, b) => sortWeight(b) - sortWeight(a) || (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1),
   )
   const gaps = Array.from(denied, ([name, { message }]) => ({
     what: `The outputs of ${name}`,
@@ -47,12 +31,12 @@ export async function programsFor(
   return { programs: sorted, gaps }
 }
 
-function weightOf({ tone, kind }: Program): number {
+function sortWeight({ tone, kind }: Program): number {
   return (tone === 'err' ? 4 : tone === 'warn' ? 2 : 0) + (kind === 'readers' ? 0 : 1)
 }
 
 /** Combines the state of workers, topologies and groups. */
-export function programsOf(
+export function buildPrograms(
   snapshot: ClusterSnapshot,
   connectors: readonly FoundConnector[],
   topologies: ReadonlyMap<string, ApplicationTopics>,
@@ -62,7 +46,7 @@ export function programsOf(
     connectorProgram(one, snapshot, (names.get(one.connector.name) ?? []).length > 1),
   )
   const ofConnectors = new Set(connectors.flatMap(({ connector }) => connector.group ?? []))
-  const streams = applicationsIn(snapshot)
+  const streams = findApplications(snapshot)
   const others = [...snapshot.groups.values()]
     .filter(({ name, protocolType }) => protocolType !== 'connect' && !ofConnectors.has(name))
     .map((group) => {
@@ -88,7 +72,7 @@ function connectorProgram(
     id: `connector ${cluster.group ?? cluster.address.url.origin} ${name}`,
     name,
     kind: isSource ? 'source' : 'sink',
-    ...conditionOf(connector),
+    ...connectorHealth(connector),
     about: outside,
     address: connectorUrl({ cluster, connector }, { workers: isAmbiguous }),
     reads: isSource ? [] : [...new Set([...topics, ...(group?.topics ?? [])])],
@@ -98,20 +82,20 @@ function connectorProgram(
 }
 
 /** How a connector and its tasks are. */
-export function conditionOf(connector: ConnectorState): Pick<Program, 'tone' | 'tasks'> {
+export function connectorHealth(connector: ConnectorState): Pick<Program, 'tone' | 'tasks'> {
   const { state, tasks } = connector
   const failed = failedTasks(connector).length
   if (state === 'FAILED') return { tone: 'err', tasks: 'failed' }
-  if (failed > 0) return { tone: 'err', tasks: `${countText(failed)} of ${countOf(tasks.length, 'task')} failed` }
+  if (failed > 0) return { tone: 'err', tasks: `${countText(failed)} of ${pluralize(tasks.length, 'task')} failed` }
   if (state === 'PAUSED' || state === 'STOPPED') return { tone: 'warn', tasks: state.toLowerCase() }
   const resting = tasks.filter((task) => task.state !== 'RUNNING')
   if (tasks.length === 0) return { tone: 'warn', tasks: 'no tasks' }
   if (resting.length > 0)
     return {
       tone: 'warn',
-      tasks: `${countText(resting.length)} of ${countOf(tasks.length, 'task')} ${resting[0]?.state.toLowerCase()}`,
+      tasks: `${countText(resting.length)} of ${pluralize(tasks.length, 'task')} ${resting[0]?.state.toLowerCase()}`,
     }
-  return { tone: '', tasks: countOf(tasks.length, 'task') }
+  return { tone: '', tasks: pluralize(tasks.length, 'task') }
 }
 
 interface GroupFacts {
@@ -122,7 +106,7 @@ interface GroupFacts {
 function groupProgram(group: GroupState, { topics, isApplication }: GroupFacts): Program {
   const { name, behindMs, members, risk } = group
   const isTroubled = risk?.severity === 'problem'
-  const people = members === null ? '' : countOf(members, isApplication ? 'worker' : 'member')
+  const people = members === null ? '' : pluralize(members, isApplication ? 'worker' : 'member')
   return {
     id: `group ${name}`,
     name,
@@ -130,7 +114,7 @@ function groupProgram(group: GroupState, { topics, isApplication }: GroupFacts):
     tone: isTroubled ? 'err' : isApplication && members === 0 ? 'warn' : '',
     tasks: isTroubled && behindMs !== null ? `${durationText(behindMs)} behind` : people,
     about: isApplication ? 'stream' : group.type === 'share' ? 'queue' : 'program',
-    address: addressOf(['groups', name]),
+    address: buildUrl(['groups', name]),
     reads: topics?.reads ?? group.topics.filter((topic) => !isOwn(topic, name)),
     writes: topics?.writes ?? [],
     behindMs,
@@ -145,7 +129,7 @@ function isOwn(topic: string, application: string): boolean {
 }
 
 /** The groups that have internal topics of Kafka Streams. */
-function applicationsIn({ topics, groups }: ClusterSnapshot): ReadonlySet<string> {
+function findApplications({ topics, groups }: ClusterSnapshot): ReadonlySet<string> {
   const found = new Set<string>()
   for (const topic of topics.keys())
     if (INTERNAL.test(topic))

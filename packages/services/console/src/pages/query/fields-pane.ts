@@ -1,7 +1,7 @@
 import { html, type Markup } from '@millrace/base'
-import { readPage, RecordDecoder, valueOf } from '@millrace/query'
+import { readPage, RecordDecoder, displayValue } from '@millrace/query'
 import { Decimal, hasFields } from '@millrace/registry'
-import { addressOf, type PageRequest } from '../page.ts'
+import { buildUrl, type PageRequest } from '../page.ts'
 import { isFailure } from '../failures.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
 
@@ -24,10 +24,10 @@ const MAX_NAMES = 500
 export async function fieldsPane(request: PageRequest, topic: string | null): Promise<Markup> {
   const { query, snapshot } = request
   const names = [...snapshot.topics.values()].filter(({ isInternal }) => !isInternal).slice(0, MAX_NAMES)
-  const fields = topic === null ? [] : await fieldsOf(request, topic)
+  const fields = topic === null ? [] : await inferFields(request, topic)
   const rows = [...COLUMNS, ...(typeof fields === 'string' ? [] : fields)]
   return html`<aside class="pane" aria-label="Fields">
-    <form class="bar" action="${addressOf(['query'])}">
+    <form class="bar" action="${buildUrl(['query'])}">
       ${['sql', 'max', 'run'].map((name) => {
         const value = query[name]
         return value !== undefined && html`<input type="hidden" name="${name}" value="${value}" />`
@@ -73,7 +73,7 @@ export async function fieldsPane(request: PageRequest, topic: string | null): Pr
 }
 
 /** The fields with their types, or why they are unknown. */
-async function fieldsOf(
+async function inferFields(
   request: PageRequest,
   topic: string,
 ): Promise<readonly (readonly [name: string, type: string])[] | string> {
@@ -82,7 +82,7 @@ async function fieldsOf(
     const { records } = await readPage(visitor.client, { topic, at: 'newest', count: SAMPLE, signal })
     const decoded = await new RecordDecoder({ registry: userRegistry(request) }).decodeAll(records)
     const types = new Map<string, Set<string>>()
-    for (const { decoded: parts } of decoded) if (parts.value !== null) collect(valueOf(parts.value), [], types)
+    for (const { decoded: parts } of decoded) if (parts.value !== null) collect(displayValue(parts.value), [], types)
     return [...types].slice(0, MAX_FIELDS).map(([name, found]) => [name, [...found].join(' or ')])
   } catch (error) {
     if (isFailure(error)) return `The fields are not known: ${error.message} `
@@ -96,12 +96,12 @@ function collect(value: unknown, path: readonly string[], types: Map<string, Set
     return
   }
   if (path.length === 0) return
-  const name = expressionOf(path)
+  const name = toExpression(path)
   types.set(name, (types.get(name) ?? new Set()).add(typeOf(value)))
 }
 
 /** A field as a statement has it. */
-function expressionOf(path: readonly string[]): string {
+function toExpression(path: readonly string[]): string {
   const isPlain = path.every((name) => /^\w+$/.test(name))
   const steps = isPlain ? path.join('.') : path.map((name) => `"${name.replaceAll('"', '\\"')}"`).join('.')
   return `value->>'${(isPlain && path.length === 1 ? steps : `$.${steps}`).replaceAll("'", "''")}'`

@@ -1,8 +1,8 @@
 import { BUDGETS, MillraceError, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type TopicSeen } from '@millrace/query'
-import { type Failure, problemIn } from '../failures.ts'
-import { Turns } from '../jobs/turns.ts'
+import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type ScanStats } from '@millrace/query'
+import { type Failure, toProblem } from '../failures.ts'
+import { Semaphore } from '../jobs/semaphore.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'
 
 /** More rows would not be read on a page, and stay in the memory of the console. */
@@ -10,7 +10,7 @@ const MAX_ROWS = 10_000
 const MAX_MS = 120_000
 
 /** Each query has a process with a copy of its records. */
-const turns = new Turns(() => BUDGETS.parallelQueries)
+const semaphore = new Semaphore(() => BUDGETS.parallelQueries)
 
 interface QueryJobOptions {
   readonly client: Client
@@ -31,7 +31,7 @@ export class QueryJob implements Job {
   /** Whether other queries have all the memory. */
   isWaiting = true
   /** What has been read of each topic. */
-  readonly seen = new Map<string, TopicSeen>()
+  readonly seen = new Map<string, ScanStats>()
   private readonly stopping = new AbortController()
 
   constructor(options: QueryJobOptions) {
@@ -53,14 +53,14 @@ export class QueryJob implements Job {
 
   private async run(options: QueryJobOptions): Promise<void> {
     try {
-      this.result = await turns.run(this.stopping.signal, () => this.ask(options))
+      this.result = await semaphore.run(this.stopping.signal, () => this.execute(options))
     } catch (error) {
-      this.problem = problemIn(error)
+      this.problem = toProblem(error)
     }
     this.tookMs = Date.now() - this.startedMs
   }
 
-  private async ask({ client, sql, decode, maxBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
+  private async execute({ client, sql, decode, maxBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
     const { signal } = this.stopping
     this.isWaiting = false
     const estimates = await estimateQuery(client, sql, { signal, bytesOf, maxMemoryBytes: BUDGETS.queryMemoryBytes })

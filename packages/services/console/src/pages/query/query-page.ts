@@ -1,22 +1,22 @@
-import { BUDGETS, countOf, html, type Markup, momentText, sizeText } from '@millrace/base'
+import { BUDGETS, pluralize, html, type Markup, momentText, sizeText } from '@millrace/base'
 import { estimateQuery, jsonValue, RecordDecoder } from '@millrace/query'
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../failures.ts'
-import { Turns } from '../jobs/turns.ts'
+import { Semaphore } from '../jobs/semaphore.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
 import {
-  addressOf,
+  buildUrl,
   type Change,
-  type Changed,
+  type ChangeResult,
   type ChangeRequest,
   type Page,
   type PageRequest,
   type PageView,
-  Refusal,
+  PageError,
 } from '../page.ts'
 import { fieldsPane } from './fields-pane.ts'
 import { QueryJob } from './query-job.ts'
-import { fileOf, resultOf } from './query-result.ts'
+import { fileOf, renderResult } from './query-result.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
 
 const GB = 1_000_000_000
@@ -38,18 +38,18 @@ const queries = new VisitorJobs<QueryJob>({
 })
 
 /** An estimate has a process, too, but a small one for a moment. It does not wait for queries. */
-const estimating = new Turns(() => BUDGETS.parallelQueries)
+const estimating = new Semaphore(() => BUDGETS.parallelQueries)
 
 /** Queries topics with SQL. Opening a URL shows the statement and its estimate; only the button runs it. */
-export const queryPage: Page = { path: '/query', place: 'query', show: view }
+export const queryPage: Page = { path: '/query', menuItem: 'query', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const { query, visitor } = request
   const { sql = '', run = '' } = query
-  const job = queries.look(visitor, run)
+  const job = queries.touch(visitor, run)
   const [estimate, fields] = await Promise.all([
     job === null && sql !== '' ? estimateText(request, sql) : null,
-    fieldsPane(request, topicIn(request, sql)),
+    fieldsPane(request, findTopic(request, sql)),
   ])
   return {
     title: 'Query',
@@ -57,8 +57,8 @@ async function view(request: PageRequest): Promise<PageView> {
     main: html`<h1>Query topics with SQL</h1>
       <div class="with thin gap">
         <div>
-          ${queryForm(sql, scanLimitOf(query['max']))} ${estimate}
-          ${job === null ? run !== '' && html`<p class="gap">This result has expired. Run the statement again.</p>` : resultOf(job, query)}
+          ${queryForm(sql, parseScanLimit(query['max']))} ${estimate}
+          ${job === null ? run !== '' && html`<p class="gap">This result has expired. Run the statement again.</p>` : renderResult(job, query)}
           ${earlierQueries(request, job)}
         </div>
         ${fields}
@@ -74,7 +74,7 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
-function scanLimitOf(given: string | undefined): keyof typeof MAX_READ {
+function parseScanLimit(given: string | undefined): keyof typeof MAX_READ {
   return given !== undefined && Object.hasOwn(MAX_READ, given) ? (given as keyof typeof MAX_READ) : '1GB'
 }
 
@@ -107,7 +107,7 @@ ${sql}</textarea>
 }
 
 /** The topic whose fields are shown: the chosen one, or the first of the statement. */
-function topicIn({ query, snapshot }: PageRequest, sql: string): string | null {
+function findTopic({ query, snapshot }: PageRequest, sql: string): string | null {
   const named = /\b(?:from|join)\s+(?:"([^"]+)"|(\w+))/i.exec(sql)
   const topic = query['fields'] ?? named?.[1] ?? named?.[2]
   return topic !== undefined && snapshot.topics.has(topic) ? topic : null
@@ -126,7 +126,7 @@ async function estimateText(request: PageRequest, sql: string): Promise<Markup> 
     if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
     const parts = estimates.map(({ topic, records, ofRecords, bytes }) => {
       const size = bytes === null ? '' : `, ${sizeText(bytes)}`
-      return `${records === ofRecords ? 'all' : 'the newest'} ${countOf(records, 'record')} of ${topic}${size}`
+      return `${records === ofRecords ? 'all' : 'the newest'} ${pluralize(records, 'record')} of ${topic}${size}`
     })
     return html`<p class="below">Will read ${parts.join(' and ')}.</p>`
   } catch (error) {
@@ -165,7 +165,7 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
           html`<tr>
             <td class="when">${momentText(startedMs, nowMs)}</td>
             <td>
-              <a href="${addressOf(['query'], { sql, run })}"><code>${sql}</code></a>
+              <a href="${buildUrl(['query'], { sql, run })}"><code>${sql}</code></a>
               ${problem !== null && html`<br /><span class="err is">${problem.message}</span>`}
             </td>
             <td class="r">${sizeText(readBytes)}</td>
@@ -178,19 +178,20 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
 /** Begins a query. The result is only for the user who has begun it. */
 export const startQuery: Change = { path: '/query', changesNothing: true, make: start }
 
-async function start(request: ChangeRequest): Promise<Changed> {
+async function start(request: ChangeRequest): Promise<ChangeResult> {
   const { form, visitor } = request
   const sql = (form['sql'] ?? '').replaceAll('\r\n', '\n').trim()
-  const max = scanLimitOf(form['max'])
-  if (sql === '') throw new Refusal(400, 'There is no statement.', 'Write one, such as: select * from orders limit 10')
+  const max = parseScanLimit(form['max'])
+  if (sql === '')
+    throw new PageError(400, 'There is no statement.', 'Write one, such as: select * from orders limit 10')
   if (sql.length > MAX_CHARACTERS)
-    throw new Refusal(400, `The statement has more than ${MAX_CHARACTERS} characters.`, 'Use millrace query for it.')
+    throw new PageError(400, `The statement has more than ${MAX_CHARACTERS} characters.`, 'Use millrace query for it.')
   const run = randomUUID()
-  const to = addressOf(['query'], { sql, max, run })
+  const to = buildUrl(['query'], { sql, max, run })
   if (to.length > MAX_OF_ADDRESS)
-    throw new Refusal(400, 'The statement is too long for the URL of its result.', 'Use millrace query for it.')
-  if (!queries.hasRoomFor(visitor))
-    throw new Refusal(
+    throw new PageError(400, 'The statement is too long for the URL of its result.', 'Use millrace query for it.')
+  if (!queries.canStart(visitor))
+    throw new PageError(
       503,
       'Too many queries are running in this console.',
       'Go back, and try again when one of them has finished.',
@@ -207,11 +208,11 @@ async function start(request: ChangeRequest): Promise<Changed> {
 }
 
 /** All rows of a result as a file. */
-export const queryRowsPage: Page = { path: '/query/rows', place: 'query', show: download }
+export const queryRowsPage: Page = { path: '/query/rows', menuItem: 'query', show: download }
 
 async function download({ query, visitor }: PageRequest): Promise<PageView> {
-  const result = queries.look(visitor, query['run'] ?? '')?.result ?? null
-  if (result === null) throw new Refusal(404, 'This result has expired.', 'Run the statement again.')
+  const result = queries.touch(visitor, query['run'] ?? '')?.result ?? null
+  if (result === null) throw new PageError(404, 'This result has expired.', 'Run the statement again.')
   return {
     title: 'Rows',
     main: html``,

@@ -1,4 +1,4 @@
-import { countOf, countText, durationText, html, type Markup, sizeText, typedTime } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup, sizeText, formatTimeInput } from '@millrace/base'
 import {
   csvRows,
   jsonRows,
@@ -6,27 +6,27 @@ import {
   type QueryRow,
   sqlText,
   type SqlValue,
-  type TopicSeen,
+  type ScanStats,
 } from '@millrace/query'
-import { footOf, rowsIn } from '../lists.ts'
-import { addressOf, type PageRequest, type PageView } from '../page.ts'
-import { notesOf } from '../result-notes.ts'
+import { renderFooter, parseRowLimit } from '../lists.ts'
+import { buildUrl, type PageRequest, type PageView } from '../page.ts'
+import { renderNotes } from '../result-notes.ts'
 import type { QueryJob } from './query-job.ts'
 
 /** The rows of a statement with what was read for them, or how far it is. */
-export function resultOf(job: QueryJob, query: PageRequest['query']): Markup {
+export function renderResult(job: QueryJob, query: PageRequest['query']): Markup {
   const { result, problem, isRunning } = job
   if (isRunning)
     return html`<p class="gap" role="status">
       ${progressText(job)}
-      <a class="link" href="${addressOf(['query'], { ...query, run: null })}">Leave it</a>
+      <a class="link" href="${buildUrl(['query'], { ...query, run: null })}">Leave it</a>
     </p>`
   if (problem !== null || result === null)
     return html`<p class="note err gap" role="alert">${problem?.message ?? null} ${problem?.fix ?? null}</p>`
-  const shown = result.rows.slice(0, rowsIn(query))
-  return html`${notesOf(result.notes)}
-    <div class="gap pic" tabindex="0" role="region" aria-label="Result">${tableOf(result, shown, job)}</div>
-    ${result.rows.length > shown.length && footOf('query', query, { found: result.rows.length, shown: shown.length })}
+  const shown = result.rows.slice(0, parseRowLimit(query))
+  return html`${renderNotes(result.notes)}
+    <div class="gap pic" tabindex="0" role="region" aria-label="Result">${renderTable(result, shown, job)}</div>
+    ${result.rows.length > shown.length && renderFooter('query', query, { found: result.rows.length, shown: shown.length })}
     ${result.rows.length > 0 && downloads(query)}`
 }
 
@@ -37,9 +37,9 @@ function progressText({ isWaiting, startedMs, readBytes }: QueryJob): string {
     : `Running for ${time}, ${sizeText(readBytes)} read.`
 }
 
-function tableOf({ columns, rows, isCut, seen }: QueryResult, shown: readonly QueryRow[], job: QueryJob): Markup {
+function renderTable({ columns, rows, isCut, seen }: QueryResult, shown: readonly QueryRow[], job: QueryJob): Markup {
   const isNumeric = columns.map((_, at) => rows.every((row) => row[at] === null || isNumber(row[at] ?? null)))
-  const count = isCut ? `The first ${countOf(rows.length, 'row')}` : countOf(rows.length, 'row')
+  const count = isCut ? `The first ${pluralize(rows.length, 'row')}` : pluralize(rows.length, 'row')
   return html`<table>
     <caption>
       ${count}
@@ -54,7 +54,7 @@ function tableOf({ columns, rows, isCut, seen }: QueryResult, shown: readonly Qu
       ${shown.map(
         (row) =>
           html`<tr>
-            ${row.map((value, at) => cellOf(value, isNumeric[at] === true))}
+            ${row.map((value, at) => renderCell(value, isNumeric[at] === true))}
           </tr>`,
       )}
     </tbody>
@@ -66,12 +66,13 @@ function isNumber(value: SqlValue): boolean {
 }
 
 /** From which records a result comes, because it is only right for these. */
-function seenText(seen: readonly TopicSeen[]): string {
+function seenText(seen: readonly ScanStats[]): string {
   if (seen.length === 0) return 'without a topic'
   return seen
     .map(({ topic, records, ofRecords, bytes, firstMs, lastMs }) => {
-      const times = firstMs === null || lastMs === null ? '' : `, from ${typedTime(firstMs)} to ${typedTime(lastMs)}`
-      return `from ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}`
+      const times =
+        firstMs === null || lastMs === null ? '' : `, from ${formatTimeInput(firstMs)} to ${formatTimeInput(lastMs)}`
+      return `from ${countText(records)} of ${pluralize(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}`
     })
     .join('; ')
 }
@@ -80,7 +81,7 @@ function seenText(seen: readonly TopicSeen[]): string {
 const MAX_CHARACTERS = 100
 const MAX_HINT = 1_000
 
-function cellOf(value: SqlValue, isNumeric: boolean): Markup {
+function renderCell(value: SqlValue, isNumeric: boolean): Markup {
   const kind = isNumeric ? 'r' : 'nb'
   if (value === null) return html`<td class="${kind} soft">null</td>`
   const text = sqlText(value)
@@ -90,9 +91,9 @@ function cellOf(value: SqlValue, isNumeric: boolean): Markup {
 
 function downloads({ run, sql }: PageRequest['query']): Markup {
   return html`<p class="bar foot">
-    <a class="b" download href="${addressOf(['query', 'rows'], { run, as: 'csv' })}">Download CSV</a>
-    <a class="b" download href="${addressOf(['query', 'rows'], { run, as: 'json' })}">Download JSON</a>
-    <button type="button" data-copy-address="${addressOf(['query'], { sql })}">Copy URL</button>
+    <a class="b" download href="${buildUrl(['query', 'rows'], { run, as: 'csv' })}">Download CSV</a>
+    <a class="b" download href="${buildUrl(['query', 'rows'], { run, as: 'json' })}">Download JSON</a>
+    <button type="button" data-copy-address="${buildUrl(['query'], { sql })}">Copy URL</button>
     <span>Users who open the URL see the query, and run it with their own permissions.</span>
   </p>`
 }

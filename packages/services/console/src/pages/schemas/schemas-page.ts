@@ -1,9 +1,9 @@
-import { countOf, html, type Markup } from '@millrace/base'
+import { pluralize, html, type Markup } from '@millrace/base'
 import { grantText } from '../grants.ts'
-import { footOf, matching, rowsIn } from '../lists.ts'
+import { renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { fixText } from '../overview/finding-line.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
-import { type SubjectState, subjectsOf } from './subjects.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { type SubjectState, listSubjects } from './subjects.ts'
 
 export const TYPE_NAMES = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' } as const
 
@@ -18,19 +18,19 @@ const WITHOUT_REGISTRY: PageView = {
 }
 
 /** The subjects of the schema registry with their latest versions. */
-export const schemasPage: Page = { path: '/schemas', place: 'schemas', show: view }
+export const schemasPage: Page = { path: '/schemas', menuItem: 'schemas', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const { query, cluster } = request
   if (!cluster.schemas) return WITHOUT_REGISTRY
-  const all = await subjectsOf(request)
-  const found = all.filter(matching(query['q'] ?? ''))
-  const rows = found.slice(0, rowsIn(query))
+  const all = await listSubjects(request)
+  const found = all.filter(nameFilter(query['q'] ?? ''))
+  const rows = found.slice(0, parseRowLimit(query))
   const isFiltered = request.visitor.name !== null
   return {
     title: 'Schemas',
     main: html`<h1>
-        ${all.length === 0 ? 'No schema is registered.' : `Schemas of ${countOf(all.length, 'subject')}`}
+        ${all.length === 0 ? 'No schema is registered.' : `Schemas of ${pluralize(all.length, 'subject')}`}
       </h1>
       ${
         all.length === 0
@@ -38,8 +38,8 @@ async function view(request: PageRequest): Promise<PageView> {
               Producers register their schemas automatically. To register one manually:
               <code>millrace schema register orders-value order.avsc</code>
             </p>`
-          : html`${filterForm(query['q'] ?? '')} ${tableOf(rows)}
-            ${footOf('schemas', query, { found: found.length, shown: rows.length })}`
+          : html`${filterForm(query['q'] ?? '')} ${renderTable(rows)}
+            ${renderFooter('schemas', query, { found: found.length, shown: rows.length })}`
       }
       ${isFiltered && html`<p class="foot">Only the subjects of topics that you may describe are listed. ${fixText(grantText(request, 'describe', 'TOPIC'))}</p>`}`,
     data: { total: all.length, found: found.length, subjects: rows },
@@ -53,7 +53,7 @@ function filterForm(q: string): Markup {
   </form>`
 }
 
-function tableOf(subjects: readonly SubjectState[]): Markup {
+function renderTable(subjects: readonly SubjectState[]): Markup {
   if (subjects.length === 0) return html`<p class="none">No subject has this text in its name.</p>`
   return html`<table class="list long gap">
     <thead>
@@ -69,11 +69,11 @@ function tableOf(subjects: readonly SubjectState[]): Markup {
       ${subjects.map(
         ({ name, type, version, id, topic }) =>
           html`<tr>
-            <th scope="row"><a href="${addressOf(['schemas', name])}">${name}</a></th>
+            <th scope="row"><a href="${buildUrl(['schemas', name])}">${name}</a></th>
             <td>${TYPE_NAMES[type]}</td>
             <td class="r">${version}</td>
             <td class="r wide">${id}</td>
-            <td>${topic !== null && html`<a href="${addressOf(['topics', topic])}">${topic}</a>`}</td>
+            <td>${topic !== null && html`<a href="${buildUrl(['topics', topic])}">${topic}</a>`}</td>
           </tr>`,
       )}
     </tbody>

@@ -1,36 +1,36 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
 import { type RegisteredSchema, RegistryError, type SchemaRegistry, type SchemaWarning } from '@millrace/registry'
 import { grantText } from '../grants.ts'
-import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { type Line, lineDifferences } from './line-differences.ts'
 import { schemaText } from './schema-text.ts'
 import { TYPE_NAMES } from './schemas-page.ts'
-import { registryOf, topicOfSubject } from './subjects.ts'
+import { requireRegistry, topicOfSubject } from './subjects.ts'
 import { subjectFilter } from './user-schemas.ts'
 
 const MAX_VERSIONS = 100
 const ALIAS_FIX = 'It is an alias. Viewing it requires the describe permission on the topic of the subject behind it.'
 
 /** A version of a subject, and what is different from another one. */
-export const subjectPage: Page = { path: '/schemas/:subject', place: 'schemas', show: view }
+export const subjectPage: Page = { path: '/schemas/:subject', menuItem: 'schemas', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const { params, query, snapshot } = request
   const subject = params['subject'] ?? ''
-  const registry = registryOf(request)
+  const registry = requireRegistry(request)
   const sees = await subjectFilter(request)
   if (!sees(subject))
     throw hidden(
       subject,
       `Viewing a schema requires a permission on its topic. ${grantText(request, 'describe', 'TOPIC')}`,
     )
-  const versions = await versionsOf(registry, subject)
+  const versions = await readVersions(registry, subject)
   const version = chosen(versions, query['version']) ?? (versions[0] as number)
   const other = query['compare'] === 'none' ? null : (chosen(versions, query['compare']) ?? before(versions, version))
   const [schema, compared, level] = await Promise.all([
     registry.admin.schema(subject, version),
     other === null ? null : registry.admin.schema(subject, other),
-    levelOf(registry, subject),
+    readCompatibility(registry, subject),
   ])
   // The name may be an alias, which gives no permission on the subject behind it.
   if (!sees(schema.subject) || (compared !== null && !sees(compared.subject))) throw hidden(subject, ALIAS_FIX)
@@ -45,12 +45,12 @@ async function view(request: PageRequest): Promise<PageView> {
     main: html`<h1>${subject}, version ${version}</h1>
       ${
         topic !== null &&
-        html`<p>Used by the records of topic <a href="${addressOf(['topics', topic])}">${topic}</a></p>`
+        html`<p>Used by the records of topic <a href="${buildUrl(['topics', topic])}">${topic}</a></p>`
       }
       <div class="with thin gap">
         <div>
           ${warningsPart(warnings)} ${compared === null ? wholeText(schema) : differences(compared, schema)}
-          ${referencesOf(schema)}
+          ${renderReferences(schema)}
         </div>
         ${versionsPane(subject, versions, { version, other })}
       </div>`,
@@ -59,24 +59,28 @@ async function view(request: PageRequest): Promise<PageView> {
 }
 
 /** The newest first. */
-async function versionsOf({ admin }: SchemaRegistry, subject: string): Promise<readonly number[]> {
+async function readVersions({ admin }: SchemaRegistry, subject: string): Promise<readonly number[]> {
   const versions = await admin.versions(subject).catch((error: unknown) => {
     if (error instanceof RegistryError && error.status === 404)
-      throw new Refusal(404, `There is no subject ${subject}.`, 'All subjects are in the list of schemas.')
+      throw new PageError(404, `There is no subject ${subject}.`, 'All subjects are in the list of schemas.')
     throw error instanceof RegistryError && error.status === 403 ? hidden(subject, error.message) : error
   })
   return versions.toSorted((a, b) => b - a)
 }
 
-function hidden(subject: string, fix: string): Refusal {
-  return new Refusal(404, `There is no subject ${subject}, or you may not see it.`, fix)
+function hidden(subject: string, fix: string): PageError {
+  return new PageError(404, `There is no subject ${subject}, or you may not see it.`, fix)
 }
 
 function chosen(versions: readonly number[], given: string | undefined): number | null {
   if (given === undefined || given === '' || given === 'latest') return null
   const version = Number(given)
   if (versions.includes(version)) return version
-  throw new Refusal(404, `There is no version ${given}.`, `There are the versions ${versions.toReversed().join(', ')}.`)
+  throw new PageError(
+    404,
+    `There is no version ${given}.`,
+    `There are the versions ${versions.toReversed().join(', ')}.`,
+  )
 }
 
 function before(versions: readonly number[], version: number): number | null {
@@ -84,7 +88,7 @@ function before(versions: readonly number[], version: number): number | null {
 }
 
 /** Null if the registry does not report it. */
-function levelOf({ admin }: SchemaRegistry, subject: string): Promise<string | null> {
+function readCompatibility({ admin }: SchemaRegistry, subject: string): Promise<string | null> {
   return admin.compatibility(subject).catch(() => null)
 }
 
@@ -130,13 +134,13 @@ function lineMarkup({ text, in: owner }: Line): MarkupPart {
   return owner === 'new' ? [html`<ins>+ ${text}</ins>`, '\n'] : [html`<del>- ${text}</del>`, '\n']
 }
 
-function referencesOf({ references }: RegisteredSchema): Markup | null {
+function renderReferences({ references }: RegisteredSchema): Markup | null {
   if (references.length === 0) return null
   const rows = references.map(
     ({ name, subject, version }) =>
       html`<li>
         <code>${name}</code>:
-        <a href="${addressOf(['schemas', subject], { version })}">${subject}, version ${version}</a>
+        <a href="${buildUrl(['schemas', subject], { version })}">${subject}, version ${version}</a>
       </li>`,
   )
   return html`<h2 class="gap">References</h2>
@@ -152,10 +156,10 @@ interface Shown {
 
 function versionsPane(subject: string, versions: readonly number[], { version, other }: Shown): Markup {
   const rows = versions.slice(0, MAX_VERSIONS).map((one) => {
-    const compare = addressOf(['schemas', subject], { version, compare: one })
+    const compare = buildUrl(['schemas', subject], { version, compare: one })
     return html`<tr class="${one === version ? 'on' : ''}">
       <th scope="row">
-        <a href="${addressOf(['schemas', subject], { version: one })}" ${one === version && html`aria-current="true"`}
+        <a href="${buildUrl(['schemas', subject], { version: one })}" ${one === version && html`aria-current="true"`}
           >Version ${one}</a
         >
       </th>
@@ -174,7 +178,7 @@ function versionsPane(subject: string, versions: readonly number[], { version, o
     ${
       other !== null &&
       html`<p class="foot">
-        <a href="${addressOf(['schemas', subject], { version, compare: 'none' })}">Show full schema</a>
+        <a href="${buildUrl(['schemas', subject], { version, compare: 'none' })}">Show full schema</a>
       </p>`
     }
   </aside>`

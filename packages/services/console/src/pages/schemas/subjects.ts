@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import type { SchemaRegistry, SchemaType } from '@millrace/registry'
-import { type PageRequest, Refusal } from '../page.ts'
+import { type PageRequest, PageError } from '../page.ts'
 import { subjectFilter, userRegistry } from './user-schemas.ts'
 
 /** The latest version of a subject. */
@@ -30,10 +30,10 @@ interface Read {
 /** A registry can have thousands of subjects, so the list is cached for each of its clients. */
 const lists = new WeakMap<SchemaRegistry, Read>()
 
-export function registryOf(request: PageRequest): SchemaRegistry {
+export function requireRegistry(request: PageRequest): SchemaRegistry {
   const registry = userRegistry(request)
   if (registry !== null) return registry
-  throw new Refusal(
+  throw new PageError(
     404,
     'This console has no schema registry.',
     'Start it with a registry URL: millrace console --registry http://registry:8081',
@@ -41,10 +41,10 @@ export function registryOf(request: PageRequest): SchemaRegistry {
 }
 
 /** All subjects that the user may see. */
-export async function subjectsOf(request: PageRequest): Promise<readonly SubjectState[]> {
+export async function listSubjects(request: PageRequest): Promise<readonly SubjectState[]> {
   // A list that the registry has filtered for the user reflects the ACLs of that moment.
   const keptMs = request.visitor.schemas?.authorizesUser === true ? FRESH_MS : KEPT_MS
-  const all = await latestOf(registryOf(request), request.nowMs, keptMs)
+  const all = await readLatest(requireRegistry(request), request.nowMs, keptMs)
   const sees = await subjectFilter(request)
   return all
     .filter(({ name }) => sees(name))
@@ -52,7 +52,7 @@ export async function subjectsOf(request: PageRequest): Promise<readonly Subject
 }
 
 /** For a large registry this takes seconds, so users see a list that is younger than `keptMs` while it is reloaded. */
-async function latestOf(registry: SchemaRegistry, nowMs: number, keptMs: number): Promise<readonly Latest[]> {
+async function readLatest(registry: SchemaRegistry, nowMs: number, keptMs: number): Promise<readonly Latest[]> {
   const last = lists.get(registry)
   const known = last !== undefined && Math.abs(nowMs - last.atMs) < keptMs ? last : undefined
   if (known !== undefined && Math.abs(nowMs - known.atMs) < FRESH_MS) return known.subjects

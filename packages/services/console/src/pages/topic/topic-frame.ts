@@ -1,6 +1,6 @@
-import { countOf, countText, html, type Markup, nearestName, sizeText, speedText } from '@millrace/base'
+import { pluralize, countText, html, type Markup, nearestName, sizeText, speedText } from '@millrace/base'
 import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
-import { addressOf, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { buildUrl, type PageRequest, type PageView, PageError } from '../page.ts'
 import { keptText } from '../topics/topics-page.ts'
 import { remoteText } from './remote-size.ts'
 
@@ -15,7 +15,7 @@ const TABS = {
 export type TopicTab = keyof typeof TABS
 
 /** The topic that a URL names. One that was created after the snapshot is asked of the cluster. */
-export async function topicOf({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
+export async function resolveTopic({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
   const { topic: name = '' } = params
   const known = snapshot.topics.get(name)
   if (known !== undefined) return known
@@ -44,10 +44,10 @@ export async function topicOf({ params, snapshot, visitor }: PageRequest): Promi
   }
 }
 
-function unknownTopic(name: string, { topics }: ClusterSnapshot): Refusal {
+function unknownTopic(name: string, { topics }: ClusterSnapshot): PageError {
   const similar = nearestName(name, topics.keys())
   const fix = similar === null ? 'All topics are in the list of topics.' : `Did you mean ${similar}?`
-  return new Refusal(404, `There is no topic ${name}, or you may not see it.`, fix)
+  return new PageError(404, `There is no topic ${name}, or you may not see it.`, fix)
 }
 
 /** Where the messages of a topic are. At `/topics/new` topics are created. */
@@ -65,20 +65,20 @@ export function topicView(
   return {
     title: `${titleOfTab}${topic.name}`,
     path: html`<a href="/topics">Topics</a> / ${topic.name}`,
-    facts: figuresOf(topic),
+    facts: formatStats(topic),
     main: html`<h1>${topic.name}</h1>
-      ${tabsOf(topic, snapshot, tab)} ${main}`,
+      ${renderTabs(topic, snapshot, tab)} ${main}`,
     ...view,
   }
 }
 
 /** `12 partitions, 3 replicas · 335 GB on disks · 36 records/s · kept 30 days`. What is not known is left out. */
-function figuresOf(topic: TopicState): string {
+function formatStats(topic: TopicState): string {
   const { partitions, bytesOnDisks, recordsPerSecond, writtenPerSecond, settings } = topic
   const replicas = partitions[0]?.replicas.length ?? 0
   const kept = keptText(settings)
   return [
-    `${countOf(partitions.length, 'partition')}, ${countOf(replicas, 'replica')}`,
+    `${pluralize(partitions.length, 'partition')}, ${pluralize(replicas, 'replica')}`,
     bytesOnDisks === null ? null : `${sizeText(bytesOnDisks)} on disk`,
     remoteText(topic),
     recordsPerSecond === null
@@ -92,7 +92,7 @@ function figuresOf(topic: TopicState): string {
     .join(' · ')
 }
 
-function tabsOf(topic: TopicState, snapshot: ClusterSnapshot, current: TopicTab): Markup {
+function renderTabs(topic: TopicState, snapshot: ClusterSnapshot, current: TopicTab): Markup {
   const marks: Partial<Record<TopicTab, Markup | null>> = {
     partitions: partitionsMark(topic),
     consumers: consumersMark(topic, snapshot),
@@ -103,7 +103,7 @@ function tabsOf(topic: TopicState, snapshot: ClusterSnapshot, current: TopicTab)
         ([tab, name]) =>
           html`<li>
             <a
-              href="${addressOf(tab === 'messages' ? messagesPath(topic.name) : ['topics', topic.name, tab])}"
+              href="${buildUrl(tab === 'messages' ? messagesPath(topic.name) : ['topics', topic.name, tab])}"
               ${tab === current && html`aria-current="page"`}
               >${name} ${marks[tab as TopicTab] ?? null}</a
             >

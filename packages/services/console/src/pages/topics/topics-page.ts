@@ -1,10 +1,10 @@
-import { countOf, countText, durationText, html, type Markup, sizeText, speedText } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup, sizeText, speedText } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { noneText } from '../grants.ts'
-import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
-import { remoteBytesOf } from '../topic/remote-size.ts'
+import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { sumRemoteBytes } from '../topic/remote-size.ts'
 
 const SHOWN = {
   '': { name: 'All', has: () => true },
@@ -26,32 +26,32 @@ const SORTED = {
 } as const
 
 /** The list of all topics: those that need attention first. */
-export const topicsPage: Page = { path: '/topics', place: 'topics', show: async (request) => view(request) }
+export const topicsPage: Page = { path: '/topics', menuItem: 'topics', show: async (request) => view(request) }
 
 function view(request: PageRequest): PageView {
   const { snapshot, query } = request
   const all = [...snapshot.topics.values()]
-  const show = choiceOf(SHOWN, query['show'])
-  const sort = choiceOf(SORTED, query['sort'])
+  const show = parseChoice(SHOWN, query['show'])
+  const sort = parseChoice(SORTED, query['sort'])
   const found = all
     .filter(SHOWN[show].has)
-    .filter(matching(query['q'] ?? ''))
+    .filter(nameFilter(query['q'] ?? ''))
     .toSorted(SORTED[sort].compare)
-  const rows = found.slice(0, rowsIn(query))
+  const rows = found.slice(0, parseRowLimit(query))
   const atRisk = all.filter(SHOWN.risk.has).length
   return {
     title: 'Topics',
-    main: html`<h1>${all.length === 0 ? noneText(request, 'topics') : headingOf(all.length, atRisk)}</h1>
-      ${filterForm(all, { q: query['q'] ?? '', show, sort })} ${tableOf(rows, request)}
-      ${footOf('topics', query, { found: found.length, shown: rows.length })}`,
-    data: { total: all.length, found: found.length, topics: rows.map(dataOf) },
+    main: html`<h1>${all.length === 0 ? noneText(request, 'topics') : renderHeading(all.length, atRisk)}</h1>
+      ${filterForm(all, { q: query['q'] ?? '', show, sort })} ${renderTable(rows, request)}
+      ${renderFooter('topics', query, { found: found.length, shown: rows.length })}`,
+    data: { total: all.length, found: found.length, topics: rows.map(toJson) },
   }
 }
 
-function headingOf(total: number, atRisk: number): string {
+function renderHeading(total: number, atRisk: number): string {
   if (atRisk === 0)
     return total === 1 ? 'The only topic is not at risk.' : `None of ${countText(total)} topics is at risk.`
-  return `${countText(atRisk)} of ${countOf(total, 'topic')} ${atRisk === 1 ? 'is' : 'are'} at risk.`
+  return `${countText(atRisk)} of ${pluralize(total, 'topic')} ${atRisk === 1 ? 'is' : 'are'} at risk.`
 }
 
 interface Given {
@@ -92,10 +92,10 @@ function filterForm(all: readonly TopicState[], { q, show, sort }: Given): Marku
   </form>`
 }
 
-function tableOf(topics: readonly TopicState[], { history }: PageRequest): Markup {
+function renderTable(topics: readonly TopicState[], { history }: PageRequest): Markup {
   if (topics.length === 0)
     return html`<p class="none">No topic matches. The filter matches any part of the name; * is a wildcard.</p>`
-  const hasRemote = topics.some((topic) => remoteBytesOf(topic) !== null)
+  const hasRemote = topics.some((topic) => sumRemoteBytes(topic) !== null)
   return html`<table class="list long gap">
     <thead>
       <tr>
@@ -115,14 +115,14 @@ function tableOf(topics: readonly TopicState[], { history }: PageRequest): Marku
         (topic) =>
           html`<tr>
             <th scope="row">
-              <a href="${addressOf(['topics', topic.name])}">${topic.name}</a
-              >${topic.risk !== null && html`<span class="phone">${riskOf(topic)}</span>`}
+              <a href="${buildUrl(['topics', topic.name])}">${topic.name}</a
+              >${topic.risk !== null && html`<span class="phone">${renderRisk(topic)}</span>`}
             </th>
-            <td class="wide">${riskOf(topic)}</td>
+            <td class="wide">${renderRisk(topic)}</td>
             <td class="r wide">${countText(topic.partitions.length)}</td>
-            <td class="r">${sizeOf(topic.bytesOnDisks)}</td>
-            ${hasRemote && html`<td class="r wide">${sizeOf(remoteBytesOf(topic))}</td>`}
-            <td class="r">${writtenOf(topic)}</td>
+            <td class="r">${formatSize(topic.bytesOnDisks)}</td>
+            ${hasRemote && html`<td class="r wide">${formatSize(sumRemoteBytes(topic))}</td>`}
+            <td class="r">${formatWritten(topic)}</td>
             <td class="wide">${spark(history.writtenTo(topic.name), topic.risk?.severity === 'problem' ? 'e' : '')}</td>
             <td class="wide">${keptText(topic.settings)}</td>
             <td class="r wide">${countText(topic.groups.length)}</td>
@@ -132,17 +132,17 @@ function tableOf(topics: readonly TopicState[], { history }: PageRequest): Marku
   </table>`
 }
 
-function sizeOf(bytes: number | null): string {
+function formatSize(bytes: number | null): string {
   return bytes === null ? '' : sizeText(bytes)
 }
 
-function riskOf({ risk }: TopicState): Markup | null {
+function renderRisk({ risk }: TopicState): Markup | null {
   return risk === null
     ? null
     : html`<span class="${risk.severity === 'problem' ? 'err' : 'warn'} is">${risk.brief}</span>`
 }
 
-function writtenOf({ writtenPerSecond, recordsPerSecond }: TopicState): string {
+function formatWritten({ writtenPerSecond, recordsPerSecond }: TopicState): string {
   if (writtenPerSecond !== null) return speedText(writtenPerSecond)
   return recordsPerSecond === null ? '' : `${countText(Math.round(recordsPerSecond))} records/s`
 }
@@ -156,20 +156,20 @@ export function keptText(settings: ReadonlyMap<string, string>): string {
   return policy.includes('delete') ? `compacted, ${time}` : 'compacted'
 }
 
-function dataOf(topic: TopicState): object {
+function toJson(topic: TopicState): object {
   const { partitions, settings } = topic
   return {
     ...topic,
-    remoteBytes: remoteBytesOf(topic),
+    remoteBytes: sumRemoteBytes(topic),
     partitions: partitions.length,
     settings: Object.fromEntries(settings),
   }
 }
 
 function byRisk(a: TopicState, b: TopicState): number {
-  return weightOf(b) - weightOf(a) || SORTED.size.compare(a, b)
+  return sortWeight(b) - sortWeight(a) || SORTED.size.compare(a, b)
 }
 
-function weightOf({ risk }: TopicState): number {
+function sortWeight({ risk }: TopicState): number {
   return risk === null ? 0 : risk.severity === 'problem' ? 2 : 1
 }

@@ -1,4 +1,4 @@
-import { type Token, tokensOf } from '../../tokens.ts'
+import { type Token, tokenize } from '../../tokens.ts'
 
 /** Reads the tokens of a statement that SQLite has accepted. */
 export class Cursor {
@@ -8,7 +8,7 @@ export class Cursor {
 
   constructor(source: string) {
     this.source = source
-    this.tokens = joined(tokensOf(source), source)
+    this.tokens = mergeTokens(tokenize(source), source)
   }
 
   get next(): Token {
@@ -35,20 +35,20 @@ export class Cursor {
   }
 
   /** Consumes these keywords or operators if they come next. */
-  takes(...words: readonly string[]): boolean {
+  accept(...words: readonly string[]): boolean {
     if (!words.every((word, ahead) => this.word(ahead) === word)) return false
     this.at += words.length
     return true
   }
 
-  needs(word: string): void {
-    if (!this.takes(word)) throw new Error(`"${word}" is expected at character ${this.next.at + 1}`)
+  expect(word: string): void {
+    if (!this.accept(word)) throw new Error(`"${word}" is expected at character ${this.next.at + 1}`)
   }
 
   /** Reads a comma-separated list. */
   list<T>(read: () => T): readonly T[] {
     const all = [read()]
-    while (this.takes(',')) all.push(read())
+    while (this.accept(',')) all.push(read())
     return all
   }
 
@@ -59,7 +59,7 @@ export class Cursor {
 }
 
 /** Makes one token of [a name], x'00ff', 0x1f and 1_000. */
-function joined(tokens: readonly Token[], source: string): readonly Token[] {
+function mergeTokens(tokens: readonly Token[], source: string): readonly Token[] {
   const all: Token[] = []
   for (const token of tokens) {
     const last = all.at(-1)

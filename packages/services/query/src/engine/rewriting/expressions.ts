@@ -3,35 +3,40 @@ import { heldNumber } from '../../comparing/numbers.ts'
 import { isArithmetic } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
+import type { FieldPath } from '../../record-view.ts'
+import { parsePath } from '../../search/field-path.ts'
 import type { Cursor } from './cursor.ts'
-import { pathInto } from './paths.ts'
 import {
   asCondition,
   asNumber,
   asText,
-  calculated,
-  called,
-  chosen,
-  compared,
-  concatenated,
+  arithmeticSql,
+  callSql,
+  selectorCallSql,
+  comparisonSql,
+  concatSql,
   givesJson,
   inList,
   inQuery,
   isRandom,
-  joinKeyOf,
+  joinKeySql,
   onlyJson,
   READS_JSON,
   RefusedExpression,
-  same,
+  nullSafeEqualSql,
   type Term,
 } from './terms.ts'
 
+/** Text, and maybe a collation, which SQLite treats as part of the path. */
+const WRITTEN = /^'((?:[^']|'')*)'( collate \S+)?$/
+const MAX_SPELLINGS = 64
+
 /** What an expression needs from the statement around it. */
-export interface Surroundings {
+export interface StatementContext {
   readonly names: ShownNames
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
-  /** Whether one of these has an index of its `joinKeyOf`. */
+  /** Whether one of these has an index of its `joinKeySql`. */
   isKeyed(a: Term, b: Term): boolean
   /** Whether SQLite has to compare these itself. */
   isIndexed(a: Term, b: Term): boolean
@@ -58,21 +63,21 @@ const FIELD = LEVEL_OF.get('->') as number
 const QUERY = /^(?:select|with|values)$/
 
 /** Reads expressions, and rewrites each comparison in them. */
-export class Expressions {
+export class ExpressionRewriter {
   private readonly cursor: Cursor
-  private readonly around: Surroundings
+  private readonly context: StatementContext
 
-  constructor(cursor: Cursor, around: Surroundings) {
+  constructor(cursor: Cursor, context: StatementContext) {
     this.cursor = cursor
-    this.around = around
+    this.context = context
   }
 
-  /** Stops before an operator with a lower precedence than `least`. */
-  read(least = 0): Term {
-    let term = this.operand(least)
+  /** Stops before an operator with a lower precedence than `minPrecedence`. */
+  read(minPrecedence = 0): Term {
+    let term = this.operand(minPrecedence)
     for (;;) {
       const level = LEVEL_OF.get(this.cursor.word())
-      if (level === undefined || level < least) return term
+      if (level === undefined || level < minPrecedence) return term
       term = level === EQUALITY ? { sql: this.test(term), isCondition: true } : this.operation(term, level)
     }
   }
@@ -83,11 +88,11 @@ export class Expressions {
     if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign))
-      return { sql: compared(left, OPERATORS[sign] as Operator, right), isCondition: true }
-    if (isArithmetic(sign)) return { sql: calculated(left, sign, right) }
+      return { sql: comparisonSql(left, OPERATORS[sign] as Operator, right), isCondition: true }
+    if (isArithmetic(sign)) return { sql: arithmeticSql(left, sign, right) }
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
-    if (sign === '||') return { sql: concatenated(left, right), isCollated, isConcatenation: true }
+    if (sign === '||') return { sql: concatSql(left, right), isCollated, isConcatenation: true }
     const convert = sign === 'escape' ? asText : asCondition
     return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated, isCondition: sign !== 'escape' }
   }
@@ -100,7 +105,7 @@ export class Expressions {
       throw new RefusedExpression(
         `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
       )
-    const [source, path] = [onlyJson(json), pathInto(json, step, this.around.names).sql]
+    const [source, path] = [onlyJson(json), pathInto(json, step, this.context.names).sql]
     const sql = `${source} ${arrow} ${path}`
     return arrow === '->'
       ? { sql, isJson: true }
@@ -111,20 +116,20 @@ export class Expressions {
   private test(left: Term): string {
     const { cursor } = this
     const right = (): Term => this.read(EQUALITY + 1)
-    if (cursor.takes('not')) return `(not ${this.test(left)})`
+    if (cursor.accept('not')) return `(not ${this.test(left)})`
     const sign = cursor.take().toLowerCase()
     if (sign === 'null' || sign === 'isnull') return `((${left.sql}) is null)`
     if (sign === 'notnull') return `((${left.sql}) is not null)`
-    if (sign === 'in') return this.among(left)
+    if (sign === 'in') return this.readIn(left)
     if (sign === 'is') {
-      const isNegated = cursor.takes('not') !== cursor.takes('distinct', 'from')
+      const isNegated = cursor.accept('not') !== cursor.accept('distinct', 'from')
       return `(${isNegated ? 'not ' : ''}${this.equality(left, right(), 'is')})`
     }
     if (sign === 'between') {
-      const least = this.read(EQUALITY)
-      cursor.needs('and')
-      if (isRandom(left)) return `((${left.sql}) between (${least.sql}) and (${right().sql}))`
-      return `(${compared(left, '>=', least)} and ${compared(left, '<=', right())})`
+      const minPrecedence = this.read(EQUALITY)
+      cursor.expect('and')
+      if (isRandom(left)) return `((${left.sql}) between (${minPrecedence.sql}) and (${right().sql}))`
+      return `(${comparisonSql(left, '>=', minPrecedence)} and ${comparisonSql(left, '<=', right())})`
     }
     if (!Object.hasOwn(OPERATORS, sign)) return `(${asText(left)} ${sign} ${asText(right())})`
     return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
@@ -133,18 +138,18 @@ export class Expressions {
   private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
     // In SQL `= null` is never true, which nobody means. The search reads it as `is null`, too.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
-    if (sign !== '!=' && this.around.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
-    const sql = sign === 'is' ? same(a, b) : compared(a, sign, b)
+    if (sign !== '!=' && this.context.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
+    const sql = sign === 'is' ? nullSafeEqualSql(a, b) : comparisonSql(a, sign, b)
     // `is true` is not a comparison.
-    const isKeyed = sign !== '!=' && this.around.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
-    return isKeyed ? `(${joinKeyOf(a)} ${sign} ${joinKeyOf(b)} and ${sql})` : sql
+    const isKeyed = sign !== '!=' && this.context.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
+    return isKeyed ? `(${joinKeySql(a)} ${sign} ${joinKeySql(b)} and ${sql})` : sql
   }
 
-  private among(left: Term): string {
+  private readIn(left: Term): string {
     const { cursor } = this
-    if (!cursor.takes('(')) return inQuery(left, `select * from ${this.named().sql}`)
-    const sql = QUERY.test(cursor.word()) ? inQuery(left, this.around.clauses()) : inList(left, this.values())
-    cursor.needs(')')
+    if (!cursor.accept('(')) return inQuery(left, `select * from ${this.readIdentifier().sql}`)
+    const sql = QUERY.test(cursor.word()) ? inQuery(left, this.context.clauses()) : inList(left, this.values())
+    cursor.expect(')')
     return sql
   }
 
@@ -152,47 +157,47 @@ export class Expressions {
     return this.cursor.isAtEnd ? [] : this.cursor.list(() => this.read())
   }
 
-  private operand(least: number): Term {
+  private operand(minPrecedence: number): Term {
     const { cursor } = this
     const word = cursor.word()
     const { kind } = cursor.next
     if (kind === 'number') return numberTerm(cursor.take())
     if (kind === 'string' || word === 'null') return literalTerm(cursor.take())
-    if (cursor.takes('not')) return { sql: `(not ${asCondition(this.read(EQUALITY))})`, isCondition: true }
-    if (cursor.takes('case')) return this.choice()
-    if (cursor.takes('(')) return this.enclosed()
-    if (kind !== 'sign') return this.named()
+    if (cursor.accept('not')) return { sql: `(not ${asCondition(this.read(EQUALITY))})`, isCondition: true }
+    if (cursor.accept('case')) return this.readCase()
+    if (cursor.accept('(')) return this.readParenthesized()
+    if (kind !== 'sign') return this.readIdentifier()
     if (!/^[-+~]$/.test(word)) throw new Error(`expected a value, found "${word}"`)
     cursor.take()
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
     // In PostgreSQL, `~a + b` is `~(a + b)`.
-    const term = this.read(Math.max(least, word === '~' ? SUM : FIELD))
+    const term = this.read(Math.max(minPrecedence, word === '~' ? SUM : FIELD))
     if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true }
-    return { sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${calculated(term, '|', { sql: '0' })})` }
+    return { sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${arithmeticSql(term, '|', { sql: '0' })})` }
   }
 
   /** After an opening parenthesis. */
-  private enclosed(): Term {
-    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.around.clauses(), isQuery: true }] : this.values()
-    this.cursor.needs(')')
+  private readParenthesized(): Term {
+    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.context.clauses(), isQuery: true }] : this.values()
+    this.cursor.expect(')')
     const sql = `(${parts.map((part) => part.sql).join(', ')})`
     return parts.length === 1 ? { ...parts[0], sql } : { sql, parts }
   }
 
   /** After `case`. */
-  private choice(): Term {
+  private readCase(): Term {
     const { cursor } = this
     const subject = cursor.word() === 'when' ? null : this.read()
     const isNative = subject === null || isRandom(subject)
     const branches: (readonly [start: string, result: Term])[] = []
-    while (cursor.takes('when')) {
+    while (cursor.accept('when')) {
       const term = this.read()
-      cursor.needs('then')
-      const condition = subject === null ? asCondition(term) : isNative ? term.sql : compared(subject, '=', term)
+      cursor.expect('then')
+      const condition = subject === null ? asCondition(term) : isNative ? term.sql : comparisonSql(subject, '=', term)
       branches.push([`when ${condition} then`, this.read()])
     }
-    if (cursor.takes('else')) branches.push(['else', this.read()])
-    cursor.needs('end')
+    if (cursor.accept('else')) branches.push(['else', this.read()])
+    cursor.expect('end')
     const write = (convert: (result: Term) => string): string => {
       const body = branches.map(([start, result]) => `${start} ${convert(result)}`).join(' ')
       return `(case ${isNative ? (subject?.sql ?? '') : ''} ${body} end)`
@@ -205,12 +210,12 @@ export class Expressions {
   }
 
   /** A column, or the call of a function. */
-  named(): Term {
+  readIdentifier(): Term {
     const { cursor } = this
     let name = cursor.next.text.toLowerCase()
     let sql = cursor.take()
-    if (cursor.takes('(')) return this.call(name)
-    while (cursor.takes('.')) {
+    if (cursor.accept('(')) return this.call(name)
+    while (cursor.accept('.')) {
       name = cursor.next.text.toLowerCase()
       sql += `.${cursor.take()}`
     }
@@ -218,24 +223,24 @@ export class Expressions {
   }
 
   private call(name: string): Term {
-    const { cursor, around } = this
-    const isDistinct = !cursor.takes('all') && cursor.takes('distinct')
+    const { cursor, context } = this
+    const isDistinct = !cursor.accept('all') && cursor.accept('distinct')
     const given = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
     const values = given.map((one, at) =>
-      at > 0 && READS_JSON.test(name) ? pathInto(given[0] as Term, one, around.names) : one,
+      at > 0 && READS_JSON.test(name) ? pathInto(given[0] as Term, one, context.names) : one,
     )
-    const rest = around.clauses()
-    cursor.needs(')')
+    const rest = context.clauses()
+    cursor.expect(')')
     let clauses = ''
     for (const word of ['filter', 'over'])
-      if (cursor.takes(word, '(')) {
-        clauses += ` ${word} (${around.clauses()})`
-        cursor.needs(')')
+      if (cursor.accept(word, '(')) {
+        clauses += ` ${word} (${context.clauses()})`
+        cursor.expect(')')
       }
-    if (cursor.takes('over')) clauses += ` over ${cursor.take()}`
+    if (cursor.accept('over')) clauses += ` over ${cursor.take()}`
     const call = { name, isDistinct, values, rest, clauses }
-    const [sql, text] = [chosen(call, (term) => term.sql), chosen(call, asText)]
-    if (sql === null || text === null) return { sql: called(call), isCondition: name === 'exists' }
+    const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]
+    if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists' }
     return { sql, text, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
   }
 }
@@ -246,4 +251,37 @@ function literalTerm(sql: string): Term {
 
 function numberTerm(sql: string): Term {
   return typeof heldNumber(sql) === 'string' ? { sql, literal: `'${sql}'` } : literalTerm(sql)
+}
+
+// The JSON of a Protobuf message has each field once, under its name in JSON. A path may have the declared names instead.
+
+/** The path as it is written if the JSON has something there, else its first spelling that finds something. */
+function pathInto(json: Term, path: Term, names: ShownNames): Term {
+  const [, text, collation = ''] = WRITTEN.exec(path.sql) ?? []
+  const steps = text === undefined ? null : parsePath(text.replaceAll("''", "'"))
+  if (steps?.some((step) => typeof step === 'string' && names.has(step)) !== true) return path
+  const written = toLiteral(steps)
+  const choices = [...new Set([written, ...pathVariants(steps, names).map(toLiteral)])].map(
+    (one) => `when json_type(${onlyJson(json)}, ${one}) notnull then ${one}`,
+  )
+  return { sql: `(case ${choices.join(' ')} else ${written} end)${collation}` }
+}
+
+/** Begins with the path in which each declared name is replaced. */
+function pathVariants(steps: FieldPath, names: ShownNames): readonly FieldPath[] {
+  let paths: readonly FieldPath[] = [[]]
+  for (const step of steps) {
+    const spellings = [...((typeof step === 'string' ? names.get(step) : undefined) ?? []), step]
+    paths = paths.flatMap((path) => spellings.map((one) => [...path, one])).slice(0, MAX_SPELLINGS)
+  }
+  return paths
+}
+
+function toLiteral(path: FieldPath): string {
+  return `'$${path.map(stepText).join('').replaceAll("'", "''")}'`
+}
+
+function stepText(step: string | number): string {
+  if (typeof step === 'string') return `.${JSON.stringify(step)}`
+  return Number.isFinite(step) ? `[${step < 0 ? '#' : ''}${step}]` : '[#]'
 }

@@ -2,10 +2,10 @@
 // is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
 import type { ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
-import { Expressions, type Surroundings } from './expressions.ts'
-import { asCondition, isRandom, sortKeyOf, type Term } from './terms.ts'
+import { ExpressionRewriter, type StatementContext } from './expressions.ts'
+import { asCondition, isRandom, sortKeySql, type Term } from './terms.ts'
 
-export interface Rewritten {
+export interface RewriteResult {
   readonly sql: string
   /** The columns of joins that SQLite compares itself, although their values may have several spellings. */
   readonly inexactJoins: readonly string[]
@@ -17,13 +17,13 @@ export interface Rewritten {
  * Rewrites a statement that SQLite has accepted. An equality with one of the `indexed` columns stays, because without its index a join compares all pairs of
  * records. One with a `keyed` column can use an index and is exact. Throws for what it cannot read.
  */
-export function rewritten(
+export function rewriteStatement(
   sql: string,
   indexed: ReadonlySet<string>,
   keyed: ReadonlySet<string> = new Set(),
   names: ShownNames = new Map(),
-): Rewritten {
-  const statement = new Statement(sql, indexed, keyed, names)
+): RewriteResult {
+  const statement = new StatementRewriter(sql, indexed, keyed, names)
   return {
     sql: statement.clauses(),
     inexactJoins: [...statement.inexactJoins],
@@ -47,14 +47,14 @@ const DIRECTION = /^(?:asc|desc|nulls|first|last)$/
 /** Columns of a topic whose values have one spelling. */
 const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 
-class Statement implements Surroundings {
+class StatementRewriter implements StatementContext {
   readonly inexactJoins = new Set<string>()
   readonly inexactKeys = new Set<string>()
   readonly names: ShownNames
   /** The names that the statement has given to other values so far. */
   private readonly aliases = new Set<string>()
   private readonly cursor: Cursor
-  private readonly expressions: Expressions
+  private readonly expressions: ExpressionRewriter
   private readonly indexed: ReadonlySet<string>
   private readonly keyed: ReadonlySet<string>
   private isRecursive = false
@@ -64,7 +64,7 @@ class Statement implements Surroundings {
   constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
     this.names = names
     this.cursor = new Cursor(sql)
-    this.expressions = new Expressions(this.cursor, this)
+    this.expressions = new ExpressionRewriter(this.cursor, this)
     this.indexed = indexed
     this.keyed = keyed
   }
@@ -85,7 +85,7 @@ class Statement implements Surroundings {
     const query: Query = { first: null, last: [], isCompound: false }
     let sql = ''
     while (!this.cursor.isAtEnd)
-      sql = this.cursor.takes('order', 'by') ? this.ordered(sql, query) : `${sql} ${this.clause(query)}`
+      sql = this.cursor.accept('order', 'by') ? this.withOrderBy(sql, query) : `${sql} ${this.clause(query)}`
     return sql
   }
 
@@ -96,15 +96,15 @@ class Statement implements Surroundings {
     if (word === 'select') return this.select(query)
     if (/^(?:where|on|having)$/.test(word)) return `${cursor.take()} ${asCondition(expressions.read())}`
     if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
-    if (cursor.takes('group', 'by'))
+    if (cursor.accept('group', 'by'))
       return `group by ${cursor.list(() => this.groupKey(expressions.read(), query)).join()}`
-    if (cursor.takes('partition', 'by'))
-      return `partition by ${cursor.list(() => sortKeyOf(expressions.read())).join()}`
-    if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(') return expressions.named().sql
-    if (cursor.takes('(')) {
+    if (cursor.accept('partition', 'by'))
+      return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
+    if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(') return expressions.readIdentifier().sql
+    if (cursor.accept('(')) {
       this.readsOnlyTopics = false
       const inner = this.clauses()
-      cursor.needs(')')
+      cursor.expect(')')
       return `(${inner})`
     }
     query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
@@ -124,23 +124,26 @@ class Statement implements Surroundings {
   /** An unnamed column is named after its original text, not the rewritten one. */
   private item(): { readonly sql: string; readonly item: Item } {
     const { cursor } = this
-    if (cursor.takes('*')) return { sql: '*', item: null }
+    if (cursor.accept('*')) return { sql: '*', item: null }
     if (cursor.word(1) === '.' && cursor.word(2) === '*')
       return { sql: cursor.take() + cursor.take() + cursor.take(), item: null }
     const start = cursor.next
     const term = this.expressions.read()
-    if (cursor.takes('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
+    if (cursor.accept('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
       const name = cursor.next.text.toLowerCase()
       if (name !== term.column) this.aliases.add(name)
       return { sql: `${term.sql} as ${cursor.take()}`, item: { term, name, isNamed: true } }
     }
     const name = term.column ?? cursor.since(start)
     const keepsName = term.column !== undefined || (term.isCollated === true && !term.sql.includes('('))
-    return { sql: keepsName ? term.sql : `${term.sql} as ${quoted(name)}`, item: { term, name, isNamed: false } }
+    return {
+      sql: keepsName ? term.sql : `${term.sql} as ${quoteIdentifier(name)}`,
+      item: { term, name, isNamed: false },
+    }
   }
 
   /** Returns what was read before with its `order by`. */
-  private ordered(before: string, query: Query): string {
+  private withOrderBy(before: string, query: Query): string {
     const { cursor } = this
     const terms = cursor.list(() => {
       const term = this.expressions.read()
@@ -159,11 +162,11 @@ class Statement implements Surroundings {
       for (const { term } of terms) if (term.isCollated !== true) this.inexactKeys.add(term.sql)
       return `${before} ${by([])}`
     }
-    return `select * from (${before}) ${by(names.map((name) => sortKeyOf({ sql: quoted(name as string) })))}`
+    return `select * from (${before}) ${by(names.map((name) => sortKeySql({ sql: quoteIdentifier(name as string) })))}`
   }
 
   private groupKey(term: Term, { last }: Query): string {
-    if (!/^\d+$/.test(term.literal ?? '') || last.length === 0) return sortKeyOf(term)
+    if (!/^\d+$/.test(term.literal ?? '') || last.length === 0) return sortKeySql(term)
     const item = itemAt(last, term.literal as string)
     if (item === undefined) this.inexactKeys.add(term.sql)
     return keyOfItem(term, item)
@@ -194,7 +197,7 @@ function itemAt(items: readonly Item[], number: string): Item | undefined {
 /** The key of a column of the result that `term` names. Its expression is evaluated again, so it must have the same value again. */
 function keyOfItem(term: Term, item: Item | undefined): string {
   if (item === undefined || item === null) return term.sql
-  return item.term.isCollated === true || isRandom(item.term) ? term.sql : sortKeyOf(item.term)
+  return item.term.isCollated === true || isRandom(item.term) ? term.sql : sortKeySql(item.term)
 }
 
 /** The name of the column that a term stands for; null if it has none. */
@@ -208,6 +211,6 @@ function columnOfCompound(term: Term, { first }: Query): string | null {
 }
 
 /** A name as SQL has it. */
-export function quoted(name: string): string {
+export function quoteIdentifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
 }

@@ -38,7 +38,7 @@ export function isRandom({ sql }: Term): boolean {
   return /\brandom(?:blob)?\(/.test(sql)
 }
 
-export function sortKeyOf(term: Term): string {
+export function sortKeySql(term: Term): string {
   return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
 }
 
@@ -65,21 +65,21 @@ function checkComparable({ isJson }: Term, other: Term): void {
     throw new RefusedExpression(`-> gives JSON, and ${other.sql} is not JSON. Use ->> to compare a field with text.`)
 }
 
-export function compared(a: Term, operator: Operator, b: Term): string {
+export function comparisonSql(a: Term, operator: Operator, b: Term): string {
   checkComparable(a, b)
   checkComparable(b, a)
   if (a.isCollated === true || b.isCollated === true) return `((${a.sql}) ${operator} (${b.sql}))`
-  if (a.parts !== undefined && b.parts !== undefined) return comparedRows(a.parts, operator, b.parts)
+  if (a.parts !== undefined && b.parts !== undefined) return rowComparisonSql(a.parts, operator, b.parts)
   const width = (a.parts ?? b.parts)?.length
   if (width !== undefined) return `(${rowKeys(a, width)} ${operator} ${rowKeys(b, width)})`
   return `${FUNCTIONS[operator]}(${a.literal ?? a.sql}, ${b.literal ?? b.sql})`
 }
 
 /** The first pair that differs decides. */
-function comparedRows(a: readonly Term[], operator: Operator, b: readonly Term[]): string {
-  const first = (sign: Operator): string => compared(a[0] as Term, sign, b[0] as Term)
+function rowComparisonSql(a: readonly Term[], operator: Operator, b: readonly Term[]): string {
+  const first = (sign: Operator): string => comparisonSql(a[0] as Term, sign, b[0] as Term)
   if (a.length === 1) return first(operator)
-  const rest = comparedRows(a.slice(1), operator, b.slice(1))
+  const rest = rowComparisonSql(a.slice(1), operator, b.slice(1))
   if (operator === '=') return `(${first('=')} and ${rest})`
   if (operator === '!=') return `(${first('!=')} or ${rest})`
   return `(${first(operator.startsWith('<') ? '<' : '>')} or ${first('=')} and ${rest})`
@@ -90,7 +90,7 @@ function withSqlNull({ sql, isJson }: Term): string {
   return isJson === true ? `nullif(${sql}, 'null')` : sql
 }
 
-export function calculated(a: Term, operator: ArithmeticOperator, b: Term): string {
+export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
   // Integer division surprises with fields, because the double 5.0 of a record is the 5 of JSON. So it gets a note.
   if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
     return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
@@ -98,7 +98,7 @@ export function calculated(a: Term, operator: ArithmeticOperator, b: Term): stri
 }
 
 /** JSON can be joined with text. With anything else, its author may expect the merge of PostgreSQL's `jsonb`. */
-export function concatenated(a: Term, b: Term): string {
+export function concatSql(a: Term, b: Term): string {
   const hasText = [a, b].some((one) => one.isConcatenation === true || one.isField === true || isPlainText(one))
   if ((a.isJson === true || b.isJson === true) && !hasText)
     throw new RefusedExpression(
@@ -117,14 +117,14 @@ export function asCondition(term: Term): string {
 }
 
 /** `is`: the same as `=`, and true for two nulls. */
-export function same(a: Term, b: Term): string {
+export function nullSafeEqualSql(a: Term, b: Term): string {
   if (/^(?:true|false)$/i.test(b.sql)) return `((${asCondition(a)}) is ${b.sql})`
   const native = `((${a.sql}) is (${b.sql}))`
-  return /^null$/i.test(b.sql) ? native : `coalesce(${compared(a, '=', b)}, ${native})`
+  return /^null$/i.test(b.sql) ? native : `coalesce(${comparisonSql(a, '=', b)}, ${native})`
 }
 
 /** What an index for a join has of a value. */
-export function joinKeyOf({ sql, literal }: Term): string {
+export function joinKeySql({ sql, literal }: Term): string {
   return `${FUNCTIONS.joinKey}(${literal ?? sql})`
 }
 
@@ -136,7 +136,7 @@ export function asText({ sql, text, column }: Term): string {
 type KeyOf = (term: Term, at: number) => string
 
 /** A row, or a query with one. */
-function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeyOf): string {
+function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeySql): string {
   if (parts !== undefined) return `(${parts.map(keyOf).join()})`
   const names = Array.from({ length: width }, (_, at) => `v${at}`)
   const keys = names.map((name, at) => keyOf({ sql: name }, at))
@@ -154,7 +154,7 @@ export function inList(term: Term, list: readonly Term[]): string {
   if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
   if (list.length > MAX_COMPARED && list.every(({ literal }) => literal !== undefined))
     return inQuery(term, `values ${list.map(({ literal }) => `(${literal})`).join()}`)
-  return `(${list.map((one) => compared(term, '=', one)).join(' or ')})`
+  return `(${list.map((one) => comparisonSql(term, '=', one)).join(' or ')})`
 }
 
 export function inQuery(term: Term, query: string): string {
@@ -173,14 +173,14 @@ const MAX_COLUMNS = 5
 function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>
     `${rowKeys(row, width, left)} in ${rowKeys({ sql: `(${query})` }, width, right)}`
-  if (row.parts?.some(({ isCollated }) => isCollated === true) === true) return `(${among(sortKeyOf)})`
+  if (row.parts?.some(({ isCollated }) => isCollated === true) === true) return `(${among(sortKeySql)})`
   if (width > MAX_COLUMNS) throw new Error(`a row before "in" has more than ${MAX_COLUMNS} columns`)
   const keys =
     (crossed: number, side: number): KeyOf =>
     (term, at) =>
-      (crossed >> at) % 2 === 0 ? sortKeyOf(term) : `${FUNCTIONS.crossKey}(${term.literal ?? term.sql}, ${side})`
+      (crossed >> at) % 2 === 0 ? sortKeySql(term) : `${FUNCTIONS.crossKey}(${term.literal ?? term.sql}, ${side})`
   const others = Array.from({ length: 2 ** width - 1 }, (_, at) => among(keys(at + 1, 1), keys(at + 1, 0)))
-  return `(${among(sortKeyOf)} or ${among(joinKeyOf)} and (${others.join(' or ')}))`
+  return `(${among(sortKeySql)} or ${among(joinKeySql)} and (${others.join(' or ')}))`
 }
 
 /** Accepts JSON as defined by RFC 8259, and SQLite's binary form of it. */
@@ -217,13 +217,13 @@ const READS_TIME = /^(?:date|time|datetime|julianday|unixepoch|strftime|timediff
 const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
 
 /** A call that returns one of its arguments, each converted with `result`. Null for any other call. */
-export function chosen({ name, values }: Call, result: (term: Term) => string): string | null {
+export function selectorCallSql({ name, values }: Call, result: (term: Term) => string): string | null {
   if (name === 'coalesce' || name === 'ifnull') return `${name}(${values.map(result).join()})`
   if (name === 'iif' || name === 'if')
     return `iif(${values.map((one, at) => (at % 2 === 0 && at < values.length - 1 ? asCondition(one) : result(one))).join()})`
   const [first, second] = values
   if (name !== 'nullif' || first === undefined || second === undefined || isRandom(first)) return null
-  return `iif(${compared(first, '=', second)}, null, ${result(first)})`
+  return `iif(${comparisonSql(first, '=', second)}, null, ${result(first)})`
 }
 
 function castOperand(term: Term, type: string): string {
@@ -233,7 +233,7 @@ function castOperand(term: Term, type: string): string {
   return /blob/i.test(type) ? term.sql : asNumber(term)
 }
 
-export function called({ name, isDistinct, values, rest, clauses }: Call): string {
+export function callSql({ name, isDistinct, values, rest, clauses }: Call): string {
   const call = (all: readonly string[]): string =>
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
   const [first, second] = values
@@ -242,7 +242,7 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
   if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
   if (name === 'min' || name === 'max')
     return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
-  if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
+  if (name === 'count' && isDistinct) return call([sortKeySql(first)])
   // SQLite takes a type that it does not know for a numeric one.
   if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
   if (name === 'cast') return call([castOperand(first, rest)])
@@ -252,7 +252,7 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
   if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)
   if (READS_TIME.test(name)) return checked(call(plain), FUNCTIONS.invalidTime)
-  if (name === 'mod' && second !== undefined) return calculated(first, '%', second)
+  if (name === 'mod' && second !== undefined) return arithmeticSql(first, '%', second)
   if (WRITES_JSON.test(name))
     return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))
   return call(READS_JSON.test(name) ? [onlyJson(first), ...plain.slice(1)] : plain)

@@ -38,8 +38,8 @@ export class Draws {
     return choices[this.below(choices.length)] as T
   }
 
-  several<T>(least: number, most: number, draw: (at: number) => T): T[] {
-    return Array.from({ length: least + this.below(most - least + 1) }, (_, at) => draw(at))
+  several<T>(min: number, max: number, draw: (at: number) => T): T[] {
+    return Array.from({ length: min + this.below(max - min + 1) }, (_, at) => draw(at))
   }
 
   /** A number that no other name has. */

@@ -18,7 +18,7 @@ class AvroSchema implements ParsedSchema {
     return JSON.stringify(writeType(this.type, { elsewhere: this.elsewhere, sorted: true }))
   }
 
-  former(sorted: boolean): string {
+  legacyText(sorted: boolean): string {
     return JSON.stringify(writeType(this.type, { elsewhere: this.elsewhere, sorted, plainAliases: true }))
   }
 

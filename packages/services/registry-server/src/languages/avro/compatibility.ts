@@ -9,7 +9,7 @@ import {
   type RecordType,
   type UnionType,
 } from '@millrace/schema-model'
-import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
+import { Comparison, mergeProblems, NONE, type Problems } from '../comparison.ts'
 import type { Incompatibility } from '../parsed-schema.ts'
 
 /** For each type of a writer, the other types that a reader may have: the promotions of Avro's specification. */
@@ -37,7 +37,7 @@ function compareTypes(types: Comparison<AvroType>, reader: AvroType, writer: Avr
   if (writer.type === 'union') return compareBranches(types, reader, writer, path)
   if (reader.type === 'union') {
     if (branchFor(types, reader, writer, path) !== undefined) return NONE
-    return [problem('MISSING_UNION_BRANCH', path, `the reader's union has no branch for ${described(writer)}`)]
+    return [problem('MISSING_UNION_BRANCH', path, `the reader's union has no branch for ${describeType(writer)}`)]
   }
   if (isRecord(reader) && isRecord(writer)) return compareRecords(types, reader, writer, path)
   if (reader.type === 'enum' && writer.type === 'enum') return compareEnums(types, reader, writer, path)
@@ -47,7 +47,7 @@ function compareTypes(types: Comparison<AvroType>, reader: AvroType, writer: Avr
   if (reader.type === 'map' && writer.type === 'map')
     return types.problems(reader.values, writer.values, `${path}/values`)
   if (reader.type === writer.type || PROMOTIONS[writer.type]?.includes(reader.type) === true) return NONE
-  return [problem('TYPE_MISMATCH', path, `${described(writer)} can't be read as ${described(reader)}`)]
+  return [problem('TYPE_MISMATCH', path, `${describeType(writer)} can't be read as ${describeType(reader)}`)]
 }
 
 /** The branch of the reader's union that reads this type. */
@@ -57,10 +57,10 @@ export function branchFor(
   writer: AvroType,
   path: string,
 ): AvroType | undefined {
-  types.lookUp(reader.branches.length)
+  types.countLookups(reader.branches.length)
   const reads = (branch: AvroType): boolean => types.problems(branch, writer, path).length === 0
   // Unions of all events of a topic can have hundreds of branches, which are not all compared with each other.
-  const same = reader.branches.find((branch) => described(branch) === described(writer))
+  const same = reader.branches.find((branch) => describeType(branch) === describeType(writer))
   return same !== undefined && reads(same) ? same : reader.branches.find(reads)
 }
 
@@ -69,7 +69,7 @@ function compareBranches(types: Comparison<AvroType>, reader: AvroType, writer: 
   const found = writer.branches.map((branch, index) =>
     types.problems(reader, branch, reader.type === 'union' ? `${path}/${index}` : path),
   )
-  return joined(...found)
+  return mergeProblems(...found)
 }
 
 function isRecord(type: AvroType): type is RecordType {
@@ -77,7 +77,7 @@ function isRecord(type: AvroType): type is RecordType {
 }
 
 function compareRecords(types: Comparison<AvroType>, reader: RecordType, writer: RecordType, path: string): Problems {
-  const sources = sourcesOf(reader, writer)
+  const sources = matchWriterFields(reader, writer)
   types.step(reader.fields.length + writer.fields.length)
   const found = reader.fields.map((field, index) => {
     const at = `${path}/fields/${index}`
@@ -85,11 +85,11 @@ function compareRecords(types: Comparison<AvroType>, reader: RecordType, writer:
     if (source !== undefined) return types.problems(field.type, source.type, `${at}/type`)
     return hasValidDefault(field, () => types.step()) ? NONE : missingField(field, reader, at)
   })
-  return joined(compareNames(reader, writer, path), ...found)
+  return mergeProblems(compareNames(reader, writer, path), ...found)
 }
 
 /** For each field of the reader the writer's field that it is read from. */
-export function sourcesOf(reader: RecordType, writer: RecordType): readonly (Field | undefined)[] {
+export function matchWriterFields(reader: RecordType, writer: RecordType): readonly (Field | undefined)[] {
   const written = new Map(writer.fields.map((field) => [field.name, field]))
   return reader.fields.map(({ name, aliases }) =>
     [name, ...aliases].map((one) => written.get(one)).find((one) => one !== undefined),
@@ -103,7 +103,7 @@ function missingField(field: Field, record: RecordType, path: string): Problems 
 }
 
 function compareEnums(types: Comparison<AvroType>, reader: EnumType, writer: EnumType, path: string): Problems {
-  types.lookUp(reader.symbols.length + writer.symbols.length)
+  types.countLookups(reader.symbols.length + writer.symbols.length)
   const known = new Set(reader.symbols)
   const unknown = writer.symbols.filter((symbol) => !known.has(symbol))
   const names = compareNames(reader, writer, path)
@@ -130,7 +130,7 @@ function compareNames(
   return [problem('NAME_MISMATCH', `${path}/name`, what)]
 }
 
-function described(type: AvroType): string {
+function describeType(type: AvroType): string {
   return isNamed(type) ? `${type.type} ${fullName(type)}` : type.type
 }
 

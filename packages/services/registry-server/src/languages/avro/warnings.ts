@@ -1,33 +1,34 @@
-import { type AvroType, integerOf } from '@millrace/schema-model'
-import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
-import { branchFor, problem, resolution, sourcesOf } from './compatibility.ts'
+import { type AvroType, unwrapNumber } from '@millrace/schema-model'
+import { Comparison, mergeProblems, NONE, type Problems } from '../comparison.ts'
+import { branchFor, problem, resolution, matchWriterFields } from './compatibility.ts'
 
 /** Where the reader interprets the same bytes as a different value than the writer. Confluent's registry does not compare logical types. */
 export function avroWarnings(reader: AvroType, writer: AvroType): Problems {
   const types = resolution()
   const pairs: Comparison<AvroType> = new Comparison((reader, writer, path) => {
-    if (writer.type === 'union') return joined(...writer.branches.map((branch) => pairs.problems(reader, branch, path)))
+    if (writer.type === 'union')
+      return mergeProblems(...writer.branches.map((branch) => pairs.problems(reader, branch, path)))
     if (reader.type === 'union') {
       const branch = branchFor(types, reader, writer, path)
       return branch === undefined ? NONE : pairs.problems(branch, writer, path)
     }
     if ('fields' in reader && 'fields' in writer) {
-      const sources = sourcesOf(reader, writer)
+      const sources = matchWriterFields(reader, writer)
       const found = reader.fields.map(({ name, type }, at) =>
         pairs.problems(type, sources[at]?.type ?? type, `${path}/${name}`),
       )
-      return joined(...found)
+      return mergeProblems(...found)
     }
     if (reader.type === 'array' && writer.type === 'array') return pairs.problems(reader.items, writer.items, path)
     if (reader.type === 'map' && writer.type === 'map') return pairs.problems(reader.values, writer.values, path)
-    return compareMeanings(reader.extras, writer.extras, path)
+    return compareLogicalTypes(reader.extras, writer.extras, path)
   })
   return pairs.problems(reader, writer, '')
 }
 
 type Extras = Readonly<Record<string, unknown>>
 
-function compareMeanings(reader: Extras, writer: Extras, path: string): Problems {
+function compareLogicalTypes(reader: Extras, writer: Extras, path: string): Problems {
   const [now, before] = [reader['logicalType'], writer['logicalType']]
   if (now === 'decimal' && before === 'decimal') return compareDecimals(reader, writer, path)
   // A number stays the same if it gets or loses a unit, but the bytes of a decimal mean nothing else.
@@ -39,7 +40,7 @@ function compareMeanings(reader: Extras, writer: Extras, path: string): Problems
 }
 
 function compareDecimals(reader: Extras, writer: Extras, path: string): Problems {
-  const numberOf = (value: unknown): number => Number(integerOf(value ?? 0))
+  const numberOf = (value: unknown): number => Number(unwrapNumber(value ?? 0))
   const both = (name: string): readonly [number, number] => [numberOf(reader[name]), numberOf(writer[name])]
   const [scale, oldScale] = both('scale')
   if (!Object.is(scale, oldScale)) {

@@ -1,41 +1,52 @@
-import { joined, NONE, type Problems } from '../comparison.ts'
-import { compare, type Parts, problem } from './compare.ts'
+import { mergeProblems, NONE, type Problems } from '../comparison.ts'
+import { compare, type PartComparison, problem } from './compare.ts'
 import { compareLimits } from './limits.ts'
-import { type Arrays, type Part, resolved } from './parts.ts'
+import { type ArrayPart, type Part, dereference } from './parts.ts'
 
-export function compareArrays(parts: Parts, reader: Arrays, writer: Arrays, path: string): Problems {
+export function compareArrays(
+  comparison: PartComparison,
+  reader: ArrayPart,
+  writer: ArrayPart,
+  path: string,
+): Problems {
   const found = [compareLimits(reader.limits, writer.limits, path)]
   if (reader.unique && !writer.unique)
     found.push([
       problem('UNIQUE_ITEMS_ADDED', `${path}/uniqueItems`, 'the reader rejects arrays with duplicate elements'),
     ])
   const count = Math.max(reader.first.length, writer.first.length)
-  parts.step(count)
-  for (let at = 0; at < count; at++) found.push(compareElement(parts, reader, writer, at, `${path}/items/${at}`))
-  found.push(compareOthers(parts, reader, writer, path))
-  return joined(...found)
+  comparison.step(count)
+  for (let at = 0; at < count; at++) found.push(compareElement(comparison, reader, writer, at, `${path}/items/${at}`))
+  found.push(compareAdditional(comparison, reader, writer, path))
+  return mergeProblems(...found)
 }
 
 /** An element that only one schema describes is compared with the other schema's rule for additional elements. */
-function compareElement(parts: Parts, reader: Arrays, writer: Arrays, at: number, path: string): Problems {
+function compareElement(
+  comparison: PartComparison,
+  reader: ArrayPart,
+  writer: ArrayPart,
+  at: number,
+  path: string,
+): Problems {
   const now = reader.first[at]
   const before = writer.first[at]
-  if (now !== undefined && before !== undefined) return compare(parts, now, before, path)
+  if (now !== undefined && before !== undefined) return compare(comparison, now, before, path)
   const isAdded = now !== undefined
-  const found = compare(parts, now ?? reader.others, before ?? writer.others, path)
+  const found = compare(comparison, now ?? reader.others, before ?? writer.others, path)
   if (found.length === 0) return NONE
-  const model = modelOf(isAdded ? writer.others : reader.others)
+  const model = contentModel(isAdded ? writer.others : reader.others)
   const what = isAdded
     ? 'the reader describes an element that may be anything else for the writer'
     : "the reader's schema for additional elements does not allow this one of the writer"
-  return joined(model.endsWith('PARTIALLY_OPEN') ? found : NONE, [
+  return mergeProblems(model.endsWith('PARTIALLY_OPEN') ? found : NONE, [
     problem(`ITEM_${isAdded ? 'ADDED' : 'REMOVED'}_${preposition(isAdded, model)}${model}_CONTENT_MODEL`, path, what),
   ])
 }
 
 /** `OPEN`: anything may follow; `CLOSED`: nothing; `PARTIALLY_OPEN`: what matches a schema. */
-export function modelOf(others: Part): string {
-  const { kind } = resolved(others)
+export function contentModel(others: Part): string {
+  const { kind } = dereference(others)
   return kind === 'anything' ? 'OPEN' : kind === 'nothing' ? 'CLOSED' : 'PARTIALLY_OPEN'
 }
 
@@ -44,10 +55,11 @@ export function preposition(isAdded: boolean, model: string): string {
   return isAdded ? 'TO_' : 'FROM_'
 }
 
-function compareOthers(parts: Parts, reader: Arrays, writer: Arrays, path: string): Problems {
+function compareAdditional(comparison: PartComparison, reader: ArrayPart, writer: ArrayPart, path: string): Problems {
   const at = `${path}/${reader.keyword}`
-  const [now, before] = [modelOf(reader.others), modelOf(writer.others)]
-  if (now === 'PARTIALLY_OPEN' && before === 'PARTIALLY_OPEN') return compare(parts, reader.others, writer.others, at)
+  const [now, before] = [contentModel(reader.others), contentModel(writer.others)]
+  if (now === 'PARTIALLY_OPEN' && before === 'PARTIALLY_OPEN')
+    return compare(comparison, reader.others, writer.others, at)
   if (now === 'OPEN' || before === 'CLOSED') return NONE
   const what = 'the reader does not allow all additional elements that the writer allows'
   if (reader.keyword === 'items') return [problem('SCHEMA_ADDED', at, what)]

@@ -1,16 +1,16 @@
-import { integerOf, sortedJson } from '@millrace/schema-model'
+import { unwrapNumber, sortedJson } from '@millrace/schema-model'
 import { InvalidSchema } from '../parsed-schema.ts'
-import { absolute, type Documents, idOf, type Place } from './documents.ts'
+import { absolute, type Documents, idOf, type SchemaLocation } from './documents.ts'
 import {
   ANYTHING,
-  type Arrays,
+  type ArrayPart,
   type Limits,
   NOTHING,
-  type Numbers,
-  type Objects,
+  type NumberPart,
+  type ObjectPart,
   type Part,
-  resolved,
-  type Text,
+  dereference,
+  type StringPart,
 } from './parts.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -47,7 +47,7 @@ const UNCOMPARED = {
 } as const
 
 /** Who interprets a schema. Confluent's registry ignores some constraints, and infers a missing `type`. Some validators apply all keywords, others only those of the schema's draft. */
-export type Reading = 'registry' | 'validator' | 'validator of its draft'
+export type Interpretation = 'registry' | 'validator' | 'validator of its draft'
 
 /**
  * Turns JSON into parts. It rejects only what it can't understand. Unknown keywords are ignored, and so are limits and patterns whose value has the wrong type,
@@ -59,14 +59,14 @@ export class PartBuilder {
   private readonly isByDraft: boolean
   private readonly built = new Map<object, Part>()
 
-  constructor(documents: Documents, reading: Reading) {
+  constructor(documents: Documents, reading: Interpretation) {
     this.documents = documents
     this.isExact = reading !== 'registry'
     this.isByDraft = reading === 'validator of its draft'
   }
 
-  part(place: Place): Part {
-    const { schema } = place
+  part(location: SchemaLocation): Part {
+    const { schema } = location
     if (schema === true) return ANYTHING
     if (schema === false) return NOTHING
     if (typeof schema !== 'object' || schema === null || Array.isArray(schema))
@@ -75,48 +75,48 @@ export class PartBuilder {
       )
     let part = this.built.get(schema)
     if (part === undefined) {
-      part = this.read(this.isByDraft ? inDraftOf(place.document.root, schema) : (schema as Json), place)
+      part = this.read(this.isByDraft ? restrictToDraft(location.document.root, schema) : (schema as Json), location)
       this.built.set(schema, part)
     }
     return part
   }
 
-  private read(schema: Json, place: Place): Part {
-    const inside = { ...place, base: absolute(idOf(schema) ?? '', place.base) }
+  private read(schema: Json, location: SchemaLocation): Part {
+    const inside = { ...location, base: absolute(idOf(schema) ?? '', location.base) }
     const parts = [
       ...this.references(schema, inside),
-      ...this.typed(schema, inside),
+      ...this.readTypes(schema, inside),
       ...this.enumerations(schema),
-      ...this.combined(schema, inside),
+      ...this.readCombinations(schema, inside),
       ...this.conditions(schema, inside),
     ]
     return parts.length > 1 ? { kind: 'allOf', parts } : (parts[0] ?? ANYTHING)
   }
 
-  private references(schema: Json, place: Place): readonly Part[] {
+  private references(schema: Json, location: SchemaLocation): readonly Part[] {
     const reference = schema['$ref'] ?? schema['$dynamicRef'] ?? (this.isExact && schema['$recursiveRef'])
     if (typeof reference !== 'string') return []
-    const found = this.documents.find(reference, place)
+    const found = this.documents.find(reference, location)
     if (found !== null) return [{ kind: 'reference', target: () => this.part(found) }]
-    return [this.isExact ? condition('$ref', absolute(reference, place.base)) : { kind: 'elsewhere' }]
+    return [this.isExact ? condition('$ref', absolute(reference, location.base)) : { kind: 'elsewhere' }]
   }
 
-  private typed(schema: Json, place: Place): readonly Part[] {
+  private readTypes(schema: Json, location: SchemaLocation): readonly Part[] {
     const { type } = schema
     if (type === undefined) {
       const signs = Object.entries(SIGNS).filter(([, keywords]) => keywords.some((keyword) => keyword in schema))
       const isSealed = UNEVALUATED.some((keyword) => keyword in schema)
       if (!this.isExact || (signs.length === 0 && !isSealed))
-        return signs.map(([type]) => this.ofType(type, schema, place))
-      return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, place)) }]
+        return signs.map(([type]) => this.ofType(type, schema, location))
+      return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, location)) }]
     }
     // A keyword of OpenAPI, which ajv supports.
     const types = this.isExact && schema['nullable'] === true ? [type, 'null'].flat() : type
-    if (!Array.isArray(types)) return [this.ofType(types, schema, place)]
-    return [{ kind: 'anyOf', parts: Array.from(new Set(types), (one) => this.ofType(one, schema, place)) }]
+    if (!Array.isArray(types)) return [this.ofType(types, schema, location)]
+    return [{ kind: 'anyOf', parts: Array.from(new Set(types), (one) => this.ofType(one, schema, location)) }]
   }
 
-  private ofType(type: unknown, schema: Json, place: Place): Part {
+  private ofType(type: unknown, schema: Json, location: SchemaLocation): Part {
     switch (type) {
       case 'string':
         return text(schema)
@@ -127,9 +127,9 @@ export class PartBuilder {
       case 'null':
         return { kind: type }
       case 'object':
-        return this.objects(schema, place)
+        return this.objects(schema, location)
       case 'array':
-        return this.arrays(schema, place)
+        return this.arrays(schema, location)
       case 'any':
         return ANYTHING
       default:
@@ -148,21 +148,21 @@ export class PartBuilder {
     return parts
   }
 
-  private combined(schema: Json, place: Place): readonly Part[] {
+  private readCombinations(schema: Json, location: SchemaLocation): readonly Part[] {
     const parts: Part[] = COMBINATIONS.filter((kind) => kind in schema).map((kind) => ({
       kind,
-      parts: list(schema, kind).map((one) => this.part({ ...place, schema: one })),
+      parts: list(schema, kind).map((one) => this.part({ ...location, schema: one })),
     }))
-    if ('not' in schema) parts.push({ kind: 'not', part: this.part({ ...place, schema: schema['not'] }) })
+    if ('not' in schema) parts.push({ kind: 'not', part: this.part({ ...location, schema: schema['not'] }) })
     return parts
   }
 
-  private conditions(schema: Json, place: Place): readonly Part[] {
+  private conditions(schema: Json, location: SchemaLocation): readonly Part[] {
     if (!this.isExact) return 'if' in schema ? [condition('if', null)] : []
     const uncompared = Object.entries(UNCOMPARED)
       .filter(([keyword]) => keyword in schema)
       .map(([keyword, { schemas, values }]) => {
-        const parts = schemas.map((one) => this.optional(schema[one], place))
+        const parts = schemas.map((one) => this.optional(schema[one], location))
         return condition(
           keyword,
           values.map((one) => schema[one] ?? null),
@@ -172,48 +172,48 @@ export class PartBuilder {
     // What these require depends on all other keywords, and on the schemas that those refer to.
     const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
     const beside = (): readonly Part[] => [
-      ...this.references(schema, place),
-      ...this.combined(schema, place).flatMap(within),
-      ...this.named(schema, 'dependentSchemas', place).values(),
+      ...this.references(schema, location),
+      ...this.readCombinations(schema, location).flatMap(within),
+      ...this.named(schema, 'dependentSchemas', location).values(),
     ]
     return [...uncompared, ...open.map((keyword) => condition(keyword, schema, beside()))]
   }
 
-  private objects(schema: Json, place: Place): Objects {
+  private objects(schema: Json, location: SchemaLocation): ObjectPart {
     const declared = object(schema, 'properties')
-    const required = textsOf(schema['required'] ?? [], 'required')
+    const required = readStrings(schema['required'] ?? [], 'required')
     const hasDefault = (name: string): boolean => {
       const property = declared[name]
       return typeof property === 'object' && property !== null && 'default' in property
     }
     return {
       kind: 'objects',
-      limits: limitsOf(schema, OF_OBJECTS),
-      properties: this.named(schema, 'properties', place),
+      limits: readLimits(schema, OF_OBJECTS),
+      properties: this.named(schema, 'properties', location),
       required: new Set(required),
       defaulted: new Set(this.isExact ? [] : required.filter(hasDefault)),
       requiresUndescribed: this.isExact,
-      patterns: this.named(schema, 'patternProperties', place),
-      others: this.optional(schema['additionalProperties'] ?? unevaluated(schema, 'unevaluatedProperties'), place),
-      ...this.dependencies(schema, place),
+      patterns: this.named(schema, 'patternProperties', location),
+      others: this.optional(schema['additionalProperties'] ?? unevaluated(schema, 'unevaluatedProperties'), location),
+      ...this.dependencies(schema, location),
     }
   }
 
   /** Since draft 2019-09 there are two keywords for what was `dependencies`. */
-  private dependencies(schema: Json, place: Place): Pick<Objects, 'needs' | 'dependents'> {
+  private dependencies(schema: Json, location: SchemaLocation): Pick<ObjectPart, 'needs' | 'dependents'> {
     const needs = new Map<string, ReadonlySet<string>>()
-    const dependents = new Map(this.named(schema, 'dependentSchemas', place))
+    const dependents = new Map(this.named(schema, 'dependentSchemas', location))
     for (const [name, one] of Object.entries({
       ...object(schema, 'dependentRequired'),
       ...object(schema, 'dependencies'),
     }))
-      if (Array.isArray(one)) needs.set(name, new Set(textsOf(one, name)))
-      else dependents.set(name, this.part({ ...place, schema: one }))
+      if (Array.isArray(one)) needs.set(name, new Set(readStrings(one, name)))
+      else dependents.set(name, this.part({ ...location, schema: one }))
     return { needs, dependents }
   }
 
   /** Draft 2020-12 calls the first elements `prefixItems` and the others `items`, which were `items` and `additionalItems`. */
-  private arrays(schema: Json, place: Place): Arrays {
+  private arrays(schema: Json, location: SchemaLocation): ArrayPart {
     const { items, prefixItems } = schema
     // Validators ignore it without a list of items.
     const additional = this.isExact && !Array.isArray(items) ? undefined : schema['additionalItems']
@@ -222,21 +222,21 @@ export class PartBuilder {
     const isOld = Array.isArray(items) || items === undefined
     return {
       kind: 'arrays',
-      limits: limitsOf(schema, OF_ARRAYS),
+      limits: readLimits(schema, OF_ARRAYS),
       unique: schema['uniqueItems'] === true,
-      first: first.map((one) => this.part({ ...place, schema: one })),
-      others: this.optional(isOld ? additionalItems : items, place),
+      first: first.map((one) => this.part({ ...location, schema: one })),
+      others: this.optional(isOld ? additionalItems : items, location),
       keyword: isOld || Array.isArray(prefixItems) || typeof items === 'boolean' ? 'additionalItems' : 'items',
     }
   }
 
-  private optional(schema: unknown, place: Place): Part {
-    return schema === undefined ? ANYTHING : this.part({ ...place, schema })
+  private optional(schema: unknown, location: SchemaLocation): Part {
+    return schema === undefined ? ANYTHING : this.part({ ...location, schema })
   }
 
-  private named(schema: Json, keyword: string, place: Place): ReadonlyMap<string, Part> {
+  private named(schema: Json, keyword: string, location: SchemaLocation): ReadonlyMap<string, Part> {
     const entries = Object.entries(object(schema, keyword))
-    return new Map(entries.map(([name, one]) => [name, this.part({ ...place, schema: one })]))
+    return new Map(entries.map(([name, one]) => [name, this.part({ ...location, schema: one })]))
   }
 }
 
@@ -266,7 +266,7 @@ export function checkReferences(root: Part): void {
 }
 
 function within(part: Part): readonly Part[] {
-  if (part.kind === 'reference') return [resolved(part)]
+  if (part.kind === 'reference') return [dereference(part)]
   if (part.kind === 'not') return [part.part]
   if (part.kind === 'arrays') return [...part.first, part.others]
   if (part.kind === 'objects')
@@ -274,13 +274,13 @@ function within(part: Part): readonly Part[] {
   return 'parts' in part ? part.parts : []
 }
 
-function text(schema: Json): Text {
+function text(schema: Json): StringPart {
   const { pattern } = schema
-  return { kind: 'text', limits: limitsOf(schema, OF_TEXT), pattern: typeof pattern === 'string' ? pattern : null }
+  return { kind: 'text', limits: readLimits(schema, OF_TEXT), pattern: typeof pattern === 'string' ? pattern : null }
 }
 
 /** In draft 4 `exclusiveMinimum: true` made `minimum` exclusive. */
-function numbers(schema: Json, whole: boolean): Omit<Numbers, 'hasIntegers'> {
+function numbers(schema: Json, whole: boolean): Omit<NumberPart, 'hasIntegers'> {
   const { minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf } = schema
   const limits = {
     ...schema,
@@ -290,13 +290,13 @@ function numbers(schema: Json, whole: boolean): Omit<Numbers, 'hasIntegers'> {
   return {
     kind: 'numbers',
     whole,
-    limits: limitsOf(limits, OF_NUMBERS),
+    limits: readLimits(limits, OF_NUMBERS),
     multipleOf: typeof multipleOf === 'number' ? multipleOf : null,
   }
 }
 
-function limitsOf(schema: Json, keywords: readonly string[]): Limits {
-  const values = keywords.map((keyword) => [keyword, integerOf(schema[keyword])] as const)
+function readLimits(schema: Json, keywords: readonly string[]): Limits {
+  const values = keywords.map((keyword) => [keyword, unwrapNumber(schema[keyword])] as const)
   return Object.fromEntries(values.filter(isLimit))
 }
 
@@ -317,7 +317,7 @@ function object(schema: Json, keyword: string): Json {
   return value as Json
 }
 
-function textsOf(value: unknown, keyword: string): readonly string[] {
+function readStrings(value: unknown, keyword: string): readonly string[] {
   // Drafts before 4 had a flag at the property itself.
   if (typeof value === 'boolean') return []
   if (!Array.isArray(value) || !value.every((one) => typeof one === 'string'))
@@ -338,7 +338,7 @@ const SINCE_2019 = [
 ]
 
 /** A schema of this document without the keywords of later drafts. A document that names no draft is of draft 7. */
-function inDraftOf(document: unknown, schema: object): Readonly<Record<string, unknown>> {
+function restrictToDraft(document: unknown, schema: object): Readonly<Record<string, unknown>> {
   const { $schema } = document as { readonly $schema?: unknown }
   const draft = typeof $schema === 'string' ? $schema : ''
   const later = draft.includes('2020-12') ? [] : draft.includes('2019-09') ? SINCE_2020 : SINCE_2019

@@ -1,45 +1,47 @@
-import { joined, NONE, type Problems } from '../comparison.ts'
-import { compare, type Parts, problem } from './compare.ts'
+import { mergeProblems, NONE, type Problems } from '../comparison.ts'
+import { compare, type PartComparison, problem } from './compare.ts'
 import { areDisjoint } from './overlap.ts'
-import { type Combination, isCombination, NAMES, type Part, resolved } from './parts.ts'
+import { type Combination, isCombination, NAMES, type Part, dereference } from './parts.ts'
 
 const CHANGED = 'COMBINED_TYPE_SUBSCHEMAS_CHANGED'
 
 /** Compares two parts of which at least one is an `allOf`, `anyOf` or `oneOf`. */
-export function compareCombined(parts: Parts, reader: Part, writer: Part, path: string): Problems {
-  if (!isCombination(reader)) return compareWriterParts(parts, reader, writer as Combination, path)
-  if (reader.kind === 'allOf') return compareAll(parts, reader, writer, path)
+export function compareCombined(comparison: PartComparison, reader: Part, writer: Part, path: string): Problems {
+  if (!isCombination(reader)) return compareWriterParts(comparison, reader, writer as Combination, path)
+  if (reader.kind === 'allOf') return compareAll(comparison, reader, writer, path)
   if (!isCombination(writer)) {
     const what = `none of the reader's schemas allows ${NAMES[writer.kind]} of the writer`
-    return compareBranches(parts, reader, { branches: [writer] }, path) ?? [problem('TYPE_CHANGED', path, what)]
+    return compareBranches(comparison, reader, { branches: [writer] }, path) ?? [problem('TYPE_CHANGED', path, what)]
   }
   const found =
-    writer.kind === 'allOf' ? compareWithAll(parts, reader, writer, path) : compareSums(parts, reader, writer, path)
+    writer.kind === 'allOf'
+      ? compareWithAll(comparison, reader, writer, path)
+      : compareSums(comparison, reader, writer, path)
   if (found !== null) return found
   if (!isWider(reader, writer)) return [otherKind(reader, writer, path)]
   const what = 'the reader has no schema for some values that the writer allows'
   return [problem(countOf(reader) < countOf(writer) ? 'SUM_TYPE_NARROWED' : CHANGED, path, what)]
 }
 
-function compareWriterParts(parts: Parts, reader: Part, writer: Combination, path: string): Problems {
-  const found = writer.parts.map((part) => compare(parts, reader, part, path))
-  if (writer.kind !== 'allOf') return joined(...found)
+function compareWriterParts(comparison: PartComparison, reader: Part, writer: Combination, path: string): Problems {
+  const found = writer.parts.map((part) => compare(comparison, reader, part, path))
+  if (writer.kind !== 'allOf') return mergeProblems(...found)
   if (found.some((problems) => problems.length === 0)) return NONE
   // The problems with a part of the same kind show what has changed.
-  return found[writer.parts.findIndex((part) => resolved(part).kind === reader.kind)] ?? joined(...found)
+  return found[writer.parts.findIndex((part) => dereference(part).kind === reader.kind)] ?? mergeProblems(...found)
 }
 
 /** Each schema of the reader's `allOf` must allow all that the writer does. */
-function compareAll(parts: Parts, reader: Combination, writer: Part, path: string): Problems {
+function compareAll(comparison: PartComparison, reader: Combination, writer: Part, path: string): Problems {
   const written = writer.kind === 'allOf' ? writer.parts : []
   const found = reader.parts.map((part, at) => {
     // Most versions have their schemas in the same order.
     const same = written[at]
-    return same !== undefined && compare(parts, part, same, path).length === 0
+    return same !== undefined && compare(comparison, part, same, path).length === 0
       ? NONE
-      : compare(parts, part, writer, path)
+      : compare(comparison, part, writer, path)
   })
-  const problems = joined(...found)
+  const problems = mergeProblems(...found)
   if (problems.length === 0 || !isCombination(writer)) return problems
   if (problems.every(({ type }) => type === 'CONDITION_CHANGED')) return problems
   if (!isWider(reader, writer)) return [otherKind(reader, writer, path)]
@@ -48,20 +50,31 @@ function compareAll(parts: Parts, reader: Combination, writer: Part, path: strin
 }
 
 /** The values of an `allOf` are those of each of its schemas, so the reader needs to allow only those of the whole, or of one. */
-function compareWithAll(parts: Parts, reader: Combination, writer: Combination, path: string): Problems | null {
-  let found = compareBranches(parts, reader, { branches: [writer] }, path)
-  for (const part of writer.parts.map(resolved)) {
+function compareWithAll(
+  comparison: PartComparison,
+  reader: Combination,
+  writer: Combination,
+  path: string,
+): Problems | null {
+  let found = compareBranches(comparison, reader, { branches: [writer] }, path)
+  for (const part of writer.parts.map(dereference)) {
     if (found?.length === 0) break
-    if (isSum(part)) found = compareBranches(parts, reader, { ...valuesOf(part), within: writer }, path) ?? found
+    if (isSum(part))
+      found = compareBranches(comparison, reader, { ...allowedValues(part), within: writer }, path) ?? found
   }
   return found
 }
 
-function compareSums(parts: Parts, reader: Combination, writer: Combination, path: string): Problems | null {
-  const found = isWider(reader, writer) ? compareBranches(parts, reader, valuesOf(writer), path) : null
+function compareSums(
+  comparison: PartComparison,
+  reader: Combination,
+  writer: Combination,
+  path: string,
+): Problems | null {
+  const found = isWider(reader, writer) ? compareBranches(comparison, reader, allowedValues(writer), path) : null
   // The writer's schema may have become one of the reader's. Unions of hundreds of events are not tried branch by branch for that.
-  if (found?.length === 0 || !reader.parts.map(resolved).some(isSum)) return found
-  return compareBranches(parts, reader, { branches: [writer] }, path) ?? found
+  if (found?.length === 0 || !reader.parts.map(dereference).some(isSum)) return found
+  return compareBranches(comparison, reader, { branches: [writer] }, path) ?? found
 }
 
 /** What a writer allows: values of any of these schemas. */
@@ -73,15 +86,20 @@ interface Values {
   readonly within?: Part
 }
 
-function valuesOf({ kind, parts }: Combination): Values {
+function allowedValues({ kind, parts }: Combination): Values {
   return { branches: parts, isExclusive: kind === 'oneOf' }
 }
 
 /** Compares with the reader's `anyOf` or `oneOf`. Null if it has no schema for some values. */
-function compareBranches(parts: Parts, reader: Combination, values: Values, path: string): Problems | null {
+function compareBranches(
+  comparison: PartComparison,
+  reader: Combination,
+  values: Values,
+  path: string,
+): Problems | null {
   const { parts: read } = reader
   const { branches, isExclusive = false, within } = values
-  const allows = (one: Part, other: Part): boolean => compare(parts, one, other, path).length === 0
+  const allows = (one: Part, other: Part): boolean => compare(comparison, one, other, path).length === 0
   /** For each branch the number of the reader's schema that allows it. */
   const readers: number[] = []
   for (const branch of branches) {
@@ -96,8 +114,8 @@ function compareBranches(parts: Parts, reader: Combination, values: Values, path
     const own = branches[readers.indexOf(at)]
     // It allows no more than before, when the values of the other branches did not match it.
     if (isExclusive && own !== undefined && allows(own, one)) return false
-    if (within !== undefined && areDisjoint(parts, within, one)) return false
-    return branches.some((branch, index) => readers[index] !== at && !areDisjoint(parts, branch, one))
+    if (within !== undefined && areDisjoint(comparison, within, one)) return false
+    return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, one))
   })
   if (overlapping < 0) return NONE
   const what =
@@ -120,5 +138,5 @@ function otherKind(reader: Combination, writer: Combination, path: string): Prob
 }
 
 function countOf({ parts }: Combination): number {
-  return new Set(parts.map(resolved)).size
+  return new Set(parts.map(dereference)).size
 }

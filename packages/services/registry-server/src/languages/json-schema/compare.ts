@@ -1,12 +1,12 @@
 import type { Comparison, Problems } from '../comparison.ts'
 import type { Incompatibility } from '../parsed-schema.ts'
-import { type Part, resolved } from './parts.ts'
+import { type Part, dereference } from './parts.ts'
 
-export type Parts = Comparison<Part>
+export type PartComparison = Comparison<Part>
 
 /** Why values that match `writer` may not match `reader`. */
-export function compare(parts: Parts, reader: Part, writer: Part, path: string): Problems {
-  return parts.problems(resolved(reader), resolved(writer), path)
+export function compare(comparison: PartComparison, reader: Part, writer: Part, path: string): Problems {
+  return comparison.problems(dereference(reader), dereference(writer), path)
 }
 
 export function problem(type: string, path: string, description: string): Incompatibility {

@@ -1,7 +1,7 @@
 import { Comparison, NONE, type Problems } from '../comparison.ts'
 import { compareArrays } from './arrays.ts'
 import { compareCombined } from './combinations.ts'
-import { compare, type Parts, problem } from './compare.ts'
+import { compare, type PartComparison, problem } from './compare.ts'
 import { compareNumbers, compareText } from './limits.ts'
 import { compareObjects } from './objects.ts'
 import { type Condition, type Enumeration, isCombination, type Limits, NAMES, type Part } from './parts.ts'
@@ -11,28 +11,31 @@ import { type Condition, type Enumeration, isCombination, type Limits, NAMES, ty
  * additional property unless its schema forbids it, so a new property may already be in use for something else.
  */
 export function jsonProblems(reader: Part, writer: Part): Problems {
-  const parts: Parts = new Comparison((reader, writer, path) => compareParts(parts, reader, writer, path))
-  return compare(parts, reader, writer, '#')
+  const comparison: PartComparison = new Comparison((reader, writer, path) =>
+    compareParts(comparison, reader, writer, path),
+  )
+  return compare(comparison, reader, writer, '#')
 }
 
-function compareParts(parts: Parts, reader: Part, writer: Part, path: string): Problems {
+function compareParts(comparison: PartComparison, reader: Part, writer: Part, path: string): Problems {
   if (reader.kind === 'anything' || reader.kind === 'elsewhere') return NONE
   if (writer.kind === 'nothing' || writer.kind === 'elsewhere') return NONE
-  if (writer.kind === 'enumeration' && allFit(parts, writer, reader)) return NONE
-  if (isCombination(reader) || isCombination(writer)) return compareCombined(parts, reader, writer, path)
-  if (reader.kind === 'condition') return compareCondition(parts, reader, writer, path)
-  return comparePlain(parts, reader, writer, path)
+  if (writer.kind === 'enumeration' && allFit(comparison, writer, reader)) return NONE
+  if (isCombination(reader) || isCombination(writer)) return compareCombined(comparison, reader, writer, path)
+  if (reader.kind === 'condition') return compareCondition(comparison, reader, writer, path)
+  return comparePlain(comparison, reader, writer, path)
 }
 
-function comparePlain(parts: Parts, reader: Part, writer: Part, path: string): Problems {
+function comparePlain(comparison: PartComparison, reader: Part, writer: Part, path: string): Problems {
   if (reader.kind === 'text' && writer.kind === 'text') return compareText(reader, writer, path)
   if (reader.kind === 'numbers' && writer.kind === 'numbers') return compareNumbers(reader, writer, path)
-  if (reader.kind === 'objects' && writer.kind === 'objects') return compareObjects(parts, reader, writer, path)
-  if (reader.kind === 'arrays' && writer.kind === 'arrays') return compareArrays(parts, reader, writer, path)
-  if (reader.kind === 'enumeration' && writer.kind === 'enumeration') return compareValues(parts, reader, writer, path)
+  if (reader.kind === 'objects' && writer.kind === 'objects') return compareObjects(comparison, reader, writer, path)
+  if (reader.kind === 'arrays' && writer.kind === 'arrays') return compareArrays(comparison, reader, writer, path)
+  if (reader.kind === 'enumeration' && writer.kind === 'enumeration')
+    return compareValues(comparison, reader, writer, path)
   if (reader.kind === 'not' && writer.kind === 'not') {
     // What the reader rejects must have been rejected by the writer, too.
-    if (compare(parts, writer.part, reader.part, `${path}/not`).length === 0) return NONE
+    if (compare(comparison, writer.part, reader.part, `${path}/not`).length === 0) return NONE
     return [problem('NOT_TYPE_EXTENDED', `${path}/not`, 'the reader rejects values that the writer allows')]
   }
   if (reader.kind === writer.kind) return NONE
@@ -41,10 +44,15 @@ function comparePlain(parts: Parts, reader: Part, writer: Part, path: string): P
   ]
 }
 
-function compareCondition(parts: Parts, { keyword, text, schemas }: Condition, writer: Part, path: string): Problems {
+function compareCondition(
+  comparison: PartComparison,
+  { keyword, text, schemas }: Condition,
+  writer: Part,
+  path: string,
+): Problems {
   const at = `${path}/${keyword}`
   const isSame = (one: Part, other: Part | undefined): boolean =>
-    other !== undefined && compare(parts, one, other, at).length + compare(parts, other, one, at).length === 0
+    other !== undefined && compare(comparison, one, other, at).length + compare(comparison, other, one, at).length === 0
   const hasKeyword = writer.kind === 'condition' && writer.keyword === keyword && writer.text === text
   if (hasKeyword && schemas.every((one, index) => isSame(one, writer.schemas[index]))) return NONE
   return [
@@ -57,14 +65,14 @@ function compareCondition(parts: Parts, { keyword, text, schemas }: Condition, w
 }
 
 /** Without a copy of the values, because a long list may be compared with each of many branches. */
-function allFit(parts: Parts, { values }: Enumeration, part: Part): boolean {
-  for (const value of values) if (!fits(parts, JSON.parse(value), part)) return false
+function allFit(comparison: PartComparison, { values }: Enumeration, part: Part): boolean {
+  for (const value of values) if (!fits(comparison, JSON.parse(value), part)) return false
   return true
 }
 
 /** Whether the part certainly allows this value. */
-function fits(parts: Parts, value: unknown, part: Part): boolean {
-  parts.lookUp(1)
+function fits(comparison: PartComparison, value: unknown, part: Part): boolean {
+  comparison.countLookups(1)
   const isWithout = (limits: Limits): boolean => Object.keys(limits).length === 0
   switch (part.kind) {
     case 'null':
@@ -76,7 +84,7 @@ function fits(parts: Parts, value: unknown, part: Part): boolean {
     case 'numbers':
       return isNumber(value, part.whole) && part.multipleOf === null && isWithout(part.limits)
     case 'anyOf':
-      return part.parts.some((one) => fits(parts, value, one))
+      return part.parts.some((one) => fits(comparison, value, one))
     default:
       return false
   }
@@ -86,8 +94,8 @@ function isNumber(value: unknown, isWhole: boolean): boolean {
   return typeof value === 'number' && (!isWhole || Number.isInteger(value))
 }
 
-function compareValues(parts: Parts, reader: Enumeration, writer: Enumeration, path: string): Problems {
-  parts.lookUp(reader.values.size + writer.values.size)
+function compareValues(comparison: PartComparison, reader: Enumeration, writer: Enumeration, path: string): Problems {
+  comparison.countLookups(reader.values.size + writer.values.size)
   const unknown = [...writer.values].filter((value) => !reader.values.has(value))
   if (unknown.length === 0) return NONE
   const isNarrowed = [...reader.values].every((value) => writer.values.has(value))

@@ -2,7 +2,7 @@ import { allReferences, parseExactJson } from '@millrace/schema-model'
 import { InvalidSchema, type ResolvedReference } from '../parsed-schema.ts'
 
 /** A location in one of the documents. */
-export interface Place {
+export interface SchemaLocation {
   readonly schema: unknown
   readonly document: Document
   /** The URI against which references are resolved. */
@@ -13,7 +13,7 @@ interface Document {
   readonly root: unknown
   readonly uri: string
   /** Schemas with an `$id` or `$anchor` of their own, by URI. Filled when the first reference needs it. */
-  named?: ReadonlyMap<string, Place>
+  named?: ReadonlyMap<string, SchemaLocation>
 }
 
 /** The base URI of a schema without an `$id`, so that `a.json` and `./a.json` are the same file there, too. */
@@ -21,7 +21,7 @@ const NOWHERE = 'schema:///'
 
 /** A schema and all that it refers to. */
 export class Documents {
-  readonly root: Place
+  readonly root: SchemaLocation
   private readonly byName = new Map<string, Document>()
 
   constructor(schema: unknown, references: readonly ResolvedReference[]) {
@@ -38,24 +38,24 @@ export class Documents {
   }
 
   /** Resolves a `$ref`; null for a schema that was not provided, such as a remote one. */
-  find(reference: string, from: Place): Place | null {
+  find(reference: string, from: SchemaLocation): SchemaLocation | null {
     const [file = '', fragment = ''] = reference.split('#', 2)
     const uri = withoutFragment(absolute(file, from.base))
     // A part with an `$id` is a schema of its own, but some refer to the whole document from inside it.
-    const inside = namedIn(from.document).get(uri)
+    const inside = indexAnchors(from.document).get(uri)
     const document = file === '' ? from.document : (this.byName.get(uri) ?? this.byName.get(file))
     const outside = document === undefined ? null : { schema: document.root, document, base: document.uri }
-    const places = [inside, outside].filter((place) => place !== undefined && place !== null)
-    if (places.length === 0) return null
-    const found = places.map((place) => partOf(place, fragment)).find((part) => part !== null)
+    const locations = [inside, outside].filter((location) => location !== undefined && location !== null)
+    if (locations.length === 0) return null
+    const found = locations.map((location) => resolveFragment(location, fragment)).find((part) => part !== null)
     if (found === undefined) throw new InvalidSchema(`the schema has no part ${JSON.stringify(reference)}`)
     return found
   }
 }
 
-function partOf(place: Place, fragment: string): Place | null {
-  if (fragment === '' || fragment.startsWith('/')) return atPointer(place, fragment)
-  return namedIn(place.document).get(`${withoutFragment(place.base)}#${fragment}`) ?? null
+function resolveFragment(location: SchemaLocation, fragment: string): SchemaLocation | null {
+  if (fragment === '' || fragment.startsWith('/')) return atPointer(location, fragment)
+  return indexAnchors(location.document).get(`${withoutFragment(location.base)}#${fragment}`) ?? null
 }
 
 export function idOf(schema: unknown): string | null {
@@ -78,18 +78,18 @@ function withoutFragment(uri: string): string {
   return uri.split('#', 1)[0] ?? ''
 }
 
-function atPointer(place: Place, pointer: string): Place | null {
-  let { schema, base } = place
+function atPointer(location: SchemaLocation, pointer: string): SchemaLocation | null {
+  let { schema, base } = location
   for (const step of pointer.split('/').slice(1)) {
-    const key = decoded(step).replaceAll('~1', '/').replaceAll('~0', '~')
+    const key = decodeStep(step).replaceAll('~1', '/').replaceAll('~0', '~')
     if (typeof schema !== 'object' || schema === null || !Object.hasOwn(schema, key)) return null
     schema = (schema as Record<string, unknown>)[key]
     base = absolute(idOf(schema) ?? '', base)
   }
-  return { schema, document: place.document, base }
+  return { schema, document: location.document, base }
 }
 
-function decoded(step: string): string {
+function decodeStep(step: string): string {
   try {
     return decodeURIComponent(step)
   } catch {
@@ -97,9 +97,9 @@ function decoded(step: string): string {
   }
 }
 
-function namedIn(document: Document): ReadonlyMap<string, Place> {
+function indexAnchors(document: Document): ReadonlyMap<string, SchemaLocation> {
   if (document.named !== undefined) return document.named
-  const named = new Map<string, Place>()
+  const named = new Map<string, SchemaLocation>()
   const search = (schema: unknown, outer: string): void => {
     if (typeof schema !== 'object' || schema === null) return
     const id = Array.isArray(schema) ? null : idOf(schema)

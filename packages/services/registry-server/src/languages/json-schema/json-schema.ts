@@ -1,6 +1,6 @@
 import { compactJson, normalizedJson, parseExactJson, sortedJson } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
-import { checkReferences, PartBuilder, type Reading } from './build.ts'
+import { checkReferences, PartBuilder, type Interpretation } from './build.ts'
 import { jsonProblems } from './compatibility.ts'
 import { Documents } from './documents.ts'
 import type { Part } from './parts.ts'
@@ -28,7 +28,7 @@ class JsonSchema implements ParsedSchema {
   }
 
   /** With rounded numbers, as Karapace has them also without normalization. */
-  former(): string {
+  legacyText(): string {
     return sortedJson(parseExactJson(this.canonical))
   }
 
@@ -37,13 +37,13 @@ class JsonSchema implements ParsedSchema {
   }
 
   warnings(writer: ParsedSchema): readonly Incompatibility[] {
-    const by = (reading: Reading): readonly Incompatibility[] =>
+    const by = (reading: Interpretation): readonly Incompatibility[] =>
       jsonProblems(this.readBy(reading), (writer as JsonSchema).readBy(reading))
     const found = by('validator')
     return found.length > 0 ? found : by('validator of its draft')
   }
 
-  private readBy(reading: Reading): Part {
+  private readBy(reading: Interpretation): Part {
     return new PartBuilder(this.documents, reading).part(this.documents.root)
   }
 

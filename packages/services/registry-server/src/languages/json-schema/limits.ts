@@ -1,25 +1,25 @@
-import { joined, NONE, type Problems } from '../comparison.ts'
+import { mergeProblems, NONE, type Problems } from '../comparison.ts'
 import { problem } from './compare.ts'
-import type { Limits, Numbers, Text } from './parts.ts'
+import type { Limits, NumberPart, StringPart } from './parts.ts'
 
-export function compareText(reader: Text, writer: Text, path: string): Problems {
+export function compareText(reader: StringPart, writer: StringPart, path: string): Problems {
   const limits = compareLimits(reader.limits, writer.limits, path)
   if (reader.pattern === null || reader.pattern === writer.pattern) return limits
   const type = writer.pattern === null ? 'PATTERN_ADDED' : 'PATTERN_CHANGED'
-  return joined(limits, [problem(type, `${path}/pattern`, `the reader requires the pattern ${reader.pattern}`)])
+  return mergeProblems(limits, [problem(type, `${path}/pattern`, `the reader requires the pattern ${reader.pattern}`)])
 }
 
-export function compareNumbers(reader: Numbers, writer: Numbers, path: string): Problems {
+export function compareNumbers(reader: NumberPart, writer: NumberPart, path: string): Problems {
   const found = [
     compareLimits(reader.limits, writer.limits, path),
     compareMultiples(reader, writer, `${path}/multipleOf`),
   ]
   if (reader.whole && !writer.whole)
     found.push([problem('TYPE_NARROWED', path, 'the reader expects integers, the writer allows any number')])
-  return joined(...found)
+  return mergeProblems(...found)
 }
 
-function compareMultiples(reader: Numbers, writer: Numbers, path: string): Problems {
+function compareMultiples(reader: NumberPart, writer: NumberPart, path: string): Problems {
   const [now, before] = [reader.multipleOf, writer.multipleOf]
   if (now === null || now === before) return NONE
   const what = `the reader expects multiples of ${now}`

@@ -1,73 +1,102 @@
 import { patternCost } from '@millrace/base'
 import { RE2JS } from 're2js'
-import { joined, NONE, type Problems } from '../comparison.ts'
-import { modelOf, preposition } from './arrays.ts'
-import { compare, type Parts, problem } from './compare.ts'
+import { mergeProblems, NONE, type Problems } from '../comparison.ts'
+import { contentModel, preposition } from './arrays.ts'
+import { compare, type PartComparison, problem } from './compare.ts'
 import { compareLimits } from './limits.ts'
-import { ANYTHING, type Objects, type Part, resolved } from './parts.ts'
+import { ANYTHING, type ObjectPart, type Part, dereference } from './parts.ts'
 
-export function compareObjects(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {
-  parts.step(reader.properties.size + writer.properties.size)
-  parts.lookUp(reader.required.size)
+export function compareObjects(
+  comparison: PartComparison,
+  reader: ObjectPart,
+  writer: ObjectPart,
+  path: string,
+): Problems {
+  comparison.step(reader.properties.size + writer.properties.size)
+  comparison.countLookups(reader.required.size)
   const found = [compareLimits(reader.limits, writer.limits, path)]
   for (const [name, now] of reader.properties) {
     const at = `${path}/properties/${name}`
     const before = writer.properties.get(name)
-    found.push(before === undefined ? addedProperty(parts, reader, writer, name, at) : compare(parts, now, before, at))
+    found.push(
+      before === undefined ? addedProperty(comparison, reader, writer, name, at) : compare(comparison, now, before, at),
+    )
   }
   for (const name of writer.properties.keys())
     if (!reader.properties.has(name))
-      found.push(removedProperty(parts, reader, writer, name, `${path}/properties/${name}`))
-  for (const name of reader.required) found.push(compareRequired(parts, reader, writer, name, path))
-  found.push(comparePatterns(parts, reader, writer, `${path}/patternProperties`))
-  found.push(compareOthers(parts, reader, writer, path), compareDependencies(parts, reader, writer, path))
-  return joined(...found)
+      found.push(removedProperty(comparison, reader, writer, name, `${path}/properties/${name}`))
+  for (const name of reader.required) found.push(compareRequired(comparison, reader, writer, name, path))
+  found.push(comparePatterns(comparison, reader, writer, `${path}/patternProperties`))
+  found.push(compareAdditional(comparison, reader, writer, path), compareDependencies(comparison, reader, writer, path))
+  return mergeProblems(...found)
 }
 
-function compareRequired(parts: Parts, reader: Objects, writer: Objects, name: string, path: string): Problems {
+function compareRequired(
+  comparison: PartComparison,
+  reader: ObjectPart,
+  writer: ObjectPart,
+  name: string,
+  path: string,
+): Problems {
   if (writer.required.has(name) || reader.defaulted.has(name)) return NONE
   const isNew = !writer.properties.has(name)
   if (isNew && !reader.properties.has(name) && !reader.requiresUndescribed) return NONE
   const what = `the reader requires the property ${name}, which the writer ${isNew ? 'does not know' : 'may leave out'}`
-  return isNew && modelOf(othersFor(parts, writer, name)) !== 'OPEN'
+  return isNew && contentModel(additionalSchema(comparison, writer, name)) !== 'OPEN'
     ? [problem('REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL', `${path}/properties/${name}`, what)]
     : [problem('REQUIRED_ATTRIBUTE_ADDED', `${path}/required/${name}`, what)]
 }
 
-function addedProperty(parts: Parts, reader: Objects, writer: Objects, name: string, path: string): Problems {
-  const [others = ANYTHING] = schemasOf(parts, writer, name)
-  const model = modelOf(others)
-  const found = compare(parts, reader.properties.get(name) ?? others, others, path)
+function addedProperty(
+  comparison: PartComparison,
+  reader: ObjectPart,
+  writer: ObjectPart,
+  name: string,
+  path: string,
+): Problems {
+  const [others = ANYTHING] = propertySchemas(comparison, writer, name)
+  const model = contentModel(others)
+  const found = compare(comparison, reader.properties.get(name) ?? others, others, path)
   const problems = [model === 'PARTIALLY_OPEN' ? found : NONE]
   if (found.length > 0) {
     const what = `the reader describes the property ${name}, which may be anything else for the writer`
     problems.push([problem(`PROPERTY_ADDED_${preposition(true, model)}${model}_CONTENT_MODEL`, path, what)])
   }
-  return joined(...problems)
+  return mergeProblems(...problems)
 }
 
-function removedProperty(parts: Parts, reader: Objects, writer: Objects, name: string, path: string): Problems {
-  const others = othersFor(parts, reader, name)
-  const model = modelOf(others)
-  const found = compare(parts, others, writer.properties.get(name) ?? others, path)
+function removedProperty(
+  comparison: PartComparison,
+  reader: ObjectPart,
+  writer: ObjectPart,
+  name: string,
+  path: string,
+): Problems {
+  const others = additionalSchema(comparison, reader, name)
+  const model = contentModel(others)
+  const found = compare(comparison, others, writer.properties.get(name) ?? others, path)
   if (found.length === 0) return NONE
   const what = `the reader does not allow the property ${name} as the writer has it`
-  return joined(model === 'PARTIALLY_OPEN' ? found : NONE, [
+  return mergeProblems(model === 'PARTIALLY_OPEN' ? found : NONE, [
     problem(`PROPERTY_REMOVED_${preposition(false, model)}${model}_CONTENT_MODEL`, path, what),
   ])
 }
 
 /** The schema that applies to a property that is not listed. */
-function othersFor(parts: Parts, { patterns, others }: Objects, name: string): Part {
-  for (const [pattern, part] of patterns) if (matches(parts, pattern, name) === true) return part
+function additionalSchema(comparison: PartComparison, { patterns, others }: ObjectPart, name: string): Part {
+  for (const [pattern, part] of patterns) if (matches(comparison, pattern, name) === true) return part
   return others
 }
 
 /** The schemas that the value of a property certainly matches. */
-export function schemasOf(parts: Parts, { properties, patterns, others }: Objects, name: string): readonly Part[] {
+export function propertySchemas(
+  comparison: PartComparison,
+  { properties, patterns, others }: ObjectPart,
+  name: string,
+): readonly Part[] {
   const own = properties.get(name)
   if (own !== undefined) return [own]
-  const verdicts = Array.from(patterns.keys(), (pattern) => matches(parts, pattern, name))
+  const verdicts = Array.from(patterns.keys(), (pattern) => matches(comparison, pattern, name))
   return verdicts.every((one) => one === false) ? [others] : [...patterns.values()].filter((_, at) => verdicts[at])
 }
 
@@ -77,11 +106,11 @@ const MAX_PATTERN = 2000
 const STEPS_TO_COMPILE = 5
 
 /** Patterns come from any client, so they are matched in linear time. Null for those that are too large, or that RE2 does not support. */
-function matches(parts: Parts, pattern: string, name: string): boolean | null {
+function matches(comparison: PartComparison, pattern: string, name: string): boolean | null {
   if (pattern.length > MAX_PATTERN) return null
   const cost = Math.max(pattern.length, patternCost(pattern))
   if (cost > MAX_PATTERN) return null
-  parts.step(STEPS_TO_COMPILE * cost + name.length)
+  comparison.step(STEPS_TO_COMPILE * cost + name.length)
   try {
     return RE2JS.compile(pattern).matcher(name).find()
   } catch {
@@ -90,21 +119,25 @@ function matches(parts: Parts, pattern: string, name: string): boolean | null {
 }
 
 /** A pattern that only one schema has is compared with the other schema's rule for additional properties. */
-function comparePatterns(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {
+function comparePatterns(comparison: PartComparison, reader: ObjectPart, writer: ObjectPart, path: string): Problems {
   const patterns = new Set([...reader.patterns.keys(), ...writer.patterns.keys()])
   const found = Array.from(patterns, (pattern) => {
     const now = reader.patterns.get(pattern) ?? reader.others
     const same = writer.patterns.get(pattern)
-    const before = same === undefined ? [writer.others, ...describedWithin(parts, writer, pattern)] : [same]
-    return joined(...before.map((part) => compare(parts, now, part, `${path}/${pattern}`)))
+    const before = same === undefined ? [writer.others, ...describedWithin(comparison, writer, pattern)] : [same]
+    return mergeProblems(...before.map((part) => compare(comparison, now, part, `${path}/${pattern}`)))
   })
-  return joined(...found)
+  return mergeProblems(...found)
 }
 
 /** The schemas of the properties and other patterns to which a new pattern may apply, too. */
-function describedWithin(parts: Parts, { properties, patterns }: Objects, pattern: string): readonly Part[] {
-  parts.step(patterns.size)
-  const named = [...properties].filter(([name]) => matches(parts, pattern, name) !== false)
+function describedWithin(
+  comparison: PartComparison,
+  { properties, patterns }: ObjectPart,
+  pattern: string,
+): readonly Part[] {
+  comparison.step(patterns.size)
+  const named = [...properties].filter(([name]) => matches(comparison, pattern, name) !== false)
   const others = [...patterns].filter(([other]) => !haveNoCommonText(pattern, other))
   return [...named, ...others].map(([, part]) => part)
 }
@@ -117,21 +150,26 @@ export function haveNoCommonText(some: string, other: string): boolean {
   return !a.startsWith(b) && !b.startsWith(a)
 }
 
-function compareOthers(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {
+function compareAdditional(comparison: PartComparison, reader: ObjectPart, writer: ObjectPart, path: string): Problems {
   const at = `${path}/additionalProperties`
-  const [now, before] = [resolved(reader.others).kind, resolved(writer.others).kind]
+  const [now, before] = [dereference(reader.others).kind, dereference(writer.others).kind]
   if (now === 'anything' || before === 'nothing') return NONE
-  if (now !== 'nothing' && before !== 'anything') return compare(parts, reader.others, writer.others, at)
+  if (now !== 'nothing' && before !== 'anything') return compare(comparison, reader.others, writer.others, at)
   const what = 'the reader does not allow all additional properties that the writer allows'
   return [problem(now === 'nothing' ? 'ADDITIONAL_PROPERTIES_REMOVED' : 'ADDITIONAL_PROPERTIES_NARROWED', at, what)]
 }
 
-function compareDependencies(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {
+function compareDependencies(
+  comparison: PartComparison,
+  reader: ObjectPart,
+  writer: ObjectPart,
+  path: string,
+): Problems {
   const found: Problems[] = []
   for (const [name, needed] of reader.needs) {
     const before = writer.needs.get(name)
     const added = [...needed].filter((one) => before?.has(one) !== true)
-    parts.lookUp(needed.size)
+    comparison.countLookups(needed.size)
     if (added.length === 0) continue
     const isExtended = before !== undefined && [...before].every((one) => needed.has(one))
     const type = before === undefined ? 'ADDED' : isExtended ? 'EXTENDED' : 'CHANGED'
@@ -142,7 +180,9 @@ function compareDependencies(parts: Parts, reader: Objects, writer: Objects, pat
     const at = `${path}/dependencies/${name}`
     const before = writer.dependents.get(name)
     const what = `the reader has a schema for objects with the property ${name}, the writer has none`
-    found.push(before === undefined ? [problem('DEPENDENCY_SCHEMA_ADDED', at, what)] : compare(parts, part, before, at))
+    found.push(
+      before === undefined ? [problem('DEPENDENCY_SCHEMA_ADDED', at, what)] : compare(comparison, part, before, at),
+    )
   }
-  return joined(...found)
+  return mergeProblems(...found)
 }

@@ -1,54 +1,54 @@
-import { compare, type Parts } from './compare.ts'
-import { haveNoCommonText, schemasOf } from './objects.ts'
-import { isCombination, type Limits, type Objects, type Part, resolved } from './parts.ts'
+import { compare, type PartComparison } from './compare.ts'
+import { haveNoCommonText, propertySchemas } from './objects.ts'
+import { isCombination, type Limits, type ObjectPart, type Part, dereference } from './parts.ts'
 
 /** What distinguishes schemas is near their root, and they may be recursive. */
 const MAX_DEPTH = 12
 
 /** Whether certainly no value matches both. Schemas that the registry does not have are not compared. */
-export function areDisjoint(parts: Parts, some: Part, other: Part, depth = 0): boolean {
-  parts.lookUp(1)
-  const [a, b] = [resolved(some), resolved(other)]
+export function areDisjoint(comparison: PartComparison, some: Part, other: Part, depth = 0): boolean {
+  comparison.countLookups(1)
+  const [a, b] = [dereference(some), dereference(other)]
   if ([a.kind, b.kind].some((kind) => kind === 'nothing' || kind === 'elsewhere')) return true
   if (depth >= MAX_DEPTH) return false
-  const inner = (one: Part, another: Part): boolean => areDisjoint(parts, one, another, depth + 1)
+  const inner = (one: Part, another: Part): boolean => areDisjoint(comparison, one, another, depth + 1)
   for (const [one, another] of [
     [a, b],
     [b, a],
   ] as const) {
-    if (one.kind === 'not' && compare(parts, one.part, another, '#').length === 0) return true
+    if (one.kind === 'not' && compare(comparison, one.part, another, '#').length === 0) return true
     if (!isCombination(one)) continue
     const isApart = (part: Part): boolean => inner(part, another)
     return one.kind === 'allOf' ? one.parts.some(isApart) : one.parts.every(isApart)
   }
-  if (a.kind === 'objects' && b.kind === 'objects') return differInProperty(parts, [a, b], inner)
+  if (a.kind === 'objects' && b.kind === 'objects') return differInProperty(comparison, [a, b], inner)
   if (a.kind === 'arrays' && b.kind === 'arrays') {
     const isFilled = [a, b].some(({ limits }) => (limits['minItems'] ?? 0) > 0)
     return areApart(a.limits, b.limits) || (isFilled && inner(a.first[0] ?? a.others, b.first[0] ?? b.others))
   }
-  return arePlainDisjoint(parts, a, b)
+  return arePlainDisjoint(comparison, a, b)
 }
 
 /** A property that either schema requires, and of which no value matches both. */
 function differInProperty(
-  parts: Parts,
-  [a, b]: readonly [Objects, Objects],
+  comparison: PartComparison,
+  [a, b]: readonly [ObjectPart, ObjectPart],
   inner: (a: Part, b: Part) => boolean,
 ): boolean {
   return [...a.required, ...b.required].some((name) => {
-    const others = schemasOf(parts, b, name)
-    return schemasOf(parts, a, name).some((one) => others.some((other) => inner(one, other)))
+    const others = propertySchemas(comparison, b, name)
+    return propertySchemas(comparison, a, name).some((one) => others.some((other) => inner(one, other)))
   })
 }
 
-function arePlainDisjoint(parts: Parts, a: Part, b: Part): boolean {
+function arePlainDisjoint(comparison: PartComparison, a: Part, b: Part): boolean {
   if (a.kind === 'enumeration') {
-    parts.lookUp(a.values.size)
+    comparison.countLookups(a.values.size)
     return [...a.values].every((value) =>
       b.kind === 'enumeration' ? !b.values.has(value) : hasType(b) && kindOf(value) !== b.kind,
     )
   }
-  if (b.kind === 'enumeration') return arePlainDisjoint(parts, b, a)
+  if (b.kind === 'enumeration') return arePlainDisjoint(comparison, b, a)
   if (a.kind === 'text' && b.kind === 'text' && haveNoCommonText(a.pattern ?? '', b.pattern ?? '')) return true
   if (a.kind === 'numbers' && b.kind === 'numbers' && a.hasIntegers !== b.hasIntegers) return true
   if (a.kind === b.kind) return 'limits' in a && 'limits' in b && areApart(a.limits, b.limits)

@@ -5,17 +5,17 @@
 export type Part =
   | Anything
   | Nothing
-  | Text
-  | Numbers
+  | StringPart
+  | NumberPart
   | Plain
-  | Objects
-  | Arrays
+  | ObjectPart
+  | ArrayPart
   | Enumeration
   | Negation
   | Combination
   | Condition
   | Reference
-  | Elsewhere
+  | ExternalRef
 
 interface Anything {
   readonly kind: 'anything'
@@ -29,13 +29,13 @@ interface Nothing {
 /** Limits by keyword, such as `maxLength`. */
 export type Limits = Readonly<Record<string, number | bigint>>
 
-export interface Text {
+export interface StringPart {
   readonly kind: 'text'
   readonly limits: Limits
   readonly pattern: string | null
 }
 
-export interface Numbers {
+export interface NumberPart {
   readonly kind: 'numbers'
   readonly whole: boolean
   /** Whether it overlaps with integers in a `oneOf`. For Confluent's registry `number` and `integer` are two types there. */
@@ -48,7 +48,7 @@ interface Plain {
   readonly kind: 'boolean' | 'null'
 }
 
-export interface Objects {
+export interface ObjectPart {
   readonly kind: 'objects'
   readonly limits: Limits
   readonly properties: ReadonlyMap<string, Part>
@@ -66,7 +66,7 @@ export interface Objects {
   readonly dependents: ReadonlyMap<string, Part>
 }
 
-export interface Arrays {
+export interface ArrayPart {
   readonly kind: 'arrays'
   readonly limits: Limits
   readonly unique: boolean
@@ -110,7 +110,7 @@ export interface Reference {
 }
 
 /** A reference to a schema that the registry does not have, such as a remote one. */
-interface Elsewhere {
+interface ExternalRef {
   readonly kind: 'elsewhere'
 }
 
@@ -143,7 +143,7 @@ export const NOTHING: Part = { kind: 'nothing' }
 
 const MAX_REFERENCES_TO_REFERENCES = 100
 
-export function resolved(part: Part): Part {
+export function dereference(part: Part): Part {
   let found = part
   for (let count = 0; found.kind === 'reference'; count++) {
     // A cycle of references imposes no constraint.

@@ -1,19 +1,19 @@
 import {
   type Declared,
   type Field,
-  fieldsOf,
+  allFields,
   isScalar,
   mapTypes,
   type Message,
   type ProtoSchema,
 } from '@millrace/schema-model'
-import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
+import { Comparison, mergeProblems, NONE, type Problems } from '../comparison.ts'
 import type { Incompatibility } from '../parsed-schema.ts'
 
 type Messages = Comparison<Declared>
 
 /** Scalar types whose bytes mean the same. Values of enums are written as `int32`. */
-const SAME_BYTES = [
+const WIRE_COMPATIBLE = [
   ['int32', 'uint32', 'int64', 'uint64', 'bool'],
   ['sint32', 'sint64'],
   ['fixed32', 'sfixed32'],
@@ -44,7 +44,7 @@ export function protobufProblems(reader: ProtoSchema, writer: ProtoSchema): Prob
     if (same?.type.kind === 'message' && !same.isImported) found.push(messages.problems(same, message, pathOf(message)))
     else found.push([problem('MESSAGE_REMOVED', pathOf(message), `the reader has no message ${message.name}`)])
   }
-  return joined(...found)
+  return mergeProblems(...found)
 }
 
 function pathOf({ name }: Declared): string {
@@ -57,8 +57,8 @@ function problem(type: string, path: string, description: string): Incompatibili
 
 function compareMessages(messages: Messages, reader: Declared, writer: Declared, path: string): Problems {
   if (reader.type.kind === 'enum' || writer.type.kind === 'enum') return NONE
-  const now = new Map(fieldsOf(reader.type).map((field) => [field.number, field]))
-  const before = new Map(fieldsOf(writer.type).map((field) => [field.number, field]))
+  const now = new Map(allFields(reader.type).map((field) => [field.number, field]))
+  const before = new Map(allFields(writer.type).map((field) => [field.number, field]))
   messages.step(now.size + before.size)
   const found: Problems[] = []
   for (const [number, field] of before) {
@@ -79,14 +79,14 @@ function compareMessages(messages: Messages, reader: Declared, writer: Declared,
           `the reader requires the field ${name}, which the writer may leave out`,
         ),
       ])
-  return joined(...found, compareOneofs(reader.type, writer.type, path))
+  return mergeProblems(...found, compareOneofs(reader.type, writer.type, path))
 }
 
 /** At most one field of a oneof can be set. The last one that was written wins, and the others are lost. */
 function compareOneofs(reader: Message, writer: Message, path: string): Problems {
   const found: Incompatibility[] = []
   const oneofOf = new Map(writer.oneofs.flatMap(({ name, fields }) => fields.map(({ number }) => [number, name])))
-  const single = numbersOf(writer.fields)
+  const single = fieldNumbers(writer.fields)
   for (const { name, fields } of reader.oneofs) {
     const at = `${path}/${name}`
     const moved = fields.filter(({ number }) => single.has(number))
@@ -96,14 +96,14 @@ function compareOneofs(reader: Message, writer: Message, path: string): Problems
     if (moved.length > 1) found.push(problem('MULTIPLE_FIELDS_MOVED_TO_ONEOF', at, what))
     else if (moved.length + from.size > 1) found.push(problem('FIELD_MOVED_TO_EXISTING_ONEOF', at, what))
   }
-  return joined(found, removedFromOneofs(reader, writer, path))
+  return mergeProblems(found, removedFromOneofs(reader, writer, path))
 }
 
 /** If the writer sets a field of a oneof that the reader lacks, the oneof is unset for the reader. */
 function removedFromOneofs(reader: Message, writer: Message, path: string): Problems {
-  const same = new Map(reader.oneofs.map(({ name, fields }) => [name, numbersOf(fields)]))
-  const inOneofs = numbersOf(reader.oneofs.flatMap(({ fields }) => fields))
-  const all = numbersOf(fieldsOf(reader))
+  const same = new Map(reader.oneofs.map(({ name, fields }) => [name, fieldNumbers(fields)]))
+  const inOneofs = fieldNumbers(reader.oneofs.flatMap(({ fields }) => fields))
+  const all = fieldNumbers(allFields(reader))
   return writer.oneofs.flatMap(({ name, fields }) => {
     // Without any of its fields in a oneof it was removed as a whole, which the reading application knows.
     const isThere = same.has(name) || fields.some(({ number }) => inOneofs.has(number))
@@ -116,16 +116,16 @@ function removedFromOneofs(reader: Message, writer: Message, path: string): Prob
   })
 }
 
-function numbersOf(fields: readonly Field[]): ReadonlySet<number> {
+function fieldNumbers(fields: readonly Field[]): ReadonlySet<number> {
   return new Set(fields.map(({ number }) => number))
 }
 
 /** A field with the message that has it, where its type's name is looked up. */
-type Place = readonly [message: Declared, field: Field]
+type ScopedField = readonly [message: Declared, field: Field]
 
-function compareFields(messages: Messages, reader: Place, writer: Place, path: string): Problems {
-  const now = shapeOf(...reader)
-  const before = shapeOf(...writer)
+function compareFields(messages: Messages, reader: ScopedField, writer: ScopedField, path: string): Problems {
+  const now = fieldShape(...reader)
+  const before = fieldShape(...writer)
   const { name } = reader[1]
   if (now.kind !== before.kind)
     return [
@@ -135,14 +135,14 @@ function compareFields(messages: Messages, reader: Place, writer: Place, path: s
         `the field ${name} is ${now.text} for the reader and ${before.text} for the writer`,
       ),
     ]
-  const types = joined(
+  const types = mergeProblems(
     ...now.types.map((type, at) => compareTypes(messages, type, before.types[at] ?? type, name, path)),
   )
   // A repeated numeric field is encoded differently from a single one.
   const isNumeric = now.kind === 'scalar' && !['string', 'bytes'].includes(now.text)
   if (!isNumeric || (reader[1].label === 'repeated') === (writer[1].label === 'repeated')) return types
   const what = `the field ${name} is repeated for only one of reader and writer`
-  return joined(types, [problem('FIELD_NUMERIC_LABEL_CHANGED', path, what)])
+  return mergeProblems(types, [problem('FIELD_NUMERIC_LABEL_CHANGED', path, what)])
 }
 
 interface Shape {
@@ -152,7 +152,7 @@ interface Shape {
   readonly types: readonly (string | Declared)[]
 }
 
-function shapeOf(message: Declared, field: Field): Shape {
+function fieldShape(message: Declared, field: Field): Shape {
   const { type } = field
   const entry = mapTypes(type)
   const typeOf = (name: string): string | Declared => {
@@ -174,7 +174,8 @@ function compareTypes(
   path: string,
 ): Problems {
   if (typeof reader === 'string' && typeof writer === 'string') {
-    if (reader === writer || SAME_BYTES.some((types) => types.includes(reader) && types.includes(writer))) return NONE
+    if (reader === writer || WIRE_COMPATIBLE.some((types) => types.includes(reader) && types.includes(writer)))
+      return NONE
     const what = `the field ${field} is ${reader} for the reader and ${writer} for the writer`
     return [problem(isScalar(reader) ? 'FIELD_SCALAR_KIND_CHANGED' : 'FIELD_NAMED_TYPE_CHANGED', path, what)]
   }
@@ -187,5 +188,7 @@ function compareTypes(
     return [changed(`is a ${reader.name} for the reader and a ${writer.name} for the writer`)]
   if (!reader.isImported && !writer.isImported) return NONE
   const found = messages.problems(reader, writer, pathOf(writer))
-  return found.length === 0 ? NONE : joined(found, [changed(`has the message ${reader.name}, which can't be read`)])
+  return found.length === 0
+    ? NONE
+    : mergeProblems(found, [changed(`has the message ${reader.name}, which can't be read`)])
 }

@@ -31,7 +31,7 @@ function set(message: Record<string, unknown>, type: Type, path: readonly string
     message[name] = inner
     return
   }
-  const values = (value.kind === 'list' ? value.values : [value]).map((one) => valueOf(field, one))
+  const values = (value.kind === 'list' ? value.values : [value]).map((one) => convertValue(field, one))
   const fitting = values.filter((one) => one !== undefined)
   // A repeated option may be set several times.
   if (field.repeated) for (const one of fitting) ((message[name] ??= []) as unknown[]).push(one)
@@ -42,7 +42,7 @@ function isMessage(field: Field): field is Field & { resolvedType: Type } {
   return field.resolvedType !== null && 'fields' in field.resolvedType
 }
 
-function valueOf(field: Field, value: OptionValue): unknown {
+function convertValue(field: Field, value: OptionValue): unknown {
   if (isMessage(field)) {
     if (value.kind !== 'message') return undefined
     const inner: Record<string, unknown> = {}

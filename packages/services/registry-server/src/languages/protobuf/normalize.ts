@@ -13,30 +13,30 @@ import {
   type ProtoSchema,
   withPlainMeta,
 } from '@millrace/schema-model'
-import { defaultOf } from './to-descriptor.ts'
+import { formatDefault } from './to-descriptor.ts'
 
 /**
  * The file without what has no meaning: comments, the order of fields, options and imports, and short names of types. Messages keep their order, because
  * records refer to them by their position.
  */
-export function normalizedFile(schema: ProtoSchema): ProtoFile {
+export function normalizeFile(schema: ProtoSchema): ProtoFile {
   const { file } = schema
   const normalizer = new Normalizer(schema)
   return {
     ...file,
     syntax: file.syntax === 'proto2' ? null : file.syntax,
     imports: file.imports.toSorted((a, b) => (a.path < b.path ? -1 : 1)),
-    options: sorted(file.options),
+    options: sortOptions(file.options),
     types: messagesFirst(file.types).map((type) => normalizer.type(type, file.package)),
     extensions: file.extensions.map((extension) => normalizer.extension(extension, file.package)),
     services: file.services.map((service) => ({
       ...service,
       comment: '',
-      options: sorted(service.options),
+      options: sortOptions(service.options),
       methods: service.methods.map((method) => ({
         ...method,
         comment: '',
-        options: sorted(method.options),
+        options: sortOptions(method.options),
         input: normalizer.name(method.input, file.package),
         output: normalizer.name(method.output, file.package),
       })),
@@ -69,8 +69,8 @@ class Normalizer {
 
   type(type: Message | Enum, scope: string): Message | Enum {
     if (type.kind === 'message') return this.message(type, scope)
-    const values = type.values.map((value) => ({ ...value, comment: '', options: sorted(value.options) }))
-    return { ...type, comment: '', options: sorted(type.options), reserved: sortedRanges(type.reserved), values }
+    const values = type.values.map((value) => ({ ...value, comment: '', options: sortOptions(value.options) }))
+    return { ...type, comment: '', options: sortOptions(type.options), reserved: sortedRanges(type.reserved), values }
   }
 
   extension(extension: Extension, scope: string): Extension {
@@ -87,13 +87,13 @@ class Normalizer {
     return {
       ...message,
       comment: '',
-      options: sorted(message.options),
+      options: sortOptions(message.options),
       fields: this.fields(message.fields, scope),
       oneofs: message.oneofs
         .map((oneof) => ({
           ...oneof,
           comment: '',
-          options: sorted(oneof.options),
+          options: sortOptions(oneof.options),
           fields: this.fields(oneof.fields, scope),
         }))
         .toSorted((a, b) => (a.fields[0]?.number ?? 0) - (b.fields[0]?.number ?? 0)),
@@ -114,7 +114,7 @@ class Normalizer {
         ({ name, value }) => name !== 'json_name' || value.kind !== 'text' || value.text !== camelCase(field.name),
       )
       .map((option) => (option.name === 'default' ? decimalDefault(field.type, option) : option))
-    const common = { ...field, comment: '', options: sorted(options) }
+    const common = { ...field, comment: '', options: sortOptions(options) }
     if (field.group !== null) return { ...common, group: this.message(field.group, scope) }
     const entry = mapTypes(field.type)
     const type = entry === null ? this.name(field.type, scope) : `map<${entry[0]}, ${this.name(entry[1], scope)}>`
@@ -123,7 +123,7 @@ class Normalizer {
 }
 
 function decimalDefault(type: string, { name, value }: Option): Option {
-  return { name, value: value.kind === 'word' ? { kind: 'word', text: defaultOf(type, value.text) } : value }
+  return { name, value: value.kind === 'word' ? { kind: 'word', text: formatDefault(type, value.text) } : value }
 }
 
 function messagesFirst(types: readonly (Message | Enum)[]): readonly (Message | Enum)[] {
@@ -136,13 +136,13 @@ function sortedRanges(statements: readonly string[]): readonly string[] {
   return ranges.toSorted((a, b) => Number.parseInt(a) - Number.parseInt(b) || (a < b ? -1 : 1))
 }
 
-function sorted(options: readonly Option[]): readonly Option[] {
+function sortOptions(options: readonly Option[]): readonly Option[] {
   return withPlainMeta(options)
     .map(({ name, value }) => ({ name, value: sortedValue(value) }))
     .toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0))
 }
 
 function sortedValue(value: OptionValue): OptionValue {
-  if (value.kind === 'message') return { ...value, members: sorted(value.members) }
+  if (value.kind === 'message') return { ...value, members: sortOptions(value.members) }
   return value.kind === 'list' ? { ...value, values: value.values.map(sortedValue) } : value
 }

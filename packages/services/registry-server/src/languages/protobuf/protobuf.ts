@@ -1,10 +1,10 @@
-import { fieldsOf, join, type Message, type ProtoSchema, readProtobuf } from '@millrace/schema-model'
+import { allFields, join, type Message, type ProtoSchema, readProtobuf } from '@millrace/schema-model'
 import descriptor from 'protobufjs/ext/descriptor.js'
 import { type Incompatibility, type Language, type ParsedSchema, type ResolvedReference } from '../parsed-schema.ts'
 import { protobufProblems } from './compatibility.ts'
-import { normalizedFile, withoutExtensions } from './normalize.ts'
-import { serialized } from './to-descriptor.ts'
-import { formerProto, writeProto } from './write.ts'
+import { normalizeFile, withoutExtensions } from './normalize.ts'
+import { serializeDescriptor } from './to-descriptor.ts'
+import { writeLegacyProto, writeProto } from './write.ts'
 
 class ProtobufSchema implements ParsedSchema {
   readonly canonical: string
@@ -16,12 +16,12 @@ class ProtobufSchema implements ParsedSchema {
   }
 
   get normalized(): string {
-    return writeProto(normalizedFile(this.schema))
+    return writeProto(normalizeFile(this.schema))
   }
 
-  former(isNormalized: boolean): string {
-    if (!isNormalized) return formerProto(this.schema.file)
-    return formerProto(normalizedFile(this.schema)).replaceAll(/(?<=\bdefault = )-0(?=[,\]\n])/g, '0')
+  legacyText(isNormalized: boolean): string {
+    if (!isNormalized) return writeLegacyProto(this.schema.file)
+    return writeLegacyProto(normalizeFile(this.schema)).replaceAll(/(?<=\bdefault = )-0(?=[,\]\n])/g, '0')
   }
 
   get name(): string | null {
@@ -31,7 +31,7 @@ class ProtobufSchema implements ParsedSchema {
 
   get fields(): readonly string[] {
     const first = this.firstMessage
-    return first === undefined ? [] : fieldsOf(first).map(({ name }) => name)
+    return first === undefined ? [] : allFields(first).map(({ name }) => name)
   }
 
   private get firstMessage(): Message | undefined {
@@ -48,7 +48,7 @@ class ProtobufSchema implements ParsedSchema {
 
   formatted(format: string): string | null {
     if (format === 'ignore_extensions') return writeProto(withoutExtensions(this.schema.file))
-    return format === 'serialized' ? serialized(this.schema) : null
+    return format === 'serialized' ? serializeDescriptor(this.schema) : null
   }
 }
 

@@ -3,7 +3,7 @@ import {
   defaultText,
   entryName,
   type Enum,
-  escaped,
+  escapeText,
   type Extension,
   type Field,
   isScalar,
@@ -13,8 +13,8 @@ import {
   mapTypes,
   type Message,
   notedIndex,
-  numbersOf,
-  optionOf,
+  parseRanges,
+  findOption,
   type ProtoFile,
   type ProtoSchema,
   type ReservedInEnum,
@@ -28,16 +28,16 @@ import descriptor, {
 import { knownOptions } from './known-options.ts'
 
 /** The file as `protoc` compiles it, without source positions, and without custom options but Confluent's: what clients that can't parse .proto files ask for. */
-export function serialized(schema: ProtoSchema): string {
+export function serializeDescriptor(schema: ProtoSchema): string {
   const bytes = descriptor.FileDescriptorProto.encode(
     descriptor.FileDescriptorProto.fromObject(new Compiler(schema).file()),
   )
   return Buffer.from(bytes.finish()).toString('base64')
 }
 
-interface PlacedField {
+interface FieldWithOneof {
   readonly field: Field
-  readonly place: { readonly oneofIndex?: number; readonly proto3Optional?: boolean }
+  readonly oneof: { readonly oneofIndex?: number; readonly proto3Optional?: boolean }
 }
 
 class Compiler {
@@ -64,32 +64,32 @@ class Compiler {
       extension: this.extensions(file.extensions, file.package),
       service: file.services.map((service) => this.service(service)),
       ...knownOptions('FileOptions', file.options),
-      ...syntaxOf(file),
+      ...syntaxFields(file),
     }
   }
 
   private message(message: Message, around: string): IDescriptorProto {
     const scope = join(around, message.name)
-    const fields = this.placed(message)
+    const fields = this.fieldsWithOneofs(message)
     const nestedType = fields.flatMap(({ field }) => this.declaredBy(field, scope))
     // Records name a message by its index, so it must be where the producer's file has it.
     for (const one of messages(message))
       nestedType.splice(notedIndex(one) ?? nestedType.length, 0, this.message(one, scope))
     return {
       name: message.name,
-      field: fields.map(({ field, place }) => ({ ...this.field(field, scope), ...place })),
+      field: fields.map(({ field, oneof }) => ({ ...this.field(field, scope), ...oneof })),
       nestedType,
       enumType: enums(message).map(enumeration),
       extension: this.extensions(message.extensions, scope),
-      extensionRange: numbersOf(message.ranges, LAST_FIELD).map(exclusive),
+      extensionRange: parseRanges(message.ranges, LAST_FIELD).map(exclusive),
       oneofDecl: [
         ...message.oneofs.map(({ name, options }) => ({ name, ...knownOptions('OneofOptions', options) })),
         ...fields
-          .filter(({ place }) => place.proto3Optional)
+          .filter(({ oneof }) => oneof.proto3Optional)
           .map(({ field: { name } }) => ({ name: name.startsWith('_') ? `X${name}` : `_${name}` })),
       ],
-      reservedRange: numbersOf(message.reserved, LAST_FIELD).map(exclusive),
-      reservedName: namesOf(message.reserved),
+      reservedRange: parseRanges(message.reserved, LAST_FIELD).map(exclusive),
+      reservedName: reservedNames(message.reserved),
       ...knownOptions('MessageOptions', message.options),
     }
   }
@@ -98,16 +98,16 @@ class Compiler {
    * The fields with their oneofs, in the order of the text that the registry returns. Each optional field of proto3 has a oneof of its own, so that readers
    * can tell whether it was set.
    */
-  private placed({ fields, oneofs }: Message): readonly PlacedField[] {
+  private fieldsWithOneofs({ fields, oneofs }: Message): readonly FieldWithOneof[] {
     let next = oneofs.length
     const alone = fields.map((field) => {
       const isOptional = this.isProto3 && field.label === 'optional'
-      return { field, place: isOptional ? { oneofIndex: next++, proto3Optional: true } : {} }
+      return { field, oneof: isOptional ? { oneofIndex: next++, proto3Optional: true } : {} }
     })
     const inOneofs = oneofs.flatMap(({ fields }, oneofIndex) =>
-      fields.map((field) => ({ field, place: { oneofIndex } })),
+      fields.map((field) => ({ field, oneof: { oneofIndex } })),
     )
-    const isGroup = ({ field }: PlacedField): boolean => field.group !== null
+    const isGroup = ({ field }: FieldWithOneof): boolean => field.group !== null
     return [...alone.filter((one) => !isGroup(one)), ...inOneofs, ...alone.filter(isGroup)]
   }
 
@@ -121,11 +121,11 @@ class Compiler {
       name,
       number: field.number,
       label: `LABEL_${label.toUpperCase()}`,
-      jsonName: optionOf(field.options, 'json_name') ?? camelCase(name),
+      jsonName: findOption(field.options, 'json_name') ?? camelCase(name),
       ...(entry === null
         ? this.type(field.type, field, scope)
         : { type: 'TYPE_MESSAGE', typeName: `.${join(scope, entryName(field))}` }),
-      ...(value === null ? {} : { defaultValue: defaultOf(field.type, value) }),
+      ...(value === null ? {} : { defaultValue: formatDefault(field.type, value) }),
       ...knownOptions('FieldOptions', own),
     } as unknown as IFieldDescriptorProto
   }
@@ -185,8 +185,8 @@ class Compiler {
 }
 
 /** A default as compiled files have it: numbers in decimal, and bytes with the escapes of C. */
-export function defaultOf(type: string, value: string): string {
-  if (type === 'bytes') return escaped(value, /[^ -~]|["'\\]/g)
+export function formatDefault(type: string, value: string): string {
+  if (type === 'bytes') return escapeText(value, /[^ -~]|["'\\]/g)
   if (type === 'float' || type === 'double') {
     const number = Number(value)
     return Object.is(number, -0) ? '-0' : Number.isFinite(number) ? String(number) : value
@@ -212,8 +212,8 @@ function enumeration(type: Enum): IEnumDescriptorProto & ReservedInEnum {
       number,
       ...knownOptions('EnumValueOptions', options),
     })),
-    reservedRange: numbersOf(type.reserved, LAST_VALUE),
-    reservedName: namesOf(type.reserved),
+    reservedRange: parseRanges(type.reserved, LAST_VALUE),
+    reservedName: reservedNames(type.reserved),
     ...knownOptions('EnumOptions', type.options),
   }
 }
@@ -228,13 +228,13 @@ function exclusive({ start, end }: Range): Range {
   return { start, end: end + 1 }
 }
 
-function namesOf(statements: readonly string[]): string[] {
+function reservedNames(statements: readonly string[]): string[] {
   return statements
     .filter((statement) => !/^-?\d/.test(statement))
     .flatMap((statement) => statement.split(', ').map((name) => name.replaceAll('"', '')))
 }
 
-function syntaxOf({ syntax, edition }: ProtoFile): object {
+function syntaxFields({ syntax, edition }: ProtoFile): object {
   if (edition !== null) return { syntax: 'editions', edition: `EDITION_${edition}` }
   return syntax === 'proto3' ? { syntax } : {}
 }

@@ -1,6 +1,6 @@
 import {
   type Enum,
-  escaped,
+  escapeText,
   type Extension,
   type Field,
   InvalidSchema,
@@ -19,7 +19,7 @@ const MAX_INDENTATION = 2 << 20
 
 /** The text of a file in the form in which Confluent's registry stores it: a fixed order of declarations, two spaces for each level. */
 export function writeProto(file: ProtoFile): string {
-  if (indentationOf(file, -1) > MAX_INDENTATION)
+  if (estimateIndentation(file, -1) > MAX_INDENTATION)
     throw new InvalidSchema(
       'the .proto file is too large when it is indented: nest fewer messages, or shorten comments',
     )
@@ -30,7 +30,7 @@ export function writeProto(file: ProtoFile): string {
     syntax +
     edition +
     space +
-    section(file.imports, ({ path, kind }) => `import ${kind}${kind === '' ? '' : ' '}${quoted(path)};\n`) +
+    section(file.imports, ({ path, kind }) => `import ${kind}${kind === '' ? '' : ' '}${quote(path)};\n`) +
     section(file.options, optionStatement) +
     section(file.types, typeText) +
     section(file.extensions, extensionText) +
@@ -39,7 +39,7 @@ export function writeProto(file: ProtoFile): string {
 }
 
 /** The text that earlier releases wrote: without notes of indexes, with letters for bytes, and indented after Unicode line separators. */
-export function formerProto(file: ProtoFile): string {
+export function writeLegacyProto(file: ProtoFile): string {
   const plain = JSON.stringify(file, (key, value: unknown) => (key === 'bytes' ? undefined : value))
   return withoutIndexes(writeProto(JSON.parse(plain) as ProtoFile)).replaceAll(
     /( {0,32})[^\n\r]*/g,
@@ -48,13 +48,13 @@ export function formerProto(file: ProtoFile): string {
 }
 
 /** About how many spaces the lines of this part get. Each member of a list has a line, one level deeper. */
-function indentationOf(part: unknown, level: number): number {
+function estimateIndentation(part: unknown, level: number): number {
   if (typeof part !== 'object' || part === null) return 0
   if (Array.isArray(part))
-    return part.reduce((sum: number, one: unknown) => sum + 2 * (level + 1) + indentationOf(one, level + 1), 0)
+    return part.reduce((sum: number, one: unknown) => sum + 2 * (level + 1) + estimateIndentation(one, level + 1), 0)
   const { comment = '' } = part as { readonly comment?: string }
   const own = 2 * level * (comment.match(/[\n\r\u2028\u2029]/g)?.length ?? 0)
-  return Object.values(part).reduce((sum: number, one: unknown) => sum + indentationOf(one, level), own)
+  return Object.values(part).reduce((sum: number, one: unknown) => sum + estimateIndentation(one, level), own)
 }
 
 /** After an empty line. */
@@ -64,19 +64,19 @@ function section<T>(parts: readonly T[], text: (part: T) => string): string {
 
 /** The same inside of a block, where the line of the bracket ends instead of an empty line before the first section. */
 function members<T>(parts: readonly T[], text: (part: T) => string): string {
-  return parts.length === 0 ? '' : `\n${indented(parts.map(text).join(''))}`
+  return parts.length === 0 ? '' : `\n${indent(parts.map(text).join(''))}`
 }
 
 /** Also indents the empty lines, as Confluent's registry does. Unicode line separators may occur within quotes, and are ignored. */
-function indented(text: string): string {
+function indent(text: string): string {
   return text.replaceAll(/(?<![^\n\r])(?=[^])/g, '  ')
 }
 
 function typeText(type: Message | Enum): string {
-  return type.kind === 'enum' ? enumText(type) : commentText(type) + messageText(headOf(type), type)
+  return type.kind === 'enum' ? enumText(type) : commentText(type) + messageText(headText(type), type)
 }
 
-function headOf({ visibility, kind, name }: Message | Enum): string {
+function headText({ visibility, kind, name }: Message | Enum): string {
   return `${visibility === undefined ? '' : `${visibility} `}${kind} ${name}`
 }
 
@@ -123,7 +123,7 @@ function enumText(type: Enum): string {
       (value) => `${commentText(value)}${value.name} = ${value.number}${optionsText(value.options)};\n`,
     ),
   ]
-  return `${commentText(type)}${headOf(type)} {${members(content, (line) => line)}}\n`
+  return `${commentText(type)}${headText(type)} {${members(content, (line) => line)}}\n`
 }
 
 function extensionText(extension: Extension): string {
@@ -140,7 +140,7 @@ function methodText(method: Method): string {
   const output = `${method.isOutputStream ? 'stream ' : ''}${method.output}`
   const head = `${commentText(method)}rpc ${method.name} (${input}) returns (${output})`
   if (method.options.length === 0) return `${head};\n`
-  return `${head} {\n${indented(method.options.map(optionStatement).join(''))}};\n`
+  return `${head} {\n${indent(method.options.map(optionStatement).join(''))}};\n`
 }
 
 function commentText({ comment }: { readonly comment: string }): string {
@@ -155,7 +155,7 @@ function optionsText(options: readonly Option[]): string {
   if (options.length === 0) return ''
   const [only] = options
   if (options.length === 1 && only !== undefined) return ` [${optionText(only)}]`
-  return ` [\n${indented(`${options.map(optionText).join(',\n')}\n`)}]`
+  return ` [\n${indent(`${options.map(optionText).join(',\n')}\n`)}]`
 }
 
 function optionText({ name, value }: Option): string {
@@ -164,9 +164,9 @@ function optionText({ name, value }: Option): string {
 
 function valueText(value: OptionValue): string {
   if (value.kind === 'text')
-    return value.bytes === undefined ? quoted(value.text) : `"${escaped(value.bytes, /[^ -~]|["\\]/g)}"`
-  if (value.kind === 'list') return enclosed('[', value.values.map(valueText), ']')
-  if (value.kind === 'message') return enclosed('{', value.members.map(memberText), '}')
+    return value.bytes === undefined ? quote(value.text) : `"${escapeText(value.bytes, /[^ -~]|["\\]/g)}"`
+  if (value.kind === 'list') return enclose('[', value.values.map(valueText), ']')
+  if (value.kind === 'message') return enclose('{', value.members.map(memberText), '}')
   return value.text
 }
 
@@ -174,11 +174,11 @@ function memberText({ name, value }: Option): string {
   return `${name}: ${valueText(value)}`
 }
 
-function enclosed(open: string, parts: readonly string[], close: string): string {
-  return parts.length === 0 ? open + close : `${open}\n${indented(`${parts.join(',\n')}\n`)}${close}`
+function enclose(open: string, parts: readonly string[], close: string): string {
+  return parts.length === 0 ? open + close : `${open}\n${indent(`${parts.join(',\n')}\n`)}${close}`
 }
 
-function quoted(text: string): string {
+function quote(text: string): string {
   // eslint-disable-next-line no-control-regex
-  return `"${escaped(text, /["\\\x00-\x1f\x7f]/g)}"`
+  return `"${escapeText(text, /["\\\x00-\x1f\x7f]/g)}"`
 }

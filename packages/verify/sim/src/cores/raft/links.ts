@@ -1,6 +1,6 @@
 import type { Random } from '@millrace/base'
-import type { Carrier, Envelope } from '@millrace/raft/model'
-import type { Agenda } from '../agenda.ts'
+import type { Transport, Envelope } from '@millrace/raft/model'
+import type { EventLoop } from '../event-loop.ts'
 import { chance, pick } from '../chance.ts'
 
 /** In percent of all messages. */
@@ -28,21 +28,21 @@ const IDS = 16
  * Ordered connections between members. When one breaks, the messages in flight are lost, or arrive much later among those of the next connection. By
  * `rates` messages are also lost, duplicated and reordered within a connection, which does not happen in reality.
  */
-export class Links implements Carrier {
+export class Links implements Transport {
   /** The mean delay of a message. */
   delayUs: number
   private faults: LinkFaults
-  private readonly agenda: Agenda
+  private readonly loop: EventLoop
   private readonly random: Random
   private readonly deliver: (envelope: Envelope) => void
   private readonly connections: (Connection | undefined)[] = []
 
   constructor(
-    { agenda, random }: { agenda: Agenda; random: Random },
+    { loop, random }: { loop: EventLoop; random: Random },
     { delayUs, ...faults }: LinkFaults & { readonly delayUs: number },
     deliver: (envelope: Envelope) => void,
   ) {
-    this.agenda = agenda
+    this.loop = loop
     this.random = random
     this.delayUs = delayUs
     this.faults = faults
@@ -50,7 +50,7 @@ export class Links implements Carrier {
   }
 
   /** Ends all faults. All messages arrive in order. */
-  calm(): void {
+  heal(): void {
     this.delayUs = 1000
     this.faults = NO_FAULTS
   }
@@ -63,25 +63,25 @@ export class Links implements Carrier {
   }
 
   private post(envelope: Envelope): void {
-    const { agenda, random } = this
+    const { loop, random } = this
     const { from, to } = envelope
     const connection = this.between(from.id, to.id)
     const slow = chance(random, 1) ? random.below(100_000) : 0
-    let atUs = agenda.nowUs + 1 + random.below(2 * this.delayUs) + slow
+    let atUs = loop.nowUs + 1 + random.below(2 * this.delayUs) + slow
     if (this.faults.reordered === 0 || !chance(random, this.faults.reordered)) {
       if (from.id < to.id) atUs = connection.upUs = Math.max(atUs, connection.upUs + 1)
       else atUs = connection.downUs = Math.max(atUs, connection.downUs + 1)
     }
-    agenda.at(atUs, () => this.arrive(connection, envelope))
+    loop.at(atUs, () => this.arrive(connection, envelope))
   }
 
   private arrive(connection: Connection, envelope: Envelope): void {
     if (!connection.broken) return this.deliver(envelope)
     if (chance(this.random, 50)) return
-    this.agenda.after(this.random.below(pick(this.random, LATE_US)), () => this.deliver(envelope))
+    this.loop.after(this.random.below(pick(this.random, LATE_US)), () => this.deliver(envelope))
   }
 
-  broken(a: number, b: number): void {
+  fail(a: number, b: number): void {
     const key = keyOf(a, b)
     const connection = this.connections[key]
     if (connection !== undefined) connection.broken = true

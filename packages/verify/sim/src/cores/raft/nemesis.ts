@@ -2,22 +2,22 @@ import type { Random } from '@millrace/base'
 import { includesVoter } from '@millrace/raft'
 import { LogImage, type Member } from '@millrace/raft/model'
 import { chance, weighted } from '../chance.ts'
-import type { Storm } from './storm.ts'
+import type { RaftSimulation } from './raft-simulation.ts'
 
 /** How often each fault occurs. It is random for each seed, so that seeds have different kinds of faults. One seed of eight has few faults. */
 export class Nemesis {
-  private readonly storm: Storm
+  private readonly sim: RaftSimulation
   private readonly random: Random
   private readonly weights: Readonly<Record<string, number>>
   private readonly meanUs: number
   private wipes = 0
 
-  constructor(storm: Storm, random: Random, weights: Readonly<Record<string, number>> = {}) {
-    this.storm = storm
+  constructor(sim: RaftSimulation, random: Random, weights: Readonly<Record<string, number>> = {}) {
+    this.sim = sim
     this.random = random
     this.meanUs = 10_000 + random.below(200_000)
     const calm = random.below(8) === 0
-    const weight = (most: number): number => (calm || chance(random, 25) ? 0 : random.below(most + 1))
+    const weight = (max: number): number => (calm || chance(random, 25) ? 0 : random.below(max + 1))
     this.weights = {
       crash: weight(6),
       crashLeader: weight(6),
@@ -37,8 +37,8 @@ export class Nemesis {
   }
 
   private next(): void {
-    this.storm.agenda.after(1000 + this.random.below(2 * this.meanUs), () => {
-      if (!this.storm.faulty) return
+    this.sim.loop.after(1000 + this.random.below(2 * this.meanUs), () => {
+      if (!this.sim.faulty) return
       const name = weighted(this.random, this.weights)
       if (name !== null) this.inject(name)
       this.next()
@@ -46,108 +46,105 @@ export class Nemesis {
   }
 
   private inject(name: string): void {
-    this.storm.count(name)
-    this.storm.tell(`fault: ${name}`)
+    this.sim.count(name)
+    this.sim.log(`fault: ${name}`)
     this.kinds[name]?.()
   }
 
   private readonly kinds: Readonly<Record<string, () => void>> = {
-    crash: () => this.crash(this.storm.any()),
-    crashLeader: () => this.crash(this.storm.group.leader()),
-    crashAll: () => this.storm.group.all.forEach((member) => this.crash(member)),
-    breakLink: () => this.storm.group.breakConnection(this.id(), this.id()),
+    crash: () => this.crash(this.sim.any()),
+    crashLeader: () => this.crash(this.sim.group.leader()),
+    crashAll: () => this.sim.group.all.forEach((member) => this.crash(member)),
+    breakLink: () => this.sim.group.breakConnection(this.id(), this.id()),
     cutLink: () => {
       const [a, b] = [this.id(), this.id()]
-      this.storm.group.cut(a, b)
-      if (chance(this.random, 50)) this.storm.group.cut(b, a)
+      this.sim.group.cut(a, b)
+      if (chance(this.random, 50)) this.sim.group.cut(b, a)
       this.healLater()
     },
     isolateLeader: () => {
-      const leader = this.storm.group.leader()?.voter.id ?? this.id()
+      const leader = this.sim.group.leader()?.voter.id ?? this.id()
       const deaf = chance(this.random, 50)
-      for (let other = 1; other <= this.storm.size; other++) {
-        this.storm.group.cut(leader, other)
-        if (deaf) this.storm.group.cut(other, leader)
+      for (let other = 1; other <= this.sim.size; other++) {
+        this.sim.group.cut(leader, other)
+        if (deaf) this.sim.group.cut(other, leader)
       }
       this.healLater()
     },
     slowDisks: () => {
-      const { syncUs } = this.storm.chores
-      this.storm.chores.syncUs = Math.max(syncUs, 60_000)
+      const { syncUs } = this.sim.asyncWork
+      this.sim.asyncWork.syncUs = Math.max(syncUs, 60_000)
       this.later(() => {
-        if (this.storm.faulty) this.storm.chores.syncUs = syncUs
+        if (this.sim.faulty) this.sim.asyncWork.syncUs = syncUs
       })
     },
     wipe: () => this.wipe(),
     remove: () => {
-      const leader = this.storm.group.leader()
-      const victim = this.storm.any()
-      if (leader !== null && victim !== null && this.isWhole(leader))
-        this.storm.change(leader, { remove: victim.voter })
+      const leader = this.sim.group.leader()
+      const victim = this.sim.any()
+      if (leader !== null && victim !== null && this.isWhole(leader)) this.sim.change(leader, { remove: victim.voter })
     },
-    transfer: () =>
-      this.storm.group.leader()?.step({ kind: 'transferLeadership', to: this.storm.any()?.voter ?? null }),
-    upheaval: () => this.upheaval(1 + this.random.below(2)),
+    transfer: () => this.sim.group.leader()?.step({ kind: 'transferLeadership', to: this.sim.any()?.voter ?? null }),
+    upheaval: () => this.forceElection(1 + this.random.below(2)),
     brokenElection: () => {
-      this.upheaval(2)
-      for (let at = 0; at < 2; at++)
-        this.storm.agenda.after(this.random.below(20_000), () => this.crash(this.storm.any()))
+      this.forceElection(2)
+      for (let at = 0; at < 2; at++) this.sim.loop.after(this.random.below(20_000), () => this.crash(this.sim.any()))
     },
   }
 
   private id(): number {
-    return 1 + this.random.below(this.storm.size)
+    return 1 + this.random.below(this.sim.size)
   }
 
   private later(run: () => void): void {
-    this.storm.agenda.after(this.random.below(1_000_000), run)
+    this.sim.loop.after(this.random.below(1_000_000), run)
   }
 
   private healLater(): void {
-    this.later(() => this.storm.group.cuts.clear())
+    this.later(() => this.sim.group.cuts.clear())
   }
 
   /** Some of the unfinished writes may be on disk, the oldest ones first. */
   private crash(member: Member | null): void {
     if (member === null) return
     if (chance(this.random, 50)) member.sync(this.random.below(member.writes.length + 1))
-    this.storm.crash(member)
+    this.sim.crash(member)
   }
 
   /** All members lose the connection to the leader, and several become candidates. */
-  private upheaval(candidates: number): void {
-    const leader = this.storm.group.leader()
-    for (const member of this.storm.group.all)
+  private forceElection(candidates: number): void {
+    const leader = this.sim.group.leader()
+    for (const member of this.sim.group.all)
       if (leader !== null && member !== leader) member.step({ kind: 'connectionBroken', peer: leader.voter })
-    for (let at = 0; at < candidates; at++) this.storm.any()?.step({ kind: 'campaign' })
+    for (let at = 0; at < candidates; at++) this.sim.any()?.step({ kind: 'campaign' })
   }
 
   /** Only one disk may be lost at a time. The last wiped node must be a voter again before the next one is wiped. */
   private wipe(): void {
-    const { group } = this.storm
+    const { group } = this.sim
     const leader = group.leader()
     if (leader === null) return
     if (!this.isWhole(leader) || this.isUndecided()) return
     const victim = group.member(this.id())
-    this.storm.crash(victim)
-    this.storm.count('wiped')
-    group.add({ id: victim.voter.id, directoryId: identityOf(++this.wipes) }, new LogImage(), true)
+    this.sim.crash(victim)
+    this.sim.count('wiped')
+    group.add({ id: victim.voter.id, directoryId: toDirectoryId(++this.wipes) }, new LogImage(), true)
   }
 
   /** Whether a member has an uncommitted change of the voters. If it became leader, it would rely on voters that the others do not have, so no other disk may be lost. */
   private isUndecided(): boolean {
-    return this.storm.group.all.some(
+    return this.sim.group.all.some(
       ({ machine }) => machine === null || machine.view.votersIndex > machine.view.commitIndex,
     )
   }
 
   /** Whether every voter still has its disk. */
   private isWhole(leader: Member): boolean {
-    return this.storm.group.all.every((member) => includesVoter(leader.output?.voters ?? [], member.voter))
+    return this.sim.group.all.every((member) => includesVoter(leader.output?.voters ?? [], member.voter))
   }
 }
 
 /** Directory ids. Each is used once. The name of a voter is for example `3b`. */
-function identityOf(wipe: number): string {
+function toDirectoryId(wipe: number): string {
   return String.fromCodePoint(98 + (wipe % 25)).repeat(1 + Math.floor(wipe / 25))
 }

@@ -1,14 +1,14 @@
 import { createRaft, type RaftInput, type RaftMachine, type RaftMessage, type RaftOutput } from '@millrace/raft'
-import { bentMachine } from '../bent.ts'
+import { mutantBase } from '../mutant.ts'
 
 type Create = typeof createRaft
 
-const Bent = bentMachine<RaftMachine>()
+const Mutant = mutantBase<RaftMachine>()
 
 /** `change` modifies the messages to the state machine. Null drops a message. */
-function hears(change: (message: RaftMessage, inner: RaftMachine) => RaftMessage | null): Create {
+function mutateInput(change: (message: RaftMessage, inner: RaftMachine) => RaftMessage | null): Create {
   return (config, start) =>
-    new (class extends Bent {
+    new (class extends Mutant {
       override step(input: RaftInput): void {
         if (input.kind !== 'message') return this.inner.step(input)
         const message = change(input.message, this.inner)
@@ -17,9 +17,9 @@ function hears(change: (message: RaftMessage, inner: RaftMachine) => RaftMessage
     })(createRaft(config, start))
 }
 
-function says(change: (output: RaftOutput, inner: RaftMachine) => RaftOutput): Create {
+function mutateOutput(change: (output: RaftOutput, inner: RaftMachine) => RaftOutput): Create {
   return (config, start) =>
-    new (class extends Bent {
+    new (class extends Mutant {
       override ready(): RaftOutput {
         return change(this.inner.ready(), this.inner)
       }
@@ -27,13 +27,13 @@ function says(change: (output: RaftOutput, inner: RaftMachine) => RaftOutput): C
 }
 
 /** Fault weights for bugs that only a rare combination of faults shows. */
-export const PROVOKED: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+export const FAULT_WEIGHTS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'a vote is lost in a crash': { brokenElection: 60 },
 }
 
 /** Planted bugs, each of which violates a rule of Raft. The simulation must find all of them. */
 export const PLANTED: Readonly<Record<string, Create>> = {
-  'messages are sent before the write that they confirm is durable': says((output) => ({
+  'messages are sent before the write that they confirm is durable': mutateOutput((output) => ({
     ...output,
     send: output.send.map((send) => ({ ...send, after: 0 })),
   })),
@@ -44,27 +44,27 @@ export const PLANTED: Readonly<Record<string, Create>> = {
       hardState: start.hardState === null ? null : { ...start.hardState, votedFor: null },
     }),
 
-  'a candidate with an incomplete log can win an election': hears((message) =>
+  'a candidate with an incomplete log can win an election': mutateInput((message) =>
     message.kind === 'vote' || message.kind === 'preVote' ? { ...message, lastTerm: Number.MAX_SAFE_INTEGER } : message,
   ),
 
-  'an acknowledgement counts for all entries of the leader': hears((message, inner) =>
+  'an acknowledgement counts for all entries of the leader': mutateInput((message, inner) =>
     message.kind === 'appendReply' && message.success ? { ...message, index: inner.view.lastIndex } : message,
   ),
 
-  'a follower commits its whole log': hears((message, inner) =>
+  'a follower commits its whole log': mutateInput((message, inner) =>
     message.kind === 'append'
       ? { ...message, commitIndex: Math.max(message.commitIndex, inner.view.lastIndex) }
       : message,
   ),
 
-  'a follower appends entries without comparing the previous entry': hears((message, inner) =>
+  'a follower appends entries without comparing the previous entry': mutateInput((message, inner) =>
     message.kind === 'append'
       ? { ...message, prevTerm: inner.view.termAt(message.prevIndex) ?? message.prevTerm }
       : message,
   ),
 
-  'a follower acknowledges entries that were not compared with the leader': says((output, inner) => ({
+  'a follower acknowledges entries that were not compared with the leader': mutateOutput((output, inner) => ({
     ...output,
     send: output.send.map((send) =>
       send.message.kind === 'appendReply' && send.message.success
@@ -73,16 +73,16 @@ export const PLANTED: Readonly<Record<string, Create>> = {
     ),
   })),
 
-  'a write counts as durable before it is complete': says((output, inner) => {
+  'a write counts as durable before it is complete': mutateOutput((output, inner) => {
     if (output.write !== null) inner.step({ kind: 'persisted', token: output.write.token })
     return output
   }),
 
-  'a leader ignores rejected appends': hears((message) =>
+  'a leader ignores rejected appends': mutateInput((message) =>
     message.kind === 'appendReply' && !message.success ? null : message,
   ),
 
-  'every vote request is granted': says((output) => ({
+  'every vote request is granted': mutateOutput((output) => ({
     ...output,
     send: output.send.map((send) =>
       send.message.kind === 'voteReply' ? { ...send, message: { ...send.message, granted: true } } : send,

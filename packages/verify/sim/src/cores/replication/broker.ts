@@ -1,14 +1,14 @@
 import type { Random } from '@millrace/base'
 import type { PartitionInput, PartitionState, createPartition } from '@millrace/replication'
 import { ModelLog, ModelNode, type ModelMessage, type NodeEvents } from '@millrace/replication/model'
-import type { Agenda } from '../agenda.ts'
+import type { EventLoop } from '../event-loop.ts'
 import { chance } from '../chance.ts'
 import type { Observed } from './checks.ts'
 import type { Version } from './controller.ts'
 
 /** What a broker needs from the simulation. */
-export interface Surroundings extends Pick<NodeEvents, 'quarantined' | 'missingAtLeader' | 'failedWaiters'> {
-  readonly agenda: Agenda
+export interface BrokerDeps extends Pick<NodeEvents, 'quarantined' | 'missingAtLeader' | 'failedWaiters'> {
+  readonly loop: EventLoop
   readonly fsync: boolean
   readonly lagTimeMaxUs: number
   readonly create: typeof createPartition
@@ -47,12 +47,12 @@ export class SimBroker implements Observed {
   private checkpoint = 0
   private syncing = false
   private waiters: Waiter[] = []
-  private readonly world: Surroundings
+  private readonly deps: BrokerDeps
   readonly random: Random
 
-  constructor(id: number, world: Surroundings, random: Random) {
+  constructor(id: number, deps: BrokerDeps, random: Random) {
     this.id = id
-    this.world = world
+    this.deps = deps
     this.random = random
   }
 
@@ -79,21 +79,21 @@ export class SimBroker implements Observed {
     const guarded = (): void => {
       if (this.up && this.incarnation === incarnation) run()
     }
-    if (this.world.agenda.nowUs < this.pausedUntilUs) this.deferred.push(guarded)
+    if (this.deps.loop.nowUs < this.pausedUntilUs) this.deferred.push(guarded)
     else guarded()
   }
 
   pause(untilUs: number): void {
     this.pausedUntilUs = untilUs
-    this.world.agenda.at(untilUs, () => {
-      if (this.world.agenda.nowUs < this.pausedUntilUs) return
+    this.deps.loop.at(untilUs, () => {
+      if (this.deps.loop.nowUs < this.pausedUntilUs) return
       for (const run of this.deferred.splice(0)) run()
     })
   }
 
   /** The process exits. `keep` is the number of unsynced changes that survive; Infinity if the machine keeps its power. */
   crash(keep: number): void {
-    this.disk = this.log.reopened(keep)
+    this.disk = this.log.reopen(keep)
     this.up = false
     this.node = null
     this.pausedUntilUs = 0
@@ -123,32 +123,32 @@ export class SimBroker implements Observed {
     this.brokerEpoch = this.registeredEpoch
     // Recovery syncs the log, so all its records are durable.
     this.disk = new ModelLog(this.disk.snapshot)
-    const { world } = this
+    const { deps } = this
     this.node = new ModelNode({
       brokerId: this.id,
       brokerEpoch: this.brokerEpoch,
-      flushMode: world.fsync ? 'fsync' : 'pagecache',
-      lagTimeMaxUs: world.lagTimeMaxUs,
+      flushMode: deps.fsync ? 'fsync' : 'pagecache',
+      lagTimeMaxUs: deps.lagTimeMaxUs,
       random: this.random,
       log: this.disk,
       highWatermark: this.checkpoint,
-      create: world.create,
+      create: deps.create,
       events: {
-        send: (message) => world.send(this, message),
+        send: (message) => deps.send(this, message),
         alter: (alter) => {
           this.unanswered.add(alter.requestId)
-          world.alter(this, alter)
+          deps.alter(this, alter)
         },
-        truncated: (to) => world.truncating(this, to),
-        quarantined: (reason) => world.quarantined(reason),
-        missingAtLeader: (records) => world.missingAtLeader(records),
+        truncated: (to) => deps.truncating(this, to),
+        quarantined: (reason) => deps.quarantined(reason),
+        missingAtLeader: (records) => deps.missingAtLeader(records),
         failedWaiters: (epoch) => {
           this.waiters = this.waiters.filter((waiter) => waiter.epoch !== epoch)
         },
         stepped: (input) => {
           // Only an unclean election reduces a high watermark, and then its checkpoint is written at once.
           this.checkpoint = Math.min(this.checkpoint, this.node?.machine.highWatermark ?? 0)
-          world.stepped(this, input)
+          deps.stepped(this, input)
         },
       },
     })
@@ -159,7 +159,7 @@ export class SimBroker implements Observed {
     const { node } = this
     if (node === null) return
     if (node.machine.role === 'leader' && !chance(this.random, 20)) node.stream(1 + this.random.below(8))
-    this.answerWaiters(node)
+    this.completeWaiters(node)
     if (node.log.dirty && !this.syncing) this.sync(node)
   }
 
@@ -172,7 +172,7 @@ export class SimBroker implements Observed {
     }))
   }
 
-  private answerWaiters(node: ModelNode): void {
+  private completeWaiters(node: ModelNode): void {
     const { machine } = node
     const stale = this.waiters.some((waiter) => waiter.epoch !== machine.leaderEpoch || machine.role !== 'leader')
     if (stale) throw new Error(`broker ${this.id} lets a producer of an earlier epoch wait`)
@@ -183,10 +183,10 @@ export class SimBroker implements Observed {
 
   private sync(node: ModelNode): void {
     this.syncing = true
-    const { agenda, fsync } = this.world
+    const { loop, fsync } = this.deps
     const slow = chance(this.random, 3) ? 400_000 : 0
     const done = node.log.beginSync()
-    agenda.after((fsync ? 500 : 300_000) + this.random.below(15_000) + slow, () =>
+    loop.after((fsync ? 500 : 300_000) + this.random.below(15_000) + slow, () =>
       this.act(() => {
         if (this.node !== node) return
         this.syncing = false

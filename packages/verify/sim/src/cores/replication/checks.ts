@@ -70,8 +70,8 @@ export class Checks {
       fail(`the high watermark of ${who} is ${highWatermark}, above the end of its log at ${broker.log.endOffset}`)
     const known = last.highWatermark < 0 ? highWatermark : last.highWatermark
     last.highWatermark = highWatermark
-    if (machine.role === 'leader') this.led(broker, who, Math.min(known, highWatermark))
-    else if (input.kind === 'fromLeader') this.followed(broker, who)
+    if (machine.role === 'leader') this.checkLeader(broker, who, Math.min(known, highWatermark))
+    else if (input.kind === 'fromLeader') this.checkFollower(broker, who)
   }
 
   private lastOf({ id, incarnation }: Observed): Last {
@@ -82,31 +82,35 @@ export class Checks {
     return fresh
   }
 
-  private led(broker: Observed, who: string, known: number): void {
+  private checkLeader(broker: Observed, who: string, known: number): void {
     const { machine } = broker.node as ModelNode
-    let led = this.leaderships.get(machine.leaderEpoch)
-    if (led === undefined) {
+    let checkLeader = this.leaderships.get(machine.leaderEpoch)
+    if (checkLeader === undefined) {
       const timely = machine.leaderEpoch === this.state().leaderEpoch
       if (machine.leaderEpoch === this.uncleanEpoch) this.lossAccepted(broker.log)
       if (this.uncleanEpoch >= 0 && machine.leaderEpoch >= this.uncleanEpoch) this.adopt(broker.log, known)
       const committedBefore = this.committed.length
-      led = { timely, incarnation: who, highWatermark: Math.min(known, committedBefore), committedBefore }
-      this.leaderships.set(machine.leaderEpoch, led)
+      checkLeader = { timely, incarnation: who, highWatermark: Math.min(known, committedBefore), committedBefore }
+      this.leaderships.set(machine.leaderEpoch, checkLeader)
       this.counts.elections += 1
       if (timely && machine.leaderEpoch >= this.uncleanEpoch)
-        this.holdsCommitted(broker, 0, () => `starts to lead epoch ${machine.leaderEpoch}`)
+        this.checkHasCommitted(broker, 0, () => `starts to lead epoch ${machine.leaderEpoch}`)
     }
-    if (led.incarnation !== who)
-      fail(`leader epoch ${machine.leaderEpoch} has two leaders, ${led.incarnation} and ${who}`)
-    if (machine.highWatermark < led.highWatermark) fail(`the high watermark of leader ${who} went back`)
-    if (led.timely && machine.leaderEpoch > this.uncleanEpoch && machine.highWatermark < led.committedBefore)
-      if (machine.latestKnown) fail(`leader ${who} returns a latest offset below the committed records`)
-    if (machine.highWatermark > led.highWatermark && machine.leaderEpoch >= this.uncleanEpoch)
-      this.advanced(broker, who, led.highWatermark)
-    led.highWatermark = machine.highWatermark
+    if (checkLeader.incarnation !== who)
+      fail(`leader epoch ${machine.leaderEpoch} has two leaders, ${checkLeader.incarnation} and ${who}`)
+    if (machine.highWatermark < checkLeader.highWatermark) fail(`the high watermark of leader ${who} went back`)
+    if (
+      checkLeader.timely &&
+      machine.leaderEpoch > this.uncleanEpoch &&
+      machine.highWatermark < checkLeader.committedBefore
+    )
+      if (machine.canServeLatest) fail(`leader ${who} returns a latest offset below the committed records`)
+    if (machine.highWatermark > checkLeader.highWatermark && machine.leaderEpoch >= this.uncleanEpoch)
+      this.checkAdvance(broker, who, checkLeader.highWatermark)
+    checkLeader.highWatermark = machine.highWatermark
   }
 
-  private advanced(broker: Observed, who: string, from: number): void {
+  private checkAdvance(broker: Observed, who: string, from: number): void {
     const { machine } = broker.node as ModelNode
     const to = machine.highWatermark
     for (let offset = Math.max(from, this.deletedBelow); offset < to; offset++) {
@@ -129,15 +133,15 @@ export class Checks {
     const { isr, elr } = this.state()
     for (const member of this.brokers())
       if (isr.includes(member.id) || elr.includes(member.id))
-        this.holdsCommitted(
+        this.checkHasCommitted(
           member,
           from,
-          () => `is in ${setsOf(this.state())} while ${who} commits records up to ${to}`,
+          () => `is in ${describeSets(this.state())} while ${who} commits records up to ${to}`,
         )
   }
 
   /** StrongIsr: every replica that may be elected cleanly has all committed records, in fsync mode on disk. */
-  private holdsCommitted(broker: Observed, from: number, why: () => string): void {
+  private checkHasCommitted(broker: Observed, from: number, why: () => string): void {
     if (broker.unaccounted) return
     const { log } = broker
     const { length } = this.committed
@@ -157,7 +161,7 @@ export class Checks {
     }
   }
 
-  private followed(broker: Observed, who: string): void {
+  private checkFollower(broker: Observed, who: string): void {
     if (this.uncleanEpoch > 0) return
     const { highWatermark } = (broker.node as ModelNode).machine
     if (highWatermark > this.committed.length)
@@ -188,7 +192,7 @@ export class Checks {
     if (leader !== -1 && !isr.includes(leader)) fail('the leader is not in the ISR')
     for (const broker of this.brokers())
       if (isr.includes(broker.id) || elr.includes(broker.id))
-        this.holdsCommitted(broker, 0, () => `is in ${setsOf(this.state())} by a decision of the controller`)
+        this.checkHasCommitted(broker, 0, () => `is in ${describeSets(this.state())} by a decision of the controller`)
   }
 
   /** An operator has accepted, by the election in `epoch`, the loss of all records that `survivor` lacks. Earlier leaders are not checked any more. */
@@ -217,7 +221,7 @@ function fail(what: string): never {
   throw new Violation(REPLICATION, what)
 }
 
-function setsOf({ isr, elr }: PartitionState): string {
+function describeSets({ isr, elr }: PartitionState): string {
   return `ISR ${isr.join(',')} or ELR ${elr.join(',')}`
 }
 

@@ -43,14 +43,6 @@ export class ModelController {
     }
   }
 
-  get latest(): Version {
-    return this.versions.at(-1) as Version
-  }
-
-  isRegistered(id: number): boolean {
-    return this.registrations.has(id)
-  }
-
   isFenced(id: number): boolean {
     return this.registrations.get(id)?.fenced ?? true
   }
@@ -167,7 +159,7 @@ export class ModelController {
   }
 
   private commit(change: PartitionState, raiseEpoch: boolean): void {
-    const state = this.elected(change, raiseEpoch)
+    const state = this.elect(change, raiseEpoch)
     if (!sameState(state, this.state) || this.versions.length === 0)
       this.state = { ...state, partitionEpoch: this.state.partitionEpoch + 1 }
     const brokers = new Map<number, BrokerState>()
@@ -177,7 +169,7 @@ export class ModelController {
   }
 
   /** Elects the first running replica of the ISR, or of the ELR if the ISR is empty. */
-  private elected(state: PartitionState, raiseEpoch: boolean): PartitionState {
+  private elect(state: PartitionState, raiseEpoch: boolean): PartitionState {
     const alive = (id: number): boolean => !this.isFenced(id)
     if (state.leader !== -1 && alive(state.leader) && state.isr.includes(state.leader))
       return raiseEpoch ? { ...state, leaderEpoch: state.leaderEpoch + 1 } : state

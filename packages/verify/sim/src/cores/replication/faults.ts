@@ -14,7 +14,7 @@ export class Faults {
     this.group = group
     const unclean = options.unclean === true
     const { random } = group
-    const weight = (most: number): number => (chance(random, 25) ? 0 : random.below(most + 1))
+    const weight = (max: number): number => (chance(random, 25) ? 0 : random.below(max + 1))
     this.meanUs = (options.faults?.['every'] ?? 60_000) + random.below(options.faults === undefined ? 400_000 : 60_000)
     this.weights = {
       crash: weight(6),
@@ -30,7 +30,7 @@ export class Faults {
       bumpEpoch: weight(2),
       minInsyncReplicas: weight(2),
       deleteRecords: weight(2),
-      unfit: weight(2),
+      unwritable: weight(2),
       slowNetwork: weight(2),
       replicas: weight(1),
       uncleanElection: unclean ? 1 + weight(3) : 0,
@@ -42,7 +42,7 @@ export class Faults {
 
   private next(): void {
     const { group } = this
-    group.agenda.after(1_000 + group.random.below(2 * this.meanUs), () => {
+    group.loop.after(1_000 + group.random.below(2 * this.meanUs), () => {
       if (!group.faulty) return
       this.inject(weighted(group.random, this.weights) ?? 'breakStream')
       this.next()
@@ -62,12 +62,12 @@ export class Faults {
       if (this.group.fsync) for (const broker of this.group.brokers) this.crash(broker, 0)
     },
     wipe: (broker) => {
-      if (!broker.up || this.lastHope(broker)) return
+      if (!broker.up || this.isLastEligible(broker)) return
       this.group.crash(broker, Infinity)
       this.group.wipe(broker)
     },
     pause: (broker) => {
-      if (broker.up) broker.pause(this.group.agenda.nowUs + this.group.random.below(4 * SECOND_US))
+      if (broker.up) broker.pause(this.group.loop.nowUs + this.group.random.below(4 * SECOND_US))
     },
     breakStream: (broker) => {
       const other = pick(this.group.random, this.group.brokers)
@@ -97,9 +97,9 @@ export class Faults {
         node.log.advanceLogStart(to)
         broker.step({ kind: 'logStart', offset: to })
       }),
-    unfit: (broker) => {
-      broker.act(() => broker.step({ kind: 'unfit', unfit: true }))
-      this.later(2, () => broker.act(() => broker.step({ kind: 'unfit', unfit: false })))
+    unwritable: (broker) => {
+      broker.act(() => broker.step({ kind: 'unfit', unwritable: true }))
+      this.later(2, () => broker.act(() => broker.step({ kind: 'unfit', unwritable: false })))
     },
     slowNetwork: () => {
       this.group.streams.delayUs = 60_000
@@ -116,18 +116,18 @@ export class Faults {
   }
 
   private later(seconds: number, run: () => void): void {
-    this.group.agenda.after(this.group.random.below(seconds * SECOND_US), run)
+    this.group.loop.after(this.group.random.below(seconds * SECOND_US), run)
   }
 
   private crash(broker: SimBroker, keep: number): void {
     if (!broker.up) return
     // In page-cache mode a crash of all replicas at once loses records. That is allowed, but should be rare here.
-    if (!this.group.fsync && this.lastHope(broker)) return
+    if (!this.group.fsync && this.isLastEligible(broker)) return
     this.group.crash(broker, keep)
   }
 
   /** Whether no other replica runs that could lead without loss. */
-  private lastHope(broker: SimBroker): boolean {
+  private isLastEligible(broker: SimBroker): boolean {
     const { isr, elr } = this.group.controller.state
     return !this.group.brokers.some(
       (other) => other !== broker && other.up && !other.unaccounted && (isr.length > 0 ? isr : elr).includes(other.id),

@@ -1,10 +1,10 @@
 import { Violation } from '@millrace/history-checker'
-import type { Random } from '@millrace/base'
+import { getOrInsert, type Random } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { createPartition, type AlterPartition } from '@millrace/replication'
-import { Agenda } from '../agenda.ts'
+import { EventLoop } from '../event-loop.ts'
 import { chance } from '../chance.ts'
-import { SimBroker, type Surroundings } from './broker.ts'
+import { SimBroker, type BrokerDeps } from './broker.ts'
 import { Checks, REPLICATION } from './checks.ts'
 import { ModelController, type Version } from './controller.ts'
 import { Streams } from './streams.ts'
@@ -36,7 +36,7 @@ const SECOND_US = 1_000_000
 
 /** The replicas of one partition and a controller on virtual time, with random faults from a seed. */
 export class Group {
-  readonly agenda: Agenda
+  readonly loop: EventLoop
   readonly brokers: readonly SimBroker[]
   readonly controller: ModelController
   readonly checks: Checks
@@ -55,8 +55,8 @@ export class Group {
     this.options = options
     this.random = new SeededRandom(`replication core ${options.seed}`)
     this.fsync = options.flushMode === 'fsync'
-    this.agenda = new Agenda(this.random.fork('agenda'))
-    const world = this.surroundings()
+    this.loop = new EventLoop(this.random.fork('agenda'))
+    const world = this.brokerDeps()
     this.brokers = [1, 2, 3, 4].map((id) => new SimBroker(id, world, this.random.fork(`broker ${id}`)))
     const replicas = chance(this.random, 80) ? [1, 2, 3] : [1, 2, 3, 4]
     const min = chance(this.random, 70) ? 2 : 1
@@ -66,17 +66,17 @@ export class Group {
       () => this.controller.state,
     )
     this.controller = new ModelController(replicas, min, !this.fsync, () => this.decided())
-    this.streams = new Streams(this.agenda, this.random.fork('streams'), this.brokers)
+    this.streams = new Streams(this.loop, this.random.fork('streams'), this.brokers)
     for (const broker of this.brokers) this.start(broker)
     this.every(50_000, () => this.tick())
     this.every(20_000, () => this.produce())
-    this.every(100_000, () => this.judge())
+    this.every(100_000, () => this.updateFencing())
     this.every(700_000, () => this.brokers.forEach((broker) => broker.writeCheckpoint()))
   }
 
-  private surroundings(): Surroundings {
+  private brokerDeps(): BrokerDeps {
     return {
-      agenda: this.agenda,
+      loop: this.loop,
       fsync: this.fsync,
       lagTimeMaxUs: LAG_TIME_MAX_US,
       create: this.options.create ?? createPartition,
@@ -114,11 +114,11 @@ export class Group {
   }
 
   trace(line: () => string): void {
-    this.options.trace?.(`${(this.agenda.nowUs / 1000).toFixed(3)} ${line()}`)
+    this.options.trace?.(`${(this.loop.nowUs / 1000).toFixed(3)} ${line()}`)
   }
 
   private every(periodUs: number, run: () => void): void {
-    this.agenda.after(periodUs + this.random.below(periodUs / 4), () => {
+    this.loop.after(periodUs + this.random.below(periodUs / 4), () => {
       run()
       this.every(periodUs, run)
     })
@@ -134,9 +134,9 @@ export class Group {
   private connect(broker: SimBroker): void {
     broker.controlStream = 0
     const { incarnation } = broker
-    this.agenda.after(5_000 + this.random.below(150_000), () => {
+    this.loop.after(5_000 + this.random.below(150_000), () => {
       if (!broker.up || broker.incarnation !== incarnation || broker.controlStream !== 0) return
-      if (this.controlCut.has(broker.id) || this.agenda.nowUs < broker.pausedUntilUs) {
+      if (this.controlCut.has(broker.id) || this.loop.nowUs < broker.pausedUntilUs) {
         this.connect(broker)
         return
       }
@@ -169,7 +169,7 @@ export class Group {
     if (stream === 0 || this.pumping.has(stream) || broker.imageIndex >= this.controller.versions.length) return
     this.pumping.add(stream)
     const slow = chance(this.random, 5) ? 300_000 : 0
-    this.agenda.after(500 + this.random.below(8_000) + slow, () => {
+    this.loop.after(500 + this.random.below(8_000) + slow, () => {
       if (broker.controlStream !== stream) return
       broker.act(() => {
         this.pumping.delete(stream)
@@ -188,10 +188,10 @@ export class Group {
     const stream = broker.controlStream
     if (stream === 0) return
     const { brokerEpoch } = broker
-    this.agenda.after(500 + this.random.below(10_000), () => {
+    this.loop.after(500 + this.random.below(10_000), () => {
       if (broker.controlStream !== stream) return
       const result = this.controller.alter(broker.id, brokerEpoch, alter)
-      this.agenda.after(500 + this.random.below(10_000), () => {
+      this.loop.after(500 + this.random.below(10_000), () => {
         if (broker.controlStream !== stream) return
         broker.act(() => {
           if (broker.controlStream !== stream) return
@@ -211,7 +211,7 @@ export class Group {
       this.ticking.add(broker)
       broker.act(() => {
         this.ticking.delete(broker)
-        broker.step({ kind: 'tick', nowUs: this.agenda.nowUs })
+        broker.step({ kind: 'tick', nowUs: this.loop.nowUs })
       })
     }
   }
@@ -226,18 +226,17 @@ export class Group {
   }
 
   /** Fences silent brokers, and unfences brokers that have caught up. */
-  private judge(): void {
+  private updateFencing(): void {
     for (const broker of this.brokers) {
-      const reachable = broker.up && broker.controlStream !== 0 && this.agenda.nowUs >= broker.pausedUntilUs
+      const reachable = broker.up && broker.controlStream !== 0 && this.loop.nowUs >= broker.pausedUntilUs
       const current = broker.registeredEpoch === this.controller.epochOf(broker.id)
       if (reachable && current) {
         this.unreachableSinceUs.delete(broker.id)
         if (broker.node !== null && !broker.quarantined && chance(this.random, 50)) this.controller.unfence(broker.id)
         continue
       }
-      const since = this.unreachableSinceUs.get(broker.id) ?? this.agenda.nowUs
-      this.unreachableSinceUs.set(broker.id, since)
-      if (this.agenda.nowUs - since > this.random.below(SECOND_US)) this.controller.fence(broker.id)
+      const since = getOrInsert(this.unreachableSinceUs, broker.id, () => this.loop.nowUs)
+      if (this.loop.nowUs - since > this.random.below(SECOND_US)) this.controller.fence(broker.id)
     }
     for (const broker of this.brokers) if (broker.quarantined) this.replaceDisk(broker)
   }
@@ -256,7 +255,7 @@ export class Group {
     broker.controlStream = 0
     this.streams.breakAllOf(broker)
     this.checks.decided()
-    this.agenda.after(50_000 + this.random.below(2 * SECOND_US), () => {
+    this.loop.after(50_000 + this.random.below(2 * SECOND_US), () => {
       if (!broker.up) this.start(broker)
     })
   }
@@ -292,7 +291,7 @@ export class Group {
 
   step(): void {
     this.events += 1
-    if (!this.agenda.step()) throw new Violation(REPLICATION, 'no events are left')
+    if (!this.loop.step()) throw new Violation(REPLICATION, 'no events are left')
   }
 
   result(): GroupResult {

@@ -5,16 +5,18 @@ import {
   type PartitionMachine,
   type PartitionOutput,
 } from '@millrace/replication'
-import { bentMachine } from '../bent.ts'
+import { mutantBase } from '../mutant.ts'
 
 type Create = typeof createPartition
 
-const Bent = bentMachine<PartitionMachine>()
+const Mutant = mutantBase<PartitionMachine>()
 
-function bend(change: (inner: PartitionMachine, input: PartitionInput, own: OwnEnd) => PartitionInput | null): Create {
+function mutate(
+  change: (inner: PartitionMachine, input: PartitionInput, own: OwnEnd) => PartitionInput | null,
+): Create {
   return (identity, log, history, config) => {
     const own = new OwnEnd(log.endOffset, log.generation)
-    const bent = new (class extends Bent {
+    const mutant = new (class extends Mutant {
       override step(input: PartitionInput): PartitionOutput {
         own.see(input)
         const changed = change(this.inner, input, own)
@@ -22,7 +24,7 @@ function bend(change: (inner: PartitionMachine, input: PartitionInput, own: OwnE
         return this.inner.step(changed ?? { kind: 'peerOpened', peer: -1 })
       }
     })(createPartition(identity, log, history, config))
-    return bent
+    return mutant
   }
 }
 
@@ -75,48 +77,48 @@ export const FOUND_BY: Readonly<Record<string, number>> = {
 
 /** Planted bugs, each of which violates a rule of replication. The simulation must find all of them. */
 export const PLANTED: Readonly<Record<string, Create>> = {
-  'an acknowledgement of an old session counts': bend((inner, input) => {
+  'an acknowledgement of an old session counts': mutate((inner, input) => {
     if (input.kind !== 'ack') return input
     const session = inner.followers.find((follower) => follower.brokerId === input.from)?.session
     return session === undefined ? input : { ...input, session }
   }),
 
-  'an acknowledgement counts for all records of the leader': bend((inner, input, own) =>
+  'an acknowledgement counts for all records of the leader': mutate((inner, input, own) =>
     input.kind === 'ack' && inner.role === 'leader' ? { ...input, durableEnd: own.endOffset } : input,
   ),
 
   'a follower acknowledges records that are not on its disk': (identity, log, history, config) =>
     createPartition(identity, log, history, { ...config, flushMode: 'pagecache' }),
 
-  'a sync that began before a truncation counts after it': bend((_inner, input, own) =>
+  'a sync that began before a truncation counts after it': mutate((_inner, input, own) =>
     input.kind === 'durable'
       ? { ...input, generation: own.generation, endOffset: Math.min(input.endOffset, own.endOffset) }
       : input,
   ),
 
-  'the log of a new follower is not compared with that of the leader': bend((_inner, input, own) =>
+  'the log of a new follower is not compared with that of the leader': mutate((_inner, input, own) =>
     input.kind === 'follow' ? { ...input, endOffset: Math.min(input.endOffset, own.endOffset), lastEpoch: -1 } : input,
   ),
 
-  'the high watermark ignores min.insync.replicas': bend((_inner, input) =>
+  'the high watermark ignores min.insync.replicas': mutate((_inner, input) =>
     input.kind === 'metadata' ? { ...input, state: { ...input.state, minInsyncReplicas: 1, elr: [] } } : input,
   ),
 
   'the answer to an ISR change is used before the metadata': (identity, log, history, config) =>
-    new Hasty(createPartition(identity, log, history, config)),
+    new SkipsMetadataWait(createPartition(identity, log, history, config)),
 
   'the high watermark ignores a pending expansion of the ISR': (identity, log, history, config) =>
-    new Impatient(createPartition(identity, log, history, config), 'expansion'),
+    new UsesProposedIsr(createPartition(identity, log, history, config), 'expansion'),
 
   'a pending shrink of the ISR is used before it is committed': (identity, log, history, config) =>
-    new Impatient(createPartition(identity, log, history, config), 'shrink'),
+    new UsesProposedIsr(createPartition(identity, log, history, config), 'shrink'),
 
   'every follower is proposed for the ISR': (identity, log, history, config) =>
-    new Welcoming(createPartition(identity, log, history, config)),
+    new ProposesEveryFollower(createPartition(identity, log, history, config)),
 
   'the high watermark ignores the followers': (identity, log, history, config) => {
     const own = new OwnEnd(log.endOffset, log.generation)
-    return new (class extends Bent {
+    return new (class extends Mutant {
       override get highWatermark(): number {
         return this.inner.role === 'leader' ? own.endOffset : this.inner.highWatermark
       }
@@ -128,7 +130,7 @@ export const PLANTED: Readonly<Record<string, Create>> = {
   },
 
   'a follower writes every batch that it receives': (identity, log, history, config) =>
-    new (class extends Bent {
+    new (class extends Mutant {
       override mayWrite(): boolean {
         return true
       }
@@ -136,7 +138,7 @@ export const PLANTED: Readonly<Record<string, Create>> = {
 
   'a leader epoch without records is not truncated': (identity, log, history, config) => {
     const own = new OwnEnd(log.endOffset, log.generation)
-    return new (class extends Bent {
+    return new (class extends Mutant {
       override step(input: PartitionInput): PartitionOutput {
         own.see(input)
         const output = this.inner.step(input)
@@ -147,19 +149,19 @@ export const PLANTED: Readonly<Record<string, Create>> = {
   },
 
   'the checkpoint contains a high watermark that is not durable': (identity, log, history, config) =>
-    new (class extends Bent {
+    new (class extends Mutant {
       override get durableHighWatermark(): number {
         return this.inner.highWatermark
       }
     })(createPartition(identity, log, history, config)),
 
   'broker epochs are ignored': (identity, log, history, config) =>
-    new EpochBlind(createPartition(identity, log, history, config)),
+    new IgnoresBrokerEpochs(createPartition(identity, log, history, config)),
 
   'a new follower truncates its log to its high watermark': (identity, log, history, config) =>
     new TruncatesToWatermark(createPartition(identity, log, history, config), log.endOffset),
 
-  'a follower ignores where its log diverges': bend((inner, input) =>
+  'a follower ignores where its log diverges': mutate((inner, input) =>
     input.kind === 'fromLeader' && input.message.kind === 'diverging'
       ? {
           kind: 'fromLeader',
@@ -176,20 +178,20 @@ export const PLANTED: Readonly<Record<string, Create>> = {
   ),
 
   'producers are not answered when the leadership changes': (identity, log, history, config) =>
-    new (class extends Bent {
+    new (class extends Mutant {
       override step(input: PartitionInput): PartitionOutput {
         return { ...this.inner.step(input), failWaitersOfEpoch: null }
       }
     })(createPartition(identity, log, history, config)),
 
   'a new leader returns the latest offset too early': (identity, log, history, config) =>
-    new (class extends Bent {
-      override get latestKnown(): boolean {
+    new (class extends Mutant {
+      override get canServeLatest(): boolean {
         return true
       }
     })(createPartition(identity, log, history, config)),
 
-  'a deposed leader continues': bend((inner, input) =>
+  'a deposed leader continues': mutate((inner, input) =>
     input.kind === 'metadata' &&
     inner.role === 'leader' &&
     input.state.leaderEpoch > inner.leaderEpoch &&
@@ -198,17 +200,17 @@ export const PLANTED: Readonly<Record<string, Create>> = {
       : input,
   ),
 
-  'a lost answer to an ISR change is not requested again': bend((_inner, input) =>
+  'a lost answer to an ISR change is not requested again': mutate((_inner, input) =>
     input.kind === 'alterReply' && input.result.kind === 'lost' ? null : input,
   ),
 
-  'a follower does not try again after a rejection': bend((_inner, input) =>
+  'a follower does not try again after a rejection': mutate((_inner, input) =>
     input.kind === 'fromLeader' && input.message.kind === 'refused' ? null : input,
   ),
 }
 
 /** Uses its own ISR proposals before the controller has decided. */
-class Impatient extends Bent {
+class UsesProposedIsr extends Mutant {
   private readonly about: 'expansion' | 'shrink'
   private remembered: (PartitionInput & { kind: 'metadata' }) | null = null
 
@@ -232,11 +234,11 @@ class Impatient extends Bent {
         requestId: alter.requestId,
         result: { kind: 'rejected', error: 107 },
       })
-    else this.believe(proposed)
+    else this.assumeIsr(proposed)
     return { ...output, highWatermark: this.inner.highWatermark }
   }
 
-  private believe(isr: readonly number[]): void {
+  private assumeIsr(isr: readonly number[]): void {
     if (this.remembered === null) return
     const { state, brokers } = this.remembered
     this.inner.step({ kind: 'metadata', state: { ...state, isr, elr: [] }, brokers })
@@ -244,7 +246,7 @@ class Impatient extends Bent {
 }
 
 /** Proposes every follower for the ISR. */
-class Welcoming extends Bent {
+class ProposesEveryFollower extends Mutant {
   private partitionEpoch = 0
   private requests = 1_000_000
 
@@ -263,7 +265,7 @@ class Welcoming extends Bent {
 }
 
 /** Uses the reply to its proposal without waiting for the metadata. */
-class Hasty extends Bent {
+class SkipsMetadataWait extends Mutant {
   private seen: (PartitionInput & { kind: 'metadata' }) | null = null
 
   override step(input: PartitionInput): PartitionOutput {
@@ -278,12 +280,12 @@ class Hasty extends Bent {
 }
 
 /** Ignores broker epochs (as before KIP-903). */
-class EpochBlind extends Bent {
+class IgnoresBrokerEpochs extends Mutant {
   private brokers: ReadonlyMap<number, BrokerState> = new Map()
 
   override step(input: PartitionInput): PartitionOutput {
     if (input.kind === 'metadata') this.brokers = input.brokers
-    const output = this.inner.step(this.blinded(input))
+    const output = this.inner.step(this.withoutEpochs(input))
     const { alter } = output
     if (alter === null) return output
     const isr = alter.isr.map((member) => ({
@@ -293,7 +295,7 @@ class EpochBlind extends Bent {
     return { ...output, alter: { ...alter, isr } }
   }
 
-  private blinded(input: PartitionInput): PartitionInput {
+  private withoutEpochs(input: PartitionInput): PartitionInput {
     if (input.kind === 'follow') return { ...input, brokerEpoch: 1 }
     if (input.kind !== 'metadata') return input
     const brokers = new Map([...input.brokers].map(([id, broker]) => [id, { ...broker, epoch: 1 }]))
@@ -302,7 +304,7 @@ class EpochBlind extends Bent {
 }
 
 /** A new follower truncates its log to its own high watermark (as before KIP-101). */
-class TruncatesToWatermark extends Bent {
+class TruncatesToWatermark extends Mutant {
   private endOffset: number
   private cutting = false
 

@@ -11,7 +11,7 @@ export function runGroup(options: GroupOptions): GroupResult {
   const run = new Faults(group, options)
   void run
   const faultyUs = options.faultyUs ?? 12 * SECOND_US
-  while (group.agenda.nowUs < faultyUs) group.step()
+  while (group.loop.nowUs < faultyUs) group.step()
   heal(group)
   converge(group, faultyUs + 4 * SECOND_US, 40 * SECOND_US)
   return group.result()
@@ -24,19 +24,19 @@ function heal(group: Group): void {
   group.streams.delayUs = 2_000
   for (const broker of group.brokers) {
     group.healControl(broker)
-    broker.act(() => broker.step({ kind: 'unfit', unfit: false }))
+    broker.act(() => broker.step({ kind: 'unfit', unwritable: false }))
   }
 }
 
 /** Clients write for some time and then stop. The replicas must be equal within `limitUs` after that. */
 function converge(group: Group, quietUs: number, limitUs: number): void {
-  while (group.agenda.nowUs < quietUs) group.step()
+  while (group.loop.nowUs < quietUs) group.step()
   rescue(group)
-  group.quietSinceUs = group.agenda.nowUs
+  group.quietSinceUs = group.loop.nowUs
   const before = group.checks.counts.commits
   while (difference(group) !== null) {
     for (let i = 0; i < 50; i++) group.step()
-    if (group.agenda.nowUs > quietUs + limitUs)
+    if (group.loop.nowUs > quietUs + limitUs)
       throw new Violation(REPLICATION, `the replicas do not become equal: ${difference(group)}`)
     rescue(group)
   }

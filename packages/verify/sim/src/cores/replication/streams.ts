@@ -1,10 +1,10 @@
 import type { Random } from '@millrace/base'
 import type { ModelMessage } from '@millrace/replication/model'
-import type { Agenda } from '../agenda.ts'
+import type { EventLoop } from '../event-loop.ts'
 import { chance } from '../chance.ts'
 import type { SimBroker } from './broker.ts'
 
-const FOLLOWERS_WORDS: ReadonlySet<ModelMessage['kind']> = new Set(['follow', 'unfollow', 'ack'])
+const FOLLOWER_MESSAGES: ReadonlySet<ModelMessage['kind']> = new Set(['follow', 'unfollow', 'ack'])
 
 interface Stream {
   readonly follower: SimBroker
@@ -21,14 +21,14 @@ interface Stream {
 export class Streams {
   private readonly open = new Map<string, Stream>()
   private readonly cut = new Set<string>()
-  private readonly agenda: Agenda
+  private readonly loop: EventLoop
   private readonly random: Random
   private readonly brokers: readonly SimBroker[]
   /** The mean delay of a message. */
   delayUs = 2_000
 
-  constructor(agenda: Agenda, random: Random, brokers: readonly SimBroker[]) {
-    this.agenda = agenda
+  constructor(loop: EventLoop, random: Random, brokers: readonly SimBroker[]) {
+    this.loop = loop
     this.random = random
     this.brokers = brokers
   }
@@ -36,9 +36,9 @@ export class Streams {
   /** The follower connects. It retries later if the other broker does not run. */
   dial(follower: SimBroker, leader: SimBroker): void {
     const { incarnation } = follower
-    this.agenda.after(1_000 + this.random.below(100_000), () => {
+    this.loop.after(1_000 + this.random.below(100_000), () => {
       if (!follower.up || follower.incarnation !== incarnation) return
-      if (follower.node === null || !leader.up || this.cut.has(pairOf(follower, leader))) this.dial(follower, leader)
+      if (follower.node === null || !leader.up || this.cut.has(pairKey(follower, leader))) this.dial(follower, leader)
       else this.opened(follower, leader)
     })
   }
@@ -46,7 +46,7 @@ export class Streams {
   private opened(follower: SimBroker, leader: SimBroker): void {
     const key = `${follower.id}>${leader.id}`
     if (this.open.has(key)) return
-    const now = this.agenda.nowUs
+    const now = this.loop.nowUs
     const { brokerEpoch } = follower
     const incarnations = new Map([follower, leader].map((broker) => [broker, broker.incarnation]))
     const stream = {
@@ -63,17 +63,17 @@ export class Streams {
   }
 
   send(from: SimBroker, message: ModelMessage): void {
-    const asFollower = FOLLOWERS_WORDS.has(message.kind)
+    const asFollower = FOLLOWER_MESSAGES.has(message.kind)
     const key = asFollower ? `${from.id}>${message.to}` : `${message.to}>${from.id}`
     const stream = this.open.get(key)
     if (stream === undefined || stream.broken) return
     const delay = this.random.below(2 * this.delayUs) + (chance(this.random, 1) ? 100_000 : 0)
     const after = asFollower ? stream.toLeaderUs : stream.toFollowerUs
-    const at = Math.max(after + 1, this.agenda.nowUs + delay)
+    const at = Math.max(after + 1, this.loop.nowUs + delay)
     if (asFollower) stream.toLeaderUs = at
     else stream.toFollowerUs = at
     const to = asFollower ? stream.leader : stream.follower
-    this.agenda.at(at, () => this.arrive(stream, from, to, message))
+    this.loop.at(at, () => this.arrive(stream, from, to, message))
   }
 
   private arrive(stream: Stream, from: SimBroker, to: SimBroker, message: ModelMessage): void {
@@ -83,7 +83,7 @@ export class Streams {
     }
     // Messages on a broken stream are lost, or read much later, after a new stream was opened.
     if (chance(this.random, 50)) return
-    this.agenda.after(this.random.below(3_000_000), () => this.deliver(stream, from, to, message))
+    this.loop.after(this.random.below(3_000_000), () => this.deliver(stream, from, to, message))
   }
 
   private deliver(stream: Stream, from: SimBroker, to: SimBroker, message: ModelMessage): void {
@@ -102,23 +102,23 @@ export class Streams {
     if (stream === undefined || stream.broken) return
     stream.broken = true
     const { follower, leader } = stream
-    const heard = { follower: !follower.up, leader: !leader.up }
-    const hear = (side: 'follower' | 'leader', atUs: number): void => {
+    const notified = { follower: !follower.up, leader: !leader.up }
+    const notify = (side: 'follower' | 'leader', atUs: number): void => {
       const self = side === 'follower' ? follower : leader
       const peer = side === 'follower' ? leader : follower
       const { incarnation } = self
-      this.agenda.at(atUs, () => {
+      this.loop.at(atUs, () => {
         if (self.up && self.incarnation === incarnation)
           self.act(() => self.step({ kind: 'peerClosed', peer: peer.id }))
-        heard[side] = true
-        if (!heard.follower || !heard.leader) return
+        notified[side] = true
+        if (!notified.follower || !notified.leader) return
         this.open.delete(key)
         if (follower.up) this.dial(follower, leader)
       })
     }
-    const lastUs = Math.max(this.agenda.nowUs, stream.toLeaderUs, stream.toFollowerUs)
-    hear('follower', lastUs + this.noticeUs())
-    hear('leader', lastUs + this.noticeUs())
+    const lastUs = Math.max(this.loop.nowUs, stream.toLeaderUs, stream.toFollowerUs)
+    notify('follower', lastUs + this.noticeUs())
+    notify('leader', lastUs + this.noticeUs())
   }
 
   /** How long a broker needs to notice a broken stream. It is mostly a reset, sometimes only a timeout. */
@@ -134,7 +134,7 @@ export class Streams {
   }
 
   partition(a: SimBroker, b: SimBroker): void {
-    this.cut.add(pairOf(a, b))
+    this.cut.add(pairKey(a, b))
     this.break(a.id, b.id)
     this.break(b.id, a.id)
   }
@@ -149,6 +149,6 @@ export class Streams {
   }
 }
 
-function pairOf(a: SimBroker, b: SimBroker): string {
+function pairKey(a: SimBroker, b: SimBroker): string {
   return a.id < b.id ? `${a.id}-${b.id}` : `${b.id}-${a.id}`
 }

@@ -47,7 +47,7 @@ export class LogContent {
   /** A replica has written this batch. */
   add(bytes: Uint8Array, nowMs: number): void {
     const batch = identify(bytes)
-    if (this.written.has(keyOf(batch)) || !crcMatches(bytes, 0)) return
+    if (this.written.has(batchKey(batch)) || !crcMatches(bytes, 0)) return
     const records: LoggedRecord[] = []
     const reader = isControl(bytes, 0) ? 'a marker' : openBatch(bytes)
     if (typeof reader !== 'string')
@@ -57,10 +57,10 @@ export class LogContent {
           .trimEnd()
         records.push({ offset: reader.offset, timestamp: reader.timestamp, name })
       }
-    const header = { maxTimestamp: maxTimestamp(bytes, 0), producer: producerId(bytes, 0), kind: kindOf(bytes) }
+    const header = { maxTimestamp: maxTimestamp(bytes, 0), producer: producerId(bytes, 0), kind: batchKind(bytes) }
     const isMisdated = Math.abs(header.maxTimestamp - nowMs) > WRONG_CLOCK_MS
     const retainedSinceMs = isMisdated ? nowMs - OBSERVED_WITHIN_MS : header.maxTimestamp
-    this.written.set(keyOf(batch), { ...batch, ...header, retainedSinceMs, bytes: bytes.length, records })
+    this.written.set(batchKey(batch), { ...batch, ...header, retainedSinceMs, bytes: bytes.length, records })
   }
 
   /** The committed batches that have offsets in [from, to). */
@@ -68,7 +68,7 @@ export class LogContent {
     const { committed } = this
     if (from >= to) return
     for (let at = committed.above(from); (committed.bases[at] ?? Infinity) < to; at++)
-      yield this.written.get(keyOf(committed.at(at))) as LoggedBatch
+      yield this.written.get(batchKey(committed.at(at))) as LoggedBatch
   }
 
   /** The committed records in [from, to). */
@@ -78,7 +78,7 @@ export class LogContent {
   }
 
   /** How the transaction of a committed batch has ended. Other batches count as committed. */
-  outcomeOf({ kind, producer, next }: LoggedBatch): 'commit' | 'abort' | 'open' {
+  findOutcome({ kind, producer, next }: LoggedBatch): 'commit' | 'abort' | 'open' {
     if (kind !== 'transactional') return 'commit'
     for (const later of this.between(next))
       if (later.producer === producer && (later.kind === 'commit' || later.kind === 'abort')) return later.kind
@@ -100,7 +100,7 @@ export class LogContent {
     const expected = this.between(from)
     for (const bytes of batches) {
       const due = expected.next()
-      const [found, wanted] = [keyOf(identify(bytes)), due.done === true ? 'nothing' : keyOf(due.value)]
+      const [found, wanted] = [batchKey(identify(bytes)), due.done === true ? 'nothing' : batchKey(due.value)]
       if (found !== wanted) return `${found} where ${wanted} is committed`
       if (!crcMatches(bytes, 0)) return `${found}, which is damaged`
     }
@@ -117,11 +117,11 @@ function identify(bytes: Uint8Array): Batch {
   }
 }
 
-function keyOf({ base, next, epoch, crc }: Batch): string {
+function batchKey({ base, next, epoch, crc }: Batch): string {
   return `[${base},${next}) of epoch ${epoch} with CRC ${crc}`
 }
 
-function kindOf(bytes: Uint8Array): LoggedBatch['kind'] {
+function batchKind(bytes: Uint8Array): LoggedBatch['kind'] {
   if (isControl(bytes, 0)) return readControl(bytes, 0).type === 'abort' ? 'abort' : 'commit'
   return isTransactional(bytes, 0) ? 'transactional' : 'plain'
 }

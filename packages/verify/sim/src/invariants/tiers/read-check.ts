@@ -2,8 +2,8 @@ import { ErrorCode } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
 import { baseOffset, splitBatches } from '@millrace/records'
 import { committedBatches } from '../../workload/transactions/committed-reads.ts'
-import { demand } from '../demand.ts'
-import type { TierFacts, TierModel } from './tier-model.ts'
+import { assertInvariant } from '../assert-invariant.ts'
+import type { TierContext, TierModel } from './tier-model.ts'
 
 /** The special timestamps of ListOffsets. */
 export const SPECIAL_TIMES = {
@@ -21,7 +21,7 @@ export type FetchedPartition = FetchResponse['responses'][number]['partitions'][
 export class ReadCheck {
   readonly model: TierModel
   readonly epoch: number
-  private readonly facts: TierFacts
+  private readonly facts: TierContext
   private readonly who: string
   /** The committed end, and the offsets below which the broker must have no records and has no local ones, at the time of the request. */
   private readonly end: number
@@ -29,7 +29,7 @@ export class ReadCheck {
   private readonly localStart: number
   private readonly isLeader: boolean
 
-  constructor(model: TierModel, broker: number, facts: TierFacts) {
+  constructor(model: TierModel, broker: number, facts: TierContext) {
     const { state, end, mirrors, name } = model.log
     this.model = model
     this.facts = facts
@@ -50,7 +50,7 @@ export class ReadCheck {
   fetched(answer: FetchedPartition, from: number, isolationLevel: number): void {
     const { model, who } = this
     if (answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
-      return demand(
+      return assertInvariant(
         from < model.deletedBelow || from > this.end,
         'acked-is-readable',
         () =>
@@ -61,7 +61,11 @@ export class ReadCheck {
     this.exists(from, 'a fetch')
     this.startsAt(answer.logStartOffset)
     const wrong = model.content.difference(batches, from)
-    demand(wrong === null, 'offset-names-one-record', () => `${who} answers a fetch from ${from} with ${wrong}`)
+    assertInvariant(
+      wrong === null,
+      'offset-names-one-record',
+      () => `${who} answers a fetch from ${from} with ${wrong}`,
+    )
     if (from < this.localStart) this.facts.count('records read from the bucket')
     if (isolationLevel === 1) this.checkIsolation(answer, from)
   }
@@ -69,7 +73,7 @@ export class ReadCheck {
   /** Checks the result of ListOffsets with `read_uncommitted`. */
   listed(time: number, answer: { readonly offset: number; readonly timestamp: number }): void {
     if (time === SPECIAL_TIMES.earliest) return this.startsAt(answer.offset)
-    demand(
+    assertInvariant(
       this.isResult(time, answer),
       'offset-lookup',
       () =>
@@ -124,8 +128,8 @@ export class ReadCheck {
     const visible = new Set(committed.map((batch) => baseOffset(batch, 0)))
     for (const batch of content.between(from, next)) {
       if (batch.records.length === 0) continue
-      const outcome = content.outcomeOf(batch)
-      demand(
+      const outcome = content.findOutcome(batch)
+      assertInvariant(
         outcome === (visible.has(batch.base) ? 'commit' : 'abort'),
         'read-committed',
         () =>
@@ -144,7 +148,7 @@ export class ReadCheck {
   }
 
   private exists(offset: number, what: string): void {
-    demand(
+    assertInvariant(
       offset >= this.goneBelow,
       'deleted-stays-deleted',
       () =>

@@ -1,4 +1,4 @@
-import { demand } from '../demand.ts'
+import { assertInvariant } from '../assert-invariant.ts'
 import type { TierModel } from './tier-model.ts'
 
 /** Describes what an idle partition has still to upload or delete, or returns null. `nowMs` is a time that all clocks will pass. */
@@ -45,7 +45,7 @@ export function checkNoDuplicates({ content, deletedBelow, log }: TierModel): vo
   // A leader that was elected uncleanly lacks the producer state of the records that it never had.
   if (log.uncleanEpoch >= 0) return
   for (const { name, offset } of content.records(deletedBelow)) {
-    demand(
+    assertInvariant(
       !offsets.has(name),
       'no-duplicates',
       () => `${log.name} has ${name} at ${offsets.get(name)} and at ${offset}`,

@@ -1,14 +1,14 @@
 import { INTERNAL_TOPICS } from '@millrace/base'
 import { type ClusterImage, decodeBatch } from '@millrace/metadata'
-import { TOPICS_FOLDER } from '@millrace/tiering'
-import { demand } from '../demand.ts'
+import { TOPICS_PREFIX } from '@millrace/tiering'
+import { assertInvariant } from '../assert-invariant.ts'
 import type { PartitionObserver } from '../invariants.ts'
 import type { PartitionModel } from '../partition-model.ts'
 import type { ReplicaWatch } from '../replica-watch.ts'
-import { TIER_PATHS, type TierFacts, TierModel, type TierPath } from './tier-model.ts'
+import { TIER_PATHS, type TierContext, TierModel, type TierPath } from './tier-model.ts'
 
 /** The invariants of tiered storage. They are checked at each change of the metadata, of a replica and of the bucket. */
-export class TierChecks implements PartitionObserver, TierFacts {
+export class TierChecks implements PartitionObserver, TierContext {
   readonly objects: ReadonlyMap<string, Uint8Array>
   readonly writers = new Map<string, number>()
   readonly requested = new Map<string, number>()
@@ -38,7 +38,7 @@ export class TierChecks implements PartitionObserver, TierFacts {
   get orphans(): readonly string[] {
     const { living } = this
     return [...this.objects.keys()].filter(
-      (key) => key.startsWith(TOPICS_FOLDER) && !living.some(({ keys }) => keys.has(key)),
+      (key) => key.startsWith(TOPICS_PREFIX) && !living.some(({ keys }) => keys.has(key)),
     )
   }
 
@@ -78,15 +78,15 @@ export class TierChecks implements PartitionObserver, TierFacts {
 
   /** A node's write is about to take effect. */
   writing(key: string, node: number): void {
-    if (!key.startsWith(TOPICS_FOLDER)) return
-    demand(!this.writers.has(key), 'written-once', () => `n${node} writes ${key} again`)
+    if (!key.startsWith(TOPICS_PREFIX)) return
+    assertInvariant(!this.writers.has(key), 'written-once', () => `n${node} writes ${key} again`)
     this.writers.set(key, node)
   }
 
   /** A node's removal is about to take effect. */
   removing(key: string, node: number): void {
     const owner = this.living.find(({ keys }) => keys.has(key))
-    demand(owner === undefined, 'head-is-in-bucket', () => `n${node} removes ${key}, but ${owner?.text}`)
+    assertInvariant(owner === undefined, 'head-is-in-bucket', () => `n${node} removes ${key}, but ${owner?.text}`)
     if (this.writers.has(key) && !this.committedKeys.has(key)) this.count('abandoned object removed')
   }
 

@@ -1,13 +1,13 @@
 import { NO_TIER_HEAD, type PartitionImage, type TierHead } from '@millrace/metadata'
 import { splitBatches } from '@millrace/records'
 import { decodeManifest, decodePage, objectKey, parseObjectName, type RemoteSegment } from '@millrace/tiering'
-import { demand } from '../demand.ts'
+import { assertInvariant } from '../assert-invariant.ts'
 import type { PartitionModel } from '../partition-model.ts'
 import type { ReplicaWatch } from '../replica-watch.ts'
 import { LogContent } from './log-content.ts'
 
 /** What the models of all partitions share. */
-export interface TierFacts {
+export interface TierContext {
   readonly objects: ReadonlyMap<string, Uint8Array>
   /** The node that wrote each key. */
   readonly writers: ReadonlyMap<string, number>
@@ -54,7 +54,7 @@ export class TierModel {
   /** A client has learned that the records below this offset are deleted for good. */
   goneBelow = 0
   isDeleted = false
-  private readonly facts: TierFacts
+  private readonly facts: TierContext
   private readonly pages = new Map<string, readonly RemoteSegment[]>()
   private before: PartitionImage
   /** The lowest retention limits that the topic ever had. */
@@ -62,7 +62,7 @@ export class TierModel {
   private retentionBytes = Infinity
   private wasDropped = false
 
-  constructor(log: PartitionModel, facts: TierFacts) {
+  constructor(log: PartitionModel, facts: TierContext) {
     this.log = log
     this.facts = facts
     this.before = log.state
@@ -130,7 +130,7 @@ export class TierModel {
       ({ retainedSinceMs, next }) =>
         facts.latestWallMs - retainedSinceMs < this.retentionMs && content.maxBytesFrom(next) < this.retentionBytes,
     )
-    demand(
+    assertInvariant(
       needed === undefined,
       invariant,
       () =>
@@ -148,7 +148,7 @@ export class TierModel {
     const minVersion = old.version + (head.manifest === old.manifest ? 0 : 1)
     this.head = head
     this.ends.add(head.endOffset)
-    demand(
+    assertInvariant(
       head.version >= minVersion && head.startOffset >= old.startOffset && head.endOffset >= old.endOffset,
       'head-advances',
       () => `${this.text} after ${JSON.stringify(old)}`,
@@ -164,7 +164,7 @@ export class TierModel {
     const { state } = this.log
     this.object(manifest)
     const [node, epoch] = [this.facts.writers.get(objectKey(state, manifest)), parseObjectName(manifest)?.leaderEpoch]
-    demand(
+    assertInvariant(
       [this.before, state].some(({ leader, leaderEpoch }) => leader === node && leaderEpoch === epoch),
       'leader-commits',
       () =>
@@ -178,7 +178,7 @@ export class TierModel {
     const segments = [...manifest.pages.flatMap((page) => this.page(page.name)), ...manifest.segments]
     let end = 0
     for (const segment of segments) {
-      demand(
+      assertInvariant(
         segment.baseOffset >= end,
         'bucket-equals-log',
         () => `${segment.name} overlaps its predecessor; ${this.text}`,
@@ -189,7 +189,7 @@ export class TierModel {
     }
     if (head.endOffset > end) this.deleted(head.endOffset, 'start-has-cause', 'the empty rest of the remote tier')
     const bytes = segments.reduce((sum, segment) => sum + segment.bytes, 0)
-    demand(
+    assertInvariant(
       head.bytes === bytes && head.segments === segments.length && head.endOffset >= end,
       'bucket-equals-log',
       () => `${this.text}, but its manifest has ${bytes} bytes in ${segments.length} segments up to ${end}`,
@@ -210,14 +210,14 @@ export class TierModel {
     const batches = splitBatches(this.object(name).subarray(0, bytes))
     const due = [...content.between(baseOffset, endOffset)]
     const wrong = content.difference(batches, baseOffset)
-    demand(
+    assertInvariant(
       wrong === null && batches.length === due.length,
       'bucket-equals-log',
       () =>
         `${name} has ${wrong ?? `${batches.length} of the ${due.length} batches`} in [${baseOffset},${endOffset}); ${this.text}`,
     )
-    const open = due.find((batch) => content.outcomeOf(batch) === 'open')
-    demand(
+    const open = due.find((batch) => content.findOutcome(batch) === 'open')
+    assertInvariant(
       open === undefined,
       'uploaded-is-stable',
       () => `${name} has an open transaction at ${open?.base}; ${this.text}`,
@@ -237,7 +237,7 @@ export class TierModel {
 
   private object(name: string): Uint8Array {
     const bytes = this.facts.objects.get(objectKey(this.log.state, name))
-    demand(bytes !== undefined, 'head-is-in-bucket', () => `${name} is not in the bucket; ${this.text}`)
+    assertInvariant(bytes !== undefined, 'head-is-in-bucket', () => `${name} is not in the bucket; ${this.text}`)
     return bytes
   }
 }

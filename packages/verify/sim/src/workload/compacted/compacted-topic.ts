@@ -6,7 +6,11 @@ import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 import type { CompactedView } from '../shape.ts'
 import { drawSettings } from '../topic-settings.ts'
-import { ask, TransactionalProducer, type TransactionalStyle } from '../transactions/transactional-producer.ts'
+import {
+  sendRequest,
+  TransactionalProducer,
+  type TransactionalOptions,
+} from '../transactions/transactional-producer.ts'
 import { TransactionalRole } from '../transactions/transactional-role.ts'
 import type { FoundValue, KeyedValue, LatestValues } from './latest-values.ts'
 import { type KeyedRecord, scanLog } from './log-scan.ts'
@@ -34,7 +38,7 @@ export class CompactedTopic extends TransactionalRole {
   /** `values` outlives the client, which may crash. `style` is null in runs without transactions. */
   constructor(
     client: SimClient,
-    { cluster, values, style }: { cluster: CompactedView; values: LatestValues; style: TransactionalStyle | null },
+    { cluster, values, style }: { cluster: CompactedView; values: LatestValues; style: TransactionalOptions | null },
   ) {
     super(client, PAUSE_MEAN_US)
     this.cluster = cluster
@@ -58,10 +62,10 @@ export class CompactedTopic extends TransactionalRole {
 
   private async create(): Promise<void> {
     const { client, values } = this
-    const { view, draw, crowd } = client
-    const { replicas = 1 } = crowd.topics[0] ?? {}
+    const { view, draw, context } = client
+    const { replicas = 1 } = context.topics[0] ?? {}
     const connection = client.connections.to(view.anyAddress())
-    view.doubt()
+    view.invalidate()
     if (connection === null) return
     const retains = draw.chance(30) ? { 'cleanup.policy': 'compact,delete', 'retention.ms': '3000' } : null
     // Retention may remove any record, but never bring back an older value.
@@ -80,7 +84,7 @@ export class CompactedTopic extends TransactionalRole {
       configs: Object.entries(configs).map(([name, value]) => ({ name, value })),
     }
     const request = { topics: [topic], timeoutMs: 5_000, validateOnly: false }
-    await ask(connection, CreateTopicsApi, CreateTopicsApi.versions, request)
+    await sendRequest(connection, CreateTopicsApi, CreateTopicsApi.versions, request)
   }
 
   private drawRecords(): readonly KeyedValue[] {
@@ -91,7 +95,7 @@ export class CompactedTopic extends TransactionalRole {
     }))
   }
 
-  private encoded(records: readonly KeyedValue[]): readonly NewRecord[] {
+  private encode(records: readonly KeyedValue[]): readonly NewRecord[] {
     const { draw, nowMs: timestamp } = this.client
     return records.map(({ key, value }) => ({
       timestamp,
@@ -103,17 +107,17 @@ export class CompactedTopic extends TransactionalRole {
   private async write(view: PartitionView): Promise<void> {
     const { client, values } = this
     const connection = client.connectionTo(view.leader)
-    if (connection === null) return client.view.doubt()
+    if (connection === null) return client.view.invalidate()
     const records = this.drawRecords()
     const codec = client.draw.pick(CODECS)
-    const partitionData = [{ index: 0, records: encodeBatch(this.encoded(records), { codec }) }]
+    const partitionData = [{ index: 0, records: encodeBatch(this.encode(records), { codec }) }]
     const topicData = [{ name: COMPACTED_TOPIC, topicId: ZERO_UUID, partitionData }]
     const request = { transactionalId: null, acks: -1, timeoutMs: 1_500, topicData }
     values.sent(records)
-    const response = await ask(connection, ProduceApi, [ZSTD_SINCE, 12], request)
+    const response = await sendRequest(connection, ProduceApi, [ZSTD_SINCE, 12], request)
     const { errorCode, baseOffset = -1 } = response?.responses[0]?.partitionResponses[0] ?? {}
     if (errorCode === ErrorCode.NONE) values.written(records, baseOffset)
-    else client.view.doubt()
+    else client.view.invalidate()
   }
 
   private async transact(producer: TransactionalProducer, view: PartitionView): Promise<void> {
@@ -121,7 +125,7 @@ export class CompactedTopic extends TransactionalRole {
     await producer.prepare()
     const records = this.drawRecords()
     values.sent(records)
-    const offset = await producer.sendRecords(view, this.encoded(records))
+    const offset = await producer.sendRecords(view, this.encode(records))
     const transaction: LedgerTransaction = {
       transactionalId: '',
       name: '',
@@ -137,11 +141,11 @@ export class CompactedTopic extends TransactionalRole {
   private async deleteRecords({ leader }: PartitionView): Promise<void> {
     const { client, values } = this
     const connection = client.connectionTo(leader)
-    if (connection === null) return client.view.doubt()
+    if (connection === null) return client.view.invalidate()
     const offset = client.draw.between(0, values.end)
     values.deletable = Math.max(values.deletable, offset)
     const topics = [{ name: COMPACTED_TOPIC, partitions: [{ partitionIndex: 0, offset }] }]
-    await ask(connection, DeleteRecordsApi, DeleteRecordsApi.versions, { topics, timeoutMs: 5_000 })
+    await sendRequest(connection, DeleteRecordsApi, DeleteRecordsApi.versions, { topics, timeoutMs: 5_000 })
   }
 
   private async scan(view: PartitionView): Promise<void> {
@@ -151,7 +155,7 @@ export class CompactedTopic extends TransactionalRole {
     const cleanedEnd = cluster.cleanedEnd(leader)
     const { end } = values
     const found = await scanLog(client, view, () => (cluster.isWhole() ? end : 0))
-    if (found === null) return client.view.doubt()
+    if (found === null) return client.view.invalidate()
     checkCompacted(found, leader, Math.min(cleanedEnd, cluster.cleanedEnd(leader)))
     const last = new Map<string, FoundValue>(found.map((record) => [record.key, record]))
     const problem = cluster.isWhole() ? values.problem(last) : null

@@ -1,3 +1,5 @@
+import { getOrInsert } from '@millrace/base'
+
 /** A record of the compacted topic. A value of null deletes the key. */
 export interface KeyedValue {
   readonly key: string
@@ -55,8 +57,6 @@ export class LatestValues {
   }
 
   private of(name: string): Key {
-    let key = this.keys.get(name)
-    if (key === undefined) this.keys.set(name, (key = { last: null, unsure: new Set() }))
-    return key
+    return getOrInsert(this.keys, name, () => ({ last: null, unsure: new Set() }))
   }
 }

@@ -6,13 +6,13 @@ import type { PartitionView } from '../cluster-view.ts'
 import { fetchFrom } from '../fetch-request.ts'
 import { openBatch } from '../fetched.ts'
 import { committedBatches } from '../transactions/committed-reads.ts'
-import { ask, sleep } from '../transactions/transactional-producer.ts'
+import { sendRequest, sleep } from '../transactions/transactional-producer.ts'
 import type { FoundValue } from './latest-values.ts'
 
 /** The first version that returns leader epochs and supports all codecs, and the last one with topic names. */
 const FETCH_VERSIONS = [10, 12] as const
 const READ_COMMITTED = 1
-const AGAIN_US = 50_000
+const RETRY_US = 50_000
 
 /** A committed record of a keyed topic. */
 export interface KeyedRecord extends FoundValue {
@@ -35,7 +35,7 @@ export async function scanLog(
   for (let from = 0; ;) {
     const connection = client.connectionTo(leader)
     const request = fetchFrom(view, from, { epoch, maxBytes, isolationLevel: READ_COMMITTED })
-    const response = connection && (await ask(connection, FetchApi, FETCH_VERSIONS, request))
+    const response = connection && (await sendRequest(connection, FetchApi, FETCH_VERSIONS, request))
     const answer = response?.responses[0]?.partitions[0]
     if (answer?.errorCode !== ErrorCode.NONE) return null
     const { committed, records, next } = committedBatches(answer, from)
@@ -43,7 +43,7 @@ export async function scanLog(
     const { lastStableOffset, highWatermark } = answer
     if (next >= highWatermark && next >= minEnd()) return found
     if (next < highWatermark && next >= lastStableOffset) return null
-    if (next >= highWatermark) await sleep(client, AGAIN_US)
+    if (next >= highWatermark) await sleep(client, RETRY_US)
     else if (records === 0)
       throw new Violation(
         'useless-fetch',

@@ -12,7 +12,7 @@ import type { Log, Logs } from './logs.ts'
 import { REBALANCE_MS, SESSION_MS } from './plan.ts'
 import type { WatchedProcess } from './watched-process.ts'
 
-type Answered = (response: { readonly errorCode: number } | null) => void
+type ResponseHandler = (response: { readonly errorCode: number } | null) => void
 
 const OF_MEMBERS: readonly number[] = [ErrorCode.NONE, ErrorCode.REBALANCE_IN_PROGRESS]
 const OF_STRANGERS: readonly number[] = [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH]
@@ -45,12 +45,12 @@ export class GroupTraffic {
     return this.process.now() - this.confirmedMs - SESSION_MS - (this.joins > 0 ? REBALANCE_MS : 0)
   }
 
-  private heartbeat(): Answered {
+  private heartbeat(): ResponseHandler {
     const sentMs = this.process.now()
     return (response) => this.answered(response?.errorCode ?? -1, sentMs)
   }
 
-  private join(): Answered {
+  private join(): ResponseHandler {
     this.joins++
     return (response) => {
       this.joins--
@@ -90,7 +90,7 @@ export class GroupTraffic {
     const { process, logs } = this
     const fetched = new Map<string, string>()
     process.watch(FetchApi, ({ topics }) => {
-      for (const { topicId } of topics) fetched.set(logs.find(topicId, 0)?.place.topic ?? '', topicId)
+      for (const { topicId } of topics) fetched.set(logs.find(topicId, 0)?.topicPartition.topic ?? '', topicId)
       return () => undefined
     })
     process.watch(TxnOffsetCommitApi, ({ topics }) => {

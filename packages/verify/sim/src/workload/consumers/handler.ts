@@ -1,14 +1,14 @@
 import type { Draw } from '@millrace/base'
 import type { ConsumedRecord, Format, HandlerContext } from '@millrace/client'
-import type { Leases } from './leases.ts'
+import type { OwnershipChecks } from './ownership-checks.ts'
 import { nameOf, type Schema, type Written } from './logs.ts'
 import type { Call, MemberPlan, Mischief } from './plan.ts'
-import type { Stage } from './stage.ts'
+import type { ConsumersContext } from './context.ts'
 import type { WatchedProcess } from './watched-process.ts'
 
 /** The time for a record of a busy partition. */
 const BUSY_MS = 200
-const LOOK_MS = 200
+const POLL_INTERVAL_MS = 200
 
 /** An error that a program throws on purpose. */
 export class ProgramError extends Error {
@@ -20,12 +20,12 @@ export class ProgramError extends Error {
   }
 }
 
-export interface HandlerParts {
-  readonly stage: Stage
+export interface HandlerDeps {
+  readonly context: ConsumersContext
   readonly plan: MemberPlan
   readonly draw: Draw
   readonly process: WatchedProcess
-  readonly leases: Leases
+  readonly ownership: OwnershipChecks
   /** Does something with the consumer. */
   readonly call: (what: Call) => Promise<void>
 }
@@ -37,23 +37,23 @@ export class Handler {
   hasBegun = false
   /** When it has last thrown an error. */
   failedMs = 0
-  private readonly parts: HandlerParts
+  private readonly deps: HandlerDeps
   private isStuck = false
 
-  constructor(parts: HandlerParts) {
-    this.parts = parts
+  constructor(deps: HandlerDeps) {
+    this.deps = deps
   }
 
   /** A loop has no context. `last` is the last part of the work. */
   async handle(records: readonly ConsumedRecord[], context?: HandlerContext, last?: () => unknown): Promise<void> {
-    const { stage, plan, leases, process } = this.parts
+    const { context: stage, plan, ownership, process } = this.deps
     const written = records.map(({ value }) => stage.logs.of(value))
-    const handled = records.map((record) => leases.handOut(record))
+    const handled = records.map((record) => ownership.handOut(record))
     this.hasBegun = true
     for (const one of written) this.current.add(one)
     try {
       if (stage.phase === 'steps') await this.misbehave(records, context?.signal)
-      else if (stage.phase === 'obstacle') await this.obstruct(records, context?.signal)
+      else if (stage.phase === 'obstacle') await this.block(records, context?.signal)
       await last?.()
       for (const one of written) one.outcome = 'handled'
       for (const done of handled) done()
@@ -69,12 +69,14 @@ export class Handler {
 
   /** Bytes as they are, once their schema is loaded. */
   format(): Format<Uint8Array> {
-    const { stage, draw, process } = this.parts
+    const { context, draw, process } = this.deps
     const known = new Set<Schema>(['cached'])
     const load = async (schema: Schema): Promise<void> => {
       await process.sleep(draw.pick([1, 10, 300]))
       const isAway =
-        stage.phase === 'steps' ? this.hasBegun && draw.chance(50) : stage.phase === 'obstacle' && schema === 'withheld'
+        context.phase === 'steps'
+          ? this.hasBegun && draw.chance(50)
+          : context.phase === 'obstacle' && schema === 'withheld'
       if (isAway) throw new ProgramError('the registry is away', { retriable: true })
       if (schema === 'unknown') throw new ProgramError('there is no such schema', { retriable: false })
       known.add(schema)
@@ -83,14 +85,14 @@ export class Handler {
       encode: (value) => value,
       decode: (bytes) => bytes,
       prepareDecode: (bytes) => {
-        const { schema } = stage.logs.of(bytes)
+        const { schema } = context.logs.of(bytes)
         return known.has(schema) ? undefined : load(schema)
       },
     }
   }
 
   private async misbehave(records: readonly ConsumedRecord[], signal: AbortSignal | undefined): Promise<void> {
-    const { plan, draw, process } = this.parts
+    const { plan, draw, process } = this.deps
     if (plan.mischief.length > 0 && draw.chance(plan.mischiefPercent))
       await this.mischief(draw.pick(plan.mischief), records[0] as ConsumedRecord, signal)
     // Work that follows a wait would add up in a way that the consumer cannot prevent.
@@ -99,33 +101,33 @@ export class Handler {
   }
 
   private async mischief(what: Mischief, record: ConsumedRecord, signal: AbortSignal | undefined): Promise<void> {
-    const { stage, draw, process, call } = this.parts
-    stage.tell(process.name, `${what} in the handler of ${nameOf(record)}@${record.offset}`)
+    const { context, draw, process, call } = this.deps
+    context.trace(process.name, `${what} in the handler of ${nameOf(record)}@${record.offset}`)
     if (what === 'throw') throw new ProgramError('the handler fails', { retriable: draw.chance(70) })
     if (what !== 'hang') return call(what)
     if (draw.chance(25)) process.after(draw.around(300), () => void call('close'))
     const untilMs = process.now() + draw.pick([1_000, 4_000, 12_000])
-    await this.hang(() => stage.phase === 'steps' && process.now() < untilMs, draw.chance(50) ? signal : undefined)
+    await this.hang(() => context.phase === 'steps' && process.now() < untilMs, draw.chance(50) ? signal : undefined)
   }
 
-  private async obstruct(records: readonly ConsumedRecord[], signal: AbortSignal | undefined): Promise<void> {
-    const { stage, process } = this.parts
-    const count = records.filter((record) => stage.obstructed.has(nameOf(record))).length
-    const { obstacle } = stage.plan
+  private async block(records: readonly ConsumedRecord[], signal: AbortSignal | undefined): Promise<void> {
+    const { context, process } = this.deps
+    const count = records.filter((record) => context.obstructed.has(nameOf(record))).length
+    const { blocker } = context.plan
     if (count === 0) return
-    if (obstacle === 'busy') await process.sleep(Math.min(1_000, count * BUSY_MS))
-    if (obstacle === 'retried') {
+    if (blocker === 'busy') await process.sleep(Math.min(1_000, count * BUSY_MS))
+    if (blocker === 'retried') {
       await process.sleep(BUSY_MS)
       throw new ProgramError('the handler always fails', { retriable: true })
     }
-    if (obstacle !== 'stuck' || this.isStuck) return
+    if (blocker !== 'stuck' || this.isStuck) return
     this.isStuck = true
-    await this.hang(() => stage.phase === 'obstacle', signal).finally(() => (this.isStuck = false))
+    await this.hang(() => context.phase === 'obstacle', signal).finally(() => (this.isStuck = false))
   }
 
   private async hang(goesOn: () => boolean, signal: AbortSignal | undefined): Promise<void> {
     while (goesOn()) {
-      await this.parts.process.sleep(LOOK_MS)
+      await this.deps.process.sleep(POLL_INTERVAL_MS)
       signal?.throwIfAborted()
     }
   }

@@ -1,6 +1,6 @@
 import type { TopicPartition } from '@millrace/client'
 
-/** The schema that every format has, one that it has to load, one that an obstacle withholds, and one that does not exist. */
+/** The schema that every format has, one that it has to load, one that a blocker withholds, and one that does not exist. */
 export type Schema = 'cached' | 'loaded' | 'withheld' | 'unknown'
 
 /** A record of the writer, and what has become of it. */
@@ -24,7 +24,7 @@ export function nameOf({ topic, partition }: TopicPartition): string {
 /** A partition of one topic, not of a later one with the same name. */
 export class Log {
   readonly name: string
-  readonly place: TopicPartition
+  readonly topicPartition: TopicPartition
   readonly topicId: string
   readonly records: Written[] = []
   /** The group need not handle the records below this. Null while a group that begins at the end has not shown where that was. */
@@ -37,9 +37,9 @@ export class Log {
   /** Whether offsets were used again after an unclean election, so that a commit may mean a lost record. */
   hasDiverged = false
 
-  constructor(place: TopicPartition, topicId: string, start: number | null) {
-    this.name = nameOf(place)
-    this.place = place
+  constructor(topicPartition: TopicPartition, topicId: string, start: number | null) {
+    this.name = nameOf(topicPartition)
+    this.topicPartition = topicPartition
     this.topicId = topicId
     this.start = start
   }
@@ -79,7 +79,7 @@ export class Logs {
   }
 
   find(topicId: string, partition: number): Log | undefined {
-    return this.all.find((log) => log.topicId === topicId && log.place.partition === partition)
+    return this.all.find((log) => log.topicId === topicId && log.topicPartition.partition === partition)
   }
 
   /** The record with this value. */

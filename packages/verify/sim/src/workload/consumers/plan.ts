@@ -56,11 +56,11 @@ export interface Step {
  * What blocks a part of the first topic, while all other partitions must make progress: a backlog that takes long, a pause, handlers that always fail, one that
  * never returns, or a schema that cannot be loaded.
  */
-export type Obstacle = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
+export type Blocker = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
 /**
- * A fault of a node, from the first step or from the obstacle until the end of the obstacle. With `unclean-election` it dies as the only replica in sync, and
- * the partition of the obstacle loses records that the group has handled.
+ * A fault of a node, from the first step or from the blocker until the end of the blocker. With `unclean-election` it dies as the only replica in sync, and
+ * the partition of the blocker loses records that the group has handled.
  */
 export interface NodeFault {
   readonly kind: 'dead' | 'frozen' | 'cut-from-nodes' | 'unclean-election'
@@ -76,30 +76,30 @@ export interface ConsumersPlan {
   readonly from: 'earliest' | 'latest'
   readonly members: readonly MemberPlan[]
   readonly steps: readonly Step[]
-  readonly obstacle: Obstacle
+  readonly blocker: Blocker
   readonly fault: NodeFault | null
 }
 
 const READS = ['records', 'records', 'batches', 'run'] as const
-/** These obstacles would block a whole loop. */
-const OF_RUN: readonly Obstacle[] = ['retried', 'stuck']
+/** These blockers would stall a whole loop. */
+const OF_RUN: readonly Blocker[] = ['retried', 'stuck']
 const MISCHIEF: readonly Mischief[] = ['close', 'commit', 'pause', 'seek', 'throw', 'hang']
 const RARE_STEPS = { commit: 3, pause: 4, seek: 3, kill: 2, stall: 2, cut: 3, disconnect: 2, expel: 2, recreate: 3 }
 
 export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
   const inTransactions = draw.chance(25)
-  const obstacles: Obstacle[] = ['busy', 'paused', 'schema']
+  const blockers: Blocker[] = ['busy', 'paused', 'schema']
   const fault = nodes > 1 && draw.chance(80) ? drawFault(draw) : null
   const isUnclean = fault?.kind === 'unclean-election'
   // A consumer that is paused meanwhile finds a log that is longer than its position again.
-  const obstacle = isUnclean ? 'paused' : draw.pick(inTransactions ? obstacles : [...obstacles, ...OF_RUN])
+  const blocker = isUnclean ? 'paused' : draw.pick(inTransactions ? blockers : [...blockers, ...OF_RUN])
   const from = draw.chance(20) ? 'latest' : 'earliest'
   const members = Array.from({ length: draw.pick([1, 1, 2, 2, 3]) }, (_, at) =>
-    drawMember(draw, `member-${at + 1}`, { inTransactions, obstacle, from }),
+    drawMember(draw, `member-${at + 1}`, { inTransactions, blocker, from }),
   )
   // The invariants of replication allow only one compacted topic, which they know by its name.
   const compacted = isUnclean ? -1 : draw.pick([-1, -1, -1, 0, 0, 1])
-  const topics = Array.from({ length: obstacle === 'busy' ? 2 : draw.between(1, 2) }, (_, at) => ({
+  const topics = Array.from({ length: blocker === 'busy' ? 2 : draw.between(1, 2) }, (_, at) => ({
     name: at === compacted ? COMPACTED_TOPIC : `source-${at + 1}`,
     partitions: at > 0 ? draw.between(1, 2) : draw.pick(nodes > 1 ? [3] : [2, 3, 4, 12]),
     isCompacted: at === compacted,
@@ -114,8 +114,26 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
     members,
     // A topic needs all nodes to be created. With `latest` nobody can tell which of its records are due.
     steps: drawSteps(draw).filter((step) => step.do !== 'recreate' || (fault === null && from === 'earliest')),
-    obstacle,
+    blocker,
     fault,
+  }
+}
+
+/** Members are stalled in the middle of a backlog, often for longer than their sessions. */
+export function drawStalledConsumers(draw: Draw, nodes: number): ConsumersPlan {
+  const usual = drawConsumers(draw, nodes)
+  const group = { blocker: 'paused', from: 'earliest' } as const
+  return {
+    ...usual,
+    ...group,
+    topics: usual.topics.map((topic) => ({ ...topic, backlog: 150 })),
+    members: usual.members.map(({ name }) => ({
+      ...drawMember(draw, name, { ...group, inTransactions: false }),
+      workMs: 200,
+      mischief: [],
+    })),
+    steps: Array.from({ length: 8 }, (_, on) => ({ do: 'stall', on, waitMs: draw.between(2_000, 10_000) })),
+    fault: null,
   }
 }
 
@@ -134,23 +152,23 @@ export function replicasOf({ node }: NodeFault): readonly [leader: number, follo
 function drawMember(
   draw: Draw,
   name: string,
-  group: Pick<ConsumersPlan, 'obstacle' | 'from'> & { readonly inTransactions: boolean },
+  group: Pick<ConsumersPlan, 'blocker' | 'from'> & { readonly inTransactions: boolean },
 ): MemberPlan {
-  const { inTransactions, obstacle, from } = group
-  const needsRun = OF_RUN.includes(obstacle)
+  const { inTransactions, blocker, from } = group
+  const needsRun = OF_RUN.includes(blocker)
   const reads = inTransactions ? 'transactions' : needsRun ? 'run' : draw.pick(READS)
   const isRun = reads === 'run'
   return {
     name,
     reads,
-    concurrency: isRun ? draw.pick(obstacle === 'stuck' ? [3, 20] : [1, 3, 20]) : 1,
+    concurrency: isRun ? draw.pick(blocker === 'stuck' ? [3, 20] : [1, 3, 20]) : 1,
     orderBy: isRun && draw.chance(50) ? 'key' : 'partition',
-    attempts: obstacle === 'retried' ? Number.MAX_SAFE_INTEGER : draw.pick([1, 3]),
+    attempts: blocker === 'retried' ? Number.MAX_SAFE_INTEGER : draw.pick([1, 3]),
     hasDeadLetters: isRun && draw.chance(50),
     commit: !inTransactions && from === 'earliest' && draw.chance(25) ? 'manual' : 'handled',
     commitIntervalMs: draw.pick([200, 1_000]),
     prefetchBytes: draw.pick([2_000, 4_000, 1 << 20]),
-    loadsFormat: obstacle === 'schema' || draw.chance(15),
+    loadsFormat: blocker === 'schema' || draw.chance(15),
     workMs: draw.pick([0, 60, 60, 200]),
     blocks: draw.chance(20),
     mischief: draw.subset(MISCHIEF, 40),
@@ -171,10 +189,10 @@ function drawSteps(draw: Draw): readonly Step[] {
 }
 
 /** Describes the plan in a few lines. */
-export function describeConsumers({ topics, members, steps, fault, obstacle, ...group }: ConsumersPlan): string {
+export function describeConsumers({ topics, members, steps, fault, blocker, ...group }: ConsumersPlan): string {
   const lasting = fault === null ? '' : `, node ${fault.node} ${fault.kind}${fault.isEarly ? ' from the start' : ''}`
   return [
-    `consumers: ${group.protocol} protocol, ${group.assignor}, from ${group.from}, obstacle ${obstacle}${lasting}`,
+    `consumers: ${group.protocol} protocol, ${group.assignor}, from ${group.from}, obstacle ${blocker}${lasting}`,
     ...[...topics, ...members].map((one) => JSON.stringify(one).replaceAll('"', '')),
     `steps: ${steps.map((step) => step.do).join(' ')}`,
   ].join('\n')

@@ -9,7 +9,7 @@ interface Delivery {
   readonly from: number
   readonly to: number
   readonly bytes: number
-  /** Places in the sequence of deliveries: its own, and that of the newest one when a record of it was last handed out. */
+  /** Indexes in the sequence of deliveries: its own, and that of the newest one when a record of it was last handed out. */
   readonly arrived: number
   used: number
 }

@@ -1,8 +1,8 @@
 import type { Address } from '@millrace/base'
 import type { ClientSocket, ClientTimer, SocketHandler } from '@millrace/client'
 import { type Api, decodeRequest, decodeResponse } from '@millrace/protocol'
-import type { Life, Schedule } from '@millrace/sim-world'
-import { ClientProcess, type ProcessParts } from '../programs/client-process.ts'
+import type { Incarnation, Schedule } from '@millrace/sim-world'
+import { ClientProcess, type ProcessDeps } from '../programs/client-process.ts'
 
 /** Gets a request, and returns a function that gets its response, or null if the connection closes without one. */
 export type Watcher<Q, R> = (request: Q) => (response: R | null) => void
@@ -17,15 +17,15 @@ interface Open {
 export class WatchedProcess extends ClientProcess {
   private readonly schedule: Schedule
   /** Keeps running while the process is paused. */
-  private readonly outside: Life
+  private readonly outside: Incarnation
   private readonly watchers = new Map<number, readonly Watcher<unknown, unknown>[]>()
   private busyUntilUs = 0
   private stillUntilUs = 0
 
-  constructor(parts: ProcessParts) {
-    super(parts)
-    this.schedule = parts.bench.schedule
-    this.outside = this.schedule.newLife(`machine of ${parts.name}`)
+  constructor(deps: ProcessDeps) {
+    super(deps)
+    this.schedule = deps.env.schedule
+    this.outside = this.schedule.newIncarnation(`machine of ${deps.name}`)
   }
 
   /** How long the current turn of the event loop has taken. */
@@ -45,12 +45,12 @@ export class WatchedProcess extends ClientProcess {
 
   /** The process gets no events for this time. */
   stall(ms: number): void {
-    const { schedule, life } = this
+    const { schedule, incarnation } = this
     const forUs = Math.round(ms * 1_000)
     this.stillUntilUs = Math.max(this.stillUntilUs, schedule.nowUs + forUs)
-    schedule.pause(life)
+    schedule.pause(incarnation)
     schedule.post(forUs, this.outside, () => {
-      if (schedule.nowUs >= this.stillUntilUs && !life.over) schedule.resume(life)
+      if (schedule.nowUs >= this.stillUntilUs && !incarnation.over) schedule.resume(incarnation)
     })
   }
 
@@ -68,7 +68,7 @@ export class WatchedProcess extends ClientProcess {
 
   override connect(to: Address, tls: null, handler: SocketHandler): ClientSocket {
     const open = new Map<number, Open>()
-    const take = splitting((frame) => {
+    const take = frameSplitter((frame) => {
       const id = frame.readInt32BE(0)
       const asked = open.get(id)
       open.delete(id)
@@ -84,7 +84,7 @@ export class WatchedProcess extends ClientProcess {
         handler.closed()
       },
     })
-    const send = splitting((frame) => {
+    const send = frameSplitter((frame) => {
       const watchers = this.watchers.get(frame.readInt16BE(0))
       if (watchers === undefined) return
       const { header, value } = decodeRequest(frame)
@@ -100,7 +100,7 @@ export class WatchedProcess extends ClientProcess {
 }
 
 /** Returns a function that takes bytes of a stream, and calls `each` with a copy of each complete frame. */
-function splitting(each: (frame: Buffer) => void): (...chunks: readonly Uint8Array[]) => void {
+function frameSplitter(each: (frame: Buffer) => void): (...chunks: readonly Uint8Array[]) => void {
   let rest = Buffer.alloc(0)
   return (...chunks) => {
     rest = Buffer.concat([rest, ...chunks])

@@ -4,9 +4,9 @@ import { ClientProcess } from '../programs/client-process.ts'
 import { Log, type Schema, type Written } from './logs.ts'
 import { TIMEOUTS } from './member.ts'
 import { BATCH_BYTES, GROUP, replicasOf, RESULTS, type SourcePlan } from './plan.ts'
-import type { Stage } from './stage.ts'
+import type { ConsumersContext } from './context.ts'
 
-const AGAIN_MS = 200
+const RETRY_MS = 200
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '500', 'min.cleanable.dirty.ratio': '0.01' }
 const UNCLEAN = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' }
 const PRODUCING = { maxBatchBytes: BATCH_BYTES, requestTimeoutMs: 2_000 }
@@ -14,25 +14,25 @@ const PRODUCING = { maxBatchBytes: BATCH_BYTES, requestTimeoutMs: 2_000 }
 /** The process that creates and fills the topics, and looks at the results. It does one thing after the other. */
 export class Writer {
   readonly process: ClientProcess
-  private readonly stage: Stage
+  private readonly context: ConsumersContext
   private readonly draw: Draw
   private client: Client
   private producers: { readonly plain: Producer; readonly transactional: Producer }
   private last: Promise<unknown> = Promise.resolve()
 
-  constructor(stage: Stage) {
-    const { bench, bootstrap } = stage
-    this.stage = stage
-    this.draw = new Draw(bench.random.fork('writing'))
+  constructor(context: ConsumersContext) {
+    const { env, bootstrap } = context
+    this.context = context
+    this.draw = new Draw(env.random.fork('writing'))
     this.process = new ClientProcess({
-      bench,
+      env,
       // The writer is not what is tested.
-      bootstrap: bootstrap.filter((_, at) => at + 1 !== stage.plan.fault?.node),
-      epochMs: stage.epochMs,
+      bootstrap: bootstrap.filter((_, at) => at + 1 !== context.plan.fault?.node),
+      epochMs: context.epochMs,
       host: 'writer',
       name: 'writer',
       errorsPer1000: () => 0,
-      tell: (text) => stage.tell('writer', text),
+      trace: (text) => context.trace('writer', text),
       connecting: () => undefined,
     })
     this.client = this.process.client(TIMEOUTS)
@@ -40,7 +40,7 @@ export class Writer {
   }
 
   /** Runs `work` after what was asked for before. */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
+  enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.last.then(() => this.process.run(work))
     this.last = result
     return result
@@ -48,12 +48,12 @@ export class Writer {
 
   /** Creates all topics, also the internal ones, which need all nodes for that. */
   async prepare(): Promise<void> {
-    const { topics, members, from } = this.stage.plan
+    const { topics, members, from } = this.context.plan
     for (const topic of topics) await this.create(topic, from === 'latest' ? null : 0)
     await this.create({ name: RESULTS, partitions: 1, isCompacted: false }, 0)
     await this.committed()
     if (members[0]?.reads === 'transactions' || topics.some(({ isTransactional }) => isTransactional))
-      await this.untilDone(() => this.client.admin.transactions.fenceProducers(['nobody']))
+      await this.retry(() => this.client.admin.transactions.fenceProducers(['nobody']))
     for (const topic of topics) await this.write(this.logsOf(topic), topic.backlog)
   }
 
@@ -70,24 +70,24 @@ export class Writer {
     if (count === 0) return
     const { isTransactional } = this.planOf(logs[0] as Log)
     const { plain, transactional } = this.producers
-    await this.untilDone(async () => {
+    await this.retry(async () => {
       const written = Array.from({ length: count }, (_, at) => this.newRecord(logs[at % logs.length] as Log, schema))
-      const records = written.map((one) => this.encoded(one))
+      const records = written.map((one) => this.encode(one))
       const sent = await (isTransactional
         ? transactional.transaction((transaction) => Promise.all(records.map((one) => transaction.send(one))))
         : Promise.all(records.map((one) => plain.send(one))))
       written.forEach((one, at) => (one.offset = (sent[at] as SentRecord).offset))
     })
-    for (const log of logs) this.stage.logs.check(log)
+    for (const log of logs) this.context.logs.check(log)
   }
 
   async recreate(topic: SourcePlan): Promise<void> {
     const logs = this.logsOf(topic)
     const { topicId } = logs[0] as Log
-    this.stage.tell('writer', `deletes ${topic.name}`)
-    this.stage.count('topic created again')
+    this.context.trace('writer', `deletes ${topic.name}`)
+    this.context.count('topic created again')
     for (const log of logs) log.isDeleted = true
-    await this.untilDone(() => this.client.admin.deleteTopic({ topicId }), 'UNKNOWN_TOPIC_ID')
+    await this.retry(() => this.client.admin.deleteTopic({ topicId }), 'UNKNOWN_TOPIC_ID')
     await this.process.sleep(this.draw.pick([1, 300]))
     // A new client cannot mistake the new topic for the old one.
     await this.client.close({ timeoutMs: 0 })
@@ -98,31 +98,32 @@ export class Writer {
   }
 
   /** Removes all members from the group. */
-  async expel(): Promise<void> {
+  async removeMembers(): Promise<void> {
     await this.client.admin.groups.removeMembers(GROUP, undefined, { timeoutMs: 1_000 }).catch(() => undefined)
   }
 
   /** The offsets of the group. */
   async committed(): Promise<(log: Log) => number> {
-    const offsets = (await this.untilDone(() => this.client.admin.groups.offsets(GROUP))) ?? []
-    return ({ place }) =>
-      offsets.find(({ topic, partition }) => topic === place.topic && partition === place.partition)?.offset ?? 0
+    const offsets = (await this.retry(() => this.client.admin.groups.offsets(GROUP))) ?? []
+    return ({ topicPartition }) =>
+      offsets.find(({ topic, partition }) => topic === topicPartition.topic && partition === topicPartition.partition)
+        ?.offset ?? 0
   }
 
   /** The records that have a dead letter, or a result in a committed transaction; as often as they have one. */
   async results(): Promise<readonly Written[]> {
     const results: Written[] = []
     for await (const { value } of this.client.consumer({ assign: [{ topic: RESULTS }], until: 'end' }))
-      results.push(this.stage.logs.of(value))
+      results.push(this.context.logs.of(value))
     return results
   }
 
   logsOf({ name }: SourcePlan): readonly Log[] {
-    return this.stage.logs.living.filter(({ place }) => place.topic === name)
+    return this.context.logs.living.filter(({ topicPartition }) => topicPartition.topic === name)
   }
 
-  private planOf({ place }: Log): SourcePlan {
-    return this.stage.plan.topics.find(({ name }) => name === place.topic) as SourcePlan
+  private planOf({ topicPartition }: Log): SourcePlan {
+    return this.context.plan.topics.find(({ name }) => name === topicPartition.topic) as SourcePlan
   }
 
   private newProducers(): Writer['producers'] {
@@ -138,31 +139,31 @@ export class Writer {
     deletedId?: string,
   ): Promise<void> {
     const { admin } = this.client
-    const { fault, topics } = this.stage.plan
+    const { fault, topics } = this.context.plan
     const topic =
       fault?.kind === 'unclean-election' && name === topics[0]?.name
         ? { name, assignments: Array.from({ length: partitions }, () => replicasOf(fault)), configs: UNCLEAN }
         : { name, partitions, configs: isCompacted ? COMPACTED : {} }
-    await this.untilDone(() => admin.createTopic(topic), 'TOPIC_ALREADY_EXISTS')
-    await this.untilDone(async () => {
+    await this.retry(() => admin.createTopic(topic), 'TOPIC_ALREADY_EXISTS')
+    await this.retry(async () => {
       const { topicId } = await admin.describeTopic(name)
       if (topicId === deletedId) throw new Error(`the broker still has the old ${name}`)
       if (name === RESULTS) return
       for (let partition = 0; partition < partitions; partition++)
-        this.stage.logs.add(new Log({ topic: name, partition }, topicId, start))
+        this.context.logs.add(new Log({ topic: name, partition }, topicId, start))
     })
   }
 
   private async abort(logs: readonly Log[]): Promise<void> {
     const aborting = this.producers.transactional.transaction(async (transaction) => {
-      await transaction.sendAll(logs.map((log) => this.encoded(this.newRecord(log))))
+      await transaction.sendAll(logs.map((log) => this.encode(this.newRecord(log))))
       throw new Error('the writer changes its mind')
     })
     await aborting.catch(() => undefined)
   }
 
   private newRecord(log: Log, given?: Schema): Written {
-    const { records } = this.stage.logs
+    const { records } = this.context.logs
     const key = this.draw.chance(40) ? `hot-${this.draw.between(1, 2)}` : `key-${records.length}`
     const schema = given ?? this.draw.weighted<Schema>({ cached: 95, loaded: 3, unknown: 2 })
     if (this.planOf(log).isCompacted) for (const one of log.records) one.isReplaced ||= one.key === key
@@ -172,20 +173,20 @@ export class Writer {
     return record
   }
 
-  private encoded({ id, log, key }: Written): ProducerRecord {
-    return { ...log.place, key, value: String(id).padEnd(this.draw.between(50, 250)) }
+  private encode({ id, log, key }: Written): ProducerRecord {
+    return { ...log.topicPartition, key, value: String(id).padEnd(this.draw.between(50, 250)) }
   }
 
   /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has. Resolves with null then. */
-  private async untilDone<T>(call: () => Promise<T>, done?: string): Promise<T | null> {
+  private async retry<T>(call: () => Promise<T>, done?: string): Promise<T | null> {
     for (;;) {
       try {
         return await call()
       } catch (error) {
         if (done !== undefined && (error as { readonly codeName?: string }).codeName === done) return null
-        this.stage.tell('writer', `is refused: ${String(error)}`)
+        this.context.trace('writer', `is refused: ${String(error)}`)
       }
-      await this.process.sleep(AGAIN_MS)
+      await this.process.sleep(RETRY_MS)
     }
   }
 }

@@ -7,16 +7,16 @@ import {
   SyncGroupApi,
   type SyncGroupResponse,
 } from '@millrace/protocol'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import type { SimClient } from '../client.ts'
 import type { WireConnection } from '../wire.ts'
-import type { Membership } from './holdings.ts'
-import { Member, type MemberShape } from './member.ts'
+import type { Membership } from './committed.ts'
+import { Member, type MemberSpec } from './member.ts'
 import { assign, decodeAssignment, decodeSubscription, encodeAssignment, encodeSubscription } from './subscription.ts'
 
 const PROTOCOL_TYPE = 'consumer'
 const HEARTBEAT_US = 500_000
-const AGAIN_US = 100_000
+const RETRY_US = 100_000
 /** The lowest versions for static members. JoinGroup has `skipAssignment` from this version on. */
 const STATIC_JOIN = 9
 const STATIC_COMMIT = 7
@@ -42,7 +42,7 @@ export class ClassicMember extends Member {
   private readonly rebalanceMs: number
   private readonly protocols: readonly string[]
 
-  constructor(client: SimClient, shape: MemberShape) {
+  constructor(client: SimClient, shape: MemberSpec) {
     super(client, shape)
     this.sessionMs = client.draw.pick([2_000, 4_000])
     this.rebalanceMs = client.draw.pick([2_000, 5_000])
@@ -61,7 +61,7 @@ export class ClassicMember extends Member {
     const { nowUs } = this.client
     if (this.phase === 'out') return this.join(connection)
     if (this.phase === 'joined') return this.sync(connection)
-    if (this.wasAsleep()) return this.commit(connection, () => {})
+    if (this.wasPaused()) return this.commit(connection, () => {})
     if (this.leaves()) return this.leave(connection)
     if (this.changes() || this.hasMore()) return this.rejoin(connection)
     if (nowUs >= this.heartbeatDueUs) return this.heartbeat(connection)
@@ -80,28 +80,28 @@ export class ClassicMember extends Member {
       protocols: this.protocols.map((name) => ({ name, metadata: encodeSubscription(this.subscription) })),
       reason: null,
     }
-    const least = shape.instanceId === null ? 0 : STATIC_JOIN
-    this.ask(
+    const min = shape.instanceId === null ? 0 : STATIC_JOIN
+    this.request(
       connection,
       JoinGroupApi,
-      least,
+      min,
       request,
-      (response) => this.joined(response),
+      (response) => this.onJoinResponse(response),
       (rebalanceMs + 3_000) * 1000,
     )
   }
 
-  private joined(response: JoinGroupResponse): void {
+  private onJoinResponse(response: JoinGroupResponse): void {
     const { errorCode, memberId, generationId, leader, members, protocolName } = response
     if (errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.memberId = memberId
-    else if (errorCode !== ErrorCode.NONE) this.refused(errorCode)
+    else if (errorCode !== ErrorCode.NONE) this.handleError(errorCode)
     else {
       this.memberId = memberId
       this.generation = generationId
       this.protocol = protocolName ?? ''
       this.phase = 'joined'
       this.led = []
-      this.assignments = leader === memberId ? this.divide(members) : []
+      this.assignments = leader === memberId ? this.computeAssignments(members) : []
       if (!response.skipAssignment) return
       // The assignment of its former process is still valid, but this process does not know the numbers of partitions then.
       this.assignments = []
@@ -109,24 +109,24 @@ export class ClassicMember extends Member {
     }
   }
 
-  private divide(members: JoinGroupResponse['members']): { memberId: string; assignment: Uint8Array }[] {
+  private computeAssignments(members: JoinGroupResponse['members']): { memberId: string; assignment: Uint8Array }[] {
     const subscribers = members.map(({ memberId, metadata }) => ({ memberId, topics: decodeSubscription(metadata) }))
     this.led = [...new Set(subscribers.flatMap(({ topics }) => topics))]
-    this.divided = this.placesOf(this.led).length
-    const places = this.placesOf(this.led).toSorted((a, b) =>
+    this.divided = this.partitionsOf(this.led).length
+    const partitions = this.partitionsOf(this.led).toSorted((a, b) =>
       a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1,
     )
-    const assigned = assign(this.protocol, subscribers, places)
+    const assigned = assign(this.protocol, subscribers, partitions)
     return [...assigned].map(([memberId, own]) => ({ memberId, assignment: encodeAssignment(own) }))
   }
 
-  private placesOf(topics: readonly string[]): readonly Place[] {
+  private partitionsOf(topics: readonly string[]): readonly TopicPartition[] {
     return this.client.view.partitions.filter(({ topic }) => topics.includes(topic))
   }
 
   /** Whether a topic has got more partitions since the last assignment. Then the group leader starts a rebalance. */
   private hasMore(): boolean {
-    return this.led.length > 0 && this.placesOf(this.led).length !== this.divided
+    return this.led.length > 0 && this.partitionsOf(this.led).length !== this.divided
   }
 
   private sync(connection: WireConnection): void {
@@ -140,32 +140,32 @@ export class ClassicMember extends Member {
       protocolName: protocol,
       assignments,
     }
-    const askedUs = this.client.nowUs
-    const done = (response: SyncGroupResponse): void => this.synced(response, { connection, askedUs })
-    this.ask(connection, SyncGroupApi, this.minVersion, request, done, this.rebalanceMs * 1000)
+    const sentUs = this.client.nowUs
+    const done = (response: SyncGroupResponse): void => this.onSyncResponse(response, { connection, askedUs: sentUs })
+    this.request(connection, SyncGroupApi, this.minVersion, request, done, this.rebalanceMs * 1000)
   }
 
   private get minVersion(): number {
     return this.shape.instanceId === null ? 0 : STATIC_OTHERS
   }
 
-  private synced(
+  private onSyncResponse(
     { errorCode, assignment }: SyncGroupResponse,
     over: { connection: WireConnection; askedUs: number },
   ): void {
-    if (errorCode !== ErrorCode.NONE) return this.refused(errorCode)
-    const places = decodeAssignment(assignment)
+    if (errorCode !== ErrorCode.NONE) return this.handleError(errorCode)
+    const partitions = decodeAssignment(assignment)
     const { view } = this.client
     // The client does not know a new partition yet. It fetches its assignment again after it has refreshed its metadata.
-    if (places.some(({ topic, partition }) => view.find(topic, partition) === null)) {
-      view.doubt()
-      return this.rest(AGAIN_US)
+    if (partitions.some(({ topic, partition }) => view.find(topic, partition) === null)) {
+      view.invalidate()
+      return this.rest(RETRY_US)
     }
     this.phase = 'in'
     this.heartbeatDueUs = this.client.nowUs + HEARTBEAT_US
-    this.commitDueUs = this.client.nowUs + this.habits.commitUs
+    this.commitDueUs = this.client.nowUs + this.intervals.commitUs
     this.begin()
-    this.holdings.take(places, over, this.membership, (taken) => {
+    this.ownedPartitions.take(partitions, over, this.membership, (taken) => {
       this.end()
       if (!taken) this.lose()
     })
@@ -175,14 +175,14 @@ export class ClassicMember extends Member {
     const { shape, memberId, generation } = this
     this.heartbeatDueUs = this.client.nowUs + HEARTBEAT_US
     const request = { groupId: shape.group, generationId: generation, memberId, groupInstanceId: shape.instanceId }
-    const askedUs = this.client.nowUs
-    this.ask(connection, HeartbeatApi, this.minVersion, request, ({ errorCode }) => {
+    const sentUs = this.client.nowUs
+    this.request(connection, HeartbeatApi, this.minVersion, request, ({ errorCode }) => {
       this.checkSession(connection, errorCode)
       // While a coordinator loads its state it accepts every heartbeat, as in Kafka.
-      const isServed = this.holdings.servedBy === connection
-      if (errorCode === ErrorCode.NONE && isServed) this.heard(connection, askedUs)
+      const isServed = this.ownedPartitions.servedBy === connection
+      if (errorCode === ErrorCode.NONE && isServed) this.onHeartbeatAccepted(connection, sentUs)
       if (errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.rejoin(connection)
-      else if (errorCode !== ErrorCode.NONE) this.refused(errorCode)
+      else if (errorCode !== ErrorCode.NONE) this.handleError(errorCode)
     })
   }
 
@@ -208,11 +208,11 @@ export class ClassicMember extends Member {
             }
           : { groupId: shape.group, memberId, members: [] }
       this.memberId = ''
-      this.ask(connection, LeaveGroupApi, 0, request, () => {})
+      this.request(connection, LeaveGroupApi, 0, request, () => {})
     })
   }
 
-  protected refused(error: number): void {
+  protected handleError(error: number): void {
     switch (error) {
       case ErrorCode.UNKNOWN_MEMBER_ID:
       case ErrorCode.FENCED_INSTANCE_ID:
@@ -223,15 +223,15 @@ export class ClassicMember extends Member {
         return this.lose()
       case ErrorCode.NOT_COORDINATOR:
       case ErrorCode.COORDINATOR_NOT_AVAILABLE:
-        this.coordinator.doubt()
-        return this.rest(AGAIN_US)
+        this.coordinator.invalidate()
+        return this.rest(RETRY_US)
       default:
-        return this.rest(AGAIN_US)
+        return this.rest(RETRY_US)
     }
   }
 
   private lose(): void {
-    this.holdings.drop(() => true)
+    this.ownedPartitions.drop(() => true)
     this.phase = 'out'
   }
 }

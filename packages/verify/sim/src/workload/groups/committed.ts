@@ -1,21 +1,30 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetFetchApi, type OffsetFetchRequest, type OffsetFetchResponse } from '@millrace/protocol'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import type { SimClient } from '../client.ts'
 import type { WireConnection } from '../wire.ts'
-import type { Membership } from './holdings.ts'
+
+/** Identifies a member in requests. */
+export interface Membership {
+  readonly memberId: string
+  readonly instanceId: string | null
+  /** The generation id, or the member epoch. */
+  readonly generation: number
+  /** The lowest version of OffsetCommit and OffsetFetch for such members. */
+  readonly minVersion: number
+}
 
 /** The first versions with several groups, and with member ids. */
 const SEVERAL_SINCE = 8
 const MEMBER_SINCE = 9
 
 /** Which committed offsets to fetch. */
-export interface CommittedQuestion {
+export interface OffsetQuery {
   readonly connection: WireConnection
   readonly group: string
   /** Null if the client is not a member. */
   readonly as: Membership | null
-  readonly places: readonly Place[]
+  readonly partitions: readonly TopicPartition[]
 }
 
 /** The committed offset of a partition; -1 if there is none. */
@@ -26,37 +35,40 @@ export interface Committed {
 }
 
 /** Fetches committed offsets. Returns them in the order of the partitions, or null if there is no result. */
-export function askCommitted(
+export function fetchCommitted(
   { nowUs }: SimClient,
-  { connection, group, as, places }: CommittedQuestion,
+  { connection, group, as, partitions }: OffsetQuery,
   done: (committed: readonly Committed[] | null, invokedUs: number) => void,
 ): void {
   const version = connection.version(OffsetFetchApi, as?.minVersion)
-  const topics = [...new Set(places.map(({ topic }) => topic))].map((name) => ({
+  const topics = [...new Set(partitions.map(({ topic }) => topic))].map((name) => ({
     name,
     topicId: ZERO_UUID,
-    partitionIndexes: places.filter(({ topic }) => topic === name).map(({ partition }) => partition),
+    partitionIndexes: partitions.filter(({ topic }) => topic === name).map(({ partition }) => partition),
   }))
-  const proven = as !== null && as.minVersion >= MEMBER_SINCE
+  const sendsMemberId = as !== null && as.minVersion >= MEMBER_SINCE
   const asked = {
     groupId: group,
-    memberId: proven ? as.memberId : null,
-    memberEpoch: proven ? as.generation : -1,
+    memberId: sendsMemberId ? as.memberId : null,
+    memberEpoch: sendsMemberId ? as.generation : -1,
     topics,
   }
   const request: OffsetFetchRequest =
     version >= SEVERAL_SINCE
       ? { groupId: '', topics: [], groups: [asked], requireStable: false }
       : { groupId: group, topics, groups: [], requireStable: false }
-  connection.ask(OffsetFetchApi, version, request, (response) =>
-    done(response === null ? null : committedOf(response, places), nowUs),
+  connection.request(OffsetFetchApi, version, request, (response) =>
+    done(response === null ? null : parseCommitted(response, partitions), nowUs),
   )
 }
 
-function committedOf(response: OffsetFetchResponse, places: readonly Place[]): readonly Committed[] | null {
+function parseCommitted(
+  response: OffsetFetchResponse,
+  partitions: readonly TopicPartition[],
+): readonly Committed[] | null {
   const { errorCode, topics } = response.groups[0] ?? response
   if (errorCode !== ErrorCode.NONE) return null
-  const found = places.map(({ topic, partition }) =>
+  const found = partitions.map(({ topic, partition }) =>
     topics.find(({ name }) => name === topic)?.partitions.find(({ partitionIndex }) => partitionIndex === partition),
   )
   if (found.some((one) => one === undefined || one.errorCode !== ErrorCode.NONE)) return null

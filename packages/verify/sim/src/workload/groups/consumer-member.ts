@@ -1,16 +1,16 @@
 import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import { ConsumerGroupHeartbeatApi, type ConsumerGroupHeartbeatResponse } from '@millrace/protocol'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import type { SimClient } from '../client.ts'
 import type { WireConnection } from '../wire.ts'
-import type { Membership } from './holdings.ts'
 import { RECURRING } from '../recurring/recurring-topics.ts'
-import { Member, type MemberShape } from './member.ts'
+import type { Membership } from './committed.ts'
+import { Member, type MemberSpec } from './member.ts'
 
 const JOIN = 0
 const LEAVE = -1
 const REBALANCE_MS = 5_000
-const AGAIN_US = 100_000
+const RETRY_US = 100_000
 /** The first version of OffsetCommit and OffsetFetch with member epochs. */
 const EPOCHS_SINCE = 9
 
@@ -19,7 +19,7 @@ interface TargetTopic {
   readonly partitions: readonly number[]
 }
 
-interface Told {
+interface HeartbeatContext {
   readonly connection: WireConnection
   readonly askedUs: number
 }
@@ -35,7 +35,7 @@ export class ConsumerMember extends Member {
   private news = true
   private readonly assignor: string | null
 
-  constructor(client: SimClient, shape: MemberShape) {
+  constructor(client: SimClient, shape: MemberSpec) {
     super(client, shape)
     const { draw } = client
     client.view.wantIds()
@@ -49,7 +49,7 @@ export class ConsumerMember extends Member {
 
   protected step(connection: WireConnection): void {
     const { nowUs } = this.client
-    if (this.wasAsleep() && this.epoch > 0) return this.commit(connection, () => {})
+    if (this.wasPaused() && this.epoch > 0) return this.commit(connection, () => {})
     if (this.epoch > 0 && this.leaves()) return this.leave(connection)
     if (this.epoch > 0 && this.changes()) this.news = true
     if (nowUs >= this.heartbeatDueUs || this.news) return this.heartbeat(connection, this.epoch)
@@ -73,17 +73,17 @@ export class ConsumerMember extends Member {
       topicPartitions: joins ? [] : all ? this.owned() : null,
     }
     this.news = false
-    const told = { connection, askedUs: this.client.nowUs }
+    const sent = { connection, askedUs: this.client.nowUs }
     this.begin()
-    connection.ask(
+    connection.request(
       ConsumerGroupHeartbeatApi,
       connection.version(ConsumerGroupHeartbeatApi),
       request,
       (response: ConsumerGroupHeartbeatResponse | null) => {
         this.end()
         if (memberEpoch === LEAVE) return
-        if (response !== null) return this.answered(response, told)
-        this.coordinator.doubt()
+        if (response !== null) return this.handleResponse(response, sent)
+        this.coordinator.invalidate()
         this.news = true
       },
     )
@@ -91,10 +91,12 @@ export class ConsumerMember extends Member {
 
   private owned(): readonly TargetTopic[] {
     const { view } = this.client
-    const { places } = this.holdings
-    const read = [...new Set(places.map(({ topic }) => topic))].map((topic) => ({
+    const { partitions } = this.ownedPartitions
+    const read = [...new Set(partitions.map(({ topic }) => topic))].map((topic) => ({
       topicId: view.idOf(topic) ?? ZERO_UUID,
-      partitions: places.filter((place) => place.topic === topic).map(({ partition }) => partition),
+      partitions: partitions
+        .filter((topicPartition) => topicPartition.topic === topic)
+        .map(({ partition }) => partition),
     }))
     return [...read, ...this.unread]
   }
@@ -105,11 +107,12 @@ export class ConsumerMember extends Member {
     return this.target?.filter(({ topicId }) => view.nameOf(topicId)?.startsWith(RECURRING) === true) ?? []
   }
 
-  private answered(response: ConsumerGroupHeartbeatResponse, told: Told): void {
+  private handleResponse(response: ConsumerGroupHeartbeatResponse, sent: HeartbeatContext): void {
     const { errorCode, memberEpoch, heartbeatIntervalMs, assignment } = response
-    this.checkSession(told.connection, errorCode)
-    if (errorCode === ErrorCode.NONE && this.places() !== null) this.heard(told.connection, told.askedUs)
-    if (errorCode !== ErrorCode.NONE) return this.refused(errorCode)
+    this.checkSession(sent.connection, errorCode)
+    if (errorCode === ErrorCode.NONE && this.partitions() !== null)
+      this.onHeartbeatAccepted(sent.connection, sent.askedUs)
+    if (errorCode !== ErrorCode.NONE) return this.handleError(errorCode)
     this.heartbeatDueUs = this.client.nowUs + heartbeatIntervalMs * 1000
     this.epoch = memberEpoch
     if (assignment !== null) {
@@ -117,35 +120,35 @@ export class ConsumerMember extends Member {
       if (JSON.stringify(assignment.topicPartitions) !== JSON.stringify(this.target)) this.news = true
       this.target = assignment.topicPartitions
     }
-    if (this.target !== null && assignment !== null) this.reconcile(told)
+    if (this.target !== null && assignment !== null) this.reconcile(sent)
   }
 
   /** Revokes partitions first and reports that. New partitions are used at once. */
-  private reconcile(told: Told): void {
-    const target = this.places()
+  private reconcile(sent: HeartbeatContext): void {
+    const target = this.partitions()
     // The client does not know this topic yet. It sends a full heartbeat after it has refreshed its metadata.
     if (target === null) {
       this.news = true
-      this.client.view.doubt()
-      return this.rest(AGAIN_US)
+      this.client.view.invalidate()
+      return this.rest(RETRY_US)
     }
-    const has = (place: Place): boolean =>
-      target.some(({ topic, partition }) => topic === place.topic && partition === place.partition)
-    const fresh = target.filter((place) => !this.holdings.holds(place))
-    const keepsAll = this.holdings.places.every(has)
+    const has = (topicPartition: TopicPartition): boolean =>
+      target.some(({ topic, partition }) => topic === topicPartition.topic && partition === topicPartition.partition)
+    const fresh = target.filter((topicPartition) => !this.ownedPartitions.holds(topicPartition))
+    const keepsAll = this.ownedPartitions.partitions.every(has)
     if (keepsAll && fresh.length === 0) return
     const begin = (): void => {
-      this.holdings.drop((place) => !has(place))
+      this.ownedPartitions.drop((topicPartition) => !has(topicPartition))
       this.news = true
-      this.take(fresh, told)
+      this.take(fresh, sent)
     }
     if (keepsAll) begin()
-    else this.commit(told.connection, begin)
+    else this.commit(sent.connection, begin)
   }
 
-  private take(fresh: readonly Place[], told: Told): void {
+  private take(fresh: readonly TopicPartition[], sent: HeartbeatContext): void {
     this.begin()
-    this.holdings.take(fresh, told, this.membership, (taken) => {
+    this.ownedPartitions.take(fresh, sent, this.membership, (taken) => {
       this.end()
       // Without a known position the member joins again.
       if (!taken) this.lose()
@@ -153,39 +156,40 @@ export class ConsumerMember extends Member {
   }
 
   /** The target assignment with topic names; null if the client does not know a topic id yet. */
-  private places(): readonly Place[] | null {
+  private partitions(): readonly TopicPartition[] | null {
     const { view } = this.client
-    const places: Place[] = []
+    const topicPartitions: TopicPartition[] = []
     for (const { topicId, partitions } of this.target ?? []) {
       const topic = view.nameOf(topicId)
       if (topic === null) return null
       if (topic.startsWith(RECURRING)) continue
       for (const partition of partitions) {
         if (view.find(topic, partition) === null) return null
-        places.push({ topic, partition })
+        topicPartitions.push({ topic, partition })
       }
     }
-    return places
+    return topicPartitions
   }
 
   private leave(connection: WireConnection): void {
     this.commit(connection, () => {
-      this.holdings.drop(() => true)
+      this.ownedPartitions.drop(() => true)
       this.heartbeat(connection, LEAVE)
       this.lose()
       this.rest(this.client.draw.between(100_000, 3_000_000))
     })
   }
 
-  protected refused(error: number): void {
+  protected handleError(error: number): void {
     this.news = true
-    this.rest(AGAIN_US)
-    if (error === ErrorCode.NOT_COORDINATOR || error === ErrorCode.COORDINATOR_NOT_AVAILABLE) this.coordinator.doubt()
+    this.rest(RETRY_US)
+    if (error === ErrorCode.NOT_COORDINATOR || error === ErrorCode.COORDINATOR_NOT_AVAILABLE)
+      this.coordinator.invalidate()
     else if (OUT.has(error)) this.lose()
   }
 
   private lose(): void {
-    this.holdings.drop(() => true)
+    this.ownedPartitions.drop(() => true)
     this.epoch = JOIN
     this.target = null
     this.news = true

@@ -18,8 +18,8 @@ export class Coordinator {
   private readonly keyType: number
   private readonly connections: Connections
   private address: Address | null = null
-  private asking = false
-  private askedAtUs = Number.NEGATIVE_INFINITY
+  private inFlight = false
+  private sentAtUs = Number.NEGATIVE_INFINITY
 
   /** The key type is 0 for a group and 1 for a transactional id. */
   constructor(client: SimClient, group: string, keyType = 0) {
@@ -37,22 +37,22 @@ export class Coordinator {
   }
 
   /** The coordinator has moved or does not respond. */
-  doubt(): void {
+  invalidate(): void {
     this.address = null
   }
 
   private find(): void {
     const { client, group, keyType } = this
-    if (this.asking || client.nowUs - this.askedAtUs < PAUSE_US) return
+    if (this.inFlight || client.nowUs - this.sentAtUs < PAUSE_US) return
     const connection = client.connections.to(client.view.anyAddress())
     if (connection === null) return
-    this.asking = true
-    this.askedAtUs = client.nowUs
+    this.inFlight = true
+    this.sentAtUs = client.nowUs
     const version = connection.version(FindCoordinatorApi, keyType === 0 ? 0 : KEY_TYPE_SINCE)
     const request =
       version >= SEVERAL_SINCE ? { key: '', coordinatorKeys: [group] } : { key: group, coordinatorKeys: [] }
-    connection.ask(FindCoordinatorApi, version, { ...request, keyType }, (response) => {
-      this.asking = false
+    connection.request(FindCoordinatorApi, version, { ...request, keyType }, (response) => {
+      this.inFlight = false
       if (response !== null) this.take(response.coordinators[0] ?? response)
     })
   }

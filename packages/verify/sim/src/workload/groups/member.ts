@@ -1,10 +1,11 @@
 import { type Address, ErrorCode, OFFSETS_TOPIC, ZERO_UUID } from '@millrace/base'
 import { type Api, OffsetCommitApi } from '@millrace/protocol'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import type { Role, SimClient } from '../client.ts'
 import type { WireConnection } from '../wire.ts'
 import { Coordinator } from './coordinator.ts'
-import { Holdings, type Membership } from './holdings.ts'
+import { OwnedPartitions } from './owned-partitions.ts'
+import type { Membership } from './committed.ts'
 
 const STEP_US = 100_000
 const S = 1_000_000
@@ -17,7 +18,7 @@ const SHORTEST_SESSION_US = 1_600_000
 const NAMED_COMMIT = [5, 9] as const
 
 /** How a member behaves, with any protocol. */
-export interface MemberHabits {
+export interface MemberIntervals {
   readonly commitUs: number
   /** The time between two changes of its subscription. */
   readonly changeUs: number
@@ -26,7 +27,7 @@ export interface MemberHabits {
 }
 
 /** A member and its group. */
-export interface MemberShape {
+export interface MemberSpec {
   readonly group: string
   /** The group instance id of a static member; null for others. */
   readonly instanceId: string | null
@@ -38,13 +39,13 @@ export interface MemberShape {
  */
 export abstract class Member implements Role {
   protected readonly client: SimClient
-  protected readonly shape: MemberShape
+  protected readonly shape: MemberSpec
   protected readonly coordinator: Coordinator
-  protected readonly holdings: Holdings
-  protected readonly habits: MemberHabits
+  protected readonly ownedPartitions: OwnedPartitions
+  protected readonly intervals: MemberIntervals
   protected topics: readonly string[] = []
-  private asking = false
-  private groupLasts = false
+  private inFlight = false
+  private isGroupPersisted = false
   private dueUs = 0
   protected commitDueUs = 0
   private changeDueUs: number
@@ -56,34 +57,34 @@ export abstract class Member implements Role {
   /** The last heartbeat that its coordinator has accepted. */
   private accepted: { readonly to: Address; readonly askedUs: number } | null = null
 
-  constructor(client: SimClient, shape: MemberShape) {
+  constructor(client: SimClient, shape: MemberSpec) {
     const { draw } = client
     this.client = client
     this.shape = shape
     this.coordinator = new Coordinator(client, shape.group)
-    this.holdings = new Holdings(client, shape.group)
-    this.habits = {
+    this.ownedPartitions = new OwnedPartitions(client, shape.group)
+    this.intervals = {
       commitUs: draw.pick([200_000, 1 * S]),
       changeUs: draw.pick([0, 0, 10]) * S,
       leaveUs: draw.pick([0, 0, 15]) * S,
     }
-    this.changeDueUs = this.nextAfter(this.habits.changeUs)
-    this.leaveDueUs = this.nextAfter(this.habits.leaveUs)
+    this.changeDueUs = this.nextAfter(this.intervals.changeUs)
+    this.leaveDueUs = this.nextAfter(this.intervals.leaveUs)
     client.after(0, () => this.tick())
   }
 
   get busy(): boolean {
-    return this.asking || this.holdings.consumer.busy
+    return this.inFlight || this.ownedPartitions.consumer.busy
   }
 
   /** The topics that the group must read as long as this member belongs to it. */
-  get wants(): readonly Place[] {
+  get wants(): readonly TopicPartition[] {
     return this.client.view.partitions.filter(({ topic }) => this.topics.includes(topic))
   }
 
   /** Its subscription. It reads nothing from recurring topics, but its group must survive their changes. */
   protected get subscription(): readonly string[] {
-    return [...this.topics, ...(this.client.crowd.recurring?.names ?? [])]
+    return [...this.topics, ...(this.client.context.recurring?.names ?? [])]
   }
 
   get group(): string {
@@ -91,28 +92,28 @@ export abstract class Member implements Role {
   }
 
   wake(): void {
-    this.holdings.consumer.wake()
+    this.ownedPartitions.consumer.wake()
   }
 
   private tick(): void {
     const { client } = this
     client.after(STEP_US, () => this.tick())
-    const { nowUs, view, crowd } = client
+    const { nowUs, view, context } = client
     if (nowUs - this.tickedUs > LATE_US) this.late = true
     this.tickedUs = nowUs
-    if (crowd.quiet || this.asking || nowUs < this.dueUs || view.brokersSeen < crowd.bootstrap.length) return
+    if (context.quiet || this.inFlight || nowUs < this.dueUs || view.brokersSeen < context.bootstrap.length) return
     if (this.topics.length === 0) this.subscribe()
     const connection = this.topics.length === 0 ? null : this.coordinator.connection()
     if (connection === null) return
-    if (this.groupLasts) this.step(connection)
-    else this.makeGroupLast(connection)
+    if (this.isGroupPersisted) this.step(connection)
+    else this.persistGroup(connection)
   }
 
   /**
    * Commits an offset that nobody reads, without being a member. An empty group without offsets is removed, and the generations of the next one of its name start
    * again, so they would not show who owned a partition first. If others are members already, the request is rejected, and one of them has done it.
    */
-  private makeGroupLast(connection: WireConnection): void {
+  private persistGroup(connection: WireConnection): void {
     const partitions = [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }]
     const request = {
       groupId: this.group,
@@ -123,11 +124,11 @@ export abstract class Member implements Role {
       topics: [{ name: OFFSETS_TOPIC, topicId: ZERO_UUID, partitions }],
     }
     this.begin()
-    connection.ask(OffsetCommitApi, connection.version(OffsetCommitApi, ...NAMED_COMMIT), request, (response) => {
+    connection.request(OffsetCommitApi, connection.version(OffsetCommitApi, ...NAMED_COMMIT), request, (response) => {
       this.end()
       const error = response?.topics[0]?.partitions[0]?.errorCode
-      this.groupLasts = error === ErrorCode.NONE || error === ErrorCode.UNKNOWN_MEMBER_ID
-      if (!this.groupLasts) this.coordinator.doubt()
+      this.isGroupPersisted = error === ErrorCode.NONE || error === ErrorCode.UNKNOWN_MEMBER_ID
+      if (!this.isGroupPersisted) this.coordinator.invalidate()
     })
   }
 
@@ -137,24 +138,24 @@ export abstract class Member implements Role {
   protected abstract get membership(): Membership
 
   /** Handles an error from the coordinator. */
-  protected abstract refused(error: number): void
+  protected abstract handleError(error: number): void
 
   /** Commits the new positions. `then` is called in any case. */
   protected commit(connection: WireConnection, then: () => void): void {
-    this.commitDueUs = this.client.nowUs + this.habits.commitUs
+    this.commitDueUs = this.client.nowUs + this.intervals.commitUs
     this.begin()
-    this.holdings.commit(connection, this.membership, (error) => {
+    this.ownedPartitions.commit(connection, this.membership, (error) => {
       this.end()
       if (error !== null) this.checkSession(connection, error)
-      if (error === null) this.coordinator.doubt()
-      else if (error !== ErrorCode.NONE) this.refused(error)
+      if (error === null) this.coordinator.invalidate()
+      else if (error !== ErrorCode.NONE) this.handleError(error)
       then()
     })
   }
 
   /** The coordinator has accepted a heartbeat of `askedUs`. */
-  protected heard({ address: to }: WireConnection, askedUs: number): void {
-    this.accepted = { to, askedUs }
+  protected onHeartbeatAccepted({ address: to }: WireConnection, sentUs: number): void {
+    this.accepted = { to, askedUs: sentUs }
   }
 
   /** Records it if the coordinator has removed the member although its session cannot have timed out. */
@@ -164,7 +165,7 @@ export abstract class Member implements Role {
     if (error !== ErrorCode.UNKNOWN_MEMBER_ID || accepted === null || accepted.to.host !== address.host) return
     const times = { invokedUs: accepted.askedUs, endedUs: client.nowUs }
     if (this.hasLeft || times.endedUs - times.invokedUs >= SHORTEST_SESSION_US) return
-    client.crowd.ended({
+    client.context.ended({
       ...times,
       client: client.name,
       kind: 'expelled',
@@ -177,7 +178,7 @@ export abstract class Member implements Role {
   }
 
   /** Whether the member was paused since the last call. */
-  protected wasAsleep(): boolean {
+  protected wasPaused(): boolean {
     const { late } = this
     this.late = false
     return late
@@ -185,8 +186,8 @@ export abstract class Member implements Role {
 
   /** Chooses a new subscription. Returns false if there is no topic yet. */
   private subscribe(): void {
-    const { draw, view, crowd } = this.client
-    const known = crowd.topics.map(({ name }) => name).filter((name) => view.partitionsOf(name).length > 0)
+    const { draw, view, context } = this.client
+    const known = context.topics.map(({ name }) => name).filter((name) => view.partitionsOf(name).length > 0)
     const some = draw.chance(60) ? known : draw.subset(known, 60)
     this.topics = some.length > 0 || known.length === 0 ? some : [draw.pick(known)]
   }
@@ -194,7 +195,7 @@ export abstract class Member implements Role {
   /** Changes the subscription if it is time. Returns whether it has changed. */
   protected changes(): boolean {
     if (this.client.nowUs < this.changeDueUs) return false
-    this.changeDueUs = this.nextAfter(this.habits.changeUs)
+    this.changeDueUs = this.nextAfter(this.intervals.changeUs)
     const before = this.topics.join()
     this.subscribe()
     return this.topics.join() !== before
@@ -203,7 +204,7 @@ export abstract class Member implements Role {
   /** Whether it is time to leave. */
   protected leaves(): boolean {
     if (this.client.nowUs < this.leaveDueUs) return false
-    this.leaveDueUs = this.nextAfter(this.habits.leaveUs)
+    this.leaveDueUs = this.nextAfter(this.intervals.leaveUs)
     this.hasLeft = true
     return true
   }
@@ -213,16 +214,16 @@ export abstract class Member implements Role {
   }
 
   protected begin(): void {
-    this.asking = true
+    this.inFlight = true
   }
 
   protected end(): void {
-    this.asking = false
+    this.inFlight = false
   }
 
   /** Sends a request, and continues with the response. Without a response the coordinator is looked up again. */
   // oxlint-disable-next-line max-params -- a request, and what becomes of its response.
-  protected ask<Q, R>(
+  protected request<Q, R>(
     connection: WireConnection,
     api: Api<Q, R>,
     minVersion: number,
@@ -233,10 +234,10 @@ export abstract class Member implements Role {
     this.begin()
     const answered = (response: R | null): void => {
       this.end()
-      if (response === null) this.coordinator.doubt()
+      if (response === null) this.coordinator.invalidate()
       else done(response)
     }
-    connection.ask(api, connection.version(api, minVersion), request, answered, moreUs)
+    connection.request(api, connection.version(api, minVersion), request, answered, moreUs)
   }
 
   private nextAfter(meanUs: number): number {

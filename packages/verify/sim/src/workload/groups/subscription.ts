@@ -1,4 +1,4 @@
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import { array, decode, encodeToBytes, int16, int32, message, nullableBytes, string, struct } from '@millrace/codec'
 
 // The subscriptions and assignments in the classic protocol, in Kafka's format. Brokers do not read them.
@@ -25,16 +25,16 @@ export function decodeSubscription(bytes: Uint8Array): readonly string[] {
   return decode(Subscription, 0, bytes).topics
 }
 
-export function encodeAssignment(places: readonly Place[]): Uint8Array {
-  const topics = [...new Set(places.map(({ topic }) => topic))].map((topic) => ({
+export function encodeAssignment(partitions: readonly TopicPartition[]): Uint8Array {
+  const topics = [...new Set(partitions.map(({ topic }) => topic))].map((topic) => ({
     topic,
-    partitions: places.filter((place) => place.topic === topic).map(({ partition }) => partition),
+    partitions: partitions.filter((topicPartition) => topicPartition.topic === topic).map(({ partition }) => partition),
   }))
   return encodeToBytes(Assignment, 0, { version: 0, topics, userData: null })
 }
 
 /** Empty bytes are an empty assignment. */
-export function decodeAssignment(bytes: Uint8Array): readonly Place[] {
+export function decodeAssignment(bytes: Uint8Array): readonly TopicPartition[] {
   if (bytes.length === 0) return []
   const { topics } = decode(Assignment, 0, bytes)
   return topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
@@ -50,18 +50,18 @@ export interface Subscriber {
 export function assign(
   how: string,
   subscribers: readonly Subscriber[],
-  places: readonly Place[],
-): Map<string, Place[]> {
+  partitions: readonly TopicPartition[],
+): Map<string, TopicPartition[]> {
   const members = subscribers.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1))
-  const assigned = new Map<string, Place[]>(members.map(({ memberId }) => [memberId, []]))
+  const assigned = new Map<string, TopicPartition[]>(members.map(({ memberId }) => [memberId, []]))
   let turn = 0
-  for (const topic of new Set(places.map((place) => place.topic))) {
+  for (const topic of new Set(partitions.map((topicPartition) => topicPartition.topic))) {
     const wanting = members.filter(({ topics }) => topics.includes(topic))
-    const all = places.filter((place) => place.topic === topic)
+    const all = partitions.filter((topicPartition) => topicPartition.topic === topic)
     if (wanting.length === 0) continue
-    all.forEach((place, at) => {
+    all.forEach((topicPartition, at) => {
       const next = how === 'range' ? Math.floor((at * wanting.length) / all.length) : turn++ % wanting.length
-      assigned.get((wanting[next] as Subscriber).memberId)?.push(place)
+      assigned.get((wanting[next] as Subscriber).memberId)?.push(topicPartition)
     })
   }
   return assigned

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import {
   type Address,
-  addressText,
+  formatAddress,
   type ByteStreams,
   type Codec,
   Draw,
@@ -19,13 +19,13 @@ import {
   type SocketHandler,
 } from '@millrace/client'
 import { compress } from '@millrace/records'
-import { type Life, type ProcessClock, SimClock, SimTimers } from '@millrace/sim-world'
-import type { Bench } from '../types.ts'
+import { type Incarnation, type ProcessClock, SimClock, SimTimers } from '@millrace/sim-world'
+import type { SimEnv } from '../client.ts'
 import { ResponseErrors } from './response-errors.ts'
 import { SimSocket } from './sim-socket.ts'
 
-export interface ProcessParts {
-  readonly bench: Bench
+export interface ProcessDeps {
+  readonly env: SimEnv
   readonly bootstrap: readonly Address[]
   /** The wall clock at time 0 of the schedule. */
   readonly epochMs: number
@@ -34,7 +34,7 @@ export interface ProcessParts {
   readonly name: string
   /** How many of 1,000 responses are replaced by errors now. */
   readonly errorsPer1000: () => number
-  readonly tell: (text: string) => void
+  readonly trace: (text: string) => void
   /** Called for each connection that is opened. */
   readonly connecting: (to: string) => void
 }
@@ -42,10 +42,10 @@ export interface ProcessParts {
 /** A process that uses the real client: the clocks, timers, random numbers and sockets of the client, which end with it. */
 export class ClientProcess implements ClientWorld {
   readonly name: string
-  readonly life: Life
+  readonly incarnation: Incarnation
   /** How long the process was paused, in milliseconds. Its promises may take that much longer. */
   stalledMs = 0
-  private readonly parts: ProcessParts
+  private readonly deps: ProcessDeps
   private readonly clock: ProcessClock
   private readonly timers: SimTimers
   private readonly numbers: Random
@@ -54,28 +54,28 @@ export class ClientProcess implements ClientWorld {
   /** Timers and sockets that the client has not closed, with what they are. */
   private readonly open = new Map<object, string>()
 
-  constructor(parts: ProcessParts) {
-    const { bench, host, name } = parts
-    const random = bench.random.fork(name)
-    this.parts = parts
+  constructor(deps: ProcessDeps) {
+    const { env, host, name } = deps
+    const random = env.random.fork(name)
+    this.deps = deps
     this.name = name
-    this.life = bench.schedule.newLife(name)
-    this.clock = new SimClock(bench.schedule).ofProcess()
-    this.timers = new SimTimers(bench.schedule, this.life, this.clock, random.fork('timers'))
+    this.incarnation = env.schedule.newIncarnation(name)
+    this.clock = new SimClock(env.schedule).ofProcess()
+    this.timers = new SimTimers(env.schedule, this.incarnation, this.clock, random.fork('timers'))
     this.numbers = random.fork('numbers')
     this.errors = new Draw(random.fork('errors'))
-    this.streams = bench.network.streams(host, this.life)
+    this.streams = env.network.streams(host, this.incarnation)
   }
 
   /** Connects to the cluster. */
   client(options: Partial<ClientOptions> = {}): Client {
-    return createClientIn(this, { bootstrap: this.parts.bootstrap.map(addressText), clientId: this.name, ...options })
+    return createClientIn(this, { bootstrap: this.deps.bootstrap.map(formatAddress), clientId: this.name, ...options })
   }
 
   /** Runs a piece of the program as an event of this process, in the order of the calls. The promise never settles if the process is killed. */
   run<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.parts.bench.schedule.post(1, this.life, () => void work().then(resolve, reject), this.name)
+      this.deps.env.schedule.post(1, this.incarnation, () => void work().then(resolve, reject), this.name)
     })
   }
 
@@ -85,13 +85,13 @@ export class ClientProcess implements ClientWorld {
   }
 
   kill(): void {
-    this.parts.bench.schedule.end(this.life)
+    this.deps.env.schedule.end(this.incarnation)
   }
 
   /** Breaks all its connections to the nodes. */
   disconnect(): void {
-    const { bench, bootstrap, host } = this.parts
-    for (const node of bootstrap) bench.network.breakStreams(host, node.host)
+    const { env, bootstrap, host } = this.deps
+    for (const node of bootstrap) env.network.breakStreams(host, node.host)
   }
 
   /** The timers and sockets that the client has not closed. */
@@ -106,8 +106,8 @@ export class ClientProcess implements ClientWorld {
   }
 
   wallMs(): number {
-    const { bench, epochMs } = this.parts
-    return epochMs + Math.floor(bench.schedule.nowUs / 1_000)
+    const { env, epochMs } = this.deps
+    return epochMs + Math.floor(env.schedule.nowUs / 1_000)
   }
 
   random(): number {
@@ -146,15 +146,15 @@ export class ClientProcess implements ClientWorld {
   }
 
   warn(_code: string, message: string): void {
-    this.parts.tell(`warns: ${message}`)
+    this.deps.trace(`warns: ${message}`)
   }
 
   connect(to: Address, _tls: null, handler: SocketHandler): ClientSocket {
-    const { errorsPer1000, tell, connecting } = this.parts
-    connecting(addressText(to))
-    const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, errorsPer1000, tell) : null
+    const { errorsPer1000, trace, connecting } = this.deps
+    connecting(formatAddress(to))
+    const errors = errorsPer1000() > 0 ? new ResponseErrors(this.errors, errorsPer1000, trace) : null
     const socket = new SimSocket(this.streams, to, handler, { errors, ended: (one) => this.open.delete(one) })
-    this.open.set(socket, `a connection to ${addressText(to)}`)
+    this.open.set(socket, `a connection to ${formatAddress(to)}`)
     return socket
   }
 }

@@ -3,13 +3,13 @@ import { COPIES_TOPIC, type Ledger, type LedgerTransaction, TRANSFERS_TOPIC } fr
 import { COPIER_GROUP, COPIER_ID } from '../transactions/copier.ts'
 import { decodeValue } from '../values.ts'
 import type { ClientProcess } from './client-process.ts'
-import type { CopierPlan, LifeStep } from './plan.ts'
+import type { CopierPlan, ProcessStep } from './plan.ts'
 import { ORDERLY, Program, recordFor } from './program.ts'
 
 const TRANSACTION_MS = 10_000
 const REQUEST_MS = 5_000
 const CLOSE_MS = TRANSACTION_MS + REQUEST_MS + 30_000
-const AGAIN_MS = 500
+const RETRY_MS = 500
 
 /** Copies committed transfers into another topic, and commits its offsets in the same transactions, so that the copy has each of them once. */
 export class CopyingProgram extends Program<CopierPlan> {
@@ -47,7 +47,7 @@ export class CopyingProgram extends Program<CopierPlan> {
       .run(() => this.copy(consumer, producer))
       .then(
         () => undefined,
-        (error: unknown) => this.endedItself(consumer, error),
+        (error: unknown) => this.onUnexpectedEnd(consumer, error),
       )
   }
 
@@ -56,13 +56,13 @@ export class CopyingProgram extends Program<CopierPlan> {
     this.consumer = null
   }
 
-  protected async step(step: LifeStep): Promise<void> {
+  protected async step(step: ProcessStep): Promise<void> {
     this.running()
     if (step.do === 'close') this.isClosing = true
-    await this.lifeStep(step)
+    await this.processStep(step)
   }
 
-  protected async goOn(): Promise<void> {
+  protected async runUntilEnd(): Promise<void> {
     while (!this.isQuiet) {
       this.running()
       await this.pause(100)
@@ -71,7 +71,7 @@ export class CopyingProgram extends Program<CopierPlan> {
   }
 
   private copy(consumer: GroupConsumer, producer: Producer): Promise<void> {
-    const ledger = this.place.ledger as Ledger
+    const ledger = this.deps.ledger as Ledger
     ledger.ids.add(COPIER_ID)
     let current: LedgerTransaction | null = null
     const run = producer.transaction.bind(producer)
@@ -108,16 +108,18 @@ export class CopyingProgram extends Program<CopierPlan> {
       offset: -1,
     }))
     writes.push(...copies)
-    const sent = await open.sendAll(copies.map(({ value, ...place }) => recordFor({ name: value, padding: 0 }, place)))
+    const sent = await open.sendAll(
+      copies.map(({ value, ...topicPartition }) => recordFor({ name: value, padding: 0 }, topicPartition)),
+    )
     copies.forEach((copy, at) => (copy.offset = sent[at]?.offset ?? -1))
   }
 
   /** After some errors only another process can find out what was committed. */
-  private endedItself(consumer: GroupConsumer, error: unknown): void {
-    this.tell(`copying has ended: ${String(error)}`)
+  private onUnexpectedEnd(consumer: GroupConsumer, error: unknown): void {
+    this.trace(`copying has ended: ${String(error)}`)
     if (this.isClosing || this.consumer !== consumer) return
     this.isClosing = true
-    void this.pause(AGAIN_MS).then(async () => {
+    void this.pause(RETRY_MS).then(async () => {
       if (this.consumer === consumer) await this.close(ORDERLY)
     })
   }

@@ -2,7 +2,7 @@ import type { Client, Consumer } from '@millrace/client'
 import type { Operation } from '@millrace/history-checker'
 import { decodeValue } from '../values.ts'
 import type { ClientProcess } from './client-process.ts'
-import type { FollowerPlan, LifeStep } from './plan.ts'
+import type { FollowerPlan, ProcessStep } from './plan.ts'
 import { ORDERLY, Program } from './program.ts'
 
 const CLOSE_MS = 1_000
@@ -23,7 +23,7 @@ export class FollowingProgram extends Program<FollowerPlan> {
   }
 
   protected begin(client: Client, process: ClientProcess): void {
-    const assign = this.place.topics.map(({ name }) => ({ topic: name }))
+    const assign = this.deps.topics.map(({ name }) => ({ topic: name }))
     const consumer = client.consumer({ assign, committedOnly: false })
     this.isClosing = false
     this.consumer = consumer
@@ -40,13 +40,13 @@ export class FollowingProgram extends Program<FollowerPlan> {
     this.consumer = null
   }
 
-  protected async step(step: LifeStep): Promise<void> {
+  protected async step(step: ProcessStep): Promise<void> {
     this.running()
     if (step.do === 'close') this.isClosing = true
-    await this.lifeStep(step)
+    await this.processStep(step)
   }
 
-  protected async goOn(): Promise<void> {
+  protected async runUntilEnd(): Promise<void> {
     while (!this.isQuiet) {
       this.running()
       await this.pause(100)
@@ -62,16 +62,16 @@ export class FollowingProgram extends Program<FollowerPlan> {
       const values = batch.map(({ value, offset }) => ({ value: decodeValue(value), offset }))
       const times = { invokedUs: nowUs, endedUs: nowUs }
       const poll: Operation = { client, kind: 'poll', ...times, outcome: 'ok', topic, partition, values }
-      this.place.ended(poll)
+      this.deps.ended(poll)
     }
   }
 
   /** At its start a consumer gives up when no broker knows its topics for long. Later it retries forever. */
   private failed(consumer: Consumer, error: unknown): void {
-    this.tell(`reading has ended: ${String(error)}`)
+    this.trace(`reading has ended: ${String(error)}`)
     if (this.isClosing || this.consumer !== consumer) return
     if (consumer.position.length > 0)
-      return this.broken('consumer-ended', `${this.process?.name} has stopped reading by itself: ${String(error)}`)
+      return this.fail('consumer-ended', `${this.process?.name} has stopped reading by itself: ${String(error)}`)
     this.isClosing = true
     void this.pause(500).then(async () => {
       if (this.consumer === consumer) await this.close(ORDERLY)

@@ -59,7 +59,7 @@ export interface MemberPlan extends Common {
 /** Reads all partitions from their beginning, without a group. */
 export interface FollowerPlan extends Common {
   readonly kind: 'follower'
-  readonly steps: readonly LifeStep[]
+  readonly steps: readonly ProcessStep[]
 }
 
 /** Deletes a topic and creates another one of its name. */
@@ -72,7 +72,7 @@ export interface RecreatorPlan extends Common {
 export interface CopierPlan extends Common {
   readonly kind: 'copier'
   readonly protocol: 'auto' | 'classic'
-  readonly steps: readonly LifeStep[]
+  readonly steps: readonly ProcessStep[]
 }
 
 interface Step {
@@ -81,7 +81,7 @@ interface Step {
 }
 
 /** What can happen to any process. */
-export type LifeStep = Step &
+export type ProcessStep = Step &
   (
     | {
         readonly do: 'close'
@@ -99,7 +99,7 @@ export type LifeStep = Step &
   )
 
 export type ProducerStep =
-  | LifeStep
+  | ProcessStep
   | (Step & {
       readonly do: 'send'
       readonly records: number
@@ -113,10 +113,10 @@ export type ProducerStep =
   | (Step & { readonly do: 'flush' })
 
 /** How long the topic is absent. */
-export type RecreatorStep = LifeStep | (Step & { readonly do: 'recreate'; readonly goneMs: number })
+export type RecreatorStep = ProcessStep | (Step & { readonly do: 'recreate'; readonly goneMs: number })
 
 export type MemberStep =
-  | LifeStep
+  | ProcessStep
   | (Step & { readonly do: 'pause'; readonly forMs: number })
   /** Goes back to an earlier record of a partition. */
   | (Step & { readonly do: 'seek'; readonly back: number })
@@ -171,7 +171,7 @@ function drawProducer(draw: Draw, common: Common, forMs: number): ProducerPlan {
   const closes = draw.pick([0, 0, 10])
   const steps = drawSteps(draw, forMs, (): ProducerStep => {
     const waitMs = 0
-    if (draw.chance(closes)) return drawLifeStep(draw)
+    if (draw.chance(closes)) return drawProcessStep(draw)
     if (draw.chance(4)) return { waitMs, do: 'flush' }
     if (draw.chance(4)) return { waitMs, do: 'break' }
     return {
@@ -198,7 +198,7 @@ function drawMember(draw: Draw, common: Common & Pick<MemberPlan, 'protocol'>, f
     slowPercent: draw.pick([0, 1, 5]),
     failPercent: draw.pick([0, 5, 30]),
     steps: drawSteps(draw, forMs / 4, (): MemberStep => {
-      if (draw.chance(closes)) return drawLifeStep(draw)
+      if (draw.chance(closes)) return drawProcessStep(draw)
       if (draw.chance(10)) return { waitMs: 0, do: 'break' }
       if (draw.chance(20)) return { waitMs: 0, do: 'seek', back: draw.pick([1, 5, 100]) }
       return { waitMs: 0, do: 'pause', forMs: draw.pick([50, 1_000, 4_000]) }
@@ -241,11 +241,11 @@ function drawCopiers(draw: Draw, shared: Shared, forMs: number): readonly Copier
   }))
 }
 
-function drawRareSteps(draw: Draw, forMs: number): readonly LifeStep[] {
-  return drawSteps(draw, forMs / 10, () => drawLifeStep(draw)).map((step) => ({ ...step, waitMs: 10 * step.waitMs }))
+function drawRareSteps(draw: Draw, forMs: number): readonly ProcessStep[] {
+  return drawSteps(draw, forMs / 10, () => drawProcessStep(draw)).map((step) => ({ ...step, waitMs: 10 * step.waitMs }))
 }
 
-function drawLifeStep(draw: Draw): LifeStep {
+function drawProcessStep(draw: Draw): ProcessStep {
   const waitMs = 0
   switch (draw.weighted({ close: 50, kill: 25, stall: 15, break: 10 })) {
     case 'close':

@@ -1,6 +1,6 @@
 import type { Client, Data, Format, Producer, SendError, SentRecord } from '@millrace/client'
 import { SendAllError } from '@millrace/client'
-import type { Operation, Place } from '@millrace/history-checker'
+import type { Operation, TopicPartition } from '@millrace/history-checker'
 import { getEventListeners } from 'node:events'
 import type { NewValue } from '../produce-batch.ts'
 import type { ClientProcess } from './client-process.ts'
@@ -60,7 +60,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
 
   protected async step(step: ProducerStep): Promise<void> {
     if (step.do === 'send') return this.send(step)
-    if (step.do !== 'flush') return this.lifeStep(step)
+    if (step.do !== 'flush') return this.processStep(step)
     const { producer } = this
     if (producer !== null)
       void this.within(
@@ -71,24 +71,24 @@ export class ProducingProgram extends Program<ProducerPlan> {
   }
 
   /** The cluster works again, so each partition must take a record without a new producer. */
-  protected async goOn(): Promise<void> {
+  protected async runUntilEnd(): Promise<void> {
     while (!this.isQuiet) {
       await this.pause(this.draw.around(STEADY_MS))
       await this.send({ records: 1, bytes: 10, together: false, abortMs: null })
     }
     const process = this.running()
     const { deliveryTimeoutMs } = this.plan.options
-    const last = this.places().map((place) => this.sendOne(place, 1, null))
+    const last = this.partitions().map((topicPartition) => this.sendOne(topicPartition, 1, null))
     for (const operation of await Promise.race([Promise.all(last), this.pause(this.closeMs).then(() => [])]))
       if (operation.outcome !== 'ok')
-        this.broken(
+        this.fail(
           'stuck-producer',
           `${process.name} cannot write to ${operation.topic}-${operation.partition} within ${deliveryTimeoutMs} ms although the cluster works`,
         )
   }
 
-  private places(): readonly Place[] {
-    const { topics } = this.place
+  private partitions(): readonly TopicPartition[] {
+    const { topics } = this.deps
     return topics.flatMap(({ name: topic, partitions }) =>
       Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
     )
@@ -111,22 +111,22 @@ export class ProducingProgram extends Program<ProducerPlan> {
     if (this.producer !== producer) return
     const aborting = step.abortMs === null ? null : new AbortController()
     if (step.together)
-      void this.sendOne(this.draw.pick(this.places()), step.records, aborting?.signal ?? null, step.bytes)
+      void this.sendOne(this.draw.pick(this.partitions()), step.records, aborting?.signal ?? null, step.bytes)
     else
       for (let left = step.records; left > 0; left--)
-        void this.sendOne(this.draw.pick(this.places()), 1, aborting?.signal ?? null, step.bytes)
+        void this.sendOne(this.draw.pick(this.partitions()), 1, aborting?.signal ?? null, step.bytes)
     this.maxBytes = bufferBytes + step.records * (step.bytes + RECORD_BYTES)
     // The producer has them when the program looks at its buffer the next time.
     await this.untilKilled(process.run(async () => undefined))
     if (aborting === null) return
     const { sending } = this
     await this.pause(step.abortMs ?? 0)
-    if (process.life.over) return
+    if (process.incarnation.over) return
     await process.run(async () => aborting.abort())
     void Promise.all(sending).then(() => {
       const { length } = getEventListeners(aborting.signal, 'abort')
       if (length > 0)
-        this.broken('left-open', `${process.name} has ${length} listeners on the signal of a send that has ended`)
+        this.fail('left-open', `${process.name} has ${length} listeners on the signal of a send that has ended`)
     })
   }
 
@@ -134,7 +134,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
   private checkMemory({ stats }: Producer): void {
     const bytes = Math.max(stats.bufferedBytes, this.openBytes)
     if (bytes > this.maxBytes)
-      this.broken(
+      this.fail(
         'too-much-memory',
         `${this.process?.name} holds ${stats.bufferedBytes} bytes for values of ${this.openBytes}, at most ${this.maxBytes} are allowed`,
       )
@@ -142,7 +142,12 @@ export class ProducingProgram extends Program<ProducerPlan> {
 
   /** Sends values to a partition. Never rejects. */
   // oxlint-disable-next-line max-params -- what is sent, and where.
-  private sendOne(place: Place, count: number, signal: AbortSignal | null, bytes = 1): Promise<Operation> {
+  private sendOne(
+    topicPartition: TopicPartition,
+    count: number,
+    signal: AbortSignal | null,
+    bytes = 1,
+  ): Promise<Operation> {
     const process = this.running()
     const producer = this.producer as Producer
     const values = Array.from({ length: count }, (): NewValue => {
@@ -158,13 +163,13 @@ export class ProducingProgram extends Program<ProducerPlan> {
       invokedUs: this.nowUs,
       endedUs: Number.POSITIVE_INFINITY,
       outcome: 'info',
-      ...place,
+      ...topicPartition,
       values: values.map(({ name }) => ({ value: name, offset: -1 })),
       acks: acks === 'all' ? -1 : acks,
       copies: idempotent ? 1 : MAX_COPIES,
     }
-    this.place.begun(operation)
-    const records = values.map((value) => recordFor(value, place))
+    this.deps.begun(operation)
+    const records = values.map((value) => recordFor(value, topicPartition))
     // Of several records some may have left the buffer before the others have a result.
     const size = count === 1 ? (records[0]?.value?.length ?? 0) : 0
     this.open.set(operation, size)
@@ -179,7 +184,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
       if (!this.plan.loadsFormat) for (const { value } of records) (value as Uint8Array).fill(0)
       return sending
     })
-    const ended = this.within(`a send to ${place.topic}-${place.partition}`, this.closeMs, sent).then(
+    const ended = this.within(`a send to ${topicPartition.topic}-${topicPartition.partition}`, this.closeMs, sent).then(
       (all) => this.acknowledged(operation, all),
       (error: unknown) => this.failed(operation, error),
     )
@@ -200,7 +205,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
   private failed(operation: Operation, error: unknown): Operation {
     const errors = error instanceof SendAllError ? error.outcomes : [error]
     const isRefused = errors.every((one) => (one as Partial<SendError>).maybeWritten === false)
-    this.tell(`${operation.values[0]?.value} ${isRefused ? 'was not written' : 'may be written'}: ${String(error)}`)
+    this.trace(`${operation.values[0]?.value} ${isRefused ? 'was not written' : 'may be written'}: ${String(error)}`)
     return this.end(operation, isRefused ? 'fail' : 'info')
   }
 
@@ -209,13 +214,13 @@ export class ProducingProgram extends Program<ProducerPlan> {
     this.open.delete(operation)
     operation.outcome = outcome
     operation.endedUs = this.nowUs
-    this.place.ended(operation)
+    this.deps.ended(operation)
     return operation
   }
 
   /** The promises of a killed process never settle. */
   private untilKilled(promise: Promise<unknown>): Promise<unknown> {
-    const { life } = this.running()
-    return Promise.race([promise, new Promise<void>((resolve) => life.atEnd(() => resolve()))])
+    const { incarnation } = this.running()
+    return Promise.race([promise, new Promise<void>((resolve) => incarnation.atEnd(() => resolve()))])
   }
 }

@@ -1,23 +1,23 @@
 import type { Draw } from '@millrace/base'
 import type { Client, ClientOptions, ProducerRecord } from '@millrace/client'
-import { type Ledger, type Operation, type Place, Violation } from '@millrace/history-checker'
-import type { Life } from '@millrace/sim-world'
-import type { Crowd } from '../client.ts'
-import { type NewValue, recordsOf } from '../produce-batch.ts'
-import type { TopicShape } from '../shape.ts'
+import { type Ledger, type Operation, type TopicPartition, Violation } from '@millrace/history-checker'
+import type { Incarnation } from '@millrace/sim-world'
+import type { WorkloadContext } from '../client.ts'
+import { type NewValue, toRecords } from '../produce-batch.ts'
+import type { TopicSpec } from '../shape.ts'
 import { ClientProcess } from './client-process.ts'
-import type { LifeStep, ProgramPlan } from './plan.ts'
+import type { ProcessStep, ProgramPlan } from './plan.ts'
 
 /** What the programs of a run share. */
-export interface ProgramPlace {
-  readonly crowd: Crowd
+export interface ProgramDeps {
+  readonly context: WorkloadContext
   /** The topics that the programs use. */
-  readonly topics: readonly TopicShape[]
+  readonly topics: readonly TopicSpec[]
   /** Notes that an operation has begun, and how it has ended. */
   readonly begun: (operation: Operation) => void
   readonly ended: (operation: Operation) => void
   /** Not that of a program, which may be killed. */
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly ledger: Ledger | null
   /** The values that each group has handled. */
   readonly handled: Map<string, Set<string>>
@@ -25,7 +25,7 @@ export interface ProgramPlace {
   readonly isCalm: () => boolean
   /** Whether the members have handled everything and may end. */
   readonly isOver: () => boolean
-  readonly tell: (who: string, text: string) => void
+  readonly trace: (who: string, text: string) => void
 }
 
 /** A promise may settle this much later than its timeout. */
@@ -33,13 +33,13 @@ const GRACE_MS = 250
 /** The maximum number of connections that one process may open per second: it has a few for each broker, and retries those that fail. */
 const MAX_CONNECTIONS = 60
 
-type CloseStep = Extract<LifeStep, { do: 'close' }>
+type CloseStep = Extract<ProcessStep, { do: 'close' }>
 /** A close that may take as long as the client needs. */
 export const ORDERLY: Omit<CloseStep, 'do' | 'waitMs'> = { what: 'client', timeoutMs: null, again: false }
 
 /** The record of a value, as the other clients write it: every third has a key. */
-export function recordFor(value: NewValue, { topic, partition }: Place): ProducerRecord {
-  const [record] = recordsOf([value], 0)
+export function recordFor(value: NewValue, { topic, partition }: TopicPartition): ProducerRecord {
+  const [record] = toRecords([value], 0)
   return { topic, partition, key: record?.key ?? null, value: record?.value ?? null }
 }
 
@@ -47,14 +47,14 @@ export function recordFor(value: NewValue, { topic, partition }: Place): Produce
 export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   isDone = false
   protected readonly plan: P
-  protected readonly place: ProgramPlace
+  protected readonly deps: ProgramDeps
   protected readonly draw: Draw
   protected process: ClientProcess | null = null
   protected client: Client | null = null
-  private lives = 0
+  private incarnations = 0
 
-  constructor(place: ProgramPlace, plan: P, draw: Draw) {
-    this.place = place
+  constructor(deps: ProgramDeps, plan: P, draw: Draw) {
+    this.deps = deps
     this.plan = plan
     this.draw = draw
   }
@@ -64,7 +64,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   }
 
   /** Continues its work until the run ends. */
-  protected abstract goOn(): Promise<void>
+  protected abstract runUntilEnd(): Promise<void>
   /** Creates what the program uses, in a new process. */
   protected abstract begin(client: Client, process: ClientProcess): void
   /** The producer or the consumer. */
@@ -77,20 +77,22 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   protected abstract step(step: P['steps'][number]): Promise<void>
 
   protected get nowUs(): number {
-    return this.place.crowd.bench.schedule.nowUs
+    return this.deps.context.env.schedule.nowUs
   }
 
   protected get isQuiet(): boolean {
-    return this.place.crowd.quiet
+    return this.deps.context.quiet
   }
 
-  protected tell(text: string): void {
-    this.place.tell(this.process?.name ?? this.plan.name, text)
+  protected trace(text: string): void {
+    this.deps.trace(this.process?.name ?? this.plan.name, text)
   }
 
   protected pause(ms: number): Promise<void> {
-    const { crowd, life } = this.place
-    return new Promise((resolve) => void crowd.bench.schedule.post(Math.max(1, ms * 1_000), life, () => resolve()))
+    const { context, incarnation } = this.deps
+    return new Promise(
+      (resolve) => void context.env.schedule.post(Math.max(1, ms * 1_000), incarnation, () => resolve()),
+    )
   }
 
   protected options(): Partial<ClientOptions> {
@@ -101,25 +103,22 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   protected running(): ClientProcess {
     if (this.process !== null) return this.process
     const { name, errorsPer1000 } = this.plan
-    const { crowd, isCalm, tell } = this.place
-    const own = `${name}.${++this.lives}`
+    const { context, isCalm, trace } = this.deps
+    const own = `${name}.${++this.incarnations}`
     const recent: number[] = []
     const process = new ClientProcess({
-      bench: crowd.bench,
-      bootstrap: crowd.bootstrap,
-      epochMs: crowd.epochMs,
+      env: context.env,
+      bootstrap: context.bootstrap,
+      epochMs: context.epochMs,
       host: name,
       name: own,
       errorsPer1000: () => (isCalm() ? 0 : errorsPer1000),
-      tell: (text) => tell(own, text),
+      trace: (text) => trace(own, text),
       connecting: (to) => {
         recent.push(this.nowUs)
         while ((recent[0] ?? Infinity) < this.nowUs - 1_000_000) recent.shift()
         if (recent.length > MAX_CONNECTIONS)
-          this.broken(
-            'too-many-connections',
-            `${own} began ${recent.length} connections in a second, the last to ${to}`,
-          )
+          this.fail('too-many-connections', `${own} began ${recent.length} connections in a second, the last to ${to}`)
       },
     })
     this.process = process
@@ -128,21 +127,21 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     return process
   }
 
-  protected async lifeStep(step: LifeStep): Promise<void> {
+  protected async processStep(step: ProcessStep): Promise<void> {
     const { process } = this
     if (process === null) return
-    const { schedule } = this.place.crowd.bench
+    const { schedule } = this.deps.context.env
     if (step.do === 'close') return this.close(step)
-    this.tell(step.do === 'stall' ? `is paused for ${step.forMs} ms` : step.do)
+    this.trace(step.do === 'stall' ? `is paused for ${step.forMs} ms` : step.do)
     if (step.do === 'break') process.disconnect()
     else if (step.do === 'kill') {
       process.kill()
       await this.forget('killed')
     } else {
-      schedule.pause(process.life)
+      schedule.pause(process.incarnation)
       await this.pause(step.forMs)
       process.stalledMs += step.forMs
-      if (!process.life.over) schedule.resume(process.life)
+      if (!process.incarnation.over) schedule.resume(process.incarnation)
     }
   }
 
@@ -150,7 +149,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   protected async close({ what, timeoutMs, again }: Omit<CloseStep, 'do' | 'waitMs'>): Promise<void> {
     const { process, client, part } = this
     if (process === null || client === null) return
-    this.tell(`closes the ${what}${timeoutMs === null ? '' : ` within ${timeoutMs} ms`}`)
+    this.trace(`closes the ${what}${timeoutMs === null ? '' : ` within ${timeoutMs} ms`}`)
     const options = timeoutMs === null ? {} : { timeoutMs }
     const limitMs = timeoutMs ?? this.closeMs
     if (again && part !== null) void process.run(async () => part.close())
@@ -172,7 +171,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     await this.forget('closed')
     await this.pause(20)
     if (process.left.length > 0)
-      this.broken('left-open', `${process.name} still has after its close: ${process.left.join(', ')}`)
+      this.fail('left-open', `${process.name} still has after its close: ${process.left.join(', ')}`)
     process.kill()
   }
 
@@ -183,28 +182,28 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     let isSettled = false
     const settled = (): void => void (isSettled = true)
     promise.then(settled, settled)
-    const { crowd, life } = this.place
-    const look = (ms: number): void => {
-      crowd.bench.schedule.post(ms * 1_000, life, () => {
-        if (isSettled || process.life.over) return
+    const { context, incarnation } = this.deps
+    const poll = (ms: number): void => {
+      context.env.schedule.post(ms * 1_000, incarnation, () => {
+        if (isSettled || process.incarnation.over) return
         const moreMs = process.stalledMs - stalledMs
         stalledMs = process.stalledMs
-        if (moreMs > 0 || process.life.paused) look(moreMs + GRACE_MS)
-        else this.broken('late-promise', `${what} of ${process.name} has not settled within ${limitMs} ms`)
+        if (moreMs > 0 || process.incarnation.paused) poll(moreMs + GRACE_MS)
+        else this.fail('late-promise', `${what} of ${process.name} has not settled within ${limitMs} ms`)
       })
     }
-    look(limitMs + GRACE_MS)
+    poll(limitMs + GRACE_MS)
     return promise
   }
 
   /** Ends the run. */
-  protected broken(invariant: string, detail: string): void {
+  protected fail(invariant: string, detail: string): void {
     this.throwInEvent(new Violation(invariant, detail))
   }
 
   private throwInEvent(error: unknown): void {
-    const { crowd, life } = this.place
-    crowd.bench.schedule.post(0, life, () => {
+    const { context, incarnation } = this.deps
+    context.env.schedule.post(0, incarnation, () => {
       throw error
     })
   }
@@ -218,10 +217,10 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   private async work(): Promise<void> {
     for (const step of this.plan.steps) {
       await this.pause(step.waitMs)
-      if (this.place.isCalm()) break
+      if (this.deps.isCalm()) break
       await this.step(step)
     }
-    await this.goOn()
+    await this.runUntilEnd()
     await this.close(ORDERLY)
     this.isDone = true
   }

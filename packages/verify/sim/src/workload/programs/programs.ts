@@ -1,17 +1,17 @@
 import { Draw } from '@millrace/base'
 import { type Operation, Violation } from '@millrace/history-checker'
-import type { Life } from '@millrace/sim-world'
+import type { Incarnation } from '@millrace/sim-world'
 import { UserClient } from '../../user/user-client.ts'
 import type { SimClient } from '../client.ts'
 import { CopyingProgram } from './copying.ts'
 import { FollowingProgram } from './following.ts'
 import { type ProgramPlan, RECREATED_TOPIC } from './plan.ts'
 import { ProducingProgram } from './producing.ts'
-import type { Program, ProgramPlace } from './program.ts'
+import type { Program, ProgramDeps } from './program.ts'
 import { groupOf, ReadingProgram } from './reading.ts'
 import { RecreatingProgram } from './recreating.ts'
 
-const LOOK_MS = 100
+const POLL_INTERVAL_MS = 100
 /** Members must have handled everything this long after the last record. */
 const CATCH_UP_MS = 60_000
 /** The last commits are written by then. */
@@ -19,7 +19,7 @@ const COMMITTED_MS = 3_000
 
 /** Programs that work with the same topics. */
 interface Cohort {
-  readonly place: ProgramPlace
+  readonly deps: ProgramDeps
   readonly programs: readonly Program[]
   /** The groups of its members. */
   readonly groups: readonly string[]
@@ -27,11 +27,11 @@ interface Cohort {
   readonly recreated: { readonly operations: readonly Operation[]; readonly owner: RecreatingProgram } | null
 }
 
-type Shared = Omit<ProgramPlace, 'handled' | 'isOver'>
+type Shared = Omit<ProgramDeps, 'handled' | 'isOver'>
 
 /** The programs of a run that use the real client. */
 export class Programs {
-  private readonly life: Life
+  private readonly incarnation: Incarnation
   private readonly handled = new Map<string, Set<string>>()
   private readonly cohorts: readonly Cohort[]
   /** The hosts whose records are written in the order of `send`. Without idempotence a request may arrive after it was given up. */
@@ -39,11 +39,11 @@ export class Programs {
   private isOver = false
 
   constructor(shared: Shared, plans: readonly ProgramPlan[]) {
-    this.life = shared.life
+    this.incarnation = shared.incarnation
     this.orderly = new Set(plans.flatMap((one) => (one.kind === 'producer' && one.options.idempotent ? one.name : [])))
-    const [others, recreated] = [false, true].map((is) => plans.filter((plan) => isOfRecreated(plan) === is))
+    const [others, recreated] = [false, true].map((is) => plans.filter((plan) => usesRecreatedTopic(plan) === is))
     this.cohorts = [
-      this.cohortOf(shared, others ?? []),
+      this.createCohort(shared, others ?? []),
       ...(recreated === undefined || recreated.length === 0 ? [] : [this.recreatedCohort(shared, recreated)]),
     ]
   }
@@ -60,7 +60,7 @@ export class Programs {
   /** Called when nothing is written any more. Ends when the members have handled everything and are closed. */
   finish(client: SimClient, done: () => void): void {
     void this.end(client).then(done, (error: unknown) =>
-      client.schedule.post(0, this.life, () => {
+      client.schedule.post(0, this.incarnation, () => {
         throw error
       }),
     )
@@ -70,22 +70,22 @@ export class Programs {
     return this.cohorts.flatMap(({ programs }) => programs)
   }
 
-  private cohortOf(shared: Shared, plans: readonly ProgramPlan[]): Cohort {
-    const place = { ...shared, handled: this.handled, isOver: () => this.isOver }
+  private createCohort(shared: Shared, plans: readonly ProgramPlan[]): Cohort {
+    const deps = { ...shared, handled: this.handled, isOver: () => this.isOver }
     const programs = plans.map((plan) => {
-      const draw = new Draw(shared.crowd.bench.random.fork(`program ${plan.name}`))
-      return programOf(place, plan, draw)
+      const draw = new Draw(shared.context.env.random.fork(`program ${plan.name}`))
+      return createProgram(deps, plan, draw)
     })
     const groups = new Set(plans.flatMap((plan) => (plan.kind === 'member' ? groupOf(plan) : [])))
     for (const group of groups) this.handled.set(group, new Set())
-    return { place, programs, groups: [...groups], recreated: null }
+    return { deps, programs, groups: [...groups], recreated: null }
   }
 
   private recreatedCohort(shared: Shared, plans: readonly ProgramPlan[]): Cohort {
     const operations: Operation[] = []
     const topics = shared.topics.slice(0, 1).map((topic) => ({ ...topic, name: RECREATED_TOPIC, partitions: 2 }))
     const begun = (operation: Operation): void => void operations.push(operation)
-    const cohort = this.cohortOf({ ...shared, topics, begun, ended: () => undefined }, plans)
+    const cohort = this.createCohort({ ...shared, topics, begun, ended: () => undefined }, plans)
     const owner = cohort.programs.find((one) => one instanceof RecreatingProgram)
     return owner === undefined ? cohort : { ...cohort, recreated: { operations, owner } }
   }
@@ -95,13 +95,13 @@ export class Programs {
     for (const cohort of this.cohorts) await this.catchUp(cohort, client, user)
     await user.sleep(COMMITTED_MS)
     this.isOver = true
-    while (this.all.some(({ isDone }) => !isDone)) await user.sleep(LOOK_MS)
+    while (this.all.some(({ isDone }) => !isDone)) await user.sleep(POLL_INTERVAL_MS)
   }
 
-  private async catchUp({ place, groups, recreated }: Cohort, { view }: SimClient, user: UserClient): Promise<void> {
+  private async catchUp({ deps, groups, recreated }: Cohort, { view }: SimClient, user: UserClient): Promise<void> {
     const records: { readonly value: string; readonly at: string }[] = []
-    for (const { name } of place.topics) {
-      while (view.partitionsOf(name).length === 0) await user.sleep(LOOK_MS)
+    for (const { name } of deps.topics) {
+      while (view.partitionsOf(name).length === 0) await user.sleep(POLL_INTERVAL_MS)
       for (const { partition } of view.partitionsOf(name).slice()) {
         const log = await user.read(name, partition, 0)
         checkOrder(log, this.orderly, `${name}-${partition}`)
@@ -115,34 +115,34 @@ export class Programs {
           .filter(({ value }) => this.handled.get(group)?.has(value) !== true)
           .map(({ value, at }) => `${value} (${at}) by ${group}`),
       )
-    for (let waitedMs = 0; missing().length > 0; waitedMs += LOOK_MS) {
+    for (let waitedMs = 0; missing().length > 0; waitedMs += POLL_INTERVAL_MS) {
       const left = missing()
       if (waitedMs > CATCH_UP_MS)
         throw new Violation(
           'unhandled',
           `${left.length} records were not handled, such as ${left.slice(0, 5).join(', ')}`,
         )
-      await user.sleep(LOOK_MS)
+      await user.sleep(POLL_INTERVAL_MS)
     }
   }
 }
 
-function isOfRecreated(plan: ProgramPlan): boolean {
+function usesRecreatedTopic(plan: ProgramPlan): boolean {
   return plan.kind === 'recreator' || ('recreated' in plan && plan.recreated)
 }
 
-function programOf(place: ProgramPlace, plan: ProgramPlan, draw: Draw): Program {
+function createProgram(deps: ProgramDeps, plan: ProgramPlan, draw: Draw): Program {
   switch (plan.kind) {
     case 'producer':
-      return new ProducingProgram(place, plan, draw)
+      return new ProducingProgram(deps, plan, draw)
     case 'member':
-      return new ReadingProgram(place, plan, draw)
+      return new ReadingProgram(deps, plan, draw)
     case 'follower':
-      return new FollowingProgram(place, plan, draw)
+      return new FollowingProgram(deps, plan, draw)
     case 'recreator':
-      return new RecreatingProgram(place, plan, draw)
+      return new RecreatingProgram(deps, plan, draw)
     default:
-      return new CopyingProgram(place, plan, draw)
+      return new CopyingProgram(deps, plan, draw)
   }
 }
 

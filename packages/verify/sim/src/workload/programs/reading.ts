@@ -1,4 +1,5 @@
 import type { Client, ClientOptions, ConsumedRecord, Format, GroupConsumer, TopicPartition } from '@millrace/client'
+import { nameOf } from '../consumers/logs.ts'
 import { decodeValue } from '../values.ts'
 import type { ClientProcess } from './client-process.ts'
 import type { MemberPlan, MemberStep } from './plan.ts'
@@ -6,7 +7,7 @@ import { ORDERLY, Program } from './program.ts'
 
 /** Every consumer finishes within this time after a close without a timeout. */
 const CLOSE_MS = 30_000
-const AGAIN_MS = 500
+const RETRY_MS = 500
 const SCHEMAS = 16
 const SLOW_MS = [100, 1_000, 8_000]
 
@@ -38,7 +39,7 @@ export class ReadingProgram extends Program<MemberPlan> {
     const loaded = new Set<number>()
     const load = async (schema: number): Promise<void> => {
       await process.sleep(this.draw.pick([1, 50, 3_000]))
-      if (!this.place.isCalm() && this.draw.chance(80)) throw new Error(`schema ${schema} cannot be loaded now`)
+      if (!this.deps.isCalm() && this.draw.chance(80)) throw new Error(`schema ${schema} cannot be loaded now`)
       loaded.add(schema)
     }
     return {
@@ -63,7 +64,7 @@ export class ReadingProgram extends Program<MemberPlan> {
     this.handling.clear()
     const consumer = client.consumer({
       group: this.group,
-      topics: this.place.topics.map(({ name }) => name),
+      topics: this.deps.topics.map(({ name }) => name),
       protocol,
       sessionTimeoutMs: 6_000,
       rebalanceTimeoutMs: 15_000,
@@ -71,17 +72,17 @@ export class ReadingProgram extends Program<MemberPlan> {
       ...(this.plan.loadsFormat === true ? { value: this.format(process) } : {}),
       onRebalance: ({ assigned, revoked, reason }) => {
         this.hasJoined = true
-        const list = (places: readonly TopicPartition[]): string =>
-          places.map((one) => `${one.topic}-${one.partition}`).join()
-        this.tell(`${reason}: gets [${list(assigned)}], gives up [${list(revoked)}]`)
+        const list = (partitions: readonly TopicPartition[]): string =>
+          partitions.map((one) => `${one.topic}-${one.partition}`).join()
+        this.trace(`${reason}: gets [${list(assigned)}], gives up [${list(revoked)}]`)
       },
     })
     this.consumer = consumer
     this.reading = process
       .run(() => this.read(consumer))
       .then(
-        () => this.endedItself(consumer, null),
-        (error: unknown) => this.endedItself(consumer, error),
+        () => this.onUnexpectedEnd(consumer, null),
+        (error: unknown) => this.onUnexpectedEnd(consumer, error),
       )
   }
 
@@ -98,45 +99,47 @@ export class ReadingProgram extends Program<MemberPlan> {
     const { consumer } = this
     const process = this.running()
     if (step.do === 'close') this.isClosing = true
-    if (step.do !== 'pause' && step.do !== 'seek') return this.lifeStep(step)
-    const places = consumer?.assignment ?? []
-    if (consumer === null || places.length === 0) return
-    const place = this.draw.pick(places)
-    this.tell(`${step.do} of ${place.topic}-${place.partition}`)
+    if (step.do !== 'pause' && step.do !== 'seek') return this.processStep(step)
+    const partitions = consumer?.assignment ?? []
+    if (consumer === null || partitions.length === 0) return
+    const topicPartition = this.draw.pick(partitions)
+    this.trace(`${step.do} of ${topicPartition.topic}-${topicPartition.partition}`)
     const moving =
-      step.do === 'pause' ? this.rest(consumer, place, step.forMs) : this.goBack(consumer, place, step.back)
+      step.do === 'pause'
+        ? this.rest(consumer, topicPartition, step.forMs)
+        : this.seekBack(consumer, topicPartition, step.back)
     // It may have lost the partition.
     await Promise.race([
       moving.catch(() => undefined),
-      new Promise<void>((resolve) => process.life.atEnd(() => resolve())),
+      new Promise<void>((resolve) => process.incarnation.atEnd(() => resolve())),
     ])
   }
 
-  protected async goOn(): Promise<void> {
+  protected async runUntilEnd(): Promise<void> {
     this.running()
-    while (!this.place.isOver()) {
+    while (!this.deps.isOver()) {
       await this.pause(100)
       this.running()
     }
     this.isClosing = true
   }
 
-  private async rest(consumer: GroupConsumer, place: TopicPartition, forMs: number): Promise<void> {
+  private async rest(consumer: GroupConsumer, topicPartition: TopicPartition, forMs: number): Promise<void> {
     const process = this.running()
-    await process.run(async () => consumer.pause(place))
+    await process.run(async () => consumer.pause(topicPartition))
     await process.sleep(forMs)
-    consumer.resume(place)
+    consumer.resume(topicPartition)
   }
 
-  private async goBack(consumer: GroupConsumer, place: TopicPartition, back: number): Promise<void> {
+  private async seekBack(consumer: GroupConsumer, topicPartition: TopicPartition, back: number): Promise<void> {
     // Records that failed, or are still being handled, must not be skipped.
-    const handled = this.client?.metrics().lag.find((one) => nameOf(one) === nameOf(place))?.handled
+    const handled = this.client?.metrics().lag.find((one) => nameOf(one) === nameOf(topicPartition))?.handled
     if (handled === undefined) return
     const offset = Math.max(0, handled - back)
     await this.within(
       'seek',
       CLOSE_MS,
-      this.running().run(() => consumer.seek(place, { offset })),
+      this.running().run(() => consumer.seek(topicPartition, { offset })),
     )
   }
 
@@ -149,19 +152,19 @@ export class ReadingProgram extends Program<MemberPlan> {
   }
 
   private async handle(record: ConsumedRecord, mayFail: boolean): Promise<void> {
-    const { draw, plan, place } = this
+    const { draw, plan, deps } = this
     const process = this.running()
     const name = nameOf(record)
     const isOrdered = !mayFail || plan.orderBy === 'partition'
     if (isOrdered && this.handling.has(name))
-      this.broken('handled-together', `${process.name} handles two records of ${name} at the same time`)
+      this.fail('handled-together', `${process.name} handles two records of ${name} at the same time`)
     this.handling.add(name)
     this.busy++
     try {
-      if (!place.isCalm() && draw.chance(plan.slowPercent)) await process.sleep(draw.pick(SLOW_MS))
+      if (!deps.isCalm() && draw.chance(plan.slowPercent)) await process.sleep(draw.pick(SLOW_MS))
       else if (draw.chance(20)) await process.sleep(draw.between(0, 10))
-      if (mayFail && !place.isCalm() && draw.chance(plan.failPercent)) {
-        this.tell(`fails to handle ${name}@${record.offset}`)
+      if (mayFail && !deps.isCalm() && draw.chance(plan.failPercent)) {
+        this.trace(`fails to handle ${name}@${record.offset}`)
         throw new Error('the handler fails')
       }
       this.handled.add(decodeValue(record.value))
@@ -176,22 +179,18 @@ export class ReadingProgram extends Program<MemberPlan> {
   }
 
   private get handled(): Set<string> {
-    return this.place.handled.get(this.group) as Set<string>
+    return this.deps.handled.get(this.group) as Set<string>
   }
 
-  private endedItself(consumer: GroupConsumer, error: unknown): void {
+  private onUnexpectedEnd(consumer: GroupConsumer, error: unknown): void {
     if (this.isClosing || this.consumer !== consumer) return
-    this.tell(`reading has ended: ${String(error)}`)
+    this.trace(`reading has ended: ${String(error)}`)
     if (this.hasJoined)
-      return this.broken('consumer-ended', `${this.process?.name} has stopped reading by itself: ${String(error)}`)
-    void this.pause(AGAIN_MS).then(async () => {
+      return this.fail('consumer-ended', `${this.process?.name} has stopped reading by itself: ${String(error)}`)
+    void this.pause(RETRY_MS).then(async () => {
       if (this.isClosing || this.consumer !== consumer) return
       this.isClosing = true
       await this.close(ORDERLY)
     })
   }
-}
-
-function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
-  return `${topic}-${partition}`
 }

@@ -3,7 +3,7 @@ import { RECREATED_TOPIC, type RecreatorPlan, type RecreatorStep } from './plan.
 import { Program } from './program.ts'
 
 const CALL_MS = 8_000
-const AGAIN_MS = 200
+const RETRY_MS = 200
 
 /** Repeatedly deletes and recreates a topic. */
 export class RecreatingProgram extends Program<RecreatorPlan> {
@@ -21,38 +21,38 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
   }
 
   protected async step(step: RecreatorStep): Promise<void> {
-    if (step.do !== 'recreate') return this.lifeStep(step)
+    if (step.do !== 'recreate') return this.processStep(step)
     await this.create()
     this.livingSinceUs = Number.POSITIVE_INFINITY
-    this.tell(`deletes ${RECREATED_TOPIC}`)
+    this.trace(`deletes ${RECREATED_TOPIC}`)
     // By its id: a request that was abandoned may still be executed when there is a new topic.
-    const found = await this.untilDone(null, (client) =>
+    const found = await this.retry(null, (client) =>
       client.admin.describeTopic(RECREATED_TOPIC, { timeoutMs: CALL_MS }),
     )
     const topic = { topicId: found?.topicId ?? '' }
-    await this.untilDone('UNKNOWN_TOPIC_ID', (client) => client.admin.deleteTopic(topic, { timeoutMs: CALL_MS }))
+    await this.retry('UNKNOWN_TOPIC_ID', (client) => client.admin.deleteTopic(topic, { timeoutMs: CALL_MS }))
     await this.pause(step.goneMs)
     await this.create()
   }
 
-  protected async goOn(): Promise<void> {
+  protected async runUntilEnd(): Promise<void> {
     await this.create()
     while (!this.isQuiet) await this.pause(100)
   }
 
   private async create(): Promise<void> {
     if (this.livingSinceUs < Number.POSITIVE_INFINITY) return
-    for (const { name, partitions, replicas, minInSync } of this.place.topics) {
+    for (const { name, partitions, replicas, minInSync } of this.deps.topics) {
       const configs = { 'min.insync.replicas': String(minInSync) }
       const topic = { name, partitions, replicationFactor: replicas, configs }
-      await this.untilDone('TOPIC_ALREADY_EXISTS', (client) => client.admin.createTopic(topic, { timeoutMs: CALL_MS }))
+      await this.retry('TOPIC_ALREADY_EXISTS', (client) => client.admin.createTopic(topic, { timeoutMs: CALL_MS }))
     }
     this.livingSinceUs = this.nowUs
-    this.tell(`has created ${RECREATED_TOPIC}`)
+    this.trace(`has created ${RECREATED_TOPIC}`)
   }
 
   /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has, which seemed to fail. Resolves with null then. */
-  private async untilDone<T>(done: string | null, call: (client: Client) => Promise<T>): Promise<T | null> {
+  private async retry<T>(done: string | null, call: (client: Client) => Promise<T>): Promise<T | null> {
     for (;;) {
       const process = this.running()
       const { client } = this
@@ -61,9 +61,9 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
         return await this.within('a call of the admin', CALL_MS, calling)
       } catch (error) {
         if ((error as { readonly codeName?: string }).codeName === done) return null
-        this.tell(`is refused: ${String(error)}`)
+        this.trace(`is refused: ${String(error)}`)
       }
-      await this.pause(AGAIN_MS)
+      await this.pause(RETRY_MS)
     }
   }
 }

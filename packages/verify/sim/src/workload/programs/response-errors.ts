@@ -62,18 +62,18 @@ const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
 export class ResponseErrors {
   private readonly draw: Draw
   private readonly per1000: () => number
-  private readonly tell: (text: string) => void
+  private readonly trace: (text: string) => void
   private readonly expected: Expected[] = []
   private rest: Buffer = Buffer.alloc(0)
 
-  constructor(draw: Draw, per1000: () => number, tell: (text: string) => void) {
+  constructor(draw: Draw, per1000: () => number, trace: (text: string) => void) {
     this.draw = draw
     this.per1000 = per1000
-    this.tell = tell
+    this.trace = trace
   }
 
   /** The client sends a request. */
-  asked(parts: readonly Uint8Array[]): void {
+  onRequest(parts: readonly Uint8Array[]): void {
     const { header, value } = decodeRequest(Buffer.concat(parts).subarray(4))
     const { api, apiVersion: version, correlationId: id } = header
     if (api.key === ProduceApi.key && (value as ProduceRequest).acks === 0) return
@@ -83,7 +83,7 @@ export class ResponseErrors {
   }
 
   /** The broker has sent bytes. */
-  answered(chunk: Uint8Array, deliver: (bytes: Uint8Array) => void): void {
+  onResponse(chunk: Uint8Array, deliver: (bytes: Uint8Array) => void): void {
     this.rest = Buffer.concat([this.rest, chunk])
     while (this.rest.length >= 4 && this.rest.length >= 4 + this.rest.readInt32BE(0)) {
       const end = 4 + this.rest.readInt32BE(0)
@@ -96,7 +96,7 @@ export class ResponseErrors {
 
   private replaced({ api, version, id }: Expected, code: ErrorCode, frame: Buffer): Uint8Array {
     const { value } = decodeResponse(api, version, Buffer.from(frame.subarray(4)))
-    this.tell(`gets error ${code} for ${api.name}`)
+    this.trace(`gets error ${code} for ${api.name}`)
     const isWhole = this.draw.chance(50)
     try {
       return Buffer.concat(encodeResponse(api, version, id, withCode(value, code, isWhole)))

@@ -26,14 +26,14 @@ export class SimSocket implements ClientSocket {
         if (!this.isDestroyed) handler.opened()
       },
       data: (chunk) =>
-        events.errors === null ? this.read(chunk) : events.errors.answered(chunk, (one) => this.read(one)),
+        events.errors === null ? this.read(chunk) : events.errors.onResponse(chunk, (one) => this.read(one)),
       drained: () => undefined,
       closed: (why) => this.closed(why),
     })
   }
 
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void {
-    if (!this.isDestroyed) this.events.errors?.asked(parts)
+    if (!this.isDestroyed) this.events.errors?.onRequest(parts)
     this.stream.write(parts, () => written?.(this.isDestroyed ? new Error('the socket was destroyed') : null))
   }
 

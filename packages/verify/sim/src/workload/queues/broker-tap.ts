@@ -1,6 +1,6 @@
 import type { ByteHandler, ByteStream, ByteStreams } from '@millrace/base'
 import { type Api, decodeRequest, decodeResponse } from '@millrace/protocol'
-import type { Life } from '@millrace/sim-world'
+import type { Incarnation } from '@millrace/sim-world'
 import { FrameReader } from '../frame-reader.ts'
 
 /** A connection of a client, as the broker sees it. */
@@ -23,9 +23,9 @@ export interface TapWatcher {
 }
 
 /** Observes the connections that a node accepts. Unlike a client, this sees the responses that get lost, and when the broker loses a connection. */
-export function tapStreams(streams: ByteStreams, life: Life, watcher: TapWatcher): ByteStreams {
+export function tapStreams(streams: ByteStreams, incarnation: Incarnation, watcher: TapWatcher): ByteStreams {
   const taps = new Set<Tap>()
-  life.atEnd(() => taps.forEach((tap) => tap.end()))
+  incarnation.atEnd(() => taps.forEach((tap) => tap.end()))
   const tapped = (stream: ByteStream, accept: (stream: ByteStream) => ByteHandler): ByteHandler => {
     const tap = new Tap(watcher, () => taps.delete(tap))
     taps.add(tap)
@@ -82,7 +82,7 @@ class Tap implements TappedConnection {
   }
 
   private request(frame: Uint8Array): void {
-    const key = viewOf(frame).getInt16(0)
+    const key = toDataView(frame).getInt16(0)
     const api = this.watcher.apis.find((one) => one.key === key)
     if (api === undefined) return
     const { header, value } = decodeRequest(frame)
@@ -93,12 +93,12 @@ class Tap implements TappedConnection {
   }
 
   private response(frame: Uint8Array): void {
-    const id = viewOf(frame).getInt32(0)
+    const id = toDataView(frame).getInt32(0)
     this.waiting.get(id)?.(frame)
     this.waiting.delete(id)
   }
 }
 
-function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+function toDataView({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length)
 }

@@ -1,30 +1,30 @@
 import { Draw } from '@millrace/base'
 import { type Client, NonRetriableError } from '@millrace/client'
-import type { Life } from '@millrace/sim-world'
+import type { Incarnation } from '@millrace/sim-world'
 import { TIMEOUTS } from '../consumers/member.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import type { Job } from './jobs.ts'
 import { GROUP, type WorkerPlan } from './plan.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 import { drawVerdict, type Worker } from './worker.ts'
 
 /** A member that uses `client.queue`. */
 export class ClientWorker implements Worker {
-  readonly life: Life
-  private readonly stage: QueueStage
+  readonly incarnation: Incarnation
+  private readonly context: QueueContext
   private readonly process: ClientProcess
   private readonly client: Client
   private readonly draw: Draw
   private isClosing = false
 
-  constructor(stage: QueueStage, plan: WorkerPlan, process: ClientProcess) {
-    this.stage = stage
+  constructor(context: QueueContext, plan: WorkerPlan, process: ClientProcess) {
+    this.context = context
     this.process = process
-    this.life = process.life
-    this.draw = new Draw(stage.bench.random.fork(`handler of ${process.name}`))
-    this.client = process.client({ ...TIMEOUTS, requestTimeoutMs: stage.plan.requestTimeoutMs })
+    this.incarnation = process.incarnation
+    this.draw = new Draw(context.env.random.fork(`handler of ${process.name}`))
+    this.client = process.client({ ...TIMEOUTS, requestTimeoutMs: context.plan.requestTimeoutMs })
     const stopped = (why: unknown): void => {
-      if (!this.isClosing) stage.broken('queue-progress', `the queue of ${process.name} has stopped: ${String(why)}`)
+      if (!this.isClosing) context.fail('queue-progress', `the queue of ${process.name} has stopped: ${String(why)}`)
     }
     process.run(() => this.run(plan)).then(stopped, stopped)
   }
@@ -37,7 +37,7 @@ export class ClientWorker implements Worker {
   }
 
   private async run({ records }: WorkerPlan): Promise<void> {
-    const { plan, jobs } = this.stage
+    const { plan, jobs } = this.context
     const { draw } = this
     const topics = plan.topics.map(({ name }) => name)
     const queue = this.client.queue({ group: GROUP, topics, from: plan.from })
@@ -46,7 +46,7 @@ export class ClientWorker implements Worker {
   }
 
   private async handle(job: Job): Promise<void> {
-    const { type, workMs } = drawVerdict(this.stage, this.draw, job)
+    const { type, workMs } = drawVerdict(this.context, this.draw, job)
     if (workMs > 0) await this.process.sleep(workMs)
     if (type === 'reject') throw new NonRetriableError('the job is invalid')
     if (type === 'release') throw new Error('the job has failed')

@@ -2,31 +2,30 @@ import type { Client } from '@millrace/client'
 import type { GroupModel } from './group-model.ts'
 import { type Job, mayBeGone } from './jobs.ts'
 import { DEAD_LETTERS, GROUP } from './plan.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 
 /** Reads the dead letters. Each rejected or exhausted record must have one, and no accepted record may. */
-export async function checkDeadLetters(stage: QueueStage, model: GroupModel, client: Client): Promise<void> {
-  const { plan, jobs, broken } = stage
+export async function checkDeadLetters(context: QueueContext, model: GroupModel, client: Client): Promise<void> {
+  const { plan, jobs, fail } = context
   const letters = new Map<Job, number>()
   for await (const { value, headers } of client.consumer({ assign: [{ topic: DEAD_LETTERS }], until: 'end' })) {
     const header = (name: string): string =>
       Buffer.from(headers.find(({ key }) => key === `__dlq.errors.${name}`)?.value ?? []).toString()
     const name = `${header('topic')}-${header('partition')}@${header('offset')}`
     const job = jobs.all.find(({ log, offset }) => `${log.name}@${offset}` === name)
-    if (header('group') !== GROUP)
-      broken('dead-letters', `the dead letter of ${name} names the group ${header('group')}`)
+    if (header('group') !== GROUP) fail('dead-letters', `the dead letter of ${name} names the group ${header('group')}`)
     // The writer does not know the offsets of records whose response was lost.
     if (job === undefined) continue
-    if (model.isAccepted(job)) broken('dead-letters', `${name} was accepted, and has a dead letter`)
+    if (model.isAccepted(job)) fail('dead-letters', `${name} was accepted, and has a dead letter`)
     const copied = jobs.of(value)
     if (copied !== undefined ? copied !== job : plan.deadLetters === 'copies' && !mayBeGone(job))
-      broken('dead-letters', `the dead letter of ${name} lacks the value of that record`)
+      fail('dead-letters', `the dead letter of ${name} lacks the value of that record`)
     letters.set(job, (letters.get(job) ?? 0) + 1)
-    stage.count('dead letter of a share group')
+    context.count('dead letter of a share group')
   }
   for (const [job, owed] of model.owed)
     if ((letters.get(job) ?? 0) < owed)
-      broken(
+      fail(
         'dead-letters',
         `${job.log.name}@${job.offset} was rejected or exhausted ${owed} times, and has ${letters.get(job) ?? 0} dead letters`,
       )

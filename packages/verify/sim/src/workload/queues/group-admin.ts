@@ -10,9 +10,9 @@ import type { SimClient } from '../client.ts'
 import { Coordinator } from '../groups/coordinator.ts'
 import type { JobLog } from './jobs.ts'
 import { GROUP } from './plan.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 
-const AGAIN_US = 200_000
+const RETRY_US = 200_000
 /** A change waits for the share coordinator. One that is given up early could take effect after its retry. */
 const CHANGE_US = 12_000_000
 /** The group or its state is gone already. */
@@ -22,12 +22,12 @@ const ABSENT: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, Error
 export class GroupAdmin {
   /** The errors of the last attempt to change something. */
   errors: readonly number[] = []
-  private readonly stage: QueueStage
+  private readonly context: QueueContext
   private readonly client: SimClient
   private readonly coordinator: Coordinator
 
-  constructor(stage: QueueStage, client: SimClient) {
-    this.stage = stage
+  constructor(context: QueueContext, client: SimClient) {
+    this.context = context
     this.client = client
     this.coordinator = new Coordinator(client, GROUP)
     client.begin({ wake: () => undefined })
@@ -35,13 +35,13 @@ export class GroupAdmin {
 
   /** The start offsets that the coordinator can tell now. */
   async starts(): Promise<ReadonlyMap<JobLog, number>> {
-    const response = await this.ask(DescribeShareGroupOffsetsApi, { groups: [{ groupId: GROUP, topics: null }] }, 0)
+    const response = await this.request(DescribeShareGroupOffsetsApi, { groups: [{ groupId: GROUP, topics: null }] }, 0)
     const starts = new Map<JobLog, number>()
     const [group] = response?.groups ?? []
-    if (group !== undefined && group.errorCode !== ErrorCode.NONE) this.coordinator.doubt()
+    if (group !== undefined && group.errorCode !== ErrorCode.NONE) this.coordinator.invalidate()
     for (const { topicId, partitions } of group?.topics ?? [])
       for (const { partitionIndex, startOffset, errorCode } of partitions) {
-        const log = this.stage.jobs.logOf(topicId, partitionIndex)
+        const log = this.context.jobs.logOf(topicId, partitionIndex)
         if (log !== undefined && errorCode === ErrorCode.NONE) starts.set(log, startOffset)
       }
     return starts
@@ -59,7 +59,7 @@ export class GroupAdmin {
   }
 
   deleteOffsets(): Promise<void> {
-    const topics = this.stage.plan.topics.map(({ name }) => ({ topicName: name }))
+    const topics = this.context.plan.topics.map(({ name }) => ({ topicName: name }))
     return this.change(DeleteShareGroupOffsetsApi, { groupId: GROUP, topics }, (response) =>
       [response, ...response.responses].map(({ errorCode }) => errorCode).filter((error) => !ABSENT.has(error)),
     )
@@ -73,26 +73,26 @@ export class GroupAdmin {
 
   private async change<Q, R>(api: Api<Q, R>, request: Q, errorsOf: (response: R) => number[]): Promise<void> {
     for (;;) {
-      const response = await this.ask(api, request, CHANGE_US)
+      const response = await this.request(api, request, CHANGE_US)
       this.errors = response === null ? [ErrorCode.NETWORK_EXCEPTION] : errorsOf(response).filter(Boolean)
       if (this.errors.length === 0) return
-      if (response !== null) this.coordinator.doubt()
-      await new Promise<void>((resolve) => this.client.after(AGAIN_US, resolve))
+      if (response !== null) this.coordinator.invalidate()
+      await new Promise<void>((resolve) => this.client.after(RETRY_US, resolve))
     }
   }
 
   /** Resolves with null if there is no connection or no response. */
-  private ask<Q, R>(api: Api<Q, R>, request: Q, moreUs: number): Promise<R | null> {
+  private request<Q, R>(api: Api<Q, R>, request: Q, moreUs: number): Promise<R | null> {
     const { client, coordinator } = this
     return new Promise((resolve) => {
       const answered = (response: R | null): void => {
-        if (response === null) coordinator.doubt()
+        if (response === null) coordinator.invalidate()
         resolve(response)
       }
       client.after(0, () => {
         const connection = coordinator.connection()
-        if (connection !== null) return connection.ask(api, connection.version(api), request, answered, moreUs)
-        if (client.draw.chance(20)) coordinator.doubt()
+        if (connection !== null) return connection.request(api, connection.version(api), request, answered, moreUs)
+        if (client.draw.chance(20)) coordinator.invalidate()
         resolve(null)
       })
     })

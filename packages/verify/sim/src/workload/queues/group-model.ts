@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import {
   AlterShareGroupOffsetsApi,
   DeleteGroupsApi,
@@ -10,29 +10,29 @@ import {
 } from '@millrace/protocol'
 import type { TappedRequest, TapWatcher } from './broker-tap.ts'
 import { type Job, type JobLog, mayBeGone } from './jobs.ts'
-import { RecordFate } from './record-fate.ts'
+import { RecordState } from './record-state.ts'
 import {
   type Ack,
-  ackErrorOf,
-  acksOf,
-  deliveriesOf,
+  findAckError,
+  parseAcks,
+  parseDeliveries,
   type Delivery,
   type Session,
   type ShareCall,
   type ShareRequest,
   type ShareResponse,
 } from './share-calls.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 
 const RESETS = [AlterShareGroupOffsetsApi, DeleteShareGroupOffsetsApi, DeleteGroupsApi]
 
 /** The time between two resets of the group's offsets. */
-export interface Era {
+export interface ResetPeriod {
   /** Where the group begins. A partition is missing if that is `latest`, and nothing was delivered yet. */
   readonly starts: Map<JobLog, number>
   /** The offsets to which the group was reset. */
   readonly resets: ReadonlyMap<JobLog, number>
-  readonly fates: Map<string, RecordFate>
+  readonly states: Map<string, RecordState>
   /** The records below the start offset. */
   readonly passed: Set<Job>
   readonly sinceUs: number
@@ -41,36 +41,38 @@ export interface Era {
 /** Follows the requests and responses of the share group on all brokers, and checks them. */
 export class GroupModel {
   /** Null from the first request that may reset offsets until the reset has succeeded. */
-  era: Era | null = null
+  period: ResetPeriod | null = null
   /** How many dead letters each record must have. */
   readonly owed = new Map<Job, number>()
   deliveries = 0
-  private eras = 0
-  private readonly stage: QueueStage
+  /** Called when a broker confirms an accept. */
+  onAccepted: (() => void) | null = null
+  private periods = 0
+  private readonly context: QueueContext
   private readonly sessions = new Map<string, Session>()
   /** When fetches ended without a response. Each may have used up a delivery of any record. */
   private readonly lostFetchesUs: number[] = []
   /** Since when the deliveries of a record are unknown: its last one, or the time when it was first expected. */
   private readonly seenUs = new Map<Job, number>()
 
-  constructor(stage: QueueStage) {
-    this.stage = stage
+  constructor(context: QueueContext) {
+    this.context = context
   }
 
   /** The group begins at these offsets, and elsewhere where `share.auto.offset.reset` says. */
   begin(resets: ReadonlyMap<JobLog, number> = new Map()): void {
-    const { plan, jobs } = this.stage
+    const { plan, jobs } = this.context
     const defaults = plan.from === 'earliest' ? jobs.logs.map((log) => [log, 0] as const) : []
-    this.eras++
+    this.periods++
     const starts = new Map([...defaults, ...resets])
-    this.era = { starts, resets, fates: new Map(), passed: new Set(), sinceUs: this.nowUs }
+    this.period = { starts, resets, states: new Map(), passed: new Set(), sinceUs: this.nowUs }
   }
 
   /** A partition that is added to a topic which the group has read begins at 0. */
   adding(log: JobLog): void {
-    const { era, stage } = this
-    if (stage.plan.from === 'earliest' || stage.jobs.logsOf(log.topic).some((other) => era?.starts.has(other)))
-      era?.starts.set(log, 0)
+    const { period, context } = this
+    if (context.plan.from === 'earliest' || context.jobs.logsOf(log.topic).some((other) => period?.starts.has(other)))
+      period?.starts.set(log, 0)
   }
 
   sending(job: Job): void {
@@ -78,57 +80,58 @@ export class GroupModel {
   }
 
   /** `termOf` identifies the process of the broker and the leader epoch that it knows. */
-  watcherOf(broker: number, termOf: (log: JobLog) => string): TapWatcher {
+  createWatcher(broker: number, termOf: (log: JobLog) => string): TapWatcher {
     return {
       apis: [ShareFetchApi, ShareAcknowledgeApi, ...RESETS],
       read: (tapped) => {
-        if (!RESETS.some(({ key }) => key === tapped.api.key)) return this.read(this.callOf(broker, tapped, termOf))
-        this.era = null
+        if (!RESETS.some(({ key }) => key === tapped.api.key))
+          return this.read(this.toShareCall(broker, tapped, termOf))
+        this.period = null
         return () => undefined
       },
     }
   }
 
   /** A broker has reported the start offset of a partition. All records before it must be finished. */
-  reached(era: Era, log: JobLog, startOffset: number): void {
-    const { plan, broken, count } = this.stage
+  reached(period: ResetPeriod, log: JobLog, startOffset: number): void {
+    const { plan, fail, count } = this.context
     for (const job of log.jobs) {
       const { offset } = job
-      if (offset === null || offset >= startOffset || offset < (era.starts.get(log) ?? Infinity)) continue
-      if (era.passed.has(job) || (job.transaction !== 'committed' && plan.isolation === 'read_committed')) continue
-      era.passed.add(job)
-      const fate = this.fateOf(era, log, offset)
-      const mayBeExhausted = fate.count + this.unseenDeliveries(era, job) >= plan.deliveryLimit
-      if (fate.finished?.type !== 'reject' && (fate.asked.accept > 0 || mayBeGone(job))) continue
-      if (fate.asked.reject === 0 && !mayBeExhausted)
-        broken(
+      if (offset === null || offset >= startOffset || offset < (period.starts.get(log) ?? Infinity)) continue
+      if (period.passed.has(job) || (job.transaction !== 'committed' && plan.isolation === 'read_committed')) continue
+      period.passed.add(job)
+      const state = this.recordState(period, log, offset)
+      const mayBeExhausted = state.count + this.unseenDeliveries(period, job) >= plan.deliveryLimit
+      if (state.finished?.type !== 'reject' && (state.asked.accept > 0 || mayBeGone(job))) continue
+      if (state.asked.reject === 0 && !mayBeExhausted)
+        fail(
           'every-record-ends',
-          `the start offset of ${log.name} is ${startOffset}, but offset ${offset} was neither accepted nor rejected, and had ${fate.count} of ${plan.deliveryLimit} deliveries`,
+          `the start offset of ${log.name} is ${startOffset}, but offset ${offset} was neither accepted nor rejected, and had ${state.count} of ${plan.deliveryLimit} deliveries`,
         )
-      count(fate.asked.reject > 0 ? 'record rejected' : 'record exhausted')
+      count(state.asked.reject > 0 ? 'record rejected' : 'record exhausted')
       this.owed.set(job, (this.owed.get(job) ?? 0) + 1)
     }
   }
 
   /** Whether a broker has confirmed that the record was accepted, and no reset can have brought it back. */
   isAccepted({ log, offset }: Job): boolean {
-    return this.eras === 1 && this.era?.fates.get(`${log.name}@${offset}`)?.finished?.type === 'accept'
+    return this.periods === 1 && this.period?.states.get(`${log.name}@${offset}`)?.finished?.type === 'accept'
   }
 
-  private unseenDeliveries(era: Era, job: Job): number {
-    const sinceUs = Math.max(era.sinceUs, this.seenUs.get(job) ?? 0)
+  private unseenDeliveries(period: ResetPeriod, job: Job): number {
+    const sinceUs = Math.max(period.sinceUs, this.seenUs.get(job) ?? 0)
     // The lock of a response that is held back can expire before it is written.
-    const oldUs = this.nowUs - this.stage.plan.lockMs * 900
+    const oldUs = this.nowUs - this.context.plan.lockMs * 900
     const held = [...this.sessions.values()].flatMap(({ calls }) => [...calls]).filter(({ readUs }) => readUs < oldUs)
     return held.length + this.lostFetchesUs.filter((atUs) => atUs >= sinceUs).length
   }
 
-  private callOf(
+  private toShareCall(
     broker: number,
     { body, clientId, connection }: TappedRequest,
     termOf: ShareCall['termOf'],
   ): ShareCall {
-    const { jobs } = this.stage
+    const { jobs } = this.context
     const request = body as ShareRequest
     const id = `${broker}/${request.memberId}`
     const name = `${clientId} at broker ${broker}`
@@ -139,81 +142,82 @@ export class GroupModel {
     session.connections.add(connection)
     const terms = new Map(jobs.logs.map((log) => [log, termOf(log)]))
     const { generation } = session
-    return { request, clientId, readUs: this.nowUs, session, generation, acks: acksOf(request, jobs), terms, termOf }
+    return { request, clientId, readUs: this.nowUs, session, generation, acks: parseAcks(request, jobs), terms, termOf }
   }
 
   private read(call: ShareCall): (response: unknown) => void {
-    const { era } = this
+    const { period } = this
     const { request, session } = call
-    const results = era === null ? [] : call.acks.map((ack) => ({ ack, take: this.acknowledging(era, call, ack) }))
+    const results =
+      period === null ? [] : call.acks.map((ack) => ({ ack, take: this.acknowledging(period, call, ack) }))
     session.calls.add(call)
     return (value) => {
       const response = value as ShareResponse | null
       session.calls.delete(call)
       if (response !== null && response.errorCode !== ErrorCode.NONE) session.generation++
-      if (response === null || era === null || era !== this.era) {
+      if (response === null || period === null || period !== this.period) {
         if (isFetch(request) && !request.isRenewAck) this.lostFetchesUs.push(this.nowUs)
         return
       }
-      for (const { ack, take } of results) take(ackErrorOf(response, ack.log))
-      if (isFetch(request)) this.fetched(era, call, deliveriesOf(response as ShareFetchResponse, this.stage.jobs))
+      for (const { ack, take } of results) take(findAckError(response, ack.log))
+      if (isFetch(request))
+        this.fetched(period, call, parseDeliveries(response as ShareFetchResponse, this.context.jobs))
     }
   }
 
-  private acknowledging(era: Era, call: ShareCall, ack: Ack): (error: number) => void {
-    const { broken, count } = this.stage
-    const fate = this.fateOf(era, ack.log, ack.offset)
-    const { job } = fate
+  private acknowledging(period: ResetPeriod, call: ShareCall, ack: Ack): (error: number) => void {
+    const { fail, count } = this.context
+    const state = this.recordState(period, ack.log, ack.offset)
+    const { job } = state
     if (job !== null && ack.type === 'accept' && !job.handledBy.has(call.clientId))
-      broken('accepted-means-handled', `${call.clientId} accepts ${ack.log.name}@${ack.offset}, but has not handled it`)
-    const take = fate.acknowledging(call, ack)
+      fail('accepted-means-handled', `${call.clientId} accepts ${ack.log.name}@${ack.offset}, but has not handled it`)
+    const take = state.acknowledging(call, ack)
     return (error) => {
       if (error === ErrorCode.INVALID_RECORD_STATE) count('acknowledgement without a lock')
       if (error === ErrorCode.NONE) count(`acknowledgement confirmed: ${ack.type}`)
       if (error === ErrorCode.REQUEST_TIMED_OUT) count('acknowledgement timed out')
       take(error)
+      if (error === ErrorCode.NONE && ack.type === 'accept') this.onAccepted?.()
     }
   }
 
-  private fetched(era: Era, call: ShareCall, deliveries: readonly Delivery[]): void {
+  private fetched(period: ResetPeriod, call: ShareCall, deliveries: readonly Delivery[]): void {
     const { shareAcquireMode, maxRecords, isRenewAck } = call.request as ShareFetchRequest
     const records = deliveries.filter(({ job }) => job !== null).length
     if ((shareAcquireMode === 1 || isRenewAck) && records > maxRecords)
-      this.stage.broken('acquired-is-sent', `${call.session.name} gets ${records} records, and allows ${maxRecords}`)
+      this.context.fail('acquired-is-sent', `${call.session.name} gets ${records} records, and allows ${maxRecords}`)
     for (const delivery of deliveries) {
       const { log, offset, job } = delivery
       // Wherever `latest` was, nothing may be skipped after a delivered record.
-      era.starts.set(log, Math.min(offset, era.starts.get(log) ?? offset))
-      this.checkContent(era, delivery)
+      period.starts.set(log, Math.min(offset, period.starts.get(log) ?? offset))
+      this.checkContent(period, delivery)
       if (job === null) continue
       this.deliveries++
       this.seenUs.set(job, this.nowUs)
-      this.fateOf(era, log, offset).delivered(call, delivery)
+      this.recordState(period, log, offset).delivered(call, delivery)
     }
   }
 
-  private checkContent(era: Era, { log, offset, job }: Delivery): void {
-    const { plan, broken } = this.stage
+  private checkContent(period: ResetPeriod, { log, offset, job }: Delivery): void {
+    const { plan, fail } = this.context
     const name = `${log.name}@${offset}`
     const written = log.jobs.find((one) => one.offset === offset)
     const isHidden = written?.transaction !== 'committed' && plan.isolation === 'read_committed'
     if (written !== undefined && job !== written && (job !== null || !(mayBeGone(written) || isHidden)))
-      broken('acquired-is-sent', `${name} is acquired, but the response lacks that record`)
+      fail('acquired-is-sent', `${name} is acquired, but the response lacks that record`)
     if (job?.transaction === 'open' && plan.isolation === 'read_committed')
-      broken('nothing-aborted', `${name} is delivered, but its transaction is open or aborted`)
-    if (offset < (era.resets.get(log) ?? 0))
-      broken('finished-stays-finished', `${name} is delivered after a reset to ${era.resets.get(log)}`)
+      fail('nothing-aborted', `${name} is delivered, but its transaction is open or aborted`)
+    if (offset < (period.resets.get(log) ?? 0))
+      fail('finished-stays-finished', `${name} is delivered after a reset to ${period.resets.get(log)}`)
   }
 
-  private fateOf({ fates }: Era, log: JobLog, offset: number): RecordFate {
+  private recordState({ states }: ResetPeriod, log: JobLog, offset: number): RecordState {
     const name = `${log.name}@${offset}`
-    const fate = fates.get(name) ?? new RecordFate(this.stage, name)
-    fates.set(name, fate)
-    return fate
+    return getOrInsert(states, name, () => new RecordState(this.context, name))
   }
 
   private get nowUs(): number {
-    return this.stage.bench.schedule.nowUs
+    return this.context.env.schedule.nowUs
   }
 }
 

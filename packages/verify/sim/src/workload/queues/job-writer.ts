@@ -5,9 +5,9 @@ import type { ClientProcess } from '../programs/client-process.ts'
 import type { GroupModel } from './group-model.ts'
 import type { Job, JobLog } from './jobs.ts'
 import { DEAD_LETTERS, GROUP, type JobTopic } from './plan.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 
-const AGAIN_MS = 200
+const RETRY_MS = 200
 const CALL = { timeoutMs: 5_000 }
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '500', 'min.cleanable.dirty.ratio': '0.01' }
 const PRODUCING = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 10_000 }
@@ -15,7 +15,7 @@ const PRODUCING = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 10_000 }
 /** The program that creates, fills and changes the topics. It uses the real client. */
 export class JobWriter {
   readonly client: Client
-  private readonly stage: QueueStage
+  private readonly context: QueueContext
   private readonly model: GroupModel
   private readonly process: ClientProcess
   private readonly draw: Draw
@@ -24,11 +24,11 @@ export class JobWriter {
   /** The partitions that exist. */
   private readonly logs: JobLog[] = []
 
-  constructor(stage: QueueStage, model: GroupModel, process: ClientProcess) {
-    this.stage = stage
+  constructor(context: QueueContext, model: GroupModel, process: ClientProcess) {
+    this.context = context
     this.model = model
     this.process = process
-    this.draw = new Draw(stage.bench.random.fork('writing'))
+    this.draw = new Draw(context.env.random.fork('writing'))
     this.client = process.client(TIMEOUTS)
     const compression = this.draw.pick(['none', 'none', 'lz4'] as const)
     this.plain = this.client.producer({ ...PRODUCING, compression, maxBatchBytes: this.draw.pick([600, 16_384]) })
@@ -38,17 +38,17 @@ export class JobWriter {
   /** Creates the topics and configures the group. */
   async prepare(): Promise<void> {
     const { admin } = this.client
-    const { plan, jobs } = this.stage
+    const { plan, jobs } = this.context
     for (const { name, partitions, isCompacted } of plan.topics) {
       await this.create(name, partitions, isCompacted ? COMPACTED : {})
-      const { topicId } = await this.untilDone(() => admin.describeTopic(name, CALL))
+      const { topicId } = await this.retry(() => admin.describeTopic(name, CALL))
       for (let partition = 0; partition < partitions; partition++) this.logs.push(jobs.addLog(name, topicId, partition))
     }
     if (plan.topics.some(({ isTransactional }) => isTransactional))
-      await this.untilDone(() => admin.transactions.fenceProducers(['nobody'], CALL))
+      await this.retry(() => admin.transactions.fenceProducers(['nobody'], CALL))
     if (plan.deadLetters !== 'none') {
       await this.create(DEAD_LETTERS, 1, { 'errors.deadletterqueue.group.enable': 'true' })
-      await this.untilDone(() => admin.features.update({ 'share.version': 2 }, CALL))
+      await this.retry(() => admin.features.update({ 'share.version': 2 }, CALL))
     }
     const changes = {
       'share.auto.offset.reset': plan.from,
@@ -56,12 +56,12 @@ export class JobWriter {
       'errors.deadletterqueue.topic.name': plan.deadLetters === 'none' ? '' : DEAD_LETTERS,
       'errors.deadletterqueue.copy.record.enable': String(plan.deadLetters === 'copies'),
     }
-    await this.untilDone(() => admin.configs.alter([{ type: 'group', name: GROUP, changes }], CALL))
+    await this.retry(() => admin.configs.alter([{ type: 'group', name: GROUP, changes }], CALL))
   }
 
   /** Lets the brokers compact the state of share groups within a run. */
   async compactState(): Promise<void> {
-    await this.untilDone(() => this.client.admin.alterTopicConfigs(SHARE_STATE_TOPIC, COMPACTED, CALL))
+    await this.retry(() => this.client.admin.alterTopicConfigs(SHARE_STATE_TOPIC, COMPACTED, CALL))
   }
 
   /** Tries once to write some records to a topic, or with `count` that many to each of its partitions. */
@@ -75,7 +75,7 @@ export class JobWriter {
       this.newJob(topic, logs[at % logs.length] as JobLog, isInTransaction),
     )
     const writing = isInTransaction ? this.transact(jobs) : this.send(jobs, this.plain)
-    await writing.catch((error: unknown) => this.stage.tell('writer', `is refused: ${String(error)}`))
+    await writing.catch((error: unknown) => this.context.trace('writer', `is refused: ${String(error)}`))
   }
 
   async deleteRecords({ name }: JobTopic): Promise<void> {
@@ -84,24 +84,24 @@ export class JobWriter {
     log.deletedBelow = Math.max(log.deletedBelow, before)
     // A compacted topic rejects the request.
     await this.client.admin.deleteRecords(name, log.partition, before, CALL).then(
-      () => this.stage.count('records deleted under a share group'),
+      () => this.context.count('records deleted under a share group'),
       () => undefined,
     )
   }
 
   async addPartition({ name }: JobTopic): Promise<void> {
-    const { jobs } = this.stage
+    const { jobs } = this.context
     const logs = jobs.logsOf(name)
     const log = jobs.addLog(name, (logs[0] as JobLog).topicId, logs.length)
     this.model.adding(log)
-    await this.untilDone(() => this.client.admin.createPartitions(name, logs.length + 1, CALL), 'INVALID_PARTITIONS')
+    await this.retry(() => this.client.admin.createPartitions(name, logs.length + 1, CALL), 'INVALID_PARTITIONS')
     this.logs.push(log)
   }
 
   /** The end offsets of all partitions. */
   async ends(): Promise<ReadonlyMap<JobLog, number>> {
-    const places = this.logs.map(({ topic, partition }) => ({ topic, partition }))
-    const ends = await this.untilDone(() => this.client.admin.partitionOffsets(places, 'latest', CALL))
+    const partitions = this.logs.map(({ topic, partition }) => ({ topic, partition }))
+    const ends = await this.retry(() => this.client.admin.partitionOffsets(partitions, 'latest', CALL))
     return new Map(this.logs.map((log, at) => [log, Math.max(ends[at] ?? 0, acknowledgedEnd(log))]))
   }
 
@@ -126,33 +126,31 @@ export class JobWriter {
   }
 
   private newJob({ isCompacted }: JobTopic, log: JobLog, isInTransaction: boolean): Job {
-    const { jobs } = this.stage
+    const { jobs } = this.context
     const isHot = this.draw.chance(50)
     const key = isHot ? `hot-${this.draw.between(1, 2)}` : `key-${jobs.all.length}`
     // Compaction also removes aborted records.
-    const isReplaceable = isCompacted && (isHot || (isInTransaction && this.stage.plan.isolation !== 'read_committed'))
+    const isReplaceable =
+      isCompacted && (isHot || (isInTransaction && this.context.plan.isolation !== 'read_committed'))
     const job = jobs.add(log, { key, isReplaceable, transaction: isInTransaction ? 'open' : 'committed' })
     this.model.sending(job)
     return job
   }
 
   private async create(name: string, partitions: number, configs: Record<string, string>): Promise<void> {
-    await this.untilDone(
-      () => this.client.admin.createTopic({ name, partitions, configs }, CALL),
-      'TOPIC_ALREADY_EXISTS',
-    )
+    await this.retry(() => this.client.admin.createTopic({ name, partitions, configs }, CALL), 'TOPIC_ALREADY_EXISTS')
   }
 
   /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has. */
-  private async untilDone<T>(call: () => Promise<T>, done?: string): Promise<T> {
+  private async retry<T>(call: () => Promise<T>, done?: string): Promise<T> {
     for (;;) {
       try {
         return await call()
       } catch (error) {
         if (done !== undefined && (error as { readonly codeName?: string }).codeName === done) return undefined as T
-        this.stage.tell('writer', `is refused: ${String(error)}`)
+        this.context.trace('writer', `is refused: ${String(error)}`)
       }
-      await this.process.sleep(AGAIN_MS)
+      await this.process.sleep(RETRY_MS)
     }
   }
 }

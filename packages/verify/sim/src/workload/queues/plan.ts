@@ -40,7 +40,8 @@ const STEPS = {
 
 /** Something that happens to a worker, a topic or the group. `on` chooses the worker or the topic, modulo their number. */
 export interface QueueStep {
-  readonly do: keyof typeof STEPS
+  /** With `power-cut` all nodes lose their power when the next accept is confirmed. */
+  readonly do: keyof typeof STEPS | 'power-cut'
   readonly on: number
   /** The time before the step. */
   readonly waitMs: number
@@ -52,6 +53,8 @@ export interface QueuesPlan {
   readonly workers: readonly WorkerPlan[]
   readonly steps: readonly QueueStep[]
   readonly lockMs: number
+  /** The percentage of deliveries whose work takes about as long as a lock lasts. */
+  readonly slowPercent: number
   /** How long workers wait for a response. */
   readonly requestTimeoutMs: number
   readonly deliveryLimit: number
@@ -83,6 +86,7 @@ export function drawQueues(draw: Draw): QueuesPlan {
     workers,
     steps,
     lockMs: draw.pick([1_000, 2_000, 4_000]),
+    slowPercent: 4,
     requestTimeoutMs: 2_000,
     deliveryLimit: draw.between(2, 5),
     maxLocks: draw.pick([100, 2_000]),

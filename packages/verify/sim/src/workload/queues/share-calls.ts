@@ -55,7 +55,7 @@ export interface ShareCall {
   termOf(log: JobLog): string
 }
 
-export function acksOf({ topics }: ShareRequest, jobs: Jobs): Ack[] {
+export function parseAcks({ topics }: ShareRequest, jobs: Jobs): Ack[] {
   const acks: Ack[] = []
   for (const { topicId, partitions } of topics)
     for (const { partitionIndex, acknowledgementBatches } of partitions) {
@@ -71,7 +71,7 @@ export function acksOf({ topics }: ShareRequest, jobs: Jobs): Ack[] {
 }
 
 /** The result of the acknowledgements for one partition. */
-export function ackErrorOf({ errorCode, responses }: ShareResponse, log: JobLog): number {
+export function findAckError({ errorCode, responses }: ShareResponse, log: JobLog): number {
   if (errorCode !== ErrorCode.NONE) return errorCode
   const partition = responses
     .find(({ topicId }) => topicId === log.topicId)
@@ -80,13 +80,13 @@ export function ackErrorOf({ errorCode, responses }: ShareResponse, log: JobLog)
   return 'acknowledgeErrorCode' in partition ? (partition.acknowledgeErrorCode as number) : partition.errorCode
 }
 
-export function deliveriesOf({ responses }: ShareFetchResponse, jobs: Jobs): Delivery[] {
+export function parseDeliveries({ responses }: ShareFetchResponse, jobs: Jobs): Delivery[] {
   const deliveries: Delivery[] = []
   for (const { topicId, partitions } of responses)
     for (const { partitionIndex, records, acquiredRecords } of partitions) {
       const log = jobs.logOf(topicId, partitionIndex)
       if (log === undefined || acquiredRecords.length === 0) continue
-      const sent = jobsIn(records, jobs)
+      const sent = decodeJobs(records, jobs)
       for (const { firstOffset, lastOffset, deliveryCount: count } of acquiredRecords)
         for (let offset = firstOffset; offset <= lastOffset; offset++)
           deliveries.push({ log, offset, count, job: sent.get(offset) ?? null })
@@ -94,7 +94,7 @@ export function deliveriesOf({ responses }: ShareFetchResponse, jobs: Jobs): Del
   return deliveries
 }
 
-function jobsIn(records: Uint8Array | null, jobs: Jobs): ReadonlyMap<number, Job | undefined> {
+function decodeJobs(records: Uint8Array | null, jobs: Jobs): ReadonlyMap<number, Job | undefined> {
   const found = new Map<number, Job | undefined>()
   for (const batch of records === null ? [] : splitBatches(records)) {
     const reader = isControl(batch, 0) ? 'a marker' : openBatch(batch)

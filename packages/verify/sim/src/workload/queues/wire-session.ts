@@ -5,16 +5,16 @@ import type { Connections } from '../connections.ts'
 import type { WireConnection } from '../wire.ts'
 import type { JobLog } from './jobs.ts'
 import { GROUP, type WorkerPlan } from './plan.ts'
-import { type Ack, ACK_TYPES, deliveriesOf, type ShareRequest, type ShareResponse } from './share-calls.ts'
-import type { QueueStage } from './stage.ts'
+import { type Ack, ACK_TYPES, parseDeliveries, type ShareRequest, type ShareResponse } from './share-calls.ts'
+import type { QueueContext } from './context.ts'
 import { drawVerdict } from './worker.ts'
 
 const MAX_WAIT_MS = 500
 const RENEW_SINCE = 2
 const NO_FETCH = { maxWaitMs: 0, minBytes: 0, maxBytes: 0, maxRecords: 0, batchSize: 0, shareAcquireMode: 0 }
 
-export interface SessionParts {
-  readonly stage: QueueStage
+export interface SessionDeps {
+  readonly context: QueueContext
   readonly plan: WorkerPlan
   readonly client: SimClient
   readonly connections: Connections
@@ -29,7 +29,7 @@ interface Held extends Ack {
 
 /** The share session of a wire worker with one broker. It has one request in flight. */
 export class WireSession {
-  private readonly parts: SessionParts
+  private readonly deps: SessionDeps
   private readonly held = new Map<string, Held>()
   private wanted: readonly JobLog[] = []
   /** The partitions in the broker's session. */
@@ -39,8 +39,8 @@ export class WireSession {
   private isBusy = false
   private isClosing = false
 
-  constructor(parts: SessionParts) {
-    this.parts = parts
+  constructor(deps: SessionDeps) {
+    this.deps = deps
   }
 
   /** Call it regularly, with the assigned partitions that the broker leads. */
@@ -54,7 +54,7 @@ export class WireSession {
   }
 
   private next(): void {
-    const { client, connections, broker } = this.parts
+    const { client, connections, broker } = this.deps
     const isNeeded = this.epoch > 0 || (this.wanted.length > 0 && !this.isClosing)
     const address = client.view.addressOf(broker)
     const connection = this.isBusy || !isNeeded || address === null ? null : connections.to(address)
@@ -63,8 +63,7 @@ export class WireSession {
     this.connection = connection
     const acks = this.epoch === 0 ? [] : this.takeAcks(connection.version(ShareFetchApi))
     const isRenewing = acks.some(({ type }) => type === 'renew')
-    const mayFetch =
-      !isRenewing && !this.isClosing && this.wanted.length > 0 && this.held.size < this.parts.plan.records
+    const mayFetch = !isRenewing && !this.isClosing && this.wanted.length > 0 && this.held.size < this.deps.plan.records
     if (this.epoch > 0 && acks.length === 0 && !mayFetch && !this.isClosing) return
     if (this.epoch === 0 || (mayFetch && acks.length === 0) || client.draw.chance(60))
       this.fetch(connection, acks, mayFetch)
@@ -75,31 +74,31 @@ export class WireSession {
   private restart(): void {
     this.epoch = 0
     this.joined.clear()
-    if (this.parts.client.draw.chance(70)) this.held.clear()
+    if (this.deps.client.draw.chance(70)) this.held.clear()
   }
 
   private takeAcks(version: number): Ack[] {
-    const { client, stage } = this.parts
+    const { client, context } = this.deps
     const acks: Ack[] = []
     for (const [name, held] of this.held)
       if (held.doneUs <= client.nowUs) {
         this.held.delete(name)
         acks.push(held)
       } else if (held.renewUs <= client.nowUs && version >= RENEW_SINCE) {
-        held.renewUs = client.nowUs + stage.plan.lockMs * 300
+        held.renewUs = client.nowUs + context.plan.lockMs * 300
         acks.push({ ...held, type: 'renew' })
       }
     return acks.sort((a, b) => a.offset - b.offset)
   }
 
   private fetch(connection: WireConnection, acks: readonly Ack[], mayFetch: boolean): void {
-    const { plan, client } = this.parts
+    const { plan, client } = this.deps
     const version = connection.version(ShareFetchApi)
     const isUsed = (log: JobLog): boolean =>
       this.wanted.includes(log) || [...acks, ...this.held.values()].some((ack) => ack.log === log)
     const forgotten = mayFetch ? [...this.joined].filter((log) => !isUsed(log)) : []
     const added = this.isClosing ? [] : this.wanted.filter((log) => !this.joined.has(log))
-    const base = this.requestOf(acks, added)
+    const base = this.buildRequest(acks, added)
     const limits = {
       maxWaitMs: this.held.size > 0 ? MAX_WAIT_MS / 5 : MAX_WAIT_MS,
       minBytes: 1,
@@ -112,24 +111,24 @@ export class WireSession {
     for (const log of [...added, ...acks.map((ack) => ack.log)]) this.joined.add(log)
     for (const log of forgotten) this.joined.delete(log)
     const request = { ...base, ...(mayFetch ? limits : NO_FETCH), forgottenTopicsData }
-    connection.ask(ShareFetchApi, version, request, (response) => {
+    connection.request(ShareFetchApi, version, request, (response) => {
       if (response !== null) this.hold(response)
       this.answered(request, response)
     })
   }
 
   private acknowledge(connection: WireConnection, acks: readonly Ack[]): void {
-    const request = this.requestOf(acks, [])
+    const request = this.buildRequest(acks, [])
     const version = connection.version(ShareAcknowledgeApi, request.isRenewAck ? RENEW_SINCE : 0)
-    connection.ask(ShareAcknowledgeApi, version, request, (response) => this.answered(request, response))
+    connection.request(ShareAcknowledgeApi, version, request, (response) => this.answered(request, response))
   }
 
-  private requestOf(acks: readonly Ack[], added: readonly JobLog[]): ShareRequest {
-    const { client } = this.parts
+  private buildRequest(acks: readonly Ack[], added: readonly JobLog[]): ShareRequest {
+    const { client } = this.deps
     const logs = [...new Set([...added, ...acks.map(({ log }) => log)])]
     const partitionOf = (log: JobLog) => ({
       partitionIndex: log.partition,
-      acknowledgementBatches: batchesOf(acks.filter((ack) => ack.log === log)),
+      acknowledgementBatches: toAckBatches(acks.filter((ack) => ack.log === log)),
     })
     this.isBusy = true
     return {
@@ -145,13 +144,13 @@ export class WireSession {
   }
 
   private hold(response: ShareFetchResponse): void {
-    const { stage, client } = this.parts
+    const { context, client } = this.deps
     const { nowUs, draw } = client
-    for (const { log, offset, job } of deliveriesOf(response, stage.jobs)) {
+    for (const { log, offset, job } of parseDeliveries(response, context.jobs)) {
       const { type, workMs, stalls } =
-        job === null ? ({ type: 'gap', workMs: 0, stalls: false } as const) : drawVerdict(stage, draw, job)
+        job === null ? ({ type: 'gap', workMs: 0, stalls: false } as const) : drawVerdict(context, draw, job)
       if (type === 'accept') job?.handledBy.add(client.name)
-      const renewUs = stalls ? Number.POSITIVE_INFINITY : nowUs + stage.plan.lockMs * 300
+      const renewUs = stalls ? Number.POSITIVE_INFINITY : nowUs + context.plan.lockMs * 300
       this.held.set(`${log.name}@${offset}`, { log, offset, type, doneUs: nowUs + workMs * 1_000, renewUs })
     }
   }
@@ -162,13 +161,13 @@ export class WireSession {
     else this.restart()
     const errors = response?.responses.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)) ?? []
     // After an error the next request waits for the worker's timer.
-    if (response?.errorCode !== ErrorCode.NONE || errors.some(Boolean)) this.parts.client.view.doubt()
+    if (response?.errorCode !== ErrorCode.NONE || errors.some(Boolean)) this.deps.client.view.invalidate()
     else if (this.held.size > 0) this.next()
   }
 }
 
 /** Consecutive offsets share a batch, which has one type if all are equal. */
-function batchesOf(acks: readonly Ack[]): { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] {
+function toAckBatches(acks: readonly Ack[]): { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] {
   const runs = Map.groupBy(acks, ({ offset }, at) => offset - at).values()
   return Array.from(runs, (run) => {
     const types = run.map(({ type }) => ACK_TYPES.indexOf(type))

@@ -1,11 +1,11 @@
 import { ErrorCode } from '@millrace/base'
 import { ShareGroupHeartbeatApi, type ShareGroupHeartbeatResponse } from '@millrace/protocol'
-import type { Life } from '@millrace/sim-world'
+import type { Incarnation } from '@millrace/sim-world'
 import type { SimClient } from '../client.ts'
 import { Coordinator } from '../groups/coordinator.ts'
 import type { JobLog } from './jobs.ts'
 import { GROUP, type WorkerPlan } from './plan.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 import { WireSession } from './wire-session.ts'
 import type { Worker } from './worker.ts'
 
@@ -15,8 +15,8 @@ const REJOIN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorC
 
 /** A member that sends its own requests: heartbeats to the coordinator, and a share session with each leader. */
 export class WireWorker implements Worker {
-  readonly life: Life
-  private readonly stage: QueueStage
+  readonly incarnation: Incarnation
+  private readonly context: QueueContext
   private readonly client: SimClient
   private readonly coordinator: Coordinator
   private readonly sessions = new Map<number, WireSession>()
@@ -27,13 +27,13 @@ export class WireWorker implements Worker {
   private heartbeatUs = 0
   private isClosing = false
 
-  constructor(stage: QueueStage, plan: WorkerPlan, client: SimClient) {
+  constructor(context: QueueContext, plan: WorkerPlan, client: SimClient) {
     const connections = client.newConnections()
-    this.stage = stage
+    this.context = context
     this.client = client
-    this.life = client.life
+    this.incarnation = client.incarnation
     this.coordinator = new Coordinator(client, GROUP)
-    this.newSession = (broker) => new WireSession({ stage, plan, client, connections, broker })
+    this.newSession = (broker) => new WireSession({ context, plan, client, connections, broker })
     client.view.wantEpochs()
     client.begin({ wake: () => undefined })
     client.after(0, () => this.tick())
@@ -43,7 +43,7 @@ export class WireWorker implements Worker {
     if (this.isClosing) return
     this.isClosing = true
     for (const session of this.sessions.values()) session.close()
-    this.client.after(CLOSE_US, () => this.client.crowd.bench.schedule.end(this.life))
+    this.client.after(CLOSE_US, () => this.client.context.env.schedule.end(this.incarnation))
   }
 
   private tick(): void {
@@ -51,7 +51,7 @@ export class WireWorker implements Worker {
     const leaderOf = ({ topic, partition }: JobLog): number => client.view.find(topic, partition)?.leader ?? -1
     if (client.nowUs >= this.heartbeatUs || (this.isClosing && Number.isFinite(this.heartbeatUs))) this.heartbeat()
     for (const broker of this.assigned.map(leaderOf))
-      if (broker < 0) client.view.doubt()
+      if (broker < 0) client.view.invalidate()
       else if (!sessions.has(broker) && !this.isClosing) sessions.set(broker, this.newSession(broker))
     for (const [broker, session] of sessions) session.want(this.assigned.filter((log) => leaderOf(log) === broker))
     client.after(TICK_US, () => this.tick())
@@ -60,32 +60,32 @@ export class WireWorker implements Worker {
   private heartbeat(): void {
     const { client, coordinator, isClosing } = this
     const connection = coordinator.connection()
-    if (connection === null) return void (client.draw.chance(10) && coordinator.doubt())
+    if (connection === null) return void (client.draw.chance(10) && coordinator.invalidate())
     const request = {
       groupId: GROUP,
       memberId: client.name,
       memberEpoch: isClosing ? -1 : this.epoch,
       rackId: null,
       // With the subscription the assignment comes again, which may have been in a lost response.
-      subscribedTopicNames: this.stage.plan.topics.map(({ name }) => name),
+      subscribedTopicNames: this.context.plan.topics.map(({ name }) => name),
     }
     this.heartbeatUs = Number.POSITIVE_INFINITY
-    connection.ask(ShareGroupHeartbeatApi, 1, request, (response) => {
+    connection.request(ShareGroupHeartbeatApi, 1, request, (response) => {
       if (isClosing) return
       this.heartbeatUs = client.nowUs
-      if (response === null) coordinator.doubt()
+      if (response === null) coordinator.invalidate()
       else this.take(response)
     })
   }
 
   private take({ errorCode, memberEpoch, heartbeatIntervalMs, assignment }: ShareGroupHeartbeatResponse): void {
-    const { jobs, broken } = this.stage
+    const { jobs, fail } = this.context
     if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND)
-      return broken('group-stays', `${this.client.name} gets GROUP_ID_NOT_FOUND in epoch ${this.epoch}`)
+      return fail('group-stays', `${this.client.name} gets GROUP_ID_NOT_FOUND in epoch ${this.epoch}`)
     if (REJOIN.has(errorCode)) {
       this.epoch = 0
       this.assigned = []
-    } else if (errorCode !== ErrorCode.NONE) this.coordinator.doubt()
+    } else if (errorCode !== ErrorCode.NONE) this.coordinator.invalidate()
     if (errorCode !== ErrorCode.NONE) return
     this.epoch = memberEpoch
     this.heartbeatUs += heartbeatIntervalMs * 1_000

@@ -1,11 +1,11 @@
 import type { Draw } from '@millrace/base'
-import type { Life } from '@millrace/sim-world'
+import type { Incarnation } from '@millrace/sim-world'
 import { isPoison, type Job } from './jobs.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 
 /** One process of a member of the share group. */
 export interface Worker {
-  readonly life: Life
+  readonly incarnation: Incarnation
   /** Acknowledges what it has finished, leaves the group and exits. */
   close(): void
 }
@@ -18,9 +18,9 @@ export interface Verdict {
   readonly stalls: boolean
 }
 
-export function drawVerdict({ plan, isCalm }: QueueStage, draw: Draw, job: Job): Verdict {
+export function drawVerdict({ plan, isCalm }: QueueContext, draw: Draw, job: Job): Verdict {
   const type = isPoison(job) ? 'release' : draw.weighted({ accept: 82, release: 12, reject: 6 })
-  const isLong = draw.chance(isCalm ? 1 : 4)
+  const isLong = draw.chance(isCalm ? 1 : plan.slowPercent)
   const workMs = isLong ? draw.between(plan.lockMs / 2, plan.lockMs * 2) : draw.pick([0, 0, 0, 5, 60])
   return { type, workMs, stalls: isLong && !isCalm && draw.chance(50) }
 }

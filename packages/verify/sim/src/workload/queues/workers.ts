@@ -2,7 +2,7 @@ import { Draw } from '@millrace/base'
 import { ClientWorker } from './client-worker.ts'
 import type { Machines } from '../machines.ts'
 import type { QueueStep, WorkerPlan } from './plan.ts'
-import type { QueueStage } from './stage.ts'
+import type { QueueContext } from './context.ts'
 import { WireWorker } from './wire-worker.ts'
 import type { Worker } from './worker.ts'
 
@@ -12,19 +12,19 @@ const VANISHED_US = 8 * S
 
 /** The members of the share group. Each is started again when it exits. */
 export class Workers {
-  private readonly stage: QueueStage
+  private readonly context: QueueContext
   private readonly machines: Machines
   private readonly draw: Draw
   private readonly outside
   private readonly running = new Map<WorkerPlan, Worker>()
-  private lives = 0
+  private incarnations = 0
   private isStopped = true
 
-  constructor(stage: QueueStage, machines: Machines) {
-    this.stage = stage
+  constructor(context: QueueContext, machines: Machines) {
+    this.context = context
     this.machines = machines
-    this.draw = new Draw(stage.bench.random.fork('workers'))
-    this.outside = stage.bench.schedule.newLife('supervisor')
+    this.draw = new Draw(context.env.random.fork('workers'))
+    this.outside = context.env.schedule.newIncarnation('supervisor')
   }
 
   get haveExited(): boolean {
@@ -33,31 +33,32 @@ export class Workers {
 
   start(): void {
     this.isStopped = false
-    for (const plan of this.stage.plan.workers) this.startOne(plan)
+    for (const plan of this.context.plan.workers) this.startOne(plan)
   }
 
   /** Ends all workers. Those that vanish leave their share sessions open. */
   stop(): void {
     this.isStopped = true
     for (const plan of this.running.keys())
-      this.disturb(plan, this.stage.isCalm ? 'close' : this.draw.pick(['close', 'close', 'kill', 'vanish']))
+      this.disturb(plan, this.context.isCalm ? 'close' : this.draw.pick(['close', 'close', 'kill', 'vanish']))
   }
 
   disturb(plan: WorkerPlan, how: QueueStep['do']): void {
-    const { bench, bootstrap, tell } = this.stage
-    const { schedule, network } = bench
+    const { env, bootstrap, trace } = this.context
+    const { schedule, network } = env
     const worker = this.running.get(plan)
     if (worker === undefined) return
-    const { life } = worker
-    tell(life.name, how)
-    if (how === 'close') schedule.post(0, life, () => worker.close())
-    else if (how === 'kill') schedule.end(life)
+    const { incarnation } = worker
+    trace(incarnation.name, how)
+    if (how === 'close') schedule.post(0, incarnation, () => worker.close())
+    else if (how === 'kill') schedule.end(incarnation)
     else if (how === 'disconnect') for (const { host } of bootstrap) network.breakStreams(plan.name, host)
-    else if (life.paused) this.later(S, () => this.running.get(plan) === worker && this.disturb(plan, how))
+    else if (incarnation.paused) this.later(S, () => this.running.get(plan) === worker && this.disturb(plan, how))
     else {
-      schedule.pause(life)
-      if (how === 'stall') return this.later(this.draw.between(S, 5 * S), () => life.over || schedule.resume(life))
-      this.later(VANISHED_US, () => schedule.end(life))
+      schedule.pause(incarnation)
+      if (how === 'stall')
+        return this.later(this.draw.between(S, 5 * S), () => incarnation.over || schedule.resume(incarnation))
+      this.later(VANISHED_US, () => schedule.end(incarnation))
       this.exited(plan, worker)
     }
   }
@@ -65,14 +66,14 @@ export class Workers {
   private startOne(plan: WorkerPlan): void {
     this.later(this.draw.pick([S / 100, S / 2]), () => {
       if (this.isStopped || this.running.has(plan)) return
-      const { stage, machines } = this
-      const name = `${plan.name}.${++this.lives}`
+      const { context, machines } = this
+      const name = `${plan.name}.${++this.incarnations}`
       const worker =
         plan.kind === 'wire'
-          ? new WireWorker(stage, plan, machines.wire(plan.name, name))
-          : new ClientWorker(stage, plan, machines.process(plan.name, name))
+          ? new WireWorker(context, plan, machines.wire(plan.name, name))
+          : new ClientWorker(context, plan, machines.process(plan.name, name))
       this.running.set(plan, worker)
-      worker.life.atEnd(() => this.exited(plan, worker))
+      worker.incarnation.atEnd(() => this.exited(plan, worker))
     })
   }
 
@@ -83,6 +84,6 @@ export class Workers {
   }
 
   private later(delayUs: number, run: () => unknown): void {
-    this.stage.bench.schedule.post(delayUs, this.outside, run)
+    this.context.env.schedule.post(delayUs, this.outside, run)
   }
 }

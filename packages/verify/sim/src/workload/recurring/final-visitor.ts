@@ -5,11 +5,11 @@ import type { PartitionView } from '../cluster-view.ts'
 import { fetchFrom } from '../fetch-request.ts'
 import { IDS_SINCE } from '../fetch-session.ts'
 import { readFetched } from '../fetched.ts'
-import { ask, sleep } from '../transactions/transactional-producer.ts'
-import { placeOf, type RecurringTopics } from './recurring-topics.ts'
+import { sendRequest, sleep } from '../transactions/transactional-producer.ts'
+import { toPartitionRef, type RecurringTopics } from './recurring-topics.ts'
 import { VisitorOffsets } from './visitor-offsets.ts'
 
-const AGAIN_US = 50_000
+const RETRY_US = 50_000
 
 /** Reads everything in the recurring topics when they do not change any more, and the offsets that were committed for them. */
 export class FinalVisitor implements Role {
@@ -41,7 +41,7 @@ export class FinalVisitor implements Role {
     for (let from = 0, end = 1; from < end;) {
       const connection = client.connectionTo(view.leader)
       const versions = [IDS_SINCE, FetchApi.versions[1]] as const
-      const response = connection && (await ask(connection, FetchApi, versions, fetchFrom(view, from)))
+      const response = connection && (await sendRequest(connection, FetchApi, versions, fetchFrom(view, from)))
       const answer = response?.responses[0]?.partitions[0]
       if (answer?.errorCode !== ErrorCode.NONE) {
         await this.again()
@@ -50,7 +50,7 @@ export class FinalVisitor implements Role {
       const { values, next } = readFetched(answer.records, from)
       topics.end(
         client,
-        topics.begin(client, { kind: 'poll', ...placeOf(view, true), values: [...values] }),
+        topics.begin(client, { kind: 'poll', ...toPartitionRef(view, true), values: [...values] }),
         ErrorCode.NONE,
       )
       end = answer.highWatermark
@@ -59,7 +59,7 @@ export class FinalVisitor implements Role {
   }
 
   private again(): Promise<void> {
-    this.client.view.doubt()
-    return sleep(this.client, AGAIN_US)
+    this.client.view.invalidate()
+    return sleep(this.client, RETRY_US)
   }
 }

@@ -1,12 +1,10 @@
-import type { Operation, Place } from '@millrace/history-checker'
+import type { Operation, TopicPartition } from '@millrace/history-checker'
 import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 
 /** The prefix of topics that are deleted and created again. Clients that expect to find their records again ignore them. */
 export const RECURRING = '__recurring'
-/** The group that commits offsets for these topics. It has no members. */
-export const VISITORS = 'visitors'
 
 /** Errors after which a request was certainly not executed. */
 const REFUSED: ReadonlySet<number> = new Set([
@@ -17,7 +15,7 @@ const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.NOT_CONTROLLER,
 ])
 
-type Told = Pick<Operation, 'kind' | 'topic'> & Partial<Operation>
+type OperationFields = Pick<Operation, 'kind' | 'topic'> & Partial<Operation>
 
 /** The topics of a run that are deleted and created again, and their history. */
 export class RecurringTopics {
@@ -63,9 +61,16 @@ export class RecurringTopics {
     }
   }
 
-  begin(client: SimClient, told: Told): Operation {
+  begin(client: SimClient, fields: OperationFields): Operation {
     const times = { invokedUs: client.nowUs, endedUs: Infinity }
-    const operation: Operation = { client: client.name, ...times, outcome: 'info', partition: -1, values: [], ...told }
+    const operation: Operation = {
+      client: client.name,
+      ...times,
+      outcome: 'info',
+      partition: -1,
+      values: [],
+      ...fields,
+    }
     this.history.push(operation)
     return operation
   }
@@ -75,19 +80,19 @@ export class RecurringTopics {
     operation.endedUs = client.nowUs
     if (error !== undefined && error !== ErrorCode.NONE) operation.error = error
     operation.outcome = error === ErrorCode.NONE ? 'ok' : REFUSED.has(error ?? 0) ? 'fail' : 'info'
-    if (error !== ErrorCode.NONE) client.view.doubt()
+    if (error !== ErrorCode.NONE) client.view.invalidate()
     const { kind, topic, partition, outcome, from, answer = from ?? -1 } = operation
     client.schedule.note(`${client.name} ${kind} ${topic}-${partition} ${outcome}`, answer)
   }
 }
 
 /** A partition in a request, which names the topic by its id or by its name. */
-export interface NamedPlace extends Place {
+export interface PartitionRef extends TopicPartition {
   readonly topicId?: Uuid
 }
 
 /** Names the partition in one of both ways. */
-export function placeOf({ topic, topicId, partition }: PartitionView, byId: boolean): NamedPlace {
+export function toPartitionRef({ topic, topicId, partition }: PartitionView, byId: boolean): PartitionRef {
   return byId ? { topic, partition, topicId } : { topic, partition }
 }
 
@@ -98,26 +103,26 @@ interface TopicFields<P> {
 }
 
 /** Groups partitions by their topic, as requests need them. */
-export function byTopic<N extends NamedPlace, P>(
-  places: readonly N[],
-  fields: (place: N) => P,
+export function byTopic<N extends PartitionRef, P>(
+  partitions: readonly N[],
+  fields: (topicPartition: N) => P,
 ): readonly TopicFields<P>[] {
   const topics = new Map<string, TopicFields<P>>()
-  for (const place of places) {
-    const { topic: name, topicId = ZERO_UUID } = place
+  for (const topicPartition of partitions) {
+    const { topic: name, topicId = ZERO_UUID } = topicPartition
     const known = topics.get(name)
-    if (known === undefined) topics.set(name, { name, topicId, partitions: [fields(place)] })
-    else known.partitions.push(fields(place))
+    if (known === undefined) topics.set(name, { name, topicId, partitions: [fields(topicPartition)] })
+    else known.partitions.push(fields(topicPartition))
   }
   return [...topics.values()]
 }
 
 /** Finds the part of a response for a partition. */
-export function answerTo<A extends { readonly partitionIndex: number }>(
+export function findPartitionResponse<A extends { readonly partitionIndex: number }>(
   topics: readonly { readonly name: string; readonly topicId: Uuid; readonly partitions: readonly A[] }[] | undefined,
-  { topic, topicId, partition }: NamedPlace,
+  { topic, topicId, partition }: PartitionRef,
 ): A | undefined {
   return topics
-    ?.find((told) => (topicId === undefined ? told.name === topic : told.topicId === topicId))
+    ?.find((fields) => (topicId === undefined ? fields.name === topic : fields.topicId === topicId))
     ?.partitions.find(({ partitionIndex }) => partitionIndex === partition)
 }

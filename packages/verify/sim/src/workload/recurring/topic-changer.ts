@@ -1,8 +1,8 @@
 import { ZERO_UUID } from '@millrace/base'
 import { CreateTopicsApi, DeleteTopicsApi } from '@millrace/protocol'
-import { MARK } from '../../invariants/topic-lives.ts'
+import { MARK } from '../../invariants/topic-incarnations.ts'
 import type { SimClient } from '../client.ts'
-import { ask } from '../transactions/transactional-producer.ts'
+import { sendRequest } from '../transactions/transactional-producer.ts'
 import { TransactionalRole } from '../transactions/transactional-role.ts'
 import type { WireConnection } from '../wire.ts'
 import { drawSettings } from '../topic-settings.ts'
@@ -17,7 +17,7 @@ export class TopicChanger extends TransactionalRole {
   private readonly topics: RecurringTopics
 
   constructor(client: SimClient, topics: RecurringTopics) {
-    super(client, client.crowd.rates.changeMeanUs)
+    super(client, client.context.rates.changeMeanUs)
     this.topics = topics
     client.view.wantIds()
   }
@@ -39,8 +39,8 @@ export class TopicChanger extends TransactionalRole {
 
   private async create(connection: WireConnection, name: string): Promise<void> {
     const { client, topics } = this
-    const { draw, crowd } = client
-    const { replicas = 1, minInSync = 1 } = crowd.topics[0] ?? {}
+    const { draw, context } = client
+    const { replicas = 1, minInSync = 1 } = context.topics[0] ?? {}
     const mark = topics.newMark()
     const configs = { ...drawSettings(draw), 'min.insync.replicas': String(minInSync), [MARK]: mark }
     const topic = {
@@ -52,7 +52,7 @@ export class TopicChanger extends TransactionalRole {
     }
     const operation = topics.begin(client, { kind: 'create-topic', topic: name, asked: 'create-topic', mark })
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS, validateOnly: false }
-    const response = await ask(connection, CreateTopicsApi, CreateTopicsApi.versions, request)
+    const response = await sendRequest(connection, CreateTopicsApi, CreateTopicsApi.versions, request)
     topics.end(client, operation, response?.topics[0]?.errorCode)
   }
 
@@ -64,7 +64,7 @@ export class TopicChanger extends TransactionalRole {
     const version = connection.version(DeleteTopicsApi, topicId === null ? 0 : IDS_SINCE)
     const one = topicId === null ? { name, topicId: ZERO_UUID } : { name: null, topicId }
     const request = { topics: version < IDS_SINCE ? [] : [one], topicNames: [name], timeoutMs: TIMEOUT_MS }
-    const response = await ask(connection, DeleteTopicsApi, [version, version], request)
+    const response = await sendRequest(connection, DeleteTopicsApi, [version, version], request)
     topics.end(client, operation, response?.responses[0]?.errorCode)
   }
 }

@@ -3,9 +3,9 @@ import { OffsetCommitApi, OffsetFetchApi } from '@millrace/protocol'
 import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 import { Coordinator } from '../groups/coordinator.ts'
-import { ask } from '../transactions/transactional-producer.ts'
+import { sendRequest } from '../transactions/transactional-producer.ts'
 import type { WireConnection } from '../wire.ts'
-import { answerTo, byTopic, placeOf, type RecurringTopics } from './recurring-topics.ts'
+import { findPartitionResponse, byTopic, toPartitionRef, type RecurringTopics } from './recurring-topics.ts'
 
 /** The group that commits offsets for recurring topics. It has no members. */
 const GROUP = 'visitors'
@@ -41,15 +41,15 @@ export class VisitorOffsets {
     const { client, topics, coordinator } = this
     const byId = client.draw.chance(50)
     const commits = views.map((view) => {
-      const place = placeOf(view, byId)
-      const told = {
+      const topicPartition = toPartitionRef(view, byId)
+      const fields = {
         kind: 'commit',
-        ...place,
+        ...topicPartition,
         group: GROUP,
         from: topics.newOffset(),
         connection: connection.id,
       } as const
-      return { ...place, operation: topics.begin(client, told) }
+      return { ...topicPartition, operation: topics.begin(client, fields) }
     })
     const request = {
       groupId: GROUP,
@@ -64,10 +64,10 @@ export class VisitorOffsets {
         committedMetadata: null,
       })),
     }
-    const response = await ask(connection, OffsetCommitApi, byId ? COMMIT.byId : COMMIT.named, request)
-    const errors = commits.map((commit) => answerTo(response?.topics, commit)?.errorCode)
+    const response = await sendRequest(connection, OffsetCommitApi, byId ? COMMIT.byId : COMMIT.named, request)
+    const errors = commits.map((commit) => findPartitionResponse(response?.topics, commit)?.errorCode)
     commits.forEach(({ operation }, at) => topics.end(client, operation, errors[at]))
-    if (response === null || errors.includes(ErrorCode.NOT_COORDINATOR)) coordinator.doubt()
+    if (response === null || errors.includes(ErrorCode.NOT_COORDINATOR)) coordinator.invalidate()
   }
 
   /** Fetches the committed offsets of these partitions. Returns whether all of them are known. `final` means that no topic changes any more. */
@@ -75,8 +75,8 @@ export class VisitorOffsets {
     const { client, topics, coordinator } = this
     const connection = coordinator.connection()
     if (connection === null) return false
-    const places = views.map((view) => placeOf(view, byId))
-    const asked = byTopic(places, ({ partition }) => partition)
+    const partitions = views.map((view) => toPartitionRef(view, byId))
+    const asked = byTopic(partitions, ({ partition }) => partition)
     const group = {
       groupId: GROUP,
       memberId: null,
@@ -86,14 +86,14 @@ export class VisitorOffsets {
     const invokedUs = client.nowUs
     // Otherwise the offsets of transactions that are about to end may be missing.
     const request = { groupId: '', topics: [], groups: [group], requireStable: true }
-    const response = await ask(connection, OffsetFetchApi, byId ? FETCH.byId : FETCH.named, request)
-    const [told] = response?.groups ?? []
-    if (told?.errorCode !== ErrorCode.NONE) coordinator.doubt()
-    const answers = places.map((place) => answerTo(told?.topics, place))
-    places.forEach((place, at) => {
+    const response = await sendRequest(connection, OffsetFetchApi, byId ? FETCH.byId : FETCH.named, request)
+    const [fields] = response?.groups ?? []
+    if (fields?.errorCode !== ErrorCode.NONE) coordinator.invalidate()
+    const answers = partitions.map((topicPartition) => findPartitionResponse(fields?.topics, topicPartition))
+    partitions.forEach((topicPartition, at) => {
       const { errorCode, committedOffset: answer } = answers[at] ?? {}
       if (errorCode !== ErrorCode.NONE || answer === undefined) return
-      const operation = { kind: 'committed', ...place, group: GROUP, invokedUs, answer, final } as const
+      const operation = { kind: 'committed', ...topicPartition, group: GROUP, invokedUs, answer, final } as const
       topics.end(client, topics.begin(client, operation), errorCode)
     })
     return answers.every((answer) => answer?.errorCode === ErrorCode.NONE)

@@ -1,5 +1,5 @@
 import type { LedgerTransaction } from '@millrace/history-checker'
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import { FetchApi, type FetchResponse, ProduceApi } from '@millrace/protocol'
 import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
@@ -7,9 +7,14 @@ import { partitionToFetch, PLAIN_FETCH } from '../fetch-request.ts'
 import { ClientFetchSession, IDS_SINCE } from '../fetch-session.ts'
 import { readFetched } from '../fetched.ts'
 import { encodeValues } from '../produce-batch.ts'
-import { ask, sleep, TransactionalProducer, type TransactionalStyle } from '../transactions/transactional-producer.ts'
+import {
+  sendRequest,
+  sleep,
+  TransactionalProducer,
+  type TransactionalOptions,
+} from '../transactions/transactional-producer.ts'
 import { TransactionalRole } from '../transactions/transactional-role.ts'
-import { byTopic, placeOf, type RecurringTopics } from './recurring-topics.ts'
+import { byTopic, toPartitionRef, type RecurringTopics } from './recurring-topics.ts'
 import { VisitorOffsets } from './visitor-offsets.ts'
 
 const COMMIT_PERCENT = 80
@@ -25,20 +30,20 @@ type Answered = FetchResponse['responses'][number]['partitions'][number]
 export class Visitor extends TransactionalRole {
   private readonly topics: RecurringTopics
   private readonly offsets: VisitorOffsets
-  private readonly style: TransactionalStyle | null
+  private readonly options: TransactionalOptions | null
   private readonly producer: TransactionalProducer | null
   private readonly sessions = new Map<number, ClientFetchSession>()
   private readonly positions = new Map<PartitionView, number>()
   private count = 0
   private turn = 0
 
-  /** `style` is null in runs without transactions. */
-  constructor(client: SimClient, topics: RecurringTopics, style: TransactionalStyle | null) {
-    super(client, client.crowd.rates.visitMeanUs)
+  /** `options` is null in runs without transactions. */
+  constructor(client: SimClient, topics: RecurringTopics, options: TransactionalOptions | null) {
+    super(client, client.context.rates.visitMeanUs)
     this.topics = topics
     this.offsets = new VisitorOffsets(client, topics)
-    this.style = style
-    this.producer = style === null ? null : new TransactionalProducer(client, style)
+    this.options = options
+    this.producer = options === null ? null : new TransactionalProducer(client, options)
     client.view.wantIds()
   }
 
@@ -46,7 +51,7 @@ export class Visitor extends TransactionalRole {
     const { client, topics, producer, offsets } = this
     const { draw } = client
     const views = topics.viewsOf(client)
-    if (views.length === 0) return client.view.doubt()
+    if (views.length === 0) return client.view.invalidate()
     // When no topic is deleted any more, every partition has its turn soon.
     const isCalm = client.nowUs >= topics.calmFromUs
     const view = isCalm ? (views[this.turn++ % views.length] as PartitionView) : draw.pick(views)
@@ -64,18 +69,23 @@ export class Visitor extends TransactionalRole {
     const { client, topics } = this
     const { draw } = client
     const connection = client.connectionTo(view.leader)
-    if (connection === null) return client.view.doubt()
+    if (connection === null) return client.view.invalidate()
     const value = this.newValue()
     const byId = draw.chance(50)
-    const place = placeOf(view, byId)
-    const operation = topics.begin(client, { kind: 'send', ...place, values: [{ value, offset: -1 }], acks: -1 })
-    const style = { timestampMs: client.nowMs, codec: draw.pick(client.crowd.rates.codecs) }
-    const records = encodeValues([{ name: value, padding: 0 }], style)
-    const topicData = byTopic([place], ({ partition }) => ({ index: partition, records })).map(
+    const topicPartition = toPartitionRef(view, byId)
+    const operation = topics.begin(client, {
+      kind: 'send',
+      ...topicPartition,
+      values: [{ value, offset: -1 }],
+      acks: -1,
+    })
+    const options = { timestampMs: client.nowMs, codec: draw.pick(client.context.rates.codecs) }
+    const records = encodeValues([{ name: value, padding: 0 }], options)
+    const topicData = byTopic([topicPartition], ({ partition }) => ({ index: partition, records })).map(
       ({ partitions: partitionData, ...topic }) => ({ ...topic, partitionData }),
     )
     const request = { transactionalId: null, acks: -1, timeoutMs: 1_500, topicData }
-    const response = await ask(connection, ProduceApi, byId ? PRODUCE.byId : PRODUCE.named, request)
+    const response = await sendRequest(connection, ProduceApi, byId ? PRODUCE.byId : PRODUCE.named, request)
     topics.end(client, operation, response?.responses[0]?.partitionResponses[0]?.errorCode)
   }
 
@@ -83,17 +93,16 @@ export class Visitor extends TransactionalRole {
   private async read({ leader }: PartitionView): Promise<void> {
     const { client, topics } = this
     const connection = client.connectionTo(leader)
-    if (connection === null) return client.view.doubt()
-    let session = this.sessions.get(leader)
-    if (session === undefined) this.sessions.set(leader, (session = new ClientFetchSession()))
+    if (connection === null) return client.view.invalidate()
+    const session = getOrInsert(this.sessions, leader, () => new ClientFetchSession())
     const byId = client.draw.chance(80)
     const version = byId
       ? connection.version(FetchApi, IDS_SINCE, FetchApi.versions[1])
       : connection.version(FetchApi, FETCH_NAMED_SINCE)
     const views = topics.viewsOf(client).filter((one) => one.leader === leader)
-    const request = session.narrow(this.request(views), version)
-    const response = await ask(connection, FetchApi, [version, version], request)
-    if (session.answered(response) === 'none' || response === null) return client.view.doubt()
+    const request = session.buildRequest(this.request(views), version)
+    const response = await sendRequest(connection, FetchApi, [version, version], request)
+    if (session.handleResponse(response) === 'none' || response === null) return client.view.invalidate()
     for (const { topic, topicId, partitions } of response.responses)
       for (const answer of partitions) {
         const isSame = (one: PartitionView): boolean => (byId ? one.topicId === topicId : one.topic === topic)
@@ -102,7 +111,7 @@ export class Visitor extends TransactionalRole {
       }
   }
 
-  private request(views: readonly PartitionView[]): Parameters<ClientFetchSession['narrow']>[0] {
+  private request(views: readonly PartitionView[]): Parameters<ClientFetchSession['buildRequest']>[0] {
     const topics = byTopic(views, (view) => {
       const fetchOffset = this.positions.get(view) ?? 0
       return partitionToFetch({
@@ -119,12 +128,16 @@ export class Visitor extends TransactionalRole {
     const { client, topics, positions } = this
     if (errorCode !== ErrorCode.NONE) {
       if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) positions.delete(view)
-      return client.view.doubt()
+      return client.view.invalidate()
     }
     const { values, next } = readFetched(records, positions.get(view) ?? 0)
     positions.set(view, next)
     if (values.length === 0) return
-    topics.end(client, topics.begin(client, { kind: 'poll', ...placeOf(view, byId), values: [...values] }), errorCode)
+    topics.end(
+      client,
+      topics.begin(client, { kind: 'poll', ...toPartitionRef(view, byId), values: [...values] }),
+      errorCode,
+    )
   }
 
   /** Writes a value and commits an offset in one transaction. Those of two clients overlap, and commit offsets of the same partitions. */
@@ -133,9 +146,9 @@ export class Visitor extends TransactionalRole {
     const { coordinator } = offsets
     await producer.prepare()
     const value = this.newValue()
-    const place = placeOf(view, false)
-    const writes = [{ ...place, value, offset: -1 }]
-    const transactionalId = this.style?.transactionalId ?? ''
+    const topicPartition = toPartitionRef(view, false)
+    const writes = [{ ...topicPartition, value, offset: -1 }]
+    const transactionalId = this.options?.transactionalId ?? ''
     const transaction: LedgerTransaction = {
       transactionalId,
       name: value,
@@ -143,12 +156,18 @@ export class Visitor extends TransactionalRole {
       outcome: 'open',
       writes,
     }
-    const send = topics.begin(client, { kind: 'send', ...place, values: writes, transaction })
+    const send = topics.begin(client, { kind: 'send', ...topicPartition, values: writes, transaction })
     const isSent = await producer.send(view, writes)
     send.copies = producer.attempts
     topics.end(client, send, isSent ? ErrorCode.NONE : undefined)
     const from = topics.newOffset()
-    const commit = topics.begin(client, { kind: 'commit', ...place, group: coordinator.group, from, transaction })
+    const commit = topics.begin(client, {
+      kind: 'commit',
+      ...topicPartition,
+      group: coordinator.group,
+      from,
+      transaction,
+    })
     const committed = Array.from({ length: view.partition + 1 }, (_, at) => (at === view.partition ? from : -1))
     const isWhole = isSent && (await producer.commitOffsets(coordinator, view.topic, committed))
     commit.copies = producer.attempts

@@ -13,26 +13,26 @@ import {
 } from './ledger.ts'
 
 /** Longer than any run, so that a step is written exactly once, and only the restore can end an open transfer. */
-const PATIENCE_MS = 600_000
+const TIMEOUT_MS = 600_000
 const RETRY_MS = 300
 const KEYS = 4
 
-export interface ApplicationParts {
+export interface ApplicationDeps {
   readonly process: ClientProcess
   readonly ledger: Ledger
   readonly draw: Draw
-  readonly tell: (text: string) => void
+  readonly trace: (text: string) => void
 }
 
 /** The applications of a run with restores, in one process with the real client. */
 export class Applications {
-  private readonly parts: ApplicationParts
+  private readonly deps: ApplicationDeps
   private readonly client: Client
   private isWriting = true
 
-  constructor(parts: ApplicationParts) {
-    this.parts = parts
-    this.client = parts.process.client(TIMEOUTS)
+  constructor(deps: ApplicationDeps) {
+    this.deps = deps
+    this.client = deps.process.client(TIMEOUTS)
   }
 
   /** Resolves when the writers have stopped. The groups run until the process is killed. */
@@ -47,8 +47,8 @@ export class Applications {
   }
 
   private async writeSteps(): Promise<void> {
-    const { process, ledger, draw } = this.parts
-    const producer = this.client.producer({ requestTimeoutMs: 2_000, deliveryTimeoutMs: PATIENCE_MS })
+    const { process, ledger, draw } = this.deps
+    const producer = this.client.producer({ requestTimeoutMs: 2_000, deliveryTimeoutMs: TIMEOUT_MS })
     while (this.isWriting) {
       const topic = draw.pick(STEP_TOPICS)
       const value =
@@ -62,23 +62,23 @@ export class Applications {
   }
 
   private async writeTransfers(transactionalId: 'short' | 'long'): Promise<void> {
-    const { process, draw, tell } = this.parts
+    const { process, draw, trace } = this.deps
     const producer = this.client.producer({
       transactionalId,
-      transactionTimeoutMs: PATIENCE_MS,
+      transactionTimeoutMs: TIMEOUT_MS,
       requestTimeoutMs: 2_000,
     })
     for (let isSettled = false; this.isWriting || !isSettled;) {
       await process.sleep(draw.between(1, 400))
       isSettled = await this.transfer(producer, transactionalId === 'long' ? 1_000 : 10).then(
         () => true,
-        (error: unknown) => (tell(String(error)), false),
+        (error: unknown) => (trace(String(error)), false),
       )
     }
   }
 
   private async transfer(producer: Producer, maxPauseMs: number): Promise<void> {
-    const { process, ledger, draw } = this.parts
+    const { process, ledger, draw } = this.deps
     const transfer = ledger.beginTransfer(draw.between(2, 3))
     await producer.transaction(async (transaction) => {
       for (let left = transfer.records; left > 0; left--) {
@@ -94,10 +94,10 @@ export class Applications {
 
   private async supervise(application: (client: Client) => Promise<void>): Promise<never> {
     for (;;) {
-      const client = this.parts.process.client(TIMEOUTS)
-      await application(client).catch((error: unknown) => this.parts.tell(`restarts after ${String(error)}`))
+      const client = this.deps.process.client(TIMEOUTS)
+      await application(client).catch((error: unknown) => this.deps.trace(`restarts after ${String(error)}`))
       await client.close({ timeoutMs: 2_000 }).catch(() => undefined)
-      await this.parts.process.sleep(RETRY_MS)
+      await this.deps.process.sleep(RETRY_MS)
     }
   }
 }

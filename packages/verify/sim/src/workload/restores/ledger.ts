@@ -1,5 +1,5 @@
 // What the applications of a run with restores have written, and the invariants of a restored cluster.
-import { demand } from '../../invariants/demand.ts'
+import { assertInvariant } from '../../invariants/assert-invariant.ts'
 
 export const COMPACTED_STEPS = 'compacted-steps'
 /** One writer sends to these topics, one record after the other, so every consistent cut has a prefix of its steps. */
@@ -73,7 +73,7 @@ export class Ledger {
 
   /** Checks that the content is a consistent cut with at least `required`, and forgets what came after that cut. */
   rewindTo(content: Content, required: Acknowledged): void {
-    demand(
+    assertInvariant(
       content.steps >= required.steps,
       'restore-is-complete',
       () => `${required.steps} steps were acknowledged before the point, but it has ${content.steps}`,
@@ -87,7 +87,7 @@ export class Ledger {
     for (const transfer of this.transfers) {
       const { name, records, outcome } = transfer
       const found = content.rows.filter(({ value }) => value === name).length
-      demand(
+      assertInvariant(
         found === 0 ? !required.transfers.includes(transfer) : found === records && outcome !== 'aborted',
         'restored-transactions-are-whole',
         () => `${found} of the ${records} records of transaction ${name} are committed; its outcome was: ${outcome}`,
@@ -103,7 +103,7 @@ export class Ledger {
       return kept.map(({ offset, value }) => `${value?.trim()} at offset ${offset}`)
     }
     const invariant = topic === COMPACTED_STEPS ? 'restored-values-are-of-the-cut' : 'restore-is-one-cut'
-    demandEqual(view(rows), view(this.steps), invariant, `${topic}-${partition} after ${this.steps.length} steps`)
+    assertEqual(view(rows), view(this.steps), invariant, `${topic}-${partition} after ${this.steps.length} steps`)
   }
 }
 
@@ -112,21 +112,25 @@ function checkCopies({ rows, copierOffsets, workerOffsets }: Content, partition:
   const values = (topic: string): string[] => inPartition(rows, topic, partition).map(({ value }) => `${value?.trim()}`)
   const [input, handled] = [values('plain'), new Set(values('handled'))]
   const [copied = 0, finished = 0] = [copierOffsets[partition], workerOffsets[partition]]
-  demand(
+  assertInvariant(
     Math.max(copied, finished) <= input.length,
     invariant,
     () => `plain-${partition} ends at ${input.length}, but the groups are at ${copied} and ${finished}`,
   )
-  demandEqual(
+  assertEqual(
     values('copies'),
     input.slice(0, copied),
     invariant,
     `copies-${partition} with committed offset ${copied}`,
   )
   const skipped = input.slice(0, finished).find((value) => !handled.has(value))
-  demand(skipped === undefined, invariant, () => `the share group has finished ${skipped}, which has no output`)
+  assertInvariant(
+    skipped === undefined,
+    invariant,
+    () => `the share group has finished ${skipped}, which has no output`,
+  )
   const invented = [...handled].find((value) => !input.includes(value))
-  demand(invented === undefined, invariant, () => `the output ${invented} has no input`)
+  assertInvariant(invented === undefined, invariant, () => `the output ${invented} has no input`)
 }
 
 function latestValues(log: readonly Row[]): readonly Row[] {
@@ -137,9 +141,9 @@ function inPartition(rows: readonly Row[], topic: string, partition: number): re
   return rows.filter((row) => row.topic === topic && row.partition === partition)
 }
 
-function demandEqual(found: readonly string[], expected: readonly string[], invariant: string, what: string): void {
+function assertEqual(found: readonly string[], expected: readonly string[], invariant: string, what: string): void {
   for (let at = 0; at < Math.max(found.length, expected.length); at++)
-    demand(
+    assertInvariant(
       found[at] === expected[at],
       invariant,
       () => `${what} has ${found[at] ?? 'nothing'} instead of ${expected[at] ?? 'nothing'}`,

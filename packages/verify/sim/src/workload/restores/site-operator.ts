@@ -33,12 +33,12 @@ export class SiteOperator {
   failure = 'no call has failed'
   readonly process: ClientProcess
   private readonly client: Client
-  private readonly tell: (text: string) => void
+  private readonly trace: (text: string) => void
 
-  constructor(process: ClientProcess, tell: (text: string) => void) {
+  constructor(process: ClientProcess, trace: (text: string) => void) {
     this.process = process
     this.client = process.client(TIMEOUTS)
-    this.tell = tell
+    this.trace = trace
   }
 
   async createTopics(): Promise<void> {
@@ -119,7 +119,7 @@ export class SiteOperator {
       try {
         return await call()
       } catch (error) {
-        this.tell((this.failure = String(error)))
+        this.trace((this.failure = String(error)))
         await this.process.sleep(RETRY_MS)
       }
   }

@@ -4,24 +4,24 @@ import type { TierModel } from '../../invariants/tiers/tier-model.ts'
 import { TIMEOUTS } from '../consumers/member.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import { drawLocalRetention, drawRetention, type TieredStep, type TieredTopic } from './plan.ts'
-import type { TieredStage } from './stage.ts'
+import type { TieredContext } from './context.ts'
 
 const CALL = { timeoutMs: 3_000 }
-const AGAIN_MS = 200
+const RETRY_MS = 200
 const COPY_DISABLED = 'remote.log.copy.disable'
 
 /** Creates and changes the topics, with the real client. Its steps may overlap, and may fail. */
 export class TieredAdmin {
   readonly process: ClientProcess
-  private readonly stage: TieredStage
+  private readonly context: TieredContext
   private readonly admin: Client['admin']
   private readonly draw: Draw
 
-  constructor(stage: TieredStage) {
-    this.stage = stage
-    this.process = stage.machines.process('admin', 'admin')
+  constructor(context: TieredContext) {
+    this.context = context
+    this.process = context.machines.process('admin', 'admin')
     this.admin = this.process.client(TIMEOUTS).admin
-    this.draw = new Draw(stage.bench.random.fork('administration'))
+    this.draw = new Draw(context.env.random.fork('administration'))
   }
 
   /** Creates a topic whenever it is missing, and after the faults resumes its uploads. It never returns. */
@@ -34,15 +34,15 @@ export class TieredAdmin {
           `creates ${name}`,
           this.admin.createTopic({ name, partitions, replicationFactor: replicas, configs }, CALL),
         )
-      else if (this.stage.isCalm && model.settings.get(COPY_DISABLED) === 'true') await this.switchCopying(model)
-      await this.process.sleep(AGAIN_MS)
+      else if (this.context.isCalm && model.settings.get(COPY_DISABLED) === 'true') await this.switchCopying(model)
+      await this.process.sleep(RETRY_MS)
     }
   }
 
   async step(what: TieredStep['do']): Promise<void> {
-    const { draw, stage } = this
+    const { draw, context } = this
     const isDrastic = what === 'switch-tiering' || what === 'recreate-topic'
-    const topic = draw.pick(stage.plan.topics.filter(({ isVolatile }) => isVolatile || !isDrastic))
+    const topic = draw.pick(context.plan.topics.filter(({ isVolatile }) => isVolatile || !isDrastic))
     const models = this.partitionsOf(topic)
     if (models.length === 0) return
     const model = draw.pick(models)
@@ -55,8 +55,8 @@ export class TieredAdmin {
   }
 
   private async deleteRecords(model: TierModel): Promise<void> {
-    const { draw, stage } = this
-    const { requested } = stage.checks
+    const { draw, context } = this
+    const { requested } = context.checks
     const { name, state, end, uncleanEpoch } = model.log
     const before = draw.pick([
       end,
@@ -68,7 +68,7 @@ export class TieredAdmin {
     requested.set(name, Math.max(before, requested.get(name) ?? 0))
     const deletion = this.admin.deleteRecords(state.topic, state.partition, before, CALL)
     // A former leader may still serve a deleted topic of this name.
-    const isUnambiguous = !stage.checks.all.some(
+    const isUnambiguous = !context.checks.all.some(
       ({ log, isDeleted }) => isDeleted && log.name === name && log.watches.size > 0,
     )
     const isDone = await this.attempt(`deletes ${name} below ${before}`, deletion)
@@ -79,7 +79,7 @@ export class TieredAdmin {
   /** The number of replicas changes too, so that a cluster of three brokers gets new replicas. */
   private async reassign({ log }: TierModel, topic: TieredTopic): Promise<void> {
     const { draw, admin } = this
-    const free = [...this.stage.brokers]
+    const free = [...this.context.brokers]
     const length = draw.between(Math.min(2, topic.replicas), topic.replicas)
     const replicas = Array.from({ length }, () => free.splice(draw.between(0, free.length - 1), 1)).flat()
     const { partition } = log.state
@@ -116,11 +116,11 @@ export class TieredAdmin {
 
   private async attempt(what: string, call: Promise<unknown>): Promise<boolean> {
     const failure = await call.then(() => null, String)
-    this.stage.tell('admin', `${what}: ${failure ?? 'done'}`)
+    this.context.trace('admin', `${what}: ${failure ?? 'done'}`)
     return failure === null
   }
 
   private partitionsOf({ name }: TieredTopic): readonly TierModel[] {
-    return this.stage.checks.living.filter(({ log }) => log.state.topic === name)
+    return this.context.checks.living.filter(({ log }) => log.state.topic === name)
   }
 }

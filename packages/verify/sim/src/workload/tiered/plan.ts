@@ -1,6 +1,6 @@
 import type { Draw } from '@millrace/base'
 import type { BucketFault, BucketFaults } from '@millrace/sim-world'
-import type { TopicShape } from '../shape.ts'
+import type { TopicSpec } from '../shape.ts'
 
 const S = 1_000_000
 
@@ -23,7 +23,7 @@ export interface TieredStep {
   readonly atUs: number
 }
 
-export interface TieredTopic extends TopicShape {
+export interface TieredTopic extends TopicSpec {
   readonly isTransactional: boolean
   /** Whether the topic may be deleted, and its tiering switched off. */
   readonly isVolatile: boolean
@@ -38,7 +38,7 @@ export interface TieredPlan {
 }
 
 /** The steps happen in the last five sixths of `horizonUs`. */
-export function drawTiered(draw: Draw, shape: Omit<TopicShape, 'name' | 'partitions'>, horizonUs: number): TieredPlan {
+export function drawTiered(draw: Draw, shape: Omit<TopicSpec, 'name' | 'partitions'>, horizonUs: number): TieredPlan {
   const topics = [false, true].map((isVolatile) => ({
     ...shape,
     name: isVolatile ? 'volatile' : 'archive',

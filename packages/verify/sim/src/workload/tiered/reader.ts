@@ -6,8 +6,8 @@ import type { SimClient } from '../client.ts'
 import { partitionToFetch, PLAIN_FETCH } from '../fetch-request.ts'
 import { ClientFetchSession } from '../fetch-session.ts'
 import { committedBatches } from '../transactions/committed-reads.ts'
-import { ask, sleep } from '../transactions/transactional-producer.ts'
-import type { TieredStage } from './stage.ts'
+import { sendRequest, sleep } from '../transactions/transactional-producer.ts'
+import type { TieredContext } from './context.ts'
 
 const [, FETCH_VERSION] = FetchApi.versions
 const [, LIST_VERSION] = ListOffsetsApi.versions
@@ -17,7 +17,7 @@ const [, LIST_VERSION] = ListOffsetsApi.versions
  * stale leader can excuse a response.
  */
 export class TieredReader {
-  private readonly stage: TieredStage
+  private readonly context: TieredContext
   private readonly client: SimClient
   private readonly isolationLevel: 0 | 1
   private readonly positions = new Map<TierModel, number>()
@@ -25,12 +25,12 @@ export class TieredReader {
   private readonly sessions: ReadonlyMap<number, ClientFetchSession> | null
   private readonly partitionMaxBytes: number
 
-  constructor(stage: TieredStage, isolationLevel: 0 | 1) {
-    this.stage = stage
+  constructor(context: TieredContext, isolationLevel: 0 | 1) {
+    this.context = context
     this.isolationLevel = isolationLevel
-    this.client = stage.machines.wire('reader', `reader-${isolationLevel}`)
+    this.client = context.machines.wire('reader', `reader-${isolationLevel}`)
     const { draw } = this.client
-    this.sessions = draw.chance(50) ? new Map(stage.brokers.map((id) => [id, new ClientFetchSession()])) : null
+    this.sessions = draw.chance(50) ? new Map(context.brokers.map((id) => [id, new ClientFetchSession()])) : null
     this.partitionMaxBytes = draw.pick([300, 2_000, 1_000_000])
     this.client.begin({ wake: () => undefined })
   }
@@ -43,17 +43,17 @@ export class TieredReader {
   }
 
   private get unread(): readonly TierModel[] {
-    return this.stage.checks.living.filter((model) => (this.positions.get(model) ?? -1) < model.log.end)
+    return this.context.checks.living.filter((model) => (this.positions.get(model) ?? -1) < model.log.end)
   }
 
   /** Reads and jumps around until the faults end. */
   async roam(): Promise<void> {
-    const { stage, client, positions } = this
+    const { context, client, positions } = this
     const { draw } = client
-    while (!stage.isCalm) {
+    while (!context.isCalm) {
       await sleep(client, draw.around(120_000))
-      if (stage.checks.living.length === 0) continue
-      const model = draw.pick(stage.checks.living)
+      if (context.checks.living.length === 0) continue
+      const model = draw.pick(context.checks.living)
       const { state, end } = model.log
       if (draw.chance(this.unread.includes(model) ? 10 : 50)) positions.set(model, draw.between(0, end))
       if (!positions.has(model)) await this.lookUp(model, SPECIAL_TIMES.earliest)
@@ -65,7 +65,7 @@ export class TieredReader {
   /** Reads every partition from its log start to its end, after a search in each has succeeded. */
   async readAll(): Promise<void> {
     const { client, positions } = this
-    for (const model of this.stage.checks.living) {
+    for (const model of this.context.checks.living) {
       const time = this.drawTime(model)
       positions.clear()
       do await sleep(client, 20_000)
@@ -91,10 +91,10 @@ export class TieredReader {
     const { topic, partition, leader } = model.log.state
     const connection = this.client.connectionTo(leader)
     if (connection === null || model.leader === undefined) return false
-    const check = new ReadCheck(model, leader, this.stage.checks)
+    const check = new ReadCheck(model, leader, this.context.checks)
     const partitions = [{ partitionIndex: partition, currentLeaderEpoch: check.epoch, timestamp }]
     const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic, partitions }], timeoutMs: 2_000 }
-    const answer = (await ask(connection, ListOffsetsApi, [LIST_VERSION, LIST_VERSION], request))?.topics[0]
+    const answer = (await sendRequest(connection, ListOffsetsApi, [LIST_VERSION, LIST_VERSION], request))?.topics[0]
       ?.partitions[0]
     if (answer?.errorCode !== ErrorCode.NONE || !check.applies) return false
     check.listed(timestamp, answer)
@@ -104,22 +104,22 @@ export class TieredReader {
 
   /** Fetches the partitions that a broker leads, and during the faults sometimes those that it follows. */
   private async fetch(broker: number): Promise<void> {
-    const { stage, client, positions } = this
+    const { context, client, positions } = this
     const connection = client.connectionTo(broker)
-    if (connection === null) return client.view.doubt()
-    const mayFollow = !stage.isCalm && client.draw.chance(20)
-    const checks = stage.checks.living
+    if (connection === null) return client.view.invalidate()
+    const mayFollow = !context.isCalm && client.draw.chance(20)
+    const checks = context.checks.living
       .filter((model) => positions.has(model) && (mayFollow || model.log.state.leader === broker))
-      .map((model) => new ReadCheck(model, broker, stage.checks))
+      .map((model) => new ReadCheck(model, broker, context.checks))
     const session = this.sessions?.get(broker)
     const request = this.request(checks)
-    const response = await ask(
+    const response = await sendRequest(
       connection,
       FetchApi,
       [FETCH_VERSION, FETCH_VERSION],
-      session?.narrow(request, FETCH_VERSION) ?? request,
+      session?.buildRequest(request, FETCH_VERSION) ?? request,
     )
-    session?.answered(response)
+    session?.handleResponse(response)
     for (const { topicId, partitions } of response?.responses ?? [])
       for (const answer of partitions) {
         const check = checks.find(
@@ -149,15 +149,15 @@ export class TieredReader {
   }
 
   private take(check: ReadCheck, answer: FetchedPartition): void {
-    const { stage, positions, client } = this
+    const { context, positions, client } = this
     const { model } = check
     const from = positions.get(model) ?? 0
     check.fetched(answer, from, this.isolationLevel)
     const { next, records } = committedBatches(answer, from)
-    stage.counts.valuesRead += records
+    context.counts.valuesRead += records
     positions.set(model, next)
     if (answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) positions.delete(model)
-    else if (answer.errorCode !== ErrorCode.NONE && stage.isCalm)
-      stage.tell(client.name, `${errorName(answer.errorCode)} at ${from} of ${model.log.name}`)
+    else if (answer.errorCode !== ErrorCode.NONE && context.isCalm)
+      context.trace(client.name, `${errorName(answer.errorCode)} at ${from} of ${model.log.name}`)
   }
 }

@@ -1,32 +1,32 @@
 import { Draw } from '@millrace/base'
 import type { Producer, SentRecord } from '@millrace/client'
-import { demand } from '../../invariants/demand.ts'
+import { assertInvariant } from '../../invariants/assert-invariant.ts'
 import { TIMEOUTS } from '../consumers/member.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 import type { TieredTopic } from './plan.ts'
-import type { TieredStage } from './stage.ts'
+import type { TieredContext } from './context.ts'
 
 /** A producer of one topic, with the real client. Its timestamps are not in order. */
 export class TieredWriter {
   readonly process: ClientProcess
-  private readonly stage: TieredStage
+  private readonly context: TieredContext
   private readonly topic: TieredTopic
   private readonly kind: 'idempotent' | 'transactional'
   private readonly draw: Draw
   private readonly acked: (SentRecord & { readonly name: string })[] = []
   private sent = 0
 
-  constructor(stage: TieredStage, topic: TieredTopic, kind: TieredWriter['kind']) {
-    this.stage = stage
+  constructor(context: TieredContext, topic: TieredTopic, kind: TieredWriter['kind']) {
+    this.context = context
     this.topic = topic
     this.kind = kind
-    this.process = stage.machines.process('writer', `${kind}-${topic.name}`)
-    this.draw = new Draw(stage.bench.random.fork('writing'))
+    this.process = context.machines.process('writer', `${kind}-${topic.name}`)
+    this.draw = new Draw(context.env.random.fork('writing'))
   }
 
   /** Writes until a write has succeeded after the faults. */
   async run(): Promise<void> {
-    const { stage, process, draw, kind } = this
+    const { context, process, draw, kind } = this
     const producer = process.client(TIMEOUTS).producer({
       requestTimeoutMs: 2_000,
       deliveryTimeoutMs: 15_000,
@@ -35,12 +35,12 @@ export class TieredWriter {
     })
     for (let isDone = false; !isDone;) {
       await process.sleep(draw.between(20, 600))
-      const { isCalm } = stage
+      const { isCalm } = context
       try {
         await (kind === 'transactional' ? this.transact(producer) : this.send(producer))
         isDone = isCalm
       } catch (error) {
-        stage.tell(process.name, String(error))
+        context.trace(process.name, String(error))
       }
     }
     process.kill()
@@ -49,10 +49,10 @@ export class TieredWriter {
   /** Each acknowledged record must be at its offset in the committed log of a topic of this name. */
   checkAcknowledged(): void {
     for (const { topic, partition, offset, name } of this.acked) {
-      const lives = this.stage.checks.all.filter(({ log }) => log.name === `${topic}-${partition}`)
+      const incarnations = this.context.checks.all.filter(({ log }) => log.name === `${topic}-${partition}`)
       const end = offset < 0 ? Infinity : offset + 1
-      demand(
-        lives.some(
+      assertInvariant(
+        incarnations.some(
           ({ log, content }) =>
             log.uncleanEpoch >= 0 || [...content.records(offset, end)].some((one) => one.name === name),
         ),
@@ -85,7 +85,7 @@ export class TieredWriter {
         timestamp: process.wallMs() + draw.pick([0, 0, 0, draw.between(-2_000, 1_000)]),
       })
       this.acked.push({ ...sent, name })
-      this.stage.counts.acked++
+      this.context.counts.acked++
     }
     await Promise.all(Array.from({ length: draw.pick([1, 2, 5]) }, sendOne))
   }

@@ -16,7 +16,7 @@ import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 import { fetchFrom } from '../fetch-request.ts'
 import { readFetched } from '../fetched.ts'
-import { ask } from './transactional-producer.ts'
+import { sendRequest } from './transactional-producer.ts'
 
 /** The first version that returns the high watermark to every client and supports all codecs, and the last one with topic names. */
 const FETCH_VERSIONS = [10, 12] as const
@@ -38,10 +38,10 @@ export async function readCommitted(
 ): Promise<CommittedResponse | null> {
   const connection = client.connectionTo(view.leader)
   const request = fetchFrom(view, from, { isolationLevel: READ_COMMITTED })
-  const response = connection && (await ask(connection, FetchApi, FETCH_VERSIONS, request))
+  const response = connection && (await sendRequest(connection, FetchApi, FETCH_VERSIONS, request))
   const answer = response?.responses[0]?.partitions[0]
   if (answer?.errorCode !== ErrorCode.NONE) {
-    client.view.doubt()
+    client.view.invalidate()
     return null
   }
   const { lastStableOffset, highWatermark } = answer

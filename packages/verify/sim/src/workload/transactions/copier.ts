@@ -4,7 +4,7 @@ import { OffsetFetchApi } from '@millrace/protocol'
 import type { SimClient } from '../client.ts'
 import { Coordinator } from '../groups/coordinator.ts'
 import { readNextValues } from './committed-reads.ts'
-import { ask, TransactionalProducer, type TransactionalStyle } from './transactional-producer.ts'
+import { sendRequest, TransactionalProducer, type TransactionalOptions } from './transactional-producer.ts'
 import { TransactionalRole } from './transactional-role.ts'
 
 export const COPIER_GROUP = 'copiers'
@@ -17,31 +17,31 @@ const STABLE_VERSIONS = [7, 7] as const
 /** Copies committed transfers into another topic, and commits its offsets in the same transactions, so that the copy has each of them once. */
 export class Copier extends TransactionalRole {
   private readonly ledger: Ledger
-  private readonly style: TransactionalStyle
+  private readonly options: TransactionalOptions
   private readonly producer: TransactionalProducer
   private readonly group: Coordinator
   /** The next offset of each partition; null until the committed offsets are known. */
   private positions: readonly number[] | null = null
   private count = 0
 
-  constructor(client: SimClient, ledger: Ledger, style: TransactionalStyle) {
+  constructor(client: SimClient, ledger: Ledger, options: TransactionalOptions) {
     super(client, PAUSE_MEAN_US)
     this.ledger = ledger
-    this.style = style
-    this.producer = new TransactionalProducer(client, style)
+    this.options = options
+    this.producer = new TransactionalProducer(client, options)
     this.group = new Coordinator(client, COPIER_GROUP)
-    ledger.ids.add(style.transactionalId)
+    ledger.ids.add(options.transactionalId)
   }
 
   protected async step(): Promise<void> {
-    const { client, producer, ledger, style } = this
+    const { client, producer, ledger, options } = this
     const accounts = client.view.partitionsOf(TRANSFERS_TOPIC).length
-    if (accounts === 0 || client.view.partitionsOf(COPIES_TOPIC).length < accounts) return client.view.doubt()
+    if (accounts === 0 || client.view.partitionsOf(COPIES_TOPIC).length < accounts) return client.view.invalidate()
     // Only after this instance has fenced the one before it, no other offsets are committed.
     if (await producer.prepare()) this.positions = null
     this.positions ??= await stableOffsets(client, this.group, accounts)
     if (this.positions === null) return
-    const transaction = ledger.begin(style.transactionalId, `${client.name}:${this.count++}`, client.nowUs)
+    const transaction = ledger.begin(options.transactionalId, `${client.name}:${this.count++}`, client.nowUs)
     const next = await this.copy(transaction, this.positions)
     if (next === null && transaction.writes.length === 0) return
     const isSent = next !== null && (await producer.commitOffsets(this.group, TRANSFERS_TOPIC, next))
@@ -78,12 +78,12 @@ export async function stableOffsets(
   const partitionIndexes = Array.from({ length: partitions }, (_, at) => at)
   const topics = [{ name: TRANSFERS_TOPIC, topicId: ZERO_UUID, partitionIndexes }]
   const request = { groupId: COPIER_GROUP, topics, groups: [], requireStable: true }
-  const response = await ask(connection, OffsetFetchApi, STABLE_VERSIONS, request)
+  const response = await sendRequest(connection, OffsetFetchApi, STABLE_VERSIONS, request)
   const found = response?.topics[0]?.partitions ?? []
   const isKnown = response?.errorCode === ErrorCode.NONE && found.length === partitions
   if (isKnown && found.every(({ errorCode }) => errorCode === ErrorCode.NONE))
     return found.toSorted((a, b) => a.partitionIndex - b.partitionIndex).map(({ committedOffset }) => committedOffset)
-  if (!found.some(({ errorCode }) => errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT)) group.doubt()
+  if (!found.some(({ errorCode }) => errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT)) group.invalidate()
   client.view.refresh()
   return null
 }

@@ -14,7 +14,7 @@ import { sleep } from './transactional-producer.ts'
 import { TransactionalRole } from './transactional-role.ts'
 
 const PAUSE_MEAN_US = 300_000
-const AGAIN_US = 50_000
+const RETRY_US = 50_000
 
 /** Follows the transfers and their copies like a `read_committed` consumer. */
 export class LedgerReader extends TransactionalRole {
@@ -29,7 +29,7 @@ export class LedgerReader extends TransactionalRole {
   protected async step(): Promise<void> {
     const { client, positions, ledger } = this
     const views = partitionsOf(client)
-    if (views.length === 0) return client.view.doubt()
+    if (views.length === 0) return client.view.invalidate()
     const view = client.draw.pick(views)
     const from = positions.get(view) ?? 0
     const read = await readCommitted(client, view, from)
@@ -91,8 +91,8 @@ export class FinalLedgerReader implements Role {
   }
 
   private again(): Promise<void> {
-    this.client.view.doubt()
-    return sleep(this.client, AGAIN_US)
+    this.client.view.invalidate()
+    return sleep(this.client, RETRY_US)
   }
 }
 

@@ -35,7 +35,7 @@ export abstract class TransactionalRole implements Role {
     const { client } = this
     for (;;) {
       await sleep(client, client.draw.around(this.pauseMeanUs))
-      if (client.crowd.quiet) continue
+      if (client.context.quiet) continue
       this.isWorking = true
       await this.step()
       this.isWorking = false

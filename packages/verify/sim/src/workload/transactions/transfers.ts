@@ -2,7 +2,7 @@ import { COPIES_TOPIC, type Ledger, type LedgerTransaction, TRANSFERS_TOPIC } fr
 import { CreateTopicsApi } from '@millrace/protocol'
 import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
-import { ask, sleep, TransactionalProducer, type TransactionalStyle } from './transactional-producer.ts'
+import { sendRequest, sleep, TransactionalProducer, type TransactionalOptions } from './transactional-producer.ts'
 import { TransactionalRole } from './transactional-role.ts'
 
 const PAUSE_MEAN_US = 120_000
@@ -16,29 +16,29 @@ const ABANDONED_PERCENT = 2
 /** Writes transfers between accounts: the amounts of one transaction add up to 0. */
 export class Transfers extends TransactionalRole {
   private readonly ledger: Ledger
-  private readonly style: TransactionalStyle
+  private readonly options: TransactionalOptions
   private readonly producer: TransactionalProducer
   private count = 0
 
-  constructor(client: SimClient, ledger: Ledger, style: TransactionalStyle) {
+  constructor(client: SimClient, ledger: Ledger, options: TransactionalOptions) {
     super(client, PAUSE_MEAN_US)
     this.ledger = ledger
-    this.style = style
-    this.producer = new TransactionalProducer(client, style)
-    ledger.ids.add(style.transactionalId)
+    this.options = options
+    this.producer = new TransactionalProducer(client, options)
+    ledger.ids.add(options.transactionalId)
   }
 
   protected async step(): Promise<void> {
-    const { client, producer, style, ledger } = this
+    const { client, producer, options, ledger } = this
     const accounts = client.view.partitionsOf(TRANSFERS_TOPIC)
     if (accounts.length === 0 || client.view.partitionsOf(COPIES_TOPIC).length === 0) return createTopics(client)
-    const { draw, crowd } = client
+    const { draw, context } = client
     if (draw.chance(ABANDONED_PERCENT)) return this.abandon(accounts)
     await producer.prepare()
-    const transaction = ledger.begin(style.transactionalId, this.nextName(), client.nowUs)
+    const transaction = ledger.begin(options.transactionalId, this.nextName(), client.nowUs)
     const isSent = await this.transfer(producer, transaction, accounts)
-    const isForgotten = !crowd.quiet && draw.chance(FORGOTTEN_PERCENT)
-    if (isForgotten) await sleep(client, style.timeoutMs * 1_000 + draw.between(0, 2_000_000))
+    const isForgotten = !context.quiet && draw.chance(FORGOTTEN_PERCENT)
+    if (isForgotten) await sleep(client, options.timeoutMs * 1_000 + draw.between(0, 2_000_000))
     await producer.end(transaction, isSent && (isForgotten || draw.chance(COMMIT_PERCENT)))
   }
 
@@ -47,11 +47,11 @@ export class Transfers extends TransactionalRole {
   }
 
   private async abandon(accounts: readonly PartitionView[]): Promise<void> {
-    const { client, style, ledger } = this
+    const { client, options, ledger } = this
     const name = this.nextName()
-    const abandoned = new TransactionalProducer(client, { ...style, transactionalId: `abandoned-${name}` })
+    const abandoned = new TransactionalProducer(client, { ...options, transactionalId: `abandoned-${name}` })
     await abandoned.prepare()
-    await this.transfer(abandoned, ledger.begin(style.transactionalId, name, client.nowUs), accounts)
+    await this.transfer(abandoned, ledger.begin(options.transactionalId, name, client.nowUs), accounts)
   }
 
   /** Takes amounts from some accounts and gives them to another one. */
@@ -80,9 +80,9 @@ export class Transfers extends TransactionalRole {
 
 async function createTopics(client: SimClient): Promise<void> {
   const connection = client.connections.to(client.view.anyAddress())
-  client.view.doubt()
+  client.view.invalidate()
   if (connection === null) return
-  const { replicas = 1, minInSync = 1 } = client.crowd.topics[0] ?? {}
+  const { replicas = 1, minInSync = 1 } = client.context.topics[0] ?? {}
   const configs = [{ name: 'min.insync.replicas', value: String(minInSync) }]
   const topics = [TRANSFERS_TOPIC, COPIES_TOPIC].map((name) => ({
     name,
@@ -91,5 +91,9 @@ async function createTopics(client: SimClient): Promise<void> {
     assignments: [],
     configs,
   }))
-  await ask(connection, CreateTopicsApi, CreateTopicsApi.versions, { topics, timeoutMs: 5_000, validateOnly: false })
+  await sendRequest(connection, CreateTopicsApi, CreateTopicsApi.versions, {
+    topics,
+    timeoutMs: 5_000,
+    validateOnly: false,
+  })
 }

@@ -1,5 +1,5 @@
 import { Draw, ErrorCode } from '@millrace/base'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
 import type { Api } from '@millrace/protocol'
 import { expect, it } from 'vitest'
@@ -11,7 +11,7 @@ const STEP_US = 100_000
 
 /** A member of a group with another leader, which assigns it partitions 0 and 1 of a topic. */
 class Follower {
-  readonly known: Place[] = [{ topic: 'topic', partition: 0 }]
+  readonly known: TopicPartition[] = [{ topic: 'topic', partition: 0 }]
   readonly requests: string[] = []
   private readonly later: { readonly atUs: number; readonly run: () => void }[] = []
   private nowUs = 0
@@ -29,7 +29,7 @@ class Follower {
     }
     const connection = {
       version: () => 5,
-      ask: ({ name }: Api, _version: number, _request: unknown, answer: (told: unknown) => void) => {
+      request: ({ name }: Api, _version: number, _request: unknown, answer: (fields: unknown) => void) => {
         this.requests.push(name)
         if (answers[name] !== undefined) answer(answers[name])
       },
@@ -42,10 +42,10 @@ class Follower {
       partitionsOf: () => known,
       find: (_topic: string, partition: number) => known[partition] ?? null,
       anyAddress: () => null,
-      doubt: () => this.requests.push('Metadata'),
+      invalidate: () => this.requests.push('Metadata'),
       wantEpochs: () => undefined,
     }
-    const crowd = {
+    const context = {
       quiet: false,
       bootstrap: ['node1'],
       topics: [{ name: 'topic' }],
@@ -56,7 +56,7 @@ class Follower {
       name: 'client',
       draw: new Draw(new SeededRandom('member')),
       view,
-      crowd,
+      context,
       connections,
       newConnections: () => connections,
       after: (us: number, run: () => void) => this.later.push({ atUs: this.nowUs + us, run }),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Place } from '@millrace/history-checker'
+import type { TopicPartition } from '@millrace/history-checker'
 import {
   assign,
   decodeAssignment,
@@ -8,7 +8,7 @@ import {
   encodeSubscription,
 } from '../../../src/workload/groups/subscription.ts'
 
-const PLACES: readonly Place[] = [0, 1, 2].flatMap((partition) => [
+const PARTITIONS: readonly TopicPartition[] = [0, 1, 2].flatMap((partition) => [
   { topic: 'a', partition },
   { topic: 'b', partition },
 ])
@@ -16,9 +16,9 @@ const PLACES: readonly Place[] = [0, 1, 2].flatMap((partition) => [
 describe('subscriptions and assignments', () => {
   it('are the same after encoding and decoding', () => {
     expect(decodeSubscription(encodeSubscription(['a', 'b']))).toEqual(['a', 'b'])
-    const places = decodeAssignment(encodeAssignment(PLACES))
-    expect(places).toHaveLength(PLACES.length)
-    expect(places).toEqual(expect.arrayContaining([...PLACES]))
+    const partitions = decodeAssignment(encodeAssignment(PARTITIONS))
+    expect(partitions).toHaveLength(PARTITIONS.length)
+    expect(partitions).toEqual(expect.arrayContaining([...PARTITIONS]))
     expect(decodeAssignment(new Uint8Array(0))).toEqual([])
   })
 })
@@ -29,13 +29,13 @@ describe('an assignment', () => {
       { memberId: 'x', topics: ['a', 'b'] },
       { memberId: 'y', topics: ['a'] },
     ]
-    const assigned = assign(how, members, PLACES)
-    expect([...assigned.values()].flat()).toHaveLength(PLACES.length)
+    const assigned = assign(how, members, PARTITIONS)
+    expect([...assigned.values()].flat()).toHaveLength(PARTITIONS.length)
     expect(assigned.get('y')?.every(({ topic }) => topic === 'a')).toBe(true)
     expect(assigned.get('y')?.length).toBeGreaterThan(0)
   })
 
   it('does not contain topics without subscribers', () => {
-    expect(assign('range', [{ memberId: 'x', topics: [] }], PLACES)).toEqual(new Map([['x', []]]))
+    expect(assign('range', [{ memberId: 'x', topics: [] }], PARTITIONS)).toEqual(new Map([['x', []]]))
   })
 })

@@ -4,14 +4,14 @@ import { encodeBatch, encodeMarker } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import type { SimClient } from '../../../src/workload/client.ts'
 import type { PartitionView } from '../../../src/workload/cluster-view.ts'
-import { recordsOf } from '../../../src/workload/produce-batch.ts'
+import { toRecords } from '../../../src/workload/produce-batch.ts'
 import { readNextValues } from '../../../src/workload/transactions/committed-reads.ts'
 
 const VIEW = { topic: 'topic', partition: 0, leader: 1 } as PartitionView
 const PRODUCER = { producerId: 7, producerEpoch: 0 }
 
 const batch = (baseOffset: number, name: string): Uint8Array =>
-  encodeBatch(recordsOf([{ name, padding: 0 }], 0), { ...PRODUCER, baseOffset, transactional: true })
+  encodeBatch(toRecords([{ name, padding: 0 }], 0), { ...PRODUCER, baseOffset, transactional: true })
 const marker = (offset: number, type: 'abort' | 'commit'): Uint8Array =>
   encodeMarker({ ...PRODUCER, offset, type, timestamp: 0, leaderEpoch: 0, coordinatorEpoch: 0 })
 
@@ -22,7 +22,7 @@ function clientOf(log: readonly Uint8Array[], lastStableOffset: number): { clien
   const fetched: number[] = []
   const connection = {
     version: () => 12,
-    ask(_api: unknown, _version: number, request: FetchRequest, answer: (response: unknown) => void): void {
+    request(_api: unknown, _version: number, request: FetchRequest, answer: (response: unknown) => void): void {
       const from = request.topics[0]?.partitions[0]?.fetchOffset ?? -1
       fetched.push(from)
       const abortedTransactions = from <= 1 ? [{ producerId: PRODUCER.producerId, firstOffset: 0 }] : []

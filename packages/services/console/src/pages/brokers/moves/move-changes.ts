@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { countOf } from '@millrace/base'
+import { pluralize } from '@millrace/base'
 import { cancelMoves, checkUncordoned, uncordon } from '@millrace/operations'
 import type { ConsoleCluster } from '../../../cluster.ts'
 import type { Visitor } from '../../../visitors/visitor.ts'
-import { addressOf, type Change, type ChangeRequest, type Changed, Refusal } from '../../page.ts'
+import { buildUrl, type Change, type ChangeRequest, type ChangeResult, PageError } from '../../page.ts'
 import { MoveJob } from './move-job.ts'
-import { limitIn } from './plan-pane.ts'
+import { parseThrottle } from './plan-pane.ts'
 import { forgetPlans, type Purpose, takePlan, tooOld } from './plans.ts'
 
 /** If the cluster rejects a reassignment, it does so within this time. */
@@ -27,20 +27,20 @@ const balance: Change = {
 /** Moves everything off a broker. */
 const drain: Change = {
   path: '/brokers/:broker/drain',
-  make: (request) => begin(request, { kind: 'drain', broker: brokerIn(request) }),
+  make: (request) => begin(request, { kind: 'drain', broker: parseBrokerId(request) }),
 }
 
 /** Uncordons a drained broker. */
 const open: Change = {
   path: '/brokers/:broker/open',
   make: async (request) => {
-    const broker = brokerIn(request)
+    const broker = parseBrokerId(request)
     if (!(await uncordon(request.visitor.client, broker)))
-      throw new Refusal(409, `Broker ${broker} could not be uncordoned.`, 'Try again when it is running.')
+      throw new PageError(409, `Broker ${broker} could not be uncordoned.`, 'Try again when it is running.')
     await checkUncordoned(request.visitor.client, broker)
     forgetPlans(request.visitor)
     const message = `Broker ${broker} is uncordoned. To move existing partitions to it, balance the cluster.`
-    return { message, to: addressOf(['brokers', String(broker)]) }
+    return { message, to: buildUrl(['brokers', String(broker)]) }
   },
 }
 
@@ -49,7 +49,7 @@ const stopMoves: Change = {
   path: '/brokers/moves/stop',
   make: async ({ cluster, visitor }) => {
     const job = jobOf(cluster)
-    if (job === null || job.endedMs !== null) throw new Refusal(409, 'No reassignment is in progress.')
+    if (job === null || job.endedMs !== null) throw new PageError(409, 'No reassignment is in progress.')
     if (job.by !== visitor.name) await refuseOthers(visitor)
     job.stop()
     return { message: 'Stopping after the reassignments in progress.', to: '/brokers' }
@@ -62,10 +62,10 @@ const cancelOthers: Change = {
   make: async ({ visitor, cluster, form }) => {
     const job = jobOf(cluster)
     if (job !== null && job.endedMs === null)
-      throw new Refusal(409, 'This console runs the reassignment.', 'Use Stop instead.')
+      throw new PageError(409, 'This console runs the reassignment.', 'Use Stop instead.')
     const moving = await visitor.client.admin.reassignments()
     if (moving.length > Number(form['moves']))
-      throw new Refusal(
+      throw new PageError(
         409,
         'More partitions are being reassigned than the page showed.',
         'Nothing was cancelled. Reload the page.',
@@ -75,7 +75,7 @@ const cancelOthers: Change = {
     const message =
       count === 0
         ? 'All reassignments had already completed.'
-        : `${countOf(count, 'partition')} ${count === 1 ? 'stays' : 'stay'} on the old brokers.`
+        : `${pluralize(count, 'partition')} ${count === 1 ? 'stays' : 'stay'} on the old brokers.`
     return { message, to: '/brokers' }
   },
 }
@@ -83,7 +83,7 @@ const cancelOthers: Change = {
 /** What users can change about brokers. */
 export const BROKER_CHANGES: readonly Change[] = [balance, drain, open, stopMoves, cancelOthers]
 
-async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed> {
+async function begin(request: ChangeRequest, purpose: Purpose): Promise<ChangeResult> {
   const { cluster, visitor, form } = request
   refuseSecond(cluster)
   const made = takePlan(visitor, purpose, form['plan'])
@@ -92,15 +92,15 @@ async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed>
   refuseSecond(cluster)
   if ((jobOf(cluster)?.endedMs ?? 0) >= made.madeMs) throw tooOld()
   if (moving.length > 0)
-    throw new Refusal(409, 'Another reassignment is in progress.', 'Wait until it completes, or cancel it.')
-  const job = new MoveJob(visitor.client, { made, bytesPerSecond: limitIn(form), by: visitor.name })
+    throw new PageError(409, 'Another reassignment is in progress.', 'Wait until it completes, or cancel it.')
+  const job = new MoveJob(visitor.client, { made, bytesPerSecond: parseThrottle(form), by: visitor.name })
   jobs.set(cluster, job)
-  const release = visitor.keep()
+  const release = visitor.retain()
   void job.ended.then(release).then(() => forgetPlans(visitor))
   await Promise.race([job.ended, sleep(REFUSAL_MS)])
   if (job.problem !== null && job.partitions === 0) {
     if (jobOf(cluster) === job) jobs.delete(cluster)
-    throw new Refusal(409, job.problem)
+    throw new PageError(409, job.problem)
   }
   const what = purpose.kind === 'balance' ? 'balance the cluster' : `drain broker ${purpose.broker}`
   return { message: `Started to ${what}.`, to: '/brokers' }
@@ -109,7 +109,7 @@ async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed>
 function refuseSecond(cluster: ConsoleCluster): void {
   const running = jobOf(cluster)
   if (running !== null && running.endedMs === null)
-    throw new Refusal(409, 'A reassignment is already in progress.', 'Wait until it completes, or stop it.')
+    throw new PageError(409, 'A reassignment is already in progress.', 'Wait until it completes, or stop it.')
 }
 
 /** Stopping another user's job requires permission to set the replication throttle. The cluster only validates this change. */
@@ -119,8 +119,8 @@ async function refuseOthers({ client: { admin } }: Visitor): Promise<void> {
   await admin.configs.alter([{ type: 'broker', name: String(broker?.id), changes }], { validateOnly: true })
 }
 
-function brokerIn({ params, snapshot }: ChangeRequest): number {
+function parseBrokerId({ params, snapshot }: ChangeRequest): number {
   const broker = snapshot.brokers.find(({ id }) => String(id) === params['broker'])
-  if (broker === undefined) throw new Refusal(404, `There is no broker ${params['broker']}.`)
+  if (broker === undefined) throw new PageError(404, `There is no broker ${params['broker']}.`)
   return broker.id
 }

@@ -1,11 +1,11 @@
 import { emptyBroker, MoveProgress, withMover } from '@millrace/operations'
 import type { Client } from '@millrace/client'
-import { afterwardsText, type MadePlan, type Purpose } from './plans.ts'
+import { afterwardsText, type ProposedPlan, type Purpose } from './plans.ts'
 
-const LOOK_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 export interface JobOptions {
-  readonly made: MadePlan
+  readonly made: ProposedPlan
   /** The throttle, in bytes per second per broker; null if unlimited. */
   readonly bytesPerSecond: number | null
   /** Who has started it; null if users do not log in. */
@@ -29,7 +29,7 @@ export class MoveJob extends MoveProgress {
   private readonly stopping = new AbortController()
 
   constructor(client: Client, options: JobOptions) {
-    super(LOOK_MS)
+    super(POLL_INTERVAL_MS)
     this.purpose = options.made.purpose
     this.by = options.by
     this.afterwards = options.made.afterwards

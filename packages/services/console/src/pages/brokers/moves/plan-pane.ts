@@ -1,7 +1,7 @@
-import { countOf, countText, durationText, html, type Markup, sizeText, timeText } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup, sizeText, timeText } from '@millrace/base'
 import { type BrokerLoad, drainWarnings, type PlannedMove } from '@millrace/operations'
-import { addressOf, type PageRequest } from '../../page.ts'
-import type { MadePlan, Planning, Purpose } from './plans.ts'
+import { buildUrl, type PageRequest } from '../../page.ts'
+import type { ProposedPlan, Planning, Purpose } from './plans.ts'
 
 const MB = 1e6
 const LIMITS = [10, 50, 100, 200, 500]
@@ -9,7 +9,7 @@ const DEFAULT_LIMIT = 50
 const MAX_ROWS = 20
 
 /** The throttle selected in the URL, in bytes per second per broker. */
-export function limitIn({ limit }: PageRequest['query']): number {
+export function parseThrottle({ limit }: PageRequest['query']): number {
   return (LIMITS.find((one) => String(one) === limit) ?? DEFAULT_LIMIT) * MB
 }
 
@@ -18,12 +18,12 @@ export function planPane(purpose: Purpose, planning: Planning, request: PageRequ
   const title = purpose.kind === 'balance' ? 'Balance the cluster' : `Drain broker ${purpose.broker}`
   return html`<section class="gap" aria-labelledby="plan-title" id="plan">
     <h2 id="plan-title">${title}</h2>
-    ${bodyOf(purpose, planning, request)}
+    ${renderBody(purpose, planning, request)}
   </section>`
 }
 
-function bodyOf(purpose: Purpose, planning: Planning, request: PageRequest): Markup {
-  const close = html`<a class="b" href="${placeOf(purpose)}" data-close>Close</a>`
+function renderBody(purpose: Purpose, planning: Planning, request: PageRequest): Markup {
+  const close = html`<a class="b" href="${planUrl(purpose)}" data-close>Close</a>`
   if (planning.state === 'working')
     return html`<p role="status">Computing the plan. This page updates automatically.</p>
       <p class="bar foot">${close}</p>`
@@ -35,14 +35,14 @@ function bodyOf(purpose: Purpose, planning: Planning, request: PageRequest): Mar
     return html`<p>Nothing to reassign: replicas, leaders and data are balanced.</p>
       <p class="bar foot">${close}</p>`
   const warnings = purpose.kind === 'drain' ? drainWarnings(made.view, made.plan) : []
-  return html`<p>${effectOf(made, limitIn(request.query))}</p>
+  return html`<p>${describeEffect(made, parseThrottle(request.query))}</p>
     ${warnings.map((text) => html`<p class="note">${text}</p>`)} ${loadTable(made)} ${movesTable(made.plan.moves)}
-    ${formOf(made, request)}`
+    ${renderForm(made, request)}`
 }
 
 /** The summary: how many partitions and bytes are copied, and how long that takes. */
-export function effectOf(
-  { plan: { moves, copiedBytes }, purpose, afterwards }: MadePlan,
+export function describeEffect(
+  { plan: { moves, copiedBytes }, purpose, afterwards }: ProposedPlan,
   bytesPerSecond: number,
 ): string {
   const copied = moves.filter(isCopied)
@@ -50,9 +50,9 @@ export function effectOf(
   const unknown = copied.filter(({ bytes }) => bytes === null).length
   const parts = [
     copied.length > 0 &&
-      `${countOf(copied.length, 'partition')} ${copied.length === 1 ? 'moves' : 'move'}, ${sizeText(copiedBytes)} to copy. At ${bytesPerSecond / MB} MB/s per broker, that takes at least ${durationText(1_000 * Math.max(1, busiestBytes(moves) / bytesPerSecond))}.`,
-    unknown > 0 && `The size of ${countOf(unknown, 'partition')} is unknown and not counted.`,
-    led > 0 && `${countOf(led, 'partition')} only ${led === 1 ? 'gets' : 'get'} another preferred leader.`,
+      `${pluralize(copied.length, 'partition')} ${copied.length === 1 ? 'moves' : 'move'}, ${sizeText(copiedBytes)} to copy. At ${bytesPerSecond / MB} MB/s per broker, that takes at least ${durationText(1_000 * Math.max(1, busiestBytes(moves) / bytesPerSecond))}.`,
+    unknown > 0 && `The size of ${pluralize(unknown, 'partition')} is unknown and not counted.`,
+    led > 0 && `${pluralize(led, 'partition')} only ${led === 1 ? 'gets' : 'get'} another preferred leader.`,
     purpose.kind === 'drain' && `Broker ${purpose.broker} will be cordoned. ${afterwards}`,
   ]
   return parts.filter((part) => part !== false).join(' ')
@@ -76,7 +76,7 @@ function busiestBytes(moves: readonly PlannedMove[]): number {
   return [...sent.values(), ...received.values()].reduce((max, bytes) => Math.max(max, bytes), 0)
 }
 
-function loadTable({ plan: { before, after } }: MadePlan): Markup {
+function loadTable({ plan: { before, after } }: ProposedPlan): Markup {
   const change = (now: number, then: number, text: (value: number) => string): Markup | string =>
     text(now) === text(then) ? text(now) : html`${text(now)} → <b>${text(then)}</b>`
   return html`<table class="gap">
@@ -122,7 +122,7 @@ function movesTable(moves: readonly PlannedMove[]): Markup {
       ${copied.slice(0, MAX_ROWS).map(
         ({ topic, partition, replicas, to, bytes, copiedBytes }) =>
           html`<tr>
-            <th scope="row"><a href="${addressOf(['topics', topic])}">${topic}</a> ${partition}</th>
+            <th scope="row"><a href="${buildUrl(['topics', topic])}">${topic}</a> ${partition}</th>
             <td>${replicas.filter((id) => !to.includes(id)).join(', ')}</td>
             <td>${to.filter((id) => !replicas.includes(id)).join(', ')}</td>
             <td class="r">${bytes === null ? 'unknown' : sizeText(copiedBytes)}</td>
@@ -132,16 +132,16 @@ function movesTable(moves: readonly PlannedMove[]): Markup {
   </table>`
 }
 
-function formOf(made: MadePlan, { query, visitor }: PageRequest): Markup {
+function renderForm(made: ProposedPlan, { query, visitor }: PageRequest): Markup {
   const { purpose, id, madeMs, view } = made
-  const limit = limitIn(query) / MB
+  const limit = parseThrottle(query) / MB
   const command = `millrace cluster ${purpose.kind === 'balance' ? 'balance' : `drain ${purpose.broker}`} --throttle ${limit}MB`
-  const obstacle = !visitor.mayChange
+  const blocker = !visitor.mayChange
     ? 'This console is read-only. Use the command.'
     : view.moving.length > 0
-      ? `${countOf(view.moving.length, 'partition')} ${view.moving.length === 1 ? 'is' : 'are'} already being reassigned. Wait until that completes, or cancel it.`
+      ? `${pluralize(view.moving.length, 'partition')} ${view.moving.length === 1 ? 'is' : 'are'} already being reassigned. Wait until that completes, or cancel it.`
       : null
-  return html`<form action="${placeOf(purpose)}" data-live-form class="bar gap">
+  return html`<form action="${planUrl(purpose)}" data-live-form class="bar gap">
       <input type="hidden" name="change" value="${purpose.kind}" />
       <label for="limit">Throttle per broker</label>
       <select id="limit" name="limit">
@@ -150,20 +150,20 @@ function formOf(made: MadePlan, { query, visitor }: PageRequest): Markup {
       <noscript><button>Show</button></noscript>
     </form>
     <pre class="box gap">${command}</pre>
-    ${obstacle !== null && html`<p class="note gap" id="why">${obstacle}</p>`}
-    <form method="post" action="${placeOf(purpose)}/${purpose.kind}" class="bar gap">
+    ${blocker !== null && html`<p class="note gap" id="why">${blocker}</p>`}
+    <form method="post" action="${planUrl(purpose)}/${purpose.kind}" class="bar gap">
       <input type="hidden" name="plan" value="${id}" />
       <input type="hidden" name="limit" value="${limit}" />
-      <button class="go" ${obstacle !== null && html`disabled aria-describedby="why"`}>
+      <button class="go" ${blocker !== null && html`disabled aria-describedby="why"`}>
         ${purpose.kind === 'balance' ? 'Start balancing' : `Drain broker ${purpose.broker}`}
       </button>
       <button type="button" data-copy="${command}">Copy as command</button>
-      <a class="b" href="${placeOf(purpose)}" data-close>Close</a>
+      <a class="b" href="${planUrl(purpose)}" data-close>Close</a>
       <span class="soft">Planned at ${timeText(madeMs)} UTC</span>
     </form>`
 }
 
 /** The page on which a plan is shown. */
-function placeOf(purpose: Purpose): string {
-  return purpose.kind === 'balance' ? '/brokers' : addressOf(['brokers', String(purpose.broker)])
+function planUrl(purpose: Purpose): string {
+  return purpose.kind === 'balance' ? '/brokers' : buildUrl(['brokers', String(purpose.broker)])
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { runStepsAsync, type Steps, TimeSlicer } from '@millrace/base'
 import {
   balanceSteps,
   type ClusterView,
@@ -7,20 +8,19 @@ import {
   type Plan,
   rejectHidden,
   rejectStuck,
-  type Steps,
   stopAdvice,
   viewCluster,
-  votesOf,
+  readQuorumStatus,
 } from '@millrace/operations'
 import type { Client } from '@millrace/client'
 import type { Visitor } from '../../../visitors/visitor.ts'
-import { Refusal } from '../../page.ts'
+import { PageError } from '../../page.ts'
 
 /** What the moves are for. */
 export type Purpose = { readonly kind: 'balance' } | { readonly kind: 'drain'; readonly broker: number }
 
 /** A plan as a user sees it. Exactly this one is carried out. */
-export interface MadePlan {
+export interface ProposedPlan {
   readonly id: string
   readonly purpose: Purpose
   readonly madeMs: number
@@ -32,7 +32,7 @@ export interface MadePlan {
 
 export type Planning =
   | { readonly state: 'working' }
-  | { readonly state: 'made'; readonly made: MadePlan }
+  | { readonly state: 'made'; readonly made: ProposedPlan }
   /** Why there is no plan. */
   | { readonly state: 'refused'; readonly message: string; readonly fix: string | null }
 
@@ -50,7 +50,7 @@ const VALID_MS = 600_000
 const ANSWER_MS = 5_000
 const REST = 10
 /** A plan of a small cluster is ready with the page. */
-const PATIENCE_MS = 500
+const MAX_WAIT_MS = 500
 
 /** Keyed by user and purpose, because a plan contains what its user may see. */
 const plans = new WeakMap<Visitor, Map<string, Entry>>()
@@ -59,25 +59,25 @@ const plans = new WeakMap<Visitor, Map<string, Entry>>()
 export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Planning> {
   const own = plans.get(visitor) ?? new Map<string, Entry>()
   plans.set(visitor, own)
-  const key = keyOf(purpose)
+  const key = cacheKey(purpose)
   const known = own.get(key)
   const entry = known !== undefined && Date.now() < known.untilMs ? known : begin(visitor.client, purpose)
   own.set(key, entry)
-  await Promise.race([entry.ended, sleep(PATIENCE_MS)])
+  await Promise.race([entry.ended, sleep(MAX_WAIT_MS)])
   return entry.planning
 }
 
 /** The plan that a form names. The next page view computes a new one. */
-export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefined): MadePlan {
+export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefined): ProposedPlan {
   const own = plans.get(visitor)
-  const planning = own?.get(keyOf(purpose))?.planning
-  own?.delete(keyOf(purpose))
+  const planning = own?.get(cacheKey(purpose))?.planning
+  own?.delete(cacheKey(purpose))
   if (planning?.state === 'made' && planning.made.id === id) return planning.made
   throw tooOld()
 }
 
-export function tooOld(): Refusal {
-  return new Refusal(409, 'This plan has expired.', 'Nothing was moved. Go back: the page shows a new plan.')
+export function tooOld(): PageError {
+  return new PageError(409, 'This plan has expired.', 'Nothing was moved. Go back: the page shows a new plan.')
 }
 
 /** After moves all plans are out of date. */
@@ -114,7 +114,7 @@ const TOO_LARGE: Planning = {
   fix: 'Use the command, which has no such limit.',
 }
 
-async function make(client: Client, purpose: Purpose, signal: AbortSignal): Promise<MadePlan> {
+async function make(client: Client, purpose: Purpose, signal: AbortSignal): Promise<ProposedPlan> {
   const { admin } = client
   const view = await viewCluster(admin)
   const { brokers, partitions } = view
@@ -129,20 +129,15 @@ async function make(client: Client, purpose: Purpose, signal: AbortSignal): Prom
 
 /** Whether the quorum allows stopping a drained broker now. */
 export async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
-  const { mayStop, warning } = stopAdvice(await votesOf(admin), id)
+  const { mayStop, warning } = stopAdvice(await readQuorumStatus(admin), id)
   return [mayStop && `Then broker ${id} can be stopped.`, warning].filter(Boolean).join(' ')
 }
 
-async function inSlices<T>(steps: Steps<T>, signal: AbortSignal): Promise<T> {
-  for (let endMs = performance.now() + SLICE_MS; ;) {
-    const { done, value } = steps.next()
-    if (done === true) return value
-    if (performance.now() < endMs) continue
-    await sleep(SLICE_MS, undefined, { signal })
-    endMs = performance.now() + SLICE_MS
-  }
+function inSlices<T>(steps: Steps<T>, signal: AbortSignal): Promise<T> {
+  const slicer = new TimeSlicer(performance, SLICE_MS, () => sleep(SLICE_MS, undefined, { signal }))
+  return runStepsAsync(steps, () => slicer.maybeYield())
 }
 
-function keyOf(purpose: Purpose): string {
+function cacheKey(purpose: Purpose): string {
   return purpose.kind === 'balance' ? 'balance' : `drain ${purpose.broker}`
 }

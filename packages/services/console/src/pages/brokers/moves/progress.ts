@@ -1,4 +1,4 @@
-import { countOf, countText, durationText, html, type Markup, momentText, sizeText } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup, momentText, sizeText } from '@millrace/base'
 import type { Reassignment } from '@millrace/client'
 import type { PageRequest } from '../../page.ts'
 import type { MoveJob } from './move-job.ts'
@@ -25,7 +25,7 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
   const { purpose, by, startedMs, endedMs, partitions, totalPartitions, bytes, totalBytes, problem, warnings } = job
   const what = purpose.kind === 'balance' ? 'The cluster' : `Broker ${purpose.broker}`
   const since = `since ${momentText(startedMs, nowMs)}${by === null ? '' : `, by ${by}`}`
-  const done = `${countOf(partitions, 'partition')} moved, ${sizeText(bytes)} copied`
+  const done = `${pluralize(partitions, 'partition')} moved, ${sizeText(bytes)} copied`
   if (endedMs !== null) {
     const end = purpose.kind === 'balance' ? 'is balanced' : 'is drained'
     if (problem !== null)
@@ -41,7 +41,7 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
   return html`<h2>${what} is being ${purpose.kind === 'balance' ? 'balanced' : 'drained'} <small>${since}</small></h2>
     <p class="bar">
       <progress aria-label="Copied" value="${bytes}" max="${Math.max(1, totalBytes)}"></progress>
-      ${countText(partitions)} of ${countOf(totalPartitions, 'partition')}, ${sizeText(bytes)} of
+      ${countText(partitions)} of ${pluralize(totalPartitions, 'partition')}, ${sizeText(bytes)} of
       ${sizeText(totalBytes)}${leftMs > 0 && `, about ${durationText(leftMs)} left`}
     </p>
     ${warnings.map((text) => html`<p class="note">${text}</p>`)}
@@ -90,7 +90,7 @@ function othersPart(
       !isAsked
         ? html`<p class="bar foot"><a class="b" href="/brokers?change=cancel">Cancel…</a></p>`
         : html`<p class="foot">
-              ${countOf(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
+              ${pluralize(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
               ${moving.length === 1 ? 'it was' : 'they were'} before, and a throttle that Millrace has set for them is
               removed.
             </p>

@@ -1,25 +1,25 @@
 import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState, TopicState } from '@millrace/diagnostics'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../../groups/unknown-groups.ts'
-import { footOf, rowsIn } from '../../lists.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
-import { topicOf, topicView } from '../topic-frame.ts'
+import { renderFooter, parseRowLimit } from '../../lists.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { resolveTopic, topicView } from '../topic-frame.ts'
 
 /** The groups that read a topic: those that are behind first. */
-export const consumersPage: Page = { path: '/topics/:topic/consumers', place: 'topics', show: view }
+export const consumersPage: Page = { path: '/topics/:topic/consumers', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const topic = await topicOf(request)
+  const topic = await resolveTopic(request)
   const { snapshot, query } = request
   const groups = topic.groups
     .flatMap((name) => snapshot.groups.get(name) ?? [])
     .toSorted((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1))
-  const rows = groups.slice(0, rowsIn(query))
+  const rows = groups.slice(0, parseRowLimit(query))
   const counts = { found: groups.length, shown: rows.length }
   return topicView(topic, request, {
     tab: 'consumers',
-    main: html`${groups.length === 0 ? noneText(topic, knowsAllGroups(snapshot)) : tableOf(topic, rows)}
-    ${rows.length < groups.length && footOf(['topics', topic.name, 'consumers'], query, counts)}`,
+    main: html`${groups.length === 0 ? noneText(topic, knowsAllGroups(snapshot)) : renderTable(topic, rows)}
+    ${rows.length < groups.length && renderFooter(['topics', topic.name, 'consumers'], query, counts)}`,
     data: { topic: topic.name, total: groups.length, groups: rows },
   })
 }
@@ -31,7 +31,7 @@ function noneText({ name }: TopicState, isKnown: boolean): Markup {
   </p>`
 }
 
-function tableOf(topic: TopicState, groups: readonly GroupState[]): Markup {
+function renderTable(topic: TopicState, groups: readonly GroupState[]): Markup {
   const readOthers = groups.some(({ topics }) => topics.length > 1)
   return html`<table class="list">
     <caption>
@@ -51,7 +51,7 @@ function tableOf(topic: TopicState, groups: readonly GroupState[]): Markup {
         const { name, members, behindMs, unread, risk } = group
         const isTroubled = risk?.severity === 'problem'
         return html`<tr>
-          <th scope="row"><a href="${addressOf(['groups', name])}">${name}</a></th>
+          <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
           <td>${stateText(group, isTroubled)}</td>
           <td class="r wide">${members === null ? 'unknown' : countText(members)}</td>
           <td class="r ${isTroubled ? 'err' : ''}">${behindMs === null ? 'unknown' : durationText(behindMs)}</td>

@@ -1,20 +1,20 @@
-import { commandText, countOf, countText, html, type Markup, settingValue } from '@millrace/base'
+import { commandText, pluralize, countText, html, type Markup, settingValue } from '@millrace/base'
 import type { NewTopic } from '@millrace/client'
 import { changePanel } from '../../change-panel.ts'
-import { refusalOf } from '../../failures.ts'
+import { rejectionReason } from '../../failures.ts'
 import {
-  addressOf,
+  buildUrl,
   type Change,
-  type Changed,
+  type ChangeResult,
   type ChangeRequest,
   type Page,
   type PageRequest,
   type PageView,
-  Refusal,
+  PageError,
 } from '../../page.ts'
 
 /** What is typed for a new topic. Empty fields mean the defaults of the brokers. */
-interface Typed {
+interface TopicForm {
   readonly name: string
   readonly partitions: string
   readonly replicas: string
@@ -28,28 +28,28 @@ const POLICIES = {
   'compact,delete': 'compact and delete',
 } as const
 
-/** Kafka's protocol has no room for more. */
+/** Kafka's protocol allows no more. */
 export const MAX_PARTITIONS = 2 ** 31 - 1
 const MAX_REPLICAS = 2 ** 15 - 1
 
 /** Asks for a new topic, and shows the command that creates the same. */
-export const newTopicPage: Page = { path: '/topics/new', place: 'topics', show: view }
+export const newTopicPage: Page = { path: '/topics/new', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const typed = typedIn(request.query)
+  const typed = parseForm(request.query)
   const topic = typed.name === '' || request.query['edit'] === '1' ? null : topicFrom(typed)
-  const panel = topic === null ? null : await panelOf(topic, request)
+  const panel = topic === null ? null : await renderPanel(topic, request)
   return {
     title: 'Create topic',
     path: html`<a href="/topics">Topics</a> / new`,
     main: html`<h1>Create topic</h1>
-      <div class="gap">${panel ?? formOf(typed)}</div>`,
+      <div class="gap">${panel ?? renderForm(typed)}</div>`,
     data: { topic },
     refreshMs: Infinity,
   }
 }
 
-function typedIn(given: Readonly<Record<string, string | undefined>>): Typed {
+function parseForm(given: Readonly<Record<string, string | undefined>>): TopicForm {
   const text = (name: string): string => given[name]?.trim() ?? ''
   return {
     name: text('name'),
@@ -60,14 +60,14 @@ function typedIn(given: Readonly<Record<string, string | undefined>>): Typed {
   }
 }
 
-function topicFrom({ name, partitions, replicas, kept, policy }: Typed): NewTopic {
+function topicFrom({ name, partitions, replicas, kept, policy }: TopicForm): NewTopic {
   const retention = kept === '' ? null : settingValue('retention.ms', kept)
   if (typeof retention === 'object' && retention !== null)
-    throw new Refusal(400, `${kept} ${retention.problem}.`, retention.fix)
+    throw new PageError(400, `${kept} ${retention.problem}.`, retention.fix)
   return {
     name,
-    ...(partitions !== '' && { partitions: integerIn('Partitions', partitions, MAX_PARTITIONS) }),
-    ...(replicas !== '' && { replicationFactor: integerIn('Replication factor', replicas, MAX_REPLICAS) }),
+    ...(partitions !== '' && { partitions: parseInteger('Partitions', partitions, MAX_PARTITIONS) }),
+    ...(replicas !== '' && { replicationFactor: parseInteger('Replication factor', replicas, MAX_REPLICAS) }),
     configs: {
       ...(policy !== '' && { 'cleanup.policy': policy }),
       ...(retention !== null && { 'retention.ms': retention }),
@@ -75,13 +75,17 @@ function topicFrom({ name, partitions, replicas, kept, policy }: Typed): NewTopi
   }
 }
 
-function integerIn(field: string, text: string, max: number): number {
+function parseInteger(field: string, text: string, max: number): number {
   const number = Number(text)
   if (Number.isInteger(number) && number > 0 && number <= max) return number
-  throw new Refusal(400, `${field}: “${text}” is not a number from 1 to ${countText(max)}.`, 'Go back and correct it.')
+  throw new PageError(
+    400,
+    `${field}: “${text}” is not a number from 1 to ${countText(max)}.`,
+    'Go back and correct it.',
+  )
 }
 
-function formOf({ name, partitions, replicas, kept, policy }: Typed): Markup {
+function renderForm({ name, partitions, replicas, kept, policy }: TopicForm): Markup {
   const choices = Object.entries(POLICIES).map(
     ([value, text]) => html`<option value="${value}" ${value === policy && html`selected`}>${text}</option>`,
   )
@@ -102,19 +106,19 @@ function formOf({ name, partitions, replicas, kept, policy }: Typed): Markup {
   </form>`
 }
 
-async function panelOf(topic: NewTopic, { visitor, query }: PageRequest): Promise<Markup> {
+async function renderPanel(topic: NewTopic, { visitor, query }: PageRequest): Promise<Markup> {
   const { name, partitions, replicationFactor, configs = {} } = topic
   const counts = [
-    partitions === undefined ? 'the default number of partitions' : countOf(partitions, 'partition'),
-    replicationFactor === undefined ? 'the default number of replicas' : countOf(replicationFactor, 'replica'),
+    partitions === undefined ? 'the default number of partitions' : pluralize(partitions, 'partition'),
+    replicationFactor === undefined ? 'the default number of replicas' : pluralize(replicationFactor, 'replica'),
   ]
-  const fields = typedIn(query)
+  const fields = parseForm(query)
   const options = [
     ...(partitions === undefined ? [] : [`--partitions ${partitions}`]),
     ...(replicationFactor === undefined ? [] : [`--replication-factor ${replicationFactor}`]),
     ...Object.entries(configs).map(([key, value]) => `--config ${commandText(`${key}=${value}`)}`),
   ]
-  const refusal = await refusalOf(visitor.client.admin.createTopic(topic, { validateOnly: true }))
+  const refusal = await rejectionReason(visitor.client.admin.createTopic(topic, { validateOnly: true }))
   return changePanel(
     {
       title: `Create topic ${name}`,
@@ -122,7 +126,7 @@ async function panelOf(topic: NewTopic, { visitor, query }: PageRequest): Promis
       command: ['millrace topic create', commandText(name), ...options].join(' '),
       refusal,
       action: { address: '/topics/new', text: `Create ${name}`, fields: { ...fields } },
-      cancel: addressOf(['topics', 'new'], { ...fields, edit: 1 }),
+      cancel: buildUrl(['topics', 'new'], { ...fields, edit: 1 }),
     },
     visitor,
   )
@@ -130,8 +134,8 @@ async function panelOf(topic: NewTopic, { visitor, query }: PageRequest): Promis
 
 export const createTopic: Change = { path: '/topics/new', make: create }
 
-async function create({ form, visitor }: ChangeRequest): Promise<Changed> {
-  const topic = topicFrom(typedIn(form))
+async function create({ form, visitor }: ChangeRequest): Promise<ChangeResult> {
+  const topic = topicFrom(parseForm(form))
   await visitor.client.admin.createTopic(topic)
-  return { message: `Created topic ${topic.name}.`, to: addressOf(['topics', topic.name]) }
+  return { message: `Created topic ${topic.name}.`, to: buildUrl(['topics', topic.name]) }
 }

@@ -1,6 +1,6 @@
-import { countText, html, type Markup, typedTime } from '@millrace/base'
+import { countText, html, type Markup, formatTimeInput } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
-import { addressOf } from '../../page.ts'
+import { buildUrl } from '../../page.ts'
 import { messagesPath } from '../topic-frame.ts'
 import type { MessagesUrl } from './messages-url.ts'
 
@@ -12,7 +12,7 @@ const STARTS = { newest: 'Newest', live: 'Live', oldest: 'Oldest' } as const
 /** Chooses which records are shown: from where, of which partition, and which condition they meet. */
 export function browseForm(topic: TopicState, address: MessagesUrl): Markup {
   const { start, filter, decoders, with: link } = address
-  const time = typeof start === 'object' ? typedTime(start.timeMs) : ''
+  const time = typeof start === 'object' ? formatTimeInput(start.timeMs) : ''
   // The shortcut L toggles live mode.
   const toggled = start === 'live' ? 'newest' : 'live'
   const starts = Object.entries(STARTS).map(
@@ -24,7 +24,7 @@ export function browseForm(topic: TopicState, address: MessagesUrl): Markup {
         >${text}</a
       >`,
   )
-  return html`<form class="bar" action="${addressOf(messagesPath(topic.name))}">
+  return html`<form class="bar" action="${buildUrl(messagesPath(topic.name))}">
     <nav class="seg" aria-label="Start at">${starts}</nav>
     ${(start === 'live' || start === 'oldest') && html`<input type="hidden" name="at" value="${start}" />`}
     <span class="nb"

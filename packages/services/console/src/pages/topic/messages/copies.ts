@@ -13,11 +13,11 @@ export const COPIES = {
 export type CopyName = keyof typeof COPIES
 
 function millrace({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnapshot): string {
-  return `millrace consume ${commandText(topic)} -b ${bootstrapOf(cluster)} -p ${partition} --from offset:${offset} -c 1`
+  return `millrace consume ${commandText(topic)} -b ${bootstrapServers(cluster)} -p ${partition} --from offset:${offset} -c 1`
 }
 
 function kcat({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnapshot): string {
-  return `kcat -C -b ${bootstrapOf(cluster)} -t ${commandText(topic)} -p ${partition} -o ${offset} -c 1`
+  return `kcat -C -b ${bootstrapServers(cluster)} -t ${commandText(topic)} -p ${partition} -o ${offset} -c 1`
 }
 
 function json({ partition, offset, timestamp, key, value, headers, decoded }: DecodedRecord): string {
@@ -37,7 +37,7 @@ function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
 }
 
 /** Where the commands reach the cluster. Users who may not see the brokers fill it in. */
-export function bootstrapOf({ brokers }: ClusterSnapshot): string {
+export function bootstrapServers({ brokers }: ClusterSnapshot): string {
   const broker = brokers.find(({ isRunning }) => isRunning)
   if (broker === undefined) return 'HOST:9092'
   return `${broker.host.includes(':') ? `[${broker.host}]` : broker.host}:${broker.port}`

@@ -1,5 +1,5 @@
-import { countOf, countText, html, type MarkupPart } from '@millrace/base'
-import { type DecodedPart, valueOf } from '@millrace/query'
+import { pluralize, countText, html, type MarkupPart } from '@millrace/base'
+import { type DecodedPart, displayValue } from '@millrace/query'
 import { hasFields, type RecordValue, valueText } from '@millrace/registry'
 
 /** How much of a value is written out. */
@@ -29,11 +29,11 @@ const MAX_LEVELS = 200
 /** The parsed value of a part, or its text if it has more levels or characters than a page can show. Undefined if it has no text. */
 export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   const { text } = part
-  return text === null || (text.length <= max && levelsOf(text) <= MAX_LEVELS) ? valueOf(part) : text
+  return text === null || (text.length <= max && estimateDepth(text) <= MAX_LEVELS) ? displayValue(part) : text
 }
 
 /** At least the number of levels: brackets in texts count, too. */
-function levelsOf(text: string): number {
+function estimateDepth(text: string): number {
   let [level, max] = [0, 0]
   for (const [sign] of text.matchAll(/[[\]{}]/g)) {
     level += sign === '[' || sign === '{' ? 1 : -1
@@ -56,13 +56,13 @@ export function jsonMarkup(
 class JsonWriter {
   isCut = false
   private readonly limits: JsonLimits
-  private room: number
+  private remaining: number
   private readonly parts: MarkupPart[] = []
   private text = ''
 
   constructor(limits: JsonLimits) {
     this.limits = limits
-    this.room = limits.characters
+    this.remaining = limits.characters
   }
 
   write(value: unknown, indent: string): void {
@@ -71,14 +71,14 @@ class JsonWriter {
     const isList = Array.isArray(value)
     const names = isList ? null : Object.keys(value)
     const parts: readonly unknown[] = isList ? value : Object.values(value)
-    const line = roomAfter(value, LINE_CHARACTERS) < 0 ? null : compactJson(value)
+    const line = remainingAfter(value, LINE_CHARACTERS) < 0 ? null : compactJson(value)
     // On the first level each field has a line of its own.
     if (line !== null && line.length <= LINE_CHARACTERS && (indent !== '' || parts.length === 0)) return this.put(line)
     const [open, close] = isList ? '[]' : '{}'
     const { partCharacters } = this.limits
     const length = indent === '' || partCharacters === Infinity ? 0 : compactJson(value).length
     if (length > partCharacters) {
-      const count = isList ? countOf(parts.length, 'entry', 'entries') : countOf(parts.length, 'field')
+      const count = isList ? pluralize(parts.length, 'entry', 'entries') : pluralize(parts.length, 'field')
       this.put(`${open} `)
       this.leaveOut(`${count}, ${countText(length)} characters`)
       return this.put(` ${close}`)
@@ -103,7 +103,7 @@ class JsonWriter {
     for (const [at, part] of parts.entries()) {
       const name = names?.[at] ?? null
       this.put(inner)
-      if (this.room <= 0) {
+      if (this.remaining <= 0) {
         this.leaveOut(`${countText(parts.length - at)} more`)
         return this.put('\n')
       }
@@ -126,7 +126,7 @@ class JsonWriter {
   }
 
   private put(text: string): void {
-    this.room -= text.length
+    this.remaining -= text.length
     this.text += text
   }
 
@@ -138,16 +138,16 @@ class JsonWriter {
 }
 
 /** What is left of a line after a value in its shortest form; negative if it does not fit. Of a large value only the beginning is looked at. */
-function roomAfter(value: unknown, room: number): number {
-  if (typeof value === 'string') return room - value.length - 2
-  if (!Array.isArray(value) && !hasFields(value)) return room - 1
-  let left = room - 2
+function remainingAfter(value: unknown, remaining: number): number {
+  if (typeof value === 'string') return remaining - value.length - 2
+  if (!Array.isArray(value) && !hasFields(value)) return remaining - 1
+  let left = remaining - 2
   if (Array.isArray(value)) {
-    for (const part of value) if ((left = roomAfter(part, left)) < 0) break
+    for (const part of value) if ((left = remainingAfter(part, left)) < 0) break
     return left
   }
   for (const name in value) {
-    left = roomAfter(value[name], left - name.length - 2)
+    left = remainingAfter(value[name], left - name.length - 2)
     if (left < 0) break
   }
   return left

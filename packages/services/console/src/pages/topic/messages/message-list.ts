@@ -1,7 +1,7 @@
 import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { bytesOf, rangesOf, readPage, type RecordPage, type ResultNote } from '@millrace/query'
+import { recordBytes, resolveRanges, readPage, type RecordPage, type ResultNote } from '@millrace/query'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import type { Start } from './messages-url.ts'
 
@@ -69,7 +69,7 @@ async function offsetsAt(
   { topic, partitions }: Request,
   timestamp: number,
 ): Promise<Readonly<Record<number, number>>> {
-  const ranges = await rangesOf(client, topic, { partitions, from: { timestamp } })
+  const ranges = await resolveRanges(client, topic, { partitions, from: { timestamp } })
   return Object.fromEntries(ranges.map(({ partition, start }) => [partition, start]))
 }
 
@@ -100,9 +100,12 @@ const live = new LiveLists()
 
 /** Whether a record of the page is before the start of its partition now. */
 async function hasDeleted({ admin }: Client, topic: string, { records }: RecordPage): Promise<boolean> {
-  const places = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({ topic, partition }))
-  const found = places.length === 0 ? [] : await admin.partitionOffsets(places, 'earliest')
-  const starts = new Map(places.map(({ partition }, at) => [partition, found[at]]))
+  const topicPartitions = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({
+    topic,
+    partition,
+  }))
+  const found = topicPartitions.length === 0 ? [] : await admin.partitionOffsets(topicPartitions, 'earliest')
+  const starts = new Map(topicPartitions.map(({ partition }, at) => [partition, found[at]]))
   return records.some(({ partition, offset }) => offset < (starts.get(partition) ?? 0))
 }
 
@@ -113,7 +116,7 @@ async function newerThan(client: Client, old: RecordPage, request: Request): Pro
   if (page.hasNewer || page.topicId !== old.topicId || (await hasDeleted(client, request.topic, old))) return null
   const all = [...old.records, ...page.records]
   let bytes = 0
-  const last = all.findLastIndex((record) => (bytes += bytesOf(record)) >= BUDGETS.pageBytes)
+  const last = all.findLastIndex((record) => (bytes += recordBytes(record)) >= BUDGETS.pageBytes)
   const records = all.slice(Math.max(0, last, all.length - request.count))
   const hasOlder = old.hasOlder || records.length < all.length
   return { ...page, records, hasOlder, isFull: hasOlder && records.length < request.count }

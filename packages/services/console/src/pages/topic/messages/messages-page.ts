@@ -1,11 +1,11 @@
-import { countText, html, type Markup, type MarkupPart, momentText, typedTime } from '@millrace/base'
+import { countText, html, type Markup, type MarkupPart, momentText, formatTimeInput } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { type DecodedRecord, leaderNotes, RecordDecoder } from '@millrace/query'
-import { problemIn } from '../../failures.ts'
-import { notesOf } from '../../result-notes.ts'
+import { toProblem } from '../../failures.ts'
+import { renderNotes } from '../../result-notes.ts'
 import type { Page, PageRequest, PageView } from '../../page.ts'
 import { problemNote } from '../problem-note.ts'
-import { topicOf, topicView } from '../topic-frame.ts'
+import { resolveTopic, topicView } from '../topic-frame.ts'
 import { COPIES, type CopyName } from './copies.ts'
 import { type MessageList, readMessages } from './message-list.ts'
 import { browseForm } from './browse-form.ts'
@@ -23,10 +23,10 @@ const SEARCHING_MS = 500
 const FEW_ROWS = 15
 
 /** The records of a topic, and one of them beside the list. */
-export const messagesPage: Page = { path: '/topics/:topic', place: 'topics', show: view }
+export const messagesPage: Page = { path: '/topics/:topic', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const topic = await topicOf(request)
+  const topic = await resolveTopic(request)
   const address = readMessagesUrl({ ...request, nowMs: searchBegunMs(request) })
   const options = {
     registry: userRegistry(request),
@@ -37,9 +37,11 @@ async function view(request: PageRequest): Promise<PageView> {
   const strict = new RecordDecoder(options)
   const decoder = new RecordDecoder({ ...options, onForbidden: 'report' })
   const [search, list, pane] = await Promise.all([
-    address.filter === '' ? null : shownOrWhy(request, () => searched(topic, address, { request, decoder: strict })),
-    shownOrWhy(request, () => listOf(topic, address, { request, decoder })),
-    address.open === null ? null : shownOrWhy(request, () => paneOf(address, { request, decoder })),
+    address.filter === ''
+      ? null
+      : renderOrExplain(request, () => renderSearch(topic, address, { request, decoder: strict })),
+    renderOrExplain(request, () => renderList(topic, address, { request, decoder })),
+    address.open === null ? null : renderOrExplain(request, () => renderPane(address, { request, decoder })),
   ])
   const problems = address.problems.map((problem) => html`<p class="note err" role="alert">${problem}</p>`)
   return topicView(topic, request, {
@@ -62,12 +64,12 @@ interface Shown {
   readonly isRunning?: boolean
 }
 
-/** What cannot be read is named in its place, so that the rest of the page stays of use. */
-async function shownOrWhy(request: PageRequest, read: () => Promise<Shown>): Promise<Shown> {
+/** A read error is shown inline, so that the rest of the page stays usable. */
+async function renderOrExplain(request: PageRequest, read: () => Promise<Shown>): Promise<Shown> {
   try {
     return await read()
   } catch (error) {
-    return { shown: problemNote(error, 'read', request), data: problemIn(error) }
+    return { shown: problemNote(error, 'read', request), data: toProblem(error) }
   }
 }
 
@@ -76,12 +78,12 @@ interface Reading {
   readonly decoder: RecordDecoder
 }
 
-async function searched(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
+async function renderSearch(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
   await renewSearch(request, { topic, address })
   return searchResults(searchFor(request, decoder, { topic, address }), address, request)
 }
 
-async function listOf(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
+async function renderList(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
   const { visitor, signal, nowMs } = request
   const { start, untilMs, partition, filter } = address
   const count = filter === '' ? address.rows : FEW_ROWS
@@ -90,16 +92,16 @@ async function listOf(topic: TopicState, address: MessagesUrl, { request, decode
   const shown =
     records.length === 0
       ? emptyText(topic, address)
-      : html`${recordRows(records, { address, nowMs, caption: captionOf(address, nowMs) })}
-        ${footOf(records, list, address)}`
+      : html`${recordRows(records, { address, nowMs, caption: renderCaption(address, nowMs) })}
+        ${renderFooter(records, list, address)}`
   const notes = [...leaderNotes(topic.name, list.withoutLeader), ...list.notes]
   return {
-    shown: html`${notesOf(notes)} ${shown}`,
+    shown: html`${renderNotes(notes)} ${shown}`,
     data: { records: records.map(recordData), isFull: list.isFull, notes },
   }
 }
 
-function captionOf({ start, untilMs, partition }: MessagesUrl, nowMs: number): MarkupPart {
+function renderCaption({ start, untilMs, partition }: MessagesUrl, nowMs: number): MarkupPart {
   const where = partition === null ? 'of all partitions, by time' : `of partition ${partition}`
   if (start === 'newest')
     return html`Newest ${untilMs !== null && `until ${momentText(untilMs, nowMs)} UTC`} <small>${where}</small>`
@@ -109,17 +111,18 @@ function captionOf({ start, untilMs, partition }: MessagesUrl, nowMs: number): M
 }
 
 function emptyText({ name }: TopicState, { start, partition, with: link }: MessagesUrl): Markup {
-  const place = partition === null ? `Topic ${name}` : `Partition ${partition}`
+  const scope = partition === null ? `Topic ${name}` : `Partition ${partition}`
   if (typeof start === 'object')
     return html`<p class="none">
-      ${place} has no records since ${typedTime(start.timeMs)} UTC. <a href="${link({ at: null })}">Show the newest</a>
+      ${scope} has no records since ${formatTimeInput(start.timeMs)} UTC.
+      <a href="${link({ at: null })}">Show the newest</a>
     </p>`
   return html`<p class="none">
-    ${place} has no records now. Write one: <code>millrace produce ${name} --value hello</code>
+    ${scope} has no records now. Write one: <code>millrace produce ${name} --value hello</code>
   </p>`
 }
 
-function footOf(
+function renderFooter(
   records: readonly DecodedRecord[],
   { hasMore, isFull }: MessageList,
   { start, rows, filter, with: link }: MessagesUrl,
@@ -136,7 +139,7 @@ function footOf(
   </p>`
 }
 
-async function paneOf(address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
+async function renderPane(address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
   const { snapshot, nowMs, query } = request
   const { copy = '' } = query
   const opened = await openRecord(request, { ...(address.open as NonNullable<MessagesUrl['open']>), decoder })

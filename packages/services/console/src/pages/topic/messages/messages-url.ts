@@ -1,6 +1,6 @@
-import { momentIn } from '@millrace/base'
+import { parseTimeInput } from '@millrace/base'
 import { DECODERS, type DecoderName } from '@millrace/query'
-import { addressOf, type PageRequest } from '../../page.ts'
+import { buildUrl, type PageRequest } from '../../page.ts'
 import { messagesPath } from '../topic-frame.ts'
 
 /** Where the list begins. */
@@ -48,12 +48,12 @@ type Parameter = (typeof PARAMETERS)[number]
 export const ROWS = 50
 export const MAX_ROWS = 500
 /** A search pauses after so many found records, until a user wants more. */
-export const FOUND_AT_ONCE = 100
+export const MATCHES_PER_PAGE = 100
 
 export function readMessagesUrl({ params, query, nowMs }: PageRequest): MessagesUrl {
   const { at = '', partition = '', open = '' } = query
   const problems: string[] = []
-  const start = startOf(at, nowMs)
+  const start = parseStart(at, nowMs)
   if (start === null)
     problems.push(`“${at}” is not a valid time. Enter 2026-12-23 14:00, 14:00 or 2 h ago; times are UTC.`)
   if (!/^\d*$/.test(partition)) problems.push(`“${partition}” is not a partition number.`)
@@ -77,20 +77,20 @@ export function readMessagesUrl({ params, query, nowMs }: PageRequest): Messages
     untilMs: start === 'newest' && untilMs >= 0 ? untilMs : null,
     partition: /^\d+$/.test(partition) ? Number(partition) : null,
     filter: (query['filter'] ?? '').trim(),
-    found: Math.max(FOUND_AT_ONCE, Math.trunc(Number(query['found'])) || 0),
+    found: Math.max(MATCHES_PER_PAGE, Math.trunc(Number(query['found'])) || 0),
     isStopped: query['search'] === 'stopped',
     open: offset === undefined ? null : { partition: Number(openPartition), offset: Number(offset) },
     decoders,
     rows: Math.min(MAX_ROWS, Math.max(ROWS, Math.trunc(Number(query['rows'])) || ROWS)),
     problems,
-    with: (changes) => addressOf(messagesPath(params['topic'] ?? ''), { ...kept, ...changes }),
+    with: (changes) => buildUrl(messagesPath(params['topic'] ?? ''), { ...kept, ...changes }),
   }
 }
 
-function startOf(at: string, nowMs: number): Start | null {
+function parseStart(at: string, nowMs: number): Start | null {
   if (at === '' || at === 'newest') return 'newest'
   if (at === 'live' || at === 'oldest') return at
-  const timeMs = momentIn(at, nowMs)
+  const timeMs = parseTimeInput(at, nowMs)
   // To brokers a negative time means something else.
   return Number.isNaN(timeMs) ? null : { timeMs: Math.max(0, timeMs) }
 }

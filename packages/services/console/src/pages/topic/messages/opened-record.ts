@@ -1,5 +1,5 @@
 import { type DecodedPart, type DecodedRecord, readPage, type RecordDecoder, type RecordPart } from '@millrace/query'
-import { addressOf, type PageRequest } from '../../page.ts'
+import { buildUrl, type PageRequest } from '../../page.ts'
 import { subjectFilter, userRegistry } from '../../schemas/user-schemas.ts'
 
 /** The record that a URL opens, or the next one if there is none at its offset. */
@@ -8,11 +8,11 @@ export interface OpenedRecord {
   readonly offset: number
   /** Null if there are no records from this offset on. */
   readonly next: DecodedRecord | null
-  readonly schemas: Readonly<Record<RecordPart, SchemaPlace | null>>
+  readonly schemas: Readonly<Record<RecordPart, SchemaLink | null>>
 }
 
 /** Where the schema of a key or value is registered. */
-export interface SchemaPlace {
+export interface SchemaLink {
   readonly name: string
   /** Null if no subject has it any more. */
   readonly address: string | null
@@ -30,14 +30,18 @@ export async function openRecord(request: PageRequest, { partition, offset, deco
   const at = { after: { [partition]: offset } }
   const { records } = await readPage(visitor.client, { topic, at, partitions: [partition], count: 1, signal })
   const [next = null] = await decoder.decodeAll(records)
-  const schemaOf = async (part: RecordPart): Promise<SchemaPlace | null> =>
-    placeOf(request, `${topic}-${part}`, next?.decoded[part] ?? null)
+  const schemaOf = async (part: RecordPart): Promise<SchemaLink | null> =>
+    findSchemaLink(request, `${topic}-${part}`, next?.decoded[part] ?? null)
   const [key, value] = await Promise.all([schemaOf('key'), schemaOf('value')])
   return { partition, offset, next, schemas: { key, value } }
 }
 
 /** Records carry only the schema id. If several subjects have it, the topic's subject is preferred. */
-async function placeOf(request: PageRequest, usual: string, part: DecodedPart | null): Promise<SchemaPlace | null> {
+async function findSchemaLink(
+  request: PageRequest,
+  usual: string,
+  part: DecodedPart | null,
+): Promise<SchemaLink | null> {
   const id = part?.schemaId ?? null
   const schemas = userRegistry(request)
   if (schemas === null || id === null) return null
@@ -46,8 +50,8 @@ async function placeOf(request: PageRequest, usual: string, part: DecodedPart | 
     ([versions, sees]) => versions.filter(({ subject }) => sees(subject)),
     () => [],
   )
-  const place = all.find(({ subject }) => subject === usual) ?? all[0]
-  if (place === undefined) return { name: `schema ${id}`, address: null }
-  const { subject, version } = place
-  return { name: `${subject}, version ${version}`, address: addressOf(['schemas', subject], { version }) }
+  const registration = all.find(({ subject }) => subject === usual) ?? all[0]
+  if (registration === undefined) return { name: `schema ${id}`, address: null }
+  const { subject, version } = registration
+  return { name: `${subject}, version ${version}`, address: buildUrl(['schemas', subject], { version }) }
 }

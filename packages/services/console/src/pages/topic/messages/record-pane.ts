@@ -14,7 +14,7 @@ import { type DecodedPart, type DecodedRecord, DECODERS, hexText, type RecordPar
 import { COPIES, type CopyName } from './copies.ts'
 import { beginning, CUT, jsonMarkup, MAX_CHARACTERS, shownValue, WHOLE } from './json-text.ts'
 import type { MessagesUrl } from './messages-url.ts'
-import type { OpenedRecord, SchemaPlace } from './opened-record.ts'
+import type { OpenedRecord, SchemaLink } from './opened-record.ts'
 
 interface PaneOptions {
   readonly address: MessagesUrl
@@ -78,7 +78,7 @@ function writtenText(ms: number, nowMs: number): string {
   return `${day}${preciseTimeText(ms)} UTC, ${age}`
 }
 
-function schemaFact(schema: SchemaPlace | null | undefined): Markup | null {
+function schemaFact(schema: SchemaLink | null | undefined): Markup | null {
   if (!schema) return null
   const { name, address } = schema
   return html`<dt>Schema</dt>
@@ -140,7 +140,7 @@ function valuePart(value: DecodedPart | null, bytes: number, { address, isWhole 
     return html`<h3>Value</h3>
       <p>null. On a compacted topic, this is a tombstone.</p>`
   const size = html`<h3>Value <small class="soft">${sizeText(bytes)}</small></h3>`
-  const { markup, isCut } = shownPart(value, isWhole, fieldsIn(address.filter))
+  const { markup, isCut } = shownPart(value, isWhole, referencedFields(address.filter))
   if (value.error !== null)
     return html`${size}
       <p>${markup} <a href="${address.with({ value: 'hex' })}">Show its bytes</a></p>`
@@ -153,7 +153,7 @@ function valuePart(value: DecodedPart | null, bytes: number, { address, isWhole 
 }
 
 /** The fields of the value that a condition names. */
-function fieldsIn(filter: string): ReadonlySet<string> {
+function referencedFields(filter: string): ReadonlySet<string> {
   return new Set(Array.from(filter.matchAll(/\bvalue(?:\.|->>?'(?:\$\.)?)(\w+)/g), ([, name = '']) => name))
 }
 

@@ -1,16 +1,16 @@
 import { BUDGETS } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import {
-  bytesOf,
+  recordBytes,
   compileFilter,
   type RecordDecoder,
   type SearchOptions,
   type SearchState,
   TopicSearch,
 } from '@millrace/query'
-import { type Failure, problemIn } from '../../failures.ts'
+import { type Failure, toProblem } from '../../failures.ts'
 import { type Job, VisitorJobs } from '../../jobs/visitor-jobs.ts'
-import { type PageRequest, Refusal } from '../../page.ts'
+import { type PageRequest, PageError } from '../../page.ts'
 import type { MessagesUrl } from './messages-url.ts'
 
 const MAX_FOUND = 1_000
@@ -39,7 +39,7 @@ export class SearchJob implements Job {
   constructor(request: PageRequest, decoder: RecordDecoder, { topic, address }: Wanted) {
     const { start, partition, filter } = address
     this.decoder = decoder
-    this.question = questionOf(request)
+    this.question = searchKey(request)
     this.askedMs = request.nowMs
     this.options = {
       client: request.visitor.client,
@@ -89,7 +89,7 @@ export class SearchJob implements Job {
   /** Whether it has found as much as it may keep. */
   get isFull(): boolean {
     const { found } = this.state
-    const bytes = found.reduce((sum, record) => sum + bytesOf(record), 0)
+    const bytes = found.reduce((sum, record) => sum + recordBytes(record), 0)
     return found.length >= MAX_FOUND || bytes >= BUDGETS.resultBytes
   }
 
@@ -101,13 +101,13 @@ export class SearchJob implements Job {
   }
 
   /** Whether there is more to search for this number of records. */
-  canGoOn(wanted: number): boolean {
+  canResume(wanted: number): boolean {
     return !this.isRunning && !this.hasFailed && !this.state.isDone && !this.isEnough(wanted)
   }
 
   /** Searches until so many records are found, from where it has stopped. */
-  goOn(wanted: number): void {
-    if (!this.canGoOn(wanted)) return
+  resume(wanted: number): void {
+    if (!this.canResume(wanted)) return
     const running = new AbortController()
     this.running = running
     this.startedMs = performance.now()
@@ -123,7 +123,7 @@ export class SearchJob implements Job {
   }
 
   private fail(error: unknown): void {
-    this.problem = problemIn(error)
+    this.problem = toProblem(error)
     this.hasFailed = true
   }
 
@@ -162,38 +162,38 @@ const FULL = {
   fix: 'Try again when one of them has finished.',
 }
 
-function questionOf({ params, query }: PageRequest): string {
+function searchKey({ params, query }: PageRequest): string {
   return JSON.stringify([params['topic'], ...['at', 'filter', 'partition', 'key', 'value'].map((name) => query[name])])
 }
 
 /** The moment from which "2 h ago" counts: while a page waits for a search, that of its first request. */
 export function searchBegunMs(request: PageRequest): number {
-  const question = questionOf(request)
+  const question = searchKey(request)
   const awaited = searches.allOf(request.visitor).find(([, job]) => job.isAwaited && job.question === question)
   return awaited?.[1].askedMs ?? request.nowMs
 }
 
-function nameOf({ topic, address: { filter, start, partition, decoders } }: Wanted): string {
+function jobName({ topic, address: { filter, start, partition, decoders } }: Wanted): string {
   return JSON.stringify([topic.id, filter, start, partition, decoders])
 }
 
 /** Gives the search that a URL names the records that were written since it began. */
 export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Promise<void> {
-  if (!wanted.address.isStopped) await searches.look(visitor, nameOf(wanted))?.addNewRecords()
+  if (!wanted.address.isStopped) await searches.touch(visitor, jobName(wanted))?.addNewRecords()
 }
 
 /** The search that a URL names. It continues unless the URL pauses it. Throws if the condition is invalid. */
 export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: Wanted): SearchJob {
   const { visitor } = request
   const { found, isStopped } = wanted.address
-  const name = nameOf(wanted)
-  const known = searches.look(visitor, name)
-  if (known === null && !searches.hasRoomFor(visitor)) throw new Refusal(503, FULL.message, FULL.fix)
+  const name = jobName(wanted)
+  const known = searches.touch(visitor, name)
+  if (known === null && !searches.canStart(visitor)) throw new PageError(503, FULL.message, FULL.fix)
   const job = known ?? new SearchJob(request, decoder, wanted)
   if (known === null) searches.add(visitor, name, job)
   if (isStopped) job.stop()
   // What it has found can be seen all the same.
-  else if (job.canGoOn(found) && !searches.hasRoomFor(visitor)) job.problem = FULL
-  else job.goOn(found)
+  else if (job.canResume(found) && !searches.canStart(visitor)) job.problem = FULL
+  else job.resume(found)
   return job
 }

@@ -1,7 +1,7 @@
 import { countText, durationText, html, type Markup, type MarkupPart, momentText, sizeText } from '@millrace/base'
 import type { PageRequest } from '../../page.ts'
-import { notesOf } from '../../result-notes.ts'
-import { FOUND_AT_ONCE, type MessagesUrl } from './messages-url.ts'
+import { renderNotes } from '../../result-notes.ts'
+import { MATCHES_PER_PAGE, type MessagesUrl } from './messages-url.ts'
 import { recordData, recordRows } from './record-rows.ts'
 import type { SearchJob } from './search-job.ts'
 
@@ -13,14 +13,14 @@ export async function searchResults(
 ): Promise<{ readonly shown: Markup; readonly data: object; readonly isRunning: boolean }> {
   const { problem, isRunning } = job
   const { found, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs, notes } = job.state
-  const caption = [headingOf(job), ' ', progressOf(job, nowMs), ' ', controlOf(job, address)]
+  const caption = [renderHeading(job), ' ', renderProgress(job, nowMs), ' ', renderControl(job, address)]
   job.shown()
   // The search continues meanwhile, so its state is not read again.
   const records = await job.decoder.decodeAll(found)
   return {
     isRunning,
     shown: html`${problem !== null && html`<p class="note err" role="alert">${problem.message} ${problem.fix}</p>`}
-    ${notesOf(notes)}
+    ${renderNotes(notes)}
     ${
       records.length === 0
         ? html`<p class="search">${caption}</p>`
@@ -33,7 +33,7 @@ export async function searchResults(
   }
 }
 
-function headingOf({ state: { found, isDone, readRecords, totalRecords, withoutLeader } }: SearchJob): Markup {
+function renderHeading({ state: { found, isDone, readRecords, totalRecords, withoutLeader } }: SearchJob): Markup {
   const count = found.length === 0 ? 'nothing' : countText(found.length)
   if (isDone)
     return html`<b>Searched ${withoutLeader.length === 0 ? 'all' : 'the other partitions'}, ${count} found</b>`
@@ -42,7 +42,7 @@ function headingOf({ state: { found, isDone, readRecords, totalRecords, withoutL
   return html`<b>Searched ${percent} %, ${count} found</b>`
 }
 
-function progressOf({ state, isRunning, leftMs }: SearchJob, nowMs: number): Markup {
+function renderProgress({ state, isRunning, leftMs }: SearchJob, nowMs: number): Markup {
   const { readRecords, totalRecords, readBytes, totalBytes, oldestMs, isDone } = state
   if (isDone) return html`<small>${countText(totalRecords)} records, ${sizeText(readBytes)}</small>`
   const parts = [
@@ -57,13 +57,13 @@ function progressOf({ state, isRunning, leftMs }: SearchJob, nowMs: number): Mar
   >`
 }
 
-function controlOf(
+function renderControl(
   { state: { found, isDone }, isRunning, isFull }: SearchJob,
   { with: link }: MessagesUrl,
 ): MarkupPart {
   if (isDone) return null
   if (isRunning) return html`<a class="link" href="${link({ search: 'stopped' })}">Stop</a>`
   if (isFull) return html`<small>Narrow the search to see other matches.</small>`
-  const wanted = FOUND_AT_ONCE * (1 + Math.floor(found.length / FOUND_AT_ONCE))
+  const wanted = MATCHES_PER_PAGE * (1 + Math.floor(found.length / MATCHES_PER_PAGE))
   return html`<a class="link" href="${link({ search: null, found: wanted })}">Continue</a>`
 }

@@ -1,8 +1,24 @@
-import { commandText, countOf, countText, html, type Markup, MillraceError, momentIn, typedTime } from '@millrace/base'
+import {
+  commandText,
+  pluralize,
+  countText,
+  html,
+  type Markup,
+  MillraceError,
+  parseTimeInput,
+  formatTimeInput,
+} from '@millrace/base'
 import type { Client, RecordDeletion } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
-import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
+import {
+  buildUrl,
+  type Change,
+  type ChangeResult,
+  type ChangeRequest,
+  type PageRequest,
+  PageError,
+} from '../../page.ts'
 import { sameTopic } from '../same-topic.ts'
 
 /** More partitions are only summed up. */
@@ -18,15 +34,15 @@ interface Deletion extends RecordDeletion {
 export async function recordsPanel(topic: TopicState, request: PageRequest): Promise<Markup> {
   const { query, nowMs, visitor } = request
   const typed = query['before']?.trim() ?? ''
-  const timeMs = typed === 'all' ? null : momentIn(typed, nowMs)
-  if (timeMs !== null && Number.isNaN(timeMs)) return questionOf(topic, typed)
-  const cancel = addressOf(['topics', topic.name, 'partitions'])
+  const timeMs = typed === 'all' ? null : parseTimeInput(typed, nowMs)
+  if (timeMs !== null && Number.isNaN(timeMs)) return renderQuestion(topic, typed)
+  const cancel = buildUrl(['topics', topic.name, 'partitions'])
   const before = timeMs === null ? 'latest' : new Date(timeMs).toISOString()
-  const found = await deletionsOf(visitor.client, topic.name, timeMs)
+  const found = await planDeletions(visitor.client, topic.name, timeMs)
   const deletions = found.filter(({ first, before: end }) => end > first)
   const total = deletions.reduce((sum, { first, before: end }) => sum + end - first, 0)
   const shown = deletions.length > MAX_ROWS ? [] : deletions
-  const what = timeMs === null ? 'all records' : `the records before ${typedTime(timeMs)} UTC`
+  const what = timeMs === null ? 'all records' : `the records before ${formatTimeInput(timeMs)} UTC`
   return changePanel(
     {
       title: `Delete ${what} of ${topic.name}`,
@@ -37,12 +53,12 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
       })),
       effect:
         total > 0 &&
-        html`<b>${countOf(total, 'record')}</b> of ${countOf(deletions.length, 'partition')} are deleted. ${LOST}`,
+        html`<b>${pluralize(total, 'record')}</b> of ${pluralize(deletions.length, 'partition')} are deleted. ${LOST}`,
       command: `millrace topic delete-records ${commandText(topic.name)} --before ${before}`,
-      refusal: refusalOf(topic, total),
+      refusal: rejectionReason(topic, total),
       action: {
-        address: addressOf(['topics', topic.name, 'records', 'delete']),
-        text: `Delete ${countOf(total, 'record')}`,
+        address: buildUrl(['topics', topic.name, 'records', 'delete']),
+        text: `Delete ${pluralize(total, 'record')}`,
         fields: { id: topic.id, offsets: deletions.map(({ partition, before: end }) => `${partition}:${end}`).join() },
       },
       cancel,
@@ -51,15 +67,15 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
   )
 }
 
-function refusalOf({ isInternal, settings }: TopicState, total: number): string | null {
+function rejectionReason({ isInternal, settings }: TopicState, total: number): string | null {
   if (isInternal) return 'Not possible here: this is an internal topic.'
   const policy = settings.get('cleanup.policy') ?? 'delete'
   if (!policy.includes('delete')) return 'Not possible: the topic is compacted. To delete a key, produce a tombstone.'
   return total === 0 ? 'There is nothing to delete.' : null
 }
 
-function questionOf({ name }: TopicState, typed: string): Markup {
-  const address = addressOf(['topics', name, 'partitions'])
+function renderQuestion({ name }: TopicState, typed: string): Markup {
+  const address = buildUrl(['topics', name, 'partitions'])
   return html`<section class="ask here" aria-labelledby="change-title">
     <h2 id="change-title">Delete the oldest records of ${name}</h2>
     ${typed !== '' && html`<p class="note err" role="alert">“${typed}” is not a valid time. Enter 2026-12-23 14:00, 14:00 or 7 days ago; times are UTC.</p>`}
@@ -78,45 +94,45 @@ function questionOf({ name }: TopicState, typed: string): Markup {
       <button class="go">Preview</button>
     </form>
     <p class="bar">
-      <a href="${addressOf(['topics', name, 'partitions'], { change: 'records', before: 'all' })}">All records…</a>
+      <a href="${buildUrl(['topics', name, 'partitions'], { change: 'records', before: 'all' })}">All records…</a>
       <a class="b end" data-close href="${address}">Cancel</a>
     </p>
   </section>`
 }
 
 /** Where each partition would begin. Without a time, after its last record. */
-async function deletionsOf({ admin }: Client, topic: string, timeMs: number | null): Promise<readonly Deletion[]> {
+async function planDeletions({ admin }: Client, topic: string, timeMs: number | null): Promise<readonly Deletion[]> {
   const { partitions } = await admin.describeTopic(topic)
-  const places = partitions.map(({ partition }) => ({ topic, partition }))
+  const topicPartitions = partitions.map(({ partition }) => ({ topic, partition }))
   const [firsts, ends] = await Promise.all([
-    admin.partitionOffsets(places, 'earliest'),
-    admin.partitionOffsets(places, 'latest'),
+    admin.partitionOffsets(topicPartitions, 'earliest'),
+    admin.partitionOffsets(topicPartitions, 'latest'),
   ])
   // This waits for leaders. Otherwise a partition that loses its leader now would count as one whose records are all older.
   const kept = timeMs === null ? [] : await admin.offsetsAt(topic, Math.max(0, timeMs))
-  return places.map((place, at) => {
+  return topicPartitions.map((topicPartition, at) => {
     const [first, end] = [firsts[at] ?? null, ends[at] ?? null]
     if (first === null || end === null)
-      throw new MillraceError('UNREACHABLE', `Partition ${place.partition} of topic ${topic} has no leader.`, {
+      throw new MillraceError('UNREACHABLE', `Partition ${topicPartition.partition} of topic ${topic} has no leader.`, {
         retriable: true,
         fix: 'Check which brokers are down.',
       })
-    return { ...place, first, before: kept[at]?.offset ?? end }
+    return { ...topicPartition, first, before: kept[at]?.offset ?? end }
   })
 }
 
 export const deleteRecords: Change = { path: '/topics/:topic/records/delete', make: remove }
 
 /** Deletes up to the offsets that the user has seen, so that newer records stay. */
-async function remove(request: ChangeRequest): Promise<Changed> {
+async function remove(request: ChangeRequest): Promise<ChangeResult> {
   const { name: topic, partitions } = await sameTopic(request)
   const offsets = (request.form['offsets'] ?? '').split(',').map((text) => /^(\d+):(\d+)$/.exec(text))
   const deletions = offsets.map((match) => ({ topic, partition: Number(match?.[1]), before: Number(match?.[2]) }))
   if (deletions.some(({ partition, before }) => !(partition < partitions.length) || !Number.isSafeInteger(before)))
-    throw new Refusal(400, 'The form does not say which records to delete.', 'Reload the page.')
+    throw new PageError(400, 'The form does not say which records to delete.', 'Reload the page.')
   await request.visitor.client.admin.deleteRecordsOf(deletions)
   return {
     message: `Deleted the previewed records of ${topic}.`,
-    to: addressOf(['topics', topic, 'partitions']),
+    to: buildUrl(['topics', topic, 'partitions']),
   }
 }

@@ -1,10 +1,17 @@
-import { commandText, countOf, countText, ErrorCode, html, type Markup, sizeText } from '@millrace/base'
+import { commandText, pluralize, countText, ErrorCode, html, type Markup, sizeText } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
-import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
-import { recordCountOf } from '../record-count.ts'
-import { remoteBytesOf } from '../remote-size.ts'
+import {
+  buildUrl,
+  type Change,
+  type ChangeResult,
+  type ChangeRequest,
+  type PageRequest,
+  PageError,
+} from '../../page.ts'
+import { countRecords } from '../record-count.ts'
+import { sumRemoteBytes } from '../remote-size.ts'
 import { sameTopic } from '../same-topic.ts'
 
 const MAX_GROUPS = 5
@@ -12,21 +19,21 @@ const MAX_GROUPS = 5
 /** Shows what is lost with a topic. Its name must be typed. */
 export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Markup {
   const { name, id, bytesOnDisks, groups, isInternal } = topic
-  const records = recordCountOf(topic)
-  const remoteBytes = remoteBytesOf(topic)
+  const records = countRecords(topic)
+  const remoteBytes = sumRemoteBytes(topic)
   const remote = remoteBytes === null ? '' : ` and ${sizeText(remoteBytes)} in tiered storage`
   const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disk${remote},`
   const readers = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
   return changePanel(
     {
       title: `Delete topic ${name}`,
-      effect: html`Its ${records === null ? 'records' : countOf(records, 'record')}${size} are deleted and cannot be
+      effect: html`Its ${records === null ? 'records' : pluralize(records, 'record')}${size} are deleted and cannot be
       recovered.
       ${groups.length > 0 && `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} it: ${readers}.`}`,
       command: `millrace topic delete ${commandText(name)}`,
       refusal: isInternal ? 'Not possible here: this is an internal topic.' : null,
       action: {
-        address: addressOf(['topics', name, 'delete']),
+        address: buildUrl(['topics', name, 'delete']),
         text: 'Delete topic',
         fields: { id },
         asks: html`<div class="bar">
@@ -34,7 +41,7 @@ export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Mark
           <input id="name" name="name" class="grow mono" autocomplete="off" required autofocus />
         </div>`,
       },
-      cancel: addressOf(['topics', name, 'partitions']),
+      cancel: buildUrl(['topics', name, 'partitions']),
     },
     visitor,
   )
@@ -42,12 +49,12 @@ export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Mark
 
 export const deleteTopic: Change = { path: '/topics/:topic/delete', make: remove }
 
-async function remove(request: ChangeRequest): Promise<Changed> {
+async function remove(request: ChangeRequest): Promise<ChangeResult> {
   const { name, id, isInternal } = await sameTopic(request)
   const { form, visitor } = request
-  if (isInternal) throw new Refusal(409, `${name} is an internal topic.`)
+  if (isInternal) throw new PageError(409, `${name} is an internal topic.`)
   if (form['name']?.trim() !== name)
-    throw new Refusal(
+    throw new PageError(
       409,
       `The name that you typed is not ${name}, so the topic was not deleted.`,
       'Go back and type it again.',

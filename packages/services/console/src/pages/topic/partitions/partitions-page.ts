@@ -1,9 +1,9 @@
-import { countOf, countText, durationText, html, type Markup, sizeText } from '@millrace/base'
+import { pluralize, countText, durationText, html, type Markup, sizeText } from '@millrace/base'
 import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
-import { footOf, rowsIn } from '../../lists.ts'
-import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
-import { remoteBytesOf } from '../remote-size.ts'
-import { topicOf, topicView } from '../topic-frame.ts'
+import { renderFooter, parseRowLimit } from '../../lists.ts'
+import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { sumRemoteBytes } from '../remote-size.ts'
+import { resolveTopic, topicView } from '../topic-frame.ts'
 import { deletionPanel } from './delete-topic.ts'
 import { recordsPanel } from './delete-records.ts'
 import { growthPanel } from './raise-partitions.ts'
@@ -18,20 +18,21 @@ const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Mark
 ])
 
 /** Which broker has which partition, and what can be done with them. */
-export const partitionsPage: Page = { path: '/topics/:topic/partitions', place: 'topics', show: view }
+export const partitionsPage: Page = { path: '/topics/:topic/partitions', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const topic = await topicOf(request)
+  const topic = await resolveTopic(request)
   const { query, snapshot } = request
   const panel = PANELS.get(query['change'] ?? '')
   const sorted = topic.partitions.toSorted((a, b) => needOf(b) - needOf(a) || a.partition - b.partition)
-  const rows = sorted.slice(0, rowsIn(query))
+  const rows = sorted.slice(0, parseRowLimit(query))
   const counts = { found: sorted.length, shown: rows.length }
   return topicView(topic, request, {
     tab: 'partitions',
     ...(panel !== undefined && { refreshMs: Infinity }),
-    main: html`${panel !== undefined && (await panel(topic, request))} ${tableOf(topic, rows, snapshot)}
-    ${rows.length < sorted.length && footOf(['topics', topic.name, 'partitions'], query, counts)} ${actionsOf(topic)}`,
+    main: html`${panel !== undefined && (await panel(topic, request))} ${renderTable(topic, rows, snapshot)}
+    ${rows.length < sorted.length && renderFooter(['topics', topic.name, 'partitions'], query, counts)}
+    ${renderActions(topic)}`,
     data: { topic: topic.name, total: sorted.length, partitions: rows },
   })
 }
@@ -41,8 +42,8 @@ function needOf({ leader, replicas, isr }: PartitionState): number {
   return leader === null ? 2 : isr.length < replicas.length ? 1 : 0
 }
 
-function actionsOf({ name }: TopicState): Markup {
-  const address = (change: string): string => addressOf(['topics', name, 'partitions'], { change })
+function renderActions({ name }: TopicState): Markup {
+  const address = (change: string): string => buildUrl(['topics', name, 'partitions'], { change })
   return html`<p class="bar gap">
     <a class="b" href="${address('partitions')}">Add partitions…</a>
     <a class="b" href="${address('records')}">Delete records…</a>
@@ -50,11 +51,11 @@ function actionsOf({ name }: TopicState): Markup {
   </p>`
 }
 
-function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }: ClusterSnapshot): Markup {
+function renderTable(topic: TopicState, rows: readonly PartitionState[], { brokers }: ClusterSnapshot): Markup {
   const ids = [...new Set([...brokers.map(({ id }) => id), ...rows.flatMap(({ replicas }) => replicas)])].toSorted(
     (a, b) => a - b,
   )
-  const isTiered = remoteBytesOf(topic) !== null
+  const isTiered = sumRemoteBytes(topic) !== null
   const hasColumns = ids.length <= MAX_COLUMNS
   const columns = hasColumns
     ? ids.map((id) => html`<th>Broker ${id}</th>`)
@@ -85,7 +86,7 @@ function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }
         (row) =>
           html`<tr>
             <th scope="row">
-              <a href="${addressOf(['topics', topic.name], { partition: row.partition })}">${row.partition}</a>
+              <a href="${buildUrl(['topics', topic.name], { partition: row.partition })}">${row.partition}</a>
             </th>
             ${hasColumns ? ids.map((id) => replicaCell(row, id)) : brokerCells(row)}
             <td class="r wide">${offsetText(row.startOffset)}</td>
@@ -101,12 +102,12 @@ function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }
 function stateOf(partitions: readonly PartitionState[]): string {
   const leaderless = partitions.filter(({ leader }) => leader === null).length
   if (leaderless > 0)
-    return `${countOf(leaderless, 'partition')} ${leaderless === 1 ? 'has' : 'have'} no leader and cannot be used`
+    return `${pluralize(leaderless, 'partition')} ${leaderless === 1 ? 'has' : 'have'} no leader and cannot be used`
   const behind = partitions.reduce((sum, { replicas, isr }) => sum + replicas.length - isr.length, 0)
-  const least = Math.min(...partitions.map(({ isr }) => isr.length))
+  const min = Math.min(...partitions.map(({ isr }) => isr.length))
   const records = partitions.some(({ remote }) => remote !== undefined) ? 'local records' : 'records'
-  const copies = `all ${records} are on at least ${countOf(least, 'broker')}`
-  return behind === 0 ? `all replicas are in sync; ${copies}` : `${countOf(behind, 'replica')} out of sync; ${copies}`
+  const copies = `all ${records} are on at least ${pluralize(min, 'broker')}`
+  return behind === 0 ? `all replicas are in sync; ${copies}` : `${pluralize(behind, 'replica')} out of sync; ${copies}`
 }
 
 function replicaCell({ leader, replicas, isr }: PartitionState, broker: number): Markup {

@@ -1,8 +1,15 @@
-import { commandText, countOf, countText, html, type Markup } from '@millrace/base'
+import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
-import { refusalOf } from '../../failures.ts'
-import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
+import { rejectionReason } from '../../failures.ts'
+import {
+  buildUrl,
+  type Change,
+  type ChangeResult,
+  type ChangeRequest,
+  type PageRequest,
+  PageError,
+} from '../../page.ts'
 import { MAX_PARTITIONS } from '../create/new-topic-page.ts'
 import { sameTopic } from '../same-topic.ts'
 
@@ -14,7 +21,7 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
   const { name, partitions, id } = topic
   const { query, visitor } = request
   const count = partitions.length
-  const address = addressOf(['topics', name, 'partitions'])
+  const address = buildUrl(['topics', name, 'partitions'])
   const total = Number(query['to'])
   if (!Number.isInteger(total) || total <= count || total > MAX_PARTITIONS)
     return html`<section class="ask here" aria-labelledby="change-title">
@@ -40,14 +47,14 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
     </section>`
   return changePanel(
     {
-      title: `Add ${countOf(total - count, 'partition')} to ${name}`,
+      title: `Add ${pluralize(total - count, 'partition')} to ${name}`,
       rows: [{ name: 'Partitions', from: countText(count), to: countText(total) }],
       effect: EFFECT,
       command: `millrace topic alter ${commandText(name)} --partitions ${total}`,
-      refusal: await refusalOf(visitor.client.admin.createPartitions(name, total, { validateOnly: true })),
+      refusal: await rejectionReason(visitor.client.admin.createPartitions(name, total, { validateOnly: true })),
       action: {
-        address: addressOf(['topics', name, 'partitions']),
-        text: `Add ${countOf(total - count, 'partition')}`,
+        address: buildUrl(['topics', name, 'partitions']),
+        text: `Add ${pluralize(total - count, 'partition')}`,
         fields: { id, from: count, to: total },
       },
       cancel: address,
@@ -58,16 +65,16 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
 
 export const raisePartitions: Change = { path: '/topics/:topic/partitions', make: raise }
 
-async function raise(request: ChangeRequest): Promise<Changed> {
+async function raise(request: ChangeRequest): Promise<ChangeResult> {
   const { name } = await sameTopic(request)
   const { visitor, form } = request
   const { admin } = visitor.client
   const total = Number(form['to'])
   const now = (await admin.describeTopic(name)).partitions.length
   if (now !== Number(form['from']))
-    throw new Refusal(409, `${name} has ${countOf(now, 'partition')} now.`, 'Go back and preview the change again.')
+    throw new PageError(409, `${name} has ${pluralize(now, 'partition')} now.`, 'Go back and preview the change again.')
   if (!(total > now && total <= MAX_PARTITIONS))
-    throw new Refusal(400, 'The form does not say how many partitions to add.', 'Reload the page.')
+    throw new PageError(400, 'The form does not say how many partitions to add.', 'Reload the page.')
   await admin.createPartitions(name, total)
-  return { message: `${name} has ${countOf(total, 'partition')} now.`, to: addressOf(['topics', name, 'partitions']) }
+  return { message: `${name} has ${pluralize(total, 'partition')} now.`, to: buildUrl(['topics', name, 'partitions']) }
 }

@@ -3,9 +3,9 @@ import type { Client, ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { changePanel } from '../../change-panel.ts'
-import { refusalOf } from '../../failures.ts'
-import { addressOf } from '../../page.ts'
-import { effectOf, harmOf, inheritedValue, settingText } from './setting-text.ts'
+import { rejectionReason } from '../../failures.ts'
+import { buildUrl } from '../../page.ts'
+import { describeEffect, describeRisk, inheritedValue, settingText } from './setting-text.ts'
 
 interface PanelOptions {
   readonly topic: TopicState
@@ -20,13 +20,14 @@ export async function settingPanel(setting: ConfigEntry, options: PanelOptions):
   const { query } = options
   const isReset = query['reset'] === '1'
   const typed = query['to']?.trim() ?? ''
-  if (!isReset && typed === '') return questionOf(setting, options, null)
+  if (!isReset && typed === '') return renderQuestion(setting, options, null)
   const to = isReset ? null : settingValue(setting.name, typed)
-  if (to !== null && typeof to === 'object') return questionOf(setting, options, `${typed} ${to.problem}. ${to.fix}`)
-  return previewOf(setting, to, options)
+  if (to !== null && typeof to === 'object')
+    return renderQuestion(setting, options, `${typed} ${to.problem}. ${to.fix}`)
+  return renderPreview(setting, to, options)
 }
 
-function questionOf(setting: ConfigEntry, { topic, query, isAll }: PanelOptions, problem: string | null): Markup {
+function renderQuestion(setting: ConfigEntry, { topic, query, isAll }: PanelOptions, problem: string | null): Markup {
   const { name, value, documentation, source } = setting
   const address = ['topics', topic.name, 'settings']
   const base = { show: isAll ? 'all' : null }
@@ -34,7 +35,7 @@ function questionOf(setting: ConfigEntry, { topic, query, isAll }: PanelOptions,
     <h2 id="change-title">Change ${name} of ${topic.name}</h2>
     ${documentation !== null && html`<p>${documentation}</p>`}
     ${problem !== null && html`<p class="note err" role="alert">${problem}</p>`}
-    <form class="bar" action="${addressOf(address)}">
+    <form class="bar" action="${buildUrl(address)}">
       ${isAll && html`<input type="hidden" name="show" value="all" />`}
       <input type="hidden" name="change" value="${name}" />
       <label for="to">New value</label>
@@ -42,19 +43,19 @@ function questionOf(setting: ConfigEntry, { topic, query, isAll }: PanelOptions,
       <button class="go">Preview</button>
     </form>
     <p class="bar">
-      <span class="soft">Now ${settingText(name, value)}. ${exampleOf(name)}</span>
-      ${source === 'topic' && html`<a href="${addressOf(address, { ...base, change: name, reset: 1 })}">Reset to default</a>`}
-      <a class="b end" data-close href="${addressOf(address, base)}">Cancel</a>
+      <span class="soft">Now ${settingText(name, value)}. ${exampleValue(name)}</span>
+      ${source === 'topic' && html`<a href="${buildUrl(address, { ...base, change: name, reset: 1 })}">Reset to default</a>`}
+      <a class="b end" data-close href="${buildUrl(address, base)}">Cancel</a>
     </p>
   </section>`
 }
 
-function exampleOf(name: string): string {
+function exampleValue(name: string): string {
   if (name.endsWith('.ms')) return 'Enter milliseconds, or a duration such as 3d or 12h.'
   return name.endsWith('.bytes') ? 'Enter bytes, or a size such as 10GB.' : ''
 }
 
-async function previewOf(setting: ConfigEntry, to: string | null, options: PanelOptions): Promise<Markup> {
+async function renderPreview(setting: ConfigEntry, to: string | null, options: PanelOptions): Promise<Markup> {
   const { topic, client, visitor, isAll } = options
   const { name, value, documentation } = setting
   const then = to ?? inheritedValue(setting) ?? ''
@@ -63,22 +64,22 @@ async function previewOf(setting: ConfigEntry, to: string | null, options: Panel
   const isSo = to === null ? setting.source !== 'topic' : to === value
   const refusal = isSo
     ? 'It has this value already.'
-    : (harmOf(change) ??
-      (await refusalOf(client.admin.alterTopicConfigs(topic.name, { [name]: to }, { validateOnly: true }))))
+    : (describeRisk(change) ??
+      (await rejectionReason(client.admin.alterTopicConfigs(topic.name, { [name]: to }, { validateOnly: true }))))
   const argument = to === null ? `--delete-config ${name}` : `--config ${commandText(`${name}=${to}`)}`
   return changePanel(
     {
       title: to === null ? `Reset ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
       rows: [{ name, from: settingText(name, value), to: settingText(name, then) }],
-      effect: effectOf(change) ?? documentation,
+      effect: describeEffect(change) ?? documentation,
       command: `millrace topic alter ${commandText(topic.name)} ${argument}`,
       refusal,
       action: {
-        address: addressOf(['topics', topic.name, 'settings']),
+        address: buildUrl(['topics', topic.name, 'settings']),
         text: to === null ? 'Reset to default' : `Set to ${settingText(name, to)}`,
         fields: { id: topic.id, name, from: value ?? '', ...(to !== null && { to }) },
       },
-      cancel: addressOf(['topics', topic.name, 'settings'], { show: isAll ? 'all' : null }),
+      cancel: buildUrl(['topics', topic.name, 'settings'], { show: isAll ? 'all' : null }),
     },
     visitor,
   )

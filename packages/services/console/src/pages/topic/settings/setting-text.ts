@@ -1,4 +1,4 @@
-import { countOf, quantityText } from '@millrace/base'
+import { pluralize, quantityText } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 
 const UNITS: readonly (readonly [ending: string, ms: number])[] = [
@@ -30,8 +30,8 @@ interface Change {
 }
 
 /** What happens after a change, where it is more than the documentation of the setting says. */
-export function effectOf({ name, from, to, replicas }: Change): string | null {
-  const isLess = limitOf(to) < limitOf(from)
+export function describeEffect({ name, from, to, replicas }: Change): string | null {
+  const isLess = parseLimit(to) < parseLimit(from)
   if (name === 'retention.ms')
     return isLess
       ? `Records that are older than ${settingText(name, to)} are deleted within minutes. This cannot be undone.`
@@ -55,13 +55,13 @@ export function effectOf({ name, from, to, replicas }: Change): string | null {
 }
 
 /** Why a change would do harm that nobody wants; null if it would not. */
-export function harmOf({ name, to, replicas }: Change): string | null {
+export function describeRisk({ name, to, replicas }: Change): string | null {
   return name === 'min.insync.replicas' && Number(to) > replicas
-    ? `Not possible: the topic has ${countOf(replicas, 'replica')}, so all writes with acks=all would be rejected.`
+    ? `Not possible: the topic has ${pluralize(replicas, 'replica')}, so all writes with acks=all would be rejected.`
     : null
 }
 
-function limitOf(value: string): number {
+function parseLimit(value: string): number {
   const number = Number(value)
   return number < 0 ? Infinity : number
 }

@@ -2,28 +2,28 @@ import { countText, html, Markup } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import {
-  addressOf,
+  buildUrl,
   type Change,
-  type Changed,
+  type ChangeResult,
   type ChangeRequest,
   type Page,
   type PageRequest,
   type PageView,
-  Refusal,
+  PageError,
 } from '../../page.ts'
 import { problemNote } from '../problem-note.ts'
 import { sameTopic } from '../same-topic.ts'
-import { topicOf, topicView } from '../topic-frame.ts'
+import { resolveTopic, topicView } from '../topic-frame.ts'
 import { settingPanel } from './setting-panel.ts'
 import { inheritedValue, settingText } from './setting-text.ts'
 
 /** The settings of a topic: those of its own with their defaults, and on request all. */
-export const settingsPage: Page = { path: '/topics/:topic/settings', place: 'topics', show: view }
+export const settingsPage: Page = { path: '/topics/:topic/settings', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const topic = await topicOf(request)
+  const topic = await resolveTopic(request)
   const { query, visitor } = request
-  const settings = await settingsOf(request, topic).catch((error: unknown) =>
+  const settings = await readSettings(request, topic).catch((error: unknown) =>
     problemNote(error, 'describe-configs', request),
   )
   if (settings instanceof Markup)
@@ -36,13 +36,14 @@ async function view(request: PageRequest): Promise<PageView> {
   return topicView(topic, request, {
     tab: 'settings',
     ...(panel !== null && { refreshMs: Infinity }),
-    main: html`${panel} ${tableOf(topic, isAll ? settings : own, { isAll, total: settings.length, own: own.length })}`,
-    data: { topic: topic.name, settings: (isAll ? settings : own).map(dataOf) },
+    main: html`${panel}
+    ${renderTable(topic, isAll ? settings : own, { isAll, total: settings.length, own: own.length })}`,
+    data: { topic: topic.name, settings: (isAll ? settings : own).map(toJson) },
   })
 }
 
 /** The settings with what they would be without a value of the topic. */
-async function settingsOf({ visitor }: PageRequest, topic: TopicState): Promise<readonly ConfigEntry[]> {
+async function readSettings({ visitor }: PageRequest, topic: TopicState): Promise<readonly ConfigEntry[]> {
   const { configs } = visitor.client.admin
   const [settings = []] = await configs.describe([{ type: 'topic', name: topic.name }], { synonyms: true })
   return settings.toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -54,16 +55,16 @@ interface Counts {
   readonly own: number
 }
 
-function tableOf(topic: TopicState, settings: readonly ConfigEntry[], { isAll, total, own }: Counts): Markup {
+function renderTable(topic: TopicState, settings: readonly ConfigEntry[], { isAll, total, own }: Counts): Markup {
   const address = (query: Readonly<Record<string, string | null>>): string =>
-    addressOf(['topics', topic.name, 'settings'], query)
+    buildUrl(['topics', topic.name, 'settings'], query)
   const foot = html`<p class="foot">
     ${
       isAll
         ? html`<a href="${address({})}">Show overrides only</a>`
         : html`<a href="${address({ show: 'all' })}">Show all ${countText(total)}</a>`
     }
-    <a href="${addressOf(['changes'], { q: topic.name, kind: 'topic' })}">Audit log</a>
+    <a href="${buildUrl(['changes'], { q: topic.name, kind: 'topic' })}">Audit log</a>
   </p>`
   if (settings.length === 0)
     return html`<p class="none">This topic has no overrides: all settings are broker defaults.</p>
@@ -105,7 +106,7 @@ function inheritedText(setting: ConfigEntry): string {
   return inherited === null ? '' : settingText(setting.name, inherited)
 }
 
-function dataOf(setting: ConfigEntry): object {
+function toJson(setting: ConfigEntry): object {
   const { name, value, source } = setting
   return { name, value, source, default: inheritedValue(setting) }
 }
@@ -113,19 +114,19 @@ function dataOf(setting: ConfigEntry): object {
 /** Sets a setting of a topic, or returns it to its default. */
 export const changeSetting: Change = { path: '/topics/:topic/settings', make: change }
 
-async function change(request: ChangeRequest): Promise<Changed> {
+async function change(request: ChangeRequest): Promise<ChangeResult> {
   const topic = await sameTopic(request)
   const { form, visitor } = request
   const { name = '', from = '', to = null } = form
-  const setting = (await settingsOf(request, topic)).find((one) => one.name === name)
-  if (setting === undefined) throw new Refusal(404, `Topics have no setting ${name}.`)
+  const setting = (await readSettings(request, topic)).find((one) => one.name === name)
+  if (setting === undefined) throw new PageError(404, `Topics have no setting ${name}.`)
   if ((setting.value ?? '') !== from)
-    throw new Refusal(
+    throw new PageError(
       409,
       `${name} of ${topic.name} was changed meanwhile: it is ${settingText(name, setting.value)} now.`,
       'Go back and preview the change again.',
     )
   await visitor.client.admin.alterTopicConfigs(topic.name, { [name]: to })
   const what = to === null ? 'was reset to its default' : `is ${settingText(name, to)} now`
-  return { message: `${name} of ${topic.name} ${what}.`, to: addressOf(['topics', topic.name, 'settings']) }
+  return { message: `${name} of ${topic.name} ${what}.`, to: buildUrl(['topics', topic.name, 'settings']) }
 }

@@ -1,0 +1,37 @@
+import { commandText, MillraceError } from '@millrace/base'
+import type { Client, NewOffset, TopicPartition } from '@millrace/client'
+
+/** The first offsets or the ends of partitions. Throws for a partition that does not exist or has no leader. */
+export async function boundaryOffsets(
+  admin: Client['admin'],
+  topicPartitions: readonly TopicPartition[],
+  boundary: 'earliest' | 'latest',
+): Promise<readonly NewOffset[]> {
+  const offsets = await admin.partitionOffsets(topicPartitions, boundary)
+  return topicPartitions.map(({ topic, partition }, at) => {
+    const offset = offsets[at] ?? null
+    if (offset !== null) return { topic, partition, offset }
+    throw unavailableError({ topic, partition })
+  })
+}
+
+export function unavailableError(topicPartition: TopicPartition): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `There is no ${partitionText(topicPartition)}, or it has no leader.`, {
+    fix: `Check the topic (millrace topic describe ${commandText(topicPartition.topic)}), or name other partitions.`,
+  })
+}
+
+export function partitionText({ topic, partition }: TopicPartition): string {
+  return `topic ${topic} partition ${partition}`
+}
+
+/** Tells a mistyped filter from an empty result. A user who may not describe the topic gets the empty result. */
+export async function requireTopic({ admin }: Client, topic: string): Promise<void> {
+  await admin.describeTopic(topic).catch((error: Error & { readonly codeName?: string }) => {
+    if (error.codeName === 'TOPIC_AUTHORIZATION_FAILED') return
+    if (error.codeName !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+    throw new MillraceError('REQUEST_REFUSED', `There is no topic ${topic}.`, {
+      fix: 'List the topics: millrace topic list.',
+    })
+  })
+}

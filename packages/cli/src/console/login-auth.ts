@@ -1,0 +1,63 @@
+import { credentialsInUrl, MillraceError } from '@millrace/base'
+import { type ConnectionOptions, createClient } from '@millrace/client'
+import type { ConsoleAuth, UserRegistry } from '@millrace/console'
+import { ClusterAuthenticator } from '@millrace/http-auth'
+import { type RegistryConnection, RegistryError, schemaRegistry } from '@millrace/registry'
+
+const PROBE = { retries: 0, requestTimeoutMs: 3_000 }
+
+const REFUSALS = {
+  'needs login': 'Invalid user name or password.',
+  busy: 'Too many concurrent login attempts. Try again in a second.',
+} as const
+
+/** Logs users in with their cluster credentials. Each user gets separate clients, so the cluster and the registry authorize every action. */
+export function loginAuth(
+  { sasl, ...connection }: ConnectionOptions,
+  registry: RegistryConnection | null,
+): ConsoleAuth {
+  if (!sasl || !('password' in sasl))
+    throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with password authentication.', {
+      fix: 'Set the credentials of the console in --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
+    })
+  const { mechanism } = sasl
+  const authenticator = new ClusterAuthenticator({
+    connection: { ...connection, sasl, clientId: 'console-logins' },
+  })
+  const shared = registry !== null && hasClusterUsers(registry, sasl.username) ? withoutCredentials(registry) : null
+  return {
+    kind: 'login',
+    logIn: async ({ user, password }) => {
+      const login = await authenticator.checkLogin({ scheme: 'basic', user, password })
+      if ('problem' in login) return { refusal: REFUSALS[login.problem] }
+      const own = { mechanism, username: user, password }
+      const schemas = shared === null ? null : await registryAs(shared, { username: user, password })
+      return { user, schemas, client: createClient({ ...connection, sasl: own, clientId: 'console' }) }
+    },
+  }
+}
+
+/** A registry at which the console has another identity than in the cluster has users of its own, and must not get the cluster's passwords. */
+function hasClusterUsers({ url, auth }: RegistryConnection, consoleUser: string): boolean {
+  if (auth !== undefined) return 'username' in auth && auth.username === consoleUser
+  return [url].flat().every((one) => credentialsInUrl(new URL(one))?.startsWith(`${consoleUser}:`) ?? true)
+}
+
+function withoutCredentials({ url, tls }: RegistryConnection): RegistryConnection {
+  const urls = [url].flat().map((one) => Object.assign(new URL(one), { username: '', password: '' }).href)
+  return { url: urls, ...(tls !== undefined && { tls }) }
+}
+
+/** Null if the registry serves anonymous requests, and so needs no password. One that does not respond is not trusted to authorize the user. */
+async function registryAs(
+  registry: RegistryConnection,
+  auth: { readonly username: string; readonly password: string },
+): Promise<UserRegistry | null> {
+  try {
+    await schemaRegistry({ ...registry, ...PROBE }).admin.compatibility()
+    return null
+  } catch (error) {
+    const authorizesUser = error instanceof RegistryError && error.status === 401
+    return { registry: schemaRegistry({ ...registry, auth }), authorizesUser }
+  }
+}

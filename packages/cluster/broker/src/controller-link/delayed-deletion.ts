@@ -1,0 +1,74 @@
+import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import { DeleteTopicsApi, type DeleteTopicsRequest, type DeleteTopicsResponse } from '@millrace/protocol'
+import { decode, DecodeError, encodeToBytes } from '@millrace/codec'
+import type { ForwardRequest } from '../types.ts'
+
+/** Versions from 6 on can name topics by id. */
+const VERSION = DeleteTopicsApi.versions[1]
+/** The first version whose clients understand a quota error for a topic (KIP-599). */
+const QUOTA_SINCE = 5
+
+type Topics = Pick<ClusterImage, 'topicByName'>
+type Result = DeleteTopicsResponse['responses'][number]
+
+/**
+ * A DeleteTopics request that is delayed or retried. In the meantime its topics may be recreated, and the new ones must not be
+ * deleted. So it is sent with the ids that the names had when the request arrived, and the response is mapped back to the names.
+ */
+export class DelayedDeletion {
+  readonly request: ForwardRequest
+  private readonly version: number
+  private readonly names: ReadonlyMap<Uuid, string>
+
+  private constructor(original: ForwardRequest, { topics, topicNames, timeoutMs }: DeleteTopicsRequest, image: Topics) {
+    const names = new Map<Uuid, string>()
+    const byId = (name: string): DeleteTopicsRequest['topics'][number] | null => {
+      const topicId = image.topicByName(name)?.id
+      if (topicId === undefined) return null
+      names.set(topicId, name)
+      return { name: null, topicId }
+    }
+    const all = [...topics, ...topicNames.map((name) => ({ name, topicId: ZERO_UUID }))]
+    const body = encodeToBytes(DeleteTopicsApi.request, VERSION, {
+      // The controller rejects a topic that has both a name and an id.
+      topics: all.map(
+        (topic) => (topic.name === null || topic.topicId !== ZERO_UUID ? null : byId(topic.name)) ?? topic,
+      ),
+      topicNames: [],
+      timeoutMs,
+    })
+    this.request = { ...original, apiVersion: VERSION, body }
+    // The controller would reject topics above the quota, because of the version. Requests without a principal have no quota.
+    if (original.apiVersion < QUOTA_SINCE) this.request = { ...this.request, principal: '' }
+    this.version = original.apiVersion
+    this.names = names
+  }
+
+  /** Null if the request deletes no topics, or cannot be decoded. */
+  static of(request: ForwardRequest, image: Topics): DelayedDeletion | null {
+    if (request.apiKey !== DeleteTopicsApi.key) return null
+    try {
+      return new DelayedDeletion(request, decode(DeleteTopicsApi.request, request.apiVersion, request.body), image)
+    } catch (error) {
+      // The controller rejects it.
+      if (error instanceof DecodeError) return null
+      throw error
+    }
+  }
+
+  /** The response to the original request. */
+  originalResponse(body: Uint8Array): Uint8Array {
+    const { responses, ...rest } = decode(DeleteTopicsApi.response, VERSION, body)
+    const withName = responses.map((result) => this.withName(result))
+    return encodeToBytes(DeleteTopicsApi.response, this.version, { ...rest, responses: withName })
+  }
+
+  private withName(result: Result): Result {
+    const name = this.names.get(result.topicId)
+    if (name === undefined) return result
+    if (result.errorCode !== ErrorCode.UNKNOWN_TOPIC_ID) return { ...result, name }
+    const errorMessage = `topic "${name}" was deleted before this request reached the controller; if there is a new topic with this name, it was kept`
+    return { ...result, name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage }
+  }
+}

@@ -1,0 +1,62 @@
+import { getOrInsert, type Uuid } from '@millrace/base'
+import {
+  type ImageChanges,
+  isBalancerResource,
+  isGenerationResource,
+  type PartitionImage,
+  RESTORE_RESOURCE,
+} from '@millrace/metadata'
+
+/** What several metadata entries changed in the image. Listeners see only its latest state. */
+export class MetadataDelta {
+  all = false
+  configs = false
+  readonly brokers = new Set<number>()
+  readonly topicConfigs = new Set<string>()
+  /** Names by topic id. */
+  readonly deletedTopics = new Map<Uuid, string>()
+  private readonly brokerConfigs = new Set<string>()
+  private readonly touched = new Map<Uuid, Set<number>>()
+
+  add(changes: ImageChanges): void {
+    if (changes.all) this.all = true
+    for (const { id, name } of changes.deletedTopics) this.deletedTopics.set(id, name)
+    for (const { topicId, partition } of changes.partitions) this.touch(topicId, partition)
+    for (const { id, partitions } of changes.createdTopics)
+      for (const { partition } of partitions) this.touch(id, partition)
+    for (const { kind, name } of changes.configs) if (kind === 'broker') this.brokerConfigs.add(name)
+    for (const broker of changes.brokers) this.brokers.add(broker)
+    for (const { kind, name } of changes.configs)
+      if (kind === 'topic') this.topicConfigs.add(name)
+      else if (kind === 'broker' && !isBalancerResource({ kind, name }) && !isGenerationResource({ kind, name }))
+        this.configs = true
+  }
+
+  /** The changed partitions that still exist, as they are now. */
+  *partitions(find: (topicId: Uuid, partition: number) => PartitionImage | null): Generator<PartitionImage> {
+    for (const [topicId, numbers] of this.touched)
+      for (const number of numbers) {
+        const image = find(topicId, number)
+        if (image !== null) yield image
+      }
+  }
+
+  /** Whether the partition is new or has changed. */
+  touches({ topicId, partition }: PartitionImage): boolean {
+    return this.touched.get(topicId)?.has(partition) ?? false
+  }
+
+  /** Whether the settings of this broker have changed, or the defaults of all brokers. */
+  reconfigures(brokerId: number): boolean {
+    return ['', String(brokerId), RESTORE_RESOURCE.name].some((name) => this.brokerConfigs.has(name))
+  }
+
+  /** Topics with new or changed partitions. */
+  get touchedTopics(): Iterable<Uuid> {
+    return this.touched.keys()
+  }
+
+  private touch(topicId: Uuid, partition: number): void {
+    getOrInsert(this.touched, topicId, () => new Set()).add(partition)
+  }
+}

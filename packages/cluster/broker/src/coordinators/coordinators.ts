@@ -1,0 +1,72 @@
+import type { Rebalance } from '@millrace/groups'
+import { AddPartitionsToTxnApi, WriteTxnMarkersApi } from '@millrace/protocol'
+import type { Membership } from '../controller-link/membership.ts'
+import { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
+import type { ProducerIdBlocks } from '../controller-link/producer-id-blocks.ts'
+import type { BrokerEnv } from '../env.ts'
+import { DeadLetterWriter } from '../share/dead-letters/dead-letter-writer.ts'
+import { LeaderSharePartitions } from '../share/share-partitions.ts'
+import { writeMarkers } from '../transactions/marker-requests.ts'
+import { MarkerWriter } from '../transactions/marker-writer.ts'
+import { addPartitions } from '../transactions/partition-requests.ts'
+import { TransactionVerifier } from '../transactions/transaction-verifier.ts'
+import type { Transactions } from '../transactions/types.ts'
+import type { Replicas } from '../types.ts'
+import { GroupCoordinator } from './groups/group-coordinator.ts'
+import type { BrokerRequests } from './runtime/broker-requests.ts'
+import type { CoordinatedReplica } from './runtime/coordinated-replica.ts'
+import type { CoordinatorBroker } from './runtime/coordinator-runtime.ts'
+import { ShareCoordinator } from './share/share-coordinator.ts'
+import { ShareStatePersister } from './share/share-state-persister.ts'
+import { TransactionCoordinator } from './transactions/transaction-coordinator.ts'
+
+interface CoordinatorsDeps {
+  readonly controller: Membership
+  readonly requests: BrokerRequests
+  readonly replicas: Replicas
+  readonly producerIds: ProducerIdBlocks
+  readonly rebalanced: (rebalance: Rebalance) => void
+}
+
+/** The share, group and transaction coordinators of a broker, and their counterparts on partition leaders. */
+export class Coordinators {
+  readonly share: ShareCoordinator
+  readonly shareStates: ShareStatePersister
+  readonly sharePartitions: LeaderSharePartitions
+  readonly groups: GroupCoordinator
+  readonly transactions: TransactionCoordinator
+  readonly verifier: TransactionVerifier
+
+  constructor(env: BrokerEnv, { controller, requests, replicas, producerIds, rebalanced }: CoordinatorsDeps) {
+    const { world, config } = env
+    const { image } = controller
+    const serving = (): boolean => controller.serving()
+    const broker: CoordinatorBroker = { world, config, image, controller, serving }
+
+    this.share = new ShareCoordinator(broker, requests)
+    const states = (this.shareStates = new ShareStatePersister(world.timers, requests, this.share))
+    const deadLetters = new DeadLetterWriter({ world, config, image, controller, serving, replicas, requests })
+    this.sharePartitions = new LeaderSharePartitions({ world, config, image, replicas, states, deadLetters })
+
+    this.groups = new GroupCoordinator({ world, config, image, controller, serving, shareStates: states, rebalanced })
+
+    const endTransactions: Transactions['writeMarkers'] = (request, respond) =>
+      writeMarkers({ replicas, groups: this.groups }, request, respond)
+    const markers = new MarkerWriter(world, image, requests, new MetadataRefresh(broker))
+    this.transactions = new TransactionCoordinator({ broker, producerIds, markers, endTransactions })
+    requests.serve(AddPartitionsToTxnApi, (request, respond) => addPartitions(this.transactions, request, respond))
+    requests.serve(WriteTxnMarkersApi, endTransactions)
+    this.verifier = new TransactionVerifier(world, requests, (id) => this.transactions.coordinatorPartition(id))
+  }
+
+  replicaChanged(replica: CoordinatedReplica): void {
+    for (const coordinator of [this.groups, this.transactions, this.share]) coordinator.replicaChanged(replica)
+  }
+
+  end(): void {
+    this.groups.end()
+    this.transactions.end()
+    this.sharePartitions.stop()
+    this.share.end()
+  }
+}

@@ -1,0 +1,133 @@
+import { type CoordinatorMachine, ErrorCode, type World } from '@millrace/base'
+import type { PartitionImage } from '@millrace/metadata'
+import type { CoordinatedReplica } from './coordinated-replica.ts'
+import { InternalTopic, type InternalTopicBroker, type InternalTopicSettings } from './internal-topic.ts'
+import { Shard, type ShardHost } from './shard.ts'
+import { SteadyTime } from './steady-time.ts'
+import { WorkQueue } from './work-queue.ts'
+
+/** The broker that a coordinator runs in. */
+export interface CoordinatorBroker extends InternalTopicBroker {
+  /** Whether the broker is registered and has not just been paused. */
+  serving(): boolean
+}
+
+/** What distinguishes one kind of coordinator from the others. */
+export interface CoordinatorKind<Request, Machine extends CoordinatorMachine<Request>> {
+  readonly topic: InternalTopicSettings
+  /** How long a response waits for the commit of its records. */
+  readonly commitTimeoutMs: number
+  /** The partition of the topic that stores this group or transactional id. */
+  partitionOf(id: string, partitions: number): number
+  createMachine(): Machine
+  /** Called with each result of a state machine, before its records are appended. */
+  decided?(decision: ReturnType<Machine['handle']>): void
+  /** A shard has loaded its state and accepts requests. */
+  loaded?(shard: Shard<Request, Machine>): void
+}
+
+/**
+ * The part of a coordinator that does not depend on its kind. It has a shard for each partition of the internal topic that this broker leads, and
+ * finds the shard for a request.
+ */
+export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Request>> implements ShardHost<
+  Request,
+  Machine
+> {
+  readonly world: World
+  readonly time: SteadyTime
+  readonly replays: WorkQueue
+  private readonly broker: CoordinatorBroker
+  private readonly kind: CoordinatorKind<Request, Machine>
+  private readonly topic: InternalTopic
+  private readonly byPartition = new Map<number, Shard<Request, Machine>>()
+
+  constructor(broker: CoordinatorBroker, kind: CoordinatorKind<Request, Machine>) {
+    this.broker = broker
+    this.kind = kind
+    this.world = broker.world
+    this.time = new SteadyTime(broker.world.clock)
+    this.replays = new WorkQueue(broker.world.timers)
+    this.topic = new InternalTopic(broker, kind.topic)
+  }
+
+  /** The shards on this broker, including those that are loading. */
+  shards(): Iterable<Shard<Request, Machine>> {
+    return this.byPartition.values()
+  }
+
+  /** The shard of a partition that this broker leads. */
+  shardAt(partition: number): Shard<Request, Machine> | null {
+    return this.isServing() ? (this.byPartition.get(partition) ?? null) : null
+  }
+
+  /** The shard that is responsible for an id, or the error for the client. */
+  shardFor(id: string): Shard<Request, Machine> | ErrorCode {
+    const home = this.coordinatorPartition(id)
+    if (home === null) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const shard = this.byPartition.get(home.partition)
+    if (shard !== undefined && shard.replica.topicId === home.topicId) return shard
+    // This broker may be leader already and still have to create the replica.
+    const isLeader = home.leader === this.broker.config.nodeId
+    return isLeader ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR
+  }
+
+  /** The number of that partition, which is known before the topic exists. */
+  partitionOf(id: string): number {
+    const { name, partitions } = this.kind.topic
+    return this.kind.partitionOf(id, this.broker.image.topicByName(name)?.partitions.length ?? partitions)
+  }
+
+  /** The partition whose leader is the coordinator of an id. Null while the topic does not exist; it is then created. */
+  coordinatorPartition(id: string): PartitionImage | null {
+    if (!this.isServing()) return null
+    const topic = this.broker.image.topicByName(this.kind.topic.name)
+    if (topic !== null) return topic.partitions[this.kind.partitionOf(id, topic.partitions.length)] ?? null
+    this.topic.create()
+    return null
+  }
+
+  /** Call this when a replica may have changed its role, its leader epoch or its state. */
+  replicaChanged(replica: CoordinatedReplica): void {
+    if (replica.topic !== this.kind.topic.name) return
+    const { machine, partition } = replica
+    const isLeader =
+      machine.role === 'leader' && replica.outOfService === ErrorCode.NONE && replica.settings.isLoading !== true
+    const before = this.byPartition.get(partition)
+    if (before?.replica === replica && isLeader && before.leaderEpoch === machine.leaderEpoch) return
+    // After the topic was recreated, the old replica may be closed when the new one already has a shard, which must stay.
+    if (before !== undefined && (before.replica === replica || isLeader)) {
+      this.byPartition.delete(partition)
+      before.end()
+    }
+    if (isLeader) this.byPartition.set(partition, new Shard(this, replica))
+  }
+
+  /** The broker stops. All open requests fail with NOT_COORDINATOR. */
+  end(): void {
+    for (const shard of this.byPartition.values()) shard.end()
+    this.byPartition.clear()
+  }
+
+  // For the shards
+
+  get commitTimeoutMs(): number {
+    return this.kind.commitTimeoutMs
+  }
+
+  createMachine(): Machine {
+    return this.kind.createMachine()
+  }
+
+  isServing(): boolean {
+    return this.broker.serving()
+  }
+
+  decided(decision: ReturnType<Machine['handle']>): void {
+    this.kind.decided?.(decision)
+  }
+
+  loaded(shard: Shard<Request, Machine>): void {
+    this.kind.loaded?.(shard)
+  }
+}

@@ -1,0 +1,144 @@
+import type { Timer, Uuid, World } from '@millrace/base'
+import type { DirectoryStamp } from '@millrace/rpc'
+import type { LogDirectory } from './log-directory.ts'
+import { readNumber, writeNumber } from './number-file.ts'
+
+const NAME = 'directory-stamp'
+/** Stamps are advanced no more often than this. */
+const MIN_INTERVAL_US = 1_000_000
+/** How often generations are advanced while records are being appended. */
+const DEFAULT_INTERVAL_US = 60_000_000
+
+export interface DirectoryGenerationsDeps {
+  readonly world: World
+  /** How many batches were appended since the start. */
+  appended(): number
+  /** The new generations are on disk; the controller should know them. */
+  advanced(): void
+}
+
+/**
+ * Generations by which the controller detects that a log directory was restored from an older copy, such as a disk snapshot. A generation is a
+ * number in a file. It is advanced when the directory has records that an older copy lacks: first on disk, then in a heartbeat to the
+ * controller, which writes it into the metadata log. So a directory whose generation is lower than that in the metadata log is an older copy.
+ * The number is the wall clock's time, or the last generation plus one if the clock was set back.
+ */
+export class DirectoryGenerations {
+  private readonly deps: DirectoryGenerationsDeps
+  private readonly directories: readonly LogDirectory[]
+  private readonly generations = new Map<Uuid, number>()
+  private readonly reportedOutdated = new Set<Uuid>()
+  private advancedUs = Number.NEGATIVE_INFINITY
+  private appendsAtAdvance = -1
+  private advancing = false
+  private timer: Timer | null = null
+  private running = false
+  /** Called once the generations that are being written are on disk. */
+  private ended: (() => void) | null = null
+
+  constructor(deps: DirectoryGenerationsDeps, directories: readonly LogDirectory[]) {
+    this.deps = deps
+    this.directories = directories
+  }
+
+  /** The generations on disk, of the directories that are not offline. */
+  get list(): readonly DirectoryStamp[] {
+    return this.usable.flatMap(({ directoryId }) => {
+      const generation = this.generations.get(directoryId)
+      return generation === undefined ? [] : [{ directoryId, stamp: generation }]
+    })
+  }
+
+  private get usable(): readonly LogDirectory[] {
+    return this.directories.filter(({ failure }) => failure === null)
+  }
+
+  /** Reads the generations. A directory whose generation can't be read has none. */
+  read(done: () => void): void {
+    const readOne = ({ path, directoryId }: LogDirectory, next: () => void): void =>
+      readNumber(this.deps.world.disk, `${path}/${NAME}`, (generation) => {
+        if (generation !== null) this.generations.set(directoryId, generation)
+        next()
+      })
+    this.forEachDirectory(readOne, done)
+  }
+
+  /** From now on generations are advanced. */
+  start(): void {
+    this.running = true
+  }
+
+  /** Logs the directories that the controller recognised as older copies when this broker registered. */
+  logOutdated(outdated: readonly Uuid[]): void {
+    for (const { directoryId, path } of this.directories) {
+      if (!outdated.includes(directoryId) || this.reportedOutdated.has(directoryId)) continue
+      this.reportedOutdated.add(directoryId)
+      this.deps.world.log.error(
+        { directory: path },
+        `log directory ${path} was restored from an older copy: its replicas stay out of the ISR until they have copied the missing records from their leaders`,
+      )
+    }
+  }
+
+  /** Advances the generations of all directories: now, or a second after the last time. */
+  advance(): void {
+    const { clock, timers } = this.deps.world
+    if (!this.running || this.timer !== null) return
+    const waitUs = this.advancedUs + MIN_INTERVAL_US - clock.monotonicUs()
+    if (waitUs <= 0 && !this.advancing) return this.writeNext(() => {})
+    this.timer = timers.after(Math.max(waitUs, MIN_INTERVAL_US / 10), () => {
+      this.timer = null
+      this.advance()
+    })
+  }
+
+  /** Advances the generations once a minute if records were appended since. To be called often. */
+  tick(): void {
+    const due = this.deps.world.clock.monotonicUs() - this.advancedUs >= DEFAULT_INTERVAL_US
+    if (due && this.deps.appended() !== this.appendsAtAdvance) this.advance()
+  }
+
+  /** Advances the generations for the last time. `done` is called when they are on disk, so that the next heartbeat has them. */
+  end(done: () => void): void {
+    this.running = false
+    this.timer?.cancel()
+    if (this.advancing) this.ended = done
+    else this.writeNext(done)
+  }
+
+  private writeNext(done: () => void): void {
+    const { world } = this.deps
+    this.advancing = true
+    this.advancedUs = world.clock.monotonicUs()
+    this.appendsAtAdvance = this.deps.appended()
+    const advanceOne = ({ directoryId, path }: LogDirectory, next: () => void): void => {
+      const generation = Math.max((this.generations.get(directoryId) ?? 0) + 1, world.clock.wallMs())
+      const write = writeNumber(world.disk, path, NAME, generation)
+      write((error) => {
+        // Without a new generation the controller may not recognise an older copy; nothing else depends on it. A full disk is logged elsewhere.
+        if (error === null) this.generations.set(directoryId, generation)
+        else if (error.code !== 'ENOSPC')
+          world.log.warn({ directory: path, error }, 'cannot write the stamp of a log directory')
+        next()
+      })
+    }
+    this.forEachDirectory(advanceOne, () => {
+      this.advancing = false
+      this.deps.advanced()
+      done()
+      this.ended?.()
+      this.ended = null
+    })
+  }
+
+  /** Runs for all usable directories in parallel. */
+  private forEachDirectory(run: (directory: LogDirectory, next: () => void) => void, done: () => void): void {
+    const { usable } = this
+    let left = usable.length
+    if (left === 0) return done()
+    const next = (): void => {
+      if (--left === 0) done()
+    }
+    for (const directory of usable) run(directory, next)
+  }
+}

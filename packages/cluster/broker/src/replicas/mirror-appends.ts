@@ -1,0 +1,102 @@
+import { ErrorCode, type World } from '@millrace/base'
+import { baseOffset, nextOffset, setLeaderEpoch } from '@millrace/records'
+import type { MirrorSource } from '@millrace/settings'
+import type { ProducerView } from '@millrace/transactions'
+import type { BrokerCounters } from '../metrics.ts'
+import type { CopiedLog, LoadedLog } from '../types.ts'
+import { checkReplicatedBatches } from './batch-check.ts'
+import type { GuardedLog } from './guarded-log.ts'
+import type { LeaderReplica } from './replica-state.ts'
+
+interface MirrorAppendsDeps {
+  readonly world: World
+  readonly counters: BrokerCounters
+}
+
+/** The batches that a leader mirrors from a topic of another cluster, or loads from a restore point. They keep their offsets, and are replicated like all others. */
+export class MirrorAppends implements CopiedLog, LoadedLog {
+  private readonly replica: LeaderReplica
+  private readonly deps: MirrorAppendsDeps
+  private readonly log: GuardedLog
+
+  constructor(replica: LeaderReplica, deps: MirrorAppendsDeps, log: GuardedLog) {
+    this.replica = replica
+    this.deps = deps
+    this.log = log
+  }
+
+  get source(): MirrorSource | null {
+    return this.replica.settings.mirror
+  }
+
+  get isLoading(): boolean {
+    return this.replica.settings.isLoading
+  }
+
+  get endOffset(): number {
+    return this.replica.log.endOffset
+  }
+
+  get isCompacted(): boolean {
+    return this.replica.settings.config.cleanupPolicy.includes('compact')
+  }
+
+  get deleteRetentionMs(): number {
+    return this.replica.settings.config.deleteRetentionMs
+  }
+
+  get writtenMs(): number {
+    return this.log.writtenMs
+  }
+
+  openTransactions(): readonly ProducerView[] {
+    const open: ProducerView[] = []
+    for (const producer of this.replica.producers.all()) {
+      if (producer.txnStartOffset < 0) break
+      open.push(producer)
+    }
+    return open
+  }
+
+  /** Their leader epoch is changed in place. */
+  append(batches: readonly Uint8Array[]): ErrorCode {
+    const { replica } = this
+    const { machine } = replica
+    const error = this.appendRejection({ isAllowed: this.source !== null })
+    if (error !== ErrorCode.NONE) return error
+    let next = replica.log.endOffset
+    for (const batch of batches) {
+      if (baseOffset(batch, 0) !== next) return ErrorCode.OFFSET_OUT_OF_RANGE
+      setLeaderEpoch(batch, 0, machine.leaderEpoch)
+      next = nextOffset(batch, 0)
+    }
+    return this.write(batches)
+  }
+
+  load(batches: readonly Uint8Array[]): ErrorCode {
+    const { log, machine } = this.replica
+    const error = this.appendRejection({ isAllowed: this.isLoading })
+    if (error !== ErrorCode.NONE) return error
+    const { endOffset, lastEpoch } = log
+    const expected = { endOffset, lastEpoch, maxEpoch: machine.leaderEpoch, empty: log.logStart === endOffset }
+    return checkReplicatedBatches(batches, expected).problem === null ? this.write(batches) : ErrorCode.CORRUPT_MESSAGE
+  }
+
+  private write(batches: readonly Uint8Array[]): ErrorCode {
+    const { replica, deps, log } = this
+    if (!log.tryAppend(batches, deps.world.clock.wallMs())) return ErrorCode.KAFKA_STORAGE_ERROR
+    deps.counters.leaderAppends++
+    replica.appended(replica.log.endOffset)
+    return ErrorCode.NONE
+  }
+
+  private appendRejection({ isAllowed }: { readonly isAllowed: boolean }): ErrorCode {
+    const { replica } = this
+    const error = replica.leaderError()
+    if (error !== ErrorCode.NONE) return error
+    if (!isAllowed) return ErrorCode.POLICY_VIOLATION
+    if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
+    const isBusy = this.log.held || replica.directory.overloaded || replica.log.truncating
+    return isBusy ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
+  }
+}

@@ -1,0 +1,139 @@
+import { crc32 } from 'node:zlib'
+import { LIMITS, type Logger, type PeerStream } from '@millrace/base'
+import { COMPRESSED_METADATA_SINCE, type Register, withoutCompression } from '@millrace/rpc'
+import type { CommittedMetadata } from './committed-metadata.ts'
+import type { History } from './history.ts'
+import type { Quorum } from './quorum/types.ts'
+import type { SharedSnapshot } from './shared-snapshot.ts'
+
+interface FedBroker {
+  readonly log: Logger
+  /** It had no broker epoch when it connected. */
+  readonly isStarting: boolean
+}
+
+/**
+ * Sends the committed metadata to one broker: a snapshot if the entries that it needs were removed, and then entries in order, as fast as
+ * the connection accepts them.
+ */
+export class MetadataFeed {
+  private readonly stream: PeerStream
+  private readonly committed: CommittedMetadata
+  private readonly broker: FedBroker
+  private readsCompressed = false
+  /** The index of the last sent entry; null before the broker registered, and -1 while it needs a snapshot. */
+  private sent: number | null = null
+  /** Kept until the entries after it were sent too, because the history keeps more while a snapshot has readers. */
+  private snapshot: SharedSnapshot | null = null
+  private sentChunks = 0
+  /** The last committed index that was sent. */
+  private sentCommitted = -1
+
+  constructor(stream: PeerStream, committed: CommittedMetadata, broker: FedBroker) {
+    this.stream = stream
+    this.committed = committed
+    this.broker = broker
+  }
+
+  /** The index up to which the broker was sent the metadata; -1 before that, and while a snapshot is being sent. */
+  get sentIndex(): number {
+    return this.sent ?? -1
+  }
+
+  /** The broker has the state at `appliedIndex`; if that is negative, it has none. */
+  start({ appliedIndex, version }: Register): void {
+    this.readsCompressed = version >= COMPRESSED_METADATA_SINCE
+    // The snapshot of another controller may end at a later entry without records.
+    const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
+    this.sent = known ? appliedIndex : -1
+    this.pump()
+  }
+
+  /** Sends all that the connection and this turn have capacity for, and the rest later. */
+  pump(): void {
+    const { turns, history } = this.committed
+    while (this.sent !== null && !this.isCurrent) {
+      if (turns.budget.isSpent) return turns.awaitTurn(this)
+      if (this.stream.queuedBytes >= LIMITS.metadataQueuedBytes) return turns.awaitDrain(this)
+      if (this.sent !== -1 && !history.continues(this.sent)) {
+        this.leaveSnapshot()
+        this.sent = -1
+      }
+      if (this.sent !== -1) this.sendEntries(this.sent)
+      else if (turns.mayTransfer(this)) this.sendChunk()
+      else return
+    }
+    this.leaveSnapshot()
+  }
+
+  overtaken(): void {
+    const event = 'a broker receives its metadata snapshot slowly: it continues after the waiting brokers'
+    this.broker.log.warn({ sentChunks: this.sentChunks }, event)
+  }
+
+  /** The connection closed. */
+  stop(): void {
+    this.sent = null
+    this.leaveSnapshot()
+    this.committed.turns.forget(this)
+  }
+
+  /** A broker that has all entries is still sent the committed index once. */
+  private get isCurrent(): boolean {
+    const { index } = this.committed
+    return this.sent === index && this.sentCommitted === index
+  }
+
+  private sendChunk(): void {
+    const snapshot = (this.snapshot ??= this.committed.joinSnapshot(this.broker))
+    const frame = snapshot.frame(this.sentChunks)
+    if (frame === null) {
+      snapshot.encodePart()
+      if (!snapshot.isComplete) this.committed.turns.budget.spend()
+      return
+    }
+    this.send(frame)
+    if (!snapshot.endsAt(++this.sentChunks)) return
+    this.sent = snapshot.index
+    this.sentCommitted = snapshot.index
+    this.committed.turns.endTransfer(this)
+  }
+
+  private leaveSnapshot(): void {
+    if (this.snapshot !== null) this.committed.leaveSnapshot(this.snapshot)
+    this.snapshot = null
+    this.sentChunks = 0
+  }
+
+  private sendEntries(sent: number): void {
+    const { bytes, lastIndex } = this.committed.frameAfter(sent)
+    this.send(bytes)
+    this.sent = lastIndex
+    this.sentCommitted = this.committed.index
+  }
+
+  /** Other feeds send the same bytes, so the stream must copy them. */
+  private send(shared: Uint8Array): void {
+    const frame = this.readsCompressed ? shared : withoutCompression(shared)
+    this.stream.sendParts([frame])
+    this.committed.turns.budget.spend(frame.length)
+  }
+}
+
+/**
+ * Whether a broker has applied an entry that this leader has not committed. A leader that was replaced may only be behind. If a majority
+ * confirms the leadership afterwards, the controllers have lost that entry, and may have used its index again, even in the same term.
+ */
+export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
+  const { appliedIndex, appliedTerm, appliedChecksum } = frame
+  const { commitIndex, term } = quorum.status
+  if (appliedIndex < 0) return false
+  // Not the index of the image: a snapshot of another controller may end at a later entry without records.
+  if (appliedIndex > commitIndex) return true
+  if (appliedTerm === null) return false
+  const entry = history.at(appliedIndex)
+  const ownTerm = entry?.term ?? quorum.raft?.termAt(appliedIndex) ?? null
+  if (ownTerm === null ? appliedTerm > term : appliedTerm !== ownTerm) return true
+  if (appliedChecksum === null || !history.continues(appliedIndex - 1)) return false
+  return entry === null || crc32(entry.payload) !== appliedChecksum
+}

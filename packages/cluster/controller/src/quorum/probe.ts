@@ -1,0 +1,52 @@
+import type { Address, World } from '@millrace/base'
+import { Hello } from '@millrace/rpc'
+import { decodeHello, NOT_OPEN_YET, STOPPING } from './peer-link.ts'
+
+/** How long to wait for a response. */
+const RESPONSE_TIMEOUT_US = 2_000_000
+
+/**
+ * What responds at an address: the hello of a controller; `unclear` if it is starting or stopping; `silent` if
+ * connections are accepted and nobody responds, as during a process pause; else null.
+ */
+export type ProbeResult = Hello | 'unclear' | 'silent' | null
+
+/** Whether the response came from a controller that belongs to a cluster. */
+export function isMember(responder: ProbeResult): responder is Hello {
+  return responder !== null && typeof responder !== 'string' && !responder.blank
+}
+
+/** Probes which node is at an address. That node learns the identity of this one from its hello. */
+// oxlint-disable-next-line max-params -- the last one has a default.
+export function probeNode(
+  world: World,
+  to: Address,
+  hello: Hello,
+  done: (responder: ProbeResult) => void,
+  timeoutUs = RESPONSE_TIMEOUT_US,
+): void {
+  let responded = false
+  const finish = (responder: ProbeResult): void => {
+    if (responded) return
+    responded = true
+    timeout.cancel()
+    done(responder)
+  }
+  const ignore = (): void => {}
+  const stream = world.peers.open(to, 'bulk', Hello.encode({ ...hello, purpose: 'snapshot' }), {
+    opened: (bytes) => {
+      finish(decodeHello(bytes))
+      stream.close('the probe is complete')
+    },
+    frame: ignore,
+    drained: ignore,
+    closed: (why, detail) =>
+      finish(why === 'refused' && (detail === NOT_OPEN_YET || detail === STOPPING) ? 'unclear' : null),
+  })
+  const timeout = world.timers.after(timeoutUs, () => {
+    if (responded) return
+    responded = true
+    stream.close('no response')
+    world.peers.probe(to, (seen) => done(seen === 'alive' ? 'silent' : null))
+  })
+}

@@ -1,0 +1,47 @@
+/** Far more than the members that start at the same time. */
+const MAX_PENDING = 10_000
+
+/** Member ids that were sent to clients which have not joined with them yet. */
+export class PendingMembers {
+  private readonly dueMs = new Map<string, number>()
+
+  get size(): number {
+    return this.dueMs.size
+  }
+
+  has(memberId: string): boolean {
+    return this.dueMs.has(memberId)
+  }
+
+  /** Keeps an id until its client joins with it. Above the limit the oldest ids are dropped. */
+  add(memberId: string, untilMs: number): void {
+    for (const oldest of this.dueMs.keys()) {
+      if (this.dueMs.size < MAX_PENDING) break
+      this.dueMs.delete(oldest)
+    }
+    this.dueMs.set(memberId, untilMs)
+  }
+
+  /** Returns false when the id is unknown. */
+  remove(memberId: string): boolean {
+    return this.dueMs.delete(memberId)
+  }
+
+  clear(): void {
+    this.dueMs.clear()
+  }
+
+  /** Drops the expired ids. Returns false when there were none. */
+  expire(nowMs: number): boolean {
+    const before = this.dueMs.size
+    for (const [memberId, dueMs] of this.dueMs) if (dueMs <= nowMs) this.dueMs.delete(memberId)
+    return this.dueMs.size < before
+  }
+
+  /** When the first id is dropped; Infinity when there is none. */
+  get earliestDueMs(): number {
+    let earliest = Number.POSITIVE_INFINITY
+    for (const dueMs of this.dueMs.values()) earliest = Math.min(earliest, dueMs)
+    return earliest
+  }
+}

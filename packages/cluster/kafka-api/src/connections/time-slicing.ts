@@ -1,0 +1,33 @@
+import type { World } from '@millrace/base'
+import type { Exchange } from './exchange.ts'
+
+/** How long one client may keep the others waiting. */
+export const SLICE_US = 10_000
+
+interface Work<T> {
+  readonly items: readonly T[]
+  take(item: T, at: number): void
+  /** All items were processed. */
+  done(): void
+}
+
+/** Processes a client's list, yielding to other clients in between. It stops when the client disconnects, unless an observer needs the result. */
+export function forEachSliced<T>(
+  exchange: Pick<Exchange, 'finished' | 'onResponse' | 'connection'>,
+  { items, take, done }: Work<T>,
+  { clock, timers }: Pick<World, 'clock' | 'timers'>,
+): void {
+  let at = 0
+  const turn = (): void => {
+    const endUs = clock.monotonicUs() + SLICE_US
+    while (at < items.length) {
+      take(items[at] as T, at)
+      if (++at < items.length && clock.monotonicUs() > endUs) return void timers.after(0, later)
+    }
+    done()
+  }
+  const later = (): void => {
+    if (!exchange.finished || exchange.onResponse !== null) exchange.connection.guard(turn)
+  }
+  turn()
+}

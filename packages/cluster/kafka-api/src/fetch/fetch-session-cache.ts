@@ -1,0 +1,130 @@
+import { brokerConfigValue } from '@millrace/settings'
+import { type Clock, LIMITS, type Random } from '@millrace/base'
+import { FetchSession } from './fetch-session.ts'
+
+/**
+ * A session that was not used for this long can be evicted by any new one; one that exists for this long, by a larger
+ * one.
+ */
+const EVICTION_US = 120_000_000
+const MAX_ID = 0x7fff_ffff
+
+/** The value of `max.incremental.fetch.session.cache.slots`. */
+export function sessionSlots(properties: ReadonlyMap<string, string>): number {
+  return Number(brokerConfigValue(properties, 'max.incremental.fetch.session.cache.slots'))
+}
+
+/** What a new session would hold. */
+export interface SessionRequest {
+  readonly partitions: number
+  readonly usesTopicIds: boolean
+}
+
+/**
+ * The fetch sessions of a broker, with Kafka's rules: their number is limited. When all slots are taken, a new session
+ * replaces the least recently used one if that was idle for two minutes, or else a smaller one that exists for two
+ * minutes. Otherwise no session is created.
+ */
+export class FetchSessionCache {
+  private readonly clock: Clock
+  private readonly random: Random
+  private readonly slots: number
+  private readonly maxPartitions: number
+  /** The least recently used session first. */
+  private readonly sessions = new Map<number, FetchSession>()
+  /** How many partitions of each session are included in `partitionCount`. */
+  private readonly counted = new Map<FetchSession, number>()
+  private partitionCount = 0
+
+  constructor(
+    world: { readonly clock: Clock; readonly random: Random },
+    slots: number,
+    maxPartitions = LIMITS.fetchSessionPartitions,
+  ) {
+    this.clock = world.clock
+    this.random = world.random
+    this.slots = slots
+    this.maxPartitions = maxPartitions
+  }
+
+  get size(): number {
+    return this.sessions.size
+  }
+
+  /** The number of partitions in all sessions. */
+  get partitions(): number {
+    return this.partitionCount
+  }
+
+  get(id: number): FetchSession | null {
+    return this.sessions.get(id) ?? null
+  }
+
+  /** A new session without partitions yet; null when there is no room for it. */
+  create({ partitions, usesTopicIds }: SessionRequest): FetchSession | null {
+    const now = this.clock.monotonicUs()
+    if (!this.tryEvict(partitions, now)) return null
+    const session = new FetchSession(this.unusedId(), usesTopicIds, now)
+    this.sessions.set(session.id, session)
+    this.count(session, partitions)
+    return session
+  }
+
+  /** Whether sessions may get this many more partitions. */
+  hasCapacityFor(partitions: number): boolean {
+    return this.partitionCount + partitions <= this.maxPartitions
+  }
+
+  /** The session was used, and its size may have changed. */
+  touch(session: FetchSession): void {
+    session.lastUsedUs = this.clock.monotonicUs()
+    if (!this.sessions.delete(session.id)) return
+    this.sessions.set(session.id, session)
+    this.count(session, session.size)
+  }
+
+  remove(id: number): void {
+    const session = this.sessions.get(id)
+    if (session === undefined) return
+    this.sessions.delete(id)
+    this.count(session, 0)
+    this.counted.delete(session)
+  }
+
+  private tryEvict(partitions: number, now: number): boolean {
+    while (this.sessions.size >= this.slots || !this.hasCapacityFor(partitions)) {
+      const evicted =
+        this.idleSession(now) ?? (this.sessions.size >= this.slots ? this.smallerSession(partitions, now) : null)
+      if (evicted === null) return false
+      this.remove(evicted.id)
+    }
+    return true
+  }
+
+  private idleSession(now: number): FetchSession | null {
+    for (const session of this.sessions.values()) return now - session.lastUsedUs > EVICTION_US ? session : null
+    return null
+  }
+
+  /** The smallest of the sessions that are old enough and have fewer partitions. */
+  private smallerSession(partitions: number, now: number): FetchSession | null {
+    let found: FetchSession | null = null
+    for (const session of this.sessions.values()) {
+      if (now - session.createdUs <= EVICTION_US || session.size >= partitions) continue
+      if (found === null || session.size < found.size) found = session
+    }
+    return found
+  }
+
+  private unusedId(): number {
+    for (;;) {
+      const id = this.random.uint32() & MAX_ID
+      if (id !== 0 && !this.sessions.has(id)) return id
+    }
+  }
+
+  private count(session: FetchSession, partitions: number): void {
+    this.partitionCount += partitions - (this.counted.get(session) ?? 0)
+    this.counted.set(session, partitions)
+  }
+}

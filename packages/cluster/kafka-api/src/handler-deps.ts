@@ -1,0 +1,96 @@
+import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
+import type {
+  ApiVersionsResponse,
+  BackUpClusterRequest,
+  BackUpClusterResponse,
+  RestoreClusterRequest,
+  RestoreClusterResponse,
+} from '@millrace/protocol'
+import type { Authorizer } from '@millrace/security'
+import type { AuditLog } from './access/audit-log.ts'
+import type { ChangeObserver } from './changes/change-observer.ts'
+import type { LeaderResponses } from './cluster/leader-responses.ts'
+import type { ClientRedirector } from './cluster/client-redirector.ts'
+import type { SortedTopics } from './cluster/sorted-topics.ts'
+import type { Exchange } from './connections/exchange.ts'
+import type { ResponseBudget } from './connections/response-budget.ts'
+import type { MetadataRefresh } from '@millrace/broker'
+import type { TopicCreation } from './controller/topic-creation.ts'
+import type { BufferPool } from './fetch/buffer-pool.ts'
+import type { FetchSessionCache } from './fetch/fetch-session-cache.ts'
+import type { PartitionWatches } from './fetch/partition-watches.ts'
+import type { ClientQuotas } from './quotas/client-quotas.ts'
+import type { ConnectionQuotas } from './quotas/connection-quotas.ts'
+import type { EffectiveSettings } from './settings/effective-settings.ts'
+import type { ShareSessionCache } from './share/share-session-cache.ts'
+import type { Traffic } from './traffic/traffic.ts'
+import type { TimingWheel } from './timing-wheel.ts'
+
+/**
+ * Serves one API in all its versions. It must finish the exchange, now or later. An error that it throws closes the
+ * connection.
+ */
+export type Handler<Request, Response> = (exchange: Exchange<Response>, request: Request, deps: HandlerDeps) => void
+
+/** What all listeners of a node share for fetches. */
+export interface FetchResources {
+  readonly buffers: BufferPool
+  readonly fetchSessions: FetchSessionCache
+}
+
+interface AccessControl {
+  /** Null if the cluster has none: every request is allowed, and there are no ACLs. */
+  readonly authorizer: Authorizer | null
+  /** The clients of this listener are parts of nodes, whose requests are all allowed. */
+  readonly isForNodes: boolean
+  readonly audit: AuditLog
+}
+
+/** The backups and restores that this broker runs. */
+export interface Restores {
+  /** Whether the cluster owns the bucket, as one of `OWNERSHIP_STATES`. */
+  readonly ownership: string
+  readonly backups: {
+    /** The value of `backup.status`. */
+    readonly status: object
+    /** Asks for a restore point unless the request's ID is known, and returns its state. */
+    follow(request: BackUpClusterRequest): BackUpClusterResponse
+  }
+  knows(restoreId: string): boolean
+  /** Starts the restore unless its ID is known, and returns its state. `onCreated` is called when the copy of a topic exists, before it has records. */
+  follow(request: RestoreClusterRequest, onCreated: (pointAt: number) => void): RestoreClusterResponse
+}
+
+/** What all listeners of a node share. Quotas are null for internal clients. */
+export interface SharedDeps extends FetchResources {
+  readonly clientQuotas: ClientQuotas | null
+  readonly connectionQuotas: ConnectionQuotas | null
+  readonly traffic: Traffic
+  readonly shareSessions: ShareSessionCache
+  /** Null if changes are not observed. */
+  readonly changes: ChangeObserver | null
+  /** The id of the source cluster of mirror topics; null if it is not known. */
+  readonly sourceClusterId: () => string | null
+  /** Whether this node has caught up with the metadata log since its start, and so knows the current credentials and ACLs. */
+  readonly hasCaughtUp: () => boolean
+  /** Null without remote storage. */
+  readonly restores: () => Restores | null
+}
+
+/** What the handlers of one listener use. */
+export interface HandlerDeps extends SharedDeps, AccessControl {
+  readonly broker: BrokerContext
+  readonly listener: BrokerListenerConfig
+  /** The APIs and versions that ApiVersions lists. */
+  readonly apiVersions: ApiVersionsResponse['apiKeys']
+  readonly settings: EffectiveSettings
+  /** The timeouts of requests. */
+  readonly wheel: TimingWheel
+  readonly watches: PartitionWatches
+  readonly responseBudget: ResponseBudget
+  readonly leaderResponses: LeaderResponses
+  readonly sortedTopics: SortedTopics
+  readonly redirector: ClientRedirector
+  readonly metadataRefresh: MetadataRefresh
+  readonly topicCreation: TopicCreation
+}

@@ -1,0 +1,42 @@
+import { firstIndex, type Uuid } from '@millrace/base'
+import type { ClusterImage } from '../image.ts'
+import type { ReplicaName } from '../requests.ts'
+
+const GOLDEN_SECTION = 0.618_033_988_75
+
+/**
+ * An order of all partitions in which every stretch has a proportional part of each topic. In the order of the topics, a new broker would get
+ * all of the first topics, with all their traffic, and nothing of the others.
+ */
+export class ScanOrder {
+  readonly length: number
+  private readonly topics: Uuid[] = []
+  /** The number of partitions up to and including each topic. */
+  private readonly ends: number[] = []
+  private readonly stride: number
+
+  constructor(image: ClusterImage) {
+    let length = 0
+    for (const { id, partitions } of image.topics.values()) {
+      this.topics.push(id)
+      this.ends.push((length += partitions.length))
+    }
+    this.length = length
+    // A stride without a common divisor reaches each partition once.
+    let stride = Math.max(1, Math.round(length * GOLDEN_SECTION))
+    while (gcd(stride, length) !== 1) stride++
+    this.stride = stride
+  }
+
+  /** Its topic may have been deleted since the scan order was built. */
+  at(position: number): ReplicaName {
+    const { ends } = this
+    const index = (position * this.stride) % this.length
+    const topic = firstIndex(ends.length, (at) => (ends[at] as number) > index)
+    return { topicId: this.topics[topic] as Uuid, partition: index - (ends[topic - 1] ?? 0) }
+  }
+}
+
+function gcd(a: number, b: number): number {
+  return b === 0 ? a : gcd(b, a % b)
+}

@@ -1,0 +1,28 @@
+import type { Random } from '@millrace/base'
+import type { Properties } from '@millrace/settings'
+import type { DecisionSplitter } from './split-decision.ts'
+import type { ImageState } from './state.ts'
+
+/** The settings of the controller's machine. */
+export interface MachineConfig {
+  /** For topic ids, and for the choice between brokers that are equally suitable. */
+  readonly random: Random
+  /** The controller's server.properties as text: the defaults for settings that are not in the metadata. */
+  readonly properties: Properties
+  /** The maximum number of new partitions in one request; 10,000 by default. */
+  readonly maxPartitionsPerRequest?: number
+}
+
+/** What every request handler gets. */
+export interface MachineContext {
+  readonly state: ImageState
+  readonly splitter: DecisionSplitter
+  /** Some node may run a release that knows no split decisions. */
+  readonly hasOlderNodes: boolean
+  readonly config: Required<MachineConfig> & {
+    readonly maxPartitions: number
+    readonly defaultPartitions: number
+    readonly defaultReplicationFactor: number
+    readonly deleteTopics: boolean
+  }
+}

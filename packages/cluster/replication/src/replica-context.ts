@@ -1,0 +1,23 @@
+import type { Random } from '@millrace/base'
+import type { Output } from './output.ts'
+import type { LocalLog } from './local-log.ts'
+import type { TickClock } from './tick-clock.ts'
+import type { BrokerState, FlushMode } from './types.ts'
+
+/** What leader and follower share: the replica's identity, its log, the time, and the output of the current step. */
+export interface ReplicaContext {
+  readonly brokerId: number
+  readonly brokerEpoch: number
+  readonly flushMode: FlushMode
+  readonly lagTimeMaxUs: number
+  readonly random: Random
+  readonly isHeld: (() => boolean) | undefined
+  readonly log: LocalLog
+  readonly clock: TickClock
+  readonly out: Output
+  readonly nextRequestId: () => number
+  /** The brokers of the latest metadata. */
+  brokers: ReadonlyMap<number, BrokerState>
+  /** This replica's disk cannot accept records. */
+  unwritable: boolean
+}

@@ -1,0 +1,115 @@
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
+import type { DirEntry, Done } from '@millrace/base'
+import { ioError } from '../io-error.ts'
+
+/** Concurrent `stat` calls of one listing. Each may block a thread of the pool, which all disks share. */
+const MAX_CONCURRENT_STATS = 4
+/** A `stat` costs several times as much through the pool as in a loop. From this many on, that pays for the start of a thread. */
+const THREAD_ENTRIES = 4096
+
+/** The size that the thread reports for a directory. */
+const DIRECTORY = -1
+/**
+ * Sends the size and the time of each entry, often enough that a slow disk does not seem to hang. It is a string, so that it is part of every
+ * bundle. Node runs it as a module or as a script, depending on the options of the process.
+ */
+const THREAD_PROGRAM = `
+const { statSync } = process.getBuiltinModule('node:fs')
+const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads')
+let values = []
+let sentMs = performance.now()
+function send() {
+  parentPort.postMessage(new Float64Array(values))
+  values = []
+  sentMs = performance.now()
+}
+for (const name of workerData.names.split('/')) {
+  const stats = statSync(workerData.path + '/' + name)
+  values.push(stats.isDirectory() ? ${DIRECTORY} : stats.size, stats.mtimeMs)
+  if (values.length >= 4096 || performance.now() - sentMs > 50) send()
+}
+send()
+`
+
+/** A thread takes about 10 MB, so only a few run at a time. Other listings use the pool: they must not wait for a disk that may hang. */
+let freeThreads = 4
+
+/** One call of `Disk.list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted meanwhile are omitted. */
+export class Listing {
+  private readonly path: string
+  private readonly done: Done<readonly DirEntry[]>
+  private readonly progressed: (() => void) | undefined
+  private names: readonly string[] = []
+  /** One for each name that was requested. */
+  private readonly entries: (DirEntry | null)[] = []
+  private inFlight = 0
+  private failed: unknown = null
+
+  constructor(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void) {
+    this.path = path
+    this.done = done
+    this.progressed = progressed
+  }
+
+  start(): void {
+    fs.readdir(this.path, (error, names) => {
+      if (error !== null) return this.done(ioError(this.path, error), [])
+      this.names = names.sort()
+      if (names.length >= THREAD_ENTRIES && freeThreads > 0) this.statInThread()
+      else this.statInPool()
+    })
+  }
+
+  /** The thread is only a shortcut. However it ends, the pool continues after its last result, and reports the errors of the disk. */
+  private statInThread(): void {
+    const { path, names, entries } = this
+    let thread: Worker
+    try {
+      const workerData = { path, names: names.join('/') }
+      thread = new Worker(THREAD_PROGRAM, { eval: true, workerData, execArgv: [], env: {} })
+    } catch {
+      return this.statInPool()
+    }
+    freeThreads--
+    this.progressed?.()
+    thread.on('message', (values: Float64Array) => {
+      for (let at = 0; at < values.length; at += 2)
+        entries.push(dirEntry(names[entries.length] as string, values[at] as number, values[at + 1] as number))
+      this.progressed?.()
+    })
+    thread.on('error', () => undefined)
+    // Node delivers all messages before this event.
+    thread.on('exit', () => {
+      freeThreads++
+      this.statInPool()
+    })
+  }
+
+  private statInPool(): void {
+    while (this.entries.length < this.names.length && this.inFlight < MAX_CONCURRENT_STATS) this.statNext()
+    if (this.inFlight > 0) return
+    if (this.failed !== null) return this.done(ioError(this.path, this.failed), [])
+    const entries = this.entries.filter((entry) => entry !== null)
+    this.done(null, entries)
+  }
+
+  private statNext(): void {
+    const at = this.entries.push(null) - 1
+    const name = this.names[at] as string
+    this.inFlight++
+    fs.stat(join(this.path, name), (error, stats) => {
+      if (error === null) this.entries[at] = dirEntry(name, stats.isDirectory() ? DIRECTORY : stats.size, stats.mtimeMs)
+      else if (error.code !== 'ENOENT') this.failed = error
+      this.inFlight--
+      this.progressed?.()
+      this.statInPool()
+    })
+  }
+}
+
+function dirEntry(name: string, size: number, modifiedMs: number): DirEntry {
+  const kind = size === DIRECTORY ? 'directory' : 'file'
+  return { name, kind, size: Math.max(size, 0), modifiedMs: Math.floor(modifiedMs) }
+}

@@ -1,0 +1,96 @@
+import type { ByteHandler, ByteStream, ByteStreams, PeerHandler, Peers } from '@millrace/base'
+import type { CallbackGate, Lifecycle } from './lifecycle.ts'
+
+/** The connections of clients. They are closed when the process exits. */
+export function killableStreams(inner: ByteStreams, gate: CallbackGate, lifecycle: Lifecycle): ByteStreams {
+  const open = new Set<ByteStream>()
+  lifecycle.atEnd(() => {
+    for (const stream of open) stream.close()
+  })
+  return {
+    listen: (at, accept, done) => {
+      const accepted = (stream: ByteStream): ByteHandler => {
+        open.add(stream)
+        const inside = new AcceptedHandler(gate, () => accept(gateStream(stream, gate)))
+        return {
+          opened: () => inside.opened(),
+          data: (chunk) => inside.data(chunk),
+          drained: () => inside.drained(),
+          closed: (why) => {
+            open.delete(stream)
+            inside.closed(why)
+          },
+        }
+      }
+      inner.listen(at, accepted, (error, listener) => {
+        if (error === null) lifecycle.atEnd(() => listener.close(() => undefined))
+        gate.done(done)(error, listener)
+      })
+    },
+    connect: (to, handler) => gateStream(inner.connect(to, new AcceptedHandler(gate, () => handler)), gate),
+  }
+}
+
+/** The operating system accepts connections even while a process is paused. The process receives them and their data when it resumes. */
+class AcceptedHandler implements ByteHandler {
+  private readonly gate: CallbackGate
+  private handler: ByteHandler | null = null
+
+  constructor(gate: CallbackGate, accept: () => ByteHandler) {
+    this.gate = gate
+    gate.run(() => (this.handler = accept()))()
+  }
+
+  opened(): void {
+    this.gate.run(() => this.handler?.opened())()
+  }
+
+  data(chunk: Uint8Array): void {
+    // A chunk is valid only during the call.
+    const bytes = this.gate.isOpen ? chunk : new Uint8Array(chunk)
+    this.gate.run(() => this.handler?.data(bytes))()
+  }
+
+  drained(): void {
+    this.gate.run(() => this.handler?.drained())()
+  }
+
+  closed(why: string): void {
+    this.gate.run(() => this.handler?.closed(why))()
+  }
+}
+
+/** The stream as the process sees it: its callbacks enter the process like all others. */
+function gateStream(stream: ByteStream, gate: CallbackGate): ByteStream {
+  return {
+    remote: stream.remote,
+    get certificateSubject() {
+      return stream.certificateSubject
+    },
+    write: (parts, written) => stream.write(parts, written === undefined ? undefined : gate.run(written)),
+    pause: () => stream.pause(),
+    resume: () => stream.resume(),
+    close: () => stream.close(),
+  }
+}
+
+/** The connections to other nodes. */
+export function killablePeers(inner: Peers, gate: CallbackGate): Peers {
+  const inside = (handler: PeerHandler): PeerHandler => ({
+    opened: (hello) => gate.run(() => handler.opened(hello))(),
+    frame: (bytes) => gate.run(() => handler.frame(bytes))(),
+    drained: gate.run(() => handler.drained()),
+    closed: (why, detail) => gate.run(() => handler.closed(why, detail))(),
+  })
+  return {
+    listen: (at, accept, done) => {
+      const accepted: typeof accept = (hello, lane, stream) => {
+        const result = accept(hello, lane, stream)
+        return 'refused' in result ? result : { ...result, handler: inside(result.handler) }
+      }
+      inner.listen(at, accepted, gate.done(done))
+    },
+    open: (to, lane, hello, handler) => inner.open(to, lane, hello, inside(handler)),
+    probe: (to, done) => inner.probe(to, (seen) => gate.run(() => done(seen))()),
+  }
+}

@@ -1,0 +1,142 @@
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
+import type { Done } from '@millrace/base'
+
+// Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the nodes.
+const steadyNow = performance.now.bind(performance)
+
+/** The lifecycle of a node's process. It gates every external callback: none runs while the process is paused, or after it has exited. */
+export class Lifecycle {
+  private alive = true
+  private paused = false
+  /** Callbacks queued while the process was paused, or while the queue was draining. */
+  private held: (() => void)[] = []
+  private readonly last: (() => void)[] = []
+
+  get hasExited(): boolean {
+    return !this.alive
+  }
+
+  /** Whether callbacks are queued. */
+  get holds(): boolean {
+    return this.alive && (this.paused || this.held.length > 0)
+  }
+
+  atEnd(run: () => void): void {
+    if (this.alive) this.last.push(run)
+    else run()
+  }
+
+  end(): void {
+    this.alive = false
+    for (const run of this.last.splice(0)) run()
+    for (const run of this.held.splice(0)) run()
+  }
+
+  pause(): void {
+    this.paused = true
+  }
+
+  resume(): void {
+    if (!this.paused) return
+    this.paused = false
+    setImmediate(this.catchUp)
+  }
+
+  /** Runs `callback` now, or when the process resumes. It also runs after the exit, so it must check `hasExited`. */
+  enter(callback: () => void): void {
+    if (this.holds) this.held.push(callback)
+    else callback()
+  }
+
+  /** A callback that does nothing after the exit. */
+  run(callback: () => void): () => void {
+    const unlessExited = (): void => {
+      if (this.alive) callback()
+    }
+    return () => this.enter(unlessExited)
+  }
+
+  private readonly catchUp = (): void => {
+    let at = 0
+    try {
+      while (!this.paused && this.alive && at < this.held.length) (this.held[at++] as () => void)()
+    } finally {
+      this.held.splice(0, at)
+      if (!this.paused && this.held.length > 0) setImmediate(this.catchUp)
+    }
+  }
+}
+
+/** The path on which events of one kind, such as network events, reach a process. It can add latency, and keeps their order. */
+export class LatencyPath {
+  private delayMs = 0
+  private inFlight: { readonly dueMs: number; readonly run: () => void }[] = []
+  private timer: NodeJS.Timeout | undefined
+
+  get isFree(): boolean {
+    return this.delayMs === 0 && this.inFlight.length === 0
+  }
+
+  /** Sets the latency. Events in flight also arrive within it. */
+  slow(delayMs: number): void {
+    this.delayMs = delayMs
+    const latestMs = steadyNow() + delayMs
+    this.inFlight = this.inFlight.map(({ dueMs, run }) => ({ dueMs: Math.min(dueMs, latestMs), run }))
+    this.startTimer()
+  }
+
+  pass(run: () => void): void {
+    if (this.isFree) return run()
+    const dueMs = Math.max(steadyNow() + this.delayMs, this.inFlight.at(-1)?.dueMs ?? 0)
+    this.inFlight.push({ dueMs, run })
+    if (this.inFlight.length === 1) this.startTimer()
+  }
+
+  private startTimer(): void {
+    clearTimeout(this.timer)
+    const next = this.inFlight[0]
+    if (next !== undefined)
+      this.timer = setTimeout(this.arrive, Math.max(1, Math.ceil(next.dueMs - steadyNow()))).unref()
+  }
+
+  private readonly arrive = (): void => {
+    const now = steadyNow()
+    const late = this.inFlight.findIndex(({ dueMs }) => dueMs > now)
+    const due = this.inFlight.slice(0, late === -1 ? undefined : late)
+    try {
+      for (const { run } of due) run()
+    } finally {
+      this.inFlight.splice(0, due.length)
+      this.startTimer()
+    }
+  }
+}
+
+/** Where callbacks enter a process, after a {@link LatencyPath}. */
+export class CallbackGate {
+  private readonly path: LatencyPath
+  private readonly lifecycle: Lifecycle
+
+  constructor(path: LatencyPath, lifecycle: Lifecycle) {
+    this.path = path
+    this.lifecycle = lifecycle
+  }
+
+  /** Whether callbacks run at once. */
+  get isOpen(): boolean {
+    return this.path.isFree && !this.lifecycle.holds
+  }
+
+  enter(callback: () => void): void {
+    this.path.pass(() => this.lifecycle.enter(callback))
+  }
+
+  run(callback: () => void): () => void {
+    const run = this.lifecycle.run(callback)
+    return () => this.path.pass(run)
+  }
+
+  done<T>(callback: Done<T>): Done<T> {
+    return (error, value) => this.run(() => callback(error, value))()
+  }
+}

@@ -1,0 +1,51 @@
+import type { Socket } from 'node:net'
+
+const TLS_RECORD_BYTES = 16 * 1024
+
+/**
+ * All plaintext sockets of this thread read into this buffer. A new buffer for every read would cost 0.1 to 0.2 s of CPU time per GB
+ * for allocation and garbage collection, and a receiver that keeps a few bytes would keep the whole buffer.
+ */
+const sharedBuffer = Buffer.allocUnsafeSlow(64 * 1024)
+
+/** Receives the bytes of a socket. */
+export interface ChunkReceiver {
+  /** A chunk is valid only during the call, because the next read may overwrite it. */
+  receive(chunk: Uint8Array): void
+  /** See `ByteHandler.readTarget`. */
+  readTarget(): Uint8Array | null
+}
+
+/** The private properties in which Node keeps the option `onread`. */
+const ONREAD_SYMBOLS = ['kBuffer', 'kBufferCb', 'kBufferGen']
+
+interface SocketInternals {
+  readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null
+}
+
+/**
+ * Passes the bytes of a connected socket to the receiver, without allocating memory for them. Nothing is passed while the socket is paused.
+ *
+ * This is Node's option `onread`, which it offers only for sockets that connect. In a version of Node with other internals, all bytes arrive in
+ * `data` events.
+ */
+export function readInto(socket: Socket, receiver: ChunkReceiver): void {
+  socket.on('data', (chunk: Buffer) => receiver.receive(chunk))
+  const handle = (socket as SocketInternals)._handle
+  const symbols = Object.getOwnPropertySymbols(socket)
+  const [buffer, callback, next] = ONREAD_SYMBOLS.map((name) => symbols.find(({ description }) => description === name))
+  if (handle?.useUserBuffer === undefined || !buffer || !callback || !next) return
+  // A call to a TLS socket can make it decrypt, possibly while the receiver of another socket runs. So it shares no buffer.
+  const usual = 'encrypted' in socket ? Buffer.allocUnsafeSlow(TLS_RECORD_BYTES) : sharedBuffer
+  const onRead = (bytes: number, into: Uint8Array): boolean => {
+    const chunk = into.subarray(0, bytes)
+    // TLS decrypts what it has read even after a pause. Those bytes wait in the socket, and later ones must not overtake them.
+    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(Buffer.from(chunk))
+    receiver.receive(chunk)
+    return true
+  }
+  // Waiting bytes will fill the receiver's target, so the next read must not go there.
+  const nextBuffer = (): Uint8Array => (socket.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
+  Object.assign(socket, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
+  handle.useUserBuffer(usual)
+}

@@ -1,0 +1,104 @@
+import { LIMITS, LONG_MAX, type Steps } from '@millrace/base'
+import { indexAt, type Segment, totalBytes } from '../segment/segment.ts'
+import { firstDirtyOffset, segmentEnd, isWithinMinLag } from '../log/dirty-part.ts'
+import type { SegmentedLog } from '../log/partition-log.ts'
+
+/** The part of a log that can be compacted now. */
+export interface CompactionPlan {
+  readonly log: SegmentedLog
+  /** The first dirty offset: nothing from here on is compacted. */
+  readonly dirtyFrom: number
+  /** The segments that may be rewritten, from the first of the log on, and the end offset of the last one. */
+  readonly segments: readonly Segment[]
+  readonly end: number
+  readonly dirtyRatio: number
+}
+
+/** Reads the timestamps for `min.compaction.lag.ms` in steps, so that `compactionPlans` finds them in memory. */
+export function* readAges(logs: Iterable<SegmentedLog>): Steps {
+  for (const log of logs) {
+    const { config, segments, cleanedEnd, deps } = log
+    if (config.minCompactionLagMs <= 0 || !config.cleanupPolicy.includes('compact')) continue
+    for (const segment of segments.slice(indexAt(segments, cleanedEnd), -1)) {
+      if (!segment.removed) segment.readMaxTimestamp(deps.world.disk)
+      yield
+    }
+  }
+}
+
+/** Whether `max.compaction.lag.ms` limits how long the log may keep replaced and deleted values. */
+export function hasMaxLag({ config }: SegmentedLog): boolean {
+  return config.maxCompactionLagMs < LONG_MAX && config.cleanupPolicy.includes('compact')
+}
+
+/** Whether the active segment, which is never compacted, has a record that is older than `max.compaction.lag.ms`. */
+export function isRollDue(log: SegmentedLog, nowMs: number): boolean {
+  return log.isUsable && log.active.size > 0 && !log.hasUnsyncedTruncation && isOverdue(log, log.active, nowMs)
+}
+
+/** The logs that need compaction, the dirtiest first. */
+export function compactionPlans(logs: Iterable<SegmentedLog>, nowMs: number): readonly CompactionPlan[] {
+  return Array.from(logs)
+    .flatMap((log) => planCompaction(log, nowMs) ?? [])
+    .sort((a, b) => b.dirtyRatio - a.dirtyRatio)
+}
+
+/** Returns null if the log is not a compacted one, or its dirty part is too small. */
+function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null {
+  const { config } = log
+  const isUnavailable = log.closed || log.quarantined !== null || log.truncation.isDelayed
+  if (!config.cleanupPolicy.includes('compact') || isUnavailable) return null
+  const dirtyFrom = firstDirtyOffset(log)
+  const count = countCleanable(log, dirtyFrom, nowMs)
+  const segments = log.segments.slice(0, count)
+  const end = log.segments[count]?.baseOffset ?? log.endOffset
+  const dirty = segments.filter((_, at) => segmentEnd(log, at) > dirtyFrom)
+  const [first] = dirty
+  if (first === undefined) return null
+  const dirtyRatio = totalBytes(dirty) / Math.max(1, totalBytes(segments))
+  if (dirtyRatio <= config.minCleanableDirtyRatio && !isOverdue(log, first, nowMs)) return null
+  return { log, dirtyFrom, segments, end, dirtyRatio }
+}
+
+/** The number of segments that may be rewritten: those below the high watermark, the recovery point and the oldest undecided transaction. */
+function countCleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number {
+  const { observer } = log
+  const openFrom = observer?.firstUndecidedOffset?.(log.highWatermark) ?? observer?.firstOpenOffset ?? Infinity
+  const bound = Math.min(log.highWatermark, log.recoveryPoint, log.offsets.highestRecoveryPoint, openFrom)
+  const limit = log.events.compactionLimit?.() ?? Infinity
+  let count = 0
+  while (count < log.segments.length - 1 && segmentEnd(log, count) <= bound) {
+    if (segmentEnd(log, count) > limit) break
+    const segment = log.segments[count] as Segment
+    if (segment.provisional || segment.hasDelayedTruncation) break
+    if (segmentEnd(log, count) > dirtyFrom && isWithinMinLag(log, segment, nowMs)) break
+    count++
+  }
+  return count
+}
+
+/** Whether the first record of a segment is older than `max.compaction.lag.ms`. One dated in the future counts from the segment's creation. */
+function isOverdue(log: SegmentedLog, segment: Segment, nowMs: number): boolean {
+  if (!hasMaxLag(log)) return false
+  segment.loadFirstTimestamp(log.deps.files)
+  const { firstTimestamp, createdMs, modifiedMs } = segment
+  const writtenMs = Math.min(firstTimestamp >= 0 && firstTimestamp <= nowMs ? firstTimestamp : createdMs, modifiedMs)
+  return nowMs - writtenMs > log.config.maxCompactionLagMs
+}
+
+/** Groups adjacent segments that become one. Each group fits into `segment.bytes` by its current size. */
+export function groupSegmentsBySize(plan: CompactionPlan, below: number): Segment[][] {
+  const { segmentBytes } = plan.log.config
+  const groups: Segment[][] = []
+  let group: Segment[] = []
+  plan.segments.forEach((segment, at) => {
+    if (segment.baseOffset >= below) return
+    const end = plan.segments[at + 1]?.baseOffset ?? plan.end
+    const base = group[0]?.baseOffset ?? segment.baseOffset
+    const few = group.length < LIMITS.mergedSegments
+    const fits = few && totalBytes(group) + segment.size <= segmentBytes && end - 1 - base < 2 ** 31
+    if (group.length === 0 || !fits) groups.push((group = [segment]))
+    else group.push(segment)
+  })
+  return groups
+}

@@ -1,0 +1,118 @@
+import { type Done, isResourceShortage, LIMITS } from '@millrace/base'
+import { tryIo, inOrder } from '../disk/flow.ts'
+import type { Segment } from '../segment/segment.ts'
+import type { ObservedLog } from './producer-snapshots.ts'
+import type { LogSync } from './sync.ts'
+
+/** Shortens a log at its start, for retention and DeleteRecords. */
+export class SegmentDeleter {
+  private readonly log: ObservedLog
+  private readonly sync: LogSync
+  /** Delayed truncations that have been applied to the files. */
+  private appliedCount = 0
+  private hasMoreToDrop = false
+
+  constructor(log: ObservedLog, sync: LogSync) {
+    this.log = log
+    this.sync = sync
+  }
+
+  /**
+   * Moves the log start, and drops the segments below it. In page-cache mode retention drops some of them later:
+   * - All stay until a truncation is on disk. A power loss could restore one of them with its old length, and startup would remove the next
+   *   segment, which it overlaps.
+   * - Those that are not synced stay until they are. Before the new log start is on disk, startup would find a hole in their place.
+   *   On a full disk they are dropped at once, because their sync may wait for the space that they take.
+   */
+  advanceLogStart(offset: number): void {
+    this.raiseLogStart(Math.min(offset, this.log.endOffset))
+    this.dropBelowStart()
+  }
+
+  private raiseLogStart(target: number): void {
+    const { offsets, epochs, deps, logStart: before } = this.log
+    if (target <= before) return
+    offsets.advanceStart(target)
+    epochs.truncateFromStart(target)
+    if (deps.journal === null) return
+    offsets.onStartQueued(before)
+    deps.journal.addChange(this.log, { op: 'trim', from: target }, (error) => {
+      if (error === null) offsets.onStartJournaled(target)
+    })
+  }
+
+  /** Drops only a few segments. The next ones follow when the files of these are renamed. */
+  private dropBelowStart(): void {
+    const { log } = this
+    const { journal, space } = log.deps
+    if (log.hasUnsyncedTruncation) return
+    const capacity = LIMITS.removedSegments - log.store.dropped.size
+    const keepsUnsynced = journal === null && !space.full
+    const keptStart = Math.min(log.logStart, space.full ? Infinity : (log.events.pinnedStart?.() ?? Infinity))
+    const isKept = (segment: Segment, next?: Segment): boolean =>
+      (next?.baseOffset ?? Infinity) > keptStart || (keepsUnsynced && segment.unsynced)
+    const count = log.segments.findIndex((segment, at) => at >= capacity || isKept(segment, log.segments[at + 1]))
+    this.hasMoreToDrop = count >= capacity
+    if (count > 0) this.renameLater(log.store.dropOldest(count, () => log.snapshots?.dropped()))
+  }
+
+  /** A delayed truncation is applied to the files, so that dropped segments are not needed any more. */
+  onTruncationApplied(): void {
+    this.appliedCount++
+    if (this.log.store.dropped.size > 0 || this.hasMoreToDrop) this.renameLater([...this.log.store.dropped])
+  }
+
+  /**
+   * The files of dropped segments keep their names until the new log start is on disk. Otherwise:
+   *
+   * 1. The log start moves from 0 to 200, and the segments 0 and 100 are renamed.
+   * 2. A power loss undoes only the first rename, and the checkpoint still has the log start 0.
+   * 3. Startup finds the segments 0 and 200, and takes the hole for corruption.
+   *
+   * The names of the remaining segments must be on disk too, because a log without segments looks lost.
+   */
+  private renameLater(dropped: readonly Segment[]): void {
+    const { log, appliedCount } = this
+    const { deps } = log
+    const steps = [
+      (ended: Done<void>) => this.persistLogStart(ended),
+      (ended: Done<void>) => (log.closed ? ended(null) : deps.world.disk.syncDir(log.dir, ended)),
+      // Without the delayed truncation, a crash restores records that are in these files. It gives segments new names, which must be on disk, too.
+      (ended: Done<void>) => {
+        const mustStay = log.closed || log.truncation.isDelayed || appliedCount !== this.appliedCount
+        ended(mustStay ? null : tryIo(() => this.renameDropped(dropped)))
+      },
+      (ended: Done<void>) => ended(this.hasMoreToDrop && log.isUsable ? tryIo(() => this.dropBelowStart()) : null),
+    ]
+    deps.retryOnExhaustion((ended) => inOrder(steps, ended))((error) => {
+      // If the log directory was closed meanwhile, the next startup still finds the segments and removes them.
+      if (error !== null && !isResourceShortage(error) && error.code !== 'ECLOSED' && !log.closed) deps.fail(error)
+    })
+  }
+
+  /** Calls `done` once the new log start is on disk: in the checkpoint or, if the disk has no space for one, in the journal. */
+  private persistLogStart(done: Done<void>): void {
+    const { closed, deps } = this.log
+    if (closed || deps.failed !== null) return done(deps.failed)
+    deps.checkpoint((failed) => {
+      if (failed === null || deps.journal === null) done(failed)
+      else deps.journal.flush(done)
+    })
+  }
+
+  /**
+   * Renames the files of segments that wait for their log start to be on disk, where the segments of a log that restarts at `base` may get
+   * these names. The others keep waiting: without a journal, a power loss could restore some of them.
+   */
+  freeNames(base: number): void {
+    this.renameDropped([...this.log.store.dropped].filter(({ baseOffset }) => baseOffset >= base))
+  }
+
+  private renameDropped(dropped: readonly Segment[]): void {
+    const { store } = this.log
+    const { hasHole } = store
+    store.discardDropped(dropped)
+    // Until now, sync results were ignored.
+    if (hasHole && !store.hasHole) this.sync.syncWithoutJournal()
+  }
+}

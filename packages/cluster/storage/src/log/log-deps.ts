@@ -1,0 +1,52 @@
+import type { Done, IoError, World } from '@millrace/base'
+import type { BackgroundWork } from '../disk/background-work.ts'
+import type { FlushMode } from '../types.ts'
+import type { DiskSpace } from '../disk/disk-space.ts'
+import type { FileRemover } from '../disk/file-remover.ts'
+import type { Step } from '../disk/flow.ts'
+import type { OpenFiles } from '../disk/open-files.ts'
+import type { SyncScheduler } from '../disk/sync-scheduler.ts'
+import type { IndexCache } from '../segment/index-cache.ts'
+import type { TailCache } from '../segment/tail-cache.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { WriteBuffer } from './write-buffer.ts'
+import type { MaxTimestampScanner } from './max-timestamp-scanner.ts'
+
+/** What all logs of one directory share. */
+export interface LogDeps {
+  readonly compactor: { pause(log: object): () => void }
+  readonly world: World
+  readonly flushMode: FlushMode
+  readonly files: OpenFiles
+  readonly indexes: IndexCache
+  readonly tails: TailCache
+  readonly background: BackgroundWork
+  readonly timestampScanner: MaxTimestampScanner
+  readonly scheduler: SyncScheduler
+  readonly space: DiskSpace
+  /** Makes appends durable in `fsync` mode, once the directory is open. Null in page-cache mode, where segments are synced instead. */
+  readonly journal: Journal | null
+  /** Appends that are in the journal and not in the segment files yet; null without a journal. */
+  readonly writeBuffer: WriteBuffer | null
+  readonly remover: FileRemover
+  /** Whether synchronous calls are rejected, because the disk hangs. */
+  readonly stalled: boolean
+  /** The disk error that took the directory offline; null while it works. */
+  readonly failed: IoError | null
+  /** Takes the directory offline after a disk error, and reports it to all its logs once. */
+  fail(error: IoError): void
+  /** Writes the checkpoints. `done` is called once one that began after this call is on disk, or has failed. */
+  checkpoint(done: Done<void>): void
+  /**
+   * Returns the step with retries while the disk is full or the system lacks file descriptors or memory. It fails with such an error only when
+   * the directory is closed meanwhile, or startup has waited too long for descriptors or memory. Do not use it for a sync of records: a
+   * failed one is final.
+   */
+  retryOnExhaustion(step: Step): Step
+  /** Whether a call failed for lack of disk space, file descriptors or memory, so that it may succeed later. Logs the shortage. */
+  isResourceExhausted(error: IoError): boolean
+  /** Appends that waited for the disk can resume. */
+  caughtUp(): void
+  /** Writes the checkpoints again because the high watermark on disk is above the end of a truncated log. */
+  lowerCheckpoint(done: (error: IoError | null) => void): void
+}

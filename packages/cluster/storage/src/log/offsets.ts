@@ -1,0 +1,199 @@
+import { assert } from '@millrace/base'
+import type { Generation } from '../types.ts'
+
+export interface InitialOffsets {
+  readonly logStart: number
+  readonly endOffset: number
+  readonly durableEnd: number
+  readonly highWatermark: number
+  readonly cleanedEnd?: number
+}
+
+/** Owns the offsets of one log. It does no I/O. */
+export class LogOffsets {
+  #generation: Generation = 0
+  #start: number
+  #end: number
+  #durableEnd: number
+  #syncedEnd: number
+  #highWatermark: number
+  #cleanedEnd: number
+  /** Below this offset startup replays nothing from the journal. */
+  #replayStart = 0
+  #highestRecoveryPoint = 0
+  /** The highest end of a large append that the journal may have and does not lower. */
+  #largeAppendEnd = 0
+  /** The log start that a crash restores, and the number of later ones that the journal lacks. */
+  #unjournaled: { formerStart: number; count: number } | null = null
+
+  constructor(initial: InitialOffsets) {
+    this.#start = initial.logStart
+    this.#end = initial.endOffset
+    this.#durableEnd = this.#syncedEnd = initial.durableEnd
+    this.#highWatermark = initial.highWatermark
+    this.#cleanedEnd = initial.cleanedEnd ?? 0
+  }
+
+  get generation(): Generation {
+    return this.#generation
+  }
+
+  get start(): number {
+    return this.#start
+  }
+
+  get formerStart(): number | null {
+    return this.#unjournaled?.formerStart ?? null
+  }
+
+  get end(): number {
+    return this.#end
+  }
+
+  /** Records below this offset survive a power loss, in the segments or in the journal. */
+  get durableEnd(): number {
+    return this.#durableEnd
+  }
+
+  /** Records below this offset are durable and synced in their segments. */
+  get syncedEnd(): number {
+    return Math.min(this.#syncedEnd, this.#durableEnd)
+  }
+
+  get highWatermark(): number {
+    return this.#highWatermark
+  }
+
+  /** Below this offset the log is compacted. */
+  get cleanedEnd(): number {
+    return this.#cleanedEnd
+  }
+
+  /** The highest recovery point that may be on disk and that the journal does not lower. */
+  get highestRecoveryPoint(): number {
+    return this.#highestRecoveryPoint
+  }
+
+  /** Startup may expect the segment files to reach this offset, and treats shorter ones as corrupt. */
+  get promisedEnd(): number {
+    return Math.max(this.#highestRecoveryPoint, this.#largeAppendEnd)
+  }
+
+  /** Whether startup may replay records below `end` from the journal. */
+  mayReplayBelow(end: number): boolean {
+    return end > this.#replayStart
+  }
+
+  advanceEnd(end: number): void {
+    this.#end = end
+  }
+
+  markDurable(end: number): void {
+    assert(end <= this.#end, 'the durable end is above the log end')
+    this.#durableEnd = Math.max(this.#durableEnd, end)
+  }
+
+  markSynced(end: number): void {
+    this.#syncedEnd = Math.max(this.#syncedEnd, end)
+  }
+
+  markCleaned(end: number): void {
+    this.#cleanedEnd = end
+  }
+
+  /** The journal has released the records below `end`. */
+  markReleased(end: number): void {
+    this.#replayStart = Math.max(this.#replayStart, end)
+  }
+
+  setHighWatermark(offset: number): void {
+    this.#highWatermark = offset
+  }
+
+  /** Call this before a checkpoint with this recovery point is written. */
+  promiseRecoveryPoint(recoveryPoint: number): void {
+    this.#highestRecoveryPoint = Math.max(this.#highestRecoveryPoint, recoveryPoint)
+  }
+
+  /** Call this before the journal records that the segment files have the whole log. */
+  promiseLargeAppend(): void {
+    this.#largeAppendEnd = this.#end
+  }
+
+  /** Sets the log start from the checkpoint, once the journal is replayed. */
+  restoreStart(start: number): void {
+    this.#start = start
+  }
+
+  advanceStart(start: number): void {
+    assert(start > this.#start && start <= this.#end, 'the log start must rise, and at most to the log end')
+    this.#start = start
+    // Its checkpoint records what is on disk. A follower may have less than the records that its leader has deleted.
+    this.#highWatermark = Math.max(this.#highWatermark, Math.min(start, this.#durableEnd))
+  }
+
+  /** A log start that replaces `formerStart` was sent to the journal. */
+  onStartQueued(formerStart: number): void {
+    this.#unjournaled ??= { formerStart, count: 0 }
+    this.#unjournaled.count++
+  }
+
+  onStartJournaled(start: number): void {
+    assert(this.#unjournaled !== null, 'the journal has a log start that was not queued')
+    this.#unjournaled.formerStart = start
+    if (--this.#unjournaled.count === 0) this.#unjournaled = null
+  }
+
+  /**
+   * Begins a truncation: reads, syncs and journal writes in progress no longer count. Otherwise:
+   *
+   * 1. A sync begins while the log ends at 100.
+   * 2. The log is truncated to 80, and gets the records 80 to 99 of a new leader.
+   * 3. The sync completes and reports 100 as durable, so the follower acknowledges records that no sync has covered.
+   */
+  nextGeneration(): void {
+    this.#generation++
+  }
+
+  /** Lowers every offset above the new end, except for the log start and the promises. */
+  truncateTo(end: number): void {
+    assert(end < this.#end, 'a truncation must lower the log end')
+    this.#end = end
+    this.#durableEnd = Math.min(this.#durableEnd, end)
+    this.#syncedEnd = Math.min(this.#syncedEnd, end)
+    this.#highWatermark = Math.min(this.#highWatermark, end)
+    this.#cleanedEnd = Math.min(this.#cleanedEnd, end)
+    this.#replayStart = Math.min(this.#replayStart, end)
+  }
+
+  /** The log is empty, and continues at `offset`. */
+  restartAt(offset: number): void {
+    this.#start = this.#end = this.#durableEnd = this.#syncedEnd = this.#highWatermark = offset
+    this.#cleanedEnd = this.#replayStart = 0
+  }
+
+  /** The log is empty, and its next batch begins at `base` and contains the log start. */
+  beginAtBatch(base: number): void {
+    assert(base <= this.#start, 'the first batch begins above the log start')
+    this.#end = base
+    this.#syncedEnd = Math.min(this.#syncedEnd, base)
+    this.#cleanedEnd = Math.min(this.#cleanedEnd, base)
+    this.#replayStart = 0
+  }
+
+  /**
+   * A delayed truncation to `end` has reached the files. A checkpoint in progress may still write the old recovery point. The journal
+   * lowers it, and keeps the truncation until a later checkpoint.
+   */
+  onTruncationApplied(end: number): void {
+    this.#highestRecoveryPoint = Math.min(this.#highestRecoveryPoint, end)
+    this.#largeAppendEnd = Math.min(this.#largeAppendEnd, end)
+    this.#syncedEnd = Math.min(this.#syncedEnd, end)
+  }
+
+  checkInvariants(): void {
+    assert(this.#durableEnd <= this.#end, 'the durable end is above the log end')
+    assert(this.#syncedEnd <= this.#end, 'the synced end is above the log end')
+    assert(this.#replayStart <= this.#end, 'the journal has released records above the log end')
+  }
+}

@@ -1,0 +1,392 @@
+import { type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
+import {
+  BATCH_HEADER_BYTES,
+  baseOffset,
+  batchBytes,
+  crcMatches,
+  isGap,
+  lastOffset,
+  repairCompacted,
+  nextOffset,
+  restOfGap,
+} from '@millrace/records'
+import type { LogSlice, ReadMemory } from '../types.ts'
+import { tryIo } from '../disk/flow.ts'
+import { headerProblem } from '../segment/batch-walk.ts'
+import { indexAfter, type Segment, segmentAt } from '../segment/segment.ts'
+import { isLostFile, CorruptLogError, readSegment, UnreadableError } from '../segment/segment-file.ts'
+import { UNPOOLED_MEMORY } from '../segment/tail-cache.ts'
+import { LogEndCheck } from './end-check.ts'
+import type { LeaderEpochCache } from './leader-epoch-cache.ts'
+import type { LogState } from './log-state.ts'
+
+/** The number of cached positions for sequential readers. */
+const CACHED_POSITIONS = 8
+/** The max restarts of a read because the log changed meanwhile. */
+const MAX_ATTEMPTS = 8
+
+interface CachedPosition {
+  readonly offset: number
+  readonly segment: Segment
+  readonly position: number
+}
+
+/** One read of a log. */
+export interface LogRead {
+  readonly from: number
+  readonly maxBytes: number
+  readonly below: number
+  readonly done: Done<LogSlice>
+  readonly memory: ReadMemory
+  /** Whether to check the CRC of batches that come from disk. */
+  readonly checkCrc: boolean
+  /** Whether it may read deleted records that the segments still have. */
+  readonly isPinned?: boolean
+}
+
+interface ReadRequest extends LogRead {
+  /** The buffer from `memory`; a restarted read reuses it. */
+  into: Uint8Array
+  attempts: number
+  /** A part of the file cannot be read, so only the bytes of the first batch are requested. */
+  firstBatchOnly: boolean
+  /** The file that could not be opened; null if there is none. */
+  failedPath: string | null
+}
+
+/** One read of a segment, up to the size that it had when the read began. */
+interface Window {
+  readonly segment: Segment
+  readonly position: number
+  /** The end of the last complete batch. */
+  readonly end: number
+  readonly generation: number
+  /** The last offset of the batch at `position` according to the index; -1 if the index was not used. */
+  readonly indexedOffset: number
+}
+
+/** What to find in the bytes of a window. */
+interface SearchContext {
+  readonly window: Window
+  readonly request: ReadRequest
+  readonly epochs: LeaderEpochCache
+}
+
+/** The result of a search in the bytes of a window. */
+type SearchResult =
+  | { readonly kind: 'slice'; readonly from: number; readonly to: number; readonly nextOffset: number }
+  /** The buffer ends inside the batch at this position; read this many bytes from there. */
+  | { readonly kind: 'more'; readonly position: number; readonly bytes: number }
+  /** The offset is after this segment. */
+  | { readonly kind: 'past' }
+  | { readonly kind: 'damage'; readonly position: number; readonly detail: string }
+  | { readonly kind: 'wrongIndex' }
+
+/** Reads one log: from the tail cache if it has the offset, else from the segment files. */
+export class LogReader {
+  private readonly log: LogState
+  private positions: CachedPosition[] = []
+  private nextSlot = 0
+  private endCheck: LogEndCheck | null = null
+
+  constructor(log: LogState) {
+    this.log = log
+  }
+
+  /** Makes the first read from the files wait for a `LogEndCheck`. */
+  requireEndCheck(): void {
+    this.endCheck = new LogEndCheck(this.log, () => (this.endCheck = null))
+  }
+
+  /** Runs that check, if it is pending. */
+  checkEnd(done: Done<void>): void {
+    if (this.endCheck === null) done(null)
+    else this.endCheck.run(done)
+  }
+
+  clearPositions(): void {
+    this.positions = []
+    this.nextSlot = 0
+  }
+
+  read(request: LogRead): LogSlice | null {
+    const { log } = this
+    const { from, maxBytes, below, done, memory } = request
+    const limit = Math.min(below, log.endOffset)
+    const rejected = this.rejection(from, request)
+    if (rejected !== null) {
+      log.deps.world.timers.after(0, () => done(rejected, EMPTY_SLICE))
+      return null
+    }
+    if (from >= limit) return { parts: [], bytes: 0, nextOffset: from }
+    const cappedBytes = Math.min(maxBytes, LIMITS.readBytes)
+    const cached = log.tail.read(from, cappedBytes, limit, memory)
+    if (cached !== null) return cached
+    this.start({
+      ...request,
+      maxBytes: cappedBytes,
+      below: limit,
+      into: NO_BYTES,
+      attempts: MAX_ATTEMPTS,
+      firstBatchOnly: false,
+      failedPath: null,
+    })
+    return null
+  }
+
+  peek(from: number, maxBytes: number, below: number): LogSlice | null {
+    const { log } = this
+    if (this.rejection(from) !== null) return null
+    return log.tail.peek(from, maxBytes, Math.min(below, log.endOffset))
+  }
+
+  private rejection(from: number, read?: LogRead): IoError | null {
+    const { log } = this
+    if (log.closed) return new IoError('ECLOSED', log.dir, 'the log is closed')
+    if (log.quarantined !== null) return new IoError('EIO', log.dir, `the log is quarantined: ${log.quarantined}`)
+    if (from < (read?.isPinned === true ? (log.segments[0] as Segment).baseOffset : log.logStart))
+      return new IoError('ENOENT', log.dir, `offset ${from} is below the log start ${log.logStart}`)
+    return null
+  }
+
+  /** Begins a read of the files, or restarts it because the log changed. */
+  private start(request: ReadRequest): void {
+    const { log } = this
+    const rejected = this.rejection(request.from, request)
+    if (rejected !== null) return request.done(rejected, EMPTY_SLICE)
+    if (request.from >= log.endOffset || request.attempts-- === 0)
+      return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
+    if (this.endCheck !== null)
+      return this.endCheck.run((error) => (error === null ? this.start(request) : this.reject(request, error)))
+    const cached = this.positions.find(({ offset }) => offset === request.from)
+    if (cached !== undefined && !cached.segment.removed) return this.begin(request, cached.segment, cached.position)
+    this.locate(request, segmentAt(log.segments, request.from))
+  }
+
+  private locate(request: ReadRequest, segment: Segment): void {
+    const { log } = this
+    const indexed = segment.index.lookup(segment.relative(request.from))
+    log.deps.indexes.touch(segment)
+    if (indexed !== null) {
+      const indexedOffset = indexed.lastOffset < 0 ? -1 : segment.baseOffset + indexed.lastOffset
+      return this.begin(request, segment, indexed.position, indexedOffset)
+    }
+    log.deps.indexes.load(segment, log.config.indexIntervalBytes, (error) =>
+      this.onIndexLoaded(request, segment, error),
+    )
+  }
+
+  private onIndexLoaded(request: ReadRequest, segment: Segment, error: IoError | null): void {
+    if (segment.removed || error === null) return this.start(request)
+    if (error instanceof CorruptLogError) this.log.reportCorruption(error)
+    this.retryOrFail(request, segment, error)
+  }
+
+  /** Writes buffered appends first, so that the file has them. During a shortage reads only what the file already has. */
+  private begin(request: ReadRequest, segment: Segment, position: number, indexedOffset = -1): void {
+    const { log } = this
+    const rejected = segment === log.active ? tryIo(() => log.store.writeBuffered()) : null
+    const end = segment.size - segment.bufferedBytes
+    if (rejected !== null && (!isResourceShortage(rejected) || position >= end)) return this.reject(request, rejected)
+    this.open(request, { segment, position, end, generation: log.generation, indexedOffset })
+  }
+
+  private reject(request: ReadRequest, error: IoError): void {
+    this.log.deps.world.timers.after(0, () => request.done(error, EMPTY_SLICE))
+  }
+
+  /** Reads at least `bytes`, if the segment has them. */
+  private open(request: ReadRequest, window: Window, bytes = 0): void {
+    const { files } = this.log.deps
+    const usual = request.firstBatchOnly
+      ? BATCH_HEADER_BYTES
+      : Math.max(this.usefulBytes(request, window), LIMITS.readAheadBytes)
+    const wanted = Math.min(Math.max(bytes, usual), window.end - window.position)
+    if (wanted <= 0) return this.nextSegment(request, window.segment)
+    files.get(window.segment, (error, file) => {
+      if (error !== null) return this.onOpenError(request, window, error)
+      if (request.into.length < wanted) request.into = request.memory.take(wanted)
+      const into = request.into.subarray(0, wanted)
+      readSegment(file, window.position, into, (readError) => {
+        if (readError === null) this.onRead(request, window, into)
+        else if (readError instanceof UnreadableError) this.onUnreadable(request, window, readError)
+        else this.retryOrFail(request, window.segment, readError)
+      })
+    })
+  }
+
+  private onOpenError(request: ReadRequest, window: Window, error: IoError): void {
+    const { segment, position } = window
+    if (!isLostFile(error) || segment.removed) return this.retryOrFail(request, segment, error)
+    if (request.failedPath === segment.logPath)
+      return this.onUnreadable(request, window, new UnreadableError(segment.logPath, position, error))
+    request.failedPath = error.path
+    this.start(request)
+  }
+
+  /** If the log stays in service, the first batch may lie before the part that cannot be read. */
+  private onUnreadable(request: ReadRequest, { segment, generation }: Window, error: UnreadableError): void {
+    const { log } = this
+    // A truncation makes the file shorter, too.
+    if (generation !== log.generation || segment.removed) return this.start(request)
+    log.reportCorruption(error)
+    if (request.firstBatchOnly || log.quarantined !== null) return request.done(error, EMPTY_SLICE)
+    request.firstBatchOnly = true
+    this.start(request)
+  }
+
+  /** What the request allows, without the beginning of a large batch that would not fit and so be read twice. */
+  private usefulBytes({ maxBytes }: ReadRequest, { segment, position }: Window): number {
+    const { indexIntervalBytes } = this.log.config
+    const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
+    const last = segment.index.startBefore(position + allowed)
+    // A batch that ends more than an interval after the last entry is followed by the next entry, which is too far.
+    const fitting = last + indexIntervalBytes - position
+    return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
+  }
+
+  private onRead(request: ReadRequest, window: Window, bytes: Uint8Array): void {
+    const { log } = this
+    // The log may have been truncated during the read.
+    if (window.generation !== log.generation || window.segment.removed) return this.start(request)
+    const found = this.verifyCrcs(findBatches(bytes, { window, request, epochs: log.epochs }), bytes, {
+      request,
+      window,
+    })
+    switch (found.kind) {
+      case 'slice':
+        this.cachePosition(found.nextOffset, window.segment, window.position + found.to)
+        // The index shows later reads where large batches end. They need not wait for it.
+        if (bytes.length - found.to >= LIMITS.wastedReadBytes && !isIndexInMemory(window.segment, found.nextOffset))
+          this.loadIndex(window.segment)
+        for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) repairCompacted(bytes, at)
+        return request.done(null, toSlice(bytes, found, request.memory))
+      case 'more':
+        return this.open(request, { ...window, position: found.position, indexedOffset: -1 }, found.bytes)
+      case 'past':
+        return this.nextSegment(request, window.segment)
+      case 'wrongIndex':
+        return log.deps.indexes.rebuild(window.segment, log.config.indexIntervalBytes, (error) =>
+          this.onIndexLoaded(request, window.segment, error),
+        )
+      case 'damage':
+        log.quarantine(`${window.segment.logPath}: ${found.detail}, at byte ${found.position}`)
+        return this.start(request)
+    }
+  }
+
+  private loadIndex(segment: Segment): void {
+    const { log } = this
+    log.deps.indexes.load(segment, log.config.indexIntervalBytes, (error) => {
+      if (error instanceof CorruptLogError && !segment.removed && !log.closed) log.reportCorruption(error)
+    })
+  }
+
+  /** Checks the CRCs of the batches that were found, if the reader requested it. */
+  private verifyCrcs(
+    found: SearchResult,
+    bytes: Uint8Array,
+    of: { request: ReadRequest; window: Window },
+  ): SearchResult {
+    if (found.kind !== 'slice' || !of.request.checkCrc) return found
+    for (let at = found.from; at < found.to; at += batchBytes(bytes, at))
+      if (!crcMatches(bytes, at))
+        return { kind: 'damage', position: of.window.position + at, detail: 'a batch does not match its CRC' }
+    return found
+  }
+
+  private nextSegment(request: ReadRequest, segment: Segment): void {
+    const { segments } = this.log
+    const next = segments[indexAfter(segments, segment.baseOffset)]
+    if (segment.bufferedBytes > 0)
+      return this.reject(
+        request,
+        new IoError(
+          'ENOSPC',
+          segment.logPath,
+          'the disk is full: these records are not in the segment file yet and cannot be read from it',
+        ),
+      )
+    if (next === undefined || next.baseOffset >= request.below)
+      return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
+    this.begin(request, next, 0)
+  }
+
+  private retryOrFail(request: ReadRequest, segment: Segment, error: IoError): void {
+    // A truncation, retention or the limit of open files closed or removed the file.
+    const gone = error.code === 'ECLOSED' || (error.code === 'ENOENT' && segment.removed)
+    if (gone && !this.log.closed) return this.start(request)
+    request.done(error, EMPTY_SLICE)
+  }
+
+  private cachePosition(offset: number, segment: Segment, position: number): void {
+    this.positions[this.nextSlot] = { offset, segment, position }
+    this.nextSlot = (this.nextSlot + 1) % CACHED_POSITIONS
+  }
+}
+
+const NO_BYTES = new Uint8Array(0)
+const EMPTY_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: -1 }
+
+/** Whether a search for the offset needs no read of the index file. The newest entries are in memory also when the file is not. */
+function isIndexInMemory(segment: Segment, offset: number): boolean {
+  return segment.index.lookup(segment.relative(offset)) !== null
+}
+
+function findBatches(bytes: Uint8Array, { window, request, epochs }: SearchContext): SearchResult {
+  const { from, below, maxBytes } = request
+  const problemAt = (at: number): string | null => headerProblem(bytes, at, window.end - window.position - at)
+  const isWholeHeader = (at: number): boolean => bytes.length - at >= BATCH_HEADER_BYTES
+  let at = 0
+  for (;;) {
+    const position = window.position + at
+    if (position === window.end) return { kind: 'past' }
+    if (!isWholeHeader(at) && window.end - position >= BATCH_HEADER_BYTES)
+      return { kind: 'more', position, bytes: BATCH_HEADER_BYTES }
+    const problem = problemAt(at)
+    if (at === 0 && window.indexedOffset >= 0 && (problem !== null || lastOffset(bytes, 0) !== window.indexedOffset))
+      return { kind: 'wrongIndex' }
+    if (problem !== null) return { kind: 'damage', position, detail: problem }
+    if (nextOffset(bytes, at) > from) break
+    at += batchBytes(bytes, at)
+  }
+  const splitsGap = baseOffset(bytes, at) < from && isGap(bytes, at)
+  if (splitsGap) bytes.set(restOfGap(bytes, at, from), at)
+  // Logs have no holes, so the first batch must contain the offset. Otherwise records before it are missing.
+  if (baseOffset(bytes, at) > from)
+    return {
+      kind: 'damage',
+      position: window.position + at,
+      detail: `a batch begins at offset ${baseOffset(bytes, at)} instead of ${from}`,
+    }
+  const wrongEpoch = epochs.checkBatch(bytes, at)
+  if (wrongEpoch !== null) return { kind: 'damage', position: window.position + at, detail: wrongEpoch }
+  const size = batchBytes(bytes, at)
+  if (baseOffset(bytes, at) >= below) return { kind: 'slice', from: at, to: at, nextOffset: from }
+  if (at + size > bytes.length) return { kind: 'more', position: window.position + at, bytes: size }
+  let to = at + size
+  let next = nextOffset(bytes, at)
+  while (window.position + to < window.end && isWholeHeader(to)) {
+    // Stop before a damaged batch, or one with a wrong offset or epoch. The next read begins there and reports it.
+    if (problemAt(to) !== null || baseOffset(bytes, to) !== next || next >= below) break
+    if (epochs.checkBatch(bytes, to) !== null) break
+    const more = batchBytes(bytes, to)
+    if (to + more > bytes.length || to + more - at > maxBytes) break
+    next = nextOffset(bytes, to)
+    to += more
+  }
+  return { kind: 'slice', from: at, to, nextOffset: next }
+}
+
+function toSlice(
+  bytes: Uint8Array,
+  found: { from: number; to: number; nextOffset: number },
+  memory: ReadMemory,
+): LogSlice {
+  const used = found.to - found.from
+  if (used === 0) return { parts: [], bytes: 0, nextOffset: found.nextOffset }
+  // Copy a small part of a large buffer, so that the whole buffer is not kept in memory while the part is being sent.
+  const copied = memory === UNPOOLED_MEMORY && used * 4 < bytes.length
+  const part = bytes.subarray(found.from, found.to)
+  return { parts: [copied ? new Uint8Array(part) : part], bytes: used, nextOffset: found.nextOffset }
+}

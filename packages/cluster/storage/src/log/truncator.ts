@@ -1,0 +1,266 @@
+import { assert, type Done, type IoError, LIMITS } from '@millrace/base'
+import { encodeGap } from '@millrace/records'
+import { tryIo, type Step } from '../disk/flow.ts'
+import type { Segment } from '../segment/segment.ts'
+import type { LogChange } from '../journal/journal.ts'
+import type { SegmentDeleter } from './deleter.ts'
+import type { ObservedLog } from './producer-snapshots.ts'
+import type { LogReader } from './reader.ts'
+import type { LogSync } from './sync.ts'
+
+/**
+ * Shortens a log at its end. Memory changes within the call. So do the files, unless startup may expect them to be longer:
+ *
+ * 1. A checkpoint has the recovery point 100.
+ * 2. The files are truncated to 80, and the process dies before the journal has that.
+ * 3. Startup finds a log that ends below its recovery point, and quarantines it.
+ *
+ * Such a truncation is *delayed*. The log continues in provisional segments (`.new`), which startup removes, and the files are truncated
+ * once the journal has the truncation. After a crash either all files match the recovery point, or the journal has the truncation and every
+ * durable append since. `TruncationState` has the phases.
+ *
+ * A truncation is also delayed if it removes many segments, or if a resource shortage interrupts it.
+ */
+export class LogTruncator {
+  private readonly log: ObservedLog
+  private readonly sync: LogSync
+  private readonly reader: LogReader
+  private readonly deleter: SegmentDeleter
+  /** Numbers the journal entries of delayed truncations. The files are truncated when the last of them is on disk. */
+  private lastSequence = 0
+
+  constructor(log: ObservedLog, deps: { sync: LogSync; reader: LogReader; deleter: SegmentDeleter }) {
+    this.log = log
+    this.sync = deps.sync
+    this.reader = deps.reader
+    this.deleter = deps.deleter
+  }
+
+  /** If the offset is inside a gap, returns the part below it. The caller appends that, so that the log ends exactly at the offset. */
+  truncate(offset: number): Uint8Array | null {
+    if (offset < this.log.logStart) this.restart(offset)
+    else if (offset >= this.log.endOffset) this.removeEmptyEpoch()
+    else return this.removeRecords(offset)
+    return null
+  }
+
+  /** No record is removed, but an epoch without records is: the next append may have an earlier epoch. */
+  private removeEmptyEpoch(): void {
+    const { log } = this
+    log.offsets.nextGeneration()
+    log.epochs.truncateFromEnd(log.endOffset)
+    this.sync.truncated()
+    // The journal reports the new generation after this entry, which changes nothing. With a `truncate` entry a replay would remove the records
+    // that only the segments have.
+    this.writeJournal({ op: 'trim', from: log.logStart })
+  }
+
+  private removeRecords(offset: number): Uint8Array | null {
+    const { log } = this
+    const { offsets, store, segments } = log
+    const keep = segments.findLastIndex((segment, at) => at === 0 || segment.baseOffset < offset)
+    const last = segments[keep] as Segment
+    if (log.writtenEnd < offset) store.writeBuffered()
+    const mustDelay = segments.length - 1 - keep > LIMITS.removedSegments || this.mustWaitForJournal(last, offset)
+    const boundary = log.guardCorruption(() => last.truncateAt(log.segmentDeps, offset, mustDelay))
+    const { position, gapEpoch = -1 } = boundary
+    // The batch in which the log starts is removed, too, so nothing is left.
+    if (boundary.endOffset < log.logStart && gapEpoch < 0) {
+      this.restart(log.logStart)
+      return null
+    }
+    // From here on the truncation cannot fail for lack of a resource. Before, such an error leaves the log as it was.
+    store.discardBuffered()
+    if (!mustDelay) last.activate()
+    offsets.nextGeneration()
+    const end = Math.min(boundary.endOffset, offset)
+    const removedEpoch = log.lastEpoch
+    const isDelayed = mustDelay || !this.runOrGoOffline(() => this.truncateFiles(last, position))
+    if (isDelayed) this.replaceFrom(position === 0 ? keep : keep + 1, end)
+    if (isDelayed && position > 0) store.truncateInMemory(last, position)
+    const lowersHighWatermark = end < log.highWatermark
+    if (lowersHighWatermark) this.sync.markCheckpointTooHigh()
+    offsets.truncateTo(end)
+    log.epochs.truncateFromEnd(end)
+    log.tail.truncate(end)
+    this.reader.clearPositions()
+    this.sync.truncated()
+    // A crash may restore the names of removed segments, so the journal must record that the log restarted here.
+    if (isDelayed && keep === 0 && position === 0) this.writeRestart(removedEpoch)
+    else this.writeJournal({ op: lowersHighWatermark ? 'lower' : 'truncate', from: end, removedEpoch })
+    log.snapshots?.truncated()
+    if (gapEpoch < 0 || log.endOffset >= offset) return null
+    return encodeGap({ baseOffset: log.endOffset, lastOffset: offset - 1, leaderEpoch: gapEpoch })
+  }
+
+  /** Removes all records, and continues at `offset`. */
+  restart(offset: number): void {
+    const { log } = this
+    const removedEpoch = log.lastEpoch
+    log.offsets.nextGeneration()
+    this.replaceAll(offset)
+    log.offsets.restartAt(offset)
+    this.sync.restarted()
+    this.sync.truncated()
+    this.writeRestart(removedEpoch)
+    log.snapshots?.restarted()
+  }
+
+  /**
+   * Names the empty log's file after the next batch, which begins below the log start: the records before the log start were deleted. The
+   * log start and the generation stay as they are, because no record is removed.
+   */
+  beginAtBatch(base: number): void {
+    const { log } = this
+    const removedEpoch = log.lastEpoch
+    this.replaceAll(base)
+    log.offsets.beginAtBatch(base)
+    this.sync.restarted()
+    this.writeRestart(removedEpoch)
+    log.snapshots?.restarted()
+  }
+
+  /**
+   * Whether a recovery point on disk may be above the offset. Then the files must stay until the journal has the truncation, which lowers
+   * the recovery point at the next startup. The same holds at the recovery point itself: startup assumes that a log ending there is unchanged. No
+   * recovery point covers provisional segments. The end of a large append is treated as a recovery point.
+   */
+  private mustWaitForJournal(last: Segment, offset: number): boolean {
+    if (last.provisional) return false
+    const { truncation, offsets, deps } = this.log
+    return truncation.isDelayed || (deps.journal !== null && offset <= offsets.promisedEnd)
+  }
+
+  /** Truncates the files at once. Returns false after a shortage; then the rest can be delayed, which retries it. Throws `IoError`. */
+  private truncateFiles(last: Segment, position: number): boolean {
+    const rejected = tryIo(() => this.log.store.truncateFiles(last, position))
+    if (rejected !== null && !this.log.deps.isResourceExhausted(rejected)) throw rejected
+    return rejected === null
+  }
+
+  private replaceAll(base: number): void {
+    const { store, epochs, tail } = this.log
+    store.discardBuffered()
+    this.replaceFrom(0, base)
+    epochs.clear()
+    tail.clear()
+    this.reader.clearPositions()
+  }
+
+  /** Begins a delayed truncation: replaces the segments from number `from` on by an empty, provisional one. Throws `IoError`. */
+  private replaceFrom(from: number, base: number): void {
+    const { store, truncation, logStart } = this.log
+    this.runOrGoOffline(() => {
+      const detached = store.detachFrom(from)
+      if (from === 0) truncation.delayRestart(base, detached, logStart)
+      else truncation.delayTruncation(base, detached)
+      store.continueAt(base)
+    })
+  }
+
+  /** Takes the log directory offline when a step fails: a change that is half done leaves no valid log. */
+  private runOrGoOffline<T>(change: () => T): T {
+    try {
+      return change()
+    } catch (error) {
+      this.log.deps.fail(error as IoError)
+      throw error
+    }
+  }
+
+  /** Writes to the journal that all old segments are obsolete, and that the log continues at its current end. */
+  private writeRestart(removedEpoch: number): void {
+    const { logStart, endOffset } = this.log
+    this.writeJournal({ op: 'restart', from: endOffset, removedEpoch })
+    if (logStart > endOffset) this.writeJournal({ op: 'trim', from: logStart })
+  }
+
+  /** Writes the change to the journal, if there is one. A delayed truncation is then applied to the files. */
+  private writeJournal(change: LogChange): void {
+    const { log } = this
+    const { journal } = log.deps
+    const written = log.truncation.isDelayed ? this.afterJournal() : null
+    if (journal === null) return written?.(null)
+    // A new log start alone removes nothing that a replay could restore.
+    if (change.op === 'trim') return journal.addChange(log, change, written)
+    log.truncation.onQueued()
+    journal.addChange(log, change, (error) => {
+      if (error === null) log.truncation.onJournaled(journal.groups)
+      if (written !== null) written(error)
+      else if (error === null && !log.truncation.mayBeUndone) log.deps.caughtUp()
+    })
+  }
+
+  /** Returns the callback for the journal entry that is written next. The callback of the last entry truncates the files. */
+  private afterJournal(): Done<void> {
+    const sequence = ++this.lastSequence
+    return (error) => {
+      if (error === null) this.tryApplyToFiles(sequence)
+    }
+  }
+
+  private tryApplyToFiles(sequence: number): void {
+    const { deps } = this.log
+    const step: Step = (ended) => ended(this.isDue(sequence) ? tryIo(() => this.applyToFiles(sequence)) : null)
+    deps.retryOnExhaustion(step)((failed) => failed !== null && deps.fail(failed))
+  }
+
+  private isDue(sequence: number): boolean {
+    return sequence === this.lastSequence && this.log.truncation.isDelayed && this.log.isUsable
+  }
+
+  /** Truncates, removes and renames the files. May be retried after a failure, and continues in later turns if many segments are gone. */
+  private applyToFiles(sequence: number): void {
+    const { store, offsets, truncation, deps } = this.log
+    const { phase } = truncation
+    assert(phase.kind !== 'applied', 'no truncation is delayed')
+    if (phase.kind === 'restarting') this.deleter.freeNames(phase.offset)
+    this.discardDetached(phase.detached.slice(0, LIMITS.removedSegments))
+    if (phase.detached.length > LIMITS.removedSegments)
+      return deps.background.enqueue(() => this.tryApplyToFiles(sequence))
+    // The files of dropped segments keep their names for a while, and a clean shutdown may leave them.
+    for (const segment of [...store.dropped, ...store.segments]) if (segment.hasDelayedTruncation) this.shorten(segment)
+    for (const segment of store.segments) if (segment.provisional) this.publish(segment)
+    // A checkpoint that was written meanwhile has the former start, and no journal corrects it.
+    if (deps.journal === null && this.log.logStartForCheckpoint > offsets.start) this.sync.markCheckpointTooHigh()
+    truncation.onApplied()
+    offsets.onTruncationApplied(phase.offset)
+    this.sync.onTruncationApplied()
+    this.deleter.onTruncationApplied()
+    for (const segment of store.segments) if (segment.index.isOutdated) store.flushIndex(segment)
+    deps.caughtUp()
+  }
+
+  /**
+   * A segment must be discarded only once, because a new one may get its name:
+   *
+   * 1. The old segment 100 is discarded, and a provisional one is renamed to 100.
+   * 2. The next rename fails on a full disk, and `applyToFiles` is retried.
+   * 3. Discarding the old segment 100 again would remove the file of the new one.
+   */
+  private discardDetached(segments: readonly Segment[]): void {
+    let count = 0
+    try {
+      for (; count < segments.length; count++) this.log.store.discard(segments[count] as Segment)
+    } finally {
+      this.log.truncation.onDiscarded(count)
+    }
+  }
+
+  private shorten(segment: Segment): void {
+    const { store, deps, segmentDeps } = this.log
+    segment.applyTruncation(segmentDeps)
+    if (segment.removed) deps.files.close(segment)
+    else store.markDirty(segment)
+  }
+
+  private publish(segment: Segment): void {
+    const { deps } = this.log
+    // A shortage may have prevented the creation of the file.
+    deps.files.getBlocking(segment)
+    deps.space.withReserve(() => deps.world.disk.renameBlocking(segment.logPath, segment.path))
+    segment.markPublished()
+    // The new name is not synced yet.
+    this.log.store.markDirty(segment)
+  }
+}

@@ -1,0 +1,134 @@
+import { type IoError, LIMITS, type Timer, type World } from '@millrace/base'
+import { tryIo } from '../disk/flow.ts'
+import type { Chunk, Slab, TailCache } from '../segment/tail-cache.ts'
+
+/** A log whose segment file lacks recent appends. */
+export interface BufferedLog {
+  /** Throws `IoError`; nothing has changed then. */
+  writeBuffered(): void
+}
+
+/**
+ * Delays the writes of appends to their segment files, and so combines them: many batches in one write cost a third of the CPU time
+ * that they cost in single writes. After a crash the journal has these appends.
+ */
+export class WriteBuffer {
+  /** The max bytes that one log may delay. */
+  readonly bytesPerLog: number
+  private readonly tails: TailCache
+  private readonly world: World
+  private readonly failed: (error: IoError) => void
+  private readonly isResourceExhausted: (error: IoError) => boolean
+  private readonly whenResponsive: (work: () => void) => void
+  private readonly logs = new Set<BufferedLog>()
+  private bytes = 0
+  private timer: Timer | null = null
+  private ended = false
+
+  constructor(world: World, options: WriteBufferOptions) {
+    this.world = world
+    this.bytesPerLog = options.bytesPerLog
+    this.tails = options.tails
+    this.failed = options.failed
+    this.isResourceExhausted = options.isResourceExhausted
+    this.whenResponsive = options.whenResponsive
+  }
+
+  /** Call this when a log delays another append. */
+  add(log: BufferedLog, bytes: number): void {
+    this.bytes += bytes
+    this.logs.add(log)
+    // Appends of an idle log pin memory of the tail cache that busy logs need.
+    if (this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit) this.writeBuffered()
+    else this.scheduleWrite()
+  }
+
+  /** Call this when the buffered appends of a log were written or dropped. */
+  remove(log: BufferedLog, bytes: number): void {
+    this.bytes -= bytes
+    this.logs.delete(log)
+  }
+
+  /** Writes all buffered appends. Returns the first error: a shortage, which is temporary, or a failure of the disk. */
+  writeBuffered(): IoError | null {
+    let rejected: IoError | null = null
+    for (const log of this.logs) {
+      const error = tryIo(() => log.writeBuffered())
+      if (error === null || this.ended) continue
+      rejected ??= error
+      if (!this.isResourceExhausted(error)) this.failed(error)
+    }
+    if (this.logs.size > 0) this.scheduleWrite()
+    return rejected
+  }
+
+  /** Stops. The remaining appends are not written automatically. */
+  end(): void {
+    this.ended = true
+    this.timer?.cancel()
+    this.timer = null
+  }
+
+  private scheduleWrite(): void {
+    if (this.ended) return
+    this.timer ??= this.world.timers.after(LIMITS.delayedWriteUs, () =>
+      this.whenResponsive(() => {
+        this.timer = null
+        if (!this.ended) this.writeBuffered()
+      }),
+    )
+  }
+}
+
+export interface WriteBufferOptions {
+  readonly bytesPerLog: number
+  readonly tails: TailCache
+  /** Runs work in the background; see `DiskWatchdog`. */
+  readonly whenResponsive: (work: () => void) => void
+  /** A write in the background failed. */
+  readonly failed: (error: IoError) => void
+  /** Whether it may succeed later; see `LogDeps`. */
+  readonly isResourceExhausted: (error: IoError) => boolean
+}
+
+interface Region {
+  readonly slab: Slab
+  readonly at: number
+  to: number
+}
+
+/** The buffered appends of one log: their positions in the tail cache, in order. */
+export class BufferedAppends {
+  /** The offset of the first of them. */
+  from = -1
+  bytes = 0
+  private regions: Region[] = []
+  private readonly tails: TailCache
+
+  constructor(tails: TailCache) {
+    this.tails = tails
+  }
+
+  add(copy: Chunk): void {
+    const { slab, at, end } = copy
+    if (this.bytes === 0) this.from = copy.baseOffset
+    this.bytes += end - at
+    const last = this.regions.at(-1)
+    if (last !== undefined && last.slab === slab && last.to === at) {
+      last.to = end
+      return
+    }
+    this.tails.pin(slab)
+    this.regions.push({ slab, at, to: end })
+  }
+
+  get parts(): Uint8Array[] {
+    return this.regions.map(({ slab, at, to }) => slab.bytes.subarray(at, to))
+  }
+
+  clear(): void {
+    for (const { slab } of this.regions) this.tails.unpin(slab)
+    this.regions = []
+    this.bytes = 0
+  }
+}

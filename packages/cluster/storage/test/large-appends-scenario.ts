@@ -1,0 +1,71 @@
+import { overrideLimits } from '@millrace/base'
+import type { LogConfig } from '../src/index.ts'
+import { Scenario } from './scenario.ts'
+
+/** An append of a life has up to four batches of about 500 bytes. With these limits some are large and some are small. */
+export function largeAppendsFor(seed: number): Disposable {
+  return overrideLimits({
+    largeAppendBytes: [1, 700, 1200, 1200, 2000][seed % 5]!,
+    largeAppendCheckpointBytes: seed % 7 === 0 ? 4096 : 1 << 28,
+    journalGroupEntries: seed % 4 === 0 ? 2 : 1024,
+  })
+}
+
+/** A life with a journal in which many appends are synced in their segments, and in which syncs and writes of the journal hang. */
+export class LargeAppendsScenario extends Scenario {
+  protected override drawMode(): 'fsync' {
+    return 'fsync'
+  }
+
+  /** After a new segment the appends go to the journal for a while. */
+  protected override drawConfig(): LogConfig {
+    const config = super.drawConfig()
+    return this.random.chance(60) ? { ...config, segmentBytes: 12_000 } : config
+  }
+
+  protected override choose(): readonly [string, (this: Scenario) => void] {
+    const dice = this.random.below(100)
+    if (dice < 25) return ['append and pause', () => this.appendAndPause()]
+    if (dice < 33) return ['let the journal drop its entries', () => this.checkpointAndWait()]
+    if (dice < 36) return ['calls hang', () => this.hang()]
+    if (dice < 40) return ['change the log during the sync of an append', () => this.interrupt()]
+    if (dice < 42) return ['crash', () => this.crash()]
+    if (dice < 44) return ['copy older epochs from the leader', () => this.copyAgain()]
+    return dice < 50 ? ['end of the shortage', () => this.heal()] : super.choose()
+  }
+
+  private appendAndPause(): void {
+    this.append()
+    this.opened.world.run(this.random.below(1500))
+  }
+
+  /** Large appends skip the journal only once it has no truncation of the log. */
+  private checkpointAndWait(): void {
+    this.checkpointJournal()
+    this.opened.world.run(30_000)
+  }
+
+  private interrupt(): void {
+    for (let left = this.random.below(3); left >= 0; left--) this.appendAndPause()
+    this.append()
+    if (this.random.chance(50)) this.opened.world.run(this.random.below(400))
+    const changes = [this.truncate, this.advanceLogStart, this.advanceLogStart, this.restart, this.checkpointJournal]
+    changes[this.random.below(changes.length)]!.call(this)
+    this.opened.world.run(this.random.below(60) ** 2)
+    if (this.random.chance(60)) this.crash()
+  }
+
+  /** After a restart a follower gets batches of epochs that it had before. A start cannot tell them from the removed ones. */
+  private copyAgain(): void {
+    this.copiedEpoch = this.epoch--
+    this.restart()
+    for (let left = this.random.below(10); left >= 0; left--) this.appendAndPause()
+    if (this.random.chance(60)) this.crash()
+  }
+
+  private hang(): void {
+    const calls = [/^sync .*\.log$/, /^write .*journal/, /^syncDir .*topic-0$/][this.random.below(3)]!
+    this.lacking = true
+    this.opened.world.disk.hangs = (operation, path) => calls.test(`${operation} ${path}`)
+  }
+}

@@ -1,0 +1,62 @@
+import { firstIndex, type Random } from '@millrace/base'
+import type { TierHead } from '@millrace/metadata'
+import type { TieredPartition } from '../format/types.ts'
+
+/** `retention.ms` and `retention.bytes`; -1 is unlimited. */
+export interface TotalRetention {
+  readonly retentionMs: number
+  readonly retentionBytes: number
+}
+
+/** A segment of the local log. It ends where the next one begins. */
+export interface LocalSegment {
+  readonly baseOffset: number
+  readonly size: number
+}
+
+/** What the state machine sees of a partition during one leader epoch. Functions return the current state. */
+export interface LeaderPartition {
+  readonly id: TieredPartition
+  readonly leaderEpoch: number
+  /** `readOnly` is `remote.log.copy.disable`. With `off`, tiered storage was disabled and only sweeps remain. */
+  readonly mode: 'copy' | 'readOnly' | 'off'
+  readonly random: Pick<Random, 'uint32'>
+  /** It may be stale, but has all commits of earlier epochs. */
+  head(): TierHead
+  /** The oldest heads that restore points refer to. Their objects must stay, and so must those of all later heads. */
+  keptHeads?(): readonly TierHead[]
+  /** Whether this log may be an outdated copy, so that its offsets may yet name other records. */
+  isSuspect(): boolean
+  localStart(): number
+  /** Oldest first. The last one is the active segment. */
+  segments(): readonly LocalSegment[]
+  /** The records below this offset are committed, and so are the markers of their transactions. */
+  stableEnd(): number
+  retention(): TotalRetention
+  /** Where the local log would start under these limits if there were no remote tier. */
+  expiredEnd(limits: TotalRetention): number
+  /** The age of a timestamp by the clock for retention. */
+  ageMs(timestamp: number): number
+  /** Whether the broker began with empty disks so recently that nothing but the bucket can reveal a wrong clock. */
+  isClockNew(): boolean
+  /** Monotonic. */
+  nowUs(): number
+}
+
+/**
+ * The rule for local deletions: retention may delete the records below this offset. They are either in a committed manifest, or deleted in
+ * both tiers.
+ *
+ * A completed upload is not enough:
+ * 1. The leader uploads offsets 100 to 199, and deletes its local segment. Followers adopt its log start.
+ * 2. The leader epoch changes before the controller has committed the new head, so the commit is rejected.
+ * 3. No head refers to the object, and the next sweep removes it. The records are in neither tier.
+ */
+export function deletableEnd(head: TierHead | null): number {
+  return head === null ? 0 : Math.max(head.endOffset, head.startOffset)
+}
+
+/** The index of the first segment that begins above the offset. */
+export function segmentAfter(segments: readonly LocalSegment[], offset: number): number {
+  return firstIndex(segments.length, (at) => (segments[at] as LocalSegment).baseOffset > offset)
+}

@@ -1,0 +1,133 @@
+import { firstIndex } from '@millrace/base'
+import type { AbortedTransaction } from './batch.ts'
+
+// The columns of an entry.
+const PRODUCER_ID = 0
+const FIRST_OFFSET = 1
+const LAST_OFFSET = 2
+const LAST_STABLE_OFFSET = 3
+const COLUMNS = 4
+const PAGE_ENTRIES = 1024
+
+interface Page {
+  values: Float64Array
+  /** The lowest first offset of its entries, including those that are removed. */
+  lowest: number
+}
+
+/**
+ * Completed transactions, in the order of their markers. An old log can have millions, so they are in pages of numbers: the garbage collector
+ * does not visit them, and no change copies them all. An entry keeps its number when earlier ones are removed.
+ */
+export class CompletedTransactions {
+  /** The number of the first entry, and of the next one. */
+  first = 0
+  end = 0
+  private pages: Page[] = []
+  /** The number of pages that were before `pages[0]`. */
+  private droppedPages = 0
+
+  get size(): number {
+    return this.end - this.first
+  }
+
+  get bytes(): number {
+    return this.pages.reduce((sum, { values }) => sum + values.byteLength, 0)
+  }
+
+  add({ producerId, firstOffset, lastOffset, lastStableOffset }: AbortedTransaction): void {
+    const at = (this.end % PAGE_ENTRIES) * COLUMNS
+    // Most lists stay short, so the first page starts small.
+    const entries = this.size < PAGE_ENTRIES ? 2 : PAGE_ENTRIES
+    if (at === 0) this.pages.push({ values: new Float64Array(entries * COLUMNS), lowest: Infinity })
+    const page = this.pageOf(this.end++)
+    if (at === page.values.length) {
+      const values = new Float64Array(2 * at)
+      values.set(page.values)
+      page.values = values
+    }
+    page.values[at + PRODUCER_ID] = producerId
+    page.values[at + FIRST_OFFSET] = firstOffset
+    page.values[at + LAST_OFFSET] = lastOffset
+    page.values[at + LAST_STABLE_OFFSET] = lastStableOffset
+    page.lowest = Math.min(page.lowest, firstOffset)
+  }
+
+  at(entry: number): AbortedTransaction {
+    return {
+      producerId: this.value(entry, PRODUCER_ID),
+      firstOffset: this.value(entry, FIRST_OFFSET),
+      lastOffset: this.value(entry, LAST_OFFSET),
+      lastStableOffset: this.value(entry, LAST_STABLE_OFFSET),
+    }
+  }
+
+  /** Those with records or markers in `[from, below)`: a reader of this part of the log must know them. */
+  overlapping(from: number, below: number): readonly AbortedTransaction[] {
+    const found: AbortedTransaction[] = []
+    for (let entry = this.entryFrom(from); entry < this.end; entry++) {
+      // Any number of transactions can end while a long one is open.
+      if (this.pageOf(entry).lowest >= below) entry = this.endOfPage(entry) - 1
+      else if (this.value(entry, FIRST_OFFSET) < below) found.push(this.at(entry))
+      // All transactions that began below this offset had ended by then.
+      if (this.value(entry, LAST_STABLE_OFFSET) >= below) break
+    }
+    return found
+  }
+
+  /** The lowest first offset of all entries; Infinity when there is none. */
+  lowestFirstOffset(): number {
+    let lowest = this.minFirstOffset(this.first, this.endOfPage(this.first))
+    for (let at = 1; at < this.pages.length; at++) lowest = Math.min(lowest, (this.pages[at] as Page).lowest)
+    return lowest
+  }
+
+  /** Removes those whose marker is at or above `endOffset`. */
+  truncate(endOffset: number): void {
+    const end = this.entryFrom(endOffset)
+    if (end === this.end) return
+    this.end = end
+    this.pages.length = Math.ceil(end / PAGE_ENTRIES) - this.droppedPages
+    const kept = end % PAGE_ENTRIES
+    if (kept > 0) this.pageOf(end).lowest = this.minFirstOffset(end - kept, end)
+  }
+
+  /** Removes those whose marker is below `offset`. Returns whether there were any. */
+  forgetBelow(offset: number): boolean {
+    if (this.size === 0 || this.value(this.first, LAST_OFFSET) >= offset) return false
+    this.first = this.entryFrom(offset)
+    // An empty list keeps no page.
+    if (this.size === 0) this.first = this.end = Math.ceil(this.end / PAGE_ENTRIES) * PAGE_ENTRIES
+    const dropped = Math.floor(this.first / PAGE_ENTRIES)
+    this.pages.splice(0, dropped - this.droppedPages)
+    this.droppedPages = dropped
+    return true
+  }
+
+  clear(): void {
+    this.forgetBelow(Infinity)
+  }
+
+  /** The number of the first entry whose marker is at or above `offset`. */
+  entryFrom(offset: number): number {
+    return this.first + firstIndex(this.size, (at) => this.value(this.first + at, LAST_OFFSET) >= offset)
+  }
+
+  private minFirstOffset(from: number, below: number): number {
+    let lowest = Infinity
+    for (let entry = from; entry < below; entry++) lowest = Math.min(lowest, this.value(entry, FIRST_OFFSET))
+    return lowest
+  }
+
+  private endOfPage(entry: number): number {
+    return Math.min(this.end, entry - (entry % PAGE_ENTRIES) + PAGE_ENTRIES)
+  }
+
+  private pageOf(entry: number): Page {
+    return this.pages[Math.floor(entry / PAGE_ENTRIES) - this.droppedPages] as Page
+  }
+
+  private value(entry: number, column: number): number {
+    return this.pageOf(entry).values[(entry % PAGE_ENTRIES) * COLUMNS + column] as number
+  }
+}

@@ -1,0 +1,134 @@
+import { ErrorCode } from '@millrace/base'
+import type { BatchOrigin, MarkerBatch, ProducerBatch, ProducerCheckResult } from './batch.ts'
+import type { UnknownProducers } from './unknown-producers.ts'
+import { COORDINATOR_EPOCH, EPOCH, TXN_START_OFFSET } from './producer-rows.ts'
+import type { ProducerRows } from './producer-rows.ts'
+import { lastSequence, nextSequence } from './sequence.ts'
+
+/** The offset of a batch that is accepted but not appended yet. */
+export const NOT_APPENDED = -1
+
+export const ACCEPTED: ProducerCheckResult = Object.freeze({ outcome: 'accepted' })
+const STAGED: ProducerCheckResult = Object.freeze({ outcome: 'staged' })
+
+/** Whether the producer fields are valid. Ids above 2^53 are never assigned. */
+export function hasValidProducer({ producerId, producerEpoch, lastOffsetDelta }: ProducerBatch): boolean {
+  return Number.isSafeInteger(producerId) && producerId >= 0 && producerEpoch >= 0 && lastOffsetDelta >= 0
+}
+
+/** Rejects a header with invalid producer fields; null when they are valid. */
+export function invalidHeader(batch: ProducerBatch, origin: BatchOrigin): ProducerCheckResult | null {
+  if (hasValidProducer(batch) && (batch.baseSequence >= 0 || origin === 'coordinator')) return null
+  const { producerId, producerEpoch, baseSequence } = batch
+  return reject(
+    ErrorCode.INVALID_RECORD,
+    `invalid producer fields: id ${producerId}, epoch ${producerEpoch}, base sequence ${baseSequence}`,
+  )
+}
+
+/**
+ * Checks a batch of a known producer. The rules and their order are those of Apache Kafka: a duplicate is successful
+ * even while the producer has an open transaction, and an old epoch is fenced before the sequence number is checked. A
+ * duplicate that is no longer in the window is reported as out of order.
+ */
+// oxlint-disable-next-line max-params -- an options object would be allocated for each batch.
+export function checkKnownProducer(
+  rows: ProducerRows,
+  row: number,
+  batch: ProducerBatch,
+  origin: BatchOrigin,
+  unknownProducers: UnknownProducers | null,
+): ProducerCheckResult {
+  const epoch = rows.integer(row, EPOCH)
+  const numbered = origin !== 'coordinator' && !batch.control
+  if (numbered && batch.producerEpoch === epoch) {
+    const slot = rows.find(row, lastSequence(batch.baseSequence, batch.lastOffsetDelta), batch.lastOffsetDelta)
+    if (slot >= 0) return duplicate(rows, row, slot)
+  }
+  if (batch.producerEpoch < epoch)
+    return reject(
+      ErrorCode.INVALID_PRODUCER_EPOCH,
+      `the batch has epoch ${batch.producerEpoch}, but producer ${batch.producerId} has epoch ${epoch}`,
+    )
+  if (numbered && batch.baseSequence !== expectedSequence(rows, row, batch)) {
+    // A marker does not show its producer's sequence number: the earlier batches may have expired. Without `unknownProducers` the rule is Kafka's: only 0.
+    const isUnknown =
+      batch.producerEpoch === epoch && rows.count(row) === 0 && (unknownProducers !== null || origin === 'serial')
+    return isUnknown ? checkNewProducer(batch, origin, unknownProducers) : outOfOrder(rows, row, batch)
+  }
+  if (!batch.control && !batch.transactional && rows.double(row, TXN_START_OFFSET) >= 0)
+    return reject(
+      ErrorCode.INVALID_TXN_STATE,
+      `producer ${batch.producerId} has an open transaction, but the batch is not part of it`,
+    )
+  return ACCEPTED
+}
+
+/**
+ * Checks a batch of an unknown producer. Above sequence 0 it either follows a batch that was rejected, here or by a broker that did not lead yet, or it continues
+ * batches that are gone: they have expired, were lost, or are in a deleted topic or another cluster. If uncertain, the producer is asked to retry, and then sends its
+ * oldest batch first. OUT_OF_ORDER_SEQUENCE_NUMBER for that one would be fatal to librdkafka and kafkajs. Without `unknownProducers` the rule is Kafka's: any number.
+ */
+export function checkNewProducer(
+  batch: ProducerBatch,
+  origin: BatchOrigin,
+  unknownProducers: UnknownProducers | null,
+): ProducerCheckResult {
+  const { baseSequence, producerId } = batch
+  if (origin === 'coordinator' || baseSequence === 0) return ACCEPTED
+  // Each transaction with an epoch of its own begins with 0.
+  const lowest = origin === 'transaction' ? 0 : (unknownProducers?.lowestSequence(batch) ?? baseSequence)
+  if (baseSequence > lowest)
+    return reject(
+      ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+      `sequence ${baseSequence} of producer ${producerId}: its batch with sequence ${lowest} must be written first`,
+    )
+  if (baseSequence === lowest || origin === 'serial' || unknownProducers?.mayContinue(producerId) === true)
+    return ACCEPTED
+  // All clients retry after this error, and know that the batch was not written.
+  return reject(
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    `producer ${producerId} is new in this partition but begins with sequence ${baseSequence}: retry, oldest batch first`,
+  )
+}
+
+/**
+ * Checks a transaction marker. One that arrives late must not end the next transaction: with a bumped epoch, that transaction has the same epoch as the
+ * marker.
+ */
+export function checkKnownMarker(rows: ProducerRows, row: number, marker: MarkerBatch): ErrorCode {
+  if (row < 0) return ErrorCode.NONE
+  const { producerEpoch, coordinatorEpoch, raisedEpoch } = marker
+  if (coordinatorEpoch < rows.integer(row, COORDINATOR_EPOCH)) return ErrorCode.TRANSACTION_COORDINATOR_FENCED
+  const epoch = rows.integer(row, EPOCH)
+  const isOfNext = raisedEpoch && producerEpoch === epoch && rows.double(row, TXN_START_OFFSET) >= 0
+  return producerEpoch < epoch || isOfNext ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.NONE
+}
+
+function duplicate(rows: ProducerRows, row: number, slot: number): ProducerCheckResult {
+  const lastOffset = rows.offsetAt(row, slot)
+  if (lastOffset === NOT_APPENDED) return STAGED
+  return {
+    outcome: 'duplicate',
+    baseOffset: lastOffset - rows.deltaAt(row, slot),
+    lastOffset,
+    timestampMs: rows.timestampAt(row, slot),
+  }
+}
+
+/** The expected sequence number of a known producer. A new epoch starts at 0. */
+function expectedSequence(rows: ProducerRows, row: number, { producerEpoch }: ProducerBatch): number {
+  return producerEpoch === rows.integer(row, EPOCH) ? nextSequence(rows.lastSequence(row)) : 0
+}
+
+function outOfOrder(rows: ProducerRows, row: number, batch: ProducerBatch): ProducerCheckResult {
+  const { producerId, producerEpoch, baseSequence } = batch
+  return reject(
+    ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+    `sequence ${baseSequence} of producer ${producerId} in epoch ${producerEpoch}: the next sequence must be ${expectedSequence(rows, row, batch)}`,
+  )
+}
+
+function reject(error: ErrorCode, message: string): ProducerCheckResult {
+  return { outcome: 'refused', error, message }
+}

@@ -1,0 +1,152 @@
+import { DECIMAL, type Schema } from '@millrace/connect'
+import type { Column, SqlValue, WiderType } from '../database/database.ts'
+
+/** Why a column cannot hold a value. */
+export interface Overflow {
+  /** The type that holds this value; null if there is none. The database rejects it if an existing row would not fit. */
+  readonly wider: WiderType | null
+  /** The database would silently round or truncate the value. It rejects other values itself. */
+  readonly isSilent: boolean
+  /** Only precision would be lost: fractional seconds, decimal places, or digits of a float. */
+  readonly isRounding?: boolean
+}
+
+/** Null if the column holds all of the value. */
+export type RangeCheck = (value: SqlValue) => Overflow | null
+
+/** The check for the values of a field; null where there is nothing to check. */
+export function createRangeCheck(schema: Schema | null, column: Column): RangeCheck | null {
+  if (column.keepsDigits === true) return /^(integer|decimal|float)$/.test(column.kind) ? sqliteNumber : null
+  switch (column.kind) {
+    case 'date':
+      return dateCheck(schema)
+    case 'time':
+    case 'timestamp':
+    case 'instant':
+      return secondsCheck(column.kind, column.scale ?? MAX_SECOND_DIGITS)
+    case 'integer':
+    case 'decimal':
+      return exactCheck(schema, column)
+    case 'float':
+      return floatCheck(schema, column)
+    case 'text':
+      return column.length === undefined ? null : textCheck(column.length)
+    case 'array':
+      return arrayCheck(createRangeCheck(schema?.values ?? null, column.element as Column))
+    default:
+      return null
+  }
+}
+
+/** No database keeps more fractional digits of a second. */
+const MAX_SECOND_DIGITS = 6
+
+function truncation(wider: WiderType | null): Overflow {
+  return { wider, isSilent: true }
+}
+
+function rounding(wider: WiderType | null): Overflow {
+  return { wider, isSilent: true, isRounding: true }
+}
+
+function dateCheck(schema: Schema | null): RangeCheck {
+  const kind = schema?.name === 'io.debezium.time.ZonedTimestamp' ? 'instant' : 'timestamp'
+  return (value) => (/\d[ T][\d:.]*[1-9]/.test(String(value)) ? truncation({ kind }) : null)
+}
+
+function secondsCheck(kind: 'time' | 'timestamp' | 'instant', scale: number): RangeCheck | null {
+  if (scale >= MAX_SECOND_DIGITS) return null
+  const beyond = new RegExp(`:\\d\\d\\.\\d{${scale}}0*[1-9]`)
+  return (value) => (beyond.test(String(value)) ? rounding({ kind }) : null)
+}
+
+/** A number as its digits without leading and trailing zeros, and the number of digits before the point. Null for anything else. */
+function parseDigits(value: SqlValue): { readonly digits: string; readonly point: number } | null {
+  const [, whole, fraction = '', exponent = 0] = /^[+-]?(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(String(value)) ?? []
+  if (whole === undefined) return null
+  const all = (whole + fraction).replace(/^0+/, '')
+  return { digits: all.replace(/0+$/, ''), point: all === '' ? 0 : all.length - fraction.length + Number(exponent) }
+}
+
+const INT64_DIGITS = 19
+
+function exactCheck(schema: Schema | null, { kind, size, scale = 0 }: Column): RangeCheck | null {
+  if (size === undefined) return null
+  const whole = kind === 'integer' ? INT64_DIGITS + 1 : size - scale
+  const limit = kind === 'integer' ? 2 ** (size - 1) : 10 ** whole
+  const ofSchema = schema?.name === DECIMAL ? Number(schema.parameters?.['scale'] ?? 0) : 0
+  return (value) => {
+    const isInRange = !(Math.abs(Number(value)) >= limit)
+    if (isInRange && scale >= 0 && Number.isInteger(value)) return null
+    const { digits = '', point = 0 } = parseDigits(shortest(value, schema)) ?? {}
+    const isSilent = digits !== '' && digits.length - point > scale
+    if (!isSilent && (isInRange || holdsAtEdge(value, { kind, size, whole, point }))) return null
+    const isBigint = kind === 'integer' && schema?.type !== 'bytes' && Math.abs(Number(value)) <= 2 ** 63
+    if (!isSilent && isBigint) return { wider: { kind }, isSilent }
+    const isRounding = isSilent && isInRange
+    const decimals = Math.max(scale, ofSchema, digits.length - point)
+    return { wider: { kind: 'decimal', whole: point, scale: decimals }, isSilent, isRounding }
+  }
+}
+
+/** As floats, the last numbers of a range look like the first beyond it. 64-bit integers are left to the database, which knows whether they are signed. */
+function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
+  if (of.kind === 'decimal') return of.point <= of.whole
+  return of.size === 64 ? Math.abs(Number(value)) <= 2 ** 64 : Number(value) === -(2 ** (of.size - 1))
+}
+
+/** A `float32` has digits as a double that its source never had. */
+function shortest(value: SqlValue, schema: Schema | null): SqlValue {
+  if (schema?.type !== 'float32' || typeof value !== 'number') return value
+  for (let digits = 1; digits < 9; digits++)
+    if (Math.fround(Number(value.toPrecision(digits))) === Math.fround(value)) return value.toPrecision(digits)
+  return value
+}
+
+function floatCheck(schema: Schema | null, { size = 64 }: Column): RangeCheck | null {
+  if (schema?.type === 'float32' || (size === 64 && schema?.type === 'float64')) return null
+  return (value) => {
+    if (isFloat(value, size)) return null
+    const mismatch = Number.isFinite(nearestFloat(value, size)) ? rounding : truncation
+    return mismatch(size < 64 && isFloat(value, 64) ? { kind: 'float' } : null)
+  }
+}
+
+function nearestFloat(value: SqlValue, bits: number): number {
+  return bits === 32 ? Math.fround(Number(value)) : Number(value)
+}
+
+/** Whether the nearest float equals the value, or round-trips all of its digits. */
+export function isFloat(value: SqlValue, bits: number): boolean {
+  const nearest = nearestFloat(value, bits)
+  if (nearest === value) return true
+  const { digits = '' } = parseDigits(value) ?? {}
+  if (digits === '') return true
+  return digits.length <= 100 && parseDigits(nearest.toPrecision(digits.length))?.digits === digits
+}
+
+/** A numeric column of SQLite makes an integer or a float of text, whatever size it declares. */
+function sqliteNumber(value: SqlValue): Overflow | null {
+  if ((typeof value !== 'string' && typeof value !== 'bigint') || isFloat(value, 64)) return null
+  if (/^-?\d+$/.test(String(value))) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : truncation(null)
+  return Number.isFinite(Number(value)) ? rounding(null) : truncation(null)
+}
+
+function textCheck(max: number): RangeCheck {
+  return (value) => {
+    const text = String(value)
+    const length = text.length > max && !(value instanceof Uint8Array) ? Array.from(text).length : 0
+    if (length <= max) return null
+    // Databases silently drop trailing spaces.
+    return { wider: { kind: 'text', length }, isSilent: length - (text.length - text.trimEnd().length) <= max }
+  }
+}
+
+function arrayCheck(element: RangeCheck | null): RangeCheck | null {
+  if (element === null) return null
+  const fit = (value: SqlValue): Overflow | null => {
+    if (!Array.isArray(value)) return value === null ? null : element(value)
+    return (value as readonly SqlValue[]).map(fit).find((mismatch) => mismatch !== null) ?? null
+  }
+  return (value) => (Array.isArray(value) ? fit(value) : null)
+}

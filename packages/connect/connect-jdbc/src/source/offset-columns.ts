@@ -1,0 +1,51 @@
+import type { Column } from '../database/database.ts'
+import { isIncrementingMode, isTimestampMode, type SourceConfig } from './source-config.ts'
+
+/** The columns that identify new rows. */
+export interface OffsetColumns {
+  readonly number: Column | null
+  readonly times: readonly Column[]
+}
+
+/** Finds the columns of the mode. Throws if they are missing, or may be null although that is not allowed. */
+export function findOffsetColumns(columns: readonly Column[], config: SourceConfig, table: string): OffsetColumns {
+  const named = (name: string, key: string): Column => {
+    const found =
+      columns.find((column) => column.name === name) ??
+      columns.find((column) => column.name.toLowerCase() === name.toLowerCase())
+    if (found === undefined) throw new Error(`${table} has no column ${name}, which ${key} names.`)
+    return found
+  }
+  const number = isIncrementingMode(config) ? incrementingColumn(columns, config, { table, named }) : null
+  const times = isTimestampMode(config)
+    ? config['timestamp.column.name'].map((name) => named(name, 'timestamp.column.name'))
+    : []
+  return { number, times }
+}
+
+function incrementingColumn(
+  columns: readonly Column[],
+  config: SourceConfig,
+  { table, named }: { readonly table: string; readonly named: (name: string, key: string) => Column },
+): Column {
+  const name = config['incrementing.column.name']
+  const column = name === '' ? columns.find(({ isAutomatic }) => isAutomatic) : named(name, 'incrementing.column.name')
+  if (column === undefined)
+    throw new Error(`${table} has no auto-increment column. Name one in incrementing.column.name.`)
+  // SQLite does not know the types of expressions.
+  if (column.kind !== 'integer' && column.kind !== 'decimal' && column.type !== '')
+    throw new Error(
+      `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be integers.`,
+    )
+  return column
+}
+
+/** Throws if rows could be missed because a column of the mode is null. */
+export function checkNotNull({ number, times }: OffsetColumns, table: string): void {
+  const problem = (name: string): Error =>
+    new Error(
+      `The column ${name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`,
+    )
+  if (number?.isOptional === true) throw problem(number.name)
+  if (times.length > 0 && times.every(({ isOptional }) => isOptional)) throw problem((times[0] as Column).name)
+}

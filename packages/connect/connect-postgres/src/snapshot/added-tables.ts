@@ -1,0 +1,321 @@
+import { hasElapsed, type SourceItem } from '@millrace/cdc'
+import type { SourceMap } from '@millrace/connect'
+import { type Client, DatabaseError } from 'pg'
+import type { Overlap } from '../changes/logged-tables.ts'
+import type { Placement } from '../publications/own-publications.ts'
+import { toOffset } from '../replication/position.ts'
+import { closeClient } from '../server/connection.ts'
+import { batchBytes } from '../server/copy-reader.ts'
+import { isMissing } from '../server/errors.ts'
+import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
+import { StaleTableName } from '../tables/table-ddl.ts'
+import { hasTruncations } from '../tables/table-filter.ts'
+import { listPartitions } from '../tables/current-tables.ts'
+import { type PublishedTable, publishedTables, fromClause } from '../tables/published-tables.ts'
+import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
+import { Snapshot } from './snapshot.ts'
+import { type CatalogState, type SearchDeps, TableSearch, type UnreadTable } from './table-search.ts'
+import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
+
+export interface AddedTablesDeps extends SearchDeps {
+  readonly partition: SourceMap
+  readonly overlap: Overlap
+  /** The last transaction of the position where streaming started; null if it is unknown. */
+  readonly transaction: number | null
+  /** The OIDs of the tables that existed when the task started. */
+  readonly oldTables: ReadonlySet<number>
+}
+
+/** A table whose snapshot is taken. */
+interface OpenTable extends TableSnapshot {
+  readonly table: PublishedTable & NamedTable
+  /** Null until streaming has reached the snapshot. */
+  rows: Snapshot | null
+}
+
+/** A table that cannot be read for now. */
+interface Delay {
+  readonly table: string
+  /** How often it was locked. */
+  readonly attempts: number
+  readonly notBeforeMs: number
+  /** Why PostgreSQL rejected it; null if it was locked. */
+  readonly reason: string | null
+}
+
+const INTERVAL_MS = 1_000
+const LOCKED_MS = 5_000
+const REJECTED_MS = 10_000
+const MAX_LOCK_MS = 2_000
+/** The search takes at most a small fraction of the time, however many tables there are. */
+const PAUSE_PER_SEARCH = 50
+/** A search also takes long if the worker stalls. */
+const MAX_PAUSE_MS = 30_000
+const WAIT_MS = 1_000
+/** Privilege and name errors, an exceeded limit such as that on slots, and operations that a standby does not support. */
+const REJECTED = /^(42|3F|53[34]|25006|55000)/
+
+/**
+ * Snapshots the tables that were created, gained a key or replaced another since the connector started. Their rows are emitted at their exact WAL position:
+ *
+ * 1. A search finds changes in the catalog. The WAL is streamed up to that point, because it may have changes of earlier tables with the same names.
+ * 2. For each table in turn, a snapshot is taken, the WAL is streamed up to it, and the rows follow.
+ *
+ * After a crash the offset, or the comment of the connector's own publication, records which rows are not in the topics, and they are read again.
+ */
+export class AddedTables {
+  private readonly deps: AddedTablesDeps
+  private readonly search: TableSearch
+  /** What is pending until streaming reaches it. */
+  private found: { readonly findings: CatalogState; readonly wanted: readonly Placement[] } | null = null
+  private unread: UnreadTable[] = []
+  private open: OpenTable | null = null
+  /** Tables whose records may not be in the topics yet. They are when the offset has passed `lsn`. */
+  private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
+  private nextSearchMs = 0
+  private hasSearched = false
+  /** A signaling table that existed at startup. It may contain old signals, which were handled long ago. */
+  private oldSignals: number | null = null
+  /** By table OID. */
+  private readonly delays = new Map<number, Delay>()
+
+  constructor(deps: AddedTablesDeps) {
+    const { lsn, newTables } = deps.overlap
+    this.deps = deps
+    this.search = new TableSearch(deps)
+    this.unconfirmed = newTables.map((id) => ({ id, lsn }))
+  }
+
+  /** The next rows; null if there are none, so that streaming can continue. Everything that was committed before `safe` is in the topics. */
+  async next(safe: number): Promise<readonly SourceItem[] | null> {
+    const { log } = this.deps
+    if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
+    if (this.found === null && log.isBetweenTransactions && hasElapsed(this.nextSearchMs, MAX_PAUSE_MS))
+      await this.find(safe)
+    if (this.found === null || !log.isAtLimit) return null
+    const { findings, wanted } = this.found
+    this.found = null
+    await this.search.apply(findings)
+    this.unread = this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id))
+    await this.openNext()
+    return null
+  }
+
+  /** The status text for locked or rejected tables; empty if there are none. */
+  get waiting(): string {
+    const delays = [...this.delays.values()]
+    const rejected = delays.map(({ table, reason }) =>
+      reason === null ? '' : `; warning: ${table} cannot be read: ${reason}`,
+    )
+    const locked = delays.filter(({ reason }) => reason === null).map(({ table }) => table)
+    return (
+      rejected.join('') +
+      (locked.length === 0 ? '' : `; waiting for the transactions that write to ${locked.join(', ')}`)
+    )
+  }
+
+  async close(): Promise<void> {
+    const { open } = this
+    this.open = null
+    await (open?.rows?.close() ?? closeClient(open?.reader ?? null))
+  }
+
+  private async find(safe: number): Promise<void> {
+    const { sql, log } = this.deps
+    await this.noteSafe(safe)
+    const begin = performance.now()
+    const findings = await this.search.find()
+    const hasChanges = findings !== null && this.search.hasChanges(findings)
+    const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), MAX_PAUSE_MS)
+    this.nextSearchMs = Date.now() + Math.max(INTERVAL_MS, pauseMs)
+    if (findings === null) return
+    const wanted = await this.publishTables(findings)
+    const unread = this.search.unread(findings, wanted).map(({ table }) => table.id)
+    const open = new Set([...unread, ...findings.misplaced.map(({ id }) => id)])
+    for (const id of this.delays.keys()) if (!open.has(id)) this.delays.delete(id)
+    if (!hasChanges && !unread.some((id) => this.isDue(id))) return
+    this.found = { findings, wanted }
+    log.stopAt(await markLog(sql))
+  }
+
+  /** Once the offset has advanced past a table's rows, they are in the topic. */
+  private async noteSafe(safe: number): Promise<void> {
+    const { publications, sql } = this.deps
+    const done = this.unconfirmed.filter(({ lsn }) => lsn <= safe).map(({ id }) => id)
+    if (done.length === 0) return
+    await publications.own?.markRead(sql, done)
+    this.unconfirmed = this.unconfirmed.filter(({ id }) => !done.includes(id))
+  }
+
+  /** Publishes the tables that need no snapshot, and returns the others. */
+  private async publishTables({ misplaced: all }: CatalogState): Promise<readonly Placement[]> {
+    const { publications, sql } = this.deps
+    const { own } = publications
+    if (own === null) return []
+    const isRead = ({ id, present, wanted }: Placement): boolean =>
+      present === wanted && this.unconfirmed.some((one) => one.id === id)
+    const misplaced = all.filter((table) => !isRead(table))
+    const tables = misplaced.filter((table) => this.needsRows(table, own.names[0]))
+    for (const table of misplaced)
+      if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.assign(sql, [table]))
+    // Signals can trigger snapshots of the other tables.
+    const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
+    if (!this.hasSearched) this.oldSignals = signals.find((one) => this.isOld(one))?.id ?? null
+    this.hasSearched = true
+    return [...others, ...signals]
+  }
+
+  /** A table that only lost its key needs no snapshot: its rows are already in the topic. */
+  private needsRows(table: Placement, whole: string): boolean {
+    const { context, log } = this.deps
+    const { path, wanted, present, isUnread } = table
+    if (wanted === null || (present === whole && !isUnread)) return false
+    if (this.isForSignals(table)) return isUnread || present === null
+    if (!this.isOld(table) || log.tables.topics.has(tableKey(path))) return true
+    // These modes never read existing rows. Tables that are found at startup may be old ones that were included since.
+    return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
+  }
+
+  /** Whether the first search has found a table that was there before the task. */
+  private isOld({ id, isUnread }: Placement): boolean {
+    return !this.hasSearched && !isUnread && this.deps.oldTables.has(id)
+  }
+
+  private isForSignals({ path }: Pick<Placement, 'path'>): boolean {
+    return this.deps.events.signals.has(path)
+  }
+
+  private isDue(id: number): boolean {
+    return hasElapsed(this.delays.get(id)?.notBeforeMs ?? 0, REJECTED_MS)
+  }
+
+  /** Skips tables that are gone, and temporarily those that are locked or that PostgreSQL rejects. */
+  private async attempt({ id, path }: UnreadTable['table'], action: () => Promise<boolean>): Promise<void> {
+    const { log } = this.deps.context
+    const table = path.join('.')
+    const before = this.delays.get(id)
+    try {
+      if (await action()) return void this.delays.delete(id)
+      const attempts = (before?.attempts ?? 0) + 1
+      this.delays.set(id, { table, attempts, notBeforeMs: Date.now() + LOCKED_MS, reason: null })
+      if (attempts === 1) log.info({ table }, 'a new table is locked, and will be read later')
+      if (lockMs(attempts) === MAX_LOCK_MS)
+        log.warn({ table, attempts }, 'a new table is not read yet, because it has open write transactions')
+    } catch (error) {
+      if (isMissing(error) || error instanceof StaleTableName) return
+      if (!(error instanceof DatabaseError) || !REJECTED.test(error.code ?? '')) throw error
+      const reason = error.message
+      this.delays.set(id, { table, attempts: 0, notBeforeMs: Date.now() + REJECTED_MS, reason })
+      if (before?.reason !== reason)
+        log.warn({ table, reason }, 'a new table cannot be published or read, and is skipped until it can')
+    }
+  }
+
+  /** Takes the snapshot of the next table that is not locked, and lets streaming advance to it. */
+  private async openNext(): Promise<void> {
+    while (this.open === null && this.unread.length > 0) {
+      const next = this.unread.shift() as UnreadTable
+      await this.attempt(next.table, () => this.take(next))
+    }
+    this.deps.log.stopAt(this.open?.lsn ?? Infinity)
+  }
+
+  /** Returns false if the table is locked. */
+  private async take({ table, publish }: UnreadTable): Promise<boolean> {
+    const { context, publications, sql } = this.deps
+    const { id, path } = table
+    const wait = lockMs((this.delays.get(id)?.attempts ?? 0) + 1)
+    const snapshot = await snapshotTable(sql, context, { table, publish, lockMs: wait })
+    if (snapshot === null) return false
+    const { reader, lsn } = snapshot
+    try {
+      if (this.isForSignals(table)) {
+        await this.applySignals(reader, table)
+        this.unconfirmed = [...this.unconfirmed, { id, lsn }]
+        return true
+      }
+      // The published columns and rows can depend on options that the user set on the publication.
+      const [published] = (await unlessLocked(sql, () => publishedTables(sql, publications, id))) ?? []
+      if (published === undefined) return false
+      this.open = {
+        reader,
+        lsn,
+        table: { ...published, path, partitions: await listPartitions(reader, id) },
+        rows: null,
+      }
+      return true
+    } finally {
+      if (this.open === null) await closeClient(reader)
+    }
+  }
+
+  private async nextRows(open: OpenTable): Promise<readonly SourceItem[]> {
+    const { context, log, sql } = this.deps
+    open.rows ??= this.createSnapshot(open)
+    const items = await open.rows.next(WAIT_MS)
+    context.status(open.rows.status)
+    if (items !== null) return items
+    log.tables.topics.follow(open.table)
+    log.noteTables()
+    // Offsets before the last row have the same LSN as the one after it.
+    this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
+    await this.close()
+    await markLog(sql)
+    await this.openNext()
+    return []
+  }
+
+  private createSnapshot({ reader, table }: OpenTable): Snapshot {
+    const { context, events, log, partition, sql, warnings } = this.deps
+    const { config, properties } = context
+    const { topics } = log.tables
+    const name = tableKey(table.path)
+    if (topics.hasFormerRows(name) && !hasTruncations(config)) warnings.replaced(name)
+    // A chunk of an incremental snapshot may be from the former table.
+    log.snapshot.onTableReplaced(table.path)
+    topics.expectRows(name)
+    log.noteTables()
+    const after = new TopicTables(topics.text)
+    after.follow(table)
+    const position = { ...log.position, timeMicros: Date.now() * 1000 }
+    return new Snapshot({
+      config,
+      properties,
+      signal: context.signal,
+      events,
+      partition,
+      position: { ...position, tables: after.text },
+      offset: toOffset(position),
+      sql: reader,
+      present: sql,
+      bufferBytes: batchBytes(context),
+      log: context.log,
+      later: table,
+      truncated: [table.id],
+    })
+  }
+
+  /** Handles the signals that predate the publication of their table. The stream has the later ones, and all watermarks. */
+  private async applySignals(reader: Client, table: UnreadTable['table']): Promise<void> {
+    const { events, log, transaction } = this.deps
+    const since = transaction === null ? 'false' : `age(xmin) <= age('${transaction}'::xid)`
+    const { rows } = await reader.query<(string | null)[]>({
+      text: `SELECT * FROM ${fromClause(table)} WHERE ${this.oldSignals === table.id ? since : 'true'}`,
+      rowMode: 'array',
+      types: { getTypeParser: () => String },
+    })
+    for (const row of rows) {
+      const signal = events.signals.parseSignal('c', { before: null, after: Object.fromEntries(row.entries()) })
+      if (signal !== null && !signal.type.startsWith('snapshot-window-')) await log.follow(signal)
+    }
+  }
+}
+
+/**
+ * The lock timeout of an attempt, which waits for a table's writers. New writers queue behind it, so a table that is never idle is locked once the current
+ * writers finish. The 4th attempt, the 8th, the 16th and so on wait long.
+ */
+function lockMs(attempt: number): number {
+  const isPowerOfTwo = (attempt & (attempt - 1)) === 0
+  return isPowerOfTwo ? Math.min(SHORT_LOCK_MS * attempt ** 3, MAX_LOCK_MS) : SHORT_LOCK_MS
+}

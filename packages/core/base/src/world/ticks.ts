@@ -1,0 +1,30 @@
+// Timers that survive a process pause. They count ticks instead of reading the clock, and a late tick counts once. With a plain timeout:
+//
+// 1. A broker sends a request, and sets a timeout of 2 s.
+// 2. Its process is paused for 10 s. The response arrives in time, and waits in the socket.
+// 3. The process resumes. Timers run before input is read, so the broker gives up on a healthy peer.
+//
+// With eight ticks of 250 ms the pause uses up one of them, and the response is read during the other seven.
+import type { Timer, Timers } from './world.ts'
+
+/** Calls `run` at every tick until the timer is cancelled, which `run` may do. Ticks that a pause has missed are dropped. */
+export function everyTick(timers: Timers, tickUs: number, run: () => void): Timer {
+  const tick = (): void => {
+    timer = timers.after(tickUs, tick)
+    run()
+  }
+  let timer = timers.after(tickUs, tick)
+  return { cancel: () => timer.cancel() }
+}
+
+/** Calls `run` once after `delayUs`, of which a pause uses up at most one tick. */
+export function afterTicks(
+  timers: Timers,
+  { delayUs, tickUs = 250_000 }: { readonly delayUs: number; readonly tickUs?: number },
+  run: () => void,
+): Timer {
+  const wait = (leftUs: number): Timer =>
+    leftUs <= tickUs ? timers.after(leftUs, run) : timers.after(tickUs, () => void (timer = wait(leftUs - tickUs)))
+  let timer = wait(delayUs)
+  return { cancel: () => timer.cancel() }
+}

@@ -1,0 +1,32 @@
+import type { Codec } from '@millrace/base'
+import { InvalidBatch } from '../errors.ts'
+import { type Arena, ARENA_INPUT_BYTES, ARENA_OUTPUT_BYTES, createArena } from './arena.ts'
+import { inflateLz4Into } from './lz4-into.ts'
+import { inflateSnappyInto } from './snappy-into.ts'
+import { inflateGzipInto, inflateZstdInto } from './zlib-context.ts'
+
+const DECODERS = {
+  gzip: inflateGzipInto,
+  zstd: inflateZstdInto,
+  lz4: inflateLz4Into,
+  snappy: inflateSnappyInto,
+}
+
+let arena: Arena | null = null
+
+/**
+ * Decompresses a records section into memory that **the next call overwrites**. Returns the same bytes as `inflate`, or null if they are
+ * invalid, too large for `limit` or that memory, or unusually encoded. Then only `inflate` can tell whether they are valid.
+ */
+export function inflateBorrowed(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array | null {
+  if (codec === 'none') return bytes
+  if (bytes.length > ARENA_INPUT_BYTES) return null
+  arena ??= createArena()
+  try {
+    const size = DECODERS[codec](bytes, arena, Math.min(limit, ARENA_OUTPUT_BYTES))
+    return size === null ? null : arena.bytes.subarray(0, size)
+  } catch (error) {
+    if (error instanceof InvalidBatch) return null
+    throw error
+  }
+}

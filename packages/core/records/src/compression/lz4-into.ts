@@ -1,0 +1,83 @@
+// The LZ4 library cannot write into the caller's memory. This decoder is about as fast, and causes no allocations and page faults.
+import { type Arena, dataView, INPUT_AT } from './arena.ts'
+import { type Block, type Frame, parseFrame } from './lz4.ts'
+import { xxhash32 } from './xxhash.ts'
+
+const INDEPENDENT_BLOCKS = 0x20
+const BLOCK_CHECKSUMS = 0x10
+const CONTENT_SIZE = 0x08
+const CONTENT_CHECKSUM = 0x04
+/** Of the flags and the block size code, read as one big-endian number. */
+const RESERVED_BITS = 0x028f
+const FAILED = -1
+
+/** Returns the decompressed size if the bytes are exactly one valid frame that fits. Otherwise returns null or throws `InvalidBatch`. */
+export function inflateLz4Into(bytes: Uint8Array, arena: Arena, maxBytes: number): number | null {
+  const frame = parseFrame(bytes)
+  const isLinked = (frame.flags & INDEPENDENT_BLOCKS) === 0
+  arena.bytes.set(bytes, INPUT_AT)
+  let size = 0
+  for (const block of frame.blocks) {
+    const length = block.end - block.from
+    const limit = Math.min(size + frame.blockBytes, maxBytes)
+    if (length > frame.blockBytes || (block.stored && size + length > limit)) return null
+    if (block.stored) arena.literal(INPUT_AT + block.from, size, length)
+    const end = block.stored
+      ? size + length
+      : decodeBlock(arena, block, { window: isLinked ? 0 : size, start: size, limit })
+    // Some readers take an empty block for the end of the frame.
+    if (end === FAILED || end === size) return null
+    size = end
+  }
+  return isIntact(bytes, frame, arena.bytes.subarray(0, size)) ? size : null
+}
+
+/** Checks all that a frame states about itself and its content. */
+function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uint8Array): boolean {
+  const view = dataView(bytes)
+  const has = (flag: number): boolean => (flags & flag) !== 0
+  const matches = (part: Uint8Array, at: number): boolean => xxhash32(part) === view.getUint32(at, true)
+  const descriptorEnd = has(CONTENT_SIZE) ? 14 : 6
+  return (
+    end + (has(CONTENT_CHECKSUM) ? 4 : 0) === bytes.length &&
+    (view.getUint16(4) & RESERVED_BITS) === 0 &&
+    ((xxhash32(bytes.subarray(4, descriptorEnd)) >>> 8) & 0xff) === bytes[descriptorEnd] &&
+    (!has(CONTENT_SIZE) || view.getBigUint64(6, true) === BigInt(content.length)) &&
+    (!has(BLOCK_CHECKSUMS) || blocks.every((block) => matches(bytes.subarray(block.from, block.end), block.end))) &&
+    (!has(CONTENT_CHECKSUM) || matches(content, end))
+  )
+}
+
+/** Positions in the output. A block is written from `start` up to at most `limit`, and its matches begin at `window` or later. */
+interface Target {
+  readonly window: number
+  readonly start: number
+  readonly limit: number
+}
+
+/** Returns the end of the block's output, or `FAILED`. A block is a series of literals and matches, and ends with literals. */
+function decodeBlock(arena: Arena, block: Block, target: Target): number {
+  // With `| 0` the compiler keeps all positions in integer registers.
+  const end = (INPUT_AT + block.end) | 0
+  const window = target.window | 0
+  const limit = target.limit | 0
+  let to = target.start | 0
+  for (let at = (INPUT_AT + block.from) | 0; at < end;) {
+    const token = arena.byte(at++)
+    let length = token >>> 4
+    if (length === 15) for (let more = 255; more === 255 && at < end; length += more) more = arena.byte(at++)
+    if (length > end - at || length > limit - to) return FAILED
+    arena.literal(at, to, length)
+    at += length
+    to += length
+    if (end - at < 2) return at === end ? to : FAILED
+    const from = to - arena.uint16(at)
+    at += 2
+    length = (token & 15) + 4
+    if (length === 19) for (let more = 255; more === 255 && at < end; length += more) more = arena.byte(at++)
+    if (from === to || from < window || length > limit - to) return FAILED
+    arena.match(from, to, length)
+    to += length
+  }
+  return FAILED
+}

@@ -1,0 +1,90 @@
+// Node's public functions create a stream, a native context and an output buffer for each call, which costs more than decompressing a usual
+// batch. Only the undocumented handle of a stream can write into the caller's memory. Without that handle, callers use the public functions.
+import type { Transform } from 'node:stream'
+import { constants, createGunzip, createZstdDecompress, type Gunzip, type ZlibReset } from 'node:zlib'
+import { type Arena, dataView } from './arena.ts'
+
+type Range = [bytes: Uint8Array, at: number, length: number]
+
+interface Handle {
+  writeSync?(...args: [flush: number, ...input: Range, ...output: Range]): void
+}
+
+/** One native decompressor for many inputs. It is replaced after any input that it did not read to its end. */
+class ZlibContext<Stream extends Transform> {
+  stream: Stream | null = null
+  private readonly create: () => Stream
+  private readonly finish: number
+
+  constructor(create: () => Stream, finish: number) {
+    this.create = create
+    this.finish = finish
+  }
+
+  inflate(bytes: Uint8Array, into: Uint8Array, limit: number): number | null {
+    // An error destroys the stream at once, and its event follows later.
+    const stream = (this.stream ??= this.create().on('error', () => undefined))
+    const handle = Reflect.get(stream, '_handle') as Handle | undefined
+    const state: unknown = Reflect.get(stream, '_writeState')
+    if (handle?.writeSync === undefined || !(state instanceof Uint32Array)) return null
+    handle.writeSync(this.finish, bytes, 0, bytes.length, into, 0, limit)
+    const outputLeft = state[0] as number
+    const inputLeft = state[1] as number
+    if (!stream.destroyed && outputLeft > 0 && inputLeft === 0) return limit - outputLeft
+    stream.destroy()
+    this.stream = null
+    return null
+  }
+}
+
+const gzip = new ZlibContext(() => createGunzip() as Gunzip & ZlibReset, constants.Z_FINISH)
+const zstd = new ZlibContext(() => createZstdDecompress(), constants.ZSTD_e_end)
+
+/** Returns the decompressed size; null unless the bytes are valid and need less than `limit`. */
+export function inflateGzipInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
+  gzip.stream?.reset()
+  return gzip.inflate(bytes, arena.bytes, limit)
+}
+
+/**
+ * The same for zstd, where a reset would free the context and its window. The end of a frame makes it ready for the next one. Node does not
+ * report that end, so the context gets only whole frames: otherwise one client's batch would continue another's.
+ */
+export function inflateZstdInto(bytes: Uint8Array, arena: Arena, limit: number): number | null {
+  if (!isOneZstdFrame(bytes)) return null
+  // With this much room zstd follows references beyond the window, which a consumer's decoder cannot.
+  return zstd.inflate(bytes, arena.bytes, Math.min(limit, windowBytes(bytes) + 1))
+}
+
+const ZSTD_MAGIC = 0xfd2fb528
+const SINGLE_SEGMENT = 0x20
+const HAS_CHECKSUM = 0x04
+const HAS_DICTIONARY = 0x03
+/** 8 MiB, the window of level 19. The context keeps the memory for it. */
+const MAX_WINDOW_DESCRIPTOR = 13 << 3
+const BLOCK_HEADER_BYTES = 3
+const MAX_BLOCK_BYTES = 128 * 1024
+const RLE_BLOCK = 1
+
+/** The window of a frame, rounded down to a power of two. */
+function windowBytes(frame: Uint8Array): number {
+  return ((frame[4] as number) & SINGLE_SEGMENT) === 0 ? 1024 << ((frame[5] as number) >>> 3) : Infinity
+}
+
+/** Whether the bytes are exactly one frame (RFC 8878, section 3.1.1), without a dictionary or an unusually large window. */
+function isOneZstdFrame(bytes: Uint8Array): boolean {
+  const view = dataView(bytes)
+  if (bytes.length < 6 || view.getUint32(0, true) !== ZSTD_MAGIC) return false
+  const flags = view.getUint8(4)
+  const hasWindow = (flags & SINGLE_SEGMENT) === 0
+  if ((flags & HAS_DICTIONARY) !== 0 || (hasWindow && view.getUint8(5) > MAX_WINDOW_DESCRIPTOR)) return false
+  const contentSizeBytes = hasWindow && flags >>> 6 === 0 ? 0 : 1 << (flags >>> 6)
+  for (let at = (hasWindow ? 6 : 5) + contentSizeBytes; at + BLOCK_HEADER_BYTES <= bytes.length;) {
+    const header = view.getUint16(at, true) | (view.getUint8(at + 2) << 16)
+    if (header >>> 3 > MAX_BLOCK_BYTES) return false
+    at += BLOCK_HEADER_BYTES + (((header >>> 1) & 3) === RLE_BLOCK ? 1 : header >>> 3)
+    const isLast = (header & 1) === 1
+    if (isLast) return at + ((flags & HAS_CHECKSUM) === 0 ? 0 : 4) === bytes.length
+  }
+  return false
+}

@@ -1,0 +1,24 @@
+/** A module that most nodes do not need. */
+class LazyModule<T> {
+  private readonly load: () => Promise<T>
+  private module: T | null = null
+
+  constructor(load: () => Promise<T>) {
+    this.load = load
+  }
+
+  async get(): Promise<T> {
+    return (this.module ??= await this.load())
+  }
+}
+
+/** For what runs inside of a node and uses the cluster. */
+export const clusterModule = new LazyModule(() => import('./cluster/node-cluster.ts'))
+export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
+/** Cluster snapshots and restores. */
+export const tieringModule = new LazyModule(() => import('./tiering/node-tiering.ts'))
+
+/** Loads these modules before a node needs them. Simulated nodes cannot wait for real files. */
+export async function preloadModules(): Promise<void> {
+  await Promise.all([clusterModule.get(), mirrorModule.get(), tieringModule.get()])
+}

@@ -1,0 +1,75 @@
+import { type Address, formatAddress } from '@millrace/base'
+import { ConnectionError } from '../errors.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
+import type { Cluster } from './cluster.ts'
+import type { ConnectionPool } from './connection-pool.ts'
+import { type Connection, PROMPT_MS } from './connection.ts'
+
+/** While a request waits, the client checks this often whether its broker is still the right one. */
+const CHECK_MS = 1_000
+
+/** A request to a broker that may silently lose its role, because it is stalled or partitioned. */
+export interface Watch {
+  readonly pool: ConnectionPool
+  readonly address: Address
+  /** Whether another broker has taken over the role. An error is treated as false. */
+  readonly hasMoved: () => Promise<boolean>
+}
+
+/**
+ * Connects and sends, but fails with `ConnectionError` as soon as another broker has taken over. A broker that is merely slow gets the full timeout of the
+ * request.
+ */
+export async function unlessMoved<R>(
+  { world, options }: Cluster,
+  { pool, address, hasMoved }: Watch,
+  send: (connection: Connection) => Promise<R>,
+): Promise<R> {
+  const checkMs = Math.min(CHECK_MS, options.requestTimeoutMs)
+  let isOver = false
+  const check = async (): Promise<void> => {
+    const isMoved = await hasMoved().catch(() => false)
+    if (isOver) return
+    const problem = `${formatAddress(address)} has not responded, and another broker has taken over from it`
+    if (isMoved) pool.abandon(address, new ConnectionError(problem))
+    else timer = world.after(checkMs, () => void check())
+  }
+  let timer = world.after(checkMs, () => void check())
+  try {
+    return await send(await pool.connect(address))
+  } finally {
+    isOver = true
+    timer.cancel()
+  }
+}
+
+/** A request about partitions that one broker leads, or serves as a follower. */
+export interface LeaderRequest {
+  readonly pool: ConnectionPool
+  readonly leader: number
+  readonly partitions: readonly (TopicPartition & { readonly fromFollower?: boolean })[]
+  /** How long a healthy leader may hold the request. Default 0. */
+  readonly holdsMs?: number
+}
+
+/** `unlessMoved` for a leader. Once the response is overdue, the client refreshes the partition leaders. Rejects as `Cluster.broker` does. */
+export async function sendToLeader<R>(
+  cluster: Cluster,
+  { pool, leader, partitions, holdsMs = 0 }: LeaderRequest,
+  send: (connection: Connection) => Promise<R>,
+): Promise<R> {
+  const address = cluster.addressOf(leader)
+  const dueAt = cluster.world.now() + holdsMs
+  const isElsewhere = ({ topic, partition, fromFollower }: LeaderRequest['partitions'][number]): boolean => {
+    // Nothing replaces a silent follower in the metadata, but the leader has the same records.
+    if (fromFollower) return cluster.world.now() > dueAt + PROMPT_MS
+    const present = cluster.leader(topic, partition)
+    return present >= 0 && formatAddress(cluster.addressOf(present)) !== formatAddress(address)
+  }
+  const hasMoved = async (): Promise<boolean> => {
+    const topics = [...new Set(partitions.map(({ topic }) => topic))]
+    if (cluster.world.now() > dueAt || topics.some((topic) => cluster.isStale(topic))) await cluster.update(topics)
+    return partitions.some(isElsewhere)
+  }
+  return unlessMoved(cluster, { pool, address, hasMoved }, send)
+}

@@ -1,0 +1,235 @@
+import { ErrorCode, getOrInsert, ZERO_UUID } from '@millrace/base'
+import type { MetadataResponse } from '@millrace/protocol'
+import type { KafkaError } from '../errors.ts'
+import type { ClientWorld } from '../world.ts'
+import { responseError } from './check-response.ts'
+import { IdleNames } from './idle-names.ts'
+
+/** The metadata of a partition. */
+export interface PartitionMetadata {
+  readonly partition: number
+  /** -1 if the partition has no leader. */
+  readonly leader: number
+  /** Increases with every leader change; -1 if the broker does not report it. */
+  readonly leaderEpoch: number
+  readonly replicas: readonly number[]
+  /** The in-sync replicas. */
+  readonly isr: readonly number[]
+  readonly offlineReplicas: readonly number[]
+}
+
+/** The metadata of a topic. */
+export interface TopicMetadata {
+  readonly name: string
+  /** Changes when the topic is deleted and recreated. */
+  readonly topicId: string
+  readonly internal: boolean
+  /** By partition number. */
+  readonly partitions: readonly PartitionMetadata[]
+  /** When the metadata was received, in milliseconds of `performance.now()`. */
+  readonly fetchedAt: number
+}
+
+export type MetadataTopic = MetadataResponse['topics'][number]
+
+/** A new topic propagates to all brokers within this time. */
+const OLD_METADATA_MS = 2_000
+/** How many ids are kept per name. A broker's metadata is never this many deletions behind. */
+const MAX_IDS = 10
+/** If the brokers report only a former id or older leaders for this long, the cached metadata is wrong, or the cluster was restored from a backup. */
+const ONLY_OLDER_MS = 60_000
+/** A topic whose metadata was not requested for a day is not in use. */
+const IDLE_MS = 86_400_000
+const STEP_PARTITIONS = 10_000
+
+/**
+ * The topic metadata cache. Changes reach each broker at a different time, so a response may be staler than the previous one: it must revert
+ * neither a leader change nor the recreation of a topic.
+ */
+export class MetadataCache {
+  private readonly world: Pick<ClientWorld, 'now'>
+  private readonly topics = new Map<string, TopicMetadata>()
+  /** For topics in use that the brokers do not know: since when, in milliseconds of the client's clock. */
+  private readonly missing = new Map<string, number>()
+  /** The ids that each topic name has had, the current one last. */
+  private readonly ids = new Map<string, readonly string[]>()
+  /** The broker that last reported the id for a topic name, or that the topic does not exist. */
+  private readonly sources = new Map<string, number>()
+  /** Topics whose last responses had a former id: since when. */
+  private readonly formerSince = new Map<string, number>()
+  /** Topics whose last responses had older leaders or fewer partitions than were cached: since when. */
+  private readonly olderSince = new Map<string, number>()
+  private readonly idle = new IdleNames(IDLE_MS, (name) => {
+    for (const byName of [this.topics, this.missing, this.ids, this.sources, this.formerSince, this.olderSince])
+      byName.delete(name)
+  })
+
+  constructor(world: Pick<ClientWorld, 'now'>) {
+    this.world = world
+  }
+
+  get(name: string): TopicMetadata | undefined {
+    return this.topics.get(name)
+  }
+
+  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */
+  missingForMs(name: string): number {
+    const since = this.missing.get(name)
+    return since === undefined ? 0 : this.world.now() - since
+  }
+
+  /** The broker that reported the topic as present or missing; -1 if unknown. */
+  sourceOf(name: string): number {
+    return this.sources.get(name) ?? -1
+  }
+
+  /**
+   * Whether a broker contradicts another one about a topic's id. Ids are unordered, so either broker may have the stale metadata. Only the
+   * responses of a single broker are ordered.
+   */
+  isDisputed(topic: MetadataTopic, broker: number): boolean {
+    const name = topic.name ?? ''
+    if (broker >= 0 && broker === this.sourceOf(name)) return false
+    const known = this.topics.get(name)
+    if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return known !== undefined
+    if (topic.errorCode !== ErrorCode.NONE || topic.topicId === ZERO_UUID) return false
+    if (known === undefined) return this.ids.get(name)?.includes(topic.topicId) === true
+    return known.topicId !== ZERO_UUID && known.topicId !== topic.topicId
+  }
+
+  /** Whether a response reports a leader that is known to be stale. */
+  isOutdated({ name, topicId, partitions }: MetadataTopic): boolean {
+    const known = this.topics.get(name ?? '')
+    if (topicId === ZERO_UUID || known?.topicId !== topicId) return false
+    return partitions.some(
+      ({ partitionIndex, leaderEpoch }) =>
+        leaderEpoch >= 0 && leaderEpoch < (known.partitions[partitionIndex]?.leaderEpoch ?? -1),
+    )
+  }
+
+  /** Applies a broker's metadata for a topic. Returns its error, unless the error is that the topic does not exist. */
+  apply(topic: MetadataTopic, broker = -1): KafkaError | null {
+    const name = topic.name ?? ''
+    this.idle.touch(name, this.world.now())
+    if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.remove(name)
+    else if (topic.errorCode !== ErrorCode.NONE) return responseError(topic, `topic ${name}`)
+    else if (!this.update(name, toMetadata(topic, this.world.now()))) return null
+    this.sources.set(name, broker)
+    return null
+  }
+
+  /** Called instead of `apply` for an ignored response, so that the topic is not requested again immediately. */
+  keep(name: string): void {
+    const known = this.topics.get(name)
+    if (known !== undefined) this.topics.set(name, { ...known, fetchedAt: this.world.now() })
+  }
+
+  /** Applies a newer leader of a partition. Returns false if it is not newer than the known one. */
+  updateLeader(
+    topic: string,
+    partition: number,
+    { leaderId: leader, leaderEpoch }: { readonly leaderId: number; readonly leaderEpoch: number },
+  ): boolean {
+    const known = this.topics.get(topic)
+    const before = known?.partitions[partition]
+    if (known === undefined || before === undefined || leaderEpoch <= before.leaderEpoch) return false
+    this.topics.set(topic, {
+      ...known,
+      partitions: known.partitions.with(partition, { ...before, leader, leaderEpoch }),
+    })
+    return true
+  }
+
+  /** Returns false if the response is about a previous incarnation of the topic. */
+  private update(name: string, fresh: TopicMetadata): boolean {
+    const ids = this.ids.get(name) ?? []
+    const present = ids.at(-1) ?? ZERO_UUID
+    // A cluster that is being upgraded gives its topics ids, and its old brokers omit them.
+    const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
+    const known = this.topics.get(name)
+    if (topicId !== present && ids.includes(topicId) && this.elapsedMs(this.formerSince, name) < ONLY_OLDER_MS) {
+      this.keep(name)
+      return false
+    }
+    if (topicId !== ZERO_UUID) this.formerSince.delete(name)
+    if (topicId !== present) this.ids.set(name, [...ids, topicId].slice(-MAX_IDS))
+    this.missing.delete(name)
+    const isSame = known !== undefined && (known.topicId === topicId || known.topicId === ZERO_UUID)
+    if (!isSame) this.olderSince.delete(name)
+    const partitions = isSame ? this.newest(known, { ...fresh, topicId }) : fresh.partitions
+    this.topics.set(name, { ...fresh, topicId, partitions })
+    return true
+  }
+
+  /** Called for each response that appears to be older than the cached metadata. */
+  private elapsedMs(starts: Map<string, number>, name: string): number {
+    const since = getOrInsert(starts, name, () => this.world.now())
+    return this.world.now() - since
+  }
+
+  /** The newer metadata of each partition. */
+  private newest(known: TopicMetadata, fresh: TopicMetadata): readonly PartitionMetadata[] {
+    const { name } = fresh
+    const newest = Array.from({ length: Math.max(known.partitions.length, fresh.partitions.length) }, (_, at) =>
+      newer(known.partitions[at], fresh.partitions[at]),
+    )
+    if (newest.every((partition, at) => partition === fresh.partitions[at])) {
+      this.olderSince.delete(name)
+      return newest
+    }
+    // Without ids a recreated topic looks like stale metadata, except that it persists.
+    const limitMs = fresh.topicId === ZERO_UUID ? OLD_METADATA_MS : ONLY_OLDER_MS
+    if (this.elapsedMs(this.olderSince, name) < limitMs) return newest
+    this.olderSince.delete(name)
+    return fresh.partitions
+  }
+
+  /** Called when the brokers report that the topic does not exist. */
+  private remove(name: string): void {
+    this.topics.delete(name)
+    this.formerSince.delete(name)
+    this.olderSince.delete(name)
+    if (!this.missing.has(name)) this.missing.set(name, this.world.now())
+  }
+}
+
+/** At least one of the two exists: partitions are never removed from a topic. */
+function newer(known: PartitionMetadata | undefined, fresh: PartitionMetadata | undefined): PartitionMetadata {
+  if (known === undefined || fresh === undefined) return (fresh ?? known) as PartitionMetadata
+  return fresh.leaderEpoch >= 0 && known.leaderEpoch > fresh.leaderEpoch ? known : fresh
+}
+
+/** The metadata of the topics without an error. Yields between topics, whenever it has worked for some milliseconds. */
+export function* listedTopics(topics: readonly MetadataTopic[], fetchedAt: number): Generator<void, TopicMetadata[]> {
+  const listed: TopicMetadata[] = []
+  let partitions = 0
+  for (const topic of topics) {
+    if (topic.errorCode !== ErrorCode.NONE) continue
+    listed.push(toMetadata(topic, fetchedAt))
+    partitions += topic.partitions.length
+    if (partitions < STEP_PARTITIONS) continue
+    partitions = 0
+    yield
+  }
+  return listed
+}
+
+export function toMetadata(topic: MetadataTopic, fetchedAt: number): TopicMetadata {
+  const partitions = topic.partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+  return {
+    name: topic.name ?? '',
+    topicId: topic.topicId,
+    internal: topic.isInternal,
+    fetchedAt,
+    partitions: partitions.map(
+      ({ partitionIndex, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }) => ({
+        partition: partitionIndex,
+        leader: leaderId,
+        leaderEpoch,
+        replicas: replicaNodes,
+        isr: isrNodes,
+        offlineReplicas,
+      }),
+    ),
+  }
+}

@@ -1,0 +1,279 @@
+import { ErrorCode } from '@millrace/base'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { ConnectionPool } from '../cluster/connection-pool.ts'
+import { startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
+import { KafkaError } from '../errors.ts'
+import type { RecordDecoder } from '../records/decoder.ts'
+import { partitionName, type TopicPartition } from '../records/topic-partition.ts'
+import type { ClientTimer } from '../world.ts'
+import type { FetchSettings } from './fetch-requests.ts'
+import { Fetcher } from './fetcher.ts'
+import { type Cursor, OwnedPartition, type FetchRange } from './cursor.ts'
+import { RecordPreparation } from './record-preparation.ts'
+import { Scheduler, type Task } from './scheduler.ts'
+
+/** What a fetch loop shares with its consumer. */
+interface FetchLoopDeps {
+  readonly cluster: Cluster
+  readonly pool: ConnectionPool
+  readonly decoder: Pick<RecordDecoder<unknown, unknown>, 'prepare' | 'hasLoaded'>
+  /** Aborted when the consumer begins to close. */
+  readonly signal: AbortSignal
+  /** Closes the consumer. */
+  readonly fail: (error: unknown) => void
+  /** Null without a group. */
+  readonly group: {
+    /** Null while the session is known to be valid, otherwise a promise that resolves when it is confirmed. */
+    awaitConfirmation(wallMs: number): Promise<void> | null
+    /** The topic was recreated, and the owner has a cursor for the new one. */
+    recreated(owner: OwnedPartition): void
+  } | null
+}
+
+/** Records are dispatched for this long before yielding to the event loop, for heartbeats, commits and fetches. */
+const SLICE_MS = 20
+/** Fetch planning visits every partition, so handled records trigger it only after a delay of 1 ms per this many partitions. */
+const PLANNED_PER_MS = 100
+
+/** Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its decisions. */
+export class FetchLoop {
+  readonly scheduler: Scheduler
+  /** A copy of `signal.aborted`, which is too slow to read for every record. */
+  isStopped = false
+  isClosed = false
+  private readonly deps: FetchLoopDeps
+  private readonly settings: FetchSettings
+  private readonly fetcher: Fetcher
+  private readonly owners = new Map<string, OwnedPartition>()
+  private listeners: (() => void)[] = []
+  private timer: ClientTimer | null = null
+  /** The next turn of the event loop, and whether the scheduler and the application must check again then. */
+  private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; notifies: boolean } | null =
+    null
+  private confirmation: Promise<void> | null = null
+  private plannedMs = 0
+
+  constructor(deps: FetchLoopDeps, settings: FetchSettings) {
+    const { cluster, pool, decoder, signal, fail, group } = deps
+    this.deps = deps
+    this.settings = settings
+    const changed = (): void => this.changed()
+    const preparation = new RecordPreparation({ cluster, decoder, signal, fail, changed }, settings.giveUpAfterMs)
+    this.scheduler = new Scheduler(settings.prefetchBytes, (cursor, records) => preparation.begin(cursor, records))
+    this.fetcher = new Fetcher({ cluster, pool, signal, group, scheduler: this.scheduler, fetchLoop: this }, settings)
+    if (signal.aborted) this.stop()
+    else signal.addEventListener('abort', () => this.stop(), { once: true })
+  }
+
+  get owned(): readonly OwnedPartition[] {
+    return [...this.owners.values()]
+  }
+
+  find(topicPartition: TopicPartition): OwnedPartition | undefined {
+    return this.owners.get(partitionName(topicPartition))
+  }
+
+  /** Throws `KafkaError` unless the consumer owns the partition. One that is being revoked is accepted, because a handler cannot know of that. */
+  assigned(topicPartition: TopicPartition): OwnedPartition {
+    const owner = this.find(topicPartition)
+    if (owner !== undefined) return owner
+    const what = `partition ${topicPartition.partition} of topic ${topicPartition.topic}`
+    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it is not assigned to this consumer')
+  }
+
+  add(topicPartition: TopicPartition, range: FetchRange): OwnedPartition {
+    const owner = new OwnedPartition(topicPartition, range, this.scheduler.budget)
+    if (this.isStopped) owner.state = 'stopped'
+    this.owners.set(partitionName(topicPartition), owner)
+    this.changed()
+    return owner
+  }
+
+  remove(owner: OwnedPartition, state: 'released' | 'lost'): void {
+    if (this.find(owner) === owner) this.owners.delete(partitionName(owner))
+    owner.end(state)
+    this.changed()
+  }
+
+  /** Seeks, and resolves with the new offset. No record of the partition is dispatched meanwhile. The last of several calls wins. */
+  async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
+    const owner = this.assigned(topicPartition)
+    const seeking = this.resolveOffset(topicPartition, to)
+    owner.seeking = seeking
+    try {
+      const offset = await seeking
+      const { topicId, range } = owner.cursor
+      if (owner.seeking !== seeking || !owner.isHeld) return offset
+      // A forward seek keeps the start of the open transaction, so that an abort still redelivers its records, including the current ones.
+      if (owner.firstUncommitted !== null && offset <= owner.firstUncommitted.offset) owner.firstUncommitted = null
+      owner.replaceCursor({
+        topicId:
+          range.unresolvedStart === 'committed'
+            ? (this.deps.cluster.cachedTopic(owner.topic)?.topicId ?? topicId)
+            : topicId,
+        start: { offset, epoch: -1 },
+        // The end offset may still have to be looked up.
+        unresolvedStart: range.unresolvedStart !== null && range.untilEnd ? { offset } : null,
+      })
+      return offset
+    } finally {
+      if (owner.seeking === seeking) owner.seeking = null
+      this.changed()
+    }
+  }
+
+  /** Discards the unhandled records of a live cursor, so that they are fetched again. */
+  refetch({ owner, queue }: Cursor): void {
+    owner.replaceCursor({ start: queue.position })
+    this.changed()
+  }
+
+  /** Starts the next task. After null, `nextChange` signals when there may be one. */
+  take(only?: Cursor): Task | null {
+    const { scheduler } = this
+    if (this.isClosed || !this.mayContinue()) return null
+    try {
+      const task = scheduler.take(scheduler.mode.order === 'loop' ? 0 : this.deps.cluster.world.now(), only)
+      // Records that were fetched before an error are still valid.
+      if (task === null && only === undefined && this.fetcher.failure !== null) throw this.fetcher.failure
+      if (task === null || !this.isUnconfirmed()) return task
+      // Decoding a batch takes long enough for the process to be paused meanwhile.
+      this.end(task, 0)
+      this.changed()
+      return null
+    } catch (error) {
+      if (!this.isStopped) this.deps.fail(error)
+      return null
+    }
+  }
+
+  /** False when the session may have expired, or it is time to yield to the event loop. */
+  mayContinue(): boolean {
+    const { cluster, group } = this.deps
+    // Without heartbeats it is enough to read the clock for each batch.
+    if (group === null && this.scheduler.isInBatch) return true
+    const wallMs = cluster.world.wallMs()
+    const confirmation = group === null ? null : group.awaitConfirmation(wallMs)
+    const turn = this.turn ?? this.nextTurn()
+    if (confirmation === null && Math.abs(wallMs - turn.sinceMs) < SLICE_MS) return true
+    this.scheduler.isStarving = false
+    if (confirmation === null) turn.notifies = true
+    else if (confirmation !== this.confirmation) void confirmation.then(() => this.changed())
+    this.confirmation = confirmation
+    return false
+  }
+
+  /** See `Scheduler.advance`. */
+  advance(task: Task): boolean {
+    return this.mayContinue() && this.scheduler.advance(task)
+  }
+
+  /** Marks the records of a task as handled, so that they can be committed. */
+  markHandled({ cursor, entry }: Task): void {
+    cursor.queue.done(entry)
+  }
+
+  /** The application has finished a task. Records that were not passed are dispatched again at `dueMs`, or never. */
+  end(task: Task, dueMs: number | null = null): void {
+    this.scheduler.end(task, dueMs)
+    if (task.cursor.owner.state !== 'reading') this.notify()
+  }
+
+  /** An application error stops the consumer, unless the task's result is already ignored. The records are redelivered in both cases. */
+  failed(task: Task, error: unknown): void {
+    if (task.cursor.owner.state !== 'lost') this.deps.fail(error)
+    this.end(task)
+  }
+
+  /** Resolves after the next change. */
+  nextChange(): Promise<void> {
+    return new Promise((resolve) => void this.listeners.push(resolve))
+  }
+
+  /** Resolves when a condition holds, or the consumer is closed. */
+  async until(holds: () => boolean): Promise<void> {
+    while (!this.isClosed && !holds()) await this.nextChange()
+  }
+
+  /** Called after anything that can change what is fetched or dispatched. */
+  changed(): void {
+    if (this.isClosed) return
+    this.nextTurn().plans = true
+    this.notify()
+  }
+
+  /** The same for a broker's response: the next request is sent before the records are handled. */
+  responded(): void {
+    this.plan()
+    this.notify()
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.timer?.cancel()
+    this.turn?.timer.cancel()
+    for (const { cursor } of this.owners.values()) cursor.queue.discard()
+    this.notify()
+  }
+
+  private async resolveOffset(topicPartition: TopicPartition, from: StartPosition): Promise<number> {
+    const { cluster, pool, signal } = this.deps
+    const options = { pool, signal, committedOnly: this.settings.committedOnly }
+    return (
+      await startOffsets(cluster, [{ topic: topicPartition.topic, partition: topicPartition.partition, from }], options)
+    )[0] as number
+  }
+
+  private isUnconfirmed(): boolean {
+    const { cluster, group } = this.deps
+    return group !== null && group.awaitConfirmation(cluster.world.wallMs()) !== null
+  }
+
+  private nextTurn(): NonNullable<FetchLoop['turn']> {
+    const { world } = this.deps.cluster
+    this.turn ??= {
+      timer: world.afterReading(() => this.onTurn()),
+      sinceMs: world.wallMs(),
+      plans: false,
+      notifies: false,
+    }
+    return this.turn
+  }
+
+  private onTurn(): void {
+    const { plans = false, notifies = false } = this.turn ?? {}
+    this.turn = null
+    const { mayFetch } = this.scheduler
+    const waitMs = this.plannedMs + Math.floor(this.owners.size / PLANNED_PER_MS) - this.deps.cluster.world.now()
+    if (plans || (mayFetch && waitMs <= 0)) this.plan()
+    else if (mayFetch) this.schedulePlan(waitMs)
+    if (notifies) this.notify()
+  }
+
+  private plan(): void {
+    if (this.isStopped) return
+    const nowMs = this.deps.cluster.world.now()
+    const cursors: readonly Cursor[] = Array.from(this.owners.values(), ({ cursor }) => cursor)
+    const dueMs = Math.min(this.scheduler.review(cursors, nowMs), this.fetcher.sendFetches(cursors, nowMs))
+    this.plannedMs = nowMs
+    this.schedulePlan(dueMs - nowMs)
+  }
+
+  private schedulePlan(ms: number): void {
+    const { world } = this.deps.cluster
+    this.timer?.cancel()
+    this.timer = ms === Number.POSITIVE_INFINITY ? null : world.after(Math.max(1, ms), () => this.changed())
+  }
+
+  private notify(): void {
+    const { listeners } = this
+    this.listeners = []
+    for (const listener of listeners) listener()
+  }
+
+  private stop(): void {
+    this.isStopped = true
+    for (const owner of this.owners.values()) if (owner.state === 'reading') owner.state = 'draining'
+    this.notify()
+  }
+}

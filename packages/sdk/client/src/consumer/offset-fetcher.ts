@@ -1,0 +1,58 @@
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import type { Cluster } from '../cluster/cluster.ts'
+import { EARLIEST, LATEST, listOffsets, type OffsetOptions } from '../cluster/list-offsets.ts'
+import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
+import { KafkaError } from '../errors.ts'
+import { type Cursor, type OwnedPartition, UNKNOWN_OFFSET } from './cursor.ts'
+import { type FetchSettings, forTopic } from './fetch-requests.ts'
+import { findRanges } from './start-positions.ts'
+
+type LookupOptions = OffsetOptions & Pick<FetchSettings, 'onOutOfRange'>
+
+/** Finds a valid fetch position with ListOffsets, and gives the partition a new cursor there. */
+export class OffsetFetcher {
+  private readonly cluster: Cluster
+  private readonly options: LookupOptions
+  private readonly onRecreated: (owner: OwnedPartition) => void
+
+  constructor(cluster: Cluster, options: LookupOptions, onRecreated: OffsetFetcher['onRecreated']) {
+    this.cluster = cluster
+    this.options = options
+    this.onRecreated = onRecreated
+  }
+
+  /** Resolves a start such as `earliest` or a timestamp. */
+  async resolveStart(cursor: Cursor): Promise<void> {
+    const { topic, partition, owner, range } = cursor
+    const starts = [{ topic, partition, from: range.unresolvedStart as StartPosition, to: range.end }]
+    const ranges = await findRanges(this.cluster, starts, { ...this.options, untilEnd: range.untilEnd })
+    const { start: offset, end } = ranges[0] as ReadingRange
+    if (cursor.isLive)
+      owner.replaceCursor({ start: { offset, epoch: -1 }, unresolvedStart: null, end: Math.min(range.end, end) })
+  }
+
+  /** Continues where the log was truncated, or else applies `onOutOfRange`, which is Kafka's `auto.offset.reset`. */
+  async resetPosition(cursor: Cursor, truncatedTo: number | null): Promise<void> {
+    const { cluster, options } = this
+    const { topic, partition, owner, range } = cursor
+    const isRecreated = cluster.isRecreated(cursor)
+    const topicId = cluster.cachedTopic(topic)?.topicId ?? cursor.topicId
+    const timestamps = [forTopic(options.onOutOfRange, topic) === 'earliest' ? EARLIEST : LATEST, LATEST]
+    const queries = timestamps.map((timestamp) => ({ topic, partition, timestamp }))
+    const [byPolicy, logEnd] = (await listOffsets(cluster, queries, options)) as [FoundOffset, FoundOffset]
+    // ListOffsets requests carry only names: the response may already be for a recreated topic.
+    if (cluster.isRecreated({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
+    if (!cursor.isLive || owner.state !== 'reading') return
+    // Without an id it may be a different topic.
+    const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog
+    // After an unclean election, all that remains was read already.
+    const isTruncated = isSameLog && cursor.queue.fetched.offset > logEnd.offset
+    const offset = truncatedTo ?? (isTruncated ? logEnd : byPolicy).offset
+    let { end } = range
+    if (range.untilEnd) end = isRecreated ? logEnd.offset : Math.min(end, logEnd.offset)
+    owner.replaceCursor({ topicId, start: { offset, epoch: -1 }, unresolvedStart: null, end })
+    // The committed offset may be reached again, with different records.
+    owner.committed = UNKNOWN_OFFSET
+    if (isRecreated) this.onRecreated(owner)
+  }
+}

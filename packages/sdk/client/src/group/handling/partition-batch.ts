@@ -1,0 +1,87 @@
+import { MillraceError } from '@millrace/base'
+import type { FetchLoop } from '../../consumer/fetch-loop.ts'
+import type { Task } from '../../consumer/scheduler.ts'
+import type { ConsumedRecord } from '../../records/record.ts'
+import type { TopicPartition } from '../../records/topic-partition.ts'
+
+/** Consecutive records of one partition, for the handler of `runBatches`. */
+export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPartition {
+  /** Never empty. Keys and values without a format, and header values, are instances of `Buffer`. */
+  readonly records: readonly ConsumedRecord<K, V>[]
+  /** The offset to commit when all records are handled. It is past the transaction markers that follow them. */
+  readonly nextOffset: number
+  /** The end of the partition according to the last fetch, including open transactions. */
+  readonly highWatermark: number
+  /** Why a long handler should stop early, or null. If there are several reasons, the first of this list applies. */
+  readonly interruption: 'close' | 'rebalance' | 'seek' | 'pause' | null
+  /**
+   * Marks the records up to and including this offset as handled, so that they can be committed. The last record includes the transaction markers
+   * after it. The last call wins, and calls after the handler has ended do nothing. Throws `MillraceError` for an offset outside the batch.
+   */
+  readonly markHandled: (offset: number) => void
+  /**
+   * Null if the handler may continue at once. Otherwise a promise to await, because the event loop needs a turn for heartbeats and fetches, or the
+   * session may have expired. Call it between records, then check `interruption`.
+   */
+  readonly yieldIfNeeded: () => Promise<void> | null
+}
+
+/** The batch of a task. It has fewer records than the task if the next one cannot be decoded. */
+export class TaskBatch<K, V> implements PartitionBatch<K, V> {
+  readonly topic: string
+  readonly partition: number
+  readonly records: readonly ConsumedRecord<K, V>[]
+  readonly highWatermark: number
+  readonly nextOffset: number
+  readonly #fetchLoop: FetchLoop
+  readonly #task: Task
+  readonly #firstOffset: number
+  readonly #lastOffset: number
+  #hasEnded = false
+
+  constructor(fetchLoop: FetchLoop, task: Task, records: readonly ConsumedRecord<K, V>[]) {
+    this.topic = task.cursor.topic
+    this.partition = task.cursor.partition
+    // A handler that sorts or empties the list must not change what is redelivered.
+    this.records = [...records]
+    this.highWatermark = task.cursor.highWatermark
+    this.#fetchLoop = fetchLoop
+    this.#task = task
+    this.#firstOffset = (records[0] as ConsumedRecord<K, V>).offset
+    this.#lastOffset = (records.at(-1) as ConsumedRecord<K, V>).offset
+    this.nextOffset = records.length === task.entry.count ? task.entry.next : this.#lastOffset + 1
+  }
+
+  get interruption(): PartitionBatch['interruption'] {
+    const { cursor } = this.#task
+    const { owner } = cursor
+    if (owner.state !== 'reading') return this.#fetchLoop.isStopped ? 'close' : 'rebalance'
+    if (owner.seeking !== null || owner.cursor !== cursor) return 'seek'
+    return owner.isPaused ? 'pause' : null
+  }
+
+  readonly markHandled = (offset: number): void => {
+    const { cursor, entry } = this.#task
+    if (!Number.isInteger(offset) || offset < this.#firstOffset || offset > this.#lastOffset)
+      throw new MillraceError(
+        'CONFIG_INVALID',
+        `batch.markHandled: ${offset} is not among the offsets ${this.#firstOffset} to ${this.#lastOffset} of the batch`,
+        { fix: 'Pass the offset of the last handled record, or use consumer.seek.' },
+      )
+    if (!this.#hasEnded && cursor.isLive) cursor.queue.markHandled(entry, offset)
+  }
+
+  readonly yieldIfNeeded = (): Promise<void> | null => {
+    const fetchLoop = this.#fetchLoop
+    if (fetchLoop.mayContinue()) return null
+    return fetchLoop.until(() => this.#task.cursor.owner.state !== 'reading' || fetchLoop.mayContinue())
+  }
+
+  markAllHandled(): void {
+    this.markHandled(this.#lastOffset)
+  }
+
+  end(): void {
+    this.#hasEnded = true
+  }
+}

@@ -1,0 +1,129 @@
+import { timerMs } from '@millrace/base'
+import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
+import type { Task } from '../../consumer/scheduler.ts'
+import { isFinal } from '../../errors.ts'
+import { withDefaults } from '../../options.ts'
+import { DecodingError } from '../../records/formats.ts'
+import { backoff } from '../../retry.ts'
+import { isAccessError } from '../../security/authorization-error.ts'
+import type { ClientWorld } from '../../world.ts'
+import {
+  type HandlerContext,
+  RETRY_DEFAULTS,
+  type RetryDelay,
+  type RetryOptions,
+  type RunBatchesOptions,
+} from './options.ts'
+import { type PartitionBatch, TaskBatch } from './partition-batch.ts'
+import type { RunDeps } from './run-handler.ts'
+
+/** Handles the batches of `runBatches`. `attempt` counts the attempts at the batch's first record. */
+export type BatchHandler<K = Uint8Array, V = Uint8Array> = (
+  batch: PartitionBatch<K, V>,
+  context: HandlerContext,
+) => unknown
+
+/** Calls a handler with batches, one at a time for each partition, until the consumer stops; see `GroupConsumer.runBatches`. */
+export async function runBatches<K, V>(
+  { cluster, fetchLoop, decoder, fail, close }: Omit<RunDeps<K, V>, 'group' | 'signal'>,
+  { concurrency = 1, mark = 'auto', retry = { attempts: 1 }, onSkipped }: RunBatchesOptions,
+  handler: BatchHandler<K, V>,
+): Promise<void> {
+  const { world } = cluster
+  const { counts } = cluster.options.telemetry
+  const retryDelay = typeof retry === 'function' ? retry : exponentialDelay(world, retry)
+  /** The last failure of a handler that has also called `seek`, which discards the entry that counts the attempts. */
+  const failedWithSeek = new WeakMap<OwnedPartition, { readonly offset: number; readonly failures: number }>()
+  let running = 0
+
+  /** Resolves with the time at which the unhandled records are due again. Rejects with an error that stops the consumer. */
+  const attempt = async (task: Task): Promise<number> => {
+    const { cursor, entry } = task
+    const { owner } = cursor
+    const earlier = failedWithSeek.get(owner)
+    if (earlier !== undefined && earlier.offset === entry.records[0]?.offset) entry.failures = earlier.failures
+    failedWithSeek.delete(owner)
+    const { records } = entry
+    const failure = await deliver(task, { fetchLoop, decoder }, mark, handler).then(
+      () => null,
+      (error: unknown) => ({ error }),
+    )
+    const handled = cursor.isLive ? cursor.queue.splitAtHandled(entry) : 0
+    counts.recordsHandled += handled
+    if (failure === null) {
+      // The handler may be waiting for a larger batch. Fetching again also keeps it from spinning.
+      if (handled === 0 && cursor.isLive) fetchLoop.refetch(cursor)
+      return 0
+    }
+    counts.handlerErrors++
+    const failed = records.find(({ offset }) => offset >= cursor.queue.handled)
+    if (failed !== records[0]) entry.failures = 0
+    const delayMs = owner.isHeld ? retryDelay(failure.error, entry.failures + 1) : null
+    if (delayMs === null || !Number.isFinite(delayMs)) throw failure.error
+    const dueMs = world.now() + delayMs
+    if (!cursor.isLive || owner.seeking !== null) {
+      if (failed !== undefined) failedWithSeek.set(owner, { offset: failed.offset, failures: entry.failures + 1 })
+      await backOff(owner, delayMs)
+    }
+    return dueMs
+  }
+  /** Ends early for a rebalance or a close. */
+  const backOff = async (owner: OwnedPartition, delayMs: number): Promise<void> => {
+    let isDue = false
+    const timer = world.after(timerMs(delayMs), () => {
+      isDue = true
+      fetchLoop.changed()
+    })
+    await fetchLoop.until(() => isDue || owner.state !== 'reading')
+    timer.cancel()
+  }
+  const handle = async (task: Task): Promise<void> => {
+    await attempt(task).then(
+      (dueMs) => fetchLoop.end(task, task.entry.isDone ? null : dueMs),
+      (error: unknown) => fetchLoop.failed(task, error),
+    )
+    running--
+    begin()
+  }
+  const begin = (): boolean => {
+    for (let task; running < concurrency && (task = fetchLoop.take()) !== null; void handle(task)) running++
+    return fetchLoop.isStopped
+  }
+  const skipped = ({ topic, partition, queue, highWatermark }: Cursor, firstOffset: number): void => {
+    const offsets = { topic, partition, firstOffset, nextOffset: queue.handled, highWatermark }
+    Promise.resolve(offsets).then(onSkipped).catch(fail)
+  }
+
+  fetchLoop.scheduler.mode = { records: Number.POSITIVE_INFINITY, order: 'partition', merges: true, skipped }
+  await fetchLoop.until(begin)
+  await close()
+}
+
+async function deliver<K, V>(
+  task: Task,
+  { fetchLoop, decoder }: Pick<RunDeps<K, V>, 'fetchLoop' | 'decoder'>,
+  mark: RunBatchesOptions['mark'],
+  handler: BatchHandler<K, V>,
+): Promise<void> {
+  const { cursor, entry } = task
+  const records = decoder.decodePrefix(entry.records)
+  if (records instanceof DecodingError) {
+    await decoder.undecodable(records)
+    return cursor.queue.markHandled(entry, records.record.offset)
+  }
+  const batch = new TaskBatch(fetchLoop, task, records)
+  try {
+    await handler(batch, { attempt: entry.failures + 1, signal: cursor.owner.signal })
+    if (mark === 'auto') batch.markAllHandled()
+  } finally {
+    batch.end()
+  }
+}
+
+function exponentialDelay(world: ClientWorld, retry: RetryOptions): RetryDelay {
+  const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
+  return (error, attempt) =>
+    attempt >= attempts || isFinal(error) || isAccessError(error)
+      ? null
+      : backoff({ world, backoffMs, backoffMaxMs }, attempt - 1)
+}

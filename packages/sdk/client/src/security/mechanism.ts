@@ -1,0 +1,38 @@
+// What the SASL mechanisms have in common: their options, and the form of an exchange.
+
+/** Authentication with a user name and a password. */
+export interface PasswordOptions {
+  readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
+  readonly username: string
+  /** A function is called for each authentication, so that a changed password needs no restart. */
+  readonly password: string | (() => string | Promise<string>)
+}
+
+/** Authentication with a token from an identity provider. */
+export interface TokenOptions {
+  readonly mechanism: 'OAUTHBEARER'
+  /** Called for each authentication, so it should cache a token while that is valid. `clientCredentials` creates such a function. */
+  readonly token: () => string | Promise<string>
+  /** SASL extensions for the broker (KIP-342). */
+  readonly extensions?: Readonly<Record<string, string>>
+  /** The SASL authorization ID. Brokers reject the token unless this is the name of its principal. */
+  readonly authorizationId?: string
+  /** The claim from which the brokers take the user name, so that errors name the right principal. Default `sub`. */
+  readonly userClaim?: string
+}
+
+/** One SASL exchange: yields the client's messages and receives the broker's. Throws if the broker's are invalid. */
+export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
+
+/** A SASL mechanism of your own, or that of a cloud provider. Its credentials are never sent to HTTP servers, such as the schema registry. */
+export interface SaslMechanism {
+  /** The name in the SASL handshake. */
+  readonly mechanism: string
+  /** Called for each authentication. An error before the first message is retried, unless it has `retriable: false`. */
+  readonly exchange: (broker: { readonly host: string; readonly port: number }) => SaslExchange
+}
+
+/** The error for a callback that does not return a string. Unlike an error that it throws, this is not retried. */
+export function notAStringError(option: 'password' | 'token'): Error {
+  return Object.assign(new TypeError(`the function sasl.${option} did not return a string`), { retriable: false })
+}

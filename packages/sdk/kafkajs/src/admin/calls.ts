@@ -1,0 +1,36 @@
+import { MAX_TIMER_MS } from '@millrace/base'
+import { BatchError, type CallOptions } from '@millrace/client'
+import { toKafkaJSError } from '../error-mapping.ts'
+import { KafkaJSProtocolError } from '../errors.ts'
+import type { Timeout } from './types.ts'
+
+/** The fields of a response without an error. The message is null as in kafkajs, although its type does not say so. */
+export const SUCCESS = { errorCode: 0, errorMessage: null as unknown as string }
+
+/** `timeout` limits only the work of the controller, whereas the client's timeout also covers connecting to it. */
+const CONNECTION_ALLOWANCE_MS = 5_000
+
+export function callOptions({ timeout }: Timeout): CallOptions {
+  const timeoutMs = Number(timeout)
+  return timeoutMs > 0 ? { timeoutMs: Math.min(timeoutMs + CONNECTION_ALLOWANCE_MS, MAX_TIMER_MS) } : {}
+}
+
+/** The items of a call that brokers rejected, each with its error. Any other failure, such as a lost connection, rejects. */
+export async function rejectedItems<T>(
+  items: readonly T[],
+  call: Promise<unknown>,
+): Promise<{ readonly item: T; readonly error: KafkaJSProtocolError }[]> {
+  try {
+    await call
+    return []
+  } catch (failure) {
+    if (!(failure instanceof BatchError)) throw failure
+    return items.flatMap((item, at) => {
+      const outcome = failure.outcomes[at]
+      if (!(outcome instanceof Error)) return []
+      const error = toKafkaJSError(outcome)
+      if (error instanceof KafkaJSProtocolError) return [{ item, error }]
+      throw outcome
+    })
+  }
+}

@@ -1,0 +1,280 @@
+import type { Client } from '@millrace/client'
+import type {
+  AclOperationTypes,
+  AclPermissionTypes,
+  AclResourceTypes,
+  ConfigResourceTypes,
+  ConfigSource,
+  ResourcePatternTypes,
+} from '../constants.ts'
+import type { KafkaJSDeleteGroupsError } from '../errors.ts'
+import type { CommonEvents, CommonListeners } from '../events.ts'
+import type { Logger } from '../logger.ts'
+import type { RetryOptions } from '../retry.ts'
+import type { PartitionMetadata, PartitionOffset, TopicOffsets, TopicPartitions, Untyped } from '../types.ts'
+
+/** The options of `kafka.admin`. */
+export interface AdminConfig {
+  /** Overrides the `retry` of the `Kafka`. */
+  retry?: RetryOptions
+}
+
+/** The names for `admin.on`. */
+export type AdminEvents = CommonEvents<'admin'>
+
+export type Timeout = {
+  /** How long the controller may take, in milliseconds. Default: `requestTimeout` for each attempt. */
+  timeout?: number
+}
+
+type Change = Timeout & {
+  /** Checks the request, but changes nothing. */
+  validateOnly?: boolean
+}
+
+type Group = { groupId: string }
+
+type Operations = {
+  /** The running brokers. `controller` is null if there is none. */
+  describeCluster(): Promise<{
+    clusterId: string
+    controller: number | null
+    brokers: { nodeId: number; host: string; port: number }[]
+  }>
+  /** The names of all topics, including internal ones. */
+  listTopics(): Promise<string[]>
+  /** The partitions of these topics, or of all. Rejects if one does not exist. */
+  fetchTopicMetadata(request?: { topics: string[] }): Promise<{ topics: ITopicMetadata[] }>
+  /** Creates the missing topics and waits for their leaders. False if any topic existed. Other failures are in a `KafkaJSAggregateError`. */
+  createTopics(request: Change & { topics: ITopicConfig[]; waitForLeaders?: boolean }): Promise<boolean>
+  /** Adds partitions. As in kafkajs, the result is undefined despite its type. */
+  createPartitions(request: Change & { topicPartitions: ITopicPartitionConfig[] }): Promise<boolean>
+  deleteTopics(request: Timeout & { topics: string[] }): Promise<void>
+  /** `low` is the first offset of a partition. `high` and `offset` are its last stable offset. */
+  fetchTopicOffsets(topic: string): Promise<(SeekEntry & Record<'low' | 'high', string>)[]>
+  /** For each partition the first record at or after the time, or else its end. */
+  fetchTopicOffsetsByTimestamp(topic: string, timestamp?: number): Promise<SeekEntry[]>
+  /** Deletes the records before each offset; `-1` deletes all. */
+  deleteTopicRecords(request: TopicOffsets): Promise<void>
+  /** Starts to move partitions, and does not wait for their data. */
+  alterPartitionReassignments(request: Timeout & { topics: PartitionReassignment[] }): Promise<void>
+  /** The moves in progress, of these partitions or of all. */
+  listPartitionReassignments(
+    request: Timeout & { topics?: TopicPartitions[] },
+  ): Promise<ListPartitionReassignmentsResponse>
+  listGroups(): Promise<{ groups: GroupOverview[] }>
+  /** A group that does not exist has the state `Dead`. */
+  describeGroups(groupIds: string[]): Promise<GroupDescriptions>
+  /** Deletes groups without members. Rejects with `KafkaJSDeleteGroupsError`, which lists the others. */
+  deleteGroups(groupIds: string[]): Promise<DeleteGroupsResult[]>
+  /** The committed offsets, `-1` where there is none. `resolveOffsets` commits the end of such partitions, and needs a group without members. */
+  fetchOffsets(
+    request: Group & { topics?: string[]; resolveOffsets?: boolean },
+  ): Promise<{ topic: string; partitions: FetchOffsetsPartition[] }[]>
+  /** Commits offsets for a group without members. `-2` is the current start of a partition, and `-1` means no offset. */
+  setOffsets(request: Group & TopicOffsets): Promise<void>
+  /** Commits the current start or end of all partitions, for a group without members. */
+  resetOffsets(request: Group & { topic: string; earliest: boolean }): Promise<void>
+  describeConfigs(request: {
+    resources: ResourceConfigQuery[]
+    includeSynonyms: boolean
+  }): Promise<DescribeConfigResponse>
+  /** Replaces all settings of each resource: those that are not named return to their defaults. */
+  alterConfigs(request: { resources: IResourceConfig[]; validateOnly: boolean }): Promise<Untyped>
+  /** Resolves with true. An ACL that exists is not an error. */
+  createAcls(request: { acl: AclEntry[] }): Promise<boolean>
+  describeAcls(filter: AclFilter): Promise<DescribeAclResponse>
+  deleteAcls(request: { filters: AclFilter[] }): Promise<DeleteAclResponse>
+}
+
+export type Request<Name extends keyof Operations> = Parameters<Operations[Name]>[0]
+export type Result<Name extends keyof Operations> = Awaited<ReturnType<Operations[Name]>>
+
+/** Describes and changes a cluster. */
+export type Admin = Operations &
+  CommonListeners<'admin'> & {
+    readonly events: AdminEvents
+    connect(): Promise<void>
+    disconnect(): Promise<void>
+    logger(): Logger
+    /** The client of `@millrace/client` behind this object. `disconnect` closes it. */
+    native?(): Client
+  }
+
+/** A topic to create. What is left out has the default of the brokers. */
+export interface ITopicConfig {
+  topic: string
+  configEntries?: IResourceConfigEntry[]
+  numPartitions?: number
+  replicationFactor?: number
+  /** Instead of `numPartitions` and `replicationFactor`. */
+  replicaAssignment?: ReplicaAssignment[]
+}
+
+/** The brokers of a partition, the preferred leader first. */
+export interface ReplicaAssignment {
+  partition: number
+  replicas: number[]
+}
+
+/** A topic that gets more partitions. */
+export interface ITopicPartitionConfig {
+  topic: string
+  /** The new total. */
+  count: number
+  /** The brokers of each new partition. */
+  assignments?: number[][]
+}
+
+/** An existing topic. */
+export interface ITopicMetadata {
+  name: string
+  partitions: PartitionMetadata[]
+}
+
+/** The new brokers for partitions of a topic. */
+export interface PartitionReassignment {
+  topic: string
+  partitionAssignment: ReplicaAssignment[]
+}
+
+/** A partition that is moving. `replicas` has the old and the new brokers. */
+export interface OngoingPartitionReassignment extends Partial<Record<'addingReplicas' | 'removingReplicas', number[]>> {
+  partitionIndex: number
+  replicas: number[]
+}
+
+/** The moving partitions of a topic. */
+export type OngoingTopicReassignment = { topic: string; partitions: OngoingPartitionReassignment[] }
+
+/** The topics with moving partitions. */
+export type ListPartitionReassignmentsResponse = { topics: OngoingTopicReassignment[] }
+
+/** A position in a partition. */
+export type SeekEntry = PartitionOffset
+
+/** A committed offset. */
+export interface FetchOffsetsPartition extends PartitionOffset {
+  metadata: string | null
+}
+
+/** A group in the list of all groups. */
+export type GroupOverview = Group & { protocolType: string }
+
+/** The states of a classic group. */
+export type ConsumerGroupState = 'Empty' | `${'Preparing' | 'Completing'}Rebalance` | 'Stable' | 'Dead' | 'Unknown'
+
+/** A member of a group. `AssignerProtocol` decodes the buffers, which are empty unless the group is classic and stable. */
+export type MemberDescription = Record<'memberId' | 'clientId' | 'clientHost', string> &
+  Record<'memberMetadata' | 'memberAssignment', Buffer>
+
+/** A group with its members. `protocol` is the name of its assigner. */
+export type GroupDescription = GroupOverview & {
+  state: ConsumerGroupState
+  protocol: string
+  members: MemberDescription[]
+}
+
+/** The groups, in the order of the request. */
+export type GroupDescriptions = { groups: GroupDescription[] }
+
+/** The outcome for one group. */
+export type DeleteGroupsResult = KafkaJSDeleteGroupsError['groups'][number]
+
+export interface ConfigResource {
+  type: ConfigResourceTypes
+  /** The name of a topic, or the id of a broker. */
+  name: string
+}
+
+/** Selects settings of a resource, by default all. */
+export interface ResourceConfigQuery extends ConfigResource {
+  configNames?: string[]
+}
+
+/** A setting to store. */
+export type IResourceConfigEntry = Record<'name' | 'value', string>
+
+/** A resource with all the settings that it shall have. */
+export interface IResourceConfig extends ConfigResource {
+  configEntries: IResourceConfigEntry[]
+}
+
+/** A value of a setting, and where it was set. */
+export interface ConfigSynonyms {
+  configName: string
+  /** Null, despite its type, if the setting is unset or sensitive. */
+  configValue: string
+  configSource: ConfigSource
+}
+
+/** A setting with its effective value. */
+export interface ConfigEntries extends ConfigSynonyms, Record<'isDefault' | 'isSensitive' | 'readOnly', boolean> {
+  /** With `includeSynonyms`: the values that apply, in order of precedence. */
+  configSynonyms: ConfigSynonyms[]
+}
+
+type Status = { errorCode: number; errorMessage?: string }
+
+type Throttled = {
+  /** Declared but never set, as in kafkajs. */
+  throttleTime: number
+}
+
+/** The settings of each resource, in the order of the request. */
+export interface DescribeConfigResponse extends Throttled {
+  resources: (Required<Status> & {
+    resourceType: ConfigResourceTypes
+    resourceName: string
+    configEntries: ConfigEntries[]
+  })[]
+}
+
+/** Who may or may not do what. */
+export interface Acl {
+  permissionType: AclPermissionTypes
+  operation: AclOperationTypes
+  /** For example `User:ann`. */
+  principal: string
+  /** The address of the client; `*` for all. */
+  host: string
+}
+
+/** What an ACL applies to. */
+export interface AclResource {
+  resourceType: AclResourceTypes
+  /** Whether the name is complete or a prefix. */
+  resourcePatternType: ResourcePatternTypes
+  resourceName: string
+}
+
+/** A complete ACL. */
+export interface AclEntry extends AclResource, Acl {}
+
+type AclStrings = 'resourceName' | 'principal' | 'host'
+
+/** Selects ACLs. `ANY` and a missing string match everything. */
+export interface AclFilter extends Omit<AclEntry, AclStrings>, Partial<Pick<AclEntry, AclStrings>> {}
+
+/** A resource with its matching ACLs. */
+export interface DescribeAclResource extends AclResource {
+  acls: Acl[]
+}
+
+/** The matching ACLs. Only `resources` is set. */
+export interface DescribeAclResponse extends Throttled, Status {
+  resources: DescribeAclResource[]
+}
+
+/** A deleted ACL. */
+export interface MatchingAcl extends AclEntry, Status {}
+
+/** What one filter has deleted. */
+export interface DeleteAclFilterResponses extends Status {
+  matchingAcls: MatchingAcl[]
+}
+
+/** The deleted ACLs, in the order of the filters. */
+export interface DeleteAclResponse extends Throttled {
+  filterResponses: DeleteAclFilterResponses[]
+}

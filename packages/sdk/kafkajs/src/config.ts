@@ -1,0 +1,105 @@
+import type { ConnectionOptions } from 'node:tls'
+import type { ClientLogger, ClientOptions, OpenTelemetryApi } from '@millrace/client'
+import type { logLevel } from './constants.ts'
+import { KafkaJSConnectionError, KafkaJSNonRetriableError } from './errors.ts'
+import type { logCreator, Logger } from './logger.ts'
+import { numberOption, type RetryOptions } from './retry.ts'
+import { type Mechanism, type SASLOptions, saslOptions } from './sasl.ts'
+import { defaultSocketFactory, type ISocketFactory, toCreateSocket } from './sockets.ts'
+
+/** Called before the first connection, and again after no broker could be reached. */
+export type BrokersFunction = () => Promise<string[]> | string[]
+
+/** The options of `new Kafka`. Times are milliseconds. */
+export interface KafkaConfig {
+  /** `host:port` of one or more brokers. */
+  brokers: string[] | BrokersFunction
+  /** Default `kafkajs`. */
+  clientId?: string
+  /** Enables TLS, with the options of Node's `tls.connect`. */
+  ssl?: boolean | ConnectionOptions
+  sasl?: SASLOptions | Mechanism
+  socketFactory?: ISocketFactory
+  /** Default 1000. */
+  connectionTimeout?: number
+  /** Includes the time of the provider. Default and minimum 10000. */
+  authenticationTimeout?: number
+  /** How long before its end a SASL session is renewed. Default 10000. */
+  reauthenticationThreshold?: number
+  /** Default 30000. */
+  requestTimeout?: number
+  /** False disables `requestTimeout`. */
+  enforceRequestTimeout?: boolean
+  retry?: RetryOptions
+  /** Default `INFO`. `KAFKAJS_LOG_LEVEL` overrides it. */
+  logLevel?: logLevel
+  logCreator?: logCreator
+  /** For the client's own spans, unless a tracer has attached: the module `@opentelemetry/api`, or false for none. Default: the registered SDK. */
+  openTelemetry?: OpenTelemetryApi | false
+}
+
+/** Stands for no timeout. Sums of it still fit into the protocol's int32. */
+const WEEK_MS = 604_800_000
+/** kafkajs never interrupts an authentication, so working applications have timeouts that their token providers exceed. */
+const MIN_AUTHENTICATION_MS = 10_000
+
+function timeoutOption(name: string, value: number | undefined, fallback: number): number {
+  return Math.min(Math.ceil(numberOption(name, value, fallback)) || fallback, WEEK_MS)
+}
+
+/** How long to wait for a response. */
+export function requestTimeoutMs({ enforceRequestTimeout = true, requestTimeout }: KafkaConfig): number {
+  return enforceRequestTimeout ? timeoutOption('requestTimeout', requestTimeout, 30_000) : WEEK_MS
+}
+
+/** Translates the options. Throws an error that names an invalid one. */
+export function clientOptions(config: KafkaConfig, logger: Logger): ClientOptions & { readonly clientId: string } {
+  const { brokers, ssl = null, sasl, socketFactory } = config
+  return {
+    ...(typeof brokers === 'function'
+      ? { bootstrap: [], discoverBrokers: () => discover(brokers) }
+      : { bootstrap: checkBrokers(brokers) }),
+    ...((ssl || socketFactory) && { createSocket: toCreateSocket(socketFactory ?? defaultSocketFactory, ssl) }),
+    sasl: sasl ? saslOptions(sasl, logger) : null,
+    clientId: config.clientId ?? 'kafkajs',
+    connectTimeoutMs: timeoutOption('connectionTimeout', config.connectionTimeout, 1_000),
+    authenticationTimeoutMs: Math.max(
+      MIN_AUTHENTICATION_MS,
+      timeoutOption('authenticationTimeout', config.authenticationTimeout, 10_000),
+    ),
+    reauthenticationMarginMs: numberOption('reauthenticationThreshold', config.reauthenticationThreshold, 10_000),
+    requestTimeoutMs: requestTimeoutMs(config),
+    logger: clientLogger(logger),
+  }
+}
+
+async function discover(brokers: BrokersFunction): Promise<readonly string[]> {
+  let found: string[]
+  try {
+    found = await brokers()
+  } catch (error) {
+    throw new KafkaJSConnectionError(`Failed to connect: "config.brokers" threw: ${(error as Error).message}`)
+  }
+  return checkBrokers(found)
+}
+
+function checkBrokers(brokers: string[]): readonly string[] {
+  const invalid = (problem: string): Error => new KafkaJSNonRetriableError(`Failed to connect: ${problem}`)
+  if (!Array.isArray(brokers)) throw invalid(brokers ? 'brokers should be an array' : 'brokers should not be null')
+  if (brokers.length === 0) throw invalid('brokers array is empty')
+  return brokers.map((broker, at) => {
+    if (typeof broker !== 'string' || broker === '')
+      throw invalid(`broker at index ${at} is invalid "${typeof broker}"`)
+    return broker.trim()
+  })
+}
+
+/** The client's `info` entries are routine, such as an idle connection that a broker has closed. */
+function clientLogger(logger: Logger): ClientLogger {
+  return {
+    debug: (fields, message) => logger.debug(message, fields),
+    info: (fields, message) => logger.debug(message, fields),
+    warn: (fields, message) => logger.warn(message, fields),
+    error: (fields, message) => logger.error(message, fields),
+  }
+}

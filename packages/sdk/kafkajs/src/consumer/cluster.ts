@@ -1,0 +1,132 @@
+import { ErrorCode } from '@millrace/base'
+import { KafkaError } from '@millrace/client'
+import type { Admin, Request } from '../admin/types.ts'
+import { toKafkaJSError } from '../error-mapping.ts'
+import { KafkaJSNotImplemented } from '../errors.ts'
+import { toPartitionMetadata } from '../metadata.ts'
+import type { Session } from '../session.ts'
+import type { Message, Offsets, PartitionMetadata, TopicOffsets, Untyped, XOR } from '../types.ts'
+
+type BrokerAddress = { nodeId: number; host: string; port: number }
+
+export interface BrokerMetadata {
+  brokers: (BrokerAddress & { rack?: string })[]
+  topicMetadata: { topic: string; topicErrorCode: number; partitionMetadata: PartitionMetadata[] }[]
+}
+
+export interface CoordinatorMetadata {
+  coordinator: BrokerAddress
+  errorCode: number
+}
+
+export type ApiVersions = Record<number, { minVersion: number; maxVersion: number }>
+
+type ByTopic<Fields> = { topic: string; partitions: ({ partition: number } & Fields)[] }[]
+type Numbers<Name extends string> = Partial<Record<Name, number>>
+type GroupOffsets = Offsets & { groupId: string }
+type FetchRequest = Numbers<'minBytes' | 'maxBytes' | 'maxWaitTime' | 'isolationLevel' | 'replicaId'> & {
+  topics: ByTopic<{ fetchOffset: string; maxBytes: number }>
+  rackId?: string
+}
+type ProduceRequest = Numbers<'acks' | 'timeout' | 'compression' | 'producerId' | 'producerEpoch'> & {
+  topicData: ByTopic<{ messages: Message[]; firstSequence?: number }>
+  transactionalId?: string
+}
+
+/** An internal class of kafkajs, of which this package has no instances. */
+export type Broker = Pick<Admin, 'connect' | 'disconnect' | 'listPartitionReassignments'> & {
+  isConnected(): boolean
+  produce(request: ProduceRequest): Promise<Untyped>
+  fetch(request: FetchRequest): Promise<Untyped>
+  metadata(topics: string[]): Promise<BrokerMetadata>
+  offsetCommit(
+    request: GroupOffsets & { memberId: string; groupGenerationId: number; retentionTime?: number },
+  ): Promise<Untyped>
+  offsetFetch(request: GroupOffsets): Promise<{ responses: TopicOffsets[] }>
+  describeGroups(request: { groupIds: string[] }): Promise<Untyped>
+  apiVersions(): Promise<ApiVersions>
+  alterPartitionReassignments(request: Request<'alterPartitionReassignments'>): Promise<Untyped>
+}
+export type ConsumerGroup = { groupId: string; memberId: string; generationId: number; coordinator: Broker }
+
+/** What an assigner can find out about the cluster. */
+export type Cluster = {
+  /** Empty for an unknown topic. In `assign`, the topics of all members are known. */
+  findTopicPartitionMetadata(topic: string): PartitionMetadata[]
+  findLeaderForPartitions(topic: string, partitions: number[]): Record<string, number[]>
+  addTargetTopic(topic: string): Promise<void>
+  addMultipleTargetTopics(topics: string[]): Promise<void>
+  refreshMetadata(): Promise<void>
+  refreshMetadataIfNecessary(): Promise<void>
+  metadata(): Promise<BrokerMetadata>
+  defaultOffset(options: { fromBeginning: boolean }): number
+  isConnected(): boolean
+  connect(): Promise<void>
+  // The following throw `KafkaJSNotImplemented`.
+  disconnect(): Promise<void>
+  getNodeIds(): number[]
+  removeBroker(address: { host: string; port: number }): void
+  findBroker(broker: { nodeId: string }): Promise<Broker>
+  findControllerBroker(): Promise<Broker>
+  findGroupCoordinator(group: { groupId: string }): Promise<Broker>
+  findGroupCoordinatorMetadata(group: { groupId: string }): Promise<CoordinatorMetadata>
+  fetchTopicsOffset(
+    topics: (ByTopic<unknown>[number] & XOR<{ fromBeginning: boolean }, { fromTimestamp: number }>)[],
+  ): Promise<TopicOffsets[]>
+}
+
+/** With `create`, the brokers may create the topics that are added. */
+export function createCluster(session: Session, { create }: { readonly create: boolean }): Cluster {
+  const targets = new Set<string>()
+  const load = async (topics: Iterable<string>, { refresh = false } = {}): Promise<void> => {
+    const loadOne = (topic: string): Promise<unknown> =>
+      session.client.metadata(topic, { create, refresh }).then(() => targets.add(topic))
+    await Promise.all(Array.from(topics, loadOne)).catch((error: unknown) => {
+      const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      throw isUnknown ? toKafkaJSError(error) : session.failure(error)
+    })
+  }
+  const partitions = (topic: string): PartitionMetadata[] =>
+    toPartitionMetadata(session.client.cachedMetadata(topic) ?? { partitions: [] })
+  return {
+    findTopicPartitionMetadata: partitions,
+    findLeaderForPartitions(topic, wanted) {
+      const known = partitions(topic)
+      const existing = wanted.filter((partition) => partition in known)
+      return Object.fromEntries(Map.groupBy(existing, (partition) => String(known[partition]?.leader)))
+    },
+    addTargetTopic: (topic) => load([topic]),
+    addMultipleTargetTopics: (topics) => load(topics),
+    refreshMetadata: () => load(targets, { refresh: true }),
+    refreshMetadataIfNecessary: () => load(targets),
+    metadata: () =>
+      session.call(async ({ admin }) => {
+        const [{ brokers }, topics] = await Promise.all([admin.describeCluster(), admin.listTopics()])
+        return {
+          brokers: brokers.map(({ id, host, port, rack }) => ({ nodeId: id, host, port, ...(rack && { rack }) })),
+          topicMetadata: topics.map((topic) => ({
+            topic: topic.name,
+            topicErrorCode: 0,
+            partitionMetadata: toPartitionMetadata(topic),
+          })),
+        }
+      }),
+    defaultOffset: ({ fromBeginning }) => (fromBeginning ? -2 : -1),
+    isConnected: () => session.isConnected,
+    connect: () => session.call((client) => client.connect()),
+    disconnect: unsupported('disconnect'),
+    getNodeIds: unsupported('getNodeIds'),
+    removeBroker: unsupported('removeBroker'),
+    findBroker: unsupported('findBroker'),
+    findControllerBroker: unsupported('findControllerBroker'),
+    findGroupCoordinator: unsupported('findGroupCoordinator'),
+    findGroupCoordinatorMetadata: unsupported('findGroupCoordinatorMetadata'),
+    fetchTopicsOffset: unsupported('fetchTopicsOffset'),
+  }
+}
+
+function unsupported(method: string): () => never {
+  return () => {
+    throw new KafkaJSNotImplemented(`cluster.${method} is not available to assigners. Use kafka.admin() instead.`)
+  }
+}

@@ -1,0 +1,95 @@
+import { refuse } from './arguments.ts'
+import { EVENTS } from './events.ts'
+import { fields, shouldRestart } from './failures.ts'
+import { Runner, type RunnerDeps } from './runner.ts'
+import type { ConsumerRunConfig } from './types.ts'
+
+/** Starts and stops the runners of a consumer, and restarts it after a crash. */
+export class Lifecycle {
+  private readonly deps: RunnerDeps
+  private runner: Runner | null = null
+  private stopping: Promise<void> | null = null
+  /** Counts the application's calls of `run`, `stop` and `disconnect`. Each cancels a restart, even one that is still being decided. */
+  private epoch = 0
+  private restartTimer: NodeJS.Timeout | undefined
+
+  constructor(deps: RunnerDeps) {
+    this.deps = deps
+  }
+
+  get isRunning(): boolean {
+    return this.runner !== null
+  }
+
+  /** Throws unless the consumer runs. */
+  get current(): Runner {
+    return this.runner ?? refuse('Consumer group was not initialized, consumer#run must be called first')
+  }
+
+  async run(config: ConsumerRunConfig): Promise<void> {
+    const { logger } = this.deps.session
+    const { groupId } = this.deps.config
+    if (this.isRunning) return logger.warn('consumer#run was called, but the consumer is already running', { groupId })
+    this.cancelRestart()
+    logger.info('Starting', { groupId })
+    const { epoch } = this
+    const runner = new Runner({ ...this.deps, subscriptions: new Map(this.deps.subscriptions) }, config)
+    this.runner = runner
+    const ended = runner.ended.then(async (error) => {
+      if (error !== null) await this.crash(error, config, epoch)
+      // The application has closed the native client.
+      else if (epoch === this.epoch) await this.close()
+    })
+    await Promise.race([runner.joined, ended])
+  }
+
+  stop(): Promise<void> {
+    return this.shutDown(this.leave())
+  }
+
+  disconnect(): Promise<void> {
+    return this.shutDown(this.close())
+  }
+
+  private shutDown(shutdown: Promise<void>): Promise<void> {
+    this.cancelRestart()
+    return this.runner?.awaitShutdown(shutdown) ?? shutdown
+  }
+
+  private async leave(): Promise<void> {
+    const { session, config } = this.deps
+    if (this.runner === null) return
+    this.stopping ??= this.runner.stop().then(() => {
+      this.runner = null
+      this.stopping = null
+      session.emitter.emit(EVENTS.STOP)
+      session.logger.info('Stopped', { groupId: config.groupId })
+    })
+    await this.stopping
+  }
+
+  private async close(): Promise<void> {
+    await this.leave()
+    // A listener of `STOP` may have called `run`.
+    if (!this.isRunning) await this.deps.session.disconnect()
+  }
+
+  private async crash(error: Error, config: ConsumerRunConfig, epoch: number): Promise<void> {
+    const { logger, emitter, retry } = this.deps.session
+    const { groupId } = this.deps.config
+    const { name, message, stack, retryCount, retryTime = retry.initialRetryTime } = fields(error)
+    const isCancelled = (): boolean => epoch !== this.epoch
+    logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
+    if (!isCancelled()) await this.close()
+    const restart = (await shouldRestart(error, retry, logger)) && !isCancelled()
+    emitter.emit(EVENTS.CRASH, { error, groupId, restart })
+    if (!restart || isCancelled()) return
+    logger.error(`Restarting the consumer in ${retryTime}ms`, { groupId, retryCount, retryTime })
+    this.restartTimer = setTimeout(() => void this.run(config), retryTime)
+  }
+
+  private cancelRestart(): void {
+    this.epoch++
+    clearTimeout(this.restartTimer)
+  }
+}

@@ -1,0 +1,79 @@
+import type { ConsumedRecord, PartitionBatch, RecordHeader, SkippedOffsets } from '@millrace/client'
+import type { IHeaders } from '../types.ts'
+import type { IBatchProcessEvent } from './events.ts'
+import type { Batch, KafkaMessage } from './types.ts'
+
+const THREE_DIGITS = Array.from({ length: 1_000 }, (_, value) => String(value).padStart(3, '0'))
+const formatOffset = integerFormatter()
+const formatTimestamp = integerFormatter()
+
+export function toMessage({ offset, timestamp, key, value, headers }: ConsumedRecord): KafkaMessage {
+  const message = {
+    magicByte: 2,
+    attributes: 0,
+    timestamp: formatTimestamp(timestamp),
+    offset: formatOffset(offset),
+    key: key as Buffer | null,
+    value: value as Buffer | null,
+    headers: headers.length === 0 ? {} : toHeaders(headers),
+    isControlRecord: false,
+  }
+  return message
+}
+
+/** A faster `String` for integers that are close to the previous one. V8 keeps the results of `String` in a cache, which burdens the garbage collector. */
+function integerFormatter(): (value: number) => string {
+  let base = 1_000
+  let prefix = '1'
+  return (value) => {
+    if (value < base || value >= base + 1_000) {
+      if (value < 1_000 || value > Number.MAX_SAFE_INTEGER) return String(value)
+      base = value - (value % 1_000)
+      prefix = String(base / 1_000)
+    }
+    return prefix + THREE_DIGITS[value - base]
+  }
+}
+
+function toHeaders(list: readonly RecordHeader[]): IHeaders {
+  let headers: Record<string, unknown> = {}
+  for (const { key, value } of list) {
+    if (!(key in headers)) headers[key] = value
+    // Assigning to an inherited name, such as `__proto__`, would not add a property.
+    else if (!Object.hasOwn(headers, key)) headers = { ...headers, [key]: value }
+    else if (Array.isArray(headers[key])) headers[key].push(value)
+    else headers[key] = [headers[key], value]
+  }
+  return headers as IHeaders
+}
+
+export function describeBatch(batch: PartitionBatch | SkippedOffsets): IBatchProcessEvent {
+  const { topic, partition, nextOffset, highWatermark } = batch
+  const first = 'records' in batch ? (batch.records[0] as ConsumedRecord).offset : batch.firstOffset
+  return {
+    topic,
+    partition,
+    highWatermark: String(highWatermark),
+    offsetLag: String(highWatermark - nextOffset),
+    offsetLagLow: String(highWatermark - 1 - first),
+    batchSize: 'records' in batch ? batch.records.length : 0,
+    firstOffset: String(first),
+    lastOffset: String(nextOffset - 1),
+  }
+}
+
+export function toBatch(source: PartitionBatch): Batch {
+  const { topic, partition, highWatermark, firstOffset, lastOffset, offsetLag, offsetLagLow } = describeBatch(source)
+  const batch: Batch = {
+    topic,
+    partition,
+    highWatermark,
+    messages: source.records.map(toMessage),
+    isEmpty: () => batch.messages.length === 0,
+    firstOffset: () => firstOffset,
+    lastOffset: () => lastOffset,
+    offsetLag: () => offsetLag,
+    offsetLagLow: () => offsetLagLow,
+  }
+  return batch
+}

@@ -1,0 +1,313 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { ErrorCode, MAX_TIMER_MS } from '@millrace/base'
+import type {
+  FetchEvent,
+  GroupConsumer,
+  MembershipEvent,
+  PartitionBatch,
+  SkippedOffsets,
+  TopicPartition,
+} from '@millrace/client'
+import { protocolError } from '../error-mapping.ts'
+import { numberOption, retryTime } from '../retry.ts'
+import type { Session } from '../session.ts'
+import type { Offsets, TopicPartitions } from '../types.ts'
+import { groupOptions, sessionTimeout } from './arguments.ts'
+import { type Assigner, toAssignment, toAssignor } from './assigners.ts'
+import { Commits } from './commits.ts'
+import { EVENTS } from './events.ts'
+import { crashError, fields, isRebalanceError } from './failures.ts'
+import { callHandler, type HandlerDeps } from './handlers.ts'
+import { describeBatch } from './messages.ts'
+import { PartitionControls } from './partition-controls.ts'
+import type { ConsumerConfig, ConsumerRunConfig } from './types.ts'
+
+/** How long a partition without a leader may delay `GROUP_JOIN`. */
+const POSITIONS_WAIT_MS = 2_000
+
+/** Identifies the handler call from which the current code descends. */
+const currentCall = new AsyncLocalStorage<Promise<void>>()
+
+export interface RunnerDeps {
+  readonly session: Session
+  readonly config: ConsumerConfig
+  readonly assigners: readonly Assigner[]
+  /** Where each topic starts. */
+  readonly subscriptions: ReadonlyMap<string, 'earliest' | 'latest'>
+}
+
+/** One group consumer of the client, from `run` or a restart until `stop` or a crash. */
+export class Runner {
+  readonly controls: PartitionControls
+  /** Resolves after the first `GROUP_JOIN`; never if there is none. */
+  readonly joined: Promise<void>
+  /** Resolves with the error that has crashed the consumer, or with null after `stop`. */
+  readonly ended: Promise<Error | null>
+  private readonly deps: RunnerDeps
+  private readonly config: ConsumerRunConfig
+  private readonly consumer: GroupConsumer
+  private readonly commits: Commits
+  private readonly handlerDeps: HandlerDeps
+  private readonly firstJoin = Promise.withResolvers<void>()
+  /** Resolves when commits no longer have to wait for the first join. */
+  private readonly started: Promise<unknown>
+  private readonly stopping = Promise.withResolvers<void>()
+  /** The running handler calls. Each resolves when it has ended. */
+  private readonly calls = new Set<Promise<void>>()
+  private member: { readonly groupId: string; readonly memberId: string; readonly groupGenerationId: number }
+  private assignment: readonly TopicPartition[] = []
+  /** Batches wait for it, so that `GROUP_JOIN` comes first, and a `seek` or `pause` after `await run()` is in time. */
+  private announced: Promise<void> = Promise.resolve()
+  private joinStartMs = Date.now()
+  private heartbeatCalls = 0
+  private isRebalancing = false
+  private isStopping = false
+  private failure: Error | null = null
+
+  constructor(deps: RunnerDeps, config: ConsumerRunConfig) {
+    const { session } = deps
+    const { groupId } = deps.config
+    const concurrency = Math.max(
+      1,
+      Math.floor(numberOption('partitionsConsumedConcurrently', config.partitionsConsumedConcurrently, 1)),
+    )
+    this.deps = deps
+    this.config = config
+    this.member = { groupId, memberId: '', groupGenerationId: -1 }
+    const consumer = this.createConsumer(concurrency)
+    const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
+    const commits = new Commits({ session, groupId, consumer, onCommit, fail: this.fail }, config)
+    const controls = new PartitionControls({ consumer, commitsSeeks: commits.isAutomatic, fail: this.fail })
+    this.consumer = consumer
+    this.commits = commits
+    this.controls = controls
+    this.handlerDeps = {
+      client: session.client,
+      group: groupId,
+      logger: session.logger,
+      commits,
+      controls,
+      heartbeat: this.heartbeat,
+    }
+    this.joined = this.firstJoin.promise
+    this.ended = this.run(concurrency)
+    this.started = Promise.race([this.joined, this.ended])
+  }
+
+  paused(): TopicPartitions[] {
+    const paused = toAssignment(this.assignment.filter((partition) => this.controls.isPaused(partition)))
+    return Object.entries(paused).map(([topic, partitions]) => ({ topic, partitions }))
+  }
+
+  async commit(offsets: Offsets): Promise<void> {
+    await this.started
+    await this.commits.commit(offsets)
+  }
+
+  /** Waits for the handlers however long they take, commits and leaves the group. Never rejects. */
+  stop(): Promise<void> {
+    this.isStopping = true
+    this.stopping.resolve()
+    return this.consumer.close({ timeoutMs: MAX_TIMER_MS })
+  }
+
+  /**
+   * Awaits a shutdown, which waits for the handlers. A handler that has started it may be awaiting it in turn, or may just be slow. A slow one that works
+   * with kafkajs returns or calls `heartbeat` within the session timeout, so only a longer silence counts as a deadlock.
+   */
+  async awaitShutdown(shutdown: Promise<void>): Promise<void> {
+    const call = currentCall.getStore()
+    if (call === undefined) return shutdown
+    const { session, config } = this.deps
+    for (let seen = -1; seen !== this.heartbeatCalls;) {
+      seen = this.heartbeatCalls
+      await waitAtMost(shutdown, sessionTimeout(config))
+      if (!this.calls.has(call)) return shutdown
+    }
+    session.logger.warn('A handler seems to await stop() or disconnect(), which wait for it. Remove that await.', {
+      groupId: config.groupId,
+    })
+    await this.autoCommitOrLog()
+  }
+
+  private createConsumer(concurrency: number): GroupConsumer {
+    const { session, config, assigners, subscriptions } = this.deps
+    const topics = [...subscriptions.keys()]
+    const from = (topic: string): 'earliest' | 'latest' => subscriptions.get(topic) ?? 'latest'
+    try {
+      return session.client.consumer({
+        ...groupOptions(config, concurrency),
+        topics,
+        from,
+        onOutOfRange: from,
+        assignor: assigners.map((assigner) => toAssignor(assigner, topics, this.fail)),
+        onMembership: (event) => this.onMembership(event),
+        onFetch: (event) => this.onFetch(event),
+        // The group is eager, so each change assigns or revokes everything.
+        onRebalance: ({ assigned }) => this.controls.setAssignment(assigned),
+        onRevoke: () => this.autoCommitOrLog(),
+      })
+    } catch (error) {
+      throw session.failure(error)
+    }
+  }
+
+  private async run(concurrency: number): Promise<Error | null> {
+    try {
+      await Promise.race([this.deps.session.connect(), this.stopping.promise])
+      await this.consumer.runBatches(
+        { concurrency, mark: 'manual', retry: this.retryDelay, onSkipped: this.onSkipped },
+        (batch) => this.handle(batch),
+      )
+    } catch (error) {
+      this.fail(error)
+    }
+    return this.failure
+  }
+
+  /** An error during a shutdown is not a crash: the message is delivered again at the next start. */
+  private readonly fail = (error: unknown): void => {
+    if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
+    void this.stop()
+  }
+
+  /** The client sends the heartbeats itself, if the event loop gets a turn. Applications also call this long after the batch has ended. */
+  private readonly heartbeat = async (batch: PartitionBatch): Promise<void> => {
+    this.heartbeatCalls++
+    await batch.yieldIfNeeded()
+    if (this.isRebalancing && batch.interruption === 'rebalance') throw protocolError(ErrorCode.REBALANCE_IN_PROGRESS)
+  }
+
+  private readonly retryDelay = (error: unknown, attempt: number): number | null => {
+    const { retry } = this.deps.session
+    const crash = crashError(error, retry, attempt - 1)
+    if (crash === null) return retryTime(retry, attempt - 1)
+    this.fail(crash)
+    return null
+  }
+
+  /** Applications wait for an `offsetLag` of 0 to know that they have read everything. */
+  private readonly onSkipped = async (skipped: SkippedOffsets): Promise<void> => {
+    const { emitter } = this.deps.session
+    const description = describeBatch(skipped)
+    await this.announced
+    emitter.emit(EVENTS.START_BATCH_PROCESS, description)
+    emitter.emit(EVENTS.END_BATCH_PROCESS, { ...description, duration: 0 })
+    this.commits.countResolved(skipped, skipped.nextOffset - skipped.firstOffset)
+    if (this.commits.isDue) await this.autoCommitOrLog()
+  }
+
+  private async handle(batch: PartitionBatch): Promise<void> {
+    const { emitter } = this.deps.session
+    await this.announced
+    if (batch.interruption !== null) return
+    if (!this.config.eachMessage && !this.config.eachBatch) return this.consumer.pause(batch)
+    const description = describeBatch(batch)
+    const startMs = Date.now()
+    emitter.emit(EVENTS.START_BATCH_PROCESS, description)
+    try {
+      await this.call(batch)
+      emitter.emit(EVENTS.END_BATCH_PROCESS, { ...description, duration: Date.now() - startMs })
+    } catch (error) {
+      await this.autoCommitOrLog()
+      if (batch.interruption !== 'rebalance' || !isRebalanceError(error)) throw error
+      return
+    }
+    if (this.commits.isAutomatic) await this.commits.commitBatch(batch)
+  }
+
+  private async call(batch: PartitionBatch): Promise<void> {
+    const { promise: call, resolve: end } = Promise.withResolvers<void>()
+    this.calls.add(call)
+    try {
+      await currentCall.run(call, callHandler, this.handlerDeps, batch, this.config)
+    } finally {
+      this.calls.delete(call)
+      end()
+    }
+  }
+
+  private async autoCommitOrLog(): Promise<void> {
+    if (!this.commits.isAutomatic) return
+    await this.commits.commitResolved().catch((error: unknown) => {
+      const details = { ...this.member, error: fields(error).message }
+      this.deps.session.logger.warn('Failed to commit offsets, so handled messages may be delivered again', details)
+    })
+  }
+
+  private onMembership(event: MembershipEvent): void {
+    const { session, subscriptions } = this.deps
+    const { groupId } = this.member
+    const { memberId } = event
+    this.member = { groupId, memberId, groupGenerationId: event.generation }
+    if (event.type === 'heartbeat') session.emitter.emit(EVENTS.HEARTBEAT, { ...this.member })
+    else if (event.type === 'joined') {
+      this.isRebalancing = false
+      session.transactionOffsets.forget(groupId)
+      this.assignment = event.assignment.filter(({ topic }) => subscriptions.has(topic))
+      if (this.assignment.length < event.assignment.length) this.reportUnsubscribed(event.assignment)
+      this.announce(() => this.announceJoin(event))
+    } else {
+      this.isRebalancing = true
+      this.joinStartMs = Date.now()
+      this.controls.setAssignment([])
+      session.logger.warn('The group is rebalancing, re-joining', { groupId, memberId })
+      this.announce(async () => {
+        // Listeners discard buffered messages, past which a running handler would still commit.
+        await Promise.all(this.calls)
+        session.emitter.emit(EVENTS.REBALANCING, { groupId, memberId })
+      })
+    }
+  }
+
+  /** Keeps `GROUP_JOIN` and `REBALANCING` in order. */
+  private announce(emit: () => Promise<void> | void): void {
+    this.announced = this.announced.then(emit).catch(this.fail)
+  }
+
+  private async announceJoin({ memberId, leaderId, assignor }: MembershipEvent & { type: 'joined' }): Promise<void> {
+    const { emitter, logger } = this.deps.session
+    const payload = {
+      groupId: this.member.groupId,
+      memberId,
+      leaderId,
+      isLeader: memberId === leaderId,
+      memberAssignment: toAssignment(this.assignment),
+      groupProtocol: assignor,
+      duration: Date.now() - this.joinStartMs,
+    }
+    // Applications send a request as soon as they have joined, and expect its reply even without `fromBeginning`.
+    await waitAtMost(this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
+    if (this.isStopping) return
+    emitter.emit(EVENTS.GROUP_JOIN, payload)
+    logger.info('Consumer has joined the group', payload)
+    this.firstJoin.resolve()
+    await new Promise(setImmediate)
+  }
+
+  private reportUnsubscribed(assignment: readonly TopicPartition[]): void {
+    const { session, subscriptions } = this.deps
+    const { groupId, memberId, groupGenerationId: generationId } = this.member
+    const assignedTopics = Object.keys(toAssignment(assignment))
+    const topicsSubscribed = [...subscriptions.keys()]
+    const topicsNotSubscribed = assignedTopics.filter((topic) => !subscriptions.has(topic))
+    const payload = { groupId, generationId, memberId, assignedTopics, topicsSubscribed, topicsNotSubscribed }
+    session.emitter.emit(EVENTS.RECEIVED_UNSUBSCRIBED_TOPICS, payload)
+    session.logger.warn('Consumer group received unsubscribed topics', payload)
+  }
+
+  private onFetch(event: FetchEvent): void {
+    const { emitter } = this.deps.session
+    // A string, although it is declared as a number, as in kafkajs.
+    const nodeId = String(event.broker)
+    if (event.type === 'request') emitter.emit(EVENTS.FETCH_START, { nodeId })
+    else
+      emitter.emit(EVENTS.FETCH, { nodeId, numberOfBatches: event.partitions, duration: Math.round(event.durationMs) })
+  }
+}
+
+async function waitAtMost(promise: Promise<void>, ms: number): Promise<void> {
+  const late = Promise.withResolvers<void>()
+  const timer = setTimeout(late.resolve, ms)
+  await Promise.race([promise, late.promise]).finally(() => clearTimeout(timer))
+}

@@ -1,0 +1,163 @@
+import type { Client } from '@millrace/client'
+import type { GroupDescription } from '../admin/types.ts'
+import type { InstrumentationEvent, RequestEvent, RequestQueueSizeEvent, RequestTimeoutEvent } from '../events.ts'
+import type { Logger } from '../logger.ts'
+import type { RetryOptions } from '../retry.ts'
+import type { IHeaders, Offsets, TopicPartitions, Untyped } from '../types.ts'
+import type { PartitionAssigner } from './assigners.ts'
+import type * as events from './events.ts'
+
+/** Times are milliseconds. */
+export interface ConsumerConfig {
+  groupId: string
+  /** In order of preference. Default: `PartitionAssigners.roundRobin`. */
+  partitionAssigners?: PartitionAssigner[]
+  /** Default 30000. */
+  sessionTimeout?: number
+  /** How long the group waits for the handlers of this member. Default 60000. */
+  rebalanceTimeout?: number
+  /** Heartbeats continue while a handler runs. Default 3000. */
+  heartbeatInterval?: number
+  /** Default 1. */
+  minBytes?: number
+  /** Default 10 MiB. */
+  maxBytes?: number
+  /** Default 1 MiB. */
+  maxBytesPerPartition?: number
+  /** How long a broker waits for `minBytes`. Default 5000. */
+  maxWaitTimeInMs?: number
+  /** Also delivers the records of open and aborted transactions. Default false. */
+  readUncommitted?: boolean
+  /** Reads from a replica in this rack. */
+  rackId?: string
+  /** Whether `subscribe` may create a missing topic. Default true. */
+  allowAutoTopicCreation?: boolean
+  /** Default 300000. */
+  metadataMaxAge?: number
+  /** A consumer has at most one fetch in flight for each broker, whatever the value. */
+  maxInFlightRequests?: number
+  retry?: RetryOptions
+}
+
+export type TopicPartition = { topic: string; partition: number }
+export type TopicPartitionOffset = TopicPartition & { offset: string }
+export type TopicPartitionOffsetAndMetadata = TopicPartitionOffset & { metadata?: string | null }
+export type OffsetsByTopicPartition = Offsets
+
+type MessageFields = Record<'key' | 'value', Buffer | null> & { offset: string; timestamp: string; attributes: number }
+export type RecordBatchEntry = MessageFields & { headers: IHeaders; size?: never }
+/** The format before Kafka 0.11, which is never delivered. */
+export type MessageSetEntry = MessageFields & { size: number; headers?: never }
+export type KafkaMessage = RecordBatchEntry | MessageSetEntry
+
+/** What one fetch has returned for a partition. */
+export type Batch = TopicPartition & {
+  messages: KafkaMessage[]
+  highWatermark: string
+  isEmpty(): boolean
+  firstOffset(): string | null
+  /** Includes transaction markers after the last message. */
+  lastOffset(): string
+  /** The number of offsets after `lastOffset`. */
+  offsetLag(): string
+  /** The number of offsets after `firstOffset`. */
+  offsetLagLow(): string
+}
+
+interface HandlerControls {
+  /** Rejects while the group waits for this handler to end. */
+  heartbeat: () => Promise<void>
+  /** Pauses the partition, and returns a function that resumes it. */
+  pause: () => () => void
+}
+
+export interface EachMessagePayload extends TopicPartition, HandlerControls {
+  message: KafkaMessage
+}
+
+export interface EachBatchPayload extends HandlerControls {
+  batch: Batch
+  /** Marks the messages up to and including this offset as handled. */
+  resolveOffset: (offset: string) => void
+  /** Without offsets, commits only if `autoCommitInterval` or `autoCommitThreshold` is reached. */
+  commitOffsetsIfNecessary(this: void, offsets?: Offsets): Promise<void>
+  uncommittedOffsets: () => OffsetsByTopicPartition
+  /** False once the consumer is stopping. */
+  isRunning: () => boolean
+  /** Whether `seek` was called for the partition. */
+  isStale: () => boolean
+}
+
+export type ConsumerEachMessagePayload = EachMessagePayload
+export type ConsumerEachBatchPayload = EachBatchPayload
+export type EachMessageHandler = (payload: EachMessagePayload) => Promise<void>
+export type EachBatchHandler = (payload: EachBatchPayload) => Promise<void>
+
+export type ConsumerRunConfig = {
+  eachMessage?: EachMessageHandler
+  /** Ignored if there is an `eachMessage`. */
+  eachBatch?: EachBatchHandler
+  /** Whether `eachBatch` has handled all messages when it returns. Default true. */
+  eachBatchAutoResolve?: boolean
+  /** Default 1. */
+  partitionsConsumedConcurrently?: number
+  /** Commits after each batch. Default true. */
+  autoCommit?: boolean
+  /** Also commits within a batch, after this many milliseconds. */
+  autoCommitInterval?: number | null
+  /** Also commits within a batch, after this many messages. */
+  autoCommitThreshold?: number | null
+}
+
+export type ConsumerSubscribeTopics = { topics: (string | RegExp)[]; fromBeginning?: boolean }
+export type ConsumerSubscribeTopic = { topic: string | RegExp; fromBeginning?: boolean }
+
+/** A whole topic, or some of its partitions. */
+export type TopicSelection = { topic: string; partitions?: number[] }
+
+type Name<Key extends keyof events.ConsumerEvents> = events.ConsumerEvents[Key]
+type Listener<Event> = (event: Event) => void
+
+/** A member of a consumer group. */
+export type Consumer = {
+  readonly events: events.ConsumerEvents
+  connect(): Promise<void>
+  /** Regular expressions are evaluated once, in this call. */
+  subscribe(subscription: ConsumerSubscribeTopics | ConsumerSubscribeTopic): Promise<void>
+  /** Resolves after the first join, or after the `CRASH` event if that fails. */
+  run(config?: ConsumerRunConfig): Promise<void>
+  pause(topics: TopicSelection[]): void
+  resume(topics: TopicSelection[]): void
+  /** Lists only assigned partitions. */
+  paused(): TopicPartitions[]
+  /** Takes effect when the partition is assigned. The offset `-2` is the earliest, and `-1` the latest. */
+  seek(position: TopicPartitionOffset): void
+  /** Takes the next offsets to read, and does not move the position. */
+  commitOffsets(offsets: TopicPartitionOffsetAndMetadata[]): Promise<void>
+  describeGroup(): Promise<GroupDescription>
+  /** Waits for the handlers, commits and leaves the group. `run` may follow. */
+  stop(): Promise<void>
+  /** Stops, and closes the connections. */
+  disconnect(): Promise<void>
+  logger(): Logger
+  on(name: Name<'CONNECT' | 'DISCONNECT' | 'STOP'>, listener: Listener<InstrumentationEvent<null>>): () => void
+  on(name: Name<'CRASH'>, listener: Listener<events.ConsumerCrashEvent>): () => void
+  on(name: Name<'GROUP_JOIN'>, listener: Listener<events.ConsumerGroupJoinEvent>): () => void
+  on(name: Name<'REBALANCING'>, listener: Listener<events.ConsumerRebalancingEvent>): () => void
+  on(name: Name<'HEARTBEAT'>, listener: Listener<events.ConsumerHeartbeatEvent>): () => void
+  on(
+    name: Name<'RECEIVED_UNSUBSCRIBED_TOPICS'>,
+    listener: Listener<events.ConsumerReceivedUnsubcribedTopicsEvent>,
+  ): () => void
+  on(name: Name<'FETCH_START'>, listener: Listener<events.ConsumerFetchStartEvent>): () => void
+  on(name: Name<'FETCH'>, listener: Listener<events.ConsumerFetchEvent>): () => void
+  on(name: Name<'START_BATCH_PROCESS'>, listener: Listener<events.ConsumerStartBatchProcessEvent>): () => void
+  on(name: Name<'END_BATCH_PROCESS'>, listener: Listener<events.ConsumerEndBatchProcessEvent>): () => void
+  on(name: Name<'COMMIT_OFFSETS'>, listener: Listener<events.ConsumerCommitOffsetsEvent>): () => void
+  on(name: Name<'REQUEST'>, listener: Listener<RequestEvent>): () => void
+  on(name: Name<'REQUEST_TIMEOUT'>, listener: Listener<RequestTimeoutEvent>): () => void
+  on(name: Name<'REQUEST_QUEUE_SIZE'>, listener: Listener<RequestQueueSizeEvent>): () => void
+  on(name: Name<keyof events.ConsumerEvents>, listener: Listener<InstrumentationEvent<Untyped>>): () => void
+  /** The client of `@millrace/client`. A crash and `disconnect` close it. Optional in the type, so that test doubles need none. */
+  native?(): Client
+}

@@ -1,0 +1,107 @@
+import { KafkaJSNonRetriableError } from './errors.ts'
+import type { Logger } from './logger.ts'
+import type { Untyped } from './types.ts'
+
+/** What a listener receives. */
+export interface InstrumentationEvent<Payload> {
+  /** A sequence number. It is declared as a string, as in kafkajs. */
+  id: string
+  type: string
+  timestamp: number
+  payload: Payload
+}
+
+/** Removes the listener. */
+export type RemoveInstrumentationEventListener<_Name> = () => void
+
+type Peers = { broker: string; clientId: string }
+type SentRequest = Peers & { apiName: string } & Record<
+    'apiKey' | 'apiVersion' | 'correlationId' | 'createdAt' | 'sentAt' | 'pendingDuration',
+    number
+  >
+
+export type ConnectEvent = InstrumentationEvent<null>
+export type DisconnectEvent = InstrumentationEvent<null>
+export type RequestEvent = InstrumentationEvent<SentRequest & { duration: number; size: number }>
+export type RequestTimeoutEvent = InstrumentationEvent<SentRequest>
+export type RequestQueueSizeEvent = InstrumentationEvent<Peers & { queueSize: number }>
+
+export type Role = 'producer' | 'consumer' | 'admin'
+
+/** The names of the events that all three objects have. */
+export type CommonEvents<R extends Role> = {
+  CONNECT: `${R}.connect`
+  DISCONNECT: `${R}.disconnect`
+  REQUEST: `${R}.network.request`
+  REQUEST_TIMEOUT: `${R}.network.request_timeout`
+  REQUEST_QUEUE_SIZE: `${R}.network.request_queue_size`
+}
+
+/** The method `on` for those events. */
+export interface CommonListeners<R extends Role> {
+  on(name: CommonEvents<R>['CONNECT' | 'DISCONNECT'], listener: (event: ConnectEvent) => void): () => void
+  on(name: CommonEvents<R>['REQUEST'], listener: (event: RequestEvent) => void): () => void
+  on(name: CommonEvents<R>['REQUEST_TIMEOUT'], listener: (event: RequestTimeoutEvent) => void): () => void
+  on(name: CommonEvents<R>['REQUEST_QUEUE_SIZE'], listener: (event: RequestQueueSizeEvent) => void): () => void
+  on(name: CommonEvents<R>[keyof CommonEvents<R>], listener: (event: InstrumentationEvent<Untyped>) => void): () => void
+}
+
+export function commonEvents<R extends Role>(role: R): CommonEvents<R> {
+  return {
+    CONNECT: `${role}.connect`,
+    DISCONNECT: `${role}.disconnect`,
+    REQUEST: `${role}.network.request`,
+    REQUEST_TIMEOUT: `${role}.network.request_timeout`,
+    REQUEST_QUEUE_SIZE: `${role}.network.request_queue_size`,
+  }
+}
+
+type Listener = (event: InstrumentationEvent<Untyped>) => unknown
+
+let nextId = 0
+
+/** The listeners of a producer, consumer or admin client. Their errors are logged, and never reach the code that emits. */
+export class Emitter {
+  private readonly role: Role
+  private readonly names: Readonly<Record<string, string>>
+  private readonly logger: Logger
+  /** Replaced on each change, because a listener may add or remove listeners. */
+  private subscriptions: readonly { readonly type: string; readonly listener: Listener }[] = []
+
+  constructor(role: Role, names: Readonly<Record<string, string>>, logger: Logger) {
+    this.role = role
+    this.names = names
+    this.logger = logger
+  }
+
+  readonly on = (type: string, listener: Listener): (() => void) => {
+    if (!Object.values(this.names).includes(type)) {
+      const choices = Object.keys(this.names).map((key) => `${this.role}.events.${key}`)
+      throw new KafkaJSNonRetriableError(`Event name should be one of ${choices.join(', ')}`)
+    }
+    const added = { type, listener }
+    this.subscriptions = [...this.subscriptions, added]
+    return () => void (this.subscriptions = this.subscriptions.filter((other) => other !== added))
+  }
+
+  /** Whether the event has a listener, so that its payload is worth building. */
+  has(type: string): boolean {
+    return this.subscriptions.some((subscription) => subscription.type === type)
+  }
+
+  emit(type: string, payload?: unknown): void {
+    if (!this.has(type)) return
+    const event = { id: nextId++ as unknown as string, type, timestamp: Date.now(), payload }
+    for (const subscription of this.subscriptions)
+      if (subscription.type === type) void this.call(subscription.listener, event)
+  }
+
+  private async call(listener: Listener, event: InstrumentationEvent<unknown>): Promise<void> {
+    try {
+      await listener(event)
+    } catch (error) {
+      const { message = String(error), stack } = Object(error) as Partial<Error>
+      this.logger.error(`Failed to execute listener: ${message}`, { eventName: event.type, stack })
+    }
+  }
+}

@@ -1,0 +1,14 @@
+// What applications import from files under `kafkajs/src/`, besides the public names. `scripts/kafkajs-layout.ts` writes those files.
+import { murmur2 } from '@millrace/client'
+import { defaultSocketFactory, type ISocketFactory } from './sockets.ts'
+
+export { protocolError } from './error-mapping.ts'
+export { consoleLogCreator, createLogger } from './logger.ts'
+
+export function createSocketFactory(): ISocketFactory {
+  return defaultSocketFactory
+}
+
+export function hashKey(key: Buffer | string | number): number {
+  return murmur2(Buffer.isBuffer(key) ? key : Buffer.from(String(key)))
+}

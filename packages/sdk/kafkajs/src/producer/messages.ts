@@ -1,0 +1,92 @@
+// Translates the arguments and the result of a send.
+import type { Data, Producer, ProducerHeaders, ProducerRecord, SendOptions, SentRecord } from '@millrace/client'
+import { KafkaJSNonRetriableError, KafkaJSNotImplemented } from '../errors.ts'
+import { numberOption } from '../retry.ts'
+import type { IHeaders, Message } from '../types.ts'
+import type { RecordMetadata, SendSettings, TopicMessages } from './types.ts'
+
+const ACKS: Readonly<Record<number, SendOptions['acks']>> = { [-1]: 'all', 0: 0, 1: 1 }
+const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
+const TIMEOUT_MS = 30_000
+/** Consumed messages can have it, and applications forward them. */
+const NO_TIMESTAMP = -1
+
+export function checkMessages({ topic, messages }: TopicMessages): void {
+  if (!topic) throw new KafkaJSNonRetriableError('Invalid topic')
+  if (!Array.isArray(messages))
+    throw new KafkaJSNonRetriableError(`Invalid messages array [${String(messages)}] for topic "${topic}"`)
+  for (const message of messages)
+    if (message.value === undefined)
+      throw new KafkaJSNonRetriableError(
+        `Invalid message without value for topic "${topic}": ${JSON.stringify(message)}`,
+      )
+}
+
+/** Undefined for the defaults, with which the client is fastest. */
+export function toSendOptions(settings: SendSettings, isIdempotent: boolean): SendOptions | undefined {
+  const acks = ACKS[settings.acks ?? -1]
+  if (isIdempotent && acks !== 'all')
+    throw new KafkaJSNonRetriableError(
+      "Not requiring ack for all messages invalidates the idempotent producer's EoS guarantees",
+    )
+  if (acks === undefined) throw new KafkaJSNonRetriableError(`The option acks must be -1, 0 or 1, not ${settings.acks}`)
+  const compression = CODECS[settings.compression || 0]
+  if (compression === undefined)
+    throw new KafkaJSNotImplemented(
+      `The option compression must be one of CompressionTypes, not ${settings.compression}`,
+    )
+  const requestTimeoutMs = Math.max(1, numberOption('timeout', settings.timeout, TIMEOUT_MS))
+  return acks === 'all' && compression === 'none' && requestTimeoutMs === TIMEOUT_MS
+    ? undefined
+    : { acks, compression, requestTimeoutMs }
+}
+
+/** Throws `TypeError` for an invalid message. The client would send the other messages of the call. */
+export function toRecord(message: Message, topic: string, partition: number | string, nowMs: number): ProducerRecord {
+  const given = message.timestamp ? Math.trunc(Number(message.timestamp)) : NO_TIMESTAMP
+  const timestamp = given === NO_TIMESTAMP ? nowMs : given
+  if (!(timestamp >= 0))
+    throw new TypeError(`The timestamp of a message must be in milliseconds, not ${message.timestamp}`)
+  const key = toData('key', message.key)
+  const value = toData('value', message.value)
+  if (!message.headers) return { topic, partition: Number(partition), key, value, timestamp }
+  return { topic, partition: Number(partition), key, value, timestamp, headers: toHeaders(message.headers) }
+}
+
+function toData(part: string, data: unknown = null): Data | null {
+  if (data === null || typeof data === 'string' || data instanceof Uint8Array) return data
+  throw new TypeError(`The ${part} of a message must be a string, a Buffer or null, but has the type ${typeof data}`)
+}
+
+function toHeaders(headers: IHeaders): ProducerHeaders {
+  const list: { key: string; value: Data | null }[] = []
+  for (const key of Object.keys(headers)) {
+    const values = headers[key]
+    for (const value of Array.isArray(values) ? values : [values])
+      list.push({ key, value: toData(`header ${key}`, value) })
+  }
+  return list
+}
+
+/** One entry for each partition, in the order of topics and partition numbers. */
+export function toRecordMetadata(producer: Producer, sent: readonly SentRecord[]): RecordMetadata[] {
+  const describe = ({ topic, partition, offset, timestamp }: SentRecord): RecordMetadata => {
+    const log = producer.partitionLog(topic, partition)
+    return {
+      topicName: topic,
+      partition,
+      errorCode: 0,
+      baseOffset: `${offset}`,
+      logAppendTime: log?.usesAppendTime === true ? `${timestamp}` : '-1',
+      logStartOffset: `${log?.startOffset ?? -1}`,
+    }
+  }
+  if (sent.length === 1) return sent.map(describe)
+  const topics = new Map<string, Record<number, RecordMetadata>>()
+  for (const record of sent) {
+    let partitions = topics.get(record.topic)
+    if (partitions === undefined) topics.set(record.topic, (partitions = {}))
+    partitions[record.partition] ??= describe(record)
+  }
+  return [...topics.values()].flatMap((partitions) => Object.values(partitions))
+}

@@ -1,0 +1,42 @@
+import type { FailedAttempt, ProducerOptions } from '@millrace/client'
+import { type KafkaConfig, requestTimeoutMs } from '../config.ts'
+import { KafkaJSNonRetriableError } from '../errors.ts'
+import { numberOption, resolveRetry, type Retry, retryBudgetMs, retryTime } from '../retry.ts'
+import type { ProducerConfig } from './types.ts'
+
+const MIN_DELIVERY_TIMEOUT_MS = 120_000
+const RECONNECT_MS = 250
+/** kafkajs retries a connection within each retry of a send, so applications expect a send to outlast a failover that takes longer than its backoffs. */
+const OUTAGE_FACTOR = 3
+
+/** The options of the client's producers. Throws an error that names an invalid option. */
+export function producerOptions(
+  kafka: KafkaConfig,
+  config: ProducerConfig,
+): ProducerOptions & Required<Pick<ProducerOptions, 'retryDelay' | 'deliveryTimeoutMs'>> {
+  const idempotent = !!config.idempotent
+  const retry = resolveRetry(kafka.retry, config.retry)
+  if (idempotent && retry.retries < 1)
+    throw new KafkaJSNonRetriableError('Idempotent producer must allow retries to protect against transient errors')
+  const isUnlimited = idempotent && (config.retry?.retries ?? kafka.retry?.retries) === undefined
+  const maxInFlight = Math.ceil(numberOption('maxInFlightRequests', config.maxInFlightRequests, 0))
+  const responseTimeoutMs = requestTimeoutMs(kafka)
+  return {
+    idempotent,
+    lingerMs: 0,
+    responseTimeoutMs,
+    deliveryTimeoutMs: Math.max(MIN_DELIVERY_TIMEOUT_MS, OUTAGE_FACTOR * retryBudgetMs(retry) + responseTimeoutMs),
+    transactionTimeoutMs: numberOption('transactionTimeout', config.transactionTimeout, 60_000),
+    retryDelay: retryDelay(isUnlimited ? { ...retry, retries: Number.POSITIVE_INFINITY } : retry),
+    ...(maxInFlight > 0 && { maxInFlight: Math.min(maxInFlight, 1_000) }),
+  }
+}
+
+/** Only attempts that reached a broker count as retries. The others cannot cause duplicates, and are limited by time. */
+function retryDelay(retry: Retry): (attempt: FailedAttempt) => number | null {
+  const outageMs = OUTAGE_FACTOR * retryBudgetMs(retry)
+  return ({ wasSent, sendCount, unreachableMs }) => {
+    if (wasSent) return sendCount > retry.retries ? null : retryTime(retry, sendCount - 1)
+    return unreachableMs < outageMs ? RECONNECT_MS : null
+  }
+}

@@ -1,0 +1,44 @@
+import { partitionOfKey } from '@millrace/client'
+import type { PartitionMetadata } from '../types.ts'
+import type { ICustomPartitioner } from './types.ts'
+
+function hashing(hash: 'murmur2' | 'kafkajs-legacy'): ICustomPartitioner {
+  // Not an arrow function, because some applications call it with `new`.
+  return function () {
+    const rotate = rotation()
+    return ({ topic, partitionMetadata, message: { partition = null, key = null } }) => {
+      if (partition !== null) return partition
+      if (key === null) return rotate(topic, partitionMetadata)
+      return partitionOfKey(
+        Buffer.isBuffer(key) ? key : Buffer.from(String(key as unknown)),
+        partitionMetadata.length,
+        hash,
+      )
+    }
+  }
+}
+
+/** Takes the partitions of each topic in turn, from a random one. Those without a leader are skipped, unless none has one. */
+function rotation(): (topic: string, partitions: readonly PartitionMetadata[]) => number {
+  const positions = new Map<string, number>()
+  return (topic, partitions) => {
+    const { length } = partitions
+    let at = ((positions.get(topic) ?? Math.floor(Math.random() * length)) + 1) % length
+    for (let skipped = 0; skipped < length && (partitions[at] as PartitionMetadata).leader < 0; skipped++)
+      at = (at + 1) % length
+    positions.set(topic, at)
+    return (partitions[at] as PartitionMetadata).partitionId
+  }
+}
+
+const javaCompatible = hashing('murmur2')
+
+/** The default maps keys like Kafka's Java client, and `LegacyPartitioner` like kafkajs 1. */
+export const Partitioners: Record<
+  'DefaultPartitioner' | 'JavaCompatiblePartitioner' | 'LegacyPartitioner',
+  ICustomPartitioner
+> = {
+  DefaultPartitioner: javaCompatible,
+  JavaCompatiblePartitioner: javaCompatible,
+  LegacyPartitioner: hashing('kafkajs-legacy'),
+}

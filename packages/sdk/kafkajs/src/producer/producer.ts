@@ -1,0 +1,186 @@
+import { clearTimeout, setTimeout } from 'node:timers'
+import type { FailedAttempt, Producer as NativeProducer, ProducerOptions } from '@millrace/client'
+import { KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
+import { commonEvents } from '../events.ts'
+import { numberOption } from '../retry.ts'
+import { type KafkaContext, Session } from '../session.ts'
+import { checkMessages, toRecordMetadata, toSendOptions } from './messages.ts'
+import { producerOptions } from './options.ts'
+import { Partitioners } from './partitioners.ts'
+import { Router, type RouterOptions } from './router.ts'
+import { TransactionHandle } from './transaction.ts'
+import type {
+  Producer,
+  ProducerConfig,
+  RecordMetadata,
+  Sender,
+  SendSettings,
+  TopicMessages,
+  Transaction,
+} from './types.ts'
+
+/** Sends that are still pending this long after `disconnect` fail, because their retries may be unlimited. */
+const DISCONNECT_TIMEOUT_MS = 30_000
+
+/** Tracers replace the methods of the result, so none of them uses `this` or calls another. */
+export function createProducer(context: KafkaContext, config: ProducerConfig = {}): Producer {
+  const session = new Session(context, { role: 'producer', retry: config.retry, metadataMaxAge: config.metadataMaxAge })
+  const adapter = new ProducerAdapter(context, session, config)
+  return {
+    ...adapter.sender(),
+    connect: () => adapter.connect(),
+    disconnect: () => adapter.disconnect(),
+    transaction: () => adapter.transaction(),
+    isIdempotent: () => config.idempotent ?? false,
+    events: commonEvents('producer'),
+    on: session.emitter.on,
+    logger: () => session.logger,
+    native: () => session.client,
+  }
+}
+
+/** What exists from the first use after `connect` until `disconnect`. */
+interface Connected {
+  readonly router: Router
+  readonly options: ProducerOptions
+  readonly producer: NativeProducer
+  /** Created for the first transaction, because that fences other producers with its id. */
+  transactional?: NativeProducer
+  handle?: TransactionHandle
+}
+
+interface OpenTransaction {
+  readonly handle: TransactionHandle
+  readonly producer: NativeProducer
+  readonly writer: Pick<NativeProducer, 'sendAll'>
+}
+
+class ProducerAdapter {
+  private readonly session: Session
+  private readonly options: ReturnType<typeof producerOptions>
+  private readonly routing: RouterOptions
+  private readonly transactionalId: string | undefined
+  private current: Connected | null = null
+  private disconnecting: Promise<void> | null = null
+  private disconnectCount = 0
+
+  constructor(context: KafkaContext, session: Session, config: ProducerConfig) {
+    this.session = session
+    this.options = producerOptions(context.config, config)
+    this.transactionalId = config.transactionalId
+    this.routing = {
+      partitioner: (config.createPartitioner ?? Partitioners.DefaultPartitioner)(),
+      createsTopics: Boolean((config.allowAutoTopicCreation as unknown) ?? true),
+      metadataMaxAgeMs: numberOption('metadataMaxAge', config.metadataMaxAge, 300_000),
+      mayRetry: (attempt) =>
+        attempt.unreachableMs < this.options.deliveryTimeoutMs && this.options.retryDelay(attempt) !== null,
+    }
+  }
+
+  async connect(): Promise<void> {
+    const { disconnectCount } = this
+    if (this.disconnecting !== null) await this.disconnecting
+    if (disconnectCount !== this.disconnectCount)
+      throw new KafkaJSNonRetriableError('disconnect() was called before connect() completed')
+    await this.session.connect()
+  }
+
+  disconnect(): Promise<void> {
+    this.disconnectCount++
+    return (this.disconnecting ??= this.close().finally(() => (this.disconnecting = null)))
+  }
+
+  sender(transaction?: OpenTransaction): Sender {
+    return {
+      send: (record) => this.send([record], record, transaction),
+      sendBatch: (batch) => this.send(batch?.topicMessages ?? [], batch, transaction),
+    }
+  }
+
+  async transaction(): Promise<Transaction> {
+    const { session, transactionalId } = this
+    if (!transactionalId) throw new KafkaJSNonRetriableError('Must provide transactional id for transactional producer')
+    const connected = this.connected()
+    connected.handle?.checkDecided()
+    if (connected.handle?.isActive === true)
+      throw new KafkaJSNonRetriableError(
+        'There is already an ongoing transaction for this producer. Please end the transaction before beginning another.',
+      )
+    const producer = (connected.transactional ??= session.client.producer({
+      ...connected.options,
+      idempotent: true,
+      transactionalId,
+    }))
+    const handle = (connected.handle = new TransactionHandle(producer, session.transactionOffsets))
+    const translate = (error: Error): never => {
+      throw Object.assign(session.failure(error), 'maybeCommitted' in error && { maybeCommitted: true })
+    }
+    const writer = await handle.opened.catch(translate)
+    if (this.disconnecting !== null) {
+      // The client would not close before the application ends it.
+      await handle.abort().catch(() => undefined)
+      throw disconnectingError()
+    }
+    return {
+      ...this.sender({ handle, producer, writer }),
+      sendOffsets: async (offsets) => handle.addOffsets(offsets),
+      commit: () => handle.commit().catch(translate),
+      abort: () => handle.abort().catch(translate),
+      isActive: () => handle.isActive,
+    }
+  }
+
+  private async send(
+    batch: readonly TopicMessages[],
+    settings: SendSettings,
+    transaction?: OpenTransaction,
+  ): Promise<RecordMetadata[]> {
+    transaction?.handle.checkActive()
+    for (const entry of batch) checkMessages(entry)
+    const options = toSendOptions(settings, this.options.idempotent === true || transaction !== undefined)
+    const { router, producer } = this.connected()
+    const writer = transaction?.writer ?? producer
+    try {
+      const sending = router.route(batch, (records) => writer.sendAll(records, options))
+      transaction?.handle.track(sending)
+      const sent = await sending
+      return options?.acks === 0 ? [] : toRecordMetadata(transaction?.producer ?? producer, sent)
+    } catch (error) {
+      throw this.session.failure(error)
+    }
+  }
+
+  private connected(): Connected {
+    if (this.disconnecting !== null) throw disconnectingError()
+    if (!this.session.isConnected) throw new KafkaJSError('The producer is disconnected')
+    return (this.current ??= this.open())
+  }
+
+  private open(): Connected {
+    const { client } = this.session
+    const router = new Router(client, this.routing)
+    const retryDelay = (attempt: FailedAttempt): number | null => {
+      router.restore(attempt.topic)
+      return this.options.retryDelay(attempt)
+    }
+    const options = { ...this.options, retryDelay }
+    return { router, options, producer: client.producer(options) }
+  }
+
+  private async close(): Promise<void> {
+    const { current, session } = this
+    if (current === null) return session.disconnect()
+    const { client } = session
+    const deadline = setTimeout(() => void client.close({ timeoutMs: 0 }), DISCONNECT_TIMEOUT_MS)
+    await Promise.all([current.router.drained(), current.handle?.settled()])
+    this.current = null
+    await session.disconnect()
+    clearTimeout(deadline)
+  }
+}
+
+function disconnectingError(): Error {
+  return new KafkaJSNonRetriableError(
+    "The producer is disconnecting; therefore, it can't safely accept messages anymore",
+  )
+}

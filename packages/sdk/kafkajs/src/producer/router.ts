@@ -1,0 +1,123 @@
+import { performance } from 'node:perf_hooks'
+import { getOrInsert } from '@millrace/base'
+import {
+  type Client,
+  type FailedAttempt,
+  type ProducerRecord,
+  TimeoutError,
+  type TopicMetadata,
+} from '@millrace/client'
+import { toKafkaJSError } from '../error-mapping.ts'
+import { type KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
+import { toPartitionMetadata } from '../metadata.ts'
+import type { PartitionMetadata } from '../types.ts'
+import { toRecord } from './messages.ts'
+import type { ICustomPartitioner, TopicMessages } from './types.ts'
+
+export interface RouterOptions {
+  readonly partitioner: ReturnType<ICustomPartitioner>
+  readonly createsTopics: boolean
+  readonly metadataMaxAgeMs: number
+  readonly mayRetry: (attempt: FailedAttempt) => boolean
+}
+
+type Write<T> = (records: readonly ProducerRecord[]) => Promise<T>
+
+/** Runs the application's partitioner, which needs the metadata of the topic. While a call waits for that, later calls for its topics wait behind it. */
+export class Router {
+  private readonly client: Client
+  private readonly options: RouterOptions
+  private readonly partitions = new WeakMap<TopicMetadata, PartitionMetadata[]>()
+  private readonly lookups = new Map<string, Promise<TopicMetadata>>()
+  /** By topic: resolves when the last waiting call has passed on its records, or failed. */
+  private readonly waiting = new Map<string, Promise<void>>()
+
+  constructor(client: Client, options: RouterOptions) {
+    this.client = client
+    this.options = options
+  }
+
+  /** Passes the records of a call to `write`: all of them, or none. */
+  route<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {
+    const topics = batch.map(({ topic }) => this.freshMetadata(topic))
+    return topics.includes(null)
+      ? this.routeLater(batch.map(snapshot), write)
+      : write(this.toRecords(batch, topics as TopicMetadata[]))
+  }
+
+  /** Resolves when no earlier call waits any more. */
+  async drained(): Promise<void> {
+    await Promise.all(this.waiting.values())
+  }
+
+  /** Lets the cluster recreate a topic that was deleted while records were waiting for it. If that fails, the records report it. */
+  restore(topic: string): void {
+    if (this.options.createsTopics && this.client.cachedMetadata(topic) === null)
+      this.lookUp(topic).catch(() => undefined)
+  }
+
+  private freshMetadata(topic: string): TopicMetadata | null {
+    const cached = this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
+    return cached !== null && performance.now() - cached.fetchedAt < this.options.metadataMaxAgeMs ? cached : null
+  }
+
+  private async routeLater<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {
+    const earlier = batch.flatMap(({ topic }) => this.waiting.get(topic) ?? [])
+    const lookups = Promise.all(batch.map(({ topic }) => this.waitForMetadata(topic)))
+    const turn = Promise.withResolvers<void>()
+    for (const { topic } of batch) this.waiting.set(topic, turn.promise)
+    try {
+      await Promise.allSettled([lookups, ...earlier])
+      // Not awaited: the next call must not wait for the acknowledgement.
+      return write(this.toRecords(batch, await lookups))
+    } finally {
+      for (const { topic } of batch) if (this.waiting.get(topic) === turn.promise) this.waiting.delete(topic)
+      turn.resolve()
+    }
+  }
+
+  /** A call outlasts the same outage here as in a batch. A single lookup is shorter, and may have begun long before the call. */
+  private async waitForMetadata(topic: string): Promise<TopicMetadata> {
+    const startedAt = performance.now()
+    for (;;) {
+      try {
+        return await this.lookUp(topic)
+      } catch (error) {
+        const attempt = { topic, wasSent: false, sendCount: 0, unreachableMs: performance.now() - startedAt }
+        if (!(error instanceof TimeoutError && this.options.mayRetry({ ...attempt, error }))) throw error
+      }
+    }
+  }
+
+  private lookUp(topic: string): Promise<TopicMetadata> {
+    return getOrInsert(this.lookups, topic, () =>
+      this.client
+        .metadata(topic, { create: this.options.createsTopics })
+        .catch((error: Error) => {
+          const cause = toKafkaJSError(error) as KafkaJSError
+          throw cause.retriable ? error : new KafkaJSNonRetriableError(cause, { cause })
+        })
+        .finally(() => this.lookups.delete(topic)),
+    )
+  }
+
+  private toRecords(batch: readonly TopicMessages[], topics: readonly TopicMetadata[]): ProducerRecord[] {
+    const { partitioner } = this.options
+    const records: ProducerRecord[] = []
+    const nowMs = Date.now()
+    batch.forEach(({ topic, messages }, at) => {
+      const metadata = topics[at] as TopicMetadata
+      let partitionMetadata = this.partitions.get(metadata)
+      if (partitionMetadata === undefined)
+        this.partitions.set(metadata, (partitionMetadata = toPartitionMetadata(metadata)))
+      for (const message of messages)
+        records.push(toRecord(message, topic, partitioner({ topic, partitionMetadata, message }), nowMs))
+    })
+    return records
+  }
+}
+
+/** The application may reuse the argument and its array as soon as `send` returns. */
+function snapshot({ topic, messages }: TopicMessages): TopicMessages {
+  return { topic, messages: [...messages] }
+}

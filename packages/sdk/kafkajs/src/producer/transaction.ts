@@ -1,0 +1,107 @@
+import { getOrInsert } from '@millrace/base'
+import type { NewOffset, Producer, Transaction as NativeTransaction } from '@millrace/client'
+import { KafkaJSNonRetriableError } from '../errors.ts'
+import { overlappingCommits } from '../overlapping-commits.ts'
+import type { TransactionOffsets } from '../transaction-offsets.ts'
+import type { Offsets } from '../types.ts'
+
+const ABORTED = new KafkaJSNonRetriableError('The transaction was aborted')
+
+/** Holds a transaction of the client open, whose function waits until the application commits or aborts. */
+export class TransactionHandle {
+  /** Resolves when records can be sent. */
+  readonly opened: Promise<NativeTransaction>
+  private readonly decision = Promise.withResolvers<unknown>()
+  private readonly sends = new Set<Promise<unknown>>()
+  private readonly outcome: Promise<void>
+  /** By group and partition. */
+  private readonly offsets = new Map<string, Map<string, NewOffset>>()
+  /** `failed` means that the client has aborted it, and `undecided` that it may be committed. */
+  private state: 'open' | 'ending' | 'failed' | 'undecided' | 'ended' = 'open'
+
+  constructor(producer: Producer, committed: TransactionOffsets) {
+    const opening = Promise.withResolvers<NativeTransaction>()
+    this.opened = opening.promise
+    this.outcome = producer.transaction(async (transaction) => {
+      opening.resolve(transaction)
+      await this.decision.promise
+      for (const [group, offsets] of this.offsets) transaction.commitOffsets({ group, offsets: [...offsets.values()] })
+    })
+    this.outcome.then(
+      () => {
+        this.state = 'ended'
+        for (const [group, offsets] of this.offsets) committed.add(group, offsets.values())
+      },
+      (error: Error) => {
+        this.state = error === ABORTED ? 'ended' : 'failed'
+        opening.reject(error)
+        if (!('maybeCommitted' in error)) return
+        this.state = 'undecided'
+        for (const group of this.offsets.keys()) committed.forget(group)
+      },
+    )
+  }
+
+  get isActive(): boolean {
+    return this.state === 'open'
+  }
+
+  /** The next transaction would first complete an undecided commit, whose work the application is probably repeating. */
+  checkDecided(): void {
+    if (this.state !== 'undecided') return
+    const message =
+      'The previous transaction may be committed. Reconnect the producer, and resume from the committed offsets.'
+    throw Object.assign(new KafkaJSNonRetriableError(message), { maybeCommitted: true })
+  }
+
+  checkActive(): void {
+    if (!this.isActive) throw new KafkaJSNonRetriableError('Cannot continue to use transaction once ended')
+  }
+
+  addOffsets({ consumerGroupId, topics }: Offsets & { consumerGroupId: string }): void {
+    this.checkActive()
+    if (!consumerGroupId) throw new KafkaJSNonRetriableError(`Invalid consumerGroupId ${consumerGroupId}`)
+    const offsets = getOrInsert(this.offsets, consumerGroupId, () => new Map<string, NewOffset>())
+    for (const { topic, partitions } of topics)
+      for (const entry of partitions as { partition: number | string; offset: string; metadata?: string }[]) {
+        const { partition, offset, metadata } = entry
+        offsets.set(`${topic}/${partition}`, {
+          topic,
+          partition: Number(partition),
+          offset: Number(offset),
+          ...(metadata && { metadata }),
+        })
+      }
+  }
+
+  /** The client does not know of a send that still waits for metadata, but the commit depends on it too. */
+  track(send: Promise<unknown>): void {
+    const forget = (): void => void this.sends.delete(send)
+    this.sends.add(send)
+    send.then(forget, forget)
+  }
+
+  /** Resolves when a commit or abort that has begun is complete. */
+  async settled(): Promise<void> {
+    if (this.state === 'ending') await this.outcome.catch(() => undefined)
+  }
+
+  async commit(): Promise<void> {
+    this.checkActive()
+    this.state = 'ending'
+    this.decision.resolve(Promise.all([...this.sends, ...[...this.offsets.keys()].flatMap(overlappingCommits)]))
+    await this.outcome
+  }
+
+  /** Rejects after a failed commit and when fenced, as in kafkajs. A handler whose `catch` only aborts would otherwise skip its message. */
+  async abort(): Promise<void> {
+    if (this.state !== 'failed' && this.state !== 'undecided') {
+      this.checkActive()
+      this.state = 'ending'
+      this.decision.reject(ABORTED)
+    }
+    await this.outcome.catch((error: Error) => {
+      if (error !== ABORTED) throw error
+    })
+  }
+}

@@ -1,0 +1,90 @@
+import type { Client } from '@millrace/client'
+import type { CompressionTypes } from '../constants.ts'
+import type { CommonEvents, CommonListeners } from '../events.ts'
+import type { Logger } from '../logger.ts'
+import type { RetryOptions } from '../retry.ts'
+import type { Message, Offsets, PartitionMetadata } from '../types.ts'
+
+export interface PartitionerArgs {
+  message: Message
+  topic: string
+  partitionMetadata: PartitionMetadata[]
+}
+
+/** Called once for each producer. Returns the function that chooses the partition of every message. */
+export type ICustomPartitioner = () => (input: PartitionerArgs) => number
+export type DefaultPartitioner = ICustomPartitioner
+export type LegacyPartitioner = ICustomPartitioner
+
+/** The options of `kafka.producer`. Times are milliseconds. */
+export interface ProducerConfig {
+  /** Prevents duplicates from retries. Default false. */
+  idempotent?: boolean
+  /** Enables `transaction`. */
+  transactionalId?: string
+  /** Default 60000. */
+  transactionTimeout?: number
+  /** Default true. */
+  allowAutoTopicCreation?: boolean
+  /** Default 300000. */
+  metadataMaxAge?: number
+  /** For each broker. The order of messages is kept with any number. */
+  maxInFlightRequests?: number
+  createPartitioner?: ICustomPartitioner
+  retry?: RetryOptions
+}
+
+/** The settings of one call. */
+export interface SendSettings {
+  /** Who must have the messages: all in-sync replicas (-1, the default), the leader (1), or nobody (0). */
+  acks?: number
+  compression?: CompressionTypes
+  /** How long the broker may wait for replicas. Default 30000 ms. */
+  timeout?: number
+}
+
+export interface TopicMessages {
+  topic: string
+  messages: Message[]
+}
+
+export interface ProducerRecord extends TopicMessages, SendSettings {}
+
+export interface ProducerBatch extends SendSettings {
+  topicMessages?: TopicMessages[]
+}
+
+/** The result of a call for one partition. `baseOffset` is the offset of its first message there. */
+export type RecordMetadata = { topicName: string; partition: number; errorCode: number } & Partial<
+  Record<'baseOffset' | 'logAppendTime' | 'logStartOffset' | 'offset' | 'timestamp', string>
+>
+
+/** Messages are written to each partition in the order of the calls. Concurrent calls share requests. */
+export type Sender = {
+  send(record: ProducerRecord): Promise<RecordMetadata[]>
+  sendBatch(batch: ProducerBatch): Promise<RecordMetadata[]>
+}
+
+export type Transaction = Sender & {
+  /** Adds offsets, which are sent with the commit. */
+  sendOffsets(offsets: { consumerGroupId: string } & Offsets): Promise<void>
+  /** Waits for all messages. If one was not written, it aborts the transaction and rejects. */
+  commit(): Promise<void>
+  abort(): Promise<void>
+  isActive(): boolean
+}
+
+export type ProducerEvents = CommonEvents<'producer'>
+
+export interface Producer extends Sender, CommonListeners<'producer'> {
+  readonly events: ProducerEvents
+  connect(): Promise<void>
+  /** Waits up to 30 s for the results of earlier sends, and aborts an open transaction. */
+  disconnect(): Promise<void>
+  /** Begins a transaction. Only one can be open. */
+  transaction(): Promise<Transaction>
+  isIdempotent(): boolean
+  logger(): Logger
+  /** The client behind this object. `disconnect` closes it. Always present, but declared optional so that test doubles need not have it. */
+  native?(): Client
+}

@@ -1,0 +1,45 @@
+import { type RequestEvent, TimeoutError } from '@millrace/client'
+import { commonEvents, type Emitter, type RequestTimeoutEvent, type Role } from './events.ts'
+
+type SentRequest = RequestTimeoutEvent['payload']
+
+const timedOut = new WeakMap<Error, SentRequest>()
+
+/** The oldest request that failed with this timeout. */
+export function timedOutRequest(error: TimeoutError): SentRequest | undefined {
+  return timedOut.get(error)
+}
+
+/** Emits the requests of a client as `REQUEST` and `REQUEST_TIMEOUT`. */
+export function requestListener(emitter: Emitter, role: Role, clientId: string): (event: RequestEvent) => void {
+  const { REQUEST, REQUEST_TIMEOUT } = commonEvents(role)
+  return (event) => {
+    const { error, durationMs, responseBytes: size } = event
+    if (error === null && emitter.has(REQUEST))
+      emitter.emit(REQUEST, { ...sentRequest(event, clientId), duration: Math.round(durationMs), size })
+    if (!(error instanceof TimeoutError)) return
+    const request = sentRequest(event, clientId)
+    if (!timedOut.has(error)) timedOut.set(error, request)
+    emitter.emit(REQUEST_TIMEOUT, request)
+  }
+}
+
+function sentRequest(
+  { broker, api, apiKey, version, correlationId, durationMs }: RequestEvent,
+  clientId: string,
+): SentRequest {
+  const sentAt = Date.now() - Math.round(durationMs)
+  const apiName = api === 'FindCoordinator' ? 'GroupCoordinator' : api
+  // The client creates a request only when it can send it.
+  return {
+    broker,
+    clientId,
+    correlationId,
+    apiName,
+    apiKey,
+    apiVersion: version,
+    createdAt: sentAt,
+    sentAt,
+    pendingDuration: 0,
+  }
+}

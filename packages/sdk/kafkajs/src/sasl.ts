@@ -1,0 +1,149 @@
+import { customSasl, type SaslExchange, type SaslOptions } from '@millrace/client'
+import { KafkaJSSASLAuthenticationError } from './errors.ts'
+import type { Logger } from './logger.ts'
+
+export interface OauthbearerProviderResponse {
+  /** The token. */
+  value: string
+  /** SASL extensions (KIP-342). */
+  extensions?: object | undefined
+}
+
+type Password = { username: string; password: string }
+
+/** The credentials of each built-in mechanism. */
+export type SASLMechanismOptionsMap = Record<'scram-sha-256' | 'scram-sha-512', Password> & {
+  plain: Password & { authorizationIdentity?: string }
+  oauthbearer: { oauthBearerProvider: () => Promise<OauthbearerProviderResponse> }
+  aws: Record<'authorizationIdentity' | 'accessKeyId' | 'secretAccessKey', string> & { sessionToken?: string }
+}
+export type SASLMechanism = keyof SASLMechanismOptionsMap
+export type SASLOptions = {
+  [Name in SASLMechanism]: { mechanism: Name } & SASLMechanismOptionsMap[Name]
+}[SASLMechanism]
+export type SASLMechanismOptions<Name> = Extract<SASLOptions, { mechanism: Name }>
+
+/** A message to the broker. It begins with its length as an int32. */
+export type SaslAuthenticationRequest = { encode: () => Promise<Buffer> | Buffer }
+/** Reads a message of the broker, which also begins with its length. */
+export type SaslAuthenticationResponse<T> = {
+  decode: (bytes: Buffer) => Promise<Buffer> | Buffer
+  parse: (decoded: Buffer) => T
+}
+export type SaslAuthenticateArgs<T> = { request: SaslAuthenticationRequest; response?: SaslAuthenticationResponse<T> }
+
+export type AuthenticationProviderArgs = {
+  /** Performs one round trip. */
+  saslAuthenticate: <T>(round: SaslAuthenticateArgs<T>) => Promise<T | void>
+  logger: Logger
+  host: string
+  port: number
+}
+export type Authenticator = { authenticate: () => Promise<void> }
+
+/** A custom SASL mechanism. */
+export type Mechanism = {
+  mechanism: string
+  authenticationProvider: (broker: AuthenticationProviderArgs) => Authenticator
+}
+
+const LENGTH_BYTES = 4
+
+/** Translates the option `sasl`. Throws if the mechanism is unknown or a credential is missing. */
+export function saslOptions(given: SASLOptions | Mechanism, rootLogger: Logger): SaslOptions {
+  requireFields(given, 'mechanism')
+  const mechanism = given.mechanism.toUpperCase()
+  if ('authenticationProvider' in given && typeof given.authenticationProvider === 'function') {
+    const logger = rootLogger.namespace(`SaslAuthenticator-${mechanism}`)
+    return customSasl({ mechanism, exchange: (broker) => providerExchange(given, { ...broker, logger }) })
+  }
+  if (mechanism === 'OAUTHBEARER') {
+    const sasl = requireFields(given as SASLMechanismOptions<'oauthbearer'>, 'oauthBearerProvider')
+    return customSasl({ mechanism, exchange: () => tokenExchange(sasl) })
+  }
+  if (mechanism === 'AWS') {
+    const sasl = requireFields(
+      given as SASLMechanismOptions<'aws'>,
+      'authorizationIdentity',
+      'accessKeyId',
+      'secretAccessKey',
+    )
+    return singleMessage(mechanism, () => [
+      sasl.authorizationIdentity,
+      sasl.accessKeyId,
+      sasl.secretAccessKey,
+      sasl.sessionToken,
+    ])
+  }
+  if (mechanism !== 'PLAIN' && mechanism !== 'SCRAM-SHA-256' && mechanism !== 'SCRAM-SHA-512')
+    throw new KafkaJSSASLAuthenticationError(
+      `sasl.mechanism ${given.mechanism} is not built in, so it requires sasl.authenticationProvider`,
+    )
+  // Read for each authentication, because applications rotate credentials by changing the object.
+  const sasl = requireFields(given as SASLMechanismOptions<'plain'>, 'username', 'password')
+  if (mechanism === 'PLAIN' && sasl.authorizationIdentity)
+    return singleMessage(mechanism, () => [sasl.authorizationIdentity, sasl.username, sasl.password])
+  return {
+    mechanism,
+    get username() {
+      return sasl.username
+    },
+    password: () => sasl.password,
+  }
+}
+
+function requireFields<T>(sasl: T, ...names: (keyof T & string)[]): T {
+  const missing = names.find((name) => sasl[name] === undefined || sasl[name] === null)
+  if (missing !== undefined) throw new KafkaJSSASLAuthenticationError(`The option sasl.${missing} is missing`)
+  return sasl
+}
+
+function singleMessage(mechanism: string, fields: () => readonly (string | undefined)[]): SaslOptions {
+  return customSasl({
+    mechanism,
+    async *exchange() {
+      yield Buffer.from(fields().join('\0'))
+    },
+  })
+}
+
+/** RFC 7628. Unlike in the client's own mechanism, the extensions come with each token. */
+async function* tokenExchange(
+  sasl: SASLMechanismOptions<'oauthbearer'> & { authorizationIdentity?: string },
+): SaslExchange {
+  const token = await sasl.oauthBearerProvider()
+  if (!token?.value) throw new KafkaJSSASLAuthenticationError('sasl.oauthBearerProvider did not return { value }')
+  const identity = sasl.authorizationIdentity ? `a=${sasl.authorizationIdentity}` : ''
+  const pairs = Object.entries({ auth: `Bearer ${token.value}`, ...token.extensions }).map((pair) => pair.join('='))
+  const rejection = yield Buffer.from([`n,${identity},`, ...pairs, '', ''].join('\u0001'))
+  if (rejection.length > 0) throw new Error(`the broker rejected the token: ${Buffer.from(rejection).toString()}`)
+}
+
+interface Round {
+  readonly message: Uint8Array
+  readonly respond: (challenge: Uint8Array) => void
+}
+
+/** A provider calls a function for each round trip, whereas the client pulls the messages from a generator. */
+async function* providerExchange(
+  sasl: Mechanism,
+  broker: Omit<AuthenticationProviderArgs, 'saslAuthenticate'>,
+): SaslExchange {
+  let next = Promise.withResolvers<Round>()
+  const saslAuthenticate = async <T>({ request, response }: SaslAuthenticateArgs<T>): Promise<T | void> => {
+    const message = (await request.encode()).subarray(LENGTH_BYTES)
+    const challenge = await new Promise<Uint8Array>((respond) => next.resolve({ message, respond }))
+    const framed = Buffer.concat([Buffer.alloc(LENGTH_BYTES), challenge])
+    framed.writeInt32BE(challenge.length)
+    return response?.parse(await response.decode(framed))
+  }
+  const finished = Promise.resolve(sasl.authenticationProvider({ ...broker, saslAuthenticate }).authenticate()).then(
+    () => null,
+  )
+  for (;;) {
+    const round = await Promise.race([next.promise, finished])
+    if (round === null) return
+    next = Promise.withResolvers()
+    round.respond(yield round.message)
+  }
+}

@@ -1,0 +1,142 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Client, createClient } from '@millrace/client'
+import { clientOptions, type KafkaConfig } from './config.ts'
+import { toKafkaJSError } from './error-mapping.ts'
+import { KafkaJSError, KafkaJSNonRetriableError, KafkaJSNumberOfRetriesExceeded } from './errors.ts'
+import { commonEvents, Emitter, type Role } from './events.ts'
+import type { Logger } from './logger.ts'
+import { requestListener } from './request-events.ts'
+import { numberOption, resolveRetry, type Retry, retryBudgetMs, type RetryOptions, retryTime } from './retry.ts'
+import { fallbackTracing } from './tracing.ts'
+import type { TransactionOffsets } from './transaction-offsets.ts'
+
+/** What a `Kafka` passes to the objects that it creates. */
+export interface KafkaContext {
+  readonly config: KafkaConfig
+  readonly logger: Logger
+  readonly transactionOffsets: TransactionOffsets
+  /** Whether a tracer instruments the object. */
+  readonly hasTracer?: boolean
+}
+
+export interface SessionOptions {
+  readonly role: Role
+  /** The names of all events of the object. Default: the common ones. */
+  readonly events?: Readonly<Record<string, string>>
+  readonly retry?: RetryOptions | undefined
+  readonly metadataMaxAge?: number | undefined
+  readonly rackId?: string | undefined
+}
+
+/** Lookups need some retries even on a healthy cluster, for example while it creates a topic or loads a coordinator. */
+const MIN_RETRY_MS = 3_000
+const NAMESPACES = { producer: 'Producer', consumer: 'Consumer', admin: 'Admin' }
+
+/** The native client of one producer, consumer or admin client, from `connect` to `disconnect`. */
+export class Session {
+  readonly logger: Logger
+  readonly emitter: Emitter
+  readonly retry: Retry
+  private readonly context: KafkaContext
+  private readonly options: SessionOptions
+  private current: Client | null = null
+  /** How many connections the client had lost when it last reached the cluster; null while disconnected. */
+  private lostAtConnect: number | null = null
+  /** Ends the retries of `connect`. */
+  private disconnecting = new AbortController()
+  private closed: Promise<unknown> = Promise.resolve()
+
+  constructor(context: KafkaContext, options: SessionOptions) {
+    this.context = context
+    this.options = options
+    this.logger = context.logger.namespace(NAMESPACES[options.role])
+    this.emitter = new Emitter(options.role, options.events ?? commonEvents(options.role), this.logger)
+    this.retry = resolveRetry(context.config.retry, options.retry)
+  }
+
+  /** Created on first use, and again after `disconnect`. */
+  get client(): Client {
+    return (this.current ??= this.createClient())
+  }
+
+  get transactionOffsets(): TransactionOffsets {
+    return this.context.transactionOffsets
+  }
+
+  get isConnected(): boolean {
+    return this.lostAtConnect !== null
+  }
+
+  /** Applications call it before every send, and as a health check. So it sends another request only after a connection was lost. */
+  async connect(): Promise<void> {
+    if (this.lostAtConnect !== this.client.metrics().connectionsLost) await this.reachCluster()
+    this.emitter.emit(`${this.options.role}.connect`)
+  }
+
+  async disconnect(): Promise<void> {
+    this.closed = Promise.all([this.closed, this.current?.close()]).then(() => undefined)
+    this.current = null
+    this.lostAtConnect = null
+    this.disconnecting.abort()
+    this.disconnecting = new AbortController()
+    await this.closed
+    this.emitter.emit(`${this.options.role}.disconnect`)
+  }
+
+  /** Runs a call of the client, and translates its error. */
+  async call<T>(run: (client: Client) => Promise<T>): Promise<T> {
+    try {
+      return await run(this.client)
+    } catch (error) {
+      throw this.failure(error)
+    }
+  }
+
+  /** Translates the error of a call. The client reports a retriable one only after its retries have failed. */
+  failure(error: unknown): Error {
+    const translated = toKafkaJSError(error)
+    if (translated === error || !(translated instanceof KafkaJSError && translated.retriable)) return translated
+    const retryCount = this.retry.retries
+    return new KafkaJSNumberOfRetriesExceeded(translated, { retryCount, retryTime: retryTime(this.retry, retryCount) })
+  }
+
+  private async reachCluster(): Promise<void> {
+    const { client, retry } = this
+    const { signal } = this.disconnecting
+    for (let retryCount = 0; ; retryCount++) {
+      try {
+        await client.connect({ retryTimeoutMs: 0 })
+        if (client === this.current) this.lostAtConnect = client.metrics().connectionsLost
+        return
+      } catch (error) {
+        const { message, retriable } = toKafkaJSError(error) as KafkaJSError
+        if (signal.aborted) throw new KafkaJSNonRetriableError('disconnect() was called before connect() completed')
+        const backoffMs = retryTime(retry, retryCount)
+        this.logger.error(`Failed to connect: ${message}`, { retryCount, retryTime: backoffMs })
+        if (!retriable || retryCount >= retry.retries) throw this.failure(error)
+        // A signal of its own, because Node warns about many listeners on one.
+        await sleep(backoffMs, undefined, { signal: AbortSignal.any([signal]) }).catch(() => undefined)
+      }
+    }
+  }
+
+  private createClient(): Client {
+    const { config, hasTracer = false } = this.context
+    const { role, metadataMaxAge, rackId } = this.options
+    const openTelemetry = hasTracer ? null : fallbackTracing(config.openTelemetry)
+    try {
+      const shared = clientOptions(config, this.logger)
+      return createClient({
+        ...shared,
+        retryTimeoutMs: Math.max(MIN_RETRY_MS, retryBudgetMs(this.retry)),
+        // The client also refreshes at this interval while it is idle.
+        metadataMaxAgeMs: Math.max(100, numberOption('metadataMaxAge', metadataMaxAge, 300_000)),
+        rack: rackId || undefined,
+        onRequest: requestListener(this.emitter, role, shared.clientId),
+        ...(openTelemetry && { openTelemetry }),
+      })
+    } catch (error) {
+      throw toKafkaJSError(error)
+    }
+  }
+}

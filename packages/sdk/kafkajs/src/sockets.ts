@@ -1,0 +1,33 @@
+import { connect, isIP, type Socket } from 'node:net'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
+import type { CreateSocket } from '@millrace/client'
+
+export interface ISocketFactoryArgs {
+  host: string
+  port: number
+  /** The option `ssl`, unchanged. */
+  ssl: ConnectionOptions
+  onConnect: () => void
+}
+
+/** Opens a connection to a broker, including TLS. */
+export type ISocketFactory = (target: ISocketFactoryArgs) => Socket
+
+const KEEP_ALIVE_MS = 30_000
+
+/** Passes `ssl` to Node unchanged, because applications use more of its options than the client's `tls` has. */
+export const defaultSocketFactory: ISocketFactory = ({ host, port, ssl, onConnect }) => {
+  // SNI does not allow an IP address.
+  const sni = isIP(host) === 0 && { servername: host }
+  const socket = ssl ? connectTls({ host, port, ...sni, ...ssl }, onConnect) : connect(port, host, onConnect)
+  return socket.once('connect', () => socket.setKeepAlive(true, KEEP_ALIVE_MS))
+}
+
+export function toCreateSocket(factory: ISocketFactory, ssl: ConnectionOptions | boolean | null): CreateSocket {
+  return (broker, onConnect) => {
+    const socket = factory({ ...broker, ssl: ssl as ConnectionOptions, onConnect })
+    // A tunnel may be a plain stream.
+    socket.setNoDelay?.(true)
+    return socket
+  }
+}

@@ -1,0 +1,58 @@
+// The types that producers, consumers and admin clients share.
+
+/** A value of the application, which it may use without narrowing. */
+// oxlint-disable-next-line no-explicit-any -- existing programs rely on it
+export type Untyped = any
+
+export type ValueOf<T> = T[keyof T]
+
+/** Forbids the properties that only `A` has. */
+export type Without<A, B> = Partial<Record<keyof Omit<A, keyof B>, never>>
+
+/** One of two objects, but no mixture of them. */
+export type XOR<A, B> = (A & Without<B, A>) | (B & Without<A, B>)
+
+/** Record headers by name. A list stands for a repeated header. */
+export interface IHeaders {
+  [name: string]: string | Buffer | (string | Buffer)[] | undefined
+}
+
+/** A record to send. */
+export interface Message {
+  /** Null is a tombstone. */
+  value: string | Buffer | null
+  key?: string | Buffer | null
+  headers?: IHeaders
+  /** Default: the partitioner decides. */
+  partition?: number
+  /** Milliseconds since the Unix epoch. Default: now. */
+  timestamp?: string
+}
+
+/** The replicas of a partition. */
+export type PartitionMetadata = {
+  partitionId: number
+  partitionErrorCode: number
+  /** -1 if there is none. */
+  leader: number
+  replicas: number[]
+  isr: number[]
+  offlineReplicas?: number[]
+}
+
+export interface PartitionOffset {
+  partition: number
+  /** A decimal integer. */
+  offset: string
+}
+
+export interface TopicOffsets {
+  topic: string
+  partitions: PartitionOffset[]
+}
+
+export interface Offsets {
+  topics: TopicOffsets[]
+}
+
+export type TopicPartitions = { topic: string; partitions: number[] }

@@ -1,0 +1,135 @@
+// Generates programs for one consumer. They are deterministic: records are written before the consumer starts, and the handler acts on offsets, never
+// on time. They stay clear of the intended differences in docs/develop/from-kafkajs.md.
+import type { Choices } from './choices.ts'
+
+export const RETRIES = 2
+/** The handler can leave these records before the last one unresolved. None of them follows a gap, where the libraries commit different but equivalent offsets. */
+const FAILING_RECORDS = 3
+
+export interface Write {
+  readonly kind: 'plain' | 'committed' | 'aborted'
+  readonly count: number
+}
+
+/** What the handler does at a record. `return` leaves the rest of a batch unresolved. */
+export type Action =
+  | { readonly kind: 'heartbeat' | 'pause' | 'return' | 'stop' }
+  | { readonly kind: 'seek' | 'commit'; readonly offset: number }
+  | { readonly kind: 'throw'; readonly error: 'retriable' | 'non-retriable' | 'TypeError'; readonly times: number }
+
+export interface PartitionPlan {
+  readonly writes: readonly Write[]
+  /** The round ends when every partition has delivered this offset. */
+  readonly lastOffset: number
+  readonly deleteBefore: number | null
+  /** Applied immediately after the call of `run`. */
+  readonly initialSeek: number | null
+  readonly actions: Record<number, Action>
+}
+
+interface RoundOptions {
+  readonly handler: 'eachMessage' | 'eachBatch'
+  readonly writeKinds: readonly Write['kind'][]
+  readonly autoCommit: boolean
+  readonly autoCommitThreshold: number | null
+  readonly eachBatchAutoResolve: boolean
+  readonly partitionsConsumedConcurrently: number
+  readonly byPattern: boolean
+  readonly restartOnFailure: boolean
+  /** What ends or restarts the consumer in the middle of a batch. */
+  readonly interruption: Action | null
+  readonly end: 'stop' | 'disconnect'
+}
+
+/** From one call of `run` to the consumer's stop. */
+export interface Round extends RoundOptions {
+  readonly partitions: readonly PartitionPlan[]
+}
+
+export interface ConsumerProgram {
+  readonly partitions: number
+  /** Markers and aborted records leave gaps between the offsets of messages. */
+  readonly hasTransactions: boolean
+  readonly readUncommitted: boolean
+  readonly rounds: readonly Round[]
+}
+
+interface LogOffsets {
+  start: number
+  end: number
+}
+
+const INTERRUPTIONS: readonly Action[] = [
+  { kind: 'stop' },
+  { kind: 'throw', error: 'retriable', times: RETRIES + 1 },
+  { kind: 'throw', error: 'retriable', times: RETRIES + 2 },
+  { kind: 'throw', error: 'non-retriable', times: 1 },
+  { kind: 'throw', error: 'TypeError', times: 1 },
+]
+
+export function generateConsumerProgram(choices: Choices): ConsumerProgram {
+  const logs = Array.from({ length: choices.pick([1, 1, 3]) }, () => ({ start: 0, end: 0 }))
+  const hasTransactions = choices.oneIn(2)
+  const rounds = choices.list(2, 3, () => generateRound(choices, logs, { hasTransactions }))
+  return { partitions: logs.length, hasTransactions, readUncommitted: choices.oneIn(4), rounds }
+}
+
+function generateRound(
+  choices: Choices,
+  logs: readonly LogOffsets[],
+  { hasTransactions }: Pick<ConsumerProgram, 'hasTransactions'>,
+): Round {
+  const autoCommit = !choices.oneIn(3)
+  const options: RoundOptions = {
+    handler: choices.pick(['eachMessage', 'eachBatch']),
+    writeKinds: hasTransactions ? ['plain', 'committed', 'aborted'] : ['plain'],
+    autoCommit,
+    // With several partitions, the effects of a threshold and of an interruption depend on which one is handled first.
+    autoCommitThreshold: logs.length === 1 && autoCommit ? choices.pick([null, hasTransactions ? 1 : 3]) : null,
+    interruption: logs.length === 1 && choices.oneIn(2) ? choices.pick(INTERRUPTIONS) : null,
+    eachBatchAutoResolve: choices.oneIn(2),
+    partitionsConsumedConcurrently: choices.between(1, 3),
+    byPattern: choices.oneIn(3),
+    restartOnFailure: !choices.oneIn(3),
+    end: choices.pick(['stop', 'disconnect']),
+  }
+  const partitions = logs.map((log) => generatePartition(choices, options, log))
+  // Successes do not reset the retry count of kafkajs, so a round has either one lasting failure or few brief ones.
+  const failures = choices.list(0, RETRIES, (): Action => ({ kind: 'throw', error: 'retriable', times: 1 }))
+  const returns = choices.list(0, 2, (): Action => ({ kind: 'return' }))
+  for (const action of [...returns, ...(options.interruption === null ? failures : [options.interruption])]) {
+    const { actions, lastOffset } = choices.pick(partitions)
+    actions[lastOffset - choices.between(1, FAILING_RECORDS)] = action
+  }
+  return { ...options, partitions }
+}
+
+function generatePartition(choices: Choices, options: RoundOptions, log: LogOffsets): PartitionPlan {
+  const firstOffset = log.end
+  const writes = choices.list(0, 3, (): Write => ({
+    kind: choices.pick(options.writeKinds),
+    count: choices.between(1, 4),
+  }))
+  // `eachMessage` passes a trailing marker only with a later fetch, which would race with the stop.
+  const endsWithMarker = options.handler === 'eachBatch' && choices.pick(options.writeKinds) !== 'plain'
+  writes.push({ kind: endsWithMarker ? 'committed' : 'plain', count: choices.between(2, 4) + FAILING_RECORDS })
+  for (const { kind, count } of writes) log.end += count + (kind === 'plain' ? 0 : 1)
+  const lastOffset = log.end - (endsWithMarker ? 2 : 1)
+
+  // When kafkajs resets a position, it commits -2. A later commit must replace that.
+  const mayReset = options.autoCommit && options.interruption === null
+  const anyOffset = (): number => choices.between(log.start, lastOffset - FAILING_RECORDS - 1)
+  const deleteBefore = mayReset && choices.oneIn(4) ? (log.start = anyOffset()) : null
+  const seekTarget = (): number => (mayReset && choices.oneIn(3) ? choices.pick([-2, log.end + 100]) : anyOffset())
+  const actions = choices.list(0, 4, (): [number, Action] => [
+    choices.between(firstOffset, lastOffset - 1),
+    choices.pick<Action>([
+      { kind: 'heartbeat' },
+      { kind: 'pause' },
+      { kind: 'seek', offset: seekTarget() },
+      options.autoCommitThreshold === null ? { kind: 'commit', offset: anyOffset() } : { kind: 'heartbeat' },
+    ]),
+  ])
+  const initialSeek = choices.oneIn(5) ? seekTarget() : null
+  return { writes, lastOffset, deleteBefore, initialSeek, actions: Object.fromEntries(actions) }
+}

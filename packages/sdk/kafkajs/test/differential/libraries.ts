@@ -1,0 +1,55 @@
+import { connect } from 'node:net'
+import type { TestCluster } from '@millrace/testing'
+import kafkajs from 'kafkajs'
+import * as facade from '../../src/index.ts'
+
+export type Library = typeof kafkajs
+
+export const LIBRARIES = { kafkajs, facade: facade as unknown as Library } as const
+export type LibraryName = keyof typeof LIBRARIES
+
+/** No session expires on a busy machine, and members notice a rebalance or a `stop` quickly. */
+export const GROUP_TIMES = {
+  sessionTimeout: 300_000,
+  rebalanceTimeout: 300_000,
+  heartbeatInterval: 100,
+  maxWaitTimeInMs: 20,
+}
+
+/** When a socket that kafkajs has closed ends late, kafkajs closes its successor. This hides those late events, which would make a reconnect fail at random. */
+const connectWithoutLateEvents: kafkajs.ISocketFactory = ({ host, port, onConnect }) => {
+  const socket = connect({ host, port }, onConnect)
+  const end = socket.end.bind(socket)
+  socket.end = () =>
+    end()
+      .removeAllListeners('end')
+      .removeAllListeners('error')
+      .on('error', () => {})
+  return socket
+}
+
+/** A client whose timeouts and retries outlast a busy machine. */
+export function createKafka(
+  { Kafka, logLevel }: Library,
+  cluster: TestCluster,
+  config: Partial<kafkajs.KafkaConfig> = {},
+): kafkajs.Kafka {
+  // Where brokers fail, kafkajs needs every event of its sockets.
+  const hidesLateEvents = Kafka === kafkajs.Kafka && config.ssl === undefined && cluster.bootstrap.length === 1
+  return new Kafka({
+    brokers: cluster.bootstrap,
+    logLevel: logLevel.NOTHING,
+    connectionTimeout: 60_000,
+    authenticationTimeout: 60_000,
+    requestTimeout: 120_000,
+    retry: { initialRetryTime: 20, maxRetryTime: 200, retries: 1_000 },
+    ...(hidesLateEvents ? { socketFactory: connectWithoutLateEvents } : {}),
+    ...config,
+  })
+}
+
+/** A commit or an abort returns before its markers are written, and they have offsets too. */
+export async function areMarkersWritten(cluster: TestCluster): Promise<boolean> {
+  const transactions = await cluster.client.admin.transactions.list()
+  return !transactions.some(({ state }) => state.startsWith('Prepare'))
+}

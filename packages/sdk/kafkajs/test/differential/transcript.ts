@@ -1,0 +1,61 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { inspect } from 'node:util'
+import type { Library } from './libraries.ts'
+
+/** Detects a hang. Polls are counted instead of time, so that a busy machine gets longer. */
+const MAX_POLLS = 12_000
+const POLL_INTERVAL_MS = 10
+
+/** What a program has observed. Order matters within a channel, and not between channels. */
+export class Transcript {
+  readonly channels: Record<string, string[]> = {}
+  private readonly library: Library
+
+  constructor(library: Library) {
+    this.library = library
+  }
+
+  add(channel: string, label: string, value?: unknown): void {
+    ;(this.channels[channel] ??= []).push(value === undefined ? label : `${label} ${format(value)}`)
+  }
+
+  /** Adds the result or the error of a call. */
+  async call(channel: string, label: string, call: () => unknown): Promise<void> {
+    let failure = 'throws'
+    try {
+      const result = call()
+      failure = 'rejects'
+      this.add(channel, label, await result)
+    } catch (error) {
+      this.add(channel, `${label} ${failure}`, this.describeError(error))
+    }
+  }
+
+  /** The properties by which programs distinguish errors. The texts of the broker's errors are an intended difference. */
+  describeError(error: unknown): object {
+    const { name, message, retriable, type, code, retryCount, errors } = error as Record<string, unknown>
+    const classes = Object.entries<unknown>(this.library)
+      .filter(([key, value]) => key.startsWith('KafkaJS') && error instanceof (value as ErrorConstructor))
+      .map(([key]) => key)
+    return {
+      name,
+      classes: classes.toSorted(),
+      retriable,
+      ...(type === undefined ? { message } : { type, code }),
+      ...(retryCount === undefined ? {} : { retryCount }),
+      ...(Array.isArray(errors) ? { errors: errors.map((inner) => this.describeError(inner)) } : {}),
+    }
+  }
+
+  async waitUntil(goal: string, isReached: () => boolean | Promise<boolean>): Promise<void> {
+    for (let polls = 0; !(await isReached()); polls++) {
+      if (polls === MAX_POLLS) throw new Error(`Timed out waiting until ${goal}, after ${inspect(this.channels)}`)
+      await sleep(POLL_INTERVAL_MS)
+    }
+  }
+}
+
+/** One line that distinguishes strings from numbers and Buffers, and ignores the order of keys. */
+export function format(value: unknown): string {
+  return inspect(value, { sorted: true, depth: null, breakLength: Infinity, compact: true })
+}

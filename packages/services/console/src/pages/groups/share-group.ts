@@ -1,0 +1,146 @@
+// What only the page of a share group shows: its jobs in flight, their attempts, and its dead letters.
+import { countText, durationText, html, type Markup, pluralize } from '@millrace/base'
+import { BatchError } from '@millrace/client'
+import type { GroupDeliveries } from '@millrace/diagnostics'
+import { deadLettersLink, type DeadLetterSummary, summarize, uncountedText } from '../dead-letters/summaries.ts'
+import { isFailure } from '../failures.ts'
+import type { PageRequest } from '../page.ts'
+import { type GroupDetails, partitionLabel, requestNode } from './group-reading.ts'
+import { recordUrl } from './partitions.ts'
+
+type Delivery = GroupDeliveries['deliveries'][number]
+
+export interface ShareDetails {
+  /** Null unless the leaders of all partitions have reported them. */
+  readonly deliveries: readonly Delivery[] | null
+  readonly config: ShareConfig | { readonly why: string }
+  /** Those that brokers and workers have written; null while they are being counted. */
+  readonly deadLetters: readonly DeadLetterSummary[] | null
+}
+
+interface ShareConfig {
+  readonly maxAttempts: number | null
+  readonly lockMs: number | null
+  /** Where the brokers write failed jobs; null if they drop them. */
+  readonly deadLetterTopic: string | null
+}
+
+export async function readShareDetails(group: GroupDetails, request: PageRequest): Promise<ShareDetails> {
+  const [deliveries, config] = await Promise.all([readDeliveries(group, request), readConfig(group.name, request)])
+  const topic = 'why' in config ? null : config.deadLetterTopic
+  return { deliveries, config, deadLetters: await summarize(request, { name: group.name, topic }) }
+}
+
+async function readDeliveries(
+  { name, partitions }: GroupDetails,
+  { cluster, snapshot }: PageRequest,
+): Promise<Delivery[] | null> {
+  const path = `/groups/${encodeURIComponent(name)}/deliveries`
+  const byLeader = Map.groupBy(partitions, (one) => snapshot.topics.get(one.topic)?.partitions[one.partition]?.leader)
+  const reports = await Promise.all(
+    Array.from(byLeader, async ([leader, led]) => {
+      if (typeof leader !== 'number') return null
+      const report = (await requestNode(cluster.nodes, leader, path)) as GroupDeliveries | null
+      // The console asks with its own permissions, so the report can name topics that the user may not see.
+      const visible = new Set(led.map(partitionLabel))
+      return report?.deliveries.filter((one) => visible.has(partitionLabel(one))) ?? null
+    }),
+  )
+  return reports.every((report) => report !== null) ? reports.flat() : null
+}
+
+async function readConfig(name: string, request: PageRequest): Promise<ShareDetails['config']> {
+  try {
+    const [entries = []] = await request.visitor.client.admin.configs.describe([{ type: 'group', name }])
+    const values = new Map(entries.map((entry) => [entry.name, entry.value]))
+    return {
+      maxAttempts: Number(values.get('share.delivery.count.limit')) || null,
+      lockMs: Number(values.get('share.record.lock.duration.ms')) || null,
+      deadLetterTopic: values.get('errors.deadletterqueue.topic.name') || null,
+    }
+  } catch (problem) {
+    const error = problem instanceof BatchError ? problem.cause : problem
+    if (!isFailure(error)) throw error
+    return { why: error.message }
+  }
+}
+
+export function shareSections({ deliveries, config, deadLetters }: ShareDetails): Markup {
+  return html`<section>
+      ${
+        deliveries === null || deliveries.length === 0
+          ? html`<h2>Jobs</h2>
+              <p>
+                ${deliveries === null ? 'The jobs in flight are unknown: not all partition leaders report them. Apache Kafka does not.' : 'No job is in flight.'}
+              </p>`
+          : attemptsTable(deliveries)
+      }
+      ${!('why' in config) && limitsNote(config)}
+    </section>
+    <section class="gap">
+      <h2>Dead letters</h2>
+      ${deadLetters === null ? html`<p>Counting dead letters.</p>` : deadLetterCounts(deadLetters)}
+      <p class="foot">${destinationText(config)} ${uncountedText(deadLetters ?? [])}</p>
+    </section>`
+}
+
+function attemptsTable(deliveries: readonly Delivery[]): Markup {
+  const count = (some: readonly Delivery[], state: Delivery['state']): string =>
+    countText(some.reduce((sum, one) => sum + (one.state === state ? one.records : 0), 0))
+  const attempts = [...Map.groupBy(deliveries, ({ deliveryCount }) => deliveryCount)].toSorted(([a], [b]) => a - b)
+  return html`<table>
+    <caption>
+      Jobs
+      <small>${count(deliveries, 'acquired')} in flight</small>
+    </caption>
+    <thead>
+      <tr>
+        <th>Attempt</th>
+        <th class="r">In flight</th>
+        <th class="r">Awaiting retry</th>
+        <th class="r">Becoming dead letters</th>
+        <th class="r wide">Example</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${attempts.map(([attempt, some]) => {
+        const example = some[0] as Delivery
+        return html`<tr>
+          <th scope="row">${attempt}</th>
+          <td class="r">${count(some, 'acquired')}</td>
+          <td class="r">${count(some, 'available')}</td>
+          <td class="r">${count(some, 'archiving')}</td>
+          <td class="r wide"><a href="${recordUrl(example, example.firstOffset)}">View record</a></td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}
+
+function limitsNote({ maxAttempts, lockMs }: ShareConfig): Markup {
+  return html`<p class="foot">
+    ${maxAttempts !== null && `A job is delivered at most ${pluralize(maxAttempts, 'time')}.`}
+    ${lockMs !== null && `A lock expires after ${durationText(lockMs)} unless it is renewed.`}
+  </p>`
+}
+
+function deadLetterCounts(summaries: readonly DeadLetterSummary[]): Markup {
+  const found = summaries.filter(({ total, problem }) => total > 0 && problem === null)
+  if (found.length === 0) return html`<p>None found among the newest records of the known dead letter topics.</p>`
+  return html`${found.map(
+    ({ topic, total, waiting, isPartial }) =>
+      html`<p>
+        ${deadLettersLink(topic)} has ${isPartial && 'at least '}${pluralize(total, 'dead letter')} of this group.
+        ${waiting === 0 ? 'None' : countText(waiting)} can be sent back.
+      </p>`,
+  )}`
+}
+
+function destinationText(config: ShareDetails['config']): Markup {
+  if ('why' in config) return html`The group’s settings cannot be read: ${config.why}`
+  if (config.deadLetterTopic !== null)
+    return html`The brokers write jobs that are rejected or run out of attempts to
+    ${deadLettersLink(config.deadLetterTopic)}.`
+  return html`The brokers drop failed jobs for which no worker writes a dead letter. To keep them, set
+    <code>errors.deadletterqueue.topic.name</code> for this group.`
+}

@@ -1,0 +1,214 @@
+import { sum } from '@millrace/base'
+import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
+import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
+import type { GroupState } from '../snapshot.ts'
+import { Samples } from './samples.ts'
+import type { TopicTracker } from './topic-tracker.ts'
+
+const MINUTE_MS = 60_000
+const TREND_MS = 5 * MINUTE_MS
+/** The max number of markers expected at the end of a partition. */
+const MAX_MARKERS = 5
+/** Compaction may remove a record that was found. */
+const RECHECK_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
+/** A tiered topic is not compacted, and each fetch may make the broker download megabytes. */
+const TIERED_RECHECK_MS = { ...RECHECK_MS, found: 24 * 60 * MINUTE_MS }
+
+export type GroupOffset = CommittedOffset | ShareOffset
+
+export interface TrackedPosition extends Position {
+  /** The topic can be recreated under the same name. */
+  readonly topicId: string
+  readonly isTiered: boolean
+  readonly end: number
+  /** `offset` is past it if transaction markers or aborted records follow, which consumers skip. */
+  readonly committed: number
+  /** Whether the group had committed the same at the refresh before. */
+  readonly hasStayed: boolean
+  /** When to check next whether there is a record at `offset`; 0 if it was never checked. */
+  readonly checkAtMs: number
+}
+
+/** What the coordinator reports about a group besides its offsets. */
+export interface GroupMembership {
+  readonly members: number
+  readonly coordinator: number
+}
+
+/** What is known of a group. */
+export class GroupTracker {
+  listing: GroupListing
+  membership: GroupMembership | null = null
+  timeouts: Timeouts | null = null
+  readonly unreadSamples = new Samples(MINUTE_MS)
+  readonly behindSamples = new Samples(MINUTE_MS)
+  private positions: Map<string, TrackedPosition> | null = null
+  /** The last known positions. One failed offset fetch must not reset the time since which a group is stuck. */
+  private lastPositions: ReadonlyMap<string, TrackedPosition> = new Map()
+  /** Topics with a partition whose end is unknown. `unread` and `behindMs` are those of the other partitions. */
+  private withoutEnd = new Set<string>()
+  private unread: number | null = null
+  private behindMs: number | null = null
+  private emptySinceMs: number | null = null
+  private hadMembers = false
+  /** The unread records at the beginning of the last minutes. */
+  private before: { readonly atMs: number; readonly unread: number } | null = null
+  private growth: number | null = null
+
+  constructor(listing: GroupListing) {
+    this.listing = listing
+  }
+
+  get isShare(): boolean {
+    return this.listing.type === 'share'
+  }
+
+  /** Null for a group whose members the client cannot describe, unless its state is Empty. */
+  get members(): number | null {
+    return this.membership?.members ?? (this.listing.state === 'Empty' ? 0 : null)
+  }
+
+  /** The partitions with lag. */
+  get lagging(): readonly Position[] {
+    return [...(this.positions?.values() ?? [])].filter(({ unread }) => unread > 0)
+  }
+
+  /** The partitions in which the group may have read everything, although its offset is not the end. */
+  uncertainPositions(atMs: number): readonly TrackedPosition[] {
+    return [...(this.positions?.values() ?? [])].filter(
+      ({ unread, hasStayed, checkAtMs }) => unread > 0 && (unread <= MAX_MARKERS || hasStayed) && checkAtMs <= atMs,
+    )
+  }
+
+  /** Records the offset of the first unread record in such a partition. */
+  recordFirstUnread(position: TrackedPosition, { offset, state }: FirstRecord, atMs: number): void {
+    const unread = Math.max(0, Math.min(position.unread, position.end - offset))
+    const stillSinceMs = unread === 0 ? null : position.stillSinceMs
+    const checkAtMs = atMs + (position.isTiered ? TIERED_RECHECK_MS : RECHECK_MS)[state]
+    this.positions?.set(partitionKey(position), { ...position, offset, unread, stillSinceMs, checkAtMs })
+    this.unread = (this.unread ?? 0) - position.unread + unread
+    this.unreadSamples.add(atMs, this.ofAll(this.unread))
+  }
+
+  recordMembership(membership: GroupMembership, atMs: number): void {
+    this.membership = membership
+    this.hadMembers ||= membership.members > 0
+    if (membership.members > 0) this.emptySinceMs = null
+    else if (this.hadMembers) this.emptySinceMs = since(this.emptySinceMs, atMs)
+  }
+
+  /** Records the committed offsets; null if they cannot be read. */
+  recordOffsets(offsets: readonly GroupOffset[] | null, topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
+    const positions = new Map<string, TrackedPosition>()
+    this.withoutEnd = new Set()
+    for (const offset of offsets ?? []) {
+      const tracker = topics.get(offset.topic)
+      const position = tracker === undefined ? null : this.toPosition(offset, tracker, atMs)
+      if (position !== null) positions.set(partitionKey(position), position)
+      else if (tracker !== undefined && hasPartition(tracker, offset.partition)) this.withoutEnd.add(offset.topic)
+    }
+    this.positions = offsets === null ? null : positions
+    this.lastPositions = this.positions ?? this.lastPositions
+    this.unread = offsets === null ? null : sum([...positions.values()].map(({ unread }) => unread))
+    this.trend(atMs)
+    this.unreadSamples.add(atMs, this.ofAll(this.unread))
+  }
+
+  /** Computes the age of the first unread record. */
+  updateTimeLag(topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
+    this.behindMs = this.positions === null ? null : this.computeTimeLag(topics, atMs)
+    this.behindSamples.add(atMs, this.ofAll(this.behindMs))
+  }
+
+  state(because: string | null): Omit<GroupState, 'risk'> {
+    const { groupId, protocolType, state, type } = this.listing
+    return {
+      name: groupId,
+      type: TYPES.find((known) => known === type) ?? 'classic',
+      protocolType,
+      state,
+      members: this.members,
+      coordinator: this.membership?.coordinator ?? null,
+      topics: this.topics(),
+      unread: this.ofAll(this.unread),
+      behindMs: this.ofAll(this.behindMs),
+      because,
+    }
+  }
+
+  /** Sorted. */
+  topics(): readonly string[] {
+    const known = Array.from(this.positions?.values() ?? [], ({ topic }) => topic)
+    return [...new Set([...known, ...this.withoutEnd])].toSorted()
+  }
+
+  toFacts(): GroupFacts {
+    return {
+      name: this.listing.groupId,
+      isShare: this.isShare,
+      members: this.members,
+      unread: this.unread,
+      behindMs: this.behindMs,
+      positions: this.lagging,
+      unreadGrowth: this.growth,
+      emptySinceMs: this.emptySinceMs,
+      timeouts: this.timeouts,
+    }
+  }
+
+  /** A value that is known for only some partitions is unknown for the group. */
+  private ofAll(value: number | null): number | null {
+    return this.withoutEnd.size === 0 ? value : null
+  }
+
+  private toPosition(committed: GroupOffset, tracker: TopicTracker, atMs: number): TrackedPosition | null {
+    const { topic, partition } = committed
+    const end = tracker.ends[partition] ?? null
+    if (end === null) return null
+    const { topicId } = tracker.metadata
+    const last = this.lastPositions.get(partitionKey(committed))
+    // A truncated log may have different records now.
+    const before = last?.topicId === topicId && last.committed === committed.offset && last.end <= end ? last : null
+    const offset = before?.offset ?? committed.offset
+    // The offsets were read after the ends, and records before the start were deleted.
+    const left = Math.max(0, end - Math.max(offset, tracker.starts[partition] ?? 0))
+    // A share group also finishes records beyond its start offset.
+    const unread = 'lag' in committed ? Math.min(left, committed.lag ?? left) : left
+    const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
+    const search = { committed: committed.offset, hasStayed: before !== null, checkAtMs: before?.checkAtMs ?? 0 }
+    return { topic, topicId, isTiered: tracker.isTiered, partition, offset, end, unread, stillSinceMs, ...search }
+  }
+
+  private computeTimeLag(topics: ReadonlyMap<string, TopicTracker>, atMs: number): number {
+    const ages = this.lagging.map(({ topic, partition, offset }) => {
+      const writtenMs = topics.get(topic)?.offsetHistory(partition).writtenAt(offset) ?? atMs
+      return Math.max(0, atMs - writtenMs)
+    })
+    return ages.reduce((oldest, age) => Math.max(oldest, age), 0)
+  }
+
+  private trend(atMs: number): void {
+    const { before } = this
+    const unread = this.ofAll(this.unread)
+    if (unread === null) return
+    // The trend also restarts after the clock was set back.
+    if (before !== null && Math.abs(atMs - before.atMs) < TREND_MS) return
+    this.growth = before === null ? null : unread - before.unread
+    this.before = { atMs, unread }
+  }
+}
+
+/** A start time is never in the future, even if the clock was set back. */
+function since(knownMs: number | null, atMs: number): number {
+  return Math.min(knownMs ?? atMs, atMs)
+}
+
+function hasPartition({ ends, metadata }: TopicTracker, partition: number): boolean {
+  return partition < ends.length || partition < metadata.partitions.length
+}
+
+function partitionKey({ topic, partition }: Pick<Position, 'topic' | 'partition'>): string {
+  return `${topic}/${partition}`
+}
+
+const TYPES = ['classic', 'consumer', 'share', 'streams'] as const

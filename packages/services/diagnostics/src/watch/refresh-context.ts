@@ -1,0 +1,123 @@
+import type { TimeSlicer } from '@millrace/base'
+import { type Admin, BatchError, type CallOptions, type Client, ConnectionError, TimeoutError } from '@millrace/client'
+import type { Gap } from '../snapshot.ts'
+import type { WatchWorld } from './watch-world.ts'
+
+/** What each part of a refresh works with. */
+export interface RefreshContext {
+  readonly client: Client
+  readonly admin: Admin
+  readonly world: WatchWorld
+  readonly slices: TimeSlicer
+  readonly gaps: Gaps
+  /** For each call to the cluster. */
+  readonly limits: CallOptions
+  /** Brokers that did not respond during this refresh. */
+  readonly silent: Set<number>
+}
+
+/** Queries one broker; a timeout becomes a gap. The broker is then skipped for the rest of the refresh, because every request would time out. */
+export async function queryBroker(
+  { gaps, silent }: RefreshContext,
+  { id, what }: { readonly id: number; readonly what: string },
+  request: () => Promise<void>,
+): Promise<void> {
+  if (silent.has(id)) return
+  await gaps.captureForBroker(id, what, async () => {
+    try {
+      await request()
+    } catch (error) {
+      if (isUnresponsive(error) || isUnresponsive((error as Error).cause)) silent.add(id)
+      throw error
+    }
+  })
+}
+
+function isUnresponsive(error: unknown): boolean {
+  return error instanceof TimeoutError || error instanceof ConnectionError
+}
+
+/** What could not be read at the last attempt. */
+export class Gaps {
+  private readonly reasons = new Map<string, string>()
+  /** The brokers that gaps are about. */
+  private readonly brokers = new Map<string, number>()
+
+  /** Runs a part of a refresh. If it fails, records the reason as a gap and returns null, so that the other parts continue. */
+  async capture<T>(what: string, read: () => Promise<T>): Promise<T | null> {
+    try {
+      const found = await read()
+      this.reasons.delete(what)
+      return found
+    } catch (error) {
+      this.set(what, sentence((error as Error).message))
+      return null
+    }
+  }
+
+  /** The same for data that only one broker has. A broker that is down has no such gap. */
+  captureForBroker<T>(id: number, what: string, read: () => Promise<T>): Promise<T | null> {
+    const whose = `${what} of broker ${id}`
+    this.brokers.set(whose, id)
+    return this.capture(whose, read)
+  }
+
+  /** A null `why` clears the gap. */
+  set(what: string, why: string | null): void {
+    if (why === null) this.reasons.delete(what)
+    else this.reasons.set(what, why)
+  }
+
+  list(running: readonly number[]): readonly Gap[] {
+    const isOpen = ({ what }: Gap): boolean => running.includes(this.brokers.get(what) ?? running[0] ?? -1)
+    return Array.from(this.reasons, ([what, why]) => ({ what, why })).filter(isOpen)
+  }
+}
+
+/** The results of a batch call, with null for rejected items. `refused` receives the first error. */
+export async function partialResults<T>(
+  call: Promise<readonly T[]>,
+  refused: (error: Error) => void,
+): Promise<readonly (T | null)[]> {
+  try {
+    return await call
+  } catch (error) {
+    if (!(error instanceof BatchError)) throw error
+    const outcomes = error.outcomes as readonly (T | Error)[]
+    const first = outcomes.find((outcome) => outcome instanceof Error)
+    if (first !== undefined) refused(first)
+    return outcomes.map((outcome) => (outcome instanceof Error ? null : outcome))
+  }
+}
+
+/** A message that ends with a command gets no full stop, so that the command can be copied. */
+export function sentence(message: string): string {
+  const end = message.includes('millrace acl add ') ? '' : '.'
+  return `${message.charAt(0).toUpperCase()}${message.slice(1).replace(/\.$/, '')}${end}`
+}
+
+const MAX_MS = 600_000
+
+/** Work that is too expensive for every refresh. The longer it takes, the less often it runs. */
+export class PeriodicTask {
+  private readonly everyMs: number
+  private dueMs = Number.NEGATIVE_INFINITY
+
+  constructor(everyMs: number) {
+    this.everyMs = everyMs
+  }
+
+  /** Runs it if it is due. */
+  async runIfDue(world: WatchWorld, run: () => Promise<void>): Promise<void> {
+    const begunMs = world.now()
+    if (begunMs < this.dueMs) return
+    await run()
+    const endedMs = world.now()
+    this.dueMs = begunMs + Math.max(this.everyMs, Math.min(20 * (endedMs - begunMs), MAX_MS))
+  }
+
+  /** Makes it due at the next refresh. */
+  markDue(): void {
+    this.dueMs = Number.NEGATIVE_INFINITY
+  }
+}

@@ -1,0 +1,88 @@
+import { ErrorCode } from '@millrace/base'
+import { type Client, KafkaError } from '@millrace/client'
+import { type BatchRecord, codec, crc32c, encodeBatch, isTransactional } from '@millrace/records'
+import { decodeRecords } from '../copy/same-records.ts'
+import { type MovedPartition, sourcePartition } from './ends.ts'
+import type { PartitionReader } from './partition-readers.ts'
+
+/** The records of a partition that the source does not have: from `from` to the one before `to`. */
+export interface NewRecords extends MovedPartition {
+  readonly own: PartitionReader
+  readonly from: number
+  readonly to: number
+}
+
+/** Above the ids that clusters give, and below those of copied transactions. */
+const RETURNING_IDS = 2 ** 51
+const SEQUENCES = 2 ** 31
+/** Small batches are joined up to this size, because each request waits for the one before. */
+const JOINED_BYTES = 256 * 1024
+const REPEATED: ReadonlySet<number> = new Set([
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+  ErrorCode.DUPLICATE_SEQUENCE_NUMBER,
+])
+
+/**
+ * Writes records to the source at the offsets that they have here, and yields how many each time. Throws at the first that cannot have its offset.
+ *
+ * Every run writes as the same idempotent producer, and a record's sequence number is its offset. So the source itself rejects duplicates, whether from a
+ * second command or from one that was interrupted before its response.
+ */
+export async function* copyRecordsBack(source: Client, wanted: NewRecords): AsyncGenerator<number, void, undefined> {
+  const producerId = returningId(wanted)
+  for await (const { records, codec: compression } of mergeBatches(wanted)) {
+    const offset = (records[0] as BatchRecord).offset
+    const header = { producerId, producerEpoch: 0, baseSequence: offset % SEQUENCES, codec: compression }
+    const written = await source.admin
+      .writeBatch(sourcePartition(wanted), encodeBatch(records, header))
+      .catch((error: unknown) => {
+        if (!(error instanceof KafkaError && REPEATED.has(error.code))) throw error
+        throw new Error(`another command has written offset ${offset} to the source meanwhile: run this one again`)
+      })
+    if (written !== offset)
+      throw new Error(
+        `a producer writes to the source: ${records.length} records from offset ${offset} on are at ${written} there`,
+      )
+    yield records.length
+  }
+}
+
+/** The producer as which the records of this copy go back. */
+export function returningId({ topic }: MovedPartition): number {
+  return RETURNING_IDS + crc32c(Buffer.from(topic.topicId))
+}
+
+interface MergedBatch {
+  readonly records: BatchRecord[]
+  readonly codec: NonNullable<ReturnType<typeof codec>>
+  bytes: number
+}
+
+/** Yields all records up to the first hole or transaction, and then throws. */
+async function* mergeBatches({ topic, own, from, to }: NewRecords): AsyncGenerator<MergedBatch, void, undefined> {
+  const maxBytes = Math.min(JOINED_BYTES, topic.maxBatchBytes / 2)
+  let next = from
+  let open = null as MergedBatch | null
+  let stopReason = 'has lost records to compaction'
+  for await (const batch of own.batches(from, to)) {
+    const records = decodeRecords(batch).filter(({ offset }) => offset >= from)
+    if (records.some(({ offset }, at) => offset !== next + at)) break
+    if (isTransactional(batch, 0)) {
+      stopReason = 'belongs to a transaction'
+      break
+    }
+    if (records.length === 0) continue
+    const compression = codec(batch, 0) ?? 'none'
+    if (open !== null && (open.codec !== compression || open.bytes + batch.length > maxBytes)) {
+      yield open
+      open = null
+    }
+    open ??= { records: [], codec: compression, bytes: 0 }
+    for (const record of records) open.records.push(record)
+    open.bytes += batch.length
+    next += records.length
+  }
+  if (open !== null) yield open
+  if (next < to)
+    throw new Error(`the source ends at offset ${next} and not at ${to}, because the batch there ${stopReason}`)
+}

@@ -1,0 +1,217 @@
+import { setTimeout } from 'node:timers/promises'
+import { AuthorizationError, type Client, type NewOffset } from '@millrace/client'
+import { outcomes } from '../clusters.ts'
+import { GROUPS_WITH_OFFSETS, hasHadMembers, TargetOffsets, findShareGroups, unlistedGroups } from '../follow/groups.ts'
+import { readEnds, type MovedPartition, partitionName, targetPartition, type PartitionEnds } from './ends.ts'
+import type { MovedTopic } from './moved-topics.ts'
+import { returningId, copyRecordsBack } from './copy-back.ts'
+import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
+import { hasMembers } from './status.ts'
+
+/** What was copied back to the source. */
+export interface FailbackResult {
+  /** New records of promoted topics, which have the same offsets there now. */
+  readonly records: number
+  /** Groups that resume at the source where they were here. */
+  readonly groups: readonly string[]
+  /** Groups that still have members here. Their offsets stay here until these have stopped. */
+  readonly reading: readonly string[]
+  readonly problems: readonly string[]
+}
+
+export interface FailbackOptions {
+  /** Called with the number of records each time some are copied back. */
+  readonly onRecords?: (records: number) => void
+  /** For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3 s. */
+  readonly quietMs?: number
+  /** Replaces the default timer. */
+  readonly sleep?: Sleep
+}
+
+const CONCURRENCY = 16
+const SHARE_GROUP =
+  'the progress of a share group is not copied: set its start offsets at the source, then delete it here'
+
+/**
+ * Fails a migration back: the source gets the records written here since the promotion, and the offsets of the migrated groups. No producer may write to
+ * the source meanwhile. Safe to rerun, even after the producers have moved back, as long as the source has the last record from here.
+ */
+export async function failBack(
+  { source, target }: { readonly source: Client; readonly target: Client },
+  topics: readonly MovedTopic[],
+  { onRecords = () => undefined, quietMs = QUIET_MS, sleep = setTimeout }: FailbackOptions = {},
+): Promise<FailbackResult> {
+  // Their records would get mixed at the source, and so would the offsets of their groups.
+  const twins = [...Map.groupBy(topics, (topic) => topic.source).values()].filter(({ length }) => length > 1)
+  const problems = twins.map(
+    (all) => `${all.map(({ name }) => name).join(' and ')} are copies of one topic: name one of them`,
+  )
+  if (problems.length > 0) return { records: 0, groups: [], reading: [], problems }
+  using readers = new PartitionReaders(source, target, sleep)
+  const { ends, orphans } = await readEnds(source, target, topics)
+  const promoted = ends.filter(({ topic }) => topic.isPromoted)
+  const quiet = promoted.length === 0 ? null : sleep(quietMs)
+  const back = new Failback({ source, target, readers, onRecords })
+  for (const [{ name }, problem] of orphans) back.problems.push(`${name}: ${problem}`)
+  for (let from = 0; from < ends.length; from += CONCURRENCY)
+    await Promise.all(ends.slice(from, from + CONCURRENCY).map((one) => back.copyPartitionBack(one)))
+  await quiet
+  await back.findProducers(promoted)
+  await back.copyGroupsBack(topics)
+  return { records: back.records, groups: back.groups, reading: back.reading, problems: back.problems }
+}
+
+/** The offsets are read in order to change them, which needs READ on the group. */
+function needingRead(error: unknown): never {
+  throw error instanceof AuthorizationError ? error.needing('read') : error
+}
+
+interface FailbackDeps extends Required<Pick<FailbackOptions, 'onRecords'>> {
+  readonly source: Client
+  readonly target: Client
+  readonly readers: PartitionReaders
+}
+
+class Failback implements FailbackResult {
+  records = 0
+  readonly groups: string[] = []
+  readonly reading: string[] = []
+  readonly problems: string[] = []
+  private readonly deps: FailbackDeps
+  /** Up to where both sides have the same records, by the names of partitions here. A partition that has diverged is not among them. */
+  private readonly common = new Map<string, number>()
+  /** The names of the partitions that have a problem. */
+  private readonly stuck = new Set<string>()
+
+  constructor(deps: FailbackDeps) {
+    this.deps = deps
+  }
+
+  async copyPartitionBack(ends: PartitionEnds): Promise<void> {
+    await this.continueSource(ends).catch(({ message }: Error) => this.report(ends, message))
+  }
+
+  private report(ends: PartitionEnds, problem: string): void {
+    this.stuck.add(partitionName(ends))
+    this.problems.push(`${partitionName(ends)}: ${problem}`)
+  }
+
+  private async continueSource(ends: PartitionEnds): Promise<void> {
+    const { source, readers, onRecords } = this.deps
+    const { topic, partition, source: from, own: to } = ends
+    if (partition >= topic.partitions) return
+    if (from === null || to === null) throw new Error(`it has no leader ${from === null ? 'at the source' : 'here'}`)
+    if (ends.isOnlyHere && to > 0) throw new Error('the source does not have this partition: add it there')
+    let common = Math.min(from, to)
+    await this.checkCommon(ends, { from, to })
+    this.common.set(partitionName(ends), common)
+    if (from >= to) return
+    if (!topic.isPromoted) throw new Error(`the source has lost ${to - from} records that were copied`)
+    if ((await readers.own(ends).recordAt(from)) === 'deleted')
+      throw new Error(`the source ends at offset ${from} and not at ${to}, because the record there was deleted here`)
+    for await (const records of copyRecordsBack(source, { topic, partition, own: readers.own(ends), from, to })) {
+      common += records
+      this.common.set(partitionName(ends), common)
+      this.records += records
+      onRecords(records)
+    }
+  }
+
+  /** Throws unless the shorter side has only records that the other one has got, too. */
+  private async checkCommon(moved: MovedPartition, { from, to }: { from: number; to: number }): Promise<void> {
+    const { readers } = this.deps
+    const last = Math.min(from, to) - 1
+    if (!(await readers.agreeBefore(moved, last + 1)))
+      throw new Error(`the two sides have diverged: offset ${last} is not the same record`)
+    const promotedAt = moved.topic.promotedAt[moved.partition] ?? null
+    if (promotedAt === null) {
+      if (moved.topic.isPromoted && from > to && (await readers.isGoneAtSource(moved, last)))
+        throw new Error(
+          `the source has received other records, and has removed offset ${last}: it is unknown whether it had those from here`,
+        )
+    } else if (last >= promotedAt && !(await this.wasCopiedBack(moved, last)))
+      throw new Error(
+        `both sides have received records since the promotion at offset ${promotedAt}, and one has removed offset ${last}: it is unknown whether the source had those from here`,
+      )
+  }
+
+  /** For an offset since the promotion at which the sides do not differ. That proves nothing if one of them has no record there. */
+  private async wasCopiedBack(moved: MovedPartition, offset: number): Promise<boolean> {
+    const { readers } = this.deps
+    const [theirs, ours] = await Promise.all([
+      readers.source(moved).recordAt(offset),
+      readers.own(moved).recordAt(offset),
+    ])
+    // Then nothing up to this offset is left that could go back.
+    if (theirs === null || theirs === 'deleted') return ours === 'deleted'
+    return (ours !== null && ours !== 'deleted') || theirs.producerId === returningId(moved)
+  }
+
+  /** Starting the producers at the source now would strand their last records here. */
+  async findProducers(before: readonly PartitionEnds[]): Promise<void> {
+    const now = await this.deps.target.admin.partitionOffsets(before.map(targetPartition), 'latest')
+    for (const [at, ends] of before.entries()) {
+      const end = now[at] ?? null
+      if (ends.own === null) continue
+      if (end === null) this.report(ends, 'it has no leader here')
+      else if (end > ends.own) this.report(ends, 'a producer still writes here: stop it, and run this again')
+    }
+  }
+
+  async copyGroupsBack(topics: readonly MovedTopic[]): Promise<void> {
+    const { target } = this.deps
+    const names = new Map(topics.map(({ name, source }) => [name, source]))
+    const groups = await target.admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+    this.problems.push(...(await unlistedGroups(target, 'here')))
+    for (const group of await findShareGroups(target, [...names.keys()]))
+      this.problems.push(`group ${group}: ${SHARE_GROUP}`)
+    const committed = await outcomes(target.admin.groups.markedOffsets(groups.map(({ groupId }) => groupId)))
+    for (const [at, group] of groups.entries()) {
+      const { groupId } = group
+      const all = committed[at] ?? []
+      try {
+        if (all instanceof Error) throw all
+        const here = new TargetOffsets(all, group)
+        const offsets = all.filter(({ topic }) => names.has(topic))
+        const own = offsets.filter((one) => !here.follows(one))
+        const isIdle = !hasMembers(group) && !own.some(({ isPending }) => isPending)
+        if (own.length > 0 && !isIdle) this.reading.push(groupId)
+        else if (own.length > 0 || (offsets.length > 0 && isIdle && hasHadMembers(group)))
+          await this.copyOffsetsBack(groupId, { offsets, here }, names)
+      } catch (error) {
+        this.problems.push(`group ${groupId}: ${(error as Error).message}`)
+      }
+    }
+  }
+
+  private async copyOffsetsBack(
+    group: string,
+    { offsets: all, here }: { readonly offsets: readonly NewOffset[]; readonly here: TargetOffsets },
+    names: ReadonlyMap<string, string>,
+  ): Promise<void> {
+    const { groups } = this.deps.source.admin
+    const there = new Map(
+      (await groups.offsets(group).catch(needingRead)).map((one) => [`${one.topic}/${one.partition}`, one.offset]),
+    )
+    // An offset that only follows the source is older than what that has now, also if it is higher. But there it may have expired.
+    const own = all.filter((one) => !here.follows(one) || !there.has(`${names.get(one.topic)}/${one.partition}`))
+    const left: string[] = []
+    const beyond: string[] = []
+    const offsets = own.flatMap(({ topic: name, partition, offset: wanted, metadata = '' }) => {
+      const topicPartition = `${name}-${partition}`
+      const common = this.common.get(topicPartition)
+      if (common === undefined) left.push(topicPartition)
+      else if (wanted > common && !this.stuck.has(topicPartition)) beyond.push(topicPartition)
+      const topic = names.get(name) ?? name
+      // Above the common records the group would skip others of the source.
+      const offset = Math.min(wanted, common ?? -1)
+      // Since an earlier call the group may have advanced at the source.
+      return offset > (there.get(`${topic}/${partition}`) ?? -1) ? [{ topic, partition, offset, metadata }] : []
+    })
+    if (offsets.length > 0) await groups.alterOffsets(group, offsets)
+    if (left.length > 0) throw new Error(`the source keeps its own offsets for ${left.join(', ')}`)
+    if (beyond.length > 0)
+      throw new Error(`it is beyond the records that were compared in ${beyond.join(', ')}: run this again`)
+    this.groups.push(group)
+  }
+}

@@ -1,0 +1,89 @@
+import type { Acl, Application, QuotaEntity, ScramMechanism } from '@millrace/client'
+import type { CompatibilityLevel, SchemaType } from '@millrace/registry'
+import type { FileLocation } from '../types.ts'
+
+/** Options of `loadClusterFile`. */
+export interface LoadOptions {
+  /** The variables that secrets refer to. Default: `process.env`. */
+  readonly env?: Readonly<Record<string, string | undefined>>
+}
+
+export interface Located {
+  readonly at: FileLocation
+}
+
+/** A reference to a secret. The value is behind a function, so that logging a file does not print it. */
+export interface Secret extends Located {
+  /** Such as `the variable DB_PASSWORD`. */
+  readonly source: string
+  /** Null if it is missing or empty. */
+  read(): string | null
+}
+
+/** Null removes a setting. */
+export type Settings<T = string> = ReadonlyMap<string, Located & { readonly value: T | null }>
+
+export interface TopicSpec extends Located {
+  readonly partitions?: number
+  readonly replicationFactor?: number
+  readonly configs?: Settings
+}
+
+export interface UserSpec extends Located {
+  readonly password: Secret
+  readonly mechanisms?: readonly ScramMechanism[]
+}
+
+export interface AclSpec extends Located {
+  readonly acl: Acl
+}
+
+export interface QuotaSpec extends Located {
+  readonly entity: QuotaEntity
+  readonly limits: Settings
+}
+
+export interface ReferenceSpec extends Located {
+  readonly name: string
+  readonly subject?: string
+  readonly version?: number
+  readonly entry?: number
+}
+
+export interface VersionSpec extends Located {
+  readonly type: SchemaType
+  readonly schema: string
+  readonly references: readonly ReferenceSpec[]
+  readonly unchecked: boolean
+}
+
+export interface SubjectSpec extends Located {
+  readonly compatibility?: CompatibilityLevel | undefined
+  /** The oldest first. */
+  readonly versions: readonly VersionSpec[]
+}
+
+export interface ConnectorSpec extends Located {
+  readonly config: Settings<string | Secret>
+}
+
+/** The resources of one kind, by name. */
+export interface Section<Spec, Deletion = Located> {
+  readonly declared: ReadonlyMap<string, Spec>
+  readonly deleted: ReadonlyMap<string, Deletion>
+}
+
+/** The validated content of a cluster file, or of a directory of them. */
+export interface ClusterFile {
+  /** The empty prefix owns everything. */
+  readonly owns: readonly string[]
+  readonly applications: readonly Application[]
+  readonly topics: Section<TopicSpec>
+  readonly groups: Section<Located & { readonly configs: Settings }>
+  readonly users: Section<UserSpec>
+  readonly quotas: Section<QuotaSpec>
+  /** Includes the ACLs of the applications. */
+  readonly acls: Section<AclSpec, AclSpec>
+  readonly schemas: Section<SubjectSpec>
+  readonly connectors: Section<ConnectorSpec>
+}

@@ -1,0 +1,60 @@
+// The names under which a file and a cluster are compared.
+import { SCHEMAS_TOPIC } from '@millrace/base'
+import type { Acl, QuotaEntity } from '@millrace/client'
+
+export const CLUSTER_RESOURCE = 'kafka-cluster'
+
+/** The key in a file for each type of named resource. */
+export const ACL_RESOURCE_KEYS = [
+  ['topic', 'topic'],
+  ['group', 'group'],
+  ['transactionalId', 'transactional-id'],
+  ['delegationToken', 'delegation-token'],
+  ['tokenOwner', 'user'],
+] as const
+
+/** Quotes unusual names, so that different resources never have the same description. */
+function quote(name: string): string {
+  return /^[\w.:*@-]+$/.test(name) ? name : JSON.stringify(name)
+}
+
+/** As in `allow User:ann to read topic orders`. */
+export function aclName({
+  permission,
+  principal,
+  operation,
+  resourceType,
+  patternType,
+  resourceName,
+  host,
+}: Acl): string {
+  const pattern = patternType === 'literal' ? '' : ` ${patternType}`
+  return `${permission} ${quote(principal)} to ${operation} ${resourceType}${pattern} ${quote(resourceName)}${host === '*' ? '' : ` from ${quote(host)}`}`
+}
+
+export function toPrincipal(user: string): string {
+  return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
+}
+
+export function toUser(principal: string): string {
+  const user = principal.replace(/^User:/, '')
+  return toPrincipal(user) === principal ? user : principal
+}
+
+/** As in `user ann, clientId (default)`. */
+export function quotaName(entity: QuotaEntity): string {
+  return (['user', 'clientId', 'ip'] as const)
+    .flatMap((key) =>
+      entity[key] === undefined ? [] : `${key} ${entity[key] === null ? '(default)' : quote(entity[key])}`,
+    )
+    .join(', ')
+}
+
+/** Whether the topic belongs to the brokers or the schema registry. */
+export function isSystemTopic(name: string): boolean {
+  return name.startsWith('__') || name === SCHEMAS_TOPIC
+}
+
+export function hasPrefix(prefixes: readonly string[], name: string): boolean {
+  return prefixes.some((prefix) => name.startsWith(prefix))
+}

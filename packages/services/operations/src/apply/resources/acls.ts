@@ -1,0 +1,112 @@
+import { getOrInsert } from '@millrace/base'
+import type { Acl, Admin } from '@millrace/client'
+import { LONG_TIMEOUT } from '../../cluster-view.ts'
+import type { AclSpec } from '../file/cluster-file.ts'
+import { ACL_RESOURCE_KEYS, aclName, hasPrefix, toUser } from '../file/names.ts'
+import { locationText } from '../file/problems.ts'
+import type { Operation, Phase, Resource } from '../resource.ts'
+import { sortByName } from './configs.ts'
+import { type AuthorizerSettings, findLockouts, readAuthorizerSettings } from './lockout.ts'
+import { checkAlterCluster } from './preconditions.ts'
+
+interface State {
+  readonly existing: ReadonlyMap<string, Acl>
+  readonly authorizer: AuthorizerSettings
+}
+
+export const acls: Resource<State> = {
+  kind: 'acls',
+
+  read: async ({ admin }) => ({ existing: await readAcls(admin), authorizer: await readAuthorizerSettings(admin) }),
+
+  plan({ existing, authorizer }, { file, principal, add, found, warn }) {
+    const created = [...file.acls.declared].filter(([name]) => !existing.has(name))
+    const deleted = [...file.acls.deleted].filter(([name]) => existing.has(name))
+    const lockouts = findLockouts({ existing, created: created.map(([, { acl }]) => acl), file, principal, authorizer })
+    const addStep = (
+      [name, { acl, at }]: readonly [string, AclSpec],
+      action: 'create' | 'delete',
+      phase: Phase,
+    ): void => {
+      const message = lockouts.get(name)
+      add({
+        name,
+        at,
+        action,
+        phase,
+        operation: action === 'create' ? CREATE : DELETE,
+        item: acl,
+        ...(message !== undefined && { phase: 'lock out', risks: [{ type: 'lockout', message }] }),
+      })
+    }
+    for (const entry of created) {
+      const { acl, at } = entry[1]
+      // Not an error, because clusters accept such ACLs, and their export must be valid.
+      if (matchesNoTopic(acl))
+        warn(`${locationText(at)}: "${entry[0]}" matches no topic. Write one name, or a prefix with a final *.`)
+      addStep(
+        entry,
+        'create',
+        acl.permission === 'deny' ? 'deny' : acl.principal === principal ? 'allow self' : 'allow',
+      )
+    }
+    for (const entry of deleted)
+      addStep(entry, 'delete', entry[1].acl.permission === 'deny' ? 'revoke deny' : 'revoke allow')
+    for (const [name, acl] of existing) found(name, owners(acl))
+  },
+
+  async export({ admin }, { prefixes, warn }) {
+    const entries = new Map<string, { allow?: string[]; deny?: string[] }>()
+    for (const [name, acl] of sortByName(await readAcls(admin))) {
+      const { permission, operation, resourceType, patternType } = acl
+      if (!owners(acl).some((owner) => hasPrefix(prefixes, owner))) continue
+      if (permission === 'unknown' || [operation, resourceType, patternType].includes('unknown')) {
+        warn(`An ACL of an unknown kind is omitted: ${name}.`)
+        continue
+      }
+      const subject = exportSubject(acl)
+      const entry = getOrInsert(entries, JSON.stringify(subject), () => subject)
+      entry[permission] = [...(entry[permission] ?? []), operation]
+    }
+    return sortByName(entries).map(([, entry]) => entry)
+  },
+}
+
+async function readAcls(admin: Admin): Promise<ReadonlyMap<string, Acl>> {
+  return new Map((await admin.acls.list({}, LONG_TIMEOUT)).map((acl) => [aclName(acl), acl]))
+}
+
+function matchesNoTopic({ resourceType, resourceName, patternType }: Acl): boolean {
+  const isWildcard = resourceName === '*' && patternType === 'literal'
+  return resourceType === 'topic' && !isWildcard && /[^\w.-]/.test(resourceName)
+}
+
+function owners({ principal, resourceType, resourceName }: Acl): readonly string[] {
+  return [toUser(principal), resourceType === 'cluster' ? '' : resourceName]
+}
+
+function exportSubject({ principal, resourceType, resourceName, patternType, host }: Acl): object {
+  const key = ACL_RESOURCE_KEYS.find(([, type]) => type === resourceType)?.[0]
+  const prefixed = patternType === 'prefixed'
+  // A file cannot have both `prefixed` and a final *, so a second one marks the prefix.
+  const needsStar = prefixed && resourceName.endsWith('*')
+  return {
+    user: toUser(principal),
+    ...(key === undefined ? { cluster: true } : { [key]: needsStar ? `${resourceName}*` : resourceName }),
+    ...(!needsStar && (prefixed || /.\*$/s.test(resourceName)) && { prefixed }),
+    ...(host !== '*' && { host }),
+  }
+}
+
+const CREATE: Operation<Acl> = {
+  batchSize: 1_000,
+  check: checkAlterCluster,
+  run: ({ admin }, items) => admin.acls.create(items, LONG_TIMEOUT),
+}
+
+const DELETE: Operation<Acl> = {
+  // The controller compares each filter with all ACLs.
+  batchSize: 100,
+  check: checkAlterCluster,
+  run: async ({ admin }, items) => void (await admin.acls.delete(items, LONG_TIMEOUT)),
+}

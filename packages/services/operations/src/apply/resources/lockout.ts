@@ -1,0 +1,117 @@
+// Finds the changes of ACLs after which the user that applies a file could not apply it again. Where the principal, its address or the authorizer's
+// settings are unknown, it assumes the worst.
+import { type Acl, type Admin, isAuthorizationError } from '@millrace/client'
+import type { ClusterFile } from '../file/cluster-file.ts'
+import { aclName, CLUSTER_RESOURCE, hasPrefix } from '../file/names.ts'
+
+export interface AuthorizerSettings {
+  /** Apache Kafka does not reveal them. */
+  readonly superUsers: readonly string[]
+  /** False if a resource without ACLs is known to be closed. */
+  readonly mayAllowEveryone: boolean
+}
+
+export async function readAuthorizerSettings(admin: Admin): Promise<AuthorizerSettings> {
+  try {
+    const { brokers } = await admin.describeCluster()
+    const settings = new Map((await admin.brokerConfigs(brokers[0]?.id ?? 0)).map(({ name, value }) => [name, value]))
+    const allowEveryone = settings.get('allow.everyone.if.no.acl.found')
+    return {
+      superUsers: (settings.get('super.users') ?? '').split(';').map((one) => one.trim()),
+      mayAllowEveryone: allowEveryone !== undefined && allowEveryone?.trim().toLowerCase() !== 'false',
+    }
+  } catch (error) {
+    if (!isAuthorizationError(error)) throw error
+    return { superUsers: [], mayAllowEveryone: true }
+  }
+}
+
+interface AclChanges {
+  readonly existing: ReadonlyMap<string, Acl>
+  readonly created: readonly Acl[]
+  readonly file: ClusterFile
+  readonly principal: string | null
+  readonly authorizer: AuthorizerSettings
+}
+
+type Permission = readonly [operation: Acl['operation'], type: Acl['resourceType'], name: string]
+
+const IMPLIED_BY: Readonly<Record<string, readonly string[]>> = {
+  describe: ['read', 'write', 'delete', 'alter'],
+  'describe-configs': ['alter-configs'],
+}
+
+/** The lost permission, by the name of each ACL whose creation or deletion takes it away. */
+export function findLockouts({
+  existing,
+  created,
+  file,
+  principal,
+  authorizer,
+}: AclChanges): ReadonlyMap<string, string> {
+  const lockouts = new Map<string, string>()
+  if (
+    created.length + file.acls.deleted.size === 0 ||
+    (principal !== null && authorizer.superUsers.includes(principal))
+  )
+    return lockouts
+  const [findExisting, findCreated] = [indexByResource(existing.values()), indexByResource(created)]
+  for (const permission of requiredPermissions(file)) {
+    const [operation, type, name] = permission
+    const [before, added] = [findExisting(permission), findCreated(permission)]
+    const { removed = [], kept = [] } = Object.groupBy(before, (acl) =>
+      file.acls.deleted.has(aclName(acl)) ? 'removed' : 'kept',
+    )
+    if (added.length + removed.length === 0) continue
+    const isOpen = before.length === 0 && authorizer.mayAllowEveryone
+    for (const user of principal === null
+      ? administrators(findExisting(['alter', 'cluster', CLUSTER_RESOURCE]))
+      : [principal]) {
+      const allows = (acl: Acl): boolean => acl.permission === 'allow' && applies(acl, user, operation)
+      const denies = (acl: Acl): boolean => acl.permission === 'deny' && applies(acl, user, operation)
+      // A user that no ACL allows is a super user, or has nothing to lose.
+      if (!isOpen && (!before.some(allows) || before.some((acl) => denies(acl) && acl.host === '*'))) continue
+      const isStillAllowed = [...kept, ...added].some((acl) => allows(acl) && acl.host === '*')
+      const causes = [...added.filter(denies), ...(isStillAllowed ? [] : isOpen ? added : removed.filter(allows))]
+      const who =
+        principal === null ? 'the user that applies the file may lose' : `${principal}, who applies the file, loses`
+      for (const acl of causes)
+        lockouts.set(aclName(acl), `${who} ${operation} on ${type} ${name}, unless it is a super user`)
+    }
+  }
+  return lockouts
+}
+
+function* requiredPermissions({ topics, groups, owns }: ClusterFile): Generator<Permission> {
+  for (const name of groups.declared.keys()) yield ['describe-configs', 'group', name]
+  for (const [name, { configs }] of topics.declared)
+    if (configs?.size || hasPrefix(owns, name)) yield ['describe-configs', 'topic', name]
+  for (const name of [...topics.declared.keys(), ...topics.deleted.keys()]) yield ['describe', 'topic', name]
+  for (const operation of ['describe-configs', 'describe', 'alter'] as const)
+    yield [operation, 'cluster', CLUSTER_RESOURCE]
+}
+
+/** Who an unknown principal can be, given that it changes ACLs. */
+function administrators(clusterAcls: readonly Acl[]): readonly string[] {
+  if (clusterAcls.length === 0) return ['User:*']
+  return clusterAcls
+    .filter((acl) => acl.permission === 'allow' && applies(acl, acl.principal, 'alter'))
+    .map(({ principal }) => principal)
+}
+
+function applies(acl: Acl, principal: string, operation: string): boolean {
+  const isImplied = acl.permission === 'allow' && IMPLIED_BY[operation]?.includes(acl.operation) === true
+  return [principal, 'User:*'].includes(acl.principal) && (isImplied || ['all', operation].includes(acl.operation))
+}
+
+function indexByResource(acls: Iterable<Acl>): (permission: Permission) => readonly Acl[] {
+  const all = [...acls]
+  const index = Map.groupBy(all, (acl) => `${acl.resourceType} ${acl.patternType} ${acl.resourceName}`)
+  const lengths = [
+    ...new Set(all.filter((acl) => acl.patternType === 'prefixed').map((acl) => acl.resourceName.length)),
+  ]
+  return ([, type, name]) =>
+    ['literal *', `literal ${name}`, ...lengths.map((length) => `prefixed ${name.slice(0, length)}`)].flatMap(
+      (pattern) => index.get(`${type} ${pattern}`) ?? [],
+    )
+}

@@ -1,0 +1,26 @@
+import { randomUUID } from 'node:crypto'
+import { MillraceError } from '@millrace/base'
+import type { Admin, TopicMetadata } from '@millrace/client'
+import { LONG_TIMEOUT } from '../../cluster-view.ts'
+import { hasCode, type Target } from '../target.ts'
+
+/** Most requests identify a topic by its name, and earlier steps may have taken hours. */
+export async function requireSameTopics(
+  admin: Admin,
+  items: readonly { readonly topic: TopicMetadata }[],
+): Promise<void> {
+  const current = await admin.describeTopics(
+    items.map(({ topic }) => topic.name),
+    LONG_TIMEOUT,
+  )
+  const other = current.find(({ topicId }, at) => topicId !== items[at]?.topic.topicId)
+  if (other !== undefined)
+    throw new MillraceError('REQUEST_REFUSED', `topic ${other.name} was recreated after the plan was made`)
+}
+
+/** Requests for ACLs, users and reassignments have no dry run. Deleting the ACLs of a principal that does not exist needs the same permission. */
+export async function checkAlterCluster({ admin }: Target): Promise<void> {
+  await admin.acls.delete([{ principal: `User:${randomUUID()}` }]).catch((error: Error) => {
+    if (hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error.cause ?? error
+  })
+}

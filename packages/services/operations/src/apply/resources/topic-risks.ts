@@ -1,0 +1,146 @@
+// Which changes of a topic destroy data or move keys, and how much. A risk does not depend on its figure: an empty topic may have records a moment later.
+import { durationText, sizeText, sum } from '@millrace/base'
+import type { Admin, ConfigEntry, TopicMetadata, TopicPartition } from '@millrace/client'
+import { TOPIC_KEYS } from '@millrace/settings'
+import { describeLogDirs } from '../../cluster-view.ts'
+import type { StepRisk } from '../resource.ts'
+import type { FieldChange } from '../types.ts'
+
+interface OffsetRange extends TopicPartition {
+  readonly start: number
+  readonly end: number
+}
+
+/** For each partition, the first offset that a change does not affect; NaN if it is unknown. */
+type Cutoff = (admin: Admin, ranges: readonly OffsetRange[]) => Promise<readonly number[]>
+
+const ALL: Cutoff = async (_, ranges) => ranges.map(({ end }) => end)
+
+const REMOTE_ONLY: Cutoff = async (admin, ranges) =>
+  (await admin.partitionOffsets(ranges.map(toPartition), 'earliest-local')).map((offset) => offset ?? Number.NaN)
+
+function olderThan(ms: number): Cutoff {
+  return async (admin, ranges) => {
+    const offsets = await admin.partitionOffsets(ranges.map(toPartition), { timestamp: Math.max(0, Date.now() - ms) })
+    return ranges.map(({ end }, at) => offsets[at] ?? end)
+  }
+}
+
+/** Assumes that all records have the average size of those on disk. */
+function beyondSize(limit: number, { isTiered }: { readonly isTiered: boolean }): Cutoff {
+  return async (admin, ranges) => {
+    const replicas = (await describeLogDirs(admin))
+      .flatMap((one) => one.replicas)
+      .filter(({ topic }) => topic === ranges[0]?.topic)
+    const sizes = new Map(replicas.sort((a, b) => a.bytes - b.bytes).map(({ partition, bytes }) => [partition, bytes]))
+    const localStarts = isTiered ? await REMOTE_ONLY(admin, ranges) : []
+    return ranges.map(({ partition, start, end }, at) =>
+      start === end
+        ? end
+        : end - Math.floor((limit * (end - (localStarts[at] ?? start))) / (sizes.get(partition) ?? Number.NaN)),
+    )
+  }
+}
+
+function toPartition({ topic, partition }: TopicPartition): TopicPartition {
+  return { topic, partition }
+}
+
+function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: Cutoff): StepRisk {
+  return {
+    type: 'data-loss',
+    message,
+    async count({ admin }) {
+      const all = partitions.map(({ partition }) => ({ topic: name, partition }))
+      const [starts, ends] = await Promise.all([
+        admin.partitionOffsets(all, 'earliest'),
+        admin.partitionOffsets(all, 'latest'),
+      ])
+      const ranges = all.map((one, at) => ({ ...one, start: starts[at] ?? Number.NaN, end: ends[at] ?? Number.NaN }))
+      const kept = await cutoff(admin, ranges)
+      const records = sum(ranges.map(({ start }, at) => Math.max(0, (kept[at] as number) - start)))
+      return Number.isNaN(records) ? null : records
+    },
+  }
+}
+
+export function deletionRisk(topic: TopicMetadata): StepRisk {
+  return dataLoss(topic, 'all its records are deleted', ALL)
+}
+
+/** A hash has the same remainder for both counts in gcd(from, to) of `to` cases. */
+export function routingRisk(from: number, to: number): StepRisk {
+  const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b))
+  const percent = Math.round(100 * (1 - gcd(from, to) / to))
+  return {
+    type: 'routing',
+    message: `about ${percent}% of the keys move to another partition, so their new records can be read before their old ones`,
+  }
+}
+
+/** The value that applies once the topic's own is removed; null if the broker does not report it. */
+function inheritedValue(entry: ConfigEntry | undefined): string | null {
+  const key = TOPIC_KEYS.get(entry?.name ?? '')
+  const inherited = entry?.synonyms?.find(({ source, value }) => source !== 'topic' && value !== null)
+  if (inherited === undefined) return key?.brokerKeys.length === 0 ? key.default : null
+  const factor = key?.brokerKeys.find(({ name }) => name === inherited.name)?.factor ?? 1
+  return factor === 1 ? inherited.value : String(Number(inherited.value) * factor)
+}
+
+/** The effective values of the settings that remove records. */
+function retention(setting: (key: string) => string | null | undefined) {
+  const has = (key: string, word: string): boolean => setting(key)?.toLowerCase().includes(word) === true
+  const limit = (key: string, policy: string): number => {
+    const value = Number(setting(key) ?? -1)
+    return has('cleanup.policy', policy) && value >= 0 ? value : Infinity
+  }
+  return {
+    ms: limit('retention.ms', 'delete'),
+    bytes: limit('retention.bytes', 'delete'),
+    compactionLagMs: limit('min.compaction.lag.ms', 'compact'),
+    tombstoneMs: limit('delete.retention.ms', 'compact'),
+    isCompacted: has('cleanup.policy', 'compact'),
+    isTiered: has('remote.storage.enable', 'true'),
+    isBackedUp: !has('backup.enable', 'false'),
+    isUnclean: has('unclean.leader.election.enable', 'true'),
+  }
+}
+
+export function settingRisks(
+  topic: TopicMetadata,
+  entries: readonly ConfigEntry[],
+  fields: readonly FieldChange[],
+): readonly StepRisk[] {
+  const current = new Map(entries.map((entry) => [entry.name, entry]))
+  const changed = new Map(fields.map(({ name, to }) => [name, to ?? inheritedValue(current.get(name))]))
+  const unknown = new Set<string>()
+  const before = retention((key) => current.get(key)?.value)
+  const after = retention((key) => {
+    if (changed.get(key) === null) unknown.add(key)
+    return changed.get(key) ?? current.get(key)?.value
+  })
+  const risks = Array.from(unknown, (key) =>
+    dataLoss(topic, `the brokers do not report the default of ${key}, so any record may be deleted`, ALL),
+  )
+  if (after.ms < before.ms)
+    risks.push(dataLoss(topic, `records older than ${durationText(after.ms)} are deleted`, olderThan(after.ms)))
+  if (after.bytes < before.bytes)
+    risks.push(
+      dataLoss(
+        topic,
+        `records beyond ${sizeText(after.bytes)} per partition are deleted`,
+        beyondSize(after.bytes, before),
+      ),
+    )
+  if ((after.isCompacted && !before.isCompacted) || after.compactionLagMs < before.compactionLagMs)
+    risks.push(dataLoss(topic, 'compaction keeps only the latest record of each key in the topic', ALL))
+  else if (after.tombstoneMs < before.tombstoneMs)
+    risks.push({ type: 'data-loss', message: `tombstones older than ${durationText(after.tombstoneMs)} are deleted` })
+  if (before.isTiered && !after.isTiered)
+    risks.push(dataLoss(topic, 'records that are only in the bucket are deleted', REMOTE_ONLY))
+  if (after.isUnclean && !before.isUnclean)
+    risks.push({ type: 'data-loss', message: 'a replica without all acknowledged records can become the leader' })
+  if (before.isBackedUp && !after.isBackedUp)
+    risks.push({ type: 'data-loss', message: 'new restore points omit its untiered records' })
+  return risks
+}

@@ -1,0 +1,122 @@
+import { pluralize } from '@millrace/base'
+import type { Admin, ScramMechanism } from '@millrace/client'
+import { LONG_TIMEOUT } from '../../cluster-view.ts'
+import type { Secret } from '../file/cluster-file.ts'
+import { hasPrefix } from '../file/names.ts'
+import { HIDDEN, type Operation, type Planning, type Resource } from '../resource.ts'
+import { sortByName } from './configs.ts'
+import { checkAlterCluster } from './preconditions.ts'
+
+const MECHANISMS: readonly ScramMechanism[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
+const ITERATIONS = 8_192
+
+type State = ReadonlyMap<string, readonly ScramMechanism[]>
+
+export const users: Resource<State> = {
+  kind: 'users',
+
+  read: ({ admin }) => readUsers(admin),
+
+  plan(existing, planning) {
+    planPasswords(existing, planning)
+    for (const [name, { at }] of planning.file.users.deleted) {
+      const mechanisms = existing.get(name)
+      const isSelf = planning.principal === `User:${name}`
+      if (mechanisms !== undefined)
+        planning.add({
+          name,
+          at,
+          action: 'delete',
+          phase: isSelf ? 'lock out' : 'delete users',
+          risks: isSelf ? [{ type: 'lockout', message: 'this is the user that applies the file' }] : [],
+          operation: DELETE,
+          item: { user: name, mechanisms },
+        })
+    }
+    for (const name of existing.keys()) planning.found(name)
+  },
+
+  async export({ admin }, { prefixes, secret }) {
+    const selected = [...(await readUsers(admin))].filter(([name]) => hasPrefix(prefixes, name))
+    return Object.fromEntries(
+      selected.map(([name, mechanisms]) => [
+        name,
+        { password: secret(name, 'password'), ...(mechanisms.length < MECHANISMS.length && { mechanisms }) },
+      ]),
+    )
+  },
+}
+
+async function readUsers(admin: Admin): Promise<State> {
+  const all = (await admin.scram.list()).filter(({ credentials }) => credentials.length > 0)
+  return new Map(
+    sortByName(all.map(({ user, credentials }) => [user, credentials.map(({ mechanism }) => mechanism)] as const)),
+  )
+}
+
+function planPasswords(existing: State, { file, principal, updateSecrets, add, warn }: Planning): void {
+  for (const [name, { at, password, mechanisms: listed = [] }] of file.users.declared) {
+    const current = existing.get(name) ?? []
+    const wanted = listed.length > 0 ? listed : MECHANISMS
+    // With a new password, this client could not open its next connection.
+    const isSelf = principal === `User:${name}`
+    if (updateSecrets && isSelf)
+      warn(`The password of ${name}, who applies the file, is not rewritten. Use millrace user add.`)
+    // A rotation includes unlisted mechanisms, or the old password would still work.
+    const mechanisms = MECHANISMS.filter((one) =>
+      current.includes(one) ? updateSecrets && !isSelf : wanted.includes(one),
+    )
+    if (mechanisms.length === 0) continue
+    add({
+      name,
+      at,
+      action: current.length > 0 ? 'update' : 'create',
+      phase: 'set passwords',
+      fields: mechanisms.map((one) => ({ name: one, from: current.includes(one) ? HIDDEN : null, to: HIDDEN })),
+      operation: SET,
+      item: { user: name, mechanisms, password },
+      secrets: [password],
+    })
+  }
+  const { length } = [...file.users.declared.keys()].filter((name) => existing.has(name))
+  if (length > 0 && !updateSecrets)
+    warn(`${pluralize(length, 'existing password')} cannot be compared. To rewrite passwords, use --update-secrets.`)
+}
+
+interface Credentials {
+  readonly user: string
+  readonly mechanisms: readonly ScramMechanism[]
+}
+
+/** Kafka rejects a request that changes two mechanisms of a user. */
+function byMechanism<T extends Credentials>(
+  items: readonly T[],
+): Iterable<readonly (T & { readonly mechanism: ScramMechanism })[]> {
+  const credentials = items.flatMap((item) => item.mechanisms.map((mechanism) => ({ ...item, mechanism })))
+  return Map.groupBy(credentials, ({ mechanism }) => mechanism).values()
+}
+
+const SET: Operation<Credentials & { readonly password: Secret }> = {
+  batchSize: 100,
+  check: checkAlterCluster,
+  async run({ admin }, items) {
+    for (const credentials of byMechanism(items))
+      await admin.scram.set(
+        credentials.map(({ user, mechanism, password }) => ({
+          user,
+          mechanism,
+          password: password.read() ?? '',
+          iterations: ITERATIONS,
+        })),
+        LONG_TIMEOUT,
+      )
+  },
+}
+
+const DELETE: Operation<Credentials> = {
+  batchSize: 100,
+  check: checkAlterCluster,
+  async run({ admin }, items) {
+    for (const credentials of byMechanism(items)) await admin.scram.delete(credentials, LONG_TIMEOUT)
+  },
+}

@@ -1,0 +1,87 @@
+import { credentialsInUrl, errorMessage, MillraceError } from '@millrace/base'
+import { type Admin, type ConnectionOptions, createClient, KafkaError } from '@millrace/client'
+import type { RegistryAdmin } from '@millrace/registry'
+import type { ApplyOptions, ConnectRequest } from './types.ts'
+
+const CONNECT_TIMEOUT_MS = 90_000
+
+/** The cluster and its services. */
+export interface Target {
+  readonly admin: Admin
+  readonly options: ApplyOptions
+  /** The principal of this client; null if the brokers derive it from a certificate or a token. */
+  readonly principal: string | null
+  /** Rejects with `Unavailable` if there is no registry. */
+  registry(): Promise<RegistryAdmin>
+  /** Rejects with `Unavailable` if there is no worker. */
+  readonly connect: ConnectRequest
+}
+
+/** The target has no such kind of resource. The message can follow "because". */
+export class Unavailable extends Error {}
+
+/** Why the target has no such kind of resource. Throws any other error. */
+export function unavailableReason(error: unknown): string {
+  if (error instanceof Unavailable) return error.message
+  if (hasCode(error, 'SECURITY_DISABLED')) return 'the cluster has no authorizer'
+  if (hasCode(error, 'UNSUPPORTED_VERSION')) return 'the cluster does not support them'
+  throw error
+}
+
+export function hasCode(error: unknown, ...names: readonly string[]): boolean {
+  return error instanceof KafkaError
+    ? names.includes(error.codeName)
+    : error instanceof Error && hasCode(error.cause, ...names)
+}
+
+export async function withTarget<T>(options: ApplyOptions, use: (target: Target) => Promise<T>): Promise<T> {
+  const { connection, connect } = options
+  await using client = createClient({ clientId: 'millrace-apply', ...connection })
+  let registry: Promise<RegistryAdmin> | undefined
+  return await use({
+    admin: client.admin,
+    options,
+    principal: findPrincipal(connection),
+    registry: () => (registry ??= openRegistry(options)),
+    connect: typeof connect === 'function' ? connect : connectAt(connect),
+  })
+}
+
+function findPrincipal({ sasl, tls }: ConnectionOptions): string | null {
+  if (sasl) return 'username' in sasl ? `User:${sasl.username}` : null
+  return tls ? null : 'User:ANONYMOUS'
+}
+
+async function openRegistry({ registry, connection }: ApplyOptions): Promise<RegistryAdmin> {
+  if (!registry) throw new Unavailable('no schema registry was given (--registry)')
+  const { schemaRegistry } = await import('@millrace/registry')
+  return schemaRegistry(typeof registry === 'string' ? { url: registry, connection } : registry).admin
+}
+
+function connectAt(address: string | undefined): ConnectRequest {
+  return async ({ method = 'GET', path, body }) => {
+    if (address === undefined) throw new Unavailable('no Connect worker was given (--connect)')
+    const url = new URL(address)
+    const login = credentialsInUrl(url)
+    const response = await fetch(url.origin + url.pathname.replace(/\/$/, '') + path, {
+      method,
+      signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS),
+      headers: {
+        ...(login !== null && { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
+        ...(body !== undefined && { 'content-type': 'application/json' }),
+      },
+      ...(body !== undefined && { body: JSON.stringify(body) }),
+    }).catch((error: Error) => {
+      throw new MillraceError(
+        'UNREACHABLE',
+        `Cannot reach a worker at ${url.origin}: ${errorMessage(error.cause ?? error)}`,
+      )
+    })
+    const json = (await response.json().catch(() => null)) as { readonly message?: string } | null
+    if (response.ok && (json !== null || method === 'DELETE')) return json
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      json?.message ?? `The response of ${url.origin}, with status ${response.status}, is not that of a worker.`,
+    )
+  }
+}

@@ -1,0 +1,22 @@
+import { extname } from 'node:path'
+import type { SchemaType } from '@millrace/registry'
+
+const EXTENSIONS: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.proto': 'PROTOBUF', '.json': 'JSON' }
+
+/** Types that a JSON schema cannot have. */
+const AVRO_TYPES: ReadonlySet<unknown> = new Set(['record', 'error', 'enum', 'fixed'])
+
+/** The type of a schema file; null if its extension is not that of a schema. */
+export function inferSchemaType(path: string, schema = ''): SchemaType | null {
+  const type = EXTENSIONS[extname(path).toLowerCase()] ?? null
+  // Many keep Avro schemas in .json files.
+  return type === 'JSON' && isAvro(schema) ? 'AVRO' : type
+}
+
+function isAvro(schema: string): boolean {
+  try {
+    return AVRO_TYPES.has((JSON.parse(schema) as { readonly type?: unknown } | null)?.type)
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,182 @@
+import { OPERATORS } from '../comparing/comparison.ts'
+import { parseTime } from '../comparing/times.ts'
+import { type Column, COLUMNS } from '../engine/messages.ts'
+import { type Token, tokenize } from '../tokens.ts'
+
+/** Predicate pushdown: what a statement certainly does not need, so that it is not read or decoded. */
+export interface Pushdown {
+  readonly columns: ReadonlySet<Column>
+  /** Records with other keys do not matter. */
+  readonly key: string | null
+  /** Records whose value has something else in these fields do not matter. */
+  readonly fields: readonly FieldPredicate[]
+  readonly partitions: readonly number[] | null
+  readonly startOffset: number
+  /** The offset after the last one. */
+  readonly endOffset: number
+  /** Records before this time do not matter. */
+  readonly fromMs: number | null
+  /** The same as an expression without columns, such as datetime('now', '-10 minutes'). */
+  readonly fromSql: string | null
+}
+
+export interface FieldPredicate {
+  readonly name: string
+  readonly equals: string | number
+}
+
+interface Condition {
+  readonly column: string
+  readonly operator: string
+  readonly value: readonly Token[]
+}
+
+/**
+ * Finds conditions that all records of the result satisfy. It only considers the simplest statements, those that select from one topic and
+ * have no other `select`: elsewhere a record that does not satisfy them may still matter.
+ */
+export function planPushdown(sql: string): Pushdown {
+  const tokens = tokenize(sql)
+  const conditions = extractConditions(tokens)
+  const valuesOf = (column: string, operators: string): readonly (readonly Token[])[] =>
+    conditions.flatMap((one) =>
+      one.column === column && operators.split(' ').includes(one.operator) ? [one.value] : [],
+    )
+  const wholeOf = (column: string, operators: string): readonly number[] =>
+    valuesOf(column, operators).flatMap(([token, ...more]) =>
+      more.length === 0 && token?.kind === 'number' && /^\d{1,15}$/.test(token.text) ? [Number(token.text)] : [],
+    )
+  const [partition] = wholeOf('partition', '= ==')
+  const [key] = valuesOf('key', '= ==')
+  const since = valuesOf('time', '= == > >=')
+  const times = since.flatMap(([token, ...more]) =>
+    more.length === 0 && token?.kind === 'string' ? Math.floor(parseTime(token.text)) : [],
+  )
+  const computed = since.find((value) => value[0]?.text === 'datetime' && value.length > 1)
+  return {
+    columns: usedColumns(tokens),
+    key: key?.length === 1 && key[0]?.kind === 'string' ? key[0].text : null,
+    fields: conditions.flatMap(({ column, operator, value: [token] }) =>
+      column.startsWith(FIELD) && /^==?$/.test(operator) && token !== undefined && isPlainValue(token)
+        ? { name: column.slice(FIELD.length), equals: token.kind === 'number' ? Number(token.text) : token.text }
+        : [],
+    ),
+    partitions: partition === undefined ? null : [partition],
+    startOffset: Math.max(0, ...wholeOf('offset', '= == >='), ...wholeOf('offset', '>').map((one) => one + 1)),
+    endOffset: Math.min(
+      Number.POSITIVE_INFINITY,
+      ...wholeOf('offset', '= == <=').map((one) => one + 1),
+      ...wholeOf('offset', '<'),
+    ),
+    fromMs: [...times, ...wholeOf('time', '= == > >=')].find((time) => time >= 0) ?? null,
+    fromSql: computed === undefined ? null : sql.slice(computed[0]?.at, computed.at(-1)?.end),
+  }
+}
+
+/** Before the name of a field in the column of a condition. */
+const FIELD = 'value->>'
+
+function isPlainValue({ kind, text }: Token): boolean {
+  return kind === 'string' || (kind === 'number' && /^\d{1,15}$/.test(text))
+}
+
+/** All columns that the statement may use: those that it names anywhere, and all if it has a star that neither counts nor multiplies. */
+function usedColumns(tokens: readonly Token[]): ReadonlySet<Column> {
+  const hasAll = tokens.some(({ kind, text }, at) => {
+    if (text === 'natural' || text === 'using') return true
+    return text === '*' && /^(?:,|from)$/.test(tokens[at + 1]?.text ?? '') && kind === 'sign'
+  })
+  const named = new Set(tokens.map(({ text }) => text.toLowerCase()))
+  return new Set(COLUMNS.filter((column) => hasAll || named.has(column)))
+}
+
+const CLAUSES: ReadonlySet<string> = new Set(['group', 'having', 'window', 'order', 'limit'])
+const NOT_PLAIN: ReadonlySet<string> = new Set([
+  'union',
+  'intersect',
+  'except',
+  'join',
+  'with',
+  'or',
+  'case',
+  'collate',
+])
+
+/** The conditions of a plain statement that are joined by `and`. */
+function extractConditions(tokens: readonly Token[]): readonly Condition[] {
+  const keywords = tokens.map(({ kind, text }) => (kind === 'name' ? text : ''))
+  if (keywords[0] !== 'select' || keywords.lastIndexOf('select') !== 0) return []
+  const outer = outerTokens(tokens)
+  const from = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'from')
+  const where = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'where')
+  const source = outer.slice(from + 1, where).filter(({ kind, text }) => !(kind === 'name' && text === 'as'))
+  // The name of a topic, and maybe an alias.
+  const isPlain =
+    from > 0 && where > from && source.length <= 2 && source.every(({ kind }) => kind === 'name' || kind === 'quoted')
+  if (!isPlain) return []
+  const rest = outer.slice(where + 1)
+  const end = rest.findIndex(
+    ({ kind, text }) => kind === 'end' || (kind === 'sign' && text === ';') || (kind === 'name' && CLAUSES.has(text)),
+  )
+  const clause = rest.slice(0, end)
+  if (clause.some(({ kind, text }) => kind === 'name' && NOT_PLAIN.has(text))) return []
+  return splitAtAnd(clause).flatMap((part) => parseCondition(part, tokens))
+}
+
+/** Leaves out what is in parentheses, but keeps these. */
+function outerTokens(tokens: readonly Token[]): readonly Token[] {
+  let depth = 0
+  return tokens.filter(({ kind, text }) => {
+    if (kind === 'sign' && text === ')') depth--
+    const isOuter = depth === 0
+    if (kind === 'sign' && text === '(') depth++
+    return isOuter
+  })
+}
+
+/** The `and` of `between … and …` joins no conditions. */
+function splitAtAnd(tokens: readonly Token[]): readonly (readonly Token[])[] {
+  const parts: Token[][] = [[]]
+  let isBetween = false
+  for (const token of tokens) {
+    const word = token.kind === 'name' ? token.text : ''
+    if (word === 'and' && !isBetween) parts.push([])
+    else parts.at(-1)?.push(token)
+    isBetween = word === 'between' || (isBetween && word !== 'and')
+  }
+  return parts
+}
+
+/** Makes one column of `value->>'name'`. */
+function withField(part: readonly Token[]): readonly Token[] {
+  const [column, arrow, name, ...rest] = part
+  const isField = /^value$/i.test(column?.text ?? '') && arrow?.text === '->>' && name?.kind === 'string'
+  if (column === undefined || !isField || !/^[a-z_]\w*$/i.test(name.text)) return part
+  return [{ ...column, text: FIELD + name.text }, ...rest]
+}
+
+/** Reads `column operator value` and `column between value and value`. Nothing is concluded from any other form. */
+function parseCondition(part: readonly Token[], all: readonly Token[]): readonly Condition[] {
+  const own = withField(part[1]?.text === '.' ? part.slice(2) : part)
+  const [column, operator, first, ...more] = own
+  if (column === undefined || operator === undefined || first === undefined) return []
+  if (column.kind !== 'name' && column.kind !== 'quoted') return []
+  const name = column.text.startsWith(FIELD) ? column.text : column.text.toLowerCase()
+  const condition = { column: name, operator: operator.text }
+  const [and, last] = more
+  if (operator.text === 'between' && and?.text === 'and' && last !== undefined && more.length === 2)
+    return [
+      { ...condition, operator: '>=', value: [first] },
+      { ...condition, operator: '<=', value: [last] },
+    ]
+  if (operator.kind !== 'sign' || !Object.hasOwn(OPERATORS, operator.text)) return []
+  if (more.length === 0) return [{ ...condition, value: [first] }]
+  // A call, of which only the parentheses are left here.
+  const isCall = first.kind === 'name' && more.length === 2 && more[0]?.text === '(' && more[1]?.text === ')'
+  if (!isCall) return []
+  const value = all.slice(all.indexOf(first), all.indexOf(more[1] as Token) + 1)
+  const isConstant = value
+    .slice(2, -1)
+    .every(({ kind, text }) => kind === 'string' || kind === 'number' || text === ',')
+  return isConstant ? [{ ...condition, value }] : []
+}

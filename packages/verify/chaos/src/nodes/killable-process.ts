@@ -1,0 +1,100 @@
+// Also the entry point `@millrace/chaos/process`, so that end-to-end tests can use it without loading a node's packages.
+import { type ChildProcess, spawn, type SpawnOptions, type StdioOptions } from 'node:child_process'
+import { on, once } from 'node:events'
+import { closeSync, openSync } from 'node:fs'
+import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const POLL_INTERVAL_MS = 50
+
+/** A program that is started, killed and started again. */
+export class KillableProcess {
+  protected child: ChildProcess | null = null
+
+  get running(): boolean {
+    return this.child !== null && this.child.exitCode === null && this.child.signalCode === null
+  }
+
+  get pid(): number {
+    const pid = this.child?.pid
+    if (pid === undefined || !this.running) throw new Error('the process is not running')
+    return pid
+  }
+
+  get exitCode(): number | null {
+    return this.child?.exitCode ?? null
+  }
+
+  /** Sends a signal. For SIGKILL and SIGTERM, resolves when the process has exited. */
+  async kill(signal: 'SIGKILL' | 'SIGTERM' | 'SIGSTOP' | 'SIGCONT' = 'SIGKILL'): Promise<void> {
+    const { child } = this
+    if (child === null || !this.running) return
+    const exited = signal === 'SIGKILL' || signal === 'SIGTERM' ? once(child, 'exit') : null
+    await this.signal(signal)
+    await exited
+  }
+
+  /** Sends a message over the channel to the process, and resolves with the field `answerField` of the next message that has one. */
+  async exchange<T>(message: object, answerField: string): Promise<T> {
+    const { child } = this
+    if (child === null || !this.running) throw new Error('the process is not running')
+    const answers = on(child, 'message', { close: ['exit'] })
+    child.send(message)
+    for await (const [answer] of answers) if (answerField in answer) return answer[answerField] as T
+    throw new Error('the process exited before it responded')
+  }
+
+  protected async signal(signal: NodeJS.Signals): Promise<void> {
+    this.child?.kill(signal)
+  }
+
+  /** Resolves with false if the process exits first, or the time is up. */
+  protected async waitUntil(isReady: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
+    const deadline = performance.now() + timeoutMs
+    while (!(await isReady())) {
+      if (!this.running || performance.now() > deadline) return false
+      await sleep(POLL_INTERVAL_MS)
+    }
+    return true
+  }
+
+  protected spawn(
+    [program = '', ...args]: readonly string[],
+    stdio: StdioOptions,
+    options: SpawnOptions = {},
+  ): ChildProcess {
+    this.child = spawn(program, args, { ...options, stdio })
+    return this.child
+  }
+
+  /**
+   * Appends the output to files. Files are used instead of pipes, so that output before a kill is not lost and a paused test does not block the
+   * process. Programs that listen to the channel end with this process.
+   */
+  protected spawnWithFiles(
+    command: readonly string[],
+    outFile: string,
+    { errorFile = outFile, ...options }: SpawnOptions & { readonly errorFile?: string } = {},
+  ): ChildProcess {
+    const [out, errors] = [openSync(outFile, 'a'), openSync(errorFile, 'a')]
+    const child = this.spawn(command, ['ignore', out, errors, 'ipc'], options)
+    child.channel?.unref()
+    closeSync(out)
+    closeSync(errors)
+    return child
+  }
+}
+
+/** Whether a port accepts a TCP connection within a second. */
+export function isListening(port: number, host = '127.0.0.1'): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: 1_000 })
+    const end = (accepted: boolean): void => {
+      socket.destroy()
+      resolve(accepted)
+    }
+    socket.once('connect', () => end(true))
+    socket.once('timeout', () => end(false))
+    socket.once('error', () => end(false))
+  })
+}

@@ -1,0 +1,251 @@
+import { appendTo, getOrInsert } from '@millrace/base'
+import { Findings } from './findings.ts'
+import { partitionName, type Operation } from './operation.ts'
+import type { Violation } from './violation.ts'
+
+/** A topic, from its creation to its deletion. Several topics can have one name, one after the other. */
+export interface TopicIncarnation {
+  readonly name: string
+  readonly id: string
+  /** When the cluster decided it, on the clock of the history. */
+  readonly createdUs: number
+  /** Infinity if it was not deleted. */
+  deletedUs: number
+  /** The `mark` of the request that has created it, if the requests have marks. */
+  mark?: string
+}
+
+/**
+ * Checks the responses about topics that were deleted and created again under the same name. `incarnations` are the decisions of the cluster, in order.
+ * Every value and every committed offset in the history must be unique. Offsets never expire in it.
+ */
+export function checkIncarnations(
+  history: readonly Operation[],
+  incarnations: readonly TopicIncarnation[],
+): readonly Violation[] {
+  const findings = new Findings()
+  checkDecisions(history, incarnations, findings)
+  const byId = new Map(incarnations.map((incarnation) => [incarnation.id, incarnation]))
+  checkRecords(history, byId, findings)
+  checkOffsets(history, incarnations, findings)
+  return findings.violations
+}
+
+// Creations and deletions.
+
+/** Each decision has a request of its own that was in flight at that time. So no request is executed twice, and no rejected one is. */
+function checkDecisions(
+  history: readonly Operation[],
+  incarnations: readonly TopicIncarnation[],
+  findings: Findings,
+): void {
+  for (const name of new Set(incarnations.map((incarnation) => incarnation.name))) {
+    const all = incarnations.filter((incarnation) => incarnation.name === name)
+    const requests = (asked: string): Operation[] =>
+      history.filter((one) => one.topic === name && one.asked === asked && one.outcome !== 'fail')
+    const created = all.map(({ id, mark, createdUs }) => ({ id, mark, what: 'created', atUs: createdUs }))
+    match(created, requests('create-topic'), findings)
+    const deleted = all.map(({ id, deletedUs }) => ({ id, what: 'deleted', atUs: deletedUs }))
+    match(
+      deleted.filter(({ atUs }) => atUs < Infinity),
+      requests('delete-topic'),
+      findings,
+    )
+  }
+}
+
+interface Decision {
+  readonly id: string
+  readonly what: string
+  readonly atUs: number
+  readonly mark?: string | undefined
+}
+
+/** Every decision needs a request of its own, and every acknowledged request a decision. If both are possible, so are both at once. */
+function match(decisions: readonly Decision[], requests: readonly Operation[], findings: Findings): void {
+  const canMatch = ({ id, atUs, mark }: Decision, one: Operation): boolean =>
+    (one.topicId ?? id) === id && one.mark === mark && one.invokedUs <= atUs && atUs <= deadlineUs(one)
+  const unrequested = findUnmatched(decisions, requests, canMatch)
+  if (unrequested !== undefined) {
+    const { id, what, atUs } = unrequested
+    findings.add(
+      'unasked-decision',
+      `topic ${id} was ${what} at ${(atUs / 1e6).toFixed(6)} s, but each request for that was rejected or had ${what} another one`,
+      ...requests.filter((one) => canMatch(unrequested, one)).slice(0, 3),
+    )
+  }
+  const acknowledged = requests.filter(({ outcome }) => outcome === 'ok')
+  const idle = findUnmatched(acknowledged, decisions, (request, decision) => canMatch(decision, request))
+  if (idle !== undefined) findings.add('idle-request', 'a request was acknowledged, but it has changed nothing', idle)
+}
+
+/** Bipartite matching: gives each of `ones` a distinct partner, reassigning earlier ones if necessary. Returns the first that stays unmatched. */
+function findUnmatched<A, B>(
+  ones: readonly A[],
+  partners: readonly B[],
+  canMatch: (one: A, partner: B) => boolean,
+): A | undefined {
+  const given = new Map<B, A>()
+  const assign = (one: A, tried: Set<B>): boolean => {
+    for (const partner of partners) {
+      if (tried.has(partner) || !canMatch(one, partner)) continue
+      tried.add(partner)
+      const other = given.get(partner)
+      if (other !== undefined && !assign(other, tried)) continue
+      given.set(partner, one)
+      return true
+    }
+    return false
+  }
+  return ones.find((one) => !assign(one, new Set()))
+}
+
+/** A request with an indeterminate outcome may be executed at any later time. */
+function deadlineUs({ outcome, endedUs }: Pick<Operation, 'outcome' | 'endedUs'>): number {
+  return outcome === 'ok' ? endedUs : Infinity
+}
+
+// Records.
+
+/** A topic contains only records that were sent to it, and none that were acknowledged before it was created. */
+function checkRecords(
+  history: readonly Operation[],
+  incarnations: ReadonlyMap<string, TopicIncarnation>,
+  findings: Findings,
+): void {
+  const sends = new Map<string, Operation>()
+  for (const one of history) if (one.kind === 'send') for (const { value } of one.values) sends.set(value, one)
+  const homes = new Map<string, Operation>()
+  for (const poll of history) {
+    const { kind, topicId } = poll
+    if (kind !== 'poll' || topicId === undefined) continue
+    for (const { value } of poll.values) {
+      const send = sends.get(value)
+      const home = getOrInsert(homes, value, () => poll)
+      const isElsewhere = home.topicId !== topicId && !mayBeRepeated(send, incarnations.get(topicId))
+      const problem =
+        describeForeign(send, poll, incarnations.get(topicId)) ?? (isElsewhere ? 'is in two topics' : null)
+      if (problem !== null)
+        findings.add(
+          'foreign-record',
+          `${value} in ${partitionName(poll)} of topic ${topicId} ${problem}`,
+          send,
+          home,
+          poll,
+        )
+    }
+  }
+}
+
+function describeForeign(
+  send: Operation | undefined,
+  poll: Operation,
+  incarnation: TopicIncarnation | undefined,
+): string | null {
+  if (send === undefined) return 'was never sent'
+  if (send.topic !== poll.topic || send.partition !== poll.partition) return 'was sent to another partition'
+  if (send.topicId !== undefined && send.topicId !== poll.topicId) return 'was sent to another topic of that name'
+  if (incarnation === undefined) return 'belongs to a topic that was never created'
+  const isEarlier = send.outcome === 'ok' && send.endedUs < incarnation.createdUs && !mayBeRepeated(send, incarnation)
+  return isEarlier ? 'was acknowledged before this topic existed' : null
+}
+
+/** A duplicate of a request that addresses the topic by name may arrive after the topic was recreated, and is written there if its transaction is open. */
+function mayBeRepeated(send: Operation | undefined, incarnation: TopicIncarnation | undefined): boolean {
+  const { copies = 1, topicId, settledUs = 0 } = send ?? {}
+  return copies > 1 && topicId === undefined && incarnation !== undefined && incarnation.createdUs < settledUs
+}
+
+// Committed offsets.
+
+/** A group gets the last offset that was committed for this topic, and none that was committed for an earlier one of that name. */
+function checkOffsets(
+  history: readonly Operation[],
+  incarnations: readonly TopicIncarnation[],
+  findings: Findings,
+): void {
+  const byPartition = new Map<string, Operation[]>()
+  for (const one of history) {
+    if (one.kind !== 'commit' && one.kind !== 'committed') continue
+    const assign = `${partitionName(one)} of ${one.group}`
+    appendTo(byPartition, assign, one)
+  }
+  for (const operations of byPartition.values()) {
+    const commits = operations.filter(({ kind }) => kind === 'commit')
+    const named = incarnations.filter(({ name }) => name === operations[0]?.topic)
+    for (const fetched of operations) {
+      const incarnation = fetched.kind === 'committed' ? findIncarnation(fetched, named) : undefined
+      if (incarnation !== undefined) checkCommitted(fetched, incarnation, { commits, named, findings })
+    }
+  }
+}
+
+/** The topic for which offsets were fetched. By name that is clear only if nothing changes any more, or if there was only one of that name. */
+function findIncarnation(
+  { topicId, final, endedUs }: Operation,
+  named: readonly TopicIncarnation[],
+): TopicIncarnation | undefined {
+  if (topicId !== undefined) return named.find(({ id }) => id === topicId)
+  const known = named.filter(({ createdUs }) => createdUs < endedUs)
+  return final === true || known.length === 1 ? known.at(-1) : undefined
+}
+
+interface Committed {
+  /** In the order in which they were sent. */
+  readonly commits: readonly Operation[]
+  readonly named: readonly TopicIncarnation[]
+  readonly findings: Findings
+}
+
+function checkCommitted(
+  fetched: Operation,
+  incarnation: TopicIncarnation,
+  { commits, named, findings }: Committed,
+): void {
+  const { answer = -1, invokedUs, endedUs } = fetched
+  const at = commits.findIndex(({ from }) => from === answer)
+  const source = commits[at]
+  const assign = `the committed offset of ${partitionName(fetched)}, topic ${incarnation.id}, is ${answer}`
+  if (source === undefined && answer >= 0)
+    return findings.add('phantom-offset', `${assign}, which nobody committed`, fetched)
+  if (source !== undefined && isForOtherTopic(source, incarnation))
+    return findings.add(
+      'inherited-offset',
+      `${assign}, which was committed for an earlier topic of that name`,
+      source,
+      fetched,
+    )
+  if (source !== undefined && (source.invokedUs > endedUs || isAborted(source)))
+    return findings.add('phantom-offset', `${assign}, but that was not committed`, source, fetched)
+  // Committed offsets are deleted with their topic.
+  if (incarnation.deletedUs <= endedUs) return
+  const newer = commits.find(
+    (commit, index) =>
+      commit.outcome === 'ok' &&
+      findIncarnation(commit, named) === incarnation &&
+      settledUs(commit) < invokedUs &&
+      (source === undefined || (index > at && isAfter(commit, source))),
+  )
+  if (newer !== undefined)
+    findings.add('lost-offset', `${assign}, but ${newer.from} was committed later`, source, newer, fetched)
+}
+
+function isForOtherTopic({ topicId, outcome, endedUs }: Operation, incarnation: TopicIncarnation): boolean {
+  return topicId === undefined ? outcome === 'ok' && endedUs < incarnation.createdUs : topicId !== incarnation.id
+}
+
+function isAborted({ transaction }: Operation): boolean {
+  return transaction?.outcome === 'aborted' || transaction?.outcome === 'open'
+}
+
+/** The time by which the offset had certainly taken effect. Never, in a transaction that is not known to be committed. */
+function settledUs({ transaction, endedUs, settledUs: atUs = Infinity }: Operation): number {
+  if (transaction === undefined) return endedUs
+  return transaction.outcome === 'committed' ? atUs : Infinity
+}
+
+/** Whether a commit was executed after another one: it was sent after that one's response, or later on the same connection. */
+function isAfter(commit: Operation, other: Operation): boolean {
+  if (other.outcome === 'ok' && other.endedUs < commit.invokedUs) return true
+  return commit.connection !== undefined && commit.connection === other.connection
+}

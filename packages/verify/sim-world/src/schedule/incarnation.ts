@@ -1,0 +1,115 @@
+import type { Timer } from '@millrace/base'
+import type { Incarnation } from '../interfaces.ts'
+import { fnv1a } from './digest.ts'
+
+/** An entry of the queue. Entries are sorted by time, then by `tie`, then by `order`. */
+export interface Queued {
+  readonly atUs: number
+  readonly tie: number
+  readonly order: number
+}
+
+/** What an incarnation needs from its schedule. */
+export interface IncarnationOwner {
+  /** An event was cancelled before it ran. */
+  cancelled(): void
+}
+
+/** The state of an incarnation. */
+export class SimIncarnation implements Incarnation {
+  readonly name: string
+  /** The hash of the name, for the digest. */
+  readonly nameHash: number
+  over = false
+  paused = false
+  /** Events that became due while the incarnation was paused, in order. */
+  waiting: SimEvent[] = []
+  /** Callbacks for the end of the turn. */
+  ends: (() => void)[] = []
+  /** Whether the end of the turn is already planned, after this event or as an event of its own. */
+  endsTurn = false
+  private readonly owner: IncarnationOwner
+  private last: (() => void)[] = []
+
+  constructor(name: string, owner: IncarnationOwner) {
+    this.name = name
+    this.nameHash = fnv1a(name)
+    this.owner = owner
+  }
+
+  atEnd(run: () => void): void {
+    if (this.over) run()
+    else this.last.push(run)
+  }
+
+  cancelled(): void {
+    this.owner.cancelled()
+  }
+
+  /** Called by the schedule. No event of this incarnation runs afterwards. */
+  end(): void {
+    if (this.over) return
+    this.over = true
+    this.paused = false
+    this.waiting = []
+    this.ends = []
+    const last = this.last
+    this.last = []
+    for (const run of last) run()
+  }
+}
+
+/** Thrown when a node stops itself, to leave its code at once. `process.exit` does that in production. */
+export class IncarnationEnded extends Error {
+  constructor(incarnation: Incarnation, cause: unknown) {
+    super(`${incarnation.name} stopped itself`, { cause })
+    this.name = 'IncarnationEnded'
+  }
+}
+
+/** An uncaught exception in simulated code. A real process would have died. */
+export class UncaughtError extends Error {
+  readonly incarnation: Incarnation
+
+  constructor(incarnation: Incarnation, cause: unknown) {
+    super(`${incarnation.name} threw ${cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)}`, {
+      cause,
+    })
+    this.name = 'UncaughtError'
+    this.incarnation = incarnation
+  }
+}
+
+/** An event and the timer that cancels it. */
+export class SimEvent implements Timer, Queued {
+  atUs: number
+  tie: number
+  order: number
+  readonly incarnation: SimIncarnation
+  readonly lane: string | undefined
+  /** Null after it ran or was cancelled. */
+  run: (() => void) | null
+
+  // oxlint-disable-next-line max-params -- one per event: no object for the parameters.
+  constructor(
+    atUs: number,
+    tie: number,
+    order: number,
+    incarnation: SimIncarnation,
+    run: () => void,
+    lane: string | undefined,
+  ) {
+    this.atUs = atUs
+    this.tie = tie
+    this.order = order
+    this.incarnation = incarnation
+    this.run = run
+    this.lane = lane
+  }
+
+  cancel(): void {
+    if (this.run === null) return
+    this.run = null
+    this.incarnation.cancelled()
+  }
+}

@@ -1,0 +1,6 @@
+import { Violation } from '@millrace/history-checker'
+
+/** Throws a violation of `invariant` unless `holds`. The message is created only then. */
+export function assertInvariant(holds: boolean, invariant: string, detail: () => string): asserts holds {
+  if (!holds) throw new Violation(invariant, detail())
+}

@@ -1,0 +1,87 @@
+import { type ClusterImage, neededInSync, type PartitionImage, type TierHead } from '@millrace/metadata'
+
+/** Settings and metadata that the checks of all partitions use. */
+export interface PartitionCheckDeps {
+  /** Whether brokers sync before they acknowledge. */
+  readonly fsync: boolean
+  /** Whether unclean leader elections are enabled for this topic. */
+  uncleanElection(topic: string): boolean
+  minInsyncReplicas(topic: string): number
+  /** The values to which a divided decision may be changing `min.insync.replicas`. */
+  nextMinimums(topic: string): readonly number[]
+  /** Whether the topic has a retention limit. Then each replica moves its log start by itself, at slightly different times. */
+  limited(topic: string): boolean
+  tierHead(partition: PartitionImage): TierHead | null
+  deletedEnd(partition: PartitionImage): number
+  /** The epoch of the registered broker. */
+  brokerEpoch(id: number): number | undefined
+  /** Whether the broker's replica is in a full log directory. */
+  isFull(partition: PartitionImage, id: number): boolean
+  /** Called when a partition continues under a leader that has lost committed records to disk damage. */
+  damageCost(partition: string): void
+  readonly counts: PartitionCounts
+}
+
+export interface PartitionCounts {
+  batches: number
+  commits: number
+  elections: number
+  uncleanElections: number
+  elrElections: number
+  leaderless: number
+  belowMinimum: number
+  truncations: number
+  quarantines: number
+}
+
+export interface InvariantCounts extends PartitionCounts {
+  /** The number of checked events. */
+  readonly events: number
+  readonly raftCommits: number
+  readonly raftElections: number
+  /** How often a metadata log continued from a snapshot, and how often a node had got that from another one. */
+  readonly raftSnapshots: number
+  readonly raftTransfers: number
+  readonly promises: number
+  readonly images: number
+  /** The entries with a `brokersLeave` record, and how often a new term began before such brokers had left. */
+  readonly ruledEntries: number
+  readonly interruptedDecisions: number
+}
+
+export function zeroCounts(): PartitionCounts {
+  return {
+    batches: 0,
+    commits: 0,
+    elections: 0,
+    uncleanElections: 0,
+    elrElections: 0,
+    leaderless: 0,
+    belowMinimum: 0,
+    truncations: 0,
+    quarantines: 0,
+  }
+}
+
+/** Counts what is rare about a decision of the controller. */
+export function countChange(deps: PartitionCheckDeps, now: PartitionImage, old: PartitionImage): void {
+  const { counts } = deps
+  const enough = neededInSync(now, deps.minInsyncReplicas(now.topic))
+  if (now.leader === -1 && old.leader !== -1) counts.leaderless++
+  if (now.leader !== -1 && !old.isr.includes(now.leader) && old.elr.includes(now.leader)) counts.elrElections++
+  if (now.isr.length < enough && old.isr.length >= enough) counts.belowMinimum++
+}
+
+/** Whether a topic has a retention limit. */
+export function hasRetention(image: ClusterImage, topic: string): boolean {
+  const settings = image.configs({ kind: 'topic', name: topic })
+  return ['retention.ms', 'retention.bytes'].some((name) => (settings.get(name) ?? '-1') !== '-1')
+}
+
+/** Whether unclean leader elections are enabled for a topic; null if neither the topic nor the cluster default sets it. */
+export function allowsUncleanElection(image: ClusterImage, topic: string): boolean | null {
+  const name = 'unclean.leader.election.enable'
+  const set =
+    image.configs({ kind: 'topic', name: topic }).get(name) ?? image.configs({ kind: 'broker', name: '' }).get(name)
+  return set === undefined ? null : set === 'true'
+}

@@ -1,0 +1,59 @@
+import { INTERNAL_TOPICS, type Uuid } from '@millrace/base'
+import type { TopicIncarnation } from '@millrace/history-checker'
+import { decodeBatch, type RecordValue } from '@millrace/metadata'
+import { assertInvariant } from './assert-invariant.ts'
+
+/** Clients give this setting another value in each request that creates a topic. It has no effect on brokers. */
+export const MARK = 'flush.ms'
+
+/** All topics that ever existed, from the committed metadata. */
+export class TopicIncarnations {
+  readonly incarnations: TopicIncarnation[] = []
+  private readonly byId = new Map<Uuid, TopicIncarnation>()
+  private readonly nowUs: () => number
+
+  constructor(nowUs: () => number) {
+    this.nowUs = nowUs
+  }
+
+  /** Whether the topic was deleted. */
+  isDeleted(topicId: Uuid): boolean {
+    return (this.byId.get(topicId)?.deletedUs ?? Infinity) < Infinity
+  }
+
+  /** A topic can be created and deleted in one entry, so the records are read one by one. */
+  entryCommitted(payload: Uint8Array): void {
+    const created = new Set<Uuid>()
+    for (const { name, value } of decodeBatch(payload)) {
+      if (name === 'topic') {
+        created.add(value.topicId)
+        this.created(value)
+      } else if (name === 'removeTopic') {
+        const incarnation = this.byId.get(value.topicId)
+        if (incarnation !== undefined) incarnation.deletedUs = this.nowUs()
+      } else if (name === 'config') this.configured(value)
+      else if (name === 'partition' && !created.has(value.topicId)) this.added(value)
+    }
+  }
+
+  private created({ topicId: id, name }: RecordValue<'topic'>): void {
+    const incarnation = { name, id, createdUs: this.nowUs(), deletedUs: Infinity }
+    this.incarnations.push(incarnation)
+    this.byId.set(id, incarnation)
+  }
+
+  private configured({ resourceName, name, value }: RecordValue<'config'>): void {
+    const incarnation = name === MARK ? this.incarnations.findLast((one) => one.name === resourceName) : undefined
+    if (incarnation !== undefined && value !== null) incarnation.mark = value
+  }
+
+  private added({ topicId, partition }: RecordValue<'partition'>): void {
+    const { name = '' } = this.byId.get(topicId) ?? {}
+    assertInvariant(
+      !INTERNAL_TOPICS.has(name),
+      'CoordinatorsStay',
+      () =>
+        `${name} got partition ${partition} later, so that groups or transactional ids have another coordinator now`,
+    )
+  }
+}

@@ -1,0 +1,55 @@
+import type { Operation } from '@millrace/history-checker'
+
+/** One line of the trace of a run. */
+export interface TraceLine {
+  readonly atUs: number
+  /** A node, a client, the operator or the nemesis. */
+  readonly who: string
+  readonly text: string
+}
+
+/** The last things that happened in a run: faults, process starts and exits, and log lines. */
+export class Trace {
+  private readonly lines: TraceLine[] = []
+  private readonly limit: number
+  private readonly now: () => number
+
+  constructor(now: () => number, limit = 4_000) {
+    this.now = now
+    this.limit = limit
+  }
+
+  add(who: string, text: string): void {
+    if (this.lines.length >= this.limit) this.lines.splice(0, this.limit / 2)
+    this.lines.push({ atUs: this.now(), who, text })
+  }
+
+  /** Returns the last lines in order of time, together with the last operations of clients. */
+  last(count: number, history: readonly Operation[]): readonly TraceLine[] {
+    // Clients do much more than nodes log, so they get only a third of the lines.
+    const operations = history
+      .toSorted((a, b) => a.invokedUs - b.invokedUs)
+      .slice(-Math.ceil(count / 3))
+      .filter(({ endedUs }) => Number.isFinite(endedUs))
+      .map((operation) => ({ atUs: operation.endedUs, who: operation.client, text: describeOperation(operation) }))
+    const all = [...this.lines, ...operations]
+    // The sort is stable: at equal times the log line of a node comes before the operation of its client.
+    return all.sort((a, b) => a.atUs - b.atUs).slice(-count)
+  }
+}
+
+/** Formats a line: seconds, who, what. */
+export function printLine({ atUs, who, text }: TraceLine): string {
+  return `${(atUs / 1e6).toFixed(6).padStart(11)}  ${who.padEnd(9)} ${text}`
+}
+
+function describeOperation(operation: Operation): string {
+  const { kind, outcome, topic, partition, values, error } = operation
+  const where = topic === '' ? '' : ` ${topic}-${partition}`
+  const first = values[0]?.offset ?? -1
+  const last = values.at(-1)?.offset ?? -1
+  const offsets = values.length === 0 ? '' : first < 0 ? ` ${values.length} values` : ` offsets ${first} to ${last}`
+  const acks = operation.acks === undefined ? '' : ` acks=${operation.acks === -1 ? 'all' : operation.acks}`
+  const from = operation.from === undefined ? '' : ` from ${operation.from}`
+  return `${kind}${where}${acks}${from}${offsets}: ${outcome}${error === undefined ? '' : ` (error ${error})`}`
+}

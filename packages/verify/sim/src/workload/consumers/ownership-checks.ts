@@ -1,0 +1,156 @@
+import type { ConsumedRecord, RebalanceEvent, TopicPartition } from '@millrace/client'
+import { GroupTraffic } from './group-traffic.ts'
+import { type Log, nameOf } from './logs.ts'
+import { BATCH_BYTES, type MemberPlan } from './plan.ts'
+import { RetainedBytes } from './retained-bytes.ts'
+import type { ConsumersContext } from './context.ts'
+import type { WatchedProcess } from './watched-process.ts'
+
+/** A request takes time to reach the coordinator, so the session ends a little later than the member must assume. */
+const SLACK_MS = 500
+/** A consumer that begins a handler after an event loop turn of this length delays its heartbeats. */
+const MAX_TURN_MS = 2_000
+/** The consumer may keep this many times `prefetchBytes`, and one whole batch from each broker. */
+const BUDGETS = 3
+/** What was handled this long before a close times out is committed. */
+const COMMITTED_MS = 1_500
+
+/** The reading of a partition from one position. A seek or a new topic begins another one. */
+interface Run {
+  /** The offset of the seek, until a record is handed out. */
+  sought: number | null
+  /** Offsets below this may be committed already. */
+  readonly repeatsBelow: number
+  /** The offsets that were handed out and are not handled. */
+  readonly open: Set<number>
+  readonly handled: { readonly log: Log; readonly offset: number; readonly atMs: number }[]
+}
+
+/** What the program knows of a partition that it was given. */
+interface OwnedPartition {
+  run: Run
+  isPaused: boolean
+  ended: { readonly how: 'revoked' | 'lost'; readonly atMs: number } | null
+}
+
+/** How a consumer has ended. */
+export interface Closing {
+  readonly sinceMs: number
+  /** Whether it has timed out, or has ended because of an error. */
+  readonly isLate: boolean
+  readonly hasFailed: boolean
+}
+
+/** Checks what one consumer hands out and commits, against the notifications and calls of its application. */
+export class OwnershipChecks {
+  private readonly context: ConsumersContext
+  private readonly plan: MemberPlan
+  private readonly process: WatchedProcess
+  private readonly traffic: GroupTraffic
+  private readonly retained: RetainedBytes
+  private readonly partitions = new Map<string, OwnedPartition>()
+
+  constructor(context: ConsumersContext, plan: MemberPlan, process: WatchedProcess) {
+    this.context = context
+    this.plan = plan
+    this.process = process
+    this.traffic = new GroupTraffic(process, context.logs)
+    this.retained = new RetainedBytes(process, context.logs)
+  }
+
+  has(topicPartition: TopicPartition): boolean {
+    return this.partitions.get(nameOf(topicPartition))?.ended === null
+  }
+
+  rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
+    this.end(revoked, reason === 'fenced' ? 'lost' : 'revoked')
+    for (const topicPartition of assigned)
+      this.partitions.set(nameOf(topicPartition), { run: newRun(), isPaused: false, ended: null })
+  }
+
+  end(partitions: readonly TopicPartition[], how: 'revoked' | 'lost'): void {
+    for (const topicPartition of partitions)
+      this.change(topicPartition, (owned) => (owned.ended = { how, atMs: owned.ended?.atMs ?? this.process.now() }))
+  }
+
+  paused(topicPartition: TopicPartition, isPaused: boolean): void {
+    this.change(topicPartition, (owned) => (owned.isPaused = isPaused))
+  }
+
+  recreated(topicPartition: TopicPartition): void {
+    this.change(topicPartition, (owned) => (owned.run = newRun()))
+  }
+
+  /** A seek begins. Returns a function that is called with its offset when it has succeeded. */
+  seeking(log: Log): (offset: number) => void {
+    const owned = this.partitions.get(log.name) as OwnedPartition
+    owned.run = newRun(null, Number.POSITIVE_INFINITY)
+    return (offset) => (owned.run = newRun(offset, log.reached))
+  }
+
+  /** The consumer hands out a record. Returns a function that is called when it is handled. */
+  handOut(record: ConsumedRecord): () => void {
+    const { context, process } = this
+    const { offset } = record
+    const { log } = context.logs.of(record.value)
+    const owned = this.partitions.get(log.name)
+    const what = `${process.name} gets ${log.name}@${offset}`
+    const problem = this.findProblem(owned, log, offset)
+    if (problem !== null) context.fail('handed-out-without-lease', `${what}, but ${problem}`)
+    if (process.turnMs > MAX_TURN_MS)
+      context.fail('partition-progress', `${what} after ${process.turnMs} ms without a turn of the event loop`)
+    const bytes = this.retained.handedOut(log, offset)
+    if (bytes > BUDGETS * this.plan.prefetchBytes + context.bootstrap.length * BATCH_BYTES)
+      context.fail('prefetch-budget', `${what}, which it kept among ${bytes} bytes, not ${this.plan.prefetchBytes}`)
+    log.start ??= offset
+    log.reached = Math.max(log.reached, offset + 1)
+    const run = owned?.run ?? newRun()
+    run.sought = null
+    run.open.add(offset)
+    return () => {
+      run.open.delete(offset)
+      run.handled.push({ log, offset, atMs: process.now() })
+    }
+  }
+
+  /** The consumer is closed, and nothing has kept it from its coordinator. What it has handled must be committed, or it would come again. */
+  closed({ sinceMs, isLate, hasFailed }: Closing): void {
+    const { context, plan, process, traffic } = this
+    if (traffic.wasRemoved || (isLate && plan.commit === 'manual')) return
+    const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
+    for (const { run, isPaused, ended } of this.partitions.values()) {
+      if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
+      // A single offset cannot cover records after a gap.
+      if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
+      const due = run.handled.filter((one) => one.atMs <= untilMs && one.offset >= run.repeatsBelow)
+      const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))
+      if (due.length > 0) context.count('close after handled records')
+      if (repeated === undefined) continue
+      const what = `${repeated.log.name}@${repeated.offset}`
+      context.fail('clean-close', `${process.name} has handled ${what}, and is closed without having committed it`)
+    }
+  }
+
+  private findProblem(owned: OwnedPartition | undefined, log: Log, offset: number): string | null {
+    if (owned === undefined) return 'the partition was not assigned to it'
+    if (owned.ended !== null) return `the partition was ${owned.ended.how}`
+    if (owned.isPaused) return 'it has paused the partition'
+    const { overdueMs } = this.traffic
+    if (overdueMs > SLACK_MS) return `its session has been over for ${Math.round(overdueMs)} ms`
+    const { sought } = owned.run
+    // An aborted transaction goes back to its own start, and keys overtake each other.
+    if (sought === null || this.plan.reads === 'transactions' || this.plan.orderBy === 'key') return null
+    const handed = log.due.filter(({ schema }) => schema !== 'unknown' || !this.plan.loadsFormat)
+    const isNext = offset >= sought && !handed.some((one) => one.offset >= sought && one.offset < offset)
+    return isNext ? null : `it has sought offset ${sought}`
+  }
+
+  private change(topicPartition: TopicPartition, change: (owned: OwnedPartition) => unknown): void {
+    const owned = this.partitions.get(nameOf(topicPartition))
+    if (owned !== undefined) change(owned)
+  }
+}
+
+function newRun(sought: number | null = null, repeatsBelow = 0): Run {
+  return { sought, repeatsBelow, open: new Set(), handled: [] }
+}

@@ -1,0 +1,37 @@
+import { describe, expect, it } from 'vitest'
+import type { MissingOffsetReport } from '../../src/invariants/missing-offset-checks.ts'
+import { FakeCluster } from './fake-cluster.ts'
+
+/** A partition with one committed record, which broker 1 leads. */
+function withRecord(): FakeCluster {
+  const cluster = new FakeCluster()
+  cluster.createPartition()
+  cluster.produce(1, 0, [2, 3])
+  for (const id of [1, 2, 3]) cluster.raise(id, 1)
+  return cluster
+}
+
+describe.each(['out-of-range', 'out-of-order'] as const)('an answer that says %s', (kind) => {
+  const denial = (broker: number, offset: number): MissingOffsetReport => ({
+    kind,
+    topic: 'events',
+    partition: 0,
+    broker,
+    offset,
+    invokedUs: 1,
+  })
+
+  it.each([1, 2])('has no cause for a committed record, at broker %i', (broker) => {
+    expect(() => withRecord().invariants.denied(denial(broker, 1))).toThrow('DenialHasCause: ')
+  })
+
+  it('has a cause beyond the committed records', () => {
+    expect(() => withRecord().invariants.denied(denial(1, 2))).not.toThrow()
+  })
+
+  it('has a cause at a leader that does not know that it was replaced', () => {
+    const cluster = withRecord()
+    cluster.decide({ leader: 2, leaderEpoch: 1 })
+    expect(() => cluster.invariants.denied(denial(1, 1))).not.toThrow()
+  })
+})

@@ -1,0 +1,61 @@
+// A project for each version of NestJS. They stay in .cache/, so a later run installs only kafkajs.
+import { execFileSync } from 'node:child_process'
+import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+
+export const NESTJS_VERSIONS: Readonly<Record<string, string>> = { 11: '11.2.12', 12: '12.6.3' }
+
+const DEPENDENCIES = {
+  '@opentelemetry/api': '^1.10.0',
+  '@opentelemetry/context-async-hooks': '^3.1.2',
+  '@opentelemetry/core': '^3.2.0',
+  '@opentelemetry/instrumentation': '^0.300.0',
+  '@opentelemetry/instrumentation-kafkajs': '^0.33.0',
+  '@opentelemetry/sdk-trace': '^3.1.2',
+  'reflect-metadata': '^0.2.2',
+  rxjs: '^7.8.0',
+}
+const ROOT = join(import.meta.dirname, '../../../..')
+const CACHE = join(ROOT, '.cache', 'nestjs')
+const INSTALL_TIMEOUT_MS = 600_000
+
+function pack(): string {
+  const directory = join(CACHE, 'tarballs')
+  process.stderr.write('Packing this checkout\n')
+  rmSync(directory, { recursive: true, force: true })
+  execFileSync(process.execPath, [join(ROOT, 'scripts', 'pack.ts'), directory])
+  return directory
+}
+
+/** The argument of `npm install` that replaces kafkajs. */
+export function facadeSpecifier(tarballs: string = pack()): string {
+  const [file] = globSync('millrace-kafkajs-*.tgz', { cwd: tarballs })
+  if (file !== undefined) return `kafkajs@file:${resolve(tarballs, file)}`
+  throw new Error(`${tarballs} has no tarball of @millrace/kafkajs. Run npm run pack:packages -- ${tarballs}`)
+}
+
+/** Returns the directory of the project. */
+export function installProject(version: string, kafkajs: string): string {
+  const directory = join(CACHE, version)
+  mkdirSync(directory, { recursive: true })
+  cpSync(join(import.meta.dirname, 'application'), directory, { recursive: true })
+  const nest = ['common', 'core', 'microservices'].map((name) => [`@nestjs/${name}`, NESTJS_VERSIONS[version]] as const)
+  const manifest = { private: true, dependencies: { ...DEPENDENCIES, ...Object.fromEntries(nest) } }
+  writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest))
+  // npm would keep an older build that has the same version.
+  rmSync(join(directory, 'node_modules', 'kafkajs'), { recursive: true, force: true })
+  process.stderr.write(`Installing NestJS ${version} in ${directory}\n`)
+  const flags = [
+    '--no-package-lock',
+    '--prefer-offline',
+    '--ignore-scripts',
+    '--no-audit',
+    '--no-fund',
+    '--loglevel=error',
+  ]
+  execFileSync('npm', ['install', '--prefix', directory, ...flags, kafkajs], {
+    cwd: directory,
+    timeout: INSTALL_TIMEOUT_MS,
+  })
+  return directory
+}

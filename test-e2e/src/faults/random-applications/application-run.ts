@@ -1,0 +1,158 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '@millrace/client'
+import { Application, CAPTURED, WITH_TARGET } from './application.ts'
+import { differences } from './comparison.ts'
+import { Connectors, topicOf } from './connectors.ts'
+import { seededDraw, type Draw, pick, type World } from './dialect.ts'
+import { type Counts, Journal } from './journal.ts'
+import { Replay } from './replay.ts'
+import { Sessions } from './sessions.ts'
+import type { Workers } from './workers.ts'
+
+const POLL_INTERVAL_MS = 500
+/** A comparison is expensive, so it is repeated less and less often while nothing changes, but at least after this many polls. */
+const MAX_LOOKS_BETWEEN = 16
+/** An endless stream of records is not progress: after this multiple of the timeout, a difference is reported anyway. */
+const MAX_STABLE_PERIODS = 6
+const SNAPSHOT_LOOKS = 400
+
+export interface ApplicationRunOptions {
+  readonly seed: number
+  readonly world: World
+  readonly workers: Workers
+  readonly client: Client
+  readonly counts: Counts
+  readonly scale: number
+}
+
+/** How long an application works: at least this many steps, and until the disturbances have ended. */
+export interface WorkPeriod {
+  readonly steps: number
+  readonly isCalm: () => boolean
+}
+
+/** An application with databases of its own, and the connectors that copy one into the other. */
+export class ApplicationRun {
+  readonly options: ApplicationRunOptions
+  readonly journal: Journal
+  readonly replay: Replay
+  readonly sessions: Sessions
+  readonly connectors: Connectors
+  private readonly application: Application
+  private readonly draw: Draw
+  private readonly pauseMs: number
+  private isStarted = false
+  /** The end of the step or outage that is under way. */
+  private turn: Promise<unknown> = Promise.resolve()
+
+  private constructor(options: ApplicationRunOptions, topics: readonly string[]) {
+    const { client, counts, scale, seed, workers, world } = options
+    const journal = new Journal(counts)
+    const sessions = new Sessions(world, journal)
+    const replay = new Replay(client, topics)
+    const connectors = new Connectors({ world, workers, replay, journal, draw: seededDraw(seed, 'orders') })
+    const draw = seededDraw(seed, 'statements')
+    this.application = new Application({ dialect: world.dialect, sessions, journal, connectors, draw, scale })
+    this.options = options
+    this.journal = journal
+    this.sessions = sessions
+    this.replay = replay
+    this.connectors = connectors
+    this.draw = seededDraw(seed, 'pace')
+    this.pauseMs = scale * pick(this.draw, [250, 400])
+  }
+
+  static async begin(options: ApplicationRunOptions): Promise<ApplicationRun> {
+    const { client, world } = options
+    const topics = [...new Set(CAPTURED.map((table) => topicOf(world, table))), `${world.name}.message`]
+    await Promise.all(topics.map((name) => client.admin.createTopic({ name, partitions: 1 })))
+    const run = new ApplicationRun(options, topics)
+    await run.application.prepare()
+    return run
+  }
+
+  /** Writes at random, while the connectors get random administrative requests. */
+  async work({ steps, isCalm }: WorkPeriod): Promise<void> {
+    const ending = new AbortController()
+    const write = async (): Promise<void> => {
+      const start = pick(this.draw, [0, this.draw(steps / 4)])
+      for (let step = 0; step < steps || !isCalm(); step++) {
+        if (step === start && !this.isStarted) await this.inTurn(() => this.start())
+        await this.inTurn(() => this.application.step())
+        await sleep(this.draw(this.pauseMs))
+      }
+      await this.inTurn(() => this.sessions.commitAll())
+    }
+    await Promise.all([write().finally(() => ending.abort()), this.connectors.operate(ending.signal)])
+  }
+
+  /** Holds the application between two statements, so that it knows what was committed. Its open transactions die with the server. */
+  outage(during: () => Promise<void>): Promise<void> {
+    return this.inTurn(async () => {
+      await during()
+      await this.sessions.disconnect()
+    })
+  }
+
+  /** Locks the target, as a long migration does, so that the sink has records in hand. Resolves with a function that unlocks it. */
+  async stallSink(): Promise<() => Promise<void>> {
+    const { world } = this.options
+    const sql = await world.connect('target')
+    this.journal.write('-- the target is locked')
+    // The lock is given up if the sink is busy.
+    await sql.query(world.dialect.lock(WITH_TARGET)).catch(() => undefined)
+    return () => sql.close()
+  }
+
+  /**
+   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `stableMs`. That time is counted in polls, each with
+   * a response of a worker, so it passes more slowly on a busy machine.
+   */
+  async judge(stableMs: number): Promise<readonly string[]> {
+    const { replay, sessions } = this
+    const stablePolls = stableMs / POLL_INTERVAL_MS
+    let last = { records: replay.records, found: '', look: 0 }
+    for (let poll = 0, due = 0; ; poll++) {
+      await sleep(POLL_INTERVAL_MS)
+      const failures = await this.connectors.failures()
+      const isLate = poll >= MAX_STABLE_PERIODS * stablePolls
+      if (replay.records > last.records) [last, due] = [{ ...last, records: replay.records, look: poll }, poll + 1]
+      if (poll < due && !isLate) continue
+      const found = await differences(this.options.world, sessions.tables.values(), replay)
+      if (found.join() !== last.found) last = { ...last, found: found.join(), look: poll }
+      if (found.length === 0) return sessions.refused
+      if (isLate || poll - last.look >= stablePolls) return [...failures, ...sessions.refused, ...found]
+      due = poll + Math.min(MAX_LOOKS_BETWEEN, 2 + poll - last.look)
+    }
+  }
+
+  async close(): Promise<void> {
+    const { client, counts, world } = this.options
+    counts.add('records', this.replay.records)
+    await this.connectors.delete()
+    await this.replay.close()
+    await this.sessions.disconnect()
+    await world.close()
+    const topics = (await client.admin.listTopics()).map(({ name }) => name)
+    await client.admin.deleteTopics(topics.filter((name) => name.startsWith(`${world.name}.`)))
+  }
+
+  private inTurn(action: () => Promise<void>): Promise<void> {
+    const done = this.turn.then(action)
+    this.turn = done.catch(() => undefined)
+    return done
+  }
+
+  /** The snapshot may begin during a commit, and copies may be swapped in as soon as its first rows have come. */
+  private async start(): Promise<void> {
+    const { application, draw, options, replay } = this
+    this.isStarted = true
+    const swaps = draw(3) > 0 && (await application.beginCopies())
+    if (draw(2) === 0 && options.scale === 1) await options.world.delayCommit()
+    this.connectors.create()
+    await application.note()
+    if (!swaps) return
+    for (let poll = 0; poll < SNAPSHOT_LOOKS && replay.records === 0; poll++) await sleep(25)
+    await application.cutOver()
+  }
+}

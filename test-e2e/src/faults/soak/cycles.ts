@@ -1,0 +1,210 @@
+// The things that come and go. A cycle that has failed begins again under the same name, so each step accepts what an earlier attempt has left.
+import { randomUUID } from 'node:crypto'
+import { ErrorCode, LONG_MAX, ZERO_UUID } from '@millrace/base'
+import { type Client, KafkaError } from '@millrace/client'
+import {
+  ConsumerGroupHeartbeatApi,
+  encodeRequest,
+  FetchApi,
+  FindCoordinatorApi,
+  JoinGroupApi,
+} from '@millrace/protocol'
+import { Wire } from '../../harness/cluster/clients/wire.ts'
+import { OPERATOR, type SoakCluster, STEADY_TOPIC, TIMEOUT_MS } from './soak-cluster.ts'
+
+/** The names of all things that come and go begin with it. */
+export const PREFIX = 'passing-'
+
+export interface CycleContext {
+  readonly cluster: SoakCluster
+  /** A client that stays. */
+  readonly operator: Client
+  /** A name that nothing had before. */
+  readonly name: string
+  /** Counts the cycles of its kind. */
+  readonly turn: number
+}
+
+export interface Kind {
+  readonly perMinute: number
+  runCycle(cycle: CycleContext): Promise<void>
+}
+
+export const KINDS: Readonly<Record<string, Kind>> = {
+  topics: { perMinute: 30, runCycle: topic },
+  'classic groups': { perMinute: 30, runCycle: (cycle) => group(cycle, 'classic') },
+  'consumer groups': { perMinute: 30, runCycle: (cycle) => group(cycle, 'consumer') },
+  'vanished members': { perMinute: 30, runCycle: vanishedMember },
+  producers: { perMinute: 60, runCycle: producer },
+  transactions: { perMinute: 45, runCycle: transaction },
+  schemas: { perMinute: 20, runCycle: schema },
+  users: { perMinute: 15, runCycle: user },
+  connections: { perMinute: 240, runCycle: connection },
+  'console visits': { perMinute: 10, runCycle: consoleVisit },
+}
+
+const VALUE = 'a record that nobody needs for long; '.repeat(30)
+const SESSION_MS = 20_000
+
+/** A topic is written, changed, and deleted while a group has an offset for it. */
+async function topic({ operator, cluster, name }: CycleContext): Promise<void> {
+  const { admin } = operator
+  await admin.createTopic({ name, partitions: 2 }).catch(unless('TOPIC_ALREADY_EXISTS'))
+  await using client = cluster.client({ clientId: name })
+  await client.producer().sendAll([0, 1].map((partition) => ({ topic: name, partition, value: VALUE })))
+  await admin.alterTopicConfigs(name, { 'retention.ms': '20000' })
+  await admin.groups.alterOffsets(name, [{ topic: name, partition: 0, offset: 1 }])
+  await admin.deleteTopic(name)
+}
+
+/** A member reads, commits and leaves. Every other group is deleted; the others expire. */
+async function group({ operator, cluster, name, turn }: CycleContext, protocol: 'classic' | 'consumer'): Promise<void> {
+  await using client = cluster.client({ clientId: name })
+  await client.producer().send({ topic: STEADY_TOPIC, value: VALUE })
+  const topics = [turn % 4 === 1 ? new RegExp(`${STEADY_TOPIC}|${name}`) : STEADY_TOPIC]
+  const signal = AbortSignal.timeout(TIMEOUT_MS)
+  const consumer = client.consumer({ group: name, topics, protocol, commit: 'manual', signal })
+  for await (const { partition, offset } of consumer) {
+    await consumer.commit([{ topic: STEADY_TOPIC, partition, offset }])
+    break
+  }
+  await consumer.close()
+  signal.throwIfAborted()
+  if (turn % 2 === 0) await operator.admin.groups.delete(name).catch(unless('GROUP_ID_NOT_FOUND'))
+}
+
+/** A member of either protocol joins, and sends no further heartbeat. */
+async function vanishedMember({ cluster, name: groupId, turn }: CycleContext): Promise<void> {
+  const { port } = await onWire(cluster.nodeAt(turn).process.port, async (wire) =>
+    expectSuccess(await wire.ask(FindCoordinatorApi, 2, { key: groupId, keyType: 0, coordinatorKeys: [] })),
+  )
+  const common = { groupId, rebalanceTimeoutMs: SESSION_MS }
+  const protocols = [{ name: 'range', metadata: Buffer.from(groupId) }]
+  const classic = { ...common, sessionTimeoutMs: SESSION_MS, protocolType: 'soak', protocols, reason: null }
+  const subscription = { subscribedTopicNames: [STEADY_TOPIC], subscribedTopicRegex: null, topicPartitions: [] }
+  const consumer = { ...common, ...subscription, instanceId: null, rackId: null, serverAssignor: null }
+  await onWire(port, async (wire) =>
+    turn % 2 === 0
+      ? expectSuccess(await wire.ask(JoinGroupApi, 3, { ...classic, memberId: '', groupInstanceId: null }))
+      : expectSuccess(
+          await wire.ask(ConsumerGroupHeartbeatApi, 1, { ...consumer, memberId: randomUUID(), memberEpoch: 0 }),
+        ),
+  )
+}
+
+async function producer({ cluster, name, turn }: CycleContext): Promise<void> {
+  await using client = cluster.client({ clientId: name })
+  const records = Array.from({ length: 10 }, (_, at) => ({ topic: STEADY_TOPIC, key: `${name}-${at}`, value: VALUE }))
+  await client.producer(turn % 2 === 0 ? { compression: 'gzip' } : {}).sendAll(records)
+}
+
+/** Every third transaction is aborted. */
+async function transaction({ cluster, name, turn }: CycleContext): Promise<void> {
+  await using client = cluster.client({ clientId: name })
+  const abort = new Error('this transaction is aborted on purpose')
+  await client
+    .producer({ transactionalId: name })
+    .transaction(async (tx) => {
+      await tx.send({ topic: STEADY_TOPIC, key: name, value: VALUE })
+      if (turn % 3 === 0) throw abort
+    })
+    .catch((error: unknown) => {
+      if (error !== abort) throw error
+    })
+}
+
+async function schema({ cluster, name, turn }: CycleContext): Promise<void> {
+  const node = cluster.nodeAt(turn)
+  const path = `/subjects/${name}-value`
+  const record = { type: 'record', name: name.replaceAll('-', '_'), fields: [{ name: 'id', type: 'long' }] }
+  const body = JSON.stringify({ schema: JSON.stringify(record) })
+  const headers = { 'content-type': 'application/json' }
+  await cluster.http(node, 'registry', { path: `${path}/versions`, method: 'POST', headers, body })
+  await cluster.http(node, 'registry', { path, method: 'DELETE' })
+  await cluster.http(node, 'registry', { path: `${path}?permanent=true`, method: 'DELETE' })
+}
+
+/** A user with a password, an ACL and a quota authenticates and writes. */
+async function user({ operator: { admin }, cluster, name }: CycleContext): Promise<void> {
+  const credential = { user: name, mechanism: 'SCRAM-SHA-256' } as const
+  const entity = { user: name }
+  const acl = {
+    resourceType: 'topic',
+    resourceName: STEADY_TOPIC,
+    principal: `User:${name}`,
+    operation: 'write',
+  } as const
+  await admin.scram.set([{ ...credential, password: name }])
+  await admin.acls.create([acl])
+  await admin.quotas.alter([{ entity, quotas: { producer_byte_rate: 1e6, request_percentage: 100 } }])
+  await using client = cluster.client({ sasl: { mechanism: credential.mechanism, username: name, password: name } })
+  await client.producer().send({ topic: STEADY_TOPIC, value: VALUE })
+  await admin.quotas.alter([{ entity, quotas: { producer_byte_rate: null, request_percentage: null } }])
+  await admin.acls.delete([acl])
+  await admin.scram.delete([credential]).catch(unless('RESOURCE_NOT_FOUND'))
+}
+
+/** A client asks for a topic that does not exist, opens a fetch session, and is gone while the fetch waits or in the middle of the request. */
+function connection({ cluster, name, turn }: CycleContext): Promise<void> {
+  const start = {
+    partition: turn % 3,
+    currentLeaderEpoch: -1,
+    fetchOffset: 0,
+    lastFetchedEpoch: -1,
+    logStartOffset: -1,
+  }
+  const partitions = [{ ...start, partitionMaxBytes: 1024, replicaDirectoryId: ZERO_UUID, highWatermark: LONG_MAX }]
+  const fetch = encodeRequest(FetchApi, 11, 0, name, {
+    clusterId: null,
+    replicaId: -1,
+    replicaState: { replicaId: -1, replicaEpoch: -1 },
+    maxWaitMs: 5_000,
+    minBytes: 1 << 20,
+    maxBytes: 1 << 20,
+    isolationLevel: 0,
+    sessionId: 0,
+    sessionEpoch: 0,
+    topics: [STEADY_TOPIC, name].map((one) => ({ topic: one, topicId: ZERO_UUID, partitions })),
+    forgottenTopicsData: [],
+    rackId: '',
+  })
+  return onWire(cluster.nodeAt(turn >> 2).process.port, async (wire) => {
+    await wire.metadata([name])
+    wire.write(Buffer.concat(fetch).subarray(0, turn % 5 === 0 ? -1 : undefined))
+  })
+}
+
+/** A console session logs in, opens pages and logs out, and the metrics are scraped. */
+async function consoleVisit({ cluster, name, turn }: CycleContext): Promise<void> {
+  const node = cluster.nodeAt(turn)
+  const body = new URLSearchParams(OPERATOR)
+  const login = await cluster.http(node, 'console', { path: '/login', method: 'POST', body })
+  const headers = { cookie: login.headers.get('set-cookie')?.split(';')[0] ?? '' }
+  try {
+    for (const path of ['/', '/topics', '/groups', '/clients', '/schemas', `/find?q=${name}`])
+      await cluster.http(node, 'console', { path, headers })
+  } finally {
+    await cluster.http(node, 'console', { path: '/logout', method: 'POST', headers, body })
+  }
+  await cluster.http(node, 'http', { path: '/metrics' })
+}
+
+async function onWire<T>(port: number, use: (wire: Wire) => Promise<T>): Promise<T> {
+  const wire = await Wire.open(port)
+  try {
+    return await use(wire)
+  } finally {
+    wire.close()
+  }
+}
+
+function expectSuccess<T extends { readonly errorCode: number }>(answer: T): T {
+  if (answer.errorCode !== ErrorCode.NONE) throw new Error(`a node responded with error ${answer.errorCode}`)
+  return answer
+}
+
+function unless(code: keyof typeof ErrorCode): (error: unknown) => void {
+  return (error) => {
+    if (!(error instanceof KafkaError && error.code === ErrorCode[code])) throw error
+  }
+}

@@ -1,0 +1,26 @@
+import { execFile } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+
+const RETRY_DELAYS_MS = [10_000, 60_000]
+
+/**
+ * Runs `npm install`, and retries it: npm gives up on a download that breaks off, and on a release whose dependencies are still being published.
+ * Every failure is reported with npm's reason, also below `npm --silent`.
+ */
+export async function npmInstall(
+  args: readonly string[],
+  options: { readonly cwd: string; readonly env?: NodeJS.ProcessEnv },
+): Promise<void> {
+  const install = ['install', '--no-audit', '--no-fund', '--loglevel=error', ...args]
+  for (let attempt = 0; ; attempt++)
+    try {
+      await promisify(execFile)('npm', attempt === 0 ? install : [...install, '--prefer-online'], options)
+      return
+    } catch (error) {
+      const delayMs = RETRY_DELAYS_MS[attempt]
+      if (delayMs === undefined) throw error
+      process.stderr.write(`${(error as Error).message}\nRetrying in ${delayMs / 1000} s.\n`)
+      await sleep(delayMs)
+    }
+}
